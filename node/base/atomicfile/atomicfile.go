@@ -20,16 +20,16 @@ import (
 // Replace writes data to path. An existing file keeps its owner and mode; a new one gets mode 0600.
 // On Windows, both become private.
 //
-// Replace first calls read on a temporary file in the same directory. read must parse it as the
-// file's consumer does, so that the consumer's limits also bind the writer. If read fails, the file
-// is unchanged.
-func Replace(path string, data []byte, read func(path string) error) error {
-	return replace(path, read, func(tmp *os.File) error {
+// Replace first calls validate on a temporary file in the same directory. validate must parse the
+// file as its consumer does, so that the consumer's limits also apply to the writer. If validate
+// fails, the file at path is unchanged.
+func Replace(path string, data []byte, validate func(path string) error) error {
+	return replaceFile(path, validate, func(tmp *os.File) error {
 		if _, err := tmp.Write(data); err != nil {
-			return writing(path, err)
+			return wrapWriteError(path, err)
 		}
 
-		return writing(path, keepOwner(tmp, path))
+		return wrapWriteError(path, copyOwnerAndMode(tmp, path))
 	})
 }
 
@@ -37,14 +37,14 @@ func Replace(path string, data []byte, read func(path string) error) error {
 // this process's user, and has mode 0600 unless write changes it. If write fails, the file is
 // unchanged and Write returns that error as it is.
 func Write(path string, write func(*os.File) error) error {
-	return replace(path, func(string) error { return nil }, write)
+	return replaceFile(path, func(string) error { return nil }, write)
 }
 
-func replace(path string, read func(path string) error, write func(*os.File) error) error {
+func replaceFile(path string, validate func(path string) error, write func(*os.File) error) error {
 	dir := filepath.Dir(path)
 	tmp, err := osfile.CreateTemp(dir, temporaryPrefix(path)) // mode 0600
 	if err != nil {
-		return writing(path, err)
+		return wrapWriteError(path, err)
 	}
 	defer os.Remove(tmp.Name()) // no effect after the rename
 
@@ -54,10 +54,10 @@ func replace(path string, read func(path string) error, write func(*os.File) err
 	}
 
 	if err := errors.Join(tmp.Sync(), tmp.Close()); err != nil {
-		return writing(path, err)
+		return wrapWriteError(path, err)
 	}
 
-	if err := read(tmp.Name()); err != nil {
+	if err := validate(tmp.Name()); err != nil {
 		return fmt.Errorf("writing %s: nothing was changed, because the new content would be unreadable: %w", path, err)
 	}
 
@@ -65,11 +65,11 @@ func replace(path string, read func(path string) error, write func(*os.File) err
 		err = SyncDir(dir)
 	}
 
-	return writing(path, err)
+	return wrapWriteError(path, err)
 }
 
-// writing adds the path to an error. It returns nil for nil.
-func writing(path string, err error) error {
+// wrapWriteError adds the path to an error. It returns nil for nil.
+func wrapWriteError(path string, err error) error {
 	if err == nil {
 		return nil
 	}

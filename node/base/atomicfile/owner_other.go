@@ -4,5 +4,5 @@ package atomicfile
 
 import "os"
 
-// keepOwner does nothing on this platform: the new file stays private.
-func keepOwner(*os.File, string) error { return nil }
+// copyOwnerAndMode does nothing on this platform: the new file stays private.
+func copyOwnerAndMode(*os.File, string) error { return nil }

@@ -9,10 +9,10 @@ import (
 	"syscall"
 )
 
-// keepOwner copies owner, group and mode to f from the file at path, if it exists. A service can
-// then read a file that root replaced.
-func keepOwner(f *os.File, path string) error {
-	was, err := os.Stat(path)
+// copyOwnerAndMode copies owner, group and mode to f from the file at path, if it exists. A service
+// can then read a file that root replaced.
+func copyOwnerAndMode(f *os.File, path string) error {
+	oldInfo, err := os.Stat(path)
 	if errors.Is(err, fs.ErrNotExist) {
 		return nil
 	}
@@ -21,18 +21,18 @@ func keepOwner(f *os.File, path string) error {
 		return err
 	}
 
-	now, err := f.Stat()
+	newInfo, err := f.Stat()
 	if err != nil {
 		return err
 	}
 
-	from := now.Sys().(*syscall.Stat_t)
-	to := was.Sys().(*syscall.Stat_t)
-	if from.Uid != to.Uid || from.Gid != to.Gid {
-		if err := f.Chown(int(to.Uid), int(to.Gid)); err != nil {
+	newStat := newInfo.Sys().(*syscall.Stat_t)
+	oldStat := oldInfo.Sys().(*syscall.Stat_t)
+	if newStat.Uid != oldStat.Uid || newStat.Gid != oldStat.Gid {
+		if err := f.Chown(int(oldStat.Uid), int(oldStat.Gid)); err != nil {
 			return err
 		}
 	}
 
-	return f.Chmod(was.Mode().Perm())
+	return f.Chmod(oldInfo.Mode().Perm())
 }
