@@ -36,12 +36,12 @@ func (c *Config) HolidayDeadlines(now trust.Time) []expiry.Deadline {
 	until := c.Objections.HolidaysKnownUntil(now)
 	return []expiry.Deadline{
 		{
-			Kind:     expiry.Holidays,
-			Province: c.Code(),
-			Name:     "the holiday calendar",
-			From:     until - 3*holidayNotice,
-			Until:    until,
-			Remedy:   "deadlines of objections then count holidays as working days: add the next year to objections.holidays",
+			Kind:      expiry.Holidays,
+			Province:  c.Code(),
+			Name:      "the holiday calendar",
+			NotBefore: until - 3*holidayNotice,
+			ExpiresAt: until,
+			Remedy:    "deadlines of objections then count holidays as working days: add the next year to objections.holidays",
 		},
 	}
 }

@@ -38,8 +38,8 @@ func (h *Handler) addOutlook(tx *consensus.ReadTx, out *api.AuthorityProfile) {
 		out.Obstacle = api.ObstacleCertificate
 	}
 
-	if deadline := expiry.OfAuthority(listed, out.Authority); deadline != nil && deadline.Due(now) {
-		out.CertificateEnds = deadline.Until
+	if deadline := expiry.AuthorityDeadline(listed, out.Authority); deadline != nil && deadline.IsDue(now) {
+		out.CertificateEnds = deadline.ExpiresAt
 	}
 }
 

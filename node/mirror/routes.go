@@ -85,7 +85,7 @@ func unknownTokenIsForNodes(c *route.Call, next func(*route.Call) error) error {
 
 func (m *Mirror) deadlines() []expiry.Deadline {
 	return slices.Concat(
-		expiry.Of(m.registry.View(), m.server.Now()),
+		expiry.Deadlines(m.registry.View(), m.server.Now()),
 		m.server.HTTPSDeadlines(),
 		m.server.PairDeadlines(),
 	)

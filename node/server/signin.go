@@ -186,8 +186,8 @@ func CheckSignIn(cfg *config.Config, protector keyfile.Protector) error {
 func (s *Server) LoginDeadlines() (first []expiry.Deadline) {
 	for _, principal := range s.Settings.Current().Access {
 		certificate := principal.Enrolled()
-		if certificate != nil && (first == nil || certificate.NotAfter < first[0].Until) {
-			first = []expiry.Deadline{expiry.OfLogin(s.Config.Code(), certificate)}
+		if certificate != nil && (first == nil || certificate.NotAfter < first[0].ExpiresAt) {
+			first = []expiry.Deadline{expiry.LoginDeadline(s.Config.Code(), certificate)}
 		}
 	}
 

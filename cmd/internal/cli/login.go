@@ -154,7 +154,7 @@ func LoginFlags(c *cobra.Command) {
 			return err
 		}
 
-		if deadline := expiry.OfLogin(audience, signer.Certificate); deadline.Due(Now()) {
+		if deadline := expiry.LoginDeadline(audience, signer.Certificate); deadline.IsDue(Now()) {
 			Stderr(c).Printf("warning: %s: %s\n", id.login, phrase.Message(deadline.Text(Now())))
 		}
 

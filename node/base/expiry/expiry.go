@@ -1,9 +1,9 @@
 // Package expiry warns operators before signed data or a certificate that a node depends on expires.
 //
 // The national list, a province's trust list, its signed head and the node's certificates all have
-// a limited lifetime, and most are renewed by a person. A Deadline describes one such item and what
-// renews it. It is due in the last third of its lifetime. Watch logs each due item once a day, and
-// Collector exports the expiry times to Prometheus. The package renews nothing itself.
+// a limited lifetime, and most are renewed by a person. A Deadline describes one such item and how
+// to renew it. It is due in the last third of its lifetime. Watch logs each due item once a day,
+// and NewCollector exports the expiry times to Prometheus. The package renews nothing itself.
 package expiry
 
 import (
@@ -39,30 +39,30 @@ const (
 
 // A Deadline is the expiry of one item.
 type Deadline struct {
-	Kind     Kind
-	Province trust.Province // the owner; empty for the national list
-	Name     string         // for people, such as "trust list 12 of 310000"
-	From     trust.Time     // start of its lifetime
-	Until    trust.Time
-	Remedy   string // how to renew it
+	Kind      Kind
+	Province  trust.Province // the owner; empty for the national list
+	Name      string         // human-readable, such as "trust list 12 of 310000"
+	NotBefore trust.Time     // start of its lifetime
+	ExpiresAt trust.Time
+	Remedy    string // how to renew it
 }
 
-// Due reports whether at most a third of the lifetime remains.
-func (d *Deadline) Due(now trust.Time) bool { return now >= d.Until-(d.Until-d.From)/3 }
+// IsDue reports whether at most a third of the lifetime remains.
+func (d *Deadline) IsDue(now trust.Time) bool { return now >= d.ExpiresAt-(d.ExpiresAt-d.NotBefore)/3 }
 
 // Text describes the deadline. It includes the remedy once the item is due.
 func (d *Deadline) Text(now trust.Time) string {
 	switch {
-	case now >= d.Until:
-		return fmt.Sprintf("%s expired at %s; %s", d.Name, d.Until, d.Remedy)
-	case d.Due(now):
-		return fmt.Sprintf("%s expires at %s, in %s; %s", d.Name, d.Until, left(d.Until-now), d.Remedy)
+	case now >= d.ExpiresAt:
+		return fmt.Sprintf("%s expired at %s; %s", d.Name, d.ExpiresAt, d.Remedy)
+	case d.IsDue(now):
+		return fmt.Sprintf("%s expires at %s, in %s; %s", d.Name, d.ExpiresAt, formatRemaining(d.ExpiresAt-now), d.Remedy)
 	}
 
-	return fmt.Sprintf("%s until %s", d.Name, d.Until)
+	return fmt.Sprintf("%s until %s", d.Name, d.ExpiresAt)
 }
 
-func left(seconds trust.Time) string {
+func formatRemaining(seconds trust.Time) string {
 	const day = 24 * 60 * 60
 	if seconds >= 2*day {
 		return fmt.Sprintf("%d days", seconds/day)
@@ -71,117 +71,118 @@ func left(seconds trust.Time) string {
 	return (time.Duration(seconds) * time.Second).String()
 }
 
-// Of returns the deadline of the national list and, for the own province, those of the head, the
-// trust list and the first authority to expire. Other provinces monitor their own.
-func Of(v *registry.View, now trust.Time) []Deadline {
-	if v.National == nil {
+// Deadlines returns the deadline of the national list and, for the local province, those of the
+// head, the trust list and the first authority to expire. Other provinces monitor their own.
+func Deadlines(view *registry.View, now trust.Time) []Deadline {
+	if view.National == nil {
 		return nil
 	}
 
-	n := &v.National.List
-	all := []Deadline{{
-		Kind:   NationalList,
-		Name:   fmt.Sprintf("national list %d", n.Sequence),
-		From:   n.Issued,
-		Until:  n.NextUpdate,
-		Remedy: "the coordinator signs the next one (`hutong national sign`)",
+	nationalList := &view.National.List
+	deadlines := []Deadline{{
+		Kind:      NationalList,
+		Name:      fmt.Sprintf("national list %d", nationalList.Sequence),
+		NotBefore: nationalList.Issued,
+		ExpiresAt: nationalList.NextUpdate,
+		Remedy:    "the coordinator signs the next one (`hutong national sign`)",
 	}}
-	p := v.Provinces[v.LocalProvince]
-	if p == nil || p.Entry == nil || p.Entry.Status != national.Admitted {
-		return all
+	province := view.Provinces[view.LocalProvince]
+	if province == nil || province.Entry == nil || province.Entry.Status != national.Admitted {
+		return deadlines
 	}
 
-	if h := p.Head; h != nil {
-		maxAge := trust.Time(p.Entry.EffectiveClocks(n.Policy).MaxHeadAge)
-		all = append(all, Deadline{
-			Kind:     Head,
-			Province: p.Code,
-			Name:     fmt.Sprintf("head %d of %s", h.Head.Sequence, p.Code),
-			From:     h.Head.Issued,
-			Until:    h.Head.Issued + maxAge,
-			Remedy:   "the cluster signs none: see `/readyz?verbose` and the leader's log",
+	if h := province.Head; h != nil {
+		maxAge := trust.Time(province.Entry.EffectiveClocks(nationalList.Policy).MaxHeadAge)
+		deadlines = append(deadlines, Deadline{
+			Kind:      Head,
+			Province:  province.Code,
+			Name:      fmt.Sprintf("head %d of %s", h.Head.Sequence, province.Code),
+			NotBefore: h.Head.Issued,
+			ExpiresAt: h.Head.Issued + maxAge,
+			Remedy:    "the cluster signs none: see `/readyz?verbose` and the leader's log",
 		})
 	}
 
-	if l := p.List; l != nil {
-		all = append(all, Deadline{
-			Kind:     TrustList,
-			Province: p.Code,
-			Name:     fmt.Sprintf("trust list %d of %s", l.Number, p.Code),
-			From:     l.Issued,
-			Until:    l.NextUpdate,
-			Remedy:   "without a new one every credential of the province becomes indeterminate everywhere: `hutong province publish`",
+	if l := province.List; l != nil {
+		deadlines = append(deadlines, Deadline{
+			Kind:      TrustList,
+			Province:  province.Code,
+			Name:      fmt.Sprintf("trust list %d of %s", l.Number, province.Code),
+			NotBefore: l.Issued,
+			ExpiresAt: l.NextUpdate,
+			Remedy:    "without a new one every credential of the province becomes indeterminate everywhere: `hutong province publish`",
 		})
-		if first := firstAnchor(l, now); first != nil {
-			all = append(all, *first)
+		if anchorDeadline := earliestAnchorDeadline(l, now); anchorDeadline != nil {
+			deadlines = append(deadlines, *anchorDeadline)
 		}
 	}
 
-	return all
+	return deadlines
 }
 
-// reportExpiredFor is how long an expired authority is reported, in seconds. After that the expiry
-// is assumed to be intended.
-const reportExpiredFor = 30 * 24 * 60 * 60
+// reportExpiredSeconds is how long an expired authority is reported, in seconds. After that the
+// expiry is assumed to be intended.
+const reportExpiredSeconds = 30 * 24 * 60 * 60
 
-// firstAnchor returns the deadline of the authority whose newest certificate expires first, or nil.
-func firstAnchor(l *list.Indexed, now trust.Time) *Deadline {
-	signers := list.RoleIssuer.Flag() | list.RoleCopyMaker.Flag()
-	a := list.FindFirst(l.SelectByFlags(signers).ExpiringBetween(now-reportExpiredFor, math.MaxInt64), func(a *list.AcceptedAnchor) bool {
-		succeeds := func(next *list.AcceptedAnchor) bool { // a copy maker does not succeed an issuer
-			return onDuty(next) &&
-				next.Authority == a.Authority &&
-				next.HasRole(list.RoleCopyMaker) == a.HasRole(list.RoleCopyMaker)
+// earliestAnchorDeadline returns the deadline of the authority whose newest certificate expires
+// first, or nil.
+func earliestAnchorDeadline(trustList *list.Indexed, now trust.Time) *Deadline {
+	signerRoles := list.RoleIssuer.Flag() | list.RoleCopyMaker.Flag()
+	earliest := list.FindFirst(trustList.SelectByFlags(signerRoles).ExpiringBetween(now-reportExpiredSeconds, math.MaxInt64), func(anchor *list.AcceptedAnchor) bool {
+		isSuccessor := func(next *list.AcceptedAnchor) bool { // a copy maker does not succeed an issuer
+			return canIssue(next) &&
+				next.Authority == anchor.Authority &&
+				next.HasRole(list.RoleCopyMaker) == anchor.HasRole(list.RoleCopyMaker)
 		}
 
-		return onDuty(a) &&
+		return canIssue(anchor) &&
 			list.FindFirst(
-				l.Select(list.ByAuthority(a.Authority)).WithFlags(signers).ExpiringBetween(a.ExpiresAt()+1, math.MaxInt64),
-				succeeds,
+				trustList.Select(list.ByAuthority(anchor.Authority)).WithFlags(signerRoles).ExpiringBetween(anchor.ExpiresAt()+1, math.MaxInt64),
+				isSuccessor,
 			) == nil
 	})
-	if a == nil {
+	if earliest == nil {
 		return nil
 	}
 
-	return ofAnchor(a)
+	return deadlineOfAnchor(earliest)
 }
 
-func onDuty(a *list.AcceptedAnchor) bool { return a.Status == list.Granted && a.MayIssueAny() }
+func canIssue(a *list.AcceptedAnchor) bool { return a.Status == list.Granted && a.MayIssueAny() }
 
-// OfAuthority returns the deadline of the certificate under which an authority can issue longest,
-// or nil if it has none.
-func OfAuthority(l *list.Indexed, authority string) (last *Deadline) {
-	for a := range l.Select(list.ByAuthority(authority)).WithFlags(list.RoleIssuer.Flag()).ExpiringBetween(0, math.MaxInt64) {
-		if a.Authority == authority && onDuty(a) {
-			last = ofAnchor(a)
+// AuthorityDeadline returns the deadline of the certificate under which an authority can issue
+// longest, or nil if it has none.
+func AuthorityDeadline(trustList *list.Indexed, authority string) (latest *Deadline) {
+	for a := range trustList.Select(list.ByAuthority(authority)).WithFlags(list.RoleIssuer.Flag()).ExpiringBetween(0, math.MaxInt64) {
+		if a.Authority == authority && canIssue(a) {
+			latest = deadlineOfAnchor(a)
 		}
 	}
 
-	return last
+	return latest
 }
 
-func ofAnchor(a *list.AcceptedAnchor) *Deadline {
-	first := slices.MinFunc(a.Path, func(a, b *certs.Certificate) int { return cmp.Compare(a.NotAfter, b.NotAfter) })
+func deadlineOfAnchor(a *list.AcceptedAnchor) *Deadline {
+	firstToExpire := slices.MinFunc(a.Path, func(a, b *certs.Certificate) int { return cmp.Compare(a.NotAfter, b.NotAfter) })
 	return &Deadline{
-		Kind:     Anchor,
-		Province: a.Province,
-		Name:     fmt.Sprintf("certificate of anchor %s of %s", a.ID, a.Province),
-		From:     first.NotBefore,
-		Until:    first.NotAfter,
-		Remedy:   "list the renewed certificate (`hutong province anchor import --renews`), or the authority asks for a new anchor (`hutong issuer init`, `hutong province anchor import`)",
+		Kind:      Anchor,
+		Province:  a.Province,
+		Name:      fmt.Sprintf("certificate of anchor %s of %s", a.ID, a.Province),
+		NotBefore: firstToExpire.NotBefore,
+		ExpiresAt: firstToExpire.NotAfter,
+		Remedy:    "list the renewed certificate (`hutong province anchor import --renews`), or the authority asks for a new anchor (`hutong issuer init`, `hutong province anchor import`)",
 	}
 }
 
-// OfLogin returns the deadline of a certificate with which a person or a program signs in at a
-// province. It does not name the holder, because a node reports its deadlines without a token.
-func OfLogin(province trust.Province, certificate *certs.Certificate) Deadline {
+// LoginDeadline returns the deadline of a certificate with which a person or a program signs in at
+// a province. It does not name the holder, because a node reports its deadlines without a token.
+func LoginDeadline(province trust.Province, certificate *certs.Certificate) Deadline {
 	return Deadline{
-		Kind:     LoginCertificate,
-		Province: province,
-		Name:     fmt.Sprintf("a sign-in certificate for %s", province),
-		From:     certificate.NotBefore,
-		Until:    certificate.NotAfter,
-		Remedy:   "create a new one with `hutong keys request`; the operator enrols it and removes the old entry (`hutong province access list`)",
+		Kind:      LoginCertificate,
+		Province:  province,
+		Name:      fmt.Sprintf("a sign-in certificate for %s", province),
+		NotBefore: certificate.NotBefore,
+		ExpiresAt: certificate.NotAfter,
+		Remedy:    "create a new one with `hutong keys request`; the operator enrols it and removes the old entry (`hutong province access list`)",
 	}
 }

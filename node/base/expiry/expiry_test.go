@@ -14,10 +14,10 @@ import (
 )
 
 func TestDue(t *testing.T) {
-	d := Deadline{Name: "list 1", From: 900, Until: 1200, Remedy: "sign another"}
+	d := Deadline{Name: "list 1", NotBefore: 900, ExpiresAt: 1200, Remedy: "sign another"}
 	for now, want := range map[trust.Time]bool{900: false, 1099: false, 1100: true, 1200: true, 5000: true} {
-		if got := d.Due(now); got != want {
-			t.Errorf("Due(%d) of a lifetime from %d to %d = %v, want %v", now, d.From, d.Until, got, want)
+		if got := d.IsDue(now); got != want {
+			t.Errorf("Due(%d) of a lifetime from %d to %d = %v, want %v", now, d.NotBefore, d.ExpiresAt, got, want)
 		}
 
 		if got := strings.Contains(d.Text(now), d.Remedy); got != want {
@@ -43,11 +43,11 @@ func TestWatch(t *testing.T) {
 		var d atomic.Pointer[Deadline]
 		renew := func() {
 			d.Store(&Deadline{
-				Kind:     TrustList,
-				Province: "310000",
-				Name:     "trust list 1",
-				From:     now(),
-				Until:    now() + 36*day,
+				Kind:      TrustList,
+				Province:  "310000",
+				Name:      "trust list 1",
+				NotBefore: now(),
+				ExpiresAt: now() + 36*day,
 			})
 		}
 

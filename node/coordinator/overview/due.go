@@ -19,8 +19,8 @@ const day = 24 * 60 * 60
 // renewal returns how soon a list with this lifetime must be replaced. With the default lifetime,
 // the levels begin with the alerts HutongListRenewal and HutongListDue.
 func renewal(from, until, now trust.Time) api.Level {
-	switch d := (expiry.Deadline{From: from, Until: until}); {
-	case !d.Due(now):
+	switch d := (expiry.Deadline{NotBefore: from, ExpiresAt: until}); {
+	case !d.IsDue(now):
 		return api.LevelOK
 	case until-now < 2*day:
 		return api.LevelUrgent

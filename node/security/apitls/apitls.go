@@ -65,12 +65,12 @@ func (f *Files) ServerConfig() *tls.Config {
 func (f *Files) Deadline(own trust.Province) expiry.Deadline {
 	leaf := f.current().Leaf
 	return expiry.Deadline{
-		Kind:     expiry.APICertificate,
-		Province: own,
-		Name:     "HTTPS certificate",
-		From:     trust.TimeOf(leaf.NotBefore),
-		Until:    trust.TimeOf(leaf.NotAfter),
-		Remedy:   "replace https.pem and https-key.pem, which the node loads without a restart",
+		Kind:      expiry.APICertificate,
+		Province:  own,
+		Name:      "HTTPS certificate",
+		NotBefore: trust.TimeOf(leaf.NotBefore),
+		ExpiresAt: trust.TimeOf(leaf.NotAfter),
+		Remedy:    "replace https.pem and https-key.pem, which the node loads without a restart",
 	}
 }
 

@@ -148,12 +148,12 @@ func (f *Files) Deadlines() []expiry.Deadline {
 
 func (f *Files) deadline(kind expiry.Kind, c *x509.Certificate, name, remedy string) expiry.Deadline {
 	return expiry.Deadline{
-		Kind:     kind,
-		Province: f.cfg.Province,
-		Name:     name,
-		From:     trust.TimeOf(c.NotBefore),
-		Until:    trust.TimeOf(c.NotAfter),
-		Remedy:   remedy,
+		Kind:      kind,
+		Province:  f.cfg.Province,
+		Name:      name,
+		NotBefore: trust.TimeOf(c.NotBefore),
+		ExpiresAt: trust.TimeOf(c.NotAfter),
+		Remedy:    remedy,
 	}
 }
 

@@ -145,12 +145,12 @@ func (f *Files) checkValidity(id *tlcp.Identity) error {
 func (f *Files) Deadlines(own trust.Province) (all []expiry.Deadline) {
 	add := func(c *certs.Certificate, name, remedy string) {
 		all = append(all, expiry.Deadline{
-			Kind:     expiry.TLCPCertificate,
-			Province: own,
-			Name:     name,
-			From:     c.NotBefore,
-			Until:    c.NotAfter,
-			Remedy:   remedy,
+			Kind:      expiry.TLCPCertificate,
+			Province:  own,
+			Name:      name,
+			NotBefore: c.NotBefore,
+			ExpiresAt: c.NotAfter,
+			Remedy:    remedy,
 		})
 	}
 

@@ -29,7 +29,7 @@ func (h *Handler) Feature(cfg Config) feature.Feature {
 				cfg.Health = r
 			}
 
-			return host.Metrics.Register(expiry.Collector(cfg.Deadlines))
+			return host.Metrics.Register(expiry.NewCollector(cfg.Deadlines))
 		},
 		Routes: func(s *route.Shared) []route.Route {
 			h.Shared = s

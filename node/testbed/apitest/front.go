@@ -82,7 +82,7 @@ func (f *Front) build(cfg Config) {
 
 	s := route.NewShared(cfg.sharedConfig)
 	f.Shared = s
-	cfg.Operate.Deadlines = func() []expiry.Deadline { return expiry.Of(s.Source.View(), s.Now()) }
+	cfg.Operate.Deadlines = func() []expiry.Deadline { return expiry.Deadlines(s.Source.View(), s.Now()) }
 	f.Verifying = verify.New(s, cfg.Verifying)
 	cfg.Issuing.Verifier = f.Verifying
 	f.Issuing = issuing.New(s, cfg.Issuing)

@@ -105,7 +105,7 @@ func (r *Report) configuration(o Options) *config.Config {
 	}
 
 	for _, d := range cfg.HolidayDeadlines(o.Now) {
-		if d.Due(o.Now) {
+		if d.IsDue(o.Now) {
 			r.holidays(d.Text(o.Now))
 		}
 	}
