@@ -12,8 +12,8 @@ import (
 )
 
 // Stdout and Stderr return the streams for text that people read.
-func Stdout(c *cobra.Command) i18n.Printer { return language(c).To(c.OutOrStdout()) }
-func Stderr(c *cobra.Command) i18n.Printer { return language(c).To(c.ErrOrStderr()) }
+func Stdout(c *cobra.Command) i18n.Printer { return language(c).NewPrinter(c.OutOrStdout()) }
+func Stderr(c *cobra.Command) i18n.Printer { return language(c).NewPrinter(c.ErrOrStderr()) }
 
 // printError prints the error that ended the command line args of c. A translation is followed by
 // its English, which is what logs, pages and other provinces quote.
@@ -23,7 +23,7 @@ func printError(c *cobra.Command, args []string, err error) {
 		return
 	}
 
-	text := languageOf(args).Message(english, append(typed(c, args), i18n.Paths(err)...)...)
+	text := languageOf(args).Message(english, append(typed(c, args), i18n.ErrorPaths(err)...)...)
 	fmt.Fprintln(c.ErrOrStderr(), "hutong:", text)
 	if text != english {
 		fmt.Fprintln(c.ErrOrStderr(), "English:", english)
@@ -54,7 +54,7 @@ func typed(c *cobra.Command, args []string) (values []string) {
 // ServiceLog returns the JSON log of a command that serves until it is stopped.
 func ServiceLog(c *cobra.Command, level slog.Leveler) *slog.Logger {
 	return slog.New(
-		loglimit.New(language(c).Log(slog.NewJSONHandler(c.ErrOrStderr(), &slog.HandlerOptions{Level: level}))),
+		loglimit.New(language(c).LogHandler(slog.NewJSONHandler(c.ErrOrStderr(), &slog.HandlerOptions{Level: level}))),
 	)
 }
 
@@ -64,5 +64,5 @@ func CommandLog(c *cobra.Command, level slog.Level) *slog.Logger {
 }
 
 func textLog(w i18n.Printer, level slog.Level) *slog.Logger {
-	return slog.New(w.Log(slog.NewTextHandler(w.Out, &slog.HandlerOptions{Level: level})))
+	return slog.New(w.LogHandler(slog.NewTextHandler(w.Out, &slog.HandlerOptions{Level: level})))
 }

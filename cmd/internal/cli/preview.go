@@ -65,7 +65,7 @@ func (f *SignFlags) page(c *cobra.Command, print func(i18n.Printer)) error {
 	}
 
 	var text strings.Builder
-	print(w.To(&text))
+	print(w.NewPrinter(&text))
 	return inScreens(c, w, text.String(), height)
 }
 

@@ -90,7 +90,7 @@ func TestFirstListFitsAScreen(t *testing.T) {
 	preview := trusttest.Must(p.List.Preview(now, signing.DefaultDays))
 	for _, language := range []i18n.Language{i18n.EN, i18n.ZH} {
 		var screen strings.Builder
-		PrintPreview(language.To(&screen), preview)
+		PrintPreview(language.NewPrinter(&screen), preview)
 		t.Logf("\n%s", &screen)
 		if lines := strings.Count(screen.String(), "\n"); lines > 30 {
 			t.Errorf("the summary has %d lines", lines)
@@ -99,7 +99,7 @@ func TestFirstListFitsAScreen(t *testing.T) {
 
 	var all strings.Builder
 	preview.Summary = nil
-	PrintPreview(i18n.EN.To(&all), preview)
+	PrintPreview(i18n.EN.NewPrinter(&all), preview)
 	if got := strings.Count(all.String(), "SM3 "); got != 204 || !strings.Contains(all.String(), "第199局") {
 		t.Errorf("the whole preview has %d fingerprints, want 204 with their subjects", got)
 	}
@@ -112,7 +112,7 @@ func TestInScreens(t *testing.T) {
 		c := &cobra.Command{}
 		c.SetContext(t.Context())
 		c.SetIn(strings.NewReader(keys))
-		err := inScreens(c, i18n.EN.To(&out), strings.Repeat("change\n", 10), 6)
+		err := inScreens(c, i18n.EN.NewPrinter(&out), strings.Repeat("change\n", 10), 6)
 		if got := strings.Count(out.String(), "change"); got != want || (err == io.EOF) != (want < 10) {
 			t.Errorf("inScreens(%q) shows %d lines and returns %v, want %d", keys, got, err, want)
 		}

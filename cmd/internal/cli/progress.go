@@ -137,7 +137,7 @@ func (p *Progress) Writer(w io.Writer) io.Writer {
 
 // Log is like CommandLog, for messages that are logged while the display is running.
 func (p *Progress) Log(level slog.Level) *slog.Logger {
-	return textLog(p.out.To(p.Writer(p.out.Out)), level)
+	return textLog(p.out.NewPrinter(p.Writer(p.out.Out)), level)
 }
 
 // A lineWriter passes on only complete lines, because redrawing the bar would erase a partial line.

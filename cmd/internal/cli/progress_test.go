@@ -65,7 +65,7 @@ func TestProgressWithoutTerminal(t *testing.T) {
 func TestProgressBarKeepsOutputIntact(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		var screen strings.Builder
-		progress := &Progress{out: i18n.EN.To(&screen), terminal: true}
+		progress := &Progress{out: i18n.EN.NewPrinter(&screen), terminal: true}
 		out := &lineWriter{progress: progress, out: &screen}
 		report := progress.Items(phrase.New("verifying"))
 

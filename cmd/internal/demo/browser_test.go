@@ -29,7 +29,7 @@ func serving(t *testing.T) (c Console) {
 	browsertest.Require(t)
 	lines, out := io.Pipe()
 	ctx, stop := context.WithCancel(t.Context())
-	o := Options{Binary: tier.HutongBinary(t), Form: JSON, Serve: true, Out: i18n.EN.To(out)}
+	o := Options{Binary: tier.HutongBinary(t), Form: JSON, Serve: true, Out: i18n.EN.NewPrinter(out)}
 	done := make(chan error, 1)
 	go func() {
 		done <- Run(ctx, o)
@@ -81,7 +81,7 @@ func TestFirstMinute(t *testing.T) {
 	counter.Press("English")
 	counter.Wait(`document.documentElement.lang === "en"`)
 	checkLicence(t, counter, c, "demo-licence-en", "Holder … Identifier")
-	phone.Go(newStory(Options{Out: i18n.EN.To(io.Discard)}).inLanguage(c.Phone))
+	phone.Go(newStory(Options{Out: i18n.EN.NewPrinter(io.Discard)}).inLanguage(c.Phone))
 	phone.WaitText("#copy", "Copy the code")
 	phone.Wait(`location.search === "" && document.querySelector("#counter a").search === "?lang=en"`)
 	phone.Audit("demo-phone-english")

@@ -105,7 +105,7 @@ type recording struct {
 
 func record(t *testing.T, gm bool) *recording {
 	var out bytes.Buffer
-	o := Options{Binary: tier.HutongBinary(t), GM: gm, Out: i18n.EN.To(&out)}
+	o := Options{Binary: tier.HutongBinary(t), GM: gm, Out: i18n.EN.NewPrinter(&out)}
 
 	// too long for a socket
 	r := &recording{story: newStory(o), dir: must(os.MkdirTemp(t.TempDir(), strings.Repeat("x", 100)))}

@@ -50,7 +50,7 @@ func TestVerifierIsOfferedOnlyIfItCanBeBuilt(t *testing.T) {
 
 func TestLinesFit80Columns(t *testing.T) {
 	var out bytes.Buffer
-	r := &report{out: i18n.EN.To(&out), form: Table}
+	r := &report{out: i18n.EN.NewPrinter(&out), form: Table}
 	r.add(Line{
 		Step:     phrase.Word(strings.Repeat("证照", 40)),
 		Verdict:  "indeterminate",
@@ -77,7 +77,7 @@ func TestReportIsInOneLanguage(t *testing.T) {
 		i18n.ZH: "步骤 判定 原因 毫秒 ✓ 上海吊销 无效 expired 1.0",
 	} {
 		var out strings.Builder
-		r := &report{out: language.To(&out), form: Table}
+		r := &report{out: language.NewPrinter(&out), form: Table}
 		r.columnHeadings()
 		r.add(Line{
 			Step:     phrase.New("%s revokes", phrase.Word("Shanghai")),
@@ -94,7 +94,7 @@ func TestReportIsInOneLanguage(t *testing.T) {
 
 func TestShortStoryShowsOnlyWrongLines(t *testing.T) {
 	var out strings.Builder
-	r := &report{out: i18n.EN.To(&out)}
+	r := &report{out: i18n.EN.NewPrinter(&out)}
 	r.heading("heading")
 	r.add(Line{Step: phrase.Word("right"), Verdict: "valid", Expected: "valid"})
 	r.add(Line{Step: phrase.Word("wrong"), Verdict: "valid", Expected: "invalid"})
@@ -136,7 +136,7 @@ func TestWrong(t *testing.T) {
 
 func TestReportCountsWhatDiffers(t *testing.T) {
 	var out bytes.Buffer
-	s := &story{report: &report{out: i18n.EN.To(&out), form: JSON}}
+	s := &story{report: &report{out: i18n.EN.NewPrinter(&out), form: JSON}}
 	s.delayed(Line{Step: phrase.Word("a"), Verdict: "valid", Expected: "valid", MS: 10})
 	if err := s.outcome(); err != nil {
 		t.Errorf("outcome after an expected verdict = %v, want nil", err)

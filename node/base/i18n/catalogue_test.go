@@ -31,7 +31,7 @@ func TestChineseHasNoEnglish(t *testing.T) {
 	entries, _ := Entries()
 	for _, e := range entries {
 		if english := englishIn(e.ZH); e.EN != e.ZH && len(english) > 0 {
-			t.Errorf("%s: translate %q, or put a field or a value in “”: %s", e.Place, english, e.ZH)
+			t.Errorf("%s: translate %q, or put a field or a value in “”: %s", e.Location, english, e.ZH)
 		}
 	}
 
@@ -47,11 +47,11 @@ func TestTermsOfTheTrade(t *testing.T) {
 	entries, _ := Entries()
 	for _, e := range entries {
 		if token.MatchString(e.EN) && e.EN != e.ZH && !strings.Contains(e.ZH, "令牌") {
-			t.Errorf("%s: want 令牌 for a token: %s", e.Place, e.ZH)
+			t.Errorf("%s: want 令牌 for a token: %s", e.Location, e.ZH)
 		}
 
 		if strings.Contains(e.ZH, "口令") && !strings.Contains(strings.ToLower(e.EN), "passphrase") {
-			t.Errorf("%s: want 口令 only for a passphrase: %s", e.Place, e.ZH)
+			t.Errorf("%s: want 口令 only for a passphrase: %s", e.Location, e.ZH)
 		}
 	}
 }

@@ -4,9 +4,9 @@
 // format string with its Chinese. For help and ordinary output, a Printer looks up the format first
 // and then inserts the arguments, so data is never rewritten.
 //
-// Errors need another mechanism, because an error is formatted long before its reader's language is
-// known, often on another node, and may be stored in replicated state. Errors therefore stay
-// English until they are shown. Message then matches the finished text against the catalogue's
+// Errors need a different mechanism, because an error is formatted long before its reader's
+// language is known, often on another node, and may be stored in replicated state. Errors therefore
+// stay English until they are shown. Message then matches the finished text against the catalogue's
 // formats, recovers the arguments, and formats them again in Chinese. Text that matches no entry
 // stays English.
 package i18n
@@ -25,13 +25,13 @@ const (
 	EN Language = "en"
 )
 
-// Variable is the environment variable that overrides the locale.
-const Variable = "HUTONG_LANG"
+// LanguageEnvVar is the environment variable that overrides the locale.
+const LanguageEnvVar = "HUTONG_LANG"
 
-// Choose returns the language of an environment: English for an English, C or POSIX locale, and
+// FromEnv returns the language of an environment: English for an English, C or POSIX locale, and
 // Chinese for any other or none.
-func Choose(getenv func(string) string) Language {
-	switch primary(cmp.Or(getenv(Variable), getenv("LC_ALL"), getenv("LC_MESSAGES"), getenv("LANG"))) {
+func FromEnv(getenv func(string) string) Language {
+	switch primarySubtag(cmp.Or(getenv(LanguageEnvVar), getenv("LC_ALL"), getenv("LC_MESSAGES"), getenv("LANG"))) {
 	case "en", "c", "posix":
 		return EN
 	}
@@ -39,15 +39,16 @@ func Choose(getenv func(string) string) Language {
 	return ZH
 }
 
-// Accepted returns Chinese if it comes first in an Accept-Language header, and otherwise English.
-func Accepted(header string) Language {
-	if primary(header) == "zh" {
+// FromAcceptLanguage returns Chinese if it comes first in an Accept-Language header, and otherwise
+// English.
+func FromAcceptLanguage(header string) Language {
+	if primarySubtag(header) == "zh" {
 		return ZH
 	}
 
 	return EN
 }
 
-func primary(locale string) string {
+func primarySubtag(locale string) string {
 	return strings.ToLower(locale[:strings.IndexAny(locale+".", "._-@,; ")])
 }

@@ -30,7 +30,7 @@ func TestChoose(t *testing.T) {
 			values[name] = value
 		}
 
-		if got := Choose(func(name string) string { return values[name] }); got != want {
+		if got := FromEnv(func(name string) string { return values[name] }); got != want {
 			t.Errorf("Choose(%q) = %s, want %s", env, got, want)
 		}
 	}
@@ -57,7 +57,7 @@ func TestTranslate(t *testing.T) {
 		"line x of b is empty":            "line x of b is empty",
 		endless:                           endless,
 	} {
-		if got := x.translate(text, inBeijing); got != want {
+		if got := x.translate(text, toBeijingTime); got != want {
 			t.Errorf("translate(%q) = %q, want %q", text, got, want)
 		}
 	}
@@ -83,7 +83,7 @@ func TestMalformedEntries(t *testing.T) {
 		"en a", "zh 甲", "en a\nzh ", "en a %d\nzh 甲", "en a\nzh %s", "en %s a %d\nzh %d 甲 %s",
 		"en a %s\nzh %[2]s", "en a %w\nzh 甲 %s",
 	} {
-		if entries, faults := parse("f", text); len(entries) > 0 || len(faults) == 0 {
+		if entries, faults := parseFile("f", text); len(entries) > 0 || len(faults) == 0 {
 			t.Errorf("parse(%q) = %v, %v, want only faults", text, entries, faults)
 		}
 	}
@@ -101,7 +101,7 @@ func TestCatalogue(t *testing.T) {
 		text := f.literals[0]
 		values := []string{}
 		for n, v := range f.verbs {
-			value := fmt.Sprint(7100 + v.argument)
+			value := fmt.Sprint(7100 + v.argNumber)
 			if v.letter == 'q' {
 				value = `"` + value + `"`
 			}
@@ -111,13 +111,13 @@ func TestCatalogue(t *testing.T) {
 		}
 
 		got := ZH.Message(text)
-		if got == text && e.EN != e.ZH && letters(text) > 0 {
-			t.Errorf("%s: %q stays English", e.Place, text)
+		if got == text && e.EN != e.ZH && countLetters(text) > 0 {
+			t.Errorf("%s: %q stays English", e.Location, text)
 		}
 
 		for _, value := range values {
 			if !strings.Contains(got, value) {
-				t.Errorf("%s: Message(%q) = %q, which lacks %s", e.Place, text, got, value)
+				t.Errorf("%s: Message(%q) = %q, which lacks %s", e.Location, text, got, value)
 			}
 		}
 	}
@@ -133,7 +133,7 @@ func TestLog(t *testing.T) {
 			0,
 		)
 		r.Add("error", errors.New("the disk is slow"))
-		err := slog.New(language.Log(slog.NewTextHandler(&out, nil))).With("node", "a").Handler().Handle(t.Context(), r)
+		err := slog.New(language.LogHandler(slog.NewTextHandler(&out, nil))).With("node", "a").Handler().Handle(t.Context(), r)
 		want := `time=2027-02-06T03:00:00.000+08:00 level=ERROR msg="the node stops" node=a` + zh +
 			` error="the disk is slow" utc=2027-02-05T19:00:00.000Z` + "\n"
 		if err != nil || out.String() != want {

@@ -12,15 +12,15 @@ import (
 	"github.com/hutong-project/hutong/trust/phrase"
 )
 
-// A Printer writes for a person. It is no io.Writer, so that nothing is printed around the
-// catalogue by accident.
+// A Printer writes human-readable output. It is deliberately not an io.Writer, so that no output
+// bypasses the catalogue by accident.
 type Printer struct {
 	Language
 	Out io.Writer
 }
 
-// To returns a Printer in language l.
-func (l Language) To(out io.Writer) Printer { return Printer{l, out} }
+// NewPrinter returns a Printer in language l.
+func (l Language) NewPrinter(out io.Writer) Printer { return Printer{l, out} }
 
 // Printf writes the result of Sprintf in one write, and ignores a failure.
 func (p Printer) Printf(format string, args ...any) {
@@ -32,26 +32,26 @@ func (p Printer) Printf(format string, args ...any) {
 //
 // An argument is data and is printed as fmt prints it, with these exceptions: a phrase.Text is
 // translated in the same way; an error goes through Explain, a phrase.Message through Message; an
-// api.Sentence gives its text in l; a trust.Time goes through Time. In English, "%d peers"
-// becomes "1 peer": see singulars.
+// api.Sentence gives its text in l; a trust.Time goes through Time. In English, "%d peers" becomes
+// "1 peer": see singularize.
 func (l Language) Sprintf(format string, args ...any) string {
 	if false {
 		_ = fmt.Sprintf(format, args...) // makes go vet check the callers
 	}
 
-	shown := make([]any, len(args))
+	localizedArgs := make([]any, len(args))
 	for i, arg := range args {
-		shown[i] = l.argument(arg)
+		localizedArgs[i] = l.localizeArg(arg)
 	}
 
 	if l == ZH {
-		return fmt.Sprintf(chineseFormat(translations(), format), shown...)
+		return fmt.Sprintf(chineseFormat(translations(), format), localizedArgs...)
 	}
 
-	return fmt.Sprintf(singulars(format, args), shown...)
+	return fmt.Sprintf(singularize(format, args), localizedArgs...)
 }
 
-func (l Language) argument(arg any) any {
+func (l Language) localizeArg(arg any) any {
 	switch arg := arg.(type) {
 	case phrase.Text:
 		return l.Sprintf(arg.Format, arg.Args...)
@@ -73,7 +73,7 @@ func Sentence(format string, args ...any) api.Sentence {
 	return api.Sentence{ZH: ZH.Sprintf(format, args...), EN: EN.Sprintf(format, args...)}
 }
 
-// Printable replaces the characters that could steer a terminal or reorder a line.
+// Printable replaces the characters that could control a terminal or reorder a line.
 func Printable(s string) string {
 	return strings.Map(func(r rune) rune {
 		if !unicode.IsGraphic(r) {
@@ -100,19 +100,19 @@ func (l Language) Pick(zh, en string) string {
 
 // chineseFormat returns the Chinese of an English format. Its verbs are those of the English, each
 // with the number of its argument.
-func chineseFormat(chinese map[string]string, english string) string {
+func chineseFormat(chineseByKey map[string]string, english string) string {
 	var out strings.Builder
-	verbs := parseFormat(english).verbs // numbered through all lines, whereas an entry counts from its own start
+	verbs := parseFormat(english).verbs // These verbs are numbered across all lines, whereas an entry counts from its own start.
 	for line := range strings.Lines(english) {
-		core := strings.TrimSpace(line)
-		en, zh, ok := Entry{EN: core, ZH: chinese[Key(core)]}.formats()
+		trimmedLine := strings.TrimSpace(line)
+		en, zh, ok := Entry{EN: trimmedLine, ZH: chineseByKey[Key(trimmedLine)]}.parseFormats()
 		if !ok {
 			zh = en
 		}
 
-		numbered := map[int]string{}
+		indexedVerbs := map[int]string{}
 		for n, v := range en.verbs {
-			numbered[v.argument] = "%" + v.flags + "[" + strconv.Itoa(verbs[n].argument) + "]" + string(v.letter)
+			indexedVerbs[v.argNumber] = "%" + v.flags + "[" + strconv.Itoa(verbs[n].argNumber) + "]" + string(v.letter)
 		}
 
 		verbs = verbs[len(en.verbs):]
@@ -120,11 +120,11 @@ func chineseFormat(chinese map[string]string, english string) string {
 		for n, literal := range zh.literals {
 			text += strings.ReplaceAll(literal, "%", "%%")
 			if n < len(zh.verbs) {
-				text += numbered[zh.verbs[n].argument]
+				text += indexedVerbs[zh.verbs[n].argNumber]
 			}
 		}
 
-		out.WriteString(strings.Replace(line, core, text, 1))
+		out.WriteString(strings.Replace(line, trimmedLine, text, 1))
 	}
 
 	return out.String()

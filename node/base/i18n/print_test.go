@@ -37,7 +37,7 @@ func TestOnlyTextsAndErrorsAreTranslated(t *testing.T) {
 		EN: "no leader 2026-01-01T00:00:00Z | wrote no leader | permission denied | permission denied\n",
 	} {
 		var out strings.Builder
-		language.To(&out).Printf(
+		language.NewPrinter(&out).Printf(
 			"%s | %s | %v | %s\n",
 			"no leader 2026-01-01T00:00:00Z",
 			phrase.New("wrote %s", "no leader"),
@@ -73,7 +73,7 @@ func TestNamesStayUnchanged(t *testing.T) {
 			{ZH.Explain(fmt.Errorf("%s: %w", name, errors.New("is a directory")), name), name + "：是目录"},
 		} {
 			if c.got != c.want {
-				t.Errorf("%s: got %q, want %q", e.Place, c.got, c.want)
+				t.Errorf("%s: got %q, want %q", e.Location, c.got, c.want)
 			}
 		}
 	}

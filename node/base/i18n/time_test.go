@@ -35,7 +35,7 @@ func TestChineseHasBeijingTime(t *testing.T) {
 		"typed":        {ZH.Message("wrote "+utc, utc), "已写入 " + utc},
 		"quoted":       {ZH.Message(`wrote "` + utc + `"`), `已写入 "` + utc},
 		"example":      {ZH.Explain(malformed), "如 2026-11-22T08:00:00Z"},
-		"log":          {forLog("revoked since " + utc), "始于 " + utc},
+		"log":          {translateForLog("revoked since " + utc), "始于 " + utc},
 		"English":      {EN.Explain(final), "revoked since " + utc},
 	} {
 		if !strings.Contains(c.got, c.want) {

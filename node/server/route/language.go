@@ -9,7 +9,7 @@ import (
 // Translate puts texts into the language of the request's Accept-Language. The response must own them.
 func Translate(w http.ResponseWriter, r *http.Request, texts ...*string) {
 	w.Header().Set("Vary", "Accept-Language")
-	language := i18n.Accepted(r.Header.Get("Accept-Language"))
+	language := i18n.FromAcceptLanguage(r.Header.Get("Accept-Language"))
 	for _, text := range texts {
 		*text = language.Message(*text)
 	}

@@ -15,7 +15,7 @@ import (
 
 func TestStatusFitsTheScreen(t *testing.T) {
 	var b bytes.Buffer
-	printNode(i18n.EN.To(&b), nodeStatus{
+	printNode(i18n.EN.NewPrinter(&b), nodeStatus{
 		Address: "http://127.0.0.1:8101",
 		State: &api.NodeState{
 			Node:      "150000-1",

@@ -89,7 +89,7 @@ func verifyBatch(c *cobra.Command, file string, flags *verifyFlags) (err error) 
 		if cli.WantsJSON(c) {
 			_, err = fmt.Fprintf(out, "%s\n", scan.Bytes())
 		} else if aborted == nil {
-			err = printLine(cli.Stdout(c).To(out), &response)
+			err = printLine(cli.Stdout(c).NewPrinter(out), &response)
 		}
 
 		if err != nil {

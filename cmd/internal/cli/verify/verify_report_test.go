@@ -54,7 +54,7 @@ func TestVerdictFitsTheScreen(t *testing.T) {
 		},
 	}
 	var b bytes.Buffer
-	printVerdict(i18n.EN.To(&b), v)
+	printVerdict(i18n.EN.NewPrinter(&b), v)
 	clitest.CheckWidth(t, b.String())
 	for _, want := range []string{"INDETERMINATE\n", "file-status-not-stated", "presentation code", "position"} {
 		if !strings.Contains(b.String(), want) {
@@ -91,7 +91,7 @@ func TestResultsInChinese(t *testing.T) {
 		reason.Advice.ZH = "建议"
 		reason.Advice.EN = "advice"
 		var b strings.Builder
-		printVerdict(i18n.ZH.To(&b), &verdict.Verdict{Result: result, Reasons: []verdict.Reason{reason}})
+		printVerdict(i18n.ZH.NewPrinter(&b), &verdict.Verdict{Result: result, Reasons: []verdict.Reason{reason}})
 		if start := want[0] + "\n  file-status-not-stated：原因\n    → 建议\n"; !strings.HasPrefix(b.String(), start) {
 			t.Errorf("the verdict %s is\n%s\nwant it to start with\n%s", result, &b, start)
 		}
