@@ -1,4 +1,4 @@
-// Package loglimit is a slog.Handler that keeps a persistent fault, such as an unreachable peer,
+// Package loglimit is a slog.Handler that keeps a persistent problem, such as an unreachable peer,
 // from flooding the log.
 //
 // The first occurrence of a warning or error is logged at once. Repeats are then dropped for a
@@ -23,31 +23,31 @@ const (
 	minPause = time.Minute      // initial suppression period
 	maxPause = 16 * time.Minute // the period doubles up to this limit
 
-	maxKept = 4096 // limit of tracked warnings; reaching it resets all of them
+	maxTrackedWarnings = 4096 // reaching this limit resets all tracked warnings
 )
 
 // Handler is a slog.Handler that suppresses repeated warnings and errors.
 type Handler struct {
-	next  slog.Handler
-	about string // key of the attributes from WithAttrs
-	seen  *seen
+	next      slog.Handler
+	keyPrefix string // built from the attributes passed to WithAttrs
+	tracker   *repeatTracker
 }
 
-type seen struct {
+type repeatTracker struct {
 	sync.Mutex
 	warnings map[string]*warning
 }
 
 type warning struct {
-	from    time.Time // when it was last logged
-	pause   time.Duration
-	pauses  backoff.ExponentialBackOff // the next values of pause
-	omitted int
+	lastLoggedAt time.Time
+	pause        time.Duration
+	pauseBackoff backoff.ExponentialBackOff // yields the next values of pause
+	omittedCount int
 }
 
 // New returns a Handler that forwards to next.
 func New(next slog.Handler) *Handler {
-	return &Handler{next: next, seen: &seen{warnings: map[string]*warning{}}}
+	return &Handler{next: next, tracker: &repeatTracker{warnings: map[string]*warning{}}}
 }
 
 // Enabled implements slog.Handler.
@@ -57,17 +57,17 @@ func (h *Handler) Enabled(ctx context.Context, level slog.Level) bool {
 
 // WithAttrs implements slog.Handler.
 func (h *Handler) WithAttrs(attrs []slog.Attr) slog.Handler {
-	about := h.about
+	keyPrefix := h.keyPrefix
 	for _, a := range attrs {
-		about += keyOf(a)
+		keyPrefix += attrKey(a)
 	}
 
-	return &Handler{next: h.next.WithAttrs(attrs), about: about, seen: h.seen}
+	return &Handler{next: h.next.WithAttrs(attrs), keyPrefix: keyPrefix, tracker: h.tracker}
 }
 
 // WithGroup implements slog.Handler.
 func (h *Handler) WithGroup(name string) slog.Handler {
-	return &Handler{next: h.next.WithGroup(name), about: h.about, seen: h.seen}
+	return &Handler{next: h.next.WithGroup(name), keyPrefix: h.keyPrefix, tracker: h.tracker}
 }
 
 // Handle implements slog.Handler.
@@ -76,29 +76,29 @@ func (h *Handler) Handle(ctx context.Context, r slog.Record) error {
 		return h.next.Handle(ctx, r)
 	}
 
-	var about strings.Builder
-	about.WriteString(h.about + r.Message)
+	var key strings.Builder
+	key.WriteString(h.keyPrefix + r.Message)
 	r.Attrs(func(a slog.Attr) bool {
-		about.WriteString(keyOf(a))
+		key.WriteString(attrKey(a))
 		return true
 	})
 
-	emit, omitted := h.seen.allow(about.String(), r.Time)
+	emit, omittedCount := h.tracker.allow(key.String(), r.Time)
 	if !emit {
 		return nil
 	}
 
-	if omitted > 0 {
+	if omittedCount > 0 {
 		r = r.Clone()
-		r.AddAttrs(slog.Int("omitted", omitted))
+		r.AddAttrs(slog.Int("omitted", omittedCount))
 	}
 
 	return h.next.Handle(ctx, r)
 }
 
-// keyOf returns an attribute's part of a warning's key. It ignores errors, numbers and times, which
-// vary between repeats.
-func keyOf(a slog.Attr) string {
+// attrKey returns an attribute's part of a warning's key. It ignores errors, numbers and times,
+// which vary between repeats.
+func attrKey(a slog.Attr) string {
 	v := a.Value.Resolve()
 	switch v.Kind() {
 	case slog.KindString:
@@ -120,33 +120,33 @@ func keyOf(a slog.Attr) string {
 }
 
 // allow reports whether to log a warning at now, and how many repeats were omitted before it.
-func (s *seen) allow(about string, now time.Time) (emit bool, omitted int) {
-	s.Lock()
-	defer s.Unlock()
+func (t *repeatTracker) allow(key string, now time.Time) (emit bool, omittedCount int) {
+	t.Lock()
+	defer t.Unlock()
 
-	w := s.warnings[about]
+	w := t.warnings[key]
 	switch {
 	case w == nil:
-		if len(s.warnings) >= maxKept {
-			clear(s.warnings)
+		if len(t.warnings) >= maxTrackedWarnings {
+			clear(t.warnings)
 		}
 
 		w = &warning{
-			pauses: backoff.ExponentialBackOff{InitialInterval: minPause, MaxInterval: maxPause, Multiplier: 2},
+			pauseBackoff: backoff.ExponentialBackOff{InitialInterval: minPause, MaxInterval: maxPause, Multiplier: 2},
 		}
-		s.warnings[about] = w
-	case now.Sub(w.from) < w.pause && !now.Before(w.from):
-		w.omitted++
+		t.warnings[key] = w
+	case now.Sub(w.lastLoggedAt) < w.pause && !now.Before(w.lastLoggedAt):
+		w.omittedCount++
 		return false, 0
 	}
 
-	omitted = w.omitted
-	if omitted == 0 { // the condition is new, or had cleared
-		w.pauses.Reset()
+	omittedCount = w.omittedCount
+	if omittedCount == 0 { // the condition is new, or had cleared
+		w.pauseBackoff.Reset()
 	}
 
-	w.from = now
-	w.pause = w.pauses.NextBackOff()
-	w.omitted = 0
-	return true, omitted
+	w.lastLoggedAt = now
+	w.pause = w.pauseBackoff.NextBackOff()
+	w.omittedCount = 0
+	return true, omittedCount
 }

@@ -60,11 +60,11 @@ func TestHandler(t *testing.T) {
 		}
 	}
 
-	for i := range 2 * maxKept {
+	for i := range 2 * maxTrackedWarnings {
 		log(slog.LevelWarn, time.Hour, "no answer", "peer", fmt.Sprint(i))
 	}
 
-	if n := len(h.(*Handler).seen.warnings); n > maxKept {
-		t.Errorf("%d warnings are kept, want at most %d", n, maxKept)
+	if n := len(h.(*Handler).tracker.warnings); n > maxTrackedWarnings {
+		t.Errorf("%d warnings are kept, want at most %d", n, maxTrackedWarnings)
 	}
 }
