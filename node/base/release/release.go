@@ -3,8 +3,9 @@
 //
 // A release has a file of SM3 checksums, SM3SUMS, in the format of `openssl dgst -sm3 -r`, and an
 // SM2 signature over that file. Verify checks the signature and then requires a matching checksum
-// for every other file in the directory, so that an added file is noticed like a changed one. The
-// caller supplies the public key, and must have obtained it by another route than the files.
+// for every other file in the directory, so that an added file is detected just as a changed file
+// is. The caller supplies the public key, and must have obtained it through a different channel
+// from the files.
 package release
 
 import (
@@ -22,10 +23,10 @@ import (
 	"github.com/hutong-project/hutong/trust/crypto/sm3"
 )
 
-// Only the linker changes these (deploy/release/build.sh).
+// These variables are changed only by the linker (deploy/release/build.sh).
 var (
-	// Version is the release that this source is, or will become, in the form of Semantic
-	// Versioning 2.0.0.
+	// Version is the release that this source code belongs to or is leading up to, in Semantic
+	// Versioning 2.0.0 format.
 	Version = "1.0.0-rc.2"
 	// Commit is empty unless the program was built for a release.
 	Commit string
@@ -37,10 +38,10 @@ const (
 	maxSumsBytes  = 64 << 10
 )
 
-// sumLine matches a line of `openssl dgst -sm3 -r`.
-var sumLine = regexp.MustCompile(`^([0-9a-f]{64}) \*(\w[\w.~+-]*)\n$`)
+// sumLinePattern matches a line of `openssl dgst -sm3 -r`.
+var sumLinePattern = regexp.MustCompile(`^([0-9a-f]{64}) \*(\w[\w.~+-]*)\n$`)
 
-// ParseKey reads an SM2 public key in PEM.
+// ParseKey parses a PEM-encoded SM2 public key.
 func ParseKey(data []byte) (*sm2sig.PublicKey, error) {
 	block, _ := pem.Decode(data)
 	if block == nil || block.Type != "PUBLIC KEY" {
@@ -60,7 +61,7 @@ func Verify(dir fs.FS, key *sm2sig.PublicKey) (names []string, err error) {
 	}
 
 	for _, e := range entries {
-		if !e.Type().IsRegular() { // before any is opened, because a pipe would block
+		if !e.Type().IsRegular() { // Check this before opening any file, because opening a pipe would block.
 			return nil, trust.Refuse(
 				trust.Malformed,
 				"%q is not a plain file; keep the release in a directory of its own",
@@ -73,7 +74,7 @@ func Verify(dir fs.FS, key *sm2sig.PublicKey) (names []string, err error) {
 		}
 	}
 
-	sums, err := signedSums(dir, key)
+	sums, err := readSignedSums(dir, key)
 	if err != nil {
 		return nil, err
 	}
@@ -88,7 +89,7 @@ func Verify(dir fs.FS, key *sm2sig.PublicKey) (names []string, err error) {
 			return nil, trust.Refuse(trust.DigestMismatch, "%q is not part of the release; remove it", name)
 		}
 
-		got, err := digest(dir, name)
+		got, err := hashFile(dir, name)
 		if err != nil {
 			return nil, err
 		}
@@ -101,17 +102,17 @@ func Verify(dir fs.FS, key *sm2sig.PublicKey) (names []string, err error) {
 	return names, nil
 }
 
-// Identify returns the name under which key signed content in the checksums in dir. Its errors are
-// like those of Verify.
+// Identify returns the file name under which content is listed in the checksums in dir, which must
+// be signed by key. It returns the same kinds of error as Verify.
 func Identify(dir fs.FS, key *sm2sig.PublicKey, content []byte) (string, error) {
-	sums, err := signedSums(dir, key)
+	sums, err := readSignedSums(dir, key)
 	if err != nil {
 		return "", err
 	}
 
 	sum := sm3.Sum(content)
-	for name, listed := range sums {
-		if listed == hex.EncodeToString(sum[:]) {
+	for name, listedSum := range sums {
+		if listedSum == hex.EncodeToString(sum[:]) {
 			return name, nil
 		}
 	}
@@ -119,13 +120,13 @@ func Identify(dir fs.FS, key *sm2sig.PublicKey, content []byte) (string, error) 
 	return "", trust.Refuse(trust.DigestMismatch, "the program is not part of the release")
 }
 
-func signedSums(dir fs.FS, key *sm2sig.PublicKey) (map[string]string, error) {
-	sums, err := readSmall(dir, sumsFile)
+func readSignedSums(dir fs.FS, key *sm2sig.PublicKey) (map[string]string, error) {
+	sums, err := readSmallFile(dir, sumsFile)
 	if err != nil {
 		return nil, err
 	}
 
-	signature, err := readSmall(dir, signatureFile)
+	signature, err := readSmallFile(dir, signatureFile)
 	if err != nil {
 		return nil, err
 	}
@@ -144,7 +145,7 @@ func signedSums(dir fs.FS, key *sm2sig.PublicKey) (map[string]string, error) {
 func parseSums(text string) (map[string]string, error) {
 	sums := map[string]string{}
 	for line := range strings.Lines(text) {
-		m := sumLine.FindStringSubmatch(line)
+		m := sumLinePattern.FindStringSubmatch(line)
 		if m == nil || sums[m[2]] != "" {
 			return nil, trust.Refuse(trust.Malformed, "line %d of the checksums is malformed or repeats a name",
 				len(sums)+1)
@@ -156,7 +157,7 @@ func parseSums(text string) (map[string]string, error) {
 	return sums, nil
 }
 
-func readSmall(dir fs.FS, name string) ([]byte, error) {
+func readSmallFile(dir fs.FS, name string) ([]byte, error) {
 	f, err := dir.Open(name)
 	if err != nil {
 		return nil, err
@@ -171,7 +172,7 @@ func readSmall(dir fs.FS, name string) ([]byte, error) {
 	return data, err
 }
 
-func digest(dir fs.FS, name string) (string, error) {
+func hashFile(dir fs.FS, name string) (string, error) {
 	f, err := dir.Open(name)
 	if err != nil {
 		return "", err
