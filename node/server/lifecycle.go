@@ -44,7 +44,7 @@ func (s *Server) Run(ctx context.Context) error {
 
 	watching := make(chan struct{})
 	go func() {
-		s.service.Serving(watch, s.alive)
+		s.service.NotifyServing(watch, s.alive)
 		close(watching)
 	}()
 
@@ -63,7 +63,7 @@ func (s *Server) Run(ctx context.Context) error {
 
 	unwatch()
 	notice := time.Duration(s.Config.API.Drain)
-	s.service.Stopping(notice + stopWithin)
+	s.service.NotifyStopping(notice + stopWithin)
 	if failure != nil {
 		notice = 0
 	} else if notice > 0 {
@@ -136,7 +136,7 @@ func Serve(ctx context.Context, log *slog.Logger, changes <-chan *config.Config,
 		return err
 	}
 
-	opened := service.Starting()
+	opened := service.NotifyStarting()
 	s, err := open()
 	opened()
 	if err != nil {

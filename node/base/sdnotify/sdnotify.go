@@ -22,11 +22,11 @@ import (
 )
 
 const (
-	writeTimeout  = time.Second      // a manager that does not read must not block the node
-	retryInterval = time.Second      // pause between checks until the first one passes
-	startStep     = 10 * time.Second // how often the start timeout is extended
-	startExtra    = 30 * time.Second // length of each extension; exceeds startStep, so one may be late
-	startLimit    = 30 * time.Minute // after this the manager's own timeout applies
+	writeTimeout        = time.Second      // a manager that does not read must not block the node
+	retryInterval       = time.Second      // pause between checks until the first one passes
+	startExtendInterval = 10 * time.Second // how often the start timeout is extended
+	startExtension      = 30 * time.Second // longer than the interval, so an extension may arrive late
+	maxStartDuration    = 30 * time.Minute // after this the manager's own timeout applies
 )
 
 // errBlocked is returned when the service manager's socket stays full.
@@ -35,9 +35,9 @@ var errBlocked = errors.New("the service manager is not reading its socket")
 // A Service sends notifications to the service manager. A nil Service does nothing. It is safe for
 // concurrent use.
 type Service struct {
-	watchdog time.Duration // the manager's watchdog timeout; 0 if disabled
-	sending  chan struct{} // holds a token while a datagram is being sent
-	log      *slog.Logger
+	watchdogTimeout time.Duration // 0 if the manager's watchdog is disabled
+	sendSemaphore   chan struct{} // holds a token while a datagram is being sent
+	log             *slog.Logger
 }
 
 // Connect reads NOTIFY_SOCKET, WATCHDOG_USEC and WATCHDOG_PID from the environment, and checks that
@@ -48,12 +48,12 @@ func Connect(log *slog.Logger) (*Service, error) {
 		return nil, nil
 	}
 
-	watchdog, err := daemon.SdWatchdogEnabled(false)
+	watchdogTimeout, err := daemon.SdWatchdogEnabled(false)
 	if err != nil {
 		return nil, fmt.Errorf("reading the service manager's watchdog settings: %w", err)
 	}
 
-	s := &Service{watchdog: max(watchdog, 0), sending: make(chan struct{}, 1), log: log}
+	s := &Service{watchdogTimeout: max(watchdogTimeout, 0), sendSemaphore: make(chan struct{}, 1), log: log}
 	if err := s.notify("STATUS=starting"); err != nil && !errors.Is(err, errBlocked) {
 		return nil, fmt.Errorf("connecting to the service manager at NOTIFY_SOCKET: %w", err)
 	}
@@ -61,23 +61,23 @@ func Connect(log *slog.Logger) (*Service, error) {
 	return s, nil
 }
 
-// Starting extends the start timeout until opened is called, for at most 30 minutes. A large
-// registry opens slowly.
-func (s *Service) Starting() (opened func()) {
+// NotifyStarting keeps extending the start timeout until stop is called, for at most 30 minutes,
+// because a large registry is slow to open.
+func (s *Service) NotifyStarting() (stop func()) {
 	if s == nil {
 		return func() {}
 	}
 
-	return s.starting(startStep, startExtra, startLimit)
+	return s.extendStartTimeout(startExtendInterval, startExtension, maxStartDuration)
 }
 
-func (s *Service) starting(step, extra, most time.Duration) (opened func()) {
-	ctx, cancel := context.WithTimeout(context.Background(), most)
-	var done sync.WaitGroup
-	done.Go(func() {
+func (s *Service) extendStartTimeout(interval, extension, maxDuration time.Duration) (stop func()) {
+	ctx, cancel := context.WithTimeout(context.Background(), maxDuration)
+	var wg sync.WaitGroup
+	wg.Go(func() {
 		for {
-			s.send("STATUS=opening the registry", extend(extra))
-			if delay.Sleep(ctx, step) != nil {
+			s.send("STATUS=opening the registry", extendTimeoutMessage(extension))
+			if delay.Sleep(ctx, interval) != nil {
 				return
 			}
 		}
@@ -85,47 +85,47 @@ func (s *Service) starting(step, extra, most time.Duration) (opened func()) {
 
 	return func() {
 		cancel()
-		done.Wait()
+		wg.Wait()
 	}
 }
 
-// Serving calls alive until it succeeds and sends READY=1. Without a watchdog it then returns.
-// Otherwise it checks three times per watchdog timeout until ctx ends, and sends WATCHDOG=1 after
-// each success. A check that ignores its context delays the next one.
-func (s *Service) Serving(ctx context.Context, alive func(context.Context) error) {
+// NotifyServing calls checkAlive until it succeeds, and then sends READY=1. Without a watchdog it
+// then returns. Otherwise it checks three times per watchdog timeout until ctx is done, and sends
+// WATCHDOG=1 after each success. A check that ignores its context delays the next check.
+func (s *Service) NotifyServing(ctx context.Context, checkAlive func(context.Context) error) {
 	if s == nil {
 		return
 	}
 
-	every := retryInterval
-	if s.watchdog > 0 {
-		every = min(every, s.watchdog/3)
+	interval := retryInterval
+	if s.watchdogTimeout > 0 {
+		interval = min(interval, s.watchdogTimeout/3)
 	}
 
-	for !s.check(ctx, max(every, retryInterval), alive) {
-		if delay.Sleep(ctx, every) != nil {
+	for !s.isAlive(ctx, max(interval, retryInterval), checkAlive) {
+		if delay.Sleep(ctx, interval) != nil {
 			return
 		}
 	}
 
 	s.send(daemon.SdNotifyReady, "STATUS=serving", daemon.SdNotifyWatchdog)
-	if s.watchdog == 0 {
+	if s.watchdogTimeout == 0 {
 		return
 	}
 
-	every = s.watchdog / 3
-	for delay.Sleep(ctx, every) == nil {
-		if s.check(ctx, every, alive) {
+	interval = s.watchdogTimeout / 3
+	for delay.Sleep(ctx, interval) == nil {
+		if s.isAlive(ctx, interval, checkAlive) {
 			s.send(daemon.SdNotifyWatchdog)
 		}
 	}
 }
 
-func (s *Service) check(ctx context.Context, within time.Duration, alive func(context.Context) error) bool {
-	bounded, cancel := context.WithTimeout(ctx, within)
+func (s *Service) isAlive(ctx context.Context, timeout time.Duration, checkAlive func(context.Context) error) bool {
+	checkCtx, cancel := context.WithTimeout(ctx, timeout)
 	defer cancel()
 
-	err := alive(bounded)
+	err := checkAlive(checkCtx)
 	if err != nil && ctx.Err() == nil {
 		s.log.Warn("the liveness check failed; the service manager is not notified", "error", err)
 	}
@@ -133,15 +133,15 @@ func (s *Service) check(ctx context.Context, within time.Duration, alive func(co
 	return err == nil && ctx.Err() == nil
 }
 
-// Stopping reports that the node is shutting down and will finish within the given time.
-func (s *Service) Stopping(within time.Duration) {
+// NotifyStopping reports that the node is shutting down and will finish within the given time.
+func (s *Service) NotifyStopping(timeout time.Duration) {
 	if s != nil {
-		s.send(daemon.SdNotifyStopping, "STATUS=stopping", extend(within), daemon.SdNotifyWatchdog)
+		s.send(daemon.SdNotifyStopping, "STATUS=stopping", extendTimeoutMessage(timeout), daemon.SdNotifyWatchdog)
 	}
 }
 
-func extend(by time.Duration) string {
-	return fmt.Sprintf("EXTEND_TIMEOUT_USEC=%d", by.Microseconds())
+func extendTimeoutMessage(extension time.Duration) string {
+	return fmt.Sprintf("EXTEND_TIMEOUT_USEC=%d", extension.Microseconds())
 }
 
 // send sends one datagram. A failure is only logged.
@@ -156,7 +156,7 @@ func (s *Service) send(lines ...string) {
 func (s *Service) notify(state string) error {
 	timeout := time.After(writeTimeout)
 	select {
-	case s.sending <- struct{}{}:
+	case s.sendSemaphore <- struct{}{}:
 	case <-timeout:
 		return errBlocked
 	}
@@ -164,7 +164,7 @@ func (s *Service) notify(state string) error {
 	result := make(chan error, 1)
 	go func() {
 		_, err := daemon.SdNotify(false, state)
-		<-s.sending
+		<-s.sendSemaphore
 		result <- err
 	}()
 

@@ -96,12 +96,12 @@ func (m *manager) want(text string) {
 	}
 }
 
-// serve runs Serving until the test ends or stop is called.
+// serve runs NotifyServing until the test ends or stop is called.
 func serve(t *testing.T, s *Service, alive func(context.Context) error) (stop func()) {
 	ctx, cancel := context.WithCancel(t.Context())
 	done := make(chan struct{})
 	go func() {
-		s.Serving(ctx, alive)
+		s.NotifyServing(ctx, alive)
 		close(done)
 	}()
 
@@ -133,7 +133,7 @@ func TestLife(t *testing.T) {
 			m.env["WATCHDOG_USEC"] = "60000"
 			m.env["WATCHDOG_PID"] = fmt.Sprint(os.Getpid())
 			s := m.connect()
-			opened := s.Starting()
+			opened := s.NotifyStarting()
 			m.want("STATUS=opening the registry\nEXTEND_TIMEOUT_USEC=30000000")
 			opened()
 			stop := serve(t, s, well)
@@ -144,7 +144,7 @@ func TestLife(t *testing.T) {
 			for m.next(time.Millisecond) != "" { // what was sent before stop
 			}
 
-			s.Stopping(20 * time.Second)
+			s.NotifyStopping(20 * time.Second)
 			m.want("STOPPING=1\nSTATUS=stopping\nEXTEND_TIMEOUT_USEC=20000000\nWATCHDOG=1")
 		})
 	}
@@ -232,7 +232,7 @@ func TestStartingAsksAgainUpToItsLimit(t *testing.T) {
 	m := inFolder(t)
 	s := m.connect()
 	synctest.Test(t, func(*testing.T) {
-		defer s.starting(time.Second, time.Minute, 2500*time.Millisecond)()
+		defer s.extendStartTimeout(time.Second, time.Minute, 2500*time.Millisecond)()
 		time.Sleep(5 * time.Second)
 	})
 
@@ -256,7 +256,7 @@ func TestUnwatched(t *testing.T) {
 				m.env[k] = v
 			}
 
-			m.connect().Serving(t.Context(), well) // returns by itself
+			m.connect().NotifyServing(t.Context(), well) // returns by itself
 			m.want("READY=1\nSTATUS=serving\nWATCHDOG=1")
 			if got := m.next(time.Millisecond); got != "" {
 				t.Errorf("then the manager heard %q, want nothing", got)
@@ -271,13 +271,13 @@ func TestNobodyListens(t *testing.T) {
 		t.Fatalf("Connect(no NOTIFY_SOCKET) = %v, %v, want nil, nil", s, err)
 	}
 
-	s.Starting()()
-	s.Serving(t.Context(), func(context.Context) error {
+	s.NotifyStarting()()
+	s.NotifyServing(t.Context(), func(context.Context) error {
 		t.Error("a check nobody asked for")
 		return nil
 	})
 
-	s.Stopping(time.Second)
+	s.NotifyStopping(time.Second)
 }
 
 func TestConnectRefuses(t *testing.T) {
@@ -305,8 +305,8 @@ func TestDeafManager(t *testing.T) {
 	m := inFolder(t)
 	s := m.connect()
 	m.conn.Close()
-	s.Serving(t.Context(), well)
-	s.Stopping(time.Second)
+	s.NotifyServing(t.Context(), well)
+	s.NotifyStopping(time.Second)
 }
 
 func TestFullSocketDoesNotBlock(t *testing.T) {

@@ -205,7 +205,7 @@ func serveKeyServer(ctx context.Context, s *keyserver.Server, socket string, log
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
 
-	group.Go(func() { manager.Serving(ctx, func(context.Context) error { return self.Ping() }) })
+	group.Go(func() { manager.NotifyServing(ctx, func(context.Context) error { return self.Ping() }) })
 	return s.Serve(ctx, l)
 }
 
