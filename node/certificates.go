@@ -28,17 +28,17 @@ func openClusterCertificate(
 	protector keyfile.Protector,
 	log *slog.Logger,
 ) (cert clusterCertificate, err error) {
-	cert.localProvince = cfg.Code()
+	cert.localProvince = cfg.ProvinceCode()
 	if tlcpConfig := cfg.Cluster.TLCP; tlcpConfig != nil {
 		cert.tlcp, err = tlcpnodes.OpenCluster(server.Pair(cfg, tlcpConfig, protector, log), cert.localProvince, cfg.Node)
 	} else if tlsConfig := cfg.Cluster.TLS; tlsConfig != nil {
 		cert.tls, err = clustertls.Open(clustertls.Config{
 			Province:    cert.localProvince,
 			Node:        cfg.Node,
-			Certificate: tlsConfig.Certificate,
-			Key:         tlsConfig.Key,
-			CA:          tlsConfig.CA,
-			Signed:      cfg.Source.Signed,
+			Certificate: tlsConfig.CertificateFile,
+			Key:         tlsConfig.KeyFile,
+			CA:          tlsConfig.CAFile,
+			Signed:      cfg.Source.Verifier,
 			Protector:   protector,
 			Logger:      log.With("part", "consensus"),
 		})
@@ -98,7 +98,7 @@ func (n *Node) openFederationTLCP() (err error) {
 		currentNationalList := func() *national.Document { return s.Published.View().National }
 		n.federationTLCP, err = tlcpnodes.OpenFederation(
 			server.Pair(s.Config, tlcpConfig, s.Protector, s.Log),
-			s.Config.Code(),
+			s.Config.ProvinceCode(),
 			s.Config.Node,
 			currentNationalList,
 		)
@@ -116,7 +116,7 @@ func checkFederationTLCP(cfg *config.Config, protector keyfile.Protector) error 
 
 	channel, err := tlcpnodes.OpenFederation(
 		server.Pair(cfg, cfg.Federation.TLCP, protector, nil),
-		cfg.Code(),
+		cfg.ProvinceCode(),
 		cfg.Node,
 		nil,
 	)
@@ -135,7 +135,7 @@ func checkFederationTLCP(cfg *config.Config, protector keyfile.Protector) error 
 func (n *Node) tlcpDeadlines() (deadlines []expiry.Deadline) {
 	deadlines = n.server.PairDeadlines()
 	if n.federationTLCP != nil {
-		deadlines = append(deadlines, n.federationTLCP.Deadlines(n.server.Config.Code())...)
+		deadlines = append(deadlines, n.federationTLCP.Deadlines(n.server.Config.ProvinceCode())...)
 	}
 
 	return deadlines

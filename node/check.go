@@ -106,16 +106,16 @@ func checkDataDir(cfg *config.Config) error {
 // checkFileAccess returns an error that lists all key and certificate files that are missing or
 // have the wrong owner or mode.
 func checkFileAccess(cfg *config.Config) error {
-	secretFiles := append([]string{cfg.Keys.Operator, cfg.Keys.PassphraseFile, cfg.Federation.Identity}, cfg.Keys.Head...)
-	secretFiles = append(secretFiles, cfg.Keys.Subject...)
-	secretFiles = append(secretFiles, cfg.Keys.Audit, cfg.Keys.Secret)
-	secretFiles = append(secretFiles, cfg.Keys.EarlierSecrets...)
-	secretFiles = append(secretFiles, cfg.Keys.Storage...)
-	secretFiles = append(secretFiles, cfg.Keys.Encryption...)
+	secretFiles := append([]string{cfg.Keys.OperatorFile, cfg.Keys.PassphraseFile, cfg.Federation.IdentityFile}, cfg.Keys.HeadFiles...)
+	secretFiles = append(secretFiles, cfg.Keys.SubjectFiles...)
+	secretFiles = append(secretFiles, cfg.Keys.AuditFile, cfg.Keys.SecretFile)
+	secretFiles = append(secretFiles, cfg.Keys.EarlierSecretFiles...)
+	secretFiles = append(secretFiles, cfg.Keys.StorageFiles...)
+	secretFiles = append(secretFiles, cfg.Keys.EncryptionFiles...)
 	var publicFiles []string
 	if tlsConfig := cfg.Cluster.TLS; tlsConfig != nil {
-		secretFiles = append(secretFiles, tlsConfig.Key)
-		publicFiles = []string{tlsConfig.Certificate, tlsConfig.CA}
+		secretFiles = append(secretFiles, tlsConfig.KeyFile)
+		publicFiles = []string{tlsConfig.CertificateFile, tlsConfig.CAFile}
 	}
 
 	for _, tlcpConfig := range []*config.TLCP{cfg.Cluster.TLCP, cfg.Federation.TLCP} {

@@ -39,8 +39,8 @@ func TestSubjectKeySpreadsInsideTheCluster(t *testing.T) {
 		check(nodes[2].Stop())
 		cfg, err := config.Load(nodes[2].ConfigFile)
 		check(err)
-		cfg.Keys.Subject = []string{filepath.Join(t.TempDir(), "subject.pem")}
-		key, err := keyfile.NewSubjectKey(cfg.Keys.Subject[0], nodetest.Protector)
+		cfg.Keys.SubjectFiles = []string{filepath.Join(t.TempDir(), "subject.pem")}
+		key, err := keyfile.NewSubjectKey(cfg.Keys.SubjectFiles[0], nodetest.Protector)
 		check(err)
 		holder, err := node.OpenIn(
 			node.Environment{Network: nodes[2].Host, KeyRounds: 1},

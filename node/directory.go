@@ -42,7 +42,7 @@ func (d *directoryFollower) run(ctx context.Context) error {
 		follower, err := files.NewFollower(files.FollowerConfig{
 			Sources:      []files.Source{d.source},
 			Registry:     reg,
-			PinnedDigest: d.host.Config.Pin(),
+			PinnedDigest: d.host.Config.NationalPinDigest(),
 			Clock:        d.host.Clock,
 			Logger:       d.log,
 		})

@@ -25,27 +25,27 @@ func (n *Node) openKeys() (err error) {
 // deliberately slow.
 func openKeys(cfg *config.Config, protector keyfile.Protector) (keys feature.Keys, peerKey crypto.PrivKey, err error) {
 	var tasks []func() error
-	keys.Head = addLoadTasks(&tasks, cfg.Keys.Head, protector, keyfile.LoadSM2)
-	keys.EarlierSecrets = addLoadTasks(&tasks, cfg.Keys.EarlierSecrets, protector, keyfile.LoadSM2)
-	keys.Encryption = addLoadTasks(&tasks, cfg.Keys.Encryption, protector, keyfile.LoadSM2)
-	keys.Subject = addLoadTasks(&tasks, cfg.Keys.Subject, protector, keyfile.LoadSubjectKey)
+	keys.Head = addLoadTasks(&tasks, cfg.Keys.HeadFiles, protector, keyfile.LoadSM2)
+	keys.EarlierSecrets = addLoadTasks(&tasks, cfg.Keys.EarlierSecretFiles, protector, keyfile.LoadSM2)
+	keys.Encryption = addLoadTasks(&tasks, cfg.Keys.EncryptionFiles, protector, keyfile.LoadSM2)
+	keys.Subject = addLoadTasks(&tasks, cfg.Keys.SubjectFiles, protector, keyfile.LoadSubjectKey)
 	tasks = append(tasks, func() (err error) {
-		keys.Secret, err = keyfile.LoadSM2(cfg.Keys.Secret, protector)
+		keys.Secret, err = keyfile.LoadSM2(cfg.Keys.SecretFile, protector)
 		return err
 	}, func() (err error) {
-		if cfg.Keys.Audit != "" {
-			keys.Audit, err = keyfile.LoadSM2(cfg.Keys.Audit, protector)
+		if cfg.Keys.AuditFile != "" {
+			keys.Audit, err = keyfile.LoadSM2(cfg.Keys.AuditFile, protector)
 		}
 
 		return err
 	}, func() (err error) {
-		if cfg.Keys.Operator != "" {
-			keys.Operator, err = keyfile.LoadSM2(cfg.Keys.Operator, protector)
+		if cfg.Keys.OperatorFile != "" {
+			keys.Operator, err = keyfile.LoadSM2(cfg.Keys.OperatorFile, protector)
 		}
 
 		return err
 	}, func() (err error) {
-		peerKey, err = keyfile.LoadIdentity(cfg.Federation.Identity, cfg.Node, protector)
+		peerKey, err = keyfile.LoadIdentity(cfg.Federation.IdentityFile, cfg.Node, protector)
 		return err
 	})
 

@@ -50,7 +50,7 @@ func Restore(
 
 	recordsCfg := records.Config{
 		Dir:    filepath.Join(cfg.DataDir, records.Folder),
-		Own:    cfg.Code(),
+		Own:    cfg.ProvinceCode(),
 		Logger: log,
 		FS:     store.DiskFS,
 		Keys:   registryCfg.StorageKeys,
@@ -96,7 +96,7 @@ func CheckListed(cfg *config.Config, backupView *registry.View, newerList *natio
 		return err
 	}
 
-	peerKey, err := keyfile.LoadIdentity(cfg.Federation.Identity, cfg.Node, protector)
+	peerKey, err := keyfile.LoadIdentity(cfg.Federation.IdentityFile, cfg.Node, protector)
 	if err != nil {
 		return err
 	}

@@ -27,7 +27,7 @@ var ErrNoStorageKey = errors.New(
 // OpenStorageKeys opens the storage keys. If none are configured, it returns nil and needs neither
 // a passphrase nor a key server.
 func OpenStorageKeys(cfg *config.Config) (*atrest.Keys, error) {
-	if len(cfg.Keys.Storage) == 0 {
+	if len(cfg.Keys.StorageFiles) == 0 {
 		return nil, nil
 	}
 

@@ -41,7 +41,7 @@ func TestJourneys(t *testing.T) {
 		t.Parallel()
 		j := newJourney(t, map[bool]int{false: 200, true: 4}[testing.Short()])
 		j.install = func(p *person) {
-			path := filepath.Join(p.dir, config.File)
+			path := filepath.Join(p.dir, config.NodeFile)
 			j.must(os.WriteFile(path, asOnWindows(string(trusttest.Must(os.ReadFile(path)))), 0o600))
 		}
 

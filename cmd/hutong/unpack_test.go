@@ -47,13 +47,13 @@ func unpack(ts *testscript.TestScript, _ bool, args []string) {
 		b, err := bundle.Open(file)
 		ts.Check(err)
 		target := dir + "-" + strings.TrimPrefix(b.Name, "node-")
-		if b.Mirror || keyfile.ProtectionOf(b.Files[config.PeerKey]) != keyfile.ByKeyServer {
+		if b.Mirror || keyfile.ProtectionOf(b.Files[config.PeerKeyFile]) != keyfile.ByKeyServer {
 			providePassphrase(ts, dir, b, ts.MkAbs(filepath.Join("secrets", filepath.Base(target))))
 		}
 
 		old, _ := os.ReadDir(target) // there is none the first time
 		for _, e := range old {
-			if config.IsFile(e.Name()) && b.Files[e.Name()] == nil {
+			if config.IsKnownFile(e.Name()) && b.Files[e.Name()] == nil {
 				ts.Check(os.Remove(filepath.Join(target, e.Name())))
 			}
 		}
@@ -77,8 +77,8 @@ func providePassphrase(ts *testscript.TestScript, dir string, b *bundle.Bundle, 
 	ts.Check(err)
 	ts.Check(os.MkdirAll(filepath.Dir(file), 0o700))
 	ts.Check(os.WriteFile(file, []byte(passphrase), 0o600))
-	if text := b.Files[config.File]; !signedfile.IsSigned(text) && !bytes.Contains(text, []byte("\nkeys:")) {
-		b.Files[config.File] = append([]byte("keys: {passphraseFile: '"+file+"'}\n"), text...)
+	if text := b.Files[config.NodeFile]; !signedfile.IsSigned(text) && !bytes.Contains(text, []byte("\nkeys:")) {
+		b.Files[config.NodeFile] = append([]byte("keys: {passphraseFile: '"+file+"'}\n"), text...)
 	}
 }
 

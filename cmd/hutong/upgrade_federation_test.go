@@ -93,7 +93,7 @@ func foundUpgrade(t *testing.T) *upgrade {
 		passphrase := old(fmt.Sprintf("province pack %s --dir %s --show-passphrase", packed, dir))
 		u.write(name+".passphrase", passphrase)
 		old(fmt.Sprintf("node install %s/%s.tar --dir %s --passphrase-file %[3]s.passphrase", dir, bundle, name))
-		n := &localnet.Node{Binary: u.old, ConfigFile: filepath.Join(u.dir, name, config.File)}
+		n := &localnet.Node{Binary: u.old, ConfigFile: filepath.Join(u.dir, name, config.NodeFile)}
 		n.Env = []string{keyfile.PassphraseVariable + "=" + strings.TrimSpace(passphrase)}
 		u.must(n.Load())
 

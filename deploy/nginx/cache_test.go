@@ -39,7 +39,7 @@ func TestMirrorsShareTheCache(t *testing.T) {
 	var all []*nodetest.Node
 	for i := range mirrors {
 		m := trusttest.Must(f.StartMirror(fmt.Sprint("mirror-", i), func(m *nodetest.Node) {
-			m.Config.Mirror.CA = nginx.Certificate
+			m.Config.Mirror.CAFile = nginx.Certificate
 		}, nginx.URL))
 
 		t.Cleanup(func() { _ = m.Stop() })

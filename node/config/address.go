@@ -11,9 +11,9 @@ import (
 	"github.com/hutong-project/hutong/node/api"
 )
 
-// CheckHost returns why other machines cannot dial host, or "". It expects a DNS name or an IP
-// address, without brackets or port.
-func CheckHost(host string) (why string) {
+// HostProblem returns the reason why other machines cannot dial host, or "" if they can. It expects
+// a DNS name or an IP address, without brackets or a port.
+func HostProblem(host string) (problem string) {
 	if ip, err := netip.ParseAddr(host); err == nil {
 		switch {
 		case ip.IsUnspecified():
@@ -35,44 +35,46 @@ func CheckHost(host string) (why string) {
 		return "name the host alone, without a port"
 	}
 
-	if !dnsName.MatchString(host) || len(host) > 253 {
+	if !dnsNamePattern.MatchString(host) || len(host) > 253 {
 		return "it is neither an IP address nor a DNS name"
 	}
 
 	return ""
 }
 
-// The last label of a DNS name is never a number: 10.0.0 is a mistyped address.
-var dnsName = regexp.MustCompile(
+// dnsNamePattern matches a DNS name. The last label is never a number, so 10.0.0 is rejected as a
+// mistyped address.
+var dnsNamePattern = regexp.MustCompile(
 	`^([A-Za-z0-9_]([A-Za-z0-9_-]{0,61}[A-Za-z0-9])?\.)*[A-Za-z]([A-Za-z0-9-]{0,61}[A-Za-z0-9])?\.?$`,
 )
 
 // CheckAddress returns an error unless address is a host:port that other machines can dial.
 func CheckAddress(address string) error {
-	if why := checkDial(address); why != "" {
-		return fmt.Errorf("%.100q, want host:port with a fixed port: %s", address, why)
+	if problem := dialAddressProblem(address); problem != "" {
+		return fmt.Errorf("%.100q, want host:port with a fixed port: %s", address, problem)
 	}
 
 	return nil
 }
 
-// checkDial returns why other machines cannot dial host:port, or "".
-func checkDial(address string) (why string) {
+// dialAddressProblem returns the reason why other machines cannot dial a host:port, or "" if they
+// can.
+func dialAddressProblem(address string) (problem string) {
 	host, port, err := net.SplitHostPort(address)
 	if err != nil {
 		return err.Error()
 	}
 
-	if why := CheckHost(host); why != "" {
-		return why
+	if problem := HostProblem(host); problem != "" {
+		return problem
 	}
 
-	return fixedPort(port)
+	return portProblem(port)
 }
 
-// checkListen returns why host:port cannot be listened on, or "". An empty host means all
-// addresses, and port 0 any free port.
-func checkListen(address string) (why string) {
+// listenAddressProblem returns the reason why a host:port cannot be listened on, or "" if it can.
+// An empty host means all addresses, and port 0 means any free port.
+func listenAddressProblem(address string) (problem string) {
 	_, port, err := net.SplitHostPort(address)
 	switch {
 	case err != nil:
@@ -81,10 +83,10 @@ func checkListen(address string) (why string) {
 		return ""
 	}
 
-	return fixedPort(port)
+	return portProblem(port)
 }
 
-func fixedPort(port string) (why string) {
+func portProblem(port string) (problem string) {
 	if n, err := strconv.ParseUint(port, 10, 16); err != nil || n == 0 {
 		return fmt.Sprintf("port %.20q, want 1 to 65535", port)
 	}
@@ -92,18 +94,18 @@ func fixedPort(port string) (why string) {
 	return ""
 }
 
-var regionCode = regexp.MustCompile(`^[0-9]{6}$`)
+var regionCodePattern = regexp.MustCompile(`^[0-9]{6}$`)
 
-// checkPublic checks the settings that clients see in the address list.
-func (a API) checkPublic(p *problems) {
-	if a.URL != "" && !api.PlainURLPattern.MatchString(a.URL) { // not quoted: it may contain a password
-		p.add(
+// checkAdvertisedSettings checks the settings that clients see in the address list.
+func (a API) checkAdvertisedSettings(errs *problems) {
+	if a.URL != "" && !api.PlainURLPattern.MatchString(a.URL) { // The error omits the URL, which may contain a password.
+		errs.add(
 			"api.url",
 			"want an address in lower case such as https://node.example:8101, without a user, a query or a final slash",
 		)
 	}
 
-	if a.Region != "" && !regionCode.MatchString(a.Region) {
-		p.add("api.region", "%.20q, want a GB/T 2260 code in quotes, such as \"330100\"", a.Region)
+	if a.Region != "" && !regionCodePattern.MatchString(a.Region) {
+		errs.add("api.region", "%.20q, want a GB/T 2260 code in quotes, such as \"330100\"", a.Region)
 	}
 }

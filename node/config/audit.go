@@ -7,19 +7,22 @@ import (
 	"github.com/hutong-project/hutong/trust/crypto/sm2sig"
 )
 
-// Audit configures the audit log, which an audit key switches on; see docs/operate/assessment.md.
+// Audit configures the audit log, which is enabled if there is an audit key; see
+// docs/operate/assessment.md.
 type Audit struct {
-	// SM2 public keys that can decrypt entries: SubjectPublicKeyInfo in base64
+	// Readers lists the SM2 public keys of those who can decrypt entries, each as a base64
+	// SubjectPublicKeyInfo.
 	Readers []string `yaml:"readers,omitempty" scope:"shared"`
-	// default: dataDir with -audit appended, so that it outlasts a restore
+	// Dir defaults to dataDir with -audit appended, so that the log survives a restore.
 	Dir string `yaml:"dir,omitempty"`
-	// file with the latest segment signature; default: Dir with .checkpoint appended
+	// Checkpoint is the file that holds the latest segment signature. It defaults to Dir with
+	// .checkpoint appended.
 	Checkpoint string `yaml:"checkpoint,omitempty"`
-	// default and minimum 180
+	// KeepDays is the retention period. Both the default and the minimum are 180.
 	KeepDays int `yaml:"keepDays,omitempty" scope:"shared"`
-	// a day, for the entries of anonymous clients; default 64
+	// AnonymousMiB is the daily quota for the entries of anonymous clients. The default is 64.
 	AnonymousMiB int `yaml:"-"`
-	// free space below which look-ups are only counted; default 512
+	// MinFreeMiB is the free space below which lookups are only counted. The default is 512.
 	MinFreeMiB int `yaml:"-"`
 }
 
@@ -34,7 +37,7 @@ func (a *Audit) ReaderKeys() (keys []*sm2sig.PublicKey) {
 	return keys
 }
 
-// AuditSettings returns Audit with its defaults.
+// AuditSettings returns Audit with its defaults filled in.
 func (c *Config) AuditSettings() Audit {
 	a := c.Audit
 	a.Dir = filepath.Clean(cmp.Or(a.Dir, filepath.Clean(c.DataDir)+"-audit"))
@@ -45,26 +48,26 @@ func (c *Config) AuditSettings() Audit {
 	return a
 }
 
-func (c *Config) checkAuditReaders(p *problems) {
+func (c *Config) checkAuditReaders(errs *problems) {
 	a := c.AuditSettings()
 	if n := len(a.Readers); n > 8 || len(a.ReaderKeys()) != n {
-		p.add("audit.readers", "want 1 to 8 SM2 public keys in base64")
+		errs.add("audit.readers", "want 1 to 8 SM2 public keys in base64")
 	}
 
-	within(p, "audit.keepDays", a.KeepDays, 180, 3650, "180 to 3650")
+	checkBounds(errs, "audit.keepDays", a.KeepDays, 180, 3650, "180 to 3650")
 }
 
 // CheckAudit returns an error unless the audit log has both its key and its readers, or neither.
 // Call it after Apply.
 func (c *Config) CheckAudit() error {
-	p := new(problems)
+	errs := new(problems)
 	switch n := len(c.Audit.Readers); {
-	case c.Keys.Audit == "" && n > 0:
-		p.add("audit.readers", "%s has no audit key; write a new bundle with `hutong province pack`, and install it",
+	case c.Keys.AuditFile == "" && n > 0:
+		errs.add("audit.readers", "%s has no audit key; write a new bundle with `hutong province pack`, and install it",
 			c.Dir)
-	case c.Keys.Audit != "" && n == 0:
-		p.add("audit.readers", "want 1 to 8 SM2 public keys in base64")
+	case c.Keys.AuditFile != "" && n == 0:
+		errs.add("audit.readers", "want 1 to 8 SM2 public keys in base64")
 	}
 
-	return p.err()
+	return errs.err()
 }

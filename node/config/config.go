@@ -3,7 +3,7 @@
 //
 // Settings come from two places. Those of one machine are in node.yaml. Those that must be equal on
 // all nodes of a province have the struct tag scope:"shared", and come from a document that the
-// province signs (Shared; docs/formats/settings.md). A field with the tag yaml:"-" is not a
+// province signs (SharedSettings; docs/formats/settings.md). A field with the tag yaml:"-" is not a
 // setting: it is the path of a file with a fixed name, a constant (tuning.go), or derived from
 // other fields.
 //
@@ -25,13 +25,14 @@ import (
 
 // A Config is the configuration of one node or mirror. Paths are relative to the directory of the file.
 type Config struct {
-	// GB/T 2260 code of the cluster, such as "310000"
+	// Province is the GB/T 2260 code of the cluster, such as "310000".
 	Province string `yaml:"province"`
-	// this node's id in the cluster
+	// Node is this node's ID in the cluster.
 	Node string `yaml:"node"`
-	// created when absent, mode 0700; default: InstallDataDir, or data beside the file
+	// DataDir is created with mode 0700 if it does not exist. The default is InstallDataDir, or the
+	// directory "data" next to the configuration file.
 	DataDir string `yaml:"dataDir"`
-	// nil for a node
+	// Mirror is nil for a node.
 	Mirror     *Mirror    `yaml:"mirror,omitempty"`
 	Cluster    Cluster    `yaml:"cluster,omitzero"`
 	Disk       Disk       `yaml:"disk,omitempty"`
@@ -58,22 +59,25 @@ type Config struct {
 	Dir    string `yaml:"-"`
 	Source Source `yaml:"-" json:"-"`
 
-	// Reads sets consensus.Config.Reads in tests. It is not read from the file.
-	Reads int `yaml:"-"`
+	// MaxFormatVersion lets tests set the field of the same name in consensus.Config. It is not
+	// read from the file.
+	MaxFormatVersion int `yaml:"-"`
 
-	storeOptions TLCP `yaml:"-"` // of the tlcp section, for the stores that Apply adds
+	storeTLCPOptions TLCP `yaml:"-"` // from the tlcp section, for the stores that Apply adds
 }
 
 // Cluster configures Raft.
 type Cluster struct {
-	// unless this node is Joined: if the data directory is empty, form a cluster of the Members
-	// that are not Joined
+	// Bootstrap makes a node with an empty data directory form a cluster from the Members that are
+	// not marked Joined. It is set unless this node is itself marked Joined.
 	Bootstrap bool `yaml:"-"`
-	// 64 random hexadecimal digits; if empty, the ids of Members identify the cluster
+	// ID consists of 64 random hexadecimal digits. If it is empty, the IDs of Members identify the
+	// cluster.
 	ID string `yaml:"id,omitempty"`
-	// the nodes of the cluster when this was written, this one included
+	// Members lists the nodes of the cluster, including this node, at the time the configuration
+	// was written.
 	Members []Member `yaml:"members"`
-	// this or TLCP is required unless all members are on this machine
+	// Either TLS or TLCP is required, unless all members are on this machine.
 	TLS  *TLS  `yaml:"-"`
 	TLCP *TLCP `yaml:"-"`
 	// Listen is the local host:port behind a gateway or in a container. The default is the node's
@@ -87,33 +91,34 @@ type Cluster struct {
 // Autopilot defines when a node is healthy and whether healthy new nodes are promoted
 // automatically. The leader's settings apply. Nodes are never removed automatically.
 type Autopilot struct {
-	Off           bool     `yaml:"off,omitempty" scope:"shared"` // only `hutong cluster role` promotes
-	LastContact   Duration `yaml:"-"`                            // maximum time since contact with the leader
-	MaxTrailing   uint64   `yaml:"-"`                            // entries that a healthy node may lack
-	Stabilization Duration `yaml:"-"`                            // how long a node must have been healthy to get a vote
+	Off                  bool     `yaml:"off,omitempty" scope:"shared"` // only `hutong cluster role` promotes
+	LastContactThreshold Duration `yaml:"-"`                            // maximum time since contact with the leader
+	MaxTrailingEntries   uint64   `yaml:"-"`                            // how far a healthy node may lag behind
+	StabilizationTime    Duration `yaml:"-"`                            // how long a node must have been healthy to get a vote
 }
 
 // TLS names the files for mutual authentication of the members. They are reloaded when they change.
 type TLS struct {
-	Certificate string `yaml:"-"` // PEM, with the node's id
-	Key         string `yaml:"-"` // encrypted PEM, mode 0600
-	CA          string `yaml:"-"` // PEM
+	CertificateFile string `yaml:"-"` // PEM, with the node's id
+	KeyFile         string `yaml:"-"` // encrypted PEM, mode 0600
+	CAFile          string `yaml:"-"` // PEM
 }
 
 // Disk configures the use and monitoring of the disk under DataDir.
 type Disk struct {
-	// how long it may hang or fail before the node exits
-	Limit Duration `yaml:"-"`
-	// emergency space; opening the state may need 40
+	// FailureTimeout is how long the disk may hang or fail before the node exits.
+	FailureTimeout Duration `yaml:"-"`
+	// ReserveMiB is the space set aside for emergencies. Opening the state may need 40 MiB.
 	ReserveMiB *int `yaml:"-"`
-	// read cache, of which memtables take 32, so under 40 means 40; 0: a quarter of Go's memory limit
+	// CacheMiB is the size of the read cache. Memtables take 32 MiB of it, so a value under 40 is
+	// treated as 40. Zero means a quarter of Go's memory limit.
 	CacheMiB int `yaml:"cacheMiB,omitempty"`
-	// share of one core for re-verifying stored data
-	AuditShare float64 `yaml:"-"`
+	// AuditCPUShare is the share of one core that is spent on re-verifying stored data.
+	AuditCPUShare float64 `yaml:"-"`
 }
 
-// Reserve returns ReserveMiB in bytes.
-func (d Disk) Reserve() int64 { return int64(*d.ReserveMiB) << 20 }
+// ReserveBytes returns ReserveMiB in bytes.
+func (d Disk) ReserveBytes() int64 { return int64(*d.ReserveMiB) << 20 }
 
 // A Member is one node of the cluster.
 type Member struct {
@@ -124,28 +129,30 @@ type Member struct {
 
 // Federation configures the connections to other provinces.
 type Federation struct {
-	// encrypted PEM file of the node's Ed25519 key
-	Identity string `yaml:"-"`
-	// interval of the exchange with random peers
-	Exchange Duration `yaml:"-"`
-	// host:port for other provinces; default: see fillListeners
+	// IdentityFile is the encrypted PEM file that holds the node's Ed25519 key.
+	IdentityFile string `yaml:"-"`
+	// ExchangeInterval is the time between exchanges with random peers.
+	ExchangeInterval Duration `yaml:"-"`
+	// Listen is the host:port that other provinces connect to. See fillListenerDefaults for the
+	// default.
 	Listen string `yaml:"listen"`
-	// address ranges for inbound and outbound connections; default: all
+	// Allow lists the address ranges permitted for inbound and outbound connections. By default all
+	// are permitted.
 	Allow []string `yaml:"allow,omitempty" scope:"shared"`
 	// TLCP wraps every connection. Its CA is optional and adds to the provinces' CAs under the
 	// national roots.
 	TLCP *TLCP `yaml:"-"`
 	// Via maps a listed host:port to the IP address and port of a local gateway that forwards to it.
 	Via map[string]string `yaml:"via,omitempty"`
-	// Directory has files of signed data that the node follows beside its peers; see
+	// Directory contains files of signed data that the node follows in addition to its peers; see
 	// docs/operate/mirrors.md.
 	Directory string `yaml:"directory,omitempty"`
 }
 
-// Ranges returns Allow in parsed form.
-func (f Federation) Ranges() []netip.Prefix { return ranges(f.Allow) }
+// AllowedRanges returns Allow in parsed form.
+func (f Federation) AllowedRanges() []netip.Prefix { return parseRanges(f.Allow) }
 
-func ranges(texts []string) []netip.Prefix {
+func parseRanges(texts []string) []netip.Prefix {
 	var ranges []netip.Prefix
 	for _, text := range texts {
 		if p, err := netip.ParsePrefix(text); err == nil {
@@ -159,22 +166,22 @@ func ranges(texts []string) []netip.Prefix {
 // FollowerRanges returns Followers or its default in parsed form.
 func (a API) FollowerRanges() []netip.Prefix {
 	if a.Followers == nil {
-		return ranges(nearby)
+		return parseRanges(privateRanges)
 	}
 
-	return ranges(*a.Followers)
+	return parseRanges(*a.Followers)
 }
 
 // API configures the HTTP interface.
 type API struct {
-	Listen string   `yaml:"listen"`                         // host:port; default: see fillListeners
+	Listen string   `yaml:"listen"`                         // host:port; default: see fillListenerDefaults
 	Allow  []string `yaml:"allow,omitempty" scope:"shared"` // address ranges of clients; default: DefaultAllow
 	Rate   Rate     `yaml:"rate" scope:"shared"`
-	// URL is the address of this node in the province's address list. The default has the host of
-	// its cluster address and Listen's port.
+	// URL is the address of this node in the province's address list. The default combines the host
+	// of the node's cluster address with the port of Listen.
 	URL string `yaml:"url,omitempty"`
-	// Region is the GB/T 2260 code of the city where this node or mirror stands. A node's default
-	// is its province.
+	// Region is the GB/T 2260 code of the city where this node or mirror is located. A node's
+	// default is its province.
 	Region string `yaml:"region,omitempty"`
 	// Drain is how long a stopping node keeps serving while /readyz fails, so that a load balancer
 	// can withdraw it; default 0.
@@ -216,7 +223,7 @@ type Verify struct {
 	TablesOff bool `yaml:"tablesOff,omitempty"`
 }
 
-// maxTableBytes is room for the precomputed tables of 256 keys.
+// maxTableBytes is enough for the precomputed tables of 256 keys.
 const maxTableBytes = 64 << 20
 
 // TableBudget returns the memory limit of the precomputed tables in bytes, or 0 if they are off.
@@ -224,59 +231,61 @@ func (c *Config) TableBudget() int64 {
 	switch {
 	case c.Verify.TablesOff:
 		return 0
-	case c.Mirror != nil: // all of a node's in 512 MB, since they decide its rate
+	case c.Mirror != nil: // With 512 MB a mirror gets as many tables as a node, since they determine its throughput.
 		return int64(limit.Memory(maxTableBytes, 5))
 	}
 
 	return maxTableBytes
 }
 
-// Records configures records of use; see docs/integrate/services.md.
+// Records configures usage records; see docs/integrate/services.md.
 type Records struct {
-	// create, store and send none; must be the same on all nodes
+	// Off disables creating, storing and sending records. It must be the same on all nodes.
 	Off bool `yaml:"off,omitempty" scope:"shared"`
-	// retention of the records of verdicts; default 4320h (180 days)
+	// Keep is the retention period for records of verdicts. The default is 4320h (180 days).
 	Keep Duration `yaml:"keep,omitempty" scope:"shared"`
-	// approximate limit on disk; default: a quarter of the disk
+	// MaxMiB is the approximate limit on disk usage. The default is a quarter of the disk.
 	MaxMiB int `yaml:"maxMiB,omitempty"`
-	// KeepQueries is the retention of the records of queries, unless Keep is longer. The default is
-	// 26304h, three years (网络数据安全管理条例, article 12).
+	// KeepQueries is the retention period for records of queries, unless Keep is longer. The
+	// default is 26304h, three years (网络数据安全管理条例, article 12).
 	KeepQueries Duration `yaml:"keepQueries,omitempty" scope:"shared"`
-	// Postgres is the URL of a PostgreSQL database that keeps the records; must be the same on all
-	// nodes. It can name a passfile.
+	// Postgres is the URL of a PostgreSQL database that stores the records. It must be the same on
+	// all nodes, and can name a passfile.
 	Postgres string `yaml:"postgres,omitempty" scope:"shared"`
 }
 
-// Bytes returns MaxMiB in bytes.
-func (r Records) Bytes() int64 { return int64(r.MaxMiB) << 20 }
+// MaxBytes returns MaxMiB in bytes.
+func (r Records) MaxBytes() int64 { return int64(r.MaxMiB) << 20 }
 
-// CRLs configures fetching the CRLs that the own trust list names; see docs/operate/enrol.md.
+// CRLs configures fetching the CRLs that the local trust list names; see docs/operate/enrol.md.
 type CRLs struct {
 	Interval Duration `yaml:"interval,omitempty"` // between two fetches of an address; default 1m
-	Allow    []string `yaml:"allow,omitempty"`    // address ranges beside the public and the private ones
+	Allow    []string `yaml:"allow,omitempty"`    // address ranges in addition to the public and private ones
 }
 
-// Ranges returns Allow in parsed form.
-func (c CRLs) Ranges() []netip.Prefix { return ranges(c.Allow) }
+// AllowedRanges returns Allow in parsed form.
+func (c CRLs) AllowedRanges() []netip.Prefix { return parseRanges(c.Allow) }
 
-// Keys has the paths of the keys that the cluster holds online, and says what opens them.
+// Keys holds the paths of the keys that the cluster keeps online, and says how to unlock them.
 type Keys struct {
-	Head     []string `yaml:"-"` // several only while a head key is being replaced
-	Subject  []string `yaml:"-"` // subject keys of the province, the present one and earlier ones
-	Operator string   `yaml:"-"` // operator status key; none: operator-signed events are refused
-	// Secret is the cluster secret, from which the keys of sessions, holders' codes, links and
-	// objections derive. All nodes have the same.
-	Secret string `yaml:"-"`
-	// for stored objections and the key of records.postgres, until they are encrypted for Secret
-	EarlierSecrets []string `yaml:"-"`
-	// Storage lists the keys of the data directory and of backups. The first encrypts, and all
-	// decrypt. Without one, the data is plain.
-	Storage []string `yaml:"-"`
-	Audit   string   `yaml:"-"` // signs the audit log; none: there is no audit log
-	// Encryption lists the keys that decrypt queries and answers: the one in the trust list, and
-	// its neighbors during a rotation.
-	Encryption []string `yaml:"-"`
-	// default: HUTONG_PASSPHRASE, or the constant PassphraseFile if it exists
+	HeadFiles    []string `yaml:"-"` // several only while a head key is being replaced
+	SubjectFiles []string `yaml:"-"` // the province's current and earlier subject keys
+	OperatorFile string   `yaml:"-"` // operator status key; if empty, operator-signed events are refused
+	// SecretFile holds the cluster secret, from which the keys for sessions, holders' codes, links
+	// and objections are derived. All nodes have the same secret.
+	SecretFile string `yaml:"-"`
+	// EarlierSecretFiles are needed for stored objections and the key of records.postgres, until
+	// those have been re-encrypted with the current secret.
+	EarlierSecretFiles []string `yaml:"-"`
+	// StorageFiles lists the keys for the data directory and backups. The first key encrypts, and
+	// all keys decrypt. Without a key, the data is stored unencrypted.
+	StorageFiles []string `yaml:"-"`
+	AuditFile    string   `yaml:"-"` // key that signs the audit log; if empty, there is no audit log
+	// EncryptionFiles lists the keys that decrypt queries and responses: the key in the trust list
+	// and, during a rotation, its predecessor and successor.
+	EncryptionFiles []string `yaml:"-"`
+	// PassphraseFile is optional. By default the passphrase comes from HUTONG_PASSPHRASE, or from
+	// the file named by the constant PassphraseFile if that exists.
 	PassphraseFile string `yaml:"passphraseFile"`
 	// Server is the socket of the key server. The default is HUTONG_KEY_SERVER, or KeyServerSocket
 	// if it exists.
@@ -296,10 +305,10 @@ type Duration time.Duration
 
 // UnmarshalYAML reads a duration.
 func (d *Duration) UnmarshalYAML(node ast.Node) error {
-	at := node.GetToken()
-	v, err := time.ParseDuration(at.Value)
+	token := node.GetToken()
+	v, err := time.ParseDuration(token.Value)
 	if err != nil {
-		return fmt.Errorf("line %d: %.20q is not a duration such as 10s or 24h", at.Position.Line, at.Value)
+		return fmt.Errorf("line %d: %.20q is not a duration such as 10s or 24h", token.Position.Line, token.Value)
 	}
 
 	*d = Duration(v)
@@ -311,11 +320,11 @@ func (d Duration) MarshalYAML() ([]byte, error) {
 	return []byte(time.Duration(d).String()), nil
 }
 
-// Code returns the province's code.
-func (c *Config) Code() trust.Province { return trust.Province(c.Province) }
+// ProvinceCode returns the province's code.
+func (c *Config) ProvinceCode() trust.Province { return trust.Province(c.Province) }
 
-// Pin returns the digest of the national list to start from.
-func (c *Config) Pin() trust.Digest {
+// NationalPinDigest returns the digest of the national list to start from.
+func (c *Config) NationalPinDigest() trust.Digest {
 	d, _ := trust.ParseDigest(c.NationalPin)
 	return d
 }

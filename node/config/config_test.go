@@ -30,8 +30,8 @@ func TestExamplesLoad(t *testing.T) {
 			continue // see TestMirror
 		}
 
-		if !filepath.IsAbs(cfg.DataDir) || !filepath.IsAbs(cfg.Keys.Head[0]) {
-			t.Errorf("Load(%s): paths are not absolute: %s, %s", file, cfg.DataDir, cfg.Keys.Head[0])
+		if !filepath.IsAbs(cfg.DataDir) || !filepath.IsAbs(cfg.Keys.HeadFiles[0]) {
+			t.Errorf("Load(%s): paths are not absolute: %s, %s", file, cfg.DataDir, cfg.Keys.HeadFiles[0])
 		}
 
 		if cfg.Self().ID != cfg.Node {
@@ -121,7 +121,7 @@ func TestHosts(t *testing.T) {
 		"中.cn":              false,
 		"node/1":            false,
 	} {
-		if why := CheckHost(host); (why == "") != good {
+		if why := HostProblem(host); (why == "") != good {
 			t.Errorf("CheckHost(%q) = %q, want good: %v", host, why, good)
 		}
 	}
@@ -172,15 +172,15 @@ func TestDefaults(t *testing.T) {
 func TestTuning(t *testing.T) {
 	tuned := Config{
 		Cluster: Cluster{RaftHeartbeat: Duration(300 * time.Millisecond)},
-		Disk:    Disk{ReserveMiB: new(0), AuditShare: 0.00001},
+		Disk:    Disk{ReserveMiB: new(0), AuditCPUShare: 0.00001},
 	}
-	t.Setenv(TuningVariable, tuned.Tuning())
+	t.Setenv(TuningVariable, tuned.FormatTuning())
 	cfg, err := Load("../../configs/single.yaml")
 	if err != nil ||
 		cfg.Cluster.RaftHeartbeat != tuned.Cluster.RaftHeartbeat ||
-		cfg.Disk.Reserve() != 0 ||
-		cfg.Disk.AuditShare != 0.00001 {
-		t.Fatalf("Load() with %q = %+v, %v", tuned.Tuning(), cfg, err)
+		cfg.Disk.ReserveBytes() != 0 ||
+		cfg.Disk.AuditCPUShare != 0.00001 {
+		t.Fatalf("Load() with %q = %+v, %v", tuned.FormatTuning(), cfg, err)
 	}
 
 	for _, bad := range []string{"pulse=1s", "heartbeat", "heartbeat=1", "heartbeat=-1s"} {
@@ -191,7 +191,7 @@ func TestTuning(t *testing.T) {
 }
 
 func TestSizeLimit(t *testing.T) {
-	if _, err := Parse(make([]byte, MaxBytes+1)); err == nil {
+	if _, err := Parse(make([]byte, MaxFileBytes+1)); err == nil {
 		t.Error("Parse of a file over the limit = nil, want an error")
 	}
 

@@ -13,7 +13,7 @@ import (
 )
 
 // OnLoopback reports whether all members of the cluster have loopback addresses. Such a cluster is
-// a trial.
+// a trial installation.
 func (c *Config) OnLoopback() bool {
 	return !slices.ContainsFunc(c.Cluster.Members, func(m Member) bool { return !transport.IsLoopback(m.Address) })
 }
@@ -26,20 +26,20 @@ func defaultDataDir(dir string) string {
 	return filepath.Join(dir, "data")
 }
 
-func (c *Config) fill() {
+func (c *Config) fillDefaults() {
 	if c.Mirror != nil {
-		c.fillMirror()
+		c.fillMirrorDefaults()
 	} else {
 		c.Cluster.Bootstrap = !c.Self().Joined
-		c.fillListeners()
+		c.fillListenerDefaults()
 	}
 
-	c.fillConstants()
+	c.fillTuningDefaults()
 	setDefault(&c.Log.Level, "info")
-	c.fillShared()
+	c.fillSharedDefaults()
 }
 
-func (c *Config) fillShared() {
+func (c *Config) fillSharedDefaults() {
 	setDefault(&c.Records.Keep, Duration(180*24*time.Hour))
 	setDefault(&c.Records.KeepQueries, Duration((3*365+1)*24*time.Hour))
 	setDefault(&c.CRLs.Interval, Duration(time.Minute))
@@ -49,37 +49,37 @@ func (c *Config) fillShared() {
 
 	for i, s := range c.Stores {
 		if s.UseTLCP && s.TLCP == nil {
-			c.Stores[i].TLCP = new(c.storeOptions)
+			c.Stores[i].TLCP = new(c.storeTLCPOptions)
 		}
 	}
 }
 
-// fillListeners derives the other listeners from that of the cluster.
-func (c *Config) fillListeners() {
+// fillListenerDefaults derives the federation and API listen addresses from the cluster's address.
+func (c *Config) fillListenerDefaults() {
 	host, _, _ := net.SplitHostPort(cmp.Or(c.Cluster.Listen, c.Self().Address))
 	_, port, _ := net.SplitHostPort(c.Self().Address)
-	n, err := strconv.Atoi(port)
-	if err != nil || n > 65535-(APIPort-ClusterPort) {
-		n = ClusterPort
+	clusterPort, err := strconv.Atoi(port)
+	if err != nil || clusterPort > 65535-(APIPort-ClusterPort) {
+		clusterPort = ClusterPort
 	}
 
-	setDefault(&c.Federation.Listen, net.JoinHostPort(host, strconv.Itoa(n+FederationPort-ClusterPort)))
-	setDefault(&c.API.Listen, net.JoinHostPort(host, strconv.Itoa(n+APIPort-ClusterPort)))
+	setDefault(&c.Federation.Listen, net.JoinHostPort(host, strconv.Itoa(clusterPort+FederationPort-ClusterPort)))
+	setDefault(&c.API.Listen, net.JoinHostPort(host, strconv.Itoa(clusterPort+APIPort-ClusterPort)))
 }
 
 // DefaultAllow returns the default of api.allow: loopback, and each member's host if it is an IP
 // address. A local request to a node's address has that address as its source.
 func DefaultAllow(members []Member) []string {
-	all := []string{"127.0.0.0/8", "::1/128"}
+	ranges := []string{"127.0.0.0/8", "::1/128"}
 	for _, m := range members {
-		at, err := netip.ParseAddrPort(m.Address)
-		own := netip.PrefixFrom(at.Addr(), at.Addr().BitLen()).String()
-		if err == nil && !at.Addr().IsLoopback() && !slices.Contains(all, own) {
-			all = append(all, own)
+		addrPort, err := netip.ParseAddrPort(m.Address)
+		hostRange := netip.PrefixFrom(addrPort.Addr(), addrPort.Addr().BitLen()).String()
+		if err == nil && !addrPort.Addr().IsLoopback() && !slices.Contains(ranges, hostRange) {
+			ranges = append(ranges, hostRange)
 		}
 	}
 
-	return all
+	return ranges
 }
 
 func setDefault[T comparable](field *T, value T) { *field = cmp.Or(*field, value) }

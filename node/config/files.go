@@ -12,79 +12,79 @@ import (
 	"github.com/hutong-project/hutong/node/security/tlcpcert"
 )
 
-// A slot ties a field to the fixed name of its file.
-type slot struct {
-	field    *string
-	names    []string // the first that exists is used
-	required bool     // if none exists the field gets the last name, so that opening the file fails
+// A fileSlot ties a field to the fixed name of its file.
+type fileSlot struct {
+	field      *string
+	names      []string // the first that exists is used
+	isRequired bool     // If no file exists, a required field gets the last name, so that opening the file fails.
 }
 
-func required(field *string, names ...string) slot { return slot{field, names, true} }
-func optional(field *string, names ...string) slot { return slot{field, names, false} }
+func requiredFile(field *string, names ...string) fileSlot { return fileSlot{field, names, true} }
+func optionalFile(field *string, names ...string) fileSlot { return fileSlot{field, names, false} }
 
-// slots returns the files of the sections that are in use, without the numbered keys.
-func (c *Config) slots() []slot {
-	var all []slot
+// fileSlots returns the files of the sections that are in use, without the numbered keys.
+func (c *Config) fileSlots() []fileSlot {
+	var slots []fileSlot
 	if m := c.Mirror; m != nil {
-		all = append(
-			all,
-			optional(&m.CA, UpstreamCA),
-			optional(&m.UpstreamTokenFile, UpstreamToken),
-			optional(&m.TokenFile, MirrorToken),
-			optional(&m.TLCPCertificate, MirrorPair),
+		slots = append(
+			slots,
+			optionalFile(&m.CAFile, UpstreamCAFile),
+			optionalFile(&m.UpstreamTokenFile, UpstreamTokenFile),
+			optionalFile(&m.TokenFile, MirrorTokenFile),
+			optionalFile(&m.TLCPCertificateFile, MirrorTLCPFile),
 		)
 	} else {
-		all = append(all, required(&c.Federation.Identity, PeerKey))
+		slots = append(slots, requiredFile(&c.Federation.IdentityFile, PeerKeyFile))
 	}
 
 	if t := c.Cluster.TLS; t != nil {
-		all = append(
-			all,
-			required(&t.Certificate, ClusterCertificate),
-			required(&t.Key, ClusterKey),
-			required(&t.CA, ClusterCA),
+		slots = append(
+			slots,
+			requiredFile(&t.CertificateFile, ClusterCertificateFile),
+			requiredFile(&t.KeyFile, ClusterKeyFile),
+			requiredFile(&t.CAFile, ClusterCAFile),
 		)
 	}
 
 	if t := c.API.TLS; t != nil {
-		all = append(all, required(&t.Certificate, HTTPSCertificate), required(&t.Key, HTTPSKey))
+		slots = append(slots, requiredFile(&t.CertificateFile, HTTPSCertificateFile), requiredFile(&t.KeyFile, HTTPSKeyFile))
 	}
 
 	if o := c.API.OIDC; o != nil {
-		all = append(all, optional(&o.ClientSecretFile, OIDCSecret), optional(&o.CA, OIDCCA))
+		slots = append(slots, optionalFile(&o.ClientSecretFile, OIDCSecretFile), optionalFile(&o.CAFile, OIDCCAFile))
 	}
 
-	pair := func(t *TLCP, needed bool, ca slot, connections ...Connection) {
-		certificate := slot{&t.Certificate, nil, needed}
-		sign := slot{&t.SignKey, nil, needed}
-		encrypt := slot{&t.EncryptKey, nil, needed}
+	addTLCPPair := func(t *TLCP, isRequired bool, caSlot fileSlot, connections ...Connection) {
+		certificate := fileSlot{&t.Certificate, nil, isRequired}
+		signKey := fileSlot{&t.SignKey, nil, isRequired}
+		encryptKey := fileSlot{&t.EncryptKey, nil, isRequired}
 		for _, connection := range connections {
-			p := tlcpcert.Beside(connection.Pair(), "")
-			certificate.names = append(certificate.names, p.Certificate)
-			sign.names = append(sign.names, p.SignKey)
-			encrypt.names = append(encrypt.names, p.EncryptKey)
+			paths := tlcpcert.Beside(connection.CertificateFile(), "")
+			certificate.names = append(certificate.names, paths.Certificate)
+			signKey.names = append(signKey.names, paths.SignKey)
+			encryptKey.names = append(encryptKey.names, paths.EncryptKey)
 		}
 
-		all = append(all, certificate, sign, encrypt, ca)
+		slots = append(slots, certificate, signKey, encryptKey, caSlot)
 	}
 
 	if t := c.Cluster.TLCP; t != nil {
-		pair(t, true, required(&t.CA, ClusterConnection.CA(), TLCPCA), ClusterConnection)
+		addTLCPPair(t, true, requiredFile(&t.CA, ClusterConnection.CAFile(), TLCPCAFile), ClusterConnection)
 	}
 
 	if t := c.Federation.TLCP; t != nil {
-		pair(t, true, optional(&t.CA, FederationConnection.CA()), FederationConnection)
+		addTLCPPair(t, true, optionalFile(&t.CA, FederationConnection.CAFile()), FederationConnection)
 	}
 
 	if t := c.API.TLCP; t != nil {
-		pair(t, true, slot{&t.CA, []string{APIConnection.CA(), TLCPCA}, c.API.RequireClientCertificate}, APIConnection)
+		addTLCPPair(t, true, fileSlot{&t.CA, []string{APIConnection.CAFile(), TLCPCAFile}, c.API.RequireClientCertificate}, APIConnection)
 	}
 
-	if k := c.API.Console; k != nil && k.TLCP != nil {
-		pair(
-			k.TLCP,
+	if console := c.API.Console; console != nil && console.TLCP != nil {
+		addTLCPPair(
+			console.TLCP,
 			true,
-			slot{&k.TLCP.CA, []string{ConsoleConnection.CA(), TLCPCA}, k.RequireClientCertificate},
+			fileSlot{&console.TLCP.CA, []string{ConsoleConnection.CAFile(), TLCPCAFile}, console.RequireClientCertificate},
 			ConsoleConnection,
 			APIConnection,
 		)
@@ -92,61 +92,62 @@ func (c *Config) slots() []slot {
 
 	for i := range c.Stores {
 		s := &c.Stores[i]
-		all = append(all, required(&s.TokenFile, s.File(i, ".token")), optional(&s.Key, s.File(i, "-key.pem")))
+		slots = append(slots, requiredFile(&s.TokenFile, s.FileName(i, ".token")), optionalFile(&s.KeyFile, s.FileName(i, "-key.pem")))
 		if t := s.TLCP; t != nil {
-			pair(t, false, required(&t.CA, s.File(i, "-ca.pem"), TLCPCA), StoresConnection, APIConnection)
+			addTLCPPair(t, false, requiredFile(&t.CA, s.FileName(i, "-ca.pem"), TLCPCAFile), StoresConnection, APIConnection)
 		} else {
-			all = append(all, optional(&s.CA, s.File(i, "-ca.pem")))
+			slots = append(slots, optionalFile(&s.CAFile, s.FileName(i, "-ca.pem")))
 		}
 	}
 
-	return all
+	return slots
 }
 
-// fillSlots sets the empty fields that name a file.
-func (c *Config) fillSlots() {
-	for _, s := range c.slots() {
-		if i := slices.IndexFunc(s.names, c.Has); i >= 0 {
+// fillFilePaths sets the empty fields that name a file.
+func (c *Config) fillFilePaths() {
+	for _, s := range c.fileSlots() {
+		if i := slices.IndexFunc(s.names, c.HasFile); i >= 0 {
 			setDefault(s.field, c.Path(s.names[i]))
-		} else if s.required {
+		} else if s.isRequired {
 			setDefault(s.field, c.Path(s.names[len(s.names)-1]))
 		}
 	}
 }
 
-// findFiles switches on what the files of the directory provide, and sets the numbered keys.
-func (c *Config) findFiles() error {
-	if c.Mirror == nil && c.Cluster.TLCP == nil && (c.Has(ClusterCertificate) || c.Has(ClusterKey) || !c.OnLoopback()) {
+// discoverFiles enables the features whose files exist in the directory, and sets the paths of the
+// numbered keys.
+func (c *Config) discoverFiles() error {
+	if c.Mirror == nil && c.Cluster.TLCP == nil && (c.HasFile(ClusterCertificateFile) || c.HasFile(ClusterKeyFile) || !c.OnLoopback()) {
 		c.Cluster.TLS = new(TLS)
 	}
 
-	if c.API.TLCP == nil && (c.Has(HTTPSCertificate) || c.Has(HTTPSKey)) {
+	if c.API.TLCP == nil && (c.HasFile(HTTPSCertificateFile) || c.HasFile(HTTPSKeyFile)) {
 		c.API.TLS = new(HTTPS)
 	}
 
-	found := map[KeyKind][]string{}
-	for kind := range c.Keys.numbered() {
+	pathsByKind := map[KeyKind][]string{}
+	for kind := range c.Keys.numberedKeyPaths() {
 		paths, err := kind.Find(c.Dir)
 		if err != nil {
 			return fmt.Errorf("listing the keys: %w", err)
 		}
 
 		if len(paths) == 0 && c.Mirror == nil && (kind == HeadKey || kind == SecretKey) {
-			paths = []string{c.Path(kind.File(1))} // required, like a slot
+			paths = []string{c.Path(kind.FileName(1))} // required, so opening the missing file must fail
 		}
 
-		found[kind] = paths
+		pathsByKind[kind] = paths
 	}
 
-	k := &c.Keys
-	k.Head = found[HeadKey]
-	k.Subject = found[SubjectKey]
-	k.Encryption = found[EncryptionKey]
-	k.Storage = found[StorageKey]
-	slices.Reverse(k.Storage)
-	k.EarlierSecrets, k.Secret = splitNewest(found[SecretKey])
-	_, k.Audit = splitNewest(found[AuditKey])
-	_, k.Operator = splitNewest(found[OperatorKey])
+	keys := &c.Keys
+	keys.HeadFiles = pathsByKind[HeadKey]
+	keys.SubjectFiles = pathsByKind[SubjectKey]
+	keys.EncryptionFiles = pathsByKind[EncryptionKey]
+	keys.StorageFiles = pathsByKind[StorageKey]
+	slices.Reverse(keys.StorageFiles)
+	keys.EarlierSecretFiles, keys.SecretFile = splitNewest(pathsByKind[SecretKey])
+	_, keys.AuditFile = splitNewest(pathsByKind[AuditKey])
+	_, keys.OperatorFile = splitNewest(pathsByKind[OperatorKey])
 	return nil
 }
 
@@ -158,9 +159,9 @@ func splitNewest(paths []string) (earlier []string, newest string) {
 	return append(earlier, paths[:len(paths)-1]...), paths[len(paths)-1]
 }
 
-// findProtector uses the passphrase file and the key server of the machine, unless the
-// configuration or the environment names either.
-func (k *Keys) findProtector(passphraseFile, socket string) {
+// discoverKeyProtection selects the machine's passphrase file and key server, unless the
+// configuration or the environment already specifies either.
+func (k *Keys) discoverKeyProtection(passphraseFile, socket string) {
 	fromEnvironment := cmp.Or(os.Getenv(keyfile.PassphraseVariable), os.Getenv(keyfile.KeyServerVariable))
 	if cmp.Or(k.PassphraseFile, k.Server, fromEnvironment) != "" {
 		return
@@ -175,75 +176,75 @@ func (k *Keys) findProtector(passphraseFile, socket string) {
 	}
 }
 
-// numbered returns the paths of the numbered keys, oldest first.
-func (k *Keys) numbered() map[KeyKind][]string {
-	all := map[KeyKind][]string{
-		HeadKey:       k.Head,
-		SubjectKey:    k.Subject,
-		EncryptionKey: k.Encryption,
-		StorageKey:    slices.Clone(k.Storage),
-		SecretKey:     append(slices.Clone(k.EarlierSecrets), k.Secret),
-		AuditKey:      {k.Audit},
-		OperatorKey:   {k.Operator},
+// numberedKeyPaths returns the paths of the numbered keys, oldest first.
+func (k *Keys) numberedKeyPaths() map[KeyKind][]string {
+	pathsByKind := map[KeyKind][]string{
+		HeadKey:       k.HeadFiles,
+		SubjectKey:    k.SubjectFiles,
+		EncryptionKey: k.EncryptionFiles,
+		StorageKey:    slices.Clone(k.StorageFiles),
+		SecretKey:     append(slices.Clone(k.EarlierSecretFiles), k.SecretFile),
+		AuditKey:      {k.AuditFile},
+		OperatorKey:   {k.OperatorFile},
 	}
-	slices.Reverse(all[StorageKey])
-	for kind, paths := range all {
-		all[kind] = slices.DeleteFunc(slices.Clone(paths), func(path string) bool { return path == "" })
+	slices.Reverse(pathsByKind[StorageKey])
+	for kind, paths := range pathsByKind {
+		pathsByKind[kind] = slices.DeleteFunc(slices.Clone(paths), func(path string) bool { return path == "" })
 	}
 
-	return all
+	return pathsByKind
 }
 
-// Named returns the paths in the configuration's fields, by the names under which Load would find
-// the files. A numbered key keeps its number unless that is out of order.
-func (c *Config) Named() map[string]string {
-	all := map[string]string{}
-	for _, s := range c.slots() {
+// PathsByFileName returns the paths in the configuration's fields, keyed by the names under which
+// Load would find the files. A numbered key keeps its number unless that is out of order.
+func (c *Config) PathsByFileName() map[string]string {
+	pathsByName := map[string]string{}
+	for _, s := range c.fileSlots() {
 		if name := filepath.Base(*s.field); slices.Contains(s.names, name) {
-			all[name] = *s.field
+			pathsByName[name] = *s.field
 		} else if *s.field != "" {
-			all[s.names[0]] = *s.field
+			pathsByName[s.names[0]] = *s.field
 		}
 	}
 
-	if m := c.Mirror; m != nil && m.TLCPCertificate != "" {
-		names := tlcpcert.Beside(MirrorPair, "")
-		paths := tlcpcert.Beside(m.TLCPCertificate, "")
-		all[names.SignKey] = paths.SignKey
-		all[names.EncryptKey] = paths.EncryptKey
+	if m := c.Mirror; m != nil && m.TLCPCertificateFile != "" {
+		names := tlcpcert.Beside(MirrorTLCPFile, "")
+		paths := tlcpcert.Beside(m.TLCPCertificateFile, "")
+		pathsByName[names.SignKey] = paths.SignKey
+		pathsByName[names.EncryptKey] = paths.EncryptKey
 	}
 
-	for kind, paths := range c.Keys.numbered() {
+	for kind, paths := range c.Keys.numberedKeyPaths() {
 		n := 0
 		for _, path := range paths {
 			n = max(n+1, kind.Number(path))
-			all[kind.File(n)] = path
+			pathsByName[kind.FileName(n)] = path
 		}
 	}
 
-	return all
+	return pathsByName
 }
 
-// Files returns the fields that name a file. It omits empty ones.
-func (c *Config) Files() []*string {
+// FilePathFields returns pointers to the non-empty fields that name a file.
+func (c *Config) FilePathFields() []*string {
 	k := &c.Keys
-	all := []*string{&k.Operator, &k.PassphraseFile, &k.Audit, &k.Secret}
-	for _, s := range c.slots() {
-		all = append(all, s.field)
+	fields := []*string{&k.OperatorFile, &k.PassphraseFile, &k.AuditFile, &k.SecretFile}
+	for _, s := range c.fileSlots() {
+		fields = append(fields, s.field)
 	}
 
-	for _, keys := range [][]string{k.Head, k.EarlierSecrets, k.Encryption, k.Storage, k.Subject} {
+	for _, keys := range [][]string{k.HeadFiles, k.EarlierSecretFiles, k.EncryptionFiles, k.StorageFiles, k.SubjectFiles} {
 		for i := range keys {
-			all = append(all, &keys[i])
+			fields = append(fields, &keys[i])
 		}
 	}
 
-	return slices.DeleteFunc(all, func(p *string) bool { return *p == "" })
+	return slices.DeleteFunc(fields, func(p *string) bool { return *p == "" })
 }
 
-// CAFiles returns the files with trusted CAs, each once.
+// CAFiles returns the files that contain trusted CAs, without duplicates.
 func (c *Config) CAFiles() (files []string) {
-	for _, s := range c.slots() {
+	for _, s := range c.fileSlots() {
 		if *s.field != "" && strings.HasSuffix(s.names[0], "-ca.pem") && !slices.Contains(files, *s.field) {
 			files = append(files, *s.field)
 		}

@@ -22,36 +22,36 @@ func loadWith(t *testing.T, text string, names ...string) (*Config, error) {
 		trusttest.Must(0, os.WriteFile(filepath.Join(dir, name), nil, 0o600))
 	}
 
-	trusttest.Must(0, os.WriteFile(filepath.Join(dir, File), []byte(text), 0o600))
-	return Load(filepath.Join(dir, File))
+	trusttest.Must(0, os.WriteFile(filepath.Join(dir, NodeFile), []byte(text), 0o600))
+	return Load(filepath.Join(dir, NodeFile))
 }
 
 func TestLoadFindsFiles(t *testing.T) {
 	used := []string{
 		"head-2.pem", "head-10.pem", "secret-1.pem", "secret-2.pem", "storage-1.pem", "storage-3.pem",
-		"audit-2.pem", PeerKey, ClusterCertificate, ClusterKey, ClusterCA, HTTPSCertificate, HTTPSKey,
+		"audit-2.pem", PeerKeyFile, ClusterCertificateFile, ClusterKeyFile, ClusterCAFile, HTTPSCertificateFile, HTTPSKeyFile,
 	}
 	c := trusttest.Must(loadWith(t, good(t), append(used, "audit-1.pem", "head-03.pem", "head-4.pem.old")...))
 	want := Keys{
-		Head:           []string{c.Path("head-2.pem"), c.Path("head-10.pem")},
-		Storage:        []string{c.Path("storage-3.pem"), c.Path("storage-1.pem")},
-		Secret:         c.Path("secret-2.pem"),
-		EarlierSecrets: []string{c.Path("secret-1.pem")},
-		Audit:          c.Path("audit-2.pem"),
-		PassphraseFile: c.Keys.PassphraseFile,
-		Server:         c.Keys.Server, // those of this machine
+		HeadFiles:          []string{c.Path("head-2.pem"), c.Path("head-10.pem")},
+		StorageFiles:       []string{c.Path("storage-3.pem"), c.Path("storage-1.pem")},
+		SecretFile:         c.Path("secret-2.pem"),
+		EarlierSecretFiles: []string{c.Path("secret-1.pem")},
+		AuditFile:          c.Path("audit-2.pem"),
+		PassphraseFile:     c.Keys.PassphraseFile,
+		Server:             c.Keys.Server, // those of this machine
 	}
 	if !reflect.DeepEqual(c.Keys, want) {
 		t.Errorf("Keys = %+v, want %+v", c.Keys, want)
 	}
 
-	got := slices.Sorted(maps.Keys(c.Named()))
+	got := slices.Sorted(maps.Keys(c.PathsByFileName()))
 	if !slices.Equal(got, slices.Sorted(slices.Values(used))) ||
-		slices.ContainsFunc(got, func(n string) bool { return !IsFile(n) }) {
+		slices.ContainsFunc(got, func(n string) bool { return !IsKnownFile(n) }) {
 		t.Errorf("Named() = %q, want %q, all known to IsFile", got, used)
 	}
 
-	if c = trusttest.Must(loadWith(t, good(t), HTTPSKey)); c.API.TLS == nil || c.Cluster.TLS == nil {
+	if c = trusttest.Must(loadWith(t, good(t), HTTPSKeyFile)); c.API.TLS == nil || c.Cluster.TLS == nil {
 		t.Errorf(
 			"with missing certificates HTTPS is %v and the cluster's TLS %v, want both on, so that the start fails",
 			c.API.TLS, c.Cluster.TLS,
@@ -64,10 +64,10 @@ func TestTLCPSection(t *testing.T) {
 	c := trusttest.Must(loadWith(
 		t,
 		strings.Replace(good(t), "# tlcp:", section, 1),
-		HTTPSCertificate,
-		ClusterCertificate,
-		TLCPCA,
-		ConsoleConnection.CA(),
+		HTTPSCertificateFile,
+		ClusterCertificateFile,
+		TLCPCAFile,
+		ConsoleConnection.CAFile(),
 	))
 	if c.API.TLS != nil ||
 		c.Cluster.TLS != nil ||
@@ -85,17 +85,17 @@ func TestTLCPSection(t *testing.T) {
 		c.API.Console.TLCP.CA,
 		c.API.Console.TLCP.SignKey,
 	}
-	want := []string{c.Path(TLCPCA), "", c.Path(TLCPCA), c.Path("tlcp-console-ca.pem"), c.Path("tlcp-api-sign-key.pem")}
+	want := []string{c.Path(TLCPCAFile), "", c.Path(TLCPCAFile), c.Path("tlcp-console-ca.pem"), c.Path("tlcp-api-sign-key.pem")}
 	if !slices.Equal(got, want) {
 		t.Errorf("files = %q, want %q", got, want)
 	}
 
-	if got, want := c.CAFiles(), []string{c.Path(TLCPCA), c.Path("tlcp-console-ca.pem")}; !slices.Equal(got, want) {
+	if got, want := c.CAFiles(), []string{c.Path(TLCPCAFile), c.Path("tlcp-console-ca.pem")}; !slices.Equal(got, want) {
 		t.Errorf("CAFiles() = %q, want %q", got, want)
 	}
 
-	trusttest.Must(0, Write(c.Path(File), trusttest.Must(c.Render())))
-	again := trusttest.Must(Load(c.Path(File)))
+	trusttest.Must(0, Write(c.Path(NodeFile), trusttest.Must(c.Render())))
+	again := trusttest.Must(Load(c.Path(NodeFile)))
 	again.Source = c.Source
 	if !reflect.DeepEqual(again, c) {
 		t.Errorf("Load(Render()) = %+v, want %+v", again, c)
@@ -127,7 +127,7 @@ func TestProtectorOfTheMachine(t *testing.T) {
 	for variable, want := range map[string]string{"": present, "typed": ""} {
 		t.Setenv(keyfile.PassphraseVariable, variable)
 		var k Keys
-		k.findProtector(present, absent)
+		k.discoverKeyProtection(present, absent)
 		if k.PassphraseFile != want || k.Server != "" {
 			t.Errorf("with the passphrase %q: keys = %+v, want the file %q and no key server", variable, k, want)
 		}
@@ -156,7 +156,7 @@ func TestSavedOnWindows(t *testing.T) {
 		}
 	}
 
-	if _, err := Text(wide(binary.LittleEndian)[2:]); err == nil || !strings.Contains(err.Error(), "save it as UTF-8") {
+	if _, err := DecodeText(wide(binary.LittleEndian)[2:]); err == nil || !strings.Contains(err.Error(), "save it as UTF-8") {
 		t.Errorf("Text(UTF-16 without its mark) = %v, want advice", err)
 	}
 }
@@ -177,7 +177,7 @@ func TestSyntaxErrors(t *testing.T) {
 		"node: a\nrecords: {postgres: 'secret}":   "line 2 is not valid YAML",
 	} {
 		_, err := loadWith(t, text)
-		if err == nil || !strings.Contains(err.Error(), File+": "+want) || strings.Contains(err.Error(), "secret") {
+		if err == nil || !strings.Contains(err.Error(), NodeFile+": "+want) || strings.Contains(err.Error(), "secret") {
 			t.Errorf("Load(%q) = %v, want %q", text, err, want)
 		}
 	}

@@ -10,12 +10,13 @@ import (
 	"github.com/hutong-project/hutong/trust"
 )
 
-// holidayNotice is how long before its end the calendar is due, in seconds: from 15 December. The
-// State Council's notice has appeared by then.
-const holidayNotice = 17 * 24 * 3600
+// holidayNoticeSeconds is how long before its expiry the calendar becomes due for renewal, that is,
+// from 15 December. The State Council has published its notice by then.
+const holidayNoticeSeconds = 17 * 24 * 3600
 
-// HolidaysKnownUntil returns the start of the first year in Beijing, from that of t on, for which
-// no holiday is configured. Every year has holidays, so the calendar is unknown from then on.
+// HolidaysKnownUntil returns the start, in Beijing time, of the first year from t's year onwards
+// for which no holiday is configured. Every year has holidays, so the calendar is unknown from then
+// on.
 func (o *Objections) HolidaysKnownUntil(t trust.Time) trust.Time {
 	year := t.Std().In(trust.ChinaZone).Year()
 	for slices.ContainsFunc(o.Holidays, func(day string) bool {
@@ -27,20 +28,21 @@ func (o *Objections) HolidaysKnownUntil(t trust.Time) trust.Time {
 	return trust.TimeOf(time.Date(year, time.January, 1, 0, 0, 0, 0, trust.ChinaZone))
 }
 
-// HolidayDeadlines returns the end of the holiday calendar, or nothing if the province keeps none.
+// HolidayDeadlines returns the expiry of the holiday calendar, or nil if the province does not keep
+// a calendar.
 func (c *Config) HolidayDeadlines(now trust.Time) []expiry.Deadline {
 	if len(c.Objections.Holidays) == 0 {
 		return nil
 	}
 
-	until := c.Objections.HolidaysKnownUntil(now)
+	expiresAt := c.Objections.HolidaysKnownUntil(now)
 	return []expiry.Deadline{
 		{
 			Kind:      expiry.Holidays,
-			Province:  c.Code(),
+			Province:  c.ProvinceCode(),
 			Name:      "the holiday calendar",
-			NotBefore: until - 3*holidayNotice,
-			ExpiresAt: until,
+			NotBefore: expiresAt - 3*holidayNoticeSeconds,
+			ExpiresAt: expiresAt,
 			Remedy:    "deadlines of objections then count holidays as working days: add the next year to objections.holidays",
 		},
 	}

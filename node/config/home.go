@@ -8,9 +8,9 @@ import (
 	"strings"
 )
 
-// ValidHome reports whether a mirror may send credentials and queries to an address: https, or http
-// on this machine.
-func ValidHome(address string) bool {
+// IsValidHomeURL reports whether a mirror may send credentials and queries to an address: https, or
+// http on this machine.
+func IsValidHomeURL(address string) bool {
 	u, err := url.Parse(address)
 	if err != nil || u.Hostname() == "" || u.User != nil || u.RawQuery+u.Fragment != "" {
 		return false
@@ -20,10 +20,10 @@ func ValidHome(address string) bool {
 		(u.Scheme == "http" && (u.Hostname() == "localhost" || net.ParseIP(u.Hostname()).IsLoopback()))
 }
 
-func (m *Mirror) checkHome(p *problems) {
+func (m *Mirror) checkHome(errs *problems) {
 	for i, address := range m.Home {
-		if !ValidHome(address) { // not quoted: it may contain a password
-			p.add(
+		if !IsValidHomeURL(address) { // The error omits the URL, which may contain a password.
+			errs.add(
 				fmt.Sprintf("mirror.home[%d]", i),
 				"want an address such as https://node.example:8101; queries and tokens travel there, so http is allowed only on this machine",
 			)
@@ -31,15 +31,15 @@ func (m *Mirror) checkHome(p *problems) {
 	}
 
 	if m.TokenFile != "" && len(m.Home) == 0 {
-		p.add("mirror.home", "missing: name the nodes that the mirror's token is for")
+		errs.add("mirror.home", "missing: name the nodes that the mirror's token is for")
 	}
 }
 
 // TokenFileFor returns the file with the token for an upstream, or "". The mirror's own token goes only
 // to a home node, because any other upstream could use it to forge records or fetch subject keys.
 func (m *Mirror) TokenFileFor(upstream string) string {
-	same := func(home string) bool { return strings.TrimRight(home, "/") == strings.TrimRight(upstream, "/") }
-	if m.TokenFile != "" && slices.ContainsFunc(m.Home, same) {
+	matchesUpstream := func(home string) bool { return strings.TrimRight(home, "/") == strings.TrimRight(upstream, "/") }
+	if m.TokenFile != "" && slices.ContainsFunc(m.Home, matchesUpstream) {
 		return m.TokenFile
 	}
 

@@ -14,7 +14,7 @@ func TestValidHome(t *testing.T) {
 		"node.example:8101":              false,
 		"":                               false,
 	} {
-		if got := ValidHome(address); got != want {
+		if got := IsValidHomeURL(address); got != want {
 			t.Errorf("ValidHome(%q) = %t, want %t", address, got, want)
 		}
 	}

@@ -10,28 +10,28 @@ import (
 	"strings"
 )
 
-// The files of a node's or a mirror's directory, which is the content of its bundle. There are no
-// subdirectories, so that the directory can be a Kubernetes Secret. KeyKind, Connection and
-// Store.File name the others.
+// The names of the files in a node's or a mirror's directory, which holds the content of its
+// bundle. There are no subdirectories, so that the directory can be a Kubernetes SecretFile.
+// KeyKind, Connection and Store.FileName name the remaining files.
 const (
-	File         = "node.yaml"
+	NodeFile     = "node.yaml"
 	NationalFile = "national.json" // the list that nationalPin names
 	SettingsFile = "settings.json" // the signed settings of the province at the time of packing
 
-	PeerKey            = "peer.pem"    // identifies the node to other provinces
-	ClusterCertificate = "cluster.pem" // mutual TLS between the members
-	ClusterKey         = "cluster-key.pem"
-	ClusterCA          = "cluster-ca.pem"
-	HTTPSCertificate   = "https.pem" // the leaf, then its intermediates; it switches HTTPS on
-	HTTPSKey           = "https-key.pem"
-	TLCPCA             = "tlcp-ca.pem" // the CAs of the other side, and revoked keys
-	OIDCSecret         = "oidc.secret" // none for a public client
-	OIDCCA             = "oidc-ca.pem" // default: the system's CAs
+	PeerKeyFile            = "peer.pem"    // identifies the node to other provinces
+	ClusterCertificateFile = "cluster.pem" // mutual TLS between the members
+	ClusterKeyFile         = "cluster-key.pem"
+	ClusterCAFile          = "cluster-ca.pem"
+	HTTPSCertificateFile   = "https.pem" // the leaf, then its intermediates; enables HTTPS
+	HTTPSKeyFile           = "https-key.pem"
+	TLCPCAFile             = "tlcp-ca.pem" // the CAs of the other side, and revoked keys
+	OIDCSecretFile         = "oidc.secret" // absent for a public client
+	OIDCCAFile             = "oidc-ca.pem" // default: the system's CAs
 
-	MirrorToken   = "mirror.token"    // goes only to mirror.home
-	UpstreamToken = "upstream.token"  // for upstreams whose api.followers does not list the mirror
-	UpstreamCA    = "upstream-ca.pem" // default: the system's CAs; SM2 CAs select TLCP
-	MirrorPair    = "tlcp-mirror.pem" // the mirror as a TLCP client
+	MirrorTokenFile   = "mirror.token"    // sent only to mirror.home
+	UpstreamTokenFile = "upstream.token"  // for upstreams whose api.followers does not list the mirror
+	UpstreamCAFile    = "upstream-ca.pem" // default: the system's CAs; SM2 CAs select TLCP
+	MirrorTLCPFile    = "tlcp-mirror.pem" // the mirror's TLCP client certificates
 )
 
 // LaterNationalFile returns the name of a national list that follows NationalFile, such as
@@ -40,15 +40,16 @@ func LaterNationalFile(sequence uint64) string { return fmt.Sprintf("national-%d
 
 // The files that `hutong node install` adds to the directory.
 const (
-	// lists the files of the bundle
+	// ManifestFile lists the files of the bundle.
 	ManifestFile = "manifest.json"
-	// one line: the directory on this machine that has the data directory, unless File sets dataDir
+	// DataHomeFile contains a single line: the parent of the data directory on this machine. It
+	// applies unless NodeFile sets dataDir.
 	DataHomeFile = "data-home"
-	// exists while the files are being replaced
+	// IncompleteFile exists while the files are being replaced.
 	IncompleteFile = ".incomplete"
 )
 
-// The places of an installed node or mirror.
+// The standard paths of an installed node or mirror.
 const (
 	InstallDir      = "/etc/hutong"
 	InstallDataDir  = "/var/lib/hutong/data"
@@ -56,8 +57,8 @@ const (
 	KeyServerSocket = "/run/hutong-keys/socket"
 )
 
-// The ports of a node that has its machine to itself. A node with another cluster port keeps the
-// distances.
+// The ports of a node that has its machine to itself. A node with a different cluster port keeps
+// the same offsets between its ports.
 const (
 	ClusterPort    = 7100
 	FederationPort = 7200
@@ -80,14 +81,14 @@ const (
 	OperatorKey   KeyKind = "operator"
 )
 
-// File returns the name of the n-th key, such as head-2.pem.
-func (k KeyKind) File(n int) string { return fmt.Sprintf("%s-%d.pem", k, n) }
+// FileName returns the name of the n-th key, such as head-2.pem.
+func (k KeyKind) FileName(n int) string { return fmt.Sprintf("%s-%d.pem", k, n) }
 
-// Number returns the number of the key at path, or 0 if File does not produce its name.
+// Number returns the number of the key at path, or 0 if its name is not one that FileName produces.
 func (k KeyKind) Number(path string) int {
 	name := filepath.Base(path)
 	n, _ := strconv.Atoi(strings.TrimSuffix(strings.TrimPrefix(name, string(k)+"-"), ".pem"))
-	if n < 1 || k.File(n) != name {
+	if n < 1 || k.FileName(n) != name {
 		return 0
 	}
 
@@ -114,7 +115,7 @@ func (k KeyKind) Find(dir string) (paths []string, err error) {
 // A Connection is a kind of connection that can use TLCP.
 type Connection string
 
-// The connections.
+// The kinds of connection.
 const (
 	ClusterConnection    Connection = "cluster"
 	FederationConnection Connection = "federation"
@@ -123,30 +124,31 @@ const (
 	StoresConnection     Connection = "stores"
 )
 
-// Pair returns the name of the file with the connection's certificates; see tlcpcert.Beside for its
-// keys. The console and the stores use the pair of the API unless they have their own.
-func (c Connection) Pair() string { return "tlcp-" + string(c) + ".pem" }
+// CertificateFile returns the name of the file with the connection's certificates; see
+// tlcpcert.PathsFor for its keys. The console and the stores use the pair of the API unless they
+// have their own.
+func (c Connection) CertificateFile() string { return "tlcp-" + string(c) + ".pem" }
 
-// CA returns the name of the optional file that replaces TLCPCA for the connection. The federation
-// never uses TLCPCA: its file adds to the provinces' CAs under the national roots.
-func (c Connection) CA() string { return "tlcp-" + string(c) + "-ca.pem" }
+// CAFile returns the name of the optional file that replaces TLCPCA for the connection. The
+// federation never uses TLCPCA: its file adds to the provinces' CAs under the national roots.
+func (c Connection) CAFile() string { return "tlcp-" + string(c) + "-ca.pem" }
 
-var layoutName = regexp.MustCompile(
+var knownFilePattern = regexp.MustCompile(
 	`^(node\.yaml|(national(-[1-9][0-9]*)?|settings)\.json|` +
 		`(mirror|upstream|store-[\w-]+)\.token|oidc\.secret|` +
 		`((head|subject|encryption|storage|secret|audit|operator)-[1-9][0-9]*|peer|cluster(-key|-ca)?|https(-key)?|(oidc|upstream|tlcp)-ca|` +
 		`store-[\w-]+-(key|ca)|tlcp-(cluster|federation|api|console|stores|mirror)(-ca|-sign-key|-encrypt-key)?)\.pem)$`,
 )
 
-// IsFile reports whether a node or a mirror would read a file of this name in its directory.
-func IsFile(name string) bool { return layoutName.MatchString(name) }
+// IsKnownFile reports whether a node or a mirror would read a file of this name in its directory.
+func IsKnownFile(name string) bool { return knownFilePattern.MatchString(name) }
 
 // Path returns the path of a file in the configuration's directory.
 func (c *Config) Path(name string) string { return filepath.Join(c.Dir, name) }
 
-// Has reports whether the configuration's directory has a file. A file that cannot be examined
-// counts, so that opening it fails and no protection is silently off.
-func (c *Config) Has(name string) bool {
+// HasFile reports whether the configuration's directory contains the named file. A file that cannot
+// be examined counts as present, so that opening it fails and no protection is silently disabled.
+func (c *Config) HasFile(name string) bool {
 	_, err := os.Lstat(c.Path(name))
 	return c.Dir != "" && !os.IsNotExist(err)
 }

@@ -16,8 +16,8 @@ type Console struct {
 
 // The names of the HTTP listeners that can speak TLCP, for messages.
 const (
-	APITLCP     = "tlcp-api"
-	ConsoleTLCP = "tlcp-console"
+	APITLCPName     = "tlcp-api"
+	ConsoleTLCPName = "tlcp-console"
 )
 
 // A TLCPSetting is an HTTP connection that speaks TLCP.
@@ -28,35 +28,35 @@ type TLCPSetting struct {
 
 // HTTPOverTLCP returns the HTTP connections that speak TLCP, in a fixed order.
 func (c *Config) HTTPOverTLCP() []TLCPSetting {
-	all := []TLCPSetting{{APITLCP, c.API.TLCP}}
+	connections := []TLCPSetting{{APITLCPName, c.API.TLCP}}
 	if c.API.Console != nil {
-		all = append(all, TLCPSetting{ConsoleTLCP, c.API.Console.TLCP})
+		connections = append(connections, TLCPSetting{ConsoleTLCPName, c.API.Console.TLCP})
 	}
 
 	for i, s := range c.Stores {
-		all = append(all, TLCPSetting{StoreTLCP(i), s.TLCP})
+		connections = append(connections, TLCPSetting{StoreTLCPName(i), s.TLCP})
 	}
 
-	return slices.DeleteFunc(all, func(s TLCPSetting) bool { return s.TLCP == nil })
+	return slices.DeleteFunc(connections, func(s TLCPSetting) bool { return s.TLCP == nil })
 }
 
-func (a API) checkListeners(p *problems) {
-	if at, _ := netip.ParseAddrPort(a.Monitor); a.Monitor != "" && !at.Addr().IsLoopback() {
-		p.add("api.monitor", "%.60q, want a loopback address and a port, such as 127.0.0.1:8102", a.Monitor)
+func (a API) checkListeners(errs *problems) {
+	if addrPort, _ := netip.ParseAddrPort(a.Monitor); a.Monitor != "" && !addrPort.Addr().IsLoopback() {
+		errs.add("api.monitor", "%.60q, want a loopback address and a port, such as 127.0.0.1:8102", a.Monitor)
 	}
 
-	c := a.Console
-	if c == nil {
+	console := a.Console
+	if console == nil {
 		return
 	}
 
-	if why := checkListen(c.Listen); why != "" {
-		p.add("tlcp.console", "%.60q, want host:port: %s", c.Listen, why)
-	} else if c.Listen == a.Listen && !strings.HasSuffix(c.Listen, ":0") {
-		p.add("tlcp.console", "%.60q also appears in %s", c.Listen, "api.listen")
+	if problem := listenAddressProblem(console.Listen); problem != "" {
+		errs.add("tlcp.console", "%.60q, want host:port: %s", console.Listen, problem)
+	} else if console.Listen == a.Listen && !strings.HasSuffix(console.Listen, ":0") {
+		errs.add("tlcp.console", "%.60q also appears in %s", console.Listen, "api.listen")
 	}
 
 	if a.TLCP == nil {
-		p.add("tlcp.console", "needs api in tlcp.connections")
+		errs.add("tlcp.console", "needs api in tlcp.connections")
 	}
 }

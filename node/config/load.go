@@ -15,19 +15,19 @@ import (
 )
 
 // Load reads and checks the file at path. It fills in defaults, finds the files beside it, and
-// resolves paths against its directory. It leaves the signature to CheckSignature.
+// resolves paths against its directory. It does not verify the signature; see CheckSignature.
 func Load(path string) (*Config, error) {
 	dir := filepath.Dir(path)
 	if _, err := os.Lstat(filepath.Join(dir, IncompleteFile)); err == nil {
 		return nil, fmt.Errorf("an installation into %s has not finished; repeat `hutong node install`", dir)
 	}
 
-	return LoadFor(path, dir)
+	return LoadForDir(path, dir)
 }
 
-// LoadFor is Load for files that will be moved into the directory final. It resolves paths and the
-// default of dataDir against that.
-func LoadFor(path, final string) (*Config, error) {
+// LoadForDir is like Load, but for files that will be moved into targetDir. It resolves paths and
+// the default dataDir against targetDir.
+func LoadForDir(path, targetDir string) (*Config, error) {
 	f, err := os.Open(path)
 	if err != nil {
 		if errors.Is(err, fs.ErrNotExist) {
@@ -38,7 +38,7 @@ func LoadFor(path, final string) (*Config, error) {
 	}
 	defer f.Close()
 
-	data, err := io.ReadAll(io.LimitReader(f, MaxBytes+1))
+	data, err := io.ReadAll(io.LimitReader(f, MaxFileBytes+1))
 	if err != nil {
 		return nil, fmt.Errorf("reading the configuration: %w", err)
 	}
@@ -53,18 +53,18 @@ func LoadFor(path, final string) (*Config, error) {
 		return nil, fmt.Errorf("reading %s: %w", path, err)
 	}
 
-	if final, err = filepath.Abs(final); err != nil {
+	if targetDir, err = filepath.Abs(targetDir); err != nil {
 		return nil, err
 	}
 
 	if cfg.DataDir == defaultDataDir(dir) {
-		if cfg.DataDir, err = cfg.localDataDir(final); err != nil {
+		if cfg.DataDir, err = cfg.localDataDir(targetDir); err != nil {
 			return nil, err
 		}
 	}
 
-	for _, p := range append(
-		cfg.Mirror.directories(),
+	for _, field := range append(
+		cfg.Mirror.directoryFields(),
 		&cfg.DataDir,
 		&cfg.Federation.Directory,
 		&cfg.Keys.Server,
@@ -72,8 +72,8 @@ func LoadFor(path, final string) (*Config, error) {
 		&cfg.Audit.Dir,
 		&cfg.Audit.Checkpoint,
 	) {
-		if *p != "" && !filepath.IsAbs(*p) {
-			*p = filepath.Join(final, *p)
+		if *field != "" && !filepath.IsAbs(*field) {
+			*field = filepath.Join(targetDir, *field)
 		}
 	}
 
@@ -81,13 +81,13 @@ func LoadFor(path, final string) (*Config, error) {
 		return nil, err
 	}
 
-	cfg.Keys.findProtector(PassphraseFile, KeyServerSocket)
+	cfg.Keys.discoverKeyProtection(PassphraseFile, KeyServerSocket)
 	cfg.Source = Source{Path: path, Text: data, Pin: os.Getenv(signedfile.PinVariable)}
 	return cfg, nil
 }
 
-// localDataDir returns the data directory below that of DataHomeFile, or else the default for a
-// configuration in dir.
+// localDataDir returns the data directory inside the directory that DataHomeFile names. Without
+// that file, it returns the default for a configuration in dir.
 func (c *Config) localDataDir(dir string) (string, error) {
 	text, err := os.ReadFile(c.Path(DataHomeFile))
 	if errors.Is(err, fs.ErrNotExist) {
@@ -115,7 +115,7 @@ func Write(path string, text []byte) error {
 func Parse(data []byte) (*Config, error) { return parse(data, "") }
 
 func parse(data []byte, dir string) (*Config, error) {
-	var f file
+	var f configFile
 	if err := Decode(data, &f); err != nil {
 		return nil, err
 	}
@@ -124,46 +124,46 @@ func parse(data []byte, dir string) (*Config, error) {
 		return nil, errors.New("the file is empty")
 	}
 
-	c, err := f.config()
-	if err := errors.Join(err, c.refuseShared()); err != nil {
+	cfg, err := f.toConfig()
+	if err := errors.Join(err, cfg.refuseSharedSettings()); err != nil {
 		return nil, err
 	}
 
-	c.Dir = dir
-	setDefault(&c.DataDir, defaultDataDir(c.Dir))
-	if err := c.findFiles(); err != nil {
+	cfg.Dir = dir
+	setDefault(&cfg.DataDir, defaultDataDir(cfg.Dir))
+	if err := cfg.discoverFiles(); err != nil {
 		return nil, err
 	}
 
-	if err := c.Complete(); err != nil {
+	if err := cfg.Complete(); err != nil {
 		return nil, err
 	}
 
-	return c, nil
+	return cfg, nil
 }
 
-// Override sets the settings that text has, and keeps the others. It refuses the shared settings of
-// a node, and leaves all other checks to Parse.
+// Override applies the settings in text and keeps all others. For a node it refuses shared
+// settings. It leaves all other checks to Parse.
 func (c *Config) Override(text []byte) error {
-	var only file
-	if err := Decode(text, &only); err != nil {
+	var overrides configFile
+	if err := Decode(text, &overrides); err != nil {
 		return err
 	}
 
 	if c.Mirror == nil {
-		if err := only.refuseShared(); err != nil {
+		if err := overrides.refuseSharedSettings(); err != nil {
 			return err
 		}
 	}
 
-	f := c.file()
+	f := c.toFile()
 	if err := Decode(text, f); err != nil {
 		return err
 	}
 
-	next, err := f.config()
+	merged, err := f.toConfig()
 	if err == nil {
-		*c = *next
+		*c = *merged
 	}
 
 	return err
@@ -172,18 +172,18 @@ func (c *Config) Override(text []byte) error {
 // Complete fills in the defaults and checks a configuration that was not read from a file. It must
 // be called only once.
 func (c *Config) Complete() error {
-	p := new(problems)
+	errs := new(problems)
 	if c.Mirror != nil {
-		c.refuseNodeSettings(p) // before the defaults
+		c.refuseNodeSettings(errs) // must run before the defaults are filled in
 	}
 
-	c.fill()
-	c.fillSlots()
+	c.fillDefaults()
+	c.fillFilePaths()
 	if c.Mirror != nil {
-		c.checkMirror(p)
+		c.checkMirror(errs)
 	} else {
-		c.checkNode(p)
+		c.checkNode(errs)
 	}
 
-	return p.err()
+	return errs.err()
 }

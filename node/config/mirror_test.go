@@ -60,9 +60,9 @@ func TestMirrorRefusals(t *testing.T) {
 
 func TestMirrorRefusesFiles(t *testing.T) {
 	for name, want := range map[string]string{
-		UpstreamToken:   "want https",
-		HeadKey.File(1): "only a node has this key",
-		MirrorToken:     "mirror.home",
+		UpstreamTokenFile:   "want https",
+		HeadKey.FileName(1): "only a node has this key",
+		MirrorTokenFile:     "mirror.home",
 	} {
 		_, err := loadWith(t, string(mirrorText("mirror: {upstreams: ['http://10.0.0.1']}")), name)
 		if err == nil || !strings.Contains(err.Error(), want) {
@@ -87,7 +87,7 @@ crls: {interval: 1m}
 			t.Fatal(err)
 		}
 
-		got := strings.Join(cfg.Shared().Differences(published), " ")
+		got := strings.Join(cfg.SharedSettings().Differences(published), " ")
 		if got != want {
 			t.Errorf("a mirror with %q departs from the published %q, want %q", own, got, want)
 		}

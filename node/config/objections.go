@@ -10,38 +10,38 @@ import (
 type Objections struct {
 	AcceptDays   int      `yaml:"acceptDays,omitempty"`   // working days to accept or refuse; default 2
 	DecideDays   int      `yaml:"decideDays,omitempty"`   // working days from acceptance to the decision; default 5
-	CheckingDays int      `yaml:"checkingDays,omitempty"` // the same for a hard case; default 10
-	Holidays     []string `yaml:"holidays,omitempty"`     // days off, as 2027-01-01
+	CheckingDays int      `yaml:"checkingDays,omitempty"` // like DecideDays, for a difficult case; default 10
+	Holidays     []string `yaml:"holidays,omitempty"`     // days off, such as 2027-01-01
 	Workdays     []string `yaml:"workdays,omitempty"`     // Saturdays and Sundays that are working days (调休)
 	KeepDays     int      `yaml:"keepDays,omitempty"`     // calendar days after the last change; default 180
 	Quota        int      `yaml:"quota,omitempty"`        // stored objections per filing province; default 10,000
 }
 
-func (o *Objections) check(p *problems) {
-	within(p, "objections.acceptDays", o.AcceptDays, 0, 60, "1 to 60")
-	within(p, "objections.decideDays", o.DecideDays, 0, 60, "1 to 60")
-	within(p, "objections.checkingDays", o.CheckingDays, 0, 60, "1 to 60")
+func (o *Objections) check(errs *problems) {
+	checkBounds(errs, "objections.acceptDays", o.AcceptDays, 0, 60, "1 to 60")
+	checkBounds(errs, "objections.decideDays", o.DecideDays, 0, 60, "1 to 60")
+	checkBounds(errs, "objections.checkingDays", o.CheckingDays, 0, 60, "1 to 60")
 	if o.KeepDays != 0 {
-		within(p, "objections.keepDays", o.KeepDays, 30, 3650, "30 to 3650")
+		checkBounds(errs, "objections.keepDays", o.KeepDays, 30, 3650, "30 to 3650")
 	}
 
 	if o.Quota != 0 {
-		within(p, "objections.quota", o.Quota, 2, 100_000, "2 to 100000")
+		checkBounds(errs, "objections.quota", o.Quota, 2, 100_000, "2 to 100000")
 	}
 
-	checkDates(p, "objections.holidays", o.Holidays)
-	checkDates(p, "objections.workdays", o.Workdays)
+	checkDates(errs, "objections.holidays", o.Holidays)
+	checkDates(errs, "objections.workdays", o.Workdays)
 	for _, day := range o.Workdays {
 		if slices.Contains(o.Holidays, day) {
-			p.add("objections.workdays", "%.20q is also in objections.holidays", day)
+			errs.add("objections.workdays", "%.20q is also in objections.holidays", day)
 		}
 	}
 }
 
-func checkDates(p *problems, key string, days []string) {
+func checkDates(errs *problems, key string, days []string) {
 	for _, day := range days {
 		if _, err := time.Parse(time.DateOnly, day); err != nil {
-			p.add(key, "%.20q, want a date such as \"2027-01-01\"", day)
+			errs.add(key, "%.20q, want a date such as \"2027-01-01\"", day)
 		}
 	}
 }

@@ -8,29 +8,30 @@ import (
 	"github.com/goccy/go-yaml"
 )
 
-// Render returns the file of the node or mirror. It omits defaults, and the shared settings of a node.
+// Render returns the configuration file of the node or mirror. It omits defaults, and the shared
+// settings of a node.
 func (c *Config) Render() ([]byte, error) {
-	return c.render(func(s setting) bool { return !s.shared || c.Mirror != nil })
+	return c.render(func(s setting) bool { return !s.isShared || c.Mirror != nil })
 }
 
-func (c *Config) render(wanted func(setting) bool) ([]byte, error) {
-	f := c.file()
+func (c *Config) render(include func(setting) bool) ([]byte, error) {
+	f := c.toFile()
 	if m := f.Mirror; m != nil && slices.Equal(m.Upstreams, m.Home) {
 		f.Mirror = new(*m)
 		f.Mirror.Upstreams = nil
 	}
 
-	defaults := slices.Collect(settings(c.defaults()))
+	defaults := slices.Collect(allSettings(c.defaultFile()))
 	var tree, pin yaml.MapSlice
-	for i, s := range slices.Collect(settings(f)) {
+	for i, s := range slices.Collect(allSettings(f)) {
 		switch value := s.value.Interface(); {
-		case !wanted(s) || s.value.IsZero() || reflect.DeepEqual(value, defaults[i].value.Interface()):
+		case !include(s) || s.value.IsZero() || reflect.DeepEqual(value, defaults[i].value.Interface()):
 		case s.path == "nationalPin":
-			pin = insert(nil, s.path, value)
+			pin = insertAtPath(nil, s.path, value)
 		case s.path == "cluster.members":
-			tree = insert(tree, s.path, oneLineEach(c.Cluster.Members))
+			tree = insertAtPath(tree, s.path, toFlowMembers(c.Cluster.Members))
 		default:
-			tree = insert(tree, s.path, value)
+			tree = insertAtPath(tree, s.path, value)
 		}
 	}
 
@@ -41,29 +42,30 @@ func (c *Config) render(wanted func(setting) bool) ([]byte, error) {
 	return yaml.MarshalWithOptions(tree, yaml.IndentSequence(true))
 }
 
-// defaults returns what Load would fill in for c.
-func (c *Config) defaults() *file {
-	d := Config{Dir: c.Dir, Node: c.Node, Cluster: Cluster{Members: c.Cluster.Members, Listen: c.Cluster.Listen}}
+// defaultFile returns what Load would fill in for c.
+func (c *Config) defaultFile() *configFile {
+	cfg := Config{Dir: c.Dir, Node: c.Node, Cluster: Cluster{Members: c.Cluster.Members, Listen: c.Cluster.Listen}}
 	if c.Mirror != nil {
-		d.Mirror = new(Mirror)
-		d.Node = ""
+		cfg.Mirror = new(Mirror)
+		cfg.Node = ""
 	}
 
-	d.DataDir = defaultDataDir(d.Dir)
-	d.fill()
-	if d.Mirror == nil {
-		// the default of api.allow changes with the members
-		d.Node = ""
-		d.API.Allow = nil
+	cfg.DataDir = defaultDataDir(cfg.Dir)
+	cfg.fillDefaults()
+	if cfg.Mirror == nil {
+		// The default of api.allow changes with the members.
+		cfg.Node = ""
+		cfg.API.Allow = nil
 	}
 
-	d.Cluster = Cluster{}
-	d.Mirror = nil
-	return &file{Config: d}
+	cfg.Cluster = Cluster{}
+	cfg.Mirror = nil
+	return &configFile{Config: cfg}
 }
 
-// insert adds a value under a path with dots. The settings of a section come one after another.
-func insert(tree yaml.MapSlice, path string, value any) yaml.MapSlice {
+// insertAtPath adds a value under a dotted path. The settings of a section must be inserted
+// consecutively.
+func insertAtPath(tree yaml.MapSlice, path string, value any) yaml.MapSlice {
 	key, rest, nested := strings.Cut(path, ".")
 	if !nested {
 		return append(tree, yaml.MapItem{Key: key, Value: value})
@@ -73,23 +75,23 @@ func insert(tree yaml.MapSlice, path string, value any) yaml.MapSlice {
 		tree = append(tree, yaml.MapItem{Key: key, Value: yaml.MapSlice{}})
 	}
 
-	last := &tree[len(tree)-1]
-	last.Value = insert(last.Value.(yaml.MapSlice), rest, value)
+	section := &tree[len(tree)-1]
+	section.Value = insertAtPath(section.Value.(yaml.MapSlice), rest, value)
 	return tree
 }
 
-// oneLine is a Member in YAML's flow style.
-type oneLine Member
+// flowMember is a Member in YAML's flow style.
+type flowMember Member
 
 // MarshalYAML implements yaml.BytesMarshaler.
-func (m oneLine) MarshalYAML() ([]byte, error) {
+func (m flowMember) MarshalYAML() ([]byte, error) {
 	return yaml.MarshalWithOptions(Member(m), yaml.Flow(true))
 }
 
-func oneLineEach(members []Member) (all []oneLine) {
+func toFlowMembers(members []Member) (result []flowMember) {
 	for _, m := range members {
-		all = append(all, oneLine(m))
+		result = append(result, flowMember(m))
 	}
 
-	return all
+	return result
 }

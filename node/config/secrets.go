@@ -5,41 +5,41 @@ import (
 	"slices"
 )
 
-// ForeignSecrets returns the files with secrets in formats of other software. Unlike keys they may
-// be in clear.
-func (c *Config) ForeignSecrets() []string {
-	var all []string
+// ExternalSecretFiles returns the files that hold secrets in the formats of other software. Unlike
+// keys, they may be unencrypted.
+func (c *Config) ExternalSecretFiles() []string {
+	var files []string
 	if t := c.API.TLS; t != nil {
-		all = append(all, t.Key)
+		files = append(files, t.KeyFile)
 	}
 
 	if m := c.Mirror; m != nil {
-		all = append(all, m.UpstreamTokenFile, m.TokenFile)
+		files = append(files, m.UpstreamTokenFile, m.TokenFile)
 	}
 
 	for _, s := range c.Stores {
-		all = append(all, s.TokenFile)
+		files = append(files, s.TokenFile)
 	}
 
 	if o := c.API.OIDC; o != nil {
-		all = append(all, o.ClientSecretFile)
+		files = append(files, o.ClientSecretFile)
 	}
 
-	return slices.DeleteFunc(all, func(file string) bool { return file == "" })
+	return slices.DeleteFunc(files, func(file string) bool { return file == "" })
 }
 
-// PassphraseBesideKeys reports whether keys.passphraseFile is in, above or below the directory of a
+// IsPassphraseNearKeys reports whether keys.passphraseFile is in, above or below the directory of a
 // head key or the peer key.
-func (c *Config) PassphraseBesideKeys() bool {
-	within := func(a, b string) bool {
+func (c *Config) IsPassphraseNearKeys() bool {
+	containsDir := func(a, b string) bool {
 		rel, err := filepath.Rel(realDir(a), realDir(b))
 		return err == nil && filepath.IsLocal(rel)
 	}
 
 	file := c.Keys.PassphraseFile
 	return file != "" &&
-		slices.ContainsFunc(append([]string{c.Federation.Identity}, c.Keys.Head...), func(key string) bool {
-			return within(file, key) || within(key, file)
+		slices.ContainsFunc(append([]string{c.Federation.IdentityFile}, c.Keys.HeadFiles...), func(key string) bool {
+			return containsDir(file, key) || containsDir(key, file)
 		})
 }
 

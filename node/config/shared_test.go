@@ -47,7 +47,7 @@ func TestShared(t *testing.T) {
 		t,
 		strings.Replace(good(t), "# tlcp:", "tlcp: {signMessages: [stores]}", 1),
 		"store-library-ca.pem",
-		OIDCSecret,
+		OIDCSecretFile,
 	))
 	cfg := *own
 	again := *own
@@ -55,21 +55,21 @@ func TestShared(t *testing.T) {
 		t.Fatal(err)
 	}
 
-	if differ := cfg.Shared().Differences(again.Shared()); len(differ) > 0 {
+	if differ := cfg.SharedSettings().Differences(again.SharedSettings()); len(differ) > 0 {
 		t.Errorf("Render() loses %q:\n%s", differ, text)
 	}
 
-	differ := own.Shared().Differences(cfg.Shared())
+	differ := own.SharedSettings().Differences(cfg.SharedSettings())
 	if !slices.Contains(differ, "stores") || slices.Contains(differ, "records.keep") {
 		t.Errorf("Differences() = %q, want stores and no default", differ)
 	}
 
 	housing := cfg.Stores[0]
 	library := cfg.Stores[1]
-	if *housing.TLCP != (TLCP{CA: cfg.Path(TLCPCA), SignMessages: true}) ||
-		library.CA != cfg.Path("store-library-ca.pem") ||
+	if *housing.TLCP != (TLCP{CA: cfg.Path(TLCPCAFile), SignMessages: true}) ||
+		library.CAFile != cfg.Path("store-library-ca.pem") ||
 		library.TokenFile != cfg.Path("store-library.token") ||
-		cfg.API.OIDC.ClientSecretFile != cfg.Path(OIDCSecret) {
+		cfg.API.OIDC.ClientSecretFile != cfg.Path(OIDCSecretFile) {
 		t.Errorf("after Apply the files are %+v, %+v and %+v", housing.TLCP, library, cfg.API.OIDC)
 	}
 
@@ -78,7 +78,7 @@ func TestShared(t *testing.T) {
 	}
 
 	err := cfg.Apply(trusttest.Must(ParseShared(nil)))
-	if err != nil || len(cfg.Shared().Differences(own.Shared())) > 0 {
-		t.Errorf("Apply(nothing) = %v and leaves %q, want the defaults", err, cfg.Shared().Differences(own.Shared()))
+	if err != nil || len(cfg.SharedSettings().Differences(own.SharedSettings())) > 0 {
+		t.Errorf("Apply(nothing) = %v and leaves %q, want the defaults", err, cfg.SharedSettings().Differences(own.SharedSettings()))
 	}
 }

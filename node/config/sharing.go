@@ -13,25 +13,27 @@ import (
 // Sharing configures the interfaces that existing platform software speaks; see
 // docs/integrate/sharing.md. It must be the same on all nodes.
 type Sharing struct {
-	// of the GB/T 36906 operations; default /license/national
+	// Prefix is the path prefix of the GB/T 36906 operations. The default is /license/national.
 	Prefix string `yaml:"prefix,omitempty"`
-	// where GB/T 36906 puts the number of a refusal: status (default) or message
+	// Errors says where a GB/T 36906 response carries the number of a refusal: status (the default)
+	// or message.
 	Errors string `yaml:"errors,omitempty"`
-	// the result of query: list (default) or object
+	// Query is the form of the query operation's result: list (the default) or object.
 	Query string `yaml:"query,omitempty"`
-	// for fields, a copy or consent if the client states none; default 政务服务事项办理
+	// Purpose is used in requests for fields, a copy or consent if the client does not state a
+	// purpose. The default is 政务服务事项办理.
 	Purpose string `yaml:"purpose,omitempty"`
-	// start of download links; default: the scheme and host of the request
+	// PublicURL is the base of download links. The default is the scheme and host of the request.
 	PublicURL  string                  `yaml:"publicURL,omitempty"`
 	PublicKey  RecipientKey            `yaml:"publicKey,omitempty"`
-	ClientKeys map[string]RecipientKey `yaml:"clientKeys,omitempty"` // replace PublicKey, by the name of a token
+	ClientKeys map[string]RecipientKey `yaml:"clientKeys,omitempty"` // overrides PublicKey, by token name
 
-	// replace the charset of Content-Type, by the name of a token
+	// ClientCharsets overrides the charset of Content-Type, by token name.
 	ClientCharsets map[string]string `yaml:"clientCharsets,omitempty"`
 }
 
-// A RecipientKey is the SM2 key to which CertShare answers are encrypted: 130 hexadecimal digits.
-// Empty means no encryption.
+// A RecipientKey is the SM2 key to which CertShare responses are encrypted, written as 130
+// hexadecimal digits. Empty means no encryption.
 type RecipientKey string
 
 // Parse returns the key.
@@ -44,7 +46,7 @@ func (k RecipientKey) Parse() (*sm2sig.PublicKey, error) {
 	return sm2sig.FromPoint(point)
 }
 
-func (s *Sharing) check(p *problems) {
+func (s *Sharing) check(errs *problems) {
 	if s == nil {
 		return
 	}
@@ -53,25 +55,25 @@ func (s *Sharing) check(p *problems) {
 		(s.Prefix[0] != '/' ||
 			path.Clean(s.Prefix) != s.Prefix ||
 			strings.HasSuffix(strings.ToLower(s.Prefix), "/certshare")) {
-		p.add("api.sharing.prefix", "%.60q, want a path such as /license/national; /CertShare is always served",
+		errs.add("api.sharing.prefix", "%.60q, want a path such as /license/national; /CertShare is always served",
 			s.Prefix)
 	}
 
 	if s.Errors != "" && s.Errors != "status" && s.Errors != "message" {
-		p.add("api.sharing.errors", "%.20q, want status or message", s.Errors)
+		errs.add("api.sharing.errors", "%.20q, want status or message", s.Errors)
 	}
 
 	if s.Query != "" && s.Query != "list" && s.Query != "object" {
-		p.add("api.sharing.query", "%.20q, want list or object", s.Query)
+		errs.add("api.sharing.query", "%.20q, want list or object", s.Query)
 	}
 
-	if s.PublicURL != "" && BaseURL(s.PublicURL) == nil {
-		p.add("api.sharing.publicURL", "want an http or https address without user or query")
+	if s.PublicURL != "" && ParseBaseURL(s.PublicURL) == nil {
+		errs.add("api.sharing.publicURL", "want an http or https address without user or query")
 	}
 
 	checkKey := func(name string, key RecipientKey) {
 		if _, err := key.Parse(); err != nil && key != "" {
-			p.add("api.sharing."+name, "want an SM2 public key as 130 hexadecimal digits that start with 04")
+			errs.add("api.sharing."+name, "want an SM2 public key as 130 hexadecimal digits that start with 04")
 		}
 	}
 
@@ -81,18 +83,19 @@ func (s *Sharing) check(p *problems) {
 	}
 
 	for name, label := range s.ClientCharsets {
-		checkCharset(p, "api.sharing.clientCharsets."+name, label)
+		checkCharset(errs, "api.sharing.clientCharsets."+name, label)
 	}
 }
 
-func checkCharset(p *problems, key, label string) {
-	if _, known := charset.Lookup(label); !known {
-		p.add(key, "%.20q, want utf-8, gb18030 or gbk", label)
+func checkCharset(errs *problems, key, label string) {
+	if _, ok := charset.Lookup(label); !ok {
+		errs.add(key, "%.20q, want utf-8, gb18030 or gbk", label)
 	}
 }
 
-// BaseURL returns nil unless text is a web address to which a path can be appended.
-func BaseURL(text string) *url.URL {
+// ParseBaseURL parses text as an HTTP or HTTPS URL to which a path can be appended. It returns nil
+// for anything else.
+func ParseBaseURL(text string) *url.URL {
 	u, err := url.Parse(text)
 	if err != nil ||
 		(u.Scheme != "http" && u.Scheme != "https") ||

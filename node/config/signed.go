@@ -13,45 +13,47 @@ import (
 
 // A Source is the file from which Load read a configuration.
 type Source struct {
-	Path   string
-	Text   []byte
-	Pin    string               // from signedfile.PinVariable
-	Signed *signedfile.Verifier // set by CheckSignature; nil if the node does not use signed files
-	// NoSerials makes CheckSignature disregard SerialsFile, which an installation is about to remove.
-	NoSerials bool
+	Path     string
+	Text     []byte
+	Pin      string               // from signedfile.PinVariable
+	Verifier *signedfile.Verifier // set by CheckSignature; nil if the node does not use signed files
+	// IgnoreSerials makes CheckSignature disregard SerialsFile, which an installation is about to
+	// remove.
+	IgnoreSerials bool
 }
 
-// Subject returns the subject of the configuration's signature.
-func (c *Config) Subject() string { return "node/" + c.Node }
+// SignatureSubject returns the subject of the configuration's signature.
+func (c *Config) SignatureSubject() string { return "node/" + c.Node }
 
-// CheckSignature verifies the text that Load read and the CA files, and sets Source.Signed. It writes
-// nothing, and fails like signedfile.Open. It also fails if a file of the installed bundle is missing.
+// CheckSignature verifies the text that Load read and the CA files, and sets Source.Verifier. It
+// writes nothing, and fails like signedfile.Open. It also fails if a file of the installed bundle
+// is missing.
 func (c *Config) CheckSignature() (err error) {
-	s := &c.Source
-	serials := c.SerialsFile()
-	if s.NoSerials {
-		serials = ""
+	source := &c.Source
+	serialsFile := c.SerialsFile()
+	if source.IgnoreSerials {
+		serialsFile = ""
 	}
 
-	s.Signed, err = signedfile.Open(signedfile.Config{
-		Path:    s.Path,
-		Subject: c.Subject(),
-		Text:    s.Text,
-		Pin:     s.Pin,
-		Serials: serials,
+	source.Verifier, err = signedfile.Open(signedfile.Config{
+		Path:    source.Path,
+		Subject: c.SignatureSubject(),
+		Text:    source.Text,
+		Pin:     source.Pin,
+		Serials: serialsFile,
 	})
 	if err != nil {
 		return err
 	}
 
-	return c.checkComplete()
+	return c.checkBundleComplete()
 }
 
-// checkComplete looks for the files that ManifestFile lists, because the loss of one could switch
-// HTTPS or encryption off. Whoever can delete them can also delete ManifestFile; only the signature
-// of File guards against that.
-func (c *Config) checkComplete() error {
-	if !c.Has(ManifestFile) {
+// checkBundleComplete checks that the files listed in ManifestFile exist, because a missing file
+// could disable HTTPS or encryption. Anyone who can delete those files can also delete
+// ManifestFile; only the signature of NodeFile guards against that.
+func (c *Config) checkBundleComplete() error {
+	if !c.HasFile(ManifestFile) {
 		return nil
 	}
 
@@ -66,7 +68,7 @@ func (c *Config) checkComplete() error {
 	}
 
 	for _, f := range manifest.Files {
-		if !c.Has(f.Name) {
+		if !c.HasFile(f.Name) {
 			return fmt.Errorf("%s of the installed bundle is missing; run `hutong node install BUNDLE` again",
 				c.Path(f.Name))
 		}
@@ -75,12 +77,12 @@ func (c *Config) checkComplete() error {
 	return nil
 }
 
-// SerialsFile remembers the accepted signatures. It lies beside the data directory, so that a
-// restore keeps it.
+// SerialsFile returns the path of the file that records the accepted signatures. The file is next
+// to the data directory, so that it survives a restore.
 func (c *Config) SerialsFile() string { return filepath.Clean(c.DataDir) + ".serials" }
 
-// LoadChecked is Load followed by CheckSignature.
-func LoadChecked(path string) (*Config, error) {
+// LoadAndVerify is Load followed by CheckSignature.
+func LoadAndVerify(path string) (*Config, error) {
 	cfg, err := Load(path)
 	if err == nil {
 		err = cfg.CheckSignature()
@@ -102,7 +104,7 @@ func (c *Config) ReadRoots(setting, file string) (*x509.CertPool, error) {
 
 	text, err := os.ReadFile(file)
 	if err == nil {
-		err = c.Source.Signed.CheckCovered(file, text)
+		err = c.Source.Verifier.CheckCovered(file, text)
 	}
 
 	if err != nil {

@@ -18,59 +18,60 @@ const AdapterDialect = "adapter"
 const defaultMaxCalls = 64
 
 // Store configures the connection to one of the province's licence stores; see
-// docs/operate/stores.md. A licence belongs to the first store that Keeps it.
+// docs/operate/stores.md. A licence belongs to the first store that covers it; see Covers.
 type Store struct {
-	Name         string   `yaml:"name,omitempty"`         // for logs and its files; default: its place in the list
+	Name         string   `yaml:"name,omitempty"`         // used in logs and file names; default: position in the list
 	Types        []string `yaml:"types,omitempty"`        // the types that it keeps; default: all
 	Authorities  []string `yaml:"authorities,omitempty"`  // the issuers whose licences it keeps; default: all
 	Patterns     []string `yaml:"patterns,omitempty"`     // IDs of the codes that it resolves; needs an adapter
 	LocalNumbers bool     `yaml:"localNumbers,omitempty"` // each of its licences has a local number; needs an adapter
-	// AllIdentifiers states that a licence for which the adapter reports no 证照标识 has none.
-	// Otherwise its status is unknown.
+	// AllIdentifiers states that a licence really has no 证照标识 if the adapter does not report one.
+	// Otherwise the status of such a licence is unknown.
 	AllIdentifiers bool `yaml:"allIdentifiers,omitempty"`
-	MaxCalls       int  `yaml:"maxCalls,omitempty"` // open calls from each node; default 64
+	MaxCalls       int  `yaml:"maxCalls,omitempty"` // concurrent calls from each node; default 64
 
-	// adapter, gbt36906 or certshare
+	// Dialect is adapter, gbt36906 or certshare.
 	Dialect string `yaml:"dialect"`
-	// the URL of an operation, without its name
+	// Address is the base URL, to which the name of an operation is appended.
 	Address string `yaml:"address"`
-	// mode 0600; reloaded when it changes
+	// TokenFile must have mode 0600. It is reloaded when it changes.
 	TokenFile string `yaml:"-"`
-	// the account; default: a new ID for each call
+	// AccessID identifies the account. The default is a new ID for each call.
 	AccessID string `yaml:"accessId,omitempty"`
-	// encrypted PEM of the SM2 key that decrypts answers
-	Key string `yaml:"-"`
-	// PEM file of trusted server CAs; default: the system's
-	CA string `yaml:"-"`
-	// set if UseTLCP
+	// KeyFile is the encrypted PEM file of the SM2 key that decrypts responses.
+	KeyFile string `yaml:"-"`
+	// CAFile is a PEM file of trusted server CAs. The default is the system's CAs.
+	CAFile string `yaml:"-"`
+	// TLCP is set if UseTLCP is true.
 	TLCP *TLCP `yaml:"-"`
-	// speak only TLCP
+	// UseTLCP makes the connection speak only TLCP.
 	UseTLCP bool `yaml:"tlcp,omitempty"`
-	// allow http to another machine
+	// PlainHTTP allows unencrypted HTTP to another machine.
 	PlainHTTP bool `yaml:"plainHTTP,omitempty"`
-	// long names of GB/T 36903, by the store's own names
+	// Fields maps the store's own field names to the long names of GB/T 36903.
 	Fields map[string]string `yaml:"fields,omitempty"`
-	// of its answers; default: that of Content-Type, or else UTF-8
+	// Charset is the encoding of the store's responses. The default is the charset in Content-Type,
+	// or else UTF-8.
 	Charset string `yaml:"charset,omitempty"`
 }
 
-// StoreSetting returns the name of the i-th store's settings, such as stores[0].
-func StoreSetting(i int) string { return fmt.Sprintf("stores[%d]", i) }
+// StoreSettingName returns the name of the i-th store's settings, such as stores[0].
+func StoreSettingName(i int) string { return fmt.Sprintf("stores[%d]", i) }
 
-// StoreTLCP returns the name of the i-th store's TLCP setting.
-func StoreTLCP(i int) string { return StoreSetting(i) + ".tlcp" }
+// StoreTLCPName returns the name of the i-th store's TLCP setting.
+func StoreTLCPName(i int) string { return StoreSettingName(i) + ".tlcp" }
 
-// File returns the name of a file of the i-th store: its token with the suffix ".token", the key
-// that decrypts answers with "-key.pem", and its CAs with "-ca.pem". The middle is its name, or
-// else its place counted from 1.
-func (s *Store) File(i int, suffix string) string {
+// FileName returns the name of one of the i-th store's files. The suffix is ".token" for its token,
+// "-key.pem" for the key that decrypts responses, and "-ca.pem" for its CAs. The file name contains
+// the store's name or, if it has none, its position counted from 1.
+func (s *Store) FileName(i int, suffix string) string {
 	return "store-" + cmp.Or(s.Name, strconv.Itoa(i+1)) + suffix
 }
 
-var storeName = regexp.MustCompile(`^[\w-]{0,64}$`)
+var storeNamePattern = regexp.MustCompile(`^[\w-]{0,64}$`)
 
-// Calls returns MaxCalls or its default.
-func (s *Store) Calls() int { return cmp.Or(s.MaxCalls, defaultMaxCalls) }
+// CallLimit returns MaxCalls or its default.
+func (s *Store) CallLimit() int { return cmp.Or(s.MaxCalls, defaultMaxCalls) }
 
 // Covers reports whether the store's types and authorities include a licence.
 func (s *Store) Covers(credentialType, issuer string) bool {
@@ -78,93 +79,93 @@ func (s *Store) Covers(credentialType, issuer string) bool {
 		(len(s.Authorities) == 0 || slices.Contains(s.Authorities, issuer))
 }
 
-// covers reports whether s keeps every licence that other keeps.
-func (s *Store) covers(other *Store) bool {
-	includes := func(all, some []string) bool {
-		return len(all) == 0 ||
-			(len(some) > 0 && !slices.ContainsFunc(some, func(one string) bool { return !slices.Contains(all, one) }))
+// coversStore reports whether s keeps every licence that other keeps.
+func (s *Store) coversStore(other *Store) bool {
+	includes := func(superset, subset []string) bool {
+		return len(superset) == 0 ||
+			(len(subset) > 0 && !slices.ContainsFunc(subset, func(item string) bool { return !slices.Contains(superset, item) }))
 	}
 
 	return includes(s.Types, other.Types) && includes(s.Authorities, other.Authorities)
 }
 
-func (c *Config) checkStores(p *problems) {
-	for i, s := range c.Stores {
-		key := StoreSetting(i)
-		s.checkConnection(p, key)
-		s.checkChoice(p, key)
-		if !storeName.MatchString(s.Name) {
-			p.add(key+".name", "%.40q, want ASCII letters, digits and hyphens, because it names the store's files",
-				s.Name)
+func (c *Config) checkStores(errs *problems) {
+	for i, store := range c.Stores {
+		key := StoreSettingName(i)
+		store.checkConnection(errs, key)
+		store.checkRouting(errs, key)
+		if !storeNamePattern.MatchString(store.Name) {
+			errs.add(key+".name", "%.40q, want ASCII letters, digits and hyphens, because it names the store's files",
+				store.Name)
 		}
 
-		for j, earlier := range c.Stores[:i] {
-			if earlier.File(j, "") == s.File(i, "") {
-				p.add(key+".name", "%.60q also appears in %s", s.Name, StoreSetting(j))
+		for j, earlierStore := range c.Stores[:i] {
+			if earlierStore.FileName(j, "") == store.FileName(i, "") {
+				errs.add(key+".name", "%.60q also appears in %s", store.Name, StoreSettingName(j))
 			}
 
-			if earlier.covers(&s) && len(s.Patterns) == 0 {
-				p.add(key, "never asked, because %s keeps all its licences; put the narrower store first",
-					StoreSetting(j))
+			if earlierStore.coversStore(&store) && len(store.Patterns) == 0 {
+				errs.add(key, "never asked, because %s keeps all its licences; put the narrower store first",
+					StoreSettingName(j))
 			}
 
-			if slices.ContainsFunc(s.Patterns, func(id string) bool { return slices.Contains(earlier.Patterns, id) }) {
-				p.add(key+".patterns", "%s has one of them too; a code goes to one store", StoreSetting(j))
+			if slices.ContainsFunc(store.Patterns, func(id string) bool { return slices.Contains(earlierStore.Patterns, id) }) {
+				errs.add(key+".patterns", "%s has one of them too; a code goes to one store", StoreSettingName(j))
 			}
 		}
 	}
 }
 
-func (s *Store) checkChoice(p *problems, key string) {
+func (s *Store) checkRouting(errs *problems, key string) {
 	const alphabet = characters.Digits + characters.Upper
-	within(p, key+".maxCalls", s.MaxCalls, 0, 4096, "1 to 4096")
+	checkBounds(errs, key+".maxCalls", s.MaxCalls, 0, 4096, "1 to 4096")
 	for _, t := range s.Types {
 		if len(t) != 21 || !characters.ConsistsOf(t, alphabet, 21) {
-			p.add(key+".types", "%.40q, want a type code of 21 characters", t)
+			errs.add(key+".types", "%.40q, want a type code of 21 characters", t)
 		}
 	}
 
 	for _, a := range s.Authorities {
 		if !characters.ConsistsOf(a, alphabet, 32) {
-			p.add(key+".authorities", "%.40q, want the issuer's code as its identifiers have it", a)
+			errs.add(key+".authorities", "%.40q, want the issuer's code as its identifiers have it", a)
 		}
 	}
 
 	if s.Dialect != AdapterDialect && (len(s.Patterns) > 0 || s.LocalNumbers || s.AllIdentifiers) {
-		p.add(key+".dialect", "patterns, localNumbers and allIdentifiers need the dialect adapter")
+		errs.add(key+".dialect", "patterns, localNumbers and allIdentifiers need the dialect adapter")
 	}
 
-	if s.Dialect == AdapterDialect && (s.AccessID != "" || s.Key != "" || s.Charset != "" || len(s.Fields) > 0) {
-		p.add(key+".dialect", "an adapter takes no accessId, key, charset or fields")
+	if s.Dialect == AdapterDialect && (s.AccessID != "" || s.KeyFile != "" || s.Charset != "" || len(s.Fields) > 0) {
+		errs.add(key+".dialect", "an adapter takes no accessId, key, charset or fields")
 	}
 }
 
-func (s *Store) checkConnection(p *problems, key string) {
+func (s *Store) checkConnection(errs *problems, key string) {
 	if !slices.Contains([]string{AdapterDialect, "gbt36906", "certshare"}, s.Dialect) {
-		p.add(key+".dialect", "%.20q, want adapter, gbt36906 or certshare", s.Dialect)
+		errs.add(key+".dialect", "%.20q, want adapter, gbt36906 or certshare", s.Dialect)
 	}
 
 	if s.Charset != "" {
-		checkCharset(p, key+".charset", s.Charset)
+		checkCharset(errs, key+".charset", s.Charset)
 	}
 
 	if s.TLCP != nil && !strings.HasPrefix(s.Address, "https://") {
-		p.add(key+".address", "TLCP needs an https address with a host")
+		errs.add(key+".address", "TLCP needs an https address with a host")
 	}
 
-	if BaseURL(s.Address) == nil {
-		p.add(key+".address", "want an http or https address without user or query")
-	} else if InClear(s.Address) && !s.PlainHTTP {
-		p.add(
+	if ParseBaseURL(s.Address) == nil {
+		errs.add(key+".address", "want an http or https address without user or query")
+	} else if IsCleartextURL(s.Address) && !s.PlainHTTP {
+		errs.add(
 			key+".address",
 			"http would send personal data in clear; use https, or set plainHTTP on a protected network",
 		)
 	}
 }
 
-// InClear reports whether a web address leads to another machine without encryption.
-func InClear(address string) bool {
-	u := BaseURL(address)
+// IsCleartextURL reports whether a web address leads to another machine without encryption.
+func IsCleartextURL(address string) bool {
+	u := ParseBaseURL(address)
 	if u == nil {
 		return false
 	}

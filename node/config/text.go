@@ -15,14 +15,14 @@ import (
 	"github.com/hutong-project/hutong/trust/encoding/charset"
 )
 
-// MaxBytes bounds a configuration file.
-const MaxBytes = 1 << 20
+// MaxFileBytes is the maximum size of a configuration file.
+const MaxFileBytes = 1 << 20
 
-// Text returns a file that an editor has saved as UTF-8 with line feeds. It accepts a byte order
-// mark, CRLF, UTF-16 and GB 18030.
-func Text(data []byte) ([]byte, error) {
-	if len(data) > MaxBytes {
-		return nil, fmt.Errorf("the file is over %d bytes", MaxBytes)
+// DecodeText converts a file saved by a text editor to UTF-8 with LF line endings. It accepts a
+// byte order mark, CRLF, UTF-16 and GB 18030.
+func DecodeText(data []byte) ([]byte, error) {
+	if len(data) > MaxFileBytes {
+		return nil, fmt.Errorf("the file is over %d bytes", MaxFileBytes)
 	}
 
 	var text string
@@ -43,24 +43,24 @@ func Text(data []byte) ([]byte, error) {
 	return []byte(strings.ReplaceAll(strings.TrimPrefix(text, "\ufeff"), "\r\n", "\n")), nil
 }
 
-// Decode reads a YAML file that a person edits into v, and refuses unknown and repeated keys. A
-// file without content leaves v unchanged. An error names the line and what to do, and quotes no
-// value, since that may be a password.
+// Decode decodes a hand-edited YAML file into v, and refuses unknown and repeated keys. An empty
+// file leaves v unchanged. An error gives the line number and says what to do, but never quotes a
+// value, which may be a password.
 func Decode(data []byte, v any) error {
-	text, err := Text(data)
+	text, err := DecodeText(data)
 	if err != nil {
 		return err
 	}
 
-	if at := quotedWindowsPath.FindIndex(text); at != nil { // the library would take its backslashes for escapes
-		return invalidLine(bytes.Count(text[:at[0]], []byte("\n")) + 1)
+	if match := quotedWindowsPath.FindIndex(text); match != nil { // The YAML library would treat the path's backslashes as escapes.
+		return invalidLineError(bytes.Count(text[:match[0]], []byte("\n")) + 1)
 	}
 
 	dec := yaml.NewDecoder(bytes.NewReader(text), yaml.Strict())
 	if err := dec.Decode(v); errors.Is(err, io.EOF) {
 		return nil
 	} else if err != nil {
-		return explain(err, text)
+		return explainYAMLError(err, text)
 	}
 
 	// A second document after "---" would be silently ignored.
@@ -71,52 +71,52 @@ func Decode(data []byte, v any) error {
 	return nil
 }
 
-// explain replaces the words of the YAML library.
-func explain(err error, text []byte) error {
-	at, ok := errors.AsType[yaml.Error](err)
-	if !ok || at.GetToken() == nil {
-		return err // of an UnmarshalYAML method
+// explainYAMLError replaces an error from the YAML library with one that says what to do.
+func explainYAMLError(err error, text []byte) error {
+	yamlErr, ok := errors.AsType[yaml.Error](err)
+	if !ok || yamlErr.GetToken() == nil {
+		return err // from an UnmarshalYAML method
 	}
 
-	n := at.GetToken().Position.Line
+	lineNumber := yamlErr.GetToken().Position.Line
 	var line string
-	if lines := strings.Split(string(text), "\n"); n >= 1 && n <= len(lines) {
-		line = lines[n-1]
+	if lines := strings.Split(string(text), "\n"); lineNumber >= 1 && lineNumber <= len(lines) {
+		line = lines[lineNumber-1]
 	}
 
 	indent := line[:len(line)-len(strings.TrimLeft(line, " \t\u3000\u00a0"))]
 	key, _, _ := strings.Cut(line, ":")
-	_, unknown := errors.AsType[*yaml.UnknownFieldError](err)
-	wrongType, _ := errors.AsType[*yaml.TypeError](err)
-	_, wrongNode := errors.AsType[*yaml.UnexpectedNodeTypeError](err)
-	_, overflow := errors.AsType[*yaml.OverflowError](err)
+	_, isUnknownField := errors.AsType[*yaml.UnknownFieldError](err)
+	typeErr, _ := errors.AsType[*yaml.TypeError](err)
+	_, isWrongNodeType := errors.AsType[*yaml.UnexpectedNodeTypeError](err)
+	_, isOverflow := errors.AsType[*yaml.OverflowError](err)
 	switch {
 	case strings.Trim(indent, " ") != "":
-		return fmt.Errorf("line %d is indented with a tab or a wide space; indent with plain spaces", n)
+		return fmt.Errorf("line %d is indented with a tab or a wide space; indent with plain spaces", lineNumber)
 	case strings.Contains(key, "："):
-		return fmt.Errorf("line %d has a full-width colon; write an ASCII colon and a space after the name", n)
-	case unknown:
+		return fmt.Errorf("line %d has a full-width colon; write an ASCII colon and a space after the name", lineNumber)
+	case isUnknownField:
 		return fmt.Errorf("line %d: there is no setting %.40q here; check its spelling and indentation, or remove it",
-			n, at.GetToken().Value)
-	case strings.Contains(at.GetMessage(), "already defined"), strings.Contains(at.GetMessage(), "duplicate key"):
-		return fmt.Errorf("line %d: %.40q appears twice; keep one", n, at.GetToken().Value)
-	case wrongType != nil && wrongType.DstType.Kind() == reflect.Bool:
-		return fmt.Errorf("line %d: write true or false", n)
-	case overflow, wrongType != nil && reflect.Zero(wrongType.DstType).CanConvert(reflect.TypeFor[float64]()):
-		return fmt.Errorf("line %d: write a number of the usual size, without a unit", n)
-	case wrongType != nil, wrongNode:
+			lineNumber, yamlErr.GetToken().Value)
+	case strings.Contains(yamlErr.GetMessage(), "already defined"), strings.Contains(yamlErr.GetMessage(), "duplicate key"):
+		return fmt.Errorf("line %d: %.40q appears twice; keep one", lineNumber, yamlErr.GetToken().Value)
+	case typeErr != nil && typeErr.DstType.Kind() == reflect.Bool:
+		return fmt.Errorf("line %d: write true or false", lineNumber)
+	case isOverflow, typeErr != nil && reflect.Zero(typeErr.DstType).CanConvert(reflect.TypeFor[float64]()):
+		return fmt.Errorf("line %d: write a number of the usual size, without a unit", lineNumber)
+	case typeErr != nil, isWrongNodeType:
 		return fmt.Errorf(
 			"line %d: the value has the wrong form; write a list as [a, b], a section as {name: value}, and a space after each colon",
-			n,
+			lineNumber,
 		)
 	}
 
-	return invalidLine(n)
+	return invalidLineError(lineNumber)
 }
 
 var quotedWindowsPath = regexp.MustCompile(`(?m)^[^#\n]*"[A-Za-z]:\\[^\\]`)
 
-func invalidLine(n int) error {
+func invalidLineError(n int) error {
 	return fmt.Errorf(
 		"line %d is not valid YAML; check its indentation, quotes and brackets, and write a Windows path in single quotes",
 		n,

@@ -10,53 +10,54 @@ import (
 // when they change.
 type TLCP = tlcpcert.Paths
 
-// A file is the YAML form of a Config, which has one tlcp section where a Config has a field for
-// each connection.
-type file struct {
+// A configFile is the YAML form of a Config. It has a single tlcp section, whereas a Config has a
+// field for each connection.
+type configFile struct {
 	Config `yaml:",inline"`
 	TLCP   tlcpSection `yaml:"tlcp"`
 }
 
 // tlcpSection says which connections speak TLCP, and how; see docs/operate/assessment.md.
 type tlcpSection struct {
-	Connections []Connection `yaml:"connections"` // of cluster, federation and api; a store has its own setting
+	Connections []Connection `yaml:"connections"` // any of cluster, federation and api; a store has its own setting
 	Console     string       `yaml:"console"`     // host:port for browsers, if the API speaks TLCP
 	// RequireClientCertificate lists the listeners that refuse anonymous clients: console, or api
 	// and console.
 	RequireClientCertificate []Connection `yaml:"requireClientCertificate"`
-	// The connections whose peers read the standard like GmSSL: see tlcp.Config.
+	// These fields list the connections whose peers interpret the standard as GmSSL does; see
+	// tlcp.Config.
 	OneClientCertificate []Connection `yaml:"oneClientCertificate"`
 	SignMessages         []Connection `yaml:"signMessages"`
 }
 
-// pair returns the options of a connection. fillSlots adds its files.
-func (t *tlcpSection) pair(c Connection) *TLCP {
+// optionsFor returns the TLCP options of a connection. fillFilePaths adds the paths of its files.
+func (t *tlcpSection) optionsFor(c Connection) *TLCP {
 	return &TLCP{
 		OneClientCertificate: slices.Contains(t.OneClientCertificate, c),
 		SignMessages:         slices.Contains(t.SignMessages, c),
 	}
 }
 
-// add records the options of a connection, and reports whether it speaks TLCP.
-func (t *tlcpSection) add(c Connection, pair *TLCP, requireClient bool) bool {
-	if pair == nil {
+// recordOptions records the options of a connection, and reports whether it speaks TLCP.
+func (t *tlcpSection) recordOptions(connection Connection, options *TLCP, requireClientCert bool) bool {
+	if options == nil {
 		return false
 	}
 
-	for list, on := range map[*[]Connection]bool{
-		&t.RequireClientCertificate: requireClient,
-		&t.OneClientCertificate:     pair.OneClientCertificate,
-		&t.SignMessages:             pair.SignMessages,
+	for list, enabled := range map[*[]Connection]bool{
+		&t.RequireClientCertificate: requireClientCert,
+		&t.OneClientCertificate:     options.OneClientCertificate,
+		&t.SignMessages:             options.SignMessages,
 	} {
-		if on && !slices.Contains(*list, c) {
-			*list = append(*list, c)
+		if enabled && !slices.Contains(*list, connection) {
+			*list = append(*list, connection)
 		}
 	}
 
 	return true
 }
 
-func (c *Config) pairs() map[Connection]**TLCP {
+func (c *Config) tlcpFields() map[Connection]**TLCP {
 	return map[Connection]**TLCP{
 		ClusterConnection:    &c.Cluster.TLCP,
 		FederationConnection: &c.Federation.TLCP,
@@ -64,80 +65,82 @@ func (c *Config) pairs() map[Connection]**TLCP {
 	}
 }
 
-// file returns the YAML form of c.
-func (c *Config) file() *file {
-	f := &file{Config: *c}
+// toFile returns the YAML form of c.
+func (c *Config) toFile() *configFile {
+	f := &configFile{Config: *c}
 	copyShared(&f.Config, c)
-	t := &f.TLCP
+	section := &f.TLCP
 	for _, name := range []Connection{ClusterConnection, FederationConnection, APIConnection} {
-		if t.add(name, *c.pairs()[name], name == APIConnection && c.API.RequireClientCertificate) {
-			t.Connections = append(t.Connections, name)
+		if section.recordOptions(name, *c.tlcpFields()[name], name == APIConnection && c.API.RequireClientCertificate) {
+			section.Connections = append(section.Connections, name)
 		}
 	}
 
-	if k := c.API.Console; k != nil && t.add(ConsoleConnection, k.TLCP, k.RequireClientCertificate) {
-		t.Console = k.Listen
+	if console := c.API.Console; console != nil && section.recordOptions(ConsoleConnection, console.TLCP, console.RequireClientCertificate) {
+		section.Console = console.Listen
 	}
 
-	t.add(StoresConnection, &c.storeOptions, false)
+	section.recordOptions(StoresConnection, &c.storeTLCPOptions, false)
 	for _, s := range c.Stores {
-		t.add(StoresConnection, s.TLCP, false)
+		section.recordOptions(StoresConnection, s.TLCP, false)
 	}
 
 	return f
 }
 
-// config sets the fields of the connections from the tlcp section. It keeps the paths that they have.
-func (f *file) config() (*Config, error) {
-	c := &f.Config
-	t := &f.TLCP
-	p := new(problems)
-	among := func(key string, list []Connection, want ...Connection) {
-		if slices.ContainsFunc(list, func(c Connection) bool { return !slices.Contains(want, c) }) {
-			p.add(key, "%.20q, want some of %q", list, want)
+// toConfig sets each connection's fields from the tlcp section and returns the Config. It keeps any
+// paths that are already set.
+func (f *configFile) toConfig() (*Config, error) {
+	cfg := &f.Config
+	section := &f.TLCP
+	errs := new(problems)
+	checkSubset := func(key string, list []Connection, allowed ...Connection) {
+		if slices.ContainsFunc(list, func(c Connection) bool { return !slices.Contains(allowed, c) }) {
+			errs.add(key, "%.20q, want some of %q", list, allowed)
 		}
 	}
 
-	all := []Connection{ClusterConnection, FederationConnection, APIConnection, ConsoleConnection, StoresConnection}
-	among("tlcp.connections", t.Connections, all[:3]...)
-	among("tlcp.requireClientCertificate", t.RequireClientCertificate, APIConnection, ConsoleConnection)
-	among("tlcp.oneClientCertificate", t.OneClientCertificate, all...)
-	among("tlcp.signMessages", t.SignMessages, all...)
-	pair := func(name Connection, old *TLCP) *TLCP {
-		next := t.pair(name)
+	allConnections := []Connection{ClusterConnection, FederationConnection, APIConnection, ConsoleConnection, StoresConnection}
+	checkSubset("tlcp.connections", section.Connections, allConnections[:3]...)
+	checkSubset("tlcp.requireClientCertificate", section.RequireClientCertificate, APIConnection, ConsoleConnection)
+	checkSubset("tlcp.oneClientCertificate", section.OneClientCertificate, allConnections...)
+	checkSubset("tlcp.signMessages", section.SignMessages, allConnections...)
+	mergeOptions := func(name Connection, old *TLCP) *TLCP {
+		options := section.optionsFor(name)
 		if old != nil {
-			next.Certificate = old.Certificate
-			next.SignKey = old.SignKey
-			next.EncryptKey = old.EncryptKey
-			next.CA = old.CA
+			options.Certificate = old.Certificate
+			options.SignKey = old.SignKey
+			options.EncryptKey = old.EncryptKey
+			options.CA = old.CA
 		}
 
-		return next
+		return options
 	}
 
-	for name, field := range c.pairs() {
-		*field = pair(name, *field)
-		if !slices.Contains(t.Connections, name) {
+	for name, field := range cfg.tlcpFields() {
+		*field = mergeOptions(name, *field)
+		if !slices.Contains(section.Connections, name) {
 			*field = nil
 		}
 	}
 
-	c.API.RequireClientCertificate = slices.Contains(t.RequireClientCertificate, APIConnection)
-	if len(t.RequireClientCertificate) > 0 && c.API.TLCP == nil {
-		p.add("tlcp.requireClientCertificate", "needs api in tlcp.connections")
+	cfg.API.RequireClientCertificate = slices.Contains(section.RequireClientCertificate, APIConnection)
+	if len(section.RequireClientCertificate) > 0 && cfg.API.TLCP == nil {
+		errs.add("tlcp.requireClientCertificate", "needs api in tlcp.connections")
 	}
 
-	var console *TLCP
-	if c.API.Console != nil {
-		console = c.API.Console.TLCP
+	var consoleTLCP *TLCP
+	if cfg.API.Console != nil {
+		consoleTLCP = cfg.API.Console.TLCP
 	}
 
-	c.API.Console = nil
-	if t.Console != "" {
-		// it serves the API too
-		c.API.Console = &Console{t.Console, pair(ConsoleConnection, console), len(t.RequireClientCertificate) > 0}
+	cfg.API.Console = nil
+	if section.Console != "" {
+		// The console serves the API too, so it requires a client certificate if either listener
+		// does.
+		cfg.API.Console = &Console{section.Console, mergeOptions(ConsoleConnection, consoleTLCP), len(section.RequireClientCertificate) > 0}
 	}
 
-	c.storeOptions = *t.pair(StoresConnection)
-	return c, p.err()
+	cfg.storeTLCPOptions = *section.optionsFor(StoresConnection)
+	return cfg, errs.err()
 }

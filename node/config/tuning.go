@@ -9,51 +9,52 @@ import (
 	"time"
 )
 
-// TuningVariable is the environment variable with which tests and measurements replace constants, such
-// as "heartbeat=300ms exchange=1s". It is not for deployments: a node warns of it unless OnLoopback.
+// TuningVariable is the environment variable with which tests and measurements replace constants,
+// such as "heartbeat=300ms exchange=1s". It is not for deployments: a node logs a warning about it
+// unless OnLoopback is true.
 const TuningVariable = "HUTONG_TUNING"
 
-func (c *Config) fillConstants() {
+func (c *Config) fillTuningDefaults() {
 	setDefault(&c.Cluster.RaftHeartbeat, Duration(time.Second))
-	setDefault(&c.Cluster.Autopilot.LastContact, Duration(10*time.Second))
-	setDefault(&c.Cluster.Autopilot.Stabilization, Duration(10*time.Second))
-	setDefault(&c.Cluster.Autopilot.MaxTrailing, 1000)
-	setDefault(&c.Disk.Limit, Duration(5*time.Second))
-	setDefault(&c.Disk.AuditShare, 0.03)
+	setDefault(&c.Cluster.Autopilot.LastContactThreshold, Duration(10*time.Second))
+	setDefault(&c.Cluster.Autopilot.StabilizationTime, Duration(10*time.Second))
+	setDefault(&c.Cluster.Autopilot.MaxTrailingEntries, 1000)
+	setDefault(&c.Disk.FailureTimeout, Duration(5*time.Second))
+	setDefault(&c.Disk.AuditCPUShare, 0.03)
 	setDefault(&c.Disk.ReserveMiB, new(64))
-	setDefault(&c.Federation.Exchange, Duration(10*time.Second))
+	setDefault(&c.Federation.ExchangeInterval, Duration(10*time.Second))
 	if c.Mirror != nil {
-		setDefault(&c.Mirror.ReportEvery, Duration(10*time.Second))
+		setDefault(&c.Mirror.ReportInterval, Duration(10*time.Second))
 	}
 }
 
-// constants returns pointers to the fields that Tune can set.
-func (c *Config) constants() map[string]any {
-	a := &c.Cluster.Autopilot
-	all := map[string]any{
+// tunableFields returns pointers to the fields that Tune can set.
+func (c *Config) tunableFields() map[string]any {
+	autopilot := &c.Cluster.Autopilot
+	fieldsByName := map[string]any{
 		"heartbeat":     &c.Cluster.RaftHeartbeat,
-		"exchange":      &c.Federation.Exchange,
-		"lastContact":   &a.LastContact,
-		"stabilization": &a.Stabilization,
-		"maxTrailing":   &a.MaxTrailing,
-		"diskLimit":     &c.Disk.Limit,
-		"auditShare":    &c.Disk.AuditShare,
+		"exchange":      &c.Federation.ExchangeInterval,
+		"lastContact":   &autopilot.LastContactThreshold,
+		"stabilization": &autopilot.StabilizationTime,
+		"maxTrailing":   &autopilot.MaxTrailingEntries,
+		"diskLimit":     &c.Disk.FailureTimeout,
+		"auditShare":    &c.Disk.AuditCPUShare,
 		"reserveMiB":    &c.Disk.ReserveMiB,
 		"anonymousMiB":  &c.Audit.AnonymousMiB,
 		"minFreeMiB":    &c.Audit.MinFreeMiB,
 		"reportEvery":   new(Duration),
 	}
 	if c.Mirror != nil {
-		all["reportEvery"] = &c.Mirror.ReportEvery
+		fieldsByName["reportEvery"] = &c.Mirror.ReportInterval
 	}
 
-	return all
+	return fieldsByName
 }
 
-// Tuning returns the constants that are set, in the form of TuningVariable.
-func (c *Config) Tuning() string {
+// FormatTuning returns the constants that are set, in the format of TuningVariable.
+func (c *Config) FormatTuning() string {
 	var pairs []string
-	for name, field := range c.constants() {
+	for name, field := range c.tunableFields() {
 		if v := reflect.ValueOf(field).Elem(); !v.IsZero() {
 			value := reflect.Indirect(v).Interface()
 			if d, ok := value.(Duration); ok {
@@ -68,23 +69,25 @@ func (c *Config) Tuning() string {
 	return strings.Join(pairs, " ")
 }
 
-// Tune replaces the constants that text names in the form of TuningVariable. A later value wins.
+// Tune overrides the constants named in text, which has the format of TuningVariable. If a name is
+// repeated, the last value wins.
 func (c *Config) Tune(text string) error {
-	all := c.constants()
+	fieldsByName := c.tunableFields()
 	for pair := range strings.FieldsSeq(text) {
 		name, value, _ := strings.Cut(pair, "=")
-		if strings.HasPrefix(value, "-") || !scan(value, all[name]) {
+		if strings.HasPrefix(value, "-") || !parseTunable(value, fieldsByName[name]) {
 			return fmt.Errorf("%s has %.40q, want NAME=VALUE with one of %s",
-				TuningVariable, pair, strings.Join(slices.Sorted(maps.Keys(all)), ", "))
+				TuningVariable, pair, strings.Join(slices.Sorted(maps.Keys(fieldsByName)), ", "))
 		}
 	}
 
-	c.fillConstants() // a timer of 0 would spin
+	c.fillTuningDefaults() // a timer of 0 would spin
 	return nil
 }
 
-// scan reads text into a field of constants, and reports whether that worked. field may be nil.
-func scan(text string, field any) bool {
+// parseTunable parses text into one of the tunableFields, and reports whether it succeeded. field
+// may be nil.
+func parseTunable(text string, field any) bool {
 	switch field := field.(type) {
 	case nil:
 		return false
@@ -94,7 +97,7 @@ func scan(text string, field any) bool {
 		return err == nil
 	case **int:
 		*field = new(int)
-		return scan(text, *field)
+		return parseTunable(text, *field)
 	}
 
 	_, err := fmt.Sscanln(text, field)

@@ -18,7 +18,7 @@ func (m *Mirror) addressSources() (all []*client.Client, _ error) {
 	}
 
 	for _, address := range sources {
-		if !config.IsAddress(address) {
+		if !config.IsHTTPUpstream(address) {
 			continue
 		}
 
@@ -78,7 +78,7 @@ func (m *Mirror) fresh() bool {
 // carry on, and the heads of other provinces would still make it look fresh.
 func (m *Mirror) homeContradicted() bool {
 	for code, p := range m.registry.View().Provinces {
-		if p.Equivocation != nil && (m.cfg.Province == "" || code == m.cfg.Code()) {
+		if p.Equivocation != nil && (m.cfg.Province == "" || code == m.cfg.ProvinceCode()) {
 			return true
 		}
 	}

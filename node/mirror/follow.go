@@ -60,7 +60,7 @@ func (m *Mirror) openFollower() error {
 	m.follower, err = files.NewFollower(files.FollowerConfig{
 		Sources:      sources,
 		Registry:     observedRegistry{m.registry, m.clock},
-		PinnedDigest: m.cfg.Pin(),
+		PinnedDigest: m.cfg.NationalPinDigest(),
 		Clock:        m.server.Clock,
 		Logger:       m.server.Log.With("part", "follower"),
 	})
@@ -69,7 +69,7 @@ func (m *Mirror) openFollower() error {
 
 func (m *Mirror) sources() (all []files.Source, err error) {
 	for _, upstream := range m.cfg.Mirror.Upstreams {
-		if !config.IsAddress(upstream) {
+		if !config.IsHTTPUpstream(upstream) {
 			dir := files.NewDirectory(upstream)
 			all = append(all, dir)
 			m.dirs = append(m.dirs, dir)
@@ -105,9 +105,9 @@ func (m *Mirror) token(file string) (string, error) {
 // client returns a client for an address, with the CA of the upstreams and the TLCP pair of the mirror.
 func (m *Mirror) client(address string) (*http.Client, error) {
 	c := connect.Config{
-		CAFile:      m.cfg.Mirror.CA,
-		Certificate: m.cfg.Mirror.TLCPCertificate,
-		Verifier:    m.cfg.Source.Signed,
+		CAFile:      m.cfg.Mirror.CAFile,
+		Certificate: m.cfg.Mirror.TLCPCertificateFile,
+		Verifier:    m.cfg.Source.Verifier,
 		Protector:   func() (keyfile.Protector, error) { return m.server.Protector, nil },
 	}
 	if network := m.server.Network; network != nil {

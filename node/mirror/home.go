@@ -54,7 +54,7 @@ func (m *Mirror) homeConfig() (c home.Config, err error) {
 		Registry:  m.registry,
 		Store:     m.registry,
 		Settings:  m.server.Settings,
-		Every:     time.Duration(m.cfg.Mirror.ReportEvery),
+		Every:     time.Duration(m.cfg.Mirror.ReportInterval),
 		Logger:    m.server.Log.With("part", "home"),
 	}
 	for _, address := range m.cfg.Mirror.Home {

@@ -47,7 +47,7 @@ func (m *Manager) Feature(cfg FeatureConfig) feature.Feature {
 func ConfigOf(h *feature.Host) (Config, error) {
 	c := Config{
 		Dir:         filepath.Join(h.Config.DataDir, Folder),
-		MaxBytes:    h.Config.Records.Bytes(),
+		MaxBytes:    h.Config.Records.MaxBytes(),
 		Keep:        time.Duration(h.Config.Records.Keep),
 		KeepQueries: time.Duration(h.Config.Records.KeepQueries),
 		Logger:      h.Log.With("part", "records"),
@@ -73,10 +73,10 @@ func (m *Manager) openAtNode(h *feature.Host) error {
 		return fmt.Errorf("records.postgres: %w", err)
 	}
 
-	c.Own = h.Config.Code()
+	c.Own = h.Config.ProvinceCode()
 	c.Node = h.Config.Node
 	c.Joined = h.Config.Self().Joined
-	c.SendEvery = time.Duration(h.Config.Federation.Exchange)
+	c.SendEvery = time.Duration(h.Config.Federation.ExchangeInterval)
 	c.Registry = h.Published
 	c.Members = h.Members
 	c.ClockInDoubt = h.Registry.ClockInDoubt

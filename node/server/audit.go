@@ -79,7 +79,7 @@ func (s *Server) OpenAudit(r Audited) error {
 // auditHighWaterMark returns the key server's high-water mark. It returns the zero Witness if the
 // audit key is not in a key server.
 func auditHighWaterMark(cfg *config.Config) (mark auditlog.Witness, err error) {
-	file, err := os.ReadFile(cfg.Keys.Audit)
+	file, err := os.ReadFile(cfg.Keys.AuditFile)
 	if err != nil || !keyclient.IsFile(file) {
 		return mark, err
 	}
@@ -102,7 +102,7 @@ func auditHighWaterMark(cfg *config.Config) (mark auditlog.Witness, err error) {
 func AuditCheck(cfg *config.Config, trusted []*sm2sig.PublicKey) (auditlog.Check, error) {
 	a := cfg.AuditSettings()
 	c := auditlog.Check{Dir: a.Dir, Log: auditName(cfg), Keys: trusted, Now: trust.TimeOf(time.Now())}
-	if cfg.Keys.Audit == "" {
+	if cfg.Keys.AuditFile == "" {
 		return c, errors.New("the node has no audit log, because its directory has no audit-N.pem")
 	}
 

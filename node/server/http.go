@@ -25,7 +25,7 @@ func (s *Server) HTTPFeature(complete func(*route.Config, *httpapi.Config)) feat
 func (s *Server) openHTTP(complete func(*route.Config, *httpapi.Config)) {
 	common := route.Config{
 		Node:          s.Config.Node,
-		Province:      s.Config.Code(),
+		Province:      s.Config.ProvinceCode(),
 		AddressFilter: s.Settings.AddressFilter,
 		Usage:         route.NewUsage(s.Metrics),
 		Clock:         s.Clock,

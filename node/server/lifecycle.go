@@ -152,7 +152,7 @@ func Serve(ctx context.Context, log *slog.Logger, changes <-chan *config.Config,
 			case <-following.Done():
 				return
 			case changed := <-changes:
-				err := s.Config.Source.Signed.Check(changed.Source.Path, s.Config.Subject(), changed.Source.Text)
+				err := s.Config.Source.Verifier.Check(changed.Source.Path, s.Config.SignatureSubject(), changed.Source.Text)
 				if err != nil { // stores the serial
 					log.Error("reloading the configuration: keeping the current one", "error", err)
 					continue

@@ -38,7 +38,7 @@ func openPairs(cfg *config.Config, protector keyfile.Protector, log *slog.Logger
 func Pair(cfg *config.Config, t *config.TLCP, protector keyfile.Protector, log *slog.Logger) tlcpcert.Config {
 	return tlcpcert.Config{
 		Paths:   *t,
-		Signed:  cfg.Source.Signed,
+		Signed:  cfg.Source.Verifier,
 		Logger:  log,
 		LoadKey: func(path string) (*sm2sig.PrivateKey, error) { return keyfile.LoadSM2(path, protector) },
 	}
@@ -58,8 +58,8 @@ func CheckPairs(cfg *config.Config, protector keyfile.Protector) error {
 func CheckHTTPS(cfg *config.Config, protector keyfile.Protector) (err error) {
 	if t := cfg.API.TLS; t != nil {
 		_, err = apitls.Open(apitls.Config{
-			Certificate: t.Certificate,
-			Key:         t.Key,
+			Certificate: t.CertificateFile,
+			Key:         t.KeyFile,
 			Protector:   protector,
 			Logger:      slog.New(slog.DiscardHandler),
 		})
@@ -71,7 +71,7 @@ func CheckHTTPS(cfg *config.Config, protector keyfile.Protector) (err error) {
 // PairDeadlines returns the expiry of the TLCP certificates for HTTP.
 func (s *Server) PairDeadlines() (all []expiry.Deadline) {
 	for _, setting := range s.Config.HTTPOverTLCP() {
-		all = append(all, s.Pairs[setting.Name].Deadlines(s.Config.Code())...)
+		all = append(all, s.Pairs[setting.Name].Deadlines(s.Config.ProvinceCode())...)
 	}
 
 	return all
@@ -83,7 +83,7 @@ func (s *Server) HTTPSDeadlines() []expiry.Deadline {
 		return nil
 	}
 
-	return []expiry.Deadline{s.https.Deadline(s.Config.Code())}
+	return []expiry.Deadline{s.https.Deadline(s.Config.ProvinceCode())}
 }
 
 // A sideListener is an HTTP listener beside api.listen.
@@ -102,8 +102,8 @@ func (s *Server) Listen() (err error) {
 func (s *Server) OpenHTTPS() (err error) {
 	if t := s.Config.API.TLS; t != nil {
 		s.https, err = apitls.Open(apitls.Config{
-			Certificate: t.Certificate,
-			Key:         t.Key,
+			Certificate: t.CertificateFile,
+			Key:         t.KeyFile,
 			Protector:   s.Protector,
 			Logger:      s.Log,
 		})
@@ -128,7 +128,7 @@ func (s *Server) OpenListeners() (err error) {
 	}
 
 	if c := s.Config.API.Console; c != nil {
-		settings := s.Pairs[config.ConsoleTLCP].ServerConfig(c.RequireClientCertificate)
+		settings := s.Pairs[config.ConsoleTLCPName].ServerConfig(c.RequireClientCertificate)
 		err = listen(c.Listen, func(api *httpapi.Server, l net.Listener) error { return api.ServeConsole(l, settings) })
 	}
 

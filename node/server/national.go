@@ -26,7 +26,7 @@ func (s *Server) NationalFeature(accept func(ctx context.Context, chain [][]byte
 	var pinned *national.Document
 	return feature.Feature{
 		Open: func(*feature.Host) (err error) {
-			if s.Source.View().National != nil || !s.Config.Has(config.NationalFile) {
+			if s.Source.View().National != nil || !s.Config.HasFile(config.NationalFile) {
 				return feature.ErrOff
 			}
 
@@ -67,7 +67,7 @@ func (s *Server) acceptLater(
 	pinned *national.Document,
 	accept func(context.Context, [][]byte) error,
 ) error {
-	for sequence := pinned.Sequence + 1; s.Config.Has(config.LaterNationalFile(sequence)); sequence++ {
+	for sequence := pinned.Sequence + 1; s.Config.HasFile(config.LaterNationalFile(sequence)); sequence++ {
 		raw, err := os.ReadFile(s.Config.Path(config.LaterNationalFile(sequence)))
 		if err != nil {
 			return err
@@ -90,7 +90,7 @@ func readPinned(cfg *config.Config) (*national.Document, error) {
 
 	d, err := national.ReadTrusted(raw)
 	if err == nil {
-		err = d.CheckPinned(cfg.Pin())
+		err = d.CheckPinned(cfg.NationalPinDigest())
 	}
 
 	if err != nil {
@@ -102,7 +102,7 @@ func readPinned(cfg *config.Config) (*national.Document, error) {
 
 // CheckNational returns an error if the directory has another national list than the pinned one.
 func CheckNational(cfg *config.Config) (err error) {
-	if cfg.Has(config.NationalFile) {
+	if cfg.HasFile(config.NationalFile) {
 		_, err = readPinned(cfg)
 	}
 

@@ -72,7 +72,7 @@ type SecretFile struct {
 // SecretFiles lists the keys and other secrets of a node, without its passphrase. It omits
 // unreadable files, which Check reports.
 func SecretFiles(cfg *config.Config) (all []SecretFile) {
-	for _, path := range cfg.Files() {
+	for _, path := range cfg.FilePathFields() {
 		content, err := keyfile.Read(*path)
 		if err != nil || slices.ContainsFunc(all, func(f SecretFile) bool { return f.Path == *path }) {
 			continue
@@ -80,7 +80,7 @@ func SecretFiles(cfg *config.Config) (all []SecretFile) {
 
 		if p := keyfile.ProtectionOf(content); p != keyfile.InClear {
 			all = append(all, SecretFile{*path, p, content})
-		} else if slices.Contains(cfg.ForeignSecrets(), *path) {
+		} else if slices.Contains(cfg.ExternalSecretFiles(), *path) {
 			all = append(all, SecretFile{Path: *path, Protection: p})
 		}
 	}
@@ -91,7 +91,7 @@ func SecretFiles(cfg *config.Config) (all []SecretFile) {
 // SecretWarnings names a passphrase beside the keys, and the secrets of a node with a key server
 // that are outside of it.
 func SecretWarnings(cfg *config.Config) (all []string) {
-	if cfg.PassphraseBesideKeys() {
+	if cfg.IsPassphraseNearKeys() {
 		all = append(all, fmt.Sprintf("the passphrase lies in clear beside the keys, in %s", cfg.Keys.PassphraseFile))
 	}
 
@@ -120,8 +120,8 @@ func CheckKeyServer(protector keyfile.Protector, files []SecretFile) error {
 
 // OpenStorageKeys opens the storage keys. It returns nil if there are none.
 func OpenStorageKeys(cfg *config.Config, protector keyfile.Protector) (_ *atrest.Keys, err error) {
-	all := make([]*sm2sig.PrivateKey, len(cfg.Keys.Storage))
-	for i, file := range cfg.Keys.Storage {
+	all := make([]*sm2sig.PrivateKey, len(cfg.Keys.StorageFiles))
+	for i, file := range cfg.Keys.StorageFiles {
 		if all[i], err = keyfile.LoadSM2(file, protector); err != nil {
 			return nil, err
 		}

@@ -141,7 +141,7 @@ func (s *Server) OpenSettings() (err error) {
 }
 
 // EnforceSignature stores the serial of a signed configuration.
-func (s *Server) EnforceSignature() error { return s.Config.Source.Signed.Enforce(s.Log) }
+func (s *Server) EnforceSignature() error { return s.Config.Source.Verifier.Enforce(s.Log) }
 
 // KnownKeysFeature keeps the parsed trust lists, and the precomputed tables for their keys.
 func (s *Server) KnownKeysFeature() feature.Feature {

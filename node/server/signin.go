@@ -105,7 +105,7 @@ func (s *SignIn) Complete(c *httpapi.Config) {
 	c.OIDC = s.oidc
 	c.Challenge = s.nonces.Challenge()
 	c.Signatures = login.NewVerifier(login.Config{
-		Audience: s.host.Config.Code(),
+		Audience: s.host.Config.ProvinceCode(),
 		Key:      key,
 		Spend:    s.spendNonce,
 		Clock:    s.host.Clock,
@@ -168,7 +168,7 @@ func readOIDC(cfg *config.Config, protector keyfile.Protector) (c openid.Config,
 		c.ClientSecret = strings.TrimSpace(string(secret))
 	}
 
-	c.Roots, err = cfg.ReadRoots("oidc-ca.pem", o.CA)
+	c.Roots, err = cfg.ReadRoots("oidc-ca.pem", o.CAFile)
 	return c, err
 }
 
@@ -187,7 +187,7 @@ func (s *Server) LoginDeadlines() (first []expiry.Deadline) {
 	for _, principal := range s.Settings.Current().Access {
 		certificate := principal.Enrolled()
 		if certificate != nil && (first == nil || certificate.NotAfter < first[0].ExpiresAt) {
-			first = []expiry.Deadline{expiry.LoginDeadline(s.Config.Code(), certificate)}
+			first = []expiry.Deadline{expiry.LoginDeadline(s.Config.ProvinceCode(), certificate)}
 		}
 	}
 

@@ -78,7 +78,7 @@ func (c *collector) api(ctx context.Context) {
 
 	c.check("batches/signer", "状态变更由签发机关自己签名", "").manual("请抽查已签名的批次。" +
 		pick(
-			c.cfg.Keys.Operator != "",
+			c.cfg.Keys.OperatorFile != "",
 			"本节点持有代签密钥 operator-N.pem，可代机关签名；代签不能证明机关本身的行为",
 			"本节点不能代签",
 		))
@@ -113,7 +113,7 @@ func (c *collector) api(ctx context.Context) {
 // nationalList returns the list in force if an unbroken succession leads to it from the pin.
 func (c *collector) nationalList(p pending, get func(string) ([]byte, error)) (newest *national.Document) {
 	var later *national.Document
-	for query := ""; later == nil || later.Digest != c.cfg.Pin(); query = fmt.Sprint("?sequence=", later.Sequence-1) {
+	for query := ""; later == nil || later.Digest != c.cfg.NationalPinDigest(); query = fmt.Sprint("?sequence=", later.Sequence-1) {
 		raw, err := get("/v1/national-list" + query)
 		if err != nil {
 			p.skipped(say(err))
@@ -128,7 +128,7 @@ func (c *collector) nationalList(p pending, get func(string) ([]byte, error)) (n
 		}
 
 		if err == nil && d.Sequence == 1 {
-			err = d.CheckPinned(c.cfg.Pin())
+			err = d.CheckPinned(c.cfg.NationalPinDigest())
 		}
 
 		later = d
@@ -143,7 +143,7 @@ func (c *collector) nationalList(p pending, get func(string) ([]byte, error)) (n
 
 func (c *collector) ownStatements(d *national.Document, get func(string) ([]byte, error)) {
 	p := c.check("lists/trust", "本省信任清单的 SM2 签名有效", incident)
-	own, listed := d.Province(c.cfg.Code())
+	own, listed := d.Province(c.cfg.ProvinceCode())
 	if !listed {
 		p.skipped("国家清单中没有本省")
 		return

@@ -51,7 +51,7 @@ func TestPlainNode(t *testing.T) {
 	}))
 	defer f.Close()
 
-	cfg := trusttest.Must(config.LoadChecked(f.Nodes()[0].ConfigFile))
+	cfg := trusttest.Must(config.LoadAndVerify(f.Nodes()[0].ConfigFile))
 	r := trusttest.Must(Collect(t.Context(), cfg, Options{}))
 	find := func(id string) Check {
 		return r.Checks[slices.IndexFunc(r.Checks, func(c Check) bool { return c.ID == id })]

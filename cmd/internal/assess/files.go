@@ -68,7 +68,7 @@ func (c *collector) signedFiles() {
 	}
 
 	source := c.cfg.Source
-	if source.Signed == nil {
+	if source.Verifier == nil {
 		c.check(
 			"files/signed",
 			"配置带有 SM2 签名",
@@ -91,16 +91,16 @@ func (c *collector) signedFiles() {
 			return
 		}
 
-		p.verified("密钥 "+source.Signed.Key().String(), text, len(text)-1, func(b []byte) error {
-			return source.Signed.Check(path, subject, b)
+		p.verified("密钥 "+source.Verifier.Key().String(), text, len(text)-1, func(b []byte) error {
+			return source.Verifier.Check(path, subject, b)
 		})
 	}
 
-	verify(c.check("files/configuration", "配置及其 CA 文件的 SM2 签名有效", incident), source.Path, c.cfg.Subject())
+	verify(c.check("files/configuration", "配置及其 CA 文件的 SM2 签名有效", incident), source.Path, c.cfg.SignatureSubject())
 }
 
 func (c *collector) auditLog(o Options) {
-	if c.cfg.Keys.Audit == "" {
+	if c.cfg.Keys.AuditFile == "" {
 		c.check(
 			"audit/on",
 			"记录带签名的审计日志",
@@ -202,7 +202,7 @@ func (c *collector) storage() {
 	}
 
 	switch {
-	case plain == 0 && len(c.cfg.Keys.Storage) == 0:
+	case plain == 0 && len(c.cfg.Keys.StorageFiles) == 0:
 		p.setting(false, "节点没有存储密钥 storage-N.pem")
 	case err != nil:
 		p.skipped(say(err))
@@ -216,7 +216,7 @@ func (c *collector) storage() {
 		c.check("storage/copies", "修复留下的目录不含明文", "").skipped("未读取 " + strings.Join(survey.Copies, "、"))
 	}
 
-	if len(c.cfg.Keys.Storage) == 0 {
+	if len(c.cfg.Keys.StorageFiles) == 0 {
 		return
 	}
 

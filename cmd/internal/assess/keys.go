@@ -17,7 +17,7 @@ import (
 const useDevice = "采购经认证的密码机，运行 hutong keys init --dir DIR --library FILE，再更换密钥"
 
 func (c *collector) keys() {
-	if c.cfg.PassphraseBesideKeys() {
+	if c.cfg.IsPassphraseNearKeys() {
 		c.check(
 			"keys/passphrase",
 			"口令不与密钥放在一起",
@@ -39,9 +39,9 @@ func (c *collector) keys() {
 		c.report.Keys = append(c.report.Keys, key)
 	}
 
-	for _, path := range c.cfg.Files() { // SecretFiles omits a file that is missing or exposed
+	for _, path := range c.cfg.FilePathFields() { // SecretFiles omits a file that is missing or exposed
 		content, err := os.ReadFile(*path)
-		secret := keyfile.ProtectionOf(content) != keyfile.InClear || slices.Contains(c.cfg.ForeignSecrets(), *path)
+		secret := keyfile.ProtectionOf(content) != keyfile.InClear || slices.Contains(c.cfg.ExternalSecretFiles(), *path)
 		if err == nil && secret {
 			_, err = keyfile.Read(*path)
 		}
@@ -153,11 +153,11 @@ func (c *collector) certificates() {
 	}
 
 	if t := c.cfg.Cluster.TLS; t != nil {
-		files = append(files, t.Certificate)
+		files = append(files, t.CertificateFile)
 	}
 
 	if t := c.cfg.API.TLS; t != nil {
-		files = append(files, t.Certificate)
+		files = append(files, t.CertificateFile)
 	}
 
 	files = slices.DeleteFunc(files, func(file string) bool { return file == "" })

@@ -223,7 +223,7 @@ func protocolOf(reply string) string {
 // outgoing reads the settings of the node's HTTP clients. It calls no other system.
 func (c *collector) outgoing() {
 	for i, s := range c.cfg.Stores {
-		setting := config.StoreTLCP(i)
+		setting := config.StoreTLCPName(i)
 		set := s.TLCP != nil
 		c.check(
 			"http/"+setting,

@@ -33,7 +33,7 @@ func NodeDirFlags(c *cobra.Command) func() string {
 
 	return func() string {
 		if *dir != "" {
-			return filepath.Join(*dir, config.File)
+			return filepath.Join(*dir, config.NodeFile)
 		}
 
 		return *file
@@ -70,7 +70,7 @@ func LoadConfig(given string) (*config.Config, error) {
 		return nil, err
 	}
 
-	return config.LoadChecked(path)
+	return config.LoadAndVerify(path)
 }
 
 // WithStoppedNode is WithNodeData for a command that needs the storage keys.
@@ -146,11 +146,11 @@ func StorageKeysFlags(c *cobra.Command) func() (*atrest.Keys, error) {
 			}
 
 			slices.Reverse(own)
-			return server.OpenStorageKeys(&config.Config{Keys: config.Keys{Storage: own}}, protector)
+			return server.OpenStorageKeys(&config.Config{Keys: config.Keys{StorageFiles: own}}, protector)
 		}
 
 		if c.Flags().Changed("dir") {
-			*file = filepath.Join(*dir, config.File)
+			*file = filepath.Join(*dir, config.NodeFile)
 		}
 
 		cfg, err := LoadConfig(*file)
@@ -172,7 +172,7 @@ func StorageKeysFlags(c *cobra.Command) func() (*atrest.Keys, error) {
 
 // unlockStorage asks for the passphrase if the storage keys need it.
 func unlockStorage(c *cobra.Command, cfg *config.Config) error {
-	if len(cfg.Keys.Storage) == 0 {
+	if len(cfg.Keys.StorageFiles) == 0 {
 		return nil
 	}
 

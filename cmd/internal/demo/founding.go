@@ -130,7 +130,7 @@ func (w *world) configure(ctx context.Context, m *member) error {
 	err := m.InstallNodes(m.cluster.Nodes)
 	for _, n := range m.cluster.Nodes {
 		n.Config.Cluster.RaftHeartbeat = config.Duration(raftHeartbeat)
-		n.Config.Federation.Exchange = config.Duration(exchange)
+		n.Config.Federation.ExchangeInterval = config.Duration(exchange)
 	}
 
 	return err

@@ -89,7 +89,7 @@ func (w *world) startMirror(ctx context.Context, m *member) error {
 		return err
 	}
 
-	mirror.Config.Mirror.ReportEvery = config.Duration(exchange)
+	mirror.Config.Mirror.ReportInterval = config.Duration(exchange)
 	w.mirror = mirror
 	if err := mirror.Start(); err != nil {
 		return err

@@ -143,7 +143,7 @@ func (v *visit) configure(m *member, cfg *config.Config) error {
 			Law:        "演示 demo",
 		}},
 	}
-	return m.receive(cfg.Stores[0].TokenFile, cfg.Stores[0].File(0, ".token"))
+	return m.receive(cfg.Stores[0].TokenFile, cfg.Stores[0].FileName(0, ".token"))
 }
 
 // fillStore adds the citizen's identity card, driving licence and two titles to the stopped store,

@@ -57,7 +57,7 @@ func prefixes(texts ...string) (all []netip.Prefix) {
 // guardOf allows private networks, where the directories of government CAs are. It allows this
 // machine only if the whole cluster is on it, because real certificates name 127.0.0.1 by mistake.
 func guardOf(cfg *config.Config) restrictedDialer {
-	g := restrictedDialer{Allow: slices.Concat(private, cfg.CRLs.Ranges())}
+	g := restrictedDialer{Allow: slices.Concat(private, cfg.CRLs.AllowedRanges())}
 	remote := func(m config.Member) bool {
 		host, _, _ := net.SplitHostPort(m.Address)
 		return host != "localhost" && !net.ParseIP(host).IsLoopback()

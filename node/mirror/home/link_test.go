@@ -87,7 +87,7 @@ func startCity(t *testing.T, ctx context.Context) *city {
 	c.mirror, err = f.StartMirror(pudong, func(m *nodetest.Node) {
 		m.Config.Mirror.Home = []string{"http://127.0.0.1:1", c.node.URL()}
 		m.Config.Mirror.TokenFile = tokenFile
-		m.Config.Mirror.ReportEvery = config.Duration(100 * time.Millisecond)
+		m.Config.Mirror.ReportInterval = config.Duration(100 * time.Millisecond)
 		m.Config.Keys.PassphraseFile = c.node.Config.Keys.PassphraseFile
 		m.Logger = slog.New(slog.NewJSONHandler(log, &slog.HandlerOptions{Level: slog.LevelDebug}))
 	}, c.node.URL())

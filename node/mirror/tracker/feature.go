@@ -37,7 +37,7 @@ func (t *Tracker) Feature(cfg FeatureConfig) feature.Feature {
 				Logger:   h.Log,
 				Registry: h.Registry,
 				Others:   func(ctx context.Context) [][]byte { return reportsOf(ctx, h.Members) },
-				Every:    min(time.Duration(h.Config.Federation.Exchange), 5*time.Second),
+				Every:    min(time.Duration(h.Config.Federation.ExchangeInterval), 5*time.Second),
 			})
 			return h.Metrics.Register(t)
 		},

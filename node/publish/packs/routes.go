@@ -30,7 +30,7 @@ func Feature() feature.Feature {
 	return feature.Feature{
 		Open: func(host *feature.Host) error {
 			m = New(Config{
-				Own:      host.Config.Code(),
+				Own:      host.Config.ProvinceCode(),
 				Source:   host.Registry,
 				HeadKeys: host.Keys.Head,
 				Clock:    host.Clock,

@@ -27,7 +27,7 @@ func (s *Service) Feature(cfg FeatureConfig) feature.Feature {
 
 			s.open(Config{
 				Settings:    func() *config.Objections { return &h.Settings.Config().Objections },
-				Own:         h.Config.Code(),
+				Own:         h.Config.ProvinceCode(),
 				Keys:        keys,
 				RaftState:   h.Published,
 				StatusLog:   h.Published,

@@ -51,7 +51,7 @@ func (s *Service) open(h *feature.Host, cfg FeatureConfig) error {
 	}
 
 	c := Config{
-		Own:         h.Config.Code(),
+		Own:         h.Config.ProvinceCode(),
 		Registry:    h.Published,
 		SubjectKeys: cfg.SubjectKeys,
 		Now:         h.Now,

@@ -36,7 +36,7 @@ type limitedStore struct {
 
 func limited(stores []Store) (all []*limitedStore) {
 	for _, s := range stores {
-		n := s.Settings.Calls()
+		n := s.Settings.CallLimit()
 		all = append(all, &limitedStore{
 			s,
 			slots.New(slots.Limits{Shared: n, Most: n, Waiting: maxWaiting, Wait: maxWait}),

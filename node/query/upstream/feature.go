@@ -35,8 +35,8 @@ func (s *Stores) All() []queries.Store { return s.all }
 
 func (s *Stores) open(h *feature.Host) error {
 	for i, cfg := range h.Config.Stores {
-		setting := config.StoreSetting(i)
-		roots, err := h.Config.ReadRoots(setting+".ca", cfg.CA)
+		setting := config.StoreSettingName(i)
+		roots, err := h.Config.ReadRoots(setting+".ca", cfg.CAFile)
 		if err != nil {
 			return err
 		}
@@ -52,7 +52,7 @@ func (s *Stores) open(h *feature.Host) error {
 			u.DialWith(h.Network.Dial)
 		}
 
-		if files := h.Pairs[config.StoreTLCP(i)]; files != nil {
+		if files := h.Pairs[config.StoreTLCPName(i)]; files != nil {
 			u.UseTLCP(files.ClientConfig())
 		} else if roots != nil {
 			u.UseRoots(roots)

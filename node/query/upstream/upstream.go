@@ -59,7 +59,7 @@ type Store struct {
 // Open reads the files that cfg names. It does not contact the store. protector opens cfg.Key.
 func Open(cfg config.Store, protector keyfile.Protector) (_ *Store, err error) {
 	s := &Store{Log: slog.New(slog.DiscardHandler), cfg: cfg}
-	s.link = outbound.Config{MaxConns: cfg.Calls(), ConnectTimeout: answerWithin, IdleTimeout: 15 * time.Second}
+	s.link = outbound.Config{MaxConns: cfg.CallLimit(), ConnectTimeout: answerWithin, IdleTimeout: 15 * time.Second}
 	s.transport = outbound.NewTransport(s.link)
 	if cfg.Dialect == "certshare" {
 		s.dialect = dialect.CertShare
@@ -71,8 +71,8 @@ func Open(cfg config.Store, protector keyfile.Protector) (_ *Store, err error) {
 		return nil, fmt.Errorf("reading the store's token: %w", err)
 	}
 
-	if cfg.Key != "" {
-		if s.key, err = keyfile.LoadSM2(cfg.Key, protector); err != nil {
+	if cfg.KeyFile != "" {
+		if s.key, err = keyfile.LoadSM2(cfg.KeyFile, protector); err != nil {
 			return nil, fmt.Errorf("reading key: %w", err)
 		}
 	}
@@ -81,7 +81,7 @@ func Open(cfg config.Store, protector keyfile.Protector) (_ *Store, err error) {
 		s.UseTLCP(new(tlcp.Config)) // trusts no server until the caller supplies the files
 	}
 
-	if cfg.CA != "" {
+	if cfg.CAFile != "" {
 		s.UseRoots(x509.NewCertPool()) // likewise
 	}
 

@@ -218,7 +218,7 @@ func TestFederation(t *testing.T) {
 		third := f.Nodes()[2].Config
 		files := tlcpcert.Config{Paths: *third.Federation.TLCP, LoadKey: tlcpcerttest.LoadKey}
 		a, _ := open(t, 0, func(c *transport.Config) {
-			c.TLCP = trusttest.Must(tlcpnodes.OpenFederation(files, third.Code(), third.Node, f.National))
+			c.TLCP = trusttest.Must(tlcpnodes.OpenFederation(files, third.ProvinceCode(), third.Node, f.National))
 		})
 
 		b, log := open(t, 1, unchanged)
@@ -234,13 +234,13 @@ func TestFederation(t *testing.T) {
 		own := f.Nodes()[1].Config
 		files := tlcpcert.Config{Paths: *own.Federation.TLCP, LoadKey: tlcpcerttest.LoadKey}
 		b, _ := open(t, 1, func(c *transport.Config) {
-			c.TLCP = trusttest.Must(tlcpnodes.OpenFederation(files, own.Code(), own.Node, func() *national.Document {
+			c.TLCP = trusttest.Must(tlcpnodes.OpenFederation(files, own.ProvinceCode(), own.Node, func() *national.Document {
 				return nil
 			}))
 		})
 
 		listed := b.AdmittedSet()
-		b.Admit(admission.DeriveSet(new(registry.View), own.Code(), b.Host().ID()))
+		b.Admit(admission.DeriveSet(new(registry.View), own.ProvinceCode(), b.Host().ID()))
 		if err := offer(t, a, b); err != nil {
 			t.Errorf("an offer to a node without a list = %v", err)
 		}
@@ -257,12 +257,12 @@ func TestFederation(t *testing.T) {
 		own := f.Nodes()[0].Config
 		files := tlcpcert.Config{Paths: *own.Federation.TLCP, LoadKey: tlcpcerttest.LoadKey}
 		a, _ := open(t, 0, func(c *transport.Config) {
-			c.TLCP = trusttest.Must(tlcpnodes.OpenFederation(files, own.Code(), own.Node, func() *national.Document {
+			c.TLCP = trusttest.Must(tlcpnodes.OpenFederation(files, own.ProvinceCode(), own.Node, func() *national.Document {
 				return list
 			}))
 		})
 
-		a.Admit(admission.DeriveSet(&registry.View{National: list}, own.Code(), a.Host().ID()))
+		a.Admit(admission.DeriveSet(&registry.View{National: list}, own.ProvinceCode(), a.Host().ID()))
 		b, _ := open(t, 1, unchanged)
 		if err := offer(t, b, a); err == nil {
 			t.Error("an offer by a suspended province = nil, want an error")

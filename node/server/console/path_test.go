@@ -33,7 +33,7 @@ func TestUnderAPath(t *testing.T) {
 		Issuer:           provider.URL,
 		ClientID:         openidtest.ClientID,
 		ClientSecretFile: signinFile(t, openidtest.ClientSecret),
-		CA: signinFile(t, string(pem.EncodeToMemory(&pem.Block{
+		CAFile: signinFile(t, string(pem.EncodeToMemory(&pem.Block{
 			Type:  "CERTIFICATE",
 			Bytes: provider.Certificate().Raw,
 		}))),

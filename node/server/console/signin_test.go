@@ -139,7 +139,7 @@ func TestSignInWithOIDC(t *testing.T) {
 		Issuer:           provider.URL,
 		ClientID:         openidtest.ClientID,
 		ClientSecretFile: signinFile(t, openidtest.ClientSecret+"\n"),
-		CA: signinFile(t, string(pem.EncodeToMemory(&pem.Block{
+		CAFile: signinFile(t, string(pem.EncodeToMemory(&pem.Block{
 			Type:  "CERTIFICATE",
 			Bytes: provider.Certificate().Raw,
 		}))),

@@ -62,7 +62,7 @@ func (h *Host) Now() trust.Time { return trust.TimeOf(h.Clock()) }
 
 // APITLCP returns nil unless the API uses TLCP.
 func (h *Host) APITLCP() *tlcp.Config {
-	return h.Pairs[config.APITLCP].ServerConfig(h.Config.API.RequireClientCertificate)
+	return h.Pairs[config.APITLCPName].ServerConfig(h.Config.API.RequireClientCertificate)
 }
 
 // Keys are the private keys that the features use. A mirror has at most Audit and Storage.

@@ -292,7 +292,7 @@ func (s *Store) reconfigure(next *Snapshot) {
 	cfg.Services = wanted.Services
 	cfg.Objections = wanted.Objections
 	next.Config = &cfg
-	next.Stamp.Restart = cfg.Shared().Differences(wanted.Shared())
+	next.Stamp.Restart = cfg.SharedSettings().Differences(wanted.SharedSettings())
 }
 
 // apply completes next and puts it in force.

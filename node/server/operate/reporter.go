@@ -206,7 +206,7 @@ func (r *Reporter) serveTicket(_ context.Context, secret string) (bool, error) {
 func (r *Reporter) timePublications(ctx context.Context) error {
 	registry := r.host.Published
 	logSize := func() uint64 {
-		if p := registry.View().Provinces[r.host.Config.Code()]; p != nil {
+		if p := registry.View().Provinces[r.host.Config.ProvinceCode()]; p != nil {
 			return p.Log.Size
 		}
 

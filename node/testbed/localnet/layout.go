@@ -17,7 +17,7 @@ func (n *Node) render() ([]byte, error) {
 		cfg.Cluster.Members[i].Joined = true
 	}
 
-	if err := link(filepath.Dir(n.ConfigFile), cfg.Named()); err != nil {
+	if err := link(filepath.Dir(n.ConfigFile), cfg.PathsByFileName()); err != nil {
 		return nil, err
 	}
 
@@ -60,7 +60,7 @@ func link(dir string, named map[string]string) error {
 	}
 
 	for _, e := range entries {
-		if at := filepath.Join(dir, e.Name()); e.Type()&os.ModeSymlink != 0 && config.IsFile(e.Name()) && !kept[at] {
+		if at := filepath.Join(dir, e.Name()); e.Type()&os.ModeSymlink != 0 && config.IsKnownFile(e.Name()) && !kept[at] {
 			err = errors.Join(err, os.Remove(at))
 		}
 	}

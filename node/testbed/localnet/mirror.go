@@ -14,7 +14,7 @@ import (
 func NewMirror(dir, name, listen string, pin trust.Digest, upstreams ...string) *Node {
 	return &Node{
 		Name:       name,
-		ConfigFile: filepath.Join(dir, name+"-config", config.File),
+		ConfigFile: filepath.Join(dir, name+"-config", config.NodeFile),
 		Logger:     slog.New(slog.DiscardHandler),
 		Config: config.Config{
 			Node:        name,

@@ -192,11 +192,11 @@ func (n *Node) open(r *run) (wait func() error, err error) {
 		return nil, err
 	}
 
-	if err := cfg.Tune(n.Config.Tuning()); err != nil {
+	if err := cfg.Tune(n.Config.FormatTuning()); err != nil {
 		return nil, err
 	}
 
-	cfg.Reads = n.Reads
+	cfg.MaxFormatVersion = n.Reads
 	cfg.Keys.Passphrase = n.Config.Keys.Passphrase
 	cfg.Source.Pin = n.Pin
 	env := node.Environment{Clock: n.Clock, KeyRounds: n.KeyRounds}
@@ -236,7 +236,7 @@ func (n *Node) spawn(r *run) (wait func() error, err error) {
 
 	cmd.Env = append(os.Environ(), n.Env...)
 	cmd.SysProcAttr = childAttributes()
-	cmd.Env = append(cmd.Env, signedfile.PinVariable+"="+n.Pin, config.TuningVariable+"="+n.Config.Tuning())
+	cmd.Env = append(cmd.Env, signedfile.PinVariable+"="+n.Pin, config.TuningVariable+"="+n.Config.FormatTuning())
 	cmd.Stdin = strings.NewReader(n.input)
 	cmd.Stdout = log
 	cmd.Stderr = log

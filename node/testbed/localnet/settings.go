@@ -51,12 +51,12 @@ func (s *Settings) sign(n *Node, anew bool) (_ []byte, err error) {
 	}
 
 	if n.Config.Mirror == nil {
-		shared, err := n.Config.Shared().Render()
+		shared, err := n.Config.SharedSettings().Render()
 		if err != nil {
 			return nil, err
 		}
 
-		d.Province = n.Config.Code()
+		d.Province = n.Config.ProvinceCode()
 		d.Cluster = n.Config.Cluster.ID
 		d.Shared = string(shared)
 		if !slices.Contains(s.nodes, n) {

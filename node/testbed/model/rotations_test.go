@@ -86,7 +86,7 @@ func (w *world) newHeadKey(p *province) []national.Key {
 	file := filepath.Join(p.dir, key.Public().ID().String()+".pem")
 	check(keyfile.SaveSM2(file, keyclient.RoleHead, key, nodetest.Protector))
 	for _, n := range p.nodes {
-		n.cfg.Keys.Head = append(n.cfg.Keys.Head, file)
+		n.cfg.Keys.HeadFiles = append(n.cfg.Keys.HeadFiles, file)
 	}
 
 	w.reconfigure(p)

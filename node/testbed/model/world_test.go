@@ -252,7 +252,7 @@ func (w *world) addProvince(c *localnet.Cluster, requesterToken string) {
 
 func configure(cfg *config.Config) {
 	cfg.Cluster.RaftHeartbeat = config.Duration(time.Second)
-	cfg.Federation.Exchange = config.Duration(10 * time.Second)
+	cfg.Federation.ExchangeInterval = config.Duration(10 * time.Second)
 	cfg.Disk.ReserveMiB = new(0)
 	cfg.Disk.CacheMiB = 8
 	cfg.Verify.TablesOff = true
@@ -306,7 +306,7 @@ func (p *province) addSubjectKey() trust.Digest {
 	key := must(keyfile.NewSubjectKey(file, nodetest.Protector))
 	p.subjectKeys = append(p.subjectKeys, key)
 	for _, n := range p.nodes {
-		n.cfg.Keys.Subject = append([]string{file}, n.cfg.Keys.Subject...)
+		n.cfg.Keys.SubjectFiles = append([]string{file}, n.cfg.Keys.SubjectFiles...)
 	}
 
 	return key.Digest()

@@ -91,8 +91,8 @@ func (f *Federation) addCluster(plan Plan, cp ClusterPlan) error {
 	}
 
 	if cp.SubjectKey {
-		shared.Keys.Subject = []string{filepath.Join(c.Dir, "subject.pem")}
-		if f.SubjectKeys[p.Code], err = keyfile.NewSubjectKey(shared.Keys.Subject[0], Protector); err != nil {
+		shared.Keys.SubjectFiles = []string{filepath.Join(c.Dir, "subject.pem")}
+		if f.SubjectKeys[p.Code], err = keyfile.NewSubjectKey(shared.Keys.SubjectFiles[0], Protector); err != nil {
 			return err
 		}
 	}
@@ -106,8 +106,8 @@ func (f *Federation) addCluster(plan Plan, cp ClusterPlan) error {
 
 		f.Requesters[p.Code] = requester
 		shared.API.Sharing = &config.Sharing{}
-		shared.Keys.Encryption = []string{filepath.Join(c.Dir, "encryption.pem")}
-		err := keyfile.SaveSM2(shared.Keys.Encryption[0], keyclient.RoleEncryption, p.EncryptionKey(), Protector)
+		shared.Keys.EncryptionFiles = []string{filepath.Join(c.Dir, "encryption.pem")}
+		err := keyfile.SaveSM2(shared.Keys.EncryptionFiles[0], keyclient.RoleEncryption, p.EncryptionKey(), Protector)
 		if err != nil {
 			return err
 		}
@@ -151,13 +151,13 @@ func writeSecrets(dir, tokens string, own *trusttest.Province) (config.Config, e
 		DataDir:  "data",
 		Cluster:  config.Cluster{Bootstrap: true, RaftHeartbeat: config.Duration(DefaultRaftHeartbeat)},
 		// Many nodes share one disk, so a slow sync must not terminate the process.
-		Disk:       config.Disk{ReserveMiB: new(1), Limit: config.Duration(2 * time.Minute)},
-		Federation: config.Federation{Identity: "peer.pem", Exchange: config.Duration(DefaultExchange)},
+		Disk:       config.Disk{ReserveMiB: new(1), FailureTimeout: config.Duration(2 * time.Minute)},
+		Federation: config.Federation{IdentityFile: "peer.pem", ExchangeInterval: config.Duration(DefaultExchange)},
 		API:        config.API{Allow: []string{"127.0.0.0/8"}},
 		Keys: config.Keys{
-			Head:           []string{filepath.Join(dir, "head-"+string(own.Code)+".pem")},
-			Operator:       filepath.Join(dir, "operator.pem"),
-			Secret:         filepath.Join(dir, "secret.pem"),
+			HeadFiles:      []string{filepath.Join(dir, "head-"+string(own.Code)+".pem")},
+			OperatorFile:   filepath.Join(dir, "operator.pem"),
+			SecretFile:     filepath.Join(dir, "secret.pem"),
 			PassphraseFile: filepath.Join(dir, "passphrase"),
 		},
 		Log: config.Log{Level: "info"},
@@ -174,14 +174,14 @@ func writeSecrets(dir, tokens string, own *trusttest.Province) (config.Config, e
 	}
 
 	keys := map[string]*sm2sig.PrivateKey{
-		cfg.Keys.Head[0]:  own.HeadKey(),
-		cfg.Keys.Operator: own.OperatorKey(),
-		cfg.Keys.Secret:   trusttest.NewKey(),
+		cfg.Keys.HeadFiles[0]: own.HeadKey(),
+		cfg.Keys.OperatorFile: own.OperatorKey(),
+		cfg.Keys.SecretFile:   trusttest.NewKey(),
 	}
 	roles := map[string]keyclient.Role{
-		cfg.Keys.Head[0]:  keyclient.RoleHead,
-		cfg.Keys.Operator: keyclient.RoleOperator,
-		cfg.Keys.Secret:   keyclient.RoleClusterSecret,
+		cfg.Keys.HeadFiles[0]: keyclient.RoleHead,
+		cfg.Keys.OperatorFile: keyclient.RoleOperator,
+		cfg.Keys.SecretFile:   keyclient.RoleClusterSecret,
 	}
 
 	// Key derivation is slow, so use all cores.
@@ -216,7 +216,7 @@ func addNodes(
 			return nil, err
 		}
 
-		id, err := keyfile.NewIdentity(filepath.Join(dir, cfg.Federation.Identity), cfg.Node, Protector)
+		id, err := keyfile.NewIdentity(filepath.Join(dir, cfg.Federation.IdentityFile), cfg.Node, Protector)
 		if err != nil {
 			return nil, err
 		}
@@ -246,13 +246,13 @@ func writeCertificates(c *localnet.Cluster) error {
 			now.AddDate(0, 0, clustertls.DefaultDays),
 		))
 		prefix := filepath.Join(filepath.Dir(n.ConfigFile), "cluster")
-		files := &config.TLS{Certificate: prefix + ".pem", Key: prefix + "-key.pem", CA: prefix + "-ca.pem"}
+		files := &config.TLS{CertificateFile: prefix + ".pem", KeyFile: prefix + "-key.pem", CAFile: prefix + "-ca.pem"}
 		n.Config.Cluster.TLS = files
 		n.Config.Cluster.ID = sm3.Sum(ca.PEM()).String()
 		return errors.Join(
-			keyfile.Write(files.Certificate, certificate),
-			keyfile.Write(files.CA, ca.PEM()),
-			keyfile.SaveECDSA(files.Key, keyclient.RoleSecret, key, Protector),
+			keyfile.Write(files.CertificateFile, certificate),
+			keyfile.Write(files.CAFile, ca.PEM()),
+			keyfile.SaveECDSA(files.KeyFile, keyclient.RoleSecret, key, Protector),
 		)
 	})
 }

@@ -39,14 +39,14 @@ func OpenClusterPort(n *Node, change func(*raftport.Config)) (p *ClusterPort, er
 		p.members.Add(m.ID, m.Address)
 	}
 
-	c := raftport.Config{BindAddr: cfg.Self().Address, LocalProvince: cfg.Code(), Members: p.members.All}
+	c := raftport.Config{BindAddr: cfg.Self().Address, LocalProvince: cfg.ProvinceCode(), Members: p.members.All}
 	if t := cfg.Cluster.TLS; t != nil {
 		c.Credentials, err = clustertls.Open(clustertls.Config{
 			Province:    c.LocalProvince,
 			Node:        cfg.Node,
-			Certificate: t.Certificate,
-			Key:         t.Key,
-			CA:          t.CA,
+			Certificate: t.CertificateFile,
+			Key:         t.KeyFile,
+			CA:          t.CAFile,
 			Protector:   Protector,
 			Logger:      n.Logger,
 		})
@@ -115,14 +115,14 @@ func (f *Federation) OpenPort(n *Node, change func(*transport.Config)) (p *Feder
 		OnReject:   func(string) {},
 	}
 	c.Identity, err = keyfile.LoadIdentity(
-		filepath.Join(filepath.Dir(n.ConfigFile), cfg.Federation.Identity),
+		filepath.Join(filepath.Dir(n.ConfigFile), cfg.Federation.IdentityFile),
 		cfg.Node,
 		Protector,
 	)
 	if t := cfg.Federation.TLCP; t != nil && err == nil {
 		c.TLCP, err = tlcpnodes.OpenFederation(
 			tlcpcert.Config{Paths: *t, LoadKey: tlcpcerttest.LoadKey},
-			cfg.Code(),
+			cfg.ProvinceCode(),
 			cfg.Node,
 			f.National,
 		)
@@ -141,7 +141,7 @@ func (f *Federation) OpenPort(n *Node, change func(*transport.Config)) (p *Feder
 		return nil, err
 	}
 
-	p.Admit(admission.DeriveSet(&registry.View{National: f.National()}, cfg.Code(), p.Host().ID()))
+	p.Admit(admission.DeriveSet(&registry.View{National: f.National()}, cfg.ProvinceCode(), p.Host().ID()))
 	return p, nil
 }
 

@@ -28,7 +28,7 @@ func (f *Federation) StartMirror(name string, change func(*Node), upstreams ...s
 		filepath.Dir(c.Dir),
 		name,
 		fmt.Sprint("127.0.0.1:", ports[0]),
-		like.Config.Pin(),
+		like.Config.NationalPinDigest(),
 		upstreams...,
 	)
 	m.Config.Province = string(c.Province)

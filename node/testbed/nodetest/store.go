@@ -67,8 +67,8 @@ func (s *Store) start(
 	cfg *config.Config,
 	log *slog.Logger,
 ) error {
-	cfg.Keys.Subject = []string{filepath.Join(clusterDir, "store-subject.pem")}
-	key, err := keyfile.NewSubjectKey(cfg.Keys.Subject[0], Protector)
+	cfg.Keys.SubjectFiles = []string{filepath.Join(clusterDir, "store-subject.pem")}
+	key, err := keyfile.NewSubjectKey(cfg.Keys.SubjectFiles[0], Protector)
 	if err != nil {
 		return err
 	}

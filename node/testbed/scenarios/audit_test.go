@@ -52,7 +52,7 @@ func TestAuditLogWithAKeyServer(t *testing.T) {
 	check(os.WriteFile(keyFile, file, 0o600))
 	audited := func(c *config.Config) {
 		c.Keys.Server = keyServer.Socket
-		c.Keys.Audit = keyFile
+		c.Keys.AuditFile = keyFile
 		c.Audit = config.Audit{MinFreeMiB: 1, Readers: []string{string(trusttest.Must(reader.Public().MarshalText()))}}
 	}
 

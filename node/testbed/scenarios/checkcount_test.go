@@ -51,7 +51,7 @@ func TestChecksOfOneRevocation(t *testing.T) {
 		// the test.
 		plan := pairPlan(nodetest.ClusterPlan{
 			Nodes:     3,
-			Configure: func(c *config.Config) { c.Federation.Exchange = config.Duration(time.Hour) },
+			Configure: func(c *config.Config) { c.Federation.ExchangeInterval = config.Duration(time.Hour) },
 		})
 		plan.Clusters[1].Configure = plan.Clusters[0].Configure
 		p := startPairOf(t, ctx, plan)

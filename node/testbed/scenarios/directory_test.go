@@ -70,7 +70,7 @@ func recoverFromADirectory(t *testing.T, newEpoch bool) {
 		check(nodetest.Until(ctx, "the stick has the revocation", func() (bool, error) {
 			err := errors.Join(
 				files.NewWriter(files.WriterConfig{Dir: written, Source: files.NewHTTPSource(here.URL(), f.HTTP, "")}).WriteOnce(ctx),
-				f.FillFolder(ctx, written, here.Config.Pin(), mirror),
+				f.FillFolder(ctx, written, here.Config.NationalPinDigest(), mirror),
 			)
 			if err != nil {
 				return false, nil

@@ -166,7 +166,7 @@ func doubtsByFolder(
 	n *nodetest.Node,
 	dir, credential string,
 ) (bool, error) {
-	if err := f.FillFolder(ctx, n.URL(), n.Config.Pin(), dir); err != nil {
+	if err := f.FillFolder(ctx, n.URL(), n.Config.NationalPinDigest(), dir); err != nil {
 		return false, err
 	}
 

@@ -110,7 +110,7 @@ func TestTLCPListeners(t *testing.T) {
 	}
 
 	cfg.API.Console.TLCP.SignKey = pair.EncryptKey
-	if _, err := node.Check(cfg); err == nil || !strings.Contains(err.Error(), config.ConsoleTLCP) {
-		t.Errorf("Check() with the wrong key = %v, want an error about %s", err, config.ConsoleTLCP)
+	if _, err := node.Check(cfg); err == nil || !strings.Contains(err.Error(), config.ConsoleTLCPName) {
+		t.Errorf("Check() with the wrong key = %v, want an error about %s", err, config.ConsoleTLCPName)
 	}
 }

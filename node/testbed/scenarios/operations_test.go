@@ -27,7 +27,7 @@ func TestAlertsUseRealMetrics(t *testing.T) {
 			Nodes: 1,
 			Configure: func(c *config.Config) {
 				reader := trusttest.Must(sm2sig.Generate(nil)).Public()
-				c.Keys.Audit = c.Keys.Operator
+				c.Keys.AuditFile = c.Keys.OperatorFile
 				c.Audit = config.Audit{MinFreeMiB: 1, Readers: []string{string(trusttest.Must(reader.MarshalText()))}}
 			},
 		})

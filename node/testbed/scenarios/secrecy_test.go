@@ -107,7 +107,7 @@ func TestStrayCodes(t *testing.T) {
 				Province:   r.Province,
 				SubjectKey: true,
 				Configure: func(c *config.Config) {
-					c.Keys.Audit = c.Keys.Operator
+					c.Keys.AuditFile = c.Keys.OperatorFile
 					c.Audit = config.Audit{
 						MinFreeMiB: 1,
 						Readers:    []string{string(trusttest.Must(reader.Public().MarshalText()))},

@@ -21,7 +21,7 @@ func TestOnlyTheClusterSecretMakesSessions(t *testing.T) {
 		nodes, token := startWithOperator(t, nodetest.ClusterPlan{Province: home})
 		cfg := &nodes[0].Config
 		tokens := trusttest.Must(access.OpenTokens(nodes[0].Settings.Draft))
-		for _, file := range append(slices.Clone(cfg.Keys.Head), cfg.Keys.Secret) {
+		for _, file := range append(slices.Clone(cfg.Keys.HeadFiles), cfg.Keys.SecretFile) {
 			key := trusttest.Must(
 				trusttest.Must(keyfile.LoadSM2(
 					file,
@@ -35,7 +35,7 @@ func TestOnlyTheClusterSecretMakesSessions(t *testing.T) {
 			req.Header.Set("Authorization", "Bearer "+s.Ticket)
 			resp := trusttest.Must(nodes[0].HTTP.Do(req))
 			resp.Body.Close()
-			if refused := resp.StatusCode == http.StatusUnauthorized; refused == (file == cfg.Keys.Secret) {
+			if refused := resp.StatusCode == http.StatusUnauthorized; refused == (file == cfg.Keys.SecretFile) {
 				t.Errorf("a ticket made with %s: status %d", file, resp.StatusCode)
 			}
 		}

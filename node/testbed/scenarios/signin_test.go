@@ -135,8 +135,8 @@ func TestHTTPS(t *testing.T) {
 	t.Parallel()
 	nodetest.Bubble(t, func(t *testing.T, ctx context.Context) {
 		dir := t.TempDir()
-		files := config.HTTPS{Certificate: filepath.Join(dir, "api.crt"), Key: filepath.Join(dir, "api.key")}
-		trusttest.Must(0, httpstest.Write(files.Certificate, files.Key, "127.0.0.1"))
+		files := config.HTTPS{CertificateFile: filepath.Join(dir, "api.crt"), KeyFile: filepath.Join(dir, "api.key")}
+		trusttest.Must(0, httpstest.Write(files.CertificateFile, files.KeyFile, "127.0.0.1"))
 		nodes, _ := startWithOperator(t, nodetest.ClusterPlan{
 			Province: home,
 			Configure: func(c *config.Config) {
@@ -146,7 +146,7 @@ func TestHTTPS(t *testing.T) {
 
 		// servesFile trusts only the certificate that is in the file now.
 		servesFile := func(context.Context) error {
-			text, _ := os.ReadFile(files.Certificate)
+			text, _ := os.ReadFile(files.CertificateFile)
 			roots := x509.NewCertPool()
 			roots.AppendCertsFromPEM(text)
 			client := &http.Client{Transport: &http.Transport{
@@ -171,7 +171,7 @@ func TestHTTPS(t *testing.T) {
 			t.Fatal(err)
 		}
 
-		if err := httpstest.Write(files.Certificate, files.Key, "127.0.0.1"); err != nil {
+		if err := httpstest.Write(files.CertificateFile, files.KeyFile, "127.0.0.1"); err != nil {
 			t.Fatal(err)
 		}
 

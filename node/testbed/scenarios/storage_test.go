@@ -105,7 +105,7 @@ func TestEncryptingACluster(t *testing.T) {
 
 		for _, n := range nodes {
 			must(n.Stop())
-			n.Config.Keys.Storage = []string{key}
+			n.Config.Keys.StorageFiles = []string{key}
 			must(n.Configure())
 			trusttest.Must(node.EncryptStorage(trusttest.Must(config.Load(n.ConfigFile)), true))
 			must(n.Start())
@@ -167,7 +167,7 @@ func TestStorageOutlivesTheKeyServer(t *testing.T) {
 		Province: home,
 		Configure: func(c *config.Config) {
 			c.Keys.Server = h.Socket
-			c.Keys.Storage = []string{key}
+			c.Keys.StorageFiles = []string{key}
 		},
 	}}}).Nodes()[0]
 

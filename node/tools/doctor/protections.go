@@ -25,13 +25,13 @@ func (r *Report) protections(cfg *config.Config) {
 	}{
 		{
 			config.StorageKey,
-			len(cfg.Keys.Storage) > 0,
+			len(cfg.Keys.StorageFiles) > 0,
 			"this node has no storage key, so its data and its backups are not encrypted",
 		},
-		{config.AuditKey, cfg.Keys.Audit != "", "this node has no audit key, so it keeps no audit log"},
+		{config.AuditKey, cfg.Keys.AuditFile != "", "this node has no audit key, so it keeps no audit log"},
 		{
 			config.EncryptionKey,
-			len(cfg.Keys.Encryption) > 0,
+			len(cfg.Keys.EncryptionFiles) > 0,
 			"this node has no encryption key, so it can neither ask nor answer other provinces",
 		},
 	} {

@@ -10,7 +10,7 @@ import (
 )
 
 func TestMissingProtections(t *testing.T) {
-	keys := config.Keys{Storage: []string{"s"}, Audit: "a", Encryption: []string{"e"}}
+	keys := config.Keys{StorageFiles: []string{"s"}, AuditFile: "a", EncryptionFiles: []string{"e"}}
 	for i, c := range []struct {
 		cfg  config.Config
 		want []string

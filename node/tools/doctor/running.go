@@ -39,7 +39,7 @@ func (r *Report) running(ctx context.Context, cfg *config.Config, o Options) (re
 		return r.unreachable(err)
 	}
 
-	if cfg != nil && (state.Node != cfg.Node || state.Province != cfg.Code()) {
+	if cfg != nil && (state.Node != cfg.Node || state.Province != cfg.ProvinceCode()) {
 		r.add(
 			Problem,
 			"identity",
@@ -110,7 +110,7 @@ func Connect(cfg *config.Config, address string, with connect.Config) (*client.C
 		return connect.Open("http://"+address, with)
 	}
 
-	leaf, err := keydir.Parse(cfg.API.TLS.Certificate, firstCertificate)
+	leaf, err := keydir.Parse(cfg.API.TLS.CertificateFile, firstCertificate)
 	if err != nil {
 		return nil, err
 	}
@@ -121,7 +121,7 @@ func Connect(cfg *config.Config, address string, with connect.Config) (*client.C
 		host = leaf.IPAddresses[0].String()
 	}
 
-	with.CAFile = cfg.API.TLS.Certificate
+	with.CAFile = cfg.API.TLS.CertificateFile
 
 	// the name may belong to a load balancer
 	with.Dial = func(ctx context.Context, network, _ string) (net.Conn, error) {

@@ -50,9 +50,9 @@ type Adapter struct {
 // New checks cfg. It does not contact the library.
 func New(cfg Config) (*Adapter, error) {
 	switch {
-	case config.BaseURL(cfg.Address) == nil:
+	case config.ParseBaseURL(cfg.Address) == nil:
 		return nil, errors.New("address: want an http or https address without user or query")
-	case config.InClear(cfg.Address) && !cfg.PlainHTTP:
+	case config.IsCleartextURL(cfg.Address) && !cfg.PlainHTTP:
 		return nil, errors.New(
 			"http would send personal data in clear; use https, or set plainHTTP on a protected network",
 		)

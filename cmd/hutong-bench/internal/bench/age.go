@@ -222,7 +222,7 @@ func (r *ageRun) awaitExamined(ctx context.Context) error {
 // prepare gives n its program. A large run limits its memory to that many bytes.
 func (r *ageRun) prepare(n *localnet.Node, memory int) error {
 	if !r.options.Large {
-		n.Config.Disk.AuditShare = 1e-6 // the audit pauses after its first piece of work
+		n.Config.Disk.AuditCPUShare = 1e-6 // the audit pauses after its first piece of work
 	}
 
 	hutong, err := r.hutong(memory)

@@ -103,7 +103,7 @@ func (r *ageRun) startMirror(ctx context.Context) error {
 	}
 
 	listen := fmt.Sprint("127.0.0.1:", ports[0])
-	r.mirror = localnet.NewMirror(r.copies(), "mirror", listen, r.node.Config.Pin(), r.node.URL())
+	r.mirror = localnet.NewMirror(r.copies(), "mirror", listen, r.node.Config.NationalPinDigest(), r.node.URL())
 	if err := r.prepare(r.mirror, agedMirrorMemory); err != nil {
 		return err
 	}
@@ -230,12 +230,12 @@ func (r *ageRun) configureMember() (*localnet.Node, error) {
 	c.Cluster.Members = append(slices.Clone(c.Cluster.Members), self)
 	c.API.Listen = fmt.Sprint("127.0.0.1:", ports[1])
 	c.Federation.Listen = fmt.Sprint("127.0.0.1:", ports[2])
-	c.Federation.Identity = filepath.Join(c.Dir, config.PeerKey)
-	if _, err := keyfile.NewIdentity(c.Federation.Identity, c.Node, nodetest.Protector); err != nil {
+	c.Federation.IdentityFile = filepath.Join(c.Dir, config.PeerKeyFile)
+	if _, err := keyfile.NewIdentity(c.Federation.IdentityFile, c.Node, nodetest.Protector); err != nil {
 		return nil, err
 	}
 
-	n := &localnet.Node{Name: self.ID, ConfigFile: filepath.Join(c.Dir, config.File), Config: c}
+	n := &localnet.Node{Name: self.ID, ConfigFile: filepath.Join(c.Dir, config.NodeFile), Config: c}
 	if err := n.Configure(); err != nil {
 		return nil, err
 	}

@@ -134,6 +134,6 @@ func openAged(dir string) (*agedProvince, error) {
 		a.Token = p.Authorities[i].Token
 	}
 
-	p.node = &localnet.Node{ConfigFile: filepath.Join(dir, string(sample.Code), "node-1", config.File)}
+	p.node = &localnet.Node{ConfigFile: filepath.Join(dir, string(sample.Code), "node-1", config.NodeFile)}
 	return p, p.node.Load()
 }

@@ -112,7 +112,7 @@ func withCluster(
 	plan.Authorities[signers].Operated = true
 	plan.Configure = func(cfg *config.Config) {
 		cfg.Cluster.RaftHeartbeat = config.Duration(time.Second)
-		cfg.Federation.Exchange = config.Duration(10 * time.Second)
+		cfg.Federation.ExchangeInterval = config.Duration(10 * time.Second)
 		cfg.Disk = config.Disk{}
 		cfg.Log.Level = "warn"
 		for _, change := range configure {

@@ -142,9 +142,9 @@ func withProvinces(ctx context.Context, n, authorities, cacheMiB int, use func(*
 func planProvinces(n, authorities, cacheMiB int) nodetest.Plan {
 	configure := func(cfg *config.Config) {
 		// The nodes split one node's audit budget. Otherwise 34 audits would use a whole core.
-		cfg.Federation.Exchange = config.Duration(10 * time.Second)
+		cfg.Federation.ExchangeInterval = config.Duration(10 * time.Second)
 		cfg.Disk.CacheMiB = cacheMiB
-		cfg.Disk.AuditShare = auditShare / float64(n)
+		cfg.Disk.AuditCPUShare = auditShare / float64(n)
 	}
 
 	var plan nodetest.Plan

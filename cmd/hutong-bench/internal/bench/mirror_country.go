@@ -57,7 +57,7 @@ func newCountry(dir string, o MirrorOptions) (*country, error) {
 			Authorities: grants("issuer-", 1),
 			Configure: func(cfg *config.Config) {
 				cfg.Cluster.RaftHeartbeat = config.Duration(time.Second)
-				cfg.Federation.Exchange = config.Duration(10 * time.Second)
+				cfg.Federation.ExchangeInterval = config.Duration(10 * time.Second)
 				cfg.Federation.Directory = inbox
 			},
 		}},

@@ -110,7 +110,7 @@ func Sync(ctx context.Context, o SyncOptions) (_ *SyncReport, err error) {
 
 	configure := func(cfg *config.Config) {
 		cfg.Cluster.RaftHeartbeat = config.Duration(time.Second)
-		cfg.Federation.Exchange = config.Duration(10 * time.Second)
+		cfg.Federation.ExchangeInterval = config.Duration(10 * time.Second)
 		cfg.Disk = config.Disk{}
 		cfg.Log.Level = "warn"
 		cfg.API.Rate = config.Rate{PerSecond: 200, Burst: 400}

@@ -67,7 +67,7 @@ func (c *cluster) start(ctx context.Context) (err error) {
 		Authorities: []trusttest.AuthorityConfig{{ID: "issuer-1", Types: types}, {ID: "issuer-2", Types: types, Operated: true}},
 		Configure: func(cfg *config.Config) {
 			cfg.Cluster.RaftHeartbeat = config.Duration(raftHeartbeat)
-			cfg.Federation.Exchange = config.Duration(10 * time.Second)
+			cfg.Federation.ExchangeInterval = config.Duration(10 * time.Second)
 			cfg.Disk = config.Disk{ReserveMiB: new(reserveMiB)}
 		},
 	}

@@ -69,9 +69,9 @@ func newLiar(c *cluster, n *node) (*liar, error) {
 		files, err := clustertls.Open(clustertls.Config{
 			Province:    code,
 			Node:        id,
-			Certificate: paths.Certificate,
-			Key:         paths.Key,
-			CA:          paths.CA,
+			Certificate: paths.CertificateFile,
+			Key:         paths.KeyFile,
+			CA:          paths.CAFile,
 			Protector:   nodetest.Protector,
 			Logger:      slog.New(slog.DiscardHandler),
 		})

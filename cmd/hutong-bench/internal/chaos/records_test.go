@@ -182,7 +182,7 @@ func (r *recordsTrial) replace(i int) {
 	dir := r.t.TempDir()
 	n := &localnet.Node{
 		Name:       old.Name + "b",
-		ConfigFile: filepath.Join(dir, config.File),
+		ConfigFile: filepath.Join(dir, config.NodeFile),
 		Config:     old.Config,
 		Settings:   old.Settings,
 		Binary:     old.Binary,
@@ -197,8 +197,8 @@ func (r *recordsTrial) replace(i int) {
 	c.Cluster.Listen = ""
 	c.Cluster.Members = []config.Member{self}
 	c.Federation.Listen = fmt.Sprint("127.0.0.1:", ports[2])
-	c.Federation.Identity = filepath.Join(dir, config.PeerKey)
-	_, err = keyfile.NewIdentity(c.Federation.Identity, c.Node, nodetest.Protector)
+	c.Federation.IdentityFile = filepath.Join(dir, config.PeerKeyFile)
+	_, err = keyfile.NewIdentity(c.Federation.IdentityFile, c.Node, nodetest.Protector)
 	r.must(err)
 	for _, member := range r.Nodes() {
 		c.Cluster.Members = append(c.Cluster.Members, member.Config.Self())

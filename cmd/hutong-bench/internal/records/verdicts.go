@@ -59,7 +59,7 @@ func verdictMicroseconds(ctx context.Context, parent string) (float64, error) {
 			Nodes:       3,
 			Authorities: []trusttest.AuthorityConfig{{ID: "issuer", Types: []string{"11100000000013127D001"}}},
 			Configure: func(c *config.Config) {
-				c.Keys.Audit = key
+				c.Keys.AuditFile = key
 				c.Audit.Readers = []string{string(trusttest.Must(trusttest.NewKey().Public().MarshalText()))}
 			},
 		}},

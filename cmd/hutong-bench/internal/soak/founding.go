@@ -134,8 +134,8 @@ func (w *world) launch(m *member, since trust.Time) (err error) {
 	for _, s := range m.servers {
 		c := &s.Config
 		c.Cluster.RaftHeartbeat = config.Duration(500 * time.Millisecond)
-		c.Federation.Exchange = config.Duration(time.Second)
-		c.Disk.Limit = config.Duration(waitTimeout)
+		c.Federation.ExchangeInterval = config.Duration(time.Second)
+		c.Disk.FailureTimeout = config.Duration(waitTimeout)
 		c.Disk.ReserveMiB = new(0)
 		err = errors.Join(err, s.start())
 	}

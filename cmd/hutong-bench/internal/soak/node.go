@@ -52,7 +52,7 @@ func Serve(ctx context.Context, file, profiles string, old bool) error {
 	}
 
 	if !old {
-		cfg.Reads = nextFormat
+		cfg.MaxFormatVersion = nextFormat
 	}
 
 	c, err := openClock(filepath.Join(filepath.Dir(file), "../../..")) // file is PROVINCE/machines/NODE/node.yaml

@@ -108,7 +108,7 @@ func (in *installation) admitData() error {
 		return err
 	}
 
-	was, err := config.LoadFor(in.path(config.File), in.Target.Dir)
+	was, err := config.LoadForDir(in.path(config.NodeFile), in.Target.Dir)
 	if err != nil { // it is missing, or was damaged by an edit
 		was = in.cfg
 	}

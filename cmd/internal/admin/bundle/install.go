@@ -180,7 +180,7 @@ func (in *installation) stage() (err error) {
 		return err
 	}
 
-	if in.cfg, err = config.LoadFor(in.path(stagingDir, config.File), in.Target.Dir); err == nil {
+	if in.cfg, err = config.LoadForDir(in.path(stagingDir, config.NodeFile), in.Target.Dir); err == nil {
 		in.DataDir = in.cfg.DataDir
 	}
 
@@ -188,8 +188,8 @@ func (in *installation) stage() (err error) {
 }
 
 func (in *installation) check() error {
-	if text := in.Files[config.File]; signedfile.IsSigned(text) {
-		s, err := signedfile.Parse(config.File, text)
+	if text := in.Files[config.NodeFile]; signedfile.IsSigned(text) {
+		s, err := signedfile.Parse(config.NodeFile, text)
 		if err != nil {
 			return err
 		}
@@ -200,7 +200,7 @@ func (in *installation) check() error {
 	// The config key has signed the manifest, so the bundle may also switch the signature of
 	// node.yaml off.
 	in.cfg.Source.Pin = in.Pin
-	in.cfg.Source.NoSerials = in.Pin == ""
+	in.cfg.Source.IgnoreSerials = in.Pin == ""
 	return in.Check(in.cfg)
 }
 
@@ -215,7 +215,7 @@ func (in *installation) keepEdits() error {
 	edits := map[string][]byte{}
 	for _, e := range entries {
 		name := e.Name()
-		if !config.IsFile(name) {
+		if !config.IsKnownFile(name) {
 			continue
 		}
 
@@ -284,10 +284,10 @@ func (in *installation) give(chown func(string, int, int) error, path string) er
 // with the same installed bundle.
 func (in *installation) commit() error {
 	names := slices.DeleteFunc(slices.Sorted(maps.Keys(in.Files)), func(name string) bool {
-		return name == ManifestFile || name == config.File
+		return name == ManifestFile || name == config.NodeFile
 	})
 
-	names = slices.Insert(names, 0, config.File) // a running node checks a changed CA file against its signature
+	names = slices.Insert(names, 0, config.NodeFile) // a running node checks a changed CA file against its signature
 	for _, name := range names {
 		if err := in.give(in.root.Lchown, staged(name)); err != nil {
 			return err

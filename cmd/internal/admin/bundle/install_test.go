@@ -41,7 +41,7 @@ func packed(t *testing.T, change func(*Bundle), signers ...*sm2sig.PrivateKey) *
 			National: 2,
 			Serial:   5,
 		},
-		Files: map[string][]byte{config.File: []byte(text), "head-1.pem": []byte("one")},
+		Files: map[string][]byte{config.NodeFile: []byte(text), "head-1.pem": []byte("one")},
 	}
 	if change != nil {
 		change(b)
@@ -147,7 +147,7 @@ func TestAnotherClusterKeepsTheSubjectKeys(t *testing.T) {
 
 func TestUpdateKeepsEditsAndRemovesKeys(t *testing.T) {
 	at := installedAt(t)
-	put(t, "edited\r\n", at.Dir, config.File)
+	put(t, "edited\r\n", at.Dir, config.NodeFile)
 	put(t, "mine", at.Dir, "sync.token")
 	next := packed(t, func(b *Bundle) {
 		delete(b.Files, "head-1.pem")
@@ -156,7 +156,7 @@ func TestUpdateKeepsEditsAndRemovesKeys(t *testing.T) {
 	})
 
 	done := trusttest.Must(next.Install(at))
-	if !slices.Equal(done.Removed, []string{"head-1.pem"}) || !slices.Equal(done.Edited, []string{config.File}) {
+	if !slices.Equal(done.Removed, []string{"head-1.pem"}) || !slices.Equal(done.Edited, []string{config.NodeFile}) {
 		t.Errorf("Install() = %+v, want head-1.pem removed and node.yaml edited", done)
 	}
 
@@ -195,7 +195,7 @@ func TestInterruptedInstallationIsRepeated(t *testing.T) {
 		t.Fatal("Install() succeeded without a staged file")
 	}
 
-	file := filepath.Join(at.Dir, config.File)
+	file := filepath.Join(at.Dir, config.NodeFile)
 	if _, err := config.Load(file); err == nil || !strings.Contains(err.Error(), "repeat `hutong node install`") {
 		t.Errorf("Load() of a mixture = %v, want a refusal", err)
 	}
@@ -213,7 +213,7 @@ func TestDataHomeIsRemembered(t *testing.T) {
 	put(t, "", disk, "lost+found", "file")
 	for _, at.DataHome = range []string{disk, ""} {
 		done := trusttest.Must(packed(t, nil).Install(at))
-		cfg := trusttest.Must(config.Load(filepath.Join(at.Dir, config.File)))
+		cfg := trusttest.Must(config.Load(filepath.Join(at.Dir, config.NodeFile)))
 		if want := filepath.Join(disk, "data"); done.DataDir != want || cfg.DataDir != want {
 			t.Errorf("data directories = %s and %s, want %s", done.DataDir, cfg.DataDir, want)
 		}
@@ -238,8 +238,8 @@ func TestDeliberateChanges(t *testing.T) {
 func TestSignatureIsSwitchedOnAndOff(t *testing.T) {
 	at := installedAt(t)
 	done := trusttest.Must(packed(t, func(b *Bundle) {
-		b.Files[config.File] = trusttest.Must(signedfile.Sign(
-			b.Files[config.File],
+		b.Files[config.NodeFile] = trusttest.Must(signedfile.Sign(
+			b.Files[config.NodeFile],
 			signedfile.Statement{Subject: "node/a", Serial: 5},
 			configKey,
 		))
@@ -248,8 +248,8 @@ func TestSignatureIsSwitchedOnAndOff(t *testing.T) {
 		t.Errorf("Pin = %q, want %q", done.Pin, want)
 	}
 
-	cfg := trusttest.Must(config.LoadChecked(filepath.Join(at.Dir, config.File)))
-	if err := cfg.Source.Signed.Remember(); err != nil {
+	cfg := trusttest.Must(config.LoadAndVerify(filepath.Join(at.Dir, config.NodeFile)))
+	if err := cfg.Source.Verifier.Remember(); err != nil {
 		t.Fatal(err)
 	}
 
@@ -287,12 +287,12 @@ func TestLostFileStopsTheNode(t *testing.T) {
 	b := packed(t, func(b *Bundle) { b.Files["storage-1.pem"] = []byte("key") })
 	trusttest.Must(b.Install(at))
 	trusttest.Must(0, os.Remove(filepath.Join(at.Dir, "storage-1.pem")))
-	file := filepath.Join(at.Dir, config.File)
-	_, err := config.LoadChecked(file)
+	file := filepath.Join(at.Dir, config.NodeFile)
+	_, err := config.LoadAndVerify(file)
 	if err == nil || !strings.Contains(err.Error(), "storage-1.pem of the installed bundle is missing") {
 		t.Errorf("LoadChecked() = %v, want the missing file named", err)
 	}
 
 	trusttest.Must(b.Install(at))
-	trusttest.Must(config.LoadChecked(file))
+	trusttest.Must(config.LoadAndVerify(file))
 }

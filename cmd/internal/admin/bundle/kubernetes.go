@@ -80,8 +80,8 @@ type Deployment struct {
 // ReadDeployment parses a manifest with one StatefulSet. It returns a refusal unless that has three
 // or five replicas.
 func ReadDeployment(text []byte) (*Deployment, error) {
-	if len(text) > config.MaxBytes {
-		return nil, fmt.Errorf("the file is over %d bytes", config.MaxBytes)
+	if len(text) > config.MaxFileBytes {
+		return nil, fmt.Errorf("the file is over %d bytes", config.MaxFileBytes)
 	}
 
 	kinds := map[string][]object{}
@@ -174,7 +174,7 @@ func (m *Deployment) Secrets(bundles []*Bundle) ([]byte, error) {
 	for _, b := range bundles {
 		name := m.set.Metadata.Name + "-mirror-" + b.Name
 		if !b.Mirror {
-			cfg, err := config.Parse(b.Files[config.File])
+			cfg, err := config.Parse(b.Files[config.NodeFile])
 			if err == nil {
 				err = m.check(b, cfg)
 			}
@@ -201,7 +201,7 @@ func (m *Deployment) Secrets(bundles []*Bundle) ([]byte, error) {
 func (m *Deployment) check(b *Bundle, cfg *config.Config) error {
 	pod := m.pod(b.Name)
 	protector := cmp.Or(cfg.Keys.PassphraseFile, config.PassphraseFile)
-	if keyfile.ProtectionOf(b.Files[config.PeerKey]) == keyfile.ByKeyServer {
+	if keyfile.ProtectionOf(b.Files[config.PeerKeyFile]) == keyfile.ByKeyServer {
 		protector = cmp.Or(cfg.Keys.Server, config.KeyServerSocket)
 	}
 

@@ -17,7 +17,7 @@ var manifest = string(trusttest.Must(os.ReadFile("../../../../deploy/kubernetes/
 func TestManifestWithoutKeyServer(t *testing.T) {
 	b := &Bundle{
 		Manifest: Manifest{Name: "node-1"},
-		Files:    map[string][]byte{config.PeerKey: []byte("-----BEGIN HUTONG WRAPPED KEY-----")},
+		Files:    map[string][]byte{config.PeerKeyFile: []byte("-----BEGIN HUTONG WRAPPED KEY-----")},
 	}
 	cfg := &config.Config{Federation: config.Federation{Listen: "0.0.0.0:7200"}}
 	err := trusttest.Must(ReadDeployment([]byte(manifest))).check(b, cfg)

@@ -26,7 +26,7 @@ type Section = map[string]any
 // WriteSettings replaces settings.yaml by the shared settings of c, and by the nodes' own settings,
 // by id.
 func (p *Province) WriteSettings(c *config.Config, nodes Section) error {
-	shared, err := c.Shared().Render()
+	shared, err := c.SharedSettings().Render()
 	if err != nil {
 		return err
 	}
@@ -68,7 +68,7 @@ func install(packed province.Packed, dir string, n *localnet.Node) error {
 		return err
 	}
 
-	n.ConfigFile = filepath.Join(dir, config.File)
+	n.ConfigFile = filepath.Join(dir, config.NodeFile)
 	n.Pin = packed.Pin
 	if err := n.Load(); err != nil || packed.Passphrase == "" {
 		return err

@@ -25,7 +25,7 @@ const (
 	// HTTPSCAFile has the CAs that clients and mirrors trust for HTTPS: the province's own, and any
 	// that the operator has appended.
 	HTTPSCAFile = "https-ca.pem"
-	clusterCA   = config.ClusterCA
+	clusterCA   = config.ClusterCAFile
 )
 
 // An issuer issues the certificates of nodes and mirrors. It opens a CA only when it needs it,
@@ -166,8 +166,8 @@ func (c *issuer) certifyAll(machines []machine, renew bool) error {
 func (c *issuer) until() time.Time { return c.now.AddDate(0, 0, clustertls.DefaultDays) }
 
 func (c *issuer) certifyMember(m machine, renew bool) error {
-	file := c.p.path(m.file(config.ClusterCertificate))
-	keyFile := c.p.path(m.file(config.ClusterKey))
+	file := c.p.path(m.file(config.ClusterCertificateFile))
+	keyFile := c.p.path(m.file(config.ClusterKeyFile))
 	if !renew && keydir.Exists(file) && keydir.Exists(keyFile) {
 		return nil
 	}
@@ -207,8 +207,8 @@ func newKeyFor(certificate string) (*ecdsa.PrivateKey, error) {
 }
 
 func (c *issuer) certifyHTTPS(m machine, renew bool) error {
-	file := c.p.path(m.file(config.HTTPSCertificate))
-	keyFile := c.p.path(m.file(config.HTTPSKey))
+	file := c.p.path(m.file(config.HTTPSCertificateFile))
+	keyFile := c.p.path(m.file(config.HTTPSKeyFile))
 	hosts := c.p.hostsOf(m)
 	var public *ecdsa.PublicKey
 	if old, err := keydir.Parse(file, clustertls.Parse); err == nil && keydir.Exists(keyFile) {
@@ -258,7 +258,7 @@ func (p *Province) UntrustedByProfiles() (names []string, _ error) {
 			return nil, err
 		}
 
-		chain, err := keydir.Parse(p.path(m.file(config.HTTPSCertificate)), clustertls.Parse)
+		chain, err := keydir.Parse(p.path(m.file(config.HTTPSCertificateFile)), clustertls.Parse)
 		if err != nil {
 			return nil, err
 		}
@@ -306,19 +306,19 @@ func covers(certificate interface{ VerifyHostname(string) error }, hosts []strin
 func (p *Province) pairsOf(m machine) map[string]tlcpcert.Subject {
 	pairs := map[string]tlcpcert.Subject{}
 	if m.tlcp {
-		pairs[APIConnection.Pair()] = tlcpcert.Subject{Name: m.id, Hosts: p.hostsOf(m)}
+		pairs[APIConnection.CertificateFile()] = tlcpcert.Subject{Name: m.id, Hosts: p.hostsOf(m)}
 	}
 
 	if m.mirror != nil && p.uses(APIConnection) {
-		pairs[config.MirrorPair] = tlcpcert.Subject{Name: m.id, Client: true}
+		pairs[config.MirrorTLCPFile] = tlcpcert.Subject{Name: m.id, Client: true}
 	}
 
 	if m.mirror == nil && p.uses(ClusterConnection) {
-		pairs[ClusterConnection.Pair()] = tlcpnodes.Subject(p.Code, m.id)
+		pairs[ClusterConnection.CertificateFile()] = tlcpnodes.Subject(p.Code, m.id)
 	}
 
 	if m.mirror == nil && p.uses(FederationConnection) && p.National != nil {
-		pairs[FederationConnection.Pair()] = tlcpnodes.Subject(p.Code, m.id)
+		pairs[FederationConnection.CertificateFile()] = tlcpnodes.Subject(p.Code, m.id)
 	}
 
 	return pairs
@@ -333,7 +333,7 @@ func (c *issuer) certifyPair(m machine, name string, subject tlcpcert.Subject, r
 		return nil
 	}
 
-	if name == FederationConnection.Pair() {
+	if name == FederationConnection.CertificateFile() {
 		open = c.federation
 	}
 

@@ -44,7 +44,7 @@ func (p *Province) sourcesOf(m machine) (map[string]string, error) {
 	}
 
 	if m.https {
-		own(config.HTTPSCertificate, config.HTTPSKey)
+		own(config.HTTPSCertificateFile, config.HTTPSKeyFile)
 	}
 
 	for name := range p.pairsOf(m) {
@@ -54,15 +54,15 @@ func (p *Province) sourcesOf(m machine) (map[string]string, error) {
 
 	switch {
 	case m.mirror != nil && p.uses(APIConnection):
-		sources[config.UpstreamCA] = TLCPCAFile
-		sources[config.TLCPCA] = TLCPCAFile
+		sources[config.UpstreamCAFile] = TLCPCAFile
+		sources[config.TLCPCAFile] = TLCPCAFile
 	case m.mirror != nil && !p.PlainHTTP:
-		sources[config.UpstreamCA] = HTTPSCAFile
+		sources[config.UpstreamCAFile] = HTTPSCAFile
 	case m.mirror == nil:
-		sources[config.PeerKey] = peerFile(m.index, p.Nodes[m.index].PeerKeys)
+		sources[config.PeerKeyFile] = peerFile(m.index, p.Nodes[m.index].PeerKeys)
 		if !p.uses(ClusterConnection) {
-			own(config.ClusterCertificate, config.ClusterKey)
-			sources[config.ClusterCA] = clusterCA
+			own(config.ClusterCertificateFile, config.ClusterKeyFile)
+			sources[config.ClusterCAFile] = clusterCA
 		}
 
 		if err := p.findSources(sources, "", forAllNodes.MatchString); err != nil {
@@ -76,7 +76,7 @@ func (p *Province) sourcesOf(m machine) (map[string]string, error) {
 func (p *Province) findSources(sources map[string]string, folder string, wanted func(name string) bool) error {
 	entries, err := os.ReadDir(p.path(folder))
 	for _, e := range entries {
-		if config.IsFile(e.Name()) && wanted(e.Name()) {
+		if config.IsKnownFile(e.Name()) && wanted(e.Name()) {
 			sources[e.Name()] = folder + e.Name()
 		}
 	}
@@ -109,7 +109,7 @@ func (p *Province) collect(m machine, draft *draftSettings, common map[string][]
 			},
 		},
 	}
-	if c.Files[config.File], err = p.configOf(m, draft); err != nil {
+	if c.Files[config.NodeFile], err = p.configOf(m, draft); err != nil {
 		return nil, err
 	}
 
@@ -124,7 +124,7 @@ func (p *Province) collect(m machine, draft *draftSettings, common map[string][]
 	}
 
 	for i, s := range draft.shared.Stores {
-		if name := s.File(i, ".token"); m.mirror == nil && c.Files[name] == nil {
+		if name := s.FileName(i, ".token"); m.mirror == nil && c.Files[name] == nil {
 			return nil, fmt.Errorf("%s names a licence store; put its token into %s", SettingsFile, p.path(name))
 		}
 	}
@@ -168,13 +168,13 @@ func (c *contents) newPassphrase() bool {
 // is not signed yet. It does not need the province settings or later national lists, which are
 // published.
 func (c *contents) changed(signed bool) bool {
-	if c.old == nil || signedfile.IsSigned(c.old.Files[config.File]) != signed {
+	if c.old == nil || signedfile.IsSigned(c.old.Files[config.NodeFile]) != signed {
 		return true
 	}
 
 	old := maps.Clone(c.old.Files)
 	delete(old, bundle.ManifestFile)
-	old[config.File] = signedfile.Body(old[config.File])
+	old[config.NodeFile] = signedfile.Body(old[config.NodeFile])
 	old[config.SettingsFile] = c.Files[config.SettingsFile]
 	for name, content := range c.Files {
 		if strings.HasPrefix(name, "national-") {
@@ -187,15 +187,15 @@ func (c *contents) changed(signed bool) bool {
 
 // signConfig signs node.yaml, and with it the files of the CAs. It returns the pin that the node needs.
 func (c *contents) signConfig(key *sm2sig.PrivateKey) (pin string, err error) {
-	s := signedfile.Statement{Subject: (&config.Config{Node: c.id}).Subject(), Serial: c.Serial}
+	s := signedfile.Statement{Subject: (&config.Config{Node: c.id}).SignatureSubject(), Serial: c.Serial}
 	for _, name := range slices.Sorted(maps.Keys(c.Files)) {
 		if strings.HasSuffix(name, "-ca.pem") {
 			s.Files = append(s.Files, signedfile.File{Path: name, Digest: sm3.Sum(c.Files[name])})
-		} else if name == config.HTTPSCertificate || config.StorageKey.Number(name)+config.AuditKey.Number(name) > 0 {
+		} else if name == config.HTTPSCertificateFile || config.StorageKey.Number(name)+config.AuditKey.Number(name) > 0 {
 			s.Required = append(s.Required, name)
 		}
 	}
 
-	c.Files[config.File], err = signedfile.Sign(c.Files[config.File], s, key)
+	c.Files[config.NodeFile], err = signedfile.Sign(c.Files[config.NodeFile], s, key)
 	return signedfile.Pin{Key: key.Public().ID(), Serial: s.Serial, Subject: s.Subject}.String(), err
 }

@@ -54,7 +54,7 @@ func firstSettings(node string, allow []string) []byte {
 
 // draftSettings is the content of SettingsFile.
 type draftSettings struct {
-	shared *config.Shared
+	shared *config.SharedSettings
 	own    map[string][]byte // YAML, by node id, name or allNodes
 }
 
@@ -64,7 +64,7 @@ var topLevel = regexp.MustCompile(`^[^\s#]`)
 // parseSettings reads the section nodes and the rest apart. Each sees the other's lines as empty,
 // so errors have the file's line numbers.
 func parseSettings(data []byte) (*draftSettings, error) {
-	text, err := config.Text(data)
+	text, err := config.DecodeText(data)
 	if err != nil {
 		return nil, err
 	}

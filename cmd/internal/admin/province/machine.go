@@ -62,7 +62,7 @@ func (s *State) nodeMachines() (all []machine) {
 // serves only its own machine.
 func (s *State) mirrorMachine(who access.Principal) machine {
 	m := machine{name: who.Name, id: who.Name, mirror: &who}
-	u, _ := url.Parse(cmp.Or(who.Address, "http://"+config.MirrorListen)) // CheckMirror has checked it
+	u, _ := url.Parse(cmp.Or(who.Address, "http://"+config.DefaultMirrorListen)) // CheckMirror has checked it
 	secure := u.Scheme == "https"
 	m.Host = u.Hostname()
 	m.tlcp = secure && s.uses(APIConnection)

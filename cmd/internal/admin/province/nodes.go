@@ -111,7 +111,7 @@ func ListenOn(nodes []Addresses, own []string) error {
 
 // checkHosts rejects an undialable host and a malformed listen address.
 func checkHosts(host, listen string) error {
-	if why := config.CheckHost(host); why != "" {
+	if why := config.HostProblem(host); why != "" {
 		return fmt.Errorf("laying out nodes: host %.100q: %s", host, why)
 	}
 

@@ -31,9 +31,9 @@ func TestOnePin(t *testing.T) {
 	for _, name := range []string{"node-1", "node-4"} {
 		cfg := w.installed(name)
 		b := trusttest.Must(bundle.Open(w.province.BundleFile(name)))
-		if cfg.Pin() != first.Digest || !bytes.Equal(b.Files[config.NationalFile], first.Raw) || b.National != 2 {
+		if cfg.NationalPinDigest() != first.Digest || !bytes.Equal(b.Files[config.NationalFile], first.Raw) || b.National != 2 {
 			t.Errorf("%s pins %s and names list %d, want the first list %s and the number 2",
-				name, cfg.Pin().Short(), b.National, first.Digest.Short())
+				name, cfg.NationalPinDigest().Short(), b.National, first.Digest.Short())
 		}
 	}
 }
@@ -49,7 +49,7 @@ func TestRepin(t *testing.T) {
 	}
 
 	trusttest.Must(w.province.ImportNational(w.signed()))
-	if d := trusttest.Must(w.province.ImportNational(instead("a*"))); w.installed("node-1").Pin() != d.Digest {
+	if d := trusttest.Must(w.province.ImportNational(instead("a*"))); w.installed("node-1").NationalPinDigest() != d.Digest {
 		t.Error("the first bundles pin the dropped list")
 	}
 
@@ -62,7 +62,7 @@ func TestRepin(t *testing.T) {
 	trusttest.Must(0, w.coordinator.Published())
 	w.admit("c*")
 	trusttest.Must(w.province.Repin(w.signed())) // a later list changes no pin
-	if got := w.installed("node-2").Pin(); got != d.Digest {
+	if got := w.installed("node-2").NationalPinDigest(); got != d.Digest {
 		t.Errorf("pin = %s, want %s", got.Short(), d.Digest.Short())
 	}
 }
@@ -229,7 +229,7 @@ func TestAllConfigurationsNameTheSameMembers(t *testing.T) {
 		t.Errorf("the operator's profile names %q, want %q", own.Nodes, p.URLs())
 	}
 
-	err = trusttest.Must(keydir.Parse(cfg.API.TLS.Certificate, clustertls.Parse))[0].VerifyHostname("10.9.0.1")
+	err = trusttest.Must(keydir.Parse(cfg.API.TLS.CertificateFile, clustertls.Parse))[0].VerifyHostname("10.9.0.1")
 	if err != nil {
 		t.Errorf("the HTTPS certificate of the node that moved: %v", err)
 	}
@@ -301,7 +301,7 @@ func TestListenAndAdvertisedAddresses(t *testing.T) {
 			}
 
 			packed := trusttest.Must(w.province.Pack(protector, time.Now(), nil))
-			cfg := trusttest.Must(config.Parse(trusttest.Must(bundle.Open(packed[0].File)).Files[config.File]))
+			cfg := trusttest.Must(config.Parse(trusttest.Must(bundle.Open(packed[0].File)).Files[config.NodeFile]))
 			got := strings.Join([]string{cfg.Self().Address, cfg.Cluster.Listen, cfg.API.Listen, cfg.API.URL}, ",")
 			if got != test.want {
 				t.Errorf("addresses = %s, want %s", got, test.want)

@@ -173,17 +173,17 @@ func TestBundleOfAMirror(t *testing.T) {
 	}
 
 	own := keyfile.Protector{Passphrase: cfg.Keys.Passphrase}
-	if _, err := keyfile.LoadSM2(member.Keys.Head[0], own); err == nil {
+	if _, err := keyfile.LoadSM2(member.Keys.HeadFiles[0], own); err == nil {
 		t.Error("the mirror's passphrase opens a key of the nodes")
 	}
 
 	// The cluster accepts only certificates of its own CA, for clients and servers.
 	roots := x509.NewCertPool()
-	roots.AddCert(trusttest.Must(keydir.Parse(member.Cluster.TLS.CA, clustertls.Parse))[0])
+	roots.AddCert(trusttest.Must(keydir.Parse(member.Cluster.TLS.CAFile, clustertls.Parse))[0])
 	for file, want := range map[string]bool{
-		member.Cluster.TLS.Certificate: true,
-		member.API.TLS.Certificate:     false,
-		cfg.API.TLS.Certificate:        false,
+		member.Cluster.TLS.CertificateFile: true,
+		member.API.TLS.CertificateFile:     false,
+		cfg.API.TLS.CertificateFile:        false,
 	} {
 		leaf := trusttest.Must(keydir.Parse(file, clustertls.Parse))[0]
 		_, err := leaf.Verify(x509.VerifyOptions{Roots: roots, KeyUsages: []x509.ExtKeyUsage{x509.ExtKeyUsageAny}})
@@ -321,7 +321,7 @@ func TestCertificateNamesKubernetesService(t *testing.T) {
 
 	packed := trusttest.Must(p.Pack(protector, time.Now(), nil))
 	files := trusttest.Must(bundle.Open(packed[0].File)).Files
-	certificate := trusttest.Must(clustertls.Parse(files[config.HTTPSCertificate]))[0]
+	certificate := trusttest.Must(clustertls.Parse(files[config.HTTPSCertificateFile]))[0]
 	for host, want := range map[string]bool{"hutong": true, "hutong.gov.svc": true, "hutong-1": false} {
 		if err := certificate.VerifyHostname(host); (err == nil) != want {
 			t.Errorf("VerifyHostname(%s) = %v, want it accepted: %t", host, err, want)

@@ -42,8 +42,8 @@ func TestNodesCanBeLoaded(t *testing.T) {
 			continue
 		}
 
-		if c.Code() != shanghai ||
-			c.Pin() != w.province.National.Digest ||
+		if c.ProvinceCode() != shanghai ||
+			c.NationalPinDigest() != w.province.National.Digest ||
 			c.Self().ID != w.province.State.Nodes[i].ID {
 			t.Errorf("%s = %+v, want this province, the list's digest and node %d's id", path, c, i+1)
 		}
@@ -54,9 +54,9 @@ func TestNodesCanBeLoaded(t *testing.T) {
 		}
 
 		if c.API.TLS == nil ||
-			c.Keys.Audit == "" ||
-			len(c.Keys.Storage) != 1 ||
-			len(c.Keys.Encryption) != 1 ||
+			c.Keys.AuditFile == "" ||
+			len(c.Keys.StorageFiles) != 1 ||
+			len(c.Keys.EncryptionFiles) != 1 ||
 			w.province.List.Draft.EncryptionKey == nil {
 			t.Errorf("%s has HTTPS %v and the keys %+v, want HTTPS and audit, storage and encryption keys",
 				path, c.API.TLS, c.Keys)
@@ -500,9 +500,9 @@ func TestNodesHaveCertificates(t *testing.T) {
 			return clustertls.Open(clustertls.Config{
 				Province:    shanghai,
 				Node:        cfg.Node,
-				Certificate: cfg.Cluster.TLS.Certificate,
-				Key:         cfg.Cluster.TLS.Key,
-				CA:          cfg.Cluster.TLS.CA,
+				Certificate: cfg.Cluster.TLS.CertificateFile,
+				Key:         cfg.Cluster.TLS.KeyFile,
+				CA:          cfg.Cluster.TLS.CAFile,
 				Protector:   keyfile.Protector{Passphrase: cfg.Keys.Passphrase},
 				Logger:      slog.New(slog.DiscardHandler),
 			})

@@ -88,7 +88,7 @@ func (t TLCP) nodePairs() iter.Seq2[string, *tlcp.Peer] {
 	return func(yield func(string, *tlcp.Peer) bool) {
 		for _, m := range t.p.nodeMachines() {
 			for _, w := range t.p.TLCPConnections {
-				if pair, err := tlcpcert.ReadPair(t.p.path(m.file(w.Pair()))); err == nil && !yield(m.id, pair) {
+				if pair, err := tlcpcert.ReadPair(t.p.path(m.file(w.CertificateFile()))); err == nil && !yield(m.id, pair) {
 					return
 				}
 			}

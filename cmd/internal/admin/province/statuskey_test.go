@@ -82,7 +82,7 @@ func TestOperatorKeyIsReplaced(t *testing.T) {
 		t.Errorf("operatorStatusKeys = %+v, want the old one until 7 and the new one", got)
 	}
 
-	if got, want := filepath.Base(w.installed("node-1").Keys.Operator), "operator-2.pem"; got != want {
+	if got, want := filepath.Base(w.installed("node-1").Keys.OperatorFile), "operator-2.pem"; got != want {
 		t.Errorf("the operator key of node 1 = %s, want %s", got, want)
 	}
 }

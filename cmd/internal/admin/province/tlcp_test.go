@@ -26,7 +26,7 @@ func TestPairsFollowTheNodes(t *testing.T) {
 	}
 
 	trusttest.Must(0, c.SetTLCP(province.Connections(), []string{"front.example"}, protector, now.Std()))
-	w.write(province.FederationConnection.CA(), trusttest.Must(c.ServerCA()))
+	w.write(province.FederationConnection.CAFile(), trusttest.Must(c.ServerCA()))
 	trusttest.Must(0, c.SetTLCP(province.Connections(), nil, protector, now.Std()))
 
 	w.addNode("")
@@ -36,7 +36,7 @@ func TestPairsFollowTheNodes(t *testing.T) {
 	}
 
 	cfg := w.installed("node-2")
-	if filepath.Base(cfg.Federation.TLCP.CA) != province.FederationConnection.CA() ||
+	if filepath.Base(cfg.Federation.TLCP.CA) != province.FederationConnection.CAFile() ||
 		cfg.API.Console.Listen != "10.0.0.9:8202" {
 		t.Errorf("the new node has %+v and %+v, want the first one's CA and its own address",
 			cfg.Federation.TLCP, cfg.API.Console)

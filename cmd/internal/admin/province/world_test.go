@@ -122,7 +122,7 @@ func (w *world) install() (files []string) {
 }
 
 func (w *world) configFile(name string) string {
-	return filepath.Join(w.dir, "installed", name, config.File)
+	return filepath.Join(w.dir, "installed", name, config.NodeFile)
 }
 
 // installed returns the configuration of a node or mirror after install, with its passphrase.

@@ -78,7 +78,7 @@ signs nothing until it has asked the other provinces what it had published.`
 
 // configPath returns the file of cfg, however the command found it.
 func configPath(c *cobra.Command, cfg *config.Config) string {
-	return cmp.Or(c.Flag("config").Value.String(), cfg.Path(config.File))
+	return cmp.Or(c.Flag("config").Value.String(), cfg.Path(config.NodeFile))
 }
 
 // afterRepair says what a restored or recovered cluster does before it signs again.

@@ -71,7 +71,7 @@ func mirrorFlags(c *cobra.Command) flagMirror {
 		"",
 		"digest of the national list to start from, from a separate, trusted source (64 hexadecimal digits)",
 	)
-	f.StringVar(&cfg.API.Listen, "listen", config.MirrorListen, "host and port on which the mirror serves")
+	f.StringVar(&cfg.API.Listen, "listen", config.DefaultMirrorListen, "host and port on which the mirror serves")
 	f.StringArrayVar(
 		&cfg.API.Allow,
 		"allow",
@@ -125,7 +125,7 @@ func (m flagMirror) settings(dir string) (*config.Config, error) {
 		return nil, fmt.Errorf("--national: %w", badPin)
 	}
 
-	m.cfg.DataDir = cmp.Or(dir, config.MirrorDir)
+	m.cfg.DataDir = cmp.Or(dir, config.DefaultMirrorDir)
 	return m.cfg, m.cfg.Complete()
 }
 

@@ -77,8 +77,8 @@ and encryption need a configuration, which replaces the other flags.`
 		m := cfg.Mirror
 		client := nodeclient.Config()
 		if m != nil {
-			m.CA = cmp.Or(m.CA, client.CAFile)
-			m.TLCPCertificate = cmp.Or(m.TLCPCertificate, client.Certificate)
+			m.CAFile = cmp.Or(m.CAFile, client.CAFile)
+			m.TLCPCertificateFile = cmp.Or(m.TLCPCertificateFile, client.Certificate)
 		} else if once {
 			return errors.New("--once is for a mirror; run a node without it")
 		}
@@ -114,7 +114,7 @@ func runSettings(file, dir string, flags flagMirror) (*config.Config, error) {
 	}
 
 	if dir != "" {
-		file = filepath.Join(dir, config.File)
+		file = filepath.Join(dir, config.NodeFile)
 	}
 
 	cfg, err := cli.LoadConfig(file)
@@ -156,7 +156,7 @@ func withLostFile(cfg *config.Config, err error) error {
 	if ok &&
 		errors.Is(lost, fs.ErrNotExist) &&
 		filepath.Dir(lost.Path) == cfg.Dir &&
-		config.IsFile(filepath.Base(lost.Path)) {
+		config.IsKnownFile(filepath.Base(lost.Path)) {
 		return fmt.Errorf("%w; run `hutong node install BUNDLE` again, or add a mirror to verify without a node's keys",
 			err)
 	}
@@ -172,13 +172,13 @@ func checkNode(c *cobra.Command, cfg *config.Config) error {
 	}
 
 	warnings := server.SecretWarnings(cfg)
-	return cli.Emit(c, nodeCheckOutput{file, cfg.Node, cfg.Code(), opened, warnings}, func(w i18n.Printer) {
+	return cli.Emit(c, nodeCheckOutput{file, cfg.Node, cfg.ProvinceCode(), opened, warnings}, func(w i18n.Printer) {
 		w.Printf("%s can be used: node %s of %s\n", file, cfg.Node, cfg.Province)
 		for _, warning := range warnings {
 			w.Printf("warning: %s\n", phrase.Message(warning))
 		}
 
-		if cfg.Source.Signed != nil && cfg.Source.Pin == "" {
+		if cfg.Source.Verifier != nil && cfg.Source.Pin == "" {
 			w.Printf("the signing key was not compared with %s, which the node needs to start\n",
 				signedfile.PinVariable)
 		}
@@ -210,7 +210,7 @@ func reload(
 			case <-hangup:
 			}
 
-			cfg, err := config.LoadChecked(file)
+			cfg, err := config.LoadAndVerify(file)
 			if err == nil {
 				err = level.UnmarshalText([]byte(cfg.Log.Level))
 			}

@@ -103,7 +103,7 @@ func withAuditLog(c *cobra.Command, action func(auditlog.Check) error) *cobra.Co
 // not count, because the node is audited.
 func auditorFile(c *cobra.Command, name string) string {
 	dir := c.Flag("dir").Value.String()
-	if path := filepath.Join(dir, name); keydir.Exists(path) && !keydir.Exists(filepath.Join(dir, config.File)) {
+	if path := filepath.Join(dir, name); keydir.Exists(path) && !keydir.Exists(filepath.Join(dir, config.NodeFile)) {
 		return path
 	}
 

@@ -99,7 +99,7 @@ LOCAL:TYPE:ISSUER:NUMBER. It prints no personal data. The exit status is 1 if a 
 }
 
 func openAdapter(url, tokenFile, ca string) (*upstream.Store, error) {
-	if config.BaseURL(url) == nil || config.InClear(url) {
+	if config.ParseBaseURL(url) == nil || config.IsCleartextURL(url) {
 		return nil, errors.New("--url: want an https address, or an http address on this machine")
 	}
 

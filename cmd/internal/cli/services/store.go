@@ -241,7 +241,7 @@ func storeCode() *cobra.Command {
 	start := cli.RequiredFlag(c, "start", "the start of the province's pattern for these codes")
 	url := c.Flags().String("url", "http://127.0.0.1:8200", "address of the running store")
 	return cli.Does(c, func(identifiers []string) error {
-		if config.BaseURL(*url) == nil || config.InClear(*url) {
+		if config.ParseBaseURL(*url) == nil || config.IsCleartextURL(*url) {
 			return errors.New("--url: want an https address, or an http address on this machine")
 		}
 
