@@ -23,12 +23,12 @@ import (
 	"github.com/hutong-project/hutong/trust/registry/national"
 )
 
-// maxUncatalogued limits the unknown types of one member in a response, because a member may invent
-// any number.
+// maxUncatalogued limits the number of uncatalogued types per member in a response, because a
+// member may invent any number.
 const maxUncatalogued = 256
 
-// kindsInEnglish translates national.Nationwide.
-var kindsInEnglish = [len(national.NationwideKinds)]string{
+// englishKindNames translates national.NationwideKinds.
+var englishKindNames = [len(national.NationwideKinds)]string{
 	"Birth certificate",
 	"Household register",
 	"Identity card",
@@ -49,7 +49,7 @@ func Feature() feature.Feature {
 			Policy:   route.Anyone,
 			Audit:    route.AuditLookup,
 			Class:    route.OtherEndpoint,
-			Handle:   (&handler{Shared: s}).types,
+			Handle:   (&handler{Shared: s}).handleCredentialTypes,
 			ZH:       "全国证照类型目录及各省签发情况",
 			EN:       "The catalogue of credential types, and who issues each",
 			URLQuery: "issuers",
@@ -61,18 +61,18 @@ func Feature() feature.Feature {
 
 type handler struct {
 	*route.Shared
-	names, whole response
-	issued       map[listVersion][]string // of the last response in whole, whose lock protects it
+	withoutIssuers, withIssuers cachedResponse
+	typesByListVersion          map[listVersion][]string // used for the last response in withIssuers, and guarded by its lock
 }
 
-// A response is the last body of one kind.
-type response struct {
-	mu      sync.Mutex // held while a body is made, so that many callers cause the work once
+// A cachedResponse holds the most recent body for one form of the request.
+type cachedResponse struct {
+	mu      sync.Mutex // held while a body is built, so that concurrent callers build it only once
 	version string
 	body    []byte
 }
 
-func (r *response) write(c *route.Call, version string, build func() api.CredentialTypes) (err error) {
+func (r *cachedResponse) write(c *route.Call, version string, build func() api.CredentialTypes) (err error) {
 	if c.NotModified(version) {
 		return nil
 	}
@@ -95,62 +95,65 @@ func (r *response) write(c *route.Call, version string, build func() api.Credent
 	return c.Write(route.JSONType, body)
 }
 
-func (h *handler) types(c *route.Call) error {
-	v := h.Source.View()
-	if v.National == nil {
+func (h *handler) handleCredentialTypes(c *route.Call) error {
+	view := h.Source.View()
+	if view.National == nil {
 		return trust.Refuse(trust.NotReady, "no national list has been accepted")
 	}
 
 	switch c.R.URL.Query().Get("issuers") {
 	case "false":
-		return h.names.write(c, v.National.Digest.String(), func() api.CredentialTypes { return namesOf(v.National) })
+		return h.withoutIssuers.write(c, view.National.Digest.String(), func() api.CredentialTypes { return buildCatalogue(view.National) })
 	case "", "true":
 	default:
 		return trust.Refuse(trust.Malformed, "issuers: want true or false")
 	}
 
-	editions := map[trust.Province]listVersion{}
-	for code, p := range v.Provinces {
-		if p.HasUsableList() && p.Entry.Status != national.Withdrawn {
-			editions[code] = editionOf(p.List)
+	listVersions := map[trust.Province]listVersion{}
+	for province, member := range view.Provinces {
+		if member.HasUsableList() && member.Entry.Status != national.Withdrawn {
+			listVersions[province] = listVersionOf(member.List)
 		}
 	}
 
-	version := sm3.Sum(v.National.Digest[:], fmt.Append(nil, editions)) // fmt sorts a map
-	return h.whole.write(c, version.String(), func() api.CredentialTypes { return survey(v, h.read(v, editions)) })
+	version := sm3.Sum(view.National.Digest[:], fmt.Append(nil, listVersions)) // fmt sorts a map
+	return h.withIssuers.write(c, version.String(), func() api.CredentialTypes {
+		return buildCatalogueWithIssuers(view, h.loadIssuedTypes(view, listVersions))
+	})
 }
 
-// read returns the types that each member issues. It omits a member whose list has become unreadable.
-func (h *handler) read(v *registry.View, editions map[trust.Province]listVersion) map[trust.Province][]string {
-	byMember := map[trust.Province][]string{}
-	kept := map[listVersion][]string{}
-	for code, e := range editions {
-		types, known := h.issued[e]
-		if !known {
+// loadIssuedTypes returns the types that each member issues. It omits a member whose list has
+// become unreadable.
+func (h *handler) loadIssuedTypes(view *registry.View, listVersions map[trust.Province]listVersion) map[trust.Province][]string {
+	typesByMember := map[trust.Province][]string{}
+	newCache := map[listVersion][]string{}
+	for province, version := range listVersions {
+		types, isCached := h.typesByListVersion[version]
+		if !isCached {
 			var err error
-			if types, err = issuedTypes(v.Provinces[code].List); err != nil {
+			if types, err = issuedTypes(view.Provinces[province].List); err != nil {
 				continue
 			}
 		}
 
-		byMember[code] = types
-		kept[e] = types
+		typesByMember[province] = types
+		newCache[version] = types
 	}
 
-	h.issued = kept
-	return byMember
+	h.typesByListVersion = newCache
+	return typesByMember
 }
 
-// namesOf returns the catalogue without issuers.
-func namesOf(n *national.Document) api.CredentialTypes {
+// buildCatalogue returns the catalogue without issuers.
+func buildCatalogue(nationalList *national.Document) api.CredentialTypes {
 	out := api.CredentialTypes{
-		NationalList: n.Sequence,
+		NationalList: nationalList.Sequence,
 		Members:      []api.TypeMember{},
 		Nationwide:   []api.NationwideKind{},
-		Types:        make([]api.CredentialType, len(n.Catalogue)),
+		Types:        make([]api.CredentialType, len(nationalList.Catalogue)),
 		Uncatalogued: []api.CredentialType{},
 	}
-	for i, t := range n.Catalogue {
+	for i, t := range nationalList.Catalogue {
 		out.Types[i] = api.CredentialType{
 			Code:       t.Code,
 			NameZH:     t.NameZH,
@@ -164,59 +167,59 @@ func namesOf(n *national.Document) api.CredentialTypes {
 	return out
 }
 
-// survey joins the catalogue with the types that each member issues.
-func survey(v *registry.View, issued map[trust.Province][]string) api.CredentialTypes {
-	out := namesOf(v.National)
-	issuers := map[string][]trust.Province{}
-	for _, p := range v.National.Provinces {
-		if p.Status == national.Withdrawn {
+// buildCatalogueWithIssuers joins the catalogue with the types that each member issues.
+func buildCatalogueWithIssuers(view *registry.View, typesByMember map[trust.Province][]string) api.CredentialTypes {
+	out := buildCatalogue(view.National)
+	issuersByType := map[string][]trust.Province{}
+	for _, member := range view.National.Provinces {
+		if member.Status == national.Withdrawn {
 			continue
 		}
 
-		types, known := issued[p.Code]
+		types, isKnown := typesByMember[member.Code]
 		out.Members = append(out.Members, api.TypeMember{
-			Code:   p.Code,
-			NameZH: p.NameZH,
-			NameEN: p.NameEN,
-			Known:  known,
+			Code:   member.Code,
+			NameZH: member.NameZH,
+			NameEN: member.NameEN,
+			Known:  isKnown,
 		})
-		unknown := 0
+		uncataloguedCount := 0
 		for _, code := range types {
-			if _, listed := v.Catalogue().Find(code); !listed {
-				unknown++
-				if unknown > maxUncatalogued {
+			if _, listed := view.Catalogue().Find(code); !listed {
+				uncataloguedCount++
+				if uncataloguedCount > maxUncatalogued {
 					out.MoreUncatalogued++
 					continue
 				}
 			}
 
-			issuers[code] = append(issuers[code], p.Code)
+			issuersByType[code] = append(issuersByType[code], member.Code)
 		}
 	}
 
 	for i := range out.Types {
 		t := &out.Types[i]
-		t.IssuedIn = issuers[t.Code]
-		delete(issuers, t.Code)
+		t.IssuedIn = issuersByType[t.Code]
+		delete(issuersByType, t.Code)
 		for _, m := range out.Members {
-			if t.Sensitive && !v.IsTypeClosed(m.Code, t.Code) {
+			if t.Sensitive && !view.IsTypeClosed(m.Code, t.Code) {
 				t.OpenedIn = append(t.OpenedIn, m.Code)
 			}
 		}
 	}
 
-	for _, code := range slices.Sorted(maps.Keys(issuers)) {
-		out.Uncatalogued = append(out.Uncatalogued, api.CredentialType{Code: code, IssuedIn: issuers[code]})
+	for _, code := range slices.Sorted(maps.Keys(issuersByType)) {
+		out.Uncatalogued = append(out.Uncatalogued, api.CredentialType{Code: code, IssuedIn: issuersByType[code]})
 	}
 
 	for i, name := range national.NationwideKinds {
-		out.Nationwide = append(out.Nationwide, kindOf(api.Sentence{ZH: name, EN: kindsInEnglish[i]}, out.Types))
+		out.Nationwide = append(out.Nationwide, buildNationwideKind(api.Sentence{ZH: name, EN: englishKindNames[i]}, out.Types))
 	}
 
 	return out
 }
 
-func kindOf(name api.Sentence, types []api.CredentialType) api.NationwideKind {
+func buildNationwideKind(name api.Sentence, types []api.CredentialType) api.NationwideKind {
 	kind := api.NationwideKind{Name: name, Types: []string{}, IssuedIn: []trust.Province{}}
 	for _, t := range types {
 		if t.Nationwide == name.ZH {

@@ -87,7 +87,7 @@ func TestSurvey(t *testing.T) {
 			List:  held,
 			Head:  p.NextHead(w.Now(), nil),
 		}
-		editions[p.Entry.Code] = editionOf(held)
+		editions[p.Entry.Code] = listVersionOf(held)
 	}
 
 	hold(shanghai, func(l *list.List) { l.OpenedTypes = []string{"card"} })
@@ -99,7 +99,7 @@ func TestSurvey(t *testing.T) {
 	})
 
 	h := &handler{}
-	got := survey(&v, h.read(&v, editions))
+	got := buildCatalogueWithIssuers(&v, h.loadIssuedTypes(&v, editions))
 	var types []string
 	for _, c := range slices.Concat(got.Types, got.Uncatalogued) {
 		types = append(types, fmt.Sprint(c.Code, c.IssuedIn, c.OpenedIn))
@@ -126,12 +126,12 @@ func TestSurvey(t *testing.T) {
 		t.Errorf("members = %v, want the last of three unknown", m)
 	}
 
-	h.issued[editions["310000"]] = nil
+	h.typesByListVersion[editions["310000"]] = nil
 	for i := range maxUncatalogued + 5 {
-		h.issued[editions["310000"]] = append(h.issued[editions["310000"]], fmt.Sprint("invented", i))
+		h.typesByListVersion[editions["310000"]] = append(h.typesByListVersion[editions["310000"]], fmt.Sprint("invented", i))
 	}
 
-	if got := survey(&v, h.read(&v, editions)); len(got.Uncatalogued) != maxUncatalogued || got.MoreUncatalogued != 5 {
+	if got := buildCatalogueWithIssuers(&v, h.loadIssuedTypes(&v, editions)); len(got.Uncatalogued) != maxUncatalogued || got.MoreUncatalogued != 5 {
 		t.Errorf("a flood in the cached types gave %d and %d more, want %d and 5",
 			len(got.Uncatalogued), got.MoreUncatalogued, maxUncatalogued)
 	}
