@@ -16,16 +16,16 @@ import (
 	"github.com/hutong-project/hutong/trust/status/statuslog"
 )
 
-const maxOfList = 5 // warnings of one kind from one list; the last one counts the rest
+const maxWarningsPerList = 5 // for each kind; the last warning counts the rest
 
 // An examination is one step of work on a member. It changes its own copy of the record.
 type examination struct {
-	*record
-	view   *registry.View
-	db     store.Reader
-	member *registry.Province
-	now    trust.Time
-	news   bool // the record has a new entry or warning
+	*memberRecord
+	view          *registry.View
+	db            store.Reader
+	member        *registry.Province
+	now           trust.Time
+	hasNewEntries bool // the record has a new history entry or warning
 }
 
 // A finding is a warning before it is stored.
@@ -34,101 +34,103 @@ type finding struct {
 	text phrase.Text
 }
 
-func (x *examination) raise(w api.ChangeWarning, text phrase.Text) {
-	w.Province = x.member.Code
-	w.Time = x.now
-	w.Text = oneLine(text)
-	x.warn(w)
-	x.news = true
+func (e *examination) raiseWarning(w api.ChangeWarning, text phrase.Text) {
+	w.Province = e.member.Code
+	w.Time = e.now
+	w.Text = toSentence(text)
+	e.addWarning(w)
+	e.hasNewEntries = true
 }
 
-// behind reports whether the member has a trust list or leaves that r does not cover.
-func (r *record) behind(p *registry.Province) bool { return r.lacksList(p) || r.Log.lacksLeaves(p) }
+// isBehind reports whether the member has a trust list or leaves that r does not cover.
+func (r *memberRecord) isBehind(member *registry.Province) bool {
+	return r.hasUnexaminedList(member) || r.Log.hasUnreadLeaves(member)
+}
 
-func (r *record) lacksList(p *registry.Province) bool {
-	h := p.Head
+func (r *memberRecord) hasUnexaminedList(member *registry.Province) bool {
+	h := member.Head
 	return h != nil && (h.Epoch > r.Epoch || (h.Epoch == r.Epoch && h.TrustList.Number > r.List))
 }
 
-// nextList examines the trust list that followed the last examined one, even if others have
+// examineNextList examines the trust list that followed the last examined one, even if others have
 // replaced it since.
-func (x *examination) nextList(ctx context.Context) error {
-	if !x.lacksList(x.member) {
+func (e *examination) examineNextList(ctx context.Context) error {
+	if !e.hasUnexaminedList(e.member) {
 		return nil
 	}
 
-	before, h, err := state.NextListHead(x.db, x.member.Code, x.Epoch, x.List)
+	prevHead, listHead, err := state.NextListHead(e.db, e.member.Code, e.Epoch, e.List)
 	if err != nil {
 		return err
 	}
 
-	if h == nil { // a head that the coordinator has pinned is not among the remembered ones
-		before = nil
-		h = x.member.Head
+	if listHead == nil { // A head that the coordinator has pinned is not among the stored heads.
+		prevHead = nil
+		listHead = e.member.Head
 	}
 
-	old, err := x.read(x.predecessor(h))
+	oldList, err := e.readList(e.previousListDigest(listHead))
 	if err != nil {
 		return err
 	}
 
-	next, err := x.read(h.TrustList.Digest)
+	newList, err := e.readList(listHead.TrustList.Digest)
 	if err != nil {
 		return err
 	}
 
-	e := api.HistoryEntry{
-		Province: h.Province,
-		Epoch:    h.Epoch,
-		List:     h.TrustList.Number,
-		Digest:   h.TrustList.Digest,
-		Time:     h.Issued,
+	entry := api.HistoryEntry{
+		Province: listHead.Province,
+		Epoch:    listHead.Epoch,
+		List:     listHead.TrustList.Number,
+		Digest:   listHead.TrustList.Digest,
+		Time:     listHead.Issued,
 	}
-	e.Skipped = e.List - 1
-	if h.Epoch == x.Epoch {
-		e.Skipped -= x.List
-		if before != nil {
-			e.Before = &api.RollbackPoint{
-				Digest:   before.Digest,
-				Epoch:    before.Epoch,
-				Sequence: before.Sequence,
-				Issued:   before.Issued,
-				Leaves:   before.Log.Size,
+	entry.Skipped = entry.List - 1
+	if listHead.Epoch == e.Epoch {
+		entry.Skipped -= e.List
+		if prevHead != nil {
+			entry.Before = &api.RollbackPoint{
+				Digest:   prevHead.Digest,
+				Epoch:    prevHead.Epoch,
+				Sequence: prevHead.Sequence,
+				Issued:   prevHead.Issued,
+				Leaves:   prevHead.Log.Size,
 			}
 		}
 	}
 
-	found, err := x.inspect(ctx, old, next, h.Issued)
+	findings, err := e.inspectList(ctx, oldList, newList, listHead.Issued)
 	if err != nil {
 		return err
 	}
 
-	e.Title = oneLine(title(e, old))
-	e.Warnings = len(found)
-	e.Rows, e.Omitted = describe(review.Rows(old, next), x.view.Catalogue())
-	x.raiseAll(found, e)
-	x.add(e)
-	x.Epoch = e.Epoch
-	x.List = e.List
-	x.Digest = e.Digest
-	x.news = true
+	entry.Title = toSentence(entryTitle(entry, oldList))
+	entry.Warnings = len(findings)
+	entry.Rows, entry.Omitted = toAPIRows(review.Rows(oldList, newList), e.view.Catalogue())
+	e.raiseWarnings(findings, entry)
+	e.addHistoryEntry(entry)
+	e.Epoch = entry.Epoch
+	e.List = entry.List
+	e.Digest = entry.Digest
+	e.hasNewEntries = true
 	return nil
 }
 
-// predecessor returns the digest of the list that the list of h replaces. After a theft that is the
-// pinned list, not the thief's last.
-func (x *examination) predecessor(h *head.Document) trust.Digest {
-	if c := x.member.Entry.Compromised; c != nil && c.Head.Epoch == x.Epoch && h.Epoch > x.Epoch {
+// previousListDigest returns the digest of the list that h's list replaces. After a key compromise
+// that is the pinned list, not the attacker's last list.
+func (e *examination) previousListDigest(h *head.Document) trust.Digest {
+	if c := e.member.Entry.Compromised; c != nil && c.Head.Epoch == e.Epoch && h.Epoch > e.Epoch {
 		return c.TrustList
 	}
 
-	return x.Digest
+	return e.Digest
 }
 
-// read returns a stored list, or an empty one if the cluster does not have it. It bypasses the
+// readList returns a stored list, or an empty one if the cluster does not have it. It bypasses the
 // cache of anchors.
-func (x *examination) read(digest trust.Digest) (*list.List, error) {
-	raw, err := state.ListEnvelope(x.db, x.member.Code, digest)
+func (e *examination) readList(digest trust.Digest) (*list.List, error) {
+	raw, err := state.ListEnvelope(e.db, e.member.Code, digest)
 	if err != nil || raw == nil {
 		return new(list.List), err
 	}
@@ -141,81 +143,81 @@ func (x *examination) read(digest trust.Digest) (*list.List, error) {
 	return &d.List, nil
 }
 
-// inspect returns what looks wrong in a list that appeared at a time. A first list covers the
-// licences of the past, so only its names count.
-func (x *examination) inspect(ctx context.Context, old, next *list.List, appeared trust.Time) ([]finding, error) {
-	found := foreignNames(x.member.Entry, old, next)
+// inspectList returns what looks wrong in a list published at the given time. A member's first list
+// covers licences issued in the past, so only its names are checked.
+func (e *examination) inspectList(ctx context.Context, old, next *list.List, publishedAt trust.Time) ([]finding, error) {
+	findings := findForeignNames(e.member.Entry, old, next)
 	if old.Number == 0 {
-		return found, nil
+		return findings, nil
 	}
 
-	found = append(found, changesOfThePast(old, next, appeared)...)
+	findings = append(findings, findRetroactiveChanges(old, next, publishedAt)...)
 
-	lost, first, err := x.closedLeaves(ctx, newKeyChange(old.Signers(), next.Signers()))
-	if lost > 0 {
-		found = slices.Insert(found, 0, finding{api.WarnClosedKey, phrase.New(
+	closedCount, firstLeaf, err := e.countClosedLeaves(ctx, newKeyChange(old.Signers(), next.Signers()))
+	if closedCount > 0 {
+		findings = slices.Insert(findings, 0, finding{api.WarnClosedKey, phrase.New(
 			"status key %s of %s is closed from log position %d on; logged batches that no longer count: %d",
-			first.KeyID.Short(), first.Authority, first.Position, lost,
+			firstLeaf.KeyID.Short(), firstLeaf.Authority, firstLeaf.Position, closedCount,
 		)})
 	}
 
-	return found, err
+	return findings, err
 }
 
-// closedLeaves returns the number of verified leaves that a change closes, and the first of them.
-// It reads the log from the first position at which the lists differ.
-func (x *examination) closedLeaves(ctx context.Context, c keyChange) (n int, first statuslog.LeafMeta, _ error) {
-	if c.from == state.NoDifference {
-		return 0, first, nil
+// countClosedLeaves returns the number of verified leaves that a change closes, and the first of
+// them. It reads the log from the first position at which the lists differ.
+func (e *examination) countClosedLeaves(ctx context.Context, change keyChange) (n int, firstLeaf statuslog.LeafMeta, _ error) {
+	if change.firstChangedPosition == state.NoDifference {
+		return 0, firstLeaf, nil
 	}
 
-	from, err := searchLog(x.db, x.member, func(l statuslog.Leaf) bool { return l.Position >= c.from })
+	startIndex, err := searchLog(e.db, e.member, func(l statuslog.Leaf) bool { return l.Position >= change.firstChangedPosition })
 	if err != nil {
-		return 0, first, err
+		return 0, firstLeaf, err
 	}
 
-	count := func(_ uint64, m statuslog.LeafMeta, verified bool) error {
-		if verified && c.closes(m) {
+	countLeaf := func(_ uint64, m statuslog.LeafMeta, verified bool) error {
+		if verified && change.closesLeaf(m) {
 			n++
 			if n == 1 {
-				first = m
+				firstLeaf = m
 			}
 		}
 
 		return ctx.Err()
 	}
 
-	err = state.EachLeafMeta(x.db, x.member, from, x.member.Log.Size, count)
-	return n, first, err
+	err = state.EachLeafMeta(e.db, e.member, startIndex, e.member.Log.Size, countLeaf)
+	return n, firstLeaf, err
 }
 
-func (x *examination) raiseAll(found []finding, e api.HistoryEntry) {
-	for _, kind := range kinds {
-		same := slices.DeleteFunc(slices.Clone(found), func(f finding) bool { return f.kind != kind })
-		for i, f := range same[:min(len(same), maxOfList)] {
-			w := api.ChangeWarning{Kind: kind, List: e.List, Before: e.Before}
-			if i == maxOfList-1 {
-				w.More = len(same) - maxOfList
+func (e *examination) raiseWarnings(findings []finding, entry api.HistoryEntry) {
+	for _, kind := range warningKinds {
+		sameKind := slices.DeleteFunc(slices.Clone(findings), func(f finding) bool { return f.kind != kind })
+		for i, f := range sameKind[:min(len(sameKind), maxWarningsPerList)] {
+			w := api.ChangeWarning{Kind: kind, List: entry.List, Before: entry.Before}
+			if i == maxWarningsPerList-1 {
+				w.More = len(sameKind) - maxWarningsPerList
 			}
 
-			x.raise(w, f.text)
+			e.raiseWarning(w, f.text)
 		}
 	}
 }
 
-func title(e api.HistoryEntry, old *list.List) phrase.Text {
+func entryTitle(entry api.HistoryEntry, oldList *list.List) phrase.Text {
 	switch {
-	case old.Number == 0 && e.Skipped > 0:
-		return phrase.New("trust list %d, the first that this cluster had", e.List)
-	case old.Number == 0:
-		return phrase.New("trust list %d, the first", e.List)
-	case old.Epoch != e.Epoch:
+	case oldList.Number == 0 && entry.Skipped > 0:
+		return phrase.New("trust list %d, the first that this cluster had", entry.List)
+	case oldList.Number == 0:
+		return phrase.New("trust list %d, the first", entry.List)
+	case oldList.Epoch != entry.Epoch:
 		return phrase.New("trust list %d of the new epoch %d, compared with list %d of epoch %d",
-			e.List, e.Epoch, old.Number, old.Epoch)
-	case e.Skipped > 0:
+			entry.List, entry.Epoch, oldList.Number, oldList.Epoch)
+	case entry.Skipped > 0:
 		return phrase.New("trust list %d, compared with list %d; this cluster never had those between",
-			e.List, old.Number)
+			entry.List, oldList.Number)
 	}
 
-	return phrase.New("trust list %d", e.List)
+	return phrase.New("trust list %d", entry.List)
 }

@@ -20,34 +20,34 @@ import (
 	"github.com/hutong-project/hutong/trust/registry/review"
 )
 
-// foreignNames finds the new or renamed anchors that pass for an authority of another member. Those
-// that pass for a ministry are first.
-func foreignNames(member *national.Province, old, next *list.List) []finding {
-	var ministries, others []finding
-	listed := byID(old)
+// findForeignNames finds the new or renamed anchors that could be mistaken for an authority of
+// another member. Anchors that could be mistaken for a ministry come first.
+func findForeignNames(member *national.Province, old, next *list.List) []finding {
+	var ministryFindings, provinceFindings []finding
+	oldAnchors := anchorsByID(old)
 	for i := range next.Anchors {
-		a := &next.Anchors[i]
-		if was := listed[a.ID]; was != nil && sameIdentity(was, a) {
+		anchor := &next.Anchors[i]
+		if oldAnchor := oldAnchors[anchor.ID]; oldAnchor != nil && sameIdentity(oldAnchor, anchor) {
 			continue
 		}
 
-		switch owner, what := foreignOwner(member, a); owner {
+		switch owner, nameOrCode := foreignOwner(member, anchor); owner {
 		case "":
 		case identifier.CentralBodies:
-			ministries = append(ministries, finding{
+			ministryFindings = append(ministryFindings, finding{
 				api.WarnForeignName,
-				phrase.New("anchor %s has %s, which belongs to a ministry or another central body", a.ID, what),
+				phrase.New("anchor %s has %s, which belongs to a ministry or another central body", anchor.ID, nameOrCode),
 			})
 		default:
 			zh, _, _ := identifier.ProvinceName(owner)
-			others = append(others, finding{
+			provinceFindings = append(provinceFindings, finding{
 				api.WarnForeignName,
-				phrase.New("anchor %s has %s, which belongs to %s (%s)", a.ID, what, zh, owner),
+				phrase.New("anchor %s has %s, which belongs to %s (%s)", anchor.ID, nameOrCode, zh, owner),
 			})
 		}
 	}
 
-	return append(ministries, others...)
+	return append(ministryFindings, provinceFindings...)
 }
 
 func sameIdentity(a, b *list.Anchor) bool {
@@ -55,34 +55,36 @@ func sameIdentity(a, b *list.Anchor) bool {
 		slices.Equal(a.Roles, b.Roles) && slices.Equal(a.Subjects, b.Subjects)
 }
 
-func issues(a *list.Anchor) bool { return a.HasRole(list.RoleIssuer) || a.HasRole(list.RoleCopyMaker) }
+func canIssue(a *list.Anchor) bool {
+	return a.HasRole(list.RoleIssuer) || a.HasRole(list.RoleCopyMaker)
+}
 
 // foreignOwner returns the other member to which a name or code of the anchor belongs, and that
 // name or code. It returns "" if there is none.
-func foreignOwner(member *national.Province, a *list.Anchor) (trust.Province, phrase.Text) {
-	allowed := member.Code
-	if member.HasAuthorityGrant(a.Authority) { // the coordinator lets it list this outside authority
-		allowed, _ = identifier.HomeProvince(a.Authority)
+func foreignOwner(member *national.Province, anchor *list.Anchor) (trust.Province, phrase.Text) {
+	allowedOwner := member.Code
+	if member.HasAuthorityGrant(anchor.Authority) { // the coordinator lets the member list this outside authority
+		allowedOwner, _ = identifier.HomeProvince(anchor.Authority)
 	}
 
-	foreign := func(owner trust.Province) bool { return owner != "" && owner != member.Code && owner != allowed }
-	name := phrase.New("the name %s", a.Name)
-	if !issues(a) { // CAs, time stampers and seal makers serve the whole country
-		if foreign(identifier.CentralBodies) &&
-			slices.Contains(centralBodies, strings.TrimPrefix(plain(a.Name), republic)) {
+	isForeign := func(owner trust.Province) bool { return owner != "" && owner != member.Code && owner != allowedOwner }
+	name := phrase.New("the name %s", anchor.Name)
+	if !canIssue(anchor) { // CAs, timestamp services and seal makers serve the whole country
+		if isForeign(identifier.CentralBodies) &&
+			slices.Contains(centralBodies, strings.TrimPrefix(normaliseName(anchor.Name), countryPrefix)) {
 			return identifier.CentralBodies, name
 		}
 
 		return "", phrase.Text{}
 	}
 
-	if owner := ownerOfName(a.Name, member.Code); foreign(owner) {
+	if owner := ownerOfName(anchor.Name, member.Code); isForeign(owner) {
 		return owner, name
 	}
 
-	codes := append([]string{a.Authority}, a.Subjects...)
-	if c, err := certs.Parse(a.Certificate); err == nil && !c.IsCA {
-		if owner := ownerOfName(c.DisplayName(), member.Code); foreign(owner) {
+	codes := append([]string{anchor.Authority}, anchor.Subjects...)
+	if c, err := certs.Parse(anchor.Certificate); err == nil && !c.IsCA {
+		if owner := ownerOfName(c.DisplayName(), member.Code); isForeign(owner) {
 			return owner, phrase.New("a certificate for %s", c.DisplayName())
 		}
 
@@ -98,18 +100,18 @@ func foreignOwner(member *national.Province, a *list.Anchor) (trust.Province, ph
 	return "", phrase.Text{}
 }
 
-const republic = "中华人民共和国"
+const countryPrefix = "中华人民共和国"
 
-// simplified covers the traditional characters of the best-known names.
-var simplified = strings.NewReplacer(
+// toSimplified converts the traditional characters that occur in the best-known names.
+var toSimplified = strings.NewReplacer(
 	"國", "国", "華", "华", "務", "务", "總", "总", "東", "东", "廣", "广", "蘇", "苏", "廳", "厅", "稅", "税",
 	"財", "财",
 )
 
-// plain returns the letters of a name, so that spaces, punctuation and invisible characters
-// disguise nothing.
-func plain(name string) string {
-	return simplified.Replace(strings.Map(func(r rune) rune {
+// normaliseName reduces a name to its letters, so that spaces, punctuation and invisible characters
+// cannot disguise it.
+func normaliseName(name string) string {
+	return toSimplified.Replace(strings.Map(func(r rune) rune {
 		if !unicode.IsLetter(r) || unicode.Is(unicode.Other_Default_Ignorable_Code_Point, r) {
 			return -1
 		}
@@ -118,18 +120,19 @@ func plain(name string) string {
 	}, norm.NFKC.String(name)))
 }
 
-// branch matches the names of the local offices that some central bodies have, such as
+// branchOfficePattern matches the names of the local offices that some central bodies have, such as
 // 国家税务总局杭州市税务局.
-var branch = regexp.MustCompile(
+var branchOfficePattern = regexp.MustCompile(
 	`^(国家税务总局.{2,}税务分?局|中国人民银行.{2,}[分支]行|国家(金融监督管理总局|外汇管理局).{2,}(监管局|分局)|国家统计局.{2,}调查总?队)`,
 )
 
-// ownerOfName returns the member that a name points to when lister lists it, or "".
-func ownerOfName(name string, lister trust.Province) trust.Province {
-	written := name
-	name = strings.TrimPrefix(plain(name), republic)
-	if lister == identifier.CentralBodies { // its bodies are all over the country, as 北京大学 is
-		return placeAtStart(name, false)
+// ownerOfName returns the member that a name in listingMember's trust list appears to belong to, or
+// "".
+func ownerOfName(name string, listingMember trust.Province) trust.Province {
+	originalName := name
+	name = strings.TrimPrefix(normaliseName(name), countryPrefix)
+	if listingMember == identifier.CentralBodies { // Central bodies are located all over the country; 北京大学 is an example.
+		return provinceByPrefix(name, false)
 	}
 
 	if strings.Contains(name, "ministryof") {
@@ -141,22 +144,22 @@ func ownerOfName(name string, lister trust.Province) trust.Province {
 		switch {
 		case !found:
 		case strings.HasSuffix(body, "部") &&
-			strings.Count(name, body) == strings.Count(written, body+"门")+strings.Count(written, body+"队"):
+			strings.Count(name, body) == strings.Count(originalName, body+"门")+strings.Count(originalName, body+"队"):
 			// 民政部门 is any office of civil affairs
-		case branch.MatchString(name) && strings.HasPrefix(name, body):
-			return placeAtStart(rest, true)
+		case branchOfficePattern.MatchString(name) && strings.HasPrefix(name, body):
+			return provinceByPrefix(rest, true)
 		default:
 			return identifier.CentralBodies
 		}
 	}
 
-	if p := placeAtStart(strings.TrimPrefix(name, "中国"), true); p != "" {
+	if p := provinceByPrefix(strings.TrimPrefix(name, "中国"), true); p != "" {
 		return p
 	}
 
-	for at := range name { // a prefix must not hide a province's name
-		p := placeAtStart(name[at:], false)
-		if zh, _, _ := identifier.ProvinceName(p); p != "" && strings.HasPrefix(name[at:], zh) {
+	for offset := range name { // a prefix must not hide a province's name
+		p := provinceByPrefix(name[offset:], false)
+		if zh, _, _ := identifier.ProvinceName(p); p != "" && strings.HasPrefix(name[offset:], zh) {
 			return p
 		}
 	}
@@ -168,20 +171,20 @@ func startsWithAny(s, runes string) bool {
 	return strings.IndexAny(s, runes) == 0
 }
 
-// placeAtStart returns the province of the province's or city's name with which name begins, or "".
-// With short, a government office may also begin with a province's name without its suffix, as in
-// 浙江公安厅.
-func placeAtStart(name string, short bool) trust.Province {
+// provinceByPrefix returns the province whose name, or the name of one of whose cities, is a prefix
+// of name. It returns "" if there is none. With allowShort, a government office may also begin with
+// a province's name without its suffix, as in 浙江公安厅.
+func provinceByPrefix(name string, allowShort bool) trust.Province {
 	for end := range name + "." { // the dot makes the whole name a candidate
-		start := name[:end]
+		prefix := name[:end]
 		rest := name[end:]
-		if p := places()[start]; p != "" && !startsWithAny(rest, "场") { // 朝阳市场监督管理所 is not in 朝阳市
+		if p := provincesByPlaceName()[prefix]; p != "" && !startsWithAny(rest, "场") { // 朝阳市场监督管理所 is not in 朝阳市
 			return p
 		}
 
 		// 海南藏族自治州 and 河南蒙古族自治县 are in 青海, and 河北区 is in 天津.
-		p := shortProvinces()[start]
-		if p != "" && short && office.MatchString(rest) && !startsWithAny(rest, "藏蒙州县区镇乡路街") {
+		p := provincesByShortName()[prefix]
+		if p != "" && allowShort && officeSuffixPattern.MatchString(rest) && !startsWithAny(rest, "藏蒙州县区镇乡路街") {
 			return p
 		}
 	}
@@ -189,34 +192,34 @@ func placeAtStart(name string, short bool) trust.Province {
 	return ""
 }
 
-var office = regexp.MustCompile(`(厅|局|政府|委员会|委)$`)
+var officeSuffixPattern = regexp.MustCompile(`(厅|局|政府|委员会|委)$`)
 
-// places maps the full names of provinces and cities to the province.
-var places = sync.OnceValue(func() map[string]trust.Province {
-	all := map[string]trust.Province{}
+// provincesByPlaceName maps the full names of provinces and cities to the province.
+var provincesByPlaceName = sync.OnceValue(func() map[string]trust.Province {
+	byName := map[string]trust.Province{}
 	for _, p := range identifier.Provinces() {
 		zh, _, _ := identifier.ProvinceName(p)
 		if p != identifier.CentralBodies {
-			all[zh] = p
+			byName[zh] = p
 		}
 
 		for city := range strings.FieldsSeq(cities[p]) {
-			all[city+"市"] = p
+			byName[city+"市"] = p
 		}
 	}
 
-	return all
+	return byName
 })
 
-var shortProvinces = sync.OnceValue(func() map[string]trust.Province {
-	all := map[string]trust.Province{}
+var provincesByShortName = sync.OnceValue(func() map[string]trust.Province {
+	byName := map[string]trust.Province{}
 	suffix := regexp.MustCompile(`(省|市|(壮族|回族|维吾尔)?自治区|特别行政区)$`)
 	for _, p := range identifier.Provinces() {
 		zh, _, _ := identifier.ProvinceName(p)
 		if p != identifier.CentralBodies {
-			all[suffix.ReplaceAllString(zh, "")] = p
+			byName[suffix.ReplaceAllString(zh, "")] = p
 		}
 	}
 
-	return all
+	return byName
 })

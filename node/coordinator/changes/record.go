@@ -10,15 +10,15 @@ import (
 
 const (
 	day = 24 * 3600
-	// recent is how long a warning counts as due.
-	recent = 7 * day
+	// recentPeriod is how long a warning counts as recent, and so needs attention.
+	recentPeriod = 7 * day
 
-	maxHistoryBytes = 4 << 20 // of one member, as JSON; a new authority takes about 1.5 KiB
-	maxOfKind       = 20      // warnings of one member
+	maxHistoryBytes    = 4 << 20 // per member, as JSON; a new authority takes about 1.5 KiB
+	maxWarningsPerKind = 20      // per member
 )
 
-// kinds are the kinds of warning, the worst first.
-var kinds = []api.WarningKind{
+// warningKinds lists the kinds of warning, most severe first.
+var warningKinds = []api.WarningKind{
 	api.WarnForeignName,
 	api.WarnBackdated,
 	api.WarnClosedKey,
@@ -26,20 +26,20 @@ var kinds = []api.WarningKind{
 	api.WarnUnexamined,
 }
 
-// A record is what the node has found out about one member, and how far it has read. One file holds
-// both, so a crash only repeats work.
-type record struct {
-	Epoch  uint64       `json:"epoch"` // with List and Digest, the last trust list that was examined; 0: none
-	List   uint64       `json:"list"`
-	Digest trust.Digest `json:"digest,omitzero"`
-	Log    logCount     `json:"log"`
+// A memberRecord is what the node has found out about one member, and how far it has read. One file
+// holds both, so a crash only repeats work.
+type memberRecord struct {
+	Epoch  uint64            `json:"epoch"` // Epoch, List and Digest identify the last trust list that was examined. Epoch is 0 if there is none.
+	List   uint64            `json:"list"`
+	Digest trust.Digest      `json:"digest,omitzero"`
+	Log    revocationCounter `json:"log"`
 
 	History  []api.HistoryEntry  `json:"history"` // oldest first
 	Dropped  uint64              `json:"dropped"`
 	Warnings []api.ChangeWarning `json:"warnings"` // oldest first
 }
 
-func (r *record) clone() *record {
+func (r *memberRecord) clone() *memberRecord {
 	c := *r
 	c.History = slices.Clone(r.History)
 	c.Warnings = slices.Clone(r.Warnings)
@@ -47,8 +47,9 @@ func (r *record) clone() *record {
 	return &c
 }
 
-// add appends an entry, and drops the oldest ones that no longer fit. Their warnings stay.
-func (r *record) add(e api.HistoryEntry) {
+// addHistoryEntry appends an entry, and drops the oldest ones that no longer fit. Their warnings
+// stay.
+func (r *memberRecord) addHistoryEntry(e api.HistoryEntry) {
 	r.History = append(r.History, e)
 	size := 0
 	for i, e := range slices.Backward(r.History) {
@@ -67,28 +68,28 @@ func jsonSize(v any) int {
 	return len(raw)
 }
 
-// warn stores w. If its kind has no room, the oldest warning goes, unless that is recent. Then w
-// replaces the newest and counts it. So a flood can neither push out the warnings before it, nor
-// keep a later one from being due.
-func (r *record) warn(w api.ChangeWarning) {
-	var same []int
+// addWarning stores w. If the limit for its kind has been reached, the oldest warning is dropped,
+// unless it is still recent. In that case w replaces the newest warning and includes it in its
+// count. A flood of warnings can therefore neither push out earlier warnings nor hide a later one.
+func (r *memberRecord) addWarning(w api.ChangeWarning) {
+	var sameKindIndexes []int
 	for i := range r.Warnings {
 		if r.Warnings[i].Kind == w.Kind {
-			same = append(same, i)
+			sameKindIndexes = append(sameKindIndexes, i)
 		}
 	}
 
-	if len(same) >= maxOfKind {
-		at := same[0]
-		if isRecent(r.Warnings[at], w.Time) {
-			at = same[len(same)-1]
-			w.More += 1 + r.Warnings[at].More
+	if len(sameKindIndexes) >= maxWarningsPerKind {
+		evictIndex := sameKindIndexes[0]
+		if isRecent(r.Warnings[evictIndex], w.Time) {
+			evictIndex = sameKindIndexes[len(sameKindIndexes)-1]
+			w.More += 1 + r.Warnings[evictIndex].More
 		}
 
-		r.Warnings = slices.Delete(r.Warnings, at, at+1)
+		r.Warnings = slices.Delete(r.Warnings, evictIndex, evictIndex+1)
 	}
 
 	r.Warnings = append(r.Warnings, w)
 }
 
-func isRecent(w api.ChangeWarning, now trust.Time) bool { return now < w.Time+recent }
+func isRecent(w api.ChangeWarning, now trust.Time) bool { return now < w.Time+recentPeriod }

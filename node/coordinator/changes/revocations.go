@@ -11,111 +11,113 @@ import (
 	"github.com/hutong-project/hutong/trust/status/statuslog"
 )
 
-// A day is unusual with more than fewRevocations, and more than unusualFactor times the average of
-// the usualDays before it.
+// A day is unusual if its revocations exceed both minRevocationLimit and unusualFactor times the
+// daily average of the preceding baselineDays.
 const (
-	fewRevocations = 100
-	unusualFactor  = 10
-	usualDays      = 28
+	minRevocationLimit = 100
+	unusualFactor      = 10
+	baselineDays       = 28
 
-	beijing   = 8 * 3600 // a day is one of Beijing time
-	stepBytes = 1 << 20  // of leaves
+	beijingOffset    = 8 * 3600 // days are counted in Beijing time
+	leafBytesPerStep = 1 << 20
 )
 
-// A logCount has the revocations of a member's last days, and says which leaves they cover.
-type logCount struct {
+// A revocationCounter holds a member's daily revocation counts for recent days, and records which
+// leaves they cover.
+type revocationCounter struct {
 	Epoch uint64 `json:"epoch"`
 	Index uint64 `json:"index"` // of the next leaf to read
 
-	// when the node first read the log; what was no longer recent then raises nothing
+	// Began is when the node first read the log. Leaves that were no longer recent at that time do
+	// not raise warnings.
 	Began trust.Time `json:"began,omitzero"`
-	// the day of the last counted leaf, in days since 1970
+	// Today is the day of the last counted leaf, in days since 1970.
 	Today int64 `json:"today"`
-	// Days[n] is the count of n days before Today
+	// Days[n] is the count for the day n days before Today.
 	Days []uint64 `json:"days"`
 
-	backlog bool // the last step left leaves unread
+	hasBacklog bool // the last step left leaves unread
 }
 
-func (c *logCount) lacksLeaves(p *registry.Province) bool {
-	return p.Log.Size > 0 && (c.Index < p.Log.Size || c.Epoch != p.Entry.Epoch)
+func (c *revocationCounter) hasUnreadLeaves(member *registry.Province) bool {
+	return member.Log.Size > 0 && (c.Index < member.Log.Size || c.Epoch != member.Entry.Epoch)
 }
 
-// follow moves to the member's current log. A new epoch may truncate leaves and use their indexes
-// again.
-func (c *logCount) follow(p *registry.Province) {
-	if c.Epoch != p.Entry.Epoch {
-		kept := uint64(0)
-		if s := p.Entry.LogState; s != nil {
-			kept = s.Size
+// syncEpoch moves to the member's current log. A new epoch may truncate leaves and use their
+// indexes again.
+func (c *revocationCounter) syncEpoch(member *registry.Province) {
+	if c.Epoch != member.Entry.Epoch {
+		retainedSize := uint64(0)
+		if s := member.Entry.LogState; s != nil {
+			retainedSize = s.Size
 		}
 
-		c.Index = min(c.Index, kept)
+		c.Index = min(c.Index, retainedSize)
 	}
 
-	c.Epoch = p.Entry.Epoch
+	c.Epoch = member.Entry.Epoch
 }
 
 // add counts n revocations. It reports whether they make their day unusual, which happens once a
 // day at most.
-func (c *logCount) add(recorded trust.Time, n uint64) (limit uint64, crossed bool) {
-	if today := int64(recorded+beijing) / day; today > c.Today || c.Days == nil {
-		days := make([]uint64, usualDays+1)
-		copy(days[min(today-c.Today, usualDays+1):], c.Days)
+func (c *revocationCounter) add(recordedAt trust.Time, n uint64) (limit uint64, crossedLimit bool) {
+	if today := int64(recordedAt+beijingOffset) / day; today > c.Today || c.Days == nil {
+		days := make([]uint64, baselineDays+1)
+		copy(days[min(today-c.Today, baselineDays+1):], c.Days)
 		c.Today = today
 		c.Days = days
 	}
 
-	var past uint64
+	var baselineTotal uint64
 	for _, count := range c.Days[1:] {
-		past += count
+		baselineTotal += count
 	}
 
-	limit = max(fewRevocations, unusualFactor*past/usualDays)
+	limit = max(minRevocationLimit, unusualFactor*baselineTotal/baselineDays)
 	c.Days[0] = c.Days[0] + n
 	return limit, c.Days[0] > limit && c.Days[0]-n <= limit
 }
 
-// nextLeaves counts the revocations in the next leaves of the member's log. Every adverse event is
-// one, whatever its status.
-func (x *examination) nextLeaves() error {
-	c := &x.Log
-	p := x.member
-	defer func() { c.backlog = c.lacksLeaves(p) }()
+// examineNextLeaves counts the revocations in the next leaves of the member's log. Every adverse
+// event counts as a revocation, whatever its status.
+func (e *examination) examineNextLeaves() error {
+	counter := &e.Log
+	member := e.member
+	defer func() { counter.hasBacklog = counter.hasUnreadLeaves(member) }()
 
-	if !c.lacksLeaves(p) {
+	if !counter.hasUnreadLeaves(member) {
 		return nil
 	}
 
-	c.follow(p)
-	if c.Began.IsZero() {
-		c.Began = x.now
+	counter.syncEpoch(member)
+	if counter.Began.IsZero() {
+		counter.Began = e.now
 	}
 
-	leaves, err := state.Leaves(x.db, p.Code, c.Index, p.Log.Size, stepBytes)
+	leaves, err := state.Leaves(e.db, member.Code, counter.Index, member.Log.Size, leafBytesPerStep)
 	if err != nil {
 		return err
 	}
 
-	matters := func(l statuslog.Leaf) bool { return l.Recorded >= c.Began-recent-usualDays*day }
+	isRelevant := func(l statuslog.Leaf) bool { return l.Recorded >= counter.Began-recentPeriod-baselineDays*day }
 	for _, raw := range leaves {
 		leaf, err := statuslog.ReadLeaf(raw)
 		if err != nil {
 			return err
 		}
 
-		if !matters(leaf) { // years of older leaves may follow
-			next, err := searchLog(x.db, p, matters)
-			c.Index = max(c.Index+1, next)
+		if !isRelevant(leaf) { // years of older leaves may follow
+			nextIndex, err := searchLog(e.db, member, isRelevant)
+			counter.Index = max(counter.Index+1, nextIndex)
 			return err
 		}
 
-		c.Index++
-		if limit, crossed := c.add(leaf.Recorded, adverseEvents(leaf)); crossed && leaf.Recorded > c.Began-recent {
-			x.raise(
+		counter.Index++
+		if limit, crossed := counter.add(leaf.Recorded, countAdverseEvents(leaf)); crossed && leaf.Recorded > counter.Began-recentPeriod {
+			e.raiseWarning(
 				api.ChangeWarning{Kind: api.WarnRevocations},
 				phrase.New("%d or more revocations on %s; up to %d a day would be usual",
-					c.Days[0], time.Unix(c.Today*day, 0).UTC().Format(time.DateOnly), limit),
+					counter.Days[0], time.Unix(counter.Today*day, 0).UTC().Format(time.DateOnly), limit),
 			)
 		}
 	}
@@ -123,10 +125,10 @@ func (x *examination) nextLeaves() error {
 	return nil
 }
 
-func adverseEvents(leaf statuslog.Leaf) (n uint64) {
+func countAdverseEvents(leaf statuslog.Leaf) (n uint64) {
 	batch, err := statuslog.ReadBatch(leaf.RawBatch)
 	if err != nil {
-		return 0 // it revokes nothing
+		return 0 // an unreadable batch revokes nothing
 	}
 
 	for i := range batch.Events {

@@ -17,11 +17,12 @@ import (
 	"github.com/hutong-project/hutong/trust/registry/national"
 )
 
-// lastEntries is the number of each member's entries in the response for all members.
-const lastEntries = 3
+// overviewEntriesPerMember is the number of history entries per member in the response that covers
+// all members.
+const overviewEntriesPerMember = 3
 
-// tagSeed is random, so a member cannot choose a change that keeps the entity tag.
-var tagSeed = maphash.MakeSeed()
+// etagSeed is random, so a member cannot choose a change that keeps the entity tag.
+var etagSeed = maphash.MakeSeed()
 
 func (w *Watcher) routes(*route.Shared) []route.Route {
 	return []route.Route{{
@@ -29,7 +30,7 @@ func (w *Watcher) routes(*route.Shared) []route.Route {
 		Policy:   route.Anyone,
 		Audit:    route.AuditLookup,
 		Class:    route.OtherEndpoint,
-		Handle:   w.serve,
+		Handle:   w.handleChanges,
 		ZH:       "各成员信任清单的变更及可疑之处",
 		EN:       "What the members have changed in their trust lists, and what looks wrong",
 		URLQuery: "province",
@@ -38,135 +39,135 @@ func (w *Watcher) routes(*route.Shared) []route.Route {
 	}}
 }
 
-func (w *Watcher) serve(c *route.Call) error {
-	v := w.source.View()
-	if v.National == nil {
+func (w *Watcher) handleChanges(c *route.Call) error {
+	view := w.source.View()
+	if view.National == nil {
 		return trust.Refuse(trust.NotReady, "no national list has been accepted")
 	}
 
-	var only trust.Province
+	var provinceFilter trust.Province
 	if text := c.R.URL.Query().Get("province"); text != "" {
 		var err error
-		if only, err = trust.ParseProvince(text); err != nil {
+		if provinceFilter, err = trust.ParseProvince(text); err != nil {
 			return route.Malformed("province", err)
 		}
 
-		if _, _, err := v.Member(only); err != nil {
+		if _, _, err := view.Member(provinceFilter); err != nil {
 			return err
 		}
 	}
 
-	body, err := strictjson.Marshal(w.report(v, only))
+	body, err := strictjson.Marshal(w.buildReport(view, provinceFilter))
 	if err != nil {
 		return err
 	}
 
-	// The console asks every 10 s for a body that can have megabytes and rarely changes. It is the
-	// same for everybody, so a browser may store it even if it has a session.
+	// The console polls every 10 s for a body that can be megabytes long and rarely changes. The
+	// body is the same for everybody, so a browser may cache it even when signed in.
 	c.W.Header().Set("Cache-Control", "private, no-cache")
-	if c.NotModified(strconv.FormatUint(maphash.Bytes(tagSeed, body), 16)) {
+	if c.NotModified(strconv.FormatUint(maphash.Bytes(etagSeed, body), 16)) {
 		return nil
 	}
 
 	return c.Write(route.JSONType, body)
 }
 
-// report describes one member, or all if only is empty.
-func (w *Watcher) report(v *registry.View, only trust.Province) api.CountryChanges {
-	out := api.CountryChanges{Warnings: w.warnings(v, only), History: []api.HistoryEntry{}}
-	for _, p := range members(v, only) {
-		r := w.record(p.Code)
-		entries := r.History
-		if only == "" {
-			entries = entries[max(0, len(entries)-lastEntries):]
+// buildReport describes one member, or all members if provinceFilter is empty.
+func (w *Watcher) buildReport(view *registry.View, provinceFilter trust.Province) api.CountryChanges {
+	out := api.CountryChanges{Warnings: w.collectWarnings(view, provinceFilter), History: []api.HistoryEntry{}}
+	for _, member := range selectMembers(view, provinceFilter) {
+		record := w.recordOf(member.Code)
+		entries := record.History
+		if provinceFilter == "" {
+			entries = entries[max(0, len(entries)-overviewEntriesPerMember):]
 		} else {
-			out.Dropped = r.Dropped
+			out.Dropped = record.Dropped
 		}
 
 		for _, e := range slices.Backward(entries) {
-			if only == "" {
-				e = brief(e)
+			if provinceFilter == "" {
+				e = truncateEntry(e)
 			}
 
-			e.Name = nameOf(p)
+			e.Name = memberName(member)
 			out.History = append(out.History, e)
 		}
 
-		if r.lacksList(p) || (r.Log.backlog && r.Log.lacksLeaves(p)) {
-			out.Behind = append(out.Behind, p.Code)
+		if record.hasUnexaminedList(member) || (record.Log.hasBacklog && record.Log.hasUnreadLeaves(member)) {
+			out.Behind = append(out.Behind, member.Code)
 		}
 	}
 
-	if only == "" {
+	if provinceFilter == "" {
 		slices.SortStableFunc(out.History, func(a, b api.HistoryEntry) int { return cmp.Compare(b.Time, a.Time) })
 	}
 
-	due := 0
+	recentCount := 0
 	for _, warning := range out.Warnings {
 		if warning.Recent {
-			due += 1 + warning.More
+			recentCount += 1 + warning.More
 		}
 	}
 
 	switch {
-	case due > 0:
-		out.Summary = oneLine(phrase.New("Warnings in the last seven days: %d.", due))
-	case len(out.Behind) > 0 || v.IsCatchingUp:
-		out.Summary = oneLine(phrase.New("No warning so far, but this node has not examined everything yet."))
+	case recentCount > 0:
+		out.Summary = toSentence(phrase.New("Warnings in the last seven days: %d.", recentCount))
+	case len(out.Behind) > 0 || view.IsCatchingUp:
+		out.Summary = toSentence(phrase.New("No warning so far, but this node has not examined everything yet."))
 	default:
-		out.Summary = oneLine(phrase.New("No warning in the last seven days."))
+		out.Summary = toSentence(phrase.New("No warning in the last seven days."))
 	}
 
 	return out
 }
 
-// Recent returns the warnings of the last seven days: the worst kind first, and within a kind the
-// newest. It reads only memory. Call it after the Feature has opened.
-func (w *Watcher) Recent() []api.ChangeWarning { return w.warnings(w.source.View(), "") }
+// RecentWarnings returns the warnings of the last seven days, with the most severe kind first and
+// the newest first within each kind. It reads only memory. Call it after the Feature has opened.
+func (w *Watcher) RecentWarnings() []api.ChangeWarning { return w.collectWarnings(w.source.View(), "") }
 
-func (w *Watcher) warnings(v *registry.View, only trust.Province) []api.ChangeWarning {
-	all := []api.ChangeWarning{}
+func (w *Watcher) collectWarnings(view *registry.View, provinceFilter trust.Province) []api.ChangeWarning {
+	warnings := []api.ChangeWarning{}
 	now := w.now()
-	for _, p := range members(v, only) {
-		for _, warning := range w.record(p.Code).Warnings {
-			warning.Name = nameOf(p)
-			warning.Recent = isRecent(warning, now) && !settled(warning, p.Entry)
-			if warning.Recent || only != "" {
-				all = append(all, warning)
+	for _, member := range selectMembers(view, provinceFilter) {
+		for _, warning := range w.recordOf(member.Code).Warnings {
+			warning.Name = memberName(member)
+			warning.Recent = isRecent(warning, now) && !isResolved(warning, member.Entry)
+			if warning.Recent || provinceFilter != "" {
+				warnings = append(warnings, warning)
 			}
 		}
 	}
 
-	slices.SortStableFunc(all, func(a, b api.ChangeWarning) int {
+	slices.SortStableFunc(warnings, func(a, b api.ChangeWarning) int {
 		return cmp.Or(
-			cmp.Compare(slices.Index(kinds, a.Kind), slices.Index(kinds, b.Kind)),
+			cmp.Compare(slices.Index(warningKinds, a.Kind), slices.Index(warningKinds, b.Kind)),
 			cmp.Compare(b.Time, a.Time),
 		)
 	})
 
-	return all
+	return warnings
 }
 
-// settled reports whether the coordinator has withdrawn the member, or has pinned a head before the
-// change.
-func settled(w api.ChangeWarning, e *national.Province) bool {
-	pin := e.Compromised
-	before := w.Before
-	return e.Status == national.Withdrawn ||
-		(pin != nil && before != nil && pin.Head.Epoch == before.Epoch && pin.Head.Sequence <= before.Sequence)
+// isResolved reports whether the coordinator has withdrawn the member, or has pinned a head before
+// the change.
+func isResolved(w api.ChangeWarning, entry *national.Province) bool {
+	pin := entry.Compromised
+	rollbackPoint := w.Before
+	return entry.Status == national.Withdrawn ||
+		(pin != nil && rollbackPoint != nil && pin.Head.Epoch == rollbackPoint.Epoch && pin.Head.Sequence <= rollbackPoint.Sequence)
 }
 
-func members(v *registry.View, only trust.Province) (all []*registry.Province) {
-	for _, code := range v.ProvinceCodes() {
-		if p := v.Provinces[code]; p.Entry != nil && (only == "" || only == code) {
-			all = append(all, p)
+func selectMembers(view *registry.View, provinceFilter trust.Province) (members []*registry.Province) {
+	for _, province := range view.ProvinceCodes() {
+		if p := view.Provinces[province]; p.Entry != nil && (provinceFilter == "" || provinceFilter == province) {
+			members = append(members, p)
 		}
 	}
 
-	return all
+	return members
 }
 
-func nameOf(p *registry.Province) api.Sentence {
+func memberName(p *registry.Province) api.Sentence {
 	return api.Sentence{ZH: p.Entry.NameZH, EN: cmp.Or(p.Entry.NameEN, p.Entry.NameZH)}
 }
 
@@ -176,15 +177,15 @@ var warningsMetric = prometheus.NewDesc("hutong_change_warnings",
 // collector exports the number of recent warnings. It omits zeros.
 type collector struct{ *Watcher }
 
-func (collector) Describe(to chan<- *prometheus.Desc) { to <- warningsMetric }
+func (collector) Describe(ch chan<- *prometheus.Desc) { ch <- warningsMetric }
 
-func (c collector) Collect(to chan<- prometheus.Metric) {
+func (c collector) Collect(ch chan<- prometheus.Metric) {
 	counts := map[[2]string]int{}
-	for _, w := range c.Recent() {
+	for _, w := range c.RecentWarnings() {
 		counts[[2]string{string(w.Province), string(w.Kind)}] += 1 + w.More
 	}
 
 	for labels, n := range counts {
-		to <- prometheus.MustNewConstMetric(warningsMetric, prometheus.GaugeValue, float64(n), labels[:]...)
+		ch <- prometheus.MustNewConstMetric(warningsMetric, prometheus.GaugeValue, float64(n), labels[:]...)
 	}
 }

@@ -12,36 +12,37 @@ import (
 )
 
 const (
-	maxEntryBytes = maxHistoryBytes / 2 // of the rows of one list, as JSON
-	maxTypes      = 100                 // of one row
+	maxEntryBytes  = maxHistoryBytes / 2 // limits the JSON size of one list's rows
+	maxTypesPerRow = 100
 
-	// The response for all members has this much of each entry.
-	briefRows    = 5
-	briefChanges = 20 // of one row, and as many details
+	// The response that covers all members includes only this much of each entry.
+	maxSummaryRows    = 5
+	maxSummaryChanges = 20 // per row; also limits the details
 )
 
 // A candidate is a change that an entry keeps if it has room.
 type candidate struct {
 	*review.Item
-	row   int
-	class int // 0: dangerous, 1: routine, 2: detail
-	rank  int // the number of earlier changes with the same row, class and danger
+	rowIndex int
+	class    int // 0: dangerous, 1: routine, 2: detail
+	rank     int // the number of earlier changes with the same row, class and danger
 }
 
-// byImportance orders all changes. Within a class, every row and danger gets one change before any
-// gets a second. So thousands of changes to one anchor cannot displace those of another.
-func byImportance(rows []review.Row) (all []candidate) {
+// rankChanges orders all changes by importance. Within a class, every combination of row and danger
+// gets one change before any gets a second, so that thousands of changes to one anchor cannot
+// displace those to another.
+func rankChanges(rows []review.Row) (candidates []candidate) {
 	type kind struct {
-		danger string
-		detail bool
+		danger   string
+		isDetail bool
 	}
 
-	for r, row := range rows {
-		earlier := map[kind]int{}
+	for rowIndex, row := range rows {
+		countsByKind := map[kind]int{}
 		for i, item := range row.Items {
 			k := kind{item.Danger.Format, item.Detail}
-			c := candidate{Item: &row.Items[i], row: r, rank: earlier[k]}
-			earlier[k]++
+			c := candidate{Item: &row.Items[i], rowIndex: rowIndex, rank: countsByKind[k]}
+			countsByKind[k]++
 
 			if item.Detail {
 				c.class = 2
@@ -49,36 +50,36 @@ func byImportance(rows []review.Row) (all []candidate) {
 				c.class = 1
 			}
 
-			all = append(all, c)
+			candidates = append(candidates, c)
 		}
 	}
 
-	slices.SortStableFunc(all, func(a, b candidate) int { return cmp.Or(a.class-b.class, a.rank-b.rank) })
+	slices.SortStableFunc(candidates, func(a, b candidate) int { return cmp.Or(a.class-b.class, a.rank-b.rank) })
 
-	return all
+	return candidates
 }
 
-// describe translates rows. The member chooses how much it changes, so what exceeds maxEntryBytes
-// is only counted.
-func describe(rows []review.Row, types national.Catalogue) ([]api.ChangeRow, api.OmittedChanges) {
+// toAPIRows converts rows to their bilingual API form. A member can make any number of changes, so
+// those that exceed maxEntryBytes are only counted.
+func toAPIRows(rows []review.Row, catalogue national.Catalogue) ([]api.ChangeRow, api.OmittedChanges) {
 	out := make([]api.ChangeRow, len(rows))
 	isEmpty := func(row api.ChangeRow) bool { return len(row.Changes)+len(row.Details) == 0 }
 
 	var omitted api.OmittedChanges
 	size := 0
-	for _, c := range byImportance(rows) {
+	for _, c := range rankChanges(rows) {
 		if size >= maxEntryBytes {
 			countOmitted(&omitted, c.IsDangerous(), c.Detail)
 			continue
 		}
 
-		row := &out[c.row]
+		row := &out[c.rowIndex]
 		if isEmpty(*row) {
-			*row = emptyRow(rows[c.row], types)
+			*row = newChangeRow(rows[c.rowIndex], catalogue)
 			size += jsonSize(row)
 		}
 
-		change := translate(c.Item, types)
+		change := toListChange(c.Item, catalogue)
 		size += jsonSize(change)
 		if c.Detail {
 			row.Details = append(row.Details, change)
@@ -102,66 +103,67 @@ func countOmitted(omitted *api.OmittedChanges, isDangerous, isDetail bool) {
 	}
 }
 
-func emptyRow(row review.Row, types national.Catalogue) api.ChangeRow {
-	named, rest := cut(row.Types, maxTypes)
-	out := api.ChangeRow{Authority: bounded(row.Authority), Name: bounded(row.Name), MoreTypes: len(rest)}
-	for _, code := range named {
-		out.Types = append(out.Types, typeName(types, code))
+func newChangeRow(row review.Row, catalogue national.Catalogue) api.ChangeRow {
+	shownTypes, omittedTypes := splitAt(row.Types, maxTypesPerRow)
+	out := api.ChangeRow{Authority: sanitiseLine(row.Authority), Name: sanitiseLine(row.Name), MoreTypes: len(omittedTypes)}
+	for _, code := range shownTypes {
+		out.Types = append(out.Types, typeName(catalogue, code))
 	}
 
 	return out
 }
 
-// typeName returns the code itself if the catalogue lacks it.
-func typeName(types national.Catalogue, code string) api.Sentence {
-	t, _ := types.Find(code)
+// typeName returns the name of a credential type, or the code itself if the type is not in the
+// catalogue.
+func typeName(catalogue national.Catalogue, code string) api.Sentence {
+	t, _ := catalogue.Find(code)
 
-	return api.Sentence{ZH: bounded(cmp.Or(t.NameZH, code)), EN: bounded(cmp.Or(t.NameEN, t.NameZH, code))}
+	return api.Sentence{ZH: sanitiseLine(cmp.Or(t.NameZH, code)), EN: sanitiseLine(cmp.Or(t.NameEN, t.NameZH, code))}
 }
 
-func translate(item *review.Item, types national.Catalogue) api.ListChange {
+func toListChange(item *review.Item, catalogue national.Catalogue) api.ListChange {
 	zh := item.Text
 	en := item.Text
 	if !item.Detail { // details keep the codes
-		zh = review.ReplaceTypes(zh, func(code string) string { return typeName(types, code).ZH })
-		en = review.ReplaceTypes(en, func(code string) string { return typeName(types, code).EN })
+		zh = review.ReplaceTypes(zh, func(code string) string { return typeName(catalogue, code).ZH })
+		en = review.ReplaceTypes(en, func(code string) string { return typeName(catalogue, code).EN })
 	}
 
-	change := api.ListChange{Anchor: bounded(item.Anchor)}
-	change.Text.ZH = bounded(strings.TrimSpace(i18n.ZH.Sprintf("%s", zh)))
-	change.Text.EN = bounded(strings.TrimSpace(i18n.EN.Sprintf("%s", en)))
+	change := api.ListChange{Anchor: sanitiseLine(item.Anchor)}
+	change.Text.ZH = sanitiseLine(strings.TrimSpace(i18n.ZH.Sprintf("%s", zh)))
+	change.Text.EN = sanitiseLine(strings.TrimSpace(i18n.EN.Sprintf("%s", en)))
 	if item.IsDangerous() {
-		change.Danger = new(oneLine(item.Danger))
+		change.Danger = new(toSentence(item.Danger))
 	}
 
 	return change
 }
 
-// brief returns the start of an entry, and counts the rest as omitted.
-func brief(e api.HistoryEntry) api.HistoryEntry {
-	rows := e.Rows
-	e.Rows = []api.ChangeRow{}
+// truncateEntry returns the start of an entry, and counts the rest as omitted.
+func truncateEntry(entry api.HistoryEntry) api.HistoryEntry {
+	rows := entry.Rows
+	entry.Rows = []api.ChangeRow{}
 	for i, row := range rows {
 		omittedChanges := row.Changes
 		omittedDetails := row.Details
-		if i < briefRows {
-			row.Changes, omittedChanges = cut(row.Changes, briefChanges)
-			row.Details, omittedDetails = cut(row.Details, briefChanges)
-			e.Rows = append(e.Rows, row)
+		if i < maxSummaryRows {
+			row.Changes, omittedChanges = splitAt(row.Changes, maxSummaryChanges)
+			row.Details, omittedDetails = splitAt(row.Details, maxSummaryChanges)
+			entry.Rows = append(entry.Rows, row)
 		}
 
-		e.Omitted.Details += len(omittedDetails)
+		entry.Omitted.Details += len(omittedDetails)
 		for _, c := range omittedChanges {
-			countOmitted(&e.Omitted, c.Danger != nil, false)
+			countOmitted(&entry.Omitted, c.Danger != nil, false)
 		}
 	}
 
-	return e
+	return entry
 }
 
-// cut splits all after at most n elements.
-func cut[T any](all []T, n int) (first, rest []T) {
-	n = min(n, len(all))
+// splitAt splits items after at most n elements.
+func splitAt[T any](items []T, n int) (first, rest []T) {
+	n = min(n, len(items))
 
-	return all[:n], all[n:]
+	return items[:n], items[n:]
 }

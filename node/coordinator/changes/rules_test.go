@@ -123,13 +123,13 @@ func TestForeignNames(t *testing.T) {
 		next := &list.List{Anchors: []list.Anchor{old}}
 		c.change(&next.Anchors[0])
 		member := &national.Province{Code: shanghai, Authorities: c.granted}
-		found := foreignNames(member, &list.List{Anchors: []list.Anchor{old}}, next)
+		found := findForeignNames(member, &list.List{Anchors: []list.Anchor{old}}, next)
 		if (len(found) == 0) != (c.want == "") ||
 			(len(found) > 0 && !strings.Contains(found[0].text.String(), c.want)) {
 			t.Errorf("%s: found %v, want %q", name, found, c.want)
 		}
 
-		if again := foreignNames(member, next, next); again != nil {
+		if again := findForeignNames(member, next, next); again != nil {
 			t.Errorf("%s: the next list repeats %v", name, again)
 		}
 	}
@@ -180,28 +180,28 @@ func TestChangesOfThePast(t *testing.T) {
 		"an old CA":               {a, anchors{a, ca}, nil},
 		"granted again":           {suspended, anchors{become(suspended, list.Granted, 1)}, nil},
 		"a new authority":         {a, anchors{a, anchor("b", "school", 20, 20), anchor("c", "school", 90, 90)}, nil},
-		"an old seal maker":       {a, anchors{a, maker}, kinds[1:2]},
+		"an old seal maker":       {a, anchors{a, maker}, warningKinds[1:2]},
 		"a new authority's maker": {a, anchors{a, maker, anchor("b", "school", 20, 20)}, nil},
 		"a maker's first issuer":  {maker, anchors{maker, a}, nil},
-		"a backdated renewal":     {a, anchors{a, anchor("b", "police", 40, 40)}, kinds[1:2]},
-		"before its certificate":  {a, anchors{a, anchor("b", "police", 10, 20)}, kinds[1:2]},
+		"a backdated renewal":     {a, anchors{a, anchor("b", "police", 40, 40)}, warningKinds[1:2]},
+		"before its certificate":  {a, anchors{a, anchor("b", "police", 10, 20)}, warningKinds[1:2]},
 		"backdated, then withdrawn": {
 			a,
 			anchors{a, become(anchor("b", "police", 90, 90), list.Withdrawn, 1)},
-			kinds[1:2],
+			warningKinds[1:2],
 		},
-		"an earlier start":       {a, anchors{earlier}, kinds[1:2]},
-		"a suspension erased":    {suspended, anchors{a}, kinds[1:2]},
-		"a theft erased":         {stolen, anchors{a}, kinds[1:2]},
-		"a later start":          {a, anchors{later}, kinds[2:3]},
-		"suspended for the past": {a, anchors{suspended}, kinds[2:3]},
-		"stolen":                 {a, anchors{stolen}, kinds[2:3]},
-		"removed":                {a, nil, kinds[2:3]},
-		"another certificate":    {a, anchors{anchor("a", "police", 300, 300)}, kinds[1:3]},
+		"an earlier start":       {a, anchors{earlier}, warningKinds[1:2]},
+		"a suspension erased":    {suspended, anchors{a}, warningKinds[1:2]},
+		"a theft erased":         {stolen, anchors{a}, warningKinds[1:2]},
+		"a later start":          {a, anchors{later}, warningKinds[2:3]},
+		"suspended for the past": {a, anchors{suspended}, warningKinds[2:3]},
+		"stolen":                 {a, anchors{stolen}, warningKinds[2:3]},
+		"removed":                {a, nil, warningKinds[2:3]},
+		"another certificate":    {a, anchors{anchor("a", "police", 300, 300)}, warningKinds[1:3]},
 	} {
-		found := changesOfThePast(&list.List{Anchors: anchors{c.old}}, &list.List{Anchors: c.next}, now)
+		found := findRetroactiveChanges(&list.List{Anchors: anchors{c.old}}, &list.List{Anchors: c.next}, now)
 		for _, f := range found {
-			if text := oneLine(f.text); strings.Contains(text.ZH+text.EN, "%!") {
+			if text := toSentence(f.text); strings.Contains(text.ZH+text.EN, "%!") {
 				t.Errorf("%s: the warning has a formatting error: %v", name, text)
 			}
 		}
@@ -214,7 +214,7 @@ func TestChangesOfThePast(t *testing.T) {
 
 func TestUnusualDays(t *testing.T) {
 	const first = 20_000 * day
-	var c logCount
+	var c revocationCounter
 	steady := func(from, to, n int) (unusual []int) {
 		for d := from; d < to; d++ {
 			for range 10 {
@@ -246,31 +246,31 @@ func TestUnusualDays(t *testing.T) {
 func TestCountFollowsTheLog(t *testing.T) {
 	entry := &national.Province{Epoch: 2, LogState: &national.LogState{Size: 4}}
 	p := &registry.Province{Entry: entry, Log: registry.LogInfo{Size: 6}}
-	count := logCount{Epoch: 1, Index: 9}
-	lacks := count.lacksLeaves(p)
-	count.follow(p)
+	count := revocationCounter{Epoch: 1, Index: 9}
+	lacks := count.hasUnreadLeaves(p)
+	count.syncEpoch(p)
 	if !lacks || count.Index != 4 {
 		t.Errorf("after an epoch that truncates leaves: %+v, want index 4", count)
 	}
 }
 
 func TestFloodHidesNoWarning(t *testing.T) {
-	var r record
-	r.warn(api.ChangeWarning{Kind: api.WarnBackdated, List: 1})
+	var r memberRecord
+	r.addWarning(api.ChangeWarning{Kind: api.WarnBackdated, List: 1})
 	for n := range uint64(1000) {
-		r.warn(api.ChangeWarning{Kind: api.WarnForeignName, List: 2 + n, Time: trust.Time(n)})
+		r.addWarning(api.ChangeWarning{Kind: api.WarnForeignName, List: 2 + n, Time: trust.Time(n)})
 	}
 
 	for range 20 {
-		r.add(api.HistoryEntry{Province: shanghai, Title: api.Sentence{EN: strings.Repeat("x", maxHistoryBytes/8)}})
+		r.addHistoryEntry(api.HistoryEntry{Province: shanghai, Title: api.Sentence{EN: strings.Repeat("x", maxHistoryBytes/8)}})
 	}
 
 	last := r.Warnings[len(r.Warnings)-1]
-	if len(r.Warnings) != 1+maxOfKind ||
+	if len(r.Warnings) != 1+maxWarningsPerKind ||
 		r.Warnings[0].List != 1 ||
 		r.Warnings[1].List != 2 ||
 		last.List != 1001 ||
-		last.More != 1000-maxOfKind {
+		last.More != 1000-maxWarningsPerKind {
 		t.Errorf("warnings = %+v, want the first ones and the last, which counts the others", r.Warnings)
 	}
 
@@ -279,21 +279,21 @@ func TestFloodHidesNoWarning(t *testing.T) {
 		t.Errorf("%d entries in %d bytes, and %d dropped", len(r.History), size, r.Dropped)
 	}
 
-	r.warn(api.ChangeWarning{Kind: api.WarnForeignName, Time: recent})
-	if r.Warnings[1].List != 3 || r.Warnings[maxOfKind].More != 0 {
+	r.addWarning(api.ChangeWarning{Kind: api.WarnForeignName, Time: recentPeriod})
+	if r.Warnings[1].List != 3 || r.Warnings[maxWarningsPerKind].More != 0 {
 		t.Errorf("a week later, warnings = %+v, want the oldest of the kind replaced", r.Warnings)
 	}
 }
 
 func TestLastingBacklogIsAWarning(t *testing.T) {
 	x := examination{
-		record: new(record),
-		member: &registry.Province{Code: shanghai, Entry: new(national.Province), Log: registry.LogInfo{Size: 1}},
+		memberRecord: new(memberRecord),
+		member:       &registry.Province{Code: shanghai, Entry: new(national.Province), Log: registry.LogInfo{Size: 1}},
 	}
-	var p progress
-	for _, step := range [][2]trust.Time{{1, 0}, {maxBehind, 0}, {2 * maxBehind, 1}, {day, 1}, {2 * day, 2}} {
+	var p pacer
+	for _, step := range [][2]trust.Time{{1, 0}, {maxLagSeconds, 0}, {2 * maxLagSeconds, 1}, {day, 1}, {2 * day, 2}} {
 		x.now = step[0]
-		x.noteBacklog(&p)
+		x.trackBacklog(&p)
 		if len(x.Warnings) != int(step[1]) {
 			t.Errorf("after %d s: %d warnings, want %d", step[0], len(x.Warnings), step[1])
 		}
@@ -301,8 +301,8 @@ func TestLastingBacklogIsAWarning(t *testing.T) {
 }
 
 func TestHostileText(t *testing.T) {
-	s := oneLine(phrase.New("%s %s", "a\x1b[2J\n\u202eb", strings.Repeat("长", 10_000)))
-	if !strings.HasPrefix(s.EN, "a�[2J��b 长") || len([]rune(s.ZH)) != maxRunes+1 {
+	s := toSentence(phrase.New("%s %s", "a\x1b[2J\n\u202eb", strings.Repeat("长", 10_000)))
+	if !strings.HasPrefix(s.EN, "a�[2J��b 长") || len([]rune(s.ZH)) != maxSentenceRunes+1 {
 		t.Errorf("sentence = %q", s)
 	}
 }
@@ -322,7 +322,7 @@ func TestThousandNewAuthoritiesFit(t *testing.T) {
 		first.Anchors = append(first.Anchors, a)
 	}
 
-	rows, omitted := describe(review.Rows(new(list.List), first), nil)
+	rows, omitted := toAPIRows(review.Rows(new(list.List), first), nil)
 	rows = slices.DeleteFunc(rows, func(row api.ChangeRow) bool { return row.Name != name })
 	if len(rows) != 1000 || omitted != (api.OmittedChanges{}) {
 		t.Errorf("%d rows, and %+v omitted; want 1000 and nothing", len(rows), omitted)
@@ -343,8 +343,8 @@ func TestFloodHidesNoOtherDanger(t *testing.T) {
 	}
 
 	whole := api.HistoryEntry{Province: shanghai}
-	whole.Rows, whole.Omitted = describe(review.Rows(old, next), types)
-	for limit, e := range map[int]api.HistoryEntry{maxHistoryBytes: whole, 16 << 10: brief(whole)} {
+	whole.Rows, whole.Omitted = toAPIRows(review.Rows(old, next), types)
+	for limit, e := range map[int]api.HistoryEntry{maxHistoryBytes: whole, 16 << 10: truncateEntry(whole)} {
 		if len(e.Rows) != 2 || jsonSize(e.Rows) > limit {
 			t.Fatalf("%d rows in %d bytes, want 2 within %d", len(e.Rows), jsonSize(e.Rows), limit)
 		}

@@ -8,14 +8,14 @@ import (
 	"github.com/hutong-project/hutong/trust/status/statuslog"
 )
 
-// searchLog returns the index of the first leaf for which reached is true, or the size of the log.
-// It is a binary search, so reached must also be true for all later leaves. Neither positions nor
-// times of recording fall within a log.
-func searchLog(r store.Reader, p *registry.Province, reached func(statuslog.Leaf) bool) (uint64, error) {
+// searchLog returns the index of the first leaf for which isReached is true, or the size of the log
+// if there is none. It is a binary search, so isReached must also be true for all later leaves.
+// Neither positions nor recording times ever decrease within a log.
+func searchLog(r store.Reader, member *registry.Province, isReached func(statuslog.Leaf) bool) (uint64, error) {
 	low := uint64(0)
-	for high := p.Log.Size; low < high; {
+	for high := member.Log.Size; low < high; {
 		middle := low + (high-low)/2
-		raw, err := state.RawLeaf(r, p.Code, middle)
+		raw, err := state.RawLeaf(r, member.Code, middle)
 		if err != nil {
 			return 0, err
 		}
@@ -25,7 +25,7 @@ func searchLog(r store.Reader, p *registry.Province, reached func(statuslog.Leaf
 			return 0, err
 		}
 
-		if reached(leaf) {
+		if isReached(leaf) {
 			high = middle
 		} else {
 			low = middle + 1
@@ -37,22 +37,22 @@ func searchLog(r store.Reader, p *registry.Province, reached func(statuslog.Leaf
 
 // A keyChange compares the status keys of a trust list with those of its successor.
 type keyChange struct {
-	was, is *statuslog.Counter
-	from    uint64 // no leaf is closed below this position; may be state.NoDifference
+	oldCounter, newCounter *statuslog.Counter
+	firstChangedPosition   uint64 // no leaf is closed below this position; may be state.NoDifference
 }
 
 func newKeyChange(old, next *list.Signers) keyChange {
 	return keyChange{
-		was:  statuslog.ResumeCounter(old, nil),
-		is:   statuslog.ResumeCounter(next, nil),
-		from: state.FirstDifference(old, next),
+		oldCounter:           statuslog.ResumeCounter(old, nil),
+		newCounter:           statuslog.ResumeCounter(next, nil),
+		firstChangedPosition: state.FirstDifference(old, next),
 	}
 }
 
-// closes reports whether only the old list lets the leaf's key sign at its position.
-func (c keyChange) closes(m statuslog.LeafMeta) bool {
-	_, before := c.was.Key(m)
-	_, after := c.is.Key(m)
+// closesLeaf reports whether only the old list lets the leaf's key sign at its position.
+func (c keyChange) closesLeaf(m statuslog.LeafMeta) bool {
+	_, oldResult := c.oldCounter.Key(m)
+	_, newResult := c.newCounter.Key(m)
 
-	return before == statuslog.NotIgnored && after != statuslog.NotIgnored
+	return oldResult == statuslog.NotIgnored && newResult != statuslog.NotIgnored
 }

@@ -65,7 +65,7 @@ func oldLog() (*examination, *countingStore, trust.KeyID) {
 	p := &registry.Province{Code: shanghai, Entry: &national.Province{Epoch: 1}}
 	p.Log.Size = oldLeaves
 
-	return &examination{record: new(record), db: db, member: p, now: (oldLeaves + 1) * day}, db, signed.KeyID
+	return &examination{memberRecord: new(memberRecord), db: db, member: p, now: (oldLeaves + 1) * day}, db, signed.KeyID
 }
 
 func TestNewListReadsOnlyWhatItCloses(t *testing.T) {
@@ -86,7 +86,7 @@ func TestNewListReadsOnlyWhatItCloses(t *testing.T) {
 		{"an old theft", nil, new(uint64(1)), oldLeaves - 1, oldLeaves + 40},
 	} {
 		db.reads = 0
-		got, _, err := x.closedLeaves(t.Context(), newKeyChange(until(c.old), until(c.next)))
+		got, _, err := x.countClosedLeaves(t.Context(), newKeyChange(until(c.old), until(c.next)))
 		if err != nil || got != c.want || db.reads > c.maxReads {
 			t.Errorf("%s closes %d in %d reads, %v, want %d in %d", c.name, got, db.reads, err, c.want, c.maxReads)
 		}
@@ -95,13 +95,13 @@ func TestNewListReadsOnlyWhatItCloses(t *testing.T) {
 
 func TestOldRevocationsAreNotRead(t *testing.T) {
 	x, db, _ := oldLog()
-	for x.Log.lacksLeaves(x.member) {
-		if err := x.nextLeaves(); err != nil {
+	for x.Log.hasUnreadLeaves(x.member) {
+		if err := x.examineNextLeaves(); err != nil {
 			t.Fatal(err)
 		}
 	}
 
-	want := slices.Repeat([]uint64{1}, usualDays+1)
+	want := slices.Repeat([]uint64{1}, baselineDays+1)
 	if !slices.Equal(x.Log.Days, want) || db.reads > oldLeaves/2 {
 		t.Errorf("counted %v in %d reads, want %v in at most %d", x.Log.Days, db.reads, want, oldLeaves/2)
 	}
@@ -135,13 +135,13 @@ func TestNothingIsClosedBeforeFirstDifference(t *testing.T) {
 		old := signers()
 		next := signers()
 		c := newKeyChange(old, next)
-		for position := range min(c.from, 12) {
+		for position := range min(c.firstChangedPosition, 12) {
 			for n := range byte(4) {
 				m := statuslog.LeafMeta{Position: position, Province: shanghai, Authority: "A"}
 				m.KeyID[0] = n % 2
 				m.Operator = n >= 2
-				if c.closes(m) {
-					t.Fatalf("FirstDifference(%+v, %+v) = %d, but %+v is closed", old, next, c.from, m)
+				if c.closesLeaf(m) {
+					t.Fatalf("FirstDifference(%+v, %+v) = %d, but %+v is closed", old, next, c.firstChangedPosition, m)
 				}
 			}
 		}

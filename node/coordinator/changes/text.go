@@ -6,19 +6,19 @@ import (
 	"github.com/hutong-project/hutong/trust/phrase"
 )
 
-const maxRunes = 400 // of a sentence in one language
+const maxSentenceRunes = 400 // in each language
 
-// oneLine returns t in both languages, as one line of bounded length.
-func oneLine(t phrase.Text) api.Sentence {
+// toSentence returns t in both languages, as one line of bounded length.
+func toSentence(t phrase.Text) api.Sentence {
 	s := i18n.Sentence("%s", t)
 
-	return api.Sentence{ZH: bounded(s.ZH), EN: bounded(s.EN)}
+	return api.Sentence{ZH: sanitiseLine(s.ZH), EN: sanitiseLine(s.EN)}
 }
 
-// bounded makes a text that a member chose safe to print as one line.
-func bounded(text string) string {
-	if runes := []rune(text); len(runes) > maxRunes {
-		text = string(runes[:maxRunes]) + "…"
+// sanitiseLine makes text supplied by a member safe to print as one line of bounded length.
+func sanitiseLine(text string) string {
+	if runes := []rune(text); len(runes) > maxSentenceRunes {
+		text = string(runes[:maxSentenceRunes]) + "…"
 	}
 
 	return i18n.Printable(text)

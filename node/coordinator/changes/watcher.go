@@ -29,20 +29,20 @@ import (
 	"github.com/hutong-project/hutong/trust/phrase"
 )
 
-// folder is the subdirectory of the data directory for the records.
-const folder = "changes"
+// recordsDir is the subdirectory of the data directory for the records.
+const recordsDir = "changes"
 
 const (
-	tick = 250 * time.Millisecond
+	pollInterval = 250 * time.Millisecond
 
-	// One member gets a twentieth of the time. It can save up for burst, which lets it work for
-	// half a second at once.
-	share = 20
-	burst = 10 * time.Second
+	// Each member gets one twentieth of the time. It can save up its share over burstWindow, which
+	// allows half a second of work at once.
+	timeShareDivisor = 20
+	burstWindow      = 10 * time.Second
 
-	maxBehind = 15 * 60          // seconds for which the node may be behind a member without a warning
-	saveEvery = 10 * time.Minute // if only the counts of revocations have changed
-	retry     = time.Minute      // after an error
+	maxLagSeconds = 15 * 60          // how long the node may lag behind a member without a warning
+	saveInterval  = 10 * time.Minute // if only the counts of revocations have changed
+	retryDelay    = time.Minute      // after an error
 )
 
 // A Watcher examines the members' trust lists and status logs. The zero value is ready for Feature.
@@ -53,17 +53,17 @@ type Watcher struct {
 	clock  func() time.Time
 	log    *slog.Logger
 
-	progress map[trust.Province]*progress // owned by run
+	pacers map[trust.Province]*pacer // owned by run
 
 	mu      sync.Mutex
-	records map[trust.Province]*record // a record in here is never modified
+	records map[trust.Province]*memberRecord // a record in here is never modified
 }
 
-// progress paces the work on one member.
-type progress struct {
-	due         time.Time
-	saved       time.Time
-	behindSince trust.Time // zero: not behind
+// A pacer paces the work on one member.
+type pacer struct {
+	nextStepAt  time.Time
+	savedAt     time.Time
+	behindSince trust.Time // zero if the node is not behind
 }
 
 // Feature runs w and serves GET /v1/country/changes.
@@ -71,13 +71,13 @@ func (w *Watcher) Feature() feature.Feature {
 	return feature.Feature{Step: "opening the history of trust lists", Open: w.open, Routes: w.routes, Run: w.run}
 }
 
-func (w *Watcher) open(h *feature.Host) error {
-	w.source = h.Source
-	w.dir = filepath.Join(h.Config.DataDir, folder)
-	w.clock = h.Clock
-	w.log = h.Log.With("part", "changes")
-	w.progress = map[trust.Province]*progress{}
-	w.records = map[trust.Province]*record{}
+func (w *Watcher) open(host *feature.Host) error {
+	w.source = host.Source
+	w.dir = filepath.Join(host.Config.DataDir, recordsDir)
+	w.clock = host.Clock
+	w.log = host.Log.With("part", "changes")
+	w.pacers = map[trust.Province]*pacer{}
+	w.records = map[trust.Province]*memberRecord{}
 	if err := os.MkdirAll(w.dir, 0o700); err != nil {
 		return err
 	}
@@ -88,58 +88,60 @@ func (w *Watcher) open(h *feature.Host) error {
 	}
 
 	for _, f := range files {
-		if code := trust.Province(f.Name()); code.Valid() {
-			w.load(code)
+		if province := trust.Province(f.Name()); province.Valid() {
+			w.loadRecord(province)
 		}
 	}
 
-	return h.Metrics.Register(collector{w})
+	return host.Metrics.Register(collector{w})
 }
 
-// load reads a member's file. A damaged one is no reason to stop giving verdicts.
-func (w *Watcher) load(code trust.Province) {
-	r := new(record)
-	raw, err := os.ReadFile(filepath.Join(w.dir, string(code)))
+// loadRecord reads a member's file. A corrupt file is only logged, because it is not a reason to
+// stop giving verdicts.
+func (w *Watcher) loadRecord(province trust.Province) {
+	r := new(memberRecord)
+	raw, err := os.ReadFile(filepath.Join(w.dir, string(province)))
 	if err == nil {
-		// In a file of another layout, the lists would seem to have changed nothing.
+		// Reject a file with a different layout, in which the lists would appear to have no
+		// changes.
 		decoder := json.NewDecoder(bytes.NewReader(raw))
 		decoder.DisallowUnknownFields()
 		err = decoder.Decode(r)
 	}
 
 	if err != nil {
-		w.log.Warn("the history of a member is unreadable, and is made again", "province", code, "error", err)
+		w.log.Warn("the history of a member is unreadable, and is made again", "province", province, "error", err)
 		return
 	}
 
-	w.records[code] = r
+	w.records[province] = r
 }
 
-func (w *Watcher) save(code trust.Province, r *record) error {
+func (w *Watcher) saveRecord(province trust.Province, r *memberRecord) error {
 	raw, err := json.Marshal(r)
 	if err != nil {
 		return err
 	}
 
-	return atomicfile.Replace(filepath.Join(w.dir, string(code)), raw, func(string) error { return nil })
+	return atomicfile.Replace(filepath.Join(w.dir, string(province)), raw, func(string) error { return nil })
 }
 
 func (w *Watcher) now() trust.Time { return trust.TimeOf(w.clock()) }
 
-// record returns what is known of a member. The caller must not modify it.
-func (w *Watcher) record(code trust.Province) *record {
+// recordOf returns what is known of a member. The caller must not modify it.
+func (w *Watcher) recordOf(province trust.Province) *memberRecord {
 	w.mu.Lock()
 	defer w.mu.Unlock()
 
-	if r := w.records[code]; r != nil {
+	if r := w.records[province]; r != nil {
 		return r
 	}
 
-	return new(record)
+	return new(memberRecord)
 }
 
 func (w *Watcher) run(ctx context.Context) error {
-	ticker := time.NewTicker(tick)
+	ticker := time.NewTicker(pollInterval)
 	defer ticker.Stop()
 	for {
 		select {
@@ -148,72 +150,72 @@ func (w *Watcher) run(ctx context.Context) error {
 		case <-ticker.C:
 		}
 
-		for _, code := range w.source.View().ProvinceCodes() {
-			if w.progress[code] == nil {
-				w.progress[code] = new(progress)
+		for _, province := range w.source.View().ProvinceCodes() {
+			if w.pacers[province] == nil {
+				w.pacers[province] = new(pacer)
 			}
 
-			for w.step(ctx, code, w.progress[code]) {
+			for w.examineNext(ctx, province, w.pacers[province]) {
 			}
 		}
 	}
 }
 
-// step examines a member's next trust list and leaves, if it has any and its share of time allows.
-// It reports whether it got further.
-func (w *Watcher) step(ctx context.Context, code trust.Province, p *progress) bool {
+// examineNext examines a member's next trust list and leaves, if it has any and its share of time
+// allows. It reports whether the step succeeded and more work remains.
+func (w *Watcher) examineNext(ctx context.Context, province trust.Province, pace *pacer) bool {
 	tx := w.source.ReadTx()
 	defer tx.Close()
 
-	member := tx.View.Provinces[code]
-	old := w.record(code)
+	member := tx.View.Provinces[province]
+	oldRecord := w.recordOf(province)
 	start := time.Now()
-	if ctx.Err() != nil || tx.View.IsCatchingUp || member == nil || member.Entry == nil || start.Before(p.due) {
+	if ctx.Err() != nil || tx.View.IsCatchingUp || member == nil || member.Entry == nil || start.Before(pace.nextStepAt) {
 		return false
 	}
 
-	if !old.behind(member) {
-		p.behindSince = 0
+	if !oldRecord.isBehind(member) {
+		pace.behindSince = 0
 		return false
 	}
 
-	x := examination{view: tx.View, db: tx.Store(), member: member, record: old.clone(), now: w.now()}
-	err := errors.Join(x.nextList(ctx), x.nextLeaves())
-	x.noteBacklog(p)
-	if err == nil && (x.news || start.Sub(p.saved) > saveEvery) {
-		err = w.save(code, x.record)
-		p.saved = start
+	exam := examination{view: tx.View, db: tx.Store(), member: member, memberRecord: oldRecord.clone(), now: w.now()}
+	err := errors.Join(exam.examineNextList(ctx), exam.examineNextLeaves())
+	exam.trackBacklog(pace)
+	if err == nil && (exam.hasNewEntries || start.Sub(pace.savedAt) > saveInterval) {
+		err = w.saveRecord(province, exam.memberRecord)
+		pace.savedAt = start
 	}
 
 	w.mu.Lock()
-	w.records[code] = x.record // also if the disk is full: the warnings are true
+	w.records[province] = exam.memberRecord // Keep the record even if the disk is full, because its warnings are still true.
 	w.mu.Unlock()
 
-	if earliest := start.Add(-burst); p.due.Before(earliest) {
-		p.due = earliest
+	if earliest := start.Add(-burstWindow); pace.nextStepAt.Before(earliest) {
+		pace.nextStepAt = earliest
 	}
 
-	p.due = p.due.Add(share * time.Since(start))
+	pace.nextStepAt = pace.nextStepAt.Add(timeShareDivisor * time.Since(start))
 	if err != nil && ctx.Err() == nil {
-		w.log.Error("examining the changes of a member", "province", code, "error", err)
-		p.due = time.Now().Add(retry)
-		p.saved = time.Time{}
+		w.log.Error("examining the changes of a member", "province", province, "error", err)
+		pace.nextStepAt = time.Now().Add(retryDelay)
+		pace.savedAt = time.Time{}
 	}
 
-	return err == nil && x.record.behind(member)
+	return err == nil && exam.memberRecord.isBehind(member)
 }
 
-// noteBacklog warns once a day of a member that the node cannot keep up with, because a flood would
-// delay the other warnings.
-func (x *examination) noteBacklog(p *progress) {
+// trackBacklog warns once a day of a member that the node cannot keep up with, because a flood
+// would delay the other warnings.
+func (e *examination) trackBacklog(pace *pacer) {
 	switch {
-	case !x.behind(x.member):
-		p.behindSince = 0
-	case p.behindSince == 0:
-		p.behindSince = x.now
-	case x.now > p.behindSince+maxBehind:
-		p.behindSince = x.now + day
-		x.raise(
+	case !e.isBehind(e.member):
+		pace.behindSince = 0
+	case pace.behindSince == 0:
+		pace.behindSince = e.now
+	case e.now > pace.behindSince+maxLagSeconds:
+		pace.behindSince = e.now + day
+		e.raiseWarning(
 			api.ChangeWarning{Kind: api.WarnUnexamined},
 			phrase.New("it publishes faster than this node examines it, so other warnings come late"),
 		)

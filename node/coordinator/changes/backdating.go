@@ -1,0 +1,130 @@
+package changes
+
+import (
+	"bytes"
+	"slices"
+
+	"github.com/hutong-project/hutong/node/api"
+	"github.com/hutong-project/hutong/trust"
+	"github.com/hutong-project/hutong/trust/crypto/certs"
+	"github.com/hutong-project/hutong/trust/phrase"
+	"github.com/hutong-project/hutong/trust/registry/list"
+)
+
+const (
+	// signingGracePeriod is how long a draft may wait for its signers. Its changes are dated when
+	// they are made.
+	signingGracePeriod = 7 * day
+	// renewalGracePeriod is how long an authority may take to submit a renewed certificate. Its
+	// grant starts with the certificate.
+	renewalGracePeriod = 30 * day
+)
+
+// findRetroactiveChanges finds the anchors whose status the next list changes for a time long
+// before the list was published.
+func findRetroactiveChanges(old, next *list.List, publishedAt trust.Time) (findings []finding) {
+	unmatchedAnchors := anchorsByID(old)
+	grantedAuthorities := map[string]bool{}
+	enrolledAuthorities := map[string]bool{}
+	for _, a := range old.Anchors {
+		enrolledAuthorities[a.Authority] = enrolledAuthorities[a.Authority] || canIssue(&a)
+		grantedAuthorities[a.Authority] = grantedAuthorities[a.Authority] || a.Status == list.Granted
+	}
+
+	isFirstIssuer := func(a list.Anchor) bool { return canIssue(&a) && !enrolledAuthorities[a.Authority] }
+	enrolsAuthority := slices.ContainsFunc(next.Anchors, isFirstIssuer)
+	for i := range next.Anchors {
+		anchor := &next.Anchors[i]
+		cutoff := publishedAt - signingGracePeriod
+		oldAnchor := unmatchedAnchors[anchor.ID]
+		if oldAnchor != nil && oldAnchor.Authority == anchor.Authority && bytes.Equal(oldAnchor.Certificate, anchor.Certificate) {
+			delete(unmatchedAnchors, anchor.ID)
+			findings = append(findings, findCompromiseChange(oldAnchor, anchor)...)
+		} else {
+			// An authority's first anchors cover its existing licences. So do the seal makers and
+			// timestamp services that come with them, which are often listed under the operator's code.
+			// A CA only links others to a root, and is older than they are.
+			onlySupports := !canIssue(anchor) && (enrolsAuthority || anchor.HasRole(list.RoleCA))
+			if isFirstIssuer(*anchor) || onlySupports {
+				continue
+			}
+
+			oldAnchor = new(list.Anchor)
+			if c, err := certs.Parse(anchor.Certificate); err == nil && grantedAuthorities[anchor.Authority] {
+				cutoff = min(cutoff, max(c.NotBefore, publishedAt-renewalGracePeriod))
+			}
+		}
+
+		if t, ok := firstNewGrant(oldAnchor, anchor, cutoff); ok {
+			findings = append(findings, finding{api.WarnBackdated,
+				phrase.New("anchor %s (%s) is granted from %s on, %d days before the list appeared",
+					anchor.ID, anchor.Name, t, int64((publishedAt-t)/day))})
+		}
+
+		if t, ok := firstNewGrant(anchor, oldAnchor, cutoff); ok {
+			findings = append(findings, finding{api.WarnClosedKey,
+				phrase.New("anchor %s (%s) loses its grant from %s on, %d days before the list appeared",
+					anchor.ID, anchor.Name, t, int64((publishedAt-t)/day))})
+		}
+	}
+
+	for _, a := range old.Anchors {
+		if unmatchedAnchors[a.ID] != nil {
+			findings = append(findings, finding{
+				api.WarnClosedKey,
+				phrase.New("anchor %s (%s) is removed or replaced, so all that it has signed fails", a.ID, a.Name),
+			})
+		}
+	}
+
+	return findings
+}
+
+// findCompromiseChange finds a change to the time from which an anchor's key is considered
+// compromised. That time is always in the past.
+func findCompromiseChange(old, next *list.Anchor) []finding {
+	oldCompromisedAt := old.CompromisedSince
+	newCompromisedAt := next.CompromisedSince
+	switch {
+	case oldCompromisedAt == newCompromisedAt:
+		return nil
+	case oldCompromisedAt.IsZero() || (!newCompromisedAt.IsZero() && newCompromisedAt < oldCompromisedAt):
+		return []finding{{
+			api.WarnClosedKey,
+			phrase.New("the key of anchor %s (%s) is declared stolen since %s", next.ID, next.Name, newCompromisedAt),
+		}}
+	}
+
+	return []finding{{
+		api.WarnBackdated,
+		phrase.New("the key of anchor %s (%s) counts again at %s, when it was declared stolen",
+			next.ID, next.Name, old.CompromisedSince),
+	}}
+}
+
+// firstNewGrant returns the first time before cutoff at which b is granted and a is not.
+func firstNewGrant(a, b *list.Anchor, cutoff trust.Time) (trust.Time, bool) {
+	starts := []trust.Time{a.Since, b.Since}
+	for _, p := range slices.Concat(a.History, b.History) {
+		starts = append(starts, p.Since)
+	}
+
+	slices.Sort(starts)
+	for _, t := range slices.Compact(starts) {
+		statusA, _, _ := a.StatusAt(t)
+		if statusB, _, _ := b.StatusAt(t); t < cutoff && statusB == list.Granted && statusA != list.Granted {
+			return t, true
+		}
+	}
+
+	return 0, false
+}
+
+func anchorsByID(l *list.List) map[string]*list.Anchor {
+	anchors := make(map[string]*list.Anchor, len(l.Anchors))
+	for i := range l.Anchors {
+		anchors[l.Anchors[i].ID] = &l.Anchors[i]
+	}
+
+	return anchors
+}
