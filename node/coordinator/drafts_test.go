@@ -46,11 +46,11 @@ func (n *node) open() {
 	err := n.Open(drafts.Config{
 		Dir: n.dir,
 		Log: slog.New(slog.DiscardHandler),
-		InForce: func() *national.Document {
+		ListInForce: func() *national.Document {
 			n.asked()
 			return n.inForce
 		},
-		Accept: func(_ context.Context, chain [][]byte) error {
+		AcceptLists: func(_ context.Context, chain [][]byte) error {
 			d := trusttest.Must(national.Read(chain[0]))
 			if err := errors.Join(n.failure, d.CheckFollows(n.inForce)); err != nil {
 				return err
@@ -73,7 +73,7 @@ func (n *node) mustPost(d *national.Document, key *sm2sig.PrivateKey, inForce ui
 	n.t.Helper()
 	err := n.post(d, key)
 	got := []int(nil)
-	for _, d := range n.Waiting().Drafts {
+	for _, d := range n.PendingDrafts().Drafts {
 		got = append(got, d.Missing)
 	}
 
@@ -202,7 +202,7 @@ func TestSlotKeepsTheLatestList(t *testing.T) {
 	later := n.SignSuccessor(n.inForce, func(l *national.List) { l.Issued++ })
 	want := func(when string, d *national.Document) {
 		t.Helper()
-		if got := n.Waiting().Drafts[0].Digest; got != d.Digest {
+		if got := n.PendingDrafts().Drafts[0].Digest; got != d.Digest {
 			t.Errorf("%s: %s waits, want %s", when, got, d.Digest)
 		}
 	}
@@ -248,7 +248,7 @@ func TestObsoleteSlotsAreDeleted(t *testing.T) {
 	n.inForce = first
 	n.mustPost(second, n.NationalKeys[0], 1, 1)
 	n.inForce = third
-	if got := n.Waiting().Drafts; len(got) != 1 || len(got[0].Signed) != 2 {
+	if got := n.PendingDrafts().Drafts; len(got) != 1 || len(got[0].Signed) != 2 {
 		t.Errorf("after the replay %+v wait, want list 4 with 2 signatures", got)
 	}
 

@@ -26,171 +26,174 @@ import (
 
 // Config holds the dependencies of a Manager.
 type Config struct {
-	Dir     string                                          // for the signatures
-	InForce func() *national.Document                       // nil before the first list
-	Accept  func(ctx context.Context, chain [][]byte) error // puts fully signed lists in force
-	Log     *slog.Logger
+	Dir         string                                          // where the signatures are stored
+	ListInForce func() *national.Document                       // returns nil before the first list
+	AcceptLists func(ctx context.Context, chain [][]byte) error // puts fully signed lists in force
+	Log         *slog.Logger
 }
 
-// A Manager is the drafts that were posted to one node. It is safe for concurrent use. The zero
+// A Manager holds the drafts that were posted to one node. It is safe for concurrent use. The zero
 // value must be opened first.
 type Manager struct {
 	cfg   Config
 	store store
 
-	writing sync.Mutex // held from reading a slot until its new content is stored; taken before mu
+	writeMu sync.Mutex // held from reading a slot until its new content is stored; taken before mu
 
-	mu   sync.Mutex // held while a state is made, so that many callers cause the work once
-	last *state     // nil if the store has changed since
+	mu             sync.Mutex // held while a snapshot is built, so that concurrent callers build it only once
+	cachedSnapshot *snapshot  // nil if the store has changed since it was built
 }
 
-// A state is what follows from one list in force and one content of the store. It is never modified.
-type state struct {
-	inForce *national.Document
-	drafts  []*draft.Draft
-	keys    []*sm2sig.PublicKey // that may sign: those of inForce, and then those that the next drafts add
-	waiting api.NationalDrafts
+// A snapshot is derived from the list in force and the content of the store at one moment. It is
+// never modified.
+type snapshot struct {
+	listInForce   *national.Document
+	drafts        []*draft.Draft
+	signerKeys    []*sm2sig.PublicKey // the keys of listInForce, followed by those that the next drafts add
+	pendingDrafts api.NationalDrafts
 }
 
-// Open creates cfg.Dir if necessary. The drafts that it contains wait again.
+// Open creates cfg.Dir if necessary. Any drafts that it contains become pending again.
 func (m *Manager) Open(cfg Config) (err error) {
 	m.cfg = cfg
 	m.store, err = openStore(cfg.Dir)
 	return err
 }
 
-// Waiting returns the lists that wait for signatures. It is cheap unless they have changed. The
-// caller must not modify the result.
-func (m *Manager) Waiting() api.NationalDrafts { return m.state().waiting }
+// PendingDrafts returns the lists that are waiting for signatures. It is cheap unless they have
+// changed. The caller must not modify the result.
+func (m *Manager) PendingDrafts() api.NationalDrafts { return m.currentSnapshot().pendingDrafts }
 
-func (m *Manager) state() *state {
+func (m *Manager) currentSnapshot() *snapshot {
 	m.mu.Lock()
 	defer m.mu.Unlock()
 
-	s := &state{inForce: m.cfg.InForce(), waiting: api.NationalDrafts{Drafts: []api.NationalDraft{}}}
-	if s.inForce == nil {
-		return s
+	snap := &snapshot{listInForce: m.cfg.ListInForce(), pendingDrafts: api.NationalDrafts{Drafts: []api.NationalDraft{}}}
+	if snap.listInForce == nil {
+		return snap
 	}
 
-	if m.last != nil && m.last.inForce.Digest == s.inForce.Digest {
-		return m.last
+	if m.cachedSnapshot != nil && m.cachedSnapshot.listInForce.Digest == snap.listInForce.Digest {
+		return m.cachedSnapshot
 	}
 
-	envelopes, err := m.store.all()
+	envelopes, err := m.store.readAll()
 	if err != nil {
 		m.cfg.Log.Warn("cannot read a draft of the national list", "error", err)
 	}
 
-	s.drafts = draft.Collect(s.inForce, envelopes)
-	s.keys = national.PublicKeys(s.inForce.Keys)
-	s.waiting.InForce = s.inForce.Sequence
-	for _, d := range s.drafts {
-		s.waiting.Drafts = append(s.waiting.Drafts, describe(d))
+	snap.drafts = draft.Collect(snap.listInForce, envelopes)
+	snap.signerKeys = national.PublicKeys(snap.listInForce.Keys)
+	snap.pendingDrafts.InForce = snap.listInForce.Sequence
+	for _, d := range snap.drafts {
+		snap.pendingDrafts.Drafts = append(snap.pendingDrafts.Drafts, toAPIDraft(d))
 		for _, k := range d.Keys {
-			if d.Previous == s.inForce.Digest && !slices.ContainsFunc(s.keys, k.Key.Equal) {
-				s.keys = append(s.keys, k.Key)
+			if d.Previous == snap.listInForce.Digest && !slices.ContainsFunc(snap.signerKeys, k.Key.Equal) {
+				snap.signerKeys = append(snap.signerKeys, k.Key)
 			}
 		}
 	}
 
 	if err == nil { // otherwise the next call reads the store again
-		m.last = s
+		m.cachedSnapshot = snap
 	}
 
-	return s
+	return snap
 }
 
-// obsolete reports whether a slot is of no further use: a list with its number is in force, or its
-// key may no longer sign. A slot beyond the next two numbers is kept. It was filled before a
-// restart, and the node has not replayed its Raft log up to that point yet.
-func (s *state) obsolete(at slot) bool {
-	maySign := slices.ContainsFunc(s.keys, func(k *sm2sig.PublicKey) bool { return k.ID() == at.key })
-	return at.number <= s.inForce.Sequence || (at.number <= s.inForce.Sequence+2 && !maySign)
+// isObsolete reports whether a slot is no longer needed, because a list with its number is in force
+// or its key may no longer sign. A slot beyond the next two numbers is kept: it was filled before a
+// restart, and the node has not yet replayed its Raft log up to that point.
+func (s *snapshot) isObsolete(sigSlot slot) bool {
+	maySign := slices.ContainsFunc(s.signerKeys, func(k *sm2sig.PublicKey) bool { return k.ID() == sigSlot.keyID })
+	return sigSlot.listNumber <= s.listInForce.Sequence || (sigSlot.listNumber <= s.listInForce.Sequence+2 && !maySign)
 }
 
-// check returns the list in e with only the signature of key. It verifies that signature before it
-// reads the payload.
-func (s *state) check(e *dsse.Envelope, key *sm2sig.PublicKey) (*national.Document, error) {
-	signature, _ := draft.SignatureOf(e, key.ID())
-	if !key.Verify(dsse.PAE(e.PayloadType, e.Payload), signature.Sig) {
+// verifyDraft returns the list in envelope, with only the signature of key. It verifies that
+// signature before it parses the payload.
+func (s *snapshot) verifyDraft(envelope *dsse.Envelope, key *sm2sig.PublicKey) (*national.Document, error) {
+	signature, _ := draft.SignatureOf(envelope, key.ID())
+	if !key.Verify(dsse.PAE(envelope.PayloadType, envelope.Payload), signature.Sig) {
 		return nil, trust.Refuse(trust.BadSignature, "the draft's signature by key %s is invalid", key.ID().Short())
 	}
 
 	raw, err := (&dsse.Envelope{
-		PayloadType: e.PayloadType,
-		Payload:     e.Payload,
+		PayloadType: envelope.PayloadType,
+		Payload:     envelope.Payload,
 		Signatures:  []dsse.Signature{signature},
 	}).Marshal()
 	if err != nil {
 		return nil, err
 	}
 
-	d, err := national.ReadTrusted(raw)
-	if err != nil || d.Sequence == s.inForce.Sequence+2 { // its predecessor may arrive later
-		return d, err
+	doc, err := national.ReadTrusted(raw)
+	if err != nil || doc.Sequence == s.listInForce.Sequence+2 { // its predecessor may arrive later
+		return doc, err
 	}
 
-	if d.Sequence == s.inForce.Sequence {
-		return nil, trust.Refuse(trust.Rollback, "national list %d is already in force", d.Sequence)
+	if doc.Sequence == s.listInForce.Sequence {
+		return nil, trust.Refuse(trust.Rollback, "national list %d is already in force", doc.Sequence)
 	}
 
-	return d, d.CheckFollowsTrusted(s.inForce)
+	return doc, doc.CheckFollowsTrusted(s.listInForce)
 }
 
 // Post durably stores the signatures of an untrusted envelope, and publishes the lists that they
-// complete. It ignores signatures by unknown keys and those that it has, and stops at the first
-// invalid one. So a forgery costs one verification, and a repetition none. Refusals: NotReady,
-// TooLarge, Malformed, UnknownKey, BadSignature, and those of national.Document.CheckContinues.
+// complete. It ignores signatures by unknown keys and signatures that it already has, and stops at
+// the first invalid one. So a forgery costs one verification, and a repetition none. Refusals:
+// NotReady, TooLarge, Malformed, UnknownKey, BadSignature, and those of
+// national.Document.CheckFollowsTrusted.
 func (m *Manager) Post(ctx context.Context, raw []byte) error {
-	s := m.state()
-	if s.inForce == nil {
+	snap := m.currentSnapshot()
+	if snap.listInForce == nil {
 		return trust.Refuse(trust.NotReady, "no national list has been accepted")
 	}
 
-	e, err := draft.Format.Parse(raw)
+	envelope, err := draft.Format.Parse(raw)
 	if err != nil {
 		return err
 	}
 
-	digest := e.Digest()
-	if digest == s.inForce.Digest {
+	digest := envelope.Digest()
+	if digest == snap.listInForce.Digest {
 		return nil
 	}
 
-	listed, err := m.add(s, e, digest)
-	if err == nil && !listed {
+	hasKnownSigner, err := m.addSignatures(snap, envelope, digest)
+	if err == nil && !hasKnownSigner {
 		err = trust.Refuse(trust.UnknownKey, "no key of the coordinator has signed the draft")
 	}
 
 	if err == nil {
-		_, err = m.add(m.state(), e, digest) // the keys that this draft adds have slots only now
+		_, err = m.addSignatures(m.currentSnapshot(), envelope, digest) // Only now do the keys that this draft adds have slots.
 	}
 
 	// Run or another node may have published the list meanwhile, and even its successor. The list
 	// is then refused as old.
-	if now := m.cfg.InForce(); err != nil && digest != now.Digest && digest != now.Previous {
+	if listInForce := m.cfg.ListInForce(); err != nil && digest != listInForce.Digest && digest != listInForce.Previous {
 		return err
 	}
 
-	return m.publish(ctx)
+	return m.publishCompleteDrafts(ctx)
 }
 
-// add fills the slots of the keys that have signed e, and reports whether there are any.
-func (m *Manager) add(s *state, e *dsse.Envelope, digest trust.Digest) (listed bool, _ error) {
-	known := s.find(digest)
-	for _, key := range s.keys {
-		if _, signed := draft.SignatureOf(e, key.ID()); !signed {
+// addSignatures fills the slots of the keys that have signed envelope, and reports whether there
+// are any.
+func (m *Manager) addSignatures(snap *snapshot, envelope *dsse.Envelope, digest trust.Digest) (hasKnownSigner bool, _ error) {
+	storedDraft := snap.findDraft(digest)
+	for _, key := range snap.signerKeys {
+		if _, signed := draft.SignatureOf(envelope, key.ID()); !signed {
 			continue
 		}
 
-		listed = true
-		if known != nil && slices.Contains(known.SignedBy, key.ID()) {
+		hasKnownSigner = true
+		if storedDraft != nil && slices.Contains(storedDraft.SignedBy, key.ID()) {
 			continue
 		}
 
-		d, err := s.check(e, key)
+		doc, err := snap.verifyDraft(envelope, key)
 		if err == nil {
-			err = m.put(s, d, key)
+			err = m.storeSignature(snap, doc, key)
 		}
 
 		if err != nil {
@@ -198,55 +201,55 @@ func (m *Manager) add(s *state, e *dsse.Envelope, digest trust.Digest) (listed b
 		}
 	}
 
-	return listed, nil
+	return hasKnownSigner, nil
 }
 
-// put stores d, the result of s.check for key, unless the slot has a later list. It then deletes
-// the obsolete slots, which bounds the store.
-func (m *Manager) put(s *state, d *national.Document, key *sm2sig.PublicKey) error {
-	m.writing.Lock()
-	defer m.writing.Unlock()
+// storeSignature stores doc, the result of snap.verifyDraft for key, unless the slot holds a later
+// list. It then deletes the obsolete slots, which bounds the size of the store.
+func (m *Manager) storeSignature(snap *snapshot, doc *national.Document, key *sm2sig.PublicKey) error {
+	m.writeMu.Lock()
+	defer m.writeMu.Unlock()
 
-	at := slot{d.Sequence, key.ID()}
-	held, err := m.store.get(at)
+	sigSlot := slot{doc.Sequence, key.ID()}
+	storedEnvelope, err := m.store.get(sigSlot)
 	if err != nil {
 		return err
 	}
 
-	// What the slot has loses to any list if it is damaged, or if it does not follow the list that
-	// has taken effect since.
-	if e, err := draft.Format.Parse(held); err == nil {
-		if old, err := s.check(e, key); err == nil && draft.Compare(old, d) > 0 {
+	// Any list replaces the slot's content if that content is corrupt, or does not follow the list
+	// that has since taken effect.
+	if e, err := draft.Format.Parse(storedEnvelope); err == nil {
+		if storedDoc, err := snap.verifyDraft(e, key); err == nil && draft.Compare(storedDoc, doc) > 0 {
 			return nil
 		}
 	}
 
-	if err := m.store.put(at, d.Raw); err != nil {
+	if err := m.store.put(sigSlot, doc.Raw); err != nil {
 		return err
 	}
 
 	m.mu.Lock()
-	m.last = nil
+	m.cachedSnapshot = nil
 	m.mu.Unlock()
-	return m.store.prune(m.state().obsolete)
+	return m.store.prune(m.currentSnapshot().isObsolete)
 }
 
-func (s *state) find(digest trust.Digest) *draft.Draft {
-	if at := slices.IndexFunc(s.drafts, func(d *draft.Draft) bool { return d.Digest == digest }); at >= 0 {
-		return s.drafts[at]
+func (s *snapshot) findDraft(digest trust.Digest) *draft.Draft {
+	if i := slices.IndexFunc(s.drafts, func(d *draft.Draft) bool { return d.Digest == digest }); i >= 0 {
+		return s.drafts[i]
 	}
 
 	return nil
 }
 
-// publish puts complete drafts in force.
-func (m *Manager) publish(ctx context.Context) error {
-	for _, d := range m.state().drafts {
-		if d.SignaturesNeeded() > 0 || d.Previous != m.cfg.InForce().Digest {
+// publishCompleteDrafts puts complete drafts in force.
+func (m *Manager) publishCompleteDrafts(ctx context.Context) error {
+	for _, d := range m.currentSnapshot().drafts {
+		if d.SignaturesNeeded() > 0 || d.Previous != m.cfg.ListInForce().Digest {
 			continue
 		}
 
-		if err := m.cfg.Accept(ctx, [][]byte{d.Raw}); err != nil {
+		if err := m.cfg.AcceptLists(ctx, [][]byte{d.Raw}); err != nil {
 			return err
 		}
 	}
@@ -255,9 +258,9 @@ func (m *Manager) publish(ctx context.Context) error {
 }
 
 // Run publishes the lists whose publication failed, or whose predecessor has taken effect through
-// another node, until ctx ends.
+// another node, until ctx is done.
 func (m *Manager) Run(ctx context.Context) error {
-	failing := false
+	wasFailing := false
 	for tick := time.Tick(time.Second); ; {
 		select {
 		case <-ctx.Done():
@@ -265,11 +268,11 @@ func (m *Manager) Run(ctx context.Context) error {
 		case <-tick:
 		}
 
-		err := m.publish(ctx)
-		if err != nil && !failing && ctx.Err() == nil {
+		err := m.publishCompleteDrafts(ctx)
+		if err != nil && !wasFailing && ctx.Err() == nil {
 			m.cfg.Log.Warn("cannot publish a fully signed national list", "error", err)
 		}
 
-		failing = err != nil
+		wasFailing = err != nil
 	}
 }

@@ -13,16 +13,16 @@ import (
 	"github.com/hutong-project/hutong/trust/registry/national"
 )
 
-// Feature opens b in the data directory, runs it and serves its routes.
+// Feature opens m in the data directory, runs it and serves its routes.
 func (m *Manager) Feature() feature.Feature {
 	return feature.Feature{
 		Step: "opening the drafts of the national list",
 		Open: func(h *feature.Host) error {
 			return m.Open(Config{
-				Dir:     filepath.Join(h.Config.DataDir, "drafts"),
-				Accept:  h.Registry.AcceptNational,
-				Log:     h.Log.With("part", "drafts"),
-				InForce: func() *national.Document { return h.Source.View().National },
+				Dir:         filepath.Join(h.Config.DataDir, "drafts"),
+				AcceptLists: h.Registry.AcceptNational,
+				Log:         h.Log.With("part", "drafts"),
+				ListInForce: func() *national.Document { return h.Source.View().National },
 			})
 		},
 		Routes: m.Routes,
@@ -30,7 +30,7 @@ func (m *Manager) Feature() feature.Feature {
 	}
 }
 
-// Routes returns the routes of b. They need no token, because the signatures authorize a draft.
+// Routes returns the routes of m. They need no token, because the signatures authorize a draft.
 func (m *Manager) Routes(s *route.Shared) []route.Route {
 	h := handler{s, m}
 	return []route.Route{
@@ -39,7 +39,7 @@ func (m *Manager) Routes(s *route.Shared) []route.Route {
 			Policy:  route.Anyone,
 			Audit:   route.AuditLookup,
 			Class:   route.OtherEndpoint,
-			Handle:  h.list,
+			Handle:  h.handleListDrafts,
 			ZH:      "等待签名的国家清单",
 			EN:      "The national lists that wait for signatures",
 			Out:     api.NationalDrafts{},
@@ -49,7 +49,7 @@ func (m *Manager) Routes(s *route.Shared) []route.Route {
 			Policy:  route.Anyone,
 			Audit:   route.AuditLookup,
 			Class:   route.OtherEndpoint,
-			Handle:  h.read,
+			Handle:  h.handleGetDraft,
 			ZH:      "读取一份等待签名的国家清单",
 			EN:      "Read a national list that waits for signatures",
 			Answer:  "application/json",
@@ -59,7 +59,7 @@ func (m *Manager) Routes(s *route.Shared) []route.Route {
 			Policy:  route.Anyone,
 			Audit:   route.AuditChange,
 			Class:   route.OtherEndpoint,
-			Handle:  h.post,
+			Handle:  h.handlePostDraft,
 			ZH:      "提交国家清单的签名",
 			EN:      "Add signatures to a national list",
 			Media:   "application/json",
@@ -73,15 +73,15 @@ type handler struct {
 	manager *Manager
 }
 
-func (h handler) list(c *route.Call) error { return c.WriteJSON(h.manager.Waiting()) }
+func (h handler) handleListDrafts(c *route.Call) error { return c.WriteJSON(h.manager.PendingDrafts()) }
 
-func (h handler) read(c *route.Call) error {
+func (h handler) handleGetDraft(c *route.Call) error {
 	digest, err := trust.ParseDigest(c.R.PathValue("digest"))
 	if err != nil {
 		return trust.Refuse(trust.Malformed, "digest: want the digest of a national list")
 	}
 
-	d := h.manager.state().find(digest)
+	d := h.manager.currentSnapshot().findDraft(digest)
 	if d == nil {
 		return route.NotFound("This node has no such national list")
 	}
@@ -89,7 +89,7 @@ func (h handler) read(c *route.Call) error {
 	return c.Write(route.JSONType, d.Raw)
 }
 
-func (h handler) post(c *route.Call) error {
+func (h handler) handlePostDraft(c *route.Call) error {
 	raw, err := c.ReadBody(h.ListBodies, national.MaxBytes)
 	if err != nil {
 		return err
@@ -102,25 +102,25 @@ func (h handler) post(c *route.Call) error {
 		return err
 	}
 
-	return h.list(c)
+	return h.handleListDrafts(c)
 }
 
-func describe(d *draft.Draft) api.NationalDraft {
+func toAPIDraft(d *draft.Draft) api.NationalDraft {
 	return api.NationalDraft{
 		Number:    d.Sequence,
 		Digest:    d.Digest,
 		Previous:  d.Previous,
 		Issued:    d.Issued,
 		Emergency: d.IsEmergency(),
-		Changes:   sentences(d.Changes()),
-		Warnings:  sentences(national.DangerousChanges(d.Predecessor, d.Document)),
+		Changes:   toSentences(d.Changes()),
+		Warnings:  toSentences(national.DangerousChanges(d.Predecessor, d.Document)),
 		Signed:    d.SignedBy,
 		Unsigned:  append([]trust.KeyID{}, d.NotSignedBy...),
 		Missing:   d.SignaturesNeeded(),
 	}
 }
 
-func sentences(texts []phrase.Text) []api.Sentence {
+func toSentences(texts []phrase.Text) []api.Sentence {
 	out := make([]api.Sentence, len(texts))
 	for i, t := range texts {
 		out[i] = i18n.Sentence("%s", t)

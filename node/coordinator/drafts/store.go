@@ -15,8 +15,8 @@ import (
 
 // A slot holds one signature: the latest list with this number that the key has signed.
 type slot struct {
-	number uint64
-	key    trust.KeyID
+	listNumber uint64
+	keyID      trust.KeyID
 }
 
 // A store is a directory with one file for each filled slot. It does not check what the files
@@ -33,21 +33,21 @@ func openStore(dir string) (store, error) {
 }
 
 func (st store) path(s slot) string {
-	return filepath.Join(st.dir, fmt.Sprintf("%d-%s", s.number, s.key))
+	return filepath.Join(st.dir, fmt.Sprintf("%d-%s", s.listNumber, s.keyID))
 }
 
-// slots returns the filled slots. It ignores other files, such as the temporary one of a write.
-func (st store) slots() (filled []slot, _ error) {
+// listSlots returns the filled slots. It ignores other files, such as the temporary one of a write.
+func (st store) listSlots() (slots []slot, _ error) {
 	files, err := os.ReadDir(st.dir)
 	for _, f := range files {
-		decimal, hex, _ := strings.Cut(f.Name(), "-")
+		numberText, keyText, _ := strings.Cut(f.Name(), "-")
 		var key trust.KeyID
-		if number, err := strconv.ParseUint(decimal, 10, 64); err == nil && key.UnmarshalText([]byte(hex)) == nil {
-			filled = append(filled, slot{number, key})
+		if number, err := strconv.ParseUint(numberText, 10, 64); err == nil && key.UnmarshalText([]byte(keyText)) == nil {
+			slots = append(slots, slot{number, key})
 		}
 	}
 
-	return filled, err
+	return slots, err
 }
 
 // get returns the envelope in a slot, or nil if the slot is empty.
@@ -60,30 +60,31 @@ func (st store) get(s slot) ([]byte, error) {
 	return raw, err
 }
 
-// all returns the envelopes in all slots. With an error, it still returns those that it could read.
-func (st store) all() (envelopes [][]byte, _ error) {
-	filled, failure := st.slots()
-	for _, s := range filled {
+// readAll returns the envelopes in all slots. If there is an error, it still returns those that it
+// could read.
+func (st store) readAll() (envelopes [][]byte, _ error) {
+	slots, firstErr := st.listSlots()
+	for _, s := range slots {
 		raw, err := st.get(s)
 		envelopes = append(envelopes, raw)
-		if failure == nil {
-			failure = err
+		if firstErr == nil {
+			firstErr = err
 		}
 	}
 
-	return envelopes, failure
+	return envelopes, firstErr
 }
 
-// put returns once the envelope is durable.
+// put stores an envelope in a slot, and returns once it is durable.
 func (st store) put(s slot, envelope []byte) error {
 	return atomicfile.Replace(st.path(s), envelope, func(string) error { return nil })
 }
 
-// prune empties the slots for which obsolete is true.
-func (st store) prune(obsolete func(slot) bool) error {
-	filled, err := st.slots()
-	for _, s := range filled {
-		if obsolete(s) {
+// prune empties the slots for which isObsolete returns true.
+func (st store) prune(isObsolete func(slot) bool) error {
+	slots, err := st.listSlots()
+	for _, s := range slots {
+		if isObsolete(s) {
 			removeErr := os.Remove(st.path(s))
 			if err == nil {
 				err = removeErr
