@@ -132,8 +132,8 @@ func TestWhatIsDue(t *testing.T) {
 			s.age(119, []byte("another name"))
 		}, api.LevelOK, ""},
 		"emergency before a warning": {func(s *scene) {
-			s.config.Warnings = func() []api.ChangeWarning { return []api.ChangeWarning{{Province: second}} }
-			s.config.Drafts = func() []api.NationalDraft {
+			s.config.RecentWarnings = func() []api.ChangeWarning { return []api.ChangeWarning{{Province: second}} }
+			s.config.PendingDrafts = func() []api.NationalDraft {
 				return []api.NationalDraft{{Number: 3, Missing: 1, Emergency: true}}
 			}
 		}, api.LevelUrgent, "emergency, changes 320000"},

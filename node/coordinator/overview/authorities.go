@@ -12,46 +12,46 @@ import (
 	"github.com/hutong-project/hutong/trust/registry/list"
 )
 
-// An authority is one that may issue, or could until recently.
+// An authority is an issuing authority that may issue credentials, or could until recently.
 type authority struct {
 	list.Issuer
-	overdue, ending bool
+	isOverdue, isExpiring bool
 }
 
-// authoritiesOf returns p's authorities. It omits those whose last certificate expired more than
-// list.ExpiryWarning ago.
-func authoritiesOf(v *registry.View, p *registry.Province, now trust.Time) []authority {
-	const warning = trust.Time(list.ExpiryWarningPeriod / time.Second)
+// authoritiesOf returns province's authorities. It omits those whose last certificate expired more
+// than list.ExpiryWarningPeriod ago.
+func authoritiesOf(view *registry.View, province *registry.Province, now trust.Time) []authority {
+	const warningPeriod = trust.Time(list.ExpiryWarningPeriod / time.Second)
 	overdue := map[list.Term]bool{}
-	for _, heartbeat := range v.OverdueHeartbeats(p) {
+	for _, heartbeat := range view.OverdueHeartbeats(province) {
 		overdue[list.ByAuthority(heartbeat.Authority)] = true
 	}
 
-	issuers := p.List.Issuers()
-	all := make([]authority, 0, len(issuers))
-	for _, is := range issuers {
-		if is.ExpiresAt >= now-warning {
-			all = append(all, authority{is, overdue[is.Term], is.ExpiresAt < now+warning})
+	issuers := province.List.Issuers()
+	authorities := make([]authority, 0, len(issuers))
+	for _, issuer := range issuers {
+		if issuer.ExpiresAt >= now-warningPeriod {
+			authorities = append(authorities, authority{issuer, overdue[issuer.Term], issuer.ExpiresAt < now+warningPeriod})
 		}
 	}
 
-	return all
+	return authorities
 }
 
-func count(all []authority) (n api.AuthorityCounts) {
-	for _, a := range all {
-		n.Total = n.Total + 1
-		n.Overdue = n.Overdue + one(a.overdue)
-		n.Ending = n.Ending + one(a.ending)
-		n.None = n.None + one(a.HasUncoveredAnchor)
-		n.Log = n.Log + one(!a.HasUncoveredAnchor)
-		n.FirstEnd = earlier(n.FirstEnd, a.ExpiresAt)
+func countAuthorities(authorities []authority) (counts api.AuthorityCounts) {
+	for _, a := range authorities {
+		counts.Total = counts.Total + 1
+		counts.Overdue = counts.Overdue + boolToInt(a.isOverdue)
+		counts.Ending = counts.Ending + boolToInt(a.isExpiring)
+		counts.None = counts.None + boolToInt(a.HasUncoveredAnchor)
+		counts.Log = counts.Log + boolToInt(!a.HasUncoveredAnchor)
+		counts.FirstEnd = earliestNonZero(counts.FirstEnd, a.ExpiresAt)
 	}
 
-	return n
+	return counts
 }
 
-func one(b bool) int {
+func boolToInt(b bool) int {
 	if b {
 		return 1
 	}
@@ -67,92 +67,93 @@ func (a *authority) coverage() string {
 	return "log"
 }
 
-// labels keeps the codes and names of the authorities that somebody has asked for, so that no
-// caller makes the node read an anchor twice. It has at most one list of each member. The zero
-// value is ready to use.
-type labels struct {
-	mu sync.Mutex // held while anchors are read, so that strangers occupy one core at most
-	of map[trust.Province]*listLabels
+// A labelCache keeps the codes and names of the authorities that have been requested, so that no
+// caller can make the node read an anchor twice. It covers at most one trust list per member. The
+// zero value is ready to use.
+type labelCache struct {
+	mu         sync.Mutex // held while anchors are read, so that anonymous callers occupy one core at most
+	byProvince map[trust.Province]*listLabels
 }
 
 type listLabels struct {
-	list, grounds trust.Digest
-	byTerm        map[list.Term]label
+	listDigest, inputDigest trust.Digest
+	byTerm                  map[list.Term]label
 }
 
 type label struct{ code, name string }
 
-// fill adds the page of authorities that starts at from, and the rejected anchors. v's national
-// list must have the member.
-func (l *labels) fill(d *api.MemberDetail, v *registry.View, from int) {
-	d.Authorities = []api.MemberAuthority{}
-	d.RefusedAnchors = []api.RefusedAnchor{}
-	p := provinceOf(v, d.Member.Province)
-	if p.List == nil {
+// fillDetail adds the page of authorities that starts at offset, and the refused anchors, to
+// detail. The member must be in view's national list.
+func (l *labelCache) fillDetail(detail *api.MemberDetail, view *registry.View, offset int) {
+	detail.Authorities = []api.MemberAuthority{}
+	detail.RefusedAnchors = []api.RefusedAnchor{}
+	province := provinceOf(view, detail.Member.Province)
+	if province.List == nil {
 		return
 	}
 
-	all := authoritiesOf(v, p, d.Now)
-	slices.SortFunc(all, func(a, b authority) int {
-		return cmp.Or(one(b.overdue)-one(a.overdue), one(b.ending)-one(a.ending), one(b.HasUncoveredAnchor)-one(a.HasUncoveredAnchor),
+	authorities := authoritiesOf(view, province, detail.Now)
+	slices.SortFunc(authorities, func(a, b authority) int {
+		return cmp.Or(boolToInt(b.isOverdue)-boolToInt(a.isOverdue), boolToInt(b.isExpiring)-boolToInt(a.isExpiring), boolToInt(b.HasUncoveredAnchor)-boolToInt(a.HasUncoveredAnchor),
 			cmp.Compare(a.ExpiresAt, b.ExpiresAt), cmp.Compare(a.Term, b.Term))
 	})
 
-	page := all[min(from, len(all)):]
+	page := authorities[min(offset, len(authorities)):]
 	if len(page) > api.MaxAuthorities {
 		page = page[:api.MaxAuthorities]
-		d.Next = from + api.MaxAuthorities
+		detail.Next = offset + api.MaxAuthorities
 	}
 
-	for i, named := range l.read(p, page) {
+	for i, authorityLabel := range l.loadLabels(province, page) {
 		a := &page[i]
-		heartbeat := v.HeartbeatState(p, named.code)
-		d.Authorities = append(d.Authorities, api.MemberAuthority{
-			Authority: named.code,
-			Name:      named.name,
+		heartbeat := view.HeartbeatState(province, authorityLabel.code)
+		detail.Authorities = append(detail.Authorities, api.MemberAuthority{
+			Authority: authorityLabel.code,
+			Name:      authorityLabel.name,
 			Anchors:   a.AnchorCount,
 			Coverage:  a.coverage(),
 			Until:     a.ExpiresAt,
-			Ending:    a.ending,
+			Ending:    a.isExpiring,
 			Interval:  heartbeat.Interval,
-			Overdue:   a.overdue,
+			Overdue:   a.isOverdue,
 			AsOf:      heartbeat.LatestAt,
 		})
 	}
 
-	refused := p.List.Refusals()
-	for _, r := range refused[:min(len(refused), api.MaxAuthorities)] {
-		d.RefusedAnchors = append(d.RefusedAnchors, api.RefusedAnchor{ID: r.ID, Code: string(r.Code), Detail: r.Detail})
+	refusals := province.List.Refusals()
+	for _, r := range refusals[:min(len(refusals), api.MaxAuthorities)] {
+		detail.RefusedAnchors = append(detail.RefusedAnchors, api.RefusedAnchor{ID: r.ID, Code: string(r.Code), Detail: r.Detail})
 	}
 }
 
-// read returns the label of each of p's authorities in page. It stops early if the list is damaged.
-func (l *labels) read(p *registry.Province, page []authority) (all []label) {
+// loadLabels returns the label of each of the province's authorities in page. It stops early if the
+// trust list is corrupt.
+func (l *labelCache) loadLabels(province *registry.Province, page []authority) (labels []label) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 
-	if l.of == nil {
-		l.of = map[trust.Province]*listLabels{}
+	if l.byProvince == nil {
+		l.byProvince = map[trust.Province]*listLabels{}
 	}
 
-	known := l.of[p.Code]
-	if known == nil || known.list != p.List.Digest || known.grounds != p.List.InputDigest {
-		known = &listLabels{p.List.Digest, p.List.InputDigest, map[list.Term]label{}}
-		l.of[p.Code] = known
+	cacheEntry := l.byProvince[province.Code]
+	if cacheEntry == nil || cacheEntry.listDigest != province.List.Digest || cacheEntry.inputDigest != province.List.InputDigest {
+		cacheEntry = &listLabels{province.List.Digest, province.List.InputDigest, map[list.Term]label{}}
+		l.byProvince[province.Code] = cacheEntry
 	}
 
 	for _, a := range page {
-		if _, found := known.byTerm[a.Term]; !found {
-			anchor := p.List.LastExpiringAnchor(a.Issuer)
+		if _, found := cacheEntry.byTerm[a.Term]; !found {
+			anchor := province.List.LastExpiringAnchor(a.Issuer)
 			if anchor == nil {
 				break
 			}
 
-			known.byTerm[a.Term] = label{anchor.Authority, anchor.Name}
+			cacheEntry.byTerm[a.Term] = label{anchor.Authority, anchor.Name}
 		}
 
-		all = append(all, known.byTerm[a.Term])
+		labels = append(labels, cacheEntry.byTerm[a.Term])
 	}
 
-	return all
+	return labels
 }

@@ -13,47 +13,47 @@ import (
 	"github.com/hutong-project/hutong/trust/registry/national"
 )
 
-// levels orders the levels, the least important first.
+// levels lists the levels in ascending order of importance.
 var levels = []api.Level{api.LevelOK, api.LevelNotice, api.LevelWarning, api.LevelUrgent, api.LevelUnknown}
 
-func rank(l api.Level) int { return slices.Index(levels, l) }
+func levelRank(l api.Level) int { return slices.Index(levels, l) }
 
-// Country returns the state of the country under v at now, without the node's name. It takes time
-// proportional to the number of anchors, and parses none.
-func (c Config) Country(v *registry.View, now trust.Time) api.Country {
-	out := api.Country{Now: now, Province: v.LocalProvince, Due: []api.Due{}, Members: []api.Member{}}
-	members := c.members(v, now)
-	if v.National != nil {
-		out.National = listOf(v)
+// Country returns the state of the country according to view at time now, without the node's name.
+// It takes time proportional to the number of anchors, but does not parse them.
+func (c Config) Country(view *registry.View, now trust.Time) api.Country {
+	out := api.Country{Now: now, Province: view.LocalProvince, Due: []api.Due{}, Members: []api.Member{}}
+	members := c.examineMembers(view, now)
+	if view.National != nil {
+		out.National = describeNationalList(view)
 	}
 
-	own, unreliable := c.doubt(v, now)
-	if unreliable {
-		out.Due = append(out.Due, own)
-		members = withoutBlame(members)
+	localProblem, isUnreliable := c.findLocalProblem(view, now)
+	if isUnreliable {
+		out.Due = append(out.Due, localProblem)
+		members = keepProvenFindings(members)
 	}
 
-	out.Due = append(out.Due, forkDue(v)...)
-	if !unreliable {
-		out.Due = slices.Concat(out.Due, c.draftsDue(), c.warningsDue(members), listDue(out.National, now))
-		out.Due = append(out.Due, rootCRLsDue(v.National, now)...)
+	out.Due = append(out.Due, forkDueItems(view)...)
+	if !isUnreliable {
+		out.Due = slices.Concat(out.Due, c.draftDueItems(), c.warningDueItems(members), nationalListDueItems(out.National, now))
+		out.Due = append(out.Due, rootCRLDueItems(view.National, now)...)
 	}
 
-	out.Due = append(out.Due, membersDue(members)...)
-	slices.SortStableFunc(out.Due, func(a, b api.Due) int { return cmp.Compare(rank(b.Level), rank(a.Level)) })
+	out.Due = append(out.Due, memberDueItems(members)...)
+	slices.SortStableFunc(out.Due, func(a, b api.Due) int { return cmp.Compare(levelRank(b.Level), levelRank(a.Level)) })
 	for _, m := range members {
-		out.Members = append(out.Members, m.judged(unreliable))
+		out.Members = append(out.Members, m.toAPIMember(isUnreliable))
 	}
 
 	out.Level = api.LevelOK
 	out.Headline = i18n.Sentence("All is well; nothing is due")
-	out.Summary = summary(&out)
+	out.Summary = summariseCountry(&out)
 	if len(out.Due) > 0 {
 		out.Level = out.Due[0].Level
 		out.Headline = out.Due[0].Title
 	}
 
-	if unreliable {
+	if isUnreliable {
 		out.Summary = i18n.Sentence(
 			"So it does not judge the other members, and its figures may be old. Ask another node.",
 		)
@@ -62,114 +62,115 @@ func (c Config) Country(v *registry.View, now trust.Time) api.Country {
 	return out
 }
 
-func (c Config) members(v *registry.View, now trust.Time) (all []*member) {
-	if v.National == nil {
+func (c Config) examineMembers(view *registry.View, now trust.Time) (members []*member) {
+	if view.National == nil {
 		return nil
 	}
 
-	formats := c.Node.FormatVersions(v)
-	for i := range v.National.Provinces {
-		code := v.National.Provinces[i].Code
-		all = append(all, examine(v, provinceOf(v, code), formats[code], now))
+	formatVersions := c.Node.FormatVersions(view)
+	for i := range view.National.Provinces {
+		province := view.National.Provinces[i].Code
+		members = append(members, examineMember(view, provinceOf(view, province), formatVersions[province], now))
 	}
 
-	return all
+	return members
 }
 
-// provinceOf returns the state of a member of v's national list, which is empty if v has no data of it.
-func provinceOf(v *registry.View, code trust.Province) *registry.Province {
-	if p := v.Provinces[code]; p != nil && p.Entry != nil {
+// provinceOf returns the state of a member of view's national list. The state is empty if view has
+// no data for that member.
+func provinceOf(view *registry.View, province trust.Province) *registry.Province {
+	if p := view.Provinces[province]; p != nil && p.Entry != nil {
 		return p
 	}
 
-	entry, _ := v.National.Province(code)
-	return &registry.Province{Code: code, Entry: entry}
+	entry, _ := view.National.Province(province)
+	return &registry.Province{Code: province, Entry: entry}
 }
 
-func listOf(v *registry.View) *api.CountryList {
-	n := v.National
-	l := &api.CountryList{
-		Sequence:      n.Sequence,
-		Digest:        n.Digest,
-		Issued:        n.Issued,
-		NextUpdate:    n.NextUpdate,
-		FormatVersion: n.Policy.FormatVersion,
-		Contested:     v.IsContested,
+func describeNationalList(view *registry.View) *api.CountryList {
+	nationalList := view.National
+	out := &api.CountryList{
+		Sequence:      nationalList.Sequence,
+		Digest:        nationalList.Digest,
+		Issued:        nationalList.Issued,
+		NextUpdate:    nationalList.NextUpdate,
+		FormatVersion: nationalList.Policy.FormatVersion,
+		Contested:     view.IsContested,
 		Roots:         []api.RootEnd{},
 	}
-	for _, f := range v.Forks {
-		l.Forks = append(l.Forks, f.Sequence)
+	for _, f := range view.Forks {
+		out.Forks = append(out.Forks, f.Sequence)
 	}
 
-	for _, root := range n.Roots {
-		l.Roots = append(l.Roots, api.RootEnd{Name: root.DisplayName(), Until: root.NotAfter})
+	for _, root := range nationalList.Roots {
+		out.Roots = append(out.Roots, api.RootEnd{Name: root.DisplayName(), Until: root.NotAfter})
 	}
 
-	slices.SortStableFunc(l.Roots, func(a, b api.RootEnd) int { return cmp.Compare(a.Until, b.Until) })
-	return l
+	slices.SortStableFunc(out.Roots, func(a, b api.RootEnd) int { return cmp.Compare(a.Until, b.Until) })
+	return out
 }
 
-func summary(c *api.Country) api.Sentence {
-	if c.National == nil {
+func summariseCountry(country *api.Country) api.Sentence {
+	if country.National == nil {
 		return api.Sentence{}
 	}
 
-	var admitted, holding, authorities int
-	for _, m := range c.Members {
+	var admittedCount, upToDateCount, authorityCount int
+	for _, m := range country.Members {
 		if m.Standing == registry.StandingSuspended || m.Standing == registry.StandingWithdrawn {
 			continue
 		}
 
-		admitted = admitted + 1
-		authorities = authorities + m.Authorities.Total
+		admittedCount = admittedCount + 1
+		authorityCount = authorityCount + m.Authorities.Total
 		if m.Holds == registry.ListSame {
-			holding++
+			upToDateCount++
 		}
 	}
 
 	return i18n.Sentence("National list %d is held by %d of %d admitted members, with %d authorities in all.",
-		c.National.Sequence, holding, admitted, authorities)
+		country.National.Sequence, upToDateCount, admittedCount, authorityCount)
 }
 
-// doubt reports whether the node's own data is unreliable, and what to do about it.
-func (c Config) doubt(v *registry.View, now trust.Time) (d api.Due, unreliable bool) {
-	d = api.Due{Kind: "node", Level: api.LevelUnknown, Who: both(ownOperator), Command: "hutong doctor --config FILE"}
-	reason := c.Node.Doubt(v)
-	if err := v.CheckState(); reason == "" && err != nil {
+// findLocalProblem reports whether the node's own data is unreliable, and what to do about it.
+func (c Config) findLocalProblem(view *registry.View, now trust.Time) (item api.Due, isUnreliable bool) {
+	item = api.Due{Kind: "node", Level: api.LevelUnknown, Who: toSentence(partyLocalOperator), Command: "hutong doctor --config FILE"}
+	reason := c.Node.Doubt(view)
+	if err := view.CheckState(); reason == "" && err != nil {
 		reason = err.Error()
 	}
 
-	own := v.Provinces[v.LocalProvince]
+	localProvince := view.Provinces[view.LocalProvince]
 	switch {
 	case reason != "":
-		d.Title = i18n.Sentence("This node's own data is unreliable")
-		d.Text = i18n.Sentence("%s", phrase.Message(reason))
-	case v.National == nil:
-		d.Kind = "no-list"
-		d.Who = both(coordinator)
-		d.Command = "hutong national sign FILE --node URL"
-		d.Title = i18n.Sentence("This node has no national list yet")
-		d.Text = i18n.Sentence("It gives no verdicts until it has one.")
-	case own != nil && own.Entry != nil && own.Entry.Status != national.Admitted:
-		d.Kind = "not-admitted"
-		d.Who = both(coordinator)
-		d.Command = ""
-		d.Since = own.Entry.Since
-		d.Title = i18n.Sentence("This node's member receives no data of the others")
-		d.Text = exclusion(own.Entry).Text
-	case v.NewerNationalSequence(headsOf(v)) > 0:
-		d.Title = i18n.Sentence("This node lacks the newest national list")
-		d.Text = i18n.Sentence("Many members hold national list %d.", v.NewerNationalSequence(headsOf(v)))
-	case disconnected(v, now):
-		d.Kind = "disconnected"
-		d.Command = "hutong status federation --node URL"
-		d.Title = i18n.Sentence("This node hears no other member")
-		d.Text = i18n.Sentence("The fault is probably in its own network or clock.")
+		item.Title = i18n.Sentence("This node's own data is unreliable")
+		item.Text = i18n.Sentence("%s", phrase.Message(reason))
+	case view.National == nil:
+		item.Kind = "no-list"
+		item.Who = toSentence(partyCoordinator)
+		item.Command = "hutong national sign FILE --node URL"
+		item.Title = i18n.Sentence("This node has no national list yet")
+		item.Text = i18n.Sentence("It gives no verdicts until it has one.")
+	case localProvince != nil && localProvince.Entry != nil && localProvince.Entry.Status != national.Admitted:
+		item.Kind = "not-admitted"
+		item.Who = toSentence(partyCoordinator)
+		item.Command = ""
+		item.Since = localProvince.Entry.Since
+		item.Title = i18n.Sentence("This node's member receives no data of the others")
+		item.Text = exclusionEvidence(localProvince.Entry).Text
+	case view.NewerNationalSequence(headsOf(view)) > 0:
+		item.Title = i18n.Sentence("This node lacks the newest national list")
+		item.Text = i18n.Sentence("Many members hold national list %d.", view.NewerNationalSequence(headsOf(view)))
+	case isDisconnected(view, now):
+		item.Kind = "disconnected"
+		item.Command = "hutong status federation --node URL"
+		item.Title = i18n.Sentence("This node hears no other member")
+		item.Text = i18n.Sentence("The fault is probably in its own network or clock.")
 	default:
 		return api.Due{}, false
 	}
 
-	return d, true
+	return item, true
 }
 
 func headsOf(v *registry.View) (heads []*head.Document) {
@@ -182,26 +183,27 @@ func headsOf(v *registry.View) (heads []*head.Document) {
 	return heads
 }
 
-// disconnected reports whether the head of another member is stale, and those of all other
-// clusters, at least two, are halfway there. After a disconnection, the heads become stale one by
-// one, and the first must not be blamed. A single other cluster may itself be down.
-func disconnected(v *registry.View, now trust.Time) bool {
-	others := 0
-	stale := false
-	for _, p := range v.Provinces {
+// isDisconnected reports whether another member's head is stale while the heads of all other
+// clusters are at least halfway to being stale. After a disconnection the heads go stale one by
+// one, and the first member must not be blamed. There must be at least two other clusters, because
+// a single one may itself be down.
+func isDisconnected(view *registry.View, now trust.Time) bool {
+	otherCount := 0
+	hasStaleHead := false
+	for _, p := range view.Provinces {
 		if p.IsLocal || p.Entry == nil || p.Entry.Status != national.Admitted || p.Head == nil {
 			continue
 		}
 
-		clocks := p.Entry.EffectiveClocks(v.National.Policy)
+		clocks := p.Entry.EffectiveClocks(view.National.Policy)
 		age := int(now - p.Head.Issued)
 		if age <= (clocks.MaxHeadAge+clocks.HeadInterval)/2 {
 			return false
 		}
 
-		others = others + 1
-		stale = stale || age > clocks.MaxHeadAge
+		otherCount = otherCount + 1
+		hasStaleHead = hasStaleHead || age > clocks.MaxHeadAge
 	}
 
-	return stale && others > 1
+	return hasStaleHead && otherCount > 1
 }

@@ -16,21 +16,21 @@ import (
 
 const day = 24 * 60 * 60
 
-// renewal returns how soon a list with this lifetime must be replaced. With the default lifetime,
-// the levels begin with the alerts HutongListRenewal and HutongListDue.
-func renewal(from, until, now trust.Time) api.Level {
-	switch d := (expiry.Deadline{NotBefore: from, ExpiresAt: until}); {
+// renewalLevel returns how urgently a list with this lifetime must be replaced. With the default
+// lifetime, the levels begin when the alerts HutongListRenewal and HutongListDue fire.
+func renewalLevel(issuedAt, expiresAt, now trust.Time) api.Level {
+	switch d := (expiry.Deadline{NotBefore: issuedAt, ExpiresAt: expiresAt}); {
 	case !d.IsDue(now):
 		return api.LevelOK
-	case until-now < 2*day:
+	case expiresAt-now < 2*day:
 		return api.LevelUrgent
 	}
 
 	return api.LevelWarning
 }
 
-// earlier returns the earlier of two times, of which zero means none.
-func earlier(a, b trust.Time) trust.Time {
+// earliestNonZero returns the earlier of two times, ignoring a zero time.
+func earliestNonZero(a, b trust.Time) trust.Time {
 	if a == 0 || (b != 0 && b < a) {
 		return b
 	}
@@ -38,40 +38,40 @@ func earlier(a, b trust.Time) trust.Time {
 	return a
 }
 
-// membersDue returns one item for each problem and level, however many members have it.
-func membersDue(members []*member) (all []api.Due) {
-	for _, t := range problems {
+// memberDueItems returns one item for each problem and level, however many members have it.
+func memberDueItems(members []*member) (items []api.Due) {
+	for _, problem := range allProblems {
 		for _, level := range levels {
-			d := api.Due{Kind: t.kind, Level: level, Command: t.command}
-			var concerned []*api.Member
+			item := api.Due{Kind: problem.kind, Level: level, Command: problem.command}
+			var affectedMembers []*api.Member
 			for _, m := range members {
 				for _, f := range m.findings {
-					if f.problem == t && f.level == level {
-						concerned = append(concerned, &m.Member)
-						d.Members = append(d.Members, m.Province)
-						d.Since = earlier(d.Since, f.since)
-						d.Until = earlier(d.Until, f.until)
+					if f.problem == problem && f.level == level {
+						affectedMembers = append(affectedMembers, &m.Member)
+						item.Members = append(item.Members, m.Province)
+						item.Since = earliestNonZero(item.Since, f.startedAt)
+						item.Until = earliestNonZero(item.Until, f.deadline)
 					}
 				}
 			}
 
-			if len(concerned) == 1 {
-				d.Command = strings.Replace(d.Command, "CODE", string(d.Members[0]), 1)
+			if len(affectedMembers) == 1 {
+				item.Command = strings.Replace(item.Command, "CODE", string(item.Members[0]), 1)
 			}
 
-			if len(concerned) > 0 {
-				d.Title = i18n.Sentence("%s: %s", namesOf(concerned), t.title)
-				d.Text = both(t.text)
-				d.Who = both(t.who)
-				all = append(all, d)
+			if len(affectedMembers) > 0 {
+				item.Title = i18n.Sentence("%s: %s", namesOf(affectedMembers), problem.title)
+				item.Text = toSentence(problem.text)
+				item.Who = toSentence(problem.responsibleParty)
+				items = append(items, item)
 			}
 		}
 	}
 
-	return all
+	return items
 }
 
-func forkDue(v *registry.View) []api.Due {
+func forkDueItems(v *registry.View) []api.Due {
 	if !v.IsContested {
 		return nil
 	}
@@ -79,8 +79,8 @@ func forkDue(v *registry.View) []api.Due {
 	return []api.Due{{
 		Kind:    "fork",
 		Level:   api.LevelUrgent,
-		Who:     both(signers),
-		Command: saveProof,
+		Who:     toSentence(partySigners),
+		Command: saveProofCommand,
 		Title:   i18n.Sentence("The national list has forked"),
 		Text: i18n.Sentence(
 			"Two fully signed lists have the same number, so all credentials are indeterminate. Save the proof, find out who signed, and drop those keys in the next list.",
@@ -88,37 +88,37 @@ func forkDue(v *registry.View) []api.Due {
 	}}
 }
 
-// rootNotice is how long before a root expires it is reported. Every authority below it needs a new
-// certificate by then.
-const rootNotice = 180 * day
+// rootNoticePeriod is how far in advance a root's expiry is reported. Every authority under the
+// root needs a new certificate before it expires.
+const rootNoticePeriod = 180 * day
 
-// listDue returns what expires in the national list.
-func listDue(l *api.CountryList, now trust.Time) (all []api.Due) {
-	if level := renewal(l.Issued, l.NextUpdate, now); level != api.LevelOK {
-		d := api.Due{
+// nationalListDueItems returns items for the expiry of the national list and of its roots.
+func nationalListDueItems(nationalList *api.CountryList, now trust.Time) (items []api.Due) {
+	if level := renewalLevel(nationalList.Issued, nationalList.NextUpdate, now); level != api.LevelOK {
+		item := api.Due{
 			Kind:    "national-list",
 			Level:   level,
-			Who:     both(signers),
+			Who:     toSentence(partySigners),
 			Command: "hutong national sign",
-			Until:   l.NextUpdate,
-			Title:   i18n.Sentence("National list %d expires soon", l.Sequence),
+			Until:   nationalList.NextUpdate,
+			Title:   i18n.Sentence("National list %d expires soon", nationalList.Sequence),
 			Text: i18n.Sentence(
 				"After its expiry, all credentials are indeterminate. Sign the next list, even without a change.",
 			),
 		}
-		if now > l.NextUpdate {
-			d.Title = i18n.Sentence("National list %d has expired", l.Sequence)
+		if now > nationalList.NextUpdate {
+			item.Title = i18n.Sentence("National list %d has expired", nationalList.Sequence)
 		}
 
-		all = append(all, d)
+		items = append(items, item)
 	}
 
-	for _, root := range l.Roots {
-		if now <= root.Until && root.Until < now+rootNotice {
-			all = append(all, api.Due{
+	for _, root := range nationalList.Roots {
+		if now <= root.Until && root.Until < now+rootNoticePeriod {
+			items = append(items, api.Due{
 				Kind:  "root",
 				Level: api.LevelNotice,
-				Who:   both(coordinator),
+				Who:   toSentence(partyCoordinator),
 				Until: root.Until,
 				Title: i18n.Sentence("The root %s expires soon", api.Sentence{
 					ZH: "“" + root.Name + "”",
@@ -131,26 +131,28 @@ func listDue(l *api.CountryList, now trust.Time) (all []api.Due) {
 		}
 	}
 
-	return all
+	return items
 }
 
-// rootCRLNotice is the age of the national list from which its CRLs are reported. The list lacks
-// their nextUpdate. Their own age is no measure, because a root may issue only one CRL a year.
-const rootCRLNotice = 31 * day
+// rootCRLNoticeAge is the age of the national list at which its CRLs are reported. The list does
+// not contain the CRLs' nextUpdate, and their own age is not a useful measure, because a root may
+// issue only one CRL a year.
+const rootCRLNoticeAge = 31 * day
 
-// rootCRLsDue reminds the coordinator of the roots' CRLs, which only a signed list brings up to date.
-func rootCRLsDue(n *national.Document, now trust.Time) []api.Due {
-	since := n.Issued + rootCRLNotice
-	if now < since || !hasRootCRL(n) {
+// rootCRLDueItems reminds the coordinator of the roots' CRLs, which only a signed list brings up to
+// date.
+func rootCRLDueItems(n *national.Document, now trust.Time) []api.Due {
+	dueAt := n.Issued + rootCRLNoticeAge
+	if now < dueAt || !hasRootCRL(n) {
 		return nil
 	}
 
 	return []api.Due{{
 		Kind:    "root-crl",
 		Level:   api.LevelNotice,
-		Who:     both(coordinator),
+		Who:     toSentence(partyCoordinator),
 		Command: "hutong national root crl FILE",
-		Since:   since,
+		Since:   dueAt,
 		Title:   i18n.Sentence("The roots' CRLs in the national list are over a month old"),
 		Text: i18n.Sentence(
 			"A CA that a root has revoked since may still be trusted. Import each root's newest CRL, and sign the next list.",
@@ -171,79 +173,79 @@ func hasRootCRL(n *national.Document) bool {
 	return false
 }
 
-func (c Config) draftsDue() (all []api.Due) {
-	if c.Drafts == nil {
+func (c Config) draftDueItems() (items []api.Due) {
+	if c.PendingDrafts == nil {
 		return nil
 	}
 
-	for _, draft := range c.Drafts() {
-		d := api.Due{
+	for _, draft := range c.PendingDrafts() {
+		item := api.Due{
 			Kind:    "draft",
 			Level:   api.LevelWarning,
-			Who:     both(signers),
+			Who:     toSentence(partySigners),
 			Command: "hutong national sign --node URL",
 			Since:   draft.Issued,
 			Title:   i18n.Sentence("National list %d waits for %d signatures", draft.Number, draft.Missing),
 			Text:    i18n.Sentence("It changes nothing."),
 		}
 		if draft.Emergency {
-			d.Kind = "emergency"
-			d.Level = api.LevelUrgent
-			d.Title = i18n.Sentence("Emergency. %s", d.Title)
+			item.Kind = "emergency"
+			item.Level = api.LevelUrgent
+			item.Title = i18n.Sentence("Emergency. %s", item.Title)
 		}
 
 		if len(draft.Changes) > 0 {
-			d.Text = andMore(draft.Changes[0], len(draft.Changes)-1)
+			item.Text = withMoreCount(draft.Changes[0], len(draft.Changes)-1)
 		}
 
-		d.Command += " --digest " + draft.Digest.String()[:16]
-		all = append(all, d)
+		item.Command += " --digest " + draft.Digest.String()[:16]
+		items = append(items, item)
 	}
 
-	return all
+	return items
 }
 
-func andMore(first api.Sentence, more int) api.Sentence {
-	if more == 0 {
-		return first
+func withMoreCount(sentence api.Sentence, moreCount int) api.Sentence {
+	if moreCount == 0 {
+		return sentence
 	}
 
-	return i18n.Sentence("%s (and %d more)", first, more)
+	return i18n.Sentence("%s (and %d more)", sentence, moreCount)
 }
 
-// warningsDue returns one item for all recent warnings about changes, and marks their members.
-func (c Config) warningsDue(members []*member) []api.Due {
-	if c.Warnings == nil {
+// warningDueItems returns one item for all recent warnings about changes, and marks their members.
+func (c Config) warningDueItems(members []*member) []api.Due {
+	if c.RecentWarnings == nil {
 		return nil
 	}
 
-	warnings := c.Warnings()
-	d := api.Due{
-		Kind:    suspect.kind,
-		Level:   suspect.level,
-		Who:     both(coordinator),
+	warnings := c.RecentWarnings()
+	item := api.Due{
+		Kind:    problemSuspiciousChange.kind,
+		Level:   problemSuspiciousChange.level,
+		Who:     toSentence(partyCoordinator),
 		Command: "hutong national show changes",
 	}
-	var concerned []*api.Member
+	var affectedMembers []*api.Member
 	total := 0
 	for _, w := range warnings {
-		at := slices.IndexFunc(members, func(m *member) bool { return m.Province == w.Province })
-		if at < 0 {
+		i := slices.IndexFunc(members, func(m *member) bool { return m.Province == w.Province })
+		if i < 0 {
 			continue
 		}
 
-		m := members[at]
+		m := members[i]
 		if total == 0 {
-			d.Text = i18n.Sentence("%s: %s", m.Name, w.Text)
+			item.Text = i18n.Sentence("%s: %s", m.Name, w.Text)
 		}
 
 		total = total + 1 + w.More
-		d.Since = earlier(d.Since, w.Time)
-		if !slices.Contains(d.Members, m.Province) {
-			concerned = append(concerned, &m.Member)
-			d.Members = append(d.Members, m.Province)
+		item.Since = earliestNonZero(item.Since, w.Time)
+		if !slices.Contains(item.Members, m.Province) {
+			affectedMembers = append(affectedMembers, &m.Member)
+			item.Members = append(item.Members, m.Province)
 			if m.Standing != registry.StandingSuspended {
-				m.find(suspect, w.Time, 0)
+				m.addFinding(problemSuspiciousChange, w.Time, 0)
 			}
 		}
 	}
@@ -252,7 +254,7 @@ func (c Config) warningsDue(members []*member) []api.Due {
 		return nil
 	}
 
-	d.Title = i18n.Sentence("%s: a recent change looks wrong", namesOf(concerned))
-	d.Text = andMore(d.Text, total-1)
-	return []api.Due{d}
+	item.Title = i18n.Sentence("%s: a recent change looks wrong", namesOf(affectedMembers))
+	item.Text = withMoreCount(item.Text, total-1)
+	return []api.Due{item}
 }

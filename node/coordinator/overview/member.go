@@ -12,7 +12,7 @@ import (
 	"github.com/hutong-project/hutong/trust/registry/national"
 )
 
-// A member is the state of one member with what is wrong with it.
+// A member is the state of one member, together with its problems.
 type member struct {
 	api.Member
 	findings []finding
@@ -21,197 +21,201 @@ type member struct {
 // A finding is one problem of one member.
 type finding struct {
 	*problem
-	level        api.Level
-	since, until trust.Time
+	level               api.Level
+	startedAt, deadline trust.Time
 }
 
-func (m *member) find(t *problem, since, until trust.Time) {
-	m.findings = append(m.findings, finding{t, t.level, since, until})
+func (m *member) addFinding(p *problem, startedAt, deadline trust.Time) {
+	m.findings = append(m.findings, finding{p, p.level, startedAt, deadline})
 }
 
-func examine(v *registry.View, p *registry.Province, format uint64, now trust.Time) *member {
+func examineMember(view *registry.View, province *registry.Province, formatVersion uint64, now trust.Time) *member {
 	m := &member{Member: api.Member{
-		Province:      p.Code,
-		Name:          api.Sentence{ZH: p.Entry.NameZH, EN: p.Entry.NameEN},
-		Local:         p.IsLocal,
-		Standing:      v.Standing(p.Code, now),
-		FormatVersion: format,
+		Province:      province.Code,
+		Name:          api.Sentence{ZH: province.Entry.NameZH, EN: province.Entry.NameEN},
+		Local:         province.IsLocal,
+		Standing:      view.Standing(province.Code, now),
+		FormatVersion: formatVersion,
 	}}
-	m.NationalList, m.Holds = v.CompareNationalList(p)
-	if p.Head != nil {
-		m.Issued = p.Head.Issued
-		m.AgeSeconds = max(0, int64(now-p.Head.Issued))
+	m.NationalList, m.Holds = view.CompareNationalList(province)
+	if province.Head != nil {
+		m.Issued = province.Head.Issued
+		m.AgeSeconds = max(0, int64(now-province.Head.Issued))
 	}
 
-	if l := p.List; l != nil {
+	if l := province.List; l != nil {
 		m.TrustList = l.Number
 		m.TrustListUntil = l.NextUpdate
 		m.Anchors = int(l.AcceptedCount)
-		m.Authorities = count(authoritiesOf(v, p, now))
+		m.Authorities = countAuthorities(authoritiesOf(view, province, now))
 	}
 
-	m.Evidence = evidenceOf(p, m.Holds)
-	if p.Entry.Status != national.Admitted { // the coordinator has acted, and its data no longer arrives
-		m.Standing = registry.Standing(p.Entry.Status)
-		if t := proven[m.Evidence[0].Kind]; t != nil {
-			m.find(t, p.Entry.Since, 0)
+	m.Evidence = evidenceOf(province, m.Holds)
+	if province.Entry.Status != national.Admitted { // the coordinator has acted, and the member's data no longer arrives
+		m.Standing = registry.Standing(province.Entry.Status)
+		if t := provenProblemsByKind[m.Evidence[0].Kind]; t != nil {
+			m.addFinding(t, province.Entry.Since, 0)
 		}
 
 		return m
 	}
 
 	for _, e := range m.Evidence {
-		if t := proven[e.Kind]; t != nil {
-			m.find(t, e.Since, 0)
+		if t := provenProblemsByKind[e.Kind]; t != nil {
+			m.addFinding(t, e.Since, 0)
 		}
 	}
 
-	m.examineData(v, p, now)
-	m.examineBuild(v)
+	m.examineData(view, province, now)
+	m.examineBuild(view)
 	if m.Authorities.Overdue > 0 {
-		m.find(overdue, 0, 0)
+		m.addFinding(problemOverdue, 0, 0)
 	}
 
 	if m.Authorities.Ending > 0 {
-		m.find(ending, 0, m.Authorities.FirstEnd)
+		m.addFinding(problemCertificatesExpiring, 0, m.Authorities.FirstEnd)
 	}
 
 	return m
 }
 
 // examineData judges the age of an admitted member's own data, and the national list that it holds.
-func (m *member) examineData(v *registry.View, p *registry.Province, now trust.Time) {
-	if p.Equivocation != nil { // its later heads are not accepted
+func (m *member) examineData(view *registry.View, province *registry.Province, now trust.Time) {
+	if province.Equivocation != nil { // its later heads are not accepted
 		return
 	}
 
-	if v.ProvinceDataAge(p, now).Freshness == registry.Unavailable {
-		m.find(noData, 0, 0)
+	if view.ProvinceDataAge(province, now).Freshness == registry.Unavailable {
+		m.addFinding(problemNoData, 0, 0)
 	} else {
-		if int(m.AgeSeconds) > p.Entry.EffectiveClocks(v.National.Policy).MaxHeadAge {
-			m.find(stale, m.Issued, 0)
+		if int(m.AgeSeconds) > province.Entry.EffectiveClocks(view.National.Policy).MaxHeadAge {
+			m.addFinding(problemStale, m.Issued, 0)
 		}
 
-		if level := renewal(p.List.Issued, p.List.NextUpdate, now); level != api.LevelOK {
-			t := listEnding
-			if now > p.List.NextUpdate {
-				t = listExpired
+		if level := renewalLevel(province.List.Issued, province.List.NextUpdate, now); level != api.LevelOK {
+			t := problemListExpiring
+			if now > province.List.NextUpdate {
+				t = problemListExpired
 			}
 
-			m.findings = append(m.findings, finding{t, level, 0, p.List.NextUpdate})
+			m.findings = append(m.findings, finding{t, level, 0, province.List.NextUpdate})
 		}
 	}
 
 	switch m.Holds {
 	case registry.ListOlder:
-		m.find(olderList, 0, 0)
+		m.addFinding(problemOlderList, 0, 0)
 	case registry.ListNewer:
-		m.find(newerList, 0, 0)
+		m.addFinding(problemNewerList, 0, 0)
 	default:
 	}
 }
 
-func (m *member) examineBuild(v *registry.View) {
-	switch reads := int(m.FormatVersion); {
-	case reads == 0:
-	case reads < v.National.Policy.FormatVersion:
-		m.find(unfitBuild, 0, 0)
-	case reads < cmp.Or(v.MaxFormatVersion, national.NewestFormat):
-		m.find(oldBuild, 0, 0)
+func (m *member) examineBuild(view *registry.View) {
+	switch maxFormatVersion := int(m.FormatVersion); {
+	case maxFormatVersion == 0:
+	case maxFormatVersion < view.National.Policy.FormatVersion:
+		m.addFinding(problemUnfitBuild, 0, 0)
+	case maxFormatVersion < cmp.Or(view.MaxFormatVersion, national.NewestFormat):
+		m.addFinding(problemOldBuild, 0, 0)
 	}
 }
 
-// judged returns the member with the level and the word of its worst finding.
-func (m *member) judged(unreliable bool) api.Member {
+// toAPIMember returns the member with the level and label of its worst finding.
+func (m *member) toAPIMember(isUnreliable bool) api.Member {
 	out := m.Member
 	out.Level = api.LevelOK
 	out.State = i18n.Sentence("well")
 	switch {
 	case m.Standing == registry.StandingWithdrawn:
 		out.State = i18n.Sentence("withdrawn")
-	case unreliable && len(m.findings) == 0:
+	case isUnreliable && len(m.findings) == 0:
 		out.Level = api.LevelUnknown
 		out.State = api.Sentence{ZH: "无法判断", EN: "unknown"}
 	}
 
 	for _, f := range m.findings {
-		if rank(f.level) > rank(out.Level) {
+		if levelRank(f.level) > levelRank(out.Level) {
 			out.Level = f.level
-			out.State = both(f.word)
+			out.State = toSentence(f.label)
 		}
 	}
 
 	return out
 }
 
-// withoutBlame keeps only the findings that signed documents prove, however old the node's data is.
-func withoutBlame(members []*member) []*member {
+// keepProvenFindings keeps only the findings that signed documents prove, however old the node's
+// data is.
+func keepProvenFindings(members []*member) []*member {
 	for _, m := range members {
-		m.findings = slices.DeleteFunc(m.findings, func(f finding) bool { return proven[f.kind] == nil })
+		m.findings = slices.DeleteFunc(m.findings, func(f finding) bool { return provenProblemsByKind[f.kind] == nil })
 	}
 
 	return members
 }
 
-// exclusion returns the coordinator's decision about a member that is not admitted.
-func exclusion(e *national.Province) api.MemberEvidence {
+// exclusionEvidence returns the coordinator's decision about a member that is not admitted.
+func exclusionEvidence(entry *national.Province) api.MemberEvidence {
 	out := api.MemberEvidence{
-		Kind:  string(e.Status),
-		Since: e.Since,
+		Kind:  string(entry.Status),
+		Since: entry.Since,
 		Text:  i18n.Sentence("The coordinator has suspended it."),
 	}
 	switch {
-	case e.Status == national.Withdrawn:
+	case entry.Status == national.Withdrawn:
 		out.Text = i18n.Sentence("It is withdrawn for good.")
-	case e.InCompromisedEpoch():
-		out.Kind = compromised.kind
+	case entry.InCompromisedEpoch():
+		out.Kind = problemCompromised.kind
 		out.Text = i18n.Sentence("Its keys were stolen, and nothing after its head %d counts.",
-			e.Compromised.Head.Sequence)
+			entry.Compromised.Head.Sequence)
 	}
 
-	if e.Reason != "" {
-		out.Text = i18n.Sentence("%s Reason: %s", out.Text, e.Reason)
+	if entry.Reason != "" {
+		out.Text = i18n.Sentence("%s Reason: %s", out.Text, entry.Reason)
 	}
 
 	return out
 }
 
-// evidenceOf returns the facts against p. If it is not admitted, that comes first.
-func evidenceOf(p *registry.Province, holds registry.ListComparison) (all []api.MemberEvidence) {
-	add := func(kind string, text api.Sentence) { all = append(all, api.MemberEvidence{Kind: kind, Text: text}) }
-	if p.Entry.Status != national.Admitted {
-		all = append(all, exclusion(p.Entry))
+// evidenceOf returns the evidence against a province. If the province is not admitted, that fact
+// comes first.
+func evidenceOf(province *registry.Province, listComparison registry.ListComparison) (evidence []api.MemberEvidence) {
+	add := func(kind string, text api.Sentence) {
+		evidence = append(evidence, api.MemberEvidence{Kind: kind, Text: text})
+	}
+	if province.Entry.Status != national.Admitted {
+		evidence = append(evidence, exclusionEvidence(province.Entry))
 	}
 
-	if e := p.Equivocation; e != nil {
+	if e := province.Equivocation; e != nil {
 		add(
-			equivocation.kind,
+			problemEquivocation.kind,
 			i18n.Sentence("It signed two heads that contradict each other: %s", phrase.Message(e.Reason)),
 		)
 	}
 
-	if holds == registry.ListRival {
-		ref := p.Head.NationalList
+	if listComparison == registry.ListRival {
+		ref := province.Head.NationalList
 		add(
-			rivalList.kind,
+			problemRivalList.kind,
 			i18n.Sentence("Its head names another national list %d, with digest %s.", ref.Sequence, ref.Digest.Short()),
 		)
 	}
 
-	if p.HasDiverged {
+	if province.HasDiverged {
 		add(
-			diverged.kind,
+			problemDiverged.kind,
 			i18n.Sentence("Its status log at this node differs from the one that the national list names."),
 		)
 	}
 
-	if p.DroppedEntries != "" {
-		add(shrunk.kind, i18n.Sentence("Its trust list dropped earlier content: %s", phrase.Message(p.DroppedEntries)))
+	if province.DroppedEntries != "" {
+		add(problemListShrunk.kind, i18n.Sentence("Its trust list dropped earlier content: %s", phrase.Message(province.DroppedEntries)))
 	}
 
-	if p.List != nil && p.List.RefusedCount > 0 { // nothing is due, because no list can remove an anchor
-		add("refused-anchors", i18n.Sentence("In its trust list, %d anchors are rejected.", p.List.RefusedCount))
+	if province.List != nil && province.List.RefusedCount > 0 { // nothing is due, because no list can remove an anchor
+		add("refused-anchors", i18n.Sentence("In its trust list, %d anchors are rejected.", province.List.RefusedCount))
 	}
 
-	return all
+	return evidence
 }

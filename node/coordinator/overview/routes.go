@@ -22,18 +22,18 @@ import (
 	"github.com/hutong-project/hutong/trust/registry"
 )
 
-// A Node is what a node or a mirror knows beyond the registry. operate.Handler is one.
+// A Node provides what a node or a mirror knows beyond the registry. operate.Handler implements it.
 type Node interface {
 	Doubt(*registry.View) string // why its own data is unreliable, or ""
 	FormatVersions(*registry.View) map[trust.Province]uint64
 }
 
-// Config has the other sources of the state. Its functions run for strangers, so they must answer
-// from memory. Only Node is required.
+// Config holds the sources of state other than the registry. Anonymous callers can trigger its
+// functions, so they must respond from memory. Only Node is required.
 type Config struct {
-	Node     Node
-	Drafts   func() []api.NationalDraft // that wait for signatures
-	Warnings func() []api.ChangeWarning // the recent ones, the worst kind first
+	Node           Node
+	PendingDrafts  func() []api.NationalDraft // those waiting for signatures
+	RecentWarnings func() []api.ChangeWarning // most severe kind first
 }
 
 // Feature serves GET /v1/country and GET /v1/country/members/{province}.
@@ -45,7 +45,7 @@ func Feature(c Config) feature.Feature {
 			Policy:  route.Anyone,
 			Audit:   route.AuditLookup,
 			Class:   route.OtherEndpoint,
-			Handle:  h.country,
+			Handle:  h.handleCountry,
 			ZH:      "全国各成员的状况和待办事项",
 			EN:      "The state of all members, and what is due",
 			Out:     api.Country{},
@@ -54,7 +54,7 @@ func Feature(c Config) feature.Feature {
 			Policy:   route.Anyone,
 			Audit:    route.AuditLookup,
 			Class:    route.OtherEndpoint,
-			Handle:   h.member,
+			Handle:   h.handleMember,
 			ZH:       "某成员的状况及其签发机关",
 			EN:       "The state of one member and its authorities",
 			URLQuery: "from",
@@ -66,37 +66,38 @@ func Feature(c Config) feature.Feature {
 type handler struct {
 	*route.Shared
 	cfg    Config
-	labels labels
+	labels labelCache
 
-	mu      sync.Mutex // held while a state is made, so that many callers cause the work once
-	applied uint64     // of the View that state was made from
-	state   *api.Country
-	body    []byte // of state
+	mu           sync.Mutex // held while the state is built, so that concurrent callers build it only once
+	appliedIndex uint64     // of the View that cachedState was built from
+	cachedState  *api.Country
+	cachedBody   []byte // cachedState as JSON
 }
 
-// current returns the state of the country under v, and its JSON. The caller must modify neither.
-func (h *handler) current(v *registry.View) (*api.Country, []byte, error) {
+// currentState returns the state of the country according to view, and its JSON encoding. The
+// caller must not modify either.
+func (h *handler) currentState(view *registry.View) (*api.Country, []byte, error) {
 	h.mu.Lock()
 	defer h.mu.Unlock()
 
-	if now := h.Now(); h.state == nil || h.state.Now != now || h.applied != v.AppliedIndex {
-		state := h.cfg.Country(v, now)
+	if now := h.Now(); h.cachedState == nil || h.cachedState.Now != now || h.appliedIndex != view.AppliedIndex {
+		state := h.cfg.Country(view, now)
 		state.Node = h.Node
 		body, err := strictjson.Marshal(state)
 		if err != nil {
 			return nil, nil, err
 		}
 
-		h.state = &state
-		h.body = body
-		h.applied = v.AppliedIndex
+		h.cachedState = &state
+		h.cachedBody = body
+		h.appliedIndex = view.AppliedIndex
 	}
 
-	return h.state, h.body, nil
+	return h.cachedState, h.cachedBody, nil
 }
 
-func (h *handler) country(c *route.Call) error {
-	_, body, err := h.current(h.Source.View())
+func (h *handler) handleCountry(c *route.Call) error {
+	_, body, err := h.currentState(h.Source.View())
 	if err != nil {
 		return err
 	}
@@ -104,38 +105,38 @@ func (h *handler) country(c *route.Call) error {
 	return c.Write(route.JSONType, body)
 }
 
-func (h *handler) member(c *route.Call) error {
-	code, err := trust.ParseProvince(c.R.PathValue("province"))
+func (h *handler) handleMember(c *route.Call) error {
+	province, err := trust.ParseProvince(c.R.PathValue("province"))
 	if err != nil {
 		return route.Malformed("province", err)
 	}
 
-	var from uint64
+	var offset uint64
 	if text := c.R.URL.Query().Get("from"); text != "" {
-		if from, err = strconv.ParseUint(text, 10, 31); err != nil {
+		if offset, err = strconv.ParseUint(text, 10, 31); err != nil {
 			return route.Malformed("from", errors.New("not a number"))
 		}
 	}
 
-	v := h.Source.View()
-	state, _, err := h.current(v)
+	view := h.Source.View()
+	state, _, err := h.currentState(view)
 	if err != nil {
 		return err
 	}
 
-	at := slices.IndexFunc(state.Members, func(m api.Member) bool { return m.Province == code })
-	if at < 0 {
+	memberIndex := slices.IndexFunc(state.Members, func(m api.Member) bool { return m.Province == province })
+	if memberIndex < 0 {
 		return route.NotFound("The national list has no such member")
 	}
 
-	detail := api.MemberDetail{Now: state.Now, Member: state.Members[at], Due: []api.Due{}}
+	detail := api.MemberDetail{Now: state.Now, Member: state.Members[memberIndex], Due: []api.Due{}}
 	for _, d := range state.Due {
-		if d.Level == api.LevelUnknown || slices.Contains(d.Members, code) {
+		if d.Level == api.LevelUnknown || slices.Contains(d.Members, province) {
 			detail.Due = append(detail.Due, d)
 		}
 	}
 
-	h.labels.fill(&detail, v, int(from))
+	h.labels.fillDetail(&detail, view, int(offset))
 	for i := range detail.RefusedAnchors {
 		route.Translate(c.W, c.R, &detail.RefusedAnchors[i].Detail)
 	}
