@@ -19,73 +19,74 @@ import (
 	"github.com/hutong-project/hutong/trust/verdict/receipt"
 )
 
-var errMediaType = route.Unsupported("Unsupported media type")
+var errUnsupportedMediaType = route.Unsupported("Unsupported media type")
 
 // StatusLog appends status batches. A receipt means that the batch is durable in the cluster.
 type StatusLog interface {
 	AppendParsedBatch(ctx context.Context, batch *statuslog.SignedBatch) (consensus.Receipt, error)
-	// key is optional
+	// AppendEventsOnce takes an idempotency key, which is optional.
 	AppendEventsOnce(ctx context.Context, authority, key string, events []statuslog.Event) (consensus.Receipt, error)
 	AppendEventsNumbered(ctx context.Context, authority string, number uint64, events []statuslog.Event) (consensus.Receipt, error)
 }
 
-// Publication reports when a status batch would survive the loss of the whole cluster.
-type Publication interface {
+// PublicationWaiter reports when a status batch would survive the loss of the whole cluster.
+type PublicationWaiter interface {
 	// AwaitPublished waits until another province confirms a head that pins the batch. Any error
 	// means that none has confirmed it yet.
 	AwaitPublished(ctx context.Context, receipt consensus.Receipt) error
 }
 
-func (h *Handler) push(c *route.Call) error {
-	wait := c.R.URL.RawQuery != ""
-	if wait && c.R.URL.Query().Encode() != "wait=published" {
+func (h *Handler) handlePush(c *route.Call) error {
+	shouldWait := c.R.URL.RawQuery != ""
+	if shouldWait && c.R.URL.Query().Encode() != "wait=published" {
 		return trust.Refuse(trust.Malformed, "the only allowed query is wait=published")
 	}
 
-	receipt, ch, err := h.appendBatch(c)
+	receipt, change, err := h.appendBatch(c)
 	if err != nil {
 		return err
 	}
 
-	resp := h.receiptOf(c.Log, receipt)
-	resp.Warnings = ch.warnings
-	if resp.Overruled, err = h.overruled(c.R.Context(), receipt, ch.stated); err != nil {
+	resp := h.signReceipt(c.Log, receipt)
+	resp.Warnings = change.warnings
+	if resp.Overruled, err = h.findOverruledEvents(c.R.Context(), receipt, change.explicitEvents); err != nil {
 		// Not wrapped: the client must see an unknown outcome, never a rejection.
 		return fmt.Errorf("looking up the effect of the batch at position %d: %v", receipt.Position, err)
 	}
 
-	if len(ch.stated) == 1 {
-		var named api.Event // a signed batch has only subjects
-		if ch.in != nil {
-			named = ch.in.Events[0]
+	if len(change.explicitEvents) == 1 {
+		var requestEvent api.Event // stays zero for a signed batch, which has only subjects
+		if change.request != nil {
+			requestEvent = change.request.Events[0]
 		}
 
-		resp.State = h.resultOf(c, receipt.RaftIndex, ch.stated[0], named)
+		resp.State = h.resultingStatus(c, receipt.RaftIndex, change.explicitEvents[0], requestEvent)
 	}
 
-	if wait {
+	if shouldWait {
 		if err := h.awaitPublished(c.R.Context(), receipt); err != nil {
 			c.Log.Info("a batch is durable but no other province has confirmed it",
 				"position", receipt.Position, "error", err)
-			return notPublished(resp)
+			return notPublishedError(resp)
 		}
 	}
 
 	return c.WriteJSON(resp)
 }
 
-// overruled returns the indexes of the appended events that tried to replace a final status with
-// one that is not final. It ignores later batches, so a repeated request gets the same result.
-func (h *Handler) overruled(
+// findOverruledEvents returns the indexes of the appended events that tried to replace a final
+// status with one that is not final. It ignores later batches, so a repeated request gets the same
+// result.
+func (h *Handler) findOverruledEvents(
 	ctx context.Context,
 	receipt consensus.Receipt,
 	events []statuslog.Event,
 ) (indexes []int, err error) {
-	reversible := func(e statuslog.Event) bool {
+	isReversible := func(e statuslog.Event) bool {
 		return (e.Kind == statuslog.KindCredential || e.Kind == statuslog.KindFile || e.Kind == statuslog.KindSeal) &&
 			!e.Status.IsFinal()
 	}
-	if !slices.ContainsFunc(events, reversible) {
+	if !slices.ContainsFunc(events, isReversible) {
 		return nil, nil
 	}
 
@@ -95,18 +96,18 @@ func (h *Handler) overruled(
 	}
 	defer log.Close()
 
-	for i, e := range events {
-		if !reversible(e) {
+	for i, event := range events {
+		if !isReversible(event) {
 			continue
 		}
 
-		entries, err := log.Events(receipt.Authority, e.Kind, e.Subject)
+		entries, err := log.Events(receipt.Authority, event.Kind, event.Subject)
 		if err != nil {
 			return nil, err
 		}
 
 		end := sort.Search(len(entries), func(n int) bool { return entries[n].Ref.Position > receipt.Position })
-		if statuslog.Fold(entries[:end], cmp.Or(e.Effective, receipt.RecordedAt)).Final {
+		if statuslog.Fold(entries[:end], cmp.Or(event.Effective, receipt.RecordedAt)).Final {
 			indexes = append(indexes, i)
 		}
 	}
@@ -128,9 +129,9 @@ func (h *Handler) awaitPublished(ctx context.Context, receipt consensus.Receipt)
 	return h.cfg.Publication.AwaitPublished(ctx, receipt)
 }
 
-// notPublished is the error for a durable batch that no other province has confirmed. It includes
-// the receipt, so that the client does not resend the batch under another number.
-func notPublished(receipt api.Receipt) error {
+// notPublishedError is the error for a durable batch that no other province has confirmed. It
+// includes the receipt, so that the client does not resend the batch under a different number.
+func notPublishedError(receipt api.Receipt) error {
 	p := route.NewProblem(
 		http.StatusGatewayTimeout,
 		"not-published",
@@ -141,9 +142,9 @@ func notPublished(receipt api.Receipt) error {
 	return p
 }
 
-// receiptOf returns the signed receipt. A failure to sign is only logged: the batch is durable, and
-// the client must learn that.
-func (h *Handler) receiptOf(log *slog.Logger, r consensus.Receipt) api.Receipt {
+// signReceipt returns the signed receipt. A failure to sign is only logged: the batch is durable,
+// and the client must be told so.
+func (h *Handler) signReceipt(log *slog.Logger, r consensus.Receipt) api.Receipt {
 	statement := receipt.Batch{
 		Province:  h.Province,
 		Authority: r.Authority,
@@ -158,7 +159,7 @@ func (h *Handler) receiptOf(log *slog.Logger, r consensus.Receipt) api.Receipt {
 		envelope, err = statement.Sign(&n.List, h.HeadKeys)
 	}
 
-	// a node without a listed key cannot sign heads either, which has its own alarm
+	// A node without a listed key cannot sign heads either, and that has its own alarm.
 	if err != nil && err != receipt.ErrNoHeadKey {
 		log.Warn("the receipt of a batch is unsigned", "position", r.Position, "error", err)
 	}
@@ -177,10 +178,10 @@ func (h *Handler) receiptOf(log *slog.Logger, r consensus.Receipt) api.Receipt {
 	}
 }
 
-func (h *Handler) appendBatch(c *route.Call) (none consensus.Receipt, _ *change, err error) {
+func (h *Handler) appendBatch(c *route.Call) (noReceipt consensus.Receipt, _ *statusChange, err error) {
 	body, err := c.ReadBody(h.TokenBodies, statuslog.MaxBatchBytes)
 	if err != nil {
-		return none, nil, err
+		return noReceipt, nil, err
 	}
 
 	ctx, cancel := c.ProposalContext()
@@ -188,54 +189,54 @@ func (h *Handler) appendBatch(c *route.Call) (none consensus.Receipt, _ *change,
 
 	key, err := route.IdempotencyKey(c.R)
 	if err != nil {
-		return none, nil, err
+		return noReceipt, nil, err
 	}
 
 	switch c.MediaType() {
 	case api.BatchMediaType:
 		batch, err := statuslog.ReadBatch(body)
 		if err != nil {
-			return none, nil, err
+			return noReceipt, nil, err
 		}
 
 		if batch.Authority != c.Principal.Authority {
-			return none, nil, route.ErrOtherAuthority
+			return noReceipt, nil, route.ErrOtherAuthority
 		}
 
 		c.Audit.NoteEvents(batch.Events)
-		if err := h.checkRoom(ctx, batch.Authority, batch.Events, batch.Digest, ""); err != nil {
-			return none, nil, err
+		if err := h.checkAppendable(ctx, batch.Authority, batch.Events, batch.Digest, ""); err != nil {
+			return noReceipt, nil, err
 		}
 
 		receipt, err := h.cfg.StatusLog.AppendParsedBatch(ctx, batch)
-		return receipt, &change{stated: batch.Events}, err
+		return receipt, &statusChange{explicitEvents: batch.Events}, err
 	case route.JSONType:
-		in, err := readRequest(c, body)
+		req, err := parseEventsRequest(c, body)
 		if err != nil {
-			return none, nil, err
+			return noReceipt, nil, err
 		}
 
-		ch, err := h.directChange(c, in, key)
+		change, err := h.prepareDirectChange(c, req, key)
 		if err != nil {
-			return none, nil, err
+			return noReceipt, nil, err
 		}
 
-		if err := h.checkRoom(ctx, c.Principal.Authority, ch.events, trust.Digest{}, ch.key); err != nil {
-			return none, nil, err
+		if err := h.checkAppendable(ctx, c.Principal.Authority, change.expandedEvents, trust.Digest{}, change.idempotencyKey); err != nil {
+			return noReceipt, nil, err
 		}
 
-		if in.Number != 0 {
-			receipt, err := h.cfg.StatusLog.AppendEventsNumbered(ctx, c.Principal.Authority, in.Number, ch.events)
-			return receipt, ch, err
+		if req.Number != 0 {
+			receipt, err := h.cfg.StatusLog.AppendEventsNumbered(ctx, c.Principal.Authority, req.Number, change.expandedEvents)
+			return receipt, change, err
 		}
 
-		receipt, err := h.cfg.StatusLog.AppendEventsOnce(ctx, c.Principal.Authority, ch.key, ch.events)
-		return receipt, ch, err
+		receipt, err := h.cfg.StatusLog.AppendEventsOnce(ctx, c.Principal.Authority, change.idempotencyKey, change.expandedEvents)
+		return receipt, change, err
 	}
 
-	return none, nil, errMediaType
+	return noReceipt, nil, errUnsupportedMediaType
 }
 
-// publishTimeout limits the wait for another province to confirm a write. With reading and
-// proposing, it fits into route.WriteTimeout.
+// publishTimeout limits the wait for another province to confirm a write. Together with the time
+// for reading and proposing, it fits within route.WriteTimeout.
 const publishTimeout = 8 * time.Second

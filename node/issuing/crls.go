@@ -15,20 +15,20 @@ import (
 // it is complete.
 const maxCRLEvents = 4 * statuslog.MaxEvents
 
-// importCRL turns a CRL into status events. The CA's signature authenticates the CRL; the caller
-// only delivers it.
-func (h *Handler) importCRL(c *route.Call) error {
+// handleImportCRL turns a CRL into status events. The CA's signature authenticates the CRL; the
+// caller only delivers it.
+func (h *Handler) handleImportCRL(c *route.Call) error {
 	if c.MediaType() != api.CRLMediaType {
-		return errMediaType
+		return errUnsupportedMediaType
 	}
 
-	if !h.importing.TryLock() {
+	if !h.importMu.TryLock() {
 		return fmt.Errorf("%w: another CRL is being imported", consensus.ErrBusy)
 	}
 
-	defer h.importing.Unlock()
+	defer h.importMu.Unlock()
 
-	body, err := c.ReadBody(h.crlBodies, certs.MaxCRLSize)
+	body, err := c.ReadBody(h.crlBodyQuota, certs.MaxCRLSize)
 	if err != nil {
 		return err
 	}
@@ -38,23 +38,23 @@ func (h *Handler) importCRL(c *route.Call) error {
 		return err
 	}
 
-	reading, err := h.Source.OwnLogAt(c.R.Context(), route.Linearizable, 0, h.Now())
+	localLog, err := h.Source.OwnLogAt(c.R.Context(), route.Linearizable, 0, h.Now())
 	if err != nil {
 		return err
 	}
-	defer reading.Close()
+	defer localLog.Close()
 
-	log, err := crlimport.Open(reading.ReadTx, &h.holds, h.Now())
-	if err != nil {
-		return err
-	}
-
-	in, err := log.Delivered(crl, c.Principal.Authority)
+	importLog, err := crlimport.Open(localLog.ReadTx, &h.holds, h.Now())
 	if err != nil {
 		return err
 	}
 
-	p, receipts, err := log.Import(c.R.Context(), h.cfg.StatusLog, in, maxCRLEvents)
+	checkedCRL, err := importLog.Delivered(crl, c.Principal.Authority)
+	if err != nil {
+		return err
+	}
+
+	plan, receipts, err := importLog.Import(c.R.Context(), h.cfg.StatusLog, checkedCRL, maxCRLEvents)
 	if err != nil {
 		return err
 	}
@@ -67,15 +67,15 @@ func (h *Handler) importCRL(c *route.Call) error {
 		Content:    crl.ContentDigest(),
 		Entries:    crl.EntryCount,
 		Defects:    append([]string{}, crl.Defects...),
-		New:        p.NewCount,
-		Changed:    p.ChangedCount,
-		Lifted:     p.LiftedCount,
-		Kept:       p.KeptCount,
-		Complete:   p.Complete,
+		New:        plan.NewCount,
+		Changed:    plan.ChangedCount,
+		Lifted:     plan.LiftedCount,
+		Kept:       plan.KeptCount,
+		Complete:   plan.Complete,
 		Receipts:   []api.Receipt{},
 	}
 	for _, r := range receipts {
-		resp.Receipts = append(resp.Receipts, h.receiptOf(c.Log, r))
+		resp.Receipts = append(resp.Receipts, h.signReceipt(c.Log, r))
 	}
 
 	return c.WriteJSON(resp)

@@ -26,7 +26,7 @@ func TestReadDraftQuery(t *testing.T) {
 		"status=valid&kind=affirmation&corrects=7":   {refused: true},
 		"status=valid&kind=affirmation&expires=soon": {refused: true},
 	} {
-		e, terms, err := readDraftQuery(trusttest.Must(url.ParseQuery(query)))
+		e, terms, err := parseDraftQuery(trusttest.Must(url.ParseQuery(query)))
 		got := outcome{refused: err != nil}
 		if err == nil {
 			got.affirms = e.Kind == statuslog.KindAffirmation
@@ -59,7 +59,7 @@ func TestDecidingEventOfAFile(t *testing.T) {
 		"final":           {[]statement.Range{suspended, revoked, suspended}, revoked.FileState.Entry},
 	} {
 		f := fileLog{ranges: c.ranges, affirmation: affirmation}
-		if got := f.deciding(); got != c.want {
+		if got := f.decidingEntry(); got != c.want {
 			t.Errorf("%s: deciding() = %+v, want %+v", name, got, c.want)
 		}
 	}

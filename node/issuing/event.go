@@ -13,16 +13,16 @@ import (
 )
 
 // convertEvents converts the events to their form in the log.
-func convertEvents(in *api.Events, names route.Names) ([]statuslog.Event, error) {
-	if len(in.Events) == 0 || len(in.Events) > statuslog.MaxEvents {
-		return nil, trust.Refuse(trust.Malformed, "events: %d, want 1 to %d", len(in.Events), statuslog.MaxEvents)
+func convertEvents(req *api.Events, resolver route.Names) ([]statuslog.Event, error) {
+	if len(req.Events) == 0 || len(req.Events) > statuslog.MaxEvents {
+		return nil, trust.Refuse(trust.Malformed, "events: %d, want 1 to %d", len(req.Events), statuslog.MaxEvents)
 	}
 
-	events := make([]statuslog.Event, len(in.Events))
-	for i := range in.Events {
-		e, err := convertEvent(&in.Events[i], names)
+	events := make([]statuslog.Event, len(req.Events))
+	for i := range req.Events {
+		e, err := convertEvent(&req.Events[i], resolver)
 		if err != nil {
-			return nil, faultAt(i, err)
+			return nil, eventError(i, err)
 		}
 
 		events[i] = e
@@ -31,8 +31,8 @@ func convertEvents(in *api.Events, names route.Names) ([]statuslog.Event, error)
 	return events, nil
 }
 
-// faultAt blames the event with index i for err, unless the fault is the node's.
-func faultAt(i int, err error) error {
+// eventError attributes err to the event with index i, unless the problem lies with the node.
+func eventError(i int, err error) error {
 	if errors.Is(err, route.ErrNoSubjectKey) ||
 		errors.Is(err, route.ErrSubjectKeyMissing) ||
 		errors.Is(err, consensus.ErrClosed) {
@@ -42,65 +42,65 @@ func faultAt(i int, err error) error {
 	return route.Malformed(fmt.Sprintf("events[%d]", i), err)
 }
 
-func convertEvent(in *api.Event, names route.Names) (e statuslog.Event, err error) {
-	if in.Kind == "" {
-		in.Kind = defaultKind(in).String()
+func convertEvent(requestEvent *api.Event, resolver route.Names) (event statuslog.Event, err error) {
+	if requestEvent.Kind == "" {
+		requestEvent.Kind = defaultKind(requestEvent).String()
 	}
 
-	if e.Kind, err = statuslog.ParseKind(in.Kind); err != nil {
-		return e, err
+	if event.Kind, err = statuslog.ParseKind(requestEvent.Kind); err != nil {
+		return event, err
 	}
 
-	named := *in
-	if e.Kind == statuslog.KindAffirmation && in.Licence == nil { // the identifier names its licence; see expand
-		named.Identifier = ""
+	subjectRef := *requestEvent
+	if event.Kind == statuslog.KindAffirmation && requestEvent.Licence == nil { // The identifier names the file's licence; see expandChange.
+		subjectRef.Identifier = ""
 	}
 
-	if e.Subject, err = route.EventSubject(&named, e.Kind, names); err != nil {
-		return e, err
+	if event.Subject, err = route.EventSubject(&subjectRef, event.Kind, resolver); err != nil {
+		return event, err
 	}
 
-	parse := statuslog.ParseStatus
-	if e.Kind == statuslog.KindSeal {
-		parse = statuslog.ParseSealStatus
+	parseStatus := statuslog.ParseStatus
+	if event.Kind == statuslog.KindSeal {
+		parseStatus = statuslog.ParseSealStatus
 	}
 
-	if e.Status, err = parse(in.Status); err != nil {
-		return e, err
+	if event.Status, err = parseStatus(requestEvent.Status); err != nil {
+		return event, err
 	}
 
-	e.Reason = in.Reason
-	e.SourceStatusCode = in.SourceStatusCode
-	e.Expires = in.Expires
-	if e.Kind == statuslog.KindAffirmation {
-		if e.Expires, err = statement.LoggedExpiry(in.Expires); err != nil {
-			return e, err
+	event.Reason = requestEvent.Reason
+	event.SourceStatusCode = requestEvent.SourceStatusCode
+	event.Expires = requestEvent.Expires
+	if event.Kind == statuslog.KindAffirmation {
+		if event.Expires, err = statement.LoggedExpiry(requestEvent.Expires); err != nil {
+			return event, err
 		}
 	}
 
-	e.Licence = in.Licence
-	if in.Effective != nil {
+	event.Licence = requestEvent.Licence
+	if requestEvent.Effective != nil {
 		// Databases export a null date as 1970-01-01. From here on zero means "now", which would
 		// reorder the event.
-		e.Effective = *in.Effective
-		if e.Effective.IsZero() {
-			return e, errors.New("effective is before 1970-01-02; leave it out where there is no such date")
+		event.Effective = *requestEvent.Effective
+		if event.Effective.IsZero() {
+			return event, errors.New("effective is before 1970-01-02; leave it out where there is no such date")
 		}
 	}
 
-	e.Successor = convertLink(in.Successor)
-	if in.Corrects != nil {
-		e.Corrects = &statuslog.EventRef{Position: in.Corrects.Position, Index: in.Corrects.Index}
+	event.Successor = convertLink(requestEvent.Successor)
+	if requestEvent.Corrects != nil {
+		event.Corrects = &statuslog.EventRef{Position: requestEvent.Corrects.Position, Index: requestEvent.Corrects.Index}
 	}
 
-	return e, nil
+	return event, nil
 }
 
-func defaultKind(in *api.Event) statuslog.Kind {
+func defaultKind(event *api.Event) statuslog.Kind {
 	switch {
-	case in.Seal != nil:
+	case event.Seal != nil:
 		return statuslog.KindSeal
-	case in.File != trust.Digest{}:
+	case event.File != trust.Digest{}:
 		return statuslog.KindFile
 	}
 

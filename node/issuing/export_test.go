@@ -15,32 +15,32 @@ const MaxCRLEvents = maxCRLEvents
 
 var ConvertEvents = convertEvents
 
-func (h *Handler) Importing() *sync.Mutex { return &h.importing }
+func (h *Handler) Importing() *sync.Mutex { return &h.importMu }
 
-func (h *Handler) CRLBodies() *route.BodyQuota { return h.crlBodies }
+func (h *Handler) CRLBodies() *route.BodyQuota { return h.crlBodyQuota }
 
 func (h *Handler) SetPublishTimeout(d time.Duration) { h.publishTimeout = d }
 
-type States = states
+type States = authorityLog
 
 var (
-	StatesOf         = (*Handler).statesOf
-	DraftAffirmation = states.draftAffirmation
-	DraftIssuance    = states.draftIssuance
-	DraftForFile     = states.draftForFile
-	DraftForLicence  = states.draftForLicence
+	StatesOf         = (*Handler).newAuthorityLog
+	DraftAffirmation = authorityLog.draftAffirmation
+	DraftIssuance    = authorityLog.draftIssuance
+	DraftForFile     = authorityLog.draftForFile
+	DraftForLicence  = authorityLog.draftForLicence
 )
 
 // PresentLicence returns c as examine would.
-func PresentLicence(c *credential.Credential, subject trust.Subject) *presented {
-	p := &presented{History: api.History{Identifier: c.Identifier, Subject: subject}, credential: c}
+func PresentLicence(c *credential.Credential, subject trust.Subject) *presentedCredential {
+	p := &presentedCredential{History: api.History{Identifier: c.Identifier, Subject: subject}, credential: c}
 	p.Summary = p.licenceSummary()
 	return p
 }
 
 // PresentFile returns a bare file whose ranges have the digests {1}, {2} and so on.
-func PresentFile(ranges []statement.Range) *presented {
-	p := new(presented)
+func PresentFile(ranges []statement.Range) *presentedCredential {
+	p := new(presentedCredential)
 	for i, r := range ranges {
 		r.Subject = trust.Subject{byte(i + 1)}
 		p.ranges = append(p.ranges, r)

@@ -18,16 +18,16 @@ const (
 	callPublished     = "published"
 )
 
-// leaderWait is how long the leader waits for a confirmation before the caller checks again which
-// node leads.
-const leaderWait = 2 * time.Second
+// leaderWaitTimeout is how long the leader waits for a confirmation before the caller checks again
+// which node leads.
+const leaderWaitTimeout = 2 * time.Second
 
 // A Federation receives the confirmations of other provinces, on the leader only.
 type Federation interface {
 	// AwaitPublished returns nil once another province has confirmed a head that pins size leaves.
 	AwaitPublished(ctx context.Context, size uint64) error
-	// Confirmations returns the provinces that have confirmed a prefix of the own log, each with a
-	// time by which it had.
+	// Confirmations returns the provinces that have confirmed a prefix of the local log, each with
+	// a time by which it had done so.
 	Confirmations(epoch, size uint64) map[trust.Province]time.Time
 }
 
@@ -40,41 +40,42 @@ type FeatureConfig struct {
 
 // Feature serves the routes of issuing authorities. At a mirror only the lookups work.
 func Feature(cfg FeatureConfig) feature.Feature {
-	c := Config{Records: cfg.Records, Verifier: cfg.Verifier}
-	p := &publication{federation: cfg.Federation}
+	handlerCfg := Config{Records: cfg.Records, Verifier: cfg.Verifier}
+	relay := &confirmationRelay{federation: cfg.Federation}
 	return feature.Feature{
 		Open: func(h *feature.Host) error {
-			p.host = h
+			relay.host = h
 			if h.Registry != nil {
-				c.StatusLog = h.Registry
-				c.Proposals = h.Registry
-				c.Heartbeats = h.Registry
-				c.Publication = p
-				c.Confirmations = p
+				handlerCfg.StatusLog = h.Registry
+				handlerCfg.Proposals = h.Registry
+				handlerCfg.Heartbeats = h.Registry
+				handlerCfg.Publication = relay
+				handlerCfg.Confirmations = relay
 			}
 
 			return nil
 		},
-		Routes: func(s *route.Shared) []route.Route { return New(s, c).Routes() },
+		Routes: func(s *route.Shared) []route.Route { return New(s, handlerCfg).Routes() },
 		Calls: []feature.Call{
-			feature.Serve(callPublished, p.servePublished),
-			feature.Serve(callConfirmations, p.serveConfirmations),
+			feature.Serve(callPublished, relay.servePublished),
+			feature.Serve(callConfirmations, relay.serveConfirmations),
 		},
 	}
 }
 
-// publication tells every node what the federation of the leader knows.
-type publication struct {
+// A confirmationRelay gives every node access to the confirmations that the leader's federation has
+// received.
+type confirmationRelay struct {
 	host       *feature.Host
 	federation Federation
 }
 
 // AwaitPublished implements Publication. Only the leader pushes heads and receives confirmations,
 // so a follower asks it.
-func (p *publication) AwaitPublished(ctx context.Context, receipt consensus.Receipt) error {
+func (r *confirmationRelay) AwaitPublished(ctx context.Context, receipt consensus.Receipt) error {
 	var lastErr error
 	for ctx.Err() == nil {
-		published, err := p.askPublished(ctx, receipt)
+		published, err := r.isPublished(ctx, receipt)
 		if published {
 			return nil
 		}
@@ -96,57 +97,58 @@ func (p *publication) AwaitPublished(ctx context.Context, receipt consensus.Rece
 	return fmt.Errorf("waiting until another province holds leaf %d: %w", receipt.Position, lastErr)
 }
 
-func (p *publication) askPublished(ctx context.Context, receipt consensus.Receipt) (bool, error) {
-	tx := p.host.Registry.ReadTx()
-	held := tx.View.Provinces[tx.View.LocalProvince]
+func (r *confirmationRelay) isPublished(ctx context.Context, receipt consensus.Receipt) (bool, error) {
+	tx := r.host.Registry.ReadTx()
+	localProvince := tx.View.Provinces[tx.View.LocalProvince]
 	tx.Close()
-	if held == nil || held.Log.Size <= receipt.LeafIndex {
+	if localProvince == nil || localProvince.Log.Size <= receipt.LeafIndex {
 		return false, consensus.ErrBusy // this node has not applied the leaf yet
 	}
 
 	size := receipt.LeafIndex + 1
-	leader, _, self := p.host.Registry.Leader()
+	leader, _, isLeader := r.host.Registry.Leader()
 	switch {
-	case self:
-		return p.servePublished(ctx, size)
+	case isLeader:
+		return r.servePublished(ctx, size)
 	case leader == "":
 		return false, consensus.ErrNoLeader
 	}
 
-	return feature.Ask[bool](ctx, p.host.Members, leader, callPublished, size)
+	return feature.Ask[bool](ctx, r.host.Members, leader, callPublished, size)
 }
 
 // servePublished reports whether another province has confirmed a head that pins size leaves of the
-// own log.
-func (p *publication) servePublished(ctx context.Context, size uint64) (bool, error) {
-	ctx, cancel := context.WithTimeout(ctx, leaderWait)
+// local log.
+func (r *confirmationRelay) servePublished(ctx context.Context, size uint64) (bool, error) {
+	ctx, cancel := context.WithTimeout(ctx, leaderWaitTimeout)
 	defer cancel()
-	return p.federation.AwaitPublished(ctx, size) == nil, nil
+	return r.federation.AwaitPublished(ctx, size) == nil, nil
 }
 
-// Confirmed implements Confirmations. Only the leader receives confirmations, so a follower asks it.
-func (p *publication) Confirmed(ctx context.Context, q LogPrefix) (map[trust.Province]int64, error) {
-	leader, _, self := p.host.Registry.Leader()
+// ConfirmationTimes implements ConfirmationSource. Only the leader receives confirmations, so a
+// follower asks it.
+func (r *confirmationRelay) ConfirmationTimes(ctx context.Context, prefix LogPrefix) (map[trust.Province]int64, error) {
+	leader, _, isLeader := r.host.Registry.Leader()
 	switch {
-	case self:
-		return p.serveConfirmations(ctx, q)
+	case isLeader:
+		return r.serveConfirmations(ctx, prefix)
 	case leader == "":
 		return nil, consensus.ErrNoLeader
 	}
 
-	confirmed, err := feature.Ask[map[trust.Province]int64](ctx, p.host.Members, leader, callConfirmations, q)
+	confirmationTimes, err := feature.Ask[map[trust.Province]int64](ctx, r.host.Members, leader, callConfirmations, prefix)
 	if err != nil {
 		return nil, fmt.Errorf("%w: asking %s for confirmations: %v", consensus.ErrNoLeader, leader, err)
 	}
 
-	return confirmed, nil
+	return confirmationTimes, nil
 }
 
-func (p *publication) serveConfirmations(_ context.Context, q LogPrefix) (map[trust.Province]int64, error) {
-	confirmed := map[trust.Province]int64{}
-	for code, at := range p.federation.Confirmations(q.Epoch, q.Size) {
-		confirmed[code] = at.UnixMilli()
+func (r *confirmationRelay) serveConfirmations(_ context.Context, prefix LogPrefix) (map[trust.Province]int64, error) {
+	confirmationTimes := map[trust.Province]int64{}
+	for province, confirmedAt := range r.federation.Confirmations(prefix.Epoch, prefix.Size) {
+		confirmationTimes[province] = confirmedAt.UnixMilli()
 	}
 
-	return confirmed, nil
+	return confirmationTimes, nil
 }

@@ -70,7 +70,7 @@ func FuzzEvents(f *testing.F) {
 	})
 }
 
-// unkeyed implements route.Names without a subject key.
+// unkeyed implements route.SubjectResolver without a subject key.
 type unkeyed struct{}
 
 func (unkeyed) Identifier(id string) (trust.Subject, error) {

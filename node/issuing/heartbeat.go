@@ -9,24 +9,25 @@ import (
 	"github.com/hutong-project/hutong/trust/status/statuslog"
 )
 
-// Heartbeats records issuer heartbeats. Success means that the heartbeat is durable in the cluster.
-type Heartbeats interface {
-	RecordHeartbeat(ctx context.Context, s statuslog.Heartbeat) error
+// HeartbeatRecorder records issuer heartbeats. Success means that the heartbeat is durable in the
+// cluster.
+type HeartbeatRecorder interface {
+	RecordHeartbeat(ctx context.Context, heartbeat statuslog.Heartbeat) error
 	RecordSignedHeartbeat(ctx context.Context, envelope []byte) error
 }
 
-func (h *Handler) heartbeat(c *route.Call) error {
-	before := h.profileOf(h.Source.View(), c.Principal.Authority)
+func (h *Handler) handleHeartbeat(c *route.Call) error {
+	oldProfile := h.profileOf(h.Source.View(), c.Principal.Authority)
 	if err := h.recordHeartbeat(c); err != nil {
 		return err
 	}
 
-	after := h.profileOf(h.Source.View(), c.Principal.Authority)
-	if before.Overdue == after.Overdue && len(before.Sources) == len(after.Sources) {
+	newProfile := h.profileOf(h.Source.View(), c.Principal.Authority)
+	if oldProfile.Overdue == newProfile.Overdue && len(oldProfile.Sources) == len(newProfile.Sources) {
 		c.Audit.Routine()
 	}
 
-	return c.WritePrivateJSON(after)
+	return c.WritePrivateJSON(newProfile)
 }
 
 func (h *Handler) recordHeartbeat(c *route.Call) error {
@@ -40,41 +41,41 @@ func (h *Handler) recordHeartbeat(c *route.Call) error {
 
 	switch c.MediaType() {
 	case api.EnvelopeMediaType:
-		s, err := statuslog.ReadHeartbeat(body)
+		signedHeartbeat, err := statuslog.ReadHeartbeat(body)
 		if err != nil {
 			return err
 		}
 
-		if s.Authority != c.Principal.Authority {
+		if signedHeartbeat.Authority != c.Principal.Authority {
 			return route.ErrOtherAuthority
 		}
 
-		noteSource(c, &s.Heartbeat)
+		auditSourceAction(c, &signedHeartbeat.Heartbeat)
 		return h.cfg.Heartbeats.RecordSignedHeartbeat(ctx, body)
 	case route.JSONType:
-		var s api.IssuerHeartbeat
-		if err := strictjson.UnmarshalRequest(body, &s); err != nil {
+		var heartbeat api.IssuerHeartbeat
+		if err := strictjson.UnmarshalRequest(body, &heartbeat); err != nil {
 			return route.Malformed("", err)
 		}
 
-		if s.Authority != c.Principal.Authority {
+		if heartbeat.Authority != c.Principal.Authority {
 			return route.ErrOtherAuthority
 		}
 
-		if err := s.Check(); err != nil {
+		if err := heartbeat.Check(); err != nil {
 			return err
 		}
 
-		noteSource(c, &s)
-		return h.cfg.Heartbeats.RecordHeartbeat(ctx, s)
+		auditSourceAction(c, &heartbeat)
+		return h.cfg.Heartbeats.RecordHeartbeat(ctx, heartbeat)
 	}
 
-	return errMediaType
+	return errUnsupportedMediaType
 }
 
-// noteSource lets the audit log show who has announced or retired which source.
-func noteSource(c *route.Call, s *statuslog.Heartbeat) {
-	if s.Action != "" {
-		c.Audit.Note(string(s.Action), s.Source)
+// auditSourceAction lets the audit log show who has announced or retired which source.
+func auditSourceAction(c *route.Call, heartbeat *statuslog.Heartbeat) {
+	if heartbeat.Action != "" {
+		c.Audit.Note(string(heartbeat.Action), heartbeat.Source)
 	}
 }

@@ -10,51 +10,52 @@ import (
 	"github.com/hutong-project/hutong/trust/verdict"
 )
 
-// addOutlook adds to a profile what keeps the authority's licences from passing, now or soon.
-func (h *Handler) addOutlook(tx *consensus.ReadTx, out *api.AuthorityProfile) {
-	v := tx.View
+// addObstacles adds to a profile whatever prevents the authority's licences from passing
+// verification, now or soon.
+func (h *Handler) addObstacles(tx *consensus.ReadTx, out *api.AuthorityProfile) {
+	view := tx.View
 	now := h.Now()
-	if v.Standing(h.Province, now) != registry.StandingFresh {
+	if view.Standing(h.Province, now) != registry.StandingFresh {
 		out.Obstacle = api.ObstacleProvince
 		return
 	}
 
-	listed := v.Provinces[h.Province].List
-	anchors := map[list.Status][]*list.AcceptedAnchor{}
-	for a := range listed.Select(list.ByAuthority(out.Authority)).Anchors() {
+	trustList := view.Provinces[h.Province].List
+	anchorsByStatus := map[list.Status][]*list.AcceptedAnchor{}
+	for a := range trustList.Select(list.ByAuthority(out.Authority)).Anchors() {
 		if a.Authority == out.Authority {
-			anchors[a.Status] = append(anchors[a.Status], a)
+			anchorsByStatus[a.Status] = append(anchorsByStatus[a.Status], a)
 		}
 	}
 
 	switch {
-	case len(anchors) == 0:
+	case len(anchorsByStatus) == 0:
 		out.Obstacle = api.ObstacleNotListed
 	case out.Overdue:
 		out.Obstacle = api.ObstacleOverdue
-	case len(anchors[list.Suspended]) > 0 || len(anchors[list.Granted]) == 0:
+	case len(anchorsByStatus[list.Suspended]) > 0 || len(anchorsByStatus[list.Granted]) == 0:
 		out.Obstacle = api.ObstacleAnchor
-	case !certificatesPass(tx, anchors[list.Granted], now):
+	case !hasUsableCertificates(tx, anchorsByStatus[list.Granted], now):
 		out.Obstacle = api.ObstacleCertificate
 	}
 
-	if deadline := expiry.AuthorityDeadline(listed, out.Authority); deadline != nil && deadline.IsDue(now) {
+	if deadline := expiry.AuthorityDeadline(trustList, out.Authority); deadline != nil && deadline.IsDue(now) {
 		out.CertificateEnds = deadline.ExpiresAt
 	}
 }
 
-// certificatesPass reports whether the earliest licences under each anchor pass, and new ones under
-// at least one. A certificate that its CA has superseded spares the earlier licences, so it is no
-// obstacle once its successor is listed.
-func certificatesPass(tx *consensus.ReadTx, granted []*list.AcceptedAnchor, now trust.Time) bool {
-	in := verdict.Input{Now: now}
+// hasUsableCertificates reports whether the earliest licences under each anchor pass, and new ones
+// under at least one. A certificate that its CA has superseded does not invalidate the earlier
+// licences, so it is not an obstacle once its successor is listed.
+func hasUsableCertificates(tx *consensus.ReadTx, grantedAnchors []*list.AcceptedAnchor, now trust.Time) bool {
+	input := verdict.Input{Now: now}
 	canIssue := false
-	for _, a := range granted {
-		if !verdict.CouldIssue(tx.View, tx, a, a.Since, in) {
+	for _, a := range grantedAnchors {
+		if !verdict.CouldIssue(tx.View, tx, a, a.Since, input) {
 			return false
 		}
 
-		canIssue = canIssue || verdict.CouldIssue(tx.View, tx, a, max(now, a.Since), in)
+		canIssue = canIssue || verdict.CouldIssue(tx.View, tx, a, max(now, a.Since), input)
 	}
 
 	return canIssue

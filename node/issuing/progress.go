@@ -12,24 +12,24 @@ import (
 	"github.com/hutong-project/hutong/trust/registry/national"
 )
 
-// A LogPrefix names the first Size leaves of the own status log.
+// A LogPrefix names the first Size leaves of the local status log.
 type LogPrefix struct {
 	_           struct{} `cbor:",toarray"`
 	Epoch, Size uint64
 }
 
-// Confirmations reports how far the own status log has spread.
-type Confirmations interface {
-	// Confirmed returns the provinces that have confirmed the prefix, each with a time by which it
-	// had, in Unix milliseconds.
-	Confirmed(context.Context, LogPrefix) (map[trust.Province]int64, error)
+// ConfirmationSource reports how far the local status log has spread.
+type ConfirmationSource interface {
+	// ConfirmationTimes returns the provinces that have confirmed the prefix, each with a time by
+	// which it had done so, in Unix milliseconds.
+	ConfirmationTimes(context.Context, LogPrefix) (map[trust.Province]int64, error)
 }
 
 // Progress tells which provinces have a batch of this province's status log.
 type Progress struct {
 	Position uint64     `json:"position"`
 	Recorded trust.Time `json:"recorded"`
-	// the other provinces that have nodes and have not withdrawn, by code
+	// Provinces lists the other provinces that have nodes and are not withdrawn, sorted by code.
 	Provinces []ProvinceProgress `json:"provinces"`
 }
 
@@ -37,11 +37,12 @@ type Progress struct {
 type ProvinceProgress struct {
 	Province  trust.Province `json:"province"`
 	Confirmed bool           `json:"confirmed"`
-	// upper bound of the delay, because recorded is rounded down to a second
-	Within int64 `json:"withinMillis,omitzero"`
+	// WithinMillis is an upper bound on the delay, because the recording time is rounded down to a
+	// second.
+	WithinMillis int64 `json:"withinMillis,omitzero"`
 }
 
-func (h *Handler) progress(c *route.Call) error {
+func (h *Handler) handleProgress(c *route.Call) error {
 	position, err := strconv.ParseUint(c.R.PathValue("position"), 10, 53)
 	if err != nil {
 		return trust.Refuse(trust.Malformed, "position: want the position of a receipt")
@@ -50,37 +51,37 @@ func (h *Handler) progress(c *route.Call) error {
 	tx := h.Source.ReadTx()
 	defer tx.Close()
 
-	missing := route.NotFound("This node's log has no batch at this position")
-	own := tx.View.Provinces[h.Province]
-	if own == nil || own.Head == nil {
-		return missing
+	notFoundErr := route.NotFound("This node's log has no batch at this position")
+	localProvince := tx.View.Provinces[h.Province]
+	if localProvince == nil || localProvince.Head == nil {
+		return notFoundErr
 	}
 
-	index, leaf, err := state.LeafAtPosition(tx.Store(), own, position)
+	index, leaf, err := state.LeafAtPosition(tx.Store(), localProvince, position)
 	if err != nil {
 		return err
 	} else if leaf == nil {
-		return missing
+		return notFoundErr
 	}
 
-	prefix := LogPrefix{Epoch: own.Head.Epoch, Size: index + 1}
-	confirmed, err := h.cfg.Confirmations.Confirmed(c.R.Context(), prefix)
+	prefix := LogPrefix{Epoch: localProvince.Head.Epoch, Size: index + 1}
+	confirmationTimes, err := h.cfg.Confirmations.ConfirmationTimes(c.R.Context(), prefix)
 	if err != nil {
 		return err
 	}
 
 	resp := Progress{Position: position, Recorded: leaf.Recorded, Provinces: []ProvinceProgress{}}
-	for _, code := range slices.Sorted(maps.Keys(tx.View.Provinces)) {
-		e := tx.View.Provinces[code].Entry
-		canConfirm := e != nil && len(e.Peers) > 0 && e.Status != national.Withdrawn
-		if code == h.Province || !canConfirm {
+	for _, province := range slices.Sorted(maps.Keys(tx.View.Provinces)) {
+		entry := tx.View.Provinces[province].Entry
+		canConfirm := entry != nil && len(entry.Peers) > 0 && entry.Status != national.Withdrawn
+		if province == h.Province || !canConfirm {
 			continue
 		}
 
-		p := ProvinceProgress{Province: code}
-		if at, ok := confirmed[code]; ok {
+		p := ProvinceProgress{Province: province}
+		if confirmedAt, ok := confirmationTimes[province]; ok {
 			p.Confirmed = true
-			p.Within = max(1, at-1000*int64(leaf.Recorded))
+			p.WithinMillis = max(1, confirmedAt-1000*int64(leaf.Recorded))
 		}
 
 		resp.Provinces = append(resp.Provinces, p)

@@ -15,35 +15,35 @@ import (
 	"github.com/hutong-project/hutong/trust/status/statuslog"
 )
 
-// Proposals stores changes that wait for a second officer. Both methods are idempotent and return
-// once the cluster has committed.
-type Proposals interface {
+// ProposalStore stores changes that wait for a second officer. Both methods are idempotent and
+// return once the cluster has committed.
+type ProposalStore interface {
 	OpenProposal(context.Context, *state.OpenProposal) error
 	DecideProposal(context.Context, *state.DecideProposal) error
 }
 
-// OfficerOf returns a principal as the cluster knows it in proposals.
+// OfficerOf converts a principal to the form in which the cluster records it in proposals.
 func OfficerOf(p access.Principal) state.Officer {
 	return state.Officer{Name: p.Name, PersonDigests: p.Identities(), IsMachine: p.Machine}
 }
 
-func (h *Handler) propose(c *route.Call) error {
+func (h *Handler) handlePropose(c *route.Call) error {
 	body, err := c.ReadBody(h.TokenBodies, statuslog.MaxBatchBytes)
 	if err != nil {
 		return err
 	}
 
-	q := &state.OpenProposal{Authority: c.Principal.Authority, Officer: OfficerOf(c.Principal)}
-	if q.IdempotencyKey, err = route.IdempotencyKey(c.R); err != nil {
+	proposal := &state.OpenProposal{Authority: c.Principal.Authority, Officer: OfficerOf(c.Principal)}
+	if proposal.IdempotencyKey, err = route.IdempotencyKey(c.R); err != nil {
 		return err
 	}
 
-	in, err := readRequest(c, body)
+	req, err := parseEventsRequest(c, body)
 	if err != nil {
 		return err
 	}
 
-	ch, err := h.proposedChange(c, in, q.IdempotencyKey)
+	change, err := h.prepareProposedChange(c, req, proposal.IdempotencyKey)
 	if err != nil {
 		return err
 	}
@@ -51,60 +51,60 @@ func (h *Handler) propose(c *route.Call) error {
 	// The cluster caps the issuer heartbeat while a program's proposal is open. A connector is exempt,
 	// because it withholds the heartbeat itself when it must. The exemption travels in the command,
 	// so replicas of every release apply it alike.
-	if strings.HasPrefix(q.IdempotencyKey, statement.ConnectorProposalPrefix) {
-		q.Officer.IsMachine = false
+	if strings.HasPrefix(proposal.IdempotencyKey, statement.ConnectorProposalPrefix) {
+		proposal.Officer.IsMachine = false
 	}
 
-	q.Events = ch.events
-	q.IdempotencyKey = ch.key
-	if q.IdempotencyKey == "" {
+	proposal.Events = change.expandedEvents
+	proposal.IdempotencyKey = change.idempotencyKey
+	if proposal.IdempotencyKey == "" {
 		return trust.Refuse(trust.Malformed, "a proposal needs a revision or an %s", api.IdempotencyKeyHeader)
 	}
 
 	view := h.Source.View()
-	if err := h.checkEvents(view, q.Authority, q.Events...); err != nil {
+	if err := h.checkEvents(view, proposal.Authority, proposal.Events...); err != nil {
 		return err
 	}
 
-	if !h.profileOf(view, q.Authority).Operated {
+	if !h.profileOf(view, proposal.Authority).Operated {
 		return trust.Refuse(trust.UnknownKey, "the cluster does not sign for this authority")
 	}
 
 	ctx, cancel := c.ProposalContext()
 	defer cancel()
 
-	if err := h.checkRoom(ctx, q.Authority, q.Events, trust.Digest{}, ""); err != nil {
+	if err := h.checkAppendable(ctx, proposal.Authority, proposal.Events, trust.Digest{}, ""); err != nil {
 		return err
 	}
 
-	if err := h.cfg.Proposals.OpenProposal(ctx, q); err != nil {
+	if err := h.cfg.Proposals.OpenProposal(ctx, proposal); err != nil {
 		return err
 	}
 
-	return h.writeProposal(c, q.ID(), ch.warnings...)
+	return h.writeProposal(c, proposal.ID(), change.warnings...)
 }
 
-func (h *Handler) listProposals(c *route.Call) error {
+func (h *Handler) handleListProposals(c *route.Call) error {
 	tx, err := h.Source.ReadTxAt(c.R.Context(), route.Linearizable, 0)
 	if err != nil {
 		return err
 	}
 	defer tx.Close()
 
-	all, err := state.Proposals(tx.Store(), c.Principal.Authority)
+	proposals, err := state.Proposals(tx.Store(), c.Principal.Authority)
 	if err != nil {
 		return err
 	}
 
 	resp := []api.Proposal{}
-	for _, p := range slices.Backward(all) {
-		resp = append(resp, h.proposalOf(c, &p, nil))
+	for _, p := range slices.Backward(proposals) {
+		resp = append(resp, h.toAPIProposal(c, &p, nil))
 	}
 
 	return c.WritePrivateJSON(resp)
 }
 
-func (h *Handler) showProposal(c *route.Call) error {
+func (h *Handler) handleGetProposal(c *route.Call) error {
 	id, err := trust.ParseDigest(c.R.PathValue("id"))
 	if err != nil {
 		return route.Malformed("id", err)
@@ -113,9 +113,9 @@ func (h *Handler) showProposal(c *route.Call) error {
 	return h.writeProposal(c, id)
 }
 
-// decide returns the handler that moves a proposal to a stage. The state machine enforces who may
-// do so, and that one decision wins.
-func (h *Handler) decide(stage state.ProposalStatus) func(*route.Call) error {
+// newDecisionHandler returns the handler that moves a proposal to a stage. The state machine
+// enforces who may do so, and that only one decision takes effect.
+func (h *Handler) newDecisionHandler(stage state.ProposalStatus) func(*route.Call) error {
 	return func(c *route.Call) error {
 		if c.Principal.Machine {
 			return session.ErrMachine
@@ -134,50 +134,50 @@ func (h *Handler) decide(stage state.ProposalStatus) func(*route.Call) error {
 		ctx, cancel := c.ProposalContext()
 		defer cancel()
 
-		q := state.DecideProposal{
+		decision := state.DecideProposal{
 			Authority: c.Principal.Authority,
 			Officer:   OfficerOf(c.Principal),
 			ID:        id,
 			Status:    stage,
 		}
-		if err := h.cfg.Proposals.DecideProposal(ctx, &q); err != nil {
+		if err := h.cfg.Proposals.DecideProposal(ctx, &decision); err != nil {
 			return err
 		}
 
-		if err := h.appendApproved(ctx, c, q); err != nil {
+		if err := h.appendIfApproved(ctx, c, decision); err != nil {
 			return err
 		}
 
-		p, events, err := h.loadProposal(c, id)
+		proposal, events, err := h.loadProposal(c, id)
 		if err != nil {
 			return err
 		}
 
-		out := h.proposalOf(c, p, events)
-		if p.Status == state.ProposalRecorded && p.EventCount == 1 {
-			out.State = h.resultOf(c, 0, p.FirstEvent, api.Event{}) // loadProposal has waited for the batch
+		out := h.toAPIProposal(c, proposal, events)
+		if proposal.Status == state.ProposalRecorded && proposal.EventCount == 1 {
+			out.State = h.resultingStatus(c, 0, proposal.FirstEvent, api.Event{}) // loadProposal has waited for the batch
 		}
 
 		return c.WritePrivateJSON(out)
 	}
 }
 
-// appendApproved appends the events of a proposal if it is approved. Its ID is the idempotency key,
-// so any node may repeat this. The state machine closes the proposal in the same step, as recorded
-// or as outdated.
-func (h *Handler) appendApproved(ctx context.Context, c *route.Call, q state.DecideProposal) error {
-	p, events, err := h.loadProposal(c, q.ID)
-	if err != nil || p.Status != state.ProposalApproved {
+// appendIfApproved appends the events of a proposal if it is approved. Its ID is the idempotency
+// key, so any node may repeat this. The state machine closes the proposal in the same step, as
+// recorded or as outdated.
+func (h *Handler) appendIfApproved(ctx context.Context, c *route.Call, decision state.DecideProposal) error {
+	proposal, events, err := h.loadProposal(c, decision.ID)
+	if err != nil || proposal.Status != state.ProposalApproved {
 		return err
 	}
 
-	receipt, err := h.cfg.StatusLog.AppendEventsOnce(ctx, q.Authority, q.ID.String(), events)
+	receipt, err := h.cfg.StatusLog.AppendEventsOnce(ctx, decision.Authority, decision.ID.String(), events)
 	if err != nil {
 		return err
 	}
 
 	c.Log.Info("appended an approved proposal",
-		"proposer", p.Proposer.Name, "approver", p.Decider, "position", receipt.Position)
+		"proposer", proposal.Proposer.Name, "approver", proposal.Decider, "position", receipt.Position)
 	return nil
 }
 
@@ -202,12 +202,12 @@ func (h *Handler) writeProposal(c *route.Call, id trust.Digest, warnings ...stri
 		return err
 	}
 
-	out := h.proposalOf(c, p, events)
+	out := h.toAPIProposal(c, p, events)
 	out.Warnings = warnings
 	return c.WritePrivateJSON(out)
 }
 
-func (h *Handler) proposalOf(c *route.Call, p *state.Proposal, events []statuslog.Event) api.Proposal {
+func (h *Handler) toAPIProposal(c *route.Call, p *state.Proposal, events []statuslog.Event) api.Proposal {
 	out := api.Proposal{
 		ID:       p.ID,
 		Stage:    string(p.StatusAt(h.Now())),

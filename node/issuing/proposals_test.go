@@ -47,7 +47,7 @@ func (l *shakyLog) AppendEventsOnce(
 
 type noConfirmations struct{}
 
-func (noConfirmations) Confirmed(context.Context, issuing.LogPrefix) (map[trust.Province]int64, error) {
+func (noConfirmations) ConfirmationTimes(context.Context, issuing.LogPrefix) (map[trust.Province]int64, error) {
 	return nil, nil
 }
 

@@ -8,15 +8,15 @@ import (
 	"github.com/hutong-project/hutong/trust/status/statuslog"
 )
 
-// lookUpRanges responds with the statuses of many files. With a request for each, an authority that
-// affirms its archive would wait for api.rate.
-func (h *Handler) lookUpRanges(c *route.Call) error {
-	var in api.RangesRequest
-	if err := c.ReadJSON(h.TokenBodies, route.MaxSmallBody, &in); err != nil {
+// handleLookupRanges responds with the statuses of many files. With one request per file, an
+// authority that affirms its archive would be throttled by api.rate.
+func (h *Handler) handleLookupRanges(c *route.Call) error {
+	var req api.RangesRequest
+	if err := c.ReadJSON(h.TokenBodies, route.MaxSmallBody, &req); err != nil {
 		return err
 	}
 
-	if err := checkRangeCount(in.Ranges); err != nil {
+	if err := checkRangeCount(req.Ranges); err != nil {
 		return err
 	}
 
@@ -26,8 +26,8 @@ func (h *Handler) lookUpRanges(c *route.Call) error {
 	}
 	defer log.Close()
 
-	out := make([]api.RangeStatus, len(in.Ranges))
-	for i, digest := range in.Ranges {
+	out := make([]api.RangeStatus, len(req.Ranges))
+	for i, digest := range req.Ranges {
 		if out[i], err = h.rangeStatus(log, c.Principal.Authority, digest); err != nil {
 			return err
 		}
@@ -47,25 +47,25 @@ func checkRangeCount(ranges []trust.Digest) error {
 }
 
 func (h *Handler) rangeStatus(log *route.OwnLog, authority string, digest trust.Digest) (out api.RangeStatus, _ error) {
-	stated, err := h.readRangeLog(log, authority, digest)
+	history, err := h.readRangeLog(log, authority, digest)
 	if err != nil {
 		return out, err
 	}
 
-	if out.Statuses, err = foldByAuthority(&log.Log, stated.statuses); err != nil {
+	if out.Statuses, err = foldByAuthority(&log.Log, history.statuses); err != nil {
 		return out, err
 	}
 
-	if out.Affirmations, err = foldByAuthority(&log.Log, stated.affirmations); err != nil {
+	if out.Affirmations, err = foldByAuthority(&log.Log, history.affirmations); err != nil {
 		return out, err
 	}
 
-	if out.AffirmedByOther, err = isAffirmedByOther(log, authority, stated.subjects); err != nil {
+	if out.AffirmedByOther, err = isAffirmedByOther(log, authority, history.subjects); err != nil {
 		return out, err
 	}
 
-	out.Terms = statement.TermsOf(stated.affirmations)
-	out.Subject, err = route.SubjectInUse(&log.Log, authority, statuslog.KindFile, stated.subjects)
+	out.Terms = statement.TermsOf(history.affirmations)
+	out.Subject, err = route.SubjectInUse(&log.Log, authority, statuslog.KindFile, history.subjects)
 	return out, err
 }
 

@@ -9,50 +9,51 @@ import (
 	"github.com/hutong-project/hutong/trust/status/statuslog"
 )
 
-// resultOf returns the state of the licence or file of e, which the cluster has appended at a Raft
-// index. named is e as a request named it, or zero. It returns nil for any other kind of event.
+// resultingStatus returns the state of the licence or file that event is about, after the cluster
+// has appended the event at raftIndex. requestEvent is the event as the request gave it, or zero.
+// It returns nil for any other kind of event.
 //
-// A failure is only logged: the event is durable, and the client must learn that.
-func (h *Handler) resultOf(c *route.Call, index uint64, e statuslog.Event, named api.Event) *api.AuthorityStatus {
-	if e.Kind != statuslog.KindCredential && !e.Kind.HasFileSubject() {
+// A failure is only logged: the event is durable, and the client must be told so.
+func (h *Handler) resultingStatus(c *route.Call, raftIndex uint64, event statuslog.Event, requestEvent api.Event) *api.AuthorityStatus {
+	if event.Kind != statuslog.KindCredential && !event.Kind.HasFileSubject() {
 		return nil
 	}
 
-	found, err := h.statusAfter(c.R.Context(), index, c.Principal.Authority, e, named)
+	status, err := h.statusAfter(c.R.Context(), raftIndex, c.Principal.Authority, event, requestEvent)
 	if err != nil {
 		c.Log.Warn("the response to a change lacks the resulting state", "error", err)
 		return nil
 	}
 
-	return found.DecidingStatus(c.Principal.Authority)
+	return status.DecidingStatus(c.Principal.Authority)
 }
 
 func (h *Handler) statusAfter(
 	ctx context.Context,
-	index uint64,
+	raftIndex uint64,
 	authority string,
-	e statuslog.Event,
-	named api.Event,
+	event statuslog.Event,
+	requestEvent api.Event,
 ) (out api.CredentialStatus, _ error) {
 	// The writer's clock may be slightly ahead.
-	log, err := h.Source.OwnLogAt(ctx, "", index, max(h.Now(), e.Effective))
+	log, err := h.Source.OwnLogAt(ctx, "", raftIndex, max(h.Now(), event.Effective))
 	if err != nil {
 		return out, err
 	}
 	defer log.Close()
 
-	subjects := []trust.Subject{e.Subject}
+	subjects := []trust.Subject{event.Subject}
 	switch {
-	case named.File != trust.Digest{}:
-		subjects, err = h.Keys.FileSubjects(log.View, h.Province, named.File)
-	case named.Identifier != "" && e.Kind == statuslog.KindCredential:
-		subjects, err = h.Keys.Subjects(log.View, h.Province, named.Identifier)
+	case requestEvent.File != trust.Digest{}:
+		subjects, err = h.Keys.FileSubjects(log.View, h.Province, requestEvent.File)
+	case requestEvent.Identifier != "" && event.Kind == statuslog.KindCredential:
+		subjects, err = h.Keys.Subjects(log.View, h.Province, requestEvent.Identifier)
 	}
 
 	if err != nil {
 		return out, err
 	}
 
-	out.Statuses, out.Affirmations, err = statusesAndAffirmations(&log.Log, authority, e.Kind, subjects)
+	out.Statuses, out.Affirmations, err = statusesAndAffirmations(&log.Log, authority, event.Kind, subjects)
 	return out, err
 }

@@ -6,8 +6,8 @@
 // issuer heartbeats, which state that it has no unreported changes. It can also look up the status
 // and the history of a credential, and follow how far a change has spread to the other provinces.
 //
-// The checks in this package only give early and clear errors. They may run on a follower with
-// older state, so the Raft leader decides what the log accepts; see package consensus.
+// The checks in this package exist only to give early, clear errors. They may run on a follower
+// with older state, so the Raft leader decides what the log accepts; see package consensus.
 package issuing
 
 import (
@@ -27,12 +27,12 @@ import (
 // Config holds the dependencies of a Handler.
 type Config struct {
 	StatusLog     StatusLog
-	Publication   Publication     // if nil, no batch is ever confirmed as published
-	Proposals     Proposals       // nil disables the routes of proposals
-	Confirmations Confirmations   // nil disables the progress route
-	Heartbeats    Heartbeats      // nil disables the route of issuer heartbeats
-	Records       verify.Records  // may be nil
-	Verifier      *verify.Handler // for histories and drafts
+	Publication   PublicationWaiter  // if nil, no batch is ever confirmed as published
+	Proposals     ProposalStore      // nil disables the proposal routes
+	Confirmations ConfirmationSource // nil disables the progress route
+	Heartbeats    HeartbeatRecorder  // nil disables the issuer heartbeat route
+	Records       verify.Records     // may be nil
+	Verifier      *verify.Handler    // for histories and drafts
 }
 
 // A Handler appends the status events of authorities to the log, and looks them up.
@@ -40,9 +40,9 @@ type Handler struct {
 	*route.Shared
 	cfg            Config
 	publishTimeout time.Duration
-	crlBodies      *route.BodyQuota
-	importing      sync.Mutex      // held during a CRL import; concurrent imports would append events twice
-	holds          crlimport.Holds // guarded by importing
+	crlBodyQuota   *route.BodyQuota
+	importMu       sync.Mutex      // held during a CRL import; concurrent imports would append events twice
+	holds          crlimport.Holds // guarded by importMu
 }
 
 // New returns a Handler.
@@ -51,21 +51,21 @@ func New(s *route.Shared, cfg Config) *Handler {
 		Shared:         s,
 		cfg:            cfg,
 		publishTimeout: publishTimeout,
-		crlBodies:      route.NewBodyQuota(2*certs.MaxCRLSize, 2*certs.MaxCRLSize),
+		crlBodyQuota:   route.NewBodyQuota(2*certs.MaxCRLSize, 2*certs.MaxCRLSize),
 	}
 }
 
-const fileTypes = "application/ofd application/pdf application/octet-stream"
+const fileMediaTypes = "application/ofd application/pdf application/octet-stream"
 
 // Routes returns the routes of h.
 func (h *Handler) Routes() []route.Route {
-	return route.WithNote(noteBody, []route.Route{
+	return route.WithNote(auditBody, []route.Route{
 		{
 			Pattern:  "GET /v1/credentials/status",
 			Policy:   route.Anyone,
 			Audit:    route.AuditLookup,
 			Class:    route.StatusEndpoint,
-			Handle:   h.statusByQuery,
+			Handle:   h.handleStatusByQuery,
 			ZH:       "查询证照状态",
 			EN:       "Look up a credential's status",
 			URLQuery: "province handle consistency index",
@@ -76,7 +76,7 @@ func (h *Handler) Routes() []route.Route {
 			Policy:  route.Anyone,
 			Audit:   route.AuditLookup,
 			Class:   route.StatusEndpoint,
-			Handle:  h.statusByBody,
+			Handle:  h.handleStatusByBody,
 			ZH:      "查询证照状态（可用证照标识）",
 			EN:      "Look up a credential's status, by identifier too",
 			Token:   "authority or operator, by identifier",
@@ -88,7 +88,7 @@ func (h *Handler) Routes() []route.Route {
 			Policy:  route.AuthorityOnly,
 			Audit:   route.AuditChange,
 			Class:   route.OtherEndpoint,
-			Handle:  h.subjectKeys,
+			Handle:  h.handleSubjectKeys,
 			ZH:      "读取主体密钥",
 			EN:      "Read the province's subject keys",
 			Token:   "authority",
@@ -99,7 +99,7 @@ func (h *Handler) Routes() []route.Route {
 			Policy:   route.AuthorityOnly,
 			Audit:    route.AuditChange,
 			Class:    route.OtherEndpoint,
-			Handle:   h.push,
+			Handle:   h.handlePush,
 			ZH:       "提交状态变更",
 			EN:       "Push changes of status",
 			Token:    "authority",
@@ -114,7 +114,7 @@ func (h *Handler) Routes() []route.Route {
 			Policy:  route.AuthorityOnly,
 			Audit:   route.AuditChange,
 			Class:   route.OtherEndpoint,
-			Handle:  h.importCRL,
+			Handle:  h.handleImportCRL,
 			ZH:      "导入证书吊销列表",
 			EN:      "Import a CRL of the authority's CA",
 			Token:   "authority",
@@ -126,7 +126,7 @@ func (h *Handler) Routes() []route.Route {
 			Policy:  route.AuthorityOnly,
 			Audit:   route.AuditLookup,
 			Class:   route.OtherEndpoint,
-			Handle:  h.profile,
+			Handle:  h.handleProfile,
 			ZH:      "本机关的签名与复核方式",
 			EN:      "How the calling authority changes statuses",
 			Token:   "authority",
@@ -137,19 +137,19 @@ func (h *Handler) Routes() []route.Route {
 			Policy:  route.AuthorityOnly,
 			Audit:   route.AuditLookup,
 			Class:   route.StatusEndpoint,
-			Handle:  h.lookUpRanges,
+			Handle:  h.handleLookupRanges,
 			ZH:      "批量查询本机关文件的状态",
 			EN:      "Look up the calling authority's statements about many files",
 			Token:   "authority",
 			In:      api.RangesRequest{},
 			Out:     []api.RangeStatus{},
 		},
-		{ // not AuditChange: a heartbeat changes no status, and two durable entries for each would bury all others
+		{ // This is not AuditChange, because a heartbeat changes no status, and two durable audit entries per heartbeat would drown out all others.
 			Pattern: "POST /v1/issuer-heartbeats",
 			Policy:  route.AuthorityOnly,
 			Audit:   route.AuditLookup,
 			Class:   route.OtherEndpoint,
-			Handle:  h.heartbeat,
+			Handle:  h.handleHeartbeat,
 			Off:     h.cfg.Heartbeats == nil,
 			ZH:      "发送签发机关心跳",
 			EN:      "Send an issuer heartbeat",
@@ -163,13 +163,13 @@ func (h *Handler) Routes() []route.Route {
 			Policy:   route.AuthorityOnly,
 			Audit:    route.AuditLookup,
 			Class:    route.StatusEndpoint,
-			Handle:   h.history,
+			Handle:   h.handleHistory,
 			ZH:       "查询证照的全部状态记录",
 			EN:       "List all events about a credential",
 			Token:    "authority",
 			URLQuery: "as",
 			In:       api.HistoryRequest{},
-			Media:    fileTypes,
+			Media:    fileMediaTypes,
 			Out:      api.History{},
 		},
 		{
@@ -177,13 +177,13 @@ func (h *Handler) Routes() []route.Route {
 			Policy:   route.AuthorityOnly,
 			Audit:    route.AuditLookup,
 			Class:    route.OtherEndpoint,
-			Handle:   h.draft,
+			Handle:   h.handleDraft,
 			ZH:       "为一份文件起草状态事件",
 			EN:       "Draft the events that a change of a file needs",
 			Token:    "authority",
 			URLQuery: "status kind expires many unlisted corrects revision as",
 			In:       api.FileSummary{},
-			Media:    fileTypes,
+			Media:    fileMediaTypes,
 			Out:      api.StatusDraft{},
 		},
 		{
@@ -191,7 +191,7 @@ func (h *Handler) Routes() []route.Route {
 			Policy:   route.AuthorityOnly,
 			Audit:    route.AuditLookup,
 			Class:    route.OtherEndpoint,
-			Handle:   parseExpiry,
+			Handle:   handleParseExpiry,
 			ZH:       "识别输入的有效期",
 			EN:       "Parse an expiry date as a draft would",
 			Token:    "authority",
@@ -203,7 +203,7 @@ func (h *Handler) Routes() []route.Route {
 			Policy:  route.AuthorityOnly,
 			Audit:   route.AuditLookup,
 			Class:   route.OtherEndpoint,
-			Handle:  h.preview,
+			Handle:  h.handlePreview,
 			ZH:      "预览状态变更",
 			EN:      "Check events without appending them",
 			Token:   "authority",
@@ -215,7 +215,7 @@ func (h *Handler) Routes() []route.Route {
 			Policy:  route.AuthorityOnly,
 			Audit:   route.AuditLookup,
 			Class:   route.OtherEndpoint,
-			Handle:  h.progress,
+			Handle:  h.handleProgress,
 			Off:     h.cfg.Confirmations == nil,
 			ZH:      "各省生效情况",
 			EN:      "Which provinces have confirmed a log position",
@@ -227,7 +227,7 @@ func (h *Handler) Routes() []route.Route {
 			Policy:  route.AuthorityOnly,
 			Audit:   route.AuditChange,
 			Class:   route.OtherEndpoint,
-			Handle:  h.propose,
+			Handle:  h.handlePropose,
 			Off:     h.cfg.Proposals == nil,
 			ZH:      "提请复核",
 			EN:      "Propose changes to a second officer",
@@ -241,7 +241,7 @@ func (h *Handler) Routes() []route.Route {
 			Policy:  route.AuthorityOnly,
 			Audit:   route.AuditLookup,
 			Class:   route.OtherEndpoint,
-			Handle:  h.listProposals,
+			Handle:  h.handleListProposals,
 			Off:     h.cfg.Proposals == nil,
 			ZH:      "复核事项列表",
 			EN:      "List the authority's proposals, the newest first",
@@ -253,7 +253,7 @@ func (h *Handler) Routes() []route.Route {
 			Policy:  route.AuthorityOnly,
 			Audit:   route.AuditLookup,
 			Class:   route.OtherEndpoint,
-			Handle:  h.showProposal,
+			Handle:  h.handleGetProposal,
 			Off:     h.cfg.Proposals == nil,
 			ZH:      "读取复核事项",
 			EN:      "Read a proposal",
@@ -265,7 +265,7 @@ func (h *Handler) Routes() []route.Route {
 			Policy:  route.AuthorityOnly,
 			Audit:   route.AuditChange,
 			Class:   route.OtherEndpoint,
-			Handle:  h.decide(state.ProposalApproved),
+			Handle:  h.newDecisionHandler(state.ProposalApproved),
 			Off:     h.cfg.Proposals == nil,
 			ZH:      "复核同意并声明",
 			EN:      "Approve a proposal and append its events",
@@ -277,7 +277,7 @@ func (h *Handler) Routes() []route.Route {
 			Policy:  route.AuthorityOnly,
 			Audit:   route.AuditChange,
 			Class:   route.OtherEndpoint,
-			Handle:  h.decide(state.ProposalRejected),
+			Handle:  h.newDecisionHandler(state.ProposalRejected),
 			Off:     h.cfg.Proposals == nil,
 			ZH:      "退回或撤回",
 			EN:      "Reject or withdraw a proposal",
@@ -287,8 +287,8 @@ func (h *Handler) Routes() []route.Route {
 	})
 }
 
-// noteBody implements route.Route.Note.
-func noteBody(c *route.Call, body any) {
+// auditBody implements route.Route.Note.
+func auditBody(c *route.Call, body any) {
 	switch b := body.(type) {
 	case *api.StatusRequest:
 		c.Audit.NoteCredential(b.Identifier, b.Handle, trust.Subject{})
@@ -303,7 +303,7 @@ func noteBody(c *route.Call, body any) {
 	case api.CRLImport:
 		c.Audit.Note("document", b.Content.String())
 		for _, r := range b.Receipts {
-			noteBody(c, r)
+			auditBody(c, r)
 		}
 	case api.Receipt:
 		c.Audit.Note("batch", fmt.Sprintf("%d %s", b.Position, b.Digest))

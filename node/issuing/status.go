@@ -14,37 +14,37 @@ import (
 	"github.com/hutong-project/hutong/trust/status/statuslog"
 )
 
-// errAskHome leaves other provinces' credentials to package queries, which checks rights, limits
-// guesses and keeps records of use.
-var errAskHome = route.Forbidden(
+// errOtherProvince leaves other provinces' credentials to package queries, which checks rights,
+// limits guesses and keeps usage records.
+var errOtherProvince = route.Forbidden(
 	"An authority looks up only its own credentials by identifier; send others to POST /v1/queries",
 )
 
-func (h *Handler) statusByQuery(c *route.Call) (err error) {
+func (h *Handler) handleStatusByQuery(c *route.Call) (err error) {
 	query := c.R.URL.Query()
-	in := api.StatusRequest{Handle: query.Get("handle"), Consistency: query.Get("consistency")}
-	noteBody(c, &in)
-	if in.Province, err = trust.ParseProvince(query.Get("province")); err != nil {
+	req := api.StatusRequest{Handle: query.Get("handle"), Consistency: query.Get("consistency")}
+	auditBody(c, &req)
+	if req.Province, err = trust.ParseProvince(query.Get("province")); err != nil {
 		return route.Malformed("", err)
 	}
 
-	if in.Index, err = route.ParseIndex(query.Get("index")); err != nil {
+	if req.Index, err = route.ParseIndex(query.Get("index")); err != nil {
 		return err
 	}
 
-	return h.lookUpHandle(c, in, route.NotFound("The national list has no such province"))
+	return h.lookupByHandle(c, req, route.NotFound("The national list has no such province"))
 }
 
-func (h *Handler) statusByBody(c *route.Call) error {
-	var in api.StatusRequest
-	if err := c.ReadJSON(h.VerifyBodies, route.MaxSmallBody, &in); err != nil {
+func (h *Handler) handleStatusByBody(c *route.Call) error {
+	var req api.StatusRequest
+	if err := c.ReadJSON(h.VerifyBodies, route.MaxSmallBody, &req); err != nil {
 		return err
 	}
 
-	hasHandle := in.Handle != ""
-	hasIdentifier := in.Identifier != ""
+	hasHandle := req.Handle != ""
+	hasIdentifier := req.Identifier != ""
 	namesLicence := hasHandle || hasIdentifier
-	namesFile := in.File != trust.Digest{}
+	namesFile := req.File != trust.Digest{}
 	if namesLicence == namesFile || (hasHandle && hasIdentifier) {
 		return trust.Refuse(trust.Malformed, "give exactly one of handle, identifier and file")
 	}
@@ -58,28 +58,28 @@ func (h *Handler) statusByBody(c *route.Call) error {
 	}
 
 	c.W.Header().Set("Cache-Control", "no-store")
-	unknownProvince := trust.Refuse(trust.UnknownProvince, "the national list has no such province")
+	unknownProvinceErr := trust.Refuse(trust.UnknownProvince, "the national list has no such province")
 	if hasHandle {
-		return h.lookUpHandle(c, in, unknownProvince)
+		return h.lookupByHandle(c, req, unknownProvinceErr)
 	}
 
-	return h.lookUpIdentifierOrFile(c, in, unknownProvince)
+	return h.lookupByIdentifierOrFile(c, req, unknownProvinceErr)
 }
 
-// lookUpHandle responds with what all authorities have stated under a handle.
-func (h *Handler) lookUpHandle(c *route.Call, in api.StatusRequest, unknownProvince error) error {
-	subject, err := route.HandleSubject(in.Handle)
+// lookupByHandle responds with what all authorities have stated under a handle.
+func (h *Handler) lookupByHandle(c *route.Call, req api.StatusRequest, unknownProvinceErr error) error {
+	subject, err := route.HandleSubject(req.Handle)
 	if err != nil {
 		return err
 	}
 
-	tx, err := h.beginLookup(c, in, unknownProvince)
+	tx, err := h.beginLookup(c, req, unknownProvinceErr)
 	if err != nil {
 		return err
 	}
 	defer tx.Close()
 
-	log, err := tx.Log(c.R.Context(), in.Province, h.Now())
+	log, err := tx.Log(c.R.Context(), req.Province, h.Now())
 	if err != nil {
 		return err
 	}
@@ -92,32 +92,32 @@ func (h *Handler) lookUpHandle(c *route.Call, in api.StatusRequest, unknownProvi
 	return c.WriteJSON(out)
 }
 
-// lookUpIdentifierOrFile responds with the status under a name that needs the subject keys. An
+// lookupByIdentifierOrFile responds with the status under a name that needs the subject keys. An
 // authority sees only its own statements, and an operator sees all.
-func (h *Handler) lookUpIdentifierOrFile(c *route.Call, in api.StatusRequest, unknownProvince error) error {
-	tx, err := h.beginLookup(c, in, unknownProvince)
+func (h *Handler) lookupByIdentifierOrFile(c *route.Call, req api.StatusRequest, unknownProvinceErr error) error {
+	tx, err := h.beginLookup(c, req, unknownProvinceErr)
 	if err != nil {
 		return err
 	}
 	defer tx.Close()
 
 	authority := c.Principal.Authority // empty for an operator
-	province := tx.View.Provinces[in.Province]
+	province := tx.View.Provinces[req.Province]
 	switch {
-	case authority != "" && in.Province != h.Province:
-		return errAskHome
-	case identifier.IsLocal(in.Identifier):
+	case authority != "" && req.Province != h.Province:
+		return errOtherProvince
+	case identifier.IsLocal(req.Identifier):
 		return statement.ErrLocalNumber
-	case authority != "" && province.NamesOtherAuthority(in.Identifier, authority):
+	case authority != "" && province.NamesOtherAuthority(req.Identifier, authority):
 		return route.ErrOthersIdentifier
 	}
 
-	log, err := tx.Log(c.R.Context(), in.Province, h.Now())
+	log, err := tx.Log(c.R.Context(), req.Province, h.Now())
 	if err != nil {
 		return err
 	}
 
-	kind, subjects, err := h.subjectsOf(tx.View, in)
+	kind, subjects, err := h.subjectsOf(tx.View, req)
 	if err != nil {
 		return err
 	}
@@ -128,12 +128,12 @@ func (h *Handler) lookUpIdentifierOrFile(c *route.Call, in api.StatusRequest, un
 		return err
 	}
 
-	doubts, err := h.lowerDoubts(&log, authority, in.Identifier, out.Statuses)
+	inDoubtStatuses, err := h.inDoubtStatuses(&log, authority, req.Identifier, out.Statuses)
 	if err != nil {
 		return err
 	}
 
-	out.Statuses = append(out.Statuses, doubts...)
+	out.Statuses = append(out.Statuses, inDoubtStatuses...)
 
 	// An authority also learns the subject for its next event, and the handle for its codes.
 	if authority != "" {
@@ -141,7 +141,7 @@ func (h *Handler) lookUpIdentifierOrFile(c *route.Call, in api.StatusRequest, un
 			return err
 		}
 
-		handle, ok := province.CodeHandle(h.Keys.Held, in.Identifier)
+		handle, ok := province.CodeHandle(h.Keys.Held, req.Identifier)
 		if ok && statuslog.HandleSubject(handle[:]) == out.Subject {
 			out.Handle = hex.EncodeToString(handle[:])
 		}
@@ -151,40 +151,40 @@ func (h *Handler) lookUpIdentifierOrFile(c *route.Call, in api.StatusRequest, un
 }
 
 // beginLookup returns a ReadTx with the requested consistency, which the caller must close. It
-// returns unknownProvince if the national list lacks the province.
-func (h *Handler) beginLookup(c *route.Call, in api.StatusRequest, unknownProvince error) (*consensus.ReadTx, error) {
-	if err := route.CheckConsistency(in.Consistency); err != nil {
+// returns unknownProvinceErr if the province is not in the national list.
+func (h *Handler) beginLookup(c *route.Call, req api.StatusRequest, unknownProvinceErr error) (*consensus.ReadTx, error) {
+	if err := route.CheckConsistency(req.Consistency); err != nil {
 		return nil, err
 	}
 
-	tx, err := h.Source.ReadTxAt(c.R.Context(), in.Consistency, in.Index)
+	tx, err := h.Source.ReadTxAt(c.R.Context(), req.Consistency, req.Index)
 	if err != nil {
 		return nil, err
 	}
 
-	if p := tx.View.Provinces[in.Province]; p == nil || p.Entry == nil {
+	if p := tx.View.Provinces[req.Province]; p == nil || p.Entry == nil {
 		tx.Close()
-		return nil, unknownProvince
+		return nil, unknownProvinceErr
 	}
 
 	return tx, nil
 }
 
 // subjectsOf returns the subjects of the requested file or identifier, one for each subject key.
-func (h *Handler) subjectsOf(v *registry.View, in api.StatusRequest) (statuslog.Kind, []trust.Subject, error) {
-	if in.File != (trust.Digest{}) {
-		subjects, err := h.Keys.FileSubjects(v, in.Province, in.File)
+func (h *Handler) subjectsOf(view *registry.View, req api.StatusRequest) (statuslog.Kind, []trust.Subject, error) {
+	if req.File != (trust.Digest{}) {
+		subjects, err := h.Keys.FileSubjects(view, req.Province, req.File)
 		return statuslog.KindFile, subjects, err
 	}
 
-	subjects, err := h.Keys.Subjects(v, in.Province, in.Identifier)
+	subjects, err := h.Keys.Subjects(view, req.Province, req.Identifier)
 	return statuslog.KindCredential, subjects, err
 }
 
 // credentialStatus returns what each authority, or only the given one, has stated under subjects.
 func (h *Handler) credentialStatus(
 	log *registry.Log,
-	only string,
+	authorityFilter string,
 	kind statuslog.Kind,
 	subjects []trust.Subject,
 ) (out api.CredentialStatus, err error) {
@@ -195,7 +195,7 @@ func (h *Handler) credentialStatus(
 		Overdue:  log.OverdueAuthorities(),
 		Log:      route.LogState(log.Province),
 	}
-	if out.Statuses, out.Affirmations, err = statusesAndAffirmations(log, only, kind, subjects); err != nil {
+	if out.Statuses, out.Affirmations, err = statusesAndAffirmations(log, authorityFilter, kind, subjects); err != nil {
 		return out, err
 	}
 
@@ -203,17 +203,18 @@ func (h *Handler) credentialStatus(
 	return out, err
 }
 
-// lowerDoubts returns a status for each authority, or only the given one, that has none in stated
-// and whose events about a lower version leave an identifier in doubt (rule V11 of docs/spec.md).
-// id may be empty.
-func (h *Handler) lowerDoubts(
+// inDoubtStatuses returns an in-doubt status for each authority that has no status in
+// knownStatuses, and whose events about a lower version leave the identifier id in doubt (rule V11
+// of docs/spec.md). A non-empty authorityFilter restricts the result to that authority. id may be
+// empty.
+func (h *Handler) inDoubtStatuses(
 	log *registry.Log,
-	only, id string,
-	stated []api.AuthorityStatus,
-) (doubts []api.AuthorityStatus, _ error) {
+	authorityFilter, id string,
+	knownStatuses []api.AuthorityStatus,
+) (statuses []api.AuthorityStatus, _ error) {
 	var authorities []string
-	for _, lower := range statement.RecentLowerVersions(id) {
-		entries, err := h.eventsAbout(log, only, lower)
+	for _, lowerID := range statement.RecentLowerVersions(id) {
+		entries, err := h.eventsAbout(log, authorityFilter, lowerID)
 		if err != nil {
 			return nil, err
 		}
@@ -225,68 +226,69 @@ func (h *Handler) lowerDoubts(
 
 	slices.Sort(authorities)
 	for _, authority := range slices.Compact(authorities) {
-		if slices.ContainsFunc(stated, func(s api.AuthorityStatus) bool { return s.Authority == authority }) {
+		if slices.ContainsFunc(knownStatuses, func(s api.AuthorityStatus) bool { return s.Authority == authority }) {
 			continue
 		}
 
-		lower, err := h.lowerDoubt(log, authority, id)
+		lowerVersion, err := h.findDoubtfulLowerVersion(log, authority, id)
 		if err != nil {
 			return nil, err
 		}
 
-		if lower.Version > 0 {
-			doubt := statusOf(statuslog.State{Status: statuslog.StatusInDoubt, Since: lower.Since, Entry: lower.Entry})
-			doubt.LowerVersion = lower.Version
-			doubts = append(doubts, doubt)
+		if lowerVersion.Version > 0 {
+			status := toAuthorityStatus(statuslog.State{Status: statuslog.StatusInDoubt, Since: lowerVersion.Since, Entry: lowerVersion.Entry})
+			status.LowerVersion = lowerVersion.Version
+			statuses = append(statuses, status)
 		}
 	}
 
-	return doubts, nil
+	return statuses, nil
 }
 
-// lowerDoubt is statement.LowerDoubt for one authority's events in log.
-func (h *Handler) lowerDoubt(log *registry.Log, authority, id string) (statement.VersionState, error) {
-	return statement.FindDoubtSource(id, func(lower string) (statuslog.State, error) {
-		entries, err := h.eventsAbout(log, authority, lower)
+// findDoubtfulLowerVersion applies statement.FindDoubtSource to one authority's events in log.
+func (h *Handler) findDoubtfulLowerVersion(log *registry.Log, authority, id string) (statement.VersionState, error) {
+	return statement.FindDoubtSource(id, func(lowerID string) (statuslog.State, error) {
+		entries, err := h.eventsAbout(log, authority, lowerID)
 		return statuslog.Fold(entries, log.Now).ApplyExpiry(log.Now), err
 	})
 }
 
 // eventsAbout returns the events about an identifier. The caller has checked that the node has all
 // subject keys.
-func (h *Handler) eventsAbout(log *registry.Log, only, id string) ([]statuslog.Entry, error) {
+func (h *Handler) eventsAbout(log *registry.Log, authorityFilter, id string) ([]statuslog.Entry, error) {
 	subjects, _ := log.Province.Subjects(h.Keys.Held, id)
-	return log.Events(only, statuslog.KindCredential, subjects...)
+	return log.Events(authorityFilter, statuslog.KindCredential, subjects...)
 }
 
-// statusesAndAffirmations is statusesOf for a licence, whose affirmations are nil, or for a file.
+// statusesAndAffirmations returns the results of statusesOf for a licence or a file. For a licence,
+// affirmations is nil.
 func statusesAndAffirmations(
 	log *registry.Log,
-	only string,
+	authorityFilter string,
 	kind statuslog.Kind,
 	subjects []trust.Subject,
 ) (statuses, affirmations []api.AuthorityStatus, err error) {
 	if !kind.HasFileSubject() {
-		statuses, err = statusesOf(log, only, kind, subjects)
+		statuses, err = statusesOf(log, authorityFilter, kind, subjects)
 		return statuses, nil, err
 	}
 
-	if statuses, err = statusesOf(log, only, statuslog.KindFile, subjects); err != nil {
+	if statuses, err = statusesOf(log, authorityFilter, statuslog.KindFile, subjects); err != nil {
 		return nil, nil, err
 	}
 
-	affirmations, err = statusesOf(log, only, statuslog.KindAffirmation, subjects)
+	affirmations, err = statusesOf(log, authorityFilter, statuslog.KindAffirmation, subjects)
 	return statuses, affirmations, err
 }
 
 // statusesOf folds the events of each authority, or only of the given one.
 func statusesOf(
 	log *registry.Log,
-	only string,
+	authorityFilter string,
 	kind statuslog.Kind,
 	subjects []trust.Subject,
 ) ([]api.AuthorityStatus, error) {
-	entries, err := log.Events(only, kind, subjects...)
+	entries, err := log.Events(authorityFilter, kind, subjects...)
 	if err != nil {
 		return nil, err
 	}
@@ -294,46 +296,47 @@ func statusesOf(
 	return foldByAuthority(log, entries)
 }
 
-// foldByAuthority returns the current status by each authority, in the order of their first entries.
+// foldByAuthority returns the current status according to each authority, in the order of their
+// first entries.
 func foldByAuthority(log *registry.Log, entries []statuslog.Entry) ([]api.AuthorityStatus, error) {
-	all := []api.AuthorityStatus{}
-	byAuthority := map[string][]statuslog.Entry{}
-	order := []string{}
+	statuses := []api.AuthorityStatus{}
+	entriesByAuthority := map[string][]statuslog.Entry{}
+	authorities := []string{}
 	for _, e := range entries {
-		if _, seen := byAuthority[e.Authority]; !seen {
-			order = append(order, e.Authority)
+		if _, seen := entriesByAuthority[e.Authority]; !seen {
+			authorities = append(authorities, e.Authority)
 		}
 
-		byAuthority[e.Authority] = append(byAuthority[e.Authority], e)
+		entriesByAuthority[e.Authority] = append(entriesByAuthority[e.Authority], e)
 	}
 
-	for _, authority := range order {
-		state, err := log.State(byAuthority[authority], log.Now)
+	for _, authority := range authorities {
+		state, err := log.State(entriesByAuthority[authority], log.Now)
 		if err != nil {
 			return nil, err
 		}
 
 		if state.Entry != nil {
-			all = append(all, statusOf(state))
+			statuses = append(statuses, toAuthorityStatus(state))
 		}
 	}
 
-	return all, nil
+	return statuses, nil
 }
 
-func statusOf(state statuslog.State) api.AuthorityStatus {
-	e := state.Entry
+func toAuthorityStatus(state statuslog.State) api.AuthorityStatus {
+	entry := state.Entry
 	return api.AuthorityStatus{
-		Authority:        e.Authority,
+		Authority:        entry.Authority,
 		Status:           state.Status,
 		StatusZH:         state.Status.Chinese(),
 		Since:            state.Since,
 		Expires:          state.Expires,
 		Licence:          state.Licence,
-		Recorded:         e.Recorded,
-		Position:         api.Position{Position: e.Ref.Position, Index: e.Ref.Index},
-		Reason:           e.Event.Reason,
-		SourceStatusCode: e.Event.SourceStatusCode,
-		Operator:         e.Operator,
+		Recorded:         entry.Recorded,
+		Position:         api.Position{Position: entry.Ref.Position, Index: entry.Ref.Index},
+		Reason:           entry.Event.Reason,
+		SourceStatusCode: entry.Event.SourceStatusCode,
+		Operator:         entry.Operator,
 	}
 }

@@ -7,7 +7,7 @@ import (
 	"github.com/hutong-project/hutong/node/server/route"
 )
 
-func (h *Handler) subjectKeys(c *route.Call) error {
+func (h *Handler) handleSubjectKeys(c *route.Call) error {
 	keys, err := h.Keys.Of(h.Source.View(), h.Province)
 	if err != nil {
 		return err

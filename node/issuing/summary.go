@@ -14,7 +14,7 @@ import (
 var errNotAffirmable = errors.New("the summary does not show that the file is as it was sealed; send the file itself")
 
 // licenceSummary returns the summary of an examined credential with an identifier or a handle.
-func (p *presented) licenceSummary() *api.FileSummary {
+func (p *presentedCredential) licenceSummary() *api.FileSummary {
 	summary := &api.FileSummary{Identifier: p.Identifier, Examined: true, Affirmable: p.refusal == nil}
 	if p.Identifier == "" {
 		summary.Subject = p.Subject
@@ -29,8 +29,8 @@ func (p *presented) licenceSummary() *api.FileSummary {
 	return summary
 }
 
-// withSummary is withPresented for a request whose body is an api.FileSummary.
-func (h *Handler) withSummary(c *route.Call, f func(*route.OwnLog, *presented) error) error {
+// withSummary is like withPresentedCredential, for a request whose body is an api.FileSummary.
+func (h *Handler) withSummary(c *route.Call, f func(*route.OwnLog, *presentedCredential) error) error {
 	var summary api.FileSummary
 	if err := c.ReadJSON(h.TokenBodies, route.MaxSmallBody, &summary); err != nil {
 		return err
@@ -42,78 +42,78 @@ func (h *Handler) withSummary(c *route.Call, f func(*route.OwnLog, *presented) e
 	}
 	defer log.Close()
 
-	p, err := h.examineSummary(log, c.Principal.Authority, &summary)
+	cred, err := h.examineSummary(log, c.Principal.Authority, &summary)
 	if err != nil {
 		return err
 	}
 
-	return f(log, p)
+	return f(log, cred)
 }
 
 // examineSummary reads the current history of a file that is known only by its summary.
-func (h *Handler) examineSummary(log *route.OwnLog, authority string, summary *api.FileSummary) (*presented, error) {
-	named := api.Event{Identifier: summary.Identifier}
+func (h *Handler) examineSummary(log *route.OwnLog, authority string, summary *api.FileSummary) (*presentedCredential, error) {
+	subjectRef := api.Event{Identifier: summary.Identifier}
 	if !summary.Subject.IsZero() {
-		named.Subject = &summary.Subject
+		subjectRef.Subject = &summary.Subject
 	}
 
 	hasRanges := summary.Ranges != nil
-	hasName := named != api.Event{}
+	hasName := subjectRef != api.Event{}
 	if hasRanges == hasName {
 		return nil, trust.Refuse(trust.Malformed, "specify exactly one of ranges, identifier and subject")
 	}
 
-	p := &presented{History: api.History{Events: []api.LoggedEvent{}}}
+	cred := &presentedCredential{History: api.History{Events: []api.LoggedEvent{}}}
 	if !summary.Affirmable || (hasName && summary.Issuance.IsZero()) {
-		p.refusal = errNotAffirmable
+		cred.refusal = errNotAffirmable
 	}
 
 	if hasRanges {
-		return p, h.examineRanges(log, authority, summary, p)
+		return cred, h.examineRanges(log, authority, summary, cred)
 	}
 
-	history, err := h.historyOfName(log, authority, named)
+	history, err := h.historyOfName(log, authority, subjectRef)
 	if err != nil {
 		return nil, err
 	}
 
-	p.History = history
-	p.Summary = summary
-	return p, nil
+	cred.History = history
+	cred.Summary = summary
+	return cred, nil
 }
 
-// examineRanges completes p for the summary of a file without an identifier.
-func (h *Handler) examineRanges(log *route.OwnLog, authority string, summary *api.FileSummary, p *presented) error {
+// examineRanges completes cred for the summary of a file without an identifier.
+func (h *Handler) examineRanges(log *route.OwnLog, authority string, summary *api.FileSummary, cred *presentedCredential) error {
 	if err := checkRangeCount(summary.Ranges); err != nil {
 		return err
 	}
 
-	stated, err := h.readFileLog(log, authority, summary.Ranges)
+	history, err := h.readFileLog(log, authority, summary.Ranges)
 	if err != nil {
 		return err
 	}
 
 	// The last digest names the file itself. If it was miscopied, a change would affect nothing.
 	if !summary.Examined {
-		if err := statement.CheckRangesKnown(stated.ranges[len(stated.ranges)-1:]); err != nil {
-			p.refusal = err
+		if err := statement.CheckRangesKnown(history.ranges[len(history.ranges)-1:]); err != nil {
+			cred.refusal = err
 			return nil
 		}
 	}
 
-	if summary.Unclaimed && len(stated.entries) == 0 {
-		claimed, err := isAffirmedByOther(log, authority, stated.subjects)
+	if summary.Unclaimed && len(history.entries) == 0 {
+		isClaimed, err := isAffirmedByOther(log, authority, history.subjects)
 		if err != nil {
 			return err
 		}
 
-		if claimed {
-			p.refusal = errAffirmedByOther
+		if isClaimed {
+			cred.refusal = errAffirmedByOther
 			return nil
 		}
 	}
 
-	return p.setFileHistory(log, summary, stated)
+	return cred.setFileHistory(log, summary, history)
 }
 
 // isAffirmedByOther reports whether a different authority has affirmed any of the subjects.

@@ -62,8 +62,8 @@ func TestAFullHistoryAcceptsOnlyAFinalStatus(t *testing.T) {
 		}
 	}
 
-	if _, p := push("further", all[0]); p.Code != issuing.TooManyEvents {
-		t.Errorf("a further event = %+v, want %s", p, issuing.TooManyEvents)
+	if _, p := push("further", all[0]); p.Code != issuing.CodeTooManyEvents {
+		t.Errorf("a further event = %+v, want %s", p, issuing.CodeTooManyEvents)
 	}
 
 	if status, p := push("final", api.Event{Handle: all[0].Handle, Status: "revoked"}); status != http.StatusOK {

@@ -1,0 +1,234 @@
+package issuing
+
+import (
+	"math"
+	"slices"
+
+	"github.com/hutong-project/hutong/consensus/state"
+	"github.com/hutong-project/hutong/node/api"
+	"github.com/hutong-project/hutong/node/server/route"
+	"github.com/hutong-project/hutong/trust"
+	"github.com/hutong-project/hutong/trust/status/statement"
+	"github.com/hutong-project/hutong/trust/status/statuslog"
+)
+
+// A statusChange is a request with the events that it implies.
+type statusChange struct {
+	request        *api.Events
+	idempotencyKey string            // may be empty
+	explicitEvents []statuslog.Event // one for each event in the request
+	expandedEvents []statuslog.Event // the events to append; see statement.Expand
+	warnings       []string
+
+	// copyWarnings are left out of previews, which see only one range of a file at a time.
+	copyWarnings []string
+}
+
+// mayImplyEvents reports whether the log decides which events e stands for.
+func mayImplyEvents(e api.Event) bool {
+	if e.File != (trust.Digest{}) {
+		return true
+	}
+
+	if e.Identifier == "" {
+		return false
+	}
+
+	return e.Subject != nil || e.Corrects != nil || statement.Version(e.Identifier) > 1
+}
+
+// authorityLog implements statement.Log for one authority.
+type authorityLog struct {
+	log            *route.OwnLog
+	keys           route.Keyring
+	resolver       *route.Resolver
+	authority      string
+	cutoffPosition uint64 // batches from this position onwards are ignored
+}
+
+func (h *Handler) newAuthorityLog(log *route.OwnLog, authority string) authorityLog {
+	return authorityLog{log, h.Keys, h.Keys.Resolver(log, authority), authority, math.MaxUint64}
+}
+
+// Lookup implements statement.Log.
+func (l authorityLog) Lookup(name string) (trust.Subject, statuslog.State, error) {
+	subject, err := l.resolver.Identifier(name)
+	if err != nil {
+		return subject, statuslog.State{}, err
+	}
+
+	currentState, err := l.State(subject)
+	return subject, currentState, err
+}
+
+// State implements statement.Log.
+func (l authorityLog) State(subject trust.Subject) (statuslog.State, error) {
+	return l.foldState(statuslog.KindCredential, subject)
+}
+
+// foldState returns the state that results from the authority's events about subjects. It ignores
+// the clock, because an event may take effect a few seconds from now, and a repeated request must
+// get the same result.
+func (l authorityLog) foldState(kind statuslog.Kind, subjects ...trust.Subject) (statuslog.State, error) {
+	entries, err := l.readEntries(kind, subjects...)
+	return statuslog.Fold(entries, math.MaxInt64), err
+}
+
+// readEntries returns the authority's events about subjects that precede cutoffPosition, in log
+// order.
+func (l authorityLog) readEntries(kind statuslog.Kind, subjects ...trust.Subject) ([]statuslog.Entry, error) {
+	entries, err := l.log.Events(l.authority, kind, subjects...)
+	if i := slices.IndexFunc(entries, func(e statuslog.Entry) bool { return e.Ref.Position >= l.cutoffPosition }); i >= 0 {
+		entries = entries[:i]
+	}
+
+	return entries, err
+}
+
+// expandChange sets the expanded events and the warnings of change.
+func (l authorityLog) expandChange(change *statusChange) (err error) {
+	statements := make([]statement.Statement, len(change.explicitEvents))
+	var ranges []statement.Range
+	for i := range statements {
+		requestEvent := &change.request.Events[i]
+		statements[i] = statement.Statement{Event: change.explicitEvents[i], Identifier: requestEvent.Identifier}
+		if err := l.checkCorrection(statements[i]); err != nil {
+			return eventError(i, err)
+		}
+
+		if requestEvent.File == (trust.Digest{}) {
+			continue
+		}
+
+		r, err := l.resolveFile(requestEvent, &statements[i])
+		if err != nil {
+			return eventError(i, err)
+		}
+
+		if statements[i].Status == statements[0].Status {
+			ranges = append(ranges, r)
+		}
+	}
+
+	// A request does not say which ranges belong to one file, so they are judged together.
+	change.copyWarnings = statement.CopyWarnings(ranges, statements[0].Status)
+
+	if len(statements) == 1 {
+		if err := statement.CheckCurrentVersion(statements[0], l); err != nil {
+			return err
+		}
+	}
+
+	change.expandedEvents, change.warnings, err = statement.Expand(statements, l, l.log.Now)
+	if err != nil {
+		return err
+	}
+
+	trustList := l.log.Province.List
+	if trustList != nil && slices.ContainsFunc(statements, statement.Statement.IsAdverseByIdentifier) {
+		anchors := trustList.ForAuthority(l.authority).Anchors
+		change.warnings = append(change.warnings, statement.IdentifierWarnings(anchors, l.authority)...)
+	}
+
+	return nil
+}
+
+// checkCorrection applies statement.CheckCorrection to a statement that names an identifier.
+func (l authorityLog) checkCorrection(stmt statement.Statement) error {
+	if stmt.Identifier == "" || stmt.Kind != statuslog.KindCredential || stmt.Corrects == nil {
+		return nil
+	}
+
+	history, err := l.log.Events(l.authority, stmt.Kind, stmt.Subject)
+	if err != nil {
+		return err
+	}
+
+	return statement.CheckCorrection(stmt.Event, history)
+}
+
+// resolveFile completes a statement whose request names a file by its digest, and returns the
+// history of that digest. It refuses a status for a digest that may be wrong.
+func (l authorityLog) resolveFile(requestEvent *api.Event, stmt *statement.Statement) (fileRange statement.Range, _ error) {
+	subjects, err := l.keys.FileSubjects(l.log.View, l.log.Province.Code, requestEvent.File)
+	if err != nil {
+		return fileRange, err
+	}
+
+	if fileRange.FileState, err = l.foldState(statuslog.KindFile, subjects...); err != nil {
+		return fileRange, err
+	}
+
+	affirmations, err := l.readEntries(statuslog.KindAffirmation, subjects...)
+	if err != nil {
+		return fileRange, err
+	}
+
+	stmt.FileState = fileRange.FileState
+	fileRange.AffirmedTerms = statement.TermsOf(affirmations)
+	if fileRange.AffirmedTerms != nil {
+		stmt.LinkedLicence = fileRange.AffirmedTerms.Licence
+	}
+
+	if stmt.Kind == statuslog.KindFile && !requestEvent.NeverAffirmed {
+		return fileRange, statement.CheckRangesKnown([]statement.Range{fileRange})
+	}
+
+	return fileRange, nil
+}
+
+// expandBatch is like expandChange, for a request that may be a retry. The first attempt has
+// changed the log, and the cluster accepts an idempotency key again only with the same events, so
+// expandBatch reads the log as it was before that attempt.
+func (l authorityLog) expandBatch(change *statusChange) error {
+	if change.idempotencyKey != "" {
+		prior, err := state.LoadPriorResult(l.log.ReadTx.Store(), l.log.Province, l.authority, change.idempotencyKey)
+		if err != nil {
+			return err
+		}
+
+		if prior != nil {
+			l.cutoffPosition = prior.Receipt.Position
+		}
+	}
+
+	return l.expandChange(change)
+}
+
+// expandProposal is like expandBatch, but for a proposal, whose ID depends on its key and its
+// events.
+func (l authorityLog) expandProposal(change *statusChange) error {
+	proposals, err := state.Proposals(l.log.ReadTx.Store(), l.authority)
+	if err != nil {
+		return err
+	}
+
+	firstEvent := change.explicitEvents[0]
+	for _, proposal := range proposals {
+		if proposal.Status != state.ProposalRecorded || proposal.FirstEvent.Subject != firstEvent.Subject {
+			continue
+		}
+
+		earlierLog := l
+		earlierLog.cutoffPosition = proposal.Position
+		if err := earlierLog.expandChange(change); err != nil {
+			continue // the request cannot have led to this proposal
+		}
+
+		candidate := state.OpenProposal{Authority: l.authority, IdempotencyKey: change.idempotencyKey, Events: change.expandedEvents}
+		if candidate.ID() == proposal.ID {
+			return nil
+		}
+	}
+
+	return l.expandChange(change)
+}
+
+// translateWarnings puts warnings into the language of the request, in place.
+func translateWarnings(c *route.Call, warnings []string) []string {
+	for i := range warnings {
+		route.Translate(c.W, c.R, &warnings[i])
+	}
+
+	return warnings
+}

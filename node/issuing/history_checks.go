@@ -1,0 +1,128 @@
+package issuing
+
+import (
+	"context"
+	"fmt"
+	"net/http"
+	"slices"
+
+	"github.com/hutong-project/hutong/consensus/state"
+	"github.com/hutong-project/hutong/node/server/route"
+	"github.com/hutong-project/hutong/trust"
+	"github.com/hutong-project/hutong/trust/registry"
+	"github.com/hutong-project/hutong/trust/status/statuslog"
+)
+
+// CodeTooManyEvents is the code of the problem that lists the events of a request that would exceed
+// statuslog.MaxHistory.
+const CodeTooManyEvents = "too-many-events"
+
+// checkAppendable applies checkHistoryLengths and checkCorrections to a request. A repeated request
+// always passes; it is recognised by its batch digest or its idempotency key.
+func (h *Handler) checkAppendable(
+	ctx context.Context,
+	authority string,
+	events []statuslog.Event,
+	batchDigest trust.Digest,
+	idempotencyKey string,
+) error {
+	if !slices.ContainsFunc(events, func(e statuslog.Event) bool { return !e.Status.IsFinal() }) {
+		return nil
+	}
+
+	log, err := h.Source.OwnLogAt(ctx, "", 0, h.Now())
+	if err != nil {
+		return err
+	}
+	defer log.Close()
+
+	refusal := checkHistoryLengths(&log.Log, authority, events)
+	if refusal == nil {
+		refusal = checkCorrections(&log.Log, authority, events)
+	}
+
+	if refusal == nil {
+		return nil
+	}
+
+	if _, found, err := state.BatchPosition(log.ReadTx.Store(), h.Province, batchDigest); err != nil || found {
+		return err
+	}
+
+	if prior, err := state.LoadPriorResult(log.ReadTx.Store(), log.Province, authority, idempotencyKey); err != nil || prior != nil {
+		return err
+	}
+
+	return refusal
+}
+
+// checkHistoryLengths rejects the events that are neither final nor corrections and would make
+// their subject's history too long. Concurrent requests may pass together. That makes only the
+// status of that subject unknown, until a final event follows.
+func checkHistoryLengths(log *registry.Log, authority string, events []statuslog.Event) error {
+	type key struct {
+		kind    statuslog.Kind
+		subject trust.Subject
+	}
+	historyLengths := map[key]int{} // of the subjects with an event that is not final
+	for i := range events {
+		e := &events[i]
+		if _, isTracked := historyLengths[key{e.Kind, e.Subject}]; isTracked || !isLimitedByHistory(*e) {
+			continue
+		}
+
+		entries, err := log.Events(authority, e.Kind, e.Subject)
+		if err != nil {
+			return err
+		}
+
+		historyLengths[key{e.Kind, e.Subject}] = statuslog.HistoryLength(entries)
+	}
+
+	var refusedIndexes []int
+	for i := range events {
+		k := key{events[i].Kind, events[i].Subject}
+		if n, isTracked := historyLengths[k]; n >= statuslog.MaxHistory && isLimitedByHistory(events[i]) {
+			refusedIndexes = append(refusedIndexes, i)
+		} else if isTracked {
+			historyLengths[k]++
+		}
+	}
+
+	if refusedIndexes == nil {
+		return nil
+	}
+
+	p := route.NewProblem(http.StatusConflict, CodeTooManyEvents, "A credential has too many events; nothing was appended",
+		fmt.Sprintf("event %d: its subject has %d events, so only a final status is accepted",
+			refusedIndexes[0], statuslog.MaxHistory))
+	p.Events = refusedIndexes
+	return p
+}
+
+// isLimitedByHistory reports whether e is refused once its subject has statuslog.MaxHistory events.
+func isLimitedByHistory(e statuslog.Event) bool { return !e.Status.IsFinal() && e.Corrects == nil }
+
+// checkCorrections rejects the events for which statuslog.Event.DropsExpiry is true.
+func checkCorrections(log *registry.Log, authority string, events []statuslog.Event) error {
+	for i, e := range events {
+		if e.Corrects == nil || e.Status != statuslog.StatusValid {
+			continue
+		}
+
+		entries, err := log.Events(authority, e.Kind, e.Subject)
+		if err != nil {
+			return err
+		}
+
+		if e.DropsExpiry(entries) {
+			return trust.Refuse(
+				trust.Malformed,
+				"event %d corrects an event that states an end, so it must state the right one in expires",
+				i,
+			)
+		}
+	}
+
+	return nil
+}
