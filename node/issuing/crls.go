@@ -49,7 +49,7 @@ func (h *Handler) handleImportCRL(c *route.Call) error {
 		return err
 	}
 
-	checkedCRL, err := importLog.Delivered(crl, c.Principal.Authority)
+	checkedCRL, err := importLog.VerifyDelivered(crl, c.Principal.Authority)
 	if err != nil {
 		return err
 	}

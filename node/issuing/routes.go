@@ -41,8 +41,8 @@ type Handler struct {
 	cfg            Config
 	publishTimeout time.Duration
 	crlBodyQuota   *route.BodyQuota
-	importMu       sync.Mutex      // held during a CRL import; concurrent imports would append events twice
-	holds          crlimport.Holds // guarded by importMu
+	importMu       sync.Mutex          // held during a CRL import; concurrent imports would append events twice
+	holds          crlimport.HoldCache // guarded by importMu
 }
 
 // New returns a Handler.

@@ -1,10 +1,11 @@
-// Package crlimport turns a CRL (RFC 5280) into events in the own province's status log, so that
+// Package crlimport turns a CRL (RFC 5280) into events in the local province's status log, so that
 // verifiers learn of revoked certificates from the log and never contact a CA. It serves both ways
 // in which a CRL arrives: an authority delivers it, or the leader fetches it (package crls).
 //
-// An import appends only the events that the log lacks, and the event that records the CRL itself
-// comes last. After a crash or an error, importing the same CRL again therefore completes the work.
-// Package revocation has the rules for accepting a CRL, and docs/formats/crl.md specifies them.
+// An import appends only the events that are missing from the log, and the event that records the
+// CRL itself comes last. After a crash or an error, importing the same CRL again therefore
+// completes the work. Package revocation has the rules for accepting a CRL, and docs/formats/crl.md
+// specifies them.
 package crlimport
 
 import (
@@ -24,86 +25,86 @@ import (
 	"github.com/hutong-project/hutong/trust/status/statuslog"
 )
 
-// An Appender has the cluster sign and append events, once for each key.
+// An Appender has the cluster sign and append events, at most once for each idempotency key.
 type Appender interface {
 	AppendEventsOnce(ctx context.Context, authority, key string, events []statuslog.Event) (consensus.Receipt, error)
 }
 
-// A Log is the own province's log in one ReadTx. It serves one call of Import, because it does not
-// see what that appends.
+// A Log is the local province's status log within one ReadTx. It is good for only one call of
+// Import, because it does not see the events that Import appends.
 type Log struct {
 	Province *registry.Province
 
 	tx    *consensus.ReadTx
-	holds *Holds
+	holds *HoldCache
 	log   registry.Log
 	now   trust.Time
 	skew  time.Duration
 }
 
-// Open opens the log of r, which must include every acknowledged write. Refusals are those of
-// registry.View.Log. The caller keeps holds for its next import.
-func Open(r *consensus.ReadTx, holds *Holds, now trust.Time) (*Log, error) {
-	log, err := r.View.OpenLog(r, r.View.LocalProvince, now, nil) // the size of the CRL bounds the work
+// Open opens the log of tx, which must include every acknowledged write. Refusals are those of
+// registry.View.OpenLog. The caller keeps holds for its next import.
+func Open(tx *consensus.ReadTx, holds *HoldCache, now trust.Time) (*Log, error) {
+	log, err := tx.View.OpenLog(tx, tx.View.LocalProvince, now, nil) // the size of the CRL bounds the work
 	if err != nil {
 		return nil, err
 	}
 
 	return &Log{
 		Province: log.Province,
-		tx:       r,
+		tx:       tx,
 		holds:    holds,
 		log:      log,
 		now:      now,
-		skew:     time.Duration(r.View.National.Policy.Skew) * time.Second,
+		skew:     time.Duration(tx.View.National.Policy.Skew) * time.Second,
 	}, nil
 }
 
-// Delivered verifies a CRL from an authority: see revocation.CheckDelivered.
-func (l *Log) Delivered(crl *certs.CRL, authority string) (*revocation.CheckedCRL, error) {
+// VerifyDelivered verifies a CRL that an authority has delivered; see revocation.CheckDelivered.
+func (l *Log) VerifyDelivered(crl *certs.CRL, authority string) (*revocation.CheckedCRL, error) {
 	return revocation.CheckDelivered(crl, l.tx.View.National, l.Province, authority, l, l.now, l.skew)
 }
 
-// Fetched verifies a CRL from an address of a partition: see revocation.CheckFetched and
-// Intake.ServedAt.
-func (l *Log) Fetched(crl *certs.CRL, part *registry.CRLPartition, address string) (*revocation.CheckedCRL, error) {
-	in, err := revocation.CheckFetched(crl, l.tx.View.National, l.Province, part, l, l.now, l.skew)
+// VerifyFetched verifies a CRL fetched from one of a partition's addresses; see
+// revocation.CheckFetched and CheckedCRL.RecordServingAddress.
+func (l *Log) VerifyFetched(crl *certs.CRL, partition *registry.CRLPartition, address string) (*revocation.CheckedCRL, error) {
+	checkedCRL, err := revocation.CheckFetched(crl, l.tx.View.National, l.Province, partition, l, l.now, l.skew)
 	if err != nil {
 		return nil, err
 	}
 
-	return in, in.RecordServingAddress(address, l)
+	return checkedCRL, checkedCRL.RecordServingAddress(address, l)
 }
 
-// Import appends at most limit events that the log lacks, and returns them as a plan. Repeat it
-// with a new Log until the plan is complete. The crl event is last, so after an error or a crash
-// the same CRL appends the rest.
+// Import appends at most limit of the events that are missing from the log, and returns them as a
+// plan. Repeat the call with a new Log until the plan is complete. The crl event comes last, so
+// after an error or a crash, importing the same CRL appends the rest.
 func (l *Log) Import(
 	ctx context.Context,
-	to Appender,
-	in *revocation.CheckedCRL,
+	appender Appender,
+	checkedCRL *revocation.CheckedCRL,
 	limit int,
 ) (*revocation.Plan, []consensus.Receipt, error) {
-	p, err := in.Plan(l, limit)
+	plan, err := checkedCRL.Plan(l, limit)
 	if err != nil {
 		return nil, nil, err
 	}
 
-	receipts, err := appendEvents(ctx, to, p.Events)
-	// busy means that nothing changed, so report the appended part
+	receipts, err := appendEvents(ctx, appender, plan.Events)
+	// ErrBusy means that the last batch changed nothing, so report the part that was appended.
 	if errors.Is(err, consensus.ErrBusy) && len(receipts) > 0 {
-		p, err = in.Plan(l, len(receipts)*statuslog.MaxEvents)
+		plan, err = checkedCRL.Plan(l, len(receipts)*statuslog.MaxEvents)
 	}
 
-	return p, receipts, err
+	return plan, receipts, err
 }
 
-// appendEvents appends in order. Idempotency keys prevent duplicates after an unknown outcome. An
-// error comes with the earlier receipts.
-func appendEvents(ctx context.Context, to Appender, events []statuslog.Event) (receipts []consensus.Receipt, _ error) {
+// appendEvents appends events in order, in batches. Idempotency keys prevent duplicates after an
+// unknown outcome. On error it also returns the receipts of the earlier batches.
+func appendEvents(ctx context.Context, appender Appender, events []statuslog.Event) (receipts []consensus.Receipt, _ error) {
 	for batch := range slices.Chunk(events, statuslog.MaxEvents) {
 		ctx, cancel := context.WithTimeout(ctx, route.ProposeTimeout)
-		receipt, err := to.AppendEventsOnce(ctx, statuslog.CRLAuthority, keyOf(batch), batch)
+		receipt, err := appender.AppendEventsOnce(ctx, statuslog.CRLAuthority, idempotencyKeyOf(batch), batch)
 		cancel()
 		if err != nil {
 			return receipts, err
@@ -115,8 +116,8 @@ func appendEvents(ctx context.Context, to Appender, events []statuslog.Event) (r
 	return receipts, nil
 }
 
-// keyOf derives an idempotency key from the events.
-func keyOf(events []statuslog.Event) string {
+// idempotencyKeyOf derives an idempotency key from the events.
+func idempotencyKeyOf(events []statuslog.Event) string {
 	var b []byte
 	for i := range events {
 		e := &events[i]

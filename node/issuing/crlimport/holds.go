@@ -11,14 +11,15 @@ import (
 	"github.com/hutong-project/hutong/trust/status/statuslog"
 )
 
-// Holds remembers between imports which certificates may be on hold or in doubt. A complete CRL
-// lifts those that it omits, and the state has no key to find them among all revoked certificates.
-// The first import reads all of these, and later ones only the leaves that were appended since.
+// A HoldCache remembers, between imports, which certificates may be on hold or in doubt. A complete
+// CRL lifts the holds that it omits, and the state has no index for finding them among all revoked
+// certificates. The first import reads all revoked certificates; later imports read only the leaves
+// appended since.
 //
-// The zero value is ready. It is not safe for concurrent use.
-type Holds struct {
-	subjects map[trust.Subject]bool
-	covered  *registry.Province // the state that subjects covers; nil: none
+// The zero value is ready to use. It is not safe for concurrent use.
+type HoldCache struct {
+	subjects     map[trust.Subject]bool
+	coveredState *registry.Province // the state that subjects reflects; nil if there is none
 }
 
 // Certificates implements revocation.Log. It omits certificates that were never on hold or in doubt.
@@ -42,50 +43,51 @@ func (l *Log) Certificates(f func(s trust.Subject, entries []statuslog.Entry) er
 	return nil
 }
 
-// update makes h cover l.
-func (h *Holds) update(l *Log) error {
-	extended, err := h.extendedBy(l)
+// update brings the cache up to date with log.
+func (h *HoldCache) update(log *Log) error {
+	isExtension, err := h.isExtendedBy(log)
 	if err != nil {
 		return err
 	}
 
-	before := h.covered
-	h.covered = nil // after an error, the next import starts again
+	oldState := h.coveredState
+	h.coveredState = nil // after an error, the next import starts again
 
-	if extended {
-		err = h.addLeaves(l, before.Log.Size)
+	if isExtension {
+		err = h.addLeaves(log, oldState.Log.Size)
 	} else {
-		err = h.addAll(l)
+		err = h.rebuild(log)
 	}
 
 	if err != nil {
 		return err
 	}
 
-	h.covered = l.Province
+	h.coveredState = log.Province
 	return nil
 }
 
-// extendedBy reports whether l differs from the covered log only by further leaves that count.
-func (h *Holds) extendedBy(l *Log) (bool, error) {
-	was := h.covered
-	is := l.Province
-	if was == nil {
+// isExtendedBy reports whether log differs from the covered log only by additional leaves that
+// count.
+func (h *HoldCache) isExtendedBy(log *Log) (bool, error) {
+	oldState := h.coveredState
+	newState := log.Province
+	if oldState == nil {
 		return false, nil
 	}
 
-	sameVoidEvents := was.Entry.Epoch == is.Entry.Epoch &&
-		was.TruncatedEventCount == is.TruncatedEventCount &&
-		slices.Equal(was.IgnoredLeaves, is.IgnoredLeaves)
+	sameVoidEvents := oldState.Entry.Epoch == newState.Entry.Epoch &&
+		oldState.TruncatedEventCount == newState.TruncatedEventCount &&
+		slices.Equal(oldState.IgnoredLeaves, newState.IgnoredLeaves)
 	if !sameVoidEvents {
 		return false, nil
 	}
 
-	return state.LogExtends(l.tx.Store(), is, was.Log)
+	return state.LogExtends(log.tx.Store(), newState, oldState.Log)
 }
 
-// addAll starts again from all events about certificates.
-func (h *Holds) addAll(l *Log) error {
+// rebuild refills the cache from all events about certificates.
+func (h *HoldCache) rebuild(l *Log) error {
 	h.subjects = map[trust.Subject]bool{}
 	visit := func(_ trust.Subject, entries []statuslog.Entry) error {
 		h.add(entries)
@@ -95,10 +97,10 @@ func (h *Holds) addAll(l *Log) error {
 	return l.tx.EachSubject(l.Province.Code, statuslog.KindCertificate, trust.Subject{}, visit)
 }
 
-// addLeaves adds the events of the leaves from an index on.
-func (h *Holds) addLeaves(l *Log, from uint64) error {
+// addLeaves adds the events of the leaves from startIndex onwards.
+func (h *HoldCache) addLeaves(l *Log, startIndex uint64) error {
 	p := l.Province
-	return state.EachLeafMeta(l.tx.Store(), p, from, p.Log.Size, func(i uint64, m statuslog.LeafMeta, _ bool) error {
+	return state.EachLeafMeta(l.tx.Store(), p, startIndex, p.Log.Size, func(i uint64, m statuslog.LeafMeta, _ bool) error {
 		if m.Authority != statuslog.CRLAuthority {
 			return nil
 		}
@@ -123,11 +125,11 @@ func (h *Holds) addLeaves(l *Log, from uint64) error {
 	})
 }
 
-func (h *Holds) add(entries []statuslog.Entry) {
+func (h *HoldCache) add(entries []statuslog.Entry) {
 	for i := range entries {
 		e := &entries[i]
-		imported := e.Authority == statuslog.CRLAuthority && e.Kind == statuslog.KindCertificate
-		if imported && (e.Void || e.Status == statuslog.StatusSuspended) {
+		isFromCRL := e.Authority == statuslog.CRLAuthority && e.Kind == statuslog.KindCertificate
+		if isFromCRL && (e.Void || e.Status == statuslog.StatusSuspended) {
 			h.subjects[e.Subject] = true
 		}
 	}

@@ -26,7 +26,7 @@ func TestHoldsReadOnlyNewLeaves(t *testing.T) {
 		trusttest.Must(appendEvents(t.Context(), p.Registry, []statuslog.Event{e}))
 	}
 
-	holds := new(Holds)
+	holds := new(HoldCache)
 	check := func(when string, want ...byte) {
 		t.Helper()
 
@@ -61,8 +61,8 @@ func TestHoldsReadOnlyNewLeaves(t *testing.T) {
 		"another leaf":  func(was *registry.Province) { was.Log.Size-- },
 	} {
 		clear(holds.subjects)
-		holds.covered = &registry.Province{Entry: holds.covered.Entry, Log: holds.covered.Log}
-		change(holds.covered)
+		holds.coveredState = &registry.Province{Entry: holds.coveredState.Entry, Log: holds.coveredState.Log}
+		change(holds.coveredState)
 		check("after "+name, 1, 3)
 	}
 }

@@ -125,7 +125,7 @@ func (s *scheduler) importKind(ctx context.Context, u use, all []found, foreign 
 func (s *scheduler) importOne(ctx context.Context, u use, crl *certs.CRL) (err error) {
 	for complete := false; !complete && err == nil; {
 		err = s.withLog(ctx, func(log *crlimport.Log) error {
-			in, err := log.Fetched(crl, u.partition, u.address)
+			in, err := log.VerifyFetched(crl, u.partition, u.address)
 			if err != nil {
 				return err
 			}

@@ -71,9 +71,9 @@ type scheduler struct {
 	fetcher   *fetcher
 	interval  time.Duration
 	wake      chan struct{}
-	slots     chan struct{}   // one for each fetch
-	importing sync.Mutex      // two addresses of one CRL would append its events twice
-	holds     crlimport.Holds // guarded by importing
+	slots     chan struct{}       // one for each fetch
+	importing sync.Mutex          // two addresses of one CRL would append its events twice
+	holds     crlimport.HoldCache // guarded by importing
 
 	// Owned by run.
 	list *list.Indexed
