@@ -26,16 +26,16 @@ const (
 	maxRedirects = 3
 )
 
-// errNotPublic is returned for an address that a guard does not allow.
+// errNotPublic is returned for an address that a restrictedDialer does not allow.
 var errNotPublic = errors.New("the address is not public")
 
-// These errors replace those of libraries, which quote the server. Anyone may read the error of a
-// download.
+// These errors replace library errors, which quote the server, because anyone may read the error of
+// a download.
 var (
-	errName        = errors.New("the name of the server cannot be resolved")
-	errRedirect    = errors.New("the server redirects too often, or to another server")
-	errCertificate = errors.New("the TLS certificate of the server is not trusted, has expired or has another name")
-	errResponse    = errors.New("the server's response is cut off, or is not in the protocol of the address")
+	errUnresolvedName = errors.New("the name of the server cannot be resolved")
+	errRedirect       = errors.New("the server redirects too often, or to another server")
+	errCertificate    = errors.New("the TLS certificate of the server is not trusted, has expired or has another name")
+	errBadResponse    = errors.New("the server's response is cut off, or is not in the protocol of the address")
 )
 
 // A dialError says why there is no connection. It omits the addresses of the server and of the name
@@ -44,9 +44,9 @@ type dialError struct{ error }
 
 func (e dialError) Unwrap() error { return e.error }
 
-// notPublic lists IANA special-purpose ranges that net/netip treats as public, but that are
+// nonPublicRanges lists IANA special-purpose ranges that net/netip treats as public, but that are
 // internal or can map to internal addresses.
-var notPublic = []netip.Prefix{
+var nonPublicRanges = []netip.Prefix{
 	netip.MustParsePrefix("0.0.0.0/8"),
 	netip.MustParsePrefix("100.64.0.0/10"),
 	netip.MustParsePrefix("192.0.0.0/24"),
@@ -61,31 +61,31 @@ var notPublic = []netip.Prefix{
 	netip.MustParsePrefix("fec0::/10"),
 }
 
-func public(a netip.Addr) bool {
+func isPublic(a netip.Addr) bool {
 	return a.IsGlobalUnicast() &&
 		!a.IsPrivate() &&
-		!slices.ContainsFunc(notPublic, func(p netip.Prefix) bool { return p.Contains(a) })
+		!slices.ContainsFunc(nonPublicRanges, func(p netip.Prefix) bool { return p.Contains(a) })
 }
 
-// A restrictedDialer connects only to public addresses and those in Allow, because the author of a
-// trust list must not reach services behind this node's firewall. It checks the resolved address,
-// which defeats DNS rebinding.
+// A restrictedDialer connects only to public addresses and those in AllowedRanges, because the
+// author of a trust list must not reach services behind this node's firewall. It checks the
+// resolved address, which defeats DNS rebinding.
 type restrictedDialer struct {
-	Allow []netip.Prefix
+	AllowedRanges []netip.Prefix
 }
 
 // Dial is like net.Dialer.DialContext.
-func (g restrictedDialer) Dial(ctx context.Context, network, address string) (net.Conn, error) {
+func (d restrictedDialer) Dial(ctx context.Context, network, address string) (net.Conn, error) {
 	dialer := net.Dialer{
 		Timeout: dialTimeout,
 		Control: func(_, address string, _ syscall.RawConn) error {
-			to, err := netip.ParseAddrPort(address)
+			addrPort, err := netip.ParseAddrPort(address)
 			if err != nil {
 				return err
 			}
 
-			a := to.Addr().Unmap().WithZone("")
-			if !public(a) && !slices.ContainsFunc(g.Allow, func(p netip.Prefix) bool { return p.Contains(a) }) {
+			a := addrPort.Addr().Unmap().WithZone("")
+			if !isPublic(a) && !slices.ContainsFunc(d.AllowedRanges, func(p netip.Prefix) bool { return p.Contains(a) }) {
 				return fmt.Errorf("%w; add the range of %s to crls.allow", errNotPublic, a)
 			}
 
@@ -94,23 +94,23 @@ func (g restrictedDialer) Dial(ctx context.Context, network, address string) (ne
 	}
 
 	conn, err := dialer.DialContext(ctx, network, address)
-	var failed *net.OpError
+	var opErr *net.OpError
 	switch {
 	case errors.As(err, new(*net.DNSError)):
-		return nil, dialError{errName}
-	case errors.As(err, &failed):
-		return nil, dialError{failed.Err}
+		return nil, dialError{errUnresolvedName}
+	case errors.As(err, &opErr):
+		return nil, dialError{opErr.Err}
 	}
 
 	return conn, err
 }
 
-// Client returns an HTTP client without a proxy that dials through g. It follows redirects only
-// within the server. It trusts the system's CAs.
-func (g restrictedDialer) Client() *http.Client {
-	client := outbound.NewClient(outbound.Config{Dial: g.Dial})
+// NewHTTPClient returns an HTTP client without a proxy that dials through d. It follows redirects
+// only within the server. It trusts the system's CAs.
+func (d restrictedDialer) NewHTTPClient() *http.Client {
+	client := outbound.NewClient(outbound.Config{Dial: d.Dial})
 	client.CheckRedirect = func(r *http.Request, via []*http.Request) error {
-		if len(via) > maxRedirects || r.URL.User != nil || !sameServer(via[len(via)-1].URL, r.URL) {
+		if len(via) > maxRedirects || r.URL.User != nil || !isSameServer(via[len(via)-1].URL, r.URL) {
 			return errRedirect
 		}
 
@@ -120,9 +120,9 @@ func (g restrictedDialer) Client() *http.Client {
 	return client
 }
 
-// sameServer reports whether a redirect keeps the host, the scheme and the port, or goes from http
-// to the host's standard https port.
-func sameServer(from, to *url.URL) bool {
+// isSameServer reports whether a redirect keeps the host, the scheme and the port, or goes from
+// http to the host's standard https port.
+func isSameServer(from, to *url.URL) bool {
 	schemeAndPort := func(u *url.URL) string {
 		return u.Scheme + ":" + cmp.Or(u.Port(), map[string]string{"http": "80", "https": "443"}[u.Scheme])
 	}
@@ -132,21 +132,21 @@ func sameServer(from, to *url.URL) bool {
 	return strings.EqualFold(from.Hostname(), to.Hostname()) && (keepsPort || upgrades)
 }
 
-// ownWords returns an error for err that repeats nothing from the server.
-func ownWords(ctx context.Context, err error) error {
-	var dial dialError
+// sanitiseError replaces err with an error that does not repeat anything that the server sent.
+func sanitiseError(ctx context.Context, err error) error {
+	var dialErr dialError
 	switch {
 	case ctx.Err() != nil:
 		return ctx.Err()
-	case errors.As(err, &dial):
-		return dial
+	case errors.As(err, &dialErr):
+		return dialErr
 	case errors.Is(err, errRedirect):
 		return errRedirect
 	case errors.As(err, new(*tls.CertificateVerificationError)):
 		return errCertificate
 	}
 
-	return errResponse
+	return errBadResponse
 }
 
 // download downloads at most limit bytes. accept lists media types. ctx must have a deadline. No
@@ -160,7 +160,7 @@ func download(ctx context.Context, client *http.Client, address, accept string, 
 	r.Header.Set("Accept", accept)
 	resp, err := client.Do(r)
 	if err != nil {
-		return nil, ownWords(ctx, err)
+		return nil, sanitiseError(ctx, err)
 	}
 	defer resp.Body.Close()
 
@@ -170,7 +170,7 @@ func download(ctx context.Context, client *http.Client, address, accept string, 
 
 	raw, err := io.ReadAll(io.LimitReader(resp.Body, int64(limit)+1))
 	if err != nil {
-		return nil, ownWords(ctx, err)
+		return nil, sanitiseError(ctx, err)
 	}
 
 	if len(raw) > limit {

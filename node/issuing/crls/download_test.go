@@ -37,7 +37,7 @@ func TestPublic(t *testing.T) {
 		"2002:a00:1::":    false,
 		"::7f00:1":        false,
 	} {
-		if got := public(netip.MustParseAddr(text)); got != want {
+		if got := isPublic(netip.MustParseAddr(text)); got != want {
 			t.Errorf("public(%s) = %v, want %v", text, got, want)
 		}
 	}
@@ -53,7 +53,7 @@ func TestSameServer(t *testing.T) {
 		"http://10.0.0.1/":         false,
 		"https://other.example/":   false,
 	} {
-		if to, _ := url.Parse(address); sameServer(from, to) != want {
+		if to, _ := url.Parse(address); isSameServer(from, to) != want {
 			t.Errorf("sameServer(%s, %s) = %v, want %v", from, address, !want, want)
 		}
 	}
@@ -94,13 +94,13 @@ func TestGet(t *testing.T) {
 	roots := x509.NewCertPool()
 	roots.AddCert(server.Certificate())
 	get := func(g restrictedDialer, roots *x509.CertPool, address string) ([]byte, error) {
-		client := g.Client()
+		client := g.NewHTTPClient()
 		client.Transport.(*http.Transport).TLSClientConfig = &tls.Config{RootCAs: roots}
 		return download(t.Context(), client, address, mediaType, 1<<20)
 	}
 
 	loopback := restrictedDialer{
-		Allow: []netip.Prefix{netip.MustParsePrefix("127.0.0.0/8"), netip.MustParsePrefix("::1/128")},
+		AllowedRanges: []netip.Prefix{netip.MustParsePrefix("127.0.0.0/8"), netip.MustParsePrefix("::1/128")},
 	}
 	for _, path := range []string{"/crl", "/moved"} {
 		if got, err := get(loopback, roots, server.URL+path); err != nil || string(got) != "content" {

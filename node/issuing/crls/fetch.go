@@ -13,104 +13,104 @@ import (
 
 // Limits of one fetch.
 const (
-	fetchTimeout = time.Minute               // from the DNS lookup to the last byte
-	maxBytes     = certs.MaxCRLSize + 64<<10 // with room for LDAP's envelope
+	fetchTimeout     = time.Minute               // from the DNS lookup to the last byte
+	maxResponseBytes = certs.MaxCRLSize + 64<<10 // with room for LDAP's envelope
 )
 
-// A found is a CRL that a server has sent. Its signature is not verified yet.
-type found struct {
-	crl   *certs.CRL
-	entry string // in LDAP
-	ofCAs bool   // from authorityRevocationList
+// A fetchedCRL is a CRL that a server has sent. Its signature is not verified yet.
+type fetchedCRL struct {
+	crl            *certs.CRL
+	entryDN        string // set only for LDAP
+	isAuthorityCRL bool   // from authorityRevocationList
 }
 
 // A fetcher downloads CRLs. It is safe for concurrent use.
 type fetcher struct {
-	restrictedDialer restrictedDialer
-	client           *http.Client
-	timeout          time.Duration
-	large            chan struct{} // held while a large LDAP response is decoded
+	dialer         restrictedDialer
+	client         *http.Client
+	timeout        time.Duration
+	largeSemaphore chan struct{} // held while a large LDAP response is decoded
 }
 
-func newFetcher(g restrictedDialer, timeout time.Duration) *fetcher {
-	return &fetcher{restrictedDialer: g, client: g.Client(), timeout: timeout, large: make(chan struct{}, 1)}
+func newFetcher(dialer restrictedDialer, timeout time.Duration) *fetcher {
+	return &fetcher{dialer: dialer, client: dialer.NewHTTPClient(), timeout: timeout, largeSemaphore: make(chan struct{}, 1)}
 }
 
 // fetch returns at least one CRL, or an error. It tries an HTTP address in LDAP's syntax with both
 // protocols.
-func (f *fetcher) fetch(ctx context.Context, a crladdress.Address) ([]found, error) {
-	if a.URL == "" {
-		return f.within(ctx, a, f.search)
+func (f *fetcher) fetch(ctx context.Context, address crladdress.Address) ([]fetchedCRL, error) {
+	if address.URL == "" {
+		return f.fetchWithTimeout(ctx, address, f.fetchLDAP)
 	}
 
-	all, err := f.within(ctx, a, f.get)
-	if err == nil || !a.LDAP {
-		return all, err
+	crls, err := f.fetchWithTimeout(ctx, address, f.fetchHTTP)
+	if err == nil || !address.LDAP {
+		return crls, err
 	}
 
-	all, ldapErr := f.within(ctx, a, f.search)
+	crls, ldapErr := f.fetchWithTimeout(ctx, address, f.fetchLDAP)
 	if ldapErr != nil {
 		return nil, fmt.Errorf("over LDAP: %w; over HTTP: %w", ldapErr, err)
 	}
 
-	return all, nil
+	return crls, nil
 }
 
-func (f *fetcher) within(
+func (f *fetcher) fetchWithTimeout(
 	ctx context.Context,
-	a crladdress.Address,
-	fetch func(context.Context, crladdress.Address) ([]found, error),
-) ([]found, error) {
+	address crladdress.Address,
+	fetch func(context.Context, crladdress.Address) ([]fetchedCRL, error),
+) ([]fetchedCRL, error) {
 	ctx, cancel := context.WithTimeout(ctx, f.timeout)
 	defer cancel()
 
-	all, err := fetch(ctx, a)
+	crls, err := fetch(ctx, address)
 	if err != nil && errors.Is(ctx.Err(), context.DeadlineExceeded) {
 		return nil, fmt.Errorf("the server sent no complete response within %s", f.timeout)
 	}
 
-	return all, err
+	return crls, err
 }
 
-func (f *fetcher) get(ctx context.Context, a crladdress.Address) ([]found, error) {
-	raw, err := download(ctx, f.client, a.URL, "application/pkix-crl, */*;q=0.5", maxBytes)
+func (f *fetcher) fetchHTTP(ctx context.Context, address crladdress.Address) ([]fetchedCRL, error) {
+	raw, err := download(ctx, f.client, address.URL, "application/pkix-crl, */*;q=0.5", maxResponseBytes)
 	if err != nil {
 		return nil, err
 	}
 
-	var h crlCollector
-	h.add(found{}, raw)
-	return h.result()
+	var collector crlCollector
+	collector.add(fetchedCRL{}, raw)
+	return collector.result()
 }
 
 // A crlCollector collects the CRLs of one response.
 type crlCollector struct {
-	all      []found
+	crls     []fetchedCRL
 	firstErr error
 }
 
 // add parses a CRL in DER, PEM or base64.
-func (h *crlCollector) add(f found, raw []byte) {
+func (c *crlCollector) add(f fetchedCRL, raw []byte) {
 	der, err := certs.CRLFromFile(raw)
 	if err == nil {
 		f.crl, err = certs.ParseCRL(der)
 	}
 
 	if err == nil {
-		h.all = append(h.all, f)
-	} else if h.firstErr == nil {
-		h.firstErr = err
+		c.crls = append(c.crls, f)
+	} else if c.firstErr == nil {
+		c.firstErr = err
 	}
 }
 
 var errNoCRL = errors.New("the entry has no CRL")
 
-func (h *crlCollector) result() ([]found, error) {
+func (c *crlCollector) result() ([]fetchedCRL, error) {
 	switch {
-	case len(h.all) > 0:
-		return h.all, nil
-	case h.firstErr != nil:
-		return nil, h.firstErr
+	case len(c.crls) > 0:
+		return c.crls, nil
+	case c.firstErr != nil:
+		return nil, c.firstErr
 	}
 
 	return nil, errNoCRL

@@ -62,7 +62,7 @@ func entryMessage(values ...[]byte) []byte {
 func fetchFrom(t *testing.T, g restrictedDialer, timeout time.Duration, address string) error {
 	f := newFetcher(g, timeout)
 	_, err := f.fetch(t.Context(), trusttest.Must(crladdress.Parse(address)))
-	if len(f.large) > 0 {
+	if len(f.largeSemaphore) > 0 {
 		t.Errorf("fetch(%s) has kept the slot for large responses", address)
 	}
 
@@ -145,7 +145,7 @@ func TestHostileServers(t *testing.T) {
 	} {
 		var before, after runtime.MemStats
 		runtime.ReadMemStats(&before)
-		err := fetchFrom(t, restrictedDialer{Allow: loopback}, time.Minute, c.address)
+		err := fetchFrom(t, restrictedDialer{AllowedRanges: loopbackRanges}, time.Minute, c.address)
 		runtime.ReadMemStats(&after)
 		mib := (after.TotalAlloc - before.TotalAlloc) >> 20
 		if err == nil ||
@@ -160,7 +160,7 @@ func TestHostileServers(t *testing.T) {
 func TestServerHangs(t *testing.T) {
 	for _, scheme := range []string{"ldap", "http"} {
 		address := scheme + strings.TrimPrefix(serve(t, once(nil)), "ldap")
-		err := fetchFrom(t, restrictedDialer{Allow: loopback}, 50*time.Millisecond, address)
+		err := fetchFrom(t, restrictedDialer{AllowedRanges: loopbackRanges}, 50*time.Millisecond, address)
 		if err == nil || !strings.Contains(err.Error(), "within 50ms") {
 			t.Errorf("fetch(%s) = %v, want a timeout", address, err)
 		}
@@ -183,7 +183,7 @@ func TestGuard(t *testing.T) {
 		{cluster("10.31.0.1:7101"), false},
 		{cluster("node.example:7101", "127.0.0.1/32"), true},
 	} {
-		err := fetchFrom(t, guardOf(c.cfg), time.Minute, serve(t, once([]byte("hello"))))
+		err := fetchFrom(t, newRestrictedDialer(c.cfg), time.Minute, serve(t, once([]byte("hello"))))
 		if errors.Is(err, errNotPublic) == c.allowed {
 			t.Errorf("fetch from loopback by a node at %s = %v, want allowed: %v",
 				c.cfg.Cluster.Members[0].Address, err, c.allowed)
@@ -205,18 +205,18 @@ func TestSchedule(t *testing.T) {
 		{1000, 2999, day, time.Second},
 	} {
 		crl := &certs.CRL{Raw: make([]byte, c.size), ThisUpdate: 1000, NextUpdate: 3000}
-		if got := refreshAfter(crl, c.now, c.interval); got != c.want {
+		if got := refreshDelay(crl, c.now, c.interval); got != c.want {
 			t.Errorf("refreshAfter(%d bytes, %d, %s) = %s, want %s", c.size, c.now, c.interval, got, c.want)
 		}
 	}
 
-	for failures, most := range map[int]time.Duration{1: firstRetry, 2: 2 * firstRetry, 1000: maxRetry} {
+	for failures, most := range map[int]time.Duration{1: initialRetryDelay, 2: 2 * initialRetryDelay, 1000: maxRetryDelay} {
 		var a attempt
 		for range failures - 1 {
-			a.failed(day)
+			a.recordFailure(day)
 		}
 
-		if got := a.failed(day); got > most || got <= most*3/4 {
+		if got := a.recordFailure(day); got > most || got <= most*3/4 {
 			t.Errorf("the wait after %d failures = %s, want the last quarter of %s", failures, got, most)
 		}
 	}
@@ -228,7 +228,7 @@ func FuzzBounded(f *testing.F) {
 	f.Add([]byte{0x30, 0x84, 0, 0, 0, 3, 2, 1, 1})
 	f.Fuzz(func(t *testing.T, sent []byte) {
 		c := newBoundedConn(t.Context(), readerConn{Reader: bytes.NewReader(sent)}, make(chan struct{}, 1))
-		if got, _ := io.ReadAll(c); !bytes.HasPrefix(sent, got) || !new(boundedConn).cheap(got, 1) {
+		if got, _ := io.ReadAll(c); !bytes.HasPrefix(sent, got) || !new(boundedConn).isCheapToDecode(got, 1) {
 			t.Errorf("Read passed on %x of %x", got, sent)
 		}
 	})

@@ -13,129 +13,131 @@ import (
 	"github.com/hutong-project/hutong/trust/status/statuslog"
 )
 
-// maxEvents limits the events of one step of an import. Other CRLs get their turn between the steps.
-const maxEvents = 64 * statuslog.MaxEvents
+// maxEventsPerStep limits the events of one step of an import. Other CRLs get their turn between
+// the steps.
+const maxEventsPerStep = 64 * statuslog.MaxEvents
 
 var (
 	errOnlyCAs   = errors.New("the entry has only a CRL of CAs (authorityRevocationList)")
 	errAmbiguous = errors.New(
 		"several entries below the address have a CRL of the CA; list the address of the right entry",
 	)
-	errForeign = errors.New(
+	errWrongPartition = errors.New(
 		"the address is that of another CRL partition than the certificate names, and the CRL has no name",
 	)
 )
 
-// choose returns the CRLs of a partition among those that an address has. A CA with two keys may
-// have two. If none fits, it returns one whose import tells why.
-func choose(p *registry.CRLPartition, all []found) ([]found, error) {
-	hasEndEntity := slices.ContainsFunc(p.Anchors, func(a *list.AcceptedAnchor) bool { return !a.Certificate.IsCA })
+// selectCRLs returns the candidates that belong to a partition. A CA with two keys may have two
+// CRLs. If none matches, it returns one candidate, whose import will explain why.
+func selectCRLs(partition *registry.CRLPartition, candidates []fetchedCRL) ([]fetchedCRL, error) {
+	hasEndEntity := slices.ContainsFunc(partition.Anchors, func(a *list.AcceptedAnchor) bool { return !a.Certificate.IsCA })
 	if hasEndEntity {
-		all = slices.DeleteFunc(slices.Clone(all), func(f found) bool { return f.ofCAs })
-		if len(all) == 0 {
+		candidates = slices.DeleteFunc(slices.Clone(candidates), func(f fetchedCRL) bool { return f.isAuthorityCRL })
+		if len(candidates) == 0 {
 			return nil, errOnlyCAs
 		}
 	}
 
-	all = prefer(all, func(f found) bool { return f.crl.Issuer() == p.CA })
-	all = prefer(all, func(f found) bool { return p.Covers(f.crl) })
-	if !p.Covers(all[0].crl) {
-		return all[:1], nil
+	candidates = preferMatching(candidates, func(f fetchedCRL) bool { return f.crl.Issuer() == partition.CA })
+	candidates = preferMatching(candidates, func(f fetchedCRL) bool { return partition.Covers(f.crl) })
+	if !partition.Covers(candidates[0].crl) {
+		return candidates[:1], nil
 	}
 
-	all = prefer(all, func(f found) bool { return f.crl.Scope.HasPointName })
-	all = prefer(all, func(f found) bool { return f.ofCAs })
+	candidates = preferMatching(candidates, func(f fetchedCRL) bool { return f.crl.Scope.HasPointName })
+	candidates = preferMatching(candidates, func(f fetchedCRL) bool { return f.isAuthorityCRL })
 
 	// Without a name in the CRL, only its entry tells which partition it is for.
-	if !all[0].crl.Scope.HasPointName && slices.ContainsFunc(all, func(f found) bool { return f.entry != all[0].entry }) {
+	if !candidates[0].crl.Scope.HasPointName && slices.ContainsFunc(candidates, func(f fetchedCRL) bool { return f.entryDN != candidates[0].entryDN }) {
 		return nil, errAmbiguous
 	}
 
-	return all, nil
+	return candidates, nil
 }
 
-// prefer returns the good members of all, or all if none is good.
-func prefer(all []found, good func(found) bool) []found {
-	if !slices.ContainsFunc(all, good) {
-		return all
+// preferMatching returns the candidates that match, or all candidates if none does.
+func preferMatching(candidates []fetchedCRL, matches func(fetchedCRL) bool) []fetchedCRL {
+	if !slices.ContainsFunc(candidates, matches) {
+		return candidates
 	}
 
-	return slices.DeleteFunc(slices.Clone(all), func(f found) bool { return !good(f) })
+	return slices.DeleteFunc(slices.Clone(candidates), func(f fetchedCRL) bool { return !matches(f) })
 }
 
-// imported has the newest CRLs that were accepted from one address. Either may be nil.
-type imported struct{ complete, delta *certs.CRL }
+// importedCRLs has the newest CRLs that were accepted from one address. Either may be nil.
+type importedCRLs struct{ complete, delta *certs.CRL }
 
-// importFor imports the partition's complete CRLs, and then its delta CRLs. It fails if the address
-// has CRLs of a kind and none of them was accepted. The result is valid in either case.
-func (s *scheduler) importFor(ctx context.Context, u use, all []found) (got imported, err error) {
-	complete := slices.DeleteFunc(slices.Clone(all), func(f found) bool { return f.crl.IsDelta })
-	deltas := slices.DeleteFunc(slices.Clone(all), func(f found) bool { return !f.crl.IsDelta })
-	foreign := false // a delta CRL often has an entry of its own
-	if len(complete) > 0 {
-		foreign = slices.Contains(u.partition.ForeignAddresses, u.address)
-		got.complete, err = s.importKind(ctx, u, complete, foreign)
-		chosen, _ := choose(u.partition, complete) // importKind has returned the error
+// importForPartition imports the partition's complete CRLs, and then its delta CRLs. It fails if
+// the address has CRLs of a kind and none of them was accepted. The result is valid in either case.
+func (s *scheduler) importForPartition(ctx context.Context, use addressUse, crls []fetchedCRL) (result importedCRLs, err error) {
+	completeCRLs := slices.DeleteFunc(slices.Clone(crls), func(f fetchedCRL) bool { return f.crl.IsDelta })
+	deltas := slices.DeleteFunc(slices.Clone(crls), func(f fetchedCRL) bool { return !f.crl.IsDelta })
+	isForeignAddress := false // a delta CRL often has an entry of its own
+	if len(completeCRLs) > 0 {
+		isForeignAddress = slices.Contains(use.partition.ForeignAddresses, use.address)
+		result.complete, err = s.importBestCRLs(ctx, use, completeCRLs, isForeignAddress)
+		chosen, _ := selectCRLs(use.partition, completeCRLs) // importBestCRLs has already returned any error
 
-		// a search below a base also finds those of other partitions
-		deltas = slices.DeleteFunc(deltas, func(f found) bool {
-			inChosenEntry := len(chosen) > 0 && f.entry == chosen[0].entry
-			belongs := u.partition.Covers(f.crl) && (f.crl.Scope.HasPointName || inChosenEntry)
+		// A search below a base entry also finds the delta CRLs of other partitions.
+		deltas = slices.DeleteFunc(deltas, func(f fetchedCRL) bool {
+			inChosenEntry := len(chosen) > 0 && f.entryDN == chosen[0].entryDN
+			belongs := use.partition.Covers(f.crl) && (f.crl.Scope.HasPointName || inChosenEntry)
 			return !belongs
 		})
 	}
 
 	if len(deltas) > 0 {
 		var deltaErr error
-		got.delta, deltaErr = s.importKind(ctx, u, deltas, foreign)
+		result.delta, deltaErr = s.importBestCRLs(ctx, use, deltas, isForeignAddress)
 		if err == nil {
 			err = deltaErr
 		}
 	}
 
-	return got, err
+	return result, err
 }
 
-// importKind imports the partition's CRLs among all, and returns the newest that was accepted. It
-// fails if none was. foreign means that the address looks like another CRL partition's.
-func (s *scheduler) importKind(ctx context.Context, u use, all []found, foreign bool) (newest *certs.CRL, _ error) {
-	chosen, err := choose(u.partition, all)
+// importBestCRLs imports the candidates that belong to the partition, and returns the newest that
+// was accepted. It fails if none was. isForeignAddress means that the address appears to belong to
+// a different CRL partition.
+func (s *scheduler) importBestCRLs(ctx context.Context, use addressUse, candidates []fetchedCRL, isForeignAddress bool) (newestCRL *certs.CRL, _ error) {
+	chosen, err := selectCRLs(use.partition, candidates)
 	if err != nil {
 		return nil, err
 	}
 
-	var failures []error
+	var errs []error
 	for _, f := range chosen {
-		if !f.crl.Scope.HasPointName && foreign {
-			failures = append(failures, errForeign)
-		} else if err := s.importOne(ctx, u, f.crl); err != nil {
-			failures = append(failures, err)
-		} else if newest == nil || f.crl.ThisUpdate > newest.ThisUpdate {
-			newest = f.crl
+		if !f.crl.Scope.HasPointName && isForeignAddress {
+			errs = append(errs, errWrongPartition)
+		} else if err := s.importCRL(ctx, use, f.crl); err != nil {
+			errs = append(errs, err)
+		} else if newestCRL == nil || f.crl.ThisUpdate > newestCRL.ThisUpdate {
+			newestCRL = f.crl
 		}
 	}
 
-	if newest == nil {
-		return nil, failures[0] // choose returns at least one CRL
+	if newestCRL == nil {
+		return nil, errs[0] // choose returns at least one CRL
 	}
 
-	return newest, nil
+	return newestCRL, nil
 }
 
-func (s *scheduler) importOne(ctx context.Context, u use, crl *certs.CRL) (err error) {
+func (s *scheduler) importCRL(ctx context.Context, use addressUse, crl *certs.CRL) (err error) {
 	for complete := false; !complete && err == nil; {
 		err = s.withLog(ctx, func(log *crlimport.Log) error {
-			in, err := log.VerifyFetched(crl, u.partition, u.address)
+			checkedCRL, err := log.VerifyFetched(crl, use.partition, use.address)
 			if err != nil {
 				return err
 			}
 
-			if in.IsFullyImported() {
+			if checkedCRL.IsFullyImported() {
 				complete = true
 				return nil
 			}
 
-			plan, _, err := log.Import(ctx, s.host.Registry, in, maxEvents)
+			plan, _, err := log.Import(ctx, s.host.Registry, checkedCRL, maxEventsPerStep)
 			if err != nil {
 				return err
 			}
@@ -155,8 +157,8 @@ func (s *scheduler) importOne(ctx context.Context, u use, crl *certs.CRL) (err e
 
 // withLog calls change with a log that includes all earlier changes.
 func (s *scheduler) withLog(ctx context.Context, change func(*crlimport.Log) error) error {
-	s.importing.Lock()
-	defer s.importing.Unlock()
+	s.importMu.Lock()
+	defer s.importMu.Unlock()
 
 	ctx, cancel := context.WithTimeout(ctx, route.CatchUpTimeout)
 	defer cancel()

@@ -11,11 +11,12 @@ import (
 	"github.com/hutong-project/hutong/trust/encoding/crladdress"
 )
 
-// maxEntries limits the entries of a search below a base.
-const maxEntries = 64
+// maxSearchEntries limits the entries of a search below a base.
+const maxSearchEntries = 64
 
-// attributes have CRLs (RFC 4523). Some servers insist on the option binary, and others do not know it.
-var attributes = []string{
+// crlAttributes lists the attributes that hold CRLs (RFC 4523). Some servers require the binary
+// option, and others do not support it.
+var crlAttributes = []string{
 	"certificateRevocationList;binary",
 	"certificateRevocationList",
 	"authorityRevocationList;binary",
@@ -29,18 +30,18 @@ var (
 	errNoEntry  = errors.New("the server has no such entry")
 )
 
-// search reads the CRLs of an entry anonymously. If the entry has none, it is only a base, and
-// search looks below it.
-func (f *fetcher) search(ctx context.Context, a crladdress.Address) (_ []found, err error) {
-	raw, err := f.restrictedDialer.Dial(ctx, "tcp", a.Host)
+// fetchLDAP reads the CRLs of an entry anonymously. If the entry has none, it is only a base, and
+// fetchLDAP searches below it.
+func (f *fetcher) fetchLDAP(ctx context.Context, address crladdress.Address) (_ []fetchedCRL, err error) {
+	rawConn, err := f.dialer.Dial(ctx, "tcp", address.Host)
 	if err != nil {
 		return nil, err
 	}
 
 	ctx, cancel := context.WithCancel(ctx)
-	context.AfterFunc(ctx, func() { _ = raw.Close() })
-	bounded := newBoundedConn(ctx, raw, f.large)
-	conn := ldap.NewConn(bounded, false)
+	context.AfterFunc(ctx, func() { _ = rawConn.Close() })
+	limitedConn := newBoundedConn(ctx, rawConn, f.largeSemaphore)
+	conn := ldap.NewConn(limitedConn, false)
 	conn.Start()
 	defer func() {
 		if p := recover(); p != nil { // go-ldap trusts the shape of a response in places
@@ -49,35 +50,35 @@ func (f *fetcher) search(ctx context.Context, a crladdress.Address) (_ []found, 
 
 		cancel()
 		_ = conn.Close()
-		if refusal := bounded.finish(); err != nil && refusal != nil {
+		if refusal := limitedConn.finish(); err != nil && refusal != nil {
 			err = refusal
 		}
 	}()
 
-	all, err := read(conn, a.DN, ldap.ScopeBaseObject, "(objectClass=*)")
+	crls, err := searchCRLs(conn, address.DN, ldap.ScopeBaseObject, "(objectClass=*)")
 	if errors.Is(err, errNoCRL) {
-		return read(
+		return searchCRLs(
 			conn,
-			a.DN,
+			address.DN,
 			ldap.ScopeWholeSubtree,
 			"(|(certificateRevocationList=*)(authorityRevocationList=*)(deltaRevocationList=*))",
 		)
 	}
 
-	return all, err
+	return crls, err
 }
 
-// read follows neither aliases nor referrals.
-func read(conn *ldap.Conn, dn string, scope int, filter string) ([]found, error) {
+// searchCRLs runs an LDAP search for CRLs. It follows neither aliases nor referrals.
+func searchCRLs(conn *ldap.Conn, dn string, scope int, filter string) ([]fetchedCRL, error) {
 	result, err := conn.Search(&ldap.SearchRequest{
 		BaseDN:           dn,
 		Scope:            scope,
 		Filter:           filter,
-		Attributes:       attributes,
-		SizeLimit:        maxEntries,
+		Attributes:       crlAttributes,
+		SizeLimit:        maxSearchEntries,
 		EnforceSizeLimit: true,
 	})
-	var refusal *ldap.Error
+	var ldapErr *ldap.Error
 	switch {
 	case ldap.IsErrorWithCode(err, ldap.LDAPResultReferral):
 		return nil, errReferral
@@ -85,25 +86,25 @@ func read(conn *ldap.Conn, dn string, scope int, filter string) ([]found, error)
 		return nil, errNoEntry
 	case ldap.IsErrorWithCode(err, ldap.LDAPResultSizeLimitExceeded), errors.Is(err, ldap.ErrSizeLimitExceeded):
 		return nil, errAmbiguous
-	case errors.As(err, &refusal): // its text quotes the server
+	case errors.As(err, &ldapErr): // its text quotes the server
 		return nil, fmt.Errorf("searching the directory: LDAP result %d (%s)",
-			refusal.ResultCode, ldap.LDAPResultCodeMap[refusal.ResultCode])
+			ldapErr.ResultCode, ldap.LDAPResultCodeMap[ldapErr.ResultCode])
 	case err != nil:
 		return nil, errMalformed
 	}
 
-	var h crlCollector
+	var collector crlCollector
 	for _, entry := range result.Entries {
 		for _, attribute := range entry.Attributes {
 			name, _, _ := strings.Cut(strings.ToLower(attribute.Name), ";")
-			ofCAs := name == "authorityrevocationlist"
-			if ofCAs || name == "certificaterevocationlist" || name == "deltarevocationlist" {
+			isAuthorityCRL := name == "authorityrevocationlist"
+			if isAuthorityCRL || name == "certificaterevocationlist" || name == "deltarevocationlist" {
 				for _, value := range attribute.ByteValues {
-					h.add(found{entry: entry.DN, ofCAs: ofCAs}, value)
+					collector.add(fetchedCRL{entryDN: entry.DN, isAuthorityCRL: isAuthorityCRL}, value)
 				}
 			}
 		}
 	}
 
-	return h.result()
+	return collector.result()
 }

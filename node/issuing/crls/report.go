@@ -17,25 +17,25 @@ import (
 
 // leaderResults is the response to callResults.
 type leaderResults struct {
-	Applied uint64 // index of an entry by which all successes are in the log
-	Results map[target]result
+	Applied uint64 // Raft index by which all successful fetches are in the log
+	Results map[targetID]fetchResult
 }
 
-// A result is what an attempt tells others.
-type result struct {
-	At, Success     int64 // Unix times
+// A fetchResult is the part of an attempt that the leader reports to other nodes.
+type fetchResult struct {
+	At, Success     int64 // Unix times of the last attempt and the last success
 	Fault           string
-	Pending         bool // an operator has asked for another
+	Pending         bool // an operator has requested another fetch
 	Complete, Delta bool
 	DeltaAddresses  []string
 }
 
 func (s *scheduler) serveResults(_ context.Context, fetchNow bool) (leaderResults, error) {
-	if !s.leading() {
+	if !s.isLeader() {
 		return leaderResults{}, consensus.ErrNoLeader
 	}
 
-	results := map[target]result{}
+	results := map[targetID]fetchResult{}
 	s.mu.Lock()
 	if fetchNow {
 		s.round++
@@ -43,13 +43,13 @@ func (s *scheduler) serveResults(_ context.Context, fetchNow bool) (leaderResult
 	}
 
 	for t, a := range s.attempts {
-		results[t] = result{
-			At:             int64(a.at),
-			Success:        int64(a.success),
-			Fault:          a.fault,
+		results[t] = fetchResult{
+			At:             int64(a.attemptedAt),
+			Success:        int64(a.succeededAt),
+			Fault:          a.errorText,
 			Pending:        a.round < s.round,
-			Complete:       a.complete,
-			Delta:          a.delta,
+			Complete:       a.gotComplete,
+			Delta:          a.gotDelta,
 			DeltaAddresses: a.deltaAddresses,
 		}
 	}
@@ -58,17 +58,17 @@ func (s *scheduler) serveResults(_ context.Context, fetchNow bool) (leaderResult
 	return leaderResults{Applied: s.host.Registry.View().AppliedIndex, Results: results}, nil
 }
 
-// partitions describes the own province's CRL partitions, the worst first. results is nil if the
-// leader is unknown.
-func (s *scheduler) partitions(results map[target]result) ([]api.CRLPartition, error) {
+// describePartitions describes the local province's CRL partitions, the worst first. results is nil
+// if the leader is unknown.
+func (s *scheduler) describePartitions(results map[targetID]fetchResult) ([]api.CRLPartition, error) {
 	tx := s.host.Registry.ReadTx()
 	defer tx.Close()
 
-	all := []api.CRLPartition{}
+	partitions := []api.CRLPartition{}
 	view := tx.View
-	own := view.Provinces[view.LocalProvince]
-	if own == nil || len(own.CRLPartitions()) == 0 {
-		return all, nil
+	localProvince := view.Provinces[view.LocalProvince]
+	if localProvince == nil || len(localProvince.CRLPartitions()) == 0 {
+		return partitions, nil
 	}
 
 	now := s.now()
@@ -77,60 +77,60 @@ func (s *scheduler) partitions(results map[target]result) ([]api.CRLPartition, e
 		return nil, err
 	}
 
-	grace := time.Duration(own.Entry.EffectiveClocks(view.National.Policy).Grace) * time.Second
-	for _, p := range own.CRLPartitions() {
-		newest, err := log.CRLOf(p, p.CA)
+	grace := time.Duration(localProvince.Entry.EffectiveClocks(view.National.Policy).Grace) * time.Second
+	for _, partition := range localProvince.CRLPartitions() {
+		newestCRL, err := log.CRLOf(partition, partition.CA)
 		if err != nil {
 			return nil, err
 		}
 
-		state := describe(p, results)
-		missesDelta := false
-		if newest != nil {
-			state.ThisUpdate = newest.Effective
-			state.NextUpdate = newest.Expires
-			state.GraceEnds = newest.Expires.Add(grace)
-			if missesDelta, err = describeDelta(&state, p, &log, newest); err != nil {
+		state := describePartition(partition, results)
+		isDeltaMissing := false
+		if newestCRL != nil {
+			state.ThisUpdate = newestCRL.Effective
+			state.NextUpdate = newestCRL.Expires
+			state.GraceEnds = newestCRL.Expires.Add(grace)
+			if isDeltaMissing, err = describeDelta(&state, partition, &log, newestCRL); err != nil {
 				return nil, err
 			}
 		}
 
-		state.Health = health(p, &state, missesDelta, now)
-		all = append(all, state)
+		state.Health = partitionHealth(partition, &state, isDeltaMissing, now)
+		partitions = append(partitions, state)
 	}
 
-	slices.SortStableFunc(all, func(a, b api.CRLPartition) int {
+	slices.SortStableFunc(partitions, func(a, b api.CRLPartition) int {
 		return slices.Index(api.CRLHealthValues, a.Health) - slices.Index(api.CRLHealthValues, b.Health)
 	})
 
-	return all, nil
+	return partitions, nil
 }
 
-func describe(p *registry.CRLPartition, results map[target]result) api.CRLPartition {
-	state := api.CRLPartition{Issuer: p.Anchors[0].Certificate.IssuerText}
-	for _, a := range p.Anchors {
+func describePartition(partition *registry.CRLPartition, results map[targetID]fetchResult) api.CRLPartition {
+	state := api.CRLPartition{Issuer: partition.Anchors[0].Certificate.IssuerText}
+	for _, a := range partition.Anchors {
 		state.Anchors = append(state.Anchors, a.ID)
 	}
 
-	named := p.Certificate().CRLAddresses()
-	for _, address := range p.Addresses {
-		r, tried := results[targetOf(p, address)]
+	advertisedAddresses := partition.Certificate().CRLAddresses()
+	for _, address := range partition.Addresses {
+		r, wasTried := results[targetIDOf(partition, address)]
 		state.Addresses = append(state.Addresses, api.CRLAddress{
 			Address:     address,
 			LastSuccess: trust.Time(r.Success),
 			LastAttempt: trust.Time(r.At),
 			Error:       r.Fault,
-			Pending:     r.Pending || (!tried && results != nil),
+			Pending:     r.Pending || (!wasTried && results != nil),
 			Complete:    r.Complete,
 			Delta:       r.Delta,
 		})
-		named = append(named, r.DeltaAddresses...)
+		advertisedAddresses = append(advertisedAddresses, r.DeltaAddresses...)
 	}
 
-	for _, address := range named {
-		listed := func(other string) bool { return crladdress.PointOf(other) == crladdress.PointOf(address) }
-		if !slices.ContainsFunc(p.Addresses, listed) && !slices.ContainsFunc(state.Unlisted, listed) {
-			state.Unlisted = append(state.Unlisted, printable(address))
+	for _, address := range advertisedAddresses {
+		isSamePoint := func(other string) bool { return crladdress.PointOf(other) == crladdress.PointOf(address) }
+		if !slices.ContainsFunc(partition.Addresses, isSamePoint) && !slices.ContainsFunc(state.Unlisted, isSamePoint) {
+			state.Unlisted = append(state.Unlisted, replaceUnprintable(address))
 		}
 	}
 
@@ -140,11 +140,11 @@ func describe(p *registry.CRLPartition, results map[target]result) api.CRLPartit
 // describeDelta sets state.DeltaNextUpdate, and reports whether verdicts note a missing delta CRL.
 func describeDelta(
 	state *api.CRLPartition,
-	p *registry.CRLPartition,
+	partition *registry.CRLPartition,
 	log *registry.Log,
-	complete *statuslog.Entry,
-) (misses bool, _ error) {
-	delta, err := log.LatestDeltaCRL(complete)
+	completeCRL *statuslog.Entry,
+) (isMissing bool, _ error) {
+	delta, err := log.LatestDeltaCRL(completeCRL)
 	if err != nil {
 		return false, err
 	}
@@ -153,29 +153,29 @@ func describeDelta(
 		state.DeltaNextUpdate = delta.Expires
 	}
 
-	return log.IsMissingDeltaCRL(p.Certificate(), complete, log.Now)
+	return log.IsMissingDeltaCRL(partition.Certificate(), completeCRL, log.Now)
 }
 
-// health follows the rule of verdicts: a certificate needs a first CRL, but no further one after it
-// has expired.
-func health(p *registry.CRLPartition, state *api.CRLPartition, missesDelta bool, now trust.Time) api.CRLHealth {
+// partitionHealth applies the same rule as verdicts: a certificate needs a first CRL, but no newer
+// CRL once the certificate has expired.
+func partitionHealth(partition *registry.CRLPartition, state *api.CRLPartition, isDeltaMissing bool, now trust.Time) api.CRLHealth {
 	var neededUntil trust.Time
-	for _, a := range p.Anchors {
+	for _, a := range partition.Anchors {
 		neededUntil = max(neededUntil, min(now, a.Certificate.NotAfter))
 	}
 
-	some := func(is func(api.CRLAddress) bool) bool { return slices.ContainsFunc(state.Addresses, is) }
-	untried := some(func(a api.CRLAddress) bool { return a.LastAttempt.IsZero() })
-	pending := some(func(a api.CRLAddress) bool { return a.Pending && a.Error == "" })
-	gotError := some(func(a api.CRLAddress) bool { return a.Error != "" })
-	gotComplete := some(func(a api.CRLAddress) bool { return a.Complete })
-	gotDelta := some(func(a api.CRLAddress) bool { return a.Delta })
+	anyAddress := func(matches func(api.CRLAddress) bool) bool { return slices.ContainsFunc(state.Addresses, matches) }
+	hasUntried := anyAddress(func(a api.CRLAddress) bool { return a.LastAttempt.IsZero() })
+	hasPending := anyAddress(func(a api.CRLAddress) bool { return a.Pending && a.Error == "" })
+	gotError := anyAddress(func(a api.CRLAddress) bool { return a.Error != "" })
+	gotComplete := anyAddress(func(a api.CRLAddress) bool { return a.Complete })
+	gotDelta := anyAddress(func(a api.CRLAddress) bool { return a.Delta })
 
 	// An error at one address is harmless while the others serve each kind of CRL that is in use.
 	deltaFails := now <= state.DeltaNextUpdate && gotError && !gotDelta
-	failing := !untried && (deltaFails || !gotComplete)
+	isFailing := !hasUntried && (deltaFails || !gotComplete)
 	switch {
-	case state.ThisUpdate.IsZero() && pending:
+	case state.ThisUpdate.IsZero() && hasPending:
 		return api.CRLWaiting
 	case state.ThisUpdate.IsZero():
 		return api.CRLNotLoaded
@@ -185,17 +185,17 @@ func health(p *registry.CRLPartition, state *api.CRLPartition, missesDelta bool,
 		return api.CRLStale
 	case neededUntil < now:
 		return api.CRLUnneeded
-	case missesDelta:
+	case isDeltaMissing:
 		return api.CRLPartial
-	case failing:
+	case isFailing:
 		return api.CRLFailing
 	}
 
 	return api.CRLFresh
 }
 
-// maxLabelled limits the addresses that appear as labels.
-const maxLabelled = 20
+// maxAddressLabels limits the addresses that appear as labels.
+const maxAddressLabels = 20
 
 var (
 	partitionsMetric = prometheus.NewDesc(
@@ -204,13 +204,13 @@ var (
 		[]string{"health"},
 		nil,
 	)
-	successMetric = prometheus.NewDesc(
+	lastSuccessMetric = prometheus.NewDesc(
 		"hutong_crl_last_success_timestamp_seconds",
 		"Last success at an address of a CRL with a problem, or 0. At most 20 addresses.",
 		[]string{"address"},
 		nil,
 	)
-	nextMetric = prometheus.NewDesc(
+	nextUpdateMetric = prometheus.NewDesc(
 		"hutong_crl_next_update_timestamp_seconds",
 		"Next update of the CRL at such an address, or 0.",
 		[]string{"address"},
@@ -222,8 +222,8 @@ type collector struct{ *scheduler }
 
 func (collector) Describe(out chan<- *prometheus.Desc) {
 	out <- partitionsMetric
-	out <- successMetric
-	out <- nextMetric
+	out <- lastSuccessMetric
+	out <- nextUpdateMetric
 }
 
 func (c collector) Collect(out chan<- prometheus.Metric) {
@@ -232,35 +232,35 @@ func (c collector) Collect(out chan<- prometheus.Metric) {
 		return
 	}
 
-	all, err := c.partitions(results.Results)
+	partitions, err := c.describePartitions(results.Results)
 	if err != nil {
 		return // a node without its log is not ready, which has its own alert
 	}
 
-	count := map[api.CRLHealth]int{}
-	labelled := map[string]bool{}
-	for _, p := range all {
-		count[p.Health]++
-		for _, a := range p.Addresses {
-			if p.Health.NeedsAttention() && !labelled[a.Address] && len(labelled) < maxLabelled {
-				labelled[a.Address] = true
+	countsByHealth := map[api.CRLHealth]int{}
+	labelledAddresses := map[string]bool{}
+	for _, partition := range partitions {
+		countsByHealth[partition.Health]++
+		for _, address := range partition.Addresses {
+			if partition.Health.NeedsAttention() && !labelledAddresses[address.Address] && len(labelledAddresses) < maxAddressLabels {
+				labelledAddresses[address.Address] = true
 				out <- prometheus.MustNewConstMetric(
-					successMetric,
+					lastSuccessMetric,
 					prometheus.GaugeValue,
-					float64(a.LastSuccess),
-					a.Address,
+					float64(address.LastSuccess),
+					address.Address,
 				)
 				out <- prometheus.MustNewConstMetric(
-					nextMetric,
+					nextUpdateMetric,
 					prometheus.GaugeValue,
-					float64(p.NextUpdate),
-					a.Address,
+					float64(partition.NextUpdate),
+					address.Address,
 				)
 			}
 		}
 	}
 
 	for _, s := range api.CRLHealthValues {
-		out <- prometheus.MustNewConstMetric(partitionsMetric, prometheus.GaugeValue, float64(count[s]), string(s))
+		out <- prometheus.MustNewConstMetric(partitionsMetric, prometheus.GaugeValue, float64(countsByHealth[s]), string(s))
 	}
 }

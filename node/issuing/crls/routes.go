@@ -1,4 +1,4 @@
-// Package crls fetches the CRLs that the own province's trust list names, over LDAP and HTTP, and
+// Package crls fetches the CRLs that the local province's trust list names, over LDAP and HTTP, and
 // imports them into the status log (docs/formats/crl.md).
 //
 // Only the Raft leader fetches, on a schedule that follows the validity of each CRL. A request for
@@ -23,8 +23,8 @@ import (
 	"github.com/hutong-project/hutong/node/server/route"
 )
 
-// callResults asks the leader for the results of its fetches. With the request true, it first makes
-// all addresses due.
+// callResults asks the leader for the results of its fetches. If the request is true, the leader
+// first makes all addresses due.
 const callResults = "crls"
 
 // Feature fetches CRLs while its node leads, and reports on them on every node.
@@ -32,7 +32,7 @@ func Feature() feature.Feature {
 	s := new(scheduler)
 	return feature.Feature{
 		Open: func(h *feature.Host) error {
-			s.open(h, newFetcher(guardOf(h.Config), fetchTimeout), time.Duration(h.Config.CRLs.Interval))
+			s.open(h, newFetcher(newRestrictedDialer(h.Config), fetchTimeout), time.Duration(h.Config.CRLs.Interval))
 			return h.Metrics.Register(collector{s})
 		},
 		Routes: func(*route.Shared) []route.Route { return s.routes() },
@@ -42,31 +42,32 @@ func Feature() feature.Feature {
 }
 
 var (
-	private  = prefixes("10.0.0.0/8", "172.16.0.0/12", "192.168.0.0/16", "fc00::/7")
-	loopback = prefixes("127.0.0.0/8", "::1/128")
+	privateRanges  = mustParsePrefixes("10.0.0.0/8", "172.16.0.0/12", "192.168.0.0/16", "fc00::/7")
+	loopbackRanges = mustParsePrefixes("127.0.0.0/8", "::1/128")
 )
 
-func prefixes(texts ...string) (all []netip.Prefix) {
+func mustParsePrefixes(texts ...string) (prefixes []netip.Prefix) {
 	for _, text := range texts {
-		all = append(all, netip.MustParsePrefix(text))
+		prefixes = append(prefixes, netip.MustParsePrefix(text))
 	}
 
-	return all
+	return prefixes
 }
 
-// guardOf allows private networks, where the directories of government CAs are. It allows this
-// machine only if the whole cluster is on it, because real certificates name 127.0.0.1 by mistake.
-func guardOf(cfg *config.Config) restrictedDialer {
-	g := restrictedDialer{Allow: slices.Concat(private, cfg.CRLs.AllowedRanges())}
-	remote := func(m config.Member) bool {
+// newRestrictedDialer returns a dialer that also allows private networks, where the directories of
+// government CAs are. It allows loopback addresses only if the whole cluster is on this machine,
+// because real certificates name 127.0.0.1 by mistake.
+func newRestrictedDialer(cfg *config.Config) restrictedDialer {
+	dialer := restrictedDialer{AllowedRanges: slices.Concat(privateRanges, cfg.CRLs.AllowedRanges())}
+	isRemote := func(m config.Member) bool {
 		host, _, _ := net.SplitHostPort(m.Address)
 		return host != "localhost" && !net.ParseIP(host).IsLoopback()
 	}
-	if !slices.ContainsFunc(cfg.Cluster.Members, remote) {
-		g.Allow = append(g.Allow, loopback...)
+	if !slices.ContainsFunc(cfg.Cluster.Members, isRemote) {
+		dialer.AllowedRanges = append(dialer.AllowedRanges, loopbackRanges...)
 	}
 
-	return g
+	return dialer
 }
 
 func (s *scheduler) routes() []route.Route {
@@ -76,7 +77,7 @@ func (s *scheduler) routes() []route.Route {
 			Policy:  route.Anyone,
 			Audit:   route.AuditLookup,
 			Class:   route.OtherEndpoint,
-			Handle:  func(c *route.Call) error { return s.report(c, false) },
+			Handle:  func(c *route.Call) error { return s.handleReport(c, false) },
 			ZH:      "本省获取的证书吊销列表的状态",
 			EN:      "State of the CRLs that the province fetches",
 			Out:     api.CRLs{},
@@ -86,7 +87,7 @@ func (s *scheduler) routes() []route.Route {
 			Policy:  route.OperatorOnly,
 			Audit:   route.AuditChange,
 			Class:   route.OtherEndpoint,
-			Handle:  func(c *route.Call) error { return s.report(c, true) },
+			Handle:  func(c *route.Call) error { return s.handleReport(c, true) },
 			ZH:      "立即获取全部证书吊销列表",
 			EN:      "Fetch all CRLs now",
 			Token:   "operator",
@@ -95,9 +96,9 @@ func (s *scheduler) routes() []route.Route {
 	}
 }
 
-// report joins the leader's results with this node's log. Without a leader, the log alone still
-// tells what is overdue.
-func (s *scheduler) report(c *route.Call, fetchNow bool) error {
+// handleReport joins the leader's results with this node's log. Without a leader, the log alone
+// still tells what is overdue.
+func (s *scheduler) handleReport(c *route.Call, fetchNow bool) error {
 	ctx := c.R.Context()
 	leader, results, err := s.askLeader(ctx, fetchNow)
 	if err != nil && fetchNow {
@@ -112,7 +113,7 @@ func (s *scheduler) report(c *route.Call, fetchNow bool) error {
 		}
 	}
 
-	partitions, err := s.partitions(results.Results)
+	partitions, err := s.describePartitions(results.Results)
 	if err != nil {
 		return err
 	}
@@ -127,11 +128,11 @@ func (s *scheduler) report(c *route.Call, fetchNow bool) error {
 }
 
 func (s *scheduler) askLeader(ctx context.Context, fetchNow bool) (leader string, results leaderResults, err error) {
-	leader, _, self := s.host.Registry.Leader()
+	leader, _, isLeader := s.host.Registry.Leader()
 	switch {
 	case leader == "":
 		return "", results, consensus.ErrNoLeader
-	case self:
+	case isLeader:
 		results, err = s.serveResults(ctx, fetchNow)
 	default:
 		results, err = feature.Ask[leaderResults](ctx, s.host.Members, leader, callResults, fetchNow)

@@ -26,63 +26,64 @@ import (
 )
 
 const (
-	checkInterval = 2 * time.Second // between checks for due addresses
-	firstRetry    = 5 * time.Second
-	maxRetry      = 5 * time.Minute
-	meanRate      = 16 << 10 // bytes a second: a large CRL is fetched less often, to spare its server
-	maxPerServer  = 2        // fetches at once
-	maxFetches    = 16       // of all servers
+	checkInterval       = 2 * time.Second // between checks for due addresses
+	initialRetryDelay   = 5 * time.Second
+	maxRetryDelay       = 5 * time.Minute
+	meanBytesPerSecond  = 16 << 10 // a large CRL is fetched less often, to spare its server
+	maxFetchesPerServer = 2        // concurrent fetches
+	maxFetches          = 16       // concurrent fetches across all servers
 )
 
-// A target is one address of one CRL partition. Its SM3 stays the same across trust lists.
-type target trust.Digest
+// A targetID identifies one address of one CRL partition. It is an SM3 digest that stays the same
+// across trust lists.
+type targetID trust.Digest
 
-func targetOf(p *registry.CRLPartition, address string) target {
-	return target(sm3.Sum([]byte(p.CA), []byte(p.Point), []byte{0}, []byte(address)))
+func targetIDOf(p *registry.CRLPartition, address string) targetID {
+	return targetID(sm3.Sum([]byte(p.CA), []byte(p.Point), []byte{0}, []byte(address)))
 }
 
 // A job is one download, which may serve several CRL partitions.
 type job struct {
 	address crladdress.Address
-	uses    []use
+	uses    []addressUse
 }
 
-type use struct {
-	target    target
+type addressUse struct {
+	target    targetID
 	partition *registry.CRLPartition
 	address   string // as listed
 }
 
 // An attempt is the last fetch for a target.
 type attempt struct {
-	at, success     trust.Time
-	fault           string
-	complete, delta bool            // which kinds of CRL were accepted
-	deltaAddresses  []string        // that the complete CRL names
-	failures        int             // in a row
-	pauses          backoff.BackOff // after those failures
-	round           int             // of the scheduler, at the start
-	next            time.Time       // by the system's clock, like all timers
+	attemptedAt, succeededAt trust.Time
+	errorText                string
+	gotComplete, gotDelta    bool     // which kinds of CRL were accepted
+	deltaAddresses           []string // that the complete CRL names
+	consecutiveFailures      int
+	retryBackoff             backoff.BackOff
+	round                    int       // the scheduler's round when the fetch started
+	nextFetchAt              time.Time // by the system's clock, like all timers
 }
 
 // A scheduler decides when each CRL is fetched.
 type scheduler struct {
-	host      *feature.Host
-	fetcher   *fetcher
-	interval  time.Duration
-	wake      chan struct{}
-	slots     chan struct{}       // one for each fetch
-	importing sync.Mutex          // two addresses of one CRL would append its events twice
-	holds     crlimport.HoldCache // guarded by importing
+	host       *feature.Host
+	fetcher    *fetcher
+	interval   time.Duration
+	wake       chan struct{}
+	fetchSlots chan struct{}       // holds a token for each running fetch
+	importMu   sync.Mutex          // Without this lock, two addresses of one CRL would append its events twice.
+	holds      crlimport.HoldCache // guarded by importMu
 
 	// Owned by run.
-	list *list.Indexed
-	jobs []*job // of list
+	trustList *list.Indexed
+	jobs      []*job // derived from trustList
 
-	mu       sync.Mutex
-	round    int             // counts the operators' requests to fetch now
-	busy     map[string]bool // by server
-	attempts map[target]attempt
+	mu          sync.Mutex
+	round       int // counts the operators' requests to fetch now
+	busyServers map[string]bool
+	attempts    map[targetID]attempt
 }
 
 func (s *scheduler) open(h *feature.Host, f *fetcher, interval time.Duration) {
@@ -90,30 +91,30 @@ func (s *scheduler) open(h *feature.Host, f *fetcher, interval time.Duration) {
 	s.fetcher = f
 	s.interval = interval
 	s.wake = make(chan struct{}, 1)
-	s.slots = make(chan struct{}, maxFetches)
-	s.busy = map[string]bool{}
-	s.attempts = map[target]attempt{}
+	s.fetchSlots = make(chan struct{}, maxFetches)
+	s.busyServers = map[string]bool{}
+	s.attempts = map[targetID]attempt{}
 }
 
-func (s *scheduler) leading() bool {
-	_, _, self := s.host.Registry.Leader()
-	return self
+func (s *scheduler) isLeader() bool {
+	_, _, isLeader := s.host.Registry.Leader()
+	return isLeader
 }
 
 func (s *scheduler) now() trust.Time { return trust.TimeOf(s.host.Clock()) }
 
-// run fetches from due addresses until ctx ends.
+// run fetches from due addresses until ctx is done.
 func (s *scheduler) run(ctx context.Context) error {
 	tick := time.NewTicker(checkInterval)
 	defer tick.Stop()
 
-	var servers sync.WaitGroup
-	defer servers.Wait()
+	var wg sync.WaitGroup
+	defer wg.Wait()
 
 	for {
-		s.plan()
-		for server, jobs := range s.claimDue() {
-			servers.Go(func() { s.fetchFrom(ctx, server, jobs) })
+		s.planJobs()
+		for server, jobs := range s.claimDueJobs() {
+			wg.Go(func() { s.fetchFrom(ctx, server, jobs) })
 		}
 
 		select {
@@ -132,37 +133,37 @@ func (s *scheduler) wakeUp() {
 	}
 }
 
-// plan derives the jobs from the trust list, and forgets the attempts for other targets. A node
+// planJobs derives the jobs from the trust list, and forgets the attempts for other targets. A node
 // that does not lead has no jobs.
-func (s *scheduler) plan() {
-	var held *list.Indexed
+func (s *scheduler) planJobs() {
+	var trustList *list.Indexed
 	view := s.host.Registry.View()
-	own := view.Provinces[view.LocalProvince]
-	if own != nil && s.leading() {
-		held = own.List
+	localProvince := view.Provinces[view.LocalProvince]
+	if localProvince != nil && s.isLeader() {
+		trustList = localProvince.List
 	}
 
-	if held == s.list {
+	if trustList == s.trustList {
 		return
 	}
 
-	s.list = held
+	s.trustList = trustList
 	s.jobs = nil
-	if held != nil {
-		s.jobs = jobsOf(own.CRLPartitions())
+	if trustList != nil {
+		s.jobs = jobsOf(localProvince.CRLPartitions())
 	}
 
-	listed := map[target]bool{}
+	listedTargets := map[targetID]bool{}
 	for _, j := range s.jobs {
 		for _, u := range j.uses {
-			listed[u.target] = true
+			listedTargets[u.target] = true
 		}
 	}
 
 	s.mu.Lock()
 	defer s.mu.Unlock()
 
-	maps.DeleteFunc(s.attempts, func(t target, _ attempt) bool { return !listed[t] })
+	maps.DeleteFunc(s.attempts, func(t targetID, _ attempt) bool { return !listedTargets[t] })
 }
 
 func jobsOf(partitions []*registry.CRLPartition) (jobs []*job) {
@@ -175,53 +176,53 @@ func jobsOf(partitions []*registry.CRLPartition) (jobs []*job) {
 				jobs = append(jobs, byAddress[address])
 			}
 
-			byAddress[address].uses = append(byAddress[address].uses, use{targetOf(p, text), p, text})
+			byAddress[address].uses = append(byAddress[address].uses, addressUse{targetIDOf(p, text), p, text})
 		}
 	}
 
 	return jobs
 }
 
-// claimDue returns the due jobs of all idle servers, and marks those servers busy.
-func (s *scheduler) claimDue() map[string][]*job {
+// claimDueJobs returns the due jobs of all idle servers, and marks those servers busy.
+func (s *scheduler) claimDueJobs() map[string][]*job {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 
-	due := map[string][]*job{}
+	jobsByServer := map[string][]*job{}
 	now := time.Now()
 	for _, j := range s.jobs {
 		server := j.address.Host
-		claimedEarlier := s.busy[server] && due[server] == nil
+		claimedEarlier := s.busyServers[server] && jobsByServer[server] == nil
 		if claimedEarlier {
 			continue
 		}
 
 		for _, u := range j.uses {
-			last := s.attempts[u.target]
-			operatorAsked := last.round < s.round
-			if operatorAsked || !now.Before(last.next) {
-				due[server] = append(due[server], j)
-				s.busy[server] = true
+			lastAttempt := s.attempts[u.target]
+			operatorAsked := lastAttempt.round < s.round
+			if operatorAsked || !now.Before(lastAttempt.nextFetchAt) {
+				jobsByServer[server] = append(jobsByServer[server], j)
+				s.busyServers[server] = true
 				break
 			}
 		}
 	}
 
-	return due
+	return jobsByServer
 }
 
-// fetchFrom does the jobs of one server while this node leads, and then marks the server idle. A
-// server that hangs occupies only maxPerServer slots, and waits its turn for the next.
+// fetchFrom runs the jobs of one server while this node leads, and then marks the server idle. A
+// server that hangs occupies only maxFetchesPerServer slots, and waits its turn for the next.
 func (s *scheduler) fetchFrom(ctx context.Context, server string, jobs []*job) {
 	var group errgroup.Group
-	group.SetLimit(maxPerServer)
+	group.SetLimit(maxFetchesPerServer)
 	for _, j := range jobs {
 		group.Go(func() error {
-			s.slots <- struct{}{}
-			defer func() { <-s.slots }()
+			s.fetchSlots <- struct{}{}
+			defer func() { <-s.fetchSlots }()
 
-			if ctx.Err() == nil && s.leading() {
-				s.do(ctx, j)
+			if ctx.Err() == nil && s.isLeader() {
+				s.runJob(ctx, j)
 			}
 
 			return nil
@@ -232,88 +233,88 @@ func (s *scheduler) fetchFrom(ctx context.Context, server string, jobs []*job) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 
-	delete(s.busy, server)
+	delete(s.busyServers, server)
 	s.wakeUp()
 }
 
-// do fetches from one address and imports the CRL for each partition that names it.
-func (s *scheduler) do(ctx context.Context, j *job) {
+// runJob fetches from one address and imports the CRL for each partition that names it.
+func (s *scheduler) runJob(ctx context.Context, j *job) {
 	s.mu.Lock()
 	round := s.round
 	s.mu.Unlock()
-	found, fetchErr := s.fetcher.fetch(ctx, j.address)
-	for _, u := range j.uses {
-		got := imported{}
+	crls, fetchErr := s.fetcher.fetch(ctx, j.address)
+	for _, use := range j.uses {
+		result := importedCRLs{}
 		err := fetchErr
 		if err == nil {
-			got, err = s.importFor(ctx, u, found)
+			result, err = s.importForPartition(ctx, use, crls)
 		}
 
-		if ctx.Err() != nil || !s.leading() {
+		if ctx.Err() != nil || !s.isLeader() {
 			return
 		}
 
-		s.record(u, round, got, err)
+		s.recordAttempt(use, round, result, err)
 	}
 }
 
-// record stores the result of an attempt and schedules the next. It logs only the first of
+// recordAttempt stores the result of an attempt and schedules the next. It logs only the first of
 // consecutive failures.
-func (s *scheduler) record(u use, round int, got imported, err error) {
+func (s *scheduler) recordAttempt(use addressUse, round int, result importedCRLs, err error) {
 	s.mu.Lock()
-	a := s.attempts[u.target]
+	attempt := s.attempts[use.target]
 	now := s.now()
-	a.complete = got.complete != nil
-	a.delta = got.delta != nil
-	if a.complete {
-		a.deltaAddresses = got.complete.DeltaAddresses
+	attempt.gotComplete = result.complete != nil
+	attempt.gotDelta = result.delta != nil
+	if attempt.gotComplete {
+		attempt.deltaAddresses = result.complete.DeltaAddresses
 	}
 
-	a.at = now
-	a.round = round
+	attempt.attemptedAt = now
+	attempt.round = round
 	if err == nil {
-		a.success = now
-		a.fault = ""
-		a.failures = 0
-		a.next = time.Now().Add(refreshAfter(cmp.Or(got.delta, got.complete), now, s.interval))
+		attempt.succeededAt = now
+		attempt.errorText = ""
+		attempt.consecutiveFailures = 0
+		attempt.nextFetchAt = time.Now().Add(refreshDelay(cmp.Or(result.delta, result.complete), now, s.interval))
 	} else {
-		a.fault = faultText(err)
-		a.next = time.Now().Add(a.failed(s.interval))
+		attempt.errorText = formatError(err)
+		attempt.nextFetchAt = time.Now().Add(attempt.recordFailure(s.interval))
 	}
 
-	s.attempts[u.target] = a
+	s.attempts[use.target] = attempt
 	s.mu.Unlock()
-	if a.failures == 1 {
-		s.host.Log.Warn("a CRL cannot be fetched", "address", u.address, "error", a.fault)
+	if attempt.consecutiveFailures == 1 {
+		s.host.Log.Warn("a CRL cannot be fetched", "address", use.address, "error", attempt.errorText)
 	}
 }
 
-// refreshAfter returns the wait after crl was fetched. It ends by the middle of the CRL's validity,
-// and later by the middle of the rest.
-func refreshAfter(crl *certs.CRL, now trust.Time, interval time.Duration) time.Duration {
-	left := (crl.ThisUpdate+crl.NextUpdate)/2 - now
-	if left <= 0 {
-		left = (crl.NextUpdate - now) / 2
+// refreshDelay returns how long to wait after crl was fetched. The wait ends no later than the
+// middle of the CRL's validity period or, once that has passed, the middle of the remaining time.
+func refreshDelay(crl *certs.CRL, now trust.Time, interval time.Duration) time.Duration {
+	secondsLeft := (crl.ThisUpdate+crl.NextUpdate)/2 - now
+	if secondsLeft <= 0 {
+		secondsLeft = (crl.NextUpdate - now) / 2
 	}
 
-	wait := max(interval, time.Duration(len(crl.Raw)/meanRate)*time.Second)
-	return max(time.Second, min(wait, (now+left).Std().Sub(now.Std()))) // Sub does not overflow
+	wait := max(interval, time.Duration(len(crl.Raw)/meanBytesPerSecond)*time.Second)
+	return max(time.Second, min(wait, (now+secondsLeft).Std().Sub(now.Std()))) // Sub does not overflow
 }
 
-// failed counts a failure, and returns the wait after it.
-func (a *attempt) failed(interval time.Duration) time.Duration {
-	a.failures++
-	if a.failures == 1 {
-		a.pauses = delay.NewBackoff(firstRetry, min(maxRetry, interval))
+// recordFailure counts a failure, and returns the delay before the next attempt.
+func (a *attempt) recordFailure(interval time.Duration) time.Duration {
+	a.consecutiveFailures++
+	if a.consecutiveFailures == 1 {
+		a.retryBackoff = delay.NewBackoff(initialRetryDelay, min(maxRetryDelay, interval))
 	}
 
-	return a.pauses.NextBackOff()
+	return a.retryBackoff.NextBackOff()
 }
 
-// faultText makes an error fit for display. It may quote a name from a certificate.
-func faultText(err error) string { return printable(fmt.Sprintf("%.200s", err)) }
+// formatError makes an error safe to display, since it may quote a name from a certificate.
+func formatError(err error) string { return replaceUnprintable(fmt.Sprintf("%.200s", err)) }
 
-func printable(text string) string {
+func replaceUnprintable(text string) string {
 	return strings.Map(func(r rune) rune {
 		if characters.IsPrintable(r) {
 			return r
