@@ -73,14 +73,14 @@ func TestClockEvidence(t *testing.T) {
 		})
 
 		for _, code := range codes[:c.future] {
-			w.ahead[code] = view.LatestCommandTime.Add(day)
+			w.futureHeadTimes[code] = view.LatestCommandTime.Add(day)
 		}
 
 		if c.arrived {
-			w.arrived = time.Now()
+			w.lastArrivedAt = time.Now()
 		}
 
-		if got := w.doubt(); (got == "") != (c.want == "") || !strings.Contains(got, c.want) {
+		if got := w.doubtReason(); (got == "") != (c.want == "") || !strings.Contains(got, c.want) {
 			t.Errorf("%s: doubt() = %q, want %q", name, got, c.want)
 		}
 	}

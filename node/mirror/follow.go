@@ -29,18 +29,18 @@ import (
 const caughtUpFile = "caught-up"
 
 const (
-	// progressEvery is the interval between the log's lines about the first catch-up.
-	progressEvery = 5 * time.Second
-	// lastProvincesWithin is how long the first catch-up waits for provinces that have failed. One
-	// must not keep the others out of service.
-	lastProvincesWithin = 30 * time.Second
+	// progressLogInterval is the time between log messages about the first catch-up.
+	progressLogInterval = 5 * time.Second
+	// failedProvinceTimeout is how long the first catch-up waits for provinces that have failed.
+	// One province must not keep the others out of service.
+	failedProvinceTimeout = 30 * time.Second
 )
 
 func (m *Mirror) followerFeature() feature.Feature {
 	f := feature.Step("setting up mirror.upstreams", m.openFollower)
 	f.Run = func(ctx context.Context) error {
 		loops := []func(context.Context) error{m.follower.Run, m.watchCatchUp, m.watchClock}
-		for _, dir := range m.dirs {
+		for _, dir := range m.upstreamDirs {
 			loops = append(loops, func(ctx context.Context) error { return dir.RunCleanup(ctx, m.server.Log) })
 		}
 
@@ -51,15 +51,15 @@ func (m *Mirror) followerFeature() feature.Feature {
 }
 
 func (m *Mirror) openFollower() error {
-	sources, err := m.sources()
+	sources, err := m.openUpstreams()
 	if err != nil {
 		return err
 	}
 
-	m.clock = newClockWatch(m.server.Clock, m.registry.View, func() files.Status { return m.follower.Status() })
+	m.clockWatch = newClockWatch(m.server.Clock, m.registry.View, func() files.Status { return m.follower.Status() })
 	m.follower, err = files.NewFollower(files.FollowerConfig{
 		Sources:      sources,
-		Registry:     observedRegistry{m.registry, m.clock},
+		Registry:     observedRegistry{m.registry, m.clockWatch},
 		PinnedDigest: m.cfg.NationalPinDigest(),
 		Clock:        m.server.Clock,
 		Logger:       m.server.Log.With("part", "follower"),
@@ -67,33 +67,33 @@ func (m *Mirror) openFollower() error {
 	return err
 }
 
-func (m *Mirror) sources() (all []files.Source, err error) {
+func (m *Mirror) openUpstreams() (sources []files.Source, err error) {
 	for _, upstream := range m.cfg.Mirror.Upstreams {
 		if !config.IsHTTPUpstream(upstream) {
 			dir := files.NewDirectory(upstream)
-			all = append(all, dir)
-			m.dirs = append(m.dirs, dir)
+			sources = append(sources, dir)
+			m.upstreamDirs = append(m.upstreamDirs, dir)
 			continue
 		}
 
-		client, err := m.client(upstream)
+		client, err := m.newHTTPClient(upstream)
 		if err != nil {
 			return nil, fmt.Errorf("%s: %w", upstream, err)
 		}
 
-		token, err := m.token(m.cfg.Mirror.TokenFileFor(upstream))
+		token, err := m.readToken(m.cfg.Mirror.TokenFileFor(upstream))
 		if err != nil {
 			return nil, err
 		}
 
-		all = append(all, files.NewHTTPSource(upstream, client, token))
+		sources = append(sources, files.NewHTTPSource(upstream, client, token))
 	}
 
-	return all, nil
+	return sources, nil
 }
 
-// token returns the access token in a file, or "" without a file.
-func (m *Mirror) token(file string) (string, error) {
+// readToken returns the access token stored in a file, or "" if no file is given.
+func (m *Mirror) readToken(file string) (string, error) {
 	if file == "" {
 		return "", nil
 	}
@@ -102,8 +102,9 @@ func (m *Mirror) token(file string) (string, error) {
 	return strings.TrimSpace(string(token)), err
 }
 
-// client returns a client for an address, with the CA of the upstreams and the TLCP pair of the mirror.
-func (m *Mirror) client(address string) (*http.Client, error) {
+// newHTTPClient returns a client for an address, with the CA of the upstreams and the TLCP pair of
+// the mirror.
+func (m *Mirror) newHTTPClient(address string) (*http.Client, error) {
 	c := connect.Config{
 		CAFile:      m.cfg.Mirror.CAFile,
 		Certificate: m.cfg.Mirror.TLCPCertificateFile,
@@ -124,17 +125,17 @@ func (m *Mirror) client(address string) (*http.Client, error) {
 	return client, nil
 }
 
-// loadCaughtUp reads the mark. It removes one that has outlived the registry.
+// loadCaughtUp checks for caughtUpFile. It removes the file if it has outlived the registry.
 func (m *Mirror) loadCaughtUp() error {
-	mark := filepath.Join(m.cfg.DataDir, caughtUpFile)
-	_, err := os.Stat(mark)
+	markerPath := filepath.Join(m.cfg.DataDir, caughtUpFile)
+	_, err := os.Stat(markerPath)
 	switch {
 	case errors.Is(err, fs.ErrNotExist):
 		return nil
 	case err != nil:
 		return err
 	case m.registry.View().National == nil:
-		return os.Remove(mark)
+		return os.Remove(markerPath)
 	}
 
 	m.caughtUp.Store(true)
@@ -149,26 +150,27 @@ func (m *Mirror) markCaughtUp() error {
 	return atomicfile.Replace(filepath.Join(m.cfg.DataDir, caughtUpFile), nil, func(string) error { return nil })
 }
 
-// watchCatchUp waits for the first catch-up and reports its progress. It returns nil when ctx ends.
+// watchCatchUp waits for the first catch-up and reports its progress. It returns nil when ctx is
+// done.
 func (m *Mirror) watchCatchUp(ctx context.Context) error {
 	log := m.server.Log
-	reported := time.Now()
-	busy := time.Now()
+	lastLoggedAt := time.Now()
+	lastBusyAt := time.Now()
 	for !m.caughtUp.Load() && delay.Sleep(ctx, 20*time.Millisecond) == nil {
 		status := m.follower.Status()
 		if !status.IsLoaded || len(status.Progress) > 0 {
-			busy = time.Now()
+			lastBusyAt = time.Now()
 		}
 
-		if !m.registry.View().LatestCommandTime.IsZero() && (!status.SyncedAt.IsZero() || time.Since(busy) > lastProvincesWithin) {
+		if !m.registry.View().LatestCommandTime.IsZero() && (!status.SyncedAt.IsZero() || time.Since(lastBusyAt) > failedProvinceTimeout) {
 			if err := m.markCaughtUp(); err != nil {
 				log.Warn("marking the folder as complete: after a restart the mirror needs an upstream to become ready",
 					"error", err)
 			}
 
 			log.Info("the mirror has its first data and gives verdicts", "upstream", status.BestSource)
-		} else if time.Since(reported) >= progressEvery {
-			reported = time.Now()
+		} else if time.Since(lastLoggedAt) >= progressLogInterval {
+			lastLoggedAt = time.Now()
 			logProgress(log, status)
 		}
 	}
@@ -177,29 +179,30 @@ func (m *Mirror) watchCatchUp(ctx context.Context) error {
 	return nil
 }
 
-// watchClock logs when a doubt about the clock begins and ends. It returns nil when ctx ends.
+// watchClock logs when the clock comes into doubt and when it recovers. It returns nil when ctx is
+// done.
 func (m *Mirror) watchClock(ctx context.Context) error {
-	for before := ""; delay.Sleep(ctx, time.Second) == nil; {
-		doubt := m.Clock()
-		if doubt != "" && before == "" {
-			m.server.Log.Error("the clock is in doubt, so verdicts are indeterminate", "error", doubt)
-		} else if doubt == "" && before != "" {
+	for prevReason := ""; delay.Sleep(ctx, time.Second) == nil; {
+		reason := m.Clock()
+		if reason != "" && prevReason == "" {
+			m.server.Log.Error("the clock is in doubt, so verdicts are indeterminate", "error", reason)
+		} else if reason == "" && prevReason != "" {
 			m.server.Log.Info("the clock is no longer in doubt")
 		}
 
-		before = doubt
+		prevReason = reason
 	}
 
 	return nil
 }
 
 func logProgress(log *slog.Logger, status files.Status) {
-	var have, of uint64
+	var fetchedLeaves, totalLeaves uint64
 	for _, p := range status.Progress {
-		have = have + p.FetchedLeaves
-		of = of + p.TotalLeaves
+		fetchedLeaves = fetchedLeaves + p.FetchedLeaves
+		totalLeaves = totalLeaves + p.TotalLeaves
 	}
 
 	log.Info("the mirror is fetching its first data and is not ready",
-		"upstream", status.BestSource, "leaves", have, "of", of, "error", status.Error)
+		"upstream", status.BestSource, "leaves", fetchedLeaves, "of", totalLeaves, "error", status.Error)
 }

@@ -19,23 +19,23 @@ func (m *Mirror) homeFeature() feature.Feature {
 	return feature.Feature{
 		Step: "setting up mirror.home",
 		Open: func(h *feature.Host) error {
-			c, err := m.homeConfig()
+			linkCfg, err := m.loadHomeConfig()
 			if err != nil {
 				return err
 			}
 
-			if recorder = m.openRecords(c); recorder != nil {
-				c.Records = recorder
-				m.verifying.Records = recorder
+			if recorder = m.openRecords(linkCfg); recorder != nil {
+				linkCfg.Records = recorder
+				m.verifyConfig.Records = recorder
 				h.Metrics.MustRegister(recorder)
 			}
 
-			m.home = home.New(c)
-			m.verifying.Relay = m.home
+			m.homeLink = home.New(linkCfg)
+			m.verifyConfig.Relay = m.homeLink
 			return nil
 		},
-		Routes: func(shared *route.Shared) []route.Route { return m.home.Routes(shared) },
-		Run:    func(ctx context.Context) error { return m.home.Run(ctx) },
+		Routes: func(shared *route.Shared) []route.Route { return m.homeLink.Routes(shared) },
+		Run:    func(ctx context.Context) error { return m.homeLink.Run(ctx) },
 		Close: func() error {
 			if recorder == nil {
 				return nil
@@ -46,9 +46,9 @@ func (m *Mirror) homeFeature() feature.Feature {
 	}
 }
 
-// homeConfig reads the files that the link needs. The result lacks Records.
-func (m *Mirror) homeConfig() (c home.Config, err error) {
-	c = home.Config{
+// loadHomeConfig reads the files that the link needs. It does not set Records in the result.
+func (m *Mirror) loadHomeConfig() (cfg home.Config, err error) {
+	cfg = home.Config{
 		Dir:       m.cfg.DataDir,
 		Protector: m.server.Protector,
 		Registry:  m.registry,
@@ -58,34 +58,34 @@ func (m *Mirror) homeConfig() (c home.Config, err error) {
 		Logger:    m.server.Log.With("part", "home"),
 	}
 	for _, address := range m.cfg.Mirror.Home {
-		client, err := m.client(address)
+		client, err := m.newHTTPClient(address)
 		if err != nil {
-			return c, fmt.Errorf("%s: %w", address, err)
+			return cfg, fmt.Errorf("%s: %w", address, err)
 		}
 
-		c.Nodes = append(c.Nodes, home.Node{Address: strings.TrimRight(address, "/"), Transport: client.Transport})
+		cfg.Nodes = append(cfg.Nodes, home.Node{Address: strings.TrimRight(address, "/"), Transport: client.Transport})
 	}
 
 	file := m.cfg.Mirror.TokenFile
-	c.Token, err = m.token(file)
+	cfg.Token, err = m.readToken(file)
 	if err == nil &&
 		file != "" &&
-		(!strings.HasPrefix(c.Token, access.TokenPrefix) || strings.ContainsAny(c.Token, " \r\n")) {
+		(!strings.HasPrefix(cfg.Token, access.TokenPrefix) || strings.ContainsAny(cfg.Token, " \r\n")) {
 		err = fmt.Errorf("%s does not hold an access token", file)
 	}
 
-	return c, err
+	return cfg, err
 }
 
-// openRecords returns nil if the mirror keeps no records of use. Without a token it could not
+// openRecords returns nil if the mirror keeps no usage records. Without a token it could not
 // deliver them.
-func (m *Mirror) openRecords(link home.Config) *records.Manager {
-	c, off := records.ConfigOf(&m.server.Host)
-	if off != nil || link.Token == "" {
+func (m *Mirror) openRecords(linkCfg home.Config) *records.Manager {
+	cfg, disabledErr := records.ConfigOf(&m.server.Host)
+	if disabledErr != nil || linkCfg.Token == "" {
 		return nil
 	}
 
-	c.Registry = m.registry
-	c.SendEvery = link.Every
-	return records.Open(c)
+	cfg.Registry = m.registry
+	cfg.SendEvery = linkCfg.Every
+	return records.Open(cfg)
 }

@@ -10,7 +10,7 @@
 // home) or refused with ErrNodeOnly.
 //
 // A mirror that loses its upstream goes on answering, and its data ages as a node's would in an
-// outage. It tells clients when they should prefer another server (Mirror.fresh), and it gives
+// outage. It tells clients when they should prefer another server (Mirror.isFresh), and it gives
 // indeterminate verdicts while its clock is in doubt (clockWatch).
 package mirror
 
@@ -33,8 +33,8 @@ import (
 	"github.com/hutong-project/hutong/node/verify"
 )
 
-// ErrNode is returned for the configuration of a node.
-var ErrNode = errors.New("this configuration has no section mirror: use `hutong node run --config`")
+// ErrNotMirror is returned for the configuration of a node.
+var ErrNotMirror = errors.New("this configuration has no section mirror: use `hutong node run --config`")
 
 // Config holds the settings and dependencies of a Mirror.
 type Config struct {
@@ -45,26 +45,27 @@ type Config struct {
 
 // A Mirror is a running mirror.
 type Mirror struct {
-	server    *server.Server
-	cfg       *config.Config
-	registry  *standalone.Registry
-	follower  *files.Follower
-	clients   []*http.Client      // of the upstreams and the home nodes
-	files     mirrorfiles.Service // for the mirrors that follow this one
-	operate   operate.Handler
-	dirs      []*files.Directory // among the upstreams
-	clock     *clockWatch
-	home      *home.Link    // nil in Once
-	caughtUp  atomic.Bool   // the folder has had all data at some time
-	verifying verify.Config // earlier features may add to it
+	server          *server.Server
+	cfg             *config.Config
+	registry        *standalone.Registry
+	follower        *files.Follower
+	clients         []*http.Client      // of the upstreams and the home nodes
+	fileService     mirrorfiles.Service // for the mirrors that follow this one
+	operatorHandler operate.Handler
+	upstreamDirs    []*files.Directory
+	clockWatch      *clockWatch
+	homeLink        *home.Link    // nil in SyncOnce
+	caughtUp        atomic.Bool   // the first catch-up has completed
+	verifyConfig    verify.Config // earlier features may add to it
 }
 
-// Open starts a mirror. It needs no upstream to be reachable. An error names the step that failed.
-func Open(cfg Config) (*Mirror, error) { return open(cfg, (*Mirror).list) }
+// Open starts a mirror. It succeeds even if no upstream is reachable. An error names the step that
+// failed.
+func Open(cfg Config) (*Mirror, error) { return open(cfg, (*Mirror).allFeatures) }
 
-func open(cfg Config, list func(*Mirror) []feature.Feature) (*Mirror, error) {
+func open(cfg Config, listFeatures func(*Mirror) []feature.Feature) (*Mirror, error) {
 	if cfg.Settings.Mirror == nil {
-		return nil, ErrNode
+		return nil, ErrNotMirror
 	}
 
 	m := &Mirror{cfg: cfg.Settings}
@@ -79,7 +80,7 @@ func open(cfg Config, list func(*Mirror) []feature.Feature) (*Mirror, error) {
 	}
 
 	m.cfg = m.server.Config
-	if err := m.server.OpenFeatures(list(m)); err != nil {
+	if err := m.server.OpenFeatures(listFeatures(m)); err != nil {
 		return nil, errors.Join(err, m.Close())
 	}
 
@@ -89,8 +90,8 @@ func open(cfg Config, list func(*Mirror) []feature.Feature) (*Mirror, error) {
 // Addr returns the address on which HTTP is served.
 func (m *Mirror) Addr() string { return m.server.Addr() }
 
-// Run serves until ctx ends or a component fails, and then stops the mirror. It returns nil after a
-// clean shutdown.
+// Run serves until ctx is done or a component fails, and then stops the mirror. It returns nil
+// after a clean shutdown.
 func (m *Mirror) Run(ctx context.Context) error { return m.server.Run(ctx) }
 
 // Close releases everything that Open acquired, without waiting for requests. It is idempotent.
@@ -110,7 +111,7 @@ func (m *Mirror) Close() error {
 	})
 }
 
-// Run opens a mirror and serves until ctx ends: see server.Serve.
+// Run opens a mirror and serves until ctx is done; see server.Serve.
 func Run(ctx context.Context, cfg Config, changes <-chan *config.Config) error {
 	return server.Serve(ctx, cfg.Logger, changes, func() (*server.Server, error) {
 		m, err := Open(cfg)
@@ -122,11 +123,11 @@ func Run(ctx context.Context, cfg Config, changes <-chan *config.Config) error {
 	})
 }
 
-// Once brings the folder up to date from the first upstream that works, and serves nothing. It
-// fails unless the folder then has all that this upstream offers and the clock is beyond doubt.
-// What it has fetched stays in either case.
-func Once(ctx context.Context, cfg Config) (state api.MirrorState, err error) {
-	m, err := open(cfg, (*Mirror).following)
+// SyncOnce brings the folder up to date from the first upstream that works, and does not serve
+// anything. It fails unless the folder then has everything that this upstream offers and the clock
+// is not in doubt. The fetched data is kept in either case.
+func SyncOnce(ctx context.Context, cfg Config) (state api.MirrorState, err error) {
+	m, err := open(cfg, (*Mirror).syncFeatures)
 	if err != nil {
 		return state, err
 	}
@@ -140,17 +141,17 @@ func Once(ctx context.Context, cfg Config) (state api.MirrorState, err error) {
 	}
 
 	err = errors.Join(err, m.publishOnce(ctx)) // one refused province must not hold back the others
-	if doubt := m.clock.contradiction(); doubt != "" {
-		err = errors.Join(errors.New(doubt), err)
+	if reason := m.clockWatch.contradictionReason(); reason != "" {
+		err = errors.Join(errors.New(reason), err)
 	}
 
 	return m.State(), err
 }
 
-// Check opens the files that a configuration names, and starts nothing.
-func Check(cfg *config.Config) error {
+// CheckConfig opens the files that a configuration names, and starts nothing.
+func CheckConfig(cfg *config.Config) error {
 	if cfg.Mirror == nil {
-		return ErrNode
+		return ErrNotMirror
 	}
 
 	if err := cfg.CheckSignature(); err != nil {
@@ -164,9 +165,9 @@ func Check(cfg *config.Config) error {
 		return err
 	}
 
-	_, err = m.sources()
-	if err == nil { // both may read the same token
-		_, err = m.homeConfig()
+	_, err = m.openUpstreams()
+	if err == nil { // Both steps may read the same token, so report an error only once.
+		_, err = m.loadHomeConfig()
 	}
 
 	return errors.Join(

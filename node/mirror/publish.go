@@ -17,27 +17,27 @@ func (m *Mirror) publishFeature() feature.Feature {
 	}
 
 	return feature.Feature{Run: func(ctx context.Context) error {
-		for !m.caughtUp.Load() { // a follower would take a part of the data for all
+		for !m.caughtUp.Load() { // a follower would mistake partial data for the full set
 			if delay.Sleep(ctx, 100*time.Millisecond) != nil {
 				return nil
 			}
 		}
 
-		return m.publish(ctx, (*files.Writer).Run)
+		return m.withPublishWriter(ctx, (*files.Writer).Run)
 	}}
 }
 
-// publishOnce brings mirror.publish up to date, if the folder has ever had all data.
+// publishOnce brings mirror.publish up to date, provided that the first catch-up has completed.
 func (m *Mirror) publishOnce(ctx context.Context) error {
 	if m.cfg.Mirror.Publish == "" || !m.caughtUp.Load() {
 		return nil
 	}
 
-	return m.publish(ctx, (*files.Writer).WriteOnce)
+	return m.withPublishWriter(ctx, (*files.Writer).WriteOnce)
 }
 
-// publish calls write with a writer of mirror.publish.
-func (m *Mirror) publish(ctx context.Context, write func(*files.Writer, context.Context) error) error {
+// withPublishWriter calls write with a writer of mirror.publish.
+func (m *Mirror) withPublishWriter(ctx context.Context, write func(*files.Writer, context.Context) error) error {
 	log := m.server.Log.With("part", "directory")
 	publisher := files.NewPublisher(files.PublisherConfig{
 		Registry: mirrorfiles.Store(m.registry.Source),

@@ -16,7 +16,8 @@ import (
 	"github.com/hutong-project/hutong/node/verify"
 )
 
-// ErrNodeOnly is the answer to whatever only a node can do. The request has had no effect.
+// ErrNodeOnly is the response to any request that only a node can serve. The request has had no
+// effect.
 var ErrNodeOnly = route.NewProblem(
 	http.StatusMisdirectedRequest,
 	api.CodeNodeOnly,
@@ -26,9 +27,9 @@ var ErrNodeOnly = route.NewProblem(
 
 var errCatchingUp = route.Unavailable("not-ready", "This mirror has not fetched all data yet")
 
-// only keeps the routes of f with these patterns. A route that is added to a node does not reach
-// mirrors until it is named here.
-func only(f feature.Feature, patterns ...string) feature.Feature {
+// keepRoutes keeps the routes of f with these patterns. A route that is added to a node does not
+// reach mirrors until it is named here.
+func keepRoutes(f feature.Feature, patterns ...string) feature.Feature {
 	routesOf := f.Routes
 	f.Routes = func(shared *route.Shared) []route.Route {
 		return slices.DeleteFunc(routesOf(shared), func(r route.Route) bool {
@@ -39,8 +40,8 @@ func only(f feature.Feature, patterns ...string) feature.Feature {
 	return f
 }
 
-// around makes handle serve each route of f. It gets the route's own handler as next.
-func around(f feature.Feature, handle func(c *route.Call, next func(*route.Call) error) error) feature.Feature {
+// wrapRoutes makes handle serve each route of f. handle receives the route's own handler as next.
+func wrapRoutes(f feature.Feature, handle func(c *route.Call, next func(*route.Call) error) error) feature.Feature {
 	routesOf := f.Routes
 	f.Routes = func(shared *route.Shared) []route.Route {
 		routes := routesOf(shared)
@@ -54,9 +55,9 @@ func around(f feature.Feature, handle func(c *route.Call, next func(*route.Call)
 	return f
 }
 
-// afterCatchUp closes a route until the first catch-up has ended. A follower would take a part of
-// the data for all.
-func (m *Mirror) afterCatchUp(c *route.Call, next func(*route.Call) error) error {
+// requireCaughtUp refuses requests until the first catch-up has completed, because a follower would
+// mistake partial data for the full set.
+func (m *Mirror) requireCaughtUp(c *route.Call, next func(*route.Call) error) error {
 	if !m.caughtUp.Load() {
 		return errCatchingUp
 	}
@@ -64,17 +65,17 @@ func (m *Mirror) afterCatchUp(c *route.Call, next func(*route.Call) error) error
 	return next(c)
 }
 
-// verifyingFeature makes its handler late, because homeFeature learns only when it opens whether
-// the mirror keeps records.
-func (m *Mirror) verifyingFeature() feature.Feature {
+// verifyFeature creates its handler late, because homeFeature learns only when it opens whether the
+// mirror keeps records.
+func (m *Mirror) verifyFeature() feature.Feature {
 	return feature.Feature{Routes: func(shared *route.Shared) []route.Route {
-		m.verifying.Health = m.clock
-		return verify.New(shared, m.verifying).Routes()
+		m.verifyConfig.Health = m.clockWatch
+		return verify.New(shared, m.verifyConfig).Routes()
 	}}
 }
 
-// unknownTokenIsForNodes refers a look-up by identifier to the nodes, which may know its token.
-func unknownTokenIsForNodes(c *route.Call, next func(*route.Call) error) error {
+// referUnknownTokenToNodes refers a lookup by identifier to the nodes, which may know its token.
+func referUnknownTokenToNodes(c *route.Call, next func(*route.Call) error) error {
 	err := next(c)
 	if errors.Is(err, access.ErrUnknownToken) {
 		return ErrNodeOnly
@@ -91,8 +92,8 @@ func (m *Mirror) deadlines() []expiry.Deadline {
 	)
 }
 
-// nodeOnlyFeature answers the calls that fit no route of a mirror. It knows no list of a node's
-// routes, so it also covers those of a newer node.
+// nodeOnlyFeature responds to the requests that match none of a mirror's routes. It does not rely
+// on a list of a node's routes, so it also covers the routes of a newer node.
 func nodeOnlyFeature() feature.Feature {
 	return feature.Feature{Routes: func(*route.Shared) []route.Route {
 		return []route.Route{{
@@ -110,24 +111,25 @@ func nodeOnlyFeature() feature.Feature {
 	}}
 }
 
-// A reader shows the registry to the routes. It implements route.Reader and route.Consistency.
-type reader struct {
+// A registryReader exposes the registry to the routes. It implements route.Reader and
+// route.Consistency.
+type registryReader struct {
 	*standalone.Registry
-	m *Mirror
+	mirror *Mirror
 }
 
 // Leader implements route.Reader.
-func (reader) Leader() (id, address string, self bool) { return "", "", false }
+func (registryReader) Leader() (id, address string, isLeader bool) { return "", "", false }
 
 // CaughtUp implements route.Reader.
-func (r reader) CaughtUp() bool { return r.m.caughtUp.Load() }
+func (r registryReader) CaughtUp() bool { return r.mirror.caughtUp.Load() }
 
-// ClockInDoubt implements server.Audited.
-func (r reader) ClockInDoubt() bool { return r.m.clock.ClockInDoubt() }
+// ClockInDoubt implements server.AuditRegistry.
+func (r registryReader) ClockInDoubt() bool { return r.mirror.clockWatch.ClockInDoubt() }
 
-// Linearize always fails. Besides the requests that demand it, every request calls it until the
-// mirror has caught up.
-func (r reader) Linearize(context.Context) error {
+// Linearize always fails. It is called for requests that require a linearizable read, and for every
+// request until the mirror has caught up.
+func (r registryReader) Linearize(context.Context) error {
 	if !r.CaughtUp() {
 		return errCatchingUp
 	}
@@ -135,5 +137,5 @@ func (r reader) Linearize(context.Context) error {
 	return ErrNodeOnly
 }
 
-// WaitApplied always fails, because a mirror knows no index of a cluster's log.
-func (reader) WaitApplied(context.Context, uint64) error { return ErrNodeOnly }
+// WaitApplied always fails, because a mirror does not know the indexes of a cluster's log.
+func (registryReader) WaitApplied(context.Context, uint64) error { return ErrNodeOnly }

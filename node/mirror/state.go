@@ -17,8 +17,8 @@ func (m *Mirror) State() api.MirrorState {
 	status := m.follower.Status()
 	state := api.MirrorState{Upstream: status.BestSource, AsOf: m.registry.View().LatestCommandTime, CatchingUp: !m.caughtUp.Load()}
 	state.Home = len(m.cfg.Mirror.Home) > 0
-	state.NoSubjectKeys = m.home != nil && m.home.NoSubjectKeys() // a single fetch opens no link
-	if state.CatchingUp || disconnected(status) {
+	state.NoSubjectKeys = m.homeLink != nil && m.homeLink.NoSubjectKeys() // SyncOnce does not open a link
+	if state.CatchingUp || isDisconnected(status) {
 		state.LastError = status.Error
 	}
 
@@ -33,37 +33,38 @@ func (m *Mirror) State() api.MirrorState {
 	return state
 }
 
-// disconnected reports whether even the best upstream fails, and not only for a province.
-func disconnected(status files.Status) bool {
+// isDisconnected reports whether even the best upstream is failing, and not just for a single
+// province.
+func isDisconnected(status files.Status) bool {
 	return status.Error != "" && !slices.Contains(slices.Collect(maps.Values(status.ProvinceErrors)), status.Error)
 }
 
-// Clock returns why the mirror's clock is in doubt, or "".
-func (m *Mirror) Clock() string { return m.clock.doubt() }
+// ClockDoubt returns why the mirror's clock is in doubt, or "".
+func (m *Mirror) Clock() string { return m.clockWatch.doubtReason() }
 
 // Warnings returns the problems that need an operator but leave the mirror ready.
-func (m *Mirror) Warnings() (all []string) {
+func (m *Mirror) Warnings() (warnings []string) {
 	status := m.follower.Status()
-	if disk := m.registry.Health().DiskProblem; disk != "" {
-		all = append(all, disk)
+	if diskProblem := m.registry.Health().DiskProblem; diskProblem != "" {
+		warnings = append(warnings, diskProblem)
 	}
 
-	all = append(all, m.home.Warnings()...)
+	warnings = append(warnings, m.homeLink.Warnings()...)
 	for _, u := range status.Upstreams {
-		if u.Error != "" && (u.Name != status.BestSource || disconnected(status)) {
-			all = append(all, fmt.Sprintf("this mirror cannot follow the upstream %s: %s", u.Name, u.Error))
+		if u.Error != "" && (u.Name != status.BestSource || isDisconnected(status)) {
+			warnings = append(warnings, fmt.Sprintf("this mirror cannot follow the upstream %s: %s", u.Name, u.Error))
 		}
 	}
 
-	for _, code := range slices.Sorted(maps.Keys(status.ProvinceErrors)) {
-		all = append(all, fmt.Sprintf("this mirror has refused data of %s: %s", code, status.ProvinceErrors[code]))
+	for _, province := range slices.Sorted(maps.Keys(status.ProvinceErrors)) {
+		warnings = append(warnings, fmt.Sprintf("this mirror has refused data of %s: %s", province, status.ProvinceErrors[province]))
 	}
 
-	return all
+	return warnings
 }
 
 var (
-	ageMetric = prometheus.NewDesc(
+	headAgeMetric = prometheus.NewDesc(
 		"hutong_mirror_head_age_seconds",
 		"Age of the mirror's head of a province.",
 		[]string{"province"},
@@ -78,37 +79,37 @@ var (
 )
 
 // A collector reports the state as metrics.
-type collector struct{ m *Mirror }
+type collector struct{ mirror *Mirror }
 
 // Describe implements prometheus.Collector.
 func (collector) Describe(out chan<- *prometheus.Desc) {
-	out <- ageMetric
+	out <- headAgeMetric
 	out <- conditionMetric
 }
 
 // Collect implements prometheus.Collector.
 func (c collector) Collect(out chan<- prometheus.Metric) {
-	for code, p := range c.m.registry.View().Provinces {
+	for province, p := range c.mirror.registry.View().Provinces {
 		if p.Head != nil {
 			out <- prometheus.MustNewConstMetric(
-				ageMetric,
+				headAgeMetric,
 				prometheus.GaugeValue,
-				float64(max(0, c.m.server.Now()-p.Head.Issued)),
-				string(code),
+				float64(max(0, c.mirror.server.Now()-p.Head.Issued)),
+				string(province),
 			)
 		}
 	}
 
-	state := c.m.State()
-	for condition, holds := range map[string]bool{
+	state := c.mirror.State()
+	for condition, isActive := range map[string]bool{
 		"catching-up":    state.CatchingUp,
 		"disconnected":   state.LastError != "",
-		"clock-in-doubt": c.m.Clock() != "",
-		"disk-full":      c.m.registry.Health().DiskProblem != "",
-		"home-failing":   c.m.home.Warnings() != nil,
+		"clock-in-doubt": c.mirror.Clock() != "",
+		"disk-full":      c.mirror.registry.Health().DiskProblem != "",
+		"home-failing":   c.mirror.homeLink.Warnings() != nil,
 	} {
 		value := 0.0
-		if holds {
+		if isActive {
 			value = 1
 		}
 

@@ -66,7 +66,7 @@ func (f *Federation) FillFolder(ctx context.Context, upstream string, pin trust.
 		return err
 	}
 
-	_, err := mirror.Once(ctx, mirror.Config{
+	_, err := mirror.SyncOnce(ctx, mirror.Config{
 		Settings:    cfg,
 		Logger:      slog.New(slog.DiscardHandler),
 		Environment: server.Environment{Network: f.outside()},

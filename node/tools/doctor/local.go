@@ -122,7 +122,7 @@ func (r *Report) configuration(o Options) *config.Config {
 // checkFiles is node.Check for a node or a mirror.
 func checkFiles(cfg *config.Config) (decrypted bool, err error) {
 	if cfg.Mirror != nil {
-		return true, mirror.Check(cfg)
+		return true, mirror.CheckConfig(cfg)
 	}
 
 	return node.Check(cfg)

@@ -168,7 +168,7 @@ func TestBundleOfAMirror(t *testing.T) {
 			cfg.Mirror.Home, cfg.API.Region)
 	}
 
-	if err := mirror.Check(cfg); err != nil {
+	if err := mirror.CheckConfig(cfg); err != nil {
 		t.Errorf("Check() = %v", err)
 	}
 

@@ -130,7 +130,7 @@ func (m flagMirror) settings(dir string) (*config.Config, error) {
 }
 
 func checkMirror(c *cobra.Command, cfg *config.Config) error {
-	if err := mirror.Check(cfg); err != nil {
+	if err := mirror.CheckConfig(cfg); err != nil {
 		return err
 	}
 
@@ -140,7 +140,7 @@ func checkMirror(c *cobra.Command, cfg *config.Config) error {
 
 func mirrorOnce(c *cobra.Command, cfg mirror.Config) error {
 	dir := cfg.Settings.DataDir
-	state, err := mirror.Once(c.Context(), cfg)
+	state, err := mirror.SyncOnce(c.Context(), cfg)
 	if err != nil {
 		return fmt.Errorf("updating %s: %w", dir, err)
 	}
