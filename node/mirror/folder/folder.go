@@ -1,6 +1,6 @@
 // Package folder verifies credentials inside another Go program, without a node, by reading the
 // data directory of a mirror. `hutong node run` keeps that directory up to date, and Open takes a
-// snapshot of it, also while the mirror runs.
+// snapshot of it, even while the mirror is running.
 //
 // The mirror has verified the data before it stored it. Opening is therefore fast, but the caller
 // must trust whoever can write to the directory. The verdicts are those that the mirror would give
@@ -40,8 +40,8 @@ type Registry struct {
 	keys registry.SubjectKeys
 }
 
-// Open takes a snapshot of the folder that a mirror has as --dir, also while that mirror runs. It
-// fails if the mirror has no data yet. The caller must call Close.
+// Open takes a snapshot of the folder that was given to a mirror as --dir, even while that mirror
+// is running. It fails if the mirror has no data yet. The caller must call Close.
 func Open(dir string, cfg Config) (*Registry, error) {
 	if info, err := os.Stat(dir); err != nil {
 		return nil, err
@@ -54,7 +54,7 @@ func Open(dir string, cfg Config) (*Registry, error) {
 
 	db, err := standalone.OpenReadOnly(dir, standalone.Config{Pin: cfg.Pin})
 	if errors.Is(err, fs.ErrNotExist) {
-		return nil, noMirror(dir)
+		return nil, notMirrorError(dir)
 	} else if err != nil {
 		return nil, err
 	}
@@ -70,8 +70,8 @@ func Open(dir string, cfg Config) (*Registry, error) {
 	return r, nil
 }
 
-// noMirror says what to do with a directory that has no registry.
-func noMirror(dir string) error {
+// notMirrorError returns an error that says what to do with a directory that has no registry.
+func notMirrorError(dir string) error {
 	if bases, _ := fs.Glob(os.DirFS(filepath.Clean(dir)), "*.base"); len(bases) > 0 { // the pattern is well-formed
 		return fmt.Errorf(
 			"%s has unverified bases and deltas; read them into a folder with `hutong node run --once --upstream %s --national DIGEST --dir DIR`",
@@ -87,17 +87,17 @@ func noMirror(dir string) error {
 }
 
 // Judge returns the verdict on a credential, given as text or file content. Unreadable input also
-// gets a verdict. If q.Now is zero, it is the present. q.Credential is ignored, and q.SubjectKeys
-// is replaced by those of the Config.
-func (r *Registry) Judge(credential string, q verdict.Input) *verdict.Verdict {
-	q.Now = cmp.Or(q.Now, trust.TimeOf(time.Now()))
-	q.SubjectKeys = r.keys
-	read, err := formats.ReadAs(credential, q.As, q.Budget)
+// gets a verdict. If input.Now is zero, the current time is used. input.Credential is ignored, and
+// input.SubjectKeys is replaced by the keys in the Config.
+func (r *Registry) Judge(credential string, input verdict.Input) *verdict.Verdict {
+	input.Now = cmp.Or(input.Now, trust.TimeOf(time.Now()))
+	input.SubjectKeys = r.keys
+	parsedCredential, err := formats.ReadAs(credential, input.As, input.Budget)
 	if err != nil {
-		return verdict.JudgeReadError(r.View(), err, q)
+		return verdict.JudgeReadError(r.View(), err, input)
 	}
 
-	return verdict.Judge(r.View(), r.tx, read, q)
+	return verdict.Judge(r.View(), r.tx, parsedCredential, input)
 }
 
 // View returns the lists and heads of the snapshot. The caller must not modify them.
@@ -106,9 +106,9 @@ func (r *Registry) View() *registry.View { return r.tx.View }
 // Status returns the status logs of the snapshot.
 func (r *Registry) Status() registry.StatusReader { return r.tx }
 
-// Signed returns when the oldest and the newest of the provinces' heads were signed. Both are zero
-// if there is none.
-func (r *Registry) Signed() (oldest, newest trust.Time) {
+// HeadTimes returns when the oldest and the newest of the provinces' heads were signed. Both are
+// zero if there are no heads.
+func (r *Registry) HeadTimes() (oldest, newest trust.Time) {
 	for _, p := range r.View().Provinces {
 		if p.Head != nil {
 			oldest = min(cmp.Or(oldest, p.Head.Issued), p.Head.Issued)

@@ -93,7 +93,7 @@ func (flags *verifyFlags) openFolder(c *cobra.Command) (_ *folder.Registry, _ *k
 		return nil, nil, errors.New(err.Error())
 	}
 
-	if oldest, newest := held.Signed(); oldest != 0 {
+	if oldest, newest := held.HeadTimes(); oldest != 0 {
 		age := func(t trust.Time) string { return (time.Duration(cli.Now()-t) * time.Second).String() }
 		cli.Stderr(c).Printf("hutong: age of the data: %s for the newest province, %s for the oldest\n",
 			age(newest), age(oldest))
