@@ -49,13 +49,13 @@ func (m *Mirror) homeFeature() feature.Feature {
 // loadHomeConfig reads the files that the link needs. It does not set Records in the result.
 func (m *Mirror) loadHomeConfig() (cfg home.Config, err error) {
 	cfg = home.Config{
-		Dir:       m.cfg.DataDir,
-		Protector: m.server.Protector,
-		Registry:  m.registry,
-		Store:     m.registry,
-		Settings:  m.server.Settings,
-		Every:     time.Duration(m.cfg.Mirror.ReportInterval),
-		Logger:    m.server.Log.With("part", "home"),
+		Dir:            m.cfg.DataDir,
+		Protector:      m.server.Protector,
+		Registry:       m.registry,
+		Store:          m.registry,
+		Settings:       m.server.Settings,
+		ReportInterval: time.Duration(m.cfg.Mirror.ReportInterval),
+		Logger:         m.server.Log.With("part", "home"),
 	}
 	for _, address := range m.cfg.Mirror.Home {
 		client, err := m.newHTTPClient(address)
@@ -86,6 +86,6 @@ func (m *Mirror) openRecords(linkCfg home.Config) *records.Manager {
 	}
 
 	cfg.Registry = m.registry
-	cfg.SendEvery = linkCfg.Every
+	cfg.SendEvery = linkCfg.ReportInterval
 	return records.Open(cfg)
 }

@@ -17,7 +17,7 @@ func (m *Mirror) State() api.MirrorState {
 	status := m.follower.Status()
 	state := api.MirrorState{Upstream: status.BestSource, AsOf: m.registry.View().LatestCommandTime, CatchingUp: !m.caughtUp.Load()}
 	state.Home = len(m.cfg.Mirror.Home) > 0
-	state.NoSubjectKeys = m.homeLink != nil && m.homeLink.NoSubjectKeys() // SyncOnce does not open a link
+	state.NoSubjectKeys = m.homeLink != nil && m.homeLink.SubjectKeysDenied() // SyncOnce does not open a link
 	if state.CatchingUp || isDisconnected(status) {
 		state.LastError = status.Error
 	}

@@ -10,11 +10,12 @@ import (
 type keyGrant struct {
 	link   *Link
 	cache  *subjectkeys.Cache
-	cancel func() // ends the cache's Run and waits for it; nil unless it runs
+	cancel func() // stops the cache's Run and waits for it; nil unless it is running
 }
 
-// set starts fetching keys, or stops it and deletes them.
-func (g *keyGrant) set(ctx context.Context, granted bool) {
+// setGranted starts fetching keys if granted is true. Otherwise it stops fetching and deletes the
+// keys.
+func (g *keyGrant) setGranted(ctx context.Context, granted bool) {
 	if !granted {
 		g.stop()
 		g.cache.Drop()
@@ -30,11 +31,11 @@ func (g *keyGrant) set(ctx context.Context, granted bool) {
 	}
 
 	ctx, cancel := context.WithCancel(ctx)
-	ended := make(chan error)
-	go func() { ended <- g.cache.Run(ctx, homeSource{g.link}) }()
+	done := make(chan error)
+	go func() { done <- g.cache.Run(ctx, homeSource{g.link}) }()
 	g.cancel = func() {
 		cancel()
-		<-ended
+		<-done
 	}
 }
 

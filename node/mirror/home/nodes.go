@@ -17,46 +17,46 @@ import (
 )
 
 const (
-	// connectWithin is how long one node may take to accept a connection before the next is tried.
-	connectWithin = 3 * time.Second
-	// callWithin bounds one of the mirror's own calls to one node.
-	callWithin = 10 * time.Second
-	// maxOwnAnswer bounds the answer to such a call, in bytes. The longest has the province
-	// settings and their removals.
-	maxOwnAnswer = 16 << 20
+	// connectTimeout is how long one node may take to accept a connection before the next is tried.
+	connectTimeout = 3 * time.Second
+	// callTimeout bounds one of the mirror's own calls to one node.
+	callTimeout = 10 * time.Second
+	// maxCallResponseBytes limits the response to such a call. The largest response holds the
+	// province settings and their removals.
+	maxCallResponseBytes = 16 << 20
 )
 
 var (
 	// errUnsent is returned when no byte of a request has left the mirror.
 	errUnsent = errors.New("no connection")
-	// errNotAdmitted is returned when a node does not take the token for a mirror's.
+	// errNotAdmitted is returned when a node does not accept the token as a mirror's token.
 	errNotAdmitted = errors.New("the node does not know this mirror's token")
 )
 
 // A Node is one node of the mirror's province.
 type Node struct {
-	Address   string // see config.ValidHome; without a slash at the end
+	Address   string // see config.IsValidHomeURL; no trailing slash
 	Transport http.RoundTripper
 }
 
-// A request is what goes to a node.
+// A request is an HTTP request to be sent to a node.
 type request struct {
 	method, target string // target has the path and the query
 	header         http.Header
 	body           []byte
 }
 
-// send sends r to the node once, and follows no redirect. The response lasts until ctx ends. The
-// error never quotes r.
+// send sends r to the node once, without following redirects. The response can be read until ctx is
+// done. The error never quotes r.
 func (n Node) send(ctx context.Context, r request) (*http.Response, error) {
 	var connected atomic.Bool
 	ctx, cancel := context.WithCancel(ctx)
-	late := time.AfterFunc(connectWithin, cancel)
-	defer late.Stop()
+	connectTimer := time.AfterFunc(connectTimeout, cancel)
+	defer connectTimer.Stop()
 
 	ctx = httptrace.WithClientTrace(ctx, &httptrace.ClientTrace{GotConn: func(httptrace.GotConnInfo) {
 		connected.Store(true)
-		late.Stop()
+		connectTimer.Stop()
 	}})
 
 	req, err := http.NewRequestWithContext(ctx, r.method, n.Address+r.target, bytes.NewReader(r.body))
@@ -64,7 +64,7 @@ func (n Node) send(ctx context.Context, r request) (*http.Response, error) {
 		return nil, errUnsent
 	}
 
-	// with GetBody the transport could repeat the request
+	// Clear GetBody, with which the transport could repeat the request.
 	req.Header = r.header
 	req.GetBody = nil
 	api.TrackUpload(req)
@@ -76,29 +76,30 @@ func (n Node) send(ctx context.Context, r request) (*http.Response, error) {
 	return resp, err
 }
 
-// nodes are the home nodes. They are safe for concurrent use.
-type nodes struct {
-	all   []Node
-	first atomic.Int32 // index of the node to try first
+// A nodePool holds the home nodes. It is safe for concurrent use.
+type nodePool struct {
+	nodes          []Node
+	preferredIndex atomic.Int32 // the node to try first
 }
 
-// inTurn yields each node once, the preferred one first. A caller that goes on to the next has
-// found the node wanting, so the next becomes the preferred one.
-func (n *nodes) inTurn(yield func(Node) bool) {
-	first := int(n.first.Load())
-	for i := range n.all {
-		at := (first + i) % len(n.all)
-		if !yield(n.all[at]) {
+// inPreferredOrder yields each node once, starting with the preferred node. If the caller continues
+// the iteration, the current node is taken to have failed, and the next node becomes the preferred
+// one.
+func (n *nodePool) inPreferredOrder(yield func(Node) bool) {
+	start := int(n.preferredIndex.Load())
+	for i := range n.nodes {
+		index := (start + i) % len(n.nodes)
+		if !yield(n.nodes[index]) {
 			return
 		}
 
-		n.first.CompareAndSwap(int32(at), int32((at+1)%len(n.all)))
+		n.preferredIndex.CompareAndSwap(int32(index), int32((index+1)%len(n.nodes)))
 	}
 }
 
-// call makes one of the mirror's own calls under its token, and returns the answer of the first
+// call makes one of the mirror's own calls under its token, and returns the response of the first
 // node that accepts it. All such calls are safe to repeat. body is nil for a GET.
-func (l *Link) call(ctx context.Context, path, contentType string, body []byte) (answer []byte, all error) {
+func (l *Link) call(ctx context.Context, path, contentType string, body []byte) (respBody []byte, errs error) {
 	r := request{method: http.MethodGet, target: path, header: http.Header{}, body: body}
 	r.header.Set("Authorization", "Bearer "+l.cfg.Token)
 	if body != nil {
@@ -106,20 +107,20 @@ func (l *Link) call(ctx context.Context, path, contentType string, body []byte) 
 		r.header.Set("Content-Type", contentType)
 	}
 
-	for node := range l.nodes.inTurn {
-		answer, err := node.call(ctx, r)
+	for node := range l.pool.inPreferredOrder {
+		respBody, err := node.call(ctx, r)
 		if err == nil || ctx.Err() != nil {
-			return answer, err
+			return respBody, err
 		}
 
-		all = errors.Join(all, fmt.Errorf("calling the home node %s: %w", node.Address, err))
+		errs = errors.Join(errs, fmt.Errorf("calling the home node %s: %w", node.Address, err))
 	}
 
-	return nil, all
+	return nil, errs
 }
 
 func (n Node) call(ctx context.Context, r request) ([]byte, error) {
-	ctx, cancel := context.WithTimeout(ctx, callWithin)
+	ctx, cancel := context.WithTimeout(ctx, callTimeout)
 	defer cancel()
 
 	resp, err := n.send(ctx, r)
@@ -128,20 +129,20 @@ func (n Node) call(ctx context.Context, r request) ([]byte, error) {
 	}
 	defer resp.Body.Close()
 
-	answer, err := io.ReadAll(io.LimitReader(resp.Body, maxOwnAnswer))
+	respBody, err := io.ReadAll(io.LimitReader(resp.Body, maxCallResponseBytes))
 	if err != nil || resp.StatusCode == http.StatusOK {
-		return answer, err
+		return respBody, err
 	}
 
 	var p api.Problem
-	if strictjson.UnmarshalResponse(answer, &p) == nil && p.Code == "unauthorized" {
+	if strictjson.UnmarshalResponse(respBody, &p) == nil && p.Code == "unauthorized" {
 		return nil, errNotAdmitted
 	}
 
 	return nil, fmt.Errorf("the node answers with status %d %.40s", resp.StatusCode, p.Code)
 }
 
-// callJSON is call with JSON in both directions.
+// callJSON is like call, with JSON in both directions.
 func (l *Link) callJSON(ctx context.Context, path string, in, out any) error {
 	body, err := strictjson.Marshal(in)
 	if err == nil {

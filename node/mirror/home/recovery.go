@@ -10,52 +10,53 @@ import (
 	"github.com/hutong-project/hutong/trust/status/statuslog"
 )
 
-// One copy has at most 2^copyLevel leaves and copyBytes of them, so that it arrives within
-// callWithin on a slow link.
+// One copy holds at most 2^maxCopyLevel leaves, totalling at most maxCopyBytes, so that it arrives
+// within callTimeout on a slow link.
 const (
-	copyLevel = 10
-	copyBytes = 1 << 20
+	maxCopyLevel = 10
+	maxCopyBytes = 1 << 20
 )
 
 // A Store is the mirror's signed data. The methods are those of state.Source.
 type Store interface {
 	View() *registry.View
-	NationalChain(from uint64, maxBytes int) ([][]byte, error)
-	ListEnvelope(p trust.Province, digest trust.Digest) ([]byte, error)
-	Subtree(p trust.Province, size uint64, level uint, index uint64, maxBytes int) (*statuslog.Subtree, error)
+	NationalChain(fromSequence uint64, maxBytes int) ([][]byte, error)
+	ListEnvelope(province trust.Province, digest trust.Digest) ([]byte, error)
+	Subtree(province trust.Province, size uint64, level uint, index uint64, maxBytes int) (*statuslog.Subtree, error)
 }
 
-// sendCopies sends a recovering cluster what it lacks of its own data, until it has all or makes no
-// progress. has may be nil.
-func (l *Link) sendCopies(ctx context.Context, has *api.Recovered) error {
-	for has != nil {
-		next, err := nextCopy(l.cfg.Store, has)
-		if err != nil || next == nil {
+// sendRecoveryCopies sends a recovering cluster the missing parts of its own data, until the
+// cluster has everything or stops making progress. progress may be nil.
+func (l *Link) sendRecoveryCopies(ctx context.Context, progress *api.Recovered) error {
+	for progress != nil {
+		piece, err := nextCopy(l.cfg.Store, progress)
+		if err != nil || piece == nil {
 			return err
 		}
 
 		var grant api.MirrorGrant
-		if err := l.callJSON(ctx, tracker.CopyPath, next, &grant); err != nil {
+		if err := l.callJSON(ctx, tracker.CopyPath, piece, &grant); err != nil {
 			return err
 		}
 
-		if grant.Recovered != nil && *grant.Recovered == *has {
+		if grant.Recovered != nil && *grant.Recovered == *progress {
 			return nil
 		}
 
-		has = grant.Recovered
+		progress = grant.Recovered
 	}
 
 	return nil
 }
 
-// nextCopy returns the next piece that the cluster lacks, or nil. A mirror with proof that the province
-// contradicted itself sends no head: its own may be the one that an earlier restore has lost.
-func nextCopy(s Store, has *api.Recovered) (_ *api.MirrorCopy, err error) {
-	v := s.View()
-	next := new(api.MirrorCopy)
-	if v.National != nil && v.National.Sequence > has.NationalList {
-		lists, err := s.NationalChain(has.NationalList+1, 1)
+// nextCopy returns the next piece that the cluster is missing, or nil. A mirror with proof that the
+// province contradicted itself does not send a head, because its head may be the one that an
+// earlier restore lost.
+func nextCopy(store Store, progress *api.Recovered) (_ *api.MirrorCopy, err error) {
+	view := store.View()
+	piece := new(api.MirrorCopy)
+	if view.National != nil && view.National.Sequence > progress.NationalList {
+		lists, err := store.NationalChain(progress.NationalList+1, 1)
 		if err != nil || len(lists) == 0 {
 			return nil, err
 		}
@@ -63,34 +64,34 @@ func nextCopy(s Store, has *api.Recovered) (_ *api.MirrorCopy, err error) {
 		return &api.MirrorCopy{NationalList: lists[0]}, nil
 	}
 
-	p := v.Provinces[has.Province]
-	size := has.Pinned
+	province := view.Provinces[progress.Province]
+	size := progress.Pinned
 	switch {
-	case p == nil:
+	case province == nil:
 		return nil, nil
-	case p.Head != nil && p.Equivocation == nil && has.NeedsHead(tracker.HeadOf(p.Head)):
-		next.Head = p.Head.Raw
-		size = p.Head.Log.Size
-		if p.Head.TrustList.Digest != has.TrustList {
-			next.TrustList, err = s.ListEnvelope(p.Code, p.Head.TrustList.Digest)
+	case province.Head != nil && province.Equivocation == nil && progress.NeedsHead(tracker.HeadOf(province.Head)):
+		piece.Head = province.Head.Raw
+		size = province.Head.Log.Size
+		if province.Head.TrustList.Digest != progress.TrustList {
+			piece.TrustList, err = store.ListEnvelope(province.Code, province.Head.TrustList.Digest)
 		}
 
-		if err != nil || has.Leaves >= size {
-			return next, err
+		if err != nil || progress.Leaves >= size {
+			return piece, err
 		}
-	case has.Leaves >= size:
+	case progress.Leaves >= size:
 		return nil, nil
 	}
 
-	level := statuslog.LargestSubtreeLevel(has.Leaves, size, copyLevel)
-	subtree, err := s.Subtree(p.Code, size, level, has.Leaves>>level, copyBytes)
+	level := statuslog.LargestSubtreeLevel(progress.Leaves, size, maxCopyLevel)
+	subtree, err := store.Subtree(province.Code, size, level, progress.Leaves>>level, maxCopyBytes)
 	if err != nil || subtree == nil {
 		return nil, err
 	}
 
-	next.Level = uint64(subtree.Level)
-	next.Index = subtree.Index
-	next.Leaves = subtree.Leaves
-	next.Path = subtree.Path
-	return next, nil
+	piece.Level = uint64(subtree.Level)
+	piece.Index = subtree.Index
+	piece.Leaves = subtree.Leaves
+	piece.Path = subtree.Path
+	return piece, nil
 }

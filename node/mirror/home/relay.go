@@ -20,11 +20,11 @@ import (
 )
 
 const (
-	// relayWithin leaves time to answer a client that waits for route.WriteTimeout. The time in
-	// which a file moves to the node is added.
-	relayWithin = route.WriteTimeout - 3*time.Second
-	// maxAnswer bounds a relayed answer, in bytes. It passes through without being held.
-	maxAnswer = 64 << 20
+	// relayTimeout leaves time to respond to a client that waits for route.WriteTimeout. The time
+	// spent uploading a file to the node is added to it.
+	relayTimeout = route.WriteTimeout - 3*time.Second
+	// maxRelayedResponseBytes limits a relayed response, which is streamed without being buffered.
+	maxRelayedResponseBytes = 64 << 20
 )
 
 var (
@@ -34,7 +34,7 @@ var (
 		"This mirror has no home node; ask a node of the province",
 		"",
 	)
-	errCertificate = route.NewProblem(
+	errClientCertificate = route.NewProblem(
 		http.StatusMisdirectedRequest,
 		api.CodeNodeOnly,
 		"A TLCP client certificate does not pass a mirror; sign the request, or ask a node",
@@ -46,7 +46,7 @@ var (
 		"The home of a mirror must be a node, but this one is another mirror",
 		"",
 	)
-	errReceipt = route.NewProblem(
+	errCannotSignReceipt = route.NewProblem(
 		http.StatusMisdirectedRequest,
 		api.CodeNodeOnly,
 		"A mirror signs no receipts; ask a node of the province",
@@ -64,7 +64,7 @@ var (
 	)
 )
 
-// Only these headers pass. None of them says anything about the mirror.
+// Only these headers are relayed. None of them says anything about the mirror.
 var (
 	requestHeaders = []string{
 		"Authorization", api.SignatureInputHeader, api.SignatureHeader, api.DigestHeader, api.SessionHeader, api.IdempotencyKeyHeader,
@@ -73,19 +73,19 @@ var (
 	responseHeaders = []string{"Content-Type", "Content-Length", "Content-Language", "Retry-After", "Www-Authenticate"}
 )
 
-// Routes returns the routes that a mirror passes on: queries, objections, and the sessions with
-// which the console sends them. Single sign-on is left out, because the identity provider returns
-// the browser to a node.
+// Routes returns the routes that a mirror relays: queries, objections, and the sessions with which
+// the console sends them. Single sign-on is left out, because the identity provider returns the
+// browser to a node.
 func (l *Link) Routes(shared *route.Shared) []route.Route {
 	routes := slices.Concat(queries.Routes(shared, nil, nil), objections.Routes(shared, nil))
 	for _, rt := range verify.New(shared, verify.Config{}).Routes() {
-		if rt.Pattern == receipt {
+		if rt.Pattern == receiptPattern {
 			routes = append(routes, rt)
 		}
 	}
 
 	for i := range routes {
-		routes[i].Policy = claimsCredential
+		routes[i].Policy = requireCredential
 	}
 
 	for _, rt := range httpapi.Routes() { // their policies check the browser's connection, which only the mirror sees
@@ -101,32 +101,32 @@ func (l *Link) Routes(shared *route.Shared) []route.Route {
 		rt.Audit = route.AuditLookup
 		switch rt.Pattern {
 		case "GET /v1/session":
-			rt.Handle = l.session
-		case receipt:
-			rt.Policy = officesOnly
-			rt.Handle = l.passing(shared.VerifyBodies, api.MaxFileBytes+verify.MaxFormFrame)
+			rt.Handle = l.handleSession
+		case receiptPattern:
+			rt.Policy = requireOffice
+			rt.Handle = l.newRelayHandler(shared.VerifyBodies, api.MaxFileBytes+verify.MaxFormFrame)
 		default:
-			rt.Handle = l.passing(shared.TokenBodies, route.MaxSmallBody)
+			rt.Handle = l.newRelayHandler(shared.TokenBodies, route.MaxSmallBody)
 		}
 	}
 
 	return routes
 }
 
-// receipt is the route on which the check page sends a live code. A mirror signs nothing, so it
-// passes on an office's request whatever that holds.
-const receipt = "POST /v1/verify/receipt"
+// receiptPattern is the route on which the check page sends a live code. A mirror signs nothing, so
+// it relays an office's request regardless of its content.
+const receiptPattern = "POST /v1/verify/receipt"
 
-func officesOnly(c *route.Call) error {
+func requireOffice(c *route.Call) error {
 	if !api.HasAuthHeaders(c.R) {
-		return errReceipt
+		return errCannotSignReceipt
 	}
 
 	return nil
 }
 
-// passing returns a handler that passes on a request whose body has at most limit bytes.
-func (l *Link) passing(quota *route.BodyQuota, limit int64) func(*route.Call) error {
+// newRelayHandler returns a handler that relays a request whose body has at most limit bytes.
+func (l *Link) newRelayHandler(quota *route.BodyQuota, limit int64) func(*route.Call) error {
 	return func(c *route.Call) error {
 		body, err := c.ReadBody(quota, limit)
 		if err != nil {
@@ -137,9 +137,9 @@ func (l *Link) passing(quota *route.BodyQuota, limit int64) func(*route.Call) er
 	}
 }
 
-// claimsCredential keeps anonymous calls from using up the mirror's rate limit at the node. Only
+// requireCredential keeps anonymous calls from using up the mirror's rate limit at the node. Only
 // the node can check the credential.
-func claimsCredential(c *route.Call) error {
+func requireCredential(c *route.Call) error {
 	if !api.HasAuthHeaders(c.R) {
 		return access.ErrUnknownToken
 	}
@@ -147,7 +147,7 @@ func claimsCredential(c *route.Call) error {
 	return nil
 }
 
-// Pass implements verify.Relay.
+// Forward implements verify.Relay.
 func (l *Link) Pass(c *route.Call, body []byte) error {
 	return l.relay(c, body, func(resp *http.Response) error {
 		for _, name := range responseHeaders {
@@ -163,46 +163,47 @@ func (l *Link) Pass(c *route.Call, body []byte) error {
 
 		c.W.Header().Set("Cache-Control", "no-store")
 		c.W.WriteHeader(resp.StatusCode)
-		_, _ = io.Copy(c.W, io.LimitReader(resp.Body, maxAnswer)) // the client notices an answer that is cut off
+		_, _ = io.Copy(c.W, io.LimitReader(resp.Body, maxRelayedResponseBytes)) // the client will notice a truncated response
 		return nil
 	})
 }
 
-// relay sends the request of c to a node and calls use with the response. It tries another node
-// only if nothing has been sent, or for a GET.
-func (l *Link) relay(c *route.Call, body []byte, use func(*http.Response) error) error {
-	c.Audit.Routine() // the node's audit log has the call
+// relay sends the request of c to a node and calls handleResponse with the response. It tries
+// another node only if nothing has been sent, or for a GET.
+func (l *Link) relay(c *route.Call, body []byte, handleResponse func(*http.Response) error) error {
+	c.Audit.Routine() // the node's audit log records the call
 	switch {
-	case len(l.nodes.all) == 0:
+	case len(l.pool.nodes) == 0:
 		return errNoHome
 	case c.R.Header.Get(api.LoginHeader) != "":
-		return errCertificate
+		return errClientCertificate
 	case c.R.Header.Get(access.RelayHeader) != "":
-		// it would hide the client from the node's address filter, and could loop
+		// A second hop would hide the client from the node's address filter, and could cause a
+		// loop.
 		return errSecondHop
 	}
 
-	ctx, upload := api.WatchUpload(c.R.Context(), relayWithin)
+	ctx, upload := api.WatchUpload(c.R.Context(), relayTimeout)
 	defer upload.Stop()
 
 	r := request{c.R.Method, c.R.URL.RequestURI(), relayedHeader(c.R), body}
-	failure := errUnreachable
-	for node := range l.nodes.inTurn {
-		if failure == errUnanswered { // the loop has come this far, so the next request prefers this node
+	relayErr := errUnreachable
+	for node := range l.pool.inPreferredOrder {
+		if relayErr == errUnanswered { // Stop only now that the loop has advanced, so that the next request prefers this node.
 			break
 		}
 
 		resp, err := node.send(ctx, r)
 
-		// a file may have taken longer
+		// Extend the deadline, because uploading a file may have used it up.
 		_ = http.NewResponseController(c.W).SetWriteDeadline(time.Now().Add(route.WriteTimeout))
 		if err == nil {
 			defer resp.Body.Close()
-			return use(resp)
+			return handleResponse(resp)
 		}
 
 		if !errors.Is(err, errUnsent) && r.method != http.MethodGet {
-			failure = errUnanswered
+			relayErr = errUnanswered
 		}
 
 		if c.R.Context().Err() != nil { // the client has gone, which says nothing about the node
@@ -210,48 +211,49 @@ func (l *Link) relay(c *route.Call, body []byte, use func(*http.Response) error)
 		}
 	}
 
-	return failure
+	return relayErr
 }
 
 // relayedHeader returns the header for the node. It names the client, so that the node's address
 // filter applies to the client as well.
 func relayedHeader(r *http.Request) http.Header {
 	client, _, _ := net.SplitHostPort(r.RemoteAddr) // the address filter has admitted it
-	h := http.Header{access.RelayHeader: {client}, "X-Forwarded-For": {client}}
+	header := http.Header{access.RelayHeader: {client}, "X-Forwarded-For": {client}}
 	for _, name := range requestHeaders {
 		if values := r.Header.Values(name); values != nil {
-			h[name] = values
+			header[name] = values
 		}
 	}
 
 	if cookies := sessionCookies(r); cookies != "" {
-		h.Set("Cookie", cookies)
+		header.Set("Cookie", cookies)
 	}
 
-	return h
+	return header
 }
 
 // sessionCookies returns the value of a Cookie header with only the console's sessions. Like a
 // node, a mirror ignores them on an insecure connection.
 func sessionCookies(r *http.Request) string {
-	var kept []string
+	var cookies []string
 	for _, c := range r.Cookies() {
 		if strings.HasPrefix(strings.TrimPrefix(c.Name, "__Host-"), "hutong-session-") && access.SecureContext(r) {
-			kept = append(kept, c.String())
+			cookies = append(cookies, c.String())
 		}
 	}
 
-	return strings.Join(kept, "; ")
+	return strings.Join(cookies, "; ")
 }
 
-// session says who is signed in. The node knows the user, and only the mirror knows the ways of signing
-// in here. Without a cookie it asks nobody, so the check page opens as fast when the link is down.
-func (l *Link) session(c *route.Call) error {
-	var atNode api.SessionState
-	if sessionCookies(c.R) != "" && len(l.nodes.all) > 0 {
+// handleSession reports who is signed in. The node knows the user, but only the mirror knows which
+// sign-in methods it offers. Without a cookie no node is asked, so the check page opens just as
+// fast when the link is down.
+func (l *Link) handleSession(c *route.Call) error {
+	var nodeSession api.SessionState
+	if sessionCookies(c.R) != "" && len(l.pool.nodes) > 0 {
 		err := l.relay(c, nil, func(resp *http.Response) error {
-			body, err := io.ReadAll(io.LimitReader(resp.Body, maxOwnAnswer))
-			if err != nil || resp.StatusCode != http.StatusOK || strictjson.UnmarshalResponse(body, &atNode) != nil {
+			body, err := io.ReadAll(io.LimitReader(resp.Body, maxCallResponseBytes))
+			if err != nil || resp.StatusCode != http.StatusOK || strictjson.UnmarshalResponse(body, &nodeSession) != nil {
 				return errUnreachable
 			}
 
@@ -262,5 +264,5 @@ func (l *Link) session(c *route.Call) error {
 		}
 	}
 
-	return c.WritePrivateJSON(api.SessionState{Secure: access.SecureContext(c.R), User: atNode.User})
+	return c.WritePrivateJSON(api.SessionState{Secure: access.SecureContext(c.R), User: nodeSession.User})
 }

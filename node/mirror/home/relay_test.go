@@ -68,7 +68,7 @@ func front(t *testing.T, nodes ...*fakeNode) http.Handler {
 	}
 
 	l := New(cfg)
-	l.nodes.first.Store(0)
+	l.pool.preferredIndex.Store(0)
 	shared := route.NewShared(route.Config{
 		AddressFilter: trusttest.Must(access.NewAddressFilter([]string{"0.0.0.0/0"}, 0, 0)),
 		Clock:         time.Now,

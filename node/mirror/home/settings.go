@@ -9,29 +9,29 @@ import (
 	"github.com/hutong-project/hutong/trust/encoding/strictjson"
 )
 
-// followSettings fetches the province settings if a node has others than the mirror, and reports
-// whether those in force have changed. The mirror verifies the document itself. It takes the
-// removals on the node's word, because they only take rights away.
-func (l *Link) followSettings(ctx context.Context, atNode api.SettingsStamp) (changed bool) {
-	own := l.cfg.Settings
-	before := own.Current()
-	if atNode.Number == 0 || atNode.Matches(before.Stamp) {
+// syncSettings fetches the province settings if the node's differ from the mirror's, and reports
+// whether the settings in force have changed. The mirror verifies the document itself. It trusts
+// the node for the removals, because they only take rights away.
+func (l *Link) syncSettings(ctx context.Context, nodeStamp api.SettingsStamp) (changed bool) {
+	store := l.cfg.Settings
+	oldSettings := store.Current()
+	if nodeStamp.Number == 0 || nodeStamp.Matches(oldSettings.Stamp) {
 		return false
 	}
 
-	var in api.Settings
+	var resp api.Settings
 	raw, err := l.call(ctx, settingsync.Path, "", nil)
 	if err == nil {
-		err = strictjson.UnmarshalResponse(raw, &in)
+		err = strictjson.UnmarshalResponse(raw, &resp)
 	}
 
 	if err == nil {
-		err = own.Merge(in.Envelope, livesettings.Stored(in.Removals))
+		err = store.Merge(resp.Envelope, livesettings.Stored(resp.Removals))
 	}
 
 	if err != nil && ctx.Err() == nil {
 		l.cfg.Logger.Warn("taking the province settings of a home node", "error", err)
 	}
 
-	return own.Current() != before
+	return store.Current() != oldSettings
 }
