@@ -204,7 +204,7 @@ func (s homeSource) SendUsageRecords(ctx context.Context, _ trust.Province, usag
 		return 0, err
 	}
 
-	respBody, err := s.link.call(ctx, tracker.UsesPath, tracker.BytesType, frame.Bytes())
+	respBody, err := s.link.call(ctx, tracker.UsageRecordsPath, tracker.BinaryMediaType, frame.Bytes())
 	if err != nil {
 		return 0, err
 	}
@@ -228,7 +228,7 @@ func (s homeSource) SubjectKey(
 	_ trust.Province,
 	digest trust.Digest,
 ) (*statuslog.SubjectKey, error) {
-	raw, err := s.link.call(ctx, tracker.KeyPath+digest.String(), "", nil)
+	raw, err := s.link.call(ctx, tracker.SubjectKeyPath+digest.String(), "", nil)
 	if err != nil {
 		return nil, err
 	}

@@ -14,32 +14,32 @@ import (
 // callMirrors asks another node for the reports of the mirrors.
 const callMirrors = "mirrors"
 
-// FeatureConfig names the other features that answer the mirrors.
+// FeatureConfig names the other features that are needed to serve the mirrors.
 type FeatureConfig struct {
-	Records Records // nil if the node keeps none
-	// SubjectKey returns the key with an SM3, or nil unless the node holds it and a trust list
-	// names it.
+	Records RecordStore // nil if the node keeps none
+	// SubjectKey returns the key with the given SM3 digest, or nil unless the node holds it and a
+	// trust list names it.
 	SubjectKey func(context.Context, trust.Digest) ([]byte, error)
-	// Settings names the province settings in force at the node.
-	Settings func() api.SettingsStamp
+	// SettingsStamp identifies the province settings in force at the node.
+	SettingsStamp func() api.SettingsStamp
 }
 
-// Feature opens the zero Tracker t, runs it and answers the province's mirrors.
+// Feature opens the zero Tracker t, runs it and serves the province's mirrors.
 func (t *Tracker) Feature(cfg FeatureConfig) feature.Feature {
 	return feature.Feature{
 		Step: "reading the reports of the mirrors",
-		Open: func(h *feature.Host) error {
+		Open: func(host *feature.Host) error {
 			t.open(Config{
-				File:     filepath.Join(h.Config.DataDir, "mirrors.json"),
-				Admitted: h.Tokens.Mirrors,
-				View:     h.Published.View,
-				Now:      h.Now,
-				Logger:   h.Log,
-				Registry: h.Registry,
-				Others:   func(ctx context.Context) [][]byte { return reportsOf(ctx, h.Members) },
-				Every:    min(time.Duration(h.Config.Federation.ExchangeInterval), 5*time.Second),
+				File:               filepath.Join(host.Config.DataDir, "mirrors.json"),
+				AdmittedMirrors:    host.Tokens.Mirrors,
+				View:               host.Published.View,
+				Now:                host.Now,
+				Logger:             host.Log,
+				Registry:           host.Registry,
+				FetchMemberReports: func(ctx context.Context) [][]byte { return fetchMemberReports(ctx, host.Members) },
+				SyncInterval:       min(time.Duration(host.Config.Federation.ExchangeInterval), 5*time.Second),
 			})
-			return h.Metrics.Register(t)
+			return host.Metrics.Register(t)
 		},
 		Routes: func(s *route.Shared) []route.Route { return t.routes(s, cfg) },
 		Calls: []feature.Call{
@@ -49,12 +49,12 @@ func (t *Tracker) Feature(cfg FeatureConfig) feature.Feature {
 	}
 }
 
-func reportsOf(ctx context.Context, members feature.Members) (all [][]byte) {
+func fetchMemberReports(ctx context.Context, members feature.Members) (allReports [][]byte) {
 	feature.AskAll(ctx, members, callMirrors, true, func(_ string, reports []byte, err error) {
-		if err == nil { // the next round tries again
-			all = append(all, reports)
+		if err == nil { // after an error, the next round tries again
+			allReports = append(allReports, reports)
 		}
 	})
 
-	return all
+	return allReports
 }

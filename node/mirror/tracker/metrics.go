@@ -6,56 +6,56 @@ import (
 	"github.com/hutong-project/hutong/node/api"
 )
 
-func byMirror(name, help string) *prometheus.Desc {
+func newMirrorDesc(name, help string) *prometheus.Desc {
 	return prometheus.NewDesc(name, help, []string{"mirror", "region"}, nil)
 }
 
 var (
-	contactDesc = byMirror(
+	contactDesc = newMirrorDesc(
 		"hutong_mirrors_last_contact_timestamp_seconds",
 		"When the cluster last had a report of a mirror; 0 if never.",
 	)
-	lagDesc     = byMirror("hutong_mirrors_lag_seconds", "How far a mirror was behind at its last report.")
-	lackingDesc = byMirror(
+	lagDesc              = newMirrorDesc("hutong_mirrors_lag_seconds", "How far a mirror was behind at its last report.")
+	missingProvincesDesc = newMirrorDesc(
 		"hutong_mirrors_lacking_provinces",
 		"Provinces of which a mirror had no head at its last report.",
 	)
-	waitingDesc = byMirror(
+	recordsWaitingDesc = newMirrorDesc(
 		"hutong_mirrors_records_waiting_seconds",
 		"Age of the oldest record of use that waited at a mirror.",
 	)
-	lostDesc = byMirror(
+	recordsLostDesc = newMirrorDesc(
 		"hutong_mirrors_records_lost_total",
 		"Records of use that a mirror has lost since it started.",
 	)
 )
 
 // Describe implements prometheus.Collector.
-func (t *Tracker) Describe(to chan<- *prometheus.Desc) {
-	for _, d := range []*prometheus.Desc{contactDesc, lagDesc, lackingDesc, waitingDesc, lostDesc} {
-		to <- d
+func (t *Tracker) Describe(ch chan<- *prometheus.Desc) {
+	for _, d := range []*prometheus.Desc{contactDesc, lagDesc, missingProvincesDesc, recordsWaitingDesc, recordsLostDesc} {
+		ch <- d
 	}
 }
 
 // Collect implements prometheus.Collector. A mirror that has never reported has no lag, because 0
 // would look healthy.
-func (t *Tracker) Collect(to chan<- prometheus.Metric) {
-	for _, m := range t.States() {
-		set := func(d *prometheus.Desc, value float64) {
-			to <- prometheus.MustNewConstMetric(d, prometheus.GaugeValue, value, m.Name, m.Region)
+func (t *Tracker) Collect(ch chan<- prometheus.Metric) {
+	for _, mirror := range t.MirrorStates() {
+		emitGauge := func(d *prometheus.Desc, value float64) {
+			ch <- prometheus.MustNewConstMetric(d, prometheus.GaugeValue, value, mirror.Name, mirror.Region)
 		}
 
-		set(contactDesc, float64(m.LastContact))
-		if m.Health != api.MirrorNeverReported {
-			set(lagDesc, float64(m.LagSeconds))
-			set(lackingDesc, float64(m.Lacking))
-			set(waitingDesc, float64(m.WaitingSeconds))
-			to <- prometheus.MustNewConstMetric(
-				lostDesc,
+		emitGauge(contactDesc, float64(mirror.LastContact))
+		if mirror.Health != api.MirrorNeverReported {
+			emitGauge(lagDesc, float64(mirror.LagSeconds))
+			emitGauge(missingProvincesDesc, float64(mirror.Lacking))
+			emitGauge(recordsWaitingDesc, float64(mirror.WaitingSeconds))
+			ch <- prometheus.MustNewConstMetric(
+				recordsLostDesc,
 				prometheus.CounterValue,
-				float64(m.RecordsLost),
-				m.Name,
-				m.Region,
+				float64(mirror.RecordsLost),
+				mirror.Name,
+				mirror.Region,
 			)
 		}
 	}

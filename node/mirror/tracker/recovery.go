@@ -14,11 +14,12 @@ import (
 )
 
 // A province may be cut off from the others before its cluster is lost. Its mirrors then have the
-// only copy of its last heads, and the restored cluster would contradict them. So the answer to
-// each report says how far a recovery has come, and a mirror that has more sends it. The mirror
-// calls, because the nodes have neither a route to it nor a reason to trust its certificate.
+// only copy of its last heads, and the restored cluster would contradict those heads. So the
+// response to each report says how far the recovery has progressed, and a mirror that has more data
+// sends it. The mirror makes the call, because the nodes have neither a route to the mirror nor a
+// reason to trust its certificate.
 
-// Registry takes the copies. The methods are those of consensus.Registry.
+// Registry accepts the mirrors' copies. The methods are those of consensus.Registry.
 type Registry interface {
 	View() *registry.View
 	Linearize(context.Context) error
@@ -27,40 +28,41 @@ type Registry interface {
 	StageLeaves(context.Context, registry.Update) error
 }
 
-// recovered returns how far the recovery in v has come, or nil if there is none.
-func recovered(v *registry.View) *api.Recovered {
-	if v.Recovery == nil {
+// recoveryProgress returns how far the recovery in view has progressed, or nil if the cluster is
+// not recovering.
+func recoveryProgress(view *registry.View) *api.Recovered {
+	if view.Recovery == nil {
 		return nil
 	}
 
-	r := &api.Recovered{Province: v.LocalProvince}
-	if v.National != nil {
-		r.NationalList = v.National.Sequence
+	progress := &api.Recovered{Province: view.LocalProvince}
+	if view.National != nil {
+		progress.NationalList = view.National.Sequence
 	}
 
-	entry, own, err := v.Member(v.LocalProvince)
+	entry, localProvince, err := view.Member(view.LocalProvince)
 	if err != nil {
-		return r
+		return progress
 	}
 
-	r.Leaves = storedLog(own).Size
+	progress.Leaves = storedLog(localProvince).Size
 	if !entry.InCompromisedEpoch() {
-		r.Epoch = entry.Epoch
+		progress.Epoch = entry.Epoch
 	}
 
-	if own.Head != nil && own.Head.Epoch == r.Epoch {
-		r.Head = own.Head.Sequence
+	if localProvince.Head != nil && localProvince.Head.Epoch == progress.Epoch {
+		progress.Head = localProvince.Head.Sequence
 	}
 
-	if own.List != nil {
-		r.TrustList = own.List.Digest
+	if localProvince.List != nil {
+		progress.TrustList = localProvince.List.Digest
 	}
 
-	if own.MissingLog != nil {
-		r.Pinned = own.MissingLog.Size
+	if localProvince.MissingLog != nil {
+		progress.Pinned = localProvince.MissingLog.Size
 	}
 
-	return r
+	return progress
 }
 
 // storedLog returns the log of p with its staged leaves.
@@ -72,30 +74,31 @@ func storedLog(p *registry.Province) registry.LogInfo {
 	return p.Log
 }
 
-// Awaited implements consensus.Config.Mirrors. A mirror may have leaves beyond the log that a new
-// epoch pins. The cluster cannot take those, so that mirror stays awaited, and the report names it.
-func (t *Tracker) Awaited(v *registry.View) (names []string) {
-	has := recovered(v)
-	admitted := t.cfg.Admitted()
+// AwaitedMirrors implements consensus.Config.Mirrors. A mirror may have leaves beyond the log that
+// a new epoch pins. The cluster cannot accept those leaves, so it keeps waiting for that mirror,
+// and the report names it.
+func (t *Tracker) AwaitedMirrors(view *registry.View) (names []string) {
+	progress := recoveryProgress(view)
+	mirrors := t.cfg.AdmittedMirrors()
 	t.mu.Lock()
 	defer t.mu.Unlock()
 
-	for _, p := range admitted {
-		r := t.last[p.Name]
-		if r.Recovery != v.Recovery.StartedAt ||
-			r.NationalList > has.NationalList ||
-			has.NeedsHead(r.Own) ||
-			r.Own.Leaves > has.Leaves {
-			names = append(names, p.Name)
+	for _, mirror := range mirrors {
+		lastReport := t.reportsByName[mirror.Name]
+		if lastReport.Recovery != view.Recovery.StartedAt ||
+			lastReport.NationalList > progress.NationalList ||
+			progress.NeedsHead(lastReport.Own) ||
+			lastReport.Own.Leaves > progress.Leaves {
+			names = append(names, mirror.Name)
 		}
 	}
 
 	return names
 }
 
-func (h handler) copy(c *route.Call) error {
-	var in api.MirrorCopy
-	if err := c.ReadJSON(h.ListBodies, list.MaxBytes, &in); err != nil {
+func (h handler) handleCopy(c *route.Call) error {
+	var piece api.MirrorCopy
+	if err := c.ReadJSON(h.ListBodies, list.MaxBytes, &piece); err != nil {
 		return err
 	}
 
@@ -103,7 +106,7 @@ func (h handler) copy(c *route.Call) error {
 	defer cancel()
 
 	r := h.tracker.cfg.Registry
-	if err := takeCopy(ctx, r, &in); err != nil {
+	if err := acceptCopy(ctx, r, &piece); err != nil {
 		return err
 	}
 
@@ -111,65 +114,65 @@ func (h handler) copy(c *route.Call) error {
 		return err
 	}
 
-	return h.grant(c, r.View())
+	return h.writeGrant(c, r.View())
 }
 
-// takeCopy has the registry accept or stage a copy. It stages only leaves that provably continue
+// acceptCopy has the registry accept or stage a copy. It stages only leaves that provably continue
 // the stored ones, so a mirror cannot obstruct the fetch from another source.
-func takeCopy(ctx context.Context, r Registry, in *api.MirrorCopy) error {
-	v := r.View()
-	if v.Recovery == nil {
+func acceptCopy(ctx context.Context, r Registry, piece *api.MirrorCopy) error {
+	view := r.View()
+	if view.Recovery == nil {
 		return trust.Refuse(state.Conflict, "the cluster is not recovering")
 	}
 
-	if len(in.NationalList) > 0 {
-		return r.AcceptNational(ctx, [][]byte{in.NationalList})
+	if len(piece.NationalList) > 0 {
+		return r.AcceptNational(ctx, [][]byte{piece.NationalList})
 	}
 
-	_, own, err := v.Member(v.LocalProvince)
+	_, localProvince, err := view.Member(view.LocalProvince)
 	if err != nil {
 		return err
 	}
 
-	u := registry.Update{Province: v.LocalProvince, Head: in.Head, List: in.TrustList}
-	log := own.MissingLog
-	if len(in.Head) > 0 || log == nil {
-		h, err := head.Read(in.Head)
+	update := registry.Update{Province: view.LocalProvince, Head: piece.Head, List: piece.TrustList}
+	targetLog := localProvince.MissingLog
+	if len(piece.Head) > 0 || targetLog == nil {
+		h, err := head.Read(piece.Head)
 		if err != nil {
 			return err
 		}
 
-		log = &h.Log
-		u.FirstLeafIndex = h.Log.Size
-		if len(in.Leaves) == 0 {
-			return r.AcceptUpdate(ctx, u)
+		targetLog = &h.Log
+		update.FirstLeafIndex = h.Log.Size
+		if len(piece.Leaves) == 0 {
+			return r.AcceptUpdate(ctx, update)
 		}
 	}
 
-	s := statuslog.Subtree{
-		Level:  uint(min(in.Level, statuslog.MaxLevel+1)),
-		Index:  in.Index,
-		Leaves: in.Leaves,
-		Path:   in.Path,
+	subtree := statuslog.Subtree{
+		Level:  uint(min(piece.Level, statuslog.MaxLevel+1)),
+		Index:  piece.Index,
+		Leaves: piece.Leaves,
+		Path:   piece.Path,
 	}
-	before, err := s.Verify(log.Size, log.Root)
+	prefixTree, err := subtree.Verify(targetLog.Size, targetLog.Root)
 	if err != nil {
 		return err
 	}
 
-	switch stored := storedLog(own); {
-	case stored.Size != s.Start(): // another source was faster
+	switch storedInfo := storedLog(localProvince); {
+	case storedInfo.Size != subtree.Start(): // another source was faster
 		return nil
-	case stored.Root != before.Root():
+	case storedInfo.Root != prefixTree.Root():
 		return trust.Refuse(trust.RootMismatch, "the mirror's log of %s does not start with the %d stored leaves",
-			v.LocalProvince, stored.Size)
+			view.LocalProvince, storedInfo.Size)
 	}
 
-	u.FirstLeafIndex = s.Start()
-	u.Leaves = s.Leaves
-	if len(in.Head) > 0 && s.End() == log.Size {
-		return r.AcceptUpdate(ctx, u)
+	update.FirstLeafIndex = subtree.Start()
+	update.Leaves = subtree.Leaves
+	if len(piece.Head) > 0 && subtree.End() == targetLog.Size {
+		return r.AcceptUpdate(ctx, update)
 	}
 
-	return r.StageLeaves(ctx, u)
+	return r.StageLeaves(ctx, update)
 }

@@ -17,27 +17,27 @@ import (
 
 // The paths that a mirror calls.
 const (
-	ReportPath = "/v1/mirrors/report"
-	UsesPath   = "/v1/mirrors/uses"
-	CopyPath   = "/v1/mirrors/copy"
-	KeyPath    = "/v1/mirrors/subject-keys/" // and the key's SM3
+	ReportPath       = "/v1/mirrors/report"
+	UsageRecordsPath = "/v1/mirrors/uses"
+	CopyPath         = "/v1/mirrors/copy"
+	SubjectKeyPath   = "/v1/mirrors/subject-keys/" // followed by the key's SM3 digest
 )
 
-// BytesType is the media type of records of use and of a subject key.
-const BytesType = "application/octet-stream"
+// BinaryMediaType is the media type of usage records and of a subject key.
+const BinaryMediaType = "application/octet-stream"
 
-// maxUsesBody exceeds the longest frame with records of use, in bytes.
-const maxUsesBody = 3 << 20
+// maxUsageBodyBytes exceeds the size of the largest frame of usage records.
+const maxUsageBodyBytes = 3 << 20
 
-// maxRelease bounds the name of a mirror's release, in bytes.
-const maxRelease = 64
+// maxReleaseBytes limits the length of a mirror's release name.
+const maxReleaseBytes = 64
 
-var chosenMirrors = route.RequireToken(func(p access.Principal) bool { return p.Mirror() && p.SubjectKeys },
+var subjectKeyMirrorsOnly = route.RequireToken(func(p access.Principal) bool { return p.Mirror() && p.SubjectKeys },
 	route.Forbidden("This requires the access token of a mirror that may hold subject keys"))
 
-// Records keeps the records of use of mirrors; see records.Manager.FromMirror.
-type Records interface {
-	FromMirror(name string, uses []wire.UsageRecord) (kept int, err error)
+// RecordStore stores the mirrors' usage records; see records.Manager.ReceiveFromMirror.
+type RecordStore interface {
+	FromMirror(name string, usageRecords []wire.UsageRecord) (storedCount int, err error)
 }
 
 // routes returns the routes that only mirrors may call.
@@ -49,7 +49,7 @@ func (t *Tracker) routes(shared *route.Shared, cfg FeatureConfig) []route.Route 
 			Policy:  route.MirrorsOnly,
 			Audit:   route.AuditLookup,
 			Class:   route.OtherEndpoint,
-			Handle:  h.report,
+			Handle:  h.handleReport,
 			ZH:      "镜像节点报告数据进度",
 			EN:      "Report how current a mirror is",
 			Token:   "mirror",
@@ -57,15 +57,15 @@ func (t *Tracker) routes(shared *route.Shared, cfg FeatureConfig) []route.Route 
 			Out:     api.MirrorGrant{},
 		},
 		{
-			Pattern: "POST " + UsesPath,
+			Pattern: "POST " + UsageRecordsPath,
 			Policy:  route.MirrorsOnly,
 			Audit:   route.AuditLookup,
 			Class:   route.OtherEndpoint,
-			Handle:  h.uses,
+			Handle:  h.handleUsageRecords,
 			ZH:      "镜像节点提交用证记录",
 			EN:      "Deliver a mirror's records of use",
 			Token:   "mirror",
-			Media:   BytesType,
+			Media:   BinaryMediaType,
 			Out:     api.StoredUses{},
 		},
 		{
@@ -73,7 +73,7 @@ func (t *Tracker) routes(shared *route.Shared, cfg FeatureConfig) []route.Route 
 			Policy:  route.MirrorsOnly,
 			Audit:   route.AuditChange,
 			Class:   route.OtherEndpoint,
-			Handle:  h.copy,
+			Handle:  h.handleCopy,
 			ZH:      "镜像节点向恢复中的集群交还数据",
 			EN:      "Give a recovering cluster a mirror's copy of its data",
 			Token:   "mirror",
@@ -81,15 +81,15 @@ func (t *Tracker) routes(shared *route.Shared, cfg FeatureConfig) []route.Route 
 			Out:     api.MirrorGrant{},
 		},
 		{
-			Pattern: "GET " + KeyPath + "{id}",
-			Policy:  chosenMirrors,
+			Pattern: "GET " + SubjectKeyPath + "{id}",
+			Policy:  subjectKeyMirrorsOnly,
 			Audit:   route.AuditChange,
 			Class:   route.OtherEndpoint,
-			Handle:  h.subjectKey,
+			Handle:  h.handleSubjectKey,
 			ZH:      "镜像节点获取主体密钥",
 			EN:      "Fetch a subject key for a mirror",
 			Token:   "mirror",
-			Answer:  BytesType,
+			Answer:  BinaryMediaType,
 		},
 	}
 }
@@ -100,53 +100,53 @@ type handler struct {
 	tracker *Tracker
 }
 
-func (h handler) report(c *route.Call) error {
-	var in api.MirrorReport
-	if err := c.ReadJSON(h.TokenBodies, route.MaxSmallBody, &in); err != nil {
+func (h handler) handleReport(c *route.Call) error {
+	var report api.MirrorReport
+	if err := c.ReadJSON(h.TokenBodies, route.MaxSmallBody, &report); err != nil {
 		return err
 	}
 
-	if in.FormatVersion < 1 ||
-		!characters.ConsistsOf(in.Release, characters.Lower+characters.Upper+characters.Digits+".+-~", maxRelease) {
+	if report.FormatVersion < 1 ||
+		!characters.ConsistsOf(report.Release, characters.Lower+characters.Upper+characters.Digits+".+-~", maxReleaseBytes) {
 		return trust.Refuse(trust.Malformed, "want the mirror's release and format version")
 	}
 
-	h.tracker.Note(c.Principal.Name, &in)
+	h.tracker.RecordReport(c.Principal.Name, &report)
 	c.Audit.Routine()
-	return h.grant(c, h.tracker.cfg.View())
+	return h.writeGrant(c, h.tracker.cfg.View())
 }
 
-func (h handler) grant(c *route.Call, v *registry.View) error {
+func (h handler) writeGrant(c *route.Call, v *registry.View) error {
 	return c.WritePrivateJSON(api.MirrorGrant{
 		SubjectKeys: c.Principal.SubjectKeys,
-		Recovered:   recovered(v),
-		Settings:    h.Settings(),
+		Recovered:   recoveryProgress(v),
+		Settings:    h.SettingsStamp(),
 	})
 }
 
-func (h handler) uses(c *route.Call) error {
-	body, err := c.ReadBody(h.TokenBodies, maxUsesBody)
+func (h handler) handleUsageRecords(c *route.Call) error {
+	body, err := c.ReadBody(h.TokenBodies, maxUsageBodyBytes)
 	if err != nil {
 		return err
 	}
 
-	var in wire.UsageRequest
-	rest := bytes.NewReader(body)
-	if err := wire.Read(rest, claimScope{c.Claim}, &in); errors.Is(err, wire.ErrBusy) {
+	var req wire.UsageRequest
+	reader := bytes.NewReader(body)
+	if err := wire.Read(reader, claimScope{c.Claim}, &req); errors.Is(err, wire.ErrBusy) {
 		return consensus.ErrBusy
-	} else if err != nil || rest.Len() > 0 {
+	} else if err != nil || reader.Len() > 0 {
 		return trust.Refuse(trust.Malformed, "want one frame with records of use")
 	}
 
-	kept := len(in.Records) // records.off: the mirror must not keep them either
+	storedCount := len(req.Records) // With records.off, acknowledge all records, because the mirror must not keep them either.
 	if h.Records != nil {
-		if kept, err = h.Records.FromMirror(c.Principal.Name, in.Records); err != nil {
+		if storedCount, err = h.Records.FromMirror(c.Principal.Name, req.Records); err != nil {
 			return fmt.Errorf("%w: %w", consensus.ErrBusy, err)
 		}
 	}
 
 	c.Audit.Routine()
-	return c.WriteJSON(api.StoredUses{Kept: kept})
+	return c.WriteJSON(api.StoredUses{Kept: storedCount})
 }
 
 // claimScope charges the memory of a frame to the quota of its body.
@@ -154,7 +154,7 @@ type claimScope struct{ claim *route.Claim }
 
 func (s claimScope) ReserveMemory(size int, _ uint8) error { return s.claim.Add(size) }
 
-func (h handler) subjectKey(c *route.Call) error {
+func (h handler) handleSubjectKey(c *route.Call) error {
 	digest, err := trust.ParseDigest(c.R.PathValue("id"))
 	if err != nil {
 		return route.Malformed("id", err)
@@ -170,5 +170,5 @@ func (h handler) subjectKey(c *route.Call) error {
 	}
 
 	c.W.Header().Set("Cache-Control", "no-store")
-	return c.Write(BytesType, key)
+	return c.Write(BinaryMediaType, key)
 }

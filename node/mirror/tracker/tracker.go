@@ -1,14 +1,14 @@
 // Package tracker is a node's side of the link to the mirrors of its province. Package home is the
 // mirror's side.
 //
-// The province's signed settings say which mirrors exist. Each periodically reports its version and
-// its heads to one node, which computes its lag. The nodes copy these reports from each other, so
-// an operator sees all mirrors at any node. Reports are not part of the Raft state, and no verdict
-// depends on one.
+// The province's signed settings say which mirrors exist. Each mirror periodically reports its
+// version and its heads to one node, which computes its lag. The nodes copy these reports from each
+// other, so an operator sees all mirrors at any node. Reports are not part of the Raft state, and
+// no verdict depends on one.
 //
-// The package also accepts the mirrors' records of use, and gives subject keys to those mirrors
-// that the operator has chosen. While the cluster recovers from a backup, it takes back newer data
-// that a mirror still has. That data is signed or proven, so the mirror need not be trusted.
+// The package also accepts the mirrors' usage records, and gives subject keys to those mirrors that
+// the operator has chosen. While the cluster recovers from a backup, it takes back newer data that
+// a mirror still has. That data is signed or proven, so the mirror need not be trusted.
 package tracker
 
 import (
@@ -31,54 +31,55 @@ import (
 )
 
 const (
-	// maxLag is the lag or silence at which a mirror stops being current, in seconds. Mirrors
-	// report every ten.
-	maxLag = 60
-	// saveEvery is how often the reports are written. The file only tells "silent since" from
-	// "never heard of" after a restart.
-	saveEvery = time.Minute
+	// maxLagSeconds is the lag or silence after which a mirror is no longer considered current.
+	// Mirrors report every ten seconds.
+	maxLagSeconds = 60
+	// saveInterval is how often the reports are written. The file serves only to distinguish, after
+	// a restart, a mirror that has gone silent from one that has never reported.
+	saveInterval = time.Minute
 )
 
 // Config configures a Tracker.
 type Config struct {
-	File     string                    // keeps the last reports
-	Admitted func() []access.Principal // the mirrors, ordered by name
-	View     func() *registry.View
-	Registry Registry
-	// Others returns the result of Marshal at each other member that responds.
-	Others func(context.Context) [][]byte
-	Every  time.Duration // interval between calls of Others
-	Now    func() trust.Time
-	Logger *slog.Logger
+	File            string                    // keeps the last reports
+	AdmittedMirrors func() []access.Principal // ordered by name
+	View            func() *registry.View
+	Registry        Registry
+	// FetchMemberReports returns the result of Marshal from each of the other members that
+	// responds.
+	FetchMemberReports func(context.Context) [][]byte
+	SyncInterval       time.Duration // between calls of FetchMemberReports
+	Now                func() trust.Time
+	Logger             *slog.Logger
 }
 
 // A Tracker holds the last report of each mirror. It is safe for concurrent use.
 type Tracker struct {
 	cfg Config
 
-	mu   sync.Mutex
-	last map[string]report // by name
+	mu            sync.Mutex
+	reportsByName map[string]storedReport
 }
 
-// A report is what a node has noted of an api.MirrorReport.
-type report struct {
+// A storedReport is what a node keeps of an api.MirrorReport.
+type storedReport struct {
 	api.AdmittedMirror                   // without Name, Region and Health
 	Settings           api.SettingsStamp `json:",omitzero"`
 
 	// These are set if the report arrived during a recovery.
-	Recovery     trust.Time     `json:",omitzero"` // its Since
+	Recovery     trust.Time     `json:",omitzero"` // when the recovery began
 	NationalList uint64         `json:",omitzero"`
 	Own          api.MirrorHead `json:",omitzero"` // the mirror's head of the node's province
 }
 
-// after reports whether m is the later report. A mirror that has taken new settings reports twice
-// in one second.
-func (m report) after(other report) bool {
-	return m.LastContact > other.LastContact ||
-		(m.LastContact == other.LastContact && m.Settings.Number > other.Settings.Number)
+// isNewerThan reports whether this report is later than other. The settings number breaks ties,
+// because a mirror that has adopted new settings reports twice in one second.
+func (r storedReport) isNewerThan(other storedReport) bool {
+	return r.LastContact > other.LastContact ||
+		(r.LastContact == other.LastContact && r.Settings.Number > other.Settings.Number)
 }
 
-// Open reads the reports in cfg.File. A missing or damaged file counts as none.
+// Open reads the reports in cfg.File. A missing or corrupt file is treated as empty.
 func Open(cfg Config) *Tracker {
 	t := new(Tracker)
 	t.open(cfg)
@@ -87,45 +88,45 @@ func Open(cfg Config) *Tracker {
 
 func (t *Tracker) open(cfg Config) {
 	t.cfg = cfg
-	t.last = map[string]report{}
+	t.reportsByName = map[string]storedReport{}
 	if data, err := os.ReadFile(cfg.File); err == nil {
-		t.merge(data)
+		t.mergeReports(data)
 	}
 }
 
-// Note stores a report of the mirror with a name.
-func (t *Tracker) Note(name string, r *api.MirrorReport) {
-	v := t.cfg.View()
-	m := report{
+// RecordReport stores a report from the named mirror.
+func (t *Tracker) RecordReport(name string, report *api.MirrorReport) {
+	view := t.cfg.View()
+	entry := storedReport{
 		AdmittedMirror: api.AdmittedMirror{
 			LastContact:    t.cfg.Now(),
-			WaitingSeconds: max(r.WaitingSeconds, 0),
-			RecordsLost:    r.RecordsLost,
+			WaitingSeconds: max(report.WaitingSeconds, 0),
+			RecordsLost:    report.RecordsLost,
 		},
 	}
-	m.Release = r.Release
-	m.FormatVersion = r.FormatVersion
-	m.Settings = r.Settings
-	m.LagSeconds, m.Lacking = lag(Heads(v), r.Heads, m.LastContact)
-	if v.Recovery != nil {
-		m.Recovery = v.Recovery.StartedAt
-		m.NationalList = r.NationalList
-		if i := slices.IndexFunc(r.Heads, func(h api.MirrorHead) bool { return h.Province == v.LocalProvince }); i >= 0 {
-			m.Own = r.Heads[i]
+	entry.Release = report.Release
+	entry.FormatVersion = report.FormatVersion
+	entry.Settings = report.Settings
+	entry.LagSeconds, entry.Lacking = computeLag(Heads(view), report.Heads, entry.LastContact)
+	if view.Recovery != nil {
+		entry.Recovery = view.Recovery.StartedAt
+		entry.NationalList = report.NationalList
+		if i := slices.IndexFunc(report.Heads, func(h api.MirrorHead) bool { return h.Province == view.LocalProvince }); i >= 0 {
+			entry.Own = report.Heads[i]
 		}
 	}
 
 	t.mu.Lock()
 	defer t.mu.Unlock()
 
-	t.last[name] = m
+	t.reportsByName[name] = entry
 }
 
-// Heads names the heads of the admitted provinces in a view.
+// Heads returns summaries of the admitted provinces' heads in a view.
 func Heads(v *registry.View) []api.MirrorHead {
 	heads := []api.MirrorHead{}
-	for _, code := range v.ProvinceCodes() {
-		if p := v.Provinces[code]; p.Head != nil && p.Entry != nil && p.Entry.Status == national.Admitted {
+	for _, province := range v.ProvinceCodes() {
+		if p := v.Provinces[province]; p.Head != nil && p.Entry != nil && p.Entry.Status == national.Admitted {
 			heads = append(heads, HeadOf(p.Head))
 		}
 	}
@@ -133,7 +134,7 @@ func Heads(v *registry.View) []api.MirrorHead {
 	return heads
 }
 
-// HeadOf names a head.
+// HeadOf returns the summary of a head.
 func HeadOf(h *head.Document) api.MirrorHead {
 	return api.MirrorHead{
 		Province: h.Province,
@@ -144,62 +145,63 @@ func HeadOf(h *head.Document) api.MirrorHead {
 	}
 }
 
-// lag compares a mirror's heads with the node's. A mirror that lacks only the newest head lags
-// since that was issued. The node keeps no earlier heads, so one that lacks more is taken to lag
-// since its own.
-func lag(ours, theirs []api.MirrorHead, now trust.Time) (seconds int64, lacking int) {
-	held := map[trust.Province]api.MirrorHead{}
-	for _, h := range theirs {
-		held[h.Province] = h
+// computeLag compares a mirror's heads with the node's. If the mirror is missing only the newest
+// head, its lag is measured from when that head was issued. The node does not keep earlier heads,
+// so if the mirror is missing more, its lag is measured from when its own head was issued.
+func computeLag(nodeHeads, mirrorHeads []api.MirrorHead, now trust.Time) (lagSeconds int64, missingCount int) {
+	mirrorHeadsByProvince := map[trust.Province]api.MirrorHead{}
+	for _, h := range mirrorHeads {
+		mirrorHeadsByProvince[h.Province] = h
 	}
 
-	for _, want := range ours {
-		switch got, ok := held[want.Province]; {
+	for _, nodeHead := range nodeHeads {
+		switch mirrorHead, ok := mirrorHeadsByProvince[nodeHead.Province]; {
 		case !ok:
-			lacking++
-		case got.Epoch > want.Epoch, got.Epoch == want.Epoch && got.Sequence >= want.Sequence:
-		case got.Epoch == want.Epoch && got.Sequence+1 == want.Sequence:
-			seconds = max(seconds, int64(now-want.Issued))
+			missingCount++
+		case mirrorHead.Epoch > nodeHead.Epoch, mirrorHead.Epoch == nodeHead.Epoch && mirrorHead.Sequence >= nodeHead.Sequence:
+		case mirrorHead.Epoch == nodeHead.Epoch && mirrorHead.Sequence+1 == nodeHead.Sequence:
+			lagSeconds = max(lagSeconds, int64(now-nodeHead.Issued))
 		default:
-			seconds = max(seconds, int64(now-got.Issued))
+			lagSeconds = max(lagSeconds, int64(now-mirrorHead.Issued))
 		}
 	}
 
-	return seconds, lacking
+	return lagSeconds, missingCount
 }
 
-// States returns the admitted mirrors, ordered by name.
-func (t *Tracker) States() (all []api.AdmittedMirror) {
-	admitted := t.cfg.Admitted()
+// MirrorStates returns the admitted mirrors, ordered by name.
+func (t *Tracker) MirrorStates() (states []api.AdmittedMirror) {
+	mirrors := t.cfg.AdmittedMirrors()
 	now := t.cfg.Now()
 	t.mu.Lock()
 	defer t.mu.Unlock()
 
-	for _, p := range admitted {
-		m, heard := t.last[p.Name]
-		m.Name = p.Name
-		m.Region = p.Region
+	for _, mirror := range mirrors {
+		report, hasReported := t.reportsByName[mirror.Name]
+		report.Name = mirror.Name
+		report.Region = mirror.Region
 		switch {
-		case !heard:
-			m.Health = api.MirrorNeverReported
-		case now-m.LastContact > maxLag:
-			m.Health = api.MirrorSilent
-		case m.LagSeconds > maxLag || m.Lacking > 0:
-			m.Health = api.MirrorBehind
+		case !hasReported:
+			report.Health = api.MirrorNeverReported
+		case now-report.LastContact > maxLagSeconds:
+			report.Health = api.MirrorSilent
+		case report.LagSeconds > maxLagSeconds || report.Lacking > 0:
+			report.Health = api.MirrorBehind
 		default:
-			m.Health = api.MirrorCurrent
+			report.Health = api.MirrorCurrent
 		}
 
-		all = append(all, m.AdmittedMirror)
+		states = append(states, report.AdmittedMirror)
 	}
 
-	return all
+	return states
 }
 
-// FormatVersion returns the newest format version that all admitted mirrors read, by their last
-// reports, or 0 if none has reported. A mirror behind a one-way gate never reports, so it cannot count.
+// FormatVersion returns the newest format version that all admitted mirrors can read, according to
+// their last reports, or 0 if none has reported. A mirror behind a one-way gate never reports, so
+// it cannot count.
 func (t *Tracker) FormatVersion() (lowest uint64) {
-	for _, m := range t.States() {
+	for _, m := range t.MirrorStates() {
 		if m.FormatVersion > 0 && (lowest == 0 || m.FormatVersion < lowest) {
 			lowest = m.FormatVersion
 		}
@@ -208,22 +210,23 @@ func (t *Tracker) FormatVersion() (lowest uint64) {
 	return lowest
 }
 
-// Settings returns the province settings that the admitted mirrors have reported, ordered by name.
-func (t *Tracker) Settings() (all []api.SettingsPeer) {
-	admitted := t.cfg.Admitted()
+// MirrorSettings returns the province settings that the admitted mirrors have reported, ordered by
+// name.
+func (t *Tracker) MirrorSettings() (peers []api.SettingsPeer) {
+	mirrors := t.cfg.AdmittedMirrors()
 	t.mu.Lock()
 	defer t.mu.Unlock()
 
-	for _, p := range admitted {
-		all = append(all, api.SettingsPeer{
-			Name:        p.Name,
+	for _, mirror := range mirrors {
+		peers = append(peers, api.SettingsPeer{
+			Name:        mirror.Name,
 			Mirror:      true,
-			LastContact: t.last[p.Name].LastContact,
-			Has:         t.last[p.Name].Settings,
+			LastContact: t.reportsByName[mirror.Name].LastContact,
+			Has:         t.reportsByName[mirror.Name].Settings,
 		})
 	}
 
-	return all
+	return peers
 }
 
 // Marshal returns the reports for another member or the file. They are JSON, so that nodes of
@@ -231,49 +234,49 @@ func (t *Tracker) Settings() (all []api.SettingsPeer) {
 func (t *Tracker) Marshal() ([]byte, error) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
-	return json.Marshal(t.last)
+	return json.Marshal(t.reportsByName)
 }
 
-// merge keeps the newer report of each admitted mirror, and forgets all others. A report from a
-// clock that is ahead would hide later ones.
-func (t *Tracker) merge(data []byte) {
-	var theirs map[string]report
-	if json.Unmarshal(data, &theirs) != nil {
+// mergeReports keeps the newer report of each admitted mirror, and forgets all other reports. It
+// ignores a report stamped by a clock that is ahead, which would hide later reports.
+func (t *Tracker) mergeReports(data []byte) {
+	var incomingReports map[string]storedReport
+	if json.Unmarshal(data, &incomingReports) != nil {
 		return
 	}
 
-	admitted := t.cfg.Admitted()
-	latest := t.cfg.Now() + maxLag
-	merged := map[string]report{}
+	mirrors := t.cfg.AdmittedMirrors()
+	maxContactTime := t.cfg.Now() + maxLagSeconds
+	mergedReports := map[string]storedReport{}
 	t.mu.Lock()
 	defer t.mu.Unlock()
 
-	for _, p := range admitted {
-		for _, m := range []report{t.last[p.Name], theirs[p.Name]} {
-			if m.after(merged[p.Name]) && m.LastContact <= latest {
-				merged[p.Name] = m
+	for _, mirror := range mirrors {
+		for _, report := range []storedReport{t.reportsByName[mirror.Name], incomingReports[mirror.Name]} {
+			if report.isNewerThan(mergedReports[mirror.Name]) && report.LastContact <= maxContactTime {
+				mergedReports[mirror.Name] = report
 			}
 		}
 	}
 
-	t.last = merged
+	t.reportsByName = mergedReports
 }
 
-// Run copies the reports of the other members and saves them, until ctx ends. Without mirrors it
+// Run copies the reports of the other members and saves them, until ctx is done. Without mirrors it
 // does neither.
 func (t *Tracker) Run(ctx context.Context) error {
-	saved := time.Now()
-	return feature.Poll(ctx, t.cfg.Every, func(ctx context.Context) bool {
-		if len(t.cfg.Admitted()) == 0 {
+	savedAt := time.Now()
+	return feature.Poll(ctx, t.cfg.SyncInterval, func(ctx context.Context) bool {
+		if len(t.cfg.AdmittedMirrors()) == 0 {
 			return true
 		}
 
-		for _, data := range t.cfg.Others(ctx) {
-			t.merge(data)
+		for _, data := range t.cfg.FetchMemberReports(ctx) {
+			t.mergeReports(data)
 		}
 
-		if time.Since(saved) >= saveEvery {
-			saved = time.Now()
+		if time.Since(savedAt) >= saveInterval {
+			savedAt = time.Now()
 			t.save()
 		}
 

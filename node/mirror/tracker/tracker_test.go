@@ -41,7 +41,7 @@ func TestLag(t *testing.T) {
 		"an earlier epoch": {head(1, 50, 500), 500, 0},
 		"nothing":          {nil, 0, 1},
 	} {
-		if seconds, lacking := lag(head(2, 9, 998), c.theirs, now); seconds != c.seconds || lacking != c.lacking {
+		if seconds, lacking := computeLag(head(2, 9, 998), c.theirs, now); seconds != c.seconds || lacking != c.lacking {
 			t.Errorf("%s: lag = %d s, %d lacking, want %d, %d", name, seconds, lacking, c.seconds, c.lacking)
 		}
 	}
@@ -49,19 +49,19 @@ func TestLag(t *testing.T) {
 
 func config(t *testing.T) Config {
 	return Config{
-		File:     filepath.Join(t.TempDir(), "mirrors.json"),
-		Every:    time.Second,
-		Logger:   slog.New(slog.DiscardHandler),
-		Admitted: func() []access.Principal { return []access.Principal{{Name: "suzhou"}, {Name: "wuxi"}} },
-		View:     func() *registry.View { return new(registry.View) },
-		Now:      func() trust.Time { return trust.TimeOf(time.Now()) },
+		File:            filepath.Join(t.TempDir(), "mirrors.json"),
+		SyncInterval:    time.Second,
+		Logger:          slog.New(slog.DiscardHandler),
+		AdmittedMirrors: func() []access.Principal { return []access.Principal{{Name: "suzhou"}, {Name: "wuxi"}} },
+		View:            func() *registry.View { return new(registry.View) },
+		Now:             func() trust.Time { return trust.TimeOf(time.Now()) },
 	}
 }
 
 func wantHealth(t *testing.T, b *Tracker, want ...api.MirrorHealth) {
 	t.Helper()
 	var got []api.MirrorHealth
-	for _, m := range b.States() {
+	for _, m := range b.MirrorStates() {
 		got = append(got, m.Health)
 	}
 
@@ -77,15 +77,15 @@ func TestReportsReachOtherNodesAndSurviveRestart(t *testing.T) {
 		ahead := config(t)
 		ahead.Now = func() trust.Time { return cfg.Now() + 86400 }
 		wrongClock := Open(ahead)
-		wrongClock.Note("wuxi", new(api.MirrorReport))
-		cfg.Others = func(context.Context) [][]byte {
+		wrongClock.RecordReport("wuxi", new(api.MirrorReport))
+		cfg.FetchMemberReports = func(context.Context) [][]byte {
 			return [][]byte{trusttest.Must(first.Marshal()), trusttest.Must(wrongClock.Marshal()), []byte("{")}
 		}
 
 		second := Open(cfg)
 		go func() { _ = second.Run(t.Context()) }()
 
-		first.Note("suzhou", new(api.MirrorReport))
+		first.RecordReport("suzhou", new(api.MirrorReport))
 		time.Sleep(2 * time.Second)
 		wantHealth(t, second, api.MirrorCurrent, api.MirrorNeverReported)
 		time.Sleep(2 * time.Minute)
@@ -97,7 +97,7 @@ func TestReportsReachOtherNodesAndSurviveRestart(t *testing.T) {
 func TestMetricsOfRulesAndPageExist(t *testing.T) {
 	b := Open(config(t))
 	all := prometheus.NewRegistry()
-	b.Note("suzhou", new(api.MirrorReport))
+	b.RecordReport("suzhou", new(api.MirrorReport))
 	all.MustRegister(b)
 	var exported []string
 	for _, f := range trusttest.Must(all.Gather()) {
