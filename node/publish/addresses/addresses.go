@@ -13,10 +13,11 @@ import (
 	"github.com/hutong-project/hutong/node/server/route"
 )
 
-// routes returns the route that serves list. Clients use it as their probe, so list must not wait.
-func routes(shared *route.Shared, list func() api.AddressList) []route.Route {
+// routes returns the route that serves the result of getList. Clients use the route as their probe,
+// so getList must not block.
+func routes(shared *route.Shared, getList func() api.AddressList) []route.Route {
 	serve := func(c *route.Call) error {
-		out := list()
+		out := getList()
 		out.Self.Fresh = shared.Fresh()
 		if out.Addresses == nil {
 			out.Addresses = []api.Address{}

@@ -18,25 +18,26 @@ import (
 )
 
 const (
-	// file in a mirror's folder has its copy of the list.
-	file = "addresses.json"
-	// slack is by how much an expiry may be too late, and by how much the file's may trail.
-	slack      = time.Hour
-	fetchLimit = 5 * time.Second
+	// cacheFile is the file in a mirror's folder that holds its copy of the list.
+	cacheFile = "addresses.json"
+	// expirySlack is how far a list's expiry may exceed the normal lifetime, and how far the expiry
+	// in the file may lag behind.
+	expirySlack  = time.Hour
+	fetchTimeout = 5 * time.Second
 )
 
-type mirror struct {
-	host    *feature.Host
-	sources []*client.Client
-	held    atomic.Pointer[api.AddressList]
-	saved   api.AddressList // what the file has; Run owns it
+type mirrorService struct {
+	host        *feature.Host
+	sources     []*client.Client
+	currentList atomic.Pointer[api.AddressList]
+	savedList   api.AddressList // the content of the file; owned by Run
 }
 
-// OfMirror returns the feature of a mirror. It keeps the list on disk, and serves it until it
-// expires. sources returns the nodes or mirrors that have the list, if any. It is called after the
-// earlier features have opened.
-func OfMirror(sources func() ([]*client.Client, error)) feature.Feature {
-	m := new(mirror)
+// MirrorFeature returns the feature of a mirror. It keeps the list on disk, and serves it until it
+// expires. sources returns the nodes or mirrors that have the list, if any. The sources function is
+// called after the earlier features have opened.
+func MirrorFeature(sources func() ([]*client.Client, error)) feature.Feature {
+	m := new(mirrorService)
 	return feature.Feature{
 		Step: "setting up the address list",
 		Open: func(host *feature.Host) (err error) {
@@ -44,54 +45,54 @@ func OfMirror(sources func() ([]*client.Client, error)) feature.Feature {
 			m.sources, err = sources()
 			return err
 		},
-		Routes: func(s *route.Shared) []route.Route { return routes(s, m.list) },
-		Run:    func(ctx context.Context) error { return feature.Poll(ctx, refresh, m.fetch) },
+		Routes: func(s *route.Shared) []route.Route { return routes(s, m.addressList) },
+		Run:    func(ctx context.Context) error { return feature.Poll(ctx, refreshInterval, m.refreshList) },
 	}
 }
 
-func (m *mirror) load(host *feature.Host) {
+func (m *mirrorService) load(host *feature.Host) {
 	m.host = host
-	if raw, err := os.ReadFile(m.path()); err != nil || strictjson.Unmarshal(raw, &m.saved) != nil {
-		m.saved = api.AddressList{} // the next fetch replaces a damaged file
+	if raw, err := os.ReadFile(m.path()); err != nil || strictjson.Unmarshal(raw, &m.savedList) != nil {
+		m.savedList = api.AddressList{} // the next fetch replaces a corrupt file
 	}
 
-	m.held.Store(new(m.saved))
+	m.currentList.Store(new(m.savedList))
 }
 
-func (m *mirror) path() string { return filepath.Join(m.host.Config.DataDir, file) }
+func (m *mirrorService) path() string { return filepath.Join(m.host.Config.DataDir, cacheFile) }
 
-// current reports whether a list has not expired. An expiry that no node would set does not count,
-// because it would displace all others.
-func (m *mirror) current(list *api.AddressList) bool {
+// isCurrent reports whether a list has not expired. It rejects an expiry further ahead than any
+// node would set, because such a list would displace all others.
+func (m *mirrorService) isCurrent(list *api.AddressList) bool {
 	now := m.host.Clock()
-	return list.Expires > trust.TimeOf(now) && list.Expires <= trust.TimeOf(now.Add(api.AddressListLifetime+slack))
+	return list.Expires > trust.TimeOf(now) && list.Expires <= trust.TimeOf(now.Add(api.AddressListLifetime+expirySlack))
 }
 
-// fetch takes the newest list that the sources have, and reports whether there is one.
-func (m *mirror) fetch(ctx context.Context) bool {
-	var newest api.AddressList
+// refreshList adopts the newest list that the sources have, and reports whether there is one.
+func (m *mirrorService) refreshList(ctx context.Context) bool {
+	var newestList api.AddressList
 	for _, source := range m.sources {
-		ctx, cancel := context.WithTimeout(ctx, fetchLimit)
-		if list, err := source.Addresses(ctx); err == nil && m.current(&list) && list.Expires > newest.Expires {
-			newest = api.AddressList{Expires: list.Expires, Addresses: list.Addresses}
+		ctx, cancel := context.WithTimeout(ctx, fetchTimeout)
+		if list, err := source.Addresses(ctx); err == nil && m.isCurrent(&list) && list.Expires > newestList.Expires {
+			newestList = api.AddressList{Expires: list.Expires, Addresses: list.Addresses}
 		}
 
 		cancel()
 	}
 
-	if held := m.held.Load(); newest.Expires.IsZero() || (m.current(held) && newest.Expires < held.Expires) {
+	if currentList := m.currentList.Load(); newestList.Expires.IsZero() || (m.isCurrent(currentList) && newestList.Expires < currentList.Expires) {
 		return len(m.sources) == 0
 	}
 
-	m.save(newest)
-	m.held.Store(&newest)
+	m.save(newestList)
+	m.currentList.Store(&newestList)
 	return true
 }
 
-func (m *mirror) save(list api.AddressList) {
-	if slices.Equal(list.Addresses, m.saved.Addresses) &&
-		m.current(&m.saved) &&
-		list.Expires-m.saved.Expires < trust.Time(slack/time.Second) {
+func (m *mirrorService) save(list api.AddressList) {
+	if slices.Equal(list.Addresses, m.savedList.Addresses) &&
+		m.isCurrent(&m.savedList) &&
+		list.Expires-m.savedList.Expires < trust.Time(expirySlack/time.Second) {
 		return
 	}
 
@@ -105,12 +106,12 @@ func (m *mirror) save(list api.AddressList) {
 		return
 	}
 
-	m.saved = list
+	m.savedList = list
 }
 
-func (m *mirror) list() (list api.AddressList) {
-	if held := m.held.Load(); m.current(held) {
-		list = *held
+func (m *mirrorService) addressList() (list api.AddressList) {
+	if currentList := m.currentList.Load(); m.isCurrent(currentList) {
+		list = *currentList
 	}
 
 	list.Self = api.Responder{Mirror: true, Region: m.host.Config.API.Region}

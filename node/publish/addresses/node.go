@@ -18,54 +18,54 @@ import (
 // callAddress asks a member for its public address.
 const callAddress = "address"
 
-// refresh is how often the members are asked, and how often a mirror fetches the list. Until that
-// first succeeds, the pauses are shorter.
-const refresh = 30 * time.Second
+// refreshInterval is how often the members are asked, and how often a mirror fetches the list.
+// Until that first succeeds, the pauses are shorter.
+const refreshInterval = 30 * time.Second
 
-// A member is the response to callAddress.
-type member struct {
+// A memberAddress is the response to callAddress.
+type memberAddress struct {
 	URL    string `cbor:"url"`
 	Region string `cbor:"region"`
 }
 
-type node struct {
-	host *feature.Host
-	own  member
+type nodeService struct {
+	host         *feature.Host
+	localAddress memberAddress
 
-	mu     sync.Mutex
-	others map[string]member // by id; a member that is down keeps its entry
+	mu            sync.Mutex
+	addressesByID map[string]memberAddress // the other members; one that is down keeps its entry
 }
 
-// OfNode returns the feature of a node. listening returns the API's host:port, and is called after
-// the earlier features have opened.
-func OfNode(listening func() string) feature.Feature {
-	n := &node{others: map[string]member{}}
+// NodeFeature returns the feature of a node. listenAddr returns the API's host:port, and is called
+// after the earlier features have opened.
+func NodeFeature(listenAddr func() string) feature.Feature {
+	n := &nodeService{addressesByID: map[string]memberAddress{}}
 	return feature.Feature{
 		Open: func(host *feature.Host) error {
 			n.host = host
-			n.own = member{ownURL(host.Config, listening()), cmp.Or(host.Config.API.Region, host.Config.Province)}
+			n.localAddress = memberAddress{advertisedURL(host.Config, listenAddr()), cmp.Or(host.Config.API.Region, host.Config.Province)}
 			return nil
 		},
-		Routes: func(s *route.Shared) []route.Route { return routes(s, n.list) },
+		Routes: func(s *route.Shared) []route.Route { return routes(s, n.addressList) },
 		Calls: []feature.Call{
-			feature.Serve(callAddress, func(context.Context, struct{}) (member, error) { return n.own, nil }),
+			feature.Serve(callAddress, func(context.Context, struct{}) (memberAddress, error) { return n.localAddress, nil }),
 		},
-		Run: func(ctx context.Context) error { return feature.Poll(ctx, refresh, n.askOthers) },
+		Run: func(ctx context.Context) error { return feature.Poll(ctx, refreshInterval, n.refreshAddresses) },
 	}
 }
 
-// ownURL returns api.url. The default has the host of the node's cluster address, unless the API
-// listens only on another one.
-func ownURL(cfg *config.Config, listening string) string {
+// advertisedURL returns api.url. The default uses the host of the node's cluster address, unless
+// the API listens only on a different host.
+func advertisedURL(cfg *config.Config, listenAddr string) string {
 	if cfg.API.URL != "" {
 		return cfg.API.URL
 	}
 
-	host, port, _ := net.SplitHostPort(listening) // a listener's address
+	host, port, _ := net.SplitHostPort(listenAddr) // a listener's address is always well-formed
 	if !net.ParseIP(host).IsLoopback() {
-		member, _, _ := net.SplitHostPort(cfg.Self().Address)
-		if net.ParseIP(host).IsUnspecified() || !net.ParseIP(member).IsLoopback() {
-			host = member
+		clusterHost, _, _ := net.SplitHostPort(cfg.Self().Address)
+		if net.ParseIP(host).IsUnspecified() || !net.ParseIP(clusterHost).IsLoopback() {
+			host = clusterHost
 		}
 	}
 
@@ -76,44 +76,45 @@ func ownURL(cfg *config.Config, listening string) string {
 	return "http://" + net.JoinHostPort(host, port)
 }
 
-// askOthers reports whether the node knows its cluster and every member's address.
-func (n *node) askOthers(ctx context.Context) bool {
-	complete := n.host.Registry.CaughtUp()
-	feature.AskAll(ctx, n.host.Members, callAddress, struct{}{}, func(id string, m member, err error) {
+// refreshAddresses asks the other members for their addresses. It reports whether the node knows
+// its cluster and every member's address.
+func (n *nodeService) refreshAddresses(ctx context.Context) bool {
+	isComplete := n.host.Registry.CaughtUp()
+	feature.AskAll(ctx, n.host.Members, callAddress, struct{}{}, func(id string, m memberAddress, err error) {
 		n.mu.Lock()
 		defer n.mu.Unlock()
 
 		if err == nil {
-			n.others[id] = m
+			n.addressesByID[id] = m
 		}
 
-		complete = complete && n.others[id] != member{}
+		isComplete = isComplete && n.addressesByID[id] != memberAddress{}
 	})
 
-	return complete
+	return isComplete
 }
 
-func (n *node) list() api.AddressList {
-	all := []api.Address{{Name: n.host.Config.Node, URL: n.own.URL, Region: n.own.Region}}
+func (n *nodeService) addressList() api.AddressList {
+	addresses := []api.Address{{Name: n.host.Config.Node, URL: n.localAddress.URL, Region: n.localAddress.Region}}
 	ids := n.host.Members.Others()
 	n.mu.Lock()
 	for _, id := range ids {
-		if m, ok := n.others[id]; ok {
-			all = append(all, api.Address{Name: id, URL: m.URL, Region: m.Region})
+		if m, ok := n.addressesByID[id]; ok {
+			addresses = append(addresses, api.Address{Name: id, URL: m.URL, Region: m.Region})
 		}
 	}
 
 	n.mu.Unlock()
-	slices.SortFunc(all, func(a, b api.Address) int { return cmp.Compare(a.Name, b.Name) })
+	slices.SortFunc(addresses, func(a, b api.Address) int { return cmp.Compare(a.Name, b.Name) })
 	for _, m := range n.host.Tokens.Mirrors() {
 		if m.Address != "" {
-			all = append(all, api.Address{Name: m.Name, URL: m.Address, Mirror: true, Region: m.Region})
+			addresses = append(addresses, api.Address{Name: m.Name, URL: m.Address, Mirror: true, Region: m.Region})
 		}
 	}
 
 	return api.AddressList{
-		Self:      api.Responder{Region: n.own.Region},
+		Self:      api.Responder{Region: n.localAddress.Region},
 		Expires:   trust.TimeOf(n.host.Clock().Add(api.AddressListLifetime)),
-		Addresses: all,
+		Addresses: addresses,
 	}
 }

@@ -30,7 +30,7 @@ func TestOwnURL(t *testing.T) {
 			API:     c.api,
 			Cluster: config.Cluster{Members: []config.Member{{ID: "n1", Address: c.member}}},
 		}
-		if got := ownURL(cfg, c.listening); got != c.want {
+		if got := advertisedURL(cfg, c.listening); got != c.want {
 			t.Errorf("ownURL(member %s, listening on %s) = %s, want %s", c.member, c.listening, got, c.want)
 		}
 	}
