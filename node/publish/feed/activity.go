@@ -13,21 +13,22 @@ import (
 	"github.com/hutong-project/hutong/trust/status/statuslog"
 )
 
-// A page of activity ends with the batch that brings it to this many entries, or after maxOwnBytes.
+// A page of activity ends with the batch that brings it to this many entries, or after
+// maxBatchPageBytes.
 const maxActivityEntries = 20
 
-// activity responds with a summary of the calling authority's latest batches.
-func (h *handler) activity(c *route.Call) (err error) {
-	before := uint64(statuslog.MaxNumber)
+// handleActivity responds with a summary of the calling authority's latest batches.
+func (h *handler) handleActivity(c *route.Call) (err error) {
+	endIndex := uint64(statuslog.MaxNumber)
 	if query := c.R.URL.Query(); query.Has("before") {
-		if before, err = strconv.ParseUint(query.Get("before"), 10, 53); err != nil {
+		if endIndex, err = strconv.ParseUint(query.Get("before"), 10, 53); err != nil {
 			return trust.BadField("before", "must be the value of next in the previous page")
 		}
 	}
 
 	var page *api.Activity
 	err = h.withLocalLog(c, func(tx *state.ReadTx, log *Log) (err error) {
-		page, err = log.activityOf(tx, h.index, c.Principal.Authority, before)
+		page, err = log.activityOf(tx, h.index, c.Principal.Authority, endIndex)
 		return err
 	})
 	if err != nil {
@@ -37,13 +38,13 @@ func (h *handler) activity(c *route.Call) (err error) {
 	return c.WritePrivateJSON(page)
 }
 
-// activityOf summarizes the authority's newest leaves below the index before.
-func (l *Log) activityOf(tx *state.ReadTx, x *authorityIndex, authority string, before uint64) (*api.Activity, error) {
+// activityOf summarizes the authority's newest leaves below endIndex.
+func (l *Log) activityOf(tx *state.ReadTx, leafIndex *authorityIndex, authority string, endIndex uint64) (*api.Activity, error) {
 	changes := []api.ActivityEntry{}
 	bytesRead := 0
-	next, err := x.searchBackward(stored{r: tx, p: l.province}, authority, before, func(index uint64) error {
-		if len(changes) >= maxActivityEntries || bytesRead >= maxOwnBytes {
-			return errFull
+	next, err := leafIndex.searchBackward(storedLog{tx: tx, province: l.province}, authority, endIndex, func(index uint64) error {
+		if len(changes) >= maxActivityEntries || bytesRead >= maxBatchPageBytes {
+			return errPageFull
 		}
 
 		leaf, err := l.leaves.leaf(index)
@@ -60,7 +61,7 @@ func (l *Log) activityOf(tx *state.ReadTx, x *authorityIndex, authority string, 
 		isVoid := l.province.IgnoredLeaves.Reason(leaf.Position) != statuslog.NotIgnored
 		for _, event := range batch.Entries(leaf.Position, leaf.Recorded) {
 			if statement.IsPin(&event) {
-				continue // it only prepares a link, and changes no status
+				continue // a pin only prepares a link, and changes no status
 			}
 
 			changes = countEvent(changes, api.ActivityEntry{

@@ -14,12 +14,12 @@ import (
 
 // A cursor names the last leaf that a reader has seen, and the history that led to it.
 type cursor struct {
-	epoch       uint64 // epoch is 0 only in the empty cursor
-	subjectKeys int
-	position    uint64 // before the first leaf: the number of truncated events that the reader has passed
-	events      int    // of the leaf that the reader has, or wholeLeaf
-	check       uint64 // see cursorAt; 0 before the first leaf
-	truncations uint64 // see Log.truncations
+	epoch           uint64 // epoch is 0 only in the empty cursor
+	subjectKeyCount int
+	position        uint64 // Before the first leaf, position is the number of truncated events that the reader has passed.
+	eventsRead      int    // how many of the leaf's events the reader has, or wholeLeaf
+	checksum        uint64 // see cursorAt; 0 before the first leaf
+	truncationID    uint64 // see Log.truncationID
 }
 
 const (
@@ -28,9 +28,9 @@ const (
 )
 
 func (c cursor) String() string {
-	text := fmt.Sprintf(cursorFormat, c.epoch, c.subjectKeys, c.position, c.events, c.check)
-	if c.truncations != 0 {
-		text += fmt.Sprintf("-%x", c.truncations)
+	text := fmt.Sprintf(cursorFormat, c.epoch, c.subjectKeyCount, c.position, c.eventsRead, c.checksum)
+	if c.truncationID != 0 {
+		text += fmt.Sprintf("-%x", c.truncationID)
 	}
 
 	return text
@@ -41,55 +41,56 @@ func parseCursor(text string) (c cursor, err error) {
 		return c, nil
 	}
 
-	place, truncations, _ := strings.Cut(text, "-")
-	c.truncations, _ = strconv.ParseUint(truncations, 16, 64) // a bad one gives another spelling
-	_, err = fmt.Sscanf(place, cursorFormat, &c.epoch, &c.subjectKeys, &c.position, &c.events, &c.check)
+	mainPart, truncationPart, _ := strings.Cut(text, "-")
+	c.truncationID, _ = strconv.ParseUint(truncationPart, 16, 64) // An invalid value fails the round-trip check below.
+	_, err = fmt.Sscanf(mainPart, cursorFormat, &c.epoch, &c.subjectKeyCount, &c.position, &c.eventsRead, &c.checksum)
 	if err != nil ||
 		c.String() != text ||
 		c.epoch == 0 ||
-		c.events < 0 ||
-		c.events > wholeLeaf ||
-		(c.check == 0 && c.events != 0) {
+		c.eventsRead < 0 ||
+		c.eventsRead > wholeLeaf ||
+		(c.checksum == 0 && c.eventsRead != 0) {
 		return c, trust.Refuse(trust.Malformed, "after: want the value of next from an earlier page")
 	}
 
 	return c, nil
 }
 
-// cursorAt returns the cursor in a leaf, which is nil for an empty log. The check covers the leaf
-// and the uncounted positions up to it.
-func (l *Log) cursorAt(leaf *statuslog.Leaf, events int) cursor {
-	c := cursor{epoch: l.province.Entry.Epoch, subjectKeys: l.subjectKeys, truncations: l.truncations()}
+// cursorAt returns a cursor that points into leaf, which is nil for an empty log. The checksum
+// covers the leaf and the positions of the ignored leaves up to it.
+func (l *Log) cursorAt(leaf *statuslog.Leaf, eventsRead int) cursor {
+	c := cursor{epoch: l.province.Entry.Epoch, subjectKeyCount: l.subjectKeyCount, truncationID: l.truncationID()}
 	if leaf == nil {
 		return c
 	}
 
-	covered := leaf.Marshal()
-	for _, u := range l.province.IgnoredLeaves {
-		if u.Position <= leaf.Position {
-			covered = binary.BigEndian.AppendUint64(covered, u.Position)
+	checksumInput := leaf.Marshal()
+	for _, ignoredLeaf := range l.province.IgnoredLeaves {
+		if ignoredLeaf.Position <= leaf.Position {
+			checksumInput = binary.BigEndian.AppendUint64(checksumInput, ignoredLeaf.Position)
 		}
 	}
 
-	sum := sm3.Sum(covered)
+	sum := sm3.Sum(checksumInput)
 	c.position = leaf.Position
-	c.events = events
-	c.check = binary.BigEndian.Uint64(sum[:]) | 1
+	c.eventsRead = eventsRead
+	c.checksum = binary.BigEndian.Uint64(sum[:]) | 1
 	return c
 }
 
-// resume returns the index of the cursor's leaf, or the reason why the reader must start again.
-func (l *Log) resume(c cursor) (index uint64, _ api.Reset, _ error) {
+// resolveCursor returns the index of the cursor's leaf, or the reason why the reader must start
+// again.
+func (l *Log) resolveCursor(c cursor) (index uint64, _ api.Reset, _ error) {
 	switch {
 	case c.epoch == 0:
 		return 0, api.ResetStart, nil
 	case c.epoch != l.province.Entry.Epoch:
 		return 0, api.ResetEpoch, nil
-	case c.subjectKeys != l.subjectKeys:
+	case c.subjectKeyCount != l.subjectKeyCount:
 		return 0, api.ResetSubjectKey, nil
-	case c.truncations != l.truncations():
+	case c.truncationID != l.truncationID():
 		return 0, api.ResetRewritten, nil
-	case c.check == 0:
+	case c.checksum == 0:
 		return 0, "", nil
 	}
 
@@ -97,7 +98,7 @@ func (l *Log) resume(c cursor) (index uint64, _ api.Reset, _ error) {
 	switch {
 	case err != nil:
 		return 0, "", err
-	case leaf == nil || l.cursorAt(leaf, 0).check != c.check:
+	case leaf == nil || l.cursorAt(leaf, 0).checksum != c.checksum:
 		return 0, api.ResetRewritten, nil
 	}
 

@@ -6,8 +6,8 @@
 // starts again from the beginning. A reader that applies every page, and clears its table at a
 // reset, ends with the same statuses as the log.
 //
-// The feed is no substitute for a verdict: it says nothing about a credential's signature, or about
-// whether its issuer is trusted.
+// The feed is not a substitute for a verdict: it says nothing about a credential's signature, or
+// about whether its issuer is trusted.
 package feed
 
 import (
@@ -23,147 +23,149 @@ import (
 	"github.com/hutong-project/hutong/trust/status/statuslog"
 )
 
-// MaxPage is the largest number of changes in a page of the HTTP API.
-const MaxPage = 1000
+// MaxPageSize is the largest number of changes in a page of the HTTP API.
+const MaxPageSize = 1000
 
-// maxWork ends a page early. It counts the events that were parsed or folded.
-const maxWork = 1 << 18
+// maxPageWork is the amount of work after which a page ends early, measured in events parsed or
+// folded.
+const maxPageWork = 1 << 18
 
 // Page returns up to limit changes that follow the cursor. An empty cursor selects the start. limit
-// is positive. Refusal: Malformed.
-func (l *Log) Page(after string, limit int) (*api.Page, error) {
-	at, err := parseCursor(after)
+// must be positive. Refusal: Malformed.
+func (l *Log) Page(cursorText string, limit int) (*api.Page, error) {
+	cur, err := parseCursor(cursorText)
 	if err != nil {
 		return nil, err
 	}
 
-	index, reset, err := l.resume(at)
+	index, reset, err := l.resolveCursor(cur)
 	if err != nil {
 		return nil, err
 	}
 
 	if reset != "" {
 		index = 0
-		at = cursor{}
+		cur = cursor{}
 	}
 
-	w := walk{log: l, histories: map[row][]statuslog.Entry{}, changes: []api.Change{}, limit: limit}
-	truncated := l.province.TruncatedEventCount
-	if at.check == 0 {
-		if truncated, err = w.readTruncated(at.position); err != nil {
+	builder := pageBuilder{log: l, histories: map[historyKey][]statuslog.Entry{}, changes: []api.Change{}, limit: limit}
+	truncatedRead := l.province.TruncatedEventCount
+	if cur.checksum == 0 {
+		if truncatedRead, err = builder.readTruncated(cur.position); err != nil {
 			return nil, fmt.Errorf("reading the truncated events of %s: %w", l.province.Code, err)
 		}
 	}
 
-	var last *statuslog.Leaf
-	for skip := at.events; index < l.province.Log.Size && !w.full(); skip = 0 {
-		if last, err = l.leaves.leaf(index); err != nil {
+	var lastLeaf *statuslog.Leaf
+	for skip := cur.eventsRead; index < l.province.Log.Size && !builder.isFull(); skip = 0 {
+		if lastLeaf, err = l.leaves.leaf(index); err != nil {
 			return nil, err
 		}
 
-		if at.events, err = w.read(last, skip); err != nil {
-			return nil, fmt.Errorf("reading position %d of %s: %w", last.Position, l.province.Code, err)
+		if cur.eventsRead, err = builder.readLeaf(lastLeaf, skip); err != nil {
+			return nil, fmt.Errorf("reading position %d of %s: %w", lastLeaf.Position, l.province.Code, err)
 		}
 
-		if at.events != wholeLeaf {
+		if cur.eventsRead != wholeLeaf {
 			break
 		}
 
-		if index, err = l.following(index, last.Position); err != nil {
+		if index, err = l.nextLeafIndex(index, lastLeaf.Position); err != nil {
 			return nil, err
 		}
 	}
 
-	next := l.cursorAt(last, at.events)
-	if last == nil {
-		next.position = truncated
+	next := l.cursorAt(lastLeaf, cur.eventsRead)
+	if lastLeaf == nil {
+		next.position = truncatedRead
 	}
 
 	return &api.Page{
 		Province: l.province.Code,
 		Standing: l.standing,
-		Overdue:  l.overdue,
+		Overdue:  l.overdueAuthorities,
 		Reset:    reset,
-		Changes:  w.changes,
+		Changes:  builder.changes,
 		Next:     next.String(),
-		More:     index < l.province.Log.Size || truncated < l.province.TruncatedEventCount,
+		More:     index < l.province.Log.Size || truncatedRead < l.province.TruncatedEventCount,
 	}, nil
 }
 
-// following returns the index of the leaf that a page reads after the given one, or the size of
+// nextLeafIndex returns the index of the leaf that a page reads after the given one, or the size of
 // the log.
-func (l *Log) following(index, position uint64) (uint64, error) {
+func (l *Log) nextLeafIndex(index, position uint64) (uint64, error) {
 	if !l.onlyDoubts {
 		return index + 1, nil
 	}
 
 	// Only a leaf that does not count has void events.
-	uncounted := l.province.IgnoredLeaves
-	at := sort.Search(len(uncounted), func(i int) bool { return uncounted[i].Position > position })
-	if at == len(uncounted) {
+	ignoredLeaves := l.province.IgnoredLeaves
+	nextIgnored := sort.Search(len(ignoredLeaves), func(i int) bool { return ignoredLeaves[i].Position > position })
+	if nextIgnored == len(ignoredLeaves) {
 		return l.province.Log.Size, nil
 	}
 
-	if uncounted[at].Position == position+1 {
+	if ignoredLeaves[nextIgnored].Position == position+1 {
 		return index + 1, nil
 	}
 
-	next, _, err := l.leaves.find(uncounted[at].Position)
+	next, _, err := l.leaves.find(ignoredLeaves[nextIgnored].Position)
 	return max(next, index+1), err
 }
 
-type row struct {
+type historyKey struct {
 	authority string
 	kind      statuslog.Kind
 	subject   trust.Subject
 }
 
-// A walk collects the changes of one page.
-type walk struct {
+// A pageBuilder collects the changes of one page.
+type pageBuilder struct {
 	log         *Log
-	histories   map[row][]statuslog.Entry
+	histories   map[historyKey][]statuslog.Entry
 	changes     []api.Change
 	limit, work int
 }
 
-func (w *walk) full() bool { return len(w.changes) >= w.limit || w.work >= maxWork }
+func (b *pageBuilder) isFull() bool { return len(b.changes) >= b.limit || b.work >= maxPageWork }
 
-var errFull = errors.New("the page is full")
+var errPageFull = errors.New("the page is full")
 
-// readTruncated adds the doubts from events that new epochs removed, except the first skip. They
-// precede all leaves and have position 0. It returns the number of events that the reader has passed.
-func (w *walk) readTruncated(skip uint64) (passed uint64, err error) {
-	passed = skip
-	err = w.log.leaves.eachTruncated(skip, func(e *statuslog.Entry) error {
-		if w.full() {
-			return errFull
+// readTruncated adds the doubts raised by the events that new epochs removed, skipping the first
+// skip events. These events precede all leaves and have position 0. It returns the number of events
+// that the reader has passed.
+func (b *pageBuilder) readTruncated(skip uint64) (passedCount uint64, err error) {
+	passedCount = skip
+	err = b.log.leaves.eachTruncated(skip, func(e *statuslog.Entry) error {
+		if b.isFull() {
+			return errPageFull
 		}
 
-		passed = passed + 1
-		w.work = w.work + 1
-		after, err := w.stateAfter(e, statuslog.EventRef{Position: math.MaxUint64})
-		if doubt := after.DoubtEntry(); doubt != nil && doubt.Repeats(e) {
+		passedCount = passedCount + 1
+		b.work = b.work + 1
+		newState, err := b.stateAfter(e, statuslog.EventRef{Position: math.MaxUint64})
+		if doubtEntry := newState.DoubtEntry(); doubtEntry != nil && doubtEntry.Repeats(e) {
 			e.Ref = statuslog.EventRef{}
-			w.add(e, after)
+			b.addChange(e, newState)
 		}
 
 		return err
 	})
-	if err == errFull {
+	if err == errPageFull {
 		err = nil
 	}
 
-	return passed, err
+	return passedCount, err
 }
 
-// read adds a leaf's events after the first skip. It returns the index of the first event that did
-// not fit, or wholeLeaf.
-func (w *walk) read(leaf *statuslog.Leaf, skip int) (int, error) {
-	w.work += 1 + len(leaf.RawBatch)/64 // an event has about 64 bytes
-	why := w.log.province.IgnoredLeaves.Reason(leaf.Position)
-	void := why.VoidsEntries()
-	wanted := void || (why == statuslog.NotIgnored && !w.log.onlyDoubts)
-	if skip == wholeLeaf || !wanted {
+// readLeaf adds a leaf's events, starting at index skip. It returns the index of the first event
+// that did not fit, or wholeLeaf.
+func (b *pageBuilder) readLeaf(leaf *statuslog.Leaf, skip int) (int, error) {
+	b.work += 1 + len(leaf.RawBatch)/64 // an event has about 64 bytes
+	reason := b.log.province.IgnoredLeaves.Reason(leaf.Position)
+	isVoid := reason.VoidsEntries()
+	isWanted := isVoid || (reason == statuslog.NotIgnored && !b.log.onlyDoubts)
+	if skip == wholeLeaf || !isWanted {
 		return wholeLeaf, nil
 	}
 
@@ -172,91 +174,91 @@ func (w *walk) read(leaf *statuslog.Leaf, skip int) (int, error) {
 		return 0, err
 	}
 
-	for i, e := range batch.Entries(leaf.Position, leaf.Recorded) {
-		if i < skip || e.Kind == statuslog.KindCRL || e.Kind == statuslog.KindIssuance || (void && !e.CanBeVoid()) {
+	for i, entry := range batch.Entries(leaf.Position, leaf.Recorded) {
+		if i < skip || entry.Kind == statuslog.KindCRL || entry.Kind == statuslog.KindIssuance || (isVoid && !entry.CanBeVoid()) {
 			continue
 		}
 
-		if w.full() {
+		if b.isFull() {
 			return i, nil
 		}
 
-		last := e.Ref
-		if w.log.onlyDoubts { // the reader will not see the event that settles the doubt
-			last.Position = math.MaxUint64
+		lastRef := entry.Ref
+		if b.log.onlyDoubts { // the reader will not see the event that settles the doubt
+			lastRef.Position = math.MaxUint64
 		}
 
-		after, err := w.stateAfter(&e, last)
+		newState, err := b.stateAfter(&entry, lastRef)
 		if err != nil {
 			return 0, err
 		}
 
-		e.Void = void
-		if !void || (after.DoubtEntry() != nil && after.DoubtEntry().IsAdverse() == e.IsAdverse()) {
-			w.add(&e, after)
+		entry.Void = isVoid
+		if !isVoid || (newState.DoubtEntry() != nil && newState.DoubtEntry().IsAdverse() == entry.IsAdverse()) {
+			b.addChange(&entry, newState)
 		}
 	}
 
 	return wholeLeaf, nil
 }
 
-func (w *walk) add(e *statuslog.Entry, after statuslog.State) {
-	var voidEnd trust.Time
-	if after.VoidExpiryEntry != nil {
-		voidEnd = after.VoidExpiryEntry.Expires
+func (b *pageBuilder) addChange(entry *statuslog.Entry, newState statuslog.State) {
+	var voidExpiry trust.Time
+	if newState.VoidExpiryEntry != nil {
+		voidExpiry = newState.VoidExpiryEntry.Expires
 	}
 
-	w.changes = append(w.changes, api.Change{
-		Province:         w.log.province.Code,
-		Position:         e.Ref.Position,
-		Index:            e.Ref.Index,
-		Authority:        e.Authority,
-		Kind:             e.Kind.String(),
-		Subject:          e.Subject,
-		Event:            e.Status,
-		Void:             e.Void,
-		Reason:           e.Reason,
-		SourceStatusCode: e.SourceStatusCode,
-		Effective:        e.Effective,
-		Recorded:         e.Recorded,
-		Status:           after.Status,
-		Since:            after.Since,
-		Expires:          after.Expires,
-		Successor:        (*api.Replacement)(after.Successor),
-		Licence:          after.Licence,
-		InDoubtAfter:     voidEnd,
-		LinkInDoubt:      after.VoidLinkEntry != nil,
+	b.changes = append(b.changes, api.Change{
+		Province:         b.log.province.Code,
+		Position:         entry.Ref.Position,
+		Index:            entry.Ref.Index,
+		Authority:        entry.Authority,
+		Kind:             entry.Kind.String(),
+		Subject:          entry.Subject,
+		Event:            entry.Status,
+		Void:             entry.Void,
+		Reason:           entry.Reason,
+		SourceStatusCode: entry.SourceStatusCode,
+		Effective:        entry.Effective,
+		Recorded:         entry.Recorded,
+		Status:           newState.Status,
+		Since:            newState.Since,
+		Expires:          newState.Expires,
+		Successor:        (*api.Replacement)(newState.Successor),
+		Licence:          newState.Licence,
+		InDoubtAfter:     voidExpiry,
+		LinkInDoubt:      newState.VoidLinkEntry != nil,
 	})
 }
 
-// stateAfter folds the events about e's subject up to last, and all void ones, because those that
-// an epoch truncated have no place in the log. It ignores the clock, because no further change
-// would announce an event that takes effect a few seconds from now. An event that a
-// statuslog.Overflow omits has the zero state.
-func (w *walk) stateAfter(e *statuslog.Entry, last statuslog.EventRef) (_ statuslog.State, err error) {
-	key := row{e.Authority, e.Kind, e.Subject}
-	history, known := w.histories[key]
-	if !known {
-		if history, err = w.log.leaves.events(key); err != nil {
+// stateAfter folds the events about entry's subject up to lastRef. It also includes all void
+// events, because those that an epoch truncated have no position in the log. It ignores the clock,
+// because no later change would announce an event that takes effect a few seconds from now. An
+// event that a statuslog.OverflowEntries omits has the zero state.
+func (b *pageBuilder) stateAfter(entry *statuslog.Entry, lastRef statuslog.EventRef) (_ statuslog.State, err error) {
+	key := historyKey{entry.Authority, entry.Kind, entry.Subject}
+	history, isCached := b.histories[key]
+	if !isCached {
+		if history, err = b.log.leaves.events(key); err != nil {
 			return statuslog.State{}, err
 		}
 
-		w.histories[key] = history
+		b.histories[key] = history
 	}
 
-	w.work += max(len(history), statuslog.HistoryLength(history))
-	if !slices.ContainsFunc(history, func(h statuslog.Entry) bool { return h.Ref == e.Ref }) {
+	b.work += max(len(history), statuslog.HistoryLength(history))
+	if !slices.ContainsFunc(history, func(h statuslog.Entry) bool { return h.Ref == entry.Ref }) {
 		return statuslog.State{}, nil
 	}
 
 	history = slices.DeleteFunc(slices.Clone(history), func(h statuslog.Entry) bool {
-		return !h.Void && last.Before(h.Ref)
+		return !h.Void && lastRef.Before(h.Ref)
 	})
 
-	if e.Kind == statuslog.KindDispute {
+	if entry.Kind == statuslog.KindDispute {
 		return statuslog.State{
-			Status: e.Status,
-			Since:  cmp.Or(statuslog.DisputedSince(history, math.MaxInt64), e.Effective),
+			Status: entry.Status,
+			Since:  cmp.Or(statuslog.DisputedSince(history, math.MaxInt64), entry.Effective),
 		}, nil
 	}
 

@@ -40,11 +40,11 @@ func (m *memory) find(position uint64) (uint64, *statuslog.Leaf, error) {
 	return 0, nil, nil
 }
 
-func (m *memory) events(of row) (entries []statuslog.Entry, _ error) {
+func (m *memory) events(of historyKey) (entries []statuslog.Entry, _ error) {
 	for _, l := range m.all {
 		for _, e := range trusttest.Must(statuslog.ReadBatch(l.RawBatch)).Entries(l.Position, l.Recorded) {
 			e.Void = m.IgnoredLeaves.Reason(l.Position).VoidsEntries() && e.CanBeVoid()
-			if of == (row{e.Authority, e.Kind, e.Subject}) && (e.Void || !m.IgnoredLeaves.Contains(l.Position)) {
+			if of == (historyKey{e.Authority, e.Kind, e.Subject}) && (e.Void || !m.IgnoredLeaves.Contains(l.Position)) {
 				entries = append(entries, e)
 			}
 		}
@@ -97,10 +97,10 @@ func (m *memory) page(after string, limit int) *api.Page {
 	m.Log.Size = uint64(len(m.all))
 	return trusttest.Must(
 		(&Log{
-			province: &m.Province,
-			standing: registry.StandingFresh,
-			reported: m.reported,
-			leaves:   m,
+			province:       &m.Province,
+			standing:       registry.StandingFresh,
+			reportedDigest: m.reported,
+			leaves:         m,
 		}).Page(after, limit),
 	)
 }
@@ -205,7 +205,7 @@ func TestVoidLinkIsInTheRow(t *testing.T) {
 func TestNewSubjectKeyResetsTheFeed(t *testing.T) {
 	m := newMemory(2)
 	next := m.page("", 10).Next
-	p := trusttest.Must((&Log{province: &m.Province, subjectKeys: 1, leaves: m}).Page(next, 10))
+	p := trusttest.Must((&Log{province: &m.Province, subjectKeyCount: 1, leaves: m}).Page(next, 10))
 	if p.Reset != api.ResetSubjectKey || len(p.Changes) != 2 {
 		t.Errorf("Page() = reset %q with %d changes, want %q with 2", p.Reset, len(p.Changes), api.ResetSubjectKey)
 	}
@@ -270,7 +270,7 @@ func TestDisputesHaveTheirOwnRow(t *testing.T) {
 		m.all = append(m.all, statuslog.Leaf{Position: n, Recorded: 1000, RawBatch: trusttest.Must(b.Sign(key))})
 	}
 
-	c := m.page("", MaxPage).Changes
+	c := m.page("", MaxPageSize).Changes
 	if c[2].Kind != "dispute" ||
 		c[2].Status != statuslog.StatusDisputed ||
 		c[2].Since != 1 ||
@@ -288,9 +288,9 @@ func TestIssuancesAreNoChanges(t *testing.T) {
 		Effective: 1,
 	}
 	b := statuslog.Batch{Province: m.Code, Authority: "A", Number: 2, Time: 1000, Events: []statuslog.Event{e}}
-	want := len(m.page("", MaxPage).Changes)
+	want := len(m.page("", MaxPageSize).Changes)
 	m.all = append(m.all, statuslog.Leaf{Position: 1, Recorded: 1000, RawBatch: trusttest.Must(b.Sign(key))})
-	if got := len(m.page("", MaxPage).Changes); got != want {
+	if got := len(m.page("", MaxPageSize).Changes); got != want {
 		t.Errorf("%d changes after an issuance, want %d", got, want)
 	}
 }
@@ -308,7 +308,7 @@ func TestCursorAfterTheLogChanged(t *testing.T) {
 		{"an unread leaf stops counting", func(m *memory) { m.IgnoredLeaves = forged(3) }, "", 1},
 		{"an upstream reports other truncated events", func(m *memory) { m.reported = 7 }, api.ResetRewritten, 5},
 		{"the pin of a compromised epoch removes an unread leaf", func(m *memory) {
-			m.truncated = trusttest.Must(m.events(row{"A", statuslog.KindCredential, trust.Subject{5}}))
+			m.truncated = trusttest.Must(m.events(historyKey{"A", statuslog.KindCredential, trust.Subject{5}}))
 			m.TruncatedEventCount = 1
 			m.all = m.all[:4]
 			m.truncated[0].Void = true
@@ -322,7 +322,7 @@ func TestCursorAfterTheLogChanged(t *testing.T) {
 		m := newMemory(5)
 		after := m.page("", 3).Next
 		test.change(m)
-		p := m.page(after, MaxPage)
+		p := m.page(after, MaxPageSize)
 		if p.Reset != test.reset || len(p.Changes) != test.changes || m.page(p.Next, 1).Reset != "" {
 			t.Errorf("%s: reset %q with %d changes, want %q once with %d",
 				test.name, p.Reset, len(p.Changes), test.reset, test.changes)

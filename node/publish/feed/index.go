@@ -34,19 +34,20 @@ const (
 	maxSearchWork = 1 << 15
 	fileWork      = 64
 
-	// The background work looks for new segments every indexPause. After each, it pauses for
-	// indexShare times as long as it worked.
-	indexPause = time.Second
-	indexShare = 4
+	// The background loop looks for new segments every indexPollInterval. After indexing a segment,
+	// it pauses for indexPauseFactor times as long as it worked.
+	indexPollInterval = time.Second
+	indexPauseFactor  = 4
 )
 
 // An authorityIndex finds the leaves of one authority in the province's own log. The state has no
 // key for that, so an authority would otherwise wait for the metadata of all others to be read.
 //
-// Each complete segment has a file: for each leaf a tag, the CRC-32 of its authority; then the
-// segment's Merkle root; then a CRC-32 of both. The files are derived data outside the Raft state.
-// One that is missing, torn, or from before a truncation is made again when it is read, so writes
-// need neither a lock nor fsync. It is safe for concurrent use.
+// Each complete segment has a file. The file holds a tag for each leaf (the CRC-32 of its
+// authority), then the segment's Merkle root, and then a CRC-32 of both. The files are derived data
+// outside the Raft state. A file that is missing, torn or older than a truncation is rebuilt when
+// it is read, so writes need neither a lock nor fsync. An authorityIndex is safe for concurrent
+// use.
 type authorityIndex struct {
 	dir string
 	log *slog.Logger
@@ -56,39 +57,39 @@ type authorityIndex struct {
 type indexedLog interface {
 	size() uint64
 	segmentRoot(segment uint64) (trust.Digest, error)
-	eachAuthority(from, to uint64, f func(index uint64, authority string) error) error
+	eachAuthority(start, end uint64, f func(index uint64, authority string) error) error
 }
 
-// search calls f with the index of each of the authority's leaves, from an index on, until f
-// returns errFull or maxSearchWork is spent. It returns the index at which to continue, which after
-// errFull is the one that f refused.
-func (x *authorityIndex) search(
+// search calls f with the index of each of the authority's leaves, from startIndex onwards, until f
+// returns errPageFull or maxSearchWork is spent. It returns the index at which to continue, which
+// after errPageFull is the one that f refused.
+func (a *authorityIndex) search(
 	log indexedLog,
 	authority string,
-	from uint64,
+	startIndex uint64,
 	f func(index uint64) error,
 ) (next uint64, _ error) {
-	next = from
+	next = startIndex
 	for work := 0; next < log.size() && work < maxSearchWork; {
 		segment := next / segmentLeaves
 		rest := leafRange{next, min((segment+1)*segmentLeaves, log.size())}
-		candidates, cost, err := x.candidates(log, authority, rest)
+		candidates, cost, err := a.candidateRanges(log, authority, rest)
 		if err != nil {
 			return 0, err
 		}
 
 		work += cost
 		for _, r := range candidates {
-			err := log.eachAuthority(r.from, r.to, func(index uint64, found string) error {
+			err := log.eachAuthority(r.start, r.end, func(index uint64, leafAuthority string) error {
 				work++
 				next = index
-				if found != authority { // two authorities may have the same tag
+				if leafAuthority != authority { // two authorities may have the same tag
 					return nil
 				}
 
 				return f(index)
 			})
-			if errors.Is(err, errFull) {
+			if errors.Is(err, errPageFull) {
 				return next, nil
 			}
 
@@ -97,24 +98,24 @@ func (x *authorityIndex) search(
 			}
 		}
 
-		next = rest.to
+		next = rest.end
 	}
 
 	return next, nil
 }
 
-// searchBackward is search in descending order, over the indexes below before. It returns the value of
-// before with which to continue, which is zero at the start of the log.
-func (x *authorityIndex) searchBackward(
+// searchBackward is like search, but visits the indexes below endIndex in descending order. It
+// returns the endIndex with which to continue, which is zero at the start of the log.
+func (a *authorityIndex) searchBackward(
 	log indexedLog,
 	authority string,
-	before uint64,
+	endIndex uint64,
 	f func(index uint64) error,
 ) (next uint64, _ error) {
-	next = min(before, log.size())
+	next = min(endIndex, log.size())
 	for work := 0; next > 0 && work < maxSearchWork; {
 		rest := leafRange{(next - 1) / segmentLeaves * segmentLeaves, next}
-		candidates, cost, err := x.candidates(log, authority, rest)
+		candidates, cost, err := a.candidateRanges(log, authority, rest)
 		if err != nil {
 			return 0, err
 		}
@@ -122,9 +123,9 @@ func (x *authorityIndex) searchBackward(
 		work += cost
 		var matches []uint64
 		for _, r := range candidates {
-			err := log.eachAuthority(r.from, r.to, func(index uint64, found string) error {
+			err := log.eachAuthority(r.start, r.end, func(index uint64, leafAuthority string) error {
 				work++
-				if found == authority {
+				if leafAuthority == authority {
 					matches = append(matches, index)
 				}
 
@@ -137,7 +138,7 @@ func (x *authorityIndex) searchBackward(
 
 		for _, index := range slices.Backward(matches) {
 			err := f(index)
-			if errors.Is(err, errFull) {
+			if errors.Is(err, errPageFull) {
 				return index + 1, nil
 			}
 
@@ -146,40 +147,40 @@ func (x *authorityIndex) searchBackward(
 			}
 		}
 
-		next = rest.from
+		next = rest.start
 	}
 
 	return next, nil
 }
 
-// candidates returns the parts of r that may have the authority's leaves, and the cost of finding them
-// in the unit of maxSearchWork.
-func (x *authorityIndex) candidates(log indexedLog, authority string, r leafRange) (_ []leafRange, work int, _ error) {
-	segment := r.from / segmentLeaves
+// candidateRanges returns the parts of r that may have the authority's leaves, and the cost of
+// finding them in the unit of maxSearchWork.
+func (a *authorityIndex) candidateRanges(log indexedLog, authority string, r leafRange) (_ []leafRange, work int, _ error) {
+	segment := r.start / segmentLeaves
 	if (segment+1)*segmentLeaves > log.size() { // an incomplete segment has no file
 		return []leafRange{r}, 0, nil
 	}
 
-	tags, work, err := x.tags(log, segment)
+	tags, work, err := a.loadTags(log, segment)
 	if err != nil {
 		return nil, 0, err
 	}
 
-	return r.tagged(tags, tagOf(authority)), work, nil
+	return r.filterByTag(tags, tagOf(authority)), work, nil
 }
 
-// A leafRange is the leaves at the indexes [from, to) within one segment.
-type leafRange struct{ from, to uint64 }
+// A leafRange covers the leaves at the indexes [start, end) within one segment.
+type leafRange struct{ start, end uint64 }
 
-// tagged returns the parts of r that have the tag want. tags are those of its segment.
-func (r leafRange) tagged(tags []byte, want uint32) (parts []leafRange) {
-	for index := r.from; index < r.to; index++ {
-		if binary.BigEndian.Uint32(tags[index%segmentLeaves*tagBytes:]) != want {
+// filterByTag returns the parts of r that have the given tag. tags holds the tags of r's segment.
+func (r leafRange) filterByTag(tags []byte, tag uint32) (parts []leafRange) {
+	for index := r.start; index < r.end; index++ {
+		if binary.BigEndian.Uint32(tags[index%segmentLeaves*tagBytes:]) != tag {
 			continue
 		}
 
-		if last := len(parts) - 1; last >= 0 && parts[last].to == index {
-			parts[last].to++
+		if last := len(parts) - 1; last >= 0 && parts[last].end == index {
+			parts[last].end++
 		} else {
 			parts = append(parts, leafRange{index, index + 1})
 		}
@@ -190,12 +191,12 @@ func (r leafRange) tagged(tags []byte, want uint32) (parts []leafRange) {
 
 func tagOf(authority string) uint32 { return crc32.ChecksumIEEE([]byte(authority)) }
 
-func (x *authorityIndex) path(segment uint64) string {
-	return filepath.Join(x.dir, strconv.FormatUint(segment, 10))
+func (a *authorityIndex) segmentPath(segment uint64) string {
+	return filepath.Join(a.dir, strconv.FormatUint(segment, 10))
 }
 
-// tags returns the tags of a complete segment, and their cost in the unit of maxSearchWork.
-func (x *authorityIndex) tags(log indexedLog, segment uint64) (tags []byte, work int, _ error) {
+// loadTags returns the tags of a complete segment, and their cost in the unit of maxSearchWork.
+func (a *authorityIndex) loadTags(log indexedLog, segment uint64) (tags []byte, work int, _ error) {
 	const size = segmentLeaves * tagBytes
 
 	root, err := log.segmentRoot(segment)
@@ -203,9 +204,9 @@ func (x *authorityIndex) tags(log indexedLog, segment uint64) (tags []byte, work
 		return nil, 0, err
 	}
 
-	file, err := os.ReadFile(x.path(segment))
-	usable := err == nil && len(file) > size && bytes.Equal(file[size:], trailer(file[:size], root))
-	if usable {
+	file, err := os.ReadFile(a.segmentPath(segment))
+	isUsable := err == nil && len(file) > size && bytes.Equal(file[size:], trailer(file[:size], root))
+	if isUsable {
 		return file[:size], fileWork, nil
 	}
 
@@ -217,9 +218,9 @@ func (x *authorityIndex) tags(log indexedLog, segment uint64) (tags []byte, work
 		return nil, 0, err
 	}
 
-	err = x.save(segment, append(tags, trailer(tags, root)...))
+	err = a.saveSegment(segment, append(tags, trailer(tags, root)...))
 	if err != nil { // a full disk only makes searches slower
-		x.log.Warn("indexing the batches by authority", "error", err)
+		a.log.Warn("indexing the batches by authority", "error", err)
 	}
 
 	return tags, segmentLeaves, nil
@@ -231,26 +232,26 @@ func trailer(tags []byte, root trust.Digest) []byte {
 	return binary.BigEndian.AppendUint32(root[:], sum)
 }
 
-func (x *authorityIndex) save(segment uint64, file []byte) error {
-	if err := os.MkdirAll(x.dir, 0o700); err != nil {
+func (a *authorityIndex) saveSegment(segment uint64, file []byte) error {
+	if err := os.MkdirAll(a.dir, 0o700); err != nil {
 		return err
 	}
 
-	return os.WriteFile(x.path(segment), file, 0o600)
+	return os.WriteFile(a.segmentPath(segment), file, 0o600)
 }
 
 // run writes the file of each segment once it is complete, so that no request has to.
-func (x *authorityIndex) run(ctx context.Context, h *feature.Host) error {
+func (a *authorityIndex) run(ctx context.Context, h *feature.Host) error {
 	for segment := uint64(0); ; {
 		start := time.Now()
-		pause := indexPause
+		pause := indexPollInterval
 
 		tx := h.Source.ReadTx()
 		p := tx.View.Provinces[trust.Province(h.Config.Province)]
 		if p != nil && segment < p.Log.Size/segmentLeaves {
-			x.prepare(stored{r: tx, p: p}, segment)
+			a.ensureSegmentFile(storedLog{tx: tx, province: p}, segment)
 			segment++
-			pause = indexShare * time.Since(start)
+			pause = indexPauseFactor * time.Since(start)
 		}
 
 		_ = tx.Close()
@@ -261,25 +262,26 @@ func (x *authorityIndex) run(ctx context.Context, h *feature.Host) error {
 	}
 }
 
-// prepare writes the file of a complete segment unless it exists, so a restart reads no leaves.
-func (x *authorityIndex) prepare(log indexedLog, segment uint64) {
-	if _, err := os.Stat(x.path(segment)); err == nil {
+// ensureSegmentFile writes the file of a complete segment unless it exists, so a restart reads no
+// leaves.
+func (a *authorityIndex) ensureSegmentFile(log indexedLog, segment uint64) {
+	if _, err := os.Stat(a.segmentPath(segment)); err == nil {
 		return
 	}
 
-	if _, _, err := x.tags(log, segment); err != nil {
-		x.log.Warn("indexing the batches by authority", "error", err)
+	if _, _, err := a.loadTags(log, segment); err != nil {
+		a.log.Warn("indexing the batches by authority", "error", err)
 	}
 }
 
-func (s stored) size() uint64 { return s.p.Log.Size }
+func (s storedLog) size() uint64 { return s.province.Log.Size }
 
-func (s stored) segmentRoot(segment uint64) (trust.Digest, error) {
-	return s.r.SubtreeRoot(s.p.Code, segmentLevel, segment)
+func (s storedLog) segmentRoot(segment uint64) (trust.Digest, error) {
+	return s.tx.SubtreeRoot(s.province.Code, segmentLevel, segment)
 }
 
-func (s stored) eachAuthority(from, to uint64, f func(index uint64, authority string) error) error {
-	return state.EachLeafMeta(s.r.Store(), s.p, from, to, func(index uint64, m statuslog.LeafMeta, _ bool) error {
+func (s storedLog) eachAuthority(start, end uint64, f func(index uint64, authority string) error) error {
+	return state.EachLeafMeta(s.tx.Store(), s.province, start, end, func(index uint64, m statuslog.LeafMeta, _ bool) error {
 		return f(index, m.Authority)
 	})
 }

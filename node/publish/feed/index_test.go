@@ -58,7 +58,7 @@ func checkSearch(t *testing.T, when string, x *authorityIndex, log *sparseLog, m
 		full := len(got) + 2
 		next = trusttest.Must(x.search(log, rare, next, func(index uint64) error {
 			if len(got) == full {
-				return errFull
+				return errPageFull
 			}
 
 			got = append(got, index)
@@ -82,7 +82,7 @@ func TestSearchSkipsOtherAuthorities(t *testing.T) {
 	x := &authorityIndex{dir: t.TempDir(), log: slog.New(slog.DiscardHandler)}
 	start := func() {
 		for segment := range uint64(sparseSegments) {
-			x.prepare(log, segment)
+			x.ensureSegmentFile(log, segment)
 		}
 	}
 
@@ -91,10 +91,10 @@ func TestSearchSkipsOtherAuthorities(t *testing.T) {
 	start()
 	checkSearch(t, "after a restart", x, log, few)
 
-	file := trusttest.Must(os.ReadFile(x.path(1)))
+	file := trusttest.Must(os.ReadFile(x.segmentPath(1)))
 	file[0]++
 	for _, damaged := range [][]byte{file, file[:100]} {
-		if err := os.WriteFile(x.path(1), damaged, 0o600); err != nil {
+		if err := os.WriteFile(x.segmentPath(1), damaged, 0o600); err != nil {
 			t.Fatal(err)
 		}
 
@@ -106,7 +106,7 @@ func TestSearchSkipsOtherAuthorities(t *testing.T) {
 	checkSearch(t, "after a truncation", x, log, all)
 	checkSearch(t, "once more", x, log, few)
 
-	x.dir = x.path(0)
+	x.dir = x.segmentPath(0)
 	checkSearch(t, "without a writable directory", x, log, all)
 }
 
@@ -114,7 +114,7 @@ func TestSearchBackward(t *testing.T) {
 	index := &authorityIndex{dir: t.TempDir(), log: slog.New(slog.DiscardHandler)}
 	log := &sparseLog{own: []uint64{0, 8, segmentLeaves - 1, segmentLeaves, sparseSegments*segmentLeaves + 3}}
 	for segment := range uint64(sparseSegments) {
-		index.prepare(log, segment)
+		index.ensureSegmentFile(log, segment)
 	}
 
 	log.reads = 0
@@ -123,7 +123,7 @@ func TestSearchBackward(t *testing.T) {
 		pageEnd := len(got) + 2
 		before = trusttest.Must(index.searchBackward(log, rare, before, func(leaf uint64) error {
 			if len(got) == pageEnd {
-				return errFull
+				return errPageFull
 			}
 
 			got = slices.Insert(got, 0, leaf)

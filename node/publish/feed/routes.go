@@ -34,12 +34,12 @@ func Feature() feature.Feature {
 	}
 }
 
-// MirrorFeature serves the pages on a mirror, to those whom readers admits. A mirror has no leader
-// to consult, so it resets a reader whose cursor is from a node that is further ahead.
-func MirrorFeature(readers route.Policy) feature.Feature {
+// MirrorFeature serves the pages on a mirror, to the clients that policy admits. A mirror has no
+// leader to consult, so it resets a reader whose cursor is from a node that is further ahead.
+func MirrorFeature(policy route.Policy) feature.Feature {
 	return feature.Feature{Routes: func(s *route.Shared) []route.Route {
-		pages := (&handler{Shared: s, core: limit.NewQueue(1), alone: true}).pageRoute()
-		pages.Policy = readers
+		pages := (&handler{Shared: s, readQueue: limit.NewQueue(1), isMirror: true}).pageRoute()
+		pages.Policy = policy
 		return []route.Route{pages}
 	}}
 }
@@ -50,7 +50,7 @@ func (h *handler) pageRoute() route.Route {
 		Policy:   route.AnyToken,
 		Audit:    route.AuditLookup,
 		Class:    route.StatusEndpoint,
-		Handle:   h.page,
+		Handle:   h.handlePage,
 		ZH:       "订阅状态变更",
 		EN:       "Read a page of status changes",
 		Token:    "any",
@@ -60,7 +60,7 @@ func (h *handler) pageRoute() route.Route {
 }
 
 func routes(s *route.Shared, index *authorityIndex) []route.Route {
-	h := &handler{Shared: s, core: limit.NewQueue(1), index: index}
+	h := &handler{Shared: s, readQueue: limit.NewQueue(1), index: index}
 	return []route.Route{
 		h.pageRoute(),
 		{
@@ -68,7 +68,7 @@ func routes(s *route.Shared, index *authorityIndex) []route.Route {
 			Policy:   route.AuthorityOnly,
 			Audit:    route.AuditLookup,
 			Class:    route.StatusEndpoint,
-			Handle:   h.own,
+			Handle:   h.handleBatches,
 			ZH:       "读取本机关的状态批次",
 			EN:       "Read a page of the calling authority's batches",
 			Token:    "authority",
@@ -80,7 +80,7 @@ func routes(s *route.Shared, index *authorityIndex) []route.Route {
 			Policy:   route.AuthorityOnly,
 			Audit:    route.AuditLookup,
 			Class:    route.OtherEndpoint,
-			Handle:   h.activity,
+			Handle:   h.handleActivity,
 			ZH:       "本机关最近办理的变更",
 			EN:       "Summarize the calling authority's recent changes",
 			Token:    "authority",
@@ -92,16 +92,16 @@ func routes(s *route.Shared, index *authorityIndex) []route.Route {
 
 type handler struct {
 	*route.Shared
-	core  *limit.Queue    // all readers share one core, so that they cannot starve verdicts
-	index *authorityIndex // nil on a mirror
-	alone bool            // there is no leader
+	readQueue *limit.Queue    // all readers share one core, so that they cannot starve verdicts
+	index     *authorityIndex // nil on a mirror
+	isMirror  bool            // a mirror has no leader to consult
 }
 
-func (h *handler) page(c *route.Call) error {
+func (h *handler) handlePage(c *route.Call) error {
 	query := c.R.URL.Query()
-	size, err := strconv.Atoi(cmp.Or(query.Get("limit"), strconv.Itoa(MaxPage)))
-	if err != nil || size < 1 || size > MaxPage {
-		return trust.Refuse(trust.Malformed, "limit: want 1 to %d", MaxPage)
+	pageSize, err := strconv.Atoi(cmp.Or(query.Get("limit"), strconv.Itoa(MaxPageSize)))
+	if err != nil || pageSize < 1 || pageSize > MaxPageSize {
+		return trust.Refuse(trust.Malformed, "limit: want 1 to %d", MaxPageSize)
 	}
 
 	seconds, err := strconv.ParseUint(cmp.Or(query.Get("wait"), "0"), 10, 8)
@@ -123,10 +123,10 @@ func (h *handler) page(c *route.Call) error {
 	defer cancel()
 	defer context.AfterFunc(h.Stopping, cancel)()
 
-	code := trust.Province(c.R.PathValue("province"))
+	province := trust.Province(c.R.PathValue("province"))
 	for {
-		before := h.Source.View().Provinces[code]
-		page, err := h.read(c, size)
+		oldState := h.Source.View().Provinces[province]
+		page, err := h.readPage(c, pageSize)
 		if err != nil {
 			return err
 		}
@@ -141,7 +141,7 @@ func (h *handler) page(c *route.Call) error {
 
 		// A View shares the provinces that did not change.
 		for changed := h.Source.Changed(); ctx.Err() == nil &&
-			h.Source.View().Provinces[code] == before; changed = h.Source.Changed() {
+			h.Source.View().Provinces[province] == oldState; changed = h.Source.Changed() {
 			select {
 			case <-changed:
 			case <-ctx.Done():
@@ -150,19 +150,19 @@ func (h *handler) page(c *route.Call) error {
 	}
 }
 
-// read returns the requested page. It consults the leader before a reset, because the cursor may be
-// from a node that is further ahead.
-func (h *handler) read(c *route.Call, size int) (*api.Page, error) {
-	page, err := h.readAt(c, "", size)
-	if err == nil && !h.alone && page.Reset != "" && page.Reset != api.ResetStart {
-		return h.readAt(c, route.Linearizable, size)
+// readPage returns the requested page. It consults the leader before a reset, because the cursor
+// may be from a node that is further ahead.
+func (h *handler) readPage(c *route.Call, pageSize int) (*api.Page, error) {
+	page, err := h.readPageAt(c, "", pageSize)
+	if err == nil && !h.isMirror && page.Reset != "" && page.Reset != api.ResetStart {
+		return h.readPageAt(c, route.Linearizable, pageSize)
 	}
 
 	return page, err
 }
 
-func (h *handler) readAt(c *route.Call, consistency string, size int) (*api.Page, error) {
-	code, err := trust.ParseProvince(c.R.PathValue("province"))
+func (h *handler) readPageAt(c *route.Call, consistency string, pageSize int) (*api.Page, error) {
+	province, err := trust.ParseProvince(c.R.PathValue("province"))
 	if err != nil {
 		return nil, route.Malformed("", err)
 	}
@@ -174,20 +174,20 @@ func (h *handler) readAt(c *route.Call, consistency string, size int) (*api.Page
 		return nil, err
 	}
 
-	if h.core.Acquire(ctx, limit.Address(c.R.RemoteAddr)) != nil {
+	if h.readQueue.Acquire(ctx, limit.Address(c.R.RemoteAddr)) != nil {
 		return nil, fmt.Errorf("%w: other pages are being read", consensus.ErrBusy)
 	}
 
-	defer h.core.Release()
+	defer h.readQueue.Release()
 
 	tx := h.Source.ReadTx()
 	defer tx.Close()
 
-	log, err := Of(c.R.Context(), tx, code, h.Now())
+	log, err := OpenLog(c.R.Context(), tx, province, h.Now())
 	if err != nil {
 		return nil, err
 	}
 
 	log.onlyDoubts = c.R.URL.Query().Get("only") == "doubts"
-	return log.Page(c.R.URL.Query().Get("after"), size)
+	return log.Page(c.R.URL.Query().Get("after"), pageSize)
 }

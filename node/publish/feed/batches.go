@@ -13,12 +13,13 @@ import (
 	"github.com/hutong-project/hutong/trust/status/statuslog"
 )
 
-// A page of an authority's batches ends after this many bytes of them.
-const maxOwnBytes = 2 << 20
+// maxBatchPageBytes is the total batch size after which a page of an authority's batches ends.
+const maxBatchPageBytes = 2 << 20
 
-// own is linearizable, because the authority decides from it what to send.
-func (h *handler) own(c *route.Call) error {
-	page, err := h.readOwn(c)
+// handleBatches serves a page of the calling authority's batches. The read is linearizable, because
+// the authority uses it to decide what to send.
+func (h *handler) handleBatches(c *route.Call) error {
+	page, err := h.readBatchPage(c)
 	if err != nil {
 		return err
 	}
@@ -30,15 +31,15 @@ func (h *handler) own(c *route.Call) error {
 	return c.WritePrivateJSON(page)
 }
 
-func (h *handler) readOwn(c *route.Call) (*api.OwnBatches, error) {
-	at, err := parseCursor(c.R.URL.Query().Get("after"))
+func (h *handler) readBatchPage(c *route.Call) (*api.OwnBatches, error) {
+	cur, err := parseCursor(c.R.URL.Query().Get("after"))
 	if err != nil {
 		return nil, err
 	}
 
 	var page *api.OwnBatches
 	err = h.withLocalLog(c, func(tx *state.ReadTx, log *Log) (err error) {
-		page, err = log.batchesOf(tx, h.index, c.Principal.Authority, at)
+		page, err = log.batchesOf(tx, h.index, c.Principal.Authority, cur)
 		return err
 	})
 
@@ -55,16 +56,16 @@ func (h *handler) withLocalLog(c *route.Call, read func(*state.ReadTx, *Log) err
 		return err
 	}
 
-	if h.core.Acquire(ctx, limit.Address(c.R.RemoteAddr)) != nil {
+	if h.readQueue.Acquire(ctx, limit.Address(c.R.RemoteAddr)) != nil {
 		return fmt.Errorf("%w: other pages are being read", consensus.ErrBusy)
 	}
 
-	defer h.core.Release()
+	defer h.readQueue.Release()
 
 	tx := h.Source.ReadTx()
 	defer tx.Close()
 
-	log, err := Of(c.R.Context(), tx, h.Province, h.Now())
+	log, err := OpenLog(c.R.Context(), tx, h.Province, h.Now())
 	if err != nil {
 		return err
 	}
@@ -73,34 +74,34 @@ func (h *handler) withLocalLog(c *route.Call, read func(*state.ReadTx, *Log) err
 }
 
 // batchesOf returns the authority's batches after the cursor that count or are void.
-func (l *Log) batchesOf(r *state.ReadTx, x *authorityIndex, authority string, at cursor) (*api.OwnBatches, error) {
-	next, reset, err := l.resume(at)
+func (l *Log) batchesOf(tx *state.ReadTx, leafIndex *authorityIndex, authority string, cur cursor) (*api.OwnBatches, error) {
+	nextIndex, reset, err := l.resolveCursor(cur)
 	if err != nil {
 		return nil, err
 	}
 
-	if reset == "" && at.check != 0 {
-		next++
+	if reset == "" && cur.checksum != 0 {
+		nextIndex++
 	}
 
-	p := l.province
-	size := 0
+	province := l.province
+	bytesRead := 0
 	page := &api.OwnBatches{
-		Province:  p.Code,
+		Province:  province.Code,
 		Standing:  l.standing,
-		TrustList: p.List.Digest,
+		TrustList: province.List.Digest,
 		Reset:     reset,
 		Batches:   []api.OwnBatch{},
-		Next:      at.String(),
+		Next:      cur.String(),
 	}
-	page.Overdue = slices.Contains(l.overdue, authority)
-	if reset == "" && next == p.Log.Size {
+	page.Overdue = slices.Contains(l.overdueAuthorities, authority)
+	if reset == "" && nextIndex == province.Log.Size {
 		return page, nil
 	}
 
-	next, err = x.search(stored{r: r, p: p}, authority, next, func(index uint64) error {
-		if size >= maxOwnBytes {
-			return errFull
+	nextIndex, err = leafIndex.search(storedLog{tx: tx, province: province}, authority, nextIndex, func(index uint64) error {
+		if bytesRead >= maxBatchPageBytes {
+			return errPageFull
 		}
 
 		leaf, err := l.leaves.leaf(index)
@@ -108,30 +109,30 @@ func (l *Log) batchesOf(r *state.ReadTx, x *authorityIndex, authority string, at
 			return err
 		}
 
-		if why := p.IgnoredLeaves.Reason(leaf.Position); why == statuslog.NotIgnored || why.VoidsEntries() {
+		if reason := province.IgnoredLeaves.Reason(leaf.Position); reason == statuslog.NotIgnored || reason.VoidsEntries() {
 			page.Batches = append(page.Batches, api.OwnBatch{
 				Position: leaf.Position,
 				Recorded: leaf.Recorded,
-				Void:     why.VoidsEntries(),
+				Void:     reason.VoidsEntries(),
 				Signed:   leaf.RawBatch,
 			})
 		}
 
-		size += len(leaf.RawBatch)
+		bytesRead += len(leaf.RawBatch)
 		return nil
 	})
 	if err != nil {
 		return nil, err
 	}
 
-	var last *statuslog.Leaf
-	if next > 0 {
-		if last, err = l.leaves.leaf(next - 1); err != nil {
+	var lastLeaf *statuslog.Leaf
+	if nextIndex > 0 {
+		if lastLeaf, err = l.leaves.leaf(nextIndex - 1); err != nil {
 			return nil, err
 		}
 	}
 
-	page.Next = l.cursorAt(last, wholeLeaf).String()
-	page.More = next < p.Log.Size
+	page.Next = l.cursorAt(lastLeaf, wholeLeaf).String()
+	page.More = nextIndex < province.Log.Size
 	return page, nil
 }
