@@ -6,11 +6,12 @@ import (
 	"github.com/hutong-project/hutong/trust"
 )
 
-// copies are the decompressed trust lists that are being sent. Requests for one list share a copy,
-// because a list has megabytes and anybody may read it slowly. The zero value is ready for use.
-type copies struct {
-	mu  sync.Mutex
-	all map[copyID]*listCopy
+// sharedCopies holds the decompressed trust lists that are being sent. Requests for the same list
+// share one copy, because a list can be megabytes long and anybody may read it slowly. The zero
+// value is ready for use.
+type sharedCopies struct {
+	mu   sync.Mutex
+	byID map[copyID]*listCopy
 }
 
 type copyID struct {
@@ -19,45 +20,45 @@ type copyID struct {
 }
 
 type listCopy struct {
-	read  func() ([]byte, error)
-	users int
+	read     func() ([]byte, error)
+	refCount int
 }
 
-// open returns the result of read, or that of another request for the same list. The caller must
-// call done, also after an error.
-func (c *copies) open(
-	p trust.Province,
+// acquire returns the result of read, or the result that another request obtained for the same
+// list. The caller must call release, even after an error.
+func (c *sharedCopies) acquire(
+	province trust.Province,
 	digest trust.Digest,
 	read func() ([]byte, error),
-) (raw []byte, done func(), err error) {
-	id := copyID{p, digest}
+) (raw []byte, release func(), err error) {
+	id := copyID{province, digest}
 	c.mu.Lock()
-	if c.all == nil {
-		c.all = map[copyID]*listCopy{}
+	if c.byID == nil {
+		c.byID = map[copyID]*listCopy{}
 	}
 
-	shared := c.all[id]
-	if shared == nil {
-		shared = &listCopy{read: sync.OnceValues(read)}
-		c.all[id] = shared
+	entry := c.byID[id]
+	if entry == nil {
+		entry = &listCopy{read: sync.OnceValues(read)}
+		c.byID[id] = entry
 	}
 
-	shared.users++
+	entry.refCount++
 	c.mu.Unlock()
-	if raw, err = shared.read(); raw == nil || err != nil {
-		c.release(id, shared) // the list may arrive before the response has been sent
+	if raw, err = entry.read(); raw == nil || err != nil {
+		c.release(id, entry) // Release at once, because the list may arrive before the response has been sent.
 		return nil, func() {}, err
 	}
 
-	return raw, func() { c.release(id, shared) }, nil
+	return raw, func() { c.release(id, entry) }, nil
 }
 
-func (c *copies) release(id copyID, shared *listCopy) {
+func (c *sharedCopies) release(id copyID, entry *listCopy) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 
-	shared.users--
-	if shared.users == 0 {
-		delete(c.all, id)
+	entry.refCount--
+	if entry.refCount == 0 {
+		delete(c.byID, id)
 	}
 }

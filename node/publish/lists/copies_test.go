@@ -9,10 +9,10 @@ import (
 )
 
 func TestRequestsShareOneCopy(t *testing.T) {
-	var c copies
+	var c sharedCopies
 	reads := 0
 	open := func(digest byte) func() {
-		_, done, _ := c.open("310000", trust.Digest{digest}, func() ([]byte, error) {
+		_, done, _ := c.acquire("310000", trust.Digest{digest}, func() ([]byte, error) {
 			reads++
 			return []byte("list"), nil
 		})
@@ -24,7 +24,7 @@ func TestRequestsShareOneCopy(t *testing.T) {
 		done()
 	}
 
-	if reads != 2 || len(c.all) != 0 {
-		t.Errorf("three requests for two lists read %d and left %d, want 2 and 0", reads, len(c.all))
+	if reads != 2 || len(c.byID) != 0 {
+		t.Errorf("three requests for two lists read %d and left %d, want 2 and 0", reads, len(c.byID))
 	}
 }

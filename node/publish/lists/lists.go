@@ -13,30 +13,30 @@ import (
 	"github.com/hutong-project/hutong/trust/registry/national"
 )
 
-// Lists accepts signed lists. A nil error means that the list is durable in the cluster, at the
+// Publisher accepts signed lists. A nil error means that the list is durable in the cluster, at the
 // returned Raft index.
-type Lists interface {
+type Publisher interface {
 	PublishNational(ctx context.Context, chain [][]byte) (index uint64, err error)
 	PublishListWithIndex(ctx context.Context, raw []byte) (index uint64, err error)
 }
 
-func (h *Handler) nationalList(c *route.Call) error {
-	n := h.Source.View().National
-	if n == nil {
+func (h *Handler) handleGetNationalList(c *route.Call) error {
+	nationalList := h.Source.View().National
+	if nationalList == nil {
 		return route.NotFound("No national list has been accepted yet")
 	}
 
-	number := c.R.URL.Query().Get("sequence")
-	if number == "" || number == strconv.FormatUint(n.List.Sequence, 10) {
-		return writeEnvelope(c, n.Digest, n.Raw)
+	sequenceText := c.R.URL.Query().Get("sequence")
+	if sequenceText == "" || sequenceText == strconv.FormatUint(nationalList.List.Sequence, 10) {
+		return writeEnvelope(c, nationalList.Digest, nationalList.Raw)
 	}
 
-	from, err := strconv.ParseUint(number, 10, 53)
+	sequence, err := strconv.ParseUint(sequenceText, 10, 53)
 	if err != nil {
 		return trust.Refuse(trust.Malformed, "sequence: want a number")
 	}
 
-	chain, err := h.Source.NationalChain(from, national.MaxBytes)
+	chain, err := h.Source.NationalChain(sequence, national.MaxBytes)
 	if err != nil {
 		return err
 	}
@@ -48,57 +48,57 @@ func (h *Handler) nationalList(c *route.Call) error {
 	return c.Write(route.JSONType, chain[0])
 }
 
-func (h *Handler) trustList(c *route.Call) error {
-	code, err := trust.ParseProvince(c.R.PathValue("province"))
+func (h *Handler) handleGetTrustList(c *route.Call) error {
+	province, err := trust.ParseProvince(c.R.PathValue("province"))
 	if err != nil {
 		return route.Malformed("", err)
 	}
 
 	if text := c.R.URL.Query().Get("digest"); text != "" {
-		return h.earlierList(c, code, text)
+		return h.writeTrustListByDigest(c, province, text)
 	}
 
-	p := h.Source.View().Provinces[code]
-	if p == nil || p.List == nil {
+	member := h.Source.View().Provinces[province]
+	if member == nil || member.List == nil {
 		return route.NotFound("This node has no trust list of that province")
 	}
 
-	if c.NotModified(p.List.Digest.String()) {
+	if c.NotModified(member.List.Digest.String()) {
 		return nil
 	}
 
-	raw, done, err := h.sending.open(code, p.List.Digest, func() ([]byte, error) {
-		raw := p.List.ReadRaw()
-		return raw, p.List.CorruptionErr()
+	raw, release, err := h.listCopies.acquire(province, member.List.Digest, func() ([]byte, error) {
+		raw := member.List.ReadRaw()
+		return raw, member.List.CorruptionErr()
 	})
 
-	defer done()
+	defer release()
 
 	if err != nil {
 		return err
 	}
 
-	if raw == nil { // the answer to a request by digest that began before the list arrived
+	if raw == nil { // The result was shared with a request by digest that began before the list arrived.
 		return route.NotFound("This node has no trust list of that province")
 	}
 
 	return c.Write(route.JSONType, raw)
 }
 
-// earlierList responds with any trust list that the cluster has stored.
-func (h *Handler) earlierList(c *route.Call, code trust.Province, text string) error {
-	digest, err := trust.ParseDigest(text)
+// writeTrustListByDigest responds with any trust list that the cluster has stored.
+func (h *Handler) writeTrustListByDigest(c *route.Call, province trust.Province, digestText string) error {
+	digest, err := trust.ParseDigest(digestText)
 	if err != nil {
 		return trust.Refuse(trust.Malformed, "digest: want the digest of a trust list")
 	}
 
-	raw, done, err := h.sending.open(code, digest, func() ([]byte, error) {
+	raw, release, err := h.listCopies.acquire(province, digest, func() ([]byte, error) {
 		tx := h.Source.ReadTx()
 		defer tx.Close()
-		return state.ListEnvelope(tx.Store(), code, digest)
+		return state.ListEnvelope(tx.Store(), province, digest)
 	})
 
-	defer done()
+	defer release()
 
 	if err != nil {
 		return err
@@ -111,11 +111,11 @@ func (h *Handler) earlierList(c *route.Call, code trust.Province, text string) e
 	return writeEnvelope(c, digest, raw)
 }
 
-// historyPage is the number of heads in a ListHistory.
-const historyPage = 1000
+// historyPageSize is the number of heads in a ListHistory.
+const historyPageSize = 1000
 
-func (h *Handler) history(c *route.Call) error {
-	code, err := trust.ParseProvince(c.R.PathValue("province"))
+func (h *Handler) handleHistory(c *route.Call) error {
+	province, err := trust.ParseProvince(c.R.PathValue("province"))
 	if err != nil {
 		return route.Malformed("", err)
 	}
@@ -128,12 +128,12 @@ func (h *Handler) history(c *route.Call) error {
 	tx := h.Source.ReadTx()
 	defer tx.Close()
 
-	entry, _, err := tx.View.Member(code)
+	entry, _, err := tx.View.Member(province)
 	if err != nil {
 		return err
 	}
 
-	heads, err := state.PastHeads(tx.Store(), code, entry.Epoch, int(skip), historyPage)
+	heads, err := state.PastHeads(tx.Store(), province, entry.Epoch, int(skip), historyPageSize)
 	if err != nil {
 		return err
 	}
@@ -150,7 +150,7 @@ func writeEnvelope(c *route.Call, digest trust.Digest, raw []byte) error {
 	return c.Write(route.JSONType, raw)
 }
 
-func (h *Handler) acceptNational(c *route.Call) error {
+func (h *Handler) handlePublishNationalList(c *route.Call) error {
 	raw, err := c.ReadBody(h.ListBodies, national.MaxBytes)
 	if err != nil {
 		return err
@@ -164,7 +164,7 @@ func (h *Handler) acceptNational(c *route.Call) error {
 		return err
 	}
 
-	index, err := h.lists.PublishNational(ctx, [][]byte{raw})
+	index, err := h.publisher.PublishNational(ctx, [][]byte{raw})
 	if err != nil {
 		return err
 	}
@@ -172,7 +172,7 @@ func (h *Handler) acceptNational(c *route.Call) error {
 	return c.WriteJSON(api.ListAccepted{Digest: doc.Digest, Number: doc.List.Sequence, Index: index})
 }
 
-func (h *Handler) publish(c *route.Call) error {
+func (h *Handler) handlePublishTrustList(c *route.Call) error {
 	raw, err := c.ReadBody(h.ListBodies, list.MaxBytes)
 	if err != nil {
 		return err
@@ -186,7 +186,7 @@ func (h *Handler) publish(c *route.Call) error {
 		return err
 	}
 
-	index, err := h.lists.PublishListWithIndex(ctx, raw)
+	index, err := h.publisher.PublishListWithIndex(ctx, raw)
 	if err != nil {
 		return err
 	}

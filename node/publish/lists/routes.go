@@ -15,37 +15,39 @@ import (
 // A Handler serves and accepts signed documents.
 type Handler struct {
 	*route.Shared
-	lists   Lists
-	sending copies
+	publisher  Publisher
+	listCopies sharedCopies
 }
 
 // New returns a Handler.
-func New(s *route.Shared, lists Lists) *Handler { return &Handler{Shared: s, lists: lists} }
+func New(s *route.Shared, publisher Publisher) *Handler {
+	return &Handler{Shared: s, publisher: publisher}
+}
 
-// Feature serves the signed lists. At a mirror only the routes that read work.
+// Feature serves the signed lists. At a mirror only the read-only routes work.
 func Feature() feature.Feature {
-	var lists Lists
+	var publisher Publisher
 	return feature.Feature{
 		Open: func(h *feature.Host) error {
 			if h.Registry != nil {
-				lists = h.Registry
+				publisher = h.Registry
 			}
 
 			return nil
 		},
-		Routes: func(s *route.Shared) []route.Route { return New(s, lists).Routes() },
+		Routes: func(s *route.Shared) []route.Route { return New(s, publisher).Routes() },
 	}
 }
 
 // Routes returns the routes of h.
 func (h *Handler) Routes() []route.Route {
-	return route.WithNote(noteBody, []route.Route{
+	return route.WithNote(auditBody, []route.Route{
 		{
 			Pattern:  "GET /v1/national-list",
 			Policy:   route.Anyone,
 			Audit:    route.AuditLookup,
 			Class:    route.OtherEndpoint,
-			Handle:   h.nationalList,
+			Handle:   h.handleGetNationalList,
 			ZH:       "读取国家清单",
 			EN:       "Read the national list",
 			URLQuery: "sequence",
@@ -57,7 +59,7 @@ func (h *Handler) Routes() []route.Route {
 			Policy:  route.Anyone,
 			Audit:   route.AuditChange,
 			Class:   route.OtherEndpoint,
-			Handle:  h.acceptNational,
+			Handle:  h.handlePublishNationalList,
 			ZH:      "发布国家清单",
 			EN:      "Publish a national list",
 			Media:   "application/json",
@@ -68,7 +70,7 @@ func (h *Handler) Routes() []route.Route {
 			Policy:  route.Anyone,
 			Audit:   route.AuditChange,
 			Class:   route.OtherEndpoint,
-			Handle:  h.publish,
+			Handle:  h.handlePublishTrustList,
 			ZH:      "发布省级信任清单",
 			EN:      "Publish a trust list",
 			Media:   "application/json",
@@ -79,7 +81,7 @@ func (h *Handler) Routes() []route.Route {
 			Policy:   route.Anyone,
 			Audit:    route.AuditLookup,
 			Class:    route.OtherEndpoint,
-			Handle:   h.trustList,
+			Handle:   h.handleGetTrustList,
 			ZH:       "读取某省信任清单",
 			EN:       "Read a province's trust list",
 			URLQuery: "digest",
@@ -91,7 +93,7 @@ func (h *Handler) Routes() []route.Route {
 			Policy:   route.Anyone,
 			Audit:    route.AuditLookup,
 			Class:    route.OtherEndpoint,
-			Handle:   h.history,
+			Handle:   h.handleHistory,
 			ZH:       "某省本纪元的历史声明",
 			EN:       "Earlier heads of a province's epoch",
 			URLQuery: "skip",
@@ -100,8 +102,8 @@ func (h *Handler) Routes() []route.Route {
 	})
 }
 
-// noteBody implements route.Route.Note.
-func noteBody(c *route.Call, body any) {
+// auditBody implements route.Route.Note.
+func auditBody(c *route.Call, body any) {
 	if b, ok := body.(api.ListAccepted); ok {
 		c.Audit.Note("document", b.Digest.String())
 	}

@@ -97,7 +97,7 @@ func TestOverload(t *testing.T) {
 
 		// the real registry is not busy
 		writer.StatusLog = w.Registry
-		writer.Lists = w.Registry
+		writer.Publisher = w.Registry
 		release := fill(t, c.bound, c.bound.Limit()-len(c.in.Body)+1)
 		before := w.Held()
 		apitest.WantProblem(t, f.Send(c.in).Result(), http.StatusServiceUnavailable, "busy")
@@ -107,14 +107,14 @@ func TestOverload(t *testing.T) {
 
 		release()
 		writer.StatusLog = writes{busy}
-		writer.Lists = writes{busy}
+		writer.Publisher = writes{busy}
 	}
 }
 
 // A registryWriter lets a test replace the parts that a running server writes to.
 type registryWriter struct {
 	issuing.StatusLog
-	lists.Lists
+	lists.Publisher
 }
 
 // fill claims n bytes of a quota for other addresses.

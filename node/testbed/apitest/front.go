@@ -39,7 +39,7 @@ type Config struct {
 	serverConfig // without Shared and Routes
 	Verifying    verify.Config
 	Issuing      issuing.Config
-	Lists        lists.Lists
+	Lists        lists.Publisher
 	Operate      operate.Config
 
 	// More returns the routes of features. It may be nil. The Front has no Server yet.
