@@ -7,8 +7,8 @@ import (
 	"github.com/hutong-project/hutong/trust/registry"
 )
 
-// Store returns the registry of a node or a mirror as a publisher reads it.
-func Store(source *state.Source) files.Store { return store{source} }
+// NewStore adapts the registry of a node or a mirror for use by a publisher.
+func NewStore(source *state.Source) files.Store { return store{source} }
 
 type store struct{ *state.Source }
 
@@ -18,8 +18,8 @@ func (s store) View() *registry.View {
 	return tx.PublishedView()
 }
 
-func (s store) TruncatedVersion(p trust.Province) (any, error) {
+func (s store) TruncatedVersion(province trust.Province) (any, error) {
 	tx := s.ReadTx()
 	defer tx.Close()
-	return tx.TruncatedVersion(p)
+	return tx.TruncatedVersion(province)
 }

@@ -3,9 +3,10 @@
 // changes that follow. Only a small pointer to the newest base ever changes, so the files can pass
 // through caches and one-way gateways.
 //
-// Package federation/files makes the files. This package connects it to the registry and decides who
-// may download: the addresses in api.followers, and any client with a valid token. A response says if
-// this server's data is not fresh, so that a mirror further down a chain does not take it for current.
+// Package federation/files makes the files. This package connects it to the registry and decides
+// who may download: the addresses in api.followers, and any client with a valid token. A response
+// says if this server's data is not fresh, so that a mirror further down a chain does not mistake
+// the data for current.
 package mirrorfiles
 
 import (
@@ -27,8 +28,9 @@ import (
 	"github.com/hutong-project/hutong/trust/offline/delta"
 )
 
-// maxSending is how many parts and bases are in memory for clients at a time. Addresses take turns.
-const maxSending = 16
+// maxConcurrentSends is how many parts and bases may be held in memory for clients at a time.
+// Client addresses take turns.
+const maxConcurrentSends = 16
 
 // A Service is the publisher of one node or mirror with its routes. The zero value is ready for
 // Feature.
@@ -46,7 +48,7 @@ func (s *Service) Feature() feature.Feature {
 		Open: func(host *feature.Host) error {
 			s.settings = host.Settings
 			s.publisher = files.NewPublisher(files.PublisherConfig{
-				Registry: Store(host.Source),
+				Registry: NewStore(host.Source),
 				Clock:    host.Clock,
 				Logger:   host.Log.With("part", "publish"),
 			})
@@ -61,31 +63,31 @@ func (s *Service) Feature() feature.Feature {
 func (s *Service) Publisher() *files.Publisher { return s.publisher }
 
 func (s *Service) routes(shared *route.Shared) []route.Route {
-	h := &handler{Shared: shared, Service: s, sending: limit.NewQueue(maxSending)}
-	const token = "any, unless the address is in api.followers"
+	h := &handler{Shared: shared, Service: s, sendQueue: limit.NewQueue(maxConcurrentSends)}
+	const tokenDescription = "any, unless the address is in api.followers"
 
 	// The audit log records who starts to follow. Each follower then reads a delta every few seconds.
 	return []route.Route{
 		{
 			Pattern: "GET " + files.URLPath + delta.PointerName,
-			Policy:  s.Admit,
+			Policy:  s.AdmitFollower,
 			Audit:   route.AuditLookup,
 			Class:   route.OtherEndpoint,
-			Handle:  h.serve,
+			Handle:  h.handleFile,
 			ZH:      "读取最新基线的名称",
 			EN:      "Read the name of the newest base for mirrors",
-			Token:   token,
+			Token:   tokenDescription,
 			Answer:  files.MediaType,
 		},
 		{
 			Pattern: "GET " + files.URLPath + "{name}",
-			Policy:  s.Admit,
+			Policy:  s.AdmitFollower,
 			Audit:   route.AuditNone,
 			Class:   route.OtherEndpoint,
-			Handle:  h.serve,
+			Handle:  h.handleFile,
 			ZH:      "读取基线、增量或其引用的文件",
 			EN:      "Read a base, a delta or one of their parts",
-			Token:   token,
+			Token:   tokenDescription,
 			Answer:  files.MediaType,
 		},
 	}
@@ -93,37 +95,37 @@ func (s *Service) routes(shared *route.Shared) []route.Route {
 
 var anyToken = route.RequireToken(func(access.Principal) bool { return true }, nil)
 
-// Admit accepts the addresses of api.followers, and any valid token from elsewhere.
-func (s *Service) Admit(c *route.Call) error {
-	if s.listed(c.R) {
+// AdmitFollower accepts the addresses of api.followers, and any valid token from elsewhere.
+func (s *Service) AdmitFollower(c *route.Call) error {
+	if s.isListedFollower(c.R) {
 		return nil
 	}
 
 	return anyToken(c)
 }
 
-// listed reports whether the client is in api.followers. An unknown proxy has a private address,
-// and anybody may be behind it.
-func (s *Service) listed(r *http.Request) bool {
+// isListedFollower reports whether the client is in api.followers. A request through an unknown
+// proxy never counts, because the proxy has a private address and anybody may be behind it.
+func (s *Service) isListedFollower(r *http.Request) bool {
 	if access.Proxied(r) {
 		return false
 	}
 
-	from, err := netip.ParseAddrPort(r.RemoteAddr)
+	remoteAddr, err := netip.ParseAddrPort(r.RemoteAddr)
 	followers := s.settings.Config().API.FollowerRanges()
 	return err == nil &&
 		slices.ContainsFunc(followers, func(p netip.Prefix) bool {
-			return p.Contains(from.Addr().Unmap().WithZone(""))
+			return p.Contains(remoteAddr.Addr().Unmap().WithZone(""))
 		})
 }
 
 type handler struct {
 	*route.Shared
 	*Service
-	sending *limit.Queue
+	sendQueue *limit.Queue
 }
 
-func (h *handler) serve(c *route.Call) error {
+func (h *handler) handleFile(c *route.Call) error {
 	c.W.Header().Set("Cache-Control", "no-store")
 	name, err := delta.ParseName(c.R.URL.Path[len(files.URLPath):])
 	if err != nil {
@@ -139,11 +141,11 @@ func (h *handler) serve(c *route.Call) error {
 		ctx, stop = context.WithTimeout(ctx, route.MaxWaiting)
 		defer stop()
 
-		if h.sending.Acquire(ctx, limit.Address(c.R.RemoteAddr)) != nil {
+		if h.sendQueue.Acquire(ctx, limit.Address(c.R.RemoteAddr)) != nil {
 			return fmt.Errorf("%w: other files are being sent", consensus.ErrBusy)
 		}
 
-		defer h.sending.Release()
+		defer h.sendQueue.Release()
 	}
 
 	raw, err := h.publisher.Fetch(ctx, name.String())
@@ -166,22 +168,22 @@ func (h *handler) serve(c *route.Call) error {
 	case err != nil:
 		return err
 	default:
-		h.send(c, name, raw)
+		h.sendFile(c, name, raw)
 	}
 
 	return nil
 }
 
-func (h *handler) send(c *route.Call, name delta.Name, raw []byte) {
+func (h *handler) sendFile(c *route.Call, name delta.Name, raw []byte) {
 	files.SetResponseHeaders(c.W.Header(), name, len(raw))
-	if !h.listed(c.R) { // a cache must not pass on what a token has opened
+	if !h.isListedFollower(c.R) { // a shared cache must not serve a response that required a token
 		c.W.Header().Set("Cache-Control", "private, "+c.W.Header().Get("Cache-Control"))
 	}
 
 	out := c.Download()
 	for chunk := range slices.Chunk(raw, route.DownloadChunk) {
 		if _, err := out.Write(chunk); err != nil || h.Stopping.Err() != nil {
-			return // the client sees that the file is short
+			return // the client will see that the file is truncated
 		}
 	}
 }
