@@ -11,11 +11,12 @@ import (
 	"github.com/hutong-project/hutong/trust/registry"
 )
 
-// backgroundStep bounds how long Run holds a snapshot, and how long a request waits for it.
-const backgroundStep = budget.Second / 10
+// backgroundStepBudget bounds how long Run holds a snapshot, and how long a request waits for it.
+const backgroundStepBudget = budget.Second / 10
 
-// Run continues the scans that requests have left unfinished, until ctx ends. It takes turns with the
-// requests and pauses as they do, so both together get a quarter of one core. It returns nil.
+// Run continues the scans that requests have left unfinished, until ctx is done. It takes turns
+// with the requests and pauses as they do, so both together get a quarter of one core. It returns
+// nil.
 func (m *Maker) Run(ctx context.Context) error {
 	for {
 		select {
@@ -35,53 +36,53 @@ func (m *Maker) Run(ctx context.Context) error {
 
 // continueScan does one step of the first unfinished scan, and passes the turn on.
 func (m *Maker) continueScan(ctx context.Context) {
-	defer m.pause(time.Now())
+	defer m.releaseTurnAfterPause(time.Now())
 
-	if len(m.unfinished) == 0 {
+	if len(m.unfinishedScans) == 0 {
 		return
 	}
 
-	code := m.unfinished[0]
-	m.unfinished = m.unfinished[1:]
-	m.wakeRun() // for the others
+	province := m.unfinishedScans[0]
+	m.unfinishedScans = m.unfinishedScans[1:]
+	m.wakeRun() // for the remaining scans
 
-	r := m.cfg.Source.ReadTx()
-	defer r.Close()
+	tx := m.cfg.Source.ReadTx()
+	defer tx.Close()
 
-	published := r.PublishedView().Provinces[code]
-	if published == nil || !published.HasUsableList() {
+	publishedState := tx.PublishedView().Provinces[province]
+	if publishedState == nil || !publishedState.HasUsableList() {
 		return // the next request for the province resumes the scan
 	}
 
-	_, err := m.advance(r, published, budget.New(backgroundStep, ctx.Done()))
+	_, err := m.advanceScan(tx, publishedState, budget.New(backgroundStepBudget, ctx.Done()))
 	if err != nil && !errors.Is(err, budget.ErrExhausted) {
-		m.cfg.Logger.Warn("cannot read a status log for offline packs", "province", code, "error", err)
+		m.cfg.Logger.Warn("cannot read a status log for offline packs", "province", province, "error", err)
 	}
 }
 
-// advance does one step of a province's scan, and returns the scan even with an error. After
-// budget.ErrSpent, it leaves the rest to Run.
-func (m *Maker) advance(r *state.ReadTx, published *registry.Province, b *budget.Budget) (*scan, error) {
-	code := published.Code
-	if m.scans[code] == nil {
-		m.scans[code] = newScan()
+// advanceScan does one step of a province's scan, and returns the scan even with an error. After
+// budget.ErrExhausted, it leaves the rest to Run.
+func (m *Maker) advanceScan(tx *state.ReadTx, publishedState *registry.Province, b *budget.Budget) (*scan, error) {
+	province := publishedState.Code
+	if m.scans[province] == nil {
+		m.scans[province] = newScan()
 	}
 
-	s := step{
-		scan:      m.scans[code],
-		tx:        r,
-		applied:   r.View.Provinces[code],
-		published: published.List,
-		now:       m.now(r.View),
-		budget:    b,
+	step := scanStep{
+		scan:          m.scans[province],
+		tx:            tx,
+		appliedState:  tx.View.Provinces[province],
+		publishedList: publishedState.List,
+		now:           m.now(tx.View),
+		budget:        b,
 	}
-	err := s.advance()
-	if errors.Is(err, budget.ErrExhausted) && !slices.Contains(m.unfinished, code) {
-		m.unfinished = append(m.unfinished, code)
+	err := step.advance()
+	if errors.Is(err, budget.ErrExhausted) && !slices.Contains(m.unfinishedScans, province) {
+		m.unfinishedScans = append(m.unfinishedScans, province)
 		m.wakeRun()
 	}
 
-	return s.scan, err
+	return step.scan, err
 }
 
 func (m *Maker) wakeRun() {

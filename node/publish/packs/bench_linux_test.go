@@ -66,12 +66,12 @@ func openCountry(b *testing.B) *country {
 
 	c.random.Seed([32]byte{})
 	c.maker = packs.New(packs.Config{
-		Own:      c.provinces[0].Code,
-		Source:   c.registry,
-		HeadKeys: []*sm2sig.PrivateKey{c.provinces[0].HeadKey()},
-		Clock:    clock,
-		Dir:      b.TempDir(),
-		Logger:   slog.Default(),
+		LocalProvince: c.provinces[0].Code,
+		Source:        c.registry,
+		HeadKeys:      []*sm2sig.PrivateKey{c.provinces[0].HeadKey()},
+		Clock:         clock,
+		Dir:           b.TempDir(),
+		Logger:        slog.Default(),
 	})
 	return c
 }

@@ -12,14 +12,14 @@ import (
 	"github.com/hutong-project/hutong/trust/status/statuslog"
 )
 
-// A subjectID identifies a subject in half its size. The prefix, which is all that a pack has, does
-// not suffice: the thief of a status key could erase a revocation with an event about another
-// subject of that prefix. The seed of the hash is secret.
+// A subjectID identifies a subject in half the subject's size. The prefix, which is all that a pack
+// contains, is not enough: an attacker with a stolen status key could erase a revocation with an
+// event about a different subject that has the same prefix. The seed of the hash is secret.
 type subjectID struct{ prefix, hash uint64 }
 
 var subjectSeed = maphash.MakeSeed()
 
-func idOf(s trust.Subject) subjectID {
+func subjectIDOf(s trust.Subject) subjectID {
 	return subjectID{golomb.Prefix(s), maphash.Bytes(subjectSeed, s[:])}
 }
 
@@ -30,130 +30,130 @@ func (id subjectID) compare(other subjectID) int {
 // A change says that a subject joined a set or left it. The changes of one subject alternate, and
 // start with a join. Times are seconds since 1970, so that a change takes 24 bytes.
 type change struct {
-	id       subjectID
-	recorded uint32
-	end      uint32 // if not zero, the subject is valid until then, and joins shortly before
+	id         subjectID
+	recordedAt uint32
+	expiresAt  uint32 // if not zero, the subject is valid until then, and joins shortly before
 }
 
 // A changeTable holds the changes of one set. A map of all subjects would take four times the
-// memory, so it has a sorted slice, and a map only of the subjects that were replaced lately.
+// memory, so the table uses a sorted slice, plus a map of only the recently replaced subjects.
 type changeTable struct {
-	sorted   []change               // by id; those of one subject in their order
-	replaced map[subjectID][]change // overrides sorted
+	sortedChanges []change               // sorted by id; the changes of one subject stay in order
+	replacements  map[subjectID][]change // overrides sortedChanges
 }
 
-// The map is merged when it has more than minMerge subjects plus one for every mergeRatio changes,
-// which keeps the total cost of merging linear.
+// The map is merged when it has more than minMergeSize subjects plus one for every mergeRatio
+// changes, which keeps the total cost of merging linear.
 const (
-	minMerge   = 64
-	mergeRatio = 8
+	minMergeSize = 64
+	mergeRatio   = 8
 )
 
-// span returns the range of a subject in sorted changes.
-func span(sorted []change, id subjectID) (from, to int) {
-	from, _ = slices.BinarySearchFunc(sorted, id, func(c change, id subjectID) int { return c.id.compare(id) })
-	to = from
-	for to < len(sorted) && sorted[to].id == id {
-		to++
+// subjectRange returns the range of a subject in sorted changes.
+func subjectRange(sorted []change, id subjectID) (start, end int) {
+	start, _ = slices.BinarySearchFunc(sorted, id, func(c change, id subjectID) int { return c.id.compare(id) })
+	end = start
+	for end < len(sorted) && sorted[end].id == id {
+		end++
 	}
 
-	return from, to
+	return start, end
 }
 
 // replace sets all changes of a subject, and reports whether they differ from the earlier ones.
 func (t *changeTable) replace(id subjectID, changes []change) bool {
-	earlier, found := t.replaced[id]
+	oldChanges, found := t.replacements[id]
 	if !found {
-		from, to := span(t.sorted, id)
-		earlier = t.sorted[from:to]
+		start, end := subjectRange(t.sortedChanges, id)
+		oldChanges = t.sortedChanges[start:end]
 	}
 
-	if slices.Equal(earlier, changes) {
+	if slices.Equal(oldChanges, changes) {
 		return false
 	}
 
-	if t.replaced == nil {
-		t.replaced = map[subjectID][]change{}
+	if t.replacements == nil {
+		t.replacements = map[subjectID][]change{}
 	}
 
-	t.replaced[id] = changes
-	if len(t.replaced) > minMerge+len(t.sorted)/mergeRatio {
+	t.replacements[id] = changes
+	if len(t.replacements) > minMergeSize+len(t.sortedChanges)/mergeRatio {
 		t.merge()
 	}
 
 	return true
 }
 
-// merge moves the replaced subjects into t.sorted.
+// merge moves the replaced subjects into t.sortedChanges.
 func (t *changeTable) merge() {
-	if len(t.replaced) == 0 {
+	if len(t.replacements) == 0 {
 		return
 	}
 
-	merged := make([]change, 0, len(t.sorted)+len(t.replaced))
-	rest := t.sorted
-	for _, id := range slices.SortedFunc(maps.Keys(t.replaced), subjectID.compare) {
-		from, to := span(rest, id)
-		merged = append(merged, rest[:from]...)
-		merged = append(merged, t.replaced[id]...)
-		rest = rest[to:]
+	merged := make([]change, 0, len(t.sortedChanges)+len(t.replacements))
+	rest := t.sortedChanges
+	for _, id := range slices.SortedFunc(maps.Keys(t.replacements), subjectID.compare) {
+		start, end := subjectRange(rest, id)
+		merged = append(merged, rest[:start]...)
+		merged = append(merged, t.replacements[id]...)
+		rest = rest[end:]
 	}
 
 	merged = append(merged, rest...)
-	t.sorted = merged
-	t.replaced = nil
+	t.sortedChanges = merged
+	t.replacements = nil
 }
 
-// changesOf returns the changes that one authority's entries about one subject cause. Only the state
-// after the last entry must be exact. The earlier ones keep old layers as they were, so a cheap guess
-// serves.
+// changesOf returns the changes that one authority's entries about one subject cause. Only the
+// state after the last entry must be exact. The earlier states only keep old layers unchanged, so a
+// cheap guess is good enough.
 func changesOf(id subjectID, entries []statuslog.Entry, now trust.Time) (changes []change) {
-	was := false
+	wasInSet := false
 	for i := range entries {
-		is := entries[i].IsAdverse()
+		isInSet := entries[i].IsAdverse()
 		if i == len(entries)-1 {
-			is = statuslog.HistoryLength(entries) > statuslog.MaxHistory || // a node would not read it
-				!staysValid(entries, now) || (entries[i].Kind == statuslog.KindSeal && everOutOfUse(entries, now))
+			isInSet = statuslog.HistoryLength(entries) > statuslog.MaxHistory || // a node would not read such a long history
+				!staysValid(entries, now) || (entries[i].Kind == statuslog.KindSeal && wasEverOutOfUse(entries, now))
 		}
 
-		if is != was {
-			changes = append(changes, change{id: id, recorded: uint32(entries[i].Recorded)})
+		if isInSet != wasInSet {
+			changes = append(changes, change{id: id, recordedAt: uint32(entries[i].Recorded)})
 		}
 
-		was = is
+		wasInSet = isInSet
 	}
 
-	last := statuslog.Fold(entries, math.MaxInt64)
-	end := last.Expires
-	if last.VoidExpiryEntry != nil {
-		end = last.VoidExpiryEntry.Expires
+	finalState := statuslog.Fold(entries, math.MaxInt64)
+	expiresAt := finalState.Expires
+	if finalState.VoidExpiryEntry != nil {
+		expiresAt = finalState.VoidExpiryEntry.Expires
 	}
 
-	if was || end.IsZero() {
+	if wasInSet || expiresAt.IsZero() {
 		return changes
 	}
 
 	return append(changes, change{
-		id:       id,
-		recorded: uint32(entries[len(entries)-1].Recorded),
-		end:      uint32(min(max(end, 1), math.MaxUint32)),
+		id:         id,
+		recordedAt: uint32(entries[len(entries)-1].Recorded),
+		expiresAt:  uint32(min(max(expiresAt, 1), math.MaxUint32)),
 	})
 }
 
 // staysValid reports whether the entries leave their subject valid now and at all later times.
 func staysValid(entries []statuslog.Entry, now trust.Time) bool {
-	valid := func(at trust.Time) bool {
-		status := statuslog.Fold(entries, at).Status
+	isValidAt := func(t trust.Time) bool {
+		status := statuslog.Fold(entries, t).Status
 		return status == 0 || status == statuslog.StatusValid
 	}
 
-	return valid(now) &&
-		!slices.ContainsFunc(entries, func(e statuslog.Entry) bool { return e.Effective > now && !valid(e.Effective) })
+	return isValidAt(now) &&
+		!slices.ContainsFunc(entries, func(e statuslog.Entry) bool { return e.Effective > now && !isValidAt(e.Effective) })
 }
 
-// everOutOfUse reports whether a seal has had an adverse status that was no mistake. Sealings of
-// that time fail after a reinstatement too.
-func everOutOfUse(entries []statuslog.Entry, now trust.Time) bool {
+// wasEverOutOfUse reports whether a seal has ever had an adverse status that was not corrected as a
+// mistake. Files sealed during that time fail even after the seal is reinstated.
+func wasEverOutOfUse(entries []statuslog.Entry, now trust.Time) bool {
 	return slices.ContainsFunc(statuslog.UncorrectedEntries(entries, now), func(e statuslog.Entry) bool {
 		return !e.Void && e.IsAdverse()
 	})

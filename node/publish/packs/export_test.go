@@ -2,4 +2,4 @@
 
 package packs
 
-const MaxPacks = maxPacks
+const MaxPacks = maxConcurrentSends

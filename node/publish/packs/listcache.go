@@ -12,44 +12,46 @@ import (
 	"github.com/hutong-project/hutong/trust/offline/pack"
 )
 
-// compressByte is the price of compressing one byte of a trust list. One request can compress about
-// ten lists of 2,000 anchors.
-const compressByte budget.Work = 30
+// compressByteCost is the cost of compressing one byte of a trust list. One request can compress
+// about ten lists of 2,000 anchors.
+const compressByteCost budget.Work = 30
 
-// A cachedList is a trust list that has been compressed. The part is in a file named after its
-// province, so that memory holds no list. The file is only a cache: if it is missing or damaged, or
-// the disk is full, the list is compressed again.
+// A cachedList is a trust list that has been compressed. The part is stored in a file named after
+// its province, so that no list is held in memory. The file is only a cache: if it is missing or
+// corrupt, or the disk is full, the list is compressed again.
 type cachedList struct {
-	list trust.Digest
-	ref  pack.Ref
+	listDigest trust.Digest
+	ref        pack.Ref
 }
 
 // listPart returns the part of a stored trust list. After state.ErrBusy, the next request continues.
-func (m *Maker) listPart(code trust.Province, digest trust.Digest) (part, error) {
-	if m.listCache[code].list != digest {
+func (m *Maker) listPart(province trust.Province, digest trust.Digest) (part, error) {
+	if m.listCache[province].listDigest != digest {
 		if m.budget.Err() != nil {
 			return part{}, fmt.Errorf("%w: many trust lists are new; ask again to continue", state.ErrBusy)
 		}
 
-		if _, err := m.compressList(code, digest); err != nil {
+		if _, err := m.compressList(province, digest); err != nil {
 			return part{}, err
 		}
 	}
 
-	ref := m.listCache[code].ref
+	ref := m.listCache[province].ref
 	return part{ref, func() ([]byte, error) {
-		if content, err := os.ReadFile(m.cacheFile(code)); err == nil && pack.RefOf(content) == ref {
+		if content, err := os.ReadFile(m.cacheFile(province)); err == nil && pack.RefOf(content) == ref {
 			return content, nil
 		}
 
-		return m.compressList(code, digest)
+		return m.compressList(province, digest)
 	}}, nil
 }
 
-func (m *Maker) cacheFile(code trust.Province) string { return filepath.Join(m.cfg.Dir, string(code)) }
+func (m *Maker) cacheFile(province trust.Province) string {
+	return filepath.Join(m.cfg.Dir, string(province))
+}
 
-func (m *Maker) compressList(code trust.Province, digest trust.Digest) ([]byte, error) {
-	raw, err := m.cfg.Source.ListEnvelope(code, digest)
+func (m *Maker) compressList(province trust.Province, digest trust.Digest) ([]byte, error) {
+	raw, err := m.cfg.Source.ListEnvelope(province, digest)
 	if err != nil {
 		return nil, err
 	}
@@ -59,10 +61,10 @@ func (m *Maker) compressList(code trust.Province, digest trust.Digest) ([]byte, 
 		return nil, err
 	}
 
-	_ = m.budget.Charge(len(raw), compressByte) // stops the next list, so that every request advances
-	m.listCache[code] = cachedList{digest, pack.RefOf(content)}
-	if err := errors.Join(os.MkdirAll(m.cfg.Dir, 0o700), os.WriteFile(m.cacheFile(code), content, 0o600)); err != nil {
-		m.cfg.Logger.Warn("cannot keep a compressed trust list for offline packs", "province", code, "error", err)
+	_ = m.budget.Charge(len(raw), compressByteCost) // Charge afterwards, which stops only the next list, so that every request makes progress.
+	m.listCache[province] = cachedList{digest, pack.RefOf(content)}
+	if err := errors.Join(os.MkdirAll(m.cfg.Dir, 0o700), os.WriteFile(m.cacheFile(province), content, 0o600)); err != nil {
+		m.cfg.Logger.Warn("cannot keep a compressed trust list for offline packs", "province", province, "error", err)
 	}
 
 	return content, nil

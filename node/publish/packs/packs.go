@@ -32,18 +32,18 @@ import (
 // Source is the node's registry; see state.Source.
 type Source interface {
 	ReadTx() *state.ReadTx
-	NationalChain(from uint64, maxBytes int) ([][]byte, error)
-	ListEnvelope(p trust.Province, digest trust.Digest) ([]byte, error)
+	NationalChain(fromSequence uint64, maxBytes int) ([][]byte, error)
+	ListEnvelope(province trust.Province, digest trust.Digest) ([]byte, error)
 }
 
 // Config holds the dependencies of a Maker.
 type Config struct {
-	Own      trust.Province
-	Source   Source
-	HeadKeys []*sm2sig.PrivateKey // the first that the national list names for Own signs
-	Clock    func() time.Time
-	Dir      string // for the compressed trust lists, which are public; created when needed
-	Logger   *slog.Logger
+	LocalProvince trust.Province
+	Source        Source
+	HeadKeys      []*sm2sig.PrivateKey // Packs are signed with the first of these keys that the national list names for LocalProvince.
+	Clock         func() time.Time
+	Dir           string // for the compressed trust lists, which are public; created when needed
+	Logger        *slog.Logger
 }
 
 // A Maker makes packs, one at a time. It is safe for concurrent use.
@@ -51,68 +51,68 @@ type Maker struct {
 	cfg  Config
 	wake chan struct{} // tells Run that a scan may be unfinished
 
-	turn          chan struct{} // its holder owns the other fields
-	scans         map[trust.Province]*scan
-	unfinished    []trust.Province // whose scans Run continues, in rotation
-	listCache     map[trust.Province]cachedList
-	stolen        map[trust.Province]stolenKeys
-	budget        *budget.Budget // of the current request
-	partCollector *partCollector // of the current request
+	turn            chan struct{} // a semaphore; its holder owns the fields below
+	scans           map[trust.Province]*scan
+	unfinishedScans []trust.Province // Run continues these in rotation
+	listCache       map[trust.Province]cachedList
+	stolenKeyCache  map[trust.Province]stolenKeys
+	budget          *budget.Budget // of the current request
+	partCollector   *partCollector // of the current request
 }
 
 // New returns a Maker. It does no work until the first request.
 func New(cfg Config) *Maker {
 	return &Maker{
-		cfg:       cfg,
-		turn:      make(chan struct{}, 1),
-		scans:     map[trust.Province]*scan{},
-		wake:      make(chan struct{}, 1),
-		listCache: map[trust.Province]cachedList{},
-		stolen:    map[trust.Province]stolenKeys{},
+		cfg:            cfg,
+		turn:           make(chan struct{}, 1),
+		scans:          map[trust.Province]*scan{},
+		wake:           make(chan struct{}, 1),
+		listCache:      map[trust.Province]cachedList{},
+		stolenKeyCache: map[trust.Province]stolenKeys{},
 	}
 }
 
-// Make returns an answer: a signed manifest, and the first parts that the client lacks. Each
-// province must appear once in the request. Provinces without usable data are omitted. ctx bounds
-// only the wait for other calls. Refusals: NotReady, UnknownProvince, TooLarge. After
+// Make returns a response: a signed manifest, and the first of the parts that the client does not
+// have. Each province must appear once in the request. Provinces without usable data are omitted.
+// ctx bounds only the wait for other calls. Refusals: NotReady, UnknownProvince, TooLarge. After
 // state.ErrBusy, the same call continues the work, and so does Run.
-func (m *Maker) Make(ctx context.Context, in *api.PackRequest) ([]byte, error) {
+func (m *Maker) Make(ctx context.Context, req *api.PackRequest) ([]byte, error) {
 	select {
 	case m.turn <- struct{}{}:
-		defer m.pause(time.Now())
+		defer m.releaseTurnAfterPause(time.Now())
 	case <-ctx.Done():
 		return nil, fmt.Errorf("%w: other offline packs are being made", state.ErrBusy)
 	}
 
 	m.budget = budget.New(budget.Second, nil)
-	m.partCollector = newPartCollector(in.Have)
+	m.partCollector = newPartCollector(req.Have)
 	defer func() { m.partCollector = nil }()
 
-	r := m.cfg.Source.ReadTx()
-	defer r.Close()
+	tx := m.cfg.Source.ReadTx()
+	defer tx.Close()
 
-	key, err := m.signingKey(r.View)
+	key, err := m.signingKey(tx.View)
 	if err != nil {
 		return nil, err
 	}
 
-	manifest, err := m.manifest(r, in)
+	manifest, err := m.buildManifest(tx, req)
 	if err != nil {
 		return nil, err
 	}
 
-	signed, err := manifest.Sign(key)
+	signedManifest, err := manifest.Sign(key)
 	if err != nil {
 		return nil, err
 	}
 
-	return pack.MarshalResponse(signed, m.partCollector.parts)
+	return pack.MarshalResponse(signedManifest, m.partCollector.parts)
 }
 
-// manifest offers each of its parts to m.parcel.
-func (m *Maker) manifest(r *state.ReadTx, in *api.PackRequest) (*pack.Manifest, error) {
-	out := &pack.Manifest{Version: pack.FormatVersion, Signer: m.cfg.Own, IsContested: r.View.IsContested}
-	chain, err := m.chain(in.NationalList, r.View.National.Sequence)
+// buildManifest builds the manifest for a request, and offers each of its parts to m.partCollector.
+func (m *Maker) buildManifest(tx *state.ReadTx, req *api.PackRequest) (*pack.Manifest, error) {
+	out := &pack.Manifest{Version: pack.FormatVersion, Signer: m.cfg.LocalProvince, IsContested: tx.View.IsContested}
+	chain, err := m.nationalChain(req.NationalList, tx.View.National.Sequence)
 	if err != nil {
 		return nil, err
 	}
@@ -121,12 +121,12 @@ func (m *Maker) manifest(r *state.ReadTx, in *api.PackRequest) (*pack.Manifest, 
 		out.NationalLists = append(out.NationalLists, m.partCollector.offer(partOf(raw)))
 	}
 
-	var busy error
+	var busyErr error
 	byCode := func(a, b api.PackChoice) int { return cmp.Compare(a.Province, b.Province) }
-	for _, choice := range slices.SortedFunc(slices.Values(in.Provinces), byCode) {
-		p, err := m.province(r, choice.Province, choice.Authorities)
+	for _, choice := range slices.SortedFunc(slices.Values(req.Provinces), byCode) {
+		packedProvince, err := m.packProvince(tx, choice.Province, choice.Authorities)
 		if errors.Is(err, state.ErrBusy) {
-			busy = fmt.Errorf("packing %s: %w", choice.Province, err)
+			busyErr = fmt.Errorf("packing %s: %w", choice.Province, err)
 			continue // so that one request starts the scans of all its provinces
 		}
 
@@ -138,48 +138,49 @@ func (m *Maker) manifest(r *state.ReadTx, in *api.PackRequest) (*pack.Manifest, 
 			return nil, fmt.Errorf("packing %s: %w", choice.Province, err)
 		}
 
-		if p != nil {
-			out.Provinces = append(out.Provinces, *p)
+		if packedProvince != nil {
+			out.Provinces = append(out.Provinces, *packedProvince)
 		}
 	}
 
-	if busy != nil {
-		return nil, busy
+	if busyErr != nil {
+		return nil, busyErr
 	}
 
-	if err := m.addThefts(r.View, out.Provinces); err != nil {
+	if err := m.addStolenKeys(tx.View, out.Provinces); err != nil {
 		return nil, fmt.Errorf("packing the thefts that other provinces state: %w", err)
 	}
 
-	out.IssuedAt = m.now(r.View) // after the scans, because the phone compares its clock with it
+	out.IssuedAt = m.now(tx.View) // after the scans, because the phone compares its clock with it
 	return out, nil
 }
 
 // maxPause is well below the time for which a request waits.
 const maxPause = 3 * time.Second
 
-// pause passes the turn on after three times as long as the work took, so that a flood of requests
-// gets a quarter of one core.
-func (m *Maker) pause(started time.Time) {
-	time.AfterFunc(min(3*time.Since(started), maxPause), func() { <-m.turn })
+// releaseTurnAfterPause passes the turn on after three times as long as the work took, so that a
+// flood of requests gets a quarter of one core.
+func (m *Maker) releaseTurnAfterPause(startedAt time.Time) {
+	time.AfterFunc(min(3*time.Since(startedAt), maxPause), func() { <-m.turn })
 }
 
 func (m *Maker) now(v *registry.View) trust.Time {
 	return max(trust.TimeOf(m.cfg.Clock()), v.LatestCommandTime)
 }
 
-// signingKey fails if the node has doubts about v that a pack cannot express.
-func (m *Maker) signingKey(v *registry.View) (*sm2sig.PrivateKey, error) {
-	entry, _, err := v.Member(m.cfg.Own)
+// signingKey returns the key that signs packs. It fails if the node has doubts about view that a
+// pack cannot express.
+func (m *Maker) signingKey(view *registry.View) (*sm2sig.PrivateKey, error) {
+	entry, _, err := view.Member(m.cfg.LocalProvince)
 	if err != nil {
 		return nil, err
 	}
 
-	if err := v.CheckState(); err != nil {
+	if err := view.CheckState(); err != nil {
 		return nil, err
 	}
 
-	if part := v.NationalAge(m.now(v)).Part; part == registry.PartNationalHead {
+	if part := view.NationalAge(m.now(view)).Part; part == registry.PartNationalHead {
 		return nil, trust.Refuse(trust.NotReady, "this node cannot vouch for its registry: %s", part)
 	}
 
@@ -196,80 +197,80 @@ func (m *Maker) signingKey(v *registry.View) (*sm2sig.PrivateKey, error) {
 	return nil, trust.Refuse(trust.NotReady, "this node has no head key that the national list names")
 }
 
-// maxChain bounds the national lists of one pack, in bytes.
-const maxChain = 16 << 20
+// maxChainBytes limits the total size of the national lists in one pack.
+const maxChainBytes = 16 << 20
 
-func (m *Maker) chain(from, last uint64) ([][]byte, error) {
-	from = min(cmp.Or(from, last), last)
-	chain, err := m.cfg.Source.NationalChain(from, maxChain)
+func (m *Maker) nationalChain(firstSequence, lastSequence uint64) ([][]byte, error) {
+	firstSequence = min(cmp.Or(firstSequence, lastSequence), lastSequence)
+	chain, err := m.cfg.Source.NationalChain(firstSequence, maxChainBytes)
 	if err != nil {
 		return nil, err
 	}
 
-	if uint64(len(chain)) <= last-from {
-		from = last // the client will see that the pack does not continue its list, and can start anew
-		if chain, err = m.cfg.Source.NationalChain(last, 1); err != nil {
+	if uint64(len(chain)) <= lastSequence-firstSequence {
+		firstSequence = lastSequence // the client will see that the pack does not continue its list, and can start again
+		if chain, err = m.cfg.Source.NationalChain(lastSequence, 1); err != nil {
 			return nil, err
 		}
 	}
 
-	return chain[:min(uint64(len(chain)), last-from+1)], nil
+	return chain[:min(uint64(len(chain)), lastSequence-firstSequence+1)], nil
 }
 
-// province returns nil if the node has no usable data of the province, or knows none of the chosen
-// authorities.
-func (m *Maker) province(r *state.ReadTx, code trust.Province, authorities []string) (*pack.Province, error) {
-	entry, _, err := r.View.Member(code)
+// packProvince returns a province's entry in the manifest. It returns nil if the node has no usable
+// data for the province, or knows none of the selected authorities.
+func (m *Maker) packProvince(tx *state.ReadTx, province trust.Province, authorities []string) (*pack.Province, error) {
+	entry, _, err := tx.View.Member(province)
 	if err != nil {
 		return nil, err
 	}
 
-	now := m.now(r.View)
-	p := r.PublishedView().Provinces[code]
-	if !p.HasUsableList() ||
-		r.View.Age(code, now).Freshness == registry.Unavailable ||
-		pack.CheckHead(p.Head, entry, r.View.National.Policy, now) != nil {
+	now := m.now(tx.View)
+	publishedState := tx.PublishedView().Provinces[province]
+	if !publishedState.HasUsableList() ||
+		tx.View.Age(province, now).Freshness == registry.Unavailable ||
+		pack.CheckHead(publishedState.Head, entry, tx.View.National.Policy, now) != nil {
 		return nil, nil
 	}
 
-	if p.SubjectKeyDropped { // a device would not know that revocations may be under that key
+	if publishedState.SubjectKeyDropped { // a device would not know that revocations may be under that key
 		return nil, nil
 	}
 
-	if p.List.Digest != p.Head.TrustList.Digest {
+	if publishedState.List.Digest != publishedState.Head.TrustList.Digest {
 		return nil, trust.Refuse(trust.NotReady, "no head pins the new trust list yet")
 	}
 
 	if len(authorities) > 0 {
-		if authorities = listed(p, authorities); len(authorities) == 0 {
+		if authorities = listedAuthorities(publishedState, authorities); len(authorities) == 0 {
 			return nil, nil
 		}
 	}
 
-	s, err := m.setsOf(r, p, now)
+	sets, err := m.prepareSets(tx, publishedState, now)
 	if err != nil {
 		return nil, err
 	}
 
-	trustList, err := m.listPart(code, p.List.Digest)
+	trustList, err := m.listPart(province, publishedState.List.Digest)
 	if err != nil {
 		return nil, err
 	}
 
-	status := s.whole
+	status := sets.fullStatus
 	if len(authorities) > 0 {
-		if status, err = layersOf(s.layers, s.crls, authorities); err != nil {
+		if status, err = buildStatusParts(sets.layers, sets.crls, authorities); err != nil {
 			return nil, err
 		}
 	}
 
 	out := &pack.Province{
-		Code:           code,
-		Head:           s.head,
+		Code:           province,
+		Head:           sets.head,
 		TrustList:      m.partCollector.offer(trustList),
-		HasEquivocated: p.Equivocation != nil,
+		HasEquivocated: publishedState.Equivocation != nil,
 		Authorities:    authorities,
-		SubjectCount:   uint64(status.subjects),
+		SubjectCount:   uint64(status.subjectCount),
 	}
 	for _, layer := range status.parts {
 		out.Layers = append(out.Layers, m.partCollector.offer(layer))
@@ -278,10 +279,10 @@ func (m *Maker) province(r *state.ReadTx, code trust.Province, authorities []str
 	return out, nil
 }
 
-// listed returns the chosen authorities that are in p's trust list. The head key must not sign text
-// that a client made up.
-func listed(p *registry.Province, chosen []string) []string {
-	return slices.DeleteFunc(slices.Compact(slices.Sorted(slices.Values(chosen))), func(authority string) bool {
+// listedAuthorities returns those of the given authorities that are in p's trust list. The head key
+// must not sign text that a client made up.
+func listedAuthorities(p *registry.Province, authorities []string) []string {
+	return slices.DeleteFunc(slices.Compact(slices.Sorted(slices.Values(authorities))), func(authority string) bool {
 		return list.FindFirst(p.List.Select(list.ByAuthority(authority)).Entries(), func(a *list.Anchor) bool {
 			return a.Authority == authority
 		}) == nil

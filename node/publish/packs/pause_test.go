@@ -16,7 +16,7 @@ func TestMakerPausesAfterWork(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		m := New(Config{})
 		m.turn <- struct{}{}
-		m.pause(time.Now().Add(-time.Second))
+		m.releaseTurnAfterPause(time.Now().Add(-time.Second))
 		ctx, cancel := context.WithTimeout(t.Context(), 2*time.Second)
 		defer cancel()
 

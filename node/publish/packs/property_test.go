@@ -134,7 +134,7 @@ func (w randomWorld) compare() {
 
 	p := r.View.Provinces[w.p.Code]
 	clocks := p.Entry.EffectiveClocks(r.View.National.Policy)
-	want := sets{lifetime: trust.Time(clocks.MaxHeadAge + clocks.Grace).Add(maxReuse)}
+	want := encodedSets{lifetime: trust.Time(clocks.MaxHeadAge + clocks.Grace).Add(maxReuse)}
 	var history pack.History
 	for _, kind := range append(slices.Clone(pack.SetKinds), statuslog.KindCRL) {
 		w.check(r.EachSubject(p.Code, kind, trust.Subject{}, func(s trust.Subject, all []statuslog.Entry) error {
@@ -155,7 +155,7 @@ func (w randomWorld) compare() {
 			for authority, entries := range byAuthority {
 				anchors := slices.Collect(p.List.Select(list.ByAuthority(authority)).Entries())
 				if kind != statuslog.KindCredential || anchors[0].Formats[0] == "HT1" {
-					want.record(&history, setKey{authority, kind}, changesOf(idOf(s), entries, present()), present())
+					want.recordChanges(&history, setKey{authority, kind}, changesOf(subjectIDOf(s), entries, present()), present())
 				}
 			}
 
@@ -165,7 +165,7 @@ func (w randomWorld) compare() {
 
 	if !reflect.DeepEqual(got.layers, history.Layers()) || !slices.Equal(got.crls, want.crls) {
 		w.t.Fatalf("after %d writes, the sets differ from a full scan: %d changes and %d CRLs, want %d and %d",
-			len(w.writes), got.changes, len(got.crls), want.changes, len(want.crls))
+			len(w.writes), got.changeCount, len(got.crls), want.changeCount, len(want.crls))
 	}
 
 	if !bytes.Equal(got.head, p.Head.Raw) {

@@ -17,43 +17,43 @@ import (
 )
 
 const (
-	maxPackRequest = 1 << 20 // names the parts of 34 provinces
-	maxAuthorities = 4000    // chosen in one request; each costs the parsing of an anchor
-	maxMaking      = 4       // packs that are made at a time
-	maxPacks       = 8       // packs that are sent at a time; one address may have a quarter
-	bytesPerLine   = 1 << 10 // for Slots.Delivered: a download is slow below 100 KiB a second
+	maxRequestBytes     = 1 << 20 // enough to name the parts of 34 provinces
+	maxAuthorities      = 4000    // per request; each requires parsing an anchor
+	maxConcurrentBuilds = 4
+	maxConcurrentSends  = 8       // one address may use a quarter of these
+	bytesPerLine        = 1 << 10 // for Slots.RecordProgress: a download is slow below 100 KiB a second
 )
 
 // Feature serves offline packs.
 func Feature() feature.Feature {
-	var m *Maker
+	var maker *Maker
 	return feature.Feature{
 		Open: func(host *feature.Host) error {
-			m = New(Config{
-				Own:      host.Config.ProvinceCode(),
-				Source:   host.Registry,
-				HeadKeys: host.Keys.Head,
-				Clock:    host.Clock,
-				Dir:      filepath.Join(host.Config.DataDir, "packs"),
-				Logger:   host.Log,
+			maker = New(Config{
+				LocalProvince: host.Config.ProvinceCode(),
+				Source:        host.Registry,
+				HeadKeys:      host.Keys.Head,
+				Clock:         host.Clock,
+				Dir:           filepath.Join(host.Config.DataDir, "packs"),
+				Logger:        host.Log,
 			})
 			return nil
 		},
-		Routes: func(s *route.Shared) []route.Route { return Routes(s, m.Make) },
-		Run:    func(ctx context.Context) error { return m.Run(ctx) },
+		Routes: func(s *route.Shared) []route.Route { return Routes(s, maker.Make) },
+		Run:    func(ctx context.Context) error { return maker.Run(ctx) },
 	}
 }
 
-// A MakeFunc makes an answer; see Maker.Make.
-type MakeFunc func(ctx context.Context, in *api.PackRequest) ([]byte, error)
+// A MakeFunc makes a response; see Maker.Make.
+type MakeFunc func(ctx context.Context, req *api.PackRequest) ([]byte, error)
 
 // Routes returns the route of offline packs.
 func Routes(s *route.Shared, makePack MakeFunc) []route.Route {
 	h := &handler{
-		Shared:   s,
-		makePack: makePack,
-		making:   limit.NewQueue(maxMaking),
-		sending:  limit.NewSlots(maxPacks, maxPacks/4),
+		Shared:     s,
+		makePack:   makePack,
+		buildQueue: limit.NewQueue(maxConcurrentBuilds),
+		sendSlots:  limit.NewSlots(maxConcurrentSends, maxConcurrentSends/4),
 	}
 	return []route.Route{
 		{
@@ -61,7 +61,7 @@ func Routes(s *route.Shared, makePack MakeFunc) []route.Route {
 			Policy:  route.Anyone,
 			Audit:   route.AuditLookup,
 			Class:   route.StatusEndpoint,
-			Handle:  h.download,
+			Handle:  h.handleDownload,
 			ZH:      "下载离线数据",
 			EN:      "Download an offline pack",
 			In:      api.PackRequest{},
@@ -72,34 +72,34 @@ func Routes(s *route.Shared, makePack MakeFunc) []route.Route {
 
 type handler struct {
 	*route.Shared
-	makePack MakeFunc
-	making   *limit.Queue
-	sending  *limit.Slots
+	makePack   MakeFunc
+	buildQueue *limit.Queue
+	sendSlots  *limit.Slots
 }
 
-func (h *handler) download(c *route.Call) error {
-	var in api.PackRequest
-	if err := c.ReadJSON(nil, maxPackRequest, &in); err != nil {
+func (h *handler) handleDownload(c *route.Call) error {
+	var req api.PackRequest
+	if err := c.ReadJSON(nil, maxRequestBytes, &req); err != nil {
 		return err
 	}
 
-	chosen := map[trust.Province]bool{}
-	authorities := 0
-	for _, choice := range in.Provinces {
-		chosen[choice.Province] = true
-		authorities += len(choice.Authorities)
+	provinces := map[trust.Province]bool{}
+	authorityCount := 0
+	for _, choice := range req.Provinces {
+		provinces[choice.Province] = true
+		authorityCount += len(choice.Authorities)
 	}
 
-	if len(chosen) == 0 || len(chosen) != len(in.Provinces) {
+	if len(provinces) == 0 || len(provinces) != len(req.Provinces) {
 		return trust.Refuse(trust.Malformed, "provinces: want at least one, and each once")
 	}
 
-	if authorities > maxAuthorities {
+	if authorityCount > maxAuthorities {
 		return trust.Refuse(trust.TooLarge, "authorities: %d, want at most %d; name none to get all",
-			authorities, maxAuthorities)
+			authorityCount, maxAuthorities)
 	}
 
-	raw, err := h.make(c, &in)
+	raw, err := h.buildPack(c, &req)
 	if err != nil {
 		return err
 	}
@@ -107,17 +107,17 @@ func (h *handler) download(c *route.Call) error {
 	ctx, cancel := context.WithCancelCause(c.R.Context())
 	defer cancel(nil)
 
-	slot := h.sending.Acquire(c.R.RemoteAddr, func() { cancel(consensus.ErrBusy) })
+	slot := h.sendSlots.Acquire(c.R.RemoteAddr, func() { cancel(consensus.ErrBusy) })
 	if slot == nil {
 		return fmt.Errorf("%w: other offline packs are being sent", consensus.ErrBusy)
 	}
 
-	defer h.sending.Release(slot)
+	defer h.sendSlots.Release(slot)
 
 	c.W.Header().Set("Content-Type", pack.MediaType)
 	c.W.Header().Set("Content-Length", strconv.Itoa(len(raw)))
 	c.W.Header().Set("Cache-Control", "no-store")
-	out := c.Duplex(ctx, cancel, func(int) { h.sending.Delivered(slot, route.DownloadChunk/bytesPerLine) })
+	out := c.Duplex(ctx, cancel, func(int) { h.sendSlots.Delivered(slot, route.DownloadChunk/bytesPerLine) })
 	defer context.AfterFunc(ctx, out.Interrupt)()
 
 	for chunk := range slices.Chunk(raw, route.DownloadChunk) {
@@ -129,7 +129,7 @@ func (h *handler) download(c *route.Call) error {
 	return nil
 }
 
-func (h *handler) make(c *route.Call, in *api.PackRequest) ([]byte, error) {
+func (h *handler) buildPack(c *route.Call, req *api.PackRequest) ([]byte, error) {
 	ctx, cancel := context.WithTimeout(c.R.Context(), route.MaxWaiting)
 	defer cancel()
 
@@ -137,11 +137,11 @@ func (h *handler) make(c *route.Call, in *api.PackRequest) ([]byte, error) {
 		return nil, err
 	}
 
-	if h.making.Acquire(ctx, limit.Address(c.R.RemoteAddr)) != nil {
+	if h.buildQueue.Acquire(ctx, limit.Address(c.R.RemoteAddr)) != nil {
 		return nil, fmt.Errorf("%w: other offline packs are being sent", consensus.ErrBusy)
 	}
 
-	defer h.making.Release()
+	defer h.buildQueue.Release()
 
-	return h.makePack(ctx, in)
+	return h.makePack(ctx, req)
 }

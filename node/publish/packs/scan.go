@@ -15,10 +15,10 @@ import (
 	"github.com/hutong-project/hutong/trust/status/statuslog"
 )
 
-// The prices of a scan.
+// The costs of a scan.
 const (
-	readBatch = 4 * budget.Element // without its events
-	readEvent = budget.Element / 4
+	readBatchCost = 4 * budget.Element // without its events
+	readEventCost = budget.Element / 4
 )
 
 // A setKey names a set of a province.
@@ -35,8 +35,8 @@ type historyKey struct {
 
 // An issuer is an authority with events about credentials.
 type issuer struct {
-	firstLeaf uint64 // no leaf with a lower index has such an event
-	codes     bool   // see issuesCodes
+	firstLeaf   uint64 // no leaf with a lower index has such an event
+	issuesCodes bool   // see scanStep.issuesCodes
 }
 
 // A scan follows the status log of one province. It reads the batches in order, looks up the whole
@@ -47,70 +47,70 @@ type scan struct {
 	// The state that the last step saw.
 	log              registry.LogInfo
 	ignoredLeaves    registry.IgnoredLeaves
-	list             trust.Digest // the published trust list
+	listDigest       trust.Digest // of the published trust list
 	issuers          map[string]*issuer
 	truncatedVersion state.TruncatedVersion
-	truncated        []historyKey
+	truncatedKeys    []historyKey
 
 	// The remaining work.
-	next    uint64                    // index of the next leaf
-	queue   []historyKey              // to look up before that leaf
-	pending map[historyKey]trust.Time // to look up again when an event takes effect
+	nextLeafIndex   uint64
+	lookupQueue     []historyKey              // to look up before the next leaf
+	deferredLookups map[historyKey]trust.Time // to look up again when an event takes effect
 
 	// The result.
-	tables  map[setKey]*changeTable
-	crls    map[trust.Subject]pack.CRL
-	sets    *sets // as last built, or nil
-	changed bool  // since sets was built
+	tables     map[setKey]*changeTable
+	crls       map[trust.Subject]pack.CRL
+	sets       *encodedSets // as last built, or nil
+	hasChanged bool         // since sets was built
 }
 
 func newScan() *scan {
 	return &scan{
-		issuers: map[string]*issuer{},
-		pending: map[historyKey]trust.Time{},
-		tables:  map[setKey]*changeTable{},
-		crls:    map[trust.Subject]pack.CRL{},
+		issuers:         map[string]*issuer{},
+		deferredLookups: map[historyKey]trust.Time{},
+		tables:          map[setKey]*changeTable{},
+		crls:            map[trust.Subject]pack.CRL{},
 	}
 }
 
-// A step advances a scan within one snapshot and one budget.
-type step struct {
+// A scanStep advances a scan within one snapshot and one budget.
+type scanStep struct {
 	*scan
-	tx        *state.ReadTx
-	applied   *registry.Province // its log is never behind the published head
-	published *list.Indexed      // the trust list that a device gets
-	now       trust.Time
-	budget    *budget.Budget
+	tx            *state.ReadTx
+	appliedState  *registry.Province // its log is never behind the published head
+	publishedList *list.Indexed      // the trust list that a device gets
+	now           trust.Time
+	budget        *budget.Budget
 }
 
 // advance returns nil once the scan covers the applied log. After any error, including
-// budget.ErrSpent, a later step can continue. Work is charged after it is done, so that every step
-// with some budget advances.
-func (s *step) advance() error {
-	for _, follow := range []func() error{s.followLog, s.followList, s.followTruncated} {
-		if err := follow(); err != nil {
+// budget.ErrExhausted, a later step can continue. Work is charged after it is done, so that every
+// step with some budget advances.
+func (s *scanStep) advance() error {
+	for _, sync := range []func() error{s.syncLog, s.syncList, s.syncTruncated} {
+		if err := sync(); err != nil {
 			return err
 		}
 	}
 
-	for key, effective := range s.pending {
-		if effective <= s.now {
-			s.queue = append(s.queue, key)
-			delete(s.pending, key)
+	for key, effectiveAt := range s.deferredLookups {
+		if effectiveAt <= s.now {
+			s.lookupQueue = append(s.lookupQueue, key)
+			delete(s.deferredLookups, key)
 		}
 	}
 
-	if err := s.lookUpQueue(); err != nil {
+	if err := s.drainLookupQueue(); err != nil {
 		return err
 	}
 
-	return state.EachBatchFrom(s.tx.Store(), s.applied, s.next, s.read)
+	return state.EachBatchFrom(s.tx.Store(), s.appliedState, s.nextLeafIndex, s.processBatch)
 }
 
-// followLog goes back to the first leaf that has begun or ceased to count. If a new epoch or a
-// restore has removed leaves, their subjects are no longer known, and the scan starts anew.
-func (s *step) followLog() error {
-	extends, err := state.LogExtends(s.tx.Store(), s.applied, s.log)
+// syncLog goes back to the first leaf that has begun or ceased to count. If a new epoch or a
+// restore has removed leaves, their subjects are no longer known, and the scan starts again.
+func (s *scanStep) syncLog() error {
+	extends, err := state.LogExtends(s.tx.Store(), s.appliedState, s.log)
 	if err != nil {
 		return err
 	}
@@ -119,29 +119,29 @@ func (s *step) followLog() error {
 		*s.scan = *newScan()
 	}
 
-	if position := firstDifference(s.ignoredLeaves, s.applied.IgnoredLeaves); position < s.log.NextPosition {
-		index, _, err := state.LeafAtPosition(s.tx.Store(), s.applied, position)
+	if position := firstDifference(s.ignoredLeaves, s.appliedState.IgnoredLeaves); position < s.log.NextPosition {
+		index, _, err := state.LeafAtPosition(s.tx.Store(), s.appliedState, position)
 		if err != nil {
 			return err
 		}
 
-		s.next = min(s.next, index)
+		s.nextLeafIndex = min(s.nextLeafIndex, index)
 	}
 
-	s.log = s.applied.Log
-	s.ignoredLeaves = s.applied.IgnoredLeaves
+	s.log = s.appliedState.Log
+	s.ignoredLeaves = s.appliedState.IgnoredLeaves
 	return nil
 }
 
 // firstDifference returns the lowest position on which a and b differ, or math.MaxUint64.
 func firstDifference(a, b registry.IgnoredLeaves) uint64 {
-	same := 0
-	for same < min(len(a), len(b)) && a[same] == b[same] {
-		same++
+	commonLen := 0
+	for commonLen < min(len(a), len(b)) && a[commonLen] == b[commonLen] {
+		commonLen++
 	}
 
 	position := uint64(math.MaxUint64)
-	for _, rest := range []registry.IgnoredLeaves{a[same:], b[same:]} {
+	for _, rest := range []registry.IgnoredLeaves{a[commonLen:], b[commonLen:]} {
 		if len(rest) > 0 {
 			position = min(position, rest[0].Position)
 		}
@@ -150,9 +150,9 @@ func firstDifference(a, b registry.IgnoredLeaves) uint64 {
 	return position
 }
 
-// followList goes back to the skipped events of authorities that may now issue codes.
-func (s *step) followList() error {
-	if s.list == s.published.Digest {
+// syncList goes back to the skipped events of authorities that may now issue codes.
+func (s *scanStep) syncList() error {
+	if s.listDigest == s.publishedList.Digest {
 		return nil
 	}
 
@@ -160,124 +160,127 @@ func (s *step) followList() error {
 		return err
 	}
 
-	s.list = trust.Digest{} // after an error, the issuers match neither list
-	for authority, known := range s.issuers {
-		codes, err := s.issuesCodes(authority)
+	s.listDigest = trust.Digest{} // after an error, the issuers match neither list
+	for authority, issuer := range s.issuers {
+		issuesCodes, err := s.issuesCodes(authority)
 		if err != nil {
 			return err
 		}
 
-		if codes && !known.codes {
-			s.next = min(s.next, known.firstLeaf)
+		if issuesCodes && !issuer.issuesCodes {
+			s.nextLeafIndex = min(s.nextLeafIndex, issuer.firstLeaf)
 		}
 
-		s.changed = s.changed || codes != known.codes
-		known.codes = codes
+		s.hasChanged = s.hasChanged || issuesCodes != issuer.issuesCodes
+		issuer.issuesCodes = issuesCodes
 	}
 
-	s.list = s.published.Digest
+	s.listDigest = s.publishedList.Digest
 	return nil
 }
 
-// issuesCodes reports whether a device needs an authority's set of credentials. It has no subject
-// keys, so it can look up only a handle. Only HT1 codes have one, and a code is never valid under an
-// anchor without that format. The anchor's status is ignored, because its earlier codes may be valid.
-func (s *step) issuesCodes(authority string) (bool, error) {
+// issuesCodes reports whether a device needs an authority's set of credentials. A device has no
+// subject keys, so it can look up only a handle. Only HT1 codes have a handle, and a code is never
+// valid under an anchor without that format. The anchor's status is ignored, because its earlier
+// codes may be valid.
+func (s *scanStep) issuesCodes(authority string) (bool, error) {
 	_ = s.budget.Charge(1, budget.Signature)
-	anchor := list.FindFirst(s.published.Select(list.ByAuthority(authority)).Entries(), func(a *list.Anchor) bool {
+	anchor := list.FindFirst(s.publishedList.Select(list.ByAuthority(authority)).Entries(), func(a *list.Anchor) bool {
 		return a.Authority == authority && a.AllowsFormat(qrcode.FormatHT1)
 	})
 
-	return anchor != nil, s.published.CorruptionErr()
+	return anchor != nil, s.publishedList.CorruptionErr()
 }
 
-// followTruncated queues the subjects that have or had truncated events, which no leaf may name.
-func (s *step) followTruncated() error {
-	version, err := s.tx.TruncatedVersion(s.applied.Code)
+// syncTruncated queues the subjects that have or had truncated events, because there may be no leaf
+// that names them.
+func (s *scanStep) syncTruncated() error {
+	version, err := s.tx.TruncatedVersion(s.appliedState.Code)
 	if err != nil || version == s.truncatedVersion {
 		return err
 	}
 
 	var keys []historyKey
-	err = state.EachTruncatedEvent(s.tx.Store(), s.applied, 0, func(e *statuslog.Entry) error {
+	err = state.EachTruncatedEvent(s.tx.Store(), s.appliedState, 0, func(e *statuslog.Entry) error {
 		if !slices.Contains(pack.SetKinds, e.Kind) {
 			return nil
 		}
 
 		key := setKey{e.Authority, e.Kind}
 		keys = append(keys, historyKey{key, e.Subject})
-		return s.noteIssuer(key)
+		return s.addIssuer(key)
 	})
 	if err != nil {
 		return err
 	}
 
-	s.queue = slices.Concat(s.queue, s.truncated, keys)
-	s.truncated = keys
+	s.lookupQueue = slices.Concat(s.lookupQueue, s.truncatedKeys, keys)
+	s.truncatedKeys = keys
 	s.truncatedVersion = version
 	return nil
 }
 
-// noteIssuer adds the authority of a set of credentials to s.issuers.
-func (s *step) noteIssuer(key setKey) error {
+// addIssuer adds the authority of a set of credentials to s.issuers.
+func (s *scanStep) addIssuer(key setKey) error {
 	if key.kind != statuslog.KindCredential || s.issuers[key.authority] != nil {
 		return nil
 	}
 
-	codes, err := s.issuesCodes(key.authority)
+	issuesCodes, err := s.issuesCodes(key.authority)
 	if err != nil {
 		return err
 	}
 
-	s.issuers[key.authority] = &issuer{firstLeaf: s.next, codes: codes}
+	s.issuers[key.authority] = &issuer{firstLeaf: s.nextLeafIndex, issuesCodes: issuesCodes}
 	return nil
 }
 
-// packed reports whether a pack covers such events. Their issuer must have been noted.
-func (s *scan) packed(key setKey) bool {
+// isPacked reports whether a pack covers the events of a set. Their issuer must have been added
+// with addIssuer.
+func (s *scan) isPacked(key setKey) bool {
 	if key.kind == statuslog.KindCredential {
-		return s.issuers[key.authority].codes
+		return s.issuers[key.authority].issuesCodes
 	}
 
 	return key.kind == statuslog.KindCRL || slices.Contains(pack.SetKinds, key.kind)
 }
 
-// read handles the batch of the leaf s.next.
-func (s *step) read(batch *statuslog.SignedBatch) error {
+// processBatch handles the batch of the leaf s.nextLeafIndex.
+func (s *scanStep) processBatch(batch *statuslog.SignedBatch) error {
 	if err := s.budget.Err(); err != nil {
 		return err
 	}
 
 	for i := range batch.Events {
 		key := setKey{batch.Authority, batch.Events[i].Kind}
-		if err := s.noteIssuer(key); err != nil {
+		if err := s.addIssuer(key); err != nil {
 			return err
 		}
 
-		if s.packed(key) {
-			s.queue = append(s.queue, historyKey{key, batch.Events[i].Subject})
+		if s.isPacked(key) {
+			s.lookupQueue = append(s.lookupQueue, historyKey{key, batch.Events[i].Subject})
 		}
 	}
 
-	s.next++
-	_ = s.budget.Charge(1, readBatch)
-	_ = s.budget.Charge(len(batch.Events), readEvent)
-	return s.lookUpQueue()
+	s.nextLeafIndex++
+	_ = s.budget.Charge(1, readBatchCost)
+	_ = s.budget.Charge(len(batch.Events), readEventCost)
+	return s.drainLookupQueue()
 }
 
-func (s *step) lookUpQueue() error {
+func (s *scanStep) drainLookupQueue() error {
 	database, err := s.tx.Database()
 	if err != nil {
 		return err
 	}
 
-	for ; len(s.queue) > 0; s.queue = s.queue[1:] {
+	for ; len(s.lookupQueue) > 0; s.lookupQueue = s.lookupQueue[1:] {
 		if err := s.budget.Err(); err != nil {
 			return err
 		}
 
-		key := s.queue[0]
-		entries, err := state.Events(database, s.applied, key.authority, key.kind, key.subject)
+		key := s.lookupQueue[0]
+		entries, err := state.Events(database, s.appliedState, key.authority, key.kind, key.subject)
 		if err != nil {
 			return err
 		}
@@ -290,24 +293,25 @@ func (s *step) lookUpQueue() error {
 		}
 	}
 
-	s.queue = nil // frees the array
+	s.lookupQueue = nil // frees the array
 	return nil
 }
 
-// replaceCRL sets the dates of a series of CRLs. last has its last event, if any counts.
-func (s *step) replaceCRL(subject trust.Subject, last []statuslog.Entry) {
-	s.changed = true
+// replaceCRL sets the dates of a series of CRLs. entries holds the last event of the series, if any
+// event counts.
+func (s *scanStep) replaceCRL(subject trust.Subject, entries []statuslog.Entry) {
+	s.hasChanged = true
 	delete(s.crls, subject)
-	if len(last) > 0 {
-		s.crls[subject] = pack.CRL{Subject: subject, ThisUpdate: last[0].Effective, NextUpdate: last[0].Expires}
+	if len(entries) > 0 {
+		s.crls[subject] = pack.CRL{Subject: subject, ThisUpdate: entries[0].Effective, NextUpdate: entries[0].Expires}
 	}
 }
 
-func (s *step) replaceHistory(key historyKey, entries []statuslog.Entry) {
-	delete(s.pending, key)
+func (s *scanStep) replaceHistory(key historyKey, entries []statuslog.Entry) {
+	delete(s.deferredLookups, key)
 	for i := range entries {
-		if effective := entries[i].Effective; effective > s.now {
-			s.pending[key] = min(cmp.Or(s.pending[key], effective), effective)
+		if effectiveAt := entries[i].Effective; effectiveAt > s.now {
+			s.deferredLookups[key] = min(cmp.Or(s.deferredLookups[key], effectiveAt), effectiveAt)
 		}
 	}
 
@@ -315,7 +319,7 @@ func (s *step) replaceHistory(key historyKey, entries []statuslog.Entry) {
 		s.tables[key.setKey] = new(changeTable)
 	}
 
-	id := idOf(key.subject)
+	id := subjectIDOf(key.subject)
 	differs := s.tables[key.setKey].replace(id, changesOf(id, entries, s.now))
-	s.changed = s.changed || differs
+	s.hasChanged = s.hasChanged || differs
 }

@@ -38,10 +38,10 @@ func TestAnEndInTheLogJoinsTheSetBeforeItPasses(t *testing.T) {
 	for want, at := range []time.Time{now.Add(time.Minute), end.Std().Add(-time.Hour)} {
 		now = at
 		m.budget = budget.New(budget.Second, nil)
-		s := trusttest.Must(m.setsOf(r, r.View.Provinces[sample.Code], trust.TimeOf(now)))
-		if s.whole.subjects != want {
+		s := trusttest.Must(m.prepareSets(r, r.View.Provinces[sample.Code], trust.TimeOf(now)))
+		if s.fullStatus.subjectCount != want {
 			t.Errorf("%v before the end, the sets have %d subjects, want %d",
-				end.Sub(trust.TimeOf(now)), s.whole.subjects, want)
+				end.Sub(trust.TimeOf(now)), s.fullStatus.subjectCount, want)
 		}
 	}
 }
@@ -56,10 +56,10 @@ func TestAVoidEndJoinsTheSetBeforeItPasses(t *testing.T) {
 			Expires:   1000,
 		},
 	}}
-	s := sets{lifetime: 100, until: statuslog.NoExpiry}
-	s.record(new(pack.History), setKey{}, changesOf(subjectID{}, entries, 500), 500)
-	if s.until != 900 {
-		t.Errorf("the subject joins the set at %d, want 900", s.until)
+	s := encodedSets{lifetime: 100, validUntil: statuslog.NoExpiry}
+	s.recordChanges(new(pack.History), setKey{}, changesOf(subjectID{}, entries, 500), 500)
+	if s.validUntil != 900 {
+		t.Errorf("the subject joins the set at %d, want 900", s.validUntil)
 	}
 }
 
@@ -98,7 +98,7 @@ func TestAProvinceThatDroppedASubjectKeyIsOmitted(t *testing.T) {
 		view.Provinces[sample.Code] = &own
 		m := New(Config{Source: p.Registry, Clock: time.Now, Dir: t.TempDir()})
 		m.partCollector = newPartCollector(nil)
-		packed := trusttest.Must(m.province(
+		packed := trusttest.Must(m.packProvince(
 			state.NewReadTx(registry.NewView(view), r.Store().(*store.View)),
 			sample.Code,
 			nil,

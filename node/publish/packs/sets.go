@@ -17,80 +17,80 @@ import (
 	"github.com/hutong-project/hutong/trust/registry"
 )
 
-// Encoding the sets reads no log, but takes time for each change that they hold. So the next
-// encoding waits for reusePerChange times their number, but at most maxReuse. That is well within
-// the default age of a fresh head.
+// Encoding the sets does not read the log, but takes time for each change that they hold. Encoded
+// sets are therefore reused for reusePerChange times the number of changes, but for at most
+// maxReuse. That is well within the default age limit of a fresh head.
 const (
-	encodeChange   = budget.Element / 5
-	reusePerChange = 50 * time.Microsecond
-	maxReuse       = 2 * time.Minute
+	encodeChangeCost = budget.Element / 5
+	reusePerChange   = 50 * time.Microsecond
+	maxReuse         = 2 * time.Minute
 )
 
-// sets are the encoded result of a scan.
-type sets struct {
-	layers [][]pack.Set
-	crls   []pack.CRL
-	whole  statusParts // for all authorities
+// encodedSets are the encoded result of a scan.
+type encodedSets struct {
+	layers     [][]pack.Set
+	crls       []pack.CRL
+	fullStatus statusParts // for all authorities
 
-	lifetime    trust.Time // seconds for which a pack can make a credential valid
-	from, until trust.Time // in [from, until), the same ends are within lifetime
-	changes     int
+	lifetime              trust.Time // seconds for which a pack can make a credential valid
+	validFrom, validUntil trust.Time // Throughout [validFrom, validUntil), the same expiry dates fall within lifetime.
+	changeCount           int
 
-	head     []byte          // the newest head whose log they cover
-	lists    [3]trust.Digest // at that head: national list, applied trust list, published trust list
-	reuseEnd time.Time       // no new encoding before
+	head        []byte          // the newest head whose log they cover
+	listDigests [3]trust.Digest // at that head: national list, applied trust list, published trust list
+	reuseUntil  time.Time       // the sets are not encoded again before this time
 }
 
-// setsOf returns current or recent sets of a province, or state.ErrBusy.
-func (m *Maker) setsOf(r *state.ReadTx, published *registry.Province, now trust.Time) (*sets, error) {
-	s, err := m.advance(r, published, m.budget)
-	behind := errors.Is(err, budget.ErrExhausted)
-	if err != nil && !behind {
+// prepareSets returns current or recent sets of a province, or state.ErrBusy.
+func (m *Maker) prepareSets(tx *state.ReadTx, publishedState *registry.Province, now trust.Time) (*encodedSets, error) {
+	scan, err := m.advanceScan(tx, publishedState, m.budget)
+	isBehind := errors.Is(err, budget.ErrExhausted)
+	if err != nil && !isBehind {
 		return nil, err
 	}
 
-	applied := r.View.Provinces[published.Code]
-	lists := [3]trust.Digest{r.View.National.Digest, applied.List.Digest, published.List.Digest}
-	clocks := applied.Entry.EffectiveClocks(r.View.National.Policy)
+	appliedState := tx.View.Provinces[publishedState.Code]
+	listDigests := [3]trust.Digest{tx.View.National.Digest, appliedState.List.Digest, publishedState.List.Digest}
+	clocks := appliedState.Entry.EffectiveClocks(tx.View.National.Policy)
 	lifetime := trust.Time(clocks.MaxHeadAge+clocks.Grace) + trust.Time(maxReuse/time.Second)
 
-	last := s.sets
-	current := last != nil && !behind && !s.changed && last.lifetime == lifetime && last.from <= now && now < last.until
-	reusable := last != nil && last.lists == lists
-	spent := m.budget.Err() != nil
+	cachedSets := scan.sets
+	isCurrent := cachedSets != nil && !isBehind && !scan.hasChanged && cachedSets.lifetime == lifetime && cachedSets.validFrom <= now && now < cachedSets.validUntil
+	isReusable := cachedSets != nil && cachedSets.listDigests == listDigests
+	isBudgetSpent := m.budget.Err() != nil
 	switch {
-	case current:
-	case reusable && m.cfg.Clock().Before(last.reuseEnd):
-		return last, nil
-	case reusable && spent && m.cfg.Clock().Before(last.reuseEnd.Add(maxReuse)):
-		return last, nil // or a pack of many changing provinces might never fit into one request
-	case spent:
+	case isCurrent:
+	case isReusable && m.cfg.Clock().Before(cachedSets.reuseUntil):
+		return cachedSets, nil
+	case isReusable && isBudgetSpent && m.cfg.Clock().Before(cachedSets.reuseUntil.Add(maxReuse)):
+		return cachedSets, nil // Otherwise a pack of many changing provinces might never fit into one request.
+	case isBudgetSpent:
 		return nil, fmt.Errorf("%w: the log is long; ask again to continue", state.ErrBusy)
 	default:
-		encoded, err := s.encode(now, lifetime)
+		encoded, err := scan.encode(now, lifetime)
 		if err != nil {
 			return nil, err
 		}
 
-		_ = m.budget.Charge(encoded.changes, encodeChange) // stops the next province
-		encoded.reuseEnd = m.cfg.Clock().Add(min(time.Duration(encoded.changes)*reusePerChange, maxReuse))
-		s.sets = encoded
-		s.changed = false
+		_ = m.budget.Charge(encoded.changeCount, encodeChangeCost) // an exhausted budget stops the next province
+		encoded.reuseUntil = m.cfg.Clock().Add(min(time.Duration(encoded.changeCount)*reusePerChange, maxReuse))
+		scan.sets = encoded
+		scan.hasChanged = false
 	}
 
-	s.sets.head = published.Head.Raw
-	s.sets.lists = lists
-	return s.sets, nil
+	scan.sets.head = publishedState.Head.Raw
+	scan.sets.listDigests = listDigests
+	return scan.sets, nil
 }
 
 // encode returns the sets of a finished scan, without a head.
-func (s *scan) encode(now, lifetime trust.Time) (*sets, error) {
-	out := &sets{lifetime: lifetime, until: math.MaxInt64}
+func (s *scan) encode(now, lifetime trust.Time) (*encodedSets, error) {
+	out := &encodedSets{lifetime: lifetime, validUntil: math.MaxInt64}
 	var history pack.History
 	for key, table := range s.tables {
-		if s.packed(key) {
+		if s.isPacked(key) {
 			table.merge()
-			out.record(&history, key, table.sorted, now)
+			out.recordChanges(&history, key, table.sortedChanges, now)
 		}
 	}
 
@@ -100,34 +100,35 @@ func (s *scan) encode(now, lifetime trust.Time) (*sets, error) {
 	})
 
 	var err error
-	out.whole, err = layersOf(out.layers, out.crls, nil)
+	out.fullStatus, err = buildStatusParts(out.layers, out.crls, nil)
 	return out, err
 }
 
-// record adds the sorted changes of one set to history, except the ends that are still far away.
-func (s *sets) record(history *pack.History, key setKey, changes []change, now trust.Time) {
-	s.changes += len(changes)
-	joins := false
+// recordChanges adds the sorted changes of one set to history, except the expiries that are still
+// far away.
+func (s *encodedSets) recordChanges(history *pack.History, key setKey, changes []change, now trust.Time) {
+	s.changeCount += len(changes)
+	isJoin := false
 	for i, c := range changes {
 		firstOfSubject := i == 0 || c.id != changes[i-1].id
-		joins = firstOfSubject || !joins
-		at := trust.Time(c.recorded)
+		isJoin = firstOfSubject || !isJoin
+		changedAt := trust.Time(c.recordedAt)
 
 		// Sets have no dates, so a credential must be in the set of every pack that may still be in
-		// use when the credential ends.
-		if c.end != 0 {
-			due := trust.Time(c.end) - s.lifetime
-			if now < due {
-				s.until = min(s.until, due)
+		// use when the credential expires.
+		if c.expiresAt != 0 {
+			joinAt := trust.Time(c.expiresAt) - s.lifetime
+			if now < joinAt {
+				s.validUntil = min(s.validUntil, joinAt)
 				continue
 			}
 
-			s.from = max(s.from, due)
-			at = max(at, due)
+			s.validFrom = max(s.validFrom, joinAt)
+			changedAt = max(changedAt, joinAt)
 		}
 
 		var subject trust.Subject // a pack has only the prefix
 		binary.BigEndian.PutUint64(subject[:], c.id.prefix)
-		history.Record(key.authority, key.kind, subject, joins, at)
+		history.Record(key.authority, key.kind, subject, isJoin, changedAt)
 	}
 }

@@ -53,12 +53,12 @@ func openWorld(t *testing.T) *world {
 	w.nextNational(nil)
 	w.publish()
 	w.maker = New(Config{
-		Own:      w.p.Code,
-		Source:   w,
-		HeadKeys: []*sm2sig.PrivateKey{w.p.HeadKey()},
-		Clock:    time.Now,
-		Dir:      t.TempDir(),
-		Logger:   slog.Default(),
+		LocalProvince: w.p.Code,
+		Source:        w,
+		HeadKeys:      []*sm2sig.PrivateKey{w.p.HeadKey()},
+		Clock:         time.Now,
+		Dir:           t.TempDir(),
+		Logger:        slog.Default(),
 	})
 	return w
 }
@@ -157,12 +157,12 @@ func (w *world) newEpoch(size int) {
 }
 
 // sets asks for the sets with a budget, and returns nil if the Maker is busy.
-func (w *world) sets(work budget.Work) *sets {
+func (w *world) sets(work budget.Work) *encodedSets {
 	r := w.ReadTx()
 	defer r.Close()
 
 	w.maker.budget = budget.New(work, nil)
-	s, err := w.maker.setsOf(r, r.View.Provinces[w.p.Code], present())
+	s, err := w.maker.prepareSets(r, r.View.Provinces[w.p.Code], present())
 	if !errors.Is(err, state.ErrBusy) {
 		w.check(err)
 	}
@@ -174,7 +174,7 @@ func TestAnUpdateReadsOnlyNewBatches(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		w := openWorld(t)
 		w.revoke(4000)
-		want := w.sets(budget.Second).whole.subjects
+		want := w.sets(budget.Second).fullStatus.subjectCount
 		first := budget.Second - w.maker.budget.Remaining()
 
 		for name, change := range map[string]func(){
@@ -187,7 +187,7 @@ func TestAnUpdateReadsOnlyNewBatches(t *testing.T) {
 			change()
 			w.revoke(1)
 			want++
-			if s := w.sets(first / 100); s == nil || s.whole.subjects != want {
+			if s := w.sets(first / 100); s == nil || s.fullStatus.subjectCount != want {
 				t.Errorf("after %s, a hundredth of the first scan's budget does not yield %d subjects", name, want)
 			}
 		}
@@ -215,7 +215,7 @@ func TestAFirstScanFinishesInTheBackground(t *testing.T) {
 		cancel()
 		w.check(<-ended)
 
-		if s := w.sets(budget.Lookup); s == nil || s.whole.subjects != 24001 {
+		if s := w.sets(budget.Lookup); s == nil || s.fullStatus.subjectCount != 24001 {
 			t.Error("the second request did not get 24001 subjects")
 		}
 	})

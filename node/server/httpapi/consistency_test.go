@@ -167,10 +167,10 @@ func TestRecoveringClusterVouchesForNothing(t *testing.T) {
 		c.Reader = recovering{w.Registry}
 		c.HeadKeys = []*sm2sig.PrivateKey{w.HeadKey()}
 		maker := packs.New(packs.Config{
-			Own:      sample.Code,
-			HeadKeys: c.HeadKeys,
-			Clock:    time.Now,
-			Source:   recovering{w.Registry},
+			LocalProvince: sample.Code,
+			HeadKeys:      c.HeadKeys,
+			Clock:         time.Now,
+			Source:        recovering{w.Registry},
 		})
 		c.More = func(f *apitest.Front) []route.Route {
 			return append(packs.Routes(f.Shared, maker.Make), feed.Feature().Routes(f.Shared)...)
