@@ -34,7 +34,7 @@ func (s *Service) routes(shared *route.Shared) []route.Route {
 			Policy:  operatorsAndMirrors,
 			Audit:   route.AuditLookup,
 			Class:   route.OtherEndpoint,
-			Handle:  h.show,
+			Handle:  h.handleGetSettings,
 			ZH:      "读取现行省级设置",
 			EN:      "Read the province settings in force",
 			Token:   "operator or mirror",
@@ -45,7 +45,7 @@ func (s *Service) routes(shared *route.Shared) []route.Route {
 			Policy:  route.Anyone,
 			Audit:   route.AuditChange,
 			Class:   route.OtherEndpoint,
-			Handle:  h.publish,
+			Handle:  h.handlePublish,
 			ZH:      "发布省级设置",
 			EN:      "Publish signed province settings",
 			Media:   route.JSONType,
@@ -56,7 +56,7 @@ func (s *Service) routes(shared *route.Shared) []route.Route {
 			Policy:  route.OperatorOnly,
 			Audit:   route.AuditChange,
 			Class:   route.OtherEndpoint,
-			Handle:  h.remove,
+			Handle:  h.handleRemove,
 			ZH:      "立即撤销令牌或登录证书",
 			EN:      "Remove tokens or log-in certificates at once",
 			Token:   "operator",
@@ -71,46 +71,46 @@ type handler struct {
 	*Service
 }
 
-func (h handler) show(c *route.Call) error {
-	own := h.own.Current()
+func (h handler) handleGetSettings(c *route.Call) error {
+	snapshot := h.localStore.Current()
 	return c.WritePrivateJSON(api.Settings{
 		State:    h.State(),
-		Envelope: own.Document.Raw,
-		Removals: livesettings.APIRemovals(own.Removals),
+		Envelope: snapshot.Document.Raw,
+		Removals: livesettings.APIRemovals(snapshot.Removals),
 	})
 }
 
-func (h handler) publish(c *route.Call) error {
+func (h handler) handlePublish(c *route.Call) error {
 	raw, err := c.ReadBody(h.shared.ListBodies, settings.MaxBytes)
 	if err != nil {
 		return err
 	}
 
-	d, err := h.own.Accept(raw, c.R)
-	if d != nil {
-		c.Audit.Note("document", d.Digest.String())
+	doc, err := h.localStore.Accept(raw, c.R)
+	if doc != nil {
+		c.Audit.Note("document", doc.Digest.String())
 
-		// Anybody may send a document that the backup lacks. Only a newly signed one shows that the
-		// key directory has seen the restore.
-		if d.Issued >= h.own.Created() {
-			h.renewed.Store(int64(h.compared.Load().held.RestoredBackupTime))
+		// Anybody may send a document that is missing from the backup. Only a newly signed one
+		// shows that the key directory has seen the restore.
+		if doc.Issued >= h.localStore.Created() {
+			h.acknowledgedRestore.Store(int64(h.lastComparison.Load().clusterSettings.RestoredBackupTime))
 		}
 	}
 
-	if err := h.spread(c.R.Context(), err); err != nil {
+	if err := h.propagateChange(c.R.Context(), err); err != nil {
 		return err
 	}
 
 	return c.WriteJSON(h.State())
 }
 
-func (h handler) remove(c *route.Call) error {
-	var in api.RemovalRequest
-	if err := c.ReadJSON(h.shared.TokenBodies, route.MaxSmallBody, &in); err != nil {
+func (h handler) handleRemove(c *route.Call) error {
+	var req api.RemovalRequest
+	if err := c.ReadJSON(h.shared.TokenBodies, route.MaxSmallBody, &req); err != nil {
 		return err
 	}
 
-	removals, err := h.own.Remove(in.NameOrDigest, c.Principal.Name)
+	removals, err := h.localStore.Remove(req.NameOrDigest, c.Principal.Name)
 	if errors.Is(err, livesettings.ErrNoEntry) {
 		return errNoEntry
 	}
@@ -119,23 +119,23 @@ func (h handler) remove(c *route.Call) error {
 		c.Audit.Note("removed", r.Entry)
 	}
 
-	if err := h.spread(c.R.Context(), err); err != nil {
+	if err := h.propagateChange(c.R.Context(), err); err != nil {
 		return err
 	}
 
 	return c.WritePrivateJSON(api.Removed{Removals: livesettings.APIRemovals(removals), State: h.State()})
 }
 
-// spread replicates a change and passes it to the other members, unless changeErr has refused it.
-// It succeeds if the change is durable here or in the cluster.
-func (s *Service) spread(ctx context.Context, changeErr error) error {
+// propagateChange replicates a change and sends it to the other members, unless changeErr shows
+// that the change was refused. It succeeds if the change is durable at this node or in the cluster.
+func (s *Service) propagateChange(ctx context.Context, changeErr error) error {
 	if changeErr != nil && !errors.Is(changeErr, livesettings.ErrNotSaved) {
 		return changeErr
 	}
 
 	var group sync.WaitGroup
-	group.Go(func() { s.exchange(ctx, true) })
-	if err := s.propose(ctx); err != nil {
+	group.Go(func() { s.exchangeSettings(ctx, true) })
+	if err := s.proposeMissing(ctx); err != nil {
 		s.log.Warn("the province settings are not replicated yet", "error", err)
 	}
 

@@ -3,9 +3,9 @@
 //
 // An operator must be able to remove a stolen token even while the cluster has no quorum. A change
 // therefore takes effect at the receiving node at once, before Raft has seen it. The node then
-// proposes whatever the replicated state lacks, and takes over whatever that state has in addition.
-// It also sends changes directly to the other members. That spreads them while there is no leader,
-// and tells each node which settings the others have.
+// proposes whatever is missing from the replicated state, and adopts whatever that state has in
+// addition. It also sends changes directly to the other members. That spreads them while there is
+// no leader, and tells each node which settings the others have.
 package settingsync
 
 import (
@@ -30,160 +30,163 @@ const (
 	// callSettings passes a copy to another member, and asks what it has in force.
 	callSettings = "settings"
 
-	readEvery     = 100 * time.Millisecond // at most; every entry of the Raft log wakes the reader
-	exchangeEvery = 5 * time.Second        // without a change
-	exchangeWait  = time.Second            // for a member
-	proposeWait   = 3 * time.Second        // for the cluster to commit
+	minReadInterval  = 100 * time.Millisecond // every entry of the Raft log wakes the reader
+	exchangeInterval = 5 * time.Second        // while nothing changes
+	exchangeTimeout  = time.Second            // for a member to respond
+	proposeTimeout   = 3 * time.Second        // for the cluster to commit
 
-	// mirrorDelay is how long a mirror may take to follow a change, in seconds. Mirrors report
-	// every ten.
-	mirrorDelay = 30
+	// mirrorDelaySeconds is how long a mirror may take to follow a change. Mirrors report every ten
+	// seconds.
+	mirrorDelaySeconds = 30
 )
 
 // A Service replicates the settings of one node. The zero value is ready for Feature.
 type Service struct {
-	host    *feature.Host
-	own     *livesettings.Store
-	mirrors func() []api.SettingsPeer
-	log     *slog.Logger
+	host           *feature.Host
+	localStore     *livesettings.Store
+	mirrorSettings func() []api.SettingsPeer
+	log            *slog.Logger
 
-	reading  sync.Mutex // orders the calls of read
-	compared atomic.Pointer[comparison]
-	// the value of state.Settings.Restored when a client last sent a document that was signed after
-	// the restore
-	renewed atomic.Int64
-	// id → api.SettingsPeer
-	members sync.Map
+	reconcileMu    sync.Mutex // serialises calls of reconcile
+	lastComparison atomic.Pointer[comparison]
+	// acknowledgedRestore is the value that state.Settings.RestoredBackupTime had when a client
+	// last sent a document signed after the restore.
+	acknowledgedRestore atomic.Int64
+	// peersByID maps the ID of a member to its api.SettingsPeer.
+	peersByID sync.Map
 }
 
-// A comparison relates the own copy to the replicated state.
+// A comparison relates the local copy to the replicated state.
 type comparison struct {
-	own        *livesettings.Snapshot
-	writes     uint64
-	held       state.Settings
-	lacking    state.PutSettings // what the state lacks
-	replicated bool
+	localSnapshot   *livesettings.Snapshot
+	writeCount      uint64
+	clusterSettings state.Settings
+	missingSettings state.PutSettings // what the replicated state does not have
+	isReplicated    bool
 }
 
-// A transfer is a copy for another member. The zero value only asks.
+// A transfer carries a copy of the settings to another member. The zero value only asks what that
+// member has in force.
 type transfer struct {
 	_        struct{} `cbor:",toarray"`
 	Envelope []byte
 	Removals []state.Removal
 }
 
-// Feature opens and runs s, and serves its routes. mirrors returns what the joined mirrors have
-// reported.
-func (s *Service) Feature(mirrors func() []api.SettingsPeer) feature.Feature {
+// Feature opens and runs s, and serves its routes. mirrorSettings returns what the joined mirrors
+// have reported.
+func (s *Service) Feature(mirrorSettings func() []api.SettingsPeer) feature.Feature {
 	return feature.Feature{
 		Step: "reading the replicated province settings",
 		Open: func(h *feature.Host) error {
 			s.host = h
-			s.own = h.Settings
-			s.mirrors = mirrors
+			s.localStore = h.Settings
+			s.mirrorSettings = mirrorSettings
 			s.log = h.Log.With("part", "settings")
-			return s.read()
+			return s.reconcile()
 		},
 		Routes: s.routes,
 		Calls: []feature.Call{
 			feature.Serve(callSettings, func(_ context.Context, t transfer) (api.SettingsStamp, error) {
-				s.merge(t.Envelope, t.Removals)
-				return s.own.Current().Stamp, nil
+				s.mergeSettings(t.Envelope, t.Removals)
+				return s.localStore.Current().Stamp, nil
 			}),
 		},
 		Run: func(ctx context.Context) error {
-			return feature.Together(ctx, s.follow, s.keepProposing, s.keepExchanging)
+			return feature.Together(ctx, s.runReconcileLoop, s.runProposeLoop, s.runExchangeLoop)
 		},
 	}
 }
 
-// merge logs its errors, because the sender can do nothing about them. A refusal is normal while
-// the settings key is being replaced.
-func (s *Service) merge(envelope []byte, removals []state.Removal) {
-	if err := s.own.Merge(envelope, removals); err != nil {
+// mergeSettings merges settings into the local copy. It only logs errors, because the sender can do
+// nothing about them. A refusal is normal while the settings key is being replaced.
+func (s *Service) mergeSettings(envelope []byte, removals []state.Removal) {
+	if err := s.localStore.Merge(envelope, removals); err != nil {
 		s.log.Warn("taking the province settings of the cluster", "error", err)
 	}
 }
 
-// read takes what the replicated state has, and finds what it lacks.
-func (s *Service) read() error {
-	s.reading.Lock()
-	defer s.reading.Unlock()
+// reconcile merges the replicated state into the local copy, and works out what the replicated
+// state is missing.
+func (s *Service) reconcile() error {
+	s.reconcileMu.Lock()
+	defer s.reconcileMu.Unlock()
 
-	var c comparison
-	last := s.compared.Load()
+	var result comparison
+	prev := s.lastComparison.Load()
 	err := s.host.Published.ReadNotes(func(r store.Reader) (err error) {
-		if c.writes, err = state.SettingsWriteCount(r); err != nil || (last != nil && c.writes == last.writes) {
+		if result.writeCount, err = state.SettingsWriteCount(r); err != nil || (prev != nil && result.writeCount == prev.writeCount) {
 			return err
 		}
 
-		c.held, err = state.LoadSettings(r)
+		result.clusterSettings, err = state.LoadSettings(r)
 		return err
 	})
 
 	switch {
 	case err != nil:
 		return err
-	case last == nil || c.writes != last.writes:
-		s.merge(c.held.DocumentBy(s.own.Signer()).Raw, c.held.Removals)
-	case last.own == s.own.Current():
+	case prev == nil || result.writeCount != prev.writeCount:
+		s.mergeSettings(result.clusterSettings.DocumentBy(s.localStore.Signer()).Raw, result.clusterSettings.Removals)
+	case prev.localSnapshot == s.localStore.Current():
 		return nil
 	default:
-		c.held = last.held
+		result.clusterSettings = prev.clusterSettings
 	}
 
-	c.own = s.own.Current()
-	d := c.own.Document
-	held := c.held.DocumentBy(s.own.Signer())
-	if d.Number > held.Number {
-		c.lacking.Document = state.SettingsDocument{
-			Signer: s.own.Signer(),
-			Number: d.Number,
-			Digest: d.Digest,
-			Raw:    d.Raw,
+	result.localSnapshot = s.localStore.Current()
+	localDoc := result.localSnapshot.Document
+	clusterDoc := result.clusterSettings.DocumentBy(s.localStore.Signer())
+	if localDoc.Number > clusterDoc.Number {
+		result.missingSettings.Document = state.SettingsDocument{
+			Signer: s.localStore.Signer(),
+			Number: localDoc.Number,
+			Digest: localDoc.Digest,
+			Raw:    localDoc.Raw,
 		}
 	}
 
-	if !slices.Equal(c.own.Removals, c.held.Removals) {
-		c.lacking.Removals = c.own.Removals
+	if !slices.Equal(result.localSnapshot.Removals, result.clusterSettings.Removals) {
+		result.missingSettings.Removals = result.localSnapshot.Removals
 	}
 
-	c.replicated = d.Digest == held.Digest && c.lacking.Removals == nil
-	s.compared.Store(&c)
+	result.isReplicated = localDoc.Digest == clusterDoc.Digest && result.missingSettings.Removals == nil
+	s.lastComparison.Store(&result)
 	return nil
 }
 
-// follow calls read after each change of the state.
-func (s *Service) follow(ctx context.Context) error {
+// runReconcileLoop calls reconcile after each change of the state.
+func (s *Service) runReconcileLoop(ctx context.Context) error {
 	for {
-		changed := s.host.Source.Changed()
-		replaced := s.own.Current().Replaced
-		if err := s.read(); err != nil && ctx.Err() == nil {
+		stateChanged := s.host.Source.Changed()
+		settingsReplaced := s.localStore.Current().Replaced
+		if err := s.reconcile(); err != nil && ctx.Err() == nil {
 			s.log.Warn("reading the replicated province settings", "error", err)
 		}
 
 		select {
-		case <-changed:
-		case <-replaced:
+		case <-stateChanged:
+		case <-settingsReplaced:
 		case <-ctx.Done():
 		}
 
-		if delay.Sleep(ctx, readEvery) != nil {
+		if delay.Sleep(ctx, minReadInterval) != nil {
 			return nil
 		}
 	}
 }
 
-// propose replicates what the state lacks. Without a leader it returns at once.
-func (s *Service) propose(ctx context.Context) error {
-	if err := s.read(); err != nil {
+// proposeMissing replicates whatever the replicated state is missing. Without a leader it returns
+// at once.
+func (s *Service) proposeMissing(ctx context.Context) error {
+	if err := s.reconcile(); err != nil {
 		return err
 	}
 
-	c := s.compared.Load()
-	put := c.lacking
-	if backup := c.held.RestoredBackupTime; s.own.Predates(backup) || int64(backup) == s.renewed.Load() {
-		put.ReconciledBackupTime = backup
+	c := s.lastComparison.Load()
+	put := c.missingSettings
+	if restoredAt := c.clusterSettings.RestoredBackupTime; s.localStore.Predates(restoredAt) || int64(restoredAt) == s.acknowledgedRestore.Load() {
+		put.ReconciledBackupTime = restoredAt
 	}
 
 	if put.Document.Number == 0 && put.Removals == nil && put.ReconciledBackupTime == 0 {
@@ -194,53 +197,55 @@ func (s *Service) propose(ctx context.Context) error {
 		return state.ErrNoLeader
 	}
 
-	ctx, cancel := context.WithTimeout(ctx, proposeWait)
+	ctx, cancel := context.WithTimeout(ctx, proposeTimeout)
 	defer cancel()
 
-	return errors.Join(s.host.Registry.PutSettings(ctx, put), s.read())
+	return errors.Join(s.host.Registry.PutSettings(ctx, put), s.reconcile())
 }
 
-// keepProposing is for the changes that no request waits for: the bundle's document, those made without
-// a quorum, and those that a restore has lost. It also repeats a failed write of the own copy.
-func (s *Service) keepProposing(ctx context.Context) error {
+// runProposeLoop replicates the changes that no request is waiting for: the bundle's document,
+// changes made without a quorum, and changes that a restore has lost. It also retries a failed
+// write of the local copy.
+func (s *Service) runProposeLoop(ctx context.Context) error {
 	return feature.Poll(ctx, time.Second, func(ctx context.Context) bool {
-		if err := s.own.Save(); err != nil {
+		if err := s.localStore.Save(); err != nil {
 			s.log.Error("a restart would lose province settings", "error", err)
 		}
 
-		return s.host.Source.CaughtUp() && s.propose(ctx) == nil
+		return s.host.Source.CaughtUp() && s.proposeMissing(ctx) == nil
 	})
 }
 
-// exchange asks all members what they have in force. With send, it first gives them the own copy.
-func (s *Service) exchange(ctx context.Context, send bool) {
+// exchangeSettings asks all members what they have in force. If sendCopy is true, it first gives
+// them the local copy.
+func (s *Service) exchangeSettings(ctx context.Context, sendCopy bool) {
 	var t transfer
-	own := s.own.Current()
-	if send {
-		t.Envelope = own.Document.Raw
-		t.Removals = own.Removals
+	snapshot := s.localStore.Current()
+	if sendCopy {
+		t.Envelope = snapshot.Document.Raw
+		t.Removals = snapshot.Removals
 	}
 
-	ctx, cancel := context.WithTimeout(ctx, exchangeWait)
+	ctx, cancel := context.WithTimeout(ctx, exchangeTimeout)
 	defer cancel()
 
-	feature.AskAll(ctx, s.host.Members, callSettings, t, func(from string, has api.SettingsStamp, err error) {
-		if err == nil { // the next round tries again
-			s.members.Store(from, api.SettingsPeer{Name: from, LastContact: s.host.Now(), Has: has})
+	feature.AskAll(ctx, s.host.Members, callSettings, t, func(memberID string, stamp api.SettingsStamp, err error) {
+		if err == nil { // after an error, the next round tries again
+			s.peersByID.Store(memberID, api.SettingsPeer{Name: memberID, LastContact: s.host.Now(), Has: stamp})
 		}
 	})
 }
 
-func (s *Service) keepExchanging(ctx context.Context) error {
+func (s *Service) runExchangeLoop(ctx context.Context) error {
 	for ctx.Err() == nil {
-		own := s.own.Current()
-		s.exchange(ctx, slices.ContainsFunc(s.peers(), func(p api.SettingsPeer) bool {
-			return p.LastContact.IsZero() || !p.Has.Matches(own.Stamp)
+		snapshot := s.localStore.Current()
+		s.exchangeSettings(ctx, slices.ContainsFunc(s.peers(), func(p api.SettingsPeer) bool {
+			return p.LastContact.IsZero() || !p.Has.Matches(snapshot.Stamp)
 		}))
 
 		select {
-		case <-own.Replaced:
-		case <-time.After(exchangeEvery):
+		case <-snapshot.Replaced:
+		case <-time.After(exchangeInterval):
 		case <-ctx.Done():
 		}
 	}
@@ -248,31 +253,31 @@ func (s *Service) keepExchanging(ctx context.Context) error {
 	return nil
 }
 
-// peers returns what was last heard from each other member.
-func (s *Service) peers() (all []api.SettingsPeer) {
+// peers returns what was last heard from each of the other members.
+func (s *Service) peers() (peers []api.SettingsPeer) {
 	for _, id := range s.host.Members.Others() {
 		p := api.SettingsPeer{Name: id}
-		if heard, ok := s.members.Load(id); ok {
-			p = heard.(api.SettingsPeer)
+		if entry, ok := s.peersByID.Load(id); ok {
+			p = entry.(api.SettingsPeer)
 		}
 
-		all = append(all, p)
+		peers = append(peers, p)
 	}
 
-	return all
+	return peers
 }
 
 // State describes the settings at this node, the other members and the joined mirrors. It does not
-// wait.
+// block.
 func (s *Service) State() api.SettingsState {
-	own := s.own.Current()
-	c := s.compared.Load()
-	out := s.own.State()
-	out.Replicated = c.replicated && c.own == own
-	out.Restored = c.held.RestoredBackupTime
+	snapshot := s.localStore.Current()
+	c := s.lastComparison.Load()
+	out := s.localStore.State()
+	out.Replicated = c.isReplicated && c.localSnapshot == snapshot
+	out.Restored = c.clusterSettings.RestoredBackupTime
 	out.Peers = s.peers()
-	for _, m := range s.mirrors() {
-		m.Following = !m.Has.Matches(own.Stamp) && s.host.Now() < own.Since+trust.Time(mirrorDelay)
+	for _, m := range s.mirrorSettings() {
+		m.Following = !m.Has.Matches(snapshot.Stamp) && s.host.Now() < snapshot.Since+trust.Time(mirrorDelaySeconds)
 		out.Peers = append(out.Peers, m)
 	}
 
