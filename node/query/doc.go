@@ -7,9 +7,9 @@
 //     (package sharing). The node authenticates the client as the requester.
 //   - queries.Sender finds the home province from the credential's identifier.
 //   - Package relay encrypts the query to that province, signs it, and sends it to one of its nodes
-//     over libp2p. This step is skipped if the home is the own province.
+//     over libp2p. This step is skipped if the home province is the local province.
 //   - There, queries.Home checks the requester's rights, calls the licence store (package
-//     upstream), applies the status log, and stores a record of use.
+//     upstream), applies the status log, and stores a usage record.
 //   - The answer returns on the same stream, also signed and encrypted.
 //
 // Objections to the content of a credential (package objections) travel the same way.
