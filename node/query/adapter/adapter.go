@@ -7,7 +7,7 @@
 // An adapter only looks licences up. Access rights, the comparison of names and the status log stay
 // in the node, so that these rules are implemented once.
 //
-// Requests and answers contain personal data, and a code that a holder shows is a secret. None of
+// Requests and responses contain personal data, and a code that a holder shows is a secret. None of
 // them may be logged.
 package adapter
 
@@ -19,32 +19,33 @@ import (
 	"github.com/hutong-project/hutong/trust/query"
 )
 
-// Limits of the contract.
+// Limits that the adapter contract sets.
 const (
-	MaxCode     = 4096 // bytes
-	MaxLicences = 256  // in one answer
-	MaxHolders  = 64   // of one licence
+	MaxCodeBytes = 4096
+	MaxLicences  = 256 // per response
+	MaxHolders   = 64  // per licence
 )
 
-// An Adapter is either end of the contract. Its methods are called concurrently, and return when
-// ctx ends. An error other than those of this package means "try later".
+// An Adapter is either the client or the server side of the contract. Its methods are called
+// concurrently and return when ctx is done. Any error that this package does not define means "try
+// again later".
 type Adapter interface {
-	// Resolve may spend the code, so it is never repeated.
+	// Resolve may use up the code, so it is never retried.
 	Resolve(context.Context, ResolveRequest) (Resolution, error)
-	// Find returns no licence only if the store has none.
-	Find(context.Context, FindRequest) (Found, error)
-	Copy(context.Context, CopyRequest) (File, error)
+	// Find returns an empty result only if the store has no matching licence.
+	Find(context.Context, FindRequest) (FindResponse, error)
+	Copy(context.Context, CopyRequest) (CopyResponse, error)
 }
 
-// The failures that repeating a call does not mend.
+// Permanent errors, which retrying the call does not fix.
 var (
-	ErrNotOffered = errors.New("the adapter does not offer this call")
-	ErrRefused    = errors.New("the store refused the request")
-	ErrBadAnswer  = errors.New("the answer breaks the contract")
+	ErrNotOffered  = errors.New("the adapter does not offer this call")
+	ErrRefused     = errors.New("the store refused the request")
+	ErrBadResponse = errors.New("the answer breaks the contract")
 )
 
-// A Use says who asks, and why. It is part of every request.
-type Use struct {
+// A Usage says who is making a request, and why. It is part of every request.
+type Usage struct {
 	Requester Requester    `json:"requester"`
 	Purpose   string       `json:"purpose,omitempty"`
 	Matter    query.Matter `json:"matter,omitzero"`
@@ -59,37 +60,38 @@ type Requester struct {
 }
 
 // UseOf returns the Use of a query.
-func UseOf(q *query.Query) Use {
-	return Use{Requester{q.From, string(q.Authority)}, q.Purpose, q.Matter, q.Case, q.Clerk}
+func UseOf(q *query.Query) Usage {
+	return Usage{Requester{q.From, string(q.Authority)}, q.Purpose, q.Matter, q.Case, q.Clerk}
 }
 
 // A ResolveRequest asks what a scanned code shows.
 type ResolveRequest struct {
-	Use
-	Pattern string `json:"pattern"` // its ID in the province's trust list
+	Usage
+	Pattern string `json:"pattern"` // the pattern's ID in the province's trust list
 	Code    []byte `json:"code"`    // as scanned
 }
 
-// A State says whether a code can be used.
-type State string
+// A CodeState says whether a code can be used.
+type CodeState string
 
 // The states of a code.
 const (
-	Good    State = "good"
-	Expired State = "expired"
-	Used    State = "used"
-	Unknown State = "unknown"
+	CodeGood    CodeState = "good"
+	CodeExpired CodeState = "expired"
+	CodeUsed    CodeState = "used"
+	CodeUnknown CodeState = "unknown"
 )
 
-// A Resolution has licences if, and only if, the code is Good.
+// A Resolution is the response to a ResolveRequest. It contains licences if and only if its state
+// is CodeGood.
 type Resolution struct {
-	State    State     `json:"state"`
+	State    CodeState `json:"state"`
 	Licences []Licence `json:"licences,omitempty"`
 }
 
 // A FindRequest has a type, and one of Identifier, LocalNumber and Holder.
 type FindRequest struct {
-	Use
+	Usage
 	Type        string       `json:"type"`
 	Authority   string       `json:"authority,omitempty"` // the issuer, if the requester knows it
 	Identifier  string       `json:"identifier,omitempty"`
@@ -97,21 +99,21 @@ type FindRequest struct {
 	Holder      query.Holder `json:"holder,omitzero"`
 }
 
-// Found is the answer to a FindRequest. It includes licences that are not in force.
-type Found struct {
+// FindResponse is the response to a FindRequest. It includes licences that are not in force.
+type FindResponse struct {
 	Licences []Licence `json:"licences"` // never null
 }
 
 // A CopyRequest asks for an annotated copy (加注件).
 type CopyRequest struct {
-	Use
+	Usage
 	Identifier string     `json:"identifier"`
 	Format     string     `json:"format"` // ofd or pdf
 	Cause      string     `json:"cause"`  // the text to put on the copy
 	Until      trust.Time `json:"until"`
 }
 
-// File is the answer to a CopyRequest.
-type File struct {
+// CopyResponse is the response to a CopyRequest.
+type CopyResponse struct {
 	File []byte `json:"file"`
 }

@@ -10,38 +10,38 @@ import (
 	"github.com/hutong-project/hutong/trust/query"
 )
 
-// HeldBy is names.HeldBy for the licence's holders.
+// HeldBy compares h with the licence's holders, using names.MatchHolder.
 func (l *Licence) HeldBy(h query.Holder) query.Match { return names.MatchHolder(h, l.Holders) }
 
-// AllFields returns Fields, completed with the members that GB/T 36903 has a name for. Several
-// holders are joined by commas.
+// AllFields returns Fields together with those other members of the licence that have a name in
+// GB/T 36903. Multiple holders are joined with commas.
 func (l *Licence) AllFields() map[string]string {
-	var holders, numbers []string
+	var holderNames, holderNumbers []string
 	for _, h := range l.Holders {
-		holders = append(holders, h.Name)
-		numbers = append(numbers, h.Number)
+		holderNames = append(holderNames, h.Name)
+		holderNumbers = append(holderNumbers, h.Number)
 	}
 
-	all := map[string]string{}
-	maps.Copy(all, l.Fields)
+	fields := map[string]string{}
+	maps.Copy(fields, l.Fields)
 	for name, value := range map[string]string{
 		dialect.Identifier:   identifier.Canonical(strings.TrimSpace(l.Identifier)),
 		"localNumber":        strings.TrimSpace(l.LocalNumber),
 		dialect.TypeCode:     l.Type,
 		dialect.Issuer:       l.Authority,
-		dialect.HolderName:   strings.Join(holders, ","),
-		dialect.HolderNumber: strings.Join(numbers, ","),
+		dialect.HolderName:   strings.Join(holderNames, ","),
+		dialect.HolderNumber: strings.Join(holderNumbers, ","),
 	} {
 		if strings.Trim(value, ",") != "" {
-			all[name] = value
+			fields[name] = value
 		}
 	}
 
-	return all
+	return fields
 }
 
-// Compare compares a holder and further fields, by their long names, with the licence. The caller
-// has compared the licence's number.
+// Compare compares a holder and additional fields, keyed by their long names, with the licence. The
+// caller must already have compared the licence's number.
 func (l *Licence) Compare(h query.Holder, fields map[string]string) query.Match {
 	fields = maps.Clone(fields)
 	delete(fields, dialect.Identifier)

@@ -11,72 +11,72 @@ import (
 	"github.com/hutong-project/hutong/trust/query"
 )
 
-// A Probe checks an adapter against the contract, with a licence that its store has.
+// A Probe checks an adapter against the contract, using a sample licence from the adapter's store.
 type Probe struct {
-	Adapter  Adapter
-	Stranger Adapter // the same, called with a wrong token
-	Use      Use
-	Sample   identifier.Name
-	Pattern  string // may be empty
-	Code     []byte // an unused live code of Pattern that shows Sample; may be nil. The probe spends it.
+	Adapter           Adapter
+	WrongTokenAdapter Adapter // the same adapter, called with a wrong token
+	Use               Usage
+	Sample            identifier.Name
+	Pattern           string // may be empty
+	Code              []byte // Code is an optional unused live code that matches Pattern and shows Sample. The probe uses it up.
 }
 
 // A Finding is the result of one rule. It contains no personal data.
 type Finding struct {
 	Rule string
-	Err  error // nil if the rule holds; ErrNotOffered if it concerns an optional call that the adapter lacks
+	Err  error // Err is nil if the rule is met, or ErrNotOffered if the rule concerns an optional call that the adapter does not offer.
 }
 
-// Run checks the rules of docs/formats/adapter.md, under the names that they have there. Without
-// the sample it ends early.
+// Run checks the rules in docs/formats/adapter.md and reports each under its name in that document.
+// It returns early if the sample cannot be found.
 func (p Probe) Run(ctx context.Context) []Finding {
-	own := p.request(p.Sample)
-	_, err := p.Stranger.Find(ctx, own)
-	all := []Finding{{
+	sampleRequest := p.newFindRequest(p.Sample)
+	_, err := p.WrongTokenAdapter.Find(ctx, sampleRequest)
+	findings := []Finding{{
 		"token",
-		expect(errors.Is(err, ErrRefused), errors.New("a wrong token must get HTTP status 401")),
+		errorUnless(errors.Is(err, ErrRefused), errors.New("a wrong token must get HTTP status 401")),
 	}}
-	sample, err := p.only(ctx, own)
-	all = append(all, Finding{"find", required(err)})
+	sample, err := p.findOne(ctx, sampleRequest)
+	findings = append(findings, Finding{"find", requireOffered(err)})
 	if err != nil {
-		return all
+		return findings
 	}
 
 	for _, text := range sample.Names() {
-		if name, _ := identifier.ParseName(text); (name.LocalNumber() == "") != (own.LocalNumber == "") {
-			l, err := p.only(ctx, p.request(name))
+		if name, _ := identifier.ParseName(text); (name.LocalNumber() == "") != (sampleRequest.LocalNumber == "") {
+			l, err := p.findOne(ctx, p.newFindRequest(name))
 			if err == nil {
-				err = agrees(sample, l)
+				err = checkContainsSample(sample, l)
 			}
 
-			all = append(all, Finding{"other-number", err})
+			findings = append(findings, Finding{"other-number", err})
 		}
 	}
 
-	all = append(all, Finding{"holders", p.holders(ctx, sample)}, Finding{"absent", required(p.absent(ctx, sample))})
+	findings = append(findings, Finding{"holders", p.checkFindByHolder(ctx, sample)}, Finding{"absent", requireOffered(p.checkNonexistent(ctx, sample))})
 	if p.Pattern != "" {
-		all = append(all, Finding{"unknown-code", required(p.state(ctx, []byte(rand.Text()), Unknown))})
+		findings = append(findings, Finding{"unknown-code", requireOffered(p.checkCodeState(ctx, []byte(rand.Text()), CodeUnknown))})
 	}
 
 	if p.Code != nil {
-		all = append(all, Finding{"good-code", required(p.goodCode(ctx, sample))}, Finding{
+		findings = append(findings, Finding{"good-code", requireOffered(p.checkGoodCode(ctx, sample))}, Finding{
 			"used-code",
-			required(p.state(ctx, p.Code, Used, Expired)),
+			requireOffered(p.checkCodeState(ctx, p.Code, CodeUsed, CodeExpired)),
 		})
 	}
 
-	return all
+	return findings
 }
 
-func expect(ok bool, otherwise error) error {
+func errorUnless(ok bool, err error) error {
 	if ok {
 		return nil
 	}
 
-	return otherwise
+	return err
 }
 
-func required(err error) error {
+func requireOffered(err error) error {
 	if errors.Is(err, ErrNotOffered) {
 		return errors.New("HTTP status 501, but this call is needed")
 	}
@@ -84,8 +84,8 @@ func required(err error) error {
 	return err
 }
 
-func (p Probe) request(n identifier.Name) FindRequest {
-	r := FindRequest{Use: p.Use, Type: n.Type, Authority: n.Issuer, LocalNumber: n.LocalNumber()}
+func (p Probe) newFindRequest(n identifier.Name) FindRequest {
+	r := FindRequest{Usage: p.Use, Type: n.Type, Authority: n.Issuer, LocalNumber: n.LocalNumber()}
 	if r.LocalNumber == "" {
 		r.Identifier = n.Text()
 	}
@@ -94,48 +94,49 @@ func (p Probe) request(n identifier.Name) FindRequest {
 }
 
 func (p Probe) find(ctx context.Context, r FindRequest) ([]Licence, error) {
-	found, err := p.Adapter.Find(ctx, r)
+	resp, err := p.Adapter.Find(ctx, r)
 	if err != nil {
 		return nil, err
 	}
 
-	return found.Licences, found.Check(&r)
+	return resp.Licences, resp.Check(&r)
 }
 
-func (p Probe) only(ctx context.Context, r FindRequest) (Licence, error) {
-	found, err := p.find(ctx, r)
+func (p Probe) findOne(ctx context.Context, r FindRequest) (Licence, error) {
+	licences, err := p.find(ctx, r)
 	if err != nil {
 		return Licence{}, err
 	}
 
-	if len(found) != 1 {
-		return Licence{}, fmt.Errorf("%d licences have the sample's number, want 1", len(found))
+	if len(licences) != 1 {
+		return Licence{}, fmt.Errorf("%d licences have the sample's number, want 1", len(licences))
 	}
 
-	return found[0], nil
+	return licences[0], nil
 }
 
-// agrees checks that the sample is among some licences, with all its numbers and its status.
-func agrees(sample Licence, among ...Licence) error {
-	same := func(l Licence) bool { return slices.Equal(l.Names(), sample.Names()) && l.Status == sample.Status }
-	return expect(
-		slices.ContainsFunc(among, same),
+// checkContainsSample checks that licences contains the sample, with all its numbers and the same
+// status.
+func checkContainsSample(sample Licence, licences ...Licence) error {
+	matchesSample := func(l Licence) bool { return slices.Equal(l.Names(), sample.Names()) && l.Status == sample.Status }
+	return errorUnless(
+		slices.ContainsFunc(licences, matchesSample),
 		errors.New("the answer lacks the sample, or gives it other numbers or another status"),
 	)
 }
 
-func (p Probe) holders(ctx context.Context, sample Licence) error {
+func (p Probe) checkFindByHolder(ctx context.Context, sample Licence) error {
 	for _, h := range sample.Holders {
 		if h.Number == "" || sample.HeldBy(h) != query.Same {
 			return errors.New("a holder of the sample is masked or has no number")
 		}
 
-		found, err := p.find(ctx, FindRequest{Use: p.Use, Type: sample.Type, Holder: h})
+		licences, err := p.find(ctx, FindRequest{Usage: p.Use, Type: sample.Type, Holder: h})
 		if err != nil {
 			return err
 		}
 
-		if err := agrees(sample, found...); err != nil {
+		if err := checkContainsSample(sample, licences...); err != nil {
 			return err
 		}
 	}
@@ -143,9 +144,10 @@ func (p Probe) holders(ctx context.Context, sample Licence) error {
 	return nil
 }
 
-// absent asks for a number that nobody has, and for the sample's local number under another type.
-func (p Probe) absent(ctx context.Context, sample Licence) error {
-	r := p.request(p.Sample)
+// checkNonexistent looks up a number that does not exist, and the sample's local number under a
+// different type.
+func (p Probe) checkNonexistent(ctx context.Context, sample Licence) error {
+	r := p.newFindRequest(p.Sample)
 	requests := []FindRequest{r, r}
 	if r.LocalNumber != "" {
 		requests[0].LocalNumber = rand.Text()
@@ -161,7 +163,7 @@ func (p Probe) absent(ctx context.Context, sample Licence) error {
 	}
 
 	for _, r := range requests {
-		if _, err := p.find(ctx, r); err != nil { // Found.Check refuses any other licence
+		if _, err := p.find(ctx, r); err != nil { // FindResponse.Check refuses any other licence
 			return err
 		}
 	}
@@ -169,8 +171,8 @@ func (p Probe) absent(ctx context.Context, sample Licence) error {
 	return nil
 }
 
-func (p Probe) resolve(ctx context.Context, code []byte, want ...State) ([]Licence, error) {
-	r, err := p.Adapter.Resolve(ctx, ResolveRequest{Use: p.Use, Pattern: p.Pattern, Code: code})
+func (p Probe) resolve(ctx context.Context, code []byte, want ...CodeState) ([]Licence, error) {
+	r, err := p.Adapter.Resolve(ctx, ResolveRequest{Usage: p.Use, Pattern: p.Pattern, Code: code})
 	if err != nil {
 		return nil, err
 	}
@@ -179,19 +181,19 @@ func (p Probe) resolve(ctx context.Context, code []byte, want ...State) ([]Licen
 		return nil, err
 	}
 
-	return r.Licences, expect(slices.Contains(want, r.State), fmt.Errorf("the state is %s, want %s", r.State, want[0]))
+	return r.Licences, errorUnless(slices.Contains(want, r.State), fmt.Errorf("the state is %s, want %s", r.State, want[0]))
 }
 
-func (p Probe) state(ctx context.Context, code []byte, want ...State) error {
+func (p Probe) checkCodeState(ctx context.Context, code []byte, want ...CodeState) error {
 	_, err := p.resolve(ctx, code, want...)
 	return err
 }
 
-func (p Probe) goodCode(ctx context.Context, sample Licence) error {
-	shown, err := p.resolve(ctx, p.Code, Good)
+func (p Probe) checkGoodCode(ctx context.Context, sample Licence) error {
+	licences, err := p.resolve(ctx, p.Code, CodeGood)
 	if err != nil {
 		return err
 	}
 
-	return agrees(sample, shown...)
+	return checkContainsSample(sample, licences...)
 }

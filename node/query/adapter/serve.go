@@ -16,19 +16,19 @@ import (
 )
 
 const (
-	maxRequest  = 64 << 10 // bytes
-	httpTimeout = 30 * time.Second
+	maxRequestBytes = 64 << 10
+	httpTimeout     = 30 * time.Second
 )
 
-// Handler serves a at /resolve, /find and /copy, to callers whose bearer token isNode accepts. It
-// logs a's errors, which must therefore contain no personal data.
-func Handler(a Adapter, isNode func(token string) bool, log *slog.Logger) http.Handler {
+// Handler serves the adapter at /resolve, /find and /copy to callers whose bearer token is accepted
+// by isNodeToken. It logs the adapter's errors, which must therefore contain no personal data.
+func Handler(a Adapter, isNodeToken func(token string) bool, log *slog.Logger) http.Handler {
 	mux := http.NewServeMux()
-	mux.Handle("POST /resolve", serving(a.Resolve, log))
-	mux.Handle("POST /find", serving(a.Find, log))
-	mux.Handle("POST /copy", serving(a.Copy, log))
+	mux.Handle("POST /resolve", newCallHandler(a.Resolve, log))
+	mux.Handle("POST /find", newCallHandler(a.Find, log))
+	mux.Handle("POST /copy", newCallHandler(a.Copy, log))
 	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
-		if !isNode(access.BearerToken(r.Header.Get("Authorization"))) {
+		if !isNodeToken(access.BearerToken(r.Header.Get("Authorization"))) {
 			w.WriteHeader(http.StatusUnauthorized)
 			return
 		}
@@ -37,28 +37,28 @@ func Handler(a Adapter, isNode func(token string) bool, log *slog.Logger) http.H
 	})
 }
 
-func serving[R, A any](call func(context.Context, R) (A, error), log *slog.Logger) http.HandlerFunc {
+func newCallHandler[Req, Resp any](call func(context.Context, Req) (Resp, error), log *slog.Logger) http.HandlerFunc {
 	return func(w http.ResponseWriter, r *http.Request) {
-		var request R
-		body, err := io.ReadAll(http.MaxBytesReader(w, r.Body, maxRequest))
+		var request Req
+		body, err := io.ReadAll(http.MaxBytesReader(w, r.Body, maxRequestBytes))
 		if err != nil || strictjson.Unmarshal(body, &request) != nil {
 			w.WriteHeader(http.StatusBadRequest)
 			return
 		}
 
-		answer, err := call(r.Context(), request)
+		response, err := call(r.Context(), request)
 		status := http.StatusServiceUnavailable
 		switch {
 		case err == nil:
 			w.Header().Set("Content-Type", "application/json")
-			_ = json.NewEncoder(w).Encode(answer) // the node may have left
+			_ = json.NewEncoder(w).Encode(response) // the node may have disconnected
 			return
 		case errors.Is(err, ErrNotOffered):
 			w.WriteHeader(http.StatusNotImplemented)
 			return
 		case errors.Is(err, ErrRefused):
 			status = http.StatusForbidden
-		case errors.Is(err, ErrBadAnswer):
+		case errors.Is(err, ErrBadResponse):
 			status = http.StatusBadGateway
 		}
 
@@ -67,8 +67,9 @@ func serving[R, A any](call func(context.Context, R) (A, error), log *slog.Logge
 	}
 }
 
-// Serve serves h on l until ctx ends, and waits for the requests in progress. It closes l.
-func Serve(ctx context.Context, l net.Listener, h http.Handler, log *slog.Logger) (err error) {
+// Serve serves h on listener until ctx is done, and waits for the requests in progress. It closes
+// listener.
+func Serve(ctx context.Context, listener net.Listener, h http.Handler, log *slog.Logger) (err error) {
 	server := &http.Server{
 		Handler:        h,
 		ReadTimeout:    httpTimeout,
@@ -78,13 +79,13 @@ func Serve(ctx context.Context, l net.Listener, h http.Handler, log *slog.Logger
 		ErrorLog:       slog.NewLogLogger(log.Handler(), slog.LevelWarn),
 		ConnContext:    tlcp.NewContext,
 	}
-	defer context.AfterFunc(ctx, func() { _ = l.Close() })()
+	defer context.AfterFunc(ctx, func() { _ = listener.Close() })()
 
-	log.Info("serving", "address", l.Addr().String())
-	err = server.Serve(l)
+	log.Info("serving", "address", listener.Addr().String())
+	err = server.Serve(listener)
 	if ctx.Err() != nil {
 		err = nil
 	}
 
-	return errors.Join(err, server.Shutdown(context.WithoutCancel(ctx))) // httpTimeout bounds it
+	return errors.Join(err, server.Shutdown(context.WithoutCancel(ctx))) // bounded by httpTimeout
 }

@@ -126,10 +126,10 @@ func (s *codeQuery) open(credentialType string) bool {
 		s.opens(s.release.Types, credentialType)
 }
 
-var errOfState = map[adapter.State]error{
-	adapter.Expired: errCodeEnded,
-	adapter.Used:    errCodeSpent,
-	adapter.Unknown: errNotFound,
+var errOfState = map[adapter.CodeState]error{
+	adapter.CodeExpired: errCodeEnded,
+	adapter.CodeUsed:    errCodeSpent,
+	adapter.CodeUnknown: errNotFound,
 }
 
 func (s *codeQuery) resolve(ctx context.Context) (a query.Answer, err error) {

@@ -105,7 +105,7 @@ func (d *codeFixture) local(credentialType, authority string) adapter.Licence {
 }
 
 func (d *codeFixture) show(licences ...adapter.Licence) {
-	d.resolution = adapter.Resolution{State: adapter.Good, Licences: licences}
+	d.resolution = adapter.Resolution{State: adapter.CodeGood, Licences: licences}
 }
 
 func (d *codeFixture) Resolve(context.Context, adapter.ResolveRequest) (adapter.Resolution, error) {
@@ -113,9 +113,9 @@ func (d *codeFixture) Resolve(context.Context, adapter.ResolveRequest) (adapter.
 	return d.resolution, d.failure
 }
 
-func (d *codeFixture) Find(context.Context, adapter.FindRequest) (adapter.Found, error) {
+func (d *codeFixture) Find(context.Context, adapter.FindRequest) (adapter.FindResponse, error) {
 	d.calls++
-	return adapter.Found{Licences: append([]adapter.Licence{}, d.kept...)}, nil
+	return adapter.FindResponse{Licences: append([]adapter.Licence{}, d.kept...)}, nil
 }
 
 func (d *codeFixture) Read(read func(*registry.View, registry.StatusReader)) { read(d.view, d) }
@@ -180,20 +180,20 @@ func TestACodeReleasesTheStatusAndAMaskedName(t *testing.T) {
 
 func TestWhatTheResolverSays(t *testing.T) {
 	d := newCodeFixture(t)
-	for state, want := range map[adapter.State]string{
-		adapter.Expired: "code-ended",
-		adapter.Used:    "code-spent",
-		adapter.Unknown: "not-found",
-		adapter.Good:    "bad-store-answer",
-		"":              "bad-store-answer",
+	for state, want := range map[adapter.CodeState]string{
+		adapter.CodeExpired: "code-ended",
+		adapter.CodeUsed:    "code-spent",
+		adapter.CodeUnknown: "not-found",
+		adapter.CodeGood:    "bad-store-answer",
+		"":                  "bad-store-answer",
 	} {
 		d.resolution = adapter.Resolution{State: state}
 		d.wantShown(string(state), d.about(liveCode), want)
 	}
 
 	for failure, want := range map[error]string{
-		adapter.ErrBadAnswer:  "bad-store-answer",
-		errors.New("nothing"): "store-unavailable",
+		adapter.ErrBadResponse: "bad-store-answer",
+		errors.New("nothing"):  "store-unavailable",
 	} {
 		d.failure = failure
 		d.calls = 0
@@ -455,7 +455,7 @@ func TestReleasesOfACode(t *testing.T) {
 
 func TestTenThousandGuessedCodes(t *testing.T) {
 	d := newCodeFixture(t)
-	d.resolution = adapter.Resolution{State: adapter.Unknown}
+	d.resolution = adapter.Resolution{State: adapter.CodeUnknown}
 	guess := func(i int) query.Query {
 		q := d.about(fmt.Sprint(liveCode, i))
 		q.Holder.Name = name
@@ -531,11 +531,11 @@ func TestTheStoreDecidesOnALicenceWithoutAnIdentifier(t *testing.T) {
 }
 
 func TestGuessesAreLimitedHoweverTheResolverRefusesThem(t *testing.T) {
-	for state, failure := range map[adapter.State]error{
-		adapter.Expired: nil,
-		adapter.Used:    nil,
-		"refused":       adapter.ErrRefused,
-		"HTML":          adapter.ErrBadAnswer,
+	for state, failure := range map[adapter.CodeState]error{
+		adapter.CodeExpired: nil,
+		adapter.CodeUsed:    nil,
+		"refused":           adapter.ErrRefused,
+		"HTML":              adapter.ErrBadResponse,
 	} {
 		d := newCodeFixture(t)
 		d.cfg.Settings().MissesPerRequester = 2

@@ -87,7 +87,7 @@ func (in *inquiry) call(ctx context.Context, s *limitedStore, do func() error) e
 	}
 
 	switch {
-	case errors.Is(err, adapter.ErrBadAnswer):
+	case errors.Is(err, adapter.ErrBadResponse):
 		return errStoreAnswer
 	case errors.Is(err, adapter.ErrRefused):
 		return errStoreRefused
@@ -134,8 +134,8 @@ func (in *inquiry) askAdapter(
 	s *limitedStore,
 	r adapter.FindRequest,
 ) (_ []adapter.Licence, err error) {
-	var found adapter.Found
-	r.Use = adapter.UseOf(&in.q)
+	var found adapter.FindResponse
+	r.Usage = adapter.UseOf(&in.q)
 	err = in.call(ctx, s, func() (err error) {
 		if found, err = s.Adapter.Find(ctx, r); err != nil {
 			return err
@@ -257,7 +257,7 @@ func (in *inquiry) askStore(ctx context.Context, c loggedCredential, q query.Que
 
 		err = in.call(ctx, s, func() error {
 			f, err := s.Adapter.Copy(ctx, adapter.CopyRequest{
-				Use:        adapter.UseOf(&in.q),
+				Usage:      adapter.UseOf(&in.q),
 				Identifier: c.Text(),
 				Format:     q.Format,
 				Cause:      copies.CauseOf(&in.q),
@@ -273,7 +273,7 @@ func (in *inquiry) askStore(ctx context.Context, c loggedCredential, q query.Que
 
 // resolveCode asks the store of a pattern, once, what a code shows. For a good code it adds the
 // licences to the concerns. Each has a record, and c.With(c.record.Status) is its status.
-func (in *inquiry) resolveCode(ctx context.Context, pattern string, code []byte) (adapter.State, error) {
+func (in *inquiry) resolveCode(ctx context.Context, pattern string, code []byte) (adapter.CodeState, error) {
 	i := slices.IndexFunc(in.home.stores, func(s *limitedStore) bool {
 		return slices.Contains(s.Settings.Patterns, pattern)
 	})
@@ -284,7 +284,7 @@ func (in *inquiry) resolveCode(ctx context.Context, pattern string, code []byte)
 	s := in.home.stores[i]
 	var r adapter.Resolution
 	err := in.call(ctx, s, func() (err error) {
-		r, err = s.Adapter.Resolve(ctx, adapter.ResolveRequest{Use: adapter.UseOf(&in.q), Pattern: pattern, Code: code})
+		r, err = s.Adapter.Resolve(ctx, adapter.ResolveRequest{Usage: adapter.UseOf(&in.q), Pattern: pattern, Code: code})
 		if err != nil {
 			return err
 		}

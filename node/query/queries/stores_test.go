@@ -30,12 +30,12 @@ type library struct {
 	before   func(adapter.FindRequest) // may be nil
 }
 
-func (s *library) Find(_ context.Context, r adapter.FindRequest) (adapter.Found, error) {
+func (s *library) Find(_ context.Context, r adapter.FindRequest) (adapter.FindResponse, error) {
 	if s.before != nil {
 		s.before(r)
 	}
 
-	return adapter.Found{
+	return adapter.FindResponse{
 		Licences: slices.DeleteFunc(append([]adapter.Licence{}, s.licences...), func(l adapter.Licence) bool {
 			return !s.careless &&
 				(l.Type != r.Type ||
@@ -47,11 +47,11 @@ func (s *library) Find(_ context.Context, r adapter.FindRequest) (adapter.Found,
 }
 
 func (s *library) Resolve(context.Context, adapter.ResolveRequest) (adapter.Resolution, error) {
-	return adapter.Resolution{State: adapter.Good, Licences: slices.Clone(s.licences[:1])}, nil
+	return adapter.Resolution{State: adapter.CodeGood, Licences: slices.Clone(s.licences[:1])}, nil
 }
 
-func (s *library) Copy(context.Context, adapter.CopyRequest) (adapter.File, error) {
-	return adapter.File{}, adapter.ErrNotOffered
+func (s *library) Copy(context.Context, adapter.CopyRequest) (adapter.CopyResponse, error) {
+	return adapter.CopyResponse{}, adapter.ErrNotOffered
 }
 
 // revokedUnder is a registry whose log has revoked one name.
@@ -236,7 +236,7 @@ func TestHoldersOfAnAdaptersLicence(t *testing.T) {
 	}
 
 	s.licences[1].Holders[1].Number = "3"
-	if (&adapter.Resolution{State: adapter.Good, Licences: s.licences}).Check() == nil {
+	if (&adapter.Resolution{State: adapter.CodeGood, Licences: s.licences}).Check() == nil {
 		t.Error("a code may show the licences of two persons")
 	}
 }
@@ -295,8 +295,8 @@ func TestStoresAreChosenByTypeAndAuthority(t *testing.T) {
 
 func TestMatterAndCaseReachTheStoreAndTheRecord(t *testing.T) {
 	f := newFixture(t)
-	var got adapter.Use
-	f.withLibrary().before = func(r adapter.FindRequest) { got = r.Use }
+	var got adapter.Usage
+	f.withLibrary().before = func(r adapter.FindRequest) { got = r.Usage }
 	q := f.query(query.Status)
 	q.Matter = query.Matter{Code: "M1", Name: "示例"}
 	q.Case = strings.Repeat("号", 100)

@@ -22,13 +22,13 @@ func (s *Store) Resolve(ctx context.Context, r adapter.ResolveRequest) (a adapte
 }
 
 // Find implements adapter.Adapter.
-func (s *Store) Find(ctx context.Context, r adapter.FindRequest) (a adapter.Found, err error) {
+func (s *Store) Find(ctx context.Context, r adapter.FindRequest) (a adapter.FindResponse, err error) {
 	err = s.callAdapter(ctx, "find", r, &a)
 	return a, err
 }
 
 // Copy implements adapter.Adapter.
-func (s *Store) Copy(ctx context.Context, r adapter.CopyRequest) (a adapter.File, err error) {
+func (s *Store) Copy(ctx context.Context, r adapter.CopyRequest) (a adapter.CopyResponse, err error) {
 	err = s.callAdapter(ctx, "copy", r, &a)
 	return a, err
 }
@@ -63,14 +63,14 @@ func (s *Store) callAdapter(ctx context.Context, call string, request, answer an
 	case status == http.StatusNotImplemented:
 		return adapter.ErrNotOffered
 	case status == http.StatusBadGateway:
-		return fmt.Errorf("%w: HTTP status %d", adapter.ErrBadAnswer, status)
+		return fmt.Errorf("%w: HTTP status %d", adapter.ErrBadResponse, status)
 	case status >= 500, status == http.StatusTooManyRequests:
 		return fmt.Errorf("HTTP status %d", status)
 	case status != http.StatusOK:
 		return fmt.Errorf("%w: HTTP status %d", adapter.ErrRefused, status)
 	case len(body) > limit || strictjson.Unmarshal(body, answer) != nil:
 		return fmt.Errorf("%w: want at most %d bytes of JSON with only the contract's members",
-			adapter.ErrBadAnswer, limit)
+			adapter.ErrBadResponse, limit)
 	}
 
 	return nil

@@ -49,7 +49,7 @@ func (r *Resolver) Start(network *memnet.Network, dir string) error {
 		}
 
 		_ = json.NewEncoder(w).Encode(adapter.Resolution{
-			State: adapter.Good,
+			State: adapter.CodeGood,
 			Licences: []adapter.Licence{{
 				LocalNumber: r.Called(in),
 				Authority:   authority,

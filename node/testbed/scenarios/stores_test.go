@@ -28,9 +28,9 @@ type numbering struct {
 	id, number string
 }
 
-func (n *numbering) Find(ctx context.Context, r adapter.FindRequest) (adapter.Found, error) {
+func (n *numbering) Find(ctx context.Context, r adapter.FindRequest) (adapter.FindResponse, error) {
 	if r.Matter.Code == "" {
-		return adapter.Found{}, adapter.ErrRefused
+		return adapter.FindResponse{}, adapter.ErrRefused
 	}
 
 	if r.LocalNumber == n.number {
@@ -155,7 +155,7 @@ type crowded struct {
 	full    chan struct{}
 }
 
-func (c *crowded) Find(ctx context.Context, r adapter.FindRequest) (adapter.Found, error) {
+func (c *crowded) Find(ctx context.Context, r adapter.FindRequest) (adapter.FindResponse, error) {
 	if r.Purpose == "crowd" {
 		if c.missing.Add(-1) == 0 {
 			close(c.full)
@@ -164,11 +164,11 @@ func (c *crowded) Find(ctx context.Context, r adapter.FindRequest) (adapter.Foun
 		select {
 		case <-c.full:
 		case <-ctx.Done():
-			return adapter.Found{}, ctx.Err()
+			return adapter.FindResponse{}, ctx.Err()
 		}
 	}
 
-	return adapter.Found{Licences: []adapter.Licence{}}, nil
+	return adapter.FindResponse{Licences: []adapter.Licence{}}, nil
 }
 
 // No bound between a client in one province and the store of another is lower than the relay's.

@@ -26,8 +26,8 @@ func (l *Licence) record() adapter.Licence {
 }
 
 // Find implements adapter.Adapter. The store has no local numbers.
-func (s answerer) Find(_ context.Context, r adapter.FindRequest) (adapter.Found, error) {
-	answer := adapter.Found{Licences: []adapter.Licence{}}
+func (s answerer) Find(_ context.Context, r adapter.FindRequest) (adapter.FindResponse, error) {
+	answer := adapter.FindResponse{Licences: []adapter.Licence{}}
 	if r.LocalNumber != "" {
 		return answer, adapter.ErrNotOffered
 	}
@@ -50,7 +50,7 @@ func (s answerer) Find(_ context.Context, r adapter.FindRequest) (adapter.Found,
 }
 
 // Copy implements adapter.Adapter.
-func (s answerer) Copy(ctx context.Context, r adapter.CopyRequest) (adapter.File, error) {
+func (s answerer) Copy(ctx context.Context, r adapter.CopyRequest) (adapter.CopyResponse, error) {
 	a := s.Ask(ctx, query.Query{
 		Operation:  query.Copy,
 		Identifier: r.Identifier,
@@ -60,12 +60,12 @@ func (s answerer) Copy(ctx context.Context, r adapter.CopyRequest) (adapter.File
 	})
 	switch a.Outcome {
 	case query.Answered:
-		return adapter.File{File: a.File}, nil
+		return adapter.CopyResponse{File: a.File}, nil
 	case query.NotProvided:
-		return adapter.File{}, adapter.ErrNotOffered
+		return adapter.CopyResponse{}, adapter.ErrNotOffered
 	case query.TryLater:
-		return adapter.File{}, errors.New("the database failed")
+		return adapter.CopyResponse{}, errors.New("the database failed")
 	}
 
-	return adapter.File{}, adapter.ErrRefused
+	return adapter.CopyResponse{}, adapter.ErrRefused
 }

@@ -20,10 +20,10 @@ import (
 type flawed struct {
 	adapter.Adapter
 	request func(*adapter.FindRequest)
-	state   adapter.State
+	state   adapter.CodeState
 }
 
-func (f flawed) Find(ctx context.Context, r adapter.FindRequest) (adapter.Found, error) {
+func (f flawed) Find(ctx context.Context, r adapter.FindRequest) (adapter.FindResponse, error) {
 	if f.request != nil {
 		f.request(&r)
 	}
@@ -51,14 +51,14 @@ func TestAdapterAndItsCheck(t *testing.T) {
 
 	node := must(upstream.Open(NodeConfig(s.dir, server.URL, config.AdapterDialect)[0], protector))
 	admin := string(must(os.ReadFile(filepath.Join(s.dir, AdminTokenFile))))
-	use := adapter.Use{Requester: adapter.Requester{Province: "440000", Authority: issuer.Code}}
+	use := adapter.Usage{Requester: adapter.Requester{Province: "440000", Authority: issuer.Code}}
 	newCode := func(token string, ids ...string) (Code, error) {
 		return RequestCode(t.Context(), server.URL, token, CodeRequest{Start: "app:", Identifiers: ids})
 	}
 
 	for want, change := range map[string]func(*adapter.Probe){
 		"":      func(*adapter.Probe) {},
-		"token": func(p *adapter.Probe) { p.Stranger = node },
+		"token": func(p *adapter.Probe) { p.WrongTokenAdapter = node },
 		"find":  func(p *adapter.Probe) { p.Sample = must(identifier.ParseName(id(9))) },
 		"absent": func(p *adapter.Probe) {
 			p.Adapter = flawed{Adapter: node, request: func(r *adapter.FindRequest) { r.Identifier = id(1) }}
@@ -69,17 +69,17 @@ func TestAdapterAndItsCheck(t *testing.T) {
 				request: func(r *adapter.FindRequest) { r.Holder.Number = strings.TrimSuffix(r.Holder.Number, "X") },
 			}
 		},
-		"unknown-code good-code": func(p *adapter.Probe) { p.Adapter = flawed{Adapter: node, state: adapter.Used} },
-		"good-code used-code":    func(p *adapter.Probe) { p.Adapter = flawed{Adapter: node, state: adapter.Unknown} },
+		"unknown-code good-code": func(p *adapter.Probe) { p.Adapter = flawed{Adapter: node, state: adapter.CodeUsed} },
+		"good-code used-code":    func(p *adapter.Probe) { p.Adapter = flawed{Adapter: node, state: adapter.CodeUnknown} },
 	} {
 		code := must(newCode(admin, id(1), id(2)))
 		p := adapter.Probe{
-			Adapter:  node,
-			Stranger: node.WithWrongToken(),
-			Use:      use,
-			Sample:   must(identifier.ParseName(id(1))),
-			Pattern:  "app",
-			Code:     []byte(code.Code),
+			Adapter:           node,
+			WrongTokenAdapter: node.WithWrongToken(),
+			Use:               use,
+			Sample:            must(identifier.ParseName(id(1))),
+			Pattern:           "app",
+			Code:              []byte(code.Code),
 		}
 		change(&p)
 		var broken []string
@@ -105,12 +105,12 @@ func TestAdapterAndItsCheck(t *testing.T) {
 	}
 
 	s.codes.all["old"] = liveCode{[]string{id(1)}, now() - 1}
-	if _, state := s.codes.spend("old"); state != adapter.Expired {
+	if _, state := s.codes.spend("old"); state != adapter.CodeExpired {
 		t.Errorf("an old code is %s, want expired", state)
 	}
 
 	f, err := node.Copy(t.Context(), adapter.CopyRequest{
-		Use:        use,
+		Usage:      use,
 		Identifier: id(2),
 		Format:     "ofd",
 		Cause:      "示例",

@@ -93,7 +93,7 @@ func (s *Store) codeKey(code []byte) string {
 }
 
 func (s *Store) show(identifiers []string) (adapter.Resolution, error) {
-	r := adapter.Resolution{State: adapter.Good}
+	r := adapter.Resolution{State: adapter.CodeGood}
 	for _, id := range identifiers {
 		l, err := s.licence(identifier.Canonical(id))
 		if err != nil {
@@ -133,28 +133,28 @@ func (c *liveCodes) add(key string, code liveCode) error {
 	return nil
 }
 
-func (c *liveCodes) spend(key string) ([]string, adapter.State) {
+func (c *liveCodes) spend(key string) ([]string, adapter.CodeState) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 
 	code, known := c.all[key]
 	switch {
 	case !known:
-		return nil, adapter.Unknown
+		return nil, adapter.CodeUnknown
 	case code.identifiers == nil:
-		return nil, adapter.Used
+		return nil, adapter.CodeUsed
 	case now() > code.expires:
-		return nil, adapter.Expired
+		return nil, adapter.CodeExpired
 	}
 
 	c.all[key] = liveCode{expires: code.expires}
-	return code.identifiers, adapter.Good
+	return code.identifiers, adapter.CodeGood
 }
 
 // Resolve implements adapter.Adapter. It spends the code.
 func (s answerer) Resolve(_ context.Context, r adapter.ResolveRequest) (adapter.Resolution, error) {
 	identifiers, state := s.codes.spend(s.codeKey(r.Code))
-	if state != adapter.Good {
+	if state != adapter.CodeGood {
 		return adapter.Resolution{State: state}, nil
 	}
 

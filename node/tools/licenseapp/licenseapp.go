@@ -66,8 +66,8 @@ func New(cfg Config) (*Adapter, error) {
 
 // Find asks license/auth, by holder or by local number. The library knows no identifiers, and
 // demands the matter.
-func (a *Adapter) Find(ctx context.Context, r adapter.FindRequest) (adapter.Found, error) {
-	found := adapter.Found{Licences: []adapter.Licence{}}
+func (a *Adapter) Find(ctx context.Context, r adapter.FindRequest) (adapter.FindResponse, error) {
+	found := adapter.FindResponse{Licences: []adapter.Licence{}}
 	if r.LocalNumber == "" && r.Holder.Number == "" {
 		return found, adapter.ErrNotOffered
 	}
@@ -146,7 +146,7 @@ func (a *Adapter) records(ctx context.Context, r *adapter.FindRequest) (all []re
 func (a *Adapter) Resolve(ctx context.Context, r adapter.ResolveRequest) (adapter.Resolution, error) {
 	code, ok := strings.CutPrefix(string(r.Code), a.cfg.CodeStart)
 	if !ok || code == "" {
-		return adapter.Resolution{State: adapter.Unknown}, nil
+		return adapter.Resolution{State: adapter.CodeUnknown}, nil
 	}
 
 	e, err := a.call(ctx, "license/get_license", url.Values{"auth_code": {code}}, nil)
@@ -155,11 +155,11 @@ func (a *Adapter) Resolve(ctx context.Context, r adapter.ResolveRequest) (adapte
 		return adapter.Resolution{}, err
 	case !e.mentions("用证码", "auth_code"): // the other errors say nothing about the code
 	case e.mentions("已使用", "已被使用"):
-		return adapter.Resolution{State: adapter.Used}, nil
+		return adapter.Resolution{State: adapter.CodeUsed}, nil
 	case e.mentions("不存在", "无效"):
-		return adapter.Resolution{State: adapter.Unknown}, nil
+		return adapter.Resolution{State: adapter.CodeUnknown}, nil
 	case e.mentions("过期", "失效"):
-		return adapter.Resolution{State: adapter.Expired}, nil
+		return adapter.Resolution{State: adapter.CodeExpired}, nil
 	}
 
 	var shown record
@@ -172,12 +172,12 @@ func (a *Adapter) Resolve(ctx context.Context, r adapter.ResolveRequest) (adapte
 		return adapter.Resolution{}, err
 	}
 
-	return adapter.Resolution{State: adapter.Good, Licences: []adapter.Licence{l}}, nil
+	return adapter.Resolution{State: adapter.CodeGood, Licences: []adapter.Licence{l}}, nil
 }
 
 // Copy returns adapter.ErrNotOffered.
-func (a *Adapter) Copy(context.Context, adapter.CopyRequest) (adapter.File, error) {
-	return adapter.File{}, adapter.ErrNotOffered
+func (a *Adapter) Copy(context.Context, adapter.CopyRequest) (adapter.CopyResponse, error) {
+	return adapter.CopyResponse{}, adapter.ErrNotOffered
 }
 
 // Close closes idle connections.

@@ -25,7 +25,7 @@ const (
 var (
 	issuer = trusttest.AuthorityCode("440000", 1)
 	id     = trusttest.Must(identifier.NewLicence(kind, issuer, "A1", 1)).Text()
-	use    = adapter.Use{Matter: query.Matter{Code: "M1", Name: "示例事项"}, Case: "C1"}
+	use    = adapter.Usage{Matter: query.Matter{Code: "M1", Name: "示例事项"}, Case: "C1"}
 )
 
 // A standIn is the library as its clients' code describes it, with one shared title. No real
@@ -112,7 +112,7 @@ func start(t *testing.T) (*standIn, *Adapter) {
 	}))
 }
 
-var byNumber = adapter.FindRequest{Use: use, Type: kind, LocalNumber: localNumber}
+var byNumber = adapter.FindRequest{Usage: use, Type: kind, LocalNumber: localNumber}
 
 func TestRecords(t *testing.T) {
 	for _, c := range []struct{ member, value, want string }{
@@ -134,7 +134,7 @@ func TestRecords(t *testing.T) {
 		s.licence[c.member] = c.value
 		found, err := a.Find(t.Context(), byNumber)
 		got := fmt.Sprint(err)
-		if errors.Is(err, adapter.ErrBadAnswer) {
+		if errors.Is(err, adapter.ErrBadResponse) {
 			got = "bad"
 		} else if len(found.Licences) == 1 {
 			got = found.Licences[0].Identifier + " " + found.Licences[0].Status
@@ -158,27 +158,27 @@ func TestFindByHolder(t *testing.T) {
 		{Number: "E1", NumberType: "111"}: 0,
 		{Number: "9"}:                     0,
 	} {
-		found, err := a.Find(t.Context(), adapter.FindRequest{Use: use, Type: kind, Holder: holder})
+		found, err := a.Find(t.Context(), adapter.FindRequest{Usage: use, Type: kind, Holder: holder})
 		if err != nil || len(found.Licences) != want {
 			t.Errorf("Find(%v) = %v, %v, want %d licences", holder, found, err, want)
 		}
 	}
 
 	s.total = 2
-	if _, err := a.Find(t.Context(), byNumber); !errors.Is(err, adapter.ErrBadAnswer) {
+	if _, err := a.Find(t.Context(), byNumber); !errors.Is(err, adapter.ErrBadResponse) {
 		t.Errorf("with a page missing, Find = %v, want ErrBadAnswer", err)
 	}
 }
 
 func TestResolve(t *testing.T) {
 	_, a := start(t)
-	for code, want := range map[string]adapter.State{
-		"gd:good":    adapter.Good,
-		"gd:old":     adapter.Expired,
-		"gd:none":    adapter.Unknown,
-		"good":       adapter.Unknown,
+	for code, want := range map[string]adapter.CodeState{
+		"gd:good":    adapter.CodeGood,
+		"gd:old":     adapter.CodeExpired,
+		"gd:none":    adapter.CodeUnknown,
+		"good":       adapter.CodeUnknown,
 		"gd:other":   "",
-		"gd:a-token": adapter.Unknown,
+		"gd:a-token": adapter.CodeUnknown,
 	} {
 		r, err := a.Resolve(t.Context(), adapter.ResolveRequest{Code: []byte(code)})
 		if r.State != want || (err != nil) != (want == "") {

@@ -43,7 +43,7 @@ type envelope struct {
 }
 
 func unusable(member string) error {
-	return fmt.Errorf("%w: the library's %s is unusable", adapter.ErrBadAnswer, member)
+	return fmt.Errorf("%w: the library's %s is unusable", adapter.ErrBadResponse, member)
 }
 
 func (e *envelope) succeeded() bool { return e.Ack == "SUCCESS" && len(e.Errors) == 0 }

@@ -52,7 +52,7 @@ LOCAL:TYPE:ISSUER:NUMBER. It prints no personal data. The exit status is 1 if a 
 		"",
 		"file with an unused live code that shows the licence; the check spends it",
 	)
-	p := adapter.Probe{Use: adapter.Use{Purpose: "接口检查"}}
+	p := adapter.Probe{Use: adapter.Usage{Purpose: "接口检查"}}
 	c.Flags().StringVar(&p.Pattern, "pattern", "", "id of a pattern whose codes the adapter resolves")
 	c.Flags().StringVar(
 		&p.Use.Matter.Code,
@@ -93,7 +93,7 @@ LOCAL:TYPE:ISSUER:NUMBER. It prints no personal data. The exit status is 1 if a 
 		defer store.Close()
 
 		p.Adapter = store
-		p.Stranger = store.WithWrongToken()
+		p.WrongTokenAdapter = store.WithWrongToken()
 		return emitFindings(c, p.Run(c.Context()))
 	})
 }
