@@ -10,41 +10,42 @@ import (
 	"github.com/hutong-project/hutong/trust"
 )
 
-var beijing = time.FixedZone("UTC+8", 8*3600)
+var beijingZone = time.FixedZone("UTC+8", 8*3600)
 
 // A calendar computes deadlines.
 type calendar config.Objections
 
-// due returns the deadline that follows a valid history, or zero if the objection is closed.
-func (c calendar) due(steps []api.ObjectionStep) trust.Time {
-	decide := cmp.Or(c.DecideDays, 5)
+// deadline returns the next deadline for a valid history of steps, or zero if the objection is
+// closed.
+func (c calendar) deadline(steps []api.ObjectionStep) trust.Time {
+	decideDays := cmp.Or(c.DecideDays, 5)
 	switch steps[len(steps)-1].State {
 	case api.ObjectionSending, api.ObjectionFiled:
-		return c.after(steps[0].Time, cmp.Or(c.AcceptDays, 2))
+		return c.addWorkingDays(steps[0].Time, cmp.Or(c.AcceptDays, 2))
 	case api.ObjectionAccepted:
-		return c.after(steps[1].Time, decide)
+		return c.addWorkingDays(steps[1].Time, decideDays)
 	case api.ObjectionChecking:
-		return c.after(steps[1].Time, max(decide, cmp.Or(c.CheckingDays, 10)))
+		return c.addWorkingDays(steps[1].Time, max(decideDays, cmp.Or(c.CheckingDays, 10)))
 	}
 
 	return 0
 }
 
-// incomplete reports whether the deadline of an open objection counts days of a year without
-// configured holidays. It may then be too early.
-func (c calendar) incomplete(steps []api.ObjectionStep) bool {
+// holidaysUnknown reports whether the deadline of an open objection counts days in a year for which
+// no holidays are configured. If so, the deadline may be too early.
+func (c calendar) holidaysUnknown(steps []api.ObjectionStep) bool {
 	start := steps[min(1, len(steps)-1)].Time
-	due := c.due(steps)
-	return !due.IsZero() && due >= (*config.Objections)(&c).HolidaysKnownUntil(start+24*3600)
+	deadline := c.deadline(steps)
+	return !deadline.IsZero() && deadline >= (*config.Objections)(&c).HolidaysKnownUntil(start+24*3600)
 }
 
-// after returns the last second of a period of working days. The day of start does not count
-// (民法典, article 201).
-func (c calendar) after(start trust.Time, days int) trust.Time {
-	year, month, date := start.Std().In(beijing).Date()
-	day := time.Date(year, month, date, 23, 59, 59, 0, beijing)
+// addWorkingDays returns the last second of a period of working days. The day on which the period
+// starts does not count (民法典, article 201).
+func (c calendar) addWorkingDays(start trust.Time, days int) trust.Time {
+	year, month, date := start.Std().In(beijingZone).Date()
+	day := time.Date(year, month, date, 23, 59, 59, 0, beijingZone)
 	for days > 0 {
-		if day = day.AddDate(0, 0, 1); c.works(day) {
+		if day = day.AddDate(0, 0, 1); c.isWorkingDay(day) {
 			days--
 		}
 	}
@@ -52,7 +53,7 @@ func (c calendar) after(start trust.Time, days int) trust.Time {
 	return trust.TimeOf(day)
 }
 
-func (c calendar) works(day time.Time) bool {
+func (c calendar) isWorkingDay(day time.Time) bool {
 	if day.Weekday() == time.Saturday || day.Weekday() == time.Sunday {
 		return slices.Contains(c.Workdays, day.Format(time.DateOnly))
 	}

@@ -16,7 +16,7 @@ func TestIncompleteCalendar(t *testing.T) {
 		"2026-12-29T02:00:00Z": false,
 		"2026-12-30T02:00:00Z": true,
 	} {
-		got := c.incomplete([]api.ObjectionStep{{
+		got := c.holidaysUnknown([]api.ObjectionStep{{
 			State: api.ObjectionFiled,
 			Time:  trusttest.Must(trust.ParseTime(start)),
 		}})

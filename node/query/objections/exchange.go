@@ -30,28 +30,28 @@ type progress struct {
 	HolidaysUnknown bool                `json:"holidaysUnknown,omitzero"`
 }
 
-// readProgress accepts only a history that the states allow.
-func readProgress(body []byte) (p progress, ok bool) {
+// parseProgress decodes body. It accepts only a history in which every state transition is allowed.
+func parseProgress(body []byte) (p progress, ok bool) {
 	if len(body) > query.MaxBodyBytes || strictjson.Unmarshal(body, &p) != nil || len(p.Steps) == 0 {
 		return p, false
 	}
 
-	last := api.ObjectionSending
+	lastState := api.ObjectionSending
 	for _, step := range p.Steps {
-		if !leadsTo(last, step.State) || checkDecision(decisionOf(step)) != nil || step.Time <= 0 {
+		if !canTransition(lastState, step.State) || checkDecision(decisionOf(step)) != nil || step.Time <= 0 {
 			return p, false
 		}
 
-		last = step.State
+		lastState = step.State
 	}
 
-	return p, isOpen(last) != p.Due.IsZero()
+	return p, isOpen(lastState) != p.Due.IsZero()
 }
 
-// newRecord checks a filing. The ID covers the province and the filer, so nobody can read or occupy
-// another's objection.
-func (s *Service) newRecord(from trust.Province, filer string, f filing) (*record, error) {
-	if filer != Holders &&
+// newRecord validates a filing and returns its record. The ID is derived in part from the province
+// and the filer, so nobody can read another filer's objection or take its ID.
+func (s *Service) newRecord(filingProvince trust.Province, filer string, f filing) (*record, error) {
+	if filer != HolderPlatformFiler &&
 		(filer == "" || !characters.ConsistsOf(filer, characters.Digits+characters.Upper, statuslog.MaxAuthorityBytes)) {
 		return nil, trust.BadField("authority", "want the code of an authority")
 	}
@@ -59,19 +59,19 @@ func (s *Service) newRecord(from trust.Province, filer string, f filing) (*recor
 	issuer, err := checkComplaint(f.Claim)
 	now := s.cfg.Now()
 	return &record{
-		id:       sm3.Sum([]byte("hutong/v1/objection/"+string(from)+"/"+filer+"/"), f.Nonce[:]),
-		from:     from,
-		filer:    filer,
-		envelope: envelope{Home: s.cfg.Own, Issuer: issuer, Created: now, Changed: now},
-		content:  content{Filing: f, Steps: []api.ObjectionStep{{State: api.ObjectionSending, Time: now}}},
+		id:             sm3.Sum([]byte("hutong/v1/objection/"+string(filingProvince)+"/"+filer+"/"), f.Nonce[:]),
+		filingProvince: filingProvince,
+		filer:          filer,
+		envelope:       envelope{Home: s.cfg.LocalProvince, Issuer: issuer, CreatedAt: now, ChangedAt: now},
+		content:        content{Filing: f, Steps: []api.ObjectionStep{{State: api.ObjectionSending, Time: now}}},
 	}, err
 }
 
-// Ask stores another province's objection unless it is known, and answers with its progress. The
-// caller must have authenticated q.From.
+// Ask stores an objection from another province, unless it is already stored, and answers with the
+// objection's progress. The caller must have authenticated q.From.
 func (s *Service) Ask(ctx context.Context, q query.Query) query.Answer {
 	var f filing
-	if q.From == s.cfg.Own || strictjson.Unmarshal(q.Body, &f) != nil {
+	if q.From == s.cfg.LocalProvince || strictjson.Unmarshal(q.Body, &f) != nil {
 		return query.Answer{Outcome: query.Malformed}
 	}
 
@@ -82,7 +82,7 @@ func (s *Service) Ask(ctx context.Context, q query.Query) query.Answer {
 
 	r, err := s.storage.load(ctx, incoming.id)
 	if errors.Is(err, ErrNotFound) {
-		if a := s.admit(ctx, incoming); a.Outcome != query.Answered {
+		if a := s.checkCredentialExists(ctx, incoming); a.Outcome != query.Answered {
 			return a
 		}
 
@@ -91,7 +91,7 @@ func (s *Service) Ask(ctx context.Context, q query.Query) query.Answer {
 	}
 
 	switch {
-	case refusedAs(err, state.QuotaUsed):
+	case hasRefusalCode(err, state.QuotaUsed):
 		return query.Answer{Outcome: query.Limited}
 	case err != nil:
 		return query.Answer{Outcome: query.TryLater}
@@ -99,7 +99,7 @@ func (s *Service) Ask(ctx context.Context, q query.Query) query.Answer {
 		return query.Answer{Outcome: query.Malformed}
 	}
 
-	body, err := strictjson.Marshal(progress{r.Steps, s.due(r), s.holidaysUnknown(r)})
+	body, err := strictjson.Marshal(progress{r.Steps, s.deadline(r), s.holidaysUnknown(r)})
 	if err != nil {
 		return query.Answer{Outcome: query.TryLater}
 	}
@@ -107,87 +107,89 @@ func (s *Service) Ask(ctx context.Context, q query.Query) query.Answer {
 	return query.Answer{Outcome: query.Answered, Body: body}
 }
 
-// admit checks that the credential exists. It asks for the status in the filer's name, so the
-// limits on guesses apply and the holder sees a record of use. Without a usable store or the right
-// to that status, the issuing authority has to check.
-func (s *Service) admit(ctx context.Context, r *record) query.Answer {
-	if own := s.cfg.Registry.View().Provinces[s.cfg.Own]; !own.HasUsableList() {
+// checkCredentialExists checks that the credential exists. It queries the status on the filer's
+// behalf, so the limits on guessing apply and the holder sees a usage record. If there is no usable
+// store, or the filer may not query that status, the check is left to the issuing authority.
+func (s *Service) checkCredentialExists(ctx context.Context, r *record) query.Answer {
+	if localProvince := s.cfg.Registry.View().Provinces[s.cfg.LocalProvince]; !localProvince.HasUsableList() {
 		return query.Answer{Outcome: query.TryLater}
-	} else if !own.HasAuthority(r.Issuer) {
+	} else if !localProvince.HasAuthority(r.Issuer) {
 		return query.Answer{Outcome: query.NotProvided, Reason: "wrong-home"}
 	}
 
-	a := s.cfg.AskOwn(ctx, query.Query{
+	answer := s.cfg.AskLocal(ctx, query.Query{
 		ID:         query.NewID(),
 		Time:       s.cfg.Now(),
-		From:       r.from,
-		Home:       s.cfg.Own,
+		From:       r.filingProvince,
+		Home:       s.cfg.LocalProvince,
 		Operation:  query.Status,
 		Authority:  identifier.USCC(r.filer),
 		Identifier: r.Filing.Claim.Identifier,
 	})
-	if a.Outcome == query.Answered || a.Outcome == query.NotProvided || a.Outcome == query.NotAllowed {
+	if answer.Outcome == query.Answered || answer.Outcome == query.NotProvided || answer.Outcome == query.NotAllowed {
 		return query.Answer{Outcome: query.Answered}
 	}
 
-	return query.Answer{Outcome: a.Outcome, Reason: a.Reason}
+	return query.Answer{Outcome: answer.Outcome, Reason: answer.Reason}
 }
 
-// awaitsHome reports whether r is undelivered, or the copy of an open objection.
-func (s *Service) awaitsHome(r *record) bool {
-	return r.state() == api.ObjectionSending || (r.Home != s.cfg.Own && isOpen(r.state()))
+// isAwaitingHome reports whether r is undelivered, or is the filing province's copy of an open
+// objection.
+func (s *Service) isAwaitingHome(r *record) bool {
+	return r.state() == api.ObjectionSending || (r.Home != s.cfg.LocalProvince && isOpen(r.state()))
 }
 
-// exchange sends r home and stores the result. It returns the outcome of the query.
-func (s *Service) exchange(ctx context.Context, r *record) query.Outcome {
-	p, a := s.send(ctx, r)
+// syncWithHome sends r to its home province and stores the result. It returns the outcome of the
+// query.
+func (s *Service) syncWithHome(ctx context.Context, r *record) query.Outcome {
+	latest, answer := s.sendFiling(ctx, r)
 	var reason string
-	if a.Outcome != query.Answered {
-		p = progress{r.Steps, r.Due, r.HolidaysUnknown}
-		reason = cmp.Or(a.Reason, string(a.Outcome))
+	if answer.Outcome != query.Answered {
+		latest = progress{r.Steps, r.Due, r.HolidaysUnknown}
+		reason = cmp.Or(answer.Reason, string(answer.Outcome))
 		if r.state() == api.ObjectionSending &&
-			(a.Outcome == query.NotFound ||
-				a.Outcome == query.Malformed ||
+			(answer.Outcome == query.NotFound ||
+				answer.Outcome == query.Malformed ||
 				reason == "not-offered" ||
 				reason == "wrong-home") {
-			p.Steps = []api.ObjectionStep{r.Steps[0], {State: api.ObjectionRefused, Time: s.cfg.Now()}}
+			latest.Steps = []api.ObjectionStep{r.Steps[0], {State: api.ObjectionRefused, Time: s.cfg.Now()}}
 		}
 	}
 
-	if !slices.Equal(p.Steps, r.Steps) {
-		r.Changed = s.cfg.Now()
-	} else if p.Due == r.Due && p.HolidaysUnknown == r.HolidaysUnknown && reason == r.Reason {
-		return a.Outcome
+	if !slices.Equal(latest.Steps, r.Steps) {
+		r.ChangedAt = s.cfg.Now()
+	} else if latest.Due == r.Due && latest.HolidaysUnknown == r.HolidaysUnknown && reason == r.Reason {
+		return answer.Outcome
 	}
 
-	r.Steps = p.Steps
-	r.Due = p.Due
-	r.HolidaysUnknown = p.HolidaysUnknown
+	r.Steps = latest.Steps
+	r.Due = latest.Due
+	r.HolidaysUnknown = latest.HolidaysUnknown
 	r.Reason = reason
-	s.report("storing the progress of an objection", s.storage.save(ctx, r))
-	return a.Outcome
+	s.logFailure("storing the progress of an objection", s.storage.save(ctx, r))
+	return answer.Outcome
 }
 
-func (s *Service) send(ctx context.Context, r *record) (none progress, _ query.Answer) {
-	if r.Home == s.cfg.Own {
-		return progress{Steps: []api.ObjectionStep{{State: api.ObjectionFiled, Time: s.cfg.Now()}}}, s.admit(ctx, r)
+func (s *Service) sendFiling(ctx context.Context, r *record) (zero progress, _ query.Answer) {
+	if r.Home == s.cfg.LocalProvince {
+		return progress{Steps: []api.ObjectionStep{{State: api.ObjectionFiled, Time: s.cfg.Now()}}}, s.checkCredentialExists(ctx, r)
 	}
 
 	body, err := strictjson.Marshal(r.Filing)
 	if err != nil {
-		return none, query.Answer{Outcome: query.Malformed}
+		return zero, query.Answer{Outcome: query.Malformed}
 	}
 
-	a := s.cfg.Send(ctx, query.Query{
+	answer := s.cfg.SendQuery(ctx, query.Query{
 		Home:      r.Home,
 		Operation: query.Objection,
 		Authority: identifier.USCC(r.filer),
 		Body:      body,
 	})
-	p, ok := readProgress(a.Body)
-	if a.Outcome == query.Answered && !ok {
-		return none, query.Answer{Outcome: query.NotProvided, Reason: "answer-unusable"}
+	p, ok := parseProgress(answer.Body)
+	if answer.Outcome == query.Answered && !ok {
+		return zero, query.Answer{Outcome: query.NotProvided, Reason: "answer-unusable"}
 	}
 
-	return p, a
+	return p, answer
 }

@@ -8,37 +8,37 @@ import (
 	"github.com/hutong-project/hutong/trust/registry"
 )
 
-// FeatureConfig names the other features that the objections use.
+// FeatureConfig holds the other features that the objection service depends on.
 type FeatureConfig struct {
 	Queries     *queries.Service
 	SubjectKeys registry.SubjectKeys
 }
 
-// Feature opens the zero Service s, runs it and serves its routes. It opens before the queries,
-// which pass incoming objections to it.
+// Feature returns a feature that initialises the zero Service s, runs it and serves its routes. The
+// feature is opened before the query service, which passes incoming objections to s.
 func (s *Service) Feature(cfg FeatureConfig) feature.Feature {
 	return feature.Feature{
 		Step: "setting up the objections",
-		Open: func(h *feature.Host) error {
-			keys, err := h.ClusterKeys("objections")
+		Open: func(host *feature.Host) error {
+			keys, err := host.ClusterKeys("objections")
 			if err != nil {
 				return err
 			}
 
 			s.open(Config{
-				Settings:    func() *config.Objections { return &h.Settings.Config().Objections },
-				Own:         h.Config.ProvinceCode(),
-				Keys:        keys,
-				RaftState:   h.Published,
-				StatusLog:   h.Published,
-				Registry:    h.Published,
-				SubjectKeys: cfg.SubjectKeys,
-				Send:        cfg.Queries.Ask,
-				AskOwn:      cfg.Queries.AskOwn,
-				Now:         h.Now,
-				Logger:      h.Log.With("part", "objections"),
+				Settings:      func() *config.Objections { return &host.Settings.Config().Objections },
+				LocalProvince: host.Config.ProvinceCode(),
+				StorageKeys:   keys,
+				RaftState:     host.Published,
+				StatusLog:     host.Published,
+				Registry:      host.Published,
+				SubjectKeys:   cfg.SubjectKeys,
+				SendQuery:     cfg.Queries.Ask,
+				AskLocal:      cfg.Queries.AskOwn,
+				Now:           host.Now,
+				Logger:        host.Log.With("part", "objections"),
 			})
-			return h.Metrics.Register(s.Collector())
+			return host.Metrics.Register(s.Collector())
 		},
 		Routes: func(shared *route.Shared) []route.Route { return Routes(shared, s) },
 		Run:    s.Run,

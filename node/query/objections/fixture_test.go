@@ -109,17 +109,17 @@ func (w *world) newProvince(code trust.Province) *province {
 
 	settings := new(config.Objections)
 	p.Service = New(Config{
-		Settings:    func() *config.Objections { return settings },
-		Own:         code,
-		Keys:        [][32]byte{{1}},
-		RaftState:   p,
-		StatusLog:   p,
-		Registry:    p,
-		SubjectKeys: p,
-		Logger:      log,
-		Now:         func() trust.Time { return w.now },
-		AskOwn:      func(context.Context, query.Query) query.Answer { return query.Answer{Outcome: w.stored} },
-		Send: func(ctx context.Context, q query.Query) query.Answer {
+		Settings:      func() *config.Objections { return settings },
+		LocalProvince: code,
+		StorageKeys:   [][32]byte{{1}},
+		RaftState:     p,
+		StatusLog:     p,
+		Registry:      p,
+		SubjectKeys:   p,
+		Logger:        log,
+		Now:           func() trust.Time { return w.now },
+		AskLocal:      func(context.Context, query.Query) query.Answer { return query.Answer{Outcome: w.stored} },
+		SendQuery: func(ctx context.Context, q query.Query) query.Answer {
 			q.From = code
 			return *cmp.Or(w.forged, new(w.home.Ask(ctx, q)))
 		},
@@ -140,7 +140,7 @@ func (w *world) decide(o api.Objection, d api.Decision) error {
 // want checks a refusal; the empty code means success.
 func (w *world) want(err error, code trust.RefusalCode) {
 	w.Helper()
-	if (code == "" && err != nil) || (code != "" && !refusedAs(err, code)) {
+	if (code == "" && err != nil) || (code != "" && !hasRefusalCode(err, code)) {
 		w.Fatalf("got %v, want %q", err, code)
 	}
 }
@@ -165,12 +165,12 @@ func (p *province) all(who Caller) []api.Objection {
 
 func (p *province) count(side, condition string) float64 {
 	metrics := prometheus.NewRegistry()
-	metrics.MustRegister(p.counts.WithLabelValues(side, condition))
+	metrics.MustRegister(p.countGauge.WithLabelValues(side, condition))
 	return trusttest.Must(metrics.Gather())[0].Metric[0].GetGauge().GetValue()
 }
 
 func (p *province) restart(keys ...[32]byte) {
-	p.cfg.Keys = keys
+	p.cfg.StorageKeys = keys
 	p.onAppend = nil
 	p.Service = New(p.cfg)
 }

@@ -17,48 +17,48 @@ import (
 )
 
 const (
-	watchEvery   = 250 * time.Millisecond // for changes of objections
-	roundEvery   = 30 * time.Second       // also the time limit of a round
-	maxExchanges = 50                     // per round and home province
-	restFactor   = 9                      // maintenance uses at most a tenth of the time
+	pollInterval  = 250 * time.Millisecond // how often to look for changed objections
+	roundInterval = 30 * time.Second       // also the time limit of a round
+	maxSyncs      = 50                     // per round and home province
+	idleFactor    = 9                      // maintenance uses at most a tenth of the time
 )
 
-// Run performs the leader's duties until ctx ends. Exchanges have their own goroutine, so a slow
-// province delays no flag.
+// Run performs the leader's duties until ctx is done. Syncing with home provinces runs in its own
+// goroutine, so that a slow province cannot delay dispute flags.
 func (s *Service) Run(ctx context.Context) error {
-	var group sync.WaitGroup
-	defer group.Wait()
+	var wg sync.WaitGroup
+	defer wg.Wait()
 
-	group.Go(func() {
-		for delay.Sleep(ctx, roundEvery) == nil {
-			if s.writesAsLeader() > 0 {
-				s.report("sending objections", s.exchangeAll(ctx))
+	wg.Go(func() {
+		for delay.Sleep(ctx, roundInterval) == nil {
+			if s.writeCountIfLeader() > 0 {
+				s.logFailure("sending objections", s.syncAll(ctx))
 			}
 		}
 	})
 
-	var seen uint64
-	var last time.Time
-	for delay.Sleep(ctx, watchEvery) == nil {
-		writes := s.writesAsLeader()
-		if writes == 0 && seen != 0 {
-			s.publish(nil)
-		} else if writes != 0 && (writes != seen || time.Since(last) > roundEvery) {
-			last = time.Now()
-			s.report("maintaining objections", s.maintain(ctx))
-			_ = delay.Sleep(ctx, min(restFactor*time.Since(last), roundEvery))
+	var lastWriteCount uint64
+	var lastMaintainedAt time.Time
+	for delay.Sleep(ctx, pollInterval) == nil {
+		writeCount := s.writeCountIfLeader()
+		if writeCount == 0 && lastWriteCount != 0 {
+			s.updateMetrics(nil)
+		} else if writeCount != 0 && (writeCount != lastWriteCount || time.Since(lastMaintainedAt) > roundInterval) {
+			lastMaintainedAt = time.Now()
+			s.logFailure("maintaining objections", s.maintain(ctx))
+			_ = delay.Sleep(ctx, min(idleFactor*time.Since(lastMaintainedAt), roundInterval))
 		}
 
-		seen = writes
+		lastWriteCount = writeCount
 	}
 
 	return nil
 }
 
-// writesAsLeader returns the number of changes of objections, or 0 on a follower.
-func (s *Service) writesAsLeader() (n uint64) {
-	if _, _, self := s.cfg.StatusLog.Leader(); self {
-		s.report("reading objections", s.cfg.RaftState.ReadNotes(func(db store.Reader) (err error) {
+// writeCountIfLeader returns the number of changes made to objections, or 0 on a follower.
+func (s *Service) writeCountIfLeader() (n uint64) {
+	if _, _, isLeader := s.cfg.StatusLog.Leader(); isLeader {
+		s.logFailure("reading objections", s.cfg.RaftState.ReadNotes(func(db store.Reader) (err error) {
 			n, err = state.ObjectionWriteCount(db)
 			return err
 		}))
@@ -67,85 +67,86 @@ func (s *Service) writesAsLeader() (n uint64) {
 	return n
 }
 
-// report logs the failure of work that the next round repeats.
-func (s *Service) report(work string, err error) {
+// logFailure logs the failure of a task that the next round will retry.
+func (s *Service) logFailure(task string, err error) {
 	if err != nil &&
-		!refusedAs(err, state.Conflict) &&
+		!hasRefusalCode(err, state.Conflict) &&
 		!errors.Is(err, context.Canceled) &&
 		!errors.Is(err, state.ErrClosed) {
-		s.cfg.Logger.Warn(work, "error", err)
+		s.cfg.Logger.Warn(task, "error", err)
 	}
 }
 
-// exchangeAll delivers and refreshes objections. The order is random, so one that always fails
-// cannot block the others.
-func (s *Service) exchangeAll(ctx context.Context) error {
-	ctx, cancel := context.WithTimeout(ctx, roundEvery)
+// syncAll delivers and refreshes objections. It uses a random order, so that an objection that
+// always fails cannot block the others.
+func (s *Service) syncAll(ctx context.Context) error {
+	ctx, cancel := context.WithTimeout(ctx, roundInterval)
 	defer cancel()
 
-	homes := map[trust.Province][]*record{}
+	recordsByHome := map[trust.Province][]*record{}
 	err := s.storage.scan(ctx, func(r *record) {
-		if r.Active && r.from == s.cfg.Own && s.storage.open(r) == nil && s.awaitsHome(r) {
-			homes[r.Home] = append(homes[r.Home], r)
+		if r.Active && r.filingProvince == s.cfg.LocalProvince && s.storage.decrypt(r) == nil && s.isAwaitingHome(r) {
+			recordsByHome[r.Home] = append(recordsByHome[r.Home], r)
 		}
 	})
 
-	var group sync.WaitGroup
-	for _, records := range homes {
-		group.Go(func() {
+	var wg sync.WaitGroup
+	for _, records := range recordsByHome {
+		wg.Go(func() {
 			for n, i := range rand.Perm(len(records)) {
-				if n == maxExchanges || s.exchange(ctx, records[i]) == query.TryLater {
+				if n == maxSyncs || s.syncWithHome(ctx, records[i]) == query.TryLater {
 					return
 				}
 			}
 		})
 	}
 
-	group.Wait()
+	wg.Wait()
 	return err
 }
 
-// maintain writes flags, deletes expired objections, encrypts for new keys, and updates the metrics.
+// maintain writes dispute flags, deletes expired objections, re-encrypts objections for new keys,
+// and updates the metrics.
 func (s *Service) maintain(ctx context.Context) error {
-	ctx, cancel := context.WithTimeout(ctx, roundEvery)
+	ctx, cancel := context.WithTimeout(ctx, roundInterval)
 	defer cancel()
 
-	oldest := s.cfg.Now().Add(-time.Duration(cmp.Or(s.cfg.Settings().KeepDays, 180)) * 24 * time.Hour)
+	retentionCutoff := s.cfg.Now().Add(-time.Duration(cmp.Or(s.cfg.Settings().KeepDays, 180)) * 24 * time.Hour)
 	counts := objectionCounts{}
-	credentials := map[string][]*record{}
-	var expired, outdated []*record
-	refused := map[[2]string][]*record{} // by province and filer
+	recordsByCredential := map[string][]*record{}
+	var toDelete, toReencrypt []*record
+	refusedByFiler := map[[2]string][]*record{} // by province and filer
 	err := s.storage.scan(ctx, func(r *record) {
-		lacksKey := s.storage.lacksKey(r)
-		unreadable := (r.Active || lacksKey) && s.storage.open(r) != nil
+		needsReencryption := s.storage.needsReencryption(r)
+		unreadable := (r.Active || needsReencryption) && s.storage.decrypt(r) != nil
 		side := sideHome
-		if r.Home != s.cfg.Own {
+		if r.Home != s.cfg.LocalProvince {
 			side = sideFiling
 		}
 
 		switch {
-		case r.Changed < oldest && (!r.Active || unreadable || (side == sideFiling && r.Reason != "")):
-			expired = append(expired, r)
+		case r.ChangedAt < retentionCutoff && (!r.Active || unreadable || (side == sideFiling && r.Reason != "")):
+			toDelete = append(toDelete, r)
 			return
 		case unreadable:
 			counts.add(side, "unreadable", true)
 			return
-		case lacksKey:
+		case needsReencryption:
 			counts.add(side, "old-key", true)
-			outdated = append(outdated, r)
+			toReencrypt = append(toReencrypt, r)
 		}
 
-		filer := [2]string{string(r.from), r.filer}
-		if r.refused && !r.Active {
-			refused[filer] = append(refused[filer], r)
+		filer := [2]string{string(r.filingProvince), r.filer}
+		if r.isRefused && !r.Active {
+			refusedByFiler[filer] = append(refusedByFiler[filer], r)
 		}
 
 		if r.Active {
 			counts.add(side, "open", isOpen(r.state()))
-			counts.add(side, "overdue", s.overdue(r))
+			counts.add(side, "overdue", s.isOverdue(r))
 			counts.add(side, "flag-pending", r.FlagPending)
-			if id := r.Filing.Claim.Identifier; side == sideHome && (r.FlagPending || disputes(r.state())) {
-				credentials[id] = append(credentials[id], r)
+			if id := r.Filing.Claim.Identifier; side == sideHome && (r.FlagPending || isDisputing(r.state())) {
+				recordsByCredential[id] = append(recordsByCredential[id], r)
 			}
 		}
 	})
@@ -153,30 +154,30 @@ func (s *Service) maintain(ctx context.Context) error {
 		return err
 	}
 
-	s.publish(counts)
+	s.updateMetrics(counts)
 
 	// One objection that fails must not hold up the others.
-	keepFirst := func(failure error) {
+	keepFirstErr := func(newErr error) {
 		if err == nil {
-			err = failure
+			err = newErr
 		}
 	}
 
-	for _, records := range credentials {
-		keepFirst(s.flag(ctx, records))
+	for _, records := range recordsByCredential {
+		keepFirstErr(s.syncDisputeFlag(ctx, records))
 	}
 
-	for _, r := range outdated {
-		keepFirst(s.storage.save(ctx, r))
+	for _, r := range toReencrypt {
+		keepFirstErr(s.storage.save(ctx, r))
 	}
 
-	for _, records := range refused { // no quota bounds them, so the oldest make room
-		slices.SortFunc(records, func(a, b *record) int { return cmp.Compare(b.Changed, a.Changed) })
-		expired = append(expired, records[min(len(records), s.storage.quota()/2):]...)
+	for _, records := range refusedByFiler { // No quota limits refused objections, so the oldest are deleted to make room.
+		slices.SortFunc(records, func(a, b *record) int { return cmp.Compare(b.ChangedAt, a.ChangedAt) })
+		toDelete = append(toDelete, records[min(len(records), s.storage.quota()/2):]...)
 	}
 
-	for _, r := range expired {
-		keepFirst(s.storage.remove(ctx, r))
+	for _, r := range toDelete {
+		keepFirstErr(s.storage.remove(ctx, r))
 	}
 
 	return err
@@ -190,16 +191,16 @@ const (
 // objectionCounts counts objections by side and condition.
 type objectionCounts map[[2]string]float64
 
-func (t objectionCounts) add(side, condition string, applies bool) {
+func (c objectionCounts) add(side, condition string, applies bool) {
 	if applies {
-		t[[2]string{side, condition}]++
+		c[[2]string{side, condition}]++
 	}
 }
 
-func (s *Service) publish(t objectionCounts) {
+func (s *Service) updateMetrics(counts objectionCounts) {
 	for _, side := range []string{sideHome, sideFiling} {
 		for _, condition := range []string{"open", "overdue", "flag-pending", "old-key", "unreadable"} {
-			s.counts.WithLabelValues(side, condition).Set(t[[2]string{side, condition}])
+			s.countGauge.WithLabelValues(side, condition).Set(counts[[2]string{side, condition}])
 		}
 	}
 }

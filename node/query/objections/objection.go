@@ -3,8 +3,9 @@
 //
 // An objection may be filed in any province. The credential's home province owns it, and the
 // issuing authority decides it, which may take days. The filing province stores a copy and polls by
-// sending the same filing again: the first to arrive files the objection, and each answer lists the
-// steps so far. Both provinces store it encrypted in their Raft state, because it is personal data.
+// sending the same filing again: the first filing to arrive creates the objection, and each answer
+// lists the steps so far. Both provinces store the objection encrypted in their Raft state, because
+// it is personal data.
 //
 // The status log shows verifiers that a credential is disputed. The leader of the home province
 // derives these events from the stored objections, and does not write them as part of a decision. A
@@ -23,10 +24,10 @@ import (
 	"github.com/hutong-project/hutong/trust/credential/identifier"
 )
 
-// Limits of free text, in characters.
+// Length limits for free text, in characters.
 const (
-	maxItem = 64
-	maxText = 500
+	maxItemChars = 64
+	maxTextChars = 500
 )
 
 var states = map[api.ObjectionState]struct {
@@ -66,37 +67,38 @@ var states = map[api.ObjectionState]struct {
 
 func isOpen(s api.ObjectionState) bool { return len(states[s].next) > 0 }
 
-func disputes(s api.ObjectionState) bool {
+func isDisputing(s api.ObjectionState) bool {
 	return s == api.ObjectionAccepted || s == api.ObjectionChecking
 }
 
-func leadsTo(s, next api.ObjectionState) bool { return slices.Contains(states[s].next, next) }
+func canTransition(s, next api.ObjectionState) bool { return slices.Contains(states[s].next, next) }
 
 func decisionOf(s api.ObjectionStep) api.Decision {
 	return api.Decision{State: s.State, Note: s.Note, Successor: s.Successor}
 }
 
-// Holders is the filer of the objections that a holder platform sends.
-const Holders = queries.HolderPlatform
+// HolderPlatformFiler is the filer of the objections that a holder platform sends.
+const HolderPlatformFiler = queries.HolderPlatform
 
 // A Caller is an authenticated client of this province.
 type Caller struct {
-	Filer  string // 统一社会信用代码, or Holders
-	Issuer string // empty unless it is an issuing authority
+	Filer  string // 统一社会信用代码, or HolderPlatformFiler
+	Issuer string // empty unless the caller is an issuing authority
 }
 
-// checkComplaint returns the issuer that the identifier names. Its errors contain no input.
+// checkComplaint validates c and returns the issuer named in its identifier. The errors do not
+// quote the input.
 func checkComplaint(c api.Complaint) (issuer string, _ error) {
 	licence, _, err := identifier.ParseLicence(c.Identifier)
 	if err != nil {
 		return "", trust.BadField("identifier", "want an identifier of GB/T 36904")
 	}
 
-	if err := checkText("item", c.Item, maxItem); err != nil {
+	if err := checkText("item", c.Item, maxItemChars); err != nil {
 		return licence.Issuer, err
 	}
 
-	return licence.Issuer, checkText("ground", c.Ground, maxText)
+	return licence.Issuer, checkText("ground", c.Ground, maxTextChars)
 }
 
 func checkDecision(d api.Decision) error {
@@ -117,18 +119,18 @@ func checkDecision(d api.Decision) error {
 		d.State == api.ObjectionRefused ||
 		d.State == api.ObjectionUpheld ||
 		d.State == api.ObjectionUnsettled {
-		return checkText("note", d.Note, maxText)
+		return checkText("note", d.Note, maxTextChars)
 	}
 
 	return nil
 }
 
 func checkText(member, s string, limit int) error {
-	control := func(r rune) bool { return unicode.IsControl(r) || unicode.Is(unicode.Bidi_Control, r) }
+	isControl := func(r rune) bool { return unicode.IsControl(r) || unicode.Is(unicode.Bidi_Control, r) }
 	if strings.TrimSpace(s) == "" ||
 		!utf8.ValidString(s) ||
 		utf8.RuneCountInString(s) > limit ||
-		strings.ContainsFunc(s, control) {
+		strings.ContainsFunc(s, isControl) {
 		return trust.BadField(member, "want one line of 1 to %d characters", limit)
 	}
 

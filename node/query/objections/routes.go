@@ -13,7 +13,7 @@ import (
 var filersOnly = route.RequireToken(func(p access.Principal) bool { return p.Requester() != "" || p.Holders() },
 	route.Forbidden("This requires the access token of an authority, a requester or the holder platform"))
 
-// Routes returns the routes of objections.
+// Routes returns the API routes for objections.
 func Routes(s *route.Shared, service *Service) []route.Route {
 	h := &handler{s, service}
 	return route.WithNote(noteBody, []route.Route{
@@ -22,7 +22,7 @@ func Routes(s *route.Shared, service *Service) []route.Route {
 			Policy:  filersOnly,
 			Audit:   route.AuditChange,
 			Class:   route.OtherEndpoint,
-			Handle:  h.file,
+			Handle:  h.handleFile,
 			ZH:      "提出异议",
 			EN:      "File an objection",
 			Token:   "authority, requester or holder platform",
@@ -35,7 +35,7 @@ func Routes(s *route.Shared, service *Service) []route.Route {
 			Policy:   filersOnly,
 			Audit:    route.AuditLookup,
 			Class:    route.OtherEndpoint,
-			Handle:   h.list,
+			Handle:   h.handleList,
 			ZH:       "提出和收到的异议",
 			EN:       "List the objections that the caller filed or received",
 			Token:    "authority, requester or holder platform",
@@ -47,7 +47,7 @@ func Routes(s *route.Shared, service *Service) []route.Route {
 			Policy:  filersOnly,
 			Audit:   route.AuditLookup,
 			Class:   route.OtherEndpoint,
-			Handle:  h.show,
+			Handle:  h.handleGet,
 			ZH:      "查看异议",
 			EN:      "Read an objection",
 			Token:   "authority, requester or holder platform",
@@ -58,7 +58,7 @@ func Routes(s *route.Shared, service *Service) []route.Route {
 			Policy:  route.AuthorityOnly,
 			Audit:   route.AuditChange,
 			Class:   route.OtherEndpoint,
-			Handle:  h.decide,
+			Handle:  h.handleDecide,
 			ZH:      "处理异议",
 			EN:      "Accept, refuse or decide an objection",
 			Token:   "authority",
@@ -91,10 +91,10 @@ type handler struct {
 }
 
 func callerOf(c *route.Call) Caller {
-	return Caller{Filer: cmp.Or(c.Principal.Requester(), Holders), Issuer: c.Principal.Authority}
+	return Caller{Filer: cmp.Or(c.Principal.Requester(), HolderPlatformFiler), Issuer: c.Principal.Authority}
 }
 
-func (h *handler) file(c *route.Call) error {
+func (h *handler) handleFile(c *route.Call) error {
 	var claim api.Complaint
 	key, err := route.IdempotencyKey(c.R)
 	if err != nil {
@@ -116,10 +116,10 @@ func (h *handler) file(c *route.Call) error {
 	return c.WritePrivateJSON(o)
 }
 
-func (h *handler) list(c *route.Call) (err error) {
-	var before trust.Digest
+func (h *handler) handleList(c *route.Call) (err error) {
+	var beforeID trust.Digest
 	if text := c.R.URL.Query().Get("before"); text != "" {
-		if before, err = trust.ParseDigest(text); err != nil {
+		if beforeID, err = trust.ParseDigest(text); err != nil {
 			return route.Malformed("before", err)
 		}
 	}
@@ -127,7 +127,7 @@ func (h *handler) list(c *route.Call) (err error) {
 	ctx, cancel := c.ProposalContext()
 	defer cancel()
 
-	page, err := h.service.List(ctx, callerOf(c), before)
+	page, err := h.service.List(ctx, callerOf(c), beforeID)
 	if err != nil {
 		return err
 	}
@@ -135,7 +135,7 @@ func (h *handler) list(c *route.Call) (err error) {
 	return c.WritePrivateJSON(page)
 }
 
-func (h *handler) show(c *route.Call) error {
+func (h *handler) handleGet(c *route.Call) error {
 	id, err := trust.ParseDigest(c.R.PathValue("id"))
 	if err != nil {
 		return route.Malformed("id", err)
@@ -152,25 +152,25 @@ func (h *handler) show(c *route.Call) error {
 	return c.WritePrivateJSON(o)
 }
 
-func (h *handler) decide(c *route.Call) error {
-	var d api.Decision
+func (h *handler) handleDecide(c *route.Call) error {
+	var decision api.Decision
 	id, err := trust.ParseDigest(c.R.PathValue("id"))
 	if err != nil {
 		return route.Malformed("id", err)
 	}
 
-	if err := c.ReadJSON(h.TokenBodies, query.MaxBodyBytes, &d); err != nil {
+	if err := c.ReadJSON(h.TokenBodies, query.MaxBodyBytes, &decision); err != nil {
 		return err
 	}
 
 	ctx, cancel := c.ProposalContext()
 	defer cancel()
 
-	o, err := h.service.Decide(ctx, callerOf(c), id, d)
+	o, err := h.service.Decide(ctx, callerOf(c), id, decision)
 	if err != nil {
 		return err
 	}
 
-	c.Log.Info("stored a step of an objection", "objection", id, "state", d.State, "officer", c.Principal.Name)
+	c.Log.Info("stored a step of an objection", "objection", id, "state", decision.State, "officer", c.Principal.Name)
 	return c.WritePrivateJSON(o)
 }

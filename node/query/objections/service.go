@@ -36,36 +36,36 @@ type RaftState interface {
 	PutObjection(context.Context, *state.PutObjection) error
 }
 
-// A StatusLog receives flags, which only the leader appends, and corrections, which need the
-// issuer's token in ctx.
+// A StatusLog receives dispute flags and corrections. Only the leader appends flags. Appending a
+// correction requires the issuer's token in ctx.
 type StatusLog interface {
-	Leader() (id, address string, self bool)
+	Leader() (id, address string, isLeader bool)
 	AppendEventsOnce(ctx context.Context, authority, key string, events []statuslog.Event) (state.Receipt, error)
 }
 
 // Config holds the settings and dependencies of a Service. All are required.
 type Config struct {
-	Own         trust.Province
-	Settings    func() *config.Objections // those in force
-	Keys        [][32]byte                // each of them alone decrypts the stored objections
-	RaftState   RaftState
-	StatusLog   StatusLog
-	Registry    queries.Registry
-	SubjectKeys registry.SubjectKeys
-	Send        func(context.Context, query.Query) query.Answer // queries.Requester.Ask
-	AskOwn      func(context.Context, query.Query) query.Answer // queries.Home.Ask
-	Now         func() trust.Time
-	Logger      *slog.Logger
+	LocalProvince trust.Province
+	Settings      func() *config.Objections // returns the settings in force
+	StorageKeys   [][32]byte                // any one of them can decrypt the stored objections
+	RaftState     RaftState
+	StatusLog     StatusLog
+	Registry      queries.Registry
+	SubjectKeys   registry.SubjectKeys
+	SendQuery     func(context.Context, query.Query) query.Answer // queries.Sender.Ask
+	AskLocal      func(context.Context, query.Query) query.Answer // queries.Home.Ask
+	Now           func() trust.Time
+	Logger        *slog.Logger
 }
 
 // A Service files, receives and decides the objections of one province. It is safe for concurrent use.
 type Service struct {
-	cfg     Config
-	storage storage
-	counts  *prometheus.GaugeVec
+	cfg        Config
+	storage    storage
+	countGauge *prometheus.GaugeVec
 }
 
-// New returns a Service. Retries, flags and expiry need Run.
+// New returns a Service. Retries, dispute flags and expiry happen only while Run is running.
 func New(cfg Config) *Service {
 	s := new(Service)
 	s.open(cfg)
@@ -75,116 +75,116 @@ func New(cfg Config) *Service {
 func (s *Service) open(cfg Config) {
 	quota := func() int { return cmp.Or(cfg.Settings().Quota, 10_000) }
 	*s = Service{cfg: cfg, storage: storage{raftState: cfg.RaftState, quota: quota}}
-	for _, key := range cfg.Keys {
+	for _, key := range cfg.StorageKeys {
 		s.storage.keys = append(s.storage.keys, sm4.New([sm4.KeySize]byte(key[:])))
 	}
 
-	s.counts = prometheus.NewGaugeVec(prometheus.GaugeOpts{
+	s.countGauge = prometheus.NewGaugeVec(prometheus.GaugeOpts{
 		Name: "hutong_objections",
 		Help: "Objections by side and condition. Only the leader counts them.",
 	}, []string{"side", "condition"})
-	s.publish(nil)
+	s.updateMetrics(nil)
 }
 
 // Collector returns the metrics.
-func (s *Service) Collector() prometheus.Collector { return s.counts }
+func (s *Service) Collector() prometheus.Collector { return s.countGauge }
 
-// File stores an objection and tries once to deliver it. Run retries. The same caller, non-empty
-// key and claim return the same objection. Refusals: Malformed, UnknownAuthority, KeyReused,
-// NotReady, state.QuotaUsed.
-func (s *Service) File(ctx context.Context, who Caller, key string, claim api.Complaint) (none api.Objection, _ error) {
+// File stores an objection and makes one attempt to deliver it; Run retries the delivery. Calls
+// with the same caller, non-empty idempotency key and claim return the same objection. The possible
+// refusals are Malformed, UnknownAuthority, KeyReused, NotReady and state.QuotaUsed.
+func (s *Service) File(ctx context.Context, caller Caller, idempotencyKey string, claim api.Complaint) (zero api.Objection, _ error) {
 	if s.cfg.Registry.View().CodePatterns().ContainsLiveCode(claim.Identifier + "\n" + claim.Item + "\n" + claim.Ground) {
-		return none, trust.Refuse(trust.Malformed, "the objection contains a live code; remove it")
+		return zero, trust.Refuse(trust.Malformed, "the objection contains a live code; remove it")
 	}
 
 	claim.Identifier = identifier.Canonical(claim.Identifier)
-	r, err := s.newRecord(s.cfg.Own, who.Filer, filing{Nonce: sm3.Sum([]byte(cmp.Or(key, rand.Text()))), Claim: claim})
+	r, err := s.newRecord(s.cfg.LocalProvince, caller.Filer, filing{Nonce: sm3.Sum([]byte(cmp.Or(idempotencyKey, rand.Text()))), Claim: claim})
 	if err != nil {
-		return none, err
+		return zero, err
 	}
 
 	if r.Home, err = queries.HomeOf(s.cfg.Registry.View(), claim.Identifier); queries.Temporary(err) {
-		return none, trust.Refuse(trust.NotReady, "the trust list of the credential's province is unusable now")
+		return zero, trust.Refuse(trust.NotReady, "the trust list of the credential's province is unusable now")
 	} else if err != nil {
-		return none, trust.Refuse(
+		return zero, trust.Refuse(
 			trust.UnknownAuthority,
 			"the usable trust lists name no single province for the credential's issuer",
 		)
 	}
 
 	if r, err = s.storage.create(ctx, r); err != nil {
-		return none, err
+		return zero, err
 	}
 
 	if r.Filing.Claim != claim {
-		return none, trust.Refuse(trust.KeyReused, "the idempotency key belongs to another objection")
+		return zero, trust.Refuse(trust.KeyReused, "the idempotency key belongs to another objection")
 	}
 
-	return s.refreshed(ctx, who, r)
+	return s.refresh(ctx, caller, r)
 }
 
-// Find returns an objection that the caller has filed or must decide. It first asks the home
-// province about an open copy.
-func (s *Service) Find(ctx context.Context, who Caller, id trust.Digest) (api.Objection, error) {
+// Find returns an objection that the caller has filed or must decide. If the record is a copy of an
+// open objection, Find first refreshes it from the home province.
+func (s *Service) Find(ctx context.Context, caller Caller, id trust.Digest) (api.Objection, error) {
 	r, err := s.storage.load(ctx, id)
 	if err != nil {
 		return api.Objection{}, err
 	}
 
-	if !s.visible(who, r) {
+	if !s.isVisibleTo(caller, r) {
 		return api.Objection{}, ErrNotFound
 	}
 
-	return s.refreshed(ctx, who, r)
+	return s.refresh(ctx, caller, r)
 }
 
-func (s *Service) refreshed(ctx context.Context, who Caller, r *record) (_ api.Objection, err error) {
-	if s.awaitsHome(r) {
-		s.exchange(ctx, r)
-		if r, err = s.storage.local(r.id); err != nil {
+func (s *Service) refresh(ctx context.Context, caller Caller, r *record) (_ api.Objection, err error) {
+	if s.isAwaitingHome(r) {
+		s.syncWithHome(ctx, r)
+		if r, err = s.storage.loadLocal(r.id); err != nil {
 			return api.Objection{}, err
 		}
 	}
 
-	return s.show(who, r), nil
+	return s.toAPI(caller, r), nil
 }
 
 const pageSize = 100
 
-// List returns the caller's objections that are older than the objection before, which is zero for
-// the first page.
-func (s *Service) List(ctx context.Context, who Caller, before trust.Digest) (page api.ObjectionPage, _ error) {
+// List returns a page of the caller's objections that are older than the objection beforeID. Pass a
+// zero beforeID for the first page.
+func (s *Service) List(ctx context.Context, caller Caller, beforeID trust.Digest) (page api.ObjectionPage, _ error) {
 	type entry struct {
-		created trust.Time
-		id      trust.Digest
+		createdAt trust.Time
+		id        trust.Digest
 	}
-	var all []entry
+	var entries []entry
 	err := s.storage.scan(ctx, func(r *record) {
-		if s.visible(who, r) {
-			all = append(all, entry{r.Created, r.id})
+		if s.isVisibleTo(caller, r) {
+			entries = append(entries, entry{r.CreatedAt, r.id})
 		}
 	})
 	if err != nil {
 		return page, err
 	}
 
-	slices.SortFunc(all, func(a, b entry) int {
-		return cmp.Or(cmp.Compare(b.created, a.created), bytes.Compare(a.id[:], b.id[:]))
+	slices.SortFunc(entries, func(a, b entry) int {
+		return cmp.Or(cmp.Compare(b.createdAt, a.createdAt), bytes.Compare(a.id[:], b.id[:]))
 	})
 
-	start := slices.IndexFunc(all, func(e entry) bool { return e.id == before }) + 1
-	if start == 0 && before != (trust.Digest{}) {
+	start := slices.IndexFunc(entries, func(e entry) bool { return e.id == beforeID }) + 1
+	if start == 0 && beforeID != (trust.Digest{}) {
 		return page, ErrNotFound
 	}
 
-	if all = all[start:]; len(all) > pageSize {
-		all, page.Next = all[:pageSize], all[pageSize-1].id
+	if entries = entries[start:]; len(entries) > pageSize {
+		entries, page.Next = entries[:pageSize], entries[pageSize-1].id
 	}
 
-	for _, e := range all {
-		switch r, err := s.storage.local(e.id); {
+	for _, e := range entries {
+		switch r, err := s.storage.loadLocal(e.id); {
 		case err == nil:
-			page.Objections = append(page.Objections, s.show(who, r))
+			page.Objections = append(page.Objections, s.toAPI(caller, r))
 		case errors.Is(err, errUnreadable):
 			page.Unreadable++
 		case !errors.Is(err, ErrNotFound):
@@ -195,113 +195,115 @@ func (s *Service) List(ctx context.Context, who Caller, before trust.Digest) (pa
 	return page, nil
 }
 
-// Decide stores a step of the issuing authority. Repeating a step has no effect. Refusals:
-// Malformed, NotReady, state.Conflict.
+// Decide stores a step taken by the issuing authority. Repeating a step has no effect. The possible
+// refusals are Malformed, NotReady and state.Conflict.
 func (s *Service) Decide(
 	ctx context.Context,
-	who Caller,
+	caller Caller,
 	id trust.Digest,
-	d api.Decision,
-) (o api.Objection, err error) {
-	d.Successor = identifier.Canonical(d.Successor)
-	if err := checkDecision(d); err != nil {
-		return o, err
+	decision api.Decision,
+) (objection api.Objection, err error) {
+	decision.Successor = identifier.Canonical(decision.Successor)
+	if err := checkDecision(decision); err != nil {
+		return objection, err
 	}
 
-	for range 3 { // the leader may write the same record to note its flag
-		if o, err = s.decideOnce(ctx, who, id, d); !refusedAs(err, state.Conflict) {
+	for range 3 { // Retry, because the leader may write the same record to note that its flag was logged.
+		if objection, err = s.decideOnce(ctx, caller, id, decision); !hasRefusalCode(err, state.Conflict) {
 			break
 		}
 	}
 
-	return o, err
+	return objection, err
 }
 
 func (s *Service) decideOnce(
 	ctx context.Context,
-	who Caller,
+	caller Caller,
 	id trust.Digest,
-	d api.Decision,
-) (none api.Objection, _ error) {
+	decision api.Decision,
+) (zero api.Objection, _ error) {
 	r, err := s.storage.load(ctx, id)
 	switch {
 	case err != nil:
-		return none, err
-	case !s.issues(who, r):
-		return none, ErrNotFound
+		return zero, err
+	case !s.isIssuer(caller, r):
+		return zero, ErrNotFound
 	case slices.ContainsFunc(r.Steps[1:], func(step api.ObjectionStep) bool {
-		return step == api.ObjectionStep{State: d.State, Time: step.Time, Note: d.Note, Successor: d.Successor}
+		return step == api.ObjectionStep{State: decision.State, Time: step.Time, Note: decision.Note, Successor: decision.Successor}
 	}):
-		return s.show(who, r), nil
-	case d.State == api.ObjectionFiled || !leadsTo(r.state(), d.State):
-		return none, trust.Refuse(state.Conflict, "the objection is %s and cannot become %s", r.state(), d.State)
-	case d.State == api.ObjectionCorrected:
-		if err := s.correct(ctx, r, d); err != nil {
-			return none, err
+		return s.toAPI(caller, r), nil
+	case decision.State == api.ObjectionFiled || !canTransition(r.state(), decision.State):
+		return zero, trust.Refuse(state.Conflict, "the objection is %s and cannot become %s", r.state(), decision.State)
+	case decision.State == api.ObjectionCorrected:
+		if err := s.ensureSuperseded(ctx, r, decision); err != nil {
+			return zero, err
 		}
 	}
 
-	r.Changed = s.cfg.Now()
-	r.FlagPending = r.FlagPending || disputes(r.state()) != disputes(d.State)
-	r.Steps = append(r.Steps, api.ObjectionStep{State: d.State, Time: r.Changed, Note: d.Note, Successor: d.Successor})
+	r.ChangedAt = s.cfg.Now()
+	r.FlagPending = r.FlagPending || isDisputing(r.state()) != isDisputing(decision.State)
+	r.Steps = append(r.Steps, api.ObjectionStep{State: decision.State, Time: r.ChangedAt, Note: decision.Note, Successor: decision.Successor})
 	if err := s.storage.save(ctx, r); err != nil {
-		return none, err
+		return zero, err
 	}
 
-	return s.show(who, r), nil
+	return s.toAPI(caller, r), nil
 }
 
-func (s *Service) issues(who Caller, r *record) bool {
-	return r.Home == s.cfg.Own && r.Issuer == who.Issuer
+func (s *Service) isIssuer(caller Caller, r *record) bool {
+	return r.Home == s.cfg.LocalProvince && r.Issuer == caller.Issuer
 }
 
-func (s *Service) visible(who Caller, r *record) bool {
-	return s.issues(who, r) || (r.from == s.cfg.Own && r.filer == who.Filer)
+func (s *Service) isVisibleTo(caller Caller, r *record) bool {
+	return s.isIssuer(caller, r) || (r.filingProvince == s.cfg.LocalProvince && r.filer == caller.Filer)
 }
 
-// due returns the home province's deadline, or the own one for the delivery.
-func (s *Service) due(r *record) trust.Time {
-	return cmp.Or(r.Due, calendar(*s.cfg.Settings()).due(r.Steps))
+// deadline returns the deadline stated by the home province or, failing that, the locally computed
+// one, as for the delivery.
+func (s *Service) deadline(r *record) trust.Time {
+	return cmp.Or(r.Due, calendar(*s.cfg.Settings()).deadline(r.Steps))
 }
 
-// holidaysUnknown reports whether due counts days of a year whose holidays are not configured.
+// holidaysUnknown reports whether the deadline counts days in a year whose holidays are not
+// configured.
 func (s *Service) holidaysUnknown(r *record) bool {
 	if !r.Due.IsZero() {
 		return r.HolidaysUnknown
 	}
 
-	return calendar(*s.cfg.Settings()).incomplete(r.Steps)
+	return calendar(*s.cfg.Settings()).holidaysUnknown(r.Steps)
 }
 
-func (s *Service) overdue(r *record) bool { return isOpen(r.state()) && s.cfg.Now() > s.due(r) }
+func (s *Service) isOverdue(r *record) bool { return isOpen(r.state()) && s.cfg.Now() > s.deadline(r) }
 
-func (s *Service) show(who Caller, r *record) api.Objection {
-	current := states[r.state()]
-	o := api.Objection{
+func (s *Service) toAPI(caller Caller, r *record) api.Objection {
+	stateInfo := states[r.state()]
+	objection := api.Objection{
 		ID:              r.id,
-		From:            r.from,
+		From:            r.filingProvince,
 		Filer:           r.filer,
 		Home:            r.Home,
 		Issuer:          r.Issuer,
 		Claim:           r.Filing.Claim,
 		State:           r.state(),
-		ZH:              current.zh,
-		EN:              current.en,
+		ZH:              stateInfo.zh,
+		EN:              stateInfo.en,
 		Steps:           r.Steps,
-		Due:             s.due(r),
-		Overdue:         s.overdue(r),
+		Due:             s.deadline(r),
+		Overdue:         s.isOverdue(r),
 		Reason:          r.Reason,
 		FlagPending:     r.FlagPending,
 		HolidaysUnknown: s.holidaysUnknown(r),
 	}
 	if zh, en := queries.Explain(query.Answer{Reason: r.Reason}); zh != "" {
-		o.ZH = o.ZH + "（" + zh + "）"
-		o.EN = o.EN + " (" + en + ")"
+		objection.ZH = objection.ZH + "（" + zh + "）"
+		objection.EN = objection.EN + " (" + en + ")"
 	}
 
-	if s.issues(who, r) && o.State != api.ObjectionSending {
-		o.Next = slices.Clone(current.next)
+	if s.isIssuer(caller, r) && objection.State != api.ObjectionSending {
+		objection.Next = slices.Clone(stateInfo.next)
 	}
 
-	return o
+	return objection
 }

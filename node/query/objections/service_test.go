@@ -42,7 +42,7 @@ func TestWorkingDays(t *testing.T) {
 			})
 		}
 
-		if got := c.due(steps).String(); got != row.want+"T15:59:59Z" {
+		if got := c.deadline(steps).String(); got != row.want+"T15:59:59Z" {
 			t.Errorf("due(%v from %s) = %s, want the end of %s", row.states, row.start, got, row.want)
 		}
 	}
@@ -51,7 +51,7 @@ func TestWorkingDays(t *testing.T) {
 func TestSeveralObjectionsShareOneFlag(t *testing.T) {
 	w := newWorld(t)
 	first := w.file()
-	second := trusttest.Must(w.home.File(t.Context(), Caller{Filer: Holders}, "", w.claim))
+	second := trusttest.Must(w.home.File(t.Context(), Caller{Filer: HolderPlatformFiler}, "", w.claim))
 	third := w.file()
 	w.want(w.decide(first, uphold), state.Conflict)
 	w.want(w.decide(third, api.Decision{State: api.ObjectionRefused}), trust.Malformed)
@@ -77,7 +77,7 @@ func TestSeveralObjectionsShareOneFlag(t *testing.T) {
 		state.Conflict,
 	)
 	w.want(w.decide(late, api.Decision{State: api.ObjectionCorrected, Successor: w.version(2)}), "")
-	w.want(w.away.exchangeAll(t.Context()), "")
+	w.want(w.away.syncAll(t.Context()), "")
 	for _, p := range []*province{w.home, w.away} {
 		for _, text := range []string{
 			hall.Filer,
@@ -88,7 +88,7 @@ func TestSeveralObjectionsShareOneFlag(t *testing.T) {
 			w.version(2),
 		} {
 			if found := bytes.Contains(p.commands, []byte(text)); found != (text == hall.Filer) {
-				t.Errorf("%s in the Raft log of %s: %t", text, p.cfg.Own, found)
+				t.Errorf("%s in the Raft log of %s: %t", text, p.cfg.LocalProvince, found)
 			}
 		}
 	}
@@ -138,7 +138,7 @@ func TestFlagSurvivesFailures(t *testing.T) {
 			t.Errorf("%+v: want an error and a pending flag", row)
 		}
 
-		w.home.restart(w.home.cfg.Keys...)
+		w.home.restart(w.home.cfg.StorageKeys...)
 		w.wantLog(row.want)
 		if w.home.all(w.police)[0].FlagPending {
 			t.Errorf("%+v: the flag is still pending", row)
@@ -180,7 +180,7 @@ func TestDelivery(t *testing.T) {
 		first := w.file()
 		w.stored = query.Answered
 		w.forged = nil
-		w.want(w.away.exchangeAll(t.Context()), "")
+		w.want(w.away.syncAll(t.Context()), "")
 		then := w.away.all(hall)[0]
 		n := len(w.home.all(w.police))
 		if first.State != row.first || then.State != row.then || n != row.atHome {
@@ -193,14 +193,14 @@ func TestOnlyFilerAndIssuerHaveAccess(t *testing.T) {
 	w := newWorld(t)
 	o := w.file()
 	for p, callers := range map[*province][]Caller{
-		w.home: {hall, {Filer: Holders}, {Filer: w.police.Filer}, {"A", "A"}},
-		w.away: {w.police, {Filer: Holders}},
+		w.home: {hall, {Filer: HolderPlatformFiler}, {Filer: w.police.Filer}, {"A", "A"}},
+		w.away: {w.police, {Filer: HolderPlatformFiler}},
 	} {
 		for _, who := range callers {
 			_, reading := p.Find(t.Context(), who, o.ID)
 			_, deciding := p.Decide(t.Context(), who, o.ID, accept)
 			if !errors.Is(reading, ErrNotFound) || !errors.Is(deciding, ErrNotFound) || len(p.all(who)) > 0 {
-				t.Errorf("%v at %s: %v, %v, want nothing found", who, p.cfg.Own, reading, deciding)
+				t.Errorf("%v at %s: %v, %v, want nothing found", who, p.cfg.LocalProvince, reading, deciding)
 			}
 		}
 	}
@@ -226,7 +226,7 @@ func TestQuotasDeadlinesAndExpiry(t *testing.T) {
 	w.want(file("C", "1", "x"), state.QuotaUsed)
 	o := w.home.all(w.police)[0]
 	w.want(
-		errors.Join(w.decide(o, api.Decision{State: api.ObjectionRefused, Note: "x"}), w.away.exchangeAll(t.Context())),
+		errors.Join(w.decide(o, api.Decision{State: api.ObjectionRefused, Note: "x"}), w.away.syncAll(t.Context())),
 		"",
 	)
 	for _, w.now = range []trust.Time{o.Due, o.Due + 1, o.Due + 180*day} {
@@ -297,13 +297,13 @@ func FuzzBodies(f *testing.F) {
 	f.Add(trusttest.Must(strictjson.Marshal(filing{Claim: w.claim})))
 	f.Add([]byte(`{"steps":[{"state":"filed","time":"2027-01-01T00:00:00Z"}],"due":"2027-01-02T00:00:00Z"}`))
 	f.Fuzz(func(t *testing.T, body []byte) {
-		p, ok := readProgress(body)
-		if ok && (len(p.Steps) > 4 || (calendar{}).due(p.Steps).IsZero() != p.Due.IsZero()) {
+		p, ok := parseProgress(body)
+		if ok && (len(p.Steps) > 4 || (calendar{}).deadline(p.Steps).IsZero() != p.Due.IsZero()) {
 			t.Errorf("readProgress accepts %+v", p)
 		}
 
-		a := w.home.Ask(t.Context(), query.Query{From: shanghai, Authority: Holders, Body: body})
-		if _, ok := readProgress(a.Body); ok != (a.Outcome == query.Answered) {
+		a := w.home.Ask(t.Context(), query.Query{From: shanghai, Authority: HolderPlatformFiler, Body: body})
+		if _, ok := parseProgress(a.Body); ok != (a.Outcome == query.Answered) {
 			t.Errorf("Ask = %+v", a)
 		}
 	})

@@ -15,43 +15,45 @@ import (
 	"github.com/hutong-project/hutong/trust/status/statuslog"
 )
 
-// endOfTime includes the events of a leader whose clock was ahead.
+// endOfTime is used in place of the current time, so as to include events from a leader whose clock
+// was ahead.
 const endOfTime trust.Time = math.MaxInt64
 
-var errNoSubject = trust.Refuse(trust.NotReady, "the trust list names no subject key, or this node lacks one")
+var errNoSubjectKey = trust.Refuse(trust.NotReady, "the trust list names no subject key, or this node lacks one")
 
-// subjects returns the subjects of a credential, starting with the one for its first event.
+// subjects returns the subjects of a credential, starting with the subject to use for its first
+// event.
 func (s *Service) subjects(id string) ([]trust.Subject, error) {
-	if own := s.cfg.Registry.View().Provinces[s.cfg.Own]; own != nil && own.List != nil {
-		if all, missing := own.Subjects(s.cfg.SubjectKeys, id); missing == 0 && len(all) > 0 {
-			return all, nil
+	if localProvince := s.cfg.Registry.View().Provinces[s.cfg.LocalProvince]; localProvince != nil && localProvince.List != nil {
+		if subjects, missingKeys := localProvince.Subjects(s.cfg.SubjectKeys, id); missingKeys == 0 && len(subjects) > 0 {
+			return subjects, nil
 		}
 	}
 
-	return nil, errNoSubject
+	return nil, errNoSubjectKey
 }
 
-// flag makes the status log agree with the objections to one credential. A decision in the meantime
-// keeps FlagPending set, because it changes the revision.
+// syncDisputeFlag brings the status log into line with the objections to one credential. A
+// concurrent decision leaves FlagPending set, because it changes the record's revision.
 //
-// A restore may have lost the later decisions on an objection, and whole objections, while their
-// flags came back. So an objection from before the last recovery changes no flag until an officer
-// takes a step on it.
-func (s *Service) flag(ctx context.Context, records []*record) error {
+// A restore may have lost later decisions on an objection, or whole objections, even though their
+// flags were recovered. An objection that predates the last recovery therefore does not change any
+// flag until an officer acts on it.
+func (s *Service) syncDisputeFlag(ctx context.Context, records []*record) error {
 	loss := s.cfg.Registry.View().LossReport
-	sure := slices.DeleteFunc(slices.Clone(records), func(r *record) bool {
-		return loss != nil && r.Changed < loss.Finished
+	reliableRecords := slices.DeleteFunc(slices.Clone(records), func(r *record) bool {
+		return loss != nil && r.ChangedAt < loss.Finished
 	})
 
-	disputing := func(r *record) bool { return disputes(r.state()) }
-	disputed := slices.ContainsFunc(records, disputing)
-	events, err := s.missingFlags(records[0].Filing.Claim.Identifier, disputed)
-	if len(events) > 0 && (len(sure) == 0 || (disputed && !slices.ContainsFunc(sure, disputing))) {
+	isDisputingRecord := func(r *record) bool { return isDisputing(r.state()) }
+	isDisputed := slices.ContainsFunc(records, isDisputingRecord)
+	events, err := s.missingFlagEvents(records[0].Filing.Claim.Identifier, isDisputed)
+	if len(events) > 0 && (len(reliableRecords) == 0 || (isDisputed && !slices.ContainsFunc(reliableRecords, isDisputingRecord))) {
 		return nil
 	}
 
 	if err == nil && len(events) > 0 {
-		// a repeated flag has no effect
+		// Appending the same flag twice has no effect.
 		_, err = s.cfg.StatusLog.AppendEventsOnce(ctx, statuslog.DisputeAuthority, "", events)
 	}
 
@@ -65,19 +67,20 @@ func (s *Service) flag(ctx context.Context, records []*record) error {
 	return err
 }
 
-// missingFlags settles a dispute under the subject that has it, which may belong to an earlier
-// subject key.
-func (s *Service) missingFlags(id string, disputed bool) (events []statuslog.Event, _ error) {
+// missingFlagEvents returns the events needed to make the status log match isDisputed. A dispute is
+// settled under the subject that carries the flag, which may be derived from an earlier subject
+// key.
+func (s *Service) missingFlagEvents(id string, isDisputed bool) (events []statuslog.Event, _ error) {
 	subjects, err := s.subjects(id)
 	if err != nil {
 		return nil, err
 	}
 
-	err = s.read(func(log *registry.Log) error {
+	err = s.readLocalLog(func(log *registry.Log) error {
 		for _, subject := range subjects {
-			if since, err := log.DisputedSince([]trust.Subject{subject}, endOfTime); err != nil {
+			if disputedAt, err := log.DisputedSince([]trust.Subject{subject}, endOfTime); err != nil {
 				return err
-			} else if !since.IsZero() {
+			} else if !disputedAt.IsZero() {
 				events = append(events, statuslog.DisputeEvent(subject, false))
 			}
 		}
@@ -86,48 +89,48 @@ func (s *Service) missingFlags(id string, disputed bool) (events []statuslog.Eve
 	})
 
 	switch {
-	case err != nil || (disputed && len(events) > 0):
+	case err != nil || (isDisputed && len(events) > 0):
 		return nil, err
-	case disputed:
+	case isDisputed:
 		return []statuslog.Event{statuslog.DisputeEvent(subjects[0], true)}, nil
 	}
 
 	return events, nil
 }
 
-// correct ensures that the status log names d.Successor as the credential's successor. With
-// d.Supersede it appends the missing event.
-func (s *Service) correct(ctx context.Context, r *record, d api.Decision) error {
+// ensureSuperseded ensures that the status log names d.Successor as the credential's successor. If
+// d.Supersede is set, it appends the missing event.
+func (s *Service) ensureSuperseded(ctx context.Context, r *record, d api.Decision) error {
 	id := r.Filing.Claim.Identifier
 	if d.Successor == id {
 		return trust.BadField("successor", "want another credential")
 	}
 
-	old, entries, err := s.history(r.Issuer, id)
+	oldSubjects, entries, err := s.history(r.Issuer, id)
 	if err != nil {
 		return err
 	}
 
-	successors, _, err := s.history(r.Issuer, d.Successor)
+	successorSubjects, _, err := s.history(r.Issuer, d.Successor)
 	if err != nil {
 		return err
 	}
 
-	now := statuslog.Fold(entries, endOfTime)
-	switch link := now.Successor; {
-	case link != nil && link.Province == s.cfg.Own && slices.Contains(successors, link.Subject):
+	currentState := statuslog.Fold(entries, endOfTime)
+	switch link := currentState.Successor; {
+	case link != nil && link.Province == s.cfg.LocalProvince && slices.Contains(successorSubjects, link.Subject):
 		return nil
 	case link == nil &&
-		now.Status == statuslog.StatusSuperseded &&
+		currentState.Status == statuslog.StatusSuperseded &&
 		slices.Contains(statement.LowerVersions(d.Successor), identifier.Canonical(id)):
-		return nil // stating the successor has superseded it
-	case now.Final:
-		return trust.Refuse(state.Conflict, "the credential is already %s, without this successor", now.Status)
+		return nil // a statement about the successor has already superseded the credential
+	case currentState.Final:
+		return trust.Refuse(state.Conflict, "the credential is already %s, without this successor", currentState.Status)
 	case !d.Supersede:
 		return trust.Refuse(
 			state.Conflict,
 			"set supersede, or first log the status superseded with the successor's subject %s",
-			successors[0],
+			successorSubjects[0],
 		)
 	}
 
@@ -135,11 +138,11 @@ func (s *Service) correct(ctx context.Context, r *record, d api.Decision) error 
 		Identifier: id,
 		Event: statuslog.Event{
 			Kind:      statuslog.KindCredential,
-			Subject:   old[0],
+			Subject:   oldSubjects[0],
 			Status:    statuslog.StatusSuperseded,
-			Successor: &statuslog.Link{Province: s.cfg.Own, Subject: successors[0]},
+			Successor: &statuslog.Link{Province: s.cfg.LocalProvince, Subject: successorSubjects[0]},
 		},
-	}}, namedStates{s, r.Issuer}, s.cfg.Now())
+	}}, statementLog{s, r.Issuer}, s.cfg.Now())
 	if err == nil {
 		_, err = s.cfg.StatusLog.AppendEventsOnce(ctx, r.Issuer, r.id.String(), events)
 	}
@@ -147,15 +150,15 @@ func (s *Service) correct(ctx context.Context, r *record, d api.Decision) error 
 	return err
 }
 
-// namedStates implements statement.Log for statements about identifiers.
-type namedStates struct {
+// statementLog implements statement.Log for statements about identifiers.
+type statementLog struct {
 	*Service
 	issuer string
 }
 
-// Named implements statement.Log.
-func (n namedStates) Lookup(name string) (trust.Subject, statuslog.State, error) {
-	subjects, entries, err := n.history(n.issuer, name)
+// Lookup implements statement.Log.
+func (l statementLog) Lookup(name string) (trust.Subject, statuslog.State, error) {
+	subjects, entries, err := l.history(l.issuer, name)
 	if err != nil {
 		return trust.Subject{}, statuslog.State{}, err
 	}
@@ -163,19 +166,19 @@ func (n namedStates) Lookup(name string) (trust.Subject, statuslog.State, error)
 	return subjects[0], statuslog.Fold(entries, endOfTime), nil
 }
 
-// State implements statement.Log. Only a file needs it.
-func (namedStates) State(trust.Subject) (statuslog.State, error) {
+// State implements statement.Log. It is needed only for statements about files.
+func (statementLog) State(trust.Subject) (statuslog.State, error) {
 	return statuslog.State{}, errors.ErrUnsupported
 }
 
-// history returns the events of a credential and its subjects, starting with the one for further
-// events.
+// history returns the subjects and events of a credential. The first subject is the one to use for
+// new events.
 func (s *Service) history(issuer, id string) (subjects []trust.Subject, entries []statuslog.Entry, err error) {
 	if subjects, err = s.subjects(id); err != nil {
 		return nil, nil, err
 	}
 
-	err = s.read(func(log *registry.Log) (err error) {
+	err = s.readLocalLog(func(log *registry.Log) (err error) {
 		entries, err = log.Events(issuer, statuslog.KindCredential, subjects...)
 		return err
 	})
@@ -187,11 +190,11 @@ func (s *Service) history(issuer, id string) (subjects []trust.Subject, entries 
 	return subjects, entries, err
 }
 
-// read calls f with the own status log, if it is complete.
-func (s *Service) read(f func(*registry.Log) error) (err error) {
+// readLocalLog calls f with the local status log, provided that the log is complete.
+func (s *Service) readLocalLog(f func(*registry.Log) error) (err error) {
 	s.cfg.Registry.Read(func(v *registry.View, store registry.StatusReader) {
 		var log registry.Log
-		if log, err = v.OpenLog(store, s.cfg.Own, s.cfg.Now(), nil); err == nil {
+		if log, err = v.OpenLog(store, s.cfg.LocalProvince, s.cfg.Now(), nil); err == nil {
 			err = f(&log)
 		}
 	})

@@ -17,33 +17,33 @@ import (
 
 var errUnreadable = trust.Refuse(trust.NotReady, "no cluster secret of this node decrypts the objection")
 
-// A record is a stored objection. Its content is empty until storage.open has decrypted it.
+// A record is a stored objection. Its content is empty until storage.decrypt has been called.
 type record struct {
-	id       trust.Digest
-	revision uint64 // 0 until it is stored
-	from     trust.Province
-	filer    string
-	refused  bool // as stored; known without decryption
+	id             trust.Digest
+	revision       uint64 // 0 until it is stored
+	filingProvince trust.Province
+	filer          string
+	isRefused      bool // as stored; known without decryption
 	envelope
 	content
 }
 
-// An envelope is the value in the registry. Its clear fields name offices and times, and nothing
-// about a credential or a person.
+// An envelope is the value stored in the registry. Its unencrypted fields contain only offices and
+// times, and reveal nothing about a credential or a person.
 type envelope struct {
-	_                struct{} `cbor:",toarray"`
-	Home             trust.Province
-	Issuer           string
-	Created, Changed trust.Time
-	Active           bool     // the objection is open, or its flag is pending
-	Keys             [][]byte // the content's key, encrypted under each key of the writing node
-	Sealed           []byte
+	_                    struct{} `cbor:",toarray"`
+	Home                 trust.Province
+	Issuer               string
+	CreatedAt, ChangedAt trust.Time
+	Active               bool     // the objection is open, or its flag is pending
+	WrappedKeys          [][]byte // the content's key, encrypted under each key of the writing node
+	Ciphertext           []byte
 }
 
 type content struct {
 	Filing          filing              `json:"filing"`
 	Steps           []api.ObjectionStep `json:"steps"`                    // never empty
-	Due             trust.Time          `json:"due,omitzero"`             // of a copy: as the home province stated it
+	Due             trust.Time          `json:"due,omitzero"`             // in a copy, as stated by the home province
 	HolidaysUnknown bool                `json:"holidaysUnknown,omitzero"` // likewise
 	Reason          string              `json:"reason,omitzero"`
 	FlagPending     bool                `json:"flagPending,omitzero"`
@@ -58,8 +58,8 @@ type storage struct {
 	quota     func() int
 }
 
-func recordOf(o state.Objection) (*record, error) {
-	r := &record{id: o.ID, revision: o.Revision, from: o.FilerProvince, filer: o.Filer, refused: o.Refused}
+func decodeRecord(o state.Objection) (*record, error) {
+	r := &record{id: o.ID, revision: o.Revision, filingProvince: o.FilerProvince, filer: o.Filer, isRefused: o.Refused}
 	return r, transport.Unmarshal(o.Value, &r.envelope)
 }
 
@@ -69,11 +69,11 @@ func (s *storage) load(ctx context.Context, id trust.Digest) (*record, error) {
 		return nil, err
 	}
 
-	return s.local(id)
+	return s.loadLocal(id)
 }
 
-// local is load without asking the leader.
-func (s *storage) local(id trust.Digest) (r *record, _ error) {
+// loadLocal is like load but does not consult the leader.
+func (s *storage) loadLocal(id trust.Digest) (r *record, _ error) {
 	err := s.raftState.ReadNotes(func(db store.Reader) error {
 		o, err := state.LoadObjection(db, id)
 		if err != nil {
@@ -84,11 +84,11 @@ func (s *storage) local(id trust.Digest) (r *record, _ error) {
 			return ErrNotFound
 		}
 
-		if r, err = recordOf(o); err != nil {
+		if r, err = decodeRecord(o); err != nil {
 			return err
 		}
 
-		return s.open(r)
+		return s.decrypt(r)
 	})
 
 	return r, err
@@ -102,7 +102,7 @@ func (s *storage) scan(ctx context.Context, f func(*record)) error {
 
 	return s.raftState.ReadNotes(func(db store.Reader) error {
 		return state.EachObjection(db, func(o state.Objection) error {
-			r, err := recordOf(o)
+			r, err := decodeRecord(o)
 			if err != nil {
 				return err
 			}
@@ -113,22 +113,22 @@ func (s *storage) scan(ctx context.Context, f func(*record)) error {
 	})
 }
 
-// contentKey returns nil unless the record is encrypted for key.
-func (r *record) contentKey(key *sm4.Cipher) []byte {
-	for _, wrapped := range r.Keys {
-		if raw, err := key.Decrypt(wrapped, r.id[:]); err == nil && len(raw) == sm4.KeySize {
-			return raw
+// unwrapContentKey returns the record's content key, or nil if the record is not encrypted for key.
+func (r *record) unwrapContentKey(key *sm4.Cipher) []byte {
+	for _, wrapped := range r.WrappedKeys {
+		if contentKey, err := key.Decrypt(wrapped, r.id[:]); err == nil && len(contentKey) == sm4.KeySize {
+			return contentKey
 		}
 	}
 
 	return nil
 }
 
-func (s *storage) open(r *record) error {
+func (s *storage) decrypt(r *record) error {
 	for _, key := range s.keys {
-		if raw := r.contentKey(key); raw != nil {
-			plain, err := sm4.New([sm4.KeySize]byte(raw)).Decrypt(r.Sealed, r.id[:])
-			if err == nil && strictjson.Unmarshal(plain, &r.content) == nil {
+		if contentKey := r.unwrapContentKey(key); contentKey != nil {
+			plaintext, err := sm4.New([sm4.KeySize]byte(contentKey)).Decrypt(r.Ciphertext, r.id[:])
+			if err == nil && strictjson.Unmarshal(plaintext, &r.content) == nil {
 				return nil
 			}
 		}
@@ -137,25 +137,26 @@ func (s *storage) open(r *record) error {
 	return errUnreadable
 }
 
-// lacksKey reports whether this node has a key that cannot decrypt r.
-func (s *storage) lacksKey(r *record) bool {
-	return slices.ContainsFunc(s.keys, func(key *sm4.Cipher) bool { return r.contentKey(key) == nil })
+// needsReencryption reports whether this node has a key that cannot decrypt r.
+func (s *storage) needsReencryption(r *record) bool {
+	return slices.ContainsFunc(s.keys, func(key *sm4.Cipher) bool { return r.unwrapContentKey(key) == nil })
 }
 
-// save stores the next revision. It fails with state.Conflict if another writer was first.
+// save stores the next revision. It fails with state.Conflict if another writer stored that
+// revision first.
 func (s *storage) save(ctx context.Context, r *record) error {
-	var raw [sm4.KeySize]byte
-	_, _ = rand.Read(raw[:]) // never fails
-	plain, err := strictjson.Marshal(r.content)
+	var contentKey [sm4.KeySize]byte
+	_, _ = rand.Read(contentKey[:]) // never fails
+	plaintext, err := strictjson.Marshal(r.content)
 	if err != nil {
 		return err
 	}
 
 	r.Active = isOpen(r.state()) || r.FlagPending
-	r.Keys = nil
-	r.Sealed = sm4.New(raw).Encrypt(plain, r.id[:])
+	r.WrappedKeys = nil
+	r.Ciphertext = sm4.New(contentKey).Encrypt(plaintext, r.id[:])
 	for _, key := range s.keys {
-		r.Keys = append(r.Keys, key.Encrypt(raw[:], r.id[:]))
+		r.WrappedKeys = append(r.WrappedKeys, key.Encrypt(contentKey[:], r.id[:]))
 	}
 
 	value, err := transport.Marshal(r.envelope)
@@ -168,7 +169,7 @@ func (s *storage) save(ctx context.Context, r *record) error {
 
 // create stores r unless its ID exists, and returns the stored record.
 func (s *storage) create(ctx context.Context, r *record) (*record, error) {
-	if err := s.save(ctx, r); !refusedAs(err, state.Conflict) {
+	if err := s.save(ctx, r); !hasRefusalCode(err, state.Conflict) {
 		return r, err
 	}
 
@@ -181,7 +182,7 @@ func (s *storage) put(ctx context.Context, r *record, value []byte) error {
 	o := state.Objection{
 		ID:            r.id,
 		Revision:      r.revision + 1,
-		FilerProvince: r.from,
+		FilerProvince: r.filingProvince,
 		Filer:         r.filer,
 		Refused:       value != nil && r.state() == api.ObjectionRefused,
 		Value:         value,
@@ -194,7 +195,7 @@ func (s *storage) put(ctx context.Context, r *record, value []byte) error {
 	return err
 }
 
-func refusedAs(err error, code trust.RefusalCode) bool {
+func hasRefusalCode(err error, code trust.RefusalCode) bool {
 	r, ok := errors.AsType[*trust.Refusal](err)
 	return ok && r.Code == code
 }
