@@ -39,7 +39,7 @@ func (m *Manager) FromMirror(name string, uses []wire.UsageRecord) (int, error) 
 	good := make([]wire.UsageRecord, 0, len(uses))
 	for _, u := range uses {
 		_, listed := national.Province(u.HomeProvince)
-		if _, query := queries.RecordedIn(&u); query || !listed || u.Requester+u.Matter+u.Case+u.Purpose != "" {
+		if _, query := queries.RecordedQueryOf(&u); query || !listed || u.Requester+u.Matter+u.Case+u.Purpose != "" {
 			continue
 		}
 

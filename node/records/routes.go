@@ -118,9 +118,9 @@ func showUse(u *wire.UsageRecord) api.Use {
 		Result:    useResults[u.Result],
 		Reasons:   []api.UseReason{},
 	}
-	if asked, ok := queries.RecordedIn(u); ok {
+	if asked, ok := queries.RecordedQueryOf(u); ok {
 		shown.Result = ""
-		shown.Query = asked.Query
+		shown.Query = asked.QueryID
 		shown.Operation = asked.Operation
 		shown.Outcome = asked.Outcome
 		shown.LegalBasis = asked.LegalBasis

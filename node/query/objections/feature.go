@@ -34,7 +34,7 @@ func (s *Service) Feature(cfg FeatureConfig) feature.Feature {
 				Registry:      host.Published,
 				SubjectKeys:   cfg.SubjectKeys,
 				SendQuery:     cfg.Queries.Ask,
-				AskLocal:      cfg.Queries.AskOwn,
+				AskLocal:      cfg.Queries.AskLocal,
 				Now:           host.Now,
 				Logger:        host.Log.With("part", "objections"),
 			})

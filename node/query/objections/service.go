@@ -103,7 +103,7 @@ func (s *Service) File(ctx context.Context, caller Caller, idempotencyKey string
 		return zero, err
 	}
 
-	if r.Home, err = queries.HomeOf(s.cfg.Registry.View(), claim.Identifier); queries.Temporary(err) {
+	if r.Home, err = queries.HomeOf(s.cfg.Registry.View(), claim.Identifier); queries.IsTemporary(err) {
 		return zero, trust.Refuse(trust.NotReady, "the trust list of the credential's province is unusable now")
 	} else if err != nil {
 		return zero, trust.Refuse(

@@ -8,34 +8,35 @@ import (
 	"github.com/hutong-project/hutong/trust/query"
 )
 
-// An auditedHome records the queries of other provinces, whose signatures the relay has verified.
+// An auditedHome writes queries from other provinces to the audit log. The relay has already
+// verified their signatures.
 type auditedHome struct {
 	relay.Home
-	log *auditlog.Log
+	auditLog *auditlog.Log
 }
 
 func (h auditedHome) Ask(ctx context.Context, q query.Query) query.Answer {
-	e := auditlog.Entry{
+	entry := auditlog.Entry{
 		Action:  "query",
 		Request: q.ID,
 		Who:     string(q.From),
 		Role:    "province",
 		Office:  string(q.Authority),
 	}
-	asked := q
-	_ = Normalize(&asked) // the home reports the fault
-	e.NoteQuery(&asked)
-	later := query.Answer{ID: q.ID, Outcome: query.TryLater}
-	if auditlog.Changes(&q) && h.log.Begin(e) != nil {
-		return later
+	normalized := q
+	_ = Normalize(&normalized) // Home.Ask reports the error
+	entry.NoteQuery(&normalized)
+	tryLater := query.Answer{ID: q.ID, Outcome: query.TryLater}
+	if auditlog.Changes(&q) && h.auditLog.Begin(entry) != nil {
+		return tryLater
 	}
 
 	a := h.Home.Ask(ctx, q)
-	e.NoteAnswer(&a)
+	entry.NoteAnswer(&a)
 	if !auditlog.Changes(&q) {
-		h.log.Add(e)
-	} else if h.log.Commit(e) != nil {
-		return later
+		h.auditLog.Add(entry)
+	} else if h.auditLog.Commit(entry) != nil {
+		return tryLater
 	}
 
 	return a

@@ -21,20 +21,21 @@ const (
 	defaultCopyDays = 30
 	maxCopyDays     = 90
 
-	// A code consists of its expiry (4 bytes), the days of a copy (1), a nonce (5) and a MAC over
-	// these and the Permission.
-	codeHead = 10
-	codeMAC  = 10
+	// A holder's code consists of a header and a MAC over the header and the Permission. The header
+	// contains the expiry time (4 bytes), the lifetime of a copy in days (1 byte) and a nonce (5
+	// bytes).
+	codeHeaderSize = 10
+	codeMACSize    = 10
 )
 
 // A Permission describes the one query that a holder has allowed.
 type Permission struct {
 	Identifier string
-	Province   trust.Province // of the requester
+	Province   trust.Province // the requester's province
 	Authority  identifier.USCC
 	Purpose    string
 	Operation  query.Operation // Info or Copy; empty means either
-	CopyDays   int             // the longest lifetime of a copy: 1 to 90; default 30
+	CopyDays   int             // the maximum lifetime of a copy, from 1 to 90 days; default 30
 }
 
 func needsCode(op query.Operation) bool { return op == "" || op == query.Info || op == query.Copy }
@@ -44,7 +45,7 @@ func (h *Home) checkPermission(p *Permission) error {
 		ID:         query.NewID(),
 		Time:       h.cfg.Now(),
 		From:       p.Province,
-		Home:       h.cfg.Own,
+		Home:       h.cfg.LocalProvince,
 		Operation:  query.Copy,
 		Authority:  p.Authority,
 		Purpose:    p.Purpose,
@@ -54,7 +55,7 @@ func (h *Home) checkPermission(p *Permission) error {
 		return trust.Refuse(trust.Malformed, "%s", messages[r.reason].en)
 	}
 
-	// a local name without its issuer could be another person's licence
+	// A local name without its issuer could refer to another person's licence.
 	if err := identifier.Check(p.Identifier); err != nil {
 		return err
 	}
@@ -66,51 +67,51 @@ func (h *Home) checkPermission(p *Permission) error {
 	return nil
 }
 
-// IssueCode returns a holder's code and its last valid second. It stores nothing. The caller must
-// have authenticated the holder platform. The error is a Malformed refusal.
-func (h *Home) IssueCode(p Permission) (code string, expires trust.Time, err error) {
+// IssueCode returns a holder's code and the last second at which it is valid. It stores nothing.
+// The caller must have authenticated the holder platform. Any error is a Malformed refusal.
+func (h *Home) IssueCode(p Permission) (code string, expiresAt trust.Time, err error) {
 	p.Identifier = identifier.Canonical(p.Identifier)
 	if err := h.checkPermission(&p); err != nil {
 		return "", 0, err
 	}
 
-	expires = h.cfg.Now() + codeLifetime
-	return h.makeCode(&p, expires, random()), expires, nil
+	expiresAt = h.cfg.Now() + codeLifetime
+	return h.makeCode(&p, expiresAt, randomID()), expiresAt, nil
 }
 
-func (h *Home) makeCode(p *Permission, expires trust.Time, nonce [16]byte) string {
-	head := append(binary.BigEndian.AppendUint32(nil, uint32(expires)), byte(cmp.Or(p.CopyDays, defaultCopyDays)))
-	head = append(head, nonce[:codeHead-len(head)]...)
-	return base32.StdEncoding.EncodeToString(append(head, h.codeMAC(head, p)...))
+func (h *Home) makeCode(p *Permission, expiresAt trust.Time, nonce [16]byte) string {
+	header := append(binary.BigEndian.AppendUint32(nil, uint32(expiresAt)), byte(cmp.Or(p.CopyDays, defaultCopyDays)))
+	header = append(header, nonce[:codeHeaderSize-len(header)]...)
+	return base32.StdEncoding.EncodeToString(append(header, h.codeMAC(header, p)...))
 }
 
-func (h *Home) codeMAC(head []byte, p *Permission) []byte {
-	sum := h.cfg.digest(
-		"code", string(head), p.Identifier, string(p.Province), string(p.Authority), p.Purpose,
+func (h *Home) codeMAC(header []byte, p *Permission) []byte {
+	sum := h.cfg.keyedDigest(
+		"code", string(header), p.Identifier, string(p.Province), string(p.Authority), p.Purpose,
 		string(p.Operation),
 	)
-	return sum[:codeMAC]
+	return sum[:codeMACSize]
 }
 
-// An openedCode is a holder's code that fits a query.
-type openedCode struct {
-	key      state.NoteKey
+// A verifiedCode is a holder's code that has been verified against a query.
+type verifiedCode struct {
+	noteKey  state.NoteKey
 	copyDays int
 }
 
-// openCode checks that the code of q allows one of the operations. It may miss a recent use on
-// another node; spend decides.
-func (h *Home) openCode(q *query.Query, operations ...query.Operation) (code openedCode, _ error) {
+// verifyCode checks that the holder's code in q allows one of the operations. It may miss a recent
+// use of the code on another node; spendCode makes the final decision.
+func (h *Home) verifyCode(q *query.Query, operations ...query.Operation) (code verifiedCode, _ error) {
 	if identifier.Check(q.Identifier) != nil {
 		return code, errIssuerNeeded
 	}
 
 	raw, err := base32.StdEncoding.DecodeString(strings.ToUpper(strings.Join(strings.Fields(q.HolderCode), "")))
-	if err != nil || len(raw) != codeHead+codeMAC {
-		return code, errWrongCode
+	if err != nil || len(raw) != codeHeaderSize+codeMACSize {
+		return code, errHolderCodeWrong
 	}
 
-	fits := func(op query.Operation) bool {
+	macMatches := func(op query.Operation) bool {
 		p := Permission{
 			Identifier: q.Identifier,
 			Province:   q.From,
@@ -118,37 +119,37 @@ func (h *Home) openCode(q *query.Query, operations ...query.Operation) (code ope
 			Purpose:    q.Purpose,
 			Operation:  op,
 		}
-		return hmac.Equal(raw[codeHead:], h.codeMAC(raw[:codeHead], &p))
+		return hmac.Equal(raw[codeHeaderSize:], h.codeMAC(raw[:codeHeaderSize], &p))
 	}
-	if !fits("") && !slices.ContainsFunc(operations, fits) {
-		return code, errWrongCode
+	if !macMatches("") && !slices.ContainsFunc(operations, macMatches) {
+		return code, errHolderCodeWrong
 	}
 
-	code = openedCode{
+	code = verifiedCode{
 		h.cfg.noteKey(state.SpaceSpentCodes, trust.Time(binary.BigEndian.Uint32(raw)), "spent", string(raw)),
 		int(raw[4]),
 	}
-	if h.cfg.Now() > code.key.ExpiresAt {
-		return code, errCodeExpired
+	if h.cfg.Now() > code.noteKey.ExpiresAt {
+		return code, errHolderCodeExpired
 	}
 
-	spent, err := h.cfg.note(code.key)
-	if spent != nil || code.key.MayBeLost(h.cfg.Registry.View().LossReport) {
-		return code, errCodeUsed
+	spentNote, err := h.cfg.readNote(code.noteKey)
+	if spentNote != nil || code.noteKey.MayBeLost(h.cfg.Registry.View().LossReport) {
+		return code, errHolderCodeUsed
 	}
 
 	return code, err
 }
 
-// spend succeeds once for each code in the whole cluster.
-func (h *Home) spend(ctx context.Context, code openedCode) error {
-	attempt := random()
-	switch err := h.cfg.RaftState.ClaimNote(ctx, code.key, attempt[:]); {
+// spendCode marks a code as used. It succeeds only once per code across the whole cluster.
+func (h *Home) spendCode(ctx context.Context, code verifiedCode) error {
+	attemptID := randomID()
+	switch err := h.cfg.RaftState.ClaimNote(ctx, code.noteKey, attemptID[:]); {
 	case !isConflict(err):
 		return err
-	case h.cfg.Now() > code.key.ExpiresAt:
-		return errCodeExpired
+	case h.cfg.Now() > code.noteKey.ExpiresAt:
+		return errHolderCodeExpired
 	}
 
-	return errCodeUsed
+	return errHolderCodeUsed
 }

@@ -15,11 +15,12 @@ import (
 	"github.com/hutong-project/hutong/trust/query"
 )
 
-// MaxPending is the size of a page of PendingConsents.
-const MaxPending = 256
+// ConsentPageSize is the maximum number of requests that PendingConsents returns.
+const ConsentPageSize = 256
 
-// consentKey parses an ID: the expiry and the name of a note, in hexadecimal.
-func consentKey(space state.NoteSpace, id string) (state.NoteKey, bool) {
+// parseConsentID parses a consent ID, which consists of the expiry and the name of a note in
+// hexadecimal.
+func parseConsentID(space state.NoteSpace, id string) (state.NoteKey, bool) {
 	raw, err := hex.DecodeString(id)
 	if err != nil || len(raw) != 4+16 {
 		return state.NoteKey{Space: space}, false
@@ -28,38 +29,38 @@ func consentKey(space state.NoteSpace, id string) (state.NoteKey, bool) {
 	return state.NoteKey{Space: space, ExpiresAt: trust.Time(binary.BigEndian.Uint32(raw)), Name: [16]byte(raw[4:])}, true
 }
 
-func (h *Home) consent(ctx context.Context, q *query.Query) (a query.Answer, _ error) {
-	var r query.ConsentRequest
+func (h *Home) answerConsent(ctx context.Context, q *query.Query) (a query.Answer, _ error) {
+	var request query.ConsentRequest
 	switch {
-	case strictjson.Unmarshal(q.Body, &r) != nil || !needsCode(r.Operation):
-		return a, errForm
-	case r.ID != "":
-		return h.pollConsent(ctx, q, r.ID)
+	case strictjson.Unmarshal(q.Body, &request) != nil || !needsCode(request.Operation):
+		return a, errBadForm
+	case request.ID != "":
+		return h.pollConsent(ctx, q, request.ID)
 	case q.Identifier == "":
 		return a, errIncomplete
 	case identifier.Check(q.Identifier) != nil && q.Identifier != "":
 		return a, errIssuerNeeded
 	case q.Purpose == "":
-		return a, errPurpose
+		return a, errPurposeNeeded
 	}
 
-	q.Holder = query.Holder{} // the limit per identifier protects the holder's phone
-	return h.guesses.limit(ctx, q, func(ctx context.Context) (query.Answer, error) {
-		key := state.NoteKey{Space: state.SpaceConsentRequests, ExpiresAt: h.cfg.Now() + codeLifetime, Name: random()}
-		p := api.PendingConsent{
+	q.Holder = query.Holder{} // the per-identifier limit keeps the holder's phone from being flooded
+	return h.guessLimiter.run(ctx, q, func(ctx context.Context) (query.Answer, error) {
+		key := state.NoteKey{Space: state.SpaceConsentRequests, ExpiresAt: h.cfg.Now() + codeLifetime, Name: randomID()}
+		pending := api.PendingConsent{
 			ID:         fmt.Sprintf("%08x%x", uint32(key.ExpiresAt), key.Name),
 			Expires:    key.ExpiresAt,
 			Province:   q.From,
 			Authority:  q.Authority,
 			Purpose:    q.Purpose,
-			Operation:  r.Operation,
+			Operation:  request.Operation,
 			Identifier: q.Identifier,
 		}
-		if err := h.saveEncrypted(ctx, key, p); err != nil {
+		if err := h.saveEncrypted(ctx, key, pending); err != nil {
 			return a, err
 		}
 
-		return consentAnswer(query.ConsentState{ID: p.ID, State: query.ConsentPending, Expires: p.Expires})
+		return consentAnswer(query.ConsentState{ID: pending.ID, State: query.ConsentPending, Expires: pending.Expires})
 	})
 }
 
@@ -68,34 +69,35 @@ func consentAnswer(s query.ConsentState) (query.Answer, error) {
 	return query.Answer{Outcome: query.Answered, Body: body}, err
 }
 
-// pollConsent returns the same codes each time.
+// pollConsent returns the state of a consent request. Once consent is granted, every poll returns
+// the same codes.
 func (h *Home) pollConsent(ctx context.Context, q *query.Query, id string) (query.Answer, error) {
-	key, ok := consentKey(state.SpaceConsentRequests, id)
-	s := query.ConsentState{ID: id, State: query.ConsentExpired, Expires: key.ExpiresAt}
+	key, ok := parseConsentID(state.SpaceConsentRequests, id)
+	consentState := query.ConsentState{ID: id, State: query.ConsentExpired, Expires: key.ExpiresAt}
 	if ok && h.cfg.Now() > key.ExpiresAt {
-		return consentAnswer(s)
+		return consentAnswer(consentState)
 	}
 
-	p, d, err := h.loadConsent(ctx, key)
+	request, decision, err := h.loadConsent(ctx, key)
 	switch {
 	case err != nil:
 		return query.Answer{}, err
-	case p == nil || p.Province != q.From || p.Authority != q.Authority:
-		return query.Answer{}, errNoConsent
-	case d == nil:
-		s.State = query.ConsentPending
-	case !d.Granted:
-		s.State = query.ConsentRefused
+	case request == nil || request.Province != q.From || request.Authority != q.Authority:
+		return query.Answer{}, errConsentUnknown
+	case decision == nil:
+		consentState.State = query.ConsentPending
+	case !decision.Granted:
+		consentState.State = query.ConsentRefused
 	default:
-		s.State = query.ConsentGranted
-		s.Purpose = p.Purpose
-		s.Grants = []query.ConsentGrant{{
-			Identifier: p.Identifier,
-			HolderCode: h.makeCode(permissionFor(p, d), key.ExpiresAt, key.Name),
+		consentState.State = query.ConsentGranted
+		consentState.Purpose = request.Purpose
+		consentState.Grants = []query.ConsentGrant{{
+			Identifier: request.Identifier,
+			HolderCode: h.makeCode(permissionFor(request, decision), key.ExpiresAt, key.Name),
 		}}
 	}
 
-	return consentAnswer(s)
+	return consentAnswer(consentState)
 }
 
 func permissionFor(p *api.PendingConsent, d *api.ConsentDecision) *Permission {
@@ -109,68 +111,68 @@ func permissionFor(p *api.PendingConsent, d *api.ConsentDecision) *Permission {
 	}
 }
 
-// PendingConsents returns up to MaxPending undecided requests, the oldest first. after is empty, or
-// the last ID of the previous page.
-func (h *Home) PendingConsents(ctx context.Context, after string) ([]api.PendingConsent, error) {
-	from, ok := consentKey(state.SpaceConsentRequests, after)
-	if !ok && after != "" {
+// PendingConsents returns up to ConsentPageSize undecided requests, oldest first. afterID is the
+// last ID of the previous page, or empty for the first page.
+func (h *Home) PendingConsents(ctx context.Context, afterID string) ([]api.PendingConsent, error) {
+	startKey, ok := parseConsentID(state.SpaceConsentRequests, afterID)
+	if !ok && afterID != "" {
 		return nil, trust.BadField("after", "want the id of a request")
 	}
 
-	if now := h.cfg.Now(); from.ExpiresAt < now {
-		from = state.NoteKey{Space: state.SpaceConsentRequests, ExpiresAt: now}
+	if now := h.cfg.Now(); startKey.ExpiresAt < now {
+		startKey = state.NoteKey{Space: state.SpaceConsentRequests, ExpiresAt: now}
 	}
 
 	if err := h.cfg.RaftState.Linearize(ctx); err != nil {
 		return nil, err
 	}
 
-	all := []api.PendingConsent{}
-	err := h.cfg.RaftState.ReadNotes(func(r store.Reader) (failed error) {
-		err := state.EachNoteAfter(r, from, func(encrypted []byte) bool {
-			if p := decryptNote[api.PendingConsent](h, from, encrypted); p != nil {
+	requests := []api.PendingConsent{}
+	err := h.cfg.RaftState.ReadNotes(func(r store.Reader) (readErr error) {
+		err := state.EachNoteAfter(r, startKey, func(encrypted []byte) bool {
+			if p := decryptNote[api.PendingConsent](h, startKey, encrypted); p != nil {
 				var decision []byte
-				key, _ := consentKey(state.SpaceConsentDecisions, p.ID)
-				if decision, failed = state.LoadNote(r, key); decision == nil {
-					all = append(all, *p)
+				key, _ := parseConsentID(state.SpaceConsentDecisions, p.ID)
+				if decision, readErr = state.LoadNote(r, key); decision == nil {
+					requests = append(requests, *p)
 				}
 			}
 
-			return failed == nil && len(all) < MaxPending
+			return readErr == nil && len(requests) < ConsentPageSize
 		})
 		if err != nil {
 			return err
 		}
 
-		return failed
+		return readErr
 	})
 
-	return all, err
+	return requests, err
 }
 
-// DecideConsent stores the holder's decision. The first one wins, and repeating it has no effect.
-// Refusals: Malformed, state.Conflict.
-func (h *Home) DecideConsent(ctx context.Context, id string, d api.ConsentDecision) error {
-	key, _ := consentKey(state.SpaceConsentDecisions, id)
-	p, earlier, err := h.loadConsent(ctx, key)
+// DecideConsent stores the holder's decision. The first decision wins, and repeating it has no
+// effect. The possible refusals are Malformed and state.Conflict.
+func (h *Home) DecideConsent(ctx context.Context, id string, decision api.ConsentDecision) error {
+	key, _ := parseConsentID(state.SpaceConsentDecisions, id)
+	request, storedDecision, err := h.loadConsent(ctx, key)
 	if err != nil {
 		return err
 	}
 
-	if p == nil || h.cfg.Now() > key.ExpiresAt {
+	if request == nil || h.cfg.Now() > key.ExpiresAt {
 		return trust.Refuse(state.Conflict, "the request is unknown or has expired")
 	}
 
-	if !d.Granted {
-		d = api.ConsentDecision{}
-	} else if err := h.checkPermission(permissionFor(p, &d)); err != nil {
+	if !decision.Granted {
+		decision = api.ConsentDecision{}
+	} else if err := h.checkPermission(permissionFor(request, &decision)); err != nil {
 		return err
 	}
 
 	switch {
-	case earlier == nil:
-		return h.saveEncrypted(ctx, key, d)
-	case *earlier != d:
+	case storedDecision == nil:
+		return h.saveEncrypted(ctx, key, decision)
+	case *storedDecision != decision:
 		return trust.Refuse(state.Conflict, "the holder has decided otherwise")
 	}
 
@@ -184,36 +186,37 @@ func (h *Home) loadConsent(ctx context.Context, key state.NoteKey) (*api.Pending
 	}
 
 	key.Space = state.SpaceConsentRequests
-	request, err := h.cfg.note(key)
+	request, err := h.cfg.readNote(key)
 	if err != nil {
 		return nil, nil, err
 	}
 
 	p := decryptNote[api.PendingConsent](h, key, request)
 	key.Space = state.SpaceConsentDecisions
-	decision, err := h.cfg.note(key)
+	decision, err := h.cfg.readNote(key)
 	return p, decryptNote[api.ConsentDecision](h, key, decision), err
 }
 
 func (h *Home) saveEncrypted(ctx context.Context, key state.NoteKey, v any) error {
-	plain, err := strictjson.Marshal(v)
+	plaintext, err := strictjson.Marshal(v)
 	if err != nil {
 		return err
 	}
 
-	encrypted := h.cipher.Encrypt(plain, []byte{byte(key.Space)})
-	if len(encrypted) > state.MaxNoteBytes {
-		return errForm
+	ciphertext := h.noteCipher.Encrypt(plaintext, []byte{byte(key.Space)})
+	if len(ciphertext) > state.MaxNoteBytes {
+		return errBadForm
 	}
 
-	return h.cfg.RaftState.ClaimNote(ctx, key, encrypted)
+	return h.cfg.RaftState.ClaimNote(ctx, key, ciphertext)
 }
 
-// decryptNote returns nil for an absent note, and for one that was encrypted before a change of key.
-func decryptNote[T any](h *Home, key state.NoteKey, encrypted []byte) *T {
+// decryptNote decrypts and decodes a note. It returns nil if the note is absent or was encrypted
+// before the key changed.
+func decryptNote[T any](h *Home, key state.NoteKey, ciphertext []byte) *T {
 	v := new(T)
-	plain, err := h.cipher.Decrypt(encrypted, []byte{byte(key.Space)})
-	if err != nil || strictjson.Unmarshal(plain, v) != nil {
+	plaintext, err := h.noteCipher.Decrypt(ciphertext, []byte{byte(key.Space)})
+	if err != nil || strictjson.Unmarshal(plaintext, v) != nil {
 		return nil
 	}
 

@@ -17,7 +17,7 @@ import (
 // A copyChecker checks the files that a store or a home province returns.
 type copyChecker struct {
 	cfg   *Config
-	slots chan struct{} // bounds the memory of decompressed files
+	slots chan struct{} // bounds the memory used by decompressed files
 }
 
 func newCopyChecker(cfg *Config) copyChecker {
@@ -32,12 +32,12 @@ func (c copyChecker) check(ctx context.Context, q *query.Query, file []byte) (er
 		return errUnavailable
 	}
 
-	in := verdict.Input{
+	input := verdict.Input{
 		Now:         c.cfg.Now(),
 		SubjectKeys: c.cfg.SubjectKeys,
 		Budget:      budget.New(verdict.MaxWork, ctx.Done()),
 	}
-	c.cfg.Registry.Read(func(v *registry.View, s registry.StatusReader) { err = copies.Check(v, s, q, file, in) })
+	c.cfg.Registry.Read(func(v *registry.View, s registry.StatusReader) { err = copies.Check(v, s, q, file, input) })
 	switch {
 	case err == nil:
 		return nil
@@ -46,15 +46,15 @@ func (c copyChecker) check(ctx context.Context, q *query.Query, file []byte) (er
 	}
 
 	c.cfg.Logger.Warn("refused a copy", "home", q.Home, "error", err)
-	return errCopy
+	return errBadCopy
 }
 
-// byIdentifier replaces a local name with the identifier that the answer gives for it, because a
-// copy carries only that.
-func byIdentifier(q query.Query, a *query.Answer) *query.Query {
-	if asked, _ := identifier.ParseName(q.Identifier); asked.LocalNumber() != "" && len(a.Found) == 1 {
+// withResolvedIdentifier returns q with its local name replaced by the identifier given in the
+// answer, because a copy carries only the identifier.
+func withResolvedIdentifier(q query.Query, a *query.Answer) *query.Query {
+	if requestedName, _ := identifier.ParseName(q.Identifier); requestedName.LocalNumber() != "" && len(a.Found) == 1 {
 		l, _, err := identifier.ParseLicence(a.Found[0].Identifier)
-		if err == nil && l.Type == asked.Type && l.Issuer == cmp.Or(asked.Issuer, l.Issuer) {
+		if err == nil && l.Type == requestedName.Type && l.Issuer == cmp.Or(requestedName.Issuer, l.Issuer) {
 			q.Identifier = l.Text()
 		}
 	}

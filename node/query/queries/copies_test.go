@@ -46,7 +46,7 @@ func TestBothNodesCheckCopies(t *testing.T) {
 	}
 
 	asking := f.cfg
-	asking.Own = shanghai
+	asking.LocalProvince = shanghai
 	for name, file := range map[string]func(query.Query) []byte{
 		"good":            copyOf(police, f.id),
 		"forged":          copyOf(forger, f.id),
@@ -87,25 +87,25 @@ func TestFilesInMemoryAreBounded(t *testing.T) {
 			return query.Answer{Outcome: query.Answered, File: []byte("a file")}
 		}
 
-		slots := f.home.copies.slots
+		slots := f.home.copyChecker.slots
 		for range cap(slots) { // the checks are busy
 			slots <- struct{}{}
 		}
 
 		var requesters sync.WaitGroup
-		for range 2 * maxFiles {
+		for range 2 * maxConcurrentCopies {
 			requesters.Go(func() { f.home.Ask(t.Context(), f.query(query.Copy)) })
 		}
 
 		synctest.Wait()
-		if fetched.Load() != maxFiles {
-			t.Errorf("%d files wait for their check, want %d", fetched.Load(), maxFiles)
+		if fetched.Load() != maxConcurrentCopies {
+			t.Errorf("%d files wait for their check, want %d", fetched.Load(), maxConcurrentCopies)
 		}
 
 		<-slots
 		requesters.Wait()
-		if fetched.Load() != 2*maxFiles {
-			t.Errorf("%d files were fetched in the end, want %d", fetched.Load(), 2*maxFiles)
+		if fetched.Load() != 2*maxConcurrentCopies {
+			t.Errorf("%d files were fetched in the end, want %d", fetched.Load(), 2*maxConcurrentCopies)
 		}
 	})
 }
@@ -118,7 +118,7 @@ func TestTheNodeNamesTheReceiver(t *testing.T) {
 	)
 	cfg := f.cfg
 	cfg.Settings().Offices = map[string]string{hall: "示例区政务服务中心"}
-	listed := cfg.Registry.View().Provinces[cfg.Own].List.LoadAll().Anchors[0]
+	listed := cfg.Registry.View().Provinces[cfg.LocalProvince].List.LoadAll().Anchors[0]
 	for code, want := range map[string]string{hall: "示例区政务服务中心", listed.Authority: listed.Name, unknown: ""} {
 		got := "not asked"
 		f.store = func(q query.Query) query.Answer {

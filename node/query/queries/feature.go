@@ -16,26 +16,27 @@ import (
 // A Federation carries encrypted queries between the provinces.
 type Federation interface {
 	relay.Network
-	// ServeQueries passes the queries of other provinces to answer from now on.
-	ServeQueries(answer func(context.Context, *query.Message) (*query.Message, error))
+	// ServeQueries registers handler to receive all later queries from other provinces.
+	ServeQueries(handler func(context.Context, *query.Message) (*query.Message, error))
 }
 
-// FeatureConfig names the other features that the queries use.
+// FeatureConfig holds the other features that the query service depends on.
 type FeatureConfig struct {
-	Federation  Federation
-	SubjectKeys registry.SubjectKeys
-	Stores      func() []Store
-	Objections  Answerer
-	Records     Records // nil if records are off
+	Federation    Federation
+	SubjectKeys   registry.SubjectKeys
+	Stores        func() []Store
+	Objections    Answerer
+	UsageRecorder UsageRecorder // nil if usage records are disabled
 }
 
-// A Service asks and answers the queries of a node. The zero value is ready for Feature.
+// A Service sends and answers a node's queries. Call Feature on the zero value to set it up.
 type Service struct {
 	sender *Sender
 	home   *Home
 }
 
-// Feature opens s and serves its routes. The federation and the stores must open before it.
+// Feature returns a feature that opens s and serves its routes. The federation and the stores must
+// be opened first.
 func (s *Service) Feature(cfg FeatureConfig) feature.Feature {
 	return feature.Feature{
 		Step:   "setting up the services",
@@ -44,52 +45,54 @@ func (s *Service) Feature(cfg FeatureConfig) feature.Feature {
 	}
 }
 
-func (s *Service) open(h *feature.Host, cfg FeatureConfig) error {
-	key, err := h.ClusterKey("services")
+func (s *Service) open(host *feature.Host, cfg FeatureConfig) error {
+	key, err := host.ClusterKey("services")
 	if err != nil {
 		return err
 	}
 
-	c := Config{
-		Own:         h.Config.ProvinceCode(),
-		Registry:    h.Published,
-		SubjectKeys: cfg.SubjectKeys,
-		Now:         h.Now,
-		Logger:      h.Log.With("part", "services"),
-		Settings:    func() *config.Services { return &h.Settings.Config().Services },
-		Key:         key,
-		RaftState:   h.Published,
-		Records:     cfg.Records,
-		Stores:      cfg.Stores(),
-		Objections:  cfg.Objections,
+	serviceCfg := Config{
+		LocalProvince: host.Config.ProvinceCode(),
+		Registry:      host.Published,
+		SubjectKeys:   cfg.SubjectKeys,
+		Now:           host.Now,
+		Logger:        host.Log.With("part", "services"),
+		Settings:      func() *config.Services { return &host.Settings.Config().Services },
+		ClusterKey:    key,
+		RaftState:     host.Published,
+		UsageRecorder: cfg.UsageRecorder,
+		Stores:        cfg.Stores(),
+		Objections:    cfg.Objections,
 	}
-	s.home = NewHome(c)
+	s.home = NewHome(serviceCfg)
 	var home relay.Home = s.home
-	if h.Audit != nil {
-		home = auditedHome{home, h.Audit}
+	if host.Audit != nil {
+		home = auditedHome{home, host.Audit}
 	}
 
 	remote := relay.New(relay.Config{
-		Own:     c.Own,
-		Cipher:  query.NewCipher(c.Own, h.Keys.Operator, h.Keys.Encryption...),
-		View:    h.Published.View,
+		Own:     serviceCfg.LocalProvince,
+		Cipher:  query.NewCipher(serviceCfg.LocalProvince, host.Keys.Operator, host.Keys.Encryption...),
+		View:    host.Published.View,
 		Network: cfg.Federation,
 		Home:    home,
-		Clock:   h.Clock,
-		Logger:  h.Log.With("part", "relay"),
+		Clock:   host.Clock,
+		Logger:  host.Log.With("part", "relay"),
 	})
-	s.sender = NewSender(c, s.home, remote)
+	s.sender = NewSender(serviceCfg, s.home, remote)
 	cfg.Federation.ServeQueries(remote.Receive)
-	return errors.Join(h.Metrics.Register(remote), h.Metrics.Register(s.home.Collector()))
+	return errors.Join(host.Metrics.Register(remote), host.Metrics.Register(s.home.Collector()))
 }
 
-// Ask is Sender.Ask.
+// Ask calls Sender.Ask.
 func (s *Service) Ask(ctx context.Context, q query.Query) query.Answer { return s.sender.Ask(ctx, q) }
 
-// AskOwn is Home.Ask.
-func (s *Service) AskOwn(ctx context.Context, q query.Query) query.Answer { return s.home.Ask(ctx, q) }
+// AskLocal calls Home.Ask.
+func (s *Service) AskLocal(ctx context.Context, q query.Query) query.Answer {
+	return s.home.Ask(ctx, q)
+}
 
-// Destination is Sender.Destination.
+// Destination calls Sender.Destination.
 func (s *Service) Destination(identifier string) (trust.Province, error) {
 	return s.sender.Destination(identifier)
 }

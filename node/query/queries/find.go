@@ -12,75 +12,76 @@ import (
 	"github.com/hutong-project/hutong/trust/query"
 )
 
-// find adds a holder's credentials of one type, from all stores, to the concerns. It returns
-// errNotFound if there are none, and errNotInForce if a store withholds them because of their
-// status. If one store fails, so does find: a part would pass for the whole.
-func (in *inquiry) find(
+// findByHolder searches all stores for a holder's credentials of one type and adds them to the
+// inquiry's credentials. It returns errNotFound if there are none, and errNotInForce if a store
+// withholds them because of their status. It fails if any store fails, because a partial result
+// would be mistaken for a complete one.
+func (in *inquiry) findByHolder(
 	ctx context.Context,
 	credentialType string,
 	holder query.Holder,
-) (all []query.Found, err error) {
-	none := errNoStore
+) (results []query.Found, err error) {
+	emptyErr := errNoStore
 	for _, s := range in.home.storesOf(credentialType) {
-		found, err := in.findInStore(ctx, s, credentialType, holder)
-		all = append(all, found...)
+		storeResults, err := in.findInStore(ctx, s, credentialType, holder)
+		results = append(results, storeResults...)
 		switch {
 		case errors.Is(err, errNotInForce):
-			none = errNotInForce
+			emptyErr = errNotInForce
 		case err != nil && !errors.Is(err, errNotFound):
 			return nil, err
-		case len(all) > maxFound:
-			return nil, errStoreAnswer
-		case none == errNoStore:
-			none = errNotFound
+		case len(results) > maxFound:
+			return nil, errBadStoreAnswer
+		case emptyErr == errNoStore:
+			emptyErr = errNotFound
 		}
 	}
 
-	if len(all) == 0 {
-		return nil, none
+	if len(results) == 0 {
+		return nil, emptyErr
 	}
 
-	return all, nil
+	return results, nil
 }
 
-// findInStore asks under each spelling of the number, because a store may keep one licence under
-// the old number and another under the new.
+// findInStore searches under each form of the holder's number, because a store may keep one licence
+// under the old number and another under the new number.
 func (in *inquiry) findInStore(
 	ctx context.Context,
 	s *limitedStore,
 	credentialType string,
 	holder query.Holder,
-) (all []query.Found, none error) {
+) (results []query.Found, withheldErr error) {
 	find := in.findInDialect
 	if s.Adapter != nil {
 		find = in.findInAdapter
 	}
 
-	before := len(in.concerns)
+	initialCount := len(in.credentials)
 	for i, form := range names.Spellings(holder) {
-		found, err := find(ctx, s, credentialType, form)
-		switch r, refused := errors.AsType[*refusal](err); {
+		formResults, err := find(ctx, s, credentialType, form)
+		switch r, isRefusal := errors.AsType[*refusal](err); {
 		case err == nil, r == errNotFound:
 		case r == errNotInForce:
-			none = err
-		case i > 0 && refused && r.outcome != query.TryLater && len(in.concerns) == before+len(all):
-			// some stores accept only one spelling
+			withheldErr = err
+		case i > 0 && isRefusal && r.outcome != query.TryLater && len(in.credentials) == initialCount+len(results):
+			// Some stores accept only one form of the number.
 		default:
 			return nil, err
 		}
 
-		// the card in force has the newest number
-		if all = append(all, found...); len(all) > 0 && in.q.Operation == query.Identity {
+		// The identity card that is in force has the newest number.
+		if results = append(results, formResults...); len(results) > 0 && in.query.Operation == query.Identity {
 			break
 		}
 	}
 
-	return all, none
+	return results, withheldErr
 }
 
-// has reports whether an earlier spelling has found the credential.
-func (in *inquiry) has(id string) bool {
-	return slices.ContainsFunc(in.concerns, func(c loggedCredential) bool { return c.Text() == id })
+// hasCredential reports whether the credential was already found under another form of the number.
+func (in *inquiry) hasCredential(id string) bool {
+	return slices.ContainsFunc(in.credentials, func(c loggedCredential) bool { return c.Text() == id })
 }
 
 func (in *inquiry) findInDialect(
@@ -88,7 +89,7 @@ func (in *inquiry) findInDialect(
 	s *limitedStore,
 	credentialType string,
 	holder query.Holder,
-) (all []query.Found, _ error) {
+) (results []query.Found, _ error) {
 	a, err := in.askDialect(ctx, s, query.Query{Operation: query.Search, Type: credentialType, Holder: holder})
 	if len(a.Found) == 0 && query.IsNotInForce(a.Status) {
 		return nil, errNotInForce
@@ -97,21 +98,21 @@ func (in *inquiry) findInDialect(
 	for i, f := range a.Found {
 		l, _, err := identifier.ParseLicence(f.Identifier)
 		if err != nil || l.Type != credentialType || i == maxFound {
-			return nil, errStoreAnswer
+			return nil, errBadStoreAnswer
 		}
 
-		if in.home.storeOf(l.Type, l.Issuer) != s || in.has(l.Text()) {
+		if in.home.storeOf(l.Type, l.Issuer) != s || in.hasCredential(l.Text()) {
 			continue
 		}
 
-		if err := in.concern(ctx, f.Identifier); err != nil {
+		if err := in.addCredential(ctx, f.Identifier); err != nil {
 			return nil, err
 		}
 
-		all = append(all, f)
+		results = append(results, f)
 	}
 
-	return all, err
+	return results, err
 }
 
 func (in *inquiry) findInAdapter(
@@ -119,21 +120,21 @@ func (in *inquiry) findInAdapter(
 	s *limitedStore,
 	credentialType string,
 	holder query.Holder,
-) (all []query.Found, _ error) {
-	found, err := in.askAdapter(ctx, s, adapter.FindRequest{Type: credentialType, Holder: holder})
-	for _, l := range found {
-		if !names.IsSearchHit(holder.Name, l.HeldBy(holder)) || in.has(l.Names()[0]) {
+) (results []query.Found, _ error) {
+	licences, err := in.askAdapter(ctx, s, adapter.FindRequest{Type: credentialType, Holder: holder})
+	for _, licence := range licences {
+		if !names.IsSearchHit(holder.Name, licence.HeldBy(holder)) || in.hasCredential(licence.Names()[0]) {
 			continue
 		}
 
-		c, err := in.lookUpRecord(ctx, &l)
+		c, err := in.lookupRecord(ctx, &licence)
 		if err != nil {
 			return nil, err
 		}
 
-		in.concerns = append(in.concerns, c)
-		all = append(all, query.Found{Identifier: c.Text(), LocalName: l.LocalName(), Name: l.Fields[dialect.Title]})
+		in.credentials = append(in.credentials, c)
+		results = append(results, query.Found{Identifier: c.Text(), LocalName: licence.LocalName(), Name: licence.Fields[dialect.Title]})
 	}
 
-	return all, err
+	return results, err
 }

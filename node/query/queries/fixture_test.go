@@ -106,16 +106,16 @@ func newFixture(t testing.TB) *fixture {
 		Rights:       []config.Right{rightTo("identity")},
 	}
 	f.cfg = Config{
-		Own:         guangdong,
-		Registry:    f,
-		SubjectKeys: f,
-		Now:         func() trust.Time { return f.now },
-		Logger:      log,
-		Key:         [32]byte{1},
-		RaftState:   f,
-		Records:     f,
-		Settings:    func() *config.Services { return services },
-		Stores:      []Store{{Dialect: answerFunc(func(q query.Query) query.Answer { return f.store(q) })}},
+		LocalProvince: guangdong,
+		Registry:      f,
+		SubjectKeys:   f,
+		Now:           func() trust.Time { return f.now },
+		Logger:        log,
+		ClusterKey:    [32]byte{1},
+		RaftState:     f,
+		UsageRecorder: f,
+		Settings:      func() *config.Services { return services },
+		Stores:        []Store{{Dialect: answerFunc(func(q query.Query) query.Answer { return f.store(q) })}},
 	}
 	f.restart()
 	return f
@@ -138,7 +138,7 @@ func (f *fixture) honest(q query.Query) query.Answer {
 		Status:  active,
 		Match:   query.Same,
 		Found:   []query.Found{{Identifier: f.id}},
-		Fields:  map[string]string{fieldIdentifier: f.id, fieldName: name, fieldNumber: number},
+		Fields:  map[string]string{fieldIdentifier: f.id, fieldHolderName: name, fieldHolderNumber: number},
 	}
 	for field, value := range q.Fields {
 		if a.Fields[field] != value {

@@ -14,32 +14,32 @@ import (
 	"github.com/hutong-project/hutong/trust/query"
 )
 
-// maxFiles bounds the copies that a Home fetches or checks at once. Each may have 7 MiB, and a
-// store may be faster than the check.
-const maxFiles = 32
+// maxConcurrentCopies limits how many copies a Home fetches or checks at once. Each can be up to 7
+// MiB, and a store may return them faster than they can be checked.
+const maxConcurrentCopies = 32
 
 // A Home answers queries about the credentials of one province. It is safe for concurrent use.
 type Home struct {
-	cfg      Config
-	stores   []*limitedStore
-	guesses  guesses
-	copies   copyChecker
-	files    *semaphore.Weighted // of maxFiles
-	cipher   *sm4.Cipher
-	answered *prometheus.CounterVec
+	cfg           Config
+	stores        []*limitedStore
+	guessLimiter  guessLimiter
+	copyChecker   copyChecker
+	copySlots     *semaphore.Weighted // has maxConcurrentCopies slots
+	noteCipher    *sm4.Cipher
+	answerCounter *prometheus.CounterVec
 }
 
 // NewHome returns a Home.
 func NewHome(cfg Config) *Home {
-	key := cfg.digest("note-encryption")
+	key := cfg.keyedDigest("note-encryption")
 	return &Home{
-		cfg:     cfg,
-		guesses: guesses{cfg: &cfg, open: map[state.NoteKey]int{}},
-		copies:  newCopyChecker(&cfg),
-		cipher:  sm4.New([16]byte(key[:])),
-		files:   semaphore.NewWeighted(maxFiles),
-		stores:  limited(cfg.Stores),
-		answered: prometheus.NewCounterVec(prometheus.CounterOpts{
+		cfg:          cfg,
+		guessLimiter: guessLimiter{cfg: &cfg, inFlight: map[state.NoteKey]int{}},
+		copyChecker:  newCopyChecker(&cfg),
+		noteCipher:   sm4.New([16]byte(key[:])),
+		copySlots:    semaphore.NewWeighted(maxConcurrentCopies),
+		stores:       newLimitedStores(cfg.Stores),
+		answerCounter: prometheus.NewCounterVec(prometheus.CounterOpts{
 			Name: "hutong_services_answers_total",
 			Help: "Answers about this province's credentials, by requesting province, operation and outcome.",
 		}, []string{"province", "operation", "outcome"}),
@@ -47,7 +47,7 @@ func NewHome(cfg Config) *Home {
 }
 
 // Collector returns the metrics.
-func (h *Home) Collector() prometheus.Collector { return h.answered }
+func (h *Home) Collector() prometheus.Collector { return h.answerCounter }
 
 // Ask answers a query. The caller must have authenticated q.From.
 func (h *Home) Ask(ctx context.Context, q query.Query) query.Answer {
@@ -57,72 +57,72 @@ func (h *Home) Ask(ctx context.Context, q query.Query) query.Answer {
 	}
 
 	if err != nil {
-		return h.cfg.conclude(&q, query.Answer{}, err)
+		return h.cfg.finalAnswer(&q, query.Answer{}, err)
 	}
 
 	a, err := h.dispatch(ctx, q)
-	a = h.cfg.conclude(&q, a, err)
-	h.answered.WithLabelValues(string(q.From), string(q.Operation), outcomeOf(&a)).Inc()
+	a = h.cfg.finalAnswer(&q, a, err)
+	h.answerCounter.WithLabelValues(string(q.From), string(q.Operation), outcomeOf(&a)).Inc()
 	return a
 }
 
 // outcomeOf returns the match of a comparison, or else the outcome.
 func outcomeOf(a *query.Answer) string { return cmp.Or(string(a.Match), string(a.Outcome)) }
 
-// dispatch runs the operation of a checked query. Objections and requests for consent have their
-// own handlers. Every other answer must leave a record of use, so none is given if records are off,
-// and an error in storing the record replaces the answer.
+// dispatch runs the operation of a validated query. Objections and consent requests have their own
+// handlers. Every other answer must leave a usage record, so no answer is given if usage records
+// are disabled, and an error in storing the record replaces the answer.
 func (h *Home) dispatch(ctx context.Context, q query.Query) (query.Answer, error) {
 	switch {
-	case q.Home != h.cfg.Own:
+	case q.Home != h.cfg.LocalProvince:
 		return query.Answer{}, errWrongHome
 	case q.Operation == query.Objection && h.cfg.Objections != nil:
 		return h.cfg.Objections.Ask(ctx, q), nil
-	case q.Operation == query.Objection, h.cfg.Records == nil:
+	case q.Operation == query.Objection, h.cfg.UsageRecorder == nil:
 		return query.Answer{}, errNotOffered
 	case q.Operation == query.Consent:
-		return h.consent(ctx, &q)
+		return h.answerConsent(ctx, &q)
 	}
 
-	in := inquiry{home: h, cfg: &h.cfg, q: q}
+	in := inquiry{home: h, cfg: &h.cfg, query: q}
 	a, err := in.answer(ctx)
-	a = h.cfg.conclude(&q, a, err)
-	return a, in.record(&a)
+	a = h.cfg.finalAnswer(&q, a, err)
+	return a, in.recordUsage(&a)
 }
 
-// An inquiry is the work on one query.
+// An inquiry holds the state of one query while it is being answered.
 type inquiry struct {
-	home *Home
-	cfg  *Config
-	q    query.Query
-	name identifier.Name // q.Identifier
+	home          *Home
+	cfg           *Config
+	query         query.Query
+	requestedName identifier.Name // the query's identifier, parsed
 
-	concerns   []loggedCredential // each gets a record of use
-	legalBasis string
+	credentials []loggedCredential // the credentials involved; each gets a usage record
+	legalBasis  string
 }
 
 func (in *inquiry) answer(ctx context.Context) (query.Answer, error) {
-	in.name, _ = identifier.ParseName(in.q.Identifier) // checked, or absent
-	if in.name.Issuer != "" {                          // otherwise the store tells which credential is meant
-		if err := in.concern(ctx, in.q.Identifier); err != nil {
+	in.requestedName, _ = identifier.ParseName(in.query.Identifier) // already validated, or empty
+	if in.requestedName.Issuer != "" {                              // Without an issuer, the store determines which credential is meant.
+		if err := in.addCredential(ctx, in.query.Identifier); err != nil {
 			return query.Answer{}, err
 		}
 	}
 
-	run := in.status
-	switch in.q.Operation {
+	run := in.answerStatus
+	switch in.query.Operation {
 	case query.Code:
-		return in.code(ctx)
+		return in.answerCode(ctx)
 	case query.Info:
-		return in.authorized(ctx, in.info)
+		return in.runIfAuthorized(ctx, in.answerInfo)
 	case query.Copy:
-		return in.authorized(ctx, in.copy)
+		return in.runIfAuthorized(ctx, in.answerCopy)
 	case query.Search:
-		run = in.search
+		run = in.answerSearch
 	case query.Compare:
-		run = in.compare
+		run = in.answerCompare
 	case query.Identity:
-		run = in.identity
+		run = in.answerIdentity
 		if in.cfg.Settings().IdentityType == "" {
 			return query.Answer{}, errNotOffered
 		}
@@ -132,41 +132,41 @@ func (in *inquiry) answer(ctx context.Context) (query.Answer, error) {
 		return query.Answer{}, err
 	}
 
-	a, err := in.home.guesses.limit(ctx, &in.q, run)
-	return explainMiss(&in.q, a, err)
+	a, err := in.home.guessLimiter.run(ctx, &in.query, run)
+	return explainMiss(&in.query, a, err)
 }
 
-// A step produces the answer to one operation.
-type step func(context.Context) (query.Answer, error)
+// An operationFunc produces the answer to one operation.
+type operationFunc func(context.Context) (query.Answer, error)
 
-// authorized runs fetch if the holder's code or a right allows it. It spends the code last, so that
-// a failing store does not waste it.
-func (in *inquiry) authorized(ctx context.Context, fetch step) (a query.Answer, err error) {
-	if in.q.HolderCode == "" {
-		if !in.allowedByLaw(in.name.Type, in.q.Operation) {
-			return a, errNeedsCode
+// runIfAuthorized calls fetch if the holder's code or a right allows it. It spends the code last,
+// so that a store failure does not waste the code.
+func (in *inquiry) runIfAuthorized(ctx context.Context, fetch operationFunc) (a query.Answer, err error) {
+	if in.query.HolderCode == "" {
+		if !in.authorizeByLaw(in.requestedName.Type, in.query.Operation) {
+			return a, errHolderCodeNeeded
 		}
 
-		in.limitExpiry(maxCopyDays)
+		in.capCopyExpiry(maxCopyDays)
 		return fetch(ctx)
 	}
 
-	code, err := in.home.openCode(&in.q, in.q.Operation)
+	code, err := in.home.verifyCode(&in.query, in.query.Operation)
 	if err != nil {
 		return a, err
 	}
 
 	in.legalBasis = basisCode
-	in.limitExpiry(code.copyDays)
+	in.capCopyExpiry(code.copyDays)
 	if a, err = fetch(ctx); err != nil {
 		return a, err
 	}
 
-	return a, in.home.spend(ctx, code)
+	return a, in.home.spendCode(ctx, code)
 }
 
-func (in *inquiry) limitExpiry(days int) {
+func (in *inquiry) capCopyExpiry(days int) {
 	const day = 24 * 3600
-	now := min(in.cfg.Now(), in.q.Time) // the requesting node checks the copy by its own clock
-	in.q.Until = min(cmp.Or(in.q.Until, now+defaultCopyDays*day), now+trust.Time(days)*day)
+	now := min(in.cfg.Now(), in.query.Time) // the requesting node checks the copy by its own clock
+	in.query.Until = min(cmp.Or(in.query.Until, now+defaultCopyDays*day), now+trust.Time(days)*day)
 }

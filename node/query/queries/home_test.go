@@ -61,12 +61,12 @@ func TestHolderCode(t *testing.T) {
 			}
 		}, "code-used"},
 		"twice, with a slow clock after the sweep": {func(f *fixture, q *query.Query) {
-			code := trusttest.Must(f.home.openCode(q, query.Info))
+			code := trusttest.Must(f.home.verifyCode(q, query.Info))
 			f.want(*q, "answered active")
 			f.now += 700
 			f.view.Provinces[guangdong].Head.Issued = f.now // stale data would answer nothing and spend no code
 			f.home.Ask(f.Context(), f.withCode(query.Info))
-			if trusttest.Must(f.cfg.note(code.key)) != nil {
+			if trusttest.Must(f.cfg.readNote(code.noteKey)) != nil {
 				f.Error("the expired note remains")
 			}
 
@@ -107,14 +107,14 @@ func TestRights(t *testing.T) {
 		Operations: []string{"info", "search"},
 	}}
 	f.restart()
-	q.Wanted = []string{fieldName}
-	if a := f.want(q, "answered active"); len(a.Fields) != 1 || a.Fields[fieldName] != name {
+	q.Wanted = []string{fieldHolderName}
+	if a := f.want(q, "answered active"); len(a.Fields) != 1 || a.Fields[fieldHolderName] != name {
 		t.Errorf("Fields = %v, want only the name", a.Fields)
 	}
 
 	f.want(f.query(query.Search), "answered")
-	for i, want := range []Recorded{{q.ID, "info", "not-allowed", basisNone}, {q.ID, "info", "answered", basisLaw}} {
-		if got, _ := RecordedIn(&f.uses[i]); got != want || f.uses[i].Subject != f.key.Subject(f.id) {
+	for i, want := range []RecordedQuery{{q.ID, "info", "not-allowed", basisNone}, {q.ID, "info", "answered", basisLaw}} {
+		if got, _ := RecordedQueryOf(&f.uses[i]); got != want || f.uses[i].Subject != f.key.Subject(f.id) {
 			t.Errorf("record %d = %+v, want %+v", i, f.uses[i], want)
 		}
 	}
@@ -155,13 +155,13 @@ func TestStoreAnswersAreChecked(t *testing.T) {
 			a.Found = nil
 			a.Status = revoked
 		}, "cannot-tell"},
-		{query.Identity, 0, func(a *query.Answer) { a.Fields[fieldNumber] = "99**" }, "cannot-tell"},
+		{query.Identity, 0, func(a *query.Answer) { a.Fields[fieldHolderNumber] = "99**" }, "cannot-tell"},
 		{query.Copy, statuslog.StatusRevoked, unchanged, "not-in-force"},
 		{query.Copy, statuslog.StatusTransferred, unchanged, "status-unclear"},
 		{query.Identity, 0, unchanged, "same"},
-		{query.Identity, 0, func(a *query.Answer) { a.Fields[fieldName] = "示例乙" }, "different"},
-		{query.Identity, 0, func(a *query.Answer) { a.Fields[fieldName] = "示**" }, "cannot-tell"},
-		{query.Identity, 0, func(a *query.Answer) { a.Fields[fieldNumber] = "1" }, "bad-store-answer"},
+		{query.Identity, 0, func(a *query.Answer) { a.Fields[fieldHolderName] = "示例乙" }, "different"},
+		{query.Identity, 0, func(a *query.Answer) { a.Fields[fieldHolderName] = "示**" }, "cannot-tell"},
+		{query.Identity, 0, func(a *query.Answer) { a.Fields[fieldHolderNumber] = "1" }, "bad-store-answer"},
 		{query.Identity, statuslog.StatusRevoked, unchanged, "cannot-tell"},
 		{query.Identity, 0, only(query.NotFound), "not-found"},
 		{query.Identity, 0, only(query.TryLater), "try-later"},
@@ -211,22 +211,22 @@ func TestTenThousandGuesses(t *testing.T) {
 
 	group.Wait()
 	guess(49) // alone, because concurrent guesses may all be refused as busy while the last ones are open
-	if answered.Load() != defaultPerPerson {
-		t.Errorf("%d guesses were answered, want %d", answered.Load(), defaultPerPerson)
+	if answered.Load() != defaultMissesPerPerson {
+		t.Errorf("%d guesses were answered, want %d", answered.Load(), defaultMissesPerPerson)
 	}
 
 	f.restart()
 	disguised := f.query(query.Compare)
-	disguised.Fields = map[string]string{fieldName: "示例乙", "CZZT": name}
+	disguised.Fields = map[string]string{fieldHolderName: "示例乙", "CZZT": name}
 	f.want(disguised, "two-values")
 	q := f.query(query.Identity)
 	f.want(q, "too-many-guesses")
 	q.From = "330000"
-	for range 2 * defaultPerPerson {
+	for range 2 * defaultMissesPerPerson {
 		f.want(q, "same")
 	}
 
-	f.now += guessWindow
+	f.now += guessWindowSeconds
 	if a := f.home.Ask(t.Context(), f.query(query.Compare)); a.Match != query.Same {
 		t.Errorf("Ask() in the next hour = %s, want same", summary(a))
 	}
@@ -315,7 +315,7 @@ func TestConsent(t *testing.T) {
 
 func TestSenderFindsOneHome(t *testing.T) {
 	f := newFixture(t)
-	f.cfg.Own = shanghai
+	f.cfg.LocalProvince = shanghai
 	requester := NewSender(f.cfg, answerFunc(func(query.Query) query.Answer {
 		return query.Answer{Reason: "own"}
 	}), f.home)
@@ -350,7 +350,7 @@ func TestUnlistedIssuerHasADestination(t *testing.T) {
 		{guangdong, "GD01", "home-unknown"},
 	} {
 		cfg := f.cfg
-		cfg.Own = c.own
+		cfg.LocalProvince = c.own
 		f.id = trusttest.Must(identifier.NewLicence(cardType, c.issuer, "1", 1)).Text()
 		q := query.Query{Operation: query.Status, Authority: hall, Identifier: f.id}
 		if got := summary(NewSender(cfg, f.home, f.home).Ask(t.Context(), q)); got != c.want {
@@ -391,7 +391,7 @@ func TestBothNodesCheckACopy(t *testing.T) {
 		t.Errorf("the store was asked for a copy until %s, want the code's 30 days", until)
 	}
 
-	f.cfg.Own = shanghai
+	f.cfg.LocalProvince = shanghai
 	if a := NewSender(f.cfg, nil, f.store).Ask(t.Context(), q); a.Reason != "bad-copy" || a.File != nil {
 		t.Errorf("Ask() = %+v, want bad-copy", a)
 	}
@@ -452,8 +452,8 @@ func TestIncompleteOrOldLogVouchesForNothing(t *testing.T) {
 			query.TryLater,
 			query.TryLater,
 		},
-		"stale":   {func(f *fixture) { f.now += 400 }, query.Answered, errUnclear.outcome},
-		"overdue": {(*fixture).makePoliceOverdue, query.Answered, errUnclear.outcome},
+		"stale":   {func(f *fixture) { f.now += 400 }, query.Answered, errStatusUnclear.outcome},
+		"overdue": {(*fixture).makePoliceOverdue, query.Answered, errStatusUnclear.outcome},
 	} {
 		f := newFixture(t)
 		c.change(f)

@@ -28,7 +28,7 @@ func TestQueryHasOneMeaning(t *testing.T) {
 		}, "two-values"},
 		{func(q *query.Query) {
 			q.Holder.Name = "示例乙"
-			q.Fields = map[string]string{fieldName: name}
+			q.Fields = map[string]string{fieldHolderName: name}
 		}, "two-values"},
 		{func(q *query.Query) {
 			q.Identifier = ""
@@ -75,7 +75,7 @@ func TestEveryRevealedMissCounts(t *testing.T) {
 			f.allowSearch()
 			f.store = func(q query.Query) query.Answer { return c.store(f, q) }
 			q := f.query(c.op)
-			for i := range defaultPerPerson {
+			for i := range defaultMissesPerPerson {
 				q.Identifier = ""
 				q.Holder.Number = strconv.Itoa(i)
 				f.want(q, c.want)
@@ -123,7 +123,7 @@ func TestOnlyAnIssuerRevokes(t *testing.T) {
 func TestOnlyTheHomeAnswers(t *testing.T) {
 	f := newFixture(t)
 	q := f.query(query.Status)
-	f.cfg.Own = shanghai
+	f.cfg.LocalProvince = shanghai
 	q.Home = "330000"
 	if got := summary(NewSender(f.cfg, nil, f.store).Ask(t.Context(), q)); got != "wrong-home" {
 		t.Errorf("Ask() = %s, want wrong-home", got)

@@ -14,30 +14,30 @@ import (
 // Limits on a holder's credentials of one type.
 const (
 	maxFound    = 256
-	maxCompared = 8 // each costs a call to the store
+	maxCompared = 8 // each comparison costs a call to the store
 )
 
-func (in *inquiry) status(ctx context.Context) (query.Answer, error) {
-	if err := in.identify(ctx); err != nil {
+func (in *inquiry) answerStatus(ctx context.Context) (query.Answer, error) {
+	if err := in.loadCredential(ctx); err != nil {
 		return query.Answer{}, err
 	}
 
-	c := in.concerns[0]
-	if c.barred() {
+	c := in.credentials[0]
+	if c.isNotInForce() {
 		return query.Answer{Outcome: query.Answered, Status: c.Status}, nil
 	}
 
 	a, err := in.askStore(ctx, c, query.Query{Operation: query.Status})
 	if err == nil {
-		c, err = in.completed(ctx, c, a.Fields)
+		c, err = in.lookupWithFields(ctx, c, a.Fields)
 	}
 
 	return query.Answer{Outcome: query.Answered, Status: c.MergeStoreStatus(a.Status)}, err
 }
 
-// completed looks c up again with the fields that a store of a dialect has returned, if any. They
-// add its dates.
-func (in *inquiry) completed(
+// lookupWithFields looks c up again using the fields, if any, that a store speaking a dialect has
+// returned. The fields supply the credential's dates.
+func (in *inquiry) lookupWithFields(
 	ctx context.Context,
 	c loggedCredential,
 	fields map[string]string,
@@ -46,165 +46,168 @@ func (in *inquiry) completed(
 	case c.record != nil || len(fields) == 0:
 		return c, nil
 	case fields[fieldIdentifier] != c.Text():
-		return c, errStoreAnswer
+		return c, errBadStoreAnswer
 	}
 
-	return in.lookUp(ctx, verdict.StoreRecord{Fields: fields}, c.Text())
+	return in.lookupStatus(ctx, verdict.StoreRecord{Fields: fields}, c.Text())
 }
 
-// fields returns all fields of a credential, after checking that they name it.
-func (in *inquiry) fields(ctx context.Context, c loggedCredential) (query.Answer, error) {
-	a, err := in.askStore(ctx, c, query.Query{Operation: query.Info})
+// fetchFields returns all fields of a credential, after checking that they belong to that
+// credential.
+func (in *inquiry) fetchFields(ctx context.Context, cred loggedCredential) (query.Answer, error) {
+	answer, err := in.askStore(ctx, cred, query.Query{Operation: query.Info})
 	if err == nil {
-		if c, err = in.completed(ctx, c, a.Fields); err != nil {
+		if cred, err = in.lookupWithFields(ctx, cred, answer.Fields); err != nil {
 			return query.Answer{}, err
 		}
 	}
 
-	if errors.Is(err, errNotFound) && c.barred() { // some stores deny that a revoked licence exists
+	if errors.Is(err, errNotFound) && cred.isNotInForce() { // some stores deny that a revoked licence exists
 		err = nil
 	}
 
-	status := c.MergeStoreStatus(a.Status)
-	if err == nil && status == query.StatusUnknown && (c.Status == query.StatusUnknown || query.IsNotInForce(a.Status)) {
-		err = errUnclear // existing clients see no status, and take fields for a credential in force
+	status := cred.MergeStoreStatus(answer.Status)
+	if err == nil && status == query.StatusUnknown && (cred.Status == query.StatusUnknown || query.IsNotInForce(answer.Status)) {
+		err = errStatusUnclear // Existing clients do not see the status, and assume that a credential is in force if they get its fields.
 	}
 
-	if err == nil && len(a.Fields) == 0 && !query.IsNotInForce(status) {
-		err = errStoreAnswer
+	if err == nil && len(answer.Fields) == 0 && !query.IsNotInForce(status) {
+		err = errBadStoreAnswer
 	}
 
-	fields := maps.Clone(a.Fields)
-	delete(fields, query.PhotoField) // it goes only with a code, where both ends check it
+	fields := maps.Clone(answer.Fields)
+	delete(fields, query.PhotoField) // A photo is sent only in answer to a Code query, where both ends check it.
 	return query.Answer{Outcome: query.Answered, Status: status, Fields: fields}, err
 }
 
-func (in *inquiry) info(ctx context.Context) (query.Answer, error) {
-	if err := in.identify(ctx); err != nil {
+func (in *inquiry) answerInfo(ctx context.Context) (query.Answer, error) {
+	if err := in.loadCredential(ctx); err != nil {
 		return query.Answer{}, err
 	}
 
-	a, err := in.fields(ctx, in.concerns[0])
-	if len(in.q.Wanted) > 0 {
-		maps.DeleteFunc(a.Fields, func(name, _ string) bool { return !slices.Contains(in.q.Wanted, name) })
+	a, err := in.fetchFields(ctx, in.credentials[0])
+	if len(in.query.Wanted) > 0 {
+		maps.DeleteFunc(a.Fields, func(name, _ string) bool { return !slices.Contains(in.query.Wanted, name) })
 	}
 
 	return a, err
 }
 
-func (in *inquiry) copy(ctx context.Context) (a query.Answer, err error) {
-	if err := in.identify(ctx); err != nil {
+func (in *inquiry) answerCopy(ctx context.Context) (answer query.Answer, err error) {
+	if err := in.loadCredential(ctx); err != nil {
 		return query.Answer{}, err
 	}
 
-	q := &in.q
-	c := in.concerns[0]
+	q := &in.query
+	cred := in.credentials[0]
 	switch {
 	case q.Until <= in.cfg.Now():
-		return a, errUntil
-	case c.barred():
-		return a, errNotInForce
-	case c.Status == query.StatusUnknown:
-		return a, errUnclear
+		return answer, errExpiryPassed
+	case cred.isNotInForce():
+		return answer, errNotInForce
+	case cred.Status == query.StatusUnknown:
+		return answer, errStatusUnclear
 	}
 
-	if in.home.files.Acquire(ctx, 1) != nil {
-		return a, errUnavailable
+	if in.home.copySlots.Acquire(ctx, 1) != nil {
+		return answer, errUnavailable
 	}
 
-	defer in.home.files.Release(1)
+	defer in.home.copySlots.Release(1)
 
-	if a, err = in.askStore(ctx, c, query.Query{Operation: query.Copy, Format: q.Format, Until: q.Until}); err != nil {
-		return a, err
+	if answer, err = in.askStore(ctx, cred, query.Query{Operation: query.Copy, Format: q.Format, Until: q.Until}); err != nil {
+		return answer, err
 	}
 
-	a = query.Answer{Outcome: query.Answered, Format: q.Format, File: a.File}
-	if in.name.LocalNumber() != "" {
-		a.Found = []query.Found{{Identifier: c.Text()}}
+	answer = query.Answer{Outcome: query.Answered, Format: q.Format, File: answer.File}
+	if in.requestedName.LocalNumber() != "" {
+		answer.Found = []query.Found{{Identifier: cred.Text()}}
 	}
 
-	return a, in.home.copies.check(ctx, byIdentifier(*q, &a), a.File)
+	return answer, in.home.copyChecker.check(ctx, withResolvedIdentifier(*q, &answer), answer.File)
 }
 
-func (in *inquiry) compare(ctx context.Context) (query.Answer, error) {
-	return in.bestMatch(ctx, in.q.Type, func(c loggedCredential) (query.Match, string, error) {
-		if in.q.Type != "" && in.q.Type != c.Type {
+func (in *inquiry) answerCompare(ctx context.Context) (query.Answer, error) {
+	return in.bestMatch(ctx, in.query.Type, func(cred loggedCredential) (query.Match, string, error) {
+		if in.query.Type != "" && in.query.Type != cred.Type {
 			return query.Different, "", nil
 		}
 
-		a, err := in.askStore(ctx, c, query.Query{
+		answer, err := in.askStore(ctx, cred, query.Query{
 			Operation: query.Compare,
-			Type:      c.Type,
-			Holder:    in.q.Holder,
-			Fields:    in.q.Fields,
+			Type:      cred.Type,
+			Holder:    in.query.Holder,
+			Fields:    in.query.Fields,
 		})
 		if errors.Is(err, errNotFound) {
-			a.Match = query.NoRecord
+			answer.Match = query.NoRecord
 			err = nil
 		}
 
 		switch {
 		case err != nil:
 			return "", "", err
-		case a.Match == "":
-			return "", "", errStoreAnswer
-		case a.Match == query.Same:
-			c, err = in.completed(ctx, c, a.Fields)
-			return a.Match, c.MergeStoreStatus(a.Status), err
-		case c.barred() && a.Match != query.Different && in.q.Identifier != "":
-			// some stores deny that a revoked licence exists
-			return query.CannotTell, c.Status, nil
+		case answer.Match == "":
+			return "", "", errBadStoreAnswer
+		case answer.Match == query.Same:
+			cred, err = in.lookupWithFields(ctx, cred, answer.Fields)
+			return answer.Match, cred.MergeStoreStatus(answer.Status), err
+		case cred.isNotInForce() && answer.Match != query.Different && in.query.Identifier != "":
+			// Some stores deny that a revoked licence exists.
+			return query.CannotTell, cred.Status, nil
 		}
 
-		return a.Match, "", nil
+		return answer.Match, "", nil
 	})
 }
 
-// identity compares the name here, because verifyinfo of GB/T 36906 has no result for "different".
-func (in *inquiry) identity(ctx context.Context) (query.Answer, error) {
+// answerIdentity compares the name in the node, because the GB/T 36906 operation verifyinfo has no
+// result for "different".
+func (in *inquiry) answerIdentity(ctx context.Context) (query.Answer, error) {
 	return in.bestMatch(ctx, in.cfg.Settings().IdentityType, func(c loggedCredential) (query.Match, string, error) {
-		a, err := in.fields(ctx, c)
+		a, err := in.fetchFields(ctx, c)
 		switch {
-		case errors.Is(err, errUnclear), errors.Is(err, errNotFound): // the search has found the number
+		case errors.Is(err, errStatusUnclear), errors.Is(err, errNotFound): // the search did find the number
 			return query.CannotTell, "", nil
 		case err != nil:
 			return "", "", err
 		case c.record != nil && !query.IsNotInForce(a.Status):
-			return c.record.HeldBy(in.q.Holder), "", nil
+			return c.record.HeldBy(in.query.Holder), "", nil
 		case query.IsNotInForce(a.Status):
 			return query.CannotTell, "", nil
 		}
 
 		holders := holdersIn(a.Fields)
-		if names.MatchHolder(query.Holder{Number: in.q.Holder.Number}, holders) == query.Different {
-			return "", "", errStoreAnswer
+		if names.MatchHolder(query.Holder{Number: in.query.Holder.Number}, holders) == query.Different {
+			return "", "", errBadStoreAnswer
 		}
 
-		return names.MatchHolder(in.q.Holder, holders), "", nil
+		return names.MatchHolder(in.query.Holder, holders), "", nil
 	})
 }
 
-// bestMatch compares the named credential, or else the holder's credentials of a type. compare
-// returns a match and a status.
+// bestMatch compares the credential that the query names or, if it names none, each of the holder's
+// credentials of a type, and returns the best match. The compare function returns a match and a
+// status.
 func (in *inquiry) bestMatch(
 	ctx context.Context,
 	credentialType string,
 	compare func(loggedCredential) (query.Match, string, error),
 ) (query.Answer, error) {
 	best := query.Answer{Outcome: query.Answered, Match: query.NoRecord}
-	if in.q.Identifier == "" {
-		holder := query.Holder{Number: in.q.Holder.Number, NumberType: in.q.Holder.NumberType}
-		if _, err := in.find(ctx, credentialType, holder); errors.Is(err, errNotInForce) {
+	if in.query.Identifier == "" {
+		holder := query.Holder{Number: in.query.Holder.Number, NumberType: in.query.Holder.NumberType}
+		if _, err := in.findByHolder(ctx, credentialType, holder); errors.Is(err, errNotInForce) {
 			best.Match = query.CannotTell
 		} else if err != nil && !errors.Is(err, errNotFound) {
 			return best, err
 		}
-	} else if err := in.identify(ctx); err != nil && !errors.Is(err, errNotFound) {
+	} else if err := in.loadCredential(ctx); err != nil && !errors.Is(err, errNotFound) {
 		return best, err
 	}
 
 	rank := []query.Match{query.NoRecord, query.CannotTell, query.Different, query.Same}
-	for i, c := range in.concerns {
+	for i, c := range in.credentials {
 		if i == maxCompared {
 			return query.Answer{Outcome: query.Answered, Match: query.CannotTell}, nil
 		}
@@ -229,13 +232,14 @@ func (in *inquiry) bestMatch(
 	return best, nil
 }
 
-// explainMiss replaces a miss by the defect of the query that explains it. The store is asked
-// first, because some offices have issued numbers with a wrong check character.
+// explainMiss replaces a miss with a refusal if a defect in the query explains the miss. This
+// happens only after the store has been asked, because some offices have issued numbers with a
+// wrong check character.
 func explainMiss(q *query.Query, a query.Answer, err error) (query.Answer, error) {
-	switch missed := errors.Is(err, errNotFound) || a.Match == query.NoRecord; {
-	case (missed || a.Match == query.Different) && names.HasInvalidNumber(q.Holder):
-		return query.Answer{}, errNumber
-	case missed && q.Operation == query.Search && names.IsAmbiguous(q.Holder.Name):
+	switch isMiss := errors.Is(err, errNotFound) || a.Match == query.NoRecord; {
+	case (isMiss || a.Match == query.Different) && names.HasInvalidNumber(q.Holder):
+		return query.Answer{}, errBadNumber
+	case isMiss && q.Operation == query.Search && names.IsAmbiguous(q.Holder.Name):
 		return query.Answer{}, errNameUnclear
 	}
 

@@ -8,33 +8,35 @@ import (
 	"github.com/hutong-project/hutong/trust/query"
 )
 
-// photoWork bounds decoding, because a small progressive JPEG can have thousands of scans.
-const photoWork = budget.Second / 4
+// maxPhotoWork limits the work spent on decoding a photo, because a small progressive JPEG can have
+// thousands of scans.
+const maxPhotoWork = budget.Second / 4
 
-// limitPhotos removes all photos from licences except the first, so that an answer costs one
-// decoding. If the first is too large or unreadable, it removes that too and marks its licence.
-// Both ends call it: the home does not rely on its resolver, nor the requester on the home.
+// limitPhotos removes all photos except the first from licences, so that only one photo is decoded
+// per answer. If the first photo is too large or unreadable, it is removed too and its licence is
+// marked. Both ends call limitPhotos, because the home province does not rely on its resolver, and
+// the requester does not rely on the home province.
 func limitPhotos(licences []query.Shown) {
-	seen := false
+	sawPhoto := false
 	for i := range licences {
-		l := &licences[i]
-		text := l.Fields[query.PhotoField]
-		delete(l.Fields, query.PhotoField)
-		if text == "" || seen {
+		licence := &licences[i]
+		photoBase64 := licence.Fields[query.PhotoField]
+		delete(licence.Fields, query.PhotoField)
+		if photoBase64 == "" || sawPhoto {
 			continue
 		}
 
-		seen = true
-		file, ok := readPhoto(text)
-		l.PhotoOmitted = !ok
+		sawPhoto = true
+		file, ok := decodePhoto(photoBase64)
+		licence.PhotoOmitted = !ok
 		if ok {
-			l.Fields[query.PhotoField] = base64.StdEncoding.EncodeToString(file) // without line breaks
+			licence.Fields[query.PhotoField] = base64.StdEncoding.EncodeToString(file) // without line breaks
 		}
 	}
 }
 
-// readPhoto decodes base64, and reports whether it is a photo within the limits.
-func readPhoto(text string) (file []byte, ok bool) {
+// decodePhoto decodes base64 text and reports whether the result is a photo within the limits.
+func decodePhoto(text string) (file []byte, ok bool) {
 	if len(text) > 2*query.MaxPhotoBytes { // leaves room for line breaks
 		return nil, false
 	}
@@ -44,5 +46,5 @@ func readPhoto(text string) (file []byte, ok bool) {
 		return nil, false
 	}
 
-	return file, photo.CanDecode(file, query.MaxPhotoPixels, budget.New(photoWork, nil))
+	return file, photo.CanDecode(file, query.MaxPhotoPixels, budget.New(maxPhotoWork, nil))
 }

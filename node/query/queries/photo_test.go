@@ -33,7 +33,7 @@ func TestBothEndsCheckThePhoto(t *testing.T) {
 	d.cfg.Settings().Codes = []config.CodeRelease{{Pattern: "app", Fields: []string{query.PhotoField}}}
 	d.restart()
 	requester := d.cfg
-	requester.Own = shanghai
+	requester.LocalProvince = shanghai
 
 	smallPNG, smallJPEG := blackImages(t, 358, 441)
 	fullPNG, _ := blackImages(t, 1024, 1024)
@@ -133,7 +133,7 @@ func FuzzReadPhoto(f *testing.F) {
 	f.Add(asPNG)
 	f.Add(asJPEG)
 	f.Fuzz(func(t *testing.T, data []byte) {
-		file, ok := readPhoto(inBase64(data))
+		file, ok := decodePhoto(inBase64(data))
 		if !ok {
 			return
 		}

@@ -6,7 +6,7 @@ import (
 	"github.com/hutong-project/hutong/trust/query"
 )
 
-// A refusal is an outcome other than "answered", as an error.
+// A refusal is an error that represents any outcome other than "answered".
 type refusal struct {
 	outcome query.Outcome
 	reason  string
@@ -29,7 +29,7 @@ var messages = map[string]message{
 	string(query.Different):   {"信息不一致", "The data differs"},
 	string(query.CannotTell):  {"无法判断", "The home province cannot tell"},
 
-	// Reasons of package relay that need more than the sentence of their outcome.
+	// Reasons from package relay that need a more specific message than that of their outcome.
 	"no-encryption-key": {
 		"本省尚未配置加密密钥，无法跨省调用",
 		"This province has no encryption key, so it cannot ask others",
@@ -43,171 +43,171 @@ var messages = map[string]message{
 	"answer-unusable":  {"发证省的答复未通过校验", "The home province's answer failed its checks"},
 }
 
-func define(outcome query.Outcome, reason, zh, en string) *refusal {
+func defineRefusal(outcome query.Outcome, reason, zh, en string) *refusal {
 	messages[reason] = message{zh, en}
 	return &refusal{outcome, reason}
 }
 
 var (
-	errForm = define(
+	errBadForm = defineRefusal(
 		query.Malformed,
 		"bad-form",
 		"请求中有字段过长或格式有误",
 		"A member of the query is too long or malformed",
 	)
-	errStrayCode = define(
+	errStrayCode = defineRefusal(
 		query.Malformed,
 		"stray-code",
 		"有字段中扫入了动态码，请删去后重试",
 		"A live code was scanned into a member of the query; remove it",
 	)
-	errIncomplete = define(
+	errIncomplete = defineRefusal(
 		query.Malformed,
 		"incomplete",
 		"请求缺少此操作所需的字段",
 		"The query lacks a member that the operation needs",
 	)
-	errTwoValues = define(
+	errConflictingValues = defineRefusal(
 		query.Malformed,
 		"two-values",
 		"请求中同一字段有两个不同的值",
 		"The query has two different values for one field",
 	)
-	errIdentifier = define(
+	errBadIdentifier = defineRefusal(
 		query.Malformed,
 		"bad-identifier",
 		"证照标识有误：应以 1.2.156.3005.2 开头、以校验位结尾，不是证照编号；本省证照号码须同时给出证照类型代码",
 		"The identifier is malformed: want a 证照标识 from 1.2.156.3005.2 to its check character, not the printed number; a local number needs the type code",
 	)
-	errNumber = define(
+	errBadNumber = defineRefusal(
 		query.Malformed,
 		"bad-number",
 		"公民身份号码的位数、出生日期或校验码有误，请核对",
 		"The identity number has a wrong length, date of birth or check character; check it",
 	)
-	errNameUnclear = define(
+	errNameUnclear = defineRefusal(
 		query.Malformed,
 		"name-unclear",
 		"姓名中有丢失的字或自造字，未能检索到；请重新输入该字",
 		"The name has a lost or private character, and nothing was found; type that character again",
 	)
-	errPurpose = define(query.Malformed, "purpose-needed", "请填写用途", "State the purpose")
-	errUntil   = define(
+	errPurposeNeeded = defineRefusal(query.Malformed, "purpose-needed", "请填写用途", "State the purpose")
+	errExpiryPassed  = defineRefusal(
 		query.Malformed,
 		"expiry-passed",
 		"加注件的截止时间已过",
 		"The requested expiry of the copy has passed",
 	)
-	errNoHome = define(
+	errHomeUnknown = defineRefusal(
 		query.NotProvided,
 		"home-unknown",
 		"无法确定发证省，请指定省份",
 		"The trust lists name no single home for this issuer; name the province",
 	)
-	errWrongHome = define(
+	errWrongHome = defineRefusal(
 		query.NotProvided,
 		"wrong-home",
 		"该证照不由此省签发",
 		"The credential belongs to another province",
 	)
-	errNotOffered = define(
+	errNotOffered = defineRefusal(
 		query.NotProvided,
 		"not-offered",
 		"发证省未开通此服务；请核验证照文件，或联系签发机关",
 		"The home province has not set up this service; verify the licence's file, or contact its issuer",
 	)
-	errStoreAnswer = define(
+	errBadStoreAnswer = defineRefusal(
 		query.NotProvided,
 		"bad-store-answer",
 		"发证省证照库的答复与请求不符",
 		"The licence store's answer does not fit the query",
 	)
-	errUnclear = define(
+	errStatusUnclear = defineRefusal(
 		query.NotProvided,
 		"status-unclear",
 		"证照可能已失效或已迁出，请联系签发机关",
 		"The credential may have ended or moved; contact its issuer",
 	)
-	errCopy = define(
+	errBadCopy = defineRefusal(
 		query.NotProvided,
 		"bad-copy",
 		"发证省提供的文件不是本次请求的有效加注件",
 		"The file is not a valid copy for this query",
 	)
-	errNeedsRight = define(
+	errRightNeeded = defineRefusal(
 		query.NotAllowed,
 		"right-needed",
 		"发证省未授予本机关对此类证照的这项查询权限",
 		"The home province has not allowed this authority to ask this about the type",
 	)
-	errNeedsCode = define(query.NotAllowed, "code-needed", "需要持证人的授权码", "This needs the holder's code")
-	errWrongCode = define(
+	errHolderCodeNeeded = defineRefusal(query.NotAllowed, "code-needed", "需要持证人的授权码", "This needs the holder's code")
+	errHolderCodeWrong  = defineRefusal(
 		query.NotAllowed,
 		"code-wrong",
 		"授权码与证照、机关、用途或操作不符",
 		"The code does not fit the credential, requester, purpose or operation",
 	)
-	errCodeExpired = define(
+	errHolderCodeExpired = defineRefusal(
 		query.NotAllowed,
 		"code-expired",
 		"授权码已过期，请持证人重新授权",
 		"The code has expired; ask the holder for a new one",
 	)
-	errCodeUsed = define(
+	errHolderCodeUsed = defineRefusal(
 		query.NotAllowed,
 		"code-used",
 		"授权码已使用，请持证人重新授权",
 		"The code has been used; ask the holder for a new one",
 	)
-	errNoConsent = define(
+	errConsentUnknown = defineRefusal(
 		query.NotAllowed,
 		"consent-unknown",
 		"本机关没有这项授权请求",
 		"This requester has no such request for consent",
 	)
-	errNotInForce = define(
+	errNotInForce = defineRefusal(
 		query.NotAllowed,
 		"not-in-force",
 		"证照当前无效，不提供加注件",
 		"The credential is not in force, so it gets no copy",
 	)
-	errCodeEnded = define(
+	errScannedCodeExpired = defineRefusal(
 		query.NotAllowed,
 		query.ReasonCodeEnded,
 		"二维码已过期，请持证人刷新",
 		"The scanned code has expired; ask for a fresh one",
 	)
-	errCodeSpent = define(
+	errScannedCodeUsed = defineRefusal(
 		query.NotAllowed,
 		query.ReasonCodeSpent,
 		"二维码已使用，请持证人刷新",
 		"The scanned code has been used; ask for a fresh one",
 	)
-	errNotItsCode = define(
+	errPatternMismatch = defineRefusal(
 		query.NotProvided,
 		"not-its-code",
 		"此码不符合该省登记的码型",
 		"The code does not fit that pattern of the province",
 	)
-	errManyShown = define(
+	errTooManyLicences = defineRefusal(
 		query.NotProvided,
 		"too-many-licences",
 		"此码所示的证照过多，请指定类型",
 		"The code shows too many licences; name a type",
 	)
-	errOverreach = define(
+	errHomeOverreaches = defineRefusal(
 		query.NotProvided,
 		"home-overreaches",
 		"发证省的答复格式有误，或涉及其无权作答的证照",
 		"The home's answer is malformed, or about licences that it may not speak for",
 	)
-	errGuesses = define(
+	errTooManyGuesses = defineRefusal(
 		query.Limited,
 		"too-many-guesses",
 		"尝试次数过多，请下一个整点后再试",
 		"Too many attempts; try again after the full hour",
 	)
-	errUnavailable = define(
+	errUnavailable = defineRefusal(
 		query.TryLater,
 		"unavailable",
 		"服务暂时不可用，请稍后再试",
@@ -218,55 +218,55 @@ var (
 
 // The reasons that concern the province's stores.
 var (
-	errStoreDown = define(
+	errStoreUnavailable = defineRefusal(
 		query.TryLater,
 		"store-unavailable",
 		"发证省证照库暂时无法访问，请稍后再试",
 		"The licence store is unavailable; try later",
 	)
-	errStoreBusy = define(
+	errStoreBusy = defineRefusal(
 		query.TryLater,
 		"store-busy",
 		"发证省证照库繁忙，请稍后再试",
 		"The licence store is busy; try later",
 	)
-	errStoreRefused = define(
+	errStoreRefused = defineRefusal(
 		query.NotProvided,
 		"store-refused",
 		"发证省证照库拒绝了请求；请填写事项编码、事项名称和办件编号后重试",
 		"The licence store refused the request; state the matter and the case, and ask again",
 	)
-	errNoStore = define(
+	errNoStore = defineRefusal(
 		query.NotProvided,
 		"no-store",
 		"发证省未接入存放此类证照的证照库；请核验证照文件，或联系签发机关",
 		"The home province has connected no store for such licences; verify the licence's file, or contact its issuer",
 	)
-	errNoResolver = define(
+	errNoResolver = defineRefusal(
 		query.NotProvided,
 		"no-resolver",
 		"发证省尚未接入此种码的验码服务；请持证人出示证照文件",
 		"The home province has connected no resolver for this kind of code; ask the holder for the licence's file",
 	)
-	errNoSuchCall = define(
+	errUnsupportedByStore = defineRefusal(
 		query.NotProvided,
 		"store-cannot",
 		"发证省证照库不提供这项查询；请改用其他查询方式，或请持证人出示证照文件",
 		"The licence store does not offer this kind of query; ask in another way, or ask the holder for the licence's file",
 	)
-	errNoLocalNumbers = define(
+	errNoLocalNumbers = defineRefusal(
 		query.NotProvided,
 		"no-local-numbers",
 		"发证省不支持按本省证照号码查询此类证照；请使用证照标识，或按持证人检索",
 		"The home province does not find such licences by a local number; use the 证照标识, or search by holder",
 	)
-	errIssuerNeeded = define(
+	errIssuerNeeded = defineRefusal(
 		query.Malformed,
 		"issuer-needed",
 		"仅凭此号码无法确定证照，请填写颁发机构代码",
 		"The number alone names no single licence; state the issuer's credit code",
 	)
-	errNoSubjectKey = define(
+	errNoSubjectKey = defineRefusal(
 		query.NotProvided,
 		"no-subject-key",
 		"发证省尚未配置主体密钥，无法查询证照状态；请联系其运维人员",
@@ -274,9 +274,9 @@ var (
 	)
 )
 
-// notSetUp lists the refusals that depend only on the home's settings, and so reveal nothing about
-// a person.
-var notSetUp = []*refusal{errNotOffered, errNoStore, errNoResolver, errNoSuchCall, errNoLocalNumbers, errNoSubjectKey}
+// notConfiguredErrs lists the refusals that depend only on the home province's settings, and so
+// reveal nothing about a person.
+var notConfiguredErrs = []*refusal{errNotOffered, errNoStore, errNoResolver, errUnsupportedByStore, errNoLocalNumbers, errNoSubjectKey}
 
 // Explain returns a sentence about an answer, in Chinese and English.
 func Explain(a query.Answer) (zh, en string) {

@@ -16,197 +16,197 @@ import (
 	"github.com/hutong-project/hutong/trust/registry/pattern"
 )
 
-// codeOf returns the body of a Code query and its pattern, if the lists say that q.Home may be sent
-// this code. Both ends call it.
-func codeOf(v *registry.View, q *query.Query) (r query.CodeRequest, _ pattern.Pattern, _ error) {
+// parseCodeRequest returns the body and the pattern of a Code query, provided that the trust lists
+// allow this code to be sent to q.Home. Both the sender and the home province call it.
+func parseCodeRequest(v *registry.View, q *query.Query) (r query.CodeRequest, _ pattern.Pattern, _ error) {
 	if strictjson.Unmarshal(q.Body, &r) != nil {
-		return r, pattern.Pattern{}, errForm
+		return r, pattern.Pattern{}, errBadForm
 	}
 
 	home, ok := v.CodePatterns().Recognize(string(r.Code)).Home(q.Home, r.Pattern)
 	if !ok || !home.MaySend || home.Province != q.Home || home.Pattern.ID != r.Pattern {
-		return r, pattern.Pattern{}, errNotItsCode
+		return r, pattern.Pattern{}, errPatternMismatch
 	}
 
 	return r, home.Pattern, nil
 }
 
-// speaksFor reports whether a province's word counts for an authority's licences of a type. Most
-// authorities are in no trust list, so the region in the code decides. A code without a region
-// needs an entry or a grant.
-func speaksFor(v *registry.View, home trust.Province, credentialType, authority string) bool {
+// isAuthoritative reports whether a province may answer for an authority's licences of a type. Most
+// authorities are not in any trust list, so the region in the authority's code decides. An
+// authority whose code has no region needs a trust list entry or a grant.
+func isAuthoritative(v *registry.View, home trust.Province, credentialType, authority string) bool {
 	p := v.Provinces[home]
 	if !p.HasUsableList() || !p.Entry.MayGrantType(credentialType) || !p.Entry.MayListAuthority(authority) {
 		return false
 	}
 
-	_, placed := identifier.HomeProvince(authority)
-	return placed || p.Entry.HasAuthorityGrant(authority) || p.HasAuthority(authority)
+	_, hasRegion := identifier.HomeProvince(authority)
+	return hasRegion || p.Entry.HasAuthorityGrant(authority) || p.HasAuthority(authority)
 }
 
 // sendCode sends a Code query to another province, once, and refuses an answer that goes beyond
 // that province's grants.
 func (s *Sender) sendCode(ctx context.Context, q query.Query) (query.Answer, error) {
 	v := s.cfg.Registry.View()
-	if _, _, err := codeOf(v, &q); err != nil {
+	if _, _, err := parseCodeRequest(v, &q); err != nil {
 		return query.Answer{}, err
 	}
 
-	a := s.remote.Ask(ctx, q)
-	shown, err := a.ShownLicences()
+	answer := s.remote.Ask(ctx, q)
+	licences, err := answer.ShownLicences()
 	if err != nil ||
-		slices.ContainsFunc(shown, func(l query.Shown) bool { return !speaksFor(v, q.Home, l.Type, l.Authority) }) {
+		slices.ContainsFunc(licences, func(l query.Shown) bool { return !isAuthoritative(v, q.Home, l.Type, l.Authority) }) {
 		s.cfg.Logger.Warn("refused the answer about a code", "home", q.Home)
-		return query.Answer{}, errOverreach
+		return query.Answer{}, errHomeOverreaches
 	}
 
-	if len(shown) > 0 {
-		limitPhotos(shown)
-		a.Body, err = strictjson.Marshal(query.CodeAnswer{Licences: shown})
+	if len(licences) > 0 {
+		limitPhotos(licences)
+		answer.Body, err = strictjson.Marshal(query.CodeAnswer{Licences: licences})
 		if err != nil {
-			return query.Answer{}, errOverreach // err may quote the content
+			return query.Answer{}, errHomeOverreaches // err may quote the content
 		}
 	}
 
-	return query.Answer{Outcome: a.Outcome, Reason: a.Reason, Match: a.Match, Body: a.Body}, nil
+	return query.Answer{Outcome: answer.Outcome, Reason: answer.Reason, Match: answer.Match, Body: answer.Body}, nil
 }
 
-// A codeQuery is the work on one Code query.
+// A codeQuery holds the state of one Code query while it is being answered.
 type codeQuery struct {
 	*inquiry
-	request query.CodeRequest
-	live    bool
-	release config.CodeRelease
+	request       query.CodeRequest
+	isLive        bool
+	releasePolicy config.CodeRelease
 }
 
-// code answers a Code query. Whatever can be refused without the resolver is refused first, because
-// the resolver may spend the code.
-func (in *inquiry) code(ctx context.Context) (query.Answer, error) {
-	r, p, err := codeOf(in.cfg.Registry.View(), &in.q)
+// answerCode answers a Code query. Whatever can be refused without the resolver is refused first,
+// because the resolver may spend the code.
+func (in *inquiry) answerCode(ctx context.Context) (query.Answer, error) {
+	request, codePattern, err := parseCodeRequest(in.cfg.Registry.View(), &in.query)
 	if err != nil {
 		return query.Answer{}, err
 	}
 
-	s := codeQuery{inquiry: in, request: r, live: p.Kind == pattern.Live}
-	codes := in.cfg.Settings().Codes
-	if i := slices.IndexFunc(codes, func(c config.CodeRelease) bool { return c.Pattern == p.ID }); i >= 0 {
-		s.release = codes[i]
+	cq := codeQuery{inquiry: in, request: request, isLive: codePattern.Kind == pattern.Live}
+	policies := in.cfg.Settings().Codes
+	if i := slices.IndexFunc(policies, func(c config.CodeRelease) bool { return c.Pattern == codePattern.ID }); i >= 0 {
+		cq.releasePolicy = policies[i]
 	}
 
-	if in.q.Type != "" && !s.open(in.q.Type) {
-		return query.Answer{}, errNeedsRight
+	if in.query.Type != "" && !cq.canReveal(in.query.Type) {
+		return query.Answer{}, errRightNeeded
 	}
 
-	// No counter is about a person: one office could lock a name out for all. A printed code lasts,
-	// so its holder needs one all the same.
-	counted := query.Query{Operation: query.Code, From: in.q.From, Authority: in.q.Authority}
-	if !s.live {
-		counted.Holder.Number = string(in.q.Authority) + string(r.Code)
+	// Misses are not counted per person, because one office could then lock a name out for
+	// everyone. A printed code is long-lived, however, so its holder does need such a counter.
+	limiterQuery := query.Query{Operation: query.Code, From: in.query.From, Authority: in.query.Authority}
+	if !cq.isLive {
+		limiterQuery.Holder.Number = string(in.query.Authority) + string(request.Code)
 	}
 
-	var ofType query.Match // is no miss: most people lack most types, and the requester could have seen them all
-	a, err := in.home.guesses.limit(ctx, &counted, func(ctx context.Context) (query.Answer, error) {
-		a, err := s.resolve(ctx)
-		if in.q.Holder.Name+in.q.Holder.Number == "" {
-			ofType = a.Match
+	var typeMatch query.Match // A type mismatch is not a miss: most people do not hold most types, and the requester could have seen all the types anyway.
+	a, err := in.home.guessLimiter.run(ctx, &limiterQuery, func(ctx context.Context) (query.Answer, error) {
+		a, err := cq.resolve(ctx)
+		if in.query.Holder.Name+in.query.Holder.Number == "" {
+			typeMatch = a.Match
 			a.Match = ""
 		}
 
 		return a, err
 	})
 
-	a.Match = cmp.Or(a.Match, ofType)
+	a.Match = cmp.Or(a.Match, typeMatch)
 	return a, err
 }
 
-// open reports whether the requester may learn that the code shows a licence of this type.
-func (s *codeQuery) open(credentialType string) bool {
-	return s.mayCheck(credentialType) ||
-		s.allowedByLaw(credentialType, query.Status) ||
-		s.opens(s.release.Types, credentialType)
+// canReveal reports whether the requester may learn that the code shows a licence of this type.
+func (q *codeQuery) canReveal(credentialType string) bool {
+	return q.canCheck(credentialType) ||
+		q.authorizeByLaw(credentialType, query.Status) ||
+		q.isOpenType(q.releasePolicy.Types, credentialType)
 }
 
-var errOfState = map[adapter.CodeState]error{
-	adapter.CodeExpired: errCodeEnded,
-	adapter.CodeUsed:    errCodeSpent,
+var errsByCodeState = map[adapter.CodeState]error{
+	adapter.CodeExpired: errScannedCodeExpired,
+	adapter.CodeUsed:    errScannedCodeUsed,
 	adapter.CodeUnknown: errNotFound,
 }
 
-func (s *codeQuery) resolve(ctx context.Context) (a query.Answer, err error) {
-	state, err := s.resolveCode(ctx, s.request.Pattern, s.request.Code)
+func (q *codeQuery) resolve(ctx context.Context) (answer query.Answer, err error) {
+	state, err := q.resolveCode(ctx, q.request.Pattern, q.request.Code)
 	if err != nil {
-		return a, err
+		return answer, err
 	}
 
-	if err := errOfState[state]; err != nil {
-		return a, err
+	if err := errsByCodeState[state]; err != nil {
+		return answer, err
 	}
 
-	v := s.cfg.Registry.View()
-	named := identifier.Canonical(dialect.IdentifierIn(string(s.request.Code)))
-	s.concerns = slices.DeleteFunc(s.concerns, func(c loggedCredential) bool {
-		return !speaksFor(v, s.cfg.Own, c.Type, c.Issuer) ||
-			(named != "" && c.record.Identifier != "" && c.Text() != named)
+	v := q.cfg.Registry.View()
+	embeddedID := identifier.Canonical(dialect.IdentifierIn(string(q.request.Code)))
+	q.credentials = slices.DeleteFunc(q.credentials, func(c loggedCredential) bool {
+		return !isAuthoritative(v, q.cfg.LocalProvince, c.Type, c.Issuer) ||
+			(embeddedID != "" && c.record.Identifier != "" && c.Text() != embeddedID)
 	})
-	if len(s.concerns) == 0 {
-		return a, errStoreAnswer
+	if len(q.credentials) == 0 {
+		return answer, errBadStoreAnswer
 	}
 
-	open := slices.DeleteFunc(slices.Clone(s.concerns), func(c loggedCredential) bool { return !s.open(c.Type) })
-	// anybody can compute the code, so any other answer would tell who has such a licence
-	if len(open) == 0 && !s.live {
-		return a, errNotFound
-	} else if len(open) == 0 && s.q.Type == "" {
-		return a, errNeedsRight
+	visibleCreds := slices.DeleteFunc(slices.Clone(q.credentials), func(c loggedCredential) bool { return !q.canReveal(c.Type) })
+	// Anyone can compute a printed code, so any other answer would reveal who has such a licence.
+	if len(visibleCreds) == 0 && !q.isLive {
+		return answer, errNotFound
+	} else if len(visibleCreds) == 0 && q.query.Type == "" {
+		return answer, errRightNeeded
 	}
 
-	if s.live {
-		s.legalBasis = cmp.Or(s.legalBasis, basisCode)
+	if q.isLive {
+		q.legalBasis = cmp.Or(q.legalBasis, basisCode)
 	}
 
 	var body query.CodeAnswer
-	a.Outcome = query.Answered
-	s.concerns = open
-	if a.Match, open = s.matching(open); len(open) > query.MaxShownLicences {
-		return a, errManyShown
-	} else if len(open) > 0 {
-		s.concerns = open
+	answer.Outcome = query.Answered
+	q.credentials = visibleCreds
+	if answer.Match, visibleCreds = q.filterMatching(visibleCreds); len(visibleCreds) > query.MaxShownLicences {
+		return answer, errTooManyLicences
+	} else if len(visibleCreds) > 0 {
+		q.credentials = visibleCreds
 	}
 
-	for _, c := range open {
-		body.Licences = append(body.Licences, s.released(c))
+	for _, c := range visibleCreds {
+		body.Licences = append(body.Licences, q.disclose(c))
 	}
 
 	limitPhotos(body.Licences)
-	if a.Body, err = strictjson.Marshal(body); err != nil {
-		return a, errStoreAnswer // err may quote the content
+	if answer.Body, err = strictjson.Marshal(body); err != nil {
+		return answer, errBadStoreAnswer // err may quote the content
 	}
 
-	if _, err := a.ShownLicences(); err != nil {
-		return a, errStoreAnswer
+	if _, err := answer.ShownLicences(); err != nil {
+		return answer, errBadStoreAnswer
 	}
 
-	return a, nil
+	return answer, nil
 }
 
-// matching returns the licences that have the type and the holder of the query. The match is empty
-// if it states neither.
-func (s *codeQuery) matching(all []loggedCredential) (match query.Match, same []loggedCredential) {
-	if s.q.Type+s.q.Holder.Name+s.q.Holder.Number == "" {
-		return "", all
+// filterMatching returns the licences that match the type and the holder in the query. The match is
+// empty if the query specifies neither.
+func (q *codeQuery) filterMatching(creds []loggedCredential) (match query.Match, matchingCreds []loggedCredential) {
+	if q.query.Type+q.query.Holder.Name+q.query.Holder.Number == "" {
+		return "", creds
 	}
 
 	match = query.Different
-	for _, c := range all {
-		switch held := c.record.HeldBy(s.q.Holder); {
-		case s.q.Type != "" && s.q.Type != c.Type:
-		case held == query.Same:
-			match = held
-			same = append(same, c)
-		case held == query.CannotTell && match != query.Same:
-			match = held
+	for _, c := range creds {
+		switch holderMatch := c.record.HeldBy(q.query.Holder); {
+		case q.query.Type != "" && q.query.Type != c.Type:
+		case holderMatch == query.Same:
+			match = holderMatch
+			matchingCreds = append(matchingCreds, c)
+		case holderMatch == query.CannotTell && match != query.Same:
+			match = holderMatch
 		}
 	}
 
-	return match, same
+	return match, matchingCreds
 }

@@ -214,7 +214,7 @@ func TestOnlyItsOwnCodeReachesAHome(t *testing.T) {
 	d.wantShown("no purpose", noPurpose, "purpose-needed")
 	cfg := d.cfg
 	q := d.about(liveCode)
-	cfg.Own = shanghai
+	cfg.LocalProvince = shanghai
 	q.Home = "330000"
 	sent := answerFunc(func(query.Query) query.Answer {
 		d.calls++
@@ -302,7 +302,7 @@ func TestAHomeSpeaksOnlyForItsOwn(t *testing.T) {
 	d.cfg.Settings().Rights = []config.Right{rightTo("status")}
 	d.restart()
 	requester := d.cfg
-	requester.Own = shanghai
+	requester.LocalProvince = shanghai
 	for _, c := range []struct {
 		credentialType, authority string
 		own                       bool
@@ -426,13 +426,13 @@ func TestReleasesOfACode(t *testing.T) {
 	for _, id := range []string{"app", "paper"} {
 		d.cfg.Settings().Codes = append(d.cfg.Settings().Codes, config.CodeRelease{
 			Pattern:    id,
-			Fields:     []string{fieldName},
+			Fields:     []string{fieldHolderName},
 			HolderCode: []string{"info"},
 		})
 	}
 
 	l := release(liveCode, true)
-	if len(l.Fields) != 1 || l.Fields[fieldName] != name || release(printedCode, false).HolderCode != "" {
+	if len(l.Fields) != 1 || l.Fields[fieldHolderName] != name || release(printedCode, false).HolderCode != "" {
 		t.Errorf("the settings release %v, want the name, and no holder's code for a paper", l.Fields)
 	}
 
@@ -466,8 +466,8 @@ func TestTenThousandGuessedCodes(t *testing.T) {
 		d.home.Ask(t.Context(), guess(i))
 	}
 
-	if d.calls != defaultPerRequester || bytes.Contains(d.commands, []byte("Secret")) {
-		t.Errorf("%d guesses reached the resolver, want %d, and none in the Raft state", d.calls, defaultPerRequester)
+	if d.calls != defaultMissesPerRequester || bytes.Contains(d.commands, []byte("Secret")) {
+		t.Errorf("%d guesses reached the resolver, want %d, and none in the Raft state", d.calls, defaultMissesPerRequester)
 	}
 
 	d.show(d.card())
@@ -479,7 +479,7 @@ func TestTenThousandGuessedCodes(t *testing.T) {
 	d.wantShown("another office", q, "same active:示**")
 
 	q = query.CodeRequest{Code: []byte(printedCode), Pattern: "paper"}.ToQuery(q)
-	for q.Holder.Name = "示例乙"; d.calls < defaultPerRequester+2+defaultPerPerson && !t.Failed(); {
+	for q.Holder.Name = "示例乙"; d.calls < defaultMissesPerRequester+2+defaultMissesPerPerson && !t.Failed(); {
 		d.wantShown("a guess at the holder of a paper", q, "different")
 	}
 

@@ -15,7 +15,7 @@ import (
 	"github.com/hutong-project/hutong/trust/query"
 )
 
-// Routes returns the routes of requesters and of the holder platform.
+// Routes returns the API routes for requesters and for the holder platform.
 func Routes(s *route.Shared, sender Answerer, home *Home) []route.Route {
 	h := &handler{s, sender, home}
 	return route.WithNote(noteBody, []route.Route{
@@ -24,7 +24,7 @@ func Routes(s *route.Shared, sender Answerer, home *Home) []route.Route {
 			Policy:  route.RequestersOnly,
 			Audit:   route.AuditLookup,
 			Class:   route.StatusEndpoint,
-			Handle:  h.ask,
+			Handle:  h.handleQuery,
 			ZH:      "向发证省调用证照",
 			EN:      "Ask a credential's home province",
 			Token:   "authority or requester",
@@ -36,7 +36,7 @@ func Routes(s *route.Shared, sender Answerer, home *Home) []route.Route {
 			Policy:  route.RequestersOnly,
 			Audit:   route.AuditLookup,
 			Class:   route.StatusEndpoint,
-			Handle:  h.checkIdentity,
+			Handle:  h.handleIdentityCheck,
 			ZH:      "身份核验",
 			EN:      "Check that a name and a number belong together",
 			Token:   "authority or requester",
@@ -48,7 +48,7 @@ func Routes(s *route.Shared, sender Answerer, home *Home) []route.Route {
 			Policy:  route.HoldersOnly,
 			Audit:   route.AuditChange,
 			Class:   route.OtherEndpoint,
-			Handle:  h.issueCode,
+			Handle:  h.handleIssueCode,
 			ZH:      "签发持证人授权码",
 			EN:      "Issue a holder's code",
 			Token:   "holder platform",
@@ -60,7 +60,7 @@ func Routes(s *route.Shared, sender Answerer, home *Home) []route.Route {
 			Policy:   route.HoldersOnly,
 			Audit:    route.AuditLookup,
 			Class:    route.OtherEndpoint,
-			Handle:   h.listConsents,
+			Handle:   h.handleListConsents,
 			ZH:       "待持证人确认的请求",
 			EN:       "List the requests that wait for a holder",
 			Token:    "holder platform",
@@ -72,7 +72,7 @@ func Routes(s *route.Shared, sender Answerer, home *Home) []route.Route {
 			Policy:  route.HoldersOnly,
 			Audit:   route.AuditChange,
 			Class:   route.OtherEndpoint,
-			Handle:  h.decideConsent,
+			Handle:  h.handleDecideConsent,
 			ZH:      "提交持证人的决定",
 			EN:      "Store a holder's decision",
 			Token:   "holder platform",
@@ -98,15 +98,15 @@ func noteBody(c *route.Call, body any) {
 	}
 }
 
-// Audited records q and its answer in t, which may be nil. It returns the result of answer, or "try
-// later" without calling it.
-func Audited(t *route.AuditEntry, q query.Query, answer func() query.Answer) query.Answer {
-	if t == nil {
+// WithAudit records q and its answer in entry, which may be nil. It either returns the result of
+// calling answer, or returns "try later" without calling answer.
+func WithAudit(entry *route.AuditEntry, q query.Query, answer func() query.Answer) query.Answer {
+	if entry == nil {
 		return answer()
 	}
 
-	_ = Normalize(&q) // the answer reports the fault
-	return t.Asked(&q, answer)
+	_ = Normalize(&q) // the answer reports the error
+	return entry.Asked(&q, answer)
 }
 
 type handler struct {
@@ -115,56 +115,57 @@ type handler struct {
 	home   *Home
 }
 
-func (h *handler) ask(c *route.Call) (err error) {
-	var in api.Query
-	if err := c.ReadJSON(h.TokenBodies, route.MaxSmallBody, &in); err != nil {
+func (h *handler) handleQuery(c *route.Call) (err error) {
+	var req api.Query
+	if err := c.ReadJSON(h.TokenBodies, route.MaxSmallBody, &req); err != nil {
 		return err
 	}
 
-	holder, err := statedHolder("holder.", in.Holder)
+	holder, err := parseHolder("holder.", req.Holder)
 	if err != nil {
 		return err
 	}
 
 	q := query.Query{
-		Operation:  in.Operation,
-		Home:       in.Province,
-		Purpose:    in.Purpose,
-		Clerk:      in.Clerk,
-		HolderCode: in.HolderCode,
-		Identifier: in.Identifier,
-		Type:       in.Type,
+		Operation:  req.Operation,
+		Home:       req.Province,
+		Purpose:    req.Purpose,
+		Clerk:      req.Clerk,
+		HolderCode: req.HolderCode,
+		Identifier: req.Identifier,
+		Type:       req.Type,
 		Holder:     holder,
-		Wanted:     in.Wanted,
-		Fields:     in.Fields,
-		Format:     in.Format,
-		Until:      in.Until,
-		Matter:     in.Matter,
-		Case:       in.Case,
+		Wanted:     req.Wanted,
+		Fields:     req.Fields,
+		Format:     req.Format,
+		Until:      req.Until,
+		Matter:     req.Matter,
+		Case:       req.Case,
 	}
-	if in.LocalNumber != "" {
-		if in.Identifier != "" || in.Type == "" {
+	if req.LocalNumber != "" {
+		if req.Identifier != "" || req.Type == "" {
 			return trust.BadField("localNumber", "want type with it, and no identifier")
 		}
 
-		q.Identifier = identifier.LocalName(in.Type, in.Issuer, in.LocalNumber)
+		q.Identifier = identifier.LocalName(req.Type, req.Issuer, req.LocalNumber)
 	}
 
-	if err := checkMembers(&in); err != nil {
+	if err := checkMembers(&req); err != nil {
 		return err
 	}
 
-	if in.Operation == query.Consent {
-		if q.Body, err = strictjson.Marshal(in.Consent); err != nil {
+	if req.Operation == query.Consent {
+		if q.Body, err = strictjson.Marshal(req.Consent); err != nil {
 			return err
 		}
 	}
 
-	return h.send(c, q)
+	return h.sendAndRespond(c, q)
 }
 
-// statedHolder refuses a blank name or number. prefix precedes the member's name in the error.
-func statedHolder(prefix string, h api.Holder) (query.Holder, error) {
+// parseHolder converts h, refusing a blank name or number. In the error, prefix precedes the
+// member's name.
+func parseHolder(prefix string, h api.Holder) (query.Holder, error) {
 	if err := names.CheckNotBlank(prefix+"name", h.Name); err != nil {
 		return query.Holder{}, err
 	}
@@ -176,110 +177,110 @@ func statedHolder(prefix string, h api.Holder) (query.Holder, error) {
 	return query.Holder{Name: names.CleanOptional(h.Name), Number: names.CleanOptional(h.Number), NumberType: h.NumberType}, nil
 }
 
-// checkMembers refuses a member that the operation would ignore. The requester would take the
-// answer for a comparison with it.
-func checkMembers(in *api.Query) error {
-	is := func(operations ...query.Operation) bool { return slices.Contains(operations, in.Operation) }
-	if !is(query.Status, query.Compare, query.Search, query.Info, query.Copy, query.Consent) {
+// checkMembers refuses a member that the operation would ignore. The requester would otherwise
+// assume that the member had been compared.
+func checkMembers(req *api.Query) error {
+	isOp := func(operations ...query.Operation) bool { return slices.Contains(operations, req.Operation) }
+	if !isOp(query.Status, query.Compare, query.Search, query.Info, query.Copy, query.Consent) {
 		return trust.BadField("operation", "want status, compare, search, info, copy or consent")
 	}
 
-	named, _ := identifier.ParseName(identifier.Canonical(in.Identifier)) // the answer reports a fault
-	for _, m := range []struct {
-		name    string
-		ignored bool
+	parsedName, _ := identifier.ParseName(identifier.Canonical(req.Identifier)) // the answer reports any error
+	for _, member := range []struct {
+		name      string
+		isIgnored bool
 	}{
-		{"identifier, localNumber", in.Identifier+in.LocalNumber != "" && is(query.Search)},
-		{"issuer", in.Issuer != "" && in.LocalNumber == ""},
-		{"type", in.Type != "" && named.Type != "" && in.Type != named.Type && !is(query.Compare)},
-		{"holder", in.Holder != api.Holder{} && !is(query.Compare, query.Search)},
-		{"fields", len(in.Fields) > 0 && !is(query.Compare)},
-		{"wanted", len(in.Wanted) > 0 && !is(query.Info)},
-		{"format, until", (in.Format != "" || !in.Until.IsZero()) && !is(query.Copy)},
-		{"consent", in.Consent != query.ConsentRequest{} && !is(query.Consent)},
+		{"identifier, localNumber", req.Identifier+req.LocalNumber != "" && isOp(query.Search)},
+		{"issuer", req.Issuer != "" && req.LocalNumber == ""},
+		{"type", req.Type != "" && parsedName.Type != "" && req.Type != parsedName.Type && !isOp(query.Compare)},
+		{"holder", req.Holder != api.Holder{} && !isOp(query.Compare, query.Search)},
+		{"fields", len(req.Fields) > 0 && !isOp(query.Compare)},
+		{"wanted", len(req.Wanted) > 0 && !isOp(query.Info)},
+		{"format, until", (req.Format != "" || !req.Until.IsZero()) && !isOp(query.Copy)},
+		{"consent", req.Consent != query.ConsentRequest{} && !isOp(query.Consent)},
 	} {
-		if m.ignored {
-			return trust.BadField(m.name, "does not fit the operation or the identifier")
+		if member.isIgnored {
+			return trust.BadField(member.name, "does not fit the operation or the identifier")
 		}
 	}
 
-	return dialect.CheckHolder(in.Fields)
+	return dialect.CheckHolder(req.Fields)
 }
 
-func (h *handler) checkIdentity(c *route.Call) error {
-	var in api.IdentityCheck
-	if err := c.ReadJSON(h.TokenBodies, route.MaxSmallBody, &in); err != nil {
+func (h *handler) handleIdentityCheck(c *route.Call) error {
+	var req api.IdentityCheck
+	if err := c.ReadJSON(h.TokenBodies, route.MaxSmallBody, &req); err != nil {
 		return err
 	}
 
-	stated := api.Holder{Name: &in.Name, Number: &in.Number, NumberType: cmp.Or(in.NumberType, names.CitizenNumberType)}
-	holder, err := statedHolder("", stated)
+	apiHolder := api.Holder{Name: &req.Name, Number: &req.Number, NumberType: cmp.Or(req.NumberType, names.CitizenNumberType)}
+	holder, err := parseHolder("", apiHolder)
 	if err != nil {
 		return err
 	}
 
-	return h.send(c, query.Query{
+	return h.sendAndRespond(c, query.Query{
 		Operation: query.Identity,
-		Home:      in.Province,
-		Purpose:   in.Purpose,
-		Clerk:     in.Clerk,
-		Matter:    in.Matter,
-		Case:      in.Case,
+		Home:      req.Province,
+		Purpose:   req.Purpose,
+		Clerk:     req.Clerk,
+		Matter:    req.Matter,
+		Case:      req.Case,
 		Holder:    holder,
 	})
 }
 
-func (h *handler) send(c *route.Call, q query.Query) error {
+func (h *handler) sendAndRespond(c *route.Call, q query.Query) error {
 	q.Authority = identifier.USCC(c.Principal.Requester())
-	a := Audited(c.Audit, q, func() query.Answer { return h.sender.Ask(c.R.Context(), q) })
+	answer := WithAudit(c.Audit, q, func() query.Answer { return h.sender.Ask(c.R.Context(), q) })
 	var consent *query.ConsentState
-	if q.Operation == query.Consent && a.Outcome == query.Answered {
-		if consent = new(query.ConsentState); strictjson.Unmarshal(a.Body, consent) != nil {
-			a = query.Answer{ID: a.ID, Outcome: query.NotProvided}
+	if q.Operation == query.Consent && answer.Outcome == query.Answered {
+		if consent = new(query.ConsentState); strictjson.Unmarshal(answer.Body, consent) != nil {
+			answer = query.Answer{ID: answer.ID, Outcome: query.NotProvided}
 			consent = nil
 		}
 	}
 
-	zh, en := Explain(a)
+	zh, en := Explain(answer)
 	return c.WritePrivateJSON(api.Answer{
-		ID:      a.ID,
-		Outcome: a.Outcome,
-		Reason:  a.Reason,
+		ID:      answer.ID,
+		Outcome: answer.Outcome,
+		Reason:  answer.Reason,
 		ZH:      zh,
 		EN:      en,
-		Status:  a.Status,
-		Match:   a.Match,
-		Found:   a.Found,
-		Fields:  a.Fields,
-		Format:  a.Format,
-		File:    a.File,
+		Status:  answer.Status,
+		Match:   answer.Match,
+		Found:   answer.Found,
+		Fields:  answer.Fields,
+		Format:  answer.Format,
+		File:    answer.File,
 		Consent: consent,
 	})
 }
 
-func (h *handler) issueCode(c *route.Call) error {
-	var in api.HolderCodeRequest
-	if err := c.ReadJSON(h.TokenBodies, route.MaxSmallBody, &in); err != nil {
+func (h *handler) handleIssueCode(c *route.Call) error {
+	var req api.HolderCodeRequest
+	if err := c.ReadJSON(h.TokenBodies, route.MaxSmallBody, &req); err != nil {
 		return err
 	}
 
-	code, expires, err := h.home.IssueCode(Permission{
-		Identifier: in.Identifier,
-		Province:   in.Province,
-		Authority:  identifier.USCC(in.Authority),
-		Purpose:    in.Purpose,
-		Operation:  in.Operation,
-		CopyDays:   in.CopyDays,
+	code, expiresAt, err := h.home.IssueCode(Permission{
+		Identifier: req.Identifier,
+		Province:   req.Province,
+		Authority:  identifier.USCC(req.Authority),
+		Purpose:    req.Purpose,
+		Operation:  req.Operation,
+		CopyDays:   req.CopyDays,
 	})
 	if err != nil {
 		return err
 	}
 
 	c.Log.Info("issued a holder's code", "token", c.Principal.Name)
-	return c.WritePrivateJSON(api.HolderCode{HolderCode: code, Expires: expires})
+	return c.WritePrivateJSON(api.HolderCode{HolderCode: code, Expires: expiresAt})
 }
 
-func (h *handler) listConsents(c *route.Call) (err error) {
+func (h *handler) handleListConsents(c *route.Call) (err error) {
 	ctx, cancel := c.ProposalContext()
 	defer cancel()
 
@@ -288,26 +289,26 @@ func (h *handler) listConsents(c *route.Call) (err error) {
 		return err
 	}
 
-	if n := len(page.Consents); n == MaxPending {
+	if n := len(page.Consents); n == ConsentPageSize {
 		page.Next = page.Consents[n-1].ID
 	}
 
 	return c.WritePrivateJSON(page)
 }
 
-func (h *handler) decideConsent(c *route.Call) error {
-	var in api.ConsentDecision
-	if err := c.ReadJSON(h.TokenBodies, route.MaxSmallBody, &in); err != nil {
+func (h *handler) handleDecideConsent(c *route.Call) error {
+	var decision api.ConsentDecision
+	if err := c.ReadJSON(h.TokenBodies, route.MaxSmallBody, &decision); err != nil {
 		return err
 	}
 
 	ctx, cancel := c.ProposalContext()
 	defer cancel()
 
-	if err := h.home.DecideConsent(ctx, c.R.PathValue("id"), in); err != nil {
+	if err := h.home.DecideConsent(ctx, c.R.PathValue("id"), decision); err != nil {
 		return err
 	}
 
 	c.Log.Info("stored a holder's decision", "token", c.Principal.Name)
-	return c.WritePrivateJSON(in)
+	return c.WritePrivateJSON(decision)
 }

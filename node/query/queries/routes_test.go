@@ -10,7 +10,7 @@ import (
 func TestAnIgnoredMemberIsRefused(t *testing.T) {
 	f := newFixture(t)
 	holder := api.Holder{Name: new(name)}
-	fields := map[string]string{fieldName: name}
+	fields := map[string]string{fieldHolderName: name}
 	for i, c := range []struct {
 		q  api.Query
 		ok bool
@@ -23,7 +23,7 @@ func TestAnIgnoredMemberIsRefused(t *testing.T) {
 		{api.Query{Operation: query.Status, Identifier: f.id, Until: f.now}, false},
 		{api.Query{Operation: query.Info, Identifier: f.id, Fields: fields}, false},
 		{api.Query{Operation: query.Info, Identifier: f.id, Issuer: f.police.Code}, false},
-		{api.Query{Operation: query.Copy, Identifier: f.id, Wanted: []string{fieldName}}, false},
+		{api.Query{Operation: query.Copy, Identifier: f.id, Wanted: []string{fieldHolderName}}, false},
 		{api.Query{Operation: query.Copy, Identifier: f.id, Consent: query.ConsentRequest{ID: "1"}}, false},
 		{api.Query{Operation: query.Search, Identifier: f.id, Type: cardType, Holder: holder}, false},
 		{api.Query{Operation: query.Code}, false},

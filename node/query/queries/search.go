@@ -9,72 +9,73 @@ import (
 	"github.com/hutong-project/hutong/trust/query"
 )
 
-// search lists a holder's credentials of one type. A name is compared here: CertShare cannot carry
-// one, and other stores compare bytes.
-func (in *inquiry) search(ctx context.Context) (a query.Answer, err error) {
-	holder := in.q.Holder
-	found, err := in.find(ctx, in.q.Type, query.Holder{Number: holder.Number, NumberType: holder.NumberType})
+// answerSearch lists a holder's credentials of one type. The holder's name is compared in the node,
+// because CertShare cannot carry a name and other stores compare names byte for byte.
+func (in *inquiry) answerSearch(ctx context.Context) (answer query.Answer, err error) {
+	holder := in.query.Holder
+	results, err := in.findByHolder(ctx, in.query.Type, query.Holder{Number: holder.Number, NumberType: holder.NumberType})
 	r, ok := errors.AsType[*refusal](err)
 	if ok && holder.Name != "" && (r == errStoreRefused || r.outcome == query.Malformed) {
-		in.concerns = nil
-		found, err = in.findByName(ctx)
+		in.credentials = nil
+		results, err = in.findByName(ctx)
 	}
 
 	if err == nil && holder.Name != "" {
-		found, a.Match, err = in.named(ctx, found)
+		results, answer.Match, err = in.filterByName(ctx, results)
 	}
 
 	if err != nil {
 		return query.Answer{}, err
 	}
 
-	var ended []query.Found // last, because some clients read only the first
-	for i, f := range found {
-		if in.concerns[i].barred() {
-			ended = append(ended, f)
+	var notInForce []query.Found // listed last, because some clients read only the first result
+	for i, f := range results {
+		if in.credentials[i].isNotInForce() {
+			notInForce = append(notInForce, f)
 		} else {
-			a.Found = append(a.Found, f)
+			answer.Found = append(answer.Found, f)
 		}
 	}
 
-	a.Outcome = query.Answered
-	a.Found = append(a.Found, ended...)
-	return a, nil
+	answer.Outcome = query.Answered
+	answer.Found = append(answer.Found, notInForce...)
+	return answer, nil
 }
 
-// findByName asks a store that demands the name. Its "not found" may mean a wrong name, so the
-// misses about one number are limited.
-func (in *inquiry) findByName(ctx context.Context) (found []query.Found, _ error) {
-	guess := query.Query{Operation: namedSearch, From: in.q.From, Type: in.q.Type, Holder: in.q.Holder}
-	_, err := in.home.guesses.limit(ctx, &guess, func(ctx context.Context) (_ query.Answer, err error) {
-		found, err = in.find(ctx, in.q.Type, in.q.Holder)
+// findByName searches a store that requires the holder's name. A "not found" from that store may
+// mean that the name is wrong, so misses are limited per number.
+func (in *inquiry) findByName(ctx context.Context) (results []query.Found, _ error) {
+	guess := query.Query{Operation: namedSearch, From: in.query.From, Type: in.query.Type, Holder: in.query.Holder}
+	_, err := in.home.guessLimiter.run(ctx, &guess, func(ctx context.Context) (_ query.Answer, err error) {
+		results, err = in.findByHolder(ctx, in.query.Type, in.query.Holder)
 		return query.Answer{}, err
 	})
 
-	return found, err
+	return results, err
 }
 
-// named removes the credentials that have another name from found and from the concerns. The match
-// is CannotTell if the name of a remaining one could not be compared, and otherwise empty. The name
-// is a guess about the number, so the limits of comparisons apply.
-func (in *inquiry) named(ctx context.Context, found []query.Found) (kept []query.Found, match query.Match, _ error) {
-	var concerns []loggedCredential
-	guess := query.Query{Operation: query.Compare, From: in.q.From, Authority: in.q.Authority, Holder: in.q.Holder}
-	_, err := in.home.guesses.limit(ctx, &guess, func(ctx context.Context) (a query.Answer, _ error) {
-		for i, c := range in.concerns {
-			held, err := in.heldBy(ctx, c, i < maxCompared)
+// filterByName removes the credentials held under a different name from candidates and from the
+// inquiry's credentials. The match is CannotTell if the name on a remaining credential could not be
+// compared, and is empty otherwise. The name amounts to a guess about the number, so the limits on
+// comparisons apply.
+func (in *inquiry) filterByName(ctx context.Context, candidates []query.Found) (results []query.Found, match query.Match, _ error) {
+	var matchingCreds []loggedCredential
+	guess := query.Query{Operation: query.Compare, From: in.query.From, Authority: in.query.Authority, Holder: in.query.Holder}
+	_, err := in.home.guessLimiter.run(ctx, &guess, func(ctx context.Context) (a query.Answer, _ error) {
+		for i, cred := range in.credentials {
+			holderMatch, err := in.compareHolder(ctx, cred, i < maxCompared)
 			if err != nil {
 				return a, err
 			}
 
-			if held != "" && a.Match != query.Same { // a withheld name tells the requester nothing, so it is no miss
-				a.Match = held
+			if holderMatch != "" && a.Match != query.Same { // a withheld name tells the requester nothing, so it is not a miss
+				a.Match = holderMatch
 			}
 
-			if held == "" || names.IsSearchHit(in.q.Holder.Name, held) {
-				kept = append(kept, found[i])
-				concerns = append(concerns, c)
-				if held != query.Same {
+			if holderMatch == "" || names.IsSearchHit(in.query.Holder.Name, holderMatch) {
+				results = append(results, candidates[i])
+				matchingCreds = append(matchingCreds, cred)
+				if holderMatch != query.Same {
 					match = query.CannotTell
 				}
 			}
@@ -86,41 +87,43 @@ func (in *inquiry) named(ctx context.Context, found []query.Found) (kept []query
 	switch {
 	case err != nil:
 		return nil, "", err
-	case len(kept) == 0:
-		return nil, "", errNotFound // the concerns stay, so that the holder sees the attempt
+	case len(results) == 0:
+		return nil, "", errNotFound // Keep the inquiry's credentials, so that the holder sees the attempt.
 	}
 
-	in.concerns = concerns
-	return kept, match, nil
+	in.credentials = matchingCreds
+	return results, match, nil
 }
 
-// heldBy compares the query's holder with those of a credential that was found by the number. The match
-// is empty if the store withholds the name, or if learning it needs a call that mayCall forbids.
-func (in *inquiry) heldBy(ctx context.Context, c loggedCredential, mayCall bool) (query.Match, error) {
-	if c.record == nil && !mayCall {
+// compareHolder compares the query's holder with the holders of a credential that was found by
+// number. The match is empty if the store withholds the name, or if getting the name requires a
+// call to the store and canCallStore is false.
+func (in *inquiry) compareHolder(ctx context.Context, cred loggedCredential, canCallStore bool) (query.Match, error) {
+	if cred.record == nil && !canCallStore {
 		return "", nil
 	}
 
-	a, err := in.fields(ctx, c)
-	r, refused := errors.AsType[*refusal](err)
-	switch name := a.Fields[fieldName]; {
-	case err != nil && (!refused || r.outcome == query.TryLater):
+	a, err := in.fetchFields(ctx, cred)
+	r, isRefusal := errors.AsType[*refusal](err)
+	switch name := a.Fields[fieldHolderName]; {
+	case err != nil && (!isRefusal || r.outcome == query.TryLater):
 		return "", err
-	case err != nil && r != errUnclear, name == "", names.IsMasked(name):
+	case err != nil && r != errStatusUnclear, name == "", names.IsMasked(name):
 		return "", nil
-	case c.record != nil:
-		return c.record.HeldBy(in.q.Holder), nil
+	case cred.record != nil:
+		return cred.record.HeldBy(in.query.Holder), nil
 	}
 
-	// the store has found the number, even if it masks it
+	// The store matched the number, even if it returns the number masked.
 	holders := slices.DeleteFunc(holdersIn(a.Fields), func(h query.Holder) bool {
-		return names.CompareNumbers(in.q.Holder.Number, h.Number) == query.Different
+		return names.CompareNumbers(in.query.Holder.Number, h.Number) == query.Different
 	})
 
-	return names.MatchHolder(query.Holder{Name: in.q.Holder.Name}, holders), nil
+	return names.MatchHolder(query.Holder{Name: in.query.Holder.Name}, holders), nil
 }
 
-// holdersIn returns the holders in the fields of a store that has searched by the number and its type.
+// holdersIn returns the holders named in fields, which come from a store that was searched by
+// number and number type.
 func holdersIn(fields map[string]string) []query.Holder {
-	return names.Holders(query.Holder{Name: fields[fieldName], Number: fields[fieldNumber]})
+	return names.Holders(query.Holder{Name: fields[fieldHolderName], Number: fields[fieldHolderNumber]})
 }

@@ -17,8 +17,8 @@ func searchFor(t *testing.T, holders, numbers string) *fixture {
 	f.store = func(q query.Query) query.Answer {
 		a := f.honest(q)
 		if a.Fields != nil {
-			a.Fields[fieldName] = holders
-			a.Fields[fieldNumber] = numbers
+			a.Fields[fieldHolderName] = holders
+			a.Fields[fieldHolderNumber] = numbers
 		}
 
 		return a
@@ -58,7 +58,7 @@ func TestSearchComparesTheName(t *testing.T) {
 
 func TestSearchesShareTheLimitOnGuesses(t *testing.T) {
 	f := searchFor(t, name, number)
-	for i := range defaultPerPerson {
+	for i := range defaultMissesPerPerson {
 		f.search(fmt.Sprint("示例", i), "not-found")
 	}
 
@@ -66,7 +66,7 @@ func TestSearchesShareTheLimitOnGuesses(t *testing.T) {
 	f.want(f.query(query.Identity), "too-many-guesses")
 
 	f = searchFor(t, "示**", number)
-	for i := range defaultPerPerson + 1 {
+	for i := range defaultMissesPerPerson + 1 {
 		f.search(fmt.Sprint("示例", i), "cannot-tell")
 	}
 }
@@ -98,7 +98,7 @@ func TestGuessesAreLimitedInAStoreThatComparesTheName(t *testing.T) {
 		return query.Answer{Outcome: query.NotFound}
 	}
 
-	for i := range defaultPerPerson {
+	for i := range defaultMissesPerPerson {
 		f.search(fmt.Sprint("示例", i), "not-found")
 	}
 

@@ -18,8 +18,8 @@ import (
 	"github.com/hutong-project/hutong/trust/status/statuslog"
 )
 
-// answerWithin is below the 8 s after which existing clients expect an answer.
-const answerWithin = 7500 * time.Millisecond
+// queryTimeout is shorter than the 8 s within which existing clients expect an answer.
+const queryTimeout = 7500 * time.Millisecond
 
 const creditCodeLength = 18
 
@@ -27,42 +27,44 @@ const creditCodeLength = 18
 type Sender struct {
 	cfg          Config
 	home, remote Answerer
-	copies       copyChecker
+	copyChecker  copyChecker
 }
 
-// NewSender returns a Sender. home answers for the own province, and remote reaches the others.
+// NewSender returns a Sender that uses home for the local province and remote for all other
+// provinces.
 func NewSender(cfg Config, home, remote Answerer) *Sender {
 	return &Sender{cfg, home, remote, newCopyChecker(&cfg)}
 }
 
-// Ask sets ID, Time, From and AuthorityName, and sends q to one province: q.Home, or else the
-// identifier's Destination, or, without an identifier, the own. The caller must have authenticated
-// q.Authority.
+// Ask sets ID, Time, From and AuthorityName, and sends q to a single province. That province is
+// q.Home if set, otherwise the identifier's Destination, or the local province if there is no
+// identifier. The caller must have authenticated q.Authority.
 func (s *Sender) Ask(ctx context.Context, q query.Query) query.Answer {
-	ctx, cancel := context.WithTimeout(ctx, answerWithin)
+	ctx, cancel := context.WithTimeout(ctx, queryTimeout)
 	defer cancel()
 
 	q.ID = query.NewID()
 	q.Time = s.cfg.Now()
-	q.From = s.cfg.Own
+	q.From = s.cfg.LocalProvince
 	q.AuthorityName = ""
 	if q.Operation == query.Copy {
-		q.AuthorityName = s.nameOf(string(q.Authority))
+		q.AuthorityName = s.requesterName(string(q.Authority))
 	}
 
 	a, err := s.send(ctx, q)
-	return s.cfg.conclude(&q, a, err)
+	return s.cfg.finalAnswer(&q, a, err)
 }
 
-// nameOf returns the name of one of this province's requesters, or "". The requester cannot choose it.
-func (s *Sender) nameOf(code string) string {
-	if name := s.cfg.Settings().Offices[code]; name != "" {
+// requesterName returns the name of one of this province's requesters, or "". The requester cannot
+// choose the name.
+func (s *Sender) requesterName(authority string) string {
+	if name := s.cfg.Settings().Offices[authority]; name != "" {
 		return name
 	}
 
-	if p := s.cfg.Registry.View().Provinces[s.cfg.Own]; p.HasUsableList() && p.HasAuthority(code) {
-		for a := range p.List.Select(list.ByAuthority(code)).Anchors() {
-			if a.Authority == code && !a.HasRole(list.RoleCA) && query.IsValidAuthorityName(a.Name) {
+	if p := s.cfg.Registry.View().Provinces[s.cfg.LocalProvince]; p.HasUsableList() && p.HasAuthority(authority) {
+		for a := range p.List.Select(list.ByAuthority(authority)).Anchors() {
+			if a.Authority == authority && !a.HasRole(list.RoleCA) && query.IsValidAuthorityName(a.Name) {
 				return a.Name
 			}
 		}
@@ -71,76 +73,76 @@ func (s *Sender) nameOf(code string) string {
 	return ""
 }
 
-// send finds the home province of q and has it answered there: by the own Home directly, or by
+// send finds the home province of q and has it answered there: by the local Home directly, or by
 // another province through the relay.
 //
 // A query contains personal data, so it is checked before it leaves the province. It must be
-// complete, must not carry a holder's secret code in a member that the home would record, and must
-// not go to a province that does not list the issuer while another does. The answer is not fully
-// trusted either: a copy is verified against this node's own registry, and a file is dropped from
-// any other answer.
-func (s *Sender) send(ctx context.Context, q query.Query) (a query.Answer, err error) {
+// complete, must not carry a holder's secret code in a member that the home province would record,
+// and must not go to a province that does not list the issuer while another does. The answer is not
+// fully trusted either: a copy is verified against this node's own registry, and a file is dropped
+// from any other answer.
+func (s *Sender) send(ctx context.Context, q query.Query) (answer query.Answer, err error) {
 	if err := Normalize(&q); err != nil {
-		return a, err
+		return answer, err
 	}
 
-	if holdsStrayCode(s.cfg.Registry.View(), q) {
-		return a, errStrayCode
+	if containsStrayCode(s.cfg.Registry.View(), q) {
+		return answer, errStrayCode
 	}
 
 	if q.Home == "" && q.Identifier != "" {
 		if q.Home, err = s.Destination(q.Identifier); err != nil {
-			return a, err
+			return answer, err
 		}
 	}
 
-	if q.Home = cmp.Or(q.Home, s.cfg.Own); q.Home == s.cfg.Own {
+	if q.Home = cmp.Or(q.Home, s.cfg.LocalProvince); q.Home == s.cfg.LocalProvince {
 		return s.home.Ask(ctx, q), nil
 	}
 
 	if err := checkQuery(&q); err != nil {
-		return a, err
+		return answer, err
 	}
 
 	if q.Operation == query.Code {
 		return s.sendCode(ctx, q)
 	}
 
-	if belongsElsewhere(s.cfg.Registry.View(), q.Identifier, q.Home) { // a dishonest province would answer
-		return a, errWrongHome
+	if belongsElsewhere(s.cfg.Registry.View(), q.Identifier, q.Home) { // a dishonest province would answer anyway
+		return answer, errWrongHome
 	}
 
-	if a = s.remote.Ask(ctx, q); q.Operation == query.Copy && a.Outcome == query.Answered {
-		a.Format = q.Format // the format that is checked, whatever the home calls it
-		return a, s.copies.check(ctx, byIdentifier(q, &a), a.File)
+	if answer = s.remote.Ask(ctx, q); q.Operation == query.Copy && answer.Outcome == query.Answered {
+		answer.Format = q.Format // the format that is checked, whatever the home province claims
+		return answer, s.copyChecker.check(ctx, withResolvedIdentifier(q, &answer), answer.File)
 	}
 
-	a.File = nil
-	return a, nil
+	answer.File = nil
+	return answer, nil
 }
 
-// holdsStrayCode reports whether a live code, the short-lived secret that a holder's app shows, is
-// in a member of q that is not meant for it. That happens when a scanner types into the wrong input
-// field. The home province would read the code and write it into a record of use.
-func holdsStrayCode(v *registry.View, q query.Query) bool {
+// containsStrayCode reports whether a live code, the short-lived secret that a holder's app shows,
+// is in a member of q that is not meant for it. That happens when a scanner types into the wrong
+// input field. The home province would read the code and write it into a usage record.
+func containsStrayCode(v *registry.View, q query.Query) bool {
 	q.ID = ""
 	if q.Operation == query.Code {
 		q.Body = nil
 	}
 
-	all, err := strictjson.Marshal(q) // checkQuery refuses what cannot be encoded
-	codes := v.CodePatterns()
-	return (err == nil && codes.ContainsLiveCode(string(all))) || codes.IsLiveNumber(q.Purpose)
+	queryJSON, err := strictjson.Marshal(q) // checkQuery refuses what cannot be encoded
+	patterns := v.CodePatterns()
+	return (err == nil && patterns.ContainsLiveCode(string(queryJSON))) || patterns.IsLiveNumber(q.Purpose)
 }
 
-// Destination is like HomeOf, but also places two kinds of unlisted issuer, because existing
-// clients cannot name a province. A region code in place of the issuer leads to that region's
-// province. An office of the own province leads to the own store.
+// Destination is like HomeOf, but also finds a province for two kinds of unlisted issuer, because
+// existing clients cannot specify a province. A region code in place of the issuer maps to that
+// region's province. An office of the local province maps to the local store.
 func (s *Sender) Destination(id string) (trust.Province, error) {
-	v := s.cfg.Registry.View()
+	view := s.cfg.Registry.View()
 	id = identifier.Canonical(id)
-	home, err := HomeOf(v, id)
-	if !errors.Is(err, errNoHome) {
+	home, err := HomeOf(view, id)
+	if !errors.Is(err, errHomeUnknown) {
 		return home, err
 	}
 
@@ -150,49 +152,49 @@ func (s *Sender) Destination(id string) (trust.Province, error) {
 	}
 
 	region, _ := identifier.HomeProvince(licence.Issuer)
-	if v.Provinces[region].HasUsableList() && (len(licence.Issuer) != creditCodeLength || region == s.cfg.Own) {
+	if view.Provinces[region].HasUsableList() && (len(licence.Issuer) != creditCodeLength || region == s.cfg.LocalProvince) {
 		return region, nil
 	}
 
 	return "", err
 }
 
-// Temporary reports whether an error of HomeOf means "try later".
-func Temporary(err error) bool { return errors.Is(err, errUnavailable) }
+// IsTemporary reports whether an error from HomeOf means "try later".
+func IsTemporary(err error) bool { return errors.Is(err, errUnavailable) }
 
 // HomeOf returns the province whose trust list names the issuer of a credential. Any province can
-// list any authority, so among several the region in the issuer's code decides. It fails if that
-// leaves no single province.
-func HomeOf(v *registry.View, id string) (trust.Province, error) {
+// list any authority, so if several do, the region in the issuer's code decides. HomeOf fails if
+// this does not yield exactly one province.
+func HomeOf(view *registry.View, id string) (trust.Province, error) {
 	licence, err := identifier.ParseName(id)
 	if err != nil {
-		return "", errIdentifier
+		return "", errBadIdentifier
 	}
 
-	lists := func(p *registry.Province) bool { return p.HasUsableList() && p.HasAuthority(licence.Issuer) }
+	listsIssuer := func(p *registry.Province) bool { return p.HasUsableList() && p.HasAuthority(licence.Issuer) }
 	region, _ := identifier.HomeProvince(licence.Issuer)
-	if p := v.Provinces[region]; lists(p) {
+	if p := view.Provinces[region]; listsIssuer(p) {
 		return region, nil
-	} else if v.National == nil || (p != nil && p.Entry != nil && !p.HasUsableList()) {
+	} else if view.National == nil || (p != nil && p.Entry != nil && !p.HasUsableList()) {
 		return "", errUnavailable
 	}
 
 	var homes []trust.Province
-	for code, p := range v.Provinces {
-		if lists(p) {
-			homes = append(homes, code)
+	for province, p := range view.Provinces {
+		if listsIssuer(p) {
+			homes = append(homes, province)
 		}
 	}
 
 	if len(homes) != 1 {
-		return "", errNoHome
+		return "", errHomeUnknown
 	}
 
 	return homes[0], nil
 }
 
-// belongsElsewhere reports whether the province does not list the credential's issuer, and another
-// does.
+// belongsElsewhere reports whether the credential's issuer is listed by another province but not by
+// this one.
 func belongsElsewhere(v *registry.View, id string, province trust.Province) bool {
 	licence, _ := identifier.ParseName(id)
 	if p := v.Provinces[province]; p != nil && p.HasAuthority(licence.Issuer) {
@@ -204,8 +206,8 @@ func belongsElsewhere(v *registry.View, id string, province trust.Province) bool
 }
 
 // Normalize fills in defaults, moves the compared credential and holder out of the fields, and
-// removes the members that the operation ignores. It fails if a field has two values. Repeating it
-// changes nothing.
+// removes the members that the operation ignores. It fails if a field has two values. It is
+// idempotent.
 func Normalize(q *query.Query) error {
 	q.Holder.Name = names.Clean(q.Holder.Name)
 	q.Holder.Number = names.Clean(q.Holder.Number)
@@ -222,8 +224,9 @@ func Normalize(q *query.Query) error {
 	return nil
 }
 
-// mergeFields gives each compared field one name and one value. Otherwise the store could compare
-// another credential or person than the limits, the status log and the record of use see.
+// mergeFields gives each compared field one name and one value. Otherwise the store could compare a
+// different credential or person from the one that the limits, the status log and the usage record
+// refer to.
 func mergeFields(q *query.Query) (err error) {
 	fields := map[string]string{}
 	merge := func(name, value string) string {
@@ -231,12 +234,12 @@ func mergeFields(q *query.Query) (err error) {
 			switch name {
 			case fieldIdentifier:
 				value = identifier.Canonical(value)
-			case fieldName, fieldNumber:
+			case fieldHolderName, fieldHolderNumber:
 				value = names.Clean(value)
 			}
 
 			if fields[name] != "" && fields[name] != value {
-				err = errTwoValues
+				err = errConflictingValues
 			}
 
 			fields[name] = value
@@ -249,8 +252,8 @@ func mergeFields(q *query.Query) (err error) {
 		merge(dialect.LongName(strings.TrimSpace(name)), value)
 	}
 
-	q.Holder.Name = merge(fieldName, q.Holder.Name)
-	q.Holder.Number = merge(fieldNumber, q.Holder.Number)
+	q.Holder.Name = merge(fieldHolderName, q.Holder.Name)
+	q.Holder.Number = merge(fieldHolderNumber, q.Holder.Number)
 	q.Holder.NumberType = merge(dialect.HolderType, q.Holder.NumberType)
 	q.Identifier = merge(fieldIdentifier, q.Identifier)
 	q.Type = merge(fieldType, q.Type)
@@ -262,41 +265,41 @@ func mergeFields(q *query.Query) (err error) {
 // checkQuery checks that q has the members that its operation needs.
 func checkQuery(q *query.Query) error {
 	if q.Check() != nil {
-		return errForm
+		return errBadForm
 	}
 
 	if _, err := identifier.ParseName(q.Identifier); err != nil && q.Identifier != "" {
-		return errIdentifier
+		return errBadIdentifier
 	}
 
-	numbered := names.NumberKey(q.Holder.Number) != ""
-	complete := q.Identifier != ""
-	person := numbered && names.Key(q.Holder.Name) != ""
+	hasNumber := names.NumberKey(q.Holder.Number) != ""
+	isComplete := q.Identifier != ""
+	hasNameAndNumber := hasNumber && names.Key(q.Holder.Name) != ""
 	switch q.Operation {
 	case query.Objection:
 		return nil
 	case query.Consent, query.Code:
-		complete = len(q.Body) > 0
+		isComplete = len(q.Body) > 0
 	case query.Search:
-		complete = q.Type != "" && numbered
+		isComplete = q.Type != "" && hasNumber
 	case query.Identity:
-		complete = person
+		isComplete = hasNameAndNumber
 	case query.Compare:
-		complete = complete || (person && q.Type != "")
+		isComplete = isComplete || (hasNameAndNumber && q.Type != "")
 	}
 
 	switch {
-	case !complete || q.Authority == "":
+	case !isComplete || q.Authority == "":
 		return errIncomplete
 	case len(q.Authority) > statuslog.MaxAuthorityBytes:
-		return errForm
+		return errBadForm
 	case q.Purpose == "" &&
 		(q.Operation == query.Info ||
 			q.Operation == query.Copy ||
 			q.Operation == query.Identity ||
 			q.Operation == query.Code):
-		// the record of use must state it
-		return errPurpose
+		// The usage record must state the purpose.
+		return errPurposeNeeded
 	}
 
 	return nil

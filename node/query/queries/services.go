@@ -4,12 +4,12 @@
 //
 // A Sender works for the requester, an office of this province. It sends each query to exactly one
 // province, the credential's home, so that no other province sees the personal data in it. It
-// verifies a copy that comes back before it hands it on.
+// verifies a returned copy before passing the copy on.
 //
 // A Home answers for this province's credentials. It decides whether the requester may have the
-// answer, limits failed guesses, calls the licence store, and checks the store's answer against the
-// status log. It stores a record of use before it responds, so the holder can see who has asked.
-// Neither end stores or logs a query in clear.
+// answer, limits failed guesses, calls the licence store, and checks the store's response against
+// the status log. It stores a usage record before it responds, so the holder can see who has asked.
+// Neither end stores or logs a query in plaintext.
 package queries
 
 import (
@@ -44,61 +44,62 @@ type Registry interface {
 // A RaftState stores short-lived notes for all nodes of a province. A write is durable, and visible
 // on this node, when it returns.
 type RaftState interface {
-	// ClaimNote is refused with state.Conflict if the note has expired or has another value.
+	// ClaimNote is refused with state.Conflict if the note has expired or has a different value.
 	ClaimNote(ctx context.Context, key state.NoteKey, value []byte) error
 	CountNotes(ctx context.Context, keys []state.NoteKey) error
 	// Linearize makes the writes of other nodes visible.
 	Linearize(ctx context.Context) error
-	// ReadNotes calls f with the local database and returns its error.
+	// ReadNotes calls f with the local database and returns the error from f.
 	ReadNotes(f func(store.Reader) error) error
 }
 
-// Records stores records of use durably, and returns how many it stored.
-type Records interface {
+// A UsageRecorder stores usage records durably and returns how many it stored.
+type UsageRecorder interface {
 	StoreQuery([]wire.UsageRecord) (int, error)
 }
 
 // Config configures a Sender and a Home.
 type Config struct {
-	Own         trust.Province
-	Registry    Registry
-	SubjectKeys registry.SubjectKeys
-	Now         func() trust.Time
-	Logger      *slog.Logger
-	Settings    func() *config.Services // those in force
+	LocalProvince trust.Province
+	Registry      Registry
+	SubjectKeys   registry.SubjectKeys
+	Now           func() trust.Time
+	Logger        *slog.Logger
+	Settings      func() *config.Services // returns the settings in force
 
-	// Only a Home uses the rest.
-	Key        [32]byte // secret, and the same on all nodes
-	RaftState  RaftState
-	Records    Records  // if nil, queries about credentials are not provided
-	Stores     []Store  // in the order of the configuration
-	Objections Answerer // may be nil
+	// The remaining fields are used only by a Home.
+	ClusterKey    [32]byte // secret, and the same on all nodes
+	RaftState     RaftState
+	UsageRecorder UsageRecorder // if nil, queries about credentials are not provided
+	Stores        []Store       // in configuration order
+	Objections    Answerer      // may be nil
 }
 
-// Long names of GB/T 36903.
+// Long field names from GB/T 36903.
 const (
-	fieldIdentifier = "certificateIdentifier"
-	fieldType       = "certificateTypeCode"
-	fieldName       = "certificateHolderName"
-	fieldNumber     = "certificateHolderCode"
+	fieldIdentifier   = "certificateIdentifier"
+	fieldType         = "certificateTypeCode"
+	fieldHolderName   = "certificateHolderName"
+	fieldHolderNumber = "certificateHolderCode"
 )
 
-// digest returns a keyed digest of a list of texts. The first text separates the uses of the key.
-func (c *Config) digest(texts ...string) [32]byte {
-	var all []byte
-	for _, text := range texts {
-		all = append(binary.BigEndian.AppendUint32(all, uint32(len(text))), text...)
+// keyedDigest returns a keyed digest of a list of strings. The first string provides domain
+// separation.
+func (c *Config) keyedDigest(parts ...string) [32]byte {
+	var buf []byte
+	for _, part := range parts {
+		buf = append(binary.BigEndian.AppendUint32(buf, uint32(len(part))), part...)
 	}
 
-	return sm3.HMAC(c.Key[:], all)
+	return sm3.HMAC(c.ClusterKey[:], buf)
 }
 
-func (c *Config) noteKey(space state.NoteSpace, expires trust.Time, texts ...string) state.NoteKey {
-	sum := c.digest(texts...)
-	return state.NoteKey{Space: space, ExpiresAt: expires, Name: [16]byte(sum[:])}
+func (c *Config) noteKey(space state.NoteSpace, expiresAt trust.Time, parts ...string) state.NoteKey {
+	sum := c.keyedDigest(parts...)
+	return state.NoteKey{Space: space, ExpiresAt: expiresAt, Name: [16]byte(sum[:])}
 }
 
-func (c *Config) note(key state.NoteKey) (value []byte, err error) {
+func (c *Config) readNote(key state.NoteKey) (value []byte, err error) {
 	err = c.RaftState.ReadNotes(func(r store.Reader) error {
 		value, err = state.LoadNote(r, key)
 		return err
@@ -107,9 +108,9 @@ func (c *Config) note(key state.NoteKey) (value []byte, err error) {
 	return value, err
 }
 
-// conclude returns a, or the answer that stands for err. An error other than a refusal means "try
-// later".
-func (c *Config) conclude(q *query.Query, a query.Answer, err error) query.Answer {
+// finalAnswer returns answer or, if err is not nil, the answer that represents err. An error other
+// than a refusal means "try later".
+func (c *Config) finalAnswer(q *query.Query, answer query.Answer, err error) query.Answer {
 	if err != nil {
 		r, ok := errors.AsType[*refusal](err)
 		if !ok {
@@ -117,11 +118,11 @@ func (c *Config) conclude(q *query.Query, a query.Answer, err error) query.Answe
 			r = errUnavailable
 		}
 
-		a = query.Answer{Outcome: r.outcome, Reason: r.reason}
+		answer = query.Answer{Outcome: r.outcome, Reason: r.reason}
 	}
 
-	a.ID = q.ID
-	return a
+	answer.ID = q.ID
+	return answer
 }
 
 func isConflict(err error) bool {
@@ -129,7 +130,7 @@ func isConflict(err error) bool {
 	return ok && r.Code == state.Conflict
 }
 
-func random() (b [16]byte) {
+func randomID() (b [16]byte) {
 	_, _ = rand.Read(b[:]) // never fails
 	return b
 }

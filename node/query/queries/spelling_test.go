@@ -85,7 +85,7 @@ func TestSpellingsShareTheLimit(t *testing.T) {
 	f := newFixture(t)
 	f.withLibrary().licences[0].Holders[0].Name = rareName
 	q := f.query(query.Identity)
-	for i := range defaultPerPerson {
+	for i := range defaultMissesPerPerson {
 		q.Holder = query.Holder{
 			Name:   "刘" + string(rune(0xe000+i)),
 			Number: []string{number, oldNumber, "９９" + oldNumber[2:]}[i%3],
@@ -101,7 +101,7 @@ func TestPrivateCodesShareTheLimitOfAName(t *testing.T) {
 	f := newFixture(t)
 	f.withLibrary()
 	q := f.query(query.Identity)
-	for i := range defaultPerPerson {
+	for i := range defaultMissesPerPerson {
 		q.Holder = query.Holder{Name: "刘" + string(rune(0xe000+i)), Number: "E" + strings.Repeat("1", i)}
 		f.want(q, "not-found")
 	}

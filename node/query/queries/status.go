@@ -12,90 +12,90 @@ import (
 	"github.com/hutong-project/hutong/trust/verdict"
 )
 
-// A loggedCredential is a credential as the status log knows it.
+// A loggedCredential is a credential together with its status in the status log.
 type loggedCredential struct {
-	identifier.Name                      // its identifier, if that is known
-	verdict.RecordStatus                 // by the log, and by the dates that its store has returned
+	identifier.Name                      // the identifier, if known
+	verdict.RecordStatus                 // based on the log and on the dates that the store returned
 	subjects             []trust.Subject // the first subject of each of its known names
 
-	record  *adapter.Licence // nil unless an adapter has returned it
-	lacking error            // why the adapter has not
+	record    *adapter.Licence // nil unless an adapter has returned it
+	recordErr error            // why the adapter returned no record
 }
 
-func (c loggedCredential) barred() bool { return query.IsNotInForce(c.Status) }
+func (c loggedCredential) isNotInForce() bool { return query.IsNotInForce(c.Status) }
 
-// concern looks up a credential in the status log and adds it to the concerns.
-func (in *inquiry) concern(ctx context.Context, id string) error {
-	c, err := in.lookUp(ctx, verdict.StoreRecord{}, id)
+// addCredential looks up a credential in the status log and adds it to the inquiry's credentials.
+func (in *inquiry) addCredential(ctx context.Context, id string) error {
+	c, err := in.lookupStatus(ctx, verdict.StoreRecord{}, id)
 	if err == nil {
-		in.concerns = append(in.concerns, c)
+		in.credentials = append(in.credentials, c)
 	}
 
 	return err
 }
 
-// lookUpRecord looks up a checked record.
-func (in *inquiry) lookUpRecord(ctx context.Context, l *adapter.Licence) (loggedCredential, error) {
+// lookupRecord looks up a validated store record in the status log.
+func (in *inquiry) lookupRecord(ctx context.Context, l *adapter.Licence) (loggedCredential, error) {
 	s := in.home.storeOf(l.Type, l.Authority)
 	r := verdict.StoreRecord{
 		Fields:   l.Fields,
 		Unlinked: l.Identifier == "" && (s == nil || !s.Settings.AllIdentifiers),
 	}
-	c, err := in.lookUp(ctx, r, l.Names()...)
+	c, err := in.lookupStatus(ctx, r, l.Names()...)
 	c.record = l
 	return c, err
 }
 
-// lookUp returns the status of the record with these names, of which the first is its identifier if
-// it has one.
-func (in *inquiry) lookUp(ctx context.Context, r verdict.StoreRecord, names ...string) (c loggedCredential, err error) {
-	if r.Name, err = identifier.ParseName(names[0]); err != nil {
-		return c, errIdentifier
+// lookupStatus returns the status of the record with the given names. If the record has an
+// identifier, that is the first name.
+func (in *inquiry) lookupStatus(ctx context.Context, record verdict.StoreRecord, names ...string) (cred loggedCredential, err error) {
+	if record.Name, err = identifier.ParseName(names[0]); err != nil {
+		return cred, errBadIdentifier
 	}
 
-	c.Name = r.Name
+	cred.Name = record.Name
 	cfg := in.cfg
-	cfg.Registry.Read(func(v *registry.View, store registry.StatusReader) {
-		p := v.Provinces[cfg.Own]
-		if v.CheckLogComplete(cfg.Own, cfg.Now()) != nil || !p.HasUsableList() {
+	cfg.Registry.Read(func(view *registry.View, store registry.StatusReader) {
+		province := view.Provinces[cfg.LocalProvince]
+		if view.CheckLogComplete(cfg.LocalProvince, cfg.Now()) != nil || !province.HasUsableList() {
 			err = errUnavailable
 			return
 		}
 
-		if !p.HasAuthority(c.Issuer) && belongsElsewhere(v, names[0], cfg.Own) {
+		if !province.HasAuthority(cred.Issuer) && belongsElsewhere(view, names[0], cfg.LocalProvince) {
 			err = errWrongHome
 			return
 		}
 
 		for _, name := range names {
-			var all []trust.Subject
-			if all, err = cfg.subjects(p, name); err != nil {
+			var subjects []trust.Subject
+			if subjects, err = cfg.subjects(province, name); err != nil {
 				return
 			}
 
-			c.subjects = append(c.subjects, all[0])
+			cred.subjects = append(cred.subjects, subjects[0])
 		}
 
-		c.RecordStatus, err = verdict.JudgeRecord(v, store, p, r, verdict.Input{
+		cred.RecordStatus, err = verdict.JudgeRecord(view, store, province, record, verdict.Input{
 			Now:         cfg.Now(),
 			SubjectKeys: cfg.SubjectKeys,
 			Budget:      budget.New(budget.Second, ctx.Done()),
 		})
 	})
 
-	return c, err
+	return cred, err
 }
 
 // subjects returns at least one subject. Without a subject key a credential can have neither a
-// status nor a record of use.
+// status nor a usage record.
 func (c *Config) subjects(p *registry.Province, id string) ([]trust.Subject, error) {
-	all, missing := p.Subjects(c.SubjectKeys, id)
+	subjects, missingKeys := p.Subjects(c.SubjectKeys, id)
 	switch {
-	case missing > 0:
+	case missingKeys > 0:
 		return nil, errUnavailable
-	case len(all) == 0:
+	case len(subjects) == 0:
 		return nil, errNoSubjectKey
 	}
 
-	return all, nil
+	return subjects, nil
 }

@@ -15,7 +15,8 @@ import (
 	"github.com/hutong-project/hutong/trust/query"
 )
 
-// How many queries of one province wait for a store whose calls are all in use, and for how long.
+// These limit how many queries from one province can wait for a store that is at its concurrency
+// limit, and for how long.
 const (
 	maxWaiting = 512
 	maxWait    = 2 * time.Second
@@ -31,19 +32,19 @@ type Store struct {
 // A limitedStore shares a store's maxCalls among the requesting provinces.
 type limitedStore struct {
 	Store
-	calls *slots.Pool
+	callSlots *slots.Pool
 }
 
-func limited(stores []Store) (all []*limitedStore) {
+func newLimitedStores(stores []Store) (limitedStores []*limitedStore) {
 	for _, s := range stores {
-		n := s.Settings.CallLimit()
-		all = append(all, &limitedStore{
+		maxCalls := s.Settings.CallLimit()
+		limitedStores = append(limitedStores, &limitedStore{
 			s,
-			slots.New(slots.Limits{Shared: n, Most: n, Waiting: maxWaiting, Wait: maxWait}),
+			slots.New(slots.Limits{Shared: maxCalls, Most: maxCalls, Waiting: maxWaiting, Wait: maxWait}),
 		})
 	}
 
-	return all
+	return limitedStores
 }
 
 // storeOf returns the one store that keeps a licence, or nil. Both names of a licence lead to the
@@ -58,119 +59,120 @@ func (h *Home) storeOf(credentialType, issuer string) *limitedStore {
 	return nil
 }
 
-// storesOf returns the stores that keep some issuer's licences of a type.
+// storesOf returns the stores that keep licences of a type for at least one issuer.
 func (h *Home) storesOf(credentialType string) []*limitedStore {
 	return slices.DeleteFunc(slices.Clone(h.stores), func(s *limitedStore) bool {
-		keeps := func(issuer string) bool { return h.storeOf(credentialType, issuer) == s }
-		return !keeps("") && !slices.ContainsFunc(s.Settings.Authorities, keeps)
+		servesIssuer := func(issuer string) bool { return h.storeOf(credentialType, issuer) == s }
+		return !servesIssuer("") && !slices.ContainsFunc(s.Settings.Authorities, servesIssuer)
 	})
 }
 
-// call makes one call to a store within its limit, and turns an adapter's error into a refusal.
-func (in *inquiry) call(ctx context.Context, s *limitedStore, do func() error) error {
-	leave := s.calls.Enter(ctx, in.q.From)
-	if leave == nil {
+// callStore makes one call to a store within its concurrency limit, and turns an adapter's error
+// into a refusal.
+func (in *inquiry) callStore(ctx context.Context, s *limitedStore, do func() error) error {
+	release := s.callSlots.Enter(ctx, in.query.From)
+	if release == nil {
 		return errStoreBusy
 	}
 
-	defer leave()
+	defer release()
 
 	err := do()
 	switch {
 	case err == nil:
 		return nil
 	case errors.Is(err, adapter.ErrNotOffered):
-		return errNoSuchCall
+		return errUnsupportedByStore
 	case !errors.Is(err, context.Canceled):
 		in.cfg.Logger.Warn("a call to the licence store failed",
-			"store", s.Settings.Name, "operation", in.q.Operation, "error", err)
+			"store", s.Settings.Name, "operation", in.query.Operation, "error", err)
 	}
 
 	switch {
 	case errors.Is(err, adapter.ErrBadResponse):
-		return errStoreAnswer
+		return errBadStoreAnswer
 	case errors.Is(err, adapter.ErrRefused):
 		return errStoreRefused
 	}
 
-	return errStoreDown
+	return errStoreUnavailable
 }
 
-// askDialect sends a store a query in the requester's name. It returns any outcome but "answered"
-// as an error.
-func (in *inquiry) askDialect(ctx context.Context, s *limitedStore, q query.Query) (a query.Answer, err error) {
-	q.ID = in.q.ID
-	q.Time = in.q.Time
-	q.From = in.q.From
-	q.Home = in.q.Home
-	q.Authority = in.q.Authority
-	q.Purpose = in.q.Purpose
-	q.Clerk = in.q.Clerk
-	q.Matter = in.q.Matter
-	q.Case = in.q.Case
-	err = in.call(ctx, s, func() error {
-		a = s.Dialect.Ask(ctx, q)
+// askDialect sends a query to a store on the requester's behalf. It returns any outcome other than
+// "answered" as an error.
+func (in *inquiry) askDialect(ctx context.Context, s *limitedStore, q query.Query) (answer query.Answer, err error) {
+	q.ID = in.query.ID
+	q.Time = in.query.Time
+	q.From = in.query.From
+	q.Home = in.query.Home
+	q.Authority = in.query.Authority
+	q.Purpose = in.query.Purpose
+	q.Clerk = in.query.Clerk
+	q.Matter = in.query.Matter
+	q.Case = in.query.Case
+	err = in.callStore(ctx, s, func() error {
+		answer = s.Dialect.Ask(ctx, q)
 		return nil
 	})
 
 	switch {
 	case err != nil:
 		return query.Answer{}, err
-	case a.Check() != nil:
-		return query.Answer{}, errStoreAnswer
-	case a.Outcome == query.NotFound:
+	case answer.Check() != nil:
+		return query.Answer{}, errBadStoreAnswer
+	case answer.Outcome == query.NotFound:
 		return query.Answer{}, errNotFound
-	case a.Outcome != query.Answered:
-		return query.Answer{}, &refusal{a.Outcome, a.Reason}
+	case answer.Outcome != query.Answered:
+		return query.Answer{}, &refusal{answer.Outcome, answer.Reason}
 	}
 
-	return a, nil
+	return answer, nil
 }
 
-// askAdapter returns the checked licences that an adapter finds, without those that another store
-// keeps.
+// askAdapter validates and returns the licences that an adapter finds, omitting those that belong
+// to another store.
 func (in *inquiry) askAdapter(
 	ctx context.Context,
 	s *limitedStore,
-	r adapter.FindRequest,
+	req adapter.FindRequest,
 ) (_ []adapter.Licence, err error) {
-	var found adapter.FindResponse
-	r.Usage = adapter.UseOf(&in.q)
-	err = in.call(ctx, s, func() (err error) {
-		if found, err = s.Adapter.Find(ctx, r); err != nil {
+	var resp adapter.FindResponse
+	req.Usage = adapter.UseOf(&in.query)
+	err = in.callStore(ctx, s, func() (err error) {
+		if resp, err = s.Adapter.Find(ctx, req); err != nil {
 			return err
 		}
 
-		if err := found.Check(&r); err != nil {
+		if err := resp.Check(&req); err != nil {
 			return err
 		}
 
-		return adapter.CheckLocalNumbers(found.Licences, s.Settings.LocalNumbers)
+		return adapter.CheckLocalNumbers(resp.Licences, s.Settings.LocalNumbers)
 	})
 	if err != nil {
 		return nil, err
 	}
 
-	return slices.DeleteFunc(found.Licences, func(l adapter.Licence) bool {
+	return slices.DeleteFunc(resp.Licences, func(l adapter.Licence) bool {
 		return in.home.storeOf(l.Type, l.Authority) != s
 	}), nil
 }
 
-// recordOf returns an adapter's record of a licence. It returns nil if the licence's store speaks a
-// dialect.
-func (in *inquiry) recordOf(ctx context.Context, n identifier.Name) (*adapter.Licence, error) {
-	stores := []*limitedStore{in.home.storeOf(n.Type, n.Issuer)}
-	if n.Issuer == "" {
-		stores = in.home.storesOf(n.Type)
+// fetchRecord returns an adapter's record of a licence. It returns nil if the licence's store
+// speaks a dialect.
+func (in *inquiry) fetchRecord(ctx context.Context, name identifier.Name) (*adapter.Licence, error) {
+	stores := []*limitedStore{in.home.storeOf(name.Type, name.Issuer)}
+	if name.Issuer == "" {
+		stores = in.home.storesOf(name.Type)
 	}
 
 	if len(stores) == 0 || stores[0] == nil {
 		return nil, errNoStore
 	}
 
-	r := adapter.FindRequest{Type: n.Type, Authority: n.Issuer, LocalNumber: n.LocalNumber()}
-	if r.LocalNumber == "" {
-		r.Identifier = n.Text()
+	req := adapter.FindRequest{Type: name.Type, Authority: name.Issuer, LocalNumber: name.LocalNumber()}
+	if req.LocalNumber == "" {
+		req.Identifier = name.Text()
 		if stores[0].Adapter == nil {
 			return nil, nil
 		}
@@ -181,47 +183,47 @@ func (in *inquiry) recordOf(ctx context.Context, n identifier.Name) (*adapter.Li
 		}
 	}
 
-	var all []adapter.Licence
+	var licences []adapter.Licence
 	for _, s := range stores {
-		found, err := in.askAdapter(ctx, s, r)
+		storeLicences, err := in.askAdapter(ctx, s, req)
 		if err != nil {
 			return nil, err
 		}
 
-		all = append(all, found...)
+		licences = append(licences, storeLicences...)
 	}
 
-	switch len(all) {
+	switch len(licences) {
 	case 0:
 		return nil, errNotFound
 	case 1:
-		return &all[0], nil
+		return &licences[0], nil
 	}
 
 	return nil, errIssuerNeeded
 }
 
-// identify fetches the record of the credential that the query names, and looks it up in the status
-// log. Call it only for a requester who may have the answer. A failure is kept
-// for askStore, because the log alone may settle the query.
-func (in *inquiry) identify(ctx context.Context) error {
-	if in.q.Identifier == "" {
+// loadCredential fetches the record of the credential that the query names and looks it up in the
+// status log. Call it only if the requester is entitled to the answer. A fetch error is saved for
+// askStore, because the status log alone may be enough to answer the query.
+func (in *inquiry) loadCredential(ctx context.Context) error {
+	if in.query.Identifier == "" {
 		return nil
 	}
 
-	record, err := in.recordOf(ctx, in.name)
+	record, err := in.fetchRecord(ctx, in.requestedName)
 	if record == nil {
-		if len(in.concerns) == 0 {
+		if len(in.credentials) == 0 {
 			return err
 		}
 
-		in.concerns[0].lacking = err
+		in.credentials[0].recordErr = err
 		return nil
 	}
 
-	c, err := in.lookUpRecord(ctx, record)
+	c, err := in.lookupRecord(ctx, record)
 	if err == nil {
-		in.concerns = []loggedCredential{c}
+		in.credentials = []loggedCredential{c}
 	}
 
 	return err
@@ -229,50 +231,51 @@ func (in *inquiry) identify(ctx context.Context) error {
 
 // askStore answers a query about one credential from its record, or else sends it to the
 // credential's store.
-func (in *inquiry) askStore(ctx context.Context, c loggedCredential, q query.Query) (a query.Answer, err error) {
-	s := in.home.storeOf(c.Type, c.Issuer)
-	l := c.record
-	q.Identifier = c.Text()
+func (in *inquiry) askStore(ctx context.Context, cred loggedCredential, q query.Query) (answer query.Answer, err error) {
+	store := in.home.storeOf(cred.Type, cred.Issuer)
+	record := cred.record
+	q.Identifier = cred.Text()
 	switch {
-	case c.lacking != nil:
-		return a, c.lacking
-	case s == nil:
-		return a, errNoStore
-	case s.Adapter == nil:
-		return in.askDialect(ctx, s, q)
+	case cred.recordErr != nil:
+		return answer, cred.recordErr
+	case store == nil:
+		return answer, errNoStore
+	case store.Adapter == nil:
+		return in.askDialect(ctx, store, q)
 	}
 
-	a = query.Answer{Outcome: query.Answered, Status: l.Status}
+	answer = query.Answer{Outcome: query.Answered, Status: record.Status}
 	switch q.Operation {
 	case query.Info:
-		a.Fields = l.AllFields()
+		answer.Fields = record.AllFields()
 	case query.Compare:
-		a.Match = l.Compare(q.Holder, q.Fields)
+		answer.Match = record.Compare(q.Holder, q.Fields)
 	case query.Copy:
-		if query.IsNotInForce(l.Status) {
+		if query.IsNotInForce(record.Status) {
 			return query.Answer{}, errNotInForce
-		} else if l.Identifier == "" { // no requester could check the copy
-			return query.Answer{}, errNoSuchCall
+		} else if record.Identifier == "" { // no requester could check the copy
+			return query.Answer{}, errUnsupportedByStore
 		}
 
-		err = in.call(ctx, s, func() error {
-			f, err := s.Adapter.Copy(ctx, adapter.CopyRequest{
-				Usage:      adapter.UseOf(&in.q),
-				Identifier: c.Text(),
+		err = in.callStore(ctx, store, func() error {
+			f, err := store.Adapter.Copy(ctx, adapter.CopyRequest{
+				Usage:      adapter.UseOf(&in.query),
+				Identifier: cred.Text(),
 				Format:     q.Format,
-				Cause:      copies.CauseOf(&in.q),
+				Cause:      copies.CauseOf(&in.query),
 				Until:      q.Until,
 			})
-			a.File = f.File
+			answer.File = f.File
 			return err
 		})
 	}
 
-	return a, err
+	return answer, err
 }
 
-// resolveCode asks the store of a pattern, once, what a code shows. For a good code it adds the
-// licences to the concerns. Each has a record, and c.With(c.record.Status) is its status.
+// resolveCode asks the store that serves a pattern what a code shows, and does not retry. If the
+// code is good, its licences are added to the inquiry's credentials. Each such credential c has a
+// record, and its status is c.With(c.record.Status).
 func (in *inquiry) resolveCode(ctx context.Context, pattern string, code []byte) (adapter.CodeState, error) {
 	i := slices.IndexFunc(in.home.stores, func(s *limitedStore) bool {
 		return slices.Contains(s.Settings.Patterns, pattern)
@@ -281,72 +284,72 @@ func (in *inquiry) resolveCode(ctx context.Context, pattern string, code []byte)
 		return "", errNoResolver
 	}
 
-	s := in.home.stores[i]
-	var r adapter.Resolution
-	err := in.call(ctx, s, func() (err error) {
-		r, err = s.Adapter.Resolve(ctx, adapter.ResolveRequest{Usage: adapter.UseOf(&in.q), Pattern: pattern, Code: code})
+	store := in.home.stores[i]
+	var resolution adapter.Resolution
+	err := in.callStore(ctx, store, func() (err error) {
+		resolution, err = store.Adapter.Resolve(ctx, adapter.ResolveRequest{Usage: adapter.UseOf(&in.query), Pattern: pattern, Code: code})
 		if err != nil {
 			return err
 		}
 
-		if err := r.Check(); err != nil {
+		if err := resolution.Check(); err != nil {
 			return err
 		}
 
-		return adapter.CheckLocalNumbers(r.Licences, s.Settings.LocalNumbers)
+		return adapter.CheckLocalNumbers(resolution.Licences, store.Settings.LocalNumbers)
 	})
 	if err != nil {
 		return "", err
 	}
 
-	shown := make([]loggedCredential, len(r.Licences))
-	for i := range r.Licences {
-		if shown[i], err = in.shown(ctx, s, &r.Licences[i]); err != nil {
+	creds := make([]loggedCredential, len(resolution.Licences))
+	for i := range resolution.Licences {
+		if creds[i], err = in.lookupResolvedLicence(ctx, store, &resolution.Licences[i]); err != nil {
 			return "", err
 		}
 	}
 
-	in.concerns = append(in.concerns, shown...)
-	return r.State, nil
+	in.credentials = append(in.credentials, creds...)
+	return resolution.State, nil
 }
 
-// shown looks up a licence that a resolver returned. If another store keeps it, only that store
-// knows all its names and its status.
-func (in *inquiry) shown(ctx context.Context, resolver *limitedStore, l *adapter.Licence) (loggedCredential, error) {
-	switch owner := in.home.storeOf(l.Type, l.Authority); {
-	case owner == nil || owner == resolver:
-	case owner.Adapter == nil && l.Identifier != "":
-		a, err := in.askDialect(ctx, owner, query.Query{Operation: query.Status, Identifier: l.Names()[0]})
+// lookupResolvedLicence looks up a licence that a resolver returned. If the licence belongs to
+// another store, only that store knows its status and all its names.
+func (in *inquiry) lookupResolvedLicence(ctx context.Context, resolver *limitedStore, licence *adapter.Licence) (loggedCredential, error) {
+	switch ownerStore := in.home.storeOf(licence.Type, licence.Authority); {
+	case ownerStore == nil || ownerStore == resolver:
+	case ownerStore.Adapter == nil && licence.Identifier != "":
+		a, err := in.askDialect(ctx, ownerStore, query.Query{Operation: query.Status, Identifier: licence.Names()[0]})
 		if r, ok := errors.AsType[*refusal](err); ok && r.outcome == query.TryLater {
 			return loggedCredential{}, err
 		}
 
-		if l.Status == query.StatusActive || query.IsNotInForce(a.Status) {
-			l.Status = cmp.Or(a.Status, query.StatusUnknown) // some stores deny that a revoked licence exists
+		if licence.Status == query.StatusActive || query.IsNotInForce(a.Status) {
+			licence.Status = cmp.Or(a.Status, query.StatusUnknown) // some stores deny that a revoked licence exists
 		}
 	default:
-		name, _ := identifier.ParseName(l.Names()[0]) // checked
-		kept, err := in.recordOf(ctx, name)
+		name, _ := identifier.ParseName(licence.Names()[0]) // already validated
+		ownerRecord, err := in.fetchRecord(ctx, name)
 		if err != nil && !errors.Is(err, errNotFound) {
 			return loggedCredential{}, err
 		}
 
-		other := func(name string) bool { return !slices.Contains(kept.Names(), name) }
-		same := func(h query.Holder) bool { return kept.HeldBy(h) != query.Different }
-		if kept == nil || slices.ContainsFunc(l.Names(), other) || !slices.ContainsFunc(l.Holders, same) {
-			return loggedCredential{}, errStoreAnswer
+		isUnknownName := func(name string) bool { return !slices.Contains(ownerRecord.Names(), name) }
+		isPossibleHolder := func(h query.Holder) bool { return ownerRecord.HeldBy(h) != query.Different }
+		if ownerRecord == nil || slices.ContainsFunc(licence.Names(), isUnknownName) || !slices.ContainsFunc(licence.Holders, isPossibleHolder) {
+			return loggedCredential{}, errBadStoreAnswer
 		}
 
-		if l.Status != query.StatusActive && !query.IsNotInForce(kept.Status) {
-			kept.Status = l.Status
+		if licence.Status != query.StatusActive && !query.IsNotInForce(ownerRecord.Status) {
+			ownerRecord.Status = licence.Status
 		}
 
-		l = kept
+		licence = ownerRecord
 	}
 
-	c, err := in.lookUpRecord(ctx, l)
+	c, err := in.lookupRecord(ctx, licence)
 	if errors.Is(err, errWrongHome) {
-		err = errStoreAnswer
+		err = errBadStoreAnswer
 	}
 
 	return c, err

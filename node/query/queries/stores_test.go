@@ -148,10 +148,10 @@ func TestOneLicenceHasOneStatus(t *testing.T) {
 		f.want(byHolder, "same "+status)
 		f.want(f.about(query.Status, identifier.LocalName(titleType, f.police.Code, localNumber)), "answered active")
 
-		in := inquiry{home: f.home, cfg: &f.home.cfg, q: f.query(query.Status)}
+		in := inquiry{home: f.home, cfg: &f.home.cfg, query: f.query(query.Status)}
 		_, err := in.resolveCode(t.Context(), "app", []byte("code"))
-		if err != nil || in.concerns[0].MergeStoreStatus(active) != status {
-			t.Errorf("a code shows %+v, %v, want the status %s", in.concerns, err, status)
+		if err != nil || in.credentials[0].MergeStoreStatus(active) != status {
+			t.Errorf("a code shows %+v, %v, want the status %s", in.credentials, err, status)
 		}
 	}
 }
@@ -248,7 +248,7 @@ func TestRefusedQueriesLockNobodyOut(t *testing.T) {
 	f.cfg.Settings().Rights = []config.Right{{Province: "*", Authority: string(hall), Operations: []string{"compare"}}}
 	f.restart()
 	s.before = func(adapter.FindRequest) { t.Error("the store was asked for an office without a right") }
-	for range 2 * defaultPerPerson {
+	for range 2 * defaultMissesPerPerson {
 		for _, issuer := range []string{"", f.police.Code} {
 			junk := f.about(query.Compare, identifier.LocalName(cardType, issuer, "JUNK"))
 			junk.Authority = "OTHER"
@@ -351,7 +351,7 @@ func TestABusyOfficeKeepsAllItsQueriesOpen(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		f.cfg.Stores[0].Settings.MaxCalls = 1024
 		f.restart()
-		for _, want := range []int32{defaultPerRequester, 512} { // the first round proves the office
+		for _, want := range []int32{defaultMissesPerRequester, 512} { // the first round proves the office
 			var open atomic.Int32
 			var group sync.WaitGroup
 			hang := make(chan struct{})

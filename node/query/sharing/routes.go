@@ -59,7 +59,7 @@ type nodeAuditor struct{ entry *route.AuditEntry }
 func (t nodeAuditor) Identified(client Client) { t.entry.IdentifyClient(client.Name, client.Authority) }
 
 func (t nodeAuditor) Asked(q *query.Query, answer func() query.Answer) query.Answer {
-	return queries.Audited(t.entry, *q, answer)
+	return queries.WithAudit(t.entry, *q, answer)
 }
 
 func (t nodeAuditor) Concluded(operation string, status int) {

@@ -1,0 +1,197 @@
+package queries
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"maps"
+	"slices"
+	"sync"
+
+	"github.com/hutong-project/hutong/consensus/state"
+	"github.com/hutong-project/hutong/consensus/storage/store"
+	"github.com/hutong-project/hutong/trust"
+	"github.com/hutong-project/hutong/trust/names"
+	"github.com/hutong-project/hutong/trust/query"
+)
+
+const (
+	guessWindowSeconds        = 3600
+	defaultMissesPerPerson    = 10
+	defaultMissesPerRequester = 300
+	// requestersPerProvince is a province's limit as a multiple of a requester's limit. A province
+	// needs its own limit because it could invent requesters.
+	requestersPerProvince = 100
+	// failuresPerMiss is the limit on failed codes as a multiple of the limit on misses. A code has
+	// failed if the resolver reports it as expired or used, or returns an error for it. Honest
+	// offices send such codes too, but some resolvers respond this way to every code that they do
+	// not know.
+	failuresPerMiss = 10
+	// An attempt in flight counts as a miss, which would limit the throughput of a busy office. A
+	// requester with trustedMinHits hits in the current hour may therefore have
+	// trustedExtraInFlight more attempts in flight, and can exceed its limit by that many. The
+	// per-person limits are exact.
+	trustedMinHits       = 256
+	trustedExtraInFlight = 512
+)
+
+// namedSearch is a pseudo-operation that selects the counters for a search in which the store
+// compares the holder's name. No real query has this operation.
+const namedSearch query.Operation = "named-search"
+
+// guessLimiter keeps a requester from finding personal data by trial and error, for example by
+// comparing one name with many identity numbers. It limits the misses in each clock hour. The
+// counters are in the Raft state, so they hold across the nodes of the cluster, and only a miss
+// costs a write. An attempt that is still running at this node counts as a miss, so that parallel
+// attempts cannot all pass the check before the first has been counted.
+type guessLimiter struct {
+	cfg *Config
+
+	mu        sync.Mutex
+	windowEnd trust.Time
+	inFlight  map[state.NoteKey]int // running attempts, and misses that the Raft state failed to count
+	hits      map[state.NoteKey]int // kept only for counters that are not per person
+}
+
+// quotas returns the limit of each counter that q affects. It also returns the keys of the
+// per-person counters and of the counters of failed codes. Each requesting province has its own
+// counters, so it cannot lock a person out in other provinces.
+func (g *guessLimiter) quotas(
+	q *query.Query,
+	windowEnd trust.Time,
+) (limits map[state.NoteKey]int, personKeys, failureKeys []state.NoteKey) {
+	name := names.Key(q.Holder.Name) // all spellings of a person share the counters
+	group := "misses"
+	targetsByKind := map[string]string{"name": name, "number": names.NumberKey(q.Holder.Number), "identifier": q.Identifier}
+	switch q.Operation {
+	case query.Consent:
+		group = "consents"
+	case query.Code:
+		group = "codes"
+	case query.Status:
+		targetsByKind = nil
+	case query.Search: // Most people do not hold most types, so only trying many numbers for one name is suspicious.
+		group = "searches " + string(q.Authority)
+		targetsByKind = map[string]string{q.Type: name}
+	case namedSearch: // Trying many names for one number is suspicious too.
+		group = "named-searches"
+		targetsByKind = map[string]string{q.Type: targetsByKind["number"]}
+	}
+
+	counterKey := func(kind, value string) state.NoteKey {
+		return g.cfg.noteKey(state.SpaceCounters, windowEnd, group, string(q.From), kind, value)
+	}
+
+	limits = map[state.NoteKey]int{}
+	requester := names.NumberKey(string(q.Authority))
+	for kind, value := range targetsByKind {
+		if value != "" {
+			limits[counterKey(kind, value)] = cmp.Or(g.cfg.Settings().MissesPerPerson, defaultMissesPerPerson)
+		}
+	}
+
+	personKeys = slices.Collect(maps.Keys(limits))
+	perRequester := cmp.Or(g.cfg.Settings().MissesPerRequester, defaultMissesPerRequester)
+	if q.Operation != query.Search && q.Operation != namedSearch {
+		limits[counterKey("requester", requester)] = perRequester
+		limits[counterKey("province", "")] = perRequester * requestersPerProvince
+		if q.Operation == query.Code {
+			failureKeys = []state.NoteKey{counterKey("requester's failures", requester), counterKey("province's failures", "")}
+			limits[failureKeys[0]] = perRequester * failuresPerMiss
+			limits[failureKeys[1]] = perRequester * failuresPerMiss * requestersPerProvince
+		}
+	}
+
+	return limits, personKeys, failureKeys
+}
+
+// run calls attempt unless a quota is used up. A miss is counted before the answer is returned.
+// Every consent request counts as a miss.
+func (g *guessLimiter) run(ctx context.Context, q *query.Query, attempt operationFunc) (answer query.Answer, err error) {
+	windowEnd := (g.cfg.Now()/guessWindowSeconds + 1) * guessWindowSeconds
+	quotas, personKeys, failureKeys := g.quotas(q, windowEnd)
+	keys := slices.Collect(maps.Keys(quotas))
+	if err = g.checkQuotas(quotas, g.reserve(keys, windowEnd)); err == nil {
+		answer, err = attempt(ctx)
+	}
+
+	var missedKeys []state.NoteKey
+	switch r, isRefusal := errors.AsType[*refusal](err); {
+	case r == errNotFound, err == nil && (q.Operation == query.Consent || (answer.Match != "" && answer.Match != query.Same)):
+		missedKeys = keys
+	case isRefusal && r.outcome == query.NotProvided && !slices.Contains(notConfiguredErrs, r):
+		// GB/T 36906 has no code for "different", so stores invent one. Only the per-person
+		// counters are charged, because a broken store must not lock out the requester.
+		missedKeys = personKeys
+	}
+
+	r, _ := errors.AsType[*refusal](err)
+	if slices.Contains([]*refusal{errScannedCodeExpired, errScannedCodeUsed, errStoreRefused, errBadStoreAnswer}, r) {
+		missedKeys = slices.Concat(missedKeys, failureKeys)
+	}
+
+	if len(missedKeys) > 0 {
+		if err := g.cfg.RaftState.CountNotes(ctx, missedKeys); err != nil {
+			return query.Answer{}, err // this error reveals the miss, so keep the reservation
+		}
+	}
+
+	g.release(keys, personKeys, err == nil && len(missedKeys) == 0)
+	return answer, err
+}
+
+func (g *guessLimiter) checkQuotas(quotas, inFlight map[state.NoteKey]int) error {
+	return g.cfg.RaftState.ReadNotes(func(r store.Reader) (busyErr error) {
+		for key, limit := range quotas {
+			switch misses, err := state.LoadCounter(r, key); {
+			case err != nil:
+				return err
+			case misses >= limit:
+				return errTooManyGuesses
+			case misses+inFlight[key] >= limit:
+				busyErr = errUnavailable
+			}
+		}
+
+		return busyErr
+	})
+}
+
+// reserve adds an in-flight attempt to each counter and returns the previous counts.
+func (g *guessLimiter) reserve(keys []state.NoteKey, windowEnd trust.Time) map[state.NoteKey]int {
+	g.mu.Lock()
+	defer g.mu.Unlock()
+
+	if g.windowEnd != windowEnd {
+		g.windowEnd = windowEnd
+		g.hits = map[state.NoteKey]int{}
+		maps.DeleteFunc(g.inFlight, func(key state.NoteKey, _ int) bool { return key.ExpiresAt < windowEnd })
+	}
+
+	prevCounts := make(map[state.NoteKey]int, len(keys))
+	for _, key := range keys {
+		prevCounts[key] = g.inFlight[key]
+		if g.hits[key] >= trustedMinHits {
+			prevCounts[key] -= trustedExtraInFlight
+		}
+
+		g.inFlight[key]++
+	}
+
+	return prevCounts
+}
+
+func (g *guessLimiter) release(keys, personKeys []state.NoteKey, isHit bool) {
+	g.mu.Lock()
+	defer g.mu.Unlock()
+	for _, key := range keys {
+		if isHit && !slices.Contains(personKeys, key) {
+			g.hits[key]++
+		}
+
+		g.inFlight[key]--
+		if g.inFlight[key] <= 0 {
+			delete(g.inFlight, key)
+		}
+	}
+}

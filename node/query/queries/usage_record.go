@@ -1,0 +1,76 @@
+package queries
+
+import (
+	"cmp"
+	"strings"
+
+	"github.com/hutong-project/hutong/federation/wire"
+	"github.com/hutong-project/hutong/trust/query"
+)
+
+// The legal bases on which a Home answers.
+const (
+	basisNone = "none"
+	basisCode = "holder-code"
+	basisLaw  = "law"
+)
+
+// queryTag is the first reason in the usage record of a query. No verdict has this reason.
+const queryTag = "query"
+
+// RecordedQuery is the part of a usage record that describes a query.
+type RecordedQuery struct{ QueryID, Operation, Outcome, LegalBasis string }
+
+// RecordedQueryOf returns the query that a usage record describes. It returns false if the record
+// describes a verdict.
+func RecordedQueryOf(u *wire.UsageRecord) (RecordedQuery, bool) {
+	if r := u.Reasons; len(r) == 5 && r[0] == queryTag {
+		return RecordedQuery{r[1], r[2], r[3], r[4]}, true
+	}
+
+	return RecordedQuery{}, false
+}
+
+// recordUsage durably stores a usage record for each credential involved in the query, even if the
+// query was refused.
+func (in *inquiry) recordUsage(answer *query.Answer) error {
+	if len(in.credentials) == 0 || answer.Outcome == query.Limited { // a flood must not bury the holder's other records
+		return nil
+	}
+
+	q := &in.query
+	records := []wire.UsageRecord(nil)
+	for _, cred := range in.credentials {
+		record := wire.UsageRecord{
+			Time:             in.cfg.Now(),
+			VerifierProvince: q.From,
+			Requester:        string(q.Authority),
+			HomeProvince:     q.Home,
+			Authority:        cred.Issuer,
+			Result:           wire.UsageIndeterminate,
+			Purpose:          q.Purpose,
+			Matter:           truncateUsageText(cmp.Or(q.Matter.Code, q.Matter.Name)),
+			Case:             truncateUsageText(q.Case),
+			Reasons:          []string{queryTag, q.ID, string(q.Operation), outcomeOf(answer), cmp.Or(in.legalBasis, basisNone)},
+		}
+		for _, record.Subject = range cred.subjects { // so that the holder can find the record under either name
+			record.ID = randomID() // If the query's ID were used here, a requester could overwrite an earlier record.
+			records = append(records, record)
+		}
+	}
+
+	if err := wire.ValidateUsageRecords(records); err != nil {
+		return err
+	}
+
+	storedCount, err := in.cfg.UsageRecorder.StoreQuery(records)
+	if err == nil && storedCount != len(records) {
+		return errUnavailable
+	}
+
+	return err
+}
+
+func truncateUsageText(text string) string {
+	return strings.ToValidUTF8(text[:min(len(text), wire.MaxUsageTextBytes)], "")
+}
