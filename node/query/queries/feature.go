@@ -71,13 +71,13 @@ func (s *Service) open(host *feature.Host, cfg FeatureConfig) error {
 	}
 
 	remote := relay.New(relay.Config{
-		Own:     serviceCfg.LocalProvince,
-		Cipher:  query.NewCipher(serviceCfg.LocalProvince, host.Keys.Operator, host.Keys.Encryption...),
-		View:    host.Published.View,
-		Network: cfg.Federation,
-		Home:    home,
-		Clock:   host.Clock,
-		Logger:  host.Log.With("part", "relay"),
+		LocalProvince: serviceCfg.LocalProvince,
+		Cipher:        query.NewCipher(serviceCfg.LocalProvince, host.Keys.Operator, host.Keys.Encryption...),
+		View:          host.Published.View,
+		Network:       cfg.Federation,
+		Home:          home,
+		Clock:         host.Clock,
+		Logger:        host.Log.With("part", "relay"),
 	})
 	s.sender = NewSender(serviceCfg, s.home, remote)
 	cfg.Federation.ServeQueries(remote.Receive)

@@ -51,13 +51,13 @@ func newWorld() *world {
 			Log:   registry.LogInfo{Root: h.Log.Root},
 		}
 		w.relays[code] = New(Config{
-			Own:     code,
-			Cipher:  query.NewCipher(code, p.OperatorKey(), p.EncryptionKey()),
-			View:    func() *registry.View { return w.view },
-			Network: w,
-			Home:    w,
-			Clock:   time.Now,
-			Logger:  slog.New(slog.DiscardHandler),
+			LocalProvince: code,
+			Cipher:        query.NewCipher(code, p.OperatorKey(), p.EncryptionKey()),
+			View:          func() *registry.View { return w.view },
+			Network:       w,
+			Home:          w,
+			Clock:         time.Now,
+			Logger:        slog.New(slog.DiscardHandler),
 		})
 	}
 
@@ -101,20 +101,20 @@ func TestOutcomes(t *testing.T) {
 			time.Sleep(5 * time.Minute)
 		}, query.TryLater, ReasonRefused, 1},
 		"hanging home": {func() { q.Home = zj }, query.TryLater, ReasonUnreachable, 0},
-		"unknown home": {func() { q.Home = "650000" }, query.TryLater, ReasonNoList, 0},
+		"unknown home": {func() { q.Home = "650000" }, query.TryLater, ReasonTrustListUnusable, 0},
 		"suspended home": {
 			func() { w.view.Provinces[gd].Entry.Status = national.Suspended },
 			query.TryLater,
-			ReasonNoList,
+			ReasonTrustListUnusable,
 			0,
 		},
 		"revoked list keys": {
 			func() { w.view.Provinces[gd].ListKeysRevoked = true },
 			query.TryLater,
-			ReasonNoList,
+			ReasonTrustListUnusable,
 			0,
 		},
-		"expired lists": {func() { time.Sleep(1000 * 24 * time.Hour) }, query.TryLater, ReasonNoList, 0},
+		"expired lists": {func() { time.Sleep(1000 * 24 * time.Hour) }, query.TryLater, ReasonTrustListUnusable, 0},
 		"home lists no key": {
 			func() { w.view.Provinces[gd].List.LoadAll().EncryptionKey = nil },
 			query.NotProvided,
@@ -124,7 +124,7 @@ func TestOutcomes(t *testing.T) {
 		"requester lacks its key": {
 			func() { w.relays[sh].cfg.Cipher = query.NewCipher(sh, nil) },
 			query.NotProvided,
-			ReasonNoOwnKey,
+			ReasonNoLocalKey,
 			0,
 		},
 		"home lacks its key": {
@@ -157,7 +157,7 @@ func TestHangingHomeDelaysNoOther(t *testing.T) {
 		var group sync.WaitGroup
 		defer group.Wait()
 
-		for range maxOpen + maxWaiting {
+		for range maxSlotsPerHome + maxWaiting {
 			group.Go(func() { c.Ask(t.Context(), newQuery(zj)) })
 			synctest.Wait()
 		}
@@ -183,7 +183,7 @@ func TestTryLaterSelectsTheNextNode(t *testing.T) {
 }
 
 func TestOldIDsAreForgotten(t *testing.T) {
-	var seen seenIDs
+	var seen replayCache
 	for minute := range trust.Time(20) {
 		q := newQuery(gd)
 		q.Time = 6000 + 60*minute

@@ -1,0 +1,37 @@
+package relay
+
+import (
+	"math/rand/v2"
+	"sync/atomic"
+
+	"github.com/hutong-project/hutong/node/query/slots"
+	"github.com/hutong-project/hutong/trust"
+)
+
+// Limits on one node's in-flight queries. The queries to any one home province stay within
+// wire.QueryProtocol.PerPeer.
+const (
+	maxSlotsPerHome      = 512  // allows 2,560 queries a second if the store takes 200 ms
+	reservedSlotsPerHome = 64   // the part of those slots that no other home province can take
+	sharedSlots          = 2048 // the remaining slots, shared by all home provinces
+	maxWaiting           = 256
+	// maxWait is short enough to leave the home province its full timeout. Otherwise that province
+	// could spend a holder's code after the requester had given up.
+	maxWait = askTimeout - answerTimeout
+)
+
+var homeLimits = slots.Limits{Own: reservedSlotsPerHome, Shared: sharedSlots, Most: maxSlotsPerHome, Waiting: maxWaiting, Wait: maxWait}
+
+// turnCounter returns the counter that selects which node of a home province is tried first; see
+// Network.
+func (r *Relay) turnCounter(home trust.Province) *atomic.Uint32 {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+
+	if r.turnsByHome[home] == nil {
+		r.turnsByHome[home] = new(atomic.Uint32)
+		r.turnsByHome[home].Store(rand.Uint32()) // spreads the requesters over the home's nodes
+	}
+
+	return r.turnsByHome[home]
+}
