@@ -2,18 +2,22 @@ package sharing
 
 import "github.com/hutong-project/hutong/trust/query"
 
-// An Auditor follows one request for the audit log. All calls precede the response.
+// An Auditor records one request in the audit log. All its methods are called before the response
+// is sent.
 type Auditor interface {
-	// Identified names the owner of the request's token.
-	Identified(Client)
-	// Asked returns the result of answer, or "try later" without calling it.
-	Asked(q *query.Query, answer func() query.Answer) query.Answer
-	// Concluded reports the status in the head of an operation's answer.
-	Concluded(operation string, status int)
+	// RecordClient records the owner of the request's token.
+	RecordClient(Client)
+	// RecordQuery records q and returns the result of calling answer, or returns "try later"
+	// without calling answer.
+	RecordQuery(q *query.Query, answer func() query.Answer) query.Answer
+	// RecordResult records the status in the head of an operation's response.
+	RecordResult(operation string, status int)
 }
 
-type noAuditor struct{}
+type nopAuditor struct{}
 
-func (noAuditor) Identified(Client)                                             {}
-func (noAuditor) Asked(_ *query.Query, answer func() query.Answer) query.Answer { return answer() }
-func (noAuditor) Concluded(string, int)                                         {}
+func (nopAuditor) RecordClient(Client) {}
+func (nopAuditor) RecordQuery(_ *query.Query, answer func() query.Answer) query.Answer {
+	return answer()
+}
+func (nopAuditor) RecordResult(string, int) {}

@@ -7,47 +7,49 @@ import (
 	"github.com/hutong-project/hutong/trust/query"
 )
 
-// maxByHolder bounds the licences in an answer by holder. Each costs a query.
-const maxByHolder = 32
+// maxLicencesPerHolder limits the licences returned by a lookup by holder. Each licence costs a
+// query.
+const maxLicencesPerHolder = 32
 
-// statusUnclear is the reason for withholding one licence that may have ended. It must not hide the
-// holder's others.
-const statusUnclear = "status-unclear"
+// reasonStatusUnclear is the reason for withholding a licence that may no longer be in force. Such
+// a refusal must not hide the holder's other licences.
+const reasonStatusUnclear = "status-unclear"
 
-var certShareOperations = map[string]entry{
-	"/certshare/querycertinfo":             {otherEndpoint, certData(infoByIdentifier)},
-	"/certshare/querycertinfobyholdercode": {otherEndpoint, certData(infoByHolder)},
-	"/certshare/getdatabyholder":           {otherEndpoint, certData(infoByHolder)},
-	"/certshare/querycertinfobyqrcode":     {statusEndpoint, certData(infoByQRCode)},
-	"/certshare/getdatebyqrcode":           {statusEndpoint, certData(infoByQRCode)},
-	"/certshare/querycertinfosbyverifytrx": {otherEndpoint, certData(infoByConsent)},
-	"/certshare/downloadurl":               {otherEndpoint, encrypted(linkByIdentifier)},
-	"/certshare/downloadurlsbyholdercode":  {otherEndpoint, encrypted(linksByHolder)},
-	"/certshare/downloadfile":              {otherEndpoint, downloadFile},
+var certShareOperations = map[string]operationEntry{
+	"/certshare/querycertinfo":             {otherEndpoint, wrapInCertData(handleInfoByIdentifier)},
+	"/certshare/querycertinfobyholdercode": {otherEndpoint, wrapInCertData(handleInfoByHolder)},
+	"/certshare/getdatabyholder":           {otherEndpoint, wrapInCertData(handleInfoByHolder)},
+	"/certshare/querycertinfobyqrcode":     {statusEndpoint, wrapInCertData(handleInfoByQRCode)},
+	"/certshare/getdatebyqrcode":           {statusEndpoint, wrapInCertData(handleInfoByQRCode)},
+	"/certshare/querycertinfosbyverifytrx": {otherEndpoint, wrapInCertData(handleInfoByConsent)},
+	"/certshare/downloadurl":               {otherEndpoint, withEncryption(handleLinkByIdentifier)},
+	"/certshare/downloadurlsbyholdercode":  {otherEndpoint, withEncryption(handleLinksByHolder)},
+	"/certshare/downloadfile":              {otherEndpoint, handleDownloadFile},
 	"/certshare/verifycertinfo": {
 		statusEndpoint,
-		encrypted(func(x *exchange) (any, error) { return compare(x, "certData", x.required("certTypeCode")) }),
+		withEncryption(func(x *exchange) (any, error) { return compareFields(x, "certData", x.takeRequired("certTypeCode")) }),
 	},
-	"/certshare/verifyfile":         {statusEndpoint, encrypted(verifyContent)},
-	"/certshare/getcertremarkinfo":  {otherEndpoint, encrypted(dictionary)},
-	"/channelverify/begin/verify":   {otherEndpoint, encrypted(beginConsent)},
-	"/channelverify/current/status": {otherEndpoint, encrypted(consentStatus)},
+	"/certshare/verifyfile":         {statusEndpoint, withEncryption(handleVerifyContent)},
+	"/certshare/getcertremarkinfo":  {otherEndpoint, withEncryption(handleDictionary)},
+	"/channelverify/begin/verify":   {otherEndpoint, withEncryption(handleBeginConsent)},
+	"/channelverify/current/status": {otherEndpoint, withEncryption(handleConsentStatus)},
 }
 
-// encrypted encrypts the result of run to the client's key, if it has one.
-func encrypted(run operation) operation {
+// withEncryption wraps run so that its result is encrypted to the client's key, if the client has
+// one.
+func withEncryption(run operation) operation {
 	return func(x *exchange) (any, error) {
-		text, own := x.cfg.Settings.ClientKeys[x.client.Name]
-		if !own {
-			text = x.cfg.Settings.PublicKey
+		encodedKey, hasClientKey := x.cfg.Settings.ClientKeys[x.client.Name]
+		if !hasClientKey {
+			encodedKey = x.cfg.Settings.PublicKey
 		}
 
 		data, err := run(x)
-		if err != nil || text == "" {
+		if err != nil || encodedKey == "" {
 			return data, err
 		}
 
-		key, err := text.Parse()
+		key, err := encodedKey.Parse()
 		if err != nil {
 			return nil, err
 		}
@@ -56,64 +58,65 @@ func encrypted(run operation) operation {
 	}
 }
 
-func certData(run operation) operation {
+func wrapInCertData(run operation) operation {
 	return func(x *exchange) (any, error) {
-		data, err := encrypted(run)(x)
+		data, err := withEncryption(run)(x)
 		return dialect.Object{"certData": data}, err
 	}
 }
 
-func infoQuery(x *exchange) query.Query {
-	q := x.query(query.Info)
+func readInfoQuery(x *exchange) query.Query {
+	q := x.readQuery(query.Info)
 	x.require("useCause", q.Purpose != "")
 	return q
 }
 
-func infoByIdentifier(x *exchange) (any, error) {
-	id := x.required("certIdentifier")
-	return info(x, infoQuery(x), id)
+func handleInfoByIdentifier(x *exchange) (any, error) {
+	id := x.takeRequired("certIdentifier")
+	return fetchInfo(x, readInfoQuery(x), id)
 }
 
-func info(x *exchange, q query.Query, id string) (any, error) {
+func fetchInfo(x *exchange, q query.Query, id string) (any, error) {
 	q.Identifier = id
 	a, err := x.askInForce(q)
 	return dialect.ShortNames(a.Fields), err
 }
 
-func infoByHolder(x *exchange) (any, error) {
-	return byHolder(x, infoQuery(x), func(_ string, a query.Answer) (any, error) {
+func handleInfoByHolder(x *exchange) (any, error) {
+	return listByHolder(x, readInfoQuery(x), func(_ string, a query.Answer) (any, error) {
 		return dialect.ShortNames(a.Fields), nil
 	})
 }
 
-func linkByIdentifier(x *exchange) (any, error) {
-	q := copyQuery(x, "expiryTime")
-	q.Identifier = x.required("certIdentifier")
-	return x.checkedLink(q)
+func handleLinkByIdentifier(x *exchange) (any, error) {
+	q := readCopyQuery(x, "expiryTime")
+	q.Identifier = x.takeRequired("certIdentifier")
+	return x.newLinkIfInForce(q)
 }
 
-func linksByHolder(x *exchange) (any, error) {
-	q := copyQuery(x, "expiryTime")
-	return byHolder(x, statusQuery(q), func(id string, _ query.Answer) (any, error) {
+func handleLinksByHolder(x *exchange) (any, error) {
+	q := readCopyQuery(x, "expiryTime")
+	return listByHolder(x, toStatusQuery(q), func(id string, _ query.Answer) (any, error) {
 		q.Identifier = id
-		return x.link(q)
+		return x.newLink(q)
 	})
 }
 
-// byHolder asks q about each of a holder's licences, and lists an item for those in force.
-func byHolder(x *exchange, q query.Query, item func(id string, a query.Answer) (any, error)) (any, error) {
+// listByHolder sends q for each of a holder's licences, and returns an item for each licence that
+// is in force.
+func listByHolder(x *exchange, q query.Query, newItem func(id string, a query.Answer) (any, error)) (any, error) {
 	search := q
-	number := x.text("certNo")
+	number := x.takeText("certNo")
 	search.Operation = query.Search
 	search.HolderCode = ""
-	search.Type = x.required("certTypeCode")
-	search.Holder = query.Holder{Number: x.required("holderCode"), NumberType: x.required("holderTypeCode")}
-	all, err := x.ask(search)
+	search.Type = x.takeRequired("certTypeCode")
+	search.Holder = query.Holder{Number: x.takeRequired("holderCode"), NumberType: x.takeRequired("holderTypeCode")}
+	searchAnswer, err := x.ask(search)
 	if err != nil {
 		return nil, err
 	}
 
-	if len(all.Found) > maxByHolder {
+	if len(searchAnswer.Found) > maxLicencesPerHolder {
 		return nil, refuse(query.NotProvided, "证照过多，请按证照标识查询 too many licences; ask by identifier")
 	}
 
@@ -121,43 +124,43 @@ func byHolder(x *exchange, q query.Query, item func(id string, a query.Answer) (
 		q.Operation = query.Info
 	}
 
-	var list []any
-	none := refuse(query.NotFound, "")
-	for _, found := range all.Found {
-		q.Identifier = found.Identifier
-		a, err := x.ask(q)
-		if a.Outcome == query.NotFound { // some stores list a revoked licence and then deny it
+	var items []any
+	emptyErr := refuse(query.NotFound, "")
+	for _, licence := range searchAnswer.Found {
+		q.Identifier = licence.Identifier
+		answer, err := x.ask(q)
+		if answer.Outcome == query.NotFound { // some stores list a revoked licence and then deny that it exists
 			continue
-		} else if a.Reason == statusUnclear {
-			none = err
+		} else if answer.Reason == reasonStatusUnclear {
+			emptyErr = err
 			continue
 		} else if err != nil {
 			return nil, err
 		}
 
-		if _, barred := dialect.NotInForce[a.Status]; barred || (number != "" && a.Fields[dialect.Number] != number) {
+		if _, notInForce := dialect.NotInForce[answer.Status]; notInForce || (number != "" && answer.Fields[dialect.Number] != number) {
 			continue
 		}
 
-		next, err := item(q.Identifier, a)
+		item, err := newItem(q.Identifier, answer)
 		if err != nil {
 			return nil, err
 		}
 
-		list = append(list, next)
+		items = append(items, item)
 	}
 
-	if list == nil {
-		return nil, none
+	if items == nil {
+		return nil, emptyErr
 	}
 
-	return list, nil
+	return items, nil
 }
 
-func verifyContent(x *exchange) (any, error) {
-	x.in.Cause(x.take("useCause"))
-	if !strings.EqualFold(x.required("contentType"), "base64") {
-		if err := x.check(); err != nil {
+func handleVerifyContent(x *exchange) (any, error) {
+	x.reader.Cause(x.take("useCause"))
+	if !strings.EqualFold(x.takeRequired("contentType"), "base64") {
+		if err := x.checkInput(); err != nil {
 			return nil, err
 		}
 
@@ -167,8 +170,8 @@ func verifyContent(x *exchange) (any, error) {
 	return verifyFile(x, "content")
 }
 
-func dictionary(x *exchange) (any, error) {
+func handleDictionary(x *exchange) (any, error) {
 	x.ignore("certName")
-	data := dialect.Object{"certTypeCode": x.required("certTypeCode"), "certData": dialect.Dictionary()}
-	return data, x.check()
+	data := dialect.Object{"certTypeCode": x.takeRequired("certTypeCode"), "certData": dialect.Dictionary()}
+	return data, x.checkInput()
 }

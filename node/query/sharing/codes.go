@@ -15,15 +15,15 @@ import (
 	"github.com/hutong-project/hutong/trust/verdict"
 )
 
-// kioskOperation is the end of the path at which kiosks of the Yangtze delta sign a person in.
+// kioskOperation is the path suffix that kiosks in the Yangtze delta use to sign a person in.
 const kioskOperation = "verifyqrcode.do"
 
-// identityCard is the type code of 居民身份证. Other licences that a person's code shows may be
-// those of her child or company.
-const identityCard = "11100000000013127D001"
+// identityCardType is the type code of 居民身份证. The other licences that a person's code shows may
+// belong to that person's child or company.
+const identityCardType = "11100000000013127D001"
 
-// codeRefusals has the outcomes of verdicts on codes. Kiosks look for the words 二维码已过期 and
-// 二维码已失效.
+// codeRefusals maps the findings of verdicts on codes to refusals. Kiosks look for the words 二维码已过期
+// and 二维码已失效.
 var codeRefusals = map[verdict.Finding]*refusal{
 	verdict.CodeEnded:            {dialect.Outcomes[query.NotAllowed], "二维码已过期"},
 	verdict.CodeUsed:             {dialect.Outcomes[query.NotAllowed], "二维码已失效"},
@@ -40,31 +40,31 @@ var codeRefusals = map[verdict.Finding]*refusal{
 	verdict.NotYetValid:          {codes: dialect.NotInForce["not-yet-valid"]},
 }
 
-// resolve has the home of a code judge it, and returns the licences that are in force. If there are
-// none, it returns an error, and the verdict if there is one. q has the members that all operations
-// accept.
-func (x *exchange) resolve(q query.Query, code string) (v *verdict.Verdict, inForce []query.Shown, err error) {
-	request := x.demands(verdict.Request{
+// resolveCode asks a code's home province to judge the code, and returns the licences that are in
+// force. If there are none, it returns an error together with the verdict, if any. q holds the
+// members that all operations accept.
+func (e *exchange) resolveCode(q query.Query, code string) (v *verdict.Verdict, activeLicences []query.Shown, err error) {
+	request := e.withRequirements(verdict.Request{
 		Credential: code,
 		Disclose:   true,
 		Purpose:    q.Purpose,
 		Province:   string(q.Home),
-		Pattern:    x.text("pattern"),
+		Pattern:    e.takeText("pattern"),
 		Clerk:      q.Clerk,
 		Type:       q.Type,
 		Matter:     q.Matter.Code,
 		MatterName: q.Matter.Name,
 		Case:       q.Case,
 	})
-	if err := x.check(); err != nil {
+	if err := e.checkInput(); err != nil {
 		return nil, nil, err
 	}
 
-	if x.resources.Verify == nil {
+	if e.resources.Verify == nil {
 		return nil, nil, refuse(query.NotProvided, "")
 	}
 
-	v, err = x.resources.Verify(x.r.Context(), x.client.Authority, request)
+	v, err = e.resources.Verify(e.request.Context(), e.client.Authority, request)
 	if r, ok := trust.AsRefusal(err); ok && r.Code == trust.Malformed {
 		return nil, nil, refuse(query.Malformed, r.Detail)
 	} else if err != nil {
@@ -72,28 +72,28 @@ func (x *exchange) resolve(q query.Query, code string) (v *verdict.Verdict, inFo
 	}
 
 	if v.Home != nil {
-		inForce = slices.DeleteFunc(slices.Clone(v.Home.Licences), func(l query.Shown) bool {
+		activeLicences = slices.DeleteFunc(slices.Clone(v.Home.Licences), func(l query.Shown) bool {
 			return l.Status != "active"
 		})
 	}
 
-	if len(inForce) > 0 {
-		return v, inForce, nil
+	if len(activeLicences) > 0 {
+		return v, activeLicences, nil
 	}
 
 	if !isProvincialCode(v) {
 		return v, nil, refuse(query.NotProvided, "不是已登记的省级证照码 the text fits no province's code")
 	}
 
-	r := v.Reasons[0]
-	known := codeRefusals[r.Finding]
-	if known == nil {
-		known = &refusal{codes: dialect.Outcomes[query.NotProvided]}
+	reason := v.Reasons[0]
+	baseRefusal := codeRefusals[reason.Finding]
+	if baseRefusal == nil {
+		baseRefusal = &refusal{codes: dialect.Outcomes[query.NotProvided]}
 	}
 
 	return v, nil, &refusal{
-		known.codes,
-		fmt.Sprintf("%s %s [%s]", cmp.Or(known.detail, r.ZH), cmp.Or(r.Detail, r.EN), r.Code),
+		baseRefusal.codes,
+		fmt.Sprintf("%s %s [%s]", cmp.Or(baseRefusal.detail, reason.ZH), cmp.Or(reason.Detail, reason.EN), reason.Code),
 	}
 }
 
@@ -106,15 +106,15 @@ func hasType(id string, types ...string) bool {
 	return err != nil || slices.Contains(types, name.Type)
 }
 
-// infoByQRCode returns one object, or a list if the code shows several licences. A text that is no
-// province's code, or that comes with a holder's code, is searched for an identifier.
-func infoByQRCode(x *exchange) (any, error) {
-	q := infoQuery(x)
-	code := x.required("qrcode")
+// handleInfoByQRCode returns one object, or a list if the code shows several licences. Text that is
+// not a provincial code, or that comes with a holder's code, is searched for an identifier.
+func handleInfoByQRCode(x *exchange) (any, error) {
+	q := readInfoQuery(x)
+	code := x.takeRequired("qrcode")
 	id := dialect.IdentifierIn(code)
-	credentialType := x.text("certTypeCode")
+	credentialType := x.takeText("certTypeCode")
 	if id != "" && credentialType != "" && !hasType(id, credentialType) {
-		if err := x.check(); err != nil {
+		if err := x.checkInput(); err != nil {
 			return nil, err
 		}
 
@@ -122,20 +122,20 @@ func infoByQRCode(x *exchange) (any, error) {
 	}
 
 	if id != "" && (q.HolderCode != "" || x.resources.Verify == nil) {
-		return info(x, q, id)
+		return fetchInfo(x, q, id)
 	}
 
-	typed := q
-	typed.Type = credentialType
-	v, inForce, err := x.resolve(typed, code)
+	typedQuery := q
+	typedQuery.Type = credentialType
+	v, activeLicences, err := x.resolveCode(typedQuery, code)
 	if id != "" && v != nil && !isProvincialCode(v) {
-		return info(x, q, id)
+		return fetchInfo(x, q, id)
 	} else if err != nil {
 		return nil, err
 	}
 
-	var list []any
-	for _, l := range inForce {
+	var items []any
+	for _, l := range activeLicences {
 		fields := map[string]string{
 			dialect.TypeCode:                  l.Type,
 			dialect.Title:                     l.TypeName,
@@ -151,29 +151,29 @@ func infoByQRCode(x *exchange) (any, error) {
 		}
 
 		maps.DeleteFunc(fields, func(_, value string) bool { return value == "" })
-		list = append(list, dialect.ShortNames(fields))
+		items = append(items, dialect.ShortNames(fields))
 	}
 
 	if len(v.Home.Licences) == 1 {
-		return list[0], nil
+		return items[0], nil
 	}
 
-	return list, nil
+	return items, nil
 }
 
-// signInByQRCode names the person who shows a live code. The kiosk signs that person in, so any
-// doubt is a refusal.
-func signInByQRCode(x *exchange) (any, error) {
-	q := x.query(query.Code)
-	q.Type = identityCard
-	v, cards, err := x.resolve(q, x.required("qrcode"))
+// handleSignInByQRCode identifies the person who shows a live code. The kiosk signs that person in,
+// so the request is refused if there is any doubt.
+func handleSignInByQRCode(x *exchange) (any, error) {
+	q := x.readQuery(query.Code)
+	q.Type = identityCardType
+	v, cards, err := x.resolveCode(q, x.takeRequired("qrcode"))
 	if err != nil {
 		return nil, err
 	}
 
 	name := cards[0].Fields[dialect.HolderName]
 	number := cards[0].Fields[dialect.HolderNumber]
-	other := func(l query.Shown) bool {
+	hasDifferentHolder := func(l query.Shown) bool {
 		return names.CompareNumbers(number, l.Fields[dialect.HolderNumber]) != query.Same
 	}
 
@@ -185,7 +185,7 @@ func signInByQRCode(x *exchange) (any, error) {
 			query.NotAllowed,
 			"发证省未提供姓名和号码 the home province does not release the name and number",
 		)
-	case slices.ContainsFunc(v.Home.Licences, other):
+	case slices.ContainsFunc(v.Home.Licences, hasDifferentHolder):
 		return nil, refuse(query.NotProvided, "此码对应不止一人 the code stands for more than one person")
 	}
 

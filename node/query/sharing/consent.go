@@ -13,24 +13,24 @@ import (
 	"github.com/hutong-project/hutong/trust/query"
 )
 
-// shownPrefix starts a trxId that holds, encrypted, the one-time codes for which a live code was
-// exchanged.
-const shownPrefix = "shown"
+// liveCodeTrxPrefix marks a trxId that contains, in encrypted form, the one-time codes for which a
+// live code was exchanged.
+const liveCodeTrxPrefix = "shown"
 
-// beginConsent takes a live code as the holder's consent, if its home does. For a text with an
-// identifier it asks the home for a confirmation on the phone. The trxId has all that any node
-// needs to continue.
-func beginConsent(x *exchange) (any, error) {
-	q := x.query(query.Consent)
-	code := x.required("qrcode")
-	types := x.in.Texts(x.take("certCodes"))
+// handleBeginConsent accepts a live code as the holder's consent if the code's home province does.
+// If the scanned text contains an identifier, it asks the home province to have the holder confirm
+// on their phone. The trxId contains everything that any node needs to continue.
+func handleBeginConsent(x *exchange) (any, error) {
+	q := x.readQuery(query.Consent)
+	code := x.takeRequired("qrcode")
+	types := x.reader.Texts(x.take("certCodes"))
 	x.require("certCodes", len(types) > 0)
 	if q.Identifier = dialect.IdentifierIn(code); q.Identifier == "" {
-		return exchangeCode(x, q, code, types)
+		return exchangeLiveCode(x, q, code, types)
 	}
 
 	if !hasType(q.Identifier, types...) {
-		if err := x.check(); err != nil {
+		if err := x.checkInput(); err != nil {
 			return nil, err
 		}
 
@@ -41,60 +41,60 @@ func beginConsent(x *exchange) (any, error) {
 		q.Home, _ = x.cfg.HomeOf(q.Identifier) // the Sender reports the failure
 	}
 
-	s, err := consent(x, q, query.ConsentRequest{Operation: query.Info})
+	s, err := sendConsentQuery(x, q, query.ConsentRequest{Operation: query.Info})
 	return dialect.Object{"trxId": string(q.Home) + "-" + s.ID}, err
 }
 
-func exchangeCode(x *exchange, q query.Query, code string, types []string) (any, error) {
-	v, inForce, err := x.resolve(q, code)
+func exchangeLiveCode(x *exchange, q query.Query, code string, types []string) (any, error) {
+	v, activeLicences, err := x.resolveCode(q, code)
 	if err != nil {
 		return nil, err
 	}
 
-	s := query.ConsentState{
+	consentState := query.ConsentState{
 		ID:      string(v.Home.Province),
 		State:   query.ConsentGranted,
 		Expires: x.cfg.Now().Add(linkLifetime),
 		Purpose: q.Purpose,
 	}
-	for _, l := range inForce {
+	for _, l := range activeLicences {
 		if l.HolderCode != "" && slices.Contains(types, l.Type) {
-			s.Grants = append(s.Grants, query.ConsentGrant{Identifier: l.Identifier, HolderCode: l.HolderCode})
+			consentState.Grants = append(consentState.Grants, query.ConsentGrant{Identifier: l.Identifier, HolderCode: l.HolderCode})
 		}
 	}
 
-	if s.Grants == nil {
+	if consentState.Grants == nil {
 		return nil, refuse(
 			query.NotAllowed,
 			"发证省不凭此码提供这些证照的信息 the home province does not take this code as consent for these types",
 		)
 	}
 
-	plain, err := json.Marshal(s)
+	plaintext, err := json.Marshal(consentState)
 	return dialect.Object{
-		"trxId": shownPrefix + "-" + base64.RawURLEncoding.EncodeToString(x.links.Encrypt(plain, []byte(shownPrefix))),
+		"trxId": liveCodeTrxPrefix + "-" + base64.RawURLEncoding.EncodeToString(x.linkCipher.Encrypt(plaintext, []byte(liveCodeTrxPrefix))),
 	}, err
 }
 
-// openShown reverses exchangeCode. The one-time codes work only for the office that presented the
-// live code.
-func openShown(x *exchange, id string) (trust.Province, query.ConsentState, error) {
-	var s query.ConsentState
-	encrypted, badText := base64.RawURLEncoding.DecodeString(id)
-	plain, err := x.links.Decrypt(encrypted, []byte(shownPrefix))
-	if badText != nil || err != nil || json.Unmarshal(plain, &s) != nil {
-		return "", s, refuse(query.Malformed, "trxId")
+// decryptTrxID decrypts a trxId that exchangeLiveCode returned. The one-time codes work only for
+// the office that presented the live code.
+func decryptTrxID(x *exchange, id string) (trust.Province, query.ConsentState, error) {
+	var consentState query.ConsentState
+	ciphertext, decodeErr := base64.RawURLEncoding.DecodeString(id)
+	plaintext, err := x.linkCipher.Decrypt(ciphertext, []byte(liveCodeTrxPrefix))
+	if decodeErr != nil || err != nil || json.Unmarshal(plaintext, &consentState) != nil {
+		return "", consentState, refuse(query.Malformed, "trxId")
 	}
 
-	if x.cfg.Now() > s.Expires {
-		s.State = query.ConsentExpired
-		s.Grants = nil
+	if x.cfg.Now() > consentState.Expires {
+		consentState.State = query.ConsentExpired
+		consentState.Grants = nil
 	}
 
-	return trust.Province(s.ID), s, x.check()
+	return trust.Province(consentState.ID), consentState, x.checkInput()
 }
 
-func consent(x *exchange, q query.Query, r query.ConsentRequest) (s query.ConsentState, err error) {
+func sendConsentQuery(x *exchange, q query.Query, r query.ConsentRequest) (s query.ConsentState, err error) {
 	if q.Body, err = json.Marshal(r); err != nil {
 		return s, err
 	}
@@ -108,13 +108,13 @@ func consent(x *exchange, q query.Query, r query.ConsentRequest) (s query.Consen
 }
 
 func pollConsent(x *exchange) (trust.Province, query.ConsentState, error) {
-	home, id, _ := strings.Cut(x.text("trxId"), "-")
+	home, id, _ := strings.Cut(x.takeText("trxId"), "-")
 	x.require("trxId", id != "")
-	if home == shownPrefix {
-		return openShown(x, id)
+	if home == liveCodeTrxPrefix {
+		return decryptTrxID(x, id)
 	}
 
-	s, err := consent(
+	s, err := sendConsentQuery(
 		x,
 		query.Query{Operation: query.Consent, Home: trust.Province(home)},
 		query.ConsentRequest{ID: id},
@@ -122,48 +122,48 @@ func pollConsent(x *exchange) (trust.Province, query.ConsentState, error) {
 	return trust.Province(home), s, err
 }
 
-func consentStatus(x *exchange) (any, error) {
+func handleConsentStatus(x *exchange) (any, error) {
 	_, s, err := pollConsent(x)
-	const refused = 3
+	const statusRefused = 3
 	return dialect.Object{
-		"verifyStatus": cmp.Or(map[string]int{query.ConsentPending: 1, query.ConsentGranted: 2}[s.State], refused),
+		"verifyStatus": cmp.Or(map[string]int{query.ConsentPending: 1, query.ConsentGranted: 2}[s.State], statusRefused),
 	}, err
 }
 
-// infoByConsent spends the holder's codes for one type. The purpose is the one that the holder
-// confirmed.
-func infoByConsent(x *exchange) (any, error) {
-	q := x.query(query.Info)
-	credentialType := x.required("certTypeCode")
-	home, s, err := pollConsent(x)
+// handleInfoByConsent spends the holder's codes for one type. The purpose is the one that the
+// holder confirmed.
+func handleInfoByConsent(x *exchange) (any, error) {
+	q := x.readQuery(query.Info)
+	credentialType := x.takeRequired("certTypeCode")
+	home, consentState, err := pollConsent(x)
 	if err != nil {
 		return nil, err
 	}
 
-	var list []any
-	none := refuse(query.NotAllowed, "持证人未授权 the holder has not consented")
-	for _, g := range s.Grants[:min(len(s.Grants), maxByHolder)] {
-		if licence, _ := identifier.ParseName(g.Identifier); licence.Type != credentialType {
+	var items []any
+	emptyErr := refuse(query.NotAllowed, "持证人未授权 the holder has not consented")
+	for _, grant := range consentState.Grants[:min(len(consentState.Grants), maxLicencesPerHolder)] {
+		if licence, _ := identifier.ParseName(grant.Identifier); licence.Type != credentialType {
 			continue
 		}
 
 		q.Home = home
-		q.Purpose = s.Purpose
-		q.Identifier = g.Identifier
-		q.HolderCode = g.HolderCode
+		q.Purpose = consentState.Purpose
+		q.Identifier = grant.Identifier
+		q.HolderCode = grant.HolderCode
 		switch a, err := x.askInForce(q); {
 		case err == nil:
-			list = append(list, dialect.ShortNames(a.Fields))
-		case a.Outcome == query.Answered, a.Reason == statusUnclear: // not in force
-			none = err
+			items = append(items, dialect.ShortNames(a.Fields))
+		case a.Outcome == query.Answered, a.Reason == reasonStatusUnclear: // not in force
+			emptyErr = err
 		default:
 			return nil, err
 		}
 	}
 
-	if list == nil {
-		return nil, none
+	if items == nil {
+		return nil, emptyErr
 	}
 
-	return list, nil
+	return items, nil
 }

@@ -22,40 +22,40 @@ import (
 	"github.com/hutong-project/hutong/trust/verdict"
 )
 
-// An exchange is one request. Operations take members without checking errors; ask and verifyFile
-// refuse if any was bad.
+// An exchange holds the state of one request. Operations read members without checking for errors;
+// ask and verifyFile refuse the request if any member was invalid.
 type exchange struct {
-	cfg       *Config
-	links     *sm4.Cipher
-	r         *http.Request
-	resources Resources
-	dialect   dialect.Dialect
+	cfg        *Config
+	linkCipher *sm4.Cipher
+	request    *http.Request
+	resources  Resources
+	dialect    dialect.Dialect
 
-	in      dialect.Reader
-	token   string
-	client  Client
-	data    dialect.Object // the members not yet taken
-	missing string         // the first required member that was empty
+	reader        dialect.Reader
+	token         string
+	client        Client
+	data          dialect.Object // the members not yet taken
+	missingMember string         // the first required member that was empty
 }
 
-// misspellings maps members to their names in deployed clients.
+// misspellings maps member names to the misspelt names that deployed clients use.
 var misspellings = map[string]string{"metadataRange": "meladataRange"}
 
-var tokenInText = regexp.MustCompile(`"accessToken"\s*:\s*"([^"]+)"`)
+var accessTokenRegexp = regexp.MustCompile(`"accessToken"\s*:\s*"([^"]+)"`)
 
-// open reads and authenticates the request.
-func (x *exchange) open(hasFile bool) error {
+// readRequest reads and authenticates the request.
+func (e *exchange) readRequest(hasFile bool) error {
 	limit := int64(dialect.MaxMessage)
 	if hasFile {
-		if x.resources.Verify == nil {
+		if e.resources.Verify == nil {
 			return refuse(query.NotProvided, "")
 		}
 
 		limit = dialect.MaxFileMessage
 	}
 
-	body, err := x.resources.ReadBody(limit)
-	if _, large := errors.AsType[*http.MaxBytesError](err); large {
+	body, err := e.resources.ReadBody(limit)
+	if _, tooLarge := errors.AsType[*http.MaxBytesError](err); tooLarge {
 		return refuse(query.Malformed, fmt.Sprintf("请求过大 more than %d bytes", limit))
 	} else if errors.Is(err, login.ErrBody) {
 		return &refusal{codes: dialect.BadToken, detail: "请求体与签名不符 the body does not match Content-Digest"}
@@ -65,163 +65,164 @@ func (x *exchange) open(hasFile bool) error {
 		return err
 	}
 
-	known := x.read(body, dialect.CharsetOf(x.r.Header))
-	if own := x.cfg.Settings.ClientCharsets[x.client.Name]; own != "" && !strings.EqualFold(own, x.in.Charset) {
-		known = x.read(body, own)
+	isAuthenticated := e.parseAndAuthenticate(body, dialect.CharsetOf(e.request.Header))
+	if clientCharset := e.cfg.Settings.ClientCharsets[e.client.Name]; clientCharset != "" && !strings.EqualFold(clientCharset, e.reader.Charset) {
+		isAuthenticated = e.parseAndAuthenticate(body, clientCharset)
 	}
 
-	if x.in.Err != nil {
-		return x.check()
+	if e.reader.Err != nil {
+		return e.checkInput()
 	}
 
-	if !known {
+	if !isAuthenticated {
 		return &refusal{codes: dialect.BadToken}
 	}
 
 	return nil
 }
 
-// read parses the request in an encoding, and reports whether its token is known.
-func (x *exchange) read(body []byte, charset string) (known bool) {
-	x.in = dialect.Reader{Charset: charset}
-	if known = x.authenticate(x.parse(body)); !known && x.in.Err != nil {
-		if m := tokenInText.FindSubmatch(body[:min(len(body), dialect.MaxMessage)]); m != nil {
-			x.useToken(string(m[1])) // only to name the client, for its encoding and in the metric
+// parseAndAuthenticate parses the request in the given charset, and reports whether its token is
+// known.
+func (e *exchange) parseAndAuthenticate(body []byte, charset string) (isAuthenticated bool) {
+	e.reader = dialect.Reader{Charset: charset}
+	if isAuthenticated = e.authenticate(e.parse(body)); !isAuthenticated && e.reader.Err != nil {
+		if m := accessTokenRegexp.FindSubmatch(body[:min(len(body), dialect.MaxMessage)]); m != nil {
+			e.authenticateToken(string(m[1])) // only to identify the client, for its charset and for the metric
 		}
 	}
 
-	return known
+	return isAuthenticated
 }
 
-// parse sets x.data and returns the head.
-func (x *exchange) parse(body []byte) dialect.Object {
-	if x.r.Method != http.MethodGet {
-		x.in.Note(
+// parse sets e.data and returns the head.
+func (e *exchange) parse(body []byte) dialect.Object {
+	if e.request.Method != http.MethodGet {
+		e.reader.Note(
 			"content-type",
-			!strings.HasPrefix(strings.ToLower(x.r.Header.Get("Content-Type")), "application/json"),
+			!strings.HasPrefix(strings.ToLower(e.request.Header.Get("Content-Type")), "application/json"),
 		)
-		if x.r.Method != http.MethodPost {
-			x.in.Err = errors.New("want POST")
+		if e.request.Method != http.MethodPost {
+			e.reader.Err = errors.New("want POST")
 		}
 
-		head, data := x.in.Message(body)
-		x.data = x.in.Object(data)
+		head, data := e.reader.Message(body)
+		e.data = e.reader.Object(data)
 		return head
 	}
 
-	x.in.Note("get", true)
-	x.in.Note("raw-query", utf8.RuneCountInString(x.r.URL.RawQuery) != len(x.r.URL.RawQuery))
-	query, err := url.ParseQuery(x.r.URL.RawQuery)
-	x.data = dialect.Object{}
+	e.reader.Note("get", true)
+	e.reader.Note("raw-query", utf8.RuneCountInString(e.request.URL.RawQuery) != len(e.request.URL.RawQuery))
+	query, err := url.ParseQuery(e.request.URL.RawQuery)
+	e.data = dialect.Object{}
 	for name, values := range query {
-		x.data[name] = x.in.Decode([]byte(values[0]))
+		e.data[name] = e.reader.Decode([]byte(values[0]))
 		if err != nil || len(values) > 1 {
-			x.in.Err = errors.New("the query is malformed or repeats a parameter")
+			e.reader.Err = errors.New("the query is malformed or repeats a parameter")
 		}
 	}
 
-	x.ignore("accessId", "accessToken", "token", "access_token")
+	e.ignore("accessId", "accessToken", "token", "access_token")
 	return nil
 }
 
 // authenticate uses the first token that is present. accessId does not identify a client:
 // deployments disagree on its meaning.
-func (x *exchange) authenticate(head dialect.Object) bool {
-	token := x.in.Text(head["accessToken"])
+func (e *exchange) authenticate(head dialect.Object) bool {
+	token := e.reader.Text(head["accessToken"])
 	if token == "" {
-		query := x.r.URL.Query()
+		query := e.request.URL.Query()
 		token = cmp.Or(query.Get("token"), query.Get("access_token"), query.Get("accessToken"))
-		x.in.Note("token-in-query", token != "")
+		e.reader.Note("token-in-query", token != "")
 	}
 
 	if token == "" {
-		token = access.BearerToken(x.r.Header.Get("Authorization"))
-		x.in.Note("token-in-header", token != "")
+		token = access.BearerToken(e.request.Header.Get("Authorization"))
+		e.reader.Note("token-in-header", token != "")
 	}
 
-	return token != "" && x.useToken(token)
+	return token != "" && e.authenticateToken(token)
 }
 
-func (x *exchange) useToken(token string) bool {
-	client, known := x.cfg.Authenticate(token)
-	if known {
-		x.token = token
-		x.client = client
-		x.resources.Auditor.Identified(client)
+func (e *exchange) authenticateToken(token string) bool {
+	client, ok := e.cfg.Authenticate(token)
+	if ok {
+		e.token = token
+		e.client = client
+		e.resources.Auditor.RecordClient(client)
 	}
 
-	return known
+	return ok
 }
 
 // take removes a member from the data and returns it.
-func (x *exchange) take(name string) any {
-	if other, ok := misspellings[name]; ok && x.data[name] == nil && x.data[other] != nil {
-		x.in.Note("misspelt-member", true)
-		name = other
+func (e *exchange) take(name string) any {
+	if misspelling, ok := misspellings[name]; ok && e.data[name] == nil && e.data[misspelling] != nil {
+		e.reader.Note("misspelt-member", true)
+		name = misspelling
 	}
 
-	defer delete(x.data, name)
-	return x.data[name]
+	defer delete(e.data, name)
+	return e.data[name]
 }
 
-func (x *exchange) ignore(names ...string) {
+func (e *exchange) ignore(names ...string) {
 	for _, name := range names {
-		delete(x.data, name)
+		delete(e.data, name)
 	}
 }
 
-func (x *exchange) text(name string) string { return x.in.Text(x.take(name)) }
+func (e *exchange) takeText(name string) string { return e.reader.Text(e.take(name)) }
 
-func (x *exchange) required(name string) string {
-	text := x.text(name)
-	x.require(name, text != "")
+func (e *exchange) takeRequired(name string) string {
+	text := e.takeText(name)
+	e.require(name, text != "")
 	return text
 }
 
-func (x *exchange) require(name string, present bool) {
+func (e *exchange) require(name string, present bool) {
 	if !present {
-		x.missing = cmp.Or(x.missing, name)
+		e.missingMember = cmp.Or(e.missingMember, name)
 	}
 }
 
-func (x *exchange) check() error {
+func (e *exchange) checkInput() error {
 	switch {
-	case x.in.Err != nil:
-		return refuse(query.Malformed, x.in.Err.Error())
-	case x.missing != "":
-		return &refusal{dialect.Missing, x.missing}
+	case e.reader.Err != nil:
+		return refuse(query.Malformed, e.reader.Err.Error())
+	case e.missingMember != "":
+		return &refusal{dialect.Missing, e.missingMember}
 	}
 
 	return nil
 }
 
-// query starts a query from the members that all operations accept.
-func (x *exchange) query(op query.Operation) query.Query {
+// readQuery builds a query from the members that all operations accept.
+func (e *exchange) readQuery(op query.Operation) query.Query {
 	q := query.Query{
 		Operation:  op,
-		Home:       trust.Province(x.text("province")),
-		HolderCode: x.text("authCode"),
-		Clerk:      x.text("clerk"),
-		Matter:     query.Matter{Code: x.text("itemCode"), Name: x.text("itemName")},
-		Case:       x.text("businessCode"),
-		Purpose:    cmp.Or(x.in.Cause(x.take("certificateCopyCause")), x.in.Cause(x.take("useCause"))),
+		Home:       trust.Province(e.takeText("province")),
+		HolderCode: e.takeText("authCode"),
+		Clerk:      e.takeText("clerk"),
+		Matter:     query.Matter{Code: e.takeText("itemCode"), Name: e.takeText("itemName")},
+		Case:       e.takeText("businessCode"),
+		Purpose:    cmp.Or(e.reader.Cause(e.take("certificateCopyCause")), e.reader.Cause(e.take("useCause"))),
 	}
 	if op == query.Copy || op == query.Consent || op == query.Code {
-		q.Purpose = x.purposeOrDefault(q)
+		q.Purpose = e.purposeOrDefault(q)
 	}
 
 	return q
 }
 
-func (x *exchange) purposeOrDefault(q query.Query) string {
-	return cmp.Or(q.Purpose, x.cfg.Settings.Purpose, defaultPurpose)
+func (e *exchange) purposeOrDefault(q query.Query) string {
+	return cmp.Or(q.Purpose, e.cfg.Settings.Purpose, defaultPurpose)
 }
 
-// demands completes r with the members that name a holder or a type, under any of their names. The
-// dialects tolerate unknown members, so a client that adds one to a check would otherwise take the
-// result for a comparison.
-func (x *exchange) demands(r verdict.Request) verdict.Request {
-	x.refuseBlankHolder(x.data)
+// withRequirements returns r with the members that specify a holder or a type filled in, under
+// whichever name the client sent them. The dialects tolerate unknown members, so a client that
+// added such a member to a check would otherwise wrongly assume that it had been compared.
+func (e *exchange) withRequirements(r verdict.Request) verdict.Request {
+	e.refuseBlankHolder(e.data)
 
 	var holder query.Holder
 	targets := map[fields.Field]*string{
@@ -230,15 +231,15 @@ func (x *exchange) demands(r verdict.Request) verdict.Request {
 		fields.HolderNumber: &holder.Number,
 		fields.HolderType:   &r.NumberType,
 	}
-	for name := range x.data {
+	for name := range e.data {
 		target := targets[fields.Lookup(name)]
 		if target == nil {
 			continue
 		}
 
-		value := x.text(name)
+		value := e.takeText(name)
 		if *target = cmp.Or(*target, value); value != "" && value != *target {
-			x.in.Err = errors.New("a field has two different values")
+			e.reader.Err = errors.New("a field has two different values")
 		}
 	}
 
@@ -253,40 +254,41 @@ func (x *exchange) demands(r verdict.Request) verdict.Request {
 	return r
 }
 
-// refuseBlankHolder makes the request malformed if members has a blank name or number of a holder.
-// Any other empty text counts as absent.
-func (x *exchange) refuseBlankHolder(members dialect.Object) {
+// refuseBlankHolder marks the request as malformed if members contains a blank holder name or
+// number. Any other empty member is treated as absent.
+func (e *exchange) refuseBlankHolder(members dialect.Object) {
 	if refusal, refused := trust.AsRefusal(dialect.CheckHolder(members)); refused {
-		x.in.Err = errors.New(refusal.Detail)
+		e.reader.Err = errors.New(refusal.Detail)
 	}
 }
 
-// ask asks in the client's name. It returns any outcome but "answered" as an error too.
-func (x *exchange) ask(q query.Query) (query.Answer, error) {
-	if err := x.check(); err != nil {
+// ask sends q on the client's behalf. For any outcome other than "answered", it returns an error as
+// well as the answer.
+func (e *exchange) ask(q query.Query) (query.Answer, error) {
+	if err := e.checkInput(); err != nil {
 		return query.Answer{}, err
 	}
 
-	q.Authority = identifier.USCC(x.client.Authority)
-	a := x.resources.Auditor.Asked(&q, func() query.Answer { return x.cfg.Sender.Ask(x.r.Context(), q) })
+	q.Authority = identifier.USCC(e.client.Authority)
+	answer := e.resources.Auditor.RecordQuery(&q, func() query.Answer { return e.cfg.Sender.Ask(e.request.Context(), q) })
 	switch {
-	case a.Outcome == query.Answered:
-		return a, nil
-	case a.Reason == "not-in-force":
-		return a, &refusal{codes: cmp.Or(dialect.NotInForce[a.Status], dialect.Ended)}
-	case a.Reason == "" || x.cfg.Explain == nil:
-		return a, refuse(a.Outcome, a.Reason)
+	case answer.Outcome == query.Answered:
+		return answer, nil
+	case answer.Reason == "not-in-force":
+		return answer, &refusal{codes: cmp.Or(dialect.NotInForce[answer.Status], dialect.Ended)}
+	case answer.Reason == "" || e.cfg.Explain == nil:
+		return answer, refuse(answer.Outcome, answer.Reason)
 	}
 
-	zh, en := x.cfg.Explain(a)
-	return a, refuse(a.Outcome, fmt.Sprintf("%s %s [%s]", zh, en, a.Reason))
+	zh, en := e.cfg.Explain(answer)
+	return answer, refuse(answer.Outcome, fmt.Sprintf("%s %s [%s]", zh, en, answer.Reason))
 }
 
-// askInForce also refuses a licence that is not in force. The dialects have no member for a status,
-// so a client would take it for valid.
-func (x *exchange) askInForce(q query.Query) (query.Answer, error) {
-	a, err := x.ask(q)
-	if codes, barred := dialect.NotInForce[a.Status]; barred && err == nil {
+// askInForce is like ask, but also refuses a licence that is not in force. The dialects have no
+// status member, so a client would assume that the licence is valid.
+func (e *exchange) askInForce(q query.Query) (query.Answer, error) {
+	a, err := e.ask(q)
+	if codes, notInForce := dialect.NotInForce[a.Status]; notInForce && err == nil {
 		return a, &refusal{codes: codes}
 	}
 

@@ -14,32 +14,33 @@ import (
 	"github.com/hutong-project/hutong/trust"
 )
 
-// Tokens identifies clients; see session.Manager.Direct.
+// Tokens identifies clients; see session.Manager.AuthenticateDirect.
 type Tokens interface {
 	Direct(token string) (access.Principal, error)
 }
 
-// FeatureConfig names the other features that sharing uses.
+// FeatureConfig holds the other features that sharing depends on.
 type FeatureConfig struct {
 	Queries  *queries.Service
 	Verifier *verify.Handler
 	Tokens   Tokens
 }
 
-// Feature serves the dialects. It is off without api.sharing.
+// Feature returns a feature that serves the dialects. It is disabled unless api.sharing is
+// configured.
 func Feature(cfg FeatureConfig) feature.Feature {
 	var h *Handler
 	return feature.Feature{
 		Step: "setting up api.sharing",
 		Open: func(host *feature.Host) (err error) {
-			h, err = open(host, cfg)
+			h, err = newHandlerForHost(host, cfg)
 			return err
 		},
 		Routes: func(*route.Shared) []route.Route { return Routes(h, cfg.Verifier) },
 	}
 }
 
-func open(host *feature.Host, cfg FeatureConfig) (*Handler, error) {
+func newHandlerForHost(host *feature.Host, cfg FeatureConfig) (*Handler, error) {
 	if host.Config.API.Sharing == nil {
 		return nil, feature.ErrOff
 	}
@@ -49,31 +50,31 @@ func open(host *feature.Host, cfg FeatureConfig) (*Handler, error) {
 		return nil, err
 	}
 
-	h := New(Config{
-		Sender:   cfg.Queries,
-		Settings: *host.Config.API.Sharing,
-		Now:      host.Now,
-		Explain:  queries.Explain,
-		LinkKey:  [16]byte(key[:]),
-		Spend:    clusterLinks{host.Registry}.spend,
-		HomeOf:   cfg.Queries.Destination,
+	handler := New(Config{
+		Sender:    cfg.Queries,
+		Settings:  *host.Config.API.Sharing,
+		Now:       host.Now,
+		Explain:   queries.Explain,
+		LinkKey:   [16]byte(key[:]),
+		SpendLink: clusterSpentLinks{host.Registry}.spend,
+		HomeOf:    cfg.Queries.Destination,
 		Authenticate: func(token string) (Client, bool) {
 			p, err := cfg.Tokens.Direct(token)
 			return Client{Name: p.Name, Authority: p.Requester()}, err == nil && p.Requester() != ""
 		},
 	})
 
-	return h, h.Register(host.Metrics)
+	return handler, handler.Register(host.Metrics)
 }
 
-// clusterLinks notes the used download links in the registry.
-type clusterLinks struct{ registry *consensus.Registry }
+// clusterSpentLinks records used download links in the registry.
+type clusterSpentLinks struct{ registry *consensus.Registry }
 
-// spend returns true once for each link in the whole cluster.
-func (l clusterLinks) spend(ctx context.Context, link [16]byte, expires trust.Time) (bool, error) {
+// spend marks a link as used. It returns true only once per link across the whole cluster.
+func (l clusterSpentLinks) spend(ctx context.Context, linkID [16]byte, expiresAt trust.Time) (bool, error) {
 	err := l.registry.ClaimNote(
 		ctx,
-		state.NoteKey{Space: state.SpaceSpentCodes, ExpiresAt: expires, Name: link},
+		state.NoteKey{Space: state.SpaceSpentCodes, ExpiresAt: expiresAt, Name: linkID},
 		[]byte(rand.Text()),
 	)
 	if r, ok := trust.AsRefusal(err); ok && r.Code == state.Conflict {

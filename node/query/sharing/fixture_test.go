@@ -81,7 +81,7 @@ func (f *fixture) send(method, target, body string, headers ...string) *httptest
 // counted returns the labels of the oddities in the metric.
 func (f *fixture) counted(t *testing.T) (all []string) {
 	registry := prometheus.NewRegistry()
-	registry.MustRegister(f.oddities)
+	registry.MustRegister(f.oddityCounter)
 	families, err := registry.Gather()
 	if err != nil {
 		t.Fatal(err)

@@ -27,10 +27,10 @@ const (
 	maxSpentLinks = 1 << 14
 )
 
-// A ticket is the encrypted content of a download link. The query is asked when the link is
+// A ticket is the encrypted content of a download link. The query is sent only when the link is
 // fetched, so no node keeps a file.
 type ticket struct {
-	Token   string // withdrawing it ends the link
+	Token   string // withdrawing the token invalidates the link
 	Expires trust.Time
 
 	Home, Identifier, Purpose, Clerk, HolderCode, Format string       `json:",omitempty"`
@@ -39,7 +39,7 @@ type ticket struct {
 	Case                                                 string       `json:",omitempty"`
 }
 
-func statusQuery(q query.Query) query.Query {
+func toStatusQuery(q query.Query) query.Query {
 	return query.Query{
 		Operation:  query.Status,
 		Home:       q.Home,
@@ -52,19 +52,19 @@ func statusQuery(q query.Query) query.Query {
 	}
 }
 
-// checkedLink is like link, but refuses a licence that does not exist or is not in force.
-func (x *exchange) checkedLink(q query.Query) (any, error) {
-	if _, err := x.askInForce(statusQuery(q)); err != nil {
+// newLinkIfInForce is like newLink, but refuses a licence that does not exist or is not in force.
+func (e *exchange) newLinkIfInForce(q query.Query) (any, error) {
+	if _, err := e.askInForce(toStatusQuery(q)); err != nil {
 		return nil, err
 	}
 
-	return x.link(q)
+	return e.newLink(q)
 }
 
-func (x *exchange) link(q query.Query) (any, error) {
-	plain, err := json.Marshal(ticket{
-		Token:      x.token,
-		Expires:    x.cfg.Now().Add(linkLifetime),
+func (e *exchange) newLink(q query.Query) (any, error) {
+	plaintext, err := json.Marshal(ticket{
+		Token:      e.token,
+		Expires:    e.cfg.Now().Add(linkLifetime),
 		Home:       string(q.Home),
 		Identifier: q.Identifier,
 		Purpose:    q.Purpose,
@@ -75,34 +75,35 @@ func (x *exchange) link(q query.Query) (any, error) {
 		Matter:     q.Matter,
 		Case:       q.Case,
 	})
-	base := "http://" + x.r.Host
-	if access.HTTPS(x.r) {
-		base = "https://" + x.r.Host
+	baseURL := "http://" + e.request.Host
+	if access.HTTPS(e.request) {
+		baseURL = "https://" + e.request.Host
 	}
 
-	base = cmp.Or(strings.TrimSuffix(x.cfg.Settings.PublicURL, "/"), base)
-	scheme, _, _ := strings.Cut(base, ":")
-	id := base64.RawURLEncoding.EncodeToString(x.links.Encrypt(plain, nil))
-	return x.content(q.Identifier, scheme, base+"/CertShare"+linkPath+"?id="+id), err
+	baseURL = cmp.Or(strings.TrimSuffix(e.cfg.Settings.PublicURL, "/"), baseURL)
+	scheme, _, _ := strings.Cut(baseURL, ":")
+	id := base64.RawURLEncoding.EncodeToString(e.linkCipher.Encrypt(plaintext, nil))
+	return e.contentResponse(q.Identifier, scheme, baseURL+"/CertShare"+linkPath+"?id="+id), err
 }
 
-// serveLink reports faults by HTTP status, so that no client archives an error message as a licence.
-func (x *exchange) serveLink(w http.ResponseWriter) {
-	if x.r.Method != http.MethodGet || !strings.HasSuffix(x.r.URL.Path, linkPath) {
-		http.NotFound(w, x.r)
+// serveLink serves a download link. It reports errors through the HTTP status, so that clients do
+// not archive an error message as a licence.
+func (e *exchange) serveLink(w http.ResponseWriter) {
+	if e.request.Method != http.MethodGet || !strings.HasSuffix(e.request.URL.Path, linkPath) {
+		http.NotFound(w, e.request)
 		return
 	}
 
-	var a query.Answer
-	q, err := x.redeem(x.r.URL.Query().Get("id"))
+	var answer query.Answer
+	q, err := e.redeemLink(e.request.URL.Query().Get("id"))
 	if err == nil {
-		a, err = x.askInForce(q)
+		answer, err = e.askInForce(q)
 	}
 
 	if err != nil {
 		status := http.StatusForbidden
-		_, refused := errors.AsType[*refusal](err)
-		if !refused || a.Outcome == query.TryLater || a.Outcome == query.Limited {
+		_, isRefusal := errors.AsType[*refusal](err)
+		if !isRefusal || answer.Outcome == query.TryLater || answer.Outcome == query.Limited {
 			status = http.StatusServiceUnavailable
 		}
 
@@ -112,33 +113,33 @@ func (x *exchange) serveLink(w http.ResponseWriter) {
 
 	w.Header().Set("Content-Type", "application/"+q.Format)
 	w.Header().Set("Content-Disposition", "attachment; filename=copy."+q.Format)
-	w.Header().Set("Content-Length", strconv.Itoa(len(a.File)))
+	w.Header().Set("Content-Length", strconv.Itoa(len(answer.File)))
 	w.Header().Set("X-Content-Type-Options", "nosniff")
-	_, _ = w.Write(a.File)
+	_, _ = w.Write(answer.File)
 }
 
-var errLink = refuse(query.NotAllowed, "链接无效、已过期或已使用 the link is invalid, expired or used")
+var errInvalidLink = refuse(query.NotAllowed, "链接无效、已过期或已使用 the link is invalid, expired or used")
 
-func (x *exchange) redeem(id string) (query.Query, error) {
+func (e *exchange) redeemLink(id string) (query.Query, error) {
 	var t ticket
-	encrypted, badText := base64.RawURLEncoding.DecodeString(id)
-	plain, err := x.links.Decrypt(encrypted, nil)
-	if badText != nil ||
+	ciphertext, decodeErr := base64.RawURLEncoding.DecodeString(id)
+	plaintext, err := e.linkCipher.Decrypt(ciphertext, nil)
+	if decodeErr != nil ||
 		err != nil ||
-		json.Unmarshal(plain, &t) != nil ||
-		x.cfg.Now() > t.Expires ||
-		!x.useToken(t.Token) {
-		return query.Query{}, errLink
+		json.Unmarshal(plaintext, &t) != nil ||
+		e.cfg.Now() > t.Expires ||
+		!e.authenticateToken(t.Token) {
+		return query.Query{}, errInvalidLink
 	}
 
-	name := sm3.Sum(encrypted)
-	first, err := x.cfg.Spend(x.r.Context(), [16]byte(name[:]), t.Expires)
+	digest := sm3.Sum(ciphertext)
+	isFirstUse, err := e.cfg.SpendLink(e.request.Context(), [16]byte(digest[:]), t.Expires)
 	if err != nil {
 		return query.Query{}, err
 	}
 
-	if !first {
-		return query.Query{}, errLink
+	if !isFirstUse {
+		return query.Query{}, errInvalidLink
 	}
 
 	return query.Query{
@@ -155,15 +156,15 @@ func (x *exchange) redeem(id string) (query.Query, error) {
 	}, nil
 }
 
-// spentLinks remembers the used links of a single process.
-type spentLinks struct {
+// memorySpentLinks remembers the used links of a single process.
+type memorySpentLinks struct {
 	now func() trust.Time
 
 	mu       sync.Mutex
 	expiries map[[16]byte]trust.Time
 }
 
-func (s *spentLinks) spend(_ context.Context, link [16]byte, expires trust.Time) (bool, error) {
+func (s *memorySpentLinks) spend(_ context.Context, linkID [16]byte, expiresAt trust.Time) (bool, error) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 
@@ -173,7 +174,7 @@ func (s *spentLinks) spend(_ context.Context, link [16]byte, expires trust.Time)
 		return false, errors.New("too many links are in use")
 	}
 
-	_, used := s.expiries[link]
-	s.expiries[link] = expires
-	return !used && now <= expires, nil
+	_, used := s.expiries[linkID]
+	s.expiries[linkID] = expiresAt
+	return !used && now <= expiresAt, nil
 }

@@ -11,25 +11,25 @@ import (
 	"github.com/hutong-project/hutong/trust/query"
 )
 
-var nationalOperations = map[string]entry{
-	"query":          {otherEndpoint, search},
-	"queryinfo":      {otherEndpoint, queryInfo},
-	"downloadfile":   {otherEndpoint, downloadFile},
-	"getdownloadurl": {otherEndpoint, getDownloadURL},
-	"verifyinfo":     {statusEndpoint, func(x *exchange) (any, error) { return compare(x, "certificateData", "") }},
+var nationalOperations = map[string]operationEntry{
+	"query":          {otherEndpoint, handleSearch},
+	"queryinfo":      {otherEndpoint, handleQueryInfo},
+	"downloadfile":   {otherEndpoint, handleDownloadFile},
+	"getdownloadurl": {otherEndpoint, handleGetDownloadURL},
+	"verifyinfo":     {statusEndpoint, func(x *exchange) (any, error) { return compareFields(x, "certificateData", "") }},
 	"verifyfile":     {statusEndpoint, func(x *exchange) (any, error) { return verifyFile(x, "certificate") }},
 }
 
-func search(x *exchange) (any, error) {
+func handleSearch(x *exchange) (any, error) {
 	x.refuseBlankHolder(x.data)
 
-	q := x.query(query.Search)
+	q := x.readQuery(query.Search)
 	q.Holder = query.Holder{
-		Name:       x.text("certificateHolder"),
-		Number:     x.required(dialect.HolderNumber),
-		NumberType: x.text(dialect.HolderType),
+		Name:       x.takeText("certificateHolder"),
+		Number:     x.takeRequired(dialect.HolderNumber),
+		NumberType: x.takeText(dialect.HolderType),
 	}
-	q.Type = x.required(dialect.TypeCode)
+	q.Type = x.takeRequired(dialect.TypeCode)
 	a, err := x.ask(q)
 	if err != nil {
 		return nil, err
@@ -39,40 +39,40 @@ func search(x *exchange) (any, error) {
 		return nil, refuse(query.NotFound, "")
 	}
 
-	var list []dialect.Object
+	var items []dialect.Object
 	for _, f := range a.Found {
-		list = append(list, dialect.Object{dialect.Identifier: f.Identifier, dialect.Title: f.Name})
+		items = append(items, dialect.Object{dialect.Identifier: f.Identifier, dialect.Title: f.Name})
 	}
 
 	if x.cfg.Settings.Query == "object" {
-		return list[0], nil
+		return items[0], nil
 	}
 
-	return list, nil
+	return items, nil
 }
 
-// queryInfo returns the fields under the names by which the client asked for them.
-func queryInfo(x *exchange) (any, error) {
-	q := x.query(query.Info)
+// handleQueryInfo returns the fields under the names by which the client asked for them.
+func handleQueryInfo(x *exchange) (any, error) {
+	q := x.readQuery(query.Info)
 	q.Purpose = x.purposeOrDefault(q) // GB/T 36906 has no member for it here
-	q.Identifier = x.required(dialect.Identifier)
-	names := x.in.Texts(x.take("metadataRange"))
+	q.Identifier = x.takeRequired(dialect.Identifier)
+	names := x.reader.Texts(x.take("metadataRange"))
 	for _, name := range names {
 		q.Wanted = append(q.Wanted, dialect.LongName(name))
 	}
 
-	a, err := x.askInForce(q)
+	answer, err := x.askInForce(q)
 	if err != nil {
 		return nil, err
 	}
 
 	fields := map[string]string{}
 	if len(names) == 0 {
-		maps.Copy(fields, a.Fields)
+		maps.Copy(fields, answer.Fields)
 	}
 
 	for i, name := range names {
-		if value, ok := a.Fields[q.Wanted[i]]; ok {
+		if value, ok := answer.Fields[q.Wanted[i]]; ok {
 			fields[name] = value
 		}
 	}
@@ -81,37 +81,38 @@ func queryInfo(x *exchange) (any, error) {
 	return dialect.Object{"certificateData": string(text)}, err
 }
 
-// copyQuery reads a request for a file, except for the identifier. expiry names a member.
-func copyQuery(x *exchange, expiry string) query.Query {
-	q := x.query(query.Copy)
-	q.Until = x.in.Expiry(x.take(expiry))
-	q.Format = cmp.Or(strings.ToLower(x.text("fileType")), "ofd")
+// readCopyQuery reads all members of a file request except the identifier. expiryMember is the name
+// of the member that holds the copy's expiry.
+func readCopyQuery(x *exchange, expiryMember string) query.Query {
+	q := x.readQuery(query.Copy)
+	q.Until = x.reader.Expiry(x.take(expiryMember))
+	q.Format = cmp.Or(strings.ToLower(x.takeText("fileType")), "ofd")
 	if q.Format != "ofd" && q.Format != "pdf" {
-		x.in.Err = errors.New("fileType: want ofd or pdf; a picture has no seal")
+		x.reader.Err = errors.New("fileType: want ofd or pdf; a picture has no seal")
 	}
 
 	return q
 }
 
-// downloadFile serves both dialects.
-func downloadFile(x *exchange) (any, error) {
-	q := copyQuery(x, "certificateCopyExpiringTime")
-	q.Identifier = x.required(dialect.Identifier)
+// handleDownloadFile serves both dialects.
+func handleDownloadFile(x *exchange) (any, error) {
+	q := readCopyQuery(x, "certificateCopyExpiringTime")
+	q.Identifier = x.takeRequired(dialect.Identifier)
 	a, err := x.askInForce(q)
-	return x.content(q.Identifier, "base64", a.File), err
+	return x.contentResponse(q.Identifier, "base64", a.File), err
 }
 
-func getDownloadURL(x *exchange) (any, error) {
-	q := copyQuery(x, "certificateCopyExpiringTime")
-	q.Identifier = x.required(dialect.Identifier)
-	return x.checkedLink(q)
+func handleGetDownloadURL(x *exchange) (any, error) {
+	q := readCopyQuery(x, "certificateCopyExpiringTime")
+	q.Identifier = x.takeRequired(dialect.Identifier)
+	return x.newLinkIfInForce(q)
 }
 
-func (x *exchange) content(id, contentType string, content any) dialect.Object {
-	name := dialect.Identifier
-	if x.dialect == dialect.CertShare {
-		name = "certIdentifier"
+func (e *exchange) contentResponse(id, contentType string, content any) dialect.Object {
+	idMember := dialect.Identifier
+	if e.dialect == dialect.CertShare {
+		idMember = "certIdentifier"
 	}
 
-	return dialect.Object{name: id, "contentType": contentType, "content": content}
+	return dialect.Object{idMember: id, "contentType": contentType, "content": content}
 }

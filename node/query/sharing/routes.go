@@ -11,11 +11,11 @@ import (
 	"github.com/hutong-project/hutong/trust/verdict"
 )
 
-// Routes returns the one route that leads to all operations of h. Their files share the memory,
-// queue and work budget of verifier.
+// Routes returns the single route that serves all operations of h. The files sent to these
+// operations share the memory, queue and work budget of verifier.
 func Routes(h *Handler, verifier *verify.Handler) []route.Route {
 	return []route.Route{{
-		// Each operation checks the token in its body, and says itself whether it is a status
+		// Each operation checks the token in its body, and declares whether it is a status
 		// endpoint; see StatusEndpoints.
 		Pattern:  "sharing",
 		Policy:   route.Anyone,
@@ -47,8 +47,8 @@ func resourcesOf(c *route.Call, verifier *verify.Handler) Resources {
 
 			return body, err
 		},
-		Verify: func(ctx context.Context, authority string, in verdict.Request) (*verdict.Verdict, error) {
-			return verifier.JudgeFor(c.R.WithContext(ctx), c.Audit, authority, in, nil)
+		Verify: func(ctx context.Context, authority string, req verdict.Request) (*verdict.Verdict, error) {
+			return verifier.JudgeFor(c.R.WithContext(ctx), c.Audit, authority, req, nil)
 		},
 	}
 }
@@ -56,13 +56,15 @@ func resourcesOf(c *route.Call, verifier *verify.Handler) Resources {
 // nodeAuditor implements Auditor with the audit log of a node. entry may be nil.
 type nodeAuditor struct{ entry *route.AuditEntry }
 
-func (t nodeAuditor) Identified(client Client) { t.entry.IdentifyClient(client.Name, client.Authority) }
-
-func (t nodeAuditor) Asked(q *query.Query, answer func() query.Answer) query.Answer {
-	return queries.WithAudit(t.entry, *q, answer)
+func (a nodeAuditor) RecordClient(client Client) {
+	a.entry.IdentifyClient(client.Name, client.Authority)
 }
 
-func (t nodeAuditor) Concluded(operation string, status int) {
-	t.entry.Note("sharing", fmt.Sprintf("%s %d", operation, status))
-	t.entry.SetRefused(status != 0)
+func (a nodeAuditor) RecordQuery(q *query.Query, answer func() query.Answer) query.Answer {
+	return queries.WithAudit(a.entry, *q, answer)
+}
+
+func (a nodeAuditor) RecordResult(operation string, status int) {
+	a.entry.Note("sharing", fmt.Sprintf("%s %d", operation, status))
+	a.entry.SetRefused(status != 0)
 }

@@ -2,10 +2,10 @@
 // credentials: GB/T 36906, the national sharing service interface, and Shandong's CertShare. Such
 // software can thus reach other provinces through a node without being changed.
 //
-// Deployed clients deviate from the specifications, so requests are read leniently (package dialect).
-// Each is then translated into newly built queries, and the request itself is never passed on. The
-// lenient parsing therefore ends here, and other provinces see only the strict format. The package
-// decides no rights, which is the home province's task, and stores no credential.
+// Deployed clients deviate from the specifications, so requests are read leniently (package
+// dialect). Each is then translated into newly built queries, and the request itself is never
+// passed on. The lenient parsing therefore ends here, and other provinces see only the strict
+// format. The package stores no credentials and leaves access decisions to the home province.
 package sharing
 
 import (
@@ -35,19 +35,20 @@ import (
 const DefaultPrefix = "/license/national"
 
 const (
-	defaultPurpose = "政务服务事项办理"
-	jsonType       = "application/json;charset=UTF-8"
-	answerWithin   = 8 * time.Second // clients give up after 10 to 15 s
+	defaultPurpose  = "政务服务事项办理"
+	jsonContentType = "application/json;charset=UTF-8"
+	responseTimeout = 8 * time.Second // clients give up after 10 to 15 s
 )
 
-// A Sender answers queries. They are unchecked and lack ID, Time and From.
+// A Sender answers queries. The queries passed to it have not been validated, and their ID, Time
+// and From are unset.
 type Sender interface {
 	Ask(context.Context, query.Query) query.Answer
 }
 
 // A Client is the owner of a token.
 type Client struct {
-	Name      string // for metrics, and for the settings of single clients
+	Name      string // for metrics and per-client settings
 	Authority string // 统一社会信用代码
 }
 
@@ -62,26 +63,26 @@ type Config struct {
 
 	// LinkKey encrypts download links. The default is random, so that links work only in this process.
 	LinkKey [sm4.KeySize]byte
-	// Spend reports whether this is the first use of a link. All handlers with one LinkKey must
-	// share it. The default uses memory.
-	Spend func(ctx context.Context, link [16]byte, expires trust.Time) (first bool, err error)
+	// SpendLink marks a link as used and reports whether this was its first use. All handlers with
+	// the same LinkKey must share its state. The default keeps that state in memory.
+	SpendLink func(ctx context.Context, linkID [16]byte, expiresAt trust.Time) (isFirstUse bool, err error)
 }
 
-// Resources lends the budgets of a server to one request. An error means "try later", except for an
-// *http.MaxBytesError.
+// Resources gives one request access to the server's resource budgets. Any error other than an
+// *http.MaxBytesError means "try later".
 type Resources struct {
 	ReadBody func(limit int64) ([]byte, error)
-	// nil means not provided
-	Verify func(ctx context.Context, authority string, in verdict.Request) (*verdict.Verdict, error)
-	// may be nil
+	// Verify is nil if verification is not provided.
+	Verify func(ctx context.Context, authority string, req verdict.Request) (*verdict.Verdict, error)
+	// Auditor may be nil.
 	Auditor Auditor
 }
 
 // A Handler serves both dialects. It is safe for concurrent use.
 type Handler struct {
-	cfg                Config
-	links              *sm4.Cipher
-	requests, oddities *prometheus.CounterVec
+	cfg                           Config
+	linkCipher                    *sm4.Cipher
+	requestCounter, oddityCounter *prometheus.CounterVec
 }
 
 // New returns a Handler.
@@ -95,18 +96,18 @@ func New(cfg Config) *Handler {
 		_, _ = rand.Read(cfg.LinkKey[:]) // never fails
 	}
 
-	if cfg.Spend == nil {
-		cfg.Spend = (&spentLinks{now: cfg.Now, expiries: map[[16]byte]trust.Time{}}).spend
+	if cfg.SpendLink == nil {
+		cfg.SpendLink = (&memorySpentLinks{now: cfg.Now, expiries: map[[16]byte]trust.Time{}}).spend
 	}
 
 	return &Handler{
-		cfg:   cfg,
-		links: sm4.New(cfg.LinkKey),
-		requests: prometheus.NewCounterVec(prometheus.CounterOpts{
+		cfg:        cfg,
+		linkCipher: sm4.New(cfg.LinkKey),
+		requestCounter: prometheus.NewCounterVec(prometheus.CounterOpts{
 			Name: "hutong_sharing_requests_total",
 			Help: "Requests in GB/T 36906 and CertShare, by the status in the answer's head.",
 		}, []string{"client", "operation", "status"}),
-		oddities: prometheus.NewCounterVec(prometheus.CounterOpts{
+		oddityCounter: prometheus.NewCounterVec(prometheus.CounterOpts{
 			Name: "hutong_sharing_oddities_total",
 			Help: "Requests that deviated from their dialect, by the name of the client's token.",
 		}, []string{"client", "oddity"}),
@@ -115,22 +116,22 @@ func New(cfg Config) *Handler {
 
 // Register adds the metrics to r.
 func (h *Handler) Register(r prometheus.Registerer) error {
-	return errors.Join(r.Register(h.requests), r.Register(h.oddities))
+	return errors.Join(r.Register(h.requestCounter), r.Register(h.oddityCounter))
 }
 
-// An operation returns the data of a good answer.
+// An operation handles a request and returns the data of a successful response.
 type operation func(*exchange) (any, error)
 
-// An entry is a row in a dialect's table of operations.
-type entry struct {
-	// reportsStatus is true if the answer confirms that a licence is in force; TestModel must then
-	// ask it (docs/evidence/correctness.md). Operations that hand out fields or copies only relay a
-	// query, and queries are a status endpoint of their own.
+// An operationEntry is a row in a dialect's table of operations.
+type operationEntry struct {
+	// reportsStatus is true if the response confirms that a licence is in force, in which case
+	// TestModel must call the operation (docs/evidence/correctness.md). Operations that return
+	// fields or copies only relay a query, and queries are a status endpoint of their own.
 	reportsStatus bool
 	run           operation
 }
 
-// The values of entry.reportsStatus.
+// The values of operationEntry.reportsStatus.
 const (
 	statusEndpoint = true
 	otherEndpoint  = false
@@ -138,7 +139,7 @@ const (
 
 // StatusEndpoints returns the names of the operations that confirm that a licence is in force.
 func StatusEndpoints() (names []string) {
-	for _, table := range []map[string]entry{nationalOperations, certShareOperations} {
+	for _, table := range []map[string]operationEntry{nationalOperations, certShareOperations} {
 		for name, e := range table {
 			if e.reportsStatus {
 				names = append(names, name)
@@ -149,21 +150,21 @@ func StatusEndpoints() (names []string) {
 	return append(names, kioskOperation)
 }
 
-// route finds an operation by the end of the path, because gateways put their own names in front.
-// run is nil if there is none.
-func (h *Handler) route(r *http.Request) (d dialect.Dialect, name string, run operation) {
-	lower := strings.ToLower(r.URL.Path)
+// findOperation selects an operation by the suffix of the path, because gateways add their own
+// prefixes. run is nil if no operation matches.
+func (h *Handler) findOperation(r *http.Request) (d dialect.Dialect, name string, run operation) {
+	lowerPath := strings.ToLower(r.URL.Path)
 	for name, e := range certShareOperations {
-		if strings.HasSuffix(lower, name) {
+		if strings.HasSuffix(lowerPath, name) {
 			return dialect.CertShare, name[1:], e.run
 		}
 	}
 
-	if path.Base(lower) == kioskOperation {
-		return dialect.National, kioskOperation, signInByQRCode
+	if path.Base(lowerPath) == kioskOperation {
+		return dialect.National, kioskOperation, handleSignInByQRCode
 	}
 
-	if dir, name := path.Split(lower); strings.HasSuffix(dir, h.cfg.Settings.Prefix+"/") {
+	if dir, name := path.Split(lowerPath); strings.HasSuffix(dir, h.cfg.Settings.Prefix+"/") {
 		return dialect.National, name, nationalOperations[name].run
 	}
 
@@ -172,36 +173,36 @@ func (h *Handler) route(r *http.Request) (d dialect.Dialect, name string, run op
 
 // Serves reports whether the path of r belongs to one of the dialects.
 func (h *Handler) Serves(r *http.Request) bool {
-	_, _, run := h.route(r)
+	_, _, run := h.findOperation(r)
 	return run != nil || strings.HasSuffix(r.URL.Path, linkPath)
 }
 
-// ServeHTTP serves everything except checks of files and codes.
+// ServeHTTP serves everything except the verification of files and codes.
 func (h *Handler) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	h.Serve(w, r, Resources{
 		ReadBody: func(limit int64) ([]byte, error) { return io.ReadAll(http.MaxBytesReader(w, r.Body, limit)) },
 	})
 }
 
-// Serve answers one request. Refusals of operations have the HTTP status 200, as clients expect. A
-// stalled upload has 408.
+// Serve handles one request. A refused operation returns HTTP status 200, as clients expect. A
+// stalled upload returns 408.
 func (h *Handler) Serve(w http.ResponseWriter, r *http.Request, resources Resources) {
 	w.Header().Set("Cache-Control", "no-store")
-	d, name, run := h.route(r)
+	d, name, run := h.findOperation(r)
 	if resources.Auditor == nil {
-		resources.Auditor = noAuditor{}
+		resources.Auditor = nopAuditor{}
 	}
 
-	x := &exchange{cfg: &h.cfg, links: h.links, r: r, resources: resources, dialect: d}
+	x := &exchange{cfg: &h.cfg, linkCipher: h.linkCipher, request: r, resources: resources, dialect: d}
 	var err error
 	if run != nil {
-		err = x.open(path.Base(name) == "verifyfile")
+		err = x.readRequest(path.Base(name) == "verifyfile")
 	}
 
-	ctx, cancel := context.WithTimeout(r.Context(), answerWithin) // only now, because a file may take minutes to arrive
+	ctx, cancel := context.WithTimeout(r.Context(), responseTimeout) // The timeout starts only now, because a file may take minutes to upload.
 	defer cancel()
 
-	x.r = r.WithContext(ctx)
+	x.request = r.WithContext(ctx)
 	if run == nil {
 		x.serveLink(w)
 		return
@@ -210,62 +211,62 @@ func (h *Handler) Serve(w http.ResponseWriter, r *http.Request, resources Resour
 	var data any
 	if err == nil {
 		data, err = run(x)
-		x.in.Note("unknown-member", err == nil && len(x.data) > 0)
+		x.reader.Note("unknown-member", err == nil && len(x.data) > 0)
 	}
 
-	for _, oddity := range x.in.Oddities {
-		h.oddities.WithLabelValues(x.client.Name, oddity).Inc()
+	for _, oddity := range x.reader.Oddities {
+		h.oddityCounter.WithLabelValues(x.client.Name, oddity).Inc()
 	}
 
 	code := codeOf(d, err)
-	resources.Auditor.Concluded(name, code.Number)
-	h.requests.WithLabelValues(x.client.Name, name, strconv.Itoa(code.Number)).Inc()
+	resources.Auditor.RecordResult(name, code.Number)
+	h.requestCounter.WithLabelValues(x.client.Name, name, strconv.Itoa(code.Number)).Inc()
 	if errors.Is(err, errStalled) {
-		w.Header().Set("Content-Type", jsonType)
+		w.Header().Set("Content-Type", jsonContentType)
 		w.WriteHeader(http.StatusRequestTimeout)
 	}
 
-	h.write(w, d, name, code, data)
+	h.writeResponse(w, d, name, code, data)
 }
 
 // Throttle tells the client in its dialect that it has exceeded a rate limit. It returns false if r
 // is not an operation.
 func (h *Handler) Throttle(w http.ResponseWriter, r *http.Request) bool {
-	d, name, run := h.route(r)
+	d, name, run := h.findOperation(r)
 	if run != nil {
-		h.write(w, d, name, dialect.Outcomes[query.Limited][d], nil)
+		h.writeResponse(w, d, name, dialect.Outcomes[query.Limited][d], nil)
 	}
 
 	return run != nil
 }
 
-// write sends one line of JSON.
-func (h *Handler) write(w http.ResponseWriter, d dialect.Dialect, operation string, code dialect.Code, data any) {
-	var m struct {
+// writeResponse sends one line of JSON.
+func (h *Handler) writeResponse(w http.ResponseWriter, d dialect.Dialect, operation string, code dialect.Code, data any) {
+	var resp struct {
 		Head struct {
 			Status  any    `json:"status"`
 			Message string `json:"message"`
 		} `json:"head"`
 		Data any `json:"data"`
 	}
-	m.Head.Status = strconv.Itoa(code.Number)
-	m.Head.Message = code.Words
-	m.Data = data
+	resp.Head.Status = strconv.Itoa(code.Number)
+	resp.Head.Message = code.Words
+	resp.Data = data
 	if code.Number != 0 {
-		m.Data = dialect.Object{}
+		resp.Data = dialect.Object{}
 	}
 
 	if d == dialect.CertShare {
-		m.Head.Status = code.Number
+		resp.Head.Status = code.Number
 	} else if code.Number != 0 && operation == kioskOperation { // kiosks know no other status
-		m.Head.Status = "1"
+		resp.Head.Status = "1"
 	} else if code.Number != 0 && h.cfg.Settings.Errors == "message" {
-		m.Head.Status = "1"
-		m.Head.Message = strconv.Itoa(code.Number)
+		resp.Head.Status = "1"
+		resp.Head.Message = strconv.Itoa(code.Number)
 	}
 
-	w.Header().Set("Content-Type", jsonType)
-	_ = json.NewEncoder(w).Encode(m) // fails only if the client has gone
+	w.Header().Set("Content-Type", jsonContentType)
+	_ = json.NewEncoder(w).Encode(resp) // fails only if the client has disconnected
 }
 
 // A refusal is a head.status other than 0. Any other error is answered as "try later".

@@ -213,7 +213,7 @@ func (first twoLicences) Ask(_ context.Context, q query.Query) query.Answer {
 func TestEndedLicenceHidesNoOther(t *testing.T) {
 	for _, first := range []twoLicences{
 		{Outcome: query.NotFound},
-		{Outcome: query.NotProvided, Reason: statusUnclear},
+		{Outcome: query.NotProvided, Reason: reasonStatusUnclear},
 	} {
 		f := newFixture(config.Sharing{})
 		f.cfg.Sender = first

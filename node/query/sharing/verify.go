@@ -15,58 +15,58 @@ import (
 	"github.com/hutong-project/hutong/trust/verdict"
 )
 
-func result(code dialect.Code) dialect.Object {
+func resultObject(code dialect.Code) dialect.Object {
 	return dialect.Object{"result": strconv.Itoa(code.Number), "message": code.Words}
 }
 
-// compare compares the fields in a member with the store's. The result is 0 only for equal data of
-// a licence known to be in force.
-func compare(x *exchange, member, credentialType string) (any, error) {
-	q := x.query(query.Compare)
-	stated := x.in.Object(x.take(member))
-	x.refuseBlankHolder(stated)
+// compareFields compares the fields in the given member with those in the store. The result is 0
+// only if the data matches and the licence is known to be in force.
+func compareFields(x *exchange, member, credentialType string) (any, error) {
+	q := x.readQuery(query.Compare)
+	statedFields := x.reader.Object(x.take(member))
+	x.refuseBlankHolder(statedFields)
 
-	fields := x.in.Fields(stated)
+	fields := x.reader.Fields(statedFields)
 	x.require(member, len(fields) > 0)
 	q.Fields = fields
 	q.Identifier = fields[dialect.Identifier]
 	q.Type = cmp.Or(credentialType, fields[dialect.TypeCode])
 	q.Holder = dialect.HolderIn(fields)
 	if licence, _, err := identifier.ParseLicence(q.Identifier); err == nil && q.Type != "" && q.Type != licence.Type {
-		return result(dialect.Matches[query.Different][x.dialect]), x.check()
+		return resultObject(dialect.Matches[query.Different][x.dialect]), x.checkInput()
 	}
 
-	a, err := x.ask(q)
+	answer, err := x.ask(q)
 	code := dialect.Matches[query.CannotTell][x.dialect]
-	ended, barred := dialect.NotInForce[a.Status]
+	statusCodes, notInForce := dialect.NotInForce[answer.Status]
 	switch {
-	case a.Outcome == query.NotFound:
+	case answer.Outcome == query.NotFound:
 		code = dialect.Matches[query.NoRecord][x.dialect]
-	case a.Reason == "incomplete":
+	case answer.Reason == "incomplete":
 	case err != nil:
 		return nil, err
-	case a.Match == query.Same:
+	case answer.Match == query.Same:
 		code.Words = "信息正确，证照状态无法确认"
-		code = cmp.Or(dialect.Same[a.Status][x.dialect], code)
-	case a.Match == query.CannotTell && barred: // results 1 to 3 would claim that the data is right
-		code.Words = "信息无法比对，证照" + ended[x.dialect].Words
+		code = cmp.Or(dialect.Same[answer.Status][x.dialect], code)
+	case answer.Match == query.CannotTell && notInForce: // results 1 to 3 would claim that the data is right
+		code.Words = "信息无法比对，证照" + statusCodes[x.dialect].Words
 	default:
-		code = cmp.Or(dialect.Matches[a.Match][x.dialect], code)
+		code = cmp.Or(dialect.Matches[answer.Match][x.dialect], code)
 	}
 
-	return result(code), nil
+	return resultObject(code), nil
 }
 
 // verifyFile judges the file in a member. The message ends with the verdict's result and reason
 // codes in brackets.
 func verifyFile(x *exchange, member string) (any, error) {
-	file := x.in.File(x.required(member))
-	request := x.demands(verdict.Request{Credential: string(file), Disclose: true, CauseOnly: true})
-	if err := x.check(); err != nil {
+	file := x.reader.File(x.takeRequired(member))
+	request := x.withRequirements(verdict.Request{Credential: string(file), Disclose: true, CauseOnly: true})
+	if err := x.checkInput(); err != nil {
 		return nil, err
 	}
 
-	v, err := x.resources.Verify(x.r.Context(), x.client.Authority, request)
+	v, err := x.resources.Verify(x.request.Context(), x.client.Authority, request)
 	if err != nil {
 		return nil, err
 	}
@@ -78,22 +78,22 @@ func verifyFile(x *exchange, member string) (any, error) {
 		summary += " " + string(r.Code)
 	}
 
-	code.Words += remarks(v) + " [" + summary + "]"
-	return result(code), nil
+	code.Words += formatRemarks(v) + " [" + summary + "]"
+	return resultObject(code), nil
 }
 
-// remarks returns what the clerk must know besides the reasons.
-func remarks(v *verdict.Verdict) (text string) {
-	local := func(t trust.Time) string { return t.Std().In(trust.ChinaZone).Format(time.DateTime) }
+// formatRemarks returns what the clerk must know besides the reasons.
+func formatRemarks(v *verdict.Verdict) (text string) {
+	formatTime := func(t trust.Time) string { return t.Std().In(trust.ChinaZone).Format(time.DateTime) }
 	if !v.DisputedSince.IsZero() {
-		text += "；自" + local(v.DisputedSince) + "起存在异议"
+		text += "；自" + formatTime(v.DisputedSince) + "起存在异议"
 	}
 
 	if c := v.Claimed; c != nil {
 		text += claimedRemark(c, v.Reasons[0].Advice)
 	}
 
-	// it may be a letter of any authority
+	// The PDF could be a letter from any authority.
 	if c := v.Credential; c != nil && c.Format == pdf.Format && c.Copy == nil && v.Issuer != nil {
 		text += "；盖章机构：" + v.Issuer.ProvinceZH + " " + v.Issuer.Name
 	}
@@ -104,19 +104,19 @@ func remarks(v *verdict.Verdict) (text string) {
 
 	if c := v.Credential; c != nil && c.Copy != nil {
 		if !c.Copy.Until.IsZero() {
-			text += "；加注件有效期至" + local(c.Copy.Until)
+			text += "；加注件有效期至" + formatTime(c.Copy.Until)
 		}
 
 		if c.Copy.Cause != "" {
-			text += "；" + strings.NewReplacer("[", "［", "]", "］").Replace(c.Copy.Cause) // brackets are the result's
+			text += "；" + strings.NewReplacer("[", "［", "]", "］").Replace(c.Copy.Cause) // ASCII brackets are reserved for the result
 		}
 	}
 
 	return text
 }
 
-// claimedRemark drops the punctuation with which a signer's name could pose as a further remark, or
-// as the result in brackets.
+// claimedRemark describes the claimed signer. It strips punctuation that would let the signer's
+// name pose as another remark or as the bracketed result.
 func claimedRemark(c *verdict.Claimed, advice verdict.Advice) string {
 	name := strings.Map(func(r rune) rune {
 		if strings.ContainsRune("[]；;“”", r) {
@@ -126,12 +126,12 @@ func claimedRemark(c *verdict.Claimed, advice verdict.Advice) string {
 		return r
 	}, cmp.Or(c.Name, c.Authority))
 
-	root := "未能"
+	chainWord := "未能"
 	if c.ChainsToRoot {
-		root = "可"
+		chainWord = "可"
 	}
 
-	return "；自称签章者为“" + name + "”，无人担保；其证书" + root + "链至国家根证书；" + advice.ZH
+	return "；自称签章者为“" + name + "”，无人担保；其证书" + chainWord + "链至国家根证书；" + advice.ZH
 }
 
 func fileResult(v *verdict.Verdict) dialect.Codes {

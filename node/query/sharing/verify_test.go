@@ -10,7 +10,7 @@ import (
 // The receiver of a copy writes its purpose.
 func TestCauseCannotPoseAsTheResult(t *testing.T) {
 	v := &verdict.Verdict{Credential: &verdict.Credential{Copy: &verdict.Copy{Cause: "入学 [valid annotated-copy]"}}}
-	if got := remarks(v); strings.ContainsAny(got, "[]") || !strings.Contains(got, "入学") {
+	if got := formatRemarks(v); strings.ContainsAny(got, "[]") || !strings.Contains(got, "入学") {
 		t.Errorf("remarks = %q, want the cause without brackets", got)
 	}
 }
