@@ -25,12 +25,12 @@ func (l *Licence) AllFields() map[string]string {
 	fields := map[string]string{}
 	maps.Copy(fields, l.Fields)
 	for name, value := range map[string]string{
-		dialect.Identifier:   identifier.Canonical(strings.TrimSpace(l.Identifier)),
-		"localNumber":        strings.TrimSpace(l.LocalNumber),
-		dialect.TypeCode:     l.Type,
-		dialect.Issuer:       l.Authority,
-		dialect.HolderName:   strings.Join(holderNames, ","),
-		dialect.HolderNumber: strings.Join(holderNumbers, ","),
+		dialect.FieldIdentifier:   identifier.Canonical(strings.TrimSpace(l.Identifier)),
+		"localNumber":             strings.TrimSpace(l.LocalNumber),
+		dialect.FieldTypeCode:     l.Type,
+		dialect.FieldIssuer:       l.Authority,
+		dialect.FieldHolderName:   strings.Join(holderNames, ","),
+		dialect.FieldHolderNumber: strings.Join(holderNumbers, ","),
 	} {
 		if strings.Trim(value, ",") != "" {
 			fields[name] = value
@@ -44,6 +44,6 @@ func (l *Licence) AllFields() map[string]string {
 // caller must already have compared the licence's number.
 func (l *Licence) Compare(h query.Holder, fields map[string]string) query.Match {
 	fields = maps.Clone(fields)
-	delete(fields, dialect.Identifier)
+	delete(fields, dialect.FieldIdentifier)
 	return dialect.Match(h, fields, l.Holders, l.AllFields())
 }

@@ -62,7 +62,7 @@ func (l *Licence) Check() error {
 		}
 	}
 
-	switch identifierField := l.Fields[dialect.Identifier]; {
+	switch identifierField := l.Fields[dialect.FieldIdentifier]; {
 	case len(names) == 0 || l.Authority == "":
 		return contractError("identifier, localNumber, authority", "a number and its issuer")
 	case identifierField != "" && (l.Identifier == "" || identifier.Canonical(identifierField) != names[0]):

@@ -40,7 +40,7 @@ func (q *codeQuery) disclose(cred loggedCredential) query.Shown {
 
 	claims := []credential.Claim{
 		{Name: "certificateTypeName", Value: allFields["certificateTypeName"]},
-		{Name: dialect.Title, Value: allFields[dialect.Title]},
+		{Name: dialect.FieldTitle, Value: allFields[dialect.FieldTitle]},
 	}
 	for _, h := range cred.record.Holders {
 		claims = append(claims, credential.Claim{Name: fieldHolderName, Value: strings.TrimSpace(h.Name)})
@@ -62,9 +62,9 @@ func (q *codeQuery) disclose(cred loggedCredential) query.Shown {
 		return !discloseAll && !slices.Contains(q.releasePolicy.Fields, name) && (!disclosePaperFields || !slices.Contains(paperFields, name))
 	})
 
-	number := cmp.Or(allFields[dialect.Number], cred.record.LocalNumber)
-	if disclosePaperFields && number != "" && licence.Fields[dialect.Number] == "" {
-		licence.Fields[dialect.Number] = maskedNumber(number)
+	number := cmp.Or(allFields[dialect.FieldNumber], cred.record.LocalNumber)
+	if disclosePaperFields && number != "" && licence.Fields[dialect.FieldNumber] == "" {
+		licence.Fields[dialect.FieldNumber] = maskedNumber(number)
 	}
 
 	if allowedOps := q.releasePolicy.HolderCode; q.isLive && len(allowedOps) > 0 { // A printed code does not involve any action by the holder.

@@ -143,7 +143,7 @@ func (q *codeQuery) resolve(ctx context.Context) (answer query.Answer, err error
 	}
 
 	v := q.cfg.Registry.View()
-	embeddedID := identifier.Canonical(dialect.IdentifierIn(string(q.request.Code)))
+	embeddedID := identifier.Canonical(dialect.FindIdentifier(string(q.request.Code)))
 	q.credentials = slices.DeleteFunc(q.credentials, func(c loggedCredential) bool {
 		return !isAuthoritative(v, q.cfg.LocalProvince, c.Type, c.Issuer) ||
 			(embeddedID != "" && c.record.Identifier != "" && c.Text() != embeddedID)

@@ -254,7 +254,7 @@ func mergeFields(q *query.Query) (err error) {
 
 	q.Holder.Name = merge(fieldHolderName, q.Holder.Name)
 	q.Holder.Number = merge(fieldHolderNumber, q.Holder.Number)
-	q.Holder.NumberType = merge(dialect.HolderType, q.Holder.NumberType)
+	q.Holder.NumberType = merge(dialect.FieldHolderType, q.Holder.NumberType)
 	q.Identifier = merge(fieldIdentifier, q.Identifier)
 	q.Type = merge(fieldType, q.Type)
 	q.Fields = fields

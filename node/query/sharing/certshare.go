@@ -138,7 +138,7 @@ func listByHolder(x *exchange, q query.Query, newItem func(id string, a query.An
 			return nil, err
 		}
 
-		if _, notInForce := dialect.NotInForce[answer.Status]; notInForce || (number != "" && answer.Fields[dialect.Number] != number) {
+		if _, notInForce := dialect.NotInForceCodes[answer.Status]; notInForce || (number != "" && answer.Fields[dialect.FieldNumber] != number) {
 			continue
 		}
 

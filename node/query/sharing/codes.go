@@ -25,19 +25,19 @@ const identityCardType = "11100000000013127D001"
 // codeRefusals maps the findings of verdicts on codes to refusals. Kiosks look for the words 二维码已过期
 // and 二维码已失效.
 var codeRefusals = map[verdict.Finding]*refusal{
-	verdict.CodeEnded:            {dialect.Outcomes[query.NotAllowed], "二维码已过期"},
-	verdict.CodeUsed:             {dialect.Outcomes[query.NotAllowed], "二维码已失效"},
-	verdict.CodeUnknown:          {dialect.Outcomes[query.NotFound], "二维码已失效"},
-	verdict.RegisterShowsNothing: {codes: dialect.Outcomes[query.NotFound]},
-	verdict.CodeOfAnother:        {codes: dialect.Outcomes[query.NotFound]},
-	verdict.CodeNotAllowed:       {codes: dialect.Outcomes[query.NotAllowed]},
-	verdict.CodeRateLimited:      {codes: dialect.Outcomes[query.Limited]},
-	verdict.CodeAmbiguous:        {codes: dialect.Outcomes[query.Malformed]},
-	verdict.HomeUnavailable:      {codes: dialect.Outcomes[query.TryLater]},
-	verdict.CredentialRevoked:    {codes: dialect.NotInForce["revoked"]},
-	verdict.CredentialSuspended:  {codes: dialect.NotInForce["suspended"]},
-	verdict.Expired:              {codes: dialect.NotInForce["expired"]},
-	verdict.NotYetValid:          {codes: dialect.NotInForce["not-yet-valid"]},
+	verdict.CodeEnded:            {dialect.OutcomeCodes[query.NotAllowed], "二维码已过期"},
+	verdict.CodeUsed:             {dialect.OutcomeCodes[query.NotAllowed], "二维码已失效"},
+	verdict.CodeUnknown:          {dialect.OutcomeCodes[query.NotFound], "二维码已失效"},
+	verdict.RegisterShowsNothing: {codes: dialect.OutcomeCodes[query.NotFound]},
+	verdict.CodeOfAnother:        {codes: dialect.OutcomeCodes[query.NotFound]},
+	verdict.CodeNotAllowed:       {codes: dialect.OutcomeCodes[query.NotAllowed]},
+	verdict.CodeRateLimited:      {codes: dialect.OutcomeCodes[query.Limited]},
+	verdict.CodeAmbiguous:        {codes: dialect.OutcomeCodes[query.Malformed]},
+	verdict.HomeUnavailable:      {codes: dialect.OutcomeCodes[query.TryLater]},
+	verdict.CredentialRevoked:    {codes: dialect.NotInForceCodes["revoked"]},
+	verdict.CredentialSuspended:  {codes: dialect.NotInForceCodes["suspended"]},
+	verdict.Expired:              {codes: dialect.NotInForceCodes["expired"]},
+	verdict.NotYetValid:          {codes: dialect.NotInForceCodes["not-yet-valid"]},
 }
 
 // resolveCode asks a code's home province to judge the code, and returns the licences that are in
@@ -88,7 +88,7 @@ func (e *exchange) resolveCode(q query.Query, code string) (v *verdict.Verdict, 
 	reason := v.Reasons[0]
 	baseRefusal := codeRefusals[reason.Finding]
 	if baseRefusal == nil {
-		baseRefusal = &refusal{codes: dialect.Outcomes[query.NotProvided]}
+		baseRefusal = &refusal{codes: dialect.OutcomeCodes[query.NotProvided]}
 	}
 
 	return v, nil, &refusal{
@@ -111,7 +111,7 @@ func hasType(id string, types ...string) bool {
 func handleInfoByQRCode(x *exchange) (any, error) {
 	q := readInfoQuery(x)
 	code := x.takeRequired("qrcode")
-	id := dialect.IdentifierIn(code)
+	id := dialect.FindIdentifier(code)
 	credentialType := x.takeText("certTypeCode")
 	if id != "" && credentialType != "" && !hasType(id, credentialType) {
 		if err := x.checkInput(); err != nil {
@@ -137,10 +137,10 @@ func handleInfoByQRCode(x *exchange) (any, error) {
 	var items []any
 	for _, l := range activeLicences {
 		fields := map[string]string{
-			dialect.TypeCode:                  l.Type,
-			dialect.Title:                     l.TypeName,
-			dialect.HolderName:                l.Holder,
-			dialect.Identifier:                l.Identifier,
+			dialect.FieldTypeCode:             l.Type,
+			dialect.FieldTitle:                l.TypeName,
+			dialect.FieldHolderName:           l.Holder,
+			dialect.FieldIdentifier:           l.Identifier,
 			"certificateIssuingAuthorityCode": l.Authority,
 			"certificateIssuingAuthorityName": l.AuthorityName,
 			"authCode":                        l.HolderCode,
@@ -171,10 +171,10 @@ func handleSignInByQRCode(x *exchange) (any, error) {
 		return nil, err
 	}
 
-	name := cards[0].Fields[dialect.HolderName]
-	number := cards[0].Fields[dialect.HolderNumber]
+	name := cards[0].Fields[dialect.FieldHolderName]
+	number := cards[0].Fields[dialect.FieldHolderNumber]
 	hasDifferentHolder := func(l query.Shown) bool {
-		return names.CompareNumbers(number, l.Fields[dialect.HolderNumber]) != query.Same
+		return names.CompareNumbers(number, l.Fields[dialect.FieldHolderNumber]) != query.Same
 	}
 
 	switch {

@@ -25,7 +25,7 @@ func handleBeginConsent(x *exchange) (any, error) {
 	code := x.takeRequired("qrcode")
 	types := x.reader.Texts(x.take("certCodes"))
 	x.require("certCodes", len(types) > 0)
-	if q.Identifier = dialect.IdentifierIn(code); q.Identifier == "" {
+	if q.Identifier = dialect.FindIdentifier(code); q.Identifier == "" {
 		return exchangeLiveCode(x, q, code, types)
 	}
 

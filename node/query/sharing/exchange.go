@@ -45,13 +45,13 @@ var accessTokenRegexp = regexp.MustCompile(`"accessToken"\s*:\s*"([^"]+)"`)
 
 // readRequest reads and authenticates the request.
 func (e *exchange) readRequest(hasFile bool) error {
-	limit := int64(dialect.MaxMessage)
+	limit := int64(dialect.MaxMessageBytes)
 	if hasFile {
 		if e.resources.Verify == nil {
 			return refuse(query.NotProvided, "")
 		}
 
-		limit = dialect.MaxFileMessage
+		limit = dialect.MaxFileMessageBytes
 	}
 
 	body, err := e.resources.ReadBody(limit)
@@ -86,7 +86,7 @@ func (e *exchange) readRequest(hasFile bool) error {
 func (e *exchange) parseAndAuthenticate(body []byte, charset string) (isAuthenticated bool) {
 	e.reader = dialect.Reader{Charset: charset}
 	if isAuthenticated = e.authenticate(e.parse(body)); !isAuthenticated && e.reader.Err != nil {
-		if m := accessTokenRegexp.FindSubmatch(body[:min(len(body), dialect.MaxMessage)]); m != nil {
+		if m := accessTokenRegexp.FindSubmatch(body[:min(len(body), dialect.MaxMessageBytes)]); m != nil {
 			e.authenticateToken(string(m[1])) // only to identify the client, for its charset and for the metric
 		}
 	}
@@ -97,7 +97,7 @@ func (e *exchange) parseAndAuthenticate(body []byte, charset string) (isAuthenti
 // parse sets e.data and returns the head.
 func (e *exchange) parse(body []byte) dialect.Object {
 	if e.request.Method != http.MethodGet {
-		e.reader.Note(
+		e.reader.NoteOddity(
 			"content-type",
 			!strings.HasPrefix(strings.ToLower(e.request.Header.Get("Content-Type")), "application/json"),
 		)
@@ -110,8 +110,8 @@ func (e *exchange) parse(body []byte) dialect.Object {
 		return head
 	}
 
-	e.reader.Note("get", true)
-	e.reader.Note("raw-query", utf8.RuneCountInString(e.request.URL.RawQuery) != len(e.request.URL.RawQuery))
+	e.reader.NoteOddity("get", true)
+	e.reader.NoteOddity("raw-query", utf8.RuneCountInString(e.request.URL.RawQuery) != len(e.request.URL.RawQuery))
 	query, err := url.ParseQuery(e.request.URL.RawQuery)
 	e.data = dialect.Object{}
 	for name, values := range query {
@@ -132,12 +132,12 @@ func (e *exchange) authenticate(head dialect.Object) bool {
 	if token == "" {
 		query := e.request.URL.Query()
 		token = cmp.Or(query.Get("token"), query.Get("access_token"), query.Get("accessToken"))
-		e.reader.Note("token-in-query", token != "")
+		e.reader.NoteOddity("token-in-query", token != "")
 	}
 
 	if token == "" {
 		token = access.BearerToken(e.request.Header.Get("Authorization"))
-		e.reader.Note("token-in-header", token != "")
+		e.reader.NoteOddity("token-in-header", token != "")
 	}
 
 	return token != "" && e.authenticateToken(token)
@@ -157,7 +157,7 @@ func (e *exchange) authenticateToken(token string) bool {
 // take removes a member from the data and returns it.
 func (e *exchange) take(name string) any {
 	if misspelling, ok := misspellings[name]; ok && e.data[name] == nil && e.data[misspelling] != nil {
-		e.reader.Note("misspelt-member", true)
+		e.reader.NoteOddity("misspelt-member", true)
 		name = misspelling
 	}
 
@@ -190,7 +190,7 @@ func (e *exchange) checkInput() error {
 	case e.reader.Err != nil:
 		return refuse(query.Malformed, e.reader.Err.Error())
 	case e.missingMember != "":
-		return &refusal{dialect.Missing, e.missingMember}
+		return &refusal{dialect.MissingParameter, e.missingMember}
 	}
 
 	return nil
@@ -275,7 +275,7 @@ func (e *exchange) ask(q query.Query) (query.Answer, error) {
 	case answer.Outcome == query.Answered:
 		return answer, nil
 	case answer.Reason == "not-in-force":
-		return answer, &refusal{codes: cmp.Or(dialect.NotInForce[answer.Status], dialect.Ended)}
+		return answer, &refusal{codes: cmp.Or(dialect.NotInForceCodes[answer.Status], dialect.NotInForceUnspecified)}
 	case answer.Reason == "" || e.cfg.Explain == nil:
 		return answer, refuse(answer.Outcome, answer.Reason)
 	}
@@ -288,7 +288,7 @@ func (e *exchange) ask(q query.Query) (query.Answer, error) {
 // status member, so a client would assume that the licence is valid.
 func (e *exchange) askInForce(q query.Query) (query.Answer, error) {
 	a, err := e.ask(q)
-	if codes, notInForce := dialect.NotInForce[a.Status]; notInForce && err == nil {
+	if codes, notInForce := dialect.NotInForceCodes[a.Status]; notInForce && err == nil {
 		return a, &refusal{codes: codes}
 	}
 

@@ -107,7 +107,7 @@ func (e *exchange) serveLink(w http.ResponseWriter) {
 			status = http.StatusServiceUnavailable
 		}
 
-		http.Error(w, codeOf(dialect.National, err).Words, status)
+		http.Error(w, codeOf(dialect.National, err).Message, status)
 		return
 	}
 

@@ -26,10 +26,10 @@ func handleSearch(x *exchange) (any, error) {
 	q := x.readQuery(query.Search)
 	q.Holder = query.Holder{
 		Name:       x.takeText("certificateHolder"),
-		Number:     x.takeRequired(dialect.HolderNumber),
-		NumberType: x.takeText(dialect.HolderType),
+		Number:     x.takeRequired(dialect.FieldHolderNumber),
+		NumberType: x.takeText(dialect.FieldHolderType),
 	}
-	q.Type = x.takeRequired(dialect.TypeCode)
+	q.Type = x.takeRequired(dialect.FieldTypeCode)
 	a, err := x.ask(q)
 	if err != nil {
 		return nil, err
@@ -41,7 +41,7 @@ func handleSearch(x *exchange) (any, error) {
 
 	var items []dialect.Object
 	for _, f := range a.Found {
-		items = append(items, dialect.Object{dialect.Identifier: f.Identifier, dialect.Title: f.Name})
+		items = append(items, dialect.Object{dialect.FieldIdentifier: f.Identifier, dialect.FieldTitle: f.Name})
 	}
 
 	if x.cfg.Settings.Query == "object" {
@@ -55,7 +55,7 @@ func handleSearch(x *exchange) (any, error) {
 func handleQueryInfo(x *exchange) (any, error) {
 	q := x.readQuery(query.Info)
 	q.Purpose = x.purposeOrDefault(q) // GB/T 36906 has no member for it here
-	q.Identifier = x.takeRequired(dialect.Identifier)
+	q.Identifier = x.takeRequired(dialect.FieldIdentifier)
 	names := x.reader.Texts(x.take("metadataRange"))
 	for _, name := range names {
 		q.Wanted = append(q.Wanted, dialect.LongName(name))
@@ -97,19 +97,19 @@ func readCopyQuery(x *exchange, expiryMember string) query.Query {
 // handleDownloadFile serves both dialects.
 func handleDownloadFile(x *exchange) (any, error) {
 	q := readCopyQuery(x, "certificateCopyExpiringTime")
-	q.Identifier = x.takeRequired(dialect.Identifier)
+	q.Identifier = x.takeRequired(dialect.FieldIdentifier)
 	a, err := x.askInForce(q)
 	return x.contentResponse(q.Identifier, "base64", a.File), err
 }
 
 func handleGetDownloadURL(x *exchange) (any, error) {
 	q := readCopyQuery(x, "certificateCopyExpiringTime")
-	q.Identifier = x.takeRequired(dialect.Identifier)
+	q.Identifier = x.takeRequired(dialect.FieldIdentifier)
 	return x.newLinkIfInForce(q)
 }
 
 func (e *exchange) contentResponse(id, contentType string, content any) dialect.Object {
-	idMember := dialect.Identifier
+	idMember := dialect.FieldIdentifier
 	if e.dialect == dialect.CertShare {
 		idMember = "certIdentifier"
 	}

@@ -211,7 +211,7 @@ func (h *Handler) Serve(w http.ResponseWriter, r *http.Request, resources Resour
 	var data any
 	if err == nil {
 		data, err = run(x)
-		x.reader.Note("unknown-member", err == nil && len(x.data) > 0)
+		x.reader.NoteOddity("unknown-member", err == nil && len(x.data) > 0)
 	}
 
 	for _, oddity := range x.reader.Oddities {
@@ -234,7 +234,7 @@ func (h *Handler) Serve(w http.ResponseWriter, r *http.Request, resources Resour
 func (h *Handler) Throttle(w http.ResponseWriter, r *http.Request) bool {
 	d, name, run := h.findOperation(r)
 	if run != nil {
-		h.writeResponse(w, d, name, dialect.Outcomes[query.Limited][d], nil)
+		h.writeResponse(w, d, name, dialect.OutcomeCodes[query.Limited][d], nil)
 	}
 
 	return run != nil
@@ -250,7 +250,7 @@ func (h *Handler) writeResponse(w http.ResponseWriter, d dialect.Dialect, operat
 		Data any `json:"data"`
 	}
 	resp.Head.Status = strconv.Itoa(code.Number)
-	resp.Head.Message = code.Words
+	resp.Head.Message = code.Message
 	resp.Data = data
 	if code.Number != 0 {
 		resp.Data = dialect.Object{}
@@ -275,27 +275,27 @@ type refusal struct {
 	detail string
 }
 
-func (r *refusal) Error() string { return codeOf(dialect.National, r).Words }
+func (r *refusal) Error() string { return codeOf(dialect.National, r).Message }
 
 var errStalled = refuse(query.TryLater, "上传停滞，请检查网络后重试 the upload has stalled")
 
 func refuse(outcome query.Outcome, detail string) error {
-	return &refusal{cmp.Or(dialect.Outcomes[outcome], dialect.Outcomes[query.TryLater]), detail}
+	return &refusal{cmp.Or(dialect.OutcomeCodes[outcome], dialect.OutcomeCodes[query.TryLater]), detail}
 }
 
 func codeOf(d dialect.Dialect, err error) dialect.Code {
 	if err == nil {
-		return dialect.Done[d]
+		return dialect.Success[d]
 	}
 
 	r, ok := errors.AsType[*refusal](err)
 	if !ok {
-		return dialect.Outcomes[query.TryLater][d]
+		return dialect.OutcomeCodes[query.TryLater][d]
 	}
 
 	code := r.codes[d]
 	if r.detail != "" {
-		code.Words += "：" + r.detail
+		code.Message += "：" + r.detail
 	}
 
 	return code

@@ -16,7 +16,7 @@ import (
 )
 
 func resultObject(code dialect.Code) dialect.Object {
-	return dialect.Object{"result": strconv.Itoa(code.Number), "message": code.Words}
+	return dialect.Object{"result": strconv.Itoa(code.Number), "message": code.Message}
 }
 
 // compareFields compares the fields in the given member with those in the store. The result is 0
@@ -29,29 +29,29 @@ func compareFields(x *exchange, member, credentialType string) (any, error) {
 	fields := x.reader.Fields(statedFields)
 	x.require(member, len(fields) > 0)
 	q.Fields = fields
-	q.Identifier = fields[dialect.Identifier]
-	q.Type = cmp.Or(credentialType, fields[dialect.TypeCode])
+	q.Identifier = fields[dialect.FieldIdentifier]
+	q.Type = cmp.Or(credentialType, fields[dialect.FieldTypeCode])
 	q.Holder = dialect.HolderIn(fields)
 	if licence, _, err := identifier.ParseLicence(q.Identifier); err == nil && q.Type != "" && q.Type != licence.Type {
-		return resultObject(dialect.Matches[query.Different][x.dialect]), x.checkInput()
+		return resultObject(dialect.MatchResults[query.Different][x.dialect]), x.checkInput()
 	}
 
 	answer, err := x.ask(q)
-	code := dialect.Matches[query.CannotTell][x.dialect]
-	statusCodes, notInForce := dialect.NotInForce[answer.Status]
+	code := dialect.MatchResults[query.CannotTell][x.dialect]
+	statusCodes, notInForce := dialect.NotInForceCodes[answer.Status]
 	switch {
 	case answer.Outcome == query.NotFound:
-		code = dialect.Matches[query.NoRecord][x.dialect]
+		code = dialect.MatchResults[query.NoRecord][x.dialect]
 	case answer.Reason == "incomplete":
 	case err != nil:
 		return nil, err
 	case answer.Match == query.Same:
-		code.Words = "信息正确，证照状态无法确认"
-		code = cmp.Or(dialect.Same[answer.Status][x.dialect], code)
+		code.Message = "信息正确，证照状态无法确认"
+		code = cmp.Or(dialect.SameDataResults[answer.Status][x.dialect], code)
 	case answer.Match == query.CannotTell && notInForce: // results 1 to 3 would claim that the data is right
-		code.Words = "信息无法比对，证照" + statusCodes[x.dialect].Words
+		code.Message = "信息无法比对，证照" + statusCodes[x.dialect].Message
 	default:
-		code = cmp.Or(dialect.Matches[answer.Match][x.dialect], code)
+		code = cmp.Or(dialect.MatchResults[answer.Match][x.dialect], code)
 	}
 
 	return resultObject(code), nil
@@ -74,11 +74,11 @@ func verifyFile(x *exchange, member string) (any, error) {
 	code := fileResult(v)[x.dialect]
 	summary := string(v.Result)
 	for _, r := range v.Reasons {
-		code.Words += "；" + r.ZH
+		code.Message += "；" + r.ZH
 		summary += " " + string(r.Code)
 	}
 
-	code.Words += formatRemarks(v) + " [" + summary + "]"
+	code.Message += formatRemarks(v) + " [" + summary + "]"
 	return resultObject(code), nil
 }
 

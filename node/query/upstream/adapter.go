@@ -37,7 +37,7 @@ func (s *Store) Copy(ctx context.Context, r adapter.CopyRequest) (a adapter.Copy
 func (s *Store) callAdapter(ctx context.Context, call string, request, answer any) error {
 	// Any answer may contain a file. A photo that is too large to pass on must not fail the call,
 	// which may have spent a code.
-	const limit = dialect.MaxFileMessage
+	const limit = dialect.MaxFileMessageBytes
 
 	ctx, cancel := context.WithTimeout(ctx, answerWithin)
 	defer cancel()

@@ -59,7 +59,7 @@ func (s *Store) fields(r *dialect.Reader, v any) map[string]string {
 func (s *Store) licenceIn(member, identifier, status string) decoder {
 	return func(r *dialect.Reader, data any) query.Answer {
 		fields := s.fields(r, r.Decrypt(s.key, r.Object(data)[member]))
-		if len(fields) == 0 || fields[dialect.Identifier] != identifier {
+		if len(fields) == 0 || fields[dialect.FieldIdentifier] != identifier {
 			return unusable
 		}
 
@@ -71,7 +71,7 @@ func (s *Store) queryInfo(ctx context.Context, identifier string) query.Answer {
 	return s.call(
 		ctx,
 		"queryinfo",
-		map[string]string{dialect.Identifier: identifier},
+		map[string]string{dialect.FieldIdentifier: identifier},
 		s.licenceIn("certificateData", identifier, ""),
 	)
 }
@@ -83,7 +83,7 @@ func (s *Store) info(ctx context.Context, q *query.Query) query.Answer {
 	}
 
 	pending := make(chan query.Answer, 1) // queryinfo tells no status
-	go func() { pending <- s.verify(ctx, q, map[string]string{dialect.Identifier: q.Identifier}) }()
+	go func() { pending <- s.verify(ctx, q, map[string]string{dialect.FieldIdentifier: q.Identifier}) }()
 	a := s.queryInfo(ctx, q.Identifier)
 	if status := <-pending; a.Fields != nil {
 		if status.Outcome == query.TryLater {
@@ -109,7 +109,7 @@ func (s *Store) status(ctx context.Context, q *query.Query) query.Answer {
 func (s *Store) compare(ctx context.Context, q *query.Query) (a query.Answer) {
 	claimed := map[string]string{}
 	maps.Copy(claimed, q.Fields)
-	claimed[dialect.Identifier] = q.Identifier
+	claimed[dialect.FieldIdentifier] = q.Identifier
 	if s.dialect == dialect.National {
 		if a = s.verify(ctx, q, claimed); a.Status == query.StatusActive {
 			stored := s.queryInfo(ctx, q.Identifier)
@@ -121,7 +121,7 @@ func (s *Store) compare(ctx context.Context, q *query.Query) (a query.Answer) {
 		}
 	} else if a = s.info(ctx, q); a.Fields != nil {
 		// verifyCertInfo takes no identifier, so it might compare another licence
-		a.Fields[dialect.TypeCode] = cmp.Or(a.Fields[dialect.TypeCode], q.Type)
+		a.Fields[dialect.FieldTypeCode] = cmp.Or(a.Fields[dialect.FieldTypeCode], q.Type)
 		a.Match = match(claimed, a.Fields)
 	}
 
@@ -141,7 +141,7 @@ func (s *Store) verify(ctx context.Context, q *query.Query, claimed map[string]s
 	}
 
 	a := call()
-	if a.Match == query.Different && claimed[dialect.HolderName]+claimed[dialect.HolderNumber] != "" {
+	if a.Match == query.Different && claimed[dialect.FieldHolderName]+claimed[dialect.FieldHolderNumber] != "" {
 		stored := s.queryInfo(ctx, q.Identifier)
 		if stored.Outcome == query.TryLater {
 			// a failure would reveal the miss without counting it
@@ -156,7 +156,7 @@ func (s *Store) verify(ctx context.Context, q *query.Query, claimed map[string]s
 	}
 
 	// equal bytes prove nothing if they are masked or lost
-	for _, field := range []string{dialect.HolderName, dialect.HolderNumber} {
+	for _, field := range []string{dialect.FieldHolderName, dialect.FieldHolderNumber} {
 		value := claimed[field]
 		if a.Match == query.Same && value != "" && dialect.Compare(field, value, value) != query.Same {
 			a.Match = query.CannotTell
@@ -172,7 +172,7 @@ func (s *Store) verify(ctx context.Context, q *query.Query, claimed map[string]s
 func respell(claimed, stored map[string]string) query.Match {
 	match := query.Same
 	changed := false
-	for _, field := range []string{dialect.HolderName, dialect.HolderNumber} {
+	for _, field := range []string{dialect.FieldHolderName, dialect.FieldHolderNumber} {
 		if own := stored[field]; claimed[field] != "" && own != "" && own != claimed[field] && !names.IsMasked(own) {
 			match = match.And(dialect.Compare(field, claimed[field], own))
 			changed = true
@@ -181,8 +181,8 @@ func respell(claimed, stored map[string]string) query.Match {
 	}
 
 	// a missing type agrees
-	if len(stored) > 0 && stored[dialect.HolderType] == "" && claimed[dialect.HolderType] != "" {
-		delete(claimed, dialect.HolderType)
+	if len(stored) > 0 && stored[dialect.FieldHolderType] == "" && claimed[dialect.FieldHolderType] != "" {
+		delete(claimed, dialect.FieldHolderType)
 		changed = true
 	}
 
@@ -196,11 +196,11 @@ func respell(claimed, stored map[string]string) query.Match {
 func decodeResult(r *dialect.Reader, data any) query.Answer {
 	object := r.Object(data)
 	code := r.Code(object["result"], object["message"])
-	if status := dialect.National.StatusOf(dialect.Same, code); status != "" {
+	if status := dialect.National.StatusOf(dialect.SameDataResults, code); status != "" {
 		return query.Answer{Match: query.Same, Status: status}
 	}
 
-	for m, codes := range dialect.Matches {
+	for m, codes := range dialect.MatchResults {
 		if code.Number == codes[dialect.National].Number || code.Number == codes[dialect.CertShare].Number {
 			return query.Answer{Match: m}
 		}
@@ -220,7 +220,7 @@ func match(claimed, stored map[string]string) query.Match {
 
 func (s *Store) copy(ctx context.Context, q *query.Query) query.Answer {
 	operation := "downloadfile"
-	request := map[string]string{dialect.Identifier: q.Identifier, "certificateCopyCause": copies.CauseOf(q)}
+	request := map[string]string{dialect.FieldIdentifier: q.Identifier, "certificateCopyCause": copies.CauseOf(q)}
 	if s.dialect == dialect.CertShare {
 		operation = "downloadFile"
 	}
@@ -236,7 +236,7 @@ func (s *Store) copy(ctx context.Context, q *query.Query) query.Answer {
 	a := s.call(ctx, operation, request, func(r *dialect.Reader, data any) query.Answer {
 		object := r.Object(data)
 		file := r.File(object["content"])
-		id := cmp.Or(r.Text(object[dialect.Identifier]), r.Text(object["certIdentifier"]), q.Identifier)
+		id := cmp.Or(r.Text(object[dialect.FieldIdentifier]), r.Text(object["certIdentifier"]), q.Identifier)
 		if len(file) == 0 || id != q.Identifier {
 			return unusable
 		}

@@ -26,10 +26,10 @@ func (s *Store) search(ctx context.Context, q *query.Query) query.Answer {
 
 	h := q.Holder
 	return s.call(ctx, "query", map[string]string{
-		"certificateHolder":  h.Name,
-		dialect.HolderNumber: h.Number,
-		dialect.HolderType:   h.NumberType,
-		dialect.TypeCode:     q.Type,
+		"certificateHolder":       h.Name,
+		dialect.FieldHolderNumber: h.Number,
+		dialect.FieldHolderType:   h.NumberType,
+		dialect.FieldTypeCode:     q.Type,
 	}, func(r *dialect.Reader, data any) query.Answer { return s.found(r, data, h) })
 }
 
@@ -54,14 +54,14 @@ func (s *Store) found(r *dialect.Reader, data any, h query.Holder) (a query.Answ
 
 	for _, item := range list {
 		f := s.fields(r, item)
-		if !mayInclude(f[dialect.HolderNumber], h.Number) || f[dialect.Identifier] == "" {
+		if !mayInclude(f[dialect.FieldHolderNumber], h.Number) || f[dialect.FieldIdentifier] == "" {
 			return unusable
 		}
 
-		stored := f[dialect.HolderName]
+		stored := f[dialect.FieldHolderName]
 		if stored == "" ||
 			names.IsSearchHit(h.Name, names.MatchHolder(query.Holder{Name: h.Name}, []query.Holder{{Name: stored}})) {
-			a.Found = append(a.Found, query.Found{Identifier: f[dialect.Identifier], Name: f[dialect.Title]})
+			a.Found = append(a.Found, query.Found{Identifier: f[dialect.FieldIdentifier], Name: f[dialect.FieldTitle]})
 		}
 	}
 

@@ -22,7 +22,7 @@ func (name byteStore) Ask(_ context.Context, q query.Query) query.Answer {
 			Outcome: query.Answered,
 			Status:  "active",
 			Match:   query.Same,
-			Fields:  map[string]string{dialect.Identifier: "ID", dialect.HolderName: string(name)},
+			Fields:  map[string]string{dialect.FieldIdentifier: "ID", dialect.FieldHolderName: string(name)},
 		}
 	}
 
@@ -46,7 +46,7 @@ func TestStoreThatComparesBytes(t *testing.T) {
 		}).ServeHTTP)
 		q := newQuery(query.Compare)
 		q.Holder.Name = c.stated
-		q.Fields[dialect.HolderName] = c.stated
+		q.Fields[dialect.FieldHolderName] = c.stated
 		if got := summary(s.Ask(t.Context(), q)); got != c.want {
 			t.Errorf("comparison of %+q with %+q = %q, want %q", c.stated, c.stored, got, c.want)
 		}
@@ -65,7 +65,7 @@ func TestCharsetOfAStore(t *testing.T) {
 		})
 
 		s.cfg.Charset = c.setting
-		if got := s.Ask(t.Context(), newQuery(query.Info)).Fields[dialect.HolderName]; got != c.want {
+		if got := s.Ask(t.Context(), newQuery(query.Info)).Fields[dialect.FieldHolderName]; got != c.want {
 			t.Errorf("header %q, setting %q: the name is %q, want %q", c.header, c.setting, got, c.want)
 		}
 	}

@@ -151,7 +151,7 @@ func (s *Store) call(
 ) (a query.Answer) {
 	limit := maxAnswer
 	if strings.EqualFold(operation, "downloadfile") {
-		limit = dialect.MaxFileMessage
+		limit = dialect.MaxFileMessageBytes
 	}
 
 	got, err := s.post(ctx, operation, request, limit+1)
@@ -250,18 +250,18 @@ func (s *Store) send(ctx context.Context, operation string, header http.Header, 
 // refusal translates a head.status other than 0. For a licence that is not in force, the answer has
 // only the status.
 func (s *Store) refusal(code dialect.Code) query.Answer {
-	if cause, err := strconv.Atoi(code.Words); err == nil && code.Number == 1 && s.dialect == dialect.National {
+	if cause, err := strconv.Atoi(code.Message); err == nil && code.Number == 1 && s.dialect == dialect.National {
 		code.Number = cause
 	}
 
 	switch code.Number {
-	case dialect.Outcomes[query.NotFound][s.dialect].Number:
+	case dialect.OutcomeCodes[query.NotFound][s.dialect].Number:
 		return query.Answer{Outcome: query.NotFound}
-	case dialect.Outcomes[query.TryLater][s.dialect].Number, dialect.Outcomes[query.Limited][s.dialect].Number:
+	case dialect.OutcomeCodes[query.TryLater][s.dialect].Number, dialect.OutcomeCodes[query.Limited][s.dialect].Number:
 		return unreachable
 	}
 
-	status := s.dialect.StatusOf(dialect.NotInForce, code)
+	status := s.dialect.StatusOf(dialect.NotInForceCodes, code)
 	// its number means "cancelled" in the other dialect
 	if status == "" || code == dialect.BadToken[dialect.CertShare] {
 		return refused

@@ -29,7 +29,7 @@ func open(t testing.TB, name string, h http.HandlerFunc) *Store {
 		Dialect:   name,
 		Address:   server.URL + map[string]string{"gbt36906": sharing.DefaultPrefix, "certshare": "/CertShare"}[name],
 		TokenFile: filepath.Join(t.TempDir(), "token"),
-		Fields:    map[string]string{"xm": dialect.HolderName},
+		Fields:    map[string]string{"xm": dialect.FieldHolderName},
 	}
 	if err := os.WriteFile(cfg.TokenFile, []byte("T0\n"), 0o600); err != nil {
 		t.Fatal(err)
@@ -49,7 +49,7 @@ func newQuery(op query.Operation) query.Query {
 		Identifier: "ID",
 		Type:       "T",
 		Holder:     query.Holder{Number: "99"},
-		Fields:     map[string]string{dialect.HolderName: "甲"},
+		Fields:     map[string]string{dialect.FieldHolderName: "甲"},
 		Purpose:    "事项",
 		Format:     "pdf",
 		Until:      1_800_000_000,
@@ -74,7 +74,7 @@ func (status oneLicence) Ask(_ context.Context, q query.Query) query.Answer {
 		Status:  string(status),
 		Match:   query.Same,
 		Found:   []query.Found{{Identifier: "ID"}},
-		Fields:  map[string]string{dialect.Identifier: "ID", dialect.HolderName: "甲"},
+		Fields:  map[string]string{dialect.FieldIdentifier: "ID", dialect.FieldHolderName: "甲"},
 		File:    []byte(q.Format + " " + q.Until.String()),
 	}
 }
@@ -82,7 +82,7 @@ func (status oneLicence) Ask(_ context.Context, q query.Query) query.Answer {
 func TestRoundTrip(t *testing.T) {
 	key, _ := sm2sig.Generate(rand.Reader)
 	for _, name := range []string{"gbt36906", "certshare"} {
-		for status := range dialect.Same {
+		for status := range dialect.SameDataResults {
 			s := open(t, name, sharing.New(sharing.Config{
 				Sender:       oneLicence(status),
 				Authenticate: func(token string) (sharing.Client, bool) { return sharing.Client{}, token == "T0" },

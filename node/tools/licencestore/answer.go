@@ -90,8 +90,8 @@ func (s answerer) answer(q *query.Query) (a query.Answer, err error) {
 
 // find returns the licence with the query's identifier, or else the holder's licences of its type.
 func (s *Store) find(q *query.Query) (found []*Licence, err error) {
-	id := cmp.Or(q.Identifier, q.Fields[dialect.Identifier])
-	number := cmp.Or(q.Holder.Number, q.Fields[dialect.HolderNumber])
+	id := cmp.Or(q.Identifier, q.Fields[dialect.FieldIdentifier])
+	number := cmp.Or(q.Holder.Number, q.Fields[dialect.FieldHolderNumber])
 	if id != "" || number == "" {
 		l, err := s.licence(id)
 		return []*Licence{l}, err
@@ -102,7 +102,7 @@ func (s *Store) find(q *query.Query) (found []*Licence, err error) {
 	}
 
 	err = s.scan(
-		s.key(tableHolder, cmp.Or(q.Type, q.Fields[dialect.TypeCode]), names.NumberKey(number)),
+		s.key(tableHolder, cmp.Or(q.Type, q.Fields[dialect.FieldTypeCode]), names.NumberKey(number)),
 		func(l *Licence) { found = append(found, l) },
 	)
 	return found, err
@@ -115,7 +115,7 @@ func (s answerer) copy(l *Licence, q *query.Query) (query.Answer, error) {
 	})
 	if i < 0 {
 		s.log.Warn("cannot make a copy: no --issuer copies the originals of this signer",
-			"type", l.Fields[dialect.TypeCode])
+			"type", l.Fields[dialect.FieldTypeCode])
 		return query.Answer{Outcome: query.NotProvided}, nil
 	}
 
@@ -127,7 +127,7 @@ func (s answerer) copy(l *Licence, q *query.Query) (query.Answer, error) {
 	order := copies.Options{Cause: q.Purpose, Format: cmp.Or(q.Format, "ofd"), Now: now(), ExpiresAt: q.Until}
 	order.Warn = func(g copies.Gaps) {
 		s.log.Warn("a PDF copy lacks something, and says so",
-			"type", l.Fields[dialect.TypeCode], "standIns", g.MissingGlyphCount, "omitted", g.OmissionCodes, "noCode", g.NoQRCode)
+			"type", l.Fields[dialect.FieldTypeCode], "standIns", g.MissingGlyphCount, "omitted", g.OmissionCodes, "noCode", g.NoQRCode)
 	}
 
 	file, err := copies.Make(original, order, s.sealers[i])
@@ -135,7 +135,7 @@ func (s answerer) copy(l *Licence, q *query.Query) (query.Answer, error) {
 	case errors.Is(err, copies.ErrExpiry):
 		return query.Answer{Outcome: query.Malformed}, nil
 	case err != nil:
-		s.log.Warn("cannot make a copy", "type", l.Fields[dialect.TypeCode], "error", err)
+		s.log.Warn("cannot make a copy", "type", l.Fields[dialect.FieldTypeCode], "error", err)
 		return query.Answer{Outcome: query.NotProvided}, nil
 	}
 

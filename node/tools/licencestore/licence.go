@@ -28,11 +28,11 @@ type Licence struct {
 }
 
 // Identifier returns the 证照标识.
-func (l *Licence) Identifier() string { return l.Fields[dialect.Identifier] }
+func (l *Licence) Identifier() string { return l.Fields[dialect.FieldIdentifier] }
 
 // Summary returns the identifier and the title.
 func (l *Licence) Summary() query.Found {
-	return query.Found{Identifier: l.Identifier(), Name: l.Fields[dialect.Title]}
+	return query.Found{Identifier: l.Identifier(), Name: l.Fields[dialect.FieldTitle]}
 }
 
 func now() trust.Time { return trust.TimeOf(time.Now()) }
@@ -87,8 +87,8 @@ func readLicence(file []byte) (*Licence, error) {
 		return nil, trust.Refuse(trust.Malformed, "the file is an annotated copy, not an original")
 	}
 
-	l.Fields[dialect.Identifier] = id.Text()
-	l.Fields[dialect.TypeCode] = id.Type
+	l.Fields[dialect.FieldIdentifier] = id.Text()
+	l.Fields[dialect.FieldTypeCode] = id.Type
 	return l, nil
 }
 
@@ -115,7 +115,7 @@ func intact(file []byte) bool {
 
 // compare returns CannotTell if a stated field cannot be compared and all others agree.
 func (l *Licence) compare(q *query.Query) query.Match {
-	if q.Type != "" && strings.TrimSpace(q.Type) != l.Fields[dialect.TypeCode] {
+	if q.Type != "" && strings.TrimSpace(q.Type) != l.Fields[dialect.FieldTypeCode] {
 		return query.Different
 	}
 

@@ -163,7 +163,7 @@ func (s *Store) keys(l *Licence) [][]byte {
 	own := s.key(tableLicence, l.Identifier())
 	all := [][]byte{s.key(tableFile, l.Identifier()), own}
 	for _, h := range l.holders() {
-		all = append(all, append(s.key(tableHolder, l.Fields[dialect.TypeCode], names.NumberKey(h.Number)), own...))
+		all = append(all, append(s.key(tableHolder, l.Fields[dialect.FieldTypeCode], names.NumberKey(h.Number)), own...))
 	}
 
 	return all

@@ -55,7 +55,7 @@ func (a *Adapter) licence(r record) (l adapter.Licence, err error) {
 		return l, err
 	}
 
-	l.Identifier = l.Fields[dialect.Identifier]
+	l.Identifier = l.Fields[dialect.FieldIdentifier]
 	l.Status = r.status()
 	return l, l.Check()
 }
@@ -86,8 +86,8 @@ func (r *record) fields() (map[string]string, error) {
 
 	day := func(text string) string { return strings.TrimSuffix(text, " 00:00:00") }
 	own := map[string]string{
-		dialect.Title:                     r.Title,
-		dialect.Number:                    r.Number,
+		dialect.FieldTitle:                r.Title,
+		dialect.FieldNumber:               r.Number,
 		"certificateIssuingAuthorityName": r.IssuerName,
 		"certificateIssuedDate":           day(r.Issued),
 		"certificateEffectiveDate":        day(r.From),

@@ -12,12 +12,12 @@ var errCharset = errors.New(
 	"文本不是所声明的编码，请在 Content-Type 中写明 charset the text is not in the declared encoding; state the charset in Content-Type",
 )
 
-// charsetParameter also fits the malformed types that clients send.
-var charsetParameter = regexp.MustCompile(`(?i)\bcharset\s*=\s*"?([\w-]+)`)
+// charsetRegexp also matches the malformed content types that clients send.
+var charsetRegexp = regexp.MustCompile(`(?i)\bcharset\s*=\s*"?([\w-]+)`)
 
 // CharsetOf returns the charset in a Content-Type, or "".
 func CharsetOf(h http.Header) string {
-	if m := charsetParameter.FindStringSubmatch(h.Get("Content-Type")); m != nil {
+	if m := charsetRegexp.FindStringSubmatch(h.Get("Content-Type")); m != nil {
 		return m[1]
 	}
 
@@ -31,7 +31,7 @@ func (r *Reader) Decode(b []byte) string {
 	encoding, declared := charset.Lookup(r.Charset)
 	text, ok := encoding.Decode(b)
 	if !ok || (!declared && charset.Guess(b) != charset.UTF8) {
-		r.Note("wrong-charset", true)
+		r.NoteOddity("wrong-charset", true)
 		r.fail(errCharset)
 		text, _ = charset.Decode(b)
 	}

@@ -21,23 +21,24 @@ const (
 	CertShare
 )
 
-// A Code is a value of head.status or of result, with its words.
+// A Code is a value of head.status or of result, with its message.
 type Code struct {
-	Number int
-	Words  string
+	Number  int
+	Message string
 }
 
-// Codes holds the Code of one meaning in each Dialect.
+// Codes holds the equivalent Code for each Dialect.
 type Codes [2]Code
 
-// The values of head.status. GB/T 36906 defines 0 to 3; its higher numbers are those of Jiangsu.
+// The values of head.status. GB/T 36906 defines 0 to 3; the higher numbers in that dialect come
+// from Jiangsu.
 var (
-	Done     = Codes{{0, "成功"}, {0, "接口调用成功"}}
-	BadToken = Codes{{1, "未获得授权"}, {11, "身份验证不通过"}}
-	Missing  = Codes{{4, "参数错误"}, {12, "必填参数为空"}}
-	Ended    = Codes{{11, "证照当前无效"}, {21, "证照当前无效"}} // not in force, for an unknown reason
+	Success               = Codes{{0, "成功"}, {0, "接口调用成功"}}
+	BadToken              = Codes{{1, "未获得授权"}, {11, "身份验证不通过"}}
+	MissingParameter      = Codes{{4, "参数错误"}, {12, "必填参数为空"}}
+	NotInForceUnspecified = Codes{{11, "证照当前无效"}, {21, "证照当前无效"}} // not in force, for an unknown reason
 
-	Outcomes = map[query.Outcome]Codes{
+	OutcomeCodes = map[query.Outcome]Codes{
 		query.NotAllowed:  {{1, "未获得授权"}, {100, "无访问该证权限"}},
 		query.TryLater:    {{2, "服务超时"}, {99, "服务暂时不可用"}},
 		query.NotFound:    {{3, "未检索到记录"}, {10, "未找到匹配的证照信息"}},
@@ -46,8 +47,9 @@ var (
 		query.NotProvided: {{17, "服务访问限制"}, {2, "证照源未提供此服务接口"}},
 	}
 
-	// NotInForce refuses the data of a licence, by its status.
-	NotInForce = map[string]Codes{
+	// NotInForceCodes maps the status of a licence to the codes with which a request for its data
+	// is refused.
+	NotInForceCodes = map[string]Codes{
 		"revoked":       {{11, "已注销"}, {21, "已废止或已注销"}},
 		"expired":       {{11, "已过期"}, {22, "已过期"}},
 		"suspended":     {{11, "暂时失效"}, {23, "受限使用"}},
@@ -57,65 +59,68 @@ var (
 
 // The values of result in a comparison.
 var (
-	// Same is the result for equal data, by the status of the licence.
-	Same = map[string]Codes{
-		"active":        both(0, "信息正确且有效"),
-		"not-yet-valid": both(1, "信息正确且未激活"),
-		"suspended":     both(2, "信息正确且暂时失效"),
-		"revoked":       both(3, "信息正确且证照已失效"),
-		"expired":       both(3, "信息正确且证照已失效（已过期）"),
+	// SameDataResults maps the status of a licence to the result that is returned if the data
+	// matches.
+	SameDataResults = map[string]Codes{
+		"active":        inBothDialects(0, "信息正确且有效"),
+		"not-yet-valid": inBothDialects(1, "信息正确且未激活"),
+		"suspended":     inBothDialects(2, "信息正确且暂时失效"),
+		"revoked":       inBothDialects(3, "信息正确且证照已失效"),
+		"expired":       inBothDialects(3, "信息正确且证照已失效（已过期）"),
 	}
 
-	Matches = map[query.Match]Codes{
-		query.CannotTell: both(4, "信息不全无法验证"),
-		query.NoRecord:   both(5, "查无此信息"),
+	MatchResults = map[query.Match]Codes{
+		query.CannotTell: inBothDialects(4, "信息不全无法验证"),
+		query.NoRecord:   inBothDialects(5, "查无此信息"),
 		query.Different:  {{6, "信息不一致"}, {7, "部分信息有误或不完整"}},
 	}
 )
 
-// The values of result in a check of a file.
+// The values of result when a file is verified.
 var (
-	FileValid      = both(0, "文件验证通过")
+	FileValid      = inBothDialects(0, "文件验证通过")
 	FileInvalid    = Codes{{1, "文件验证不通过"}, {7, "文件验证不通过"}}
 	FileNotRead    = Codes{{2, "文件无法识别"}, {4, "文件无法识别"}}
-	FileNotInForce = both(3, "文件当前无效")
-	FileCannotTell = both(4, "暂时无法判定")
+	FileNotInForce = inBothDialects(3, "文件当前无效")
+	FileCannotTell = inBothDialects(4, "暂时无法判定")
 )
 
-func both(number int, words string) Codes { return Codes{{number, words}, {number, words}} }
+func inBothDialects(number int, message string) Codes {
+	return Codes{{number, message}, {number, message}}
+}
 
-// StatusOf looks up a code in NotInForce or Same, and returns "" if it is absent. Where statuses
-// share a number, the words decide.
-func (d Dialect) StatusOf(table map[string]Codes, c Code) (found string) {
+// StatusOf returns the licence status that c stands for in table, which is NotInForceCodes or
+// SameDataResults, or "" if there is none. If several statuses share a number, the message decides.
+func (d Dialect) StatusOf(table map[string]Codes, c Code) (matchedStatus string) {
 	for _, status := range []string{"revoked", "suspended", "expired", "not-yet-valid", "active"} {
-		known, ok := table[status]
-		if ok && known[d].Number == c.Number && (found == "" || strings.HasPrefix(c.Words, known[d].Words)) {
-			found = status
+		codes, ok := table[status]
+		if ok && codes[d].Number == c.Number && (matchedStatus == "" || strings.HasPrefix(c.Message, codes[d].Message)) {
+			matchedStatus = status
 		}
 	}
 
-	return found
+	return matchedStatus
 }
 
-// Code reads a number, which must be present, and its words.
-func (r *Reader) Code(number, words any) Code {
+// Code reads a number, which must be present, and its message.
+func (r *Reader) Code(number, message any) Code {
 	n, err := strconv.Atoi(r.Text(number))
 	if err != nil {
 		r.fail(errors.New("a status or result is not a number"))
 	}
 
-	return Code{n, r.Text(words)}
+	return Code{n, r.Text(message)}
 }
 
 // Encrypt encrypts the JSON of v as CertShare does: SM2 in the order C1‖C2‖C3, in hexadecimal.
 func Encrypt(key *sm2sig.PublicKey, v any) (string, error) {
-	plain, err := json.Marshal(v)
+	plaintext, err := json.Marshal(v)
 	if err != nil {
 		return "", err
 	}
 
-	encrypted, err := key.Encrypt(plain, sm2sig.C1C2C3)
-	return fmt.Sprintf("%X", encrypted), err
+	ciphertext, err := key.Encrypt(plaintext, sm2sig.C1C2C3)
+	return fmt.Sprintf("%X", ciphertext), err
 }
 
 // Decrypt reverses Encrypt. It returns v itself if v is not encrypted. key may be nil.
@@ -125,8 +130,8 @@ func (r *Reader) Decrypt(key *sm2sig.PrivateKey, v any) any {
 		return v
 	}
 
-	encrypted, hexErr := hex.DecodeString(text)
-	plain, err := key.Decrypt(encrypted, sm2sig.C1C2C3)
+	ciphertext, hexErr := hex.DecodeString(text)
+	plaintext, err := key.Decrypt(ciphertext, sm2sig.C1C2C3)
 	if errors.Is(err, sm2sig.ErrUnavailable) {
 		r.fail(err)
 		return nil
@@ -137,5 +142,5 @@ func (r *Reader) Decrypt(key *sm2sig.PrivateKey, v any) any {
 		return nil
 	}
 
-	return r.JSON(plain)
+	return r.JSON(plaintext)
 }

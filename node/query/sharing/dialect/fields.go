@@ -15,19 +15,20 @@ import (
 	"github.com/hutong-project/hutong/trust/query"
 )
 
-// Long names of GB/T 36903.
+// Long field names from GB/T 36903.
 const (
-	Identifier   = "certificateIdentifier"
-	Title        = "certificateName"
-	TypeCode     = "certificateTypeCode"
-	Number       = "certificateNumber"
-	Issuer       = "certificateIssuingAuthorityCode"
-	HolderName   = "certificateHolderName"
-	HolderNumber = "certificateHolderCode"
-	HolderType   = "certificateHolderTypeCode"
+	FieldIdentifier   = "certificateIdentifier"
+	FieldTitle        = "certificateName"
+	FieldTypeCode     = "certificateTypeCode"
+	FieldNumber       = "certificateNumber"
+	FieldIssuer       = "certificateIssuingAuthorityCode"
+	FieldHolderName   = "certificateHolderName"
+	FieldHolderNumber = "certificateHolderCode"
+	FieldHolderType   = "certificateHolderTypeCode"
 )
 
-// LongName returns a field's long name. A name that GB/T 36903 lacks stays as it is.
+// LongName returns a field's long name. A name that GB/T 36903 does not define is returned
+// unchanged.
 func LongName(name string) string {
 	if f := fields.Lookup(name); f.IsStandard() {
 		return f.EnglishName()
@@ -36,45 +37,45 @@ func LongName(name string) string {
 	return name
 }
 
-// IdentifierIn returns the first identifier (GB/T 36904) in the text of a code, or "".
-var IdentifierIn = regexp.MustCompile(`1\.2\.156\.3005\.2(\.[\w-]+){3}\.\d{3}\.[0-9A-Z*]`).FindString
+// FindIdentifier returns the first identifier (GB/T 36904) in the text of a code, or "".
+var FindIdentifier = regexp.MustCompile(`1\.2\.156\.3005\.2(\.[\w-]+){3}\.\d{3}\.[0-9A-Z*]`).FindString
 
 // ShortNames returns the fields under their names in CertShare.
-func ShortNames(long map[string]string) map[string]string {
-	short := make(map[string]string, len(long))
-	for name, value := range long {
+func ShortNames(byLongName map[string]string) map[string]string {
+	byShortName := make(map[string]string, len(byLongName))
+	for name, value := range byLongName {
 		if f := fields.Lookup(name); f.IsStandard() {
 			name = f.ShortName()
 		}
 
-		short[name] = value
+		byShortName[name] = value
 	}
 
-	return short
+	return byShortName
 }
 
 // Dictionary returns the Chinese names of a licence's standard fields, by their names in CertShare.
 func Dictionary() map[string]string {
-	all := map[string]string{}
+	chineseNames := map[string]string{}
 	for f := fields.Identifier; f <= fields.ExpiryDate; f++ {
-		all[f.ShortName()] = f.ChineseName()
+		chineseNames[f.ShortName()] = f.ChineseName()
 	}
 
-	return all
+	return chineseNames
 }
 
-// Fields reads the non-empty fields of a licence under their long names. Two names of one field
-// must agree.
+// Fields reads the non-empty fields of a licence under their long names. If a field appears under
+// two names, the values must agree.
 func (r *Reader) Fields(v any) map[string]string {
 	fields := map[string]string{}
 	for name, v := range r.Object(v) {
 		name = LongName(name)
-		value := r.field(name, v)
+		value := r.fieldValue(name, v)
 		if value == "" {
 			continue
 		}
 
-		if other, twice := fields[name]; twice && other != value {
+		if prevValue, isDuplicate := fields[name]; isDuplicate && prevValue != value {
 			r.fail(errors.New("a field has two different values"))
 		}
 
@@ -84,7 +85,7 @@ func (r *Reader) Fields(v any) map[string]string {
 	return fields
 }
 
-func (r *Reader) field(name string, v any) string {
+func (r *Reader) fieldValue(name string, v any) string {
 	switch v := v.(type) {
 	case Object, []any, bool:
 		text, _ := json.Marshal(v) // it came from JSON
@@ -92,7 +93,7 @@ func (r *Reader) field(name string, v any) string {
 	case json.Number:
 		ms, err := v.Int64()
 		if err == nil && len(v) > len("20060102") && len(v) <= 13 && strings.HasSuffix(name, "Date") {
-			r.Note("milliseconds", true)
+			r.NoteOddity("milliseconds", true)
 			return time.UnixMilli(ms).In(trust.ChinaZone).Format(time.DateOnly)
 		}
 	}
@@ -100,13 +101,13 @@ func (r *Reader) field(name string, v any) string {
 	return r.Text(v)
 }
 
-// CheckHolder applies names.CheckStated to the texts among a request's members that are a holder's
-// name or number, under any of their names.
+// CheckHolder applies names.CheckNotBlank to each string member of a request that holds a holder's
+// name or number, whichever name the member has.
 func CheckHolder[V any](members map[string]V) error {
 	for name, value := range members {
 		name = LongName(strings.TrimSpace(name))
 		text, isText := any(value).(string)
-		if !isText || (name != HolderName && name != HolderNumber) {
+		if !isText || (name != FieldHolderName && name != FieldHolderNumber) {
 			continue
 		}
 
@@ -120,28 +121,28 @@ func CheckHolder[V any](members map[string]V) error {
 
 // HolderIn returns the holder's fields, which are lists if a licence has several holders.
 func HolderIn(fields map[string]string) query.Holder {
-	return query.Holder{Name: fields[HolderName], Number: fields[HolderNumber], NumberType: fields[HolderType]}
+	return query.Holder{Name: fields[FieldHolderName], Number: fields[FieldHolderNumber], NumberType: fields[FieldHolderType]}
 }
 
-// Match compares a stated holder and fields with a licence's holders and fields, all by their long
-// names. The stated fields complete h.
-func Match(h query.Holder, stated map[string]string, holders []query.Holder, stored map[string]string) query.Match {
-	more := HolderIn(stated)
-	h = query.Holder{
-		Name:       cmp.Or(h.Name, more.Name),
-		Number:     cmp.Or(h.Number, more.Number),
-		NumberType: cmp.Or(h.NumberType, more.NumberType),
+// Match compares a stated holder and stated fields with a licence's holders and fields. All fields
+// are keyed by their long names. Empty parts of holder are filled in from statedFields.
+func Match(holder query.Holder, statedFields map[string]string, holders []query.Holder, storedFields map[string]string) query.Match {
+	fieldHolder := HolderIn(statedFields)
+	holder = query.Holder{
+		Name:       cmp.Or(holder.Name, fieldHolder.Name),
+		Number:     cmp.Or(holder.Number, fieldHolder.Number),
+		NumberType: cmp.Or(holder.NumberType, fieldHolder.NumberType),
 	}
-	// clients repeat a file's metadata
-	if lists := HolderIn(stored); len(holders) > 1 && (h.Name == lists.Name || h.Number == lists.Number) {
-		holders = append(slices.Clip(holders), lists)
+	// Clients copy the joined list of holders from a file's metadata.
+	if joinedHolders := HolderIn(storedFields); len(holders) > 1 && (holder.Name == joinedHolders.Name || holder.Number == joinedHolders.Number) {
+		holders = append(slices.Clip(holders), joinedHolders)
 	}
 
-	match := names.MatchHolder(h, holders)
-	for name, value := range stated {
+	match := names.MatchHolder(holder, holders)
+	for name, value := range statedFields {
 		value = strings.TrimSpace(value)
-		if value != "" && name != HolderName && name != HolderNumber && name != HolderType {
-			match = match.And(Compare(name, value, stored[name]))
+		if value != "" && name != FieldHolderName && name != FieldHolderNumber && name != FieldHolderType {
+			match = match.And(Compare(name, value, storedFields[name]))
 		}
 	}
 
@@ -149,17 +150,17 @@ func Match(h query.Holder, stated map[string]string, holders []query.Holder, sto
 }
 
 // Compare compares the stated value of a field with the stored one: names and numbers as package
-// names does, and dates in any notation. A stored value that is absent or masked agrees with
-// nothing, not even with itself.
-func Compare(field, stated, stored string) query.Match {
+// names does, and dates in any notation. A stored value that is absent or masked matches nothing,
+// not even itself.
+func Compare(field, statedValue, storedValue string) query.Match {
 	switch {
-	case field == HolderNumber:
-		return names.CompareNumbers(stated, stored)
+	case field == FieldHolderNumber:
+		return names.CompareNumbers(statedValue, storedValue)
 	case strings.HasSuffix(field, "Name") || strings.HasSuffix(field, "姓名"):
-		return names.Compare(stated, stored)
-	case stored == "" || (field != Identifier && names.IsMasked(stored)):
+		return names.Compare(statedValue, storedValue)
+	case storedValue == "" || (field != FieldIdentifier && names.IsMasked(storedValue)):
 		return query.CannotTell
-	case stated == stored || (strings.HasSuffix(field, "Date") && sameDay(stated, stored)):
+	case statedValue == storedValue || (strings.HasSuffix(field, "Date") && sameDay(statedValue, storedValue)):
 		return query.Same
 	}
 
@@ -167,7 +168,7 @@ func Compare(field, stated, stored string) query.Match {
 }
 
 func sameDay(a, b string) bool {
-	x, _ := fields.ParseStart(a, trust.ChinaZone) // zero if it is unreadable
+	x, _ := fields.ParseStart(a, trust.ChinaZone) // zero if it cannot be parsed
 	y, _ := fields.ParseStart(b, trust.ChinaZone)
 	return x != 0 &&
 		y != 0 &&

@@ -25,10 +25,10 @@ import (
 
 // Limits of a message.
 const (
-	MaxMessage     = 64 << 10 // bytes of a request without a file
-	MaxFileMessage = 12 << 20 // bytes: 8 MiB in base64, with escapes
-	maxValues      = 1 << 15
-	maxDepth       = 16
+	MaxMessageBytes     = 64 << 10 // for a request without a file
+	MaxFileMessageBytes = 12 << 20 // enough for 8 MiB in base64, with escapes
+	maxValues           = 1 << 15
+	maxDepth            = 16
 )
 
 var errJSON = errors.New("malformed or too complex JSON")
@@ -45,9 +45,9 @@ type Reader struct {
 	Oddities []string // tolerated deviations, each once; docs/formats/sharing.md lists them
 }
 
-// Note records an oddity if seen is true.
-func (r *Reader) Note(oddity string, seen bool) {
-	if seen && !slices.Contains(r.Oddities, oddity) {
+// NoteOddity records an oddity if occurred is true.
+func (r *Reader) NoteOddity(oddity string, occurred bool) {
+	if occurred && !slices.Contains(r.Oddities, oddity) {
 		r.Oddities = append(r.Oddities, oddity)
 	}
 }
@@ -58,11 +58,11 @@ func (r *Reader) fail(err error) {
 	}
 }
 
-// Message returns the head and the data of a request or answer.
+// Message returns the head and the data of a request or response.
 func (r *Reader) Message(body []byte) (head Object, data any) {
 	if body = r.trim(body); !bytes.HasPrefix(body, []byte("{")) && bytes.Count(body, []byte("&")) < 64 {
 		if form, _ := url.ParseQuery(string(body)); len(form["ParamJson"]) == 1 {
-			r.Note("form", true)
+			r.NoteOddity("form", true)
 			body = []byte(form.Get("ParamJson"))
 		}
 	}
@@ -76,22 +76,22 @@ func (r *Reader) Message(body []byte) (head Object, data any) {
 }
 
 func (r *Reader) trim(text []byte) []byte {
-	text, bom := bytes.CutPrefix(text, []byte("\uFEFF"))
-	r.Note("bom", bom)
+	text, hasBOM := bytes.CutPrefix(text, []byte("\uFEFF"))
+	r.NoteOddity("bom", hasBOM)
 	return bytes.TrimSpace(text)
 }
 
 // JSON parses one value in the declared encoding. It rejects repeated members.
 func (r *Reader) JSON(text []byte) any { return r.parse([]byte(r.Decode(r.trim(text)))) }
 
-// parse is JSON for decoded text.
+// parse is like JSON, but takes text that has already been decoded.
 func (r *Reader) parse(text []byte) any {
 	text = r.trim(text)
 	p := parser{Decoder: json.NewDecoder(bytes.NewReader(text))}
 	p.UseNumber()
-	v := p.value(0)
+	v := p.parseValue(0)
 	if p.failed || p.InputOffset() != int64(len(text)) {
-		r.Note("broken-json", true)
+		r.NoteOddity("broken-json", true)
 		r.fail(errJSON)
 		return nil
 	}
@@ -102,40 +102,40 @@ func (r *Reader) parse(text []byte) any {
 // A parser bounds the number of values, because a body is parsed before its token is known.
 type parser struct {
 	*json.Decoder
-	values int
-	failed bool
+	valueCount int
+	failed     bool
 }
 
-func (p *parser) token() json.Token {
+func (p *parser) nextToken() json.Token {
 	t, err := p.Token()
 	p.failed = p.failed || err != nil
 	return t
 }
 
-func (p *parser) value(depth int) any {
-	p.values++
-	p.failed = p.failed || p.values > maxValues || depth > maxDepth
-	switch t := p.token(); t {
+func (p *parser) parseValue(depth int) any {
+	p.valueCount++
+	p.failed = p.failed || p.valueCount > maxValues || depth > maxDepth
+	switch t := p.nextToken(); t {
 	case json.Delim('{'):
 		object := Object{}
 		for !p.failed && p.More() {
-			name, _ := p.token().(string)
-			if _, twice := object[name]; twice {
+			name, _ := p.nextToken().(string)
+			if _, isDuplicate := object[name]; isDuplicate {
 				p.failed = true
 			}
 
-			object[name] = p.value(depth + 1)
+			object[name] = p.parseValue(depth + 1)
 		}
 
-		p.token()
+		p.nextToken()
 		return object
 	case json.Delim('['):
 		list := []any{}
 		for !p.failed && p.More() {
-			list = append(list, p.value(depth+1))
+			list = append(list, p.parseValue(depth+1))
 		}
 
-		p.token()
+		p.nextToken()
 		return list
 	default:
 		return t
@@ -147,10 +147,10 @@ func (r *Reader) Text(v any) string {
 	switch v := v.(type) {
 	case nil:
 	case string:
-		r.Note("empty-string", v == "")
+		r.NoteOddity("empty-string", v == "")
 		return strings.TrimSpace(v)
 	case json.Number:
-		r.Note("number-for-text", true)
+		r.NoteOddity("number-for-text", true)
 		return v.String()
 	default:
 		r.fail(errors.New("a member must be text"))
@@ -159,8 +159,8 @@ func (r *Reader) Text(v any) string {
 	return ""
 }
 
-// nested parses v if it is JSON in a string.
-func (r *Reader) nested(v any) any {
+// parseNestedJSON parses v if it is JSON in a string.
+func (r *Reader) parseNestedJSON(v any) any {
 	if _, ok := v.(string); !ok {
 		return v
 	}
@@ -174,7 +174,7 @@ func (r *Reader) nested(v any) any {
 
 // Object reads an object, or its JSON in a string.
 func (r *Reader) Object(v any) Object {
-	v = r.nested(v)
+	v = r.parseNestedJSON(v)
 	object, ok := v.(Object)
 	if !ok && v != nil {
 		r.fail(errors.New("a member must be an object"))
@@ -185,7 +185,7 @@ func (r *Reader) Object(v any) Object {
 
 // List reads a list, or its JSON in a string. A single value is a list of one.
 func (r *Reader) List(v any) []any {
-	v = r.nested(v)
+	v = r.parseNestedJSON(v)
 	if list, ok := v.([]any); ok || v == nil {
 		return list
 	}
@@ -213,16 +213,17 @@ func (r *Reader) File(v any) []byte {
 	return file
 }
 
-// Expiry reads a time in China, or milliseconds since 1970. A date means its last second.
+// Expiry reads a time in China's time zone, or milliseconds since 1970. A date on its own means the
+// last second of that day.
 func (r *Reader) Expiry(v any) trust.Time {
 	text := r.Text(v)
 	if text == "" {
 		return 0
 	}
 
-	t, _ := fields.ParseCopyExpiry(text, trust.ChinaZone) // zero if it is unreadable
+	t, _ := fields.ParseCopyExpiry(text, trust.ChinaZone) // zero if it cannot be parsed
 	if ms, err := strconv.ParseInt(text, 10, 64); err == nil && len(text) == 13 {
-		r.Note("milliseconds", true)
+		r.NoteOddity("milliseconds", true)
 		t = trust.Time(ms / 1000)
 	}
 
@@ -234,18 +235,18 @@ func (r *Reader) Expiry(v any) trust.Time {
 	return t
 }
 
-// Cause reads useCause as text, as an object, or as an object in a string. Of an object it returns
-// the most specific member.
+// Cause reads useCause as text, as an object, or as an object in a string. For an object, it
+// returns the most specific member.
 func (r *Reader) Cause(v any) string {
 	object, isObject := v.(Object)
-	r.Note("cause-object", isObject)
+	r.NoteOddity("cause-object", isObject)
 	if !isObject {
 		text := r.Text(v)
 		if !strings.HasPrefix(text, "{") {
 			return text
 		}
 
-		r.Note("cause-json-text", true)
+		r.NoteOddity("cause-json-text", true)
 		object = r.Object(text)
 	}
 
