@@ -40,7 +40,7 @@ func newLimitedStores(stores []Store) (limitedStores []*limitedStore) {
 		maxCalls := s.Settings.CallLimit()
 		limitedStores = append(limitedStores, &limitedStore{
 			s,
-			slots.New(slots.Limits{Shared: maxCalls, Most: maxCalls, Waiting: maxWaiting, Wait: maxWait}),
+			slots.New(slots.Limits{SharedSlots: maxCalls, MaxSlots: maxCalls, MaxWaiters: maxWaiting, MaxWait: maxWait}),
 		})
 	}
 
@@ -70,7 +70,7 @@ func (h *Home) storesOf(credentialType string) []*limitedStore {
 // callStore makes one call to a store within its concurrency limit, and turns an adapter's error
 // into a refusal.
 func (in *inquiry) callStore(ctx context.Context, s *limitedStore, do func() error) error {
-	release := s.callSlots.Enter(ctx, in.query.From)
+	release := s.callSlots.Acquire(ctx, in.query.From)
 	if release == nil {
 		return errStoreBusy
 	}

@@ -131,7 +131,7 @@ func (r *Relay) Ask(ctx context.Context, q query.Query) query.Answer {
 		return fail(query.NotProvided, ReasonNoHomeKey, nil)
 	}
 
-	release := r.homeSlots.Enter(ctx, q.Home)
+	release := r.homeSlots.Acquire(ctx, q.Home)
 	if release == nil {
 		return fail(query.TryLater, ReasonBusy, nil)
 	}

@@ -1,7 +1,7 @@
 // Package slots divides a bounded number of concurrent calls among provinces, so that one
 // province's load or slowness cannot block the others.
 //
-// Each province has some slots reserved, and may borrow further ones from a shared pool. It may
+// Each province has some slots reserved, and may borrow additional slots from a shared pool. It may
 // borrow only in proportion to the slots that are still free, which leaves some for a province that
 // becomes active later. A call that finds no slot waits in a bounded queue for a bounded time. A
 // released slot goes to the waiting province that holds the fewest.
@@ -16,133 +16,139 @@ import (
 	"github.com/hutong-project/hutong/trust"
 )
 
-// maxPerFree keeps shared slots free for newcomers: a province holds at most this many for each
-// free one. Alone, it gets seven eighths.
-const maxPerFree = 7
+// maxBorrowedPerFree keeps shared slots free for newcomers: a province may borrow at most this many
+// shared slots for each one that is still free. A province that has the pool to itself gets seven
+// eighths of it.
+const maxBorrowedPerFree = 7
 
 // Limits bound a Pool.
 type Limits struct {
-	Own     int           // slots of each province, which no other can take
-	Shared  int           // further slots, of all provinces together
-	Most    int           // slots of one province, own and shared
-	Waiting int           // calls of one province that wait for a slot
-	Wait    time.Duration // how long they wait
+	ReservedSlots int           // per province; no other province can take them
+	SharedSlots   int           // additional slots, shared by all provinces
+	MaxSlots      int           // per province, counting reserved and shared slots
+	MaxWaiters    int           // calls per province that may wait for a slot
+	MaxWait       time.Duration // how long a call waits for a slot
 }
 
 // A Pool is safe for concurrent use. It keeps an entry for each province that it has seen.
 type Pool struct {
 	limits Limits
 
-	mu    sync.Mutex
-	free  int // shared slots
-	turn  int // counts the slots handed out
-	users map[trust.Province]*user
+	mu              sync.Mutex
+	freeSharedSlots int
+	grantCount      int // counts the slots handed out
+	provinces       map[trust.Province]*provinceState
 }
 
-type user struct {
-	held    int
-	served  int             // the turn of its last slot
-	waiting []chan struct{} // oldest first; closed to hand over a slot
+type provinceState struct {
+	slotsInUse int
+	lastGrant  int             // the value of grantCount when the province last got a slot
+	waiters    []chan struct{} // oldest first; closed to hand over a slot
 }
 
 // New returns a Pool.
-func New(l Limits) *Pool { return &Pool{limits: l, free: l.Shared, users: map[trust.Province]*user{}} }
+func New(l Limits) *Pool {
+	return &Pool{limits: l, freeSharedSlots: l.SharedSlots, provinces: map[trust.Province]*provinceState{}}
+}
 
-// Enter waits for a slot, and returns the function that gives it back. It returns nil if there is
-// none in time.
-func (p *Pool) Enter(ctx context.Context, who trust.Province) (leave func()) {
-	u, granted := p.queue(who)
-	if u == nil {
+// Acquire waits for a slot and returns a function that releases it. It returns nil if no slot
+// becomes available in time.
+func (p *Pool) Acquire(ctx context.Context, province trust.Province) (release func()) {
+	state, grantCh := p.takeOrEnqueue(province)
+	if state == nil {
 		return nil
 	}
 
-	leave = func() { p.leave(u) }
-	if granted == nil {
-		return leave
+	release = func() { p.release(state) }
+	if grantCh == nil {
+		return release
 	}
 
 	select {
-	case <-granted:
-		return leave
-	case <-time.After(p.limits.Wait):
+	case <-grantCh:
+		return release
+	case <-time.After(p.limits.MaxWait):
 	case <-ctx.Done():
 	}
 
-	if !p.withdraw(u, granted) {
-		leave()
+	if !p.cancelWait(state, grantCh) {
+		release()
 	}
 
 	return nil
 }
 
-// queue takes a slot, or returns the channel that announces one. It returns no user if too many wait.
-func (p *Pool) queue(who trust.Province) (*user, chan struct{}) {
+// takeOrEnqueue takes a slot, or returns a channel that is closed when a slot is granted. It
+// returns a nil state if too many calls are already waiting.
+func (p *Pool) takeOrEnqueue(province trust.Province) (*provinceState, chan struct{}) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 
-	u := p.users[who]
-	if u == nil {
-		u = new(user)
-		p.users[who] = u
+	state := p.provinces[province]
+	if state == nil {
+		state = new(provinceState)
+		p.provinces[province] = state
 	}
 
 	switch {
-	case p.mayTake(u): // then none of its calls waits
-		p.take(u)
-		return u, nil
-	case len(u.waiting) >= p.limits.Waiting:
+	case p.canTakeSlot(state): // in this case none of the province's calls is waiting
+		p.takeSlot(state)
+		return state, nil
+	case len(state.waiters) >= p.limits.MaxWaiters:
 		return nil, nil
 	}
 
-	granted := make(chan struct{})
-	u.waiting = append(u.waiting, granted)
-	return u, granted
+	grantCh := make(chan struct{})
+	state.waiters = append(state.waiters, grantCh)
+	return state, grantCh
 }
 
-// withdraw returns false if the call has been given a slot meanwhile.
-func (p *Pool) withdraw(u *user, granted chan struct{}) bool {
+// cancelWait removes a waiting call from the queue. It returns false if the call has already been
+// granted a slot.
+func (p *Pool) cancelWait(state *provinceState, grantCh chan struct{}) bool {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 
-	i := slices.Index(u.waiting, granted)
+	i := slices.Index(state.waiters, grantCh)
 	if i >= 0 {
-		u.waiting = slices.Delete(u.waiting, i, i+1)
+		state.waiters = slices.Delete(state.waiters, i, i+1)
 	}
 
 	return i >= 0
 }
 
-func (p *Pool) mayTake(u *user) bool {
-	return u.held < p.limits.Own || (u.held < p.limits.Most && u.held-p.limits.Own < maxPerFree*p.free)
+func (p *Pool) canTakeSlot(state *provinceState) bool {
+	return state.slotsInUse < p.limits.ReservedSlots || (state.slotsInUse < p.limits.MaxSlots && state.slotsInUse-p.limits.ReservedSlots < maxBorrowedPerFree*p.freeSharedSlots)
 }
 
-func (p *Pool) take(u *user) {
-	u.held++
-	if u.held > p.limits.Own {
-		p.free--
+func (p *Pool) takeSlot(state *provinceState) {
+	state.slotsInUse++
+	if state.slotsInUse > p.limits.ReservedSlots {
+		p.freeSharedSlots--
 	}
 
-	p.turn++
-	u.served = p.turn
+	p.grantCount++
+	state.lastGrant = p.grantCount
 }
 
-// leave hands the slot to the waiting province that holds the fewest. Equals take turns.
-func (p *Pool) leave(u *user) {
+// release frees a slot and grants it to the waiting province that holds the fewest. Provinces that
+// hold the same number take turns.
+func (p *Pool) release(state *provinceState) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 
-	u.held--
-	if u.held >= p.limits.Own {
-		p.free++
+	state.slotsInUse--
+	if state.slotsInUse >= p.limits.ReservedSlots {
+		p.freeSharedSlots++
 	}
 
 	for {
-		var next *user
-		for _, u := range p.users {
-			if len(u.waiting) > 0 &&
-				p.mayTake(u) &&
-				(next == nil || u.held < next.held || (u.held == next.held && u.served < next.served)) {
-				next = u
+		var next *provinceState
+		for _, candidate := range p.provinces {
+			if len(candidate.waiters) > 0 &&
+				p.canTakeSlot(candidate) &&
+				(next == nil || candidate.slotsInUse < next.slotsInUse || (candidate.slotsInUse == next.slotsInUse && candidate.lastGrant < next.lastGrant)) {
+				next = candidate
 			}
 		}
 
@@ -150,8 +156,8 @@ func (p *Pool) leave(u *user) {
 			return
 		}
 
-		p.take(next)
-		close(next.waiting[0])
-		next.waiting = next.waiting[1:]
+		p.takeSlot(next)
+		close(next.waiters[0])
+		next.waiters = next.waiters[1:]
 	}
 }

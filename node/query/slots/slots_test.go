@@ -12,7 +12,7 @@ import (
 
 // fill takes slots until there is none.
 func fill(ctx context.Context, p *Pool, who trust.Province) (held []func()) {
-	for leave := p.Enter(ctx, who); leave != nil; leave = p.Enter(ctx, who) {
+	for leave := p.Acquire(ctx, who); leave != nil; leave = p.Acquire(ctx, who) {
 		held = append(held, leave)
 	}
 
@@ -20,7 +20,7 @@ func fill(ctx context.Context, p *Pool, who trust.Province) (held []func()) {
 }
 
 func TestHungProvincesStarveNoOther(t *testing.T) {
-	p := New(Limits{Own: 64, Shared: 2048, Most: 512})
+	p := New(Limits{ReservedSlots: 64, SharedSlots: 2048, MaxSlots: 512})
 	var all []func()
 	for i := range 31 {
 		held := fill(t.Context(), p, trust.Province(fmt.Sprint(i)))
@@ -38,19 +38,19 @@ func TestHungProvincesStarveNoOther(t *testing.T) {
 		leave()
 	}
 
-	if p.free != 2048 {
-		t.Errorf("%d shared slots are free at the end, want 2048", p.free)
+	if p.freeSharedSlots != 2048 {
+		t.Errorf("%d shared slots are free at the end, want 2048", p.freeSharedSlots)
 	}
 }
 
 func TestTheProvinceWithFewestGoesFirst(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		p := New(Limits{Shared: 2, Most: 2, Waiting: 8, Wait: time.Second})
+		p := New(Limits{SharedSlots: 2, MaxSlots: 2, MaxWaiters: 8, MaxWait: time.Second})
 		held := fill(t.Context(), p, "greedy")
 		served := make(chan trust.Province, 4)
 		for _, who := range []trust.Province{"greedy", "greedy", "greedy", "modest"} {
 			go func() {
-				if p.Enter(t.Context(), who) == nil {
+				if p.Acquire(t.Context(), who) == nil {
 					who = ""
 				}
 
@@ -62,7 +62,7 @@ func TestTheProvinceWithFewestGoesFirst(t *testing.T) {
 
 		held[0]()
 		got := [4]trust.Province{<-served, <-served, <-served, <-served}
-		if got != [4]trust.Province{"modest"} || len(p.users["greedy"].waiting) != 0 {
+		if got != [4]trust.Province{"modest"} || len(p.provinces["greedy"].waiters) != 0 {
 			t.Errorf("one free slot went to %q, want only to the last to ask", got)
 		}
 	})
