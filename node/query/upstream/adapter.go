@@ -14,32 +14,32 @@ import (
 	"github.com/hutong-project/hutong/trust/encoding/strictjson"
 )
 
-// Resolve implements adapter.Adapter. Like Find and Copy it needs the dialect "adapter", and leaves
-// the answer's Check to the caller.
-func (s *Store) Resolve(ctx context.Context, r adapter.ResolveRequest) (a adapter.Resolution, err error) {
-	err = s.callAdapter(ctx, "resolve", r, &a)
-	return a, err
+// Resolve implements adapter.Adapter. Like Find and Copy, it requires the dialect "adapter" and
+// leaves it to the caller to call Check on the response.
+func (s *Store) Resolve(ctx context.Context, req adapter.ResolveRequest) (resp adapter.Resolution, err error) {
+	err = s.callAdapter(ctx, "resolve", req, &resp)
+	return resp, err
 }
 
 // Find implements adapter.Adapter.
-func (s *Store) Find(ctx context.Context, r adapter.FindRequest) (a adapter.FindResponse, err error) {
-	err = s.callAdapter(ctx, "find", r, &a)
-	return a, err
+func (s *Store) Find(ctx context.Context, req adapter.FindRequest) (resp adapter.FindResponse, err error) {
+	err = s.callAdapter(ctx, "find", req, &resp)
+	return resp, err
 }
 
 // Copy implements adapter.Adapter.
-func (s *Store) Copy(ctx context.Context, r adapter.CopyRequest) (a adapter.CopyResponse, err error) {
-	err = s.callAdapter(ctx, "copy", r, &a)
-	return a, err
+func (s *Store) Copy(ctx context.Context, req adapter.CopyRequest) (resp adapter.CopyResponse, err error) {
+	err = s.callAdapter(ctx, "copy", req, &resp)
+	return resp, err
 }
 
-// callAdapter returns errors that quote neither the request nor the response.
-func (s *Store) callAdapter(ctx context.Context, call string, request, answer any) error {
-	// Any answer may contain a file. A photo that is too large to pass on must not fail the call,
+// callAdapter makes one call to the adapter. Its errors quote neither the request nor the response.
+func (s *Store) callAdapter(ctx context.Context, operation string, request, response any) error {
+	// Any response may contain a file. A photo that is too large to pass on must not fail the call,
 	// which may have spent a code.
 	const limit = dialect.MaxFileMessageBytes
 
-	ctx, cancel := context.WithTimeout(ctx, answerWithin)
+	ctx, cancel := context.WithTimeout(ctx, callTimeout)
 	defer cancel()
 
 	body, err := json.Marshal(request)
@@ -48,18 +48,18 @@ func (s *Store) callAdapter(ctx context.Context, call string, request, answer an
 	}
 
 	header := http.Header{"Authorization": {strings.Join([]string{"Bearer", s.currentToken()}, " ")}}
-	if call != "resolve" {
-		header[repeatable] = nil
+	if operation != "resolve" {
+		header[retryableHeader] = nil
 	}
 
-	got, err := s.send(ctx, call, header, body, limit+1)
-	status := got.status
-	body = got.body
+	httpResp, err := s.send(ctx, operation, header, body, limit+1)
+	status := httpResp.status
+	body = httpResp.body
 	switch {
 	case errors.Is(err, context.Canceled):
 		return context.Canceled
 	case err != nil:
-		return loggable(err)
+		return sanitizeError(err)
 	case status == http.StatusNotImplemented:
 		return adapter.ErrNotOffered
 	case status == http.StatusBadGateway:
@@ -68,7 +68,7 @@ func (s *Store) callAdapter(ctx context.Context, call string, request, answer an
 		return fmt.Errorf("HTTP status %d", status)
 	case status != http.StatusOK:
 		return fmt.Errorf("%w: HTTP status %d", adapter.ErrRefused, status)
-	case len(body) > limit || strictjson.Unmarshal(body, answer) != nil:
+	case len(body) > limit || strictjson.Unmarshal(body, response) != nil:
 		return fmt.Errorf("%w: want at most %d bytes of JSON with only the contract's members",
 			adapter.ErrBadResponse, limit)
 	}
@@ -79,7 +79,7 @@ func (s *Store) callAdapter(ctx context.Context, call string, request, answer an
 // WithWrongToken returns a client of the same adapter with a wrong token. It shares the connections
 // of s.
 func (s *Store) WithWrongToken() *Store {
-	stranger := &Store{cfg: s.cfg, transport: s.transport}
-	stranger.token.Store(new(rand.Text()))
-	return stranger
+	client := &Store{cfg: s.cfg, transport: s.transport}
+	client.token.Store(new(rand.Text()))
+	return client
 }

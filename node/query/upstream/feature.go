@@ -9,10 +9,11 @@ import (
 	"github.com/hutong-project/hutong/node/server/feature"
 )
 
-// Stores are the connections to the province's licence stores. The zero value is ready for Feature.
+// Stores are the connections to the province's licence stores. Call Feature on the zero value to
+// set it up.
 type Stores struct {
-	all       []queries.Store
-	upstreams []*Store
+	stores  []queries.Store
+	clients []*Store
 }
 
 // Feature opens and closes the connections.
@@ -21,7 +22,7 @@ func (s *Stores) Feature() feature.Feature {
 		Step: "setting up the licence store",
 		Open: s.open,
 		Close: func() error {
-			for _, u := range s.upstreams {
+			for _, u := range s.clients {
 				u.Close()
 			}
 
@@ -31,40 +32,40 @@ func (s *Stores) Feature() feature.Feature {
 }
 
 // All returns the stores in the order of the configuration.
-func (s *Stores) All() []queries.Store { return s.all }
+func (s *Stores) All() []queries.Store { return s.stores }
 
-func (s *Stores) open(h *feature.Host) error {
-	for i, cfg := range h.Config.Stores {
+func (s *Stores) open(host *feature.Host) error {
+	for i, cfg := range host.Config.Stores {
 		setting := config.StoreSettingName(i)
-		roots, err := h.Config.ReadRoots(setting+".ca", cfg.CAFile)
+		roots, err := host.Config.ReadRoots(setting+".ca", cfg.CAFile)
 		if err != nil {
 			return err
 		}
 
-		u, err := Open(cfg, h.Protector)
+		client, err := Open(cfg, host.Protector)
 		if err != nil {
 			return fmt.Errorf("%s: %w", setting, err)
 		}
 
 		cfg.Name = cmp.Or(cfg.Name, setting)
-		u.Log = h.Log.With("part", "store", "store", cfg.Name)
-		if h.Network != nil {
-			u.DialWith(h.Network.Dial)
+		client.Log = host.Log.With("part", "store", "store", cfg.Name)
+		if host.Network != nil {
+			client.SetDialer(host.Network.Dial)
 		}
 
-		if files := h.Pairs[config.StoreTLCPName(i)]; files != nil {
-			u.UseTLCP(files.ClientConfig())
+		if files := host.Pairs[config.StoreTLCPName(i)]; files != nil {
+			client.UseTLCP(files.ClientConfig())
 		} else if roots != nil {
-			u.UseRoots(roots)
+			client.UseRoots(roots)
 		}
 
-		store := queries.Store{Settings: cfg, Dialect: u}
+		store := queries.Store{Settings: cfg, Dialect: client}
 		if cfg.Dialect == config.AdapterDialect {
-			store = queries.Store{Settings: cfg, Adapter: u}
+			store = queries.Store{Settings: cfg, Adapter: client}
 		}
 
-		s.upstreams = append(s.upstreams, u)
-		s.all = append(s.all, store)
+		s.clients = append(s.clients, client)
+		s.stores = append(s.stores, store)
 	}
 
 	return nil

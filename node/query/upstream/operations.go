@@ -14,53 +14,53 @@ import (
 	"github.com/hutong-project/hutong/trust/query"
 )
 
-// defaultCause is sent if the requester stated no purpose, because CertShare demands one.
+// defaultCause is sent if the requester stated no purpose, because CertShare requires one.
 const defaultCause = "电子证照核验"
 
-// Ask answers Search, Info, Status, Compare and Copy. All but Search need q.Identifier. Info
-// returns all fields. So do Status and Compare for an active licence, if the store releases them:
-// its dates and its number bear on its status.
-func (s *Store) Ask(ctx context.Context, q query.Query) (a query.Answer) {
-	ctx, cancel := context.WithTimeout(ctx, answerWithin)
+// Ask answers Search, Info, Status, Compare and Copy queries. All except Search require
+// q.Identifier. Info returns all fields. Status and Compare do the same for an active licence, if
+// the store releases the fields, because the licence's dates and number affect its status.
+func (s *Store) Ask(ctx context.Context, q query.Query) (answer query.Answer) {
+	ctx, cancel := context.WithTimeout(ctx, callTimeout)
 	defer cancel()
 
 	switch q.Operation {
 	case query.Search:
-		a = s.search(ctx, &q)
+		answer = s.search(ctx, &q)
 	case query.Info:
-		a = s.info(ctx, &q)
+		answer = s.fetchInfo(ctx, &q)
 	case query.Status:
-		a = s.status(ctx, &q)
+		answer = s.fetchStatus(ctx, &q)
 	case query.Compare:
-		a = s.compare(ctx, &q)
+		answer = s.compare(ctx, &q)
 	case query.Copy:
-		a = s.copy(ctx, &q)
+		answer = s.fetchCopy(ctx, &q)
 	default:
-		a.Outcome = query.NotProvided
+		answer.Outcome = query.NotProvided
 	}
 
-	a.ID = q.ID
-	return a
+	answer.ID = q.ID
+	return answer
 }
 
-// fields reads a licence and adds the long names that the configuration assigns.
-func (s *Store) fields(r *dialect.Reader, v any) map[string]string {
+// readFields reads a licence's fields and adds the long names that the configuration assigns.
+func (s *Store) readFields(r *dialect.Reader, v any) map[string]string {
 	fields := r.Fields(v)
-	for own, long := range s.cfg.Fields {
-		if value := fields[own]; value != "" {
-			fields[long] = cmp.Or(fields[long], value)
+	for storeName, longName := range s.cfg.Fields {
+		if value := fields[storeName]; value != "" {
+			fields[longName] = cmp.Or(fields[longName], value)
 		}
 	}
 
 	return fields
 }
 
-// licenceIn returns the decoder of a licence's fields in a member.
-func (s *Store) licenceIn(member, identifier, status string) decoder {
+// licenceDecoder returns a decoder that reads a licence's fields from the given member.
+func (s *Store) licenceDecoder(member, identifier, status string) decoder {
 	return func(r *dialect.Reader, data any) query.Answer {
-		fields := s.fields(r, r.Decrypt(s.key, r.Object(data)[member]))
+		fields := s.readFields(r, r.Decrypt(s.decryptionKey, r.Object(data)[member]))
 		if len(fields) == 0 || fields[dialect.FieldIdentifier] != identifier {
-			return unusable
+			return answerBadResponse
 		}
 
 		return query.Answer{Fields: fields, Status: status}
@@ -72,20 +72,20 @@ func (s *Store) queryInfo(ctx context.Context, identifier string) query.Answer {
 		ctx,
 		"queryinfo",
 		map[string]string{dialect.FieldIdentifier: identifier},
-		s.licenceIn("certificateData", identifier, ""),
+		s.licenceDecoder("certificateData", identifier, ""),
 	)
 }
 
-func (s *Store) info(ctx context.Context, q *query.Query) query.Answer {
-	if s.dialect == dialect.CertShare { // serves only licences in force
+func (s *Store) fetchInfo(ctx context.Context, q *query.Query) query.Answer {
+	if s.dialect == dialect.CertShare { // CertShare serves only licences that are in force
 		request := map[string]string{"certIdentifier": q.Identifier, "useCause": cmp.Or(q.Purpose, defaultCause)}
-		return s.call(ctx, "queryCertInfo", request, s.licenceIn("certData", q.Identifier, "active"))
+		return s.call(ctx, "queryCertInfo", request, s.licenceDecoder("certData", q.Identifier, "active"))
 	}
 
-	pending := make(chan query.Answer, 1) // queryinfo tells no status
-	go func() { pending <- s.verify(ctx, q, map[string]string{dialect.FieldIdentifier: q.Identifier}) }()
+	statusCh := make(chan query.Answer, 1) // queryinfo does not report a status
+	go func() { statusCh <- s.verifyInfo(ctx, q, map[string]string{dialect.FieldIdentifier: q.Identifier}) }()
 	a := s.queryInfo(ctx, q.Identifier)
-	if status := <-pending; a.Fields != nil {
+	if status := <-statusCh; a.Fields != nil {
 		if status.Outcome == query.TryLater {
 			return status
 		}
@@ -96,7 +96,7 @@ func (s *Store) info(ctx context.Context, q *query.Query) query.Answer {
 	return a
 }
 
-func (s *Store) status(ctx context.Context, q *query.Query) query.Answer {
+func (s *Store) fetchStatus(ctx context.Context, q *query.Query) query.Answer {
 	a := s.compare(ctx, &query.Query{Identifier: q.Identifier, Purpose: q.Purpose})
 	if a.Match == query.NoRecord {
 		a.Outcome = query.NotFound
@@ -106,83 +106,83 @@ func (s *Store) status(ctx context.Context, q *query.Query) query.Answer {
 	return a
 }
 
-func (s *Store) compare(ctx context.Context, q *query.Query) (a query.Answer) {
-	claimed := map[string]string{}
-	maps.Copy(claimed, q.Fields)
-	claimed[dialect.FieldIdentifier] = q.Identifier
+func (s *Store) compare(ctx context.Context, q *query.Query) (answer query.Answer) {
+	claimedFields := map[string]string{}
+	maps.Copy(claimedFields, q.Fields)
+	claimedFields[dialect.FieldIdentifier] = q.Identifier
 	if s.dialect == dialect.National {
-		if a = s.verify(ctx, q, claimed); a.Status == query.StatusActive {
-			stored := s.queryInfo(ctx, q.Identifier)
-			a.Fields = stored.Fields
-			a.Status = cmp.Or(stored.Status, a.Status)
-			if stored.Outcome == query.TryLater {
-				a.Status = query.StatusUnknown // the match stands: a failure would reveal it without counting the guess
+		if answer = s.verifyInfo(ctx, q, claimedFields); answer.Status == query.StatusActive {
+			info := s.queryInfo(ctx, q.Identifier)
+			answer.Fields = info.Fields
+			answer.Status = cmp.Or(info.Status, answer.Status)
+			if info.Outcome == query.TryLater {
+				answer.Status = query.StatusUnknown // the match stands: a failure would reveal it without counting the guess
 			}
 		}
-	} else if a = s.info(ctx, q); a.Fields != nil {
-		// verifyCertInfo takes no identifier, so it might compare another licence
-		a.Fields[dialect.FieldTypeCode] = cmp.Or(a.Fields[dialect.FieldTypeCode], q.Type)
-		a.Match = match(claimed, a.Fields)
+	} else if answer = s.fetchInfo(ctx, q); answer.Fields != nil {
+		// verifyCertInfo takes no identifier, so it might compare a different licence
+		answer.Fields[dialect.FieldTypeCode] = cmp.Or(answer.Fields[dialect.FieldTypeCode], q.Type)
+		answer.Match = matchFields(claimedFields, answer.Fields)
 	}
 
-	if a.Outcome == query.Answered {
-		a.Match = cmp.Or(a.Match, query.CannotTell)
+	if answer.Outcome == query.Answered {
+		answer.Match = cmp.Or(answer.Match, query.CannotTell)
 	}
 
-	return a
+	return answer
 }
 
-// verify calls verifyinfo. Stores compare bytes, so after "different" it asks again with the
-// store's own spelling of the holder.
-func (s *Store) verify(ctx context.Context, q *query.Query, claimed map[string]string) query.Answer {
+// verifyInfo calls verifyinfo. Stores compare byte for byte, so if the result is "different", it
+// retries with the store's own spelling of the holder.
+func (s *Store) verifyInfo(ctx context.Context, q *query.Query, claimedFields map[string]string) query.Answer {
 	call := func() query.Answer {
-		text, _ := json.Marshal(claimed) // only strings
+		text, _ := json.Marshal(claimedFields) // only strings
 		return s.call(ctx, "verifyinfo", map[string]string{"certificateData": string(text)}, decodeResult)
 	}
 
-	a := call()
-	if a.Match == query.Different && claimed[dialect.FieldHolderName]+claimed[dialect.FieldHolderNumber] != "" {
-		stored := s.queryInfo(ctx, q.Identifier)
-		if stored.Outcome == query.TryLater {
-			// a failure would reveal the miss without counting it
+	answer := call()
+	if answer.Match == query.Different && claimedFields[dialect.FieldHolderName]+claimedFields[dialect.FieldHolderNumber] != "" {
+		info := s.queryInfo(ctx, q.Identifier)
+		if info.Outcome == query.TryLater {
+			// Returning a failure would reveal the miss without counting it.
 			return query.Answer{Outcome: query.Answered, Match: query.CannotTell}
 		}
 
-		if holder := respell(claimed, stored.Fields); holder != query.Different {
-			if a = call(); a.Match == "" || (a.Match == query.Same && holder != query.Same) {
-				a = query.Answer{Outcome: query.Answered, Match: query.CannotTell}
+		if holderMatch := useStoredSpelling(claimedFields, info.Fields); holderMatch != query.Different {
+			if answer = call(); answer.Match == "" || (answer.Match == query.Same && holderMatch != query.Same) {
+				answer = query.Answer{Outcome: query.Answered, Match: query.CannotTell}
 			}
 		}
 	}
 
-	// equal bytes prove nothing if they are masked or lost
+	// Equal bytes prove nothing if characters are masked or missing.
 	for _, field := range []string{dialect.FieldHolderName, dialect.FieldHolderNumber} {
-		value := claimed[field]
-		if a.Match == query.Same && value != "" && dialect.Compare(field, value, value) != query.Same {
-			a.Match = query.CannotTell
-			a.Status = ""
+		value := claimedFields[field]
+		if answer.Match == query.Same && value != "" && dialect.Compare(field, value, value) != query.Same {
+			answer.Match = query.CannotTell
+			answer.Status = ""
 		}
 	}
 
-	return a
+	return answer
 }
 
-// respell replaces the claimed name and number by the stored ones, and returns their match.
-// Different means that there is no other spelling.
-func respell(claimed, stored map[string]string) query.Match {
+// useStoredSpelling replaces the claimed name and number with the stored ones, and returns how well
+// they match. Different means that there is no other spelling to try.
+func useStoredSpelling(claimedFields, storedFields map[string]string) query.Match {
 	match := query.Same
 	changed := false
 	for _, field := range []string{dialect.FieldHolderName, dialect.FieldHolderNumber} {
-		if own := stored[field]; claimed[field] != "" && own != "" && own != claimed[field] && !names.IsMasked(own) {
-			match = match.And(dialect.Compare(field, claimed[field], own))
+		if storedValue := storedFields[field]; claimedFields[field] != "" && storedValue != "" && storedValue != claimedFields[field] && !names.IsMasked(storedValue) {
+			match = match.And(dialect.Compare(field, claimedFields[field], storedValue))
 			changed = true
-			claimed[field] = own
+			claimedFields[field] = storedValue
 		}
 	}
 
-	// a missing type agrees
-	if len(stored) > 0 && stored[dialect.FieldHolderType] == "" && claimed[dialect.FieldHolderType] != "" {
-		delete(claimed, dialect.FieldHolderType)
+	// If the store has no number type, any claimed type matches.
+	if len(storedFields) > 0 && storedFields[dialect.FieldHolderType] == "" && claimedFields[dialect.FieldHolderType] != "" {
+		delete(claimedFields, dialect.FieldHolderType)
 		changed = true
 	}
 
@@ -206,19 +206,19 @@ func decodeResult(r *dialect.Reader, data any) query.Answer {
 		}
 	}
 
-	return unusable
+	return answerBadResponse
 }
 
-func match(claimed, stored map[string]string) query.Match {
-	stated := map[string]string{}
-	for name, value := range claimed {
-		stated[dialect.LongName(name)] = value
+func matchFields(claimedFields, storedFields map[string]string) query.Match {
+	byLongName := map[string]string{}
+	for name, value := range claimedFields {
+		byLongName[dialect.LongName(name)] = value
 	}
 
-	return dialect.Match(query.Holder{}, stated, names.Holders(dialect.HolderIn(stored)), stored)
+	return dialect.Match(query.Holder{}, byLongName, names.Holders(dialect.HolderIn(storedFields)), storedFields)
 }
 
-func (s *Store) copy(ctx context.Context, q *query.Query) query.Answer {
+func (s *Store) fetchCopy(ctx context.Context, q *query.Query) query.Answer {
 	operation := "downloadfile"
 	request := map[string]string{dialect.FieldIdentifier: q.Identifier, "certificateCopyCause": copies.CauseOf(q)}
 	if s.dialect == dialect.CertShare {
@@ -233,20 +233,20 @@ func (s *Store) copy(ctx context.Context, q *query.Query) query.Answer {
 		request["certificateCopyExpiringTime"] = q.Until.Std().In(trust.ChinaZone).Format(time.DateTime)
 	}
 
-	a := s.call(ctx, operation, request, func(r *dialect.Reader, data any) query.Answer {
+	answer := s.call(ctx, operation, request, func(r *dialect.Reader, data any) query.Answer {
 		object := r.Object(data)
 		file := r.File(object["content"])
 		id := cmp.Or(r.Text(object[dialect.FieldIdentifier]), r.Text(object["certIdentifier"]), q.Identifier)
 		if len(file) == 0 || id != q.Identifier {
-			return unusable
+			return answerBadResponse
 		}
 
 		return query.Answer{Format: q.Format, File: file}
 	})
-	if a.Status != "" {
-		a.Outcome = query.NotAllowed
-		a.Reason = "not-in-force"
+	if answer.Status != "" {
+		answer.Outcome = query.NotAllowed
+		answer.Reason = "not-in-force"
 	}
 
-	return a
+	return answer
 }

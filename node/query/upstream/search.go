@@ -13,14 +13,14 @@ import (
 )
 
 func (s *Store) search(ctx context.Context, q *query.Query) query.Answer {
-	if s.dialect == dialect.CertShare { // takes no name
+	if s.dialect == dialect.CertShare { // CertShare does not accept a name
 		return s.call(ctx, "queryCertInfoByHolderCode", map[string]string{
 			"holderCode":     q.Holder.Number,
 			"holderTypeCode": numberType(q.Holder),
 			"certTypeCode":   q.Type,
 			"useCause":       cmp.Or(q.Purpose, defaultCause),
 		}, func(r *dialect.Reader, data any) query.Answer {
-			return s.found(r, r.Decrypt(s.key, r.Object(data)["certData"]), q.Holder)
+			return s.decodeSearchResults(r, r.Decrypt(s.decryptionKey, r.Object(data)["certData"]), q.Holder)
 		})
 	}
 
@@ -30,59 +30,60 @@ func (s *Store) search(ctx context.Context, q *query.Query) query.Answer {
 		dialect.FieldHolderNumber: h.Number,
 		dialect.FieldHolderType:   h.NumberType,
 		dialect.FieldTypeCode:     q.Type,
-	}, func(r *dialect.Reader, data any) query.Answer { return s.found(r, data, h) })
+	}, func(r *dialect.Reader, data any) query.Answer { return s.decodeSearchResults(r, data, h) })
 }
 
-// numberType returns the stated type of a holder's number, which CertShare demands. Without one,
-// the number is an organisation's if it can only be that, and otherwise a citizen's.
+// numberType returns the type of a holder's number, which CertShare requires. If no type is stated,
+// the number is treated as an organisation's if it cannot be anything else, and as a citizen's
+// otherwise.
 func numberType(h query.Holder) string {
 	number := names.NumberKey(h.Number)
-	_, notCitizen := identifier.ParseCitizenNumber(number)
-	if _, err := identifier.ParseUSCC(number); err == nil && notCitizen != nil {
+	_, citizenErr := identifier.ParseCitizenNumber(number)
+	if _, err := identifier.ParseUSCC(number); err == nil && citizenErr != nil {
 		return cmp.Or(h.NumberType, "001")
 	}
 
 	return cmp.Or(h.NumberType, names.CitizenNumberType)
 }
 
-// found reads a list of licences, and omits those that state another name.
-func (s *Store) found(r *dialect.Reader, data any, h query.Holder) (a query.Answer) {
+// decodeSearchResults reads a list of licences, and omits those that have a different holder name.
+func (s *Store) decodeSearchResults(r *dialect.Reader, data any, holder query.Holder) (answer query.Answer) {
 	list := r.List(data)
 	if list == nil {
-		return unusable
+		return answerBadResponse
 	}
 
 	for _, item := range list {
-		f := s.fields(r, item)
-		if !mayInclude(f[dialect.FieldHolderNumber], h.Number) || f[dialect.FieldIdentifier] == "" {
-			return unusable
+		fields := s.readFields(r, item)
+		if !mayIncludeNumber(fields[dialect.FieldHolderNumber], holder.Number) || fields[dialect.FieldIdentifier] == "" {
+			return answerBadResponse
 		}
 
-		stored := f[dialect.FieldHolderName]
-		if stored == "" ||
-			names.IsSearchHit(h.Name, names.MatchHolder(query.Holder{Name: h.Name}, []query.Holder{{Name: stored}})) {
-			a.Found = append(a.Found, query.Found{Identifier: f[dialect.FieldIdentifier], Name: f[dialect.FieldTitle]})
+		storedName := fields[dialect.FieldHolderName]
+		if storedName == "" ||
+			names.IsSearchHit(holder.Name, names.MatchHolder(query.Holder{Name: holder.Name}, []query.Holder{{Name: storedName}})) {
+			answer.Found = append(answer.Found, query.Found{Identifier: fields[dialect.FieldIdentifier], Name: fields[dialect.FieldTitle]})
 		}
 	}
 
-	if len(a.Found) == 0 {
-		a.Outcome = query.NotFound
+	if len(answer.Found) == 0 {
+		answer.Outcome = query.NotFound
 	}
 
-	return a
+	return answer
 }
 
-// mayInclude reports whether a licence's holders, which may be several, masked or absent, can
-// include the whole number.
-func mayInclude(holders, number string) bool {
-	words := func(s string) string {
-		all := strings.FieldsFunc(s, func(r rune) bool { return !unicode.In(r, unicode.L, unicode.N) })
-		for i, word := range all {
-			all[i] = names.NumberKey(word)
+// mayIncludeNumber reports whether a licence's holder numbers could include the full number. There
+// may be several holder numbers, and they may be masked or absent.
+func mayIncludeNumber(holderNumbers, number string) bool {
+	normalize := func(s string) string {
+		words := strings.FieldsFunc(s, func(r rune) bool { return !unicode.In(r, unicode.L, unicode.N) })
+		for i, word := range words {
+			words[i] = names.NumberKey(word)
 		}
 
-		return " " + strings.Join(all, " ") + " "
+		return " " + strings.Join(words, " ") + " "
 	}
 
-	return names.CompareNumbers(number, holders) != query.Different || strings.Contains(words(holders), words(number))
+	return names.CompareNumbers(number, holderNumbers) != query.Different || strings.Contains(normalize(holderNumbers), normalize(number))
 }

@@ -37,42 +37,42 @@ import (
 )
 
 const (
-	answerWithin = 6 * time.Second // leaves time for the way back to the requester
-	maxAnswer    = 2 << 20         // bytes without a file; fields may include a photo
+	callTimeout      = 6 * time.Second // leaves time for the way back to the requester
+	maxResponseBytes = 2 << 20         // without a file; the fields may include a photo
 )
 
 // A Store is a client of a licence store. It is safe for concurrent use.
 type Store struct {
 	Log *slog.Logger // receives the causes of failed calls; set it before the first query
 
-	cfg       config.Store
-	dialect   dialect.Dialect
-	key       *sm2sig.PrivateKey // may be nil
-	link      outbound.Config    // of transport
-	transport *http.Transport    // used directly, so that no redirect or proxy gets the token
+	cfg           config.Store
+	dialect       dialect.Dialect
+	decryptionKey *sm2sig.PrivateKey // may be nil
+	transportCfg  outbound.Config
+	transport     *http.Transport // used directly, so that no redirect or proxy gets the token
 
-	tokenFile *keyfile.Secret
-	token     atomic.Pointer[string]
-	throttle  reload.Throttle
+	tokenFile      *keyfile.Secret
+	token          atomic.Pointer[string]
+	reloadThrottle reload.Throttle
 }
 
 // Open reads the files that cfg names. It does not contact the store. protector opens cfg.Key.
 func Open(cfg config.Store, protector keyfile.Protector) (_ *Store, err error) {
 	s := &Store{Log: slog.New(slog.DiscardHandler), cfg: cfg}
-	s.link = outbound.Config{MaxConns: cfg.CallLimit(), ConnectTimeout: answerWithin, IdleTimeout: 15 * time.Second}
-	s.transport = outbound.NewTransport(s.link)
+	s.transportCfg = outbound.Config{MaxConns: cfg.CallLimit(), ConnectTimeout: callTimeout, IdleTimeout: 15 * time.Second}
+	s.transport = outbound.NewTransport(s.transportCfg)
 	if cfg.Dialect == "certshare" {
 		s.dialect = dialect.CertShare
 	}
 
 	s.tokenFile = keyfile.NewSecret(cfg.TokenFile, protector)
-	s.throttle.Start()
+	s.reloadThrottle.Start()
 	if err := s.loadToken(); err != nil {
 		return nil, fmt.Errorf("reading the store's token: %w", err)
 	}
 
 	if cfg.KeyFile != "" {
-		if s.key, err = keyfile.LoadSM2(cfg.KeyFile, protector); err != nil {
+		if s.decryptionKey, err = keyfile.LoadSM2(cfg.KeyFile, protector); err != nil {
 			return nil, fmt.Errorf("reading key: %w", err)
 		}
 	}
@@ -88,22 +88,23 @@ func Open(cfg config.Store, protector keyfile.Protector) (_ *Store, err error) {
 	return s, nil
 }
 
-// UseRoots supplies the certificates of the setting ca. Call it before the first query.
+// UseRoots supplies the certificates that the ca setting names. Call it before the first query.
 func (s *Store) UseRoots(roots *x509.CertPool) {
-	s.link.Roots = roots
-	s.transport = outbound.NewTransport(s.link)
+	s.transportCfg.Roots = roots
+	s.transport = outbound.NewTransport(s.transportCfg)
 }
 
-// UseTLCP supplies the opened files of the setting tlcp. Call it before the first query.
+// UseTLCP supplies the configuration loaded from the files that the tlcp setting names. Call it
+// before the first query.
 func (s *Store) UseTLCP(c *tlcp.Config) {
-	s.link.TLCP = c
-	s.transport = outbound.NewTransport(s.link)
+	s.transportCfg.TLCP = c
+	s.transport = outbound.NewTransport(s.transportCfg)
 }
 
-// DialWith sets the function that opens connections. Call it before the first query.
-func (s *Store) DialWith(dial func(ctx context.Context, address string) (net.Conn, error)) {
-	s.link.Dial = func(ctx context.Context, _, address string) (net.Conn, error) { return dial(ctx, address) }
-	s.transport = outbound.NewTransport(s.link)
+// SetDialer sets the function that opens connections. Call it before the first query.
+func (s *Store) SetDialer(dial func(ctx context.Context, address string) (net.Conn, error)) {
+	s.transportCfg.Dial = func(ctx context.Context, _, address string) (net.Conn, error) { return dial(ctx, address) }
+	s.transport = outbound.NewTransport(s.transportCfg)
 }
 
 // Close closes idle connections.
@@ -123,24 +124,25 @@ func (s *Store) loadToken() error {
 	return nil
 }
 
-// currentToken reloads the file at most once a second. While it is unreadable, the previous token
-// stays in use.
+// currentToken returns the token, reloading its file at most once a second. While the file is
+// unreadable, the previous token stays in use.
 func (s *Store) currentToken() string {
 	if s.tokenFile != nil {
-		s.throttle.Do(func() { _ = s.loadToken() })
+		s.reloadThrottle.Do(func() { _ = s.loadToken() })
 	}
 
 	return *s.token.Load()
 }
 
-// The answers for failures.
+// The answers returned for failed calls.
 var (
-	unreachable = query.Answer{Outcome: query.TryLater, Reason: "store-unavailable"}
-	unusable    = query.Answer{Outcome: query.NotProvided, Reason: "bad-store-answer"}
-	refused     = query.Answer{Outcome: query.NotProvided, Reason: "store-refused"}
+	answerUnavailable = query.Answer{Outcome: query.TryLater, Reason: "store-unavailable"}
+	answerBadResponse = query.Answer{Outcome: query.NotProvided, Reason: "bad-store-answer"}
+	answerRefused     = query.Answer{Outcome: query.NotProvided, Reason: "store-refused"}
 )
 
-// A decoder turns the data of a good response into an answer. The outcome defaults to "answered".
+// A decoder turns the data of a successful response into an answer. The outcome defaults to
+// "answered".
 type decoder func(r *dialect.Reader, data any) query.Answer
 
 func (s *Store) call(
@@ -148,83 +150,83 @@ func (s *Store) call(
 	operation string,
 	request map[string]string,
 	decode decoder,
-) (a query.Answer) {
-	limit := maxAnswer
+) (answer query.Answer) {
+	limit := maxResponseBytes
 	if strings.EqualFold(operation, "downloadfile") {
 		limit = dialect.MaxFileMessageBytes
 	}
 
-	got, err := s.post(ctx, operation, request, limit+1)
-	status := got.status
-	body := got.body
+	resp, err := s.post(ctx, operation, request, limit+1)
+	status := resp.status
+	body := resp.body
 	var code dialect.Code
 	defer func() {
-		if (a.Outcome == query.TryLater || a.Outcome == query.NotProvided) && !errors.Is(err, context.Canceled) {
-			s.Log.Warn("a call to the licence store failed", "operation", operation, "reason", a.Reason,
-				"http", status, "status", code.Number, "error", loggable(err))
+		if (answer.Outcome == query.TryLater || answer.Outcome == query.NotProvided) && !errors.Is(err, context.Canceled) {
+			s.Log.Warn("a call to the licence store failed", "operation", operation, "reason", answer.Reason,
+				"http", status, "status", code.Number, "error", sanitizeError(err))
 		}
 	}()
 
 	switch {
 	case err != nil, status >= 500, status == http.StatusTooManyRequests, status == http.StatusOK && len(body) == 0:
-		return unreachable
+		return answerUnavailable
 	case status != http.StatusOK:
-		return refused
+		return answerRefused
 	case len(body) > limit:
-		return unusable
+		return answerBadResponse
 	}
 
-	r := dialect.Reader{Charset: cmp.Or(s.cfg.Charset, got.charset)}
+	r := dialect.Reader{Charset: cmp.Or(s.cfg.Charset, resp.charset)}
 	head, data := r.Message(body)
 	code = r.Code(head["status"], head["message"])
 	if r.Err == nil && code.Number != 0 {
-		return s.refusal(code)
+		return s.translateRefusal(code)
 	}
 
-	a = decode(&r, r.Decrypt(s.key, data))
+	answer = decode(&r, r.Decrypt(s.decryptionKey, data))
 	if errors.Is(r.Err, sm2sig.ErrUnavailable) {
-		return unreachable
+		return answerUnavailable
 	}
 
-	a.Outcome = cmp.Or(a.Outcome, query.Answered)
-	if r.Err != nil || a.Check() != nil {
-		return unusable
+	answer.Outcome = cmp.Or(answer.Outcome, query.Answered)
+	if r.Err != nil || answer.Check() != nil {
+		return answerBadResponse
 	}
 
-	return a
+	return answer
 }
 
-// loggable returns err if it concerns the network or a certificate. Other errors of net/http may
-// quote the response.
-func loggable(err error) error {
-	_, network := errors.AsType[net.Error](err)
-	_, certificate := errors.AsType[*tls.CertificateVerificationError](err)
-	if err == nil || network || certificate {
+// sanitizeError returns err unchanged if it concerns the network or a certificate. It replaces
+// other errors from net/http, because they may quote the response.
+func sanitizeError(err error) error {
+	_, isNetworkErr := errors.AsType[net.Error](err)
+	_, isCertErr := errors.AsType[*tls.CertificateVerificationError](err)
+	if err == nil || isNetworkErr || isCertErr {
 		return err
 	}
 
 	return errors.New("the response is incomplete, or not in the protocol of the store's address")
 }
 
-// A reply is a store's HTTP response.
-type reply struct {
+// A storeResponse is a store's HTTP response.
+type storeResponse struct {
 	status  int
 	charset string
 	body    []byte
 }
 
-func (s *Store) post(ctx context.Context, operation string, data map[string]string, limit int) (reply, error) {
+func (s *Store) post(ctx context.Context, operation string, data map[string]string, limit int) (storeResponse, error) {
 	maps.DeleteFunc(data, func(_, value string) bool { return value == "" })
 	head := map[string]string{"accessId": cmp.Or(s.cfg.AccessID, query.NewID()), "accessToken": s.currentToken()}
 	body, _ := json.Marshal(dialect.Object{"head": head, "data": data}) // only strings
-	return s.send(ctx, operation, http.Header{repeatable: nil}, body, limit)
+	return s.send(ctx, operation, http.Header{retryableHeader: nil}, body, limit)
 }
 
-// repeatable is a header that is not sent. It makes net/http retry if the store has closed an idle
-// connection.
-const repeatable = "Idempotency-Key"
+// retryableHeader is a header that is set to nil and therefore not sent. Its presence makes
+// net/http retry if the store has closed an idle connection.
+const retryableHeader = "Idempotency-Key"
 
-func (s *Store) send(ctx context.Context, operation string, header http.Header, body []byte, limit int) (reply, error) {
+func (s *Store) send(ctx context.Context, operation string, header http.Header, body []byte, limit int) (storeResponse, error) {
 	request, err := http.NewRequestWithContext(
 		ctx,
 		http.MethodPost,
@@ -232,24 +234,24 @@ func (s *Store) send(ctx context.Context, operation string, header http.Header, 
 		bytes.NewReader(body),
 	)
 	if err != nil {
-		return reply{}, err
+		return storeResponse{}, err
 	}
 
 	request.Header = header
 	request.Header.Set("Content-Type", "application/json;charset=UTF-8")
 	response, err := s.transport.RoundTrip(request)
 	if err != nil {
-		return reply{}, err
+		return storeResponse{}, err
 	}
 	defer response.Body.Close()
 
 	body, err = io.ReadAll(io.LimitReader(response.Body, int64(limit)))
-	return reply{response.StatusCode, dialect.CharsetOf(response.Header), body}, err
+	return storeResponse{response.StatusCode, dialect.CharsetOf(response.Header), body}, err
 }
 
-// refusal translates a head.status other than 0. For a licence that is not in force, the answer has
-// only the status.
-func (s *Store) refusal(code dialect.Code) query.Answer {
+// translateRefusal translates a head.status other than 0. For a licence that is not in force, the
+// answer has only the status.
+func (s *Store) translateRefusal(code dialect.Code) query.Answer {
 	if cause, err := strconv.Atoi(code.Message); err == nil && code.Number == 1 && s.dialect == dialect.National {
 		code.Number = cause
 	}
@@ -258,13 +260,13 @@ func (s *Store) refusal(code dialect.Code) query.Answer {
 	case dialect.OutcomeCodes[query.NotFound][s.dialect].Number:
 		return query.Answer{Outcome: query.NotFound}
 	case dialect.OutcomeCodes[query.TryLater][s.dialect].Number, dialect.OutcomeCodes[query.Limited][s.dialect].Number:
-		return unreachable
+		return answerUnavailable
 	}
 
 	status := s.dialect.StatusOf(dialect.NotInForceCodes, code)
-	// its number means "cancelled" in the other dialect
+	// CertShare's number for a bad token means "cancelled" in the other dialect.
 	if status == "" || code == dialect.BadToken[dialect.CertShare] {
-		return refused
+		return answerRefused
 	}
 
 	return query.Answer{Outcome: query.Answered, Status: status}

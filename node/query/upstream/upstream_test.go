@@ -88,7 +88,7 @@ func TestRoundTrip(t *testing.T) {
 				Authenticate: func(token string) (sharing.Client, bool) { return sharing.Client{}, token == "T0" },
 				Settings:     config.Sharing{PublicKey: config.RecipientKey(hex.EncodeToString(key.Public().Point()))},
 			}).ServeHTTP)
-			s.key = key
+			s.decryptionKey = key
 			want := map[query.Operation]string{
 				query.Status: "answered " + status,
 				query.Info:   "answered " + status,
@@ -146,7 +146,7 @@ func TestOddAndHostileStores(t *testing.T) {
 		{"gbt36906", query.Compare, 200, `{"data":{"result":"0"}}`, bad},
 		{"gbt36906", query.Compare, 200, good(`{}`), bad},
 		{"gbt36906", query.Compare, 200, good(`{"result":6}`), "answered different"},
-		{"gbt36906", query.Compare, 200, good(`{"result":0}`) + strings.Repeat(" ", maxAnswer), bad},
+		{"gbt36906", query.Compare, 200, good(`{"result":0}`) + strings.Repeat(" ", maxResponseBytes), bad},
 		{"gbt36906", query.Search, 200, good(`null`), bad},
 		{"gbt36906", query.Search, 200, good(`[]`), "not-found"},
 		{"gbt36906", query.Search, 200, good(`{"ZZBS":"ID"}`), "answered"},

@@ -100,7 +100,7 @@ func TestALocalNumberFromAnotherProvince(t *testing.T) {
 		id, _, err := s.Issue("示例甲", "990000199001010017")
 		check(err)
 		store := trusttest.Must(upstream.Open(behind, nodetest.Protector))
-		store.DialWith(network.Dial)
+		store.SetDialer(network.Dial)
 		front.id = id
 		front.Adapter = store
 
