@@ -49,13 +49,13 @@ func Restore(
 	}
 
 	recordsCfg := records.Config{
-		Dir:    filepath.Join(cfg.DataDir, records.Folder),
-		Own:    cfg.ProvinceCode(),
-		Logger: log,
-		FS:     store.DiskFS,
-		Keys:   registryCfg.StorageKeys,
+		Dir:           filepath.Join(cfg.DataDir, records.DirName),
+		LocalProvince: cfg.ProvinceCode(),
+		Logger:        log,
+		FS:            store.DiskFS,
+		StorageKeys:   registryCfg.StorageKeys,
 	}
-	oldRecordsDir := filepath.Join(cfg.DataDir+datadir.BeforeRestoreSuffix, records.Folder)
+	oldRecordsDir := filepath.Join(cfg.DataDir+datadir.BeforeRestoreSuffix, records.DirName)
 	if err := store.MoveDir(store.DiskFS, oldRecordsDir, recordsCfg.Dir); err != nil && !errors.Is(err, fs.ErrNotExist) {
 		// The error is only logged: the cluster is restored, and a second restore would delete the
 		// records.
@@ -79,7 +79,7 @@ func restoreRecords(cfg records.Config, backupFile io.ReadSeeker) error {
 		return err
 	}
 
-	backupRecords, err := backup.OpenRecords(backupFile, cfg.Keys)
+	backupRecords, err := backup.OpenRecords(backupFile, cfg.StorageKeys)
 	if err != nil || backupRecords == nil {
 		return err
 	}

@@ -80,12 +80,12 @@ func (m *Mirror) loadHomeConfig() (cfg home.Config, err error) {
 // openRecords returns nil if the mirror keeps no usage records. Without a token it could not
 // deliver them.
 func (m *Mirror) openRecords(linkCfg home.Config) *records.Manager {
-	cfg, disabledErr := records.ConfigOf(&m.server.Host)
+	cfg, disabledErr := records.PrepareConfig(&m.server.Host)
 	if disabledErr != nil || linkCfg.Token == "" {
 		return nil
 	}
 
 	cfg.Registry = m.registry
-	cfg.SendEvery = linkCfg.ReportInterval
+	cfg.SendInterval = linkCfg.ReportInterval
 	return records.Open(cfg)
 }

@@ -17,44 +17,45 @@ import (
 	"github.com/hutong-project/hutong/node/records/row"
 )
 
-// A page has some of a node's records of queries.
-type page struct {
-	_    struct{} `cbor:",toarray"`
-	Uses []wire.UsageRecord
-	Next []byte // the cursor of the next page; empty after the last
+// A queryPage is one page of a node's query records.
+type queryPage struct {
+	_          struct{} `cbor:",toarray"`
+	Records    []wire.UsageRecord
+	NextCursor []byte // empty on the last page
 }
 
-func (m *Manager) serveQueries(_ context.Context, cursor []byte) (p page, err error) {
-	p.Uses, p.Next, err = m.store.Page(row.Queries, cursor, wire.MaxUsageRecords)
+func (m *Manager) serveQueries(_ context.Context, cursor []byte) (p queryPage, err error) {
+	p.Records, p.NextCursor, err = m.store.Page(row.Queries, cursor, wire.MaxUsageRecords)
 	return p, err
 }
 
-// Backup returns the part of a backup that has the records of queries of all members that respond
-// now. It returns nil with PostgreSQL, which has a backup of its own. A member that is down must
-// not prevent the backup of the registry, so it is only named. One that fails halfway fails the
-// backup, whose label has already called it complete.
+// Backup returns the part of a backup that contains the query records of all members that are
+// currently responding. It returns nil if PostgreSQL is used, because PostgreSQL is backed up
+// separately. A member that is down must not prevent the registry from being backed up, so it is
+// only listed as missing. A member that fails partway through fails the backup, because the
+// backup's label has already declared it complete.
 func (m *Manager) Backup(ctx context.Context) *backup.Records {
 	if m.cfg.Database != nil {
 		return nil
 	}
 
-	responses, missing := m.exchange(ctx, nil)
+	responses, missingNodes := m.exchangeWithMembers(ctx, nil)
 	ids := slices.Sorted(maps.Keys(responses))
 	if m.store.Err() == nil {
-		ids = append(ids, m.cfg.Node)
+		ids = append(ids, m.cfg.NodeID)
 	} else {
-		missing = append(missing, m.cfg.Node)
+		missingNodes = append(missingNodes, m.cfg.NodeID)
 	}
 
-	if len(missing) > 0 {
-		m.cfg.Logger.Warn("a backup lacks the records of queries of some nodes", "nodes", missing)
+	if len(missingNodes) > 0 {
+		m.cfg.Logger.Warn("a backup lacks the records of queries of some nodes", "nodes", missingNodes)
 	}
 
 	return &backup.Records{
-		MissingNodes: strings.Join(missing, ", "),
+		MissingNodes: strings.Join(missingNodes, ", "),
 		Write: func(w io.Writer) error {
 			for _, id := range ids {
-				if err := m.writeQueries(ctx, id, cbor.NewEncoder(w)); err != nil {
+				if err := m.exportQueryRecords(ctx, id, cbor.NewEncoder(w)); err != nil {
 					return fmt.Errorf("copying the records of queries of %s: %w", id, err)
 				}
 			}
@@ -64,25 +65,25 @@ func (m *Manager) Backup(ctx context.Context) *backup.Records {
 	}
 }
 
-func (m *Manager) writeQueries(ctx context.Context, id string, to *cbor.Encoder) error {
+func (m *Manager) exportQueryRecords(ctx context.Context, nodeID string, encoder *cbor.Encoder) error {
 	for cursor := []byte{}; ; {
-		p, err := call(ctx, m, id, callQueries, (*Manager).serveQueries, cursor)
-		if err == nil && len(p.Uses) > 0 {
-			err = to.Encode(p.Uses)
+		p, err := callMember(ctx, m, nodeID, callQueries, (*Manager).serveQueries, cursor)
+		if err == nil && len(p.Records) > 0 {
+			err = encoder.Encode(p.Records)
 		}
 
-		if cursor = p.Next; err != nil || len(cursor) == 0 {
+		if cursor = p.NextCursor; err != nil || len(cursor) == 0 {
 			return err
 		}
 	}
 }
 
-// Restore durably adds the records of a backup to the store of a stopped node. It uses Dir, Own,
-// Logger, FS and Keys of cfg.
-func Restore(cfg Config, from io.Reader) (err error) {
+// Restore durably adds the records in a backup to the store of a stopped node. It uses only the
+// Dir, LocalProvince, Logger, FS and OpenStorageKeys fields of cfg.
+func Restore(cfg Config, r io.Reader) (err error) {
 	store := local.Open(cfg.Files(), cfg.Dir, cfg.Logger)
 
-	// a crash before the restore still leaves its gap
+	// A crash that happened before the restore must still be reported as a gap.
 	defer func() {
 		closeErr := errors.Join(store.Sync(), store.Close(store.Clean()))
 		if err == nil {
@@ -90,21 +91,22 @@ func Restore(cfg Config, from io.Reader) (err error) {
 		}
 	}()
 
-	for in := cbor.NewDecoder(from); err == nil; {
-		var uses []wire.UsageRecord
-		if err = in.Decode(&uses); errors.Is(err, io.EOF) {
+	for decoder := cbor.NewDecoder(r); err == nil; {
+		var records []wire.UsageRecord
+		if err = decoder.Decode(&records); errors.Is(err, io.EOF) {
 			return nil
 		} else if err != nil {
 			return err
 		}
 
-		if err := wire.ValidateUsageRecords(uses); err != nil {
+		if err := wire.ValidateUsageRecords(records); err != nil {
 			return err
 		}
 
-		// A store that survived has some of them, and they must not count twice towards its limit.
-		uses = slices.DeleteFunc(uses, func(u wire.UsageRecord) bool { return store.Has(row.Queries, &u) })
-		err = store.Write(row.Queries, uses, cfg.senderOf)
+		// A store that survived already has some of these records, and they must not count twice
+		// towards its limit.
+		records = slices.DeleteFunc(records, func(u wire.UsageRecord) bool { return store.Has(row.Queries, &u) })
+		err = store.Write(row.Queries, records, cfg.senderOf)
 	}
 
 	return err

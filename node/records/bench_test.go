@@ -9,12 +9,12 @@ import (
 
 // BenchmarkJudged measures the cost of a record to its verdict.
 func BenchmarkJudged(b *testing.B) {
-	k := &Manager{metrics: newMetrics(), pending: make([]wire.UsageRecord, 0, maxPending)}
+	k := &Manager{metrics: newMetrics(), pendingRecords: make([]wire.UsageRecord, 0, maxPending)}
 	v := judged(sh, one, verdict.Valid)
 	for b.Loop() {
 		k.Judged(v, "")
-		if len(k.pending) == maxPending {
-			k.pending = k.pending[:0]
+		if len(k.pendingRecords) == maxPending {
+			k.pendingRecords = k.pendingRecords[:0]
 		}
 	}
 }

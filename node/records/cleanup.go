@@ -15,45 +15,45 @@ import (
 	"github.com/hutong-project/hutong/trust"
 )
 
-const expiredName = "expired"
+const expiredKey = "expired"
 
-// maintain does all work that deletes rows, until ctx ends.
-func (m *Manager) maintain(ctx context.Context) {
-	var cleaned time.Time
-	every(ctx, moveInterval, m.moveNow, func() {
+// runMaintenance does all work that deletes rows, until ctx is done.
+func (m *Manager) runMaintenance(ctx context.Context) {
+	var lastCleanupAt time.Time
+	runEvery(ctx, moveInterval, m.moveNow, func() {
 		if m.cfg.Database != nil {
-			m.moveAndReport(ctx)
+			m.moveAndRecordResult(ctx)
 		}
 
-		if time.Since(cleaned) >= cleanupInterval {
+		if time.Since(lastCleanupAt) >= cleanupInterval {
 			if err := m.Cleanup(ctx); err != nil && ctx.Err() == nil {
 				m.cfg.Logger.Warn("cannot remove old records of use", "error", err)
 			}
 
-			cleaned = time.Now()
+			lastCleanupAt = time.Now()
 		}
 	})
 }
 
 // Cleanup deletes the records that have expired, and enforces MaxBytes. Run calls it every ten
-// minutes; nobody else may meanwhile.
+// minutes, and it must not be called from elsewhere while Run is running.
 func (m *Manager) Cleanup(ctx context.Context) error {
-	m.verdicts.reset()
-	m.queries.reset()
+	m.verdictQuota.reset()
+	m.queryQuota.reset()
 	if m.cfg.ClockInDoubt() {
 		return nil
 	}
 
 	m.mu.Lock()
-	maps.DeleteFunc(m.gapCounts, func(s gapSource, _ int) bool { return s.day.Last() < m.start(row.Gaps) })
+	maps.DeleteFunc(m.gapCounts, func(s gapSource, _ int) bool { return s.day.Last() < m.retentionStart(row.Gaps) })
 	m.mu.Unlock()
 	err := errors.Join(
-		m.store.ExpireDamaged(m.start(row.Verdicts)),
-		m.expire(ctx),
-		m.shrink(ctx, row.Verdicts),
-		m.shrink(ctx, row.Queries),
+		m.store.ExpireDamaged(m.retentionStart(row.Verdicts)),
+		m.removeExpired(ctx),
+		m.evictToFit(ctx, row.Verdicts),
+		m.evictToFit(ctx, row.Queries),
 	)
-	err = errors.Join(err, m.store.Purge(ctx), m.limitOutgoing())
+	err = errors.Join(err, m.store.Purge(ctx), m.pruneQueues())
 	if m.cfg.Database != nil {
 		err = errors.Join(err, m.expireDatabase(ctx))
 	}
@@ -61,37 +61,37 @@ func (m *Manager) Cleanup(ctx context.Context) error {
 	return err
 }
 
-// partitionsOf returns the partitions of some shares, the oldest first.
-func partitionsOf(usage map[local.Share]local.Usage) []row.Partition {
-	all := map[row.Partition]bool{}
-	for s := range usage {
-		all[s.Kind.Partition(s.Day)] = true
+// partitionsOf returns the partitions that contain the buckets in stats, oldest first.
+func partitionsOf(stats map[local.Share]local.Usage) []row.Partition {
+	partitions := map[row.Partition]bool{}
+	for s := range stats {
+		partitions[s.Kind.Partition(s.Day)] = true
 	}
 
-	return slices.SortedFunc(maps.Keys(all), func(a, b row.Partition) int { return cmp.Compare(a.Last(), b.Last()) })
+	return slices.SortedFunc(maps.Keys(partitions), func(a, b row.Partition) int { return cmp.Compare(a.Last(), b.Last()) })
 }
 
-func (m *Manager) remove(
+func (m *Manager) removeRows(
 	ctx context.Context,
 	p row.Partition,
-	selects func(local.Share) bool,
-	take func([]wire.UsageRecord) error,
+	filter func(local.Share) bool,
+	beforeDelete func([]wire.UsageRecord) error,
 ) error {
-	defer m.noteChange()
-	return m.store.Remove(ctx, local.Removal{Partition: p, Sender: m.cfg.senderOf, Selects: selects, Take: take})
+	defer m.markSummaryDirty()
+	return m.store.Remove(ctx, local.Removal{Partition: p, Sender: m.cfg.senderOf, Selects: filter, Take: beforeDelete})
 }
 
-func (m *Manager) expire(ctx context.Context) (err error) {
-	usage := m.store.Usage()
-	last := map[row.Kind]row.Day{}
-	maps.DeleteFunc(usage, func(s local.Share, _ local.Usage) bool { return s.Day.Last() >= m.start(s.Kind) })
-	for s := range usage {
-		last[s.Kind] = max(last[s.Kind], s.Day)
+func (m *Manager) removeExpired(ctx context.Context) (err error) {
+	stats := m.store.Usage()
+	lastExpiredDay := map[row.Kind]row.Day{}
+	maps.DeleteFunc(stats, func(s local.Share, _ local.Usage) bool { return s.Day.Last() >= m.retentionStart(s.Kind) })
+	for s := range stats {
+		lastExpiredDay[s.Kind] = max(lastExpiredDay[s.Kind], s.Day)
 	}
 
-	for _, p := range partitionsOf(usage) {
-		if err = m.noteExpiry(p.Kind, last[p.Kind]); err == nil {
-			err = m.remove(ctx, p, func(s local.Share) bool { return s.Day <= last[p.Kind] }, nil)
+	for _, p := range partitionsOf(stats) {
+		if err = m.noteExpiry(p.Kind, lastExpiredDay[p.Kind]); err == nil {
+			err = m.removeRows(ctx, p, func(s local.Share) bool { return s.Day <= lastExpiredDay[p.Kind] }, nil)
 		}
 
 		if err != nil {
@@ -103,63 +103,63 @@ func (m *Manager) expire(ctx context.Context) (err error) {
 }
 
 // noteExpiry remembers the last day that has expired. If the clock was ahead or the retention
-// grows, answers name those days as a gap.
+// grows, search results report those days as a gap.
 func (m *Manager) noteExpiry(kind row.Kind, day row.Day) error {
 	m.mu.Lock()
-	m.expired[kind] = max(m.expired[kind], day.Last())
-	expired := maps.Clone(m.expired)
+	m.expiredUntil[kind] = max(m.expiredUntil[kind], day.Last())
+	expiredUntil := maps.Clone(m.expiredUntil)
 	m.mu.Unlock()
-	return m.store.Save(expiredName, expired)
+	return m.store.Save(expiredKey, expiredUntil)
 }
 
-// shrink evicts rows of one kind until they fit into MaxBytes. Evicting the oldest rows overall
+// evictToFit evicts rows of one kind until they fit into MaxBytes. Evicting the oldest rows overall
 // would let one sender erase everybody's history with a flood. So it always evicts the oldest day
 // of the sender that uses the most space. It writes the gap for that day first, so that a crash
 // cannot leave the loss unreported.
-func (m *Manager) shrink(ctx context.Context, kind row.Kind) error {
+func (m *Manager) evictToFit(ctx context.Context, kind row.Kind) error {
 	for {
-		usage := m.store.Usage()
-		victim, total := oldestOfLargest(usage, kind)
-		if total <= m.cfg.MaxBytes {
+		stats := m.store.Usage()
+		victim, totalBytes := pickEvictionVictim(stats, kind)
+		if totalBytes <= m.cfg.MaxBytes {
 			return nil
 		}
 
 		verifier, _, _ := strings.Cut(victim.Sender, "/")
-		if err := m.addNow(m.gap(trust.Province(verifier), m.cfg.Own, wholeDay(victim.Day), gapEvicted)); err != nil {
+		if err := m.persistGaps(m.newGapRecords(trust.Province(verifier), m.cfg.LocalProvince, wholeDay(victim.Day), gapEvicted)); err != nil {
 			return err
 		}
 
-		err := m.remove(ctx, kind.Partition(victim.Day), func(s local.Share) bool { return s == victim }, nil)
+		err := m.removeRows(ctx, kind.Partition(victim.Day), func(s local.Share) bool { return s == victim }, nil)
 		if err != nil {
 			return err
 		}
 
-		m.metrics.lose(lostSize, int(usage[victim].Rows))
+		m.metrics.addLost(lostSize, int(stats[victim].Rows))
 		m.cfg.Logger.Warn("removed records of use early because they exceed records.maxMiB", "sender", victim.Sender)
 	}
 }
 
-// oldestOfLargest returns the oldest share of the sender with the most bytes of a kind, and the
-// bytes of all senders.
-func oldestOfLargest(usage map[local.Share]local.Usage, kind row.Kind) (_ local.Share, total int64) {
-	sizes := map[string]int64{}
-	oldest := map[string]local.Share{}
-	largest := ""
-	for s, u := range usage {
-		if s.Kind != kind {
+// pickEvictionVictim returns the oldest bucket of the sender that uses the most bytes for a kind,
+// and the total bytes of all senders.
+func pickEvictionVictim(stats map[local.Share]local.Usage, kind row.Kind) (_ local.Share, totalBytes int64) {
+	bytesBySender := map[string]int64{}
+	oldestBySender := map[string]local.Share{}
+	largestSender := ""
+	for bucket, u := range stats {
+		if bucket.Kind != kind {
 			continue
 		}
 
-		if was, seen := oldest[s.Sender]; !seen || s.Day < was.Day {
-			oldest[s.Sender] = s
+		if oldest, ok := oldestBySender[bucket.Sender]; !ok || bucket.Day < oldest.Day {
+			oldestBySender[bucket.Sender] = bucket
 		}
 
-		sizes[s.Sender] = sizes[s.Sender] + u.Bytes
-		total = total + u.Bytes
-		if sizes[s.Sender] > sizes[largest] {
-			largest = s.Sender
+		bytesBySender[bucket.Sender] = bytesBySender[bucket.Sender] + u.Bytes
+		totalBytes = totalBytes + u.Bytes
+		if bytesBySender[bucket.Sender] > bytesBySender[largestSender] {
+			largestSender = bucket.Sender
 		}
 	}
 
-	return oldest[largest], total
+	return oldestBySender[largestSender], totalBytes
 }

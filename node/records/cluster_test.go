@@ -29,7 +29,7 @@ type testCluster struct {
 	t      *testing.T
 	own    trust.Province
 	change func(*Config)
-	to     Provinces
+	to     Deliverer
 
 	mu      sync.Mutex
 	members []string
@@ -38,7 +38,7 @@ type testCluster struct {
 	cut     map[string]bool
 }
 
-func startCluster(t *testing.T, own trust.Province, to Provinces, change func(*Config)) *testCluster {
+func startCluster(t *testing.T, own trust.Province, to Deliverer, change func(*Config)) *testCluster {
 	c := &testCluster{
 		t:       t,
 		own:     own,
@@ -75,7 +75,7 @@ func (c *testCluster) join(id string) {
 func (c *testCluster) start(id string) {
 	c.disks[id] = cmp.Or(c.disks[id], vfs.NewCrashableMem())
 	d := open(c.t, c.own, func(cfg *Config) {
-		cfg.Node = id
+		cfg.NodeID = id
 		cfg.FS = c.disks[id]
 		cfg.Members = member{c, id}
 		c.change(cfg)
@@ -158,10 +158,10 @@ func (m member) Call(ctx context.Context, to, kind string, request []byte) ([]by
 func present() trust.Time { return trust.TimeOf(time.Now()) }
 
 // wantAll checks that an answer has n records and no gap.
-func wantAll(t *testing.T, a Answer, n int) {
+func wantAll(t *testing.T, a FindResult, n int) {
 	t.Helper()
-	if len(a.Uses) != n || len(a.Gaps)+len(a.Missing) != 0 {
-		t.Errorf("%d records, gaps %v, missing %v, want %d and nothing else", len(a.Uses), a.Gaps, a.Missing, n)
+	if len(a.Records) != n || len(a.Gaps)+len(a.MissingStores) != 0 {
+		t.Errorf("%d records, gaps %v, missing %v, want %d and nothing else", len(a.Records), a.Gaps, a.MissingStores, n)
 	}
 }
 
@@ -182,7 +182,7 @@ func TestQueryAsksAllMembers(t *testing.T) {
 
 		c.isolate("a", true)
 		got := b.find(one)
-		if !slices.Equal(got.Missing, []string{"a"}) ||
+		if !slices.Equal(got.MissingStores, []string{"a"}) ||
 			!got.names(zj, then, gapUnavailable) ||
 			got.names(zj, then-1, "") {
 			t.Errorf("the answer is %+v, want a missing, and a gap from its oldest record on", got)
@@ -212,7 +212,7 @@ func TestLostDisk(t *testing.T) {
 		c.start("a")
 		for range 2 { // at once, and when the gap is written
 			got := c.at("a").find(one)
-			if len(got.Missing) != 0 || !got.names(zj, now-9*aDay, gapLost) || got.names(zj, now-10*aDay, "") {
+			if len(got.MissingStores) != 0 || !got.names(zj, now-9*aDay, gapLost) || got.names(zj, now-10*aDay, "") {
 				t.Errorf("the answer is %+v, want a gap from the lost record on", got)
 			}
 
@@ -266,7 +266,7 @@ func TestRemovalSaysWhatItLoses(t *testing.T) {
 		c.at("c").Judged(judged(sh, one, verdict.Valid), "")
 		for _, by := range []string{"a", "c"} {
 			wantHoldsRecords(t, c.remove(by, "c", false), "move them to PostgreSQL")
-			if c.at("c").Leaving() {
+			if c.at("c").IsLeaving() {
 				t.Error("the node refuses verdicts although it stays")
 			}
 		}
@@ -275,7 +275,7 @@ func TestRemovalSaysWhatItLoses(t *testing.T) {
 		trusttest.Must(0, c.remove("c", "c", true))
 		later(time.Minute)
 		got := c.at("d").find(one)
-		if len(got.Missing) != 0 || !got.names(sh, then, gapLost) || got.names(sh, present(), "") {
+		if len(got.MissingStores) != 0 || !got.names(sh, then, gapLost) || got.names(sh, present(), "") {
 			t.Errorf("the answer is %+v, want a gap that has ended", got)
 		}
 
@@ -301,11 +301,11 @@ func TestCutOffAfterTheHandover(t *testing.T) {
 			_, err := c.at("c").StoreQuery([]wire.UsageRecord{told(zj, one, 1, present())})
 			return err
 		}
-		if !errors.Is(err, refusal) || !c.at("c").Leaving() || !errors.Is(ask(), wire.ErrBusy) {
+		if !errors.Is(err, refusal) || !c.at("c").IsLeaving() || !errors.Is(ask(), wire.ErrBusy) {
 			t.Errorf("HandOver = %v, want the refusal, and a node that takes no records", err)
 		}
 
-		later(leavingFor)
+		later(leaveTimeout)
 		if err := ask(); err != nil || !c.at("a").find(one).names(zj, present(), gapUnavailable) {
 			t.Errorf("Asked = %v, want a node that goes on, and a gap for it", err)
 		}
@@ -333,7 +333,7 @@ func TestBackupHasTheQueriesOfAllMembers(t *testing.T) {
 			t.Fatalf("the backup lacks %q, %v, want c", part.MissingNodes, err)
 		}
 
-		cfg := Config{Dir: "records", Own: sh, Logger: discard, FS: vfs.NewMem()}
+		cfg := Config{Dir: "records", LocalProvince: sh, Logger: discard, FS: vfs.NewMem()}
 		for range 2 {
 			trusttest.Must(0, Restore(cfg, bytes.NewReader(file.Bytes())))
 		}
@@ -349,7 +349,7 @@ func TestBackupHasTheQueriesOfAllMembers(t *testing.T) {
 		}
 
 		got := restored.find(one)
-		if len(got.Uses) != 2 || rows != int64(2+len(many)) || !got.names(gd, present(), gapLost) {
+		if len(got.Records) != 2 || rows != int64(2+len(many)) || !got.names(gd, present(), gapLost) {
 			t.Errorf("%d rows and the answer %+v, want the queries of a and b once, and a gap for the rest", rows, got)
 		}
 	})
@@ -371,11 +371,11 @@ func TestFloodOfGaps(t *testing.T) {
 		d := open(t, sh, asIs)
 		for i := range trust.Time(1000) {
 			at := present() - 1 - i%10*aDay - 10*i
-			d.receive(gapRecord(zj, sh, period{at, at}, fmt.Sprint("cause-", int(i))))
+			d.receive(encodeGap(zj, sh, period{at, at}, fmt.Sprint("cause-", int(i))))
 		}
 
-		stored := trusttest.Must(d.held(t.Context(), about(sh, one, 1))).Gaps
-		if a := d.find(one); len(stored) != 10*(exactGaps+1) || len(a.Gaps) != 1 || a.Gaps[0].Province != zj {
+		stored := trusttest.Must(d.findLocal(t.Context(), about(sh, one, 1))).Gaps
+		if a := d.find(one); len(stored) != 10*(maxExactGaps+1) || len(a.Gaps) != 1 || a.Gaps[0].Province != zj {
 			t.Errorf("%d gaps are stored and %v shown, want few, and one of the sender", len(stored), a.Gaps)
 		}
 	})
@@ -395,8 +395,8 @@ func TestOutgoingIsBounded(t *testing.T) {
 		later(3 * cleanupInterval)
 		to.fail(nil)
 		later(time.Minute)
-		if a := home.find(one); len(a.Uses) != 0 || !a.names(zj, then, gapNotDelivered) {
-			t.Errorf("%d records and gaps %v, want only a gap", len(a.Uses), a.Gaps)
+		if a := home.find(one); len(a.Records) != 0 || !a.names(zj, then, gapNotDelivered) {
+			t.Errorf("%d records and gaps %v, want only a gap", len(a.Records), a.Gaps)
 		}
 	})
 }

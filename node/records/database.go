@@ -15,47 +15,49 @@ import (
 const (
 	// moveInterval is how often a node moves its rows to the database.
 	moveInterval = 5 * time.Second
-	// connectWithin and writeWithin bound the calls, so that a database that hangs counts as failing.
-	connectWithin = 10 * time.Second
-	writeWithin   = time.Minute
+	// dbConnectTimeout and dbWriteTimeout limit calls to the database, so that a database that
+	// hangs counts as failing.
+	dbConnectTimeout = 10 * time.Second
+	dbWriteTimeout   = time.Minute
 )
 
-// moved is what a store remembers of the rows that it has deleted because the database had them.
-type moved struct {
-	_      struct{}          `cbor:",toarray"`
-	Writes int64             // that the database has confirmed
-	Days   map[row.Day]int64 // the last of these writes that had records of the day
+// moveHistory is what a store remembers about the rows that it deleted after moving them to the
+// database.
+type moveHistory struct {
+	_              struct{}          `cbor:",toarray"`
+	WriteCount     int64             // the number of writes that the database has confirmed
+	LastWriteByDay map[row.Day]int64 // the last of those writes that contained records of each day
 }
 
-const movedName = "moved"
+const moveHistoryKey = "moved"
 
 // databaseState is the result of this node's last attempt to move its rows.
 type databaseState struct {
-	err     error
-	failing time.Time // since when there has been an err
-	reached bool      // some attempt of this run has succeeded
+	err          error
+	failingSince time.Time
+	hasSucceeded bool // at least one attempt has succeeded in this run
 }
 
-// moveAndReport calls move, and keeps its error for State.
-func (m *Manager) moveAndReport(ctx context.Context) {
-	err := m.move(ctx)
+// moveAndRecordResult calls moveToDatabase and saves its error for State.
+func (m *Manager) moveAndRecordResult(ctx context.Context) {
+	err := m.moveToDatabase(ctx)
 	m.mu.Lock()
 	defer m.mu.Unlock()
 
-	if err != nil && m.database.err == nil && ctx.Err() == nil {
-		m.database.failing = time.Now()
+	if err != nil && m.dbState.err == nil && ctx.Err() == nil {
+		m.dbState.failingSince = time.Now()
 		m.cfg.Logger.Warn("PostgreSQL fails; the records of use wait on the nodes", "error", err)
 	}
 
-	m.changed = m.changed || (err == nil && !m.database.reached) // the flush updates State
-	m.database.err = err
-	m.database.reached = m.database.reached || err == nil
+	m.summaryDirty = m.summaryDirty || (err == nil && !m.dbState.hasSucceeded) // the flush updates State
+	m.dbState.err = err
+	m.dbState.hasSucceeded = m.dbState.hasSucceeded || err == nil
 }
 
-// move writes this node's rows to the database and deletes them here, the newest partition first.
-// It starts no further partition after moveInterval, so that a backlog delays neither new records
-// nor the cleanup for long.
-func (m *Manager) move(ctx context.Context) error {
+// moveToDatabase writes this node's rows to the database and deletes them locally, newest partition
+// first. It does not start another partition once moveInterval has passed, so that a backlog delays
+// neither new records nor the cleanup for long.
+func (m *Manager) moveToDatabase(ctx context.Context) error {
 	if err := m.checkDatabase(ctx); err != nil {
 		return err
 	}
@@ -66,8 +68,8 @@ func (m *Manager) move(ctx context.Context) error {
 			break
 		}
 
-		err := m.remove(ctx, p, func(local.Share) bool { return true }, func(uses []wire.UsageRecord) error {
-			return m.moveGroup(ctx, p, uses)
+		err := m.removeRows(ctx, p, func(local.Share) bool { return true }, func(records []wire.UsageRecord) error {
+			return m.moveBatch(ctx, p, records)
 		})
 		if err != nil {
 			return err
@@ -83,7 +85,7 @@ func (m *Manager) move(ctx context.Context) error {
 // so it cannot send them again. It writes a gap for each day that had records in one of the lost
 // writes, and only then lowers its own count, so that a crash in between repeats the check.
 func (m *Manager) checkDatabase(ctx context.Context) error {
-	ctx, cancel := context.WithTimeout(ctx, connectWithin)
+	ctx, cancel := context.WithTimeout(ctx, dbConnectTimeout)
 	defer cancel()
 
 	if err := m.store.Err(); err != nil {
@@ -94,65 +96,65 @@ func (m *Manager) checkDatabase(ctx context.Context) error {
 		return err
 	}
 
-	writes, err := m.cfg.Database.Writes(ctx, m.summary().Store)
-	if err != nil || writes >= m.moved.Writes {
+	dbWriteCount, err := m.cfg.Database.Writes(ctx, m.currentSummary().StoreID)
+	if err != nil || dbWriteCount >= m.moveHistory.WriteCount {
 		return err
 	}
 
 	m.cfg.Logger.Error("PostgreSQL has lost records of use; answers name their days as gaps",
-		"writes", m.moved.Writes-writes)
+		"writes", m.moveHistory.WriteCount-dbWriteCount)
 	var gaps []wire.UsageRecord
-	for day, last := range m.moved.Days {
-		if last > writes {
-			gaps = append(gaps, m.gap(m.cfg.Own, m.cfg.Own, wholeDay(day), gapLost)...)
+	for day, lastWrite := range m.moveHistory.LastWriteByDay {
+		if lastWrite > dbWriteCount {
+			gaps = append(gaps, m.newGapRecords(m.cfg.LocalProvince, m.cfg.LocalProvince, wholeDay(day), gapLost)...)
 		}
 	}
 
-	if err := m.addNow(gaps); err != nil {
+	if err := m.persistGaps(gaps); err != nil {
 		return err
 	}
 
-	return m.saveMoved(func(next *moved) {
-		next.Writes = writes
-		for day, last := range next.Days {
-			next.Days[day] = min(last, writes)
+	return m.updateMoveHistory(func(next *moveHistory) {
+		next.WriteCount = dbWriteCount
+		for day, lastWrite := range next.LastWriteByDay {
+			next.LastWriteByDay[day] = min(lastWrite, dbWriteCount)
 		}
 	})
 }
 
-func (m *Manager) moveGroup(ctx context.Context, p row.Partition, uses []wire.UsageRecord) error {
-	ctx, cancel := context.WithTimeout(ctx, writeWithin)
+func (m *Manager) moveBatch(ctx context.Context, p row.Partition, records []wire.UsageRecord) error {
+	ctx, cancel := context.WithTimeout(ctx, dbWriteTimeout)
 	defer cancel()
 
-	writes, err := m.cfg.Database.Write(ctx, postgres.Writer{ID: m.summary().Store, Writes: m.moved.Writes}, p, uses)
+	writeCount, err := m.cfg.Database.Write(ctx, postgres.Writer{ID: m.currentSummary().StoreID, Writes: m.moveHistory.WriteCount}, p, records)
 	if err != nil {
 		return err
 	}
 
-	return m.saveMoved(func(next *moved) {
-		next.Writes = writes
-		for i := range uses {
-			next.Days[row.DayOf(uses[i].Time)] = writes
+	return m.updateMoveHistory(func(next *moveHistory) {
+		next.WriteCount = writeCount
+		for i := range records {
+			next.LastWriteByDay[row.DayOf(records[i].Time)] = writeCount
 		}
 	})
 }
 
-// saveMoved changes m.moved. The store makes that durable no later than the deletion of the rows,
-// which follows.
-func (m *Manager) saveMoved(change func(*moved)) error {
-	next := moved{Writes: m.moved.Writes, Days: map[row.Day]int64{}}
-	since := m.start(row.Gaps)
-	maps.Copy(next.Days, m.moved.Days)
+// updateMoveHistory applies change to m.moveHistory and saves it. The store makes the change
+// durable no later than the subsequent deletion of the rows.
+func (m *Manager) updateMoveHistory(change func(*moveHistory)) error {
+	next := moveHistory{WriteCount: m.moveHistory.WriteCount, LastWriteByDay: map[row.Day]int64{}}
+	cutoff := m.retentionStart(row.Gaps)
+	maps.Copy(next.LastWriteByDay, m.moveHistory.LastWriteByDay)
 	change(&next)
-	maps.DeleteFunc(next.Days, func(day row.Day, _ int64) bool { return day.Last() < since })
+	maps.DeleteFunc(next.LastWriteByDay, func(day row.Day, _ int64) bool { return day.Last() < cutoff })
 	m.mu.Lock()
-	m.moved = next
+	m.moveHistory = next
 	m.mu.Unlock()
-	return m.store.Save(movedName, next)
+	return m.store.Save(moveHistoryKey, next)
 }
 
 func (m *Manager) expireDatabase(ctx context.Context) error {
-	ctx, cancel := context.WithTimeout(ctx, connectWithin)
+	ctx, cancel := context.WithTimeout(ctx, dbConnectTimeout)
 	defer cancel()
 
 	dropped, err := m.cfg.Database.Expire(ctx, m.now(), m.retention)

@@ -149,11 +149,11 @@ func TestMoreThanTheDiskTakes(t *testing.T) {
 			d.Judged(v, "")
 		}
 
-		if got := len(d.pending); got != maxPending {
+		if got := len(d.pendingRecords); got != maxPending {
 			t.Errorf("%d records wait, want %d", got, maxPending)
 		}
 
-		d.pending = d.pending[:1] // writing them all takes its time
+		d.pendingRecords = d.pendingRecords[:1] // writing them all takes its time
 		d.flush(false)
 		if got := d.counted("hutong_use_records_lost_total", lostQueue); got != 5 {
 			t.Errorf("%v records are lost for the queue, want 5", got)
@@ -210,8 +210,8 @@ func TestDamagedStore(t *testing.T) {
 		for _, c := range []struct {
 			at    trust.Time
 			there bool
-		}{{now.Add(anew.cfg.Keep) - 1, true}, {now.Add(anew.cfg.Keep), false}} {
-			if err := anew.store.ExpireDamaged(c.at.Add(-anew.cfg.Keep)); err != nil {
+		}{{now.Add(anew.cfg.VerdictRetention) - 1, true}, {now.Add(anew.cfg.VerdictRetention), false}} {
+			if err := anew.store.ExpireDamaged(c.at.Add(-anew.cfg.VerdictRetention)); err != nil {
 				t.Fatal(err)
 			}
 
@@ -245,7 +245,7 @@ func TestRetention(t *testing.T) {
 			t.Errorf("usage %v, gaps %v, want one day and no gap", usage, d.find(one).Gaps)
 		}
 
-		d.cfg.Keep *= 2
+		d.cfg.VerdictRetention *= 2
 		if !d.find(one).names(zj, old.Time, gapLost) {
 			t.Error("with a longer retention, no gap names the expired record")
 		}
@@ -318,7 +318,7 @@ func TestQueriesHaveTheirOwnQuota(t *testing.T) {
 		d := open(t, sh, func(cfg *Config) { cfg.MaxBytes = 1 << 20 })
 		now := trust.TimeOf(time.Now())
 		use := told(zj, one, 1, now)
-		flood := slices.Repeat([]wire.UsageRecord{use}, int(d.cfg.MaxBytes/intakeShare/size(&use))+1)
+		flood := slices.Repeat([]wire.UsageRecord{use}, int(d.cfg.MaxBytes/provinceQuotaDivisor/estimateSize(&use))+1)
 		if _, err := d.Receive(t.Context(), flood); err != nil {
 			t.Fatal(err)
 		}
@@ -359,7 +359,7 @@ func TestFloodBetweenCleanups(t *testing.T) {
 		var taken int64
 		for err == nil && taken <= d.cfg.MaxBytes {
 			if _, err = d.Receive(t.Context(), flood); err == nil {
-				taken += int64(len(flood)) * size(&flood[0])
+				taken += int64(len(flood)) * estimateSize(&flood[0])
 			}
 		}
 

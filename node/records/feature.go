@@ -15,16 +15,16 @@ import (
 	"github.com/hutong-project/hutong/trust/crypto/sm4"
 )
 
-// Folder is the directory of the records of use in the data directory of a node or mirror.
-const Folder = "records"
+// DirName is the subdirectory of a node's or mirror's data directory that holds the usage records.
+const DirName = "records"
 
-// FeatureConfig names the other features that the records use.
+// FeatureConfig holds the other features that the Manager depends on.
 type FeatureConfig struct {
-	Federation Provinces
+	Federation Deliverer
 }
 
-// Feature opens the zero Manager m, runs it and closes it. With records.off it deletes the old
-// records instead, and m must not be used.
+// Feature returns a feature that opens, runs and closes the zero Manager m. If records.off is set,
+// the feature deletes the old records instead, and m must not be used.
 func (m *Manager) Feature(cfg FeatureConfig) feature.Feature {
 	return feature.Feature{
 		Step:   "opening the records of use",
@@ -42,59 +42,59 @@ func (m *Manager) Feature(cfg FeatureConfig) feature.Feature {
 	}
 }
 
-// ConfigOf returns the settings that a node and a mirror share, or feature.ErrOff with records.off.
-// It then deletes the old records, which would otherwise never expire.
-func ConfigOf(h *feature.Host) (Config, error) {
-	c := Config{
-		Dir:         filepath.Join(h.Config.DataDir, Folder),
-		MaxBytes:    h.Config.Records.MaxBytes(),
-		Keep:        time.Duration(h.Config.Records.Keep),
-		KeepQueries: time.Duration(h.Config.Records.KeepQueries),
-		Logger:      h.Log.With("part", "records"),
-		Clock:       h.Clock,
-		FS:          store.DiskFS,
-		Keys:        h.Keys.Storage,
+// PrepareConfig returns the settings that are common to nodes and mirrors. If records.off is set,
+// it returns feature.ErrDisabled and deletes the old records, which would otherwise never expire.
+func PrepareConfig(host *feature.Host) (Config, error) {
+	cfg := Config{
+		Dir:              filepath.Join(host.Config.DataDir, DirName),
+		MaxBytes:         host.Config.Records.MaxBytes(),
+		VerdictRetention: time.Duration(host.Config.Records.Keep),
+		QueryRetention:   time.Duration(host.Config.Records.KeepQueries),
+		Logger:           host.Log.With("part", "records"),
+		Clock:            host.Clock,
+		FS:               store.DiskFS,
+		StorageKeys:      host.Keys.Storage,
 	}
-	if h.Config.Records.Off {
-		local.Remove(c.FS, c.Dir, c.Logger)
-		return c, feature.ErrOff
+	if host.Config.Records.Off {
+		local.Remove(cfg.FS, cfg.Dir, cfg.Logger)
+		return cfg, feature.ErrOff
 	}
 
-	return c, nil
+	return cfg, nil
 }
 
-func (m *Manager) openAtNode(h *feature.Host) error {
-	c, err := ConfigOf(h)
+func (m *Manager) openAtNode(host *feature.Host) error {
+	cfg, err := PrepareConfig(host)
 	if err != nil {
 		return err
 	}
 
-	if c.Database, err = databaseOf(h); err != nil {
+	if cfg.Database, err = newPostgresStore(host); err != nil {
 		return fmt.Errorf("records.postgres: %w", err)
 	}
 
-	c.Own = h.Config.ProvinceCode()
-	c.Node = h.Config.Node
-	c.Joined = h.Config.Self().Joined
-	c.SendEvery = time.Duration(h.Config.Federation.ExchangeInterval)
-	c.Registry = h.Published
-	c.Members = h.Members
-	c.ClockInDoubt = h.Registry.ClockInDoubt
-	m.open(c)
-	if err := h.Metrics.Register(m); err != nil {
+	cfg.LocalProvince = host.Config.ProvinceCode()
+	cfg.NodeID = host.Config.Node
+	cfg.JoinedExistingCluster = host.Config.Self().Joined
+	cfg.SendInterval = time.Duration(host.Config.Federation.ExchangeInterval)
+	cfg.Registry = host.Published
+	cfg.Members = host.Members
+	cfg.ClockInDoubt = host.Registry.ClockInDoubt
+	m.open(cfg)
+	if err := host.Metrics.Register(m); err != nil {
 		return errors.Join(err, m.Close())
 	}
 
 	return nil
 }
 
-// databaseOf returns nil without records.postgres.
-func databaseOf(h *feature.Host) (*postgres.Store, error) {
-	if h.Config.Records.Postgres == "" {
+// newPostgresStore returns nil if records.postgres is not set.
+func newPostgresStore(host *feature.Host) (*postgres.Store, error) {
+	if host.Config.Records.Postgres == "" {
 		return nil, nil
 	}
 
-	keys, err := h.ClusterKeys("records")
+	keys, err := host.ClusterKeys("records")
 	if err != nil {
 		return nil, err
 	}
@@ -104,5 +104,5 @@ func databaseOf(h *feature.Host) (*postgres.Store, error) {
 		secrets = append(secrets, [sm4.KeySize]byte(key[:]))
 	}
 
-	return postgres.New(h.Config.Records.Postgres, secrets)
+	return postgres.New(host.Config.Records.Postgres, secrets)
 }

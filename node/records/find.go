@@ -12,115 +12,117 @@ import (
 	"github.com/hutong-project/hutong/trust"
 )
 
-// findWithin bounds a query's wait for the other nodes, and then that for the database.
-const findWithin = 4 * time.Second
+// findTimeout limits how long a search waits for the other nodes, and then separately for the
+// database.
+const findTimeout = 4 * time.Second
 
 // DatabaseName stands for PostgreSQL among the stores that did not respond.
 const DatabaseName = "PostgreSQL"
 
-// An Answer is what all stores of a cluster have for a query.
-type Answer struct {
-	Uses    []wire.UsageRecord // the newest first, each once; their ids are shortened
-	Missing []string           // the stores that did not respond, including this node's if it has failed
-	Gaps    []api.UseGap       // within the period of the query
+// A FindResult is the merged result of searching all stores in a cluster.
+type FindResult struct {
+	Records       []wire.UsageRecord // newest first, without duplicates; their IDs are truncated
+	MissingStores []string           // the stores that did not respond, including this node's if it has failed
+	Gaps          []api.UseGap       // within the period of the query
 
-	Since, QueriesSince trust.Time // older records of verdicts, and of queries, have expired
+	VerdictsSince, QueriesSince trust.Time // older verdict records and query records, respectively, have expired
 }
 
-// search limits a query to the times that records can have.
-func (m *Manager) search(q wire.UsageQuery) *row.Search {
-	q.StartTime = max(q.StartTime, m.start(row.Queries))
-	if latest := wire.UsagePositionAfter(m.now().Add(maxSkew)); q.EndPosition.Compare(latest) > 0 {
-		q.EndPosition = latest
+// newSearch returns a search for q, limited to the period in which records can exist.
+func (m *Manager) newSearch(q wire.UsageQuery) *row.Search {
+	q.StartTime = max(q.StartTime, m.retentionStart(row.Queries))
+	if maxPosition := wire.UsagePositionAfter(m.now().Add(maxSkew)); q.EndPosition.Compare(maxPosition) > 0 {
+		q.EndPosition = maxPosition
 	}
 
-	return &row.Search{Query: q, Since: m.start(row.Verdicts)}
+	return &row.Search{Query: q, Since: m.retentionStart(row.Verdicts)}
 }
 
-// held searches this node's store. The gaps include those that it has not written.
-func (m *Manager) held(ctx context.Context, q wire.UsageQuery) (row.Found, error) {
+// findLocal searches this node's store. The result includes the gaps that have not been written
+// yet.
+func (m *Manager) findLocal(ctx context.Context, q wire.UsageQuery) (row.Found, error) {
 	if err := q.Validate(); err != nil {
 		return row.Found{}, err
 	}
 
-	m.noteRemovals()
+	m.handleRemovedMembers()
 	m.mu.Lock()
-	losses := maps.Clone(m.losses)
-	expired := maps.Clone(m.expired)
+	losses := maps.Clone(m.pendingLosses)
+	expiredUntil := maps.Clone(m.expiredUntil)
 	m.mu.Unlock()
-	maps.DeleteFunc(losses, func(l loss, _ period) bool { return l.home != q.HomeProvince })
-	search := m.search(q)
+	maps.DeleteFunc(losses, func(l lossKey, _ period) bool { return l.home != q.HomeProvince })
+	search := m.newSearch(q)
 	err := m.store.Find(ctx, search)
-	search.Gaps = append(search.Gaps, m.gapsOf(losses)...)
-	for kind, until := range expired {
-		search.Gaps = append(search.Gaps, m.gap(m.cfg.Own, m.cfg.Own, period{m.start(kind), until}, gapLost)...)
+	search.Gaps = append(search.Gaps, m.gapRecordsFor(losses)...)
+	for kind, until := range expiredUntil {
+		search.Gaps = append(search.Gaps, m.newGapRecords(m.cfg.LocalProvince, m.cfg.LocalProvince, period{m.retentionStart(kind), until}, gapLost)...)
 	}
 
 	return search.Found, err
 }
 
-// Find searches all stores of the cluster and merges their results. A store that does not respond
-// is no error: the answer names it, and lists its period as a gap. Find fails only if ctx ends or
-// the Manager is closed.
+// Find searches all stores in the cluster and merges their results. A store that does not respond
+// is not an error: the result names the store and lists its period as a gap. Find fails only if ctx
+// is done or the Manager is closed.
 //
-// The order matters twice. The other members come before the own store, because their summaries may
-// reveal a loss, which the own store then reports. The database comes last, because a row is
-// written there before it is deleted from its node. A row that moves during the search is thus
-// found at least once, and duplicates are removed.
-func (m *Manager) Find(ctx context.Context, q wire.UsageQuery) (a Answer, _ error) {
-	ctx, done, err := m.begin(ctx)
+// The order matters in two ways. The other members are searched before the local store, because
+// their summaries may reveal a loss, which the local store then reports. The database comes last,
+// because a row is written there before it is deleted from its node. A row that moves during the
+// search is thus found at least once, and duplicates are removed.
+func (m *Manager) Find(ctx context.Context, q wire.UsageQuery) (result FindResult, _ error) {
+	ctx, done, err := m.beginOp(ctx)
 	if err != nil {
-		return a, err
+		return result, err
 	}
 	defer done()
 
-	search := m.search(q)
+	search := m.newSearch(q)
 	q = search.Query
-	a.Since = search.Since
-	a.QueriesSince = m.start(row.Queries)
+	result.VerdictsSince = search.Since
+	result.QueriesSince = m.retentionStart(row.Queries)
 
-	bounded, cancel := context.WithTimeout(ctx, findWithin)
+	peerCtx, cancel := context.WithTimeout(ctx, findTimeout)
 	defer cancel()
 
-	responses, missing := m.exchange(bounded, &q)
-	if own, err := m.held(ctx, q); err == nil {
-		responses[m.cfg.Node] = usesResponse{Summary: m.summary(), Found: own}
+	responses, missingStores := m.exchangeWithMembers(peerCtx, &q)
+	if localResult, err := m.findLocal(ctx, q); err == nil {
+		responses[m.cfg.NodeID] = exchangeResponse{Summary: m.currentSummary(), Result: localResult}
 	} else {
-		missing = append(missing, m.cfg.Node)
+		missingStores = append(missingStores, m.cfg.NodeID)
 	}
 
-	database := m.cfg.Database != nil
+	usesDatabase := m.cfg.Database != nil
 	for _, r := range responses {
-		m.take(&a, r.Found)
-		database = database || r.Summary.Database
+		m.mergeResult(&result, r.Result)
+		usesDatabase = usesDatabase || r.Summary.UsesDatabase
 	}
 
-	if database && m.findInDatabase(ctx, search) {
-		m.take(&a, search.Found)
-	} else if database {
-		missing = append(missing, DatabaseName)
+	if usesDatabase && m.findInDatabase(ctx, search) {
+		m.mergeResult(&result, search.Found)
+	} else if usesDatabase {
+		missingStores = append(missingStores, DatabaseName)
 	}
 
-	slices.Sort(missing)
-	a.Uses = row.Newest(a.Uses, q.Limit)
-	a.Missing = missing
-	within := period{q.StartTime, q.EndPosition.Time()}
-	if q.EndPosition == wire.UsagePositionAfter(within.until-1) {
-		within.until--
+	slices.Sort(missingStores)
+	result.Records = row.Newest(result.Records, q.Limit)
+	result.MissingStores = missingStores
+	queryPeriod := period{q.StartTime, q.EndPosition.Time()}
+	if q.EndPosition == wire.UsagePositionAfter(queryPeriod.end-1) {
+		queryPeriod.end--
 	}
 
-	a.Gaps = joinGaps(append(a.Gaps, m.unaccounted(missing)...), within)
-	return a, ctx.Err()
+	result.Gaps = mergeGaps(append(result.Gaps, m.unrecordedGaps(missingStores)...), queryPeriod)
+	return result, ctx.Err()
 }
 
-// findInDatabase reports whether the database has answered. This node may lack the setting that
-// other members have.
+// findInDatabase searches the database and reports whether it responded. This node may have no
+// database configured even though other members do.
 func (m *Manager) findInDatabase(ctx context.Context, search *row.Search) bool {
 	if m.cfg.Database == nil {
 		return false
 	}
 
-	ctx, cancel := context.WithTimeout(ctx, findWithin)
+	ctx, cancel := context.WithTimeout(ctx, findTimeout)
 	defer cancel()
 
 	err := m.cfg.Database.Find(ctx, search)
@@ -131,41 +133,41 @@ func (m *Manager) findInDatabase(ctx context.Context, search *row.Search) bool {
 	return err == nil
 }
 
-// take adds what one store has found.
-func (m *Manager) take(a *Answer, f row.Found) {
-	a.Uses = append(a.Uses, f.Uses...)
-	for _, u := range f.Gaps {
-		p, cause := gapIn(&u)
-		if u.VerifierProvince == m.cfg.Own && cause == gapLost { // a store of the home has the records of all provinces
+// mergeResult adds what one store has found to result.
+func (m *Manager) mergeResult(result *FindResult, storeResult row.Found) {
+	result.Records = append(result.Records, storeResult.Uses...)
+	for _, u := range storeResult.Gaps {
+		p, cause := decodeGap(&u)
+		if u.VerifierProvince == m.cfg.LocalProvince && cause == gapLost { // a store in the home province holds records from all provinces
 			u.VerifierProvince = ""
-		} else if cause != gapEvicted { // it concerns only verdicts, and expires with them
-			p.from = max(p.from, a.Since)
+		} else if cause != gapEvicted { // the gap concerns only verdict records, and expires with them
+			p.start = max(p.start, result.VerdictsSince)
 		}
 
-		a.Gaps = append(a.Gaps, api.UseGap{From: p.from, Until: p.until, Province: u.VerifierProvince, Cause: cause})
+		result.Gaps = append(result.Gaps, api.UseGap{From: p.start, Until: p.end, Province: u.VerifierProvince, Cause: cause})
 	}
 
-	for _, p := range f.Unread {
-		a.Gaps = append(a.Gaps, api.UseGap{From: p.First.First(), Until: p.Last().Last(), Cause: gapUnavailable})
+	for _, p := range storeResult.Unread {
+		result.Gaps = append(result.Gaps, api.UseGap{From: p.First.First(), Until: p.Last().Last(), Cause: gapUnavailable})
 	}
 }
 
-// unaccounted returns the gaps that no gap record describes: the periods of the stores that did not
-// respond, according to their last summaries, and the time before the oldest store that any member
-// has known.
-func (m *Manager) unaccounted(missing []string) (gaps []api.UseGap) {
+// unrecordedGaps returns the gaps that no gap record describes: the periods of the stores that did
+// not respond, according to their last summaries, and the time before the oldest store that any
+// member has known.
+func (m *Manager) unrecordedGaps(missingStores []string) (gaps []api.UseGap) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
 
 	cause := gapLost
-	for _, id := range missing {
-		last := m.others[id] // zero for the database and for a node that was never heard, which may have anything
-		gaps = append(gaps, api.UseGap{From: last.from(m.cfg.Own), Until: m.now(), Cause: gapUnavailable})
+	for _, id := range missingStores {
+		lastSummary := m.memberSummaries[id] // The summary is zero for the database and for a node that has never been heard from. Either may hold records of any time.
+		gaps = append(gaps, api.UseGap{From: lastSummary.earliestRecordTime(m.cfg.LocalProvince), Until: m.now(), Cause: gapUnavailable})
 		cause = gapUnavailable
 	}
 
-	if m.since > 0 {
-		gaps = append(gaps, api.UseGap{Until: m.since, Cause: cause})
+	if m.accountedSince > 0 {
+		gaps = append(gaps, api.UseGap{Until: m.accountedSince, Cause: cause})
 	}
 
 	return gaps

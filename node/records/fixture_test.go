@@ -59,15 +59,15 @@ func open(t *testing.T, own trust.Province, change func(*Config)) *testManager {
 	t.Helper()
 	d := &testManager{t: t, log: new(bytes.Buffer), stop: func() {}}
 	cfg := Config{
-		Dir:         "records",
-		Own:         own,
-		Keep:        180 * 24 * time.Hour,
-		KeepQueries: 1096 * 24 * time.Hour,
-		MaxBytes:    1 << 30,
-		SendEvery:   10 * time.Second,
-		Registry:    noLists{},
-		Logger:      slog.New(slog.NewTextHandler(d.log, nil)),
-		FS:          vfs.NewMem(),
+		Dir:              "records",
+		LocalProvince:    own,
+		VerdictRetention: 180 * 24 * time.Hour,
+		QueryRetention:   1096 * 24 * time.Hour,
+		MaxBytes:         1 << 30,
+		SendInterval:     10 * time.Second,
+		Registry:         noLists{},
+		Logger:           slog.New(slog.NewTextHandler(d.log, nil)),
+		FS:               vfs.NewMem(),
 	}
 	change(&cfg)
 	d.Manager = Open(cfg)
@@ -78,7 +78,7 @@ func open(t *testing.T, own trust.Province, change func(*Config)) *testManager {
 func asIs(*Config) {}
 
 // run has the manager work until close.
-func (d *testManager) run(to Provinces) {
+func (d *testManager) run(to Deliverer) {
 	ctx, cancel := context.WithCancel(context.Background())
 	ended := make(chan error)
 	go func() { ended <- d.Run(ctx, to) }()
@@ -167,14 +167,14 @@ func (d *testManager) ask(home trust.Province, subject trust.Subject, limit uint
 
 // Held returns this node's own records.
 func (d *testManager) Held(ctx context.Context, q wire.UsageQuery) ([]wire.UsageRecord, error) {
-	found, err := d.held(ctx, q)
+	found, err := d.findLocal(ctx, q)
 	return found.Uses, err
 }
 
-func (d *testManager) Since() trust.Time { return d.start(row.Verdicts) }
+func (d *testManager) Since() trust.Time { return d.retentionStart(row.Verdicts) }
 
 // find returns the cluster's answer about a credential of sh.
-func (d *testManager) find(subject trust.Subject) Answer {
+func (d *testManager) find(subject trust.Subject) FindResult {
 	d.t.Helper()
 	a, err := d.Find(d.t.Context(), about(sh, subject, wire.MaxUsageRecords))
 	if err != nil {
@@ -185,8 +185,8 @@ func (d *testManager) find(subject trust.Subject) Answer {
 }
 
 // names reports whether a gap covers a province's check at a time. An empty cause matches any.
-func (a Answer) names(verifier trust.Province, at trust.Time, cause string) bool {
-	return slices.ContainsFunc(a.Gaps, func(g api.UseGap) bool {
+func (r FindResult) names(verifier trust.Province, at trust.Time, cause string) bool {
+	return slices.ContainsFunc(r.Gaps, func(g api.UseGap) bool {
 		return g.From <= at &&
 			at <= g.Until &&
 			cmp.Or(g.Province, verifier) == verifier &&

@@ -31,7 +31,7 @@ func FuzzUsesRequest(f *testing.F) {
 			return
 		}
 
-		before, limit, err := usesPage(&in, 1_800_000_000)
+		before, limit, err := parsePagination(&in, 1_800_000_000)
 		if err != nil {
 			if p, log := route.ProblemOf(err); log || p.Status != 400 {
 				t.Errorf("page = %v, want a refusal as malformed", err)

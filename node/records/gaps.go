@@ -20,103 +20,106 @@ import (
 const (
 	gapCrash        = "crash"         // a node stopped before it had written its queue
 	gapNotWritten   = "not-written"   // the queue or the disk was full, or the disk failed
-	gapNotDelivered = "not-delivered" // the verifying province gave them up
-	gapMisdated     = "misdated"      // they were dated in the future
-	gapEvicted      = "evicted"       // for lack of space
-	gapLost         = "lost"          // with a store or the database
-	gapUnavailable  = "unavailable"   // no responding store can show them; never stored
+	gapNotDelivered = "not-delivered" // the verifying province gave up delivering the records
+	gapMisdated     = "misdated"      // the records were dated in the future
+	gapEvicted      = "evicted"       // the records were evicted for lack of space
+	gapLost         = "lost"          // the records were lost along with a store or the database
+	gapUnavailable  = "unavailable"   // no responding store has the records; this cause is never stored
 )
 
 const (
-	// exactGaps bounds the gaps of one province and day that a run stores with their own periods.
-	exactGaps = 32
-	// maxGaps bounds the gaps in an answer. Beyond it, those of one province and cause are joined.
+	// maxExactGaps limits how many gaps per province and day a run stores with their exact periods.
+	maxExactGaps = 32
+	// maxGaps limits the gaps in a result. Above this limit, gaps with the same province and cause
+	// are merged.
 	maxGaps = 100
-	// judging is how much older than its arrival in the queue a record can be.
-	verdictTime = 10 * time.Second
+	// maxVerdictDelay is how old a record can already be when it enters the queue.
+	maxVerdictDelay = 10 * time.Second
 )
 
 // A period includes both ends. The zero value is empty.
-type period struct{ from, until trust.Time }
+type period struct{ start, end trust.Time }
 
 func wholeDay(d row.Day) period { return period{d.First(), d.Last()} }
 
-func (p period) with(q period) period {
-	return period{min(cmp.Or(p.from, q.from), q.from), max(p.until, q.until)}
+func (p period) extend(q period) period {
+	return period{min(cmp.Or(p.start, q.start), q.start), max(p.end, q.end)}
 }
 
-// A loss concerns this node's verdicts on the credentials of one province.
-type loss struct {
+// A lossKey identifies a loss of this node's verdict records by the credentials' home province and
+// the cause.
+type lossKey struct {
 	home  trust.Province
 	cause string
 }
 
 func isGap(u wire.UsageRecord) bool { return u.Subject == row.GapSubject }
 
-// gap returns a record for each day of p. verifier is empty at a mirror.
-func (m *Manager) gap(verifier, home trust.Province, p period, cause string) (uses []wire.UsageRecord) {
-	for from, until := max(p.from, m.start(row.Gaps), 1), min(
-		p.until,
+// newGapRecords returns a gap record for each day of p. On a mirror, verifier is empty.
+func (m *Manager) newGapRecords(verifier, home trust.Province, p period, cause string) (records []wire.UsageRecord) {
+	for start, end := max(p.start, m.retentionStart(row.Gaps), 1), min(
+		p.end,
 		m.now().Add(maxSkew),
-	); from <= until; from = row.DayOf(from).Last() + 1 {
-		u := gapRecord(cmp.Or(verifier, home), home, period{from, min(until, row.DayOf(from).Last())}, cause)
+	); start <= end; start = row.DayOf(start).Last() + 1 {
+		u := encodeGap(cmp.Or(verifier, home), home, period{start, min(end, row.DayOf(start).Last())}, cause)
 		_, _ = rand.Read(u.ID[:])
-		uses = append(uses, u)
+		records = append(records, u)
 	}
 
-	return uses
+	return records
 }
 
-func gapRecord(verifier, home trust.Province, p period, cause string) wire.UsageRecord {
+func encodeGap(verifier, home trust.Province, p period, cause string) wire.UsageRecord {
 	return wire.UsageRecord{
-		Time:             p.from,
+		Time:             p.start,
 		VerifierProvince: verifier,
 		HomeProvince:     home,
 		Authority:        "-",
 		Subject:          row.GapSubject,
 		Result:           wire.UsageIndeterminate,
-		Reasons:          []string{cause, strconv.FormatInt(int64(p.until-p.from), 10)},
+		Reasons:          []string{cause, strconv.FormatInt(int64(p.end-p.start), 10)},
 	}
 }
 
-// gapIn reads the record of a gap. What it does not understand is lost until the end of the day.
-func gapIn(u *wire.UsageRecord) (p period, cause string) {
+// decodeGap decodes a gap record. If they cannot be parsed, the cause defaults to gapLost and the
+// period lasts until the end of the day.
+func decodeGap(u *wire.UsageRecord) (p period, cause string) {
 	p = period{u.Time, row.DayOf(u.Time).Last()}
 	cause = gapLost
-	if _, r := mirrorIn(u); len(r) == 2 {
-		if slices.Contains([]string{gapCrash, gapNotWritten, gapNotDelivered, gapMisdated, gapEvicted}, r[0]) {
-			cause = r[0]
+	if _, reasons := splitMirrorName(u); len(reasons) == 2 {
+		if slices.Contains([]string{gapCrash, gapNotWritten, gapNotDelivered, gapMisdated, gapEvicted}, reasons[0]) {
+			cause = reasons[0]
 		}
 
-		if seconds, err := strconv.ParseUint(r[1], 10, 32); err == nil {
-			p.until = min(p.until, p.from+trust.Time(seconds))
+		if seconds, err := strconv.ParseUint(reasons[1], 10, 32); err == nil {
+			p.end = min(p.end, p.start+trust.Time(seconds))
 		}
 	}
 
 	return p, cause
 }
 
-func (m *Manager) gapsOf(losses map[loss]period) (uses []wire.UsageRecord) {
+func (m *Manager) gapRecordsFor(losses map[lossKey]period) (records []wire.UsageRecord) {
 	for l, p := range losses {
-		uses = append(uses, m.gap(m.cfg.Own, l.home, p, l.cause)...)
+		records = append(records, m.newGapRecords(m.cfg.LocalProvince, l.home, p, l.cause)...)
 	}
 
-	return uses
+	return records
 }
 
-// homes returns the provinces whose credentials this node may have verified.
-func (m *Manager) homes() (all []trust.Province) {
+// homeProvinces returns the provinces whose credentials this node may have verified.
+func (m *Manager) homeProvinces() (provinces []trust.Province) {
 	if national := m.cfg.Registry.View().National; national != nil {
 		for i := range national.Provinces {
-			all = append(all, national.Provinces[i].Code)
+			provinces = append(provinces, national.Provinces[i].Code)
 		}
 	}
 
-	if m.cfg.Own != "" && !slices.Contains(all, m.cfg.Own) {
-		all = append(all, m.cfg.Own)
+	if m.cfg.LocalProvince != "" && !slices.Contains(provinces, m.cfg.LocalProvince) {
+		provinces = append(provinces, m.cfg.LocalProvince)
 	}
 
-	return all
+	return provinces
 }
 
 type gapSource struct {
@@ -124,39 +127,39 @@ type gapSource struct {
 	day      row.Day
 }
 
-// bounded returns a gap in the form in which its home province stores it. Gaps are never evicted,
-// so a hostile or broken sender could fill the disk with them. After exactGaps from one province
-// for one day, each further gap is therefore widened to the whole day. The ID is derived from the
-// content, so those with the same cause become one row, and a sender cannot overwrite an earlier
-// gap by reusing its ID.
-func (m *Manager) bounded(u wire.UsageRecord) wire.UsageRecord {
-	source := gapSource{u.VerifierProvince, row.DayOf(u.Time)}
-	p, cause := gapIn(&u)
+// normalizeGap returns a gap in the form in which its home province stores it. Gaps are never
+// evicted, so a hostile or broken sender could fill the disk with them. After maxExactGaps from one
+// province for one day, each additional gap is therefore widened to the whole day. The ID is
+// derived from the content, so those with the same cause become one row, and a sender cannot
+// overwrite an earlier gap by reusing its ID.
+func (m *Manager) normalizeGap(record wire.UsageRecord) wire.UsageRecord {
+	source := gapSource{record.VerifierProvince, row.DayOf(record.Time)}
+	p, cause := decodeGap(&record)
 	m.mu.Lock()
 	m.gapCounts[source]++
-	if m.gapCounts[source] > exactGaps {
+	if m.gapCounts[source] > maxExactGaps {
 		p = wholeDay(source.day)
 	}
 
 	m.mu.Unlock()
 
-	// a mirror speaks only of its own verdicts
-	if name, _ := mirrorIn(&u); name != "" && cause != gapCrash && cause != gapNotDelivered {
+	// A mirror can report only on its own verdicts.
+	if name, _ := splitMirrorName(&record); name != "" && cause != gapCrash && cause != gapNotDelivered {
 		cause = gapNotWritten
 	}
 
-	u = gapRecord(u.VerifierProvince, u.HomeProvince, p, cause)
-	id := sm3.Sum(row.AppendValue(nil, &u))
-	u.ID = [16]byte(id[:])
-	return u
+	record = encodeGap(record.VerifierProvince, record.HomeProvince, p, cause)
+	id := sm3.Sum(row.AppendValue(nil, &record))
+	record.ID = [16]byte(id[:])
+	return record
 }
 
-// joinGaps returns the gaps within a period, the newest first. It joins those of one province and
-// cause that touch.
-func joinGaps(gaps []api.UseGap, within period) []api.UseGap {
+// mergeGaps returns the gaps within bounds, newest first. It merges adjacent or overlapping gaps
+// that have the same province and cause.
+func mergeGaps(gaps []api.UseGap, bounds period) []api.UseGap {
 	for i, g := range gaps {
-		gaps[i].From = max(g.From, within.from)
-		gaps[i].Until = min(g.Until, within.until)
+		gaps[i].From = max(g.From, bounds.start)
+		gaps[i].Until = min(g.Until, bounds.end)
 	}
 
 	gaps = slices.DeleteFunc(gaps, func(g api.UseGap) bool { return g.From > g.Until })
@@ -164,21 +167,21 @@ func joinGaps(gaps []api.UseGap, within period) []api.UseGap {
 		return cmp.Or(cmp.Compare(a.Province, b.Province), cmp.Compare(a.Cause, b.Cause), cmp.Compare(a.From, b.From))
 	})
 
-	for apart := trust.Time(1); apart == 1 || (len(gaps) > maxGaps && apart < 1<<32); apart *= 16 {
-		var joined []api.UseGap
+	for maxDistance := trust.Time(1); maxDistance == 1 || (len(gaps) > maxGaps && maxDistance < 1<<32); maxDistance *= 16 {
+		var merged []api.UseGap
 		for _, g := range gaps {
-			n := len(joined) - 1
+			n := len(merged) - 1
 			if n >= 0 &&
-				joined[n].Province == g.Province &&
-				joined[n].Cause == g.Cause &&
-				g.From-joined[n].Until <= apart {
-				joined[n].Until = max(joined[n].Until, g.Until)
+				merged[n].Province == g.Province &&
+				merged[n].Cause == g.Cause &&
+				g.From-merged[n].Until <= maxDistance {
+				merged[n].Until = max(merged[n].Until, g.Until)
 			} else {
-				joined = append(joined, g)
+				merged = append(merged, g)
 			}
 		}
 
-		gaps = joined
+		gaps = merged
 	}
 
 	slices.SortStableFunc(gaps, func(a, b api.UseGap) int { return cmp.Compare(b.Until, a.Until) })

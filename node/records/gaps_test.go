@@ -18,7 +18,7 @@ import (
 func TestSenderKeepsLessThanTheHome(t *testing.T) {
 	bubble(t, func(t *testing.T) {
 		home := open(t, sh, asIs)
-		abroad := open(t, zj, func(c *Config) { c.Keep = 5 * time.Minute })
+		abroad := open(t, zj, func(c *Config) { c.VerdictRetention = 5 * time.Minute })
 		to := &provinces{at: map[trust.Province]*testManager{sh: home}, err: errors.New("out of reach")}
 		then := present()
 		abroad.run(to)
@@ -72,7 +72,7 @@ func TestMirrorNamesOnlyItsOwnGaps(t *testing.T) {
 	d := open(t, sh, asIs)
 	then := present() - aDay
 	d.cfg.Registry = twoProvinces{}
-	trusttest.Must(d.FromMirror("pudong", d.gap(sh, sh, period{then, then}, gapLost)))
+	trusttest.Must(d.ReceiveFromMirror("pudong", d.newGapRecords(sh, sh, period{then, then}, gapLost)))
 	if a := d.find(one); !a.names(sh, then, "") || a.names(zj, then, "") {
 		t.Errorf("gaps = %v, want one of the mirror's province", a.Gaps)
 	}
@@ -110,7 +110,7 @@ func TestDamagedBlock(t *testing.T) {
 		c.FS = fs.CrashClone(vfs.CrashCloneCfg{UnsyncedDataPercent: 100, RNG: rand.New(rand.NewPCG(1, 1))})
 	})
 
-	if a := again.find(one); len(a.Uses) != 0 || len(a.Missing) != 0 || !a.names(zj, now, gapLost) {
+	if a := again.find(one); len(a.Records) != 0 || len(a.MissingStores) != 0 || !a.names(zj, now, gapLost) {
 		t.Errorf("after a restart the answer is %+v, want a gap", a)
 	}
 }

@@ -9,35 +9,35 @@ import (
 )
 
 const (
-	// drainWithin bounds a handover's wait for the database and the other provinces.
-	drainWithin = 2 * time.Second
-	// leavingFor is how long a node takes no records after its handover. If nobody has removed it
-	// by then, it goes on.
-	leavingFor = 30 * time.Second
+	// drainTimeout bounds a handover's wait for the database and the other provinces.
+	drainTimeout = 2 * time.Second
+	// leaveTimeout is how long a node refuses records after its handover. If the node has not been
+	// removed by then, it resumes.
+	leaveTimeout = 30 * time.Second
 )
 
-// Leaving reports whether the node is about to be removed. It must then give no verdict, because
-// the record would be lost with it.
-func (m *Manager) Leaving() bool {
+// IsLeaving reports whether the node is about to be removed. If so, it must not give verdicts,
+// because their records would be lost with the node.
+func (m *Manager) IsLeaving() bool {
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	return time.Now().Before(m.leavingUntil)
 }
 
-// HandOver prepares the removal of the member id, whose records would otherwise be lost with it.
-// The member stops taking records, delivers those of other provinces, and moves its own to the
-// database if there is one. HandOver then calls remove. Unless lose is set, it instead refuses with
-// trust.HoldsRecords if the member still has records or does not respond. After any failure it
-// tells the member to resume.
-func (m *Manager) HandOver(ctx context.Context, id string, lose bool, remove func() error) error {
-	if others := m.otherIDs(); len(others) == 0 || (id != m.cfg.Node && !slices.Contains(others, id)) {
-		return remove() // the last node and an unknown one are refused; one that never started has no records
+// HandOver prepares for the removal of the member id, whose records would otherwise be lost with
+// it. The member stops accepting records, delivers those of other provinces, and moves its own to
+// the database if there is one. HandOver then calls remove. If the member still has records or does
+// not respond, HandOver instead refuses with trust.HoldsRecords, unless acceptLoss is set. After
+// any failure it tells the member to resume.
+func (m *Manager) HandOver(ctx context.Context, id string, acceptLoss bool, remove func() error) error {
+	if otherIDs := m.otherIDs(); len(otherIDs) == 0 || (id != m.cfg.NodeID && !slices.Contains(otherIDs, id)) {
+		return remove() // remove refuses the last node and unknown nodes. A node that never started has no records.
 	}
 
-	left, err := call(ctx, m, id, callLeave, (*Manager).serveLeave, true)
-	m.note(left)
+	memberSummary, err := callMember(ctx, m, id, callLeave, (*Manager).serveLeave, true)
+	m.observeSummary(memberSummary)
 	switch {
-	case lose || (err == nil && len(left.Oldest) == 0):
+	case acceptLoss || (err == nil && len(memberSummary.OldestByHome) == 0):
 		err = remove()
 	case err != nil:
 		err = trust.Refuse(
@@ -45,12 +45,12 @@ func (m *Manager) HandOver(ctx context.Context, id string, lose bool, remove fun
 			"%s does not say whether it has records of use that exist nowhere else; start it, or accept their loss with --lose-records",
 			id,
 		)
-	case left.Oldest[m.cfg.Own] != 0 && !left.Database:
+	case memberSummary.OldestByHome[m.cfg.LocalProvince] != 0 && !memberSummary.UsesDatabase:
 		err = trust.Refuse(
 			trust.HoldsRecords,
 			"only %s has some records of use, the oldest of %s; move them to PostgreSQL first (docs/operate/routine.md), or accept their loss with --lose-records",
 			id,
-			left.Oldest[m.cfg.Own],
+			memberSummary.OldestByHome[m.cfg.LocalProvince],
 		)
 	default:
 		err = trust.Refuse(
@@ -61,23 +61,22 @@ func (m *Manager) HandOver(ctx context.Context, id string, lose bool, remove fun
 	}
 
 	if err != nil {
-		ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), 2*announceWithin)
+		ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), 2*announceTimeout)
 		defer cancel()
 
-		left, _ = call(ctx, m, id, callLeave, (*Manager).serveLeave, false) // or else it goes on after leavingFor
-		m.note(left)
+		memberSummary, _ = callMember(ctx, m, id, callLeave, (*Manager).serveLeave, false) // if this fails, the member resumes after leaveTimeout
+		m.observeSummary(memberSummary)
 	}
 
 	return err
 }
 
-// serveLeave starts or cancels a handover, and returns the summary that the node has announced
-// afterwards.
+// serveLeave starts or cancels a handover, announces the resulting summary and returns it.
 func (m *Manager) serveLeave(ctx context.Context, leave bool) (summary, error) {
 	m.mu.Lock()
 	m.leavingUntil = (time.Time{})
 	if leave {
-		m.leavingUntil = time.Now().Add(leavingFor)
+		m.leavingUntil = time.Now().Add(leaveTimeout)
 	}
 
 	m.mu.Unlock()
@@ -85,19 +84,19 @@ func (m *Manager) serveLeave(ctx context.Context, leave bool) (summary, error) {
 		m.drain(ctx)
 	}
 
-	m.announce(ctx)
-	return m.summary(), m.store.Err()
+	m.announceSummary(ctx)
+	return m.currentSummary(), m.store.Err()
 }
 
-// drain hurries the deliveries and the move to the database, until they have nothing left to do or
-// drainWithin has passed.
+// drain repeatedly triggers the deliveries and the move to the database, until they have nothing
+// left to do or drainTimeout has passed.
 func (m *Manager) drain(ctx context.Context) {
-	ctx, cancel := context.WithTimeout(ctx, drainWithin)
+	ctx, cancel := context.WithTimeout(ctx, drainTimeout)
 	defer cancel()
-	every(ctx, 100*time.Millisecond, nil, func() { // the first pause lets running verdicts queue their records
+	runEvery(ctx, 100*time.Millisecond, nil, func() { // the first pause lets running verdicts queue their records
 		m.flush(true)
-		for home := range m.summary().Oldest {
-			if home != m.cfg.Own || m.cfg.Database != nil {
+		for home := range m.currentSummary().OldestByHome {
+			if home != m.cfg.LocalProvince || m.cfg.Database != nil {
 				wake(m.sendNow)
 				wake(m.moveNow)
 				return

@@ -17,224 +17,228 @@ import (
 
 // The calls between the nodes.
 const (
-	callUses    = "uses"
-	callQueries = "uses-queries"
-	callLeave   = "uses-leave"
+	callExchange = "uses"
+	callQueries  = "uses-queries"
+	callLeave    = "uses-leave"
 )
 
 const (
 	// exchangeInterval is how often a node exchanges summaries with the other members.
 	exchangeInterval = 10 * time.Second
-	// announceWithin bounds an exchange for which a caller waits.
-	announceWithin = time.Second
-	// lateness is how old a record usually is at most when it reaches a store. An older one is
-	// announced to the members at once.
-	lateness = time.Minute
+	// announceTimeout bounds an exchange for which a caller waits.
+	announceTimeout = time.Second
+	// maxExpectedDelay is the age that a record normally does not exceed when it reaches a store.
+	// If an older record arrives, the members are told at once.
+	maxExpectedDelay = time.Minute
 )
 
 // Members are the other nodes of the cluster.
 type Members interface {
 	transport.Link       // bounds the time of each call
-	Others() []string    // their ids
-	Gone(id string) bool // whether a node is certainly no member any more
+	Others() []string    // returns their IDs
+	Gone(id string) bool // whether a node is definitely no longer a member
 }
 
-type alone struct{ transport.Link }
+type noMembers struct{ transport.Link }
 
-func (alone) Others() []string { return nil }
-func (alone) Gone(string) bool { return false }
+func (noMembers) Others() []string { return nil }
+func (noMembers) Gone(string) bool { return false }
 
-// Calls returns what a node answers to the other nodes. manager returns nil if records are off; the
-// calls then fail.
+// Calls returns the handlers for calls from other nodes. The manager function returns nil if
+// records are disabled, in which case the calls fail.
 func Calls(manager func() *Manager) []feature.Call {
 	return []feature.Call{
-		serve(manager, callUses, (*Manager).serveUses),
-		serve(manager, callQueries, (*Manager).serveQueries),
-		serve(manager, callLeave, (*Manager).serveLeave),
+		newCallHandler(manager, callExchange, (*Manager).serveExchange),
+		newCallHandler(manager, callQueries, (*Manager).serveQueries),
+		newCallHandler(manager, callLeave, (*Manager).serveLeave),
 	}
 }
 
-func serve[Q, A any](
+func newCallHandler[Req, Resp any](
 	manager func() *Manager,
 	kind string,
-	handle func(*Manager, context.Context, Q) (A, error),
+	handle func(*Manager, context.Context, Req) (Resp, error),
 ) feature.Call {
-	return feature.Serve(kind, func(ctx context.Context, q Q) (none A, _ error) {
+	return feature.Serve(kind, func(ctx context.Context, req Req) (zero Resp, _ error) {
 		if m := manager(); m != nil {
-			return handleOpen(ctx, m, handle, q)
+			return handleIfOpen(ctx, m, handle, req)
 		}
 
-		return none, errClosed
+		return zero, errClosed
 	})
 }
 
-func handleOpen[Q, A any](
+func handleIfOpen[Req, Resp any](
 	ctx context.Context,
 	m *Manager,
-	handle func(*Manager, context.Context, Q) (A, error),
-	q Q,
-) (none A, _ error) {
-	ctx, done, err := m.begin(ctx)
+	handle func(*Manager, context.Context, Req) (Resp, error),
+	req Req,
+) (zero Resp, _ error) {
+	ctx, done, err := m.beginOp(ctx)
 	if err != nil {
-		return none, err
+		return zero, err
 	}
 	defer done()
 
-	return handle(m, ctx, q)
+	return handle(m, ctx, req)
 }
 
-// call sends a call to a member, which may be this node.
-func call[Q, A any](
+// callMember sends a call to a member, which may be this node.
+func callMember[Req, Resp any](
 	ctx context.Context,
 	m *Manager,
 	id, kind string,
-	handle func(*Manager, context.Context, Q) (A, error),
-	q Q,
-) (A, error) {
-	if id == m.cfg.Node {
-		return handleOpen(ctx, m, handle, q)
+	handle func(*Manager, context.Context, Req) (Resp, error),
+	req Req,
+) (Resp, error) {
+	if id == m.cfg.NodeID {
+		return handleIfOpen(ctx, m, handle, req)
 	}
 
-	return transport.Invoke[A](ctx, m.cfg.Members, id, kind, q)
+	return transport.Invoke[Resp](ctx, m.cfg.Members, id, kind, req)
 }
 
-// A summary says from what time on a node's store has records that exist nowhere else. It has times
-// only, no records.
+// A summary states how far back a node's store has records that exist nowhere else. It contains
+// only times, not records.
 //
-// A store that is destroyed cannot report its own loss. So the members exchange their summaries
-// every exchangeInterval, and each saves the last one of every other. While a node does not
-// respond, answers list the period of its summary as unavailable. Once its store is known to be
-// gone, because the node was removed or came back with another store, the members write that period
-// as a permanent gap.
+// A store that is destroyed cannot report its own loss. The members therefore exchange their
+// summaries every exchangeInterval, and each member saves the latest summary of every other member.
+// While a node does not respond, search results list the period in its summary as unavailable. Once
+// its store is known to be gone, because the node was removed or came back with a different store,
+// the members record that period as a permanent gap.
 type summary struct {
+	_          struct{} `cbor:",toarray"`
+	NodeID     string
+	StoreID    int64      // chosen at random when the store is created
+	RunID      int64      // chosen at random when the store is opened
+	ResumedSeq uint64     // the Seq that this run found on disk
+	Seq        uint64     // Seq numbers the store's summaries; 0 means that there is none. Each summary is durable before it is sent.
+	CreatedAt  trust.Time // the store has the records of all earlier verdicts, or gaps for them
+
+	// OldestByHome holds the time of the oldest row under the local province, and that of the
+	// oldest queued record under each other province. The map is never modified.
+	OldestByHome map[trust.Province]trust.Time
+	// Records that arrive after this summary are no older than MinNewRecordTime.
+	MinNewRecordTime trust.Time
+
+	AccountedSince trust.Time // The cluster can account for its records only from this time on. Zero means since the cluster was founded.
+	UsesDatabase   bool       // some of the node's records may be in PostgreSQL
+}
+
+// earliestRecordTime returns the time of the oldest record for a province that may exist only in
+// this store.
+func (s *summary) earliestRecordTime(home trust.Province) trust.Time {
+	return min(cmp.Or(s.OldestByHome[home], s.MinNewRecordTime), s.MinNewRecordTime)
+}
+
+// savedSummaries is the form in which a store persists its own summary and those of the other
+// members.
+type savedSummaries struct {
 	_       struct{} `cbor:",toarray"`
-	Node    string
-	Store   int64      // random, drawn when the store is created
-	Run     int64      // random, drawn when it is opened
-	Resumed uint64     // the Number that the run found on the disk
-	Number  uint64     // counts the store's summaries; each is durable before it is sent. 0: there is none
-	Made    trust.Time // the store has the records of all earlier verdicts, or gaps for them
-
-	// of the rows, under the own province, and of each other province's queues; never changed
-	Oldest map[trust.Province]trust.Time
-	// records that arrive later are not older than this
-	Next trust.Time
-
-	Since    trust.Time // the cluster can account for its records only from then on; 0: since it was founded
-	Database bool       // some of the node's records may be in PostgreSQL
+	Local   summary
+	Members map[string]summary
 }
 
-// from returns the time of the oldest record for a province that the store may have alone.
-func (s *summary) from(home trust.Province) trust.Time {
-	return min(cmp.Or(s.Oldest[home], s.Next), s.Next)
-}
+const summariesKey = "summaries"
 
-// saved is what a store keeps of its own and the members' summaries.
-type saved struct {
-	_      struct{} `cbor:",toarray"`
-	Own    summary
-	Others map[string]summary
-}
-
-const savedName = "summaries"
-
-func (m *Manager) summary() summary {
+func (m *Manager) currentSummary() summary {
 	m.mu.Lock()
 	defer m.mu.Unlock()
-	return m.own
+	return m.localSummary
 }
 
-// note saves a member's summary, unless it already has a newer one from the same process. A new Run
-// means that the member has restarted, and its store may have been lost meanwhile. Either Store
-// differs, so the disk was replaced, or the process resumed from a lower Number than we have seen,
-// so the disk was restored from an older copy. In both cases the period of the previous summary
-// becomes a gap.
-func (m *Manager) note(s summary) {
-	if s.Number == 0 || s.Node == m.cfg.Node || m.cfg.Members.Gone(s.Node) {
+// observeSummary saves a member's summary, unless a newer one from the same process is already
+// saved. A new RunID means that the member has restarted, and its store may have been lost in the
+// meantime. If StoreID differs, the disk was replaced. If the process resumed from a lower Seq than
+// we have seen, the disk was restored from an older copy. In both cases the period of the previous
+// summary becomes a gap.
+func (m *Manager) observeSummary(s summary) {
+	if s.Seq == 0 || s.NodeID == m.cfg.NodeID || m.cfg.Members.Gone(s.NodeID) {
 		return
 	}
 
 	m.mu.Lock()
 	defer m.mu.Unlock()
 
-	was, known := m.others[s.Node]
-	if was.Run == s.Run && was.Number >= s.Number {
+	prev, hasPrev := m.memberSummaries[s.NodeID]
+	if prev.RunID == s.RunID && prev.Seq >= s.Seq {
 		return
 	}
 
-	if known && was.Run != s.Run && (was.Store != s.Store || was.Number > s.Resumed) {
-		m.loseStore(&was)
+	if hasPrev && prev.RunID != s.RunID && (prev.StoreID != s.StoreID || prev.Seq > s.ResumedSeq) {
+		m.markStoreLost(&prev)
 	}
 
-	m.changed = m.changed || was.Run != s.Run || s.Since < m.since || s.from(m.cfg.Own) < was.from(m.cfg.Own)
-	m.others[s.Node] = s
-	m.since = min(m.since, s.Since)
+	m.summaryDirty = m.summaryDirty || prev.RunID != s.RunID || s.AccountedSince < m.accountedSince || s.earliestRecordTime(m.cfg.LocalProvince) < prev.earliestRecordTime(m.cfg.LocalProvince)
+	m.memberSummaries[s.NodeID] = s
+	m.accountedSince = min(m.accountedSince, s.AccountedSince)
 }
 
-// heard returns the ids of the nodes whose summaries this node has.
-func (m *Manager) heard() []string {
+// knownNodeIDs returns the ids of the nodes whose summaries this node has.
+func (m *Manager) knownNodeIDs() []string {
 	m.mu.Lock()
 	defer m.mu.Unlock()
-	return slices.Collect(maps.Keys(m.others))
+	return slices.Collect(maps.Keys(m.memberSummaries))
 }
 
-// otherIDs returns the other members that may have records. Members.Others omits some until they
-// have started again after a restore.
+// otherIDs returns the other members that may have records. After a restore, Members.OtherMembers
+// omits some members until they have restarted.
 func (m *Manager) otherIDs() []string {
-	ids := slices.Concat(m.cfg.Members.Others(), slices.DeleteFunc(m.heard(), m.cfg.Members.Gone))
+	ids := slices.Concat(m.cfg.Members.Others(), slices.DeleteFunc(m.knownNodeIDs(), m.cfg.Members.Gone))
 	slices.Sort(ids)
 	return slices.Compact(ids)
 }
 
-// noteRemovals notes the loss of the stores whose nodes have left the cluster.
-func (m *Manager) noteRemovals() {
-	ids := slices.DeleteFunc(m.heard(), func(id string) bool { return !m.cfg.Members.Gone(id) })
+// handleRemovedMembers records the loss of the stores whose nodes have left the cluster.
+func (m *Manager) handleRemovedMembers() {
+	ids := slices.DeleteFunc(m.knownNodeIDs(), func(id string) bool { return !m.cfg.Members.Gone(id) })
 	m.mu.Lock()
 	defer m.mu.Unlock()
 
 	for _, id := range ids {
-		if was, known := m.others[id]; known {
-			m.loseStore(&was)
-			delete(m.others, id)
-			m.changed = true
+		if lastSummary, ok := m.memberSummaries[id]; ok {
+			m.markStoreLost(&lastSummary)
+			delete(m.memberSummaries, id)
+			m.summaryDirty = true
 		}
 	}
 }
 
-// loseStore notes gaps for all that a store may have had alone. After a handover that is nothing.
-// The caller holds mu.
-func (m *Manager) loseStore(s *summary) {
-	for _, home := range m.homes() {
-		if p := (period{s.from(home), m.now()}); p.from <= p.until {
-			m.losses[loss{home, gapLost}] = m.losses[loss{home, gapLost}].with(p)
-			if home == m.cfg.Own {
+// markStoreLost records gaps for everything that may have existed only in a store. After a handover
+// there is nothing to record. The caller must hold mu.
+func (m *Manager) markStoreLost(s *summary) {
+	for _, home := range m.homeProvinces() {
+		if p := (period{s.earliestRecordTime(home), m.now()}); p.start <= p.end {
+			m.pendingLosses[lossKey{home, gapLost}] = m.pendingLosses[lossKey{home, gapLost}].extend(p)
+			if home == m.cfg.LocalProvince {
 				m.cfg.Logger.Warn("a node's records of use are gone; answers name their period as a gap",
-					"node", s.Node, "from", p.from)
+					"node", s.NodeID, "from", p.start)
 			}
 		}
 	}
 }
 
-// A usesRequest carries the caller's summary, so that a member knows of a lost store before it answers.
-type usesRequest struct {
+// An exchangeRequest carries the caller's summary, so that a member learns of a lost store before
+// it responds.
+type exchangeRequest struct {
 	_       struct{} `cbor:",toarray"`
 	Summary summary
-	Query   *wire.UsageQuery // nil: only exchange summaries
+	Query   *wire.UsageQuery // if nil, only summaries are exchanged
 }
 
-type usesResponse struct {
+type exchangeResponse struct {
 	_       struct{} `cbor:",toarray"`
 	Summary summary
-	Found   row.Found
+	Result  row.Found
 }
 
-func (m *Manager) serveUses(ctx context.Context, r usesRequest) (response usesResponse, err error) {
-	m.note(r.Summary)
+func (m *Manager) serveExchange(ctx context.Context, r exchangeRequest) (response exchangeResponse, err error) {
+	m.observeSummary(r.Summary)
 	if r.Query != nil {
-		response.Found, err = m.held(ctx, *r.Query)
+		response.Result, err = m.findLocal(ctx, *r.Query)
 	}
 
-	response.Summary = m.summary()
+	response.Summary = m.currentSummary()
 	if err != nil {
 		return response, err
 	}
@@ -242,47 +246,50 @@ func (m *Manager) serveUses(ctx context.Context, r usesRequest) (response usesRe
 	return response, m.store.Err()
 }
 
-// exchange sends this node's summary and a query, which may be nil, to all other members at once.
-// It notes their summaries, and returns their responses and the ids of those that gave none.
-func (m *Manager) exchange(
+// exchangeWithMembers sends this node's summary and a query, which may be nil, to all other members
+// at once. It saves their summaries, and returns their responses and the IDs of the members that
+// did not respond.
+func (m *Manager) exchangeWithMembers(
 	ctx context.Context,
 	q *wire.UsageQuery,
-) (responses map[string]usesResponse, missing []string) {
-	request := usesRequest{Summary: m.summary(), Query: q}
+) (responses map[string]exchangeResponse, missingIDs []string) {
+	request := exchangeRequest{Summary: m.currentSummary(), Query: q}
 	ids := m.otherIDs()
-	all := make([]usesResponse, len(ids))
+	replies := make([]exchangeResponse, len(ids))
 	errs := make([]error, len(ids))
-	var group sync.WaitGroup
+	var wg sync.WaitGroup
 	for i, id := range ids {
-		group.Go(func() { all[i], errs[i] = transport.Invoke[usesResponse](ctx, m.cfg.Members, id, callUses, request) })
+		wg.Go(func() {
+			replies[i], errs[i] = transport.Invoke[exchangeResponse](ctx, m.cfg.Members, id, callExchange, request)
+		})
 	}
 
-	group.Wait()
-	responses = map[string]usesResponse{}
+	wg.Wait()
+	responses = map[string]exchangeResponse{}
 	for i, id := range ids {
 		err := errs[i]
 		if err == nil {
-			err = wire.ValidateUsageRecords(all[i].Found.Uses)
+			err = wire.ValidateUsageRecords(replies[i].Result.Uses)
 		}
 
 		if err != nil {
 			m.cfg.Logger.Debug("querying records of use", "store", id, "error", err)
-			missing = append(missing, id)
+			missingIDs = append(missingIDs, id)
 			continue
 		}
 
-		m.note(all[i].Summary)
-		responses[id] = all[i]
+		m.observeSummary(replies[i].Summary)
+		responses[id] = replies[i]
 	}
 
-	return responses, missing
+	return responses, missingIDs
 }
 
-// announce writes a new summary and sends it to the members that respond within a second.
-func (m *Manager) announce(ctx context.Context) {
+// announceSummary writes a new summary and sends it to the members that respond within a second.
+func (m *Manager) announceSummary(ctx context.Context) {
 	m.flush(true)
-	ctx, cancel := context.WithTimeout(ctx, announceWithin)
+	ctx, cancel := context.WithTimeout(ctx, announceTimeout)
 	defer cancel()
 
-	m.exchange(ctx, nil)
+	m.exchangeWithMembers(ctx, nil)
 }

@@ -29,10 +29,10 @@ const (
 )
 
 type metrics struct {
-	events  *prometheus.CounterVec
-	lost    *prometheus.CounterVec
-	stock   atomic.Pointer[api.RecordsState] // a scrape must not wait for the disk
-	allLost atomic.Uint64                    // the sum of lost
+	events       *prometheus.CounterVec
+	lostByReason *prometheus.CounterVec
+	cachedState  atomic.Pointer[api.RecordsState] // a scrape must not wait for the disk
+	totalLost    atomic.Uint64                    // the sum of lostByReason
 }
 
 func newMetrics() *metrics {
@@ -41,7 +41,7 @@ func newMetrics() *metrics {
 			prometheus.CounterOpts{Name: "hutong_use_records_total", Help: "Records of use, by event."},
 			[]string{"event"},
 		),
-		lost: prometheus.NewCounterVec(
+		lostByReason: prometheus.NewCounterVec(
 			prometheus.CounterOpts{
 				Name: "hutong_use_records_lost_total",
 				Help: "Records of use that were lost, by reason.",
@@ -50,17 +50,17 @@ func newMetrics() *metrics {
 		),
 	}
 	for _, reason := range []string{lostQueue, lostDisk, lostAge, lostSize, lostRefused} {
-		m.lost.WithLabelValues(reason)
+		m.lostByReason.WithLabelValues(reason)
 	}
 
-	m.stock.Store(new(api.RecordsState))
+	m.cachedState.Store(new(api.RecordsState))
 	return m
 }
 
-func (m *metrics) lose(reason string, n int) {
+func (m *metrics) addLost(reason string, n int) {
 	if n > 0 {
-		m.lost.WithLabelValues(reason).Add(float64(n))
-		m.allLost.Add(uint64(n))
+		m.lostByReason.WithLabelValues(reason).Add(float64(n))
+		m.totalLost.Add(uint64(n))
 	}
 }
 
@@ -71,24 +71,26 @@ var waitingDesc = prometheus.NewDesc(
 	nil,
 )
 
-var databaseDesc = gauge("hutong_use_records_database", "1 if records.postgres is set, else 0. Absent at a mirror.")
+var databaseDesc = newGaugeDesc("hutong_use_records_database", "1 if records.postgres is set, else 0. Absent at a mirror.")
 
-func gauge(name, help string) *prometheus.Desc { return prometheus.NewDesc(name, help, nil, nil) }
+func newGaugeDesc(name, help string) *prometheus.Desc {
+	return prometheus.NewDesc(name, help, nil, nil)
+}
 
 var gauges = map[*prometheus.Desc]func(*api.RecordsState) int64{
-	gauge(
+	newGaugeDesc(
 		"hutong_use_records_bytes",
 		"Size of the records of use before compression.",
 	): func(s *api.RecordsState) int64 { return s.Bytes },
-	gauge(
+	newGaugeDesc(
 		"hutong_use_records_keep_days",
 		"The setting records.keep.",
 	): func(s *api.RecordsState) int64 { return s.KeepDays },
-	gauge(
+	newGaugeDesc(
 		"hutong_use_records_capacity_days",
 		"Days that fit at the present rate, or 0.",
 	): func(s *api.RecordsState) int64 { return s.CapacityDays },
-	gauge(
+	newGaugeDesc(
 		"hutong_use_records_database_failing_seconds",
 		"How long PostgreSQL has failed.",
 	): func(s *api.RecordsState) int64 { return s.FailingSeconds },
@@ -96,105 +98,105 @@ var gauges = map[*prometheus.Desc]func(*api.RecordsState) int64{
 
 // State describes this node's records, as they were a few seconds ago.
 func (m *Manager) State() api.RecordsState {
-	s := *m.metrics.stock.Load()
-	s.MaxBytes = m.cfg.MaxBytes
-	s.Database = m.cfg.Database != nil
-	s.KeepDays = int64(m.retention(row.Verdicts) / (24 * time.Hour))
-	s.KeepQueriesDays = int64(m.retention(row.Queries) / (24 * time.Hour))
+	state := *m.metrics.cachedState.Load()
+	state.MaxBytes = m.cfg.MaxBytes
+	state.Database = m.cfg.Database != nil
+	state.KeepDays = int64(m.retention(row.Verdicts) / (24 * time.Hour))
+	state.KeepQueriesDays = int64(m.retention(row.Queries) / (24 * time.Hour))
 	m.mu.Lock()
 	defer m.mu.Unlock()
 
-	if d := m.database; d.err != nil {
-		s.DatabaseError = d.err.Error()
-		s.FailingSeconds = int64(time.Since(d.failing).Seconds()) + 1
+	if d := m.dbState; d.err != nil {
+		state.DatabaseError = d.err.Error()
+		state.FailingSeconds = int64(time.Since(d.failingSince).Seconds()) + 1
 	}
 
-	return s
+	return state
 }
 
-// measure updates the figures of State, and returns summary.Oldest. The rate for the days that fit
-// is that of the last week's busiest day.
-func (m *Manager) measure() (oldest map[trust.Province]trust.Time, _ error) {
-	oldest = map[trust.Province]trust.Time{}
-	note := func(home trust.Province, t trust.Time) { oldest[home] = min(cmp.Or(oldest[home], t), t) }
+// refreshStats updates the figures that State reports and returns the value for
+// summary.OldestByHome. The capacity in days is based on the busiest day of the past week.
+func (m *Manager) refreshStats() (oldestByHome map[trust.Province]trust.Time, _ error) {
+	oldestByHome = map[trust.Province]trust.Time{}
+	updateOldest := func(home trust.Province, t trust.Time) { oldestByHome[home] = min(cmp.Or(oldestByHome[home], t), t) }
 	queues, err := m.store.Queues()
 	for q, t := range queues {
-		note(q.Home, t)
+		updateOldest(q.Home, t)
 	}
 
 	m.mu.Lock()
-	reached := m.database.reached
+	dbHasSucceeded := m.dbState.hasSucceeded
 	m.mu.Unlock()
-	var s api.RecordsState
+	var state api.RecordsState
 	now := m.now()
-	busiest := int64(0)
-	daily := map[row.Day]int64{}
-	toMove := map[row.Day]bool{}
-	for share, usage := range m.store.Usage() {
-		note(m.cfg.Own, usage.Oldest)
-		s.Bytes += usage.Bytes
-		if share.Kind == row.Verdicts && share.Day+7 >= row.DayOf(now) {
-			daily[share.Day] += usage.Bytes
-			busiest = max(busiest, daily[share.Day])
+	peakDailyBytes := int64(0)
+	bytesByDay := map[row.Day]int64{}
+	daysToMove := map[row.Day]bool{}
+	for bucket, stats := range m.store.Usage() {
+		updateOldest(m.cfg.LocalProvince, stats.Oldest)
+		state.Bytes += stats.Bytes
+		if bucket.Kind == row.Verdicts && bucket.Day+7 >= row.DayOf(now) {
+			bytesByDay[bucket.Day] += stats.Bytes
+			peakDailyBytes = max(peakDailyBytes, bytesByDay[bucket.Day])
 		}
 
-		// under load, the database is always some seconds behind
-		if m.cfg.Database != nil && (!reached || usage.Oldest < now.Add(-lateness)) {
-			toMove[share.Day] = true
+		// Under load, the database is always a few seconds behind.
+		if m.cfg.Database != nil && (!dbHasSucceeded || stats.Oldest < now.Add(-maxExpectedDelay)) {
+			daysToMove[bucket.Day] = true
 		}
 	}
 
-	s.DaysToMove = len(toMove)
-	if busiest > 0 && m.cfg.Database == nil {
-		s.CapacityDays = min(max(1, m.cfg.MaxBytes/busiest), 9999)
+	state.DaysToMove = len(daysToMove)
+	if peakDailyBytes > 0 && m.cfg.Database == nil {
+		state.CapacityDays = min(max(1, m.cfg.MaxBytes/peakDailyBytes), 9999)
 	}
 
-	m.metrics.stock.Store(&s)
-	return oldest, err
+	m.metrics.cachedState.Store(&state)
+	return oldestByHome, err
 }
 
 // Describe implements prometheus.Collector.
-func (m *Manager) Describe(to chan<- *prometheus.Desc) {
-	m.metrics.events.Describe(to)
-	m.metrics.lost.Describe(to)
+func (m *Manager) Describe(ch chan<- *prometheus.Desc) {
+	m.metrics.events.Describe(ch)
+	m.metrics.lostByReason.Describe(ch)
 	for desc := range gauges {
-		to <- desc
+		ch <- desc
 	}
 
-	to <- waitingDesc
-	to <- databaseDesc
+	ch <- waitingDesc
+	ch <- databaseDesc
 }
 
 // Collect implements prometheus.Collector.
-func (m *Manager) Collect(to chan<- prometheus.Metric) {
-	m.metrics.events.Collect(to)
-	m.metrics.lost.Collect(to)
+func (m *Manager) Collect(ch chan<- prometheus.Metric) {
+	m.metrics.events.Collect(ch)
+	m.metrics.lostByReason.Collect(ch)
 	state := m.State()
 	for desc, value := range gauges {
-		to <- prometheus.MustNewConstMetric(desc, prometheus.GaugeValue, float64(value(&state)))
+		ch <- prometheus.MustNewConstMetric(desc, prometheus.GaugeValue, float64(value(&state)))
 	}
 
-	if m.cfg.Own != "" {
+	if m.cfg.LocalProvince != "" {
 		hasDatabase := 0.0
 		if state.Database {
 			hasDatabase = 1
 		}
 
-		to <- prometheus.MustNewConstMetric(databaseDesc, prometheus.GaugeValue, hasDatabase)
+		ch <- prometheus.MustNewConstMetric(databaseDesc, prometheus.GaugeValue, hasDatabase)
 	}
 
-	for home, seconds := range m.waiting() {
-		to <- prometheus.MustNewConstMetric(waitingDesc, prometheus.GaugeValue, float64(seconds), string(home))
+	for home, seconds := range m.backlogAges() {
+		ch <- prometheus.MustNewConstMetric(waitingDesc, prometheus.GaugeValue, float64(seconds), string(home))
 	}
 }
 
-// waiting returns the age in seconds of the oldest undelivered record of each province.
-func (m *Manager) waiting() map[trust.Province]int64 {
+// backlogAges returns the age in seconds of the oldest undelivered record of each province.
+func (m *Manager) backlogAges() map[trust.Province]int64 {
 	now := m.now()
 	ages := map[trust.Province]int64{}
-	for home, oldest := range m.summary().Oldest {
-		if home != m.cfg.Own {
-			ages[home] = int64(now - oldest)
+	for home, oldestAt := range m.currentSummary().OldestByHome {
+		if home != m.cfg.LocalProvince {
+			ages[home] = int64(now - oldestAt)
 		}
 	}
 
@@ -203,10 +205,10 @@ func (m *Manager) waiting() map[trust.Province]int64 {
 
 // Backlog returns the age in seconds of the oldest undelivered record, and the number of records
 // lost since Open.
-func (m *Manager) Backlog() (seconds int64, lost uint64) {
-	for _, age := range m.waiting() {
+func (m *Manager) Backlog() (seconds int64, lostCount uint64) {
+	for _, age := range m.backlogAges() {
 		seconds = max(seconds, age)
 	}
 
-	return seconds, m.metrics.allLost.Load()
+	return seconds, m.metrics.totalLost.Load()
 }

@@ -36,7 +36,7 @@ type lossyLink struct {
 }
 
 func (l *lossyLink) SendUsageRecords(_ context.Context, _ trust.Province, uses []wire.UsageRecord) (int, error) {
-	kept, err := l.node.FromMirror("hangzhou", uses)
+	kept, err := l.node.ReceiveFromMirror("hangzhou", uses)
 	l.lose--
 	if l.lose >= 0 {
 		return 0, errors.New("the answer is lost")
@@ -73,7 +73,7 @@ func TestMirrorRecordReachesHolderOnce(t *testing.T) {
 			t.Fatalf("the holder's province has %+v, want one record", held)
 		}
 
-		u := showUse(&held[0])
+		u := recordToAPI(&held[0])
 		if u.Province != zj || u.Mirror != "hangzhou" || len(u.Reasons) != 1 || u.Result != verdict.Invalid {
 			t.Errorf("the holder sees %+v, want an invalid verdict of zj's mirror hangzhou with one reason", u)
 		}
@@ -92,7 +92,7 @@ func TestMirrorForgesNothing(t *testing.T) {
 	} {
 		u := told(sh, trust.Subject{1}, 1, now)
 		change(&u)
-		if kept, err := node.FromMirror("pudong", []wire.UsageRecord{u}); kept != 0 || err != nil {
+		if kept, err := node.ReceiveFromMirror("pudong", []wire.UsageRecord{u}); kept != 0 || err != nil {
 			t.Errorf("%s: FromMirror = %d, %v, want 0, nil", name, kept, err)
 		}
 	}
@@ -102,13 +102,13 @@ func TestMirrorForgesNothing(t *testing.T) {
 	forged.VerifierProvince = zj
 	forged.Reasons = []string{mirrorTag, "hangzhou"}
 	_, err := node.Receive(t.Context(), []wire.UsageRecord{genuine})
-	if _, err2 := node.FromMirror("pudong", []wire.UsageRecord{forged}); err != nil || err2 != nil {
+	if _, err2 := node.ReceiveFromMirror("pudong", []wire.UsageRecord{forged}); err != nil || err2 != nil {
 		t.Fatal(err, err2)
 	}
 
 	seen := map[string]trust.Province{}
 	for _, u := range node.ask(sh, genuine.Subject, 10) {
-		seen[showUse(&u).Mirror] = u.VerifierProvince
+		seen[recordToAPI(&u).Mirror] = u.VerifierProvince
 	}
 
 	if len(seen) != 2 || seen[""] != sh || seen["pudong"] != sh {
@@ -131,15 +131,15 @@ func TestMirrorFloodHarmsOnlyItself(t *testing.T) {
 		_, _ = rand.Read(flood[i].ID[:])
 	}
 
-	if _, err := node.FromMirror("stolen", flood); err != nil {
+	if _, err := node.ReceiveFromMirror("stolen", flood); err != nil {
 		t.Fatal(err)
 	}
 
-	if _, err := node.FromMirror("stolen", flood[:1]); !errors.Is(err, wire.ErrBusy) {
+	if _, err := node.ReceiveFromMirror("stolen", flood[:1]); !errors.Is(err, wire.ErrBusy) {
 		t.Errorf("beyond its quota: FromMirror = %v, want ErrBusy", err)
 	}
 
-	_, err := node.FromMirror("pudong", []wire.UsageRecord{told(sh, subject, 1, now-aDay)})
+	_, err := node.ReceiveFromMirror("pudong", []wire.UsageRecord{told(sh, subject, 1, now-aDay)})
 	_, err2 := node.Receive(t.Context(), []wire.UsageRecord{told(sh, subject, 2, now-aDay)})
 	if err := errors.Join(err, err2, node.Cleanup(t.Context())); err != nil {
 		t.Fatal(err)

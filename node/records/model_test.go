@@ -20,7 +20,7 @@ import (
 
 var histories = flag.Int("histories", 4, "the number of random histories in TestHistories")
 
-// SendUses delivers to any node that takes the records.
+// SendUsageRecords delivers to any node that takes the records.
 func (c *testCluster) SendUsageRecords(ctx context.Context, _ trust.Province, uses []wire.UsageRecord) (int, error) {
 	for _, id := range (member{c, ""}).Others() {
 		if d := c.at(id); d != nil {
@@ -160,7 +160,7 @@ func (h *history) check(delivered bool) (lacking int) {
 	for id, d := range h.clusters[0].running {
 		a := d.find(one)
 		times := map[string]int{}
-		for _, u := range a.Uses {
+		for _, u := range a.Records {
 			times[u.Requester]++
 		}
 
@@ -173,7 +173,7 @@ func (h *history) check(delivered bool) (lacking int) {
 			lacking++
 			if times[u.Requester] > 1 ||
 				(delivered && h.safe[u.Requester]) ||
-				(!a.names(u.VerifierProvince, u.Time, "") && (len(a.Missing) == 0 || delivered)) {
+				(!a.names(u.VerifierProvince, u.Time, "") && (len(a.MissingStores) == 0 || delivered)) {
 				h.t.Fatalf("at %s, %s shows record %s (%s, %s) %d times; gaps %v",
 					present(), id, u.Requester, u.VerifierProvince, u.Time, times[u.Requester], a.Gaps)
 			}

@@ -52,11 +52,11 @@ func refusing(fault, remedy, message string) func(*testing.T, suite) {
 
 		s.sql(fault)
 		reconnect()
-		if err := s.move(t.Context()); err == nil || !strings.Contains(err.Error(), message) {
+		if err := s.moveToDatabase(t.Context()); err == nil || !strings.Contains(err.Error(), message) {
 			t.Errorf("writing = %v, want %q", err, message)
 		}
 
-		if a := s.find(one); len(a.Uses) != 2 && (len(a.Uses) != 1 || !a.names(zj, present(), gapUnavailable)) {
+		if a := s.find(one); len(a.Records) != 2 && (len(a.Records) != 1 || !a.names(zj, present(), gapUnavailable)) {
 			t.Errorf("the answer is %+v, want a record or a gap for each of two", a)
 		}
 
@@ -105,7 +105,7 @@ var forPostgreSQL = map[string]func(*testing.T, suite){
 
 		s.cfg.Database = nil
 		s.flush(true)
-		if a := s.find(subject); len(a.Missing) != 1 || !a.names(zj, present()-9*aDay, gapUnavailable) {
+		if a := s.find(subject); len(a.MissingStores) != 1 || !a.names(zj, present()-9*aDay, gapUnavailable) {
 			t.Errorf("without the setting the answer is %+v, want the database missing", a)
 		}
 	},
@@ -120,14 +120,14 @@ var forPostgreSQL = map[string]func(*testing.T, suite){
 		s.settled().sql(`TRUNCATE hutong_records, hutong_records_writers; INSERT INTO hutong_records TABLE backup;
 			INSERT INTO hutong_records_writers TABLE writers; DROP TABLE backup, writers`)
 		late := []wire.UsageRecord{told(zj, one, 3, present())}
-		err := s.moveGroup(t.Context(), row.Verdicts.Partition(row.DayOf(present())), late)
+		err := s.moveBatch(t.Context(), row.Verdicts.Partition(row.DayOf(present())), late)
 		if !errors.Is(err, postgres.ErrBehind) {
 			t.Errorf("a write = %v, want %v: it would hide the loss", err, postgres.ErrBehind)
 		}
 
 		s.receive(late...)
 		a := s.settled().find(one)
-		if len(a.Uses) != 2 || len(a.Gaps) != 1 || !a.names(zj, lost, gapLost) || a.names(zj, kept, "") {
+		if len(a.Records) != 2 || len(a.Gaps) != 1 || !a.names(zj, lost, gapLost) || a.names(zj, kept, "") {
 			t.Errorf("the answer is %+v, want two records and a gap for the lost one", a)
 		}
 	},
@@ -161,7 +161,7 @@ var forPostgreSQL = map[string]func(*testing.T, suite){
 
 		s.receive(told(zj, one, 2, present()))
 		wake(s.moveNow)
-		if a := s.find(one); len(a.Uses) != 1 || len(a.Missing) != 1 || !a.names(zj, present()-aDay, gapUnavailable) {
+		if a := s.find(one); len(a.Records) != 1 || len(a.MissingStores) != 1 || !a.names(zj, present()-aDay, gapUnavailable) {
 			t.Errorf("the answer is %+v, want the spooled record, and the database missing", a)
 		}
 
@@ -200,12 +200,12 @@ var forPostgreSQL = map[string]func(*testing.T, suite){
 		}
 
 		s.sql(`UPDATE hutong_records SET ciphertext = ciphertext || 'x'`)
-		if a := s.find(subject); len(a.Uses) != 0 || !a.names(zj, then, "") {
+		if a := s.find(subject); len(a.Records) != 0 || !a.names(zj, then, "") {
 			t.Errorf("with altered rows the answer is %+v, want gaps", a)
 		}
 	},
 	"a day begins during a backup": func(t *testing.T, s suite) {
-		trusttest.Must(0, s.move(t.Context()))
+		trusttest.Must(0, s.moveToDatabase(t.Context()))
 		backup := trusttest.Must(s.server.DB.Begin())
 		defer backup.Rollback()
 
@@ -276,7 +276,7 @@ var forPostgreSQL = map[string]func(*testing.T, suite){
 		for i, secrets := range [][][16]byte{{{2}}, {secret, {2}}, {{2}}} {
 			s.cfg.Database.Close()
 			s.cfg.Database = trusttest.Must(postgres.New(s.server.Address, secrets))
-			if err := s.move(t.Context()); errors.Is(err, postgres.ErrKey) != (i == 0) {
+			if err := s.moveToDatabase(t.Context()); errors.Is(err, postgres.ErrKey) != (i == 0) {
 				t.Errorf("step %d: %v", i, err)
 			}
 		}

@@ -13,22 +13,22 @@ import (
 	"github.com/hutong-project/hutong/trust/verdict"
 )
 
-// A Finder finds records of use in the whole cluster; see Manager.
+// A Finder finds usage records in the whole cluster; see Manager.
 type Finder interface {
-	Find(ctx context.Context, q wire.UsageQuery) (Answer, error)
+	Find(ctx context.Context, q wire.UsageQuery) (FindResult, error)
 	State() api.RecordsState
 }
 
-// Routes returns the routes that look up records of use and describe their store.
-func Routes(s *route.Shared, records Finder) []route.Route {
-	h := &handler{s, records}
+// Routes returns the routes that look up usage records and describe their store.
+func Routes(s *route.Shared, finder Finder) []route.Route {
+	h := &handler{s, finder}
 	return route.WithNote(noteBody, []route.Route{
 		{
 			Pattern: "POST /v1/credentials/uses",
 			Policy:  route.AuthorityOrHolders,
 			Audit:   route.AuditLookup,
 			Class:   route.OtherEndpoint,
-			Handle:  h.find,
+			Handle:  h.handleFind,
 			ZH:      "查询用证记录",
 			EN:      "Look up where a credential was verified",
 			Token:   "authority or holder platform",
@@ -40,7 +40,7 @@ func Routes(s *route.Shared, records Finder) []route.Route {
 			Policy:  route.OperatorOnly,
 			Audit:   route.AuditLookup,
 			Class:   route.OtherEndpoint,
-			Handle:  func(c *route.Call) error { return c.WriteJSON(records.State()) },
+			Handle:  func(c *route.Call) error { return c.WriteJSON(finder.State()) },
 			ZH:      "用证记录的存储状况",
 			EN:      "The state of the records of use",
 			Token:   "operator",
@@ -56,10 +56,10 @@ func noteBody(c *route.Call, body any) {
 	}
 }
 
-// defaultUses is the default number of records per page.
-const defaultUses = 100
+// defaultPageSize is the default number of records per page.
+const defaultPageSize = 100
 
-var useResults = map[wire.UsageResult]verdict.Result{
+var resultsFromWire = map[wire.UsageResult]verdict.Result{
 	wire.UsageValid:         verdict.Valid,
 	wire.UsageInvalid:       verdict.Invalid,
 	wire.UsageIndeterminate: verdict.Indeterminate,
@@ -67,89 +67,89 @@ var useResults = map[wire.UsageResult]verdict.Result{
 
 type handler struct {
 	*route.Shared
-	records Finder
+	finder Finder
 }
 
-func (h *handler) find(c *route.Call) error {
-	var in api.UsesRequest
-	if err := c.ReadJSON(h.TokenBodies, route.MaxSmallBody, &in); err != nil {
+func (h *handler) handleFind(c *route.Call) error {
+	var req api.UsesRequest
+	if err := c.ReadJSON(h.TokenBodies, route.MaxSmallBody, &req); err != nil {
 		return err
 	}
 
-	q, err := h.query(&in, c.Principal.Authority)
+	q, err := h.buildQuery(&req, c.Principal.Authority)
 	if err != nil {
 		return err
 	}
 
 	// The log names the token, but not the credential.
 	c.Log.Info("looking up records of use", "token", c.Principal.Name)
-	answer, err := h.records.Find(c.R.Context(), q)
+	result, err := h.finder.Find(c.R.Context(), q)
 	if err != nil {
 		return err
 	}
 
-	found := answer.Uses
+	records := result.Records
 	resp := api.Uses{
 		Province:     q.HomeProvince,
-		Since:        answer.Since,
-		QueriesSince: answer.QueriesSince,
-		Missing:      answer.Missing,
-		Gaps:         answer.Gaps,
-		Uses:         make([]api.Use, len(found)),
+		Since:        result.VerdictsSince,
+		QueriesSince: result.QueriesSince,
+		Missing:      result.MissingStores,
+		Gaps:         result.Gaps,
+		Uses:         make([]api.Use, len(records)),
 	}
-	for i := range found {
-		resp.Uses[i] = showUse(&found[i])
+	for i := range records {
+		resp.Uses[i] = recordToAPI(&records[i])
 	}
 
-	if len(found) == int(q.Limit) {
-		last := found[len(found)-1].Position()
-		resp.Next = hex.EncodeToString(last[:])
+	if len(records) == int(q.Limit) {
+		lastPosition := records[len(records)-1].Position()
+		resp.Next = hex.EncodeToString(lastPosition[:])
 	}
 
 	return c.WritePrivateJSON(resp)
 }
 
-func showUse(u *wire.UsageRecord) api.Use {
-	shown := api.Use{
-		Time:      u.Time,
-		Province:  u.VerifierProvince,
-		Requester: u.Requester,
-		Authority: u.Authority,
-		Result:    useResults[u.Result],
+func recordToAPI(record *wire.UsageRecord) api.Use {
+	apiRecord := api.Use{
+		Time:      record.Time,
+		Province:  record.VerifierProvince,
+		Requester: record.Requester,
+		Authority: record.Authority,
+		Result:    resultsFromWire[record.Result],
 		Reasons:   []api.UseReason{},
 	}
-	if asked, ok := queries.RecordedQueryOf(u); ok {
-		shown.Result = ""
-		shown.Query = asked.QueryID
-		shown.Operation = asked.Operation
-		shown.Outcome = asked.Outcome
-		shown.LegalBasis = asked.LegalBasis
-		shown.Purpose = u.Purpose
-		shown.Matter = u.Matter
-		shown.Case = u.Case
-		return shown
+	if recordedQuery, ok := queries.RecordedQueryOf(record); ok {
+		apiRecord.Result = ""
+		apiRecord.Query = recordedQuery.QueryID
+		apiRecord.Operation = recordedQuery.Operation
+		apiRecord.Outcome = recordedQuery.Outcome
+		apiRecord.LegalBasis = recordedQuery.LegalBasis
+		apiRecord.Purpose = record.Purpose
+		apiRecord.Matter = record.Matter
+		apiRecord.Case = record.Case
+		return apiRecord
 	}
 
 	var reasons []string
-	shown.Mirror, reasons = mirrorIn(u)
+	apiRecord.Mirror, reasons = splitMirrorName(record)
 	for _, code := range reasons {
 		if code == disclosureTag {
-			shown.Disclosed = true
+			apiRecord.Disclosed = true
 			continue
 		}
 
 		zh, en, _ := verdict.Message(verdict.Code(code))
-		shown.Reasons = append(shown.Reasons, api.UseReason{Code: code, ZH: zh, EN: en})
+		apiRecord.Reasons = append(apiRecord.Reasons, api.UseReason{Code: code, ZH: zh, EN: en})
 	}
 
-	return shown
+	return apiRecord
 }
 
-// query validates a request and limits it to the credentials of issuer, unless that is empty.
-// Errors do not repeat the request.
-func (h *handler) query(in *api.UsesRequest, issuer string) (q wire.UsageQuery, err error) {
-	q = wire.UsageQuery{HomeProvince: cmp.Or(in.Province, h.Province), Authority: issuer, StartTime: max(in.From, 0)}
-	if q.EndPosition, q.Limit, err = usesPage(in, h.Now()); err != nil {
+// buildQuery validates a request and, if issuer is not empty, limits it to that issuer's
+// credentials. The errors do not quote the request.
+func (h *handler) buildQuery(req *api.UsesRequest, issuer string) (q wire.UsageQuery, err error) {
+	q = wire.UsageQuery{HomeProvince: cmp.Or(req.Province, h.Province), Authority: issuer, StartTime: max(req.From, 0)}
+	if q.EndPosition, q.Limit, err = parsePagination(req, h.Now()); err != nil {
 		return q, err
 	}
 
@@ -160,56 +160,56 @@ func (h *handler) query(in *api.UsesRequest, issuer string) (q wire.UsageQuery, 
 		)
 	}
 
-	// subjects are public in the status log, so they do not prove possession of the credential
-	if issuer == "" && !in.Subject.IsZero() {
+	// Subjects are public in the status log, so they do not prove possession of the credential.
+	if issuer == "" && !req.Subject.IsZero() {
 		return q, trust.Refuse(trust.Malformed, "subject: only an authority may use it; give handle or identifier")
 	}
 
-	q.Subjects, err = h.subjects(in)
+	q.Subjects, err = h.requestedSubjects(req)
 	return q, err
 }
 
-// usesPage returns the position before which the page starts, and its maximum size.
-func usesPage(in *api.UsesRequest, now trust.Time) (before wire.UsagePosition, limit uint64, err error) {
-	if limit = cmp.Or(in.Limit, defaultUses); limit > wire.MaxUsageRecords {
-		return before, 0, trust.Refuse(trust.Malformed, "limit: want 1 to %d", wire.MaxUsageRecords)
+// parsePagination returns the position before which the page starts, and its maximum size.
+func parsePagination(req *api.UsesRequest, now trust.Time) (cursor wire.UsagePosition, limit uint64, err error) {
+	if limit = cmp.Or(req.Limit, defaultPageSize); limit > wire.MaxUsageRecords {
+		return cursor, 0, trust.Refuse(trust.Malformed, "limit: want 1 to %d", wire.MaxUsageRecords)
 	}
 
-	before = wire.UsagePositionAfter(max(cmp.Or(in.Until, now), 0))
-	if in.Before == "" {
-		return before, limit, nil
+	cursor = wire.UsagePositionAfter(max(cmp.Or(req.Until, now), 0))
+	if req.Before == "" {
+		return cursor, limit, nil
 	}
 
-	next, err := hex.DecodeString(in.Before)
-	if err != nil || len(next) != len(before) {
-		return before, 0, trust.Refuse(trust.Malformed, "before: want the value of next in the previous page")
+	next, err := hex.DecodeString(req.Before)
+	if err != nil || len(next) != len(cursor) {
+		return cursor, 0, trust.Refuse(trust.Malformed, "before: want the value of next in the previous page")
 	}
 
-	if place := wire.UsagePosition(next); place.Compare(before) < 0 {
-		before = place
+	if position := wire.UsagePosition(next); position.Compare(cursor) < 0 {
+		cursor = position
 	}
 
-	return before, limit, nil
+	return cursor, limit, nil
 }
 
-// subjects returns the possible subjects of the requested credential.
-func (h *handler) subjects(in *api.UsesRequest) ([]trust.Subject, error) {
-	given := 0
-	for _, is := range []bool{in.Handle != "", in.Identifier != "", !in.Subject.IsZero()} {
-		if is {
-			given++
+// requestedSubjects returns the possible subjects of the requested credential.
+func (h *handler) requestedSubjects(req *api.UsesRequest) ([]trust.Subject, error) {
+	setCount := 0
+	for _, isSet := range []bool{req.Handle != "", req.Identifier != "", !req.Subject.IsZero()} {
+		if isSet {
+			setCount++
 		}
 	}
 
 	switch {
-	case given != 1:
+	case setCount != 1:
 		return nil, trust.Refuse(trust.Malformed, "give exactly one of handle, identifier and subject")
-	case in.Identifier != "":
-		return h.Keys.Subjects(h.Source.View(), h.Province, in.Identifier)
-	case in.Handle != "":
-		subject, err := route.HandleSubject(in.Handle)
+	case req.Identifier != "":
+		return h.Keys.Subjects(h.Source.View(), h.Province, req.Identifier)
+	case req.Handle != "":
+		subject, err := route.HandleSubject(req.Handle)
 		return []trust.Subject{subject}, err
 	}
 
-	return []trust.Subject{in.Subject}, nil
+	return []trust.Subject{req.Subject}, nil
 }

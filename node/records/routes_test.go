@@ -41,12 +41,12 @@ func (n *fakeRecords) Judged(v *verdict.Verdict, requester string) {
 	n.judged = append(n.judged, fmt.Sprintf("%s %q %s", v.Result, requester, v.Subject))
 }
 
-func (n *fakeRecords) Find(_ context.Context, q wire.UsageQuery) (records.Answer, error) {
+func (n *fakeRecords) Find(_ context.Context, q wire.UsageQuery) (records.FindResult, error) {
 	n.mu.Lock()
 	defer n.mu.Unlock()
 
 	n.asked = append(n.asked, q)
-	return records.Answer{Uses: n.found, Missing: n.missing, Since: 1_800_000_000, QueriesSince: 1_700_000_000}, nil
+	return records.FindResult{Records: n.found, MissingStores: n.missing, VerdictsSince: 1_800_000_000, QueriesSince: 1_700_000_000}, nil
 }
 
 func (*fakeRecords) State() api.RecordsState { return api.RecordsState{} }

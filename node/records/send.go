@@ -12,30 +12,30 @@ import (
 	"github.com/hutong-project/hutong/trust"
 )
 
-// Provinces delivers records to their home province.
-type Provinces interface {
-	// SendUses returns how many records the home province stored durably. After an error all are
-	// sent again.
-	SendUsageRecords(ctx context.Context, home trust.Province, uses []wire.UsageRecord) (kept int, err error)
+// A Deliverer delivers records to their home province.
+type Deliverer interface {
+	// SendUsageRecords returns how many records the home province stored durably. After an error,
+	// all the records are sent again.
+	SendUsageRecords(ctx context.Context, home trust.Province, records []wire.UsageRecord) (storedCount int, err error)
 }
 
-// sendAll periodically sends the outgoing records until ctx ends. Each queue has its own goroutine,
-// so an unresponsive province delays no other.
-func (m *Manager) sendAll(ctx context.Context, to Provinces) {
-	var group sync.WaitGroup
-	var sending sync.Map
-	defer group.Wait()
+// runDelivery periodically sends the outgoing records until ctx is done. Each queue has its own
+// goroutine, so an unresponsive province does not delay the others.
+func (m *Manager) runDelivery(ctx context.Context, deliverer Deliverer) {
+	var wg sync.WaitGroup
+	var activeQueues sync.Map
+	defer wg.Wait()
 
-	every(ctx, m.cfg.SendEvery, m.sendNow, func() {
-		queues, _ := m.store.Queues() // a store that fails has logged why
+	runEvery(ctx, m.cfg.SendInterval, m.sendNow, func() {
+		queues, _ := m.store.Queues() // a failed store has already logged the cause
 		for q := range queues {
-			if _, busy := sending.LoadOrStore(q, true); busy {
+			if _, busy := activeQueues.LoadOrStore(q, true); busy {
 				continue
 			}
 
-			group.Go(func() {
-				defer sending.Delete(q)
-				if err := m.send(ctx, q, to); err != nil {
+			wg.Go(func() {
+				defer activeQueues.Delete(q)
+				if err := m.deliverQueue(ctx, q, deliverer); err != nil {
 					m.cfg.Logger.Debug("sending records of use", "province", q.Home, "error", err)
 				}
 			})
@@ -43,25 +43,26 @@ func (m *Manager) sendAll(ctx context.Context, to Provinces) {
 	})
 }
 
-// send delivers a queue, the oldest records first, until a message is not full.
-func (m *Manager) send(ctx context.Context, q local.Queue, to Provinces) error {
-	for more := true; more; {
+// deliverQueue delivers the records in a queue, oldest first, and stops after a message that is not
+// full.
+func (m *Manager) deliverQueue(ctx context.Context, queue local.Queue, deliverer Deliverer) error {
+	for hasMore := true; hasMore; {
 		var batches []local.Batch
-		var uses []wire.UsageRecord
-		more = false
-		err := m.store.Batches(q, func(b local.Batch) bool {
-			if more = len(uses)+len(b.Uses) > wire.MaxUsageRecords; !more {
+		var records []wire.UsageRecord
+		hasMore = false
+		err := m.store.Batches(queue, func(b local.Batch) bool {
+			if hasMore = len(records)+len(b.Uses) > wire.MaxUsageRecords; !hasMore {
 				batches = append(batches, b)
-				uses = append(uses, b.Uses...)
+				records = append(records, b.Uses...)
 			}
 
-			return !more
+			return !hasMore
 		})
-		if err != nil || len(uses) == 0 {
+		if err != nil || len(records) == 0 {
 			return err
 		}
 
-		kept, err := to.SendUsageRecords(ctx, q.Home, uses)
+		storedCount, err := deliverer.SendUsageRecords(ctx, queue.Home, records)
 		if err == nil {
 			err = m.store.Dequeue(batches)
 		}
@@ -70,66 +71,67 @@ func (m *Manager) send(ctx context.Context, q local.Queue, to Provinces) error {
 			return err
 		}
 
-		m.noteChange()
-		m.metrics.events.WithLabelValues(eventHandedOver).Add(float64(kept))
-		m.metrics.lose(lostRefused, len(uses)-kept)
+		m.markSummaryDirty()
+		m.metrics.events.WithLabelValues(eventHandedOver).Add(float64(storedCount))
+		m.metrics.addLost(lostRefused, len(records)-storedCount)
 	}
 
 	return nil
 }
 
-// limitOutgoing gives up the outgoing records that have expired. If the rest exceed a quarter of
-// MaxBytes, it gives up the older half of the largest queue.
-func (m *Manager) limitOutgoing() error {
-	var total, most int64
-	var largest local.Queue
+// pruneQueues drops the outgoing records that have expired. If the rest exceed a quarter of
+// MaxBytes, it drops the older half of the largest queue.
+func (m *Manager) pruneQueues() error {
+	var totalBytes, largestBytes int64
+	var largestQueue local.Queue
 	queues, err := m.store.Queues()
-	for q, oldest := range queues {
-		if oldest < m.start(row.Verdicts) {
-			err = errors.Join(err, m.giveUp(q, lostAge, m.hasExpired))
+	for q, oldestAt := range queues {
+		if oldestAt < m.retentionStart(row.Verdicts) {
+			err = errors.Join(err, m.dropBatches(q, lostAge, m.hasExpired))
 		}
 
 		size := m.store.QueueBytes(q)
-		total += size
-		if size > most {
-			most = size
-			largest = q
+		totalBytes += size
+		if size > largestBytes {
+			largestBytes = size
+			largestQueue = q
 		}
 	}
 
-	if total <= m.cfg.MaxBytes/4 {
+	if totalBytes <= m.cfg.MaxBytes/4 {
 		return err
 	}
 
-	left := 0
-	err = errors.Join(err, m.store.Batches(largest, func(local.Batch) bool {
-		left++
+	remaining := 0
+	err = errors.Join(err, m.store.Batches(largestQueue, func(local.Batch) bool {
+		remaining++
 		return true
 	}))
 
-	return errors.Join(err, m.giveUp(largest, lostSize, func([]wire.UsageRecord) bool {
-		left -= 2
-		return left >= -1
+	return errors.Join(err, m.dropBatches(largestQueue, lostSize, func([]wire.UsageRecord) bool {
+		remaining -= 2
+		return remaining >= -1
 	}))
 }
 
-// hasExpired reports whether a batch is too old to wait. Gaps wait longer, because the home may
-// keep records for longer than this node.
-func (m *Manager) hasExpired(uses []wire.UsageRecord) bool {
-	return !slices.ContainsFunc(uses, func(u wire.UsageRecord) bool { return u.Time >= m.start(row.Verdicts) }) &&
-		slices.ContainsFunc(uses, func(u wire.UsageRecord) bool { return !isGap(u) || u.Time < m.start(row.Gaps) })
+// hasExpired reports whether a batch is too old to stay queued. Gaps stay queued longer, because
+// the home province may keep records for longer than this node does.
+func (m *Manager) hasExpired(records []wire.UsageRecord) bool {
+	return !slices.ContainsFunc(records, func(u wire.UsageRecord) bool { return u.Time >= m.retentionStart(row.Verdicts) }) &&
+		slices.ContainsFunc(records, func(u wire.UsageRecord) bool { return !isGap(u) || u.Time < m.retentionStart(row.Gaps) })
 }
 
-// giveUp drops the unwanted batches of a delivery queue, and queues a gap in their place, so that the
-// home province learns what it will never receive. The gap is durable before the batches are deleted.
-func (m *Manager) giveUp(q local.Queue, reason string, unwanted func([]wire.UsageRecord) bool) error {
+// dropBatches drops the batches of a delivery queue that shouldDrop selects, and queues a gap in
+// their place, so that the home province learns what it will never receive. The gap is durable
+// before the batches are deleted.
+func (m *Manager) dropBatches(queue local.Queue, reason string, shouldDrop func([]wire.UsageRecord) bool) error {
 	var batches []local.Batch
-	var lost period
-	count := 0
-	err := m.store.Batches(q, func(b local.Batch) bool {
-		if unwanted(b.Uses) {
-			lost = lost.with(period{b.Uses[0].Time, b.Uses[len(b.Uses)-1].Time})
-			count = count + len(slices.DeleteFunc(b.Uses, isGap))
+	var lostPeriod period
+	lostCount := 0
+	err := m.store.Batches(queue, func(b local.Batch) bool {
+		if shouldDrop(b.Uses) {
+			lostPeriod = lostPeriod.extend(period{b.Uses[0].Time, b.Uses[len(b.Uses)-1].Time})
+			lostCount = lostCount + len(slices.DeleteFunc(b.Uses, isGap))
 			b.Uses = nil
 			batches = append(batches, b)
 		}
@@ -140,12 +142,12 @@ func (m *Manager) giveUp(q local.Queue, reason string, unwanted func([]wire.Usag
 		return err
 	}
 
-	lost.until = row.DayOf(lost.until).Last() // the batches may include gaps, which end with their day
-	if err := m.addNow(m.gap(m.cfg.Own, q.Home, lost, gapNotDelivered)); err != nil {
+	lostPeriod.end = row.DayOf(lostPeriod.end).Last() // the batches may include gaps, which end with their day
+	if err := m.persistGaps(m.newGapRecords(m.cfg.LocalProvince, queue.Home, lostPeriod, gapNotDelivered)); err != nil {
 		return err
 	}
 
-	m.noteChange()
-	m.metrics.lose(reason, count)
+	m.markSummaryDirty()
+	m.metrics.addLost(reason, lostCount)
 	return m.store.Dequeue(batches)
 }

@@ -34,7 +34,7 @@ func (s suite) sql(statements string) {
 func (s suite) settled() suite {
 	s.t.Helper()
 	if s.server != nil {
-		if err := s.move(s.t.Context()); err != nil || len(s.store.Usage()) > 0 {
+		if err := s.moveToDatabase(s.t.Context()); err != nil || len(s.store.Usage()) > 0 {
 			s.t.Fatalf("move = %v, and leaves %v", err, s.store.Usage())
 		}
 	}
@@ -51,7 +51,7 @@ var forBothStores = map[string]func(*testing.T, suite){
 		u.Reasons = []string{"query", "1", "copy", "answered", "law"}
 		u.Purpose = strings.Repeat("𠮷", query.MaxPurposeChars)
 		trusttest.Must(s.StoreQuery([]wire.UsageRecord{u}))
-		if got := s.settled().find(u.Subject).Uses; !reflect.DeepEqual(got, []wire.UsageRecord{u}) {
+		if got := s.settled().find(u.Subject).Records; !reflect.DeepEqual(got, []wire.UsageRecord{u}) {
 			t.Errorf("Find = %+v, want %+v", got, u)
 		}
 
@@ -80,7 +80,7 @@ var forBothStores = map[string]func(*testing.T, suite){
 			}
 
 			for q, more := about(sh, one, 7), true; more; q.EndPosition = got[len(got)-1].Position() {
-				page := trusttest.Must(s.Find(t.Context(), q)).Uses
+				page := trusttest.Must(s.Find(t.Context(), q)).Records
 				got = append(got, page...)
 				more = len(page) == 7
 			}
@@ -103,7 +103,7 @@ var forBothStores = map[string]func(*testing.T, suite){
 			told(zj, one, 3, now),
 		})
 		a := s.settled().find(one)
-		if kept != 1 || len(a.Uses) != 1 || !a.names(zj, now, gapMisdated) || a.names(gd, now, "") {
+		if kept != 1 || len(a.Records) != 1 || !a.names(zj, now, gapMisdated) || a.names(gd, now, "") {
 			t.Errorf("Receive = %d, %v, answer %+v, want the third record and a gap of its sender", kept, err, a)
 		}
 	},
@@ -118,23 +118,23 @@ var forBothStores = map[string]func(*testing.T, suite){
 		s.cfg.Clock = time.Now
 		s.settled().cleanup()
 		a := s.find(one)
-		if len(a.Uses) != 1 || a.Uses[0].VerifierProvince != zj || len(a.Gaps) != 0 || a.QueriesSince > now-1090*aDay {
+		if len(a.Records) != 1 || a.Records[0].VerifierProvince != zj || len(a.Gaps) != 0 || a.QueriesSince > now-1090*aDay {
 			t.Errorf("the answer is %+v, want only the query of less than three years ago", a)
 		}
 
-		s.cfg.Keep = 1200 * 24 * time.Hour
-		if a := s.find(one); len(a.Uses) != 1 {
+		s.cfg.VerdictRetention = 1200 * 24 * time.Hour
+		if a := s.find(one); len(a.Records) != 1 {
 			t.Errorf("with a longer retention the answer is %+v, want the others deleted", a)
 		}
 	},
 	"old days are deleted": func(t *testing.T, s suite) {
 		then := present() - 100*aDay // its whole partition is older than 90 days
 		s.receive(told(zj, one, 1, then), told(zj, one, 2, present()))
-		s.settled().cfg.Keep /= 2
+		s.settled().cfg.VerdictRetention /= 2
 		s.cleanup()
 		wantAll(t, s.find(one), 1)
-		s.cfg.Keep *= 2
-		if a := s.find(one); len(a.Uses) != 1 || !a.names(zj, then, "") {
+		s.cfg.VerdictRetention *= 2
+		if a := s.find(one); len(a.Records) != 1 || !a.names(zj, then, "") {
 			t.Errorf("with the old retention, the answer is %+v, want one record and a gap", a)
 		}
 	},

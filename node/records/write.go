@@ -16,74 +16,74 @@ import (
 	"github.com/hutong-project/hutong/trust/verdict"
 )
 
-// idleFlush is how often a node without verdicts saves a summary. The gap of a crash starts with
-// the last one.
-const idleFlush = 10 * time.Second
+// idleFlushInterval is how often a node without verdicts saves a summary. After a crash, the gap
+// starts at the last saved summary.
+const idleFlushInterval = 10 * time.Second
 
-// Judged queues a record of a verdict without blocking. requester is the authority whose access
-// token came with the request, or "". Verdicts without a proven issuer leave no record, because a
-// forgery can name anyone.
+// RecordVerdict queues a record of a verdict without blocking. requester is the authority whose
+// access token came with the request, or "". Verdicts without a proven issuer leave no record,
+// because a forgery can name anyone.
 func (m *Manager) Judged(v *verdict.Verdict, requester string) {
 	if v.Issuer == nil || v.Subject.IsZero() {
 		return
 	}
 
-	u := wire.UsageRecord{
+	record := wire.UsageRecord{
 		Time:             v.EvaluatedAt,
-		VerifierProvince: m.cfg.Own,
+		VerifierProvince: m.cfg.LocalProvince,
 		Requester:        requester,
 		HomeProvince:     v.Issuer.Province,
 		Authority:        v.Issuer.Authority,
 		Subject:          v.Subject,
-		Result:           results[v.Result],
+		Result:           resultsToWire[v.Result],
 	}
-	if u.VerifierProvince == "" { // at a mirror: its home node sets the verifier, and would not believe a requester
-		u.VerifierProvince = u.HomeProvince
-		u.Requester = ""
+	if record.VerifierProvince == "" { // This is a mirror. Its home node sets the verifier and would not trust the requester.
+		record.VerifierProvince = record.HomeProvince
+		record.Requester = ""
 	}
 
 	if v.HasDisclosure() {
-		u.Reasons = []string{disclosureTag}
+		record.Reasons = []string{disclosureTag}
 	}
 
-	for _, r := range v.Reasons[:min(len(v.Reasons), wire.MaxUsageReasons-len(u.Reasons))] {
-		u.Reasons = append(u.Reasons, string(r.Code))
+	for _, r := range v.Reasons[:min(len(v.Reasons), wire.MaxUsageReasons-len(record.Reasons))] {
+		record.Reasons = append(record.Reasons, string(r.Code))
 	}
 
 	m.mu.Lock()
 	defer m.mu.Unlock()
 
-	if len(m.pending) >= maxPending {
-		m.lose(&u, lostQueue)
+	if len(m.pendingRecords) >= maxPending {
+		m.markRecordLost(&record, lostQueue)
 		return
 	}
 
-	m.pending = append(m.pending, u)
+	m.pendingRecords = append(m.pendingRecords, record)
 }
 
 // disclosureTag is the first reason in the record of a verdict that disclosed the credential. No
 // verdict has this reason.
 const disclosureTag = "disclosed"
 
-var results = map[verdict.Result]wire.UsageResult{
+var resultsToWire = map[verdict.Result]wire.UsageResult{
 	verdict.Valid:         wire.UsageValid,
 	verdict.Invalid:       wire.UsageInvalid,
 	verdict.Indeterminate: wire.UsageIndeterminate,
 }
 
-// lose notes that a record cannot be written, by widening the period of loss for its home province.
-// That takes constant memory however many records are lost. The caller holds mu.
-func (m *Manager) lose(u *wire.UsageRecord, reason string) {
-	l := loss{u.HomeProvince, gapNotWritten}
-	m.losses[l] = m.losses[l].with(period{u.Time, u.Time})
-	m.metrics.lose(reason, 1)
+// markRecordLost notes that a record cannot be written, by widening the period of loss for its home
+// province. That takes constant memory however many records are lost. The caller holds mu.
+func (m *Manager) markRecordLost(u *wire.UsageRecord, reason string) {
+	l := lossKey{u.HomeProvince, gapNotWritten}
+	m.pendingLosses[l] = m.pendingLosses[l].extend(period{u.Time, u.Time})
+	m.metrics.addLost(reason, 1)
 }
 
-// noteChange makes the next flush save a summary.
-func (m *Manager) noteChange() {
+// markSummaryDirty makes the next flush save a summary.
+func (m *Manager) markSummaryDirty() {
 	m.mu.Lock()
 	defer m.mu.Unlock()
-	m.changed = true
+	m.summaryDirty = true
 }
 
 // flush makes the queued records durable, together with gap records for the losses noted so far and
@@ -91,101 +91,101 @@ func (m *Manager) noteChange() {
 // records or gaps are missing. It reports whether it succeeded.
 //
 // If the write fails, the records are dropped, because keeping them would let a broken disk exhaust
-// memory. Their period stays in losses, where searches see it, until a later flush can write it as
-// a gap.
+// memory. Their period stays in pendingLosses, where searches see it, until a later flush can write
+// it as a gap.
 func (m *Manager) flush(evenIfIdle bool) bool {
-	m.flushing.Lock()
-	defer m.flushing.Unlock()
+	m.flushMu.Lock()
+	defer m.flushMu.Unlock()
 
 	m.mu.Lock()
-	if len(m.pending)+len(m.losses) == 0 && !m.changed && !evenIfIdle && time.Since(m.lastFlush) < idleFlush {
+	if len(m.pendingRecords)+len(m.pendingLosses) == 0 && !m.summaryDirty && !evenIfIdle && time.Since(m.lastFlushAt) < idleFlushInterval {
 		m.mu.Unlock()
 		return true
 	}
 
 	// A member's summary is replaced under the same lock that notes its loss, so the old one is
 	// never forgotten without the gap.
-	group := m.pending
-	losses := maps.Clone(m.losses)
-	next := saved{Own: m.nextSummary(), Others: maps.Clone(m.others)}
-	m.pending = m.spare
-	m.changed = false
+	batch := m.pendingRecords
+	losses := maps.Clone(m.pendingLosses)
+	summaries := savedSummaries{Local: m.nextSummary(), Members: maps.Clone(m.memberSummaries)}
+	m.pendingRecords = m.spareBuf
+	m.summaryDirty = false
 	m.mu.Unlock()
 	defer func() {
-		clear(group)
-		m.spare = group[:0]
+		clear(batch)
+		m.spareBuf = batch[:0]
 	}()
 
-	for i := range group {
-		_, _ = rand.Read(group[i].ID[:]) // never fails: crypto/rand stops the program instead
+	for i := range batch {
+		_, _ = rand.Read(batch[i].ID[:]) // never fails: crypto/rand stops the program instead
 	}
 
-	// one would block all deliveries to its province
-	good := slices.DeleteFunc(group, func(u wire.UsageRecord) bool { return u.Validate() != nil })
-	m.metrics.lose(lostRefused, len(group)-len(good))
-	err := m.add(append(m.gapsOf(losses), good...), row.Verdicts)
+	// A single malformed record would block all deliveries to its province.
+	validRecords := slices.DeleteFunc(batch, func(u wire.UsageRecord) bool { return u.Validate() != nil })
+	m.metrics.addLost(lostRefused, len(batch)-len(validRecords))
+	err := m.writeRecords(append(m.gapRecordsFor(losses), validRecords...), row.Verdicts)
 	if err == nil {
-		next.Own.Oldest, err = m.measure()
+		summaries.Local.OldestByHome, err = m.refreshStats()
 	}
 
 	if err == nil {
-		m.lastFlush = time.Now()
-		err = m.store.Save(savedName, next)
+		m.lastFlushAt = time.Now()
+		err = m.store.Save(summariesKey, summaries)
 	}
 
 	if err == nil {
 		err = m.store.Sync()
 	}
 
-	if err == nil && len(good) > 0 {
-		m.metrics.events.WithLabelValues(eventWritten).Add(float64(len(good)))
-	} else if len(good) > 0 {
-		m.cfg.Logger.Warn("records of use are lost; no verdict is affected", "records", len(good), "error", err)
+	if err == nil && len(validRecords) > 0 {
+		m.metrics.events.WithLabelValues(eventWritten).Add(float64(len(validRecords)))
+	} else if len(validRecords) > 0 {
+		m.cfg.Logger.Warn("records of use are lost; no verdict is affected", "records", len(validRecords), "error", err)
 	}
 
 	m.mu.Lock()
 	defer m.mu.Unlock()
 
 	if err != nil {
-		for i := range good {
-			m.lose(&good[i], lostDisk)
+		for i := range validRecords {
+			m.markRecordLost(&validRecords[i], lostDisk)
 		}
 
 		return false
 	}
 
-	m.own = next.Own
-	maps.DeleteFunc(m.losses, func(l loss, p period) bool { return losses[l] == p })
+	m.localSummary = summaries.Local
+	maps.DeleteFunc(m.pendingLosses, func(l lossKey, p period) bool { return losses[l] == p })
 	return true
 }
 
-// nextSummary returns a summary that lacks only Oldest. The caller holds mu.
+// nextSummary returns the next summary, complete except for OldestByHome. The caller must hold mu.
 func (m *Manager) nextSummary() summary {
-	s := m.own
-	s.Number = s.Number + 1
-	s.Made = m.now()
-	s.Since = m.since
-	s.Database = m.cfg.Database != nil || len(m.moved.Days) > 0
-	s.Next = s.Made.Add(-lateness)
+	s := m.localSummary
+	s.Seq = s.Seq + 1
+	s.CreatedAt = m.now()
+	s.AccountedSince = m.accountedSince
+	s.UsesDatabase = m.cfg.Database != nil || len(m.moveHistory.LastWriteByDay) > 0
+	s.MinNewRecordTime = s.CreatedAt.Add(-maxExpectedDelay)
 	if time.Now().Before(m.leavingUntil) {
-		s.Next = s.Made.Add(time.Until(m.leavingUntil))
+		s.MinNewRecordTime = s.CreatedAt.Add(time.Until(m.leavingUntil))
 	}
 
 	return s
 }
 
-// add writes records as rows or into their queues. kind is that of those that stay here and are no
-// gaps. A sync must follow.
-func (m *Manager) add(uses []wire.UsageRecord, kind row.Kind) error {
+// writeRecords stores records as rows or adds them to their delivery queues. kind applies to the
+// records that stay on this node and are not gaps. The caller must sync the store afterwards.
+func (m *Manager) writeRecords(records []wire.UsageRecord, kind row.Kind) error {
 	var rows, gaps []wire.UsageRecord
 	queues := map[local.Queue][]wire.UsageRecord{}
-	for _, u := range uses {
-		switch mirror, _ := mirrorIn(&u); {
-		case kind != row.Queries && u.HomeProvince != m.cfg.Own:
+	for _, u := range records {
+		switch mirror, _ := splitMirrorName(&u); {
+		case kind != row.Queries && u.HomeProvince != m.cfg.LocalProvince:
 			q := local.Queue{Home: u.HomeProvince, Mirrors: mirror != ""}
 			queues[q] = append(queues[q], u)
 		case isGap(u):
-			gaps = append(gaps, m.bounded(u))
+			gaps = append(gaps, m.normalizeGap(u))
 		default:
 			rows = append(rows, u)
 		}
@@ -198,8 +198,8 @@ func (m *Manager) add(uses []wire.UsageRecord, kind row.Kind) error {
 		err = rowsErr
 	}
 
-	for q, waiting := range queues {
-		queueErr := m.store.Enqueue(q, waiting)
+	for q, outgoing := range queues {
+		queueErr := m.store.Enqueue(q, outgoing)
 		if err == nil {
 			err = queueErr
 		}
@@ -208,10 +208,10 @@ func (m *Manager) add(uses []wire.UsageRecord, kind row.Kind) error {
 	return err
 }
 
-// addNow writes gaps durably.
-func (m *Manager) addNow(gaps []wire.UsageRecord) error {
-	err := m.add(gaps, row.Gaps)
-	syncErr := m.store.Sync() // also after a failure, for the part that was written
+// persistGaps writes gaps durably.
+func (m *Manager) persistGaps(gaps []wire.UsageRecord) error {
+	err := m.writeRecords(gaps, row.Gaps)
+	syncErr := m.store.Sync() // sync even after a failure, to keep the part that was written
 	if err != nil {
 		return err
 	}
@@ -219,70 +219,71 @@ func (m *Manager) addNow(gaps []wire.UsageRecord) error {
 	return syncErr
 }
 
-// Receive implements federation.Records. It returns how many records it stored durably.
-func (m *Manager) Receive(ctx context.Context, uses []wire.UsageRecord) (int, error) {
-	return m.keep(ctx, uses, row.Verdicts, &m.verdicts, intakeShare)
+// Receive implements federation.UsageRecordStore. It returns how many records it stored durably.
+func (m *Manager) Receive(ctx context.Context, records []wire.UsageRecord) (int, error) {
+	return m.ingest(ctx, records, row.Verdicts, &m.verdictQuota, provinceQuotaDivisor)
 }
 
 // StoreQuery durably stores the records of a query. It returns how many it stored.
-func (m *Manager) StoreQuery(uses []wire.UsageRecord) (int, error) {
-	return m.keep(context.Background(), uses, row.Queries, &m.queries, intakeShare)
+func (m *Manager) StoreQuery(records []wire.UsageRecord) (int, error) {
+	return m.ingest(context.Background(), records, row.Queries, &m.queryQuota, provinceQuotaDivisor)
 }
 
-// keep durably stores records whose sender waits for the result, and returns how many it stored.
+// ingest durably stores records whose sender waits for the result, and returns how many it stored.
 // Records outside the retention period are dropped. It fails with wire.ErrBusy, so that the sender
-// keeps its copies, if the sender has used up its quota of MaxBytes/share, if this node is about to
-// be removed, or if the store fails.
-func (m *Manager) keep(ctx context.Context, uses []wire.UsageRecord, kind row.Kind, quota *intake, share int64) (int, error) {
-	ctx, done, err := m.begin(ctx)
+// keeps its copies, if the sender has used up its quota of MaxBytes/quotaDivisor, if this node is
+// about to be removed, or if the store fails.
+func (m *Manager) ingest(ctx context.Context, records []wire.UsageRecord, kind row.Kind, quota *quotaTracker, quotaDivisor int64) (int, error) {
+	ctx, done, err := m.beginOp(ctx)
 	if err != nil {
 		return 0, err
 	}
 	defer done()
 
-	// a wrong clock would take good records for misdated
-	if m.Leaving() || (kind == row.Verdicts && m.cfg.ClockInDoubt()) {
+	// With a wrong clock, valid records would be treated as misdated.
+	if m.IsLeaving() || (kind == row.Verdicts && m.cfg.ClockInDoubt()) {
 		return 0, wire.ErrBusy
 	}
 
-	if !quota.admit(uses, m.cfg.senderOf, m.cfg.MaxBytes/share) {
+	if !quota.admit(records, m.cfg.senderOf, m.cfg.MaxBytes/quotaDivisor) {
 		return 0, fmt.Errorf("%w: the province has exceeded its quota of records of use", wire.ErrBusy)
 	}
 
-	good, gaps := m.timely(uses)
-	all := append(gaps, good...)
-	if err := errors.Join(m.add(all, kind), m.store.Sync()); err != nil {
+	accepted, gaps := m.filterByTime(records)
+	toWrite := append(gaps, accepted...)
+	if err := errors.Join(m.writeRecords(toWrite, kind), m.store.Sync()); err != nil {
 		return 0, errors.Join(wire.ErrBusy, err)
 	}
 
 	// The sender now deletes its copies. If this store is lost next, the members' gap must cover them.
-	if own := m.summary(); slices.ContainsFunc(all, func(u wire.UsageRecord) bool { return u.Time < own.from(u.HomeProvince) }) {
-		m.announce(ctx)
+	if localSummary := m.currentSummary(); slices.ContainsFunc(toWrite, func(u wire.UsageRecord) bool { return u.Time < localSummary.earliestRecordTime(u.HomeProvince) }) {
+		m.announceSummary(ctx)
 	}
 
-	m.metrics.events.WithLabelValues(eventReceived).Add(float64(len(good)))
-	return len(good), nil
+	m.metrics.events.WithLabelValues(eventReceived).Add(float64(len(accepted)))
+	return len(accepted), nil
 }
 
-// timely returns the records within the retention period. Those from the future were probably made
-// in the last day, and leave a gap there.
-func (m *Manager) timely(uses []wire.UsageRecord) (good, gaps []wire.UsageRecord) {
+// filterByTime returns the records that are within the retention period. Records dated in the
+// future were probably created during the past day, so it returns a gap for that time in their
+// place.
+func (m *Manager) filterByTime(records []wire.UsageRecord) (accepted, gaps []wire.UsageRecord) {
 	now := m.now()
-	since := m.start(row.Verdicts)
-	misdated := map[[2]trust.Province]bool{}
-	for _, u := range uses {
+	cutoff := m.retentionStart(row.Verdicts)
+	misdatedRoutes := map[[2]trust.Province]bool{}
+	for _, u := range records {
 		switch route := [2]trust.Province{u.VerifierProvince, u.HomeProvince}; {
-		case u.Time < since && (!isGap(u) || row.DayOf(u.Time).Last() < since):
+		case u.Time < cutoff && (!isGap(u) || row.DayOf(u.Time).Last() < cutoff):
 		case u.Time <= now.Add(maxSkew):
-			good = append(good, u)
-		case !misdated[route]:
-			misdated[route] = true
+			accepted = append(accepted, u)
+		case !misdatedRoutes[route]:
+			misdatedRoutes[route] = true
 			gaps = append(
 				gaps,
-				m.gap(u.VerifierProvince, u.HomeProvince, period{now.Add(-24 * time.Hour), now.Add(maxSkew)}, gapMisdated)...,
+				m.newGapRecords(u.VerifierProvince, u.HomeProvince, period{now.Add(-24 * time.Hour), now.Add(maxSkew)}, gapMisdated)...,
 			)
 		}
 	}
 
-	return good, gaps
+	return accepted, gaps
 }

@@ -37,7 +37,7 @@ var subjectKeyMirrorsOnly = route.RequireToken(func(p access.Principal) bool { r
 
 // RecordStore stores the mirrors' usage records; see records.Manager.ReceiveFromMirror.
 type RecordStore interface {
-	FromMirror(name string, usageRecords []wire.UsageRecord) (storedCount int, err error)
+	ReceiveFromMirror(name string, usageRecords []wire.UsageRecord) (storedCount int, err error)
 }
 
 // routes returns the routes that only mirrors may call.
@@ -140,7 +140,7 @@ func (h handler) handleUsageRecords(c *route.Call) error {
 
 	storedCount := len(req.Records) // With records.off, acknowledge all records, because the mirror must not keep them either.
 	if h.Records != nil {
-		if storedCount, err = h.Records.FromMirror(c.Principal.Name, req.Records); err != nil {
+		if storedCount, err = h.Records.ReceiveFromMirror(c.Principal.Name, req.Records); err != nil {
 			return fmt.Errorf("%w: %w", consensus.ErrBusy, err)
 		}
 	}

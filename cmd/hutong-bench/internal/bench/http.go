@@ -42,13 +42,13 @@ func (s *fixture) withServer(use func(*server) error) (err error) {
 
 	log := slog.New(slog.DiscardHandler)
 	uses := records.Open(records.Config{
-		Dir:       filepath.Join(s.dir, "records"),
-		Own:       sample.Code,
-		Keep:      24 * time.Hour,
-		MaxBytes:  1 << 30,
-		SendEvery: time.Hour,
-		Registry:  s.Registry,
-		Logger:    log,
+		Dir:              filepath.Join(s.dir, "records"),
+		LocalProvince:    sample.Code,
+		VerdictRetention: 24 * time.Hour,
+		MaxBytes:         1 << 30,
+		SendInterval:     time.Hour,
+		Registry:         s.Registry,
+		Logger:           log,
 	})
 
 	// All credentials are the province's own, so no record is forwarded.

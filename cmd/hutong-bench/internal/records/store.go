@@ -65,14 +65,14 @@ func (noLists) View() *registry.View { return new(registry.View) }
 func (r *Report) measureStore(ctx context.Context, o Options, dir string) error {
 	o.Progress("180 days of records")
 	cfg := records.Config{
-		Dir:         dir,
-		Own:         home,
-		Keep:        (days + 2) * 24 * time.Hour,
-		KeepQueries: 1096 * 24 * time.Hour,
-		MaxBytes:    1 << 40,
-		Registry:    noLists{},
-		Logger:      slog.Default(),
-		Keys:        trusttest.Must(atrest.NewKeys(trusttest.NewKey())),
+		Dir:              dir,
+		LocalProvince:    home,
+		VerdictRetention: (days + 2) * 24 * time.Hour,
+		QueryRetention:   1096 * 24 * time.Hour,
+		MaxBytes:         1 << 40,
+		Registry:         noLists{},
+		Logger:           slog.Default(),
+		StorageKeys:      trusttest.Must(atrest.NewKeys(trusttest.NewKey())),
 	}
 	wanted, err := fill(ctx, records.Open(cfg))
 	if err != nil {
@@ -98,8 +98,8 @@ func (r *Report) measureStore(ctx context.Context, o Options, dir string) error 
 			EndPosition:  wire.UsagePositionAfter(trust.TimeOf(time.Now())),
 		})
 		times = append(times, cpu()-start)
-		if err != nil || len(found.Uses) != 1 {
-			return fmt.Errorf("a query found %d records, want 1: %v", len(found.Uses), err)
+		if err != nil || len(found.Records) != 1 {
+			return fmt.Errorf("a query found %d records, want 1: %v", len(found.Records), err)
 		}
 	}
 
