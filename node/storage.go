@@ -98,7 +98,7 @@ func InspectStorage(cfg *config.Config) (report StorageReport, err error) {
 		cfg.DataDir + datadir.BeforeRecoverSuffix,
 		cfg.DataDir + datadir.RestoringSuffix,
 		cfg.DataDir + datadir.RecoveringSuffix,
-		recordsDB.dir + local.DamagedSuffix,
+		recordsDB.dir + local.CorruptDirSuffix,
 	} {
 		if _, err := os.Stat(dir); err == nil {
 			report.Copies = append(report.Copies, dir)

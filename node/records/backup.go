@@ -85,7 +85,7 @@ func Restore(cfg Config, r io.Reader) (err error) {
 
 	// A crash that happened before the restore must still be reported as a gap.
 	defer func() {
-		closeErr := errors.Join(store.Sync(), store.Close(store.Clean()))
+		closeErr := errors.Join(store.Sync(), store.Close(store.WasClosedCleanly()))
 		if err == nil {
 			err = closeErr
 		}

@@ -48,7 +48,7 @@ func (m *Manager) Cleanup(ctx context.Context) error {
 	maps.DeleteFunc(m.gapCounts, func(s gapSource, _ int) bool { return s.day.Last() < m.retentionStart(row.Gaps) })
 	m.mu.Unlock()
 	err := errors.Join(
-		m.store.ExpireDamaged(m.retentionStart(row.Verdicts)),
+		m.store.ExpireCorruptCopy(m.retentionStart(row.Verdicts)),
 		m.removeExpired(ctx),
 		m.evictToFit(ctx, row.Verdicts),
 		m.evictToFit(ctx, row.Queries),
@@ -62,7 +62,7 @@ func (m *Manager) Cleanup(ctx context.Context) error {
 }
 
 // partitionsOf returns the partitions that contain the buckets in stats, oldest first.
-func partitionsOf(stats map[local.Share]local.Usage) []row.Partition {
+func partitionsOf(stats map[local.Bucket]local.BucketStats) []row.Partition {
 	partitions := map[row.Partition]bool{}
 	for s := range stats {
 		partitions[s.Kind.Partition(s.Day)] = true
@@ -74,24 +74,24 @@ func partitionsOf(stats map[local.Share]local.Usage) []row.Partition {
 func (m *Manager) removeRows(
 	ctx context.Context,
 	p row.Partition,
-	filter func(local.Share) bool,
+	filter func(local.Bucket) bool,
 	beforeDelete func([]wire.UsageRecord) error,
 ) error {
 	defer m.markSummaryDirty()
-	return m.store.Remove(ctx, local.Removal{Partition: p, Sender: m.cfg.senderOf, Selects: filter, Take: beforeDelete})
+	return m.store.Remove(ctx, local.Removal{Partition: p, SenderOf: m.cfg.senderOf, Filter: filter, BeforeDelete: beforeDelete})
 }
 
 func (m *Manager) removeExpired(ctx context.Context) (err error) {
-	stats := m.store.Usage()
+	stats := m.store.Stats()
 	lastExpiredDay := map[row.Kind]row.Day{}
-	maps.DeleteFunc(stats, func(s local.Share, _ local.Usage) bool { return s.Day.Last() >= m.retentionStart(s.Kind) })
+	maps.DeleteFunc(stats, func(s local.Bucket, _ local.BucketStats) bool { return s.Day.Last() >= m.retentionStart(s.Kind) })
 	for s := range stats {
 		lastExpiredDay[s.Kind] = max(lastExpiredDay[s.Kind], s.Day)
 	}
 
 	for _, p := range partitionsOf(stats) {
 		if err = m.noteExpiry(p.Kind, lastExpiredDay[p.Kind]); err == nil {
-			err = m.removeRows(ctx, p, func(s local.Share) bool { return s.Day <= lastExpiredDay[p.Kind] }, nil)
+			err = m.removeRows(ctx, p, func(s local.Bucket) bool { return s.Day <= lastExpiredDay[p.Kind] }, nil)
 		}
 
 		if err != nil {
@@ -118,7 +118,7 @@ func (m *Manager) noteExpiry(kind row.Kind, day row.Day) error {
 // cannot leave the loss unreported.
 func (m *Manager) evictToFit(ctx context.Context, kind row.Kind) error {
 	for {
-		stats := m.store.Usage()
+		stats := m.store.Stats()
 		victim, totalBytes := pickEvictionVictim(stats, kind)
 		if totalBytes <= m.cfg.MaxBytes {
 			return nil
@@ -129,7 +129,7 @@ func (m *Manager) evictToFit(ctx context.Context, kind row.Kind) error {
 			return err
 		}
 
-		err := m.removeRows(ctx, kind.Partition(victim.Day), func(s local.Share) bool { return s == victim }, nil)
+		err := m.removeRows(ctx, kind.Partition(victim.Day), func(s local.Bucket) bool { return s == victim }, nil)
 		if err != nil {
 			return err
 		}
@@ -141,9 +141,9 @@ func (m *Manager) evictToFit(ctx context.Context, kind row.Kind) error {
 
 // pickEvictionVictim returns the oldest bucket of the sender that uses the most bytes for a kind,
 // and the total bytes of all senders.
-func pickEvictionVictim(stats map[local.Share]local.Usage, kind row.Kind) (_ local.Share, totalBytes int64) {
+func pickEvictionVictim(stats map[local.Bucket]local.BucketStats, kind row.Kind) (_ local.Bucket, totalBytes int64) {
 	bytesBySender := map[string]int64{}
-	oldestBySender := map[string]local.Share{}
+	oldestBySender := map[string]local.Bucket{}
 	largestSender := ""
 	for bucket, u := range stats {
 		if bucket.Kind != kind {

@@ -344,7 +344,7 @@ func TestBackupHasTheQueriesOfAllMembers(t *testing.T) {
 		})
 
 		rows := int64(0)
-		for _, usage := range restored.store.Usage() {
+		for _, usage := range restored.store.Stats() {
 			rows += usage.Rows
 		}
 

@@ -63,12 +63,12 @@ func (m *Manager) moveToDatabase(ctx context.Context) error {
 	}
 
 	start := time.Now()
-	for _, p := range slices.Backward(partitionsOf(m.store.Usage())) {
+	for _, p := range slices.Backward(partitionsOf(m.store.Stats())) {
 		if time.Since(start) >= moveInterval {
 			break
 		}
 
-		err := m.removeRows(ctx, p, func(local.Share) bool { return true }, func(records []wire.UsageRecord) error {
+		err := m.removeRows(ctx, p, func(local.Bucket) bool { return true }, func(records []wire.UsageRecord) error {
 			return m.moveBatch(ctx, p, records)
 		})
 		if err != nil {

@@ -211,7 +211,7 @@ func TestDamagedStore(t *testing.T) {
 			at    trust.Time
 			there bool
 		}{{now.Add(anew.cfg.VerdictRetention) - 1, true}, {now.Add(anew.cfg.VerdictRetention), false}} {
-			if err := anew.store.ExpireDamaged(c.at.Add(-anew.cfg.VerdictRetention)); err != nil {
+			if err := anew.store.ExpireCorruptCopy(c.at.Add(-anew.cfg.VerdictRetention)); err != nil {
 				t.Fatal(err)
 			}
 
@@ -241,7 +241,7 @@ func TestRetention(t *testing.T) {
 
 		d.cfg.Clock = func() time.Time { return time.Now().Add(24 * time.Hour) }
 		d.cleanup()
-		if usage := d.store.Usage(); len(usage) != 1 || len(d.find(one).Gaps) != 0 {
+		if usage := d.store.Stats(); len(usage) != 1 || len(d.find(one).Gaps) != 0 {
 			t.Errorf("usage %v, gaps %v, want one day and no gap", usage, d.find(one).Gaps)
 		}
 

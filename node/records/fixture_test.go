@@ -211,8 +211,8 @@ func (d *testManager) cleanup() {
 // outgoing returns the records that wait for delivery.
 func (d *testManager) outgoing() (uses []wire.UsageRecord) {
 	for q := range trusttest.Must(d.store.Queues()) {
-		trusttest.Must(0, d.store.Batches(q, func(b local.Batch) bool {
-			uses = append(uses, b.Uses...)
+		trusttest.Must(0, d.store.ScanBatches(q, func(b local.Batch) bool {
+			uses = append(uses, b.Records...)
 			return true
 		}))
 	}

@@ -132,8 +132,8 @@ func (m *Manager) refreshStats() (oldestByHome map[trust.Province]trust.Time, _ 
 	peakDailyBytes := int64(0)
 	bytesByDay := map[row.Day]int64{}
 	daysToMove := map[row.Day]bool{}
-	for bucket, stats := range m.store.Usage() {
-		updateOldest(m.cfg.LocalProvince, stats.Oldest)
+	for bucket, stats := range m.store.Stats() {
+		updateOldest(m.cfg.LocalProvince, stats.OldestAt)
 		state.Bytes += stats.Bytes
 		if bucket.Kind == row.Verdicts && bucket.Day+7 >= row.DayOf(now) {
 			bytesByDay[bucket.Day] += stats.Bytes
@@ -141,7 +141,7 @@ func (m *Manager) refreshStats() (oldestByHome map[trust.Province]trust.Time, _ 
 		}
 
 		// Under load, the database is always a few seconds behind.
-		if m.cfg.Database != nil && (!dbHasSucceeded || stats.Oldest < now.Add(-maxExpectedDelay)) {
+		if m.cfg.Database != nil && (!dbHasSucceeded || stats.OldestAt < now.Add(-maxExpectedDelay)) {
 			daysToMove[bucket.Day] = true
 		}
 	}

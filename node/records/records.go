@@ -212,7 +212,7 @@ func (m *Manager) loadState() {
 		if m.cfg.JoinedExistingCluster || m.cfg.Registry.View().National != nil { // the cluster may have given verdicts before
 			m.localSummary.AccountedSince = m.now()
 		}
-	} else if !m.store.Clean() {
+	} else if !m.store.WasClosedCleanly() {
 		for _, home := range m.homeProvinces() {
 			m.pendingLosses[lossKey{home, gapCrash}] = period{min(m.localSummary.CreatedAt, m.now()).Add(-maxVerdictDelay), m.now()}
 		}

@@ -114,7 +114,7 @@ func TestDelivery(t *testing.T) {
 
 		// The province that judged keeps nothing of another's credentials.
 		left := abroad.outgoing()
-		shares := abroad.store.Usage()
+		shares := abroad.store.Stats()
 		if len(left)+len(shares) != 0 {
 			t.Errorf("%d records and %d shares are left", len(left), len(shares))
 		}

@@ -50,10 +50,10 @@ func (m *Manager) deliverQueue(ctx context.Context, queue local.Queue, deliverer
 		var batches []local.Batch
 		var records []wire.UsageRecord
 		hasMore = false
-		err := m.store.Batches(queue, func(b local.Batch) bool {
-			if hasMore = len(records)+len(b.Uses) > wire.MaxUsageRecords; !hasMore {
+		err := m.store.ScanBatches(queue, func(b local.Batch) bool {
+			if hasMore = len(records)+len(b.Records) > wire.MaxUsageRecords; !hasMore {
 				batches = append(batches, b)
-				records = append(records, b.Uses...)
+				records = append(records, b.Records...)
 			}
 
 			return !hasMore
@@ -103,7 +103,7 @@ func (m *Manager) pruneQueues() error {
 	}
 
 	remaining := 0
-	err = errors.Join(err, m.store.Batches(largestQueue, func(local.Batch) bool {
+	err = errors.Join(err, m.store.ScanBatches(largestQueue, func(local.Batch) bool {
 		remaining++
 		return true
 	}))
@@ -128,11 +128,11 @@ func (m *Manager) dropBatches(queue local.Queue, reason string, shouldDrop func(
 	var batches []local.Batch
 	var lostPeriod period
 	lostCount := 0
-	err := m.store.Batches(queue, func(b local.Batch) bool {
-		if shouldDrop(b.Uses) {
-			lostPeriod = lostPeriod.extend(period{b.Uses[0].Time, b.Uses[len(b.Uses)-1].Time})
-			lostCount = lostCount + len(slices.DeleteFunc(b.Uses, isGap))
-			b.Uses = nil
+	err := m.store.ScanBatches(queue, func(b local.Batch) bool {
+		if shouldDrop(b.Records) {
+			lostPeriod = lostPeriod.extend(period{b.Records[0].Time, b.Records[len(b.Records)-1].Time})
+			lostCount = lostCount + len(slices.DeleteFunc(b.Records, isGap))
+			b.Records = nil
 			batches = append(batches, b)
 		}
 

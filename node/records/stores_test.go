@@ -34,8 +34,8 @@ func (s suite) sql(statements string) {
 func (s suite) settled() suite {
 	s.t.Helper()
 	if s.server != nil {
-		if err := s.moveToDatabase(s.t.Context()); err != nil || len(s.store.Usage()) > 0 {
-			s.t.Fatalf("move = %v, and leaves %v", err, s.store.Usage())
+		if err := s.moveToDatabase(s.t.Context()); err != nil || len(s.store.Stats()) > 0 {
+			s.t.Fatalf("move = %v, and leaves %v", err, s.store.Stats())
 		}
 	}
 

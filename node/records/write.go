@@ -182,7 +182,7 @@ func (m *Manager) writeRecords(records []wire.UsageRecord, kind row.Kind) error 
 	for _, u := range records {
 		switch mirror, _ := splitMirrorName(&u); {
 		case kind != row.Queries && u.HomeProvince != m.cfg.LocalProvince:
-			q := local.Queue{Home: u.HomeProvince, Mirrors: mirror != ""}
+			q := local.Queue{Home: u.HomeProvince, FromMirrors: mirror != ""}
 			queues[q] = append(queues[q], u)
 		case isGap(u):
 			gaps = append(gaps, m.normalizeGap(u))

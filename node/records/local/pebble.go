@@ -18,115 +18,116 @@ import (
 )
 
 const (
-	// minFree is the disk space left to the registry, which stops the node when the disk is full.
-	minFree = 256 << 20
+	// minFreeBytes is the disk space reserved for the registry, which stops the node when the disk
+	// is full.
+	minFreeBytes = 256 << 20
 
 	// Records are written often, in random order, and rarely read. Large memtables and late
 	// compaction cost less than half of Pebble's defaults.
-	memTableSize   = 16 << 20
-	mergeFrom      = 16
-	stopWritesFrom = 64
-	baseSize       = 256 << 20
+	memTableSize          = 16 << 20
+	l0CompactionThreshold = 16
+	l0StopWritesThreshold = 64
+	lBaseMaxBytes         = 256 << 20
 )
 
 var (
 	// ErrNoSpace is returned when only the space for the registry is left.
-	ErrNoSpace = errors.New("too little disk space for records")
-	errBroken  = errors.New("the record store failed")
+	ErrNoSpace     = errors.New("too little disk space for records")
+	errStoreFailed = errors.New("the record store failed")
 )
 
 // A database is a Pebble database whose failure does not stop the node. It may be used concurrently.
 type database struct {
-	fs     vfs.FS
-	tables vfs.FS // fs with encryption
-	dir    string
-	db     *pebble.DB
-	log    *slog.Logger
-	broken atomic.Pointer[error]     // Pebble's fatal error; once it is set, db must not be used
-	roomy  atomic.Pointer[time.Time] // when the disk last had twice minFree
+	fs           vfs.FS
+	encryptedFS  vfs.FS
+	dir          string
+	db           *pebble.DB
+	log          *slog.Logger
+	fatalErr     atomic.Pointer[error]     // Pebble's fatal error; once it is set, db must not be used
+	ampleSpaceAt atomic.Pointer[time.Time] // when the disk last had twice minFreeBytes
 }
 
-// openDatabase opens the database in dir. It moves a damaged one aside, replacing any earlier
-// damaged copy. On other errors it returns a broken store.
+// openDatabase opens the database in dir. If the database is corrupt, it is moved aside, replacing
+// any earlier corrupt copy. After any other error, the returned database is marked as failed.
 func openDatabase(files cryptfs.Database, dir string, log *slog.Logger) *database {
 	fs := files.BaseFS
-	s := &database{fs: fs, tables: files.FS(), dir: dir, log: log}
+	s := &database{fs: fs, encryptedFS: files.FS(), dir: dir, log: log}
 	err := errors.Join(fs.MkdirAll(dir, 0o700), s.checkSpace(), files.CheckKeys(dir))
-	if _, intact := fs.Stat(fs.PathJoin(dir, damagedFile)); err == nil && intact == nil {
-		err = errBroken
+	if _, markerErr := fs.Stat(fs.PathJoin(dir, corruptMarkerFile)); err == nil && markerErr == nil {
+		err = errStoreFailed
 	} else if err == nil {
 		err = s.open()
 	}
 
 	if err != nil && !isSystemError(err) && !cryptfs.IsKeyMismatch(err) {
-		if s.db != nil { // it met the damage right after opening
+		if s.db != nil { // Pebble hit the corruption right after opening
 			_ = s.db.Close()
 		}
 
-		damaged := dir + DamagedSuffix
+		corruptDir := dir + CorruptDirSuffix
 		log.Error("the record store is damaged; moving it aside and starting a new one",
-			"moved_to", fs.PathBase(damaged), "error", err)
-		s.broken.Store(nil)
-		err = errors.Join(fs.RemoveAll(damaged), fs.Rename(dir, damaged), fs.MkdirAll(dir, 0o700), s.open())
+			"moved_to", fs.PathBase(corruptDir), "error", err)
+		s.fatalErr.Store(nil)
+		err = errors.Join(fs.RemoveAll(corruptDir), fs.Rename(dir, corruptDir), fs.MkdirAll(dir, 0o700), s.open())
 	}
 
 	if err != nil {
 		log.Error("cannot open the record store; no records of use are kept until a restart", "error", err)
-		s.broken.Store(&err)
+		s.fatalErr.Store(&err)
 	}
 
 	return s
 }
 
 // isSystemError reports whether opening failed because of a lock, disk space or permissions. A
-// missing file counts as damage.
+// missing file counts as corruption.
 func isSystemError(err error) bool {
-	var number syscall.Errno
+	var errno syscall.Errno
 	return errors.Is(err, ErrNoSpace) ||
-		(errors.As(err, &number) && number != syscall.ENOENT) ||
+		(errors.As(err, &errno) && errno != syscall.ENOENT) ||
 		strings.Contains(err.Error(), "lock held")
 }
 
-func (s *database) open() (err error) {
-	ended := make(chan struct{})
+func (d *database) open() (err error) {
+	done := make(chan struct{})
 	go func() { // logger.Fatalf exits the goroutine
-		defer close(ended)
+		defer close(done)
 		defer func() {
-			if p := recover(); p != nil { // Pebble panics on some damaged files
+			if p := recover(); p != nil { // Pebble panics on some corrupt files
 				err = fmt.Errorf("opening it: %v", p)
 			}
 		}()
-		s.db, err = pebbledb.Open(s.dir, &pebble.Options{
-			FS:                    s.tables,
+		d.db, err = pebbledb.Open(d.dir, &pebble.Options{
+			FS:                    d.encryptedFS,
 			CacheSize:             pebbledb.MinCacheSize(memTableSize),
 			FormatMajorVersion:    pebbledb.Format,
-			Logger:                logger{s},
+			Logger:                logger{d},
 			MemTableSize:          memTableSize,
-			L0CompactionThreshold: mergeFrom,
-			L0StopWritesThreshold: stopWritesFrom,
-			LBaseMaxBytes:         baseSize,
+			L0CompactionThreshold: l0CompactionThreshold,
+			L0StopWritesThreshold: l0StopWritesThreshold,
+			LBaseMaxBytes:         lBaseMaxBytes,
 			Cleaner:               cleaner{},
-			EventListener:         &pebble.EventListener{DataCorruption: s.corrupted},
+			EventListener:         &pebble.EventListener{DataCorruption: d.handleCorruption},
 		}, 0)
 	}()
 
-	<-ended
-	return errors.Join(err, s.Err())
+	<-done
+	return errors.Join(err, d.Err())
 }
 
-// damagedFile tells the next start to move the database aside.
-const damagedFile = "DAMAGED"
+// corruptMarkerFile, if present, causes the database to be moved aside at the next start.
+const corruptMarkerFile = "DAMAGED"
 
-// corrupted gives the database up. Pebble can neither skip nor compact a damaged block, so
-// deliveries and cleanups would stop there.
-func (s *database) corrupted(info pebble.DataCorruptionInfo) {
-	// or else the next run meets the block
-	if f, err := s.fs.Create(s.fs.PathJoin(s.dir, damagedFile), vfs.WriteCategoryUnspecified); err == nil {
+// handleCorruption marks the database as failed. Pebble can neither skip nor compact a corrupt
+// block, so deliveries and cleanups would get stuck on it.
+func (d *database) handleCorruption(info pebble.DataCorruptionInfo) {
+	// Without the marker, the next run will hit the corrupt block again.
+	if f, err := d.fs.Create(d.fs.PathJoin(d.dir, corruptMarkerFile), vfs.WriteCategoryUnspecified); err == nil {
 		_ = f.Close()
 	}
 
-	if s.broken.CompareAndSwap(nil, &errBroken) {
-		s.log.Error("no more records of use are kept until a restart", "error", info.Details)
+	if d.fatalErr.CompareAndSwap(nil, &errStoreFailed) {
+		d.log.Error("no more records of use are kept until a restart", "error", info.Details)
 	}
 }
 
@@ -140,28 +141,29 @@ type cleaner struct {
 
 type needsContents struct{ pebble.ArchiveCleaner } // nested, so that only the marker method is promoted
 
-// Err returns why the store is broken, or nil.
-func (s *database) Err() error {
-	if why := s.broken.Load(); why != nil {
-		return *why
+// Err returns the error that made the store fail, or nil.
+func (d *database) Err() error {
+	if errPtr := d.fatalErr.Load(); errPtr != nil {
+		return *errPtr
 	}
 
 	return nil
 }
 
-// checkSpace returns ErrNoSpace if less than minFree is available. Opening the store also needs
-// space. Every query waits for this check, so a roomy disk is examined only once a second.
-func (s *database) checkSpace() error {
-	if last := s.roomy.Load(); last != nil && time.Since(*last) < time.Second {
+// checkSpace returns ErrNoSpace if less than minFreeBytes is available. Opening the store also
+// needs space. Every query waits for this check, so a disk with ample space is examined only once a
+// second.
+func (d *database) checkSpace() error {
+	if checkedAt := d.ampleSpaceAt.Load(); checkedAt != nil && time.Since(*checkedAt) < time.Second {
 		return nil
 	}
 
-	switch usage, err := s.fs.GetDiskUsage(s.dir); {
+	switch usage, err := d.fs.GetDiskUsage(d.dir); {
 	case err != nil:
-	case usage.AvailBytes < minFree:
+	case usage.AvailBytes < minFreeBytes:
 		return ErrNoSpace
-	case usage.AvailBytes >= 2*minFree:
-		s.roomy.Store(new(time.Now()))
+	case usage.AvailBytes >= 2*minFreeBytes:
+		d.ampleSpaceAt.Store(new(time.Now()))
 	}
 
 	return nil
@@ -169,81 +171,81 @@ func (s *database) checkSpace() error {
 
 // commit writes a batch. It uses a new goroutine, because logger.Fatalf exits the writing goroutine
 // when the disk fails.
-func (s *database) commit(how *pebble.WriteOptions, fill func(*pebble.Batch) error) error {
-	if err := s.Err(); err != nil {
+func (d *database) commit(opts *pebble.WriteOptions, fill func(*pebble.Batch) error) error {
+	if err := d.Err(); err != nil {
 		return err
 	}
 
-	ended := make(chan error, 1)
+	errCh := make(chan error, 1)
 	go func() {
-		err := errBroken
-		defer func() { ended <- err }()
+		err := errStoreFailed
+		defer func() { errCh <- err }()
 
-		b := s.db.NewBatch()
+		b := d.db.NewBatch()
 		if err = fill(b); err != nil {
 			_ = b.Close()
 			return
 		}
 
-		err = errBroken // until Commit returns
-		err = b.Commit(how)
+		err = errStoreFailed // until Commit returns
+		err = b.Commit(opts)
 	}()
 
-	return <-ended
+	return <-errCh
 }
 
-func (s *database) close() error {
-	if s.Err() != nil {
+func (d *database) close() error {
+	if d.Err() != nil {
 		return nil // Close might hang, and the node is stopping
 	}
 
-	return s.db.Close()
+	return d.db.Close()
 }
 
 // sync makes all earlier commits durable. Concurrent calls share one sync of the disk.
-func (s *database) sync() error {
-	return s.commit(pebble.Sync, func(b *pebble.Batch) error { return b.LogData(nil, nil) })
+func (d *database) sync() error {
+	return d.commit(pebble.Sync, func(b *pebble.Batch) error { return b.LogData(nil, nil) })
 }
 
-// scan calls f with the keys in [lower, upper) and their values until it returns false. Both are
-// valid only during the call.
-func (s *database) scan(lower, upper []byte, f func(key, value []byte) bool) error {
-	if err := s.Err(); err != nil {
+// scan calls f with the keys in [lower, upper) and their values until f returns false. The key and
+// the value are valid only during the call.
+func (d *database) scan(lower, upper []byte, f func(key, value []byte) bool) error {
+	if err := d.Err(); err != nil {
 		return err
 	}
 
-	it, err := s.db.NewIter(&pebble.IterOptions{LowerBound: lower, UpperBound: upper})
+	iter, err := d.db.NewIter(&pebble.IterOptions{LowerBound: lower, UpperBound: upper})
 	if err != nil {
 		return err
 	}
 
-	for ok := it.First(); ok && f(it.Key(), it.Value()); {
-		ok = it.Next()
+	for ok := iter.First(); ok && f(iter.Key(), iter.Value()); {
+		ok = iter.Next()
 	}
 
-	return it.Close()
+	return iter.Close()
 }
 
-// A logger forwards Pebble's messages. A fatal one marks the store as broken but does not stop the
-// node.
-type logger struct{ s *database }
+// A logger forwards Pebble's messages. A fatal message marks the store as failed but does not stop
+// the node.
+type logger struct{ db *database }
 
 func (l logger) Infof(string, ...any) {}
 
 func (l logger) Errorf(format string, args ...any) {
-	l.s.log.Error("error in the record store", "detail", fmt.Sprintf(format, args...))
+	l.db.log.Error("error in the record store", "detail", fmt.Sprintf(format, args...))
 }
 
 func (l logger) Fatalf(format string, args ...any) {
-	err := fmt.Errorf("%w: %s", errBroken, fmt.Sprintf(format, args...))
+	err := fmt.Errorf("%w: %s", errStoreFailed, fmt.Sprintf(format, args...))
 	for _, a := range args {
-		if cause, ok := a.(error); ok { // keep the cause to distinguish a full disk from damage
-			err = fmt.Errorf("%w: %w", errBroken, cause)
+		if cause, ok := a.(error); ok { // keep the cause to distinguish a full disk from corruption
+			err = fmt.Errorf("%w: %w", errStoreFailed, cause)
 		}
 	}
 
-	if l.s.broken.CompareAndSwap(nil, &err) {
-		l.s.log.Error("no more records of use are kept until a restart", "error", err)
+	if l.db.fatalErr.CompareAndSwap(nil, &err) {
+		l.db.log.Error("no more records of use are kept until a restart", "error", err)
 	}
 
 	runtime.Goexit() // Pebble relies on Fatalf not returning

@@ -21,7 +21,7 @@ func TestOpenDoesNotWaitForACompaction(t *testing.T) {
 	dir := t.TempDir()
 	synctest.Test(t, func(t *testing.T) {
 		for start, running := 1, int64(0); running == 0; start++ {
-			if start > stopWritesFrom {
+			if start > l0StopWritesThreshold {
 				t.Fatal("no compaction ran after a start: the test shows nothing")
 			}
 

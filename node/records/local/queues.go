@@ -14,44 +14,45 @@ import (
 	"github.com/hutong-project/hutong/trust"
 )
 
-// A Queue has the records that wait for delivery to one province. Those of mirrors wait apart, so
-// that their flood evicts no others.
+// A Queue identifies the records that await delivery to one province. Records from mirrors are
+// queued separately, so that a flood of them cannot evict other records.
 type Queue struct {
-	Home    trust.Province
-	Mirrors bool
+	Home        trust.Province
+	FromMirrors bool
 }
 
-// bounds returns the prefix of the queue's keys, and a key above them.
-func (q Queue) bounds() (lower, upper []byte) {
+// keyBounds returns the prefix of the queue's keys, and a key above them.
+func (q Queue) keyBounds() (lower, upper []byte) {
 	lower = append(append([]byte{spaceQueues}, q.Home...), 0)
-	if q.Mirrors {
+	if q.FromMirrors {
 		lower[len(lower)-1] = 1
 	}
 
 	return slices.Clip(lower), append(bytes.Clone(lower), 0xff)
 }
 
-// A Batch is an entry of a queue, with 1 to wire.MaxUses records, the oldest first.
+// A Batch is an entry of a queue, with 1 to wire.MaxUsageRecords records, the oldest first.
 type Batch struct {
-	Uses []wire.UsageRecord
-	key  []byte
+	Records []wire.UsageRecord
+	key     []byte
 }
 
-// Enqueue adds well-formed records to a queue, and reorders uses. Sync must follow.
-func (s *Store) Enqueue(q Queue, uses []wire.UsageRecord) error {
+// Enqueue adds well-formed records to a queue. It reorders the slice. The caller must call Sync
+// afterwards.
+func (s *Store) Enqueue(q Queue, records []wire.UsageRecord) error {
 	if err := s.checkSpace(); err != nil {
 		return err
 	}
 
-	slices.SortFunc(uses, func(a, b wire.UsageRecord) int { return cmp.Compare(a.Time, b.Time) })
-	prefix, _ := q.bounds()
+	slices.SortFunc(records, func(a, b wire.UsageRecord) int { return cmp.Compare(a.Time, b.Time) })
+	prefix, _ := q.keyBounds()
 	return s.commit(pebble.NoSync, func(b *pebble.Batch) error {
-		for some := range slices.Chunk(uses, wire.MaxUsageRecords) {
+		for chunk := range slices.Chunk(records, wire.MaxUsageRecords) {
 			key := binary.BigEndian.AppendUint64(
-				binary.BigEndian.AppendUint64(prefix, uint64(some[0].Time)),
+				binary.BigEndian.AppendUint64(prefix, uint64(chunk[0].Time)),
 				rand.Uint64(),
 			)
-			if err := put(b, key, some); err != nil {
+			if err := putCBOR(b, key, chunk); err != nil {
 				return err
 			}
 		}
@@ -62,44 +63,44 @@ func (s *Store) Enqueue(q Queue, uses []wire.UsageRecord) error {
 
 // Queues returns the time of the oldest record in each queue that has any.
 func (s *Store) Queues() (map[Queue]trust.Time, error) {
-	oldest := map[Queue]trust.Time{}
-	for from := []byte{spaceQueues}; from != nil; {
+	oldestByQueue := map[Queue]trust.Time{}
+	for startKey := []byte{spaceQueues}; startKey != nil; {
 		var next []byte
-		err := s.scan(from, []byte{spaceQueues + 1}, func(key, _ []byte) bool {
+		err := s.scan(startKey, []byte{spaceQueues + 1}, func(key, _ []byte) bool {
 			n := len(key) - 16
-			q := Queue{Home: trust.Province(key[1 : n-1]), Mirrors: key[n-1] == 1}
-			oldest[q] = trust.Time(binary.BigEndian.Uint64(key[n:]))
-			_, next = q.bounds()
+			q := Queue{Home: trust.Province(key[1 : n-1]), FromMirrors: key[n-1] == 1}
+			oldestByQueue[q] = trust.Time(binary.BigEndian.Uint64(key[n:]))
+			_, next = q.keyBounds()
 			return false
 		})
 
-		from = next
+		startKey = next
 		if err != nil {
 			return nil, err
 		}
 	}
 
-	return oldest, nil
+	return oldestByQueue, nil
 }
 
-// Batches calls take with the batches of a queue, the oldest first, until it returns false. take
-// may call Dequeue.
-func (s *Store) Batches(q Queue, take func(Batch) bool) error {
-	var malformed error
-	lower, upper := q.bounds()
+// ScanBatches calls visit with each batch in a queue, oldest first, until visit returns false.
+// visit may call Dequeue.
+func (s *Store) ScanBatches(q Queue, visit func(Batch) bool) error {
+	var decodeErr error
+	lower, upper := q.keyBounds()
 	err := s.scan(lower, upper, func(key, value []byte) bool {
 		b := Batch{key: bytes.Clone(key)}
-		malformed = cbor.Unmarshal(value, &b.Uses)
-		return malformed == nil && take(b)
+		decodeErr = cbor.Unmarshal(value, &b.Records)
+		return decodeErr == nil && visit(b)
 	})
 	if err != nil {
 		return err
 	}
 
-	return malformed
+	return decodeErr
 }
 
-// Dequeue durably deletes batches. Their remains stay on the disk until Purge.
+// Dequeue durably deletes batches. Their data stays on disk until Purge is called.
 func (s *Store) Dequeue(batches []Batch) error {
 	return s.commit(pebble.Sync, func(b *pebble.Batch) error {
 		for _, batch := range batches {
@@ -118,6 +119,6 @@ func (s *Store) QueueBytes(q Queue) int64 {
 		return 0
 	}
 
-	n, _ := s.db.EstimateDiskUsage(q.bounds()) // the next read reports damage
+	n, _ := s.db.EstimateDiskUsage(q.keyBounds()) // the next read reports any corruption
 	return int64(n)
 }

@@ -17,58 +17,59 @@ import (
 	"github.com/hutong-project/hutong/trust"
 )
 
-// maxGroup bounds the rows that Remove holds in memory.
-const maxGroup = 1 << 16
+// maxRemovalChunk bounds the rows that Remove holds in memory.
+const maxRemovalChunk = 1 << 16
 
-// A Share names the rows of one kind and day that count for one sender.
-type Share struct {
+// A Bucket identifies the rows of one kind and day that are charged to one sender.
+type Bucket struct {
 	Kind   row.Kind
 	Day    row.Day
 	Sender string
 }
 
-func (sh Share) key() []byte {
-	return append(binary.BigEndian.AppendUint32([]byte{spaceUsage, byte(sh.Kind)}, uint32(sh.Day)), sh.Sender...)
+func (sh Bucket) key() []byte {
+	return append(binary.BigEndian.AppendUint32([]byte{spaceStats, byte(sh.Kind)}, uint32(sh.Day)), sh.Sender...)
 }
 
-// Usage describes the rows of a Share. It is an upper bound: a row that was written twice counts twice.
-type Usage struct {
-	_      struct{} `cbor:",toarray"`
-	Rows   int64
-	Bytes  int64 // before compression
-	Oldest trust.Time
+// BucketStats describes the rows in a Bucket. The figures are upper bounds, because a row that was
+// written twice counts twice.
+type BucketStats struct {
+	_        struct{} `cbor:",toarray"`
+	Rows     int64
+	Bytes    int64 // before compression
+	OldestAt trust.Time
 }
 
-func (u Usage) plus(other Usage) Usage {
-	return Usage{
-		Rows:   u.Rows + other.Rows,
-		Bytes:  u.Bytes + other.Bytes,
-		Oldest: min(cmp.Or(u.Oldest, other.Oldest), other.Oldest),
+func (s BucketStats) add(other BucketStats) BucketStats {
+	return BucketStats{
+		Rows:     s.Rows + other.Rows,
+		Bytes:    s.Bytes + other.Bytes,
+		OldestAt: min(cmp.Or(s.OldestAt, other.OldestAt), other.OldestAt),
 	}
 }
 
-func (s *Store) loadUsage() error {
-	var malformed error
-	err := s.scan([]byte{spaceUsage}, []byte{spaceUsage + 1}, func(key, value []byte) bool {
-		var u Usage
-		if malformed = cbor.Unmarshal(value, &u); malformed == nil {
-			s.usage[Share{row.Kind(key[1]), row.Day(binary.BigEndian.Uint32(key[2:])), string(key[6:])}] = u
+func (s *Store) loadStats() error {
+	var decodeErr error
+	err := s.scan([]byte{spaceStats}, []byte{spaceStats + 1}, func(key, value []byte) bool {
+		var stats BucketStats
+		if decodeErr = cbor.Unmarshal(value, &stats); decodeErr == nil {
+			s.stats[Bucket{row.Kind(key[1]), row.Day(binary.BigEndian.Uint32(key[2:])), string(key[6:])}] = stats
 		}
 
-		return malformed == nil
+		return decodeErr == nil
 	})
 	if err != nil {
 		return err
 	}
 
-	return malformed
+	return decodeErr
 }
 
-// Usage returns a copy of the usage of every share that has rows.
-func (s *Store) Usage() map[Share]Usage {
+// Stats returns a copy of the statistics of every bucket that has rows.
+func (s *Store) Stats() map[Bucket]BucketStats {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	return maps.Clone(s.usage)
+	return maps.Clone(s.stats)
 }
 
 func partitionKey(p row.Partition) []byte {
@@ -78,45 +79,45 @@ func partitionKey(p row.Partition) []byte {
 	)
 }
 
-func rowKey(kind row.Kind, subject trust.Subject, at wire.UsagePosition) []byte {
-	key := row.KeyAt(subject, at)
-	return append(partitionKey(kind.Partition(row.DayOf(at.Time()))), key[:]...)
+func rowKey(kind row.Kind, subject trust.Subject, position wire.UsagePosition) []byte {
+	key := row.KeyAt(subject, position)
+	return append(partitionKey(kind.Partition(row.DayOf(position.Time()))), key[:]...)
 }
 
-func parse(key, value []byte) (wire.UsageRecord, error) {
+func parseRow(key, value []byte) (wire.UsageRecord, error) {
 	return row.Parse(row.Key(key[len(key)-row.KeySize:]), value)
 }
 
-// Write adds well-formed records as rows, and reorders uses. sender says for whom a record counts.
-// Sync must follow.
-func (s *Store) Write(kind row.Kind, uses []wire.UsageRecord, sender func(*wire.UsageRecord) string) error {
-	if len(uses) == 0 {
+// Write adds well-formed records as rows. It reorders the slice. senderOf returns the sender that a
+// record is charged to. The caller must call Sync afterwards.
+func (s *Store) Write(kind row.Kind, records []wire.UsageRecord, senderOf func(*wire.UsageRecord) string) error {
+	if len(records) == 0 {
 		return nil
 	} else if err := s.checkSpace(); err != nil {
 		return err
 	}
 
-	// Pebble takes sorted keys faster
-	slices.SortFunc(uses, func(a, b wire.UsageRecord) int { return bytes.Compare(a.Subject[:], b.Subject[:]) })
+	// Pebble inserts sorted keys faster.
+	slices.SortFunc(records, func(a, b wire.UsageRecord) int { return bytes.Compare(a.Subject[:], b.Subject[:]) })
 	s.mu.Lock()
 	defer s.mu.Unlock()
 
-	added := map[Share]Usage{}
+	addedStats := map[Bucket]BucketStats{}
 	err := s.commit(pebble.NoSync, func(b *pebble.Batch) error {
 		var value []byte
-		for i := range uses {
-			u := &uses[i]
+		for i := range records {
+			u := &records[i]
 			key := rowKey(kind, u.Subject, u.Position())
-			share := Share{kind, row.DayOf(u.Time), sender(u)}
+			bucket := Bucket{kind, row.DayOf(u.Time), senderOf(u)}
 			value = row.AppendValue(value[:0], u)
-			added[share] = added[share].plus(Usage{Rows: 1, Bytes: int64(row.KeySize + len(value)), Oldest: u.Time})
+			addedStats[bucket] = addedStats[bucket].add(BucketStats{Rows: 1, Bytes: int64(row.KeySize + len(value)), OldestAt: u.Time})
 			if err := b.Set(key, value, nil); err != nil {
 				return err
 			}
 		}
 
-		for share, usage := range added {
-			if err := put(b, share.key(), s.usage[share].plus(usage)); err != nil {
+		for bucket, stats := range addedStats {
+			if err := putCBOR(b, bucket.key(), s.stats[bucket].add(stats)); err != nil {
 				return err
 			}
 		}
@@ -127,10 +128,10 @@ func (s *Store) Write(kind row.Kind, uses []wire.UsageRecord, sender func(*wire.
 		return err
 	}
 
-	for share, usage := range added {
-		s.usage[share] = s.usage[share].plus(usage)
-		if s.recent != nil {
-			s.recent[share] = s.recent[share].plus(usage)
+	for bucket, stats := range addedStats {
+		s.stats[bucket] = s.stats[bucket].add(stats)
+		if s.statsDuringRemove != nil {
+			s.statsDuringRemove[bucket] = s.statsDuringRemove[bucket].add(stats)
 		}
 	}
 
@@ -138,23 +139,23 @@ func (s *Store) Write(kind row.Kind, uses []wire.UsageRecord, sender func(*wire.
 }
 
 // Has reports whether a record is among the rows of a kind. It returns false if the store fails.
-func (s *Store) Has(kind row.Kind, u *wire.UsageRecord) (has bool) {
+func (s *Store) Has(kind row.Kind, u *wire.UsageRecord) (exists bool) {
 	key := rowKey(kind, u.Subject, u.Position())
-	_ = s.scan(key, after(key), func(_, _ []byte) bool {
-		has = true
+	_ = s.scan(key, keySuccessor(key), func(_, _ []byte) bool {
+		exists = true
 		return false
 	})
 
-	return has
+	return exists
 }
 
-// Find runs a search. It fails if ctx ends or the store has failed.
+// Find runs a search. It fails if ctx is done or the store has failed.
 func (s *Store) Find(ctx context.Context, search *row.Search) error {
 	if err := s.Err(); err != nil {
 		return err
 	}
 
-	it, err := s.db.NewIter(nil)
+	iter, err := s.db.NewIter(nil)
 	if err != nil {
 		return err
 	}
@@ -164,30 +165,30 @@ func (s *Store) Find(ctx context.Context, search *row.Search) error {
 			break
 		}
 
-		if err = it.Error(); err != nil {
+		if err = iter.Error(); err != nil {
 			break
 		}
 
 		kind := r.Partition.Kind
-		newest := wire.UsagePositionAfter(min(r.Last.Last(), search.Query.EndPosition.Time()))
+		newestPosition := wire.UsagePositionAfter(min(r.Last.Last(), search.Query.EndPosition.Time()))
 		if kind == row.Gaps { // a gap that began earlier or later on the day may still overlap the period
-			newest = wire.UsagePositionAfter(r.Last.Last())
+			newestPosition = wire.UsagePositionAfter(r.Last.Last())
 		}
 
-		lower := row.KeyAt(r.Subject, newest)
+		lower := row.KeyAt(r.Subject, newestPosition)
 		upper := row.KeyAt(r.Subject, wire.UsagePositionAfter(r.First.First()-1))
-		it.SetBounds(
+		iter.SetBounds(
 			append(partitionKey(r.Partition), lower[:]...),
-			after(append(partitionKey(r.Partition), upper[:]...)),
+			keySuccessor(append(partitionKey(r.Partition), upper[:]...)),
 		)
 		search.Collect(r, func(yield func(wire.UsageRecord, error) bool) {
-			for ok := it.First(); ok && yield(parse(it.Key(), it.Value())); {
-				ok = it.Next()
+			for ok := iter.First(); ok && yield(parseRow(iter.Key(), iter.Value())); {
+				ok = iter.Next()
 			}
 		})
 	}
 
-	closeErr := it.Close()
+	closeErr := iter.Close()
 	if err != nil {
 		return err
 	}
@@ -195,73 +196,73 @@ func (s *Store) Find(ctx context.Context, search *row.Search) error {
 	return closeErr
 }
 
-// Page returns at most limit rows of a kind that follow a cursor, and the next cursor. The first
-// cursor is empty, and so is the one after the last row.
-func (s *Store) Page(kind row.Kind, cursor []byte, limit int) (uses []wire.UsageRecord, next []byte, _ error) {
-	var damage error
+// Page returns at most limit rows of a kind that follow a cursor, and the next cursor. Pass an
+// empty cursor for the first page. After the last row, the returned cursor is empty.
+func (s *Store) Page(kind row.Kind, cursor []byte, limit int) (records []wire.UsageRecord, nextCursor []byte, _ error) {
+	var parseErr error
 	prefix := []byte{spaceRows, byte(kind)}
 	err := s.scan(slices.Concat(prefix, cursor), []byte{spaceRows, byte(kind) + 1}, func(key, value []byte) bool {
-		if len(uses) == limit {
-			next = bytes.Clone(key[len(prefix):])
+		if len(records) == limit {
+			nextCursor = bytes.Clone(key[len(prefix):])
 			return false
 		}
 
 		var u wire.UsageRecord
-		u, damage = parse(key, value)
-		uses = append(uses, u)
-		return damage == nil
+		u, parseErr = parseRow(key, value)
+		records = append(records, u)
+		return parseErr == nil
 	})
 	if err != nil {
-		return uses, next, err
+		return records, nextCursor, err
 	}
 
-	return uses, next, damage
+	return records, nextCursor, parseErr
 }
 
 // A Removal selects rows of one partition.
 type Removal struct {
 	Partition row.Partition
-	Sender    func(*wire.UsageRecord) string // as for Write
-	Selects   func(Share) bool
-	// Take, if set, gets the rows before they are deleted, in groups of at most 65,536. Its error
-	// ends the removal and keeps that group.
-	Take func([]wire.UsageRecord) error
+	SenderOf  func(*wire.UsageRecord) string // as for Write
+	Filter    func(Bucket) bool
+	// BeforeDelete, if set, is called with the rows before they are deleted, in chunks of at most
+	// 65,536. If it returns an error, the removal stops and that chunk is kept.
+	BeforeDelete func([]wire.UsageRecord) error
 }
 
 // Remove deletes the selected rows that were written before the call. Writes and queries continue
-// meanwhile. It does not sync, so a crash may bring rows back. Their remains stay on the disk until
-// Purge.
+// meanwhile. It does not sync, so a crash may bring rows back. The deleted data stays on disk until
+// Purge is called.
 func (s *Store) Remove(ctx context.Context, r Removal) error {
 	s.mu.Lock()
-	s.recent = map[Share]Usage{}
-	s.removed[r.Partition] = true
+	s.statsDuringRemove = map[Bucket]BucketStats{}
+	s.partitionsToPurge[r.Partition] = true
 	s.mu.Unlock()
 	var err error
-	for from := partitionKey(r.Partition); from != nil && err == nil; {
-		from, err = s.removeGroup(ctx, &r, from)
+	for startKey := partitionKey(r.Partition); startKey != nil && err == nil; {
+		startKey, err = s.removeChunk(ctx, &r, startKey)
 	}
 
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	defer func() { s.recent = nil }()
+	defer func() { s.statsDuringRemove = nil }()
 
 	if err != nil {
 		return err
 	}
 
-	// Of the selected shares, only rows that were written meanwhile can be left.
+	// The selected buckets can now contain only rows that were written during the removal.
 	return s.commit(pebble.NoSync, func(b *pebble.Batch) (err error) {
-		for share := range s.usage {
-			if share.Kind.Partition(share.Day) != r.Partition || !r.Selects(share) {
+		for bucket := range s.stats {
+			if bucket.Kind.Partition(bucket.Day) != r.Partition || !r.Filter(bucket) {
 				continue
 			}
 
-			s.usage[share] = s.recent[share]
-			if s.recent[share].Rows > 0 {
-				err = errors.Join(err, put(b, share.key(), s.recent[share]))
+			s.stats[bucket] = s.statsDuringRemove[bucket]
+			if s.statsDuringRemove[bucket].Rows > 0 {
+				err = errors.Join(err, putCBOR(b, bucket.key(), s.statsDuringRemove[bucket]))
 			} else {
-				delete(s.usage, share)
-				err = errors.Join(err, b.Delete(share.key(), nil))
+				delete(s.stats, bucket)
+				err = errors.Join(err, b.Delete(bucket.key(), nil))
 			}
 		}
 
@@ -269,52 +270,52 @@ func (s *Store) Remove(ctx context.Context, r Removal) error {
 	})
 }
 
-// removeGroup removes some rows from a key on. It returns where to go on, or nil at the end of the
-// partition.
-func (s *Store) removeGroup(ctx context.Context, r *Removal, from []byte) (next []byte, _ error) {
-	var group []wire.UsageRecord
-	var damage error
+// removeChunk removes one chunk of rows, beginning at startKey. It returns the key at which to
+// continue, or nil at the end of the partition.
+func (s *Store) removeChunk(ctx context.Context, r *Removal, startKey []byte) (nextKey []byte, _ error) {
+	var chunk []wire.UsageRecord
+	var parseErr error
 	kind := r.Partition.Kind
-	examined := 0
+	scannedCount := 0
 	err := s.scan(
-		from,
+		startKey,
 		partitionKey(row.Partition{Kind: kind, First: r.Partition.Last() + 1}),
 		func(key, value []byte) bool {
-			examined++
-			if examined > maxGroup {
-				next = bytes.Clone(key)
+			scannedCount++
+			if scannedCount > maxRemovalChunk {
+				nextKey = bytes.Clone(key)
 				return false
 			}
 
 			var u wire.UsageRecord
-			if u, damage = parse(key, value); damage == nil && r.Selects(Share{kind, row.DayOf(u.Time), r.Sender(&u)}) {
-				group = append(group, u)
+			if u, parseErr = parseRow(key, value); parseErr == nil && r.Filter(Bucket{kind, row.DayOf(u.Time), r.SenderOf(&u)}) {
+				chunk = append(chunk, u)
 			}
 
-			return damage == nil
+			return parseErr == nil
 		},
 	)
 	if err != nil {
 		return nil, err
 	}
 
-	if damage != nil {
-		return nil, damage
+	if parseErr != nil {
+		return nil, parseErr
 	}
 
 	if err := ctx.Err(); err != nil {
 		return nil, err
 	}
 
-	if r.Take != nil && len(group) > 0 {
-		if err := r.Take(group); err != nil {
+	if r.BeforeDelete != nil && len(chunk) > 0 {
+		if err := r.BeforeDelete(chunk); err != nil {
 			return nil, err
 		}
 	}
 
-	return next, s.commit(pebble.NoSync, func(b *pebble.Batch) error {
-		for i := range group {
-			if err := b.Delete(rowKey(kind, group[i].Subject, group[i].Position()), nil); err != nil {
+	return nextKey, s.commit(pebble.NoSync, func(b *pebble.Batch) error {
+		for i := range chunk {
+			if err := b.Delete(rowKey(kind, chunk[i].Subject, chunk[i].Position()), nil); err != nil {
 				return err
 			}
 		}
@@ -323,14 +324,14 @@ func (s *Store) removeGroup(ctx context.Context, r *Removal, from []byte) (next 
 	})
 }
 
-// Purge removes the remains of deleted rows and batches from the disk.
+// Purge removes the leftover data of deleted rows and batches from the disk.
 func (s *Store) Purge(ctx context.Context) error {
 	if err := s.Err(); err != nil {
 		return err
 	}
 
 	err := s.db.Compact(ctx, []byte{spaceQueues}, []byte{spaceQueues + 1}, false)
-	for p := range s.removed {
+	for p := range s.partitionsToPurge {
 		end := append(partitionKey(p), bytes.Repeat([]byte{0xff}, row.KeySize)...)
 		compactErr := s.db.Compact(ctx, partitionKey(p), end, false)
 		if err == nil {
@@ -338,7 +339,7 @@ func (s *Store) Purge(ctx context.Context) error {
 		}
 
 		if err == nil {
-			delete(s.removed, p)
+			delete(s.partitionsToPurge, p)
 		}
 	}
 

@@ -1,15 +1,16 @@
-// Package local stores records of use in a Pebble database on a node's own disk.
+// Package local stores usage records in a Pebble database on a node's own disk.
 //
-// Records of the own province's credentials are rows. They are partitioned by kind and time, which
-// is the order in which they expire, and sorted by subject within a partition, which is how they
-// are searched. If the province uses PostgreSQL, the same rows are the spool of what has not been
-// moved there yet. Records of other provinces' credentials wait in queues until they are delivered.
+// Records of the local province's credentials are rows. They are partitioned by kind and time,
+// which is the order in which they expire, and sorted by subject within a partition, which is how
+// they are searched. If the province uses PostgreSQL, the same rows are the spool of what has not
+// been moved there yet. Records of other provinces' credentials wait in queues until they are
+// delivered.
 //
-// The package only stores. Package records decides what expires, what is evicted, and what is sent
-// where.
+// The package provides only storage. Package records decides what expires, what is evicted, and
+// what is sent where.
 //
-// The file CLEAN exists while the database is closed and lacks nothing. Its keys and values are,
-// with sizes in bytes:
+// The file CLEAN exists while the database is closed and complete. The database's keys and values
+// are, with sizes in bytes:
 //
 //	'p', kind, the partition's first day (4), a row's key                  the row's value
 //	'u', kind, day (4), sender                                             CBOR [rows, bytes, oldest time], which decides what is evicted
@@ -36,83 +37,85 @@ const (
 	spaceRows   = 'p' // kind, first day of the partition, row.Key → the row's value
 	spaceQueues = 'q' // home, from mirrors, time, random → records
 	spaceValues = 's' // name → what the caller saved
-	spaceUsage  = 'u' // a Share → its Usage
+	spaceStats  = 'u' // a Bucket → its BucketStats
 )
 
-// cleanFile exists while a store is closed and lacks nothing.
-const cleanFile = "CLEAN"
+// cleanMarkerFile exists while a store is closed and complete.
+const cleanMarkerFile = "CLEAN"
 
 // A Store is safe for concurrent use, but calls of Remove and Purge must not overlap.
 type Store struct {
 	*database
-	clean bool // the last run had written everything when it ended
+	wasClosedCleanly bool // the last run had written everything when it ended
 
-	removed map[row.Partition]bool // since the last Purge
+	partitionsToPurge map[row.Partition]bool // rows were removed from them since the last Purge
 
-	mu     sync.Mutex // orders the commits of rows; a sync happens outside
-	usage  map[Share]Usage
-	recent map[Share]Usage // written since the running Remove began; nil if none runs
+	mu                sync.Mutex // serialises row commits; syncing happens outside the lock
+	stats             map[Bucket]BucketStats
+	statsDuringRemove map[Bucket]BucketStats // rows written since the current Remove began; nil if none is running
 }
 
-// Open opens or creates the store in dir. It moves a damaged one aside. After other errors it logs
-// them and returns a store that fails.
+// Open opens or creates the store in dir. A corrupt store is moved aside. Any other error is
+// logged, and the returned store is marked as failed.
 func Open(files cryptfs.Database, dir string, log *slog.Logger) *Store {
-	s := &Store{database: openDatabase(files, dir, log), removed: map[row.Partition]bool{}, usage: map[Share]Usage{}}
+	s := &Store{database: openDatabase(files, dir, log), partitionsToPurge: map[row.Partition]bool{}, stats: map[Bucket]BucketStats{}}
 
 	// This also works on a full disk, so that a run without a store counts as a crash.
-	s.clean = s.fs.Remove(s.fs.PathJoin(dir, cleanFile)) == nil && store.SyncDir(s.fs, dir) == nil
-	if err := s.loadUsage(); err != nil && s.Err() == nil {
+	s.wasClosedCleanly = s.fs.Remove(s.fs.PathJoin(dir, cleanMarkerFile)) == nil && store.SyncDir(s.fs, dir) == nil
+	if err := s.loadStats(); err != nil && s.Err() == nil {
 		log.Error("cannot read the record store; no records of use are kept until a restart",
 			"error", errors.Join(err, s.db.Close()))
-		s.broken.Store(&err)
+		s.fatalErr.Store(&err)
 	}
 
 	return s
 }
 
-// Close must follow all other calls. clean says that the run has written every record or a gap for it.
+// Close closes the store and must be the last call. Pass true for clean if this run has written
+// either every record or a gap for it.
 func (s *Store) Close(clean bool) error {
 	if err := s.close(); err != nil || !clean {
 		return err
 	}
 
-	// or else the next run names a gap
-	if f, err := s.fs.Create(s.fs.PathJoin(s.dir, cleanFile), vfs.WriteCategoryUnspecified); err == nil {
+	// If the marker cannot be created, the next run reports a gap.
+	if f, err := s.fs.Create(s.fs.PathJoin(s.dir, cleanMarkerFile), vfs.WriteCategoryUnspecified); err == nil {
 		return errors.Join(f.Close(), store.SyncDir(s.fs, s.dir))
 	}
 
 	return nil
 }
 
-// Clean returns what the last run told Close, or false if it did not get there.
-func (s *Store) Clean() bool { return s.clean }
+// WasClosedCleanly returns the value that the previous run passed to Close, or false if that run
+// never called Close.
+func (s *Store) WasClosedCleanly() bool { return s.wasClosedCleanly }
 
 // Sync makes all changes durable. They become durable in the order in which they were made.
 func (s *Store) Sync() error { return s.sync() }
 
-// Save stores v as CBOR under a name. Sync must follow.
+// Save stores v as CBOR under a name. The caller must call Sync afterwards.
 func (s *Store) Save(name string, v any) error {
 	return s.commit(pebble.NoSync, func(b *pebble.Batch) error {
-		return put(b, append([]byte{spaceValues}, name...), v)
+		return putCBOR(b, append([]byte{spaceValues}, name...), v)
 	})
 }
 
 // Load reverses Save. It leaves v alone if the name is absent.
 func (s *Store) Load(name string, v any) error {
-	var malformed error
+	var decodeErr error
 	key := append([]byte{spaceValues}, name...)
-	err := s.scan(key, after(key), func(_, value []byte) bool {
-		malformed = cbor.Unmarshal(value, v)
+	err := s.scan(key, keySuccessor(key), func(_, value []byte) bool {
+		decodeErr = cbor.Unmarshal(value, v)
 		return false
 	})
 	if err != nil {
 		return err
 	}
 
-	return malformed
+	return decodeErr
 }
 
-func put(b *pebble.Batch, key []byte, v any) error {
+func putCBOR(b *pebble.Batch, key []byte, v any) error {
 	value, err := cbor.Marshal(v)
 	if err != nil {
 		return err
@@ -121,5 +124,5 @@ func put(b *pebble.Batch, key []byte, v any) error {
 	return b.Set(key, value, nil)
 }
 
-// after returns the smallest key above key.
-func after(key []byte) []byte { return append(key[:len(key):len(key)], 0) }
+// keySuccessor returns the smallest key above key.
+func keySuccessor(key []byte) []byte { return append(key[:len(key):len(key)], 0) }

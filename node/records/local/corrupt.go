@@ -10,12 +10,12 @@ import (
 	"github.com/hutong-project/hutong/trust"
 )
 
-// DamagedSuffix is appended to the directory name of a damaged store.
-const DamagedSuffix = ".damaged"
+// CorruptDirSuffix is appended to the directory name of a corrupt store.
+const CorruptDirSuffix = ".damaged"
 
-// Remove deletes the store in dir and any damaged copy. It logs errors.
+// Remove deletes the store in dir and any corrupt copy. It logs errors.
 func Remove(disk vfs.FS, dir string, log *slog.Logger) {
-	for _, path := range []string{dir, dir + DamagedSuffix} {
+	for _, path := range []string{dir, dir + CorruptDirSuffix} {
 		if _, err := disk.Stat(path); errors.Is(err, fs.ErrNotExist) {
 			continue
 		}
@@ -29,10 +29,11 @@ func Remove(disk vfs.FS, dir string, log *slog.Logger) {
 	}
 }
 
-// ExpireDamaged deletes a damaged store if none of its files was modified after last.
-func (s *database) ExpireDamaged(last trust.Time) error {
-	damaged := s.dir + DamagedSuffix
-	names, err := s.fs.List(damaged)
+// ExpireCorruptCopy deletes the corrupt store that was moved aside, if none of its files was
+// modified after cutoff.
+func (d *database) ExpireCorruptCopy(cutoff trust.Time) error {
+	corruptDir := d.dir + CorruptDirSuffix
+	names, err := d.fs.List(corruptDir)
 	if errors.Is(err, fs.ErrNotExist) {
 		return nil
 	}
@@ -42,15 +43,15 @@ func (s *database) ExpireDamaged(last trust.Time) error {
 	}
 
 	for _, name := range names {
-		info, err := s.fs.Stat(s.fs.PathJoin(damaged, name))
+		info, err := d.fs.Stat(d.fs.PathJoin(corruptDir, name))
 		if err != nil {
 			return err
 		}
 
-		if trust.TimeOf(info.ModTime()) > last {
+		if trust.TimeOf(info.ModTime()) > cutoff {
 			return nil
 		}
 	}
 
-	return s.fs.RemoveAll(damaged)
+	return d.fs.RemoveAll(corruptDir)
 }
