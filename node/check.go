@@ -56,7 +56,7 @@ func Check(cfg *config.Config) (keysDecrypted bool, err error) {
 	}
 
 	if address := cfg.Records.Postgres; address != "" {
-		if err := postgres.Check(address); err != nil {
+		if err := postgres.CheckAddress(address); err != nil {
 			return false, fmt.Errorf("records.postgres: %w", err)
 		}
 	}

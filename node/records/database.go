@@ -96,7 +96,7 @@ func (m *Manager) checkDatabase(ctx context.Context) error {
 		return err
 	}
 
-	dbWriteCount, err := m.cfg.Database.Writes(ctx, m.currentSummary().StoreID)
+	dbWriteCount, err := m.cfg.Database.WriteCount(ctx, m.currentSummary().StoreID)
 	if err != nil || dbWriteCount >= m.moveHistory.WriteCount {
 		return err
 	}
@@ -126,7 +126,7 @@ func (m *Manager) moveBatch(ctx context.Context, p row.Partition, records []wire
 	ctx, cancel := context.WithTimeout(ctx, dbWriteTimeout)
 	defer cancel()
 
-	writeCount, err := m.cfg.Database.Write(ctx, postgres.Writer{ID: m.currentSummary().StoreID, Writes: m.moveHistory.WriteCount}, p, records)
+	writeCount, err := m.cfg.Database.Write(ctx, postgres.Writer{ID: m.currentSummary().StoreID, ConfirmedWrites: m.moveHistory.WriteCount}, p, records)
 	if err != nil {
 		return err
 	}

@@ -121,8 +121,8 @@ var forPostgreSQL = map[string]func(*testing.T, suite){
 			INSERT INTO hutong_records_writers TABLE writers; DROP TABLE backup, writers`)
 		late := []wire.UsageRecord{told(zj, one, 3, present())}
 		err := s.moveBatch(t.Context(), row.Verdicts.Partition(row.DayOf(present())), late)
-		if !errors.Is(err, postgres.ErrBehind) {
-			t.Errorf("a write = %v, want %v: it would hide the loss", err, postgres.ErrBehind)
+		if !errors.Is(err, postgres.ErrWritesLost) {
+			t.Errorf("a write = %v, want %v: it would hide the loss", err, postgres.ErrWritesLost)
 		}
 
 		s.receive(late...)
@@ -251,13 +251,13 @@ var forPostgreSQL = map[string]func(*testing.T, suite){
 		store := trusttest.Must(postgres.New(address, [][16]byte{secret}))
 		defer store.Close()
 
-		if postgres.Check(address) == nil || store.Prepare(t.Context()) == nil {
+		if postgres.CheckAddress(address) == nil || store.Prepare(t.Context()) == nil {
 			t.Error("no error without the file")
 		}
 
 		err := errors.Join(
 			os.WriteFile(file, []byte("*:*:*:*:"+servers.DatabasePassword), 0o600),
-			postgres.Check(address),
+			postgres.CheckAddress(address),
 			store.Prepare(t.Context()),
 		)
 		if err != nil {
@@ -266,8 +266,8 @@ var forPostgreSQL = map[string]func(*testing.T, suite){
 	},
 	"errors have no password": func(t *testing.T, _ suite) {
 		_, err := postgres.New("postgres://hutong:un@127.0.0.1/escaped@127.0.0.1/records", nil)
-		if !errors.Is(err, postgres.ErrAddress) {
-			t.Errorf("New = %v, want %v", err, postgres.ErrAddress)
+		if !errors.Is(err, postgres.ErrInvalidAddress) {
+			t.Errorf("New = %v, want %v", err, postgres.ErrInvalidAddress)
 		}
 	},
 	"the secret changes": func(t *testing.T, s suite) {
@@ -276,7 +276,7 @@ var forPostgreSQL = map[string]func(*testing.T, suite){
 		for i, secrets := range [][][16]byte{{{2}}, {secret, {2}}, {{2}}} {
 			s.cfg.Database.Close()
 			s.cfg.Database = trusttest.Must(postgres.New(s.server.Address, secrets))
-			if err := s.moveToDatabase(t.Context()); errors.Is(err, postgres.ErrKey) != (i == 0) {
+			if err := s.moveToDatabase(t.Context()); errors.Is(err, postgres.ErrNoMatchingSecret) != (i == 0) {
 				t.Errorf("step %d: %v", i, err)
 			}
 		}

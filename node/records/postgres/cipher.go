@@ -12,54 +12,56 @@ import (
 	"github.com/hutong-project/hutong/trust/crypto/sm4"
 )
 
-// padding hides from the length of a row whether it has a requester, and its result.
-const padding = 160
+// Rows are padded to a multiple of paddingSize, so that their length reveals neither the result nor
+// whether there is a requester.
+const paddingSize = 160
 
 // A rowCipher has the keys of one partition. It is not safe for concurrent use.
 type rowCipher struct {
-	part   string
-	cipher *sm4.Cipher
-	mac    hash.Hash
-	buffer []byte
+	partitionName string
+	cipher        *sm4.Cipher
+	mac           hash.Hash
+	buffer        []byte
 }
 
 func newRowCipher(key []byte, p row.Partition) *rowCipher {
-	keys := sm3.HMAC(key, []byte(part(p)))
-	return &rowCipher{part: part(p), cipher: sm4.New([16]byte(keys[:16])), mac: hmac.New(sm3.New, keys[16:])}
+	keys := sm3.HMAC(key, []byte(partitionName(p)))
+	return &rowCipher{partitionName: partitionName(p), cipher: sm4.New([16]byte(keys[:16])), mac: hmac.New(sm3.New, keys[16:])}
 }
 
-func (s *rowCipher) sum(b []byte) []byte {
-	s.mac.Reset()
-	s.mac.Write(b)
-	s.buffer = s.mac.Sum(s.buffer[:0])
-	return s.buffer
+func (c *rowCipher) computeMAC(b []byte) []byte {
+	c.mac.Reset()
+	c.mac.Write(b)
+	c.buffer = c.mac.Sum(c.buffer[:0])
+	return c.buffer
 }
 
-// tag starts with the day's last byte, so that one day's inserts touch only a part of the index.
-func (s *rowCipher) tag(subject trust.Subject, day row.Day) [16]byte {
-	tag := [16]byte(s.sum(append(subject[:row.SubjectSize], byte(day))))
+// lookupTag returns the tag under which a subject's rows of one day are stored. The tag starts with
+// the last byte of the day, so that one day's inserts touch only part of the index.
+func (c *rowCipher) lookupTag(subject trust.Subject, day row.Day) [16]byte {
+	tag := [16]byte(c.computeMAC(append(subject[:row.SubjectSize], byte(day))))
 	tag[0] = byte(day)
 	return tag
 }
 
-// columns returns a record's tag, id, part and encrypted content.
-func (s *rowCipher) columns(u *wire.UsageRecord) []any {
+// encryptRow returns the values of the tag, id, part and ciphertext columns for a record.
+func (c *rowCipher) encryptRow(u *wire.UsageRecord) []any {
 	key := row.KeyAt(u.Subject, u.Position())
-	tag := s.tag(u.Subject, row.DayOf(u.Time))
-	id := int64(binary.BigEndian.Uint64(s.sum(key[:])))
-	plain := row.AppendValue(append(s.buffer[:0], key[row.SubjectSize:]...), u)
-	s.buffer = append(plain, make([]byte, padding-1-(len(plain)-1)%padding)...)
-	return []any{tag, id, s.part, s.cipher.Encrypt(s.buffer, tag[:])}
+	tag := c.lookupTag(u.Subject, row.DayOf(u.Time))
+	id := int64(binary.BigEndian.Uint64(c.computeMAC(key[:])))
+	plaintext := row.AppendValue(append(c.buffer[:0], key[row.SubjectSize:]...), u)
+	c.buffer = append(plaintext, make([]byte, paddingSize-1-(len(plaintext)-1)%paddingSize)...)
+	return []any{tag, id, c.partitionName, c.cipher.Encrypt(c.buffer, tag[:])}
 }
 
-// open returns a record without its subject.
-func (s *rowCipher) open(tag [16]byte, encrypted []byte) (wire.UsageRecord, error) {
-	plain, err := s.cipher.Decrypt(encrypted, tag[:])
+// decryptRow returns a record without its subject.
+func (c *rowCipher) decryptRow(tag [16]byte, ciphertext []byte) (wire.UsageRecord, error) {
+	plaintext, err := c.cipher.Decrypt(ciphertext, tag[:])
 	if err != nil {
 		return wire.UsageRecord{}, row.ErrDamaged
 	}
 
 	var key row.Key
-	n := copy(key[row.SubjectSize:], plain)
-	return row.Parse(key, plain[n:])
+	n := copy(key[row.SubjectSize:], plaintext)
+	return row.Parse(key, plaintext[n:])
 }

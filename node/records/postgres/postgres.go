@@ -1,5 +1,6 @@
-// Package postgres stores records of use in PostgreSQL 13 or later, in one partitioned table. Nodes do
-// not replicate their records, so this is how a province makes them survive the loss of a node's disk.
+// Package postgres stores usage records in PostgreSQL 13 or later, in one partitioned table. Nodes
+// do not replicate their records, so this is how a province makes them survive the loss of a node's
+// disk.
 //
 // The database's administrator is not trusted with their content. Rows are encrypted, and are
 // looked up by a keyed tag of the subject that changes every day. The administrator sees how many
@@ -46,20 +47,20 @@ CREATE TABLE hutong_records_schema (version integer PRIMARY KEY, keys bytea[] NO
 CREATE TABLE hutong_records_writers (writer bigint PRIMARY KEY, writes bigint NOT NULL);
 CREATE TABLE hutong_records (tag uuid, id bigint, part text, ciphertext bytea NOT NULL, PRIMARY KEY (tag, id, part)) PARTITION BY LIST (part)`
 
-// closeWithin bounds the wait for the end of the connections.
-const closeWithin = time.Second
+// closeTimeout limits how long Close waits for the connections to close.
+const closeTimeout = time.Second
 
 var (
-	// ErrAddress is returned for a malformed address. It does not repeat the address, which may
-	// have a password.
-	ErrAddress = errors.New(
+	// ErrInvalidAddress is returned for a malformed address. It does not quote the address, which
+	// may contain a password.
+	ErrInvalidAddress = errors.New(
 		"want an address such as postgres://hutong@db.example/records?sslmode=verify-full, and readable files where it names any",
 	)
-	// ErrSchema is returned when the tables are of another version.
-	ErrSchema = errors.New("the database has another version of the schema")
-	// ErrKey is returned when the database belongs to another cluster, or its secret is no longer
-	// listed.
-	ErrKey = errors.New("no secret-N.pem of this node opens the key of the database")
+	// ErrSchemaVersion is returned when the tables have a different schema version.
+	ErrSchemaVersion = errors.New("the database has another version of the schema")
+	// ErrNoMatchingSecret is returned when the database belongs to another cluster, or its secret
+	// is no longer listed.
+	ErrNoMatchingSecret = errors.New("no secret-N.pem of this node opens the key of the database")
 )
 
 // A Store is safe for concurrent use, also by several nodes. It keeps no state, so the database may
@@ -69,17 +70,18 @@ type Store struct {
 	secrets []*sm4.Cipher
 }
 
-// New returns a store that connects when it is used. secrets derive from the cluster's secrets, and
-// encrypt the key of the rows. Its only error is ErrAddress.
+// New returns a store that connects on first use. The secrets are derived from the cluster's
+// secrets and are used to encrypt the rows' master key. The only possible error is
+// ErrInvalidAddress.
 func New(address string, secrets [][sm4.KeySize]byte) (*Store, error) {
 	cfg, err := pgxpool.ParseConfig(address)
-	if err != nil || strings.Contains(cfg.ConnConfig.Database, "@") { // the rest of a password that is not escaped
-		return nil, ErrAddress
+	if err != nil || strings.Contains(cfg.ConnConfig.Database, "@") { // an @ here is the remainder of an unescaped password
+		return nil, ErrInvalidAddress
 	}
 
 	cfg.BeforeConnect = func(_ context.Context, c *pgx.ConnConfig) error {
-		if again, err := pgx.ParseConfig(address); err == nil { // the passfile may have changed
-			c.Password = again.Password
+		if reparsed, err := pgx.ParseConfig(address); err == nil { // the passfile may have changed
+			c.Password = reparsed.Password
 		}
 
 		return nil
@@ -95,29 +97,29 @@ func New(address string, secrets [][sm4.KeySize]byte) (*Store, error) {
 	}
 
 	if s.pool, err = pgxpool.NewWithConfig(context.Background(), cfg); err != nil {
-		return nil, ErrAddress
+		return nil, ErrInvalidAddress
 	}
 
 	return s, nil
 }
 
-// Check returns an error if the address is malformed or its passfile is unreadable. It does not
-// connect.
-func Check(address string) error {
+// CheckAddress returns an error if the address is malformed or its passfile is unreadable. It does
+// not connect.
+func CheckAddress(address string) error {
 	s, err := New(address, nil)
 	if err != nil {
 		return err
 	}
 
 	s.Close()
-	if u, malformed := url.Parse(address); malformed == nil && u.Query().Has("passfile") {
-		_, err = os.ReadFile(u.Query().Get("passfile")) // the driver would go on without a password
+	if u, parseErr := url.Parse(address); parseErr == nil && u.Query().Has("passfile") {
+		_, err = os.ReadFile(u.Query().Get("passfile")) // otherwise the driver would continue without a password
 	}
 
 	return err
 }
 
-// Close ends the connections, and waits at most a second for that. The driver would wait 15 s for a
+// Close closes the connections, waiting at most a second. The driver alone would wait 15 s for a
 // server that hangs.
 func (s *Store) Close() {
 	closed := make(chan struct{})
@@ -128,37 +130,38 @@ func (s *Store) Close() {
 
 	select {
 	case <-closed:
-	case <-time.After(closeWithin):
+	case <-time.After(closeTimeout):
 	}
 }
 
-// Prepare creates the tables if there are none, and lets each of the secrets open the key.
+// Prepare creates the tables if they do not exist, and ensures that each of the secrets can decrypt
+// the master key.
 func (s *Store) Prepare(ctx context.Context) error {
 	return pgx.BeginFunc(ctx, s.pool, func(tx pgx.Tx) error {
 		var exists bool
-		const hasSchema = `SELECT to_regclass('hutong_records_schema') IS NOT NULL`
-		if err := tx.QueryRow(ctx, hasSchema).Scan(&exists); err != nil {
+		const schemaExistsQuery = `SELECT to_regclass('hutong_records_schema') IS NOT NULL`
+		if err := tx.QueryRow(ctx, schemaExistsQuery).Scan(&exists); err != nil {
 			return err
 		}
 
-		key := make([]byte, 32)
-		lacking := s.secrets
+		masterKey := make([]byte, 32)
+		missingSecrets := s.secrets
 		var err error
 		if exists {
-			key, lacking, err = s.key(ctx, tx)
-		} else { // of two nodes that do this at once, one fails
-			_, _ = rand.Read(key)
+			masterKey, missingSecrets, err = s.loadMasterKey(ctx, tx)
+		} else { // if two nodes do this at once, one of them fails
+			_, _ = rand.Read(masterKey)
 			_, err = tx.Exec(
 				ctx,
 				fmt.Sprintf(`%s; INSERT INTO hutong_records_schema VALUES (%d, '{}')`, schema, schemaVersion),
 			)
 		}
 
-		for i := 0; i < len(lacking) && err == nil; i++ {
+		for i := 0; i < len(missingSecrets) && err == nil; i++ {
 			_, err = tx.Exec(
 				ctx,
 				`UPDATE hutong_records_schema SET keys = array_append(keys, $1)`,
-				lacking[i].Encrypt(key, nil),
+				missingSecrets[i].Encrypt(masterKey, nil),
 			)
 		}
 
@@ -166,44 +169,44 @@ func (s *Store) Prepare(ctx context.Context) error {
 	})
 }
 
-// key returns the key of the rows, and the secrets that do not open it.
-func (s *Store) key(ctx context.Context, tx pgx.Tx) (key []byte, lacking []*sm4.Cipher, _ error) {
+// loadMasterKey returns the rows' master key, and the secrets that cannot decrypt it.
+func (s *Store) loadMasterKey(ctx context.Context, tx pgx.Tx) (masterKey []byte, missingSecrets []*sm4.Cipher, _ error) {
 	var version int
-	var encrypted [][]byte
-	err := tx.QueryRow(ctx, `SELECT version, keys FROM hutong_records_schema`).Scan(&version, &encrypted)
+	var wrappedKeys [][]byte
+	err := tx.QueryRow(ctx, `SELECT version, keys FROM hutong_records_schema`).Scan(&version, &wrappedKeys)
 	if err != nil {
 		return nil, nil, err
 	}
 
 	if err := trust.CheckVersion("hutong_records_schema", version, schemaVersion); err != nil {
-		return nil, nil, fmt.Errorf("%w: %v", ErrSchema, err)
+		return nil, nil, fmt.Errorf("%w: %v", ErrSchemaVersion, err)
 	}
 
 secrets:
 	for _, secret := range s.secrets {
-		for _, one := range encrypted {
-			if opened, err := secret.Decrypt(one, nil); err == nil {
-				key = opened
+		for _, wrappedKey := range wrappedKeys {
+			if plaintext, err := secret.Decrypt(wrappedKey, nil); err == nil {
+				masterKey = plaintext
 				continue secrets
 			}
 		}
 
-		lacking = append(lacking, secret)
+		missingSecrets = append(missingSecrets, secret)
 	}
 
-	if key == nil {
-		return nil, nil, ErrKey
+	if masterKey == nil {
+		return nil, nil, ErrNoMatchingSecret
 	}
 
-	return key, lacking, nil
+	return masterKey, missingSecrets, nil
 }
 
-// transact runs f in a transaction, with the key of the rows. The locks of a node that vanishes end
-// after a minute.
-func (s *Store) transact(ctx context.Context, f func(tx pgx.Tx, key []byte) error) error {
-	const begin = `BEGIN; SET LOCAL jit = off; SET LOCAL lock_timeout = '5s'; SET LOCAL idle_in_transaction_session_timeout = '1min'`
-	return pgx.BeginTxFunc(ctx, s.pool, pgx.TxOptions{BeginQuery: begin}, func(tx pgx.Tx) error {
-		key, _, err := s.key(ctx, tx)
+// withTx runs f in a transaction and passes it the master key. If a node disappears, its locks are
+// released after a minute.
+func (s *Store) withTx(ctx context.Context, f func(tx pgx.Tx, key []byte) error) error {
+	const beginQuery = `BEGIN; SET LOCAL jit = off; SET LOCAL lock_timeout = '5s'; SET LOCAL idle_in_transaction_session_timeout = '1min'`
+	return pgx.BeginTxFunc(ctx, s.pool, pgx.TxOptions{BeginQuery: beginQuery}, func(tx pgx.Tx) error {
+		key, _, err := s.loadMasterKey(ctx, tx)
 		if err != nil {
 			return err
 		}
@@ -214,45 +217,45 @@ func (s *Store) transact(ctx context.Context, f func(tx pgx.Tx, key []byte) erro
 
 const tablePrefix = "hutong_records_"
 
-// part returns the value of a partition in the column of that name.
-func part(p row.Partition) string { return fmt.Sprintf("%c%d", p.Kind, p.First) }
+// partitionName returns the value of the part column for a partition.
+func partitionName(p row.Partition) string { return fmt.Sprintf("%c%d", p.Kind, p.First) }
 
-// partitions returns the partitions that have a table.
-func partitions(ctx context.Context, tx pgx.Tx) (map[row.Partition]bool, error) {
+// listPartitions returns the partitions that have a table.
+func listPartitions(ctx context.Context, tx pgx.Tx) (map[row.Partition]bool, error) {
 	var names []string
 	err := tx.QueryRow(
 		ctx,
 		`SELECT array(SELECT relname::text FROM pg_inherits JOIN pg_class ON oid = inhrelid WHERE inhparent = 'hutong_records'::regclass)`,
 	).Scan(&names)
-	all := map[row.Partition]bool{}
+	partitions := map[row.Partition]bool{}
 	for _, name := range names {
 		var p row.Partition
-		if _, malformed := fmt.Sscanf(name, tablePrefix+"%c%d", &p.Kind, &p.First); malformed == nil {
-			all[p] = true
+		if _, parseErr := fmt.Sscanf(name, tablePrefix+"%c%d", &p.Kind, &p.First); parseErr == nil {
+			partitions[p] = true
 		}
 	}
 
-	return all, err
+	return partitions, err
 }
 
-// Expire drops the partitions whose last second is older than the retention of their kind, both at
-// now and by the database's own clock. It returns those that it dropped.
+// Expire drops the partitions whose last second is older than the retention of their kind,
+// according to both now and the database's own clock. It returns the partitions that it dropped.
 func (s *Store) Expire(
 	ctx context.Context,
 	now trust.Time,
-	keep func(row.Kind) time.Duration,
+	retention func(row.Kind) time.Duration,
 ) (dropped []row.Partition, _ error) {
-	err := s.transact(ctx, func(tx pgx.Tx, _ []byte) error {
-		var theirs time.Time
-		if err := tx.QueryRow(ctx, `SELECT now()`).Scan(&theirs); err != nil {
+	err := s.withTx(ctx, func(tx pgx.Tx, _ []byte) error {
+		var dbNow time.Time
+		if err := tx.QueryRow(ctx, `SELECT now()`).Scan(&dbNow); err != nil {
 			return err
 		}
 
-		all, err := partitions(ctx, tx)
-		for p := range all {
-			if err == nil && p.Last().Last() < min(now, trust.TimeOf(theirs)).Add(-keep(p.Kind)) {
-				// queries wait behind it
-				_, err = tx.Exec(ctx, `SET LOCAL lock_timeout = '200ms'; DROP TABLE IF EXISTS `+tablePrefix+part(p))
+		partitions, err := listPartitions(ctx, tx)
+		for p := range partitions {
+			if err == nil && p.Last().Last() < min(now, trust.TimeOf(dbNow)).Add(-retention(p.Kind)) {
+				// The lock timeout is short, because queries queue up behind the DROP.
+				_, err = tx.Exec(ctx, `SET LOCAL lock_timeout = '200ms'; DROP TABLE IF EXISTS `+tablePrefix+partitionName(p))
 				dropped = append(dropped, p)
 			}
 		}
