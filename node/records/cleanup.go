@@ -45,7 +45,7 @@ func (m *Manager) Cleanup(ctx context.Context) error {
 	}
 
 	m.mu.Lock()
-	maps.DeleteFunc(m.gapCounts, func(s gapSource, _ int) bool { return s.day.Last() < m.retentionStart(row.Gaps) })
+	maps.DeleteFunc(m.gapCounts, func(s gapSource, _ int) bool { return s.day.LastSecond() < m.retentionStart(row.Gaps) })
 	m.mu.Unlock()
 	err := errors.Join(
 		m.store.ExpireCorruptCopy(m.retentionStart(row.Verdicts)),
@@ -68,7 +68,7 @@ func partitionsOf(stats map[local.Bucket]local.BucketStats) []row.Partition {
 		partitions[s.Kind.Partition(s.Day)] = true
 	}
 
-	return slices.SortedFunc(maps.Keys(partitions), func(a, b row.Partition) int { return cmp.Compare(a.Last(), b.Last()) })
+	return slices.SortedFunc(maps.Keys(partitions), func(a, b row.Partition) int { return cmp.Compare(a.LastDay(), b.LastDay()) })
 }
 
 func (m *Manager) removeRows(
@@ -84,7 +84,7 @@ func (m *Manager) removeRows(
 func (m *Manager) removeExpired(ctx context.Context) (err error) {
 	stats := m.store.Stats()
 	lastExpiredDay := map[row.Kind]row.Day{}
-	maps.DeleteFunc(stats, func(s local.Bucket, _ local.BucketStats) bool { return s.Day.Last() >= m.retentionStart(s.Kind) })
+	maps.DeleteFunc(stats, func(s local.Bucket, _ local.BucketStats) bool { return s.Day.LastSecond() >= m.retentionStart(s.Kind) })
 	for s := range stats {
 		lastExpiredDay[s.Kind] = max(lastExpiredDay[s.Kind], s.Day)
 	}
@@ -106,7 +106,7 @@ func (m *Manager) removeExpired(ctx context.Context) (err error) {
 // grows, search results report those days as a gap.
 func (m *Manager) noteExpiry(kind row.Kind, day row.Day) error {
 	m.mu.Lock()
-	m.expiredUntil[kind] = max(m.expiredUntil[kind], day.Last())
+	m.expiredUntil[kind] = max(m.expiredUntil[kind], day.LastSecond())
 	expiredUntil := maps.Clone(m.expiredUntil)
 	m.mu.Unlock()
 	return m.store.Save(expiredKey, expiredUntil)

@@ -146,7 +146,7 @@ func (m *Manager) updateMoveHistory(change func(*moveHistory)) error {
 	cutoff := m.retentionStart(row.Gaps)
 	maps.Copy(next.LastWriteByDay, m.moveHistory.LastWriteByDay)
 	change(&next)
-	maps.DeleteFunc(next.LastWriteByDay, func(day row.Day, _ int64) bool { return day.Last() < cutoff })
+	maps.DeleteFunc(next.LastWriteByDay, func(day row.Day, _ int64) bool { return day.LastSecond() < cutoff })
 	m.mu.Lock()
 	m.moveHistory = next
 	m.mu.Unlock()
@@ -159,7 +159,7 @@ func (m *Manager) expireDatabase(ctx context.Context) error {
 
 	dropped, err := m.cfg.Database.Expire(ctx, m.now(), m.retention)
 	for _, p := range dropped {
-		noteErr := m.noteExpiry(p.Kind, p.Last())
+		noteErr := m.noteExpiry(p.Kind, p.LastDay())
 		if err == nil {
 			err = noteErr
 		}

@@ -387,7 +387,7 @@ func TestInventedAuthority(t *testing.T) {
 		d := open(t, sh, asIs)
 		later(time.Minute)
 		now := trust.TimeOf(time.Now())
-		flood := make([]wire.UsageRecord, row.MaxExamined)
+		flood := make([]wire.UsageRecord, row.MaxScannedRows)
 		for i := range flood {
 			flood[i] = told(zj, one, 0, now)
 			binary.BigEndian.PutUint32(flood[i].ID[:], uint32(i))

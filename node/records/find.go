@@ -35,14 +35,14 @@ func (m *Manager) newSearch(q wire.UsageQuery) *row.Search {
 		q.EndPosition = maxPosition
 	}
 
-	return &row.Search{Query: q, Since: m.retentionStart(row.Verdicts)}
+	return &row.Search{Query: q, VerdictsSince: m.retentionStart(row.Verdicts)}
 }
 
 // findLocal searches this node's store. The result includes the gaps that have not been written
 // yet.
-func (m *Manager) findLocal(ctx context.Context, q wire.UsageQuery) (row.Found, error) {
+func (m *Manager) findLocal(ctx context.Context, q wire.UsageQuery) (row.Result, error) {
 	if err := q.Validate(); err != nil {
-		return row.Found{}, err
+		return row.Result{}, err
 	}
 
 	m.handleRemovedMembers()
@@ -58,7 +58,7 @@ func (m *Manager) findLocal(ctx context.Context, q wire.UsageQuery) (row.Found, 
 		search.Gaps = append(search.Gaps, m.newGapRecords(m.cfg.LocalProvince, m.cfg.LocalProvince, period{m.retentionStart(kind), until}, gapLost)...)
 	}
 
-	return search.Found, err
+	return search.Result, err
 }
 
 // Find searches all stores in the cluster and merges their results. A store that does not respond
@@ -78,7 +78,7 @@ func (m *Manager) Find(ctx context.Context, q wire.UsageQuery) (result FindResul
 
 	search := m.newSearch(q)
 	q = search.Query
-	result.VerdictsSince = search.Since
+	result.VerdictsSince = search.VerdictsSince
 	result.QueriesSince = m.retentionStart(row.Queries)
 
 	peerCtx, cancel := context.WithTimeout(ctx, findTimeout)
@@ -98,7 +98,7 @@ func (m *Manager) Find(ctx context.Context, q wire.UsageQuery) (result FindResul
 	}
 
 	if usesDatabase && m.findInDatabase(ctx, search) {
-		m.mergeResult(&result, search.Found)
+		m.mergeResult(&result, search.Result)
 	} else if usesDatabase {
 		missingStores = append(missingStores, DatabaseName)
 	}
@@ -134,8 +134,8 @@ func (m *Manager) findInDatabase(ctx context.Context, search *row.Search) bool {
 }
 
 // mergeResult adds what one store has found to result.
-func (m *Manager) mergeResult(result *FindResult, storeResult row.Found) {
-	result.Records = append(result.Records, storeResult.Uses...)
+func (m *Manager) mergeResult(result *FindResult, storeResult row.Result) {
+	result.Records = append(result.Records, storeResult.Records...)
 	for _, u := range storeResult.Gaps {
 		p, cause := decodeGap(&u)
 		if u.VerifierProvince == m.cfg.LocalProvince && cause == gapLost { // a store in the home province holds records from all provinces
@@ -147,8 +147,8 @@ func (m *Manager) mergeResult(result *FindResult, storeResult row.Found) {
 		result.Gaps = append(result.Gaps, api.UseGap{From: p.start, Until: p.end, Province: u.VerifierProvince, Cause: cause})
 	}
 
-	for _, p := range storeResult.Unread {
-		result.Gaps = append(result.Gaps, api.UseGap{From: p.First.First(), Until: p.Last().Last(), Cause: gapUnavailable})
+	for _, p := range storeResult.IncompletePartitions {
+		result.Gaps = append(result.Gaps, api.UseGap{From: p.First.FirstSecond(), Until: p.LastDay().LastSecond(), Cause: gapUnavailable})
 	}
 }
 

@@ -168,7 +168,7 @@ func (d *testManager) ask(home trust.Province, subject trust.Subject, limit uint
 // Held returns this node's own records.
 func (d *testManager) Held(ctx context.Context, q wire.UsageQuery) ([]wire.UsageRecord, error) {
 	found, err := d.findLocal(ctx, q)
-	return found.Uses, err
+	return found.Records, err
 }
 
 func (d *testManager) Since() trust.Time { return d.retentionStart(row.Verdicts) }

@@ -40,7 +40,7 @@ const (
 // A period includes both ends. The zero value is empty.
 type period struct{ start, end trust.Time }
 
-func wholeDay(d row.Day) period { return period{d.First(), d.Last()} }
+func wholeDay(d row.Day) period { return period{d.FirstSecond(), d.LastSecond()} }
 
 func (p period) extend(q period) period {
 	return period{min(cmp.Or(p.start, q.start), q.start), max(p.end, q.end)}
@@ -60,8 +60,8 @@ func (m *Manager) newGapRecords(verifier, home trust.Province, p period, cause s
 	for start, end := max(p.start, m.retentionStart(row.Gaps), 1), min(
 		p.end,
 		m.now().Add(maxSkew),
-	); start <= end; start = row.DayOf(start).Last() + 1 {
-		u := encodeGap(cmp.Or(verifier, home), home, period{start, min(end, row.DayOf(start).Last())}, cause)
+	); start <= end; start = row.DayOf(start).LastSecond() + 1 {
+		u := encodeGap(cmp.Or(verifier, home), home, period{start, min(end, row.DayOf(start).LastSecond())}, cause)
 		_, _ = rand.Read(u.ID[:])
 		records = append(records, u)
 	}
@@ -84,7 +84,7 @@ func encodeGap(verifier, home trust.Province, p period, cause string) wire.Usage
 // decodeGap decodes a gap record. If they cannot be parsed, the cause defaults to gapLost and the
 // period lasts until the end of the day.
 func decodeGap(u *wire.UsageRecord) (p period, cause string) {
-	p = period{u.Time, row.DayOf(u.Time).Last()}
+	p = period{u.Time, row.DayOf(u.Time).LastSecond()}
 	cause = gapLost
 	if _, reasons := splitMirrorName(u); len(reasons) == 2 {
 		if slices.Contains([]string{gapCrash, gapNotWritten, gapNotDelivered, gapMisdated, gapEvicted}, reasons[0]) {

@@ -229,7 +229,7 @@ type exchangeRequest struct {
 type exchangeResponse struct {
 	_       struct{} `cbor:",toarray"`
 	Summary summary
-	Result  row.Found
+	Result  row.Result
 }
 
 func (m *Manager) serveExchange(ctx context.Context, r exchangeRequest) (response exchangeResponse, err error) {
@@ -269,7 +269,7 @@ func (m *Manager) exchangeWithMembers(
 	for i, id := range ids {
 		err := errs[i]
 		if err == nil {
-			err = wire.ValidateUsageRecords(replies[i].Result.Uses)
+			err = wire.ValidateUsageRecords(replies[i].Result.Records)
 		}
 
 		if err != nil {

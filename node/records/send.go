@@ -142,7 +142,7 @@ func (m *Manager) dropBatches(queue local.Queue, reason string, shouldDrop func(
 		return err
 	}
 
-	lostPeriod.end = row.DayOf(lostPeriod.end).Last() // the batches may include gaps, which end with their day
+	lostPeriod.end = row.DayOf(lostPeriod.end).LastSecond() // the batches may include gaps, which end with their day
 	if err := m.persistGaps(m.newGapRecords(m.cfg.LocalProvince, queue.Home, lostPeriod, gapNotDelivered)); err != nil {
 		return err
 	}

@@ -273,7 +273,7 @@ func (m *Manager) filterByTime(records []wire.UsageRecord) (accepted, gaps []wir
 	misdatedRoutes := map[[2]trust.Province]bool{}
 	for _, u := range records {
 		switch route := [2]trust.Province{u.VerifierProvince, u.HomeProvince}; {
-		case u.Time < cutoff && (!isGap(u) || row.DayOf(u.Time).Last() < cutoff):
+		case u.Time < cutoff && (!isGap(u) || row.DayOf(u.Time).LastSecond() < cutoff):
 		case u.Time <= now.Add(maxSkew):
 			accepted = append(accepted, u)
 		case !misdatedRoutes[route]:

@@ -170,13 +170,13 @@ func (s *Store) Find(ctx context.Context, search *row.Search) error {
 		}
 
 		kind := r.Partition.Kind
-		newestPosition := wire.UsagePositionAfter(min(r.Last.Last(), search.Query.EndPosition.Time()))
+		newestPosition := wire.UsagePositionAfter(min(r.LastDay.LastSecond(), search.Query.EndPosition.Time()))
 		if kind == row.Gaps { // a gap that began earlier or later on the day may still overlap the period
-			newestPosition = wire.UsagePositionAfter(r.Last.Last())
+			newestPosition = wire.UsagePositionAfter(r.LastDay.LastSecond())
 		}
 
 		lower := row.KeyAt(r.Subject, newestPosition)
-		upper := row.KeyAt(r.Subject, wire.UsagePositionAfter(r.First.First()-1))
+		upper := row.KeyAt(r.Subject, wire.UsagePositionAfter(r.FirstDay.FirstSecond()-1))
 		iter.SetBounds(
 			append(partitionKey(r.Partition), lower[:]...),
 			keySuccessor(append(partitionKey(r.Partition), upper[:]...)),
@@ -279,7 +279,7 @@ func (s *Store) removeChunk(ctx context.Context, r *Removal, startKey []byte) (n
 	scannedCount := 0
 	err := s.scan(
 		startKey,
-		partitionKey(row.Partition{Kind: kind, First: r.Partition.Last() + 1}),
+		partitionKey(row.Partition{Kind: kind, First: r.Partition.LastDay() + 1}),
 		func(key, value []byte) bool {
 			scannedCount++
 			if scannedCount > maxRemovalChunk {

@@ -58,7 +58,7 @@ func (c *rowCipher) encryptRow(u *wire.UsageRecord) []any {
 func (c *rowCipher) decryptRow(tag [16]byte, ciphertext []byte) (wire.UsageRecord, error) {
 	plaintext, err := c.cipher.Decrypt(ciphertext, tag[:])
 	if err != nil {
-		return wire.UsageRecord{}, row.ErrDamaged
+		return wire.UsageRecord{}, row.ErrCorrupt
 	}
 
 	var key row.Key

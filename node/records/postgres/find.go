@@ -25,7 +25,7 @@ func (s *Store) Find(ctx context.Context, search *row.Search) error {
 
 			cipher := newRowCipher(key, r.Partition)
 			var tags [][16]byte
-			for day := r.First; day <= r.Last; day++ {
+			for day := r.FirstDay; day <= r.LastDay; day++ {
 				tags = append(tags, cipher.lookupTag(r.Subject, day))
 			}
 
@@ -33,7 +33,7 @@ func (s *Store) Find(ctx context.Context, search *row.Search) error {
 				`SELECT tag, ciphertext FROM hutong_records WHERE part = $1 AND tag = ANY($2) LIMIT $3`,
 				cipher.partitionName,
 				tags,
-				row.MaxExamined+1,
+				row.MaxScannedRows+1,
 			).
 				Query(func(rows pgx.Rows) error { return cipher.collectRows(search, r, rows) })
 		}
@@ -59,11 +59,11 @@ func (c *rowCipher) collectRows(search *row.Search, r row.Range, rows pgx.Rows) 
 		return nil
 	})
 
-	if hasCorruptRow || len(records) > row.MaxExamined {
-		search.Unread = append(search.Unread, r.Partition)
+	if hasCorruptRow || len(records) > row.MaxScannedRows {
+		search.IncompletePartitions = append(search.IncompletePartitions, r.Partition)
 	}
 
-	records = row.Newest(records, row.MaxExamined)
+	records = row.Newest(records, row.MaxScannedRows)
 	search.Collect(r, func(yield func(wire.UsageRecord, error) bool) {
 		for i := 0; i < len(records) && yield(records[i], nil); {
 			i++

@@ -253,7 +253,7 @@ func (s *Store) Expire(
 
 		partitions, err := listPartitions(ctx, tx)
 		for p := range partitions {
-			if err == nil && p.Last().Last() < min(now, trust.TimeOf(dbNow)).Add(-retention(p.Kind)) {
+			if err == nil && p.LastDay().LastSecond() < min(now, trust.TimeOf(dbNow)).Add(-retention(p.Kind)) {
 				// The lock timeout is short, because queries queue up behind the DROP.
 				_, err = tx.Exec(ctx, `SET LOCAL lock_timeout = '200ms'; DROP TABLE IF EXISTS `+tablePrefix+partitionName(p))
 				dropped = append(dropped, p)

@@ -1,7 +1,7 @@
-// Package row defines what the two stores of records of use, packages local and postgres, have in
-// common: how records are partitioned by kind and time, how one is encoded as a key and a value,
-// and how a search filters and orders them. Both stores therefore give the same answer for the same
-// records, and the answers of several stores can be merged.
+// Package row defines what the two usage record stores, packages local and postgres, have in
+// common: how records are partitioned by kind and time, how a record is encoded as a key and a
+// value, and how a search filters and orders records. Both stores therefore give the same result
+// for the same records, and the results of several stores can be merged.
 //
 // The key of a row has 22 bytes: the first 12 of the subject, the time in 5 bytes (big-endian), and the
 // first 5 of the id. Time and id are inverted, so that the newest record sorts first. The value is the
@@ -18,23 +18,23 @@ import "github.com/hutong-project/hutong/trust"
 // A Day counts UTC days since 1970.
 type Day uint32
 
-const daySeconds = 86400
+const secondsPerDay = 86400
 
 // DayOf returns the day of t.
-func DayOf(t trust.Time) Day { return Day(max(t, 0) / daySeconds) }
+func DayOf(t trust.Time) Day { return Day(max(t, 0) / secondsPerDay) }
 
-// First returns the day's first second.
-func (d Day) First() trust.Time { return trust.Time(d) * daySeconds }
+// FirstSecond returns the day's first second.
+func (d Day) FirstSecond() trust.Time { return trust.Time(d) * secondsPerDay }
 
-// Last returns the day's last second.
-func (d Day) Last() trust.Time { return d.First() + daySeconds - 1 }
+// LastSecond returns the day's last second.
+func (d Day) LastSecond() trust.Time { return d.FirstSecond() + secondsPerDay - 1 }
 
 // A Kind separates records that expire at different ages, or must not evict each other.
 type Kind byte
 
 // The kinds.
 const (
-	Gaps     Kind = 'g' // records that name a loss
+	Gaps     Kind = 'g' // records that describe a loss
 	Queries  Kind = 'q'
 	Verdicts Kind = 'v'
 )
@@ -42,10 +42,10 @@ const (
 // Kinds lists all kinds. It must not be changed.
 var Kinds = []Kind{Gaps, Queries, Verdicts}
 
-// Days returns the length of the kind's partitions. A query reads once from each partition, so they
-// are longer than a day. Inserts spread over a whole partition and expiry reads one, so those of
-// the numerous verdicts are the shortest.
-func (k Kind) Days() Day {
+// PartitionDays returns the length in days of the kind's partitions. A query reads once from each
+// partition, so partitions are longer than a day. Inserts are spread over a whole partition and
+// expiry reads a whole partition, so verdicts, which are numerous, have the shortest partitions.
+func (k Kind) PartitionDays() Day {
 	if k == Verdicts {
 		return 7
 	}
@@ -53,14 +53,14 @@ func (k Kind) Days() Day {
 	return 28
 }
 
-// A Partition has the records of one kind from Kind.Days consecutive days.
+// A Partition has the records of one kind from Kind.PartitionDays consecutive days.
 type Partition struct {
 	Kind  Kind
-	First Day // a multiple of Kind.Days
+	First Day // a multiple of Kind.PartitionDays
 }
 
 // Partition returns the partition that has the kind's records of a day.
-func (k Kind) Partition(d Day) Partition { return Partition{k, d - d%k.Days()} }
+func (k Kind) Partition(d Day) Partition { return Partition{k, d - d%k.PartitionDays()} }
 
-// Last returns the partition's last day.
-func (p Partition) Last() Day { return p.First + p.Kind.Days() - 1 }
+// LastDay returns the partition's last day.
+func (p Partition) LastDay() Day { return p.First + p.Kind.PartitionDays() - 1 }

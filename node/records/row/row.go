@@ -9,8 +9,9 @@ import (
 	"github.com/hutong-project/hutong/trust"
 )
 
-// Sizes in bytes. Among a billion credentials, one query in 10^20 meets another's 12 bytes. The id
-// only tells apart the records of one credential and second.
+// Sizes in bytes. With a billion credentials, one query in 10^20 collides with another credential's
+// 12-byte subject prefix. The ID only has to distinguish the records of one credential within one
+// second.
 const (
 	SubjectSize = 12
 	timeSize    = 5
@@ -18,10 +19,10 @@ const (
 	KeySize     = SubjectSize + timeSize + idSize
 )
 
-// ErrDamaged is returned when stored records cannot be read.
-var ErrDamaged = errors.New("stored records of use are damaged")
+// ErrCorrupt is returned when stored records cannot be read.
+var ErrCorrupt = errors.New("stored records of use are damaged")
 
-// GapSubject is the subject of every record that names a loss. No credential has it.
+// GapSubject is the subject of every record that describes a loss. No credential has it.
 var GapSubject = trust.Subject([]byte("hutong/v1/gap-in-records-of-use."))
 
 // A Key identifies a record. It is subject ‖ inverted time ‖ inverted id, so it sorts by subject,
@@ -38,7 +39,7 @@ func KeyAt(subject trust.Subject, p wire.UsagePosition) (k Key) {
 	return k
 }
 
-// AppendValue appends what the key of a well-formed record does not contain.
+// AppendValue appends to b the fields of a well-formed record that are not part of its key.
 func AppendValue(b []byte, u *wire.UsageRecord) []byte {
 	b = append(b, byte(u.Result))
 	for _, text := range [...]string{
@@ -51,15 +52,15 @@ func AppendValue(b []byte, u *wire.UsageRecord) []byte {
 	return b
 }
 
-// Parse reverses KeyAt and AppendValue, and ignores padding after the value. The subject and the id
-// end in zeros. Its only error is ErrDamaged.
+// Parse reverses KeyAt and AppendValue, ignoring any padding after the value. The truncated subject
+// and ID are padded with zeros. The only possible error is ErrCorrupt.
 func Parse(key Key, value []byte) (wire.UsageRecord, error) {
 	var texts [8]string
 	rest := value[min(1, len(value)):]
 	for i := range texts {
 		size, n := binary.Uvarint(rest)
 		if n <= 0 || size > uint64(len(rest)-n) {
-			return wire.UsageRecord{}, ErrDamaged
+			return wire.UsageRecord{}, ErrCorrupt
 		}
 
 		texts[i] = string(rest[n:][:size])
@@ -71,7 +72,7 @@ func Parse(key Key, value []byte) (wire.UsageRecord, error) {
 		p[8-timeSize+i] = ^b
 	}
 
-	u := wire.UsageRecord{
+	record := wire.UsageRecord{
 		ID:               [16]byte(p[8:]),
 		Time:             p.Time(),
 		Result:           wire.UsageResult(value[0]),
@@ -84,6 +85,6 @@ func Parse(key Key, value []byte) (wire.UsageRecord, error) {
 		Case:             texts[6],
 		Purpose:          texts[7],
 	}
-	copy(u.Subject[:], key[:SubjectSize])
-	return u, nil
+	copy(record.Subject[:], key[:SubjectSize])
+	return record, nil
 }

@@ -41,7 +41,7 @@ func (r *Report) measurePostgres(ctx context.Context, o Options, dir string) err
 	day := row.DayOf(trust.TimeOf(time.Now()))
 	var batches [][]wire.UsageRecord
 	for range roundWrites {
-		batches = append(batches, randomUses(day.First(), writeRecords))
+		batches = append(batches, randomUses(day.FirstSecond(), writeRecords))
 	}
 
 	psql := func(command string) {
