@@ -112,7 +112,7 @@ func newPermitFunc(authenticator access.Authenticator) func(token, authority str
 		switch {
 		case err != nil:
 			return err
-		case authority == "" && !principal.Operator():
+		case authority == "" && !principal.IsOperator():
 			return errors.New("it is not an operator's token")
 		case authority == statuslog.CRLAuthority && principal.Authority != "": // the forwarding node has verified the CRL
 		case authority != principal.Authority:

@@ -225,7 +225,7 @@ func (f *fakeCluster) answer(i int, r *http.Request, body []byte) (int, any) {
 	newest := f.nationals[len(f.nationals)-1]
 	digest := sm3.Sum([]byte(access.BearerToken(r.Header.Get("Authorization")))).String()
 	operator := slices.ContainsFunc(f.entries(i), func(e access.Principal) bool {
-		return e.Operator() && e.Digest == digest
+		return e.IsOperator() && e.Digest == digest
 	})
 
 	switch route := r.Method + " " + r.URL.Path; {
@@ -290,7 +290,7 @@ func (f *fakeCluster) answer(i int, r *http.Request, body []byte) (int, any) {
 	_ = json.Unmarshal(body, &request)
 	for _, e := range f.signed(i).Access {
 		if e.Name == request.NameOrDigest {
-			removed = append(removed, api.Removal{Entry: e.Entry(), Name: e.Name, By: "li", At: cli.Now()})
+			removed = append(removed, api.Removal{Entry: e.EntryID(), Name: e.Name, By: "li", At: cli.Now()})
 		}
 	}
 

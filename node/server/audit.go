@@ -137,7 +137,7 @@ func (s *Server) auditAccess(change access.Change) {
 	note := func(kind string, principals []access.Principal) {
 		for _, p := range principals {
 			e.Note(kind, strings.Join([]string{p.Name, p.Role, p.Requester()}, ","))
-			if p.Enrolled() != nil {
+			if p.EnrolledCertificate() != nil {
 				e.Note("certificate", p.Digest)
 			}
 		}

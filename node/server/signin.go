@@ -98,7 +98,7 @@ func (s *SignIn) Complete(c *httpapi.Config) {
 			return nil, err
 		}
 
-		return p.Enrolled().SM2Key(), nil
+		return p.EnrolledCertificate().SM2Key(), nil
 	}
 
 	c.Sessions = s.Manager
@@ -185,7 +185,7 @@ func CheckSignIn(cfg *config.Config, protector keyfile.Protector) error {
 // LoginDeadlines returns the expiry of the enrolled sign-in certificate that expires first, if any.
 func (s *Server) LoginDeadlines() (first []expiry.Deadline) {
 	for _, principal := range s.Settings.Current().Access {
-		certificate := principal.Enrolled()
+		certificate := principal.EnrolledCertificate()
 		if certificate != nil && (first == nil || certificate.NotAfter < first[0].ExpiresAt) {
 			first = []expiry.Deadline{expiry.LoginDeadline(s.Config.ProvinceCode(), certificate)}
 		}

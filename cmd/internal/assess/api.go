@@ -43,7 +43,7 @@ func (c *collector) principals() {
 	all := c.settings.Current().Access
 	var enrolled, machines int
 	for _, who := range all {
-		if certificate := who.Enrolled(); certificate != nil {
+		if certificate := who.EnrolledCertificate(); certificate != nil {
 			enrolled++
 			c.report.Certificates = append(c.report.Certificates, unnamed("登录证书", certificate))
 		} else if who.Machine {

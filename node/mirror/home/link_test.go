@@ -274,7 +274,7 @@ func (c *city) awaitKeys(t *testing.T, held bool) {
 func (c *city) subjectKeys(t *testing.T) {
 	c.awaitKeys(t, false)
 	for _, held := range []bool{true, false, true} {
-		trusttest.Must(access.ChangeMirror(c.node.Settings.Draft, pudong, func(p *access.Principal) {
+		trusttest.Must(access.UpdateMirror(c.node.Settings.Draft, pudong, func(p *access.Principal) {
 			p.SubjectKeys = held
 		}))
 

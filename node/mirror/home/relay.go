@@ -157,7 +157,7 @@ func (l *Link) Pass(c *route.Call, body []byte) error {
 		}
 
 		for _, cookie := range resp.Cookies() {
-			cookie.Secure = cookie.Secure || access.HTTPS(c.R) // a node on the same machine may see plain HTTP
+			cookie.Secure = cookie.Secure || access.IsHTTPS(c.R) // a node on the same machine may see plain HTTP
 			http.SetCookie(c.W, cookie)
 		}
 
@@ -237,7 +237,7 @@ func relayedHeader(r *http.Request) http.Header {
 func sessionCookies(r *http.Request) string {
 	var cookies []string
 	for _, c := range r.Cookies() {
-		if strings.HasPrefix(strings.TrimPrefix(c.Name, "__Host-"), "hutong-session-") && access.SecureContext(r) {
+		if strings.HasPrefix(strings.TrimPrefix(c.Name, "__Host-"), "hutong-session-") && access.IsSecureContext(r) {
 			cookies = append(cookies, c.String())
 		}
 	}
@@ -264,5 +264,5 @@ func (l *Link) handleSession(c *route.Call) error {
 		}
 	}
 
-	return c.WritePrivateJSON(api.SessionState{Secure: access.SecureContext(c.R), User: nodeSession.User})
+	return c.WritePrivateJSON(api.SessionState{Secure: access.IsSecureContext(c.R), User: nodeSession.User})
 }

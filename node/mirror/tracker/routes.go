@@ -32,7 +32,7 @@ const maxUsageBodyBytes = 3 << 20
 // maxReleaseBytes limits the length of a mirror's release name.
 const maxReleaseBytes = 64
 
-var subjectKeyMirrorsOnly = route.RequireToken(func(p access.Principal) bool { return p.Mirror() && p.SubjectKeys },
+var subjectKeyMirrorsOnly = route.RequireToken(func(p access.Principal) bool { return p.IsMirror() && p.SubjectKeys },
 	route.Forbidden("This requires the access token of a mirror that may hold subject keys"))
 
 // RecordStore stores the mirrors' usage records; see records.Manager.ReceiveFromMirror.

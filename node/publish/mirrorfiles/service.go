@@ -107,7 +107,7 @@ func (s *Service) AdmitFollower(c *route.Call) error {
 // isListedFollower reports whether the client is in api.followers. A request through an unknown
 // proxy never counts, because the proxy has a private address and anybody may be behind it.
 func (s *Service) isListedFollower(r *http.Request) bool {
-	if access.Proxied(r) {
+	if access.IsViaUntrustedProxy(r) {
 		return false
 	}
 

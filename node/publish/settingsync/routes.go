@@ -16,7 +16,7 @@ import (
 const Path = "/v1/settings"
 
 var (
-	operatorsAndMirrors = route.RequireToken(func(p access.Principal) bool { return p.Operator() || p.Mirror() },
+	operatorsAndMirrors = route.RequireToken(func(p access.Principal) bool { return p.IsOperator() || p.IsMirror() },
 		route.Forbidden("This requires the access token of an operator or a mirror"))
 
 	errNoEntry  = route.NotFound("No access entry has this name or digest; `hutong province access list` shows them")

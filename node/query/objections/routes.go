@@ -10,7 +10,7 @@ import (
 	"github.com/hutong-project/hutong/trust/query"
 )
 
-var filersOnly = route.RequireToken(func(p access.Principal) bool { return p.Requester() != "" || p.Holders() },
+var filersOnly = route.RequireToken(func(p access.Principal) bool { return p.Requester() != "" || p.IsHolderPlatform() },
 	route.Forbidden("This requires the access token of an authority, a requester or the holder platform"))
 
 // Routes returns the API routes for objections.

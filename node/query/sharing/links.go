@@ -76,7 +76,7 @@ func (e *exchange) newLink(q query.Query) (any, error) {
 		Case:       q.Case,
 	})
 	baseURL := "http://" + e.request.Host
-	if access.HTTPS(e.request) {
+	if access.IsHTTPS(e.request) {
 		baseURL = "https://" + e.request.Host
 	}
 

@@ -84,7 +84,7 @@ func TestTokensThatCannotBeRead(t *testing.T) {
 		"a typo": func() error {
 			return os.WriteFile(path, bytes.Replace(good, []byte("name:"), []byte("nam:"), 1), 0o600)
 		},
-		"too long":           func() error { return os.WriteFile(path, make([]byte, maxTokenFile+1), 0o600) },
+		"too long":           func() error { return os.WriteFile(path, make([]byte, maxTokenFileBytes+1), 0o600) },
 		"readable by others": func() error { return os.Chmod(path, 0o644) },
 		"gone":               func() error { return os.Remove(path) },
 	} {

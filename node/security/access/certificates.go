@@ -21,10 +21,10 @@ var (
 	ErrCertificateRequired = errors.New("people must sign in with a certificate")
 )
 
-// Enrolled returns the principal's certificate, or nil if it has a token.
-func (p Principal) Enrolled() *certs.Certificate { return p.enrolled }
+// EnrolledCertificate returns the principal's certificate, or nil if the principal uses a token.
+func (p Principal) EnrolledCertificate() *certs.Certificate { return p.enrolledCert }
 
-// parseCertificate sets p.enrolled.
+// parseCertificate sets p.enrolledCert.
 func (p *Principal) parseCertificate() error {
 	if p.Certificate == "" {
 		return nil
@@ -45,60 +45,62 @@ func (p *Principal) parseCertificate() error {
 		return errors.New("want an SM2 certificate for signing that is not a CA's")
 	}
 
-	p.enrolled = c
+	p.enrolledCert = c
 	return nil
 }
 
-// ByCertificate returns the owner of the certificate with a digest, or ErrUnknownCertificate or
-// ErrCertificateExpired. The caller must check that the client has the key.
+// ByCertificate returns the owner of the certificate with the given digest, or
+// ErrUnknownCertificate or ErrCertificateExpired. The caller must check that the client has the
+// key.
 func (t *Tokens) ByCertificate(digest trust.Digest) (Principal, error) {
 	s := t.current.Load()
-	p := s.principals[digest.String()]
-	if p.enrolled == nil {
+	p := s.principalsByDigest[digest.String()]
+	if p.enrolledCert == nil {
 		return Principal{}, ErrUnknownCertificate
 	}
 
-	return t.usable(s, p)
+	return t.checkUsable(s, p)
 }
 
-func (t *Tokens) usable(s *snapshot, p Principal) (Principal, error) {
+func (t *Tokens) checkUsable(s *snapshot, p Principal) (Principal, error) {
 	switch {
-	case p.enrolled != nil && !p.enrolled.InForce(trust.TimeOf(t.clock())):
+	case p.enrolledCert != nil && !p.enrolledCert.InForce(trust.TimeOf(t.clock())):
 		return Principal{}, ErrCertificateExpired
-	case p.enrolled == nil && s.MachineTokensOnly && !p.Machine:
+	case p.enrolledCert == nil && s.MachineTokensOnly && !p.Machine:
 		return Principal{}, ErrCertificateRequired
 	}
 
 	return p, nil
 }
 
-// Enrol adds a certificate for who to the file at path. A person keeps one name across a token and
-// several certificates, and a key has one name, so that nobody becomes their own second officer.
-func Enrol(path string, who Principal, c *certs.Certificate) error {
-	who.Digest = c.Digest().String()
-	who.Certificate = base64.StdEncoding.EncodeToString(c.Raw)
-	who.Enrolment = rand.Text()[:8]
+// Enrol adds a certificate for principal to the file at path. A person keeps one name across a
+// token and several certificates, and a key has one name, so that nobody becomes their own second
+// officer.
+func Enrol(path string, principal Principal, cert *certs.Certificate) error {
+	principal.Digest = cert.Digest().String()
+	principal.Certificate = base64.StdEncoding.EncodeToString(cert.Raw)
+	principal.Enrolment = rand.Text()[:8]
 	file, err := readTokens(path)
 	if err != nil {
 		return err
 	}
 
-	if err := who.parseCertificate(); err != nil {
+	if err := principal.parseCertificate(); err != nil {
 		return err
 	}
 
 	for _, p := range file.Tokens {
 		switch {
-		case p.Digest == who.Digest,
-			p.Name != who.Name && p.enrolled != nil && p.enrolled.CanonicalKeyID() == c.CanonicalKeyID():
+		case p.Digest == principal.Digest,
+			p.Name != principal.Name && p.enrolledCert != nil && p.enrolledCert.CanonicalKeyID() == cert.CanonicalKeyID():
 			return fmt.Errorf("this certificate or its key is already enrolled as %q", p.Name)
-		case p.Name == who.Name &&
-			(cmp.Or(p.Role, RoleAuthority) != cmp.Or(who.Role, RoleAuthority) || p.Requester() != who.Requester()):
+		case p.Name == principal.Name &&
+			(cmp.Or(p.Role, RoleAuthority) != cmp.Or(principal.Role, RoleAuthority) || p.Requester() != principal.Requester()):
 			return fmt.Errorf("%q has another role or authority; choose another name", p.Name)
 		}
 	}
 
-	file.Tokens = append(file.Tokens, who)
+	file.Tokens = append(file.Tokens, principal)
 	return writeTokens(path, file)
 }
 
@@ -112,18 +114,18 @@ func List(path string) ([]Principal, error) {
 	return file.Tokens, nil
 }
 
-// Remove deletes the tokens and certificates with a name or a digest from the file at path, and
-// returns their number. It fails if there are none.
+// Remove deletes the tokens and certificates with the given name or digest from the file at path,
+// and returns how many it deleted. It fails if there are none.
 func Remove(path, nameOrDigest string) (int, error) {
-	all, err := List(path)
+	principals, err := List(path)
 	if err != nil {
 		return 0, err
 	}
 
-	kept := slices.DeleteFunc(all, func(p Principal) bool { return p.Name == nameOrDigest || p.Digest == nameOrDigest })
-	if len(kept) == len(all) {
+	remaining := slices.DeleteFunc(principals, func(p Principal) bool { return p.Name == nameOrDigest || p.Digest == nameOrDigest })
+	if len(remaining) == len(principals) {
 		return 0, fmt.Errorf("%s has no entry with this name or digest", path)
 	}
 
-	return len(all) - len(kept), writeTokens(path, &tokenFile{Tokens: kept})
+	return len(principals) - len(remaining), writeTokens(path, &tokenFile{Tokens: remaining})
 }

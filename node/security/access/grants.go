@@ -21,13 +21,13 @@ func (g Grant) Valid() bool {
 		((g.Role == RoleOperator && g.Authority == "") || (g.Role == RoleAuthority && g.Authority != ""))
 }
 
-// ChooseGrant considers the grants for groups. It returns the first with preferredRole, or else the
-// first, or else ErrNoGrant.
+// ChooseGrant picks one of the grants that apply to groups: the first that has preferredRole, or
+// otherwise the first. It returns ErrNoGrant if none applies.
 func ChooseGrant(grants []Grant, groups []string, preferredRole string) (Grant, error) {
-	held := slices.DeleteFunc(slices.Clone(grants), func(g Grant) bool { return !slices.Contains(groups, g.Group) })
-	if len(held) == 0 {
+	candidates := slices.DeleteFunc(slices.Clone(grants), func(g Grant) bool { return !slices.Contains(groups, g.Group) })
+	if len(candidates) == 0 {
 		return Grant{}, ErrNoGrant
 	}
 
-	return held[max(0, slices.IndexFunc(held, func(g Grant) bool { return g.Role == preferredRole }))], nil
+	return candidates[max(0, slices.IndexFunc(candidates, func(g Grant) bool { return g.Role == preferredRole }))], nil
 }

@@ -43,7 +43,7 @@ func TestMirrorEntries(t *testing.T) {
 
 	p, err := tokens.Principal(token)
 	if err != nil ||
-		!p.Mirror() ||
+		!p.IsMirror() ||
 		!p.Machine ||
 		p.SubjectKeys ||
 		p.Requester() != "" ||

@@ -7,26 +7,28 @@ type Change struct {
 	Granted, Withdrawn []Principal
 }
 
-// Observe calls f with the present principals, and then after each Set. f must neither block nor use t.
+// Observe calls f with the current principals, and again after each Set. f must neither block nor
+// use t.
 func (t *Tokens) Observe(f func(Change)) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 
-	t.observe = f
-	t.report(nil)
+	t.observer = f
+	t.notifyObserver(nil)
 }
 
-// report tells the observer how the principals differ from earlier ones. The caller holds mu.
-func (t *Tokens) report(earlier map[string]Principal) {
-	if t.observe != nil {
+// notifyObserver tells the observer how the current principals differ from prev. The caller must
+// hold mu.
+func (t *Tokens) notifyObserver(prev map[string]Principal) {
+	if t.observer != nil {
 		s := t.current.Load()
-		t.observe(Change{s.Source, without(s.principals, earlier), without(earlier, s.principals)})
+		t.observer(Change{s.Source, difference(s.principalsByDigest, prev), difference(prev, s.principalsByDigest)})
 	}
 }
 
-func without(all, others map[string]Principal) (rest []Principal) {
-	for digest, p := range all {
-		if !others[digest].Equal(p) {
+func difference(principals, exclude map[string]Principal) (rest []Principal) {
+	for digest, p := range principals {
+		if !exclude[digest].Equal(p) {
 			rest = append(rest, p)
 		}
 	}

@@ -11,18 +11,18 @@ import (
 )
 
 // Identities returns digests of everything that identifies the owner: both names, and the subject
-// and the key of a certificate. Principals that share one are one person. The spelling of a name
-// does not matter; in doubt, two are one.
-func (p Principal) Identities() (all []trust.Digest) {
+// and the key of a certificate. Principals that share a digest are the same person. The spelling of
+// a name does not matter, and in case of doubt two names are treated as the same.
+func (p Principal) Identities() (digests []trust.Digest) {
 	for _, name := range []string{p.Name, p.Person} {
 		if name = names.Key(strings.ToLower(norm.NFKC.String(name))); name != "" {
-			all = append(all, sm3.Sum([]byte("name "+name)))
+			digests = append(digests, sm3.Sum([]byte("name "+name)))
 		}
 	}
 
-	if c := p.enrolled; c != nil {
-		all = append(all, sm3.Sum(c.RawSubject), sm3.Sum(c.SM2Key().Bytes()))
+	if c := p.enrolledCert; c != nil {
+		digests = append(digests, sm3.Sum(c.RawSubject), sm3.Sum(c.SM2Key().Bytes()))
 	}
 
-	return all
+	return digests
 }

@@ -15,16 +15,16 @@ func TestOnePersonSharesAnIdentity(t *testing.T) {
 	other := w.Root.NewSubordinate("wang").Certificate
 	renamed := *first
 	renamed.RawSubject = other.RawSubject
-	li := Principal{Name: "Li Wei", enrolled: first}
+	li := Principal{Name: "Li Wei", enrolledCert: first}
 	for what, c := range map[string]struct {
 		p    Principal
 		want bool
 	}{
 		"another spelling": {Principal{Name: "ｌｉwei"}, true},
 		"a declared name":  {Principal{Name: "a", Person: "li wei"}, true},
-		"the same subject": {Principal{Name: "a", enrolled: renewed}, true},
-		"the same key":     {Principal{Name: "a", enrolled: &renamed}, true},
-		"a colleague":      {Principal{Name: "wang", enrolled: other}, false},
+		"the same subject": {Principal{Name: "a", enrolledCert: renewed}, true},
+		"the same key":     {Principal{Name: "a", enrolledCert: &renamed}, true},
+		"a colleague":      {Principal{Name: "wang", enrolledCert: other}, false},
 	} {
 		got := slices.ContainsFunc(c.p.Identities(), func(d trust.Digest) bool {
 			return slices.Contains(li.Identities(), d)

@@ -36,7 +36,7 @@ var ErrUnknownToken = errors.New("unknown access token")
 // The roles of principals.
 const (
 	RoleAuthority = "authority" // pushes its own status changes; the default
-	RoleOperator  = "operator"  // runs the cluster: takes backups of it
+	RoleOperator  = "operator"  // runs the cluster and takes its backups
 	RoleHolders   = "holders"   // the holder platform: acts on behalf of holders
 	RoleRequester = "requester" // an office that sends queries and issues nothing
 	RoleMirror    = "mirror"    // a mirror of this province: see mirrors.go
@@ -45,52 +45,53 @@ const (
 // A Principal is the owner of a token or a certificate. Only an authority may push status events,
 // and only its own.
 type Principal struct {
-	// for logs
+	// Name identifies the principal in logs.
 	Name string `yaml:"name" json:"name"`
-	// authority (default), operator, holders, requester or mirror
+	// Role is authority (the default), operator, holders, requester or mirror.
 	Role string `yaml:"role,omitempty" json:"role,omitzero"`
-	// 统一社会信用代码; empty for other roles
+	// Authority is an authority's 统一社会信用代码. It is empty for other roles.
 	Authority string `yaml:"authority,omitempty" json:"authority,omitzero"`
-	// 统一社会信用代码; only with the role requester
+	// Office is a requester's 统一社会信用代码. It is empty for other roles.
 	Office string `yaml:"office,omitempty" json:"office,omitzero"`
-	// SM3 of the token or certificate, hexadecimal; a token itself is stored nowhere
+	// Digest is the hexadecimal SM3 hash of the token or certificate. The token itself is not
+	// stored anywhere.
 	Digest string `yaml:"digest" json:"digest"`
 
-	// DER in base64; empty for a token
+	// Certificate is the base64-encoded DER certificate. It is empty for a token.
 	Certificate string `yaml:"certificate,omitempty" json:"certificate,omitzero"`
-	// random; tells a new enrolment of a certificate from one that was removed
+	// Enrolment is a random value that distinguishes a new enrolment of a certificate from one that
+	// was removed.
 	Enrolment string `yaml:"enrolment,omitempty" json:"enrolment,omitzero"`
-	// a program: it cannot sign in to the console or decide proposals
+	// Machine marks a program, which cannot sign in to the console or decide proposals.
 	Machine bool `yaml:"machine,omitempty" json:"machine,omitzero"`
-	// another name of the owner, such as the account at the identity provider
+	// Person is another name for the owner, such as their account at the identity provider.
 	Person string `yaml:"person,omitempty" json:"person,omitzero"`
 
-	// Only with the role mirror.
-	// GB/T 2260 code of its city
+	// Region is the GB/T 2260 code of a mirror's city. It is empty for other roles.
 	Region string `yaml:"region,omitempty" json:"region,omitzero"`
-	// the URL that the address list publishes; may be empty
+	// Address is the mirror's URL as published in the address list. It may be empty.
 	Address string `yaml:"address,omitempty" json:"address,omitzero"`
-	// it may fetch the subject keys of all provinces
+	// SubjectKeys allows a mirror to fetch the subject keys of all provinces.
 	SubjectKeys bool `yaml:"subjectKeys,omitempty" json:"subjectKeys,omitzero"`
 
-	enrolled *certs.Certificate
+	enrolledCert *certs.Certificate
 }
 
-// Operator reports whether the principal runs the cluster.
-func (p Principal) Operator() bool { return p.Role == RoleOperator }
+// IsOperator reports whether the principal runs the cluster.
+func (p Principal) IsOperator() bool { return p.Role == RoleOperator }
 
-// Holders reports whether the principal is the holder platform.
-func (p Principal) Holders() bool { return p.Role == RoleHolders }
+// IsHolderPlatform reports whether the principal is the holder platform.
+func (p Principal) IsHolderPlatform() bool { return p.Role == RoleHolders }
 
 // Requester returns the 统一社会信用代码 in whose name the principal may send queries, or "".
 func (p Principal) Requester() string { return cmp.Or(p.Authority, p.Office) }
 
-// MaySeeUses reports whether the principal may read records of use. An authority reads those of the
-// credentials it issued, the holder platform reads all, and an operator none.
-func (p Principal) MaySeeUses() bool { return p.Authority != "" || p.Holders() }
+// CanReadUsageRecords reports whether the principal may read usage records. An authority reads
+// those of the credentials it issued, the holder platform reads all, and an operator none.
+func (p Principal) CanReadUsageRecords() bool { return p.Authority != "" || p.IsHolderPlatform() }
 
-// complete reports whether the principal has the fields that its role requires.
-func (p Principal) complete() bool {
+// hasRequiredFields reports whether the principal has the fields that its role requires.
+func (p Principal) hasRequiredFields() bool {
 	_, err := trust.ParseDigest(p.Digest)
 	if err != nil || p.Name == "" || (p.Office != "") != (p.Role == RoleRequester) {
 		return false
@@ -106,42 +107,44 @@ func (p Principal) complete() bool {
 	return false
 }
 
-// Entry identifies the entry across edits of its name or rights. A removal names it.
-func (p Principal) Entry() string { return strings.TrimSuffix(p.Digest+"/"+p.Enrolment, "/") }
+// EntryID returns an ID for the entry that stays the same when its name or rights are edited.
+// Removals refer to this ID.
+func (p Principal) EntryID() string { return strings.TrimSuffix(p.Digest+"/"+p.Enrolment, "/") }
 
-// Equal reports whether two entries have the same fields. The operator == also compares the
+// Equal reports whether two entries have the same fields. The == operator would also compare the
 // addresses of parsed certificates.
 func (p Principal) Equal(other Principal) bool {
-	p.enrolled = nil
-	other.enrolled = nil
+	p.enrolledCert = nil
+	other.enrolledCert = nil
 	return p == other
 }
 
-// maxEnrolment bounds Principal.Enrolment, in bytes.
-const maxEnrolment = 32
+// maxEnrolmentBytes bounds Principal.Enrolment, in bytes.
+const maxEnrolmentBytes = 32
 
-// Check parses the certificates of all in place. It fails at the first entry that is incomplete or
-// repeats a digest. The error starts with its index in brackets.
-func Check(all []Principal) error {
-	seen := map[string]bool{}
-	for i, p := range all {
-		if !p.complete() || len(p.Enrolment) > maxEnrolment {
+// CheckPrincipals validates principals and parses their certificates in place. It fails at the
+// first entry that is incomplete or has a duplicate digest. The error starts with that entry's
+// index in brackets.
+func CheckPrincipals(principals []Principal) error {
+	seenDigests := map[string]bool{}
+	for i, p := range principals {
+		if !p.hasRequiredFields() || len(p.Enrolment) > maxEnrolmentBytes {
 			return fmt.Errorf(
 				"[%d] needs name, the digest of a token, and either an authority or role: operator, holders or mirror, or role: requester with an office",
 				i,
 			)
 		}
 
-		if seen[p.Digest] {
+		if seenDigests[p.Digest] {
 			return fmt.Errorf("[%d] has the digest of an earlier entry; delete one of them", i)
 		}
 
-		seen[p.Digest] = true
+		seenDigests[p.Digest] = true
 		if err := p.CheckMirror(); err != nil {
 			return fmt.Errorf("[%d]: %w", i, err)
 		}
 
-		if err := all[i].parseCertificate(); err != nil {
+		if err := principals[i].parseCertificate(); err != nil {
 			return fmt.Errorf("[%d].certificate: %w", i, err)
 		}
 	}
@@ -167,15 +170,15 @@ type Tokens struct {
 	clock   func() time.Time // for the validity of certificates
 	current atomic.Pointer[snapshot]
 
-	mu      sync.Mutex   // orders the calls of Set
-	observe func(Change) // may be nil
+	mu       sync.Mutex   // serialises calls to Set
+	observer func(Change) // may be nil
 }
 
-// A snapshot is replaced and never changed.
+// A snapshot is immutable. An update replaces the whole value.
 type snapshot struct {
 	Source
-	principals map[string]Principal // by digest
-	mirrors    []Principal          // by name
+	principalsByDigest map[string]Principal
+	mirrors            []Principal // sorted by name
 }
 
 // A Source describes the province settings that the principals come from.
@@ -185,7 +188,7 @@ type Source struct {
 	MachineTokensOnly bool // refuse tokens without Principal.Machine
 }
 
-// NewTokens returns Tokens that know nobody. A nil clock means time.Now.
+// NewTokens returns Tokens with no principals. A nil clock means time.Now.
 func NewTokens(clock func() time.Time) *Tokens {
 	if clock == nil {
 		clock = time.Now
@@ -196,37 +199,37 @@ func NewTokens(clock func() time.Time) *Tokens {
 	return t
 }
 
-// Set replaces the principals, which must have passed Check.
-func (t *Tokens) Set(from Source, all []Principal) {
-	next := &snapshot{from, make(map[string]Principal, len(all)), MirrorsOf(all)}
-	for _, p := range all {
-		next.principals[p.Digest] = p
+// Set replaces the principals, which must have passed CheckPrincipals.
+func (t *Tokens) Set(source Source, principals []Principal) {
+	next := &snapshot{source, make(map[string]Principal, len(principals)), MirrorsOf(principals)}
+	for _, p := range principals {
+		next.principalsByDigest[p.Digest] = p
 	}
 
 	t.mu.Lock()
 	defer t.mu.Unlock()
 
-	t.report(t.current.Swap(next).principals)
+	t.notifyObserver(t.current.Swap(next).principalsByDigest)
 }
 
 // Principal returns the holder of token, or ErrUnknownToken or ErrCertificateRequired.
 func (t *Tokens) Principal(token string) (Principal, error) {
 	// The key is the digest of a 256-bit secret, so the lookup time reveals nothing about the secret.
 	s := t.current.Load()
-	p, known := s.principals[sm3.Sum([]byte(token)).String()]
-	if !known || p.enrolled != nil { // a certificate is public, so its bytes are no token
+	p, ok := s.principalsByDigest[sm3.Sum([]byte(token)).String()]
+	if !ok || p.enrolledCert != nil { // a certificate is public, so its bytes must not work as a token
 		return Principal{}, ErrUnknownToken
 	}
 
-	return t.usable(s, p)
+	return t.checkUsable(s, p)
 }
 
-// ByDigest returns the principal with the given Digest if it may sign in now. It authenticates
-// nobody: a digest is not a secret.
+// ByDigest returns the principal with the given Digest if it may sign in now. It does not
+// authenticate anyone, because a digest is not a secret.
 func (t *Tokens) ByDigest(digest string) (Principal, error) {
 	s := t.current.Load()
-	if p, known := s.principals[digest]; known {
-		return t.usable(s, p)
+	if p, ok := s.principalsByDigest[digest]; ok {
+		return t.checkUsable(s, p)
 	}
 
 	return Principal{}, ErrUnknownToken

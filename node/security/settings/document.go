@@ -88,7 +88,7 @@ func readPayload(payload []byte) (*Document, error) {
 		return nil, trust.BadField(format.Name, "want a province and a number from 1")
 	}
 
-	if err := access.Check(d.Access); err != nil {
+	if err := access.CheckPrincipals(d.Access); err != nil {
 		return nil, trust.BadField(format.Name, "access%v", err)
 	}
 
@@ -147,5 +147,5 @@ func Remaining(entries []access.Principal, removals []api.Removal) []access.Prin
 		removed[r.Entry] = true
 	}
 
-	return slices.DeleteFunc(slices.Clone(entries), func(p access.Principal) bool { return removed[p.Entry()] })
+	return slices.DeleteFunc(slices.Clone(entries), func(p access.Principal) bool { return removed[p.EntryID()] })
 }

@@ -55,7 +55,7 @@ func newSessionHandler(cfg Config) *sessionHandler {
 // ownPages is the policy of the routes that change a session. It rejects plain HTTP, and POST
 // requests from other origins.
 func ownPages(c *route.Call) error {
-	if !access.SecureContext(c.R) {
+	if !access.IsSecureContext(c.R) {
 		return errInsecure
 	}
 
@@ -77,7 +77,7 @@ func (h *sessionHandler) cookie(r *http.Request, kind, value string) *http.Cooki
 		HttpOnly: true,
 		SameSite: http.SameSiteStrictMode,
 	}
-	if access.HTTPS(r) {
+	if access.IsHTTPS(r) {
 		c.Name = "__Host-" + c.Name
 		c.Secure = true
 	}
@@ -92,7 +92,7 @@ func (h *sessionHandler) cookie(r *http.Request, kind, value string) *http.Cooki
 // cookieValue returns "" if the cookie is missing or came over an insecure connection.
 func (h *sessionHandler) cookieValue(r *http.Request, kind string) string {
 	c, err := r.Cookie(h.cookie(r, kind, "").Name)
-	if err != nil || !access.SecureContext(r) {
+	if err != nil || !access.IsSecureContext(r) {
 		return ""
 	}
 
@@ -181,7 +181,7 @@ func (h *sessionHandler) store(c *route.Call, s session.Session) error {
 
 func (h *sessionHandler) describe(c *route.Call, s session.Session) error {
 	state := api.SessionState{
-		Secure:      access.SecureContext(c.R),
+		Secure:      access.IsSecureContext(c.R),
 		OIDC:        h.oidc != nil,
 		Certificate: clientCertificate(c.R) != nil,
 	}

@@ -183,7 +183,7 @@ func (s *Store) checkSender(from *http.Request, wanted config.API) error {
 	}
 
 	// api.allow applies at once, but api.trustedProxies only at the next start.
-	sender := s.started.API.Proxies().Client(from).String()
+	sender := s.started.API.Proxies().ClientAddr(from).String()
 	if !filter.Allows(sender) {
 		return trust.Refuse(
 			api.LocksOut,
@@ -192,7 +192,7 @@ func (s *Store) checkSender(from *http.Request, wanted config.API) error {
 		)
 	}
 
-	afterRestart := wanted.Proxies().Client(from).String()
+	afterRestart := wanted.Proxies().ClientAddr(from).String()
 	if !filter.Allows(afterRestart) {
 		return trust.Refuse(
 			api.LocksOut,
@@ -228,9 +228,9 @@ func (s *Store) Remove(nameOrDigest, by string) ([]state.Removal, error) {
 	matching := map[string]bool{}
 	for _, p := range s.Current().Document.Access {
 		if p.Name == nameOrDigest || p.Digest == nameOrDigest {
-			matching[p.Entry()] = true
+			matching[p.EntryID()] = true
 			removals = append(removals, state.Removal{
-				Entry:     p.Entry(),
+				Entry:     p.EntryID(),
 				Name:      shorten(p.Name),
 				RemovedBy: shorten(by),
 				RemovedAt: s.now(),
@@ -317,7 +317,7 @@ func digestOfRemoved(listed, remaining []access.Principal) trust.Digest {
 		if len(remaining) > 0 && remaining[0].Digest == p.Digest {
 			remaining = remaining[1:]
 		} else {
-			text = append(text, p.Entry()+"\n"...)
+			text = append(text, p.EntryID()+"\n"...)
 		}
 	}
 

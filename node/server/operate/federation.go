@@ -48,7 +48,7 @@ func (h *Handler) federation(c *route.Call) error {
 			continue
 		}
 
-		f := h.federationProvince(v, p, sync[code], now, c.Principal.Operator())
+		f := h.federationProvince(v, p, sync[code], now, c.Principal.IsOperator())
 		route.Translate(c.W, c.R, &f.LastError)
 		for i := range f.RefusedAnchors {
 			route.Translate(c.W, c.R, &f.RefusedAnchors[i].Detail)

@@ -55,7 +55,7 @@ func (g *Guard) record(c *Call, rt *Route) {
 	if token := BearerToken(c.R); token != "" { // open routes do not check it
 		if p, err := c.tokens.Principal(token); err == nil {
 			t.Identify(p)
-			if p.Enrolled() != nil {
+			if p.EnrolledCertificate() != nil {
 				t.Note("certificate", p.Digest)
 			}
 		}

@@ -13,24 +13,24 @@ type Policy func(c *Call) error
 // guarded machines.
 var (
 	AnyToken = RequireToken(
-		func(p access.Principal) bool { return !p.Mirror() },
+		func(p access.Principal) bool { return !p.IsMirror() },
 		Forbidden("The access token of a mirror does not allow this"),
 	)
-	OperatorOnly        = RequireToken(access.Principal.Operator, errNotOperator)
+	OperatorOnly        = RequireToken(access.Principal.IsOperator, errNotOperator)
 	AuthorityOnly       = RequireToken(func(p access.Principal) bool { return p.Authority != "" }, ErrOtherAuthority)
 	AuthorityOrOperator = RequireToken(func(p access.Principal) bool {
-		return p.Authority != "" || p.Operator()
+		return p.Authority != "" || p.IsOperator()
 	}, errOnlyUses)
-	AuthorityOrHolders = RequireToken(access.Principal.MaySeeUses, errUsesForbidden)
+	AuthorityOrHolders = RequireToken(access.Principal.CanReadUsageRecords, errUsesForbidden)
 	RequestersOnly     = RequireToken(
 		func(p access.Principal) bool { return p.Requester() != "" },
 		Forbidden("This requires the access token of an authority or a requester"),
 	)
 	HoldersOnly = RequireToken(
-		access.Principal.Holders,
+		access.Principal.IsHolderPlatform,
 		Forbidden("This requires the access token of the holder platform"),
 	)
-	MirrorsOnly = RequireToken(access.Principal.Mirror, Forbidden("This requires the access token of a mirror"))
+	MirrorsOnly = RequireToken(access.Principal.IsMirror, Forbidden("This requires the access token of a mirror"))
 )
 
 // Anyone accepts every call.

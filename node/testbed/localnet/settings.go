@@ -36,7 +36,7 @@ type Settings struct {
 func NewSettings(dir string) (*Settings, error) {
 	key, err := sm2sig.Generate(rand.Reader)
 	s := &Settings{Key: key, Draft: filepath.Join(dir, "access.yaml")}
-	return s, errors.Join(err, os.MkdirAll(dir, 0o700), access.Create(s.Draft))
+	return s, errors.Join(err, os.MkdirAll(dir, 0o700), access.CreateTokenFile(s.Draft))
 }
 
 // sign returns the document with the draft's entries and the shared settings of n. It keeps the last
@@ -136,7 +136,7 @@ func (n *Node) PublishSettings() error {
 
 // AddToken publishes a new token for who, and returns it.
 func (n *Node) AddToken(who access.Principal) (string, error) {
-	who.Machine = who.Machine || who.Mirror()
+	who.Machine = who.Machine || who.IsMirror()
 	token, err := access.Add(n.Settings.Draft, who)
 	if err != nil {
 		return "", err

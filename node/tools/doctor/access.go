@@ -17,7 +17,7 @@ var renewLogins = advice{
 func (r *Report) access(cfg *config.Config, all []access.Principal) {
 	refused := 0
 	for _, p := range all {
-		if p.Enrolled() == nil && cfg.API.MachineTokensOnly && !p.Machine {
+		if p.EnrolledCertificate() == nil && cfg.API.MachineTokensOnly && !p.Machine {
 			refused++
 		}
 	}

@@ -75,7 +75,7 @@ func (t TLCP) knownCertificates() (all []*certs.Certificate, _ error) {
 
 	entries, err := access.List(filepath.Join(t.p.dir, TokensFile))
 	for _, e := range entries {
-		if c := e.Enrolled(); c != nil {
+		if c := e.EnrolledCertificate(); c != nil {
 			all = append(all, c)
 		}
 	}
@@ -150,7 +150,7 @@ func (t TLCP) Revoke(pairs []*tlcp.Peer) (r Revocation, err error) {
 	}
 
 	for _, e := range entries {
-		if c := e.Enrolled(); c != nil && slices.Contains(r.Keys, c.CanonicalKeyID()) {
+		if c := e.EnrolledCertificate(); c != nil && slices.Contains(r.Keys, c.CanonicalKeyID()) {
 			if _, err := access.Remove(tokens, e.Digest); err != nil {
 				return r, err
 			}

@@ -142,7 +142,7 @@ func (p *Province) SignedSettings(protector keyfile.Protector) ([]byte, error) {
 		drafted := byEntry(d.Access)
 		d.Shared = last.Shared
 		d.Access = slices.DeleteFunc(last.Access, func(e access.Principal) bool {
-			return drafted[e.Entry()].Name == ""
+			return drafted[e.EntryID()].Name == ""
 		})
 	}
 
@@ -162,7 +162,7 @@ func (p *Province) RestoreSettings(there api.Settings) (*settings.Signed, error)
 		return nil, err
 	}
 
-	if err := access.Write(p.TokensFile(), settings.Remaining(s.Access, there.Removals)); err != nil {
+	if err := access.WriteTokenFile(p.TokensFile(), settings.Remaining(s.Access, there.Removals)); err != nil {
 		return nil, err
 	}
 
@@ -185,13 +185,13 @@ func (p *Province) DropRemoved(removals []api.Removal) ([]api.Removal, error) {
 		return nil, nil
 	}
 
-	return applied, access.Write(p.TokensFile(), settings.Remaining(all, applied))
+	return applied, access.WriteTokenFile(p.TokensFile(), settings.Remaining(all, applied))
 }
 
 func byEntry(all []access.Principal) map[string]access.Principal {
 	m := make(map[string]access.Principal, len(all))
 	for _, e := range all {
-		m[e.Entry()] = e
+		m[e.EntryID()] = e
 	}
 
 	return m
@@ -204,13 +204,13 @@ func SettingsChanges(last *settings.Signed, d settings.Document) (changes []phra
 	before := byEntry(old.Access)
 	after := byEntry(d.Access)
 	for _, e := range old.Access {
-		if !e.Equal(after[e.Entry()]) {
+		if !e.Equal(after[e.EntryID()]) {
 			changes = append(changes, phrase.New("- access of %s", DescribeAccess(e)))
 		}
 	}
 
 	for _, e := range d.Access {
-		if !e.Equal(before[e.Entry()]) {
+		if !e.Equal(before[e.EntryID()]) {
 			changes = append(changes, phrase.New("+ access of %s", DescribeAccess(e)))
 		}
 	}

@@ -245,7 +245,7 @@ func accessEntryOf(who access.Principal, state string) accessEntry {
 		Address:     who.Address,
 		SubjectKeys: who.SubjectKeys,
 	}
-	if certificate := who.Enrolled(); certificate != nil {
+	if certificate := who.EnrolledCertificate(); certificate != nil {
 		e.Kind = "certificate"
 		e.Expires = certificate.NotAfter
 	}
@@ -321,7 +321,7 @@ func accessEntries(c *cobra.Command, p *province.Province, flags *nodeFlags) (en
 		state := stateUnpublished
 		if slices.ContainsFunc(inForce, who.Equal) {
 			state = listedState
-		} else if slices.ContainsFunc(removals, func(r api.Removal) bool { return r.Entry == who.Entry() }) {
+		} else if slices.ContainsFunc(removals, func(r api.Removal) bool { return r.Entry == who.EntryID() }) {
 			state = stateRemoved
 		}
 

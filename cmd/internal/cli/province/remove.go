@@ -86,7 +86,7 @@ func (r *removal) inDraft(p *province.Province) error {
 	}
 
 	r.Removed = max(r.Removed, n)
-	operatorRemains := slices.ContainsFunc(all, func(e access.Principal) bool { return e.Operator() && !r.matches(e) })
+	operatorRemains := slices.ContainsFunc(all, func(e access.Principal) bool { return e.IsOperator() && !r.matches(e) })
 	r.lockout = r.lockout || !operatorRemains
 	cli.PreviewWriter(r.c).Printf("entries removed from the draft: %d\n", n)
 

@@ -28,7 +28,7 @@ func TestCertificateEnds(t *testing.T) {
 				),
 			)
 			err := errors.Join(
-				access.Create(path),
+				access.CreateTokenFile(path),
 				access.Enrol(path, access.Principal{Name: "li", Role: access.RoleOperator}, c),
 			)
 			if err != nil {

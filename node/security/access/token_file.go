@@ -14,48 +14,48 @@ import (
 	"github.com/hutong-project/hutong/node/security/keys/keyfile"
 )
 
-// The functions that take a path edit access.yaml in a key directory, which is the draft of the
+// The functions that take a path edit access.yaml in a key directory, which holds the draft of the
 // entries. No node reads that file.
 
 type tokenFile struct {
 	Tokens []Principal `yaml:"tokens"`
 }
 
-// maxTokenFile is the size limit of the file: about 8,000 tokens or 1,000 certificates.
-const maxTokenFile = 1 << 20
+// maxTokenFileBytes is the size limit of the file: about 8,000 tokens or 1,000 certificates.
+const maxTokenFileBytes = 1 << 20
 
 // The file must end with YAML's end-of-document marker, which reveals truncation between two
-// tokens. Only noTokens is valid without it.
+// tokens. Only emptyTokenFile is valid without it.
 const (
-	endMarker = "\n..."
-	noTokens  = "tokens: []"
+	endMarker      = "\n..."
+	emptyTokenFile = "tokens: []"
 )
 
-// Create writes a token file without tokens.
-func Create(path string) error { return Write(path, nil) }
+// CreateTokenFile writes a token file without tokens.
+func CreateTokenFile(path string) error { return WriteTokenFile(path, nil) }
 
-// Write replaces the token file at path by one with the given entries.
-func Write(path string, all []Principal) error {
-	return writeTokens(path, &tokenFile{Tokens: append([]Principal{}, all...)})
+// WriteTokenFile replaces the token file at path by one with the given entries.
+func WriteTokenFile(path string, principals []Principal) error {
+	return writeTokens(path, &tokenFile{Tokens: append([]Principal{}, principals...)})
 }
 
 // OpenTokens returns Tokens with the entries that the file at path has now, for a server without
 // province settings.
 func OpenTokens(path string) (*Tokens, error) {
-	all, err := List(path)
+	principals, err := List(path)
 	t := NewTokens(nil)
-	t.Set(Source{}, all)
+	t.Set(Source{}, principals)
 	return t, err
 }
 
 func readTokens(path string) (*tokenFile, error) {
-	data, err := keyfile.ReadUpTo(path, maxTokenFile)
+	data, err := keyfile.ReadUpTo(path, maxTokenFileBytes)
 	if err != nil {
 		return nil, err
 	}
 
 	data = bytes.ReplaceAll(bytes.TrimPrefix(data, []byte("\ufeff")), []byte("\r\n"), []byte("\n")) // saved on Windows
-	if text := bytes.TrimSpace(data); !bytes.HasSuffix(text, []byte(endMarker)) && string(text) != noTokens {
+	if text := bytes.TrimSpace(data); !bytes.HasSuffix(text, []byte(endMarker)) && string(text) != emptyTokenFile {
 		return nil, fmt.Errorf(
 			"reading the access tokens in %s: the last line is not `...`, so the file was cut off; restore it, or add that line",
 			path,
@@ -68,7 +68,7 @@ func readTokens(path string) (*tokenFile, error) {
 		return nil, fmt.Errorf("reading the access tokens in %s: %w", path, err)
 	}
 
-	if err := Check(file.Tokens); err != nil {
+	if err := CheckPrincipals(file.Tokens); err != nil {
 		return nil, fmt.Errorf("reading the access tokens in %s: tokens%w", path, err)
 	}
 
@@ -81,34 +81,35 @@ func AddToken(path, name, authority string) (string, error) {
 	return Add(path, Principal{Name: name, Authority: authority})
 }
 
-// AddOperatorToken is AddToken for an operator of the cluster.
+// AddOperatorToken is like AddToken, but for an operator of the cluster.
 func AddOperatorToken(path, name string) (string, error) {
 	return Add(path, Principal{Name: name, Role: RoleOperator})
 }
 
-// AddHoldersToken is AddToken for the holder platform.
+// AddHoldersToken is like AddToken, but for the holder platform.
 func AddHoldersToken(path, name string) (string, error) {
 	return Add(path, Principal{Name: name, Role: RoleHolders})
 }
 
-// AddRequesterToken is AddToken for an office that only sends queries.
+// AddRequesterToken is like AddToken, but for an office that only sends queries.
 func AddRequesterToken(path, name, office string) (string, error) {
 	return Add(path, Principal{Name: name, Role: RoleRequester, Office: office})
 }
 
-// Add is AddToken for any role. It sets who.Digest.
-func Add(path string, who Principal) (token string, err error) {
-	err = AddAll(path, []Principal{who}, func(_ Principal, made string) error {
-		token = made
+// Add is like AddToken, but for any role. It fills in the principal's Digest.
+func Add(path string, principal Principal) (token string, err error) {
+	err = AddAll(path, []Principal{principal}, func(_ Principal, newToken string) error {
+		token = newToken
 		return nil
 	})
 
 	return token, err
 }
 
-// AddAll adds a token for each principal to the file at path, in one write. It first passes each
-// token to deliver, so no token counts that was not stored. If a name is in use, it does nothing.
-func AddAll(path string, all []Principal, deliver func(who Principal, token string) error) error {
+// AddAll adds a token for each principal to the file at path, in a single write. It first passes
+// each token to deliver, so that no token becomes valid without having been stored. If any name is
+// already in use, it changes nothing.
+func AddAll(path string, principals []Principal, deliver func(principal Principal, token string) error) error {
 	file := &tokenFile{}
 	if _, err := os.Stat(path); err == nil {
 		if file, err = readTokens(path); err != nil {
@@ -116,20 +117,20 @@ func AddAll(path string, all []Principal, deliver func(who Principal, token stri
 		}
 	}
 
-	for _, who := range all {
-		if slices.ContainsFunc(file.Tokens, func(p Principal) bool { return p.Name == who.Name }) {
-			return fmt.Errorf("adding a token: there is one named %q; choose another name", who.Name)
+	for _, principal := range principals {
+		if slices.ContainsFunc(file.Tokens, func(p Principal) bool { return p.Name == principal.Name }) {
+			return fmt.Errorf("adding a token: there is one named %q; choose another name", principal.Name)
 		}
 	}
 
-	for _, who := range all {
+	for _, principal := range principals {
 		token, digest := NewToken()
-		who.Digest = digest.String()
-		if err := deliver(who, token); err != nil {
+		principal.Digest = digest.String()
+		if err := deliver(principal, token); err != nil {
 			return err
 		}
 
-		file.Tokens = append(file.Tokens, who)
+		file.Tokens = append(file.Tokens, principal)
 	}
 
 	return writeTokens(path, file)
