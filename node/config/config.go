@@ -232,7 +232,7 @@ func (c *Config) TableBudget() int64 {
 	case c.Verify.TablesOff:
 		return 0
 	case c.Mirror != nil: // With 512 MB a mirror gets as many tables as a node, since they determine its throughput.
-		return int64(limit.Memory(maxTableBytes, 5))
+		return int64(limit.MemoryBudget(maxTableBytes, 5))
 	}
 
 	return maxTableBytes

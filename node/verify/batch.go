@@ -68,7 +68,7 @@ func (h *Handler) batch(c *route.Call) error {
 
 	defer h.batches.Release(slot)
 
-	stream := c.Duplex(ctx, cancel, func(lines int) { h.batches.Delivered(slot, lines) })
+	stream := c.Duplex(ctx, cancel, func(lines int) { h.batches.RecordProgress(slot, lines) })
 	stop := context.AfterFunc(ctx, stream.Interrupt)
 	defer stop() // runs before cancel, so that the connection stays usable after a complete batch
 

@@ -85,7 +85,7 @@ func (s receiptSigner) sign(r *http.Request, l *national.List, v *verdict.Verdic
 	ctx, cancel := context.WithTimeout(r.Context(), route.MaxWaiting)
 	defer cancel()
 
-	if s.turns.Acquire(ctx, limit.Address(r.RemoteAddr)) != nil {
+	if s.turns.Acquire(ctx, limit.AddressGroup(r.RemoteAddr)) != nil {
 		return nil, consensus.ErrBusy
 	}
 

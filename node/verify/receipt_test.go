@@ -22,7 +22,7 @@ func TestReceiptsQueueWithFiles(t *testing.T) {
 	queue := limit.NewQueue(0)
 	*f.Verifying.Parts().Files = queue
 	*f.Verifying.Parts().Keys = []*sm2sig.PrivateKey{apitest.Open(t).HeadKey()}
-	from := limit.Address("192.0.2.1:1") // of httptest.NewRequest
+	from := limit.AddressGroup("192.0.2.1:1") // of httptest.NewRequest
 	status := make(chan int, 1)
 	go func() {
 		status <- f.Send(apitest.Request{
@@ -33,7 +33,7 @@ func TestReceiptsQueueWithFiles(t *testing.T) {
 		}).Code
 	}()
 
-	for ; queue.Waiting(from) == 0; runtime.Gosched() {
+	for ; queue.WaiterCount(from) == 0; runtime.Gosched() {
 		if len(status) > 0 {
 			t.Fatalf("status %d without waiting for a slot", <-status)
 		}
@@ -126,7 +126,7 @@ func TestNoResponseHoldsTheSlotOfAFile(t *testing.T) {
 	for _, path := range []string{"/v1/receipts/check", "/v1/verify/pages/1", "/v1/verify/frame"} {
 		free := false
 		response := watchedResponse{httptest.NewRecorder(), func() {
-			if free = queue.Acquire(now, limit.Address("192.0.2.2:1")) == nil; free {
+			if free = queue.Acquire(now, limit.AddressGroup("192.0.2.2:1")) == nil; free {
 				queue.Release()
 			}
 		}}

@@ -67,9 +67,9 @@ func streaming(t *testing.T, g func(t testing.TB) *access.AddressFilter, f func(
 			t.Errorf("ending the server: %v", err)
 		}
 
-		if (*s.Verifying.Parts().Batches).Used() != 0 || len(*s.Verifying.Parts().Cores) != 0 {
+		if (*s.Verifying.Parts().Batches).InUse() != 0 || len(*s.Verifying.Parts().Cores) != 0 {
 			t.Errorf("%d batches and %d parts are still counted",
-				(*s.Verifying.Parts().Batches).Used(), len(*s.Verifying.Parts().Cores))
+				(*s.Verifying.Parts().Batches).InUse(), len(*s.Verifying.Parts().Cores))
 		}
 	})
 }

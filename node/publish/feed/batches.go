@@ -56,7 +56,7 @@ func (h *handler) withLocalLog(c *route.Call, read func(*state.ReadTx, *Log) err
 		return err
 	}
 
-	if h.readQueue.Acquire(ctx, limit.Address(c.R.RemoteAddr)) != nil {
+	if h.readQueue.Acquire(ctx, limit.AddressGroup(c.R.RemoteAddr)) != nil {
 		return fmt.Errorf("%w: other pages are being read", consensus.ErrBusy)
 	}
 

@@ -174,7 +174,7 @@ func (h *handler) readPageAt(c *route.Call, consistency string, pageSize int) (*
 		return nil, err
 	}
 
-	if h.readQueue.Acquire(ctx, limit.Address(c.R.RemoteAddr)) != nil {
+	if h.readQueue.Acquire(ctx, limit.AddressGroup(c.R.RemoteAddr)) != nil {
 		return nil, fmt.Errorf("%w: other pages are being read", consensus.ErrBusy)
 	}
 

@@ -141,7 +141,7 @@ func (h *handler) handleFile(c *route.Call) error {
 		ctx, stop = context.WithTimeout(ctx, route.MaxWaiting)
 		defer stop()
 
-		if h.sendQueue.Acquire(ctx, limit.Address(c.R.RemoteAddr)) != nil {
+		if h.sendQueue.Acquire(ctx, limit.AddressGroup(c.R.RemoteAddr)) != nil {
 			return fmt.Errorf("%w: other files are being sent", consensus.ErrBusy)
 		}
 

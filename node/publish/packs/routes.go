@@ -117,7 +117,7 @@ func (h *handler) handleDownload(c *route.Call) error {
 	c.W.Header().Set("Content-Type", pack.MediaType)
 	c.W.Header().Set("Content-Length", strconv.Itoa(len(raw)))
 	c.W.Header().Set("Cache-Control", "no-store")
-	out := c.Duplex(ctx, cancel, func(int) { h.sendSlots.Delivered(slot, route.DownloadChunk/bytesPerLine) })
+	out := c.Duplex(ctx, cancel, func(int) { h.sendSlots.RecordProgress(slot, route.DownloadChunk/bytesPerLine) })
 	defer context.AfterFunc(ctx, out.Interrupt)()
 
 	for chunk := range slices.Chunk(raw, route.DownloadChunk) {
@@ -137,7 +137,7 @@ func (h *handler) buildPack(c *route.Call, req *api.PackRequest) ([]byte, error)
 		return nil, err
 	}
 
-	if h.buildQueue.Acquire(ctx, limit.Address(c.R.RemoteAddr)) != nil {
+	if h.buildQueue.Acquire(ctx, limit.AddressGroup(c.R.RemoteAddr)) != nil {
 		return nil, fmt.Errorf("%w: other offline packs are being sent", consensus.ErrBusy)
 	}
 

@@ -21,7 +21,7 @@ type copyChecker struct {
 }
 
 func newCopyChecker(cfg *Config) copyChecker {
-	return copyChecker{cfg, make(chan struct{}, limit.Files(runtime.GOMAXPROCS(0)))}
+	return copyChecker{cfg, make(chan struct{}, limit.MaxConcurrentFiles(runtime.GOMAXPROCS(0)))}
 }
 
 func (c copyChecker) check(ctx context.Context, q *query.Query, file []byte) (err error) {

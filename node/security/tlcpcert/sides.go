@@ -80,7 +80,7 @@ var errFlood = errors.New("too many TLCP handshakes from one address")
 func (f *Files) acquireKey(ctx context.Context, remote net.Addr) (done func(), err error) {
 	address, _ := netip.ParseAddrPort(remote.String()) // all other kinds count as one address
 	from := ipgroup.PrefixOf(address.Addr())
-	if f.turns.Waiting(from) >= maxWaiting {
+	if f.turns.WaiterCount(from) >= maxWaiting {
 		return nil, errFlood
 	}
 

@@ -71,7 +71,7 @@ func (b limitedListener) Accept() (net.Conn, error) {
 // admit registers conn, evicting another connection if necessary. It returns false if conn must be
 // closed.
 func (c *connections) admit(conn net.Conn) bool {
-	from := limit.Address(conn.RemoteAddr().String())
+	from := limit.AddressGroup(conn.RemoteAddr().String())
 	direct := !c.proxies.Contains(conn.RemoteAddr().String())
 	c.mu.Lock()
 	defer c.mu.Unlock()

@@ -55,7 +55,7 @@ func (h *sessionHandler) provenCertificate(r *http.Request) (none trust.Digest, 
 	case r.Header.Get("Authorization") != "":
 		return none, errTwoLogins
 	case api.HasSignature(r):
-		return h.signatures.Verify(r, limit.Address(r.RemoteAddr))
+		return h.signatures.Verify(r, limit.AddressGroup(r.RemoteAddr))
 	case site != "" && site != "same-origin":
 		return none, errCrossOrigin
 	case peer == nil:

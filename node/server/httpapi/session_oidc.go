@@ -18,7 +18,7 @@ func (h *sessionHandler) inTurn(handle func(*route.Call) error) func(*route.Call
 		ctx, cancel := context.WithTimeout(c.R.Context(), route.MaxWaiting)
 		defer cancel()
 
-		if err := h.provider.Acquire(ctx, limit.Address(c.R.RemoteAddr)); err != nil {
+		if err := h.provider.Acquire(ctx, limit.AddressGroup(c.R.RemoteAddr)); err != nil {
 			return reportOIDC(
 				c,
 				openid.Busy.Wrap(fmt.Errorf("waiting for a connection to the identity provider: %w", err)),

@@ -68,7 +68,7 @@ func NewBodyQuota(limit, limitPerAddress int) *BodyQuota {
 // QuotaWithinMemory returns a quota of most bytes, of which one address may use a quarter. Where memory
 // is short, the total shrinks to a sixth of GOMEMLIMIT, but never below the share of one address.
 func QuotaWithinMemory(most int) *BodyQuota {
-	return NewBodyQuota(max(limit.Memory(most, 6), most/4), most/4)
+	return NewBodyQuota(max(limit.MemoryBudget(most, 6), most/4), most/4)
 }
 
 // Limit returns the total limit in bytes.
@@ -83,7 +83,7 @@ func (b *BodyQuota) Used() (bytes, addresses int) {
 
 // Claim returns an empty claim for r. The caller must release it.
 func (b *BodyQuota) Claim(r *http.Request) *Claim {
-	return &Claim{quota: b, from: limit.Address(r.RemoteAddr)}
+	return &Claim{quota: b, from: limit.AddressGroup(r.RemoteAddr)}
 }
 
 // A Claim is one request's share of a BodyQuota. It is not safe for concurrent use.

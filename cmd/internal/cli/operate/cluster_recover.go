@@ -56,7 +56,7 @@ signs nothing until it has asked the other provinces what it had published.`
 
 		cli.SayDir(c, cfg.DataDir)
 		out := recoveredOutput{Kept: cfg.DataDir + ".before-recover"}
-		limit.FitMemory() // for the cache of the audit
+		limit.SetGoMemoryLimit() // for the cache of the audit
 		how.Progress = progress.Items(phrase.New("auditing batches"))
 		out.Inspection, err = node.Recover(c.Context(), cfg, how, log)
 		progress.Stop()

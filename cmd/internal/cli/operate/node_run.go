@@ -107,7 +107,7 @@ and encryption need a configuration, which replaces the other flags.`
 // runSettings returns the configuration of the flags, or else that of a file. It sets Go's memory
 // limit first, because defaults depend on it.
 func runSettings(file, dir string, flags flagMirror) (*config.Config, error) {
-	limit.FitMemory()
+	limit.SetGoMemoryLimit()
 
 	if flags.given() {
 		return flags.settings(dir)

@@ -6,9 +6,9 @@ import (
 	"github.com/hutong-project/hutong/federation/ipgroup"
 )
 
-// Address returns the network that counts as one address for hostPort, or the zero value if
+// AddressGroup returns the network that counts as one address for hostPort, or the zero value if
 // hostPort is invalid.
-func Address(hostPort string) netip.Prefix {
+func AddressGroup(hostPort string) netip.Prefix {
 	a, _ := netip.ParseAddrPort(hostPort)
 	return ipgroup.PrefixOf(a.Addr())
 }

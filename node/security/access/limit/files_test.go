@@ -17,7 +17,7 @@ func TestFiles(t *testing.T) {
 		{127, 64 << 30, 16}, {127, 2 << 30, 4}, {3, 2 << 30, 3}, {7, 256 << 20, 1},
 	} {
 		debug.SetMemoryLimit(c.memory)
-		if got := Files(c.cores); got != c.want {
+		if got := MaxConcurrentFiles(c.cores); got != c.want {
 			t.Errorf("Files(%d) with a limit of %d bytes = %d, want %d", c.cores, c.memory, got, c.want)
 		}
 	}

@@ -43,7 +43,7 @@ func TestCgroupMemory(t *testing.T) {
 			root[file] = &fstest.MapFile{Data: []byte(text)}
 		}
 
-		if got := cgroupMemory(root); got != c.want {
+		if got := cgroupMemoryLimit(root); got != c.want {
 			t.Errorf("%s: cgroupMemory = %d, want %d", name, got, c.want)
 		}
 	}
@@ -53,7 +53,7 @@ func TestFitMemoryStaysWithinTheMachine(t *testing.T) {
 	defer debug.SetMemoryLimit(debug.SetMemoryLimit(math.MaxInt64))
 	t.Setenv("GOMEMLIMIT", "")
 
-	FitMemory()
+	SetGoMemoryLimit()
 	if got := debug.SetMemoryLimit(-1); got <= 0 || uint64(got) >= memory.TotalMemory() {
 		t.Errorf("the limit is %d bytes, want less than the machine's %d", got, memory.TotalMemory())
 	}

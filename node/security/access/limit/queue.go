@@ -10,83 +10,83 @@ import (
 // A Queue grants a few slots to waiting addresses in round-robin order, so that a client with many
 // requests delays only itself. It is safe for concurrent use.
 type Queue struct {
-	mu      sync.Mutex
-	free    int
-	waiting map[netip.Prefix][]chan struct{} // a channel is closed to grant a slot
-	order   []netip.Prefix                   // waiting addresses, next first
+	mu        sync.Mutex
+	freeSlots int
+	waiters   map[netip.Prefix][]chan struct{} // a channel is closed to grant a slot
+	order     []netip.Prefix                   // waiting addresses, next first
 }
 
-// NewQueue returns a Queue with that many free slots.
+// NewQueue returns a Queue with the given number of free slots.
 func NewQueue(slots int) *Queue {
-	return &Queue{free: slots, waiting: map[netip.Prefix][]chan struct{}{}}
+	return &Queue{freeSlots: slots, waiters: map[netip.Prefix][]chan struct{}{}}
 }
 
 // Acquire waits for a slot or returns the error of ctx. After success the caller must call Release.
-func (t *Queue) Acquire(ctx context.Context, from netip.Prefix) error {
-	t.mu.Lock()
-	if t.free > 0 {
-		t.free--
-		t.mu.Unlock()
+func (q *Queue) Acquire(ctx context.Context, client netip.Prefix) error {
+	q.mu.Lock()
+	if q.freeSlots > 0 {
+		q.freeSlots--
+		q.mu.Unlock()
 		return nil
 	}
 
-	turn := make(chan struct{})
-	if len(t.waiting[from]) == 0 {
-		t.order = append(t.order, from)
+	grantCh := make(chan struct{})
+	if len(q.waiters[client]) == 0 {
+		q.order = append(q.order, client)
 	}
 
-	t.waiting[from] = append(t.waiting[from], turn)
-	t.mu.Unlock()
+	q.waiters[client] = append(q.waiters[client], grantCh)
+	q.mu.Unlock()
 	select {
-	case <-turn:
+	case <-grantCh:
 		return nil
 	case <-ctx.Done():
 	}
 
-	t.mu.Lock()
-	at := slices.Index(t.waiting[from], turn)
-	if at >= 0 {
-		t.waiting[from] = slices.Delete(t.waiting[from], at, at+1)
-		t.forget(from)
+	q.mu.Lock()
+	i := slices.Index(q.waiters[client], grantCh)
+	if i >= 0 {
+		q.waiters[client] = slices.Delete(q.waiters[client], i, i+1)
+		q.removeIfIdle(client)
 	}
 
-	t.mu.Unlock()
-	if at < 0 { // the slot was granted concurrently
-		t.Release()
+	q.mu.Unlock()
+	if i < 0 { // the slot was granted concurrently
+		q.Release()
 	}
 
 	return ctx.Err()
 }
 
-// Waiting returns the number of calls that wait for an address.
-func (t *Queue) Waiting(from netip.Prefix) int {
-	t.mu.Lock()
-	defer t.mu.Unlock()
-	return len(t.waiting[from])
+// WaiterCount returns the number of calls from an address that are waiting.
+func (q *Queue) WaiterCount(client netip.Prefix) int {
+	q.mu.Lock()
+	defer q.mu.Unlock()
+	return len(q.waiters[client])
 }
 
-// forget removes an address that has no waiting requests. The caller holds mu.
-func (t *Queue) forget(from netip.Prefix) {
-	if len(t.waiting[from]) == 0 {
-		delete(t.waiting, from)
-		t.order = slices.DeleteFunc(t.order, func(a netip.Prefix) bool { return a == from })
+// removeIfIdle removes an address that has no waiting requests. The caller holds mu.
+func (q *Queue) removeIfIdle(client netip.Prefix) {
+	if len(q.waiters[client]) == 0 {
+		delete(q.waiters, client)
+		q.order = slices.DeleteFunc(q.order, func(a netip.Prefix) bool { return a == client })
 	}
 }
 
 // Release passes the slot to the next waiting address.
-func (t *Queue) Release() {
-	t.mu.Lock()
-	defer t.mu.Unlock()
+func (q *Queue) Release() {
+	q.mu.Lock()
+	defer q.mu.Unlock()
 
-	if len(t.order) == 0 {
-		t.free++
+	if len(q.order) == 0 {
+		q.freeSlots++
 		return
 	}
 
-	from := t.order[0]
-	t.order = append(t.order[1:], from)
-	turn := t.waiting[from][0]
-	t.waiting[from] = t.waiting[from][1:]
-	t.forget(from)
-	close(turn)
+	client := q.order[0]
+	q.order = append(q.order[1:], client)
+	grantCh := q.waiters[client][0]
+	q.waiters[client] = q.waiters[client][1:]
+	q.removeIfIdle(client)
+	close(grantCh)
 }

@@ -47,8 +47,8 @@ func TestFairQueue(t *testing.T) {
 		}
 
 		turns.Release()
-		if turns.free != 1 || len(turns.waiting) != 0 || len(turns.order) != 0 {
-			t.Errorf("%d places free, %d addresses wait, want 1 and none", turns.free, len(turns.waiting))
+		if turns.freeSlots != 1 || len(turns.waiters) != 0 || len(turns.order) != 0 {
+			t.Errorf("%d places free, %d addresses wait, want 1 and none", turns.freeSlots, len(turns.waiters))
 		}
 	})
 }

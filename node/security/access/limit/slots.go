@@ -19,105 +19,105 @@ const (
 type Slots struct {
 	limit, limitPerAddress int
 
-	mu     sync.Mutex
-	used   []*Slot // oldest first
-	counts map[netip.Prefix]int
+	mu              sync.Mutex
+	activeSlots     []*Slot // oldest first
+	countsByAddress map[netip.Prefix]int
 }
 
-// A Slot is the place of one batch or download.
+// A Slot is held by one batch or download.
 type Slot struct {
-	from      netip.Prefix
+	client    netip.Prefix
 	cancel    func()
 	slowAfter time.Time // guarded by Slots.mu
 }
 
 // NewSlots returns Slots that are all free.
 func NewSlots(limit, limitPerAddress int) *Slots {
-	return &Slots{limit: limit, limitPerAddress: limitPerAddress, counts: map[netip.Prefix]int{}}
+	return &Slots{limit: limit, limitPerAddress: limitPerAddress, countsByAddress: map[netip.Prefix]int{}}
 }
 
-// Used returns the number of slots in use.
-func (s *Slots) Used() int {
+// InUse returns the number of slots in use.
+func (s *Slots) InUse() int {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	return len(s.used)
+	return len(s.activeSlots)
 }
 
 // Acquire returns a slot for the client at hostPort, or nil if none is available. The caller must
 // release it. cancel is called if the batch is evicted; it must end the request soon and must not
 // block.
 func (s *Slots) Acquire(hostPort string, cancel func()) *Slot {
-	from := Address(hostPort)
+	client := AddressGroup(hostPort)
 	s.mu.Lock()
 	defer s.mu.Unlock()
 
-	if s.counts[from] >= s.limitPerAddress {
+	if s.countsByAddress[client] >= s.limitPerAddress {
 		return nil
 	}
 
-	if len(s.used) >= s.limit {
-		victim := s.victim(from)
+	if len(s.activeSlots) >= s.limit {
+		victim := s.pickVictim(client)
 		if victim == nil {
 			return nil
 		}
 
-		s.remove(victim)
+		s.removeLocked(victim)
 		victim.cancel()
 	}
 
-	// A new batch has no period of grace: slow clients could renew it by reconnecting.
-	own := &Slot{from: from, cancel: cancel, slowAfter: time.Now()}
-	s.used = append(s.used, own)
-	s.counts[from]++
-	return own
+	// A new batch has no grace period, because slow clients could renew it by reconnecting.
+	slot := &Slot{client: client, cancel: cancel, slowAfter: time.Now()}
+	s.activeSlots = append(s.activeSlots, slot)
+	s.countsByAddress[client]++
+	return slot
 }
 
-// victim returns the batch to evict for a new one from the given address, or nil. The first choice
-// is the oldest batch of an address above its fair share. The second is the slowest slow batch of
-// any address with more slots than from. The caller holds mu.
-func (s *Slots) victim(from netip.Prefix) (victim *Slot) {
-	if largest, ok := AboveFairShare(from, s.counts); ok {
-		return s.used[slices.IndexFunc(s.used, func(o *Slot) bool { return o.from == largest })]
+// pickVictim returns the batch to evict for a new one from the given address, or nil. The first
+// choice is the oldest batch of an address above its fair share. The second is the slowest slow
+// batch of any address with more slots than client. The caller holds mu.
+func (s *Slots) pickVictim(client netip.Prefix) (victim *Slot) {
+	if largest, ok := AboveFairShare(client, s.countsByAddress); ok {
+		return s.activeSlots[slices.IndexFunc(s.activeSlots, func(o *Slot) bool { return o.client == largest })]
 	}
 
 	earliest := time.Now()
-	for _, o := range s.used {
-		if s.counts[o.from] > s.counts[from] && o.slowAfter.Before(earliest) {
-			victim = o
-			earliest = o.slowAfter
+	for _, slot := range s.activeSlots {
+		if s.countsByAddress[slot.client] > s.countsByAddress[client] && slot.slowAfter.Before(earliest) {
+			victim = slot
+			earliest = slot.slowAfter
 		}
 	}
 
 	return victim
 }
 
-// Delivered credits a batch with response lines that were written to its client.
-func (s *Slots) Delivered(own *Slot, lines int) {
+// RecordProgress credits a batch with response lines that were written to its client.
+func (s *Slots) RecordProgress(slot *Slot, lines int) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 
 	now := time.Now()
-	balance := max(own.slowAfter.Sub(now), -paceWindow) + time.Duration(lines)*timePerLine
-	own.slowAfter = now.Add(min(balance, paceWindow))
+	balance := max(slot.slowAfter.Sub(now), -paceWindow) + time.Duration(lines)*timePerLine
+	slot.slowAfter = now.Add(min(balance, paceWindow))
 }
 
 // Release frees a slot. It does nothing if the batch was evicted.
-func (s *Slots) Release(own *Slot) {
+func (s *Slots) Release(slot *Slot) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	s.remove(own)
+	s.removeLocked(slot)
 }
 
-// remove is Release for a caller that holds mu.
-func (s *Slots) remove(o *Slot) {
-	i := slices.Index(s.used, o)
+// removeLocked is like Release, but the caller must hold mu.
+func (s *Slots) removeLocked(slot *Slot) {
+	i := slices.Index(s.activeSlots, slot)
 	if i < 0 {
 		return
 	}
 
-	s.used = slices.Delete(s.used, i, i+1)
-	s.counts[o.from]--
-	if s.counts[o.from] == 0 {
-		delete(s.counts, o.from)
+	s.activeSlots = slices.Delete(s.activeSlots, i, i+1)
+	s.countsByAddress[slot.client]--
+	if s.countsByAddress[slot.client] == 0 {
+		delete(s.countsByAddress, slot.client)
 	}
 }

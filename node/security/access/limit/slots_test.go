@@ -13,7 +13,7 @@ func TestFastBatchKeepsSlot(t *testing.T) {
 		s := NewSlots(1, 1)
 		fast := s.Acquire("10.0.0.1:1", func() {})
 		for range 60 {
-			s.Delivered(fast, 1000)
+			s.RecordProgress(fast, 1000)
 			time.Sleep(time.Second)
 			if s.Acquire("10.0.0.2:1", nil) != nil {
 				t.Fatal("a batch of 1,000 lines a second was evicted")
@@ -65,7 +65,7 @@ func testFairShares(t *testing.T) {
 		t.Error("a place that another address got is given again when its first batch ends")
 	}
 
-	p.Release(p.used[0])
+	p.Release(p.activeSlots[0])
 	if p.Acquire("10.0.0.5:3", nil) == nil {
 		t.Error("a place that was left is not given again")
 	}
