@@ -164,7 +164,7 @@ func TestBehindNginx(t *testing.T) {
 		t.Fatal(err)
 	}
 
-	signing := client.WithSigner(ctx, trusttest.Must(login.Load(keys, "310000", nodetest.Protector)))
+	signing := client.WithSigner(ctx, trusttest.Must(login.LoadSigner(keys, "310000", nodetest.Protector)))
 	for _, n := range f.Nodes() {
 		err := nodetest.Until(ctx, "the node knows the list and the officer", func() (bool, error) {
 			_, err := n.Client.Federation(signing, client.ByCertificate)

@@ -105,10 +105,10 @@ func (s *SignIn) Complete(c *httpapi.Config) {
 	c.OIDC = s.oidc
 	c.Challenge = s.nonces.Challenge()
 	c.Signatures = login.NewVerifier(login.Config{
-		Audience: s.host.Config.ProvinceCode(),
-		Key:      key,
-		Spend:    s.spendNonce,
-		Clock:    s.host.Clock,
+		Audience:   s.host.Config.ProvinceCode(),
+		LookupKey:  key,
+		SpendNonce: s.spendNonce,
+		Clock:      s.host.Clock,
 	})
 }
 
@@ -130,18 +130,18 @@ func (s *SignIn) serveSignOut(_ context.Context, theirs session.SignOuts) (sessi
 
 // spendNonce spends a nonce on the node that issued its challenge.
 func (s *SignIn) spendNonce(ctx context.Context, nonce login.Nonce) error {
-	if !slices.Contains(s.host.Members.Others(), nonce.Node()) {
+	if !slices.Contains(s.host.Members.Others(), nonce.NodeID()) {
 		return s.nonces.Spend(nonce, s.host.Clock())
 	}
 
-	_, err := feature.Ask[bool](ctx, s.host.Members, nonce.Node(), callNonce, nonce)
+	_, err := feature.Ask[bool](ctx, s.host.Members, nonce.NodeID(), callNonce, nonce)
 	r, refused := trust.AsRefusal(err)
 	if err == nil ||
 		(refused && slices.Contains([]trust.RefusalCode{api.Replayed, api.WrongTime, api.LoginLimited}, r.Code)) {
 		return err
 	}
 
-	return login.ErrStale
+	return login.ErrStaleChallenge
 }
 
 func (s *SignIn) serveNonce(_ context.Context, nonce login.Nonce) (bool, error) {

@@ -149,7 +149,7 @@ func LoginFlags(c *cobra.Command) {
 			return err
 		}
 
-		signer, err := login.Load(id.login, audience, protector)
+		signer, err := login.LoadSigner(id.login, audience, protector)
 		if err != nil {
 			return err
 		}

@@ -70,7 +70,7 @@ func (w *world) newAccount(m *member, who access.Principal) (a account, err erro
 		return a, err
 	}
 
-	if a.signer, err = login.Load(file, m.Code, m.users.protector); err != nil {
+	if a.signer, err = login.LoadSigner(file, m.Code, m.users.protector); err != nil {
 		return a, err
 	}
 

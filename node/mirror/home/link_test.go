@@ -168,7 +168,7 @@ func (c *city) relay(t *testing.T) {
 	file := filepath.Join(t.TempDir(), "hall.pem")
 	certificate := trusttest.Must(login.Create(file, "hall", 1, nodetest.Protector))
 	check(t, c.node.Enrol(access.Principal{Name: "hall", Role: access.RoleRequester, Office: office.Code}, certificate))
-	signing := client.WithSigner(c.ctx, trusttest.Must(login.Load(file, province, nodetest.Protector)))
+	signing := client.WithSigner(c.ctx, trusttest.Must(login.LoadSigner(file, province, nodetest.Protector)))
 	secrets := []string{holder, purpose, c.id, office.Token}
 	for _, token := range []string{office.Token, client.ByCertificate} {
 		if a, err := c.mirror.Client.Query(signing, token, c.query()); err != nil || a.Outcome != query.Answered {

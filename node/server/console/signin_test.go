@@ -194,7 +194,7 @@ func TestSignInWithCode(t *testing.T) {
 
 	p := browsertest.Open(t, browsertest.URL(n, "signin.html"))
 	code := trusttest.Must(client.ConsoleCode(
-		client.WithSigner(t.Context(), trusttest.Must(login.Load(file, "440000", nodetest.Protector))),
+		client.WithSigner(t.Context(), trusttest.Must(login.LoadSigner(file, "440000", nodetest.Protector))),
 		n.Client,
 	))
 	p.SignIn(code)

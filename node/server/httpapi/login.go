@@ -72,7 +72,7 @@ func claimedCertificate(r *http.Request) string {
 		return peer.Sign.Digest().String()
 	}
 
-	return login.Claimed(r)
+	return login.ClaimedCertificate(r)
 }
 
 // clientCertificate returns nil for a forwarded request, because the certificate is then the proxy's.

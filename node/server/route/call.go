@@ -98,7 +98,7 @@ func (c *Call) noteBody(v any) {
 
 // ReadError reports an error from reading a body as the client's fault. It returns nil for nil.
 func ReadError(err error) error {
-	if _, tooLarge := errors.AsType[*http.MaxBytesError](err); tooLarge || err == nil || errors.Is(err, login.ErrBody) {
+	if _, tooLarge := errors.AsType[*http.MaxBytesError](err); tooLarge || err == nil || errors.Is(err, login.ErrBodyMismatch) {
 		return err
 	}
 

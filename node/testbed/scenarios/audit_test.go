@@ -88,7 +88,7 @@ func TestAuditLogWithAKeyServer(t *testing.T) {
 
 	loginFile := filepath.Join(t.TempDir(), "li.pem")
 	certificate := trusttest.Must(login.Create(loginFile, "li", 1, nodetest.Protector))
-	signer := trusttest.Must(login.Load(loginFile, home, nodetest.Protector))
+	signer := trusttest.Must(login.LoadSigner(loginFile, home, nodetest.Protector))
 	digest := certificate.Digest().String()
 	var nonces api.Challenge
 	check(json.Unmarshal(trusttest.Must(n.Client.Raw(ctx, "/v1/session/challenge")), &nonces))

@@ -161,7 +161,7 @@ func TestOfficers(t *testing.T) {
 			t.Fatal(err)
 		}
 
-		o.wang.token = trusttest.Must(login.Load(file, home, nodetest.Protector))
+		o.wang.token = trusttest.Must(login.LoadSigner(file, home, nodetest.Protector))
 		machine := officer{
 			t,
 			nodes[0],

@@ -143,7 +143,7 @@ func TestRemovedCertificateCanBeEnrolledAgain(t *testing.T) {
 		certificate := trusttest.Must(login.Create(file, "li", 1, nodetest.Protector))
 		m.must(n.Enrol(li, certificate))
 		m.settle()
-		m.ctx = client.WithSigner(m.ctx, trusttest.Must(login.Load(file, home, nodetest.Protector)))
+		m.ctx = client.WithSigner(m.ctx, trusttest.Must(login.LoadSigner(file, home, nodetest.Protector)))
 		trusttest.Must(n.Client.RemoveAccess(m.ctx, m.duty, certificate.Digest().String()))
 		m.wantToken("after its removal", client.ByCertificate, false, n)
 		m.must(n.Withdraw("li"), n.Enrol(li, certificate))

@@ -35,7 +35,7 @@ func TestSignedRequestsInACluster(t *testing.T) {
 		t.Fatal(err)
 	}
 
-	signer := trusttest.Must(login.Load(file, home, protector))
+	signer := trusttest.Must(login.LoadSigner(file, home, protector))
 	var first api.Challenge
 	_ = json.Unmarshal(trusttest.Must(nodes[0].Client.Raw(t.Context(), "/v1/session/challenge")), &first)
 	const (

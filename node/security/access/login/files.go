@@ -17,13 +17,13 @@ import (
 	"github.com/hutong-project/hutong/trust/crypto/certs"
 )
 
-// KeyFile returns the key's file for the certificate in x.pem: x-login-key.pem.
-func KeyFile(certificate string) string {
-	return strings.TrimSuffix(certificate, ".pem") + "-login-key.pem"
+// KeyFile returns the path of the key file for a certificate. For x.pem, it is x-login-key.pem.
+func KeyFile(certPath string) string {
+	return strings.TrimSuffix(certPath, ".pem") + "-login-key.pem"
 }
 
-// Create writes a new key and a self-signed certificate that is valid for a number of days. It
-// replaces no file.
+// Create writes a new key and a self-signed certificate that is valid for the given number of days.
+// It never overwrites a file.
 func Create(path, name string, days int, protector keyfile.Protector) (*certs.Certificate, error) {
 	if days < 1 || days > 3660 {
 		return nil, fmt.Errorf("a validity of %d days, want 1 to 3660", days)
@@ -35,12 +35,12 @@ func Create(path, name string, days int, protector keyfile.Protector) (*certs.Ce
 	}
 
 	now := time.Now()
-	t := certs.Template{
+	template := certs.Template{
 		CommonName: name,
 		NotBefore:  trust.TimeOf(now.Add(-time.Hour)),
 		NotAfter:   trust.TimeOf(now.AddDate(0, 0, days)),
 	}
-	der, err := certs.CreateSelfSigned(rand.Reader, t, key)
+	der, err := certs.CreateSelfSigned(rand.Reader, template, key)
 	if err == nil {
 		err = keyfile.Write(path, pem.EncodeToMemory(&pem.Block{Type: "CERTIFICATE", Bytes: der}))
 	}
@@ -52,18 +52,20 @@ func Create(path, name string, days int, protector keyfile.Protector) (*certs.Ce
 	return certs.Parse(der)
 }
 
-// ReadCertificate returns the first certificate of a file. In a TLCP pair that is the one for signing.
+// ReadCertificate returns the first certificate of a file. In a TLCP pair that is the signing
+// certificate.
 func ReadCertificate(path string) (*certs.Certificate, error) {
-	all, err := keydir.Parse(path, certs.ParseFile)
+	certificates, err := keydir.Parse(path, certs.ParseFile)
 	if err != nil {
 		return nil, err
 	}
 
-	return all[0], nil
+	return certificates[0], nil
 }
 
-// Load opens a certificate and its key in KeyFile, for requests to one province.
-func Load(path string, audience trust.Province, protector keyfile.Protector) (*api.Signer, error) {
+// LoadSigner loads a certificate and its key (see KeyFile), and returns a signer for requests to
+// one province.
+func LoadSigner(path string, audience trust.Province, protector keyfile.Protector) (*api.Signer, error) {
 	certificate, err := ReadCertificate(path)
 	if err != nil {
 		return nil, err

@@ -39,10 +39,10 @@ func newFixture() *fixture {
 		nonces: NewNonces("n1"),
 	}
 	f.verifier = NewVerifier(Config{
-		Audience: "310000",
-		Clock:    func() time.Time { return f.now },
-		Key:      func(trust.Digest) (*sm2sig.PublicKey, error) { return key.Public(), nil },
-		Spend:    func(_ context.Context, n Nonce) error { return f.nonces.Spend(n, f.now) },
+		Audience:   "310000",
+		Clock:      func() time.Time { return f.now },
+		LookupKey:  func(trust.Digest) (*sm2sig.PublicKey, error) { return key.Public(), nil },
+		SpendNonce: func(_ context.Context, n Nonce) error { return f.nonces.Spend(n, f.now) },
 	})
 	return f
 }
@@ -75,7 +75,7 @@ func codeOf(err error) trust.RefusalCode {
 func TestSignatureBase(t *testing.T) {
 	f := newFixture()
 	r := f.request()
-	s := trusttest.Must(parse(r))
+	s := trusttest.Must(parseSignature(r))
 	want := `"@method": POST
 "@path": /v1/crls
 "@query": ?plan=true
@@ -85,8 +85,8 @@ func TestSignatureBase(t *testing.T) {
 "@signature-params": ("@method" "@path" "@query" "content-digest" "content-type" "idempotency-key");created=1800000000;keyid="` +
 		f.signer.Certificate.Digest().String() +
 		`";nonce="` + f.nonces.Challenge() + "." + s.Random + `";tag="hutong-310000"`
-	if !f.signer.Key.Public().VerifyRaw([]byte(want), s.value) || s.Node() != "n1" {
-		t.Errorf("signed for node %q:\n%s\nwant n1:\n%s", s.Node(), api.SignatureBase(r), want)
+	if !f.signer.Key.Public().VerifyRaw([]byte(want), s.value) || s.NodeID() != "n1" {
+		t.Errorf("signed for node %q:\n%s\nwant n1:\n%s", s.NodeID(), api.SignatureBase(r), want)
 	}
 }
 
@@ -142,7 +142,7 @@ func TestRefusals(t *testing.T) {
 func TestFailuresLimitOneAddressForOneSecond(t *testing.T) {
 	f := newFixture()
 	forged := newFixture().request()
-	for range maxFailures {
+	for range maxFailuresPerSecond {
 		f.verify(forged)
 	}
 
@@ -169,8 +169,8 @@ func TestNoncesAreBounded(t *testing.T) {
 		}
 	}
 
-	for certificate := range maxNonces / maxPerCertificate {
-		for n := range maxPerCertificate {
+	for certificate := range maxNonces / maxNoncesPerCertificate {
+		for n := range maxNoncesPerCertificate {
 			spend(certificate, n, 1000, "")
 		}
 

@@ -4,9 +4,9 @@
 // docs/formats/signed-request.md.
 //
 // To prevent replays, each signature has a nonce that starts with a random challenge from one node.
-// Only that node may accept the nonce, and it remembers it in memory; other nodes ask it. A restart
-// loses the nonces but also replaces the challenge. A cluster therefore accepts a signature at most
-// once, without a Raft write and even without a leader.
+// Only that node may accept the nonce, and it keeps the nonce in memory; other nodes ask that node.
+// A restart loses the nonces but also replaces the challenge. A cluster therefore accepts a
+// signature at most once, without a Raft write and even without a leader.
 //
 // The package neither encrypts requests nor authenticates responses, and it does not decide what a
 // signer may do.
@@ -19,10 +19,10 @@ import (
 	"github.com/hutong-project/hutong/trust"
 )
 
-// Claimed returns the digest of the certificate that r names, or "" if its headers are malformed.
-// It verifies nothing.
-func Claimed(r *http.Request) string {
-	s, err := parse(r)
+// ClaimedCertificate returns the digest of the certificate that r names, or "" if its headers are
+// malformed. It verifies nothing.
+func ClaimedCertificate(r *http.Request) string {
+	s, err := parseSignature(r)
 	if err != nil {
 		return ""
 	}
@@ -30,15 +30,15 @@ func Claimed(r *http.Request) string {
 	return s.Certificate.String()
 }
 
-// A signature is an api.Signature with the part that a node spends.
+// A signature is an api.Signature in which the fields that a node spends are grouped into a Nonce.
 type signature struct {
 	Nonce
 	audience trust.Province
 	value    []byte // r ‖ s
 }
 
-// parse fails like api.ParseSignature.
-func parse(r *http.Request) (*signature, error) {
+// parseSignature parses the signature of r. It returns the same errors as api.ParseSignature.
+func parseSignature(r *http.Request) (*signature, error) {
 	s, err := api.ParseSignature(r)
 	if err != nil {
 		return nil, err
