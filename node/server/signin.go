@@ -75,7 +75,7 @@ func (s *SignIn) open(h *feature.Host) error {
 			return err
 		}
 
-		if provider.Key, err = h.ClusterKey("oidc"); err != nil {
+		if provider.CookieKey, err = h.ClusterKey("oidc"); err != nil {
 			return err
 		}
 

@@ -46,7 +46,7 @@ func newSessionHandler(cfg Config) *sessionHandler {
 		province:   cfg.Shared.Province,
 		sessions:   cfg.Sessions,
 		oidc:       cfg.OIDC,
-		provider:   limit.NewQueue(openid.MaxCalls),
+		provider:   limit.NewQueue(openid.MaxConcurrentCalls),
 		signatures: cfg.Signatures,
 		challenge:  cfg.Challenge,
 	}

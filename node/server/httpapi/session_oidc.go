@@ -21,7 +21,7 @@ func (h *sessionHandler) inTurn(handle func(*route.Call) error) func(*route.Call
 		if err := h.provider.Acquire(ctx, limit.AddressGroup(c.R.RemoteAddr)); err != nil {
 			return reportOIDC(
 				c,
-				openid.Busy.Wrap(fmt.Errorf("waiting for a connection to the identity provider: %w", err)),
+				openid.CauseBusy.Wrap(fmt.Errorf("waiting for a connection to the identity provider: %w", err)),
 			)
 		}
 

@@ -18,7 +18,7 @@ import (
 func TestOneCauseDoesNotHideAnotherInTheLog(t *testing.T) {
 	var log strings.Builder
 	logger := slog.New(loglimit.New(slog.NewTextHandler(&log, nil)))
-	for _, cause := range []openid.Cause{openid.NoGroups, openid.Algorithm, openid.NoGroups} {
+	for _, cause := range []openid.Cause{openid.CauseNoGroups, openid.CauseAlgorithm, openid.CauseNoGroups} {
 		w := httptest.NewRecorder()
 		_ = reportOIDC(
 			&route.Call{W: w, R: httptest.NewRequest("GET", "/v1/session/oidc/callback", nil), Log: logger},
@@ -47,14 +47,14 @@ func TestCallbacksOfOneAddressCannotStarveSignIn(t *testing.T) {
 			return nil
 		})
 
-		for _, from := range append(slices.Repeat([]string{flooder}, 3*openid.MaxCalls), person) {
+		for _, from := range append(slices.Repeat([]string{flooder}, 3*openid.MaxConcurrentCalls), person) {
 			r := httptest.NewRequest(http.MethodGet, "/v1/session/oidc/callback", nil)
 			r.RemoteAddr = from
 			go callback(&route.Call{R: r})
 			synctest.Wait()
 		}
 
-		for range openid.MaxCalls {
+		for range openid.MaxConcurrentCalls {
 			<-arrived
 		}
 

@@ -11,45 +11,46 @@ import (
 	"github.com/go-jose/go-jose/v4"
 )
 
-// algorithms are those of ID tokens. SM2 has no registered name or signature format in JOSE, and
-// HMAC would make the client's secret a signing key.
-var algorithms = []jose.SignatureAlgorithm{
+// allowedAlgorithms lists the signature algorithms accepted for ID tokens. SM2 has no registered
+// name or signature format in JOSE, and HMAC would make the client's secret a signing key.
+var allowedAlgorithms = []jose.SignatureAlgorithm{
 	jose.RS256, jose.RS384, jose.RS512, jose.PS256, jose.PS384, jose.PS512, jose.ES256, jose.ES384, jose.ES512,
 	jose.EdDSA,
 }
 
 // verifySignature returns the payload of an ID token that a published key has signed. It fetches
-// the keys each time: sign-ins are rare, and a key that the provider withdraws then ends at once.
-func (c *Client) verifySignature(ctx context.Context, provider *oidc.Provider, raw string) ([]byte, error) {
-	token, err := jose.ParseSignedCompact(raw, algorithms)
-	if other, ok := errors.AsType[*jose.ErrUnexpectedSignatureAlgorithm](err); ok {
-		return nil, Algorithm.Wrap(fmt.Errorf(
+// the keys each time: sign-ins are rare, and a key that the provider withdraws then stops being
+// accepted immediately.
+func (c *Client) verifySignature(ctx context.Context, provider *oidc.Provider, rawToken string) ([]byte, error) {
+	token, err := jose.ParseSignedCompact(rawToken, allowedAlgorithms)
+	if algErr, ok := errors.AsType[*jose.ErrUnexpectedSignatureAlgorithm](err); ok {
+		return nil, CauseAlgorithm.Wrap(fmt.Errorf(
 			"the ID token is signed with %.20q; set this client to RS256, PS256, ES256 or EdDSA at the provider",
-			other.Got,
+			algErr.Got,
 		))
 	}
 
 	if err != nil {
-		return nil, Malformed.Wrap(errors.New("the ID token is not a signed JWT"))
+		return nil, CauseMalformed.Wrap(errors.New("the ID token is not a signed JWT"))
 	}
 
-	published, err := c.fetchKeys(ctx, provider)
+	publishedKeys, err := c.fetchKeys(ctx, provider)
 	if err != nil {
 		return nil, err
 	}
 
-	usable := 0
-	for _, entry := range published {
+	usableCount := 0
+	for _, entry := range publishedKeys {
 		if key := keyFor(token.Signatures[0].Header, entry); key != nil {
-			usable++
+			usableCount++
 			if payload, err := token.Verify(key); err == nil {
 				return payload, nil
 			}
 		}
 	}
 
-	return nil, Signature.Wrap(fmt.Errorf("no key of the provider verifies the ID token; usable keys: %d of %d",
-		usable, len(published)))
+	return nil, CauseSignature.Wrap(fmt.Errorf("no key of the provider verifies the ID token; usable keys: %d of %d",
+		usableCount, len(publishedKeys)))
 }
 
 // fetchKeys returns the entries of the provider's JWK Set, unparsed.
@@ -57,15 +58,15 @@ func (c *Client) fetchKeys(ctx context.Context, provider *oidc.Provider) ([]json
 	var document struct {
 		Address string `json:"jwks_uri"`
 	}
-	_ = provider.Claims(&document) // discovery has parsed it
+	_ = provider.Claims(&document) // already parsed successfully during discovery
 	request, err := http.NewRequestWithContext(ctx, http.MethodGet, document.Address, nil)
 	if err != nil || document.Address == "" {
-		return nil, Discovery.Wrap(errors.New("the discovery document has no usable jwks_uri"))
+		return nil, CauseDiscovery.Wrap(errors.New("the discovery document has no usable jwks_uri"))
 	}
 
-	response, err := c.http.Do(request)
+	response, err := c.httpClient.Do(request)
 	if err != nil {
-		return nil, unreachable(err)
+		return nil, wrapTransportError(err)
 	}
 	defer response.Body.Close()
 
@@ -73,7 +74,7 @@ func (c *Client) fetchKeys(ctx context.Context, provider *oidc.Provider) ([]json
 		Keys []json.RawMessage `json:"keys"`
 	}
 	if response.StatusCode != http.StatusOK || json.NewDecoder(response.Body).Decode(&set) != nil || set.Keys == nil {
-		return nil, KeySet.Wrap(fmt.Errorf("the provider's jwks_uri has no JWK Set: status %d", response.StatusCode))
+		return nil, CauseKeySet.Wrap(fmt.Errorf("the provider's jwks_uri has no JWK Set: status %d", response.StatusCode))
 	}
 
 	return set.Keys, nil
@@ -83,8 +84,9 @@ func (c *Client) fetchKeys(ctx context.Context, provider *oidc.Provider) ([]json
 // token with that header, or is not understood: RFC 7517, 5 says to ignore such an entry and use
 // the others.
 func keyFor(header jose.Header, entry []byte) any {
-	// The library gets only these members. It would refuse a good key for an SM2 certificate in x5c.
-	var k struct {
+	// The library gets only these members. It would otherwise refuse a valid key because of an SM2
+	// certificate in x5c.
+	var jwk struct {
 		ID        string `json:"kid,omitempty"`
 		Use       string `json:"use,omitempty"`
 		Algorithm string `json:"alg,omitempty"`
@@ -95,13 +97,13 @@ func keyFor(header jose.Header, entry []byte) any {
 		N         string `json:"n,omitempty"`
 		E         string `json:"e,omitempty"`
 	}
-	if json.Unmarshal(entry, &k) != nil || (header.KeyID != "" && k.ID != header.KeyID) ||
-		(k.Use != "" && k.Use != "sig") || (k.Algorithm != "" && k.Algorithm != header.Algorithm) {
+	if json.Unmarshal(entry, &jwk) != nil || (header.KeyID != "" && jwk.ID != header.KeyID) ||
+		(jwk.Use != "" && jwk.Use != "sig") || (jwk.Algorithm != "" && jwk.Algorithm != header.Algorithm) {
 		return nil
 	}
 
 	var key jose.JSONWebKey
-	if public, err := json.Marshal(k); err != nil || key.UnmarshalJSON(public) != nil || !key.IsPublic() {
+	if public, err := json.Marshal(jwk); err != nil || key.UnmarshalJSON(public) != nil || !key.IsPublic() {
 		return nil
 	}
 

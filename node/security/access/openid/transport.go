@@ -9,19 +9,19 @@ import (
 	"github.com/hutong-project/hutong/node/security/outbound"
 )
 
-// Limits of one request to the provider. Finish makes at most four, which fit into the API's write
-// timeout.
+// Limits on a single request to the provider. Finish makes at most four requests, which fit within
+// the API's write timeout.
 const (
-	requestTimeout = 6 * time.Second
-	maxResponse    = 1 << 20
+	requestTimeout   = 6 * time.Second
+	maxResponseBytes = 1 << 20
 )
 
-// MaxCalls is the number of calls of Begin and Finish that reach the provider at once. Anybody can
-// cause such a call, so the caller must share them fairly.
-const MaxCalls = 16
+// MaxConcurrentCalls is how many calls to Begin and Finish can reach the provider at once. Anyone
+// can trigger such a call, so the caller must share this capacity fairly.
+const MaxConcurrentCalls = 16
 
 func newHTTPClient(roots *x509.CertPool) *http.Client {
-	client := outbound.NewClient(outbound.Config{Roots: roots, MaxConns: MaxCalls})
+	client := outbound.NewClient(outbound.Config{Roots: roots, MaxConns: MaxConcurrentCalls})
 	client.Transport = strictTransport{client.Transport}
 	client.Timeout = requestTimeout
 	return client
@@ -40,7 +40,7 @@ func (t strictTransport) RoundTrip(r *http.Request) (*http.Response, error) {
 
 	resp, err := t.base.RoundTrip(r)
 	if err == nil {
-		resp.Body = http.MaxBytesReader(nil, resp.Body, maxResponse)
+		resp.Body = http.MaxBytesReader(nil, resp.Body, maxResponseBytes)
 	}
 
 	return resp, err
