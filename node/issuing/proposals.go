@@ -118,7 +118,7 @@ func (h *Handler) handleGetProposal(c *route.Call) error {
 func (h *Handler) newDecisionHandler(stage state.ProposalStatus) func(*route.Call) error {
 	return func(c *route.Call) error {
 		if c.Principal.Machine {
-			return session.ErrMachine
+			return session.ErrPersonRequired
 		}
 
 		id, err := trust.ParseDigest(c.R.PathValue("id"))

@@ -63,11 +63,11 @@ func (s *SignIn) open(h *feature.Host) error {
 	}
 
 	c := session.Config{
-		Key:      key,
-		Tokens:   h.Tokens,
-		File:     filepath.Join(h.Config.DataDir, "sign-outs.json"),
-		Announce: s.exchangeSignOuts,
-		Clock:    h.Clock,
+		TicketKey:         key,
+		Tokens:            h.Tokens,
+		SignOutFile:       filepath.Join(h.Config.DataDir, "sign-outs.json"),
+		BroadcastSignOuts: s.exchangeSignOuts,
+		Clock:             h.Clock,
 	}
 	if o := h.Config.API.OIDC; o != nil {
 		provider, err := readOIDC(h.Config, h.Protector)
@@ -87,7 +87,7 @@ func (s *SignIn) open(h *feature.Host) error {
 	s.Manager = session.New(c)
 	s.host = h
 	s.nonces = login.NewNonces(h.Config.Node)
-	return s.Load()
+	return s.LoadSignOuts()
 }
 
 // Complete adds the ways to sign in to the settings of the HTTP interface.
@@ -117,14 +117,14 @@ func (s *SignIn) Complete(c *httpapi.Config) {
 func (s *SignIn) exchangeSignOuts(ctx context.Context) {
 	// the next exchange tries again
 	feature.AskAll(ctx, s.host.Members, callSignOut, s.SignOuts(), func(_ string, theirs session.SignOuts, _ error) {
-		if err := s.Record(theirs); err != nil {
+		if err := s.RecordSignOuts(theirs); err != nil {
 			s.host.Log.Warn("storing sign-outs", "error", err)
 		}
 	})
 }
 
 func (s *SignIn) serveSignOut(_ context.Context, theirs session.SignOuts) (session.SignOuts, error) {
-	err := s.Record(theirs)
+	err := s.RecordSignOuts(theirs)
 	return s.SignOuts(), err
 }
 

@@ -16,7 +16,7 @@ import (
 
 // Tokens identifies clients; see session.Manager.AuthenticateDirect.
 type Tokens interface {
-	Direct(token string) (access.Principal, error)
+	AuthenticateDirect(token string) (access.Principal, error)
 }
 
 // FeatureConfig holds the other features that sharing depends on.
@@ -59,7 +59,7 @@ func newHandlerForHost(host *feature.Host, cfg FeatureConfig) (*Handler, error) 
 		SpendLink: clusterSpentLinks{host.Registry}.spend,
 		HomeOf:    cfg.Queries.Destination,
 		Authenticate: func(token string) (Client, bool) {
-			p, err := cfg.Tokens.Direct(token)
+			p, err := cfg.Tokens.AuthenticateDirect(token)
 			return Client{Name: p.Name, Authority: p.Requester()}, err == nil && p.Requester() != ""
 		},
 	})

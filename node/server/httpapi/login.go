@@ -36,7 +36,7 @@ func (h *sessionHandler) byCertificate(r *http.Request) *http.Request {
 	var ticket string
 	certificate, err := h.provenCertificate(r)
 	if err == nil {
-		ticket, err = h.sessions.RequestTicket(certificate)
+		ticket, err = h.sessions.IssueRequestTicket(certificate)
 	}
 
 	if err != nil {

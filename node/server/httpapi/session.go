@@ -107,7 +107,7 @@ func (h *sessionHandler) current(r *http.Request) (session.Session, error) {
 	}
 
 	s, err := h.sessions.Open(h.cookieValue(r, "session"))
-	if err != nil || s.User != r.Header.Get(api.SessionHeader) {
+	if err != nil || s.UserID != r.Header.Get(api.SessionHeader) {
 		return session.Session{}, session.ErrEnded
 	}
 
@@ -165,7 +165,7 @@ func (h *sessionHandler) signOut(c *route.Call) error {
 		return err
 	}
 
-	if err := h.sessions.End(context.WithoutCancel(c.R.Context()), s); err != nil {
+	if err := h.sessions.SignOut(context.WithoutCancel(c.R.Context()), s); err != nil {
 		return err
 	}
 
@@ -187,12 +187,12 @@ func (h *sessionHandler) describe(c *route.Call, s session.Session) error {
 	}
 	if p := s.Principal; s.Ticket != "" {
 		state.User = &api.SessionUser{
-			ID:          s.User,
+			ID:          s.UserID,
 			Name:        p.Name,
 			DisplayName: s.DisplayName,
 			Role:        cmp.Or(p.Role, access.RoleAuthority),
 			Authority:   p.Requester(),
-			SecondsLeft: int(s.Left.Seconds()),
+			SecondsLeft: int(s.ExpiresIn.Seconds()),
 		}
 	}
 

@@ -132,7 +132,7 @@ var errorTable = []struct {
 		access.ErrCertificateRequired,
 		NewProblem(http.StatusUnauthorized, "certificate-required", "People must sign in with a certificate", ""),
 	},
-	{session.ErrMachine, NewProblem(http.StatusForbidden, "machine", "Only a person may do this", "")},
+	{session.ErrPersonRequired, NewProblem(http.StatusForbidden, "machine", "Only a person may do this", "")},
 	{access.ErrUnknownToken, NewProblem(http.StatusUnauthorized, "unauthorized", "The access token is not known", "")},
 }
 

@@ -29,7 +29,7 @@ func TestOnlyTheClusterSecretMakesSessions(t *testing.T) {
 				)).DeriveKey("hutong/v1/session/" + string(home)),
 			)
 			s := trusttest.Must(
-				session.New(session.Config{Key: key, Tokens: tokens, Clock: time.Now}).StartWithToken(token),
+				session.New(session.Config{TicketKey: key, Tokens: tokens, Clock: time.Now}).StartWithToken(token),
 			)
 			req, _ := http.NewRequestWithContext(ctx, http.MethodGet, nodes[0].Client.BaseURL()+"/v1/cluster/members", nil)
 			req.Header.Set("Authorization", "Bearer "+s.Ticket)

@@ -38,11 +38,11 @@ type Config struct {
 	ClientID     string
 	ClientSecret string // empty for a public client
 	RedirectURL  string
-	Scopes       []string       // in addition to openid
-	NameClaim    string         // default sub
-	GroupsClaim  string         // default groups
-	Roots        *x509.CertPool // nil means the system roots
-	CookieKey    session.Key    // encrypts attempts; the same on all nodes
+	Scopes       []string          // in addition to openid
+	NameClaim    string            // default sub
+	GroupsClaim  string            // default groups
+	Roots        *x509.CertPool    // nil means the system roots
+	CookieKey    session.CookieKey // encrypts attempts; the same on all nodes
 	Clock        func() time.Time
 }
 

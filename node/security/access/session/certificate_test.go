@@ -37,7 +37,7 @@ func TestCertificateEnds(t *testing.T) {
 
 			tokens := trusttest.Must(access.OpenTokens(path))
 			m := session.New(session.Config{Tokens: tokens, Clock: time.Now})
-			s := trusttest.Must(m.StartWithToken(trusttest.Must(m.RequestTicket(c.Digest()))))
+			s := trusttest.Must(m.StartWithToken(trusttest.Must(m.IssueRequestTicket(c.Digest()))))
 			for _, secret := range []string{string(c.Raw), s.Ticket} {
 				if _, err := m.StartWithToken(secret); err == nil {
 					t.Errorf("%.10q starts a session", secret)
@@ -52,7 +52,7 @@ func TestCertificateEnds(t *testing.T) {
 
 			time.Sleep(2 * time.Second)
 			_, ended := m.Open(s.Ticket)
-			if _, err := m.RequestTicket(c.Digest()); err != want || ended == nil {
+			if _, err := m.IssueRequestTicket(c.Digest()); err != want || ended == nil {
 				t.Errorf("request: %v, session: %v; want %v and an ended session", err, ended, want)
 			}
 		})

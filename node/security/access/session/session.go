@@ -24,8 +24,8 @@ import (
 
 // The limits of a session.
 const (
-	IdleTimeout = 15 * time.Minute // since it was started or renewed
-	MaxLifetime = 8 * time.Hour    // since it was started: one shift
+	IdleTimeout = 15 * time.Minute // since the session was started or renewed
+	MaxLifetime = 8 * time.Hour    // since the session was started; one shift
 )
 
 // TicketPrefix starts every ticket. No access token starts with it.
@@ -35,17 +35,17 @@ const TicketPrefix = "hs_"
 // access.
 var ErrEnded = errors.New("the session has ended")
 
-// ErrMachine is returned when a program tries what only a person may do.
-var ErrMachine = errors.New("only a person may do this")
+// ErrPersonRequired is returned when a program attempts something that only a person may do.
+var ErrPersonRequired = errors.New("only a person may do this")
 
 // Config holds the dependencies of a Manager.
 type Config struct {
-	Key      Key // the same on all nodes of the cluster
-	Tokens   *access.Tokens
-	Grants   []access.Grant        // roles for the groups of the identity provider
-	File     string                // stores the sign-outs; empty: they last until the process ends
-	Announce func(context.Context) // passes Manager.SignOuts to Manager.Record on the other nodes; may be nil
-	Clock    func() time.Time
+	TicketKey         CookieKey // the same on all nodes of the cluster
+	Tokens            *access.Tokens
+	Grants            []access.Grant        // roles for the groups of the identity provider
+	SignOutFile       string                // if empty, sign-outs last only until the process exits
+	BroadcastSignOuts func(context.Context) // passes Manager.SignOuts to Manager.RecordSignOuts on the other nodes; may be nil
+	Clock             func() time.Time
 }
 
 // An Identity is a person whom the identity provider has authenticated.
@@ -55,20 +55,20 @@ type Identity struct {
 	Groups      []string
 }
 
-// A Session is a valid ticket and what it means.
+// A Session is a valid ticket together with the user that it represents.
 type Session struct {
 	Ticket      string // secret
 	Principal   access.Principal
 	DisplayName string
-	User        string        // opaque; equal for sessions with the same name, role and authority
-	Left        time.Duration // until the ticket expires
+	UserID      string // opaque; equal for sessions with the same name, role and authority
+	ExpiresIn   time.Duration
 	claims      claims
 }
 
 // claims is the content of a ticket. It has either Digest, or Name and Group.
 type claims struct {
 	Digest           string // of the access token or certificate
-	Request          bool   `json:",omitempty"` // from RequestTicket
+	Request          bool   `json:",omitempty"` // from IssueRequestTicket
 	Name, Group      string
 	DisplayName      string
 	Started, Expires time.Time
@@ -78,47 +78,47 @@ type claims struct {
 type Manager struct {
 	cfg Config
 
-	mu        sync.Mutex
-	signedOut SignOuts
+	mu       sync.Mutex
+	signOuts SignOuts
 
-	saving sync.Mutex // orders the writes of Config.File; Open never waits for it
-	saved  SignOuts   // what this process has last written there
+	saveMu        sync.Mutex // serialises writes to Config.SignOutFile; Open never waits for it
+	savedSignOuts SignOuts   // what this process last wrote to that file
 }
 
-// New returns a manager that knows of no sign-outs until Load or Record.
-func New(cfg Config) *Manager { return &Manager{cfg: cfg, signedOut: SignOuts{}} }
+// New returns a manager that knows of no sign-outs until LoadSignOuts or RecordSignOuts is called.
+func New(cfg Config) *Manager { return &Manager{cfg: cfg, signOuts: SignOuts{}} }
 
-// StartWithToken starts a session for the holder of an access token or a request ticket. It fails
-// like Direct, or with ErrMachine.
+// StartWithToken starts a session for the holder of an access token or a request ticket. It returns
+// the same errors as AuthenticateDirect, or ErrPersonRequired.
 func (m *Manager) StartWithToken(token string) (Session, error) {
-	p, err := m.Direct(token)
+	p, err := m.AuthenticateDirect(token)
 	if err != nil {
 		return Session{}, err
 	}
 
 	if p.Machine {
-		return Session{}, ErrMachine
+		return Session{}, ErrPersonRequired
 	}
 
-	return m.issue(claims{Digest: p.Digest, Started: m.cfg.Clock()})
+	return m.issueTicket(claims{Digest: p.Digest, Started: m.cfg.Clock()})
 }
 
-// RequestTicket returns a ticket that stands for a certificate inside the cluster, for example when
-// a write goes to the leader. The caller must have checked the client's key, and must not reveal
-// the ticket. It fails like access.Tokens.ByCertificate.
-func (m *Manager) RequestTicket(certificate trust.Digest) (string, error) {
+// IssueRequestTicket returns a ticket that stands for a certificate inside the cluster, for example
+// when a write goes to the leader. The caller must have checked the client's key, and must not
+// reveal the ticket. It returns the same errors as access.Tokens.ByCertificate.
+func (m *Manager) IssueRequestTicket(certificate trust.Digest) (string, error) {
 	p, err := m.cfg.Tokens.ByCertificate(certificate)
 	if err != nil {
 		return "", err
 	}
 
-	s, err := m.issue(claims{Digest: p.Digest, Request: true, Started: m.cfg.Clock()})
+	s, err := m.issueTicket(claims{Digest: p.Digest, Request: true, Started: m.cfg.Clock()})
 	return s.Ticket, err
 }
 
-// Direct is like access.Tokens.Principal, and also accepts a request ticket. It refuses the ticket
-// of a browser.
-func (m *Manager) Direct(secret string) (access.Principal, error) {
+// AuthenticateDirect is like access.Tokens.Principal, and also accepts a request ticket. It refuses
+// a browser's session ticket.
+func (m *Manager) AuthenticateDirect(secret string) (access.Principal, error) {
 	if s, err := m.Open(secret); err == nil && s.claims.Request {
 		return s.Principal, nil
 	}
@@ -134,7 +134,7 @@ func (m *Manager) StartWithIdentity(id Identity, preferredRole string) (Session,
 		return Session{}, err
 	}
 
-	return m.issue(claims{Name: id.Name, DisplayName: id.DisplayName, Group: grant.Group, Started: m.cfg.Clock()})
+	return m.issueTicket(claims{Name: id.Name, DisplayName: id.DisplayName, Group: grant.Group, Started: m.cfg.Clock()})
 }
 
 // Renew returns s with a new ticket that lasts for IdleTimeout, within MaxLifetime. It returns
@@ -144,48 +144,48 @@ func (m *Manager) Renew(s Session) (Session, error) {
 		return Session{}, err
 	}
 
-	return m.issue(s.claims)
+	return m.issueTicket(s.claims)
 }
 
-func (m *Manager) issue(c claims) (Session, error) {
+func (m *Manager) issueTicket(c claims) (Session, error) {
 	now := m.cfg.Clock()
 	c.Expires = now.Add(min(IdleTimeout, MaxLifetime-now.Sub(c.Started)))
-	encrypted, err := m.cfg.Key.Encrypt(c)
+	ciphertext, err := m.cfg.TicketKey.Encrypt(c)
 	if err != nil {
 		return Session{}, err
 	}
 
-	return m.Open(TicketPrefix + encrypted)
+	return m.Open(TicketPrefix + ciphertext)
 }
 
 // Open returns the session of a ticket, or ErrEnded.
 func (m *Manager) Open(ticket string) (Session, error) {
 	var c claims
-	if encrypted, ok := strings.CutPrefix(ticket, TicketPrefix); !ok || !m.cfg.Key.Decrypt(encrypted, &c) {
+	if encrypted, ok := strings.CutPrefix(ticket, TicketPrefix); !ok || !m.cfg.TicketKey.Decrypt(encrypted, &c) {
 		return Session{}, ErrEnded
 	}
 
-	p, err := m.principalOf(c)
-	left := c.Expires.Sub(m.cfg.Clock())
+	principal, err := m.principalOf(c)
+	expiresIn := c.Expires.Sub(m.cfg.Clock())
 	// The upper bound rejects tickets from a node whose clock was far ahead.
-	if err != nil || left <= 0 || left > 2*IdleTimeout {
+	if err != nil || expiresIn <= 0 || expiresIn > 2*IdleTimeout {
 		return Session{}, ErrEnded
 	}
 
-	user := sm3.Sum([]byte(cmp.Or(p.Role, access.RoleAuthority) + "\n" + p.Authority + "\n" + p.Name)).String()
+	userID := sm3.Sum([]byte(cmp.Or(principal.Role, access.RoleAuthority) + "\n" + principal.Authority + "\n" + principal.Name)).String()
 	m.mu.Lock()
 	defer m.mu.Unlock()
 
-	if !c.Request && c.Started.UnixNano() <= m.signedOut[user] {
+	if !c.Request && c.Started.UnixNano() <= m.signOuts[userID] {
 		return Session{}, ErrEnded
 	}
 
 	return Session{
 		Ticket:      ticket,
-		Principal:   p,
-		DisplayName: cmp.Or(c.DisplayName, p.Name),
-		User:        user,
-		Left:        left,
+		Principal:   principal,
+		DisplayName: cmp.Or(c.DisplayName, principal.Name),
+		UserID:      userID,
+		ExpiresIn:   expiresIn,
 		claims:      c,
 	}, nil
 }
@@ -199,7 +199,7 @@ func (m *Manager) principalOf(c claims) (access.Principal, error) {
 	return access.Principal{Name: c.Name, Role: grant.Role, Authority: grant.Authority}, err
 }
 
-// ByDigest is access.Tokens.ByDigest.
+// ByDigest calls access.Tokens.ByDigest.
 func (m *Manager) ByDigest(digest string) (access.Principal, error) {
 	return m.cfg.Tokens.ByDigest(digest)
 }

@@ -74,7 +74,7 @@ func TestOtherNodes(t *testing.T) {
 	signedIn(t, func(t *testing.T, m *Manager, s Session, _ string) {
 		foreign := m.cfg
 		behind := m.cfg
-		foreign.Key[0]++
+		foreign.TicketKey[0]++
 		behind.Clock = func() time.Time { return time.Now().Add(-time.Hour) }
 		wantOpen(t, "in the same cluster", New(m.cfg), s, nil)
 		wantOpen(t, "in another cluster", New(foreign), s, ErrEnded)
@@ -87,7 +87,7 @@ func TestEnd(t *testing.T) {
 		time.Sleep(time.Minute)
 		copied, _ := m.Renew(s)
 		wantOpen(t, "of a renewed copy", m, copied, nil)
-		if err := m.End(t.Context(), s); err != nil {
+		if err := m.SignOut(t.Context(), s); err != nil {
 			t.Fatal(err)
 		}
 
@@ -98,19 +98,19 @@ func TestEnd(t *testing.T) {
 func TestSignOutSurvivesARestart(t *testing.T) {
 	signedIn(t, func(t *testing.T, m *Manager, s Session, _ string) {
 		dir := filepath.Join(t.TempDir(), "data")
-		m.cfg.File = filepath.Join(dir, "sign-outs.json")
-		if m.End(t.Context(), s) == nil {
+		m.cfg.SignOutFile = filepath.Join(dir, "sign-outs.json")
+		if m.SignOut(t.Context(), s) == nil {
 			t.Error("End() without a directory = nil, want an error")
 		}
 
 		wantOpen(t, "although the write failed", m, s, ErrEnded)
 		restarted := New(m.cfg)
-		if err := errors.Join(os.Mkdir(dir, 0o700), m.Record(nil), restarted.Load()); err != nil {
+		if err := errors.Join(os.Mkdir(dir, 0o700), m.RecordSignOuts(nil), restarted.LoadSignOuts()); err != nil {
 			t.Fatal(err)
 		}
 
 		wantOpen(t, "after a restart", restarted, s, ErrEnded)
-		if err := os.Truncate(m.cfg.File, 5); err != nil || New(m.cfg).Load() == nil {
+		if err := os.Truncate(m.cfg.SignOutFile, 5); err != nil || New(m.cfg).LoadSignOuts() == nil {
 			t.Errorf("Load() of a truncated file = nil, want an error; truncating: %v", err)
 		}
 	})
@@ -145,7 +145,7 @@ func TestGrants(t *testing.T) {
 
 // FuzzOpen checks that no change to an encrypted value is accepted.
 func FuzzOpen(f *testing.F) {
-	var key Key
+	var key CookieKey
 	encrypted, _ := key.Encrypt("value")
 	for at := range uint8(len(encrypted)) {
 		f.Add(at, uint8(1), "A")

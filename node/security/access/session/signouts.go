@@ -12,17 +12,17 @@ import (
 	"github.com/hutong-project/hutong/node/base/atomicfile"
 )
 
-// SignOuts maps each Session.User to the start of the newest session that the user has ended, in
+// SignOuts maps each Session.UserID to the start of the newest session that the user has ended, in
 // Unix nanoseconds. A sign-out also ends all older sessions of the user, so a node needs only one
 // entry per user.
 type SignOuts map[string]int64
 
-// End signs s out, and calls Config.Announce. An error means that this node could not store the
-// sign-out. It applies nevertheless.
-func (m *Manager) End(ctx context.Context, s Session) error {
-	err := m.Record(SignOuts{s.User: s.claims.Started.UnixNano()})
-	if m.cfg.Announce != nil {
-		m.cfg.Announce(ctx)
+// SignOut signs s out, and calls Config.BroadcastSignOuts. An error means that this node could not
+// store the sign-out. The sign-out still takes effect.
+func (m *Manager) SignOut(ctx context.Context, s Session) error {
+	err := m.RecordSignOuts(SignOuts{s.UserID: s.claims.Started.UnixNano()})
+	if m.cfg.BroadcastSignOuts != nil {
+		m.cfg.BroadcastSignOuts(ctx)
 	}
 
 	return err
@@ -32,64 +32,64 @@ func (m *Manager) End(ctx context.Context, s Session) error {
 func (m *Manager) SignOuts() SignOuts {
 	m.mu.Lock()
 	defer m.mu.Unlock()
-	return maps.Clone(m.signedOut)
+	return maps.Clone(m.signOuts)
 }
 
-// Load applies the sign-outs in Config.File, if that exists.
-func (m *Manager) Load() error {
-	stored, err := readSignOuts(m.cfg.File)
+// LoadSignOuts applies the sign-outs in Config.SignOutFile, if that exists.
+func (m *Manager) LoadSignOuts() error {
+	signOuts, err := readSignOuts(m.cfg.SignOutFile)
 	if err != nil && !errors.Is(err, fs.ErrNotExist) {
-		return fmt.Errorf("reading %s: %w; delete it, and the other nodes supply the sign-outs", m.cfg.File, err)
+		return fmt.Errorf("reading %s: %w; delete it, and the other nodes supply the sign-outs", m.cfg.SignOutFile, err)
 	}
 
-	m.merge(stored)
+	m.mergeSignOuts(signOuts)
 	return nil
 }
 
-func readSignOuts(file string) (all SignOuts, _ error) {
+func readSignOuts(file string) (signOuts SignOuts, _ error) {
 	text, err := os.ReadFile(file)
 	if err == nil {
-		err = json.Unmarshal(text, &all)
+		err = json.Unmarshal(text, &signOuts)
 	}
 
-	return all, err
+	return signOuts, err
 }
 
-// Record applies sign-outs on this node and stores them. If it cannot store them, they still apply,
-// and the next call tries again.
-func (m *Manager) Record(more SignOuts) error {
-	m.merge(more)
-	m.saving.Lock()
-	defer m.saving.Unlock()
+// RecordSignOuts applies sign-outs on this node and stores them. If it cannot store them, they
+// still apply, and the next call tries again.
+func (m *Manager) RecordSignOuts(newSignOuts SignOuts) error {
+	m.mergeSignOuts(newSignOuts)
+	m.saveMu.Lock()
+	defer m.saveMu.Unlock()
 
-	all := m.SignOuts()
-	if m.cfg.File == "" || maps.Equal(all, m.saved) {
+	signOuts := m.SignOuts()
+	if m.cfg.SignOutFile == "" || maps.Equal(signOuts, m.savedSignOuts) {
 		return nil
 	}
 
-	text, _ := json.Marshal(all) // never fails for this type
-	read := func(file string) error {
+	text, _ := json.Marshal(signOuts) // never fails for this type
+	validate := func(file string) error {
 		_, err := readSignOuts(file)
 		return err
 	}
 
-	if err := atomicfile.Replace(m.cfg.File, text, read); err != nil {
+	if err := atomicfile.Replace(m.cfg.SignOutFile, text, validate); err != nil {
 		return err
 	}
 
-	m.saved = all
+	m.savedSignOuts = signOuts
 	return nil
 }
 
-// merge also forgets the sign-outs of sessions that have expired.
-func (m *Manager) merge(more SignOuts) {
-	expired := m.cfg.Clock().Add(-MaxLifetime).UnixNano()
+// mergeSignOuts adds newSignOuts, and drops the sign-outs of sessions that have expired.
+func (m *Manager) mergeSignOuts(newSignOuts SignOuts) {
+	cutoff := m.cfg.Clock().Add(-MaxLifetime).UnixNano()
 	m.mu.Lock()
 	defer m.mu.Unlock()
 
-	for user, started := range more {
-		m.signedOut[user] = max(m.signedOut[user], started)
+	for user, startedAt := range newSignOuts {
+		m.signOuts[user] = max(m.signOuts[user], startedAt)
 	}
 
-	maps.DeleteFunc(m.signedOut, func(_ string, started int64) bool { return started < expired })
+	maps.DeleteFunc(m.signOuts, func(_ string, startedAt int64) bool { return startedAt < cutoff })
 }
