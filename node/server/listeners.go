@@ -58,10 +58,10 @@ func CheckPairs(cfg *config.Config, protector keyfile.Protector) error {
 func CheckHTTPS(cfg *config.Config, protector keyfile.Protector) (err error) {
 	if t := cfg.API.TLS; t != nil {
 		_, err = apitls.Open(apitls.Config{
-			Certificate: t.CertificateFile,
-			Key:         t.KeyFile,
-			Protector:   protector,
-			Logger:      slog.New(slog.DiscardHandler),
+			CertFile:  t.CertificateFile,
+			KeyFile:   t.KeyFile,
+			Protector: protector,
+			Logger:    slog.New(slog.DiscardHandler),
 		})
 	}
 
@@ -102,10 +102,10 @@ func (s *Server) Listen() (err error) {
 func (s *Server) OpenHTTPS() (err error) {
 	if t := s.Config.API.TLS; t != nil {
 		s.https, err = apitls.Open(apitls.Config{
-			Certificate: t.CertificateFile,
-			Key:         t.KeyFile,
-			Protector:   s.Protector,
-			Logger:      s.Log,
+			CertFile:  t.CertificateFile,
+			KeyFile:   t.KeyFile,
+			Protector: s.Protector,
+			Logger:    s.Log,
 		})
 	}
 

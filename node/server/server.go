@@ -51,7 +51,7 @@ type Server struct {
 	keyServer *keyServerWatch
 	listener  net.Listener
 	sides     []sideListener
-	https     *apitls.Files // nil without HTTPS
+	https     *apitls.Reloader // nil without HTTPS
 	api       *httpapi.Server
 	service   *sdnotify.Service // nil without a service manager
 	stop      stopClock

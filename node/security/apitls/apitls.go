@@ -1,7 +1,7 @@
 // Package apitls provides the certificate and key with which a node serves HTTPS.
 //
 // It reloads the two files when they change, so a renewal needs no restart, and it keeps the last
-// usable pair if the new files are inconsistent. An expired certificate does not prevent the start,
+// usable pair if the new files are inconsistent. An expired certificate does not prevent startup,
 // because the node must still vote in its Raft cluster. Only the algorithms of crypto/tls are
 // supported; for SM2 certificates see package tlcpcert.
 package apitls
@@ -24,49 +24,49 @@ import (
 
 // Config names the files.
 type Config struct {
-	Certificate string // PEM: the leaf, then its intermediates
-	Key         string // PEM in a keyfile.Secret
-	Protector   keyfile.Protector
-	Logger      *slog.Logger
+	CertFile  string // PEM: the leaf, then its intermediates
+	KeyFile   string // PEM in a keyfile.Secret
+	Protector keyfile.Protector
+	Logger    *slog.Logger
 }
 
-// Files holds the latest usable pair of certificate and key. It is safe for concurrent use.
-type Files struct {
+// A Reloader holds the latest usable pair of certificate and key. It is safe for concurrent use.
+type Reloader struct {
 	cfg      Config
 	key      *keyfile.Secret
-	pair     atomic.Pointer[tls.Certificate]
+	keyPair  atomic.Pointer[tls.Certificate]
 	throttle reload.Throttle
 }
 
 // Open reads the files. It accepts an expired certificate, so that the node still starts and votes
 // in its cluster.
-func Open(cfg Config) (*Files, error) {
-	f := &Files{cfg: cfg, key: keyfile.NewSecret(cfg.Key, cfg.Protector)}
-	if err := f.load(); err != nil {
+func Open(cfg Config) (*Reloader, error) {
+	reloader := &Reloader{cfg: cfg, key: keyfile.NewSecret(cfg.KeyFile, cfg.Protector)}
+	if err := reloader.load(); err != nil {
 		return nil, err
 	}
 
-	f.throttle.Start()
-	return f, nil
+	reloader.throttle.Start()
+	return reloader, nil
 }
 
 // ServerConfig returns a configuration for TLS 1.2 and later that uses the latest certificate for
 // each handshake. It does not offer HTTP/2, because the API's limits assume one request per
 // connection at a time.
-func (f *Files) ServerConfig() *tls.Config {
+func (r *Reloader) ServerConfig() *tls.Config {
 	return &tls.Config{
 		MinVersion:     tls.VersionTLS12,
 		NextProtos:     []string{"http/1.1"},
-		GetCertificate: func(*tls.ClientHelloInfo) (*tls.Certificate, error) { return f.current(), nil },
+		GetCertificate: func(*tls.ClientHelloInfo) (*tls.Certificate, error) { return r.currentKeyPair(), nil },
 	}
 }
 
 // Deadline returns the expiry of the certificate in use.
-func (f *Files) Deadline(own trust.Province) expiry.Deadline {
-	leaf := f.current().Leaf
+func (r *Reloader) Deadline(localProvince trust.Province) expiry.Deadline {
+	leaf := r.currentKeyPair().Leaf
 	return expiry.Deadline{
 		Kind:      expiry.APICertificate,
-		Province:  own,
+		Province:  localProvince,
 		Name:      "HTTPS certificate",
 		NotBefore: trust.TimeOf(leaf.NotBefore),
 		ExpiresAt: trust.TimeOf(leaf.NotAfter),
@@ -74,49 +74,49 @@ func (f *Files) Deadline(own trust.Province) expiry.Deadline {
 	}
 }
 
-func (f *Files) current() *tls.Certificate {
-	f.throttle.Do(func() {
-		if err := f.load(); err != nil {
-			f.cfg.Logger.Error("https.pem or its key is unusable; the previous certificate stays in use", "error", err)
+func (r *Reloader) currentKeyPair() *tls.Certificate {
+	r.throttle.Do(func() {
+		if err := r.load(); err != nil {
+			r.cfg.Logger.Error("https.pem or its key is unusable; the previous certificate stays in use", "error", err)
 		}
 	})
 
-	return f.pair.Load()
+	return r.keyPair.Load()
 }
 
-func (f *Files) load() error {
-	chain, err := os.ReadFile(f.cfg.Certificate)
+func (r *Reloader) load() error {
+	chain, err := os.ReadFile(r.cfg.CertFile)
 	if err != nil {
 		return err
 	}
 
-	key, err := f.key.Load()
+	key, err := r.key.Load()
 	if err != nil {
 		return err
 	}
 
 	pair, err := tls.X509KeyPair(chain, key)
 	if err != nil {
-		return fmt.Errorf("reading %s and %s: %w", f.cfg.Certificate, f.cfg.Key, err)
+		return fmt.Errorf("reading %s and %s: %w", r.cfg.CertFile, r.cfg.KeyFile, err)
 	}
 
-	old := f.pair.Load()
+	old := r.keyPair.Load()
 	leaf := pair.Leaf
-	if old != nil && inForce(old.Leaf) && !inForce(leaf) {
+	if old != nil && isValidNow(old.Leaf) && !isValidNow(leaf) {
 		return fmt.Errorf("reading %s: it is valid only from %s to %s",
-			f.cfg.Certificate, leaf.NotBefore, leaf.NotAfter)
+			r.cfg.CertFile, leaf.NotBefore, leaf.NotAfter)
 	}
 
 	if old == nil || !old.Leaf.Equal(leaf) {
-		f.cfg.Logger.Info("loaded the HTTPS certificate",
+		r.cfg.Logger.Info("loaded the HTTPS certificate",
 			"sha256", fmt.Sprintf("%x", sha256.Sum256(leaf.Raw)), "expires", leaf.NotAfter)
 	}
 
-	f.pair.Store(&pair)
+	r.keyPair.Store(&pair)
 	return nil
 }
 
-func inForce(c *x509.Certificate) bool {
+func isValidNow(c *x509.Certificate) bool {
 	now := time.Now()
 	return !now.Before(c.NotBefore) && !now.After(c.NotAfter)
 }

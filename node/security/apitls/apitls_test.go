@@ -17,11 +17,11 @@ func TestReload(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		dir := t.TempDir()
 		cfg := Config{
-			Certificate: filepath.Join(dir, "c.pem"),
-			Key:         filepath.Join(dir, "k.pem"),
-			Logger:      slog.New(slog.DiscardHandler),
+			CertFile: filepath.Join(dir, "c.pem"),
+			KeyFile:  filepath.Join(dir, "k.pem"),
+			Logger:   slog.New(slog.DiscardHandler),
 		}
-		if err := httpstest.Write(cfg.Certificate, cfg.Key, "first"); err != nil {
+		if err := httpstest.Write(cfg.CertFile, cfg.KeyFile, "first"); err != nil {
 			t.Fatal(err)
 		}
 
@@ -45,16 +45,16 @@ func TestReload(t *testing.T) {
 			{"good", second, secondKey, 0o600, "second"},
 		} {
 			err := errors.Join(
-				os.WriteFile(cfg.Certificate, step.certificate, 0o600),
-				os.WriteFile(cfg.Key, step.key, 0o600),
-				os.Chmod(cfg.Key, step.mode),
+				os.WriteFile(cfg.CertFile, step.certificate, 0o600),
+				os.WriteFile(cfg.KeyFile, step.key, 0o600),
+				os.Chmod(cfg.KeyFile, step.mode),
 			)
 			if err != nil {
 				t.Fatal(err)
 			}
 
 			time.Sleep(reload.Interval) // fake time
-			if got := f.current().Leaf.DNSNames[0]; got != step.want {
+			if got := f.currentKeyPair().Leaf.DNSNames[0]; got != step.want {
 				t.Errorf("%s: the certificate is %s, want %s", step.name, got, step.want)
 			}
 		}
