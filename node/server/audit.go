@@ -43,23 +43,23 @@ func (s *Server) OpenAudit(r Audited) error {
 
 	a := s.Config.AuditSettings()
 	s.Audit, err = auditlog.Open(auditlog.Config{
-		Dir:           a.Dir,
-		Name:          auditName(s.Config),
-		Checkpoint:    a.Checkpoint,
-		HighWaterMark: mark,
-		Key:           s.Keys.Audit,
-		Readers:       a.ReaderKeys(),
-		Keep:          time.Duration(a.KeepDays) * 24 * time.Hour,
-		Anonymous:     int64(a.AnonymousMiB) << 20,
-		MinFree:       uint64(a.MinFreeMiB) << 20,
-		Now:           s.Now,
-		ClockInDoubt:  r.ClockInDoubt,
-		Logger:        s.Log.With("part", "auditlog"),
-		Secret: func(kind, value string) bool {
+		Dir:                  a.Dir,
+		Name:                 auditName(s.Config),
+		CheckpointFile:       a.Checkpoint,
+		HighWaterMark:        mark,
+		SigningKey:           s.Keys.Audit,
+		ReaderKeys:           a.ReaderKeys(),
+		Retention:            time.Duration(a.KeepDays) * 24 * time.Hour,
+		AnonymousBytesPerDay: int64(a.AnonymousMiB) << 20,
+		MinFreeBytes:         uint64(a.MinFreeMiB) << 20,
+		Now:                  s.Now,
+		ClockInDoubt:         r.ClockInDoubt,
+		Logger:               s.Log.With("part", "auditlog"),
+		IsSecret: func(kind, value string) bool {
 			codes := r.View().CodePatterns()
 			return codes.ContainsLiveCode(value) || (kind == "purpose" && codes.IsLiveNumber(value))
 		},
-		Free: func() uint64 {
+		FreeBytes: func() uint64 {
 			if usage, err := store.DiskFS.GetDiskUsage(a.Dir); err == nil {
 				return usage.AvailBytes
 			}
@@ -99,9 +99,9 @@ func auditHighWaterMark(cfg *config.Config) (mark auditlog.Witness, err error) {
 // AuditCheck describes the audit log of a node on this machine for auditlog.Verify and
 // auditlog.Export. Its witnesses are the checkpoint file and the key server's high-water mark. The
 // node may be running. trusted must not come from the node.
-func AuditCheck(cfg *config.Config, trusted []*sm2sig.PublicKey) (auditlog.Check, error) {
+func AuditCheck(cfg *config.Config, trusted []*sm2sig.PublicKey) (auditlog.VerifyConfig, error) {
 	a := cfg.AuditSettings()
-	c := auditlog.Check{Dir: a.Dir, Log: auditName(cfg), Keys: trusted, Now: trust.TimeOf(time.Now())}
+	c := auditlog.VerifyConfig{Dir: a.Dir, LogName: auditName(cfg), Keys: trusted, Now: trust.TimeOf(time.Now())}
 	if cfg.Keys.AuditFile == "" {
 		return c, errors.New("the node has no audit log, because its directory has no audit-N.pem")
 	}
@@ -145,7 +145,7 @@ func (s *Server) auditAccess(change access.Change) {
 
 	note("withdrawn", change.Withdrawn)
 	note("granted", change.Granted)
-	s.Audit.Announce(e)
+	s.Audit.CommitAsync(e)
 }
 
 func (s *Server) closeAudit() {

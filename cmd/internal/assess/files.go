@@ -145,7 +145,7 @@ func (c *collector) auditLog(o Options) {
 
 // tamperWithLog damages copies of the newest segment. Each damage must cause a finding that the
 // intact copy lacks.
-func (c *collector) tamperWithLog(log auditlog.Check) {
+func (c *collector) tamperWithLog(log auditlog.VerifyConfig) {
 	p := c.check("audit/tampering", "审计日志副本的删行、改行和截尾均被发现", incident)
 	names, _ := fs.Glob(os.DirFS(log.Dir), "*.log")
 	name := slices.Max(append(names, ""))

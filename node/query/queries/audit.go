@@ -27,13 +27,13 @@ func (h auditedHome) Ask(ctx context.Context, q query.Query) query.Answer {
 	_ = Normalize(&normalized) // Home.Ask reports the error
 	entry.NoteQuery(&normalized)
 	tryLater := query.Answer{ID: q.ID, Outcome: query.TryLater}
-	if auditlog.Changes(&q) && h.auditLog.Begin(entry) != nil {
+	if auditlog.IsChange(&q) && h.auditLog.Begin(entry) != nil {
 		return tryLater
 	}
 
 	a := h.Home.Ask(ctx, q)
 	entry.NoteAnswer(&a)
-	if !auditlog.Changes(&q) {
+	if !auditlog.IsChange(&q) {
 		h.auditLog.Add(entry)
 	} else if h.auditLog.Commit(entry) != nil {
 		return tryLater

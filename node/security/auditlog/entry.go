@@ -11,17 +11,17 @@ import (
 	"github.com/hutong-project/hutong/trust/query"
 )
 
-// Bounds of a stored entry.
+// Limits on a stored entry.
 const (
-	maxText  = 256 // bytes of a string; the rest is dropped
-	maxAbout = 256 // items; the rest continues in further entries
+	maxTextBytes  = 256 // per string; the rest is dropped
+	maxAboutItems = 256 // the remaining items go into additional entries
 )
 
-// Begun is the outcome of the entry that precedes a change.
-const Begun = "begun"
+// OutcomeBegun is the outcome of the entry that precedes a change.
+const OutcomeBegun = "begun"
 
-// Omitted is the action of an entry that counts the requests for which there was no room.
-const Omitted = "omitted"
+// ActionOmitted is the action of an entry that counts the requests for which there was no room.
+const ActionOmitted = "omitted"
 
 // An Entry records one action. It is stored encrypted, so it may contain personal data. It must not
 // contain secrets.
@@ -30,7 +30,7 @@ type Entry struct {
 	Action  string     `json:"action"`           // from a fixed set, such as the patterns of routes
 	Outcome string     `json:"outcome,omitzero"` // Begun, an HTTP status, or the result of a verdict or query
 	Refused bool       `json:"refused,omitzero"`
-	Request string     `json:"request,omitzero"` // pairs a Begun entry with its outcome
+	Request string     `json:"request,omitzero"` // pairs an OutcomeBegun entry with its final outcome
 
 	Who     string `json:"who,omitzero"` // the authenticated principal; empty if anonymous
 	Role    string `json:"role,omitzero"`
@@ -60,17 +60,17 @@ func Item(kind, value string) string {
 		value = identifier.Canonical(strings.TrimPrefix(value, strings.ToUpper(identifier.VerbatimPrefix)))
 	}
 
-	return kind + ":" + clip(value)
+	return kind + ":" + sanitize(value)
 }
 
-// Changes reports whether q may store a request for consent or an objection. Other queries are
-// look-ups.
-func Changes(q *query.Query) bool {
+// IsChange reports whether q may store a consent request or an objection. Other queries are
+// lookups.
+func IsChange(q *query.Query) bool {
 	return q.Operation == query.Consent || q.Operation == query.Objection
 }
 
 // NoteQuery adds the credential or person that q concerns, and its purpose. q must be normalized;
-// see services.Normalize.
+// see queries.Normalize.
 func (e *Entry) NoteQuery(q *query.Query) {
 	e.Note("operation", string(q.Operation))
 	e.Note("identifier", q.Identifier)
@@ -82,7 +82,7 @@ func (e *Entry) NoteQuery(q *query.Query) {
 	e.Note("case", q.Case)
 }
 
-// NoteAnswer sets the outcome and adds the credentials that a revealed.
+// NoteAnswer sets the outcome and adds the credentials that the answer revealed.
 func (e *Entry) NoteAnswer(a *query.Answer) {
 	e.Outcome = string(a.Outcome)
 	e.Refused = a.Outcome != query.Answered && a.Outcome != query.NotFound
@@ -99,56 +99,58 @@ func (e *Entry) NoteAnswer(a *query.Answer) {
 	}
 }
 
-// withhold replaces the secret values of About in a copy. secret may be nil.
-func (e *Entry) withhold(secret func(kind, value string) bool) {
+// redactSecrets replaces About with a copy in which secret values are withheld. isSecret may be
+// nil.
+func (e *Entry) redactSecrets(isSecret func(kind, value string) bool) {
 	for i, item := range e.About {
 		kind, value, _ := strings.Cut(item, ":")
-		if kind == "name" { // Item wrote its dots as those of a name, but it may be a code that a scanner typed
+		if kind == "name" { // Item converted the dots to the middle dots used in names, but the value may be a code that a scanner typed.
 			value = strings.ReplaceAll(value, "·", ".")
 		}
 
-		if secret != nil && secret(kind, value) {
+		if isSecret != nil && isSecret(kind, value) {
 			e.About = slices.Clone(e.About)
 			e.About[i] = kind + ":(withheld)"
 		}
 	}
 }
 
-// clip bounds s and replaces control characters and invalid UTF-8.
-func clip(s string) string {
+// sanitize truncates s and replaces control characters and invalid UTF-8.
+func sanitize(s string) string {
 	return strings.Map(func(r rune) rune {
 		if r < ' ' {
 			return '?'
 		}
 
 		return r
-	}, s[:min(len(s), maxText)])
+	}, s[:min(len(s), maxTextBytes)])
 }
 
 // appendParts appends e as one or more entries within the bounds of a stored entry.
 func (e Entry) appendParts(parts []Entry) []Entry {
 	e.About = slices.Clone(e.About)
 	for i := range e.About {
-		e.About[i] = clip(e.About[i])
+		e.About[i] = sanitize(e.About[i])
 	}
 
 	for _, s := range []*string{&e.Action, &e.Outcome, &e.Request, &e.Who, &e.Role, &e.Office, &e.Address} {
-		*s = clip(*s)
+		*s = sanitize(*s)
 	}
 
 	if len(e.About) == 0 {
 		return append(parts, e)
 	}
 
-	for e.About = range slices.Chunk(e.About, maxAbout) {
+	for e.About = range slices.Chunk(e.About, maxAboutItems) {
 		parts = append(parts, e)
 	}
 
 	return parts
 }
 
-// size estimates the bytes of e on the disk if none of its texts has a number yet.
-func (e *Entry) size() int {
+// estimateSize estimates the size of e on disk, assuming that none of its strings is in the string
+// table yet.
+func (e *Entry) estimateSize() int {
 	n := 24 + len(e.Action) + len(e.Outcome) + len(e.Request) + len(e.Who) + len(e.Role) + len(e.Office) +
 		len(e.Address)
 	for _, item := range e.About {

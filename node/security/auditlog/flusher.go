@@ -15,62 +15,62 @@ import (
 // Intervals in seconds. Anonymous entries wait longer than others, because a trickle of them would
 // cost a signature each.
 const (
-	anonymousEvery = 10
-	summaryEvery   = 60
-	expiryEvery    = 3600
+	anonymousFlushInterval = 10
+	summaryInterval        = 60
+	expiryInterval         = 3600
 )
 
-// After a signature that failed or took over slowSignature, the log writes without signatures for
-// signBackoff, so that changes stay fast.
+// After a signature that failed or took over slowSignThreshold, the log writes without signatures
+// for signBackoff, so that changes stay fast.
 const (
-	slowSignature = time.Second
-	signBackoff   = 10 * time.Second
+	slowSignThreshold = time.Second
+	signBackoff       = 10 * time.Second
 )
 
 // A flusher is the goroutine that moves a Log's queue to the disk.
 type flusher struct {
 	*Log
-	w                writer
-	signAfter        time.Time
-	signature, saved []byte // the latest signature; the one in the checkpoint file
+	writer                         writer
+	nextSignAt                     time.Time
+	lastSignature, savedCheckpoint []byte // the latest signature; the one in the checkpoint file
 }
 
 func (f *flusher) run(ctx context.Context) {
 	defer close(f.done)
 
-	tick := time.NewTicker(time.Second)
-	defer tick.Stop()
+	ticker := time.NewTicker(time.Second)
+	defer ticker.Stop()
 
 	for seconds := 0; ; {
 		select {
 		case <-f.wake:
 			f.flush()
-		case <-tick.C:
+		case <-ticker.C:
 			seconds++
-			f.maintain(seconds)
+			f.runPeriodicTasks(seconds)
 		case <-ctx.Done():
-			f.finish()
+			f.shutdown()
 			return
 		}
 	}
 }
 
-func (f *flusher) maintain(seconds int) {
-	if seconds%summaryEvery == 0 {
-		f.summarize()
+func (f *flusher) runPeriodicTasks(elapsedSeconds int) {
+	if elapsedSeconds%summaryInterval == 0 {
+		f.summarizeOmitted()
 	}
 
-	free := f.cfg.Free()
+	freeBytes := f.cfg.FreeBytes()
 	f.mu.Lock()
-	f.free = free
-	due := f.next.named || f.state.Unwritable || seconds%anonymousEvery == 0
+	f.freeBytes = freeBytes
+	isFlushDue := f.pendingBatch.hasNamedEntry || f.state.Unwritable || elapsedSeconds%anonymousFlushInterval == 0
 	f.mu.Unlock()
-	if due {
+	if isFlushDue {
 		f.flush()
 	}
 
-	if seconds%expiryEvery == 0 && !f.cfg.ClockInDoubt() {
-		if err := f.expire(); err != nil {
+	if elapsedSeconds%expiryInterval == 0 && !f.cfg.ClockInDoubt() {
+		if err := f.expireSegments(); err != nil {
 			f.cfg.Logger.Warn("deleting expired segments of the audit log", "error", err)
 		}
 	}
@@ -80,118 +80,120 @@ func (f *flusher) maintain(seconds int) {
 
 // flush writes and signs the queue. While the disk fails, entries stay in the queue, which is bounded.
 func (f *flusher) flush() {
-	g := &group{done: make(chan struct{})}
-	displaced, err := f.w.prepare()
-	if displaced {
-		f.cfg.Logger.Error("the audit log was tampered with", "segment", f.w.header.Segment-1)
+	batch := &entryBatch{done: make(chan struct{})}
+	wasTampered, err := f.writer.flushAndRotate()
+	if wasTampered {
+		f.cfg.Logger.Error("the audit log was tampered with", "segment", f.writer.header.Segment-1)
 	}
 
 	f.mu.Lock()
-	f.state.Tampered = f.state.Tampered || displaced
+	f.state.Tampered = f.state.Tampered || wasTampered
 	if err == nil {
-		g, f.next = f.next, g
+		batch, f.pendingBatch = f.pendingBatch, batch
 	}
 
 	f.mu.Unlock()
 	if err == nil {
-		f.w.addEntries(g.entries)
-		err = f.w.write()
+		f.writer.addEntries(batch.entries)
+		err = f.writer.flush()
 	}
 
-	g.err = err
-	if err == nil && !f.w.signed && !time.Now().Before(f.signAfter) {
+	batch.err = err
+	if err == nil && !f.writer.endsWithSignature && !time.Now().Before(f.nextSignAt) {
 		f.sign()
-		err = f.w.write()
+		err = f.writer.flush()
 	}
 
-	if f.set(&f.state.Unwritable, err) {
+	if f.setFailureFlag(&f.state.Unwritable, err) {
 		f.cfg.Logger.Error("the audit log cannot be written; this node refuses changes", "error", err)
 	}
 
 	if err == nil {
 		f.mu.Lock()
-		f.latest = f.signature
-		f.state.Line = f.w.number
+		f.lastDurableSignature = f.lastSignature
+		f.state.LastDurableLine = f.writer.lastLine
 		f.mu.Unlock()
 	}
 
-	close(g.done)
+	close(batch.done)
 }
 
 func (f *flusher) sign() {
-	begin := time.Now()
-	signature, err := f.w.sign()
+	start := time.Now()
+	signature, err := f.writer.sign()
 	if err == nil {
-		f.signature = signature
+		f.lastSignature = signature
 	}
 
-	if err != nil || time.Since(begin) > slowSignature {
-		f.signAfter = time.Now().Add(signBackoff)
+	if err != nil || time.Since(start) > slowSignThreshold {
+		f.nextSignAt = time.Now().Add(signBackoff)
 	}
 
-	if f.set(&f.state.Unsigned, err) {
+	if f.setFailureFlag(&f.state.Unsigned, err) {
 		f.cfg.Logger.Error("the audit log cannot be signed; it continues unsigned", "error", err)
 	}
 }
 
-// set stores in a field of the state whether err is a failure, and reports whether the failure is new.
-func (f *flusher) set(failing *bool, err error) (began bool) {
+// setFailureFlag sets flag, a field of the state, to whether err is non-nil, and reports whether
+// the failure is new.
+func (f *flusher) setFailureFlag(flag *bool, err error) (isNew bool) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
 
-	began = err != nil && !*failing
-	*failing = err != nil
-	return began
+	isNew = err != nil && !*flag
+	*flag = err != nil
+	return isNew
 }
 
 func (f *flusher) saveCheckpoint() {
-	latest := f.Checkpoint()
-	if bytes.Equal(latest, f.saved) {
+	checkpoint := f.Checkpoint()
+	if bytes.Equal(checkpoint, f.savedCheckpoint) {
 		return
 	}
 
-	err := atomicfile.Replace(f.cfg.Checkpoint, latest, func(path string) error {
+	err := atomicfile.Replace(f.cfg.CheckpointFile, checkpoint, func(path string) error {
 		_, err := ReadCheckpoint(path)
 		return err
 	})
 	if err == nil {
-		f.saved = latest
+		f.savedCheckpoint = checkpoint
 	}
 
-	if f.set(&f.state.Unwitnessed, err) {
+	if f.setFailureFlag(&f.state.Unwitnessed, err) {
 		f.cfg.Logger.Error("saving the checkpoint of the audit log", "error", err)
 	}
 }
 
-// summarize queues one entry with the counts of the omitted ones.
-func (f *flusher) summarize() {
-	e := Entry{Time: f.cfg.Now(), Action: Omitted}
+// summarizeOmitted queues one entry with the counts of the omitted entries.
+func (f *flusher) summarizeOmitted() {
+	entry := Entry{Time: f.cfg.Now(), Action: ActionOmitted}
 	f.mu.Lock()
 	defer f.mu.Unlock()
 
-	if len(f.omitted) == 0 || f.state.Unwritable {
+	if len(f.omittedCounts) == 0 || f.state.Unwritable {
 		return
 	}
 
-	for s, n := range f.omitted {
-		e.Note("count", strings.TrimSpace(fmt.Sprintf("%d %s %s", n, s.action, s.who)))
+	for s, n := range f.omittedCounts {
+		entry.Note("count", strings.TrimSpace(fmt.Sprintf("%d %s %s", n, s.action, s.principal)))
 	}
 
-	slices.Sort(e.About)
-	clear(f.omitted)
-	f.enqueue(&e, e.size())
+	slices.Sort(entry.About)
+	clear(f.omittedCounts)
+	f.enqueue(&entry, entry.estimateSize())
 }
 
-// expire deletes old segments after a durable signature covers the announcement.
-func (f *flusher) expire() error {
-	old, err := f.w.announceExpiry()
+// expireSegments deletes old segments once a durable signature covers the line that announces their
+// deletion.
+func (f *flusher) expireSegments() error {
+	expiredSegments, err := f.writer.announceExpiry()
 	f.flush()
-	if err != nil || !f.w.signed || len(f.w.pending) > 0 {
+	if err != nil || !f.writer.endsWithSignature || len(f.writer.pending) > 0 {
 		return err
 	}
 
-	for _, segment := range old {
-		if err := os.Remove(f.w.path(segment)); err != nil {
+	for _, segment := range expiredSegments {
+		if err := os.Remove(f.writer.segmentPath(segment)); err != nil {
 			return err
 		}
 
@@ -203,20 +205,20 @@ func (f *flusher) expire() error {
 	return nil
 }
 
-func (f *flusher) finish() {
-	f.summarize()
+func (f *flusher) shutdown() {
+	f.summarizeOmitted()
 	f.flush()
-	f.w.add(kindStop, []byte("{}"))
-	err := f.w.write()
+	f.writer.addLine(kindStop, []byte("{}"))
+	err := f.writer.flush()
 	if err == nil {
 		f.sign()
-		err = f.w.write()
+		err = f.writer.flush()
 	}
 
 	f.mu.Lock()
 	f.state.Unwritable = true
 	if err == nil {
-		f.latest = f.signature
+		f.lastDurableSignature = f.lastSignature
 	}
 
 	f.mu.Unlock()
@@ -225,5 +227,5 @@ func (f *flusher) finish() {
 	}
 
 	f.saveCheckpoint()
-	f.w.closeFile()
+	f.writer.closeFile()
 }

@@ -29,11 +29,12 @@ import (
 	"github.com/hutong-project/hutong/trust/encoding/strictjson"
 )
 
-// MinKeep is the shortest retention. 网络安全法 requires six months.
-const MinKeep = 180 * 24 * time.Hour
+// MinRetention is the shortest retention. 网络安全法 requires six months.
+const MinRetention = 180 * 24 * time.Hour
 
-// maxLine bounds a line in bytes. It fits a full block that ends in the largest entry.
-const maxLine = 1 << 20
+// maxLineBytes bounds a line in bytes. It is large enough for a full block that ends in the largest
+// entry.
+const maxLineBytes = 1 << 20
 
 // The kinds of lines.
 const (
@@ -46,14 +47,14 @@ const (
 
 // A line is one link of the chain.
 type line struct {
-	number uint64 // from 1, across segments
+	number uint64 // starts at 1 and continues across segments
 	chain  trust.Digest
 	kind   string
 	body   []byte
 }
 
-// link returns the chain value that l must have after previous.
-func (l *line) link(previous trust.Digest) trust.Digest {
+// computeChain returns the chain value that l must have after previous.
+func (l *line) computeChain(previous trust.Digest) trust.Digest {
 	return sm3.Sum(previous[:], numberBytes(l.number), []byte(l.kind+" "), l.body)
 }
 
@@ -71,13 +72,13 @@ func parseLine(text []byte) (l line, ok bool) {
 		return l, false
 	}
 
-	number, badNumber := strconv.ParseUint(string(fields[0]), 10, 52)
-	chain, badChain := trust.ParseDigest(string(fields[1]))
-	return line{number, chain, string(fields[2]), fields[3]}, badNumber == nil && badChain == nil && text[0] != '0'
+	number, numberErr := strconv.ParseUint(string(fields[0]), 10, 52)
+	chain, chainErr := trust.ParseDigest(string(fields[1]))
+	return line{number, chain, string(fields[2]), fields[3]}, numberErr == nil && chainErr == nil && text[0] != '0'
 }
 
 // parseEntries splits the body of a line of entries into their count and the block in base64. The
-// count is 0 if it is malformed.
+// count is 0 if the body is malformed.
 func parseEntries(body []byte) (count int, block []byte) {
 	digits, block, ok := bytes.Cut(body, []byte(" "))
 	n, err := strconv.ParseUint(string(digits), 10, 16)
@@ -96,11 +97,12 @@ type header struct {
 	Previous trust.Digest `json:"previous,omitzero"`
 	Keys     []wrappedKey `json:"keys"`
 
-	// the first segment of a process, which does not vouch for earlier unsigned lines
+	// Start marks the first segment that a process writes. The process does not vouch for earlier
+	// unsigned lines.
 	Start bool `json:"start,omitzero"`
-	// the process found that the log contradicted its witnesses
+	// Found is set if the process found that the log contradicted its witnesses.
 	Found Code `json:"found,omitzero"`
-	// bytes of an interrupted write that the process removed
+	// Discarded is the number of bytes from an interrupted write that the process removed.
 	Discarded uint64 `json:"discarded,omitzero"`
 }
 
@@ -110,13 +112,13 @@ type wrappedKey struct {
 	Key    []byte      `json:"key"`
 }
 
-// An expiry announces the deletion of the segments before one.
+// An expiry announces the deletion of all segments with a number lower than Before.
 type expiry struct {
 	Before uint64 `json:"before"`
 }
 
-// encode is for this package's fixed types, which always have a JSON form.
-func encode(v any) []byte {
+// mustMarshal encodes one of this package's fixed types, for which JSON encoding cannot fail.
+func mustMarshal(v any) []byte {
 	text, err := strictjson.Marshal(v)
 	if err != nil {
 		panic(err)
@@ -127,8 +129,9 @@ func encode(v any) []byte {
 
 func segmentName(n uint64) string { return fmt.Sprintf("%012d.log", n) }
 
-// segments returns the numbers of the segment files in ascending order. A missing directory has none.
-func segments(dir string) (numbers []uint64, err error) {
+// listSegments returns the numbers of the segment files in ascending order. A missing directory has
+// none.
+func listSegments(dir string) (numbers []uint64, err error) {
 	files, err := os.ReadDir(dir)
 	if errors.Is(err, fs.ErrNotExist) {
 		return nil, nil

@@ -21,96 +21,97 @@ import (
 var ErrUnavailable = errors.New("the audit log cannot be written")
 
 const (
-	maxQueued    = 16 << 20 // bytes of waiting look-ups; anonymous ones get half, and changes twice as much
-	queuedBytes  = 240      // of memory that a waiting entry needs beyond its size
-	flushBytes   = 750      // of a signature's line and the frame of a block, rounded up
-	commitWithin = 5 * time.Second
+	maxQueuedBytes      = 16 << 20 // for lookups; anonymous lookups get half as much, and changes twice as much
+	queuedEntryOverhead = 240      // bytes of memory that a queued entry needs beyond its size
+	flushOverhead       = 750      // bytes for a signature line and a block's framing, rounded up
+	commitTimeout       = 5 * time.Second
 )
 
-// Config holds the settings and dependencies of a Log. Only HighWaterMark and Secret are optional.
+// Config holds the settings and dependencies of a Log. Only HighWaterMark and IsSecret are
+// optional.
 type Config struct {
-	Dir           string // one process at a time may use it
-	Name          string // province/node
-	Checkpoint    string // file outside Dir that receives the latest signature
-	HighWaterMark Witness
-	Key           *sm2sig.PrivateKey
-	Readers       []*sm2sig.PublicKey
+	Dir            string // one process at a time may use it
+	Name           string // province/node
+	CheckpointFile string // file outside Dir that receives the latest signature
+	HighWaterMark  Witness
+	SigningKey     *sm2sig.PrivateKey
+	ReaderKeys     []*sm2sig.PublicKey
 
-	Keep      time.Duration // at least MinKeep
-	Anonymous int64         // bytes a day for the entries of anonymous clients
-	MinFree   uint64        // bytes of the disk that look-ups leave free; anonymous entries leave twice as much
+	Retention            time.Duration // at least MinRetention
+	AnonymousBytesPerDay int64         // the quota for entries from anonymous clients
+	MinFreeBytes         uint64        // disk space that lookups leave free; anonymous entries leave twice as much
 
-	Free         func() uint64 // returns the free bytes of the disk
+	FreeBytes    func() uint64 // returns the free disk space
 	Now          func() trust.Time
 	ClockInDoubt func() bool // suspends expiry
 	Logger       *slog.Logger
-	// Secret reports whether an item of Entry.About holds a bearer secret that a client put into
+	// IsSecret reports whether an item of Entry.About holds a bearer secret that a client put into
 	// the wrong field. Only its kind is kept.
-	Secret func(kind, value string) bool
+	IsSecret func(kind, value string) bool
 
-	sync func(*os.File) error // tests replace it
+	syncFile func(*os.File) error // tests replace it
 }
 
 // A Log writes a node's audit log. It is safe for concurrent use.
 type Log struct {
-	cfg               Config
-	lookups, refusals *rate.Limiter // bytes of anonymous entries; apart, so that a busy counter hides no failed sign-in
-	wake, done        chan struct{}
-	stop              context.CancelFunc
+	cfg                       Config
+	lookupQuota, refusalQuota *rate.Limiter // These limit the bytes of anonymous entries. They are separate, so that a busy service counter cannot hide a failed sign-in.
+	wake, done                chan struct{}
+	stop                      context.CancelFunc
 
-	mu      sync.Mutex
-	next    *group
-	omitted map[source]uint64 // since the last summary
-	free    uint64
-	latest  []byte // the last durable signature
-	state   State
+	mu                   sync.Mutex
+	pendingBatch         *entryBatch
+	omittedCounts        map[omittedKey]uint64 // since the last summary
+	freeBytes            uint64
+	lastDurableSignature []byte
+	state                State
 }
 
-// A group is the entries that share one write and one signature.
-type group struct {
-	entries []Entry
-	bytes   int
-	named   bool // an entry is not anonymous
-	done    chan struct{}
-	err     error // set before done is closed
+// An entryBatch holds the entries that share one write and one signature.
+type entryBatch struct {
+	entries       []Entry
+	bytes         int
+	hasNamedEntry bool // at least one entry is not anonymous
+	done          chan struct{}
+	err           error // set before done is closed
 }
 
-type source struct{ action, who string }
+type omittedKey struct{ action, principal string }
 
 // Open continues or creates a log. It does not fail for tampering, a full disk or an unavailable
 // key: it records and reports them.
 func Open(cfg Config) (*Log, error) {
-	if cfg.Keep < MinKeep || len(cfg.Readers) == 0 {
+	if cfg.Retention < MinRetention || len(cfg.ReaderKeys) == 0 {
 		return nil, errors.New("an audit log needs a reader and a retention of at least 180 days")
 	}
 
-	if cfg.sync == nil {
-		cfg.sync = (*os.File).Sync
+	if cfg.syncFile == nil {
+		cfg.syncFile = (*os.File).Sync
 	}
 
 	if err := errors.Join(os.MkdirAll(cfg.Dir, 0o700), atomicfile.SyncDir(filepath.Dir(cfg.Dir))); err != nil {
 		return nil, err
 	}
 
-	daily := func(bytes int64) *rate.Limiter { return rate.NewLimiter(rate.Limit(bytes)/(24*3600), int(bytes/2)) }
+	newDailyQuota := func(bytes int64) *rate.Limiter { return rate.NewLimiter(rate.Limit(bytes)/(24*3600), int(bytes/2)) }
 	l := &Log{
-		cfg:      cfg,
-		lookups:  daily(cfg.Anonymous * 3 / 4),
-		refusals: daily(cfg.Anonymous / 4),
-		free:     cfg.Free(),
-		wake:     make(chan struct{}, 1),
-		done:     make(chan struct{}),
-		next:     &group{done: make(chan struct{})},
-		omitted:  map[source]uint64{},
+		cfg:           cfg,
+		lookupQuota:   newDailyQuota(cfg.AnonymousBytesPerDay * 3 / 4),
+		refusalQuota:  newDailyQuota(cfg.AnonymousBytesPerDay / 4),
+		freeBytes:     cfg.FreeBytes(),
+		wake:          make(chan struct{}, 1),
+		done:          make(chan struct{}),
+		pendingBatch:  &entryBatch{done: make(chan struct{})},
+		omittedCounts: map[omittedKey]uint64{},
 	}
-	f := &flusher{Log: l, w: writer{cfg: &l.cfg}}
-	found, err := f.w.resume()
+	f := &flusher{Log: l, writer: writer{cfg: &l.cfg}}
+	report, err := f.writer.resume()
 	if err != nil {
 		return nil, err
 	}
 
-	if l.state.Tampered = found.Err() != nil; l.state.Tampered {
-		cfg.Logger.Error("the audit log was tampered with", "error", found.Err())
+	if l.state.Tampered = report.Err() != nil; l.state.Tampered {
+		cfg.Logger.Error("the audit log was tampered with", "error", report.Err())
 	}
 
 	f.flush()
@@ -121,18 +122,18 @@ func Open(cfg Config) (*Log, error) {
 	return l, nil
 }
 
-// Add records a look-up or a refusal. It neither blocks nor fails. If a quota, the queue or the
-// disk has no room, the log only counts the entry. The caller must not change e.About afterwards.
+// Add records a lookup or a refusal. It neither blocks nor fails. If a quota, the queue or the disk
+// has no room, the log only counts the entry. The caller must not change e.About afterwards.
 func (l *Log) Add(e Entry) {
-	e.withhold(l.cfg.Secret)
+	e.redactSecrets(l.cfg.IsSecret)
 	e.Time = l.cfg.Now()
-	size := e.size()
+	size := e.estimateSize()
 	l.mu.Lock()
 	defer l.mu.Unlock()
 
 	if l.admit(&e, size) {
 		l.enqueue(&e, size)
-		if l.next.bytes > maxQueued/16 && !l.state.Unwritable {
+		if l.pendingBatch.bytes > maxQueuedBytes/16 && !l.state.Unwritable {
 			l.requestFlush()
 		}
 	}
@@ -141,10 +142,10 @@ func (l *Log) Add(e Entry) {
 // Begin records that a change is about to happen, so that a crash cannot hide it. The caller must
 // not make the change if Begin fails. Anonymous entries count against the quota of refusals.
 func (l *Log) Begin(e Entry) error {
-	e.Outcome = Begun
+	e.Outcome = OutcomeBegun
 	l.mu.Lock()
 	unwritable := l.state.Unwritable
-	skip := !unwritable && e.Who == "" && !l.admit(&e, e.size()+flushBytes)
+	skip := !unwritable && e.Who == "" && !l.admit(&e, e.estimateSize()+flushOverhead)
 	l.mu.Unlock()
 	switch {
 	case unwritable:
@@ -160,35 +161,35 @@ func (l *Log) Begin(e Entry) error {
 // quotas, so the action must have been authorized. It returns ErrUnavailable if the disk fails or
 // takes over five seconds.
 func (l *Log) Commit(e Entry) error {
-	g, writable := l.submit(&e)
+	batch, writable := l.submit(&e)
 	if !writable {
 		return ErrUnavailable
 	}
 
 	select {
-	case <-g.done:
-		if g.err != nil {
-			return fmt.Errorf("%w: %w", ErrUnavailable, g.err)
+	case <-batch.done:
+		if batch.err != nil {
+			return fmt.Errorf("%w: %w", ErrUnavailable, batch.err)
 		}
 
 		return nil
-	case <-time.After(commitWithin):
+	case <-time.After(commitTimeout):
 		return ErrUnavailable
 	}
 }
 
-// Announce is Commit without waiting.
-func (l *Log) Announce(e Entry) { l.submit(&e) }
+// CommitAsync is like Commit, but does not wait.
+func (l *Log) CommitAsync(e Entry) { l.submit(&e) }
 
-func (l *Log) submit(e *Entry) (g *group, writable bool) {
-	e.withhold(l.cfg.Secret)
+func (l *Log) submit(e *Entry) (batch *entryBatch, writable bool) {
+	e.redactSecrets(l.cfg.IsSecret)
 	e.Time = l.cfg.Now()
-	size := e.size()
+	size := e.estimateSize()
 	l.mu.Lock()
 	defer l.mu.Unlock()
 
-	if l.next.bytes >= 2*maxQueued {
-		l.omit(e)
+	if l.pendingBatch.bytes >= 2*maxQueuedBytes {
+		l.countOmitted(e)
 		return nil, false
 	}
 
@@ -198,31 +199,31 @@ func (l *Log) submit(e *Entry) (g *group, writable bool) {
 	}
 
 	l.requestFlush()
-	return l.next, true
+	return l.pendingBatch, true
 }
 
-// admit applies the limits, and counts an entry that exceeds one. The caller holds mu, as for omit
-// and enqueue.
+// admit reports whether e is within the limits, and counts it as omitted if not. The caller must
+// hold mu, as it must for countOmitted and enqueue.
 func (l *Log) admit(e *Entry, size int) bool {
-	ok := l.next.bytes < maxQueued && l.free >= l.cfg.MinFree
+	ok := l.pendingBatch.bytes < maxQueuedBytes && l.freeBytes >= l.cfg.MinFreeBytes
 	if e.Who == "" {
-		quota := l.lookups
-		if e.Refused || e.Outcome == Begun {
-			quota = l.refusals
+		quota := l.lookupQuota
+		if e.Refused || e.Outcome == OutcomeBegun {
+			quota = l.refusalQuota
 		}
 
-		ok = l.next.bytes < maxQueued/2 && l.free >= 2*l.cfg.MinFree && quota.AllowN(time.Now(), size)
+		ok = l.pendingBatch.bytes < maxQueuedBytes/2 && l.freeBytes >= 2*l.cfg.MinFreeBytes && quota.AllowN(time.Now(), size)
 	}
 
 	if !ok {
-		l.omit(e)
+		l.countOmitted(e)
 	}
 
 	return ok
 }
 
-func (l *Log) omit(e *Entry) {
-	l.omitted[source{e.Action, e.Who}]++
+func (l *Log) countOmitted(e *Entry) {
+	l.omittedCounts[omittedKey{e.Action, e.Who}]++
 	if e.Who == "" {
 		l.state.OmittedAnonymous++
 	} else {
@@ -231,10 +232,10 @@ func (l *Log) omit(e *Entry) {
 }
 
 func (l *Log) enqueue(e *Entry, size int) {
-	g := l.next
-	g.entries = append(g.entries, *e)
-	g.bytes = g.bytes + size + queuedBytes
-	g.named = g.named || e.Who != ""
+	batch := l.pendingBatch
+	batch.entries = append(batch.entries, *e)
+	batch.bytes = batch.bytes + size + queuedEntryOverhead
+	batch.hasNamedEntry = batch.hasNamedEntry || e.Who != ""
 }
 
 func (l *Log) requestFlush() {
@@ -249,7 +250,7 @@ func (l *Log) requestFlush() {
 func (l *Log) Checkpoint() []byte {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	return l.latest
+	return l.lastDurableSignature
 }
 
 // Close writes the waiting entries and a signed stop line. It logs failures, waits at most ten
@@ -258,6 +259,6 @@ func (l *Log) Close() {
 	l.stop()
 	select {
 	case <-l.done:
-	case <-time.After(2 * commitWithin):
+	case <-time.After(2 * commitTimeout):
 	}
 }

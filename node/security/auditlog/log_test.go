@@ -51,18 +51,18 @@ func newSite(t *testing.T) *site {
 	s.mark.Store(&Witness{})
 	s.free.Store(1000)
 	s.cfg = Config{
-		Dir:          filepath.Join(dir, "audit"),
-		Checkpoint:   filepath.Join(dir, "checkpoint"),
-		Name:         "310000/a",
-		Keep:         MinKeep,
-		Anonymous:    1 << 20,
-		MinFree:      100,
-		Readers:      []*sm2sig.PublicKey{s.reader.Public()},
-		Logger:       slog.New(slog.DiscardHandler),
-		ClockInDoubt: s.doubt.Load,
-		Free:         func() uint64 { return uint64(s.free.Load()) },
-		Now:          func() trust.Time { return trust.Time(1800000000 + s.days.Load()*86400) },
-		sync: func(f *os.File) error {
+		Dir:                  filepath.Join(dir, "audit"),
+		CheckpointFile:       filepath.Join(dir, "checkpoint"),
+		Name:                 "310000/a",
+		Retention:            MinRetention,
+		AnonymousBytesPerDay: 1 << 20,
+		MinFreeBytes:         100,
+		ReaderKeys:           []*sm2sig.PublicKey{s.reader.Public()},
+		Logger:               slog.New(slog.DiscardHandler),
+		ClockInDoubt:         s.doubt.Load,
+		FreeBytes:            func() uint64 { return uint64(s.free.Load()) },
+		Now:                  func() trust.Time { return trust.Time(1800000000 + s.days.Load()*86400) },
+		syncFile: func(f *os.File) error {
 			if s.full.Load() {
 				return errors.Join(syscall.ENOSPC, f.Truncate(must(f.Stat()).Size()-9))
 			}
@@ -96,7 +96,7 @@ func (s *site) Sign(message []byte) ([]byte, error) {
 
 func (s *site) open() *Log {
 	cfg := s.cfg
-	cfg.Key = sm2sig.NewRemote(s.key.Public(), s)
+	cfg.SigningKey = sm2sig.NewRemote(s.key.Public(), s)
 	cfg.HighWaterMark = *s.mark.Load()
 	l := must(Open(cfg))
 	s.t.Cleanup(l.Close)
@@ -117,11 +117,11 @@ func (s *site) run() State {
 	return l.State()
 }
 
-func (s *site) check() Check {
-	kept, _ := ReadCheckpoint(s.cfg.Checkpoint)
-	return Check{
+func (s *site) check() VerifyConfig {
+	kept, _ := ReadCheckpoint(s.cfg.CheckpointFile)
+	return VerifyConfig{
 		Dir:       s.cfg.Dir,
-		Log:       s.cfg.Name,
+		LogName:   s.cfg.Name,
 		Keys:      s.trusted,
 		Now:       s.cfg.Now(),
 		Witnesses: []Witness{*s.mark.Load(), kept},
@@ -141,16 +141,16 @@ func (s *site) export() (r *Report, all []*Record) {
 func (s *site) wantProven() []*Record {
 	s.t.Helper()
 	r, all := s.export()
-	if !r.Proven() || r.Crashes != nil || slices.ContainsFunc(all, func(r *Record) bool { return !r.Signed }) {
+	if !r.IsProven() || r.Crashes != nil || slices.ContainsFunc(all, func(r *Record) bool { return !r.Signed }) {
 		s.t.Fatalf("report = %+v, want a proven log", r)
 	}
 
 	return all
 }
 
-func (s *site) want(c Check, code Code) {
+func (s *site) want(c VerifyConfig, code Code) {
 	s.t.Helper()
-	if r := must(Verify(c)); r.Proven() || r.Err() == nil || r.Findings[0].Code != code {
+	if r := must(Verify(c)); r.IsProven() || r.Err() == nil || r.Findings[0].Code != code {
 		s.t.Errorf("findings = %v, want %s first", r.Findings, code)
 	}
 }
@@ -168,7 +168,7 @@ func rechain(lines []string) []string {
 	for i := 1; i < len(lines); i++ {
 		l, _ := parseLine([]byte(lines[i]))
 		l.number = previous.number + 1
-		l.chain = l.link(previous.chain)
+		l.chain = l.computeChain(previous.chain)
 		lines[i] = string(l.appendTo(nil))
 		previous = l
 	}
@@ -188,7 +188,7 @@ func TestChangesShareWrites(t *testing.T) {
 		var slow atomic.Bool
 		var acknowledged atomic.Int64
 		disk := make(chan struct{})
-		s.cfg.sync = func(*os.File) error {
+		s.cfg.syncFile = func(*os.File) error {
 			if slow.Load() {
 				<-disk
 			}
@@ -282,12 +282,12 @@ func TestAnonymousFlood(t *testing.T) {
 			"named",
 			"change",
 			change.About[0],
-			Omitted,
+			ActionOmitted,
 			"count:1 late",
 			"count:1 later a",
 			fmt.Sprintf("count:%d flood", omitted),
 		}
-		if size := must(os.Stat(s.path(1))).Size(); !slices.Equal(got, want) || size > s.cfg.Anonymous/2 {
+		if size := must(os.Stat(s.path(1))).Size(); !slices.Equal(got, want) || size > s.cfg.AnonymousBytesPerDay/2 {
 			t.Errorf("%d bytes ending in %q, want %q", size, got, want)
 		}
 	})
@@ -305,7 +305,7 @@ func TestExpiry(t *testing.T) {
 		for _, obstacle := range []*atomic.Bool{&s.doubt, &s.down} {
 			obstacle.Store(true)
 			pass(time.Hour)
-			if len(must(segments(s.cfg.Dir))) != 5 {
+			if len(must(listSegments(s.cfg.Dir))) != 5 {
 				t.Fatal("segments expired without a clock or a signature")
 			}
 
@@ -314,7 +314,7 @@ func TestExpiry(t *testing.T) {
 
 		pass(time.Hour)
 		l.Close()
-		if got := must(segments(s.cfg.Dir)); !slices.Equal(got, []uint64{3, 4, 5}) {
+		if got := must(listSegments(s.cfg.Dir)); !slices.Equal(got, []uint64{3, 4, 5}) {
 			t.Errorf("segments = %v, want 3 to 5", got)
 		}
 
@@ -327,7 +327,7 @@ func TestExpiry(t *testing.T) {
 		s.edit(6, func(l []string) []string {
 			return rechain(append(
 				l,
-				string((&line{number: 1, kind: kindExpire, body: encode(expiry{4})}).appendTo(nil)),
+				string((&line{number: 1, kind: kindExpire, body: mustMarshal(expiry{4})}).appendTo(nil)),
 			))
 		})
 
@@ -340,7 +340,7 @@ func TestLargeAndOddEntries(t *testing.T) {
 	s := newSite(t)
 	check(s.open().Commit(Entry{
 		Who:   "\xff\n",
-		About: slices.Repeat([]string{strings.Repeat("\xff", 999)}, 2*maxAbout+1),
+		About: slices.Repeat([]string{strings.Repeat("\xff", 999)}, 2*maxAboutItems+1),
 	}))
 	if all := s.wantProven(); len(all) != 3 || len(all[2].Entry.About) != 1 {
 		t.Errorf("%d entries, want 3", len(all))

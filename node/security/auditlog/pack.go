@@ -8,89 +8,93 @@ import (
 )
 
 const (
-	blockBytes = 64 << 10 // a block takes no further entry once it has these
-	maxPrefix  = 64       // bytes of the numbered start of an address or item
+	targetBlockBytes = 64 << 10 // a block accepts no more entries once it reaches this size
+	maxPrefixBytes   = 64       // limits the interned prefix of an address or item
 )
 
-// A run is the blocks that share a table of texts. It ends when it reaches one of these, which
-// bound the table, and what one damaged line makes unreadable.
+// A run is a sequence of blocks that share a string table. A run ends when it reaches either of
+// these limits, which bound both the size of the table and how much one corrupt line can make
+// unreadable.
 const (
-	runBytes  = 1 << 20
-	runBlocks = 256
+	maxRunBytes  = 1 << 20
+	maxRunBlocks = 256
 )
 
-// A packer encodes the blocks of one run. It numbers the texts that repeat, such as actions and
-// clients. It never numbers the value of an item, so the length of a block does not tell whether
-// two entries concern the same person. The zero value begins a run.
+// A packer encodes the blocks of one run. It interns strings that repeat, such as actions and
+// clients, by giving them a number in the string table. It never interns the value of an item, so
+// the length of a block does not reveal whether two entries concern the same person. The zero value
+// begins a run.
 type packer struct {
-	numbers       map[string]uint64 // from 1
-	line          uint64            // of the last block
-	blocks, bytes int
+	stringIDs             map[string]uint64 // starting at 1
+	lastLine              uint64            // the line of the last block
+	blockCount, byteCount int
 }
 
-func (p *packer) full() bool { return p.blocks >= runBlocks || p.bytes >= runBytes }
+func (p *packer) isFull() bool { return p.blockCount >= maxRunBlocks || p.byteCount >= maxRunBytes }
 
 // pack returns the block for a line, which holds the first n entries. They must come from
 // Entry.appendParts.
 func (p *packer) pack(line uint64, entries []Entry) (block []byte, n int) {
-	if p.numbers == nil {
-		p.numbers = map[string]uint64{}
+	if p.stringIDs == nil {
+		p.stringIDs = map[string]uint64{}
 	}
 
-	block = binary.AppendUvarint(nil, p.line)
-	for previous := trust.Time(0); n < len(entries) && len(block) < blockBytes; n++ {
-		block = p.appendEntry(block, &entries[n], previous)
-		previous = entries[n].Time
+	block = binary.AppendUvarint(nil, p.lastLine)
+	for prevTime := trust.Time(0); n < len(entries) && len(block) < targetBlockBytes; n++ {
+		block = p.appendEntry(block, &entries[n], prevTime)
+		prevTime = entries[n].Time
 	}
 
-	p.line = line
-	p.blocks = p.blocks + 1
-	p.bytes = p.bytes + len(block)
+	p.lastLine = line
+	p.blockCount = p.blockCount + 1
+	p.byteCount = p.byteCount + len(block)
 	return block, n
 }
 
-func (p *packer) appendEntry(b []byte, e *Entry, previous trust.Time) []byte {
-	b = binary.AppendVarint(b, int64(e.Time-previous))
+func (p *packer) appendEntry(b []byte, e *Entry, prevTime trust.Time) []byte {
+	b = binary.AppendVarint(b, int64(e.Time-prevTime))
 	for _, s := range []string{e.Action, e.Outcome, e.Who, e.Role, e.Office} {
-		b = p.appendText(b, s)
+		b = p.appendInterned(b, s)
 	}
 
-	b = appendValue(b, e.Request)
-	b = p.appendPair(b, e.Address, strings.LastIndexByte(e.Address, ':')+1)
-	shape := 2 * uint64(len(e.About))
+	b = appendLiteral(b, e.Request)
+	b = p.appendPrefixed(b, e.Address, strings.LastIndexByte(e.Address, ':')+1)
+	countAndFlag := 2 * uint64(len(e.About))
 	if e.Refused {
-		shape++
+		countAndFlag++
 	}
 
-	b = binary.AppendUvarint(b, shape)
+	b = binary.AppendUvarint(b, countAndFlag)
 	for _, item := range e.About {
-		b = p.appendPair(b, item, strings.IndexByte(item, ':')+1)
+		b = p.appendPrefixed(b, item, strings.IndexByte(item, ':')+1)
 	}
 
 	return b
 }
 
-// appendPair numbers the first bytes of s, and spells out the rest.
-func (p *packer) appendPair(b []byte, s string, prefix int) []byte {
-	if prefix > maxPrefix {
-		prefix = 0
+// appendPrefixed appends the first prefixLen bytes of s as an interned string, and the rest as a
+// literal.
+func (p *packer) appendPrefixed(b []byte, s string, prefixLen int) []byte {
+	if prefixLen > maxPrefixBytes {
+		prefixLen = 0
 	}
 
-	return appendValue(p.appendText(b, s[:prefix]), s[prefix:])
+	return appendLiteral(p.appendInterned(b, s[:prefixLen]), s[prefixLen:])
 }
 
-// appendText spells s out only at its first use in the run.
-func (p *packer) appendText(b []byte, s string) []byte {
-	if n, ok := p.numbers[s]; ok {
+// appendInterned appends s as a literal on its first use in the run, and as a number after that.
+func (p *packer) appendInterned(b []byte, s string) []byte {
+	if n, ok := p.stringIDs[s]; ok {
 		return binary.AppendUvarint(b, n)
 	}
 
-	p.numbers[strings.Clone(s)] = uint64(len(p.numbers) + 1)
-	return appendValue(append(b, 0), s)
+	p.stringIDs[strings.Clone(s)] = uint64(len(p.stringIDs) + 1)
+	return appendLiteral(append(b, 0), s)
 }
 
-// appendValue spells s out. A subject or digest takes half the bytes of its digits.
-func appendValue(b []byte, s string) []byte {
+// appendLiteral appends s in full. A hexadecimal subject or digest is stored in binary, which takes
+// half the space.
+func appendLiteral(b []byte, s string) []byte {
 	if len(s) == 2*len(trust.Digest{}) {
 		if d, err := trust.ParseDigest(s); err == nil {
 			return append(append(b, 0), d[:]...)

@@ -55,11 +55,11 @@ func TestUnpackRejects(t *testing.T) {
 		"text twice":        with("403", "200"),
 		"control character": with("w", "\n"),
 		"not UTF-8":         with("w", "\xff"),
-		"long string":       with("\x02w", "\x82\x06"+strings.Repeat("w", maxStored+1)),
+		"long string":       with("\x02w", "\x82\x06"+strings.Repeat("w", maxStoredBytes+1)),
 		"digest in digits":  with("\x02w", "\x41"+strings.Repeat("a", 64)),
 		"split elsewhere":   with("h:", ":h"),
-		"too many items":    with("81\x01", "81\x82\x04"+strings.Repeat("\x04\x01", maxAbout+1)),
-		"too many entries":  exampleBlock + strings.Repeat("\x00\x04\x04\x04\x04\x04\x01\x04\x01\x00", blockBytes/10),
+		"too many items":    with("81\x01", "81\x82\x04"+strings.Repeat("\x04\x01", maxAboutItems+1)),
+		"too many entries":  exampleBlock + strings.Repeat("\x00\x04\x04\x04\x04\x04\x01\x04\x01\x00", targetBlockBytes/10),
 	} {
 		if got := new(unpacker).unpack(2, []byte(block)); got != nil {
 			t.Errorf("unpack(%s) = %d entries, want none", name, len(got))
@@ -86,7 +86,7 @@ func TestEntriesSpanBlocksRunsAndSegments(t *testing.T) {
 	var want []Entry
 	for day := range int64(2) {
 		s.days.Store(day)
-		for i := range runBytes / 40 {
+		for i := range maxRunBytes / 40 {
 			subject := Item("subject", sm3.Sum(numberBytes(uint64(i))).String())
 			e := Entry{
 				Time:    s.cfg.Now(),
@@ -104,7 +104,7 @@ func TestEntriesSpanBlocksRunsAndSegments(t *testing.T) {
 
 	l.Close()
 	r, got := s.export()
-	if !r.Proven() ||
+	if !r.IsProven() ||
 		r.Entries != uint64(len(want)) ||
 		!slices.EqualFunc(got, want, func(r *Record, e Entry) bool { return reflect.DeepEqual(r.Entry, e) }) {
 		t.Errorf("%d entries and %+v, want the %d that were written", len(got), r, len(want))
@@ -114,7 +114,7 @@ func TestEntriesSpanBlocksRunsAndSegments(t *testing.T) {
 func TestALostBlockCostsTheRestOfItsRun(t *testing.T) {
 	s := newSite(t)
 	l := s.open()
-	for i := range runBlocks + 2 {
+	for i := range maxRunBlocks + 2 {
 		check(l.Commit(Entry{Who: fmt.Sprint(i)}))
 	}
 
@@ -127,7 +127,7 @@ func TestALostBlockCostsTheRestOfItsRun(t *testing.T) {
 	})
 
 	want := []string{"0", "256", "257"}
-	if err != nil || r.Err() == nil || unreadable != runBlocks-2 || !slices.Equal(got, want) {
+	if err != nil || r.Err() == nil || unreadable != maxRunBlocks-2 || !slices.Equal(got, want) {
 		t.Errorf("Export = %q, %d unreadable, %v, want %q, the others unreadable, and a finding",
 			got, unreadable, err, want)
 	}
@@ -150,7 +150,7 @@ func FuzzUnpack(f *testing.F) {
 	f.Fuzz(func(_ *testing.T, first, second []byte) {
 		var u unpacker
 		for _, e := range append(u.unpack(1, first), u.unpack(2, second)...) {
-			encode(e) // panics if the export could not print it
+			mustMarshal(e) // panics if the export could not print it
 		}
 	})
 }

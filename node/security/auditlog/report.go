@@ -56,12 +56,12 @@ type Span struct {
 	To   uint64 `json:"to"`
 }
 
-// A Crash is a start that no orderly stop precedes. The look-ups of the last seconds before it may
-// be absent.
+// A Crash is a start that was not preceded by a clean stop. The lookups from the last few seconds
+// before the crash may be missing.
 type Crash struct {
-	Line      uint64     `json:"line"` // the first after the crash
-	Restarted trust.Time `json:"restarted"`
-	Discarded uint64     `json:"discardedBytes"` // of an interrupted write
+	Line           uint64     `json:"line"` // the first line after the crash
+	Restarted      trust.Time `json:"restarted"`
+	DiscardedBytes uint64     `json:"discardedBytes"` // of an interrupted write
 }
 
 // A Report is the result of Verify.
@@ -72,17 +72,18 @@ type Report struct {
 	Segments   uint64     `json:"segments"`
 	Entries    uint64     `json:"entries"`
 	Signatures uint64     `json:"signatures"`
-	// the last line that a witness confirms; 0 if none does
+	// Witnessed is the last line that a witness confirms, or 0 if there is none.
 	Witnessed uint64 `json:"witnessed"`
-	// whose lines are gone, and which were fetched at least MinKeep ago
-	Expired uint64 `json:"expiredCheckpoints"`
+	// ExpiredCheckpoints counts the checkpoints whose lines are gone and that were fetched at least
+	// MinRetention ago.
+	ExpiredCheckpoints uint64 `json:"expiredCheckpoints"`
 
-	Findings []Finding `json:"findings,omitempty"` // the first of each segment, and those about the ends
+	Findings []Finding `json:"findings,omitempty"` // the first finding in each segment, and any about the start or end of the log
 	Crashes  []Crash   `json:"crashes,omitempty"`
-	// lines that their process never signed; anybody may have written them
+	// Unsigned lists the lines that their process never signed. Anyone could have written them.
 	Unsigned []Span `json:"unsigned,omitempty"`
-	// of an interrupted write at the end
-	Torn uint64 `json:"tornBytes,omitzero"`
+	// TornBytes is the size of an interrupted write at the end of the log.
+	TornBytes uint64 `json:"tornBytes,omitzero"`
 }
 
 // Err returns a trust.Refusal for each of the first 20 findings, or nil if there are none.
@@ -99,8 +100,8 @@ func (r *Report) Err() error {
 	return errors.Join(errs...)
 }
 
-// Proven reports whether the log has no findings, is signed throughout, and agrees with at least
+// IsProven reports whether the log has no findings, is signed throughout, and agrees with at least
 // one witness.
-func (r *Report) Proven() bool {
-	return r.Findings == nil && r.Unsigned == nil && r.Torn == 0 && r.Witnessed > 0
+func (r *Report) IsProven() bool {
+	return r.Findings == nil && r.Unsigned == nil && r.TornBytes == 0 && r.Witnessed > 0
 }

@@ -4,17 +4,18 @@ import "github.com/prometheus/client_golang/prometheus"
 
 // State describes a running Log.
 type State struct {
-	// the last durable one
-	Line uint64
-	// the last write failed
+	// LastDurableLine is the number of the last line that is durable.
+	LastDurableLine uint64
+	// Unwritable is true if the last write failed.
 	Unwritable bool
-	// the last signature failed
+	// Unsigned is true if the last attempt to sign failed.
 	Unsigned bool
-	// the checkpoint file is out of date, because writing it failed
+	// Unwitnessed is true if the checkpoint file is out of date because writing it failed.
 	Unwitnessed bool
-	// Open found tampering in the last segments, or the open segment was deleted, replaced or resized
+	// Tampered is true if Open found tampering in the last segments, or if the open segment was
+	// deleted, replaced or resized.
 	Tampered bool
-	// the disk has less than twice Config.MinFree
+	// LowSpace is true if the free disk space is less than twice Config.MinFreeBytes.
 	LowSpace bool
 
 	OmittedAnonymous, OmittedNamed uint64 // entries that were only counted
@@ -26,7 +27,7 @@ func (l *Log) State() State {
 	defer l.mu.Unlock()
 
 	s := l.state
-	s.LowSpace = l.free < 2*l.cfg.MinFree
+	s.LowSpace = l.freeBytes < 2*l.cfg.MinFreeBytes
 	return s
 }
 
@@ -47,9 +48,9 @@ func (s State) problems() []problem {
 
 // Warnings describes the current problems for an operator.
 func (l *Log) Warnings() (warnings []string) {
-	for _, t := range l.State().problems() {
-		if t.present {
-			warnings = append(warnings, t.warning)
+	for _, p := range l.State().problems() {
+		if p.present {
+			warnings = append(warnings, p.warning)
 		}
 	}
 
@@ -83,7 +84,7 @@ func (l *Log) Describe(out chan<- *prometheus.Desc) { prometheus.DescribeByColle
 // Collect implements prometheus.Collector.
 func (l *Log) Collect(out chan<- prometheus.Metric) {
 	s := l.State()
-	out <- prometheus.MustNewConstMetric(lineMetric, prometheus.GaugeValue, float64(s.Line))
+	out <- prometheus.MustNewConstMetric(lineMetric, prometheus.GaugeValue, float64(s.LastDurableLine))
 	out <- prometheus.MustNewConstMetric(
 		omittedMetric,
 		prometheus.CounterValue,
@@ -91,12 +92,12 @@ func (l *Log) Collect(out chan<- prometheus.Metric) {
 		"anonymous",
 	)
 	out <- prometheus.MustNewConstMetric(omittedMetric, prometheus.CounterValue, float64(s.OmittedNamed), "named")
-	for _, t := range s.problems() {
+	for _, p := range s.problems() {
 		var value float64
-		if t.present {
+		if p.present {
 			value = 1
 		}
 
-		out <- prometheus.MustNewConstMetric(problemMetric, prometheus.GaugeValue, value, t.kind)
+		out <- prometheus.MustNewConstMetric(problemMetric, prometheus.GaugeValue, value, p.kind)
 	}
 }

@@ -14,51 +14,52 @@ import (
 	"github.com/hutong-project/hutong/trust/encoding/strictjson"
 )
 
-// A Check names a log and what its auditor trusts.
-type Check struct {
+// A VerifyConfig identifies a log and the keys and witnesses that its auditor trusts.
+type VerifyConfig struct {
 	Dir       string
-	Log       string              // the expected name; if empty, the witnesses bind it
+	LogName   string              // the expected name; if empty, only the witnesses vouch for the name
 	Keys      []*sm2sig.PublicKey // oldest first
 	Witnesses []Witness           // obtained before the directory is read or copied
 	Now       trust.Time          // for the retention period
 }
 
-// Verify checks a log, which may be in use. Tampering is a result: see Report.Err. An error means
-// that the files are unreadable or that no trusted key signed a checkpoint.
-func Verify(c Check) (*Report, error) { return verify(c, nil) }
+// Verify checks a log, which may be in use. Tampering is reported in the result, not as an error:
+// see Report.Err. An error means that the files are unreadable or that a checkpoint is not signed
+// by a trusted key.
+func Verify(cfg VerifyConfig) (*Report, error) { return verify(cfg, nil) }
 
-func verify(c Check, out *exporter) (*Report, error) {
-	if len(c.Keys) == 0 {
+func verify(cfg VerifyConfig, out *exporter) (*Report, error) {
+	if len(cfg.Keys) == 0 {
 		return nil, errors.New("verifying an audit log needs a trusted key")
 	}
 
-	for _, w := range c.Witnesses {
-		if w.checkpoint != nil && signer(w.checkpoint, c.Keys) < 0 {
+	for _, w := range cfg.Witnesses {
+		if w.checkpoint != nil && signerIndex(w.checkpoint, cfg.Keys) < 0 {
 			return nil, trust.Refuse(trust.RefusalCode(UntrustedSignature), "no trusted key signed the checkpoint")
 		}
 	}
 
-	numbers, err := segments(c.Dir)
+	segmentNumbers, err := listSegments(cfg.Dir)
 	if err != nil {
 		return nil, err
 	}
 
-	s := &scanner{check: c, out: out}
-	if err := s.scan(numbers); err != nil {
+	s := &scanner{cfg: cfg, exporter: out}
+	if err := s.scan(segmentNumbers); err != nil {
 		return nil, err
 	}
 
-	if len(numbers) > 0 && numbers[0] > 1 {
-		if s.expired < numbers[0] {
-			s.Findings = append(s.Findings, Finding{SegmentRemoved, numbers[0] - 1, s.Lines.From})
-		} else if s.Since.Add(MinKeep) > c.Now {
-			s.Findings = append(s.Findings, Finding{ExpiredEarly, numbers[0] - 1, s.Lines.From})
+	if len(segmentNumbers) > 0 && segmentNumbers[0] > 1 {
+		if s.expiredBefore < segmentNumbers[0] {
+			s.Findings = append(s.Findings, Finding{SegmentRemoved, segmentNumbers[0] - 1, s.Lines.From})
+		} else if s.Since.Add(MinRetention) > cfg.Now {
+			s.Findings = append(s.Findings, Finding{ExpiredEarly, segmentNumbers[0] - 1, s.Lines.From})
 		}
 	}
 
-	s.checkStart(numbers)
-	for _, w := range c.Witnesses {
-		if s.foreign(w) {
+	s.checkStart(segmentNumbers)
+	for _, w := range cfg.Witnesses {
+		if s.isFromOtherLog(w) {
 			s.Findings = append(s.Findings, Finding{OtherCheckpoint, s.segment, w.Number})
 		}
 	}
@@ -66,220 +67,221 @@ func verify(c Check, out *exporter) (*Report, error) {
 	return &s.Report, nil
 }
 
-// foreign reports whether an auditor gave the checkpoint of another log. It has its own finding,
-// and says nothing about these lines.
-func (s *scanner) foreign(w Witness) bool {
-	return s.check.Keys != nil && w.checkpoint != nil && s.Log != "" && w.log != s.Log
+// isFromOtherLog reports whether the auditor supplied a checkpoint of a different log. Such a
+// checkpoint gets its own finding and says nothing about the lines of this log.
+func (s *scanner) isFromOtherLog(w Witness) bool {
+	return s.cfg.Keys != nil && w.checkpoint != nil && s.Log != "" && w.logName != s.Log
 }
 
-// checkStart accounts for the lines before the first one. Each witness of such a line has expired
-// by its auditor's date, or is a finding.
-func (s *scanner) checkStart(numbers []uint64) {
-	if len(numbers) == 0 || (len(s.Findings) > 0 && s.Findings[0].Segment <= numbers[0]) {
+// checkStart accounts for the lines before the first retained line. A witness of such a line causes
+// a finding, unless the auditor's date on the witness shows that the line has expired.
+func (s *scanner) checkStart(segmentNumbers []uint64) {
+	if len(segmentNumbers) == 0 || (len(s.Findings) > 0 && s.Findings[0].Segment <= segmentNumbers[0]) {
 		return
 	}
 
-	missing := numbers[0] == 1 && s.Lines.From > 1
-	for _, w := range s.check.Witnesses {
+	isTruncated := segmentNumbers[0] == 1 && s.Lines.From > 1
+	for _, w := range s.cfg.Witnesses {
 		switch {
-		case w.Number == 0 || w.Number >= s.Lines.From || s.foreign(w):
-		case !w.fetched.IsZero() && w.fetched.Add(MinKeep) <= s.check.Now:
-			s.Expired++
+		case w.Number == 0 || w.Number >= s.Lines.From || s.isFromOtherLog(w):
+		case !w.fetchedAt.IsZero() && w.fetchedAt.Add(MinRetention) <= s.cfg.Now:
+			s.ExpiredCheckpoints++
 		default:
-			missing = true
+			isTruncated = true
 		}
 	}
 
-	if missing {
-		s.Findings = append(s.Findings, Finding{StartTruncated, numbers[0], s.Lines.From})
+	if isTruncated {
+		s.Findings = append(s.Findings, Finding{StartTruncated, segmentNumbers[0], s.Lines.From})
 	}
 }
 
-// A scanner follows the chain. After a finding it continues from the values that the files state,
-// so one fault hides no later segment.
+// A scanner follows the hash chain. After a finding it continues from the values recorded in the
+// files, so that one problem does not hide those in later segments.
 type scanner struct {
 	Report
-	check Check     // without Keys, signatures are not checked
-	out   *exporter // may be nil
+	cfg      VerifyConfig // without Keys, signatures are not checked
+	exporter *exporter    // may be nil
 
-	segment      uint64
-	chain        trust.Digest // of line Lines.To
-	unsigned     uint64       // the first line since the last signature, or 0
-	key          int          // index of the newest key that has signed
-	stopped      bool         // only signatures have followed a stop line
-	expiring     uint64       // an expiry that awaits its signature
-	expired      uint64
-	whole        int64 // bytes of the last segment before an interrupted write
-	contradicted Code  // how the log contradicts a witness, if it does
+	segment              uint64
+	chain                trust.Digest // of line Lines.To
+	firstUnsignedLine    uint64       // the first line since the last signature, or 0
+	keyIndex             int          // index of the newest key that has signed
+	stoppedCleanly       bool         // only signatures have followed a stop line
+	pendingExpiredBefore uint64       // becomes expiredBefore once a signature covers the expiry line
+	expiredBefore        uint64
+	completeBytes        int64 // bytes of the last segment before an interrupted write
+	contradiction        Code  // how the log contradicts a witness, if it does
 }
 
-func (s *scanner) scan(numbers []uint64) error {
-	s.Log = s.check.Log
-	for i, n := range numbers {
+func (s *scanner) scan(segmentNumbers []uint64) error {
+	s.Log = s.cfg.LogName
+	for i, n := range segmentNumbers {
 		s.segment = n
-		if i > 0 && n != numbers[i-1]+1 {
-			s.find(SegmentRemoved, s.Lines.To+1)
+		if i > 0 && n != segmentNumbers[i-1]+1 {
+			s.addFinding(SegmentRemoved, s.Lines.To+1)
 		}
 
-		if err := s.scanFile(i == len(numbers)-1); err != nil {
+		if err := s.scanFile(i == len(segmentNumbers)-1); err != nil {
 			return err
 		}
 
 		s.Segments++
 	}
 
-	s.endProcess()
-	for _, w := range s.check.Witnesses {
-		if w.last() > s.Lines.To && !s.foreign(w) {
-			s.contradicted = EndTruncated
+	s.endRun()
+	for _, w := range s.cfg.Witnesses {
+		if w.lastRequiredLine() > s.Lines.To && !s.isFromOtherLog(w) {
+			s.contradiction = EndTruncated
 			s.Findings = append(s.Findings, Finding{EndTruncated, s.segment, s.Lines.To + 1})
 			break
 		}
 	}
 
-	return s.out.failure()
+	return s.exporter.exportErr()
 }
 
-func (s *scanner) scanFile(last bool) error {
-	f, err := os.Open(filepath.Join(s.check.Dir, segmentName(s.segment)))
+func (s *scanner) scanFile(isLast bool) error {
+	f, err := os.Open(filepath.Join(s.cfg.Dir, segmentName(s.segment)))
 	if err != nil {
 		return err
 	}
 	defer f.Close()
 
-	r := bufio.NewReaderSize(f, maxLine)
-	for s.whole = 0; s.out.failure() == nil; {
+	r := bufio.NewReaderSize(f, maxLineBytes)
+	for s.completeBytes = 0; s.exporter.exportErr() == nil; {
 		text, err := r.ReadSlice('\n')
 		if err != nil && err != io.EOF && err != bufio.ErrBufferFull {
 			return err
 		}
 
 		// A power failure leaves part of a line, or zeros in place of some blocks.
-		if last && (err == io.EOF || bytes.IndexByte(text, 0) >= 0) {
-			var rest int64
+		if isLast && (err == io.EOF || bytes.IndexByte(text, 0) >= 0) {
+			var remainingBytes int64
 			if err != io.EOF {
-				if rest, err = io.Copy(io.Discard, r); err != nil {
+				if remainingBytes, err = io.Copy(io.Discard, r); err != nil {
 					return err
 				}
 			}
 
-			s.Torn = uint64(len(text)) + uint64(rest)
+			s.TornBytes = uint64(len(text)) + uint64(remainingBytes)
 			break
 		}
 
 		if len(text) == 0 {
-			if s.whole == 0 {
-				s.find(SegmentRemoved, s.Lines.To+1)
+			if s.completeBytes == 0 {
+				s.addFinding(SegmentRemoved, s.Lines.To+1)
 			}
 
 			break
 		}
 
-		s.take(text)
-		s.whole += int64(len(text))
+		s.processLine(text)
+		s.completeBytes += int64(len(text))
 	}
 
 	return nil
 }
 
-// find records the first finding of a segment. Later ones mostly follow from it.
-func (s *scanner) find(code Code, number uint64) {
-	s.out.release(false)
-	s.expiring = 0
+// addFinding records a finding if it is the first in its segment. Later findings are mostly
+// consequences of the first.
+func (s *scanner) addFinding(code Code, lineNumber uint64) {
+	s.exporter.emitPending(false)
+	s.pendingExpiredBefore = 0
 	if n := len(s.Findings); n == 0 || s.Findings[n-1].Segment != s.segment {
-		s.Findings = append(s.Findings, Finding{code, s.segment, number})
-	} else if f := &s.Findings[n-1]; code == LinesReordered && f.Code == LineRemoved && f.Line == number {
+		s.Findings = append(s.Findings, Finding{code, s.segment, lineNumber})
+	} else if f := &s.Findings[n-1]; code == LinesReordered && f.Code == LineRemoved && f.Line == lineNumber {
 		f.Code = LinesReordered // the missing line has turned up
 	}
 }
 
-func (s *scanner) take(text []byte) {
+func (s *scanner) processLine(text []byte) {
 	l, ok := parseLine(text)
 	if !ok {
-		if bytes.HasSuffix(text, []byte("\n")) || len(text) == maxLine {
-			s.find(LineChanged, s.Lines.To+1)
+		if bytes.HasSuffix(text, []byte("\n")) || len(text) == maxLineBytes {
+			s.addFinding(LineChanged, s.Lines.To+1)
 		} else {
-			s.find(EndTruncated, s.Lines.To+1)
+			s.addFinding(EndTruncated, s.Lines.To+1)
 		}
 
 		return
 	}
 
-	if l.kind == kindSegment && s.whole == 0 {
-		s.takeHeader(&l)
+	if l.kind == kindSegment && s.completeBytes == 0 {
+		s.processHeader(&l)
 	}
 
-	intact := s.follows(&l)
+	intact := s.checkLink(&l)
 	switch l.kind {
 	case kindSegment, kindStop:
 	case kindSignature:
-		s.takeSignature(&l)
+		s.processSignature(&l)
 	case kindEntries:
 		count, block := parseEntries(l.body)
 		intact = intact && count > 0
 		s.Entries += uint64(count)
-		s.out.take(l.number, count, block)
+		s.exporter.addBlock(l.number, count, block)
 	case kindExpire:
 		var e expiry
 		intact = intact && strictjson.Unmarshal(l.body, &e) == nil
-		s.expiring = e.Before
+		s.pendingExpiredBefore = e.Before
 	default:
 		intact = false
 	}
 
-	if !intact || (l.kind == kindSegment) != (s.whole == 0) {
-		s.find(LineChanged, l.number)
+	if !intact || (l.kind == kindSegment) != (s.completeBytes == 0) {
+		s.addFinding(LineChanged, l.number)
 	}
 
 	if l.kind != kindSignature {
-		s.unsigned = cmp.Or(s.unsigned, l.number)
-		s.stopped = l.kind == kindStop
+		s.firstUnsignedLine = cmp.Or(s.firstUnsignedLine, l.number)
+		s.stoppedCleanly = l.kind == kindStop
 	}
 
 	s.Lines = Span{cmp.Or(s.Lines.From, l.number), l.number}
 	s.chain = l.chain
-	s.consultWitnesses()
+	s.checkWitnesses()
 }
 
-// follows reports whether l is the next link of the chain.
-func (s *scanner) follows(l *line) bool {
+// checkLink reports whether l is the next link of the chain, and records a finding if it is not.
+func (s *scanner) checkLink(l *line) bool {
 	next := *l
 	next.number = s.Lines.To + 1
-	switch linked := next.link(s.chain) == l.chain; {
+	switch linked := next.computeChain(s.chain) == l.chain; {
 	case linked && l.number == next.number:
 		return true
 	case linked, l.number == next.number:
-		s.find(LineChanged, next.number)
+		s.addFinding(LineChanged, next.number)
 	case l.number > next.number:
-		s.find(LineRemoved, next.number)
+		s.addFinding(LineRemoved, next.number)
 	default:
-		s.find(LinesReordered, l.number)
+		s.addFinding(LinesReordered, l.number)
 	}
 
 	return false
 }
 
-func (s *scanner) takeHeader(l *line) {
+func (s *scanner) processHeader(l *line) {
 	var h header
-	if strictjson.Unmarshal(l.body, &h) != nil || l.link(h.Previous) != l.chain {
-		s.find(LineChanged, l.number)
+	if strictjson.Unmarshal(l.body, &h) != nil || l.computeChain(h.Previous) != l.chain {
+		s.addFinding(LineChanged, l.number)
 		return
 	}
 
 	s.Log = cmp.Or(s.Log, h.Log)
 	switch {
 	case h.Log != s.Log:
-		s.find(OtherLog, l.number)
+		s.addFinding(OtherLog, l.number)
 	case h.Segment != s.segment:
-		s.find(LinesReordered, l.number)
-	case explanations[h.Found] != "" && s.check.Keys != nil: // a node reports it only once
-		s.find(h.Found, s.Lines.To+1)
-	case h.Start && s.Segments > 0 && (!s.stopped || h.Discarded > 0):
+		s.addFinding(LinesReordered, l.number)
+	case explanations[h.Found] != "" && s.cfg.Keys != nil: // a node reports it only once
+		s.addFinding(h.Found, s.Lines.To+1)
+	case h.Start && s.Segments > 0 && (!s.stoppedCleanly || h.Discarded > 0):
 		s.Crashes = append(s.Crashes, Crash{l.number, h.Time, h.Discarded})
 	}
 
 	if h.Start {
-		s.endProcess()
+		s.endRun()
 	}
 
 	if s.Segments == 0 { // its predecessors may have expired
@@ -288,50 +290,50 @@ func (s *scanner) takeHeader(l *line) {
 		s.chain = h.Previous
 	}
 
-	s.out.begin(&h)
+	s.exporter.beginSegment(&h)
 }
 
-// endProcess keeps the signatures of the next process from covering the lines that this one left
-// unsigned.
-func (s *scanner) endProcess() {
-	if s.unsigned > 0 {
-		s.Unsigned = append(s.Unsigned, Span{s.unsigned, s.Lines.To})
+// endRun marks the end of the lines that one process wrote, so that the next process's signatures
+// do not cover lines that were left unsigned.
+func (s *scanner) endRun() {
+	if s.firstUnsignedLine > 0 {
+		s.Unsigned = append(s.Unsigned, Span{s.firstUnsignedLine, s.Lines.To})
 	}
 
-	s.unsigned = 0
-	s.expiring = 0
-	s.out.release(false)
+	s.firstUnsignedLine = 0
+	s.pendingExpiredBefore = 0
+	s.exporter.emitPending(false)
 }
 
-func (s *scanner) takeSignature(l *line) {
+func (s *scanner) processSignature(l *line) {
 	if w, err := ParseCheckpoint(l.body); err != nil || w.Digest != (statement{s.Log, s.Lines.To, s.chain}).digest() {
-		s.find(LineChanged, cmp.Or(s.unsigned, l.number))
-	} else if s.check.Keys != nil {
-		switch key := signer(w.checkpoint, s.check.Keys); {
-		case key < 0:
-			s.find(UntrustedSignature, l.number)
-		case key < s.key:
-			s.find(RetiredKey, l.number)
+		s.addFinding(LineChanged, cmp.Or(s.firstUnsignedLine, l.number))
+	} else if s.cfg.Keys != nil {
+		switch keyIndex := signerIndex(w.checkpoint, s.cfg.Keys); {
+		case keyIndex < 0:
+			s.addFinding(UntrustedSignature, l.number)
+		case keyIndex < s.keyIndex:
+			s.addFinding(RetiredKey, l.number)
 		default:
-			s.key = key
-			s.expired = max(s.expired, s.expiring)
-			s.out.release(true)
+			s.keyIndex = keyIndex
+			s.expiredBefore = max(s.expiredBefore, s.pendingExpiredBefore)
+			s.exporter.emitPending(true)
 		}
 	}
 
 	s.Signatures++
-	s.unsigned = 0
+	s.firstUnsignedLine = 0
 }
 
-func (s *scanner) consultWitnesses() {
-	for _, w := range s.check.Witnesses {
+func (s *scanner) checkWitnesses() {
+	for _, w := range s.cfg.Witnesses {
 		switch n := s.Lines.To; {
-		case s.foreign(w):
+		case s.isFromOtherLog(w):
 		case n == w.Number && w.Digest == (statement{s.Log, n, s.chain}).digest():
 			s.Witnessed = max(s.Witnessed, n)
-		case n == w.Number, n == w.last() && s.unsigned > 0:
-			s.contradicted = Rewritten
-			s.find(Rewritten, n)
+		case n == w.Number, n == w.lastRequiredLine() && s.firstUnsignedLine > 0:
+			s.contradiction = Rewritten
+			s.addFinding(Rewritten, n)
 		}
 	}
 }

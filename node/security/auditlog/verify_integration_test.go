@@ -54,7 +54,7 @@ func TestTamperingIsNamed(t *testing.T) {
 		"cut and checkpoint rolled back": {func(s *site) {
 			s.edit(3, func(l []string) []string {
 				old, _ := parseLine([]byte(l[3]))
-				check(os.WriteFile(s.cfg.Checkpoint, old.body, 0o600))
+				check(os.WriteFile(s.cfg.CheckpointFile, old.body, 0o600))
 				return l[:4]
 			})
 		}, EndTruncated},
@@ -110,7 +110,7 @@ func TestCrashIsNotTampering(t *testing.T) {
 		for _, rest := range []string{"", "12 ab", "1\x00\x00\nab\n"} {
 			s := newSite(t)
 			s.run()
-			earlier := must(os.ReadFile(s.cfg.Checkpoint))
+			earlier := must(os.ReadFile(s.cfg.CheckpointFile))
 			mark := *s.mark.Load()
 			s.run()
 			s.edit(2, func(lines []string) []string {
@@ -125,7 +125,7 @@ func TestCrashIsNotTampering(t *testing.T) {
 			})
 
 			s.mark.Store(&Witness{Number: mark.Number, Digest: mark.Digest})
-			check(os.WriteFile(s.cfg.Checkpoint, earlier, 0o600))
+			check(os.WriteFile(s.cfg.CheckpointFile, earlier, 0o600))
 			before := must(Verify(s.check()))
 			state := s.run()
 			after := must(Verify(s.check()))

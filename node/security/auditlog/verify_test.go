@@ -18,12 +18,12 @@ func TestWithoutLocalWitnesses(t *testing.T) {
 	auditor := s.check()
 	forget := func(path string) {
 		s.mark.Store(&Witness{})
-		check(os.Remove(s.cfg.Checkpoint))
+		check(os.Remove(s.cfg.CheckpointFile))
 		check(os.RemoveAll(path))
 	}
 
 	forget(s.path(2))
-	if must(Verify(s.check())).Proven() {
+	if must(Verify(s.check())).IsProven() {
 		t.Error("a log without a witness is proven")
 	}
 
@@ -42,12 +42,12 @@ func TestRestartSignsNoForgedTail(t *testing.T) {
 	forger := writer{cfg: &s.cfg}
 	must(forger.resume())
 	forger.addEntries([]Entry{{Action: "forged"}})
-	forger.add(kindStop, []byte("{}"))
-	check(forger.write())
+	forger.addLine(kindStop, []byte("{}"))
+	check(forger.flush())
 	forger.closeFile()
 	s.run()
 	r, all := s.export()
-	if r.Proven() || !slices.Equal(r.Unsigned, []Span{{11, 13}}) || len(all) != 7 {
+	if r.IsProven() || !slices.Equal(r.Unsigned, []Span{{11, 13}}) || len(all) != 7 {
 		t.Errorf("report = %+v, want lines 11 to 13 unsigned", r)
 	}
 
@@ -80,25 +80,25 @@ func TestKeyRotation(t *testing.T) {
 
 func FuzzSegment(f *testing.F) {
 	key := must(sm2sig.Generate(nil))
-	w := writer{cfg: &Config{Key: key}}
-	w.add(kindSegment, encode(header{Segment: 1, Time: 1800000000, Keys: []wrappedKey{{key.Public().ID(), []byte{4}}}}))
-	w.add(kindEntries, []byte("1 AAAA"))
-	w.add(kindExpire, encode(expiry{2}))
+	w := writer{cfg: &Config{SigningKey: key}}
+	w.addLine(kindSegment, mustMarshal(header{Segment: 1, Time: 1800000000, Keys: []wrappedKey{{key.Public().ID(), []byte{4}}}}))
+	w.addLine(kindEntries, []byte("1 AAAA"))
+	w.addLine(kindExpire, mustMarshal(expiry{2}))
 	must(w.sign())
 	f.Add(w.pending)
 	f.Fuzz(func(t *testing.T, data []byte) {
 		s := scanner{
-			check:   Check{Keys: []*sm2sig.PublicKey{key.Public()}},
-			segment: 1,
-			out:     &exporter{readers: []*sm2sig.PrivateKey{key}},
+			cfg:      VerifyConfig{Keys: []*sm2sig.PublicKey{key.Public()}},
+			segment:  1,
+			exporter: &exporter{readerKeys: []*sm2sig.PrivateKey{key}},
 		}
 		for text := range bytes.Lines(data) {
 			if l, ok := parseLine(text); ok && !bytes.Equal(l.appendTo(nil), text) {
 				t.Errorf("parseLine accepts a second encoding: %q", text)
 			}
 
-			s.take(text)
-			s.whole += int64(len(text))
+			s.processLine(text)
+			s.completeBytes += int64(len(text))
 		}
 	})
 }
@@ -107,28 +107,28 @@ func FuzzSegment(f *testing.F) {
 // after the log.
 func TestCheckpointOfAnotherNode(t *testing.T) {
 	s := newSite(t)
-	s.cfg.Key = s.key
+	s.cfg.SigningKey = s.key
 	check(os.Mkdir(s.cfg.Dir, 0o700))
-	w := writer{cfg: &s.cfg, number: 10}
-	check(w.begin(header{Segment: 2, Start: true}))
-	w.add(kindExpire, encode(expiry{2}))
-	check(w.write())
-	check(errors.Join(os.WriteFile(s.cfg.Checkpoint, must(w.sign()), 0o600), w.write()))
+	w := writer{cfg: &s.cfg, lastLine: 10}
+	check(w.beginSegment(header{Segment: 2, Start: true}))
+	w.addLine(kindExpire, mustMarshal(expiry{2}))
+	check(w.flush())
+	check(errors.Join(os.WriteFile(s.cfg.CheckpointFile, must(w.sign()), 0o600), w.flush()))
 	w.closeFile()
 	s.days.Store(200)
 	s.wantProven()
 	for _, name := range []string{s.cfg.Name, ""} {
 		for _, number := range []uint64{5, 12, 99} {
 			other := must(
-				ParseCheckpoint(must(signatureFormat.Sign(encode(statement{"310000/b", number, w.chain}), s.key))),
+				ParseCheckpoint(must(signatureFormat.Sign(mustMarshal(statement{"310000/b", number, w.chain}), s.key))),
 			)
-			other.fetched = w.header.Time
+			other.fetchedAt = w.header.Time
 			c := s.check()
-			c.Log = name
+			c.LogName = name
 			c.Witnesses = append(c.Witnesses, other)
 			r := must(Verify(c))
 			want := []Finding{{OtherCheckpoint, 2, number}}
-			if !slices.Equal(r.Findings, want) || r.Expired > 0 {
+			if !slices.Equal(r.Findings, want) || r.ExpiredCheckpoints > 0 {
 				t.Errorf("Verify(log %q) = %+v, want %v", name, r, want)
 			}
 		}
@@ -141,23 +141,23 @@ func TestLogBeginsAboveTheCheckpoint(t *testing.T) {
 	for _, first := range []uint64{1, 7} {
 		s := newSite(t)
 		s.run()
-		file := s.cfg.Checkpoint + ".kept"
-		check(os.WriteFile(file, must(Date(must(os.ReadFile(s.cfg.Checkpoint)), s.cfg.Now())), 0o600))
+		file := s.cfg.CheckpointFile + ".kept"
+		check(os.WriteFile(file, must(DateCheckpoint(must(os.ReadFile(s.cfg.CheckpointFile)), s.cfg.Now())), 0o600))
 		dated := must(ReadCheckpoint(file))
-		undated := must(ReadCheckpoint(s.cfg.Checkpoint))
+		undated := must(ReadCheckpoint(s.cfg.CheckpointFile))
 
 		check(errors.Join(os.RemoveAll(s.cfg.Dir), os.Mkdir(s.cfg.Dir, 0o700)))
 		cfg := s.cfg
-		cfg.Key = sm2sig.NewRemote(s.key.Public(), s)
-		cfg.Now = func() trust.Time { return s.cfg.Now().Add(-2 * MinKeep) }
-		w := writer{cfg: &cfg, number: dated.Number + 1}
-		check(w.begin(header{Segment: first, Start: true}))
-		w.add(kindExpire, encode(expiry{first}))
-		check(w.write())
-		check(errors.Join(os.WriteFile(s.cfg.Checkpoint, must(w.sign()), 0o600), w.write()))
+		cfg.SigningKey = sm2sig.NewRemote(s.key.Public(), s)
+		cfg.Now = func() trust.Time { return s.cfg.Now().Add(-2 * MinRetention) }
+		w := writer{cfg: &cfg, lastLine: dated.Number + 1}
+		check(w.beginSegment(header{Segment: first, Start: true}))
+		w.addLine(kindExpire, mustMarshal(expiry{first}))
+		check(w.flush())
+		check(errors.Join(os.WriteFile(s.cfg.CheckpointFile, must(w.sign()), 0o600), w.flush()))
 		w.closeFile()
 
-		with := func(kept Witness) Check {
+		with := func(kept Witness) VerifyConfig {
 			c := s.check()
 			c.Witnesses = append(c.Witnesses, kept)
 			return c
@@ -167,7 +167,7 @@ func TestLogBeginsAboveTheCheckpoint(t *testing.T) {
 		s.want(with(dated), StartTruncated)
 		s.days.Store(180)
 		s.want(with(undated), StartTruncated)
-		if r := must(Verify(with(dated))); r.Proven() != (first > 1) || r.Expired != 1 {
+		if r := must(Verify(with(dated))); r.IsProven() != (first > 1) || r.ExpiredCheckpoints != 1 {
 			t.Errorf(
 				"from segment %d, after 180 days: got %+v, want an expired checkpoint, and a finding only for segment 1",
 				first,

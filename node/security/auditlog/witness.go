@@ -26,19 +26,20 @@ type statement struct {
 	Chain  trust.Digest `json:"chain"`
 }
 
-func (s statement) digest() trust.Digest { return sm3.Sum(encode(s)) }
+func (s statement) digest() trust.Digest { return sm3.Sum(mustMarshal(s)) }
 
-// A Witness is knowledge from outside the directory that the log once reached a line: a key
-// server's high-water mark, or a checkpoint.
+// A Witness is evidence from outside the directory that the log once reached a line: a key server's
+// high-water mark, or a checkpoint.
 type Witness struct {
 	Number uint64       // of the last line that a signature covered; 0 proves nothing
 	Digest trust.Digest // SM3 of that signature's payload
 
-	// checkpoint is nil for a high-water mark. A high-water mark precedes the line of its
-	// signature, so a crash may lose that line. A checkpoint follows it.
+	// checkpoint is nil for a high-water mark. A high-water mark is recorded before its signature
+	// line is written, so a crash may lose that line. A checkpoint is taken after the line is
+	// written.
 	checkpoint *dsse.Envelope
-	log        string     // that the checkpoint names
-	fetched    trust.Time // by the auditor's clock; zero if the witness is the node's own
+	logName    string     // as stated in the checkpoint
+	fetchedAt  trust.Time // by the auditor's clock; zero if the witness is the node's own
 }
 
 // ParseCheckpoint parses the result of Log.Checkpoint. Verify checks its signature.
@@ -56,38 +57,39 @@ func ParseCheckpoint(text []byte) (Witness, error) {
 	return Witness{s.Number, envelope.Digest(), envelope, s.Log, 0}, nil
 }
 
-// A dated checkpoint is what the auditor keeps. The node's word on time proves nothing, because its
-// administrator can set the clock.
-type dated struct {
+// A datedCheckpoint is what the auditor stores. The time that a node reports proves nothing,
+// because the node's administrator can set the clock.
+type datedCheckpoint struct {
 	Fetched   trust.Time `json:"fetched"`
 	Signature []byte     `json:"signature"`
 }
 
-// Date checks the form of a checkpoint that the auditor has fetched now, and returns the file to keep.
-func Date(checkpoint []byte, now trust.Time) ([]byte, error) {
+// DateCheckpoint checks that a checkpoint that the auditor has just fetched is well formed, adds
+// the time, and returns the content of the file to store.
+func DateCheckpoint(checkpoint []byte, now trust.Time) ([]byte, error) {
 	_, err := ParseCheckpoint(checkpoint)
-	return encode(dated{now, checkpoint}), err
+	return mustMarshal(datedCheckpoint{now, checkpoint}), err
 }
 
-// ReadCheckpoint reads a node's checkpoint file, or the result of Date.
+// ReadCheckpoint reads a node's checkpoint file, or the result of DateCheckpoint.
 func ReadCheckpoint(path string) (Witness, error) {
-	text, err := readStart(path, 2*signatureFormat.MaxBytes)
+	text, err := readFilePrefix(path, 2*signatureFormat.MaxBytes)
 	if err != nil {
 		return Witness{}, err
 	}
 
-	var d dated
+	var d datedCheckpoint
 	if strictjson.Unmarshal(text, &d) != nil {
 		return ParseCheckpoint(text)
 	}
 
 	w, err := ParseCheckpoint(d.Signature)
-	w.fetched = d.Fetched
+	w.fetchedAt = d.Fetched
 	return w, err
 }
 
-// last returns the number of the last line that must exist.
-func (w Witness) last() uint64 {
+// lastRequiredLine returns the number of the last line that must exist.
+func (w Witness) lastRequiredLine() uint64 {
 	if w.checkpoint != nil {
 		return w.Number + 1
 	}
@@ -95,8 +97,8 @@ func (w Witness) last() uint64 {
 	return w.Number
 }
 
-// signer returns the index of the key that made a signature, or -1.
-func signer(e *dsse.Envelope, keys []*sm2sig.PublicKey) int {
+// signerIndex returns the index of the key that made a signature, or -1.
+func signerIndex(e *dsse.Envelope, keys []*sm2sig.PublicKey) int {
 	return slices.IndexFunc(keys, func(k *sm2sig.PublicKey) bool {
 		_, err := e.Verify(SignatureType, []*sm2sig.PublicKey{k}, 1)
 		return err == nil
@@ -105,7 +107,7 @@ func signer(e *dsse.Envelope, keys []*sm2sig.PublicKey) int {
 
 // ReadKeys reads a PEM file of at least one SM2 public key, in order.
 func ReadKeys(path string) (keys []*sm2sig.PublicKey, err error) {
-	text, err := readStart(path, 1<<20)
+	text, err := readFilePrefix(path, 1<<20)
 	if err != nil {
 		return nil, err
 	}
@@ -126,8 +128,8 @@ func ReadKeys(path string) (keys []*sm2sig.PublicKey, err error) {
 	return keys, nil
 }
 
-// readStart returns up to n bytes of a file.
-func readStart(path string, n int) ([]byte, error) {
+// readFilePrefix returns at most the first n bytes of a file.
+func readFilePrefix(path string, n int) ([]byte, error) {
 	f, err := os.Open(path)
 	if err != nil {
 		return nil, err

@@ -18,96 +18,96 @@ import (
 	"github.com/hutong-project/hutong/trust/encoding/strictjson"
 )
 
-// A segment ends when it exceeds one of these.
+// A segment ends when it exceeds either of these limits.
 const (
-	segmentBytes = 16 << 20
-	segmentAge   = 24 * time.Hour
+	maxSegmentBytes = 16 << 20
+	maxSegmentAge   = 24 * time.Hour
 )
 
-// A writer extends the chain. After its start it relies on its memory alone, so it never signs what
-// others put on the disk. It is not safe for concurrent use.
+// A writer extends the chain. Once started, it relies only on its in-memory state, so it never
+// signs what others put on the disk. It is not safe for concurrent use.
 type writer struct {
 	cfg *Config
 
-	number uint64 // of the last line
-	chain  trust.Digest
-	signed bool // the last line is a signature
+	lastLine          uint64
+	chain             trust.Digest
+	endsWithSignature bool
 
-	header  header
-	cipher  *sm4.Cipher
-	packer  packer
-	file    *os.File // nil until the segment's first write
-	durable int64    // bytes of file
-	pending []byte   // lines that are not durable yet
+	header       header
+	cipher       *sm4.Cipher
+	packer       packer
+	file         *os.File // nil until the segment's first write
+	durableBytes int64
+	pending      []byte // lines that are not durable yet
 }
 
 // resume compares the end of the log with its witnesses, and begins a segment that records the
 // result. It returns the findings.
 func (w *writer) resume() (*Report, error) {
-	s := &scanner{check: Check{Dir: w.cfg.Dir, Log: w.cfg.Name, Witnesses: []Witness{w.cfg.HighWaterMark}}}
-	kept, err := ReadCheckpoint(w.cfg.Checkpoint)
-	if _, damaged := trust.AsRefusal(err); err != nil && !damaged && !errors.Is(err, fs.ErrNotExist) {
+	s := &scanner{cfg: VerifyConfig{Dir: w.cfg.Dir, LogName: w.cfg.Name, Witnesses: []Witness{w.cfg.HighWaterMark}}}
+	checkpoint, err := ReadCheckpoint(w.cfg.CheckpointFile)
+	if _, isCorrupt := trust.AsRefusal(err); err != nil && !isCorrupt && !errors.Is(err, fs.ErrNotExist) {
 		return nil, err
 	}
 
-	s.check.Witnesses = append(s.check.Witnesses, kept)
-	numbers, err := segments(w.cfg.Dir)
+	s.cfg.Witnesses = append(s.cfg.Witnesses, checkpoint)
+	segmentNumbers, err := listSegments(w.cfg.Dir)
 	if err != nil {
 		return nil, err
 	}
 
-	if err := s.scan(w.witnessed(numbers, s.check.Witnesses)); err != nil {
+	if err := s.scan(w.segmentsToScan(segmentNumbers, s.cfg.Witnesses)); err != nil {
 		return nil, err
 	}
 
-	h := header{Segment: s.segment + 1, Start: true, Found: s.contradicted}
-	switch newest := max(w.cfg.HighWaterMark.Number, kept.Number); {
-	case newest == 0 && s.Signatures > 0:
+	h := header{Segment: s.segment + 1, Start: true, Found: s.contradiction}
+	switch newestWitnessLine := max(w.cfg.HighWaterMark.Number, checkpoint.Number); {
+	case newestWitnessLine == 0 && s.Signatures > 0:
 		h.Found = WitnessMissing
-		s.find(h.Found, s.Lines.To)
-	case h.Found == "" && s.Witnessed < newest:
+		s.addFinding(h.Found, s.Lines.To)
+	case h.Found == "" && s.Witnessed < newestWitnessLine:
 		h.Found = Rewritten
-		s.find(h.Found, newest)
+		s.addFinding(h.Found, newestWitnessLine)
 	}
 
 	if h.Found == "" && s.Segments > 0 { // otherwise the bytes are evidence
-		if err := keepStart(w.path(s.segment), s.whole); err != nil {
+		if err := truncateAndSync(w.segmentPath(s.segment), s.completeBytes); err != nil {
 			return nil, err
 		}
 
-		h.Discarded = s.Torn
-		if s.whole == 0 {
+		h.Discarded = s.TornBytes
+		if s.completeBytes == 0 {
 			h.Segment--
 		}
 	}
 
-	// a key server refuses lower numbers
-	w.number = max(s.Lines.To, w.cfg.HighWaterMark.last(), kept.last())
+	// A key server refuses to sign lower line numbers.
+	w.lastLine = max(s.Lines.To, w.cfg.HighWaterMark.lastRequiredLine(), checkpoint.lastRequiredLine())
 	w.chain = s.chain
-	return &s.Report, w.begin(h)
+	return &s.Report, w.beginSegment(h)
 }
 
-// witnessed returns the last segments that together contain the lines of all witnesses. Without a
-// witness it returns all segments.
-func (w *writer) witnessed(numbers []uint64, witnesses []Witness) []uint64 {
-	var oldest uint64
+// segmentsToScan returns the last segments that together contain the lines of all witnesses.
+// Without a witness it returns all segments.
+func (w *writer) segmentsToScan(segmentNumbers []uint64, witnesses []Witness) []uint64 {
+	var oldestWitnessLine uint64
 	for _, witness := range witnesses {
-		if n := witness.Number; n > 0 && (oldest == 0 || n < oldest) {
-			oldest = n
+		if n := witness.Number; n > 0 && (oldestWitnessLine == 0 || n < oldestWitnessLine) {
+			oldestWitnessLine = n
 		}
 	}
 
-	for i := len(numbers) - 1; i > 0; i-- {
-		if first, _, ok := w.readHeader(numbers[i]); ok && first <= oldest {
-			return numbers[i:]
+	for i := len(segmentNumbers) - 1; i > 0; i-- {
+		if firstLine, _, ok := w.readHeader(segmentNumbers[i]); ok && firstLine <= oldestWitnessLine {
+			return segmentNumbers[i:]
 		}
 	}
 
-	return numbers
+	return segmentNumbers
 }
 
-// keepStart truncates a file and makes it durable, which a killed process may not have done.
-func keepStart(path string, size int64) error {
+// truncateAndSync truncates a file and makes it durable, which a killed process may not have done.
+func truncateAndSync(path string, size int64) error {
 	f, err := os.OpenFile(path, os.O_WRONLY, 0)
 	if err != nil {
 		return err
@@ -116,26 +116,28 @@ func keepStart(path string, size int64) error {
 	return errors.Join(f.Truncate(size), f.Sync(), f.Close())
 }
 
-func (w *writer) path(segment uint64) string { return filepath.Join(w.cfg.Dir, segmentName(segment)) }
+func (w *writer) segmentPath(segment uint64) string {
+	return filepath.Join(w.cfg.Dir, segmentName(segment))
+}
 
-func (w *writer) readHeader(segment uint64) (first uint64, h header, ok bool) {
-	text, _ := readStart(w.path(segment), 16<<10)
+func (w *writer) readHeader(segment uint64) (firstLine uint64, h header, ok bool) {
+	text, _ := readFilePrefix(w.segmentPath(segment), 16<<10)
 	l, ok := parseLine(text[:bytes.IndexByte(text, '\n')+1])
 	ok = ok && strictjson.Unmarshal(l.body, &h) == nil
 	return l.number, h, ok
 }
 
-// begin starts a segment under a new key. Nothing may be pending.
-func (w *writer) begin(h header) error {
+// beginSegment starts a segment under a new key. There must be no pending lines.
+func (w *writer) beginSegment(h header) error {
 	var key [sm4.KeySize]byte
 	_, _ = rand.Read(key[:]) // never fails
-	for _, reader := range w.cfg.Readers {
-		wrapped, err := reader.Encrypt(key[:], sm2sig.C1C3C2)
+	for _, reader := range w.cfg.ReaderKeys {
+		encryptedKey, err := reader.Encrypt(key[:], sm2sig.C1C3C2)
 		if err != nil {
 			return err
 		}
 
-		h.Keys = append(h.Keys, wrappedKey{reader.ID(), wrapped})
+		h.Keys = append(h.Keys, wrappedKey{reader.ID(), encryptedKey})
 	}
 
 	h.Log = w.cfg.Name
@@ -145,51 +147,52 @@ func (w *writer) begin(h header) error {
 	w.header = h
 	w.cipher = sm4.New(key)
 	w.packer = packer{}
-	w.durable = 0
-	w.add(kindSegment, encode(h))
+	w.durableBytes = 0
+	w.addLine(kindSegment, mustMarshal(h))
 	return nil
 }
 
 func (w *writer) closeFile() {
 	if w.file != nil {
-		_ = w.file.Close() // write has reported the errors that matter
+		_ = w.file.Close() // flush has already reported the errors that matter
 		w.file = nil
 	}
 }
 
-// prepare writes what is pending, and begins the next segment if it is due.
-// It also leaves a displaced segment, in which further lines would be lost.
-func (w *writer) prepare() (displaced bool, err error) {
-	if err := w.write(); err != nil {
+// flushAndRotate writes the pending lines and begins the next segment if it is due. It also begins
+// a new segment if another program has altered the open one, because lines appended there would be
+// lost.
+func (w *writer) flushAndRotate() (wasTampered bool, err error) {
+	if err := w.flush(); err != nil {
 		return false, err
 	}
 
-	displaced = w.displaced()
-	if displaced || w.durable >= segmentBytes || w.cfg.Now() >= w.header.Time.Add(segmentAge) {
-		err = w.begin(header{Segment: w.header.Segment + 1})
+	wasTampered = w.isSegmentTampered()
+	if wasTampered || w.durableBytes >= maxSegmentBytes || w.cfg.Now() >= w.header.Time.Add(maxSegmentAge) {
+		err = w.beginSegment(header{Segment: w.header.Segment + 1})
 	}
 
-	return displaced, err
+	return wasTampered, err
 }
 
-// displaced reports whether another program has deleted, replaced or resized the open segment.
-// Nothing may be pending.
-func (w *writer) displaced() bool {
-	named, err := os.Stat(w.path(w.header.Segment))
+// isSegmentTampered reports whether another program has deleted, replaced or resized the open
+// segment. There must be no pending lines.
+func (w *writer) isSegmentTampered() bool {
+	pathInfo, err := os.Stat(w.segmentPath(w.header.Segment))
 	if err != nil {
 		return errors.Is(err, fs.ErrNotExist)
 	}
 
-	open, err := w.file.Stat()
-	return err == nil && (!os.SameFile(named, open) || open.Size() != w.durable)
+	openInfo, err := w.file.Stat()
+	return err == nil && (!os.SameFile(pathInfo, openInfo) || openInfo.Size() != w.durableBytes)
 }
 
-func (w *writer) add(kind string, body []byte) {
-	l := line{number: w.number + 1, kind: kind, body: body}
-	l.chain = l.link(w.chain)
-	w.number = l.number
+func (w *writer) addLine(kind string, body []byte) {
+	l := line{number: w.lastLine + 1, kind: kind, body: body}
+	l.chain = l.computeChain(w.chain)
+	w.lastLine = l.number
 	w.chain = l.chain
-	w.signed = kind == kindSignature
+	w.endsWithSignature = kind == kindSignature
 	w.pending = l.appendTo(w.pending)
 }
 
@@ -201,77 +204,77 @@ func (w *writer) addEntries(entries []Entry) {
 	}
 
 	for len(parts) > 0 {
-		if w.packer.full() {
+		if w.packer.isFull() {
 			w.packer = packer{}
 		}
 
-		block, n := w.packer.pack(w.number+1, parts)
-		ciphertext := w.cipher.Encrypt(block, numberBytes(w.number+1))
-		w.add(kindEntries, base64.StdEncoding.AppendEncode(fmt.Appendf(nil, "%d ", n), ciphertext))
+		block, n := w.packer.pack(w.lastLine+1, parts)
+		ciphertext := w.cipher.Encrypt(block, numberBytes(w.lastLine+1))
+		w.addLine(kindEntries, base64.StdEncoding.AppendEncode(fmt.Appendf(nil, "%d ", n), ciphertext))
 		parts = parts[n:]
 	}
 }
 
-// write makes the pending lines durable. After a failure it writes all of them again, because a
+// flush makes the pending lines durable. After a failure it writes all of them again, because a
 // failed fsync may drop its pages.
-func (w *writer) write() (err error) {
+func (w *writer) flush() (err error) {
 	if len(w.pending) == 0 {
 		return nil
 	}
 
 	if w.file == nil {
-		if w.file, err = os.OpenFile(w.path(w.header.Segment), os.O_WRONLY|os.O_CREATE, 0o600); err != nil {
+		if w.file, err = os.OpenFile(w.segmentPath(w.header.Segment), os.O_WRONLY|os.O_CREATE, 0o600); err != nil {
 			return err
 		}
 	}
 
-	if _, err := w.file.WriteAt(w.pending, w.durable); err != nil {
+	if _, err := w.file.WriteAt(w.pending, w.durableBytes); err != nil {
 		return err
 	}
 
-	if err := w.cfg.sync(w.file); err != nil {
+	if err := w.cfg.syncFile(w.file); err != nil {
 		return err
 	}
 
-	if w.durable == 0 {
+	if w.durableBytes == 0 {
 		if err := atomicfile.SyncDir(w.cfg.Dir); err != nil {
 			return err
 		}
 	}
 
-	w.durable = w.durable + int64(len(w.pending))
+	w.durableBytes = w.durableBytes + int64(len(w.pending))
 	w.pending = w.pending[:0]
 	return nil
 }
 
-// sign adds a signature and returns it. Nothing may be pending, or a crash could leave the key
-// server's high-water mark ahead of the disk.
+// sign adds a signature and returns it. There must be no pending lines, or a crash could leave the
+// key server's high-water mark ahead of the disk.
 func (w *writer) sign() ([]byte, error) {
-	envelope, err := signatureFormat.Sign(encode(statement{w.cfg.Name, w.number, w.chain}), w.cfg.Key)
+	envelope, err := signatureFormat.Sign(mustMarshal(statement{w.cfg.Name, w.lastLine, w.chain}), w.cfg.SigningKey)
 	if err == nil {
-		w.add(kindSignature, envelope)
+		w.addLine(kindSignature, envelope)
 	}
 
 	return envelope, err
 }
 
 // announceExpiry returns the oldest segments whose successors began before the retention period,
-// and adds a line that says so.
+// and adds a line that records their expiry.
 func (w *writer) announceExpiry() ([]uint64, error) {
-	numbers, err := segments(w.cfg.Dir)
-	n := 0
-	for i := 1; i < len(numbers) && numbers[i] <= w.header.Segment; i++ {
-		// the auditor's clock may lag
-		if _, h, ok := w.readHeader(numbers[i]); ok && h.Time.Add(w.cfg.Keep+time.Hour) > w.cfg.Now() {
+	segmentNumbers, err := listSegments(w.cfg.Dir)
+	expiredCount := 0
+	for i := 1; i < len(segmentNumbers) && segmentNumbers[i] <= w.header.Segment; i++ {
+		// The extra hour allows for an auditor whose clock is behind.
+		if _, h, ok := w.readHeader(segmentNumbers[i]); ok && h.Time.Add(w.cfg.Retention+time.Hour) > w.cfg.Now() {
 			break
 		} else if ok {
-			n = i
+			expiredCount = i
 		}
 	}
 
-	if n > 0 {
-		w.add(kindExpire, encode(expiry{numbers[n]}))
+	if expiredCount > 0 {
+		w.addLine(kindExpire, mustMarshal(expiry{segmentNumbers[expiredCount]}))
 	}
 
-	return numbers[:n], err
+	return segmentNumbers[:expiredCount], err
 }

@@ -249,15 +249,15 @@ func BenchmarkAuditedVerdict(b *testing.B) {
 	dir := b.TempDir()
 	text, _ := apitest.Issue(b, w.Own)
 	log := trusttest.Must(auditlog.Open(auditlog.Config{
-		Dir:          filepath.Join(dir, "log"),
-		Checkpoint:   filepath.Join(dir, "checkpoint"),
-		Key:          key,
-		Readers:      []*sm2sig.PublicKey{key.Public()},
-		Keep:         auditlog.MinKeep,
-		Free:         func() uint64 { return 1 },
-		Now:          func() trust.Time { return trust.TimeOf(time.Now()) },
-		ClockInDoubt: w.Registry.ClockInDoubt,
-		Logger:       slog.Default(),
+		Dir:            filepath.Join(dir, "log"),
+		CheckpointFile: filepath.Join(dir, "checkpoint"),
+		SigningKey:     key,
+		ReaderKeys:     []*sm2sig.PublicKey{key.Public()},
+		Retention:      auditlog.MinRetention,
+		FreeBytes:      func() uint64 { return 1 },
+		Now:            func() trust.Time { return trust.TimeOf(time.Now()) },
+		ClockInDoubt:   w.Registry.ClockInDoubt,
+		Logger:         slog.Default(),
 	}))
 	defer log.Close()
 

@@ -77,7 +77,7 @@ func (t *AuditEntry) Asked(q *query.Query, answer func() query.Answer) query.Ans
 	}
 
 	t.entry.NoteQuery(q)
-	if auditlog.Changes(q) {
+	if auditlog.IsChange(q) {
 		t.class = AuditChange
 	}
 

@@ -190,7 +190,7 @@ func TestAuditLogWithAKeyServer(t *testing.T) {
 		"POST /v1/session;li;200;certificate:" + digest,
 		"sharing;li;not-allowed;certificate:" + digest,
 	} {
-		if !r.Proven() || strings.Contains(text, token) || !regexp.MustCompile("(?m)^"+want).MatchString(text) {
+		if !r.IsProven() || strings.Contains(text, token) || !regexp.MustCompile("(?m)^"+want).MatchString(text) {
 			t.Fatalf("report %+v, want a proven log with %s and without tokens:\n%s", r, want, text)
 		}
 	}

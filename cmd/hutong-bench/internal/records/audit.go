@@ -40,16 +40,16 @@ func auditEntryBytes(ctx context.Context, dir string, identifiers bool) (float64
 
 	var second atomic.Int64
 	log, err := auditlog.Open(auditlog.Config{
-		Dir:          dir,
-		Checkpoint:   dir + ".checkpoint",
-		Name:         "310000/310000-1",
-		Key:          key,
-		Readers:      []*sm2sig.PublicKey{key.Public()},
-		Keep:         auditlog.MinKeep,
-		Free:         func() uint64 { return 1 },
-		Logger:       slog.Default(),
-		ClockInDoubt: func() bool { return false },
-		Now:          func() trust.Time { return trust.Time(1_800_000_000 + second.Load()) },
+		Dir:            dir,
+		CheckpointFile: dir + ".checkpoint",
+		Name:           "310000/310000-1",
+		SigningKey:     key,
+		ReaderKeys:     []*sm2sig.PublicKey{key.Public()},
+		Retention:      auditlog.MinRetention,
+		FreeBytes:      func() uint64 { return 1 },
+		Logger:         slog.Default(),
+		ClockInDoubt:   func() bool { return false },
+		Now:            func() trust.Time { return trust.Time(1_800_000_000 + second.Load()) },
 	})
 	if err != nil {
 		return 0, err
@@ -72,7 +72,7 @@ func auditEntryBytes(ctx context.Context, dir string, identifiers bool) (float64
 	}
 
 	log.Close()
-	r, err := auditlog.Verify(auditlog.Check{Dir: dir, Keys: []*sm2sig.PublicKey{key.Public()}})
+	r, err := auditlog.Verify(auditlog.VerifyConfig{Dir: dir, Keys: []*sm2sig.PublicKey{key.Public()}})
 	if err != nil {
 		return 0, err
 	}

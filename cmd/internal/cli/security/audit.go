@@ -41,7 +41,7 @@ func AuditCommand() *cobra.Command {
 }
 
 // withAuditLog adds the flags that name a log, its keys and its witnesses.
-func withAuditLog(c *cobra.Command, action func(auditlog.Check) error) *cobra.Command {
+func withAuditLog(c *cobra.Command, action func(auditlog.VerifyConfig) error) *cobra.Command {
 	trusted := c.Flags().String(
 		"trust",
 		"",
@@ -68,7 +68,7 @@ func withAuditLog(c *cobra.Command, action func(auditlog.Check) error) *cobra.Co
 			return err
 		}
 
-		check := auditlog.Check{Dir: *dir, Keys: keys, Now: cli.Now()}
+		check := auditlog.VerifyConfig{Dir: *dir, Keys: keys, Now: cli.Now()}
 		if *dir == "" {
 			cfg, err := cli.LoadConfig(*file)
 			if errors.Is(err, cli.ErrNoConfig) {
@@ -122,7 +122,7 @@ The exit code is 1 if the log was changed or truncated; a replaced disk looks th
 lines are unsigned or no witness confirms it; if the node runs, try again. In an export, rely only on entries that are marked as
 signed.`
 	cli.UsesGlobalFlags(c, "key-server")
-	return withAuditLog(c, func(check auditlog.Check) error {
+	return withAuditLog(c, func(check auditlog.VerifyConfig) error {
 		r, err := auditlog.Verify(check)
 		if err != nil {
 			return err
@@ -137,7 +137,7 @@ signed.`
 }
 
 func auditResult(r *auditlog.Report) error {
-	if err := r.Err(); err != nil || r.Proven() {
+	if err := r.Err(); err != nil || r.IsProven() {
 		return err
 	}
 
@@ -159,17 +159,17 @@ func printAuditReport(w i18n.Printer, r *auditlog.Report) {
 		w.Printf("unsigned: no signature covers lines %d to %d\n", span.From, span.To)
 	}
 
-	if r.Torn > 0 {
-		w.Printf("unsigned: the last %d bytes are an incomplete write\n", r.Torn)
+	if r.TornBytes > 0 {
+		w.Printf("unsigned: the last %d bytes are an incomplete write\n", r.TornBytes)
 	}
 
-	if r.Expired > 0 {
-		w.Printf("checkpoints whose lines have expired, 180 days after you fetched them: %d\n", r.Expired)
+	if r.ExpiredCheckpoints > 0 {
+		w.Printf("checkpoints whose lines have expired, 180 days after you fetched them: %d\n", r.ExpiredCheckpoints)
 	}
 
 	if r.Witnessed == 0 {
 		w.Printf("no witness: a missing end would go unnoticed; give a recent --checkpoint\n")
-	} else if r.Proven() {
+	} else if r.IsProven() {
 		w.Printf("intact; a witness confirms it up to line %d\n", r.Witnessed)
 	}
 }
@@ -243,7 +243,7 @@ func auditExport() *cobra.Command {
 		nil,
 		"only the entries with this item, such as holder:NUMBER; repeatable",
 	)
-	return withAuditLog(c, func(check auditlog.Check) error {
+	return withAuditLog(c, func(check auditlog.VerifyConfig) error {
 		if own := auditorFile(c, province.AuditorKey); len(*files) == 0 && own == "" {
 			return errors.New("run this in the province's key directory, or name the auditor's key with --key")
 		} else if len(*files) == 0 {
@@ -270,11 +270,11 @@ func auditExport() *cobra.Command {
 	})
 }
 
-func exportAudit(c *cobra.Command, check auditlog.Check, readers []*sm2sig.PrivateKey, f *auditFilter) error {
+func exportAudit(c *cobra.Command, check auditlog.VerifyConfig, readers []*sm2sig.PrivateKey, f *auditFilter) error {
 	out := bufio.NewWriter(c.OutOrStdout())
 	summaries := 0
 	r, unreadable, err := auditlog.Export(check, readers, func(record *auditlog.Record) error {
-		if record.Entry.Action == auditlog.Omitted {
+		if record.Entry.Action == auditlog.ActionOmitted {
 			summaries++
 		}
 
@@ -318,7 +318,7 @@ func auditCheckpoint() *cobra.Command {
 	return cli.WithNode(c, cli.OperatorToken, func(n *client.Client, token string, _ []string) error {
 		checkpoint, err := client.AuditCheckpoint(c.Context(), n, token)
 		if err == nil {
-			checkpoint, err = auditlog.Date(checkpoint, cli.Now())
+			checkpoint, err = auditlog.DateCheckpoint(checkpoint, cli.Now())
 		}
 
 		if err == nil {
