@@ -33,14 +33,14 @@ func openClusterCertificate(
 		cert.tlcp, err = tlcpnodes.OpenCluster(server.Pair(cfg, tlcpConfig, protector, log), cert.localProvince, cfg.Node)
 	} else if tlsConfig := cfg.Cluster.TLS; tlsConfig != nil {
 		cert.tls, err = clustertls.Open(clustertls.Config{
-			Province:    cert.localProvince,
-			Node:        cfg.Node,
-			Certificate: tlsConfig.CertificateFile,
-			Key:         tlsConfig.KeyFile,
-			CA:          tlsConfig.CAFile,
-			Signed:      cfg.Source.Verifier,
-			Protector:   protector,
-			Logger:      log.With("part", "consensus"),
+			Province:        cert.localProvince,
+			NodeID:          cfg.Node,
+			CertificateFile: tlsConfig.CertificateFile,
+			KeyFile:         tlsConfig.KeyFile,
+			CAFile:          tlsConfig.CAFile,
+			FileVerifier:    cfg.Source.Verifier,
+			Protector:       protector,
+			Logger:          log.With("part", "consensus"),
 		})
 	}
 
@@ -71,11 +71,11 @@ func (c clusterCertificate) checkValidity() error {
 }
 
 // ExpiresAt implements operate.Certificate.
-func (c clusterCertificate) Expires() time.Time {
+func (c clusterCertificate) ExpiresAt() time.Time {
 	if c.tlcp != nil {
-		return c.tlcp.Expires()
+		return c.tlcp.ExpiresAt()
 	} else if c.tls != nil {
-		return c.tls.Expires()
+		return c.tls.ExpiresAt()
 	}
 
 	return time.Time{}

@@ -21,7 +21,7 @@ type Channel interface {
 	// node that they identify to checkPeer, and fail if checkPeer fails.
 	Secure(raw net.Conn, isServer bool, checkPeer func(p trust.Province, id string) error) SecureConn
 	// ExpiresAt returns when this node's certificates expire.
-	Expires() time.Time
+	ExpiresAt() time.Time
 }
 
 // Errors that a Channel's handshake wraps, so that the operator gets the right remedy.

@@ -121,7 +121,7 @@ func remedyFor(err error, isCertExpired bool) string {
 // isCertificateExpired reports whether this node's certificate has expired.
 func (p *Peers) isCertificateExpired() bool {
 	if p.cfg.TLCP != nil {
-		return time.Now().After(p.cfg.TLCP.Expires())
+		return time.Now().After(p.cfg.TLCP.ExpiresAt())
 	}
 
 	if p.cfg.TLS == nil {

@@ -22,18 +22,18 @@ import (
 	"github.com/hutong-project/hutong/trust/crypto/sm2sig"
 )
 
-const maxBytes = 64 << 10
+const maxFileBytes = 64 << 10
 
-// Config identifies a node and its files. All fields but Signed are required.
+// Config identifies a node and its files. All fields except FileVerifier are required.
 type Config struct {
-	Province    trust.Province
-	Node        string // id in the cluster
-	Certificate string // PEM file: the node's certificate and any intermediates
-	Key         string // encrypted PEM file, mode 0600
-	CA          string // PEM file: one certificate, or several while the CA is being replaced
-	Protector   keyfile.Protector
-	Signed      *signedfile.Verifier // checks CA at each reading
-	Logger      *slog.Logger
+	Province        trust.Province
+	NodeID          string
+	CertificateFile string // PEM file: the node's certificate and any intermediates
+	KeyFile         string // encrypted PEM file, mode 0600
+	CAFile          string // PEM file: one certificate, or several while the CA is being replaced
+	Protector       keyfile.Protector
+	FileVerifier    *signedfile.Verifier // checks CAFile each time it is read
+	Logger          *slog.Logger
 }
 
 // Files provides a node's credentials and reloads them when the files change. While the new files
@@ -44,7 +44,7 @@ type Files struct {
 
 	mu          sync.Mutex
 	watch       *reload.Watch
-	retry       time.Time // when to read unchanged files again, because the key server was unavailable
+	retryAt     time.Time // when to read unchanged files again, because the key server was unavailable
 	certificate *tls.Certificate
 	authorities []*x509.Certificate
 	roots       *x509.CertPool
@@ -55,19 +55,19 @@ var _ transport.Credentials = (*Files)(nil)
 // Open loads the files. An expired certificate is only logged: other nodes reject it, but its
 // replacement is used without a restart.
 func Open(cfg Config) (*Files, error) {
-	f := &Files{cfg: cfg, watch: reload.NewWatch(cfg.Certificate, cfg.Key, cfg.CA)}
+	f := &Files{cfg: cfg, watch: reload.NewWatch(cfg.CertificateFile, cfg.KeyFile, cfg.CAFile)}
 	_, err := f.watch.Changed()
 	if err == nil {
-		err = f.read()
+		err = f.load()
 	}
 
 	if err != nil {
-		return nil, fmt.Errorf("opening the certificate of node %s: %w", cfg.Node, err)
+		return nil, fmt.Errorf("opening the certificate of node %s: %w", cfg.NodeID, err)
 	}
 
-	if ended := f.checkValidity(); ended != nil {
+	if validityErr := f.checkValidity(); validityErr != nil {
 		cfg.Logger.Error("the other nodes reject this node's certificate; a new one is loaded without a restart",
-			"error", ended)
+			"error", validityErr)
 	}
 
 	return f, nil
@@ -89,7 +89,7 @@ func (f *Files) checkValidity() error {
 
 	return fmt.Errorf(
 		"the certificate in %s is valid from %s to %s, and now it is %s; `hutong province key rotate certificates` issues a new one",
-		f.cfg.Certificate,
+		f.cfg.CertificateFile,
 		leaf.NotBefore.UTC().Format(time.RFC3339),
 		leaf.NotAfter.UTC().Format(time.RFC3339),
 		now.UTC().Format(time.RFC3339),
@@ -114,16 +114,16 @@ func (f *Files) Current() (*tls.Certificate, *x509.CertPool, error) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
 
-	f.refresh()
+	f.reloadIfChanged()
 	return f.certificate, f.roots, nil
 }
 
-// Expires returns when the certificate in use expires.
-func (f *Files) Expires() time.Time {
+// ExpiresAt returns when the certificate in use expires.
+func (f *Files) ExpiresAt() time.Time {
 	f.mu.Lock()
 	defer f.mu.Unlock()
 
-	f.refresh()
+	f.reloadIfChanged()
 	return f.certificate.Leaf.NotAfter
 }
 
@@ -132,21 +132,21 @@ func (f *Files) Deadlines() []expiry.Deadline {
 	f.mu.Lock()
 	defer f.mu.Unlock()
 
-	f.refresh()
-	all := []expiry.Deadline{
-		f.deadline(expiry.ClusterCertificate, f.certificate.Leaf, "certificate of "+f.cfg.Node+" in its cluster",
+	f.reloadIfChanged()
+	deadlines := []expiry.Deadline{
+		f.newDeadline(expiry.ClusterCertificate, f.certificate.Leaf, "certificate of "+f.cfg.NodeID+" in its cluster",
 			"`hutong province key rotate certificates` issues new ones, which nodes load without a restart"),
 	}
 
 	// Only the CA that expires last matters: the others are being replaced.
-	last := slices.MaxFunc(f.authorities, func(a, b *x509.Certificate) int { return a.NotAfter.Compare(b.NotAfter) })
+	longestLivedCA := slices.MaxFunc(f.authorities, func(a, b *x509.Certificate) int { return a.NotAfter.Compare(b.NotAfter) })
 	return append(
-		all,
-		f.deadline(expiry.ClusterCA, last, "CA of the cluster", "docs/operate/nodes.md describes how to replace it"),
+		deadlines,
+		f.newDeadline(expiry.ClusterCA, longestLivedCA, "CA of the cluster", "docs/operate/nodes.md describes how to replace it"),
 	)
 }
 
-func (f *Files) deadline(kind expiry.Kind, c *x509.Certificate, name, remedy string) expiry.Deadline {
+func (f *Files) newDeadline(kind expiry.Kind, c *x509.Certificate, name, remedy string) expiry.Deadline {
 	return expiry.Deadline{
 		Kind:      kind,
 		Province:  f.cfg.Province,
@@ -157,15 +157,15 @@ func (f *Files) deadline(kind expiry.Kind, c *x509.Certificate, name, remedy str
 	}
 }
 
-// refresh reloads the files once per change. The caller holds mu.
-func (f *Files) refresh() {
+// reloadIfChanged reloads the files once per change. The caller holds mu.
+func (f *Files) reloadIfChanged() {
 	changed, err := f.watch.Changed()
-	if !changed && (f.retry.IsZero() || time.Now().Before(f.retry)) {
+	if !changed && (f.retryAt.IsZero() || time.Now().Before(f.retryAt)) {
 		return
 	}
 
 	if err == nil {
-		err = f.read()
+		err = f.load()
 	}
 
 	if err != nil {
@@ -177,37 +177,37 @@ func (f *Files) refresh() {
 		f.cfg.Logger.Info("the certificate of the cluster was renewed", "until", f.certificate.Leaf.NotAfter)
 	}
 
-	f.retry = time.Time{}
+	f.retryAt = time.Time{}
 	if errors.Is(err, sm2sig.ErrUnavailable) {
-		f.retry = time.Now().Add(time.Minute)
+		f.retryAt = time.Now().Add(time.Minute)
 	}
 }
 
-// read loads the files if they are consistent. The caller holds mu or has exclusive access.
-func (f *Files) read() error {
-	chain, err := readCertificates(f.cfg.Certificate, nil)
+// load loads the files if they are consistent. The caller holds mu or has exclusive access.
+func (f *Files) load() error {
+	chain, err := readCertificates(f.cfg.CertificateFile, nil)
 	if err != nil {
 		return err
 	}
 
-	authorities, err := readCertificates(f.cfg.CA, f.cfg.Signed)
+	authorities, err := readCertificates(f.cfg.CAFile, f.cfg.FileVerifier)
 	if err != nil {
 		return err
 	}
 
-	key, err := keyfile.LoadECDSA(f.cfg.Key, f.cfg.Protector)
+	key, err := keyfile.LoadECDSA(f.cfg.KeyFile, f.cfg.Protector)
 	if err != nil {
 		return err
 	}
 
 	leaf := chain[0]
-	if public, ok := leaf.PublicKey.(*ecdsa.PublicKey); !ok || !public.Equal(key.Public()) {
-		return fmt.Errorf("the certificate in %s is for another key than the one in %s", f.cfg.Certificate, f.cfg.Key)
+	if publicKey, ok := leaf.PublicKey.(*ecdsa.PublicKey); !ok || !publicKey.Equal(key.Public()) {
+		return fmt.Errorf("the certificate in %s is for another key than the one in %s", f.cfg.CertificateFile, f.cfg.KeyFile)
 	}
 
-	want := transport.NodeURI(f.cfg.Province, f.cfg.Node)
-	if len(leaf.URIs) != 1 || *leaf.URIs[0] != *want {
-		return fmt.Errorf("the certificate in %s is for %v, want %s", f.cfg.Certificate, leaf.URIs, want)
+	wantURI := transport.NodeURI(f.cfg.Province, f.cfg.NodeID)
+	if len(leaf.URIs) != 1 || *leaf.URIs[0] != *wantURI {
+		return fmt.Errorf("the certificate in %s is for %v, want %s", f.cfg.CertificateFile, leaf.URIs, wantURI)
 	}
 
 	roots := x509.NewCertPool()
@@ -217,64 +217,64 @@ func (f *Files) read() error {
 
 	now := time.Now()
 	if err := checkChain(chain, roots, nearestValidTime(leaf, now)); err != nil {
-		return fmt.Errorf("the certificate in %s does not chain to the CA in %s: %w", f.cfg.Certificate, f.cfg.CA, err)
+		return fmt.Errorf("the certificate in %s does not chain to the CA in %s: %w", f.cfg.CertificateFile, f.cfg.CAFile, err)
 	}
 
 	if f.certificate != nil && f.checkValidity() == nil && !nearestValidTime(leaf, now).Equal(now) {
 		return fmt.Errorf("the certificate in %s is valid from %s to %s only",
-			f.cfg.Certificate, leaf.NotBefore, leaf.NotAfter)
+			f.cfg.CertificateFile, leaf.NotBefore, leaf.NotAfter)
 	}
 
-	served := &tls.Certificate{PrivateKey: key, Leaf: leaf}
+	tlsCertificate := &tls.Certificate{PrivateKey: key, Leaf: leaf}
 	for _, c := range chain {
-		served.Certificate = append(served.Certificate, c.Raw)
+		tlsCertificate.Certificate = append(tlsCertificate.Certificate, c.Raw)
 	}
 
-	f.certificate = served
+	f.certificate = tlsCertificate
 	f.authorities = authorities
 	f.roots = roots
 	return nil
 }
 
-func checkChain(chain []*x509.Certificate, roots *x509.CertPool, at time.Time) error {
-	between := x509.NewCertPool()
+func checkChain(chain []*x509.Certificate, roots *x509.CertPool, verifyAt time.Time) error {
+	intermediates := x509.NewCertPool()
 	for _, c := range chain[1:] {
-		between.AddCert(c)
+		intermediates.AddCert(c)
 	}
 
 	_, err := chain[0].Verify(x509.VerifyOptions{
 		Roots:         roots,
-		Intermediates: between,
-		CurrentTime:   at,
+		Intermediates: intermediates,
+		CurrentTime:   verifyAt,
 		KeyUsages:     []x509.ExtKeyUsage{x509.ExtKeyUsageServerAuth},
 	})
 	return err
 }
 
-func readCertificates(path string, signed *signedfile.Verifier) ([]*x509.Certificate, error) {
+func readCertificates(path string, fileVerifier *signedfile.Verifier) ([]*x509.Certificate, error) {
 	file, err := os.Open(path)
 	if err != nil {
 		return nil, err
 	}
 	defer file.Close()
 
-	data, err := io.ReadAll(io.LimitReader(file, maxBytes+1))
+	data, err := io.ReadAll(io.LimitReader(file, maxFileBytes+1))
 	if err != nil {
 		return nil, err
 	}
 
-	if len(data) > maxBytes {
-		return nil, fmt.Errorf("reading %s: over %d bytes", path, maxBytes)
+	if len(data) > maxFileBytes {
+		return nil, fmt.Errorf("reading %s: over %d bytes", path, maxFileBytes)
 	}
 
-	if err := signed.CheckCovered(path, data); err != nil {
+	if err := fileVerifier.CheckCovered(path, data); err != nil {
 		return nil, err
 	}
 
-	all, err := Parse(data)
+	certificates, err := ParseCertificates(data)
 	if err != nil {
 		return nil, fmt.Errorf("reading %s: %w", path, err)
 	}
 
-	return all, nil
+	return certificates, nil
 }

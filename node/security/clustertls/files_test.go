@@ -40,15 +40,15 @@ func newFiles(t *testing.T) *files {
 
 	f := &files{t: t, ca: ca}
 	f.cfg = Config{
-		Province:    province,
-		Node:        id,
-		Certificate: filepath.Join(dir, "cluster.pem"),
-		Key:         filepath.Join(dir, "cluster-key.pem"),
-		CA:          filepath.Join(dir, "cluster-ca.pem"),
-		Protector:   protector,
-		Logger:      slog.New(slog.NewTextHandler(&f.log, nil)),
+		Province:        province,
+		NodeID:          id,
+		CertificateFile: filepath.Join(dir, "cluster.pem"),
+		KeyFile:         filepath.Join(dir, "cluster-key.pem"),
+		CAFile:          filepath.Join(dir, "cluster-ca.pem"),
+		Protector:       protector,
+		Logger:          slog.New(slog.NewTextHandler(&f.log, nil)),
 	}
-	f.write(f.cfg.CA, ca.PEM())
+	f.write(f.cfg.CAFile, ca.PEM())
 	f.certify(id, time.Now().Add(time.Hour))
 	return f
 }
@@ -61,8 +61,8 @@ func (f *files) certify(id string, until time.Time) {
 		f.t.Fatal(err)
 	}
 
-	_ = os.Remove(f.cfg.Key)
-	if err := keyfile.SaveECDSA(f.cfg.Key, keyclient.RoleSecret, key, protector); err != nil {
+	_ = os.Remove(f.cfg.KeyFile)
+	if err := keyfile.SaveECDSA(f.cfg.KeyFile, keyclient.RoleSecret, key, protector); err != nil {
 		f.t.Fatal(err)
 	}
 
@@ -71,7 +71,7 @@ func (f *files) certify(id string, until time.Time) {
 		f.t.Fatal(err)
 	}
 
-	f.write(f.cfg.Certificate, text)
+	f.write(f.cfg.CertificateFile, text)
 }
 
 func (f *files) write(path string, text []byte) {
@@ -113,14 +113,14 @@ func TestOpenRefuses(t *testing.T) {
 		spoil func(f *files)
 		says  string
 	}{
-		{"no key", func(f *files) { os.Remove(f.cfg.Key) }, "cluster-key.pem"},
-		{"a key that others can read", func(f *files) { os.Chmod(f.cfg.Key, 0o644) }, "chmod 600"},
+		{"no key", func(f *files) { os.Remove(f.cfg.KeyFile) }, "cluster-key.pem"},
+		{"a key that others can read", func(f *files) { os.Chmod(f.cfg.KeyFile, 0o644) }, "chmod 600"},
 		{"a wrong passphrase", func(f *files) { f.cfg.Protector = keyfile.Under("no") }, "passphrase"},
 		{"another node's certificate", func(f *files) { f.certify("310000-2", time.Now().Add(time.Hour)) }, "310000-2"},
 		{"a certificate for another key", func(f *files) {
-			text, _ := os.ReadFile(f.cfg.Certificate)
+			text, _ := os.ReadFile(f.cfg.CertificateFile)
 			f.certify(id, time.Now().Add(time.Hour))
-			f.write(f.cfg.Certificate, text)
+			f.write(f.cfg.CertificateFile, text)
 		}, "another key"},
 		{"another cluster's CA", func(f *files) {
 			ca, err := NewAuthority(province, time.Now())
@@ -128,11 +128,11 @@ func TestOpenRefuses(t *testing.T) {
 				f.t.Fatal(err)
 			}
 
-			f.write(f.cfg.CA, ca.PEM())
+			f.write(f.cfg.CAFile, ca.PEM())
 		}, "does not chain to the CA"},
 		{
 			"no certificate in the file",
-			func(f *files) { f.write(f.cfg.CA, []byte("-----BEGIN NONSENSE-----")) },
+			func(f *files) { f.write(f.cfg.CAFile, []byte("-----BEGIN NONSENSE-----")) },
 			"cluster-ca.pem",
 		},
 	} {
@@ -161,18 +161,18 @@ func TestRenewedFilesAreLoaded(t *testing.T) {
 		t.Error("the renewed certificate is not used")
 	}
 
-	if got := opened.Expires(); !got.Equal(until) {
+	if got := opened.ExpiresAt(); !got.Equal(until) {
 		t.Errorf("Expires() = %s, want %s", got, until)
 	}
 
-	good, err := os.ReadFile(f.cfg.Certificate)
+	good, err := os.ReadFile(f.cfg.CertificateFile)
 	if err != nil {
 		t.Fatal(err)
 	}
 
 	for name, text := range map[string][]byte{"nonsense": []byte("nonsense"), "half a file": good[:len(good)/2]} {
 		f.log.Reset()
-		f.write(f.cfg.Certificate, text)
+		f.write(f.cfg.CertificateFile, text)
 		for range 3 {
 			if got := serialOf(t, opened); got != second {
 				t.Errorf("serial after %s = %s, want the last good one, %s", name, got, second)
@@ -184,7 +184,7 @@ func TestRenewedFilesAreLoaded(t *testing.T) {
 		}
 	}
 
-	os.Remove(f.cfg.Certificate)
+	os.Remove(f.cfg.CertificateFile)
 	if got := serialOf(t, opened); got != second {
 		t.Errorf("serial without a file = %s, want %s", got, second)
 	}
@@ -237,7 +237,7 @@ func TestTwoAuthorities(t *testing.T) {
 		t.Fatal(err)
 	}
 
-	f.write(f.cfg.CA, append(old.PEM(), next.PEM()...))
+	f.write(f.cfg.CAFile, append(old.PEM(), next.PEM()...))
 	first := serialOf(t, opened)
 	f.ca = next
 	f.certify(id, time.Now().Add(time.Hour))
@@ -268,7 +268,7 @@ func FuzzParse(f *testing.F) {
 	f.Add(append(ca.PEM(), ca.PEM()...))
 	f.Add([]byte("-----BEGIN CERTIFICATE-----\n-----END CERTIFICATE-----\n"))
 	f.Fuzz(func(t *testing.T, text []byte) {
-		if all, err := Parse(text); (len(all) == 0) == (err == nil) {
+		if all, err := ParseCertificates(text); (len(all) == 0) == (err == nil) {
 			t.Errorf("Parse(%q) = %d certificates, %v, want some or an error", text, len(all), err)
 		}
 	})

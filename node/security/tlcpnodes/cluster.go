@@ -44,7 +44,7 @@ func whileInForce(id *tlcp.Identity) time.Time {
 }
 
 // Expires implements transport.Channel.
-func (c *Cluster) Expires() time.Time { return c.Deadlines("")[0].ExpiresAt.Std() }
+func (c *Cluster) ExpiresAt() time.Time { return c.Deadlines("")[0].ExpiresAt.Std() }
 
 // Secure implements transport.Channel.
 func (c *Cluster) Secure(raw net.Conn, server bool, check func(trust.Province, string) error) transport.SecureConn {

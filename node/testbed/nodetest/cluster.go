@@ -243,7 +243,7 @@ func writeCertificates(c *localnet.Cluster) error {
 			n.Config.Node,
 			&key.PublicKey,
 			now,
-			now.AddDate(0, 0, clustertls.DefaultDays),
+			now.AddDate(0, 0, clustertls.DefaultValidityDays),
 		))
 		prefix := filepath.Join(filepath.Dir(n.ConfigFile), "cluster")
 		files := &config.TLS{CertificateFile: prefix + ".pem", KeyFile: prefix + "-key.pem", CAFile: prefix + "-ca.pem"}

@@ -42,13 +42,13 @@ func OpenClusterPort(n *Node, change func(*raftport.Config)) (p *ClusterPort, er
 	c := raftport.Config{BindAddr: cfg.Self().Address, LocalProvince: cfg.ProvinceCode(), Members: p.members.All}
 	if t := cfg.Cluster.TLS; t != nil {
 		c.Credentials, err = clustertls.Open(clustertls.Config{
-			Province:    c.LocalProvince,
-			Node:        cfg.Node,
-			Certificate: t.CertificateFile,
-			Key:         t.KeyFile,
-			CA:          t.CAFile,
-			Protector:   Protector,
-			Logger:      n.Logger,
+			Province:        c.LocalProvince,
+			NodeID:          cfg.Node,
+			CertificateFile: t.CertificateFile,
+			KeyFile:         t.KeyFile,
+			CAFile:          t.CAFile,
+			Protector:       Protector,
+			Logger:          n.Logger,
 		})
 	} else {
 		c.Channel, err = tlcpnodes.OpenCluster(

@@ -67,13 +67,13 @@ func newLiar(c *cluster, n *node) (*liar, error) {
 		id := member.Config.Node
 		paths := member.Config.Cluster.TLS
 		files, err := clustertls.Open(clustertls.Config{
-			Province:    code,
-			Node:        id,
-			Certificate: paths.CertificateFile,
-			Key:         paths.KeyFile,
-			CA:          paths.CAFile,
-			Protector:   nodetest.Protector,
-			Logger:      slog.New(slog.DiscardHandler),
+			Province:        code,
+			NodeID:          id,
+			CertificateFile: paths.CertificateFile,
+			KeyFile:         paths.KeyFile,
+			CAFile:          paths.CAFile,
+			Protector:       nodetest.Protector,
+			Logger:          slog.New(slog.DiscardHandler),
 		})
 		if err != nil {
 			return nil, err

@@ -99,7 +99,7 @@ func (w *world) launch(m *member, since trust.Time) (err error) {
 
 	// TLS uses the system's clock. These certificates are valid by that clock, and due for renewal
 	// by the soak's.
-	if err := m.Renew(w.protector, time.Now().Add((2-clustertls.DefaultDays)*day)); err != nil {
+	if err := m.Renew(w.protector, time.Now().Add((2-clustertls.DefaultValidityDays)*day)); err != nil {
 		return err
 	}
 

@@ -89,7 +89,7 @@ func (c *issuer) createCAs() error {
 }
 
 func (p *Province) openCA(file string, protector keyfile.Protector) (*clustertls.Authority, error) {
-	certificates, err := keydir.Parse(p.path(file), clustertls.Parse)
+	certificates, err := keydir.Parse(p.path(file), clustertls.ParseCertificates)
 	if err != nil {
 		return nil, fmt.Errorf("opening the CA of the cluster: %w", err)
 	}
@@ -163,7 +163,7 @@ func (c *issuer) certifyAll(machines []machine, renew bool) error {
 	return g.Wait()
 }
 
-func (c *issuer) until() time.Time { return c.now.AddDate(0, 0, clustertls.DefaultDays) }
+func (c *issuer) until() time.Time { return c.now.AddDate(0, 0, clustertls.DefaultValidityDays) }
 
 func (c *issuer) certifyMember(m machine, renew bool) error {
 	file := c.p.path(m.file(config.ClusterCertificateFile))
@@ -211,9 +211,9 @@ func (c *issuer) certifyHTTPS(m machine, renew bool) error {
 	keyFile := c.p.path(m.file(config.HTTPSKeyFile))
 	hosts := c.p.hostsOf(m)
 	var public *ecdsa.PublicKey
-	if old, err := keydir.Parse(file, clustertls.Parse); err == nil && keydir.Exists(keyFile) {
+	if old, err := keydir.Parse(file, clustertls.ParseCertificates); err == nil && keydir.Exists(keyFile) {
 		own, ok := old[0].PublicKey.(*ecdsa.PublicKey)
-		if !ok || !clustertls.IsServerOf(c.p.Code, old[0]) || (!renew && covers(old[0], hosts)) {
+		if !ok || !clustertls.HasServerCAIssuer(c.p.Code, old[0]) || (!renew && covers(old[0], hosts)) {
 			return nil
 		}
 
@@ -253,18 +253,18 @@ func (p *Province) UntrustedByProfiles() (names []string, _ error) {
 			continue
 		}
 
-		cas, err := keydir.Parse(p.path(HTTPSCAFile), clustertls.Parse)
+		cas, err := keydir.Parse(p.path(HTTPSCAFile), clustertls.ParseCertificates)
 		if err != nil {
 			return nil, err
 		}
 
-		chain, err := keydir.Parse(p.path(m.file(config.HTTPSCertificateFile)), clustertls.Parse)
+		chain, err := keydir.Parse(p.path(m.file(config.HTTPSCertificateFile)), clustertls.ParseCertificates)
 		if err != nil {
 			return nil, err
 		}
 
 		isIssuer := func(ca *x509.Certificate) bool { return chain[0].CheckSignatureFrom(ca) == nil }
-		if !clustertls.IsServerOf(p.Code, chain[0]) || !slices.ContainsFunc(cas, isIssuer) {
+		if !clustertls.HasServerCAIssuer(p.Code, chain[0]) || !slices.ContainsFunc(cas, isIssuer) {
 			names = append(names, m.name)
 		}
 	}

@@ -179,13 +179,13 @@ func TestBundleOfAMirror(t *testing.T) {
 
 	// The cluster accepts only certificates of its own CA, for clients and servers.
 	roots := x509.NewCertPool()
-	roots.AddCert(trusttest.Must(keydir.Parse(member.Cluster.TLS.CAFile, clustertls.Parse))[0])
+	roots.AddCert(trusttest.Must(keydir.Parse(member.Cluster.TLS.CAFile, clustertls.ParseCertificates))[0])
 	for file, want := range map[string]bool{
 		member.Cluster.TLS.CertificateFile: true,
 		member.API.TLS.CertificateFile:     false,
 		cfg.API.TLS.CertificateFile:        false,
 	} {
-		leaf := trusttest.Must(keydir.Parse(file, clustertls.Parse))[0]
+		leaf := trusttest.Must(keydir.Parse(file, clustertls.ParseCertificates))[0]
 		_, err := leaf.Verify(x509.VerifyOptions{Roots: roots, KeyUsages: []x509.ExtKeyUsage{x509.ExtKeyUsageAny}})
 		if (err == nil) != want ||
 			(len(leaf.URIs) > 0) != want ||
@@ -321,7 +321,7 @@ func TestCertificateNamesKubernetesService(t *testing.T) {
 
 	packed := trusttest.Must(p.Pack(protector, time.Now(), nil))
 	files := trusttest.Must(bundle.Open(packed[0].File)).Files
-	certificate := trusttest.Must(clustertls.Parse(files[config.HTTPSCertificateFile]))[0]
+	certificate := trusttest.Must(clustertls.ParseCertificates(files[config.HTTPSCertificateFile]))[0]
 	for host, want := range map[string]bool{"hutong": true, "hutong.gov.svc": true, "hutong-1": false} {
 		if err := certificate.VerifyHostname(host); (err == nil) != want {
 			t.Errorf("VerifyHostname(%s) = %v, want it accepted: %t", host, err, want)

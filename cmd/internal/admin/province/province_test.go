@@ -498,13 +498,13 @@ func TestNodesHaveCertificates(t *testing.T) {
 		open := func() (*clustertls.Files, error) {
 			w.install()
 			return clustertls.Open(clustertls.Config{
-				Province:    shanghai,
-				Node:        cfg.Node,
-				Certificate: cfg.Cluster.TLS.CertificateFile,
-				Key:         cfg.Cluster.TLS.KeyFile,
-				CA:          cfg.Cluster.TLS.CAFile,
-				Protector:   keyfile.Protector{Passphrase: cfg.Keys.Passphrase},
-				Logger:      slog.New(slog.DiscardHandler),
+				Province:        shanghai,
+				NodeID:          cfg.Node,
+				CertificateFile: cfg.Cluster.TLS.CertificateFile,
+				KeyFile:         cfg.Cluster.TLS.KeyFile,
+				CAFile:          cfg.Cluster.TLS.CAFile,
+				Protector:       keyfile.Protector{Passphrase: cfg.Keys.Passphrase},
+				Logger:          slog.New(slog.DiscardHandler),
 			})
 		}
 
@@ -513,7 +513,7 @@ func TestNodesHaveCertificates(t *testing.T) {
 			t.Fatal(err)
 		}
 
-		before := opened.Expires()
+		before := opened.ExpiresAt()
 		if err := w.province.Renew(protector, time.Now().Add(24*time.Hour)); err != nil {
 			t.Fatal(err)
 		}
@@ -534,8 +534,8 @@ func TestNodesHaveCertificates(t *testing.T) {
 			t.Fatal(err)
 		}
 
-		if !after.Expires().After(before) {
-			t.Errorf("%s: the renewed certificate ends %s, want later than %s", cfg.Node, after.Expires(), before)
+		if !after.ExpiresAt().After(before) {
+			t.Errorf("%s: the renewed certificate ends %s, want later than %s", cfg.Node, after.ExpiresAt(), before)
 		}
 	}
 
