@@ -106,16 +106,16 @@ func (m *Mirror) readToken(file string) (string, error) {
 // the mirror.
 func (m *Mirror) newHTTPClient(address string) (*http.Client, error) {
 	c := connect.Config{
-		CAFile:      m.cfg.Mirror.CAFile,
-		Certificate: m.cfg.Mirror.TLCPCertificateFile,
-		Verifier:    m.cfg.Source.Verifier,
-		Protector:   func() (keyfile.Protector, error) { return m.server.Protector, nil },
+		CAFile:          m.cfg.Mirror.CAFile,
+		CertificateFile: m.cfg.Mirror.TLCPCertificateFile,
+		FileVerifier:    m.cfg.Source.Verifier,
+		Protector:       func() (keyfile.Protector, error) { return m.server.Protector, nil },
 	}
 	if network := m.server.Network; network != nil {
 		c.Dial = func(ctx context.Context, _, address string) (net.Conn, error) { return network.Dial(ctx, address) }
 	}
 
-	transport, err := connect.Transport(address, c)
+	transport, err := connect.NewTransport(address, c)
 	if err != nil {
 		return nil, err
 	}

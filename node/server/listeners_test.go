@@ -68,7 +68,7 @@ func TestTLCPWithoutTheKeyServer(t *testing.T) {
 	go server.Serve(tlcp.NewListener(l, held.ServerConfig(false)))
 	defer server.Close()
 
-	c := trusttest.Must(connect.TLCP("https://"+l.Addr().String(), held.ClientConfig()))
+	c := trusttest.Must(connect.NewTLCPClient("https://"+l.Addr().String(), held.ClientConfig()))
 	works := func(when string) {
 		if name, err := c.Raw(t.Context(), "/"); !strings.Contains(string(name), "CN=node") {
 			t.Errorf("%s: the handler sees %q, %v", when, name, err)

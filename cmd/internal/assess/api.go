@@ -68,7 +68,7 @@ func (c *collector) connect() (*client.Client, error) {
 		return nil, err
 	}
 
-	return connect.TLCP("https://"+l.address, config)
+	return connect.NewTLCPClient("https://"+l.address, config)
 }
 
 // api runs the checks that need the running node's HTTP interface.

@@ -168,11 +168,11 @@ func begin(c *cobra.Command) error {
 
 	running.Store(in)
 	nodeclient.Set(connect.Config{
-		CAFile:      given(c, "cacert"),
-		Certificate: given(c, "tlcp-cert"),
-		Region:      given(c, "region"),
-		Discover:    SplitList(given(c, "discover")),
-		Protector:   sync.OnceValues(func() (keyfile.Protector, error) { return ReadProtector(c) }),
+		CAFile:          given(c, "cacert"),
+		CertificateFile: given(c, "tlcp-cert"),
+		Region:          given(c, "region"),
+		Discover:        SplitList(given(c, "discover")),
+		Protector:       sync.OnceValues(func() (keyfile.Protector, error) { return ReadProtector(c) }),
 	}, in.usable)
 
 	node := c.Flags().Lookup("node")

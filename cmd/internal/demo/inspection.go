@@ -87,7 +87,7 @@ func (t *inspection) signIn(ctx context.Context) {
 	t.step(phrase.New("console, with SM4-CBC"), t.at, accepted, func() (expect, error) {
 		older := *t.node.TLCP
 		older.Suites = []tlcp.Suite{tlcp.CBC}
-		browser, err := connect.TLCP("https://"+t.node.Config.API.Console.Listen, &older)
+		browser, err := connect.NewTLCPClient("https://"+t.node.Config.API.Console.Listen, &older)
 		if err != nil {
 			return expect{}, err
 		}

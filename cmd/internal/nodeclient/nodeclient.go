@@ -63,7 +63,7 @@ func complete(cfg connect.Config, p *profile.Profile, addresses string) connect.
 		cfg.Discover = p.Discover
 	}
 
-	cfg.Certificate = cmp.Or(cfg.Certificate, p.TLCPCertificate)
+	cfg.CertificateFile = cmp.Or(cfg.CertificateFile, p.TLCPCertificate)
 	cfg.Region = cmp.Or(cfg.Region, p.Region)
 	return cfg
 }

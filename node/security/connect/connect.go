@@ -37,22 +37,23 @@ type Config struct {
 	CAFile string
 	// CA is the content of such a file. It applies if CAFile is empty.
 	CA []byte
-	// Certificate is the client's TLCP certificate pair. The keys lie beside it: see tlcpcert.Beside.
-	Certificate string
+	// CertificateFile holds the client's TLCP certificate pair. The key files are next to it: see
+	// tlcpcert.PathsFor.
+	CertificateFile string
 	// Protector opens those keys. It is called for each key that is loaded, and never otherwise, so
 	// it may prompt.
 	Protector func() (keyfile.Protector, error)
-	// Verifier checks CAFile at each reading.
-	Verifier *signedfile.Verifier
-	// Region and Discover are those of client.Config.
+	// FileVerifier checks CAFile each time it is read.
+	FileVerifier *signedfile.Verifier
+	// Region and Discover have the same meaning as in client.Config.
 	Region   string
 	Discover []string
 	// Dial opens the connections.
 	Dial func(ctx context.Context, network, address string) (net.Conn, error)
 }
 
-// Open returns a client of addresses, as client.New reads them. It fails if one is malformed or a
-// file is unusable, and opens no connection.
+// Open returns a client for addresses, which are in the format that client.New accepts. It fails if
+// an address is malformed or a file is unusable. It does not open a connection.
 func Open(addresses string, cfg Config) (*client.Client, error) {
 	transport := client.NewTransport()
 	if cfg.Dial != nil {
@@ -69,17 +70,17 @@ func Open(addresses string, cfg Config) (*client.Client, error) {
 	}
 
 	u, _ := url.Parse(c.BaseURL()) // New has checked it
-	if err := cfg.secure(transport, u); err != nil {
+	if err := cfg.configureTransport(transport, u); err != nil {
 		return nil, err
 	}
 
 	return c, nil
 }
 
-// Transport returns a transport for the address base, with the protection that Open gives a client.
-// It fails like Open.
-func Transport(base string, cfg Config) (*http.Transport, error) {
-	u, err := url.Parse(base)
+// NewTransport returns a transport for baseURL, with the same TLS or TLCP settings and the same
+// errors as Open.
+func NewTransport(baseURL string, cfg Config) (*http.Transport, error) {
+	u, err := url.Parse(baseURL)
 	if err != nil {
 		return nil, err
 	}
@@ -89,42 +90,42 @@ func Transport(base string, cfg Config) (*http.Transport, error) {
 		transport.DialContext = cfg.Dial
 	}
 
-	return transport, cfg.secure(transport, u)
+	return transport, cfg.configureTransport(transport, u)
 }
 
-// secure sets up TLS or TLCP for an address.
-func (cfg Config) secure(transport *http.Transport, u *url.URL) error {
-	config, err := cfg.tlcpFor(u)
+// configureTransport sets up TLS or TLCP for an address.
+func (cfg Config) configureTransport(transport *http.Transport, u *url.URL) error {
+	tlcpConfig, err := cfg.tlcpConfigFor(u)
 	switch {
 	case err != nil:
-	case config != nil:
-		useTLCP(transport, config)
+	case tlcpConfig != nil:
+		useTLCP(transport, tlcpConfig)
 	case (cfg.CAFile != "" || len(cfg.CA) > 0) && u.Scheme == "https":
-		transport.TLSClientConfig, err = cfg.tls()
+		transport.TLSClientConfig, err = cfg.tlsConfig()
 	}
 
 	return err
 }
 
-// TLCP returns a client that speaks only TLCP to the https address base. It fails if the address is
-// malformed.
-func TLCP(base string, config *tlcp.Config) (*client.Client, error) {
+// NewTLCPClient returns a client that speaks only TLCP to the https address baseURL. It fails if
+// the address is malformed.
+func NewTLCPClient(baseURL string, config *tlcp.Config) (*client.Client, error) {
 	transport := client.NewTransport()
 	useTLCP(transport, config)
-	return client.New(base, client.Config{HTTP: &http.Client{Transport: transport}})
+	return client.New(baseURL, client.Config{HTTP: &http.Client{Transport: transport}})
 }
 
 func useTLCP(t *http.Transport, config *tlcp.Config) {
 	tlcp.ConfigureTransport(t, config)
-	t.IdleConnTimeout = api.TLCPIdleTimeout - time.Minute // no request races with the node's close
+	t.IdleConnTimeout = api.TLCPIdleTimeout - time.Minute // so that no request races with the node closing the connection
 }
 
-func (cfg Config) tls() (*tls.Config, error) {
-	text := cfg.CA
+func (cfg Config) tlsConfig() (*tls.Config, error) {
+	caPEM := cfg.CA
 	if cfg.CAFile != "" {
 		var err error
-		if text, err = os.ReadFile(cfg.CAFile); err == nil {
-			err = cfg.Verifier.CheckCovered(cfg.CAFile, text)
+		if caPEM, err = os.ReadFile(cfg.CAFile); err == nil {
+			err = cfg.FileVerifier.CheckCovered(cfg.CAFile, caPEM)
 		}
 
 		if err != nil {
@@ -133,29 +134,29 @@ func (cfg Config) tls() (*tls.Config, error) {
 	}
 
 	roots := x509.NewCertPool()
-	if !roots.AppendCertsFromPEM(text) {
+	if !roots.AppendCertsFromPEM(caPEM) {
 		return nil, fmt.Errorf("%s has no PEM certificate that HTTPS can use", cmp.Or(cfg.CAFile, "hutong.profile"))
 	}
 
 	return &tls.Config{RootCAs: roots}, nil
 }
 
-// tlcpFor returns the TLCP settings for an address if all certificates in CAFile have SM2 keys, and
-// otherwise nil. An http address on this machine, such as api.monitor, stays plain.
-func (cfg Config) tlcpFor(u *url.URL) (*tlcp.Config, error) {
+// tlcpConfigFor returns the TLCP settings for an address if all certificates in CAFile have SM2
+// keys, and otherwise nil. An http address on this machine, such as api.monitor, stays unencrypted.
+func (cfg Config) tlcpConfigFor(u *url.URL) (*tlcp.Config, error) {
 	if u.Scheme == "http" && (u.Hostname() == "localhost" || net.ParseIP(u.Hostname()).IsLoopback()) {
 		return nil, nil
 	}
 
-	trusted, err := tlcpcert.ParseTrusted(cfg.CA)
+	trustedCAs, err := tlcpcert.ParseTrusted(cfg.CA)
 	if cfg.CAFile != "" {
-		trusted, err = tlcpcert.ReadTrusted(cfg.CAFile)
+		trustedCAs, err = tlcpcert.ReadTrusted(cfg.CAFile)
 	}
 
 	if err != nil ||
-		len(trusted.Roots) == 0 ||
-		slices.ContainsFunc(trusted.Roots, func(c *certs.Certificate) bool { return c.SM2Key() == nil }) {
-		if cfg.Certificate != "" {
+		len(trustedCAs.Roots) == 0 ||
+		slices.ContainsFunc(trustedCAs.Roots, func(c *certs.Certificate) bool { return c.SM2Key() == nil }) {
+		if cfg.CertificateFile != "" {
 			return nil, errors.New(
 				"a TLCP client certificate needs a readable file with only SM2 CAs in --cacert or HUTONG_CACERT",
 			)
@@ -165,10 +166,10 @@ func (cfg Config) tlcpFor(u *url.URL) (*tlcp.Config, error) {
 	}
 
 	files, err := tlcpcert.Open(tlcpcert.Config{
-		Paths:   tlcpcert.Beside(cfg.Certificate, cfg.CAFile),
-		Trusted: trusted,
+		Paths:   tlcpcert.Beside(cfg.CertificateFile, cfg.CAFile),
+		Trusted: trustedCAs,
 		LoadKey: cfg.loadKey,
-		Signed:  cfg.Verifier,
+		Signed:  cfg.FileVerifier,
 	})
 	if err != nil {
 		return nil, err

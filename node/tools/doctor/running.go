@@ -142,7 +142,7 @@ func connectTLCP(api config.API, address string, with connect.Config) (*client.C
 		return nil, err
 	}
 
-	return connect.TLCP("https://"+address, &tlcp.Config{VerifyPeer: func(p *tlcp.Peer) error {
+	return connect.NewTLCPClient("https://"+address, &tlcp.Config{VerifyPeer: func(p *tlcp.Peer) error {
 		if p.Sign.Digest() != own.Sign.Digest() {
 			return errors.New("the server does not use the certificate in tlcp-api.pem")
 		}

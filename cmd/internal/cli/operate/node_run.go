@@ -78,7 +78,7 @@ and encryption need a configuration, which replaces the other flags.`
 		client := nodeclient.Config()
 		if m != nil {
 			m.CAFile = cmp.Or(m.CAFile, client.CAFile)
-			m.TLCPCertificateFile = cmp.Or(m.TLCPCertificateFile, client.Certificate)
+			m.TLCPCertificateFile = cmp.Or(m.TLCPCertificateFile, client.CertificateFile)
 		} else if once {
 			return errors.New("--once is for a mirror; run a node without it")
 		}
