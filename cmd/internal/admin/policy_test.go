@@ -174,7 +174,7 @@ func FuzzSign(f *testing.F) {
 		for _, role := range keyclient.AllRoles {
 			s, err := policy.Sign(role, message)
 			if err == nil &&
-				!role.Handshake() &&
+				!role.IsHandshake() &&
 				strings.HasPrefix(string(message), prefix) &&
 				(role != keyclient.RoleHead || s.HighWaterMark == nil) {
 				t.Errorf("%s signs %q as %+v", role, message, s)

@@ -84,7 +84,7 @@ func (c *collector) register() {
 	record.observed(r.UsageLog.Problem == "", "密钥服务器验证了自 %s 起的 %d 行，末行校验值 %s %s",
 		i18n.ZH.Time(r.UsageLog.Since), r.UsageLog.Lines, r.UsageLog.Last, r.UsageLog.Problem)
 	c.check("keys/roles", "节点不能使用离线密钥", "hutong keys serve --dir DIR --socket SOCKET --roles node").
-		observed(!slices.ContainsFunc(r.Roles, keyclient.Role.Offline), "密钥服务器提供的角色：%v", r.Roles)
+		observed(!slices.ContainsFunc(r.Roles, keyclient.Role.IsOffline), "密钥服务器提供的角色：%v", r.Roles)
 	keys := c.report.Keys
 	for _, k := range r.Keys {
 		i := slices.IndexFunc(keys, func(own Key) bool { return own.ID == k.ID })
@@ -104,7 +104,7 @@ func (c *collector) register() {
 }
 
 func judgeDevice(p pending, device string, keys []Key) {
-	used := slices.DeleteFunc(slices.Clone(keys), func(k Key) bool { return k.File == "" || k.Role.Secret() })
+	used := slices.DeleteFunc(slices.Clone(keys), func(k Key) bool { return k.File == "" || k.Role.IsSecret() })
 	switch {
 	case device == "":
 		p.observed(false, "密钥服务器以软件运算，没有连接密码设备")

@@ -257,11 +257,11 @@ func (r *recording) addMasterKeys(t *testing.T) (ciphers []*sm4.Cipher) {
 func (r *recording) unwrap(t *testing.T, f *keyclient.File, masters []*sm4.Cipher) []byte {
 	for _, master := range masters {
 		var content struct{ Secret []byte }
-		if text, err := master.Decrypt(f.Encrypted, f.Context()); err != nil || json.Unmarshal(text, &content) != nil {
+		if text, err := master.Decrypt(f.Ciphertext, f.Header()); err != nil || json.Unmarshal(text, &content) != nil {
 			continue
 		}
 
-		if f.Public == nil {
+		if f.PublicKey == nil {
 			return bare(t, content.Secret[keyclient.SaltSize:])
 		}
 
@@ -271,7 +271,7 @@ func (r *recording) unwrap(t *testing.T, f *keyclient.File, masters []*sm4.Ciphe
 			r.secrets.Add("storage secret", derived[:])
 		}
 
-		if key.Public().Equal(f.Public) {
+		if key.Public().Equal(f.PublicKey) {
 			return content.Secret
 		}
 	}

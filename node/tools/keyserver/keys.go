@@ -85,7 +85,7 @@ func (s *Server) checkRole(role keyclient.Role) error {
 // cipher returns nil if the key server lacks the master key for role.
 func (s *Server) cipher(role keyclient.Role) *sm4.Cipher {
 	master := s.masters.node
-	if role.Offline() {
+	if role.IsOffline() {
 		master = s.masters.offline
 	}
 
@@ -107,7 +107,7 @@ func (s *Server) secretOf(c content) ([]byte, error) {
 
 // decrypt authenticates a key file and enrols its key.
 func (s *Server) decrypt(f *keyclient.File, by string) (*key, error) {
-	name := string(f.Context()) + string(f.Encrypted)
+	name := string(f.Header()) + string(f.Ciphertext)
 	if k, found := s.keys.Load(name); found {
 		return k.(*key), nil
 	}
@@ -118,14 +118,14 @@ func (s *Server) decrypt(f *keyclient.File, by string) (*key, error) {
 		return nil, errForeign
 	}
 
-	text, err := cipher.Decrypt(f.Encrypted, f.Context())
+	text, err := cipher.Decrypt(f.Ciphertext, f.Header())
 	if err != nil || strictjson.Unmarshal(text, &k.content) != nil || (k.Origin.Index != 0 && s.device == nil) {
 		return nil, errForeign
 	}
 
 	if k.Origin.Index != 0 {
-		k.private = deviceKey{k.content, s.device, f.Public}
-	} else if f.Public != nil {
+		k.private = deviceKey{k.content, s.device, f.PublicKey}
+	} else if f.PublicKey != nil {
 		scalar, err := s.secretOf(k.content)
 		if err != nil {
 			return nil, err
@@ -156,7 +156,7 @@ func (s *Server) create(request frame.Frame, e *keylog.Entry) ([]byte, error) {
 		return nil, err
 	}
 
-	if f.Role.Secret() != (request.Code == frame.Wrap) {
+	if f.Role.IsSecret() != (request.Code == frame.Wrap) {
 		return nil, wrongOperation(f.Role, request.Code)
 	}
 
@@ -181,7 +181,7 @@ func (s *Server) create(request frame.Frame, e *keylog.Entry) ([]byte, error) {
 		return nil, err
 	}
 
-	f.Encrypted = s.cipher(f.Role).Encrypt(text, f.Context())
+	f.Ciphertext = s.cipher(f.Role).Encrypt(text, f.Header())
 	e.Op = keylog.OpCreate
 	e.Key = f.ID
 	e.Role = f.Role
@@ -198,8 +198,8 @@ func (s *Server) fill(request frame.Frame, f *keyclient.File, c *content) (err e
 	var private *sm2sig.PrivateKey
 	switch {
 	case request.Code == frame.Wrap:
-		if len(request.Data) == 0 || len(request.Data) > keyclient.MaxSecret {
-			return refuse(fmt.Errorf("a secret of %d bytes, want 1 to %d", len(request.Data), keyclient.MaxSecret))
+		if len(request.Data) == 0 || len(request.Data) > keyclient.MaxSecretBytes {
+			return refuse(fmt.Errorf("a secret of %d bytes, want 1 to %d", len(request.Data), keyclient.MaxSecretBytes))
 		}
 
 		c.Secret = append(random(keyclient.SaltSize), request.Data...)
@@ -210,8 +210,8 @@ func (s *Server) fill(request frame.Frame, f *keyclient.File, c *content) (err e
 			return refuse(err)
 		}
 	case s.device != nil:
-		if c.Origin.Index, f.Public, err = s.unusedKey(f.Role); err == nil {
-			f.ID = f.Public.ID()
+		if c.Origin.Index, f.PublicKey, err = s.unusedKey(f.Role); err == nil {
+			f.ID = f.PublicKey.ID()
 			c.Secret = random(32)
 		}
 
@@ -222,7 +222,7 @@ func (s *Server) fill(request frame.Frame, f *keyclient.File, c *content) (err e
 		}
 	}
 
-	f.Public = private.Public()
+	f.PublicKey = private.Public()
 	f.ID = private.Public().ID()
 	c.Secret, err = private.Scalar()
 	return err

@@ -97,7 +97,7 @@ func (s *Server) open(passphrase []byte) error {
 		return err
 	case s.cfg.UsageLogMiB < 2*fileMiB:
 		return fmt.Errorf("a usage log of %d MiB, want at least %d", s.cfg.UsageLogMiB, 2*fileMiB)
-	case f.Offline == nil && slices.ContainsFunc(s.cfg.Roles, keyclient.Role.Offline):
+	case f.Offline == nil && slices.ContainsFunc(s.cfg.Roles, keyclient.Role.IsOffline):
 		return errors.New("it is a node's key server and has no master key for offline roles")
 	case f.Device == nil && len(s.cfg.Indexes) > 0:
 		return errors.New("it has no device, so it has no indexes")

@@ -134,7 +134,7 @@ func TestOperationsLeaveNoSecretOnDisk(t *testing.T) {
 	}
 
 	h.Stop()
-	disk := append(must(keyclient.ParseFile(file)).Encrypted, must(keyclient.ParseFile(wrapped)).Encrypted...)
+	disk := append(must(keyclient.ParseFile(file)).Ciphertext, must(keyclient.ParseFile(wrapped)).Ciphertext...)
 	want(t, "walking", filepath.WalkDir(h.Dir, func(path string, d fs.DirEntry, err error) error {
 		if !d.IsDir() {
 			disk = append(disk, must(os.ReadFile(path))...)
@@ -188,7 +188,7 @@ func TestRolesAreBound(t *testing.T) {
 	f.Role = keyclient.RoleHead
 	want(t, "a changed role", node.Client.Check(f.Marshal()), refused)
 	f.Role = keyclient.RoleSecret
-	f.Public = nil
+	f.PublicKey = nil
 	want(t, "a key disguised as a secret", errOf(node.Client.Unwrap(f.Marshal())), refused)
 
 	node.Stop()

@@ -75,7 +75,7 @@ func (s *Server) execute(request frame.Frame, by string) (result []byte, err err
 	}
 
 	record := s.usageLog.Append
-	if e.Role.Handshake() && e.Origin == nil && s.usageLog.Knows(e.Key) {
+	if e.Role.IsHandshake() && e.Origin == nil && s.usageLog.Knows(e.Key) {
 		record = s.usageLog.Count
 	}
 
@@ -118,7 +118,7 @@ func (s *Server) use(request frame.Frame, e *keylog.Entry) ([]byte, error) {
 	switch {
 	case request.Code == frame.Check:
 		return nil, s.check(f, k)
-	case f.Role.Secret() != (request.Code == frame.Unwrap):
+	case f.Role.IsSecret() != (request.Code == frame.Unwrap):
 		return nil, wrongOperation(f.Role, request.Code)
 	case request.Code == frame.Unwrap:
 		return s.secretOf(k.content)
@@ -163,7 +163,7 @@ func (s *Server) check(f *keyclient.File, k *key) error {
 	}
 
 	public, err := s.device.Public(k.Origin.Index, policy.Decrypts(f.Role))
-	if err == nil && !public.Equal(f.Public) {
+	if err == nil && !public.Equal(f.PublicKey) {
 		return fmt.Errorf("index %d of the device has another key", k.Origin.Index)
 	}
 

@@ -32,17 +32,17 @@ import (
 // request does not help.
 var ErrRefused = errors.New("the key server refuses")
 
-// ErrDoubleSign is the ErrRefused that a HighWaterMark causes.
+// ErrDoubleSign is returned when a HighWaterMark forbids a signature. It wraps ErrRefused.
 var ErrDoubleSign = fmt.Errorf("%w", ErrRefused)
 
 const (
 	// DefaultTimeout bounds a call if Config has no timeout.
 	DefaultTimeout = 2 * time.Second
-	perMiB         = 100 * time.Millisecond // added for a long message
+	timeoutPerMiB  = 100 * time.Millisecond // added for a long message
 	reportTimeout  = 5 * time.Minute        // the key server reads its whole usage log
 
-	// Calls in flight. Handshakes have a quota of their own, so that a flood of them cannot block
-	// heads.
+	// Limits on the calls in flight. Handshakes have their own quota, so that a flood of them
+	// cannot block the signing of heads.
 	maxCalls      = 32
 	maxHandshakes = 8
 )
@@ -53,50 +53,51 @@ type Config struct {
 	Timeout time.Duration // for one call, including the wait for a connection
 	// Observe may be nil. It is called after each call, concurrently. op is one of a few fixed
 	// words, such as "sign".
-	Observe func(op string, took time.Duration, err error)
+	Observe func(op string, elapsed time.Duration, err error)
 }
 
 // A Client talks to one key server. It connects on demand and is safe for concurrent use.
 type Client struct {
-	cfg               Config
-	calls, handshakes chan struct{} // semaphores
+	cfg                       Config
+	callSlots, handshakeSlots chan struct{} // semaphores
 
-	mu     sync.Mutex
-	idle   []*connection
-	closed bool
+	mu        sync.Mutex
+	idleConns []*connection
+	closed    bool
 }
 
 type connection struct {
 	net.Conn
-	in *bufio.Reader
+	reader *bufio.Reader
 }
 
 // New returns a Client without connecting.
 func New(cfg Config) *Client {
 	cfg.Timeout = cmp.Or(cfg.Timeout, DefaultTimeout)
-	return &Client{cfg: cfg, calls: make(chan struct{}, maxCalls), handshakes: make(chan struct{}, maxHandshakes)}
+	return &Client{cfg: cfg, callSlots: make(chan struct{}, maxCalls), handshakeSlots: make(chan struct{}, maxHandshakes)}
 }
 
 // Close closes the idle connections. Later calls still work, each on a connection of its own.
 func (c *Client) Close() {
 	c.mu.Lock()
-	idle := c.idle
-	c.idle = nil
+	idleConns := c.idleConns
+	c.idleConns = nil
 	c.closed = true
 	c.mu.Unlock()
-	for _, conn := range idle {
+	for _, conn := range idleConns {
 		conn.Close()
 	}
 }
 
-// call returns the key server's answer if good accepts it.
-func (c *Client) call(role Role, request frame.Frame, good func(answer []byte) bool) (_ []byte, err error) {
+// call sends a request and returns the data of the key server's response, provided that isValid
+// accepts it.
+func (c *Client) call(role Role, request frame.Frame, isValid func(response []byte) bool) (_ []byte, err error) {
 	start := time.Now()
 	if c.cfg.Observe != nil {
 		defer func() { c.cfg.Observe(request.Code.String(), time.Since(start), err) }()
 	}
 
-	timeout := c.cfg.Timeout + time.Duration(len(request.Data)>>20)*perMiB
+	timeout := c.cfg.Timeout + time.Duration(len(request.Data)>>20)*timeoutPerMiB
 	if request.Code == frame.Report {
 		timeout = reportTimeout
 	}
@@ -105,14 +106,14 @@ func (c *Client) call(role Role, request frame.Frame, good func(answer []byte) b
 	switch {
 	case err != nil: // %v: a caller must not mistake a missing socket for a missing key file
 		return nil, fmt.Errorf("%w: %v", sm2sig.ErrUnavailable, err)
-	case response.Code == frame.OK && good(response.Data):
+	case response.Code == frame.OK && isValid(response.Data):
 		return response.Data, nil
 	case response.Code == frame.Refused:
-		return nil, fmt.Errorf("%w: %s", ErrRefused, printable(response.Data))
+		return nil, fmt.Errorf("%w: %s", ErrRefused, sanitiseReason(response.Data))
 	case response.Code == frame.DoubleSign:
-		return nil, fmt.Errorf("%w: %s", ErrDoubleSign, printable(response.Data))
+		return nil, fmt.Errorf("%w: %s", ErrDoubleSign, sanitiseReason(response.Data))
 	case response.Code == frame.Failed:
-		return nil, fmt.Errorf("%w: %s", sm2sig.ErrUnavailable, printable(response.Data))
+		return nil, fmt.Errorf("%w: %s", sm2sig.ErrUnavailable, sanitiseReason(response.Data))
 	case response.Code == frame.BadCiphertext && request.Code == frame.Decrypt:
 		return nil, sm2sig.ErrDecryption
 	}
@@ -120,7 +121,7 @@ func (c *Client) call(role Role, request frame.Frame, good func(answer []byte) b
 	return nil, fmt.Errorf("%w: its answer is wrong", sm2sig.ErrUnavailable)
 }
 
-func printable(reason []byte) string {
+func sanitiseReason(reason []byte) string {
 	return strings.Map(func(r rune) rune {
 		if unicode.IsPrint(r) {
 			return r
@@ -131,9 +132,9 @@ func printable(reason []byte) string {
 }
 
 func (c *Client) send(role Role, request frame.Frame, deadline time.Time) (frame.Frame, error) {
-	slots := c.calls
-	if role.Handshake() {
-		slots = c.handshakes
+	slots := c.callSlots
+	if role.IsHandshake() {
+		slots = c.handshakeSlots
 	}
 
 	select {
@@ -143,10 +144,10 @@ func (c *Client) send(role Role, request frame.Frame, deadline time.Time) (frame
 		return frame.Frame{}, os.ErrDeadlineExceeded
 	}
 
-	// An idle connection may lead to a key server that has stopped since. A repeated request at
+	// The key server may have stopped since an idle connection was last used. Retrying a request at
 	// worst leaves an unused key in the key inventory.
 	if conn := c.takeIdle(); conn != nil {
-		if response, err := c.exchange(conn, request, deadline); err == nil || errors.Is(err, os.ErrDeadlineExceeded) {
+		if response, err := c.roundTrip(conn, request, deadline); err == nil || errors.Is(err, os.ErrDeadlineExceeded) {
 			return response, err
 		}
 	}
@@ -156,21 +157,22 @@ func (c *Client) send(role Role, request frame.Frame, deadline time.Time) (frame
 		return frame.Frame{}, err
 	}
 
-	return c.exchange(&connection{conn, bufio.NewReader(conn)}, request, deadline)
+	return c.roundTrip(&connection{conn, bufio.NewReader(conn)}, request, deadline)
 }
 
-// exchange closes conn after a failure, so that a late answer cannot reach another call.
-func (c *Client) exchange(conn *connection, request frame.Frame, deadline time.Time) (response frame.Frame, err error) {
+// roundTrip sends a request and reads the response. It closes conn after a failure, so that a late
+// response cannot reach another call.
+func (c *Client) roundTrip(conn *connection, request frame.Frame, deadline time.Time) (response frame.Frame, err error) {
 	err = conn.SetDeadline(deadline)
 	if err == nil {
 		err = frame.Write(conn.Conn, request)
 	}
 
 	if err == nil {
-		response, err = frame.Read(conn.in)
+		response, err = frame.Read(conn.reader)
 	}
 
-	if err != nil || conn.in.Buffered() > 0 || !c.putIdle(conn) {
+	if err != nil || conn.reader.Buffered() > 0 || !c.putIdle(conn) {
 		conn.Close()
 	}
 
@@ -181,9 +183,9 @@ func (c *Client) takeIdle() (conn *connection) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 
-	if last := len(c.idle) - 1; last >= 0 {
-		conn = c.idle[last]
-		c.idle = c.idle[:last]
+	if last := len(c.idleConns) - 1; last >= 0 {
+		conn = c.idleConns[last]
+		c.idleConns = c.idleConns[:last]
 	}
 
 	return conn
@@ -194,7 +196,7 @@ func (c *Client) putIdle(conn *connection) bool {
 	defer c.mu.Unlock()
 
 	if !c.closed {
-		c.idle = append(c.idle, conn)
+		c.idleConns = append(c.idleConns, conn)
 	}
 
 	return !c.closed

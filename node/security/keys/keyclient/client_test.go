@@ -22,9 +22,9 @@ var (
 )
 
 func fileOf(role Role) []byte {
-	f := File{Role: role, Encrypted: []byte{1}}
-	if !role.Secret() {
-		f.Public = private.Public()
+	f := File{Role: role, Ciphertext: []byte{1}}
+	if !role.IsSecret() {
+		f.PublicKey = private.Public()
 	}
 
 	return f.Marshal()
@@ -141,8 +141,8 @@ func TestHandshakesBlockNoHead(t *testing.T) {
 		<-arrived
 	}
 
-	if _, err := trusttest.Must(c.Open(fileOf(RoleHead))).Sign(message); err != nil || len(c.calls) != 0 {
-		t.Errorf("Sign = %v, and handshakes occupy %d of its slots", err, len(c.calls))
+	if _, err := trusttest.Must(c.Open(fileOf(RoleHead))).Sign(message); err != nil || len(c.callSlots) != 0 {
+		t.Errorf("Sign = %v, and handshakes occupy %d of its slots", err, len(c.callSlots))
 	}
 
 	close(release)
@@ -154,7 +154,7 @@ func FuzzParseFile(f *testing.F) {
 	f.Add(append([]byte("Node: a\n"), fileOf(RoleSecret)...))
 	f.Fuzz(func(t *testing.T, data []byte) {
 		file, err := ParseFile(data)
-		if err != nil || len(data) > maxFile/2 {
+		if err != nil || len(data) > maxFileBytes/2 {
 			return
 		}
 
@@ -162,7 +162,7 @@ func FuzzParseFile(f *testing.F) {
 		if err != nil ||
 			again.ID != file.ID ||
 			again.Role != file.Role ||
-			!bytes.Equal(again.Encrypted, file.Encrypted) {
+			!bytes.Equal(again.Ciphertext, file.Ciphertext) {
 			t.Errorf("round trip = %v, %v, want %v", again, err, file)
 		}
 	})

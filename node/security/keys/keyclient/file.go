@@ -14,9 +14,9 @@ import (
 
 // Sizes in bytes.
 const (
-	MaxSecret = 16 << 10 // for Wrap
-	SaltSize  = 16       // random bytes before a wrapped secret, so that its ID allows no guessing
-	maxFile   = 64 << 10
+	MaxSecretBytes = 16 << 10 // for Wrap
+	SaltSize       = 16       // random bytes before a wrapped secret, so that its ID cannot be used to guess it
+	maxFileBytes   = 64 << 10
 )
 
 const (
@@ -24,14 +24,14 @@ const (
 	fileVersion = 1
 )
 
-var errFile = errors.New("the file of a wrapped key is damaged")
+var errCorruptFile = errors.New("the file of a wrapped key is damaged")
 
-// A File names a key or a secret. It is useless without a key server that has the master key.
+// A File holds a wrapped key or secret. It is useless without a key server that has the master key.
 type File struct {
-	Role      Role
-	Public    *sm2sig.PublicKey // nil for a secret
-	ID        trust.KeyID       // of Public, or SM3(salt ‖ secret)
-	Encrypted []byte            // SM4-GCM under the master key, with Context
+	Role       Role
+	PublicKey  *sm2sig.PublicKey // nil for a secret
+	ID         trust.KeyID       // of PublicKey, or SM3(salt ‖ secret)
+	Ciphertext []byte            // SM4-GCM under the master key, with Header as the associated data
 }
 
 // IsFile reports whether data claims to be a File.
@@ -40,63 +40,63 @@ func IsFile(data []byte) bool { return bytes.Contains(data, []byte("-----BEGIN "
 // ParseFile reads one PEM block of at most 64 KiB and ignores text before it. Only a key server can
 // tell whether the content is authentic.
 func ParseFile(data []byte) (*File, error) {
-	if len(data) > maxFile {
-		return nil, errFile
+	if len(data) > maxFileBytes {
+		return nil, errCorruptFile
 	}
 
 	block, rest := pem.Decode(data)
 	if block == nil || block.Type != pemType || len(block.Headers) != 0 || len(bytes.TrimSpace(rest)) != 0 {
-		return nil, errFile
+		return nil, errCorruptFile
 	}
 
 	var version uint8
-	var role, name cryptobyte.String
-	s := cryptobyte.String(block.Bytes)
-	if !s.ReadUint8(&version) {
-		return nil, errFile
+	var role, publicKeyOrID cryptobyte.String
+	input := cryptobyte.String(block.Bytes)
+	if !input.ReadUint8(&version) {
+		return nil, errCorruptFile
 	}
 
 	if err := trust.CheckVersion("wrapped key", version, fileVersion); err != nil {
 		return nil, err
 	}
 
-	if !s.ReadUint8LengthPrefixed(&role) || !s.ReadUint8LengthPrefixed(&name) ||
-		s.Empty() || !slices.Contains(AllRoles, Role(role)) {
-		return nil, errFile
+	if !input.ReadUint8LengthPrefixed(&role) || !input.ReadUint8LengthPrefixed(&publicKeyOrID) ||
+		input.Empty() || !slices.Contains(AllRoles, Role(role)) {
+		return nil, errCorruptFile
 	}
 
-	f := &File{Role: Role(role), Encrypted: s}
-	if f.Role.Secret() {
-		if len(name) != len(f.ID) {
-			return nil, errFile
+	f := &File{Role: Role(role), Ciphertext: input}
+	if f.Role.IsSecret() {
+		if len(publicKeyOrID) != len(f.ID) {
+			return nil, errCorruptFile
 		}
 
-		f.ID = trust.KeyID(name)
+		f.ID = trust.KeyID(publicKeyOrID)
 		return f, nil
 	}
 
-	public, err := sm2sig.ParsePublicKey(name)
+	publicKey, err := sm2sig.ParsePublicKey(publicKeyOrID)
 	if err != nil {
-		return nil, errFile
+		return nil, errCorruptFile
 	}
 
-	f.Public = public
-	f.ID = public.ID()
+	f.PublicKey = publicKey
+	f.ID = publicKey.ID()
 	return f, nil
 }
 
-// Context returns the readable part: the version, the role, and the public key or the ID. The last
-// two follow a length byte.
-func (f *File) Context() []byte {
-	name := f.ID[:]
-	if f.Public != nil {
-		name = f.Public.Bytes()
+// Header returns the unencrypted part of the file: the version, the role, and the public key or the
+// ID. Each of the last two is preceded by a length byte.
+func (f *File) Header() []byte {
+	publicKeyOrID := f.ID[:]
+	if f.PublicKey != nil {
+		publicKeyOrID = f.PublicKey.Bytes()
 	}
 
-	return slices.Concat([]byte{fileVersion, byte(len(f.Role))}, []byte(f.Role), []byte{byte(len(name))}, name)
+	return slices.Concat([]byte{fileVersion, byte(len(f.Role))}, []byte(f.Role), []byte{byte(len(publicKeyOrID))}, publicKeyOrID)
 }
 
 // Marshal returns the content of the key file.
 func (f *File) Marshal() []byte {
-	return pem.EncodeToMemory(&pem.Block{Type: pemType, Bytes: append(f.Context(), f.Encrypted...)})
+	return pem.EncodeToMemory(&pem.Block{Type: pemType, Bytes: append(f.Header(), f.Ciphertext...)})
 }

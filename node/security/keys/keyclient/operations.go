@@ -11,11 +11,13 @@ import (
 	"github.com/hutong-project/hutong/trust/encoding/strictjson"
 )
 
-func sized(n int) func([]byte) bool { return func(answer []byte) bool { return len(answer) == n } }
+func hasLength(n int) func([]byte) bool {
+	return func(response []byte) bool { return len(response) == n }
+}
 
-// Ping checks that the key server and its device answer.
+// Ping checks that the key server and its device respond.
 func (c *Client) Ping() error {
-	_, err := c.call("", frame.Frame{Code: frame.Ping}, sized(0))
+	_, err := c.call("", frame.Frame{Code: frame.Ping}, hasLength(0))
 	return err
 }
 
@@ -23,8 +25,8 @@ func (c *Client) Ping() error {
 // up to five minutes.
 func (c *Client) Report() (*Report, error) {
 	r := new(Report)
-	_, err := c.call("", frame.Frame{Code: frame.Report}, func(answer []byte) bool {
-		return strictjson.Unmarshal(answer, r) == nil
+	_, err := c.call("", frame.Frame{Code: frame.Report}, func(response []byte) bool {
+		return strictjson.Unmarshal(response, r) == nil
 	})
 	if err != nil {
 		return nil, err
@@ -33,13 +35,14 @@ func (c *Client) Report() (*Report, error) {
 	return r, nil
 }
 
-// Generate makes an SM2 key in the key server and returns the content of its key file. The key
+// Generate creates an SM2 key in the key server and returns the content of its key file. The key
 // inventory shows the last 100 characters of label.
 func (c *Client) Generate(role Role, label string) (file []byte, err error) {
-	return c.create(frame.Generate, role, label, nil)
+	return c.createKeyFile(frame.Generate, role, label, nil)
 }
 
-// Import is like Generate for a key of this process. DeriveKey gives the same results as before.
+// Import is like Generate, but for an existing key that this process holds. DeriveKey gives the
+// same results as before the import.
 func (c *Client) Import(role Role, label string, key *sm2sig.PrivateKey) (file []byte, err error) {
 	scalar, err := key.Scalar()
 	if err != nil {
@@ -47,25 +50,25 @@ func (c *Client) Import(role Role, label string, key *sm2sig.PrivateKey) (file [
 	}
 	defer clear(scalar)
 
-	return c.call(role, creation(frame.Import, role, label, scalar), func(answer []byte) bool {
-		f, err := ParseFile(answer)
-		return err == nil && f.Role == role && f.Public.Equal(key.Public())
+	return c.call(role, newCreateRequest(frame.Import, role, label, scalar), func(response []byte) bool {
+		f, err := ParseFile(response)
+		return err == nil && f.Role == role && f.PublicKey.Equal(key.Public())
 	})
 }
 
-// Wrap encrypts 1 to MaxSecret bytes and returns the content of a key file. role is RoleSecret or
-// RoleOfflineSecret.
+// Wrap encrypts 1 to MaxSecretBytes bytes and returns the content of a key file. role is RoleSecret
+// or RoleOfflineSecret.
 func (c *Client) Wrap(role Role, label string, secret []byte) (file []byte, err error) {
-	return c.create(frame.Wrap, role, label, secret)
+	return c.createKeyFile(frame.Wrap, role, label, secret)
 }
 
-func creation(code frame.Code, role Role, label string, data []byte) frame.Frame {
+func newCreateRequest(code frame.Code, role Role, label string, data []byte) frame.Frame {
 	return frame.Frame{Code: code, Key: []byte(string(role) + " " + label), Data: data}
 }
 
-func (c *Client) create(code frame.Code, role Role, label string, data []byte) ([]byte, error) {
-	return c.call(role, creation(code, role, label, data), func(answer []byte) bool {
-		f, err := ParseFile(answer)
+func (c *Client) createKeyFile(code frame.Code, role Role, label string, data []byte) ([]byte, error) {
+	return c.call(role, newCreateRequest(code, role, label, data), func(response []byte) bool {
+		f, err := ParseFile(response)
 		return err == nil && f.Role == role
 	})
 }
@@ -77,20 +80,20 @@ func (c *Client) Unwrap(file []byte) (secret []byte, err error) {
 		return nil, err
 	}
 
-	salted, err := c.call(f.Role, frame.Frame{Code: frame.Unwrap, Key: file}, func(answer []byte) bool {
-		return len(answer) > SaltSize && trust.KeyID(sm3.Sum(answer)) == f.ID
+	saltedSecret, err := c.call(f.Role, frame.Frame{Code: frame.Unwrap, Key: file}, func(response []byte) bool {
+		return len(response) > SaltSize && trust.KeyID(sm3.Sum(response)) == f.ID
 	})
 	if err != nil {
 		return nil, err
 	}
 
-	return salted[SaltSize:], nil
+	return saltedSecret[SaltSize:], nil
 }
 
 // Check returns nil if the key server can use the key or secret now. A successful check does not
 // count as a use.
 func (c *Client) Check(file []byte) error {
-	_, err := c.call("", frame.Frame{Code: frame.Check, Key: file}, sized(0))
+	_, err := c.call("", frame.Frame{Code: frame.Check, Key: file}, hasLength(0))
 	return err
 }
 
@@ -101,69 +104,72 @@ func (c *Client) Open(file []byte) (*sm2sig.PrivateKey, error) {
 		return nil, err
 	}
 
-	if f.Public == nil {
+	if f.PublicKey == nil {
 		return nil, errors.New("the file contains a wrapped secret, want an SM2 key")
 	}
 
-	return sm2sig.NewRemote(f.Public, &remoteKey{client: c, file: f, raw: f.Marshal()}), nil
+	return sm2sig.NewRemote(f.PublicKey, &remoteKey{client: c, file: f, rawFile: f.Marshal()}), nil
 }
 
 // HighWaterMarkOf returns the high-water mark of a series at the key server of key. Its Number is 0
 // if the key server has none, or if key is not from Open.
 func HighWaterMarkOf(key *sm2sig.PrivateKey, series string) (HighWaterMark, error) {
-	k, held := key.Remote().(*remoteKey)
-	if !held {
+	k, isRemote := key.Remote().(*remoteKey)
+	if !isRemote {
 		return HighWaterMark{}, nil
 	}
 
-	var m HighWaterMark
-	good := func(answer []byte) bool { return strictjson.Unmarshal(answer, &m) == nil && m.Series == series }
-	if _, err := k.call(frame.HighWaterMark, []byte(series), good); err != nil {
+	var mark HighWaterMark
+	isValid := func(response []byte) bool {
+		return strictjson.Unmarshal(response, &mark) == nil && mark.Series == series
+	}
+	if _, err := k.call(frame.HighWaterMark, []byte(series), isValid); err != nil {
 		return HighWaterMark{}, err
 	}
 
-	return m, nil
+	return mark, nil
 }
 
 type remoteKey struct {
-	client *Client
-	file   *File
-	raw    []byte
+	client  *Client
+	file    *File
+	rawFile []byte
 }
 
-func (k *remoteKey) call(code frame.Code, data []byte, good func([]byte) bool) ([]byte, error) {
-	return k.client.call(k.file.Role, frame.Frame{Code: code, Key: k.raw, Data: data}, good)
+func (k *remoteKey) call(code frame.Code, data []byte, isValid func([]byte) bool) ([]byte, error) {
+	return k.client.call(k.file.Role, frame.Frame{Code: code, Key: k.rawFile, Data: data}, isValid)
 }
 
-// Sign implements sm2sig.Remote. sm2sig verifies the signature, too, but Observe would not learn of
-// a wrong one there.
+// Sign implements sm2sig.Remote. It verifies the signature even though sm2sig also does, because
+// Observe would not otherwise learn of an invalid signature.
 func (k *remoteKey) Sign(message []byte) ([]byte, error) {
-	return k.call(frame.Sign, message, func(rs []byte) bool { return k.file.Public.VerifyRaw(message, rs) })
+	return k.call(frame.Sign, message, func(rs []byte) bool { return k.file.PublicKey.VerifyRaw(message, rs) })
 }
 
 // Decrypt implements sm2sig.Remote.
 func (k *remoteKey) Decrypt(ciphertext []byte) ([]byte, error) {
-	return k.checked(frame.Decrypt, ciphertext, len(ciphertext)-sm2sig.CiphertextOverhead)
+	return k.callWithChecksum(frame.Decrypt, ciphertext, len(ciphertext)-sm2sig.CiphertextOverhead)
 }
 
 // DeriveKey implements sm2sig.Remote.
 func (k *remoteKey) DeriveKey(purpose string) (key [32]byte, _ error) {
-	answer, err := k.checked(frame.Derive, []byte(purpose), len(key))
-	copy(key[:], answer)
+	response, err := k.callWithChecksum(frame.Derive, []byte(purpose), len(key))
+	copy(key[:], response)
 	return key, err
 }
 
-// checked returns a result of size bytes that follows its checksum. Data that a damaged key
-// encrypts would be lost at the next start.
-func (k *remoteKey) checked(code frame.Code, data []byte, size int) ([]byte, error) {
-	const at = len(trust.Digest{})
-	request := frame.Frame{Code: code, Key: k.raw, Data: data}
-	answer, err := k.client.call(k.file.Role, request, func(answer []byte) bool {
-		return size > 0 && len(answer) == at+size && bytes.Equal(answer[:at], request.Checksum(answer[at:]))
+// callWithChecksum makes a call whose response is a checksum followed by a result of size bytes,
+// and returns the verified result. Data encrypted with a corrupt key would be lost at the next
+// start.
+func (k *remoteKey) callWithChecksum(code frame.Code, data []byte, size int) ([]byte, error) {
+	const checksumSize = len(trust.Digest{})
+	request := frame.Frame{Code: code, Key: k.rawFile, Data: data}
+	response, err := k.client.call(k.file.Role, request, func(response []byte) bool {
+		return size > 0 && len(response) == checksumSize+size && bytes.Equal(response[:checksumSize], request.Checksum(response[checksumSize:]))
 	})
 	if err != nil {
 		return nil, err
 	}
 
-	return answer[at:], nil
+	return response[checksumSize:], nil
 }

@@ -12,12 +12,12 @@ type Report struct {
 	UsageLog       UsageLog        `json:"usageLog"`
 }
 
-// An Origin says how a key entered a key server. It travels inside the key file, so every key
-// server reports the same.
+// An Origin says how a key entered a key server. It is stored in the key file, so every key server
+// reports the same origin.
 type Origin struct {
 	Label    string     `json:"label"`
 	Made     trust.Time `json:"made"`
-	By       string     `json:"by"`                // user@host, as the kernel names the caller
+	By       string     `json:"by"`                // the caller's user@host, according to the kernel
 	Imported bool       `json:"imported,omitzero"` // it existed outside the key server before
 	Index    uint32     `json:"index,omitzero"`    // in the device; 0 if the key server computes with the key
 }
@@ -28,14 +28,14 @@ type Key struct {
 	Role        Role        `json:"role"`
 	Origin      Origin      `json:"origin"`
 	Uses        uint64      `json:"uses"`
-	Failures    uint64      `json:"failures"` // refusals, too
+	Failures    uint64      `json:"failures"` // includes refusals
 	LastUsed    trust.Time  `json:"lastUsed,omitzero"`
 	Destroyed   trust.Time  `json:"destroyed,omitzero"`
 	DestroyedBy string      `json:"destroyedBy,omitzero"`
 }
 
 // A HighWaterMark is the highest-numbered statement of a series that a key server has signed, with
-// any key. The server refuses to sign a lower number, or the same number with another payload,
+// any key. The server refuses to sign a lower number, or the same number with a different payload,
 // because two statements with one number would be equivocation.
 type HighWaterMark struct {
 	Series  string       `json:"series"` // national, list/PROVINCE, head/PROVINCE or audit/LOG

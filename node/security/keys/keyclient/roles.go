@@ -49,7 +49,8 @@ var (
 	})
 )
 
-// ParseRoles reads roles that commas separate. "node" means NodeRoles and "all" means AllRoles.
+// ParseRoles parses a comma-separated list of roles. "node" means NodeRoles and "all" means
+// AllRoles.
 func ParseRoles(text string) (roles []Role, _ error) {
 	for name := range strings.SplitSeq(text, ",") {
 		switch {
@@ -67,11 +68,11 @@ func ParseRoles(text string) (roles []Role, _ error) {
 	return roles, nil
 }
 
-// Offline reports whether a node must be unable to use keys of this role.
-func (r Role) Offline() bool { return !slices.Contains(NodeRoles, r) }
+// IsOffline reports whether a node must be unable to use keys of this role.
+func (r Role) IsOffline() bool { return !slices.Contains(NodeRoles, r) }
 
-// Secret reports whether the role is for Wrap and Unwrap.
-func (r Role) Secret() bool { return r == RoleSecret || r == RoleOfflineSecret }
+// IsSecret reports whether the role is for Wrap and Unwrap.
+func (r Role) IsSecret() bool { return r == RoleSecret || r == RoleOfflineSecret }
 
-// Handshake reports whether unauthenticated peers can cause uses of the key.
-func (r Role) Handshake() bool { return r == RoleTLCPSign || r == RoleTLCPEncrypt }
+// IsHandshake reports whether unauthenticated peers can cause uses of the key.
+func (r Role) IsHandshake() bool { return r == RoleTLCPSign || r == RoleTLCPEncrypt }
