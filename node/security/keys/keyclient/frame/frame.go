@@ -18,20 +18,20 @@ import (
 
 // Limits in bytes. The longest message is an offline pack of 32 MiB.
 const (
-	MaxKey  = 64 << 10
-	MaxData = 33 << 20
+	MaxKeyBytes  = 64 << 10
+	MaxDataBytes = 33 << 20
 )
 
 // A Code is an operation or its outcome.
 type Code byte
 
-// The requests, with their Key, their Data → the response's Data.
+// The request codes. Each comment has the form: request Key, request Data → response Data.
 const (
 	Ping          Code = iota + 1
 	Report             // → JSON
 	Generate           // role, space and label → key file
-	Import             // the same, private scalar → key file
-	Wrap               // the same, secret → key file
+	Import             // as for Generate, private scalar → key file
+	Wrap               // as for Generate, secret → key file
 	Check              // key file
 	Sign               // key file, message → r ‖ s
 	Decrypt            // key file, C1 ‖ C3 ‖ C2 → Checksum ‖ message
@@ -40,7 +40,7 @@ const (
 	HighWaterMark      // -, series → JSON
 )
 
-// The responses. Except with OK, Data is a reason.
+// The response codes. For every code except OK, Data holds the reason.
 const (
 	OK Code = iota + 0x80
 	Refused
@@ -49,7 +49,7 @@ const (
 	DoubleSign // refused because of a high-water mark
 )
 
-var names = map[Code]string{
+var requestNames = map[Code]string{
 	Ping:          "ping",
 	Report:        "report",
 	Generate:      "generate",
@@ -64,7 +64,7 @@ var names = map[Code]string{
 }
 
 // String returns the name of a request, or "".
-func (c Code) String() string { return names[c] }
+func (c Code) String() string { return requestNames[c] }
 
 // ErrTooLarge is returned when a part exceeds its limit.
 var ErrTooLarge = errors.New("the key server's message is too large")
@@ -75,7 +75,7 @@ type Frame struct {
 	Key, Data []byte
 }
 
-// Checksum binds a result to the request f. It reveals a damaged or misdirected answer, but not a
+// Checksum binds a result to the request f. It detects a corrupt or misdirected response, but not a
 // key server that lies.
 func (f Frame) Checksum(result []byte) []byte {
 	sum := sm3.Sum(f.Key, f.Data, result)
@@ -84,7 +84,7 @@ func (f Frame) Checksum(result []byte) []byte {
 
 // Write writes f.
 func Write(w io.Writer, f Frame) error {
-	if len(f.Key) > MaxKey || len(f.Data) > MaxData {
+	if len(f.Key) > MaxKeyBytes || len(f.Data) > MaxDataBytes {
 		return ErrTooLarge
 	}
 
@@ -94,27 +94,28 @@ func Write(w io.Writer, f Frame) error {
 	return err
 }
 
-// Read reads one frame. Its memory grows with the bytes received, whatever the header announces.
+// Read reads one frame. It allocates memory only as bytes arrive, regardless of the lengths in the
+// header.
 func Read(r io.Reader) (Frame, error) {
 	var header [9]byte
 	if _, err := io.ReadFull(r, header[:]); err != nil {
 		return Frame{}, err
 	}
 
-	key := binary.BigEndian.Uint32(header[1:])
-	data := binary.BigEndian.Uint32(header[5:])
-	if key > MaxKey || data > MaxData {
+	keyLen := binary.BigEndian.Uint32(header[1:])
+	dataLen := binary.BigEndian.Uint32(header[5:])
+	if keyLen > MaxKeyBytes || dataLen > MaxDataBytes {
 		return Frame{}, ErrTooLarge
 	}
 
-	body, err := io.ReadAll(io.LimitReader(r, int64(key+data)))
+	body, err := io.ReadAll(io.LimitReader(r, int64(keyLen+dataLen)))
 	if err != nil {
 		return Frame{}, err
 	}
 
-	if len(body) != int(key+data) {
+	if len(body) != int(keyLen+dataLen) {
 		return Frame{}, io.ErrUnexpectedEOF
 	}
 
-	return Frame{Code(header[0]), body[:key:key], body[key:]}, nil
+	return Frame{Code(header[0]), body[:keyLen:keyLen], body[keyLen:]}, nil
 }
