@@ -203,7 +203,7 @@ func (g *gm) protectNode(ctx context.Context, m *member, id string) (founding.Se
 
 func (g *gm) protectStore(ctx context.Context, v *visit) error {
 	m := v.home
-	tokens := []keydir.Move{
+	tokens := []keydir.ImportItem{
 		{File: filepath.Join(v.storeDir, licencestore.NodeTokenFile), Role: keyclient.RoleSecret},
 		{File: filepath.Join(v.storeDir, licencestore.AdminTokenFile), Role: keyclient.RoleSecret},
 	}

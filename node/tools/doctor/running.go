@@ -110,7 +110,7 @@ func Connect(cfg *config.Config, address string, with connect.Config) (*client.C
 		return connect.Open("http://"+address, with)
 	}
 
-	leaf, err := keydir.Parse(cfg.API.TLS.CertificateFile, firstCertificate)
+	leaf, err := keydir.ParseFile(cfg.API.TLS.CertificateFile, firstCertificate)
 	if err != nil {
 		return nil, err
 	}

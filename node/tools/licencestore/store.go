@@ -127,7 +127,7 @@ func open(dir string, protector keyfile.Protector, o *pebble.Options) (*Store, e
 	if errors.Is(err, sm2sig.ErrUnavailable) || errors.Is(err, keyfile.ErrNoKeyServer) {
 		return nil, err
 	} else if err != nil {
-		return nil, keydir.Remedy(err, "hutong store init")
+		return nil, keydir.WithRemedy(err, "hutong store init")
 	}
 
 	valueKey := sm3.HMAC(secret.Bytes(), []byte("hutong store values"))

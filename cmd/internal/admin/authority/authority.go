@@ -116,12 +116,12 @@ func openOrMakeKey(path string, role keyclient.Role, protector keyfile.Protector
 func Load(dir string, protector keyfile.Protector) (*Authority, error) {
 	raw, err := keydir.Read(filepath.Join(dir, RequestFile))
 	if err != nil {
-		return nil, keydir.Remedy(err, "hutong issuer init")
+		return nil, keydir.WithRemedy(err, "hutong issuer init")
 	}
 
 	r, digest, err := ReadRequest(raw)
 	if err != nil {
-		return nil, fmt.Errorf("loading %s: %w", dir, keydir.Remedy(fmt.Errorf("reading %s: %w", RequestFile, err), ""))
+		return nil, fmt.Errorf("loading %s: %w", dir, keydir.WithRemedy(fmt.Errorf("reading %s: %w", RequestFile, err), ""))
 	}
 
 	a := &Authority{Request: *r, Digest: digest, dir: dir}

@@ -37,12 +37,12 @@ func (a *Authority) Sealer() (s copies.Sealer, err error) {
 		return s, err
 	}
 
-	chain, err := keydir.Parse(filepath.Join(a.dir, CertificateFile), certs.ParseFile)
+	chain, err := keydir.ParseFile(filepath.Join(a.dir, CertificateFile), certs.ParseFile)
 	if err != nil {
 		return s, err
 	}
 
 	s.Certificate = chain[0].Raw
-	s.OriginalSigners, err = keydir.Parse(filepath.Join(a.dir, OriginalsFile), certs.ParseFile)
+	s.OriginalSigners, err = keydir.ParseFile(filepath.Join(a.dir, OriginalsFile), certs.ParseFile)
 	return s, err
 }

@@ -37,7 +37,7 @@ func (a *Authority) BindSubjectKeys(listed []trust.Digest) error {
 	if errors.Is(err, fs.ErrNotExist) {
 		return founding{SubjectKeyDigest: listed[len(listed)-1]}.write(path)
 	} else if err != nil {
-		return keydir.Remedy(err, "")
+		return keydir.WithRemedy(err, "")
 	}
 
 	if !slices.Contains(listed, stored.SubjectKeyDigest) {

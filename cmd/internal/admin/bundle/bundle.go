@@ -90,7 +90,7 @@ func damaged(format string, args ...any) error {
 }
 
 // Open reads the bundle in a file.
-func Open(path string) (*Bundle, error) { return keydir.Parse(path, Read) }
+func Open(path string) (*Bundle, error) { return keydir.ParseFile(path, Read) }
 
 // Read parses a bundle. It refuses with Malformed anything but plain files with plain names that
 // match a correctly signed manifest.

@@ -120,7 +120,7 @@ func (in *installation) path(names ...string) string {
 
 // read returns the content of a file in Dir. It follows no link.
 func (in *installation) read(name string) ([]byte, error) {
-	if info, err := in.root.Lstat(name); err == nil && (!info.Mode().IsRegular() || info.Size() > keydir.MaxBytes) {
+	if info, err := in.root.Lstat(name); err == nil && (!info.Mode().IsRegular() || info.Size() > keydir.MaxFileBytes) {
 		return nil, fmt.Errorf(
 			"%s is a link or no file of a node; find out who put it there, delete it, and repeat the command",
 			in.path(name),

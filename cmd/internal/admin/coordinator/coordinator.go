@@ -195,11 +195,11 @@ func IsDirectory(dir string) bool {
 func Load(dir string) (*Coordinator, error) {
 	c := &Coordinator{dir: dir}
 	if err := keydir.ReadJSON(filepath.Join(dir, draftFile), &c.Draft); err != nil {
-		return nil, fmt.Errorf("loading a coordinator's key directory: %w", keydir.Remedy(err, "hutong national init"))
+		return nil, fmt.Errorf("loading a coordinator's key directory: %w", keydir.WithRemedy(err, "hutong national init"))
 	}
 
 	if err := c.load(); err != nil {
-		return nil, fmt.Errorf("loading %s: %w", dir, keydir.Remedy(err, ""))
+		return nil, fmt.Errorf("loading %s: %w", dir, keydir.WithRemedy(err, ""))
 	}
 
 	return c, nil
@@ -208,7 +208,7 @@ func Load(dir string) (*Coordinator, error) {
 func (c *Coordinator) load() (err error) {
 	path := filepath.Join(c.dir, rootCertificate)
 	if keydir.Exists(path) || keydir.Exists(filepath.Join(c.dir, rootKey)) {
-		chain, err := keydir.Parse(path, certs.ParseFile)
+		chain, err := keydir.ParseFile(path, certs.ParseFile)
 		if err != nil {
 			return err
 		}

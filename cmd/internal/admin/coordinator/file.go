@@ -35,7 +35,7 @@ func (c *Coordinator) isDraft(d *national.Document) bool {
 
 // offered returns the list in NewestFile if that is the draft, and otherwise nil.
 func (c *Coordinator) offered() *national.Document {
-	if d, err := keydir.Parse(c.NewestFile(), national.ReadTrusted); err == nil && c.isDraft(d) {
+	if d, err := keydir.ParseFile(c.NewestFile(), national.ReadTrusted); err == nil && c.isDraft(d) {
 		return d
 	}
 

@@ -84,7 +84,7 @@ func Read(ctx context.Context, paths []string, progress func(done, total uint64)
 	s := &Survey{seen: map[sightingKey]*sighting{}}
 	err := walk(ctx, paths, true, func(path string) {
 		s.Files++
-		all, err := keydir.Parse(path, certs.ParseFile)
+		all, err := keydir.ParseFile(path, certs.ParseFile)
 		if err != nil {
 			s.skip(path, phrase.New("no readable certificate"))
 		}

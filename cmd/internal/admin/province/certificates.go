@@ -89,7 +89,7 @@ func (c *issuer) createCAs() error {
 }
 
 func (p *Province) openCA(file string, protector keyfile.Protector) (*clustertls.Authority, error) {
-	certificates, err := keydir.Parse(p.path(file), clustertls.ParseCertificates)
+	certificates, err := keydir.ParseFile(p.path(file), clustertls.ParseCertificates)
 	if err != nil {
 		return nil, fmt.Errorf("opening the CA of the cluster: %w", err)
 	}
@@ -211,7 +211,7 @@ func (c *issuer) certifyHTTPS(m machine, renew bool) error {
 	keyFile := c.p.path(m.file(config.HTTPSKeyFile))
 	hosts := c.p.hostsOf(m)
 	var public *ecdsa.PublicKey
-	if old, err := keydir.Parse(file, clustertls.ParseCertificates); err == nil && keydir.Exists(keyFile) {
+	if old, err := keydir.ParseFile(file, clustertls.ParseCertificates); err == nil && keydir.Exists(keyFile) {
 		own, ok := old[0].PublicKey.(*ecdsa.PublicKey)
 		if !ok || !clustertls.HasServerCAIssuer(c.p.Code, old[0]) || (!renew && covers(old[0], hosts)) {
 			return nil
@@ -253,12 +253,12 @@ func (p *Province) UntrustedByProfiles() (names []string, _ error) {
 			continue
 		}
 
-		cas, err := keydir.Parse(p.path(HTTPSCAFile), clustertls.ParseCertificates)
+		cas, err := keydir.ParseFile(p.path(HTTPSCAFile), clustertls.ParseCertificates)
 		if err != nil {
 			return nil, err
 		}
 
-		chain, err := keydir.Parse(p.path(m.file(config.HTTPSCertificateFile)), clustertls.ParseCertificates)
+		chain, err := keydir.ParseFile(p.path(m.file(config.HTTPSCertificateFile)), clustertls.ParseCertificates)
 		if err != nil {
 			return nil, err
 		}

@@ -119,7 +119,7 @@ func (p *Province) collect(m machine, draft *draftSettings, common map[string][]
 
 	for name, file := range c.sources {
 		if c.Files[name], err = keydir.Read(p.path(file)); err != nil {
-			return nil, keydir.Remedy(err, "")
+			return nil, keydir.WithRemedy(err, "")
 		}
 	}
 

@@ -105,7 +105,7 @@ func parseSettings(data []byte) (*draftSettings, error) {
 }
 
 func (p *Province) draftSettings() (*draftSettings, error) {
-	return keydir.Parse(p.path(SettingsFile), parseSettings)
+	return keydir.ParseFile(p.path(SettingsFile), parseSettings)
 }
 
 // SharedSettings returns the checked draft of the settings that are equal on all nodes, as YAML. It

@@ -61,7 +61,7 @@ func (e *Enrollment) loadNational() (err error) {
 		return nil
 	}
 
-	if e.National, err = keydir.Parse(path, e.readNational); err != nil {
+	if e.National, err = keydir.ParseFile(path, e.readNational); err != nil {
 		return err
 	}
 

@@ -229,7 +229,7 @@ func TestAllConfigurationsNameTheSameMembers(t *testing.T) {
 		t.Errorf("the operator's profile names %q, want %q", own.Nodes, p.URLs())
 	}
 
-	err = trusttest.Must(keydir.Parse(cfg.API.TLS.CertificateFile, clustertls.ParseCertificates))[0].VerifyHostname("10.9.0.1")
+	err = trusttest.Must(keydir.ParseFile(cfg.API.TLS.CertificateFile, clustertls.ParseCertificates))[0].VerifyHostname("10.9.0.1")
 	if err != nil {
 		t.Errorf("the HTTPS certificate of the node that moved: %v", err)
 	}

@@ -179,13 +179,13 @@ func TestBundleOfAMirror(t *testing.T) {
 
 	// The cluster accepts only certificates of its own CA, for clients and servers.
 	roots := x509.NewCertPool()
-	roots.AddCert(trusttest.Must(keydir.Parse(member.Cluster.TLS.CAFile, clustertls.ParseCertificates))[0])
+	roots.AddCert(trusttest.Must(keydir.ParseFile(member.Cluster.TLS.CAFile, clustertls.ParseCertificates))[0])
 	for file, want := range map[string]bool{
 		member.Cluster.TLS.CertificateFile: true,
 		member.API.TLS.CertificateFile:     false,
 		cfg.API.TLS.CertificateFile:        false,
 	} {
-		leaf := trusttest.Must(keydir.Parse(file, clustertls.ParseCertificates))[0]
+		leaf := trusttest.Must(keydir.ParseFile(file, clustertls.ParseCertificates))[0]
 		_, err := leaf.Verify(x509.VerifyOptions{Roots: roots, KeyUsages: []x509.ExtKeyUsage{x509.ExtKeyUsageAny}})
 		if (err == nil) != want ||
 			(len(leaf.URIs) > 0) != want ||

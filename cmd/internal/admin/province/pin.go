@@ -69,7 +69,7 @@ func (p *Province) pinned() (*national.Document, error) {
 		return nil, ErrNoNational
 	}
 
-	d, err := keydir.Parse(p.path(pinnedFile), national.Read)
+	d, err := keydir.ParseFile(p.path(pinnedFile), national.Read)
 	if err != nil || d.Digest != p.Pin {
 		return nil, fmt.Errorf(
 			"%s is not the national list %s that the cluster starts from; repeat `hutong province join` with that list, or restore the file",
@@ -91,14 +91,14 @@ func (p *Province) receivedFile(sequence uint64) string {
 func (p *Province) laterLists(pinned *national.Document) map[string][]byte {
 	const maxLists = 500 // half the files of a bundle
 
-	room := keydir.MaxBytes / 2
+	room := keydir.MaxFileBytes / 2
 	if p.Placement.Kubernetes != "" {
 		room = 128<<10 - len(pinned.Raw) // kubectl apply keeps a Secret's base64 within 256 KiB
 	}
 
 	files := map[string][]byte{}
 	for last := pinned; last.Sequence < p.National.Sequence && len(files) < maxLists; {
-		next, err := keydir.Parse(p.receivedFile(last.Sequence+1), national.ReadTrusted)
+		next, err := keydir.ParseFile(p.receivedFile(last.Sequence+1), national.ReadTrusted)
 		if err != nil || next.Previous != last.Digest || len(next.Raw) > room {
 			break
 		}

@@ -109,8 +109,8 @@ func Load(dir string) (*Province, error) {
 		return nil, strictjson.UnmarshalVersion("key directory", text, 1, &p.State)
 	}
 
-	if _, err := keydir.Parse(filepath.Join(dir, stateFile), decode); err != nil {
-		return nil, fmt.Errorf("loading a province's key directory: %w", keydir.Remedy(err, "hutong province init"))
+	if _, err := keydir.ParseFile(filepath.Join(dir, stateFile), decode); err != nil {
+		return nil, fmt.Errorf("loading a province's key directory: %w", keydir.WithRemedy(err, "hutong province init"))
 	}
 
 	err := p.loadRequest(p.Code)
@@ -119,7 +119,7 @@ func Load(dir string) (*Province, error) {
 	}
 
 	if err != nil {
-		return nil, fmt.Errorf("loading %s: %w", dir, keydir.Remedy(err, ""))
+		return nil, fmt.Errorf("loading %s: %w", dir, keydir.WithRemedy(err, ""))
 	}
 
 	if err := p.loadNational(); err != nil {

@@ -20,7 +20,7 @@ import (
 )
 
 // maxPublication bounds the file of a Publication, which has four documents in base64.
-const maxPublication = 4 * keydir.MaxBytes
+const maxPublication = 4 * keydir.MaxFileBytes
 
 // A Publication carries signed documents from a key directory without a network to the nodes. It
 // has no secret, and the nodes verify each document, so anybody may carry it.

@@ -139,7 +139,7 @@ func (t TLCP) Revoke(pairs []*tlcp.Peer) (r Revocation, err error) {
 
 	caFile := filepath.Join(t.p.dir, TLCPCAFile)
 	tokens := filepath.Join(t.p.dir, TokensFile)
-	text, err := keydir.Parse(caFile, func(text []byte) ([]byte, error) { return tlcpcert.Revoke(text, r.Keys) })
+	text, err := keydir.ParseFile(caFile, func(text []byte) ([]byte, error) { return tlcpcert.Revoke(text, r.Keys) })
 	if err != nil {
 		return r, err
 	}

@@ -29,9 +29,9 @@ func (p *Province) LastSettings() (*settings.Signed, error) {
 		return nil, nil
 	}
 
-	last, err := keydir.Parse(path, settings.Read)
+	last, err := keydir.ParseFile(path, settings.Read)
 	if err != nil {
-		return nil, keydir.Remedy(err, "")
+		return nil, keydir.WithRemedy(err, "")
 	}
 
 	return last, nil

@@ -107,7 +107,7 @@ func Load[D any](dir string, rules Rules[D]) (*Lifecycle[D], error) {
 		return l, nil
 	}
 
-	if l.pending, err = keydir.Parse(l.pendingFile(), rules.Read); err != nil {
+	if l.pending, err = keydir.ParseFile(l.pendingFile(), rules.Read); err != nil {
 		return nil, err
 	}
 
@@ -149,7 +149,7 @@ func (l *Lifecycle[D]) pendingFile() string { return filepath.Join(l.dir, "pendi
 
 // ReadPublished reads a published list.
 func (l *Lifecycle[D]) ReadPublished(epoch, number uint64) (*D, error) {
-	return keydir.Parse(publishedFile(l.dir, epoch, number), l.rules.Read)
+	return keydir.ParseFile(publishedFile(l.dir, epoch, number), l.rules.Read)
 }
 
 // Last returns the last published list, or nil.

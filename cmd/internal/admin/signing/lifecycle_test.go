@@ -32,7 +32,7 @@ func unsigned(epoch, number int) []byte {
 }
 
 func read(raw []byte) (*signing.Header, error) {
-	e, err := dsse.Parse(raw, keydir.MaxBytes)
+	e, err := dsse.Parse(raw, keydir.MaxFileBytes)
 	if err != nil {
 		return nil, err
 	}
@@ -89,7 +89,7 @@ func TestMerge(t *testing.T) {
 	must(l.Sign(file, protector, 0, signing.DefaultDays))
 
 	copyBy := func(signer, label *sm2sig.PrivateKey) []byte {
-		e := must(dsse.Parse(must(signing.AddSignature(unsigned(1, 1), signer)), keydir.MaxBytes))
+		e := must(dsse.Parse(must(signing.AddSignature(unsigned(1, 1), signer)), keydir.MaxFileBytes))
 		e.Signatures[0].KeyID = label.Public().ID().String()
 		return must(e.Marshal())
 	}

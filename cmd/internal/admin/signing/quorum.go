@@ -69,7 +69,7 @@ func (q Quorum) OpenKey(file string, protector keyfile.Protector) (*sm2sig.Priva
 
 // Count verifies and counts the signatures of a document.
 func (q Quorum) Count(h Header) (*Progress, error) {
-	e, err := dsse.Parse(h.Raw, keydir.MaxBytes)
+	e, err := dsse.Parse(h.Raw, keydir.MaxFileBytes)
 	if err != nil {
 		return nil, err
 	}
@@ -103,7 +103,7 @@ func signatureBy(e *dsse.Envelope, key *sm2sig.PublicKey) int {
 // AddSignature returns the envelope raw with a signature by key. It returns raw unchanged if key
 // has already signed.
 func AddSignature(raw []byte, key *sm2sig.PrivateKey) ([]byte, error) {
-	e, err := dsse.Parse(raw, keydir.MaxBytes)
+	e, err := dsse.Parse(raw, keydir.MaxFileBytes)
 	if err != nil || signatureBy(e, key.Public()) >= 0 {
 		return raw, err
 	}
@@ -117,12 +117,12 @@ func AddSignature(raw []byte, key *sm2sig.PrivateKey) ([]byte, error) {
 
 // mergeSignatures adds to the envelope raw the valid signatures by keys that only other has.
 func mergeSignatures(raw, other []byte, keys []national.Key) ([]byte, error) {
-	ours, err := dsse.Parse(raw, keydir.MaxBytes)
+	ours, err := dsse.Parse(raw, keydir.MaxFileBytes)
 	if err != nil {
 		return nil, err
 	}
 
-	theirs, err := dsse.Parse(other, keydir.MaxBytes)
+	theirs, err := dsse.Parse(other, keydir.MaxFileBytes)
 	if err != nil {
 		return nil, err
 	}

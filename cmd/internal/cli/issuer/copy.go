@@ -150,7 +150,7 @@ func (f sealerFiles) load(c *cobra.Command) (s copies.Sealer, err error) {
 	}
 
 	if f.certificate != "" {
-		chain, err := keydir.Parse(f.certificate, certs.ParseFile)
+		chain, err := keydir.ParseFile(f.certificate, certs.ParseFile)
 		if err != nil {
 			return s, err
 		}
@@ -159,7 +159,7 @@ func (f sealerFiles) load(c *cobra.Command) (s copies.Sealer, err error) {
 	}
 
 	if f.originals != "" {
-		if s.OriginalSigners, err = keydir.Parse(f.originals, certs.ParseFile); err != nil {
+		if s.OriginalSigners, err = keydir.ParseFile(f.originals, certs.ParseFile); err != nil {
 			return s, err
 		}
 	}

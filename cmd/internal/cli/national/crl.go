@@ -25,7 +25,7 @@ type importCRLOutput struct {
 func rootCRL(ws *workspace) action {
 	c := ws.c
 	return action{"crl", 1, 1, "", ws.editing(func(f *coordinator.Coordinator, args []string) error {
-		crl, err := keydir.Parse(args[0], parseCRL)
+		crl, err := keydir.ParseFile(args[0], parseCRL)
 		if err != nil {
 			return err
 		}

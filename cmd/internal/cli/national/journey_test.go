@@ -202,7 +202,7 @@ func (c *country) carry(from, to string) {
 }
 
 func (c *country) list(file string) *national.Document {
-	return trusttest.Must(keydir.Parse(filepath.Join(c.dir, file), national.Read))
+	return trusttest.Must(keydir.ParseFile(filepath.Join(c.dir, file), national.Read))
 }
 
 // signAsFile has Wang and Li sign the coordinator's file while the node is down.

@@ -69,7 +69,7 @@ func nationalInit() *cobra.Command {
 		}
 
 		for _, file := range args[1:] {
-			key, err := keydir.Parse(file, coordinator.ReadSigner)
+			key, err := keydir.ParseFile(file, coordinator.ReadSigner)
 			if err != nil {
 				return err
 			}

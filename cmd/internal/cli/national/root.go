@@ -86,7 +86,7 @@ func printRoots(w i18n.Printer, roots []rootOutput) {
 
 func readRoots(files []string, read func([]byte) ([]*certs.Certificate, error)) (roots []*certs.Certificate, _ error) {
 	for _, file := range files {
-		some, err := keydir.Parse(file, read)
+		some, err := keydir.ParseFile(file, read)
 		if err != nil {
 			return nil, err
 		}
@@ -116,7 +116,7 @@ func rootAdd(ws *workspace) action {
 				read = coordinator.ReadSingle
 			}
 
-			some, err := keydir.Parse(file, read)
+			some, err := keydir.ParseFile(file, read)
 			if err != nil {
 				return err
 			}
@@ -235,7 +235,7 @@ func namedRoot(n *national.Document, name string) (*certs.Certificate, error) {
 		return coordinator.FindRoot(n, name)
 	}
 
-	all, err := keydir.Parse(name, certs.ParseFile)
+	all, err := keydir.ParseFile(name, certs.ParseFile)
 	if err != nil {
 		return nil, err
 	}

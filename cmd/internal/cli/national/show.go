@@ -60,7 +60,7 @@ changes [CODE]: shows what looks wrong in the members' trust lists, and the hist
 		case len(args) == 1 && *number > 0:
 			return errors.New("a file has one list; leave out --number")
 		case len(args) == 1:
-			out.document, err = keydir.Parse(args[0], national.Read)
+			out.document, err = keydir.ParseFile(args[0], national.Read)
 		default:
 			err = ws.open(func() error { return out.from(ws, *number) })
 		}

@@ -67,7 +67,7 @@ Without a key there, the command writes the next list to national.json, even if 
 			}
 
 			file = args[0]
-			if r.given, err = keydir.Parse(file, national.Read); err != nil {
+			if r.given, err = keydir.ParseFile(file, national.Read); err != nil {
 				return err
 			}
 		}
@@ -160,7 +160,7 @@ func (r *relay) signFile(file, beforeFile string) error {
 // returns nil if none has it.
 func (r *relay) predecessor(d *national.Document, file string) (*national.Document, error) {
 	if file != "" {
-		return keydir.Parse(file, national.Read)
+		return keydir.ParseFile(file, national.Read)
 	}
 
 	known := r.remembered()

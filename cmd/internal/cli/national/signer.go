@@ -37,7 +37,7 @@ func signerFlag(c *cobra.Command, keys *[]national.Key) {
 		"signer",
 		"signer.json of a signer who keeps their own key; may be repeated",
 		func(file string) error {
-			key, err := keydir.Parse(file, coordinator.ReadSigner)
+			key, err := keydir.ParseFile(file, coordinator.ReadSigner)
 			if err == nil {
 				*keys = append(*keys, key)
 			}

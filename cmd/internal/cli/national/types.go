@@ -99,7 +99,7 @@ func typeImport(ws *workspace) action {
 	c := ws.c
 	return action{"import", 1, 1, "", ws.editing(func(f *coordinator.Coordinator, args []string) error {
 		before := f.Draft.Catalogue
-		entries, err := keydir.Parse(args[0], func(file []byte) ([]national.CredentialType, error) {
+		entries, err := keydir.ParseFile(args[0], func(file []byte) ([]national.CredentialType, error) {
 			return coordinator.ReadTypes(file, before)
 		})
 		if err != nil {

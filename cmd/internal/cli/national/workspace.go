@@ -236,7 +236,7 @@ func (w *workspace) signersMembers() []national.Province {
 		return w.given.Provinces
 	}
 
-	if d, err := keydir.Parse(coordinator.SignerFile(*w.dir), national.ReadTrusted); err == nil {
+	if d, err := keydir.ParseFile(coordinator.SignerFile(*w.dir), national.ReadTrusted); err == nil {
 		return d.Provinces
 	}
 

@@ -235,7 +235,7 @@ and signs nothing until it has fetched its published data from the other provinc
 		}
 
 		if *listFile != "" {
-			if newer, err = keydir.Parse(*listFile, national.Read); err != nil {
+			if newer, err = keydir.ParseFile(*listFile, national.Read); err != nil {
 				return err
 			}
 		}

@@ -97,7 +97,7 @@ func EvidenceCommand() *cobra.Command {
 	)
 	cli.Require(c, "national-list")
 	return cli.Does(c, func(args []string) error {
-		f, err := keydir.Parse(args[0], proof.Read)
+		f, err := keydir.ParseFile(args[0], proof.Read)
 		if err != nil {
 			return err
 		}
@@ -138,7 +138,7 @@ func EvidenceCommand() *cobra.Command {
 
 // pinnedList reads a national list and checks its own threshold and, if pin is not empty, its digest.
 func pinnedList(file, pin string) (*national.Document, error) {
-	n, err := keydir.Parse(file, national.Read)
+	n, err := keydir.ParseFile(file, national.Read)
 	if err != nil {
 		return nil, err
 	}

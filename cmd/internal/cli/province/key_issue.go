@@ -75,7 +75,7 @@ func issueOnRequest(
 	file string,
 	protector keyfile.Protector,
 ) error {
-	request, err := keydir.Parse(file, tlcpcert.ParseRequest)
+	request, err := keydir.ParseFile(file, tlcpcert.ParseRequest)
 	if err != nil {
 		return err
 	}

@@ -89,7 +89,7 @@ func readAssessorFiles(o *assess.Options, trusted, checkpoint, releaseKey string
 	}
 
 	if err == nil && releaseKey != "" {
-		o.ReleaseKey, err = keydir.Parse(releaseKey, release.ParseKey)
+		o.ReleaseKey, err = keydir.ParseFile(releaseKey, release.ParseKey)
 	}
 
 	return err

@@ -14,7 +14,7 @@ import (
 )
 
 type keysImportOutput struct {
-	Moved []keydir.Move `json:"moved,omitzero"`
+	Moved []keydir.ImportItem `json:"moved,omitzero"`
 }
 
 func keysImport() *cobra.Command {
@@ -43,7 +43,7 @@ the key server first. Older copies of the files still open with the passphrase: 
 			fmt.Fprintln(c.ErrOrStderr(), m.File, m.Role)
 		}
 
-		if slices.ContainsFunc(moves, func(m keydir.Move) bool { return m.Encrypted }) {
+		if slices.ContainsFunc(moves, func(m keydir.ImportItem) bool { return m.Encrypted }) {
 			if protector.Passphrase, err = cli.AskPassphrase(c, false); err != nil {
 				return err
 			}

@@ -193,7 +193,7 @@ func keysDestroy() *cobra.Command {
 	)
 	destroy := func(s *keyserver.Server, id, reason string) (err error) {
 		if keydir.Exists(id) {
-			if id, err = keydir.Parse(id, s.Enrol); err != nil {
+			if id, err = keydir.ParseFile(id, s.Enrol); err != nil {
 				return err
 			}
 		}

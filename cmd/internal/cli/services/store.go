@@ -247,7 +247,7 @@ func storeCode() *cobra.Command {
 
 		token, err := keyfile.LoadSecret(filepath.Join(*dir, licencestore.AdminTokenFile), cli.KeyServerProtector())
 		if err != nil {
-			return keydir.Remedy(err, "hutong store init")
+			return keydir.WithRemedy(err, "hutong store init")
 		}
 
 		code, err := licencestore.RequestCode(c.Context(), *url, string(token), licencestore.CodeRequest{

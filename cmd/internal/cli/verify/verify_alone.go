@@ -64,7 +64,7 @@ func (flags *verifyFlags) loadRoots(c *cobra.Command) (*inspection.Roots, error)
 
 	var certificates []*certs.Certificate
 	for _, file := range files {
-		parsed, err := keydir.Parse(file, certs.ParseFile)
+		parsed, err := keydir.ParseFile(file, certs.ParseFile)
 		if err != nil {
 			cli.Stderr(c).Printf("warning: --roots: cannot read the certificates in %q\n", file)
 			continue

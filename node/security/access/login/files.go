@@ -55,7 +55,7 @@ func Create(path, name string, days int, protector keyfile.Protector) (*certs.Ce
 // ReadCertificate returns the first certificate of a file. In a TLCP pair that is the signing
 // certificate.
 func ReadCertificate(path string) (*certs.Certificate, error) {
-	certificates, err := keydir.Parse(path, certs.ParseFile)
+	certificates, err := keydir.ParseFile(path, certs.ParseFile)
 	if err != nil {
 		return nil, err
 	}

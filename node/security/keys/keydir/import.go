@@ -12,14 +12,15 @@ import (
 	"github.com/hutong-project/hutong/node/security/keys/keyfile"
 )
 
-// OwnPassphrase is the file with the passphrase of the other files in its folder. They belong to a
-// mirror, which has no part in the province's key server.
-const OwnPassphrase = "passphrase.pem"
+// MirrorPassphraseFile is the name of the file that holds the passphrase of the other files in its
+// directory. Those files belong to a mirror, which does not use the province's key server.
+const MirrorPassphraseFile = "passphrase.pem"
 
-// roles lists the names that the commands give to key files. The first match wins.
-var roles = []struct {
+// rolePatterns maps the names that the commands give to key files to their roles. The first match
+// wins.
+var rolePatterns = []struct {
 	pattern string
-	beside  string // a file that must be in the same directory
+	sibling string // a file that must be in the same directory
 	role    keyclient.Role
 }{
 	{"*-sign-key.pem", "", keyclient.RoleTLCPSign},
@@ -31,7 +32,7 @@ var roles = []struct {
 	{"list-*.pem", "", keyclient.RoleList},
 	{"cluster-ca.pem", "", keyclient.RoleOfflineSecret},
 	{"https-ca.pem", "", keyclient.RoleOfflineSecret},
-	{OwnPassphrase, "", keyclient.RoleOfflineSecret},
+	{MirrorPassphraseFile, "", keyclient.RoleOfflineSecret},
 	{"ca.pem", "", keyclient.RoleCA},
 	{"*-ca.pem", "", keyclient.RoleCA},
 	{"head*.pem", "", keyclient.RoleHead},
@@ -53,9 +54,9 @@ var roles = []struct {
 
 func roleOf(path string) keyclient.Role {
 	dir, name := filepath.Split(path)
-	for _, r := range roles {
+	for _, r := range rolePatterns {
 		match, _ := filepath.Match(r.pattern, name)
-		if match && (r.beside == "" || Exists(filepath.Join(dir, r.beside))) {
+		if match && (r.sibling == "" || Exists(filepath.Join(dir, r.sibling))) {
 			return r.role
 		}
 	}
@@ -67,17 +68,17 @@ func roleOf(path string) keyclient.Role {
 	return ""
 }
 
-// A Move is a file that goes into a key server.
-type Move struct {
+// An ImportItem is a file to be imported into a key server.
+type ImportItem struct {
 	File      string         `json:"file"`
 	Role      keyclient.Role `json:"role"`
 	Encrypted bool           `json:"-"` // with a passphrase
 }
 
 // PlanImport lists the files that are not in the key server yet: path itself, or the .pem and token
-// files below it that a passphrase protects. Roles follow from the names. role overrides that for a
-// single file, and is required for one in clear.
-func PlanImport(path string, role keyclient.Role) (moves []Move, err error) {
+// files below it that a passphrase protects. Each role is inferred from the file name. For a single
+// file, role overrides the inferred role; it is required if the file is unencrypted.
+func PlanImport(path string, role keyclient.Role) (items []ImportItem, err error) {
 	if path, err = filepath.EvalSymlinks(path); err != nil {
 		return nil, err
 	}
@@ -90,7 +91,7 @@ func PlanImport(path string, role keyclient.Role) (moves []Move, err error) {
 			return errors.New("--role applies to one file, not to a directory")
 		case entry.IsDir(), file != path && filepath.Ext(file) != ".pem" && !strings.HasSuffix(file, "token"):
 			return nil
-		case entry.Name() != OwnPassphrase && Exists(filepath.Join(filepath.Dir(file), OwnPassphrase)):
+		case entry.Name() != MirrorPassphraseFile && Exists(filepath.Join(filepath.Dir(file), MirrorPassphraseFile)):
 			return nil
 		}
 
@@ -99,43 +100,43 @@ func PlanImport(path string, role keyclient.Role) (moves []Move, err error) {
 			return err
 		}
 
-		p := keyfile.ProtectionOf(data)
-		m := Move{file, cmp.Or(role, roleOf(file)), p == keyfile.ByPassphrase}
+		protection := keyfile.ProtectionOf(data)
+		item := ImportItem{file, cmp.Or(role, roleOf(file)), protection == keyfile.ByPassphrase}
 		switch {
-		case p == keyfile.ByKeyServer, p == keyfile.InClear && file != path:
+		case protection == keyfile.ByKeyServer, protection == keyfile.InClear && file != path:
 			return nil
-		case p == keyfile.InClear && role != keyclient.RoleSecret:
+		case protection == keyfile.InClear && role != keyclient.RoleSecret:
 			return fmt.Errorf("%s is not an encrypted key; if it is a token or a similar secret, pass --role secret",
 				file)
-		case m.Role == "":
+		case item.Role == "":
 			return fmt.Errorf("the name of %s does not tell its role; import it first, with --role", file)
 		}
 
-		m.File, err = filepath.EvalSymlinks(file) // replacing a link would leave the key behind
-		moves = append(moves, m)
+		item.File, err = filepath.EvalSymlinks(file) // replacing a link would leave the key behind
+		items = append(items, item)
 		return err
 	})
 
-	return moves, err
+	return items, err
 }
 
-// Import replaces the files by ones that protector.KeyServer protects. It changes nothing until the
-// key server has accepted all of them. After an interruption, each file is in one form or the other
-// and Import can be repeated.
-func Import(moves []Move, protector keyfile.Protector) (err error) {
-	wrapped := make([][]byte, len(moves))
-	for i, m := range moves {
-		if wrapped[i], err = keyfile.Convert(m.File, m.Role, protector, protector); err != nil {
+// Import replaces the files with versions that protector.KeyServer protects. It changes nothing
+// until the key server has accepted all of them. After an interruption, each file is in one form or
+// the other and Import can be repeated.
+func Import(items []ImportItem, protector keyfile.Protector) (err error) {
+	wrappedFiles := make([][]byte, len(items))
+	for i, item := range items {
+		if wrappedFiles[i], err = keyfile.Convert(item.File, item.Role, protector, protector); err != nil {
 			return err
 		}
 
-		if err := protector.KeyServer.Check(wrapped[i]); err != nil {
-			return fmt.Errorf("opening key file %s: %w", m.File, err)
+		if err := protector.KeyServer.Check(wrappedFiles[i]); err != nil {
+			return fmt.Errorf("opening key file %s: %w", item.File, err)
 		}
 	}
 
-	for i, m := range moves {
-		if err := Write(m.File, wrapped[i]); err != nil {
+	for i, item := range items {
+		if err := Write(item.File, wrappedFiles[i]); err != nil {
 			return err
 		}
 	}

@@ -29,8 +29,8 @@ import (
 	"github.com/hutong-project/hutong/trust/encoding/strictjson"
 )
 
-// MaxBytes bounds every file in a key directory. The largest is a trust list in its envelope.
-const MaxBytes = 32 << 20
+// MaxFileBytes bounds every file in a key directory. The largest is a trust list in its envelope.
+const MaxFileBytes = 32 << 20
 
 // ErrNotEmpty is returned when the directory to create already has files.
 var ErrNotEmpty = errors.New("it already has files; choose a new directory")
@@ -65,24 +65,24 @@ func Exists(path string) bool {
 func Read(path string) ([]byte, error) {
 	f, err := os.Open(path)
 	if err != nil {
-		return nil, err // the text names operation and path
+		return nil, err // the error already names the operation and the path
 	}
 	defer f.Close()
 
-	data, err := io.ReadAll(io.LimitReader(f, MaxBytes+1))
+	data, err := io.ReadAll(io.LimitReader(f, MaxFileBytes+1))
 	if err != nil {
 		return nil, fmt.Errorf("reading %s: %w", path, err)
 	}
 
-	if len(data) > MaxBytes {
-		return nil, fmt.Errorf("reading %s: over %d bytes", path, MaxBytes)
+	if len(data) > MaxFileBytes {
+		return nil, fmt.Errorf("reading %s: over %d bytes", path, MaxFileBytes)
 	}
 
 	return data, nil
 }
 
 // Write atomically creates or replaces the file at path, keeping its owner and mode. It rejects
-// more than MaxBytes.
+// more than MaxFileBytes.
 func Write(path string, data []byte) error {
 	return atomicfile.Replace(path, data, func(path string) error {
 		_, err := Read(path)
@@ -92,7 +92,7 @@ func Write(path string, data []byte) error {
 
 // ReadJSON reads the file at path into v, strictly.
 func ReadJSON(path string, v any) error {
-	_, err := Parse(path, func(data []byte) (any, error) { return nil, strictjson.Unmarshal(data, v) })
+	_, err := ParseFile(path, func(data []byte) (any, error) { return nil, strictjson.Unmarshal(data, v) })
 	return err
 }
 
@@ -115,17 +115,18 @@ func WriteJSON(path string, v any) error {
 	})
 }
 
-// Remedy adds advice to an error about a file in a key directory. If a missing file means that the
-// directory does not exist yet, create is the command that creates it; otherwise it is empty. The
-// result is never a trust.Refusal, because the owner wrote the file.
-func Remedy(err error, create string) error {
+// WithRemedy adds advice to an error about a file in a key directory. If a missing file means that
+// the directory does not exist yet, createCommand is the command that creates the directory;
+// otherwise createCommand is empty. The result is never a trust.Refusal, because the directory's
+// owner wrote the file.
+func WithRemedy(err error, createCommand string) error {
 	switch {
 	case errors.Is(err, fs.ErrPermission):
 		return err
-	case trust.IsUnsupportedVersion(err): // the file is intact, and the text has the remedy
+	case trust.IsUnsupportedVersion(err): // the file is intact, and the error already includes the remedy
 		return errors.New(err.Error())
-	case errors.Is(err, fs.ErrNotExist) && create != "":
-		return fmt.Errorf("%w; create the key directory with `%s`", err, create)
+	case errors.Is(err, fs.ErrNotExist) && createCommand != "":
+		return fmt.Errorf("%w; create the key directory with `%s`", err, createCommand)
 	}
 
 	return fmt.Errorf("%v; restore that file from a copy of the key directory", err)
@@ -140,8 +141,8 @@ func Remove(path string) error {
 	return atomicfile.SyncDir(filepath.Dir(path))
 }
 
-// Parse reads the file at path and parses it. An error names the file.
-func Parse[T any](path string, parse func([]byte) (T, error)) (v T, err error) {
+// ParseFile reads the file at path and parses it. An error names the file.
+func ParseFile[T any](path string, parse func([]byte) (T, error)) (v T, err error) {
 	data, err := Read(path)
 	if err != nil {
 		return v, err
@@ -170,10 +171,10 @@ func NewKey(path string, role keyclient.Role, protector keyfile.Protector) (*sm2
 	return key, keyfile.Write(path, file)
 }
 
-// UnusedName returns the first name that does not exist in dir. It formats the numbers from,
-// from+1, … with format.
-func UnusedName(dir, format string, from int) string {
-	for i := from; ; i++ {
+// UnusedName returns the first name that does not exist in dir. It formats the numbers start,
+// start+1, … with format.
+func UnusedName(dir, format string, start int) string {
+	for i := start; ; i++ {
 		if name := fmt.Sprintf(format, i); !Exists(filepath.Join(dir, name)) {
 			return name
 		}

@@ -82,7 +82,7 @@ func TestReadHasALimit(t *testing.T) {
 		t.Fatal(err)
 	}
 
-	if err := os.Truncate(path, keydir.MaxBytes+1); err != nil {
+	if err := os.Truncate(path, keydir.MaxFileBytes+1); err != nil {
 		t.Fatal(err)
 	}
 

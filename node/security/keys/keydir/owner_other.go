@@ -2,8 +2,8 @@
 
 package keydir
 
-// CheckUser does nothing here.
+// CheckUser does nothing on this platform.
 func CheckUser(string) error { return nil }
 
-// BecomeOwner does nothing here.
+// BecomeOwner does nothing on this platform.
 func BecomeOwner(string) error { return nil }

@@ -20,34 +20,34 @@ import (
 // the files that root creates. If dir does not exist, it checks the nearest parent. File
 // permissions keep out all other users.
 func CheckUser(dir string) error {
-	owner, dir, err := otherOwner(dir)
+	owner, dir, err := nonRootOwner(dir)
 	if owner == nil {
 		return err
 	}
 
-	name := strconv.Itoa(int(owner.Uid))
-	if u, err := user.LookupId(name); err == nil {
-		name = u.Username
+	username := strconv.Itoa(int(owner.Uid))
+	if u, err := user.LookupId(username); err == nil {
+		username = u.Username
 	}
 
-	line := slices.Clone(os.Args)
-	for i, arg := range line {
-		if !plainWord.MatchString(arg) {
-			line[i] = "'" + strings.ReplaceAll(arg, "'", `'\''`) + "'"
+	quotedArgs := slices.Clone(os.Args)
+	for i, arg := range quotedArgs {
+		if !shellSafePattern.MatchString(arg) {
+			quotedArgs[i] = "'" + strings.ReplaceAll(arg, "'", `'\''`) + "'"
 		}
 	}
 
 	return fmt.Errorf("%s belongs to %s, who could not read files that root creates there; run `runuser -u %s -- %s`",
-		dir, name, name, strings.Join(line, " "))
+		dir, username, username, strings.Join(quotedArgs, " "))
 }
 
-// plainWord matches the arguments that a shell needs no quotes for.
-var plainWord = regexp.MustCompile(`^[\pL\d_./:=,@+-]+$`)
+// shellSafePattern matches the arguments that need no quoting in a shell.
+var shellSafePattern = regexp.MustCompile(`^[\pL\d_./:=,@+-]+$`)
 
-// BecomeOwner makes the process run as the user and group of dir, for good, where CheckUser would
-// fail. Open files stay usable.
+// BecomeOwner permanently switches the process to the user and group that own dir, if CheckUser
+// would otherwise fail. Open files stay usable.
 func BecomeOwner(dir string) error {
-	owner, _, err := otherOwner(dir)
+	owner, _, err := nonRootOwner(dir)
 	if owner == nil {
 		return err
 	}
@@ -61,9 +61,9 @@ func BecomeOwner(dir string) error {
 	return nil
 }
 
-// otherOwner returns the owner of dir or of its nearest parent, and that path. The owner is nil
-// unless the process is root and it is not.
-func otherOwner(dir string) (*syscall.Stat_t, string, error) {
+// nonRootOwner returns the owner and the path of dir or, if dir does not exist, of its nearest
+// existing parent. The owner is nil unless the process runs as root and the owner is not root.
+func nonRootOwner(dir string) (*syscall.Stat_t, string, error) {
 	if os.Geteuid() != 0 {
 		return nil, dir, nil
 	}

@@ -11,8 +11,9 @@ import (
 )
 
 // RequestVersion is the formatVersion of every request. The key directory of a province or an
-// authority holds its request, so this also refuses one of 1.0.0-rc.1. Its stored batches would be
-// accepted by a new federation, but name licences under the old subject key and revoke nothing.
+// authority holds its request, so the version check also refuses a key directory from 1.0.0-rc.1. A
+// new federation would accept the batches stored in such a directory, but they name licences under
+// the old subject key and would revoke nothing.
 const RequestVersion = 2
 
 // MaxRequestBytes bounds a request in its envelope.
@@ -64,10 +65,10 @@ func ReadRequest(raw []byte, payloadType string, request any, keys func() []*sm2
 		return trust.Digest{}, err
 	}
 
-	named := keys()
-	distinct := map[trust.KeyID]bool{}
-	for _, key := range named {
-		if distinct[key.ID()] {
+	requiredKeys := keys()
+	seenKeys := map[trust.KeyID]bool{}
+	for _, key := range requiredKeys {
+		if seenKeys[key.ID()] {
 			return trust.Digest{}, trust.Refuse(
 				trust.Contradiction,
 				"request: key %s appears twice; each role needs its own key",
@@ -75,16 +76,16 @@ func ReadRequest(raw []byte, payloadType string, request any, keys func() []*sm2
 			)
 		}
 
-		distinct[key.ID()] = true
+		seenKeys[key.ID()] = true
 	}
 
-	_, err = envelope.Verify(payloadType, named, len(named))
-	var missed *dsse.ThresholdError
-	if errors.As(err, &missed) {
+	_, err = envelope.Verify(payloadType, requiredKeys, len(requiredKeys))
+	var thresholdErr *dsse.ThresholdError
+	if errors.As(err, &thresholdErr) {
 		return trust.Digest{}, trust.Refuse(
 			trust.BadSignature,
 			"request: only %d of its %d keys signed this content; it was changed after signing, so ask for it again",
-			missed.Got, missed.Want,
+			thresholdErr.Got, thresholdErr.Want,
 		)
 	}
 
