@@ -18,7 +18,7 @@ import (
 func expire(ts *testscript.TestScript, _ bool, args []string) {
 	p, err := province.Load(ts.MkAbs(args[0]))
 	ts.Check(err)
-	protector := keyfile.Under(ts.Getenv("HUTONG_PASSPHRASE"))
+	protector := keyfile.WithPassphrase(ts.Getenv("HUTONG_PASSPHRASE"))
 	ts.Check(p.Renew(protector, time.Now().AddDate(0, 0, -clustertls.DefaultValidityDays).Add(-time.Minute)))
 	_, err = p.Pack(protector, time.Now(), nil)
 	ts.Check(err)
@@ -29,7 +29,7 @@ func expire(ts *testscript.TestScript, _ bool, args []string) {
 func renumber(ts *testscript.TestScript, _ bool, args []string) {
 	from := number(ts, args[1])
 	to := number(ts, args[2])
-	protector := keyfile.Under(ts.Getenv("HUTONG_PASSPHRASE"))
+	protector := keyfile.WithPassphrase(ts.Getenv("HUTONG_PASSPHRASE"))
 	p, err := province.Load(ts.MkAbs(args[0]))
 	ts.Check(err)
 	for i, n := range p.Nodes {

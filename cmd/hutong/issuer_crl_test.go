@@ -28,7 +28,7 @@ func makeCRL(ts *testscript.TestScript, _ bool, args []string) {
 	ts.Check(err)
 	ca, err := certs.ParsePEM(text)
 	ts.Check(err)
-	key, err := keyfile.LoadSM2(dir+"/keys/ca.pem", keyfile.Under(ts.Getenv("HUTONG_PASSPHRASE")))
+	key, err := keyfile.LoadSM2(dir+"/keys/ca.pem", keyfile.WithPassphrase(ts.Getenv("HUTONG_PASSPHRASE")))
 	ts.Check(err)
 	now := trust.TimeOf(time.Now())
 	t := certs.CRLTemplate{

@@ -79,7 +79,7 @@ func sealingOf(
 }
 
 func protectorOf(ts *testscript.TestScript) keyfile.Protector {
-	protector := keyfile.Under(ts.Getenv(keyfile.PassphraseVariable))
+	protector := keyfile.WithPassphrase(ts.Getenv(keyfile.PassphraseVariable))
 
 	// only wrapped files need it
 	protector.KeyServer = keyclient.New(keyclient.Config{Socket: ts.Getenv(keyfile.KeyServerVariable)})

@@ -60,7 +60,7 @@ func startUpgradeLoad(u *upgrade) *upgradeLoad {
 	ctx := u.t.Context()
 	token := u.token("welfare")
 	open := func(id string) *authority.Authority {
-		return trusttest.Must(authority.Load(filepath.Join(u.dir, id), keyfile.Under(upgradePassphrase)))
+		return trusttest.Must(authority.Load(filepath.Join(u.dir, id), keyfile.WithPassphrase(upgradePassphrase)))
 	}
 
 	l := &upgradeLoad{upgrade: u, welfare: open("welfare")}

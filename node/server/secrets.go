@@ -45,7 +45,7 @@ func observedProtector(
 	observe func(string, time.Duration, error),
 ) (protector keyfile.Protector, err error) {
 	if protector.Passphrase = cfg.Keys.Passphrase; protector.Passphrase == nil {
-		protector.Passphrase, err = keyfile.Passphrase(cfg.Keys.PassphraseFile)
+		protector.Passphrase, err = keyfile.ReadPassphrase(cfg.Keys.PassphraseFile)
 	}
 
 	if socket := KeyServerSocket(cfg); socket != "" && (err == nil || errors.Is(err, keyfile.ErrNoPassphrase)) {
@@ -78,7 +78,7 @@ func SecretFiles(cfg *config.Config) (all []SecretFile) {
 			continue
 		}
 
-		if p := keyfile.ProtectionOf(content); p != keyfile.InClear {
+		if p := keyfile.ProtectionOf(content); p != keyfile.Unencrypted {
 			all = append(all, SecretFile{*path, p, content})
 		} else if slices.Contains(cfg.ExternalSecretFiles(), *path) {
 			all = append(all, SecretFile{Path: *path, Protection: p})

@@ -41,7 +41,7 @@ func (c *collector) keys() {
 
 	for _, path := range c.cfg.FilePathFields() { // SecretFiles omits a file that is missing or exposed
 		content, err := os.ReadFile(*path)
-		secret := keyfile.ProtectionOf(content) != keyfile.InClear || slices.Contains(c.cfg.ExternalSecretFiles(), *path)
+		secret := keyfile.ProtectionOf(content) != keyfile.Unencrypted || slices.Contains(c.cfg.ExternalSecretFiles(), *path)
 		if err == nil && secret {
 			_, err = keyfile.Read(*path)
 		}

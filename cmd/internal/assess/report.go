@@ -176,7 +176,7 @@ var labels = map[any]string{
 	Manual:                "须人工核查",
 	Observed:              "实测",
 	Configured:            "仅配置",
-	keyfile.InClear:       "明文",
+	keyfile.Unencrypted:   "明文",
 	keyfile.ByPassphrase:  "口令加密",
 	keyfile.ByKeyServer:   "密钥服务器",
 	capture.TLCP:          "TLCP",

@@ -284,7 +284,7 @@ func (c *city) subjectKeys(t *testing.T) {
 
 	dir := filepath.Join(c.mirror.DataDir(), subjectkeys.Folder)
 	digest := trusttest.Must(trust.ParseDigest(strings.TrimSuffix(trusttest.Must(os.ReadDir(dir))[0].Name(), ".pem")))
-	wrong := subjectkeys.Read(dir, func() (keyfile.Protector, error) { return keyfile.Under("wrong"), nil })
+	wrong := subjectkeys.Read(dir, func() (keyfile.Protector, error) { return keyfile.WithPassphrase("wrong"), nil })
 	right := subjectkeys.Read(dir, func() (keyfile.Protector, error) { return nodetest.Protector, nil })
 	if wrong.SubjectKey(digest) != nil || wrong.Err() == nil || right.SubjectKey(digest) == nil {
 		t.Errorf(

@@ -115,7 +115,7 @@ func TestOpenRefuses(t *testing.T) {
 	}{
 		{"no key", func(f *files) { os.Remove(f.cfg.KeyFile) }, "cluster-key.pem"},
 		{"a key that others can read", func(f *files) { os.Chmod(f.cfg.KeyFile, 0o644) }, "chmod 600"},
-		{"a wrong passphrase", func(f *files) { f.cfg.Protector = keyfile.Under("no") }, "passphrase"},
+		{"a wrong passphrase", func(f *files) { f.cfg.Protector = keyfile.WithPassphrase("no") }, "passphrase"},
 		{"another node's certificate", func(f *files) { f.certify("310000-2", time.Now().Add(time.Hour)) }, "310000-2"},
 		{"a certificate for another key", func(f *files) {
 			text, _ := os.ReadFile(f.cfg.CertificateFile)

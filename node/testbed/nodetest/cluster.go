@@ -31,7 +31,7 @@ const Passphrase = "nodetest"
 // Protector opens all key files. Tests derive their keys in one round. Benchmarks keep the real
 // cost, which is part of a node's start.
 var Protector = func() keyfile.Protector {
-	g := keyfile.Under(Passphrase)
+	g := keyfile.WithPassphrase(Passphrase)
 	if testing.Testing() {
 		g.Rounds = 1
 	}

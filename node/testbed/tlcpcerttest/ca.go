@@ -59,7 +59,7 @@ func (ca *CA) Open(t testing.TB, s tlcpcert.Subject) *tlcpcert.Files {
 func Write(ca *tlcpcert.Authority, s tlcpcert.Subject, p tlcpcert.Paths) error {
 	sign := trusttest.Must(sm2sig.Generate(nil))
 	encrypt := trusttest.Must(sm2sig.Generate(nil))
-	protector := keyfile.Under(Passphrase)
+	protector := keyfile.WithPassphrase(Passphrase)
 	protector.Rounds = 1 // the real number would take most of a test's time
 	return errors.Join(
 		keyfile.Write(p.Certificate, trusttest.Must(ca.Issue(s, sign.Public(), encrypt.Public(), time.Now()))),
@@ -70,5 +70,5 @@ func Write(ca *tlcpcert.Authority, s tlcpcert.Subject, p tlcpcert.Paths) error {
 
 // LoadKey opens a key of this package.
 func LoadKey(path string) (*sm2sig.PrivateKey, error) {
-	return keyfile.LoadSM2(path, keyfile.Under(Passphrase))
+	return keyfile.LoadSM2(path, keyfile.WithPassphrase(Passphrase))
 }

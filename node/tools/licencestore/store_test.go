@@ -31,7 +31,7 @@ const (
 )
 
 var (
-	protector = keyfile.Under("test")
+	protector = keyfile.WithPassphrase("test")
 	issuer    = trusttest.NewWorld(trusttest.Config{}).Admit("440000").AddAuthority(trusttest.AuthorityConfig{ID: "police"})
 	discard   = slog.New(slog.DiscardHandler)
 )

@@ -150,7 +150,7 @@ func TestCache(t *testing.T) {
 		dir := filepath.Join(t.TempDir(), "subject-keys")
 		cfg := Config{
 			Dir:       dir,
-			Protector: keyfile.Under("p"),
+			Protector: keyfile.WithPassphrase("p"),
 			Own:       []*statuslog.SubjectKey{own},
 			Registry:  b,
 			Logger:    slog.New(slog.NewTextHandler(&log, &slog.HandlerOptions{Level: slog.LevelDebug})),
@@ -216,13 +216,13 @@ func TestCache(t *testing.T) {
 func TestInvalidStoredKeys(t *testing.T) {
 	one := key(2)
 	two := key(3)
-	protector := keyfile.Under("p")
+	protector := keyfile.WithPassphrase("p")
 	dir := t.TempDir()
 	b := &beliefs{}
 	b.name(one, two)
 	save := func(name string, k *statuslog.SubjectKey, passphrase string) {
 		t.Helper()
-		if err := keyfile.SaveSubjectKey(filepath.Join(dir, name), k, keyfile.Under(passphrase)); err != nil {
+		if err := keyfile.SaveSubjectKey(filepath.Join(dir, name), k, keyfile.WithPassphrase(passphrase)); err != nil {
 			t.Fatal(err)
 		}
 	}
@@ -272,7 +272,7 @@ func TestStallingProvince(t *testing.T) {
 		s := &source{gives: map[trust.Digest]*statuslog.SubjectKey{one.Digest(): one}}
 		k, stop := running(t, Config{
 			Dir:       t.TempDir(),
-			Protector: keyfile.Under("p"),
+			Protector: keyfile.WithPassphrase("p"),
 			Registry:  b,
 			Logger:    slog.New(slog.DiscardHandler),
 		}, stalling{s})
@@ -298,7 +298,7 @@ func TestWrongPassphraseCostsNoKey(t *testing.T) {
 	dir := t.TempDir()
 	open := func(passphrase string) *Cache {
 		t.Helper()
-		k, err := Open(Config{Dir: dir, Protector: keyfile.Under(passphrase), Logger: slog.New(slog.DiscardHandler)})
+		k, err := Open(Config{Dir: dir, Protector: keyfile.WithPassphrase(passphrase), Logger: slog.New(slog.DiscardHandler)})
 		if err != nil {
 			t.Fatal(err)
 		}

@@ -11,7 +11,7 @@ import (
 
 func TestReader(t *testing.T) {
 	dir := t.TempDir()
-	protector := keyfile.Under("p")
+	protector := keyfile.WithPassphrase("p")
 	stored := key(1).Digest()
 	misnamed := key(2).Digest()
 	for _, name := range []trust.Digest{stored, misnamed} {

@@ -29,7 +29,7 @@ const (
 	mirrors     = 16
 )
 
-var labProtector = keyfile.Under(strings.TrimPrefix(passphrase, "HUTONG_PASSPHRASE="))
+var labProtector = keyfile.WithPassphrase(strings.TrimPrefix(passphrase, "HUTONG_PASSPHRASE="))
 
 // A machine is a node or a mirror on its own host.
 type machine struct {

@@ -133,7 +133,7 @@ func TestCreateRefuses(t *testing.T) {
 
 func TestKeysAreGuarded(t *testing.T) {
 	_, dir := create(t)
-	wrong, err := authority.Load(dir, keyfile.Under("another"))
+	wrong, err := authority.Load(dir, keyfile.WithPassphrase("another"))
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -38,7 +38,7 @@ func TestNewStatusKeySignsOutbox(t *testing.T) {
 	}
 
 	c.a = a
-	wrong, err := authority.Load(dir, keyfile.Under("another"))
+	wrong, err := authority.Load(dir, keyfile.WithPassphrase("another"))
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -90,7 +90,7 @@ func TestReadRefuses(t *testing.T) {
 func TestBinding(t *testing.T) {
 	key := newKey()
 	forger := newKey()
-	protector := keyfile.Under("genuine")
+	protector := keyfile.WithPassphrase("genuine")
 	genuine := trusttest.Must(MirrorEncrypter(protector).Bind(key.Public()))
 	b := signed(key)
 	b.Binding = genuine
@@ -103,7 +103,7 @@ func TestBinding(t *testing.T) {
 		"no binding":          "",
 		"the genuine binding": genuine,
 		"a binding in clear":  bindingText(forger.Public()),
-		"another passphrase":  trusttest.Must(MirrorEncrypter(keyfile.Under("guessed")).Bind(forger.Public())),
+		"another passphrase":  trusttest.Must(MirrorEncrypter(keyfile.WithPassphrase("guessed")).Bind(forger.Public())),
 	} {
 		b.Binding = binding
 		if b.CheckBinding(protector) == nil {

@@ -34,7 +34,7 @@ func Passphrase(directory []byte, cluster trust.Digest) (string, error) {
 
 // IsSecret reports whether the file with a name and content must not lie in clear in a bundle.
 func IsSecret(name string, content []byte) bool {
-	return keyfile.ProtectionOf(content) != keyfile.InClear ||
+	return keyfile.ProtectionOf(content) != keyfile.Unencrypted ||
 		strings.HasSuffix(name, ".token") || strings.HasSuffix(name, ".secret") || strings.HasSuffix(name, "-key.pem")
 }
 
@@ -118,14 +118,14 @@ func (b *Bundle) CheckBinding(protector keyfile.Protector) error {
 	forged := trust.Refuse(trust.UnknownKey, "the bundle was not signed by the key directory that its keys come from; "+
 		"report that to the province's operator, and get a new one from `hutong province pack`")
 	by := keyfile.ProtectionOf([]byte(b.Binding))
-	if by == keyfile.InClear {
+	if by == keyfile.Unencrypted {
 		return forged
 	}
 
 	// a forger's own key server must not vouch for keys under the passphrase, or the reverse
 	for name, content := range b.Files {
 		p := keyfile.ProtectionOf(content)
-		if p != keyfile.InClear && p != by && (by != keyfile.ByKeyServer || !strings.HasPrefix(name, "tlcp-api-")) {
+		if p != keyfile.Unencrypted && p != by && (by != keyfile.ByKeyServer || !strings.HasPrefix(name, "tlcp-api-")) {
 			return forged
 		}
 	}

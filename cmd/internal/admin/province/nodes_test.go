@@ -103,7 +103,7 @@ func TestRemoveNode(t *testing.T) {
 	configs := w.join()
 	p := w.province
 	gone := p.State.Nodes[1]
-	if _, err := p.RemoveNode(gone.ID, keyfile.Under("another")); err == nil || p.State.Nodes[1].Gone {
+	if _, err := p.RemoveNode(gone.ID, keyfile.WithPassphrase("another")); err == nil || p.State.Nodes[1].Gone {
 		t.Errorf("RemoveNode() with a wrong passphrase = %v, the node gone: %v; want an error and no change",
 			err, p.State.Nodes[1].Gone)
 	}

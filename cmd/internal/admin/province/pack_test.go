@@ -35,7 +35,7 @@ func (w *world) wantFiles(name, want string) {
 	}
 
 	for file, content := range b.Files {
-		if bundle.IsSecret(file, content) && keyfile.ProtectionOf(content) == keyfile.InClear {
+		if bundle.IsSecret(file, content) && keyfile.ProtectionOf(content) == keyfile.Unencrypted {
 			w.t.Errorf("%s has %s in clear", name, file)
 		}
 	}
@@ -56,7 +56,7 @@ func TestContentOfABundle(t *testing.T) {
 
 	const token = "the-token-of-the-store"
 	w.write("store-1.token", token)
-	if _, err := w.province.Pack(keyfile.Under("wrong"), time.Now(), nil); err == nil {
+	if _, err := w.province.Pack(keyfile.WithPassphrase("wrong"), time.Now(), nil); err == nil {
 		t.Error("Pack() accepts a wrong passphrase")
 	}
 
@@ -99,7 +99,7 @@ func TestRotationWritesOnlyWhatChanged(t *testing.T) {
 		province.SecretKey,
 		province.ConfigKey,
 	} {
-		if _, err := p.Rotate(kind, "", keyfile.Under("wrong"), now); err == nil {
+		if _, err := p.Rotate(kind, "", keyfile.WithPassphrase("wrong"), now); err == nil {
 			t.Errorf("Rotate(%s) accepts a wrong passphrase", kind)
 		}
 

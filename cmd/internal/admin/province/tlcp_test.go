@@ -20,7 +20,7 @@ func TestPairsFollowTheNodes(t *testing.T) {
 	w := newWorld(t, province.Options{Nodes: trusttest.Must(province.Layout([]string{"10.0.0.1"}, 7100, 1))})
 	w.join()
 	c := w.province
-	err := c.SetTLCP([]province.Connection{province.APIConnection}, nil, keyfile.Under("wrong"), now.Std())
+	err := c.SetTLCP([]province.Connection{province.APIConnection}, nil, keyfile.WithPassphrase("wrong"), now.Std())
 	if err == nil {
 		t.Fatal("SetTLCP() accepts a wrong passphrase")
 	}

@@ -39,7 +39,7 @@ func keyIssue() *cobra.Command {
 			}
 
 			if *owner != "" {
-				passphrase, err := keyfile.Passphrase(*owner)
+				passphrase, err := keyfile.ReadPassphrase(*owner)
 				if err != nil {
 					return err
 				}
@@ -48,7 +48,7 @@ func keyIssue() *cobra.Command {
 					return err
 				}
 
-				want.Protector = keyfile.Under(string(passphrase))
+				want.Protector = keyfile.WithPassphrase(string(passphrase))
 			}
 
 			pair, err := p.TLCP().Issue(want, protector, time.Now())

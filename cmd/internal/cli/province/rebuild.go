@@ -87,7 +87,7 @@ func (o *oldNodeFlags) protector() (protector keyfile.Protector, err error) {
 	case o.keyServer != "":
 		protector.KeyServer = keyclient.New(keyclient.Config{Socket: o.keyServer})
 	case o.passphraseFile != "":
-		protector.Passphrase, err = keyfile.Passphrase(o.passphraseFile)
+		protector.Passphrase, err = keyfile.ReadPassphrase(o.passphraseFile)
 	default:
 		err = errOldProtector
 	}

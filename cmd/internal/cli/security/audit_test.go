@@ -16,7 +16,7 @@ import (
 
 func TestAuditFilter(t *testing.T) {
 	key := trusttest.Must(statuslog.ReadSubjectKey([]byte(strings.Repeat("k", 32))))
-	protector := keyfile.Under("a long passphrase")
+	protector := keyfile.WithPassphrase("a long passphrase")
 	path := filepath.Join(t.TempDir(), "key")
 	if err := keyfile.SaveSubjectKey(path, key, protector); err != nil {
 		t.Fatal(err)

@@ -103,9 +103,9 @@ func PlanImport(path string, role keyclient.Role) (items []ImportItem, err error
 		protection := keyfile.ProtectionOf(data)
 		item := ImportItem{file, cmp.Or(role, roleOf(file)), protection == keyfile.ByPassphrase}
 		switch {
-		case protection == keyfile.ByKeyServer, protection == keyfile.InClear && file != path:
+		case protection == keyfile.ByKeyServer, protection == keyfile.Unencrypted && file != path:
 			return nil
-		case protection == keyfile.InClear && role != keyclient.RoleSecret:
+		case protection == keyfile.Unencrypted && role != keyclient.RoleSecret:
 			return fmt.Errorf("%s is not an encrypted key; if it is a token or a similar secret, pass --role secret",
 				file)
 		case item.Role == "":

@@ -12,7 +12,7 @@ import (
 // A file names its own cipher. One without a tag would let a forger change a secret without the
 // passphrase.
 func TestSecretNeedsAnAuthenticatedCipher(t *testing.T) {
-	protector := Under("genuine")
+	protector := WithPassphrase("genuine")
 	for cipher, want := range map[pkcs.Cipher]bool{pkcs.SM4GCM: true, pkcs.AES256CBC: false} {
 		algorithm, data, err := pkcs.NewPBESEncrypter(
 			cipher,
@@ -27,7 +27,7 @@ func TestSecretNeedsAnAuthenticatedCipher(t *testing.T) {
 			t.Fatal(err)
 		}
 
-		_, err = NewSecret("file", protector).Open(pem.EncodeToMemory(&pem.Block{Type: secretType, Bytes: der}))
+		_, err = NewSecret("file", protector).Open(pem.EncodeToMemory(&pem.Block{Type: secretPEMType, Bytes: der}))
 		if (err == nil) != want {
 			t.Errorf("Open() with cipher %v = %v, want success: %v", cipher.OID(), err, want)
 		}

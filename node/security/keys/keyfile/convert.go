@@ -12,12 +12,12 @@ import (
 	"github.com/hutong-project/hutong/trust/crypto/sm2sig"
 )
 
-// A Protection says what a file needs to be opened.
+// A Protection says what is needed to open a file.
 type Protection string
 
-// The protections.
+// The kinds of protection.
 const (
-	InClear      Protection = "clear"
+	Unencrypted  Protection = "clear"
 	ByPassphrase Protection = "passphrase"
 	ByKeyServer  Protection = "key-server"
 )
@@ -27,72 +27,73 @@ func ProtectionOf(file []byte) Protection {
 	switch {
 	case keyclient.IsFile(file):
 		return ByKeyServer
-	case bytes.Contains(file, []byte("-----BEGIN "+pemType)),
-		bytes.Contains(file, []byte("-----BEGIN "+subjectType)), isEncrypted(file):
+	case bytes.Contains(file, []byte("-----BEGIN "+pkcs8PEMType)),
+		bytes.Contains(file, []byte("-----BEGIN "+subjectKeyPEMType)), isEncryptedSecret(file):
 		return ByPassphrase
 	}
 
-	return InClear
+	return Unencrypted
 }
 
-// Convert opens the key or Secret at path with from, and returns the content of a file that to
-// protects. It writes nothing. A held file is returned as it is. role matters only to a key server;
-// anything but an SM2 key gets RoleSecret, unless role is RoleOfflineSecret.
-func Convert(path string, role keyclient.Role, from, to Protector) ([]byte, error) {
-	wrapAs := keyclient.RoleSecret
+// Convert opens the key or Secret at path with source, and returns the content of an equivalent
+// file protected by target. It writes nothing. A file that a key server already protects is
+// returned unchanged. role matters only to a key server; anything but an SM2 key gets RoleSecret,
+// unless role is RoleOfflineSecret.
+func Convert(path string, role keyclient.Role, source, target Protector) ([]byte, error) {
+	secretRole := keyclient.RoleSecret
 	if role == keyclient.RoleOfflineSecret {
-		wrapAs = role
+		secretRole = role
 	}
 
 	switch file, err := Read(path); {
 	case err != nil, ProtectionOf(file) == ByKeyServer:
 		return file, err
-	case ProtectionOf(file) == InClear:
-		return to.protectSecret(path, wrapAs, file)
+	case ProtectionOf(file) == Unencrypted:
+		return target.protectSecret(path, secretRole, file)
 	}
 
-	return load(path, from, func(file []byte) ([]byte, error) {
-		if isEncrypted(file) {
-			content, err := from.decryptSecret(file)
+	return load(path, source, func(file []byte) ([]byte, error) {
+		if isEncryptedSecret(file) {
+			content, err := source.decryptSecret(file)
 			if err != nil {
 				return nil, err
 			}
 
-			return to.protectSecret(path, wrapAs, content)
+			return target.protectSecret(path, secretRole, content)
 		}
 
-		if block, _ := pem.Decode(file); block != nil && block.Type == subjectType {
-			key, err := from.openSubjectKey(file)
+		if block, _ := pem.Decode(file); block != nil && block.Type == subjectKeyPEMType {
+			key, err := source.openSubjectKey(file)
 			if err != nil {
 				return nil, err
 			}
 
-			return to.protectSubjectKey(path, key)
+			return target.protectSubjectKey(path, key)
 		}
 
-		key, err := openPKCS8[any](from, "SM2/ECDSA/Ed25519", file)
+		key, err := openPKCS8[any](source, "SM2/ECDSA/Ed25519", file)
 		if err != nil {
 			return nil, err
 		}
 
-		if private, ok := key.(*sm2.PrivateKey); ok {
-			key, err := sm2sig.FromScalar(private.D.FillBytes(make([]byte, 32)))
+		if sm2Key, ok := key.(*sm2.PrivateKey); ok {
+			key, err := sm2sig.FromScalar(sm2Key.D.FillBytes(make([]byte, 32)))
 			if err != nil {
 				return nil, err
 			}
 
-			return to.protectSM2(path, role, key)
+			return target.protectSM2(path, role, key)
 		}
 
-		owner, _, _ := bytes.Cut(file, []byte("-----BEGIN "))
-		encrypted, err := to.protectPKCS8(path, wrapAs, key)
-		return slices.Concat(owner, encrypted), err
+		ownerLine, _, _ := bytes.Cut(file, []byte("-----BEGIN "))
+		encrypted, err := target.protectPKCS8(path, secretRole, key)
+		return slices.Concat(ownerLine, encrypted), err
 	})
 }
 
 // CopyForGmSSL writes the SM2 key at path to a new file that GmSSL can read, under the same
 // passphrase. It refuses a key in a key server.
-func CopyForGmSSL(path, out string, passphrase []byte) error {
+func CopyForGmSSL(path, outPath string, passphrase []byte) error {
 	if file, err := Read(path); err == nil && keyclient.IsFile(file) {
 		return fmt.Errorf("%s is in a key server, which hands out no key", path)
 	}
@@ -103,5 +104,5 @@ func CopyForGmSSL(path, out string, passphrase []byte) error {
 	}
 
 	data, err := key.EncryptPEMForGmSSL(passphrase)
-	return save(out, data, err)
+	return saveEncrypted(outPath, data, err)
 }

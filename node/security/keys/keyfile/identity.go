@@ -17,17 +17,17 @@ const ownerPrefix = "Node: "
 // NewIdentity generates a node's libp2p key, stores it in a new file and returns its peer id.
 // libp2p has no SM2 identities, so the national list binds the peer id to the province.
 func NewIdentity(path, node string, protector Protector) (peer.ID, error) {
-	_, private, err := ed25519.GenerateKey(nil)
+	_, privateKey, err := ed25519.GenerateKey(nil)
 	if err != nil {
 		return "", fmt.Errorf("generating a peer key: %w", err)
 	}
 
-	data, err := protector.protectPKCS8(path, keyclient.RoleSecret, private)
-	if err := save(path, append([]byte(ownerPrefix+node+"\n"), data...), err); err != nil {
+	data, err := protector.protectPKCS8(path, keyclient.RoleSecret, privateKey)
+	if err := saveEncrypted(path, append([]byte(ownerPrefix+node+"\n"), data...), err); err != nil {
 		return "", err
 	}
 
-	key, err := crypto.UnmarshalEd25519PrivateKey(private)
+	key, err := crypto.UnmarshalEd25519PrivateKey(privateKey)
 	if err != nil {
 		return "", err
 	}
@@ -35,13 +35,13 @@ func NewIdentity(path, node string, protector Protector) (peer.ID, error) {
 	return peer.IDFromPrivateKey(key)
 }
 
-// LoadIdentity opens a node's libp2p key. It rejects a file that names another node; an empty node
-// accepts any.
+// LoadIdentity opens a node's libp2p key. It rejects a file that names a different node, unless
+// node is empty.
 func LoadIdentity(path, node string, protector Protector) (crypto.PrivKey, error) {
-	private, err := load(path, protector, func(data []byte) (ed25519.PrivateKey, error) {
+	privateKey, err := load(path, protector, func(data []byte) (ed25519.PrivateKey, error) {
 		line, _, _ := strings.Cut(string(data), "\n")
-		owner, named := strings.CutPrefix(strings.TrimSpace(line), ownerPrefix)
-		if named && node != "" && owner != node {
+		owner, hasOwner := strings.CutPrefix(strings.TrimSpace(line), ownerPrefix)
+		if hasOwner && node != "" && owner != node {
 			return nil, fmt.Errorf("the key belongs to %.64s, but this node is %s", owner, node)
 		}
 
@@ -51,7 +51,7 @@ func LoadIdentity(path, node string, protector Protector) (crypto.PrivKey, error
 		return nil, err
 	}
 
-	return crypto.UnmarshalEd25519PrivateKey(private)
+	return crypto.UnmarshalEd25519PrivateKey(privateKey)
 }
 
 // PeerID returns the peer id of the libp2p key in a file.

@@ -27,7 +27,7 @@ import (
 // PassphraseVariable is the environment variable that holds the passphrase when no file is named.
 const PassphraseVariable = "HUTONG_PASSPHRASE"
 
-const maxBytes = 64 << 10
+const maxFileBytes = 64 << 10
 
 // ErrExposed is returned when group or others have access to a key or passphrase file.
 var ErrExposed = osfile.ErrExposed
@@ -35,8 +35,9 @@ var ErrExposed = osfile.ErrExposed
 // ErrNoPassphrase is returned when neither a passphrase file nor the environment variable is given.
 var ErrNoPassphrase = errors.New("no passphrase: set " + PassphraseVariable + " or name a passphrase file")
 
-// Passphrase returns the first line of file, or, when file is empty, of the environment variable.
-func Passphrase(file string) ([]byte, error) {
+// ReadPassphrase returns the first line of file, or, when file is empty, of the environment
+// variable.
+func ReadPassphrase(file string) ([]byte, error) {
 	var text []byte
 	if file == "" {
 		text = []byte(os.Getenv(PassphraseVariable))
@@ -57,8 +58,8 @@ func Passphrase(file string) ([]byte, error) {
 }
 
 // Read returns the content of a file of at most 64 KiB. Only the owner may have access to the file,
-// except as in mountedFor.
-func Read(path string) ([]byte, error) { return ReadUpTo(path, maxBytes) }
+// except in the case described at isMountedForGroup.
+func Read(path string) ([]byte, error) { return ReadUpTo(path, maxFileBytes) }
 
 // ReadUpTo is Read for a file of at most limit bytes.
 func ReadUpTo(path string, limit int64) ([]byte, error) {
@@ -104,7 +105,7 @@ func load[K any](path string, protector Protector, decrypt func(data []byte) (K,
 		return key, fmt.Errorf("opening key file %s: it is truncated or not a key; restore it from a backup", path)
 	}
 
-	if err = protector.opens(data); err == nil {
+	if err = protector.checkCanOpen(data); err == nil {
 		key, err = decrypt(data)
 	}
 
@@ -138,13 +139,14 @@ func LoadSM2(path string, protector Protector) (*sm2sig.PrivateKey, error) {
 // SaveSM2 stores an SM2 key in a new file.
 func SaveSM2(path string, role keyclient.Role, key *sm2sig.PrivateKey, protector Protector) error {
 	data, err := protector.protectSM2(path, role, key)
-	return save(path, data, err)
+	return saveEncrypted(path, data, err)
 }
 
-// save writes the result of an encryption.
-func save(path string, data []byte, err error) error {
-	if err != nil {
-		return fmt.Errorf("encrypting the key for %s: %w", path, err)
+// saveEncrypted takes the results of an encryption and writes data to a new file, unless the
+// encryption failed.
+func saveEncrypted(path string, data []byte, encryptErr error) error {
+	if encryptErr != nil {
+		return fmt.Errorf("encrypting the key for %s: %w", path, encryptErr)
 	}
 
 	return Write(path, data)

@@ -18,15 +18,15 @@ func TestSM2RoundTrip(t *testing.T) {
 		t.Fatal(err)
 	}
 
-	if err := SaveSM2(path, keyclient.RoleHead, key, Under("secret")); err != nil {
+	if err := SaveSM2(path, keyclient.RoleHead, key, WithPassphrase("secret")); err != nil {
 		t.Fatal(err)
 	}
 
-	if err := SaveSM2(path, keyclient.RoleHead, key, Under("secret")); !errors.Is(err, os.ErrExist) {
+	if err := SaveSM2(path, keyclient.RoleHead, key, WithPassphrase("secret")); !errors.Is(err, os.ErrExist) {
 		t.Errorf("SaveSM2 over a file = %v, want os.ErrExist", err)
 	}
 
-	again, err := LoadSM2(path, Under("secret"))
+	again, err := LoadSM2(path, WithPassphrase("secret"))
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -35,7 +35,7 @@ func TestSM2RoundTrip(t *testing.T) {
 		t.Errorf("LoadSM2 = key %s, want %s", again.Public().ID(), key.Public().ID())
 	}
 
-	if _, err := LoadSM2(path, Under("other")); !errors.Is(err, sm2sig.ErrPassphrase) {
+	if _, err := LoadSM2(path, WithPassphrase("other")); !errors.Is(err, sm2sig.ErrPassphrase) {
 		t.Errorf("LoadSM2 with a wrong passphrase = %v, want ErrPassphrase", err)
 	}
 }
@@ -48,7 +48,7 @@ func TestRefusesExposedFiles(t *testing.T) {
 		t.Fatal(err)
 	}
 
-	if err := SaveSM2(path, keyclient.RoleHead, key, Under("secret")); err != nil {
+	if err := SaveSM2(path, keyclient.RoleHead, key, WithPassphrase("secret")); err != nil {
 		t.Fatal(err)
 	}
 
@@ -57,7 +57,7 @@ func TestRefusesExposedFiles(t *testing.T) {
 			t.Fatal(err)
 		}
 
-		_, err := LoadSM2(path, Under("secret"))
+		_, err := LoadSM2(path, WithPassphrase("secret"))
 		if !errors.Is(err, ErrExposed) || !strings.Contains(err.Error(), "chmod 600") {
 			t.Errorf("LoadSM2 of a file of mode %04o = %v, want ErrExposed with the remedy", mode, err)
 		}
@@ -70,16 +70,16 @@ func TestRefusesExposedFiles(t *testing.T) {
 
 func TestIdentityRoundTrip(t *testing.T) {
 	path := filepath.Join(t.TempDir(), "peer.pem")
-	id, err := NewIdentity(path, "a", Under("secret"))
+	id, err := NewIdentity(path, "a", WithPassphrase("secret"))
 	if err != nil {
 		t.Fatal(err)
 	}
 
-	if got, err := PeerID(path, "a", Under("secret")); err != nil || got != id {
+	if got, err := PeerID(path, "a", WithPassphrase("secret")); err != nil || got != id {
 		t.Errorf("PeerID = %v, %v, want %v", got, err, id)
 	}
 
-	if _, err := LoadIdentity(path, "a", Under("other")); err == nil {
+	if _, err := LoadIdentity(path, "a", WithPassphrase("other")); err == nil {
 		t.Error("LoadIdentity with a wrong passphrase = nil, want an error")
 	}
 
@@ -89,11 +89,11 @@ func TestIdentityRoundTrip(t *testing.T) {
 		t.Fatal(err)
 	}
 
-	if err := SaveSM2(sm2, keyclient.RoleHead, k, Under("secret")); err != nil {
+	if err := SaveSM2(sm2, keyclient.RoleHead, k, WithPassphrase("secret")); err != nil {
 		t.Fatal(err)
 	}
 
-	if _, err := LoadIdentity(sm2, "a", Under("secret")); err == nil {
+	if _, err := LoadIdentity(sm2, "a", WithPassphrase("secret")); err == nil {
 		t.Error("LoadIdentity of an SM2 key = nil, want an error")
 	}
 }
@@ -104,17 +104,17 @@ func TestPassphrase(t *testing.T) {
 		t.Fatal(err)
 	}
 
-	if got, err := Passphrase(file); err != nil || string(got) != "from a file" {
+	if got, err := ReadPassphrase(file); err != nil || string(got) != "from a file" {
 		t.Errorf("Passphrase(file) = %q, %v, want \"from a file\"", got, err)
 	}
 
 	t.Setenv(PassphraseVariable, "from the environment")
-	if got, err := Passphrase(""); err != nil || string(got) != "from the environment" {
+	if got, err := ReadPassphrase(""); err != nil || string(got) != "from the environment" {
 		t.Errorf("Passphrase(\"\") = %q, %v", got, err)
 	}
 
 	t.Setenv(PassphraseVariable, "")
-	if _, err := Passphrase(""); !errors.Is(err, ErrNoPassphrase) {
+	if _, err := ReadPassphrase(""); !errors.Is(err, ErrNoPassphrase) {
 		t.Errorf("Passphrase with none given = %v, want ErrNoPassphrase", err)
 	}
 }

@@ -7,9 +7,9 @@ import (
 	"syscall"
 )
 
-// mountedFor reports whether root has made a file read-only for one unprivileged group. Kubernetes
-// mounts Secrets that way, and cannot give them to the pod's user.
-func mountedFor(info fs.FileInfo, group int) bool {
+// isMountedForGroup reports whether root has made a file read-only for one unprivileged group.
+// Kubernetes mounts Secrets that way, and cannot give them to the pod's user.
+func isMountedForGroup(info fs.FileInfo, gid int) bool {
 	s, ok := info.Sys().(*syscall.Stat_t)
-	return ok && info.Mode().Perm() == 0o440 && s.Uid == 0 && group != 0 && int(s.Gid) == group
+	return ok && info.Mode().Perm() == 0o440 && s.Uid == 0 && gid != 0 && int(s.Gid) == gid
 }

@@ -24,7 +24,7 @@ func TestMountedSecrets(t *testing.T) {
 		{0o440, 0, 0, 0, false},
 	} {
 		info, err := fstest.MapFS{"key": {Mode: c.mode, Sys: &syscall.Stat_t{Uid: c.uid, Gid: c.gid}}}.Stat("key")
-		if err != nil || mountedFor(info, c.reader) != c.want {
+		if err != nil || isMountedForGroup(info, c.reader) != c.want {
 			t.Errorf("mountedFor(%+v) is wrong: %v", c, err)
 		}
 	}

@@ -12,13 +12,13 @@ import (
 	"github.com/hutong-project/hutong/node/security/keys/keyclient"
 )
 
-const pemType = "ENCRYPTED PRIVATE KEY"
+const pkcs8PEMType = "ENCRYPTED PRIVATE KEY"
 
 // SaveECDSA stores an ECDSA key in a new file. TLS within a cluster does not support SM2. role is
 // RoleSecret or RoleOfflineSecret.
 func SaveECDSA(path string, role keyclient.Role, key *ecdsa.PrivateKey, protector Protector) error {
 	data, err := protector.protectPKCS8(path, role, key)
-	return save(path, data, err)
+	return saveEncrypted(path, data, err)
 }
 
 // LoadECDSA opens an ECDSA key.
@@ -28,47 +28,47 @@ func LoadECDSA(path string, protector Protector) (*ecdsa.PrivateKey, error) {
 	})
 }
 
-func (g Protector) protectPKCS8(path string, role keyclient.Role, key any) ([]byte, error) {
-	if g.KeyServer != nil {
+func (p Protector) protectPKCS8(path string, role keyclient.Role, key any) ([]byte, error) {
+	if p.KeyServer != nil {
 		der, err := x509.MarshalPKCS8PrivateKey(key)
 		if err != nil {
 			return nil, err
 		}
 
-		return g.KeyServer.Wrap(role, label(path), der)
+		return p.KeyServer.Wrap(role, inventoryLabel(path), der)
 	}
 
-	if len(g.Passphrase) == 0 {
+	if len(p.Passphrase) == 0 {
 		return nil, ErrNoPassphrase
 	}
 
-	encrypter := pkcs.NewPBESEncrypter(pkcs.AES256CBC, pkcs.NewPBKDF2Opts(pkcs.SHA256, 16, g.rounds()))
-	der, err := pkcs8.MarshalPrivateKey(key, g.Passphrase, encrypter)
-	return pem.EncodeToMemory(&pem.Block{Type: pemType, Bytes: der}), err
+	encrypter := pkcs.NewPBESEncrypter(pkcs.AES256CBC, pkcs.NewPBKDF2Opts(pkcs.SHA256, 16, p.kdfRounds()))
+	der, err := pkcs8.MarshalPrivateKey(key, p.Passphrase, encrypter)
+	return pem.EncodeToMemory(&pem.Block{Type: pkcs8PEMType, Bytes: der}), err
 }
 
 // openPKCS8 decodes a key of type K. CBC has no integrity check, so a wrong passphrase looks like a
-// damaged file.
-func openPKCS8[K any](g Protector, algorithm string, data []byte) (none K, err error) {
-	var parsed any
+// corrupt file.
+func openPKCS8[K any](protector Protector, algorithm string, data []byte) (zero K, err error) {
+	var parsedKey any
 	if keyclient.IsFile(data) {
-		if data, err = g.KeyServer.Unwrap(data); err != nil {
-			return none, err
+		if data, err = protector.KeyServer.Unwrap(data); err != nil {
+			return zero, err
 		}
 
-		parsed, err = x509.ParsePKCS8PrivateKey(data)
+		parsedKey, err = x509.ParsePKCS8PrivateKey(data)
 	} else {
 		block, rest := pem.Decode(data)
-		if block == nil || block.Type != pemType || len(rest) != 0 {
-			return none, fmt.Errorf("want one PEM block %q", pemType)
+		if block == nil || block.Type != pkcs8PEMType || len(rest) != 0 {
+			return zero, fmt.Errorf("want one PEM block %q", pkcs8PEMType)
 		}
 
-		parsed, _, err = pkcs8.ParsePrivateKey(block.Bytes, g.Passphrase)
+		parsedKey, _, err = pkcs8.ParsePrivateKey(block.Bytes, protector.Passphrase)
 	}
 
-	if key, ok := parsed.(K); ok && err == nil {
+	if key, ok := parsedKey.(K); ok && err == nil {
 		return key, nil
 	}
 
-	return none, fmt.Errorf("wrong passphrase, damaged file, or not an %s key", algorithm)
+	return zero, fmt.Errorf("wrong passphrase, damaged file, or not an %s key", algorithm)
 }

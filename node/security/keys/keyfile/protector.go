@@ -15,68 +15,70 @@ const KeyServerVariable = "HUTONG_KEY_SERVER"
 // ErrNoKeyServer is returned when a file needs a key server and the protector has none.
 var ErrNoKeyServer = errors.New("it needs its key server: pass --key-server, or set keys.server for a node")
 
-// A Protector protects key files. New files go to the key server if there is one. An existing file
-// says which of the two it needs. The zero Protector opens none.
+// A Protector protects key files with a passphrase or a key server. New files use the key server if
+// there is one. An existing file says which of the two it needs. The zero Protector cannot open any
+// file.
 type Protector struct {
 	Passphrase []byte
 	KeyServer  *keyclient.Client
-	Rounds     int // of the key derivation for new files; 0 means sm2sig.Rounds; fewer suit only a random passphrase
+	Rounds     int // Rounds is the number of key derivation rounds for new files; 0 means sm2sig.DefaultPBKDF2Rounds. Fewer rounds are suitable only for a random passphrase.
 }
 
-func (g Protector) rounds() int { return cmp.Or(g.Rounds, sm2sig.DefaultPBKDF2Rounds) }
+func (p Protector) kdfRounds() int { return cmp.Or(p.Rounds, sm2sig.DefaultPBKDF2Rounds) }
 
-// Under returns the protector of files that are encrypted with a passphrase.
-func Under(passphrase string) Protector { return Protector{Passphrase: []byte(passphrase)} }
+// WithPassphrase returns the protector of files that are encrypted with a passphrase.
+func WithPassphrase(passphrase string) Protector { return Protector{Passphrase: []byte(passphrase)} }
 
 // Close closes the connections to the key server.
-func (g Protector) Close() {
-	if g.KeyServer != nil {
-		g.KeyServer.Close()
+func (p Protector) Close() {
+	if p.KeyServer != nil {
+		p.KeyServer.Close()
 	}
 }
 
 // Generate returns a new SM2 key and the content of its file. With a key server, the private half
 // never enters this process. path only names the key in the key server's key inventory.
-func (g Protector) Generate(role keyclient.Role, path string) (key *sm2sig.PrivateKey, file []byte, err error) {
-	if g.KeyServer != nil {
-		if file, err = g.KeyServer.Generate(role, label(path)); err == nil {
-			key, err = g.KeyServer.Open(file)
+func (p Protector) Generate(role keyclient.Role, path string) (key *sm2sig.PrivateKey, file []byte, err error) {
+	if p.KeyServer != nil {
+		if file, err = p.KeyServer.Generate(role, inventoryLabel(path)); err == nil {
+			key, err = p.KeyServer.Open(file)
 		}
 	} else if key, err = sm2sig.Generate(nil); err == nil {
-		file, err = key.EncryptPEMRounds(g.Passphrase, g.rounds())
+		file, err = key.EncryptPEMRounds(p.Passphrase, p.kdfRounds())
 	}
 
 	return key, file, err
 }
 
-func label(path string) string {
+func inventoryLabel(path string) string {
 	return filepath.Join(filepath.Base(filepath.Dir(path)), filepath.Base(path))
 }
 
-// opens returns an error if the protector lacks what an encrypted file needs.
-func (g Protector) opens(file []byte) error {
-	switch wrapped := keyclient.IsFile(file); {
-	case wrapped && g.KeyServer == nil:
+// checkCanOpen returns an error if the protector does not have the passphrase or key server that an
+// encrypted file needs.
+func (p Protector) checkCanOpen(file []byte) error {
+	switch isWrapped := keyclient.IsFile(file); {
+	case isWrapped && p.KeyServer == nil:
 		return ErrNoKeyServer
-	case !wrapped && len(g.Passphrase) == 0:
+	case !isWrapped && len(p.Passphrase) == 0:
 		return ErrNoPassphrase
 	}
 
 	return nil
 }
 
-func (g Protector) protectSM2(path string, role keyclient.Role, key *sm2sig.PrivateKey) ([]byte, error) {
-	if g.KeyServer != nil {
-		return g.KeyServer.Import(role, label(path), key)
+func (p Protector) protectSM2(path string, role keyclient.Role, key *sm2sig.PrivateKey) ([]byte, error) {
+	if p.KeyServer != nil {
+		return p.KeyServer.Import(role, inventoryLabel(path), key)
 	}
 
-	return key.EncryptPEMRounds(g.Passphrase, g.rounds())
+	return key.EncryptPEMRounds(p.Passphrase, p.kdfRounds())
 }
 
-func (g Protector) openSM2(file []byte) (*sm2sig.PrivateKey, error) {
+func (p Protector) openSM2(file []byte) (*sm2sig.PrivateKey, error) {
 	if keyclient.IsFile(file) {
-		return g.KeyServer.Open(file)
+		return p.KeyServer.Open(file)
 	}
 
-	return sm2sig.DecryptPEM(file, g.Passphrase)
+	return sm2sig.DecryptPEM(file, p.Passphrase)
 }

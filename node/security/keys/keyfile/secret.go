@@ -15,18 +15,19 @@ import (
 	"github.com/hutong-project/hutong/trust/crypto/sm2sig"
 )
 
-// secretType is the PEM type of a Secret under a passphrase.
-const secretType = "ENCRYPTED HUTONG SECRET"
+// secretPEMType is the PEM type of a Secret encrypted with a passphrase.
+const secretPEMType = "ENCRYPTED HUTONG SECRET"
 
-// A Secret is a file in a format of other software, such as a token or an HTTPS key. It is in
-// clear, or encrypted by Protector.Encrypt. It is safe for concurrent use.
+// A Secret is a file in a format defined by other software, such as a token or an HTTPS key. The
+// file is either unencrypted or encrypted by Protector.Encrypt. A Secret is safe for concurrent
+// use.
 type Secret struct {
 	path      string
 	protector Protector
-	last      atomic.Pointer[unwrapped]
+	cache     atomic.Pointer[decryptedSecret]
 }
 
-type unwrapped struct{ file, content []byte }
+type decryptedSecret struct{ file, content []byte }
 
 // NewSecret returns the secret at path. It reads nothing.
 func NewSecret(path string, protector Protector) *Secret {
@@ -45,15 +46,15 @@ func (s *Secret) Load() ([]byte, error) {
 
 // Open is Load for a file that the caller has read.
 func (s *Secret) Open(file []byte) (content []byte, err error) {
-	if !keyclient.IsFile(file) && !isEncrypted(file) {
+	if !keyclient.IsFile(file) && !isEncryptedSecret(file) {
 		return file, nil
 	}
 
-	if last := s.last.Load(); last != nil && bytes.Equal(last.file, file) {
-		return last.content, nil
+	if cached := s.cache.Load(); cached != nil && bytes.Equal(cached.file, file) {
+		return cached.content, nil
 	}
 
-	if err = s.protector.opens(file); err == nil {
+	if err = s.protector.checkCanOpen(file); err == nil {
 		content, err = s.protector.decryptSecret(file)
 	}
 
@@ -61,7 +62,7 @@ func (s *Secret) Open(file []byte) (content []byte, err error) {
 		return nil, fmt.Errorf("opening key file %s: %w", s.path, err)
 	}
 
-	s.last.Store(&unwrapped{file, content})
+	s.cache.Store(&decryptedSecret{file, content})
 	return content, nil
 }
 
@@ -70,44 +71,47 @@ func LoadSecret(path string, protector Protector) ([]byte, error) {
 	return NewSecret(path, protector).Load()
 }
 
-// SaveSecret stores a Secret in a new file. Without a key server it is in clear.
+// SaveSecret stores a Secret in a new file. Without a key server the file is unencrypted.
 func SaveSecret(path string, content []byte, protector Protector) error {
 	if protector.KeyServer == nil {
 		return Write(path, content)
 	}
 
 	data, err := protector.Encrypt(path, content)
-	return save(path, data, err)
+	return saveEncrypted(path, data, err)
 }
 
-// Encrypt returns the file of a Secret, which the key server or else the passphrase protects. path
-// only names it in the key server's key inventory.
-func (g Protector) Encrypt(path string, content []byte) ([]byte, error) {
-	return g.protectSecret(path, keyclient.RoleSecret, content)
+// Encrypt returns the file content of a Secret, protected by the key server if there is one and
+// otherwise by the passphrase. path is used only to label the secret in the key server's key
+// inventory.
+func (p Protector) Encrypt(path string, content []byte) ([]byte, error) {
+	return p.protectSecret(path, keyclient.RoleSecret, content)
 }
 
 // EncryptOffline is Encrypt for a secret that a node's key server must not open.
-func (g Protector) EncryptOffline(path string, content []byte) ([]byte, error) {
-	return g.protectSecret(path, keyclient.RoleOfflineSecret, content)
+func (p Protector) EncryptOffline(path string, content []byte) ([]byte, error) {
+	return p.protectSecret(path, keyclient.RoleOfflineSecret, content)
 }
 
-func (g Protector) protectSecret(path string, role keyclient.Role, content []byte) ([]byte, error) {
-	if g.KeyServer == nil {
-		return g.encrypt(secretType, content)
+func (p Protector) protectSecret(path string, role keyclient.Role, content []byte) ([]byte, error) {
+	if p.KeyServer == nil {
+		return p.encrypt(secretPEMType, content)
 	}
 
-	return g.KeyServer.Wrap(role, label(path), content)
+	return p.KeyServer.Wrap(role, inventoryLabel(path), content)
 }
 
-func isEncrypted(file []byte) bool { return bytes.HasPrefix(file, []byte("-----BEGIN "+secretType)) }
+func isEncryptedSecret(file []byte) bool {
+	return bytes.HasPrefix(file, []byte("-----BEGIN "+secretPEMType))
+}
 
-func (g Protector) decryptSecret(file []byte) ([]byte, error) {
+func (p Protector) decryptSecret(file []byte) ([]byte, error) {
 	if keyclient.IsFile(file) {
-		return g.KeyServer.Unwrap(file)
+		return p.KeyServer.Unwrap(file)
 	}
 
 	if block, _ := pem.Decode(file); block != nil {
-		if content, ok := decrypt(block, g.Passphrase); ok {
+		if content, ok := decrypt(block, p.Passphrase); ok {
 			return content, nil
 		}
 	}
@@ -115,25 +119,26 @@ func (g Protector) decryptSecret(file []byte) ([]byte, error) {
 	return nil, sm2sig.ErrPassphrase
 }
 
-// encrypted is an EncryptedPrivateKeyInfo (RFC 5958).
-type encrypted struct {
+// encryptedKeyInfo is an EncryptedPrivateKeyInfo (RFC 5958).
+type encryptedKeyInfo struct {
 	Algorithm pkix.AlgorithmIdentifier
 	Data      []byte
 }
 
-// encrypt returns a PEM block with content under PBES2 with SM4-GCM, which detects a wrong passphrase.
-func (g Protector) encrypt(blockType string, content []byte) ([]byte, error) {
-	if len(g.Passphrase) == 0 {
+// encrypt returns a PEM block with content encrypted using PBES2 with SM4-GCM, which detects a
+// wrong passphrase.
+func (p Protector) encrypt(blockType string, content []byte) ([]byte, error) {
+	if len(p.Passphrase) == 0 {
 		return nil, ErrNoPassphrase
 	}
 
-	encrypter := pkcs.NewPBESEncrypter(pkcs.SM4GCM, pkcs.NewPBKDF2Opts(pkcs.SHA256, 16, g.rounds()))
-	algorithm, data, err := encrypter.Encrypt(rand.Reader, g.Passphrase, content)
+	encrypter := pkcs.NewPBESEncrypter(pkcs.SM4GCM, pkcs.NewPBKDF2Opts(pkcs.SHA256, 16, p.kdfRounds()))
+	algorithm, data, err := encrypter.Encrypt(rand.Reader, p.Passphrase, content)
 	if err != nil {
 		return nil, err
 	}
 
-	der, err := asn1.Marshal(encrypted{*algorithm, data})
+	der, err := asn1.Marshal(encryptedKeyInfo{*algorithm, data})
 	if err != nil {
 		return nil, err
 	}
@@ -141,9 +146,10 @@ func (g Protector) encrypt(blockType string, content []byte) ([]byte, error) {
 	return pem.EncodeToMemory(&pem.Block{Type: blockType, Bytes: der}), nil
 }
 
-// decrypt reverses encrypt. It reports no cause, which would reveal details of the decryption.
+// decrypt reverses encrypt. It does not report the cause of a failure, because that would reveal
+// details of the decryption.
 func decrypt(block *pem.Block, passphrase []byte) (content []byte, ok bool) {
-	var info encrypted
+	var info encryptedKeyInfo
 	if rest, err := asn1.Unmarshal(block.Bytes, &info); err != nil || len(rest) != 0 || !pkcs.IsPBES2(info.Algorithm) {
 		return nil, false
 	}
@@ -153,7 +159,8 @@ func decrypt(block *pem.Block, passphrase []byte) (content []byte, ok bool) {
 		return nil, false
 	}
 
-	// the file names its cipher, and the others authenticate nothing
+	// The file names its own cipher. Accept only SM4-GCM, because the others do not authenticate
+	// the content.
 	if !scheme.EncryptionScheme.Algorithm.Equal(pkcs.SM4GCM.OID()) {
 		return nil, false
 	}

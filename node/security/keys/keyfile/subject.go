@@ -10,11 +10,11 @@ import (
 	"github.com/hutong-project/hutong/trust/status/statuslog"
 )
 
-// subjectType is the PEM type of a subject key. It keeps other programs from reading the file as a
-// private key.
-const subjectType = "ENCRYPTED HUTONG SUBJECT KEY"
+// subjectKeyPEMType is the PEM type of a subject key. It keeps other programs from reading the file
+// as a private key.
+const subjectKeyPEMType = "ENCRYPTED HUTONG SUBJECT KEY"
 
-var errSubject = errors.New("wrong passphrase, damaged file, or not a subject key")
+var errInvalidSubjectKey = errors.New("wrong passphrase, damaged file, or not a subject key")
 
 // NewSubjectKey generates a province's subject key and stores it encrypted in a new file.
 func NewSubjectKey(path string, protector Protector) (*statuslog.SubjectKey, error) {
@@ -29,19 +29,19 @@ func NewSubjectKey(path string, protector Protector) (*statuslog.SubjectKey, err
 // SaveSubjectKey stores a province's subject key in a new file.
 func SaveSubjectKey(path string, key *statuslog.SubjectKey, protector Protector) error {
 	data, err := protector.protectSubjectKey(path, key)
-	return save(path, data, err)
+	return saveEncrypted(path, data, err)
 }
 
-func (g Protector) protectSubjectKey(path string, key *statuslog.SubjectKey) ([]byte, error) {
-	if g.KeyServer != nil {
-		return g.KeyServer.Wrap(keyclient.RoleSecret, label(path), key.Bytes())
+func (p Protector) protectSubjectKey(path string, key *statuslog.SubjectKey) ([]byte, error) {
+	if p.KeyServer != nil {
+		return p.KeyServer.Wrap(keyclient.RoleSecret, inventoryLabel(path), key.Bytes())
 	}
 
-	return g.encryptSubjectKey(key)
+	return p.encryptSubjectKey(key)
 }
 
-func (g Protector) encryptSubjectKey(key *statuslog.SubjectKey) ([]byte, error) {
-	return g.encrypt(subjectType, key.Bytes())
+func (p Protector) encryptSubjectKey(key *statuslog.SubjectKey) ([]byte, error) {
+	return p.encrypt(subjectKeyPEMType, key.Bytes())
 }
 
 // LoadSubjectKey opens a province's subject key.
@@ -49,12 +49,12 @@ func LoadSubjectKey(path string, protector Protector) (*statuslog.SubjectKey, er
 	return load(path, protector, protector.openSubjectKey)
 }
 
-func (g Protector) openSubjectKey(data []byte) (*statuslog.SubjectKey, error) {
+func (p Protector) openSubjectKey(data []byte) (*statuslog.SubjectKey, error) {
 	if !keyclient.IsFile(data) {
-		return decryptSubjectKey(data, g.Passphrase)
+		return decryptSubjectKey(data, p.Passphrase)
 	}
 
-	secret, err := g.KeyServer.Unwrap(data)
+	secret, err := p.KeyServer.Unwrap(data)
 	if err != nil {
 		return nil, err
 	}
@@ -64,18 +64,18 @@ func (g Protector) openSubjectKey(data []byte) (*statuslog.SubjectKey, error) {
 
 func decryptSubjectKey(data, passphrase []byte) (*statuslog.SubjectKey, error) {
 	block, rest := pem.Decode(data)
-	if block == nil || block.Type != subjectType || len(rest) != 0 {
-		return nil, fmt.Errorf("want one PEM block %q", subjectType)
+	if block == nil || block.Type != subjectKeyPEMType || len(rest) != 0 {
+		return nil, fmt.Errorf("want one PEM block %q", subjectKeyPEMType)
 	}
 
 	secret, ok := decrypt(block, passphrase)
 	if !ok {
-		return nil, errSubject
+		return nil, errInvalidSubjectKey
 	}
 
 	key, err := statuslog.ReadSubjectKey(secret)
 	if err != nil {
-		return nil, errSubject
+		return nil, errInvalidSubjectKey
 	}
 
 	return key, nil

@@ -9,7 +9,7 @@ import (
 )
 
 func TestSubjectKeyFile(t *testing.T) {
-	protector := Under("a passphrase")
+	protector := WithPassphrase("a passphrase")
 	path := filepath.Join(t.TempDir(), "subject.pem")
 	key, err := NewSubjectKey(path, protector)
 	if err != nil {
@@ -28,8 +28,8 @@ func TestSubjectKeyFile(t *testing.T) {
 		t.Errorf("NewSubjectKey without a passphrase = %v, want %v", err, ErrNoPassphrase)
 	}
 
-	if _, err := LoadSubjectKey(path, Under("another")); !errors.Is(err, errSubject) {
-		t.Errorf("LoadSubjectKey with another passphrase = %v, want %v", err, errSubject)
+	if _, err := LoadSubjectKey(path, WithPassphrase("another")); !errors.Is(err, errInvalidSubjectKey) {
+		t.Errorf("LoadSubjectKey with another passphrase = %v, want %v", err, errInvalidSubjectKey)
 	}
 
 	if _, err := LoadIdentity(path, "a", protector); err == nil {
