@@ -20,8 +20,8 @@ import (
 )
 
 const (
-	maxHeader             = 16 << 10 // bytes
-	defaultIdleConns      = 512      // per server
+	maxHeaderBytes        = 16 << 10
+	defaultIdleConns      = 512 // per server
 	defaultConnectTimeout = 10 * time.Second
 )
 
@@ -30,7 +30,8 @@ type Config struct {
 	Roots *x509.CertPool // the only CAs to trust; nil selects the system's
 	TLCP  *tlcp.Config   // selects TLCP instead of TLS, and refuses http addresses
 
-	// Dial opens the connections, and must bound its own time. Nil selects the system's network.
+	// Dial opens the connections, and must enforce its own timeout. Nil selects the system's
+	// network.
 	Dial func(ctx context.Context, network, address string) (net.Conn, error)
 
 	MaxConns       int           // per server; 0 means no limit
@@ -54,7 +55,7 @@ func NewTransport(cfg Config) *http.Transport {
 		MaxIdleConnsPerHost:    cmp.Or(cfg.MaxConns, defaultIdleConns),
 		IdleConnTimeout:        cfg.IdleTimeout,
 		DisableKeepAlives:      cfg.IdleTimeout == 0,
-		MaxResponseHeaderBytes: maxHeader,
+		MaxResponseHeaderBytes: maxHeaderBytes,
 		DisableCompression:     true,
 	}
 	if cfg.TLCP != nil {

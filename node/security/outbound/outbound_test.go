@@ -18,8 +18,8 @@ func TestLimits(t *testing.T) {
 		response string
 		want     int // 0 means an error
 	}{
-		"a small header": {nil, "200 OK\r\nX: " + strings.Repeat("x", maxHeader/2), http.StatusOK},
-		"a large header": {nil, "200 OK\r\nX: " + strings.Repeat("x", 2*maxHeader), 0},
+		"a small header": {nil, "200 OK\r\nX: " + strings.Repeat("x", maxHeaderBytes/2), http.StatusOK},
+		"a large header": {nil, "200 OK\r\nX: " + strings.Repeat("x", 2*maxHeaderBytes), 0},
 		"a redirect":     {nil, "302 Found\r\nLocation: http://other.example/", http.StatusFound},
 		"http with TLCP": {new(tlcp.Config), "200 OK", 0},
 	} {
