@@ -187,7 +187,7 @@ func (f *fakeCluster) signed(i int) *settings.Signed {
 }
 
 func (f *fakeCluster) entries(i int) []access.Principal {
-	return settings.Remaining(f.signed(i).Access, f.removals)
+	return settings.RemainingEntries(f.signed(i).Access, f.removals)
 }
 
 func (f *fakeCluster) state(i int) api.SettingsState {

@@ -35,7 +35,7 @@ type Document struct {
 	Version  int                `json:"formatVersion"`
 	Province trust.Province     `json:"province"`
 	Cluster  string             `json:"cluster"` // the cluster's id, as in node.yaml
-	Number   uint64             `json:"number"`  // starts at 1 and rises; it may skip
+	Number   uint64             `json:"number"`  // starts at 1 and increases, possibly with gaps
 	Issued   trust.Time         `json:"issued"`
 	Access   []access.Principal `json:"access"`
 	Shared   string             `json:"shared"` // YAML; see config.ParseShared
@@ -49,7 +49,8 @@ type Signed struct {
 
 }
 
-// Sign returns the envelope of d. It sets the version, and refuses what Read refuses.
+// Sign sets the version of d and returns its signed envelope. It refuses any document that Read
+// would refuse.
 func Sign(d Document, key *sm2sig.PrivateKey) ([]byte, error) {
 	d.Version = Version
 	payload, err := dsse.MarshalPayload(format, d, readPayload)
@@ -59,7 +60,7 @@ func Sign(d Document, key *sm2sig.PrivateKey) ([]byte, error) {
 
 	raw, err := format.Sign(payload, key)
 	if err == nil {
-		_, err = format.Parse(raw) // the size limit is that of the envelope
+		_, err = format.Parse(raw) // the size limit applies to the envelope
 	}
 
 	return raw, err
@@ -77,30 +78,30 @@ func Read(raw []byte) (*Signed, error) {
 }
 
 func readPayload(payload []byte) (*Document, error) {
-	d := new(Document)
-	switch err := strictjson.UnmarshalVersion(format.Name, payload, Version, d); {
+	doc := new(Document)
+	switch err := strictjson.UnmarshalVersion(format.Name, payload, Version, doc); {
 	case err != nil:
 		return nil, err
-	case len(d.Access) > MaxEntries:
+	case len(doc.Access) > MaxEntries:
 		return nil, trust.Refuse(trust.TooLarge, "the province settings have %d access entries, want at most %d",
-			len(d.Access), MaxEntries)
-	case !d.Province.Valid() || d.Number == 0:
+			len(doc.Access), MaxEntries)
+	case !doc.Province.Valid() || doc.Number == 0:
 		return nil, trust.BadField(format.Name, "want a province and a number from 1")
 	}
 
-	if err := access.CheckPrincipals(d.Access); err != nil {
+	if err := access.CheckPrincipals(doc.Access); err != nil {
 		return nil, trust.BadField(format.Name, "access%v", err)
 	}
 
-	return d, nil
+	return doc, nil
 }
 
 // A Pin says whose documents a node or a mirror accepts. A mirror may know only the key; the other
 // fields are then empty.
 type Pin struct {
-	Key      *sm2sig.PublicKey
-	Province trust.Province
-	Cluster  string
+	Key       *sm2sig.PublicKey
+	Province  trust.Province
+	ClusterID string
 }
 
 // Verify is Read for a document that pin.Key has signed for the pinned province and cluster.
@@ -111,7 +112,7 @@ func Verify(raw []byte, pin Pin) (*Signed, error) {
 		return nil, err
 	}
 
-	// The signature comes first, so that a stranger cannot make a node parse certificates.
+	// The signature is verified first, so that an outsider cannot make a node parse certificates.
 	if _, err := envelope.Verify(PayloadType, []*sm2sig.PublicKey{pin.Key}, 1); err != nil {
 		return nil, trust.Refuse(
 			trust.BadSignature,
@@ -120,32 +121,32 @@ func Verify(raw []byte, pin Pin) (*Signed, error) {
 		)
 	}
 
-	d, err := readPayload(envelope.Payload)
+	doc, err := readPayload(envelope.Payload)
 	if err != nil {
 		return nil, err
 	}
 
-	if (pin.Province != "" && d.Province != pin.Province) || (pin.Cluster != "" && d.Cluster != pin.Cluster) {
+	if (pin.Province != "" && doc.Province != pin.Province) || (pin.ClusterID != "" && doc.Cluster != pin.ClusterID) {
 		return nil, trust.Refuse(
 			trust.BadSignature,
 			"the province settings are for cluster %.64q of %s, not for %q of %s; "+
 				"publish from this cluster's key directory",
-			d.Cluster,
-			d.Province,
-			pin.Cluster,
+			doc.Cluster,
+			doc.Province,
+			pin.ClusterID,
 			pin.Province,
 		)
 	}
 
-	return &Signed{*d, envelope.Digest(), raw}, nil
+	return &Signed{*doc, envelope.Digest(), raw}, nil
 }
 
-// Remaining returns the entries that no removal names.
-func Remaining(entries []access.Principal, removals []api.Removal) []access.Principal {
-	removed := make(map[string]bool, len(removals))
+// RemainingEntries returns the entries that no removal names.
+func RemainingEntries(entries []access.Principal, removals []api.Removal) []access.Principal {
+	removedEntries := make(map[string]bool, len(removals))
 	for _, r := range removals {
-		removed[r.Entry] = true
+		removedEntries[r.Entry] = true
 	}
 
-	return slices.DeleteFunc(slices.Clone(entries), func(p access.Principal) bool { return removed[p.EntryID()] })
+	return slices.DeleteFunc(slices.Clone(entries), func(p access.Principal) bool { return removedEntries[p.EntryID()] })
 }

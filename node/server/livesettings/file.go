@@ -86,7 +86,7 @@ func Configure(cfg *config.Config) (*config.Config, error) {
 
 // read sets the document and the removals of first.
 func (s *Store) read(first *Snapshot) error {
-	s.pin = settings.Pin{Key: new(sm2sig.PublicKey), Province: s.base.ProvinceCode(), Cluster: s.base.Cluster.ID}
+	s.pin = settings.Pin{Key: new(sm2sig.PublicKey), Province: s.base.ProvinceCode(), ClusterID: s.base.Cluster.ID}
 	if s.pin.Key.UnmarshalText([]byte(s.base.SettingsKey)) != nil {
 		return errors.New("settingsKey is not an SM2 public key in base64; install a bundle of `hutong province pack`")
 	}

@@ -79,7 +79,7 @@ func (s *Store) Config() *config.Config { return s.Current().Config }
 
 // Signer identifies the pinned key and cluster, whose documents share one series of numbers.
 func (s *Store) Signer() trust.Digest {
-	return sm3.Sum(fmt.Append(nil, s.base.SettingsKey, " ", s.pin.Cluster))
+	return sm3.Sum(fmt.Append(nil, s.base.SettingsKey, " ", s.pin.ClusterID))
 }
 
 // Created returns the time from which this machine has kept its own copy.
@@ -299,7 +299,7 @@ func (s *Store) reconfigure(next *Snapshot) {
 func (s *Store) apply(next *Snapshot) {
 	d := next.Document
 	a := next.Config.API
-	next.Access = settings.Remaining(d.Access, APIRemovals(next.Removals))
+	next.Access = settings.RemainingEntries(d.Access, APIRemovals(next.Removals))
 	next.Stamp.Number = d.Number
 	next.Stamp.Digest = d.Digest
 	next.Stamp.Removals = digestOfRemoved(d.Access, next.Access)

@@ -48,7 +48,7 @@ func (p *Province) DraftSettings() (d settings.Document, err error) {
 }
 
 func (p *Province) verifySettings(raw []byte) (*settings.Signed, error) {
-	return settings.Verify(raw, settings.Pin{Key: p.ConfigPublic(), Province: p.Code, Cluster: p.ClusterID.String()})
+	return settings.Verify(raw, settings.Pin{Key: p.ConfigPublic(), Province: p.Code, ClusterID: p.ClusterID.String()})
 }
 
 // SignedByCurrentKey reports whether the directory's current config key signed s, which may be nil.
@@ -162,7 +162,7 @@ func (p *Province) RestoreSettings(there api.Settings) (*settings.Signed, error)
 		return nil, err
 	}
 
-	if err := access.WriteTokenFile(p.TokensFile(), settings.Remaining(s.Access, there.Removals)); err != nil {
+	if err := access.WriteTokenFile(p.TokensFile(), settings.RemainingEntries(s.Access, there.Removals)); err != nil {
 		return nil, err
 	}
 
@@ -185,7 +185,7 @@ func (p *Province) DropRemoved(removals []api.Removal) ([]api.Removal, error) {
 		return nil, nil
 	}
 
-	return applied, access.WriteTokenFile(p.TokensFile(), settings.Remaining(all, applied))
+	return applied, access.WriteTokenFile(p.TokensFile(), settings.RemainingEntries(all, applied))
 }
 
 func byEntry(all []access.Principal) map[string]access.Principal {

@@ -311,7 +311,7 @@ func accessEntries(c *cobra.Command, p *province.Province, flags *nodeFlags) (en
 		current = last
 	}
 
-	inForce := settings.Remaining(cmp.Or(current, new(settings.Signed)).Access, removals)
+	inForce := settings.RemainingEntries(cmp.Or(current, new(settings.Signed)).Access, removals)
 	if p == nil {
 		draft = inForce
 	}
