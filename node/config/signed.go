@@ -36,11 +36,11 @@ func (c *Config) CheckSignature() (err error) {
 	}
 
 	source.Verifier, err = signedfile.Open(signedfile.Config{
-		Path:    source.Path,
-		Subject: c.SignatureSubject(),
-		Text:    source.Text,
-		Pin:     source.Pin,
-		Serials: serialsFile,
+		Path:        source.Path,
+		Subject:     c.SignatureSubject(),
+		Text:        source.Text,
+		Pin:         source.Pin,
+		SerialsFile: serialsFile,
 	})
 	if err != nil {
 		return err

@@ -91,7 +91,7 @@ func (c *collector) signedFiles() {
 			return
 		}
 
-		p.verified("密钥 "+source.Verifier.Key().String(), text, len(text)-1, func(b []byte) error {
+		p.verified("密钥 "+source.Verifier.KeyID().String(), text, len(text)-1, func(b []byte) error {
 			return source.Verifier.Check(path, subject, b)
 		})
 	}

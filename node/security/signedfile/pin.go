@@ -13,31 +13,31 @@ const PinVariable = "HUTONG_CONFIG_PIN"
 
 // A Pin is the root of trust of a service. Its text is KEY, KEY:SERIAL or KEY:SERIAL:SUBJECT.
 type Pin struct {
-	Key     trust.KeyID
-	Serial  uint64 // the lowest accepted serial of any file
-	Subject string // of the configuration; empty accepts that of any node
+	Key       trust.KeyID
+	MinSerial uint64 // the lowest accepted serial of any file
+	Subject   string // the configuration's required subject; if empty, any node's configuration is accepted
 }
 
-// ParsePin returns the zero Pin for an empty text.
-func ParsePin(text string) (p Pin, err error) {
+// ParsePin parses the text form of a Pin. It returns the zero Pin if text is empty.
+func ParsePin(text string) (pin Pin, err error) {
 	if text == "" {
-		return p, nil
+		return pin, nil
 	}
 
-	key, rest, more := strings.Cut(text, ":")
-	if err = p.Key.UnmarshalText([]byte(key)); err == nil && more {
-		rest, p.Subject, _ = strings.Cut(rest, ":")
-		p.Serial, err = strconv.ParseUint(rest, 10, 64)
+	key, rest, hasSerial := strings.Cut(text, ":")
+	if err = pin.Key.UnmarshalText([]byte(key)); err == nil && hasSerial {
+		rest, pin.Subject, _ = strings.Cut(rest, ":")
+		pin.MinSerial, err = strconv.ParseUint(rest, 10, 64)
 	}
 
-	if err != nil || p.Key.IsZero() {
+	if err != nil || pin.Key.IsZero() {
 		return Pin{}, fmt.Errorf("%s is malformed; `hutong province pack` prints its value", PinVariable)
 	}
 
-	return p, nil
+	return pin, nil
 }
 
 // String returns the text that ParsePin reads.
 func (p Pin) String() string {
-	return strings.TrimSuffix(fmt.Sprintf("%s:%d:%s", p.Key, p.Serial, p.Subject), ":")
+	return strings.TrimSuffix(fmt.Sprintf("%s:%d:%s", p.Key, p.MinSerial, p.Subject), ":")
 }

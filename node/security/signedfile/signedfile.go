@@ -31,23 +31,23 @@ import (
 // PayloadType is the DSSE payload type of a Statement.
 const PayloadType = "application/vnd.hutong.signed-file+json"
 
-// Unsigned is the refusal of a file that lacks its signature.
+// Unsigned is the refusal code for a file that has no signature.
 const Unsigned trust.RefusalCode = "unsigned"
 
 const (
-	prefix   = "# hutong-signature: "
-	maxLine  = 16 << 10
-	maxBytes = 32 << 20
+	signaturePrefix       = "# hutong-signature: "
+	maxSignatureLineBytes = 16 << 10
+	maxFileBytes          = 32 << 20
 )
 
 // A Statement is the signed description of a file.
 type Statement struct {
 	Subject string            `json:"subject"` // the file's purpose, such as 310000/node-1
-	Serial  uint64            `json:"serial"`  // rises with each signature; usually Unix milliseconds
+	Serial  uint64            `json:"serial"`  // increases with each signature; usually Unix milliseconds
 	Key     *sm2sig.PublicKey `json:"key"`
 	Digest  trust.Digest      `json:"digest"` // SM3 of everything after the first line
 	Files   []File            `json:"files,omitzero"`
-	// Required are files that may change but must exist, because their absence would switch a
+	// Required lists files that may change but must exist, because their absence would switch a
 	// protection off. See File.Path.
 	Required []string `json:"required,omitzero"`
 }
@@ -73,15 +73,15 @@ func Sign(text []byte, s Statement, key *sm2sig.PrivateKey) ([]byte, error) {
 		return nil, err
 	}
 
-	return slices.Concat([]byte(line(payload, signature)+"\n"), body), nil
+	return slices.Concat([]byte(signatureLine(payload, signature)+"\n"), body), nil
 }
 
-func line(payload, signature []byte) string {
-	return prefix + base64.StdEncoding.EncodeToString(payload) + "." + base64.StdEncoding.EncodeToString(signature)
+func signatureLine(payload, signature []byte) string {
+	return signaturePrefix + base64.StdEncoding.EncodeToString(payload) + "." + base64.StdEncoding.EncodeToString(signature)
 }
 
 // IsSigned reports whether text starts with a signature line, valid or not.
-func IsSigned(text []byte) bool { return bytes.HasPrefix(text, []byte(prefix)) }
+func IsSigned(text []byte) bool { return bytes.HasPrefix(text, []byte(signaturePrefix)) }
 
 // Body returns text without its signature line.
 func Body(text []byte) []byte {
@@ -92,38 +92,39 @@ func Body(text []byte) []byte {
 	return text
 }
 
-// Parse returns the statement of the file name, if its own key has signed text. It does not decide
-// whether that key is trusted. Refusals: Unsigned, BadSignature.
+// Parse returns the statement in text, provided that the key in that statement has signed text.
+// name is the file name to use in errors. Parse does not decide whether the key is trusted.
+// Refusals: Unsigned, BadSignature.
 func Parse(name string, text []byte) (*Statement, error) {
 	if !IsSigned(text) {
 		return nil, trust.Refuse(Unsigned, "%s has no signature in its first line", name)
 	}
 
-	first, body, complete := bytes.Cut(text, []byte("\n"))
-	if !complete || len(first) > maxLine {
-		return nil, changed(name)
+	firstLine, body, hasNewline := bytes.Cut(text, []byte("\n"))
+	if !hasNewline || len(firstLine) > maxSignatureLineBytes {
+		return nil, fileChangedError(name)
 	}
 
-	left, right, _ := strings.Cut(string(first[len(prefix):]), ".")
-	payload, _ := base64.StdEncoding.DecodeString(left) // the comparison with line finds all errors
-	signature, _ := base64.StdEncoding.DecodeString(right)
+	encodedPayload, encodedSignature, _ := strings.Cut(string(firstLine[len(signaturePrefix):]), ".")
+	payload, _ := base64.StdEncoding.DecodeString(encodedPayload) // the comparison with signatureLine below catches all decoding errors
+	signature, _ := base64.StdEncoding.DecodeString(encodedSignature)
 	var s Statement
-	if line(payload, signature) != string(first) || strictjson.Unmarshal(payload, &s) != nil || s.Key == nil ||
+	if signatureLine(payload, signature) != string(firstLine) || strictjson.Unmarshal(payload, &s) != nil || s.Key == nil ||
 		!s.Key.VerifyRaw(dsse.PAE(PayloadType, payload), signature) || s.Digest != sm3.Sum(body) {
-		return nil, changed(name)
+		return nil, fileChangedError(name)
 	}
 
 	return &s, nil
 }
 
-func changed(name string) error {
+func fileChangedError(name string) error {
 	return trust.Refuse(trust.BadSignature, "%s was changed after it was signed", name)
 }
 
-// Describe reads the files at paths, which are absolute or relative to dir.
-func Describe(dir string, paths []string) (files []File, err error) {
+// HashFiles returns the digests of the files at paths, which are absolute or relative to dir.
+func HashFiles(dir string, paths []string) (files []File, err error) {
 	for _, path := range slices.Compact(slices.Sorted(slices.Values(paths))) {
-		content, err := read(resolve(dir, path))
+		content, err := readFile(resolvePath(dir, path))
 		if err != nil {
 			return nil, err
 		}
@@ -134,8 +135,8 @@ func Describe(dir string, paths []string) (files []File, err error) {
 	return files, nil
 }
 
-// resolve returns an absolute path.
-func resolve(dir, path string) string {
+// resolvePath returns an absolute path.
+func resolvePath(dir, path string) string {
 	if !filepath.IsAbs(path) {
 		path = filepath.Join(dir, path)
 	}
@@ -147,16 +148,16 @@ func resolve(dir, path string) string {
 	return path
 }
 
-func read(path string) ([]byte, error) {
+func readFile(path string) ([]byte, error) {
 	f, err := os.Open(path)
 	if err != nil {
 		return nil, err
 	}
 	defer f.Close()
 
-	content, err := io.ReadAll(io.LimitReader(f, maxBytes+1))
-	if len(content) > maxBytes {
-		return nil, fmt.Errorf("reading %s: over %d bytes", path, maxBytes)
+	content, err := io.ReadAll(io.LimitReader(f, maxFileBytes+1))
+	if len(content) > maxFileBytes {
+		return nil, fmt.Errorf("reading %s: over %d bytes", path, maxFileBytes)
 	}
 
 	return content, err

@@ -37,7 +37,7 @@ func TestEveryByteCounts(t *testing.T) {
 }
 
 func TestOpen(t *testing.T) {
-	forget := func(c *Config) { _ = os.Remove(c.Serials) }
+	forget := func(c *Config) { _ = os.Remove(c.SerialsFile) }
 	for name, c := range map[string]struct {
 		change func(*Config)
 		want   trust.RefusalCode
@@ -77,13 +77,13 @@ func TestOpen(t *testing.T) {
 		"no pin": {func(c *Config) { c.Pin = "" }, trust.NotPinned},
 	} {
 		cfg := Config{
-			Path:    "node.yaml",
-			Subject: "a",
-			Text:    signed("a", 5, key),
-			Pin:     Pin{key.Public().ID(), 3, "a"}.String(),
-			Serials: filepath.Join(t.TempDir(), "s"),
+			Path:        "node.yaml",
+			Subject:     "a",
+			Text:        signed("a", 5, key),
+			Pin:         Pin{key.Public().ID(), 3, "a"}.String(),
+			SerialsFile: filepath.Join(t.TempDir(), "s"),
 		}
-		if err := trusttest.Must(Open(cfg)).Remember(); err != nil {
+		if err := trusttest.Must(Open(cfg)).PersistSerials(); err != nil {
 			t.Fatal(err)
 		}
 
@@ -107,12 +107,12 @@ func TestCoveredFile(t *testing.T) {
 		text := trusttest.Must(Sign(nil, Statement{
 			Subject: "a",
 			Serial:  serial,
-			Files:   trusttest.Must(Describe(".", []string{"ca"})),
+			Files:   trusttest.Must(HashFiles(".", []string{"ca"})),
 		}, key))
 		return trusttest.Must(text, os.WriteFile("main", text, 0o600))
 	}
 
-	v := trusttest.Must(Open(Config{Path: "main", Subject: "a", Text: write("one", 1), Serials: "s"}))
+	v := trusttest.Must(Open(Config{Path: "main", Subject: "a", Text: write("one", 1), SerialsFile: "s"}))
 	check := func(path, content string, want bool) {
 		t.Helper()
 		if err := v.CheckCovered(path, []byte(content)); (err == nil) != want {
@@ -132,10 +132,10 @@ func TestCoveredFile(t *testing.T) {
 func TestRequiredFile(t *testing.T) {
 	t.Chdir(t.TempDir())
 	cfg := Config{
-		Path:    "main",
-		Subject: "a",
-		Text:    trusttest.Must(Sign(nil, Statement{Subject: "a", Required: []string{"https"}}, key)),
-		Serials: "s",
+		Path:        "main",
+		Subject:     "a",
+		Text:        trusttest.Must(Sign(nil, Statement{Subject: "a", Required: []string{"https"}}, key)),
+		SerialsFile: "s",
 	}
 	if _, err := Open(cfg); err == nil || !strings.Contains(err.Error(), "was removed") {
 		t.Errorf("Open() without the file = %v, want a refusal", err)

@@ -20,8 +20,8 @@ import (
 type Config struct {
 	Path, Subject string
 	Text          []byte // the content that the service uses
-	Pin           string // if empty, the key in Serials is trusted, or else the file's own
-	Serials       string // the file that remembers the key and the highest accepted serials
+	Pin           string // if empty, the key in SerialsFile is trusted or, failing that, the key in the main file
+	SerialsFile   string // stores the key and the highest accepted serials
 }
 
 // A Verifier checks the files of one service. A nil Verifier accepts everything. It is safe for
@@ -30,55 +30,55 @@ type Verifier struct {
 	cfg Config
 	pin Pin
 
-	mu      sync.Mutex // also orders the writes of cfg.Serials
-	seen    serials
-	stored  bool // cfg.Serials existed for this key
-	durable bool // Remember was called
+	mu              sync.Mutex // also orders the writes of cfg.Serials
+	acceptedSerials serialState
+	hadSerialsFile  bool // cfg.Serials existed for this key
+	persistsSerials bool // Remember was called
 }
 
-type serials struct {
-	Key   trust.KeyID `json:"key"`
-	Files []serial    `json:"files"`
+type serialState struct {
+	Key   trust.KeyID  `json:"key"`
+	Files []fileSerial `json:"files"`
 }
 
-type serial struct {
+type fileSerial struct {
 	Subject string `json:"subject"`
 	Serial  uint64 `json:"serial"`
 }
 
 // Open checks the main file like Check, and writes nothing. It returns nil if there is no pin, no
-// signature and no file of serials.
+// signature and no serials file.
 func Open(cfg Config) (*Verifier, error) {
 	pin, err := ParsePin(cfg.Pin)
 	if err != nil {
 		return nil, err
 	}
 
-	if _, err := os.Lstat(cfg.Serials); err != nil && cfg.Pin == "" && !IsSigned(cfg.Text) {
+	if _, err := os.Lstat(cfg.SerialsFile); err != nil && cfg.Pin == "" && !IsSigned(cfg.Text) {
 		return nil, nil
 	}
 
-	s, err := Parse(cfg.Path, cfg.Text)
+	statement, err := Parse(cfg.Path, cfg.Text)
 	if err != nil {
 		return nil, err
 	}
 
 	v := &Verifier{cfg: cfg, pin: pin}
-	if v.seen, err = readSerials(cfg.Serials); err != nil && !errors.Is(err, fs.ErrNotExist) {
-		return nil, fmt.Errorf("reading %s: %w", cfg.Serials, err)
+	if v.acceptedSerials, err = readSerials(cfg.SerialsFile); err != nil && !errors.Is(err, fs.ErrNotExist) {
+		return nil, fmt.Errorf("reading %s: %w", cfg.SerialsFile, err)
 	}
 
 	switch {
-	case cfg.Pin != "" && pin.Key != v.seen.Key: // a new key starts new serials
-		v.seen = serials{Key: pin.Key}
-	case v.seen.Key.IsZero():
-		v.seen.Key = s.Key.ID()
+	case cfg.Pin != "" && pin.Key != v.acceptedSerials.Key: // a new key starts new serials
+		v.acceptedSerials = serialState{Key: pin.Key}
+	case v.acceptedSerials.Key.IsZero():
+		v.acceptedSerials.Key = statement.Key.ID()
 	default:
-		v.stored = true
+		v.hadSerialsFile = true
 	}
 
 	if pin.Subject != "" && pin.Subject != cfg.Subject {
-		return nil, otherSubject(cfg.Path, cfg.Subject, pin.Subject)
+		return nil, subjectMismatchError(cfg.Path, cfg.Subject, pin.Subject)
 	}
 
 	if err := v.Check(cfg.Path, cfg.Subject, cfg.Text); err != nil {
@@ -88,11 +88,11 @@ func Open(cfg Config) (*Verifier, error) {
 	return v, nil
 }
 
-// Key returns the id of the trusted key. v must not be nil.
-func (v *Verifier) Key() trust.KeyID { return v.seen.Key }
+// KeyID returns the id of the trusted key. v must not be nil.
+func (v *Verifier) KeyID() trust.KeyID { return v.acceptedSerials.Key }
 
-// Enforce prepares v for a running service: it requires a pin and calls Remember. Without a pin,
-// whoever can write the files could also switch the checks off.
+// Enforce prepares v for a running service: it requires a pin and calls PersistSerials. Without a
+// pin, whoever can write the files could also switch the checks off.
 func (v *Verifier) Enforce(log *slog.Logger) error {
 	if v == nil {
 		return nil
@@ -106,28 +106,29 @@ func (v *Verifier) Enforce(log *slog.Logger) error {
 		)
 	}
 
-	if !v.stored {
+	if !v.hadSerialsFile {
 		log.Warn(
 			"no earlier serials of the signed files are known; this is expected only at the first start with a key",
-			"file", v.cfg.Serials,
+			"file", v.cfg.SerialsFile,
 		)
 	}
 
-	return v.Remember()
+	return v.PersistSerials()
 }
 
-// Remember stores the accepted serials, now and before each later acceptance. v must not be nil.
-func (v *Verifier) Remember() error {
+// PersistSerials stores the accepted serials, and makes v store them again before it accepts each
+// later file. v must not be nil.
+func (v *Verifier) PersistSerials() error {
 	v.mu.Lock()
 	defer v.mu.Unlock()
 
-	v.durable = true
-	return v.store(v.seen.Files)
+	v.persistsSerials = true
+	return v.storeSerials(v.acceptedSerials.Files)
 }
 
 // Check verifies text, which the caller has read from path, and the files that its statement
-// covers. Each refusal names the file: Unsigned, BadSignature, UnknownKey, NotPinned (another
-// subject), Rollback.
+// covers. Each refusal names the file: Unsigned, BadSignature, UnknownKey, NotPinned (subject
+// mismatch), Rollback.
 func (v *Verifier) Check(path, subject string, text []byte) error {
 	if v == nil {
 		return nil
@@ -144,107 +145,108 @@ func (v *Verifier) CheckCovered(path string, content []byte) error {
 		return nil
 	}
 
-	text, err := read(v.cfg.Path)
+	text, err := readFile(v.cfg.Path)
 	if err != nil {
 		return err
 	}
 
-	s, err := v.check(v.cfg.Path, v.cfg.Subject, text)
+	statement, err := v.check(v.cfg.Path, v.cfg.Subject, text)
 	if err != nil {
 		return err
 	}
 
-	for _, f := range s.Files {
-		if resolve(filepath.Dir(v.cfg.Path), f.Path) == resolve("", path) && f.Digest == sm3.Sum(content) {
+	for _, f := range statement.Files {
+		if resolvePath(filepath.Dir(v.cfg.Path), f.Path) == resolvePath("", path) && f.Digest == sm3.Sum(content) {
 			return nil
 		}
 	}
 
-	return changed(path)
+	return fileChangedError(path)
 }
 
 func (v *Verifier) check(path, subject string, text []byte) (*Statement, error) {
-	s, err := Parse(path, text)
+	statement, err := Parse(path, text)
 	switch {
 	case err != nil:
 		return nil, err
-	case s.Key.ID() != v.Key():
+	case statement.Key.ID() != v.KeyID():
 		return nil, trust.Refuse(trust.UnknownKey, "%s is signed by key %s, want %s",
-			path, s.Key.ID().Short(), v.Key().Short())
-	case s.Subject != subject:
-		return nil, otherSubject(path, s.Subject, subject)
+			path, statement.Key.ID().Short(), v.KeyID().Short())
+	case statement.Subject != subject:
+		return nil, subjectMismatchError(path, statement.Subject, subject)
 	}
 
-	for _, f := range s.Files {
-		name := resolve(filepath.Dir(path), f.Path)
-		if content, err := read(name); err != nil {
+	for _, f := range statement.Files {
+		name := resolvePath(filepath.Dir(path), f.Path)
+		if content, err := readFile(name); err != nil {
 			return nil, err
 		} else if sm3.Sum(content) != f.Digest {
-			return nil, changed(name)
+			return nil, fileChangedError(name)
 		}
 	}
 
-	for _, required := range s.Required {
-		name := resolve(filepath.Dir(path), required)
+	for _, required := range statement.Required {
+		name := resolvePath(filepath.Dir(path), required)
 		if _, err := os.Stat(name); err != nil {
 			return nil, trust.Refuse(trust.BadSignature, "%s was removed after %s was signed; install the bundle again",
 				name, path)
 		}
 	}
 
-	return s, v.advance(path, serial{s.Subject, s.Serial})
+	return statement, v.advanceSerial(path, fileSerial{statement.Subject, statement.Serial})
 }
 
-func otherSubject(path, got, want string) error {
+func subjectMismatchError(path, got, want string) error {
 	return trust.Refuse(trust.NotPinned, "%s is the file of %.100q, want that of %.100q", path, got, want)
 }
 
-func (v *Verifier) advance(path string, next serial) error {
+func (v *Verifier) advanceSerial(path string, next fileSerial) error {
 	v.mu.Lock()
 	defer v.mu.Unlock()
 
-	files := slices.Clone(v.seen.Files)
-	i := slices.IndexFunc(files, func(s serial) bool { return s.Subject == next.Subject })
+	files := slices.Clone(v.acceptedSerials.Files)
+	i := slices.IndexFunc(files, func(s fileSerial) bool { return s.Subject == next.Subject })
 	if i < 0 {
 		i = len(files)
 		files = append(files, next)
 	}
 
-	if least := max(files[i].Serial, v.pin.Serial); next.Serial < least {
+	if minSerial := max(files[i].Serial, v.pin.MinSerial); next.Serial < minSerial {
 		return trust.Refuse(trust.Rollback, "%s is an older version: it has serial %d, want at least %d",
-			path, next.Serial, least)
+			path, next.Serial, minSerial)
 	}
 
 	files[i] = next
-	if v.durable {
-		if err := v.store(files); err != nil {
+	if v.persistsSerials {
+		if err := v.storeSerials(files); err != nil {
 			return err
 		}
 	}
 
-	v.seen.Files = files
+	v.acceptedSerials.Files = files
 	return nil
 }
 
-// store skips an unchanged file, so that a service also starts on a full disk. The caller holds mu.
-func (v *Verifier) store(files []serial) error {
-	if old, err := readSerials(v.cfg.Serials); err == nil && old.Key == v.Key() && slices.Equal(old.Files, files) {
+// storeSerials writes the serials file. It skips the write if nothing has changed, so that a
+// service can start even on a full disk. The caller holds mu.
+func (v *Verifier) storeSerials(files []fileSerial) error {
+	if old, err := readSerials(v.cfg.SerialsFile); err == nil && old.Key == v.KeyID() && slices.Equal(old.Files, files) {
 		return nil
 	}
 
-	text, err := strictjson.Marshal(serials{v.Key(), files})
-	if err := errors.Join(err, os.MkdirAll(filepath.Dir(v.cfg.Serials), 0o700)); err != nil {
+	text, err := strictjson.Marshal(serialState{v.KeyID(), files})
+	if err := errors.Join(err, os.MkdirAll(filepath.Dir(v.cfg.SerialsFile), 0o700)); err != nil {
 		return err
 	}
 
-	return atomicfile.Replace(v.cfg.Serials, text, func(path string) error {
+	return atomicfile.Replace(v.cfg.SerialsFile, text, func(path string) error {
 		_, err := readSerials(path)
 		return err
 	})
 }
 
-func readSerials(path string) (s serials, err error) {
-	text, err := read(path)
+func readSerials(path string) (s serialState, err error) {
+	text, err := readFile(path)
 	if err == nil {
 		err = strictjson.Unmarshal(text, &s)
 	}
@@ -252,13 +254,13 @@ func readSerials(path string) (s serials, err error) {
 	return s, err
 }
 
-// NextSerial returns least, or more if that is needed to exceed all serials in the file of serials
-// at path.
-func NextSerial(path string, least uint64) uint64 {
-	seen, _ := readSerials(path) // Open reports a damaged file
-	for _, s := range seen.Files {
-		least = max(least, s.Serial+1)
+// NextSerial returns the lowest serial that is at least minSerial and exceeds all serials in the
+// serials file at path.
+func NextSerial(path string, minSerial uint64) uint64 {
+	state, _ := readSerials(path) // Open reports a corrupt file
+	for _, s := range state.Files {
+		minSerial = max(minSerial, s.Serial+1)
 	}
 
-	return least
+	return minSerial
 }

@@ -76,16 +76,16 @@ func TestCAFileArrivesBeforeItsSignature(t *testing.T) {
 			s := signedfile.Statement{
 				Subject: "node",
 				Serial:  serial,
-				Files:   trusttest.Must(signedfile.Describe("", []string{ca.File})),
+				Files:   trusttest.Must(signedfile.HashFiles("", []string{ca.File})),
 			}
 			return write(main, trusttest.Must(signedfile.Sign([]byte("a: b\n"), s, key)))
 		}
 
 		v := trusttest.Must(signedfile.Open(signedfile.Config{
-			Path:    main,
-			Subject: "node",
-			Text:    sign(1),
-			Serials: main + ".serials",
+			Path:        main,
+			Subject:     "node",
+			Text:        sign(1),
+			SerialsFile: main + ".serials",
 		}))
 		f := trusttest.Must(tlcpcert.Open(tlcpcert.Config{Paths: tlcpcert.Paths{CA: ca.File}, Signed: v}))
 		old := f.Authorities()

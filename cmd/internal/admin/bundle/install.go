@@ -194,7 +194,7 @@ func (in *installation) check() error {
 			return err
 		}
 
-		in.Pin = signedfile.Pin{Key: in.Keys[0].ID(), Serial: s.Serial, Subject: s.Subject}.String()
+		in.Pin = signedfile.Pin{Key: in.Keys[0].ID(), MinSerial: s.Serial, Subject: s.Subject}.String()
 	}
 
 	// The config key has signed the manifest, so the bundle may also switch the signature of

@@ -197,5 +197,5 @@ func (c *contents) signConfig(key *sm2sig.PrivateKey) (pin string, err error) {
 	}
 
 	c.Files[config.NodeFile], err = signedfile.Sign(c.Files[config.NodeFile], s, key)
-	return signedfile.Pin{Key: key.Public().ID(), Serial: s.Serial, Subject: s.Subject}.String(), err
+	return signedfile.Pin{Key: key.Public().ID(), MinSerial: s.Serial, Subject: s.Subject}.String(), err
 }

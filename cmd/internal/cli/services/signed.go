@@ -50,10 +50,10 @@ func signedService(c *cobra.Command) *cobra.Command {
 		s := serviceSettings{
 			covered: []string{licencestore.NodeTokenFile, licencestore.AdminTokenFile},
 			Config: signedfile.Config{
-				Path:    stem + ".signed",
-				Serials: stem + ".serials",
-				Subject: signedSubject,
-				Pin:     os.Getenv(signedfile.PinVariable),
+				Path:        stem + ".signed",
+				SerialsFile: stem + ".serials",
+				Subject:     signedSubject,
+				Pin:         os.Getenv(signedfile.PinVariable),
 			},
 		}
 		for _, name := range signedFlags {
@@ -94,9 +94,9 @@ func (s serviceSettings) sign(c *cobra.Command, keyFile string) error {
 
 	statement := signedfile.Statement{
 		Subject: s.Subject,
-		Serial:  signedfile.NextSerial(s.Serials, uint64(time.Now().UnixMilli())),
+		Serial:  signedfile.NextSerial(s.SerialsFile, uint64(time.Now().UnixMilli())),
 	}
-	if statement.Files, err = signedfile.Describe(filepath.Dir(s.Path), s.covered); err != nil {
+	if statement.Files, err = signedfile.HashFiles(filepath.Dir(s.Path), s.covered); err != nil {
 		return err
 	}
 
@@ -109,7 +109,7 @@ func (s serviceSettings) sign(c *cobra.Command, keyFile string) error {
 		return err
 	}
 
-	pin := signedfile.Pin{Key: key.Public().ID(), Serial: statement.Serial, Subject: s.Subject}.String()
+	pin := signedfile.Pin{Key: key.Public().ID(), MinSerial: statement.Serial, Subject: s.Subject}.String()
 	return cli.Emitf(c, map[string]string{"pin": pin}, "%s=%s\n", signedfile.PinVariable, pin)
 }
 
