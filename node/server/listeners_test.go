@@ -59,8 +59,8 @@ func TestTLCPWithoutTheKeyServer(t *testing.T) {
 	server := &http.Server{
 		ConnContext: tlcp.NewContext,
 		Handler: http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
-			if state, _ := tlcp.FromContext(r.Context()); state.Peer != nil && state.Peer.Encrypt == nil {
-				io.WriteString(w, state.Peer.Sign.SubjectText)
+			if state, _ := tlcp.FromContext(r.Context()); state.Peer != nil && state.Peer.EncryptCert == nil {
+				io.WriteString(w, state.Peer.SignCert.SubjectText)
 			}
 		}),
 	}

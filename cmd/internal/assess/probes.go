@@ -95,7 +95,7 @@ func (c *collector) clientOf(l listener) (*tlcp.Config, error) {
 
 	client := &tlcp.Config{VerifyPeer: func(p *tlcp.Peer) error {
 		return pick(
-			p.Sign.Digest() == own.Sign.Digest() && p.Encrypt.Digest() == own.Encrypt.Digest(),
+			p.SignCert.Digest() == own.SignCert.Digest() && p.EncryptCert.Digest() == own.EncryptCert.Digest(),
 			nil,
 			errOtherCertificate,
 		)
@@ -251,7 +251,7 @@ func (c *collector) capture(ctx context.Context, file string) error {
 		}
 
 		if pair, err := tlcpcert.ReadPair(l.tlcp.Certificate); err == nil { // certificates reports the error
-			own = append(own, pair.Sign.Digest())
+			own = append(own, pair.SignCert.Digest())
 		}
 	}
 

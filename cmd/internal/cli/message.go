@@ -151,9 +151,9 @@ func remedy(err error) error {
 	text := err.Error()
 	unexplained := file != nil && strings.HasSuffix(text, file.Error()) // otherwise the command has added a remedy
 	switch {
-	case isAlert && alert.Internal():
+	case isAlert && alert.IsInternalError():
 		return errors.New("the server cannot use its keys: try another node, and check its key server")
-	case errors.Is(err, tlcp.ErrTwoOwners):
+	case errors.Is(err, tlcp.ErrOwnerMismatch):
 		return errors.New("docs/formats/tlcp.md says which certificates form a pair")
 	case errors.Is(err, tlcp.ErrHandshake):
 		return errors.New("check --cacert, --tlcp-cert and the node's api.allow")

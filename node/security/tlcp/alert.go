@@ -9,72 +9,72 @@ import (
 type Alert uint8
 
 const (
-	closeNotify        Alert = 0
-	unexpectedMessage  Alert = 10
-	badRecordMAC       Alert = 20
-	recordOverflow     Alert = 22
-	handshakeFailure   Alert = 40
-	badCertificate     Alert = 42
-	certificateRevoked Alert = 44
-	illegalParameter   Alert = 47
-	decodeError        Alert = 50
-	decryptError       Alert = 51
-	protocolVersion    Alert = 70
-	internalError      Alert = 80
+	alertCloseNotify        Alert = 0
+	alertUnexpectedMessage  Alert = 10
+	alertBadRecordMAC       Alert = 20
+	alertRecordOverflow     Alert = 22
+	alertHandshakeFailure   Alert = 40
+	alertBadCertificate     Alert = 42
+	alertCertificateRevoked Alert = 44
+	alertIllegalParameter   Alert = 47
+	alertDecodeError        Alert = 50
+	alertDecryptError       Alert = 51
+	alertProtocolVersion    Alert = 70
+	alertInternalError      Alert = 80
 )
 
 var alertNames = map[Alert]string{
-	unexpectedMessage:  "unexpected_message",
-	badRecordMAC:       "bad_record_mac",
-	recordOverflow:     "record_overflow",
-	handshakeFailure:   "handshake_failure",
-	badCertificate:     "bad_certificate",
-	illegalParameter:   "illegal_parameter",
-	decodeError:        "decode_error",
-	decryptError:       "decrypt_error",
-	protocolVersion:    "protocol_version",
-	internalError:      "internal_error",
-	certificateRevoked: "certificate_revoked",
+	alertUnexpectedMessage:  "unexpected_message",
+	alertBadRecordMAC:       "bad_record_mac",
+	alertRecordOverflow:     "record_overflow",
+	alertHandshakeFailure:   "handshake_failure",
+	alertBadCertificate:     "bad_certificate",
+	alertIllegalParameter:   "illegal_parameter",
+	alertDecodeError:        "decode_error",
+	alertDecryptError:       "decrypt_error",
+	alertProtocolVersion:    "protocol_version",
+	alertInternalError:      "internal_error",
+	alertCertificateRevoked: "certificate_revoked",
 }
 
 // Error names the alert.
 func (a Alert) Error() string {
-	name, known := alertNames[a]
-	if !known {
+	name, ok := alertNames[a]
+	if !ok {
 		name = fmt.Sprint(uint8(a))
 	}
 
 	return fmt.Sprintf("the peer sent the TLCP alert %s", name)
 }
 
-// Internal reports whether the peer failed by itself, as it does without its keys, and did not
-// reject this side.
-func (a Alert) Internal() bool { return a == internalError }
+// IsInternalError reports whether the peer failed for a reason of its own, such as unavailable
+// keys, rather than rejecting this side.
+func (a Alert) IsInternalError() bool { return a == alertInternalError }
 
-// A failure is a local error together with the alert that tells the peer.
-type failure struct {
+// A localError is an error on this side, together with the alert that reports it to the peer.
+type localError struct {
 	alert Alert
 	error
 }
 
-func (f failure) Unwrap() error { return f.error }
+func (e localError) Unwrap() error { return e.error }
 
 // ErrHandshake is returned, together with the cause, when a handshake fails.
 var ErrHandshake = errors.New("TLCP handshake")
 
 // ErrNotTLCP is returned when the peer speaks another protocol, such as TLS or plain HTTP.
-var ErrNotTLCP error = failure{protocolVersion, errors.New("the peer does not speak TLCP 1.1")}
+var ErrNotTLCP error = localError{alertProtocolVersion, errors.New("the peer does not speak TLCP 1.1")}
 
 // ErrRevoked is returned when the Authorities list a key of the peer as revoked.
-var ErrRevoked error = failure{certificateRevoked, errors.New("a key of the TLCP certificates is revoked")}
+var ErrRevoked error = localError{alertCertificateRevoked, errors.New("a key of the TLCP certificates is revoked")}
 
 var (
-	errUnexpected = failure{unexpectedMessage, errors.New("unexpected TLCP message")}
-	errMalformed  = failure{decodeError, errors.New("malformed TLCP message")}
-	errTooLarge   = failure{recordOverflow, errors.New("the TLCP message is too large")}
-	errAltered    = failure{badRecordMAC, errors.New("the TLCP record is altered or for another key")}
-	errNoSuite    = failure{handshakeFailure, errors.New("no common TLCP cipher suite")}
-	errAnonymous  = failure{badCertificate, errors.New("the TLCP client sent no certificate")}
-	errSignature  = failure{decryptError, errors.New("the peer's signature of the TLCP handshake is invalid")}
-	errFinished   = failure{decryptError, errors.New("the TLCP handshake was altered")}
+	errUnexpectedMessage   = localError{alertUnexpectedMessage, errors.New("unexpected TLCP message")}
+	errMalformed           = localError{alertDecodeError, errors.New("malformed TLCP message")}
+	errTooLarge            = localError{alertRecordOverflow, errors.New("the TLCP message is too large")}
+	errBadRecordMAC        = localError{alertBadRecordMAC, errors.New("the TLCP record is altered or for another key")}
+	errNoCommonSuite       = localError{alertHandshakeFailure, errors.New("no common TLCP cipher suite")}
+	errNoClientCertificate = localError{alertBadCertificate, errors.New("the TLCP client sent no certificate")}
+	errInvalidSignature    = localError{alertDecryptError, errors.New("the peer's signature of the TLCP handshake is invalid")}
+	errFinishedMismatch    = localError{alertDecryptError, errors.New("the TLCP handshake was altered")}
 )

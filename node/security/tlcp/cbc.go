@@ -24,7 +24,7 @@ const (
 // Paterson, "Lucky Thirteen", 2013). crypto/hmac cannot hide a length.
 type cbc struct {
 	encrypter, decrypter cbcMode
-	innerKey, outerKey   [hashBlockSize]byte // of RFC 2104
+	innerKey, outerKey   [hashBlockSize]byte // the padded HMAC keys (RFC 2104)
 	hash                 hash.Hash
 
 	// Scratch space.
@@ -55,8 +55,8 @@ func newCBC(key, macKey []byte) *cbc {
 	return c
 }
 
-// begin starts a hash of the parts.
-func (c *cbc) begin(parts ...[]byte) hash.Hash {
+// startHash resets the hash and writes the parts to it.
+func (c *cbc) startHash(parts ...[]byte) hash.Hash {
 	c.hash.Reset()
 	for _, part := range parts {
 		c.hash.Write(part)
@@ -65,15 +65,15 @@ func (c *cbc) begin(parts ...[]byte) hash.Hash {
 	return c.hash
 }
 
-func (c *cbc) encrypt(out []byte, header *macHeader, plain []byte) []byte {
+func (c *cbc) encrypt(out []byte, header *macHeader, plaintext []byte) []byte {
 	iv := c.block[:blockSize]
 	_, _ = rand.Read(iv) // never fails
 	c.encrypter.SetIV(iv)
 	out = append(out, iv...)
 	start := len(out)
-	inner := c.begin(c.innerKey[:], header.withLength(len(plain)), plain).Sum(c.sum[:0])
-	out = c.begin(c.outerKey[:], inner).Sum(append(out, plain...))
-	padding := blockSize - len(plain)%blockSize
+	innerDigest := c.startHash(c.innerKey[:], header.withLength(len(plaintext)), plaintext).Sum(c.sum[:0])
+	out = c.startHash(c.outerKey[:], innerDigest).Sum(append(out, plaintext...))
+	padding := blockSize - len(plaintext)%blockSize
 	for range padding {
 		out = append(out, byte(padding-1))
 	}
@@ -91,55 +91,56 @@ func (c *cbc) open(header *macHeader, body []byte) ([]byte, bool) {
 	body = body[blockSize:]
 	c.decrypter.CryptBlocks(body, body)
 
-	longest := len(body) - macSize - 1 // of the plaintext
-	shortest := max(0, longest-maxPadding)
+	maxLen := len(body) - macSize - 1 // of the plaintext
+	minLen := max(0, maxLen-maxPadding)
 	padding := body[len(body)-1]
-	good := subtle.ConstantTimeLessOrEq(int(padding), longest)
-	for i := 1; i <= longest-shortest; i++ {
-		good &= subtle.ConstantTimeByteEq(body[len(body)-1-i], padding) | subtle.ConstantTimeLessOrEq(int(padding)+1, i)
+	paddingOK := subtle.ConstantTimeLessOrEq(int(padding), maxLen)
+	for i := 1; i <= maxLen-minLen; i++ {
+		paddingOK &= subtle.ConstantTimeByteEq(body[len(body)-1-i], padding) | subtle.ConstantTimeLessOrEq(int(padding)+1, i)
 	}
 
-	n := longest - subtle.ConstantTimeSelect(good, int(padding), 0)
+	plaintextLen := maxLen - subtle.ConstantTimeSelect(paddingOK, int(padding), 0)
 
-	var sent [macSize]byte
-	for at := shortest; at <= longest; at++ {
-		subtle.ConstantTimeCopy(equal(at, n), sent[:], body[at:at+macSize])
+	var receivedMAC [macSize]byte
+	for offset := minLen; offset <= maxLen; offset++ {
+		subtle.ConstantTimeCopy(constantTimeEq(offset, plaintextLen), receivedMAC[:], body[offset:offset+macSize])
 	}
 
-	c.begin(c.innerKey[:], header.withLength(n), body[:shortest])
-	inner := c.finishHash(hashBlockSize+len(header)+shortest, body[shortest:longest], n-shortest)
-	if good&subtle.ConstantTimeCompare(sent[:], c.begin(c.outerKey[:], inner).Sum(c.sum[:0])) != 1 {
+	c.startHash(c.innerKey[:], header.withLength(plaintextLen), body[:minLen])
+	innerDigest := c.finishHash(hashBlockSize+len(header)+minLen, body[minLen:maxLen], plaintextLen-minLen)
+	if paddingOK&subtle.ConstantTimeCompare(receivedMAC[:], c.startHash(c.outerKey[:], innerDigest).Sum(c.sum[:0])) != 1 {
 		return nil, false
 	}
 
-	return body[:n], true
+	return body[:plaintextLen], true
 }
 
-// finishHash adds tail[:n] to the hash, which has received written bytes, and returns the digest
-// without revealing n. It builds SM3's padding with masks, hashes as many blocks as the whole tail
-// would need, and keeps the state after the right block.
-func (c *cbc) finishHash(written int, tail []byte, n int) []byte {
-	end := written + n
-	final := (end + 8) >> 6 // the block that has room for 0x80 and the length
-	for at := written; at>>6 <= (written+len(tail)+8)>>6; {
-		isFinal := equal(at>>6, final)
-		from := at % hashBlockSize
-		for i := from; i < hashBlockSize; i, at = i+1, at+1 {
-			b := equal(at, end) << 7
-			if at-written < len(tail) {
-				b |= subtle.ConstantTimeSelect(subtle.ConstantTimeLessOrEq(end, at), 0, int(tail[at-written]))
+// finishHash adds tail[:n] to the hash, which has already received hashedLen bytes, and returns the
+// digest without revealing n. It builds SM3's padding with masks, hashes as many blocks as the
+// whole tail would need, and keeps the state after the right block.
+func (c *cbc) finishHash(hashedLen int, tail []byte, n int) []byte {
+	end := hashedLen + n
+	finalBlock := (end + 8) >> 6 // the block that has room for 0x80 and the length
+	for pos := hashedLen; pos>>6 <= (hashedLen+len(tail)+8)>>6; {
+		isFinal := constantTimeEq(pos>>6, finalBlock)
+		start := pos % hashBlockSize
+		for i := start; i < hashBlockSize; i, pos = i+1, pos+1 {
+			b := constantTimeEq(pos, end) << 7
+			if pos-hashedLen < len(tail) {
+				b |= subtle.ConstantTimeSelect(subtle.ConstantTimeLessOrEq(end, pos), 0, int(tail[pos-hashedLen]))
 			}
 
-			if left := hashBlockSize - 1 - i; left < 8 {
-				b |= subtle.ConstantTimeSelect(isFinal, end*8>>(8*left), 0)
+			if remaining := hashBlockSize - 1 - i; remaining < 8 {
+				b |= subtle.ConstantTimeSelect(isFinal, end*8>>(8*remaining), 0)
 			}
 
 			c.block[i] = byte(b)
 		}
 
-		c.hash.Write(c.block[from:])
+		c.hash.Write(c.block[start:])
 
-		// The saved state is a magic of four bytes, then the chaining value. Saving never fails.
+		// The saved state is a four-byte magic number followed by the chaining value. Saving never
+		// fails.
 		c.state, _ = c.hash.(encoding.BinaryAppender).AppendBinary(c.state[:0])
 		subtle.ConstantTimeCopy(isFinal, c.sum[:], c.state[4:4+macSize])
 	}
@@ -147,4 +148,4 @@ func (c *cbc) finishHash(written int, tail []byte, n int) []byte {
 	return c.sum[:]
 }
 
-func equal(a, b int) int { return subtle.ConstantTimeEq(int32(a), int32(b)) }
+func constantTimeEq(a, b int) int { return subtle.ConstantTimeEq(int32(a), int32(b)) }

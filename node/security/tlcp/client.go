@@ -8,12 +8,12 @@ import (
 
 func (h *handshake) sendClientHello() error {
 	h.clientRandom = h.newRandom()
-	h.queue(typeClientHello, marshalClientHello(h.clientRandom, h.config.suites()))
+	h.queueMessage(typeClientHello, marshalClientHello(h.clientRandom, h.config.suites()))
 	return h.flush()
 }
 
 func (h *handshake) readServerHello() error {
-	body, err := h.read(typeServerHello)
+	body, err := h.readMessage(typeServerHello)
 	if err != nil {
 		return err
 	}
@@ -23,7 +23,7 @@ func (h *handshake) readServerHello() error {
 	}
 
 	if !slices.Contains(h.config.suites(), h.state.Suite) {
-		return errNoSuite
+		return errNoCommonSuite
 	}
 
 	return nil
@@ -35,8 +35,8 @@ func (h *handshake) readServerKeyExchange() error {
 		return err
 	}
 
-	if peer := h.state.Peer; !peer.Sign.SM2Key().Verify(h.signedParameters(peer.Encrypt), signature) {
-		return errSignature
+	if peer := h.state.Peer; !peer.SignCert.SM2Key().Verify(h.signedParameters(peer.EncryptCert), signature) {
+		return errInvalidSignature
 	}
 
 	return nil
@@ -44,12 +44,12 @@ func (h *handshake) readServerKeyExchange() error {
 
 // readServerHelloDone also reads the CertificateRequest that may precede it.
 func (h *handshake) readServerHelloDone() error {
-	if err := h.await(1); err != nil {
+	if err := h.fillUnread(1); err != nil {
 		return err
 	}
 
-	if h.requested = h.unread[0] == typeCertificateRequest; h.requested {
-		body, err := h.read(typeCertificateRequest)
+	if h.certRequested = h.unread[0] == typeCertificateRequest; h.certRequested {
+		body, err := h.readMessage(typeCertificateRequest)
 		if err != nil {
 			return err
 		}
@@ -59,7 +59,7 @@ func (h *handshake) readServerHelloDone() error {
 		}
 	}
 
-	body, err := h.read(typeServerHelloDone)
+	body, err := h.readMessage(typeServerHelloDone)
 	if len(body) > 0 {
 		return errMalformed
 	}
@@ -69,32 +69,32 @@ func (h *handshake) readServerHelloDone() error {
 
 // sendClientKeyExchange also queues Certificate and CertificateVerify, if the server asked for them.
 func (h *handshake) sendClientKeyExchange() error {
-	if h.requested {
-		h.queue(typeCertificate, marshalCertificates(h.clientIdentity()))
+	if h.certRequested {
+		h.queueMessage(typeCertificate, marshalCertificates(h.clientIdentity()))
 	}
 
 	premaster := newPremaster()
-	ciphertext, err := h.state.Peer.Encrypt.SM2Key().Encrypt(premaster, sm2sig.C1C3C2)
+	ciphertext, err := h.state.Peer.EncryptCert.SM2Key().Encrypt(premaster, sm2sig.C1C3C2)
 	if err != nil {
-		return failure{internalError, err}
+		return localError{alertInternalError, err}
 	}
 
-	h.queue(typeClientKeyExchange, vector16(marshalCiphertext(ciphertext)))
+	h.queueMessage(typeClientKeyExchange, vector16(marshalCiphertext(ciphertext)))
 	h.deriveKeys(premaster)
 	switch {
-	case !h.requested || h.identity == nil:
+	case !h.certRequested || h.identity == nil:
 		return nil
 	case h.config.SignMessages:
 		return h.queueSignature(typeCertificateVerify, h.transcript)
 	}
 
-	return h.queueSignature(typeCertificateVerify, h.digest())
+	return h.queueSignature(typeCertificateVerify, h.transcriptHash())
 }
 
 // clientIdentity returns the certificates to send, or nil.
 func (h *handshake) clientIdentity() *Identity {
 	if h.identity != nil && h.config.OneClientCertificate {
-		return &Identity{Sign: h.identity.Sign, Chain: h.identity.Chain}
+		return &Identity{SignCert: h.identity.SignCert, Chain: h.identity.Chain}
 	}
 
 	return h.identity

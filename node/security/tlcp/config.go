@@ -42,7 +42,7 @@ func (s Suite) String() string {
 // that it receives.
 type ClientAuth int
 
-// The policies.
+// The client certificate policies.
 const (
 	NoClientCert ClientAuth = iota
 	OptionalClientCert
@@ -53,22 +53,23 @@ const (
 // concurrently. It must not change after its first use.
 type Config struct {
 	// Identity returns this side's certificates and keys, once for each handshake. For an anonymous
-	// client, it or its result is nil.
+	// client, either the function or its result is nil.
 	Identity func() *Identity
-	// Authorities returns the CAs that the peer's certificates must lead to, once for each
-	// handshake. A nil result refuses all. An open connection calls it for each Write and each
-	// received record, and ends with ErrRevoked once a key of the peer is revoked.
+	// Authorities returns the CAs that the peer's certificates must chain to. A nil result refuses
+	// all certificates. The function is called once for each handshake. An open connection also
+	// calls it for each Write and each received record, and fails with ErrRevoked once a key of the
+	// peer is revoked.
 	Authorities func() *Authorities
 	// ServerName is the DNS name or IP address that a client requires in the server's certificate.
 	// Empty skips this check.
 	ServerName string
 	// VerifyPeer can refuse certificates after the other checks. The peer has not yet proved that
-	// it has the keys. Without Authorities, VerifyPeer decides alone. Without both, all
+	// it has the keys. Without Authorities, VerifyPeer decides alone. If neither is set, all
 	// certificates are refused.
 	VerifyPeer func(*Peer) error
 	ClientAuth ClientAuth
 	// OneClientCertificate makes a client omit its encryption certificate, which these suites do
-	// not use, and a server accept that.
+	// not use, and makes a server accept such a client.
 	OneClientCertificate bool
 	// SignMessages makes a client sign the handshake messages instead of their digest. A server
 	// always accepts both.
@@ -79,11 +80,12 @@ type Config struct {
 	HandshakeTimeout time.Duration
 	// Now returns the time at which certificates must be in force. Nil means time.Now.
 	Now func() time.Time
-	// AcquireKey, if set, runs before each use of a key by a server, and done after it. It may wait
-	// until ctx ends. An error ends the handshake.
-	AcquireKey func(ctx context.Context, remote net.Addr) (done func(), err error)
-	// Failed, if set, receives the error of each failed handshake. An http.Server would drop it.
-	Failed func(remote net.Addr, err error)
+	// AcquireKey, if set, is called before each use of a key by a server, and release is called
+	// afterwards. AcquireKey may block until ctx is done. An error aborts the handshake.
+	AcquireKey func(ctx context.Context, remote net.Addr) (release func(), err error)
+	// OnHandshakeError, if set, receives the error of each failed handshake. An http.Server would
+	// otherwise discard the error.
+	OnHandshakeError func(remote net.Addr, err error)
 }
 
 func (c *Config) suites() []Suite {

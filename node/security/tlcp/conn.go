@@ -15,24 +15,24 @@ const (
 	defaultHandshakeTimeout = 10 * time.Second
 	// alertTimeout bounds the wait for a peer that does not read its last alert.
 	alertTimeout = time.Second
-	// maxWrite is the most plaintext in one write to the network, in bytes.
-	maxWrite = 4 * maxPlaintext
+	// maxWriteBytes is the maximum amount of plaintext in one write to the network, in bytes.
+	maxWriteBytes = 4 * maxPlaintext
 )
 
 // A Conn is a TLCP connection. It is safe for concurrent use. The first Read or Write runs the
 // handshake.
 type Conn struct {
-	conn   net.Conn
-	config *Config
-	client bool
+	conn     net.Conn
+	config   *Config
+	isClient bool
 
-	once         sync.Once
-	handshakeErr error
-	established  atomic.Bool // set after state
-	state        State
+	handshakeOnce sync.Once
+	handshakeErr  error
+	isEstablished atomic.Bool // set after state has been written
+	state         State
 
-	in  reader
-	out direction
+	in  recordReader
+	out halfConn
 }
 
 // State is the result of a handshake.
@@ -45,22 +45,22 @@ type State struct {
 
 // Client returns the client's side of a connection over conn.
 func Client(conn net.Conn, config *Config) *Conn {
-	return &Conn{conn: conn, config: config, client: true, in: reader{source: conn}}
+	return &Conn{conn: conn, config: config, isClient: true, in: recordReader{source: conn}}
 }
 
 // Server returns the server's side of a connection over conn.
 func Server(conn net.Conn, config *Config) *Conn {
-	return &Conn{conn: conn, config: config, in: reader{source: conn}}
+	return &Conn{conn: conn, config: config, in: recordReader{source: conn}}
 }
 
 // Handshake is HandshakeContext without a context.
 func (c *Conn) Handshake() error { return c.HandshakeContext(context.Background()) }
 
-// HandshakeContext runs the handshake once. Further calls wait for it and return its result. A
-// failure closes the connection. The end of ctx or of Config.HandshakeTimeout closes it too, but
-// does not interrupt a call to a key.
+// HandshakeContext runs the handshake once. Later calls wait for the handshake and return its
+// result. A failure closes the connection. The connection is also closed when ctx is done or
+// Config.HandshakeTimeout elapses, but this does not interrupt a private key operation.
 func (c *Conn) HandshakeContext(ctx context.Context) error {
-	c.once.Do(func() {
+	c.handshakeOnce.Do(func() {
 		ctx, cancel := context.WithTimeout(ctx, cmp.Or(c.config.HandshakeTimeout, defaultHandshakeTimeout))
 		defer cancel()
 
@@ -71,13 +71,13 @@ func (c *Conn) HandshakeContext(ctx context.Context) error {
 		}
 
 		if err == nil {
-			c.established.Store(true)
+			c.isEstablished.Store(true)
 			return
 		}
 
 		c.handshakeErr = fmt.Errorf("%w: %w", ErrHandshake, err)
-		if c.config.Failed != nil {
-			c.config.Failed(c.RemoteAddr(), err)
+		if c.config.OnHandshakeError != nil {
+			c.config.OnHandshakeError(c.RemoteAddr(), err)
 		}
 
 		c.abort(err)
@@ -88,7 +88,7 @@ func (c *Conn) HandshakeContext(ctx context.Context) error {
 
 // State returns the zero State until the handshake has succeeded.
 func (c *Conn) State() State {
-	if !c.established.Load() {
+	if !c.isEstablished.Load() {
 		return State{}
 	}
 
@@ -115,8 +115,8 @@ func (c *Conn) Read(b []byte) (int, error) {
 	if len(c.in.data) == 0 {
 		var err error
 
-		// after the wait, which may have been long
-		if c.in.data, err = c.in.record(recordData); err == nil && c.revoked() {
+		// Check for revocation after the read, which may have blocked for a long time.
+		if c.in.data, err = c.in.readRecord(recordData); err == nil && c.isPeerRevoked() {
 			c.in.data = nil
 			err = ErrRevoked
 		}
@@ -127,7 +127,7 @@ func (c *Conn) Read(b []byte) (int, error) {
 			}
 
 			switch err.(type) {
-			case failure, Alert:
+			case localError, Alert:
 				c.abort(err)
 			}
 
@@ -140,19 +140,20 @@ func (c *Conn) Read(b []byte) (int, error) {
 	return n, nil
 }
 
-func (c *Conn) revoked() bool {
-	return c.state.Peer != nil && c.config.Authorities != nil && c.config.Authorities().Revokes(c.state.Peer)
+func (c *Conn) isPeerRevoked() bool {
+	return c.state.Peer != nil && c.config.Authorities != nil && c.config.Authorities().IsRevoked(c.state.Peer)
 }
 
 var writeBuffers = sync.Pool{New: func() any { return new([]byte) }}
 
-// Write sends b. Every error is permanent, even a timeout, because a part of a record may have left.
+// Write sends b. Every error is permanent, even a timeout, because part of a record may already
+// have been sent.
 func (c *Conn) Write(b []byte) (int, error) {
 	if err := c.Handshake(); err != nil {
 		return 0, err
 	}
 
-	if c.revoked() {
+	if c.isPeerRevoked() {
 		c.abort(ErrRevoked)
 		return 0, ErrRevoked
 	}
@@ -163,16 +164,16 @@ func (c *Conn) Write(b []byte) (int, error) {
 	buffer := writeBuffers.Get().(*[]byte)
 	defer writeBuffers.Put(buffer)
 
-	sent := 0
-	for sent < len(b) && c.out.err == nil {
-		n := min(len(b)-sent, maxWrite)
-		*buffer = c.out.appendRecords((*buffer)[:0], recordData, b[sent:sent+n])
+	sentBytes := 0
+	for sentBytes < len(b) && c.out.err == nil {
+		n := min(len(b)-sentBytes, maxWriteBytes)
+		*buffer = c.out.appendRecords((*buffer)[:0], recordData, b[sentBytes:sentBytes+n])
 		if _, c.out.err = c.conn.Write(*buffer); c.out.err == nil {
-			sent += n
+			sentBytes += n
 		}
 	}
 
-	return sent, c.out.err
+	return sentBytes, c.out.err
 }
 
 // CloseWrite sends close_notify. The peer reads io.EOF and can still write.
@@ -184,14 +185,14 @@ func (c *Conn) CloseWrite() error {
 	c.out.Lock()
 	defer c.out.Unlock()
 
-	return c.lastAlert(warning, closeNotify)
+	return c.sendFinalAlert(alertLevelWarning, alertCloseNotify)
 }
 
 // Close interrupts all calls and closes the connection. Unless a Write is running, it first spends
 // up to a second on close_notify.
 func (c *Conn) Close() error {
-	if c.established.Load() && c.out.TryLock() {
-		_ = c.lastAlert(warning, closeNotify) // the peer may be gone
+	if c.isEstablished.Load() && c.out.TryLock() {
+		_ = c.sendFinalAlert(alertLevelWarning, alertCloseNotify) // the peer may be gone
 		c.out.Unlock()
 	}
 
@@ -200,16 +201,16 @@ func (c *Conn) Close() error {
 
 // abort sends the alert for err, if there is one and no Write is running, and closes the connection.
 func (c *Conn) abort(err error) {
-	if f, ok := errors.AsType[failure](err); ok && c.out.TryLock() {
-		_ = c.lastAlert(fatal, f.alert) // the caller reports err
+	if f, ok := errors.AsType[localError](err); ok && c.out.TryLock() {
+		_ = c.sendFinalAlert(alertLevelFatal, f.alert) // the caller reports err
 		c.out.Unlock()
 	}
 
 	_ = c.conn.Close()
 }
 
-// lastAlert ends writing. The caller holds c.out.
-func (c *Conn) lastAlert(level byte, alert Alert) error {
+// sendFinalAlert sends an alert and prevents any more writes. The caller holds c.out.
+func (c *Conn) sendFinalAlert(level byte, alert Alert) error {
 	if c.out.err != nil {
 		return c.out.err
 	}

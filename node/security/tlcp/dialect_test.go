@@ -22,14 +22,14 @@ func TestOneClientCertificate(t *testing.T) {
 	}{
 		"allowed":              {clientID, true, nil},
 		"with an intermediate": {below, true, nil},
-		"by default":           {below, false, errOneCertificate},
+		"by default":           {below, false, errIncompletePair},
 		"for encryption": {
-			&Identity{Sign: clientID.Encrypt, SignKey: clientID.EncryptKey},
+			&Identity{SignCert: clientID.EncryptCert, SignKey: clientID.EncryptKey},
 			true,
-			errOneCertificate,
+			errIncompletePair,
 		},
-		"a CA":            {&Identity{Sign: root.cert, SignKey: root.key}, true, errOneCertificate},
-		"without its key": {&Identity{Sign: clientID.Sign, SignKey: serverID.SignKey}, true, errSignature},
+		"a CA":            {&Identity{SignCert: root.cert, SignKey: root.key}, true, errIncompletePair},
+		"without its key": {&Identity{SignCert: clientID.SignCert, SignKey: serverID.SignKey}, true, errInvalidSignature},
 		"of another CA":   {keyPair{}.identity("client"), true, certs.ErrNoPath},
 	} {
 		a, b := sockets(t)
@@ -47,26 +47,26 @@ func TestOneClientCertificate(t *testing.T) {
 	cc.OneClientCertificate = true
 	sc.OneClientCertificate = true
 	mustShake(t, gmtls.Client(a, gmtlsConfig("client")), Server(b, sc))
-	_, err := (&handshake{Conn: Client(a, cc)}).verifyPeer([][]byte{serverID.Sign.Raw})
-	if !errors.Is(err, errOneCertificate) {
-		t.Errorf("verifyPeer(a server with one certificate) = %v, want %v", err, errOneCertificate)
+	_, err := (&handshake{Conn: Client(a, cc)}).verifyPeer([][]byte{serverID.SignCert.Raw})
+	if !errors.Is(err, errIncompletePair) {
+		t.Errorf("verifyPeer(a server with one certificate) = %v, want %v", err, errIncompletePair)
 	}
 }
 
 func TestSignMessages(t *testing.T) {
 	cc, _ := configs()
 	cc.SignMessages = true
-	h := &handshake{Conn: Client(nil, cc), identity: clientID, requested: true}
-	h.state.Peer = &Peer{Encrypt: serverID.Encrypt}
+	h := &handshake{Conn: Client(nil, cc), identity: clientID, certRequested: true}
+	h.state.Peer = &Peer{EncryptCert: serverID.EncryptCert}
 	if err := h.sendClientKeyExchange(); err != nil {
 		t.Fatal(err)
 	}
 
 	peer := &handshake{Conn: Server(script{input: bytes.NewReader(h.flight)}, cc)}
-	must(peer.read(typeCertificate))
-	must(peer.read(typeClientKeyExchange))
+	must(peer.readMessage(typeCertificate))
+	must(peer.readMessage(typeClientKeyExchange))
 	messages := peer.transcript
-	if !clientID.Sign.SM2Key().Verify(messages, must(peer.readVector(typeCertificateVerify))) {
+	if !clientID.SignCert.SM2Key().Verify(messages, must(peer.readVector(typeCertificateVerify))) {
 		t.Error("CertificateVerify does not sign the messages")
 	}
 }

@@ -68,7 +68,7 @@ func (ca keyPair) issue(name string, usage smx509.KeyUsage, edits ...edit) keyPa
 func (ca keyPair) identity(name string, edits ...edit) *Identity {
 	s := ca.issue(name, smx509.KeyUsageDigitalSignature, edits...)
 	e := ca.issue(name, smx509.KeyUsageKeyEncipherment, edits...)
-	return &Identity{Sign: s.cert, SignKey: s.key, Encrypt: e.cert, EncryptKey: e.key}
+	return &Identity{SignCert: s.cert, SignKey: s.key, EncryptCert: e.cert, EncryptKey: e.key}
 }
 
 func always[T any](v T) func() T { return func() T { return v } }

@@ -24,15 +24,15 @@ type handshake struct {
 	unread     []byte // received handshake bytes that are not yet in transcript
 	flight     []byte // records that flush sends in one write
 
-	clientRandom, serverRandom []byte
-	requested                  bool // whether the server asked for certificates
-	master                     []byte
-	nextIn, nextOut            protection
+	clientRandom, serverRandom  []byte
+	certRequested               bool // whether the server asked for certificates
+	masterSecret                []byte
+	nextInCipher, nextOutCipher recordCipher
 }
 
 func (h *handshake) run() error {
 	if slices.ContainsFunc(h.config.Suites, func(s Suite) bool { return s != GCM && s != CBC }) {
-		return errNoSuite
+		return errNoCommonSuite
 	}
 
 	if h.config.Identity != nil {
@@ -53,7 +53,7 @@ func (h *handshake) run() error {
 }
 
 func (h *handshake) steps() []func() error {
-	if h.client {
+	if h.isClient {
 		return []func() error{
 			h.sendClientHello, h.readServerHello, h.readCertificates, h.readServerKeyExchange,
 			h.readServerHelloDone, h.sendClientKeyExchange, h.sendFinished, h.readFinished,
@@ -70,7 +70,7 @@ func (h *handshake) steps() []func() error {
 	}
 }
 
-func (h *handshake) digest() []byte {
+func (h *handshake) transcriptHash() []byte {
 	sum := sm3.Sum(h.transcript)
 	return sum[:]
 }
@@ -90,9 +90,9 @@ func newPremaster() []byte {
 	return secret
 }
 
-func (h *handshake) queue(kind byte, body []byte) {
+func (h *handshake) queueMessage(messageType byte, body []byte) {
 	start := len(h.transcript)
-	h.transcript = append(append(h.transcript, kind), vector24(body)...)
+	h.transcript = append(append(h.transcript, messageType), vector24(body)...)
 	h.flight = h.out.appendRecords(h.flight, recordHandshake, h.transcript[start:])
 }
 
@@ -102,10 +102,10 @@ func (h *handshake) flush() error {
 	return err
 }
 
-// await reads records until unread has n bytes.
-func (h *handshake) await(n int) error {
+// fillUnread reads records until unread has n bytes.
+func (h *handshake) fillUnread(n int) error {
 	for len(h.unread) < n {
-		fragment, err := h.in.record(recordHandshake)
+		fragment, err := h.in.readRecord(recordHandshake)
 		if err != nil {
 			return err
 		}
@@ -116,21 +116,22 @@ func (h *handshake) await(n int) error {
 	return nil
 }
 
-// read returns the body of the next message, which must be of the wanted type. The body stays valid.
-func (h *handshake) read(want byte) ([]byte, error) {
-	if err := h.await(4); err != nil {
+// readMessage returns the body of the next message, which must be of the wanted type. The body
+// stays valid after later reads.
+func (h *handshake) readMessage(wantType byte) ([]byte, error) {
+	if err := h.fillUnread(4); err != nil {
 		return nil, err
 	}
 
 	n := int(binary.BigEndian.Uint32(h.unread) & 0xffffff)
 	switch {
-	case h.unread[0] != want:
-		return nil, errUnexpected
-	case n > maxMessage:
+	case h.unread[0] != wantType:
+		return nil, errUnexpectedMessage
+	case n > maxMessageBytes:
 		return nil, errTooLarge
 	}
 
-	if err := h.await(4 + n); err != nil {
+	if err := h.fillUnread(4 + n); err != nil {
 		return nil, err
 	}
 
@@ -141,8 +142,8 @@ func (h *handshake) read(want byte) ([]byte, error) {
 }
 
 // readVector reads a message that consists of one vector.
-func (h *handshake) readVector(want byte) ([]byte, error) {
-	body, err := h.read(want)
+func (h *handshake) readVector(wantType byte) ([]byte, error) {
+	body, err := h.readMessage(wantType)
 	if err != nil {
 		return nil, err
 	}
@@ -151,110 +152,111 @@ func (h *handshake) readVector(want byte) ([]byte, error) {
 }
 
 func (h *handshake) readCertificates() error {
-	if !h.client && !h.requested {
+	if !h.isClient && !h.certRequested {
 		return nil
 	}
 
-	body, err := h.read(typeCertificate)
+	body, err := h.readMessage(typeCertificate)
 	if err != nil {
 		return err
 	}
 
-	list, err := parseCertificates(body)
+	rawCerts, err := parseCertificates(body)
 	if err != nil {
 		return err
 	}
 
-	if !h.client && len(list) == 0 {
+	if !h.isClient && len(rawCerts) == 0 {
 		if h.config.ClientAuth == OptionalClientCert {
 			return nil
 		}
 
-		return errAnonymous
+		return errNoClientCertificate
 	}
 
-	if h.state.Peer, err = h.verifyPeer(list); err != nil && !errors.Is(err, ErrRevoked) {
-		return failure{badCertificate, err}
+	if h.state.Peer, err = h.verifyPeer(rawCerts); err != nil && !errors.Is(err, ErrRevoked) {
+		return localError{alertBadCertificate, err}
 	}
 
 	return err
 }
 
 // signedParameters returns the message that the server signs in ServerKeyExchange.
-func (h *handshake) signedParameters(encrypt *certs.Certificate) []byte {
-	return slices.Concat(h.clientRandom, h.serverRandom, vector24(encrypt.Raw))
+func (h *handshake) signedParameters(encryptCert *certs.Certificate) []byte {
+	return slices.Concat(h.clientRandom, h.serverRandom, vector24(encryptCert.Raw))
 }
 
-// withKey calls use, which needs a private key, in the peer's turn.
+// withKey calls use, which needs a private key. A server first waits for this peer's turn: see
+// Config.AcquireKey.
 func (h *handshake) withKey(use func() ([]byte, error)) ([]byte, error) {
-	if !h.client && h.config.AcquireKey != nil {
-		done, err := h.config.AcquireKey(h.ctx, h.RemoteAddr())
+	if !h.isClient && h.config.AcquireKey != nil {
+		release, err := h.config.AcquireKey(h.ctx, h.RemoteAddr())
 		if err != nil {
 			return nil, err
 		}
-		defer done()
+		defer release()
 	}
 
 	return use()
 }
 
-func (h *handshake) queueSignature(kind byte, message []byte) error {
+func (h *handshake) queueSignature(messageType byte, message []byte) error {
 	signature, err := h.withKey(func() ([]byte, error) { return h.identity.SignKey.Sign(message) })
 	if err != nil {
-		return failure{internalError, err}
+		return localError{alertInternalError, err}
 	}
 
-	h.queue(kind, vector16(signature))
+	h.queueMessage(messageType, vector16(signature))
 	return nil
 }
 
 func (h *handshake) deriveKeys(premaster []byte) {
-	h.master = prf(secretSize, premaster, []byte("master secret"), h.clientRandom, h.serverRandom)
-	h.nextIn, h.nextOut = workingKeys(h.state.Suite, h.master, h.clientRandom, h.serverRandom)
-	if h.client {
-		h.nextIn, h.nextOut = h.nextOut, h.nextIn
+	h.masterSecret = prf(secretSize, premaster, []byte("master secret"), h.clientRandom, h.serverRandom)
+	h.nextInCipher, h.nextOutCipher = deriveRecordCiphers(h.state.Suite, h.masterSecret, h.clientRandom, h.serverRandom)
+	if h.isClient {
+		h.nextInCipher, h.nextOutCipher = h.nextOutCipher, h.nextInCipher
 	}
 }
 
-func (h *handshake) verifyData(ofClient bool) []byte {
-	if ofClient {
-		return prf(finishedSize, h.master, []byte("client finished"), h.digest())
+func (h *handshake) verifyData(forClient bool) []byte {
+	if forClient {
+		return prf(finishedSize, h.masterSecret, []byte("client finished"), h.transcriptHash())
 	}
 
-	return prf(finishedSize, h.master, []byte("server finished"), h.digest())
+	return prf(finishedSize, h.masterSecret, []byte("server finished"), h.transcriptHash())
 }
 
 func (h *handshake) sendFinished() error {
 	h.flight = h.out.appendRecords(h.flight, recordChangeCipherSpec, []byte{1})
-	h.out.protection = h.nextOut
-	h.queue(typeFinished, h.verifyData(h.client))
+	h.out.cipher = h.nextOutCipher
+	h.queueMessage(typeFinished, h.verifyData(h.isClient))
 	return h.flush()
 }
 
 func (h *handshake) readFinished() error {
 	if len(h.unread) > 0 { // unprotected bytes must not become a part of Finished
-		return errUnexpected
+		return errUnexpectedMessage
 	}
 
-	change, err := h.in.record(recordChangeCipherSpec)
+	changeCipherSpec, err := h.in.readRecord(recordChangeCipherSpec)
 	if err != nil {
 		return err
 	}
 
-	if len(change) != 1 || change[0] != 1 {
+	if len(changeCipherSpec) != 1 || changeCipherSpec[0] != 1 {
 		return errMalformed
 	}
 
-	h.in.protection = h.nextIn
-	want := h.verifyData(!h.client)
-	got, err := h.read(typeFinished)
+	h.in.cipher = h.nextInCipher
+	want := h.verifyData(!h.isClient)
+	got, err := h.readMessage(typeFinished)
 	switch {
 	case err != nil:
 		return err
 	case subtle.ConstantTimeCompare(got, want) != 1:
-		return errFinished
+		return errFinishedMismatch
 	case len(h.unread) > 0:
-		return errUnexpected
+		return errUnexpectedMessage
 	}
 
 	return nil

@@ -29,7 +29,7 @@ func TestClientCertificates(t *testing.T) {
 				client := Client(a, cc)
 				server := Server(b, sc)
 				if id == nil && policy == RequireClientCert {
-					if c, s := shake(client, server); c == nil || !errors.Is(s, errAnonymous) {
+					if c, s := shake(client, server); c == nil || !errors.Is(s, errNoClientCertificate) {
 						t.Errorf("anonymous client: client %v, server %v", c, s)
 					}
 
@@ -66,7 +66,7 @@ func TestPeerCertificates(t *testing.T) {
 	}
 
 	oldOrder := below(sub)
-	oldOrder.Encrypt, oldOrder.Chain[0] = oldOrder.Chain[0], oldOrder.Encrypt
+	oldOrder.EncryptCert, oldOrder.Chain[0] = oldOrder.Chain[0], oldOrder.EncryptCert
 	forMail := func(c *smx509.Certificate) { c.ExtKeyUsage = []smx509.ExtKeyUsage{smx509.ExtKeyUsageEmailProtection} }
 	for name, tt := range map[string]struct {
 		id   *Identity
@@ -75,18 +75,18 @@ func TestPeerCertificates(t *testing.T) {
 		"intermediate CA":    {below(sub), ""},
 		"CA between the two": {oldOrder, ""},
 		"swapped": {
-			&Identity{Sign: good.Encrypt, SignKey: good.EncryptKey, Encrypt: good.Sign, EncryptKey: good.SignKey},
+			&Identity{SignCert: good.EncryptCert, SignKey: good.EncryptKey, EncryptCert: good.SignCert, EncryptKey: good.SignKey},
 			"swapped",
 		},
 		"one and its CA": {
-			with(func(id *Identity) { id.Encrypt = root.cert }),
+			with(func(id *Identity) { id.EncryptCert = root.cert }),
 			"needs a signing and an encryption",
 		},
-		"one twice":         {with(func(id *Identity) { id.Encrypt = id.Sign }), "not for encryption"},
-		"two subjects":      {with(func(id *Identity) { id.Encrypt = clientID.Encrypt }), "different owners"},
-		"forged encryption": {with(func(id *Identity) { id.Encrypt = impostor.Encrypt }), "no path"},
+		"one twice":         {with(func(id *Identity) { id.EncryptCert = id.SignCert }), "not for encryption"},
+		"two subjects":      {with(func(id *Identity) { id.EncryptCert = clientID.EncryptCert }), "different owners"},
+		"forged encryption": {with(func(id *Identity) { id.EncryptCert = impostor.EncryptCert }), "no path"},
 		"forged signing": {with(func(id *Identity) {
-			id.Sign = impostor.Sign
+			id.SignCert = impostor.SignCert
 			id.SignKey = impostor.SignKey
 		}), "no path"},
 		"without the key": {
@@ -98,7 +98,7 @@ func TestPeerCertificates(t *testing.T) {
 			"too large",
 		},
 		"its own root":     {below(keyPair{}.issue("other", smx509.KeyUsageCertSign)), "no path"},
-		"issued by a leaf": {below(keyPair{clientID.Sign, clientID.SignKey}), "no path"},
+		"issued by a leaf": {below(keyPair{clientID.SignCert, clientID.SignKey}), "no path"},
 		"expired": {
 			root.identity("server", func(c *smx509.Certificate) { c.NotAfter = time.Unix(1e9, 0) }),
 			"not in force",
@@ -106,13 +106,13 @@ func TestPeerCertificates(t *testing.T) {
 		"for mail":    {root.identity("server", forMail), "extended key usage"},
 		"CA for mail": {below(root.issue("sub", smx509.KeyUsageCertSign, forMail)), "extended key usage"},
 		"one key": {with(func(id *Identity) {
-			id.Encrypt = root.certify("server", smx509.KeyUsageKeyEncipherment, id.SignKey.CryptoSigner().Public())
+			id.EncryptCert = root.certify("server", smx509.KeyUsageKeyEncipherment, id.SignKey.CryptoSigner().Public())
 		}), "same key"},
 	} {
 		check := func(judge *Conn, err error) {
 			if (err == nil) != (tt.want == "") ||
 				(err != nil && (!strings.Contains(err.Error(), tt.want) || judge.State().Peer != nil)) {
-				t.Errorf("%s, judged by the client %t: Handshake() = %v, want %q", name, judge.client, err, tt.want)
+				t.Errorf("%s, judged by the client %t: Handshake() = %v, want %q", name, judge.isClient, err, tt.want)
 			}
 		}
 
@@ -198,7 +198,7 @@ func TestBadMessages(t *testing.T) {
 	random := make([]byte, randomSize)
 	hello := message(typeClientHello, marshalClientHello(random, bothSuites))
 	answer := message(typeServerHello, marshalServerHello(random, GCM))
-	one := message(typeCertificate, vector24(vector24(serverID.Sign.Raw)))
+	one := message(typeCertificate, vector24(vector24(serverID.SignCert.Raw)))
 	two := message(typeCertificate, marshalCertificates(serverID))
 	exchange := message(
 		typeClientKeyExchange,
@@ -214,25 +214,25 @@ func TestBadMessages(t *testing.T) {
 		"foreign suites offered": {
 			false,
 			message(typeClientHello, marshalClientHello(random, []Suite{0xc02f, 0xe011, 0xe019})),
-			errNoSuite,
+			errNoCommonSuite,
 		},
-		"foreign suite chosen":        {true, message(typeServerHello, marshalServerHello(random, 0xc02f)), errNoSuite},
-		"client with one certificate": {false, slices.Concat(hello, one), errOneCertificate},
-		"server with one certificate": {true, slices.Concat(answer, one), errOneCertificate},
+		"foreign suite chosen":        {true, message(typeServerHello, marshalServerHello(random, 0xc02f)), errNoCommonSuite},
+		"client with one certificate": {false, slices.Concat(hello, one), errIncompletePair},
+		"server with one certificate": {true, slices.Concat(answer, one), errIncompletePair},
 		"server with none": {
 			true,
 			slices.Concat(answer, message(typeCertificate, vector24(nil))),
-			errOneCertificate,
+			errIncompletePair,
 		},
-		"no Certificate":       {false, slices.Concat(hello, exchange), errUnexpected},
-		"no CertificateVerify": {false, slices.Concat(hello, two, exchange, change), errUnexpected},
+		"no Certificate":       {false, slices.Concat(hello, exchange), errUnexpectedMessage},
+		"no CertificateVerify": {false, slices.Concat(hello, two, exchange, change), errUnexpectedMessage},
 		"no ServerKeyExchange": {
 			true,
 			slices.Concat(answer, two, message(typeServerHelloDone, nil)),
-			errUnexpected,
+			errUnexpectedMessage,
 		},
-		"early ChangeCipherSpec": {true, slices.Concat(answer, change), errUnexpected},
-		"early data":             {false, slices.Concat(hello, plainRecord(recordData, 1)), errUnexpected},
+		"early ChangeCipherSpec": {true, slices.Concat(answer, change), errUnexpectedMessage},
+		"early data":             {false, slices.Concat(hello, plainRecord(recordData, 1)), errUnexpectedMessage},
 		"trailing byte": {
 			false,
 			message(typeClientHello, append(marshalClientHello(random, bothSuites), 0)),
@@ -240,8 +240,8 @@ func TestBadMessages(t *testing.T) {
 		},
 		"huge message":     {false, plainRecord(recordHandshake, typeClientHello, 1, 0, 0), errTooLarge},
 		"huge record":      {false, []byte{recordHandshake, 1, 1, 0xff, 0xff}, errTooLarge},
-		"empty record":     {false, plainRecord(recordHandshake), errUnexpected},
-		"endless warnings": {false, bytes.Repeat(plainRecord(recordAlert, warning, 90), 100), errUnexpected},
+		"empty record":     {false, plainRecord(recordHandshake), errUnexpectedMessage},
+		"endless warnings": {false, bytes.Repeat(plainRecord(recordAlert, alertLevelWarning, 90), 100), errUnexpectedMessage},
 	} {
 		if err := play(tt.toClient, tt.input); !errors.Is(err, tt.want) {
 			t.Errorf("%s: Handshake() = %v, want %v", name, err, tt.want)
@@ -263,7 +263,7 @@ func TestDowngradeIsNoticed(t *testing.T) {
 	cc, sc := configs()
 	sc.ClientAuth = NoClientCert
 	a.change = func(b []byte) []byte { return bytes.Replace(b, []byte{0, 4, 0xe0, 0x53}, []byte{0, 4, 0xe0, 0x13}, 1) }
-	if c, s := shake(Client(a, cc), Server(b, sc)); c == nil || !errors.Is(s, errFinished) {
+	if c, s := shake(Client(a, cc), Server(b, sc)); c == nil || !errors.Is(s, errFinishedMismatch) {
 		t.Errorf("handshake: client %v, server %v", c, s)
 	}
 }
@@ -301,8 +301,8 @@ func exchange(t *testing.T, ciphertext, premaster []byte) error {
 	h := &handshake{Conn: Client(a, cc), identity: clientID, authorities: cc.Authorities()}
 	steps := h.steps()
 	steps[len(steps)-3] = func() error {
-		h.queue(typeCertificate, marshalCertificates(clientID))
-		h.queue(typeClientKeyExchange, vector16(marshalCiphertext(ciphertext)))
+		h.queueMessage(typeCertificate, marshalCertificates(clientID))
+		h.queueMessage(typeClientKeyExchange, vector16(marshalCiphertext(ciphertext)))
 		h.deriveKeys(premaster)
 		return h.queueSignature(typeCertificateVerify, h.transcript)
 	}
@@ -335,8 +335,8 @@ func TestBadPremastersLookAlike(t *testing.T) {
 		"off the curve":     {flip(encrypt(secret), 10), secret},
 		"wrong digest":      {flip(encrypt(secret), 70), secret},
 	} {
-		if err := exchange(t, tt[0], tt[1]); err != badRecordMAC {
-			t.Errorf("%s: the client sees %v, want %v", name, err, badRecordMAC)
+		if err := exchange(t, tt[0], tt[1]); err != alertBadRecordMAC {
+			t.Errorf("%s: the client sees %v, want %v", name, err, alertBadRecordMAC)
 		}
 	}
 }
@@ -398,7 +398,7 @@ func FuzzHandshake(f *testing.F) {
 			VerifyPeer: func(*Peer) error { return nil },
 		}
 		c := Server(script{input: bytes.NewReader(input)}, config)
-		c.client = toClient
+		c.isClient = toClient
 		if c.Handshake() == nil {
 			t.Error("a replayed handshake succeeded")
 		}

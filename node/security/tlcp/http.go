@@ -9,7 +9,7 @@ import (
 )
 
 // ConfigureTransport makes t speak only TLCP: for https addresses, without a proxy, over the
-// connections of t.DialContext. It refuses http addresses, also after a redirect. The server's
+// connections of t.DialContext. It refuses http addresses, even after a redirect. The server's
 // certificate must name the host of the address, unless config has no Authorities and leaves the
 // decision to VerifyPeer.
 func ConfigureTransport(t *http.Transport, config *Config) {
@@ -27,22 +27,22 @@ func ConfigureTransport(t *http.Transport, config *Config) {
 			return nil, err
 		}
 
-		named := *config
+		hostConfig := *config
 		dial := t.DialContext
-		if named.Authorities != nil {
-			named.ServerName = host
+		if hostConfig.Authorities != nil {
+			hostConfig.ServerName = host
 		}
 
 		if dial == nil {
 			dial = (&net.Dialer{Timeout: defaultHandshakeTimeout}).DialContext
 		}
 
-		raw, err := dial(ctx, network, address)
+		rawConn, err := dial(ctx, network, address)
 		if err != nil {
 			return nil, err
 		}
 
-		conn := Client(raw, &named)
+		conn := Client(rawConn, &hostConfig)
 		if err := conn.HandshakeContext(ctx); err != nil {
 			return nil, err
 		}
@@ -53,7 +53,8 @@ func ConfigureTransport(t *http.Transport, config *Config) {
 
 type contextKey struct{}
 
-// NewContext remembers conn for FromContext. It fits http.Server.ConnContext.
+// NewContext returns a context that carries conn, for FromContext. It can be used as
+// http.Server.ConnContext.
 func NewContext(ctx context.Context, conn net.Conn) context.Context {
 	return context.WithValue(ctx, contextKey{}, conn)
 }

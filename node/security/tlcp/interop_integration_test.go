@@ -48,7 +48,7 @@ func TestWiresharkDecrypts(t *testing.T) {
 		server.Write([]byte("HTTP/1.1 204 No Content\r\n\r\n"))
 
 		h := &handshake{Conn: Server(script{input: bytes.NewReader(flights[2])}, sc)}
-		must(h.read(typeCertificate))
+		must(h.readMessage(typeCertificate))
 		premaster := must(serverID.EncryptKey.Decrypt(
 			must(parseCiphertext(must(h.readVector(typeClientKeyExchange)))),
 			sm2sig.C1C3C2,

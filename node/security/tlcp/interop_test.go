@@ -59,8 +59,8 @@ func TestGmtlsClient(t *testing.T) {
 	a, b := sockets(t)
 
 	// Given the pair, gmtls sends only the first certificate.
-	if _, err := shake(gmtls.Client(a, cc), Server(b, sc)); !errors.Is(err, errOneCertificate) {
-		t.Errorf("Handshake() = %v, want %v", err, errOneCertificate)
+	if _, err := shake(gmtls.Client(a, cc), Server(b, sc)); !errors.Is(err, errIncompletePair) {
+		t.Errorf("Handshake() = %v, want %v", err, errIncompletePair)
 	}
 
 	cc.Certificates[0].Certificate = append(cc.Certificates[0].Certificate, cc.Certificates[1].Certificate...)

@@ -38,12 +38,13 @@ func prf(n int, secret, label []byte, seed ...[]byte) []byte {
 	return out[:n]
 }
 
-// A protection encrypts or decrypts the records of one direction. It may change the length in header.
-type protection interface {
-	// encrypt appends the protected form of plain to out.
-	encrypt(out []byte, header *macHeader, plain []byte) []byte
+// A recordCipher encrypts or decrypts the records of one direction. It may change the length in
+// header.
+type recordCipher interface {
+	// encrypt appends the protected form of plaintext to out.
+	encrypt(out []byte, header *macHeader, plaintext []byte) []byte
 	// open decrypts body in place.
-	open(header *macHeader, body []byte) (plain []byte, ok bool)
+	open(header *macHeader, body []byte) (plaintext []byte, ok bool)
 }
 
 // A macHeader is authenticated with each record: sequence number, type, version and length of the
@@ -56,12 +57,13 @@ func (h *macHeader) withLength(n int) []byte {
 	return h[:]
 }
 
-// workingKeys derives the protection of what the client and the server write (GB/T 38636, 6.5.2).
-func workingKeys(suite Suite, master, clientRandom, serverRandom []byte) (client, server protection) {
-	block := prf(2*(macSize+keySize), master, []byte("key expansion"), serverRandom, clientRandom)
+// deriveRecordCiphers derives the ciphers for the records that the client and the server write
+// (GB/T 38636, 6.5.2).
+func deriveRecordCiphers(suite Suite, masterSecret, clientRandom, serverRandom []byte) (client, server recordCipher) {
+	keyBlock := prf(2*(macSize+keySize), masterSecret, []byte("key expansion"), serverRandom, clientRandom)
 	next := func(n int) (key []byte) {
-		key = block[:n]
-		block = block[n:]
+		key = keyBlock[:n]
+		keyBlock = keyBlock[n:]
 		return key
 	}
 
@@ -71,9 +73,9 @@ func workingKeys(suite Suite, master, clientRandom, serverRandom []byte) (client
 		return newGCM(clientKey, next(saltSize)), newGCM(serverKey, next(saltSize))
 	}
 
-	clientMAC := next(macSize)
-	serverMAC := next(macSize)
-	return newCBC(next(keySize), clientMAC), newCBC(next(keySize), serverMAC)
+	clientMACKey := next(macSize)
+	serverMACKey := next(macSize)
+	return newCBC(next(keySize), clientMACKey), newCBC(next(keySize), serverMACKey)
 }
 
 func newSM4(key []byte) cipher.Block {
@@ -103,9 +105,9 @@ func newGCM(key, salt []byte) *gcm {
 	return g
 }
 
-func (g *gcm) encrypt(out []byte, header *macHeader, plain []byte) []byte {
+func (g *gcm) encrypt(out []byte, header *macHeader, plaintext []byte) []byte {
 	copy(g.nonce[saltSize:], header[:8])
-	return g.aead.Seal(append(out, header[:8]...), g.nonce[:], plain, header.withLength(len(plain)))
+	return g.aead.Seal(append(out, header[:8]...), g.nonce[:], plaintext, header.withLength(len(plaintext)))
 }
 
 func (g *gcm) open(header *macHeader, body []byte) ([]byte, bool) {
@@ -115,6 +117,6 @@ func (g *gcm) open(header *macHeader, body []byte) ([]byte, bool) {
 	}
 
 	copy(g.nonce[saltSize:], body)
-	plain, err := g.aead.Open(body[8:8], g.nonce[:], body[8:], header.withLength(n))
-	return plain, err == nil
+	plaintext, err := g.aead.Open(body[8:8], g.nonce[:], body[8:], header.withLength(n))
+	return plaintext, err == nil
 }

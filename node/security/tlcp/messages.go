@@ -25,9 +25,9 @@ const (
 )
 
 const (
-	maxMessage   = 32 << 10 // bytes; a real Certificate message has 1 to 8 KiB
-	maxSessionID = 32       // bytes
-	ecdsaSign    = 64       // the certificate type that means SM2
+	maxMessageBytes   = 32 << 10 // a real Certificate message is 1 to 8 KiB
+	maxSessionIDBytes = 32
+	certTypeECDSASign = 64 // the certificate type that means SM2
 )
 
 // vector16 and vector24 prefix b with its length.
@@ -63,11 +63,11 @@ func marshalServerHello(random []byte, suite Suite) []byte {
 // readHelloStart reads version, random and session ID.
 func readHelloStart(s *cryptobyte.String) (random []byte, err error) {
 	var v uint16
-	var session cryptobyte.String
+	var sessionID cryptobyte.String
 	if !s.ReadUint16(&v) ||
 		!s.ReadBytes(&random, randomSize) ||
-		!s.ReadUint8LengthPrefixed(&session) ||
-		len(session) > maxSessionID {
+		!s.ReadUint8LengthPrefixed(&sessionID) ||
+		len(sessionID) > maxSessionIDBytes {
 		return nil, errMalformed
 	}
 
@@ -78,9 +78,9 @@ func readHelloStart(s *cryptobyte.String) (random []byte, err error) {
 	return random, nil
 }
 
-// onlyExtensions reports whether s is empty or a well-formed list of TLS extensions. Browsers send
-// them, and this package ignores them.
-func onlyExtensions(s cryptobyte.String) bool {
+// hasOnlyExtensions reports whether s is empty or a well-formed list of TLS extensions. Browsers
+// send them, and this package ignores them.
+func hasOnlyExtensions(s cryptobyte.String) bool {
 	var list, content cryptobyte.String
 	if !s.Empty() && !s.ReadUint16LengthPrefixed(&list) {
 		return false
@@ -102,7 +102,7 @@ func parseClientHello(s cryptobyte.String) (random []byte, suites []Suite, err e
 
 	var list, compressions cryptobyte.String
 	if !s.ReadUint16LengthPrefixed(&list) || len(list)%2 != 0 || !s.ReadUint8LengthPrefixed(&compressions) ||
-		!slices.Contains(compressions, 0) || !onlyExtensions(s) {
+		!slices.Contains(compressions, 0) || !hasOnlyExtensions(s) {
 		return nil, nil, errMalformed
 	}
 
@@ -119,7 +119,7 @@ func parseServerHello(s cryptobyte.String) (random []byte, suite Suite, err erro
 	}
 
 	var compression uint8
-	if !s.ReadUint16((*uint16)(&suite)) || !s.ReadUint8(&compression) || compression != 0 || !onlyExtensions(s) {
+	if !s.ReadUint16((*uint16)(&suite)) || !s.ReadUint8(&compression) || compression != 0 || !hasOnlyExtensions(s) {
 		return nil, 0, errMalformed
 	}
 
@@ -132,9 +132,9 @@ func marshalCertificates(id *Identity) []byte {
 		return vector24(nil)
 	}
 
-	list := vector24(id.Sign.Raw)
-	if id.Encrypt != nil {
-		list = append(list, vector24(id.Encrypt.Raw)...)
+	list := vector24(id.SignCert.Raw)
+	if id.EncryptCert != nil {
+		list = append(list, vector24(id.EncryptCert.Raw)...)
 	}
 
 	for _, c := range id.Chain {
@@ -144,7 +144,7 @@ func marshalCertificates(id *Identity) []byte {
 	return vector24(list)
 }
 
-func parseCertificates(s cryptobyte.String) (all [][]byte, err error) {
+func parseCertificates(s cryptobyte.String) (rawCerts [][]byte, err error) {
 	var list, der cryptobyte.String
 	if !s.ReadUint24LengthPrefixed(&list) || !s.Empty() {
 		return nil, errMalformed
@@ -155,16 +155,16 @@ func parseCertificates(s cryptobyte.String) (all [][]byte, err error) {
 			return nil, errMalformed
 		}
 
-		if all = append(all, der); len(all) > maxCertificates {
+		if rawCerts = append(rawCerts, der); len(rawCerts) > maxCertificates {
 			return nil, errTooLarge
 		}
 	}
 
-	return all, nil
+	return rawCerts, nil
 }
 
 // marshalCertificateRequest names the CAs, because some clients send no certificate otherwise. If
-// they do not fit, it names none, which means any.
+// they do not fit, it names none, which means that any CA is acceptable.
 func marshalCertificateRequest(a *Authorities) []byte {
 	var names []byte
 	if a != nil {
@@ -173,14 +173,15 @@ func marshalCertificateRequest(a *Authorities) []byte {
 		}
 	}
 
-	if len(names) > maxMessage-4 {
+	if len(names) > maxMessageBytes-4 {
 		names = nil
 	}
 
-	return append([]byte{1, ecdsaSign}, vector16(names)...)
+	return append([]byte{1, certTypeECDSASign}, vector16(names)...)
 }
 
-// checkCertificateRequest checks only the form, because a client has one identity to offer.
+// checkCertificateRequest checks only that the message is well formed, because a client has just
+// one identity to offer.
 func checkCertificateRequest(s cryptobyte.String) error {
 	var types, names, name cryptobyte.String
 	ok := s.ReadUint8LengthPrefixed(&types) && !types.Empty() && s.ReadUint16LengthPrefixed(&names) && s.Empty()

@@ -13,33 +13,33 @@ import (
 	"github.com/hutong-project/hutong/trust/crypto/certs"
 )
 
-// ErrTwoOwners is returned when nothing shows that a signing and an encryption certificate belong
-// together.
-var ErrTwoOwners = errors.New("the two TLCP certificates name different owners")
+// ErrOwnerMismatch is returned when nothing shows that a signing and an encryption certificate
+// belong together.
+var ErrOwnerMismatch = errors.New("the two TLCP certificates name different owners")
 
-// oneOwner reports whether two certificates were issued to one party. Otherwise somebody who can
-// use only a server's signing key could pair it with an encryption certificate of their own, and
-// pass for that server.
+// haveSameOwner reports whether two certificates were issued to the same party. Without this check,
+// an attacker who can use only a server's signing key could pair it with an encryption certificate
+// of their own and impersonate that server.
 //
-// Tongsuo's recipe gives the two different common names. That is accepted under one issuer if the
-// rest of the subjects is equal, and either the names differ only in a word for the role, or both
-// certificates are for exactly the same hosts.
-func oneOwner(sign, encrypt *certs.Certificate) bool {
-	if sign.Subject() == encrypt.Subject() {
+// Tongsuo's instructions give the two certificates different common names. Such a pair is accepted
+// if the issuer and the rest of the subject are the same, and either the names differ only in a
+// word for the role, or both certificates are for exactly the same hosts.
+func haveSameOwner(signCert, encryptCert *certs.Certificate) bool {
+	if signCert.Subject() == encryptCert.Subject() {
 		return true
 	}
 
-	signName, signRest := splitSubject(sign)
-	encryptName, encryptRest := splitSubject(encrypt)
-	if sign.Issuer() != encrypt.Issuer() ||
+	signName, signRest := splitSubject(signCert)
+	encryptName, encryptRest := splitSubject(encryptCert)
+	if signCert.Issuer() != encryptCert.Issuer() ||
 		signName == "" ||
 		encryptName == "" ||
 		!reflect.DeepEqual(signRest, encryptRest) {
 		return false
 	}
 
-	hosts := hostsOf(sign)
-	return differInRole(signName, encryptName) || (len(hosts) > 0 && slices.Equal(hosts, hostsOf(encrypt)))
+	hosts := hostsOf(signCert)
+	return differOnlyInRole(signName, encryptName) || (len(hosts) > 0 && slices.Equal(hosts, hostsOf(encryptCert)))
 }
 
 // splitSubject returns the common name in lower case and the other attributes. The name is empty
@@ -66,32 +66,32 @@ func splitSubject(c *certs.Certificate) (name string, rest []pkix.AttributeTypeA
 	return name, rest
 }
 
-// differInRole reports whether two names are equal but for one word, as "server sign" and "server
-// enc" are.
-func differInRole(sign, encrypt string) bool {
-	for sign != "" && encrypt != "" && sign[0] == encrypt[0] {
-		sign = sign[1:]
-		encrypt = encrypt[1:]
+// differOnlyInRole reports whether two names are equal except for one word, as "server sign" and
+// "server enc" are.
+func differOnlyInRole(signName, encryptName string) bool {
+	for signName != "" && encryptName != "" && signName[0] == encryptName[0] {
+		signName = signName[1:]
+		encryptName = encryptName[1:]
 	}
 
 	return slices.ContainsFunc(
 		[][2]string{{"sign", "enc"}, {"sign", "encrypt"}, {"签名", "加密"}},
 		func(words [2]string) bool {
-			rest, found := strings.CutPrefix(sign, words[0])
-			return found && encrypt == words[1]+rest
+			rest, found := strings.CutPrefix(signName, words[0])
+			return found && encryptName == words[1]+rest
 		},
 	)
 }
 
 // hostsOf returns the sorted DNS names and IP addresses among the alternative names.
 func hostsOf(c *certs.Certificate) []string {
-	parsed, err := smx509.ParseCertificate(c.Raw)
+	cert, err := smx509.ParseCertificate(c.Raw)
 	if err != nil {
 		return nil
 	}
 
-	hosts := parsed.DNSNames
-	for _, ip := range parsed.IPAddresses {
+	hosts := cert.DNSNames
+	for _, ip := range cert.IPAddresses {
 		hosts = append(hosts, "["+ip.String()+"]")
 	}
 

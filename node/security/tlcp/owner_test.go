@@ -46,25 +46,25 @@ func TestPairWithTwoNames(t *testing.T) {
 			root,
 			nil,
 		},
-		"no hosts": {named("O", "A"), named("O", "B"), root, ErrTwoOwners},
+		"no hosts": {named("O", "A"), named("O", "B"), root, ErrOwnerMismatch},
 		"only a shared host": {
 			named("O", "A", "front", "10.0.0.1"),
 			named("O", "B", "front", "10.0.0.2"),
 			root,
-			ErrTwoOwners,
+			ErrOwnerMismatch,
 		},
-		"another server":        {named("O", "a sign"), named("O", "b enc"), root, ErrTwoOwners},
-		"another number":        {named("O", "sign 1"), named("O", "enc 2"), root, ErrTwoOwners},
-		"the roles swapped":     {named("O", "a enc"), named("O", "a sign"), root, ErrTwoOwners},
-		"another organization":  {named("O", "a sign", "a"), named("P", "a enc", "a"), root, ErrTwoOwners},
-		"another issuer":        {named("O", "a sign", "a"), named("O", "a enc", "a"), other, ErrTwoOwners},
-		"a further common name": {named("O", "a sign"), twoNames, root, ErrTwoOwners},
+		"another server":        {named("O", "a sign"), named("O", "b enc"), root, ErrOwnerMismatch},
+		"another number":        {named("O", "sign 1"), named("O", "enc 2"), root, ErrOwnerMismatch},
+		"the roles swapped":     {named("O", "a enc"), named("O", "a sign"), root, ErrOwnerMismatch},
+		"another organization":  {named("O", "a sign", "a"), named("P", "a enc", "a"), root, ErrOwnerMismatch},
+		"another issuer":        {named("O", "a sign", "a"), named("O", "a enc", "a"), other, ErrOwnerMismatch},
+		"a further common name": {named("O", "a sign"), twoNames, root, ErrOwnerMismatch},
 	} {
 		s := root.issue("", smx509.KeyUsageDigitalSignature, c.sign)
 		e := c.issuer.issue("", smx509.KeyUsageKeyEncipherment, c.encrypt)
 		cc, sc := configs()
 		cc.ServerName = ""
-		sc.Identity = always(&Identity{Sign: s.cert, SignKey: s.key, Encrypt: e.cert, EncryptKey: e.key})
+		sc.Identity = always(&Identity{SignCert: s.cert, SignKey: s.key, EncryptCert: e.cert, EncryptKey: e.key})
 		a, b := sockets(t)
 		if err, _ := shake(Client(a, cc), Server(b, sc)); !errors.Is(err, c.want) {
 			t.Errorf("%s: Handshake() = %v, want %v", name, err, c.want)

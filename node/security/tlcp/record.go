@@ -15,9 +15,9 @@ const (
 	maxCiphertext = maxPlaintext + 2048
 )
 
-// maxIgnored bounds consecutive empty records and warnings, which would otherwise keep a Read busy
-// for ever.
-const maxIgnored = 16
+// maxIgnoredRecords bounds consecutive empty records and warnings, which would otherwise keep a
+// Read busy for ever.
+const maxIgnoredRecords = 16
 
 // Record types.
 const (
@@ -29,40 +29,40 @@ const (
 
 // Alert levels.
 const (
-	warning = 1
-	fatal   = 2
+	alertLevelWarning = 1
+	alertLevelFatal   = 2
 )
 
-// A direction is the state of reading or of writing. The handshake owns it first. Afterwards its
-// mutex guards it.
-type direction struct {
+// A halfConn is the state of one direction of a connection, reading or writing. The handshake has
+// exclusive access to it; after the handshake, the mutex guards it.
+type halfConn struct {
 	sync.Mutex
-	protection protection // nil before ChangeCipherSpec
-	sequence   uint64     // cannot wrap: a record a nanosecond would need five centuries
-	header     macHeader
-	err        error // permanent
+	cipher   recordCipher // nil before ChangeCipherSpec
+	sequence uint64       // cannot wrap: that would take five centuries at one record per nanosecond
+	header   macHeader
+	err      error // permanent
 }
 
-// next returns the header of the next protected record, without its length.
-func (d *direction) next(kind byte) *macHeader {
-	binary.BigEndian.PutUint64(d.header[:], d.sequence)
-	d.header[8] = kind
-	d.header[9] = version >> 8
-	d.header[10] = version & 0xff
-	d.sequence++
-	return &d.header
+// nextHeader returns the header of the next protected record, without its length.
+func (c *halfConn) nextHeader(recordType byte) *macHeader {
+	binary.BigEndian.PutUint64(c.header[:], c.sequence)
+	c.header[8] = recordType
+	c.header[9] = version >> 8
+	c.header[10] = version & 0xff
+	c.sequence++
+	return &c.header
 }
 
 // appendRecords appends data to out as records.
-func (d *direction) appendRecords(out []byte, kind byte, data []byte) []byte {
+func (c *halfConn) appendRecords(out []byte, recordType byte, data []byte) []byte {
 	for len(data) > 0 {
 		n := min(len(data), maxPlaintext)
-		out = append(out, kind, version>>8, version&0xff, 0, 0)
+		out = append(out, recordType, version>>8, version&0xff, 0, 0)
 		start := len(out)
-		if d.protection == nil {
+		if c.cipher == nil {
 			out = append(out, data[:n]...)
 		} else {
-			out = d.protection.encrypt(out, d.next(kind), data[:n])
+			out = c.cipher.encrypt(out, c.nextHeader(recordType), data[:n])
 		}
 
 		binary.BigEndian.PutUint16(out[start-2:], uint16(len(out)-start))
@@ -72,9 +72,9 @@ func (d *direction) appendRecords(out []byte, kind byte, data []byte) []byte {
 	return out
 }
 
-// A reader reads records. It keeps a partial record, so reading can continue after a timeout.
-type reader struct {
-	direction
+// A recordReader reads records. It keeps a partial record, so reading can continue after a timeout.
+type recordReader struct {
+	halfConn
 	source io.Reader
 	buffer []byte // grows with the records
 	raw    []byte // the unparsed part of buffer
@@ -82,7 +82,7 @@ type reader struct {
 }
 
 // fill reads until raw has n bytes. It invalidates the previous record.
-func (r *reader) fill(n int) error {
+func (r *recordReader) fill(n int) error {
 	if len(r.raw) >= n {
 		return nil
 	}
@@ -91,22 +91,22 @@ func (r *reader) fill(n int) error {
 		r.buffer = make([]byte, max(2*n, 2048))
 	}
 
-	have := copy(r.buffer, r.raw)
-	got, err := io.ReadAtLeast(r.source, r.buffer[have:], n-have)
-	r.raw = r.buffer[:have+got]
-	if err == io.EOF && have > 0 {
+	bufferedLen := copy(r.buffer, r.raw)
+	readLen, err := io.ReadAtLeast(r.source, r.buffer[bufferedLen:], n-bufferedLen)
+	r.raw = r.buffer[:bufferedLen+readLen]
+	if err == io.EOF && bufferedLen > 0 {
 		return io.ErrUnexpectedEOF
 	}
 
 	return err
 }
 
-func (r *reader) anyRecord() (kind byte, body []byte, err error) {
+func (r *recordReader) readAnyRecord() (recordType byte, body []byte, err error) {
 	if err := r.fill(headerSize); err != nil {
 		return 0, nil, err
 	}
 
-	kind = r.raw[0]
+	recordType = r.raw[0]
 	n := int(binary.BigEndian.Uint16(r.raw[3:]))
 	switch {
 	case binary.BigEndian.Uint16(r.raw[1:]) != version:
@@ -121,10 +121,10 @@ func (r *reader) anyRecord() (kind byte, body []byte, err error) {
 
 	body = r.raw[headerSize : headerSize+n]
 	r.raw = r.raw[headerSize+n:]
-	if r.protection != nil {
+	if r.cipher != nil {
 		var ok bool
-		if body, ok = r.protection.open(r.next(kind), body); !ok {
-			return 0, nil, errAltered
+		if body, ok = r.cipher.open(r.nextHeader(recordType), body); !ok {
+			return 0, nil, errBadRecordMAC
 		}
 	}
 
@@ -132,31 +132,31 @@ func (r *reader) anyRecord() (kind byte, body []byte, err error) {
 		return 0, nil, errTooLarge
 	}
 
-	return kind, body, nil
+	return recordType, body, nil
 }
 
-// record returns the non-empty content of the next record, which must be of the wanted type. It is
-// valid until the next call.
-func (r *reader) record(want byte) ([]byte, error) {
-	for range maxIgnored {
-		kind, body, err := r.anyRecord()
+// readRecord returns the non-empty content of the next record, which must be of the wanted type.
+// The content is valid until the next call.
+func (r *recordReader) readRecord(wantType byte) ([]byte, error) {
+	for range maxIgnoredRecords {
+		recordType, body, err := r.readAnyRecord()
 		switch {
 		case err != nil:
 			return nil, err
-		case kind == want && len(body) > 0:
+		case recordType == wantType && len(body) > 0:
 			return body, nil
-		case kind == want && kind == recordData:
+		case recordType == wantType && recordType == recordData:
 			continue
-		case kind != recordAlert:
-			return nil, errUnexpected
+		case recordType != recordAlert:
+			return nil, errUnexpectedMessage
 		case len(body) != 2:
 			return nil, errMalformed
-		case Alert(body[1]) == closeNotify:
+		case Alert(body[1]) == alertCloseNotify:
 			return nil, io.EOF
-		case body[0] != warning:
+		case body[0] != alertLevelWarning:
 			return nil, Alert(body[1])
 		}
 	}
 
-	return nil, errUnexpected
+	return nil, errUnexpectedMessage
 }

@@ -19,8 +19,8 @@ import (
 	"github.com/hutong-project/hutong/trust/crypto/sm3"
 )
 
-func readerOf(p protection, input []byte) *reader {
-	return &reader{direction: direction{protection: p}, source: bytes.NewReader(input)}
+func readerOf(p recordCipher, input []byte) *recordReader {
+	return &recordReader{halfConn: halfConn{cipher: p}, source: bytes.NewReader(input)}
 }
 
 // testdata/known-answers.py computes the answers with OpenSSL and libgcrypt.
@@ -45,16 +45,16 @@ func TestKnownAnswers(t *testing.T) {
 			serverRandom: known("server random"),
 		}
 		h.deriveKeys(known("premaster"))
-		check("master", h.master)
-		for side, p := range map[string]protection{"client ": h.nextIn, "server ": h.nextOut} {
+		check("master", h.masterSecret)
+		for side, p := range map[string]recordCipher{"client ": h.nextInCipher, "server ": h.nextOutCipher} {
 			check(side+"finished", h.verifyData(side == "client "))
 			r := readerOf(p, known(side+suite.String()))
 			r.sequence = 258
-			check("plain", must(r.record(recordData)))
+			check("plain", must(r.readRecord(recordData)))
 			if suite == GCM { // CBC has a random IV
 				check(
 					side+suite.String(),
-					(&direction{protection: p, sequence: 258}).appendRecords(nil, recordData, known("plain")),
+					(&halfConn{cipher: p, sequence: 258}).appendRecords(nil, recordData, known("plain")),
 				)
 			}
 		}
@@ -141,7 +141,7 @@ func TestRecordCutInTwo(t *testing.T) {
 			for cut, size := 1, 2; cut < size; cut++ {
 				record := client.out.appendRecords(nil, recordData, []byte("hello"))
 				size = len(record)
-				_, err := readerOf(server.in.protection, record[:cut]).record(recordData)
+				_, err := readerOf(server.in.cipher, record[:cut]).readRecord(recordData)
 				if err != io.ErrUnexpectedEOF {
 					t.Fatalf("%v, the stream ends after %d bytes: %v", suite, cut, err)
 				}
@@ -175,7 +175,7 @@ func TestBadRecordsEndTheConnection(t *testing.T) {
 			client, server := connect(t, suite)
 			next := func(kind byte) []byte { return client.out.appendRecords(nil, kind, []byte("hello")) }
 			first := next(recordData)
-			want := errAltered
+			want := errBadRecordMAC
 			var bad []byte
 			switch name {
 			case "changed":
@@ -189,10 +189,10 @@ func TestBadRecordsEndTheConnection(t *testing.T) {
 				body := next(recordData)[headerSize:]
 				bad = append(plainRecord(recordData, body[:16]...), plainRecord(recordData, body[16:]...)...)
 			case "forged close_notify":
-				bad = plainRecord(recordAlert, warning, 0)
+				bad = plainRecord(recordAlert, alertLevelWarning, 0)
 			case "renegotiation":
 				bad = next(recordHandshake)
-				want = errUnexpected
+				want = errUnexpectedMessage
 			}
 
 			client.conn.Write(slices.Concat(first, bad, next(recordData)))
@@ -231,23 +231,23 @@ func TestCloseWithAPeerThatDoesNotRead(t *testing.T) {
 }
 
 func FuzzRecord(f *testing.F) {
-	keys := func(suite Suite) protection {
-		p, _ := workingKeys(suite, []byte("master"), nil, nil)
+	keys := func(suite Suite) recordCipher {
+		p, _ := deriveRecordCiphers(suite, []byte("master"), nil, nil)
 		return p
 	}
 
 	for _, suite := range bothSuites {
-		f.Add((&direction{protection: keys(suite)}).appendRecords(nil, recordData, []byte("hello")))
+		f.Add((&halfConn{cipher: keys(suite)}).appendRecords(nil, recordData, []byte("hello")))
 	}
 
 	f.Fuzz(func(t *testing.T, input []byte) {
 		for _, suite := range bothSuites {
-			if got, err := readerOf(keys(suite), input).record(recordData); err == nil && string(got) != "hello" {
+			if got, err := readerOf(keys(suite), input).readRecord(recordData); err == nil && string(got) != "hello" {
 				t.Errorf("%v accepts the forgery %q", suite, got)
 			}
 
-			encrypted := (&direction{protection: keys(suite)}).appendRecords(nil, recordData, input)
-			got, err := readerOf(keys(suite), encrypted).record(recordData)
+			encrypted := (&halfConn{cipher: keys(suite)}).appendRecords(nil, recordData, input)
+			got, err := readerOf(keys(suite), encrypted).readRecord(recordData)
 			if !bytes.Equal(got, input[:min(len(input), maxPlaintext)]) {
 				t.Errorf("%v: round trip = %x, %v", suite, got, err)
 			}

@@ -20,11 +20,11 @@ func TestRevokedKeyFailsTheHandshake(t *testing.T) {
 		revoked  *certs.Certificate
 		byClient bool
 	}{
-		"the client's signing key":       {clientID.Sign, false},
-		"the client's encryption key":    {clientID.Encrypt, false},
+		"the client's signing key":       {clientID.SignCert, false},
+		"the client's encryption key":    {clientID.EncryptCert, false},
 		"its key in another certificate": {renewed, false},
-		"the server's signing key":       {serverID.Sign, true},
-		"the server's encryption key":    {serverID.Encrypt, true},
+		"the server's signing key":       {serverID.SignCert, true},
+		"the server's encryption key":    {serverID.EncryptCert, true},
 	} {
 		a, b := sockets(t)
 		cc, sc := configs()
@@ -35,7 +35,7 @@ func TestRevokedKeyFailsTheHandshake(t *testing.T) {
 			owner, other = other, owner
 		}
 
-		if !errors.Is(other, ErrRevoked) || !errors.Is(owner, certificateRevoked) {
+		if !errors.Is(other, ErrRevoked) || !errors.Is(owner, alertCertificateRevoked) {
 			t.Errorf("revoking %s: its owner gets %v and the other side %v, want the alert and ErrRevoked",
 				name, owner, other)
 		}
@@ -45,7 +45,7 @@ func TestRevokedKeyFailsTheHandshake(t *testing.T) {
 func TestRevokedKeyEndsAnOpenConnection(t *testing.T) {
 	for name, use := range map[string]func(*Conn, []byte) (int, error){"Read": (*Conn).Read, "Write": (*Conn).Write} {
 		var current atomic.Pointer[Authorities]
-		current.Store(revoking(root.identity("another").Sign))
+		current.Store(revoking(root.identity("another").SignCert))
 		a, b := sockets(t)
 		cc, sc := configs()
 		sc.Authorities = current.Load
@@ -56,7 +56,7 @@ func TestRevokedKeyEndsAnOpenConnection(t *testing.T) {
 		must(client.Write([]byte{2}))
 		must(server.Read(make([]byte, 1)))
 
-		current.Store(revoking(clientID.Sign))
+		current.Store(revoking(clientID.SignCert))
 		if n, err := use(server, make([]byte, 1)); n != 0 || !errors.Is(err, ErrRevoked) {
 			t.Errorf("%s() = %d, %v, want ErrRevoked", name, n, err)
 		}

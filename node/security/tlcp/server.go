@@ -9,44 +9,44 @@ import (
 )
 
 func (h *handshake) readClientHello() error {
-	body, err := h.read(typeClientHello)
+	body, err := h.readMessage(typeClientHello)
 	if err != nil {
 		return err
 	}
 
-	var offered []Suite
-	if h.clientRandom, offered, err = parseClientHello(body); err != nil {
+	var offeredSuites []Suite
+	if h.clientRandom, offeredSuites, err = parseClientHello(body); err != nil {
 		return err
 	}
 
 	for _, suite := range h.config.suites() {
-		if slices.Contains(offered, suite) {
+		if slices.Contains(offeredSuites, suite) {
 			h.state.Suite = suite
 			return nil
 		}
 	}
 
-	return errNoSuite
+	return errNoCommonSuite
 }
 
 // sendServerHello sends all messages up to ServerHelloDone.
 func (h *handshake) sendServerHello() error {
 	if h.identity == nil {
-		return failure{internalError, errOneCertificate}
+		return localError{alertInternalError, errIncompletePair}
 	}
 
 	h.serverRandom = h.newRandom()
-	h.queue(typeServerHello, marshalServerHello(h.serverRandom, h.state.Suite))
-	h.queue(typeCertificate, marshalCertificates(h.identity))
-	if err := h.queueSignature(typeServerKeyExchange, h.signedParameters(h.identity.Encrypt)); err != nil {
+	h.queueMessage(typeServerHello, marshalServerHello(h.serverRandom, h.state.Suite))
+	h.queueMessage(typeCertificate, marshalCertificates(h.identity))
+	if err := h.queueSignature(typeServerKeyExchange, h.signedParameters(h.identity.EncryptCert)); err != nil {
 		return err
 	}
 
-	if h.requested = h.config.ClientAuth != NoClientCert; h.requested {
-		h.queue(typeCertificateRequest, marshalCertificateRequest(h.authorities))
+	if h.certRequested = h.config.ClientAuth != NoClientCert; h.certRequested {
+		h.queueMessage(typeCertificateRequest, marshalCertificateRequest(h.authorities))
 	}
 
-	h.queue(typeServerHelloDone, nil)
+	h.queueMessage(typeServerHelloDone, nil)
 	return h.flush()
 }
 
@@ -71,33 +71,33 @@ func (h *handshake) readClientKeyExchange() error {
 	// A random secret replaces a bad one. The handshake then fails at Finished, as it does for any
 	// client that does not know the plaintext (RFC 5246, 7.4.7.1).
 	premaster := newPremaster()
-	decrypted, err := h.withKey(func() ([]byte, error) {
+	plaintext, err := h.withKey(func() ([]byte, error) {
 		return h.identity.EncryptKey.Decrypt(ciphertext, sm2sig.C1C3C2)
 	})
 	if err != nil && !errors.Is(err, sm2sig.ErrDecryption) {
-		return failure{internalError, err}
+		return localError{alertInternalError, err}
 	}
 
-	if err == nil && len(decrypted) == secretSize {
-		subtle.ConstantTimeCopy(subtle.ConstantTimeCompare(decrypted[:2], premaster[:2]), premaster, decrypted)
+	if err == nil && len(plaintext) == secretSize {
+		subtle.ConstantTimeCopy(subtle.ConstantTimeCompare(plaintext[:2], premaster[:2]), premaster, plaintext)
 	}
 
 	h.deriveKeys(premaster)
 	return nil
 }
 
-// readCertificateVerify accepts both readings of the standard: a signature of the messages' digest,
-// and GmSSL's of the messages.
+// readCertificateVerify accepts both interpretations of the standard: a signature over the digest
+// of the messages, and a signature over the messages themselves, as GmSSL sends.
 func (h *handshake) readCertificateVerify() error {
-	digest := h.digest()
+	digest := h.transcriptHash()
 	messages := h.transcript
 	signature, err := h.readVector(typeCertificateVerify)
 	if err != nil {
 		return err
 	}
 
-	if key := h.state.Peer.Sign.SM2Key(); !key.Verify(digest, signature) && !key.Verify(messages, signature) {
-		return errSignature
+	if key := h.state.Peer.SignCert.SM2Key(); !key.Verify(digest, signature) && !key.Verify(messages, signature) {
+		return errInvalidSignature
 	}
 
 	return nil

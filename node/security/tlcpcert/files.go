@@ -180,7 +180,7 @@ func certificatesOf(id *tlcp.Identity) []*certs.Certificate {
 		return nil
 	}
 
-	return append([]*certs.Certificate{id.Sign, id.Encrypt}, id.Chain...)
+	return append([]*certs.Certificate{id.SignCert, id.EncryptCert}, id.Chain...)
 }
 
 func (f *Files) current() *content {
@@ -259,7 +259,7 @@ func (f *Files) loadIdentity(authorities *tlcp.Authorities) (*tlcp.Identity, err
 		return nil, err
 	}
 
-	id := &tlcp.Identity{Sign: pair.Sign, Encrypt: pair.Encrypt, Chain: pair.Chain}
+	id := &tlcp.Identity{SignCert: pair.SignCert, EncryptCert: pair.EncryptCert, Chain: pair.Chain}
 	if id.SignKey, err = f.cfg.LoadKey(f.cfg.SignKey); err != nil {
 		return nil, err
 	}
@@ -268,7 +268,7 @@ func (f *Files) loadIdentity(authorities *tlcp.Authorities) (*tlcp.Identity, err
 		return nil, err
 	}
 
-	if err = id.Check(); err == nil && authorities.Revokes(pair) {
+	if err = id.Validate(); err == nil && authorities.IsRevoked(pair) {
 		err = tlcp.ErrRevoked
 	}
 
@@ -294,7 +294,7 @@ func ReadPair(path string) (*tlcp.Peer, error) {
 		return nil, fmt.Errorf("reading %s: want the signing certificate and then the encryption certificate", path)
 	}
 
-	return &tlcp.Peer{Sign: all[0], Encrypt: all[1], Chain: all[2:]}, nil
+	return &tlcp.Peer{SignCert: all[0], EncryptCert: all[1], Chain: all[2:]}, nil
 }
 
 // Read parses one or more certificates from a PEM file of at most 256 KiB.

@@ -48,7 +48,7 @@ func (f *Files) ServerConfig(requireCertificate bool) *tlcp.Config {
 	// server's own fault.
 	own := &rate.Sometimes{Interval: logEvery}
 	others := &rate.Sometimes{First: 10, Interval: logEvery}
-	c.Failed = func(remote net.Addr, err error) {
+	c.OnHandshakeError = func(remote net.Addr, err error) {
 		switch {
 		case errors.Is(err, sm2sig.ErrUnavailable):
 			own.Do(func() {

@@ -68,8 +68,8 @@ func TestRevocationAppliesDespiteABadPair(t *testing.T) {
 		}
 
 		mustWrite(t, ca.File, trusttest.Must(tlcpcert.Revoke(ca.PEM(), []trust.KeyID{
-			thief.Sign.CanonicalKeyID(),
-			own.Sign.CanonicalKeyID(),
+			thief.SignCert.CanonicalKeyID(),
+			own.SignCert.CanonicalKeyID(),
 		})))
 		time.Sleep(time.Second) // fake time
 		err := f.Authorities().Verify(thief, false, time.Now())

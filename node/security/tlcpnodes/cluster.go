@@ -37,9 +37,9 @@ func OpenCluster(cfg tlcpcert.Config, own trust.Province, node string) (*Cluster
 // itself.
 func whileInForce(id *tlcp.Identity) time.Time {
 	return min(
-		max(trust.TimeOf(time.Now()), id.Sign.NotBefore, id.Encrypt.NotBefore),
-		id.Sign.NotAfter,
-		id.Encrypt.NotAfter,
+		max(trust.TimeOf(time.Now()), id.SignCert.NotBefore, id.EncryptCert.NotBefore),
+		id.SignCert.NotAfter,
+		id.EncryptCert.NotAfter,
 	).Std()
 }
 
@@ -77,7 +77,7 @@ func (c clusterConn) HandshakeContext(ctx context.Context) error {
 	err := c.Conn.HandshakeContext(ctx)
 	alert, alerted := errors.AsType[tlcp.Alert](err)
 	switch {
-	case alert.Internal(), errors.Is(err, sm2sig.ErrUnavailable):
+	case alert.IsInternalError(), errors.Is(err, sm2sig.ErrUnavailable):
 		return fmt.Errorf("%w: %w", transport.ErrNoKeys, err)
 	case errors.Is(err, tlcp.ErrNotTLCP):
 		return fmt.Errorf("%w; %w", err, transport.ErrProtocolMismatch)

@@ -122,7 +122,7 @@ func (f *Federation) verify(p *tlcp.Peer, server bool, now time.Time) (trust.Pro
 
 	// A private CA has no CAs below it, so its name says whose nodes it may certify. Paths match
 	// issuers by their canonical name, which is in lower case, so this check must read the same form.
-	issuer := attribute([]byte(p.Sign.Issuer()), commonName)
+	issuer := attribute([]byte(p.SignCert.Issuer()), commonName)
 	if owner, private := strings.CutPrefix(issuer, PrivateCAPrefix); private && owner != string(code) {
 		return "", fmt.Errorf("the private CA of %.20q cannot certify a node of %s", owner, code)
 	}
@@ -131,7 +131,7 @@ func (f *Federation) verify(p *tlcp.Peer, server bool, now time.Time) (trust.Pro
 		pinned := slices.DeleteFunc(slices.Clone(p.Chain), func(ca *certs.Certificate) bool {
 			return ca.CanonicalKeyID() != entry.CAKey.ID()
 		})
-		if tlcp.NewAuthorities(pinned).Verify(&tlcp.Peer{Sign: p.Sign, Encrypt: p.Encrypt}, server, now) == nil {
+		if tlcp.NewAuthorities(pinned).Verify(&tlcp.Peer{SignCert: p.SignCert, EncryptCert: p.EncryptCert}, server, now) == nil {
 			return code, nil
 		}
 	}

@@ -52,12 +52,12 @@ func nodeOf(p *tlcp.Peer) (trust.Province, string, error) {
 			return "", "", errPurpose
 		}
 
-		if c.Subject() != p.Sign.Subject() { // nodes are known by their names, so shared hosts do not make a pair
+		if c.Subject() != p.SignCert.Subject() { // nodes are known by their names, so shared hosts do not make a pair
 			return "", "", errName
 		}
 	}
 
-	rest, ok := strings.CutPrefix(NameOf(p.Sign), Prefix)
+	rest, ok := strings.CutPrefix(NameOf(p.SignCert), Prefix)
 	code, id, _ := strings.Cut(rest, "/")
 	if !ok || id == "" || !trust.Province(code).Valid() {
 		return "", "", errName
@@ -80,7 +80,7 @@ func checkOwn(pair *tlcp.Peer, p trust.Province, id string) error {
 }
 
 func pairOf(id *tlcp.Identity) *tlcp.Peer {
-	return &tlcp.Peer{Sign: id.Sign, Encrypt: id.Encrypt, Chain: id.Chain}
+	return &tlcp.Peer{SignCert: id.SignCert, EncryptCert: id.EncryptCert, Chain: id.Chain}
 }
 
 var (

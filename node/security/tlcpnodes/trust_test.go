@@ -26,7 +26,7 @@ func issue(ca *tlcpcert.Authority, s tlcpcert.Subject) *tlcp.Peer {
 			trusttest.Must(ca.Issue(s, trusttest.NewKey().Public(), trusttest.NewKey().Public(), time.Now())),
 		),
 	)
-	return &tlcp.Peer{Sign: all[0], Encrypt: all[1], Chain: all[2:]}
+	return &tlcp.Peer{SignCert: all[0], EncryptCert: all[1], Chain: all[2:]}
 }
 
 func TestWhichPairsTheFederationTrusts(t *testing.T) {
@@ -85,7 +85,7 @@ func TestWhichPairsTheFederationTrusts(t *testing.T) {
 	check("an unlisted province", issue(outside.Authority, Subject("340000", "n1")), now, "does not admit")
 	check("a web server", issue(shanghai, tlcpcert.Subject{Name: "310000/n1"}), now, "common name")
 	mixed := *good
-	mixed.Encrypt = issue(shanghai, Subject(sh, "another")).Encrypt
+	mixed.EncryptCert = issue(shanghai, Subject(sh, "another")).EncryptCert
 	check("another node's encryption certificate", &mixed, now, "common name")
 	for _, purposes := range [][]string{
 		nil,
@@ -93,14 +93,14 @@ func TestWhichPairsTheFederationTrusts(t *testing.T) {
 		{tlcpcert.ServerAuth, tlcpcert.ClientAuth, certs.DocumentSigning},
 	} {
 		authority := *good
-		authority.Sign = asCA(shanghai).Certify(
+		authority.SignCert = asCA(shanghai).Certify(
 			certs.Template{CommonName: node.Name, ExtendedKeyUsage: purposes},
 			trusttest.NewKey().Public(),
 		)
 		check("an authority with a node's name", &authority, now, "purposes")
 	}
 
-	for _, c := range []*certs.Certificate{good.Sign, good.Encrypt} {
+	for _, c := range []*certs.Certificate{good.SignCert, good.EncryptCert} {
 		_, err := certs.NewPool(list.Roots, good.Chain).FindPath(c, certs.PathOptions{Use: certs.SignDocuments}, nil)
 		if !errors.Is(err, certs.ErrExtendedUsage) {
 			t.Errorf("Path(a node's certificate, for credentials) = %v, want ErrExtendedUsage", err)
@@ -145,11 +145,11 @@ func TestOpenChecksTheOwnPair(t *testing.T) {
 
 func FuzzNodeName(f *testing.F) {
 	good := issue(tlcpcerttest.New(f).Authority, Subject("310000", "n1"))
-	f.Add(good.Sign.RawSubject)
+	f.Add(good.SignCert.RawSubject)
 	f.Fuzz(func(t *testing.T, name []byte) {
-		sign := *good.Sign
+		sign := *good.SignCert
 		sign.RawSubject = name
-		p, id, err := nodeOf(&tlcp.Peer{Sign: &sign, Encrypt: good.Encrypt})
+		p, id, err := nodeOf(&tlcp.Peer{SignCert: &sign, EncryptCert: good.EncryptCert})
 		if err == nil && Subject(p, id).Name != attribute(name, commonName) {
 			t.Errorf("nodeOf(%x) = %s, %q, which has another name", name, p, id)
 		}

@@ -62,14 +62,14 @@ func (h *sessionHandler) provenCertificate(r *http.Request) (none trust.Digest, 
 		return none, errNoCertificate
 	}
 
-	return peer.Sign.Digest(), nil
+	return peer.SignCert.Digest(), nil
 }
 
 // claimedCertificate returns the digest of the certificate that r names or presents, or "". It
 // authenticates nobody.
 func claimedCertificate(r *http.Request) string {
 	if peer := clientCertificate(r); peer != nil && !api.HasSignature(r) {
-		return peer.Sign.Digest().String()
+		return peer.SignCert.Digest().String()
 	}
 
 	return login.ClaimedCertificate(r)

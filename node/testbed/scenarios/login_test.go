@@ -50,7 +50,7 @@ func TestLoginByTLCP(t *testing.T) {
 		}
 
 		signIn("unknown-certificate", api.LoginHeader)
-		err := nodes[0].Enrol(access.Principal{Name: "li", Role: access.RoleOperator}, pair.Identity().Sign)
+		err := nodes[0].Enrol(access.Principal{Name: "li", Role: access.RoleOperator}, pair.Identity().SignCert)
 		if err != nil {
 			t.Fatal(err)
 		}

@@ -143,7 +143,7 @@ func connectTLCP(api config.API, address string, with connect.Config) (*client.C
 	}
 
 	return connect.NewTLCPClient("https://"+address, &tlcp.Config{VerifyPeer: func(p *tlcp.Peer) error {
-		if p.Sign.Digest() != own.Sign.Digest() {
+		if p.SignCert.Digest() != own.SignCert.Digest() {
 			return errors.New("the server does not use the certificate in tlcp-api.pem")
 		}
 

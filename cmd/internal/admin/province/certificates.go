@@ -338,14 +338,14 @@ func (c *issuer) certifyPair(m machine, name string, subject tlcpcert.Subject, r
 	}
 
 	ca, err := open()
-	if err != nil || (whole && old.Sign.Issuer() != ca.Certificate.Subject()) {
+	if err != nil || (whole && old.SignCert.Issuer() != ca.Certificate.Subject()) {
 		return err
 	}
 
 	if whole { // the keys may have a passphrase of their own
 		return certifyPair(c.p.dir, ca, paths.Certificate, subject, tlcpcert.Request{
-			Sign:    old.Sign.SM2Key(),
-			Encrypt: old.Encrypt.SM2Key(),
+			Sign:    old.SignCert.SM2Key(),
+			Encrypt: old.EncryptCert.SM2Key(),
 		}, c.now)
 	}
 

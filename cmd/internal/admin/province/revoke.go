@@ -102,7 +102,7 @@ func (t TLCP) Issued(name string) ([]*tlcp.Peer, error) {
 	pairs, err := t.registered()
 	names := []string{name, tlcpnodes.Subject(t.p.Code, name).Name}
 	pairs = slices.DeleteFunc(pairs, func(p *tlcp.Peer) bool {
-		return !slices.Contains(names, tlcpnodes.NameOf(p.Sign))
+		return !slices.Contains(names, tlcpnodes.NameOf(p.SignCert))
 	})
 	if err == nil && len(pairs) == 0 {
 		err = fmt.Errorf("%s has no pair with the name %.100q", filepath.Join(t.p.dir, issuedDir), name)
@@ -175,7 +175,7 @@ func (p *Province) Enrol(who access.Principal, c *certs.Certificate) error {
 // checkUnused returns an error if a would lock out a current node.
 func (t TLCP) checkUnused(a *tlcp.Authorities) error {
 	for id, pair := range t.nodePairs() {
-		if a.Revokes(pair) {
+		if a.IsRevoked(pair) {
 			return fmt.Errorf("the node %s still uses these keys; first remove the node or replace its keys", id)
 		}
 	}
