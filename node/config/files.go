@@ -59,7 +59,7 @@ func (c *Config) fileSlots() []fileSlot {
 		signKey := fileSlot{&t.SignKey, nil, isRequired}
 		encryptKey := fileSlot{&t.EncryptKey, nil, isRequired}
 		for _, connection := range connections {
-			paths := tlcpcert.Beside(connection.CertificateFile(), "")
+			paths := tlcpcert.PathsFor(connection.CertificateFile(), "")
 			certificate.names = append(certificate.names, paths.Certificate)
 			signKey.names = append(signKey.names, paths.SignKey)
 			encryptKey.names = append(encryptKey.names, paths.EncryptKey)
@@ -208,8 +208,8 @@ func (c *Config) PathsByFileName() map[string]string {
 	}
 
 	if m := c.Mirror; m != nil && m.TLCPCertificateFile != "" {
-		names := tlcpcert.Beside(MirrorTLCPFile, "")
-		paths := tlcpcert.Beside(m.TLCPCertificateFile, "")
+		names := tlcpcert.PathsFor(MirrorTLCPFile, "")
+		paths := tlcpcert.PathsFor(m.TLCPCertificateFile, "")
 		pathsByName[names.SignKey] = paths.SignKey
 		pathsByName[names.EncryptKey] = paths.EncryptKey
 	}

@@ -22,7 +22,7 @@ func openPairs(cfg *config.Config, protector keyfile.Protector, log *slog.Logger
 	pairs := map[string]*tlcpcert.Files{}
 	for _, s := range cfg.HTTPOverTLCP() {
 		c := Pair(cfg, s.TLCP, protector, log)
-		c.Setting = s.Name
+		c.SettingName = s.Name
 		files, err := tlcpcert.Open(c)
 		if err != nil {
 			return nil, fmt.Errorf("%s: %w", s.Name, err)
@@ -37,10 +37,10 @@ func openPairs(cfg *config.Config, protector keyfile.Protector, log *slog.Logger
 // Pair returns the settings with which the files of t are opened.
 func Pair(cfg *config.Config, t *config.TLCP, protector keyfile.Protector, log *slog.Logger) tlcpcert.Config {
 	return tlcpcert.Config{
-		Paths:   *t,
-		Signed:  cfg.Source.Verifier,
-		Logger:  log,
-		LoadKey: func(path string) (*sm2sig.PrivateKey, error) { return keyfile.LoadSM2(path, protector) },
+		Paths:        *t,
+		FileVerifier: cfg.Source.Verifier,
+		Logger:       log,
+		LoadKey:      func(path string) (*sm2sig.PrivateKey, error) { return keyfile.LoadSM2(path, protector) },
 	}
 }
 

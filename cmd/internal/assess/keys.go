@@ -163,7 +163,7 @@ func (c *collector) certificates() {
 	files = slices.DeleteFunc(files, func(file string) bool { return file == "" })
 	slices.Sort(files)
 	for _, file := range slices.Compact(files) {
-		all, err := tlcpcert.Read(file)
+		all, err := tlcpcert.ReadCertificates(file)
 		name := filepath.Base(file)
 		foreign := slices.ContainsFunc(all, func(one *certs.Certificate) bool { return one.SM2Key() == nil })
 		p := c.check(

@@ -103,7 +103,7 @@ func (c *collector) clientOf(l listener) (*tlcp.Config, error) {
 
 	if l.mutual {
 		load := func(path string) (*sm2sig.PrivateKey, error) { return keyfile.LoadSM2(path, c.protector) }
-		files, err := tlcpcert.Open(tlcpcert.Config{Paths: *l.tlcp, Setting: l.id, LoadKey: load})
+		files, err := tlcpcert.Open(tlcpcert.Config{Paths: *l.tlcp, SettingName: l.id, LoadKey: load})
 		if err != nil {
 			return nil, err
 		}

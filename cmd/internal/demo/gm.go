@@ -150,7 +150,7 @@ func (g *gm) protect(ctx context.Context, m *member, shared *config.Config, own 
 	}
 
 	counter, err := tlcpcert.Open(tlcpcert.Config{
-		Paths:   tlcpcert.Beside(m.path(counterPair), m.path(province.TLCPCAFile)),
+		Paths:   tlcpcert.PathsFor(m.path(counterPair), m.path(province.TLCPCAFile)),
 		LoadKey: func(path string) (*sm2sig.PrivateKey, error) { return keyfile.LoadSM2(path, m.users.protector) },
 	})
 	if err != nil {

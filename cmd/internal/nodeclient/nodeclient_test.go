@@ -26,7 +26,7 @@ func TestProfileSelectsTLCP(t *testing.T) {
 	defer s.Close()
 
 	address := strings.Replace(s.URL, "http:", "https:", 1)
-	pair := ca.Issue(t, tlcpcert.Subject{Name: "wang", Client: true}).Certificate
+	pair := ca.Issue(t, tlcpcert.Subject{Name: "wang", ClientOnly: true}).Certificate
 	for name, test := range map[string]struct {
 		node  string
 		ca    []byte

@@ -148,9 +148,9 @@ func (cfg Config) tlcpConfigFor(u *url.URL) (*tlcp.Config, error) {
 		return nil, nil
 	}
 
-	trustedCAs, err := tlcpcert.ParseTrusted(cfg.CA)
+	trustedCAs, err := tlcpcert.ParseTrustStore(cfg.CA)
 	if cfg.CAFile != "" {
-		trustedCAs, err = tlcpcert.ReadTrusted(cfg.CAFile)
+		trustedCAs, err = tlcpcert.ReadTrustStore(cfg.CAFile)
 	}
 
 	if err != nil ||
@@ -166,10 +166,10 @@ func (cfg Config) tlcpConfigFor(u *url.URL) (*tlcp.Config, error) {
 	}
 
 	files, err := tlcpcert.Open(tlcpcert.Config{
-		Paths:   tlcpcert.Beside(cfg.CertificateFile, cfg.CAFile),
-		Trusted: trustedCAs,
-		LoadKey: cfg.loadKey,
-		Signed:  cfg.FileVerifier,
+		Paths:        tlcpcert.PathsFor(cfg.CertificateFile, cfg.CAFile),
+		TrustStore:   trustedCAs,
+		LoadKey:      cfg.loadKey,
+		FileVerifier: cfg.FileVerifier,
 	})
 	if err != nil {
 		return nil, err

@@ -5,7 +5,7 @@
 // turns them into the configuration of package tlcp. Changed files take effect without a restart; if
 // they are inconsistent, for example halfway through a renewal, the previous ones stay in use.
 //
-// Revocation uses no CRL. The file of trusted CAs lists the revoked keys instead; see Trusted.
+// Revocation uses no CRL. The file of trusted CAs lists the revoked keys instead; see TrustStore.
 package tlcpcert
 
 import (
@@ -36,24 +36,24 @@ type Paths struct {
 	EncryptKey  string `yaml:"encryptKey,omitempty"`
 	CA          string `yaml:"ca,omitempty"` // PEM: the CAs of the other side, and revoked keys
 
-	// For peers that read the standard differently: see tlcp.Config.
+	// For peers that interpret the standard differently: see tlcp.Config.
 	OneClientCertificate bool `yaml:"oneClientCertificate,omitempty"`
 	SignMessages         bool `yaml:"signMessages,omitempty"`
 }
 
-// Beside returns the paths for the pair in x.pem, whose keys are x-sign-key.pem and
+// PathsFor returns the paths for the pair in x.pem, whose keys are x-sign-key.pem and
 // x-encrypt-key.pem. Either argument may be empty.
-func Beside(certificate, ca string) Paths {
-	if certificate == "" {
-		return Paths{CA: ca}
+func PathsFor(certFile, caFile string) Paths {
+	if certFile == "" {
+		return Paths{CA: caFile}
 	}
 
-	stem := strings.TrimSuffix(certificate, ".pem")
+	stem := strings.TrimSuffix(certFile, ".pem")
 	return Paths{
-		Certificate: certificate,
+		Certificate: certFile,
 		SignKey:     stem + "-sign-key.pem",
 		EncryptKey:  stem + "-encrypt-key.pem",
-		CA:          ca,
+		CA:          caFile,
 	}
 }
 
@@ -71,28 +71,28 @@ func (p *Paths) Files() []*string {
 // Config configures Files.
 type Config struct {
 	Paths
-	Trusted Trusted // in place of the file, if CA is empty
-	Setting string  // for messages, such as "tlcp-api"
-	LoadKey func(path string) (*sm2sig.PrivateKey, error)
-	// Check can refuse a pair, at the start and at each reload. It may be nil.
-	Check  func(*tlcp.Identity, *tlcp.Authorities) error
-	Signed *signedfile.Verifier // checks CA at each reading; may be nil
-	Logger *slog.Logger         // nil discards
+	TrustStore  TrustStore // used instead of a file if CA is empty
+	SettingName string     // for messages, such as "tlcp-api"
+	LoadKey     func(path string) (*sm2sig.PrivateKey, error)
+	// CheckPair can refuse a pair, at the start and at each reload. It may be nil.
+	CheckPair    func(*tlcp.Identity, *tlcp.Authorities) error
+	FileVerifier *signedfile.Verifier // checks the CA file each time it is read; may be nil
+	Logger       *slog.Logger         // nil discards
 }
 
 // Files provides the latest usable content of the files. It is safe for concurrent use.
 type Files struct {
-	cfg      Config
-	turns    *limit.Queue
-	content  atomic.Pointer[content]
-	throttle reload.Throttle
-	watch    *reload.Watch // owned by the check that throttle admits
-	waiting  bool          // for the signature of the CA file; likewise
-	retry    time.Time     // when to read unchanged files again, because the key server was unavailable; likewise
+	cfg               Config
+	keyQueue          *limit.Queue
+	content           atomic.Pointer[fileContent]
+	throttle          reload.Throttle
+	watch             *reload.Watch // used only by the refresh call that throttle lets through, as are the fields below
+	awaitsCASignature bool
+	retryAt           time.Time // when to read unchanged files again, because the key server was unavailable
 }
 
-type content struct {
-	Trusted
+type fileContent struct {
+	TrustStore
 	identity    *tlcp.Identity
 	authorities *tlcp.Authorities
 }
@@ -100,13 +100,13 @@ type content struct {
 // Open loads the files. It only logs an expired pair, so that the node starts and can load the
 // replacement.
 func Open(cfg Config) (*Files, error) {
-	cfg.Logger = cmp.Or(cfg.Logger, slog.New(slog.DiscardHandler)).With("setting", cfg.Setting)
+	cfg.Logger = cmp.Or(cfg.Logger, slog.New(slog.DiscardHandler)).With("setting", cfg.SettingName)
 	var paths []string
 	for _, path := range cfg.Files() {
 		paths = append(paths, *path)
 	}
 
-	f := &Files{cfg: cfg, turns: limit.NewQueue(maxKeyUses), watch: reload.NewWatch(paths...)}
+	f := &Files{cfg: cfg, keyQueue: limit.NewQueue(maxConcurrentKeyUses), watch: reload.NewWatch(paths...)}
 	_, _ = f.watch.Changed() // load reports a missing file
 	if err := f.load(); err != nil {
 		return nil, err
@@ -121,14 +121,14 @@ func Open(cfg Config) (*Files, error) {
 }
 
 // Identity returns the pair and its keys, or nil without Paths.Certificate.
-func (f *Files) Identity() *tlcp.Identity { return f.current().identity }
+func (f *Files) Identity() *tlcp.Identity { return f.currentContent().identity }
 
 // Authorities returns the CAs, or nil without Paths.CA.
-func (f *Files) Authorities() *tlcp.Authorities { return f.current().authorities }
+func (f *Files) Authorities() *tlcp.Authorities { return f.currentContent().authorities }
 
 // CheckValidity returns an error if the pair in use or one of its intermediates has expired or is
 // not yet valid.
-func (f *Files) CheckValidity() error { return f.checkValidity(f.current().identity) }
+func (f *Files) CheckValidity() error { return f.checkValidity(f.currentContent().identity) }
 
 func (f *Files) checkValidity(id *tlcp.Identity) error {
 	for _, c := range certificatesOf(id) {
@@ -141,12 +141,13 @@ func (f *Files) checkValidity(id *tlcp.Identity) error {
 	return nil
 }
 
-// Deadlines returns the expiry of the pair and then of the CA, as far as they are configured.
-func (f *Files) Deadlines(own trust.Province) (all []expiry.Deadline) {
+// Deadlines returns the expiry of the pair and then of the CA, omitting either if it is not
+// configured.
+func (f *Files) Deadlines(localProvince trust.Province) (deadlines []expiry.Deadline) {
 	add := func(c *certs.Certificate, name, remedy string) {
-		all = append(all, expiry.Deadline{
+		deadlines = append(deadlines, expiry.Deadline{
 			Kind:      expiry.TLCPCertificate,
-			Province:  own,
+			Province:  localProvince,
 			Name:      name,
 			NotBefore: c.NotBefore,
 			ExpiresAt: c.NotAfter,
@@ -154,25 +155,25 @@ func (f *Files) Deadlines(own trust.Province) (all []expiry.Deadline) {
 		})
 	}
 
-	byEnd := func(a, b *certs.Certificate) int { return cmp.Compare(a.NotAfter, b.NotAfter) }
-	c := f.current()
-	if c.identity != nil {
+	byExpiry := func(a, b *certs.Certificate) int { return cmp.Compare(a.NotAfter, b.NotAfter) }
+	content := f.currentContent()
+	if content.identity != nil {
 		add(
-			slices.MinFunc(certificatesOf(c.identity), byEnd),
-			"certificate pair of "+f.cfg.Setting,
+			slices.MinFunc(certificatesOf(content.identity), byExpiry),
+			"certificate pair of "+f.cfg.SettingName,
 			"`hutong province key rotate certificates` issues new ones, which nodes load without a restart",
 		)
 	}
 
-	if len(c.Roots) > 0 { // the other CAs are being replaced
+	if len(content.Roots) > 0 { // only the CA that expires last matters: the others are being replaced
 		add(
-			slices.MaxFunc(c.Roots, byEnd),
-			"trusted CA of "+f.cfg.Setting,
+			slices.MaxFunc(content.Roots, byExpiry),
+			"trusted CA of "+f.cfg.SettingName,
 			"docs/operate/assessment.md describes how to replace it",
 		)
 	}
 
-	return all
+	return deadlines
 }
 
 func certificatesOf(id *tlcp.Identity) []*certs.Certificate {
@@ -183,25 +184,25 @@ func certificatesOf(id *tlcp.Identity) []*certs.Certificate {
 	return append([]*certs.Certificate{id.SignCert, id.EncryptCert}, id.Chain...)
 }
 
-func (f *Files) current() *content {
+func (f *Files) currentContent() *fileContent {
 	f.throttle.Do(f.refresh)
 	return f.content.Load()
 }
 
-// refresh loads the files if they have changed, if the signature that the CA file lacked has
-// arrived, or a minute after the key server failed.
+// refresh loads the files if they have changed, if the CA file's missing signature has arrived, or
+// a minute after the key server failed.
 func (f *Files) refresh() {
 	changed, _ := f.watch.Changed() // a missing key must not keep load from reading revocations
-	due := !f.retry.IsZero() && !time.Now().Before(f.retry)
-	if !changed && !due && (!f.waiting || f.unsigned()) {
+	isRetryDue := !f.retryAt.IsZero() && !time.Now().Before(f.retryAt)
+	if !changed && !isRetryDue && (!f.awaitsCASignature || f.isCAFileUnusable()) {
 		return
 	}
 
-	f.waiting = f.unsigned()
-	f.retry = time.Time{}
+	f.awaitsCASignature = f.isCAFileUnusable()
+	f.retryAt = time.Time{}
 	if err := f.load(); err != nil {
 		if errors.Is(err, sm2sig.ErrUnavailable) {
-			f.retry = time.Now().Add(time.Minute)
+			f.retryAt = time.Now().Add(time.Minute)
 		}
 
 		f.cfg.Logger.Error("the new TLCP certificates cannot be used; the old ones stay in use", "error", err)
@@ -210,44 +211,45 @@ func (f *Files) refresh() {
 	}
 }
 
-func (f *Files) unsigned() bool {
+func (f *Files) isCAFileUnusable() bool {
 	if f.cfg.CA == "" {
 		return false
 	}
 
-	_, err := read(f.cfg.CA, f.cfg.Signed)
+	_, err := readVerifiedTrustStore(f.cfg.CA, f.cfg.FileVerifier)
 	return err != nil
 }
 
 func (f *Files) load() (err error) {
-	old := f.content.Load()
-	c := &content{Trusted: f.cfg.Trusted}
+	oldContent := f.content.Load()
+	newContent := &fileContent{TrustStore: f.cfg.TrustStore}
 	if f.cfg.CA != "" {
-		if c.Trusted, err = read(f.cfg.CA, f.cfg.Signed); err != nil {
+		if newContent.TrustStore, err = readVerifiedTrustStore(f.cfg.CA, f.cfg.FileVerifier); err != nil {
 			return err
 		}
 	}
 
-	if f.cfg.CA != "" || len(c.Roots) > 0 {
-		c.authorities = tlcp.NewAuthorities(c.Roots, c.Revoked...)
+	if f.cfg.CA != "" || len(newContent.Roots) > 0 {
+		newContent.authorities = tlcp.NewAuthorities(newContent.Roots, newContent.RevokedKeys...)
 	}
 
-	// a fault in the own pair or a slow key server must not keep a thief connected
-	if old != nil && len(c.Revoked) > 0 {
-		kept := Trusted{old.Roots, slices.Concat(old.Revoked, c.Revoked)}
-		f.content.Store(&content{kept, old.identity, tlcp.NewAuthorities(kept.Roots, kept.Revoked...)})
+	// Apply revocations first, so that a problem with the local pair or a slow key server cannot
+	// keep an attacker connected.
+	if oldContent != nil && len(newContent.RevokedKeys) > 0 {
+		interimStore := TrustStore{oldContent.Roots, slices.Concat(oldContent.RevokedKeys, newContent.RevokedKeys)}
+		f.content.Store(&fileContent{interimStore, oldContent.identity, tlcp.NewAuthorities(interimStore.Roots, interimStore.RevokedKeys...)})
 	}
 
 	if f.cfg.Certificate != "" {
-		c.identity, err = f.loadIdentity(c.authorities)
+		newContent.identity, err = f.loadIdentity(newContent.authorities)
 	}
 
-	if err == nil && old != nil && f.checkValidity(old.identity) == nil {
-		err = f.checkValidity(c.identity)
+	if err == nil && oldContent != nil && f.checkValidity(oldContent.identity) == nil {
+		err = f.checkValidity(newContent.identity)
 	}
 
 	if err == nil {
-		f.content.Store(c)
+		f.content.Store(newContent)
 	}
 
 	return err
@@ -272,8 +274,8 @@ func (f *Files) loadIdentity(authorities *tlcp.Authorities) (*tlcp.Identity, err
 		err = tlcp.ErrRevoked
 	}
 
-	if err == nil && f.cfg.Check != nil {
-		err = f.cfg.Check(id, authorities)
+	if err == nil && f.cfg.CheckPair != nil {
+		err = f.cfg.CheckPair(id, authorities)
 	}
 
 	if err != nil {
@@ -285,20 +287,20 @@ func (f *Files) loadIdentity(authorities *tlcp.Authorities) (*tlcp.Identity, err
 
 // ReadPair parses a file like Paths.Certificate. It verifies nothing.
 func ReadPair(path string) (*tlcp.Peer, error) {
-	all, err := Read(path)
+	certificates, err := ReadCertificates(path)
 	if err != nil {
 		return nil, err
 	}
 
-	if len(all) < 2 {
+	if len(certificates) < 2 {
 		return nil, fmt.Errorf("reading %s: want the signing certificate and then the encryption certificate", path)
 	}
 
-	return &tlcp.Peer{SignCert: all[0], EncryptCert: all[1], Chain: all[2:]}, nil
+	return &tlcp.Peer{SignCert: certificates[0], EncryptCert: certificates[1], Chain: certificates[2:]}, nil
 }
 
-// Read parses one or more certificates from a PEM file of at most 256 KiB.
-func Read(path string) ([]*certs.Certificate, error) {
-	t, err := ReadTrusted(path)
+// ReadCertificates parses one or more certificates from a PEM file of at most 256 KiB.
+func ReadCertificates(path string) ([]*certs.Certificate, error) {
+	t, err := ReadTrustStore(path)
 	return t.Roots, err
 }

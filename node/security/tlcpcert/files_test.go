@@ -87,7 +87,7 @@ func TestCAFileArrivesBeforeItsSignature(t *testing.T) {
 			Text:        sign(1),
 			SerialsFile: main + ".serials",
 		}))
-		f := trusttest.Must(tlcpcert.Open(tlcpcert.Config{Paths: tlcpcert.Paths{CA: ca.File}, Signed: v}))
+		f := trusttest.Must(tlcpcert.Open(tlcpcert.Config{Paths: tlcpcert.Paths{CA: ca.File}, FileVerifier: v}))
 		old := f.Authorities()
 		write(ca.File, append(ca.PEM(), tlcpcerttest.New(t).PEM()...))
 		if f.Authorities() != old {

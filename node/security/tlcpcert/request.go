@@ -14,49 +14,49 @@ import (
 )
 
 const (
-	requestType = "CERTIFICATE REQUEST"
-	keyType     = "PUBLIC KEY"
+	requestPEMType   = "CERTIFICATE REQUEST"
+	publicKeyPEMType = "PUBLIC KEY"
 )
 
-// A Request asks for a pair. Its file has two PEM blocks: a PKCS #10 request of the signing key,
-// and the public encryption key, which cannot sign in a device. Nothing in the file proves who sent
-// it, so people compare its Digest.
-type Request struct{ Sign, Encrypt *sm2sig.PublicKey }
+// A Request asks for a certificate pair. Its file has two PEM blocks: a PKCS #10 request for the
+// signing key, and the bare public encryption key, because an encryption key in a device cannot
+// sign. Nothing in the file proves who sent it, so people compare its Digest.
+type Request struct{ SignKey, EncryptKey *sm2sig.PublicKey }
 
 // MakeRequest returns the content of a request's file.
-func MakeRequest(name string, sign *sm2sig.PrivateKey, encrypt *sm2sig.PublicKey) ([]byte, error) {
-	der, err := certs.MakeRequest(rand.Reader, name, sign)
+func MakeRequest(name string, signKey *sm2sig.PrivateKey, encryptKey *sm2sig.PublicKey) ([]byte, error) {
+	der, err := certs.MakeRequest(rand.Reader, name, signKey)
 	if err != nil {
 		return nil, err
 	}
 
-	return slices.Concat(pem.EncodeToMemory(&pem.Block{Type: requestType, Bytes: der}), pem.EncodeToMemory(&pem.Block{
-		Type:  keyType,
-		Bytes: encrypt.Bytes(),
+	return slices.Concat(pem.EncodeToMemory(&pem.Block{Type: requestPEMType, Bytes: der}), pem.EncodeToMemory(&pem.Block{
+		Type:  publicKeyPEMType,
+		Bytes: encryptKey.Bytes(),
 	})), nil
 }
 
 // ParseRequest parses the result of MakeRequest and verifies its signature.
 func ParseRequest(text []byte) (r Request, err error) {
-	first, rest := pem.Decode(text)
-	second, rest := pem.Decode(rest)
-	if first == nil ||
-		first.Type != requestType ||
-		second == nil ||
-		second.Type != keyType ||
+	requestBlock, rest := pem.Decode(text)
+	keyBlock, rest := pem.Decode(rest)
+	if requestBlock == nil ||
+		requestBlock.Type != requestPEMType ||
+		keyBlock == nil ||
+		keyBlock.Type != publicKeyPEMType ||
 		len(bytes.TrimSpace(rest)) > 0 {
 		return r, errors.New("want a certificate request and a public key, as `hutong keys request` writes them")
 	}
 
-	if r.Sign, err = certs.KeyFromRequest(first.Bytes); err != nil {
+	if r.SignKey, err = certs.KeyFromRequest(requestBlock.Bytes); err != nil {
 		return Request{}, err
 	}
 
-	if r.Encrypt, err = sm2sig.ParsePublicKey(second.Bytes); err != nil {
+	if r.EncryptKey, err = sm2sig.ParsePublicKey(keyBlock.Bytes); err != nil {
 		return Request{}, err
 	}
 
-	if r.Sign.Equal(r.Encrypt) {
+	if r.SignKey.Equal(r.EncryptKey) {
 		return Request{}, errors.New("the request has the same key twice")
 	}
 
@@ -64,4 +64,4 @@ func ParseRequest(text []byte) (r Request, err error) {
 }
 
 // Digest returns the SM3 of both keys.
-func (r Request) Digest() trust.Digest { return sm3.Sum(r.Sign.Bytes(), r.Encrypt.Bytes()) }
+func (r Request) Digest() trust.Digest { return sm3.Sum(r.SignKey.Bytes(), r.EncryptKey.Bytes()) }

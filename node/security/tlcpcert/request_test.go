@@ -14,11 +14,11 @@ func TestParseRequest(t *testing.T) {
 	encrypt := trusttest.NewKey().Public()
 	good := trusttest.Must(tlcpcert.MakeRequest("counter", sign, encrypt))
 	r, err := tlcpcert.ParseRequest(good)
-	if err != nil || !r.Sign.Equal(sign.Public()) || !r.Encrypt.Equal(encrypt) {
+	if err != nil || !r.SignKey.Equal(sign.Public()) || !r.EncryptKey.Equal(encrypt) {
 		t.Fatalf("ParseRequest() = %v, %v, want both keys", r, err)
 	}
 
-	if other := (tlcpcert.Request{Sign: r.Sign, Encrypt: trusttest.NewKey().Public()}); other.Digest() == r.Digest() {
+	if other := (tlcpcert.Request{SignKey: r.SignKey, EncryptKey: trusttest.NewKey().Public()}); other.Digest() == r.Digest() {
 		t.Error("Digest() does not cover the encryption key")
 	}
 
@@ -49,7 +49,7 @@ func FuzzParseRequest(f *testing.F) {
 			pem.EncodeToMemory(&pem.Block{Type: block.Type, Bytes: der}),
 			key,
 		))
-		if err == nil && (r.Sign == nil || r.Sign.Equal(r.Encrypt)) {
+		if err == nil && (r.SignKey == nil || r.SignKey.Equal(r.EncryptKey)) {
 			t.Errorf("ParseRequest(%x) = %v, want two keys", der, r)
 		}
 	})

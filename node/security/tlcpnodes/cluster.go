@@ -20,8 +20,8 @@ type Cluster struct{ *tlcpcert.Files }
 
 // OpenCluster loads the files. The pair must name the given node and lead to the CA.
 func OpenCluster(cfg tlcpcert.Config, own trust.Province, node string) (*Cluster, error) {
-	cfg.Setting = "tlcp-cluster"
-	cfg.Check = func(id *tlcp.Identity, ca *tlcp.Authorities) error {
+	cfg.SettingName = "tlcp-cluster"
+	cfg.CheckPair = func(id *tlcp.Identity, ca *tlcp.Authorities) error {
 		return errors.Join(checkOwn(pairOf(id), own, node), ca.Verify(pairOf(id), true, whileInForce(id)))
 	}
 

@@ -39,8 +39,8 @@ func OpenFederation(
 	node string,
 	accepted func() *national.Document,
 ) (*Federation, error) {
-	cfg.Setting = "tlcp-federation"
-	cfg.Check = func(id *tlcp.Identity, _ *tlcp.Authorities) error { return checkOwn(pairOf(id), own, node) }
+	cfg.SettingName = "tlcp-federation"
+	cfg.CheckPair = func(id *tlcp.Identity, _ *tlcp.Authorities) error { return checkOwn(pairOf(id), own, node) }
 	files, err := tlcpcert.Open(cfg)
 	if err != nil {
 		return nil, err

@@ -16,7 +16,7 @@ func TestCAKeysAndRevokedCAs(t *testing.T) {
 	w := trusttest.NewWorld(trusttest.Config{})
 	selfSigned := func() *tlcpcert.Authority {
 		ca := trusttest.Must(tlcpcert.NewAuthority("nodes", trusttest.NewKey(), time.Now()))
-		ca.Send = true
+		ca.IncludeRoot = true
 		return ca
 	}
 

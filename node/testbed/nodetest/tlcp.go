@@ -30,8 +30,8 @@ func writePairs(c *localnet.Cluster, provincial *tlcpcert.Authority) error {
 		cfg := &n.Config
 		dir := filepath.Dir(n.ConfigFile)
 		subject := tlcpnodes.Subject(c.Province, n.Config.Node)
-		cfg.Cluster.TLCP = new(tlcpcert.Beside(filepath.Join(dir, "tlcp-cluster.pem"), caFile))
-		cfg.Federation.TLCP = new(tlcpcert.Beside(filepath.Join(dir, "tlcp-federation.pem"), ""))
+		cfg.Cluster.TLCP = new(tlcpcert.PathsFor(filepath.Join(dir, "tlcp-cluster.pem"), caFile))
+		cfg.Federation.TLCP = new(tlcpcert.PathsFor(filepath.Join(dir, "tlcp-federation.pem"), ""))
 		return errors.Join(
 			tlcpcerttest.Write(own, subject, *cfg.Cluster.TLCP),
 			tlcpcerttest.Write(provincial, subject, *cfg.Federation.TLCP),

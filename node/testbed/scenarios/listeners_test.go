@@ -40,7 +40,7 @@ func TestTLCPListeners(t *testing.T) {
 
 	nodes, token := startPlanWithOperator(t, nodetest.Plan{Sockets: true, Clusters: []nodetest.ClusterPlan{plan}})
 	api := nodes[0].API()
-	files := ca.Open(t, tlcpcert.Subject{Name: "officer", Client: true})
+	files := ca.Open(t, tlcpcert.Subject{Name: "officer", ClientOnly: true})
 	over := func(identity func() *tlcp.Identity) *http.Transport {
 		transport := &http.Transport{}
 		tlcp.ConfigureTransport(transport, &tlcp.Config{Identity: identity, Authorities: files.Authorities})

@@ -29,7 +29,7 @@ func TestLoginByTLCP(t *testing.T) {
 			},
 		})
 
-		pair := ca.Open(t, tlcpcert.Subject{Name: "li", Client: true})
+		pair := ca.Open(t, tlcpcert.Subject{Name: "li", ClientOnly: true})
 		transport := &http.Transport{DialContext: nodes[0].Host.Network.DialContext}
 		tlcp.ConfigureTransport(transport, pair.ClientConfig())
 		defer transport.CloseIdleConnections()

@@ -41,7 +41,7 @@ func New(t testing.TB) *CA {
 // Issue writes a pair with new keys.
 func (ca *CA) Issue(t testing.TB, s tlcpcert.Subject) tlcpcert.Paths {
 	t.Helper()
-	p := tlcpcert.Beside(filepath.Join(t.TempDir(), "pair.pem"), ca.File)
+	p := tlcpcert.PathsFor(filepath.Join(t.TempDir(), "pair.pem"), ca.File)
 	if err := Write(ca.Authority, s, p); err != nil {
 		t.Fatal(err)
 	}

@@ -71,7 +71,7 @@ func (e *Enrollment) nodesCA(protector keyfile.Protector, now time.Time) (*tlcpc
 		return nil, err
 	}
 
-	ca.Send = true
+	ca.IncludeRoot = true
 	return ca, nil
 }
 

@@ -310,7 +310,7 @@ func (p *Province) pairsOf(m machine) map[string]tlcpcert.Subject {
 	}
 
 	if m.mirror != nil && p.uses(APIConnection) {
-		pairs[config.MirrorTLCPFile] = tlcpcert.Subject{Name: m.id, Client: true}
+		pairs[config.MirrorTLCPFile] = tlcpcert.Subject{Name: m.id, ClientOnly: true}
 	}
 
 	if m.mirror == nil && p.uses(ClusterConnection) {
@@ -325,7 +325,7 @@ func (p *Province) pairsOf(m machine) map[string]tlcpcert.Subject {
 }
 
 func (c *issuer) certifyPair(m machine, name string, subject tlcpcert.Subject, renew bool) error {
-	paths := tlcpcert.Beside(c.p.path(m.file(name)), "")
+	paths := tlcpcert.PathsFor(c.p.path(m.file(name)), "")
 	open := c.private
 	old, err := tlcpcert.ReadPair(paths.Certificate)
 	whole := err == nil && keydir.Exists(paths.SignKey) && keydir.Exists(paths.EncryptKey)
@@ -344,8 +344,8 @@ func (c *issuer) certifyPair(m machine, name string, subject tlcpcert.Subject, r
 
 	if whole { // the keys may have a passphrase of their own
 		return certifyPair(c.p.dir, ca, paths.Certificate, subject, tlcpcert.Request{
-			Sign:    old.SignCert.SM2Key(),
-			Encrypt: old.EncryptCert.SM2Key(),
+			SignKey:    old.SignCert.SM2Key(),
+			EncryptKey: old.EncryptCert.SM2Key(),
 		}, c.now)
 	}
 

@@ -36,7 +36,7 @@ type Pair struct {
 // Issue writes a pair under the private CA. Without a request, it creates the keys beside the file
 // unless they exist, so a repetition renews the pair.
 func (t TLCP) Issue(p Pair, protector keyfile.Protector, now time.Time) (tlcpcert.Paths, error) {
-	paths := tlcpcert.Beside(p.File, filepath.Join(t.p.dir, TLCPCAFile))
+	paths := tlcpcert.PathsFor(p.File, filepath.Join(t.p.dir, TLCPCAFile))
 	if p.Name == "" || p.File == "" || strings.HasPrefix(p.Name, tlcpnodes.Prefix) {
 		return paths, errors.New("a pair needs a file and a name, and the name must not be that of a node")
 	}
@@ -60,7 +60,7 @@ func (t TLCP) Issue(p Pair, protector keyfile.Protector, now time.Time) (tlcpcer
 		return paths, err
 	}
 
-	subject := tlcpcert.Subject{Name: p.Name, Hosts: p.Hosts, Client: len(p.Hosts) == 0}
+	subject := tlcpcert.Subject{Name: p.Name, Hosts: p.Hosts, ClientOnly: len(p.Hosts) == 0}
 	if p.Request == nil {
 		return paths, writePair(t.p.dir, ca, p.File, subject, p.Protector, now)
 	}
@@ -77,7 +77,7 @@ func (t TLCP) Issue(p Pair, protector keyfile.Protector, now time.Time) (tlcpcer
 func (t TLCP) checkOwner(name string, r tlcpcert.Request) error {
 	known, err := t.knownCertificates()
 	for _, c := range known {
-		if owner := tlcpnodes.NameOf(c); owner != name && (r.Sign.Equal(c.SM2Key()) || r.Encrypt.Equal(c.SM2Key())) {
+		if owner := tlcpnodes.NameOf(c); owner != name && (r.SignKey.Equal(c.SM2Key()) || r.EncryptKey.Equal(c.SM2Key())) {
 			return fmt.Errorf("a key of the request belongs to the pair of %q", owner)
 		}
 	}
@@ -103,7 +103,7 @@ func RequestPair(file, name string, protector keyfile.Protector) (path string, r
 	}
 
 	path = strings.TrimSuffix(file, ".pem") + "-request.pem"
-	return path, tlcpcert.Request{Sign: sign.Public(), Encrypt: encrypt.Public()}, keydir.Write(path, text)
+	return path, tlcpcert.Request{SignKey: sign.Public(), EncryptKey: encrypt.Public()}, keydir.Write(path, text)
 }
 
 // privateCA opens the CA of TLCPCAFile, and creates it if that file is missing.
@@ -124,7 +124,7 @@ func (t TLCP) privateCA(protector keyfile.Protector, now time.Time) (*tlcpcert.A
 		return ca, keydir.Write(file, ca.PEM())
 	}
 
-	all, err := tlcpcert.Read(file)
+	all, err := tlcpcert.ReadCertificates(file)
 	if err != nil {
 		return nil, err
 	}
@@ -157,12 +157,12 @@ func writePair(
 		return err
 	}
 
-	return certifyPair(dir, ca, file, s, tlcpcert.Request{Sign: sign.Public(), Encrypt: encrypt.Public()}, now)
+	return certifyPair(dir, ca, file, s, tlcpcert.Request{SignKey: sign.Public(), EncryptKey: encrypt.Public()}, now)
 }
 
 // pairKeys opens the keys beside the file of a pair, and creates the missing ones.
 func pairKeys(file string, protector keyfile.Protector) (sign, encrypt *sm2sig.PrivateKey, err error) {
-	paths := tlcpcert.Beside(file, "")
+	paths := tlcpcert.PathsFor(file, "")
 	if sign, err = loadOrCreateKey(paths.SignKey, keyclient.RoleTLCPSign, protector); err == nil {
 		encrypt, err = loadOrCreateKey(paths.EncryptKey, keyclient.RoleTLCPEncrypt, protector)
 	}
@@ -178,11 +178,11 @@ func certifyPair(
 	keys tlcpcert.Request,
 	now time.Time,
 ) error {
-	if err := checkNotRevoked(dir, file, keys.Sign.ID(), keys.Encrypt.ID()); err != nil {
+	if err := checkNotRevoked(dir, file, keys.SignKey.ID(), keys.EncryptKey.ID()); err != nil {
 		return err
 	}
 
-	text, err := ca.Issue(s, keys.Sign, keys.Encrypt, now)
+	text, err := ca.Issue(s, keys.SignKey, keys.EncryptKey, now)
 	if err != nil {
 		return err
 	}

@@ -186,12 +186,12 @@ func (t TLCP) checkUnused(a *tlcp.Authorities) error {
 // checkNotRevoked returns an error if the TLCPCAFile in dir lists one of the keys. owner names a
 // pair's file or a person.
 func checkNotRevoked(dir, owner string, keys ...trust.KeyID) error {
-	trusted, err := tlcpcert.ReadTrusted(filepath.Join(dir, TLCPCAFile))
+	trusted, err := tlcpcert.ReadTrustStore(filepath.Join(dir, TLCPCAFile))
 	if err != nil && !errors.Is(err, fs.ErrNotExist) { // the federation's pairs need no private CA
 		return err
 	}
 
-	if slices.ContainsFunc(keys, func(k trust.KeyID) bool { return slices.Contains(trusted.Revoked, k) }) {
+	if slices.ContainsFunc(keys, func(k trust.KeyID) bool { return slices.Contains(trusted.RevokedKeys, k) }) {
 		return fmt.Errorf("a key for %s is revoked; its owner must delete both key files, so that new keys are made",
 			owner)
 	}

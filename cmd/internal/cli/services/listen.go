@@ -36,11 +36,11 @@ func tlcpServerFlags(
 		}
 
 		files, err := tlcpcert.Open(tlcpcert.Config{
-			Paths:   tlcpcert.Beside(*pair, *ca),
-			Setting: "--tlcp-server-cert",
-			Logger:  cli.ServiceLog(c, slog.LevelInfo),
-			Signed:  verifierOf(c),
-			LoadKey: func(path string) (*sm2sig.PrivateKey, error) { return keyfile.LoadSM2(path, protector) },
+			Paths:        tlcpcert.PathsFor(*pair, *ca),
+			SettingName:  "--tlcp-server-cert",
+			Logger:       cli.ServiceLog(c, slog.LevelInfo),
+			FileVerifier: verifierOf(c),
+			LoadKey:      func(path string) (*sm2sig.PrivateKey, error) { return keyfile.LoadSM2(path, protector) },
 		})
 		if err != nil {
 			return nil, err

@@ -40,9 +40,9 @@ func TestRevokedKeysInACAFile(t *testing.T) {
 		"without a CA":   {good[len(ca.PEM()):], false},
 	} {
 		mustWrite(t, ca.File, c.text)
-		got, err := tlcpcert.ReadTrusted(ca.File)
-		if (err == nil) != c.ok || (c.ok && !slices.Equal(got.Revoked, keys)) {
-			t.Errorf("ReadTrusted(%s) = %v, %v, want success %t and both keys", name, got.Revoked, err, c.ok)
+		got, err := tlcpcert.ReadTrustStore(ca.File)
+		if (err == nil) != c.ok || (c.ok && !slices.Equal(got.RevokedKeys, keys)) {
+			t.Errorf("ReadTrusted(%s) = %v, %v, want success %t and both keys", name, got.RevokedKeys, err, c.ok)
 		}
 	}
 
@@ -93,8 +93,8 @@ func FuzzRevoke(f *testing.F) {
 		}
 
 		mustWrite(t, ca.File, text)
-		if got, err := tlcpcert.ReadTrusted(ca.File); err != nil || !slices.Contains(got.Revoked, trust.KeyID{2}) {
-			t.Errorf("ReadTrusted(%q) = %v, %v, want the added key", text, got.Revoked, err)
+		if got, err := tlcpcert.ReadTrustStore(ca.File); err != nil || !slices.Contains(got.RevokedKeys, trust.KeyID{2}) {
+			t.Errorf("ReadTrusted(%q) = %v, %v, want the added key", text, got.RevokedKeys, err)
 		}
 	})
 }
