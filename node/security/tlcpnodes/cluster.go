@@ -18,11 +18,11 @@ import (
 // A Cluster is the TLCP channel within a cluster. It is safe for concurrent use.
 type Cluster struct{ *tlcpcert.Files }
 
-// OpenCluster loads the files. The pair must name the given node and lead to the CA.
-func OpenCluster(cfg tlcpcert.Config, own trust.Province, node string) (*Cluster, error) {
+// OpenCluster loads the files. The certificate pair must name the given node and chain to the CA.
+func OpenCluster(cfg tlcpcert.Config, localProvince trust.Province, nodeID string) (*Cluster, error) {
 	cfg.SettingName = "tlcp-cluster"
 	cfg.CheckPair = func(id *tlcp.Identity, ca *tlcp.Authorities) error {
-		return errors.Join(checkOwn(pairOf(id), own, node), ca.Verify(pairOf(id), true, whileInForce(id)))
+		return errors.Join(checkNodeName(pairOf(id), localProvince, nodeID), ca.Verify(pairOf(id), true, nearestValidTime(id)))
 	}
 
 	files, err := tlcpcert.Open(cfg)
@@ -33,9 +33,9 @@ func OpenCluster(cfg tlcpcert.Config, own trust.Province, node string) (*Cluster
 	return &Cluster{files}, nil
 }
 
-// whileInForce returns the nearest time at which the pair is in force. Files reports the dates by
-// itself.
-func whileInForce(id *tlcp.Identity) time.Time {
+// nearestValidTime returns the time nearest to now at which the pair is in force. Files reports
+// problems with the validity period separately.
+func nearestValidTime(id *tlcp.Identity) time.Time {
 	return min(
 		max(trust.TimeOf(time.Now()), id.SignCert.NotBefore, id.EncryptCert.NotBefore),
 		id.SignCert.NotAfter,
@@ -43,39 +43,40 @@ func whileInForce(id *tlcp.Identity) time.Time {
 	).Std()
 }
 
-// Expires implements transport.Channel.
+// ExpiresAt implements transport.Channel.
 func (c *Cluster) ExpiresAt() time.Time { return c.Deadlines("")[0].ExpiresAt.Std() }
 
 // Secure implements transport.Channel.
-func (c *Cluster) Secure(raw net.Conn, server bool, check func(trust.Province, string) error) transport.SecureConn {
+func (c *Cluster) Secure(rawConn net.Conn, isServer bool, checkPeer func(trust.Province, string) error) transport.SecureConn {
 	cfg := c.ClientConfig()
 	cfg.VerifyPeer = func(p *tlcp.Peer) error {
-		province, id, err := nodeOf(p)
+		province, nodeID, err := nodeOf(p)
 		if err != nil {
 			return err
 		}
 
-		return check(province, id)
+		return checkPeer(province, nodeID)
 	}
 
-	return clusterConn{secure(raw, server, cfg)}
+	return clusterConn{newTLCPConn(rawConn, isServer, cfg)}
 }
 
-func secure(raw net.Conn, server bool, cfg *tlcp.Config) *tlcp.Conn {
-	if !server {
-		return tlcp.Client(raw, cfg)
+func newTLCPConn(rawConn net.Conn, isServer bool, cfg *tlcp.Config) *tlcp.Conn {
+	if !isServer {
+		return tlcp.Client(rawConn, cfg)
 	}
 
 	cfg.ClientAuth = tlcp.RequireClientCert
-	return tlcp.Server(raw, cfg)
+	return tlcp.Server(rawConn, cfg)
 }
 
 type clusterConn struct{ *tlcp.Conn }
 
-// HandshakeContext adds the errors of package transport.
+// HandshakeContext runs the handshake and wraps its error in the matching error of package
+// transport.
 func (c clusterConn) HandshakeContext(ctx context.Context) error {
 	err := c.Conn.HandshakeContext(ctx)
-	alert, alerted := errors.AsType[tlcp.Alert](err)
+	alert, isAlert := errors.AsType[tlcp.Alert](err)
 	switch {
 	case alert.IsInternalError(), errors.Is(err, sm2sig.ErrUnavailable):
 		return fmt.Errorf("%w: %w", transport.ErrNoKeys, err)
@@ -83,7 +84,7 @@ func (c clusterConn) HandshakeContext(ctx context.Context) error {
 		return fmt.Errorf("%w; %w", err, transport.ErrProtocolMismatch)
 	case errors.Is(err, certs.ErrNotInForce):
 		return fmt.Errorf("%w: %w", transport.ErrExpired, err)
-	case alerted:
+	case isAlert:
 		return fmt.Errorf("%w: %w", transport.ErrRejected, err)
 	}
 

@@ -20,57 +20,60 @@ import (
 // A Federation is the TLCP channel between provinces. It is safe for concurrent use.
 type Federation struct {
 	*tlcpcert.Files
-	national func() *national.Document
-	roots    atomic.Pointer[listedRoots]
+	nationalList func() *national.Document
+	roots        atomic.Pointer[listedRoots]
 }
 
-// listedRoots keeps the roots of one national list, because they cache verified signatures.
+// listedRoots holds the roots of one national list. They are reused because they cache verified
+// signatures.
 type listedRoots struct {
-	list trust.Digest
+	listDigest trust.Digest
 	*tlcp.Authorities
 }
 
 // OpenFederation loads the files. The pair must name the given node. The optional CAs, except
-// private ones, may certify the nodes of every admitted province. Each handshake calls accepted,
-// which returns the national list or nil.
+// private ones, may certify the nodes of every admitted province. Each handshake calls
+// nationalList, which returns the accepted national list or nil.
 func OpenFederation(
 	cfg tlcpcert.Config,
-	own trust.Province,
-	node string,
-	accepted func() *national.Document,
+	localProvince trust.Province,
+	nodeID string,
+	nationalList func() *national.Document,
 ) (*Federation, error) {
 	cfg.SettingName = "tlcp-federation"
-	cfg.CheckPair = func(id *tlcp.Identity, _ *tlcp.Authorities) error { return checkOwn(pairOf(id), own, node) }
+	cfg.CheckPair = func(id *tlcp.Identity, _ *tlcp.Authorities) error {
+		return checkNodeName(pairOf(id), localProvince, nodeID)
+	}
 	files, err := tlcpcert.Open(cfg)
 	if err != nil {
 		return nil, err
 	}
 
-	return &Federation{Files: files, national: accepted}, nil
+	return &Federation{Files: files, nationalList: nationalList}, nil
 }
 
 // Secure implements admission.Channel.
-func (f *Federation) Secure(raw net.Conn, server bool, verified func(trust.Province)) admission.SecureConn {
+func (f *Federation) Secure(rawConn net.Conn, isServer bool, onVerified func(trust.Province)) admission.SecureConn {
 	cfg := f.ClientConfig()
-	cfg.Authorities = nil // they depend on the province
+	cfg.Authorities = nil // the trusted CAs depend on the peer's province
 	cfg.VerifyPeer = func(p *tlcp.Peer) error {
-		province, err := f.verify(p, !server, time.Now())
+		province, err := f.verifyPeer(p, !isServer, time.Now())
 		if err == nil {
-			verified(province)
+			onVerified(province)
 		}
 
 		return err
 	}
 
-	return secure(raw, server, cfg)
+	return newTLCPConn(rawConn, isServer, cfg)
 }
 
-// CheckIssuer returns an error unless a CA in the pair's file or in Paths.CA issued the own pair.
-// It needs no national list.
+// CheckIssuer returns an error unless a CA in the pair's file or in Paths.CA issued this node's
+// pair. It needs no national list.
 func (f *Federation) CheckIssuer() error {
 	id := f.Identity()
-	err := tlcp.NewAuthorities(id.Chain).Verify(pairOf(id), true, whileInForce(id))
-	if err == nil || f.Authorities().Verify(pairOf(id), true, whileInForce(id)) == nil {
+	err := tlcp.NewAuthorities(id.Chain).Verify(pairOf(id), true, nearestValidTime(id))
+	if err == nil || f.Authorities().Verify(pairOf(id), true, nearestValidTime(id)) == nil {
 		return nil
 	}
 
@@ -80,90 +83,90 @@ func (f *Federation) CheckIssuer() error {
 	)
 }
 
-// Warnings reports it if the own pair fails the checks of other provinces under the accepted
-// national list. f may be nil.
+// Warnings returns a warning if this node's pair would fail the checks of other provinces under the
+// accepted national list. f may be nil.
 func (f *Federation) Warnings() []string {
-	if f == nil || f.national() == nil {
+	if f == nil || f.nationalList() == nil {
 		return nil
 	}
 
-	if _, err := f.verify(pairOf(f.Identity()), true, time.Now()); err != nil {
+	if _, err := f.verifyPeer(pairOf(f.Identity()), true, time.Now()); err != nil {
 		return []string{fmt.Sprintf("other provinces reject the pair in tlcp-federation.pem: %v", err)}
 	}
 
 	return nil
 }
 
-var errNoList = errors.New("this node has no national list yet, so it trusts no other province")
+var errNoNationalList = errors.New("this node has no national list yet, so it trusts no other province")
 
-// verify returns the province to which a pair belongs. A client's province must be admitted. A
+// verifyPeer returns the province to which a pair belongs. A client's province must be admitted. A
 // server's may be suspended or withdrawn, because it still receives offers of the national list.
-// Without a list, verify accepts any node as a client, of the province "".
-func (f *Federation) verify(p *tlcp.Peer, server bool, now time.Time) (trust.Province, error) {
-	code, _, err := nodeOf(p)
+// Without a national list, verifyPeer accepts any node as a client and returns an empty province.
+func (f *Federation) verifyPeer(peer *tlcp.Peer, isServer bool, now time.Time) (trust.Province, error) {
+	province, _, err := nodeOf(peer)
 	if err != nil {
 		return "", err
 	}
 
-	list := f.national()
+	list := f.nationalList()
 	if list == nil {
-		if server {
-			return "", errNoList
+		if isServer {
+			return "", errNoNationalList
 		}
 
 		return "", nil
 	}
 
-	entry, ok := list.Province(code)
-	if !ok || (entry.Status != national.Admitted && !server) {
+	entry, ok := list.Province(province)
+	if !ok || (entry.Status != national.Admitted && !isServer) {
 		return "", fmt.Errorf("the TLCP certificates are for %s, which national list %d does not admit",
-			code, list.Sequence)
+			province, list.Sequence)
 	}
 
 	// A private CA has no CAs below it, so its name says whose nodes it may certify. Paths match
 	// issuers by their canonical name, which is in lower case, so this check must read the same form.
-	issuer := attribute([]byte(p.SignCert.Issuer()), commonName)
-	if owner, private := strings.CutPrefix(issuer, PrivateCAPrefix); private && owner != string(code) {
-		return "", fmt.Errorf("the private CA of %.20q cannot certify a node of %s", owner, code)
+	issuer := nameAttribute([]byte(peer.SignCert.Issuer()), oidCommonName)
+	if owner, isPrivateCA := strings.CutPrefix(issuer, PrivateCAPrefix); isPrivateCA && owner != string(province) {
+		return "", fmt.Errorf("the private CA of %.20q cannot certify a node of %s", owner, province)
 	}
 
 	if entry.CAKey != nil {
-		pinned := slices.DeleteFunc(slices.Clone(p.Chain), func(ca *certs.Certificate) bool {
+		pinnedCAs := slices.DeleteFunc(slices.Clone(peer.Chain), func(ca *certs.Certificate) bool {
 			return ca.CanonicalKeyID() != entry.CAKey.ID()
 		})
-		if tlcp.NewAuthorities(pinned).Verify(&tlcp.Peer{SignCert: p.SignCert, EncryptCert: p.EncryptCert}, server, now) == nil {
-			return code, nil
+		if tlcp.NewAuthorities(pinnedCAs).Verify(&tlcp.Peer{SignCert: peer.SignCert, EncryptCert: peer.EncryptCert}, isServer, now) == nil {
+			return province, nil
 		}
 	}
 
-	if err := list.CheckNotRevoked(slices.Concat(p.Leaves(), p.Chain), trust.TimeOf(now)); err != nil {
+	if err := list.CheckNotRevoked(slices.Concat(peer.Leaves(), peer.Chain), trust.TimeOf(now)); err != nil {
 		return "", err
 	}
 
-	// The CAs of all provinces lead to the same roots. The coordinator writes the province's name
-	// into each.
-	own := *p
-	name := certs.TruncateName(entry.NameZH)
-	own.Chain = slices.DeleteFunc(slices.Clone(p.Chain), func(ca *certs.Certificate) bool {
-		return attribute(ca.RawSubject, organization) != name
+	// The CAs of all provinces chain to the same roots. The coordinator writes the province's name
+	// into each CA certificate.
+	filteredPeer := *peer
+	provinceName := certs.TruncateName(entry.NameZH)
+	filteredPeer.Chain = slices.DeleteFunc(slices.Clone(peer.Chain), func(ca *certs.Certificate) bool {
+		return nameAttribute(ca.RawSubject, oidOrganization) != provinceName
 	})
 
-	err = f.rootsOf(list).Verify(&own, server, now)
-	if outside := f.Authorities(); outside != nil && err != nil && outside.Verify(p, server, now) == nil {
-		return code, nil
+	err = f.rootsOf(list).Verify(&filteredPeer, isServer, now)
+	if externalCAs := f.Authorities(); externalCAs != nil && err != nil && externalCAs.Verify(peer, isServer, now) == nil {
+		return province, nil
 	}
 
 	if err != nil {
-		return "", fmt.Errorf("checking the pair against the CA of %s and tlcp-federation-ca.pem: %w", code, err)
+		return "", fmt.Errorf("checking the pair against the CA of %s and tlcp-federation-ca.pem: %w", province, err)
 	}
 
-	return code, nil
+	return province, nil
 }
 
 func (f *Federation) rootsOf(list *national.Document) *tlcp.Authorities {
 	roots := f.roots.Load()
-	if roots == nil || roots.list != list.Digest {
-		// a single signer is no node
+	if roots == nil || roots.listDigest != list.Digest {
+		// A root that is a single signer rather than a CA is not a node.
 		cas := slices.DeleteFunc(slices.Clone(list.Roots), func(c *certs.Certificate) bool { return !c.IsCA })
 		roots = &listedRoots{list.Digest, tlcp.NewAuthorities(cas)}
 		f.roots.Store(roots)

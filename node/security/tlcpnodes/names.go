@@ -22,58 +22,59 @@ import (
 	"github.com/hutong-project/hutong/trust/crypto/certs"
 )
 
-// Prefix starts the common name of every node's certificates.
-const Prefix = "hutong-node://"
+// CommonNamePrefix starts the common name of every node's certificates.
+const CommonNamePrefix = "hutong-node://"
 
-// PrivateCAPrefix and the owner's code form the common name of a private CA.
+// PrivateCAPrefix followed by the owning province's code forms the common name of a private CA.
 const PrivateCAPrefix = "hutong-tlcp-"
 
-// Subject returns the subject of a node's pair. The name is the common name, because outside CAs
-// rarely issue URIs as alternative names.
-func Subject(p trust.Province, id string) tlcpcert.Subject {
-	return tlcpcert.Subject{Name: Prefix + string(p) + "/" + id}
+// Subject returns the subject of a node's pair. The node's name goes in the common name, because
+// external CAs rarely issue URIs as alternative names.
+func Subject(province trust.Province, nodeID string) tlcpcert.Subject {
+	return tlcpcert.Subject{Name: CommonNamePrefix + string(province) + "/" + nodeID}
 }
 
 var (
-	errPurpose = errors.New(
+	errInvalidPurpose = errors.New(
 		"a node's TLCP certificates must have the purposes serverAuth and clientAuth, and none that signs credentials",
 	)
-	errName = errors.New("a node's TLCP certificates must have the common name hutong-node://PROVINCE/ID")
+	errInvalidCommonName = errors.New("a node's TLCP certificates must have the common name hutong-node://PROVINCE/ID")
 )
 
-// nodeOf returns the node that a pair names. An authority chooses its own name and has the same CA,
-// so only the purposes separate the two: no certificate passes both here and in a verdict.
-func nodeOf(p *tlcp.Peer) (trust.Province, string, error) {
-	for _, c := range p.Leaves() {
+// nodeOf returns the node that a pair names. An issuing authority chooses its own name and has the
+// same CA as the nodes, so only the certificate purposes distinguish an authority from a node: no
+// certificate is accepted both here and in a verdict.
+func nodeOf(peer *tlcp.Peer) (trust.Province, string, error) {
+	for _, c := range peer.Leaves() {
 		if !slices.Contains(c.ExtendedKeyUsage, tlcpcert.ServerAuth) ||
 			!slices.Contains(c.ExtendedKeyUsage, tlcpcert.ClientAuth) ||
 			c.CheckCanSign(certs.SignDocuments) == nil ||
 			c.CheckCanSign(certs.SignTimestamps) == nil {
-			return "", "", errPurpose
+			return "", "", errInvalidPurpose
 		}
 
-		if c.Subject() != p.SignCert.Subject() { // nodes are known by their names, so shared hosts do not make a pair
-			return "", "", errName
+		if c.Subject() != peer.SignCert.Subject() { // nodes are known by their names, so shared hosts do not make a pair
+			return "", "", errInvalidCommonName
 		}
 	}
 
-	rest, ok := strings.CutPrefix(NameOf(p.SignCert), Prefix)
-	code, id, _ := strings.Cut(rest, "/")
-	if !ok || id == "" || !trust.Province(code).Valid() {
-		return "", "", errName
+	rest, ok := strings.CutPrefix(CommonNameOf(peer.SignCert), CommonNamePrefix)
+	province, nodeID, _ := strings.Cut(rest, "/")
+	if !ok || nodeID == "" || !trust.Province(province).Valid() {
+		return "", "", errInvalidCommonName
 	}
 
-	return trust.Province(code), id, nil
+	return trust.Province(province), nodeID, nil
 }
 
-// NameOf returns the common name of a certificate, or "" unless it has exactly one.
-func NameOf(c *certs.Certificate) string { return attribute(c.RawSubject, commonName) }
+// CommonNameOf returns the common name of a certificate, or "" unless it has exactly one.
+func CommonNameOf(c *certs.Certificate) string { return nameAttribute(c.RawSubject, oidCommonName) }
 
-// checkOwn returns an error unless the pair names the given node.
-func checkOwn(pair *tlcp.Peer, p trust.Province, id string) error {
+// checkNodeName returns an error unless the pair names the given node.
+func checkNodeName(pair *tlcp.Peer, province trust.Province, nodeID string) error {
 	gotProvince, gotID, err := nodeOf(pair)
-	if err == nil && (gotProvince != p || gotID != id) {
-		return fmt.Errorf("the pair is for %.100q, want %s", Subject(gotProvince, gotID).Name, Subject(p, id).Name)
+	if err == nil && (gotProvince != province || gotID != nodeID) {
+		return fmt.Errorf("the pair is for %.100q, want %s", Subject(gotProvince, gotID).Name, Subject(province, nodeID).Name)
 	}
 
 	return err
@@ -84,22 +85,23 @@ func pairOf(id *tlcp.Identity) *tlcp.Peer {
 }
 
 var (
-	commonName   = asn1.ObjectIdentifier{2, 5, 4, 3}
-	organization = asn1.ObjectIdentifier{2, 5, 4, 10}
+	oidCommonName   = asn1.ObjectIdentifier{2, 5, 4, 3}
+	oidOrganization = asn1.ObjectIdentifier{2, 5, 4, 10}
 )
 
-// attribute returns the text of an attribute in a DER name, or "" unless the name has it exactly once.
-func attribute(der []byte, kind asn1.ObjectIdentifier) (text string) {
+// nameAttribute returns the text of an attribute in a DER name, or "" unless the name has it
+// exactly once.
+func nameAttribute(der []byte, oid asn1.ObjectIdentifier) (text string) {
 	var name pkix.RDNSequence
 	if rest, err := asn1.Unmarshal(der, &name); err != nil || len(rest) > 0 {
 		return ""
 	}
 
-	found := slices.DeleteFunc(slices.Concat(name...), func(a pkix.AttributeTypeAndValue) bool {
-		return !a.Type.Equal(kind)
+	matches := slices.DeleteFunc(slices.Concat(name...), func(a pkix.AttributeTypeAndValue) bool {
+		return !a.Type.Equal(oid)
 	})
-	if len(found) == 1 {
-		text, _ = found[0].Value.(string)
+	if len(matches) == 1 {
+		text, _ = matches[0].Value.(string)
 	}
 
 	return text

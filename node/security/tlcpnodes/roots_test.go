@@ -35,7 +35,7 @@ func TestCAKeysAndRevokedCAs(t *testing.T) {
 	f := trusttest.Must(OpenFederation(tlcpcert.Config{}, "", "", func() *national.Document { return list }))
 	check := func(name string, p *tlcp.Peer, want bool) {
 		t.Helper()
-		if _, err := f.verify(p, true, time.Now()); (err == nil) != want {
+		if _, err := f.verifyPeer(p, true, time.Now()); (err == nil) != want {
 			t.Errorf("verify(%s) = %v, want success %t", name, err, want)
 		}
 	}

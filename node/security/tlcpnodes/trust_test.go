@@ -65,7 +65,7 @@ func TestWhichPairsTheFederationTrusts(t *testing.T) {
 	))
 	check := func(name string, p *tlcp.Peer, at time.Time, want string) {
 		t.Helper()
-		got, err := f.verify(p, true, at)
+		got, err := f.verifyPeer(p, true, at)
 		if (want == "" && (err != nil || got != sh)) ||
 			(want != "" && (err == nil || !strings.Contains(err.Error(), want))) {
 			t.Errorf("verify(%s) = %q, %v, want error %q", name, got, err, want)
@@ -111,14 +111,14 @@ func TestWhichPairsTheFederationTrusts(t *testing.T) {
 	check("a pair under a dropped root", good, now, "no path")
 	list = w.NextNational(func(l *national.List) { l.Provinces[0].Status = national.Suspended })
 	check("a suspended province as the server", issue(outside.Authority, node), now, "")
-	_, err := f.verify(issue(outside.Authority, node), false, now)
+	_, err := f.verifyPeer(issue(outside.Authority, node), false, now)
 	if err == nil || !strings.Contains(err.Error(), "does not admit") {
 		t.Errorf("verify(a suspended province as the client) = %v, want an error", err)
 	}
 
 	list = nil
 	check("without a national list", issue(outside.Authority, node), now, "no national list")
-	if got, err := f.verify(good, false, now); got != "" || err != nil {
+	if got, err := f.verifyPeer(good, false, now); got != "" || err != nil {
 		t.Errorf("verify(a client, without a national list) = %q, %v, want no province and no error", got, err)
 	}
 }
@@ -150,7 +150,7 @@ func FuzzNodeName(f *testing.F) {
 		sign := *good.SignCert
 		sign.RawSubject = name
 		p, id, err := nodeOf(&tlcp.Peer{SignCert: &sign, EncryptCert: good.EncryptCert})
-		if err == nil && Subject(p, id).Name != attribute(name, commonName) {
+		if err == nil && Subject(p, id).Name != nameAttribute(name, oidCommonName) {
 			t.Errorf("nodeOf(%x) = %s, %q, which has another name", name, p, id)
 		}
 	})
@@ -174,7 +174,7 @@ func TestPrivateCACertifiesOnlyItsOwner(t *testing.T) {
 		func() *national.Document { return list },
 	))
 	for code, want := range map[trust.Province]bool{"330000": true, "310000": false} {
-		if _, err := f.verify(issue(private, Subject(code, "n1")), true, time.Now()); (err == nil) != want {
+		if _, err := f.verifyPeer(issue(private, Subject(code, "n1")), true, time.Now()); (err == nil) != want {
 			t.Errorf("verify(a node of %s) = %v, want success %t", code, err, want)
 		}
 	}
@@ -185,7 +185,7 @@ func TestPrivateCACertifiesOnlyItsOwner(t *testing.T) {
 			trusttest.Must(tlcpcert.NewAuthority(name, private.Key, time.Now())),
 			Subject("310000", "n1"),
 		)
-		_, err := f.verify(disguised, true, time.Now())
+		_, err := f.verifyPeer(disguised, true, time.Now())
 		if err == nil || !strings.Contains(err.Error(), "cannot certify") {
 			t.Errorf("verify(a node of 310000 with the issuer %q) = %v, want a refusal of the private CA", name, err)
 		}

@@ -37,7 +37,7 @@ type Pair struct {
 // unless they exist, so a repetition renews the pair.
 func (t TLCP) Issue(p Pair, protector keyfile.Protector, now time.Time) (tlcpcert.Paths, error) {
 	paths := tlcpcert.PathsFor(p.File, filepath.Join(t.p.dir, TLCPCAFile))
-	if p.Name == "" || p.File == "" || strings.HasPrefix(p.Name, tlcpnodes.Prefix) {
+	if p.Name == "" || p.File == "" || strings.HasPrefix(p.Name, tlcpnodes.CommonNamePrefix) {
 		return paths, errors.New("a pair needs a file and a name, and the name must not be that of a node")
 	}
 
@@ -77,7 +77,7 @@ func (t TLCP) Issue(p Pair, protector keyfile.Protector, now time.Time) (tlcpcer
 func (t TLCP) checkOwner(name string, r tlcpcert.Request) error {
 	known, err := t.knownCertificates()
 	for _, c := range known {
-		if owner := tlcpnodes.NameOf(c); owner != name && (r.SignKey.Equal(c.SM2Key()) || r.EncryptKey.Equal(c.SM2Key())) {
+		if owner := tlcpnodes.CommonNameOf(c); owner != name && (r.SignKey.Equal(c.SM2Key()) || r.EncryptKey.Equal(c.SM2Key())) {
 			return fmt.Errorf("a key of the request belongs to the pair of %q", owner)
 		}
 	}

@@ -102,7 +102,7 @@ func (t TLCP) Issued(name string) ([]*tlcp.Peer, error) {
 	pairs, err := t.registered()
 	names := []string{name, tlcpnodes.Subject(t.p.Code, name).Name}
 	pairs = slices.DeleteFunc(pairs, func(p *tlcp.Peer) bool {
-		return !slices.Contains(names, tlcpnodes.NameOf(p.SignCert))
+		return !slices.Contains(names, tlcpnodes.CommonNameOf(p.SignCert))
 	})
 	if err == nil && len(pairs) == 0 {
 		err = fmt.Errorf("%s has no pair with the name %.100q", filepath.Join(t.p.dir, issuedDir), name)
