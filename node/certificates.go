@@ -30,7 +30,7 @@ func openClusterCertificate(
 ) (cert clusterCertificate, err error) {
 	cert.localProvince = cfg.ProvinceCode()
 	if tlcpConfig := cfg.Cluster.TLCP; tlcpConfig != nil {
-		cert.tlcp, err = tlcpnodes.OpenCluster(server.Pair(cfg, tlcpConfig, protector, log), cert.localProvince, cfg.Node)
+		cert.tlcp, err = tlcpnodes.OpenCluster(server.TLCPPairConfig(cfg, tlcpConfig, protector, log), cert.localProvince, cfg.Node)
 	} else if tlsConfig := cfg.Cluster.TLS; tlsConfig != nil {
 		cert.tls, err = clustertls.Open(clustertls.Config{
 			Province:        cert.localProvince,
@@ -97,7 +97,7 @@ func (n *Node) openFederationTLCP() (err error) {
 	if tlcpConfig := s.Config.Federation.TLCP; tlcpConfig != nil {
 		currentNationalList := func() *national.Document { return s.Published.View().National }
 		n.federationTLCP, err = tlcpnodes.OpenFederation(
-			server.Pair(s.Config, tlcpConfig, s.Protector, s.Log),
+			server.TLCPPairConfig(s.Config, tlcpConfig, s.Protector, s.Log),
 			s.Config.ProvinceCode(),
 			s.Config.Node,
 			currentNationalList,
@@ -115,7 +115,7 @@ func checkFederationTLCP(cfg *config.Config, protector keyfile.Protector) error 
 	}
 
 	channel, err := tlcpnodes.OpenFederation(
-		server.Pair(cfg, cfg.Federation.TLCP, protector, nil),
+		server.TLCPPairConfig(cfg, cfg.Federation.TLCP, protector, nil),
 		cfg.ProvinceCode(),
 		cfg.Node,
 		nil,
@@ -133,7 +133,7 @@ func checkFederationTLCP(cfg *config.Config, protector keyfile.Protector) error 
 
 // tlcpDeadlines returns the expiry times of the TLCP certificates for HTTP and the federation.
 func (n *Node) tlcpDeadlines() (deadlines []expiry.Deadline) {
-	deadlines = n.server.PairDeadlines()
+	deadlines = n.server.TLCPDeadlines()
 	if n.federationTLCP != nil {
 		deadlines = append(deadlines, n.federationTLCP.Deadlines(n.server.Config.ProvinceCode())...)
 	}

@@ -32,11 +32,11 @@ func Check(cfg *config.Config) (keysDecrypted bool, err error) {
 		return false, err
 	}
 
-	if err := errors.Join(checkDataDir(cfg), server.CheckNational(cfg)); err != nil {
+	if err := errors.Join(checkDataDir(cfg), server.CheckNationalList(cfg)); err != nil {
 		return false, err
 	}
 
-	protector, protectorErr := server.Protector(cfg)
+	protector, protectorErr := server.NewProtector(cfg)
 	if protectorErr == nil {
 		defer protector.Close()
 	}
@@ -75,7 +75,7 @@ func Check(cfg *config.Config) (keysDecrypted bool, err error) {
 		return false, err
 	}
 
-	if err := server.CheckPairs(cfg, protector); err != nil {
+	if err := server.CheckTLCPPairs(cfg, protector); err != nil {
 		return false, err
 	}
 

@@ -17,7 +17,7 @@ import (
 func (n *Node) openKeys() (err error) {
 	s := n.server
 	s.Keys, n.peerKey, err = openKeys(s.Config, s.Protector)
-	s.HideNames()
+	s.PseudonymiseLog()
 	return err
 }
 

@@ -46,7 +46,7 @@ func OpenIn(env Environment, cfg *config.Config, log *slog.Logger) (*Node, error
 // newNode returns a Node whose features have not been opened yet.
 func newNode(env Environment, cfg *config.Config, log *slog.Logger) *Node {
 	n := new(Node)
-	n.server = server.New(env, cfg, log, server.Owner{
+	n.server = server.New(env, cfg, log, server.Hooks{
 		Close:    n.Close,
 		StepDown: func() { n.server.Registry.StepDown() },
 		Probe: func() {
@@ -56,7 +56,7 @@ func newNode(env Environment, cfg *config.Config, log *slog.Logger) *Node {
 			n.server.Registry.Leader()
 			n.federation.ConnectedPeerCount()
 		},
-		Details: func() []any { return []any{"p2p", n.federation.Addrs(), "peer", n.federation.ID().String()} },
+		LogAttrs: func() []any { return []any{"p2p", n.federation.Addrs(), "peer", n.federation.ID().String()} },
 	})
 
 	return n

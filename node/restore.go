@@ -91,7 +91,7 @@ func restoreRecords(cfg records.Config, backupFile io.ReadSeeker) error {
 // peer key of this node. Other provinces would refuse an unlisted node, and its recovery would
 // never finish. newerList may be nil. CheckListed neither accepts newerList nor verifies its chain.
 func CheckListed(cfg *config.Config, backupView *registry.View, newerList *national.Document) error {
-	protector, err := server.Protector(cfg)
+	protector, err := server.NewProtector(cfg)
 	if err != nil {
 		return err
 	}
@@ -155,7 +155,7 @@ func Resync(
 		return repair.ResyncResult{}, err
 	}
 
-	protector, err := server.Protector(cfg)
+	protector, err := server.NewProtector(cfg)
 	if err != nil {
 		return repair.ResyncResult{}, err
 	}

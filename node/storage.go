@@ -31,7 +31,7 @@ func OpenStorageKeys(cfg *config.Config) (*atrest.Keys, error) {
 		return nil, nil
 	}
 
-	protector, err := server.Protector(cfg)
+	protector, err := server.NewProtector(cfg)
 	if err != nil {
 		return nil, err
 	}

@@ -69,11 +69,11 @@ func open(cfg Config, listFeatures func(*Mirror) []feature.Feature) (*Mirror, er
 	}
 
 	m := &Mirror{cfg: cfg.Settings}
-	m.server = server.New(cfg.Environment, m.cfg, cfg.Logger, server.Owner{
+	m.server = server.New(cfg.Environment, m.cfg, cfg.Logger, server.Hooks{
 		Close:     m.Close,
 		CloseLast: true, // a closed registry shows an empty view, which the follower does not expect
 		Probe:     func() { m.State() },
-		Details:   func() []any { return []any{"dir", m.cfg.DataDir, "upstreams", m.cfg.Mirror.Upstreams} },
+		LogAttrs:  func() []any { return []any{"dir", m.cfg.DataDir, "upstreams", m.cfg.Mirror.Upstreams} },
 	})
 	if err := m.server.OpenSettings(); err != nil {
 		return nil, err
@@ -173,9 +173,9 @@ func CheckConfig(cfg *config.Config) error {
 	return errors.Join(
 		err,
 		m.server.CheckDataDir(),
-		server.CheckNational(cfg),
+		server.CheckNationalList(cfg),
 		server.CheckHTTPS(cfg, m.server.Protector),
-		server.CheckPairs(cfg, m.server.Protector),
+		server.CheckTLCPPairs(cfg, m.server.Protector),
 		m.Close(),
 	)
 }

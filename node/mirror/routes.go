@@ -88,7 +88,7 @@ func (m *Mirror) deadlines() []expiry.Deadline {
 	return slices.Concat(
 		expiry.Deadlines(m.registry.View(), m.server.Now()),
 		m.server.HTTPSDeadlines(),
-		m.server.PairDeadlines(),
+		m.server.TLCPDeadlines(),
 	)
 }
 

@@ -10,11 +10,11 @@ import (
 	"github.com/hutong-project/hutong/node/server/route"
 )
 
-// HTTPFeature serves the routes of all earlier features. Run stops it first. complete adds the
-// registry and whatever else only the owner has.
-func (s *Server) HTTPFeature(complete func(*route.Config, *httpapi.Config)) feature.Feature {
+// HTTPFeature serves the routes of all earlier features. Run stops this feature first. configure
+// adds the registry and anything else that only the node or mirror can supply.
+func (s *Server) HTTPFeature(configure func(*route.Config, *httpapi.Config)) feature.Feature {
 	f := feature.Step("setting up the HTTP interface", func() error {
-		s.openHTTP(complete)
+		s.openHTTP(configure)
 		return nil
 	})
 
@@ -22,8 +22,8 @@ func (s *Server) HTTPFeature(complete func(*route.Config, *httpapi.Config)) feat
 	return f
 }
 
-func (s *Server) openHTTP(complete func(*route.Config, *httpapi.Config)) {
-	common := route.Config{
+func (s *Server) openHTTP(configure func(*route.Config, *httpapi.Config)) {
+	routeCfg := route.Config{
 		Node:          s.Config.Node,
 		Province:      s.Config.ProvinceCode(),
 		AddressFilter: s.Settings.AddressFilter,
@@ -31,27 +31,27 @@ func (s *Server) openHTTP(complete func(*route.Config, *httpapi.Config)) {
 		Clock:         s.Clock,
 	}
 	if s.Audit != nil {
-		common.Audit = s.Audit
+		routeCfg.Audit = s.Audit
 	}
 
-	pages := console.NewWithBuilder(os.Getenv(console.BuilderVariable))
+	consoleHandler := console.NewWithBuilder(os.Getenv(console.BuilderVariable))
 	if os.Getenv(console.NoticeVariable) != "" {
-		pages.AddDemoNotice()
+		consoleHandler.AddDemoNotice()
 	}
 
-	c := httpapi.Config{
+	apiCfg := httpapi.Config{
 		Tokens:  s.Tokens,
 		Logger:  s.Log,
 		TLCP:    s.APITLCP(),
-		Console: pages,
+		Console: consoleHandler,
 		Proxies: s.Config.API.Proxies(),
 	}
 	if s.https != nil {
-		c.TLS = s.https.ServerConfig()
+		apiCfg.TLS = s.https.ServerConfig()
 	}
 
-	complete(&common, &c)
-	c.Shared = route.NewShared(common)
-	c.Routes = feature.Routes(s.features, c.Shared)
-	s.api = httpapi.New(c)
+	configure(&routeCfg, &apiCfg)
+	apiCfg.Shared = route.NewShared(routeCfg)
+	apiCfg.Routes = feature.Routes(s.features, apiCfg.Shared)
+	s.api = httpapi.New(apiCfg)
 }

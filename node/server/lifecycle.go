@@ -15,66 +15,66 @@ import (
 	"github.com/hutong-project/hutong/node/config"
 )
 
-// Run serves until ctx ends or a component fails, and then stops in the order and by the deadlines
-// of stop.go. It returns nil after a clean shutdown.
+// Run serves until ctx is done or a component fails, and then shuts down in the order and within
+// the deadlines that stop.go defines. It returns nil after a clean shutdown.
 func (s *Server) Run(ctx context.Context) error {
 	// The components get their own context, so that they stop in order and their exit is not
 	// mistaken for a failure.
-	work, cancel := context.WithCancel(context.WithoutCancel(ctx))
-	defer cancel()
+	componentCtx, cancelComponents := context.WithCancel(context.WithoutCancel(ctx))
+	defer cancelComponents()
 
-	var parts []func() error
+	var components []func() error
 	for _, f := range s.features {
 		if f.Run != nil {
-			parts = append(parts, func() error { return f.Run(work) })
+			components = append(components, func() error { return f.Run(componentCtx) })
 		}
 	}
 
-	for _, side := range s.sides {
-		parts = append(parts, func() error { return side.serve(s.api, side.Listener) })
+	for _, extra := range s.extraListeners {
+		components = append(components, func() error { return extra.serve(s.api, extra.Listener) })
 	}
 
-	ended := make(chan error, len(parts))
-	for _, part := range parts {
-		go func() { ended <- part() }()
+	exitErrs := make(chan error, len(components))
+	for _, run := range components {
+		go func() { exitErrs <- run() }()
 	}
 
-	watch, unwatch := context.WithCancel(ctx)
-	defer unwatch()
+	watchdogCtx, stopWatchdog := context.WithCancel(ctx)
+	defer stopWatchdog()
 
-	watching := make(chan struct{})
+	watchdogDone := make(chan struct{})
 	go func() {
-		s.service.NotifyServing(watch, s.alive)
-		close(watching)
+		s.notifier.NotifyServing(watchdogCtx, s.checkLiveness)
+		close(watchdogDone)
 	}()
 
-	s.Log.Info("serving", append([]any{"http", s.Addr()}, s.owner.Details()...)...)
+	s.Log.Info("serving", append([]any{"http", s.Addr()}, s.hooks.LogAttrs()...)...)
 
-	var failure error
-	running := len(parts)
+	var componentErr error
+	runningCount := len(components)
 	select {
 	case <-ctx.Done():
-	case failure = <-ended: // a healthy component never returns
-		running--
-		if failure == nil {
-			failure = errors.New("a component of the node stopped unexpectedly")
+	case componentErr = <-exitErrs: // a healthy component never returns
+		runningCount--
+		if componentErr == nil {
+			componentErr = errors.New("a component of the node stopped unexpectedly")
 		}
 	}
 
-	unwatch()
-	notice := time.Duration(s.Config.API.Drain)
-	s.service.NotifyStopping(notice + stopWithin)
-	if failure != nil {
-		notice = 0
-	} else if notice > 0 {
+	stopWatchdog()
+	drainPeriod := time.Duration(s.Config.API.Drain)
+	s.notifier.NotifyStopping(drainPeriod + stopTimeout)
+	if componentErr != nil {
+		drainPeriod = 0
+	} else if drainPeriod > 0 {
 		s.api.Drain()
 	}
 
-	noticed := time.After(notice)
-	s.stop.begin(notice)
-	if s.owner.StepDown != nil {
-		err := s.stop.await("transferring leadership", stepDownBy, func() error {
-			s.owner.StepDown()
+	drainElapsed := time.After(drainPeriod)
+	s.stopClock.begin(drainPeriod)
+	if s.hooks.StepDown != nil {
+		err := s.stopClock.runStep("transferring leadership", stepDownDeadline, func() error {
+			s.hooks.StepDown()
 			return nil
 		})
 		if err != nil {
@@ -82,103 +82,103 @@ func (s *Server) Run(ctx context.Context) error {
 		}
 	}
 
-	if notice > 0 {
+	if drainPeriod > 0 {
 		select {
-		case <-noticed:
-		case failure = <-ended:
-			running--
+		case <-drainElapsed:
+		case componentErr = <-exitErrs:
+			runningCount--
 		}
 	}
 
-	drain, stop := context.WithTimeout(context.WithoutCancel(ctx), s.stop.left(requestsBy))
-	defer stop()
+	shutdownCtx, cancelShutdown := context.WithTimeout(context.WithoutCancel(ctx), s.stopClock.timeUntil(requestsDeadline))
+	defer cancelShutdown()
 
-	if err := s.api.Shutdown(drain); err != nil {
+	if err := s.api.Shutdown(shutdownCtx); err != nil {
 		s.Log.Warn("draining HTTP requests", "error", err)
 	}
 
-	cancel()
-	await := func() error {
-		return s.stop.await("stopping the components", featuresBy, func() (all error) {
-			for range running {
-				all = errors.Join(all, <-ended)
+	cancelComponents()
+	awaitComponents := func() error {
+		return s.stopClock.runStep("stopping the components", featuresDeadline, func() (errs error) {
+			for range runningCount {
+				errs = errors.Join(errs, <-exitErrs)
 			}
 
-			<-watching
-			return all
+			<-watchdogDone
+			return errs
 		})
 	}
 
-	if s.owner.CloseLast {
-		return errors.Join(failure, await(), s.owner.Close())
+	if s.hooks.CloseLast {
+		return errors.Join(componentErr, awaitComponents(), s.hooks.Close())
 	}
 
-	return errors.Join(failure, s.owner.Close(), await())
+	return errors.Join(componentErr, s.hooks.Close(), awaitComponents())
 }
 
 // Reconfigure applies the settings that can change at run time. It reports whether other settings
 // changed and need a restart.
-func (s *Server) Reconfigure(cfg *config.Config) (restart bool) {
-	s.auditOwn("reload", cfg)
-	same := *cfg
-	same.Source = s.Config.Source
-	same.Log = s.Config.Log
-	same.Keys.PassphraseFile = s.Config.Keys.PassphraseFile
-	same.Keys.Passphrase = s.Config.Keys.Passphrase
-	return !reflect.DeepEqual(&same, s.own)
+func (s *Server) Reconfigure(cfg *config.Config) (needsRestart bool) {
+	s.auditLifecycleEvent("reload", cfg)
+	normalisedCfg := *cfg
+	normalisedCfg.Source = s.Config.Source
+	normalisedCfg.Log = s.Config.Log
+	normalisedCfg.Keys.PassphraseFile = s.Config.Keys.PassphraseFile
+	normalisedCfg.Keys.Passphrase = s.Config.Keys.Passphrase
+	return !reflect.DeepEqual(&normalisedCfg, s.localConfig)
 }
 
-// Serve calls open and serves until ctx ends. It notifies the service manager, if there is one. It
-// passes configurations from changes, which may be nil, to Reconfigure.
+// Serve calls open and serves until ctx is done. It notifies the service manager, if there is one.
+// It passes configurations from changes, which may be nil, to Reconfigure.
 func Serve(ctx context.Context, log *slog.Logger, changes <-chan *config.Config, open func() (*Server, error)) error {
-	service, err := sdnotify.Connect(log.With("part", "notify"))
+	notifier, err := sdnotify.Connect(log.With("part", "notify"))
 	if err != nil {
 		return err
 	}
 
-	opened := service.NotifyStarting()
+	markStarted := notifier.NotifyStarting()
 	s, err := open()
-	opened()
+	markStarted()
 	if err != nil {
 		return err
 	}
 
-	s.service = service
-	following, stop := context.WithCancel(ctx)
-	var group sync.WaitGroup
-	group.Go(func() {
+	s.notifier = notifier
+	reloadCtx, stopReloading := context.WithCancel(ctx)
+	var wg sync.WaitGroup
+	wg.Go(func() {
 		for {
 			select {
-			case <-following.Done():
+			case <-reloadCtx.Done():
 				return
-			case changed := <-changes:
-				err := s.Config.Source.Verifier.Check(changed.Source.Path, s.Config.SignatureSubject(), changed.Source.Text)
-				if err != nil { // stores the serial
+			case newCfg := <-changes:
+				err := s.Config.Source.Verifier.Check(newCfg.Source.Path, s.Config.SignatureSubject(), newCfg.Source.Text)
+				if err != nil { // a successful check also stores the serial
 					log.Error("reloading the configuration: keeping the current one", "error", err)
 					continue
 				}
 
-				restart := s.Reconfigure(changed)
-				log.Info("reloaded the configuration", "restartForTheRest", restart)
+				needsRestart := s.Reconfigure(newCfg)
+				log.Info("reloaded the configuration", "restartForTheRest", needsRestart)
 			}
 		}
 	})
 
 	err = s.Run(ctx)
-	stop()
-	group.Wait()
+	stopReloading()
+	wg.Wait()
 	return err
 }
 
-// alive is the watchdog's probe. It sends an HTTP request to the node and calls Owner.Probe, so it
-// fails or hangs if they do. It ignores readiness: a restart fixes a hung node, but not a missing
-// leader or a partition.
-func (s *Server) alive(ctx context.Context) error {
+// checkLiveness is the watchdog's probe. It sends an HTTP request to the node and calls
+// Hooks.Probe, so it fails or hangs if they do. It ignores readiness: a restart fixes a hung node,
+// but not a missing leader or a partition.
+func (s *Server) checkLiveness(ctx context.Context) error {
 	if err := s.probeHTTP(ctx); err != nil {
 		return fmt.Errorf("probing this node: %w", err)
 	}
 
-	s.owner.Probe()
+	s.hooks.Probe()
 	return nil
 }
 

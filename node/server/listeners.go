@@ -18,35 +18,36 @@ import (
 	"github.com/hutong-project/hutong/trust/crypto/sm2sig"
 )
 
-func openPairs(cfg *config.Config, protector keyfile.Protector, log *slog.Logger) (map[string]*tlcpcert.Files, error) {
+func openTLCPPairs(cfg *config.Config, protector keyfile.Protector, log *slog.Logger) (map[string]*tlcpcert.Files, error) {
 	pairs := map[string]*tlcpcert.Files{}
-	for _, s := range cfg.HTTPOverTLCP() {
-		c := Pair(cfg, s.TLCP, protector, log)
-		c.SettingName = s.Name
-		files, err := tlcpcert.Open(c)
+	for _, setting := range cfg.HTTPOverTLCP() {
+		pairCfg := TLCPPairConfig(cfg, setting.TLCP, protector, log)
+		pairCfg.SettingName = setting.Name
+		files, err := tlcpcert.Open(pairCfg)
 		if err != nil {
-			return nil, fmt.Errorf("%s: %w", s.Name, err)
+			return nil, fmt.Errorf("%s: %w", setting.Name, err)
 		}
 
-		pairs[s.Name] = files
+		pairs[setting.Name] = files
 	}
 
 	return pairs, nil
 }
 
-// Pair returns the settings with which the files of t are opened.
-func Pair(cfg *config.Config, t *config.TLCP, protector keyfile.Protector, log *slog.Logger) tlcpcert.Config {
+// TLCPPairConfig returns the configuration for opening the TLCP files that paths names.
+func TLCPPairConfig(cfg *config.Config, paths *config.TLCP, protector keyfile.Protector, log *slog.Logger) tlcpcert.Config {
 	return tlcpcert.Config{
-		Paths:        *t,
+		Paths:        *paths,
 		FileVerifier: cfg.Source.Verifier,
 		Logger:       log,
 		LoadKey:      func(path string) (*sm2sig.PrivateKey, error) { return keyfile.LoadSM2(path, protector) },
 	}
 }
 
-// CheckPairs reads the files of TLCP for HTTP.
-func CheckPairs(cfg *config.Config, protector keyfile.Protector) error {
-	pairs, err := openPairs(cfg, protector, slog.New(slog.DiscardHandler))
+// CheckTLCPPairs checks that the TLCP certificate pairs for HTTP can be loaded and are currently
+// valid.
+func CheckTLCPPairs(cfg *config.Config, protector keyfile.Protector) error {
+	pairs, err := openTLCPPairs(cfg, protector, slog.New(slog.DiscardHandler))
 	for _, files := range pairs {
 		err = errors.Join(err, files.CheckValidity())
 	}
@@ -54,7 +55,7 @@ func CheckPairs(cfg *config.Config, protector keyfile.Protector) error {
 	return err
 }
 
-// CheckHTTPS reads the HTTPS certificate and its key.
+// CheckHTTPS checks that the HTTPS certificate and its key can be loaded.
 func CheckHTTPS(cfg *config.Config, protector keyfile.Protector) (err error) {
 	if t := cfg.API.TLS; t != nil {
 		_, err = apitls.Open(apitls.Config{
@@ -68,13 +69,13 @@ func CheckHTTPS(cfg *config.Config, protector keyfile.Protector) (err error) {
 	return err
 }
 
-// PairDeadlines returns the expiry of the TLCP certificates for HTTP.
-func (s *Server) PairDeadlines() (all []expiry.Deadline) {
+// TLCPDeadlines returns the expiry of the TLCP certificates for HTTP.
+func (s *Server) TLCPDeadlines() (deadlines []expiry.Deadline) {
 	for _, setting := range s.Config.HTTPOverTLCP() {
-		all = append(all, s.Pairs[setting.Name].Deadlines(s.Config.ProvinceCode())...)
+		deadlines = append(deadlines, s.Pairs[setting.Name].Deadlines(s.Config.ProvinceCode())...)
 	}
 
-	return all
+	return deadlines
 }
 
 // HTTPSDeadlines returns the expiry of the HTTPS certificate, if there is one.
@@ -86,8 +87,8 @@ func (s *Server) HTTPSDeadlines() []expiry.Deadline {
 	return []expiry.Deadline{s.https.Deadline(s.Config.ProvinceCode())}
 }
 
-// A sideListener is an HTTP listener beside api.listen.
-type sideListener struct {
+// An extraListener is an HTTP listener in addition to api.listen.
+type extraListener struct {
 	net.Listener
 	serve func(*httpapi.Server, net.Listener) error
 }
@@ -112,24 +113,24 @@ func (s *Server) OpenHTTPS() (err error) {
 	return err
 }
 
-// OpenListeners opens the TLCP files for HTTP, and listens on tlcp.console and api.monitor.
-func (s *Server) OpenListeners() (err error) {
-	if s.Pairs, err = openPairs(s.Config, s.Protector, s.Log); err != nil {
+// OpenExtraListeners opens the TLCP files for HTTP, and listens on tlcp.console and api.monitor.
+func (s *Server) OpenExtraListeners() (err error) {
+	if s.Pairs, err = openTLCPPairs(s.Config, s.Protector, s.Log); err != nil {
 		return err
 	}
 
 	listen := func(address string, serve func(*httpapi.Server, net.Listener) error) error {
 		l, err := transport.NetworkOrTCP(s.Network).Listen(address)
 		if err == nil {
-			s.sides = append(s.sides, sideListener{l, serve})
+			s.extraListeners = append(s.extraListeners, extraListener{l, serve})
 		}
 
 		return err
 	}
 
 	if c := s.Config.API.Console; c != nil {
-		settings := s.Pairs[config.ConsoleTLCPName].ServerConfig(c.RequireClientCertificate)
-		err = listen(c.Listen, func(api *httpapi.Server, l net.Listener) error { return api.ServeConsole(l, settings) })
+		tlcpConfig := s.Pairs[config.ConsoleTLCPName].ServerConfig(c.RequireClientCertificate)
+		err = listen(c.Listen, func(api *httpapi.Server, l net.Listener) error { return api.ServeConsole(l, tlcpConfig) })
 	}
 
 	if err == nil && s.Config.API.Monitor != "" {
@@ -140,8 +141,8 @@ func (s *Server) OpenListeners() (err error) {
 }
 
 func (s *Server) closeListeners() error {
-	for _, side := range s.sides {
-		_ = side.Close() // Shutdown may have closed it
+	for _, extra := range s.extraListeners {
+		_ = extra.Close() // Shutdown may have closed it
 	}
 
 	if s.listener != nil {
@@ -154,8 +155,8 @@ func (s *Server) closeListeners() error {
 }
 
 // probePort checks that the server at address accepts a connection and closes it when the client
-// has nothing to say. It avoids the TLCP handshake, which needs the key server: a restart of the
-// node would not bring that back.
+// sends nothing. It avoids the TLCP handshake, which needs the key server, because restarting the
+// node would not bring the key server back.
 func probePort(ctx context.Context, address string) error {
 	conn, err := new(net.Dialer).DialContext(ctx, "tcp", address)
 	if err != nil {

@@ -13,24 +13,24 @@ import (
 )
 
 const (
-	// acceptEvery is the interval between attempts to accept the pinned list, which fail until the
-	// cluster has a leader.
-	acceptEvery = 100 * time.Millisecond
+	// acceptRetryInterval is the interval between attempts to accept the pinned list, which fail
+	// until the cluster has a leader.
+	acceptRetryInterval = 100 * time.Millisecond
 	// warnAfterAttempts is the number of attempts after which a failure is worth a warning.
 	warnAfterAttempts = 100
 )
 
-// NationalFeature gives a registry without a national list the pinned one from the directory of the
-// node or mirror, and then the later ones that lie beside it.
-func (s *Server) NationalFeature(accept func(ctx context.Context, chain [][]byte) error) feature.Feature {
-	var pinned *national.Document
+// NationalListFeature seeds a registry that has no national list. It submits the pinned list from
+// the directory of the node or mirror, and then any later lists in that directory.
+func (s *Server) NationalListFeature(accept func(ctx context.Context, chain [][]byte) error) feature.Feature {
+	var pinnedList *national.Document
 	return feature.Feature{
 		Open: func(*feature.Host) (err error) {
 			if s.Source.View().National != nil || !s.Config.HasFile(config.NationalFile) {
 				return feature.ErrOff
 			}
 
-			if pinned, err = readPinned(s.Config); err != nil { // other provinces can still supply the list
+			if pinnedList, err = readPinnedList(s.Config); err != nil { // other provinces can still supply the list
 				s.Log.Warn("the national list in the directory is not used", "error", err)
 				return feature.ErrOff
 			}
@@ -39,17 +39,17 @@ func (s *Server) NationalFeature(accept func(ctx context.Context, chain [][]byte
 		},
 		Run: func(ctx context.Context) error {
 			for attempt := 1; s.Source.View().National == nil && ctx.Err() == nil; attempt++ {
-				if err := accept(ctx, [][]byte{pinned.Raw}); err == nil {
+				if err := accept(ctx, [][]byte{pinnedList.Raw}); err == nil {
 					s.Log.Info("accepted the pinned national list", "file", s.Config.Path(config.NationalFile))
 					break
 				} else if attempt == warnAfterAttempts {
 					s.Log.Warn("the pinned national list is not accepted yet", "error", err)
 				}
 
-				_ = delay.Sleep(ctx, acceptEvery) // the loop checks ctx
+				_ = delay.Sleep(ctx, acceptRetryInterval) // the loop checks ctx
 			}
 
-			err := s.acceptLater(ctx, pinned, accept)
+			err := s.acceptLaterLists(ctx, pinnedList, accept)
 			if err != nil && ctx.Err() == nil { // other provinces can still supply the list
 				s.Log.Warn("the national list in the directory is not used", "error", err)
 			}
@@ -60,14 +60,14 @@ func (s *Server) NationalFeature(accept func(ctx context.Context, chain [][]byte
 	}
 }
 
-// acceptLater submits the lists in the directory that follow the pinned one, in order. A cluster
-// that has lost its data needs them to find the provinces that hold what it had published.
-func (s *Server) acceptLater(
+// acceptLaterLists submits the lists in the directory that follow the pinned one, in order. A
+// cluster that has lost its data needs them to find the provinces that hold what it had published.
+func (s *Server) acceptLaterLists(
 	ctx context.Context,
-	pinned *national.Document,
+	pinnedList *national.Document,
 	accept func(context.Context, [][]byte) error,
 ) error {
-	for sequence := pinned.Sequence + 1; s.Config.HasFile(config.LaterNationalFile(sequence)); sequence++ {
+	for sequence := pinnedList.Sequence + 1; s.Config.HasFile(config.LaterNationalFile(sequence)); sequence++ {
 		raw, err := os.ReadFile(s.Config.Path(config.LaterNationalFile(sequence)))
 		if err != nil {
 			return err
@@ -81,29 +81,29 @@ func (s *Server) acceptLater(
 	return nil
 }
 
-func readPinned(cfg *config.Config) (*national.Document, error) {
+func readPinnedList(cfg *config.Config) (*national.Document, error) {
 	path := cfg.Path(config.NationalFile)
 	raw, err := os.ReadFile(path)
 	if err != nil {
 		return nil, err
 	}
 
-	d, err := national.ReadTrusted(raw)
+	list, err := national.ReadTrusted(raw)
 	if err == nil {
-		err = d.CheckPinned(cfg.NationalPinDigest())
+		err = list.CheckPinned(cfg.NationalPinDigest())
 	}
 
 	if err != nil {
 		return nil, fmt.Errorf("%s is not the list that nationalPin names; install the bundle again: %w", path, err)
 	}
 
-	return d, nil
+	return list, nil
 }
 
-// CheckNational returns an error if the directory has another national list than the pinned one.
-func CheckNational(cfg *config.Config) (err error) {
+// CheckNationalList returns an error if the national list in the directory is not the pinned one.
+func CheckNationalList(cfg *config.Config) (err error) {
 	if cfg.HasFile(config.NationalFile) {
-		_, err = readPinned(cfg)
+		_, err = readPinnedList(cfg)
 	}
 
 	return err

@@ -17,30 +17,32 @@ import (
 	"github.com/hutong-project/hutong/trust/crypto/sm4/atrest"
 )
 
-// ProtectorFeature opens Protector and watches the key server. Unless it is required, a missing
-// passphrase only fails where a key needs it.
-func (s *Server) ProtectorFeature(required bool) feature.Feature {
+// ProtectorFeature opens NewProtector and watches the key server. Unless requirePassphrase is set,
+// a missing passphrase is an error only when a key needs it.
+func (s *Server) ProtectorFeature(requirePassphrase bool) feature.Feature {
 	f := feature.Step("opening the keys", func() (err error) {
-		s.keyServer = newKeyServerWatch(s.Log, s.Metrics)
-		s.Protector, err = observedProtector(s.Config, s.keyServer.observe)
-		if err != nil && (required || !errors.Is(err, keyfile.ErrNoPassphrase)) {
+		s.keyServerMonitor = newKeyServerMonitor(s.Log, s.Metrics)
+		s.Protector, err = newObservedProtector(s.Config, s.keyServerMonitor.observeCall)
+		if err != nil && (requirePassphrase || !errors.Is(err, keyfile.ErrNoPassphrase)) {
 			return err
 		}
 
 		s.Protector.Rounds = s.keyRounds
 		files := SecretFiles(s.Config)
-		s.keyServer.probe = func() error { return CheckKeyServer(s.Protector, files) }
+		s.keyServerMonitor.probe = func() error { return CheckKeyServer(s.Protector, files) }
 		return nil
 	})
 
-	f.Run = func(ctx context.Context) error { return s.keyServer.run(ctx) }
+	f.Run = func(ctx context.Context) error { return s.keyServerMonitor.run(ctx) }
 	return f
 }
 
-// Protector returns what opens the keys of a node. The caller closes it.
-func Protector(cfg *config.Config) (keyfile.Protector, error) { return observedProtector(cfg, nil) }
+// NewProtector returns the protector that opens a node's keys. The caller must close it.
+func NewProtector(cfg *config.Config) (keyfile.Protector, error) {
+	return newObservedProtector(cfg, nil)
+}
 
-func observedProtector(
+func newObservedProtector(
 	cfg *config.Config,
 	observe func(string, time.Duration, error),
 ) (protector keyfile.Protector, err error) {
@@ -71,37 +73,37 @@ type SecretFile struct {
 
 // SecretFiles lists the keys and other secrets of a node, without its passphrase. It omits
 // unreadable files, which Check reports.
-func SecretFiles(cfg *config.Config) (all []SecretFile) {
+func SecretFiles(cfg *config.Config) (files []SecretFile) {
 	for _, path := range cfg.FilePathFields() {
 		content, err := keyfile.Read(*path)
-		if err != nil || slices.ContainsFunc(all, func(f SecretFile) bool { return f.Path == *path }) {
+		if err != nil || slices.ContainsFunc(files, func(f SecretFile) bool { return f.Path == *path }) {
 			continue
 		}
 
 		if p := keyfile.ProtectionOf(content); p != keyfile.Unencrypted {
-			all = append(all, SecretFile{*path, p, content})
+			files = append(files, SecretFile{*path, p, content})
 		} else if slices.Contains(cfg.ExternalSecretFiles(), *path) {
-			all = append(all, SecretFile{Path: *path, Protection: p})
+			files = append(files, SecretFile{Path: *path, Protection: p})
 		}
 	}
 
-	return all
+	return files
 }
 
-// SecretWarnings names a passphrase beside the keys, and the secrets of a node with a key server
-// that are outside of it.
-func SecretWarnings(cfg *config.Config) (all []string) {
+// SecretWarnings warns about a passphrase that is stored next to the keys and, on a node with a key
+// server, about each secret that the key server does not protect.
+func SecretWarnings(cfg *config.Config) (warnings []string) {
 	if cfg.IsPassphraseNearKeys() {
-		all = append(all, fmt.Sprintf("the passphrase lies in clear beside the keys, in %s", cfg.Keys.PassphraseFile))
+		warnings = append(warnings, fmt.Sprintf("the passphrase lies in clear beside the keys, in %s", cfg.Keys.PassphraseFile))
 	}
 
 	for _, f := range SecretFiles(cfg) {
 		if f.Protection != keyfile.ByKeyServer && KeyServerSocket(cfg) != "" {
-			all = append(all, fmt.Sprintf("the key server does not protect %s", f.Path))
+			warnings = append(warnings, fmt.Sprintf("the key server does not protect %s", f.Path))
 		}
 	}
 
-	return all
+	return warnings
 }
 
 // CheckKeyServer returns an error unless the protector's key server, if any, can use all wrapped
@@ -120,15 +122,15 @@ func CheckKeyServer(protector keyfile.Protector, files []SecretFile) error {
 
 // OpenStorageKeys opens the storage keys. It returns nil if there are none.
 func OpenStorageKeys(cfg *config.Config, protector keyfile.Protector) (_ *atrest.Keys, err error) {
-	all := make([]*sm2sig.PrivateKey, len(cfg.Keys.StorageFiles))
+	keys := make([]*sm2sig.PrivateKey, len(cfg.Keys.StorageFiles))
 	for i, file := range cfg.Keys.StorageFiles {
-		if all[i], err = keyfile.LoadSM2(file, protector); err != nil {
+		if keys[i], err = keyfile.LoadSM2(file, protector); err != nil {
 			return nil, err
 		}
 	}
 
-	return atrest.NewKeys(all...)
+	return atrest.NewKeys(keys...)
 }
 
 // KeyServerWarning implements operate.Config.KeyServerWarning.
-func (s *Server) KeyServerWarning() string { return s.keyServer.warning() }
+func (s *Server) KeyServerWarning() string { return s.keyServerMonitor.warning() }

@@ -41,45 +41,45 @@ type Environment struct {
 
 // A Server runs the features of a node or a mirror.
 type Server struct {
-	feature.Host // the steps set its fields, and others only read them
+	feature.Host // the opening steps set its fields; all other code only reads them
 
-	own       *config.Config // without the shared settings
-	keyRounds int
-	known     *knownkeys.Manager
-	owner     Owner
-	features  []feature.Feature // those that are open and on
-	keyServer *keyServerWatch
-	listener  net.Listener
-	sides     []sideListener
-	https     *apitls.Reloader // nil without HTTPS
-	api       *httpapi.Server
-	service   *sdnotify.Service // nil without a service manager
-	stop      stopClock
+	localConfig      *config.Config // without the shared settings
+	keyRounds        int
+	knownKeys        *knownkeys.Manager
+	hooks            Hooks
+	features         []feature.Feature // the features that are open and enabled
+	keyServerMonitor *keyServerMonitor
+	listener         net.Listener
+	extraListeners   []extraListener
+	https            *apitls.Reloader // nil without HTTPS
+	api              *httpapi.Server
+	notifier         *sdnotify.Service // nil without a service manager
+	stopClock        stopClock
 }
 
-// An Owner is the node or the mirror that a Server runs.
-type Owner struct {
+// Hooks connects a Server to the node or mirror that it runs.
+type Hooks struct {
 	// Close releases everything in the right order, and calls Server.Close for that. It must be
 	// idempotent.
 	Close func() error
-	// StepDown transfers the leadership of the cluster, if the owner has it. It may be nil.
+	// StepDown transfers the leadership of the cluster, if this node is the leader. It may be nil.
 	StepDown func()
-	// CloseLast makes Run wait until the features have returned before it calls Close. None of them
-	// may need Close to return.
+	// CloseLast makes Run wait until the features have returned before it calls Close. No feature
+	// may then depend on Close in order to return.
 	CloseLast bool
-	// Probe calls the parts whose hanging the watchdog must notice.
+	// Probe calls into the components that the watchdog must check for hangs.
 	Probe func()
-	// Details returns more attributes for the line in the log that announces the start.
-	Details func() []any
+	// LogAttrs returns additional attributes for the log line that announces the start.
+	LogAttrs func() []any
 }
 
 // New returns a Server that has opened nothing.
-func New(env Environment, cfg *config.Config, log *slog.Logger, owner Owner) *Server {
+func New(env Environment, cfg *config.Config, log *slog.Logger, hooks Hooks) *Server {
 	if env.Clock == nil {
 		env.Clock = time.Now
 	}
 
-	s := &Server{keyRounds: env.KeyRounds, owner: owner}
+	s := &Server{keyRounds: env.KeyRounds, hooks: hooks}
 	s.Host = feature.Host{
 		Config:  cfg,
 		Clock:   env.Clock,
@@ -102,10 +102,10 @@ func New(env Environment, cfg *config.Config, log *slog.Logger, owner Owner) *Se
 // Addr returns the address on which HTTP is served.
 func (s *Server) Addr() string { return s.listener.Addr().String() }
 
-// OpenFeatures opens the features in order, and keeps those that are on. An error names the step
-// that failed.
-func (s *Server) OpenFeatures(all []feature.Feature) error {
-	for _, f := range all {
+// OpenFeatures opens the features in order, and keeps those that are enabled. An error names the
+// step that failed.
+func (s *Server) OpenFeatures(features []feature.Feature) error {
+	for _, f := range features {
 		var err error
 		if f.Open != nil {
 			err = f.Open(&s.Host)
@@ -122,9 +122,9 @@ func (s *Server) OpenFeatures(all []feature.Feature) error {
 	return nil
 }
 
-// OpenSettings reads the province settings, and replaces Config by one with the shared settings. It
-// must be called before the features are listed. It first verifies a signed configuration, which
-// names the settings key.
+// OpenSettings reads the province settings, and replaces Config with a configuration that includes
+// the shared settings. It must be called before the features are listed. It first verifies a signed
+// configuration, which names the settings key.
 func (s *Server) OpenSettings() (err error) {
 	if err := s.Config.CheckSignature(); err != nil {
 		return fmt.Errorf("checking the signed files: %w", err)
@@ -134,7 +134,7 @@ func (s *Server) OpenSettings() (err error) {
 		return fmt.Errorf("reading the province settings: %w", err)
 	}
 
-	s.own = s.Config
+	s.localConfig = s.Config
 	s.Config = s.Settings.Config()
 	s.Tokens = s.Settings.Tokens
 	return nil
@@ -146,10 +146,10 @@ func (s *Server) EnforceSignature() error { return s.Config.Source.Verifier.Enfo
 // KnownKeysFeature keeps the parsed trust lists, and the precomputed tables for their keys.
 func (s *Server) KnownKeysFeature() feature.Feature {
 	f := feature.Step("setting up the caches", func() error {
-		s.known = knownkeys.New(s.Source, s.Config.TableBudget(), s.Log.With("part", "knownkeys"))
-		return s.known.Register(s.Metrics)
+		s.knownKeys = knownkeys.New(s.Source, s.Config.TableBudget(), s.Log.With("part", "knownkeys"))
+		return s.knownKeys.Register(s.Metrics)
 	})
 
-	f.Run = func(ctx context.Context) error { return s.known.Run(ctx) }
+	f.Run = func(ctx context.Context) error { return s.knownKeys.Run(ctx) }
 	return f
 }

@@ -27,11 +27,11 @@ const (
 	callNonce   = "nonce"
 )
 
-// signOutInterval bounds how long a node that missed a sign-out stays ignorant once it can reach a
-// node that has it.
-const signOutInterval = 10 * time.Second
+// signOutSyncInterval bounds how long a node that missed a sign-out takes to learn of it, once it
+// can reach a node that has the sign-out.
+const signOutSyncInterval = 10 * time.Second
 
-// SignIn identifies the callers of a node by more than a token: by sessions, OpenID Connect and
+// SignIn identifies the callers of a node by means other than a token: sessions, OpenID Connect and
 // signed requests. The zero value is ready for Feature.
 type SignIn struct {
 	*session.Manager
@@ -40,15 +40,15 @@ type SignIn struct {
 	nonces *login.Nonces
 }
 
-// Feature opens s, and exchanges sign-outs with the other nodes. It opens before the registry,
-// which checks forwarded sessions with it.
+// Feature opens s, and exchanges sign-outs with the other nodes. It is opened before the registry,
+// which uses s to check forwarded sessions.
 func (s *SignIn) Feature() feature.Feature {
 	return feature.Feature{
 		Step:  "setting up sessions",
 		Open:  s.open,
-		Calls: []feature.Call{feature.Serve(callSignOut, s.serveSignOut), feature.Serve(callNonce, s.serveNonce)},
+		Calls: []feature.Call{feature.Serve(callSignOut, s.handleSignOut), feature.Serve(callNonce, s.handleNonce)},
 		Run: func(ctx context.Context) error {
-			return feature.Poll(ctx, signOutInterval, func(ctx context.Context) bool {
+			return feature.Poll(ctx, signOutSyncInterval, func(ctx context.Context) bool {
 				s.exchangeSignOuts(ctx)
 				return true
 			})
@@ -56,44 +56,44 @@ func (s *SignIn) Feature() feature.Feature {
 	}
 }
 
-func (s *SignIn) open(h *feature.Host) error {
-	key, err := h.ClusterKey("session")
+func (s *SignIn) open(host *feature.Host) error {
+	key, err := host.ClusterKey("session")
 	if err != nil {
 		return err
 	}
 
-	c := session.Config{
+	sessionCfg := session.Config{
 		TicketKey:         key,
-		Tokens:            h.Tokens,
-		SignOutFile:       filepath.Join(h.Config.DataDir, "sign-outs.json"),
+		Tokens:            host.Tokens,
+		SignOutFile:       filepath.Join(host.Config.DataDir, "sign-outs.json"),
 		BroadcastSignOuts: s.exchangeSignOuts,
-		Clock:             h.Clock,
+		Clock:             host.Clock,
 	}
-	if o := h.Config.API.OIDC; o != nil {
-		provider, err := readOIDC(h.Config, h.Protector)
+	if oidcSettings := host.Config.API.OIDC; oidcSettings != nil {
+		oidcCfg, err := readOIDCConfig(host.Config, host.Protector)
 		if err != nil {
 			return err
 		}
 
-		if provider.CookieKey, err = h.ClusterKey("oidc"); err != nil {
+		if oidcCfg.CookieKey, err = host.ClusterKey("oidc"); err != nil {
 			return err
 		}
 
-		provider.Clock = h.Clock
-		s.oidc = openid.New(provider)
-		c.Grants = o.Roles
+		oidcCfg.Clock = host.Clock
+		s.oidc = openid.New(oidcCfg)
+		sessionCfg.Grants = oidcSettings.Roles
 	}
 
-	s.Manager = session.New(c)
-	s.host = h
-	s.nonces = login.NewNonces(h.Config.Node)
+	s.Manager = session.New(sessionCfg)
+	s.host = host
+	s.nonces = login.NewNonces(host.Config.Node)
 	return s.LoadSignOuts()
 }
 
-// Complete adds the ways to sign in to the settings of the HTTP interface.
-func (s *SignIn) Complete(c *httpapi.Config) {
-	key := func(certificate trust.Digest) (*sm2sig.PublicKey, error) {
-		p, err := s.host.Tokens.ByCertificate(certificate)
+// ConfigureHTTP adds the sign-in methods to the settings of the HTTP interface.
+func (s *SignIn) ConfigureHTTP(cfg *httpapi.Config) {
+	lookupKey := func(certDigest trust.Digest) (*sm2sig.PublicKey, error) {
+		p, err := s.host.Tokens.ByCertificate(certDigest)
 		if err != nil {
 			return nil, err
 		}
@@ -101,30 +101,30 @@ func (s *SignIn) Complete(c *httpapi.Config) {
 		return p.EnrolledCertificate().SM2Key(), nil
 	}
 
-	c.Sessions = s.Manager
-	c.OIDC = s.oidc
-	c.Challenge = s.nonces.Challenge()
-	c.Signatures = login.NewVerifier(login.Config{
+	cfg.Sessions = s.Manager
+	cfg.OIDC = s.oidc
+	cfg.Challenge = s.nonces.Challenge()
+	cfg.Signatures = login.NewVerifier(login.Config{
 		Audience:   s.host.Config.ProvinceCode(),
-		LookupKey:  key,
+		LookupKey:  lookupKey,
 		SpendNonce: s.spendNonce,
 		Clock:      s.host.Clock,
 	})
 }
 
 // exchangeSignOuts gives the other members all sign-outs and records theirs. It needs no leader,
-// and waits for at most the time of one call.
+// and waits for at most the duration of one call.
 func (s *SignIn) exchangeSignOuts(ctx context.Context) {
-	// the next exchange tries again
-	feature.AskAll(ctx, s.host.Members, callSignOut, s.SignOuts(), func(_ string, theirs session.SignOuts, _ error) {
-		if err := s.RecordSignOuts(theirs); err != nil {
+	// A failed call is ignored, because the next exchange tries again.
+	feature.AskAll(ctx, s.host.Members, callSignOut, s.SignOuts(), func(_ string, remoteSignOuts session.SignOuts, _ error) {
+		if err := s.RecordSignOuts(remoteSignOuts); err != nil {
 			s.host.Log.Warn("storing sign-outs", "error", err)
 		}
 	})
 }
 
-func (s *SignIn) serveSignOut(_ context.Context, theirs session.SignOuts) (session.SignOuts, error) {
-	err := s.RecordSignOuts(theirs)
+func (s *SignIn) handleSignOut(_ context.Context, remoteSignOuts session.SignOuts) (session.SignOuts, error) {
+	err := s.RecordSignOuts(remoteSignOuts)
 	return s.SignOuts(), err
 }
 
@@ -135,61 +135,62 @@ func (s *SignIn) spendNonce(ctx context.Context, nonce login.Nonce) error {
 	}
 
 	_, err := feature.Ask[bool](ctx, s.host.Members, nonce.NodeID(), callNonce, nonce)
-	r, refused := trust.AsRefusal(err)
+	refusal, isRefusal := trust.AsRefusal(err)
 	if err == nil ||
-		(refused && slices.Contains([]trust.RefusalCode{api.Replayed, api.WrongTime, api.LoginLimited}, r.Code)) {
+		(isRefusal && slices.Contains([]trust.RefusalCode{api.Replayed, api.WrongTime, api.LoginLimited}, refusal.Code)) {
 		return err
 	}
 
 	return login.ErrStaleChallenge
 }
 
-func (s *SignIn) serveNonce(_ context.Context, nonce login.Nonce) (bool, error) {
+func (s *SignIn) handleNonce(_ context.Context, nonce login.Nonce) (bool, error) {
 	return true, s.nonces.Spend(nonce, s.host.Clock())
 }
 
-// readOIDC reads the files that api.oidc names. The result lacks Key and Clock.
-func readOIDC(cfg *config.Config, protector keyfile.Protector) (c openid.Config, err error) {
-	o := cfg.API.OIDC
-	c = openid.Config{
-		Issuer:      o.Issuer,
-		ClientID:    o.ClientID,
-		RedirectURL: o.RedirectURL,
-		Scopes:      o.Scopes,
-		NameClaim:   o.NameClaim,
-		GroupsClaim: o.GroupsClaim,
+// readOIDCConfig reads the files that api.oidc names. Key and Clock are not set in the result.
+func readOIDCConfig(cfg *config.Config, protector keyfile.Protector) (oidcCfg openid.Config, err error) {
+	settings := cfg.API.OIDC
+	oidcCfg = openid.Config{
+		Issuer:      settings.Issuer,
+		ClientID:    settings.ClientID,
+		RedirectURL: settings.RedirectURL,
+		Scopes:      settings.Scopes,
+		NameClaim:   settings.NameClaim,
+		GroupsClaim: settings.GroupsClaim,
 	}
-	if o.ClientSecretFile != "" {
-		secret, err := keyfile.LoadSecret(o.ClientSecretFile, protector)
+	if settings.ClientSecretFile != "" {
+		secret, err := keyfile.LoadSecret(settings.ClientSecretFile, protector)
 		if err != nil {
-			return c, err
+			return oidcCfg, err
 		}
 
-		c.ClientSecret = strings.TrimSpace(string(secret))
+		oidcCfg.ClientSecret = strings.TrimSpace(string(secret))
 	}
 
-	c.Roots, err = cfg.ReadRoots("oidc-ca.pem", o.CAFile)
-	return c, err
+	oidcCfg.Roots, err = cfg.ReadRoots("oidc-ca.pem", settings.CAFile)
+	return oidcCfg, err
 }
 
-// CheckSignIn reads the files of api.oidc and HTTPS, and creates none.
+// CheckSignIn checks that the files for api.oidc and HTTPS can be loaded. It does not create any
+// files.
 func CheckSignIn(cfg *config.Config, protector keyfile.Protector) error {
 	var oidcErr error
 	if cfg.API.OIDC != nil {
-		_, oidcErr = readOIDC(cfg, protector)
+		_, oidcErr = readOIDCConfig(cfg, protector)
 	}
 
 	return errors.Join(oidcErr, CheckHTTPS(cfg, protector))
 }
 
 // LoginDeadlines returns the expiry of the enrolled sign-in certificate that expires first, if any.
-func (s *Server) LoginDeadlines() (first []expiry.Deadline) {
+func (s *Server) LoginDeadlines() (earliest []expiry.Deadline) {
 	for _, principal := range s.Settings.Current().Access {
 		certificate := principal.EnrolledCertificate()
-		if certificate != nil && (first == nil || certificate.NotAfter < first[0].ExpiresAt) {
-			first = []expiry.Deadline{expiry.LoginDeadline(s.Config.ProvinceCode(), certificate)}
+		if certificate != nil && (earliest == nil || certificate.NotAfter < earliest[0].ExpiresAt) {
+			earliest = []expiry.Deadline{expiry.LoginDeadline(s.Config.ProvinceCode(), certificate)}
 		}
 	}
 
-	return first
+	return earliest
 }

@@ -11,60 +11,60 @@ import (
 // A server stops in these steps, each of which must end by a deadline. The deadlines count from the
 // end of api.drain, so a step gets the time that the earlier ones have left.
 //
-// Leadership goes first. A leader whose federation has closed would acknowledge revocations that no
-// other province gets. The registry closes last, because everything else uses it. To abandon it is
-// safe: it acknowledges nothing that a crash could lose.
+// Leadership is transferred first, because a leader whose federation has closed would acknowledge
+// revocations that no other province receives. The registry closes last, because everything else
+// uses it. Abandoning the registry is safe: it acknowledges nothing that a crash could lose.
 const (
-	stepDownBy = 2 * time.Second
-	requestsBy = 4 * time.Second // running HTTP requests have finished
-	featuresBy = 7 * time.Second // the features have closed and returned; one may hang on a database
-	registryBy = 9 * time.Second
-	stopWithin = 10 * time.Second
+	stepDownDeadline = 2 * time.Second
+	requestsDeadline = 4 * time.Second // running HTTP requests have finished
+	featuresDeadline = 7 * time.Second // the features have closed and returned; one may hang on a database
+	registryDeadline = 9 * time.Second
+	stopTimeout      = 10 * time.Second
 
-	// leastWait is the time of a step that begins after its deadline, because an earlier one was
-	// abandoned.
-	leastWait = 500 * time.Millisecond
+	// minStepWait is the time allowed for a step that begins after its deadline because an earlier
+	// step was abandoned.
+	minStepWait = 500 * time.Millisecond
 )
 
 // A stopClock measures the deadlines of a stop. The zero value is ready, and it is safe for
 // concurrent use.
 type stopClock struct {
-	once  sync.Once
-	start time.Time
+	startOnce sync.Once
+	startTime time.Time
 }
 
-// begin makes the deadlines count from a delay after now. Only the first call has an effect.
+// begin makes the deadlines count from now plus delay. Only the first call has an effect.
 func (c *stopClock) begin(delay time.Duration) {
-	c.once.Do(func() { c.start = time.Now().Add(delay) })
+	c.startOnce.Do(func() { c.startTime = time.Now().Add(delay) })
 }
 
-// left returns the time until a deadline, but at least leastWait.
-func (c *stopClock) left(deadline time.Duration) time.Duration {
+// timeUntil returns the time until a deadline, but at least minStepWait.
+func (c *stopClock) timeUntil(deadline time.Duration) time.Duration {
 	c.begin(0)
-	return max(time.Until(c.start.Add(deadline)), leastWait)
+	return max(time.Until(c.startTime.Add(deadline)), minStepWait)
 }
 
-// await returns the result of step, or an error at the deadline. The step then goes on until the
-// process exits.
-func (c *stopClock) await(what string, deadline time.Duration, step func() error) error {
+// runStep returns the result of step, or an error at the deadline. A step that misses its deadline
+// keeps running until the process exits.
+func (c *stopClock) runStep(description string, deadline time.Duration, step func() error) error {
 	result := make(chan error, 1)
 	go func() { result <- step() }()
 	select {
 	case err := <-result:
 		return err
-	case <-time.After(c.left(deadline)):
-		return fmt.Errorf("%s: not finished %s after the stop began", what, deadline)
+	case <-time.After(c.timeUntil(deadline)):
+		return fmt.Errorf("%s: not finished %s after the stop began", description, deadline)
 	}
 }
 
-// Close releases what the steps acquired, without waiting for requests. It is idempotent. The order
-// is: the listeners; sources, which stops whatever else calls the features; the audit log; the
-// features, the last one first; and registry, which they all use. If a feature hangs, Close returns
-// an error, and still closes the registry.
-func (s *Server) Close(sources, registry func() error) error {
+// Close releases what the opening steps acquired, without waiting for requests. It is idempotent.
+// It closes, in order: the listeners; everything else that calls the features (closeCallers); the
+// audit log; the features, in reverse order; and the registry, which they all use (closeRegistry).
+// If a feature hangs, Close returns an error but still closes the registry.
+func (s *Server) Close(closeCallers, closeRegistry func() error) error {
 	defer s.Protector.Close()
-	err := s.stop.await("closing the features", featuresBy, func() error {
-		errs := []error{s.closeListeners(), sources()}
+	err := s.stopClock.runStep("closing the features", featuresDeadline, func() error {
+		errs := []error{s.closeListeners(), closeCallers()}
 		s.closeAudit()
 		for _, f := range slices.Backward(s.features) {
 			if f.Close != nil {
@@ -75,5 +75,5 @@ func (s *Server) Close(sources, registry func() error) error {
 		return errors.Join(errs...)
 	})
 
-	return errors.Join(err, s.stop.await("closing the registry", registryBy, registry))
+	return errors.Join(err, s.stopClock.runStep("closing the registry", registryDeadline, closeRegistry))
 }

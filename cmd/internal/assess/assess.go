@@ -63,7 +63,7 @@ func Collect(ctx context.Context, cfg *config.Config, o Options) (*Report, error
 	}
 	defer os.RemoveAll(scratch)
 
-	protector, _ := server.Protector(cfg) // each check that needs a key reports its absence
+	protector, _ := server.NewProtector(cfg) // each check that needs a key reports its absence
 	defer protector.Close()
 
 	c := &collector{

@@ -116,7 +116,7 @@ func (c *collector) auditLog(o Options) {
 		return
 	}
 
-	log, err := server.AuditCheck(c.cfg, o.AuditKeys)
+	log, err := server.AuditVerifyConfig(c.cfg, o.AuditKeys)
 	if err != nil {
 		p.skipped(say(err))
 		return

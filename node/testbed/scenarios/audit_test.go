@@ -156,7 +156,7 @@ func TestAuditLogWithAKeyServer(t *testing.T) {
 	cfg := trusttest.Must(config.Load(n.ConfigFile))
 	export := func() (r *auditlog.Report, text string) {
 		r, _, err := auditlog.Export(
-			trusttest.Must(server.AuditCheck(cfg, []*sm2sig.PublicKey{key.Public()})),
+			trusttest.Must(server.AuditVerifyConfig(cfg, []*sm2sig.PublicKey{key.Public()})),
 			[]*sm2sig.PrivateKey{reader},
 			func(r *auditlog.Record) error {
 				text += strings.Join(

@@ -262,7 +262,7 @@ func TestStrayCodes(t *testing.T) {
 			}
 
 			key := f.Provinces[trust.Province(n.Config.Province)].OperatorKey().Public()
-			check := trusttest.Must(server.AuditCheck(
+			check := trusttest.Must(server.AuditVerifyConfig(
 				trusttest.Must(config.Load(n.ConfigFile)),
 				[]*sm2sig.PublicKey{key},
 			))

@@ -81,7 +81,7 @@ func withAuditLog(c *cobra.Command, action func(auditlog.VerifyConfig) error) *c
 				return err
 			}
 
-			if check, err = server.AuditCheck(cfg, keys); err != nil {
+			if check, err = server.AuditVerifyConfig(cfg, keys); err != nil {
 				return err
 			}
 		}
