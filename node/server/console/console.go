@@ -27,8 +27,8 @@ import (
 // Path is the URL path of the console.
 const Path = "/console/"
 
-// Policy is the Content-Security-Policy of every response.
-const Policy = "default-src 'none'; script-src 'self' 'wasm-unsafe-eval'; style-src 'self'; img-src 'self' blob:; connect-src 'self'; " +
+// ContentSecurityPolicy is the Content-Security-Policy of every response.
+const ContentSecurityPolicy = "default-src 'none'; script-src 'self' 'wasm-unsafe-eval'; style-src 'self'; img-src 'self' blob:; connect-src 'self'; " +
 	"frame-src blob:; manifest-src 'self'; form-action 'self'; base-uri 'none'; frame-ancestors 'none'"
 
 //go:embed static
@@ -49,59 +49,59 @@ var mediaTypes = map[string]string{
 
 // A file is an embedded file that is ready to be sent.
 type file struct {
-	plain, gzipped []byte
-	brotli         []byte // if set, the only form; browsers accept it over HTTPS
-	etag           string
+	content, gzipped []byte
+	brotli           []byte // if set, the only encoding available; browsers accept it over HTTPS
+	etag             string
 }
 
 // A Handler serves the files below Path. It is safe for concurrent use.
 type Handler struct {
 	files map[string]func() file // by URL path; each file is compressed once, at its first request
 
-	builder uint16                      // port on loopback, or 0
-	offline atomic.Pointer[offlinePage] // nil until the builder has delivered
+	builderPort uint16                      // port on loopback, or 0
+	fetchedPage atomic.Pointer[offlinePage] // nil until the builder has delivered the verifier
 }
 
 // New returns a handler for the embedded files.
 func New() *Handler { return NewWithBuilder("") }
 
-// NewWithBuilder is New for a node of the demo. If this program lacks the verifier, the handler
-// fetches it from a port on loopback when the offline page first needs it. Any text other than a
-// port number means that there is no builder.
+// NewWithBuilder is New for a node of the demo. If this program does not contain the verifier, the
+// handler fetches it from a port on loopback when the offline page first needs it. Any text other
+// than a port number means that there is no builder.
 func NewWithBuilder(port string) *Handler {
 	h := &Handler{files: map[string]func() file{}}
 	if number, err := strconv.ParseUint(port, 10, 16); err == nil {
-		h.builder = uint16(number)
+		h.builderPort = uint16(number)
 	}
 
 	// Reading an embedded file system cannot fail.
 	_ = fs.WalkDir(static, "static", func(name string, _ fs.DirEntry, _ error) error {
 		if mediaTypes[path.Ext(name)] != "" {
-			h.files[Path+strings.TrimPrefix(name, "static/")] = sync.OnceValue(func() file { return load(name) })
+			h.files[Path+strings.TrimPrefix(name, "static/")] = sync.OnceValue(func() file { return loadFile(name) })
 		}
 
 		return nil
 	})
 
-	if !HasVerifier() && h.builder == 0 {
+	if !HasVerifier() && h.builderPort == 0 {
 		h.hideOfflineLinks()
 	}
 
 	return h
 }
 
-// load reads and compresses an embedded file. It ignores errors because it only touches memory.
-func load(name string) file {
-	plain, _ := static.ReadFile(name)
-	return newFile(plain)
+// loadFile reads and compresses an embedded file. It ignores errors because it only touches memory.
+func loadFile(name string) file {
+	content, _ := static.ReadFile(name)
+	return newFile(content)
 }
 
-func newFile(plain []byte) file {
+func newFile(content []byte) file {
 	var gzipped bytes.Buffer
 	w, _ := gzip.NewWriterLevel(&gzipped, gzip.BestCompression)
-	_, _ = w.Write(plain)
+	_, _ = w.Write(content)
 	_ = w.Close()
-	return file{plain: plain, gzipped: gzipped.Bytes(), etag: etagOf(plain)}
+	return file{content: content, gzipped: gzipped.Bytes(), etag: etagOf(content)}
 }
 
 func etagOf(content []byte) string {
@@ -112,7 +112,7 @@ func etagOf(content []byte) string {
 // ServeHTTP sends a file. Browsers must revalidate their copies, so they load the new pages after
 // an upgrade.
 func (h *Handler) ServeHTTP(w http.ResponseWriter, r *http.Request) {
-	protect(w.Header())
+	setCommonHeaders(w.Header())
 	name := r.URL.Path
 	if name == Path {
 		name += "check.html"
@@ -123,21 +123,21 @@ func (h *Handler) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 		return
 	}
 
-	open, ok := h.files[name]
+	getFile, ok := h.files[name]
 	if !ok {
 		http.Error(w, "没有这个页面。No such page.", http.StatusNotFound)
 		return
 	}
 
-	h.send(w, r, name, open())
+	h.sendFile(w, r, name, getFile())
 }
 
-func (h *Handler) send(w http.ResponseWriter, r *http.Request, name string, f file) {
-	w.Header().Set(VersionHeader, h.page().version)
+func (h *Handler) sendFile(w http.ResponseWriter, r *http.Request, name string, f file) {
+	w.Header().Set(VersionHeader, h.currentOfflinePage().version)
 	w.Header().Set("Content-Type", mediaTypes[path.Ext(name)])
 	w.Header().Set("ETag", f.etag)
 	w.Header().Set("Vary", "Accept-Encoding")
-	body := f.plain
+	body := f.content
 	if f.brotli != nil {
 		// The server's usual deadline is too short for megabytes on a mobile network.
 		_ = http.NewResponseController(w).SetWriteDeadline(time.Now().Add(5 * time.Minute))
@@ -151,18 +151,18 @@ func (h *Handler) send(w http.ResponseWriter, r *http.Request, name string, f fi
 	http.ServeContent(w, r, "", time.Time{}, bytes.NewReader(body))
 }
 
-// Forbidden sends status 403 and a page that tells the user whom to ask for access. The page needs
-// no other file.
+// ServeForbidden sends status 403 and a page that tells the user whom to ask for access. The page
+// needs no other file.
 func (h *Handler) Forbidden(w http.ResponseWriter) {
-	protect(w.Header())
+	setCommonHeaders(w.Header())
 	w.Header().Set("Content-Type", mediaTypes[".html"])
 	w.WriteHeader(http.StatusForbidden)
-	_, _ = w.Write(h.files[Path+"forbidden.html"]().plain)
+	_, _ = w.Write(h.files[Path+"forbidden.html"]().content)
 }
 
-// protect sets the headers that every response has.
-func protect(h http.Header) {
-	h.Set("Content-Security-Policy", Policy)
+// setCommonHeaders sets the headers that every response has.
+func setCommonHeaders(h http.Header) {
+	h.Set("Content-Security-Policy", ContentSecurityPolicy)
 	h.Set("X-Content-Type-Options", "nosniff")
 	h.Set("X-Frame-Options", "DENY")
 	h.Set("Referrer-Policy", "same-origin")

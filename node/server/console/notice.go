@@ -6,26 +6,27 @@ import (
 	"sync"
 )
 
-// NoticeVariable is the environment variable with which a demo on the user's own files makes its
-// nodes call AddDemoNotice.
+// NoticeVariable is the environment variable that makes a node call AddDemoNotice. A demo sets it
+// when it runs on the user's own files.
 const NoticeVariable = "HUTONG_DEMO_NOTICE"
 
-// The warning of a demo on the user's own files, for its pages and its terminal.
+// The warning that a demo shows on its pages and in the terminal when it runs on the user's own
+// files.
 const (
 	DemoNoticeZH = "本演示信任这些文件的任何签名者，因此这里的“有效”不能证明文件的真伪或效力。文件未以机器可读方式载明有效期的，演示假定其长期有效。"
 	DemoNoticeEN = "This demo trusts whoever signed these files, so “valid” here proves nothing about them. " +
 		"It assumed no expiry date where a file states none in machine-readable form."
 )
 
-// AddDemoNotice puts that warning at the top of every page, where it is also printed with receipts
-// and lists. It must be called before the first request.
+// AddDemoNotice puts the demo's warning at the top of every page, where it is also printed with
+// receipts and lists. It must be called before the first request.
 func (h *Handler) AddDemoNotice() {
 	const notice = `<aside class="demo-notice" aria-label="演示 Demo" data-en="` + DemoNoticeEN + `">` +
 		DemoNoticeZH + `</aside>`
-	for name, open := range h.files {
+	for name, getFile := range h.files {
 		if path.Ext(name) == ".html" {
 			h.files[name] = sync.OnceValue(func() file {
-				return newFile(bytes.Replace(open().plain, []byte("<body>"), []byte("<body>"+notice), 1))
+				return newFile(bytes.Replace(getFile().content, []byte("<body>"), []byte("<body>"+notice), 1))
 			})
 		}
 	}

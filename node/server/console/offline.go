@@ -41,8 +41,8 @@ func newOfflinePage(program, support []byte) *offlinePage {
 	}
 
 	for _, pattern := range []string{"console.css", "icon.svg", "lib/*", "patrol.*", "patrol/*"} {
-		found, _ := fs.Glob(static, "static/"+pattern)
-		for _, name := range found {
+		matches, _ := fs.Glob(static, "static/"+pattern)
+		for _, name := range matches {
 			content, _ := static.ReadFile(name)
 			add(strings.TrimPrefix(name, "static/"), content)
 		}
@@ -52,22 +52,23 @@ func newOfflinePage(program, support []byte) *offlinePage {
 	add(supportPath, support)
 	page := &offlinePage{version: fmt.Sprintf("%x", digest.Sum(nil)[:8])}
 	if len(program) > 0 {
-		list, _ := json.Marshal(names)
+		namesJSON, _ := json.Marshal(names)
 		page.files = map[string]file{
 			Path + programPath: {brotli: program, etag: etagOf(program)},
 			Path + supportPath: newFile(support),
 			Path + versionPath: newFile(fmt.Appendf(nil, "const version = %q;\nconst files = %s;\n",
-				page.version, list)),
+				page.version, namesJSON)),
 		}
 	}
 
 	return page
 }
 
-// page returns the offline page as it is now. Its version changes once, when a builder delivers the
-// verifier. The service worker never sees the earlier one, because it starts from versionPath.
-func (h *Handler) page() *offlinePage {
-	if fetched := h.offline.Load(); fetched != nil {
+// currentOfflinePage returns the offline page as it is now. Its version changes once, when a
+// builder delivers the verifier. The service worker never sees the earlier version, because it
+// starts from versionPath.
+func (h *Handler) currentOfflinePage() *offlinePage {
+	if fetched := h.fetchedPage.Load(); fetched != nil {
 		return fetched
 	}
 
@@ -81,16 +82,16 @@ func needsVerifier(name string) bool {
 // serveVerifier sends one of the files that need the verifier, or status 404 and the commands that
 // build it.
 func (h *Handler) serveVerifier(w http.ResponseWriter, r *http.Request) {
-	if h.page().files == nil {
-		if h.builder != 0 {
+	if h.currentOfflinePage().files == nil {
+		if h.builderPort != 0 {
 			_ = http.NewResponseController(w).SetWriteDeadline(time.Now().Add(buildTimeout + time.Minute))
 		}
 
 		if h.fetchVerifier(r.Context()) != nil { // the builder reports its own errors
-			http.Error(w, noVerifier, http.StatusNotFound)
+			http.Error(w, noVerifierMessage, http.StatusNotFound)
 			return
 		}
 	}
 
-	h.send(w, r, r.URL.Path, h.page().files[r.URL.Path])
+	h.sendFile(w, r, r.URL.Path, h.currentOfflinePage().files[r.URL.Path])
 }

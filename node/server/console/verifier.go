@@ -22,22 +22,22 @@ const (
 const BuilderVariable = "HUTONG_DEMO_BUILDER"
 
 const (
-	buildTimeout = 10 * time.Minute // an empty build cache on a slow laptop
-	maxBuilt     = 32 << 20         // bytes; the program has about 3 MB
+	buildTimeout      = 10 * time.Minute // allows for an empty build cache on a slow laptop
+	maxBuiltFileBytes = 32 << 20         // the program is about 3 MB
 )
 
-// noVerifier is the response for the verifier's files if there are none. It is for operators;
-// patrol/main.js has the words for clerks.
-const noVerifier = "本程序不含离线核验程序。This build has no offline verifier.\n" +
+// noVerifierMessage is the response for the verifier's files if there are none. It is for
+// operators; patrol/main.js has the message for clerks.
+const noVerifierMessage = "本程序不含离线核验程序。This build has no offline verifier.\n" +
 	"go generate ./cmd/hutong-wasm\ngo build -tags verifier ./cmd/hutong"
 
 // hideOfflineLinks keeps the check page from offering the offline page. The page cannot ask for the
 // verifier to find out, because in the demo that request starts a build.
 func (h *Handler) hideOfflineLinks() {
-	const sheet = "check/check.css"
-	h.files[Path+sheet] = sync.OnceValue(func() file {
-		plain, _ := static.ReadFile("static/" + sheet) // embedded
-		return newFile(append(plain, `a[href="patrol.html"] { display: none !important; }`+"\n"...))
+	const stylesheet = "check/check.css"
+	h.files[Path+stylesheet] = sync.OnceValue(func() file {
+		content, _ := static.ReadFile("static/" + stylesheet) // reading an embedded file cannot fail
+		return newFile(append(content, `a[href="patrol.html"] { display: none !important; }`+"\n"...))
 	})
 }
 
@@ -46,31 +46,31 @@ func HasVerifier() bool { return len(embeddedProgram) > 0 }
 
 // fetchVerifier gets the verifier from the builder, and waits while it is built.
 func (h *Handler) fetchVerifier(ctx context.Context) error {
-	if h.builder == 0 {
+	if h.builderPort == 0 {
 		return errors.ErrUnsupported
 	}
 
 	ctx, cancel := context.WithTimeout(ctx, buildTimeout)
 	defer cancel()
 
-	program, err := h.fetchBuilt(ctx, ProgramFile)
+	program, err := h.fetchBuiltFile(ctx, ProgramFile)
 	if err != nil {
 		return err
 	}
 
-	support, err := h.fetchBuilt(ctx, SupportFile)
+	support, err := h.fetchBuiltFile(ctx, SupportFile)
 	if err == nil {
-		h.offline.Store(newOfflinePage(program, support))
+		h.fetchedPage.Store(newOfflinePage(program, support))
 	}
 
 	return err
 }
 
-func (h *Handler) fetchBuilt(ctx context.Context, name string) ([]byte, error) {
+func (h *Handler) fetchBuiltFile(ctx context.Context, name string) ([]byte, error) {
 	request, err := http.NewRequestWithContext(
 		ctx,
 		http.MethodGet,
-		fmt.Sprintf("http://127.0.0.1:%d/%s", h.builder, name),
+		fmt.Sprintf("http://127.0.0.1:%d/%s", h.builderPort, name),
 		nil,
 	)
 	if err != nil {
@@ -88,5 +88,5 @@ func (h *Handler) fetchBuilt(ctx context.Context, name string) ([]byte, error) {
 		return nil, errors.New(response.Status)
 	}
 
-	return io.ReadAll(http.MaxBytesReader(nil, response.Body, maxBuilt))
+	return io.ReadAll(http.MaxBytesReader(nil, response.Body, maxBuiltFileBytes))
 }

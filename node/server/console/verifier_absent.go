@@ -2,6 +2,6 @@
 
 package console
 
-// Only the build tag embeds the verifier, so that an ordinary build never picks up one that older
-// source has left behind.
+// The verifier is embedded only with the verifier build tag, so that an ordinary build never picks
+// up a stale verifier built from older source.
 var embeddedProgram, embeddedSupport []byte

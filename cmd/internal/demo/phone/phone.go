@@ -160,7 +160,7 @@ func (s *Server) routes() http.Handler {
 
 func withPrivacyHeaders(next http.Handler) http.Handler {
 	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
-		w.Header().Set("Content-Security-Policy", console.Policy)
+		w.Header().Set("Content-Security-Policy", console.ContentSecurityPolicy)
 		w.Header().Set("Referrer-Policy", "no-referrer")
 		w.Header().Set("Cache-Control", "no-store")
 		next.ServeHTTP(w, r)
