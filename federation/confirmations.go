@@ -85,7 +85,7 @@ func (t *pushTarget) confirmedSize(epoch uint64) uint64 {
 // so a minority can neither hold the result back nor raise it. On a follower, no province takes
 // part.
 func (n *Node) Progress(epoch uint64) (size uint64, provinceCount int) {
-	if !n.cfg.Registry.Leading() {
+	if !n.cfg.Registry.IsLeader() {
 		return 0, 0
 	}
 
@@ -114,7 +114,7 @@ func (n *Node) Progress(epoch uint64) (size uint64, provinceCount int) {
 // has not confirmed.
 func (n *Node) unconfirmedLeafCounts() map[trust.Province]uint64 {
 	_, localState := lookupProvince(n.cfg.Registry, n.cfg.LocalProvince)
-	if localState == nil || localState.Head == nil || !n.cfg.Registry.Leading() {
+	if localState == nil || localState.Head == nil || !n.cfg.Registry.IsLeader() {
 		return nil
 	}
 

@@ -65,7 +65,7 @@ func (p *pusher) recordSummary(province trust.Province, view *registry.View, pee
 	p.updateEstimate(province, localState.Head, reportedHead)
 
 	// The exchange delivers the head too, but only the response to a push reports a refusal.
-	if wasUnreachable && reportedHead.Digest != localState.Head.Digest && p.registry.Leading() {
+	if wasUnreachable && reportedHead.Digest != localState.Head.Digest && p.registry.IsLeader() {
 		p.net.Go(func() { p.pushHead(t, localState.Head) })
 	}
 }

@@ -139,7 +139,7 @@ func (r *fakeRegistry) Changed() <-chan struct{} {
 	return r.changed
 }
 
-func (r *fakeRegistry) Leading() bool {
+func (r *fakeRegistry) IsLeader() bool {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	return r.leading
@@ -147,7 +147,7 @@ func (r *fakeRegistry) Leading() bool {
 
 // Linearize succeeds only on a leader, as if followers were cut off.
 func (r *fakeRegistry) Linearize(context.Context) error {
-	if !r.Leading() {
+	if !r.IsLeader() {
 		return errors.New("no leader")
 	}
 

@@ -137,7 +137,7 @@ func (n *Node) Run(ctx context.Context) error {
 		view := n.cfg.Registry.View()
 		n.updateAdmittedPeers(view)
 		wasLeader := isLeader
-		if isLeader = n.cfg.Registry.Leading() && view.National != nil; isLeader {
+		if isLeader = n.cfg.Registry.IsLeader() && view.National != nil; isLeader {
 			if !wasLeader {
 				n.pusher.resetTargets()
 				n.net.Go(func() { n.exchanger.exchangeWithAll(transportCtx) })

@@ -122,7 +122,7 @@ func (p *pusher) runPushLoop(t *pushTarget) {
 	attempt := 0
 	backoff := delay.NewBackoff(minPushBackoff, maxPushBackoff)
 	for doc := p.takePendingHead(t); doc != nil; doc = p.takePendingHead(t) {
-		shouldRetry := p.registry.Leading() && p.pushHead(t, doc)
+		shouldRetry := p.registry.IsLeader() && p.pushHead(t, doc)
 		if shouldRetry && attempt < maxPushRetries && p.requeue(t, doc) {
 			// After Close, the remaining attempts fail immediately.
 			_ = delay.Sleep(p.net.Context(), backoff.NextBackOff())

@@ -269,7 +269,7 @@ func (r *receiver) checkHead(cand *candidate) (isNew bool, err error) {
 // checkLocalHead checks a head of the local province. If the cluster does not have that head, it
 // has lost state or its head key was stolen, and the leader's registry must be told.
 func (r *receiver) checkLocalHead(cand *candidate, prev *head.Document) (isNew bool, err error) {
-	if !r.registry.Leading() {
+	if !r.registry.IsLeader() {
 		return false, nil // a follower's view may simply be behind
 	}
 

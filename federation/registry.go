@@ -20,7 +20,7 @@ type Viewer interface {
 	// before View so that no change is missed.
 	Changed() <-chan struct{}
 	// IsLeader reports whether this node leads its cluster. Two nodes may briefly both report true.
-	Leading() bool
+	IsLeader() bool
 }
 
 // A Store provides the data that other provinces fetch. Missing data yields an empty result and no

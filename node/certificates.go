@@ -95,7 +95,7 @@ func (c clusterCertificate) Deadlines() []expiry.Deadline {
 func (n *Node) openFederationTLCP() (err error) {
 	s := n.server
 	if tlcpConfig := s.Config.Federation.TLCP; tlcpConfig != nil {
-		currentNationalList := func() *national.Document { return s.Published.View().National }
+		currentNationalList := func() *national.Document { return s.PublishedRegistry.View().National }
 		n.federationTLCP, err = tlcpnodes.OpenFederation(
 			server.TLCPPairConfig(s.Config, tlcpConfig, s.Protector, s.Log),
 			s.Config.ProvinceCode(),

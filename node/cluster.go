@@ -97,7 +97,7 @@ func (n *Node) checkCaller(callerID string) error {
 		return errors.New("the node is still starting")
 	}
 
-	if !slices.Contains(n.server.Members.Others(), callerID) {
+	if !slices.Contains(n.server.Members.OtherMembers(), callerID) {
 		return trust.Refuse(trust.UnknownMember, "%.100q is not a member of the cluster", callerID)
 	}
 

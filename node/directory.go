@@ -16,14 +16,14 @@ func sharedFolderFeature() feature.Feature {
 	return feature.Feature{
 		Open: func(host *feature.Host) error {
 			if host.Config.Federation.Directory == "" {
-				return feature.ErrOff
+				return feature.ErrDisabled
 			}
 
 			follower = directoryFollower{host, files.NewDirectory(host.Config.Federation.Directory), host.Log.With("part", "directory")}
 			return nil
 		},
 		Run: func(ctx context.Context) error {
-			return feature.Together(ctx, follower.run, func(ctx context.Context) error { return follower.source.RunCleanup(ctx, follower.log) })
+			return feature.RunAll(ctx, follower.run, func(ctx context.Context) error { return follower.source.RunCleanup(ctx, follower.log) })
 		},
 	}
 }
@@ -51,7 +51,7 @@ func (d *directoryFollower) run(ctx context.Context) error {
 		}
 
 		wasRecovering := reg.View().Recovery != nil
-		err = feature.Together(ctx, follower.Run, func(ctx context.Context) error {
+		err = feature.RunAll(ctx, follower.Run, func(ctx context.Context) error {
 			return reg.Wait(ctx, func(v *registry.View) bool { return (v.Recovery != nil) != wasRecovering })
 		})
 		if err != nil {

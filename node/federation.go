@@ -38,7 +38,7 @@ func (n *Node) federationFeature(
 				Listen:              settings.Listen,
 				LocalProvince:       host.Config.ProvinceCode(),
 				PinnedDigest:        host.Config.NationalPinDigest(),
-				Registry:            host.Published,
+				Registry:            host.PublishedRegistry,
 				SubjectKeys:         subjectKeys,
 				UsageRecords:        records,
 				Identity:            n.peerKey,

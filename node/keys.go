@@ -26,11 +26,11 @@ func (n *Node) openKeys() (err error) {
 func openKeys(cfg *config.Config, protector keyfile.Protector) (keys feature.Keys, peerKey crypto.PrivKey, err error) {
 	var tasks []func() error
 	keys.Head = addLoadTasks(&tasks, cfg.Keys.HeadFiles, protector, keyfile.LoadSM2)
-	keys.EarlierSecrets = addLoadTasks(&tasks, cfg.Keys.EarlierSecretFiles, protector, keyfile.LoadSM2)
+	keys.EarlierClusterSecrets = addLoadTasks(&tasks, cfg.Keys.EarlierSecretFiles, protector, keyfile.LoadSM2)
 	keys.Encryption = addLoadTasks(&tasks, cfg.Keys.EncryptionFiles, protector, keyfile.LoadSM2)
 	keys.Subject = addLoadTasks(&tasks, cfg.Keys.SubjectFiles, protector, keyfile.LoadSubjectKey)
 	tasks = append(tasks, func() (err error) {
-		keys.Secret, err = keyfile.LoadSM2(cfg.Keys.SecretFile, protector)
+		keys.ClusterSecret, err = keyfile.LoadSM2(cfg.Keys.SecretFile, protector)
 		return err
 	}, func() (err error) {
 		if cfg.Keys.AuditFile != "" {
@@ -63,7 +63,7 @@ func openKeys(cfg *config.Config, protector keyfile.Protector) (keys feature.Key
 	}
 
 	if slices.ContainsFunc(keys.Head, func(k *sm2sig.PrivateKey) bool {
-		return k.Public().Equal(keys.Secret.Public())
+		return k.Public().Equal(keys.ClusterSecret.Public())
 	}) {
 		return keys, peerKey, errors.New(
 			"the newest secret-N.pem is also a head key; run `hutong province key rotate secret`",

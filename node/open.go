@@ -34,7 +34,7 @@ func OpenIn(env Environment, cfg *config.Config, log *slog.Logger) (*Node, error
 	}
 
 	features := n.features()
-	n.clusterCalls = feature.Table(features, n.checkCaller)
+	n.clusterCalls = feature.CallTable(features, n.checkCaller)
 	if err := n.server.OpenFeatures(features); err != nil {
 		return nil, errors.Join(err, n.Close())
 	}

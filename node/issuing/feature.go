@@ -57,8 +57,8 @@ func Feature(cfg FeatureConfig) feature.Feature {
 		},
 		Routes: func(s *route.Shared) []route.Route { return New(s, handlerCfg).Routes() },
 		Calls: []feature.Call{
-			feature.Serve(callPublished, relay.servePublished),
-			feature.Serve(callConfirmations, relay.serveConfirmations),
+			feature.NewCall(callPublished, relay.servePublished),
+			feature.NewCall(callConfirmations, relay.serveConfirmations),
 		},
 	}
 }

@@ -44,7 +44,7 @@ func (m *Mirror) followerFeature() feature.Feature {
 			loops = append(loops, func(ctx context.Context) error { return dir.RunCleanup(ctx, m.server.Log) })
 		}
 
-		return feature.Together(ctx, loops...)
+		return feature.RunAll(ctx, loops...)
 	}
 
 	return f

@@ -50,5 +50,5 @@ func (m *Mirror) withPublishWriter(ctx context.Context, write func(*files.Writer
 		CopyRate: int64(m.cfg.Mirror.PublishRateKiB) << 10,
 		Logger:   log,
 	})
-	return feature.Together(ctx, publisher.Run, func(ctx context.Context) error { return write(w, ctx) })
+	return feature.RunAll(ctx, publisher.Run, func(ctx context.Context) error { return write(w, ctx) })
 }

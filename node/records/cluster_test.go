@@ -126,12 +126,12 @@ type member struct {
 	id string
 }
 
-func (m member) Others() (ids []string) {
+func (m member) OtherMembers() (ids []string) {
 	m.locked(func() { ids = slices.DeleteFunc(slices.Clone(m.members), func(id string) bool { return id == m.id }) })
 	return ids
 }
 
-func (m member) Gone(id string) (gone bool) {
+func (m member) IsRemoved(id string) (gone bool) {
 	m.locked(func() { gone = !slices.Contains(m.members, id) })
 	return gone
 }
@@ -148,7 +148,7 @@ func (m member) Call(ctx context.Context, to, kind string, request []byte) ([]by
 		return nil, transport.ErrNotReached
 	}
 
-	table := feature.Table([]feature.Feature{{Calls: Calls(func() *Manager { return d.Manager })}}, func(string) error {
+	table := feature.CallTable([]feature.Feature{{Calls: Calls(func() *Manager { return d.Manager })}}, func(string) error {
 		return nil
 	})
 

@@ -57,7 +57,7 @@ func PrepareConfig(host *feature.Host) (Config, error) {
 	}
 	if host.Config.Records.Off {
 		local.Remove(cfg.FS, cfg.Dir, cfg.Logger)
-		return cfg, feature.ErrOff
+		return cfg, feature.ErrDisabled
 	}
 
 	return cfg, nil
@@ -77,7 +77,7 @@ func (m *Manager) openAtNode(host *feature.Host) error {
 	cfg.NodeID = host.Config.Node
 	cfg.JoinedExistingCluster = host.Config.Self().Joined
 	cfg.SendInterval = time.Duration(host.Config.Federation.ExchangeInterval)
-	cfg.Registry = host.Published
+	cfg.Registry = host.PublishedRegistry
 	cfg.Members = host.Members
 	cfg.ClockInDoubt = host.Registry.ClockInDoubt
 	m.open(cfg)

@@ -34,15 +34,15 @@ const (
 
 // Members are the other nodes of the cluster.
 type Members interface {
-	transport.Link       // bounds the time of each call
-	Others() []string    // returns their IDs
-	Gone(id string) bool // whether a node is definitely no longer a member
+	transport.Link            // bounds the time of each call
+	OtherMembers() []string   // returns their IDs
+	IsRemoved(id string) bool // whether a node is definitely no longer a member
 }
 
 type noMembers struct{ transport.Link }
 
-func (noMembers) Others() []string { return nil }
-func (noMembers) Gone(string) bool { return false }
+func (noMembers) OtherMembers() []string { return nil }
+func (noMembers) IsRemoved(string) bool  { return false }
 
 // Calls returns the handlers for calls from other nodes. The manager function returns nil if
 // records are disabled, in which case the calls fail.
@@ -59,7 +59,7 @@ func newCallHandler[Req, Resp any](
 	kind string,
 	handle func(*Manager, context.Context, Req) (Resp, error),
 ) feature.Call {
-	return feature.Serve(kind, func(ctx context.Context, req Req) (zero Resp, _ error) {
+	return feature.NewCall(kind, func(ctx context.Context, req Req) (zero Resp, _ error) {
 		if m := manager(); m != nil {
 			return handleIfOpen(ctx, m, handle, req)
 		}
@@ -153,7 +153,7 @@ func (m *Manager) currentSummary() summary {
 // we have seen, the disk was restored from an older copy. In both cases the period of the previous
 // summary becomes a gap.
 func (m *Manager) observeSummary(s summary) {
-	if s.Seq == 0 || s.NodeID == m.cfg.NodeID || m.cfg.Members.Gone(s.NodeID) {
+	if s.Seq == 0 || s.NodeID == m.cfg.NodeID || m.cfg.Members.IsRemoved(s.NodeID) {
 		return
 	}
 
@@ -184,14 +184,14 @@ func (m *Manager) knownNodeIDs() []string {
 // otherIDs returns the other members that may have records. After a restore, Members.OtherMembers
 // omits some members until they have restarted.
 func (m *Manager) otherIDs() []string {
-	ids := slices.Concat(m.cfg.Members.Others(), slices.DeleteFunc(m.knownNodeIDs(), m.cfg.Members.Gone))
+	ids := slices.Concat(m.cfg.Members.OtherMembers(), slices.DeleteFunc(m.knownNodeIDs(), m.cfg.Members.IsRemoved))
 	slices.Sort(ids)
 	return slices.Compact(ids)
 }
 
 // handleRemovedMembers records the loss of the stores whose nodes have left the cluster.
 func (m *Manager) handleRemovedMembers() {
-	ids := slices.DeleteFunc(m.knownNodeIDs(), func(id string) bool { return !m.cfg.Members.Gone(id) })
+	ids := slices.DeleteFunc(m.knownNodeIDs(), func(id string) bool { return !m.cfg.Members.IsRemoved(id) })
 	m.mu.Lock()
 	defer m.mu.Unlock()
 

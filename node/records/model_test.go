@@ -22,7 +22,7 @@ var histories = flag.Int("histories", 4, "the number of random histories in Test
 
 // SendUsageRecords delivers to any node that takes the records.
 func (c *testCluster) SendUsageRecords(ctx context.Context, _ trust.Province, uses []wire.UsageRecord) (int, error) {
-	for _, id := range (member{c, ""}).Others() {
+	for _, id := range (member{c, ""}).OtherMembers() {
 		if d := c.at(id); d != nil {
 			if kept, err := d.Receive(ctx, uses); err == nil {
 				return kept, nil

@@ -42,7 +42,7 @@ func (s *Server) openHTTP(configure func(*route.Config, *httpapi.Config)) {
 	apiCfg := httpapi.Config{
 		Tokens:  s.Tokens,
 		Logger:  s.Log,
-		TLCP:    s.APITLCP(),
+		TLCP:    s.APITLCPConfig(),
 		Console: consoleHandler,
 		Proxies: s.Config.API.Proxies(),
 	}

@@ -72,7 +72,7 @@ func CheckHTTPS(cfg *config.Config, protector keyfile.Protector) (err error) {
 // TLCPDeadlines returns the expiry of the TLCP certificates for HTTP.
 func (s *Server) TLCPDeadlines() (deadlines []expiry.Deadline) {
 	for _, setting := range s.Config.HTTPOverTLCP() {
-		deadlines = append(deadlines, s.Pairs[setting.Name].Deadlines(s.Config.ProvinceCode())...)
+		deadlines = append(deadlines, s.TLCPPairs[setting.Name].Deadlines(s.Config.ProvinceCode())...)
 	}
 
 	return deadlines
@@ -115,7 +115,7 @@ func (s *Server) OpenHTTPS() (err error) {
 
 // OpenExtraListeners opens the TLCP files for HTTP, and listens on tlcp.console and api.monitor.
 func (s *Server) OpenExtraListeners() (err error) {
-	if s.Pairs, err = openTLCPPairs(s.Config, s.Protector, s.Log); err != nil {
+	if s.TLCPPairs, err = openTLCPPairs(s.Config, s.Protector, s.Log); err != nil {
 		return err
 	}
 
@@ -129,7 +129,7 @@ func (s *Server) OpenExtraListeners() (err error) {
 	}
 
 	if c := s.Config.API.Console; c != nil {
-		tlcpConfig := s.Pairs[config.ConsoleTLCPName].ServerConfig(c.RequireClientCertificate)
+		tlcpConfig := s.TLCPPairs[config.ConsoleTLCPName].ServerConfig(c.RequireClientCertificate)
 		err = listen(c.Listen, func(api *httpapi.Server, l net.Listener) error { return api.ServeConsole(l, tlcpConfig) })
 	}
 

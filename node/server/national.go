@@ -27,12 +27,12 @@ func (s *Server) NationalListFeature(accept func(ctx context.Context, chain [][]
 	return feature.Feature{
 		Open: func(*feature.Host) (err error) {
 			if s.Source.View().National != nil || !s.Config.HasFile(config.NationalFile) {
-				return feature.ErrOff
+				return feature.ErrDisabled
 			}
 
 			if pinnedList, err = readPinnedList(s.Config); err != nil { // other provinces can still supply the list
 				s.Log.Warn("the national list in the directory is not used", "error", err)
-				return feature.ErrOff
+				return feature.ErrDisabled
 			}
 
 			return nil

@@ -114,7 +114,7 @@ func (s *Server) OpenFeatures(features []feature.Feature) error {
 		switch {
 		case err == nil:
 			s.features = append(s.features, f)
-		case !errors.Is(err, feature.ErrOff):
+		case !errors.Is(err, feature.ErrDisabled):
 			return fmt.Errorf("%s: %w", cmp.Or(f.Step, "opening a feature"), err)
 		}
 	}

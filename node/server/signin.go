@@ -46,7 +46,7 @@ func (s *SignIn) Feature() feature.Feature {
 	return feature.Feature{
 		Step:  "setting up sessions",
 		Open:  s.open,
-		Calls: []feature.Call{feature.Serve(callSignOut, s.handleSignOut), feature.Serve(callNonce, s.handleNonce)},
+		Calls: []feature.Call{feature.NewCall(callSignOut, s.handleSignOut), feature.NewCall(callNonce, s.handleNonce)},
 		Run: func(ctx context.Context) error {
 			return feature.Poll(ctx, signOutSyncInterval, func(ctx context.Context) bool {
 				s.exchangeSignOuts(ctx)
@@ -130,7 +130,7 @@ func (s *SignIn) handleSignOut(_ context.Context, remoteSignOuts session.SignOut
 
 // spendNonce spends a nonce on the node that issued its challenge.
 func (s *SignIn) spendNonce(ctx context.Context, nonce login.Nonce) error {
-	if !slices.Contains(s.host.Members.Others(), nonce.NodeID()) {
+	if !slices.Contains(s.host.Members.OtherMembers(), nonce.NodeID()) {
 		return s.nonces.Spend(nonce, s.host.Clock())
 	}
 

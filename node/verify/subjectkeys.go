@@ -32,7 +32,7 @@ func (k *SubjectKeys) Feature(cfg SubjectKeysConfig) feature.Feature {
 	return feature.Feature{
 		Step:  "setting up the caches",
 		Open:  k.open,
-		Calls: []feature.Call{feature.Serve(callSubjectKey, k.Listed)},
+		Calls: []feature.Call{feature.NewCall(callSubjectKey, k.Listed)},
 		Run:   func(ctx context.Context) error { return k.cache.Run(ctx, keySource{cfg.Federation, k.host.Members}) },
 	}
 }
@@ -43,7 +43,7 @@ func (k *SubjectKeys) open(h *feature.Host) (err error) {
 		Dir:       filepath.Join(h.Config.DataDir, subjectkeys.Folder),
 		Protector: h.Protector,
 		Own:       h.Keys.Subject,
-		Registry:  h.Published,
+		Registry:  h.PublishedRegistry,
 		Logger:    h.Log.With("part", "subjectkeys"),
 	})
 	if err != nil {
@@ -66,7 +66,7 @@ func (k *SubjectKeys) Listed(_ context.Context, digest trust.Digest) ([]byte, er
 		return nil, nil
 	}
 
-	view := k.host.Published.View()
+	view := k.host.PublishedRegistry.View()
 	for _, p := range view.Provinces {
 		if p.List != nil && slices.Contains(p.List.SubjectKeyDigests(), digest) {
 			return key.Bytes(), nil
@@ -92,7 +92,7 @@ func (s keySource) SubjectKey(
 		return key, nil
 	}
 
-	for _, id := range s.members.Others() {
+	for _, id := range s.members.OtherMembers() {
 		raw, callErr := feature.Ask[[]byte](ctx, s.members, id, callSubjectKey, digest)
 		if key, err := statuslog.ReadSubjectKey(raw); err == nil && key.Digest() == digest {
 			return key, nil

@@ -36,7 +36,7 @@ func Feature() feature.Feature {
 			return h.Metrics.Register(collector{s})
 		},
 		Routes: func(*route.Shared) []route.Route { return s.routes() },
-		Calls:  []feature.Call{feature.Serve(callResults, s.serveResults)},
+		Calls:  []feature.Call{feature.NewCall(callResults, s.serveResults)},
 		Run:    s.run,
 	}
 }

@@ -106,7 +106,7 @@ func (l *Link) Run(ctx context.Context) error {
 		return l.runReportLoop(ctx)
 	}
 
-	return feature.Together(ctx, l.runReportLoop, func(ctx context.Context) error {
+	return feature.RunAll(ctx, l.runReportLoop, func(ctx context.Context) error {
 		return l.cfg.Records.Run(ctx, homeSource{l})
 	})
 }

@@ -32,7 +32,7 @@ func (t *Tracker) Feature(cfg FeatureConfig) feature.Feature {
 			t.open(Config{
 				File:               filepath.Join(host.Config.DataDir, "mirrors.json"),
 				AdmittedMirrors:    host.Tokens.Mirrors,
-				View:               host.Published.View,
+				View:               host.PublishedRegistry.View,
 				Now:                host.Now,
 				Logger:             host.Log,
 				Registry:           host.Registry,
@@ -43,7 +43,7 @@ func (t *Tracker) Feature(cfg FeatureConfig) feature.Feature {
 		},
 		Routes: func(s *route.Shared) []route.Route { return t.routes(s, cfg) },
 		Calls: []feature.Call{
-			feature.Serve(callMirrors, func(context.Context, bool) ([]byte, error) { return t.Marshal() }),
+			feature.NewCall(callMirrors, func(context.Context, bool) ([]byte, error) { return t.Marshal() }),
 		},
 		Run: t.Run,
 	}

@@ -48,7 +48,7 @@ func NodeFeature(listenAddr func() string) feature.Feature {
 		},
 		Routes: func(s *route.Shared) []route.Route { return routes(s, n.addressList) },
 		Calls: []feature.Call{
-			feature.Serve(callAddress, func(context.Context, struct{}) (memberAddress, error) { return n.localAddress, nil }),
+			feature.NewCall(callAddress, func(context.Context, struct{}) (memberAddress, error) { return n.localAddress, nil }),
 		},
 		Run: func(ctx context.Context) error { return feature.Poll(ctx, refreshInterval, n.refreshAddresses) },
 	}
@@ -96,7 +96,7 @@ func (n *nodeService) refreshAddresses(ctx context.Context) bool {
 
 func (n *nodeService) addressList() api.AddressList {
 	addresses := []api.Address{{Name: n.host.Config.Node, URL: n.localAddress.URL, Region: n.localAddress.Region}}
-	ids := n.host.Members.Others()
+	ids := n.host.Members.OtherMembers()
 	n.mu.Lock()
 	for _, id := range ids {
 		if m, ok := n.addressesByID[id]; ok {

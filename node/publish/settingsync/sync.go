@@ -87,13 +87,13 @@ func (s *Service) Feature(mirrorSettings func() []api.SettingsPeer) feature.Feat
 		},
 		Routes: s.routes,
 		Calls: []feature.Call{
-			feature.Serve(callSettings, func(_ context.Context, t transfer) (api.SettingsStamp, error) {
+			feature.NewCall(callSettings, func(_ context.Context, t transfer) (api.SettingsStamp, error) {
 				s.mergeSettings(t.Envelope, t.Removals)
 				return s.localStore.Current().Stamp, nil
 			}),
 		},
 		Run: func(ctx context.Context) error {
-			return feature.Together(ctx, s.runReconcileLoop, s.runProposeLoop, s.runExchangeLoop)
+			return feature.RunAll(ctx, s.runReconcileLoop, s.runProposeLoop, s.runExchangeLoop)
 		},
 	}
 }
@@ -114,7 +114,7 @@ func (s *Service) reconcile() error {
 
 	var result comparison
 	prev := s.lastComparison.Load()
-	err := s.host.Published.ReadNotes(func(r store.Reader) (err error) {
+	err := s.host.PublishedRegistry.ReadNotes(func(r store.Reader) (err error) {
 		if result.writeCount, err = state.SettingsWriteCount(r); err != nil || (prev != nil && result.writeCount == prev.writeCount) {
 			return err
 		}
@@ -255,7 +255,7 @@ func (s *Service) runExchangeLoop(ctx context.Context) error {
 
 // peers returns what was last heard from each of the other members.
 func (s *Service) peers() (peers []api.SettingsPeer) {
-	for _, id := range s.host.Members.Others() {
+	for _, id := range s.host.Members.OtherMembers() {
 		p := api.SettingsPeer{Name: id}
 		if entry, ok := s.peersByID.Load(id); ok {
 			p = entry.(api.SettingsPeer)

@@ -53,13 +53,13 @@ func (s *Service) open(host *feature.Host, cfg FeatureConfig) error {
 
 	serviceCfg := Config{
 		LocalProvince: host.Config.ProvinceCode(),
-		Registry:      host.Published,
+		Registry:      host.PublishedRegistry,
 		SubjectKeys:   cfg.SubjectKeys,
 		Now:           host.Now,
 		Logger:        host.Log.With("part", "services"),
 		Settings:      func() *config.Services { return &host.Settings.Config().Services },
 		ClusterKey:    key,
-		RaftState:     host.Published,
+		RaftState:     host.PublishedRegistry,
 		UsageRecorder: cfg.UsageRecorder,
 		Stores:        cfg.Stores(),
 		Objections:    cfg.Objections,
@@ -73,7 +73,7 @@ func (s *Service) open(host *feature.Host, cfg FeatureConfig) error {
 	remote := relay.New(relay.Config{
 		LocalProvince: serviceCfg.LocalProvince,
 		Cipher:        query.NewCipher(serviceCfg.LocalProvince, host.Keys.Operator, host.Keys.Encryption...),
-		View:          host.Published.View,
+		View:          host.PublishedRegistry.View,
 		Network:       cfg.Federation,
 		Home:          home,
 		Clock:         host.Clock,

@@ -42,7 +42,7 @@ func Feature(cfg FeatureConfig) feature.Feature {
 
 func newHandlerForHost(host *feature.Host, cfg FeatureConfig) (*Handler, error) {
 	if host.Config.API.Sharing == nil {
-		return nil, feature.ErrOff
+		return nil, feature.ErrDisabled
 	}
 
 	key, err := host.ClusterKey("links")

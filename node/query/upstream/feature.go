@@ -53,7 +53,7 @@ func (s *Stores) open(host *feature.Host) error {
 			client.SetDialer(host.Network.Dial)
 		}
 
-		if files := host.Pairs[config.StoreTLCPName(i)]; files != nil {
+		if files := host.TLCPPairs[config.StoreTLCPName(i)]; files != nil {
 			client.UseTLCP(files.ClientConfig())
 		} else if roots != nil {
 			client.UseRoots(roots)

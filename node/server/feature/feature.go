@@ -16,53 +16,54 @@ import (
 	"github.com/hutong-project/hutong/node/server/route"
 )
 
-// A Feature is one part of a node. Every field may be zero. Making a Feature must have no effect:
-// that is the task of Open.
+// A Feature is one part of a node. Every field may be zero. Creating a Feature must have no side
+// effects: those belong in Open.
 type Feature struct {
-	// Step stands before an error of Open, such as "opening the records of use".
+	// Step is the prefix for an error from Open, such as "opening the usage records".
 	Step string
-	// Open runs once, after that of the earlier features. If it fails, it must release what it has
-	// acquired. See ErrOff.
+	// Open runs once, after the earlier features have been opened. If it fails, it must release
+	// what it has acquired. See ErrDisabled.
 	Open func(*Host) error
 	// Routes runs after Open. It also runs without Open, to describe the routes, so it must not use
-	// what Open makes.
+	// anything that Open creates.
 	Routes func(*route.Shared) []route.Route
-	// Calls are answered to the other nodes of the cluster, once all features are open.
+	// Calls are served to the other nodes of the cluster, once all features are open.
 	Calls []Call
-	// Run works until ctx ends, and then returns nil. If it returns earlier, the node stops.
+	// Run works until ctx is done, and then returns nil. If it returns earlier, the node stops.
 	Run func(ctx context.Context) error
 	// Close runs after HTTP and the federation have stopped, and before the registry closes. Later
 	// features close first. Run may still be returning. Close may run twice. A stopping node waits
-	// only a few seconds for all of them together.
+	// only a few seconds in total for all features to close.
 	Close func() error
 }
 
-// ErrOff is returned by Open when the configuration disables the feature. The node then uses only
-// its Calls, so that other nodes get an answer. Clients get 404.
-var ErrOff = errors.New("the feature is off")
+// ErrDisabled is returned by Open when the configuration disables the feature. The node then uses
+// only its Calls, so that other nodes get a response. Clients get 404.
+var ErrDisabled = errors.New("the feature is off")
 
-// Step returns a feature that only opens something. name stands before its error.
+// Step returns a feature that only opens something. name is the prefix for its error.
 func Step(name string, open func() error) Feature {
 	return Feature{Step: name, Open: func(*Host) error { return open() }}
 }
 
-// Together runs several loops as one. If one returns, it stops the others.
-func Together(ctx context.Context, loops ...func(context.Context) error) error {
+// RunAll runs several loops concurrently and waits for all of them. When one returns, RunAll
+// cancels the others.
+func RunAll(ctx context.Context, loops ...func(context.Context) error) error {
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
 
-	ended := make(chan error, len(loops))
+	exitErrs := make(chan error, len(loops))
 	for _, loop := range loops {
-		go func() { ended <- loop(ctx) }()
+		go func() { exitErrs <- loop(ctx) }()
 	}
 
-	var all error
+	var errs error
 	for range loops {
-		all = errors.Join(all, <-ended)
+		errs = errors.Join(errs, <-exitErrs)
 		cancel()
 	}
 
-	return all
+	return errs
 }
 
 // Routes returns the routes of all features.

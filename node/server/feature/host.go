@@ -25,12 +25,12 @@ import (
 	"github.com/hutong-project/hutong/trust/status/statuslog"
 )
 
-// A Host is what a node or a mirror offers to every feature. The first steps of the list fill it.
-// It is complete once the audit log is open, and does not change afterwards.
+// A Host is what a node or a mirror offers to every feature. The first steps in the feature list
+// fill it in. It is complete once the audit log is open, and does not change afterwards.
 type Host struct {
-	Config  *config.Config    // with the shared settings of the start; Settings.Config has those that change
+	Config  *config.Config    // includes the shared settings as of startup; Settings.Config reflects later changes
 	Clock   func() time.Time  // never nil
-	Network transport.Network // nil: the machine's
+	Network transport.Network // nil means the machine's network
 	Log     *slog.Logger
 	Metrics *prometheus.Registry
 
@@ -38,94 +38,96 @@ type Host struct {
 	Keys      Keys
 	Settings  *livesettings.Store
 	Tokens    *access.Tokens
-	// the TLCP files of the HTTP listeners and clients, by the name of their setting
-	Pairs map[string]*tlcpcert.Files
-	// nil without an audit key
+	// TLCPPairs holds the TLCP files of the HTTP listeners and clients, by setting name.
+	TLCPPairs map[string]*tlcpcert.Files
+	// Audit is nil if there is no audit key.
 	Audit *auditlog.Log
 
-	Source    *state.Source       // reads the registry; a feature that needs no more can also run in a mirror
-	Registry  *consensus.Registry // nil in a mirror, where the next two are unusable
-	Published Published
-	Members   Members
+	Source            *state.Source       // reads the registry; a feature that needs nothing else can also run in a mirror
+	Registry          *consensus.Registry // nil in a mirror, where the next two fields are unusable
+	PublishedRegistry PublishedRegistry
+	Members           Members
 }
 
-// SetRegistry sets the four fields that lead to the registry of a node.
+// SetRegistry sets the four fields that give access to the registry of a node.
 func (h *Host) SetRegistry(r *consensus.Registry) {
 	h.Source = r.Source
 	h.Registry = r
-	h.Published = Published{r}
+	h.PublishedRegistry = PublishedRegistry{r}
 	h.Members = Members{r}
 }
 
-// Now returns the time of the clock.
+// Now returns the current time according to Clock.
 func (h *Host) Now() trust.Time { return trust.TimeOf(h.Clock()) }
 
-// APITLCP returns nil unless the API uses TLCP.
-func (h *Host) APITLCP() *tlcp.Config {
-	return h.Pairs[config.APITLCPName].ServerConfig(h.Config.API.RequireClientCertificate)
+// APITLCPConfig returns the API's TLCP configuration, or nil if the API does not use TLCP.
+func (h *Host) APITLCPConfig() *tlcp.Config {
+	return h.TLCPPairs[config.APITLCPName].ServerConfig(h.Config.API.RequireClientCertificate)
 }
 
 // Keys are the private keys that the features use. A mirror has at most Audit and Storage.
 type Keys struct {
-	Head           []*sm2sig.PrivateKey
-	Secret         *sm2sig.PrivateKey
-	EarlierSecrets []*sm2sig.PrivateKey
-	Operator       *sm2sig.PrivateKey // may be nil, like Audit and Storage
-	Audit          *sm2sig.PrivateKey
-	Encryption     []*sm2sig.PrivateKey
-	Subject        []*statuslog.SubjectKey
-	Storage        *atrest.Keys
+	Head                  []*sm2sig.PrivateKey
+	ClusterSecret         *sm2sig.PrivateKey
+	EarlierClusterSecrets []*sm2sig.PrivateKey
+	Operator              *sm2sig.PrivateKey // may be nil, like Audit and Storage
+	Audit                 *sm2sig.PrivateKey
+	Encryption            []*sm2sig.PrivateKey
+	Subject               []*statuslog.SubjectKey
+	Storage               *atrest.Keys
 }
 
 // ClusterKey derives the key for a purpose from the cluster secret, so all nodes of the cluster get
-// the same. It fails if the key server does.
-func (h *Host) ClusterKey(purpose string) ([32]byte, error) { return h.derive(h.Keys.Secret, purpose) }
+// the same key. It fails if the key server fails.
+func (h *Host) ClusterKey(purpose string) ([32]byte, error) {
+	return h.deriveKey(h.Keys.ClusterSecret, purpose)
+}
 
 // ClusterKeys is ClusterKey for stored data: it returns the keys from the earlier secrets, and then
 // the current one.
-func (h *Host) ClusterKeys(purpose string) (all [][32]byte, _ error) {
-	for _, secret := range append(slices.Clip(h.Keys.EarlierSecrets), h.Keys.Secret) {
-		key, err := h.derive(secret, purpose)
+func (h *Host) ClusterKeys(purpose string) (keys [][32]byte, _ error) {
+	for _, secret := range append(slices.Clip(h.Keys.EarlierClusterSecrets), h.Keys.ClusterSecret) {
+		key, err := h.deriveKey(secret, purpose)
 		if err != nil {
 			return nil, err
 		}
 
-		all = append(all, key)
+		keys = append(keys, key)
 	}
 
-	return all, nil
+	return keys, nil
 }
 
-func (h *Host) derive(secret *sm2sig.PrivateKey, purpose string) ([32]byte, error) {
+func (h *Host) deriveKey(secret *sm2sig.PrivateKey, purpose string) ([32]byte, error) {
 	return secret.DeriveKey("hutong/v1/" + purpose + "/" + h.Config.Province)
 }
 
-// Published is the registry for the federation and the other readers of its published view.
-type Published struct{ *consensus.Registry }
+// PublishedRegistry is the registry for the federation and the other readers of its published view.
+type PublishedRegistry struct{ *consensus.Registry }
 
 // View returns the newest applied view as other provinces may see it. Views are immutable and
 // outlive their ReadTx.
-func (p Published) View() *registry.View {
+func (p PublishedRegistry) View() *registry.View {
 	tx := p.ReadTx()
 	defer tx.Close()
 	return tx.PublishedView()
 }
 
-// Leading reports whether this node leads its cluster.
-func (p Published) Leading() bool {
-	_, _, self := p.Leader()
-	return self
+// IsLeader reports whether this node leads its cluster.
+func (p PublishedRegistry) IsLeader() bool {
+	_, _, isSelf := p.Leader()
+	return isSelf
 }
 
 // Read calls f with one consistent state, as this node has applied it.
-func (p Published) Read(f func(*registry.View, registry.StatusReader)) {
+func (p PublishedRegistry) Read(f func(*registry.View, registry.StatusReader)) {
 	tx := p.ReadTx()
 	defer tx.Close()
 	f(tx.View, tx)
 }
 
 // ReadNotes calls f with the local database and returns its error.
-func (p Published) ReadNotes(f func(store.Reader) error) error {
+func (p PublishedRegistry) ReadNotes(f func(store.Reader) error) error {
 	tx := p.ReadTx()
 	defer tx.Close()
 	return f(tx.Store())

@@ -23,7 +23,7 @@ func (h *Handler) Feature(cfg Config) feature.Feature {
 			host = opened
 			h.keys = keyIDs(&opened.Keys)
 			cfg.Metrics = promhttp.HandlerFor(host.Metrics, promhttp.HandlerOpts{})
-			cfg.TLCP = host.APITLCP()
+			cfg.TLCP = host.APITLCPConfig()
 			if r := host.Registry; r != nil {
 				cfg.Members = membership{r.Cluster(), cfg.Records}
 				cfg.Health = r
@@ -36,7 +36,7 @@ func (h *Handler) Feature(cfg Config) feature.Feature {
 			h.cfg = cfg
 			return h.Routes()
 		},
-		Calls: []feature.Call{feature.Serve(callClaims, h.serveClaims)},
+		Calls: []feature.Call{feature.NewCall(callClaims, h.serveClaims)},
 		Run: func(ctx context.Context) error {
 			watch := func(ctx context.Context) error { return expiry.Watch(ctx, cfg.Deadlines, host.Now, host.Log) }
 			if host.Registry == nil { // a mirror publishes nothing
@@ -50,7 +50,7 @@ func (h *Handler) Feature(cfg Config) feature.Feature {
 			}
 
 			follow := func(ctx context.Context) error { return h.followClaims(ctx, host.Members) }
-			return feature.Together(ctx, watch, follow)
+			return feature.RunAll(ctx, watch, follow)
 		},
 	}
 }

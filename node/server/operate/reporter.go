@@ -64,12 +64,12 @@ func (r *Reporter) Feature(cfg ReporterConfig) feature.Feature {
 		Step: "setting up the reports",
 		Open: r.open,
 		Calls: []feature.Call{
-			feature.Serve(callNodeReport, r.serveReport),
-			feature.Serve(callTicket, r.serveTicket),
-			feature.Serve(callBackupSent, r.serveBackupSent),
+			feature.NewCall(callNodeReport, r.serveReport),
+			feature.NewCall(callTicket, r.serveTicket),
+			feature.NewCall(callBackupSent, r.serveBackupSent),
 		},
 		Run: func(ctx context.Context) error {
-			return feature.Together(ctx, r.history.Run, r.timePublications, r.doubts.run)
+			return feature.RunAll(ctx, r.history.Run, r.timePublications, r.doubts.run)
 		},
 	}
 }
@@ -140,7 +140,7 @@ func (r *Reporter) DoubtWarnings() []string { return r.doubts.warnings() }
 // the members.
 func (r *Reporter) Reports(ctx context.Context) Reports {
 	all := Reports{Now: r.host.Now(), Nodes: []Report{r.report()}, Missing: []string{}}
-	ids := r.host.Members.Others()
+	ids := r.host.Members.OtherMembers()
 	responses := map[string][]byte{}
 	feature.AskAll(ctx, r.host.Members, callNodeReport, true, func(id string, response []byte, err error) {
 		if err == nil {
@@ -189,7 +189,7 @@ func (r *Reporter) IssueTicket(standing func() error) string {
 // respond.
 func (r *Reporter) RedeemTicket(ctx context.Context, ticket string) bool {
 	secret, issuer, _ := strings.Cut(ticket, ".")
-	if len(secret) > 64 || !slices.Contains(r.host.Members.Others(), issuer) {
+	if len(secret) > 64 || !slices.Contains(r.host.Members.OtherMembers(), issuer) {
 		return issuer == r.host.Config.Node && r.tickets.Redeem(secret, r.host.Now())
 	}
 
@@ -204,7 +204,7 @@ func (r *Reporter) serveTicket(_ context.Context, secret string) (bool, error) {
 // timePublications measures, on the leader and for one change at a time, how soon another province
 // confirms the own log.
 func (r *Reporter) timePublications(ctx context.Context) error {
-	registry := r.host.Published
+	registry := r.host.PublishedRegistry
 	logSize := func() uint64 {
 		if p := registry.View().Provinces[r.host.Config.ProvinceCode()]; p != nil {
 			return p.Log.Size
@@ -222,10 +222,10 @@ func (r *Reporter) timePublications(ctx context.Context) error {
 		case <-changed:
 		}
 
-		if size := logSize(); size > before && registry.Leading() {
+		if size := logSize(); size > before && registry.IsLeader() {
 			start := time.Now()
 			wait, cancel := context.WithTimeout(ctx, publicationLimit)
-			if r.cfg.Federation.AwaitPublished(wait, size) == nil || (wait.Err() != nil && registry.Leading()) {
+			if r.cfg.Federation.AwaitPublished(wait, size) == nil || (wait.Err() != nil && registry.IsLeader()) {
 				r.publications.Observe(time.Since(start).Seconds())
 			}
 

@@ -168,7 +168,7 @@ func (s *standIns) AcceptUpdate(_ context.Context, u registry.Update) error {
 }
 
 func (*standIns) Changed() <-chan struct{}                           { return nil }
-func (*standIns) Leading() bool                                      { return false }
+func (*standIns) IsLeader() bool                                     { return false }
 func (*standIns) NotifyPeerProgress()                                {}
 func (*standIns) Linearize(context.Context) error                    { return nil }
 func (*standIns) RivalEnvelope(trust.Digest) ([]byte, error)         { return nil, nil }
