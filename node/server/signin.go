@@ -104,7 +104,7 @@ func (s *SignIn) ConfigureHTTP(cfg *httpapi.Config) {
 	cfg.Sessions = s.Manager
 	cfg.OIDC = s.oidc
 	cfg.Challenge = s.nonces.Challenge()
-	cfg.Signatures = login.NewVerifier(login.Config{
+	cfg.SignatureVerifier = login.NewVerifier(login.Config{
 		Audience:   s.host.Config.ProvinceCode(),
 		LookupKey:  lookupKey,
 		SpendNonce: s.spendNonce,

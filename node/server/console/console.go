@@ -153,7 +153,7 @@ func (h *Handler) sendFile(w http.ResponseWriter, r *http.Request, name string, 
 
 // ServeForbidden sends status 403 and a page that tells the user whom to ask for access. The page
 // needs no other file.
-func (h *Handler) Forbidden(w http.ResponseWriter) {
+func (h *Handler) ServeForbidden(w http.ResponseWriter) {
 	setCommonHeaders(w.Header())
 	w.Header().Set("Content-Type", mediaTypes[".html"])
 	w.WriteHeader(http.StatusForbidden)

@@ -13,38 +13,39 @@ import (
 
 // Default limits on open connections.
 const (
-	maxConnections = 4096
-	maxPerAddress  = 1024
+	defaultMaxConns           = 4096
+	defaultMaxConnsPerAddress = 1024
 )
 
-// connections limits open connections, in total and per address. At the limit, a new connection
-// evicts the one idle for longest. If none is idle, it evicts the oldest request of the address
-// with the most connections, or else is closed. An address never evicts one that has fewer
-// connections, so a few slow senders cannot lock others out.
-type connections struct {
+// A connLimiter limits open connections, in total and per address. At the limit, a new connection
+// evicts the connection that has been idle longest. If none is idle, it evicts the oldest request
+// of the address with the most connections; failing that, the new connection is closed. An address
+// never evicts a connection of an address that has fewer connections, so a few slow senders cannot
+// lock others out.
+type connLimiter struct {
 	limit, limitPerAddress int
 	proxies                access.Proxies // exempt from limitPerAddress, because they carry many clients
 
-	mu     sync.Mutex
-	open   map[net.Conn]*connection
-	counts map[netip.Prefix]int
-	idle   *list.List // of *connection, longest idle first
-	busy   *list.List // of *connection, oldest request first
+	mu             sync.Mutex
+	openConns      map[net.Conn]*trackedConn
+	countByAddress map[netip.Prefix]int
+	idle           *list.List // of *trackedConn, longest idle first
+	busy           *list.List // of *trackedConn, oldest request first
 }
 
-type connection struct {
-	conn net.Conn
-	from netip.Prefix
-	in   *list.List // idle or busy
-	at   *list.Element
+type trackedConn struct {
+	conn    net.Conn
+	address netip.Prefix
+	queue   *list.List // idle or busy
+	element *list.Element
 }
 
-func newConnections(limit, limitPerAddress int) *connections {
-	return &connections{
+func newConnLimiter(limit, limitPerAddress int) *connLimiter {
+	return &connLimiter{
 		limit:           limit,
 		limitPerAddress: limitPerAddress,
-		open:            map[net.Conn]*connection{},
-		counts:          map[netip.Prefix]int{},
+		openConns:       map[net.Conn]*trackedConn{},
+		countByAddress:  map[netip.Prefix]int{},
 		idle:            list.New(),
 		busy:            list.New(),
 	}
@@ -53,14 +54,14 @@ func newConnections(limit, limitPerAddress int) *connections {
 // A limitedListener closes the connections that exceed the limits.
 type limitedListener struct {
 	net.Listener
-	connections *connections
+	limiter *connLimiter
 }
 
 // Accept implements net.Listener.
-func (b limitedListener) Accept() (net.Conn, error) {
+func (l limitedListener) Accept() (net.Conn, error) {
 	for {
-		conn, err := b.Listener.Accept()
-		if err != nil || b.connections.admit(conn) {
+		conn, err := l.Listener.Accept()
+		if err != nil || l.limiter.admit(conn) {
 			return conn, err
 		}
 
@@ -70,39 +71,39 @@ func (b limitedListener) Accept() (net.Conn, error) {
 
 // admit registers conn, evicting another connection if necessary. It returns false if conn must be
 // closed.
-func (c *connections) admit(conn net.Conn) bool {
-	from := limit.AddressGroup(conn.RemoteAddr().String())
-	direct := !c.proxies.Contains(conn.RemoteAddr().String())
+func (c *connLimiter) admit(conn net.Conn) bool {
+	address := limit.AddressGroup(conn.RemoteAddr().String())
+	isDirect := !c.proxies.Contains(conn.RemoteAddr().String())
 	c.mu.Lock()
 	defer c.mu.Unlock()
 
-	if direct &&
-		c.counts[from] >= c.limitPerAddress &&
-		!c.evict(c.idle, func(o *connection) bool { return o.from == from }) {
+	if isDirect &&
+		c.countByAddress[address] >= c.limitPerAddress &&
+		!c.evict(c.idle, func(tc *trackedConn) bool { return tc.address == address }) {
 		return false
 	}
 
-	if len(c.open) >= c.limit &&
-		!c.evict(c.idle, func(o *connection) bool { return c.counts[o.from]+1 >= c.counts[from] }) {
-		largest, ok := limit.AboveFairShare(from, c.counts)
-		if !ok || !c.evict(c.busy, func(o *connection) bool { return o.from == largest }) {
+	if len(c.openConns) >= c.limit &&
+		!c.evict(c.idle, func(tc *trackedConn) bool { return c.countByAddress[tc.address]+1 >= c.countByAddress[address] }) {
+		busiestAddress, ok := limit.AboveFairShare(address, c.countByAddress)
+		if !ok || !c.evict(c.busy, func(tc *trackedConn) bool { return tc.address == busiestAddress }) {
 			return false
 		}
 	}
 
-	o := &connection{conn: conn, from: from}
-	o.move(c.idle)
-	c.open[conn] = o
-	c.counts[from]++
+	tc := &trackedConn{conn: conn, address: address}
+	tc.moveTo(c.idle)
+	c.openConns[conn] = tc
+	c.countByAddress[address]++
 	return true
 }
 
 // evict closes the first matching connection of a list. The caller holds mu.
-func (c *connections) evict(in *list.List, fits func(*connection) bool) bool {
-	for e := in.Front(); e != nil; e = e.Next() {
-		if o := e.Value.(*connection); fits(o) {
-			c.forget(o)
-			_ = o.conn.Close()
+func (c *connLimiter) evict(queue *list.List, matches func(*trackedConn) bool) bool {
+	for e := queue.Front(); e != nil; e = e.Next() {
+		if tc := e.Value.(*trackedConn); matches(tc) {
+			c.remove(tc)
+			_ = tc.conn.Close()
 			return true
 		}
 	}
@@ -110,50 +111,50 @@ func (c *connections) evict(in *list.List, fits func(*connection) bool) bool {
 	return false
 }
 
-// move appends the connection to a list, unless it is already in that list.
-func (o *connection) move(to *list.List) {
-	if o.in == to {
+// moveTo appends the connection to a list, unless it is already in that list.
+func (c *trackedConn) moveTo(queue *list.List) {
+	if c.queue == queue {
 		return
 	}
 
-	if o.in != nil {
-		o.in.Remove(o.at)
+	if c.queue != nil {
+		c.queue.Remove(c.element)
 	}
 
-	o.in = to
-	o.at = to.PushBack(o)
+	c.queue = queue
+	c.element = queue.PushBack(c)
 }
 
-// forget drops a connection. The caller holds mu.
-func (c *connections) forget(o *connection) {
-	o.in.Remove(o.at)
-	delete(c.open, o.conn)
-	c.counts[o.from]--
-	if c.counts[o.from] == 0 {
-		delete(c.counts, o.from)
+// remove stops tracking a connection. The caller holds mu.
+func (c *connLimiter) remove(tc *trackedConn) {
+	tc.queue.Remove(tc.element)
+	delete(c.openConns, tc.conn)
+	c.countByAddress[tc.address]--
+	if c.countByAddress[tc.address] == 0 {
+		delete(c.countByAddress, tc.address)
 	}
 }
 
-// track implements http.Server.ConnState.
-func (c *connections) track(conn net.Conn, state http.ConnState) {
-	if encrypted, ok := conn.(interface{ NetConn() net.Conn }); ok {
-		conn = encrypted.NetConn() // the one that admit saw
+// trackState implements http.Server.ConnState.
+func (c *connLimiter) trackState(conn net.Conn, state http.ConnState) {
+	if secureConn, ok := conn.(interface{ NetConn() net.Conn }); ok {
+		conn = secureConn.NetConn() // the underlying connection, which admit registered
 	}
 
 	c.mu.Lock()
 	defer c.mu.Unlock()
 
-	o := c.open[conn]
-	if o == nil {
+	tc := c.openConns[conn]
+	if tc == nil {
 		return
 	}
 
 	switch state {
 	case http.StateActive:
-		o.move(c.busy)
+		tc.moveTo(c.busy)
 	case http.StateIdle:
-		o.move(c.idle)
+		tc.moveTo(c.idle)
 	case http.StateClosed, http.StateHijacked:
-		c.forget(o)
+		c.remove(tc)
 	}
 }

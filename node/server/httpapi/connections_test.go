@@ -73,8 +73,8 @@ func closed(conn net.Conn, d time.Duration) bool {
 // connections, and is rejected if it has none.
 func TestConnectionsOfOneAddress(t *testing.T) {
 	f, at := serve(t, apitest.Open(t), func(c *apitest.Config) {
-		c.Connections = 100
-		c.PerAddress = 4
+		c.MaxConns = 100
+		c.MaxConnsPerAddress = 4
 	})
 
 	dial := func(address int) net.Conn {

@@ -20,13 +20,13 @@ const consolePath = "/console/"
 // A Console serves the web pages below /console/.
 type Console interface {
 	http.Handler
-	// Forbidden sends the page for a browser whose address is not allowed.
-	Forbidden(http.ResponseWriter)
+	// ServeForbidden sends the page for a browser whose address is not allowed.
+	ServeForbidden(http.ResponseWriter)
 }
 
-// opensConsole reports whether r comes from a browser that navigates to the root or to a page of
-// the console.
-func (s *Server) opensConsole(r *http.Request) bool {
+// isConsoleNavigation reports whether r comes from a browser that navigates to the root or to a
+// page of the console.
+func (s *Server) isConsoleNavigation(r *http.Request) bool {
 	return s.console != nil &&
 		route.ScopeOf(r) == route.APIAndPages &&
 		r.Method == http.MethodGet &&
@@ -34,23 +34,23 @@ func (s *Server) opensConsole(r *http.Request) bool {
 		(r.URL.Path == "/" || strings.HasPrefix(r.URL.Path+"/", consolePath))
 }
 
-// relative returns the reference from r to a path of this node. Unlike the path, it is also right
-// if a proxy serves the node under a prefix.
-func relative(r *http.Request, path string) string {
+// relativeURL returns the URL of a path on this node, relative to the URL of r. Unlike the absolute
+// path, it stays correct if a proxy serves the node under a prefix.
+func relativeURL(r *http.Request, path string) string {
 	return strings.Repeat("../", strings.Count(r.URL.EscapedPath(), "/")-1) + path[1:]
 }
 
-// toConsole redirects to the console. http.Redirect would make the reference absolute.
-func toConsole(w http.ResponseWriter, r *http.Request) {
-	w.Header().Set("Location", relative(r, consolePath))
+// redirectToConsole redirects to the console. http.Redirect would make the reference absolute.
+func redirectToConsole(w http.ResponseWriter, r *http.Request) {
+	w.Header().Set("Location", relativeURL(r, consolePath))
 	w.Header().Set("Content-Type", "text/html")
 	w.WriteHeader(http.StatusFound)
 }
 
-// forbid refuses a client whose address is not allowed.
-func (s *Server) forbid(w http.ResponseWriter, r *http.Request) {
-	if s.opensConsole(r) {
-		s.console.Forbidden(w)
+// writeForbidden refuses a client whose address is not allowed.
+func (s *Server) writeForbidden(w http.ResponseWriter, r *http.Request) {
+	if s.isConsoleNavigation(r) {
+		s.console.ServeForbidden(w)
 		return
 	}
 

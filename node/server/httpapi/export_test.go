@@ -5,17 +5,17 @@ import (
 	"net/http"
 )
 
-const MaxConnections = maxConnections
+const MaxConnections = defaultMaxConns
 
-type Connections = connections
+type Connections = connLimiter
 
-var NewConnections = newConnections
+var NewConnections = newConnLimiter
 
-func (s *Server) Connections() *Connections { return s.connections }
+func (s *Server) Connections() *Connections { return s.connLimiter }
 
 func (c *Connections) Admit(conn net.Conn) bool { return c.admit(conn) }
 
-func (c *Connections) Track(conn net.Conn, state http.ConnState) { c.track(conn, state) }
+func (c *Connections) Track(conn net.Conn, state http.ConnState) { c.trackState(conn, state) }
 
 func (c *Connections) Idle() int {
 	c.mu.Lock()

@@ -102,7 +102,7 @@ func TestPanic(t *testing.T) {
 	}
 }
 
-// writes is a StatusLog and Lists that always returns err.
+// writes is a StatusLog and Publisher that always returns err.
 type writes struct{ err error }
 
 func (w writes) PublishNational(context.Context, [][]byte) (uint64, error) { return 0, w.err }

@@ -25,8 +25,8 @@ func baseContext(l net.Listener) context.Context {
 	return route.WithScope(context.Background(), l.(scopedListener).scope)
 }
 
-// inScope reports whether the listener that received r serves its path.
-func inScope(r *http.Request) bool {
+// isInScope reports whether the listener that received r serves its path.
+func isInScope(r *http.Request) bool {
 	switch route.ScopeOf(r) {
 	case route.MonitorOnly:
 		return r.Method != http.MethodPost && slices.Contains(monitorPaths, r.URL.EscapedPath())
@@ -39,25 +39,25 @@ func inScope(r *http.Request) bool {
 
 // ServeConsole serves the console's pages and the API over TLCP on l. It returns nil after Shutdown.
 func (s *Server) ServeConsole(l net.Listener, config *tlcp.Config) error {
-	return s.serveScope(s.overTLCP(l, config), route.APIAndPages)
+	return s.serveScope(s.newTLCPListener(l, config), route.APIAndPages)
 }
 
 // ServeMonitor serves the probes, the metrics and the node's state over plain HTTP on l. It returns
 // nil after Shutdown.
 func (s *Server) ServeMonitor(l net.Listener) error {
-	return s.serveScope(limitedListener{l, s.connections}, route.MonitorOnly)
+	return s.serveScope(limitedListener{l, s.connLimiter}, route.MonitorOnly)
 }
 
-func (s *Server) serveScope(l net.Listener, served route.Scope) error {
-	if err := s.http.Serve(scopedListener{l, served}); !errors.Is(err, http.ErrServerClosed) {
+func (s *Server) serveScope(l net.Listener, scope route.Scope) error {
+	if err := s.http.Serve(scopedListener{l, scope}); !errors.Is(err, http.ErrServerClosed) {
 		return err
 	}
 
 	return nil
 }
 
-func (s *Server) overTLCP(l net.Listener, config *tlcp.Config) net.Listener {
-	return tlcp.NewListener(limitedListener{filteredListener{l, s}, s.connections}, config)
+func (s *Server) newTLCPListener(l net.Listener, config *tlcp.Config) net.Listener {
+	return tlcp.NewListener(limitedListener{filteredListener{l, s}, s.connLimiter}, config)
 }
 
 // A filteredListener closes connections from addresses that are not allowed. A TLCP handshake would
@@ -75,8 +75,8 @@ func (l filteredListener) Accept() (net.Conn, error) {
 			return nil, err
 		}
 
-		from := conn.RemoteAddr().String()
-		if l.server.shared.AddressFilter.Allows(from) || l.server.proxies.Contains(from) {
+		remoteAddr := conn.RemoteAddr().String()
+		if l.server.shared.AddressFilter.Allows(remoteAddr) || l.server.proxies.Contains(remoteAddr) {
 			return conn, nil
 		}
 

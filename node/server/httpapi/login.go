@@ -18,25 +18,26 @@ var (
 		"The connection has no TLCP client certificate",
 		"",
 	)
-	errTwoLogins = trust.Refuse(trust.Malformed, "send either a token, a session or a certificate")
+	errMultipleLogins = trust.Refuse(trust.Malformed, "send either a token, a session or a certificate")
 )
 
-func (h *sessionHandler) showChallenge(c *route.Call) error {
+func (h *sessionHandler) handleChallenge(c *route.Call) error {
 	return c.WritePrivateJSON(api.Challenge{Challenge: h.challenge})
 }
 
-// byCertificate turns a signature or a TLCP client certificate into a bearer token, like asBearer.
-// It leaves a failure to the guard, so that the route counts and records it like a wrong token.
-func (h *sessionHandler) byCertificate(r *http.Request) *http.Request {
-	if h.signatures == nil || (!api.HasSignature(r) && r.Header.Get(api.LoginHeader) != "tlcp") {
+// certificateToBearer turns a signature or a TLCP client certificate into a bearer token, like
+// sessionToBearer. It leaves a failure to the guard, so that the route counts and records it like a
+// wrong token.
+func (h *sessionHandler) certificateToBearer(r *http.Request) *http.Request {
+	if h.signatureVerifier == nil || (!api.HasSignature(r) && r.Header.Get(api.LoginHeader) != "tlcp") {
 		return r
 	}
 
 	r = r.Clone(r.Context())
 	var ticket string
-	certificate, err := h.provenCertificate(r)
+	certDigest, err := h.provenCertificate(r)
 	if err == nil {
-		ticket, err = h.sessions.IssueRequestTicket(certificate)
+		ticket, err = h.sessions.IssueRequestTicket(certDigest)
 	}
 
 	if err != nil {
@@ -48,25 +49,25 @@ func (h *sessionHandler) byCertificate(r *http.Request) *http.Request {
 }
 
 // provenCertificate returns the digest of a certificate whose key the client has used.
-func (h *sessionHandler) provenCertificate(r *http.Request) (none trust.Digest, _ error) {
+func (h *sessionHandler) provenCertificate(r *http.Request) (zero trust.Digest, _ error) {
 	site := r.Header.Get("Sec-Fetch-Site")
 	peer := clientCertificate(r)
 	switch {
 	case r.Header.Get("Authorization") != "":
-		return none, errTwoLogins
+		return zero, errMultipleLogins
 	case api.HasSignature(r):
-		return h.signatures.Verify(r, limit.AddressGroup(r.RemoteAddr))
+		return h.signatureVerifier.Verify(r, limit.AddressGroup(r.RemoteAddr))
 	case site != "" && site != "same-origin":
-		return none, errCrossOrigin
+		return zero, errCrossOrigin
 	case peer == nil:
-		return none, errNoCertificate
+		return zero, errNoCertificate
 	}
 
 	return peer.SignCert.Digest(), nil
 }
 
-// claimedCertificate returns the digest of the certificate that r names or presents, or "". It
-// authenticates nobody.
+// claimedCertificate returns the digest of the certificate that r names or presents, or "". It does
+// not authenticate the client.
 func claimedCertificate(r *http.Request) string {
 	if peer := clientCertificate(r); peer != nil && !api.HasSignature(r) {
 		return peer.SignCert.Digest().String()

@@ -22,7 +22,7 @@ func (h healthy) Health() consensus.Health { return consensus.Health(h) }
 // ClockInDoubt implements Health.
 func (h healthy) ClockInDoubt() bool { return h.ClockProblem != "" }
 
-// Missing implements Health.
+// UnhealthyMembers implements Health.
 func (h healthy) UnhealthyMembers(context.Context) []consensus.NodeHealth {
 	return []consensus.NodeHealth{{ID: "310000-2", StableSince: time.Unix(1_799_999_000, 0)}, {ID: "310000-3"}}
 }

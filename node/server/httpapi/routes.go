@@ -5,17 +5,17 @@ import (
 	"github.com/hutong-project/hutong/node/server/route"
 )
 
-// Routes describes the routes that a Server serves itself, whether they are on or off.
-func Routes() []route.Route { return ownRoutes(new(sessionHandler)) }
+// Routes describes the routes that a Server serves itself, whether or not they are enabled.
+func Routes() []route.Route { return builtinRoutes(new(sessionHandler)) }
 
-func ownRoutes(h *sessionHandler) []route.Route {
+func builtinRoutes(h *sessionHandler) []route.Route {
 	return []route.Route{
 		{
 			Pattern: "GET /v1/session",
 			Policy:  route.Anyone,
 			Audit:   route.AuditNone,
 			Class:   route.OtherEndpoint,
-			Handle:  h.state,
+			Handle:  h.handleState,
 			Off:     h.sessions == nil,
 			ZH:      "当前登录状态",
 			EN:      "Who is signed in",
@@ -23,10 +23,10 @@ func ownRoutes(h *sessionHandler) []route.Route {
 		},
 		{
 			Pattern: "POST /v1/session",
-			Policy:  ownPages,
+			Policy:  requireSecureSameOrigin,
 			Audit:   route.AuditSignIn,
 			Class:   route.OtherEndpoint,
-			Handle:  h.signIn,
+			Handle:  h.handleSignIn,
 			Off:     h.sessions == nil,
 			ZH:      "用访问令牌或证书登录",
 			EN:      "Sign in with an access token or a certificate",
@@ -38,18 +38,18 @@ func ownRoutes(h *sessionHandler) []route.Route {
 			Policy:  route.Anyone,
 			Audit:   route.AuditNone,
 			Class:   route.OtherEndpoint,
-			Handle:  h.showChallenge,
-			Off:     h.signatures == nil,
+			Handle:  h.handleChallenge,
+			Off:     h.signatureVerifier == nil,
 			ZH:      "签名请求的挑战值",
 			EN:      "The challenge for signed requests",
 			Out:     api.Challenge{},
 		},
 		{
 			Pattern: "POST /v1/session/renew",
-			Policy:  ownPages,
+			Policy:  requireSecureSameOrigin,
 			Audit:   route.AuditSignIn,
 			Class:   route.OtherEndpoint,
-			Handle:  h.renew,
+			Handle:  h.handleRenew,
 			Off:     h.sessions == nil,
 			ZH:      "延长登录",
 			EN:      "Renew the session",
@@ -58,10 +58,10 @@ func ownRoutes(h *sessionHandler) []route.Route {
 		},
 		{
 			Pattern: "POST /v1/session/end",
-			Policy:  ownPages,
+			Policy:  requireSecureSameOrigin,
 			Audit:   route.AuditSignIn,
 			Class:   route.OtherEndpoint,
-			Handle:  h.signOut,
+			Handle:  h.handleSignOut,
 			Off:     h.sessions == nil,
 			ZH:      "退出登录",
 			EN:      "Sign out",
@@ -70,10 +70,10 @@ func ownRoutes(h *sessionHandler) []route.Route {
 		},
 		{
 			Pattern:  "GET /v1/session/oidc",
-			Policy:   ownPages,
+			Policy:   requireSecureSameOrigin,
 			Audit:    route.AuditNone,
 			Class:    route.OtherEndpoint,
-			Handle:   h.inTurn(h.beginOIDC),
+			Handle:   h.withOIDCQueue(h.handleOIDCBegin),
 			Off:      h.oidc == nil,
 			ZH:       "转到统一身份认证",
 			EN:       "Begin signing in with OpenID Connect",
@@ -81,10 +81,10 @@ func ownRoutes(h *sessionHandler) []route.Route {
 		},
 		{
 			Pattern:         "GET /v1/session/oidc/callback",
-			Policy:          ownPages,
+			Policy:          requireSecureSameOrigin,
 			Audit:           route.AuditSignIn,
 			Class:           route.OtherEndpoint,
-			Handle:          h.inTurn(h.finishOIDC),
+			Handle:          h.withOIDCQueue(h.handleOIDCCallback),
 			Off:             h.oidc == nil,
 			ZH:              "从统一身份认证返回",
 			EN:              "Finish signing in with OpenID Connect",
@@ -96,7 +96,7 @@ func ownRoutes(h *sessionHandler) []route.Route {
 			Policy:  route.Anyone,
 			Audit:   route.AuditNone,
 			Class:   route.OtherEndpoint,
-			Handle:  serveOpenAPI,
+			Handle:  handleOpenAPI,
 			ZH:      "本接口文档",
 			EN:      "This description",
 			Answer:  "application/json",

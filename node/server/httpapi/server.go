@@ -30,73 +30,73 @@ var errRateLimited = route.NewProblem(
 
 // Config holds the settings and dependencies of a Server.
 type Config struct {
-	Shared *route.Shared // the one that the handlers of Routes use
+	Shared *route.Shared // must be the same instance that the handlers of Routes use
 	Routes []route.Route
 	Tokens *access.Tokens
 	Logger *slog.Logger
 
-	TLS         *tls.Config    // nil means plain HTTP
-	TLCP        *tlcp.Config   // replaces TLS, and leaves the pages to ServeConsole; may be nil
-	Console     Console        // nil disables the web console
-	Proxies     access.Proxies // may be nil
-	Connections int            // maximum of open connections; default 4,096
-	PerAddress  int            // maximum of open connections per address; default 1,024
+	TLS                *tls.Config    // nil means plain HTTP
+	TLCP               *tlcp.Config   // replaces TLS, and leaves the pages to ServeConsole; may be nil
+	Console            Console        // nil disables the web console
+	Proxies            access.Proxies // may be nil
+	MaxConns           int            // default 4,096
+	MaxConnsPerAddress int            // default 1,024
 
-	Sessions   *session.Manager // nil disables signing in
-	OIDC       *openid.Client   // nil disables OpenID Connect; needs Sessions
-	Signatures *login.Verifier  // nil disables log-in by certificate; needs Sessions
-	Challenge  string           // for signed requests
+	Sessions          *session.Manager // nil disables signing in
+	OIDC              *openid.Client   // nil disables OpenID Connect; needs Sessions
+	SignatureVerifier *login.Verifier  // nil disables login by certificate; needs Sessions
+	Challenge         string           // for signed requests
 }
 
-// maxHeader bounds the header of a request, in bytes.
-const maxHeader = 16 << 10
+// maxHeaderBytes bounds the header of a request, in bytes.
+const maxHeaderBytes = 16 << 10
 
 // idleTimeout is how long a connection may stay open between requests.
 const idleTimeout = 2 * time.Minute
 
 // A Server serves the HTTP API of a node.
 type Server struct {
-	http        *http.Server
-	connections *connections
-	shared      *route.Shared
-	proxies     access.Proxies
-	tls         *tls.Config
-	tlcp        *tlcp.Config
-	session     *sessionHandler
-	guard       *route.Guard
-	console     Console
-	mux         *http.ServeMux
-	matching    []route.Route // the routes with Match
-	log         *slog.Logger
+	http              *http.Server
+	connLimiter       *connLimiter
+	shared            *route.Shared
+	proxies           access.Proxies
+	tlsConfig         *tls.Config
+	tlcpConfig        *tlcp.Config
+	sessionHandler    *sessionHandler
+	guard             *route.Guard
+	console           Console
+	mux               *http.ServeMux
+	customMatchRoutes []route.Route // the routes with Match
+	log               *slog.Logger
 }
 
 // New returns a server that does not listen yet. Like http.ServeMux, it panics if a route is
 // incomplete or conflicts with another.
 func New(cfg Config) *Server {
-	var tokens access.Authenticator = cfg.Tokens
+	var authenticator access.Authenticator = cfg.Tokens
 	if cfg.Sessions != nil {
-		tokens = cfg.Sessions
+		authenticator = cfg.Sessions
 	}
 
 	s := &Server{
-		connections: newConnections(cmp.Or(cfg.Connections, maxConnections), cmp.Or(cfg.PerAddress, maxPerAddress)),
-		shared:      cfg.Shared,
-		proxies:     cfg.Proxies,
-		tls:         cfg.TLS,
-		tlcp:        cfg.TLCP,
-		mux:         http.NewServeMux(),
-		log:         cfg.Logger,
-		session:     newSessionHandler(cfg),
-		guard:       route.NewGuard(cfg.Shared, tokens, cfg.Logger),
+		connLimiter:    newConnLimiter(cmp.Or(cfg.MaxConns, defaultMaxConns), cmp.Or(cfg.MaxConnsPerAddress, defaultMaxConnsPerAddress)),
+		shared:         cfg.Shared,
+		proxies:        cfg.Proxies,
+		tlsConfig:      cfg.TLS,
+		tlcpConfig:     cfg.TLCP,
+		mux:            http.NewServeMux(),
+		log:            cfg.Logger,
+		sessionHandler: newSessionHandler(cfg),
+		guard:          route.NewGuard(cfg.Shared, authenticator, cfg.Logger),
 	}
-	s.connections.proxies = cfg.Proxies
-	for _, rt := range append(ownRoutes(s.session), cfg.Routes...) {
+	s.connLimiter.proxies = cfg.Proxies
+	for _, rt := range append(builtinRoutes(s.sessionHandler), cfg.Routes...) {
 		switch err := rt.Check(); {
 		case err != nil:
 			panic(err)
 		case rt.Off:
 		case rt.Match != nil:
-			s.matching = append(s.matching, rt)
+			s.customMatchRoutes = append(s.customMatchRoutes, rt)
 		default:
 			s.mux.Handle(rt.Pattern, s.guard.Handler(rt))
 		}
@@ -107,13 +107,13 @@ func New(cfg Config) *Server {
 		Policy:          route.Anyone,
 		Audit:           route.AuditNone,
 		ForeignURLQuery: true,
-		Handle:          s.noRoute,
+		Handle:          s.handleNoRoute,
 	}))
 	if s.console = cfg.Console; s.console != nil {
 		s.mux.Handle("GET "+consolePath, s.console)
 
-		// the mux's own redirect is not relative
-		s.mux.HandleFunc("GET "+strings.TrimSuffix(consolePath, "/"), toConsole)
+		// The mux would redirect by itself, but not with a relative URL.
+		s.mux.HandleFunc("GET "+strings.TrimSuffix(consolePath, "/"), redirectToConsole)
 	}
 
 	s.http = &http.Server{
@@ -122,8 +122,8 @@ func New(cfg Config) *Server {
 		ReadTimeout:       route.ReadTimeout,
 		WriteTimeout:      route.WriteTimeout,
 		IdleTimeout:       idleTimeout,
-		MaxHeaderBytes:    maxHeader,
-		ConnState:         s.connections.track,
+		MaxHeaderBytes:    maxHeaderBytes,
+		ConnState:         s.connLimiter.trackState,
 		BaseContext:       baseContext,
 		ConnContext:       tlcp.NewContext,
 		ErrorLog:          slog.NewLogLogger(cfg.Logger.Handler(), slog.LevelDebug),
@@ -138,13 +138,13 @@ func New(cfg Config) *Server {
 
 // Serve serves requests on l. It returns nil after Shutdown.
 func (s *Server) Serve(l net.Listener) error {
-	if s.tlcp != nil {
-		return s.serveScope(s.overTLCP(l, s.tlcp), route.APIOnly)
+	if s.tlcpConfig != nil {
+		return s.serveScope(s.newTLCPListener(l, s.tlcpConfig), route.APIOnly)
 	}
 
-	l = limitedListener{l, s.connections}
-	if s.tls != nil {
-		l = tls.NewListener(l, s.tls)
+	l = limitedListener{l, s.connLimiter}
+	if s.tlsConfig != nil {
+		l = tls.NewListener(l, s.tlsConfig)
 	}
 
 	return s.serveScope(l, route.APIAndPages)
@@ -172,7 +172,7 @@ func (s *Server) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 		w.Header().Set("Connection", "close")
 	}
 
-	if !inScope(r) {
+	if !isInScope(r) {
 		route.WriteProblem(w, r, route.LoggedProblem(s.log, "scope", route.NotFound("No such resource")))
 		return
 	}
@@ -182,15 +182,15 @@ func (s *Server) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	case http.StatusForbidden:
 		s.shared.Usage.Failed(http.StatusForbidden)
 		s.guard.Refused(r, "address-filter", http.StatusForbidden)
-		s.forbid(w, r)
+		s.writeForbidden(w, r)
 	case http.StatusTooManyRequests:
 		s.shared.Usage.Failed(http.StatusTooManyRequests)
 		s.guard.Refused(r, "rate-limit", http.StatusTooManyRequests)
-		if rt := s.match(r); rt == nil || rt.Throttle == nil || !rt.Throttle(w, r) {
+		if rt := s.findCustomMatch(r); rt == nil || rt.Throttle == nil || !rt.Throttle(w, r) {
 			route.WriteProblem(w, r, errRateLimited.Problem)
 		}
 	default:
-		authorized, err := s.session.asBearer(r)
+		bearerRequest, err := s.sessionHandler.sessionToBearer(r)
 		if err != nil {
 			problem := route.LoggedProblem(s.log, "session", err)
 			s.guard.Refused(r, "session", problem.Status)
@@ -198,7 +198,7 @@ func (s *Server) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 			return
 		}
 
-		r = s.session.byCertificate(authorized)
+		r = s.sessionHandler.certificateToBearer(bearerRequest)
 		if token := route.BearerToken(r); token != "" {
 			w.Header().Set("Cache-Control", "no-store") // caches do not know that a cookie makes a response private
 			r = r.WithContext(consensus.WithAccessToken(r.Context(), token))
@@ -208,48 +208,48 @@ func (s *Server) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	}
 }
 
-// PatternOf returns the pattern of the route that r leads to. It is "/" if there is none.
+// PatternOf returns the pattern of the route that r matches. It is "/" if there is none.
 func (s *Server) PatternOf(r *http.Request) string {
 	_, pattern := s.mux.Handler(r)
 	return pattern
 }
 
-// match returns the first route whose Match accepts r, or nil.
-func (s *Server) match(r *http.Request) *route.Route {
-	for i := range s.matching {
-		if s.matching[i].Match(r) {
-			return &s.matching[i]
+// findCustomMatch returns the first route whose Match accepts r, or nil.
+func (s *Server) findCustomMatch(r *http.Request) *route.Route {
+	for i := range s.customMatchRoutes {
+		if s.customMatchRoutes[i].Match(r) {
+			return &s.customMatchRoutes[i]
 		}
 	}
 
 	return nil
 }
 
-// noRoute responds with 405 if the path exists for another method, and with 404 otherwise. It sends
-// browsers from the root to the console. The requests for routes with Match also arrive here.
-func (s *Server) noRoute(c *route.Call) error {
-	if rt := s.match(c.R); rt != nil {
+// handleNoRoute responds with 405 if the path exists for another method, and with 404 otherwise. It
+// sends browsers from the root to the console. The requests for routes with Match also arrive here.
+func (s *Server) handleNoRoute(c *route.Call) error {
+	if rt := s.findCustomMatch(c.R); rt != nil {
 		return s.guard.Pass(c, rt)
 	}
 
-	if s.opensConsole(c.R) {
-		toConsole(c.W, c.R)
+	if s.isConsoleNavigation(c.R) {
+		redirectToConsole(c.W, c.R)
 		return nil
 	}
 
-	var allowed []string
+	var allowedMethods []string
 	for _, method := range []string{http.MethodGet, http.MethodPost} {
-		other := c.R.Clone(c.R.Context())
-		other.Method = method
-		if strings.HasPrefix(s.PatternOf(other), method+" ") {
-			allowed = append(allowed, method)
+		probe := c.R.Clone(c.R.Context())
+		probe.Method = method
+		if strings.HasPrefix(s.PatternOf(probe), method+" ") {
+			allowedMethods = append(allowedMethods, method)
 		}
 	}
 
-	if len(allowed) == 0 {
+	if len(allowedMethods) == 0 {
 		return route.NotFound("No such resource")
 	}
 
-	c.W.Header().Set("Allow", strings.Join(allowed, ", "))
+	c.W.Header().Set("Allow", strings.Join(allowedMethods, ", "))
 	return route.ErrMethod
 }

@@ -32,29 +32,29 @@ var (
 
 // A sessionHandler keeps sessions in cookies.
 type sessionHandler struct {
-	province trust.Province
-	sessions *session.Manager
-	oidc     *openid.Client // may be nil
-	provider *limit.Queue   // for the calls of oidc
+	province  trust.Province
+	sessions  *session.Manager
+	oidc      *openid.Client // may be nil
+	oidcQueue *limit.Queue   // limits concurrent calls to the identity provider
 
-	signatures *login.Verifier // nil disables log-in by certificate
-	challenge  string
+	signatureVerifier *login.Verifier // nil disables login by certificate
+	challenge         string
 }
 
 func newSessionHandler(cfg Config) *sessionHandler {
 	return &sessionHandler{
-		province:   cfg.Shared.Province,
-		sessions:   cfg.Sessions,
-		oidc:       cfg.OIDC,
-		provider:   limit.NewQueue(openid.MaxConcurrentCalls),
-		signatures: cfg.Signatures,
-		challenge:  cfg.Challenge,
+		province:          cfg.Shared.Province,
+		sessions:          cfg.Sessions,
+		oidc:              cfg.OIDC,
+		oidcQueue:         limit.NewQueue(openid.MaxConcurrentCalls),
+		signatureVerifier: cfg.SignatureVerifier,
+		challenge:         cfg.Challenge,
 	}
 }
 
-// ownPages is the policy of the routes that change a session. It rejects plain HTTP, and POST
-// requests from other origins.
-func ownPages(c *route.Call) error {
+// requireSecureSameOrigin is the policy of the routes that change a session. It rejects plain HTTP,
+// and POST requests from other origins.
+func requireSecureSameOrigin(c *route.Call) error {
 	if !access.IsSecureContext(c.R) {
 		return errInsecure
 	}
@@ -66,11 +66,11 @@ func ownPages(c *route.Call) error {
 	return nil
 }
 
-// cookie returns a cookie that lasts until the browser closes; an empty value deletes it. The name
-// includes the province because all ports of a host share their cookies. Some browsers refuse
+// newCookie returns a cookie that lasts until the browser closes; an empty value deletes it. The
+// name includes the province because all ports of a host share their cookies. Some browsers refuse
 // Secure cookies from http://localhost.
-func (h *sessionHandler) cookie(r *http.Request, kind, value string) *http.Cookie {
-	c := &http.Cookie{
+func (h *sessionHandler) newCookie(r *http.Request, kind, value string) *http.Cookie {
+	cookie := &http.Cookie{
 		Name:     "hutong-" + kind + "-" + string(h.province),
 		Value:    value,
 		Path:     "/",
@@ -78,20 +78,20 @@ func (h *sessionHandler) cookie(r *http.Request, kind, value string) *http.Cooki
 		SameSite: http.SameSiteStrictMode,
 	}
 	if access.IsHTTPS(r) {
-		c.Name = "__Host-" + c.Name
-		c.Secure = true
+		cookie.Name = "__Host-" + cookie.Name
+		cookie.Secure = true
 	}
 
 	if value == "" {
-		c.MaxAge = -1
+		cookie.MaxAge = -1
 	}
 
-	return c
+	return cookie
 }
 
 // cookieValue returns "" if the cookie is missing or came over an insecure connection.
 func (h *sessionHandler) cookieValue(r *http.Request, kind string) string {
-	c, err := r.Cookie(h.cookie(r, kind, "").Name)
+	c, err := r.Cookie(h.newCookie(r, kind, "").Name)
 	if err != nil || !access.IsSecureContext(r) {
 		return ""
 	}
@@ -99,9 +99,9 @@ func (h *sessionHandler) cookieValue(r *http.Request, kind string) string {
 	return c.Value
 }
 
-// current returns the session that r asks to use. It returns session.ErrEnded if somebody else has
-// signed in from another tab.
-func (h *sessionHandler) current(r *http.Request) (session.Session, error) {
+// currentSession returns the session that r asks to use. It returns session.ErrEnded if somebody
+// else has signed in from another tab.
+func (h *sessionHandler) currentSession(r *http.Request) (session.Session, error) {
 	if site := r.Header.Get("Sec-Fetch-Site"); site != "" && site != "same-origin" {
 		return session.Session{}, errCrossOrigin
 	}
@@ -114,14 +114,14 @@ func (h *sessionHandler) current(r *http.Request) (session.Session, error) {
 	return s, nil
 }
 
-// asBearer turns the session of r into a bearer token, so that policies and the leader treat both
-// alike. It returns r itself if r does not ask to use a session.
-func (h *sessionHandler) asBearer(r *http.Request) (*http.Request, error) {
+// sessionToBearer turns the session of r into a bearer token, so that policies and the leader treat
+// both alike. It returns r itself if r does not ask to use a session.
+func (h *sessionHandler) sessionToBearer(r *http.Request) (*http.Request, error) {
 	if h.sessions == nil || r.Header.Get(api.SessionHeader) == "" || r.Header.Get("Authorization") != "" {
 		return r, nil
 	}
 
-	s, err := h.current(r)
+	s, err := h.currentSession(r)
 	if err != nil {
 		return nil, err
 	}
@@ -131,23 +131,23 @@ func (h *sessionHandler) asBearer(r *http.Request) (*http.Request, error) {
 	return r, nil
 }
 
-func (h *sessionHandler) state(c *route.Call) error {
+func (h *sessionHandler) handleState(c *route.Call) error {
 	s, _ := h.sessions.Open(h.cookieValue(c.R, "session")) // without a session, the response has no user
-	return h.describe(c, s)
+	return h.writeState(c, s)
 }
 
-func (h *sessionHandler) signIn(c *route.Call) error {
+func (h *sessionHandler) handleSignIn(c *route.Call) error {
 	s, err := h.sessions.StartWithToken(route.BearerToken(c.R))
 	if err != nil {
 		return err
 	}
 
 	c.Log.Info("signed in", "token", s.Principal.Name)
-	return h.store(c, s)
+	return h.setCookieAndRespond(c, s)
 }
 
-func (h *sessionHandler) renew(c *route.Call) error {
-	s, err := h.current(c.R)
+func (h *sessionHandler) handleRenew(c *route.Call) error {
+	s, err := h.currentSession(c.R)
 	if err == nil {
 		s, err = h.sessions.Renew(s)
 	}
@@ -156,11 +156,11 @@ func (h *sessionHandler) renew(c *route.Call) error {
 		return err
 	}
 
-	return h.store(c, s)
+	return h.setCookieAndRespond(c, s)
 }
 
-func (h *sessionHandler) signOut(c *route.Call) error {
-	s, err := h.current(c.R)
+func (h *sessionHandler) handleSignOut(c *route.Call) error {
+	s, err := h.currentSession(c.R)
 	if err != nil {
 		return err
 	}
@@ -169,17 +169,18 @@ func (h *sessionHandler) signOut(c *route.Call) error {
 		return err
 	}
 
-	return h.store(c, session.Session{})
+	return h.setCookieAndRespond(c, session.Session{})
 }
 
-// store sets the cookie and describes s. The zero session deletes the cookie.
-func (h *sessionHandler) store(c *route.Call, s session.Session) error {
+// setCookieAndRespond sets the cookie and responds with the state of s. The zero session deletes
+// the cookie.
+func (h *sessionHandler) setCookieAndRespond(c *route.Call, s session.Session) error {
 	c.Audit.Identify(s.Principal)
-	http.SetCookie(c.W, h.cookie(c.R, "session", s.Ticket))
-	return h.describe(c, s)
+	http.SetCookie(c.W, h.newCookie(c.R, "session", s.Ticket))
+	return h.writeState(c, s)
 }
 
-func (h *sessionHandler) describe(c *route.Call, s session.Session) error {
+func (h *sessionHandler) writeState(c *route.Call, s session.Session) error {
 	state := api.SessionState{
 		Secure:      access.IsSecureContext(c.R),
 		OIDC:        h.oidc != nil,

@@ -20,7 +20,7 @@ func TestOneCauseDoesNotHideAnotherInTheLog(t *testing.T) {
 	logger := slog.New(loglimit.New(slog.NewTextHandler(&log, nil)))
 	for _, cause := range []openid.Cause{openid.CauseNoGroups, openid.CauseAlgorithm, openid.CauseNoGroups} {
 		w := httptest.NewRecorder()
-		_ = reportOIDC(
+		_ = redirectWithOutcome(
 			&route.Call{W: w, R: httptest.NewRequest("GET", "/v1/session/oidc/callback", nil), Log: logger},
 			cause.Wrap(errors.New("details")),
 		)
@@ -41,7 +41,7 @@ func TestCallbacksOfOneAddressCannotStarveSignIn(t *testing.T) {
 		answer := make(chan struct{})
 		defer close(answer)
 
-		callback := newSessionHandler(Config{Shared: new(route.Shared)}).inTurn(func(c *route.Call) error {
+		callback := newSessionHandler(Config{Shared: new(route.Shared)}).withOIDCQueue(func(c *route.Call) error {
 			arrived <- c.R.RemoteAddr
 			<-answer
 			return nil

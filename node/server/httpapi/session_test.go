@@ -136,8 +136,8 @@ func (*proxyConn) RemoteAddr() net.Addr { return &net.TCPAddr{IP: net.IPv4(192, 
 func TestTLSConnectionsOfAProxy(t *testing.T) {
 	c := apitest.Open(t).FrontWith(t, func(c *apitest.Config) {
 		c.Proxies = recorderProxy
-		c.Connections = 3
-		c.PerAddress = 1
+		c.MaxConns = 3
+		c.MaxConnsPerAddress = 1
 	}).Connections()
 
 	for i := range 4 {
