@@ -147,7 +147,7 @@ func (s *Server) EnforceSignature() error { return s.Config.Source.Verifier.Enfo
 func (s *Server) KnownKeysFeature() feature.Feature {
 	f := feature.Step("setting up the caches", func() error {
 		s.knownKeys = knownkeys.New(s.Source, s.Config.TableBudget(), s.Log.With("part", "knownkeys"))
-		return s.knownKeys.Register(s.Metrics)
+		return s.knownKeys.RegisterMetrics(s.Metrics)
 	})
 
 	f.Run = func(ctx context.Context) error { return s.knownKeys.Run(ctx) }

@@ -39,13 +39,13 @@ type Registry interface {
 
 // A Manager maintains the tables for one registry while Run is running.
 type Manager struct {
-	registry Registry
-	log      *slog.Logger
-	open     func(budget int64) (*sm2sig.Tables, error)
-	lists    map[trust.Province]*list.Indexed // the lists whose keys are registered; owned by Run
-	tested   bool                             // the self-test has run; owned by Run
-	loaded   chan struct{}                    // notifies Run that a list has loaded keys
-	changed  chan struct{}                    // notifies Run of a new budget
+	registry      Registry
+	log           *slog.Logger
+	newTables     func(budget int64) (*sm2sig.Tables, error)
+	lists         map[trust.Province]*list.Indexed // the lists whose keys are registered; owned by Run
+	selfTestDone  bool                             // owned by Run
+	keysLoaded    chan struct{}                    // notifies Run that a list has loaded keys
+	budgetChanged chan struct{}                    // notifies Run of a new budget
 
 	mu     sync.Mutex
 	budget int64
@@ -57,8 +57,8 @@ func New(r Registry, budget int64, log *slog.Logger) *Manager {
 	return newManager(r, budget, log, sm2sig.NewTables)
 }
 
-func newManager(r Registry, budget int64, log *slog.Logger, open func(int64) (*sm2sig.Tables, error)) *Manager {
-	m := &Manager{registry: r, log: log, open: open, changed: make(chan struct{}, 1), loaded: make(chan struct{}, 1)}
+func newManager(r Registry, budget int64, log *slog.Logger, newTables func(int64) (*sm2sig.Tables, error)) *Manager {
+	m := &Manager{registry: r, log: log, newTables: newTables, budgetChanged: make(chan struct{}, 1), keysLoaded: make(chan struct{}, 1)}
 	m.SetBudget(budget)
 	return m
 }
@@ -79,7 +79,7 @@ func (m *Manager) SetBudget(budget int64) {
 	}
 
 	select {
-	case m.changed <- struct{}{}:
+	case m.budgetChanged <- struct{}{}:
 	default: // already notified
 	}
 }
@@ -97,12 +97,12 @@ func (m *Manager) openTables() *sm2sig.Tables {
 	tables := m.tables
 	budget := m.budget
 	m.mu.Unlock()
-	if m.tested || budget == 0 {
+	if m.selfTestDone || budget == 0 {
 		return tables
 	}
 
-	m.tested = true
-	tables, err := m.open(budget)
+	m.selfTestDone = true
+	tables, err := m.newTables(budget)
 	if err != nil {
 		m.log.Error(
 			"known keys are verified without tables, several times slower: the self-test failed, so test the machine's memory and processor",
@@ -120,53 +120,54 @@ func (m *Manager) openTables() *sm2sig.Tables {
 	return tables
 }
 
-// loadPause limits how often the keys are collected while anchors are being loaded. That takes up
-// to a few milliseconds.
+// loadPause limits how often the keys are collected while anchors are being loaded. Collecting them
+// takes up to a few milliseconds.
 const loadPause = 200 * time.Millisecond
 
-// Run follows the registry until ctx ends, and returns nil. It runs a self-test of about 50 ms
+// Run follows the registry until ctx is done, and returns nil. It runs a self-test of about 50 ms
 // before it builds the first table, so the test does not delay the node's start. If the test fails,
 // Run logs an error and builds no tables.
 func (m *Manager) Run(ctx context.Context) error {
-	var pause <-chan time.Time // while it runs, loaded keys wait
+	var pause <-chan time.Time // newly loaded keys wait until this fires
 	for {
-		changed := m.registry.Changed()
+		viewChanged := m.registry.Changed()
 		tables := m.openTables()
 		var wake <-chan struct{} // nil without tables
 		if tables != nil {
-			m.follow(m.registry.View())
+			m.registerKeys(m.registry.View())
 			for ctx.Err() == nil && tables.BuildNext() {
 			}
 
 			wake = tables.WorkAvailable()
 		}
 
-		loaded := m.loaded
+		keysLoaded := m.keysLoaded
 		if pause != nil {
-			loaded = nil
+			keysLoaded = nil
 		}
 
 		select {
 		case <-ctx.Done():
 			return nil
-		case <-loaded:
+		case <-keysLoaded:
 			m.lists = nil
 			pause = time.After(loadPause)
 		case <-pause:
 			pause = nil
-		case <-changed:
+		case <-viewChanged:
 		case <-wake:
-		case <-m.changed:
+		case <-m.budgetChanged:
 		}
 	}
 }
 
-// follow registers the keys that v's lists have in memory, unless k.lists has those lists.
-func (m *Manager) follow(v *registry.View) {
-	lists := make(map[trust.Province]*list.Indexed, len(v.Provinces))
-	for code, p := range v.Provinces {
+// registerKeys registers the keys that the trust lists in view have in memory, unless m.lists
+// already holds those lists.
+func (m *Manager) registerKeys(view *registry.View) {
+	lists := make(map[trust.Province]*list.Indexed, len(view.Provinces))
+	for province, p := range view.Provinces {
 		if p != nil && p.List != nil {
-			lists[code] = p.List
+			lists[province] = p.List
 		}
 	}
 
@@ -176,13 +177,13 @@ func (m *Manager) follow(v *registry.View) {
 
 	m.lists = lists
 	var keys []*sm2sig.PublicKey
-	for _, code := range v.ProvinceCodes() {
-		if p := v.Provinces[code]; p != nil && p.Entry != nil {
+	for _, province := range view.ProvinceCodes() {
+		if p := view.Provinces[province]; p != nil && p.Entry != nil {
 			keys = append(keys, national.PublicKeys(p.Entry.HeadKeys)...)
 		}
 
-		if l := lists[code]; l != nil {
-			l.WatchKeys(m.loaded)
+		if l := lists[province]; l != nil {
+			l.WatchKeys(m.keysLoaded)
 			keys = append(keys, l.LoadedKeys()...)
 		}
 	}
@@ -200,27 +201,27 @@ func (m *Manager) Stats() sm2sig.TablesStats {
 	return tables.Stats()
 }
 
-// Register registers the Manager's metrics; docs/reference/metrics.md lists them.
-func (m *Manager) Register(r prometheus.Registerer) error {
-	gauge := func(name, help string, value func(sm2sig.TablesStats) float64) error {
+// RegisterMetrics registers the Manager's metrics; docs/reference/metrics.md lists them.
+func (m *Manager) RegisterMetrics(r prometheus.Registerer) error {
+	registerGauge := func(name, help string, value func(sm2sig.TablesStats) float64) error {
 		return r.Register(prometheus.NewGaugeFunc(prometheus.GaugeOpts{Name: name, Help: help}, func() float64 {
 			return value(m.Stats())
 		}))
 	}
 
 	return errors.Join(
-		gauge(
+		registerGauge(
 			"hutong_known_keys",
 			"Keys of anchors, heads and status signers that are in memory, and so eligible for a table.",
 			func(s sm2sig.TablesStats) float64 { return float64(s.KnownKeys) },
 		),
-		gauge("hutong_known_key_tables", "Keys that have a table.", func(s sm2sig.TablesStats) float64 {
+		registerGauge("hutong_known_key_tables", "Keys that have a table.", func(s sm2sig.TablesStats) float64 {
 			return float64(s.Tables)
 		}),
-		gauge("hutong_known_key_table_bytes", "Bytes of the tables.", func(s sm2sig.TablesStats) float64 {
+		registerGauge("hutong_known_key_table_bytes", "Bytes of the tables.", func(s sm2sig.TablesStats) float64 {
 			return float64(s.Bytes)
 		}),
-		gauge(
+		registerGauge(
 			"hutong_known_key_table_budget_bytes",
 			"Memory limit of the tables in bytes.",
 			func(s sm2sig.TablesStats) float64 { return float64(s.Budget) },

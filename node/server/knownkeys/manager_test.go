@@ -261,7 +261,7 @@ func TestSwitch(t *testing.T) {
 func TestMetrics(t *testing.T) {
 	r := prometheus.NewRegistry()
 	k := New(newFake(), 2*sm2sig.TableSize, slog.New(slog.DiscardHandler))
-	if err := k.Register(r); err != nil {
+	if err := k.RegisterMetrics(r); err != nil {
 		t.Fatal(err)
 	}
 
