@@ -28,7 +28,7 @@ func Check(cfg *config.Config) (keysDecrypted bool, err error) {
 		return false, err
 	}
 
-	if cfg, err = livesettings.Configure(cfg); err != nil {
+	if cfg, err = livesettings.EffectiveConfig(cfg); err != nil {
 		return false, err
 	}
 

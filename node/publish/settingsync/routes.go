@@ -92,7 +92,7 @@ func (h handler) handlePublish(c *route.Call) error {
 
 		// Anybody may send a document that is missing from the backup. Only a newly signed one
 		// shows that the key directory has seen the restore.
-		if doc.Issued >= h.localStore.Created() {
+		if doc.Issued >= h.localStore.CreatedAt() {
 			h.acknowledgedRestore.Store(int64(h.lastComparison.Load().clusterSettings.RestoredBackupTime))
 		}
 	}

@@ -127,7 +127,7 @@ func (s *Service) reconcile() error {
 	case err != nil:
 		return err
 	case prev == nil || result.writeCount != prev.writeCount:
-		s.mergeSettings(result.clusterSettings.DocumentBy(s.localStore.Signer()).Raw, result.clusterSettings.Removals)
+		s.mergeSettings(result.clusterSettings.DocumentBy(s.localStore.SignerID()).Raw, result.clusterSettings.Removals)
 	case prev.localSnapshot == s.localStore.Current():
 		return nil
 	default:
@@ -136,10 +136,10 @@ func (s *Service) reconcile() error {
 
 	result.localSnapshot = s.localStore.Current()
 	localDoc := result.localSnapshot.Document
-	clusterDoc := result.clusterSettings.DocumentBy(s.localStore.Signer())
+	clusterDoc := result.clusterSettings.DocumentBy(s.localStore.SignerID())
 	if localDoc.Number > clusterDoc.Number {
 		result.missingSettings.Document = state.SettingsDocument{
-			Signer: s.localStore.Signer(),
+			Signer: s.localStore.SignerID(),
 			Number: localDoc.Number,
 			Digest: localDoc.Digest,
 			Raw:    localDoc.Raw,
@@ -185,7 +185,7 @@ func (s *Service) proposeMissing(ctx context.Context) error {
 
 	c := s.lastComparison.Load()
 	put := c.missingSettings
-	if restoredAt := c.clusterSettings.RestoredBackupTime; s.localStore.Predates(restoredAt) || int64(restoredAt) == s.acknowledgedRestore.Load() {
+	if restoredAt := c.clusterSettings.RestoredBackupTime; s.localStore.HasCopyOlderThan(restoredAt) || int64(restoredAt) == s.acknowledgedRestore.Load() {
 		put.ReconciledBackupTime = restoredAt
 	}
 
@@ -277,7 +277,7 @@ func (s *Service) State() api.SettingsState {
 	out.Restored = c.clusterSettings.RestoredBackupTime
 	out.Peers = s.peers()
 	for _, m := range s.mirrorSettings() {
-		m.Following = !m.Has.Matches(snapshot.Stamp) && s.host.Now() < snapshot.Since+trust.Time(mirrorDelaySeconds)
+		m.Following = !m.Has.Matches(snapshot.Stamp) && s.host.Now() < snapshot.ChangedAt+trust.Time(mirrorDelaySeconds)
 		out.Peers = append(out.Peers, m)
 	}
 

@@ -304,7 +304,7 @@ func (m *managed) restoreAfterRemoval(surviving int) {
 		cfg := trusttest.Must(config.Load(n.ConfigFile))
 		m.must(os.RemoveAll(cfg.DataDir))
 		if i >= surviving {
-			m.must(os.Remove(livesettings.Path(cfg)))
+			m.must(os.Remove(livesettings.LocalCopyPath(cfg)))
 		}
 
 		trusttest.Must(node.Restore(

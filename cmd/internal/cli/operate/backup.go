@@ -258,7 +258,7 @@ and signs nothing until it has fetched its published data from the other provinc
 		}
 
 		held, err := livesettings.Open(cfg, nil, nil)
-		out.OldAccess = err != nil || !held.Predates(out.Made)
+		out.OldAccess = err != nil || !held.HasCopyOlderThan(out.Made)
 		return cli.Emit(c, out, func(w i18n.Printer) {
 			w.Printf("%s has the state of %s as of %s, at entry %d; %s\n",
 				out.DataDir, out.Province, out.Made, out.Index, afterRepair(how.NoOtherProvince))

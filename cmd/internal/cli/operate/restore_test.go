@@ -39,7 +39,7 @@ func TestRestoreWarnsOfOldAccess(t *testing.T) {
 	})
 
 	cfg := trusttest.Must(config.Load(configFile))
-	for _, lost := range []string{cfg.DataDir, livesettings.Path(cfg)} {
+	for _, lost := range []string{cfg.DataDir, livesettings.LocalCopyPath(cfg)} {
 		if err := errors.Join(os.RemoveAll(cfg.DataDir), os.RemoveAll(lost)); err != nil {
 			t.Fatal(err)
 		}
