@@ -33,7 +33,7 @@ type scene struct {
 	config  overview.Config
 }
 
-func (s *scene) Doubt(*registry.View) string                             { return s.doubt }
+func (s *scene) UnreliableReason(*registry.View) string                  { return s.doubt }
 func (s *scene) FormatVersions(*registry.View) map[trust.Province]uint64 { return s.formats }
 
 func newScene() *scene {

@@ -66,7 +66,7 @@ func (m *Mirror) isFresh() bool {
 
 	state := m.State()
 	national := m.registry.View().National
-	return m.operatorHandler.Ready() &&
+	return m.operatorHandler.IsReady() &&
 		national != nil &&
 		state.LastError == "" &&
 		state.AgeSeconds <= maxMissedHeads*int64(national.Policy.Clocks.HeadInterval) &&

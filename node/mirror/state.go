@@ -40,7 +40,7 @@ func isDisconnected(status files.Status) bool {
 }
 
 // ClockDoubt returns why the mirror's clock is in doubt, or "".
-func (m *Mirror) Clock() string { return m.clockWatch.doubtReason() }
+func (m *Mirror) ClockDoubt() string { return m.clockWatch.doubtReason() }
 
 // Warnings returns the problems that need an operator but leave the mirror ready.
 func (m *Mirror) Warnings() (warnings []string) {
@@ -104,7 +104,7 @@ func (c collector) Collect(out chan<- prometheus.Metric) {
 	for condition, isActive := range map[string]bool{
 		"catching-up":    state.CatchingUp,
 		"disconnected":   state.LastError != "",
-		"clock-in-doubt": c.mirror.Clock() != "",
+		"clock-in-doubt": c.mirror.ClockDoubt() != "",
 		"disk-full":      c.mirror.registry.Health().DiskProblem != "",
 		"home-failing":   c.mirror.homeLink.Warnings() != nil,
 	} {

@@ -135,7 +135,7 @@ func summariseCountry(country *api.Country) api.Sentence {
 // findLocalProblem reports whether the node's own data is unreliable, and what to do about it.
 func (c Config) findLocalProblem(view *registry.View, now trust.Time) (item api.Due, isUnreliable bool) {
 	item = api.Due{Kind: "node", Level: api.LevelUnknown, Who: toSentence(partyLocalOperator), Command: "hutong doctor --config FILE"}
-	reason := c.Node.Doubt(view)
+	reason := c.Node.UnreliableReason(view)
 	if err := view.CheckState(); reason == "" && err != nil {
 		reason = err.Error()
 	}

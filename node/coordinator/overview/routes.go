@@ -24,7 +24,7 @@ import (
 
 // A Node provides what a node or a mirror knows beyond the registry. operate.Handler implements it.
 type Node interface {
-	Doubt(*registry.View) string // why its own data is unreliable, or ""
+	UnreliableReason(*registry.View) string // why its own data is unreliable, or ""
 	FormatVersions(*registry.View) map[trust.Province]uint64
 }
 

@@ -16,7 +16,7 @@ import (
 const now trust.Time = 1_800_000_000
 
 func TestTickets(t *testing.T) {
-	var all tickets
+	var all ticketStore
 	secret := all.Issue(now, func() error { return nil })
 	got := [...]bool{
 		all.Redeem("", now),
@@ -36,13 +36,13 @@ func TestTickets(t *testing.T) {
 func TestJournalKeepsOnlyCompleteBackups(t *testing.T) {
 	for failure, want := range map[error]BackupState{nil: {Last: now, Bytes: 3}, io.ErrClosedPipe: {}} {
 		path := filepath.Join(t.TempDir(), "journal")
-		j := openJournal(path, func(w io.Writer) (backup.Label, error) {
+		j := newBackupWriter(path, func(w io.Writer) (backup.Label, error) {
 			_, _ = io.WriteString(w, "abc")
 			return backup.Label{}, failure
 		}, func() trust.Time { return now }, slog.Default())
 
 		_, err := j.WriteBackup(io.Discard)
-		if got := openJournal(path, nil, nil, nil).State(); err != failure || got != want || j.State() != want {
+		if got := newBackupWriter(path, nil, nil, nil).State(); err != failure || got != want || j.State() != want {
 			t.Errorf("got %+v, %v, want %+v, %v", got, err, want, failure)
 		}
 	}

@@ -16,60 +16,60 @@ import (
 	"github.com/hutong-project/hutong/trust/registry/national"
 )
 
-// Between two counts a doubtWatch pauses for doubtPause, and for doubtShare times the duration of
-// the last count.
+// Between two counts, a doubtMonitor pauses for doubtMinPause plus doubtPauseFactor times the
+// duration of the last count.
 const (
-	doubtPause = 2 * time.Second
-	doubtShare = 20
+	doubtMinPause    = 2 * time.Second
+	doubtPauseFactor = 20
 )
 
-// A doubtWatch counts the subjects whose status is in doubt, for the operator. Verdicts do not
+// A doubtMonitor counts the subjects whose status is in doubt, for the operator. Verdicts do not
 // depend on it.
-type doubtWatch struct {
-	source *state.Source
-	gauge  *prometheus.GaugeVec
-	log    *slog.Logger
-	counts map[trust.Province]doubtCount // owned by run
-	texts  atomic.Pointer[[]string]
+type doubtMonitor struct {
+	source         *state.Source
+	gauge          *prometheus.GaugeVec
+	log            *slog.Logger
+	counts         map[trust.Province]doubtCount // owned by run
+	latestWarnings atomic.Pointer[[]string]
 }
 
 // A doubtCount is the last count of one province, and the state that it covers.
 type doubtCount struct {
-	subjects int
-	cause    doubtCause
-	log      trust.Digest
+	subjectCount int
+	cause        doubtCause
+	logRoot      trust.Digest
 }
 
-// A doubtCause changes whenever a further subject may have come into doubt.
+// A doubtCause changes whenever an additional subject may have come into doubt.
 type doubtCause struct {
-	list             trust.Digest
+	listDigest       trust.Digest
 	epoch, truncated uint64
-	ignoredLeaves    int
+	ignoredLeafCount int
 }
 
-func newDoubtWatch(source *state.Source, f promauto.Factory, log *slog.Logger) *doubtWatch {
-	gauge := f.NewGaugeVec(prometheus.GaugeOpts{
+func newDoubtMonitor(source *state.Source, factory promauto.Factory, log *slog.Logger) *doubtMonitor {
+	gauge := factory.NewGaugeVec(prometheus.GaugeOpts{
 		Name: "hutong_statuses_in_doubt",
 		Help: "Subjects with an adverse event that no longer counts and that the authority has not settled.",
 	}, []string{"province"})
-	return &doubtWatch{source: source, gauge: gauge, log: log, counts: map[trust.Province]doubtCount{}}
+	return &doubtMonitor{source: source, gauge: gauge, log: log, counts: map[trust.Province]doubtCount{}}
 }
 
-func (w *doubtWatch) run(ctx context.Context) error {
+func (m *doubtMonitor) run(ctx context.Context) error {
 	for {
 		start := time.Now()
-		if err := w.count(ctx); err != nil && ctx.Err() == nil {
-			w.log.Warn("counting the statuses in doubt", "error", err)
+		if err := m.recount(ctx); err != nil && ctx.Err() == nil {
+			m.log.Warn("counting the statuses in doubt", "error", err)
 		}
 
-		if delay.Sleep(ctx, doubtPause+doubtShare*time.Since(start)) != nil {
+		if delay.Sleep(ctx, doubtMinPause+doubtPauseFactor*time.Since(start)) != nil {
 			return nil
 		}
 	}
 }
 
-func (w *doubtWatch) count(ctx context.Context) error {
-	tx := w.source.ReadTx()
+func (m *doubtMonitor) recount(ctx context.Context) error {
+	tx := m.source.ReadTx()
 	defer tx.Close()
 
 	db, err := tx.Database()
@@ -77,48 +77,48 @@ func (w *doubtWatch) count(ctx context.Context) error {
 		return err
 	}
 
-	var texts []string
-	for _, code := range tx.View.ProvinceCodes() {
-		p := tx.View.Provinces[code]
-		last := w.counts[code]
+	var warnings []string
+	for _, province := range tx.View.ProvinceCodes() {
+		p := tx.View.Provinces[province]
+		prevCount := m.counts[province]
 		if p.List == nil {
 			continue
 		}
 
-		next := doubtCount{
-			last.subjects,
+		newCount := doubtCount{
+			prevCount.subjectCount,
 			doubtCause{p.List.Digest, p.Entry.Epoch, p.TruncatedEventCount, len(p.IgnoredLeaves)},
 			p.Log.Root,
 		}
-		if next.cause != last.cause || (last.subjects > 0 && next.log != last.log) {
-			if next.subjects, err = state.CountDoubts(db, p, ctx.Err); err != nil {
+		if newCount.cause != prevCount.cause || (prevCount.subjectCount > 0 && newCount.logRoot != prevCount.logRoot) {
+			if newCount.subjectCount, err = state.CountDoubts(db, p, ctx.Err); err != nil {
 				return err
 			}
 		}
 
-		w.counts[code] = next
-		w.gauge.WithLabelValues(string(code)).Set(float64(next.subjects))
-		if next.subjects > 0 && p.Entry.Status == national.Admitted { // otherwise no new statement would arrive
-			texts = append(
-				texts,
+		m.counts[province] = newCount
+		m.gauge.WithLabelValues(string(province)).Set(float64(newCount.subjectCount))
+		if newCount.subjectCount > 0 && p.Entry.Status == national.Admitted { // otherwise no new statement would arrive
+			warnings = append(
+				warnings,
 				fmt.Sprintf(
 					"the status of %d credentials or certificates of %s is in doubt: a trust list or a new epoch "+
 						"took back events against them. Their authorities must state it again (`hutong issuer show --doubts`)",
-					next.subjects,
-					code,
+					newCount.subjectCount,
+					province,
 				),
 			)
 		}
 	}
 
-	w.texts.Store(&texts)
+	m.latestWarnings.Store(&warnings)
 	return nil
 }
 
 // warnings returns one line for each province with a status in doubt. It is safe for concurrent use.
-func (w *doubtWatch) warnings() []string {
-	if texts := w.texts.Load(); texts != nil {
-		return *texts
+func (m *doubtMonitor) warnings() []string {
+	if warnings := m.latestWarnings.Load(); warnings != nil {
+		return *warnings
 	}
 
 	return nil

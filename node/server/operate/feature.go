@@ -15,13 +15,13 @@ import (
 )
 
 // Feature serves the routes of h, and warns of cfg.Deadlines in the log and the metrics. It takes
-// Metrics and TLCP from the host, and at a node also Members and Health.
+// Metrics and TLCP from the host, and on a node also Members and Health.
 func (h *Handler) Feature(cfg Config) feature.Feature {
 	var host *feature.Host
 	return feature.Feature{
-		Open: func(opened *feature.Host) error {
-			host = opened
-			h.keys = keyIDs(&opened.Keys)
+		Open: func(openedHost *feature.Host) error {
+			host = openedHost
+			h.keyIDs = keyIDs(&openedHost.Keys)
 			cfg.Metrics = promhttp.HandlerFor(host.Metrics, promhttp.HandlerOpts{})
 			cfg.TLCP = host.APITLCPConfig()
 			if r := host.Registry; r != nil {
@@ -36,21 +36,22 @@ func (h *Handler) Feature(cfg Config) feature.Feature {
 			h.cfg = cfg
 			return h.Routes()
 		},
-		Calls: []feature.Call{feature.NewCall(callClaims, h.serveClaims)},
+		Calls: []feature.Call{feature.NewCall(callClaims, h.handleClaims)},
 		Run: func(ctx context.Context) error {
-			watch := func(ctx context.Context) error { return expiry.Watch(ctx, cfg.Deadlines, host.Now, host.Log) }
+			watchDeadlines := func(ctx context.Context) error { return expiry.Watch(ctx, cfg.Deadlines, host.Now, host.Log) }
 			if host.Registry == nil { // a mirror publishes nothing
-				return watch(ctx)
+				return watchDeadlines(ctx)
 			}
 
-			// Not in Open: the gauge and the call need the routes and the other features.
-			h.running.Store(true)
+			// This is not done in Open, because the gauge and the peer-claims call need the routes
+			// and the other features.
+			h.isRunning.Store(true)
 			if err := host.Metrics.Register(h.standingGauge()); err != nil {
 				return err
 			}
 
-			follow := func(ctx context.Context) error { return h.followClaims(ctx, host.Members) }
-			return feature.RunAll(ctx, watch, follow)
+			followClaims := func(ctx context.Context) error { return h.followClaims(ctx, host.Members) }
+			return feature.RunAll(ctx, watchDeadlines, followClaims)
 		},
 	}
 }
@@ -72,55 +73,55 @@ func keyIDs(keys *feature.Keys) (ids []trust.Digest) {
 	return ids
 }
 
-// Records are the records of use; see records.Manager.
-type Records interface {
-	HandOver(ctx context.Context, id string, lose bool, remove func() error) error
+// UsageRecords gives access to the usage records; see records.Manager.
+type UsageRecords interface {
+	HandOver(ctx context.Context, id string, loseRecords bool, remove func() error) error
 	Backup(ctx context.Context) *backup.Records
 }
 
 // membership implements Members.
 type membership struct {
 	*consensus.Cluster
-	records Records // nil if records are off
+	records UsageRecords // nil if usage records are disabled
 }
 
 // Nodes returns the members of the cluster.
 func (m membership) Nodes(ctx context.Context) ([]api.ClusterNode, error) {
 	nodes := []api.ClusterNode{}
-	for _, s := range m.Members(ctx) {
-		n := api.ClusterNode{
-			ID:        s.ID,
-			Address:   s.Address,
-			Voter:     s.Voter,
-			Leader:    s.Leader,
-			Reachable: s.Reachable,
-			Applied:   s.AppliedIndex,
-			ReadOnly:  s.ReadOnly,
+	for _, member := range m.Members(ctx) {
+		node := api.ClusterNode{
+			ID:        member.ID,
+			Address:   member.Address,
+			Voter:     member.Voter,
+			Leader:    member.Leader,
+			Reachable: member.Reachable,
+			Applied:   member.AppliedIndex,
+			ReadOnly:  member.ReadOnly,
 			Health:    api.NodeHealthUnknown,
 		}
-		if s.Health != nil {
-			n.Health = api.NodeUnhealthy
-			n.HealthSince = trust.TimeOf(s.Health.StableSince)
-			if s.Health.Healthy {
-				n.Health = api.NodeHealthy
+		if member.Health != nil {
+			node.Health = api.NodeUnhealthy
+			node.HealthSince = trust.TimeOf(member.Health.StableSince)
+			if member.Health.Healthy {
+				node.Health = api.NodeHealthy
 			}
 		}
 
-		nodes = append(nodes, n)
+		nodes = append(nodes, node)
 	}
 
 	return nodes, nil
 }
 
-// Remove removes a member after it has handed over its records of use. Only with loseRecords may it
-// keep some.
+// Remove removes a member after it has handed over its usage records. The handover may be
+// incomplete only if loseRecords is set.
 func (m membership) Remove(ctx context.Context, id string, force, loseRecords bool) error {
 	if m.records == nil {
 		return m.Cluster.Remove(ctx, id, force)
 	}
 
 	return m.records.HandOver(ctx, id, loseRecords, func() error {
-		// the handover may have used up the time
+		// Start a new timeout, because the handover may have used up the original one.
 		ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), route.ProposeTimeout)
 		defer cancel()
 		return m.Cluster.Remove(ctx, id, force)

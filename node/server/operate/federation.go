@@ -19,106 +19,107 @@ type ProvinceSync struct {
 	CatchUp   *api.CatchUp   `json:"catchUp,omitzero"`
 
 	LastErrorAt trust.Time `json:"lastErrorAt,omitzero"`
-	// behind the highest validly signed head seen, in heads and leaves
+	// HeadLag and LogLag are the numbers of heads and leaves by which this node trails the highest
+	// validly signed head seen.
 	HeadLag, LogLag uint64 `json:"-"`
-	// since the node started, by reason
+	// Refusals counts the refusals since the node started, by reason.
 	Refusals                map[string]uint64 `json:"-"`
 	LastPush, LastPushError string            `json:"-"`
 	Peers                   []api.PeerState   `json:"-"`
 }
 
-func (h *Handler) federation(c *route.Call) error {
-	v := h.Source.View()
+func (h *Handler) handleFederation(c *route.Call) error {
+	view := h.Source.View()
 	now := h.Now()
-	sync := h.syncStates()
+	syncStates := h.syncStates()
 	state := api.FederationState{
 		Province:      h.Province,
-		FormatVersion: cmp.Or(v.MaxFormatVersion, national.NewestFormat),
-		National:      nationalState(v, now),
-		Contested:     v.IsContested,
+		FormatVersion: cmp.Or(view.MaxFormatVersion, national.NewestFormat),
+		National:      nationalState(view, now),
+		Contested:     view.IsContested,
 		Provinces:     []api.FederationProvince{},
 	}
-	for _, fork := range v.Forks {
+	for _, fork := range view.Forks {
 		state.Forks = append(state.Forks, fork.Sequence)
 	}
 
-	for _, code := range v.ProvinceCodes() {
-		p := v.Provinces[code]
+	for _, province := range view.ProvinceCodes() {
+		p := view.Provinces[province]
 		if p.Entry == nil {
 			continue
 		}
 
-		f := h.federationProvince(v, p, sync[code], now, c.Principal.IsOperator())
-		route.Translate(c.W, c.R, &f.LastError)
-		for i := range f.RefusedAnchors {
-			route.Translate(c.W, c.R, &f.RefusedAnchors[i].Detail)
+		entry := h.federationProvince(view, p, syncStates[province], now, c.Principal.IsOperator())
+		route.Translate(c.W, c.R, &entry.LastError)
+		for i := range entry.RefusedAnchors {
+			route.Translate(c.W, c.R, &entry.RefusedAnchors[i].Detail)
 		}
 
-		state.Provinces = append(state.Provinces, f)
+		state.Provinces = append(state.Provinces, entry)
 	}
 
 	return c.WriteJSON(state)
 }
 
 func (h *Handler) federationProvince(
-	v *registry.View,
+	view *registry.View,
 	p *registry.Province,
-	sync ProvinceSync,
+	syncState ProvinceSync,
 	now trust.Time,
-	operator bool,
+	isOperator bool,
 ) api.FederationProvince {
-	known := provinceState(v, p, now)
-	f := api.FederationProvince{
+	state := provinceState(view, p, now)
+	entry := api.FederationProvince{
 		Province:       p.Code,
-		NameZH:         known.NameZH,
+		NameZH:         state.NameZH,
 		Local:          p.IsLocal,
-		Status:         known.Status,
-		Standing:       v.Standing(p.Code, now),
-		Oldest:         known.Oldest,
-		Epoch:          known.Epoch,
-		Sequence:       known.Sequence,
-		AgeSeconds:     known.AgeSeconds,
-		Log:            known.Log,
-		HeadLag:        sync.HeadLag,
-		LogLag:         sync.LogLag,
-		Equivocation:   known.Equivocation,
+		Status:         state.Status,
+		Standing:       view.Standing(p.Code, now),
+		Oldest:         state.Oldest,
+		Epoch:          state.Epoch,
+		Sequence:       state.Sequence,
+		AgeSeconds:     state.AgeSeconds,
+		Log:            state.Log,
+		HeadLag:        syncState.HeadLag,
+		LogLag:         syncState.LogLag,
+		Equivocation:   state.Equivocation,
 		Diverged:       p.HasDiverged,
 		Shrunk:         p.DroppedEntries,
-		NationalList:   known.NationalList,
-		Holds:          known.Holds,
-		FormatVersion:  h.formatVersion(v, p, sync.Peers),
-		RefusedAnchors: known.RefusedAnchors,
-		EndingAnchors:  endingAnchors(p, now),
+		NationalList:   state.NationalList,
+		Holds:          state.Holds,
+		FormatVersion:  h.formatVersion(view, p, syncState.Peers),
+		RefusedAnchors: state.RefusedAnchors,
+		EndingAnchors:  expiringAnchors(p, now),
 		NotCovered:     p.List.SelectByFlags(list.FlagNoStatusCoverage).Count(0),
-		Refusals:       sync.Refusals,
-		LastError:      sync.LastError,
-		LastErrorAt:    sync.LastErrorAt,
+		Refusals:       syncState.Refusals,
+		LastError:      syncState.LastError,
+		LastErrorAt:    syncState.LastErrorAt,
 	}
-	if operator {
-		f.Source = sync.Source
-		f.LastPush = sync.LastPush
-		f.LastPushError = sync.LastPushError
-		f.Peers = sync.Peers
+	if isOperator {
+		entry.Source = syncState.Source
+		entry.LastPush = syncState.LastPush
+		entry.LastPushError = syncState.LastPushError
+		entry.Peers = syncState.Peers
 	}
 
-	return f
+	return entry
 }
 
 // FormatVersions returns the format version of each province of v; see api.FederationProvince.
 func (h *Handler) FormatVersions(v *registry.View) map[trust.Province]uint64 {
-	all := map[trust.Province]uint64{}
-	sync := h.syncStates()
-	for code, p := range v.Provinces {
+	versions := map[trust.Province]uint64{}
+	syncStates := h.syncStates()
+	for province, p := range v.Provinces {
 		if p.Entry != nil {
-			all[code] = h.formatVersion(v, p, sync[code].Peers)
+			versions[province] = h.formatVersion(v, p, syncStates[province].Peers)
 		}
 	}
 
-	return all
+	return versions
 }
 
 // formatVersion returns the lowest format version announced by the peers of a province. A peer's
-// covers the mirrors of its province.
+// version also covers the mirrors of its province.
 func (h *Handler) formatVersion(v *registry.View, p *registry.Province, peers []api.PeerState) uint64 {
 	lowest := uint64(0)
 	if p.IsLocal {
@@ -139,28 +140,28 @@ func (h *Handler) formatVersion(v *registry.View, p *registry.Province, peers []
 	return lowest
 }
 
-func endingAnchors(p *registry.Province, now trust.Time) []api.EndingAnchor {
-	ending := []api.EndingAnchor{}
+func expiringAnchors(p *registry.Province, now trust.Time) []api.EndingAnchor {
+	anchors := []api.EndingAnchor{}
 	if p.List == nil {
-		return ending
+		return anchors
 	}
 
 	for _, a := range p.List.ExpiringBefore(now.Add(list.ExpiryWarningPeriod)) {
-		ending = append(ending, api.EndingAnchor{ID: a.ID, NotAfter: a.ExpiresAt()})
+		anchors = append(anchors, api.EndingAnchor{ID: a.ID, NotAfter: a.ExpiresAt()})
 	}
 
-	return ending
+	return anchors
 }
 
-// evidence responds with the stored proofs of equivocation (docs/spec.md).
-func (h *Handler) evidence(c *route.Call) error {
+// handleEvidence responds with the stored proofs of equivocation (docs/spec.md).
+func (h *Handler) handleEvidence(c *route.Call) error {
 	tx := h.Source.ReadTx()
 	defer tx.Close()
 
-	f, err := tx.Evidence()
+	evidence, err := tx.Evidence()
 	if err != nil {
 		return err
 	}
 
-	return c.WriteJSON(f)
+	return c.WriteJSON(evidence)
 }

@@ -17,7 +17,7 @@ import (
 // Members changes the membership of the cluster. A nil error means that the change is committed.
 type Members interface {
 	Nodes(ctx context.Context) ([]api.ClusterNode, error)
-	AddJoinToken(ctx context.Context, digest trust.Digest, expires trust.Time) error
+	AddJoinToken(ctx context.Context, digest trust.Digest, expiresAt trust.Time) error
 	Join(ctx context.Context, token trust.Digest, m consensus.NewMember) error
 	Promote(ctx context.Context, id string, force bool) error
 	Demote(ctx context.Context, id string, force bool) error
@@ -26,13 +26,13 @@ type Members interface {
 	Move(ctx context.Context, id, address string) error
 	Versions(ctx context.Context) (consensus.Versions, error)
 	FinalizeUpgrade(ctx context.Context) error
-	GiveUp(ctx context.Context, code trust.Province) error
-	AcknowledgeLoss(ctx context.Context, finished trust.Time, by string) error
+	GiveUp(ctx context.Context, province trust.Province) error
+	AcknowledgeLoss(ctx context.Context, finishedAt trust.Time, acknowledgedBy string) error
 }
 
-const maxMemberBody = 4 << 10
+const maxMemberBodyBytes = 4 << 10
 
-func (h *Handler) listMembers(c *route.Call) error {
+func (h *Handler) handleListMembers(c *route.Call) error {
 	ctx, cancel := c.ProposalContext()
 	defer cancel()
 
@@ -44,26 +44,26 @@ func (h *Handler) listMembers(c *route.Call) error {
 	return c.WriteJSON(api.Cluster{Nodes: nodes})
 }
 
-func (h *Handler) versions(c *route.Call) error {
+func (h *Handler) handleVersions(c *route.Call) error {
 	ctx, cancel := c.ProposalContext()
 	defer cancel()
 
-	v, err := h.cfg.Members.Versions(ctx)
+	versions, err := h.cfg.Members.Versions(ctx)
 	if err != nil {
 		return err
 	}
 
-	out := api.Versions{InForce: v.InForce}
-	for _, n := range v.Nodes {
-		out.Nodes = append(out.Nodes, api.NodeVersion(n))
+	response := api.Versions{InForce: versions.InForce}
+	for _, n := range versions.Nodes {
+		response.Nodes = append(response.Nodes, api.NodeVersion(n))
 	}
 
-	return c.WriteJSON(out)
+	return c.WriteJSON(response)
 }
 
-func (h *Handler) finalize(c *route.Call) error {
+func (h *Handler) handleFinalizeUpgrade(c *route.Call) error {
 	if c.R.ContentLength != 0 { // the step cannot be undone, so an unknown option must not be ignored
-		if err := c.ReadJSON(nil, maxMemberBody, &struct{}{}); err != nil {
+		if err := c.ReadJSON(nil, maxMemberBodyBytes, &struct{}{}); err != nil {
 			return err
 		}
 	}
@@ -76,28 +76,28 @@ func (h *Handler) finalize(c *route.Call) error {
 	}
 
 	c.Log.Info("an operator finalized the upgrade")
-	return h.versions(c)
+	return h.handleVersions(c)
 }
 
-func (h *Handler) giveUp(c *route.Call) error {
-	var in api.GiveUp
-	if err := c.ReadJSON(nil, maxMemberBody, &in); err != nil {
+func (h *Handler) handleGiveUp(c *route.Call) error {
+	var request api.GiveUp
+	if err := c.ReadJSON(nil, maxMemberBodyBytes, &request); err != nil {
 		return err
 	}
 
 	ctx, cancel := c.ProposalContext()
 	defer cancel()
 
-	if err := h.cfg.Members.GiveUp(ctx, in.Province); err != nil {
+	if err := h.cfg.Members.GiveUp(ctx, request.Province); err != nil {
 		return err
 	}
 
 	c.Log.Warn("an operator gave up the published changes that only one other province may have",
-		"province", in.Province)
+		"province", request.Province)
 	return c.WriteJSON(api.Done{Done: true})
 }
 
-func (h *Handler) loss(c *route.Call) error {
+func (h *Handler) handleLossReport(c *route.Call) error {
 	switch v := h.Source.View(); {
 	case v.Recovery != nil:
 		return trust.Refuse(trust.NotReady, "the cluster is recovering: %s", recoveryReason(v))
@@ -108,47 +108,47 @@ func (h *Handler) loss(c *route.Call) error {
 	}
 }
 
-func (h *Handler) acknowledgeLoss(c *route.Call) error {
-	var in api.LossAcknowledgement
-	if err := c.ReadJSON(nil, maxMemberBody, &in); err != nil {
+func (h *Handler) handleAcknowledgeLoss(c *route.Call) error {
+	var request api.LossAcknowledgement
+	if err := c.ReadJSON(nil, maxMemberBodyBytes, &request); err != nil {
 		return err
 	}
 
 	ctx, cancel := c.ProposalContext()
 	defer cancel()
 
-	if err := h.cfg.Members.AcknowledgeLoss(ctx, in.Finished, c.Principal.Name); err != nil {
+	if err := h.cfg.Members.AcknowledgeLoss(ctx, request.Finished, c.Principal.Name); err != nil {
 		return err
 	}
 
-	return h.loss(c)
+	return h.handleLossReport(c)
 }
 
-// changeMember applies the membership change that the last element of the route names.
-func (h *Handler) changeMember(c *route.Call) (err error) {
-	var in api.MemberChange
-	if err := c.ReadJSON(nil, maxMemberBody, &in); err != nil {
+// handleChangeMember applies the membership change that the last element of the route names.
+func (h *Handler) handleChangeMember(c *route.Call) (err error) {
+	var request api.MemberChange
+	if err := c.ReadJSON(nil, maxMemberBodyBytes, &request); err != nil {
 		return err
 	}
 
 	ctx, cancel := c.ProposalContext()
 	defer cancel()
 
-	name := path.Base(c.R.Pattern)
-	c.Log.Info("changing the members", "change", name, "member", in.ID, "force", in.Force)
-	switch name {
+	change := path.Base(c.R.Pattern)
+	c.Log.Info("changing the members", "change", change, "member", request.ID, "force", request.Force)
+	switch change {
 	case "promote":
-		err = h.cfg.Members.Promote(ctx, in.ID, in.Force)
+		err = h.cfg.Members.Promote(ctx, request.ID, request.Force)
 	case "demote":
-		err = h.cfg.Members.Demote(ctx, in.ID, in.Force)
+		err = h.cfg.Members.Demote(ctx, request.ID, request.Force)
 	case "remove":
-		err = h.cfg.Members.Remove(ctx, in.ID, in.Force, in.LoseRecords)
+		err = h.cfg.Members.Remove(ctx, request.ID, request.Force, request.LoseRecords)
 	case "move":
-		err = h.cfg.Members.Move(ctx, in.ID, in.Address)
+		err = h.cfg.Members.Move(ctx, request.ID, request.Address)
 	case "transfer-leader":
-		err = h.cfg.Members.TransferLeader(ctx, in.ID)
+		err = h.cfg.Members.TransferLeader(ctx, request.ID)
 	default:
-		err = fmt.Errorf("unknown membership change %q", name)
+		err = fmt.Errorf("unknown membership change %q", change)
 	}
 
 	if err != nil {
@@ -158,13 +158,13 @@ func (h *Handler) changeMember(c *route.Call) (err error) {
 	return c.WriteJSON(api.Done{Done: true})
 }
 
-func (h *Handler) newJoinToken(c *route.Call) error {
-	var in api.TokenRequest
-	if err := c.ReadJSON(nil, maxMemberBody, &in); err != nil {
+func (h *Handler) handleCreateJoinToken(c *route.Call) error {
+	var request api.TokenRequest
+	if err := c.ReadJSON(nil, maxMemberBodyBytes, &request); err != nil {
 		return err
 	}
 
-	if limit := int64(consensus.MaxTokenLifetime / time.Second); in.Seconds < 1 || in.Seconds > limit {
+	if limit := int64(consensus.MaxTokenLifetime / time.Second); request.Seconds < 1 || request.Seconds > limit {
 		return trust.Refuse(trust.Malformed, "seconds: want 1 to %d", limit)
 	}
 
@@ -172,34 +172,34 @@ func (h *Handler) newJoinToken(c *route.Call) error {
 	defer cancel()
 
 	token, digest := access.NewToken()
-	out := api.JoinToken{Token: token, Expires: h.Now().Add(time.Duration(in.Seconds) * time.Second)}
-	if err := h.cfg.Members.AddJoinToken(ctx, digest, out.Expires); err != nil {
+	response := api.JoinToken{Token: token, Expires: h.Now().Add(time.Duration(request.Seconds) * time.Second)}
+	if err := h.cfg.Members.AddJoinToken(ctx, digest, response.Expires); err != nil {
 		return err
 	}
 
-	return c.WriteJSON(out)
+	return c.WriteJSON(response)
 }
 
-// join adds a node. Its bearer token is a join token, which is in the cluster's state and not in
-// the file of access tokens.
-func (h *Handler) join(c *route.Call) error {
+// handleJoin adds a node. Its bearer token is a join token, which is in the cluster's state and not
+// in the file of access tokens.
+func (h *Handler) handleJoin(c *route.Call) error {
 	token := route.BearerToken(c.R)
 	if token == "" {
 		return access.ErrUnknownToken
 	}
 
-	var in api.Join
-	if err := c.ReadJSON(nil, maxMemberBody, &in); err != nil {
+	var request api.Join
+	if err := c.ReadJSON(nil, maxMemberBodyBytes, &request); err != nil {
 		return err
 	}
 
 	ctx, cancel := c.ProposalContext()
 	defer cancel()
 
-	if err := h.cfg.Members.Join(ctx, sm3.Sum([]byte(token)), consensus.NewMember(in)); err != nil {
+	if err := h.cfg.Members.Join(ctx, sm3.Sum([]byte(token)), consensus.NewMember(request)); err != nil {
 		return err
 	}
 
-	c.Log.Info("a node joined", "member", in.ID, "address", in.Address)
-	return h.listMembers(c)
+	c.Log.Info("a node joined", "member", request.ID, "address", request.Address)
+	return h.handleListMembers(c)
 }

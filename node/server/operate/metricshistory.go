@@ -13,79 +13,80 @@ import (
 	"github.com/hutong-project/hutong/trust"
 )
 
-// sampleStep is the interval between samples. Intervals begin at multiples of it, so those of
+// sampleInterval is the interval between samples. Intervals begin at multiples of it, so those of
 // different nodes match.
-const sampleStep = 5 * time.Minute
+const sampleInterval = 5 * time.Minute
 
-const keptSamples = int(24 * time.Hour / sampleStep)
+const maxSamples = int(24 * time.Hour / sampleInterval)
 
 // A Sample summarizes one interval.
 type Sample struct {
 	From     trust.Time `json:"from"`
 	Seconds  int64      `json:"seconds"` // length of the interval; at least 1
 	Verdicts uint64     `json:"verdicts"`
-	// upper bound of the histogram bucket with the 99th percentile
+	// VerdictMicros is the upper bound of the histogram bucket that contains the 99th percentile of
+	// verdict times.
 	VerdictMicros int64 `json:"verdictMicros,omitzero"`
-	// the same for the time until another province confirmed a change
+	// PublishMicros is the same bound for the time until another province confirmed a change.
 	PublishMicros int64 `json:"publishMicros,omitzero"`
-	// at the end of the interval
+	// DiskFree is measured at the end of the interval.
 	DiskFree uint64 `json:"diskFreeBytes"`
 }
 
-// A history keeps the last 24 hours of a few metrics in memory, for the console's plots. It is safe
-// for concurrent use.
-type history struct {
+// A metricsHistory keeps the last 24 hours of a few metrics in memory, for the console's plots. It
+// is safe for concurrent use.
+type metricsHistory struct {
 	metrics prometheus.Gatherer
 	clock   func() time.Time
 
-	mu      sync.Mutex
-	last    reading
-	samples []Sample
+	mu          sync.Mutex
+	lastReading metricsReading
+	samples     []Sample
 }
 
-// newHistory returns an empty history. The histograms of metrics must still be empty.
-func newHistory(metrics prometheus.Gatherer, clock func() time.Time) *history {
-	return &history{metrics: metrics, clock: clock, last: reading{at: trust.TimeOf(clock())}}
+// newMetricsHistory returns an empty history. The histograms of metrics must still be empty.
+func newMetricsHistory(metrics prometheus.Gatherer, clock func() time.Time) *metricsHistory {
+	return &metricsHistory{metrics: metrics, clock: clock, lastReading: metricsReading{takenAt: trust.TimeOf(clock())}}
 }
 
-// Run takes a sample every sampleStep until ctx is done. It returns nil.
-func (h *history) Run(ctx context.Context) error {
+// Run takes a sample every sampleInterval until ctx is done. It returns nil.
+func (h *metricsHistory) Run(ctx context.Context) error {
 	for {
 		now := h.clock()
-		if delay.Sleep(ctx, now.Truncate(sampleStep).Add(sampleStep).Sub(now)) != nil {
+		if delay.Sleep(ctx, now.Truncate(sampleInterval).Add(sampleInterval).Sub(now)) != nil {
 			return nil
 		}
 
-		h.sample()
+		h.takeSample()
 	}
 }
 
-func (h *history) sample() {
+func (h *metricsHistory) takeSample() {
 	h.mu.Lock()
 	defer h.mu.Unlock()
 
-	r := h.read()
-	h.samples = append(h.samples, r.since(h.last))
-	h.samples = h.samples[max(0, len(h.samples)-keptSamples):]
-	h.last = r
+	r := h.readMetrics()
+	h.samples = append(h.samples, r.sampleSince(h.lastReading))
+	h.samples = h.samples[max(0, len(h.samples)-maxSamples):]
+	h.lastReading = r
 }
 
 // Samples returns the samples, oldest first. The last one covers the unfinished interval.
-func (h *history) Samples() []Sample {
+func (h *metricsHistory) Samples() []Sample {
 	h.mu.Lock()
 	defer h.mu.Unlock()
-	return append(slices.Clone(h.samples), h.read().since(h.last))
+	return append(slices.Clone(h.samples), h.readMetrics().sampleSince(h.lastReading))
 }
 
-// A reading holds the values of the metrics at one time.
-type reading struct {
-	at                     trust.Time
+// A metricsReading holds the values of the metrics at one time.
+type metricsReading struct {
+	takenAt                trust.Time
 	verdicts, publications histogram
 	diskFree               uint64
 }
 
-func (h *history) read() reading {
-	r := reading{at: trust.TimeOf(h.clock())}
+func (h *metricsHistory) readMetrics() metricsReading {
+	r := metricsReading{takenAt: trust.TimeOf(h.clock())}
 	histograms := map[string]*histogram{
 		"hutong_verdict_seconds":     &r.verdicts,
 		"hutong_publication_seconds": &r.publications,
@@ -110,14 +111,14 @@ func (h *history) read() reading {
 	return r
 }
 
-func (r reading) since(old reading) Sample {
+func (r metricsReading) sampleSince(old metricsReading) Sample {
 	return Sample{
-		From:          old.at,
-		Seconds:       max(1, int64(r.at-old.at)),
+		From:          old.takenAt,
+		Seconds:       max(1, int64(r.takenAt-old.takenAt)),
 		Verdicts:      r.verdicts.count - old.verdicts.count,
 		DiskFree:      r.diskFree,
-		VerdictMicros: r.verdicts.p99(old.verdicts),
-		PublishMicros: r.publications.p99(old.publications),
+		VerdictMicros: r.verdicts.p99Since(old.verdicts),
+		PublishMicros: r.publications.p99Since(old.publications),
 	}
 }
 
@@ -126,9 +127,9 @@ type histogram struct {
 	buckets map[float64]uint64 // cumulative counts by upper bound in seconds
 }
 
-// p99 returns the 99th percentile since old in microseconds, capped at the highest bound. It
+// p99Since returns the 99th percentile since old in microseconds, capped at the highest bound. It
 // returns 0 if nothing was observed.
-func (h histogram) p99(old histogram) (micros int64) {
+func (h histogram) p99Since(old histogram) (micros int64) {
 	count := h.count - old.count
 	if count == 0 {
 		return 0

@@ -16,10 +16,10 @@ func TestSamples(t *testing.T) {
 		Buckets: []float64{1, 2, 4},
 	})
 	metrics.MustRegister(seconds)
-	h := newHistory(metrics, time.Now)
-	for range 2 * keptSamples {
+	h := newMetricsHistory(metrics, time.Now)
+	for range 2 * maxSamples {
 		seconds.Observe(3)
-		h.sample()
+		h.takeSample()
 	}
 
 	for range 99 {
@@ -29,8 +29,8 @@ func TestSamples(t *testing.T) {
 	seconds.Observe(3)
 	all := h.Samples()
 	last := all[len(all)-1]
-	if len(all) != keptSamples+1 || last.Verdicts != 100 || last.VerdictMicros != 2e6 || last.PublishMicros != 0 {
+	if len(all) != maxSamples+1 || last.Verdicts != 100 || last.VerdictMicros != 2e6 || last.PublishMicros != 0 {
 		t.Errorf("got %d samples ending in %+v, want %d ending in 100 verdicts within 2 s",
-			len(all), last, keptSamples+1)
+			len(all), last, maxSamples+1)
 	}
 }

@@ -7,19 +7,19 @@ import (
 	"github.com/hutong-project/hutong/trust/registry"
 )
 
-// Mirror reports on a mirror. A node has none.
+// Mirror reports on a mirror. It is nil on a node.
 type Mirror interface {
 	State() api.MirrorState
-	// Clock returns why the clock is in doubt, or "".
-	Clock() string
+	// ClockDoubt returns why the clock is in doubt, or "".
+	ClockDoubt() string
 	// Warnings returns the problems that need an operator but leave the mirror ready.
 	Warnings() []string
 }
 
-// mirrorChecks has no check of the upstream or of the age of heads: a mirror that is cut off stays
+// mirrorChecks does not check the upstream or the age of heads: a mirror that is cut off stays
 // ready, and its verdicts say how old its data is.
-func (h *Handler) mirrorChecks(v *registry.View) []check {
-	caughtUp := check{name: "caught-up"}
+func (h *Handler) mirrorChecks(v *registry.View) []readinessCheck {
+	caughtUp := readinessCheck{name: "caught-up"}
 	if state := h.cfg.Mirror.State(); state.CatchingUp {
 		caughtUp.failure = "this mirror has not fetched all data yet"
 		if state.LastError != "" {
@@ -27,5 +27,5 @@ func (h *Handler) mirrorChecks(v *registry.View) []check {
 		}
 	}
 
-	return []check{caughtUp, {name: "clock", failure: h.clockDoubt(v)}, nationalCheck(v, h.Now())}
+	return []readinessCheck{caughtUp, {name: "clock", failure: h.clockDoubt(v)}, nationalListCheck(v, h.Now())}
 }

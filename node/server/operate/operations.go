@@ -13,7 +13,7 @@ import (
 // once.
 type Operations interface {
 	Reports(ctx context.Context) Reports
-	IssueTicket(standing func() error) string
+	IssueTicket(checkAccess func() error) string
 	RedeemTicket(ctx context.Context, ticket string) bool
 }
 
@@ -21,7 +21,7 @@ type Operations interface {
 type Reports struct {
 	Now     trust.Time `json:"now"`
 	Nodes   []Report   `json:"nodes"`
-	Missing []string   `json:"missing"` // ids of the other members
+	Missing []string   `json:"missing"` // ids of the members that did not respond
 }
 
 // A Report holds what only the member itself knows.
@@ -34,12 +34,12 @@ type Report struct {
 	Samples   []Sample            `json:"samples"` // oldest first; at most 24 hours
 }
 
-// A BackupLink downloads one backup without a token, within a minute.
+// A BackupLink allows one backup to be downloaded without a token. It is valid for a minute.
 type BackupLink struct {
 	Path string `json:"path"`
 }
 
-func (h *Handler) reports(c *route.Call) error {
+func (h *Handler) handleReports(c *route.Call) error {
 	reports := h.cfg.Operations.Reports(c.R.Context())
 	for _, report := range reports.Nodes {
 		for i := range report.Deadlines {
@@ -50,17 +50,17 @@ func (h *Handler) reports(c *route.Call) error {
 	return c.WritePrivateJSON(reports)
 }
 
-func (h *Handler) newLink(c *route.Call) error {
+func (h *Handler) handleCreateBackupLink(c *route.Call) error {
 	c.Log.Info("issuing a backup link")
 	ticket := h.cfg.Operations.IssueTicket(c.AccessCheck())
 	c.Audit.NoteTicket(ticket)
 	return c.WritePrivateJSON(BackupLink{"/v1/snapshot-links/" + url.PathEscape(ticket)})
 }
 
-func (h *Handler) followLink(c *route.Call) error {
+func (h *Handler) handleFollowBackupLink(c *route.Call) error {
 	c.Audit.NoteTicket(c.R.PathValue("ticket"))
 	c.W.Header().Set("Cache-Control", "no-store")
-	if err := refuseHead(c); err != nil {
+	if err := refuseHeadMethod(c); err != nil {
 		return err
 	}
 
@@ -69,10 +69,10 @@ func (h *Handler) followLink(c *route.Call) error {
 	}
 
 	c.W.Header().Set("Content-Disposition", "attachment")
-	return h.snapshot(c)
+	return h.handleSnapshot(c)
 }
 
-func (h *Handler) checkpoint(c *route.Call) error {
+func (h *Handler) handleAuditCheckpoint(c *route.Call) error {
 	checkpoint := h.Audit.Checkpoint()
 	if checkpoint == nil {
 		return route.ErrAuditUnavailable

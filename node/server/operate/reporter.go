@@ -29,32 +29,32 @@ const (
 // announceTimeout bounds how long a member that does not respond delays the end of a backup.
 const announceTimeout = 2 * time.Second
 
-// publicationLimit is the longest time that hutong_publication_seconds records.
-const publicationLimit = time.Minute
+// maxPublicationWait is the longest time that hutong_publication_seconds records.
+const maxPublicationWait = time.Minute
 
-// A Federation learns how much of the own log the other provinces hold.
+// A Federation learns how much of the local province's log the other provinces hold.
 type Federation interface {
 	// AwaitPublished returns nil once another province has confirmed a head that pins size leaves.
 	AwaitPublished(ctx context.Context, size uint64) error
 }
 
-// ReporterConfig names what a Reporter uses.
+// ReporterConfig holds the dependencies of a Reporter.
 type ReporterConfig struct {
 	Federation Federation
-	Records    Records                  // nil if records are off
-	Deadlines  func() []expiry.Deadline // all that the node depends on
+	Records    UsageRecords             // nil if usage records are disabled
+	Deadlines  func() []expiry.Deadline // every deadline that the node depends on
 }
 
 // A Reporter keeps what only this node knows: its backups, its recent metrics and the statuses in
 // doubt. It implements Operations and Backups. The zero value is ready for Feature.
 type Reporter struct {
-	cfg          ReporterConfig
-	host         *feature.Host
-	history      *history
-	backupWriter *backupWriter
-	tickets      tickets
-	publications prometheus.Histogram
-	doubts       *doubtWatch
+	cfg                 ReporterConfig
+	host                *feature.Host
+	history             *metricsHistory
+	backupWriter        *backupWriter
+	tickets             ticketStore
+	publicationDuration prometheus.Histogram
+	doubtMonitor        *doubtMonitor
 }
 
 // Feature opens and runs r, and answers the Reporters of the other nodes.
@@ -64,32 +64,32 @@ func (r *Reporter) Feature(cfg ReporterConfig) feature.Feature {
 		Step: "setting up the reports",
 		Open: r.open,
 		Calls: []feature.Call{
-			feature.NewCall(callNodeReport, r.serveReport),
-			feature.NewCall(callTicket, r.serveTicket),
-			feature.NewCall(callBackupSent, r.serveBackupSent),
+			feature.NewCall(callNodeReport, r.handleReport),
+			feature.NewCall(callTicket, r.handleRedeemTicket),
+			feature.NewCall(callBackupSent, r.handleBackupSent),
 		},
 		Run: func(ctx context.Context) error {
-			return feature.RunAll(ctx, r.history.Run, r.timePublications, r.doubts.run)
+			return feature.RunAll(ctx, r.history.Run, r.measurePublications, r.doubtMonitor.run)
 		},
 	}
 }
 
-func (r *Reporter) open(h *feature.Host) error {
-	f := promauto.With(h.Metrics)
-	r.host = h
-	r.history = newHistory(h.Metrics, h.Clock)
-	r.backupWriter = openJournal(filepath.Join(h.Config.DataDir, "last-backup.json"), r.writeBackup, h.Now, h.Log)
-	r.doubts = newDoubtWatch(h.Source, f, h.Log)
-	r.publications = f.NewHistogram(prometheus.HistogramOpts{
+func (r *Reporter) open(host *feature.Host) error {
+	factory := promauto.With(host.Metrics)
+	r.host = host
+	r.history = newMetricsHistory(host.Metrics, host.Clock)
+	r.backupWriter = newBackupWriter(filepath.Join(host.Config.DataDir, "last-backup.json"), r.writeBackup, host.Now, host.Log)
+	r.doubtMonitor = newDoubtMonitor(host.Source, factory, host.Log)
+	r.publicationDuration = factory.NewHistogram(prometheus.HistogramOpts{
 		Name:    "hutong_publication_seconds",
 		Help:    "Time from applying a status change until another province confirmed it.",
 		Buckets: prometheus.ExponentialBuckets(0.025, 2, 13),
 	})
-	f.NewGaugeFunc(
+	factory.NewGaugeFunc(
 		prometheus.GaugeOpts{Name: "hutong_disk_size_bytes", Help: "Size of the disk of the data directory."},
 		func() float64 { return float64(r.diskSize()) },
 	)
-	f.NewGaugeFunc(
+	factory.NewGaugeFunc(
 		prometheus.GaugeOpts{
 			Name: "hutong_backup_due_timestamp_seconds",
 			Help: "Two days after the cluster's last backup that this node knows of.",
@@ -120,8 +120,8 @@ func (r *Reporter) WriteBackup(w io.Writer) (backup.Label, error) {
 	return label, nil
 }
 
-func (r *Reporter) serveBackupSent(_ context.Context, size int64) (bool, error) {
-	r.backupWriter.record(size)
+func (r *Reporter) handleBackupSent(_ context.Context, size int64) (bool, error) {
+	r.backupWriter.recordBackup(size)
 	return true, nil
 }
 
@@ -134,12 +134,12 @@ func (r *Reporter) writeBackup(w io.Writer) (backup.Label, error) {
 }
 
 // DoubtWarnings returns one line for each province with a status in doubt.
-func (r *Reporter) DoubtWarnings() []string { return r.doubts.warnings() }
+func (r *Reporter) DoubtWarnings() []string { return r.doubtMonitor.warnings() }
 
-// Reports asks all members at once. The own report is the first, and the others keep the order of
-// the members.
+// Reports asks all members at once. This node's report comes first, and the others follow in the
+// order of the members.
 func (r *Reporter) Reports(ctx context.Context) Reports {
-	all := Reports{Now: r.host.Now(), Nodes: []Report{r.report()}, Missing: []string{}}
+	reports := Reports{Now: r.host.Now(), Nodes: []Report{r.localReport()}, Missing: []string{}}
 	ids := r.host.Members.OtherMembers()
 	responses := map[string][]byte{}
 	feature.AskAll(ctx, r.host.Members, callNodeReport, true, func(id string, response []byte, err error) {
@@ -149,40 +149,41 @@ func (r *Reporter) Reports(ctx context.Context) Reports {
 	})
 
 	for _, id := range ids {
-		var theirs Report
-		if json.Unmarshal(responses[id], &theirs) == nil {
-			all.Nodes = append(all.Nodes, theirs)
+		var report Report
+		if json.Unmarshal(responses[id], &report) == nil {
+			reports.Nodes = append(reports.Nodes, report)
 		} else {
-			all.Missing = append(all.Missing, id)
+			reports.Missing = append(reports.Missing, id)
 		}
 	}
 
-	return all
+	return reports
 }
 
-// serveReport responds in JSON, so that nodes of different versions can read each other's reports.
-func (r *Reporter) serveReport(context.Context, bool) ([]byte, error) {
-	return json.Marshal(r.report())
+// handleReport responds in JSON, so that nodes of different versions can read each other's reports.
+func (r *Reporter) handleReport(context.Context, bool) ([]byte, error) {
+	return json.Marshal(r.localReport())
 }
 
-func (r *Reporter) report() Report {
-	own := Report{
+func (r *Reporter) localReport() Report {
+	report := Report{
 		ID:       r.host.Config.Node,
 		Version:  release.Version,
 		DiskSize: r.diskSize(),
 		Backup:   r.backupWriter.State(),
 		Samples:  r.history.Samples(),
 	}
-	if all := r.cfg.Deadlines(); len(all) > 0 {
-		own.Deadlines = deadlineStates(all, r.host.Now())
+	if deadlines := r.cfg.Deadlines(); len(deadlines) > 0 {
+		report.Deadlines = deadlineStates(deadlines, r.host.Now())
 	}
 
-	return own
+	return report
 }
 
-// IssueTicket returns a ticket that names this node. It is void once standing fails.
-func (r *Reporter) IssueTicket(standing func() error) string {
-	return r.tickets.Issue(r.host.Now(), standing) + "." + r.host.Config.Node
+// IssueTicket returns a ticket that names this node. The ticket becomes invalid once checkAccess
+// fails.
+func (r *Reporter) IssueTicket(checkAccess func() error) string {
+	return r.tickets.Issue(r.host.Now(), checkAccess) + "." + r.host.Config.Node
 }
 
 // RedeemTicket asks the member that issued the ticket. It returns false if that member does not
@@ -197,13 +198,13 @@ func (r *Reporter) RedeemTicket(ctx context.Context, ticket string) bool {
 	return err == nil && valid
 }
 
-func (r *Reporter) serveTicket(_ context.Context, secret string) (bool, error) {
+func (r *Reporter) handleRedeemTicket(_ context.Context, secret string) (bool, error) {
 	return r.tickets.Redeem(secret, r.host.Now()), nil
 }
 
-// timePublications measures, on the leader and for one change at a time, how soon another province
-// confirms the own log.
-func (r *Reporter) timePublications(ctx context.Context) error {
+// measurePublications measures, on the leader and for one change at a time, how soon another
+// province confirms the local province's log.
+func (r *Reporter) measurePublications(ctx context.Context) error {
 	registry := r.host.PublishedRegistry
 	logSize := func() uint64 {
 		if p := registry.View().Provinces[r.host.Config.ProvinceCode()]; p != nil {
@@ -215,18 +216,18 @@ func (r *Reporter) timePublications(ctx context.Context) error {
 
 	for {
 		changed := registry.Changed()
-		before := logSize()
+		prevSize := logSize()
 		select {
 		case <-ctx.Done():
 			return nil
 		case <-changed:
 		}
 
-		if size := logSize(); size > before && registry.IsLeader() {
+		if size := logSize(); size > prevSize && registry.IsLeader() {
 			start := time.Now()
-			wait, cancel := context.WithTimeout(ctx, publicationLimit)
-			if r.cfg.Federation.AwaitPublished(wait, size) == nil || (wait.Err() != nil && registry.IsLeader()) {
-				r.publications.Observe(time.Since(start).Seconds())
+			waitCtx, cancel := context.WithTimeout(ctx, maxPublicationWait)
+			if r.cfg.Federation.AwaitPublished(waitCtx, size) == nil || (waitCtx.Err() != nil && registry.IsLeader()) {
+				r.publicationDuration.Observe(time.Since(start).Seconds())
 			}
 
 			cancel()

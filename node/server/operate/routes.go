@@ -27,7 +27,7 @@ type Config struct {
 	Members    Members      // nil disables the cluster routes
 	Backups    Backups      // nil disables the snapshot route
 	Operations Operations   // nil disables reports and backup links
-	Metrics    http.Handler // nil disables the route of the metrics
+	Metrics    http.Handler // nil disables the metrics route
 
 	// The sources of the node's state and readiness.
 	Mirror      Mirror // nil for a node
@@ -40,24 +40,24 @@ type Config struct {
 	Settings func() api.SettingsState
 
 	DoubtWarnings    func() []string // about statuses in doubt
-	PairWarnings     func() []string // about the pair in tlcp-federation.pem
+	TLCPWarnings     func() []string // about the pair in tlcp-federation.pem
 	KeyServerWarning func() string   // returns KeyServerWarning, DoubleSignWarning or ""
 	// RecoveryWarning is called while the cluster recovers, and may return "".
 	RecoveryWarning func(*registry.View) string
 
-	Deadlines func() []expiry.Deadline // all that the node or mirror depends on; required
-	Records   Records                  // nil if records are off
+	Deadlines func() []expiry.Deadline // every deadline that the node or mirror depends on; required
+	Records   UsageRecords             // nil if usage records are disabled
 }
 
 // A Handler reports on the node and changes its cluster. The zero value is ready for Feature.
 type Handler struct {
 	*route.Shared
-	cfg    Config
-	keys   []trust.Digest
-	saving sync.Mutex // allows one backup at a time
+	cfg      Config
+	keyIDs   []trust.Digest
+	backupMu sync.Mutex // allows one backup at a time
 
 	leaderClaims atomic.Pointer[peerClaims]
-	running      atomic.Bool // Shared and cfg are set
+	isRunning    atomic.Bool // Shared and cfg are set
 }
 
 // New returns a Handler.
@@ -73,7 +73,7 @@ func (h *Handler) Routes() []route.Route {
 			Policy:  route.Anyone,
 			Audit:   route.AuditLookup,
 			Class:   route.OtherEndpoint,
-			Handle:  h.provinces,
+			Handle:  h.handleTrustLists,
 			ZH:      "各省信任清单的状态",
 			EN:      "State of each province's trust list",
 			Out:     []api.ProvinceState{},
@@ -83,7 +83,7 @@ func (h *Handler) Routes() []route.Route {
 			Policy:  route.Anyone,
 			Audit:   route.AuditLookup,
 			Class:   route.OtherEndpoint,
-			Handle:  h.heads,
+			Handle:  h.handleHeads,
 			ZH:      "各省最新声明",
 			EN:      "Each province's newest head",
 			Out:     []api.HeadState{},
@@ -93,7 +93,7 @@ func (h *Handler) Routes() []route.Route {
 			Policy:  route.AnonymousOrOperator,
 			Audit:   route.AuditLookup,
 			Class:   route.OtherEndpoint,
-			Handle:  h.federation,
+			Handle:  h.handleFederation,
 			ZH:      "与各省的互通情况",
 			EN:      "State of the exchange with each province",
 			Out:     api.FederationState{},
@@ -103,7 +103,7 @@ func (h *Handler) Routes() []route.Route {
 			Policy:  route.Anyone,
 			Audit:   route.AuditLookup,
 			Class:   route.OtherEndpoint,
-			Handle:  h.evidence,
+			Handle:  h.handleEvidence,
 			ZH:      "自相矛盾的证据",
 			EN:      "Proofs of equivocation",
 			Answer:  "application/json",
@@ -113,7 +113,7 @@ func (h *Handler) Routes() []route.Route {
 			Policy:  route.OperatorOnly,
 			Audit:   route.AuditChange,
 			Class:   route.OtherEndpoint,
-			Handle:  h.snapshot,
+			Handle:  h.handleSnapshot,
 			Off:     h.cfg.Backups == nil,
 			ZH:      "备份",
 			EN:      "Take a backup",
@@ -125,19 +125,19 @@ func (h *Handler) Routes() []route.Route {
 			Policy:  route.OperatorOnly,
 			Audit:   route.AuditChange,
 			Class:   route.OtherEndpoint,
-			Handle:  h.newLink,
+			Handle:  h.handleCreateBackupLink,
 			Off:     noLinks,
 			ZH:      "生成一次性备份链接",
 			EN:      "Create a single-use backup link",
 			Token:   "operator",
 			Out:     BackupLink{},
 		},
-		{ // the ticket authorizes it
+		{ // the ticket authorizes the request
 			Pattern: "GET /v1/snapshot-links/{ticket}",
 			Policy:  route.Anyone,
 			Audit:   route.AuditChange,
 			Class:   route.OtherEndpoint,
-			Handle:  h.followLink,
+			Handle:  h.handleFollowBackupLink,
 			Off:     noLinks,
 			ZH:      "凭链接下载备份",
 			EN:      "Take a backup through a link",
@@ -148,7 +148,7 @@ func (h *Handler) Routes() []route.Route {
 			Policy:  route.OperatorOnly,
 			Audit:   route.AuditLookup,
 			Class:   route.OtherEndpoint,
-			Handle:  h.checkpoint,
+			Handle:  h.handleAuditCheckpoint,
 			Off:     h.Audit == nil,
 			ZH:      "审计日志的最新检查点",
 			EN:      "The latest segment signature of the audit log",
@@ -160,7 +160,7 @@ func (h *Handler) Routes() []route.Route {
 			Policy:  route.OperatorOnly,
 			Audit:   route.AuditLookup,
 			Class:   route.OtherEndpoint,
-			Handle:  h.reports,
+			Handle:  h.handleReports,
 			Off:     h.cfg.Operations == nil,
 			ZH:      "各节点运行情况",
 			EN:      "Disk, deadlines, backups and use of each node",
@@ -172,7 +172,7 @@ func (h *Handler) Routes() []route.Route {
 			Policy:  route.OperatorOnly,
 			Audit:   route.AuditLookup,
 			Class:   route.OtherEndpoint,
-			Handle:  h.listMembers,
+			Handle:  h.handleListMembers,
 			Off:     noCluster,
 			ZH:      "集群成员",
 			EN:      "The nodes of the cluster",
@@ -184,7 +184,7 @@ func (h *Handler) Routes() []route.Route {
 			Policy:  route.OperatorOnly,
 			Audit:   route.AuditChange,
 			Class:   route.OtherEndpoint,
-			Handle:  h.newJoinToken,
+			Handle:  h.handleCreateJoinToken,
 			Off:     noCluster,
 			ZH:      "签发入群令牌",
 			EN:      "Create a join token",
@@ -197,7 +197,7 @@ func (h *Handler) Routes() []route.Route {
 			Policy:  route.OperatorOnly,
 			Audit:   route.AuditChange,
 			Class:   route.OtherEndpoint,
-			Handle:  h.changeMember,
+			Handle:  h.handleChangeMember,
 			Off:     noCluster,
 			ZH:      "授予成员投票权",
 			EN:      "Make a member a voter",
@@ -210,7 +210,7 @@ func (h *Handler) Routes() []route.Route {
 			Policy:  route.OperatorOnly,
 			Audit:   route.AuditChange,
 			Class:   route.OtherEndpoint,
-			Handle:  h.changeMember,
+			Handle:  h.handleChangeMember,
 			Off:     noCluster,
 			ZH:      "取消成员投票权",
 			EN:      "Make a member a non-voter",
@@ -223,7 +223,7 @@ func (h *Handler) Routes() []route.Route {
 			Policy:  route.OperatorOnly,
 			Audit:   route.AuditChange,
 			Class:   route.OtherEndpoint,
-			Handle:  h.changeMember,
+			Handle:  h.handleChangeMember,
 			Off:     noCluster,
 			ZH:      "移除成员",
 			EN:      "Remove a member",
@@ -236,7 +236,7 @@ func (h *Handler) Routes() []route.Route {
 			Policy:  route.OperatorOnly,
 			Audit:   route.AuditChange,
 			Class:   route.OtherEndpoint,
-			Handle:  h.changeMember,
+			Handle:  h.handleChangeMember,
 			Off:     noCluster,
 			ZH:      "变更成员地址",
 			EN:      "Change a member's address",
@@ -249,7 +249,7 @@ func (h *Handler) Routes() []route.Route {
 			Policy:  route.OperatorOnly,
 			Audit:   route.AuditChange,
 			Class:   route.OtherEndpoint,
-			Handle:  h.changeMember,
+			Handle:  h.handleChangeMember,
 			Off:     noCluster,
 			ZH:      "移交领导权",
 			EN:      "Transfer leadership",
@@ -262,7 +262,7 @@ func (h *Handler) Routes() []route.Route {
 			Policy:  route.OperatorOnly,
 			Audit:   route.AuditChange,
 			Class:   route.OtherEndpoint,
-			Handle:  h.giveUp,
+			Handle:  h.handleGiveUp,
 			Off:     noCluster,
 			ZH:      "恢复时不再等待某省",
 			EN:      "Finish a recovery without a province",
@@ -275,7 +275,7 @@ func (h *Handler) Routes() []route.Route {
 			Policy:  route.OperatorOnly,
 			Audit:   route.AuditLookup,
 			Class:   route.OtherEndpoint,
-			Handle:  h.loss,
+			Handle:  h.handleLossReport,
 			Off:     noCluster,
 			ZH:      "最近一次恢复的报告",
 			EN:      "The report of the latest recovery",
@@ -287,7 +287,7 @@ func (h *Handler) Routes() []route.Route {
 			Policy:  route.OperatorOnly,
 			Audit:   route.AuditChange,
 			Class:   route.OtherEndpoint,
-			Handle:  h.acknowledgeLoss,
+			Handle:  h.handleAcknowledgeLoss,
 			Off:     noCluster,
 			ZH:      "确认已阅恢复报告",
 			EN:      "Acknowledge the report of a recovery",
@@ -300,7 +300,7 @@ func (h *Handler) Routes() []route.Route {
 			Policy:  route.OperatorOnly,
 			Audit:   route.AuditLookup,
 			Class:   route.OtherEndpoint,
-			Handle:  h.versions,
+			Handle:  h.handleVersions,
 			Off:     noCluster,
 			ZH:      "升级进度",
 			EN:      "The progress of an upgrade",
@@ -312,7 +312,7 @@ func (h *Handler) Routes() []route.Route {
 			Policy:  route.OperatorOnly,
 			Audit:   route.AuditChange,
 			Class:   route.OtherEndpoint,
-			Handle:  h.finalize,
+			Handle:  h.handleFinalizeUpgrade,
 			Off:     noCluster,
 			ZH:      "确认升级",
 			EN:      "Finalize an upgrade",
@@ -324,7 +324,7 @@ func (h *Handler) Routes() []route.Route {
 			Policy:  route.Anyone,
 			Audit:   route.AuditChange,
 			Class:   route.OtherEndpoint,
-			Handle:  h.join,
+			Handle:  h.handleJoin,
 			Off:     noCluster,
 			ZH:      "加入集群",
 			EN:      "Join the cluster",
@@ -337,7 +337,7 @@ func (h *Handler) Routes() []route.Route {
 			Policy:  route.Anyone,
 			Audit:   route.AuditNone,
 			Class:   route.OtherEndpoint,
-			Handle:  h.state,
+			Handle:  h.handleNodeState,
 			ZH:      "节点状态",
 			EN:      "State of this node",
 			Out:     api.NodeState{},
@@ -347,7 +347,7 @@ func (h *Handler) Routes() []route.Route {
 			Policy:  route.Anyone,
 			Audit:   route.AuditNone,
 			Class:   route.OtherEndpoint,
-			Handle:  livez,
+			Handle:  handleLivez,
 			ZH:      "进程存活",
 			EN:      "Liveness of the process",
 			Answer:  "text/plain",
@@ -357,7 +357,7 @@ func (h *Handler) Routes() []route.Route {
 			Policy:   route.Anyone,
 			Audit:    route.AuditNone,
 			Class:    route.OtherEndpoint,
-			Handle:   h.readyz,
+			Handle:   h.handleReadyz,
 			ZH:       "是否可依赖本节点的结论",
 			EN:       "Whether this node's verdicts can be relied on",
 			URLQuery: "verbose",
@@ -368,7 +368,7 @@ func (h *Handler) Routes() []route.Route {
 			Policy:  route.Anyone,
 			Audit:   route.AuditNone,
 			Class:   route.OtherEndpoint,
-			Handle:  h.metrics,
+			Handle:  h.handleMetrics,
 			Off:     h.cfg.Metrics == nil,
 			ZH:      "指标",
 			EN:      "Prometheus metrics",
@@ -377,7 +377,7 @@ func (h *Handler) Routes() []route.Route {
 	})
 }
 
-func (h *Handler) metrics(c *route.Call) error {
+func (h *Handler) handleMetrics(c *route.Call) error {
 	h.cfg.Metrics.ServeHTTP(c.W, c.R)
 	return nil
 }

@@ -19,20 +19,21 @@ type Backups interface {
 	WriteBackup(w io.Writer) (backup.Label, error)
 }
 
-// snapshot sends a backup of the whole state. The digest at its end lets the client detect truncation.
-func (h *Handler) snapshot(c *route.Call) error {
-	if err := refuseHead(c); err != nil {
+// handleSnapshot sends a backup of the whole state. The digest at its end lets the client detect
+// truncation.
+func (h *Handler) handleSnapshot(c *route.Call) error {
+	if err := refuseHeadMethod(c); err != nil {
 		return err
 	}
 
-	if !h.saving.TryLock() {
+	if !h.backupMu.TryLock() {
 		return fmt.Errorf("%w: another snapshot is being written", consensus.ErrBusy)
 	}
 
-	defer h.saving.Unlock()
+	defer h.backupMu.Unlock()
 
-	// A follower may lack acknowledged writes. A cluster that has lost its majority needs a backup
-	// most, so a leader is not required.
+	// A follower may be missing acknowledged writes. A cluster that has lost its majority needs a
+	// backup most, so a leader is not required.
 	if err := h.Source.Await(c.R.Context(), route.Linearizable, 0); err != nil {
 		if !h.Source.CaughtUp() {
 			return err
@@ -60,9 +61,9 @@ func (h *Handler) snapshot(c *route.Call) error {
 	return nil
 }
 
-// refuseHead rejects HEAD, which matches every GET route. The server would discard the backup and
-// still count it as sent.
-func refuseHead(c *route.Call) error {
+// refuseHeadMethod rejects HEAD, which matches every GET route. The server would discard the backup
+// and still count it as sent.
+func refuseHeadMethod(c *route.Call) error {
 	if c.R.Method != http.MethodHead {
 		return nil
 	}

@@ -86,7 +86,7 @@ func TestFindings(t *testing.T) {
 		"equivocation":    {province(state{Equivocation: "two heads"}), "problem equivocation " + coordinator},
 		"diverged":        {warned(operate.DivergedWarning), "problem diverged " + operator},
 		"new epoch":       {warned(operate.EpochWarning), "problem epoch " + listSigners},
-		"peer ahead":      {warned(operate.AheadWarning), "problem heads-missing " + coordinator},
+		"peer ahead":      {warned(operate.PeersAheadWarning), "problem heads-missing " + coordinator},
 		"suspended":       {province(state{Status: "suspended", Local: true}), "problem suspended " + coordinator},
 		"own suspended":   {own("suspended"), "problem suspended " + coordinator},
 		"own withdrawn":   {own("withdrawn"), "problem withdrawn " + operator},

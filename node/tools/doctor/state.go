@@ -137,8 +137,8 @@ var forWarning = map[string]struct {
 }{
 	operate.DoubleSignWarning:    {"key-server", resetHighWaterMark},
 	operate.KeyServerWarning:     {"key-server", startKeyServer},
-	operate.RefusedWarning:       {"head-refused", advice{coordinator, followMessage}},
-	operate.AheadWarning:         {"heads-missing", advice{coordinator, followMessage}},
+	operate.HeadsRefusedWarning:  {"head-refused", advice{coordinator, followMessage}},
+	operate.PeersAheadWarning:    {"heads-missing", advice{coordinator, followMessage}},
 	operate.ContradictionWarning: {"equivocation", advice{coordinator, followMessage}},
 	operate.DivergedWarning:      {"diverged", advice{operator, followMessage}},
 	operate.EpochWarning:         {"epoch", advice{listSigners, followMessage}},
