@@ -19,7 +19,7 @@ import (
 	"github.com/hutong-project/hutong/trust/verdict/receipt"
 )
 
-var errUnsupportedMediaType = route.Unsupported("Unsupported media type")
+var errUnsupportedMediaType = route.UnsupportedMediaType("Unsupported media type")
 
 // StatusLog appends status batches. A receipt means that the batch is durable in the cluster.
 type StatusLog interface {
@@ -90,7 +90,7 @@ func (h *Handler) findOverruledEvents(
 		return nil, nil
 	}
 
-	log, err := h.Source.OwnLogAt(ctx, "", receipt.RaftIndex, h.Now())
+	log, err := h.Source.LocalLogAt(ctx, "", receipt.RaftIndex, h.Now())
 	if err != nil {
 		return nil, err
 	}
@@ -124,7 +124,7 @@ func (h *Handler) awaitPublished(ctx context.Context, receipt consensus.Receipt)
 
 	ctx, cancel := context.WithTimeout(ctx, h.publishTimeout)
 	defer cancel()
-	defer context.AfterFunc(h.Stopping, cancel)()
+	defer context.AfterFunc(h.ShutdownCtx, cancel)()
 
 	return h.cfg.Publication.AwaitPublished(ctx, receipt)
 }
@@ -179,7 +179,7 @@ func (h *Handler) signReceipt(log *slog.Logger, r consensus.Receipt) api.Receipt
 }
 
 func (h *Handler) appendBatch(c *route.Call) (noReceipt consensus.Receipt, _ *statusChange, err error) {
-	body, err := c.ReadBody(h.TokenBodies, statuslog.MaxBatchBytes)
+	body, err := c.ReadBody(h.TokenBodyQuota, statuslog.MaxBatchBytes)
 	if err != nil {
 		return noReceipt, nil, err
 	}
@@ -200,7 +200,7 @@ func (h *Handler) appendBatch(c *route.Call) (noReceipt consensus.Receipt, _ *st
 		}
 
 		if batch.Authority != c.Principal.Authority {
-			return noReceipt, nil, route.ErrOtherAuthority
+			return noReceipt, nil, route.ErrWrongAuthority
 		}
 
 		c.Audit.NoteEvents(batch.Events)

@@ -206,7 +206,7 @@ func TestImportCRL(t *testing.T) {
 	f.Issuing.Importing().Lock()
 	apitest.WantProblem(t, f.Send(second).Result(), http.StatusServiceUnavailable, "busy")
 	f.Issuing.Importing().Unlock()
-	if held, _ := f.Issuing.CRLBodies().Used(); held != 0 {
+	if held, _ := f.Issuing.CRLBodies().Usage(); held != 0 {
 		t.Errorf("%d bytes are held after the answers, want none", held)
 	}
 

@@ -42,7 +42,7 @@ func TestDrafts(t *testing.T) {
 	})))
 	apitest.Read(t, f.Send(request), new(api.Receipt))
 
-	log := trusttest.Must(f.Issuing.Source.OwnLogAt(t.Context(), "", 0, f.Issuing.Now()))
+	log := trusttest.Must(f.Issuing.Source.LocalLogAt(t.Context(), "", 0, f.Issuing.Now()))
 	defer log.Close()
 
 	d.states = issuing.StatesOf(f.Issuing, log, d.authority)

@@ -13,7 +13,7 @@ import (
 )
 
 // convertEvents converts the events to their form in the log.
-func convertEvents(req *api.Events, resolver route.Names) ([]statuslog.Event, error) {
+func convertEvents(req *api.Events, resolver route.SubjectResolver) ([]statuslog.Event, error) {
 	if len(req.Events) == 0 || len(req.Events) > statuslog.MaxEvents {
 		return nil, trust.Refuse(trust.Malformed, "events: %d, want 1 to %d", len(req.Events), statuslog.MaxEvents)
 	}
@@ -42,7 +42,7 @@ func eventError(i int, err error) error {
 	return route.Malformed(fmt.Sprintf("events[%d]", i), err)
 }
 
-func convertEvent(requestEvent *api.Event, resolver route.Names) (event statuslog.Event, err error) {
+func convertEvent(requestEvent *api.Event, resolver route.SubjectResolver) (event statuslog.Event, err error) {
 	if requestEvent.Kind == "" {
 		requestEvent.Kind = defaultKind(requestEvent).String()
 	}

@@ -39,20 +39,20 @@ func mayImplyEvents(e api.Event) bool {
 
 // authorityLog implements statement.Log for one authority.
 type authorityLog struct {
-	log            *route.OwnLog
+	log            *route.LocalLog
 	keys           route.Keyring
 	resolver       *route.Resolver
 	authority      string
 	cutoffPosition uint64 // batches from this position onwards are ignored
 }
 
-func (h *Handler) newAuthorityLog(log *route.OwnLog, authority string) authorityLog {
-	return authorityLog{log, h.Keys, h.Keys.Resolver(log, authority), authority, math.MaxUint64}
+func (h *Handler) newAuthorityLog(log *route.LocalLog, authority string) authorityLog {
+	return authorityLog{log, h.SubjectKeys, h.SubjectKeys.Resolver(log, authority), authority, math.MaxUint64}
 }
 
 // Lookup implements statement.Log.
 func (l authorityLog) Lookup(name string) (trust.Subject, statuslog.State, error) {
-	subject, err := l.resolver.Identifier(name)
+	subject, err := l.resolver.ResolveIdentifier(name)
 	if err != nil {
 		return subject, statuslog.State{}, err
 	}

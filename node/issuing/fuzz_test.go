@@ -73,10 +73,10 @@ func FuzzEvents(f *testing.F) {
 // unkeyed implements route.SubjectResolver without a subject key.
 type unkeyed struct{}
 
-func (unkeyed) Identifier(id string) (trust.Subject, error) {
+func (unkeyed) ResolveIdentifier(id string) (trust.Subject, error) {
 	return trust.Subject(sm3.Sum([]byte(id))), identifier.Check(id)
 }
 
-func (unkeyed) File(_ statuslog.Kind, d trust.Digest) (trust.Subject, error) {
+func (unkeyed) ResolveFile(_ statuslog.Kind, d trust.Digest) (trust.Subject, error) {
 	return trust.Subject(d), nil
 }

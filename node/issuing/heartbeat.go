@@ -24,14 +24,14 @@ func (h *Handler) handleHeartbeat(c *route.Call) error {
 
 	newProfile := h.profileOf(h.Source.View(), c.Principal.Authority)
 	if oldProfile.Overdue == newProfile.Overdue && len(oldProfile.Sources) == len(newProfile.Sources) {
-		c.Audit.Routine()
+		c.Audit.MarkRoutine()
 	}
 
 	return c.WritePrivateJSON(newProfile)
 }
 
 func (h *Handler) recordHeartbeat(c *route.Call) error {
-	body, err := c.ReadBody(h.TokenBodies, statuslog.MaxHeartbeatBytes)
+	body, err := c.ReadBody(h.TokenBodyQuota, statuslog.MaxHeartbeatBytes)
 	if err != nil {
 		return err
 	}
@@ -47,7 +47,7 @@ func (h *Handler) recordHeartbeat(c *route.Call) error {
 		}
 
 		if signedHeartbeat.Authority != c.Principal.Authority {
-			return route.ErrOtherAuthority
+			return route.ErrWrongAuthority
 		}
 
 		auditSourceAction(c, &signedHeartbeat.Heartbeat)
@@ -59,7 +59,7 @@ func (h *Handler) recordHeartbeat(c *route.Call) error {
 		}
 
 		if heartbeat.Authority != c.Principal.Authority {
-			return route.ErrOtherAuthority
+			return route.ErrWrongAuthority
 		}
 
 		if err := heartbeat.Check(); err != nil {

@@ -21,7 +21,7 @@ import (
 
 // countingAudit counts the entries that are queued. A durable one panics.
 type countingAudit struct {
-	route.Audit
+	route.AuditLog
 	entries int
 }
 

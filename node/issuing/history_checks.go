@@ -30,7 +30,7 @@ func (h *Handler) checkAppendable(
 		return nil
 	}
 
-	log, err := h.Source.OwnLogAt(ctx, "", 0, h.Now())
+	log, err := h.Source.LocalLogAt(ctx, "", 0, h.Now())
 	if err != nil {
 		return err
 	}

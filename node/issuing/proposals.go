@@ -28,7 +28,7 @@ func OfficerOf(p access.Principal) state.Officer {
 }
 
 func (h *Handler) handlePropose(c *route.Call) error {
-	body, err := c.ReadBody(h.TokenBodies, statuslog.MaxBatchBytes)
+	body, err := c.ReadBody(h.TokenBodyQuota, statuslog.MaxBatchBytes)
 	if err != nil {
 		return err
 	}

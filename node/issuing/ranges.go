@@ -12,7 +12,7 @@ import (
 // authority that affirms its archive would be throttled by api.rate.
 func (h *Handler) handleLookupRanges(c *route.Call) error {
 	var req api.RangesRequest
-	if err := c.ReadJSON(h.TokenBodies, route.MaxSmallBody, &req); err != nil {
+	if err := c.ReadJSON(h.TokenBodyQuota, route.MaxSmallBodyBytes, &req); err != nil {
 		return err
 	}
 
@@ -20,7 +20,7 @@ func (h *Handler) handleLookupRanges(c *route.Call) error {
 		return err
 	}
 
-	log, err := h.Source.OwnLogAt(c.R.Context(), route.Linearizable, 0, h.Now())
+	log, err := h.Source.LocalLogAt(c.R.Context(), route.Linearizable, 0, h.Now())
 	if err != nil {
 		return err
 	}
@@ -46,7 +46,7 @@ func checkRangeCount(ranges []trust.Digest) error {
 	return nil
 }
 
-func (h *Handler) rangeStatus(log *route.OwnLog, authority string, digest trust.Digest) (out api.RangeStatus, _ error) {
+func (h *Handler) rangeStatus(log *route.LocalLog, authority string, digest trust.Digest) (out api.RangeStatus, _ error) {
 	history, err := h.readRangeLog(log, authority, digest)
 	if err != nil {
 		return out, err
@@ -76,8 +76,8 @@ type rangeLog struct {
 	affirmations []statuslog.Entry
 }
 
-func (h *Handler) readRangeLog(log *route.OwnLog, authority string, digest trust.Digest) (r rangeLog, err error) {
-	if r.subjects, err = h.Keys.FileSubjects(log.View, h.Province, digest); err != nil {
+func (h *Handler) readRangeLog(log *route.LocalLog, authority string, digest trust.Digest) (r rangeLog, err error) {
+	if r.subjects, err = h.SubjectKeys.FileSubjects(log.View, h.Province, digest); err != nil {
 		return r, err
 	}
 

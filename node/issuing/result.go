@@ -36,7 +36,7 @@ func (h *Handler) statusAfter(
 	requestEvent api.Event,
 ) (out api.CredentialStatus, _ error) {
 	// The writer's clock may be slightly ahead.
-	log, err := h.Source.OwnLogAt(ctx, "", raftIndex, max(h.Now(), event.Effective))
+	log, err := h.Source.LocalLogAt(ctx, "", raftIndex, max(h.Now(), event.Effective))
 	if err != nil {
 		return out, err
 	}
@@ -45,9 +45,9 @@ func (h *Handler) statusAfter(
 	subjects := []trust.Subject{event.Subject}
 	switch {
 	case requestEvent.File != trust.Digest{}:
-		subjects, err = h.Keys.FileSubjects(log.View, h.Province, requestEvent.File)
+		subjects, err = h.SubjectKeys.FileSubjects(log.View, h.Province, requestEvent.File)
 	case requestEvent.Identifier != "" && event.Kind == statuslog.KindCredential:
-		subjects, err = h.Keys.Subjects(log.View, h.Province, requestEvent.Identifier)
+		subjects, err = h.SubjectKeys.Subjects(log.View, h.Province, requestEvent.Identifier)
 	}
 
 	if err != nil {

@@ -37,7 +37,7 @@ func (h *Handler) handleStatusByQuery(c *route.Call) (err error) {
 
 func (h *Handler) handleStatusByBody(c *route.Call) error {
 	var req api.StatusRequest
-	if err := c.ReadJSON(h.VerifyBodies, route.MaxSmallBody, &req); err != nil {
+	if err := c.ReadJSON(h.VerifyBodyQuota, route.MaxSmallBodyBytes, &req); err != nil {
 		return err
 	}
 
@@ -68,7 +68,7 @@ func (h *Handler) handleStatusByBody(c *route.Call) error {
 
 // lookupByHandle responds with what all authorities have stated under a handle.
 func (h *Handler) lookupByHandle(c *route.Call, req api.StatusRequest, unknownProvinceErr error) error {
-	subject, err := route.HandleSubject(req.Handle)
+	subject, err := route.SubjectFromHandle(req.Handle)
 	if err != nil {
 		return err
 	}
@@ -109,7 +109,7 @@ func (h *Handler) lookupByIdentifierOrFile(c *route.Call, req api.StatusRequest,
 	case identifier.IsLocal(req.Identifier):
 		return statement.ErrLocalNumber
 	case authority != "" && province.NamesOtherAuthority(req.Identifier, authority):
-		return route.ErrOthersIdentifier
+		return route.ErrForeignIdentifier
 	}
 
 	log, err := tx.Log(c.R.Context(), req.Province, h.Now())
@@ -141,7 +141,7 @@ func (h *Handler) lookupByIdentifierOrFile(c *route.Call, req api.StatusRequest,
 			return err
 		}
 
-		handle, ok := province.CodeHandle(h.Keys.Held, req.Identifier)
+		handle, ok := province.CodeHandle(h.SubjectKeys.Store, req.Identifier)
 		if ok && statuslog.HandleSubject(handle[:]) == out.Subject {
 			out.Handle = hex.EncodeToString(handle[:])
 		}
@@ -173,11 +173,11 @@ func (h *Handler) beginLookup(c *route.Call, req api.StatusRequest, unknownProvi
 // subjectsOf returns the subjects of the requested file or identifier, one for each subject key.
 func (h *Handler) subjectsOf(view *registry.View, req api.StatusRequest) (statuslog.Kind, []trust.Subject, error) {
 	if req.File != (trust.Digest{}) {
-		subjects, err := h.Keys.FileSubjects(view, req.Province, req.File)
+		subjects, err := h.SubjectKeys.FileSubjects(view, req.Province, req.File)
 		return statuslog.KindFile, subjects, err
 	}
 
-	subjects, err := h.Keys.Subjects(view, req.Province, req.Identifier)
+	subjects, err := h.SubjectKeys.Subjects(view, req.Province, req.Identifier)
 	return statuslog.KindCredential, subjects, err
 }
 
@@ -191,7 +191,7 @@ func (h *Handler) credentialStatus(
 	out = api.CredentialStatus{
 		Province: log.Province.Code,
 		Standing: log.Standing,
-		NotFresh: !h.Fresh(),
+		NotFresh: !h.IsFresh(),
 		Overdue:  log.OverdueAuthorities(),
 		Log:      route.LogState(log.Province),
 	}
@@ -256,7 +256,7 @@ func (h *Handler) findDoubtfulLowerVersion(log *registry.Log, authority, id stri
 // eventsAbout returns the events about an identifier. The caller has checked that the node has all
 // subject keys.
 func (h *Handler) eventsAbout(log *registry.Log, authorityFilter, id string) ([]statuslog.Entry, error) {
-	subjects, _ := log.Province.Subjects(h.Keys.Held, id)
+	subjects, _ := log.Province.Subjects(h.SubjectKeys.Store, id)
 	return log.Events(authorityFilter, statuslog.KindCredential, subjects...)
 }
 

@@ -30,13 +30,13 @@ func (p *presentedCredential) licenceSummary() *api.FileSummary {
 }
 
 // withSummary is like withPresentedCredential, for a request whose body is an api.FileSummary.
-func (h *Handler) withSummary(c *route.Call, f func(*route.OwnLog, *presentedCredential) error) error {
+func (h *Handler) withSummary(c *route.Call, f func(*route.LocalLog, *presentedCredential) error) error {
 	var summary api.FileSummary
-	if err := c.ReadJSON(h.TokenBodies, route.MaxSmallBody, &summary); err != nil {
+	if err := c.ReadJSON(h.TokenBodyQuota, route.MaxSmallBodyBytes, &summary); err != nil {
 		return err
 	}
 
-	log, err := h.Source.OwnLogAt(c.R.Context(), route.Linearizable, 0, h.Now())
+	log, err := h.Source.LocalLogAt(c.R.Context(), route.Linearizable, 0, h.Now())
 	if err != nil {
 		return err
 	}
@@ -51,7 +51,7 @@ func (h *Handler) withSummary(c *route.Call, f func(*route.OwnLog, *presentedCre
 }
 
 // examineSummary reads the current history of a file that is known only by its summary.
-func (h *Handler) examineSummary(log *route.OwnLog, authority string, summary *api.FileSummary) (*presentedCredential, error) {
+func (h *Handler) examineSummary(log *route.LocalLog, authority string, summary *api.FileSummary) (*presentedCredential, error) {
 	subjectRef := api.Event{Identifier: summary.Identifier}
 	if !summary.Subject.IsZero() {
 		subjectRef.Subject = &summary.Subject
@@ -83,7 +83,7 @@ func (h *Handler) examineSummary(log *route.OwnLog, authority string, summary *a
 }
 
 // examineRanges completes cred for the summary of a file without an identifier.
-func (h *Handler) examineRanges(log *route.OwnLog, authority string, summary *api.FileSummary, cred *presentedCredential) error {
+func (h *Handler) examineRanges(log *route.LocalLog, authority string, summary *api.FileSummary, cred *presentedCredential) error {
 	if err := checkRangeCount(summary.Ranges); err != nil {
 		return err
 	}
@@ -117,7 +117,7 @@ func (h *Handler) examineRanges(log *route.OwnLog, authority string, summary *ap
 }
 
 // isAffirmedByOther reports whether a different authority has affirmed any of the subjects.
-func isAffirmedByOther(log *route.OwnLog, authority string, subjects []trust.Subject) (bool, error) {
+func isAffirmedByOther(log *route.LocalLog, authority string, subjects []trust.Subject) (bool, error) {
 	affirmations, err := log.Events("", statuslog.KindAffirmation, subjects...)
 	return slices.ContainsFunc(affirmations, func(e statuslog.Entry) bool { return e.Authority != authority }), err
 }

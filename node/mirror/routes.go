@@ -104,9 +104,9 @@ func nodeOnlyFeature() feature.Feature {
 			Match: func(r *http.Request) bool {
 				return strings.HasPrefix(r.URL.Path, "/v1/") || r.Method == http.MethodPost
 			},
-			Handle: func(*route.Call) error { return ErrNodeOnly },
-			ZH:     "只有节点才能办理的请求",
-			EN:     "What only a node can do",
+			Handle:    func(*route.Call) error { return ErrNodeOnly },
+			SummaryZH: "只有节点才能办理的请求",
+			SummaryEN: "What only a node can do",
 		}}
 	}}
 }

@@ -98,7 +98,7 @@ func TestFeedWaitsForAChange(t *testing.T) {
 
 // countingAudit counts the entries that are queued. A durable one panics.
 type countingAudit struct {
-	route.Audit
+	route.AuditLog
 	entries int
 }
 

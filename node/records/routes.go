@@ -24,27 +24,27 @@ func Routes(s *route.Shared, finder Finder) []route.Route {
 	h := &handler{s, finder}
 	return route.WithNote(noteBody, []route.Route{
 		{
-			Pattern: "POST /v1/credentials/uses",
-			Policy:  route.AuthorityOrHolders,
-			Audit:   route.AuditLookup,
-			Class:   route.OtherEndpoint,
-			Handle:  h.handleFind,
-			ZH:      "查询用证记录",
-			EN:      "Look up where a credential was verified",
-			Token:   "authority or holder platform",
-			In:      api.UsesRequest{},
-			Out:     api.Uses{},
+			Pattern:       "POST /v1/credentials/uses",
+			Policy:        route.AuthorityOrHolderPlatform,
+			Audit:         route.AuditLookup,
+			Class:         route.OtherEndpoint,
+			Handle:        h.handleFind,
+			SummaryZH:     "查询用证记录",
+			SummaryEN:     "Look up where a credential was verified",
+			RequiredToken: "authority or holder platform",
+			Request:       api.UsesRequest{},
+			Response:      api.Uses{},
 		},
 		{
-			Pattern: "GET /v1/cluster/records",
-			Policy:  route.OperatorOnly,
-			Audit:   route.AuditLookup,
-			Class:   route.OtherEndpoint,
-			Handle:  func(c *route.Call) error { return c.WriteJSON(finder.State()) },
-			ZH:      "用证记录的存储状况",
-			EN:      "The state of the records of use",
-			Token:   "operator",
-			Out:     api.RecordsState{},
+			Pattern:       "GET /v1/cluster/records",
+			Policy:        route.OperatorOnly,
+			Audit:         route.AuditLookup,
+			Class:         route.OtherEndpoint,
+			Handle:        func(c *route.Call) error { return c.WriteJSON(finder.State()) },
+			SummaryZH:     "用证记录的存储状况",
+			SummaryEN:     "The state of the records of use",
+			RequiredToken: "operator",
+			Response:      api.RecordsState{},
 		},
 	})
 }
@@ -72,7 +72,7 @@ type handler struct {
 
 func (h *handler) handleFind(c *route.Call) error {
 	var req api.UsesRequest
-	if err := c.ReadJSON(h.TokenBodies, route.MaxSmallBody, &req); err != nil {
+	if err := c.ReadJSON(h.TokenBodyQuota, route.MaxSmallBodyBytes, &req); err != nil {
 		return err
 	}
 
@@ -205,9 +205,9 @@ func (h *handler) requestedSubjects(req *api.UsesRequest) ([]trust.Subject, erro
 	case setCount != 1:
 		return nil, trust.Refuse(trust.Malformed, "give exactly one of handle, identifier and subject")
 	case req.Identifier != "":
-		return h.Keys.Subjects(h.Source.View(), h.Province, req.Identifier)
+		return h.SubjectKeys.Subjects(h.Source.View(), h.Province, req.Identifier)
 	case req.Handle != "":
-		subject, err := route.HandleSubject(req.Handle)
+		subject, err := route.SubjectFromHandle(req.Handle)
 		return []trust.Subject{subject}, err
 	}
 

@@ -27,7 +27,7 @@ func (s *Server) openHTTP(configure func(*route.Config, *httpapi.Config)) {
 		Node:          s.Config.Node,
 		Province:      s.Config.ProvinceCode(),
 		AddressFilter: s.Settings.AddressFilter,
-		Usage:         route.NewUsage(s.Metrics),
+		Metrics:       route.NewMetrics(s.Metrics),
 		Clock:         s.Clock,
 	}
 	if s.Audit != nil {

@@ -16,7 +16,7 @@ import (
 	"github.com/hutong-project/hutong/trust/verdict"
 )
 
-var errFileInBatch = route.Unsupported(
+var errFileInBatch = route.UnsupportedMediaType(
 	"A batch has one credential per line, as text; send a file or image to POST /v1/verify",
 )
 
@@ -68,11 +68,11 @@ func (h *Handler) batch(c *route.Call) error {
 
 	defer h.batches.Release(slot)
 
-	stream := c.Duplex(ctx, cancel, func(lines int) { h.batches.RecordProgress(slot, lines) })
+	stream := c.NewDuplex(ctx, cancel, func(lines int) { h.batches.RecordProgress(slot, lines) })
 	stop := context.AfterFunc(ctx, stream.Interrupt)
 	defer stop() // runs before cancel, so that the connection stays usable after a complete batch
 
-	unwatch := context.AfterFunc(h.Stopping, func() { cancel(consensus.ErrClosed) })
+	unwatch := context.AfterFunc(h.ShutdownCtx, func() { cancel(consensus.ErrClosed) })
 	defer unwatch()
 
 	_ = http.NewResponseController(c.W).EnableFullDuplex() // fails only without a real connection

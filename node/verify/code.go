@@ -69,9 +69,9 @@ func (h *Handler) askHome(
 		return nil, err
 	}
 
-	answer := audit.Asked(&q, func() query.Answer { return h.sender.Ask(ctx, q) })
+	answer := audit.RunQuery(&q, func() query.Answer { return h.sender.Ask(ctx, q) })
 	about := verdict.HomeAnswer{Pattern: p.ID, Name: p.Name, Printed: p.Kind != pattern.Live}
 	v := verdict.JudgeHomeAnswer(view, verdict.Input{Request: in, Now: h.Now()}, about, &q, &answer)
-	h.Usage.Judged(v.Result, "code", time.Since(start))
+	h.Metrics.ObserveVerdict(v.Result, "code", time.Since(start))
 	return v, nil
 }

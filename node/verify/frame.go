@@ -13,7 +13,7 @@ import (
 // entry, record of use or count. The scanner then sends that one frame for a verdict. Frames wait
 // in the queue of files.
 func (h *Handler) frame(c *route.Call) error {
-	frame, err := c.ReadBody(h.VerifyBodies, formats.MaxFrameBytes)
+	frame, err := c.ReadBody(h.VerifyBodyQuota, formats.MaxFrameBytes)
 	if err != nil {
 		return err
 	}
@@ -27,7 +27,7 @@ func (h *Handler) frame(c *route.Call) error {
 		return route.Malformed("", err)
 	}
 
-	c.Audit.Routine()
+	c.Audit.MarkRoutine()
 	return c.WriteJSON(sighting)
 }
 

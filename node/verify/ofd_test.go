@@ -21,8 +21,8 @@ func TestVerifyOFD(t *testing.T) {
 	seal := ofdtest.Seal{Version: 4, Maker: a.Maker, Signers: [][]byte{a.Signer.Certificate.Raw}}.Make(t)
 	signing := ofdtest.SignOptions{Value: ofdtest.Value{Form: ofdtest.FormV4, Signer: a.Signer, Seal: seal}}
 	file := string(ofdtest.Document("ZZBH", "1").WithFile("large.bin", apitest.Noise(100<<10)).Sign(t, signing).Zip(t))
-	if len(file) <= route.MaxSmallBody {
-		t.Fatalf("the file has %d bytes, want more than %d", len(file), route.MaxSmallBody)
+	if len(file) <= route.MaxSmallBodyBytes {
+		t.Fatalf("the file has %d bytes, want more than %d", len(file), route.MaxSmallBodyBytes)
 	}
 
 	for _, c := range []struct {

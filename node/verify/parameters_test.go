@@ -70,7 +70,7 @@ func TestVerifyText(t *testing.T) {
 			"too large",
 			"",
 			apitest.TextType,
-			good + strings.Repeat("A", route.MaxSmallBody),
+			good + strings.Repeat("A", route.MaxSmallBodyBytes),
 			verdict.NotRead,
 			verdict.TooLarge,
 		},

@@ -82,7 +82,7 @@ func (h *Handler) signReceipt(r *http.Request, v *verdict.Verdict) (text string,
 }
 
 func (s receiptSigner) sign(r *http.Request, l *national.List, v *verdict.Verdict) ([]byte, error) {
-	ctx, cancel := context.WithTimeout(r.Context(), route.MaxWaiting)
+	ctx, cancel := context.WithTimeout(r.Context(), route.QueueTimeout)
 	defer cancel()
 
 	if s.turns.Acquire(ctx, limit.AddressGroup(r.RemoteAddr)) != nil {

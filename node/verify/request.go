@@ -156,7 +156,7 @@ func withQuery(in verdict.Request, rawQuery string) (verdict.Request, error) {
 	}
 
 	for i, value := range query["validAt"] {
-		query["validAt"][i] = route.RestoreOffset(value)
+		query["validAt"][i] = route.RestoreOffsetSign(value)
 	}
 
 	return withParameters(in, query)

@@ -45,16 +45,16 @@ var englishKindNames = [len(national.NationwideKinds)]string{
 func Feature() feature.Feature {
 	return feature.Feature{Routes: func(s *route.Shared) []route.Route {
 		return []route.Route{{
-			Pattern:  "GET /v1/credential-types",
-			Policy:   route.Anyone,
-			Audit:    route.AuditLookup,
-			Class:    route.OtherEndpoint,
-			Handle:   (&handler{Shared: s}).handleCredentialTypes,
-			ZH:       "全国证照类型目录及各省签发情况",
-			EN:       "The catalogue of credential types, and who issues each",
-			URLQuery: "issuers",
-			Header:   "If-None-Match",
-			Out:      api.CredentialTypes{},
+			Pattern:   "GET /v1/credential-types",
+			Policy:    route.Anyone,
+			Audit:     route.AuditLookup,
+			Class:     route.OtherEndpoint,
+			Handle:    (&handler{Shared: s}).handleCredentialTypes,
+			SummaryZH: "全国证照类型目录及各省签发情况",
+			SummaryEN: "The catalogue of credential types, and who issues each",
+			URLQuery:  "issuers",
+			Header:    "If-None-Match",
+			Response:  api.CredentialTypes{},
 		}}
 	}}
 }
@@ -73,7 +73,7 @@ type cachedResponse struct {
 }
 
 func (r *cachedResponse) write(c *route.Call, version string, build func() api.CredentialTypes) (err error) {
-	if c.NotModified(version) {
+	if c.CheckNotModified(version) {
 		return nil
 	}
 

@@ -26,16 +26,16 @@ var etagSeed = maphash.MakeSeed()
 
 func (w *Watcher) routes(*route.Shared) []route.Route {
 	return []route.Route{{
-		Pattern:  "GET /v1/country/changes",
-		Policy:   route.Anyone,
-		Audit:    route.AuditLookup,
-		Class:    route.OtherEndpoint,
-		Handle:   w.handleChanges,
-		ZH:       "各成员信任清单的变更及可疑之处",
-		EN:       "What the members have changed in their trust lists, and what looks wrong",
-		URLQuery: "province",
-		Header:   "If-None-Match",
-		Out:      api.CountryChanges{},
+		Pattern:   "GET /v1/country/changes",
+		Policy:    route.Anyone,
+		Audit:     route.AuditLookup,
+		Class:     route.OtherEndpoint,
+		Handle:    w.handleChanges,
+		SummaryZH: "各成员信任清单的变更及可疑之处",
+		SummaryEN: "What the members have changed in their trust lists, and what looks wrong",
+		URLQuery:  "province",
+		Header:    "If-None-Match",
+		Response:  api.CountryChanges{},
 	}}
 }
 
@@ -65,7 +65,7 @@ func (w *Watcher) handleChanges(c *route.Call) error {
 	// The console polls every 10 s for a body that can be megabytes long and rarely changes. The
 	// body is the same for everybody, so a browser may cache it even when signed in.
 	c.W.Header().Set("Cache-Control", "private, no-cache")
-	if c.NotModified(strconv.FormatUint(maphash.Bytes(etagSeed, body), 16)) {
+	if c.CheckNotModified(strconv.FormatUint(maphash.Bytes(etagSeed, body), 16)) {
 		return nil
 	}
 

@@ -35,35 +35,35 @@ func (m *Manager) Routes(s *route.Shared) []route.Route {
 	h := handler{s, m}
 	return []route.Route{
 		{
-			Pattern: "GET /v1/national-drafts",
-			Policy:  route.Anyone,
-			Audit:   route.AuditLookup,
-			Class:   route.OtherEndpoint,
-			Handle:  h.handleListDrafts,
-			ZH:      "等待签名的国家清单",
-			EN:      "The national lists that wait for signatures",
-			Out:     api.NationalDrafts{},
+			Pattern:   "GET /v1/national-drafts",
+			Policy:    route.Anyone,
+			Audit:     route.AuditLookup,
+			Class:     route.OtherEndpoint,
+			Handle:    h.handleListDrafts,
+			SummaryZH: "等待签名的国家清单",
+			SummaryEN: "The national lists that wait for signatures",
+			Response:  api.NationalDrafts{},
 		},
 		{
-			Pattern: "GET /v1/national-drafts/{digest}",
-			Policy:  route.Anyone,
-			Audit:   route.AuditLookup,
-			Class:   route.OtherEndpoint,
-			Handle:  h.handleGetDraft,
-			ZH:      "读取一份等待签名的国家清单",
-			EN:      "Read a national list that waits for signatures",
-			Answer:  "application/json",
+			Pattern:       "GET /v1/national-drafts/{digest}",
+			Policy:        route.Anyone,
+			Audit:         route.AuditLookup,
+			Class:         route.OtherEndpoint,
+			Handle:        h.handleGetDraft,
+			SummaryZH:     "读取一份等待签名的国家清单",
+			SummaryEN:     "Read a national list that waits for signatures",
+			ResponseMedia: "application/json",
 		},
 		{
-			Pattern: "POST /v1/national-drafts",
-			Policy:  route.Anyone,
-			Audit:   route.AuditChange,
-			Class:   route.OtherEndpoint,
-			Handle:  h.handlePostDraft,
-			ZH:      "提交国家清单的签名",
-			EN:      "Add signatures to a national list",
-			Media:   "application/json",
-			Out:     api.NationalDrafts{},
+			Pattern:      "POST /v1/national-drafts",
+			Policy:       route.Anyone,
+			Audit:        route.AuditChange,
+			Class:        route.OtherEndpoint,
+			Handle:       h.handlePostDraft,
+			SummaryZH:    "提交国家清单的签名",
+			SummaryEN:    "Add signatures to a national list",
+			RequestMedia: "application/json",
+			Response:     api.NationalDrafts{},
 		},
 	}
 }
@@ -90,7 +90,7 @@ func (h handler) handleGetDraft(c *route.Call) error {
 }
 
 func (h handler) handlePostDraft(c *route.Call) error {
-	raw, err := c.ReadBody(h.ListBodies, national.MaxBytes)
+	raw, err := c.ReadBody(h.ListBodyQuota, national.MaxBytes)
 	if err != nil {
 		return err
 	}

@@ -41,24 +41,24 @@ func Feature(c Config) feature.Feature {
 	return feature.Feature{Routes: func(s *route.Shared) []route.Route {
 		h := &handler{Shared: s, cfg: c}
 		return []route.Route{{
-			Pattern: "GET /v1/country",
-			Policy:  route.Anyone,
-			Audit:   route.AuditLookup,
-			Class:   route.OtherEndpoint,
-			Handle:  h.handleCountry,
-			ZH:      "全国各成员的状况和待办事项",
-			EN:      "The state of all members, and what is due",
-			Out:     api.Country{},
+			Pattern:   "GET /v1/country",
+			Policy:    route.Anyone,
+			Audit:     route.AuditLookup,
+			Class:     route.OtherEndpoint,
+			Handle:    h.handleCountry,
+			SummaryZH: "全国各成员的状况和待办事项",
+			SummaryEN: "The state of all members, and what is due",
+			Response:  api.Country{},
 		}, {
-			Pattern:  "GET /v1/country/members/{province}",
-			Policy:   route.Anyone,
-			Audit:    route.AuditLookup,
-			Class:    route.OtherEndpoint,
-			Handle:   h.handleMember,
-			ZH:       "某成员的状况及其签发机关",
-			EN:       "The state of one member and its authorities",
-			URLQuery: "from",
-			Out:      api.MemberDetail{},
+			Pattern:   "GET /v1/country/members/{province}",
+			Policy:    route.Anyone,
+			Audit:     route.AuditLookup,
+			Class:     route.OtherEndpoint,
+			Handle:    h.handleMember,
+			SummaryZH: "某成员的状况及其签发机关",
+			SummaryEN: "The state of one member and its authorities",
+			URLQuery:  "from",
+			Response:  api.MemberDetail{},
 		}}
 	}}
 }

@@ -122,13 +122,13 @@ func TestMirrorAndItsHome(t *testing.T) {
 func (c *city) tokenOpensNothing(t *testing.T) {
 	for _, rt := range node.Routes() {
 		method, path, _ := strings.Cut(rt.Pattern, " ")
-		allowed := (rt.Token == "mirror" && method == http.MethodPost) ||
+		allowed := (rt.RequiredToken == "mirror" && method == http.MethodPost) ||
 			strings.HasPrefix(path, files.URLPath) ||
 			rt.Pattern == "GET /v1/settings"
 		// the last two check later
 		if allowed ||
-			rt.Token == "" ||
-			rt.Token == "session" ||
+			rt.RequiredToken == "" ||
+			rt.RequiredToken == "session" ||
 			path == "/v1/credentials/status" ||
 			path == "/v1/cluster/join" {
 			continue

@@ -96,7 +96,7 @@ func (l *Link) Routes(shared *route.Shared) []route.Route {
 
 	for i := range routes {
 		rt := &routes[i]
-		rt.Off = false
+		rt.Disabled = false
 		rt.Note = nil
 		rt.Audit = route.AuditLookup
 		switch rt.Pattern {
@@ -104,9 +104,9 @@ func (l *Link) Routes(shared *route.Shared) []route.Route {
 			rt.Handle = l.handleSession
 		case receiptPattern:
 			rt.Policy = requireOffice
-			rt.Handle = l.newRelayHandler(shared.VerifyBodies, api.MaxFileBytes+verify.MaxFormFrame)
+			rt.Handle = l.newRelayHandler(shared.VerifyBodyQuota, api.MaxFileBytes+verify.MaxFormFrame)
 		default:
-			rt.Handle = l.newRelayHandler(shared.TokenBodies, route.MaxSmallBody)
+			rt.Handle = l.newRelayHandler(shared.TokenBodyQuota, route.MaxSmallBodyBytes)
 		}
 	}
 
@@ -171,7 +171,7 @@ func (l *Link) Pass(c *route.Call, body []byte) error {
 // relay sends the request of c to a node and calls handleResponse with the response. It tries
 // another node only if nothing has been sent, or for a GET.
 func (l *Link) relay(c *route.Call, body []byte, handleResponse func(*http.Response) error) error {
-	c.Audit.Routine() // the node's audit log records the call
+	c.Audit.MarkRoutine() // the node's audit log records the call
 	switch {
 	case len(l.pool.nodes) == 0:
 		return errNoHome

@@ -98,7 +98,7 @@ func (t *Tracker) AwaitedMirrors(view *registry.View) (names []string) {
 
 func (h handler) handleCopy(c *route.Call) error {
 	var piece api.MirrorCopy
-	if err := c.ReadJSON(h.ListBodies, list.MaxBytes, &piece); err != nil {
+	if err := c.ReadJSON(h.ListBodyQuota, list.MaxBytes, &piece); err != nil {
 		return err
 	}
 

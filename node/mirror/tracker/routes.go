@@ -45,51 +45,51 @@ func (t *Tracker) routes(shared *route.Shared, cfg FeatureConfig) []route.Route 
 	h := handler{shared, cfg, t}
 	return []route.Route{
 		{
-			Pattern: "POST " + ReportPath,
-			Policy:  route.MirrorsOnly,
-			Audit:   route.AuditLookup,
-			Class:   route.OtherEndpoint,
-			Handle:  h.handleReport,
-			ZH:      "镜像节点报告数据进度",
-			EN:      "Report how current a mirror is",
-			Token:   "mirror",
-			In:      api.MirrorReport{},
-			Out:     api.MirrorGrant{},
+			Pattern:       "POST " + ReportPath,
+			Policy:        route.MirrorsOnly,
+			Audit:         route.AuditLookup,
+			Class:         route.OtherEndpoint,
+			Handle:        h.handleReport,
+			SummaryZH:     "镜像节点报告数据进度",
+			SummaryEN:     "Report how current a mirror is",
+			RequiredToken: "mirror",
+			Request:       api.MirrorReport{},
+			Response:      api.MirrorGrant{},
 		},
 		{
-			Pattern: "POST " + UsageRecordsPath,
-			Policy:  route.MirrorsOnly,
-			Audit:   route.AuditLookup,
-			Class:   route.OtherEndpoint,
-			Handle:  h.handleUsageRecords,
-			ZH:      "镜像节点提交用证记录",
-			EN:      "Deliver a mirror's records of use",
-			Token:   "mirror",
-			Media:   BinaryMediaType,
-			Out:     api.StoredUses{},
+			Pattern:       "POST " + UsageRecordsPath,
+			Policy:        route.MirrorsOnly,
+			Audit:         route.AuditLookup,
+			Class:         route.OtherEndpoint,
+			Handle:        h.handleUsageRecords,
+			SummaryZH:     "镜像节点提交用证记录",
+			SummaryEN:     "Deliver a mirror's records of use",
+			RequiredToken: "mirror",
+			RequestMedia:  BinaryMediaType,
+			Response:      api.StoredUses{},
 		},
 		{
-			Pattern: "POST " + CopyPath,
-			Policy:  route.MirrorsOnly,
-			Audit:   route.AuditChange,
-			Class:   route.OtherEndpoint,
-			Handle:  h.handleCopy,
-			ZH:      "镜像节点向恢复中的集群交还数据",
-			EN:      "Give a recovering cluster a mirror's copy of its data",
-			Token:   "mirror",
-			In:      api.MirrorCopy{},
-			Out:     api.MirrorGrant{},
+			Pattern:       "POST " + CopyPath,
+			Policy:        route.MirrorsOnly,
+			Audit:         route.AuditChange,
+			Class:         route.OtherEndpoint,
+			Handle:        h.handleCopy,
+			SummaryZH:     "镜像节点向恢复中的集群交还数据",
+			SummaryEN:     "Give a recovering cluster a mirror's copy of its data",
+			RequiredToken: "mirror",
+			Request:       api.MirrorCopy{},
+			Response:      api.MirrorGrant{},
 		},
 		{
-			Pattern: "GET " + SubjectKeyPath + "{id}",
-			Policy:  subjectKeyMirrorsOnly,
-			Audit:   route.AuditChange,
-			Class:   route.OtherEndpoint,
-			Handle:  h.handleSubjectKey,
-			ZH:      "镜像节点获取主体密钥",
-			EN:      "Fetch a subject key for a mirror",
-			Token:   "mirror",
-			Answer:  BinaryMediaType,
+			Pattern:       "GET " + SubjectKeyPath + "{id}",
+			Policy:        subjectKeyMirrorsOnly,
+			Audit:         route.AuditChange,
+			Class:         route.OtherEndpoint,
+			Handle:        h.handleSubjectKey,
+			SummaryZH:     "镜像节点获取主体密钥",
+			SummaryEN:     "Fetch a subject key for a mirror",
+			RequiredToken: "mirror",
+			ResponseMedia: BinaryMediaType,
 		},
 	}
 }
@@ -102,7 +102,7 @@ type handler struct {
 
 func (h handler) handleReport(c *route.Call) error {
 	var report api.MirrorReport
-	if err := c.ReadJSON(h.TokenBodies, route.MaxSmallBody, &report); err != nil {
+	if err := c.ReadJSON(h.TokenBodyQuota, route.MaxSmallBodyBytes, &report); err != nil {
 		return err
 	}
 
@@ -112,7 +112,7 @@ func (h handler) handleReport(c *route.Call) error {
 	}
 
 	h.tracker.RecordReport(c.Principal.Name, &report)
-	c.Audit.Routine()
+	c.Audit.MarkRoutine()
 	return h.writeGrant(c, h.tracker.cfg.View())
 }
 
@@ -125,14 +125,14 @@ func (h handler) writeGrant(c *route.Call, v *registry.View) error {
 }
 
 func (h handler) handleUsageRecords(c *route.Call) error {
-	body, err := c.ReadBody(h.TokenBodies, maxUsageBodyBytes)
+	body, err := c.ReadBody(h.TokenBodyQuota, maxUsageBodyBytes)
 	if err != nil {
 		return err
 	}
 
 	var req wire.UsageRequest
 	reader := bytes.NewReader(body)
-	if err := wire.Read(reader, claimScope{c.Claim}, &req); errors.Is(err, wire.ErrBusy) {
+	if err := wire.Read(reader, claimScope{c.Reservation}, &req); errors.Is(err, wire.ErrBusy) {
 		return consensus.ErrBusy
 	} else if err != nil || reader.Len() > 0 {
 		return trust.Refuse(trust.Malformed, "want one frame with records of use")
@@ -145,12 +145,12 @@ func (h handler) handleUsageRecords(c *route.Call) error {
 		}
 	}
 
-	c.Audit.Routine()
+	c.Audit.MarkRoutine()
 	return c.WriteJSON(api.StoredUses{Kept: storedCount})
 }
 
 // claimScope charges the memory of a frame to the quota of its body.
-type claimScope struct{ claim *route.Claim }
+type claimScope struct{ claim *route.Reservation }
 
 func (s claimScope) ReserveMemory(size int, _ uint8) error { return s.claim.Add(size) }
 

@@ -18,7 +18,7 @@ import (
 func routes(shared *route.Shared, getList func() api.AddressList) []route.Route {
 	serve := func(c *route.Call) error {
 		out := getList()
-		out.Self.Fresh = shared.Fresh()
+		out.Self.Fresh = shared.IsFresh()
 		if out.Addresses == nil {
 			out.Addresses = []api.Address{}
 		}
@@ -28,13 +28,13 @@ func routes(shared *route.Shared, getList func() api.AddressList) []route.Route 
 	}
 
 	return []route.Route{{
-		Pattern: "GET /v1/addresses",
-		Policy:  route.Anyone,
-		Audit:   route.AuditNone,
-		Class:   route.OtherEndpoint,
-		Handle:  serve,
-		ZH:      "本省的地址列表",
-		EN:      "The province's nodes and mirrors",
-		Out:     api.AddressList{},
+		Pattern:   "GET /v1/addresses",
+		Policy:    route.Anyone,
+		Audit:     route.AuditNone,
+		Class:     route.OtherEndpoint,
+		Handle:    serve,
+		SummaryZH: "本省的地址列表",
+		SummaryEN: "The province's nodes and mirrors",
+		Response:  api.AddressList{},
 	}}
 }

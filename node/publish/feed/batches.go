@@ -25,7 +25,7 @@ func (h *handler) handleBatches(c *route.Call) error {
 	}
 
 	if len(page.Batches) == 0 { // a connector asks every second
-		c.Audit.Routine()
+		c.Audit.MarkRoutine()
 	}
 
 	return c.WritePrivateJSON(page)
@@ -49,10 +49,10 @@ func (h *handler) readBatchPage(c *route.Call) (*api.OwnBatches, error) {
 // withLocalLog waits for the request's turn, and calls read with a linearizable snapshot of this
 // province's log.
 func (h *handler) withLocalLog(c *route.Call, read func(*state.ReadTx, *Log) error) error {
-	ctx, cancel := context.WithTimeout(c.R.Context(), route.MaxWaiting)
+	ctx, cancel := context.WithTimeout(c.R.Context(), route.QueueTimeout)
 	defer cancel()
 
-	if err := h.Source.Await(ctx, route.Linearizable, 0); err != nil {
+	if err := h.Source.AwaitConsistency(ctx, route.Linearizable, 0); err != nil {
 		return err
 	}
 

@@ -46,16 +46,16 @@ func MirrorFeature(policy route.Policy) feature.Feature {
 
 func (h *handler) pageRoute() route.Route {
 	return route.Route{
-		Pattern:  "GET /v1/feed/{province}",
-		Policy:   route.AnyToken,
-		Audit:    route.AuditLookup,
-		Class:    route.StatusEndpoint,
-		Handle:   h.handlePage,
-		ZH:       "订阅状态变更",
-		EN:       "Read a page of status changes",
-		Token:    "any",
-		URLQuery: "after limit wait only",
-		Out:      api.Page{},
+		Pattern:       "GET /v1/feed/{province}",
+		Policy:        route.AnyToken,
+		Audit:         route.AuditLookup,
+		Class:         route.StatusEndpoint,
+		Handle:        h.handlePage,
+		SummaryZH:     "订阅状态变更",
+		SummaryEN:     "Read a page of status changes",
+		RequiredToken: "any",
+		URLQuery:      "after limit wait only",
+		Response:      api.Page{},
 	}
 }
 
@@ -64,28 +64,28 @@ func routes(s *route.Shared, index *authorityIndex) []route.Route {
 	return []route.Route{
 		h.pageRoute(),
 		{
-			Pattern:  "GET /v1/authority/batches",
-			Policy:   route.AuthorityOnly,
-			Audit:    route.AuditLookup,
-			Class:    route.StatusEndpoint,
-			Handle:   h.handleBatches,
-			ZH:       "读取本机关的状态批次",
-			EN:       "Read a page of the calling authority's batches",
-			Token:    "authority",
-			URLQuery: "after",
-			Out:      api.OwnBatches{},
+			Pattern:       "GET /v1/authority/batches",
+			Policy:        route.AuthorityOnly,
+			Audit:         route.AuditLookup,
+			Class:         route.StatusEndpoint,
+			Handle:        h.handleBatches,
+			SummaryZH:     "读取本机关的状态批次",
+			SummaryEN:     "Read a page of the calling authority's batches",
+			RequiredToken: "authority",
+			URLQuery:      "after",
+			Response:      api.OwnBatches{},
 		},
 		{
-			Pattern:  "GET /v1/authority/activity",
-			Policy:   route.AuthorityOnly,
-			Audit:    route.AuditLookup,
-			Class:    route.OtherEndpoint,
-			Handle:   h.handleActivity,
-			ZH:       "本机关最近办理的变更",
-			EN:       "Summarize the calling authority's recent changes",
-			Token:    "authority",
-			URLQuery: "before",
-			Out:      api.Activity{},
+			Pattern:       "GET /v1/authority/activity",
+			Policy:        route.AuthorityOnly,
+			Audit:         route.AuditLookup,
+			Class:         route.OtherEndpoint,
+			Handle:        h.handleActivity,
+			SummaryZH:     "本机关最近办理的变更",
+			SummaryEN:     "Summarize the calling authority's recent changes",
+			RequiredToken: "authority",
+			URLQuery:      "before",
+			Response:      api.Activity{},
 		},
 	}
 }
@@ -114,14 +114,14 @@ func (h *handler) handlePage(c *route.Call) error {
 		return trust.Refuse(trust.Malformed, "only: want doubts")
 	}
 
-	err = route.IfSupported(http.NewResponseController(c.W).SetWriteDeadline(time.Now().Add(wait + route.WriteTimeout)))
+	err = route.IgnoreNotSupported(http.NewResponseController(c.W).SetWriteDeadline(time.Now().Add(wait + route.WriteTimeout)))
 	if err != nil {
 		return err
 	}
 
 	ctx, cancel := context.WithTimeout(c.R.Context(), wait)
 	defer cancel()
-	defer context.AfterFunc(h.Stopping, cancel)()
+	defer context.AfterFunc(h.ShutdownCtx, cancel)()
 
 	province := trust.Province(c.R.PathValue("province"))
 	for {
@@ -167,10 +167,10 @@ func (h *handler) readPageAt(c *route.Call, consistency string, pageSize int) (*
 		return nil, route.Malformed("", err)
 	}
 
-	ctx, cancel := context.WithTimeout(c.R.Context(), route.MaxWaiting)
+	ctx, cancel := context.WithTimeout(c.R.Context(), route.QueueTimeout)
 	defer cancel()
 
-	if err := h.Source.Await(ctx, consistency, 0); err != nil {
+	if err := h.Source.AwaitConsistency(ctx, consistency, 0); err != nil {
 		return nil, err
 	}
 

@@ -63,7 +63,7 @@ func (h *Handler) handleGetTrustList(c *route.Call) error {
 		return route.NotFound("This node has no trust list of that province")
 	}
 
-	if c.NotModified(member.List.Digest.String()) {
+	if c.CheckNotModified(member.List.Digest.String()) {
 		return nil
 	}
 
@@ -143,7 +143,7 @@ func (h *Handler) handleHistory(c *route.Call) error {
 
 // writeEnvelope responds with a signed document, byte for byte. Its digest is the entity tag.
 func writeEnvelope(c *route.Call, digest trust.Digest, raw []byte) error {
-	if c.NotModified(digest.String()) {
+	if c.CheckNotModified(digest.String()) {
 		return nil
 	}
 
@@ -151,7 +151,7 @@ func writeEnvelope(c *route.Call, digest trust.Digest, raw []byte) error {
 }
 
 func (h *Handler) handlePublishNationalList(c *route.Call) error {
-	raw, err := c.ReadBody(h.ListBodies, national.MaxBytes)
+	raw, err := c.ReadBody(h.ListBodyQuota, national.MaxBytes)
 	if err != nil {
 		return err
 	}
@@ -173,7 +173,7 @@ func (h *Handler) handlePublishNationalList(c *route.Call) error {
 }
 
 func (h *Handler) handlePublishTrustList(c *route.Call) error {
-	raw, err := c.ReadBody(h.ListBodies, list.MaxBytes)
+	raw, err := c.ReadBody(h.ListBodyQuota, list.MaxBytes)
 	if err != nil {
 		return err
 	}

@@ -69,26 +69,26 @@ func (s *Service) routes(shared *route.Shared) []route.Route {
 	// The audit log records who starts to follow. Each follower then reads a delta every few seconds.
 	return []route.Route{
 		{
-			Pattern: "GET " + files.URLPath + delta.PointerName,
-			Policy:  s.AdmitFollower,
-			Audit:   route.AuditLookup,
-			Class:   route.OtherEndpoint,
-			Handle:  h.handleFile,
-			ZH:      "读取最新基线的名称",
-			EN:      "Read the name of the newest base for mirrors",
-			Token:   tokenDescription,
-			Answer:  files.MediaType,
+			Pattern:       "GET " + files.URLPath + delta.PointerName,
+			Policy:        s.AdmitFollower,
+			Audit:         route.AuditLookup,
+			Class:         route.OtherEndpoint,
+			Handle:        h.handleFile,
+			SummaryZH:     "读取最新基线的名称",
+			SummaryEN:     "Read the name of the newest base for mirrors",
+			RequiredToken: tokenDescription,
+			ResponseMedia: files.MediaType,
 		},
 		{
-			Pattern: "GET " + files.URLPath + "{name}",
-			Policy:  s.AdmitFollower,
-			Audit:   route.AuditNone,
-			Class:   route.OtherEndpoint,
-			Handle:  h.handleFile,
-			ZH:      "读取基线、增量或其引用的文件",
-			EN:      "Read a base, a delta or one of their parts",
-			Token:   tokenDescription,
-			Answer:  files.MediaType,
+			Pattern:       "GET " + files.URLPath + "{name}",
+			Policy:        s.AdmitFollower,
+			Audit:         route.AuditNone,
+			Class:         route.OtherEndpoint,
+			Handle:        h.handleFile,
+			SummaryZH:     "读取基线、增量或其引用的文件",
+			SummaryEN:     "Read a base, a delta or one of their parts",
+			RequiredToken: tokenDescription,
+			ResponseMedia: files.MediaType,
 		},
 	}
 }
@@ -134,11 +134,11 @@ func (h *handler) handleFile(c *route.Call) error {
 
 	ctx, cancel := context.WithCancel(c.R.Context())
 	defer cancel()
-	defer context.AfterFunc(h.Stopping, cancel)()
+	defer context.AfterFunc(h.ShutdownCtx, cancel)()
 
 	if name.Kind != delta.KindDelta && name.Kind != delta.KindPointer { // all clients share the bytes of a delta
 		var stop context.CancelFunc
-		ctx, stop = context.WithTimeout(ctx, route.MaxWaiting)
+		ctx, stop = context.WithTimeout(ctx, route.QueueTimeout)
 		defer stop()
 
 		if h.sendQueue.Acquire(ctx, limit.AddressGroup(c.R.RemoteAddr)) != nil {
@@ -150,11 +150,11 @@ func (h *handler) handleFile(c *route.Call) error {
 
 	raw, err := h.publisher.Fetch(ctx, name.String())
 	deadline := time.Now().Add(route.WriteTimeout)
-	if err := route.IfSupported(http.NewResponseController(c.W).SetWriteDeadline(deadline)); err != nil {
+	if err := route.IgnoreNotSupported(http.NewResponseController(c.W).SetWriteDeadline(deadline)); err != nil {
 		return err
 	}
 
-	if !h.Fresh() {
+	if !h.IsFresh() {
 		c.W.Header().Set(files.NotFreshHeader, "true")
 	}
 
@@ -180,9 +180,9 @@ func (h *handler) sendFile(c *route.Call, name delta.Name, raw []byte) {
 		c.W.Header().Set("Cache-Control", "private, "+c.W.Header().Get("Cache-Control"))
 	}
 
-	out := c.Download()
+	out := c.NewDownloadWriter()
 	for chunk := range slices.Chunk(raw, route.DownloadChunk) {
-		if _, err := out.Write(chunk); err != nil || h.Stopping.Err() != nil {
+		if _, err := out.Write(chunk); err != nil || h.ShutdownCtx.Err() != nil {
 			return // the client will see that the file is truncated
 		}
 	}

@@ -30,38 +30,38 @@ func (s *Service) routes(shared *route.Shared) []route.Route {
 	h := handler{shared, s}
 	return []route.Route{
 		{
-			Pattern: "GET " + Path,
-			Policy:  operatorsAndMirrors,
-			Audit:   route.AuditLookup,
-			Class:   route.OtherEndpoint,
-			Handle:  h.handleGetSettings,
-			ZH:      "读取现行省级设置",
-			EN:      "Read the province settings in force",
-			Token:   "operator or mirror",
-			Out:     api.Settings{},
+			Pattern:       "GET " + Path,
+			Policy:        operatorsAndMirrors,
+			Audit:         route.AuditLookup,
+			Class:         route.OtherEndpoint,
+			Handle:        h.handleGetSettings,
+			SummaryZH:     "读取现行省级设置",
+			SummaryEN:     "Read the province settings in force",
+			RequiredToken: "operator or mirror",
+			Response:      api.Settings{},
 		},
 		{
-			Pattern: "POST " + Path,
-			Policy:  route.Anyone,
-			Audit:   route.AuditChange,
-			Class:   route.OtherEndpoint,
-			Handle:  h.handlePublish,
-			ZH:      "发布省级设置",
-			EN:      "Publish signed province settings",
-			Media:   route.JSONType,
-			Out:     api.SettingsState{},
+			Pattern:      "POST " + Path,
+			Policy:       route.Anyone,
+			Audit:        route.AuditChange,
+			Class:        route.OtherEndpoint,
+			Handle:       h.handlePublish,
+			SummaryZH:    "发布省级设置",
+			SummaryEN:    "Publish signed province settings",
+			RequestMedia: route.JSONType,
+			Response:     api.SettingsState{},
 		},
 		{
-			Pattern: "POST " + Path + "/removals",
-			Policy:  route.OperatorOnly,
-			Audit:   route.AuditChange,
-			Class:   route.OtherEndpoint,
-			Handle:  h.handleRemove,
-			ZH:      "立即撤销令牌或登录证书",
-			EN:      "Remove tokens or log-in certificates at once",
-			Token:   "operator",
-			In:      api.RemovalRequest{},
-			Out:     api.Removed{},
+			Pattern:       "POST " + Path + "/removals",
+			Policy:        route.OperatorOnly,
+			Audit:         route.AuditChange,
+			Class:         route.OtherEndpoint,
+			Handle:        h.handleRemove,
+			SummaryZH:     "立即撤销令牌或登录证书",
+			SummaryEN:     "Remove tokens or log-in certificates at once",
+			RequiredToken: "operator",
+			Request:       api.RemovalRequest{},
+			Response:      api.Removed{},
 		},
 	}
 }
@@ -81,7 +81,7 @@ func (h handler) handleGetSettings(c *route.Call) error {
 }
 
 func (h handler) handlePublish(c *route.Call) error {
-	raw, err := c.ReadBody(h.shared.ListBodies, settings.MaxBytes)
+	raw, err := c.ReadBody(h.shared.ListBodyQuota, settings.MaxBytes)
 	if err != nil {
 		return err
 	}
@@ -106,7 +106,7 @@ func (h handler) handlePublish(c *route.Call) error {
 
 func (h handler) handleRemove(c *route.Call) error {
 	var req api.RemovalRequest
-	if err := c.ReadJSON(h.shared.TokenBodies, route.MaxSmallBody, &req); err != nil {
+	if err := c.ReadJSON(h.shared.TokenBodyQuota, route.MaxSmallBodyBytes, &req); err != nil {
 		return err
 	}
 

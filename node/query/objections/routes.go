@@ -18,52 +18,52 @@ func Routes(s *route.Shared, service *Service) []route.Route {
 	h := &handler{s, service}
 	return route.WithNote(noteBody, []route.Route{
 		{
-			Pattern: "POST /v1/objections",
-			Policy:  filersOnly,
-			Audit:   route.AuditChange,
-			Class:   route.OtherEndpoint,
-			Handle:  h.handleFile,
-			ZH:      "提出异议",
-			EN:      "File an objection",
-			Token:   "authority, requester or holder platform",
-			Header:  "Idempotency-Key",
-			In:      api.Complaint{},
-			Out:     api.Objection{},
+			Pattern:       "POST /v1/objections",
+			Policy:        filersOnly,
+			Audit:         route.AuditChange,
+			Class:         route.OtherEndpoint,
+			Handle:        h.handleFile,
+			SummaryZH:     "提出异议",
+			SummaryEN:     "File an objection",
+			RequiredToken: "authority, requester or holder platform",
+			Header:        "Idempotency-Key",
+			Request:       api.Complaint{},
+			Response:      api.Objection{},
 		},
 		{
-			Pattern:  "GET /v1/objections",
-			Policy:   filersOnly,
-			Audit:    route.AuditLookup,
-			Class:    route.OtherEndpoint,
-			Handle:   h.handleList,
-			ZH:       "提出和收到的异议",
-			EN:       "List the objections that the caller filed or received",
-			Token:    "authority, requester or holder platform",
-			URLQuery: "before",
-			Out:      api.ObjectionPage{},
+			Pattern:       "GET /v1/objections",
+			Policy:        filersOnly,
+			Audit:         route.AuditLookup,
+			Class:         route.OtherEndpoint,
+			Handle:        h.handleList,
+			SummaryZH:     "提出和收到的异议",
+			SummaryEN:     "List the objections that the caller filed or received",
+			RequiredToken: "authority, requester or holder platform",
+			URLQuery:      "before",
+			Response:      api.ObjectionPage{},
 		},
 		{
-			Pattern: "GET /v1/objections/{id}",
-			Policy:  filersOnly,
-			Audit:   route.AuditLookup,
-			Class:   route.OtherEndpoint,
-			Handle:  h.handleGet,
-			ZH:      "查看异议",
-			EN:      "Read an objection",
-			Token:   "authority, requester or holder platform",
-			Out:     api.Objection{},
+			Pattern:       "GET /v1/objections/{id}",
+			Policy:        filersOnly,
+			Audit:         route.AuditLookup,
+			Class:         route.OtherEndpoint,
+			Handle:        h.handleGet,
+			SummaryZH:     "查看异议",
+			SummaryEN:     "Read an objection",
+			RequiredToken: "authority, requester or holder platform",
+			Response:      api.Objection{},
 		},
 		{
-			Pattern: "POST /v1/objections/{id}/steps",
-			Policy:  route.AuthorityOnly,
-			Audit:   route.AuditChange,
-			Class:   route.OtherEndpoint,
-			Handle:  h.handleDecide,
-			ZH:      "处理异议",
-			EN:      "Accept, refuse or decide an objection",
-			Token:   "authority",
-			In:      api.Decision{},
-			Out:     api.Objection{},
+			Pattern:       "POST /v1/objections/{id}/steps",
+			Policy:        route.AuthorityOnly,
+			Audit:         route.AuditChange,
+			Class:         route.OtherEndpoint,
+			Handle:        h.handleDecide,
+			SummaryZH:     "处理异议",
+			SummaryEN:     "Accept, refuse or decide an objection",
+			RequiredToken: "authority",
+			Request:       api.Decision{},
+			Response:      api.Objection{},
 		},
 	})
 }
@@ -101,7 +101,7 @@ func (h *handler) handleFile(c *route.Call) error {
 		return err
 	}
 
-	if err := c.ReadJSON(h.TokenBodies, query.MaxBodyBytes, &claim); err != nil {
+	if err := c.ReadJSON(h.TokenBodyQuota, query.MaxBodyBytes, &claim); err != nil {
 		return err
 	}
 
@@ -159,7 +159,7 @@ func (h *handler) handleDecide(c *route.Call) error {
 		return route.Malformed("id", err)
 	}
 
-	if err := c.ReadJSON(h.TokenBodies, query.MaxBodyBytes, &decision); err != nil {
+	if err := c.ReadJSON(h.TokenBodyQuota, query.MaxBodyBytes, &decision); err != nil {
 		return err
 	}
 

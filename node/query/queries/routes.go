@@ -20,64 +20,64 @@ func Routes(s *route.Shared, sender Answerer, home *Home) []route.Route {
 	h := &handler{s, sender, home}
 	return route.WithNote(noteBody, []route.Route{
 		{ // a request for consent is a change
-			Pattern: "POST /v1/queries",
-			Policy:  route.RequestersOnly,
-			Audit:   route.AuditLookup,
-			Class:   route.StatusEndpoint,
-			Handle:  h.handleQuery,
-			ZH:      "向发证省调用证照",
-			EN:      "Ask a credential's home province",
-			Token:   "authority or requester",
-			In:      api.Query{},
-			Out:     api.Answer{},
+			Pattern:       "POST /v1/queries",
+			Policy:        route.RequestersOnly,
+			Audit:         route.AuditLookup,
+			Class:         route.StatusEndpoint,
+			Handle:        h.handleQuery,
+			SummaryZH:     "向发证省调用证照",
+			SummaryEN:     "Ask a credential's home province",
+			RequiredToken: "authority or requester",
+			Request:       api.Query{},
+			Response:      api.Answer{},
 		},
 		{
-			Pattern: "POST /v1/identity-checks",
-			Policy:  route.RequestersOnly,
-			Audit:   route.AuditLookup,
-			Class:   route.StatusEndpoint,
-			Handle:  h.handleIdentityCheck,
-			ZH:      "身份核验",
-			EN:      "Check that a name and a number belong together",
-			Token:   "authority or requester",
-			In:      api.IdentityCheck{},
-			Out:     api.Answer{},
+			Pattern:       "POST /v1/identity-checks",
+			Policy:        route.RequestersOnly,
+			Audit:         route.AuditLookup,
+			Class:         route.StatusEndpoint,
+			Handle:        h.handleIdentityCheck,
+			SummaryZH:     "身份核验",
+			SummaryEN:     "Check that a name and a number belong together",
+			RequiredToken: "authority or requester",
+			Request:       api.IdentityCheck{},
+			Response:      api.Answer{},
 		},
 		{
-			Pattern: "POST /v1/holder-codes",
-			Policy:  route.HoldersOnly,
-			Audit:   route.AuditChange,
-			Class:   route.OtherEndpoint,
-			Handle:  h.handleIssueCode,
-			ZH:      "签发持证人授权码",
-			EN:      "Issue a holder's code",
-			Token:   "holder platform",
-			In:      api.HolderCodeRequest{},
-			Out:     api.HolderCode{},
+			Pattern:       "POST /v1/holder-codes",
+			Policy:        route.HolderPlatformOnly,
+			Audit:         route.AuditChange,
+			Class:         route.OtherEndpoint,
+			Handle:        h.handleIssueCode,
+			SummaryZH:     "签发持证人授权码",
+			SummaryEN:     "Issue a holder's code",
+			RequiredToken: "holder platform",
+			Request:       api.HolderCodeRequest{},
+			Response:      api.HolderCode{},
 		},
 		{
-			Pattern:  "GET /v1/consents",
-			Policy:   route.HoldersOnly,
-			Audit:    route.AuditLookup,
-			Class:    route.OtherEndpoint,
-			Handle:   h.handleListConsents,
-			ZH:       "待持证人确认的请求",
-			EN:       "List the requests that wait for a holder",
-			Token:    "holder platform",
-			URLQuery: "after",
-			Out:      api.Consents{},
+			Pattern:       "GET /v1/consents",
+			Policy:        route.HolderPlatformOnly,
+			Audit:         route.AuditLookup,
+			Class:         route.OtherEndpoint,
+			Handle:        h.handleListConsents,
+			SummaryZH:     "待持证人确认的请求",
+			SummaryEN:     "List the requests that wait for a holder",
+			RequiredToken: "holder platform",
+			URLQuery:      "after",
+			Response:      api.Consents{},
 		},
 		{
-			Pattern: "POST /v1/consents/{id}",
-			Policy:  route.HoldersOnly,
-			Audit:   route.AuditChange,
-			Class:   route.OtherEndpoint,
-			Handle:  h.handleDecideConsent,
-			ZH:      "提交持证人的决定",
-			EN:      "Store a holder's decision",
-			Token:   "holder platform",
-			In:      api.ConsentDecision{},
-			Out:     api.ConsentDecision{},
+			Pattern:       "POST /v1/consents/{id}",
+			Policy:        route.HolderPlatformOnly,
+			Audit:         route.AuditChange,
+			Class:         route.OtherEndpoint,
+			Handle:        h.handleDecideConsent,
+			SummaryZH:     "提交持证人的决定",
+			SummaryEN:     "Store a holder's decision",
+			RequiredToken: "holder platform",
+			Request:       api.ConsentDecision{},
+			Response:      api.ConsentDecision{},
 		},
 	})
 }
@@ -106,7 +106,7 @@ func WithAudit(entry *route.AuditEntry, q query.Query, answer func() query.Answe
 	}
 
 	_ = Normalize(&q) // the answer reports the error
-	return entry.Asked(&q, answer)
+	return entry.RunQuery(&q, answer)
 }
 
 type handler struct {
@@ -117,7 +117,7 @@ type handler struct {
 
 func (h *handler) handleQuery(c *route.Call) (err error) {
 	var req api.Query
-	if err := c.ReadJSON(h.TokenBodies, route.MaxSmallBody, &req); err != nil {
+	if err := c.ReadJSON(h.TokenBodyQuota, route.MaxSmallBodyBytes, &req); err != nil {
 		return err
 	}
 
@@ -209,7 +209,7 @@ func checkMembers(req *api.Query) error {
 
 func (h *handler) handleIdentityCheck(c *route.Call) error {
 	var req api.IdentityCheck
-	if err := c.ReadJSON(h.TokenBodies, route.MaxSmallBody, &req); err != nil {
+	if err := c.ReadJSON(h.TokenBodyQuota, route.MaxSmallBodyBytes, &req); err != nil {
 		return err
 	}
 
@@ -260,7 +260,7 @@ func (h *handler) sendAndRespond(c *route.Call, q query.Query) error {
 
 func (h *handler) handleIssueCode(c *route.Call) error {
 	var req api.HolderCodeRequest
-	if err := c.ReadJSON(h.TokenBodies, route.MaxSmallBody, &req); err != nil {
+	if err := c.ReadJSON(h.TokenBodyQuota, route.MaxSmallBodyBytes, &req); err != nil {
 		return err
 	}
 
@@ -298,7 +298,7 @@ func (h *handler) handleListConsents(c *route.Call) (err error) {
 
 func (h *handler) handleDecideConsent(c *route.Call) error {
 	var decision api.ConsentDecision
-	if err := c.ReadJSON(h.TokenBodies, route.MaxSmallBody, &decision); err != nil {
+	if err := c.ReadJSON(h.TokenBodyQuota, route.MaxSmallBodyBytes, &decision); err != nil {
 		return err
 	}
 

@@ -59,7 +59,7 @@ func (e *exchange) readRequest(hasFile bool) error {
 		return refuse(query.Malformed, fmt.Sprintf("请求过大 more than %d bytes", limit))
 	} else if errors.Is(err, login.ErrBodyMismatch) {
 		return &refusal{codes: dialect.BadToken, detail: "请求体与签名不符 the body does not match Content-Digest"}
-	} else if errors.Is(err, route.ErrStalled) {
+	} else if errors.Is(err, route.ErrUploadStalled) {
 		return errStalled
 	} else if err != nil {
 		return err

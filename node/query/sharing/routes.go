@@ -17,18 +17,18 @@ func Routes(h *Handler, verifier *verify.Handler) []route.Route {
 	return []route.Route{{
 		// Each operation checks the token in its body, and declares whether it is a status
 		// endpoint; see StatusEndpoints.
-		Pattern:  "sharing",
-		Policy:   route.Anyone,
-		Audit:    route.AuditLookup,
-		Class:    route.OtherEndpoint,
-		Match:    h.Serves,
-		Throttle: h.Throttle,
+		Pattern:           "sharing",
+		Policy:            route.Anyone,
+		Audit:             route.AuditLookup,
+		Class:             route.OtherEndpoint,
+		Match:             h.Serves,
+		HandleRateLimited: h.Throttle,
 		Handle: func(c *route.Call) error {
 			h.Serve(c.W, c.R, resourcesOf(c, verifier))
 			return nil
 		},
-		ZH: "现有共享接口",
-		EN: "GB/T 36906 and CertShare",
+		SummaryZH: "现有共享接口",
+		SummaryEN: "GB/T 36906 and CertShare",
 	}}
 }
 
@@ -36,13 +36,13 @@ func resourcesOf(c *route.Call, verifier *verify.Handler) Resources {
 	return Resources{
 		Auditor: nodeAuditor{c.Audit},
 		ReadBody: func(limit int64) ([]byte, error) {
-			if limit <= route.MaxSmallBody {
+			if limit <= route.MaxSmallBodyBytes {
 				return c.ReadBody(nil, limit)
 			}
 
-			body, err := c.ReadBody(verifier.VerifyBodies, limit)
+			body, err := c.ReadBody(verifier.VerifyBodyQuota, limit)
 			if err == nil {
-				err = c.Claim.Add(2 * len(body)) // for the parser's buffer and the decoded text
+				err = c.Reservation.Add(2 * len(body)) // for the parser's buffer and the decoded text
 			}
 
 			return body, err

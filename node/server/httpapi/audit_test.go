@@ -31,7 +31,7 @@ import (
 
 func TestEveryRouteHasAnAuditClass(t *testing.T) {
 	for _, rt := range node.Routes() {
-		if err := rt.Check(); err != nil {
+		if err := rt.Validate(); err != nil {
 			t.Error(err)
 		}
 	}
@@ -81,7 +81,7 @@ func TestGuardOrder(t *testing.T) {
 
 // A fakeAudit lists its calls as method/who/outcome.
 type fakeAudit struct {
-	route.Audit
+	route.AuditLog
 	failing      string // a method
 	mu           sync.Mutex
 	calls, about []string
@@ -261,7 +261,7 @@ func BenchmarkAuditedVerdict(b *testing.B) {
 	}))
 	defer log.Close()
 
-	for _, audit := range []route.Audit{nil, log} {
+	for _, audit := range []route.AuditLog{nil, log} {
 		b.Run(fmt.Sprint("audit=", audit != nil), func(b *testing.B) {
 			f := w.FrontWith(b, func(c *apitest.Config) { c.Audit = audit })
 			for b.Loop() {

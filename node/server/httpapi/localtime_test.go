@@ -41,7 +41,7 @@ func TestReadJSONTakesLocalTimes(t *testing.T) {
 	c := route.Call{W: httptest.NewRecorder(), R: httptest.NewRequest(http.MethodPost, "/", body)}
 
 	var got api.LossAcknowledgement
-	if err := c.ReadJSON(nil, route.MaxSmallBody, &got); err != nil || got.Finished != 7 {
+	if err := c.ReadJSON(nil, route.MaxSmallBodyBytes, &got); err != nil || got.Finished != 7 {
 		t.Errorf("ReadJSON() = %+v, %v, want the seventh second", got, err)
 	}
 }

@@ -55,13 +55,13 @@ func contentOf(kinds string, value any, example json.RawMessage) object {
 
 // answerOf describes the body of a route's success.
 func answerOf(r route.Route, example json.RawMessage) object {
-	if r.Out == nil || strings.Contains(cmp.Or(r.Answer, route.JSONType), route.JSONType) {
-		return contentOf(r.Answer, r.Out, example)
+	if r.Response == nil || strings.Contains(cmp.Or(r.ResponseMedia, route.JSONType), route.JSONType) {
+		return contentOf(r.ResponseMedia, r.Response, example)
 	}
 
-	stream := untyped(r.Answer)
-	stream["x-itemSchema"] = refTo(r.Out) // OpenAPI 3.2 calls it itemSchema
-	return object{r.Answer: stream}
+	stream := untyped(r.ResponseMedia)
+	stream["x-itemSchema"] = refTo(r.Response) // OpenAPI 3.2 calls it itemSchema
+	return object{r.ResponseMedia: stream}
 }
 
 // allowNewMembers opens the schemas of all types in responses, so that a generated client survives

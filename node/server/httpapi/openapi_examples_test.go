@@ -94,8 +94,8 @@ func record(t *testing.T) exchanges {
 	for _, r := range node.Routes() {
 		path, isGet := strings.CutPrefix(r.Pattern, "GET ")
 		if isGet &&
-			r.Out != nil &&
-			r.Answer == "" &&
+			r.Response != nil &&
+			r.ResponseMedia == "" &&
 			r.Audit != route.AuditChange &&
 			!strings.Contains(path, "{") &&
 			recorded[r.Pattern].Response == nil {

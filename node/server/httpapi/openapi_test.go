@@ -217,7 +217,7 @@ func openAPI(t *testing.T, shown exchanges) []byte {
 		method, path, _ := strings.Cut(r.Pattern, " ")
 		id := strings.ToLower(method) +
 			strings.NewReplacer("/v1", "", "/", "-", ".", "-", "{", "", "}", "").Replace(path)
-		operation := object{"operationId": id, "summary": r.EN, "x-summary-zh": r.ZH, "tags": []string{tagOf(path)}}
+		operation := object{"operationId": id, "summary": r.SummaryEN, "x-summary-zh": r.SummaryZH, "tags": []string{tagOf(path)}}
 		parameters := queryParameters(t, r, verifyRequest)
 		for _, m := range regexp.MustCompile(`\{(\w+)\}`).FindAllStringSubmatch(path, -1) {
 			parameters = append(parameters, object{
@@ -240,26 +240,26 @@ func openAPI(t *testing.T, shown exchanges) []byte {
 			operation["parameters"] = parameters
 		}
 
-		if r.In != nil {
-			requests = append(requests, reflect.TypeOf(r.In))
+		if r.Request != nil {
+			requests = append(requests, reflect.TypeOf(r.Request))
 		}
 
-		if r.Out != nil {
-			answers = append(answers, reflect.TypeOf(r.Out))
+		if r.Response != nil {
+			answers = append(answers, reflect.TypeOf(r.Response))
 		}
 
-		if body := contentOf(r.Media, r.In, shown[r.Pattern].Request); len(body) > 0 {
+		if body := contentOf(r.RequestMedia, r.Request, shown[r.Pattern].Request); len(body) > 0 {
 			operation["requestBody"] = object{"required": true, "content": body}
 		}
 
 		operation["responses"] = responses(r, answerOf(r, shown[r.Pattern].Response))
-		if r.Token != "" {
+		if r.RequiredToken != "" {
 			operation["security"] = security(r)
-			if r.Token != "session" && r.Token != "join token" {
+			if r.RequiredToken != "session" && r.RequiredToken != "join token" {
 				operation["security"] = append(security(r), object{"signature": []string{}}, object{"tlcp": []string{}})
 			}
 
-			operation["description"] = "访问令牌 Access token: " + r.Token
+			operation["description"] = "访问令牌 Access token: " + r.RequiredToken
 		}
 
 		if paths[path] == nil {
@@ -425,11 +425,11 @@ func security(r route.Route) []object {
 	token := object{"token": []string{}}
 	session := object{"session": []string{}}
 	switch {
-	case r.Token == "session":
+	case r.RequiredToken == "session":
 		return []object{session}
-	case r.Token == "any" || r.Token == "join token":
+	case r.RequiredToken == "any" || r.RequiredToken == "join token":
 		return []object{token}
-	case strings.HasSuffix(r.Token, "by identifier") || strings.HasSuffix(r.Token, "api.followers"):
+	case strings.HasSuffix(r.RequiredToken, "by identifier") || strings.HasSuffix(r.RequiredToken, "api.followers"):
 		return []object{{}, token, session}
 	}
 
@@ -450,7 +450,7 @@ func responses(r route.Route, content object) object {
 		all["200"] = object{"description": "OK", "content": content}
 	}
 
-	if r.In != nil || r.Media != "" {
+	if r.Request != nil || r.RequestMedia != "" {
 		all["408"] = object{
 			"description": api.CodeUploadStalled + ": 64 KiB of the body took more than 10 s",
 			"content":     all["default"].(object)["content"],
@@ -481,7 +481,7 @@ func TestTokensAreDescribed(t *testing.T) {
 		in := httptest.NewRequest(http.MethodGet, "/", nil)
 		in.Header.Set("X-Forwarded-For", "192.0.2.1") // so that api.followers admits nobody
 		guard.Handler(rt)(out, in)
-		if out.Code == http.StatusUnauthorized && rt.Token == "" {
+		if out.Code == http.StatusUnauthorized && rt.RequiredToken == "" {
 			t.Errorf("%s needs a token; say whose in Route.Token", rt.Pattern)
 		}
 	}

@@ -72,12 +72,12 @@ func TestFloodOfBodies(t *testing.T) {
 		size int
 		in   *route.BodyQuota
 	}{
-		{apitest.Request{Path: apitest.VerifyPath, Kind: formats.OFDType}, api.MaxFileBytes, f.Shared.VerifyBodies},
-		{apitest.Request{Path: "/v1/trust-lists", Kind: route.JSONType}, list.MaxBytes, f.Shared.ListBodies},
+		{apitest.Request{Path: apitest.VerifyPath, Kind: formats.OFDType}, api.MaxFileBytes, f.Shared.VerifyBodyQuota},
+		{apitest.Request{Path: "/v1/trust-lists", Kind: route.JSONType}, list.MaxBytes, f.Shared.ListBodyQuota},
 		{
 			apitest.Request{Path: apitest.BatchesPath, Kind: api.BatchMediaType, Token: w.OwnToken},
 			statuslog.MaxBatchBytes,
-			f.Shared.TokenBodies,
+			f.Shared.TokenBodyQuota,
 		},
 	}
 	others := func(t *testing.T) {
@@ -130,7 +130,7 @@ func TestFloodOfBodies(t *testing.T) {
 		for _, k := range kinds {
 			n := k.in.Limit()/k.size + 1
 			busy := flood(t, f, n, k.Request, k.size, k.size-1)
-			if used, _ := k.in.Used(); busy == 0 || busy == n || used > k.in.Limit()/4 {
+			if used, _ := k.in.Usage(); busy == 0 || busy == n || used > k.in.Limit()/4 {
 				t.Errorf("%s: %d of %d bodies were refused, %d bytes are held; want some, and at most a quarter of %d",
 					k.Path, busy, n, used, k.in.Limit())
 			}
@@ -140,7 +140,7 @@ func TestFloodOfBodies(t *testing.T) {
 	})
 
 	for _, k := range kinds {
-		if used, addresses := k.in.Used(); used != 0 || addresses != 0 {
+		if used, addresses := k.in.Usage(); used != 0 || addresses != 0 {
 			t.Errorf("%s: %d bytes are held after the answers, of %d addresses", k.Path, used, addresses)
 		}
 	}

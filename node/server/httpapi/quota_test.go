@@ -46,14 +46,14 @@ func TestOverload(t *testing.T) {
 	}{
 		{
 			apitest.Request{Path: apitest.BatchesPath, Kind: api.BatchMediaType, Token: authority, Body: signed},
-			f.Shared.TokenBodies,
+			f.Shared.TokenBodyQuota,
 		},
 		{
 			apitest.Request{Path: apitest.BatchesPath, Kind: route.JSONType, Token: operated, Body: events},
-			f.Shared.TokenBodies,
+			f.Shared.TokenBodyQuota,
 		},
-		{apitest.Request{Path: "/v1/national-list", Kind: route.JSONType, Body: national}, f.Shared.ListBodies},
-		{apitest.Request{Path: "/v1/trust-lists", Kind: route.JSONType, Body: list}, f.Shared.ListBodies},
+		{apitest.Request{Path: "/v1/national-list", Kind: route.JSONType, Body: national}, f.Shared.ListBodyQuota},
+		{apitest.Request{Path: "/v1/trust-lists", Kind: route.JSONType, Body: list}, f.Shared.ListBodyQuota},
 		{
 			apitest.Request{
 				Path:  "/v1/cluster/join-tokens",
@@ -91,7 +91,7 @@ func TestOverload(t *testing.T) {
 			continue
 		}
 
-		if held, _ := c.bound.Used(); held != 0 {
+		if held, _ := c.bound.Usage(); held != 0 {
 			t.Errorf("%s: %d bytes are held after the answer, want none", c.in.Path, held)
 		}
 
@@ -120,10 +120,10 @@ type registryWriter struct {
 // fill claims n bytes of a quota for other addresses.
 func fill(t *testing.T, quota *route.BodyQuota, n int) (release func()) {
 	t.Helper()
-	var claims []*route.Claim
+	var claims []*route.Reservation
 	for host := 1; n > 0; host++ {
 		share := min(n, quota.Limit()/4)
-		claim := quota.Claim(&http.Request{RemoteAddr: fmt.Sprintf("203.0.113.%d:1", host)})
+		claim := quota.NewReservation(&http.Request{RemoteAddr: fmt.Sprintf("203.0.113.%d:1", host)})
 		if err := claim.Add(share); err != nil {
 			t.Fatal(err)
 		}

@@ -91,10 +91,10 @@ func New(cfg Config) *Server {
 	}
 	s.connLimiter.proxies = cfg.Proxies
 	for _, rt := range append(builtinRoutes(s.sessionHandler), cfg.Routes...) {
-		switch err := rt.Check(); {
+		switch err := rt.Validate(); {
 		case err != nil:
 			panic(err)
-		case rt.Off:
+		case rt.Disabled:
 		case rt.Match != nil:
 			s.customMatchRoutes = append(s.customMatchRoutes, rt)
 		default:
@@ -163,12 +163,12 @@ func (s *Server) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	defer func() {
 		if v := recover(); v != nil {
 			s.log.Error("handling a request: panic", "route", r.Pattern, "panic", v, "stack", string(debug.Stack()))
-			s.shared.Usage.Failed(http.StatusInternalServerError)
+			s.shared.Metrics.CountError(http.StatusInternalServerError)
 			route.WriteProblem(w, r, route.ErrInternal.Problem)
 		}
 	}()
 
-	if s.shared.Draining() {
+	if s.shared.IsDraining() {
 		w.Header().Set("Connection", "close")
 	}
 
@@ -180,20 +180,20 @@ func (s *Server) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	r = s.proxies.Resolve(r)
 	switch s.shared.AddressFilter.Admit(r) {
 	case http.StatusForbidden:
-		s.shared.Usage.Failed(http.StatusForbidden)
-		s.guard.Refused(r, "address-filter", http.StatusForbidden)
+		s.shared.Metrics.CountError(http.StatusForbidden)
+		s.guard.RecordRefusal(r, "address-filter", http.StatusForbidden)
 		s.writeForbidden(w, r)
 	case http.StatusTooManyRequests:
-		s.shared.Usage.Failed(http.StatusTooManyRequests)
-		s.guard.Refused(r, "rate-limit", http.StatusTooManyRequests)
-		if rt := s.findCustomMatch(r); rt == nil || rt.Throttle == nil || !rt.Throttle(w, r) {
+		s.shared.Metrics.CountError(http.StatusTooManyRequests)
+		s.guard.RecordRefusal(r, "rate-limit", http.StatusTooManyRequests)
+		if rt := s.findCustomMatch(r); rt == nil || rt.HandleRateLimited == nil || !rt.HandleRateLimited(w, r) {
 			route.WriteProblem(w, r, errRateLimited.Problem)
 		}
 	default:
 		bearerRequest, err := s.sessionHandler.sessionToBearer(r)
 		if err != nil {
 			problem := route.LoggedProblem(s.log, "session", err)
-			s.guard.Refused(r, "session", problem.Status)
+			s.guard.RecordRefusal(r, "session", problem.Status)
 			route.WriteProblem(w, r, problem)
 			return
 		}
@@ -229,7 +229,7 @@ func (s *Server) findCustomMatch(r *http.Request) *route.Route {
 // sends browsers from the root to the console. The requests for routes with Match also arrive here.
 func (s *Server) handleNoRoute(c *route.Call) error {
 	if rt := s.findCustomMatch(c.R); rt != nil {
-		return s.guard.Pass(c, rt)
+		return s.guard.Dispatch(c, rt)
 	}
 
 	if s.isConsoleNavigation(c.R) {
@@ -251,5 +251,5 @@ func (s *Server) handleNoRoute(c *route.Call) error {
 	}
 
 	c.W.Header().Set("Allow", strings.Join(allowedMethods, ", "))
-	return route.ErrMethod
+	return route.ErrMethodNotAllowed
 }

@@ -16,7 +16,7 @@ import (
 // identity provider.
 func (h *sessionHandler) withOIDCQueue(handle func(*route.Call) error) func(*route.Call) error {
 	return func(c *route.Call) error {
-		ctx, cancel := context.WithTimeout(c.R.Context(), route.MaxWaiting)
+		ctx, cancel := context.WithTimeout(c.R.Context(), route.QueueTimeout)
 		defer cancel()
 
 		if err := h.oidcQueue.Acquire(ctx, limit.AddressGroup(c.R.RemoteAddr)); err != nil {

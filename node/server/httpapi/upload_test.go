@@ -53,7 +53,7 @@ func withUploadServer(t *testing.T, test func(*testing.T, *uploadServer)) {
 			t.Error(err)
 		}
 
-		if used, addresses := s.Shared.VerifyBodies.Used(); used != 0 || addresses != 0 {
+		if used, addresses := s.Shared.VerifyBodyQuota.Usage(); used != 0 || addresses != 0 {
 			t.Errorf("%d bytes of %d addresses are held at the end, want none", used, addresses)
 		}
 
@@ -64,15 +64,15 @@ func withUploadServer(t *testing.T, test func(*testing.T, *uploadServer)) {
 // largeResponse is a route that responds like that of a file's pages.
 func largeResponse(f *apitest.Front) route.Route {
 	return route.Route{
-		Pattern: "GET /v1/large",
-		Policy:  route.Anyone,
-		Audit:   route.AuditNone,
-		Class:   route.OtherEndpoint,
-		ZH:      "大",
-		EN:      "large",
+		Pattern:   "GET /v1/large",
+		Policy:    route.Anyone,
+		Audit:     route.AuditNone,
+		Class:     route.OtherEndpoint,
+		SummaryZH: "大",
+		SummaryEN: "large",
 		Handle: func(c *route.Call) error {
-			c.Claim = f.Shared.VerifyBodies.Claim(c.R)
-			return c.Claim.Send(c.W, zeros)
+			c.Reservation = f.Shared.VerifyBodyQuota.NewReservation(c.R)
+			return c.Reservation.Send(c.W, zeros)
 		},
 	}
 }

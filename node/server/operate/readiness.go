@@ -146,7 +146,7 @@ func (h *Handler) readinessChecks(v *registry.View) []readinessCheck {
 	}
 
 	checks := runChecks(v)
-	if h.Draining() {
+	if h.IsDraining() {
 		checks = append(checks, readinessCheck{name: "shutdown", failure: "this node is about to stop"})
 	}
 

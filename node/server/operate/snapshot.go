@@ -34,7 +34,7 @@ func (h *Handler) handleSnapshot(c *route.Call) error {
 
 	// A follower may be missing acknowledged writes. A cluster that has lost its majority needs a
 	// backup most, so a leader is not required.
-	if err := h.Source.Await(c.R.Context(), route.Linearizable, 0); err != nil {
+	if err := h.Source.AwaitConsistency(c.R.Context(), route.Linearizable, 0); err != nil {
 		if !h.Source.CaughtUp() {
 			return err
 		}
@@ -43,15 +43,15 @@ func (h *Handler) handleSnapshot(c *route.Call) error {
 	}
 
 	c.W.Header().Set("Content-Type", SnapshotType)
-	out := c.Download()
+	out := c.NewDownloadWriter()
 	label, err := h.cfg.Backups.WriteBackup(out)
 	switch {
 	case err == nil:
-		c.Log.Info("wrote a snapshot", "applied", label.Index, "bytes", out.Written)
-	case out.Written == 0:
+		c.Log.Info("wrote a snapshot", "applied", label.Index, "bytes", out.BytesWritten)
+	case out.BytesWritten == 0:
 		return err
 	default:
-		c.Log.Warn("a snapshot was interrupted", "bytes", out.Written, "error", err)
+		c.Log.Warn("a snapshot was interrupted", "bytes", out.BytesWritten, "error", err)
 
 		// Break the connection. A browser does not check the digest, and would report a complete
 		// download.
@@ -69,5 +69,5 @@ func refuseHeadMethod(c *route.Call) error {
 	}
 
 	c.W.Header().Set("Allow", http.MethodGet)
-	return route.ErrMethod
+	return route.ErrMethodNotAllowed
 }

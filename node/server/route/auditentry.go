@@ -12,8 +12,8 @@ import (
 	"github.com/hutong-project/hutong/node/security/auditlog"
 )
 
-// Audit is the node's audit log. auditlog.Log documents the methods.
-type Audit interface {
+// AuditLog is the node's audit log. auditlog.Log documents the methods.
+type AuditLog interface {
 	Add(auditlog.Entry)
 	Begin(auditlog.Entry) error
 	Commit(auditlog.Entry) error
@@ -27,8 +27,8 @@ var ErrAuditUnavailable = Unavailable(
 	"The audit log of this node is unavailable; try another node",
 )
 
-// An AuditEntry collects the audit entry of one call. It wraps the response, so that no byte leaves
-// before the entry is recorded. The methods for handlers do nothing on a nil AuditEntry.
+// An AuditEntry collects the audit entry of one call. It wraps the response, so that nothing is
+// sent before the entry is recorded. The methods for handlers do nothing on a nil AuditEntry.
 type AuditEntry struct {
 	http.ResponseWriter
 	guard *Guard
@@ -36,96 +36,96 @@ type AuditEntry struct {
 	class AuditClass
 	entry auditlog.Entry
 
-	verdicts  atomic.Bool // a verdict has its own entry
-	concluded bool
-	withheld  bool // a problem has replaced the handler's response
+	hasVerdictEntries  atomic.Bool // a verdict has its own entry
+	isFinished         bool
+	isResponseWithheld bool // a problem has replaced the handler's response
 }
 
-// Identify names the caller, unless p is zero.
-func (t *AuditEntry) Identify(p access.Principal) {
-	if t != nil && p.Name != "" {
-		t.entry.Who = p.Name
-		t.entry.Role = cmp.Or(p.Role, access.RoleAuthority)
-		t.entry.Office = p.Requester()
+// Identify records p as the caller, unless p is zero.
+func (a *AuditEntry) Identify(p access.Principal) {
+	if a != nil && p.Name != "" {
+		a.entry.Who = p.Name
+		a.entry.Role = cmp.Or(p.Role, access.RoleAuthority)
+		a.entry.Office = p.Requester()
 	}
 }
 
-// Routine leaves a successful call out of the audit log. It is for calls that a program repeats all
-// day without any effect on a verdict.
-func (t *AuditEntry) Routine() {
-	if t != nil {
-		t.class = AuditNone
+// MarkRoutine leaves a successful call out of the audit log. It is for calls that a program repeats
+// all day without any effect on a verdict.
+func (a *AuditEntry) MarkRoutine() {
+	if a != nil {
+		a.class = AuditNone
 	}
 }
 
-// begin runs between the policy and the handler. The handler must not run if it fails.
-func (t *AuditEntry) begin() error {
-	if t == nil {
+// begin runs between the policy and the handler. The handler must not run if begin fails.
+func (a *AuditEntry) begin() error {
+	if a == nil {
 		return nil
 	}
 
-	t.Identify(t.call.Principal)
-	if t.class != AuditChange || t.entry.Request != "" {
+	a.Identify(a.call.Principal)
+	if a.class != AuditChange || a.entry.Request != "" {
 		return nil
 	}
 
-	t.entry.Request = rand.Text()[:12]
-	e := t.entry
+	a.entry.Request = rand.Text()[:12]
+	e := a.entry
 	e.About = slices.Clone(e.About)
-	if t.guard.audit.Begin(e) != nil {
-		t.class = AuditLookup
+	if a.guard.audit.Begin(e) != nil {
+		a.class = AuditLookup
 		return ErrAuditUnavailable
 	}
 
 	return nil
 }
 
-// conclude records the outcome once. If a change may have happened and its entry is not durable, it
+// finish records the outcome once. If a change may have happened and its entry is not durable, it
 // responds with a problem instead.
-func (t *AuditEntry) conclude(status int) {
-	if t.concluded {
+func (a *AuditEntry) finish(status int) {
+	if a.isFinished {
 		return
 	}
 
-	t.concluded = true
-	e := t.entry
-	e.Outcome = cmp.Or(e.Outcome, strconv.Itoa(status))
-	e.Refused = e.Refused || (status >= 400 && status < 500)
-	succeeded := status < 400 && !e.Refused
+	a.isFinished = true
+	entry := a.entry
+	entry.Outcome = cmp.Or(entry.Outcome, strconv.Itoa(status))
+	entry.Refused = entry.Refused || (status >= 400 && status < 500)
+	succeeded := status < 400 && !entry.Refused
 	switch {
-	case t.class == AuditNone && status != http.StatusUnauthorized && status != http.StatusForbidden:
-	case t.class == AuditVerdicts && succeeded && t.verdicts.Load():
-	case t.class == AuditSignIn && succeeded && e.Who != "":
-		_ = t.guard.audit.Commit(e) // the log reports its failure, and an operator may need the console to repair it
-	case t.class == AuditChange && e.Request != "" && (succeeded || e.Who != ""):
-		if t.guard.commit(e) != nil && !e.Refused {
-			t.withheld = true
-			clear(t.Header())
-			t.guard.usage.Failed(errUnknownOutcome.Status)
-			WriteProblem(t.ResponseWriter, t.call.R, errUnknownOutcome.Problem)
+	case a.class == AuditNone && status != http.StatusUnauthorized && status != http.StatusForbidden:
+	case a.class == AuditVerdicts && succeeded && a.hasVerdictEntries.Load():
+	case a.class == AuditSignIn && succeeded && entry.Who != "":
+		_ = a.guard.audit.Commit(entry) // the log reports its own failure, and an operator may need the console to repair the log
+	case a.class == AuditChange && entry.Request != "" && (succeeded || entry.Who != ""):
+		if a.guard.commitAuditEntry(entry) != nil && !entry.Refused {
+			a.isResponseWithheld = true
+			clear(a.Header())
+			a.guard.metrics.CountError(errUnknownOutcome.Status)
+			WriteProblem(a.ResponseWriter, a.call.R, errUnknownOutcome.Problem)
 		}
 	default:
-		t.guard.audit.Add(e)
+		a.guard.audit.Add(entry)
 	}
 }
 
 // WriteHeader implements http.ResponseWriter.
-func (t *AuditEntry) WriteHeader(status int) {
-	t.conclude(status)
-	if !t.withheld {
-		t.ResponseWriter.WriteHeader(status)
+func (a *AuditEntry) WriteHeader(status int) {
+	a.finish(status)
+	if !a.isResponseWithheld {
+		a.ResponseWriter.WriteHeader(status)
 	}
 }
 
 // Write implements http.ResponseWriter.
-func (t *AuditEntry) Write(b []byte) (int, error) {
-	t.conclude(http.StatusOK)
-	if t.withheld {
+func (a *AuditEntry) Write(b []byte) (int, error) {
+	a.finish(http.StatusOK)
+	if a.isResponseWithheld {
 		return 0, auditlog.ErrUnavailable
 	}
 
-	return t.ResponseWriter.Write(b)
+	return a.ResponseWriter.Write(b)
 }
 
-// Unwrap serves http.ResponseController.
-func (t *AuditEntry) Unwrap() http.ResponseWriter { return t.ResponseWriter }
+// Unwrap returns the underlying ResponseWriter, for http.ResponseController.
+func (a *AuditEntry) Unwrap() http.ResponseWriter { return a.ResponseWriter }

@@ -18,16 +18,18 @@ import (
 	"github.com/hutong-project/hutong/trust/encoding/strictjson"
 )
 
-// MaxSmallBody bounds a body with one credential as text, or with another small request, in bytes.
-const MaxSmallBody = 64 << 10
+// MaxSmallBodyBytes bounds a body with one credential as text, or with another small request, in
+// bytes.
+const MaxSmallBodyBytes = 64 << 10
 
 // Time limits of a request. Reading and proposing together fit into WriteTimeout.
 const (
-	// for the header and the first api.UploadChunk of the body, and then for each further chunk
+	// ReadTimeout applies to the header and the first api.UploadChunkBytes of the body, and then to
+	// each additional chunk.
 	ReadTimeout    = 10 * time.Second
 	WriteTimeout   = 30 * time.Second
 	ProposeTimeout = 10 * time.Second // for the cluster to commit a write
-	MaxWaiting     = 10 * time.Second // for a turn in a queue
+	QueueTimeout   = 10 * time.Second // for a turn in a queue
 )
 
 // JSONType is the media type of most bodies.
@@ -35,15 +37,15 @@ const JSONType = "application/json"
 
 // A Call is one HTTP request and its response, as a handler sees them.
 type Call struct {
-	W         http.ResponseWriter
-	R         *http.Request
-	Log       *slog.Logger
-	Principal access.Principal // zero unless a policy has checked a token
-	Claim     *Claim           // memory of the body, released when the handler returns; nil if none was claimed
-	Audit     *AuditEntry      // nil without an audit log
+	W           http.ResponseWriter
+	R           *http.Request
+	Log         *slog.Logger
+	Principal   access.Principal // zero unless a policy has checked a token
+	Reservation *Reservation     // memory reserved for the body, released when the handler returns; nil if there is none
+	Audit       *AuditEntry      // nil without an audit log
 
-	tokens access.Authenticator
-	note   func(*Call, any) // see Route.Note
+	authenticator access.Authenticator
+	note          func(*Call, any) // see Route.Note
 }
 
 // ReadBody reads a body of at most limit bytes and charges it to quota. It returns consensus.ErrBusy if
@@ -51,19 +53,19 @@ type Call struct {
 // whole body must then arrive within ReadTimeout. A handler calls ReadBody at most once, and before it
 // takes a slot or starts a timeout, because a large body may take minutes.
 func (c *Call) ReadBody(quota *BodyQuota, limit int64) ([]byte, error) {
-	// Many clients read no answer until they have sent everything, so a body that is a little too
-	// long is still read.
+	// Many clients do not read the response until they have sent everything, so a body that is a
+	// little too long is still read.
 	if c.R.ContentLength > 2*limit {
 		return nil, &http.MaxBytesError{Limit: limit}
 	}
 
 	if quota == nil {
 		body, err := io.ReadAll(http.MaxBytesReader(c.W, c.R.Body, limit))
-		return body, ReadError(err)
+		return body, BodyReadError(err)
 	}
 
-	c.Claim = quota.Claim(c.R)
-	body, err := c.Claim.read(c.W, c.R, limit)
+	c.Reservation = quota.NewReservation(c.R)
+	body, err := c.Reservation.readBody(c.W, c.R, limit)
 	if err == nil && len(body) >= api.UploadChunkBytes { // the caller may have lost its access since the policy was checked
 		err = c.AccessCheck()()
 	}
@@ -96,14 +98,14 @@ func (c *Call) noteBody(v any) {
 	}
 }
 
-// ReadError reports an error from reading a body as the client's fault. It returns nil for nil.
-func ReadError(err error) error {
+// BodyReadError reports an error from reading a body as the client's fault. It returns nil for nil.
+func BodyReadError(err error) error {
 	if _, tooLarge := errors.AsType[*http.MaxBytesError](err); tooLarge || err == nil || errors.Is(err, login.ErrBodyMismatch) {
 		return err
 	}
 
 	if errors.Is(err, os.ErrDeadlineExceeded) {
-		return ErrStalled
+		return ErrUploadStalled
 	}
 
 	return trust.Refuse(trust.Malformed, "the body was truncated")
@@ -111,8 +113,8 @@ func ReadError(err error) error {
 
 // MediaType returns the media type of the request, without parameters.
 func (c *Call) MediaType() string {
-	kind, _, _ := mime.ParseMediaType(c.R.Header.Get("Content-Type"))
-	return kind
+	mediaType, _, _ := mime.ParseMediaType(c.R.Header.Get("Content-Type"))
+	return mediaType
 }
 
 // ProposalContext returns a context that limits the wait for the cluster to commit a write.
@@ -145,9 +147,9 @@ func (c *Call) WritePrivateJSON(v any) error {
 	return c.WriteJSON(v)
 }
 
-// NotModified sets the entity tag. If the client already has that version, it sends 304 and returns
-// true.
-func (c *Call) NotModified(version string) bool {
+// CheckNotModified sets the entity tag. If the client already has that version, it sends 304 and
+// returns true.
+func (c *Call) CheckNotModified(version string) bool {
 	tag := `"` + version + `"`
 	c.W.Header().Set("ETag", tag)
 	if c.R.Header.Get("If-None-Match") != tag {

@@ -15,22 +15,23 @@ import (
 // A Guard stands between a server and its routes. It checks each call and records it in the audit
 // log. It is safe for concurrent use.
 type Guard struct {
-	tokens access.Authenticator
-	log    *slog.Logger
-	usage  *Usage // may be nil
-	audit  Audit  // nil records nothing
-	// accepted has a key for each change that a document or ticket authorized. Anybody can repeat a
-	// public list, so a repetition must not escape the quota of anonymous clients.
-	accepted sync.Map
+	authenticator access.Authenticator
+	log           *slog.Logger
+	metrics       *Metrics // may be nil
+	audit         AuditLog // nil records nothing
+	// committedChanges has a key for each change that a document or ticket authorized. Anybody can
+	// resubmit a public list, so a repeated change must still count against the audit quota of
+	// anonymous clients.
+	committedChanges sync.Map
 }
 
 // NewGuard returns the Guard of a server.
-func NewGuard(s *Shared, tokens access.Authenticator, log *slog.Logger) *Guard {
-	return &Guard{tokens: tokens, log: log, usage: s.Usage, audit: s.Audit}
+func NewGuard(s *Shared, authenticator access.Authenticator, log *slog.Logger) *Guard {
+	return &Guard{authenticator: authenticator, log: log, metrics: s.Metrics, audit: s.Audit}
 }
 
-// Refused records a request that reached no route.
-func (g *Guard) Refused(r *http.Request, action string, status int) {
+// RecordRefusal records a request that reached no route.
+func (g *Guard) RecordRefusal(r *http.Request, action string, status int) {
 	if g.audit != nil {
 		g.audit.Add(auditlog.Entry{Action: action, Outcome: strconv.Itoa(status), Refused: true, Address: r.RemoteAddr})
 	}
@@ -38,41 +39,41 @@ func (g *Guard) Refused(r *http.Request, action string, status int) {
 
 // Handler returns the handler that serves rt.
 func (g *Guard) Handler(rt Route) http.HandlerFunc {
-	return g.usage.measure(func(w http.ResponseWriter, r *http.Request) {
-		g.record(&Call{W: w, R: r, Log: g.log, tokens: g.tokens}, &rt)
+	return g.metrics.instrument(func(w http.ResponseWriter, r *http.Request) {
+		g.serveWithAudit(&Call{W: w, R: r, Log: g.log, authenticator: g.authenticator}, &rt)
 	})
 }
 
-// record serves a call and records it, even if its handler panics.
-func (g *Guard) record(c *Call, rt *Route) {
+// serveWithAudit serves a call and records it, even if its handler panics.
+func (g *Guard) serveWithAudit(c *Call, rt *Route) {
 	if g.audit == nil {
 		g.serve(c, rt)
 		return
 	}
 
-	t := &AuditEntry{ResponseWriter: c.W, guard: g, call: c, class: rt.Audit}
-	t.entry = auditlog.Entry{Action: rt.Pattern, Address: c.R.RemoteAddr}
-	if token := BearerToken(c.R); token != "" { // open routes do not check it
-		if p, err := c.tokens.Principal(token); err == nil {
-			t.Identify(p)
+	auditEntry := &AuditEntry{ResponseWriter: c.W, guard: g, call: c, class: rt.Audit}
+	auditEntry.entry = auditlog.Entry{Action: rt.Pattern, Address: c.R.RemoteAddr}
+	if token := BearerToken(c.R); token != "" { // identify the caller here, because open routes do not check the token
+		if p, err := c.authenticator.Principal(token); err == nil {
+			auditEntry.Identify(p)
 			if p.EnrolledCertificate() != nil {
-				t.Note("certificate", p.Digest)
+				auditEntry.Note("certificate", p.Digest)
 			}
 		}
 	}
 
-	if failed := failedLoginOf(c.R); failed.err != nil {
-		t.Note("claimed", failed.claimed)
+	if login := failedLoginOf(c.R); login.err != nil {
+		auditEntry.Note("claimed", login.claimedCertDigest)
 	}
 
 	for _, name := range []string{"id", "province", "number", "position"} {
-		t.Note(name, c.R.PathValue(name))
+		auditEntry.Note(name, c.R.PathValue(name))
 	}
 
-	c.W = t
-	c.Audit = t
+	c.W = auditEntry
+	c.Audit = auditEntry
 	status := http.StatusInternalServerError
-	defer func() { t.conclude(status) }()
+	defer func() { auditEntry.finish(status) }()
 
 	g.serve(c, rt)
 	status = http.StatusOK
@@ -81,22 +82,22 @@ func (g *Guard) record(c *Call, rt *Route) {
 // serve runs a call and turns an error into a problem response.
 func (g *Guard) serve(c *Call, rt *Route) {
 	defer func() {
-		if c.Claim != nil {
-			c.Claim.Release()
+		if c.Reservation != nil {
+			c.Reservation.Release()
 		}
 	}()
-	if err := run(c, rt); err != nil {
+	if err := checkAndHandle(c, rt); err != nil {
 		problem := LoggedProblem(c.Log, rt.Pattern, err)
-		g.usage.Failed(problem.Status)
+		g.metrics.CountError(problem.Status)
 		c.Audit.Note("problem", problem.Code)
 		WriteProblem(c.W, c.R, problem)
 	}
 }
 
-// run runs the handler if every check passes. Security depends on the order: a failed log-in never
-// counts as an anonymous call, only a permitted call makes the audit log write to disk, and no
-// change starts before it has.
-func run(c *Call, rt *Route) error {
+// checkAndHandle runs the handler if every check passes. Security depends on the order: a failed
+// login never counts as an anonymous call, only a permitted call makes the audit log write to disk,
+// and no change starts before that write.
+func checkAndHandle(c *Call, rt *Route) error {
 	if err := failedLoginOf(c.R).err; err != nil {
 		return err
 	}
@@ -117,30 +118,31 @@ func run(c *Call, rt *Route) error {
 	return rt.Handle(c)
 }
 
-// Pass passes a call on to a route whose Match accepts it. The policy and the audit class of rt apply.
-func (g *Guard) Pass(c *Call, rt *Route) error {
+// Dispatch passes a call on to a route whose Match accepts it. The policy and the audit class of rt
+// apply.
+func (g *Guard) Dispatch(c *Call, rt *Route) error {
 	if c.Audit != nil {
 		c.Audit.class = rt.Audit
 		c.Audit.entry.Action = rt.Pattern
 	}
 
-	return run(c, rt)
+	return checkAndHandle(c, rt)
 }
 
-func (g *Guard) commit(e auditlog.Entry) error {
-	if e.Who != "" {
-		return g.audit.Commit(e)
+func (g *Guard) commitAuditEntry(entry auditlog.Entry) error {
+	if entry.Who != "" {
+		return g.audit.Commit(entry)
 	}
 
-	key := fmt.Sprint(e.Action, e.About)
-	if _, repeated := g.accepted.Load(key); repeated {
-		g.audit.Add(e)
+	key := fmt.Sprint(entry.Action, entry.About)
+	if _, repeated := g.committedChanges.Load(key); repeated {
+		g.audit.Add(entry)
 		return nil
 	}
 
-	err := g.audit.Commit(e)
+	err := g.audit.Commit(entry)
 	if err == nil {
-		g.accepted.Store(key, nil)
+		g.committedChanges.Store(key, nil)
 	}
 
 	return err
@@ -149,17 +151,17 @@ func (g *Guard) commit(e auditlog.Entry) error {
 type failedLoginKey struct{}
 
 type failedLogin struct {
-	err     error
-	claimed string
+	err               error
+	claimedCertDigest string
 }
 
 // WithFailedLogin marks r, so that its route rejects, counts and records it like a wrong token.
-// claimed is the digest of the certificate that r names, or "".
-func WithFailedLogin(r *http.Request, err error, claimed string) *http.Request {
-	return r.WithContext(context.WithValue(r.Context(), failedLoginKey{}, failedLogin{err, claimed}))
+// claimedCertDigest is the digest of the certificate that r names, or "".
+func WithFailedLogin(r *http.Request, err error, claimedCertDigest string) *http.Request {
+	return r.WithContext(context.WithValue(r.Context(), failedLoginKey{}, failedLogin{err, claimedCertDigest}))
 }
 
 func failedLoginOf(r *http.Request) failedLogin {
-	failed, _ := r.Context().Value(failedLoginKey{}).(failedLogin)
-	return failed
+	login, _ := r.Context().Value(failedLoginKey{}).(failedLogin)
+	return login
 }

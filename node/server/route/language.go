@@ -6,7 +6,8 @@ import (
 	"github.com/hutong-project/hutong/node/base/i18n"
 )
 
-// Translate puts texts into the language of the request's Accept-Language. The response must own them.
+// Translate translates texts in place into the language of the request's Accept-Language header.
+// The strings must belong to this response alone.
 func Translate(w http.ResponseWriter, r *http.Request, texts ...*string) {
 	w.Header().Set("Vary", "Accept-Language")
 	language := i18n.FromAcceptLanguage(r.Header.Get("Accept-Language"))

@@ -14,104 +14,109 @@ import (
 	"github.com/hutong-project/hutong/trust/verdict"
 )
 
-// Note names something that the call concerns. The value may be personal data, but no secret.
-func (t *AuditEntry) Note(kind, value string) {
-	if t != nil {
-		t.entry.Note(kind, value)
+// Note records something that the call concerns. The value may be personal data, but must not be a
+// secret.
+func (a *AuditEntry) Note(kind, value string) {
+	if a != nil {
+		a.entry.Note(kind, value)
 	}
 }
 
-// NoteTicket links the use of a random secret to its issue.
-func (t *AuditEntry) NoteTicket(secret string) { t.Note("ticket", sm3.Sum([]byte(secret)).Short()) }
+// NoteTicket notes a digest of a random secret, so that the call that uses the secret can be linked
+// to the call that issued it.
+func (a *AuditEntry) NoteTicket(secret string) { a.Note("ticket", sm3.Sum([]byte(secret)).Short()) }
 
 // NoteSubjects notes the subjects that are not zero.
-func (t *AuditEntry) NoteSubjects(subjects ...trust.Subject) {
+func (a *AuditEntry) NoteSubjects(subjects ...trust.Subject) {
 	for _, s := range subjects {
-		if t != nil && !s.IsZero() {
-			t.Note("subject", hex.EncodeToString(s[:]))
+		if a != nil && !s.IsZero() {
+			a.Note("subject", hex.EncodeToString(s[:]))
 		}
 	}
 }
 
 // NoteEvents notes the subjects of events.
-func (t *AuditEntry) NoteEvents(events []statuslog.Event) {
+func (a *AuditEntry) NoteEvents(events []statuslog.Event) {
 	for i := range events {
-		t.NoteSubjects(events[i].Subject)
+		a.NoteSubjects(events[i].Subject)
 	}
 }
 
-// NoteCredential notes a credential by each of its names that is given.
-func (t *AuditEntry) NoteCredential(identifier, handle string, subject trust.Subject) {
-	if t != nil {
-		ofHandle, _ := HandleSubject(handle)
-		t.Note("identifier", identifier)
-		t.NoteSubjects(ofHandle, subject)
+// NoteCredential notes a credential by whichever of its identifier, handle and subject are set.
+func (a *AuditEntry) NoteCredential(identifier, handle string, subject trust.Subject) {
+	if a != nil {
+		handleSubject, _ := SubjectFromHandle(handle)
+		a.Note("identifier", identifier)
+		a.NoteSubjects(handleSubject, subject)
 	}
 }
 
-// NoteNamed notes the credential as the request names it, even if the request is then refused.
-func (t *AuditEntry) NoteNamed(e api.Event) {
-	t.NoteCredential(e.Identifier, e.Handle, *cmp.Or(e.Subject, new(trust.Subject)))
+// NoteEventCredential notes the credential as the request names it, even if the request is then
+// refused.
+func (a *AuditEntry) NoteEventCredential(e api.Event) {
+	a.NoteCredential(e.Identifier, e.Handle, *cmp.Or(e.Subject, new(trust.Subject)))
 }
 
 // SetRefused marks or unmarks a refusal that the HTTP status does not show.
-func (t *AuditEntry) SetRefused(refused bool) {
-	if t != nil {
-		t.entry.Refused = refused
+func (a *AuditEntry) SetRefused(refused bool) {
+	if a != nil {
+		a.entry.Refused = refused
 	}
 }
 
-// IdentifyClient names a caller that the handler has authenticated itself.
-func (t *AuditEntry) IdentifyClient(name, office string) {
-	if t != nil {
-		t.entry.Who = name
-		t.entry.Office = office
+// IdentifyClient records a caller that the handler has authenticated itself.
+func (a *AuditEntry) IdentifyClient(name, office string) {
+	if a != nil {
+		a.entry.Who = name
+		a.entry.Office = office
 	}
 }
 
-// Asked records a normalized query and its answer. If the query changes something, the call counts
-// as a change. Asked returns the result of answer, or "try later" without calling it.
-func (t *AuditEntry) Asked(q *query.Query, answer func() query.Answer) query.Answer {
-	if t == nil {
-		return answer()
+// RunQuery records a normalized query and its answer. If the query changes something, the call
+// counts as a change. RunQuery returns the result of run. If the audit log cannot record the
+// change, RunQuery returns "try later" without calling run.
+func (a *AuditEntry) RunQuery(q *query.Query, run func() query.Answer) query.Answer {
+	if a == nil {
+		return run()
 	}
 
-	t.entry.NoteQuery(q)
+	a.entry.NoteQuery(q)
 	if auditlog.IsChange(q) {
-		t.class = AuditChange
+		a.class = AuditChange
 	}
 
-	a := query.Answer{Outcome: query.TryLater}
-	if t.begin() == nil {
-		a = answer()
+	answer := query.Answer{Outcome: query.TryLater}
+	if a.begin() == nil {
+		answer = run()
 	}
 
-	t.entry.NoteAnswer(&a)
-	return a
+	a.entry.NoteAnswer(&answer)
+	return answer
 }
 
-// Judged records a verdict. The lines of a batch call it concurrently. c may be nil.
-func (t *AuditEntry) Judged(c *credential.Credential, v *verdict.Verdict) {
-	if t == nil {
+// RecordVerdict records a verdict. It is called concurrently for the lines of a batch. cred may be
+// nil.
+func (a *AuditEntry) RecordVerdict(cred *credential.Credential, v *verdict.Verdict) {
+	if a == nil {
 		return
 	}
 
-	own := AuditEntry{entry: t.entry}
-	own.entry.Outcome = string(v.Result)
-	own.entry.About = nil
+	verdictEntry := AuditEntry{entry: a.entry}
+	verdictEntry.entry.Outcome = string(v.Result)
+	verdictEntry.entry.About = nil
 	subject := v.Subject
-	if c != nil {
-		own.Note("identifier", c.Identifier)
-		if subject.IsZero() && len(c.Handle) == statuslog.HandleSize {
-			subject = statuslog.HandleSubject(c.Handle)
+	if cred != nil {
+		verdictEntry.Note("identifier", cred.Identifier)
+		if subject.IsZero() && len(cred.Handle) == statuslog.HandleSize {
+			subject = statuslog.HandleSubject(cred.Handle)
 		}
 	}
 
-	own.NoteSubjects(subject)
+	verdictEntry.NoteSubjects(subject)
 	if v.HasDisclosure() {
-		own.Note("disclosed", v.Credential.Digest.String())
+		verdictEntry.Note("disclosed", v.Credential.Digest.String())
 	}
 
-	t.verdicts.Store(true)
-	t.guard.audit.Add(own.entry)
+	a.hasVerdictEntries.Store(true)
+	a.guard.audit.Add(verdictEntry.entry)
 }

@@ -6,27 +6,27 @@ import (
 	"github.com/hutong-project/hutong/node/security/access"
 )
 
-// A Policy decides whether a call may proceed. If it checks an access token, it sets c.principal.
+// A Policy decides whether a call may proceed. If it checks an access token, it sets c.Principal.
 type Policy func(c *Call) error
 
-// The policies that require an access token. AnyToken leaves out mirrors, whose tokens lie on less
-// guarded machines.
+// The policies that require an access token. AnyToken excludes mirrors, whose tokens are stored on
+// less protected machines.
 var (
 	AnyToken = RequireToken(
 		func(p access.Principal) bool { return !p.IsMirror() },
 		Forbidden("The access token of a mirror does not allow this"),
 	)
 	OperatorOnly        = RequireToken(access.Principal.IsOperator, errNotOperator)
-	AuthorityOnly       = RequireToken(func(p access.Principal) bool { return p.Authority != "" }, ErrOtherAuthority)
+	AuthorityOnly       = RequireToken(func(p access.Principal) bool { return p.Authority != "" }, ErrWrongAuthority)
 	AuthorityOrOperator = RequireToken(func(p access.Principal) bool {
 		return p.Authority != "" || p.IsOperator()
-	}, errOnlyUses)
-	AuthorityOrHolders = RequireToken(access.Principal.CanReadUsageRecords, errUsesForbidden)
-	RequestersOnly     = RequireToken(
+	}, errNotAuthorityOrOperator)
+	AuthorityOrHolderPlatform = RequireToken(access.Principal.CanReadUsageRecords, errNotAuthorityOrHolderPlatform)
+	RequestersOnly            = RequireToken(
 		func(p access.Principal) bool { return p.Requester() != "" },
 		Forbidden("This requires the access token of an authority or a requester"),
 	)
-	HoldersOnly = RequireToken(
+	HolderPlatformOnly = RequireToken(
 		access.Principal.IsHolderPlatform,
 		Forbidden("This requires the access token of the holder platform"),
 	)
@@ -47,41 +47,41 @@ func AnonymousOrOperator(c *Call) error {
 }
 
 // RequireToken returns the policy that accepts the tokens of allowed principals, and rejects other
-// valid tokens with forbidden.
-func RequireToken(allowed func(access.Principal) bool, forbidden error) Policy {
+// valid tokens with forbiddenErr.
+func RequireToken(isAllowed func(access.Principal) bool, forbiddenErr error) Policy {
 	return func(c *Call) (err error) {
-		if c.Principal, err = c.tokens.Principal(BearerToken(c.R)); err == nil && !allowed(c.Principal) {
-			return forbidden
+		if c.Principal, err = c.authenticator.Principal(BearerToken(c.R)); err == nil && !isAllowed(c.Principal) {
+			return forbiddenErr
 		}
 
 		return err
 	}
 }
 
-// AccessCheck returns a check for whatever outlasts the call's policy: a stream, a wait or a link.
-// The check fails once c.Principal has lost its entry or its role. It is cheap and safe for
-// concurrent use, and always passes for an anonymous call.
+// AccessCheck returns a function that rechecks access for anything that outlasts the call's policy
+// check: a stream, a wait or a link. The check fails once c.Principal has lost its entry or its
+// role. It is cheap and safe for concurrent use, and always passes for an anonymous call.
 func (c *Call) AccessCheck() func() error {
-	was := c.Principal
-	if was.Name == "" {
+	original := c.Principal
+	if original.Name == "" {
 		return func() error { return nil }
 	}
 
-	find := c.tokens.Principal
-	key := BearerToken(c.R)
+	lookup := c.authenticator.Principal
+	lookupKey := BearerToken(c.R)
 
 	// The ticket that stands for a certificate may expire during a long download.
-	entries, ok := c.tokens.(interface {
+	entries, ok := c.authenticator.(interface {
 		ByDigest(string) (access.Principal, error)
 	})
-	if ok && was.Digest != "" {
-		find = entries.ByDigest
-		key = was.Digest
+	if ok && original.Digest != "" {
+		lookup = entries.ByDigest
+		lookupKey = original.Digest
 	}
 
 	return func() error {
-		p, err := find(key)
-		if err == nil && (p.Role != was.Role || p.Requester() != was.Requester()) {
+		p, err := lookup(lookupKey)
+		if err == nil && (p.Role != original.Role || p.Requester() != original.Requester()) {
 			return access.ErrUnknownToken
 		}
 
@@ -89,6 +89,6 @@ func (c *Call) AccessCheck() func() error {
 	}
 }
 
-// BearerToken returns the access token of r, or "". The server has turned a session or a
-// certificate into one.
+// BearerToken returns the access token of r, or "". The server has already turned any session or
+// certificate into a token.
 func BearerToken(r *http.Request) string { return access.BearerToken(r.Header.Get("Authorization")) }

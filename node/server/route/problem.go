@@ -24,14 +24,14 @@ type ProblemError struct{ api.Problem }
 
 func (e *ProblemError) Error() string { return e.Title }
 
-// The errors that several subjects or the server return.
+// The errors that are returned by several features or by the server itself.
 var (
-	errNotOperator    = Forbidden("This requires an operator's access token")
-	ErrOtherAuthority = Forbidden("The access token belongs to another authority")
-	errOnlyUses       = Forbidden("This requires the access token of an authority or an operator")
-	errUsesForbidden  = Forbidden("This requires the access token of an authority or of the holder platform")
-	ErrMethod         = NewProblem(http.StatusMethodNotAllowed, "method-not-allowed", "Method not allowed", "")
-	ErrStalled        = NewProblem(
+	errNotOperator                  = Forbidden("This requires an operator's access token")
+	ErrWrongAuthority               = Forbidden("The access token belongs to another authority")
+	errNotAuthorityOrOperator       = Forbidden("This requires the access token of an authority or an operator")
+	errNotAuthorityOrHolderPlatform = Forbidden("This requires the access token of an authority or of the holder platform")
+	ErrMethodNotAllowed             = NewProblem(http.StatusMethodNotAllowed, "method-not-allowed", "Method not allowed", "")
+	ErrUploadStalled                = NewProblem(
 		http.StatusRequestTimeout,
 		api.CodeUploadStalled,
 		"The upload has stalled; check the network and try again",
@@ -56,8 +56,8 @@ var (
 	)
 )
 
-// refusalStatus maps refusal codes to HTTP statuses. The default is 422.
-var refusalStatus = map[trust.RefusalCode]int{
+// statusByRefusalCode maps refusal codes to HTTP statuses. The default is 422.
+var statusByRefusalCode = map[trust.RefusalCode]int{
 	trust.TooLarge:              http.StatusRequestEntityTooLarge,
 	trust.Malformed:             http.StatusBadRequest,
 	trust.BadSignature:          http.StatusForbidden,
@@ -138,23 +138,23 @@ var errorTable = []struct {
 
 // ProblemOf returns the response for err. An unexpected error becomes a plain 500.
 func ProblemOf(err error) (p api.Problem, unexpected bool) {
-	if number, ok := errors.AsType[*consensus.NumberError](err); ok {
+	if numberErr, ok := errors.AsType[*consensus.NumberError](err); ok {
 		p = NewProblem(http.StatusConflict, string(trust.WrongNumber), "Unexpected batch number", err.Error()).Problem
-		p.Expected = number.Expected
+		p.Expected = numberErr.Expected
 		return p, false
 	}
 
-	if r, ok := trust.AsRefusal(err); ok {
+	if refusal, ok := trust.AsRefusal(err); ok {
 		return NewProblem(
-			cmp.Or(refusalStatus[r.Code], http.StatusUnprocessableEntity),
-			string(r.Code),
+			cmp.Or(statusByRefusalCode[refusal.Code], http.StatusUnprocessableEntity),
+			string(refusal.Code),
 			"Refused",
-			r.Detail,
+			refusal.Detail,
 		).Problem, false
 	}
 
-	if tooLarge, ok := errors.AsType[*http.MaxBytesError](err); ok {
-		detail := fmt.Sprintf("at most %d bytes", tooLarge.Limit)
+	if tooLargeErr, ok := errors.AsType[*http.MaxBytesError](err); ok {
+		detail := fmt.Sprintf("at most %d bytes", tooLargeErr.Limit)
 		return NewProblem(
 			http.StatusRequestEntityTooLarge,
 			string(trust.TooLarge),
@@ -169,8 +169,8 @@ func ProblemOf(err error) (p api.Problem, unexpected bool) {
 		}
 	}
 
-	if own, ok := errors.AsType[*ProblemError](err); ok {
-		return own.Problem, false
+	if problemErr, ok := errors.AsType[*ProblemError](err); ok {
+		return problemErr.Problem, false
 	}
 
 	return ErrInternal.Problem, true
@@ -190,8 +190,8 @@ func NotFound(title string) error { return NewProblem(http.StatusNotFound, "not-
 // Forbidden returns the error for a 403 response.
 func Forbidden(title string) error { return NewProblem(http.StatusForbidden, "forbidden", title, "") }
 
-// Unsupported returns the error for a 415 response.
-func Unsupported(title string) error {
+// UnsupportedMediaType returns the error for a 415 response.
+func UnsupportedMediaType(title string) error {
 	return NewProblem(http.StatusUnsupportedMediaType, "unsupported-media-type", title, "")
 }
 
@@ -200,12 +200,12 @@ func Unavailable(code, title string) *ProblemError {
 	return NewProblem(http.StatusServiceUnavailable, code, title, "")
 }
 
-// quoted matches the parts of a parser's message that repeat its input.
-var quoted = regexp.MustCompile(`"(\\.|[^"\\])*"`)
+// quotedInputPattern matches the parts of a parser's message that repeat its input.
+var quotedInputPattern = regexp.MustCompile(`"(\\.|[^"\\])*"`)
 
 // Malformed turns a parse error into a refusal and removes quoted input, which may be personal
-// data. where optionally names the JSON field. It returns nil for nil.
-func Malformed(where string, err error) error {
+// data. field optionally names the JSON field. It returns nil for nil.
+func Malformed(field string, err error) error {
 	if err == nil {
 		return nil
 	}
@@ -215,32 +215,32 @@ func Malformed(where string, err error) error {
 		text = r.Detail
 	}
 
-	if where != "" {
-		text = where + ": " + text
+	if field != "" {
+		text = field + ": " + text
 	}
 
-	return trust.Refuse(trust.Malformed, "%s", quoted.ReplaceAllString(text, "…"))
+	return trust.Refuse(trust.Malformed, "%s", quotedInputPattern.ReplaceAllString(text, "…"))
 }
 
-// WriteProblem sends p in the language of the request.
-func WriteProblem(w http.ResponseWriter, r *http.Request, p api.Problem) {
-	Translate(w, r, &p.Title, &p.Detail)
-	body, err := strictjson.Marshal(p)
+// WriteProblem sends problem in the language of the request.
+func WriteProblem(w http.ResponseWriter, r *http.Request, problem api.Problem) {
+	Translate(w, r, &problem.Title, &problem.Detail)
+	body, err := strictjson.Marshal(problem)
 	if err != nil {
-		http.Error(w, p.Title, p.Status)
+		http.Error(w, problem.Title, problem.Status)
 		return
 	}
 
 	w.Header().Set("Content-Type", "application/problem+json")
-	if p.Status == http.StatusServiceUnavailable || p.Status == http.StatusTooManyRequests {
+	if problem.Status == http.StatusServiceUnavailable || problem.Status == http.StatusTooManyRequests {
 		w.Header().Set("Retry-After", "1")
 	}
 
-	if p.Status == http.StatusUnauthorized {
+	if problem.Status == http.StatusUnauthorized {
 		w.Header().Set("WWW-Authenticate", `Bearer realm="hutong"`)
 	}
 
-	w.WriteHeader(p.Status)
+	w.WriteHeader(problem.Status)
 	_, _ = w.Write(body)
 }
 

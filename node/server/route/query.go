@@ -8,9 +8,10 @@ import (
 	"github.com/hutong-project/hutong/trust"
 )
 
-// checkURLQuery refuses a query that has anything but the route's parameters, each once. A handler
-// reads only the names that it knows, so the client of a misspelt parameter would believe that its
-// demand was met. The error repeats nothing of the query, which may have a misplaced credential.
+// checkURLQuery refuses a URL query that has an unknown or repeated parameter. A handler reads only
+// the names that it knows, so a client that misspelt a parameter would otherwise believe that its
+// requirement was met. The error does not repeat any of the query, which may contain a misplaced
+// credential.
 func (rt *Route) checkURLQuery(rawQuery string) error {
 	if rawQuery == "" || rt.ForeignURLQuery || rt.Match != nil {
 		return nil
@@ -21,10 +22,10 @@ func (rt *Route) checkURLQuery(rawQuery string) error {
 		return trust.Refuse(trust.Malformed, "the query cannot be read")
 	}
 
-	known := strings.Fields(rt.URLQuery)
+	knownParams := strings.Fields(rt.URLQuery)
 	for name, values := range query {
-		if !slices.Contains(known, name) {
-			return trust.Refuse(trust.Malformed, "unknown parameter; want one of %v", known)
+		if !slices.Contains(knownParams, name) {
+			return trust.Refuse(trust.Malformed, "unknown parameter; want one of %v", knownParams)
 		} else if len(values) > 1 {
 			return trust.Refuse(trust.Malformed, "a parameter appears twice")
 		}
@@ -33,19 +34,19 @@ func (rt *Route) checkURLQuery(rawQuery string) error {
 	return nil
 }
 
-// RestoreOffset returns a time from a URL query with the plus sign of its offset. Clients often
-// leave that sign unescaped, so that it is decoded as a space. A value that would be no RFC 3339
-// time with the sign is returned unchanged.
-func RestoreOffset(value string) string {
-	at := strings.LastIndexByte(value, ' ')
-	if at < 0 {
+// RestoreOffsetSign restores the plus sign in the UTC offset of a time from a URL query. Clients
+// often leave that sign unescaped, so that it is decoded as a space. The value is returned
+// unchanged if the result would not be an RFC 3339 time.
+func RestoreOffsetSign(value string) string {
+	i := strings.LastIndexByte(value, ' ')
+	if i < 0 {
 		return value
 	}
 
-	restored := value[:at] + "+" + value[at+1:]
-	if _, err := trust.ParseRFC3339(restored); err != nil {
+	withSign := value[:i] + "+" + value[i+1:]
+	if _, err := trust.ParseRFC3339(withSign); err != nil {
 		return value
 	}
 
-	return restored
+	return withSign
 }

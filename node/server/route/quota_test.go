@@ -21,8 +21,8 @@ type watched struct {
 }
 
 func (w *watched) Read(b []byte) (int, error) {
-	if w.in.used < w.read+len(b) {
-		w.t.Errorf("%d bytes are held for %d and room for %d", w.in.used, w.read, len(b))
+	if w.in.usedBytes < w.read+len(b) {
+		w.t.Errorf("%d bytes are held for %d and room for %d", w.in.usedBytes, w.read, len(b))
 	}
 
 	n, err := w.body.Read(b)
@@ -45,22 +45,22 @@ func TestQuotaCoversBody(t *testing.T) {
 				r.ContentLength = int64(size)
 			}
 
-			claim := b.Claim(r)
+			claim := b.NewReservation(r)
 			done := claim.Release
-			got, err := claim.read(httptest.NewRecorder(), r, limit)
+			got, err := claim.readBody(httptest.NewRecorder(), r, limit)
 			var tooLarge *http.MaxBytesError
 			if size > limit {
 				if !errors.As(err, &tooLarge) || tooLarge.Limit != limit {
 					t.Errorf("reading %d bytes (announced: %t) = %v, want too large", size, announced, err)
 				}
-			} else if err != nil || !bytes.Equal(got, want) || b.used != cap(got) {
+			} else if err != nil || !bytes.Equal(got, want) || b.usedBytes != cap(got) {
 				t.Errorf("reading %d bytes (announced: %t) = %d, %v, with %d held for %d",
-					size, announced, len(got), err, b.used, cap(got))
+					size, announced, len(got), err, b.usedBytes, cap(got))
 			}
 
 			done()
-			if b.used != 0 || len(b.shares) != 0 {
-				t.Errorf("after %d bytes (announced: %t) %d are held", size, announced, b.used)
+			if b.usedBytes != 0 || len(b.bytesByAddress) != 0 {
+				t.Errorf("after %d bytes (announced: %t) %d are held", size, announced, b.usedBytes)
 			}
 		}
 	}
@@ -69,7 +69,7 @@ func TestQuotaCoversBody(t *testing.T) {
 // TestQuotaShares checks the limit per address and the total limit.
 func TestQuotaShares(t *testing.T) {
 	b := NewBodyQuota(10, 4)
-	claims := map[string]*Claim{}
+	claims := map[string]*Reservation{}
 	for i, c := range []struct {
 		from string
 		n    int
@@ -78,7 +78,7 @@ func TestQuotaShares(t *testing.T) {
 		{"10.0.0.1:1", 3, nil}, {"10.0.0.1:2", 2, consensus.ErrBusy}, {"10.0.0.1:3", 1, nil}, {"10.0.0.2:1", 4, nil},
 		{"10.0.0.3:1", 3, consensus.ErrBusy}, {"10.0.0.3:2", 2, nil},
 	} {
-		claims[c.from] = b.Claim(&http.Request{RemoteAddr: c.from})
+		claims[c.from] = b.NewReservation(&http.Request{RemoteAddr: c.from})
 		if err := claims[c.from].Add(c.n); !errors.Is(err, c.want) {
 			t.Errorf("claim %d = %v, want %v", i, err, c.want)
 		}
@@ -88,7 +88,7 @@ func TestQuotaShares(t *testing.T) {
 		c.Release()
 	}
 
-	if b.used != 0 || len(b.shares) != 0 {
-		t.Errorf("%d bytes are held of %v after all were released", b.used, b.shares)
+	if b.usedBytes != 0 || len(b.bytesByAddress) != 0 {
+		t.Errorf("%d bytes are held of %v after all were released", b.usedBytes, b.bytesByAddress)
 	}
 }

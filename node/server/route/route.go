@@ -7,17 +7,17 @@ import (
 )
 
 // A Route is one endpoint of the API. Pattern, Policy, Audit, Class, Handle and the summaries are
-// required; see Check.
+// required; see Validate.
 type Route struct {
-	Pattern string // as for http.ServeMux
-	Policy  Policy // checked before the body is read
-	Audit   AuditClass
-	Class   EndpointClass
-	Handle  func(*Call) error // writes the response, or returns an error that becomes a problem response
-	Off     bool              // the node lacks what the route needs; the response is then 404
+	Pattern  string // as for http.ServeMux
+	Policy   Policy // checked before the body is read
+	Audit    AuditClass
+	Class    EndpointClass
+	Handle   func(*Call) error // writes the response, or returns an error that becomes a problem response
+	Disabled bool              // the node does not have what the route needs; the response is then 404
 
-	// URLQuery has the parameters, separated by spaces. A request with any other is refused, unless
-	// the route has Match or ForeignQuery.
+	// URLQuery lists the allowed parameters, separated by spaces. A request with any other
+	// parameter is refused, unless the route has Match or ForeignURLQuery.
 	URLQuery string
 	// ForeignURLQuery is for a query that another protocol defines.
 	ForeignURLQuery bool
@@ -30,18 +30,18 @@ type Route struct {
 	// other route. Pattern is then only the action in the audit log, and openapi.json does not show
 	// the route.
 	Match func(*http.Request) bool
-	// Throttle answers a client of a route with Match that has exceeded the rate limit. If it is
-	// nil or returns false, the client gets a problem.
-	Throttle func(http.ResponseWriter, *http.Request) bool
+	// HandleRateLimited responds to a client that has exceeded the rate limit on a route with
+	// Match. If it is nil or returns false, the client gets a problem response.
+	HandleRateLimited func(http.ResponseWriter, *http.Request) bool
 
 	// The other fields describe the route in openapi.json.
 
-	ZH, EN  string // the summaries
-	Token   string // whose access token it needs; empty: none
-	Header  string // an optional request header
-	In, Out any    // values of the types of the JSON bodies; without Out and Answer, the route redirects
-	Media   string // space-separated media types of the request, other than the JSON of In
-	Answer  string // space-separated media types of the response; with Out, the default is JSON
+	SummaryZH, SummaryEN string
+	RequiredToken        string // whose access token the route needs; empty if it needs none
+	Header               string // an optional request header
+	Request, Response    any    // Request and Response are values of the types of the JSON bodies. A route with neither Response nor ResponseMedia redirects.
+	RequestMedia         string // space-separated media types, other than the JSON of Request
+	ResponseMedia        string // space-separated media types; defaults to JSON if Response is set
 }
 
 // An AuditClass says how the audit log records the requests of a route. Refusals for lack of rights
@@ -50,15 +50,17 @@ type AuditClass int
 
 // The audit classes. Downloads of keys or of the whole state count as changes.
 const (
-	// durable before the handler runs and again before the response; otherwise refused
+	// AuditChange writes a durable entry before the handler runs and another before the response.
+	// If it cannot, the request is refused.
 	AuditChange AuditClass = iota + 1
-	// durable before the response, but served even if the log fails
+	// AuditSignIn writes a durable entry before the response, but serves the request even if the
+	// log fails.
 	AuditSignIn
-	// queued; never waits or fails
+	// AuditLookup queues the entry, and never waits or fails.
 	AuditLookup
-	// like AuditLookup, with one entry for each verdict
+	// AuditVerdicts is like AuditLookup, with one entry for each verdict.
 	AuditVerdicts
-	// probes and static content
+	// AuditNone is for probes and static content.
 	AuditNone
 )
 
@@ -68,20 +70,20 @@ type EndpointClass int
 // The classes of endpoints.
 const (
 	OtherEndpoint  EndpointClass = iota + 1
-	StatusEndpoint               // TestModel must ask it (docs/evidence/correctness.md)
+	StatusEndpoint               // TestModel must exercise it (docs/evidence/correctness.md)
 )
 
-// Check returns an error if rt leaves a decision open. No decision has a default, because a wrong
-// one would not show.
-func (rt *Route) Check() error {
+// Validate returns an error if a required field of rt is not set. These fields have no defaults,
+// because a wrong default would go unnoticed.
+func (rt *Route) Validate() error {
 	switch {
 	case rt.Pattern == "" ||
 		rt.Handle == nil ||
 		rt.Policy == nil ||
 		rt.Audit == 0 ||
 		rt.Class == 0 ||
-		rt.ZH == "" ||
-		rt.EN == "":
+		rt.SummaryZH == "" ||
+		rt.SummaryEN == "":
 		return fmt.Errorf("route %q: want Pattern, Policy, Audit, Class, Handle, ZH and EN", rt.Pattern)
 	case rt.Audit == AuditNone && strings.HasPrefix(rt.Pattern, http.MethodPost):
 		return fmt.Errorf("route %q: the audit log must record a POST", rt.Pattern)

@@ -20,10 +20,10 @@ type Config struct {
 	HeadKeys      []*sm2sig.PrivateKey // sign receipts; may be nil
 	SubjectKeys   registry.SubjectKeys // may be nil
 	AddressFilter *access.AddressFilter
-	Usage         *Usage // may be nil
-	Audit         Audit  // nil disables the audit log
+	Metrics       *Metrics // may be nil
+	Audit         AuditLog // nil disables the audit log
 	Clock         func() time.Time
-	Fresh         func() bool // decides Shared.Fresh; nil means always
+	IsFresh       func() bool // implements Shared.IsFresh; nil means always fresh
 }
 
 // Shared is what the handlers of one server share. They only read its fields.
@@ -31,31 +31,32 @@ type Shared struct {
 	Node          string
 	Province      trust.Province
 	Source        Source
-	Keys          Keyring
+	SubjectKeys   Keyring
 	HeadKeys      []*sm2sig.PrivateKey // may be nil
 	AddressFilter *access.AddressFilter
-	Usage         *Usage // may be nil
-	Audit         Audit  // may be nil
+	Metrics       *Metrics // may be nil
+	Audit         AuditLog // may be nil
 
-	// The memory of bodies in flight: of requests with a token, of signed lists, and of credentials
-	// to verify or look up.
-	TokenBodies, ListBodies, VerifyBodies *BodyQuota
+	// The memory quotas for bodies in flight: for requests with a token, for signed lists, and for
+	// credentials to verify or look up.
+	TokenBodyQuota, ListBodyQuota, VerifyBodyQuota *BodyQuota
 
-	// Stopping is cancelled when the server begins to shut down. A handler that waits must watch it.
-	Stopping context.Context
+	// ShutdownCtx is cancelled when the server begins to shut down. A handler that waits must watch
+	// it.
+	ShutdownCtx context.Context
 
-	stop     context.CancelFunc
-	draining atomic.Bool
-	clock    func() time.Time
-	isFresh  func() bool
-	fresh    atomic.Pointer[freshness]
+	stop            context.CancelFunc
+	isDraining      atomic.Bool
+	clock           func() time.Time
+	isFresh         func() bool
+	cachedFreshness atomic.Pointer[freshness]
 }
 
 // A freshness is a result of Config.Fresh. It is reused for freshnessLifetime, because every
-// verdict asks.
+// verdict needs it.
 type freshness struct {
-	fresh bool
-	at    time.Time
+	isFresh   bool
+	checkedAt time.Time
 }
 
 const freshnessLifetime = 100 * time.Millisecond
@@ -63,44 +64,45 @@ const freshnessLifetime = 100 * time.Millisecond
 // NewShared returns the Shared of a new server.
 func NewShared(cfg Config) *Shared {
 	s := &Shared{
-		Node:          cfg.Node,
-		Province:      cfg.Province,
-		Source:        Source{cfg.Reader, cfg.Consistency},
-		Keys:          Keyring{cfg.SubjectKeys},
-		HeadKeys:      cfg.HeadKeys,
-		AddressFilter: cfg.AddressFilter,
-		Usage:         cfg.Usage,
-		Audit:         cfg.Audit,
-		clock:         cfg.Clock,
-		isFresh:       cfg.Fresh,
-		TokenBodies:   NewBodyQuota(maxTokenBodies, maxTokenBodies/4),
-		ListBodies:    NewBodyQuota(maxListBodies, maxListBodies/4),
-		VerifyBodies:  QuotaWithinMemory(maxVerifyBodies),
+		Node:            cfg.Node,
+		Province:        cfg.Province,
+		Source:          Source{cfg.Reader, cfg.Consistency},
+		SubjectKeys:     Keyring{cfg.SubjectKeys},
+		HeadKeys:        cfg.HeadKeys,
+		AddressFilter:   cfg.AddressFilter,
+		Metrics:         cfg.Metrics,
+		Audit:           cfg.Audit,
+		clock:           cfg.Clock,
+		isFresh:         cfg.IsFresh,
+		TokenBodyQuota:  NewBodyQuota(tokenBodyQuotaBytes, tokenBodyQuotaBytes/4),
+		ListBodyQuota:   NewBodyQuota(listBodyQuotaBytes, listBodyQuotaBytes/4),
+		VerifyBodyQuota: NewQuotaWithinMemory(verifyBodyQuotaBytes),
 	}
-	s.Stopping, s.stop = context.WithCancel(context.Background())
+	s.ShutdownCtx, s.stop = context.WithCancel(context.Background())
 	return s
 }
 
 // Now returns the time of the node's clock.
 func (s *Shared) Now() trust.Time { return trust.TimeOf(s.clock()) }
 
-// Fresh reports whether this server is ready and receives new data. Verdicts, status lookups, the
-// address list and the files for mirrors all state it, so that their readers can prefer another server.
-func (s *Shared) Fresh() bool {
-	last := s.fresh.Load()
-	if last == nil || time.Since(last.at) >= freshnessLifetime {
-		last = &freshness{s.isFresh == nil || s.isFresh(), time.Now()}
-		s.fresh.Store(last)
+// IsFresh reports whether this server is ready and receives new data. Verdicts, status lookups, the
+// address list and the files for mirrors all state it, so that their readers can prefer another
+// server.
+func (s *Shared) IsFresh() bool {
+	cached := s.cachedFreshness.Load()
+	if cached == nil || time.Since(cached.checkedAt) >= freshnessLifetime {
+		cached = &freshness{s.isFresh == nil || s.isFresh(), time.Now()}
+		s.cachedFreshness.Store(cached)
 	}
 
-	return last.fresh
+	return cached.isFresh
 }
 
 // Drain announces that the server will stop soon. Only the server calls it.
-func (s *Shared) Drain() { s.draining.Store(true) }
+func (s *Shared) Drain() { s.isDraining.Store(true) }
 
-// Draining reports whether Drain was called.
-func (s *Shared) Draining() bool { return s.draining.Load() }
+// IsDraining reports whether Drain was called.
+func (s *Shared) IsDraining() bool { return s.isDraining.Load() }
 
-// Stop cancels Stopping. Only the server calls it.
+// Stop cancels ShutdownCtx. Only the server calls it.
 func (s *Shared) Stop() { s.stop() }

@@ -17,13 +17,13 @@ type Reader interface {
 	ReadTx() *consensus.ReadTx // a consistent pair of view and status events; the caller closes it
 	Changed() <-chan struct{}  // closed at the next change of state
 	Leader() (id, address string, self bool)
-	// whether this node has caught up with the cluster since it started
+	// CaughtUp reports whether this node has caught up with the cluster since it started.
 	CaughtUp() bool
-	// signed envelopes in ascending order
-	NationalChain(from uint64, maxBytes int) ([][]byte, error)
+	// NationalChain returns the signed envelopes of the national lists in ascending order.
+	NationalChain(fromSequence uint64, maxBytes int) ([][]byte, error)
 }
 
-// Consistency waits until read transactions are as recent as a request demands.
+// Consistency waits until read transactions are as recent as a request requires.
 type Consistency interface {
 	// Linearize returns once read transactions include every write that any node acknowledged
 	// before the call.
@@ -32,17 +32,17 @@ type Consistency interface {
 	WaitApplied(ctx context.Context, index uint64) error
 }
 
-// A Source gives handlers the state of the registry at the consistency that a request demands.
+// A Source gives handlers the state of the registry at the consistency that a request requires.
 type Source struct {
 	Reader
 	consistency Consistency
 }
 
-// Linearizable is the value of the consistency parameter that demands every acknowledged write. The
-// other value is "local".
+// Linearizable is the value of the consistency parameter that requires every acknowledged write.
+// The other value is "local".
 const Linearizable = "linearizable"
 
-// CatchUpTimeout limits how long a request waits for the consistency that it demands.
+// CatchUpTimeout limits how long a request waits for the consistency that it requires.
 const CatchUpTimeout = 5 * time.Second
 
 // CheckConsistency validates the consistency parameter: local, linearizable or empty.
@@ -64,11 +64,12 @@ func ParseIndex(text string) (uint64, error) {
 	return index, nil
 }
 
-// Await returns once read transactions meet the consistency level and include the entry at index.
-// Until the node has caught up after its start, every request consults the leader, because the
-// local state may lack a revocation. Errors (no leader, too far behind) become 503. Await may take
-// seconds, so callers must not occupy a slot for files or a core.
-func (s Source) Await(ctx context.Context, level string, index uint64) error {
+// AwaitConsistency returns once read transactions meet the consistency level and include the entry
+// at index. Until the node has caught up after its start, every request consults the leader,
+// because the local state may be missing a revocation. Errors (no leader, too far behind) become
+// 503. AwaitConsistency may take seconds, so callers must not hold a file slot or a CPU slot while
+// they wait.
+func (s Source) AwaitConsistency(ctx context.Context, level string, index uint64) error {
 	askLeader := level == Linearizable || !s.CaughtUp()
 	if !askLeader && index == 0 {
 		return nil
@@ -86,17 +87,18 @@ func (s Source) Await(ctx context.Context, level string, index uint64) error {
 	return s.consistency.WaitApplied(ctx, index)
 }
 
-// ReadTxAt calls Await and returns a ReadTx, which the caller must close.
+// ReadTxAt calls AwaitConsistency and returns a ReadTx, which the caller must close.
 func (s Source) ReadTxAt(ctx context.Context, level string, index uint64) (*consensus.ReadTx, error) {
-	if err := s.Await(ctx, level, index); err != nil {
+	if err := s.AwaitConsistency(ctx, level, index); err != nil {
 		return nil, err
 	}
 
 	return s.ReadTx(), nil
 }
 
-// An OwnLog is the status log of this node's province with the ReadTx that it belongs to.
-type OwnLog struct {
+// A LocalLog is the status log of this node's province, together with the ReadTx that it belongs
+// to.
+type LocalLog struct {
 	registry.Log
 	View *registry.View
 
@@ -104,10 +106,11 @@ type OwnLog struct {
 }
 
 // Close closes the ReadTx.
-func (l *OwnLog) Close() { _ = l.ReadTx.Close() }
+func (l *LocalLog) Close() { _ = l.ReadTx.Close() }
 
-// OwnLogAt calls Await and opens the own log for one request. The caller must close it.
-func (s Source) OwnLogAt(ctx context.Context, level string, index uint64, now trust.Time) (*OwnLog, error) {
+// LocalLogAt calls AwaitConsistency and opens the local province's status log for one request. The
+// caller must close it.
+func (s Source) LocalLogAt(ctx context.Context, level string, index uint64, now trust.Time) (*LocalLog, error) {
 	tx, err := s.ReadTxAt(ctx, level, index)
 	if err != nil {
 		return nil, err
@@ -119,7 +122,7 @@ func (s Source) OwnLogAt(ctx context.Context, level string, index uint64, now tr
 		return nil, err
 	}
 
-	return &OwnLog{Log: log, View: tx.View, ReadTx: tx}, nil
+	return &LocalLog{Log: log, View: tx.View, ReadTx: tx}, nil
 }
 
 // View returns the current View. A View is immutable and outlives its ReadTx.

@@ -12,32 +12,34 @@ import (
 // A DownloadWriter renews the write deadline for every write, so that a large response may take
 // long but a stalled client may not. It fails once the caller has lost its access.
 type DownloadWriter struct {
-	w        http.ResponseWriter
-	standing func() error
-	Written  int64 // bytes written
+	w            http.ResponseWriter
+	checkAccess  func() error
+	BytesWritten int64
 }
 
-// Download returns the writer for a large response.
-func (c *Call) Download() *DownloadWriter { return &DownloadWriter{w: c.W, standing: c.AccessCheck()} }
+// NewDownloadWriter returns the writer for a large response.
+func (c *Call) NewDownloadWriter() *DownloadWriter {
+	return &DownloadWriter{w: c.W, checkAccess: c.AccessCheck()}
+}
 
 // Write implements io.Writer.
 func (d *DownloadWriter) Write(b []byte) (int, error) {
-	if err := d.standing(); err != nil {
+	if err := d.checkAccess(); err != nil {
 		return 0, err
 	}
 
-	if err := IfSupported(http.NewResponseController(d.w).SetWriteDeadline(time.Now().Add(WriteTimeout))); err != nil {
+	if err := IgnoreNotSupported(http.NewResponseController(d.w).SetWriteDeadline(time.Now().Add(WriteTimeout))); err != nil {
 		return 0, err
 	}
 
 	n, err := d.w.Write(b)
-	d.Written += int64(n)
+	d.BytesWritten += int64(n)
 	return n, err
 }
 
-// IfSupported ignores http.ErrNotSupported, which an http.ResponseController returns if there is no
-// real connection.
-func IfSupported(err error) error {
+// IgnoreNotSupported ignores http.ErrNotSupported, which an http.ResponseController returns if
+// there is no real connection.
+func IgnoreNotSupported(err error) error {
 	if errors.Is(err, http.ErrNotSupported) {
 		return nil
 	}
@@ -45,7 +47,7 @@ func IfSupported(err error) error {
 	return err
 }
 
-// DownloadChunk is the number of bytes of a download that a client must take within WriteTimeout.
+// DownloadChunk is the number of bytes of a download that a client must read within WriteTimeout.
 const DownloadChunk = 64 << 10
 
 // drainTimeout is the time a client has to read the remaining responses after the node ends its batch.
@@ -55,60 +57,60 @@ const drainTimeout = time.Second
 // must begin within WriteTimeout and complete within ReadTimeout. Each write must complete within
 // WriteTimeout. Time that the client waits for the node does not count.
 type Duplex struct {
-	w         http.ResponseWriter
-	body      io.Reader
-	control   *http.ResponseController
-	ctx       context.Context
-	cancel    context.CancelCauseFunc
-	delivered func(lines int) // called after each successful write
+	w           http.ResponseWriter
+	body        io.Reader
+	controller  *http.ResponseController
+	ctx         context.Context
+	cancel      context.CancelCauseFunc
+	onDelivered func(lines int) // called after each successful write
 
-	midLine bool          // a line has begun; owned by Read
-	spent   time.Duration // waiting for the rest of it; owned by Read
+	midLine      bool          // a line has begun; owned by Read
+	lineWaitTime time.Duration // time spent waiting for the rest of the line; owned by Read
 }
 
-// Duplex returns a Duplex for the call. A failed write calls cancel, and a successful one calls
-// delivered. The caller must arrange that the end of ctx calls Interrupt.
-func (c *Call) Duplex(ctx context.Context, cancel context.CancelCauseFunc, delivered func(lines int)) *Duplex {
+// NewDuplex returns a Duplex for the call. A failed write calls cancel, and a successful one calls
+// onDelivered. The caller must arrange for Interrupt to be called when ctx is done.
+func (c *Call) NewDuplex(ctx context.Context, cancel context.CancelCauseFunc, onDelivered func(lines int)) *Duplex {
 	return &Duplex{
-		w:         c.W,
-		body:      c.R.Body,
-		control:   http.NewResponseController(c.W),
-		ctx:       ctx,
-		cancel:    cancel,
-		delivered: delivered,
+		w:           c.W,
+		body:        c.R.Body,
+		controller:  http.NewResponseController(c.W),
+		ctx:         ctx,
+		cancel:      cancel,
+		onDelivered: onDelivered,
 	}
 }
 
 // Interrupt stops waiting for the client after a shutdown, an eviction or a failed write.
 func (d *Duplex) Interrupt() {
-	_ = d.control.SetReadDeadline(time.Now())
-	_ = d.control.SetWriteDeadline(time.Now().Add(drainTimeout))
+	_ = d.controller.SetReadDeadline(time.Now())
+	_ = d.controller.SetWriteDeadline(time.Now().Add(drainTimeout))
 }
 
 // Read implements io.Reader.
 func (d *Duplex) Read(b []byte) (int, error) {
-	left := WriteTimeout
+	timeout := WriteTimeout
 	if d.midLine {
-		left = ReadTimeout - d.spent
+		timeout = ReadTimeout - d.lineWaitTime
 	}
 
-	begin := time.Now()
-	_ = d.control.SetReadDeadline(begin.Add(left))
+	start := time.Now()
+	_ = d.controller.SetReadDeadline(start.Add(timeout))
 	if d.ctx.Err() != nil { // checked after setting the deadline, which may have overwritten that of Interrupt
 		return 0, context.Cause(d.ctx)
 	}
 
 	n, err := d.body.Read(b)
-	if last := bytes.LastIndexByte(b[:n], '\n'); last >= 0 {
-		d.midLine = last < n-1
-		d.spent = 0
+	if lastNewline := bytes.LastIndexByte(b[:n], '\n'); lastNewline >= 0 {
+		d.midLine = lastNewline < n-1
+		d.lineWaitTime = 0
 	} else {
 		d.midLine = d.midLine || n > 0
-		d.spent += time.Since(begin)
+		d.lineWaitTime += time.Since(start)
 	}
 
 	if err == io.EOF {
-		_ = d.control.SetReadDeadline(time.Time{}) // net/http would mistake a later timeout for a disconnect
+		_ = d.controller.SetReadDeadline(time.Time{}) // net/http would mistake a later timeout for a disconnect
 	} else if err != nil && d.ctx.Err() != nil {
 		err = context.Cause(d.ctx) // Interrupt ended the read
 	}
@@ -118,14 +120,14 @@ func (d *Duplex) Read(b []byte) (int, error) {
 
 // Write implements io.Writer.
 func (d *Duplex) Write(b []byte) (int, error) {
-	_ = d.control.SetWriteDeadline(time.Now().Add(WriteTimeout))
+	_ = d.controller.SetWriteDeadline(time.Now().Add(WriteTimeout))
 	if d.ctx.Err() != nil {
-		_ = d.control.SetWriteDeadline(time.Now().Add(drainTimeout))
+		_ = d.controller.SetWriteDeadline(time.Now().Add(drainTimeout))
 	}
 
 	n, err := d.w.Write(b)
 	if err == nil {
-		err = IfSupported(d.control.Flush())
+		err = IgnoreNotSupported(d.controller.Flush())
 	}
 
 	if err != nil {
@@ -133,6 +135,6 @@ func (d *Duplex) Write(b []byte) (int, error) {
 		return n, err
 	}
 
-	d.delivered(bytes.Count(b, []byte("\n")))
+	d.onDelivered(bytes.Count(b, []byte("\n")))
 	return n, nil
 }

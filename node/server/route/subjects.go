@@ -12,12 +12,12 @@ import (
 	"github.com/hutong-project/hutong/trust/status/statuslog"
 )
 
-// A Keyring derives subjects from identifiers with the subject keys of this node. held may be nil.
-type Keyring struct{ Held registry.SubjectKeys }
+// A Keyring derives subjects from identifiers with the subject keys of this node. Store may be nil.
+type Keyring struct{ Store registry.SubjectKeys }
 
-// Of returns the subject keys that a province's trust list names, the current one first.
-func (k Keyring) Of(v *registry.View, code trust.Province) ([]*statuslog.SubjectKey, error) {
-	p := v.Provinces[code]
+// ForProvince returns the subject keys that a province's trust list names, the current one first.
+func (k Keyring) ForProvince(v *registry.View, province trust.Province) ([]*statuslog.SubjectKey, error) {
+	p := v.Provinces[province]
 	if p == nil || p.List == nil || len(p.List.SubjectKeyDigests()) == 0 {
 		return nil, ErrNoSubjectKey
 	}
@@ -25,8 +25,8 @@ func (k Keyring) Of(v *registry.View, code trust.Province) ([]*statuslog.Subject
 	var keys []*statuslog.SubjectKey
 	for _, digest := range p.List.SubjectKeyDigests() {
 		var key *statuslog.SubjectKey
-		if k.Held != nil {
-			key = k.Held.SubjectKey(digest)
+		if k.Store != nil {
+			key = k.Store.SubjectKey(digest)
 		}
 
 		if key == nil {
@@ -40,33 +40,33 @@ func (k Keyring) Of(v *registry.View, code trust.Province) ([]*statuslog.Subject
 }
 
 // Subjects returns the possible subjects of an identifier, starting with the one for its first event.
-func (k Keyring) Subjects(v *registry.View, code trust.Province, id string) ([]trust.Subject, error) {
+func (k Keyring) Subjects(v *registry.View, province trust.Province, id string) ([]trust.Subject, error) {
 	if err := identifier.Check(id); err != nil {
 		return nil, err
 	}
 
-	if _, err := k.Of(v, code); err != nil {
+	if _, err := k.ForProvince(v, province); err != nil {
 		return nil, err
 	}
 
-	return complete(v.Provinces[code].Subjects(k.Held, id))
+	return requireAllSubjects(v.Provinces[province].Subjects(k.Store, id))
 }
 
 // FileSubjects is Subjects for the SM3 of a signed range of a sealed file.
 func (k Keyring) FileSubjects(
 	v *registry.View,
-	code trust.Province,
+	province trust.Province,
 	signedRange trust.Digest,
 ) ([]trust.Subject, error) {
-	if _, err := k.Of(v, code); err != nil {
+	if _, err := k.ForProvince(v, province); err != nil {
 		return nil, err
 	}
 
-	return complete(v.Provinces[code].FileSubjects(k.Held, signedRange))
+	return requireAllSubjects(v.Provinces[province].FileSubjects(k.Store, signedRange))
 }
 
-func complete(subjects []trust.Subject, missing int) ([]trust.Subject, error) {
-	if missing > 0 {
+func requireAllSubjects(subjects []trust.Subject, missingKeyCount int) ([]trust.Subject, error) {
+	if missingKeyCount > 0 {
 		return nil, ErrSubjectKeyMissing
 	}
 
@@ -99,92 +99,93 @@ func SubjectInUse(
 	return subjects[0], nil
 }
 
-// ErrOthersIdentifier refuses an event that would get a receipt and change nothing.
-var ErrOthersIdentifier = trust.Refuse(
+// ErrForeignIdentifier refuses an event that would get a receipt and change nothing.
+var ErrForeignIdentifier = trust.Refuse(
 	trust.UnknownAuthority,
 	"the identifier names another authority, which alone can state its status; after a merger, use that authority's profile",
 )
 
-// Names converts the names that need a subject key to subjects.
-type Names interface {
-	Identifier(id string) (trust.Subject, error)
-	File(kind statuslog.Kind, signedRange trust.Digest) (trust.Subject, error)
+// A SubjectResolver converts identifiers and files, the two kinds of name that need a subject key,
+// to subjects.
+type SubjectResolver interface {
+	ResolveIdentifier(id string) (trust.Subject, error)
+	ResolveFile(kind statuslog.Kind, signedRange trust.Digest) (trust.Subject, error)
 }
 
 // A Resolver converts names to the subjects that one authority uses for them.
 type Resolver struct {
 	keys      Keyring
-	own       *OwnLog
+	localLog  *LocalLog
 	authority string
 }
 
-// Resolver returns the Resolver of an authority of the own province.
-func (k Keyring) Resolver(own *OwnLog, authority string) *Resolver {
-	return &Resolver{k, own, authority}
+// Resolver returns the Resolver of an authority of the local province.
+func (k Keyring) Resolver(localLog *LocalLog, authority string) *Resolver {
+	return &Resolver{k, localLog, authority}
 }
 
-// Identifier returns the subject of a licence.
-func (r *Resolver) Identifier(id string) (trust.Subject, error) {
+// ResolveIdentifier returns the subject of a licence.
+func (r *Resolver) ResolveIdentifier(id string) (trust.Subject, error) {
 	if identifier.IsLocal(id) {
 		return trust.Subject{}, statement.ErrLocalNumber
 	}
 
-	if r.own.Province.NamesOtherAuthority(id, r.authority) {
-		return trust.Subject{}, ErrOthersIdentifier
+	if r.localLog.Province.NamesOtherAuthority(id, r.authority) {
+		return trust.Subject{}, ErrForeignIdentifier
 	}
 
-	subjects, err := r.keys.Subjects(r.own.View, r.own.Province.Code, id)
+	subjects, err := r.keys.Subjects(r.localLog.View, r.localLog.Province.Code, id)
 	if err != nil {
 		return trust.Subject{}, err
 	}
 
-	return SubjectInUse(&r.own.Log, r.authority, statuslog.KindCredential, subjects)
+	return SubjectInUse(&r.localLog.Log, r.authority, statuslog.KindCredential, subjects)
 }
 
-// File returns the subject of a signed range, for an event of a kind.
-func (r *Resolver) File(kind statuslog.Kind, signedRange trust.Digest) (trust.Subject, error) {
-	subjects, err := r.keys.FileSubjects(r.own.View, r.own.Province.Code, signedRange)
+// ResolveFile returns the subject of a signed range, for an event of the given kind.
+func (r *Resolver) ResolveFile(kind statuslog.Kind, signedRange trust.Digest) (trust.Subject, error) {
+	subjects, err := r.keys.FileSubjects(r.localLog.View, r.localLog.Province.Code, signedRange)
 	if err != nil {
 		return trust.Subject{}, err
 	}
 
-	return SubjectInUse(&r.own.Log, r.authority, kind, subjects)
+	return SubjectInUse(&r.localLog.Log, r.authority, kind, subjects)
 }
 
-// EventSubject returns the subject that an event names in one of five ways. names may be nil if it
-// has neither an identifier nor a file.
-func EventSubject(in *api.Event, kind statuslog.Kind, names Names) (s trust.Subject, err error) {
-	file := in.File != (trust.Digest{})
-	other := in.Seal != nil || in.Handle != "" || in.Identifier != ""
+// EventSubject returns the subject that an event names in one of five ways. resolver may be nil if
+// the event has neither an identifier nor a file.
+func EventSubject(event *api.Event, kind statuslog.Kind, resolver SubjectResolver) (subject trust.Subject, err error) {
+	hasFile := event.File != (trust.Digest{})
+	hasOtherName := event.Seal != nil || event.Handle != "" || event.Identifier != ""
 	switch {
-	case file && kind.HasFileSubject() && in.Subject == nil && !other:
-		return names.File(kind, in.File)
-	case file, kind.HasFileSubject() && (in.Subject == nil || other):
-		return s, errors.New(
+	case hasFile && kind.HasFileSubject() && event.Subject == nil && !hasOtherName:
+		return resolver.ResolveFile(kind, event.File)
+	case hasFile, kind.HasFileSubject() && (event.Subject == nil || hasOtherName):
+		return subject, errors.New(
 			"file: only an event of kind file or affirmation has one, and it has exactly one of file and subject",
 		)
-	case in.Seal != nil && kind == statuslog.KindSeal && in.Subject == nil && in.Handle == "" && in.Identifier == "":
-		return statuslog.ParseSealSubject(in.Seal.ID, in.Seal.Name)
-	case in.Seal != nil, kind == statuslog.KindSeal && in.Subject == nil:
-		return s, errors.New("seal: only an event of kind seal has one, and it has exactly one of seal and subject")
-	case in.Subject != nil && in.Handle == "" && in.Identifier == "":
-		return *in.Subject, nil
-	case in.Subject == nil && in.Handle == "" && in.Identifier != "":
+	case event.Seal != nil && kind == statuslog.KindSeal && event.Subject == nil && event.Handle == "" && event.Identifier == "":
+		return statuslog.ParseSealSubject(event.Seal.ID, event.Seal.Name)
+	case event.Seal != nil, kind == statuslog.KindSeal && event.Subject == nil:
+		return subject, errors.New("seal: only an event of kind seal has one, and it has exactly one of seal and subject")
+	case event.Subject != nil && event.Handle == "" && event.Identifier == "":
+		return *event.Subject, nil
+	case event.Subject == nil && event.Handle == "" && event.Identifier != "":
 		if kind != statuslog.KindCredential {
-			return s, errors.New("identifier: only a credential has one")
+			return subject, errors.New("identifier: only a credential has one")
 		}
 
-		return names.Identifier(in.Identifier)
-	case in.Subject == nil && in.Handle != "" && in.Identifier == "":
-		return HandleSubject(in.Handle)
+		return resolver.ResolveIdentifier(event.Identifier)
+	case event.Subject == nil && event.Handle != "" && event.Identifier == "":
+		return SubjectFromHandle(event.Handle)
 	}
 
-	return s, errors.New("subject: give exactly one of handle, identifier and subject")
+	return subject, errors.New("subject: give exactly one of handle, identifier and subject")
 }
 
-// HandleSubject returns the subject for a credential's status handle in hexadecimal. The error does
-// not repeat the handle.
-func HandleSubject(text string) (trust.Subject, error) {
+// SubjectFromHandle returns the subject for a credential's status handle in hexadecimal. The error
+// does not repeat the handle.
+func SubjectFromHandle(text string) (trust.Subject, error) {
 	handle, err := hex.DecodeString(text)
 	if err != nil || len(handle) != statuslog.HandleSize {
 		return trust.Subject{}, trust.Refuse(trust.Malformed, "handle: want 32 hexadecimal digits")

@@ -66,7 +66,7 @@ func configOf(p *sample.Province, tokens *access.Tokens, log *slog.Logger) Confi
 			Reader:        p.Registry,
 			Consistency:   p.Registry,
 			AddressFilter: everybody,
-			Usage:         route.NewUsage(nil),
+			Metrics:       route.NewMetrics(nil),
 			Clock:         time.Now,
 		},
 		serverConfig: httpapi.Config{Tokens: tokens, Logger: log},

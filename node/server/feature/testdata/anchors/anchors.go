@@ -20,15 +20,15 @@ func Feature() feature.Feature { return feature.Feature{Routes: routes} }
 
 func routes(s *route.Shared) []route.Route {
 	return []route.Route{{
-		Pattern: "GET /v1/trust-lists/{province}/count",
-		Policy:  route.AnyToken,
-		Audit:   route.AuditLookup,
-		Class:   route.OtherEndpoint,
-		Handle:  handler{s}.count,
-		ZH:      "某省信任锚的数量",
-		EN:      "Count a province's anchors",
-		Token:   "any",
-		Out:     AnchorCount{},
+		Pattern:       "GET /v1/trust-lists/{province}/count",
+		Policy:        route.AnyToken,
+		Audit:         route.AuditLookup,
+		Class:         route.OtherEndpoint,
+		Handle:        handler{s}.count,
+		SummaryZH:     "某省信任锚的数量",
+		SummaryEN:     "Count a province's anchors",
+		RequiredToken: "any",
+		Response:      AnchorCount{},
 	}}
 }
 
