@@ -1,5 +1,5 @@
 // Package testbed groups what tests, benchmarks and the demo use to run nodes on one machine. A
-// test should take the smallest fixture that can show its point:
+// test should use the smallest fixture that can prove its point:
 //
 //	trust/trusttest   keys, signed lists and credentials in memory, without a node
 //	sample            one province on a registry of one node
@@ -8,6 +8,6 @@
 //	pkitest, servers  certificates made by OpenSSL; real LDAP, SQL and web servers
 //	browsertest       the console in a real browser
 //
-// Package scenarios has the tests of whole nodes.
-// Package model is the reference model, with which its test compares real nodes after random histories.
+// Package scenarios contains the tests of complete nodes. Package model is the reference model; its
+// test compares real nodes with the model after random histories.
 package testbed
