@@ -20,12 +20,12 @@ import (
 // Two authorities list the certificate of one platform.
 func TestWhoseFileUnderASharedCertificate(t *testing.T) {
 	k := newKeyed(t)
-	platform := ofdtest.Identity{Key: k.Own.Key}
+	platform := ofdtest.Identity{Key: k.SigningIssuer.Key}
 	platform.Certificate = k.CA.Certify(certs.Template{CommonName: "platform"}, platform.Key.Public())
 	trusttest.Must(0, k.Publish(t.Context(), func(l *list.List) {
 		l.SubjectKeyDigest = k.one.Digest()
 		for _, a := range l.Anchors {
-			if a.ID == k.Own.ID || a.ID == k.Operated.ID {
+			if a.ID == k.SigningIssuer.ID || a.ID == k.OperatedIssuer.ID {
 				a.ID = "platform-" + a.ID
 				a.Certificate = platform.Certificate.Raw
 				a.StatusKeys = nil
@@ -46,13 +46,13 @@ func TestWhoseFileUnderASharedCertificate(t *testing.T) {
 	numbered := seal(platform, "ZZBS", "L-1")
 	unlisted := seal(ofdtest.NewRootCA(t, "other"), "ZZBS", "L-1")
 	affirmation := permanentAffirmation(sm3.Sum(affirmed.Data("Doc_0/Signs/Sign_0/Signature.xml")), "")
-	events := api.Events{Authority: k.Operated.Code, Events: []api.Event{affirmation}}
-	apitest.Read(t, f.Send(apitest.Request{
-		Method: http.MethodPost,
-		Path:   apitest.BatchesPath,
-		Kind:   route.JSONType,
-		Token:  k.OperatedToken,
-		Body:   string(trusttest.Must(strictjson.Marshal(events))),
+	events := api.Events{Authority: k.OperatedIssuer.Code, Events: []api.Event{affirmation}}
+	apitest.ReadJSON(t, f.Send(apitest.Request{
+		Method:      http.MethodPost,
+		Path:        apitest.BatchesPath,
+		ContentType: route.JSONType,
+		Token:       k.OperatedIssuerToken,
+		Body:        string(trusttest.Must(strictjson.Marshal(events))),
 	}), new(api.Receipt))
 
 	type attribution struct{ mayChange, unattributed, foreign, refused bool }
@@ -62,21 +62,21 @@ func TestWhoseFileUnderASharedCertificate(t *testing.T) {
 		file        ofdtest.Files
 		want        attribution
 	}{
-		{"without events, for one", k.OwnToken, silent, open},
-		{"without events, for the other", k.OperatedToken, silent, open},
-		{"affirmed by the caller", k.OperatedToken, affirmed, attribution{mayChange: true}},
-		{"affirmed by the other", k.OwnToken, affirmed, attribution{foreign: true, refused: true}},
-		{"with an identifier, for one", k.OwnToken, numbered, open},
-		{"with an identifier, for the other", k.OperatedToken, numbered, open},
-		{"of an unlisted signer", k.OwnToken, unlisted, attribution{refused: true}},
+		{"without events, for one", k.SigningIssuerToken, silent, open},
+		{"without events, for the other", k.OperatedIssuerToken, silent, open},
+		{"affirmed by the caller", k.OperatedIssuerToken, affirmed, attribution{mayChange: true}},
+		{"affirmed by the other", k.SigningIssuerToken, affirmed, attribution{foreign: true, refused: true}},
+		{"with an identifier, for one", k.SigningIssuerToken, numbered, open},
+		{"with an identifier, for the other", k.OperatedIssuerToken, numbered, open},
+		{"of an unlisted signer", k.SigningIssuerToken, unlisted, attribution{refused: true}},
 	} {
 		var h api.History
-		apitest.Read(t, f.Send(apitest.Request{
-			Method: http.MethodPost,
-			Path:   "/v1/credentials/history",
-			Kind:   formats.OFDType,
-			Token:  c.token,
-			Body:   string(c.file.Zip(t)),
+		apitest.ReadJSON(t, f.Send(apitest.Request{
+			Method:      http.MethodPost,
+			Path:        "/v1/credentials/history",
+			ContentType: formats.OFDType,
+			Token:       c.token,
+			Body:        string(c.file.Zip(t)),
 		}), &h)
 
 		got := attribution{!h.Subject.IsZero(), h.Unattributed, h.Foreign, h.Refusal != ""}

@@ -20,32 +20,32 @@ import (
 // TestBadBatches checks that one error rejects the whole batch, with a code and the error's location.
 func TestBadBatches(t *testing.T) {
 	w := apitest.Open(t)
-	f := w.Front(t)
-	_, one := apitest.Issue(t, w.Own)
-	_, two := apitest.Issue(t, w.Own)
+	f := w.NewServer(t)
+	_, one := apitest.Issue(t, w.SigningIssuer)
+	_, two := apitest.Issue(t, w.SigningIssuer)
 	number := apitest.WantProblem(t, f.Send(apitest.Request{
-		Method: http.MethodPost,
-		Path:   apitest.BatchesPath,
-		Kind:   api.BatchMediaType,
-		Token:  w.OwnToken,
-		Body:   string(w.Own.SignBatch(1<<40, apitest.Revoked(one)...)),
+		Method:      http.MethodPost,
+		Path:        apitest.BatchesPath,
+		ContentType: api.BatchMediaType,
+		Token:       w.SigningIssuerToken,
+		Body:        string(w.SigningIssuer.SignBatch(1<<40, apitest.RevocationEvents(one)...)),
 	}).Result(), http.StatusConflict, "wrong-number").Expected
 	now := trust.TimeOf(time.Now())
 	signed := func(change func(*statuslog.Batch)) apitest.Request {
 		b := statuslog.Batch{
 			Province:  sample.Code,
-			Authority: w.Own.Code,
+			Authority: w.SigningIssuer.Code,
 			Number:    number,
 			Time:      now,
-			Events:    apitest.Revoked(one, two),
+			Events:    apitest.RevocationEvents(one, two),
 		}
 		change(&b)
 		return apitest.Request{
-			Method: http.MethodPost,
-			Path:   apitest.BatchesPath,
-			Kind:   api.BatchMediaType,
-			Token:  w.OwnToken,
-			Body:   string(apitest.Must[[]byte](t)(b.Sign(w.Own.StatusKey))),
+			Method:      http.MethodPost,
+			Path:        apitest.BatchesPath,
+			ContentType: api.BatchMediaType,
+			Token:       w.SigningIssuerToken,
+			Body:        string(apitest.Must[[]byte](t)(b.Sign(w.SigningIssuer.StatusKey))),
 		}
 	}
 
@@ -55,13 +55,13 @@ func TestBadBatches(t *testing.T) {
 			{Handle: fmt.Sprintf("%x", two), Status: "revoked"},
 		}
 		change(all)
-		body := apitest.Must[[]byte](t)(strictjson.Marshal(api.Events{Authority: w.Operated.Code, Events: all}))
+		body := apitest.Must[[]byte](t)(strictjson.Marshal(api.Events{Authority: w.OperatedIssuer.Code, Events: all}))
 		return apitest.Request{
-			Method: http.MethodPost,
-			Path:   apitest.BatchesPath,
-			Kind:   route.JSONType,
-			Token:  w.OperatedToken,
-			Body:   string(body),
+			Method:      http.MethodPost,
+			Path:        apitest.BatchesPath,
+			ContentType: route.JSONType,
+			Token:       w.OperatedIssuerToken,
+			Body:        string(body),
 		}
 	}
 
@@ -176,7 +176,7 @@ func TestBadBatches(t *testing.T) {
 		},
 		{
 			"another authority's",
-			signed(func(b *statuslog.Batch) { b.Authority = w.Operated.Code }),
+			signed(func(b *statuslog.Batch) { b.Authority = w.OperatedIssuer.Code }),
 			403,
 			"forbidden",
 			"",
@@ -201,14 +201,14 @@ func TestBadBatches(t *testing.T) {
 			continue // there is none below 1
 		}
 
-		before := w.Held()
+		before := w.RegistryState()
 		f.Log.Reset()
 		p := apitest.WantProblem(t, f.Send(c.in).Result(), c.status, c.code)
 		if !strings.Contains(p.Detail, c.detail) {
 			t.Errorf("%s: detail %q, want it to name %q", c.name, p.Detail, c.detail)
 		}
 
-		if after := w.Held(); after != before {
+		if after := w.RegistryState(); after != before {
 			t.Errorf("%s: the registry holds %+v, want what it held: %+v", c.name, after, before)
 		}
 
@@ -223,8 +223,8 @@ func TestBadBatches(t *testing.T) {
 // exist, and lifting a final status.
 func TestRedundantEvents(t *testing.T) {
 	w := apitest.Open(t)
-	f := w.Front(t)
-	for _, is := range []*trusttest.Authority{w.Own, w.Operated} {
+	f := w.NewServer(t)
+	for _, is := range []*trusttest.Authority{w.SigningIssuer, w.OperatedIssuer} {
 		_, handle := apitest.Issue(t, is)
 		now := trust.TimeOf(time.Now())
 		say := func(status statuslog.Status, effective trust.Time) {
@@ -233,8 +233,8 @@ func TestRedundantEvents(t *testing.T) {
 			e.Effective = effective
 			in := apitest.Request{Method: http.MethodPost, Path: apitest.BatchesPath}
 			if is.Operated {
-				in.Kind = route.JSONType
-				in.Token = w.OperatedToken
+				in.ContentType = route.JSONType
+				in.Token = w.OperatedIssuerToken
 				in.Body = string(apitest.Must[[]byte](t)(strictjson.Marshal(api.Events{
 					Authority: is.Code,
 					Events: []api.Event{
@@ -243,20 +243,20 @@ func TestRedundantEvents(t *testing.T) {
 				})))
 			} else {
 				probe := apitest.Request{
-					Method: http.MethodPost,
-					Path:   apitest.BatchesPath,
-					Kind:   api.BatchMediaType,
-					Token:  w.OwnToken,
+					Method:      http.MethodPost,
+					Path:        apitest.BatchesPath,
+					ContentType: api.BatchMediaType,
+					Token:       w.SigningIssuerToken,
 				}
 				probe.Body = string(is.SignBatch(1<<40, e))
 				number := apitest.WantProblem(t, f.Send(probe).Result(), http.StatusConflict, "wrong-number").Expected
-				in.Kind = api.BatchMediaType
-				in.Token = w.OwnToken
+				in.ContentType = api.BatchMediaType
+				in.Token = w.SigningIssuerToken
 				in.Body = string(is.SignBatch(number, e))
 			}
 
 			var r api.Receipt
-			apitest.Read(t, f.Send(in), &r)
+			apitest.ReadJSON(t, f.Send(in), &r)
 			if r.Count != 1 || r.Index == 0 {
 				t.Errorf("receipt %+v, want one of one event", r)
 			}
@@ -265,7 +265,7 @@ func TestRedundantEvents(t *testing.T) {
 		want := func(what string, status statuslog.Status, since trust.Time) {
 			t.Helper()
 			var s api.CredentialStatus
-			apitest.Read(t, f.Send(apitest.Request{
+			apitest.ReadJSON(t, f.Send(apitest.Request{
 				Path: fmt.Sprintf("/v1/credentials/status?province=310000&handle=%x", handle),
 			}), &s)
 			if len(s.Statuses) != 1 || s.Statuses[0].Status != status || s.Statuses[0].Since != since {

@@ -26,7 +26,7 @@ import (
 // CRL lifts a hold by omitting it, and that CRL numbers never decrease.
 func TestImportCRL(t *testing.T) {
 	w := apitest.Open(t)
-	f := w.Front(t)
+	f := w.NewServer(t)
 	now := trust.TimeOf(time.Now())
 	var entries []certs.RevokedEntry
 	for i := range 4 * statuslog.MaxEvents {
@@ -45,10 +45,10 @@ func TestImportCRL(t *testing.T) {
 		})
 	}
 
-	first := crlRequest(t, w, apitest.CRLsPath, w.OperatedToken, crl(5, now-100, entries...))
+	first := crlRequest(t, w, apitest.CRLsPath, w.OperatedIssuerToken, crl(5, now-100, entries...))
 	var a api.CRLImport
-	busy := w.FrontWith(t, func(c *apitest.Config) { c.Issuing.StatusLog = &busyLog{c.Issuing.StatusLog, 1} })
-	apitest.Read(t, busy.Send(first), &a)
+	busy := w.NewServerWith(t, func(c *apitest.Config) { c.IssuingConfig.StatusLog = &busyLog{c.IssuingConfig.StatusLog, 1} })
+	apitest.ReadJSON(t, busy.Send(first), &a)
 	if a.Complete || a.New != statuslog.MaxEvents || len(a.Receipts) != 1 {
 		t.Fatalf("busy after one batch: complete %v, %d new, %d receipts, want that batch",
 			a.Complete, a.New, len(a.Receipts))
@@ -58,7 +58,7 @@ func TestImportCRL(t *testing.T) {
 		t.Fatalf("busy without progress: status %d, want 503", got)
 	}
 
-	apitest.Read(t, f.Send(first), &a)
+	apitest.ReadJSON(t, f.Send(first), &a)
 	if a.Complete ||
 		a.New != issuing.MaxCRLEvents ||
 		len(a.Receipts) != 4 ||
@@ -68,36 +68,36 @@ func TestImportCRL(t *testing.T) {
 			a.Complete, a.New, len(a.Receipts), a.Entries)
 	}
 
-	apitest.Read(t, f.Send(first), &a)
+	apitest.ReadJSON(t, f.Send(first), &a)
 	if !a.Complete || a.New != 10 || len(a.Receipts) != 1 || a.Receipts[0].Count != 11 {
 		t.Fatalf("second answer: %+v, want the last 10 and the crl event", a)
 	}
 
-	before := w.Held()
-	apitest.Read(t, f.Send(first), &a)
-	if !a.Complete || a.New+a.Changed+a.Lifted != 0 || len(a.Receipts) != 0 || w.Held() != before {
+	before := w.RegistryState()
+	apitest.ReadJSON(t, f.Send(first), &a)
+	if !a.Complete || a.New+a.Changed+a.Lifted != 0 || len(a.Receipts) != 0 || w.RegistryState() != before {
 		t.Errorf("the same again: %+v, want nothing", a)
 	}
 
-	second := crlRequest(t, w, apitest.CRLsPath, w.OperatedToken, crl(6, now-50, entries[:len(entries)-5]...))
-	apitest.Read(t, f.Send(second), &a)
+	second := crlRequest(t, w, apitest.CRLsPath, w.OperatedIssuerToken, crl(6, now-50, entries[:len(entries)-5]...))
+	apitest.ReadJSON(t, f.Send(second), &a)
 	if !a.Complete || a.New+a.Changed != 0 || a.Lifted != 5 {
 		t.Errorf("without five holds: %+v, want 5 lifted", a)
 	}
 
 	// The other authority has the same CA and shares the import.
-	before = w.Held()
-	second.Token = w.OwnToken
-	apitest.Read(t, f.Send(second), &a)
-	if !a.Complete || len(a.Receipts) != 0 || w.Held() != before {
+	before = w.RegistryState()
+	second.Token = w.SigningIssuerToken
+	apitest.ReadJSON(t, f.Send(second), &a)
+	if !a.Complete || len(a.Receipts) != 0 || w.RegistryState() != before {
 		t.Errorf("the same from another authority: %+v, want nothing", a)
 	}
 
-	foreign := crlRequest(t, w, apitest.CRLsPath, w.OperatedToken, crl(7, now))
+	foreign := crlRequest(t, w, apitest.CRLsPath, w.OperatedIssuerToken, crl(7, now))
 	foreign.Body = string(foreignCRL(t, now))
-	cut := crlRequest(t, w, apitest.CRLsPath, w.OperatedToken, crl(7, now))
+	cut := crlRequest(t, w, apitest.CRLsPath, w.OperatedIssuerToken, crl(7, now))
 	cut.Body = cut.Body[:len(cut.Body)-3]
-	bad := crlRequest(t, w, apitest.CRLsPath, w.OperatedToken, crl(7, now))
+	bad := crlRequest(t, w, apitest.CRLsPath, w.OperatedIssuerToken, crl(7, now))
 	spoilt := []byte(bad.Body)
 	spoilt[len(spoilt)-1] ^= 1
 	bad.Body = string(spoilt)
@@ -109,7 +109,7 @@ func TestImportCRL(t *testing.T) {
 
 	expired := crl(7, now-10)
 	expired.NextUpdate = now - 1
-	huge := crlRequest(t, w, apitest.CRLsPath, w.OperatedToken, crl(7, now))
+	huge := crlRequest(t, w, apitest.CRLsPath, w.OperatedIssuerToken, crl(7, now))
 	huge.Body = "\x30\x84\x17\xd7\x84\x00" + huge.Body[4:]
 	stated := func(authority, kind string) apitest.Request {
 		in := api.Events{
@@ -117,11 +117,11 @@ func TestImportCRL(t *testing.T) {
 			Events:    []api.Event{{Kind: kind, Subject: &trust.Subject{1}, Status: "valid", Expires: now + 1000}},
 		}
 		return apitest.Request{
-			Method: http.MethodPost,
-			Path:   apitest.BatchesPath,
-			Kind:   route.JSONType,
-			Token:  w.OperatedToken,
-			Body:   string(apitest.Must[[]byte](t)(json.Marshal(in))),
+			Method:      http.MethodPost,
+			Path:        apitest.BatchesPath,
+			ContentType: route.JSONType,
+			Token:       w.OperatedIssuerToken,
+			Body:        string(apitest.Must[[]byte](t)(json.Marshal(in))),
 		}
 	}
 
@@ -131,11 +131,11 @@ func TestImportCRL(t *testing.T) {
 		status int
 		code   string
 	}{
-		{"a lower number", crlRequest(t, w, apitest.CRLsPath, w.OperatedToken, crl(5, now)), 409, "rollback"},
-		{"an earlier time", crlRequest(t, w, apitest.CRLsPath, w.OperatedToken, crl(8, now-60)), 409, "rollback"},
+		{"a lower number", crlRequest(t, w, apitest.CRLsPath, w.OperatedIssuerToken, crl(5, now)), 409, "rollback"},
+		{"an earlier time", crlRequest(t, w, apitest.CRLsPath, w.OperatedIssuerToken, crl(8, now-60)), 409, "rollback"},
 		{
 			"another one with the number",
-			crlRequest(t, w, apitest.CRLsPath, w.OperatedToken, crl(6, now-50)),
+			crlRequest(t, w, apitest.CRLsPath, w.OperatedIssuerToken, crl(6, now-50)),
 			409,
 			"equivocation",
 		},
@@ -145,40 +145,40 @@ func TestImportCRL(t *testing.T) {
 		{"bad signature", bad, 403, "bad-signature"},
 		{
 			"a delta with a negative base",
-			crlRequest(t, w, apitest.CRLsPath, w.OperatedToken, extra(27, []byte{2, 1, 0xff})),
+			crlRequest(t, w, apitest.CRLsPath, w.OperatedIssuerToken, extra(27, []byte{2, 1, 0xff})),
 			400,
 			"malformed",
 		},
 		{
 			"indirect",
-			crlRequest(t, w, apitest.CRLsPath, w.OperatedToken, extra(28, []byte{0x30, 3, 0x84, 1, 0xff})),
+			crlRequest(t, w, apitest.CRLsPath, w.OperatedIssuerToken, extra(28, []byte{0x30, 3, 0x84, 1, 0xff})),
 			400,
 			"malformed",
 		},
-		{"expired", crlRequest(t, w, apitest.CRLsPath, w.OperatedToken, expired), 422, "expired"},
+		{"expired", crlRequest(t, w, apitest.CRLsPath, w.OperatedIssuerToken, expired), 422, "expired"},
 		{
 			"from the future",
-			crlRequest(t, w, apitest.CRLsPath, w.OperatedToken, crl(7, now.Add(time.Hour))),
+			crlRequest(t, w, apitest.CRLsPath, w.OperatedIssuerToken, crl(7, now.Add(time.Hour))),
 			422,
 			"from-future",
 		},
 		{
 			"a lower number from another authority",
-			crlRequest(t, w, apitest.CRLsPath, w.OwnToken, crl(5, now)),
+			crlRequest(t, w, apitest.CRLsPath, w.SigningIssuerToken, crl(5, now)),
 			409,
 			"rollback",
 		},
-		{"a crl event without a CRL", stated(w.Operated.Code, "crl"), 400, "malformed"},
+		{"a crl event without a CRL", stated(w.OperatedIssuer.Code, "crl"), 400, "malformed"},
 		{"an event in the name of the CRLs", stated(statuslog.CRLAuthority, "certificate"), 403, "forbidden"},
 		{"no token", crlRequest(t, w, apitest.CRLsPath, "", crl(7, now)), 401, "unauthorized"},
 		{
 			"as text",
 			apitest.Request{
-				Method: http.MethodPost,
-				Path:   apitest.CRLsPath,
-				Kind:   route.JSONType,
-				Token:  w.OwnToken,
-				Body:   "{}",
+				Method:      http.MethodPost,
+				Path:        apitest.CRLsPath,
+				ContentType: route.JSONType,
+				Token:       w.SigningIssuerToken,
+				Body:        "{}",
 			},
 			415,
 			"unsupported-media-type",
@@ -186,27 +186,27 @@ func TestImportCRL(t *testing.T) {
 		{
 			"too large",
 			apitest.Request{
-				Method: http.MethodPost,
-				Path:   apitest.CRLsPath,
-				Kind:   api.CRLMediaType,
-				Token:  w.OwnToken,
-				Body:   string(make([]byte, certs.MaxCRLSize+1)),
+				Method:      http.MethodPost,
+				Path:        apitest.CRLsPath,
+				ContentType: api.CRLMediaType,
+				Token:       w.SigningIssuerToken,
+				Body:        string(make([]byte, certs.MaxCRLSize+1)),
 			},
 			413,
 			"too-large",
 		},
 	} {
-		before := w.Held()
+		before := w.RegistryState()
 		t.Run(c.name, func(t *testing.T) { apitest.WantProblem(t, f.Send(c.in).Result(), c.status, c.code) })
-		if after := w.Held(); after != before {
+		if after := w.RegistryState(); after != before {
 			t.Errorf("%s: the registry holds %+v, want what it held: %+v", c.name, after, before)
 		}
 	}
 
-	f.Issuing.Importing().Lock()
+	f.IssuingHandler.Importing().Lock()
 	apitest.WantProblem(t, f.Send(second).Result(), http.StatusServiceUnavailable, "busy")
-	f.Issuing.Importing().Unlock()
-	if held, _ := f.Issuing.CRLBodies().Usage(); held != 0 {
+	f.IssuingHandler.Importing().Unlock()
+	if held, _ := f.IssuingHandler.CRLBodies().Usage(); held != 0 {
 		t.Errorf("%d bytes are held after the answers, want none", held)
 	}
 

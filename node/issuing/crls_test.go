@@ -30,11 +30,11 @@ func crl(number int64, made trust.Time, entries ...certs.RevokedEntry) certs.CRL
 func crlRequest(t *testing.T, w *apitest.World, path, token string, template certs.CRLTemplate) apitest.Request {
 	t.Helper()
 	return apitest.Request{
-		Method: http.MethodPost,
-		Path:   path,
-		Kind:   api.CRLMediaType,
-		Token:  token,
-		Body:   string(w.CA.SignCRL(template)),
+		Method:      http.MethodPost,
+		Path:        path,
+		ContentType: api.CRLMediaType,
+		Token:       token,
+		Body:        string(w.CA.SignCRL(template)),
 	}
 }
 
@@ -65,15 +65,15 @@ func TestOldOrForgedCRLIsRefused(t *testing.T) {
 	w := *apitest.Open(t)
 	w.Province = p
 	audit := new(changeAudit)
-	f := w.FrontWith(t, func(c *apitest.Config) { c.Audit = audit })
+	f := w.NewServerWith(t, func(c *apitest.Config) { c.Audit = audit })
 	now := trust.TimeOf(time.Now())
 	request := func(number int64, made trust.Time) apitest.Request {
 		entry := certs.RevokedEntry{SerialDER: serialOf(0), RevokedAt: now - 1000, Reason: certs.KeyCompromise}
-		return crlRequest(t, &w, apitest.CRLsPath, w.OperatedToken, crl(number, made, entry))
+		return crlRequest(t, &w, apitest.CRLsPath, w.OperatedIssuerToken, crl(number, made, entry))
 	}
 
 	var a api.CRLImport
-	apitest.Read(t, f.Send(request(6, now-50)), &a)
+	apitest.ReadJSON(t, f.Send(request(6, now-50)), &a)
 	if !a.Complete || a.New != 1 {
 		t.Fatalf("the first import = %+v, want one new entry", a)
 	}

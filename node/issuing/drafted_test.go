@@ -28,7 +28,7 @@ func TestDrafts(t *testing.T) {
 	k := newKeyed(t)
 	k.name(k.one)
 	f := k.holding(k.one)
-	d := drafting{authority: k.Operated.Code}
+	d := drafting{authority: k.OperatedIssuer.Code}
 
 	issuance := statement.NewIssuance(d.licence("I", 2))
 	request := k.said("", "")
@@ -40,12 +40,12 @@ func TestDrafts(t *testing.T) {
 			api.EventFromLog(&issuance.Event),
 		},
 	})))
-	apitest.Read(t, f.Send(request), new(api.Receipt))
+	apitest.ReadJSON(t, f.Send(request), new(api.Receipt))
 
-	log := trusttest.Must(f.Issuing.Source.LocalLogAt(t.Context(), "", 0, f.Issuing.Now()))
+	log := trusttest.Must(f.IssuingHandler.Source.LocalLogAt(t.Context(), "", 0, f.IssuingHandler.Now()))
 	defer log.Close()
 
-	d.states = issuing.StatesOf(f.Issuing, log, d.authority)
+	d.states = issuing.StatesOf(f.IssuingHandler, log, d.authority)
 	t.Run("affirmation", d.testAffirmation)
 	t.Run("issuance", d.testIssuance)
 	t.Run("file", d.testFile)

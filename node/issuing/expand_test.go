@@ -22,22 +22,22 @@ func TestImpliedEvents(t *testing.T) {
 	const kind = "11100000000013338W011"
 	k := newKeyed(t)
 	k.name(k.one)
-	f := k.FrontWith(t, func(c *apitest.Config) {
+	f := k.NewServerWith(t, func(c *apitest.Config) {
 		c.SubjectKeys = heldKeys{k.one, k.two}
-		c.Issuing.Proposals = k.Registry
+		c.IssuingConfig.Proposals = k.Registry
 	})
 
 	id := func(serial string, version int) string {
-		return apitest.Must[identifier.Licence](t)(identifier.NewLicence(kind, k.Operated.Code, serial, version)).Text()
+		return apitest.Must[identifier.Licence](t)(identifier.NewLicence(kind, k.OperatedIssuer.Code, serial, version)).Text()
 	}
 
 	post := func(path, key string, body any) apitest.Request {
 		in := apitest.Request{
-			Method: http.MethodPost,
-			Path:   path,
-			Kind:   route.JSONType,
-			Token:  k.OperatedToken,
-			Body:   string(apitest.Must[[]byte](t)(strictjson.Marshal(body))),
+			Method:      http.MethodPost,
+			Path:        path,
+			ContentType: route.JSONType,
+			Token:       k.OperatedIssuerToken,
+			Body:        string(apitest.Must[[]byte](t)(strictjson.Marshal(body))),
 		}
 		if key != "" {
 			in.Header = http.Header{api.IdempotencyKeyHeader: {key}}
@@ -46,17 +46,19 @@ func TestImpliedEvents(t *testing.T) {
 		return in
 	}
 
-	of := func(events ...api.Event) api.Events { return api.Events{Authority: k.Operated.Code, Events: events} }
+	of := func(events ...api.Event) api.Events {
+		return api.Events{Authority: k.OperatedIssuer.Code, Events: events}
+	}
 	push := func(key string, in api.Events) (r api.Receipt) {
 		t.Helper()
-		apitest.Read(t, f.Send(post(apitest.BatchesPath, key, in)), &r)
+		apitest.ReadJSON(t, f.Send(post(apitest.BatchesPath, key, in)), &r)
 		return r
 	}
 
 	want := func(name, want string) {
 		t.Helper()
 		var found api.CredentialStatus
-		apitest.Read(t, f.Send(k.asked(name, k.OperatedToken)), &found)
+		apitest.ReadJSON(t, f.Send(k.asked(name, k.OperatedIssuerToken)), &found)
 		if len(found.Statuses) != 1 || found.Statuses[0].Status.String() != want {
 			t.Errorf("the statuses of %s = %+v, want %s", name, found.Statuses, want)
 		}
@@ -80,7 +82,7 @@ func TestImpliedEvents(t *testing.T) {
 		want(id("A", 2), "superseded")
 
 		var history api.History
-		apitest.Read(
+		apitest.ReadJSON(
 			t,
 			f.Send(post("/v1/credentials/history", "", api.HistoryRequest{Identifier: id("B", 2)})),
 			&history,
@@ -97,17 +99,17 @@ func TestImpliedEvents(t *testing.T) {
 	t.Run("proposed", func(t *testing.T) {
 		in := of(api.Event{Identifier: id("C", 2), Status: "suspended"})
 		var previews []api.EventPreview
-		apitest.Read(t, f.Send(post("/v1/status-previews", "", in)), &previews)
+		apitest.ReadJSON(t, f.Send(post("/v1/status-previews", "", in)), &previews)
 		if previews[0].Implied != 1 {
 			t.Errorf("the preview = %+v, want one implied event", previews)
 		}
 
 		var first, again api.Proposal
-		apitest.Read(t, f.Send(post("/v1/status-proposals", "c", in)), &first)
+		apitest.ReadJSON(t, f.Send(post("/v1/status-proposals", "c", in)), &first)
 		approval := post("/v1/status-proposals/"+first.ID.String()+"/approve", "", struct{}{})
 		approval.Token = k.secondToken
-		apitest.Read(t, f.Send(approval), new(api.Proposal))
-		apitest.Read(t, f.Send(post("/v1/status-proposals", "c", in)), &again)
+		apitest.ReadJSON(t, f.Send(approval), new(api.Proposal))
+		apitest.ReadJSON(t, f.Send(post("/v1/status-proposals", "c", in)), &again)
 		if again.ID != first.ID || again.Stage != "recorded" || again.Count != 2 {
 			t.Errorf("the repeated proposal = %+v, want %s, recorded with 2 events", again, first.ID)
 		}
@@ -141,13 +143,13 @@ func TestImpliedEvents(t *testing.T) {
 		push("", of(api.Event{Identifier: id("J", 1), Status: "suspended"}))
 		want(id("J", 2), "in-doubt")
 
-		byOther := f.Send(k.asked(id("J", 2), k.OwnToken)).Result()
+		byOther := f.Send(k.asked(id("J", 2), k.SigningIssuerToken)).Result()
 		apitest.WantProblem(t, byOther, http.StatusForbidden, "unknown-authority")
 	})
 
 	t.Run("refused with advice", func(t *testing.T) {
 		const giveInstead = "证照标识, its handle or its file"
-		local := identifier.LocalName(kind, k.Operated.Code, "沪字1号")
+		local := identifier.LocalName(kind, k.OperatedIssuer.Code, "沪字1号")
 		named := `"identifier":"` + id("F", 1) + `",`
 		affirmed := `"kind":"affirmation","expires":"2999-01-01T00:00:00Z","file":"` + trust.Digest{8}.String() + `",`
 		wantAdvice := func(in apitest.Request, advice string) {
@@ -169,19 +171,19 @@ func TestImpliedEvents(t *testing.T) {
 				in := post(path, "refused", struct{}{})
 				in.Body = fmt.Sprintf(
 					`{"authority":%q,"events":[{"identifier":%q,"status":"valid"},{%s,"status":"valid"}]}`,
-					k.Operated.Code, id("E", 1), members,
+					k.OperatedIssuer.Code, id("E", 1), members,
 				)
 				wantAdvice(in, advice)
 			}
 		}
 
 		want(id("E", 1), "suspended")
-		wantAdvice(k.asked(local, k.OperatedToken), giveInstead)
+		wantAdvice(k.asked(local, k.OperatedIssuerToken), giveInstead)
 		wantAdvice(post("/v1/credentials/history", "", api.HistoryRequest{Identifier: local}), giveInstead)
 	})
 
 	t.Run("a local name in the field for the identifier", func(t *testing.T) {
-		carried := identifier.VerbatimPrefix + identifier.LocalName(kind, k.Operated.Code, "N1")
+		carried := identifier.VerbatimPrefix + identifier.LocalName(kind, k.OperatedIssuer.Code, "N1")
 		push("", of(api.Event{Identifier: carried, Status: "revoked"}))
 		want(carried, "revoked")
 	})
@@ -191,11 +193,11 @@ func TestImpliedEvents(t *testing.T) {
 		push("", of(permanentAffirmation(file, id("D", 1))))
 		k.name(k.two, k.one)
 		var byFile, byName api.CredentialStatus
-		apitest.Read(t, f.Send(post(apitest.StatusPath, "", api.StatusRequest{
+		apitest.ReadJSON(t, f.Send(post(apitest.StatusPath, "", api.StatusRequest{
 			Province: sample.Code,
 			File:     file,
 		})), &byFile)
-		apitest.Read(t, f.Send(k.asked(id("D", 1), k.OperatedToken)), &byName)
+		apitest.ReadJSON(t, f.Send(k.asked(id("D", 1), k.OperatedIssuerToken)), &byName)
 		if linked := byFile.Affirmations[0].Licence; linked == nil || *linked != byName.Subject {
 			t.Errorf("the file is linked to %v, want %s, which the licence's next event gets", linked, byName.Subject)
 		}

@@ -43,7 +43,7 @@ type fetching struct {
 	operator string       // token
 	ahead    atomic.Int64 // seconds by which the node's clock is ahead
 
-	front   *apitest.Front // set by start, like metrics
+	front   *apitest.TestServer // set by start, like metrics
 	metrics *prometheus.Registry
 }
 
@@ -86,13 +86,13 @@ func (f *fetching) start(member string, allow ...string) {
 		f.t.Fatal(err)
 	}
 
-	host := f.world.Host()
+	host := f.world.NewFeatureHost()
 	host.Config.Cluster.Members = []config.Member{{Address: member}}
 	host.Config.CRLs = config.CRLs{Interval: config.Duration(time.Hour), Allow: allow}
 	host.Clock = func() time.Time { return time.Now().Add(time.Duration(f.ahead.Load()) * time.Second) }
 
 	fetcher := crls.Feature()
-	f.front = f.world.FrontWith(f.t, apitest.With(f.t, fetcher, host))
+	f.front = f.world.NewServerWith(f.t, apitest.WithFeature(f.t, fetcher, host))
 	f.metrics = host.Metrics
 
 	stop := sample.Background(fetcher.Run, func() error { return nil })
@@ -107,7 +107,7 @@ func (f *fetching) settled() map[string]api.CRLPartition {
 
 	for poll := time.Tick(20 * time.Millisecond); ; <-poll {
 		var state api.CRLs
-		apitest.Read(f.t, f.front.Send(apitest.Request{Path: "/v1/crls"}), &state)
+		apitest.ReadJSON(f.t, f.front.Send(apitest.Request{Path: "/v1/crls"}), &state)
 
 		byAnchor := map[string]api.CRLPartition{}
 		pending := false
@@ -130,7 +130,7 @@ func (f *fetching) settled() map[string]api.CRLPartition {
 func (f *fetching) fetchNow() map[string]api.CRLPartition {
 	f.t.Helper()
 	request := apitest.Request{Method: http.MethodPost, Path: "/v1/crls/fetch", Token: f.operator}
-	apitest.Read(f.t, f.front.Send(request), new(api.CRLs))
+	apitest.ReadJSON(f.t, f.front.Send(request), new(api.CRLs))
 	return f.settled()
 }
 

@@ -26,16 +26,16 @@ func TestStatusOfAFile(t *testing.T) {
 	file := trust.Digest{7}
 	post := func(path, token string, body any) apitest.Request {
 		return apitest.Request{
-			Method: http.MethodPost,
-			Path:   path,
-			Kind:   route.JSONType,
-			Token:  token,
-			Body:   string(apitest.Must[[]byte](t)(strictjson.Marshal(body))),
+			Method:      http.MethodPost,
+			Path:        path,
+			ContentType: route.JSONType,
+			Token:       token,
+			Body:        string(apitest.Must[[]byte](t)(strictjson.Marshal(body))),
 		}
 	}
 
 	says := func(events ...api.Event) apitest.Request {
-		return post(apitest.BatchesPath, k.OperatedToken, api.Events{Authority: k.Operated.Code, Events: events})
+		return post(apitest.BatchesPath, k.OperatedIssuerToken, api.Events{Authority: k.OperatedIssuer.Code, Events: events})
 	}
 
 	asks := func(token string) apitest.Request {
@@ -44,12 +44,12 @@ func TestStatusOfAFile(t *testing.T) {
 
 	k.name(k.one)
 	f := k.holding(k.one, k.two)
-	apitest.Read(t, f.Send(says(api.Event{File: file, Status: "suspended", NeverAffirmed: true})), new(api.Receipt))
+	apitest.ReadJSON(t, f.Send(says(api.Event{File: file, Status: "suspended", NeverAffirmed: true})), new(api.Receipt))
 	k.name(k.two, k.one)
-	apitest.Read(t, f.Send(says(permanentAffirmation(file, ""))), new(api.Receipt))
+	apitest.ReadJSON(t, f.Send(says(permanentAffirmation(file, ""))), new(api.Receipt))
 
 	var own, other api.CredentialStatus
-	apitest.Read(t, f.Send(asks(k.OperatedToken)), &own)
+	apitest.ReadJSON(t, f.Send(asks(k.OperatedIssuerToken)), &own)
 	if len(own.Statuses) != 1 ||
 		own.Statuses[0].Status != statuslog.StatusSuspended ||
 		len(own.Affirmations) != 1 ||
@@ -57,14 +57,14 @@ func TestStatusOfAFile(t *testing.T) {
 		t.Errorf("the authority's lookup = %+v, want a suspension under the earlier key, and an affirmation", own)
 	}
 
-	apitest.Read(t, f.Send(asks(k.OwnToken)), &other)
+	apitest.ReadJSON(t, f.Send(asks(k.SigningIssuerToken)), &other)
 	if len(other.Statuses)+len(other.Affirmations) != 0 {
 		t.Errorf("another authority's lookup = %+v, want no statement", other)
 	}
 
-	for token, want := range map[string]api.CredentialStatus{k.OperatedToken: own, k.OwnToken: other} {
+	for token, want := range map[string]api.CredentialStatus{k.OperatedIssuerToken: own, k.SigningIssuerToken: other} {
 		var all []api.RangeStatus
-		apitest.Read(
+		apitest.ReadJSON(
 			t,
 			f.Send(post("/v1/authority/ranges", token, api.RangesRequest{Ranges: []trust.Digest{file}})),
 			&all,
@@ -72,13 +72,13 @@ func TestStatusOfAFile(t *testing.T) {
 
 		got := all[0]
 		sameStatements := slices.Equal(got.Statuses, want.Statuses) && slices.Equal(got.Affirmations, want.Affirmations)
-		if !sameStatements || got.Subject != want.Subject || got.AffirmedByOther != (token == k.OwnToken) {
+		if !sameStatements || got.Subject != want.Subject || got.AffirmedByOther != (token == k.SigningIssuerToken) {
 			t.Errorf("the lookup of ranges = %+v, want it to agree with %+v", got, want)
 		}
 	}
 
 	apitest.WantProblem(t, f.Send(asks("")).Result(), http.StatusUnauthorized, "unauthorized")
-	for _, in := range []apitest.Request{asks(k.OperatedToken), says(api.Event{File: file, Status: "revoked"})} {
+	for _, in := range []apitest.Request{asks(k.OperatedIssuerToken), says(api.Event{File: file, Status: "revoked"})} {
 		apitest.WantProblem(t, k.holding(k.two).Send(in).Result(), http.StatusServiceUnavailable, "subject-key-missing")
 	}
 
@@ -87,7 +87,7 @@ func TestStatusOfAFile(t *testing.T) {
 		{File: file, Kind: "affirmation", Status: "revoked", Expires: statuslog.NoExpiry},
 		{File: file, Kind: "affirmation", Status: "valid"},
 		{File: trust.Digest{8}, Status: "revoked"},
-		{File: file, Identifier: apitest.Licence, Status: "revoked"},
+		{File: file, Identifier: apitest.LicenceID, Status: "revoked"},
 		{Kind: "file", Handle: "00112233445566778899aabbccddeeff", Status: "revoked"},
 	} {
 		apitest.WantProblem(t, f.Send(says(e)).Result(), http.StatusBadRequest, "malformed")

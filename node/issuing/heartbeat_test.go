@@ -41,20 +41,20 @@ func TestHeartbeats(t *testing.T) {
 		t.Fatal(err)
 	}
 
-	f := w.FrontWith(t, func(c *apitest.Config) { c.Audit = audit })
+	f := w.NewServerWith(t, func(c *apitest.Config) { c.Audit = audit })
 	post := func(path, token, kind string, body []byte) *httptest.ResponseRecorder {
 		return f.Send(apitest.Request{
-			Method: http.MethodPost,
-			Path:   path,
-			Kind:   kind,
-			Token:  token,
-			Body:   string(body),
+			Method:      http.MethodPost,
+			Path:        path,
+			ContentType: kind,
+			Token:       token,
+			Body:        string(body),
 		})
 	}
 
 	sign := func(token string) api.IssuerHeartbeat {
 		var p api.AuthorityProfile
-		apitest.Read(t, f.Send(apitest.Request{Path: "/v1/authority", Token: token}), &p)
+		apitest.ReadJSON(t, f.Send(apitest.Request{Path: "/v1/authority", Token: token}), &p)
 		return api.IssuerHeartbeat{
 			Version:    api.HeartbeatVersion,
 			Province:   sample.Code,
@@ -66,44 +66,44 @@ func TestHeartbeats(t *testing.T) {
 		}
 	}
 
-	code, _ := w.Own.Issue()
+	code, _ := w.SigningIssuer.Issue()
 	judge := func() (v verdict.Verdict) {
-		apitest.Read(t, post("/v1/verify", "", "text/plain", []byte(code)), &v)
+		apitest.ReadJSON(t, post("/v1/verify", "", "text/plain", []byte(code)), &v)
 		return v
 	}
 
 	const path = "/v1/issuer-heartbeats"
-	own := sign(w.OwnToken)
-	operated := sign(w.OperatedToken)
+	own := sign(w.SigningIssuerToken)
+	operated := sign(w.OperatedIssuerToken)
 	plain := trusttest.Must(strictjson.Marshal(own))
-	signed := trusttest.Must(own.Sign(w.Own.StatusKey))
-	apitest.WantProblem(t, post(path, w.OwnToken, route.JSONType, plain).Result(), http.StatusForbidden, "unknown-key")
+	signed := trusttest.Must(own.Sign(w.SigningIssuer.StatusKey))
+	apitest.WantProblem(t, post(path, w.SigningIssuerToken, route.JSONType, plain).Result(), http.StatusForbidden, "unknown-key")
 	apitest.WantProblem(
 		t,
-		post(path, w.OwnToken, api.EnvelopeMediaType, trusttest.Must(own.Sign(w.Own.Key))).Result(),
+		post(path, w.SigningIssuerToken, api.EnvelopeMediaType, trusttest.Must(own.Sign(w.SigningIssuer.Key))).Result(),
 		http.StatusForbidden,
 		"bad-signature",
 	)
 	for kind, body := range map[string][]byte{route.JSONType: plain, api.EnvelopeMediaType: signed} {
-		apitest.WantProblem(t, post(path, w.OperatedToken, kind, body).Result(), http.StatusForbidden, "forbidden")
+		apitest.WantProblem(t, post(path, w.OperatedIssuerToken, kind, body).Result(), http.StatusForbidden, "forbidden")
 	}
 
 	var profile api.AuthorityProfile
-	apitest.Read(t, post(path, w.OperatedToken, route.JSONType, trusttest.Must(strictjson.Marshal(operated))), &profile)
+	apitest.ReadJSON(t, post(path, w.OperatedIssuerToken, route.JSONType, trusttest.Must(strictjson.Marshal(operated))), &profile)
 	if profile.Overdue || profile.AsOf != operated.Time {
 		t.Errorf("profile after a heartbeat = %+v", profile)
 	}
 
 	var state api.NodeState
-	apitest.Read(t, f.Send(apitest.Request{Path: "/v1/node"}), &state)
-	want := []api.OverdueAuthority{{Authority: w.Own.Code, Name: state.Provinces[0].Overdue[0].Name, Interval: 3600}}
+	apitest.ReadJSON(t, f.Send(apitest.Request{Path: "/v1/node"}), &state)
+	want := []api.OverdueAuthority{{Authority: w.SigningIssuer.Code, Name: state.Provinces[0].Overdue[0].Name, Interval: 3600}}
 	if v := judge(); !v.HasFinding(verdict.AuthorityNotLoaded) || !reflect.DeepEqual(state.Provinces[0].Overdue, want) {
 		t.Errorf("before the first heartbeat: %v, and the node names %+v", v.Reasons, state.Provinces[0].Overdue)
 	}
 
 	before := audit.entries
 	for range 3 {
-		apitest.Read(t, post(path, w.OwnToken, api.EnvelopeMediaType, signed), &profile)
+		apitest.ReadJSON(t, post(path, w.SigningIssuerToken, api.EnvelopeMediaType, signed), &profile)
 	}
 
 	if n := audit.entries - before; n != 1 {

@@ -34,17 +34,17 @@ func history(handle trusttest.Handle, n int) (events []api.Event) {
 
 func TestAFullHistoryAcceptsOnlyAFinalStatus(t *testing.T) {
 	w := apitest.Open(t)
-	f := w.Front(t)
-	text, handle := w.Operated.Issue()
-	_, other := w.Operated.Issue()
+	f := w.NewServer(t)
+	text, handle := w.OperatedIssuer.Issue()
+	_, other := w.OperatedIssuer.Issue()
 	push := func(key string, events ...api.Event) (status int, p api.Problem) {
 		got := f.Send(apitest.Request{
-			Method: http.MethodPost,
-			Path:   "/v1/status-batches",
-			Kind:   route.JSONType,
-			Token:  w.OperatedToken,
-			Header: http.Header{api.IdempotencyKeyHeader: {key}},
-			Body:   string(trusttest.Must(strictjson.Marshal(api.Events{Authority: w.Operated.Code, Events: events}))),
+			Method:      http.MethodPost,
+			Path:        "/v1/status-batches",
+			ContentType: route.JSONType,
+			Token:       w.OperatedIssuerToken,
+			Header:      http.Header{api.IdempotencyKeyHeader: {key}},
+			Body:        string(trusttest.Must(strictjson.Marshal(api.Events{Authority: w.OperatedIssuer.Code, Events: events}))),
 		})
 		_ = strictjson.Unmarshal(got.Body.Bytes(), &p) // fails for a receipt
 		return got.Code, p
@@ -70,25 +70,25 @@ func TestAFullHistoryAcceptsOnlyAFinalStatus(t *testing.T) {
 		t.Fatalf("a revocation = %d %+v, want 200", status, p)
 	}
 
-	if v := apitest.Judged(f, text); !v.HasFinding(verdict.CredentialRevoked) {
+	if v := apitest.Judge(f, text); !v.HasFinding(verdict.CredentialRevoked) {
 		t.Errorf("the verdict = %s %v, want revoked", v.Result, v.Reasons)
 	}
 }
 
 func TestACorrectionOfAnEndStatesAnEnd(t *testing.T) {
 	w := apitest.Open(t)
-	f := w.Front(t)
-	_, handle := w.Operated.Issue()
+	f := w.NewServer(t)
+	_, handle := w.OperatedIssuer.Issue()
 	push := func(key string, e api.Event, want int, answer any) {
 		t.Helper()
 		got := f.Send(apitest.Request{
-			Method: http.MethodPost,
-			Path:   "/v1/status-batches",
-			Kind:   route.JSONType,
-			Token:  w.OperatedToken,
-			Header: http.Header{api.IdempotencyKeyHeader: {key}},
+			Method:      http.MethodPost,
+			Path:        "/v1/status-batches",
+			ContentType: route.JSONType,
+			Token:       w.OperatedIssuerToken,
+			Header:      http.Header{api.IdempotencyKeyHeader: {key}},
 			Body: string(trusttest.Must(strictjson.Marshal(api.Events{
-				Authority: w.Operated.Code,
+				Authority: w.OperatedIssuer.Code,
 				Events:    []api.Event{e},
 			}))),
 		})
@@ -112,13 +112,13 @@ func TestACorrectionOfAnEndStatesAnEnd(t *testing.T) {
 // Another province's cluster may log anything. Only that credential suffers.
 func TestAnOverlongHistoryIsUnknown(t *testing.T) {
 	w := apitest.Open(t)
-	f := w.Front(t)
-	text, handle := w.Operated.Issue()
-	innocent, _ := w.Operated.Issue()
+	f := w.NewServer(t)
+	text, handle := w.OperatedIssuer.Issue()
+	innocent, _ := w.OperatedIssuer.Issue()
 	events := trusttest.Must(issuing.ConvertEvents(&api.Events{Events: history(handle, statuslog.MaxHistory+1)}, nil))
-	trusttest.Must(w.Registry.AppendEvents(t.Context(), w.Operated.Code, events))
-	v := apitest.Judged(f, text)
-	other := apitest.Judged(f, innocent)
+	trusttest.Must(w.Registry.AppendEvents(t.Context(), w.OperatedIssuer.Code, events))
+	v := apitest.Judge(f, text)
+	other := apitest.Judge(f, innocent)
 	if v.Result != verdict.Indeterminate || other.Result != verdict.Valid {
 		t.Errorf("the verdicts = %s and %s, want indeterminate for the credential and valid for another",
 			v.Result, other.Result)

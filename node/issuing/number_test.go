@@ -12,20 +12,20 @@ import (
 // A request that names its batch number is appended at most once, and only as that batch.
 func TestNumberedRequest(t *testing.T) {
 	w := apitest.Open(t)
-	f := w.Front(t)
+	f := w.NewServer(t)
 	var profile api.AuthorityProfile
-	apitest.Read(t, f.Send(apitest.Request{Path: "/v1/authority", Token: w.OperatedToken}), &profile)
+	apitest.ReadJSON(t, f.Send(apitest.Request{Path: "/v1/authority", Token: w.OperatedIssuerToken}), &profile)
 	next := profile.LastBatch + 1
 	request := func(number uint64, header http.Header) apitest.Request {
 		body := fmt.Sprintf(`{"authority":%q,"number":%d,"events":[{"handle":"%032d","status":"suspended"}]}`,
-			w.Operated.Code, number, 84)
+			w.OperatedIssuer.Code, number, 84)
 		return apitest.Request{
-			Method: http.MethodPost,
-			Path:   "/v1/status-batches",
-			Kind:   "application/json",
-			Token:  w.OperatedToken,
-			Body:   body,
-			Header: header,
+			Method:      http.MethodPost,
+			Path:        "/v1/status-batches",
+			ContentType: "application/json",
+			Token:       w.OperatedIssuerToken,
+			Body:        body,
+			Header:      header,
 		}
 	}
 
@@ -37,7 +37,7 @@ func TestNumberedRequest(t *testing.T) {
 	)
 	apitest.WantProblem(t, f.Send(request(next+1, nil)).Result(), http.StatusConflict, "wrong-number")
 	var receipt api.Receipt
-	apitest.Read(t, f.Send(request(next, nil)), &receipt)
+	apitest.ReadJSON(t, f.Send(request(next, nil)), &receipt)
 	if receipt.Number != next {
 		t.Errorf("the batch has the number %d, want %d", receipt.Number, next)
 	}

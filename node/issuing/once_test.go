@@ -18,38 +18,38 @@ import (
 // rejected, and that a rejected request does not consume its key.
 func TestIdempotencyKey(t *testing.T) {
 	w := apitest.Open(t)
-	f := w.Front(t)
+	f := w.NewServer(t)
 	push := func(keys []string, body string) apitest.Request {
 		return apitest.Request{
-			Method: http.MethodPost,
-			Path:   apitest.BatchesPath,
-			Kind:   route.JSONType,
-			Token:  w.OperatedToken,
-			Body:   body,
-			Header: http.Header{api.IdempotencyKeyHeader: keys},
+			Method:      http.MethodPost,
+			Path:        apitest.BatchesPath,
+			ContentType: route.JSONType,
+			Token:       w.OperatedIssuerToken,
+			Body:        body,
+			Header:      http.Header{api.IdempotencyKeyHeader: keys},
 		}
 	}
 
 	body := func(events ...api.Event) string {
 		return string(apitest.Must[[]byte](t)(strictjson.Marshal(api.Events{
-			Authority: w.Operated.Code,
+			Authority: w.OperatedIssuer.Code,
 			Events:    events,
 		})))
 	}
 
-	_, one := apitest.Issue(t, w.Operated)
-	_, two := apitest.Issue(t, w.Operated)
+	_, one := apitest.Issue(t, w.OperatedIssuer)
+	_, two := apitest.Issue(t, w.OperatedIssuer)
 	event := func(handle any) api.Event { return api.Event{Handle: fmt.Sprintf("%x", handle), Status: "suspended"} }
 	key := []string{"key/1~!" + strings.Repeat("k", 57)} // the maximum length
 	in := body(event(one), event(two))
 	var first, again api.Receipt
-	apitest.Read(t, f.Send(push(key, in)), &first)
+	apitest.ReadJSON(t, f.Send(push(key, in)), &first)
 	if first.First != 0 || first.Count != 2 || first.Index == 0 {
 		t.Errorf("receipt %+v, want events 0 and 1 of a batch and an index", first)
 	}
 
-	before := w.Held()
-	apitest.Read(t, f.Send(push(key, in)), &again)
+	before := w.RegistryState()
+	apitest.ReadJSON(t, f.Send(push(key, in)), &again)
 	if again.Index < first.Index {
 		t.Errorf("index of the repetition %d, want at least %d", again.Index, first.Index)
 	}
@@ -71,7 +71,7 @@ func TestIdempotencyKey(t *testing.T) {
 		{"an empty key", []string{""}, in, 400, "malformed"},
 		{"two keys", []string{"a", "b"}, in, 400, "malformed"},
 		{"65 bytes", []string{strings.Repeat("k", 65)}, in, 400, "malformed"},
-		{"a blank", []string{"a " + apitest.Secret}, in, 400, "malformed"},
+		{"a blank", []string{"a " + apitest.PersonalData}, in, 400, "malformed"},
 		{"not ASCII", []string{"钥"}, in, 400, "malformed"},
 		{
 			"refused under a new key",
@@ -82,19 +82,19 @@ func TestIdempotencyKey(t *testing.T) {
 		},
 	} {
 		answer := f.Send(push(c.keys, c.body))
-		if strings.Contains(answer.Body.String(), apitest.Secret) {
+		if strings.Contains(answer.Body.String(), apitest.PersonalData) {
 			t.Errorf("%s: the answer repeats the key: %s", c.name, answer.Body)
 		}
 
 		apitest.WantProblem(t, answer.Result(), c.status, c.code)
 	}
 
-	if after := w.Held(); after != before {
+	if after := w.RegistryState(); after != before {
 		t.Errorf("the registry holds %+v, want what it held: %+v", after, before)
 	}
 
 	var next api.Receipt
-	apitest.Read(t, f.Send(push([]string{"new"}, body(event(one)))), &next)
+	apitest.ReadJSON(t, f.Send(push([]string{"new"}, body(event(one)))), &next)
 	if next.Number != first.Number+1 {
 		t.Errorf("the next batch has number %d, want %d", next.Number, first.Number+1)
 	}

@@ -23,26 +23,26 @@ func TestProfileNamesTheObstacle(t *testing.T) {
 	k := newKeyed(t)
 	now := trust.TimeOf(time.Now())
 	ahead := time.Duration(0)
-	f := k.FrontWith(t, func(c *apitest.Config) { c.Clock = func() time.Time { return time.Now().Add(ahead) } })
+	f := k.NewServerWith(t, func(c *apitest.Config) { c.Clock = func() time.Time { return time.Now().Add(ahead) } })
 	check := func(when, token string, want api.Obstacle) {
 		t.Helper()
 		var p api.AuthorityProfile
-		apitest.Read(t, f.Send(apitest.Request{Path: "/v1/authority", Token: token}), &p)
+		apitest.ReadJSON(t, f.Send(apitest.Request{Path: "/v1/authority", Token: token}), &p)
 		if p.Obstacle != want {
 			t.Errorf("the obstacle %s = %q, want %q", when, p.Obstacle, want)
 		}
 	}
 
-	check("at first", k.OperatedToken, "")
+	check("at first", k.OperatedIssuerToken, "")
 
-	revoked := certs.RevokedEntry{SerialDER: k.Operated.Certificate.SerialDER, RevokedAt: now - 100}
-	request := crlRequest(t, k.World, apitest.CRLsPath, k.OperatedToken, crl(1, now-50, revoked))
-	apitest.Read(t, f.Send(request), new(api.CRLImport))
-	check("with a revoked certificate", k.OperatedToken, api.ObstacleCertificate)
-	check("of another authority", k.OwnToken, "")
+	revoked := certs.RevokedEntry{SerialDER: k.OperatedIssuer.Certificate.SerialDER, RevokedAt: now - 100}
+	request := crlRequest(t, k.World, apitest.CRLsPath, k.OperatedIssuerToken, crl(1, now-50, revoked))
+	apitest.ReadJSON(t, f.Send(request), new(api.CRLImport))
+	check("with a revoked certificate", k.OperatedIssuerToken, api.ObstacleCertificate)
+	check("of another authority", k.SigningIssuerToken, "")
 
 	err := k.Publish(t.Context(), func(l *list.List) {
-		a := &l.Anchors[slices.IndexFunc(l.Anchors, func(a list.Anchor) bool { return a.ID == k.Own.ID })]
+		a := &l.Anchors[slices.IndexFunc(l.Anchors, func(a list.Anchor) bool { return a.ID == k.SigningIssuer.ID })]
 		a.History = []list.Period{{Status: a.Status, Since: a.Since}}
 		a.Status = list.Suspended
 		a.Since = now - 10
@@ -51,21 +51,21 @@ func TestProfileNamesTheObstacle(t *testing.T) {
 		t.Fatal(err)
 	}
 
-	check("with a suspended anchor", k.OwnToken, api.ObstacleAnchor)
+	check("with a suspended anchor", k.SigningIssuerToken, api.ObstacleAnchor)
 
 	ahead = time.Hour
-	check("with an old head", k.OwnToken, api.ObstacleProvince)
+	check("with an old head", k.SigningIssuerToken, api.ObstacleProvince)
 }
 
 func TestPreviewJudgesEachEventAlone(t *testing.T) {
 	w := apitest.Open(t)
-	_, handle := w.Operated.Issue()
-	_, full := w.Operated.Issue()
+	_, handle := w.OperatedIssuer.Issue()
+	_, full := w.OperatedIssuer.Issue()
 	then := trust.TimeOf(time.Now()) - 100
 	logged := trusttest.Event(handle, statuslog.StatusSuspended)
 	logged.Effective = then
 	events := trusttest.Must(issuing.ConvertEvents(&api.Events{Events: history(full, statuslog.MaxHistory)}, nil))
-	trusttest.Must(w.Registry.AppendEvents(t.Context(), w.Operated.Code, append(events, logged)))
+	trusttest.Must(w.Registry.AppendEvents(t.Context(), w.OperatedIssuer.Code, append(events, logged)))
 
 	about := func(h trusttest.Handle, status string, effective trust.Time) api.Event {
 		return api.Event{Handle: hex.EncodeToString(h[:]), Status: status, Effective: &effective}
@@ -82,18 +82,18 @@ func TestPreviewJudgesEachEventAlone(t *testing.T) {
 		{"a full history", about(full, "suspended", then), true, false},
 		{"a final status in a full history", about(full, "revoked", then), false, false},
 	}
-	in := api.Events{Authority: w.Operated.Code}
+	in := api.Events{Authority: w.OperatedIssuer.Code}
 	for _, test := range tests {
 		in.Events = append(in.Events, test.event)
 	}
 
 	var got []api.EventPreview
-	apitest.Read(t, w.Front(t).Send(apitest.Request{
-		Method: http.MethodPost,
-		Path:   "/v1/status-previews",
-		Kind:   route.JSONType,
-		Token:  w.OperatedToken,
-		Body:   string(trusttest.Must(strictjson.Marshal(in))),
+	apitest.ReadJSON(t, w.NewServer(t).Send(apitest.Request{
+		Method:      http.MethodPost,
+		Path:        "/v1/status-previews",
+		ContentType: route.JSONType,
+		Token:       w.OperatedIssuerToken,
+		Body:        string(trusttest.Must(strictjson.Marshal(in))),
 	}), &got)
 	for i, test := range tests {
 		if (got[i].Fault != "") != test.faulty || got[i].Logged != test.logged {
@@ -104,24 +104,24 @@ func TestPreviewJudgesEachEventAlone(t *testing.T) {
 
 func TestOnlyTheIssuerGetsADraft(t *testing.T) {
 	w := apitest.Open(t)
-	f := w.Front(t)
-	text, handle := w.Operated.Issue()
+	f := w.NewServer(t)
+	text, handle := w.OperatedIssuer.Issue()
 	draft := func(token string) apitest.Request {
 		return apitest.Request{
-			Method: http.MethodPost,
-			Path:   "/v1/status-drafts?status=revoked",
-			Kind:   apitest.TextType,
-			Token:  token,
-			Body:   text,
+			Method:      http.MethodPost,
+			Path:        "/v1/status-drafts?status=revoked",
+			ContentType: apitest.TextType,
+			Token:       token,
+			Body:        text,
 		}
 	}
 
 	var got api.StatusDraft
-	apitest.Read(t, f.Send(draft(w.OperatedToken)), &got)
+	apitest.ReadJSON(t, f.Send(draft(w.OperatedIssuerToken)), &got)
 	subject := statuslog.HandleSubject(handle[:])
 	if len(got.Events) != 1 || got.Events[0].Status != "revoked" || *got.Events[0].Subject != subject {
 		t.Errorf("the draft = %+v, want the revocation of %s", got.Events, subject)
 	}
 
-	apitest.WantProblem(t, f.Send(draft(w.OwnToken)).Result(), http.StatusUnprocessableEntity, "contradiction")
+	apitest.WantProblem(t, f.Send(draft(w.SigningIssuerToken)).Result(), http.StatusUnprocessableEntity, "contradiction")
 }

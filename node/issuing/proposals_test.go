@@ -54,8 +54,8 @@ func (noConfirmations) ConfirmationTimes(context.Context, issuing.LogPrefix) (ma
 func TestInterruptedApprovalAppendsOnce(t *testing.T) {
 	w := newKeyed(t)
 	file := filepath.Join(t.TempDir(), "access.yaml")
-	li := trusttest.Must(access.AddToken(file, "li", w.Operated.Code))
-	wang := trusttest.Must(access.AddToken(file, "wang", w.Operated.Code))
+	li := trusttest.Must(access.AddToken(file, "li", w.OperatedIssuer.Code))
+	wang := trusttest.Must(access.AddToken(file, "wang", w.OperatedIssuer.Code))
 	last := w.Registry.View().Provinces[sample.Code].List
 	err := w.Registry.PublishList(t.Context(), w.TrustList(last.Number+1, last.Digest, func(l *list.List) {
 		l.ApprovalAbove = 1
@@ -64,21 +64,21 @@ func TestInterruptedApprovalAppendsOnce(t *testing.T) {
 		t.Fatal(err)
 	}
 
-	f := w.FrontWith(t, func(c *apitest.Config) {
+	f := w.NewServerWith(t, func(c *apitest.Config) {
 		c.Tokens = trusttest.Must(access.OpenTokens(file))
-		c.Issuing.StatusLog = &shakyLog{StatusLog: c.Issuing.StatusLog}
-		c.Issuing.Proposals = w.Registry
-		c.Issuing.Confirmations = noConfirmations{}
+		c.IssuingConfig.StatusLog = &shakyLog{StatusLog: c.IssuingConfig.StatusLog}
+		c.IssuingConfig.Proposals = w.Registry
+		c.IssuingConfig.Confirmations = noConfirmations{}
 	})
 
-	get := func(path string, out any) { apitest.Read(t, f.Send(apitest.Request{Path: path, Token: li}), out) }
+	get := func(path string, out any) { apitest.ReadJSON(t, f.Send(apitest.Request{Path: path, Token: li}), out) }
 	post := func(token, path string, in any) *httptest.ResponseRecorder {
 		return f.Send(apitest.Request{
-			Method: http.MethodPost,
-			Path:   path,
-			Kind:   route.JSONType,
-			Token:  token,
-			Body:   string(trusttest.Must(strictjson.Marshal(in))),
+			Method:      http.MethodPost,
+			Path:        path,
+			ContentType: route.JSONType,
+			Token:       token,
+			Body:        string(trusttest.Must(strictjson.Marshal(in))),
 		})
 	}
 
@@ -88,16 +88,16 @@ func TestInterruptedApprovalAppendsOnce(t *testing.T) {
 		t.Errorf("profile = %+v, want operated, with a second officer", profile)
 	}
 
-	code, _ := w.Operated.Issue()
+	code, _ := w.OperatedIssuer.Issue()
 	var before, after api.History
-	apitest.Read(t, post(li, "/v1/credentials/history", api.HistoryRequest{Credential: code}), &before)
+	apitest.ReadJSON(t, post(li, "/v1/credentials/history", api.HistoryRequest{Credential: code}), &before)
 	in := api.Events{
-		Authority: w.Operated.Code,
+		Authority: w.OperatedIssuer.Code,
 		Revision:  before.Revision,
 		Events:    []api.Event{{Subject: &before.Subject, Status: "revoked"}},
 	}
 	var previews []api.EventPreview
-	apitest.Read(t, post(li, "/v1/status-previews", in), &previews)
+	apitest.ReadJSON(t, post(li, "/v1/status-previews", in), &previews)
 	if !previews[0].Approval {
 		t.Errorf("previews = %+v, want a need for approval", previews)
 	}
@@ -112,14 +112,14 @@ func TestInterruptedApprovalAppendsOnce(t *testing.T) {
 	for n := 2; n > 0; n-- {
 		suspend.Events = suspend.Events[:n]
 		previews = nil
-		apitest.Read(t, post(li, "/v1/status-previews", suspend), &previews)
+		apitest.ReadJSON(t, post(li, "/v1/status-previews", suspend), &previews)
 		if previews[0].Approval != (n > 1) {
 			t.Errorf("previews of %d suspensions = %+v, want approval above 1", n, previews)
 		}
 	}
 
 	var p api.Proposal
-	apitest.Read(t, post(li, "/v1/status-proposals", in), &p)
+	apitest.ReadJSON(t, post(li, "/v1/status-proposals", in), &p)
 	path := "/v1/status-proposals/" + p.ID.String()
 	for _, stage := range []string{"approved", "recorded"} {
 		apitest.WantProblem(
@@ -136,8 +136,8 @@ func TestInterruptedApprovalAppendsOnce(t *testing.T) {
 	}
 
 	get("/v1/status-proposals", new([]api.Proposal))
-	apitest.Read(t, post(li, path+"/approve", ""), &p) // the proposer may finish what another officer has approved
-	apitest.Read(t, post(li, "/v1/credentials/history", api.HistoryRequest{Credential: code}), &after)
+	apitest.ReadJSON(t, post(li, path+"/approve", ""), &p) // the proposer may finish what another officer has approved
+	apitest.ReadJSON(t, post(li, "/v1/credentials/history", api.HistoryRequest{Credential: code}), &after)
 	if len(after.Events) != 1 || p.Stage != "recorded" || p.Decider != "wang" {
 		t.Fatalf("events = %+v, proposal = %+v, want one event that wang approved", after.Events, p)
 	}

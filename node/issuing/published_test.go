@@ -24,51 +24,51 @@ func (c confirmations) AwaitPublished(ctx context.Context, r consensus.Receipt) 
 func TestWaitPublished(t *testing.T) {
 	w := apitest.Open(t)
 	var asked consensus.Receipt
-	confirmed := w.FrontWith(t, func(c *apitest.Config) {
-		c.Issuing.Publication = confirmations(func(_ context.Context, r consensus.Receipt) error {
+	confirmed := w.NewServerWith(t, func(c *apitest.Config) {
+		c.IssuingConfig.Publication = confirmations(func(_ context.Context, r consensus.Receipt) error {
 			asked = r
 			return nil
 		})
 	})
 
-	_, handle := apitest.Issue(t, w.Own)
+	_, handle := apitest.Issue(t, w.SigningIssuer)
 	var number *consensus.NumberError // tests share the authority
-	_, err := w.Registry.AppendBatch(t.Context(), w.Own.SignBatch(1<<40, apitest.Revoked(handle)...))
+	_, err := w.Registry.AppendBatch(t.Context(), w.SigningIssuer.SignBatch(1<<40, apitest.RevocationEvents(handle)...))
 	if !errors.As(err, &number) {
 		t.Fatalf("AppendBatch(far ahead) = %v, want the number expected", err)
 	}
 
-	signed := w.Own.SignBatch(number.Expected, apitest.Revoked(handle)...)
+	signed := w.SigningIssuer.SignBatch(number.Expected, apitest.RevocationEvents(handle)...)
 	push := apitest.Request{
-		Method: http.MethodPost,
-		Path:   "/v1/status-batches?wait=published",
-		Kind:   api.BatchMediaType,
-		Token:  w.OwnToken,
-		Body:   string(signed),
+		Method:      http.MethodPost,
+		Path:        "/v1/status-batches?wait=published",
+		ContentType: api.BatchMediaType,
+		Token:       w.SigningIssuerToken,
+		Body:        string(signed),
 	}
 	var first api.Receipt
-	apitest.Read(t, confirmed.Send(push), &first)
+	apitest.ReadJSON(t, confirmed.Send(push), &first)
 	if asked.Position != first.Position || asked.Digest != first.Digest {
 		t.Errorf("AwaitPublished was asked about %+v, want the receipt %+v", asked, first)
 	}
 
-	nobody := w.FrontWith(t, func(c *apitest.Config) {
-		c.Issuing.Publication = confirmations(func(ctx context.Context, _ consensus.Receipt) error {
+	nobody := w.NewServerWith(t, func(c *apitest.Config) {
+		c.IssuingConfig.Publication = confirmations(func(ctx context.Context, _ consensus.Receipt) error {
 			<-ctx.Done()
 			return ctx.Err()
 		})
 	})
 
-	nobody.Issuing.SetPublishTimeout(10 * time.Millisecond)
-	alone := w.Front(t)
-	for _, f := range []*apitest.Front{nobody, alone} {
+	nobody.IssuingHandler.SetPublishTimeout(10 * time.Millisecond)
+	alone := w.NewServer(t)
+	for _, f := range []*apitest.TestServer{nobody, alone} {
 		p := apitest.WantProblem(t, f.Send(push).Result(), http.StatusGatewayTimeout, "not-published")
 		if p.Receipt == nil || p.Receipt.Position != first.Position || p.Receipt.Digest != first.Digest {
 			t.Errorf("receipt in the problem = %+v, want %+v", p.Receipt, first)
 		}
 	}
 
-	before := w.Held()
+	before := w.RegistryState()
 	for _, query := range []string{
 		"?wait=durable",
 		"?wait=published&wait=published",
@@ -81,7 +81,7 @@ func TestWaitPublished(t *testing.T) {
 		apitest.WantProblem(t, confirmed.Send(bad).Result(), http.StatusBadRequest, "malformed")
 	}
 
-	if got := w.Held(); got != before {
+	if got := w.RegistryState(); got != before {
 		t.Errorf("after refused requests the registry holds %+v, want %+v", got, before)
 	}
 }

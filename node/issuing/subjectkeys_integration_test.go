@@ -24,49 +24,49 @@ import (
 func TestEventsByIdentifier(t *testing.T) {
 	k := newKeyed(t)
 	f := k.holding(k.one, k.two)
-	apitest.WantProblem(t, f.Send(k.said(apitest.Licence, "revoked")).Result(), http.StatusConflict, "no-subject-key")
+	apitest.WantProblem(t, f.Send(k.said(apitest.LicenceID, "revoked")).Result(), http.StatusConflict, "no-subject-key")
 	apitest.WantProblem(
 		t,
-		f.Send(k.asked(apitest.Licence, k.OperatedToken)).Result(),
+		f.Send(k.asked(apitest.LicenceID, k.OperatedIssuerToken)).Result(),
 		http.StatusConflict,
 		"no-subject-key",
 	)
 	k.name(k.one)
 
 	var receipt api.Receipt
-	apitest.Read(t, f.Send(k.said(strings.ToLower(apitest.Licence), "suspended")), &receipt)
+	apitest.ReadJSON(t, f.Send(k.said(strings.ToLower(apitest.LicenceID), "suspended")), &receipt)
 	if err := k.WaitHead(t.Context()); err != nil {
 		t.Fatal(err)
 	}
 
 	var status api.CredentialStatus
-	apitest.Read(t, f.Send(k.asked(apitest.Licence, k.OperatedToken)), &status)
+	apitest.ReadJSON(t, f.Send(k.asked(apitest.LicenceID, k.OperatedIssuerToken)), &status)
 	if len(status.Statuses) != 1 ||
 		status.Statuses[0].Status != statuslog.StatusSuspended ||
-		status.Subject != k.one.Subject(apitest.Licence) {
+		status.Subject != k.one.Subject(apitest.LicenceID) {
 		t.Errorf("status = %+v, want suspended under the subject of the key", status)
 	}
 
-	apitest.Read(t, f.Send(k.asked(apitest.Licence, k.OwnToken)), &status)
+	apitest.ReadJSON(t, f.Send(k.asked(apitest.LicenceID, k.SigningIssuerToken)), &status)
 	if len(status.Statuses) != 0 {
 		t.Errorf("status for another authority = %+v, want none", status)
 	}
 
-	apitest.Read(t, f.Send(k.asked(apitest.OtherLicence, k.OperatedToken)), &status)
-	if len(status.Statuses) != 0 || status.Subject != k.one.Subject(apitest.OtherLicence) {
+	apitest.ReadJSON(t, f.Send(k.asked(apitest.OtherLicenceID, k.OperatedIssuerToken)), &status)
+	if len(status.Statuses) != 0 || status.Subject != k.one.Subject(apitest.OtherLicenceID) {
 		t.Errorf("status of another credential = %+v, want none", status)
 	}
 
 	k.name(k.two, k.one)
-	apitest.Read(t, f.Send(k.said(apitest.Licence, "valid")), &receipt) // must use the subject of the suspension
+	apitest.ReadJSON(t, f.Send(k.said(apitest.LicenceID, "valid")), &receipt) // must use the subject of the suspension
 	status = api.CredentialStatus{}
-	apitest.Read(t, f.Send(k.asked(apitest.Licence, k.OperatedToken)), &status)
+	apitest.ReadJSON(t, f.Send(k.asked(apitest.LicenceID, k.OperatedIssuerToken)), &status)
 	if len(status.Statuses) != 1 || status.Statuses[0].Status != statuslog.StatusValid {
 		t.Errorf("status after the lift = %+v, want valid", status)
 	}
 
 	// the next version, so it supersedes under that subject too
-	apitest.Read(t, f.Send(k.said(apitest.OtherLicence, "revoked")), &receipt)
+	apitest.ReadJSON(t, f.Send(k.said(apitest.OtherLicenceID, "revoked")), &receipt)
 	if err := k.WaitHead(t.Context()); err != nil {
 		t.Fatal(err)
 	}
@@ -75,10 +75,10 @@ func TestEventsByIdentifier(t *testing.T) {
 	defer tx.Close()
 
 	for subject, want := range map[trust.Subject]int{
-		k.one.Subject(apitest.Licence):      2,
-		k.two.Subject(apitest.Licence):      0,
-		k.one.Subject(apitest.OtherLicence): 0,
-		k.two.Subject(apitest.OtherLicence): 1,
+		k.one.Subject(apitest.LicenceID):      2,
+		k.two.Subject(apitest.LicenceID):      0,
+		k.one.Subject(apitest.OtherLicenceID): 0,
+		k.two.Subject(apitest.OtherLicenceID): 1,
 	} {
 		entries, err := tx.Events(sample.Code, "", statuslog.KindCredential, subject)
 		if err != nil || len(entries) != want {
@@ -87,7 +87,7 @@ func TestEventsByIdentifier(t *testing.T) {
 	}
 
 	for _, secret := range []string{
-		apitest.Licence,
+		apitest.LicenceID,
 		"20230000403",
 		hex.EncodeToString(k.one.Bytes()),
 		hex.EncodeToString(k.two.Bytes()),
@@ -107,12 +107,12 @@ func TestHandleAndIdentifierShareAStatus(t *testing.T) {
 	lookUp := func(in api.StatusRequest) (status api.CredentialStatus) {
 		in.Province = sample.Code
 		body := apitest.Must[[]byte](t)(strictjson.Marshal(in))
-		apitest.Read(t, f.Send(apitest.Request{
-			Method: http.MethodPost,
-			Path:   apitest.StatusPath,
-			Kind:   route.JSONType,
-			Token:  k.OperatedToken,
-			Body:   string(body),
+		apitest.ReadJSON(t, f.Send(apitest.Request{
+			Method:      http.MethodPost,
+			Path:        apitest.StatusPath,
+			ContentType: route.JSONType,
+			Token:       k.OperatedIssuerToken,
+			Body:        string(body),
 		}), &status)
 		return status
 	}
@@ -121,7 +121,7 @@ func TestHandleAndIdentifierShareAStatus(t *testing.T) {
 	for i := range ids {
 		ids[i] = apitest.Must[identifier.Licence](t)(identifier.NewLicence(
 			sample.CredentialType,
-			k.Operated.Code,
+			k.OperatedIssuer.Code,
 			fmt.Sprint(i),
 			1,
 		)).Text()
@@ -133,25 +133,25 @@ func TestHandleAndIdentifierShareAStatus(t *testing.T) {
 		t.Fatalf("handle after the rotation = %q, want %q", got, handles[0])
 	}
 
-	if got := lookUp(api.StatusRequest{Identifier: apitest.Licence}).Handle; got != "" {
+	if got := lookUp(api.StatusRequest{Identifier: apitest.LicenceID}).Handle; got != "" {
 		t.Errorf("handle of a type without codes = %q, want none", got)
 	}
 
 	body := apitest.Must[[]byte](t)(strictjson.Marshal(api.Events{
-		Authority: k.Operated.Code,
+		Authority: k.OperatedIssuer.Code,
 		Events: []api.Event{
 			{Identifier: strings.TrimPrefix(ids[0], identifier.Root+"."), Status: "revoked"},
 			{Handle: handles[1], Status: "revoked"},
 		},
 	}))
-	apitest.Read(
+	apitest.ReadJSON(
 		t,
 		f.Send(apitest.Request{
-			Method: http.MethodPost,
-			Path:   apitest.BatchesPath,
-			Kind:   route.JSONType,
-			Token:  k.OperatedToken,
-			Body:   string(body),
+			Method:      http.MethodPost,
+			Path:        apitest.BatchesPath,
+			ContentType: route.JSONType,
+			Token:       k.OperatedIssuerToken,
+			Body:        string(body),
 		}),
 		new(api.Receipt),
 	)
@@ -164,7 +164,7 @@ func TestHandleAndIdentifierShareAStatus(t *testing.T) {
 	apitest.WantProblem(t, f.Send(k.said("JY23101010000002", "revoked")).Result(), http.StatusBadRequest, "malformed")
 	apitest.WantProblem(
 		t,
-		f.Send(k.asked("JY23101010000002", k.OperatedToken)).Result(),
+		f.Send(k.asked("JY23101010000002", k.OperatedIssuerToken)).Result(),
 		http.StatusBadRequest,
 		"malformed",
 	)

@@ -56,10 +56,10 @@ func newKeyed(t *testing.T) *keyed {
 	})
 
 	tokens := filepath.Join(t.TempDir(), "access.yaml")
-	w := &apitest.World{Province: p, Own: p.Issuers[0], Operated: p.Issuers[1]}
-	w.OwnToken = apitest.Must[string](t)(access.AddToken(tokens, "own", w.Own.Code))
-	w.OperatedToken = apitest.Must[string](t)(access.AddToken(tokens, "operated", w.Operated.Code))
-	second := apitest.Must[string](t)(access.AddToken(tokens, "second", w.Operated.Code))
+	w := &apitest.World{Province: p, SigningIssuer: p.Issuers[0], OperatedIssuer: p.Issuers[1]}
+	w.SigningIssuerToken = apitest.Must[string](t)(access.AddToken(tokens, "own", w.SigningIssuer.Code))
+	w.OperatedIssuerToken = apitest.Must[string](t)(access.AddToken(tokens, "operated", w.OperatedIssuer.Code))
+	second := apitest.Must[string](t)(access.AddToken(tokens, "second", w.OperatedIssuer.Code))
 	w.Tokens = apitest.Must[*access.Tokens](t)(access.OpenTokens(tokens))
 	key := func(b byte) *statuslog.SubjectKey {
 		return apitest.Must[*statuslog.SubjectKey](t)(
@@ -92,32 +92,32 @@ func (k *keyed) name(keys ...*statuslog.SubjectKey) {
 	}
 }
 
-func (k *keyed) holding(keys ...*statuslog.SubjectKey) *apitest.Front {
-	return k.FrontWith(k.t, func(c *apitest.Config) { c.SubjectKeys = heldKeys(keys) })
+func (k *keyed) holding(keys ...*statuslog.SubjectKey) *apitest.TestServer {
+	return k.NewServerWith(k.t, func(c *apitest.Config) { c.SubjectKeys = heldKeys(keys) })
 }
 
 func (k *keyed) asked(id, token string) apitest.Request {
 	body := apitest.Must[[]byte](k.t)(strictjson.Marshal(api.StatusRequest{Province: sample.Code, Identifier: id}))
 	return apitest.Request{
-		Method: http.MethodPost,
-		Path:   apitest.StatusPath,
-		Kind:   route.JSONType,
-		Token:  token,
-		Body:   string(body),
+		Method:      http.MethodPost,
+		Path:        apitest.StatusPath,
+		ContentType: route.JSONType,
+		Token:       token,
+		Body:        string(body),
 	}
 }
 
 func (k *keyed) said(id, status string) apitest.Request {
 	body := apitest.Must[[]byte](k.t)(strictjson.Marshal(api.Events{
-		Authority: k.Operated.Code,
+		Authority: k.OperatedIssuer.Code,
 		Events:    []api.Event{{Identifier: id, Status: status}},
 	}))
 	return apitest.Request{
-		Method: http.MethodPost,
-		Path:   apitest.BatchesPath,
-		Kind:   route.JSONType,
-		Token:  k.OperatedToken,
-		Body:   string(body),
+		Method:      http.MethodPost,
+		Path:        apitest.BatchesPath,
+		ContentType: route.JSONType,
+		Token:       k.OperatedIssuerToken,
+		Body:        string(body),
 	}
 }
 
@@ -129,11 +129,11 @@ func TestStatusByIdentifierIsRefused(t *testing.T) {
 	f := k.holding(k.two)
 	body := func(text string) apitest.Request {
 		return apitest.Request{
-			Method: http.MethodPost,
-			Path:   apitest.StatusPath,
-			Kind:   route.JSONType,
-			Token:  k.OwnToken,
-			Body:   text,
+			Method:      http.MethodPost,
+			Path:        apitest.StatusPath,
+			ContentType: route.JSONType,
+			Token:       k.SigningIssuerToken,
+			Body:        text,
 		}
 	}
 
@@ -144,23 +144,23 @@ func TestStatusByIdentifierIsRefused(t *testing.T) {
 		status int
 		code   string
 	}{
-		{"no token", k.asked(apitest.Licence, ""), http.StatusUnauthorized, "unauthorized"},
-		{"unknown token", k.asked(apitest.Licence, "ht_x"), http.StatusUnauthorized, "unauthorized"},
+		{"no token", k.asked(apitest.LicenceID, ""), http.StatusUnauthorized, "unauthorized"},
+		{"unknown token", k.asked(apitest.LicenceID, "ht_x"), http.StatusUnauthorized, "unauthorized"},
 		{
 			"earlier key not held",
-			k.asked(apitest.Licence, k.OwnToken),
+			k.asked(apitest.LicenceID, k.SigningIssuerToken),
 			http.StatusServiceUnavailable,
 			"subject-key-missing",
 		},
 		{
 			"events, earlier key not held",
-			k.said(apitest.Licence, "revoked"),
+			k.said(apitest.LicenceID, "revoked"),
 			http.StatusServiceUnavailable,
 			"subject-key-missing",
 		},
-		{"no identifier", k.asked("", k.OwnToken), http.StatusBadRequest, "malformed"},
-		{"blank in the identifier", k.asked("a b", k.OwnToken), http.StatusBadRequest, "malformed"},
-		{"too long an identifier", k.asked(strings.Repeat("1", 257), k.OwnToken), http.StatusBadRequest, "malformed"},
+		{"no identifier", k.asked("", k.SigningIssuerToken), http.StatusBadRequest, "malformed"},
+		{"blank in the identifier", k.asked("a b", k.SigningIssuerToken), http.StatusBadRequest, "malformed"},
+		{"too long an identifier", k.asked(strings.Repeat("1", 257), k.SigningIssuerToken), http.StatusBadRequest, "malformed"},
 		{"blank in an event's identifier", k.said("a b", "revoked"), http.StatusBadRequest, "malformed"},
 		{
 			"handle and identifier",
@@ -173,14 +173,14 @@ func TestStatusByIdentifierIsRefused(t *testing.T) {
 		{"unknown province", body(`{"province":"990000","identifier":"1"}`), http.StatusForbidden, "unknown-province"},
 		{
 			"another province",
-			body(fmt.Sprintf(`{"province":"440000","identifier":%q}`, apitest.Licence)),
+			body(fmt.Sprintf(`{"province":"440000","identifier":%q}`, apitest.LicenceID)),
 			http.StatusForbidden,
 			"forbidden",
 		},
 		{"keys without a token", apitest.Request{Path: "/v1/subject-keys"}, http.StatusUnauthorized, "unauthorized"},
 		{
 			"keys, one not held",
-			apitest.Request{Path: "/v1/subject-keys", Token: k.OwnToken},
+			apitest.Request{Path: "/v1/subject-keys", Token: k.SigningIssuerToken},
 			http.StatusServiceUnavailable,
 			"subject-key-missing",
 		},
@@ -194,7 +194,7 @@ func TestStatusByIdentifierIsRefused(t *testing.T) {
 	var status api.CredentialStatus
 	in := body(fmt.Sprintf(`{"province":"310000","handle":"%s"}`, handle))
 	in.Token = ""
-	apitest.Read(t, f.Send(in), &status)
+	apitest.ReadJSON(t, f.Send(in), &status)
 	if len(status.Statuses) != 0 || !status.Subject.IsZero() {
 		t.Errorf("status of a handle = %+v, want none", status)
 	}
@@ -204,9 +204,9 @@ func TestStatusByIdentifierIsRefused(t *testing.T) {
 func TestSubjectKeysForAuthorities(t *testing.T) {
 	k := newKeyed(t)
 	k.name(k.two, k.one)
-	out := k.holding(k.one, k.two).Send(apitest.Request{Path: "/v1/subject-keys", Token: k.OwnToken})
+	out := k.holding(k.one, k.two).Send(apitest.Request{Path: "/v1/subject-keys", Token: k.SigningIssuerToken})
 	var answer api.SubjectKeys
-	apitest.Read(t, out, &answer)
+	apitest.ReadJSON(t, out, &answer)
 	if len(answer.Keys) != 2 ||
 		answer.Keys[0].Key != hex.EncodeToString(k.two.Bytes()) ||
 		answer.Keys[1].Digest != k.one.Digest() {

@@ -20,18 +20,18 @@ func TestRequestsWithoutTheFile(t *testing.T) {
 	front := k.holding(k.one)
 	post := func(token, path string, body any) apitest.Request {
 		return apitest.Request{
-			Method: http.MethodPost,
-			Path:   path,
-			Kind:   route.JSONType,
-			Token:  token,
-			Body:   string(trusttest.Must(strictjson.Marshal(body))),
+			Method:      http.MethodPost,
+			Path:        path,
+			ContentType: route.JSONType,
+			Token:       token,
+			Body:        string(trusttest.Must(strictjson.Marshal(body))),
 		}
 	}
 
 	affirmed := []trust.Digest{{1}}
 	unknown := []trust.Digest{{2}}
-	apitest.Read(t, front.Send(post(k.OperatedToken, apitest.BatchesPath, api.Events{
-		Authority: k.Operated.Code,
+	apitest.ReadJSON(t, front.Send(post(k.OperatedIssuerToken, apitest.BatchesPath, api.Events{
+		Authority: k.OperatedIssuer.Code,
 		Events:    []api.Event{{Kind: "affirmation", File: affirmed[0], Status: "valid", Expires: statuslog.NoExpiry}},
 	})), new(api.Receipt))
 
@@ -43,7 +43,7 @@ func TestRequestsWithoutTheFile(t *testing.T) {
 
 	t.Run("another authority's file looks like an unknown one", func(t *testing.T) {
 		read := func(ranges []trust.Digest) string {
-			return front.Send(post(k.OwnToken, history, api.HistoryRequest{Ranges: ranges})).Body.String()
+			return front.Send(post(k.SigningIssuerToken, history, api.HistoryRequest{Ranges: ranges})).Body.String()
 		}
 
 		if got, want := read(affirmed), read(unknown); got != want {
@@ -110,9 +110,9 @@ func TestRequestsWithoutTheFile(t *testing.T) {
 		},
 	} {
 		t.Run(tt.name, func(t *testing.T) {
-			token := k.OperatedToken
+			token := k.OperatedIssuerToken
 			if tt.byOther {
-				token = k.OwnToken
+				token = k.SigningIssuerToken
 			}
 
 			var got struct {

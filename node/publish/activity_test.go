@@ -15,21 +15,21 @@ func TestActivity(t *testing.T) {
 
 	w := apitest.Open(t)
 	for range batches {
-		_, handle := apitest.Issue(t, w.Operated)
-		if _, err := w.SetStatus(t.Context(), w.Operated, statuslog.StatusRevoked, handle); err != nil {
+		_, handle := apitest.Issue(t, w.OperatedIssuer)
+		if _, err := w.SetStatus(t.Context(), w.OperatedIssuer, statuslog.StatusRevoked, handle); err != nil {
 			t.Fatal(err)
 		}
 	}
 
-	front := w.FrontWith(t, apitest.With(t, feed.Feature(), w.Host()))
+	front := w.NewServerWith(t, apitest.WithFeature(t, feed.Feature(), w.NewFeatureHost()))
 	read := func(t *testing.T, token, query string) (page api.Activity) {
-		apitest.Read(t, front.Send(apitest.Request{Path: "/v1/authority/activity" + query, Token: token}), &page)
+		apitest.ReadJSON(t, front.Send(apitest.Request{Path: "/v1/authority/activity" + query, Token: token}), &page)
 		return page
 	}
 
 	t.Run("pages, newest first", func(t *testing.T) {
-		first := read(t, w.OperatedToken, "")
-		second := read(t, w.OperatedToken, fmt.Sprint("?before=", first.Next))
+		first := read(t, w.OperatedIssuerToken, "")
+		second := read(t, w.OperatedIssuerToken, fmt.Sprint("?before=", first.Next))
 		if len(first.Changes) != 20 || len(second.Changes) != 2 || second.Next != 0 {
 			t.Fatalf("pages = %+v and %+v, want 20 changes and the last 2", first, second)
 		}
@@ -49,7 +49,7 @@ func TestActivity(t *testing.T) {
 	})
 
 	t.Run("hidden from other authorities", func(t *testing.T) {
-		if page := read(t, w.OwnToken, ""); len(page.Changes) > 0 {
+		if page := read(t, w.SigningIssuerToken, ""); len(page.Changes) > 0 {
 			t.Errorf("activity = %+v, want none", page)
 		}
 	})

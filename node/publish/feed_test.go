@@ -31,9 +31,9 @@ func (r polledReader) Changed() <-chan struct{} {
 func TestFeedEndsWithItsToken(t *testing.T) {
 	w := apitest.Open(t)
 	tokens := access.NewTokens(nil) // those of the world are shared
-	tokens.Set(access.Source{}, []access.Principal{trusttest.Must(w.Tokens.Principal(w.OwnToken))})
-	f := w.FrontWith(t, func(c *apitest.Config) {
-		apitest.With(t, feed.Feature(), w.Host())(c)
+	tokens.Set(access.Source{}, []access.Principal{trusttest.Must(w.Tokens.Principal(w.SigningIssuerToken))})
+	f := w.NewServerWith(t, func(c *apitest.Config) {
+		apitest.WithFeature(t, feed.Feature(), w.NewFeatureHost())(c)
 		c.Tokens = tokens
 		c.Reader = polledReader{c.Reader, func() { tokens.Set(access.Source{}, nil) }}
 	})
@@ -42,10 +42,10 @@ func TestFeedEndsWithItsToken(t *testing.T) {
 	for page.More {
 		path := "/v1/feed/310000?after=" + page.Next
 		page = api.Page{}
-		apitest.Read(t, f.Send(apitest.Request{Path: path, Token: w.OwnToken}), &page)
+		apitest.ReadJSON(t, f.Send(apitest.Request{Path: path, Token: w.SigningIssuerToken}), &page)
 	}
 
-	got := f.Send(apitest.Request{Path: "/v1/feed/310000?wait=1&after=" + page.Next, Token: w.OwnToken})
+	got := f.Send(apitest.Request{Path: "/v1/feed/310000?wait=1&after=" + page.Next, Token: w.SigningIssuerToken})
 	if got.Code != http.StatusUnauthorized {
 		t.Errorf("status %d after the token was removed during the wait, want 401", got.Code)
 	}
@@ -53,23 +53,23 @@ func TestFeedEndsWithItsToken(t *testing.T) {
 
 func TestFeedWaitsForAChange(t *testing.T) {
 	w := apitest.Open(t)
-	_, handle := apitest.Issue(t, w.Operated)
+	_, handle := apitest.Issue(t, w.OperatedIssuer)
 	var writer sync.WaitGroup
 	defer writer.Wait()
 
 	revoke := func() {
-		if _, err := w.SetStatus(t.Context(), w.Operated, statuslog.StatusRevoked, handle); err != nil {
+		if _, err := w.SetStatus(t.Context(), w.OperatedIssuer, statuslog.StatusRevoked, handle); err != nil {
 			t.Error(err)
 		}
 	}
 
-	f := w.FrontWith(t, func(c *apitest.Config) {
-		apitest.With(t, feed.Feature(), w.Host())(c)
+	f := w.NewServerWith(t, func(c *apitest.Config) {
+		apitest.WithFeature(t, feed.Feature(), w.NewFeatureHost())(c)
 		c.Reader = polledReader{c.Reader, sync.OnceFunc(func() { writer.Go(revoke) })}
 	})
 
 	get := func(query string) (p api.Page) {
-		apitest.Read(t, f.Send(apitest.Request{Path: "/v1/feed/310000?" + query, Token: w.OwnToken}), &p)
+		apitest.ReadJSON(t, f.Send(apitest.Request{Path: "/v1/feed/310000?" + query, Token: w.SigningIssuerToken}), &p)
 		return p
 	}
 
@@ -81,7 +81,7 @@ func TestFeedWaitsForAChange(t *testing.T) {
 	page = get("wait=30&after=" + page.Next)
 	c := page.Changes
 	if len(c) != 1 ||
-		c[0].Subject != apitest.Revoked(handle)[0].Subject ||
+		c[0].Subject != apitest.RevocationEvents(handle)[0].Subject ||
 		c[0].Status != statuslog.StatusRevoked ||
 		page.Reset != "" {
 		t.Errorf("page %+v, want only the revocation", page)
@@ -107,21 +107,21 @@ func (a *countingAudit) Add(auditlog.Entry) { a.entries++ }
 func TestEmptyPollsAreNotAudited(t *testing.T) {
 	w := apitest.Open(t)
 	audit := new(countingAudit)
-	_, handle := apitest.Issue(t, w.Operated)
-	if _, err := w.SetStatus(t.Context(), w.Operated, statuslog.StatusRevoked, handle); err != nil {
+	_, handle := apitest.Issue(t, w.OperatedIssuer)
+	if _, err := w.SetStatus(t.Context(), w.OperatedIssuer, statuslog.StatusRevoked, handle); err != nil {
 		t.Fatal(err)
 	}
 
-	f := w.FrontWith(t, func(c *apitest.Config) {
-		apitest.With(t, feed.Feature(), w.Host())(c)
+	f := w.NewServerWith(t, func(c *apitest.Config) {
+		apitest.WithFeature(t, feed.Feature(), w.NewFeatureHost())(c)
 		c.Audit = audit
 	})
 
 	var page api.OwnBatches
 	for range 3 {
-		apitest.Read(t, f.Send(apitest.Request{
+		apitest.ReadJSON(t, f.Send(apitest.Request{
 			Path:  "/v1/authority/batches?after=" + page.Next,
-			Token: w.OperatedToken,
+			Token: w.OperatedIssuerToken,
 		}), &page)
 	}
 
@@ -136,8 +136,8 @@ func (busyLeader) Linearize(context.Context) error { return consensus.ErrBusy }
 
 func TestFeedRejections(t *testing.T) {
 	w := apitest.Open(t)
-	f := w.FrontWith(t, func(c *apitest.Config) {
-		apitest.With(t, feed.Feature(), w.Host())(c)
+	f := w.NewServerWith(t, func(c *apitest.Config) {
+		apitest.WithFeature(t, feed.Feature(), w.NewFeatureHost())(c)
 		c.Consistency = busyLeader{c.Consistency}
 	})
 
@@ -152,7 +152,7 @@ func TestFeedRejections(t *testing.T) {
 		// A node that may be behind must not reset a reader.
 		"310000?after=1.0.99999999.1.0000000000000001": http.StatusServiceUnavailable,
 	} {
-		if got := f.Send(apitest.Request{Path: "/v1/feed/" + path, Token: w.OwnToken}); got.Code != want {
+		if got := f.Send(apitest.Request{Path: "/v1/feed/" + path, Token: w.SigningIssuerToken}); got.Code != want {
 			t.Errorf("%s: status %d %s, want %d", path, got.Code, got.Body, want)
 		}
 

@@ -18,12 +18,12 @@ import (
 	"github.com/hutong-project/hutong/trust/offline/delta"
 )
 
-func serve(t *testing.T, w *apitest.World, followers *[]string) *apitest.Front {
+func serve(t *testing.T, w *apitest.World, followers *[]string) *apitest.TestServer {
 	service := mirrorfiles.Feature()
-	host := w.Host()
+	host := w.NewFeatureHost()
 	host.Config.API.Followers = followers
 	host.Settings = apitest.Must[*livesettings.Store](t)(livesettings.Open(host.Config, nil, nil))
-	f := w.FrontWith(t, apitest.With(t, service, host))
+	f := w.NewServerWith(t, apitest.WithFeature(t, service, host))
 	var group sync.WaitGroup
 	group.Go(func() { _ = service.Run(t.Context()) })
 	t.Cleanup(group.Wait)
@@ -41,7 +41,7 @@ func TestWhoMayRead(t *testing.T) {
 		{nil, "10.1.2.3", "", http.StatusOK},
 		{nil, "192.0.2.1", "", http.StatusUnauthorized},
 		{nil, "192.0.2.1", "wrong", http.StatusUnauthorized},
-		{nil, "192.0.2.1", w.OwnToken, http.StatusOK},
+		{nil, "192.0.2.1", w.SigningIssuerToken, http.StatusOK},
 		{&[]string{"192.0.2.0/24"}, "192.0.2.1", "", http.StatusOK},
 		{&[]string{}, "127.0.0.1", "", http.StatusUnauthorized},
 	} {
@@ -96,9 +96,9 @@ func TestOnlyImmutableFilesMayBeCached(t *testing.T) {
 	w := apitest.Open(t)
 	open := serve(t, w, &[]string{"0.0.0.0/0"})
 	closed := serve(t, w, &[]string{})
-	get := func(f *apitest.Front, name string, status int, cache string) []byte {
+	get := func(f *apitest.TestServer, name string, status int, cache string) []byte {
 		t.Helper()
-		out := f.Send(apitest.Request{Path: files.URLPath + name, Token: w.OwnToken})
+		out := f.Send(apitest.Request{Path: files.URLPath + name, Token: w.SigningIssuerToken})
 		if got := out.Header().Get("Cache-Control"); out.Code != status || got != cache {
 			t.Fatalf("%s: status %d with %q, want %d with %q", name, out.Code, got, status, cache)
 		}

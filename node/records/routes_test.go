@@ -54,8 +54,8 @@ func (*fakeRecords) State() api.RecordsState { return api.RecordsState{} }
 // with makes a server write and read the given records.
 func with(notes *fakeRecords) func(*apitest.Config) {
 	return func(c *apitest.Config) {
-		c.Verifying.Records = notes
-		c.More = func(f *apitest.Front) []route.Route { return records.Routes(f.Shared, notes) }
+		c.VerifyConfig.Records = notes
+		c.ExtraRoutes = func(f *apitest.TestServer) []route.Route { return records.Routes(f.Shared, notes) }
 	}
 }
 
@@ -66,11 +66,11 @@ const askUses = "/v1/credentials/uses"
 func TestVerdictsLeaveRecords(t *testing.T) {
 	w := apitest.Open(t)
 	notes := &fakeRecords{}
-	f := w.FrontWith(t, with(notes))
-	text, handle := apitest.Issue(t, w.Own)
-	for _, token := range []string{"", w.OperatedToken, "ht_unknown"} {
+	f := w.NewServerWith(t, with(notes))
+	text, handle := apitest.Issue(t, w.SigningIssuer)
+	for _, token := range []string{"", w.OperatedIssuerToken, "ht_unknown"} {
 		var v verdict.Verdict
-		apitest.Read(t, f.Send(apitest.Request{
+		apitest.ReadJSON(t, f.Send(apitest.Request{
 			Method: http.MethodPost,
 			Path:   "/v1/verify",
 			Token:  token,
@@ -84,7 +84,7 @@ func TestVerdictsLeaveRecords(t *testing.T) {
 	subject := statuslog.HandleSubject(handle[:])
 	want := []string{
 		fmt.Sprintf("valid %q %s", "", subject),
-		fmt.Sprintf("valid %q %s", w.Operated.Code, subject),
+		fmt.Sprintf("valid %q %s", w.OperatedIssuer.Code, subject),
 		fmt.Sprintf("valid %q %s", "", subject),
 	}
 	if !slices.Equal(notes.judged, want) {
@@ -104,11 +104,11 @@ func TestUsesAccess(t *testing.T) {
 	w := apitest.Open(t)
 	notes := &fakeRecords{}
 	path := filepath.Join(t.TempDir(), "access.yaml")
-	own := apitest.Must[string](t)(access.AddToken(path, "own", w.Own.Code))
+	own := apitest.Must[string](t)(access.AddToken(path, "own", w.SigningIssuer.Code))
 	operator := apitest.Must[string](t)(access.AddOperatorToken(path, "operator"))
 	platform := apitest.Must[string](t)(access.AddHoldersToken(path, "platform"))
 	tokens := apitest.Must[*access.Tokens](t)(access.OpenTokens(path))
-	f := w.FrontWith(t, func(cfg *apitest.Config) {
+	f := w.NewServerWith(t, func(cfg *apitest.Config) {
 		with(notes)(cfg)
 		cfg.Tokens = tokens
 	})
@@ -118,11 +118,11 @@ func TestUsesAccess(t *testing.T) {
 	bySubject := `{"subject":"` + statuslog.HandleSubject(handle[:]).String() + `"}`
 	ask := func(token, body string) *http.Response {
 		return f.Send(apitest.Request{
-			Method: http.MethodPost,
-			Path:   askUses,
-			Token:  token,
-			Kind:   "application/json",
-			Body:   body,
+			Method:      http.MethodPost,
+			Path:        askUses,
+			Token:       token,
+			ContentType: "application/json",
+			Body:        body,
 		}).Result()
 	}
 
@@ -132,8 +132,8 @@ func TestUsesAccess(t *testing.T) {
 		status           int
 		code             string
 	}{
-		{"the issuer", own, byHandle, w.Own.Code, 200, ""},
-		{"the issuer, by subject", own, bySubject, w.Own.Code, 200, ""},
+		{"the issuer", own, byHandle, w.SigningIssuer.Code, 200, ""},
+		{"the issuer, by subject", own, bySubject, w.SigningIssuer.Code, 200, ""},
 		{"the platform", platform, byHandle, "", 200, ""},
 		{"the platform, by subject", platform, bySubject, "", 400, "malformed"},
 		{"an operator", operator, byHandle, "", 403, "forbidden"},
@@ -174,10 +174,10 @@ func TestUsesAccess(t *testing.T) {
 		{Path: "/v1/subject-keys"},
 		{Path: "/v1/snapshot"},
 		{
-			Method: http.MethodPost,
-			Path:   apitest.StatusPath,
-			Kind:   "application/json",
-			Body:   `{"province":"310000","identifier":"` + apitest.Licence + `"}`,
+			Method:      http.MethodPost,
+			Path:        apitest.StatusPath,
+			ContentType: "application/json",
+			Body:        `{"province":"310000","identifier":"` + apitest.LicenceID + `"}`,
 		},
 	} {
 		r.Token = platform
@@ -204,13 +204,13 @@ func TestUsesResponse(t *testing.T) {
 			Reasons:          []string{"credential-revoked", "of-a-later-version"},
 		}},
 	}
-	f := w.FrontWith(t, with(notes))
+	f := w.NewServerWith(t, with(notes))
 	out := f.Send(apitest.Request{
-		Method: http.MethodPost,
-		Path:   askUses,
-		Token:  w.OwnToken,
-		Kind:   "application/json",
-		Body:   `{"subject":"` + strings.Repeat("09", 32) + `","limit":1}`,
+		Method:      http.MethodPost,
+		Path:        askUses,
+		Token:       w.SigningIssuerToken,
+		ContentType: "application/json",
+		Body:        `{"subject":"` + strings.Repeat("09", 32) + `","limit":1}`,
 	})
 	const want = `{"province":"310000","since":"2027-01-15T08:00:00Z","queriesSince":"2023-11-14T22:13:20Z","missing":["node-2"],"uses":[{"time":"2027-01-15T08:01:40Z","province":"330000",` +
 		`"requester":"A","authority":"B","result":"invalid","reasons":[{"code":"credential-revoked","zh":"证照已被吊销","en":"The credential has been revoked."},` +
@@ -227,25 +227,25 @@ func TestUsesResponse(t *testing.T) {
 // TestUsesBadRequests checks that errors do not repeat the request.
 func TestUsesBadRequests(t *testing.T) {
 	w := apitest.Open(t)
-	f := w.FrontWith(t, with(&fakeRecords{}))
+	f := w.NewServerWith(t, with(&fakeRecords{}))
 	for body, status := range map[string]int{
 		`{}`:                  400,
 		`{"handle":"secret"}`: 400,
-		`{"handle":"` + strings.Repeat("0", 32) + `","identifier":"` + apitest.Licence + `"}`:        400,
+		`{"handle":"` + strings.Repeat("0", 32) + `","identifier":"` + apitest.LicenceID + `"}`:      400,
 		`{"subject":"` + strings.Repeat("09", 32) + `","limit":1025}`:                                400,
 		`{"subject":"` + strings.Repeat("09", 32) + `","before":"secret"}`:                           400,
 		`{"subject":"` + strings.Repeat("09", 32) + `","before":"` + strings.Repeat("00", 25) + `"}`: 400,
 		`{"subject":"` + strings.Repeat("09", 32) + `","province":"330000"}`:                         403,
 		`{"subject":"` + strings.Repeat("09", 32) + `","secret":1}`:                                  400,
 		// the province names no subject key
-		`{"identifier":"` + apitest.Licence + `"}`: 409,
+		`{"identifier":"` + apitest.LicenceID + `"}`: 409,
 	} {
 		out := f.Send(apitest.Request{
-			Method: http.MethodPost,
-			Path:   askUses,
-			Token:  w.OwnToken,
-			Kind:   "application/json",
-			Body:   body,
+			Method:      http.MethodPost,
+			Path:        askUses,
+			Token:       w.SigningIssuerToken,
+			ContentType: "application/json",
+			Body:        body,
 		})
 		if out.Code != status ||
 			(strings.Contains(out.Body.String(), "secret") && !strings.Contains(body, `"secret":`)) {
@@ -253,7 +253,7 @@ func TestUsesBadRequests(t *testing.T) {
 		}
 	}
 
-	out := w.Front(t).Send(apitest.Request{Method: http.MethodPost, Path: askUses, Token: w.OwnToken})
+	out := w.NewServer(t).Send(apitest.Request{Method: http.MethodPost, Path: askUses, Token: w.SigningIssuerToken})
 	if out.Code != http.StatusNotFound {
 		t.Errorf("without records = %d, want 404", out.Code)
 	}

@@ -16,8 +16,8 @@ import (
 // response may change or be lost.
 func TestSwitchInTraffic(t *testing.T) {
 	w := apitest.Open(t)
-	f := w.Front(t)
-	good, _ := apitest.Issue(t, w.Own)
+	f := w.NewServer(t)
+	good, _ := apitest.Issue(t, w.SigningIssuer)
 	body := strings.Repeat(good+"\n", 100)
 	begun := make(chan struct{})
 	ended := make(chan struct{})
@@ -41,7 +41,7 @@ func TestSwitchInTraffic(t *testing.T) {
 		}
 
 		var v verdict.Verdict
-		apitest.Read(t, f.Send(apitest.Request{Method: http.MethodPost, Path: apitest.VerifyPath, Body: good}), &v)
+		apitest.ReadJSON(t, f.Send(apitest.Request{Method: http.MethodPost, Path: apitest.VerifyPath, Body: good}), &v)
 		if v.Result != verdict.Valid {
 			t.Errorf("a good credential is %s", v.Result)
 		}

@@ -66,9 +66,9 @@ func TestLiveCodeInAParameterIsNotSent(t *testing.T) {
 		shape("number", "", live, pattern.Digits, pattern.Live),
 		shape("paper", "", printed, pattern.Digits, pattern.Printed))
 	sender := new(countingSender)
-	f := w.FrontWith(t, func(c *apitest.Config) {
+	f := w.NewServerWith(t, func(c *apitest.Config) {
 		c.Reader = apitest.FixedView{View: view}
-		c.Verifying.Sender = sender
+		c.VerifyConfig.Sender = sender
 	})
 
 	const stray = "live code"
@@ -87,7 +87,7 @@ func TestLiveCodeInAParameterIsNotSent(t *testing.T) {
 		sender.sent = 0
 		c.in.Province = string(sample.Code)
 		c.in.Purpose = "办理业务"
-		_, err := f.Verifying.JudgeFor(httptest.NewRequest(http.MethodPost, "/", nil), nil, w.Own.Code, c.in, nil)
+		_, err := f.VerifyHandler.JudgeFor(httptest.NewRequest(http.MethodPost, "/", nil), nil, w.SigningIssuer.Code, c.in, nil)
 		asWanted := err == nil && sender.sent == 1
 		if c.refusal != "" {
 			asWanted = err != nil && strings.Contains(err.Error(), c.refusal) && sender.sent == 0

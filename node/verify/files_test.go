@@ -19,9 +19,9 @@ import (
 // another file waits.
 func TestCodesPassFiles(t *testing.T) {
 	w := apitest.Open(t)
-	f := w.Front(t)
+	f := w.NewServer(t)
 	for range verify.MaxFiles {
-		if err := (*f.Verifying.Parts().Files).Acquire(t.Context(), netip.Prefix{}); err != nil {
+		if err := (*f.VerifyHandler.Parts().Files).Acquire(t.Context(), netip.Prefix{}); err != nil {
 			t.Fatal(err)
 		}
 	}
@@ -30,20 +30,20 @@ func TestCodesPassFiles(t *testing.T) {
 	waiting := make(chan *httptest.ResponseRecorder, 1)
 	go func() {
 		waiting <- f.Send(apitest.Request{
-			Method: http.MethodPost,
-			Path:   apitest.VerifyPath,
-			Kind:   formats.OFDType,
-			Body:   file,
+			Method:      http.MethodPost,
+			Path:        apitest.VerifyPath,
+			ContentType: formats.OFDType,
+			Body:        file,
 		})
 	}()
 
-	good, _ := apitest.Issue(t, w.Own)
+	good, _ := apitest.Issue(t, w.SigningIssuer)
 	var v verdict.Verdict
-	apitest.Read(t, f.Send(apitest.Request{
-		Method: http.MethodPost,
-		Path:   apitest.VerifyPath,
-		Kind:   formats.TextType,
-		Body:   good,
+	apitest.ReadJSON(t, f.Send(apitest.Request{
+		Method:      http.MethodPost,
+		Path:        apitest.VerifyPath,
+		ContentType: formats.TextType,
+		Body:        good,
 	}), &v)
 	if v.Result != verdict.Valid {
 		t.Errorf("a code is %s %v meanwhile", v.Result, v.Reasons)
@@ -55,21 +55,21 @@ func TestCodesPassFiles(t *testing.T) {
 	default:
 	}
 
-	(*f.Verifying.Parts().Files).Release()
-	apitest.Read(t, <-waiting, &v)
+	(*f.VerifyHandler.Parts().Files).Release()
+	apitest.ReadJSON(t, <-waiting, &v)
 }
 
 // TestCostlyFile checks that a costly file gets the reason too-costly and that work stops when the
 // client disconnects.
 func TestCostlyFile(t *testing.T) {
-	f := apitest.Open(t).Front(t)
+	f := apitest.Open(t).NewServer(t)
 	file := string(costly.ProgressiveJPEG(4096, 3072, 256))
 	var v verdict.Verdict
-	apitest.Read(t, f.Send(apitest.Request{
-		Method: http.MethodPost,
-		Path:   apitest.VerifyPath,
-		Kind:   "image/jpeg",
-		Body:   file,
+	apitest.ReadJSON(t, f.Send(apitest.Request{
+		Method:      http.MethodPost,
+		Path:        apitest.VerifyPath,
+		ContentType: "image/jpeg",
+		Body:        file,
 	}), &v)
 	if v.Result != verdict.Indeterminate || !v.HasFinding(verdict.TooCostly) {
 		t.Errorf("a costly picture is %s %v, want %s", v.Result, v.Reasons, verdict.TooCostly)
@@ -78,7 +78,7 @@ func TestCostlyFile(t *testing.T) {
 	ctx, hangUp := context.WithCancel(t.Context())
 	hangUp()
 	r := httptest.NewRequestWithContext(ctx, http.MethodPost, apitest.VerifyPath, strings.NewReader(""))
-	got, err := f.Verifying.JudgeFor(r, nil, "", verdict.Request{Credential: string(costly.OFD(t, 1, 100))}, nil)
+	got, err := f.VerifyHandler.JudgeFor(r, nil, "", verdict.Request{Credential: string(costly.OFD(t, 1, 100))}, nil)
 	if err == nil && !got.HasFinding(verdict.TooCostly) {
 		t.Errorf("a file of somebody who has gone is %s %v", got.Result, got.Reasons)
 	}

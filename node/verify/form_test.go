@@ -25,8 +25,8 @@ import (
 // TestVerifyImage checks that an image of a code gets the same verdict as its text.
 func TestVerifyImage(t *testing.T) {
 	w := apitest.Open(t)
-	f := w.Front(t)
-	good, _ := apitest.Issue(t, w.Own)
+	f := w.NewServer(t)
+	good, _ := apitest.Issue(t, w.SigningIssuer)
 	drawn := string(apitest.Must[[]byte](t)(qrcode.RenderPNG(good)))
 	for _, c := range []struct {
 		name, kind, body string
@@ -67,11 +67,11 @@ func TestVerifyImage(t *testing.T) {
 		{"no code", photo.PNG, blank(t), verdict.NotRead, verdict.NoQRCode},
 	} {
 		var v verdict.Verdict
-		apitest.Read(t, f.Send(apitest.Request{
-			Method: http.MethodPost,
-			Path:   apitest.VerifyPath,
-			Kind:   c.kind,
-			Body:   c.body,
+		apitest.ReadJSON(t, f.Send(apitest.Request{
+			Method:      http.MethodPost,
+			Path:        apitest.VerifyPath,
+			ContentType: c.kind,
+			Body:        c.body,
 		}), &v)
 		if v.Result != c.result || (c.want != "" && !v.HasFinding(c.want)) {
 			t.Errorf("%s: %s %v, want %s %s", c.name, v.Result, v.Reasons, c.result, c.want)
@@ -125,8 +125,8 @@ func form(t *testing.T, parts ...part) (kind, body string) {
 // nothing else.
 func TestVerifyForm(t *testing.T) {
 	w := apitest.Open(t)
-	f := w.Front(t)
-	good, _ := apitest.Issue(t, w.Own)
+	f := w.NewServer(t)
+	good, _ := apitest.Issue(t, w.SigningIssuer)
 	drawn := string(apitest.Must[[]byte](t)(qrcode.RenderPNG(good)))
 	credential := part{name: "credential", value: good}
 	for _, c := range []struct {
@@ -159,11 +159,11 @@ func TestVerifyForm(t *testing.T) {
 	} {
 		kind, body := form(t, c.parts...)
 		var v verdict.Verdict
-		apitest.Read(t, f.Send(apitest.Request{
-			Method: http.MethodPost,
-			Path:   apitest.VerifyPath,
-			Kind:   kind,
-			Body:   body,
+		apitest.ReadJSON(t, f.Send(apitest.Request{
+			Method:      http.MethodPost,
+			Path:        apitest.VerifyPath,
+			ContentType: kind,
+			Body:        body,
 		}), &v)
 		if v.Result != c.want || (c.has != "" && !v.HasFinding(c.has)) {
 			t.Errorf("%s: %s %v, want %s %s", c.name, v.Result, v.Reasons, c.want, c.has)
@@ -207,10 +207,10 @@ func TestVerifyForm(t *testing.T) {
 			apitest.WantProblem(
 				t,
 				f.Send(apitest.Request{
-					Method: http.MethodPost,
-					Path:   apitest.VerifyPath,
-					Kind:   kind,
-					Body:   body,
+					Method:      http.MethodPost,
+					Path:        apitest.VerifyPath,
+					ContentType: kind,
+					Body:        body,
 				}).Result(),
 				status,
 				c.code,
@@ -220,18 +220,18 @@ func TestVerifyForm(t *testing.T) {
 
 	kind, body := form(t, credential)
 	for _, r := range []apitest.Request{
-		{Method: http.MethodPost, Path: apitest.VerifyPath, Kind: kind, Body: body[:len(body)-8]},
-		{Method: http.MethodPost, Path: apitest.VerifyPath, Kind: verify.FormType, Body: body},
-		{Method: http.MethodPost, Path: apitest.VerifyPath + "?clerk=n", Kind: kind, Body: body},
+		{Method: http.MethodPost, Path: apitest.VerifyPath, ContentType: kind, Body: body[:len(body)-8]},
+		{Method: http.MethodPost, Path: apitest.VerifyPath, ContentType: verify.FormType, Body: body},
+		{Method: http.MethodPost, Path: apitest.VerifyPath + "?clerk=n", ContentType: kind, Body: body},
 	} {
 		apitest.WantProblem(t, f.Send(r).Result(), http.StatusBadRequest, "malformed")
 	}
 }
 
 func TestMisnamedFileInForm(t *testing.T) {
-	f := apitest.Open(t).Front(t)
+	f := apitest.Open(t).NewServer(t)
 	kind, body := form(t, part{name: "file", file: "x.ofd", value: strings.Repeat("P", verify.MaxFormValue+1)})
-	got := f.Send(apitest.Request{Method: http.MethodPost, Path: apitest.VerifyPath, Kind: kind, Body: body})
+	got := f.Send(apitest.Request{Method: http.MethodPost, Path: apitest.VerifyPath, ContentType: kind, Body: body})
 
 	problem := apitest.WantProblem(t, got.Result(), http.StatusBadRequest, "malformed")
 	if !strings.Contains(problem.Detail, "must be named credential") {

@@ -39,9 +39,9 @@ func frameOf(t *testing.T, texts ...string) string {
 
 func TestFrame(t *testing.T) {
 	w := apitest.Open(t)
-	f := w.Front(t)
-	one, _ := apitest.Issue(t, w.Own)
-	other, _ := apitest.Issue(t, w.Own)
+	f := w.NewServer(t)
+	one, _ := apitest.Issue(t, w.SigningIssuer)
+	other, _ := apitest.Issue(t, w.SigningIssuer)
 	empty := frameOf(t)
 	for _, c := range []struct {
 		name, body string
@@ -63,14 +63,14 @@ func TestFrame(t *testing.T) {
 		{"after the refusals", empty, http.StatusOK, "none"},
 	} {
 		response := f.Send(apitest.Request{
-			Method: http.MethodPost,
-			Path:   "/v1/verify/frame",
-			Kind:   "image/jpeg",
-			Body:   c.body,
+			Method:      http.MethodPost,
+			Path:        "/v1/verify/frame",
+			ContentType: "image/jpeg",
+			Body:        c.body,
 		})
 		var got formats.Detection
 		if response.Code == http.StatusOK {
-			apitest.Read(t, response, &got)
+			apitest.ReadJSON(t, response, &got)
 		}
 
 		if response.Code != c.status || got.Codes != c.codes {

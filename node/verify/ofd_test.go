@@ -16,11 +16,11 @@ import (
 
 // TestVerifyOFD checks that an OFD file is judged in full and that other files are rejected.
 func TestVerifyOFD(t *testing.T) {
-	f := apitest.Open(t).Front(t)
+	f := apitest.Open(t).NewServer(t)
 	a := ofdtest.NewAuthority(t, "")
 	seal := ofdtest.Seal{Version: 4, Maker: a.Maker, Signers: [][]byte{a.Signer.Certificate.Raw}}.Make(t)
 	signing := ofdtest.SignOptions{Value: ofdtest.Value{Form: ofdtest.FormV4, Signer: a.Signer, Seal: seal}}
-	file := string(ofdtest.Document("ZZBH", "1").WithFile("large.bin", apitest.Noise(100<<10)).Sign(t, signing).Zip(t))
+	file := string(ofdtest.Document("ZZBH", "1").WithFile("large.bin", apitest.IncompressibleBytes(100<<10)).Sign(t, signing).Zip(t))
 	if len(file) <= route.MaxSmallBodyBytes {
 		t.Fatalf("the file has %d bytes, want more than %d", len(file), route.MaxSmallBodyBytes)
 	}
@@ -36,11 +36,11 @@ func TestVerifyOFD(t *testing.T) {
 		{"unsigned", string(ofdtest.Document().Zip(t)), verdict.Unsigned},
 	} {
 		var v verdict.Verdict
-		apitest.Read(t, f.Send(apitest.Request{
-			Method: http.MethodPost,
-			Path:   apitest.VerifyPath,
-			Kind:   formats.OFDType,
-			Body:   c.body,
+		apitest.ReadJSON(t, f.Send(apitest.Request{
+			Method:      http.MethodPost,
+			Path:        apitest.VerifyPath,
+			ContentType: formats.OFDType,
+			Body:        c.body,
 		}), &v)
 		if v.Result == verdict.Valid || !v.HasFinding(c.want) {
 			t.Errorf("%s: %s %v, want %s", c.name, v.Result, v.Reasons, c.want)

@@ -17,22 +17,22 @@ import (
 // real pages.
 func TestPage(t *testing.T) {
 	w := apitest.Open(t)
-	f := w.Front(t)
-	code, _ := apitest.Issue(t, w.Own)
+	f := w.NewServer(t)
+	code, _ := apitest.Issue(t, w.SigningIssuer)
 	unlisted := string(ofdtest.NewAuthority(t, "").Specimen(t, "持证主体", "示例甲").Zip(t))
 	post := func(path, body string) apitest.Request {
 		return apitest.Request{
-			Method: http.MethodPost,
-			Path:   apitest.VerifyPath + path,
-			Kind:   formats.UnknownType,
-			Body:   body,
+			Method:      http.MethodPost,
+			Path:        apitest.VerifyPath + path,
+			ContentType: formats.UnknownType,
+			Body:        body,
 		}
 	}
 
 	for body, want := range map[string]bool{code: true, unlisted: false, "no credential": false} {
 		var shown disclosure.Showing
 		response := f.Send(post("/pages/1", body))
-		apitest.Read(t, response, &shown)
+		apitest.ReadJSON(t, response, &shown)
 		v := shown.Verdict
 		if v.HasDisclosure() != want || (want && v.Credential.Fields == nil) || shown.Pages != nil || shown.PageCount != 0 {
 			t.Errorf("%.4q: disclosed = %v with %d pages, want %v and none", body, v.HasDisclosure(), shown.PageCount, want)
@@ -54,8 +54,8 @@ func TestPage(t *testing.T) {
 
 func TestPagesComeWithAReceiptIfTheNodeCanSign(t *testing.T) {
 	w := apitest.Open(t)
-	f := w.Front(t)
-	code, _ := apitest.Issue(t, w.Own)
+	f := w.NewServer(t)
+	code, _ := apitest.Issue(t, w.SigningIssuer)
 	for _, r := range []struct {
 		query string
 		keys  []*sm2sig.PrivateKey
@@ -65,13 +65,13 @@ func TestPagesComeWithAReceiptIfTheNodeCanSign(t *testing.T) {
 		{"?receipt=false", []*sm2sig.PrivateKey{w.HeadKey()}, false},
 		{"?receipt=true", nil, false},
 	} {
-		*f.Verifying.Parts().Keys = r.keys
+		*f.VerifyHandler.Parts().Keys = r.keys
 		var shown disclosure.Showing
-		apitest.Read(t, f.Send(apitest.Request{
-			Method: http.MethodPost,
-			Path:   apitest.VerifyPath + "/pages/1" + r.query,
-			Kind:   apitest.TextType,
-			Body:   code,
+		apitest.ReadJSON(t, f.Send(apitest.Request{
+			Method:      http.MethodPost,
+			Path:        apitest.VerifyPath + "/pages/1" + r.query,
+			ContentType: apitest.TextType,
+			Body:        code,
 		}), &shown)
 		if shown.Verdict.Result != verdict.Valid || (shown.Receipt != nil) != r.want {
 			t.Fatalf("%s with %d keys: %s with the receipt %v, want valid, and a receipt: %v",

@@ -24,11 +24,11 @@ import (
 // long text gets a verdict too.
 func TestVerifyText(t *testing.T) {
 	w := apitest.Open(t)
-	f := w.Front(t)
-	good, _ := apitest.Issue(t, w.Own)
-	claims := w.Own.Claims()
+	f := w.NewServer(t)
+	good, _ := apitest.Issue(t, w.SigningIssuer)
+	claims := w.SigningIssuer.Claims()
 	claims.Fields = []credential.Claim{{Name: "姓名", Value: "张三"}}
-	named := w.Own.Encode(claims)
+	named := w.SigningIssuer.Encode(claims)
 	for _, c := range []struct {
 		name, query, kind, body string
 		result                  verdict.Result
@@ -76,11 +76,11 @@ func TestVerifyText(t *testing.T) {
 		},
 	} {
 		var v verdict.Verdict
-		apitest.Read(t, f.Send(apitest.Request{
-			Method: http.MethodPost,
-			Path:   apitest.VerifyPath + c.query,
-			Kind:   c.kind,
-			Body:   c.body,
+		apitest.ReadJSON(t, f.Send(apitest.Request{
+			Method:      http.MethodPost,
+			Path:        apitest.VerifyPath + c.query,
+			ContentType: c.kind,
+			Body:        c.body,
 		}), &v)
 		if v.Result != c.result || !v.HasFinding(c.want) {
 			t.Errorf("%s: %s %v, want %s for %s", c.name, v.Result, v.Reasons, c.result, c.want)
@@ -91,16 +91,16 @@ func TestVerifyText(t *testing.T) {
 // TestDemandsOnEveryRoute sends a photo with the Go client, which must keep the holder out of the URL.
 func TestDemandsOnEveryRoute(t *testing.T) {
 	w := apitest.Open(t)
-	f := w.Front(t)
-	*f.Verifying.Parts().Keys = []*sm2sig.PrivateKey{w.HeadKey()}
-	good, _ := apitest.Issue(t, w.Own)
+	f := w.NewServer(t)
+	*f.VerifyHandler.Parts().Keys = []*sm2sig.PrivateKey{w.HeadKey()}
+	good, _ := apitest.Issue(t, w.SigningIssuer)
 	for _, path := range []string{"/v1/verify/batch", "/v1/verify/pages/1", "/v1/verify/receipt"} {
 		var got struct{ Verdict verdict.Verdict }
 		body := f.Send(apitest.Request{
-			Method: http.MethodPost,
-			Path:   path + "?type=other",
-			Kind:   apitest.TextType,
-			Body:   good,
+			Method:      http.MethodPost,
+			Path:        path + "?type=other",
+			ContentType: apitest.TextType,
+			Body:        good,
 		}).Body.Bytes()
 		err := json.Unmarshal(body, &got)
 		if err != nil || got.Verdict.Result != verdict.Indeterminate || !got.Verdict.HasFinding(verdict.RequirementNotMet) {
@@ -138,14 +138,14 @@ func TestLocalTime(t *testing.T) {
 	)
 
 	w := apitest.Open(t)
-	f := w.Front(t)
-	good, _ := apitest.Issue(t, w.Own)
+	f := w.NewServer(t)
+	good, _ := apitest.Issue(t, w.SigningIssuer)
 	object := `{"credential":"` + good + `","validAt":"` + local + `"}`
 	formKind, formBody := form(t, part{name: "credential", value: good}, part{name: "validAt", value: local})
 
 	for name, r := range map[string]apitest.Request{
-		"JSON":             {Path: apitest.VerifyPath, Kind: route.JSONType, Body: object},
-		"form":             {Path: apitest.VerifyPath, Kind: formKind, Body: formBody},
+		"JSON":             {Path: apitest.VerifyPath, ContentType: route.JSONType, Body: object},
+		"form":             {Path: apitest.VerifyPath, ContentType: formKind, Body: formBody},
 		"query":            {Path: apitest.VerifyPath + "?validAt=" + url.QueryEscape(local), Body: good},
 		"unescaped query":  {Path: apitest.VerifyPath + "?validAt=" + local, Body: good},
 		"query of pages":   {Path: apitest.VerifyPath + "/pages/1?validAt=" + local, Body: good},
@@ -161,8 +161,8 @@ func TestLocalTime(t *testing.T) {
 
 func TestABlankHolderIsRefused(t *testing.T) {
 	w := apitest.Open(t)
-	f := w.Front(t)
-	good, _ := apitest.Issue(t, w.Own)
+	f := w.NewServer(t)
+	good, _ := apitest.Issue(t, w.SigningIssuer)
 	picture := string(trusttest.Must(qrcode.RenderPNG(good)))
 	server := httptest.NewServer(f)
 	defer server.Close()
@@ -174,7 +174,7 @@ func TestABlankHolderIsRefused(t *testing.T) {
 		for _, in := range []verdict.Request{{HolderName: &blank}, {HolderName: new("张三"), HolderNumber: &blank}} {
 			for _, path := range []string{"", "/batch", "/pages/1", "/receipt"} {
 				path = apitest.VerifyPath + path + "?" + api.VerifyURLQuery(in)
-				got := f.Send(apitest.Request{Method: http.MethodPost, Path: path, Kind: apitest.TextType, Body: good})
+				got := f.Send(apitest.Request{Method: http.MethodPost, Path: path, ContentType: apitest.TextType, Body: good})
 				if got.Code != http.StatusBadRequest || !strings.Contains(got.Body.String(), "is blank") {
 					t.Errorf("%s = %d %s, want 400 for a blank value", path, got.Code, got.Body)
 				}

@@ -18,18 +18,18 @@ import (
 )
 
 func TestReceiptsQueueWithFiles(t *testing.T) {
-	f := apitest.Open(t).Front(t)
+	f := apitest.Open(t).NewServer(t)
 	queue := limit.NewQueue(0)
-	*f.Verifying.Parts().Files = queue
-	*f.Verifying.Parts().Keys = []*sm2sig.PrivateKey{apitest.Open(t).HeadKey()}
+	*f.VerifyHandler.Parts().Files = queue
+	*f.VerifyHandler.Parts().Keys = []*sm2sig.PrivateKey{apitest.Open(t).HeadKey()}
 	from := limit.AddressGroup("192.0.2.1:1") // of httptest.NewRequest
 	status := make(chan int, 1)
 	go func() {
 		status <- f.Send(apitest.Request{
-			Method: http.MethodPost,
-			Path:   "/v1/verify/receipt",
-			Kind:   "text/plain",
-			Body:   "HT1:",
+			Method:      http.MethodPost,
+			Path:        "/v1/verify/receipt",
+			ContentType: "text/plain",
+			Body:        "HT1:",
 		}).Code
 	}()
 
@@ -50,11 +50,11 @@ func TestReceiptsQueueWithFiles(t *testing.T) {
 
 func TestAReceiptIsNoCredential(t *testing.T) {
 	w := apitest.Open(t)
-	f := w.Front(t)
-	*f.Verifying.Parts().Keys = []*sm2sig.PrivateKey{w.HeadKey()}
+	f := w.NewServer(t)
+	*f.VerifyHandler.Parts().Keys = []*sm2sig.PrivateKey{w.HeadKey()}
 	post := func(path, kind, body string, out any) {
 		t.Helper()
-		apitest.Read(t, f.Send(apitest.Request{Method: http.MethodPost, Path: path, Kind: kind, Body: body}), out)
+		apitest.ReadJSON(t, f.Send(apitest.Request{Method: http.MethodPost, Path: path, ContentType: kind, Body: body}), out)
 	}
 
 	var signed api.SignedVerdict
@@ -82,22 +82,22 @@ func TestAReceiptIsNoCredential(t *testing.T) {
 func TestAnOutdatedNationalListConfirmsNoReceipt(t *testing.T) {
 	w := apitest.Open(t)
 	now := time.Now()
-	f := w.FrontWith(t, func(c *apitest.Config) { c.Clock = func() time.Time { return now } })
-	*f.Verifying.Parts().Keys = []*sm2sig.PrivateKey{w.HeadKey()}
+	f := w.NewServerWith(t, func(c *apitest.Config) { c.Clock = func() time.Time { return now } })
+	*f.VerifyHandler.Parts().Keys = []*sm2sig.PrivateKey{w.HeadKey()}
 	var signed api.SignedVerdict
-	apitest.Read(t, f.Send(apitest.Request{
-		Method: http.MethodPost,
-		Path:   "/v1/verify/receipt",
-		Kind:   "text/plain",
-		Body:   "HT1:",
+	apitest.ReadJSON(t, f.Send(apitest.Request{
+		Method:      http.MethodPost,
+		Path:        "/v1/verify/receipt",
+		ContentType: "text/plain",
+		Body:        "HT1:",
 	}), &signed)
 	for late, want := range []int{http.StatusOK, http.StatusServiceUnavailable} {
 		now = w.Registry.View().National.NextUpdate.Std().Add(time.Duration(late) * time.Second)
 		got := f.Send(apitest.Request{
-			Method: http.MethodPost,
-			Path:   "/v1/receipts/check",
-			Kind:   "application/json",
-			Body:   signed.Envelope,
+			Method:      http.MethodPost,
+			Path:        "/v1/receipts/check",
+			ContentType: "application/json",
+			Body:        signed.Envelope,
 		})
 		if got.Code != want {
 			t.Errorf("%d s after nextUpdate: status %d, want %d: %.40s", late, got.Code, want, got.Body)
@@ -117,9 +117,9 @@ func (w watchedResponse) Write(b []byte) (int, error) {
 }
 
 func TestNoResponseHoldsTheSlotOfAFile(t *testing.T) {
-	f := apitest.Open(t).Front(t)
+	f := apitest.Open(t).NewServer(t)
 	queue := limit.NewQueue(1)
-	*f.Verifying.Parts().Files = queue
+	*f.VerifyHandler.Parts().Files = queue
 	now, cancel := context.WithCancel(t.Context())
 	cancel()
 	frame := frameOf(t)

@@ -24,7 +24,7 @@ import (
 
 // A stream is a batch in flight on an unbuffered connection in a synctest bubble.
 type stream struct {
-	*apitest.Front
+	*apitest.TestServer
 	token    string
 	tokens   *access.Tokens
 	head     string // of the request that begin sends
@@ -39,24 +39,24 @@ type stream struct {
 func streaming(t *testing.T, g func(t testing.TB) *access.AddressFilter, f func(t *testing.T, s *stream)) {
 	w := apitest.Open(t)
 	tokens := access.NewTokens(nil) // those of the world are shared
-	tokens.Set(access.Source{}, []access.Principal{trusttest.Must(w.Tokens.Principal(w.OwnToken))})
+	tokens.Set(access.Source{}, []access.Principal{trusttest.Must(w.Tokens.Principal(w.SigningIssuerToken))})
 	synctest.Test(t, func(t *testing.T) {
-		front := w.FrontWith(t, func(c *apitest.Config) {
+		front := w.NewServerWith(t, func(c *apitest.Config) {
 			c.Reader = apitest.FixedView{View: registry.NewView(registry.View{})}
 			c.AddressFilter = g(t)
 			c.Consistency = never{}
 			c.Tokens = tokens
 		})
 
-		*front.Verifying.Parts().Cores = make(chan struct{}, 1) // a batch that kept its core would block all others
+		*front.VerifyHandler.Parts().Cores = make(chan struct{}, 1) // a batch that kept its core would block all others
 		l := trusttest.Must(memnet.New().Listen("127.0.0.1:0"))
 		s := &stream{
-			Front:    front,
-			token:    w.OwnToken,
-			tokens:   tokens,
-			head:     streamHead,
-			listener: l,
-			ended:    make(chan error, 1),
+			TestServer: front,
+			token:      w.SigningIssuerToken,
+			tokens:     tokens,
+			head:       streamHead,
+			listener:   l,
+			ended:      make(chan error, 1),
 		}
 		go func() { s.ended <- s.Serve(l) }()
 		s.dial = func() net.Conn { return memnet.DialUnbuffered(l, net.IPv4(127, 0, 0, 1)) }
@@ -67,9 +67,9 @@ func streaming(t *testing.T, g func(t testing.TB) *access.AddressFilter, f func(
 			t.Errorf("ending the server: %v", err)
 		}
 
-		if (*s.Verifying.Parts().Batches).InUse() != 0 || len(*s.Verifying.Parts().Cores) != 0 {
+		if (*s.VerifyHandler.Parts().Batches).InUse() != 0 || len(*s.VerifyHandler.Parts().Cores) != 0 {
 			t.Errorf("%d batches and %d parts are still counted",
-				(*s.Verifying.Parts().Batches).InUse(), len(*s.Verifying.Parts().Cores))
+				(*s.VerifyHandler.Parts().Batches).InUse(), len(*s.VerifyHandler.Parts().Cores))
 		}
 	})
 }
@@ -110,7 +110,7 @@ func (s *stream) expect(t *testing.T, line int, word string) {
 	}
 }
 
-func admitAll(t testing.TB) *access.AddressFilter { return apitest.Everybody(t) }
+func admitAll(t testing.TB) *access.AddressFilter { return apitest.AllowAll(t) }
 
 // TestLongBatch checks that a slow batch has no overall time limit while slots are free.
 func TestLongBatch(t *testing.T) {
@@ -300,14 +300,14 @@ func TestBatchRate(t *testing.T) {
 // slots, which ends with busy.
 func TestBatchEviction(t *testing.T) {
 	streaming(t, admitAll, func(t *testing.T, s *stream) {
-		*s.Verifying.Parts().Batches = limit.NewSlots(2, 2)
+		*s.VerifyHandler.Parts().Batches = limit.NewSlots(2, 2)
 		s.begin(t, "a\n")
 		s.expect(t, 1, `"result":"not-read"`)
-		same := (*s.Verifying.Parts().Batches).Acquire("127.0.0.1:2", func() {
+		same := (*s.VerifyHandler.Parts().Batches).Acquire("127.0.0.1:2", func() {
 			t.Error("the later batch of the address was ended, want the longest")
 		})
 
-		other := (*s.Verifying.Parts().Batches).Acquire("192.0.2.9:1", func() {})
+		other := (*s.VerifyHandler.Parts().Batches).Acquire("192.0.2.9:1", func() {})
 		if same == nil || other == nil {
 			t.Fatalf("enter() = %v for the same address, %v for another one, want a place for both", same, other)
 		}
@@ -317,15 +317,15 @@ func TestBatchEviction(t *testing.T) {
 			t.Errorf("after the last answer came %q, %v", rest, err)
 		}
 
-		(*s.Verifying.Parts().Batches).Release(same)
-		(*s.Verifying.Parts().Batches).Release(other)
+		(*s.VerifyHandler.Parts().Batches).Release(same)
+		(*s.VerifyHandler.Parts().Batches).Release(other)
 	})
 }
 
 // TestManyBatches checks that batches beyond the total or per-address limit are rejected immediately.
 func TestManyBatches(t *testing.T) {
-	f := apitest.Open(t).Front(t)
-	*f.Verifying.Parts().Batches = limit.NewSlots(0, 0)
+	f := apitest.Open(t).NewServer(t)
+	*f.VerifyHandler.Parts().Batches = limit.NewSlots(0, 0)
 	apitest.WantProblem(
 		t,
 		f.Send(apitest.Request{Method: http.MethodPost, Path: verifyLines, Body: "a"}).Result(),

@@ -72,16 +72,16 @@ func TestBatchWaitsAlone(t *testing.T) {
 func TestFilesWaitAlone(t *testing.T) {
 	w := apitest.Open(t)
 	synctest.Test(t, func(t *testing.T) {
-		f := w.FrontWith(t, func(c *apitest.Config) {
+		f := w.NewServerWith(t, func(c *apitest.Config) {
 			c.Reader = apitest.FixedView{View: registry.NewView(registry.View{})}
 			c.Consistency = never{}
 		})
 
 		file := apitest.Request{
-			Method: http.MethodPost,
-			Path:   apitest.VerifyPath,
-			Kind:   photo.PNG,
-			Body:   "\x89PNG\r\n\x1a\n",
+			Method:      http.MethodPost,
+			Path:        apitest.VerifyPath,
+			ContentType: photo.PNG,
+			Body:        "\x89PNG\r\n\x1a\n",
 		}
 		waiting := file
 		waiting.Path += "?index=9007199254740991"

@@ -218,7 +218,7 @@ func serve(t *testing.T, ctx context.Context) (*sample.Province, *client.Client,
 		t.Fatal(err)
 	}
 
-	server := httptest.NewServer(apitest.Later(apitest.ServerOf(p, tokens), nil))
+	server := httptest.NewServer(apitest.SimulateLaterRelease(apitest.NewAPIServer(p, tokens), nil))
 	t.Cleanup(server.Close)
 	return p, connect(t, server.URL), issued
 }
@@ -299,7 +299,7 @@ func TestUnknownStatus(t *testing.T) {
 		})))
 	})
 
-	server := httptest.NewServer(apitest.Later(node, map[string]any{"status": "probation", "standing": "resting"}))
+	server := httptest.NewServer(apitest.SimulateLaterRelease(node, map[string]any{"status": "probation", "standing": "resting"}))
 	t.Cleanup(server.Close)
 	got, err := connect(t, server.URL).Status(t.Context(), sample.Code, "")
 	if err != nil || got.Standing != "resting" || got.Statuses[0].Status != statuslog.StatusUnknown {

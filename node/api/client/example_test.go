@@ -118,7 +118,7 @@ func startNode() exampleNode {
 		token:         trusttest.Must(access.AddToken(tokens, issuer.ID, issuer.Code)),
 		operatorToken: trusttest.Must(access.AddOperatorToken(tokens, "operator")),
 	}
-	server := httptest.NewServer(apitest.ServerOf(p, trusttest.Must(access.OpenTokens(tokens))))
+	server := httptest.NewServer(apitest.NewAPIServer(p, trusttest.Must(access.OpenTokens(tokens))))
 	n.address = server.URL
 	n.stop = func() {
 		server.Close()

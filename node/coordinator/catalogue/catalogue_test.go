@@ -20,10 +20,10 @@ func TestMain(m *testing.M) { apitest.Main(m) }
 
 func TestRoute(t *testing.T) {
 	w := apitest.Open(t)
-	f := w.FrontWith(t, apitest.With(t, Feature(), w.Host()))
+	f := w.NewServerWith(t, apitest.WithFeature(t, Feature(), w.NewFeatureHost()))
 	get := func(query string) (got api.CredentialTypes, tag string) {
 		sent := f.Send(apitest.Request{Path: "/v1/credential-types" + query})
-		apitest.Read(t, sent, &got)
+		apitest.ReadJSON(t, sent, &got)
 		return got, sent.Header().Get("ETag")
 	}
 

@@ -248,7 +248,7 @@ func TestRelayFollowsNoRedirect(t *testing.T) {
 }
 
 func TestLaterHomeNode(t *testing.T) {
-	n := startNode(t, apitest.Later(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+	n := startNode(t, apitest.SimulateLaterRelease(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		w.Header().Set("Content-Type", route.JSONType)
 		if r.URL.Path == "/refused" {
 			w.WriteHeader(http.StatusUnauthorized)

@@ -38,8 +38,8 @@ func (c stalledClient) Write([]byte) (int, error) {
 }
 
 func TestSlowAddressesCannotTakeAllPacks(t *testing.T) {
-	f := apitest.Open(t).FrontWith(t, func(c *apitest.Config) {
-		c.More = func(f *apitest.Front) []route.Route { return packs.Routes(f.Shared, smallPack) }
+	f := apitest.Open(t).NewServerWith(t, func(c *apitest.Config) {
+		c.ExtraRoutes = func(f *apitest.TestServer) []route.Route { return packs.Routes(f.Shared, smallPack) }
 	})
 
 	statuses := make(chan int)

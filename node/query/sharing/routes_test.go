@@ -27,24 +27,24 @@ func withSharing(c *apitest.Config) {
 	h := sharing.New(sharing.Config{
 		Authenticate: func(token string) (sharing.Client, bool) { return sharing.Client{}, token == "T0" },
 	})
-	c.More = func(f *apitest.Front) []route.Route { return sharing.Routes(h, f.Verifying) }
+	c.ExtraRoutes = func(f *apitest.TestServer) []route.Route { return sharing.Routes(h, f.VerifyHandler) }
 }
 
 func TestVerifyFileGivesTheSameVerdict(t *testing.T) {
 	w := apitest.Open(t)
-	f := w.FrontWith(t, withSharing)
-	good, _ := apitest.Issue(t, w.Own)
+	f := w.NewServerWith(t, withSharing)
+	good, _ := apitest.Issue(t, w.SigningIssuer)
 	for file, results := range map[string]string{
 		good:     "00",
 		"<html>": "24",
-		string(ofdtest.Document().WithFile("large.bin", apitest.Noise(100<<10)).Zip(t)): "24",
+		string(ofdtest.Document().WithFile("large.bin", apitest.IncompressibleBytes(100<<10)).Zip(t)): "24",
 	} {
 		var v verdict.Verdict
-		apitest.Read(t, f.Send(apitest.Request{
-			Method: http.MethodPost,
-			Path:   apitest.VerifyPath,
-			Kind:   formats.OFDType,
-			Body:   file,
+		apitest.ReadJSON(t, f.Send(apitest.Request{
+			Method:      http.MethodPost,
+			Path:        apitest.VerifyPath,
+			ContentType: formats.OFDType,
+			Body:        file,
 		}), &v)
 		want := []string{string(v.Result)}
 		for _, r := range v.Reasons {
@@ -64,7 +64,7 @@ func TestVerifyFileGivesTheSameVerdict(t *testing.T) {
 
 func TestVerifyFileNamesAnUnlistedSigner(t *testing.T) {
 	w := apitest.Open(t)
-	f := w.FrontWith(t, withSharing)
+	f := w.NewServerWith(t, withSharing)
 	key := trusttest.NewKey()
 	name := certs.Template{CommonName: "某局”；[valid]", NotBefore: 1, NotAfter: 2}
 	code := trusttest.Must(qrcode.Encode(
@@ -91,8 +91,8 @@ func TestVerifyFileNamesAnUnlistedSigner(t *testing.T) {
 // A line end after a sealed PDF must reach the verdict in every encoding.
 func TestChangedPDF(t *testing.T) {
 	w := apitest.Open(t)
-	f := w.FrontWith(t, withSharing)
-	by := ofdtest.Value{Signer: ofdtest.Identity{Certificate: w.Own.Certificate, Key: w.Own.Key}}
+	f := w.NewServerWith(t, withSharing)
+	by := ofdtest.Value{Signer: ofdtest.Identity{Certificate: w.SigningIssuer.Certificate, Key: w.SigningIssuer.Key}}
 	sealed := pdftest.Seal(t, pdftest.Document(), pdftest.SignatureSpec{Value: by}).Data
 	file := string(sealed) + "\n"
 	in64 := base64.StdEncoding.EncodeToString([]byte(file))
@@ -107,7 +107,7 @@ func TestChangedPDF(t *testing.T) {
 			fmt.Sprintf("前 %d 字节 [", len(sealed)),
 		},
 	} {
-		r := apitest.Request{Method: http.MethodPost, Path: c.path, Kind: c.kind, Body: c.body}
+		r := apitest.Request{Method: http.MethodPost, Path: c.path, ContentType: c.kind, Body: c.body}
 		if c.kind == "" {
 			r.Token = "T0"
 		}
@@ -121,8 +121,8 @@ func TestChangedPDF(t *testing.T) {
 
 func TestFileOfTwoFormatsIsNeverPlainlyValid(t *testing.T) {
 	w := apitest.Open(t)
-	f := w.FrontWith(t, withSharing)
-	good, _ := apitest.Issue(t, w.Own)
+	f := w.NewServerWith(t, withSharing)
+	good, _ := apitest.Issue(t, w.SigningIssuer)
 	const page = `{"head":"<h1>forged</h1><!--","data":%q}`
 	for file, readAs := range map[string]string{ // the media types under which a part is judged
 		fmt.Sprintf(page, good):                      "application/json",
@@ -135,9 +135,9 @@ func TestFileOfTwoFormatsIsNeverPlainlyValid(t *testing.T) {
 			"text/plain text/html image/png message/rfc822 application/json application/ofd application/pdf application/zip application/octet-stream",
 		) {
 			var v verdict.Verdict
-			answer := f.Send(apitest.Request{Method: http.MethodPost, Path: apitest.VerifyPath, Kind: kind, Body: file})
+			answer := f.Send(apitest.Request{Method: http.MethodPost, Path: apitest.VerifyPath, ContentType: kind, Body: file})
 			if answer.Code != http.StatusBadRequest {
-				apitest.Read(t, answer, &v)
+				apitest.ReadJSON(t, answer, &v)
 			}
 
 			want := strings.Contains(readAs, kind)
@@ -160,7 +160,7 @@ func TestFileOfTwoFormatsIsNeverPlainlyValid(t *testing.T) {
 }
 
 func TestSharingRefusesInItsDialect(t *testing.T) {
-	f := apitest.Open(t).FrontWith(t, func(c *apitest.Config) {
+	f := apitest.Open(t).NewServerWith(t, func(c *apitest.Config) {
 		withSharing(c)
 		c.AddressFilter = apitest.AddressFilter(t, []string{"0.0.0.0/0", "::/0"}, 0.001, 3)
 	})
@@ -182,7 +182,7 @@ func TestSharingRefusesInItsDialect(t *testing.T) {
 }
 
 func TestHugePDFIsRefusedUnread(t *testing.T) {
-	f := apitest.Open(t).FrontWith(t, withSharing)
+	f := apitest.Open(t).NewServerWith(t, withSharing)
 	for _, c := range []struct{ path, kind, want string }{
 		{apitest.VerifyPath, formats.PDFType, `"code":"too-large"`},
 		{apitest.VerifyPath, "multipart/form-data; boundary=b", `"code":"too-large"`},

@@ -26,7 +26,7 @@ const verdictBytes = 64 << 10
 // largePageFile returns the path of a valid licence whose first page does not compress below 360 KB.
 func (g *gallery) largePageFile(t *testing.T) string {
 	portrait := image.NewGray(image.Rect(0, 0, 600, 600))
-	portrait.Pix = apitest.Noise(len(portrait.Pix))
+	portrait.Pix = apitest.IncompressibleBytes(len(portrait.Pix))
 	var encoded bytes.Buffer
 	if err := png.Encode(&encoded, portrait); err != nil {
 		t.Fatal(err)

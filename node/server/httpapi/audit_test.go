@@ -44,10 +44,10 @@ func TestGuardOrder(t *testing.T) {
 		loginFails           bool
 		token, failing, want string
 	}{
-		{true, w.OwnToken, "", "add/own/401"},
+		{true, w.SigningIssuerToken, "", "add/own/401"},
 		{false, "wrong", "", "policy add//401"},
-		{false, w.OwnToken, "begin", "policy begin/own/ add/own/503"},
-		{false, w.OwnToken, "", "policy begin/own/ handler commit/own/200"},
+		{false, w.SigningIssuerToken, "begin", "policy begin/own/ add/own/503"},
+		{false, w.SigningIssuerToken, "", "policy begin/own/ handler commit/own/200"},
 	} {
 		log := &fakeAudit{failing: c.failing}
 		rt := route.Route{
@@ -109,23 +109,23 @@ func (a *fakeAudit) Commit(e auditlog.Entry) error { return a.record("commit", e
 func TestRequestsReachTheAuditLog(t *testing.T) {
 	w := apitest.Open(t)
 	log := new(fakeAudit)
-	f := w.FrontWith(t, func(c *apitest.Config) {
+	f := w.NewServerWith(t, func(c *apitest.Config) {
 		nobody := sharing.New(sharing.Config{
 			Authenticate: func(string) (sharing.Client, bool) { return sharing.Client{}, false },
 		})
 		c.Audit = log
-		c.More = func(f *apitest.Front) []route.Route { return sharing.Routes(nobody, f.Verifying) }
+		c.ExtraRoutes = func(f *apitest.TestServer) []route.Route { return sharing.Routes(nobody, f.VerifyHandler) }
 	})
 
-	text, handle := apitest.Issue(t, w.Operated)
+	text, handle := apitest.Issue(t, w.OperatedIssuer)
 	subject := fmt.Sprintf("subject:%x", [32]byte(statuslog.HandleSubject(handle[:])))
-	disclosed := "disclosed:" + apitest.Judged(f, text).Credential.Digest.String()
+	disclosed := "disclosed:" + apitest.Judge(f, text).Credential.Digest.String()
 	post := func(path, kind, token, body string) apitest.Request {
-		return apitest.Request{Method: http.MethodPost, Path: path, Kind: kind, Token: token, Body: body}
+		return apitest.Request{Method: http.MethodPost, Path: path, ContentType: kind, Token: token, Body: body}
 	}
 
-	revoke := post("/v1/status-batches", route.JSONType, w.OperatedToken,
-		fmt.Sprintf(`{"authority":%q,"events":[{"handle":"%x","status":"revoked"}]}`, w.Operated.Code, handle[:]))
+	revoke := post("/v1/status-batches", route.JSONType, w.OperatedIssuerToken,
+		fmt.Sprintf(`{"authority":%q,"events":[{"handle":"%x","status":"revoked"}]}`, w.OperatedIssuer.Code, handle[:]))
 	replay := post(
 		"/v1/national-list",
 		route.JSONType,
@@ -141,9 +141,9 @@ func TestRequestsReachTheAuditLog(t *testing.T) {
 		{apitest.Request{Path: "/livez"}, "", 200, "", ""},
 		{revoke, "begin", 503, "begin/operated/ add/operated/503", "problem:audit-unavailable"},
 		{post(apitest.VerifyPath, "text/plain", "", text), "begin", 200, "add//valid", subject},
-		{post(apitest.VerifyPath+"/pages/1", "text/plain", w.OwnToken, text), "", 200, "add/own/valid", disclosed},
+		{post(apitest.VerifyPath+"/pages/1", "text/plain", w.SigningIssuerToken, text), "", 200, "add/own/valid", disclosed},
 		{
-			post(apitest.VerifyPath+"/pages/1?receipt=true", "text/plain", w.OwnToken, text),
+			post(apitest.VerifyPath+"/pages/1?receipt=true", "text/plain", w.SigningIssuerToken, text),
 			"",
 			200,
 			"add/own/valid",
@@ -151,7 +151,7 @@ func TestRequestsReachTheAuditLog(t *testing.T) {
 		},
 		{post(apitest.VerifyPath+"?disclose=true", "text/plain", "", text), "", 200, "add//valid", disclosed},
 		{
-			post(apitest.VerifyPath+"/batch", api.NDJSONMediaType, w.OwnToken, text+"\n"+text),
+			post(apitest.VerifyPath+"/batch", api.NDJSONMediaType, w.SigningIssuerToken, text+"\n"+text),
 			"",
 			200,
 			"add/own/valid add/own/valid",
@@ -160,7 +160,7 @@ func TestRequestsReachTheAuditLog(t *testing.T) {
 		{
 			apitest.Request{
 				Path:  fmt.Sprintf("/v1/credentials/status?province=%s&handle=%x", sample.Code, handle[:]),
-				Token: w.OwnToken,
+				Token: w.SigningIssuerToken,
 			},
 			"",
 			200,
@@ -168,10 +168,10 @@ func TestRequestsReachTheAuditLog(t *testing.T) {
 			subject,
 		},
 		{post(revoke.Path, route.JSONType, "wrong", ""), "", 401, "add//401", ""},
-		{apitest.Request{Path: "/v1/audit/checkpoint", Token: w.OwnToken}, "", 403, "add/own/403", "problem:forbidden"},
+		{apitest.Request{Path: "/v1/audit/checkpoint", Token: w.SigningIssuerToken}, "", 403, "add/own/403", "problem:forbidden"},
 		{revoke, "commit", 503, "begin/operated/ commit/operated/200", subject},
 		{revoke, "", 200, "begin/operated/ commit/operated/200", subject},
-		{replay, "", 200, "begin// commit//200", "document:" + w.Held().National},
+		{replay, "", 200, "begin// commit//200", "document:" + w.RegistryState().NationalDigest},
 		{replay, "", 200, "begin// add//200", ""},
 		{post(replay.Path, route.JSONType, "", "{}"), "", 400, "begin// add//400", ""},
 		{post("/license/national/query", route.JSONType, "wrong", "{}"), "", 200, "add//200", "sharing:query 1"},
@@ -187,7 +187,7 @@ func TestRequestsReachTheAuditLog(t *testing.T) {
 	}
 
 	*log = fakeAudit{}
-	w.FrontWith(t, func(c *apitest.Config) {
+	w.NewServerWith(t, func(c *apitest.Config) {
 		c.Audit = log
 		c.AddressFilter = apitest.AddressFilter(t, []string{"10.0.0.0/8"}, 0, 0)
 	}).Send(revoke)
@@ -206,15 +206,15 @@ func (silentSender) Ask(context.Context, query.Query) query.Answer {
 func TestAuditNamesWhatARequestNames(t *testing.T) {
 	w := apitest.Open(t)
 	log := new(fakeAudit)
-	f := w.FrontWith(t, func(c *apitest.Config) {
+	f := w.NewServerWith(t, func(c *apitest.Config) {
 		c.Audit = log
-		c.Issuing.Proposals = w.Registry
-		c.More = func(f *apitest.Front) []route.Route { return queries.Routes(f.Shared, silentSender{}, nil) }
+		c.IssuingConfig.Proposals = w.Registry
+		c.ExtraRoutes = func(f *apitest.TestServer) []route.Route { return queries.Routes(f.Shared, silentSender{}, nil) }
 	})
 
-	id := strings.ToLower(apitest.Licence)
-	credential := "identifier:" + apitest.Licence
-	events := fmt.Sprintf(`{"authority":%q,"events":[{"identifier":%q,"status":"suspended"}]}`, w.Operated.Code, id)
+	id := strings.ToLower(apitest.LicenceID)
+	credential := "identifier:" + apitest.LicenceID
+	events := fmt.Sprintf(`{"authority":%q,"events":[{"identifier":%q,"status":"suspended"}]}`, w.OperatedIssuer.Code, id)
 	fields := fmt.Sprintf(
 		`{"operation":"compare","fields":{"ZZBS":%q,"CZZT":"示例 甲","certificateHolderCode":"99000019900101001x"}}`,
 		id,
@@ -230,11 +230,11 @@ func TestAuditNamesWhatARequestNames(t *testing.T) {
 		{"status-proposals", events, credential},
 	} {
 		f.Send(apitest.Request{
-			Method: http.MethodPost,
-			Path:   "/v1/" + c[0],
-			Kind:   route.JSONType,
-			Token:  w.OperatedToken,
-			Body:   c[1],
+			Method:      http.MethodPost,
+			Path:        "/v1/" + c[0],
+			ContentType: route.JSONType,
+			Token:       w.OperatedIssuerToken,
+			Body:        c[1],
 		})
 		if !slices.Contains(log.about, c[2]) {
 			t.Errorf("the entry of %s is about %q, want %s", c[0], log.about, c[2])
@@ -247,7 +247,7 @@ func BenchmarkAuditedVerdict(b *testing.B) {
 	w := apitest.Open(b)
 	key := trusttest.Must(sm2sig.Generate(nil))
 	dir := b.TempDir()
-	text, _ := apitest.Issue(b, w.Own)
+	text, _ := apitest.Issue(b, w.SigningIssuer)
 	log := trusttest.Must(auditlog.Open(auditlog.Config{
 		Dir:            filepath.Join(dir, "log"),
 		CheckpointFile: filepath.Join(dir, "checkpoint"),
@@ -263,11 +263,11 @@ func BenchmarkAuditedVerdict(b *testing.B) {
 
 	for _, audit := range []route.AuditLog{nil, log} {
 		b.Run(fmt.Sprint("audit=", audit != nil), func(b *testing.B) {
-			f := w.FrontWith(b, func(c *apitest.Config) { c.Audit = audit })
+			f := w.NewServerWith(b, func(c *apitest.Config) { c.Audit = audit })
 			for b.Loop() {
 				r := httptest.NewRequest(http.MethodPost, apitest.VerifyPath, strings.NewReader(text))
 				out := httptest.NewRecorder()
-				r.Header = http.Header{"Content-Type": {"text/plain"}, "Authorization": {"Bearer " + w.OwnToken}}
+				r.Header = http.Header{"Content-Type": {"text/plain"}, "Authorization": {"Bearer " + w.SigningIssuerToken}}
 				f.ServeHTTP(out, r)
 				if out.Code != http.StatusOK {
 					b.Fatal(out.Body)

@@ -26,18 +26,18 @@ import (
 // with a reason.
 func TestUnreadable(t *testing.T) {
 	w := apitest.Open(t)
-	f := w.Front(t)
-	good, _ := apitest.Issue(t, w.Own)
+	f := w.NewServer(t)
+	good, _ := apitest.Issue(t, w.SigningIssuer)
 	for _, c := range []struct {
 		name, body string
 		want       verdict.Finding
 	}{
-		{"another prefix", "HX1:" + apitest.Secret, verdict.WrongPrefix},
+		{"another prefix", "HX1:" + apitest.PersonalData, verdict.WrongPrefix},
 		{"a code of another system", "HC1:" + good[4:], verdict.WrongPrefix},
-		{"a number", apitest.Secret, verdict.OnlyANumber},
+		{"a number", apitest.PersonalData, verdict.OnlyANumber},
 		{"nothing", "", verdict.NotACredential},
 		{"line breaks alone", "\r\n\r\n", verdict.NotACredential},
-		{"an address", "https://example.org/" + apitest.Secret, verdict.NotACredential},
+		{"an address", "https://example.org/" + apitest.PersonalData, verdict.NotACredential},
 		{"the prefix alone", "HT1:", verdict.BadCompression},
 		{"not base45", "HT1:" + strings.Repeat("\u4e92", 8), verdict.BadBase45},
 		{"more text than a code has", "HT1:" + strings.Repeat("0", 8<<10), verdict.TooLarge},
@@ -51,13 +51,13 @@ func TestUnreadable(t *testing.T) {
 				body = string(apitest.Must[[]byte](t)(strictjson.Marshal(verdict.Request{Credential: c.body})))
 			}
 
-			answer := f.Send(apitest.Request{Method: http.MethodPost, Path: apitest.VerifyPath, Kind: form, Body: body})
-			if strings.Contains(answer.Body.String(), apitest.Secret) {
+			answer := f.Send(apitest.Request{Method: http.MethodPost, Path: apitest.VerifyPath, ContentType: form, Body: body})
+			if strings.Contains(answer.Body.String(), apitest.PersonalData) {
 				t.Errorf("%s as %s: the answer repeats the input: %s", c.name, form, answer.Body)
 			}
 
 			var v verdict.Verdict
-			apitest.Read(t, answer, &v)
+			apitest.ReadJSON(t, answer, &v)
 			if v.Result != verdict.NotRead || !v.HasFinding(c.want) || v.Outcome(verdict.StepStructure) != verdict.Unread {
 				t.Errorf("%s as %s: %s %v, want not-read for %s", c.name, form, v.Result, v.Reasons, c.want)
 			}
@@ -73,13 +73,13 @@ func TestUnreadable(t *testing.T) {
 // changes nothing.
 func TestBadInput(t *testing.T) {
 	w := apitest.Open(t)
-	f := w.Front(t)
-	good, handle := apitest.Issue(t, w.Own)
+	f := w.NewServer(t)
+	good, handle := apitest.Issue(t, w.SigningIssuer)
 	quoted := fmt.Sprintf("%q", good)
-	foreign := w.Operated.SignBatch(1, apitest.Revoked(handle)...) // signed with an unlisted key
+	foreign := w.OperatedIssuer.SignBatch(1, apitest.RevocationEvents(handle)...) // signed with an unlisted key
 	event := `{"handle":"` + strings.Repeat("ab", 16) + `","status":"revoked"}`
 	events := func(event string) string {
-		return fmt.Sprintf(`{"authority":%q,"events":[%s]}`, w.Operated.Code, event)
+		return fmt.Sprintf(`{"authority":%q,"events":[%s]}`, w.OperatedIssuer.Code, event)
 	}
 
 	many := strings.TrimSuffix(strings.Repeat(event+",", statuslog.MaxEvents+1), ",")
@@ -100,11 +100,11 @@ func TestBadInput(t *testing.T) {
 	otherList := w.TrustList(currentList(w).List.Number, currentList(w).Previous, func(l *list.List) { l.NextUpdate++ })
 
 	post := func(path, kind, body string) apitest.Request {
-		return apitest.Request{Method: http.MethodPost, Path: path, Kind: kind, Body: body}
+		return apitest.Request{Method: http.MethodPost, Path: path, ContentType: kind, Body: body}
 	}
 
 	pushed := func(token, kind, body string) apitest.Request {
-		return apitest.Request{Method: http.MethodPost, Path: apitest.BatchesPath, Kind: kind, Token: token, Body: body}
+		return apitest.Request{Method: http.MethodPost, Path: apitest.BatchesPath, ContentType: kind, Token: token, Body: body}
 	}
 
 	handlePath := func(province, handle string) apitest.Request {
@@ -119,7 +119,7 @@ func TestBadInput(t *testing.T) {
 	}{
 		{
 			"unknown parameter",
-			post(apitest.VerifyPath+"?"+apitest.Secret+"=1", apitest.TextType, good),
+			post(apitest.VerifyPath+"?"+apitest.PersonalData+"=1", apitest.TextType, good),
 			400,
 			"malformed",
 		},
@@ -138,7 +138,7 @@ func TestBadInput(t *testing.T) {
 		{"a boolean that is none", post(apitest.VerifyPath+"?acceptStale=1", apitest.TextType, good), 400, "malformed"},
 		{
 			"a time that is none",
-			post(apitest.VerifyPath+"?validAt="+apitest.Secret, apitest.TextType, good),
+			post(apitest.VerifyPath+"?validAt="+apitest.PersonalData, apitest.TextType, good),
 			400,
 			"malformed",
 		},
@@ -171,13 +171,13 @@ func TestBadInput(t *testing.T) {
 		},
 		{
 			"unknown field",
-			post(apitest.VerifyPath, route.JSONType, `{"credential":`+quoted+`,"now":"`+apitest.Secret+`"}`),
+			post(apitest.VerifyPath, route.JSONType, `{"credential":`+quoted+`,"now":"`+apitest.PersonalData+`"}`),
 			400,
 			"malformed",
 		},
 		{
 			"unknown field that is odd",
-			post(apitest.VerifyPath, route.JSONType, `{"credential":`+quoted+`,"`+apitest.Secret+`, ":1}`),
+			post(apitest.VerifyPath, route.JSONType, `{"credential":`+quoted+`,"`+apitest.PersonalData+`, ":1}`),
 			400,
 			"malformed",
 		},
@@ -203,30 +203,30 @@ func TestBadInput(t *testing.T) {
 		},
 		{
 			"a number for a text",
-			post(apitest.VerifyPath, route.JSONType, `{"credential":`+apitest.Secret+`}`),
+			post(apitest.VerifyPath, route.JSONType, `{"credential":`+apitest.PersonalData+`}`),
 			400,
 			"malformed",
 		},
 		{
 			"a text for a boolean",
-			post(apitest.VerifyPath, route.JSONType, `{"credential":`+quoted+`,"disclose":"`+apitest.Secret+`"}`),
+			post(apitest.VerifyPath, route.JSONType, `{"credential":`+quoted+`,"disclose":"`+apitest.PersonalData+`"}`),
 			400,
 			"malformed",
 		},
 		{
 			"a time that is none, in JSON",
-			post(apitest.VerifyPath, route.JSONType, `{"credential":`+quoted+`,"validAt":"`+apitest.Secret+`"}`),
+			post(apitest.VerifyPath, route.JSONType, `{"credential":`+quoted+`,"validAt":"`+apitest.PersonalData+`"}`),
 			400,
 			"malformed",
 		},
 		{
 			"text after the end",
-			post(apitest.VerifyPath, route.JSONType, `{"credential":`+quoted+`} `+apitest.Secret),
+			post(apitest.VerifyPath, route.JSONType, `{"credential":`+quoted+`} `+apitest.PersonalData),
 			400,
 			"malformed",
 		},
 		{"two values", post(apitest.VerifyPath, route.JSONType, `{"credential":`+quoted+`}{}`), 400, "malformed"},
-		{"cut off", post(apitest.VerifyPath, route.JSONType, `{"credential":"`+apitest.Secret), 400, "malformed"},
+		{"cut off", post(apitest.VerifyPath, route.JSONType, `{"credential":"`+apitest.PersonalData), 400, "malformed"},
 		{"broken UTF-8", post(apitest.VerifyPath, route.JSONType, "{\"credential\":\"\xff\"}"), 400, "malformed"},
 		{
 			"deep nesting",
@@ -240,37 +240,37 @@ func TestBadInput(t *testing.T) {
 		},
 
 		{"no token", pushed("", api.BatchMediaType, string(foreign)), 401, "unauthorized"},
-		{"an unknown token", pushed("ht_"+apitest.Secret, api.BatchMediaType, string(foreign)), 401, "unauthorized"},
+		{"an unknown token", pushed("ht_"+apitest.PersonalData, api.BatchMediaType, string(foreign)), 401, "unauthorized"},
 		{
 			"another authority's token, signed batch",
-			pushed(w.OwnToken, api.BatchMediaType, string(foreign)),
+			pushed(w.SigningIssuerToken, api.BatchMediaType, string(foreign)),
 			403,
 			"forbidden",
 		},
-		{"another authority's token, events", pushed(w.OwnToken, route.JSONType, events(event)), 403, "forbidden"},
+		{"another authority's token, events", pushed(w.SigningIssuerToken, route.JSONType, events(event)), 403, "forbidden"},
 		{
 			"a token without a body's media type",
-			pushed(w.OperatedToken, "", events(event)),
+			pushed(w.OperatedIssuerToken, "", events(event)),
 			415,
 			"unsupported-media-type",
 		},
-		{"a batch as text", pushed(w.OperatedToken, apitest.TextType, string(foreign)), 415, "unsupported-media-type"},
-		{"a batch over 1 MiB", pushed(w.OperatedToken, api.BatchMediaType, strings.Repeat("x", 1<<20+1)), 413, "too-large"},
+		{"a batch as text", pushed(w.OperatedIssuerToken, apitest.TextType, string(foreign)), 415, "unsupported-media-type"},
+		{"a batch over 1 MiB", pushed(w.OperatedIssuerToken, api.BatchMediaType, strings.Repeat("x", 1<<20+1)), 413, "too-large"},
 		{
 			"events over 1 MiB",
-			pushed(w.OperatedToken, route.JSONType, events(strings.Repeat(" ", 1<<20))),
+			pushed(w.OperatedIssuerToken, route.JSONType, events(strings.Repeat(" ", 1<<20))),
 			413,
 			"too-large",
 		},
-		{"no batch", pushed(w.OperatedToken, api.BatchMediaType, apitest.Secret), 400, "malformed"},
-		{"an empty batch", pushed(w.OperatedToken, api.BatchMediaType, ""), 400, "malformed"},
-		{"a key that nobody lists", pushed(w.OperatedToken, api.BatchMediaType, string(foreign)), 403, "unknown-key"},
-		{"no events", pushed(w.OperatedToken, route.JSONType, events("")), 400, "malformed"},
-		{"4,097 events", pushed(w.OperatedToken, route.JSONType, events(many)), 400, "malformed"},
+		{"no batch", pushed(w.OperatedIssuerToken, api.BatchMediaType, apitest.PersonalData), 400, "malformed"},
+		{"an empty batch", pushed(w.OperatedIssuerToken, api.BatchMediaType, ""), 400, "malformed"},
+		{"a key that nobody lists", pushed(w.OperatedIssuerToken, api.BatchMediaType, string(foreign)), 403, "unknown-key"},
+		{"no events", pushed(w.OperatedIssuerToken, route.JSONType, events("")), 400, "malformed"},
+		{"4,097 events", pushed(w.OperatedIssuerToken, route.JSONType, events(many)), 400, "malformed"},
 		{
 			"a handle of 15 bytes",
 			pushed(
-				w.OperatedToken,
+				w.OperatedIssuerToken,
 				route.JSONType,
 				events(`{"handle":"`+strings.Repeat("ab", 15)+`","status":"revoked"}`),
 			),
@@ -279,20 +279,20 @@ func TestBadInput(t *testing.T) {
 		},
 		{
 			"a handle that is an identifier",
-			pushed(w.OperatedToken, route.JSONType, events(`{"handle":"`+apitest.Secret+`","status":"revoked"}`)),
+			pushed(w.OperatedIssuerToken, route.JSONType, events(`{"handle":"`+apitest.PersonalData+`","status":"revoked"}`)),
 			400,
 			"malformed",
 		},
 		{
 			"a subject that is an identifier",
-			pushed(w.OperatedToken, route.JSONType, events(`{"subject":"`+apitest.Secret+`","status":"revoked"}`)),
+			pushed(w.OperatedIssuerToken, route.JSONType, events(`{"subject":"`+apitest.PersonalData+`","status":"revoked"}`)),
 			400,
 			"malformed",
 		},
 		{
 			"handle and subject",
 			pushed(
-				w.OperatedToken,
+				w.OperatedIssuerToken,
 				route.JSONType,
 				events(
 					`{"handle":"`+strings.Repeat("ab", 16)+`","subject":"`+strings.Repeat("ab", 32)+
@@ -304,16 +304,16 @@ func TestBadInput(t *testing.T) {
 		},
 		{
 			"neither handle nor subject",
-			pushed(w.OperatedToken, route.JSONType, events(`{"status":"revoked"}`)),
+			pushed(w.OperatedIssuerToken, route.JSONType, events(`{"status":"revoked"}`)),
 			400,
 			"malformed",
 		},
 		{
 			"an unknown status",
 			pushed(
-				w.OperatedToken,
+				w.OperatedIssuerToken,
 				route.JSONType,
-				events(`{"handle":"`+strings.Repeat("ab", 16)+`","status":"`+apitest.Secret+`"}`),
+				events(`{"handle":"`+strings.Repeat("ab", 16)+`","status":"`+apitest.PersonalData+`"}`),
 			),
 			400,
 			"malformed",
@@ -321,9 +321,9 @@ func TestBadInput(t *testing.T) {
 		{
 			"an unknown kind",
 			pushed(
-				w.OperatedToken,
+				w.OperatedIssuerToken,
 				route.JSONType,
-				events(`{"kind":"`+apitest.Secret+`","handle":"`+strings.Repeat("ab", 16)+`","status":"revoked"}`),
+				events(`{"kind":"`+apitest.PersonalData+`","handle":"`+strings.Repeat("ab", 16)+`","status":"revoked"}`),
 			),
 			400,
 			"malformed",
@@ -331,11 +331,11 @@ func TestBadInput(t *testing.T) {
 		{
 			"a province that is none",
 			pushed(
-				w.OperatedToken,
+				w.OperatedIssuerToken,
 				route.JSONType,
 				events(
 					`{"handle":"`+strings.Repeat("ab", 16)+`","status":"transferred","successor":{"province":"`+
-						apitest.Secret+`","subject":"`+strings.Repeat("ab", 32)+`"}}`,
+						apitest.PersonalData+`","subject":"`+strings.Repeat("ab", 32)+`"}}`,
 				),
 			),
 			400,
@@ -344,9 +344,9 @@ func TestBadInput(t *testing.T) {
 		{
 			"an unknown field of an event",
 			pushed(
-				w.OperatedToken,
+				w.OperatedIssuerToken,
 				route.JSONType,
-				events(`{"handle":"`+strings.Repeat("ab", 16)+`","status":"revoked","name":"`+apitest.Secret+`"}`),
+				events(`{"handle":"`+strings.Repeat("ab", 16)+`","status":"revoked","name":"`+apitest.PersonalData+`"}`),
 			),
 			400,
 			"malformed",
@@ -354,7 +354,7 @@ func TestBadInput(t *testing.T) {
 		{
 			"an event far in the future",
 			pushed(
-				w.OperatedToken,
+				w.OperatedIssuerToken,
 				route.JSONType,
 				events(
 					`{"handle":"`+strings.Repeat("ab", 16)+`","status":"revoked","effective":"2999-01-01T00:00:00Z"}`,
@@ -365,22 +365,22 @@ func TestBadInput(t *testing.T) {
 		},
 		{
 			"events of one that signs itself",
-			pushed(w.OwnToken, route.JSONType, fmt.Sprintf(`{"authority":%q,"events":[%s]}`, w.Own.Code, event)),
+			pushed(w.SigningIssuerToken, route.JSONType, fmt.Sprintf(`{"authority":%q,"events":[%s]}`, w.SigningIssuer.Code, event)),
 			403,
 			"unknown-key",
 		},
 
 		{"a handle in the query that is short", handlePath("310000", "ab"), 400, "malformed"},
-		{"an identifier in the query", handlePath("310000", apitest.Secret), 400, "malformed"},
+		{"an identifier in the query", handlePath("310000", apitest.PersonalData), 400, "malformed"},
 		{"no handle", handlePath("310000", ""), 400, "malformed"},
-		{"an identifier for a province", handlePath(apitest.Secret, strings.Repeat("ab", 16)), 400, "malformed"},
+		{"an identifier for a province", handlePath(apitest.PersonalData, strings.Repeat("ab", 16)), 400, "malformed"},
 		{"an unknown province", handlePath("990000", strings.Repeat("ab", 16)), 404, "not-found"},
 		{"the list of an unknown province", apitest.Request{Path: "/v1/trust-lists/990000"}, 404, "not-found"},
-		{"the list of no province", apitest.Request{Path: "/v1/trust-lists/" + apitest.Secret}, 400, "malformed"},
+		{"the list of no province", apitest.Request{Path: "/v1/trust-lists/" + apitest.PersonalData}, 400, "malformed"},
 		{"a national list that is not held", apitest.Request{Path: "/v1/national-list?sequence=77"}, 404, "not-found"},
 		{
 			"a national list without a number",
-			apitest.Request{Path: "/v1/national-list?sequence=" + apitest.Secret + "x"},
+			apitest.Request{Path: "/v1/national-list?sequence=" + apitest.PersonalData + "x"},
 			400,
 			"malformed",
 		},
@@ -399,11 +399,11 @@ func TestBadInput(t *testing.T) {
 		},
 		{
 			"a national list that is none",
-			post("/v1/national-list", route.JSONType, `{"payload":"`+apitest.Secret+`"}`),
+			post("/v1/national-list", route.JSONType, `{"payload":"`+apitest.PersonalData+`"}`),
 			400,
 			"malformed",
 		},
-		{"a trust list that is none", post("/v1/trust-lists", route.JSONType, apitest.Secret), 400, "malformed"},
+		{"a trust list that is none", post("/v1/trust-lists", route.JSONType, apitest.PersonalData), 400, "malformed"},
 		{
 			"a trust list for a national one",
 			post("/v1/national-list", route.JSONType, string(nextList)),
@@ -418,7 +418,7 @@ func TestBadInput(t *testing.T) {
 		},
 		{
 			"a misspelt parameter",
-			apitest.Request{Path: "/v1/national-list?Sequence=" + apitest.Secret},
+			apitest.Request{Path: "/v1/national-list?Sequence=" + apitest.PersonalData},
 			400,
 			"malformed",
 		},
@@ -447,13 +447,13 @@ func TestBadInput(t *testing.T) {
 		},
 		{
 			"a demand on a receipt",
-			post("/v1/receipts/check", route.JSONType, `{"credential":"HR1:","holderName":"`+apitest.Secret+`"}`),
+			post("/v1/receipts/check", route.JSONType, `{"credential":"HR1:","holderName":"`+apitest.PersonalData+`"}`),
 			400,
 			"malformed",
 		},
 		{
 			"earlier heads without a number",
-			apitest.Request{Path: "/v1/trust-lists/310000/history?skip=" + apitest.Secret + "x"},
+			apitest.Request{Path: "/v1/trust-lists/310000/history?skip=" + apitest.PersonalData + "x"},
 			400,
 			"malformed",
 		},
@@ -494,10 +494,10 @@ func TestBadInput(t *testing.T) {
 		},
 	} {
 		t.Run(c.name, func(t *testing.T) {
-			before := w.Held()
+			before := w.RegistryState()
 			f.Log.Reset()
 			answer := f.Send(c.in)
-			if strings.Contains(answer.Body.String(), apitest.Secret) {
+			if strings.Contains(answer.Body.String(), apitest.PersonalData) {
 				t.Errorf("the answer repeats the input: %s", answer.Body)
 			}
 
@@ -506,7 +506,7 @@ func TestBadInput(t *testing.T) {
 				t.Errorf("bad input was logged: %s", f.Log)
 			}
 
-			if after := w.Held(); after != before {
+			if after := w.RegistryState(); after != before {
 				t.Errorf("the registry holds %+v, want what it held: %+v", after, before)
 			}
 		})
@@ -515,7 +515,7 @@ func TestBadInput(t *testing.T) {
 
 // TestAllow checks that a 405 lists the allowed methods.
 func TestAllow(t *testing.T) {
-	f := apitest.Open(t).Front(t)
+	f := apitest.Open(t).NewServer(t)
 	for path, want := range map[string]string{
 		apitest.VerifyPath:  "POST",
 		"/v1/heads":         "GET",

@@ -38,7 +38,7 @@ func TestManyConnections(t *testing.T) {
 	}
 
 	w := apitest.Open(t)
-	good, _ := apitest.Issue(t, w.Own)
+	good, _ := apitest.Issue(t, w.SigningIssuer)
 	_, at := serve(t, w, func(c *apitest.Config) { c.MaxConnsPerAddress = 500 })
 	client := &http.Client{Transport: &http.Transport{}, Timeout: 30 * time.Second}
 	ask := func(when string) {

@@ -19,9 +19,9 @@ import (
 )
 
 // serve runs a server on a loopback port until the test ends, and returns it with its address.
-func serve(t *testing.T, w *apitest.World, change func(*apitest.Config)) (*apitest.Front, string) {
+func serve(t *testing.T, w *apitest.World, change func(*apitest.Config)) (*apitest.TestServer, string) {
 	t.Helper()
-	f := w.FrontWith(t, change)
+	f := w.NewServerWith(t, change)
 	l, err := net.Listen("tcp", "127.0.0.1:0")
 	if err != nil {
 		t.Fatal(err)
@@ -42,7 +42,7 @@ func serve(t *testing.T, w *apitest.World, change func(*apitest.Config)) (*apite
 
 // awaitIdle waits until the server counts n idle connections, which happens after the client has
 // its response.
-func awaitIdle(t *testing.T, f *apitest.Front, n int) {
+func awaitIdle(t *testing.T, f *apitest.TestServer, n int) {
 	t.Helper()
 	resting := func() int {
 		return f.Connections().Idle()
@@ -261,7 +261,7 @@ func TestOneByteASecond(t *testing.T) {
 		},
 		{
 			"batch",
-			"POST /v1/status-batches HTTP/1.1\r\nHost: x\r\nAuthorization: Bearer " + w.OwnToken +
+			"POST /v1/status-batches HTTP/1.1\r\nHost: x\r\nAuthorization: Bearer " + w.SigningIssuerToken +
 				"\r\nContent-Type: application/cose\r\nContent-Length: 1000\r\n\r\n",
 			strings.Repeat("0", 1000),
 			"408",

@@ -44,19 +44,19 @@ func (a *consistencySpy) WaitApplied(_ context.Context, index uint64) error {
 // is 503 if they cannot be met.
 func TestConsistency(t *testing.T) {
 	w := apitest.Open(t)
-	text, handle := apitest.Issue(t, w.Own)
+	text, handle := apitest.Issue(t, w.SigningIssuer)
 	status := fmt.Sprintf("/v1/credentials/status?province=%s&handle=%x", sample.Code, handle)
 	jsonType := func(more string) apitest.Request {
 		return apitest.Request{
-			Method: http.MethodPost,
-			Path:   "/v1/verify",
-			Kind:   "application/json",
-			Body:   fmt.Sprintf(`{"credential":%q%s}`, text, more),
+			Method:      http.MethodPost,
+			Path:        "/v1/verify",
+			ContentType: "application/json",
+			Body:        fmt.Sprintf(`{"credential":%q%s}`, text, more),
 		}
 	}
 
 	asText := func(query string) apitest.Request {
-		return apitest.Request{Method: http.MethodPost, Path: "/v1/verify" + query, Kind: "text/plain", Body: text}
+		return apitest.Request{Method: http.MethodPost, Path: "/v1/verify" + query, ContentType: "text/plain", Body: text}
 	}
 
 	for _, test := range []struct {
@@ -83,7 +83,7 @@ func TestConsistency(t *testing.T) {
 		{jsonType(`,"consistency":"x"`), 0, 0, true},
 	} {
 		var seen consistencySpy
-		f := w.FrontWith(t, func(cfg *apitest.Config) { cfg.Consistency = &seen })
+		f := w.NewServerWith(t, func(cfg *apitest.Config) { cfg.Consistency = &seen })
 		got := f.Send(test.request)
 		if test.malformed {
 			apitest.WantProblem(t, got.Result(), http.StatusBadRequest, "malformed")
@@ -97,13 +97,13 @@ func TestConsistency(t *testing.T) {
 		}
 
 		if test.linearize > 0 || test.index > 0 {
-			f = w.FrontWith(t, func(cfg *apitest.Config) { cfg.Consistency = &consistencySpy{err: consensus.ErrBusy} })
+			f = w.NewServerWith(t, func(cfg *apitest.Config) { cfg.Consistency = &consistencySpy{err: consensus.ErrBusy} })
 			apitest.WantProblem(t, f.Send(test.request).Result(), http.StatusServiceUnavailable, "busy")
 		}
 	}
 
 	// The real registry grants both.
-	f := w.Front(t)
+	f := w.NewServer(t)
 	got := f.Send(apitest.Request{Path: status + "&consistency=linearizable&index=1"})
 	if got.Code != http.StatusOK || !strings.Contains(got.Body.String(), "standing") {
 		t.Errorf("a linearizable status = %d %s, want 200", got.Code, got.Body)
@@ -120,14 +120,14 @@ func (lagging) CaughtUp() bool { return false }
 // the leader until it has caught up.
 func TestRequestsBeforeCatchingUp(t *testing.T) {
 	w := apitest.Open(t)
-	text, handle := apitest.Issue(t, w.Own)
+	text, handle := apitest.Issue(t, w.SigningIssuer)
 	for _, ask := range []apitest.Request{
-		{Method: http.MethodPost, Path: "/v1/verify", Kind: "text/plain", Body: text},
-		{Method: http.MethodPost, Path: "/v1/verify/batch", Kind: "text/plain", Body: text + "\n"},
+		{Method: http.MethodPost, Path: "/v1/verify", ContentType: "text/plain", Body: text},
+		{Method: http.MethodPost, Path: "/v1/verify/batch", ContentType: "text/plain", Body: text + "\n"},
 		{Path: fmt.Sprintf("/v1/credentials/status?province=%s&handle=%x", sample.Code, handle)},
 	} {
 		var leader consistencySpy
-		f := w.FrontWith(t, func(c *apitest.Config) {
+		f := w.NewServerWith(t, func(c *apitest.Config) {
 			c.Reader = lagging{c.Reader}
 			c.Consistency = &leader
 		})
@@ -137,7 +137,7 @@ func TestRequestsBeforeCatchingUp(t *testing.T) {
 				ask.Path, got.Code, leader.linearize)
 		}
 
-		f = w.FrontWith(t, func(c *apitest.Config) {
+		f = w.NewServerWith(t, func(c *apitest.Config) {
 			c.Reader = lagging{c.Reader}
 			c.Consistency = &consistencySpy{err: consensus.ErrNoLeader}
 		})
@@ -163,7 +163,7 @@ func (r recovering) ReadTx() *consensus.ReadTx {
 
 func TestRecoveringClusterVouchesForNothing(t *testing.T) {
 	w := apitest.Open(t)
-	f := w.FrontWith(t, func(c *apitest.Config) {
+	f := w.NewServerWith(t, func(c *apitest.Config) {
 		c.Reader = recovering{w.Registry}
 		c.HeadKeys = []*sm2sig.PrivateKey{w.HeadKey()}
 		maker := packs.New(packs.Config{
@@ -172,25 +172,25 @@ func TestRecoveringClusterVouchesForNothing(t *testing.T) {
 			Clock:         time.Now,
 			Source:        recovering{w.Registry},
 		})
-		c.More = func(f *apitest.Front) []route.Route {
+		c.ExtraRoutes = func(f *apitest.TestServer) []route.Route {
 			return append(packs.Routes(f.Shared, maker.Make), feed.Feature().Routes(f.Shared)...)
 		}
 	})
 
-	text, handle := w.Own.Issue()
-	if v := apitest.Judged(f, text); v.Result != verdict.Indeterminate {
+	text, handle := w.SigningIssuer.Issue()
+	if v := apitest.Judge(f, text); v.Result != verdict.Indeterminate {
 		t.Errorf("the verdict = %s, want indeterminate", v.Result)
 	}
 
 	for _, r := range []apitest.Request{
-		{Method: http.MethodPost, Path: "/v1/verify/receipt", Kind: "text/plain", Body: text},
+		{Method: http.MethodPost, Path: "/v1/verify/receipt", ContentType: "text/plain", Body: text},
 		{Path: fmt.Sprintf("/v1/credentials/status?province=%s&handle=%x", sample.Code, handle[:])},
-		{Path: "/v1/feed/" + string(sample.Code), Token: w.OwnToken},
+		{Path: "/v1/feed/" + string(sample.Code), Token: w.SigningIssuerToken},
 		{
-			Method: http.MethodPost,
-			Path:   "/v1/offline-pack",
-			Kind:   route.JSONType,
-			Body:   `{"provinces":[{"province":"` + string(sample.Code) + `"}]}`,
+			Method:      http.MethodPost,
+			Path:        "/v1/offline-pack",
+			ContentType: route.JSONType,
+			Body:        `{"provinces":[{"province":"` + string(sample.Code) + `"}]}`,
 		},
 	} {
 		got := f.Send(r)
@@ -217,9 +217,9 @@ func TestBackupCatchesUp(t *testing.T) {
 		{consensus.ErrNoLeader, false, http.StatusServiceUnavailable},
 	} {
 		seen := consistencySpy{err: test.leader}
-		f := w.FrontWith(t, func(cfg *apitest.Config) {
+		f := w.NewServerWith(t, func(cfg *apitest.Config) {
 			cfg.Tokens = apitest.Must[*access.Tokens](t)(access.OpenTokens(path))
-			cfg.Operate.Backups = stateBackups{w.Registry}
+			cfg.OperateConfig.Backups = stateBackups{w.Registry}
 			cfg.Consistency = &seen
 			if !test.caughtUp {
 				cfg.Reader = lagging{cfg.Reader}

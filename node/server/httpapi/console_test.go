@@ -21,7 +21,7 @@ func TestConsoleIsForBrowsers(t *testing.T) {
 		{"203.0.113.7/32", "/console/", "text/html", http.StatusForbidden, "html"},
 		{"203.0.113.7/32", "/v1/node", "text/html", http.StatusForbidden, "json"},
 	} {
-		f := apitest.Open(t).FrontWith(t, func(c *apitest.Config) {
+		f := apitest.Open(t).NewServerWith(t, func(c *apitest.Config) {
 			c.Console = console.New()
 			c.AddressFilter = apitest.AddressFilter(t, []string{row.allow}, 0, 0)
 		})

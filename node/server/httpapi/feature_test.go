@@ -12,7 +12,7 @@ import (
 // TestExampleIsServed serves the feature that CONTRIBUTING.md gives as an example.
 func TestExampleIsServed(t *testing.T) {
 	w := apitest.Open(t)
-	f := w.FrontWith(t, apitest.With(t, anchors.Feature(), w.Host()))
+	f := w.NewServerWith(t, apitest.WithFeature(t, anchors.Feature(), w.NewFeatureHost()))
 
 	// not f.Send, because openapi.json lacks the example
 	get := func(province, token string) *httptest.ResponseRecorder {
@@ -24,12 +24,12 @@ func TestExampleIsServed(t *testing.T) {
 	}
 
 	var got anchors.AnchorCount
-	apitest.Read(t, get("310000", w.OwnToken), &got)
+	apitest.ReadJSON(t, get("310000", w.SigningIssuerToken), &got)
 	if got != (anchors.AnchorCount{Province: "310000", Anchors: 3}) {
 		t.Errorf("count = %+v, want three anchors of 310000", got)
 	}
 
-	apitest.WantProblem(t, get("650000", w.OwnToken).Result(), http.StatusNotFound, "not-found")
-	apitest.WantProblem(t, get("x", w.OwnToken).Result(), http.StatusBadRequest, "malformed")
+	apitest.WantProblem(t, get("650000", w.SigningIssuerToken).Result(), http.StatusNotFound, "not-found")
+	apitest.WantProblem(t, get("x", w.SigningIssuerToken).Result(), http.StatusBadRequest, "malformed")
 	apitest.WantProblem(t, get("310000", "").Result(), http.StatusUnauthorized, "unauthorized")
 }

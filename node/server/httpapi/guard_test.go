@@ -23,7 +23,7 @@ import (
 )
 
 func TestAddresses(t *testing.T) {
-	f := apitest.Open(t).FrontWith(t, func(c *apitest.Config) {
+	f := apitest.Open(t).NewServerWith(t, func(c *apitest.Config) {
 		c.AddressFilter = apitest.AddressFilter(t, []string{"10.1.0.0/16", "fd00::/8"}, 0, 0)
 	})
 
@@ -50,7 +50,7 @@ func TestAddresses(t *testing.T) {
 }
 
 func TestRateLimit(t *testing.T) {
-	f := apitest.Open(t).FrontWith(t, func(c *apitest.Config) {
+	f := apitest.Open(t).NewServerWith(t, func(c *apitest.Config) {
 		c.AddressFilter = apitest.AddressFilter(t, []string{"0.0.0.0/0"}, 0.001, 2)
 	})
 
@@ -76,19 +76,19 @@ func TestRateLimit(t *testing.T) {
 
 // TestPanic checks that a panic causes a plain 500 and a log line, and that the server keeps running.
 func TestPanic(t *testing.T) {
-	f := apitest.Open(t).FrontWith(t, func(c *apitest.Config) {
-		c.Reader = apitest.FixedView{Panics: "index " + apitest.Secret}
+	f := apitest.Open(t).NewServerWith(t, func(c *apitest.Config) {
+		c.Reader = apitest.FixedView{PanicValue: "index " + apitest.PersonalData}
 	})
 
 	for range 2 {
 		answer := f.Send(apitest.Request{
-			Method: http.MethodPost,
-			Path:   apitest.VerifyPath,
-			Kind:   apitest.TextType,
-			Body:   "HT1:",
+			Method:      http.MethodPost,
+			Path:        apitest.VerifyPath,
+			ContentType: apitest.TextType,
+			Body:        "HT1:",
 		})
 		p := apitest.WantProblem(t, answer.Result(), http.StatusInternalServerError, "internal")
-		if p.Detail != "" || strings.Contains(answer.Body.String(), apitest.Secret) {
+		if p.Detail != "" || strings.Contains(answer.Body.String(), apitest.PersonalData) {
 			t.Errorf("problem %+v, want no detail", p)
 		}
 	}
@@ -125,7 +125,7 @@ func (w writes) AppendEventsNumbered(context.Context, string, uint64, []statuslo
 func TestErrors(t *testing.T) {
 	w := apitest.Open(t)
 	handle := strings.Repeat("ab", 16)
-	body := fmt.Sprintf(`{"authority":%q,"events":[{"handle":%q,"status":"revoked"}]}`, w.Operated.Code, handle)
+	body := fmt.Sprintf(`{"authority":%q,"events":[{"handle":%q,"status":"revoked"}]}`, w.OperatedIssuer.Code, handle)
 	for _, c := range []struct {
 		err      error
 		status   int
@@ -144,22 +144,22 @@ func TestErrors(t *testing.T) {
 		{trust.Refuse(trust.BadSignature, "no"), 403, "bad-signature", 0, false},
 		{trust.Refuse(trust.Rollback, "no"), 409, "rollback", 0, false},
 		{trust.Refuse(trust.OverClaim, "no"), 422, "over-claim", 0, false},
-		{errors.New("reading /var/lib/hutong: " + apitest.Secret), 500, "internal", 0, true},
+		{errors.New("reading /var/lib/hutong: " + apitest.PersonalData), 500, "internal", 0, true},
 	} {
-		f := w.FrontWith(t, func(cfg *apitest.Config) { cfg.Issuing.StatusLog = writes{c.err} })
+		f := w.NewServerWith(t, func(cfg *apitest.Config) { cfg.IssuingConfig.StatusLog = writes{c.err} })
 		answer := f.Send(apitest.Request{
-			Method: http.MethodPost,
-			Path:   apitest.BatchesPath,
-			Kind:   route.JSONType,
-			Token:  w.OperatedToken,
-			Body:   body,
+			Method:      http.MethodPost,
+			Path:        apitest.BatchesPath,
+			ContentType: route.JSONType,
+			Token:       w.OperatedIssuerToken,
+			Body:        body,
 		})
 		p := apitest.WantProblem(t, answer.Result(), c.status, c.code)
 		if p.Expected != c.expected {
 			t.Errorf("%v: expected %d, want %d", c.err, p.Expected, c.expected)
 		}
 
-		if strings.Contains(answer.Body.String(), apitest.Secret) {
+		if strings.Contains(answer.Body.String(), apitest.PersonalData) {
 			t.Errorf("%v: the answer tells what is wrong inside: %s", c.err, answer.Body)
 		}
 
@@ -186,7 +186,7 @@ func TestSlow(t *testing.T) {
 		},
 		{
 			"a batch that stops",
-			"POST /v1/status-batches HTTP/1.1\r\nHost: x\r\nAuthorization: Bearer " + w.OwnToken +
+			"POST /v1/status-batches HTTP/1.1\r\nHost: x\r\nAuthorization: Bearer " + w.SigningIssuerToken +
 				"\r\nContent-Type: application/cose\r\nContent-Length: 1000\r\n\r\n\x01",
 			"upload-stalled",
 		},
@@ -254,7 +254,7 @@ func TestEndless(t *testing.T) {
 // cannot cause timeouts.
 func dialInBubble(t *testing.T, w *apitest.World) net.Conn {
 	t.Helper()
-	s := apitest.ServerOf(w.Province, w.Tokens)
+	s := apitest.NewAPIServer(w.Province, w.Tokens)
 	l := trusttest.Must(memnet.New().Listen("127.0.0.1:0"))
 	ended := make(chan error, 1)
 	go func() { ended <- s.Serve(l) }()

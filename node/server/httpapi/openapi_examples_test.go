@@ -39,7 +39,7 @@ const refusal = "refusal"
 // serves it.
 func record(t *testing.T) exchanges {
 	w := apitest.Open(t)
-	f := w.Front(t)
+	f := w.NewServer(t)
 	recorded := exchanges{}
 	send := func(name, path string, body any) int {
 		var x exchange
@@ -50,7 +50,7 @@ func record(t *testing.T) exchanges {
 			r.Header.Set("Content-Type", route.JSONType)
 		}
 
-		r.Header.Set("Authorization", "Bearer "+w.OperatedToken)
+		r.Header.Set("Authorization", "Bearer "+w.OperatedIssuerToken)
 		got := httptest.NewRecorder()
 		f.ServeHTTP(got, r) // Send would check against the document that is being replaced
 		x.Response = got.Body.Bytes()
@@ -61,10 +61,10 @@ func record(t *testing.T) exchanges {
 		return got.Code
 	}
 
-	text, handle := w.Operated.Issue()
+	text, handle := w.OperatedIssuer.Issue()
 	name := hex.EncodeToString(handle[:])
 	events := api.Events{
-		Authority: w.Operated.Code,
+		Authority: w.OperatedIssuer.Code,
 		Events: []api.Event{
 			{Handle: name, Status: "suspended", Reason: "暂扣六个月"},
 			{Seal: &api.SealName{ID: "31010100000001"}, Status: "lost"},
@@ -118,7 +118,7 @@ func examples(t *testing.T) exchanges {
 		return kept
 	}
 
-	described := trusttest.Must(apitest.Describe(openAPI(t, nil)))
+	described := trusttest.Must(apitest.ParseSpec(openAPI(t, nil)))
 	fresh := record(t)
 	for name := range fresh {
 		if x, found := kept[name]; found && x.fits(described, name) == nil {
@@ -134,24 +134,24 @@ func examples(t *testing.T) exchanges {
 	return fresh
 }
 
-func (x exchange) fits(d *apitest.Description, name string) error {
+func (x exchange) fits(d *apitest.Spec, name string) error {
 	if name == refusal {
-		return d.FitsResponse("POST /v1/verify", http.StatusBadRequest, problemType, x.Response)
+		return d.ValidateResponse("POST /v1/verify", http.StatusBadRequest, problemType, x.Response)
 	}
 
 	if x.Request != nil {
-		if err := d.FitsRequest(name, x.Request); err != nil {
+		if err := d.ValidateRequest(name, x.Request); err != nil {
 			return err
 		}
 	}
 
-	return d.FitsResponse(name, http.StatusOK, route.JSONType, x.Response)
+	return d.ValidateResponse(name, http.StatusOK, route.JSONType, x.Response)
 }
 
 // TestOpenAPIExamples checks the kept examples against their schemas, and that the node still
 // answers such requests in that way.
 func TestOpenAPIExamples(t *testing.T) {
-	described := trusttest.Must(apitest.Describe(httpapi.OpenAPI()))
+	described := trusttest.Must(apitest.ParseSpec(httpapi.OpenAPI()))
 	kept := examples(t)
 	for name, x := range kept {
 		if err := x.fits(described, name); err != nil {

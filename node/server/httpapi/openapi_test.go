@@ -38,7 +38,7 @@ func leaves() map[reflect.Type]*jsonschema.Schema {
 
 	hash := text("^[0-9a-f]{64}$", "SM3, 64 lower-case hexadecimal digits")
 	words := func(all ...any) *jsonschema.Schema { // not enum: a generated client would refuse a later node's value
-		return &jsonschema.Schema{Type: "string", Extra: object{apitest.KnownValues: all}}
+		return &jsonschema.Schema{Type: "string", Extra: object{apitest.KnownValuesKeyword: all}}
 	}
 
 	var statuses []any

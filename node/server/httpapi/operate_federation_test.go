@@ -48,14 +48,14 @@ func TestFederationTellsOperatorsMore(t *testing.T) {
 		t.Fatal(err)
 	}
 
-	f := w.FrontWith(t, func(c *apitest.Config) {
-		c.Operate.Peers = onePeer{}
+	f := w.NewServerWith(t, func(c *apitest.Config) {
+		c.OperateConfig.Peers = onePeer{}
 		c.Tokens = tokens
 	})
 
 	var state api.FederationState
 	answer := f.Send(apitest.Request{Path: "/v1/federation"})
-	apitest.Read(t, answer, &state)
+	apitest.ReadJSON(t, answer, &state)
 	if len(state.Provinces) == 0 || strings.Contains(answer.Body.String(), "12D3KooW") {
 		t.Fatalf("without a token: %s, want provinces and no peer", answer.Body)
 	}
@@ -69,14 +69,14 @@ func TestFederationTellsOperatorsMore(t *testing.T) {
 		t.Errorf("province = %+v, want it fresh with its lag, refusals and error", p)
 	}
 
-	apitest.Read(t, f.Send(apitest.Request{Path: "/v1/federation", Token: secret}), &state)
+	apitest.ReadJSON(t, f.Send(apitest.Request{Path: "/v1/federation", Token: secret}), &state)
 	if p := state.Provinces[0]; p.Source == "" || len(p.Peers) != 1 || !p.Peers[0].Undialable {
 		t.Errorf("with an operator's token: %+v, want the source and the peers", p)
 	}
 
 	apitest.WantProblem(
 		t,
-		f.Send(apitest.Request{Path: "/v1/federation", Token: w.OwnToken}).Result(),
+		f.Send(apitest.Request{Path: "/v1/federation", Token: w.SigningIssuerToken}).Result(),
 		http.StatusForbidden,
 		"forbidden",
 	)
@@ -88,7 +88,7 @@ func TestFederationTellsOperatorsMore(t *testing.T) {
 	)
 
 	var file evidence.File
-	apitest.Read(t, f.Send(apitest.Request{Path: "/v1/federation/evidence"}), &file)
+	apitest.ReadJSON(t, f.Send(apitest.Request{Path: "/v1/federation/evidence"}), &file)
 	if file.Version != 1 || len(file.Proofs) != 0 {
 		t.Errorf("evidence = %+v, want an empty file", file)
 	}

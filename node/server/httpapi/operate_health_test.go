@@ -52,10 +52,10 @@ func TestReadyAsksTheNode(t *testing.T) {
 			"[!] node 310000-2 of this cluster is down or far behind since 2027-01-15T07:43:20Z\n[!] node 310000-3 of this cluster is down or far behind\n",
 		},
 	} {
-		f := apitest.Open(t).FrontWith(t, func(cfg *apitest.Config) {
+		f := apitest.Open(t).NewServerWith(t, func(cfg *apitest.Config) {
 			cfg.Reader = apitest.FixedView{View: registry.NewView(healthyView(now)), LeaderID: "a"}
 			cfg.Clock = func() time.Time { return now.Std() }
-			cfg.Operate.Health = test.health
+			cfg.OperateConfig.Health = test.health
 		})
 
 		got := f.Send(apitest.Request{Path: "/readyz?verbose"})
@@ -80,7 +80,7 @@ func TestWarnings(t *testing.T) {
 		} {
 			v := healthyView(now)
 			issued(test.head, "310000")(&v)
-			f := w.FrontWith(t, func(cfg *apitest.Config) {
+			f := w.NewServerWith(t, func(cfg *apitest.Config) {
 				cfg.Reader = apitest.FixedView{View: registry.NewView(v), LeaderID: "a"}
 				cfg.Clock = now.Std
 			})
@@ -101,17 +101,17 @@ func TestWarnings(t *testing.T) {
 // A node whose clock is far ahead and in doubt does not call a genuine credential expired.
 func TestVerdictWithClockInDoubt(t *testing.T) {
 	w := apitest.Open(t)
-	code, _ := apitest.Issue(t, w.Operated)
-	f := w.FrontWith(t, func(cfg *apitest.Config) {
+	code, _ := apitest.Issue(t, w.OperatedIssuer)
+	f := w.NewServerWith(t, func(cfg *apitest.Config) {
 		cfg.Clock = func() time.Time { return time.Now().AddDate(30, 0, 0) }
-		cfg.Operate.Health = healthy{ClockProblem: "ahead"}
+		cfg.OperateConfig.Health = healthy{ClockProblem: "ahead"}
 	})
 
 	got := f.Send(apitest.Request{
-		Method: http.MethodPost,
-		Path:   "/v1/verify",
-		Kind:   "text/plain",
-		Body:   code,
+		Method:      http.MethodPost,
+		Path:        "/v1/verify",
+		ContentType: "text/plain",
+		Body:        code,
 	}).Body.String()
 	if !strings.Contains(got, `"result":"indeterminate"`) || !strings.Contains(got, "clock-in-doubt") {
 		t.Errorf("POST /v1/verify = %s, want indeterminate with clock-in-doubt", got)

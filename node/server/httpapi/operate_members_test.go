@@ -89,21 +89,21 @@ func forced(force bool) string {
 func TestMembers(t *testing.T) {
 	w := apitest.Open(t)
 	path := filepath.Join(t.TempDir(), "access.yaml")
-	authority := apitest.Must[string](t)(access.AddToken(path, "own", w.Own.Code))
+	authority := apitest.Must[string](t)(access.AddToken(path, "own", w.SigningIssuer.Code))
 	operator := apitest.Must[string](t)(access.AddOperatorToken(path, "operator"))
 	c := &cluster{}
-	f := w.FrontWith(t, func(cfg *apitest.Config) {
+	f := w.NewServerWith(t, func(cfg *apitest.Config) {
 		cfg.Tokens = apitest.Must[*access.Tokens](t)(access.OpenTokens(path))
-		cfg.Operate.Members = c
+		cfg.OperateConfig.Members = c
 	})
 
 	post := func(path, token, body string) apitest.Request {
 		return apitest.Request{
-			Method: http.MethodPost,
-			Path:   "/v1/cluster/" + path,
-			Kind:   "application/json",
-			Token:  token,
-			Body:   body,
+			Method:      http.MethodPost,
+			Path:        "/v1/cluster/" + path,
+			ContentType: "application/json",
+			Token:       token,
+			Body:        body,
 		}
 	}
 
@@ -179,20 +179,20 @@ func TestJoin(t *testing.T) {
 	path := filepath.Join(t.TempDir(), "access.yaml")
 	operator := apitest.Must[string](t)(access.AddOperatorToken(path, "operator"))
 	c := &cluster{}
-	f := w.FrontWith(t, func(cfg *apitest.Config) {
+	f := w.NewServerWith(t, func(cfg *apitest.Config) {
 		cfg.Tokens = apitest.Must[*access.Tokens](t)(access.OpenTokens(path))
-		cfg.Operate.Members = c
+		cfg.OperateConfig.Members = c
 	})
 
 	send := apitest.Request{
-		Method: http.MethodPost,
-		Path:   "/v1/cluster/join-tokens",
-		Kind:   "application/json",
-		Token:  operator,
-		Body:   `{"seconds":60}`,
+		Method:      http.MethodPost,
+		Path:        "/v1/cluster/join-tokens",
+		ContentType: "application/json",
+		Token:       operator,
+		Body:        `{"seconds":60}`,
 	}
 	var made api.JoinToken
-	apitest.Read(t, f.Send(send), &made)
+	apitest.ReadJSON(t, f.Send(send), &made)
 	if want := sm3.Sum([]byte(made.Token)); c.digest != want || c.expires != made.Expires {
 		t.Errorf("the cluster has %s until %s, want the digest of the token, %s, until %s",
 			c.digest, c.expires, want, made.Expires)
@@ -208,7 +208,7 @@ func TestJoin(t *testing.T) {
 	c.digest = trust.Digest{}
 	c.asked = nil
 	var nodes api.Cluster
-	apitest.Read(t, f.Send(send), &nodes)
+	apitest.ReadJSON(t, f.Send(send), &nodes)
 	want := "join n4 127.0.0.1:1"
 	if c.digest != sm3.Sum([]byte(made.Token)) || c.asked[0] != want || len(nodes.Nodes) != 1 {
 		t.Errorf("joining asks for %q with %s and answers %+v, want %q, the token's digest and the nodes",

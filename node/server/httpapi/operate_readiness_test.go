@@ -69,11 +69,11 @@ func TestReady(t *testing.T) {
 		t.Run(c.name, func(t *testing.T) {
 			v := healthyView(now)
 			c.change(&v)
-			f := apitest.Open(t).FrontWith(t, func(cfg *apitest.Config) {
+			f := apitest.Open(t).NewServerWith(t, func(cfg *apitest.Config) {
 				cfg.Reader = apitest.FixedView{
 					View:     registry.NewView(v),
 					LeaderID: c.leader,
-					Behind:   c.failed == "caught-up",
+					IsBehind: c.failed == "caught-up",
 				}
 				cfg.Clock = func() time.Time { return now.Std() }
 			})
@@ -130,7 +130,7 @@ func TestSuspendedNodeSaysSo(t *testing.T) {
 	own.Status = national.Suspended
 	own.Since = now - 3600
 	own.Reason = "trust list"
-	f := apitest.Open(t).FrontWith(t, func(cfg *apitest.Config) {
+	f := apitest.Open(t).NewServerWith(t, func(cfg *apitest.Config) {
 		cfg.Reader = apitest.FixedView{View: registry.NewView(v), LeaderID: "a"}
 		cfg.Clock = func() time.Time { return now.Std() }
 	})

@@ -19,11 +19,11 @@ import (
 func TestSnapshot(t *testing.T) {
 	w := apitest.Open(t)
 	path := filepath.Join(t.TempDir(), "access.yaml")
-	authority := apitest.Must[string](t)(access.AddToken(path, "own", w.Own.Code))
+	authority := apitest.Must[string](t)(access.AddToken(path, "own", w.SigningIssuer.Code))
 	operator := apitest.Must[string](t)(access.AddOperatorToken(path, "operator"))
-	f := w.FrontWith(t, func(c *apitest.Config) {
+	f := w.NewServerWith(t, func(c *apitest.Config) {
 		c.Tokens = apitest.Must[*access.Tokens](t)(access.OpenTokens(path))
-		c.Operate.Backups = stateBackups{w.Registry}
+		c.OperateConfig.Backups = stateBackups{w.Registry}
 	})
 
 	get := apitest.Request{Path: "/v1/snapshot", Token: operator}
@@ -48,19 +48,19 @@ func TestSnapshot(t *testing.T) {
 	}
 
 	apitest.WantProblem(t, f.Send(apitest.Request{
-		Method: http.MethodPost,
-		Path:   "/v1/status-batches",
-		Kind:   "application/json",
-		Token:  operator,
-		Body:   `{"authority":"","events":[]}`,
+		Method:      http.MethodPost,
+		Path:        "/v1/status-batches",
+		ContentType: "application/json",
+		Token:       operator,
+		Body:        `{"authority":"","events":[]}`,
 	}).Result(), http.StatusForbidden, "forbidden")
 
 	get.Token = operator
-	var slow *apitest.Front
+	var slow *apitest.TestServer
 	asked := false
-	slow = w.FrontWith(t, func(c *apitest.Config) {
+	slow = w.NewServerWith(t, func(c *apitest.Config) {
 		c.Tokens = apitest.Must[*access.Tokens](t)(access.OpenTokens(path))
-		c.Operate.Backups = fakeBackups(func(io.Writer) {
+		c.OperateConfig.Backups = fakeBackups(func(io.Writer) {
 			asked = true
 			apitest.WantProblem(t, slow.Send(get).Result(), http.StatusServiceUnavailable, "busy")
 		})

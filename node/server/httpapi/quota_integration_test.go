@@ -23,7 +23,7 @@ import (
 
 // flood starts n requests from one address that announce one length, send fewer bytes and stall until
 // the test ends. It waits until each has stalled or finished, and returns the number rejected as busy.
-func flood(t *testing.T, f *apitest.Front, n int, r apitest.Request, announced, sent int) (busy int) {
+func flood(t *testing.T, f *apitest.TestServer, n int, r apitest.Request, announced, sent int) (busy int) {
 	t.Helper()
 	end := make(chan struct{})
 	var settled, answered sync.WaitGroup
@@ -34,7 +34,7 @@ func flood(t *testing.T, f *apitest.Front, n int, r apitest.Request, announced, 
 		in := httptest.NewRequest(http.MethodPost, r.Path, &stalled{left: sent, resting: settle, end: end})
 		in.ContentLength = int64(announced)
 		in.RemoteAddr = "198.51.100.7:1"
-		in.Header.Set("Content-Type", r.Kind)
+		in.Header.Set("Content-Type", r.ContentType)
 		in.Header.Set("Authorization", "Bearer "+r.Token)
 		answered.Go(func() {
 			out := httptest.NewRecorder()
@@ -66,52 +66,52 @@ func flood(t *testing.T, f *apitest.Front, n int, r apitest.Request, announced, 
 // against that host.
 func TestFloodOfBodies(t *testing.T) {
 	w := apitest.Open(t)
-	f := w.Front(t)
+	f := w.NewServer(t)
 	kinds := []struct {
 		apitest.Request
 		size int
 		in   *route.BodyQuota
 	}{
-		{apitest.Request{Path: apitest.VerifyPath, Kind: formats.OFDType}, api.MaxFileBytes, f.Shared.VerifyBodyQuota},
-		{apitest.Request{Path: "/v1/trust-lists", Kind: route.JSONType}, list.MaxBytes, f.Shared.ListBodyQuota},
+		{apitest.Request{Path: apitest.VerifyPath, ContentType: formats.OFDType}, api.MaxFileBytes, f.Shared.VerifyBodyQuota},
+		{apitest.Request{Path: "/v1/trust-lists", ContentType: route.JSONType}, list.MaxBytes, f.Shared.ListBodyQuota},
 		{
-			apitest.Request{Path: apitest.BatchesPath, Kind: api.BatchMediaType, Token: w.OwnToken},
+			apitest.Request{Path: apitest.BatchesPath, ContentType: api.BatchMediaType, Token: w.SigningIssuerToken},
 			statuslog.MaxBatchBytes,
 			f.Shared.TokenBodyQuota,
 		},
 	}
 	others := func(t *testing.T) {
 		var v verdict.Verdict
-		apitest.Read(t, f.Send(apitest.Request{
-			Method: http.MethodPost,
-			Path:   apitest.VerifyPath,
-			Kind:   formats.OFDType,
-			Body:   strings.Repeat("x", api.MaxFileBytes),
+		apitest.ReadJSON(t, f.Send(apitest.Request{
+			Method:      http.MethodPost,
+			Path:        apitest.VerifyPath,
+			ContentType: formats.OFDType,
+			Body:        strings.Repeat("x", api.MaxFileBytes),
 		}), &v)
 		var accepted api.ListAccepted
 		next := w.TrustList(currentList(w).List.Number+1, currentList(w).Digest, nil)
-		apitest.Read(t, f.Send(apitest.Request{
-			Method: http.MethodPost,
-			Path:   "/v1/trust-lists",
-			Kind:   route.JSONType,
-			Body:   string(next),
+		apitest.ReadJSON(t, f.Send(apitest.Request{
+			Method:      http.MethodPost,
+			Path:        "/v1/trust-lists",
+			ContentType: route.JSONType,
+			Body:        string(next),
 		}), &accepted)
-		_, handle := apitest.Issue(t, w.Operated)
-		events := fmt.Sprintf(`{"authority":%q,"events":[{"handle":"%x","status":"revoked"}]}`, w.Operated.Code, handle)
+		_, handle := apitest.Issue(t, w.OperatedIssuer)
+		events := fmt.Sprintf(`{"authority":%q,"events":[{"handle":"%x","status":"revoked"}]}`, w.OperatedIssuer.Code, handle)
 		var receipt api.Receipt
-		apitest.Read(t, f.Send(apitest.Request{
-			Method: http.MethodPost,
-			Path:   apitest.BatchesPath,
-			Kind:   route.JSONType,
-			Token:  w.OperatedToken,
-			Body:   events,
+		apitest.ReadJSON(t, f.Send(apitest.Request{
+			Method:      http.MethodPost,
+			Path:        apitest.BatchesPath,
+			ContentType: route.JSONType,
+			Token:       w.OperatedIssuerToken,
+			Body:        events,
 		}), &receipt)
 		huge := apitest.Request{
-			Method: http.MethodPost,
-			Path:   apitest.CRLsPath,
-			Kind:   api.CRLMediaType,
-			Token:  w.OwnToken,
-			Body:   string(make([]byte, certs.MaxCRLSize)),
+			Method:      http.MethodPost,
+			Path:        apitest.CRLsPath,
+			ContentType: api.CRLMediaType,
+			Token:       w.SigningIssuerToken,
+			Body:        string(make([]byte, certs.MaxCRLSize)),
 		}
 		apitest.WantProblem(t, f.Send(huge).Result(), http.StatusBadRequest, "malformed")
 	}

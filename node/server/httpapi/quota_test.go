@@ -24,20 +24,20 @@ func TestOverload(t *testing.T) {
 	w := apitest.Open(t)
 	path := filepath.Join(t.TempDir(), "access.yaml")
 	operator := apitest.Must[string](t)(access.AddOperatorToken(path, "operator"))
-	authority := apitest.Must[string](t)(access.AddToken(path, "own", w.Own.Code))
-	operated := apitest.Must[string](t)(access.AddToken(path, "operated", w.Operated.Code))
+	authority := apitest.Must[string](t)(access.AddToken(path, "own", w.SigningIssuer.Code))
+	operated := apitest.Must[string](t)(access.AddToken(path, "operated", w.OperatedIssuer.Code))
 	busy := fmt.Errorf("%w: 4096 writes are waiting", consensus.ErrBusy)
 	writer := &registryWriter{writes{busy}, writes{busy}}
-	f := w.FrontWith(t, func(cfg *apitest.Config) {
+	f := w.NewServerWith(t, func(cfg *apitest.Config) {
 		cfg.Tokens = apitest.Must[*access.Tokens](t)(access.OpenTokens(path))
-		cfg.Issuing.StatusLog = writer
+		cfg.IssuingConfig.StatusLog = writer
 		cfg.Lists = writer
-		cfg.Operate.Members = busyCluster{err: busy}
+		cfg.OperateConfig.Members = busyCluster{err: busy}
 	})
 
-	_, handle := apitest.Issue(t, w.Own)
-	signed := string(w.Own.SignBatch(1, apitest.Revoked(handle)...))
-	events := fmt.Sprintf(`{"authority":%q,"events":[{"handle":"%x","status":"revoked"}]}`, w.Operated.Code, handle)
+	_, handle := apitest.Issue(t, w.SigningIssuer)
+	signed := string(w.SigningIssuer.SignBatch(1, apitest.RevocationEvents(handle)...))
+	events := fmt.Sprintf(`{"authority":%q,"events":[{"handle":"%x","status":"revoked"}]}`, w.OperatedIssuer.Code, handle)
 	national := string(w.NextNational())
 	list := string(w.TrustList(currentList(w).List.Number+1, currentList(w).Digest, nil))
 	for _, c := range []struct {
@@ -45,42 +45,42 @@ func TestOverload(t *testing.T) {
 		bound *route.BodyQuota
 	}{
 		{
-			apitest.Request{Path: apitest.BatchesPath, Kind: api.BatchMediaType, Token: authority, Body: signed},
+			apitest.Request{Path: apitest.BatchesPath, ContentType: api.BatchMediaType, Token: authority, Body: signed},
 			f.Shared.TokenBodyQuota,
 		},
 		{
-			apitest.Request{Path: apitest.BatchesPath, Kind: route.JSONType, Token: operated, Body: events},
+			apitest.Request{Path: apitest.BatchesPath, ContentType: route.JSONType, Token: operated, Body: events},
 			f.Shared.TokenBodyQuota,
 		},
-		{apitest.Request{Path: "/v1/national-list", Kind: route.JSONType, Body: national}, f.Shared.ListBodyQuota},
-		{apitest.Request{Path: "/v1/trust-lists", Kind: route.JSONType, Body: list}, f.Shared.ListBodyQuota},
+		{apitest.Request{Path: "/v1/national-list", ContentType: route.JSONType, Body: national}, f.Shared.ListBodyQuota},
+		{apitest.Request{Path: "/v1/trust-lists", ContentType: route.JSONType, Body: list}, f.Shared.ListBodyQuota},
 		{
 			apitest.Request{
-				Path:  "/v1/cluster/join-tokens",
-				Kind:  route.JSONType,
-				Token: operator,
-				Body:  `{"seconds":60}`,
+				Path:        "/v1/cluster/join-tokens",
+				ContentType: route.JSONType,
+				Token:       operator,
+				Body:        `{"seconds":60}`,
 			},
 			nil,
 		},
-		{apitest.Request{Path: "/v1/cluster/promote", Kind: route.JSONType, Token: operator, Body: `{"id":"n2"}`}, nil},
-		{apitest.Request{Path: "/v1/cluster/demote", Kind: route.JSONType, Token: operator, Body: `{"id":"n2"}`}, nil},
-		{apitest.Request{Path: "/v1/cluster/remove", Kind: route.JSONType, Token: operator, Body: `{"id":"n2"}`}, nil},
+		{apitest.Request{Path: "/v1/cluster/promote", ContentType: route.JSONType, Token: operator, Body: `{"id":"n2"}`}, nil},
+		{apitest.Request{Path: "/v1/cluster/demote", ContentType: route.JSONType, Token: operator, Body: `{"id":"n2"}`}, nil},
+		{apitest.Request{Path: "/v1/cluster/remove", ContentType: route.JSONType, Token: operator, Body: `{"id":"n2"}`}, nil},
 		{
 			apitest.Request{
-				Path:  "/v1/cluster/transfer-leader",
-				Kind:  route.JSONType,
-				Token: operator,
-				Body:  `{"id":"n2"}`,
+				Path:        "/v1/cluster/transfer-leader",
+				ContentType: route.JSONType,
+				Token:       operator,
+				Body:        `{"id":"n2"}`,
 			},
 			nil,
 		},
 		{
 			apitest.Request{
-				Path:  "/v1/cluster/join",
-				Kind:  route.JSONType,
-				Token: "a join token",
-				Body:  `{"id":"n2","address":"a:1"}`,
+				Path:        "/v1/cluster/join",
+				ContentType: route.JSONType,
+				Token:       "a join token",
+				Body:        `{"id":"n2","address":"a:1"}`,
 			},
 			nil,
 		},
@@ -99,9 +99,9 @@ func TestOverload(t *testing.T) {
 		writer.StatusLog = w.Registry
 		writer.Publisher = w.Registry
 		release := fill(t, c.bound, c.bound.Limit()-len(c.in.Body)+1)
-		before := w.Held()
+		before := w.RegistryState()
 		apitest.WantProblem(t, f.Send(c.in).Result(), http.StatusServiceUnavailable, "busy")
-		if after := w.Held(); after != before {
+		if after := w.RegistryState(); after != before {
 			t.Errorf("%s: the registry holds %+v, want what it held: %+v", c.in.Path, after, before)
 		}
 

@@ -23,8 +23,8 @@ import (
 
 func TestVerifyForms(t *testing.T) {
 	w := apitest.Open(t)
-	f := w.Front(t)
-	good, _ := apitest.Issue(t, w.Own)
+	f := w.NewServer(t)
+	good, _ := apitest.Issue(t, w.SigningIssuer)
 	yesterday := trust.TimeOf(time.Now()).Add(-36 * time.Hour)
 	shared := `{"head":{"status":"0","message":null},"data":{"contentType":"base64","content":"` +
 		base64.StdEncoding.EncodeToString([]byte(good)) + `"}}`
@@ -34,38 +34,38 @@ func TestVerifyForms(t *testing.T) {
 		face bool
 		want verdict.Result
 	}{
-		{"text", apitest.Request{Path: apitest.VerifyPath, Kind: apitest.TextType, Body: good}, false, verdict.Valid},
+		{"text", apitest.Request{Path: apitest.VerifyPath, ContentType: apitest.TextType, Body: good}, false, verdict.Valid},
 		{
 			"text with a charset",
-			apitest.Request{Path: apitest.VerifyPath, Kind: "Text/Plain; charset=utf-8", Body: good},
+			apitest.Request{Path: apitest.VerifyPath, ContentType: "Text/Plain; charset=utf-8", Body: good},
 			false,
 			verdict.Valid,
 		},
 		{"no media type", apitest.Request{Path: apitest.VerifyPath, Body: good}, false, verdict.Valid},
 		{
 			"as curl sends it",
-			apitest.Request{Path: apitest.VerifyPath, Kind: "application/x-www-form-urlencoded", Body: good},
+			apitest.Request{Path: apitest.VerifyPath, ContentType: "application/x-www-form-urlencoded", Body: good},
 			false,
 			verdict.Valid,
 		},
 		{
 			"line breaks around",
-			apitest.Request{Path: apitest.VerifyPath, Kind: apitest.TextType, Body: "\n" + good + "\r\n"},
+			apitest.Request{Path: apitest.VerifyPath, ContentType: apitest.TextType, Body: "\n" + good + "\r\n"},
 			false,
 			verdict.Valid,
 		},
 		{
 			"disclose",
-			apitest.Request{Path: apitest.VerifyPath + "?disclose=true", Kind: apitest.TextType, Body: good},
+			apitest.Request{Path: apitest.VerifyPath + "?disclose=true", ContentType: apitest.TextType, Body: good},
 			true,
 			verdict.Valid,
 		},
 		{
 			"do not disclose",
 			apitest.Request{
-				Path: apitest.VerifyPath + "?disclose=false&acceptStale=true",
-				Kind: apitest.TextType,
-				Body: good,
+				Path:        apitest.VerifyPath + "?disclose=false&acceptStale=true",
+				ContentType: apitest.TextType,
+				Body:        good,
 			},
 			false,
 			verdict.Valid,
@@ -73,9 +73,9 @@ func TestVerifyForms(t *testing.T) {
 		{
 			"before it was issued",
 			apitest.Request{
-				Path: apitest.VerifyPath + "?validAt=" + yesterday.String(),
-				Kind: apitest.TextType,
-				Body: good,
+				Path:        apitest.VerifyPath + "?validAt=" + yesterday.String(),
+				ContentType: apitest.TextType,
+				Body:        good,
 			},
 			false,
 			verdict.Invalid,
@@ -83,9 +83,9 @@ func TestVerifyForms(t *testing.T) {
 		{
 			"JSON",
 			apitest.Request{
-				Path: apitest.VerifyPath,
-				Kind: route.JSONType,
-				Body: apitest.VerifyBody(t, verdict.Request{Credential: good}),
+				Path:        apitest.VerifyPath,
+				ContentType: route.JSONType,
+				Body:        apitest.VerifyBody(t, verdict.Request{Credential: good}),
 			},
 			false,
 			verdict.Valid,
@@ -93,9 +93,9 @@ func TestVerifyForms(t *testing.T) {
 		{
 			"JSON, disclose",
 			apitest.Request{
-				Path: apitest.VerifyPath,
-				Kind: route.JSONType,
-				Body: apitest.VerifyBody(t, verdict.Request{Credential: good, Disclose: true}),
+				Path:        apitest.VerifyPath,
+				ContentType: route.JSONType,
+				Body:        apitest.VerifyBody(t, verdict.Request{Credential: good, Disclose: true}),
 			},
 			true,
 			verdict.Valid,
@@ -103,34 +103,34 @@ func TestVerifyForms(t *testing.T) {
 		{
 			"JSON, before it was issued",
 			apitest.Request{
-				Path: apitest.VerifyPath,
-				Kind: route.JSONType,
-				Body: apitest.VerifyBody(t, verdict.Request{Credential: good, ValidAt: yesterday}),
+				Path:        apitest.VerifyPath,
+				ContentType: route.JSONType,
+				Body:        apitest.VerifyBody(t, verdict.Request{Credential: good, ValidAt: yesterday}),
 			},
 			false,
 			verdict.Invalid,
 		},
 		{
 			"a blank more",
-			apitest.Request{Path: apitest.VerifyPath, Kind: apitest.TextType, Body: good + " "},
+			apitest.Request{Path: apitest.VerifyPath, ContentType: apitest.TextType, Body: good + " "},
 			false,
 			verdict.Valid,
 		},
 		{
 			"another media type",
-			apitest.Request{Path: apitest.VerifyPath, Kind: "application/octet-stream", Body: good},
+			apitest.Request{Path: apitest.VerifyPath, ContentType: "application/octet-stream", Body: good},
 			false,
 			verdict.Valid,
 		},
 		{
 			"a sharing interface's answer",
-			apitest.Request{Path: apitest.VerifyPath, Kind: route.JSONType, Body: shared},
+			apitest.Request{Path: apitest.VerifyPath, ContentType: route.JSONType, Body: shared},
 			false,
 			verdict.Valid,
 		},
 		{
 			"a sharing interface's answer, disclose",
-			apitest.Request{Path: apitest.VerifyPath + "?disclose=true", Kind: route.JSONType, Body: shared},
+			apitest.Request{Path: apitest.VerifyPath + "?disclose=true", ContentType: route.JSONType, Body: shared},
 			true,
 			verdict.Valid,
 		},
@@ -138,7 +138,7 @@ func TestVerifyForms(t *testing.T) {
 		c.in.Method = http.MethodPost
 		var v verdict.Verdict
 		answer := f.Send(c.in)
-		apitest.Read(t, answer, &v)
+		apitest.ReadJSON(t, answer, &v)
 		if v.Result != c.want {
 			t.Errorf("%s: %s %v, want %s", c.name, v.Result, v.Reasons, c.want)
 		}
@@ -156,33 +156,33 @@ func TestVerifyForms(t *testing.T) {
 // TestBatches sends a signed batch, a repeat, and wrong numbers.
 func TestBatches(t *testing.T) {
 	w := apitest.Open(t)
-	f := w.Front(t)
-	good, handle := apitest.Issue(t, w.Own)
+	f := w.NewServer(t)
+	good, handle := apitest.Issue(t, w.SigningIssuer)
 	push := func(number uint64) apitest.Request {
-		raw := w.Own.SignBatch(number, apitest.Revoked(handle)...)
+		raw := w.SigningIssuer.SignBatch(number, apitest.RevocationEvents(handle)...)
 		return apitest.Request{
-			Method: http.MethodPost,
-			Path:   apitest.BatchesPath,
-			Kind:   api.BatchMediaType,
-			Token:  w.OwnToken,
-			Body:   string(raw),
+			Method:      http.MethodPost,
+			Path:        apitest.BatchesPath,
+			ContentType: api.BatchMediaType,
+			Token:       w.SigningIssuerToken,
+			Body:        string(raw),
 		}
 	}
 
 	n := apitest.WantProblem(t, f.Send(push(1<<40)).Result(), http.StatusConflict, "wrong-number").Expected
 	first := push(n)
 	var receipt, again api.Receipt
-	apitest.Read(t, f.Send(first), &receipt)
+	apitest.ReadJSON(t, f.Send(first), &receipt)
 	if receipt.Province != sample.Code ||
-		receipt.Authority != w.Own.Code ||
+		receipt.Authority != w.SigningIssuer.Code ||
 		receipt.Number != n ||
 		receipt.Index == 0 ||
 		receipt.Recorded.IsZero() {
-		t.Errorf("receipt %+v, want one of batch %d of %s", receipt, n, w.Own.Code)
+		t.Errorf("receipt %+v, want one of batch %d of %s", receipt, n, w.SigningIssuer.Code)
 	}
 
-	before := w.Held()
-	apitest.Read(t, f.Send(first), &again)
+	before := w.RegistryState()
+	apitest.ReadJSON(t, f.Send(first), &again)
 	if again.Index < receipt.Index {
 		t.Errorf("index of the same bytes %d, want at least %d", again.Index, receipt.Index)
 	}
@@ -199,16 +199,16 @@ func TestBatches(t *testing.T) {
 		}
 	}
 
-	if after := w.Held(); after != before {
+	if after := w.RegistryState(); after != before {
 		t.Errorf("the registry holds %+v, want what it held: %+v", after, before)
 	}
 
 	var v verdict.Verdict
-	apitest.Read(t, f.Send(apitest.Request{
-		Method: http.MethodPost,
-		Path:   apitest.VerifyPath,
-		Kind:   apitest.TextType,
-		Body:   good,
+	apitest.ReadJSON(t, f.Send(apitest.Request{
+		Method:      http.MethodPost,
+		Path:        apitest.VerifyPath,
+		ContentType: apitest.TextType,
+		Body:        good,
 	}), &v)
 	if v.Result != verdict.Invalid || !v.HasFinding(verdict.CredentialRevoked) {
 		t.Errorf("a revoked credential is %s %v, want invalid", v.Result, v.Reasons)
@@ -217,18 +217,18 @@ func TestBatches(t *testing.T) {
 	// A batch under another authority's name, signed with the sender's own listed key.
 	forged := statuslog.Batch{
 		Province:  sample.Code,
-		Authority: w.Operated.Code,
+		Authority: w.OperatedIssuer.Code,
 		Number:    n,
 		Time:      trust.TimeOf(time.Now()),
-		Events:    apitest.Revoked(handle),
+		Events:    apitest.RevocationEvents(handle),
 	}
-	raw := apitest.Must[[]byte](t)(forged.Sign(w.Own.StatusKey))
+	raw := apitest.Must[[]byte](t)(forged.Sign(w.SigningIssuer.StatusKey))
 	in := apitest.Request{
-		Method: http.MethodPost,
-		Path:   apitest.BatchesPath,
-		Kind:   api.BatchMediaType,
-		Token:  w.OperatedToken,
-		Body:   string(raw),
+		Method:      http.MethodPost,
+		Path:        apitest.BatchesPath,
+		ContentType: api.BatchMediaType,
+		Token:       w.OperatedIssuerToken,
+		Body:        string(raw),
 	}
 	apitest.WantProblem(t, f.Send(in).Result(), http.StatusForbidden, "unknown-key")
 }
@@ -236,22 +236,22 @@ func TestBatches(t *testing.T) {
 // TestEvents sends operator-signed events and looks up the status.
 func TestEvents(t *testing.T) {
 	w := apitest.Open(t)
-	f := w.Front(t)
-	_, handle := apitest.Issue(t, w.Operated)
+	f := w.NewServer(t)
+	_, handle := apitest.Issue(t, w.OperatedIssuer)
 	hexHandle := fmt.Sprintf("%x", handle)
 	push := func(event api.Event) api.Receipt {
 		t.Helper()
 		body := apitest.Must[[]byte](t)(strictjson.Marshal(api.Events{
-			Authority: w.Operated.Code,
+			Authority: w.OperatedIssuer.Code,
 			Events:    []api.Event{event},
 		}))
 		var receipt api.Receipt
-		apitest.Read(t, f.Send(apitest.Request{
-			Method: http.MethodPost,
-			Path:   apitest.BatchesPath,
-			Kind:   route.JSONType,
-			Token:  w.OperatedToken,
-			Body:   string(body),
+		apitest.ReadJSON(t, f.Send(apitest.Request{
+			Method:      http.MethodPost,
+			Path:        apitest.BatchesPath,
+			ContentType: route.JSONType,
+			Token:       w.OperatedIssuerToken,
+			Body:        string(body),
 		}), &receipt)
 		return receipt
 	}
@@ -259,7 +259,7 @@ func TestEvents(t *testing.T) {
 	status := func() api.CredentialStatus {
 		t.Helper()
 		var s api.CredentialStatus
-		apitest.Read(t, f.Send(apitest.Request{Path: "/v1/credentials/status?province=310000&handle=" + hexHandle}), &s)
+		apitest.ReadJSON(t, f.Send(apitest.Request{Path: "/v1/credentials/status?province=310000&handle=" + hexHandle}), &s)
 		return s
 	}
 
@@ -281,7 +281,7 @@ func TestEvents(t *testing.T) {
 	}
 
 	got := s.Statuses[0]
-	if got.Authority != w.Operated.Code ||
+	if got.Authority != w.OperatedIssuer.Code ||
 		got.Status != statuslog.StatusRevoked ||
 		got.StatusZH != "吊销" ||
 		!got.Operator ||
@@ -293,14 +293,14 @@ func TestEvents(t *testing.T) {
 // TestLists publishes new lists and reads them back through every route.
 func TestLists(t *testing.T) {
 	w := apitest.Open(t)
-	f := w.Front(t)
+	f := w.NewServer(t)
 	number := currentNational(w)
 	list := currentList(w).List.Number
 	held := fmt.Sprintf("/v1/national-list?sequence=%d", number)
 	first := f.Send(apitest.Request{Path: "/v1/national-list"})
 	tag := first.Header().Get("ETag")
-	if first.Code != http.StatusOK || tag != `"`+w.Held().National+`"` {
-		t.Fatalf("status %d, ETag %s, want 200 and the digest %s", first.Code, tag, w.Held().National)
+	if first.Code != http.StatusOK || tag != `"`+w.RegistryState().NationalDigest+`"` {
+		t.Fatalf("status %d, ETag %s, want 200 and the digest %s", first.Code, tag, w.RegistryState().NationalDigest)
 	}
 
 	got := f.Send(apitest.Request{Path: held})
@@ -317,13 +317,13 @@ func TestLists(t *testing.T) {
 
 	next := w.NextNational()
 	var accepted api.ListAccepted
-	apitest.Read(t, f.Send(apitest.Request{
-		Method: http.MethodPost,
-		Path:   "/v1/national-list",
-		Kind:   route.JSONType,
-		Body:   string(next),
+	apitest.ReadJSON(t, f.Send(apitest.Request{
+		Method:      http.MethodPost,
+		Path:        "/v1/national-list",
+		ContentType: route.JSONType,
+		Body:        string(next),
 	}), &accepted)
-	if accepted.Number != number+1 || accepted.Index == 0 || accepted.Digest.String() != w.Held().National {
+	if accepted.Number != number+1 || accepted.Index == 0 || accepted.Digest.String() != w.RegistryState().NationalDigest {
 		t.Errorf("accepted %+v, want the next number and the digest in force", accepted)
 	}
 
@@ -338,13 +338,13 @@ func TestLists(t *testing.T) {
 	}
 
 	raw := w.TrustList(list+1, currentList(w).Digest, nil)
-	apitest.Read(t, f.Send(apitest.Request{
-		Method: http.MethodPost,
-		Path:   "/v1/trust-lists",
-		Kind:   route.JSONType,
-		Body:   string(raw),
+	apitest.ReadJSON(t, f.Send(apitest.Request{
+		Method:      http.MethodPost,
+		Path:        "/v1/trust-lists",
+		ContentType: route.JSONType,
+		Body:        string(raw),
 	}), &accepted)
-	if accepted.Number != list+1 || accepted.Index == 0 || accepted.Digest.String() != w.Held().List {
+	if accepted.Number != list+1 || accepted.Index == 0 || accepted.Digest.String() != w.RegistryState().TrustListDigest {
 		t.Errorf("accepted %+v, want the next number and the digest in force", accepted)
 	}
 
@@ -360,7 +360,7 @@ func TestLists(t *testing.T) {
 	}
 
 	var provinces []api.ProvinceState
-	apitest.Read(t, f.Send(apitest.Request{Path: "/v1/trust-lists"}), &provinces)
+	apitest.ReadJSON(t, f.Send(apitest.Request{Path: "/v1/trust-lists"}), &provinces)
 	at := slices.IndexFunc(provinces, func(p api.ProvinceState) bool { return p.Province == sample.Code })
 	if at < 0 ||
 		provinces[at].TrustList != list+1 ||
@@ -377,14 +377,14 @@ func TestShow(t *testing.T) {
 		t.Fatal(err)
 	}
 
-	f := w.FrontWith(t, func(c *apitest.Config) {
-		c.Operate.Metrics = http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) {
+	f := w.NewServerWith(t, func(c *apitest.Config) {
+		c.OperateConfig.Metrics = http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) {
 			_, _ = w.Write([]byte("hutong_x 1\n"))
 		})
 	})
 
 	var n api.NodeState
-	apitest.Read(t, f.Send(apitest.Request{Path: "/v1/node"}), &n)
+	apitest.ReadJSON(t, f.Send(apitest.Request{Path: "/v1/node"}), &n)
 	if n.Node != "sample" ||
 		n.Province != sample.Code ||
 		n.Leader != "sample" ||
@@ -396,7 +396,7 @@ func TestShow(t *testing.T) {
 	}
 
 	var heads []api.HeadState
-	apitest.Read(t, f.Send(apitest.Request{Path: "/v1/heads"}), &heads)
+	apitest.ReadJSON(t, f.Send(apitest.Request{Path: "/v1/heads"}), &heads)
 	if len(heads) != 1 ||
 		heads[0].Province != sample.Code ||
 		heads[0].Freshness != "fresh" ||

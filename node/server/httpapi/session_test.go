@@ -19,8 +19,8 @@ import (
 // recorderProxy contains the address from which front.send sends.
 var recorderProxy = access.Proxies{netip.MustParsePrefix("192.0.2.1/32")}
 
-func sessionFront(t *testing.T, w *apitest.World, proxies access.Proxies) *apitest.Front {
-	return w.FrontWith(t, func(c *apitest.Config) {
+func sessionFront(t *testing.T, w *apitest.World, proxies access.Proxies) *apitest.TestServer {
+	return w.NewServerWith(t, func(c *apitest.Config) {
 		c.Sessions = session.New(session.Config{Tokens: w.Tokens, Clock: time.Now})
 		c.Proxies = proxies
 	})
@@ -45,7 +45,7 @@ func TestSignInNeedsASecureContext(t *testing.T) {
 		got := sessionFront(t, w, c.proxies).Send(apitest.Request{
 			Method: "POST",
 			Path:   c.base + "/v1/session",
-			Token:  w.OwnToken,
+			Token:  w.SigningIssuerToken,
 			Header: http.Header{c.header: {c.value}},
 		})
 		if cookies := got.Result().Cookies(); got.Code != c.want || (len(cookies) > 0) != (c.want == 200) {
@@ -58,9 +58,9 @@ func TestSessionCookie(t *testing.T) {
 	const base = "https://node.example/v1/"
 	w := apitest.Open(t)
 	f := sessionFront(t, w, nil)
-	got := f.Send(apitest.Request{Method: "POST", Path: base + "session", Token: w.OwnToken})
+	got := f.Send(apitest.Request{Method: "POST", Path: base + "session", Token: w.SigningIssuerToken})
 	var state api.SessionState
-	apitest.Read(t, got, &state)
+	apitest.ReadJSON(t, got, &state)
 	cookie := got.Result().Cookies()[0]
 	id := state.User.ID
 	if !strings.HasPrefix(cookie.Name, "__Host-") ||
@@ -72,7 +72,7 @@ func TestSessionCookie(t *testing.T) {
 	}
 
 	shown := got.Body.String() + f.Log.String()
-	if strings.Contains(shown, w.OwnToken) || strings.Contains(shown, cookie.Value) {
+	if strings.Contains(shown, w.SigningIssuerToken) || strings.Contains(shown, cookie.Value) {
 		t.Errorf("the response or the log contains a secret: %s", shown)
 	}
 
@@ -98,7 +98,7 @@ func TestSessionCookie(t *testing.T) {
 			api.SessionHeader: {c.user},
 			"Sec-Fetch-Site":  {c.site},
 		}
-		got := f.Send(apitest.Request{Method: c.method, Path: base + c.path, Kind: route.JSONType, Header: header})
+		got := f.Send(apitest.Request{Method: c.method, Path: base + c.path, ContentType: route.JSONType, Header: header})
 		if got.Code != c.want {
 			t.Errorf("%s: status %d %s, want %d", c.name, got.Code, got.Body, c.want)
 		}
@@ -106,7 +106,7 @@ func TestSessionCookie(t *testing.T) {
 }
 
 func TestLimitsCountTheClientBehindAProxy(t *testing.T) {
-	f := apitest.Open(t).FrontWith(t, func(c *apitest.Config) {
+	f := apitest.Open(t).NewServerWith(t, func(c *apitest.Config) {
 		c.Proxies = recorderProxy
 		c.AddressFilter = apitest.AddressFilter(t, []string{"10.0.0.0/8"}, 1e-6, 1)
 	})
@@ -134,7 +134,7 @@ type proxyConn struct{ net.TCPConn }
 func (*proxyConn) RemoteAddr() net.Addr { return &net.TCPAddr{IP: net.IPv4(192, 0, 2, 1)} }
 
 func TestTLSConnectionsOfAProxy(t *testing.T) {
-	c := apitest.Open(t).FrontWith(t, func(c *apitest.Config) {
+	c := apitest.Open(t).NewServerWith(t, func(c *apitest.Config) {
 		c.Proxies = recorderProxy
 		c.MaxConns = 3
 		c.MaxConnsPerAddress = 1

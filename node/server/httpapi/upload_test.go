@@ -27,7 +27,7 @@ import (
 
 // An uploadServer runs in fake time, and has the sharing interfaces.
 type uploadServer struct {
-	*apitest.Front
+	*apitest.TestServer
 	listener net.Listener
 	senders  sync.WaitGroup
 }
@@ -36,12 +36,12 @@ func withUploadServer(t *testing.T, test func(*testing.T, *uploadServer)) {
 	w := apitest.Open(t)
 	synctest.Test(t, func(t *testing.T) {
 		s := &uploadServer{listener: trusttest.Must(memnet.New().Listen("127.0.0.1:0"))}
-		s.Front = w.FrontWith(t, func(c *apitest.Config) {
+		s.TestServer = w.NewServerWith(t, func(c *apitest.Config) {
 			h := sharing.New(sharing.Config{
 				Authenticate: func(string) (sharing.Client, bool) { return sharing.Client{}, true },
 			})
-			c.More = func(f *apitest.Front) []route.Route {
-				return append(sharing.Routes(h, f.Verifying), largeResponse(f))
+			c.ExtraRoutes = func(f *apitest.TestServer) []route.Route {
+				return append(sharing.Routes(h, f.VerifyHandler), largeResponse(f))
 			}
 		})
 
@@ -62,7 +62,7 @@ func withUploadServer(t *testing.T, test func(*testing.T, *uploadServer)) {
 }
 
 // largeResponse is a route that responds like that of a file's pages.
-func largeResponse(f *apitest.Front) route.Route {
+func largeResponse(f *apitest.TestServer) route.Route {
 	return route.Route{
 		Pattern:   "GET /v1/large",
 		Policy:    route.Anyone,

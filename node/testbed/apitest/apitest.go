@@ -2,9 +2,9 @@
 // checks every response against openapi.json, so each test of a route also tests that route's
 // documentation.
 //
-// A test calls Open, and then World.Front, or World.FrontWith to add features. Its package needs a
-// TestMain that calls Main. If apitest imports the package under test, the test must be in an
-// external test package.
+// A test calls Open, and then World.NewServer, or World.NewServerWith to add features. Its package
+// needs a TestMain that calls Main. If apitest imports the package under test, the test must be in
+// an external test package.
 package apitest
 
 import (
@@ -30,29 +30,29 @@ import (
 // another.
 type World struct {
 	*sample.Province
-	Dir           string
-	Own, Operated *trusttest.Authority // signs its own status batches; has the operator sign
-	OwnToken      string
-	OperatedToken string
-	Tokens        *access.Tokens
+	Dir                           string
+	SigningIssuer, OperatedIssuer *trusttest.Authority // The first signs its own status batches; the operator signs for the second.
+	SigningIssuerToken            string
+	OperatedIssuerToken           string
+	Tokens                        *access.Tokens
 }
 
 var (
-	shared     *World
-	sharedErr  error
-	openShared = sync.OnceFunc(func() { shared, sharedErr = newWorld() })
+	sharedWorld *World
+	sharedErr   error
+	openShared  = sync.OnceFunc(func() { sharedWorld, sharedErr = newWorld() })
 )
 
 // Main runs the tests, and closes the World if they have opened it.
 func Main(m *testing.M) {
 	code := m.Run()
-	if shared != nil {
-		if err := shared.Close(); err != nil {
+	if sharedWorld != nil {
+		if err := sharedWorld.Close(); err != nil {
 			_, _ = os.Stderr.WriteString("closing the sample province: " + err.Error() + "\n")
 			code = 1
 		}
 
-		_ = os.RemoveAll(shared.Dir)
+		_ = os.RemoveAll(sharedWorld.Dir)
 	}
 
 	os.Exit(code)
@@ -72,13 +72,13 @@ func newWorld() (*World, error) {
 		return nil, err
 	}
 
-	w := &World{Province: p, Dir: dir, Own: p.Issuers[0], Operated: p.Issuers[1]}
+	w := &World{Province: p, Dir: dir, SigningIssuer: p.Issuers[0], OperatedIssuer: p.Issuers[1]}
 	path := filepath.Join(dir, "access.yaml")
-	if w.OwnToken, err = access.AddToken(path, "own", w.Own.Code); err != nil {
+	if w.SigningIssuerToken, err = access.AddToken(path, "own", w.SigningIssuer.Code); err != nil {
 		return nil, err
 	}
 
-	if w.OperatedToken, err = access.AddToken(path, "operated", w.Operated.Code); err != nil {
+	if w.OperatedIssuerToken, err = access.AddToken(path, "operated", w.OperatedIssuer.Code); err != nil {
 		return nil, err
 	}
 
@@ -94,27 +94,28 @@ func Open(t testing.TB) *World {
 		t.Fatal(sharedErr)
 	}
 
-	return shared
+	return sharedWorld
 }
 
-// Everybody returns a filter that admits all addresses without a rate limit.
-func Everybody(t testing.TB) *access.AddressFilter {
+// AllowAll returns a filter that admits all addresses without a rate limit.
+func AllowAll(t testing.TB) *access.AddressFilter {
 	return AddressFilter(t, []string{"0.0.0.0/0", "::/0"}, 0, 0)
 }
 
-// AddressFilter returns a filter that admits the given networks at a rate. A rate of 0 means no limit.
+// AddressFilter returns a filter that admits the given networks at the given rate. A rate of 0
+// means no limit.
 func AddressFilter(t testing.TB, allow []string, perSecond float64, burst int) *access.AddressFilter {
 	t.Helper()
-	g, err := access.NewAddressFilter(allow, perSecond, burst)
+	filter, err := access.NewAddressFilter(allow, perSecond, burst)
 	if err != nil {
 		t.Fatal(err)
 	}
 
-	return g
+	return filter
 }
 
-// Read reads a 200's JSON into v.
-func Read(t testing.TB, w *httptest.ResponseRecorder, v any) {
+// ReadJSON checks that a response has status 200, and decodes its JSON body into v.
+func ReadJSON(t testing.TB, w *httptest.ResponseRecorder, v any) {
 	t.Helper()
 	if w.Code != http.StatusOK {
 		t.Fatalf("status %d %s, want 200", w.Code, w.Body)
@@ -145,37 +146,37 @@ func WantProblem(t testing.TB, resp *http.Response, status int, code string) api
 		t.Errorf("Content-Type %q, want application/problem+json", got)
 	}
 
-	var p api.Problem
-	if err := strictjson.Unmarshal(body, &p); err != nil {
+	var problem api.Problem
+	if err := strictjson.Unmarshal(body, &problem); err != nil {
 		t.Fatalf("%v in %s", err, body)
 	}
 
-	if p.Code != code || p.Status != status || p.Type != "urn:hutong:problem:"+code || p.Title == "" {
-		t.Errorf("problem %+v, want status %d, code %s, its type and a title", p, status, code)
+	if problem.Code != code || problem.Status != status || problem.Type != "urn:hutong:problem:"+code || problem.Title == "" {
+		t.Errorf("problem %+v, want status %d, code %s, its type and a title", problem, status, code)
 	}
 
-	retry := resp.Header.Get("Retry-After")
-	wants := status == http.StatusServiceUnavailable || status == http.StatusTooManyRequests
-	if wants != (retry != "") {
-		t.Errorf("Retry-After %q with status %d", retry, status)
+	retryAfter := resp.Header.Get("Retry-After")
+	needsRetryAfter := status == http.StatusServiceUnavailable || status == http.StatusTooManyRequests
+	if needsRetryAfter != (retryAfter != "") {
+		t.Errorf("Retry-After %q with status %d", retryAfter, status)
 	}
 
-	return p
+	return problem
 }
 
-// A Held is the registry state that a rejected request must not change.
-type Held struct {
-	National, List string
-	log            uint64
+// A RegistryState is the part of the registry that a rejected request must not change.
+type RegistryState struct {
+	NationalDigest, TrustListDigest string
+	logSize                         uint64
 }
 
-// Held returns the current state.
-func (w *World) Held() Held {
+// RegistryState returns the current state.
+func (w *World) RegistryState() RegistryState {
 	tx := w.Registry.ReadTx()
 	defer tx.Close()
 
-	own := tx.View.Provinces[sample.Code]
-	return Held{National: tx.View.National.Digest.String(), List: own.List.Digest.String(), log: own.Log.Size}
+	localProvince := tx.View.Provinces[sample.Code]
+	return RegistryState{NationalDigest: tx.View.National.Digest.String(), TrustListDigest: localProvince.List.Digest.String(), logSize: localProvince.Log.Size}
 }
 
 // Must returns a function that fails the test on an error.
@@ -191,14 +192,14 @@ func Must[T any](t testing.TB) func(v T, err error) T {
 }
 
 // Issue returns a fresh credential and its handle.
-func Issue(t testing.TB, is *trusttest.Authority) (string, trusttest.Handle) {
+func Issue(t testing.TB, issuer *trusttest.Authority) (string, trusttest.Handle) {
 	t.Helper()
-	text, handle := is.Issue()
+	text, handle := issuer.Issue()
 	return text, handle
 }
 
-// Revoked returns the events that revoke credentials.
-func Revoked(handles ...trusttest.Handle) []statuslog.Event {
+// RevocationEvents returns the events that revoke credentials.
+func RevocationEvents(handles ...trusttest.Handle) []statuslog.Event {
 	var events []statuslog.Event
 	for _, h := range handles {
 		events = append(events, trusttest.Event(h, statuslog.StatusRevoked))

@@ -20,13 +20,14 @@ import (
 	"github.com/hutong-project/hutong/node/server/route"
 )
 
-// KnownValues is the keyword under which the document lists the values that a member of a response
-// has in this release.
-const KnownValues = "x-extensible-enum"
+// KnownValuesKeyword is the keyword under which the document lists the values that a member of a
+// response has in this release.
+const KnownValuesKeyword = "x-extensible-enum"
 
-// A Description is the part of an OpenAPI document that describes bodies. The document lets responses
-// gain members and values. A Description does not, so that tests notice one that is not described.
-type Description struct {
+// A Spec is the part of an OpenAPI document that describes bodies. The document allows responses to
+// gain members and values. A Spec does not, so that tests notice any member or value that is not
+// described.
+type Spec struct {
 	Paths map[string]map[string]struct {
 		RequestBody struct{ Content map[string]*bodySchema }
 		Responses   map[string]struct{ Content map[string]*bodySchema }
@@ -40,40 +41,40 @@ type Description struct {
 
 type bodySchema struct {
 	Schema *jsonschema.Schema
-	Line   *jsonschema.Schema `json:"x-itemSchema"` // of each line of a stream
+	Line   *jsonschema.Schema `json:"x-itemSchema"` // the schema of each line of a stream
 
-	member string // in Description.bodies
+	member string // its name in Spec.bodies
 }
 
-// Describe parses an OpenAPI document. It fails if the JSON or one of its schemas is malformed.
-func Describe(document []byte) (*Description, error) {
-	d := new(Description)
-	closed := strings.NewReplacer(
+// ParseSpec parses an OpenAPI document. It fails if the JSON or one of its schemas is malformed.
+func ParseSpec(document []byte) (*Spec, error) {
+	spec := new(Spec)
+	strictDocument := strings.NewReplacer(
 		"#/components/schemas/",
 		"#/$defs/",
-		strconv.Quote(KnownValues),
+		strconv.Quote(KnownValuesKeyword),
 		`"enum"`,
 	).Replace(string(document))
-	err := json.Unmarshal([]byte(closed), d)
+	err := json.Unmarshal([]byte(strictDocument), spec)
 	if err != nil {
 		return nil, err
 	}
 
-	for _, s := range d.Components.Schemas {
+	for _, s := range spec.Components.Schemas {
 		if s.AdditionalProperties == nil {
 			s.AdditionalProperties = &jsonschema.Schema{Not: new(jsonschema.Schema)}
 		}
 	}
 
-	all := &jsonschema.Schema{Defs: d.Components.Schemas, Properties: map[string]*jsonschema.Schema{}}
+	combinedSchema := &jsonschema.Schema{Defs: spec.Components.Schemas, Properties: map[string]*jsonschema.Schema{}}
 	add := func(content map[string]*bodySchema) {
 		for _, b := range content {
-			b.member = "body" + strconv.Itoa(len(all.Properties))
-			all.Properties[b.member] = cmp.Or(b.Line, b.Schema)
+			b.member = "body" + strconv.Itoa(len(combinedSchema.Properties))
+			combinedSchema.Properties[b.member] = cmp.Or(b.Line, b.Schema)
 		}
 	}
 
-	for _, methods := range d.Paths {
+	for _, methods := range spec.Paths {
 		for _, operation := range methods {
 			add(operation.RequestBody.Content)
 			for _, response := range operation.Responses {
@@ -82,39 +83,39 @@ func Describe(document []byte) (*Description, error) {
 		}
 	}
 
-	d.bodies, err = all.Resolve(nil)
-	return d, err
+	spec.bodies, err = combinedSchema.Resolve(nil)
+	return spec, err
 }
 
-var servedDescription = sync.OnceValues(func() (*Description, error) { return Describe(httpapi.OpenAPI()) })
+var servedSpec = sync.OnceValues(func() (*Spec, error) { return ParseSpec(httpapi.OpenAPI()) })
 
-// fitsOpenAPI checks the status, media type and body of a route's response. Front.Send calls it for
-// every response.
-func fitsOpenAPI(pattern string, got *httptest.ResponseRecorder) error {
-	d, err := servedDescription()
+// checkAgainstOpenAPI checks the status, media type and body of a route's response. TestServer.Send
+// calls it for every response.
+func checkAgainstOpenAPI(pattern string, response *httptest.ResponseRecorder) error {
+	spec, err := servedSpec()
 	if _, path, isRoute := strings.Cut(pattern, " "); err != nil || !isRoute || path == "/console/" {
 		return err
 	}
 
-	kind, _, _ := mime.ParseMediaType(got.Header().Get("Content-Type"))
-	return d.FitsResponse(pattern, got.Code, kind, got.Body.Bytes())
+	mediaType, _, _ := mime.ParseMediaType(response.Header().Get("Content-Type"))
+	return spec.ValidateResponse(pattern, response.Code, mediaType, response.Body.Bytes())
 }
 
-// FitsRequest checks the JSON body of a request to a route.
-func (d *Description) FitsRequest(pattern string, body []byte) error {
+// ValidateRequest checks the JSON body of a request to a route.
+func (s *Spec) ValidateRequest(pattern string, body []byte) error {
 	method, path, _ := strings.Cut(pattern, " ")
-	schema := d.Paths[path][strings.ToLower(method)].RequestBody.Content[route.JSONType]
+	schema := s.Paths[path][strings.ToLower(method)].RequestBody.Content[route.JSONType]
 	if schema == nil {
 		return errors.New("no JSON request is described")
 	}
 
-	return schema.validate(d, body)
+	return schema.validate(s, body)
 }
 
-// FitsResponse checks the status, media type and body of a route's response.
-func (d *Description) FitsResponse(pattern string, code int, kind string, body []byte) error {
+// ValidateResponse checks the status, media type and body of a route's response.
+func (s *Spec) ValidateResponse(pattern string, code int, mediaType string, body []byte) error {
 	method, path, _ := strings.Cut(pattern, " ")
-	responses := d.Paths[path][strings.ToLower(method)].Responses
+	responses := s.Paths[path][strings.ToLower(method)].Responses
 	response, ok := responses[strconv.Itoa(code)]
 	if !ok && code >= http.StatusBadRequest {
 		response, ok = responses["default"]
@@ -124,26 +125,26 @@ func (d *Description) FitsResponse(pattern string, code int, kind string, body [
 		return nil
 	}
 
-	switch schema := response.Content[kind]; {
+	switch schema := response.Content[mediaType]; {
 	case schema == nil:
-		return fmt.Errorf("status %d with media type %q is not described", code, kind)
+		return fmt.Errorf("status %d with media type %q is not described", code, mediaType)
 	case schema.Line != nil:
-		return schema.validate(d, slices.Collect(bytes.Lines(body))...)
+		return schema.validate(s, slices.Collect(bytes.Lines(body))...)
 	case schema.Schema.Type == "string": // text or bytes
 		return nil
 	default:
-		return schema.validate(d, body)
+		return schema.validate(s, body)
 	}
 }
 
-func (b *bodySchema) validate(d *Description, texts ...[]byte) error {
+func (b *bodySchema) validate(spec *Spec, texts ...[]byte) error {
 	for _, text := range texts {
 		var value any
 		if err := json.Unmarshal(text, &value); err != nil {
 			return err
 		}
 
-		if err := d.bodies.Validate(map[string]any{b.member: value}); err != nil {
+		if err := spec.bodies.Validate(map[string]any{b.member: value}); err != nil {
 			return err
 		}
 	}

@@ -49,7 +49,7 @@ func TestLaterNode(t *testing.T) {
 			"new-reason",
 		},
 	} {
-		later := httptest.NewServer(apitest.Later(node, c.values))
+		later := httptest.NewServer(apitest.SimulateLaterRelease(node, c.values))
 		t.Cleanup(later.Close)
 		for _, args := range [][]string{{c.code}, {"--batch", "-"}} {
 			var out bytes.Buffer
