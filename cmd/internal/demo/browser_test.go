@@ -81,7 +81,7 @@ func TestFirstMinute(t *testing.T) {
 	counter.Press("English")
 	counter.Wait(`document.documentElement.lang === "en"`)
 	checkLicence(t, counter, c, "demo-licence-en", "Holder … Identifier")
-	phone.Go(newStory(Options{Out: i18n.EN.NewPrinter(io.Discard)}).inLanguage(c.Phone))
+	phone.Navigate(newStory(Options{Out: i18n.EN.NewPrinter(io.Discard)}).inLanguage(c.Phone))
 	phone.WaitText("#copy", "Copy the code")
 	phone.Wait(`location.search === "" && document.querySelector("#counter a").search === "?lang=en"`)
 	phone.Audit("demo-phone-english")
@@ -93,7 +93,7 @@ func TestFirstMinute(t *testing.T) {
 
 // follow follows a link of the phone's page, in the same tab.
 func follow(p *browsertest.Page, phone, link string) {
-	p.Go(phone)
+	p.Navigate(phone)
 	p.Eval(`document.querySelectorAll("a").forEach((a) => a.removeAttribute("target"))`, nil)
 	p.Press(link)
 }
@@ -123,7 +123,7 @@ func checkRevoking(p *browsertest.Page, c Console) {
 		p.Press(text("回到签发机关", "Back to the authority"))
 		p.Press(text("吊销、注销或撤销", "Revoke, cancel or rescind"))
 		p.Wait(`audit.focus("#confirm", "")`)
-		p.Keys(" ")
+		p.SendKeys(" ")
 		p.Press(text("向全国声明", "Publish nationwide"))
 		p.WaitText("h1", text("全国已吊销", "Revoked nationwide"))
 		checkInZhejiang()
@@ -181,7 +181,7 @@ func checkLicence(t *testing.T, counter *browsertest.Page, c Console, state, wan
 	}
 
 	counter.Audit(state + "-result")
-	counter.Keys(kb.F2)
+	counter.SendKeys(kb.F2)
 	counter.WaitText(".viewer .signed", holder)
 	counter.Wait(`document.querySelector(".viewer img").naturalWidth > 0 && !document.querySelector(".viewer .notice")`)
 	var labels []string
@@ -214,14 +214,14 @@ func checkLiveCodes(t *testing.T, phone, counter *browsertest.Page, c Console) {
 	var code string
 	phone.Press("复制动态码")
 	phone.Eval("copied", &code)
-	counter.Go(c.URL)
+	counter.Navigate(c.URL)
 	counter.WaitText(".account", "hall")
-	counter.Keys(code + kb.Enter)
+	counter.SendKeys(code + kb.Enter)
 	counter.Wait(`document.querySelector(".verdict.ok")`)
 }
 
 func drop(counter *browsertest.Page, c Console, file string) {
-	counter.Go(c.URL)
+	counter.Navigate(c.URL)
 	counter.WaitText(".account", "hall")
 	counter.Upload("#files", file)
 }

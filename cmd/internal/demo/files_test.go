@@ -267,7 +267,7 @@ func TestRevokingOwnFiles(t *testing.T) {
 
 			base, _, _ := strings.Cut(link, "?")
 			for page := range strings.FieldsSeq("check issue operate country services signin api patrol") {
-				p.Go(base + "counter/console/" + page + ".html")
+				p.Navigate(base + "counter/console/" + page + ".html")
 				p.WaitText(".demo-notice", text(console.DemoNoticeZH, console.DemoNoticeEN))
 			}
 		})
@@ -283,7 +283,7 @@ func revokeOpenFile(p *browsertest.Page, language i18n.Language, format string) 
 
 	p.Press(revoke)
 	p.Wait(`audit.focus("#confirm", "")`)
-	p.Keys(" ")
+	p.SendKeys(" ")
 	p.Eval(`document.querySelector("#main .button.final").click()`, nil)
 	p.WaitText("h1", text("全国已吊销", "Revoked nationwide"))
 

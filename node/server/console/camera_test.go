@@ -69,8 +69,8 @@ func TestCamera(t *testing.T) {
 	c := newCounter(t)
 	run := func(name, page string, test func(*testing.T, *browsertest.Page)) {
 		t.Run(name, func(t *testing.T) {
-			p := browsertest.Open(t, browsertest.URL(c.node, page), browsertest.Script(cameraScript))
-			p.Film(cameraScene())
+			p := browsertest.Open(t, browsertest.URL(c.node, page), browsertest.PreloadScript(cameraScript))
+			p.SetCameraImage(cameraScene())
 			test(t, p)
 		})
 	}
@@ -89,22 +89,22 @@ func (c *counter) testCameraReads(t *testing.T, p *browsertest.Page) {
 	p.Wait(`sent.length >= 3 && mostOpen === 1 && sent.every(({ path }) => path === "verify/frame")`)
 	p.WaitText(".log", "今天 0 次")
 	browsertest.Only(t, "film a code", browsertest.Chromium, browsertest.Chromium87)
-	p.Keys(kb.Escape)
+	p.SendKeys(kb.Escape)
 	p.Wait(cameraIsOff)
 
-	p.Film(cameraScene(c.valid, c.revoked))
+	p.SetCameraImage(cameraScene(c.valid, c.revoked))
 	p.Press("摄像头扫码")
 	p.WaitText(".camera", "多个二维码")
 	p.Audit("camera-several")
 	p.Press("关闭摄像头")
 	p.Wait(cameraIsOff)
 
-	p.Film(cameraScene(c.revoked))
+	p.SetCameraImage(cameraScene(c.revoked))
 	p.Press("摄像头扫码")
 	p.WaitText(".verdict.no", "吊销")
 	p.WaitText(".log", "今天 1 次")
 	p.Wait(cameraIsOff + ` && sent.filter(({ path }) => path === "verify").length === 1`)
-	p.Keys(kb.F8)
+	p.SendKeys(kb.F8)
 	p.WaitText(".receipt", "无效")
 }
 
@@ -133,7 +133,7 @@ func testCameraStops(_ *testing.T, p *browsertest.Page) {
 }
 
 func (c *counter) testCameraFails(_ *testing.T, p *browsertest.Page) {
-	if browsertest.In(browsertest.Chromium) { // the others always allow the camera
+	if browsertest.RunningIn(browsertest.Chromium) { // the others always allow the camera
 		p.Press("摄像头扫码")
 		p.WaitText(".camera", "不允许使用摄像头")
 		p.Audit("camera-refused")
@@ -143,7 +143,7 @@ func (c *counter) testCameraFails(_ *testing.T, p *browsertest.Page) {
 	p.Press("摄像头扫码")
 	p.WaitText(".camera", "没有找到摄像头")
 	p.Audit("camera-missing")
-	p.Go(strings.Replace(browsertest.URL(c.node, ""), "127.0.0.1", browsertest.RemoteHost, 1))
+	p.Navigate(strings.Replace(browsertest.URL(c.node, ""), "127.0.0.1", browsertest.RemoteHost, 1))
 	p.Press("摄像头扫码")
 	p.WaitText(".camera", "没有加密")
 	p.WaitText(".camera button", "拍照")
@@ -157,9 +157,9 @@ func (c *counter) testCameraOffline(t *testing.T, p *browsertest.Page) {
 	p.Press("摄像头扫码")
 	p.WaitText(".camera", "拿稳")
 	p.Audit("camera-offline")
-	p.Keys(kb.Escape)
+	p.SendKeys(kb.Escape)
 	p.Wait(cameraIsOff)
-	p.Film(cameraScene(c.valid))
+	p.SetCameraImage(cameraScene(c.valid))
 	p.Press("摄像头扫码")
 	p.WaitText(".verdict.ok", "有效")
 	p.Wait(cameraIsOff + " && sent.length === 0")
@@ -169,7 +169,7 @@ func (c *counter) testCameraOffline(t *testing.T, p *browsertest.Page) {
 // its receipt.
 func TestSmallCopyFirst(t *testing.T) {
 	c := newCounter(t)
-	p := browsertest.Open(t, browsertest.URL(c.node, ""), browsertest.Script(cameraScript+noonScript()))
+	p := browsertest.Open(t, browsertest.URL(c.node, ""), browsertest.PreloadScript(cameraScript+noonScript()))
 	for side, want := range map[int]string{1500: "1400,1400", 193: "1400,4000,4000"} {
 		photo := scene(4000, 3000, side, c.valid)
 		_, _ = rand.NewChaCha8([32]byte{}).Read(photo.Pix[2800*photo.Stride:]) // makes the file as large as a real one
@@ -180,7 +180,7 @@ func TestSmallCopyFirst(t *testing.T) {
 
 		p.Upload("#photo", counterFile(t, t.TempDir(), fmt.Sprint(side, ".jpg"), file.Bytes()))
 		p.WaitText(".verdict.ok", "有效")
-		p.Keys(kb.F8)
+		p.SendKeys(kb.F8)
 		p.WaitText(".receipt .result", "有效")
 		var got string
 		p.Eval(
@@ -191,7 +191,7 @@ func TestSmallCopyFirst(t *testing.T) {
 			t.Errorf("for a code of %d pixels, the page sends pictures of width %s, want %s", side, got, want)
 		}
 
-		p.Keys(kb.Escape + kb.Escape)
+		p.SendKeys(kb.Escape + kb.Escape)
 		p.WaitText(".wait", "请扫描")
 	}
 

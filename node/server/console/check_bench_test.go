@@ -25,7 +25,7 @@ type pageLoad struct {
 // loadCheckPage loads the page with an empty cache.
 func loadCheckPage(p *browsertest.Page, url string) (load pageLoad) {
 	p.Run(browsertest.Command(network.ClearBrowserCache, cdp.Empty{}))
-	p.Go(url)
+	p.Navigate(url)
 	p.Wait(`performance.getEntriesByName("first-contentful-paint").length`)
 	p.Eval(`{
 		const files = performance.getEntries().filter((e) => e.name.includes("/console/"));
@@ -84,7 +84,7 @@ func BenchmarkCheck(b *testing.B) {
 			var times []float64
 			for b.Loop() {
 				counterScan(p, c.valid, strings.ToUpper)
-				p.Keys(scanner.suffix)
+				p.SendKeys(scanner.suffix)
 				p.Wait("latency")
 				var ms float64
 				p.Eval("latency", &ms)

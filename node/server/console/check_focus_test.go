@@ -21,7 +21,7 @@ func TestResultIsVisibleOnlyWhileScansArrive(t *testing.T) {
 	g := newGallery(t)
 	run := func(name, file string, test func(*testing.T, *browsertest.Page)) {
 		t.Run(name, func(t *testing.T) {
-			p, _ := g.openBehind(t, browsertest.Script(counterScript))
+			p, _ := g.openBehind(t, browsertest.PreloadScript(counterScript))
 			p.Upload("#files", file)
 			p.WaitText(".verdict", "打印回执")
 			test(t, p)
@@ -56,7 +56,7 @@ func TestResultIsVisibleOnlyWhileScansArrive(t *testing.T) {
 
 	run("PDF viewer", g.longerPDF, func(t *testing.T, p *browsertest.Page) {
 		browsertest.Only(t, "show a PDF", browsertest.Chromium)
-		p.Keys(kb.F2)
+		p.SendKeys(kb.F2)
 		p.Wait(`document.querySelector(".viewer iframe")`)
 		p.Eval(`document.querySelector(".viewer iframe").focus()`, nil)
 	})
@@ -68,7 +68,7 @@ func TestButtonsDoNotCoverReceipt(t *testing.T) {
 		p, _ := g.openBehind(t, setup)
 		p.Upload("#files", g.licence)
 		p.Wait(`document.querySelector(".verdict.ok")`)
-		p.Keys(kb.F8)
+		p.SendKeys(kb.F8)
 		p.Wait(`document.querySelector(".receipt img")?.naturalWidth`)
 		p.Audit("receipt-file-" + language)
 

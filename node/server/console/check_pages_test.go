@@ -47,7 +47,7 @@ func uploadWithStalledPages(p *browsertest.Page, link *line, path string) {
 func inBothLanguages(t *testing.T, test func(t *testing.T, language string, setup browsertest.Action)) {
 	for _, language := range []string{"zh", "en"} {
 		t.Run(language, func(t *testing.T) {
-			test(t, language, browsertest.Script(fmt.Sprintf(`localStorage.setItem("language", %q);`, language)))
+			test(t, language, browsertest.PreloadScript(fmt.Sprintf(`localStorage.setItem("language", %q);`, language)))
 		})
 	}
 }
@@ -60,12 +60,12 @@ func TestVerdictArrivesBeforePages(t *testing.T) {
 		p := browsertest.Open(t, scheme+"://"+link.address+"/console/")
 		p.WaitText(".wait", "请扫描")
 		uploadWithStalledPages(p, link, file)
-		p.Keys(kb.F2)
+		p.SendKeys(kb.F2)
 		p.WaitText(".viewer", "正在打开")
 		if hasReceipt {
-			p.Keys(kb.F8)
+			p.SendKeys(kb.F8)
 			p.Wait(`document.querySelector(".receipt img")?.naturalWidth`)
-			p.Keys(kb.Escape + kb.F2)
+			p.SendKeys(kb.Escape + kb.F2)
 			p.WaitText(".viewer", "正在打开")
 		}
 
@@ -113,13 +113,13 @@ func TestConnectionDropsAfterVerdict(t *testing.T) {
 		link.dropDownloads()
 		p.WaitText(".verdict.ok .load-failure", message)
 		p.Audit("check-dropped-" + language)
-		p.Keys(kb.F2)
+		p.SendKeys(kb.F2)
 		p.Wait(pageDrawn + ` && !document.querySelector(".load-failure .notice")`)
 
 		// This time, the clerk is already waiting for the page.
-		p.Keys(kb.Escape)
+		p.SendKeys(kb.Escape)
 		uploadWithStalledPages(p, link, file)
-		p.Keys(kb.F2)
+		p.SendKeys(kb.F2)
 		link.dropDownloads()
 		p.WaitText(".verdict.ok .viewer", message)
 		p.Audit("check-dropped-viewing-" + language)
@@ -130,7 +130,7 @@ func TestConnectionDropsAfterVerdict(t *testing.T) {
 
 func TestLatePagesDoNotReachNextVerdict(t *testing.T) {
 	g := newGallery(t)
-	p, link := g.openBehind(t, browsertest.Script(`{
+	p, link := g.openBehind(t, browsertest.PreloadScript(`{
 		const send = XMLHttpRequest.prototype.send;
 		XMLHttpRequest.prototype.send = function (body) {
 			this.addEventListener("abort", () => (window.wasAborted = true));
@@ -138,7 +138,7 @@ func TestLatePagesDoNotReachNextVerdict(t *testing.T) {
 		};
 	}`))
 	uploadWithStalledPages(p, link, g.largePageFile(t))
-	p.Keys(kb.F2)
+	p.SendKeys(kb.F2)
 	p.WaitText(".viewer", "正在打开")
 
 	p.Upload("#files", g.altered)
@@ -150,10 +150,10 @@ func TestLatePagesDoNotReachNextVerdict(t *testing.T) {
 func TestReadingKeepsDocumentOpen(t *testing.T) {
 	g := newGallery(t)
 	check := func(t *testing.T, file string, scroll func(*browsertest.Page)) {
-		p, _ := g.openBehind(t, browsertest.Script(counterScript))
+		p, _ := g.openBehind(t, browsertest.PreloadScript(counterScript))
 		p.Upload("#files", file)
 		p.WaitText(".verdict", "查看")
-		p.Keys(kb.F2)
+		p.SendKeys(kb.F2)
 		p.Wait(`document.querySelector(".viewer .paper")`)
 		p.Eval(`addEventListener("viewed", () => (window.wasViewed = true)); elapse(50_000)`, nil)
 		scroll(p)
@@ -197,10 +197,10 @@ func TestFolderRowsOpen(t *testing.T) {
 
 		p.Press("licence.ofd")
 		p.WaitText(".opened-row", "licence.ofd")
-		p.Keys(kb.F2)
+		p.SendKeys(kb.F2)
 		p.Wait(pageDrawn)
 		p.Audit("check-folder-row-" + language)
-		p.Keys(kb.Escape)
+		p.SendKeys(kb.Escape)
 		p.Wait(`document.querySelectorAll("tbody tr").length === 3 && document.activeElement.closest("tr.ok")`)
 
 		p.Press("altered.ofd")

@@ -31,7 +31,7 @@ func TestCheck(t *testing.T) {
 	url := strings.Replace(browsertest.URL(c.node, ""), "127.0.0.1", browsertest.RemoteHost, 1)
 	run := func(name string, test func(*testing.T, *browsertest.Page)) {
 		t.Run(name, func(t *testing.T) {
-			p := browsertest.Open(t, url, browsertest.Script(counterScript+noonScript()))
+			p := browsertest.Open(t, url, browsertest.PreloadScript(counterScript+noonScript()))
 			p.WaitText(".node", "上海市")
 			test(t, p)
 		})
@@ -140,11 +140,11 @@ func (c *counter) testLeftovers(_ *testing.T, p *browsertest.Page) {
 
 func (c *counter) testScanner(t *testing.T, p *browsertest.Page) {
 	inputMethod := func(string) string { return "Process" }
-	p.Keys("6901234567892" + kb.Enter)
+	p.SendKeys("6901234567892" + kb.Enter)
 	p.WaitText(".verdict.unread", "没有读到证照")
 	p.WaitText(".verdict.unread", "仅凭号码无法核验")
-	if !browsertest.In(browsertest.Chromium) { // the others cannot be made to press keys as an input method does
-		p.Keys(c.valid)
+	if !browsertest.RunningIn(browsertest.Chromium) { // the others cannot be made to press keys as an input method does
+		p.SendKeys(c.valid)
 		p.Eval("elapse(20)", nil)
 		p.WaitText(".verdict.ok", "有效")
 		return
@@ -155,7 +155,7 @@ func (c *counter) testScanner(t *testing.T, p *browsertest.Page) {
 		`{ const send = fetch; window.sentBodies = []; fetch = (path, init) => (sentBodies.push(init?.body), send(path, init)); }`,
 		nil,
 	)
-	p.Keys("aB_-.c" + kb.Enter)
+	p.SendKeys("aB_-.c" + kb.Enter)
 	p.Wait(`sentBodies.includes("aB_-.c")`)
 	p.WaitText(".verdict.unread", "没有读到证照")
 
@@ -163,7 +163,7 @@ func (c *counter) testScanner(t *testing.T, p *browsertest.Page) {
 	counterScan(p, c.valid, inputMethod)
 	p.Eval("elapse(20)", nil) // a complete code needs neither Enter nor the long pause
 	p.WaitText(".verdict.ok", "有效")
-	p.Keys(kb.Enter)
+	p.SendKeys(kb.Enter)
 
 	// The first character removes the result. This scanner has Caps Lock on, pauses in the code,
 	// and sends no Enter.
@@ -183,7 +183,7 @@ func (c *counter) testScanner(t *testing.T, p *browsertest.Page) {
 
 	// The next code follows at once and must not be joined to the last one.
 	p.Eval(`{ const send = fetch; fetch = (path, init) => send(path, (window.lastRequest = init)); hold(); }`, nil)
-	p.Keys("HT1:AB")
+	p.SendKeys("HT1:AB")
 	p.WaitText(".wait", "正在读取")
 	p.Audit("check-reading")
 	p.Wait(`lastRequest.body === "HT1:AB"`)
@@ -225,7 +225,7 @@ func (c *counter) testInsertedScans(t *testing.T, p *browsertest.Page) {
 	for _, size := range []browsertest.Size{browsertest.Phone, browsertest.Desktop} {
 		p.Resize(size)
 		p.Run(insertText(c.valid[:50]), insertText(c.valid[50:]))
-		p.Keys(kb.Enter + kb.Enter) // CR LF
+		p.SendKeys(kb.Enter + kb.Enter) // CR LF
 		p.WaitText(".verdict.ok", "有效")
 
 		browsertest.RunChromedp(p, chromedp.Click(chromedp.CSS(".word"))) // would take the focus from the field
@@ -234,19 +234,19 @@ func (c *counter) testInsertedScans(t *testing.T, p *browsertest.Page) {
 		p.Run(insertText(c.revoked))
 		p.Eval("elapse(20)", nil)
 		p.WaitText(".verdict.no", "吊销")
-		p.Keys(kb.Enter)
+		p.SendKeys(kb.Enter)
 
 		// The last person's receipt is still open.
-		p.Keys(kb.F8)
+		p.SendKeys(kb.F8)
 		p.WaitText(".receipt", "吊销")
 		p.Run(insertText(c.valid))
-		p.Keys(kb.Enter)
+		p.SendKeys(kb.Enter)
 		p.WaitText(".verdict.ok", "有效")
 
 		// A button has the focus.
 		p.Wait(`audit.focus("button", "打印回执")`)
 		p.Run(insertText(c.revoked))
-		p.Keys(kb.Enter)
+		p.SendKeys(kb.Enter)
 		p.WaitText(".verdict.no", "吊销")
 
 		// Not every system delivers text to a button, so the focus also returns by itself.
@@ -256,15 +256,15 @@ func (c *counter) testInsertedScans(t *testing.T, p *browsertest.Page) {
 
 		// Without the focus, only the Enter of the next scan arrives.
 		p.Eval("elapse(1500); code.blur()", nil)
-		p.Keys(kb.Enter)
+		p.SendKeys(kb.Enter)
 		p.Wait(`!document.querySelector(".verdict")`)
-		p.Keys(kb.Escape)
+		p.SendKeys(kb.Escape)
 	}
 
 	// An input method that also inserts the keys of a scan must not double them.
 	counterScan(p, c.valid[:2], func(string) string { return "Process" })
 	p.Run(composeText("HT"), insertText("HT"))
-	p.Keys(c.valid[2:5])
+	p.SendKeys(c.valid[2:5])
 	p.Wait(`code.value === "正在读取，已收到 5 个字符"`)
 }
 
@@ -281,13 +281,13 @@ func (c *counter) testPrivacy(t *testing.T, p *browsertest.Page) {
 	counterPaste(p, c.valid)
 	p.WaitText(".verdict.ok", "有效")
 	wantNoTrace("before F2")
-	p.Keys(kb.F2)
+	p.SendKeys(kb.F2)
 	p.WaitText(".viewer", counterHolder)
 	p.Audit("check-fields")
-	p.Keys(kb.F2)
+	p.SendKeys(kb.F2)
 	wantNoTrace("after a second F2")
 	p.Eval("elapse(50_000)", nil)
-	p.Keys(kb.F2)
+	p.SendKeys(kb.F2)
 	p.WaitText(".viewer", counterHolder)
 	p.Eval("elapse(50_000)", nil)
 	p.WaitText(".viewer", counterHolder)
@@ -306,19 +306,19 @@ func (c *counter) testPrivacy(t *testing.T, p *browsertest.Page) {
 func (c *counter) testReceipt(t *testing.T, p *browsertest.Page) {
 	p.Press("设置与帮助")
 	p.Fill("#workstation", "政务服务中心 3 号窗口")
-	p.Keys(kb.Enter)
+	p.SendKeys(kb.Enter)
 	for want, code := range map[verdict.Result]string{verdict.Invalid: c.revoked, verdict.NotRead: "6901234567892"} {
 		counterPaste(p, code)
 		p.WaitText(".verdict", "打印回执")
-		p.Keys(kb.F8)
+		p.SendKeys(kb.F8)
 		p.WaitText(".receipt", "3 号窗口")
 		p.Wait(`document.querySelector(".receipt img").naturalWidth`)
 		p.Audit("receipt-" + string(want))
-		if browsertest.In(browsertest.Chromium) { // the others cannot be made to print
+		if browsertest.RunningIn(browsertest.Chromium) { // the others cannot be made to print
 			c.wantPrinted(t, p, want)
 		}
 
-		p.Keys(kb.Escape)
+		p.SendKeys(kb.Escape)
 		p.WaitText(".verdict", "打印回执")
 	}
 }
@@ -380,7 +380,7 @@ func (c *counter) testFiles(t *testing.T, p *browsertest.Page) {
 	counterFile(t, dir, "codes.txt", []byte(strings.Repeat(c.valid+"\r\n", 200)+"\r\n"+c.indeterminate+"\r\n"+request))
 	counterFile(t, dir, "empty.ofd", nil)
 	counterFile(t, dir, ".DS_Store", []byte("ignored"))
-	if browsertest.In(browsertest.Chromium87) {
+	if browsertest.RunningIn(browsertest.Chromium87) {
 		p.Upload("#folder", dir)
 		p.WaitText("h1", "共 205 份，5 份需要处理")
 		p.Audit("check-batch")
@@ -407,11 +407,11 @@ func (c *counter) testFiles(t *testing.T, p *browsertest.Page) {
 	p.WaitText("tr.unread", "codes.txt:203")
 	p.Audit("check-batch")
 
-	p.Keys("x" + kb.Escape) // a stray key does not discard the results
+	p.SendKeys("x" + kb.Escape) // a stray key does not discard the results
 	p.Press("返回文件清单")
 	p.Press("全部显示")
 	p.Wait(`document.querySelectorAll("tbody tr").length === 205`)
-	p.Keys(kb.Escape)
+	p.SendKeys(kb.Escape)
 	p.WaitText(".wait", "请扫描")
 	p.Upload("#folder", dir)
 	p.WaitText("h1", "共 205 份，5 份需要处理")

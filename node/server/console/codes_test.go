@@ -87,7 +87,7 @@ func TestAProvincesOwnCode(t *testing.T) {
 	v.must(f.WaitLists(t.Context(), v.here))
 	id, _, err := v.store.Issue(citizen, citizenNumber)
 	v.must(err)
-	p := browsertest.Open(t, browsertest.URL(v.here, ""), browsertest.Script(countSent))
+	p := browsertest.Open(t, browsertest.URL(v.here, ""), browsertest.PreloadScript(countSent))
 	see := func(text, state string, sent int) {
 		t.Helper()
 		p.WaitText("#result", text)
@@ -124,7 +124,7 @@ func TestAProvincesOwnCode(t *testing.T) {
 	// The same if the scan is appended to a token, and so only looks like a wrong one.
 	counterPaste(p, code)
 	p.Fill("#signin-token", token)
-	p.Keys("12345" + kb.Enter)
+	p.SendKeys("12345" + kb.Enter)
 	p.WaitText("#result", "令牌不对")
 	p.SignIn(token)
 	p.WaitText("#result", "结果会显示在这里")
@@ -142,9 +142,9 @@ func TestAProvincesOwnCode(t *testing.T) {
 	p.Press("打印回执")
 	see("答复编号", "receipt", 1)
 	p.Wait(noPhoto)
-	p.Keys(kb.Escape)
+	p.SendKeys(kb.Escape)
 	p.Wait(photoShown)
-	p.Keys(kb.Escape)
+	p.SendKeys(kb.Escape)
 	p.Wait(noPhoto)
 	p.Wait(`!JSON.stringify([{ ...localStorage }, { ...sessionStorage }]).includes("iVBOR")`) // a PNG in base64
 
@@ -167,7 +167,7 @@ func TestAProvincesOwnCode(t *testing.T) {
 	// Neither a photo of 3 MB nor an unreadable one changes the result.
 	for i, photo := range []string{strings.Repeat("/9j/", 1<<20), "?"} {
 		replacement.Store(&photo)
-		p.Keys(kb.Escape)
+		p.SendKeys(kb.Escape)
 		counterPaste(p, trusttest.Must(v.store.Show(nodetest.Patterns("440000")[0], id)))
 		see("请用身份证件核对本人", "photo-omitted", 5+i)
 		p.WaitText("#result", "所示证照目前有效")

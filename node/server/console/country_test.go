@@ -32,7 +32,7 @@ func TestCountry(t *testing.T) {
 				browsertest.Open(
 					t,
 					browsertest.URL(c.node, "country.html"),
-					browsertest.Script(operateEdits+countryScript),
+					browsertest.PreloadScript(operateEdits+countryScript),
 				),
 			)
 		})
@@ -62,7 +62,7 @@ func (c *country) testWell(t *testing.T, p *browsertest.Page) {
 	p.Audit("country-member")
 
 	// The page polls, and a response without its body counts as 300 bytes.
-	if browsertest.In(browsertest.Chromium) {
+	if browsertest.RunningIn(browsertest.Chromium) {
 		p.Eval(`void import("./country/main.js").then((page) => page.refresh())`, nil)
 		p.Wait(`performance.getEntriesByType("resource").some(
 			(r) => r.name.includes("changes?province") && r.transferSize === 300)`)

@@ -46,7 +46,7 @@ func TestFollowUps(t *testing.T) {
 	var err error
 	v.identifier, v.original, err = v.store.Issue(citizen, citizenNumber)
 	v.must(err)
-	v.workstation = browsertest.Open(t, browsertest.URL(v.here, ""), browsertest.Script(keepDownloads))
+	v.workstation = browsertest.Open(t, browsertest.URL(v.here, ""), browsertest.PreloadScript(keepDownloads))
 	v.awaitVerdict(verdict.Valid, false)
 	bare, _ := f.Provinces["310000"].Authorities[0].Issue()
 
@@ -218,7 +218,7 @@ func (v *visit) copyByLaw(store *nodetest.Store) {
 
 func (v *visit) search() {
 	p := v.workstation
-	p.Go(browsertest.URL(v.here, "services.html#search"))
+	p.Navigate(browsertest.URL(v.here, "services.html#search"))
 	find := func(province, name, want, state string) {
 		p.Fill("#name", name)
 		p.Fill("#number", citizenNumber)
@@ -236,7 +236,7 @@ func (v *visit) search() {
 	find("440000", "示例乙", "没有找到", "other-name")
 	find("440000", citizen, "找到 1 份", "hit")
 	p.Wait(`audit.focus(".hits button", "调取加注件")`)
-	p.Keys(" ")
+	p.SendKeys(" ")
 	v.consent(true)
 	v.seeFollowUp("已收到加注件", "search-copy")
 	p.Press("保存 PDF")

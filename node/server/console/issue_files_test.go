@@ -191,15 +191,15 @@ func (a *archive) wantElsewhere(want verdict.Result, names ...string) {
 func (a *archive) find(text string) {
 	a.li.Press("查找")
 	a.li.Fill("#q", text)
-	a.li.Keys(kb.Enter)
+	a.li.SendKeys(kb.Enter)
 }
 
 // signIn also tries a digest and a printed number, under which a revocation would reach nothing.
 func (a *archive) signIn() {
-	a.li = a.open(a.here, browsertest.Token(a, a.here, "li", a.police.Code))
+	a.li = a.open(a.here, browsertest.AddToken(a, a.here, "li", a.police.Code))
 	issueSee(a.li, "还没有确认任何文件", "home")
 	for _, text := range []string{strings.Repeat("ab", 32), "沪交运管许可字310101000123号"} {
-		a.li.Go(browsertest.URL(a.here, "issue.html"))
+		a.li.Navigate(browsertest.URL(a.here, "issue.html"))
 		a.find(text)
 		a.li.WaitText(".notice", "这不是证照标识")
 	}
@@ -267,7 +267,7 @@ func (a *archive) affirmAgain() {
 }
 
 func (a *archive) sharedCertificate() {
-	neighbour := a.open(a.here, browsertest.Token(a, a.here, "zhao", a.neighbour.Code))
+	neighbour := a.open(a.here, browsertest.AddToken(a, a.here, "zhao", a.neighbour.Code))
 	neighbour.WaitText("h1", "还没有确认任何文件")
 	for _, p := range []*browsertest.Page{a.li, neighbour} {
 		a.drop(p, "shared.pdf")
@@ -309,7 +309,7 @@ func (a *archive) secondOfficer() {
 	li.WaitText("h1", "等待复核")
 	a.wantBatches(4)
 
-	wang := a.open(a.here, browsertest.Token(a, a.here, "wang", a.police.Code))
+	wang := a.open(a.here, browsertest.AddToken(a, a.here, "wang", a.police.Code))
 	wang.WaitText("h1", "有 2 件事要处理")
 	wang.Eval(`audit.find("tr", "吊销").querySelector("button").click()`, nil)
 	wang.WaitText(".notice", "提请中没有姓名")
@@ -342,7 +342,7 @@ func (a *archive) versions() {
 	issueConfirm(a.li, "向全国声明")
 	wantRow(a.li, "v3.ofd", "等待复核")
 
-	qian := a.open(a.here, browsertest.Token(a, a.here, "qian", a.police.Code))
+	qian := a.open(a.here, browsertest.AddToken(a, a.here, "qian", a.police.Code))
 	qian.WaitText("h1", "要处理")
 	a.drop(qian, "v2.ofd")
 	qian.Press("查看提请")
@@ -398,7 +398,7 @@ func (a *archive) stoppedConnector() {
 	issueSee(li, "现在不能通过核验", "home-overdue")
 
 	a.heartbeat(0)
-	li.Go(browsertest.URL(a.here, "issue.html"))
+	li.Navigate(browsertest.URL(a.here, "issue.html"))
 	li.WaitText("h1", "本机关状态正常")
 	a.wantElsewhere(verdict.Valid, "one.pdf", "licence.ofd")
 }
@@ -431,7 +431,7 @@ func (a *archive) endingCertificate() {
 	now := a.f.Now()
 	home := a.f.Provinces["310000"]
 	code := trusttest.AuthorityCode(home.Code, 9)
-	p := a.open(a.here, browsertest.Token(a, a.here, "sun", code))
+	p := a.open(a.here, browsertest.AddToken(a, a.here, "sun", code))
 	p.WaitText(".state", "信任清单中没有本机关")
 
 	template := certs.Template{
@@ -444,7 +444,7 @@ func (a *archive) endingCertificate() {
 	anchor.CredentialTypes = a.police.Types
 	anchor.StatusSigner = list.SignerOperator
 	a.publish(func(l *list.List) { l.Anchors = append(l.Anchors, anchor) })
-	p.Go(browsertest.URL(a.here, "issue.html"))
+	p.Navigate(browsertest.URL(a.here, "issue.html"))
 	issueSee(p, "签发证书将于", "home-certificate")
 
 	a.publish(func(l *list.List) {
@@ -453,7 +453,7 @@ func (a *archive) endingCertificate() {
 		l.Anchors[i].Status = list.Suspended
 		l.Anchors[i].Since = now
 	})
-	p.Go(browsertest.URL(a.here, "issue.html"))
+	p.Navigate(browsertest.URL(a.here, "issue.html"))
 	p.WaitText("h1", "有证照不能通过核验")
 }
 
@@ -484,7 +484,7 @@ func (a *archive) revokedCertificate() {
 		in := api.Events{Authority: a.police.Code, Events: []api.Event{event}}
 		trusttest.Must(a.here.Client.PushEvents(a.Context(), a.police.Token, in))
 		a.wantElsewhere(tt.result, "one.pdf")
-		a.li.Go(browsertest.URL(a.here, "issue.html"))
+		a.li.Navigate(browsertest.URL(a.here, "issue.html"))
 		a.li.WaitText("h1", tt.headline)
 	}
 }

@@ -54,8 +54,8 @@ func newFolderTest(t *testing.T, language string) *folderTest {
 
 // signInAt opens the page of a new officer at the node's address base.
 func (f *folderTest) signInAt(base, officer string) *browsertest.Page {
-	p := browsertest.Open(f.T, base+"/console/issue.html?lang="+f.language, browsertest.Script(captureExports))
-	p.SignIn(browsertest.Token(f, f.here, officer, f.police.Code))
+	p := browsertest.Open(f.T, base+"/console/issue.html?lang="+f.language, browsertest.PreloadScript(captureExports))
+	p.SignIn(browsertest.AddToken(f, f.here, officer, f.police.Code))
 	p.Wait(`document.querySelector("#q")`)
 	return p
 }
@@ -232,7 +232,7 @@ func (f *folderTest) typeDates() {
 	f.choose(p, smallFolder...)
 	clickOn(p, `[aria-label="d.pdf"]`)
 	p.Wait(fmt.Sprintf(`audit.focus(%q, "")`, dateField("a.pdf")))
-	p.Keys(kb.F2)
+	p.SendKeys(kb.F2)
 	for _, row := range [][2]string{
 		{"a.pdf", "2098年6月30日"}, {"b.pdf", "2099/1/2"}, {"c.pdf", "20240630"}, {"e.pdf", "2099-02-30"},
 	} {
@@ -240,7 +240,7 @@ func (f *folderTest) typeDates() {
 		p.Wait(`document.querySelector(".preview .paper")`)
 		p.Wait(fmt.Sprintf(`document.activeElement.matches(%q)`, dateField(row[0])))
 		p.Fill(dateField(row[0]), row[1])
-		p.Keys(kb.Enter)
+		p.SendKeys(kb.Enter)
 	}
 
 	p.Wait(`document.querySelector(".preview img") && document.activeElement.value === "2097-03-04"`)
@@ -310,7 +310,7 @@ func (f *folderTest) previewSingleFile() {
 	f.choose(f.page, "f.ofd")
 	f.press("修改有效期", "Change the expiry date")
 	f.page.Fill(dateField("f.ofd"), "never")
-	f.page.Keys(kb.F2)
+	f.page.SendKeys(kb.F2)
 	f.page.Wait(`document.querySelector(".preview img")`)
 	f.see("preview", "以文件载明的期限为准", "the date stated in the file applies")
 }
@@ -545,10 +545,10 @@ func TestLargeFolderIsUploadedOnce(t *testing.T) {
 	link.take()
 	f.choose(p, names...)
 	p.Fill(dateField("049.pdf"), "2024-06-30")
-	p.Keys(kb.Enter)
+	p.SendKeys(kb.Enter)
 	p.Wait(fmt.Sprintf(`document.activeElement.matches(%q)`, dateField("050.pdf")))
 	p.Wait(`document.querySelector("tbody").rows.length === 50`)
-	p.Keys("never")
+	p.SendKeys("never")
 	fillEmptyDates(p, "２０９９、11、22") // as typed with a Chinese input method
 	confirmChange(p)
 	p.WaitText("h1", "100 of 100 files affirmed")

@@ -77,8 +77,8 @@ func TestIssue(t *testing.T) {
 		police:    home.Authorities[0],
 		signer:    home.Authorities[1],
 	}
-	o.liToken = browsertest.Token(t, o.here, "li", o.police.Code)
-	o.wang = o.open(nodes[1], browsertest.Token(t, o.here, "wang", o.police.Code, nodes...))
+	o.liToken = browsertest.AddToken(t, o.here, "li", o.police.Code)
+	o.wang = o.open(nodes[1], browsertest.AddToken(t, o.here, "wang", o.police.Code, nodes...))
 	o.li = o.open(o.here, o.liToken)
 
 	code, _ := o.police.Issue()
@@ -92,7 +92,7 @@ func TestIssue(t *testing.T) {
 }
 
 func (o *issueOffice) open(n *nodetest.Node, token string) *browsertest.Page {
-	p := browsertest.Open(o.T, browsertest.URL(n, "issue.html"), browsertest.Script(issueNetwork))
+	p := browsertest.Open(o.T, browsertest.URL(n, "issue.html"), browsertest.PreloadScript(issueNetwork))
 	p.SignIn(token)
 	return p
 }
@@ -193,7 +193,7 @@ func (o *issueOffice) revoke(code string) {
 	announced := li.Text(".shown")
 	issueConfirm(li, "提请复核")
 	issueSee(li, "7 天内", "proposed")
-	wang.Go(browsertest.URL(o.f.Clusters[0].Nodes[1], "issue.html"))
+	wang.Navigate(browsertest.URL(o.f.Clusters[0].Nodes[1], "issue.html"))
 	issueSee(wang, "1 件等待复核", "proposals")
 	wang.Press("复核")
 	issueSee(wang, "同意，向全国声明", "approval")

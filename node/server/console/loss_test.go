@@ -23,8 +23,8 @@ func TestOfficersAreToldOfARestore(t *testing.T) {
 		}},
 	})
 	n := f.Nodes()[0]
-	operator := browsertest.Token(t, n, "duty", "")
-	officer := browsertest.Token(t, n, "li", f.Provinces["310000"].Authorities[0].Code)
+	operator := browsertest.AddToken(t, n, "duty", "")
+	officer := browsertest.AddToken(t, n, "li", f.Provinces["310000"].Authorities[0].Code)
 	var backup bytes.Buffer
 	trusttest.Must(n.Client.Snapshot(t.Context(), operator, &backup))
 	trusttest.Must(0, n.Stop())

@@ -19,7 +19,7 @@ import (
 func TestTooOld(t *testing.T) {
 	server := httptest.NewServer(console.New())
 	t.Cleanup(server.Close)
-	p := browsertest.Open(t, "about:blank", browsertest.Script(`delete Element.prototype.replaceChildren;
+	p := browsertest.Open(t, "about:blank", browsertest.PreloadScript(`delete Element.prototype.replaceChildren;
 		for (const type of ["error", "unhandledrejection"])
 			addEventListener(type, (event) => event.preventDefault());`))
 	for _, page := range trusttest.Must(fs.Glob(os.DirFS("static"), "*.html")) {
@@ -27,7 +27,7 @@ func TestTooOld(t *testing.T) {
 			continue
 		}
 
-		p.Go(server.URL + console.Path + page)
+		p.Navigate(server.URL + console.Path + page)
 		p.WaitText("h1", "浏览器版本太旧")
 		if text := p.Text("body"); !strings.Contains(text, "too old") || strings.Contains(text, "节点") {
 			t.Errorf("%s shows %q, want both languages and nothing about the node", page, text)
@@ -40,7 +40,7 @@ func TestTooOld(t *testing.T) {
 func TestWithoutWebAssembly(t *testing.T) {
 	server := httptest.NewServer(console.New())
 	t.Cleanup(server.Close)
-	p := browsertest.Open(t, server.URL+console.Path+"patrol.html", browsertest.Script("delete window.WebAssembly;"))
+	p := browsertest.Open(t, server.URL+console.Path+"patrol.html", browsertest.PreloadScript("delete window.WebAssembly;"))
 	p.WaitText("#result", "没有 WebAssembly")
 	p.Audit("patrol-no-webassembly")
 }

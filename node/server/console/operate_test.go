@@ -33,8 +33,8 @@ const operateEdits = `window.edits = {};
 
 func operateOpen(t *testing.T, clusters ...nodetest.ClusterPlan) (*browsertest.Page, []*nodetest.Node) {
 	nodes := browsertest.Start(t, nodetest.Plan{Clusters: clusters}).Nodes()
-	p := browsertest.Open(t, browsertest.URL(nodes[0], "operate.html"), browsertest.Script(operateEdits))
-	p.SignIn(browsertest.Token(t, nodes[0], "engineer", "", nodes[1:clusters[0].Nodes]...))
+	p := browsertest.Open(t, browsertest.URL(nodes[0], "operate.html"), browsertest.PreloadScript(operateEdits))
+	p.SignIn(browsertest.AddToken(t, nodes[0], "engineer", "", nodes[1:clusters[0].Nodes]...))
 	p.WaitText(".todo", "做一次备份")
 	return p, nodes
 }
@@ -88,7 +88,7 @@ func TestOperateCluster(t *testing.T) {
 			`{ const b = document.querySelector("`+row+` [data-key^=移除]"); b.focus(); b.dataset.key.slice(3) }`,
 			&id,
 		)
-		p.Keys(kb.Enter)
+		p.SendKeys(kb.Enter)
 		p.Fill("#member", id)
 		if loseRecords {
 			p.Wait(`document.querySelector("#lose-records").checked = true`)
@@ -165,7 +165,7 @@ func TestOperateStates(t *testing.T) {
 
 	p.Wait(`document.querySelector("a.tile") && !document.querySelector("div.tile")`) // only members have tiles
 	p.Eval(`document.querySelector("a.tile").focus()`, nil)
-	p.Keys(kb.ArrowRight + kb.Enter)
+	p.SendKeys(kb.ArrowRight + kb.Enter)
 	p.WaitText("tbody", "年")
 	for standing, want := range map[string]string{
 		"fresh":        "数据及时",

@@ -69,7 +69,7 @@ func TestUnderAPath(t *testing.T) {
 			`performance.getEntriesByType("resource").every((r) => !r.name.startsWith("https") || r.name.startsWith(` +
 				fmt.Sprintf("%q", base) + `))`,
 		)
-		p.Go(base + "/console/" + page)
+		p.Navigate(base + "/console/" + page)
 	}
 
 	p.WaitText(".node.ok", "节点")

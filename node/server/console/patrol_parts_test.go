@@ -152,13 +152,13 @@ func TestPatrolFetchesWhatItLacks(t *testing.T) {
 		t.Errorf("after an update that found no room: %v are stored, want the old ones", stored)
 	}
 
-	p.Go(address)
+	p.Navigate(address)
 	p.scan(good, "ok", "有效")
 	set := update("a revocation", 1)[0]
 	p.scan(revoked, "open", "需要联网核验")
 
 	p.onParts(fmt.Sprintf("put(%q, new Uint8Array(9))", set), nil)
-	p.Go(address)
+	p.Navigate(address)
 
 	// or it would mend itself at once
 	p.Eval(`window.realFetch = fetch; window.fetch = () => Promise.reject(new TypeError()); 0`, nil)
@@ -177,7 +177,7 @@ func TestPatrolFetchesWhatItLacks(t *testing.T) {
 		t.Fatal(err)
 	}
 
-	p.Go(address)
+	p.Navigate(address)
 	p.scan(elsewhere, "ok", "有效")
 	p.scan(revoked, "open", "需要联网核验")
 }

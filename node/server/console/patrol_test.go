@@ -45,7 +45,7 @@ type patrolPhone struct{ *browsertest.Page }
 func openPatrol(t testing.TB, address string) patrolPhone {
 	t.Helper()
 	browsertest.BuildVerifier(t)
-	return patrolPhone{browsertest.Open(t, address, browsertest.Script(patrolClock))}
+	return patrolPhone{browsertest.Open(t, address, browsertest.PreloadScript(patrolClock))}
 }
 
 func (p patrolPhone) shiftClock(d time.Duration) {
@@ -71,7 +71,7 @@ func (p patrolPhone) save(button string) {
 
 func (p patrolPhone) tick(selector string) {
 	p.Wait(fmt.Sprintf(`audit.focus(%q, "")`, selector))
-	p.Keys(" ")
+	p.SendKeys(" ")
 }
 
 // patrolPhoto writes a QR code into a JPEG file of a camera's size, and returns its path.
@@ -149,7 +149,7 @@ func TestPatrolWithTheNodeStopped(t *testing.T) {
 	}
 
 	p.Run(browsertest.Command(network.ClearBrowserCache, cdp.Empty{}))
-	p.Go(address)
+	p.Navigate(address)
 	p.WaitText("#stored", "784,931")
 	p.Audit("patrol-waiting")
 	photo := patrolPhoto(t, good)
@@ -157,12 +157,12 @@ func TestPatrolWithTheNodeStopped(t *testing.T) {
 	p.Upload("#photo", photo)
 	p.WaitText(".verdict.ok", markup)
 	t.Logf("a photo of 12 megapixels took %v", time.Since(start))
-	p.Keys(kb.F2)
+	p.SendKeys(kb.F2)
 	p.WaitText(".viewer", "已留记录")
 	p.Audit("patrol-valid")
 
 	p.Eval("code.focus()", nil)
-	p.Keys(kb.Enter) // with nothing read
+	p.SendKeys(kb.Enter) // with nothing read
 	p.Wait(`!document.querySelector(".verdict")`)
 	p.Fill("#code", good) // inserts the text without keys
 	p.WaitText(".verdict.ok", markup)
@@ -244,7 +244,7 @@ func TestPatrolBadInput(t *testing.T) {
 	p.WaitText("#progress", "数据不完整")
 	p.Audit("patrol-cut-off")
 	p.scan(revoked, "open", "需要联网核验")
-	p.Go(address)
+	p.Navigate(address)
 	p.scan(revoked, "open", "需要联网核验")
 	cut.Store(0)
 
@@ -257,7 +257,7 @@ func TestPatrolBadInput(t *testing.T) {
 
 	p.Audit("patrol-wrong-clock")
 	p.shiftClock(0)
-	p.Go(address)
+	p.Navigate(address)
 	p.WaitText("#age > p", "离线数据") // after an automatic update
 	p.scan(good, "ok", "有效")
 	var stays bool
@@ -273,7 +273,7 @@ func TestPatrolBadInput(t *testing.T) {
 	p.Press("删除数据")
 	p.Press("确认删除")
 	p.WaitText("h1", "请先下载")
-	p.Go(strings.Replace(address, "127.0.0.1", browsertest.RemoteHost, 1))
+	p.Navigate(strings.Replace(address, "127.0.0.1", browsertest.RemoteHost, 1))
 	p.WaitText("h1", "没有加密")
 	p.Audit("patrol-insecure")
 }

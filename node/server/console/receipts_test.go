@@ -44,11 +44,11 @@ func TestReceiptsOnTheCheckPage(t *testing.T) {
 	p.WaitText("#result", "结果会显示在这里")
 	counterPaste(p, code)
 	p.WaitText(".verdict.ok", "打印回执")
-	p.Keys(kb.F8)
+	p.SendKeys(kb.F8)
 	p.WaitText(".receipt", "核验页")
 	p.Wait(`document.querySelector(".receipt img").naturalWidth`)
 	var paper []byte
-	if !browsertest.In(browsertest.Firefox) { // its driver takes no picture of one element
+	if !browsertest.RunningIn(browsertest.Firefox) { // its driver takes no picture of one element
 		paper = browsertest.RunChromedp(p, chromedp.ScreenshotScale(chromedp.CSS(".receipt"), 3))
 	}
 
@@ -76,14 +76,14 @@ func TestReceiptsOnTheCheckPage(t *testing.T) {
 		}
 	}
 
-	p.Go(browsertest.URL(here, ""))
+	p.Navigate(browsertest.URL(here, ""))
 	p.WaitText("#result", "结果会显示在这里")
 	see := func(outcome receipt.Outcome, text, state string) {
 		t.Helper()
 		p.WaitText(".past."+string(outcome), text)
 		p.Wait(`!document.querySelector("#result .ok, #result .verdict")`)
 		p.Audit("receipt-check-" + state)
-		p.Keys(kb.Escape)
+		p.SendKeys(kb.Escape)
 		p.WaitText("#result", "结果会显示在这里")
 	}
 

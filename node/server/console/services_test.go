@@ -49,7 +49,7 @@ func TestServices(t *testing.T) {
 	var err error
 	v.identifier, v.original, err = v.store.Issue(citizen, citizenNumber)
 	v.must(err)
-	v.clerk = browsertest.Open(t, browsertest.URL(v.here, "services.html"), browsertest.Script(keepDownloads))
+	v.clerk = browsertest.Open(t, browsertest.URL(v.here, "services.html"), browsertest.PreloadScript(keepDownloads))
 	v.clerk.SignIn(f.Requesters["310000"].Token)
 	v.officer = browsertest.Open(t, browsertest.URL(v.home, "services.html#objections"))
 	v.officer.SignIn(v.store.Authority.Token)
@@ -191,7 +191,7 @@ func (v *visit) correct() {
 	p.Press("向全国声明变更")
 	v.awaitVerdict(verdict.Invalid, true)
 
-	p.Go(browsertest.URL(v.home, "services.html#objections"))
+	p.Navigate(browsertest.URL(v.home, "services.html#objections"))
 	p.Press("持证人名称")
 	chooseRadio(p, "corrected")
 	p.Fill("#successor", successor)

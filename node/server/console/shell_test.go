@@ -65,7 +65,7 @@ func TestAuditFindsFaults(t *testing.T) {
 	for _, want := range []string{
 		"contrast 4.48", "overflow", "no label", "mouse only", "missing value", "no keyboard", "policy",
 	} {
-		if !strings.Contains(got, want) && (want != "no keyboard" || !browsertest.In(browsertest.Firefox)) {
+		if !strings.Contains(got, want) && (want != "no keyboard" || !browsertest.RunningIn(browsertest.Firefox)) {
 			t.Errorf("Problems() = %q, want %q among them", got, want)
 		}
 	}

@@ -42,8 +42,8 @@ func signinRemote(address string) string {
 
 func TestSignInWithToken(t *testing.T) {
 	n := browsertest.Start(t, nodetest.Plan{Clusters: []nodetest.ClusterPlan{{Province: "440000"}}}).Nodes()[0]
-	token := browsertest.Token(t, n, "<b>值班</b>", "")
-	other := browsertest.Token(t, n, "other", "")
+	token := browsertest.AddToken(t, n, "<b>值班</b>", "")
+	other := browsertest.AddToken(t, n, "other", "")
 	page := browsertest.URL(n, "signin.html")
 
 	p := browsertest.Open(t, signinRemote(page))
@@ -51,11 +51,11 @@ func TestSignInWithToken(t *testing.T) {
 	p.Wait(`!document.querySelector("input")`)
 	p.Audit("signin-insecure")
 
-	p.Go(strings.Replace(page, "127.0.0.1", "localhost", 1))
+	p.Navigate(strings.Replace(page, "127.0.0.1", "localhost", 1))
 	p.Wait(`document.activeElement.id === "signin-token"`)
 	p.Audit("signin")
 	p.Fill("#signin-token", "ht_wrong")
-	p.Keys(kb.Enter)
+	p.SendKeys(kb.Enter)
 	p.WaitText(".notice", "令牌不对，或已停用")
 	p.Audit("signin-refused")
 	p.Upload("#signin-file", signinFile(t, token+"\n"+other))
@@ -78,7 +78,7 @@ func TestSignInWithToken(t *testing.T) {
 	})`, nil)
 	p.WaitText("h1", "登录已过期")
 	p.Fill("#signin-token", other)
-	p.Keys(kb.Enter)
+	p.SendKeys(kb.Enter)
 	p.WaitText(".notice", "只有 <b>值班</b> 能继续")
 	p.Wait(
 		`main.hidden && document.querySelector(".account").hidden && !window.statuses && document.forms.length === 1`,
@@ -121,8 +121,8 @@ func TestSignInAgainstAnotherOrigin(t *testing.T) {
 
 	t.Cleanup(attacker.Close)
 	p := browsertest.Open(t, page)
-	p.SignIn(browsertest.Token(t, n, "duty", ""))
-	p.Go(attacker.URL)
+	p.SignIn(browsertest.AddToken(t, n, "duty", ""))
+	p.Navigate(attacker.URL)
 	p.WaitText("p", "not framed")
 	p.Press("attack")
 	p.WaitText("body", "unauthorized")
@@ -202,6 +202,6 @@ func TestSignInWithCode(t *testing.T) {
 	p.Press("退出登录")
 	p.Wait(`document.querySelector("#signin-token")`)
 	p.Fill("#signin-token", code)
-	p.Keys(kb.Enter)
+	p.SendKeys(kb.Enter)
 	p.WaitText(".notice", "登录码已失效")
 }

@@ -21,7 +21,7 @@ func TestPatrolWithoutVerifier(t *testing.T) {
 		t.Error("the check page offers the offline page")
 	}
 
-	p.Go(browsertest.URL(f.Nodes()[0], "patrol.html"))
+	p.Navigate(browsertest.URL(f.Nodes()[0], "patrol.html"))
 	p.WaitText("#result", "不含离线核验程序")
 	if text := p.Text("body"); strings.Contains(text, generateCommand) || !strings.Contains(text, "请使用核验页") {
 		t.Errorf("the offline page says %q, want advice for a clerk and no commands", text)

@@ -135,7 +135,7 @@ const pageDrawn = `document.querySelector(".viewer img")?.naturalWidth`
 func TestViewer(t *testing.T) {
 	g := newGallery(t)
 	open := func(t *testing.T) *browsertest.Page {
-		p := browsertest.Open(t, browsertest.URL(g.node, ""), browsertest.Script(counterScript))
+		p := browsertest.Open(t, browsertest.URL(g.node, ""), browsertest.PreloadScript(counterScript))
 		p.WaitText(".wait", "请扫描")
 		return p
 	}
@@ -157,7 +157,7 @@ func (g *gallery) testPages(t *testing.T, p *browsertest.Page, input, prefix str
 	}
 
 	p.Audit(prefix + "-at-once")
-	p.Keys(kb.F2)
+	p.SendKeys(kb.F2)
 	p.Wait(pageDrawn)
 	p.WaitText(".viewer .signed", counterHolder)
 	p.WaitText(".viewer .signed", counterMarkup)
@@ -176,7 +176,7 @@ func (g *gallery) testPages(t *testing.T, p *browsertest.Page, input, prefix str
 	p.Press("放大")
 	p.Wait(`document.querySelector("hutong-sheet").scrollLeft > 0`)
 	p.Audit(prefix + "-page-zoomed")
-	p.Keys(kb.PageDown)
+	p.SendKeys(kb.PageDown)
 	p.WaitText(".viewer .notice", "未知类型的对象")
 	p.Wait(pageDrawn)
 	p.Audit(prefix + "-page-omitted")
@@ -190,7 +190,7 @@ func (g *gallery) testPages(t *testing.T, p *browsertest.Page, input, prefix str
 	)
 	p.Upload(input, g.altered)
 	p.WaitText(".verdict.no", "不一致")
-	p.Keys(kb.F2)
+	p.SendKeys(kb.F2)
 	p.Wait(`freed.includes(shown) && !document.querySelector(".viewer, .at-once") && !audit.find("button", "查看证照")`)
 }
 
@@ -203,7 +203,7 @@ func (g *gallery) testTags(t *testing.T, p *browsertest.Page) {
 		t.Error("a tagged field is shown before F2")
 	}
 
-	p.Keys(kb.F2)
+	p.SendKeys(kb.F2)
 	p.WaitText(".viewer .signed", counterHolder)
 	p.WaitText(".viewer .signed", "伍年")
 	p.Audit("check-tags")
@@ -215,10 +215,10 @@ func (g *gallery) testPDF(t *testing.T, p *browsertest.Page) {
 			fmt.Sprintf(`void Object.defineProperty(navigator, "mimeTypes", { value: %s, configurable: true })`, types),
 			nil,
 		)
-		p.Keys(kb.Escape)
+		p.SendKeys(kb.Escape)
 		p.Upload("#files", g.longerPDF)
 		p.WaitText(".verdict.open", "查看文件")
-		p.Keys(kb.F2)
+		p.SendKeys(kb.F2)
 		p.WaitText(".viewer .notice", "签章之后的改动未予显示")
 	}
 
@@ -228,14 +228,14 @@ func (g *gallery) testPDF(t *testing.T, p *browsertest.Page) {
 		show("navigator.mimeTypes")
 		p.Wait(fmt.Sprintf(`document.querySelector(".viewer iframe").src.startsWith("blob:") && lastBlob.size === %d`,
 			len(g.pdf)))
-		if !browsertest.In(browsertest.Firefox) { // its driver has no mouse
+		if !browsertest.RunningIn(browsertest.Firefox) { // its driver has no mouse
 			browsertest.RunChromedp(p, chromedp.Click(chromedp.CSS(".viewer iframe")))
 		}
 
 		p.Eval(`document.querySelector(".viewer iframe").focus()`, nil)
 		p.Wait(`document.activeElement.tagName !== "IFRAME"`) // or the next scan would be lost
 		p.Audit("check-pdf-shown")
-		p.Keys("6901234567892" + kb.Enter)
+		p.SendKeys("6901234567892" + kb.Enter)
 		p.WaitText(".verdict.unread", "没有读到")
 	} else {
 		t.Log("this browser has no PDF viewer")
@@ -256,15 +256,15 @@ func (g *gallery) testJudgedAgain(t *testing.T, p *browsertest.Page) {
 	counterPaste(p, code)
 	p.WaitText(".verdict.ok", "查看证照")
 	restore := p.Intercept("*/v1/verify/pages/*", 500, "{}")
-	p.Keys(kb.F2)
+	p.SendKeys(kb.F2)
 	p.WaitText(".viewer .notice", "现在不能显示")
 	p.Audit("check-page-failed")
 	restore()
-	p.Keys(kb.F2)
+	p.SendKeys(kb.F2)
 
 	// A late response must not reach the next result.
 	p.Eval("hold()", nil)
-	p.Keys(kb.F2)
+	p.SendKeys(kb.F2)
 	p.WaitText(".viewer", "正在打开")
 	p.Eval("pass()", nil)
 	counterPaste(p, code)
@@ -285,9 +285,9 @@ func (g *gallery) testJudgedAgain(t *testing.T, p *browsertest.Page) {
 	}
 
 	p.Wait(`!document.querySelector(".viewer")`)
-	p.Keys(kb.F2)
+	p.SendKeys(kb.F2)
 	p.WaitText(".verdict.no:not(.viewing)", "吊销")
-	p.Keys(kb.F2)
+	p.SendKeys(kb.F2)
 	p.WaitText(".verdict.no .viewer", counterHolder)
 }
 
@@ -301,7 +301,7 @@ func (g *gallery) testOffline(t *testing.T) {
 	}
 
 	ready := func() {
-		p.Go(address)
+		p.Navigate(address)
 		p.Wait(`!document.querySelector(".scan").hidden`)
 	}
 
@@ -330,7 +330,7 @@ func (g *gallery) testOffline(t *testing.T) {
 	p.Eval(`IDBObjectStore.prototype.add = function () { this.transaction.abort(); }`, nil)
 	p.Upload("#file", g.licence)
 	p.WaitText(".verdict.ok", "查看证照")
-	p.Keys(kb.F2)
+	p.SendKeys(kb.F2)
 	p.WaitText(".viewer .notice", "现在不能显示")
 }
 
@@ -350,10 +350,10 @@ func BenchmarkPage(b *testing.B) {
 		p.Eval(pageTimer, nil)
 		var times []float64
 		for b.Loop() {
-			p.Keys(kb.Escape)
+			p.SendKeys(kb.Escape)
 			p.Upload(input, g.licence)
 			p.WaitText(".verdict.ok", "查看证照")
-			p.Keys(kb.F2)
+			p.SendKeys(kb.F2)
 			p.Wait("latency")
 			var ms float64
 			p.Eval("latency", &ms)

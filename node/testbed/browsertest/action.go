@@ -11,8 +11,8 @@ import (
 	"github.com/chromedp/chromedp"
 )
 
-// An Action is a step in a window of any browser. An action of chromedp cannot serve here: it is
-// bound to a connection of the DevTools protocol, which Firefox lacks.
+// An Action is a step in a window of any browser. chromedp's actions cannot be used here, because
+// they are bound to a DevTools protocol connection, which Firefox does not have.
 type Action func(ctx context.Context, w window) error
 
 // Command returns an action that sends a command of the DevTools protocol and discards its result.
@@ -20,12 +20,13 @@ func Command[P, R any](command cdp.Command[P, R], params P) Action {
 	return func(ctx context.Context, w window) error { return w.send(ctx, command.Method, params, nil) }
 }
 
-// Script returns an action that makes every later document run source before its own scripts.
-func Script(source string) Action {
+// PreloadScript returns an action that makes every later document run source before its own
+// scripts.
+func PreloadScript(source string) Action {
 	return Command(page.AddScriptToEvaluateOnNewDocument, page.AddScriptToEvaluateOnNewDocumentParams{Source: source})
 }
 
-func viewport(width, height int64) Action {
+func setViewport(width, height int64) Action {
 	return Command(emulation.SetDeviceMetricsOverride, emulation.SetDeviceMetricsOverrideParams{
 		Width:             width,
 		Height:            height,
@@ -39,29 +40,29 @@ func evaluate(params runtime.EvaluateParams, result any) Action {
 	params.ReturnByValue = new(true)
 
 	return func(ctx context.Context, w window) error {
-		var answer runtime.EvaluateResult
-		if err := w.send(ctx, runtime.Evaluate.Method, params, &answer); err != nil {
+		var response runtime.EvaluateResult
+		if err := w.send(ctx, runtime.Evaluate.Method, params, &response); err != nil {
 			return err
 		}
 
-		if answer.ExceptionDetails != nil {
-			return &chromedp.ExceptionError{ExceptionDetails: answer.ExceptionDetails}
+		if response.ExceptionDetails != nil {
+			return &chromedp.ExceptionError{ExceptionDetails: response.ExceptionDetails}
 		}
 
 		if result == nil {
 			return nil
 		}
 
-		if len(answer.Result.Value) == 0 {
+		if len(response.Result.Value) == 0 {
 			return chromedp.ErrJSUndefined
 		}
 
-		return json.Unmarshal(answer.Result.Value, result)
+		return json.Unmarshal(response.Result.Value, result)
 	}
 }
 
-// run activates a window and runs actions in it, until one fails.
-func run(ctx context.Context, w window, actions ...Action) error {
+// runActions activates a window and runs actions in it, until one fails.
+func runActions(ctx context.Context, w window, actions ...Action) error {
 	if err := w.activate(ctx); err != nil {
 		return err
 	}
@@ -75,8 +76,8 @@ func run(ctx context.Context, w window, actions ...Action) error {
 	return nil
 }
 
-// RunChromedp runs an action of chromedp and returns its value. It ends the test on failure, and
-// always in Firefox.
+// RunChromedp runs a chromedp action and returns its value. It fails the test if the action fails,
+// which it always does in Firefox.
 //
 // In Chromium 87, an action with a selector times out once the document has lost a frame. That
 // browser gives execution contexts no unique ID, so chromedp forgets all of them when one ends.

@@ -31,7 +31,7 @@ var Laptop = Size{"laptop", 1366, 768}
 // Resize changes the size of the screen.
 func (p *Page) Resize(s Size) {
 	p.t.Helper()
-	p.Run(viewport(s.Width, s.Height))
+	p.Run(setViewport(s.Width, s.Height))
 }
 
 // Audit reports the Problems of the current state at both sizes as test errors, and leaves the page
@@ -41,9 +41,9 @@ func (p *Page) Audit(state string) {
 	p.Eval("audit.saveFocus()", nil)
 	for _, size := range []Size{Phone, Desktop} {
 		p.Resize(size)
-		if *pictures != "" {
+		if *screenshotDir != "" {
 			p.Eval("audit.restoreFocus()", nil)
-			p.savePicture(state+"-"+size.Name+".png", size)
+			p.saveScreenshot(state+"-"+size.Name+".png", size)
 		}
 
 		for _, problem := range p.Problems() {
@@ -59,14 +59,14 @@ func (p *Page) Audit(state string) {
 // Tab key does not reach. It moves the focus.
 func (p *Page) Problems() []string {
 	p.t.Helper()
-	var problems, unreached []string
+	var problems, unreachedControls []string
 	p.Eval("audit.inspect()", &problems)
-	if In(Firefox) { // there, Tab leaves the page for the browser's own controls and does not come back
-		return append(problems, p.takeFaults()...)
+	if RunningIn(Firefox) { // there, Tab leaves the page for the browser's own controls and does not come back
+		return append(problems, p.takePageErrors()...)
 	}
 
-	p.Eval("audit.startTabbing()", &unreached)
-	tab := Command(input.DispatchKeyEvent, input.DispatchKeyEventParams{
+	p.Eval("audit.startTabbing()", &unreachedControls)
+	pressTab := Command(input.DispatchKeyEvent, input.DispatchKeyEventParams{
 		Type:                  kb.KeyRawDown,
 		Key:                   "Tab",
 		Code:                  "Tab",
@@ -75,22 +75,22 @@ func (p *Page) Problems() []string {
 
 	// Some controls, such as date fields, have several stops. A page that refreshes itself replaces
 	// controls that were reached already, so each round goes once around the page.
-	for round, stops := 0, len(unreached); round < 10 && len(unreached) > 0; round++ {
+	for round, stops := 0, len(unreachedControls); round < 10 && len(unreachedControls) > 0; round++ {
 		for range stops {
-			p.Run(tab)
+			p.Run(pressTab)
 		}
 
-		p.Eval("audit.unreached()", &unreached)
+		p.Eval("audit.unreached()", &unreachedControls)
 	}
 
-	return append(append(problems, unreached...), p.takeFaults()...)
+	return append(append(problems, unreachedControls...), p.takePageErrors()...)
 }
 
-func (p *Page) savePicture(name string, size Size) {
+func (p *Page) saveScreenshot(name string, size Size) {
 	p.t.Helper()
 	var png []byte
-	p.Run(p.window.picture(size, &png))
-	err := errors.Join(os.MkdirAll(*pictures, 0o755), os.WriteFile(filepath.Join(*pictures, name), png, 0o644))
+	p.Run(p.window.screenshot(size, &png))
+	err := errors.Join(os.MkdirAll(*screenshotDir, 0o755), os.WriteFile(filepath.Join(*screenshotDir, name), png, 0o644))
 	if err != nil {
 		p.t.Fatal(err)
 	}

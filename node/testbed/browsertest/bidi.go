@@ -15,14 +15,14 @@ import (
 
 type object = map[string]any
 
-// A bidi is a connection of WebDriver BiDi (https://www.w3.org/TR/webdriver-bidi/). It is safe for
+// A bidiConn is a WebDriver BiDi connection (https://www.w3.org/TR/webdriver-bidi/). It is safe for
 // concurrent use.
-type bidi struct {
-	conn      net.Conn
-	writing   sync.Mutex
-	lastID    atomic.Int64
-	waiting   sync.Map // by the ID of a command, the chan bidiMessage for its answer
-	listeners sync.Map // by the ID of a window, the func(bidiEvent) for its events
+type bidiConn struct {
+	conn         net.Conn
+	writeMu      sync.Mutex
+	lastID       atomic.Int64
+	pendingCalls sync.Map // maps a command ID to the chan bidiMessage for its response
+	listeners    sync.Map // maps a window ID to the func(bidiEvent) for its events
 }
 
 type bidiMessage struct {
@@ -42,19 +42,19 @@ type bidiEvent struct {
 	Request   struct{ Request, URL string }
 }
 
-// dialBidi connects, and reads messages until the browser ends.
-func dialBidi(ctx context.Context, address string) (*bidi, error) {
+// dialBidi connects, and reads messages until the browser exits.
+func dialBidi(ctx context.Context, address string) (*bidiConn, error) {
 	conn, _, _, err := ws.Dial(ctx, address)
 	if err != nil {
 		return nil, err
 	}
 
-	b := &bidi{conn: conn}
-	go b.read()
+	b := &bidiConn{conn: conn}
+	go b.readLoop()
 	return b, nil
 }
 
-func (b *bidi) read() {
+func (b *bidiConn) readLoop() {
 	defer b.conn.Close()
 	for {
 		text, err := wsutil.ReadServerText(b.conn)
@@ -63,29 +63,29 @@ func (b *bidi) read() {
 			return // later calls fail
 		}
 
-		if answer, ok := b.waiting.Load(m.ID); ok {
-			answer.(chan bidiMessage) <- m
+		if responseCh, ok := b.pendingCalls.Load(m.ID); ok {
+			responseCh.(chan bidiMessage) <- m
 		} else if listener, ok := b.listeners.Load(cmp.Or(m.Params.Context, m.Params.Source.Context)); ok {
 			listener.(func(bidiEvent))(m.Params)
 		}
 	}
 }
 
-// call sends a command and decodes its answer into result, which may be nil.
-func (b *bidi) call(ctx context.Context, method string, params object, result any) error {
+// call sends a command and decodes its response into result, which may be nil.
+func (b *bidiConn) call(ctx context.Context, method string, params object, result any) error {
 	id := b.lastID.Add(1)
-	answer := make(chan bidiMessage, 1)
-	b.waiting.Store(id, answer)
-	defer b.waiting.Delete(id)
+	responseCh := make(chan bidiMessage, 1)
+	b.pendingCalls.Store(id, responseCh)
+	defer b.pendingCalls.Delete(id)
 
 	text, err := json.Marshal(object{"id": id, "method": method, "params": params})
 	if err != nil {
 		return err
 	}
 
-	b.writing.Lock()
+	b.writeMu.Lock()
 	err = wsutil.WriteClientText(b.conn, text)
-	b.writing.Unlock()
+	b.writeMu.Unlock()
 	if err != nil {
 		return err
 	}
@@ -93,7 +93,7 @@ func (b *bidi) call(ctx context.Context, method string, params object, result an
 	select {
 	case <-ctx.Done():
 		return fmt.Errorf("%s: %w", method, ctx.Err())
-	case m := <-answer:
+	case m := <-responseCh:
 		if m.Error != "" {
 			return fmt.Errorf("%s: %s: %s", method, m.Error, m.Message)
 		}
@@ -106,8 +106,8 @@ func (b *bidi) call(ctx context.Context, method string, params object, result an
 	}
 }
 
-// plain turns a decoded script.RemoteValue into what JSON.stringify would give for it.
-func plain(remote any) any {
+// remoteValueToJSON turns a decoded script.RemoteValue into what JSON.stringify would give for it.
+func remoteValueToJSON(remote any) any {
 	value, ok := remote.(object)
 	if !ok {
 		return remote // the key of a property
@@ -117,7 +117,7 @@ func plain(remote any) any {
 	switch value["type"] {
 	case "array":
 		for i, item := range items {
-			items[i] = plain(item)
+			items[i] = remoteValueToJSON(item)
 		}
 
 		return items
@@ -125,7 +125,7 @@ func plain(remote any) any {
 		properties := object{}
 		for _, item := range items {
 			pair := item.([]any)
-			properties[fmt.Sprint(pair[0])] = plain(pair[1])
+			properties[fmt.Sprint(pair[0])] = remoteValueToJSON(pair[1])
 		}
 
 		return properties

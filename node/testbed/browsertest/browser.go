@@ -20,8 +20,8 @@ import (
 )
 
 var (
-	pictures    = flag.String("pictures", "", "save a screenshot of each audited state in this `directory`")
-	waitTimeout = flag.Duration("wait-timeout", 45*time.Second, "limit of each wait for the browser")
+	screenshotDir = flag.String("pictures", "", "save a screenshot of each audited state in this `directory`")
+	waitTimeout   = flag.Duration("wait-timeout", 45*time.Second, "limit of each wait for the browser")
 )
 
 // RemoteHost is a name that the browser resolves to 127.0.0.1 but treats as another machine, so
@@ -30,22 +30,22 @@ const RemoteHost = "node.test"
 
 var stopBrowser = func() {}
 
-// scratch returns a directory that lasts until Main ends.
-var scratch = sync.OnceValue(func() string { return trusttest.Must(os.MkdirTemp("", "browsertest")) })
+// scratchDir returns a directory that lasts until Main returns.
+var scratchDir = sync.OnceValue(func() string { return trusttest.Must(os.MkdirTemp("", "browsertest")) })
 
 // Main runs the tests, stops the browser and exits. TestMain must call it.
 func Main(m *testing.M) {
 	code := m.Run()
 	stopBrowser()
-	_ = os.RemoveAll(scratch())
+	_ = os.RemoveAll(scratchDir())
 	os.Exit(code)
 }
 
-// Require calls tier.Need for the chosen browser, and prepares the offline page's verifier for the
-// nodes that start afterwards.
+// Require calls tier.RequireTool for the chosen browser, and prepares the offline page's verifier
+// for the nodes that start afterwards.
 func Require(t testing.TB) {
 	t.Helper()
-	switch Browser(*chosen) {
+	switch Browser(*browserFlag) {
 	case Chromium:
 		tier.RequireTool(t, "chromium")
 	case Chromium87:
@@ -54,7 +54,7 @@ func Require(t testing.TB) {
 		tier.RequireTool(t, "firefox-esr")
 	}
 
-	if _, err := verifier(); err != nil {
+	if _, err := verifierBuilder(); err != nil {
 		t.Fatal(err)
 	}
 }

@@ -13,20 +13,20 @@ import (
 	"github.com/chromedp/chromedp"
 )
 
-// filmFile is what the camera of both Chromiums shows: JPEG files, one after the other. They read
-// it when a page starts the camera.
-func filmFile() string { return filepath.Join(scratch(), "camera.mjpeg") }
+// cameraFile returns the path of the file that the camera shows in both versions of Chromium: a
+// sequence of JPEG images. The browser reads it when a page starts the camera.
+func cameraFile() string { return filepath.Join(scratchDir(), "camera.mjpeg") }
 
-// Film makes the camera show a picture from its next start. The camera of Firefox only ever shows a
-// plain colour.
-func (p *Page) Film(picture image.Image) {
+// SetCameraImage makes the camera show a picture the next time it starts. Firefox's camera only
+// ever shows a plain colour.
+func (p *Page) SetCameraImage(picture image.Image) {
 	p.t.Helper()
 	var frame bytes.Buffer
 	if err := jpeg.Encode(&frame, picture, nil); err != nil {
 		p.t.Fatal(err)
 	}
 
-	if err := os.WriteFile(filmFile(), frame.Bytes(), 0o600); err != nil {
+	if err := os.WriteFile(cameraFile(), frame.Bytes(), 0o600); err != nil {
 		p.t.Fatal(err)
 	}
 }
@@ -35,7 +35,7 @@ func (p *Page) Film(picture image.Image) {
 // browsers always allow it.
 func (p *Page) AllowCamera() {
 	p.t.Helper()
-	if !In(Chromium) {
+	if !RunningIn(Chromium) {
 		return
 	}
 

@@ -13,28 +13,29 @@ import (
 	"github.com/chromedp/chromedp"
 )
 
-// quiet drops the error that chromedp logs for each event that its protocol tables lack.
-var quiet = chromedp.WithErrorf(func(string, ...any) {})
+// discardErrorLog drops the error that chromedp logs for each event that is missing from its
+// protocol tables.
+var discardErrorLog = chromedp.WithErrorf(func(string, ...any) {})
 
 const hostRules = "MAP " + RemoteHost + " 127.0.0.1, MAP * ~NOTFOUND, EXCLUDE localhost, EXCLUDE 127.0.0.1"
 
-// chromium starts the shared process at its first call.
-var chromium = sync.OnceValues(func() (context.Context, error) {
+// sharedChromium starts the shared process at its first call.
+var sharedChromium = sync.OnceValues(func() (context.Context, error) {
 	options := append(
 		chromedp.DefaultExecAllocatorOptions[:],
 		chromedp.NoSandbox,
 		chromedp.DisableGPU,
 		chromedp.IgnoreCertErrors,
 		chromedp.StartTimeout(2*time.Minute),
-		chromedp.Env(zone),
+		chromedp.Env(timeZoneEnv),
 		chromedp.Flag("no-proxy-server", true),
 		chromedp.Flag("host-resolver-rules", hostRules),
 		chromedp.Flag("deny-permission-prompts", true),
 		chromedp.Flag("use-fake-device-for-media-stream", true),
-		chromedp.Flag("use-file-for-fake-video-capture", filmFile()),
+		chromedp.Flag("use-file-for-fake-video-capture", cameraFile()),
 	)
 	allocator, stop := chromedp.NewExecAllocator(context.Background(), options...)
-	ctx, cancel := chromedp.NewContext(allocator, quiet)
+	ctx, cancel := chromedp.NewContext(allocator, discardErrorLog)
 	stopBrowser = func() {
 		cancel()
 		stop()
@@ -43,8 +44,8 @@ var chromium = sync.OnceValues(func() (context.Context, error) {
 	return ctx, chromedp.Do(ctx)
 })
 
-func openChromium(t testing.TB, fault func(string)) (window, error) {
-	root, err := chromium()
+func openChromium(t testing.TB, onError func(string)) (window, error) {
+	root, err := sharedChromium()
 	if err != nil {
 		return nil, err
 	}
@@ -53,12 +54,12 @@ func openChromium(t testing.TB, fault func(string)) (window, error) {
 	t.Cleanup(cancel)
 
 	w := chromiumWindow{ctx}
-	return w, w.watch(fault)
+	return w, w.watchErrors(onError)
 }
 
 type chromiumWindow struct{ ctx context.Context }
 
-func (w chromiumWindow) watch(fault func(string)) error {
+func (w chromiumWindow) watchErrors(onError func(string)) error {
 	if err := chromedp.Do(w.ctx); err != nil { // attaches to the window
 		return err
 	}
@@ -66,17 +67,17 @@ func (w chromiumWindow) watch(fault func(string)) error {
 	err := chromedp.Listen(w.ctx, func(event any) {
 		switch e := event.(type) {
 		case *runtime.EventExceptionThrown:
-			thrown := chromedp.ExceptionError{ExceptionDetails: e.ExceptionDetails}
-			fault(thrown.Error())
+			exception := chromedp.ExceptionError{ExceptionDetails: e.ExceptionDetails}
+			onError(exception.Error())
 		case *runtime.EventBindingCalled:
-			fault("policy: " + e.Payload)
+			onError("policy: " + e.Payload)
 		}
 	})
 	if err != nil {
 		return err
 	}
 
-	return run(w.ctx, w,
+	return runActions(w.ctx, w,
 		Command(runtime.AddBinding, runtime.AddBindingParams{Name: "reportViolation"}),
 		Command(emulation.SetFocusEmulationEnabled, emulation.SetFocusEmulationEnabledParams{Enabled: true}),
 	)
@@ -101,7 +102,7 @@ func (chromiumWindow) upload(selector string, paths []string) Action {
 	}
 }
 
-func (chromiumWindow) picture(_ Size, png *[]byte) Action {
+func (chromiumWindow) screenshot(_ Size, png *[]byte) Action {
 	return func(ctx context.Context, _ window) (err error) {
 		*png, err = chromedp.Run(ctx, chromedp.FullScreenshot(100))
 		return err
@@ -109,21 +110,21 @@ func (chromiumWindow) picture(_ Size, png *[]byte) Action {
 }
 
 func (w chromiumWindow) intercept(pattern string, status int, body string) (start, stop Action) {
-	listening, cancel := context.WithCancel(w.ctx)
+	listenCtx, cancel := context.WithCancel(w.ctx)
 	respond := func(event any) {
 		if e, ok := event.(*fetch.EventRequestPaused); ok {
-			response := Command(fetch.FulfillRequest, fetch.FulfillRequestParams{
+			fulfil := Command(fetch.FulfillRequest, fetch.FulfillRequestParams{
 				RequestID:       e.RequestID,
 				ResponseCode:    int64(status),
 				ResponseHeaders: []*fetch.HeaderEntry{{Name: "Content-Type", Value: "application/json"}},
 				Body:            []byte(body),
 			})
-			go response(listening, w) // a listener must not block
+			go fulfil(listenCtx, w) // a listener must not block
 		}
 	}
 
 	start = func(ctx context.Context, _ window) error {
-		if err := chromedp.Listen(listening, respond); err != nil {
+		if err := chromedp.Listen(listenCtx, respond); err != nil {
 			return err
 		}
 

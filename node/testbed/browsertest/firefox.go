@@ -30,17 +30,17 @@ user_pref("media.navigator.streams.fake", true);
 user_pref("media.navigator.permission.disabled", true);
 `
 
-// firefox starts the shared process at its first call.
-var firefox = sync.OnceValues(func() (*bidi, error) {
-	if err := os.WriteFile(filepath.Join(scratch(), "user.js"), []byte(firefoxSettings), 0o600); err != nil {
+// sharedFirefox starts the shared process at its first call.
+var sharedFirefox = sync.OnceValues(func() (*bidiConn, error) {
+	if err := os.WriteFile(filepath.Join(scratchDir(), "user.js"), []byte(firefoxSettings), 0o600); err != nil {
 		return nil, err
 	}
 
 	cmd := exec.Command(
-		"firefox-esr", "--headless", "--no-remote", "--profile", scratch(), "--remote-debugging-port", "0",
+		"firefox-esr", "--headless", "--no-remote", "--profile", scratchDir(), "--remote-debugging-port", "0",
 	)
-	cmd.Env = append(os.Environ(), zone, "HOME="+scratch())
-	address, stop, err := startProcess(cmd, scratch())
+	cmd.Env = append(os.Environ(), timeZoneEnv, "HOME="+scratchDir())
+	address, stop, err := startProcess(cmd, scratchDir())
 	if err != nil {
 		return nil, err
 	}
@@ -64,53 +64,53 @@ var firefox = sync.OnceValues(func() (*bidi, error) {
 })
 
 type firefoxWindow struct {
-	*bidi
-	id      string
-	blocked atomic.Pointer[func(bidiEvent)] // answers an intercepted request
+	*bidiConn
+	id               string
+	onBlockedRequest atomic.Pointer[func(bidiEvent)] // responds to an intercepted request
 }
 
-func openFirefox(t testing.TB, fault func(string)) (window, error) {
-	b, err := firefox()
+func openFirefox(t testing.TB, onError func(string)) (window, error) {
+	b, err := sharedFirefox()
 	if err != nil {
 		return nil, err
 	}
 
-	var made struct{ UserContext, Context string }
-	if err := b.call(t.Context(), "browser.createUserContext", object{}, &made); err != nil {
+	var result struct{ UserContext, Context string }
+	if err := b.call(t.Context(), "browser.createUserContext", object{}, &result); err != nil {
 		return nil, err
 	}
 
-	profile := made.UserContext
+	profile := result.UserContext
 	t.Cleanup(func() {
 		ctx, cancel := context.WithTimeout(context.Background(), *waitTimeout)
 		defer cancel()
 		_ = b.call(ctx, "browser.removeUserContext", object{"userContext": profile}, nil)
 	})
 
-	err = b.call(t.Context(), "browsingContext.create", object{"type": "window", "userContext": profile}, &made)
+	err = b.call(t.Context(), "browsingContext.create", object{"type": "window", "userContext": profile}, &result)
 	if err != nil {
 		return nil, err
 	}
 
-	w := &firefoxWindow{bidi: b, id: made.Context}
+	w := &firefoxWindow{bidiConn: b, id: result.Context}
 	b.listeners.Store(w.id, func(e bidiEvent) {
 		if e.IsBlocked {
-			go (*w.blocked.Load())(e) // a listener must not block
+			go (*w.onBlockedRequest.Load())(e) // a listener must not block
 		} else if e.Level == "error" {
-			fault(e.Text)
+			onError(e.Text)
 		}
 	})
 
-	return w, run(t.Context(), w, Script(`window.reportViolation = (text) => console.error("policy: " + text);`))
+	return w, runActions(t.Context(), w, PreloadScript(`window.reportViolation = (text) => console.error("policy: " + text);`))
 }
 
 func (*firefoxWindow) context() context.Context { return context.Background() }
 
-// inFront is the window that has the focus. Only that one takes keys and text.
-var inFront atomic.Pointer[firefoxWindow]
+// focusedWindow is the window that has the focus. Only that window receives keys and text.
+var focusedWindow atomic.Pointer[firefoxWindow]
 
 func (w *firefoxWindow) activate(ctx context.Context) error {
-	if inFront.Swap(w) == w {
+	if focusedWindow.Swap(w) == w {
 		return nil
 	}
 
@@ -122,7 +122,7 @@ func (w *firefoxWindow) send(ctx context.Context, method string, params, result 
 	switch p := params.(type) {
 	case runtime.EvaluateParams:
 		value, err := w.evaluate(ctx, p.Expression)
-		text, _ := json.Marshal(plain(value)) // it came from JSON
+		text, _ := json.Marshal(remoteValueToJSON(value)) // it came from JSON
 		result.(*runtime.EvaluateResult).Result = &runtime.RemoteObject{Value: text}
 		return err
 	case page.AddScriptToEvaluateOnNewDocumentParams:
@@ -136,7 +136,7 @@ func (w *firefoxWindow) send(ctx context.Context, method string, params, result 
 			"viewport": object{"width": p.Width, "height": p.Height},
 		}, nil)
 	case input.DispatchKeyEventParams:
-		return w.press(ctx, p)
+		return w.pressKey(ctx, p)
 	}
 
 	if method == network.ClearBrowserCache.Method { // the cache is off
@@ -148,7 +148,7 @@ func (w *firefoxWindow) send(ctx context.Context, method string, params, result 
 
 // evaluate returns a script.RemoteValue.
 func (w *firefoxWindow) evaluate(ctx context.Context, script string) (object, error) {
-	var answer struct {
+	var response struct {
 		Result           object
 		ExceptionDetails *struct{ Text string }
 	}
@@ -156,12 +156,12 @@ func (w *firefoxWindow) evaluate(ctx context.Context, script string) (object, er
 		"expression":   script,
 		"target":       object{"context": w.id},
 		"awaitPromise": true,
-	}, &answer)
-	if answer.ExceptionDetails != nil {
-		return nil, errors.New(answer.ExceptionDetails.Text)
+	}, &response)
+	if response.ExceptionDetails != nil {
+		return nil, errors.New(response.ExceptionDetails.Text)
 	}
 
-	return answer.Result, err
+	return response.Result, err
 }
 
 // webDriverKeys has the characters that stand for special keys (WebDriver, "Keyboard actions").
@@ -187,8 +187,8 @@ var webDriverKeys = map[string]rune{
 	"F9":         0xE039,
 }
 
-func (w *firefoxWindow) press(ctx context.Context, e input.DispatchKeyEventParams) error {
-	if !goesDown(e) {
+func (w *firefoxWindow) pressKey(ctx context.Context, e input.DispatchKeyEventParams) error {
+	if !isKeyDown(e) {
 		return nil
 	}
 
@@ -226,7 +226,7 @@ func (w *firefoxWindow) upload(selector string, paths []string) Action {
 	}
 }
 
-func (w *firefoxWindow) picture(_ Size, png *[]byte) Action {
+func (w *firefoxWindow) screenshot(_ Size, png *[]byte) Action {
 	return func(ctx context.Context, _ window) error {
 		return w.call(
 			ctx,
@@ -237,32 +237,32 @@ func (w *firefoxWindow) picture(_ Size, png *[]byte) Action {
 	}
 }
 
-// intercept stops every request, because the patterns of BiDi have no wildcard.
+// intercept pauses every request, because the patterns of BiDi have no wildcard.
 func (w *firefoxWindow) intercept(pattern string, status int, body string) (start, stop Action) {
-	wanted := regexp.MustCompile("^" + strings.ReplaceAll(regexp.QuoteMeta(pattern), `\*`, ".*") + "$")
-	text := func(value string) object { return object{"type": "string", "value": value} }
-	w.blocked.Store(new(func(e bidiEvent) {
+	urlPattern := regexp.MustCompile("^" + strings.ReplaceAll(regexp.QuoteMeta(pattern), `\*`, ".*") + "$")
+	stringValue := func(value string) object { return object{"type": "string", "value": value} }
+	w.onBlockedRequest.Store(new(func(e bidiEvent) {
 		method := "network.continueRequest"
 		params := object{"request": e.Request.Request}
-		if wanted.MatchString(e.Request.URL) {
+		if urlPattern.MatchString(e.Request.URL) {
 			method = "network.provideResponse"
 			params["statusCode"] = status
-			params["body"] = text(body)
-			params["headers"] = []object{{"name": "Content-Type", "value": text("application/json")}}
+			params["body"] = stringValue(body)
+			params["headers"] = []object{{"name": "Content-Type", "value": stringValue("application/json")}}
 		}
 
 		_ = w.call(context.Background(), method, params, nil) // the page may have dropped the request
 	}))
 
-	var added object
+	var interception object
 	start = func(ctx context.Context, _ window) error {
 		return w.call(ctx, "network.addIntercept", object{
 			"phases":   []string{"beforeRequestSent"},
 			"contexts": []string{w.id},
-		}, &added)
+		}, &interception)
 	}
 
 	return start, func(ctx context.Context, _ window) error {
-		return w.call(ctx, "network.removeIntercept", added, nil)
+		return w.call(ctx, "network.removeIntercept", interception, nil)
 	}
 }

@@ -18,63 +18,63 @@ type Page struct {
 	t      testing.TB
 	window window
 
-	mu     sync.Mutex
-	faults []string // uncaught exceptions and policy violations that have not been reported yet
+	mu         sync.Mutex
+	pageErrors []string // uncaught exceptions and policy violations that have not been reported yet
 }
 
-// Open opens url in a new window of desktop size, after running the actions in before. The window
+// Open opens url in a new window of desktop size, after running the actions in setup. The window
 // closes when the test ends. An uncaught exception or a violation of the Content-Security-Policy at
 // any time fails the test.
-func Open(t testing.TB, url string, before ...Action) *Page {
+func Open(t testing.TB, url string, setup ...Action) *Page {
 	t.Helper()
 	Require(t)
 	p := &Page{t: t}
 	t.Cleanup(func() { // runs after the window has closed
-		for _, fault := range p.takeFaults() {
-			t.Error(fault)
+		for _, message := range p.takePageErrors() {
+			t.Error(message)
 		}
 	})
 
 	var err error
-	if p.window, err = openWindow(t, p.addFault); err != nil {
+	if p.window, err = openWindow(t, p.addPageError); err != nil {
 		t.Fatalf("opening a browser window: %v", err)
 	}
 
-	p.Run(Script(auditScript))
+	p.Run(PreloadScript(auditScript))
 	p.Resize(Desktop)
-	p.Run(before...)
-	p.Go(url)
+	p.Run(setup...)
+	p.Navigate(url)
 	return p
 }
 
-func (p *Page) addFault(fault string) {
+func (p *Page) addPageError(message string) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	p.faults = append(p.faults, fault)
+	p.pageErrors = append(p.pageErrors, message)
 }
 
-func (p *Page) takeFaults() (faults []string) {
+func (p *Page) takePageErrors() (pageErrors []string) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 
-	faults = p.faults
-	p.faults = nil
-	return faults
+	pageErrors = p.pageErrors
+	p.pageErrors = nil
+	return pageErrors
 }
 
-// Run runs actions. Firefox takes only the commands that firefox.go translates.
+// Run runs actions. Firefox supports only the commands that firefox.go translates.
 func (p *Page) Run(actions ...Action) {
 	p.t.Helper()
 	ctx, cancel := context.WithTimeout(p.window.context(), *waitTimeout)
 	defer cancel()
 
-	if err := run(ctx, p.window, actions...); err != nil {
+	if err := runActions(ctx, p.window, actions...); err != nil {
 		p.t.Fatal(err)
 	}
 }
 
-// Go navigates to url and waits for the load event.
-func (p *Page) Go(url string) {
+// Navigate navigates to url and waits for the load event.
+func (p *Page) Navigate(url string) {
 	p.t.Helper()
 	p.Run(p.window.navigate(url))
 }
@@ -95,21 +95,21 @@ func (p *Page) Wait(expression string) {
 
 	script := runtime.EvaluateParams{Expression: "(async () => Boolean(" + expression + "))()"}
 
-	var thrown error
+	var lastErr error
 	err := nodetest.Until(ctx, expression, func() (ok bool, _ error) {
-		if faults := p.takeFaults(); len(faults) > 0 {
-			return false, fmt.Errorf("waiting until %s: %q", expression, faults)
+		if pageErrors := p.takePageErrors(); len(pageErrors) > 0 {
+			return false, fmt.Errorf("waiting until %s: %q", expression, pageErrors)
 		}
 
-		err := run(ctx, p.window, evaluate(script, &ok))
+		err := runActions(ctx, p.window, evaluate(script, &ok))
 		if ctx.Err() == nil {
-			thrown = err
+			lastErr = err
 		}
 
 		return err == nil && ok, nil
 	})
 	if err != nil {
-		p.t.Fatalf("%v; its last error is %v; the page shows:\n%s", err, thrown, p.Text("body"))
+		p.t.Fatalf("%v; its last error is %v; the page shows:\n%s", err, lastErr, p.Text("body"))
 	}
 }
 
@@ -126,8 +126,8 @@ func (p *Page) Text(selector string) (text string) {
 	return text
 }
 
-// Keys presses keys. Package kb names the special ones.
-func (p *Page) Keys(keys string) {
+// SendKeys presses keys. Package kb names the special ones.
+func (p *Page) SendKeys(keys string) {
 	p.t.Helper()
 	for _, key := range keys {
 		for _, event := range kb.Encode(key) {
@@ -170,12 +170,12 @@ func (p *Page) Upload(selector string, paths ...string) {
 	p.Run(p.window.upload(selector, paths))
 }
 
-// Intercept answers the requests whose URL matches pattern (with * as wildcard) with a JSON body,
-// until stop is called. It is for states that a real node cannot cheaply be put in. A page has one
-// interception at a time.
+// Intercept responds to the requests whose URL matches pattern (with * as wildcard) with a JSON
+// body, until stop is called. It is for states that a real node cannot cheaply be put in. A page
+// has one interception at a time.
 func (p *Page) Intercept(pattern string, status int, body string) (stop func()) {
 	p.t.Helper()
-	start, end := p.window.intercept(pattern, status, body)
-	p.Run(start)
-	return func() { p.Run(end) }
+	enable, disable := p.window.intercept(pattern, status, body)
+	p.Run(enable)
+	return func() { p.Run(disable) }
 }

@@ -24,7 +24,7 @@ var qtProgram string
 
 // openQt starts a process for one window, because Qt's DevTools can create neither a window nor a
 // profile.
-func openQt(t testing.TB, fault func(string)) (window, error) {
+func openQt(t testing.TB, onError func(string)) (window, error) {
 	ports, err := freeports.Allocate(1)
 	if err != nil {
 		return nil, err
@@ -35,47 +35,47 @@ func openQt(t testing.TB, fault func(string)) (window, error) {
 		"/usr/bin/python3", "-c", qtProgram, dir, // only Debian's Python has Debian's modules
 		"--no-sandbox", "--disable-gpu", "--ignore-certificate-errors",
 		"--no-proxy-server", "--host-resolver-rules="+hostRules,
-		"--use-fake-device-for-media-stream", "--use-file-for-fake-video-capture="+filmFile(),
+		"--use-fake-device-for-media-stream", "--use-file-for-fake-video-capture="+cameraFile(),
 	)
 	cmd.Env = append(
 		os.Environ(),
-		zone,
+		timeZoneEnv,
 		"QT_QPA_PLATFORM=offscreen",
 		"QT_QUICK_BACKEND=software",
 		fmt.Sprint("QTWEBENGINE_REMOTE_DEBUGGING=", ports[0]),
 	)
-	orders, err := cmd.StdinPipe()
+	commandPipe, err := cmd.StdinPipe()
 	if err != nil {
 		return nil, err
 	}
 
-	done, confirm, err := os.Pipe()
+	ackReader, ackWriter, err := os.Pipe()
 	if err != nil {
 		return nil, err
 	}
-	defer confirm.Close()
+	defer ackWriter.Close()
 
-	t.Cleanup(func() { _ = done.Close() })
-	cmd.ExtraFiles = []*os.File{confirm}
+	t.Cleanup(func() { _ = ackReader.Close() })
+	cmd.ExtraFiles = []*os.File{ackWriter}
 	address, stop, err := startProcess(cmd, dir)
 	if err != nil {
 		return nil, err
 	}
 
 	allocator, _ := remote.NewAllocator(context.Background(), address)
-	root, disconnect := chromedp.NewContext(allocator, quiet)
+	root, disconnect := chromedp.NewContext(allocator, discardErrorLog)
 	t.Cleanup(func() {
 		stop()
 		disconnect()
 	})
 
-	ctx, err := firstPage(root)
+	ctx, err := waitForFirstPage(root)
 	if err != nil {
 		return nil, err
 	}
 
-	w := qtWindow{chromiumWindow{ctx}, orders, done}
-	if err := w.watch(fault); err != nil {
+	w := qtWindow{chromiumWindow{ctx}, commandPipe, ackReader}
+	if err := w.watchErrors(onError); err != nil {
 		return nil, err
 	}
 
@@ -87,8 +87,8 @@ func openQt(t testing.TB, fault func(string)) (window, error) {
 	return w, nil
 }
 
-// firstPage waits for the window that qt.py opens.
-func firstPage(root context.Context) (context.Context, error) {
+// waitForFirstPage waits for the window that qt.py opens.
+func waitForFirstPage(root context.Context) (context.Context, error) {
 	for {
 		targets, err := chromedp.Targets(root)
 		if err != nil {
@@ -96,7 +96,7 @@ func firstPage(root context.Context) (context.Context, error) {
 		}
 
 		if len(targets) > 0 && targets[0].URL == "about:blank" {
-			ctx, _ := chromedp.NewContext(root, chromedp.WithTargetID(targets[0].TargetID)) // ends with root
+			ctx, _ := chromedp.NewContext(root, chromedp.WithTargetID(targets[0].TargetID)) // cancelled together with root
 			return ctx, nil
 		}
 	}
@@ -104,17 +104,17 @@ func firstPage(root context.Context) (context.Context, error) {
 
 type qtWindow struct {
 	chromiumWindow
-	orders io.Writer
-	done   io.Reader
+	commandPipe io.Writer
+	ackReader   io.Reader
 }
 
-// tell sends qt.py a line and waits until it has acted.
-func (w qtWindow) tell(order any) error {
-	if err := json.NewEncoder(w.orders).Encode(order); err != nil {
+// sendCommand sends qt.py a line and waits until it has acted.
+func (w qtWindow) sendCommand(command any) error {
+	if err := json.NewEncoder(w.commandPipe).Encode(command); err != nil {
 		return err
 	}
 
-	_, err := w.done.Read(make([]byte, 1))
+	_, err := w.ackReader.Read(make([]byte, 1))
 	return err
 }
 
@@ -126,43 +126,43 @@ func (w qtWindow) upload(selector string, paths []string) Action {
 	})`, selector)
 
 	return func(ctx context.Context, _ window) error {
-		if err := w.tell(paths); err != nil {
+		if err := w.sendCommand(paths); err != nil {
 			return err
 		}
 
-		return run(ctx, w, evaluate(runtime.EvaluateParams{Expression: script, UserGesture: new(true)}, nil))
+		return runActions(ctx, w, evaluate(runtime.EvaluateParams{Expression: script, UserGesture: new(true)}, nil))
 	}
 }
 
-// send gives keys to qt.py, because Qt's DevTools lose them.
+// send passes key events to qt.py, because Qt's DevTools lose them.
 func (w qtWindow) send(ctx context.Context, method string, params, result any) error {
 	key, isKey := params.(input.DispatchKeyEventParams)
 	if !isKey {
 		return w.chromiumWindow.send(ctx, method, params, result)
 	}
 
-	if !goesDown(key) {
+	if !isKeyDown(key) {
 		return nil
 	}
 
-	if err := w.tell(key); err != nil {
+	if err := w.sendCommand(key); err != nil {
 		return err
 	}
 
-	// does nothing, but returns only after the page has had the key
+	// This event does nothing, but the call returns only after the page has received the key.
 	release := input.DispatchMouseEventParams{Type: chromedp.MouseReleased}
 	return w.chromiumWindow.send(ctx, input.DispatchMouseEvent.Method, release, nil)
 }
 
-// picture makes the screen as high as the page, because Chromium 87 cannot capture beyond it.
-func (qtWindow) picture(size Size, png *[]byte) Action {
+// screenshot makes the screen as high as the page, because Chromium 87 cannot capture beyond it.
+func (qtWindow) screenshot(size Size, png *[]byte) Action {
 	return func(ctx context.Context, w window) error {
 		height, err := chromedp.Run(ctx, chromedp.Evaluate[int64]("document.documentElement.scrollHeight"))
 		if err != nil {
 			return err
 		}
 
-		if err := run(ctx, w, viewport(size.Width, height)); err != nil {
+		if err := runActions(ctx, w, setViewport(size.Width, height)); err != nil {
 			return err
 		}
 
@@ -171,6 +171,6 @@ func (qtWindow) picture(size Size, png *[]byte) Action {
 			return err
 		}
 
-		return run(ctx, w, viewport(size.Width, size.Height))
+		return runActions(ctx, w, setViewport(size.Width, size.Height))
 	}
 }

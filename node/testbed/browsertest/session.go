@@ -15,7 +15,7 @@ import (
 func (p *Page) SignIn(token string) {
 	p.t.Helper()
 	p.Fill("#signin-token", token)
-	p.Keys(kb.Enter)
+	p.SendKeys(kb.Enter)
 	p.Wait(`!document.querySelector("#signin-token")`)
 }
 
@@ -26,9 +26,9 @@ func (p *Page) EndSession() {
 	p.Eval(`import("/console/lib/session.js").then((session) => session.signOut())`, nil)
 }
 
-// Token adds an access token to the cluster of n and returns it. An empty authority makes it an
-// operator's token. Token waits until n and the nodes in also accept it.
-func Token(t testing.TB, n *nodetest.Node, name, authority string, also ...*nodetest.Node) (token string) {
+// AddToken adds an access token to the cluster of n and returns it. An empty authority makes it an
+// operator's token. AddToken waits until n and otherNodes accept the token.
+func AddToken(t testing.TB, n *nodetest.Node, name, authority string, otherNodes ...*nodetest.Node) (token string) {
 	t.Helper()
 	var err error
 	if authority == "" {
@@ -44,8 +44,8 @@ func Token(t testing.TB, n *nodetest.Node, name, authority string, also ...*node
 	ctx, cancel := context.WithTimeout(t.Context(), *waitTimeout)
 	defer cancel()
 
-	for _, n := range append(also, n) {
-		err := nodetest.Until(ctx, "the node accepts the token", func() (bool, error) { return accepts(ctx, n, token) })
+	for _, n := range append(otherNodes, n) {
+		err := nodetest.Until(ctx, "the node accepts the token", func() (bool, error) { return acceptsToken(ctx, n, token) })
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -54,7 +54,7 @@ func Token(t testing.TB, n *nodetest.Node, name, authority string, also ...*node
 	return token
 }
 
-func accepts(ctx context.Context, n *nodetest.Node, token string) (bool, error) {
+func acceptsToken(ctx context.Context, n *nodetest.Node, token string) (bool, error) {
 	req, err := http.NewRequestWithContext(ctx, http.MethodPost, n.Client.BaseURL()+"/v1/session", nil)
 	if err != nil {
 		return false, err

@@ -10,9 +10,9 @@ import (
 	"github.com/hutong-project/hutong/node/testbed/builder"
 )
 
-// verifier opens the builder for all nodes that this process starts afterwards. It lives as long as
-// the process.
-var verifier = sync.OnceValues(func() (*builder.Builder, error) {
+// verifierBuilder opens the builder for all nodes that this process starts afterwards. It lives as
+// long as the process.
+var verifierBuilder = sync.OnceValues(func() (*builder.Builder, error) {
 	b, err := builder.Open(func(err error) { log.Print(err) })
 	if err != nil {
 		return nil, err
@@ -25,7 +25,7 @@ var verifier = sync.OnceValues(func() (*builder.Builder, error) {
 // calls it before it opens that page, because a build can take longer than a Page waits.
 func BuildVerifier(t testing.TB) {
 	t.Helper()
-	b, err := verifier()
+	b, err := verifierBuilder()
 	if err == nil {
 		_, err = b.Build()
 	}

@@ -21,22 +21,22 @@ type Browser string
 
 // The browsers.
 const (
-	Chromium   Browser = "chromium"   // Debian's current one
+	Chromium   Browser = "chromium"   // Debian's current version
 	Chromium87 Browser = "chromium87" // in Qt WebEngine: the nearest to what government workstations have
 	Firefox    Browser = "firefox"    // Debian's ESR
 )
 
-var chosen = flag.String("browser", string(Chromium), "chromium, chromium87 or firefox")
+var browserFlag = flag.String("browser", string(Chromium), "chromium, chromium87 or firefox")
 
-// In reports whether the tests run in one of the browsers.
-func In(browsers ...Browser) bool { return slices.Contains(browsers, Browser(*chosen)) }
+// RunningIn reports whether the tests run in one of the given browsers.
+func RunningIn(browsers ...Browser) bool { return slices.Contains(browsers, Browser(*browserFlag)) }
 
-// Only skips the rest of the test unless it runs in one of the browsers. what names the means of
-// testing that the others lack.
-func Only(t testing.TB, what string, browsers ...Browser) {
+// Only skips the rest of the test unless it runs in one of the given browsers. capability says what
+// the other browsers cannot be made to do.
+func Only(t testing.TB, capability string, browsers ...Browser) {
 	t.Helper()
-	if !In(browsers...) {
-		t.Skipf("%s cannot be made to %s", *chosen, what)
+	if !RunningIn(browsers...) {
+		t.Skipf("%s cannot be made to %s", *browserFlag, capability)
 	}
 }
 
@@ -44,50 +44,50 @@ func Only(t testing.TB, what string, browsers ...Browser) {
 // protocol, which send takes.
 type window interface {
 	context() context.Context           // the parent of the contexts for actions
-	activate(ctx context.Context) error // makes it the window that takes keys
+	activate(ctx context.Context) error // gives the window the keyboard focus
 	send(ctx context.Context, method string, params, result any) error
 	navigate(url string) Action
 	upload(selector string, paths []string) Action
 	intercept(pattern string, status int, body string) (start, stop Action)
-	picture(size Size, png *[]byte) Action // of the whole page
+	screenshot(size Size, png *[]byte) Action // captures the whole page
 }
 
 // openWindow opens an empty window with its own cookies and storage until the test ends. The window
-// reports uncaught exceptions, and calls of its global function reportViolation, to fault.
-func openWindow(t testing.TB, fault func(string)) (window, error) {
-	switch Browser(*chosen) {
+// reports uncaught exceptions, and calls of its global function reportViolation, to onError.
+func openWindow(t testing.TB, onError func(string)) (window, error) {
+	switch Browser(*browserFlag) {
 	case Chromium:
-		return openChromium(t, fault)
+		return openChromium(t, onError)
 	case Chromium87:
-		return openQt(t, fault)
+		return openQt(t, onError)
 	case Firefox:
-		return openFirefox(t, fault)
+		return openFirefox(t, onError)
 	}
 
-	return nil, fmt.Errorf("unknown browser %q", *chosen)
+	return nil, fmt.Errorf("unknown browser %q", *browserFlag)
 }
 
-// goesDown reports whether an event is the first of a key. Qt and Firefox then press and release
-// the key, and ignore its other events.
-func goesDown(e input.DispatchKeyEventParams) bool {
+// isKeyDown reports whether an event is the first event of a key press. Qt and Firefox then press
+// and release the key, and ignore its other events.
+func isKeyDown(e input.DispatchKeyEventParams) bool {
 	return e.Type == kb.KeyDown || e.Type == kb.KeyRawDown
 }
 
-const zone = "TZ=Asia/Shanghai"
+const timeZoneEnv = "TZ=Asia/Shanghai"
 
-var listening = regexp.MustCompile(`listening on (ws://\S+)\n`)
+var listenAddressPattern = regexp.MustCompile(`listening on (ws://\S+)\n`)
 
 // startProcess starts a browser that keeps its files in dir, and returns the address on which it
 // takes commands.
 func startProcess(cmd *exec.Cmd, dir string) (address string, stop func(), err error) {
-	log, err := os.CreateTemp(dir, "log")
+	logFile, err := os.CreateTemp(dir, "log")
 	if err != nil {
 		return "", nil, err
 	}
-	defer log.Close()
+	defer logFile.Close()
 
-	cmd.Stdout = log
-	cmd.Stderr = log
+	cmd.Stdout = logFile
+	cmd.Stderr = logFile
 	if err := cmd.Start(); err != nil {
 		return "", nil, err
 	}
@@ -102,13 +102,13 @@ func startProcess(cmd *exec.Cmd, dir string) (address string, stop func(), err e
 
 	var output []byte
 	err = nodetest.Until(ctx, "the browser listens", func() (_ bool, err error) {
-		output, err = os.ReadFile(log.Name())
-		return listening.Match(output), err
+		output, err = os.ReadFile(logFile.Name())
+		return listenAddressPattern.Match(output), err
 	})
 	if err != nil {
 		stop()
 		return "", nil, fmt.Errorf("%w; it printed:\n%s", err, output)
 	}
 
-	return string(listening.FindSubmatch(output)[1]), stop, nil
+	return string(listenAddressPattern.FindSubmatch(output)[1]), stop, nil
 }
