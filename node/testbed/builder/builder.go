@@ -1,5 +1,5 @@
 // Package builder compiles the WebAssembly verifier of the console's offline page on demand. A
-// release embeds that file, but a program from `go run` lacks it, so the demo and the browser tests
+// release embeds that file, but a program from `go run` does not, so the demo and the browser tests
 // build it when the page is first opened.
 //
 // It runs the Go tool in the working directory, which must be in a clone of the repository. A node
@@ -23,8 +23,8 @@ import (
 )
 
 const (
-	generatorDir = "cmd/hutong-wasm/generate"
-	generator    = "github.com/hutong-project/hutong/" + generatorDir
+	generatorDir     = "cmd/hutong-wasm/generate"
+	generatorPackage = "github.com/hutong-project/hutong/" + generatorDir
 )
 
 // Available reports whether the Go tool is installed and the working directory is in a clone. It
@@ -55,31 +55,31 @@ func Available() bool {
 
 // A Builder serves the verifier's files on loopback. It is safe for concurrent use.
 type Builder struct {
-	port   int
-	server *http.Server
-	served chan struct{}
-	ctx    context.Context // ends with Close
-	cancel context.CancelFunc
-	failed func(error)
+	port         int
+	server       *http.Server
+	serveDone    chan struct{}
+	ctx          context.Context // cancelled by Close
+	cancel       context.CancelFunc
+	onBuildError func(error)
 
 	mu    sync.Mutex        // held during a build, so that one runs at a time
 	files map[string][]byte // by name; nil until a build succeeds
 }
 
-// Open listens on a free port and builds nothing yet. It calls failed when a build for a node
+// Open listens on a free port and builds nothing yet. It calls onBuildError when a build for a node
 // fails; the next request tries again.
-func Open(failed func(error)) (*Builder, error) {
+func Open(onBuildError func(error)) (*Builder, error) {
 	l, err := net.Listen("tcp", "127.0.0.1:0")
 	if err != nil {
 		return nil, err
 	}
 
-	b := &Builder{port: l.Addr().(*net.TCPAddr).Port, served: make(chan struct{}), failed: failed}
+	b := &Builder{port: l.Addr().(*net.TCPAddr).Port, serveDone: make(chan struct{}), onBuildError: onBuildError}
 	b.ctx, b.cancel = context.WithCancel(context.Background())
-	b.server = &http.Server{Handler: http.HandlerFunc(b.serve), ReadHeaderTimeout: 10 * time.Second}
+	b.server = &http.Server{Handler: http.HandlerFunc(b.handleFile), ReadHeaderTimeout: 10 * time.Second}
 	go func() {
-		defer close(b.served)
-		_ = b.server.Serve(l) // ends with Close
+		defer close(b.serveDone)
+		_ = b.server.Serve(l) // returns after Close
 	}()
 
 	return b, nil
@@ -88,11 +88,11 @@ func Open(failed func(error)) (*Builder, error) {
 // Port returns the value for console.BuilderVariable.
 func (b *Builder) Port() string { return strconv.Itoa(b.port) }
 
-// Close stops listening, ends a build in progress and waits for it.
+// Close stops listening, cancels any build in progress and waits for it.
 func (b *Builder) Close() error {
 	b.cancel()
 	err := b.server.Close()
-	<-b.served
+	<-b.serveDone
 	b.mu.Lock()
 	defer b.mu.Unlock()
 
@@ -107,7 +107,7 @@ func (b *Builder) Build() (files map[string][]byte, err error) {
 	defer b.mu.Unlock()
 
 	if b.files == nil {
-		if b.files, err = generate(b.ctx); err != nil {
+		if b.files, err = runGenerator(b.ctx); err != nil {
 			return nil, fmt.Errorf(
 				"building the verifier of the offline page, which needs Go and a clone of the repository: %w",
 				err,
@@ -118,7 +118,7 @@ func (b *Builder) Build() (files map[string][]byte, err error) {
 	return b.files, nil
 }
 
-func (b *Builder) serve(w http.ResponseWriter, r *http.Request) {
+func (b *Builder) handleFile(w http.ResponseWriter, r *http.Request) {
 	if r.URL.Path != "/"+console.ProgramFile && r.URL.Path != "/"+console.SupportFile {
 		http.NotFound(w, r)
 		return
@@ -127,7 +127,7 @@ func (b *Builder) serve(w http.ResponseWriter, r *http.Request) {
 	files, err := b.Build()
 	if err != nil {
 		if b.ctx.Err() == nil {
-			b.failed(err)
+			b.onBuildError(err)
 		}
 
 		w.WriteHeader(http.StatusServiceUnavailable)
@@ -137,15 +137,16 @@ func (b *Builder) serve(w http.ResponseWriter, r *http.Request) {
 	_, _ = w.Write(files[r.URL.Path[1:]])
 }
 
-// generate writes nothing into the clone.
-func generate(ctx context.Context) (map[string][]byte, error) {
+// runGenerator builds the verifier's files and returns them by name. It writes nothing into the
+// clone.
+func runGenerator(ctx context.Context) (map[string][]byte, error) {
 	dir, err := os.MkdirTemp("", "hutong-verifier-")
 	if err != nil {
 		return nil, err
 	}
 	defer os.RemoveAll(dir)
 
-	cmd := exec.CommandContext(ctx, "go", "run", generator, "-fast", "-o", dir)
+	cmd := exec.CommandContext(ctx, "go", "run", generatorPackage, "-fast", "-o", dir)
 	cmd.WaitDelay = time.Second // a compiler may outlive the killed command and keep its output open
 	if out, err := cmd.CombinedOutput(); err != nil {
 		if out = bytes.TrimSpace(out); len(out) > 0 {
