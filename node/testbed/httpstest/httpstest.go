@@ -16,11 +16,11 @@ import (
 	"github.com/hutong-project/hutong/trust/trusttest"
 )
 
-// Lifetime is that of the certificates.
+// Lifetime is the validity period of the certificates.
 const Lifetime = 2 * 365 * 24 * time.Hour
 
-// Write creates or replaces the files of a certificate for a DNS name or an IP address, and of its
-// plain key.
+// Write creates or replaces two files: a certificate for a DNS name or an IP address, and its
+// unencrypted key.
 func Write(certificateFile, keyFile, host string) error {
 	certificate, key := New(host, time.Now())
 	return errors.Join(os.WriteFile(keyFile, key, 0o600), os.WriteFile(certificateFile, certificate, 0o600))
