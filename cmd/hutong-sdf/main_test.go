@@ -108,8 +108,8 @@ func (r rig) during(fault string, f func()) {
 
 func TestSecretInTheDevice(t *testing.T) {
 	r := start(t, false)
-	key, file := r.Key(keyclient.RoleClusterSecret)
-	elsewhere := must(r.Sibling(t, keyclient.NodeRoles).Client.Open(file))
+	key, file := r.GenerateKey(keyclient.RoleClusterSecret)
+	elsewhere := must(r.StartClone(t, keyclient.NodeRoles).Client.Open(file))
 	a := must(key.DeriveKey("hutong/v1/a"))
 	if a != must(elsewhere.DeriveKey("hutong/v1/a")) || a == must(key.DeriveKey("hutong/v1/b")) {
 		t.Error("a derived key must depend on the purpose and not on the key server")
@@ -119,8 +119,8 @@ func TestSecretInTheDevice(t *testing.T) {
 func TestKeysInTheDevice(t *testing.T) {
 	for _, short := range []bool{false, true} {
 		r := start(t, short)
-		head, _ := r.Key(keyclient.RoleHead)
-		encryption, _ := r.Key(keyclient.RoleEncryption)
+		head, _ := r.GenerateKey(keyclient.RoleHead)
+		encryption, _ := r.GenerateKey(keyclient.RoleEncryption)
 		wrapped := must(r.Client.Wrap(keyclient.RoleSecret, "", secret))
 		imported := must(r.Client.Open(must(r.Client.Import(keyclient.RoleHead, "", trusttest.NewKey()))))
 		r.Restart()
@@ -134,7 +134,7 @@ func TestKeysInTheDevice(t *testing.T) {
 		r.want("an imported key", keyservertest.SignHead(imported, "310000", 1, 2, 0), nil)
 
 		ciphertext := must(encryption.Public().Encrypt(secret, sm2sig.C1C3C2))
-		node := r.Sibling(t, keyclient.NodeRoles).Client
+		node := r.StartClone(t, keyclient.NodeRoles).Client
 		if !bytes.Equal(must(encryption.Decrypt(ciphertext, sm2sig.C1C3C2)), secret) ||
 			!bytes.Equal(must(node.Unwrap(wrapped)), secret) {
 			t.Error("the device returned another secret")
@@ -153,8 +153,8 @@ func TestKeysInTheDevice(t *testing.T) {
 
 func TestFaultsOfTheDevice(t *testing.T) {
 	r := start(t, false)
-	head, file := r.Key(keyclient.RoleHead)
-	encryption, _ := r.Key(keyclient.RoleEncryption)
+	head, file := r.GenerateKey(keyclient.RoleHead)
+	encryption, _ := r.GenerateKey(keyclient.RoleEncryption)
 	ciphertext := must(encryption.Public().Encrypt(secret, sm2sig.C1C3C2))
 	wrapped := must(r.Client.Wrap(keyclient.RoleSecret, "", secret))
 	var number uint64
@@ -208,7 +208,7 @@ func TestFaultsOfTheDevice(t *testing.T) {
 
 func TestHeadsAreSignedSideBySide(t *testing.T) {
 	r := start(t, false)
-	head, _ := r.Key(keyclient.RoleHead)
+	head, _ := r.GenerateKey(keyclient.RoleHead)
 	gate := must(os.Open(r.device))
 	fifo := filepath.Join(r.device, "meet")
 	r.want(

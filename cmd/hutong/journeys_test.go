@@ -64,7 +64,7 @@ func TestJourneys(t *testing.T) {
 		workstation.env = append(workstation.env, keyfile.KeyServerVariable+"="+keyServer.Socket)
 		j.arrive = func(p *person) {
 			if slices.Contains(j.cluster(), p.name) {
-				p.env = append(p.env, keyfile.KeyServerVariable+"="+keyServer.Sibling(t, keyclient.NodeRoles).Socket)
+				p.env = append(p.env, keyfile.KeyServerVariable+"="+keyServer.StartClone(t, keyclient.NodeRoles).Socket)
 			}
 		}
 

@@ -37,69 +37,69 @@ type KeyServer struct {
 func Start(t testing.TB) *KeyServer {
 	t.Helper()
 	dir := t.TempDir()
-	check(t, keyserver.Create(dir, []byte(Passphrase)))
+	requireNoError(t, keyserver.Create(dir, []byte(Passphrase)))
 	return Serve(t, keyserver.Config{Dir: dir, Passphrase: []byte(Passphrase), Roles: keyclient.AllRoles})
 }
 
-// Sibling starts a node's key server that opens the key files of h. roles must be among
-// keyclient.NodeRoles.
-func (h *KeyServer) Sibling(t testing.TB, roles []keyclient.Role) *KeyServer {
+// StartClone starts a node's key server that can open the key files of this key server. roles must
+// be among keyclient.NodeRoles.
+func (k *KeyServer) StartClone(t testing.TB, roles []keyclient.Role) *KeyServer {
 	t.Helper()
 	dir := t.TempDir()
-	check(t, keyserver.Clone(h.Dir, dir))
-	return Serve(t, keyserver.Config{Dir: dir, Passphrase: h.cfg.Passphrase, Roles: roles})
+	requireNoError(t, keyserver.Clone(k.Dir, dir))
+	return Serve(t, keyserver.Config{Dir: dir, Passphrase: k.cfg.Passphrase, Roles: roles})
 }
 
 // Serve starts an existing key server.
 func Serve(t testing.TB, cfg keyserver.Config) *KeyServer {
 	t.Helper()
-	short, err := os.MkdirTemp("", "keyserver") // t.TempDir can exceed the length of a socket's path
-	check(t, err)
-	h := &KeyServer{Dir: cfg.Dir, Socket: filepath.Join(short, "socket"), t: t, cfg: cfg}
-	h.Client = keyclient.New(keyclient.Config{Socket: h.Socket, Timeout: time.Minute})
+	socketDir, err := os.MkdirTemp("", "keyserver") // t.TempDir can exceed the maximum length of a socket path
+	requireNoError(t, err)
+	server := &KeyServer{Dir: cfg.Dir, Socket: filepath.Join(socketDir, "socket"), t: t, cfg: cfg}
+	server.Client = keyclient.New(keyclient.Config{Socket: server.Socket, Timeout: time.Minute})
 	t.Cleanup(func() {
-		defer os.RemoveAll(short)
-		h.Client.Close()
-		h.Stop()
+		defer os.RemoveAll(socketDir)
+		server.Client.Close()
+		server.Stop()
 	})
 
-	h.Restart()
-	return h
+	server.Restart()
+	return server
 }
 
-// Stop stops the key server if it runs.
-func (h *KeyServer) Stop() {
-	if h.Server != nil {
-		h.Server = nil
-		check(h.t, h.stop())
+// Stop stops the key server if it is running.
+func (k *KeyServer) Stop() {
+	if k.Server != nil {
+		k.Server = nil
+		requireNoError(k.t, k.stop())
 	}
 }
 
-// Restart stops the key server if it runs, and starts it from its directory.
-func (h *KeyServer) Restart() {
-	h.t.Helper()
-	h.Stop()
-	s, err := keyserver.Open(h.cfg)
-	check(h.t, err)
-	l, err := keyserver.Listen(h.Socket)
-	check(h.t, err)
+// Restart stops the key server if it is running, and starts it from its directory.
+func (k *KeyServer) Restart() {
+	k.t.Helper()
+	k.Stop()
+	s, err := keyserver.Open(k.cfg)
+	requireNoError(k.t, err)
+	l, err := keyserver.Listen(k.Socket)
+	requireNoError(k.t, err)
 	ctx, cancel := context.WithCancel(context.Background())
 	done := make(chan error, 1)
 	go func() { done <- s.Serve(ctx, l) }()
-	h.Server = s
-	h.stop = func() error {
+	k.Server = s
+	k.stop = func() error {
 		cancel()
 		return errors.Join(<-done, s.Close())
 	}
 }
 
-// Key generates a key and returns it with the content of its file.
-func (h *KeyServer) Key(role keyclient.Role) (*sm2sig.PrivateKey, []byte) {
-	h.t.Helper()
-	file, err := h.Client.Generate(role, string(role))
-	check(h.t, err)
-	key, err := h.Client.Open(file)
-	check(h.t, err)
+// GenerateKey generates a key and returns it with the content of its file.
+func (k *KeyServer) GenerateKey(role keyclient.Role) (*sm2sig.PrivateKey, []byte) {
+	k.t.Helper()
+	file, err := k.Client.Generate(role, string(role))
+	requireNoError(k.t, err)
+	key, err := k.Client.Open(file)
+	requireNoError(k.t, err)
 	return key, file
 }
 
@@ -119,7 +119,7 @@ func SignHead(key *sm2sig.PrivateKey, province trust.Province, epoch, number uin
 	return err
 }
 
-func check(t testing.TB, err error) {
+func requireNoError(t testing.TB, err error) {
 	t.Helper()
 	if err != nil {
 		t.Fatal(err)

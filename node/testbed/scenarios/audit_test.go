@@ -47,8 +47,8 @@ func TestAuditLogWithAKeyServer(t *testing.T) {
 
 	keyServer := keyservertest.Start(t)
 	keyFile := filepath.Join(t.TempDir(), "audit.pem")
-	key, file := keyServer.Key(keyclient.RoleAudit)
-	reader, _ := keyServer.Key(keyclient.RoleAuditReader)
+	key, file := keyServer.GenerateKey(keyclient.RoleAudit)
+	reader, _ := keyServer.GenerateKey(keyclient.RoleAuditReader)
 	check(os.WriteFile(keyFile, file, 0o600))
 	audited := func(c *config.Config) {
 		c.Keys.Server = keyServer.Socket

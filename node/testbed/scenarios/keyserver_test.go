@@ -97,7 +97,7 @@ func startHeld(t *testing.T, ctx context.Context, nodes int, tlcp bool) (*pair, 
 	must(keydir.Import(trusttest.Must(keydir.PlanImport(p.Clusters[0].Dir, "")), protector))
 	keyServers := map[*nodetest.Node]*faultyKeyServer{}
 	for _, n := range p.Clusters[0].Nodes {
-		keyServers[n] = &faultyKeyServer{KeyServer: server.Sibling(t, keyclient.NodeRoles)}
+		keyServers[n] = &faultyKeyServer{KeyServer: server.StartClone(t, keyclient.NodeRoles)}
 		n.Config.Keys.PassphraseFile = ""
 		n.Config.Keys.Server = keyServers[n].listen(t)
 		log := trusttest.Must(os.Create(n.ConfigFile + ".log"))

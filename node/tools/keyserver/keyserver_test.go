@@ -39,8 +39,8 @@ var signHead = keyservertest.SignHead
 
 func TestHighWaterMarks(t *testing.T) {
 	h := keyservertest.Start(t)
-	key, file := h.Key(keyclient.RoleHead)
-	rotated, _ := h.Key(keyclient.RoleHead)
+	key, file := h.GenerateKey(keyclient.RoleHead)
+	rotated, _ := h.GenerateKey(keyclient.RoleHead)
 	want(t, "first", signHead(key, "310000", 2, 5, 0), nil)
 	h.Restart()
 	want(t, "same payload", signHead(key, "310000", 2, 5, 0), nil)
@@ -51,7 +51,7 @@ func TestHighWaterMarks(t *testing.T) {
 	want(t, "lower epoch", signHead(key, "310000", 1, 9, 0), refused)
 	want(t, "another province", signHead(key, "440000", 1, 1, 0), nil)
 
-	leader := must(h.Sibling(t, keyclient.NodeRoles).Client.Open(file))
+	leader := must(h.StartClone(t, keyclient.NodeRoles).Client.Open(file))
 	want(t, "pending head at the next leader", signHead(leader, "310000", 2, 5, 0), nil)
 	want(t, "leading again", signHead(key, "310000", 2, 90, 0), nil)
 	want(t, "new epoch", signHead(key, "310000", 3, 1, 0), nil)
@@ -101,7 +101,7 @@ func TestOperationsLeaveNoSecretOnDisk(t *testing.T) {
 		refused,
 	)
 	for _, order := range []sm2sig.CiphertextOrder{sm2sig.C1C3C2, sm2sig.C1C2C3} {
-		key, _ := h.Key(keyclient.RoleEncryption)
+		key, _ := h.GenerateKey(keyclient.RoleEncryption)
 		ciphertext := must(key.Public().Encrypt(secret, order))
 		if got := must(key.Decrypt(ciphertext, order)); !bytes.Equal(got, secret) {
 			t.Errorf("Decrypt = %q, want %q", got, secret)
@@ -154,9 +154,9 @@ func TestOperationsLeaveNoSecretOnDisk(t *testing.T) {
 
 func TestRolesAreBound(t *testing.T) {
 	h := keyservertest.Start(t)
-	node := h.Sibling(t, keyclient.NodeRoles)
-	_, list := h.Key(keyclient.RoleList)
-	key, file := h.Key(keyclient.RoleOperator)
+	node := h.StartClone(t, keyclient.NodeRoles)
+	_, list := h.GenerateKey(keyclient.RoleList)
+	key, file := h.GenerateKey(keyclient.RoleOperator)
 	want(t, "a node's key at a node", node.Client.Check(file), nil)
 	want(t, "an offline key at a node", node.Client.Check(list), refused)
 	if errOf(node.Server.Enrol(list)) == nil {
@@ -172,7 +172,7 @@ func TestRolesAreBound(t *testing.T) {
 		keyclient.RoleHead:          refused,
 		keyclient.RoleClusterSecret: nil,
 	} {
-		k, _ := node.Key(role)
+		k, _ := node.GenerateKey(role)
 		want(t, "deriving from a key of role "+string(role), errOf(k.DeriveKey("hutong/v1/a")), result)
 	}
 
@@ -183,7 +183,7 @@ func TestRolesAreBound(t *testing.T) {
 		refused,
 	)
 
-	_, unseen := h.Key(keyclient.RoleOperator)
+	_, unseen := h.GenerateKey(keyclient.RoleOperator)
 	f := must(keyclient.ParseFile(unseen))
 	f.Role = keyclient.RoleHead
 	want(t, "a changed role", node.Client.Check(f.Marshal()), refused)
@@ -218,7 +218,7 @@ func TestDestroy(t *testing.T) {
 
 func TestDirectoryAndSocket(t *testing.T) {
 	h := keyservertest.Start(t)
-	_, file := h.Key(keyclient.RoleList)
+	_, file := h.GenerateKey(keyclient.RoleList)
 	cfg := keyserver.Config{Dir: h.Dir, Passphrase: []byte(keyservertest.Passphrase), Roles: keyclient.AllRoles}
 	if errOf(keyserver.Open(cfg)) == nil || errOf(keyserver.Listen(h.Socket)) == nil {
 		t.Error("a second key server took the directory or the socket")
