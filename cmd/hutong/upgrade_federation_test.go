@@ -119,7 +119,7 @@ func foundUpgrade(t *testing.T) *upgrade {
 	u.mirror = start("shanghai", "pudong", "pudong")
 	u.awaitLists()
 	for _, n := range u.servers {
-		u.eventually("readiness", n.Ready)
+		u.eventually("readiness", n.CheckReady)
 	}
 
 	return u

@@ -70,7 +70,7 @@ func TestRollingUpgrade(t *testing.T) {
 			u.must(n.Stop())
 			n.Binary = program
 			u.must(n.Start())
-			u.eventually("readiness", n.Ready)
+			u.eventually("readiness", n.CheckReady)
 			u.eventually("a command under the old rule", longToken)
 			if i < len(nodes)-1 {
 				refused("behind", finalize)
@@ -109,7 +109,7 @@ func TestRollingUpgrade(t *testing.T) {
 
 	u.must(first.Start())
 	for _, n := range u.servers {
-		u.eventually("readiness", n.Ready)
+		u.eventually("readiness", n.CheckReady)
 		u.eventually("all revocations", func(ctx context.Context) error { return haveRevoked(ctx, n, load.revoked) })
 	}
 }

@@ -77,7 +77,7 @@ type front struct {
 func startNginx(t *testing.T, f *nodetest.Federation, path string) front {
 	site := servers.NginxSite{File: "hutong.conf", Path: path}
 	for _, n := range f.Nodes() {
-		site.Nodes = append(site.Nodes, n.API())
+		site.Nodes = append(site.Nodes, n.APIAddress())
 	}
 
 	return front{servers.ForTest(t, site.Start), t}

@@ -140,7 +140,7 @@ func (s *story) serve(ctx context.Context, host *member, tokens string) (err err
 	}
 
 	for err == nil && delay.Sleep(ctx, time.Second) == nil {
-		err = errors.Join(s.Exited(), s.visit.store.Exited())
+		err = errors.Join(s.CheckAlive(), s.visit.store.CheckAlive())
 	}
 
 	return err
@@ -207,7 +207,7 @@ func (s *story) printNodes() {
 	for _, m := range s.members {
 		for _, n := range m.cluster.Nodes {
 			switch {
-			case !n.Running():
+			case !n.IsRunning():
 			case s.form == JSON:
 				a := Address{Line: Line{Step: phrase.Word("serving"), At: string(m.Code)}, URL: n.Client.BaseURL()}
 				if s.gm != nil {

@@ -265,7 +265,7 @@ func (d *filesDemo) logSize() (size uint64) {
 }
 
 func (d *filesDemo) affirmAll(ctx context.Context) error {
-	leader, err := d.members[filesHome].cluster.WaitLeader(ctx)
+	leader, err := d.members[filesHome].cluster.WaitForLeader(ctx)
 	if err != nil {
 		return err
 	}

@@ -161,7 +161,7 @@ func (d *filesDemo) serve(ctx context.Context) error {
 	}
 
 	for err == nil && delay.Sleep(ctx, time.Second) == nil {
-		err = d.Exited()
+		err = d.CheckAlive()
 	}
 
 	return err

@@ -129,7 +129,7 @@ func (m *member) operatorEnv(n *localnet.Node) []string {
 	return append([]string{
 		nodeclient.CAVariable + "=" + m.path(province.TLCPCAFile),
 		nodeclient.CertificateVariable + "=" + m.path(operatorPair),
-		signedfile.PinVariable + "=" + n.Pin,
+		signedfile.PinVariable + "=" + n.ConfigPin,
 	}, m.users.env...)
 }
 
@@ -216,6 +216,6 @@ func (g *gm) protectStore(ctx context.Context, v *visit) error {
 		v.store.Args, "--tlcp-server-cert", m.path(storePair), "--tlcp-client-ca", m.path(province.TLCPCAFile),
 	)
 	out, err := g.run(ctx, m.own.env, append(slices.Clone(v.store.Args), "--sign-with", m.path("keys/config.pem"))...)
-	_, v.store.Pin, _ = strings.Cut(strings.TrimSpace(out), signedfile.PinVariable+"=")
+	_, v.store.ConfigPin, _ = strings.Cut(strings.TrimSpace(out), signedfile.PinVariable+"=")
 	return err
 }

@@ -67,7 +67,7 @@ func (s *story) inspected(ctx context.Context) error {
 			return expect{}, err
 		}
 
-		return accepted, s.retry(ctx, "node "+t.node.Name, localnet.Timeout, t.node.Ready)
+		return accepted, s.retry(ctx, "node "+t.node.Name, localnet.Timeout, t.node.CheckReady)
 	})
 
 	return t.err

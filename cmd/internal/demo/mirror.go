@@ -79,7 +79,7 @@ func (w *world) startMirror(ctx context.Context, m *member) error {
 		return err
 	}
 
-	like := m.cluster.Nodes[slices.IndexFunc(m.cluster.Nodes, (*localnet.Node).Running)]
+	like := m.cluster.Nodes[slices.IndexFunc(m.cluster.Nodes, (*localnet.Node).IsRunning)]
 	if err := m.PublishSettings(ctx, like); err != nil {
 		return err
 	}
@@ -95,5 +95,5 @@ func (w *world) startMirror(ctx context.Context, m *member) error {
 		return err
 	}
 
-	return localnet.Retry(ctx, "the mirror to be ready", localnet.Timeout, mirror.Ready, mirror)
+	return localnet.Retry(ctx, "the mirror to be ready", localnet.Timeout, mirror.CheckReady, mirror)
 }

@@ -332,7 +332,7 @@ func (s *story) leaderKilled(ctx context.Context) error {
 	s.heading("A leader is killed")
 	m := s.members[1]
 	other := s.members[0]
-	leader, err := m.cluster.WaitLeader(ctx)
+	leader, err := m.cluster.WaitForLeader(ctx)
 	if err != nil {
 		return err
 	}
@@ -351,7 +351,7 @@ func (s *story) leaderKilled(ctx context.Context) error {
 	electing, cancel := context.WithTimeout(ctx, spreadWithin)
 	defer cancel()
 
-	if _, err := m.cluster.WaitLeader(electing); err != nil {
+	if _, err := m.cluster.WaitForLeader(electing); err != nil {
 		return err
 	}
 

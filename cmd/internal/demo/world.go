@@ -164,7 +164,7 @@ func (w *world) createIssuer(m *member, number int, id, name string) (a *issuer,
 // counter returns the client of a running follower, which plays the node behind a service counter.
 func (m *member) counter(ctx context.Context) *client.Client {
 	leader, _ := m.cluster.Leader(ctx) // nil during an election
-	i := slices.IndexFunc(m.cluster.Nodes, func(n *localnet.Node) bool { return n.Running() && n != leader })
+	i := slices.IndexFunc(m.cluster.Nodes, func(n *localnet.Node) bool { return n.IsRunning() && n != leader })
 	return m.cluster.Nodes[max(i, 0)].Client // a cluster of one has no follower
 }
 

@@ -298,7 +298,7 @@ func TestSlapd(t *testing.T) {
 func (w *world) wantPack(id string, later time.Duration, code verdict.Finding) {
 	request := fmt.Sprintf(`{"provinces":[{"province":%q}]}`, home)
 	response := trusttest.Must(http.Post(
-		"http://"+w.visitor().API()+"/v1/offline-pack",
+		"http://"+w.visitor().APIAddress()+"/v1/offline-pack",
 		"application/json",
 		strings.NewReader(request),
 	))

@@ -274,7 +274,7 @@ func (c *city) awaitKeys(t *testing.T, held bool) {
 func (c *city) subjectKeys(t *testing.T) {
 	c.awaitKeys(t, false)
 	for _, held := range []bool{true, false, true} {
-		trusttest.Must(access.UpdateMirror(c.node.Settings.Draft, pudong, func(p *access.Principal) {
+		trusttest.Must(access.UpdateMirror(c.node.Settings.DraftFile, pudong, func(p *access.Principal) {
 			p.SubjectKeys = held
 		}))
 
@@ -322,7 +322,7 @@ func (c *city) disconnected(t *testing.T) {
 }
 
 func (c *city) removed(t *testing.T) {
-	check(t, c.node.Withdraw(pudong))
+	check(t, c.node.RemoveAccess(pudong))
 	c.awaitKeys(t, false)
 }
 

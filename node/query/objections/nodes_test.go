@@ -43,8 +43,8 @@ func TestAcrossProvinces(t *testing.T) {
 
 		hall := client.Objections{Client: counter.Client, Token: f.Requesters["310000"].Token}
 		follower := func(token string) client.Objections {
-			leader := trusttest.Must(home.WaitLeader(ctx))
-			i := slices.IndexFunc(home.Nodes, func(n *nodetest.Node) bool { return n != leader && n.Running() })
+			leader := trusttest.Must(home.WaitForLeader(ctx))
+			i := slices.IndexFunc(home.Nodes, func(n *nodetest.Node) bool { return n != leader && n.IsRunning() })
 			return client.Objections{Client: home.Nodes[i].Client, Token: token}
 		}
 
@@ -101,7 +101,7 @@ func TestAcrossProvinces(t *testing.T) {
 
 		setRule(0)
 
-		leader := trusttest.Must(home.WaitLeader(ctx))
+		leader := trusttest.Must(home.WaitForLeader(ctx))
 		check(leader.Stop())
 		decide(correction, "invalid", false)
 

@@ -196,7 +196,7 @@ func TestFolder(t *testing.T) {
 			f := newFolderTest(t, language)
 			site := servers.NginxSite{
 				File:  "../../../deploy/nginx/hutong.conf",
-				Nodes: []string{f.here.API()},
+				Nodes: []string{f.here.APIAddress()},
 				Path:  "/hutong",
 				Port:  trusttest.Must(freeports.Allocate(1))[0],
 			}
@@ -338,7 +338,7 @@ func (f *folderTest) confirmOutdatedList() {
 	f.choose(f.page, formulaName, "a.pdf", "b.pdf", "d.pdf")
 	fillEmptyDates(f.page, "2095-01-01")
 
-	colleague := f.signInAt("http://"+f.here.API(), "wang")
+	colleague := f.signInAt("http://"+f.here.APIAddress(), "wang")
 	for name, action := range map[string]string{
 		"a.pdf": f.text("修改有效期", "Change the expiry date"),
 		"d.pdf": f.text("确认签发", "Affirm"),
@@ -480,7 +480,7 @@ func (f *folderTest) rejectConnectorProposal() {
 
 func TestFolderFollowsChangeByDigest(t *testing.T) {
 	f := newFolderTest(t, "en")
-	f.page = f.signInAt("http://"+f.here.API(), "li")
+	f.page = f.signInAt("http://"+f.here.APIAddress(), "li")
 	f.savePDF("Revoked permit", "first.pdf", "second.pdf")
 	f.savePDF("Other permit", "other.pdf")
 	f.choose(f.page, "first.pdf", "second.pdf", "other.pdf")
@@ -531,7 +531,7 @@ func (f *folderTest) saveLargeFolder() (names []string, size int) {
 func TestLargeFolderIsUploadedOnce(t *testing.T) {
 	f := newFolderTest(t, "en")
 	names, size := f.saveLargeFolder()
-	link := newLine(t, f.here.API())
+	link := newLine(t, f.here.APIAddress())
 	p := f.signInAt("http://"+link.address, "li")
 	f.page = p
 	wantTraffic := func(step string, maxShare float64) {
@@ -585,7 +585,7 @@ func TestLargeFolderIsUploadedOnce(t *testing.T) {
 	wantTraffic("proposing", 0.1)
 	f.wantElsewhere(verdict.Valid, names[50:]...)
 
-	colleague := f.signInAt("http://"+f.here.API(), "wang")
+	colleague := f.signInAt("http://"+f.here.APIAddress(), "wang")
 	colleague.Press("Review")
 	colleague.Fill("#confirm", "50")
 	colleague.Press("Approve")

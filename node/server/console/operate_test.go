@@ -61,9 +61,9 @@ func TestOperateCluster(t *testing.T) {
 	p.Eval(`import("/console/operate/data.js").then((m) => m.callAPI("snapshot-links", { method: "POST" }))`, &link)
 
 	// a download manager's probe must not use it up
-	trusttest.Must(http.Head("http://" + nodes[0].API() + link.Path)).Body.Close()
+	trusttest.Must(http.Head("http://" + nodes[0].APIAddress() + link.Path)).Body.Close()
 	for i, want := range []int{200, 404, 404} {
-		response, err := http.Get("http://" + nodes[2-i].API() + link.Path)
+		response, err := http.Get("http://" + nodes[2-i].APIAddress() + link.Path)
 		if err != nil {
 			t.Fatal(err)
 		}

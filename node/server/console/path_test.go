@@ -55,7 +55,7 @@ func TestUnderAPath(t *testing.T) {
 		t,
 		servers.NginxSite{
 			File:  "../../../deploy/nginx/hutong.conf",
-			Nodes: []string{n.API()},
+			Nodes: []string{n.APIAddress()},
 			Path:  "/hutong",
 			Port:  port,
 		}.Start,

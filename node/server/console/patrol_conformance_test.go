@@ -110,7 +110,7 @@ func (c *patrolCorpus) start(t *testing.T) *nodetest.Node {
 
 // patrolAskNode sends the bare bytes, as the page does.
 func patrolAskNode(t *testing.T, n *nodetest.Node, r verdict.Request) (v *verdict.Verdict) {
-	address := "http://" + n.API() + "/v1/verify?" + api.VerifyURLQuery(r)
+	address := "http://" + n.APIAddress() + "/v1/verify?" + api.VerifyURLQuery(r)
 	response := trusttest.Must(http.Post(address, formats.UnknownType, strings.NewReader(r.Credential)))
 	defer response.Body.Close()
 

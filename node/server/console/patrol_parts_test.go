@@ -104,7 +104,7 @@ func TestPatrolFetchesWhatItLacks(t *testing.T) {
 	revoke(trusttest.Handle{1})
 	pause := make(chan struct{})
 	link := &patrolLink{pause: pause}
-	proxy := httputil.NewSingleHostReverseProxy(&url.URL{Scheme: "http", Host: n.API()})
+	proxy := httputil.NewSingleHostReverseProxy(&url.URL{Scheme: "http", Host: n.APIAddress()})
 	proxy.ModifyResponse = link.modify
 	server := httptest.NewServer(proxy)
 	t.Cleanup(server.Close)

@@ -199,7 +199,7 @@ func TestPatrolWithTheNodeStopped(t *testing.T) {
 
 // patrolProxy returns the URL of a proxy to n that drops the last cut bytes of each pack.
 func patrolProxy(t *testing.T, n *nodetest.Node, cut *atomic.Int64) string {
-	proxy := httputil.NewSingleHostReverseProxy(&url.URL{Scheme: "http", Host: n.API()})
+	proxy := httputil.NewSingleHostReverseProxy(&url.URL{Scheme: "http", Host: n.APIAddress()})
 	proxy.ModifyResponse = func(r *http.Response) error {
 		if r.Request.URL.Path != "/v1/offline-pack" {
 			return nil

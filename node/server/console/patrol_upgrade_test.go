@@ -29,7 +29,7 @@ func TestPatrolUpgrade(t *testing.T) {
 	good, _ := f.Provinces["310000"].Authorities[0].Issue()
 	var begun, finished atomic.Bool // in between, the verdict code comes from a node of the old version
 	proxy := &httputil.ReverseProxy{Rewrite: func(r *httputil.ProxyRequest) {
-		r.SetURL(&url.URL{Scheme: "http", Host: f.Nodes()[0].API()})
+		r.SetURL(&url.URL{Scheme: "http", Host: f.Nodes()[0].APIAddress()})
 		if path.Base(r.In.URL.Path) == "version.js" {
 			r.Out.Header = http.Header{} // neither conditional nor compressed
 		}

@@ -18,7 +18,7 @@ func TestMain(m *testing.M) { browsertest.Main(m) }
 
 func TestShell(t *testing.T) {
 	f := browsertest.Start(t, nodetest.Plan{Clusters: []nodetest.ClusterPlan{{Province: "440000"}}})
-	p := browsertest.Open(t, "http://"+f.Nodes()[0].API()) // the root leads to the console
+	p := browsertest.Open(t, "http://"+f.Nodes()[0].APIAddress()) // the root leads to the console
 	p.WaitText(".node.ok", "节点")
 	p.Press("大字版")
 	p.Press("English")

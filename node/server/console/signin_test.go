@@ -115,7 +115,7 @@ func TestSignInAgainstAnotherOrigin(t *testing.T) {
 			`<html><object type="text/html" data="%s"><p>not framed</p></object>
 			<form method="post" action="http://%s/v1/cluster/join-tokens"><button>attack</button></form>`,
 			page,
-			n.API(),
+			n.APIAddress(),
 		)
 	}))
 
@@ -157,7 +157,7 @@ func TestSignInWithOIDC(t *testing.T) {
 
 	var turn atomic.Int64
 	proxy.Config.Handler = &httputil.ReverseProxy{Rewrite: func(r *httputil.ProxyRequest) {
-		r.SetURL(&url.URL{Scheme: "http", Host: nodes[turn.Add(1)%2].API()})
+		r.SetURL(&url.URL{Scheme: "http", Host: nodes[turn.Add(1)%2].APIAddress()})
 		r.SetXForwarded()
 		r.Out.Host = r.In.Host
 	}}

@@ -72,4 +72,6 @@ func Start(t testing.TB, plan nodetest.Plan) *nodetest.Federation {
 }
 
 // URL returns the plain HTTP address of a console page at n. The empty name stands for the check page.
-func URL(n *nodetest.Node, page string) string { return "http://" + n.API() + "/console/" + page }
+func URL(n *nodetest.Node, page string) string {
+	return "http://" + n.APIAddress() + "/console/" + page
+}

@@ -17,17 +17,18 @@ func childAttributes() *syscall.SysProcAttr {
 // askToStop sends Ctrl-Break to a child's process group, which Go delivers as os.Interrupt. It
 // fails without a console.
 func askToStop(p *os.Process) error {
-	var inner error
+	var sendErr error
 
-	// The handle keeps the ID from being reused. There is none once the process has been waited for.
+	// The handle keeps the ID from being reused. There is no handle once the process has been
+	// waited for.
 	err := p.WithHandle(func(uintptr) {
-		inner = windows.GenerateConsoleCtrlEvent(windows.CTRL_BREAK_EVENT, uint32(p.Pid))
+		sendErr = windows.GenerateConsoleCtrlEvent(windows.CTRL_BREAK_EVENT, uint32(p.Pid))
 	})
 	if err != nil {
 		return err
 	}
 
-	return inner
+	return sendErr
 }
 
 // wasKilled reports whether os.Process.Kill may have ended a process. Windows records only the exit

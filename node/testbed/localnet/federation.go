@@ -2,8 +2,8 @@
 // process or as child processes. The demo, the tests and the benchmarks all use it.
 //
 // The caller supplies each node's configuration and keys. If a node exits unexpectedly, the error
-// contains the end of its log. On Linux a child process does not outlive this process, even if that
-// is killed, so a failed test leaves no node running.
+// contains the end of its log. On Linux a child process does not outlive this process, even if this
+// process is killed, so a failed test leaves no node running.
 package localnet
 
 import (
@@ -31,12 +31,12 @@ type Cluster struct {
 }
 
 // Nodes returns the nodes of all clusters.
-func (f *Federation) Nodes() (all []*Node) {
+func (f *Federation) Nodes() (nodes []*Node) {
 	for _, c := range f.Clusters {
-		all = append(all, c.Nodes...)
+		nodes = append(nodes, c.Nodes...)
 	}
 
-	return all
+	return nodes
 }
 
 // Start starts all nodes concurrently.
@@ -45,22 +45,22 @@ func (f *Federation) Start() error { return Parallel(f.Nodes(), (*Node).Start) }
 // Close stops all running nodes concurrently and waits for them. The nodes can be started again.
 func (f *Federation) Close() error { return Parallel(f.Nodes(), (*Node).Stop) }
 
-// Exited returns an error if a node has exited unexpectedly.
-func (f *Federation) Exited() error { return exited(f.Nodes()) }
+// CheckAlive returns an error if a node has exited unexpectedly.
+func (f *Federation) CheckAlive() error { return checkAlive(f.Nodes()) }
 
-// Await waits until check has succeeded for every node. what and within apply to each node, as in
-// Retry.
+// Await waits until check has succeeded for every node. description and timeout apply to each node,
+// as in Retry.
 func (f *Federation) Await(
 	ctx context.Context,
-	what string,
-	within time.Duration,
+	description string,
+	timeout time.Duration,
 	check func(*Node, context.Context) error,
 ) error {
-	all := f.Nodes()
-	for _, n := range all {
-		err := Retry(ctx, "node "+n.Name+" "+what, within, func(ctx context.Context) error {
+	nodes := f.Nodes()
+	for _, n := range nodes {
+		err := Retry(ctx, "node "+n.Name+" "+description, timeout, func(ctx context.Context) error {
 			return check(n, ctx)
-		}, all...)
+		}, nodes...)
 		if err != nil {
 			return err
 		}
@@ -84,19 +84,19 @@ func (f *Federation) AwaitNational(ctx context.Context, sequence uint64) error {
 // Leader returns the first node that reports being the leader. It queries all nodes concurrently,
 // so a frozen node does not delay it.
 func (c *Cluster) Leader(ctx context.Context) (*Node, error) {
-	found := make(chan *Node, len(c.Nodes))
+	results := make(chan *Node, len(c.Nodes))
 	for _, n := range c.Nodes {
 		go func() {
 			if state, err := n.Client.Node(ctx); err != nil || !state.Leading {
 				n = nil
 			}
 
-			found <- n
+			results <- n
 		}()
 	}
 
 	for range c.Nodes {
-		if n := <-found; n != nil {
+		if n := <-results; n != nil {
 			return n, nil
 		}
 	}
@@ -104,8 +104,8 @@ func (c *Cluster) Leader(ctx context.Context) (*Node, error) {
 	return nil, errors.New("no node is the leader")
 }
 
-// WaitLeader waits for a leader and returns it.
-func (c *Cluster) WaitLeader(ctx context.Context) (leader *Node, err error) {
+// WaitForLeader waits for a leader and returns it.
+func (c *Cluster) WaitForLeader(ctx context.Context) (leader *Node, err error) {
 	err = Retry(ctx, "a leader in "+string(c.Province), Timeout, func(ctx context.Context) (err error) {
 		leader, err = c.Leader(ctx)
 		return err
@@ -116,24 +116,24 @@ func (c *Cluster) WaitLeader(ctx context.Context) (leader *Node, err error) {
 
 // PublishNational sends a national list to the leader. It retries while the cluster is unavailable.
 func (c *Cluster) PublishNational(ctx context.Context, envelope []byte) error {
-	return publish(ctx, c, "the national list", envelope, (*client.Client).PublishNational)
+	return publishToLeader(ctx, c, "the national list", envelope, (*client.Client).PublishNational)
 }
 
 // PublishList sends a trust list to the leader. It retries while the cluster is unavailable.
 func (c *Cluster) PublishList(ctx context.Context, envelope []byte) error {
-	return publish(ctx, c, "a trust list", envelope, (*client.Client).PublishList)
+	return publishToLeader(ctx, c, "a trust list", envelope, (*client.Client).PublishList)
 }
 
-func publish[T any](
+func publishToLeader[T any](
 	ctx context.Context,
 	c *Cluster,
-	what string,
+	description string,
 	envelope []byte,
 	send func(*client.Client, context.Context, []byte) (T, error),
 ) error {
 	return Retry(
 		ctx,
-		"the cluster of "+string(c.Province)+" to accept "+what,
+		"the cluster of "+string(c.Province)+" to accept "+description,
 		Timeout,
 		func(ctx context.Context) error {
 			leader, err := c.Leader(ctx)

@@ -29,30 +29,31 @@ func NewKeyServer(binary, dir, socket, roles string, passphrase []byte) *KeyServ
 			Name:       dir,
 			ConfigFile: dir,
 			Binary:     binary,
-			input:      string(passphrase) + "\n",
+			childStdin: string(passphrase) + "\n",
 			Args:       []string{"keys", "serve", "--dir", dir, "--socket", socket, "--roles", roles},
 		},
 	}
 }
 
-// Start returns when the key server answers. After an error it is stopped.
-func (h *KeyServer) Start(ctx context.Context) error {
-	if err := h.process.Start(); err != nil {
+// Start starts the key server and returns once it responds. After an error, the key server is
+// stopped.
+func (s *KeyServer) Start(ctx context.Context) error {
+	if err := s.process.Start(); err != nil {
 		return err
 	}
 
-	err := Retry(ctx, h.Socket, time.Minute, func(context.Context) error {
-		return h.Protector.KeyServer.Ping()
-	}, &h.process)
+	err := Retry(ctx, s.Socket, time.Minute, func(context.Context) error {
+		return s.Protector.KeyServer.Ping()
+	}, &s.process)
 	if err != nil {
-		return errors.Join(err, h.Stop())
+		return errors.Join(err, s.Stop())
 	}
 
 	return nil
 }
 
 // Stop is like Node.Stop.
-func (h *KeyServer) Stop() error {
-	h.Protector.Close()
-	return h.process.Stop()
+func (s *KeyServer) Stop() error {
+	s.Protector.Close()
+	return s.process.Stop()
 }

@@ -9,21 +9,22 @@ import (
 	"github.com/hutong-project/hutong/node/config"
 )
 
-// render links the files of Config into the node's directory, and returns the text of ConfigFile.
-func (n *Node) render() ([]byte, error) {
+// renderConfig links the files of Config into the node's directory, and returns the text of
+// ConfigFile.
+func (n *Node) renderConfig() ([]byte, error) {
 	cfg := n.Config
 	if i := slices.Index(cfg.Cluster.Members, cfg.Self()); i >= 0 && !cfg.Cluster.Bootstrap {
 		cfg.Cluster.Members = slices.Clone(cfg.Cluster.Members)
 		cfg.Cluster.Members[i].Joined = true
 	}
 
-	if err := link(filepath.Dir(n.ConfigFile), cfg.PathsByFileName()); err != nil {
+	if err := linkFiles(filepath.Dir(n.ConfigFile), cfg.PathsByFileName()); err != nil {
 		return nil, err
 	}
 
 	if n.Settings != nil {
 		key, err := n.Settings.Key.Public().MarshalText()
-		if err := errors.Join(err, n.pack()); err != nil {
+		if err := errors.Join(err, n.writeSettingsFile()); err != nil {
 			return nil, err
 		}
 
@@ -33,9 +34,10 @@ func (n *Node) render() ([]byte, error) {
 	return cfg.Render()
 }
 
-// link gives files their fixed names in dir, and removes the links that are no longer wanted. Nodes on
-// one machine thereby share their keys, and see a file change. A relative path is relative to dir.
-func link(dir string, named map[string]string) error {
+// linkFiles gives files their fixed names in dir, and removes the links that are no longer wanted.
+// Nodes on one machine thereby share their keys, and see changes to a file. A relative path is
+// relative to dir.
+func linkFiles(dir string, pathsByName map[string]string) error {
 	dir, err := filepath.Abs(dir)
 	if err != nil {
 		return err
@@ -50,24 +52,24 @@ func link(dir string, named map[string]string) error {
 		return err
 	}
 
-	kept := map[string]bool{}
-	for name, path := range named {
+	isTarget := map[string]bool{}
+	for name, path := range pathsByName {
 		if !filepath.IsAbs(path) {
-			named[name] = filepath.Join(dir, path)
+			pathsByName[name] = filepath.Join(dir, path)
 		}
 
-		kept[named[name]] = true
+		isTarget[pathsByName[name]] = true
 	}
 
 	for _, e := range entries {
-		if at := filepath.Join(dir, e.Name()); e.Type()&os.ModeSymlink != 0 && config.IsKnownFile(e.Name()) && !kept[at] {
-			err = errors.Join(err, os.Remove(at))
+		if linkPath := filepath.Join(dir, e.Name()); e.Type()&os.ModeSymlink != 0 && config.IsKnownFile(e.Name()) && !isTarget[linkPath] {
+			err = errors.Join(err, os.Remove(linkPath))
 		}
 	}
 
-	for name, path := range named {
-		if at := filepath.Join(dir, name); at != path {
-			err = errors.Join(err, os.Symlink(path, at))
+	for name, path := range pathsByName {
+		if linkPath := filepath.Join(dir, name); linkPath != path {
+			err = errors.Join(err, os.Symlink(path, linkPath))
 		}
 	}
 

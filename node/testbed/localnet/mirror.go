@@ -8,9 +8,9 @@ import (
 	"github.com/hutong-project/hutong/trust"
 )
 
-// NewMirror describes a mirror that listens on a host and port. Its folder will be dir/name, and
-// its directory dir/name-config. The caller may change it, and then calls Configure and Start. It
-// logs nothing unless it gets another Logger.
+// NewMirror describes a mirror that listens on a host and port. Its data folder will be dir/name,
+// and its configuration directory dir/name-config. The caller may change the result, and then calls
+// Configure and Start. The mirror logs nothing unless its Logger is replaced.
 func NewMirror(dir, name, listen string, pin trust.Digest, upstreams ...string) *Node {
 	return &Node{
 		Name:       name,
@@ -29,8 +29,8 @@ func NewMirror(dir, name, listen string, pin trust.Digest, upstreams ...string) 
 // URL returns the address of the HTTP API.
 func (n *Node) URL() string {
 	if n.Config.API.TLS != nil || n.Config.API.TLCP != nil {
-		return "https://" + n.API()
+		return "https://" + n.APIAddress()
 	}
 
-	return "http://" + n.API()
+	return "http://" + n.APIAddress()
 }

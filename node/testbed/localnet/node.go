@@ -33,8 +33,8 @@ type Node struct {
 	ConfigFile string         // read at each Start
 	Config     config.Config  // written by Configure; paths are relative to ConfigFile
 	Client     *client.Client // set by Configure
-	HTTP       *http.Client   // set by Configure: the one that Client uses
-	Pin        string         // the value of HUTONG_CONFIG_PIN, for a signed configuration
+	HTTP       *http.Client   // set by Configure; used by Client
+	ConfigPin  string         // the value of HUTONG_CONFIG_PIN, for a signed configuration
 	// Settings, if set, make Configure pin their key and write a document with the shared settings
 	// of Config.
 	Settings *Settings
@@ -48,39 +48,41 @@ type Node struct {
 	Env    []string // added to the child's environment
 	Args   []string // replace the arguments, to run another server such as a licence store
 
-	// Otherwise the node runs in this process.
-	// required
+	// Logger is required if Binary is not set, in which case the node runs in this process.
 	Logger *slog.Logger
-	// nil means the system's
+	// Clock is the node's clock. Nil means the system clock.
 	Clock func() time.Time
-	// newest format version that the node understands, to imitate another build; 0 means this build's
-	Reads int
-	// its place on a network in memory, which Client then uses too; nil means real sockets
+	// MaxFormatVersion is the newest format version that the node understands, for imitating a
+	// different build. Zero means the version of this build.
+	MaxFormatVersion int
+	// Host is the node's place on an in-memory network, which Client then uses too. Nil means real
+	// sockets.
 	Host *memnet.Host
-	// see keyfile.Protector.Rounds
+	// KeyRounds is as in keyfile.Protector.Rounds.
 	KeyRounds int
 
-	input   string              // of the child
-	current atomic.Pointer[run] // nil while stopped
+	childStdin string
+	currentRun atomic.Pointer[nodeRun] // nil while stopped
 }
 
-// A run lasts from a node's start to its exit.
-type run struct {
-	process *os.Process   // nil if the node runs in this process
-	stop    func()        // requests a graceful shutdown
-	grace   time.Duration // time allowed for the shutdown
-	done    chan struct{}
-	err     error // set before done is closed
+// A nodeRun lasts from a node's start to its exit.
+type nodeRun struct {
+	process     *os.Process   // nil if the node runs in this process
+	stop        func()        // requests a graceful shutdown
+	gracePeriod time.Duration // time allowed for the shutdown
+	done        chan struct{}
+	err         error // set before done is closed
 }
 
-// Configure writes Config to ConfigFile, links the files that it names beside that, and creates Client.
+// Configure writes Config to ConfigFile, links the files that it names into the same directory, and
+// creates Client.
 func (n *Node) Configure() error {
-	text, err := n.render()
+	text, err := n.renderConfig()
 	if err != nil {
 		return err
 	}
 
-	if err := n.connect(); err != nil {
+	if err := n.createClient(); err != nil {
 		return err
 	}
 
@@ -97,11 +99,11 @@ func (n *Node) Load() error {
 
 	n.Config = *cfg
 	n.Name = cfg.Node
-	return n.connect()
+	return n.createClient()
 }
 
-func (n *Node) connect() error {
-	transport, err := n.transport()
+func (n *Node) createClient() error {
+	transport, err := n.newTransport()
 	if err != nil {
 		return err
 	}
@@ -111,7 +113,7 @@ func (n *Node) connect() error {
 	return err
 }
 
-func (n *Node) transport() (*http.Transport, error) {
+func (n *Node) newTransport() (*http.Transport, error) {
 	t := client.NewTransport()
 	if n.Host != nil {
 		t.DialContext = n.Host.Network.DialContext
@@ -121,8 +123,8 @@ func (n *Node) transport() (*http.Transport, error) {
 		return t, nil
 	}
 
-	settings := n.TLCP
-	if settings == nil {
+	tlcpConfig := n.TLCP
+	if tlcpConfig == nil {
 		ca := n.Config.API.TLCP.CA
 		if !filepath.IsAbs(ca) {
 			ca = filepath.Join(filepath.Dir(n.ConfigFile), ca)
@@ -133,16 +135,16 @@ func (n *Node) transport() (*http.Transport, error) {
 			return nil, err
 		}
 
-		settings = files.ClientConfig()
+		tlcpConfig = files.ClientConfig()
 	}
 
-	tlcp.ConfigureTransport(t, settings)
-	t.IdleConnTimeout = api.TLCPIdleTimeout - time.Minute // no request races with the node's close
+	tlcp.ConfigureTransport(t, tlcpConfig)
+	t.IdleConnTimeout = api.TLCPIdleTimeout - time.Minute // so that no request races with the node closing the connection
 	return t, nil
 }
 
-// API returns the host and port of the HTTP API.
-func (n *Node) API() string { return n.Config.API.Listen }
+// APIAddress returns the host and port of the HTTP API.
+func (n *Node) APIAddress() string { return n.Config.API.Listen }
 
 // DataDir returns the path of the data directory.
 func (n *Node) DataDir() string {
@@ -153,25 +155,25 @@ func (n *Node) DataDir() string {
 	return filepath.Join(filepath.Dir(n.ConfigFile), n.Config.DataDir)
 }
 
-// Running reports whether the node has been started and has not been stopped or killed since.
-func (n *Node) Running() bool { return n.current.Load() != nil }
+// IsRunning reports whether the node has been started and has not been stopped or killed since.
+func (n *Node) IsRunning() bool { return n.currentRun.Load() != nil }
 
 // Process returns the child process of a running node.
-func (n *Node) Process() *os.Process { return n.current.Load().process }
+func (n *Node) Process() *os.Process { return n.currentRun.Load().process }
 
 // Start starts a stopped node. An in-process node is listening when Start returns; a child process
 // may not be.
 func (n *Node) Start() error {
-	if n.Running() {
+	if n.IsRunning() {
 		return fmt.Errorf("starting node %s: it is already running", n.Name)
 	}
 
-	start := n.open
+	start := n.openInProcess
 	if n.Binary != "" {
-		start = n.spawn
+		start = n.spawnChild
 	}
 
-	r := &run{done: make(chan struct{})}
+	r := &nodeRun{done: make(chan struct{})}
 	wait, err := start(r)
 	if err != nil {
 		return fmt.Errorf("starting node %s: %w", n.Name, err)
@@ -182,11 +184,11 @@ func (n *Node) Start() error {
 		close(r.done)
 	}()
 
-	n.current.Store(r)
+	n.currentRun.Store(r)
 	return nil
 }
 
-func (n *Node) open(r *run) (wait func() error, err error) {
+func (n *Node) openInProcess(r *nodeRun) (wait func() error, err error) {
 	cfg, err := config.Load(n.ConfigFile)
 	if err != nil {
 		return nil, err
@@ -196,20 +198,20 @@ func (n *Node) open(r *run) (wait func() error, err error) {
 		return nil, err
 	}
 
-	cfg.MaxFormatVersion = n.Reads
+	cfg.MaxFormatVersion = n.MaxFormatVersion
 	cfg.Keys.Passphrase = n.Config.Keys.Passphrase
-	cfg.Source.Pin = n.Pin
+	cfg.Source.Pin = n.ConfigPin
 	env := node.Environment{Clock: n.Clock, KeyRounds: n.KeyRounds}
 	if n.Host != nil {
 		env.Network = n.Host
 	}
 
-	var opened interface{ Run(context.Context) error }
+	var server interface{ Run(context.Context) error }
 	log := n.Logger.With("node", n.Name)
 	if cfg.Mirror != nil {
-		opened, err = mirror.Open(mirror.Config{Settings: cfg, Logger: log, Environment: env})
+		server, err = mirror.Open(mirror.Config{Settings: cfg, Logger: log, Environment: env})
 	} else {
-		opened, err = node.OpenIn(env, cfg, log)
+		server, err = node.OpenIn(env, cfg, log)
 	}
 
 	if err != nil {
@@ -218,16 +220,16 @@ func (n *Node) open(r *run) (wait func() error, err error) {
 
 	ctx, cancel := context.WithCancel(context.Background())
 	r.stop = cancel
-	r.grace = 30 * time.Second
-	return func() error { return opened.Run(ctx) }, nil
+	r.gracePeriod = 30 * time.Second
+	return func() error { return server.Run(ctx) }, nil
 }
 
-func (n *Node) spawn(r *run) (wait func() error, err error) {
-	log, err := os.OpenFile(n.ConfigFile+".log", os.O_CREATE|os.O_WRONLY|os.O_APPEND, 0o600)
+func (n *Node) spawnChild(r *nodeRun) (wait func() error, err error) {
+	logFile, err := os.OpenFile(n.ConfigFile+".log", os.O_CREATE|os.O_WRONLY|os.O_APPEND, 0o600)
 	if err != nil {
 		return nil, err
 	}
-	defer log.Close()
+	defer logFile.Close()
 
 	cmd := exec.Command(n.Binary, "node", "run", "--config", n.ConfigFile)
 	if n.Args != nil {
@@ -236,16 +238,16 @@ func (n *Node) spawn(r *run) (wait func() error, err error) {
 
 	cmd.Env = append(os.Environ(), n.Env...)
 	cmd.SysProcAttr = childAttributes()
-	cmd.Env = append(cmd.Env, signedfile.PinVariable+"="+n.Pin, config.TuningVariable+"="+n.Config.FormatTuning())
-	cmd.Stdin = strings.NewReader(n.input)
-	cmd.Stdout = log
-	cmd.Stderr = log
+	cmd.Env = append(cmd.Env, signedfile.PinVariable+"="+n.ConfigPin, config.TuningVariable+"="+n.Config.FormatTuning())
+	cmd.Stdin = strings.NewReader(n.childStdin)
+	cmd.Stdout = logFile
+	cmd.Stderr = logFile
 	if err := cmd.Start(); err != nil {
 		return nil, err
 	}
 
 	r.process = cmd.Process
-	r.grace = 15 * time.Second
+	r.gracePeriod = 15 * time.Second
 	r.stop = func() { _ = askToStop(cmd.Process) } // it may have exited already
 	return cmd.Wait, nil
 }
@@ -253,7 +255,7 @@ func (n *Node) spawn(r *run) (wait func() error, err error) {
 // Stop shuts the node down and returns an error unless it exits cleanly. It does nothing if the node is
 // stopped. After the grace period, a child process is killed and an in-process node is abandoned.
 func (n *Node) Stop() error {
-	r := n.current.Swap(nil)
+	r := n.currentRun.Swap(nil)
 	if r == nil {
 		return nil
 	}
@@ -265,12 +267,12 @@ func (n *Node) Stop() error {
 	r.stop()
 	select {
 	case <-r.done:
-	case <-time.After(r.grace):
+	case <-time.After(r.gracePeriod):
 		if r.process != nil {
 			r.kill()
 		}
 
-		return fmt.Errorf("stopping node %s: still running after %v", n.Name, r.grace)
+		return fmt.Errorf("stopping node %s: still running after %v", n.Name, r.gracePeriod)
 	}
 
 	if r.err != nil {
@@ -283,11 +285,11 @@ func (n *Node) Stop() error {
 // Kill sends SIGKILL to a running child process and waits for it. It returns an error if the
 // process exited for another reason.
 func (n *Node) Kill() error {
-	if err := n.Exited(); err != nil {
+	if err := n.CheckAlive(); err != nil {
 		return err
 	}
 
-	r := n.current.Swap(nil)
+	r := n.currentRun.Swap(nil)
 	r.kill()
 	if exit, ok := errors.AsType[*exec.ExitError](r.err); !ok || !wasKilled(exit) {
 		return n.exitError(r)
@@ -296,15 +298,15 @@ func (n *Node) Kill() error {
 	return nil
 }
 
-func (r *run) kill() {
+func (r *nodeRun) kill() {
 	_ = r.process.Kill() // it may have exited already
 	<-r.done
 }
 
-// Exited returns an error if the node has exited without a call to Stop or Kill. The error wraps
-// the cause, such as an *exec.ExitError.
-func (n *Node) Exited() error {
-	if r := n.current.Load(); r != nil {
+// CheckAlive returns an error if the node has exited without a call to Stop or Kill. The error
+// wraps the cause, such as an *exec.ExitError.
+func (n *Node) CheckAlive() error {
+	if r := n.currentRun.Load(); r != nil {
 		select {
 		case <-r.done:
 			return n.exitError(r)
@@ -315,7 +317,7 @@ func (n *Node) Exited() error {
 	return nil
 }
 
-func (n *Node) exitError(r *run) error {
+func (n *Node) exitError(r *nodeRun) error {
 	cause := r.err
 	if cause == nil {
 		cause = errors.New("exit status 0")
@@ -329,8 +331,8 @@ func (n *Node) exitError(r *run) error {
 	return err
 }
 
-// Ready returns an error unless the node reports that it is ready.
-func (n *Node) Ready(ctx context.Context) error {
+// CheckReady returns an error unless the node reports that it is ready.
+func (n *Node) CheckReady(ctx context.Context) error {
 	ready, text, err := n.Client.Ready(ctx)
 	if err == nil && !ready {
 		err = fmt.Errorf("node %s is not ready: %s", n.Name, strings.TrimSpace(text))
@@ -343,18 +345,18 @@ func (n *Node) Ready(ctx context.Context) error {
 // node does not know the province.
 func (n *Node) ProvinceState(
 	ctx context.Context,
-	code trust.Province,
-) (p api.ProvinceState, applied uint64, err error) {
+	province trust.Province,
+) (p api.ProvinceState, appliedIndex uint64, err error) {
 	state, err := n.Client.Node(ctx)
 	if err != nil {
 		return p, 0, err
 	}
 
 	for _, p := range state.Provinces {
-		if p.Province == code {
+		if p.Province == province {
 			return p, state.Applied, nil
 		}
 	}
 
-	return p, 0, fmt.Errorf("node %s does not know province %s", n.Name, code)
+	return p, 0, fmt.Errorf("node %s does not know province %s", n.Name, province)
 }

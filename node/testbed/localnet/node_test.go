@@ -46,7 +46,7 @@ func TestKillAndRestart(t *testing.T) {
 		t.Error("Start() of a running node = nil, want an error")
 	}
 
-	if err := errors.Join(n.Kill(), n.Exited(), n.Stop(), n.Start()); err != nil {
+	if err := errors.Join(n.Kill(), n.CheckAlive(), n.Stop(), n.Start()); err != nil {
 		t.Fatalf("killing and restarting = %v, want nil", err)
 	}
 

@@ -23,67 +23,68 @@ import (
 // Settings take the place of a key directory: they sign the province settings of the nodes and
 // mirrors that point to them. They are safe for concurrent use.
 type Settings struct {
-	Key   *sm2sig.PrivateKey
-	Draft string // an access.yaml for the functions of package access; see Node.PublishSettings
+	Key       *sm2sig.PrivateKey
+	DraftFile string // an access.yaml for the functions of package access; see Node.PublishSettings
 
-	mu    sync.Mutex
-	last  settings.Document
-	raw   []byte
-	nodes []*Node // that have been configured, without mirrors
+	mu           sync.Mutex
+	lastDocument settings.Document
+	lastEnvelope []byte
+	nodes        []*Node // the nodes that have been configured, excluding mirrors
 }
 
 // NewSettings makes a key, and a draft without entries in dir.
 func NewSettings(dir string) (*Settings, error) {
 	key, err := sm2sig.Generate(rand.Reader)
-	s := &Settings{Key: key, Draft: filepath.Join(dir, "access.yaml")}
-	return s, errors.Join(err, os.MkdirAll(dir, 0o700), access.CreateTokenFile(s.Draft))
+	s := &Settings{Key: key, DraftFile: filepath.Join(dir, "access.yaml")}
+	return s, errors.Join(err, os.MkdirAll(dir, 0o700), access.CreateTokenFile(s.DraftFile))
 }
 
-// sign returns the document with the draft's entries and the shared settings of n. It keeps the last
-// one if they are the same, unless anew is set. A mirror gets the shared settings of the last one.
-func (s *Settings) sign(n *Node, anew bool) (_ []byte, err error) {
+// sign returns the document with the draft's entries and the shared settings of n. It reuses the
+// previous document if they are unchanged, unless force is set. A mirror gets the shared settings
+// of the previous document.
+func (s *Settings) sign(n *Node, force bool) (_ []byte, err error) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 
-	d := s.last
-	if d.Access, err = access.List(s.Draft); err != nil {
+	doc := s.lastDocument
+	if doc.Access, err = access.List(s.DraftFile); err != nil {
 		return nil, err
 	}
 
 	if n.Config.Mirror == nil {
-		shared, err := n.Config.SharedSettings().Render()
+		sharedSettings, err := n.Config.SharedSettings().Render()
 		if err != nil {
 			return nil, err
 		}
 
-		d.Province = n.Config.ProvinceCode()
-		d.Cluster = n.Config.Cluster.ID
-		d.Shared = string(shared)
+		doc.Province = n.Config.ProvinceCode()
+		doc.Cluster = n.Config.Cluster.ID
+		doc.Shared = string(sharedSettings)
 		if !slices.Contains(s.nodes, n) {
 			s.nodes = append(s.nodes, n)
 		}
 	}
 
-	if anew ||
-		s.raw == nil ||
-		d.Shared != s.last.Shared ||
-		d.Cluster != s.last.Cluster ||
-		!slices.EqualFunc(d.Access, s.last.Access, access.Principal.Equal) {
-		d.Number = d.Number + 1
-		d.Issued = trust.TimeOf(time.Now())
+	if force ||
+		s.lastEnvelope == nil ||
+		doc.Shared != s.lastDocument.Shared ||
+		doc.Cluster != s.lastDocument.Cluster ||
+		!slices.EqualFunc(doc.Access, s.lastDocument.Access, access.Principal.Equal) {
+		doc.Number = doc.Number + 1
+		doc.Issued = trust.TimeOf(time.Now())
 		if n.Clock != nil {
-			d.Issued = trust.TimeOf(n.Clock())
+			doc.Issued = trust.TimeOf(n.Clock())
 		}
 
-		s.last = d
-		s.raw, err = settings.Sign(d, s.Key)
+		s.lastDocument = doc
+		s.lastEnvelope, err = settings.Sign(doc, s.Key)
 	}
 
-	return s.raw, err
+	return s.lastEnvelope, err
 }
 
-// pack writes the newest document into the directory of n, as a new bundle would.
-func (n *Node) pack() error {
+// writeSettingsFile writes the newest document into the directory of n, as a new bundle would.
+func (n *Node) writeSettingsFile() error {
 	raw, err := n.Settings.sign(n, false)
 	if err != nil {
 		return err
@@ -95,8 +96,9 @@ func (n *Node) pack() error {
 // SignSettings returns a new document with the draft's entries and the shared settings in n.Config.
 func (n *Node) SignSettings() ([]byte, error) { return n.Settings.sign(n, true) }
 
-// PublishSettings sends the result of SignSettings to n, or to another node if n is stopped, and
-// that node passes it to all that it reaches. If none runs, all get it as in a new bundle.
+// PublishSettings sends the result of SignSettings to n, or to another node if n is stopped. That
+// node passes the document on to all nodes that it can reach. If no node is running, the document
+// is written to each node's directory, as with a new bundle.
 func (n *Node) PublishSettings() error {
 	raw, err := n.SignSettings()
 	if err != nil {
@@ -104,14 +106,14 @@ func (n *Node) PublishSettings() error {
 	}
 
 	n.Settings.mu.Lock()
-	all := append([]*Node{n}, n.Settings.nodes...)
+	nodes := append([]*Node{n}, n.Settings.nodes...)
 	n.Settings.mu.Unlock()
-	i := slices.IndexFunc(all, (*Node).Running)
+	i := slices.IndexFunc(nodes, (*Node).IsRunning)
 	if i < 0 {
-		for _, stopped := range all {
+		for _, stoppedNode := range nodes {
 			err = errors.Join(
 				err,
-				os.WriteFile(filepath.Join(filepath.Dir(stopped.ConfigFile), config.SettingsFile), raw, 0o600),
+				os.WriteFile(filepath.Join(filepath.Dir(stoppedNode.ConfigFile), config.SettingsFile), raw, 0o600),
 			)
 		}
 
@@ -120,24 +122,24 @@ func (n *Node) PublishSettings() error {
 
 	return Retry(
 		context.Background(),
-		all[i].Name+" to accept the province settings",
+		nodes[i].Name+" to accept the province settings",
 		Timeout,
 		func(ctx context.Context) error {
-			_, err := all[i].Client.PublishSettings(ctx, raw)
+			_, err := nodes[i].Client.PublishSettings(ctx, raw)
 			if p, ok := errors.AsType[*client.ProblemError](err); ok && p.Status != http.StatusServiceUnavailable {
 				return Permanent(err)
 			}
 
 			return err
 		},
-		all[i],
+		nodes[i],
 	)
 }
 
-// AddToken publishes a new token for who, and returns it.
-func (n *Node) AddToken(who access.Principal) (string, error) {
-	who.Machine = who.Machine || who.IsMirror()
-	token, err := access.Add(n.Settings.Draft, who)
+// AddToken publishes a new token for principal, and returns it.
+func (n *Node) AddToken(principal access.Principal) (string, error) {
+	principal.Machine = principal.Machine || principal.IsMirror()
+	token, err := access.Add(n.Settings.DraftFile, principal)
 	if err != nil {
 		return "", err
 	}
@@ -150,18 +152,19 @@ func (n *Node) AddOperator(name string) (string, error) {
 	return n.AddToken(access.Principal{Name: name, Role: access.RoleOperator})
 }
 
-// Enrol publishes a log-in certificate for who.
-func (n *Node) Enrol(who access.Principal, c *certs.Certificate) error {
-	if err := access.Enrol(n.Settings.Draft, who, c); err != nil {
+// Enrol publishes a login certificate for principal.
+func (n *Node) Enrol(principal access.Principal, c *certs.Certificate) error {
+	if err := access.Enrol(n.Settings.DraftFile, principal, c); err != nil {
 		return err
 	}
 
 	return n.PublishSettings()
 }
 
-// Withdraw publishes a document without the entries with a name or a digest.
-func (n *Node) Withdraw(nameOrDigest string) error {
-	if _, err := access.Remove(n.Settings.Draft, nameOrDigest); err != nil {
+// RemoveAccess publishes a document from which the entries with the given name or digest are
+// removed.
+func (n *Node) RemoveAccess(nameOrDigest string) error {
+	if _, err := access.Remove(n.Settings.DraftFile, nameOrDigest); err != nil {
 		return err
 	}
 

@@ -11,45 +11,45 @@ import (
 )
 
 // Permanent marks err so that Retry returns it immediately.
-func Permanent(err error) error { return permanent{err} }
+func Permanent(err error) error { return permanentError{err} }
 
-type permanent struct{ error }
+type permanentError struct{ error }
 
-// Retry calls try every 5 ms until it succeeds. It gives up when within has passed, when try
-// returns a Permanent error, or when a watched node exits unexpectedly. what completes the message
-// "waiting for ...".
+// Retry calls try every 5 ms until it succeeds. It gives up after timeout, when try returns a
+// Permanent error, or when one of watchedNodes exits unexpectedly. description completes the
+// message "waiting for ...".
 func Retry(
 	ctx context.Context,
-	what string,
-	within time.Duration,
+	description string,
+	timeout time.Duration,
 	try func(context.Context) error,
-	watched ...*Node,
+	watchedNodes ...*Node,
 ) error {
-	ctx, cancel := context.WithTimeout(ctx, within)
+	ctx, cancel := context.WithTimeout(ctx, timeout)
 	defer cancel()
 	for {
-		last := try(ctx)
-		if last == nil {
+		lastErr := try(ctx)
+		if lastErr == nil {
 			return nil
 		}
 
-		if p, ok := errors.AsType[permanent](last); ok {
+		if p, ok := errors.AsType[permanentError](lastErr); ok {
 			return p.error
 		}
 
-		if err := exited(watched); err != nil {
+		if err := checkAlive(watchedNodes); err != nil {
 			return err
 		}
 
 		if err := delay.Sleep(ctx, 5*time.Millisecond); err != nil {
-			return fmt.Errorf("waiting for %s: %w", what, errors.Join(err, last))
+			return fmt.Errorf("waiting for %s: %w", description, errors.Join(err, lastErr))
 		}
 	}
 }
 
-func exited(nodes []*Node) (err error) {
+func checkAlive(nodes []*Node) (err error) {
 	for _, n := range nodes {
-		err = errors.Join(err, n.Exited())
+		err = errors.Join(err, n.CheckAlive())
 	}
 
 	return err

@@ -45,7 +45,7 @@ func (w *world) replaceToken() bool {
 		w.tryRemovedTokens(p)
 	}
 
-	draft := p.signer.Settings.Draft
+	draft := p.signer.Settings.DraftFile
 	must(access.Remove(draft, name))
 	a.secondToken = must(access.AddToken(draft, name, a.Code))
 	old.knows[n] = w.sendSettings(n) || old.knows[n]

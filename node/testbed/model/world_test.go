@@ -179,7 +179,7 @@ func (w *world) addProvince(c *localnet.Cluster, requesterToken string) {
 	p.listKey = p.ListKey()
 	p.ListLifetime = year
 	p.signer = c.Nodes[0]
-	tokens := p.signer.Settings.Draft
+	tokens := p.signer.Settings.DraftFile
 	p.operatorToken = must(access.AddOperatorToken(tokens, "operator"))
 	p.holdersToken = must(access.AddHoldersToken(tokens, "platform"))
 	for i, a := range p.Authorities {

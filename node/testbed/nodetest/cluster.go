@@ -74,7 +74,7 @@ func (f *Federation) addCluster(plan Plan, cp ClusterPlan) error {
 		return err
 	}
 
-	shared, err := writeSecrets(c.Dir, settings.Draft, p)
+	shared, err := writeSecrets(c.Dir, settings.DraftFile, p)
 	if err != nil {
 		return err
 	}
@@ -99,7 +99,7 @@ func (f *Federation) addCluster(plan Plan, cp ClusterPlan) error {
 
 	if plan.Queries {
 		requester := Requester{Code: trusttest.AuthorityCode(p.Code, 9000)}
-		requester.Token, err = access.AddRequesterToken(settings.Draft, "test-requester", requester.Code)
+		requester.Token, err = access.AddRequesterToken(settings.DraftFile, "test-requester", requester.Code)
 		if err != nil {
 			return err
 		}

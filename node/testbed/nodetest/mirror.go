@@ -52,7 +52,7 @@ func (f *Federation) StartMirror(name string, change func(*Node), upstreams ...s
 
 // WaitReady waits until a node or a mirror is ready.
 func WaitReady(ctx context.Context, n *Node) error {
-	return localnet.Retry(ctx, n.Name+" to be ready", localnet.Timeout, n.Ready, n)
+	return localnet.Retry(ctx, n.Name+" to be ready", localnet.Timeout, n.CheckReady, n)
 }
 
 // FillFolder does what `hutong node run --once` does.

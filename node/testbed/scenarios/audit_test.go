@@ -79,7 +79,7 @@ func TestAuditLogWithAKeyServer(t *testing.T) {
 		r := trusttest.Must(http.NewRequestWithContext(
 			ctx,
 			http.MethodPost,
-			"http://"+n.API()+path,
+			"http://"+n.APIAddress()+path,
 			strings.NewReader(body),
 		))
 		r.Header.Set("Authorization", "Bearer "+token)
@@ -96,7 +96,7 @@ func TestAuditLogWithAKeyServer(t *testing.T) {
 		r := trusttest.Must(http.NewRequestWithContext(
 			ctx,
 			http.MethodPost,
-			"http://"+n.API()+path,
+			"http://"+n.APIAddress()+path,
 			strings.NewReader(sent),
 		))
 		check(signer.Sign(r, []byte(signed), nonces.Challenge, time.Now()))
@@ -107,7 +107,7 @@ func TestAuditLogWithAKeyServer(t *testing.T) {
 	}
 
 	signed("/v1/session", "", "")
-	requester := trusttest.Must(trusttest.Must(access.OpenTokens(n.Settings.Draft)).Principal(token))
+	requester := trusttest.Must(trusttest.Must(access.OpenTokens(n.Settings.DraftFile)).Principal(token))
 	requester.Name = "li"
 	check(n.Enrol(requester, certificate))
 	signed("/v1/session", "", "")

@@ -55,7 +55,7 @@ func TestChecksOfOneRevocation(t *testing.T) {
 		})
 		plan.Clusters[1].Configure = plan.Clusters[0].Configure
 		p := startPairOf(t, ctx, plan)
-		leader, err := p.Clusters[0].WaitLeader(ctx)
+		leader, err := p.Clusters[0].WaitForLeader(ctx)
 		if err != nil {
 			t.Fatal(err)
 		}

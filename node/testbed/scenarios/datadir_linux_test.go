@@ -101,6 +101,6 @@ func TestDataOnItsOwnDisk(t *testing.T) {
 			NoOtherProvince: true,
 		}, n.Logger))
 		trusttest.Must(0, n.Start())
-		trusttest.Must(f.Clusters[0].WaitLeader(ctx))
+		trusttest.Must(f.Clusters[0].WaitForLeader(ctx))
 	})
 }

@@ -30,7 +30,7 @@ func TestFeaturesThatAreOff(t *testing.T) {
 			"/v1/offline-pack":        http.StatusBadRequest,
 		} {
 			resp, err := f.HTTP.Post(
-				"http://"+f.Clusters[0].Nodes[0].API()+path,
+				"http://"+f.Clusters[0].Nodes[0].APIAddress()+path,
 				"application/json",
 				strings.NewReader("{}"),
 			)

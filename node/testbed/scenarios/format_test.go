@@ -28,7 +28,7 @@ func TestProvincesWithTwoPrograms(t *testing.T) {
 				t.Fatal(err)
 			}
 
-			n.Reads = reads
+			n.MaxFormatVersion = reads
 			if err := n.Start(); err != nil {
 				t.Fatal(err)
 			}

@@ -107,7 +107,7 @@ func startHeld(t *testing.T, ctx context.Context, nodes int, tlcp bool) (*pair, 
 	}
 
 	must(p.Start())
-	must(p.Await(ctx, "ready", time.Minute, (*nodetest.Node).Ready))
+	must(p.Await(ctx, "ready", time.Minute, (*nodetest.Node).CheckReady))
 	return p, keyServers
 }
 
@@ -129,7 +129,7 @@ func awaitKeyServerWarning(t *testing.T, ctx context.Context, n *nodetest.Node, 
 		t.Fatal(err)
 	}
 
-	response := trusttest.Must(n.HTTP.Get("http://" + n.API() + "/metrics"))
+	response := trusttest.Must(n.HTTP.Get("http://" + n.APIAddress() + "/metrics"))
 	defer response.Body.Close()
 
 	metric := strings.Contains(string(trusttest.Must(io.ReadAll(response.Body))), "\nhutong_key_server_failing 1")
@@ -184,7 +184,7 @@ func TestNodeOutlivesItsKeyServer(t *testing.T) {
 
 			refused(t, ctx, p, []refusal{{"events", push, 503, "busy"}})
 			response := trusttest.Must(p.HTTP.Post(
-				"http://"+p.here.API()+"/v1/verify/receipt",
+				"http://"+p.here.APIAddress()+"/v1/verify/receipt",
 				"text/plain",
 				strings.NewReader(text),
 			))
@@ -234,7 +234,7 @@ func testHandOver(t *testing.T, tlcp bool) {
 	defer cancel()
 
 	awaitHeads(t, ctx, p.here)
-	leader := trusttest.Must(p.Clusters[0].WaitLeader(ctx))
+	leader := trusttest.Must(p.Clusters[0].WaitForLeader(ctx))
 	claims := p.police.Claims()
 	keyServers[leader].Stop()
 	trusttest.Must(leader.Client.PushBatch(
@@ -252,7 +252,7 @@ func TestTLCPClusterKeepsItsLeaderWithoutAnyKeyServer(t *testing.T) {
 	defer cancel()
 
 	awaitHeads(t, ctx, p.here)
-	leader := trusttest.Must(p.Clusters[0].WaitLeader(ctx))
+	leader := trusttest.Must(p.Clusters[0].WaitForLeader(ctx))
 	claims := p.police.Claims()
 	for _, h := range keyServers {
 		h.Stop()

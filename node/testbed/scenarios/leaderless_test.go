@@ -80,7 +80,7 @@ func TestWithoutLeader(t *testing.T) {
 			t.Fatal(err)
 		}
 
-		if _, err := p.Clusters[0].WaitLeader(ctx); err != nil {
+		if _, err := p.Clusters[0].WaitForLeader(ctx); err != nil {
 			t.Fatal(err)
 		}
 

@@ -36,7 +36,7 @@ func TestLoginByTLCP(t *testing.T) {
 
 		signIn := func(want string, header ...string) {
 			t.Helper()
-			r := trusttest.Must(http.NewRequest(http.MethodPost, "https://"+nodes[0].API()+"/v1/session", nil))
+			r := trusttest.Must(http.NewRequest(http.MethodPost, "https://"+nodes[0].APIAddress()+"/v1/session", nil))
 			for _, name := range header {
 				r.Header.Set(name, "tlcp")
 			}

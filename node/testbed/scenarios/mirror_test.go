@@ -183,7 +183,7 @@ func TestCutOff(t *testing.T) {
 		m := w.mirror("mirror", nil, w.node.URL())
 		w.await(m, revoked, verdict.CredentialRevoked)
 		w.must(errors.Join(w.node.Stop(), m.Stop(), m.Start()))
-		w.must(m.Ready(w.ctx))
+		w.must(m.CheckReady(w.ctx))
 		a := w.judge(m, valid)
 		b := w.judge(m, revoked)
 		if a.Result != verdict.Valid || b.Result != verdict.Invalid {
@@ -202,14 +202,14 @@ func TestCutOff(t *testing.T) {
 				state, state.Mirror)
 		}
 
-		w.must(m.Ready(w.ctx))
+		w.must(m.CheckReady(w.ctx))
 		if v := w.judge(m, valid); v.Result != verdict.Indeterminate || !v.HasFinding(verdict.StaleHead) {
 			t.Errorf("two hours later the verdict is %s %v, want %s", v.Result, v.Reasons, verdict.StaleHead)
 		}
 
 		w.must(errors.Join(m.Stop(), os.RemoveAll(filepath.Join(m.DataDir(), "registry")), m.Start()))
 		got, code := w.problemOf(m, http.MethodPost, "/v1/verify", valid)
-		if got != http.StatusServiceUnavailable || code != "not-ready" || m.Ready(w.ctx) == nil {
+		if got != http.StatusServiceUnavailable || code != "not-ready" || m.CheckReady(w.ctx) == nil {
 			t.Errorf("without data POST /v1/verify = %d %s, want 503 not-ready from a mirror that is not ready",
 				got, code)
 		}
@@ -257,7 +257,7 @@ func TestWrongClock(t *testing.T) {
 						t.Errorf("Verify() = %+v, %v, want indeterminate or not-ready", v, err)
 					}
 
-					if m.Ready(w.ctx) == nil {
+					if m.CheckReady(w.ctx) == nil {
 						t.Error("the mirror is ready")
 					}
 

@@ -46,7 +46,7 @@ func (o officer) call(path string, in, out any) string {
 
 	problem := api.Problem{}
 	o.until(path+" is available", func() bool {
-		r := trusttest.Must(http.NewRequest(method, "http://"+o.node.API()+"/v1/"+path, bytes.NewReader(body)))
+		r := trusttest.Must(http.NewRequest(method, "http://"+o.node.APIAddress()+"/v1/"+path, bytes.NewReader(body)))
 		r.Header = http.Header{"Content-Type": {"application/json"}}
 		if signer, ok := o.token.(*api.Signer); ok {
 			var c api.Challenge

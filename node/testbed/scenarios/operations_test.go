@@ -53,8 +53,8 @@ func TestAlertsUseRealMetrics(t *testing.T) {
 			return string(body)
 		}
 
-		read(n.HTTP.Post("http://"+n.API()+"/v1/verify", "text/plain", strings.NewReader("HT1:X")))
-		read(n.HTTP.Post("http://"+n.API()+"/v1/snapshot-links", "", nil))
+		read(n.HTTP.Post("http://"+n.APIAddress()+"/v1/verify", "text/plain", strings.NewReader("HT1:X")))
+		read(n.HTTP.Post("http://"+n.APIAddress()+"/v1/snapshot-links", "", nil))
 		want := []string{"hutong_publication_seconds_count 1", `hutong_http_errors_total{status="401"}`}
 		for _, path := range []string{"../../../deploy/prometheus/rules.yml", "../../../deploy/grafana/hutong.json"} {
 			text, err := os.ReadFile(path)
@@ -94,7 +94,7 @@ func TestAlertsUseRealMetrics(t *testing.T) {
 			}
 
 			err := nodetest.Until(ctx, name, func() (bool, error) {
-				return strings.Contains(read(n.HTTP.Get("http://"+n.API()+"/metrics")), "\n"+name), nil
+				return strings.Contains(read(n.HTTP.Get("http://"+n.APIAddress()+"/metrics")), "\n"+name), nil
 			})
 			if err != nil {
 				t.Fatal(err)

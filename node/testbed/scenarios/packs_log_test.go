@@ -24,7 +24,7 @@ import (
 
 func download(n *nodetest.Node, request string) (status int, body []byte) {
 	response := trusttest.Must(n.HTTP.Post(
-		"http://"+n.API()+"/v1/offline-pack",
+		"http://"+n.APIAddress()+"/v1/offline-pack",
 		"application/json",
 		strings.NewReader(request),
 	))

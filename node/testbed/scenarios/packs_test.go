@@ -25,7 +25,7 @@ func judgeOffline(t *testing.T, n *nodetest.Node, credential string, later time.
 	t.Helper()
 	request := fmt.Sprintf(`{"provinces":[{"province":%q}]}`, home)
 	response := trusttest.Must(n.HTTP.Post(
-		"http://"+n.API()+"/v1/offline-pack",
+		"http://"+n.APIAddress()+"/v1/offline-pack",
 		"application/json",
 		strings.NewReader(request),
 	))

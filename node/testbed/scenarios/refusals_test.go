@@ -580,7 +580,7 @@ func TestBodyThatNeverEnds(t *testing.T) {
 	nodetest.Bubble(t, func(t *testing.T, ctx context.Context) {
 		f := nodetest.Started(t, ctx, nodetest.Plan{Clusters: []nodetest.ClusterPlan{{Province: home}}})
 		n := f.Clusters[0].Nodes[0]
-		conn, err := f.Network.Dial(ctx, n.API())
+		conn, err := f.Network.Dial(ctx, n.APIAddress())
 		if err != nil {
 			t.Fatal(err)
 		}

@@ -20,7 +20,7 @@ func TestOnlyTheClusterSecretMakesSessions(t *testing.T) {
 	nodetest.Bubble(t, func(t *testing.T, ctx context.Context) {
 		nodes, token := startWithOperator(t, nodetest.ClusterPlan{Province: home})
 		cfg := &nodes[0].Config
-		tokens := trusttest.Must(access.OpenTokens(nodes[0].Settings.Draft))
+		tokens := trusttest.Must(access.OpenTokens(nodes[0].Settings.DraftFile))
 		for _, file := range append(slices.Clone(cfg.Keys.HeadFiles), cfg.Keys.SecretFile) {
 			key := trusttest.Must(
 				trusttest.Must(keyfile.LoadSM2(

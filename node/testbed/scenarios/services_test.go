@@ -88,7 +88,7 @@ func TestServicesInACluster(t *testing.T) {
 		for _, n := range nodes {
 			check(n.Stop())
 			check(n.Start())
-			check(nodetest.Until(ctx, "the node is ready", func() (bool, error) { return n.Ready(ctx) == nil, nil }))
+			check(nodetest.Until(ctx, "the node is ready", func() (bool, error) { return n.CheckReady(ctx) == nil, nil }))
 			want(summary(n.Client.Query(ctx, hall, q)), "code-used")
 			want(summary(n.Client.CheckIdentity(ctx, hall, person)), "too-many-guesses")
 		}

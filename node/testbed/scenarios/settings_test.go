@@ -78,7 +78,7 @@ func (m *managed) await(n *nodetest.Node, what string, met func(*api.SettingsSta
 func (m *managed) settle() {
 	m.Helper()
 	for _, n := range m.nodes {
-		if !n.Running() {
+		if !n.IsRunning() {
 			m.must(n.Start())
 		}
 	}
@@ -127,10 +127,10 @@ func TestRemovedTokenIsRefusedEverywhere(t *testing.T) {
 		m.settle()
 		m.wantToken("after a document that still lists it", m.leaver, false, m.nodes...)
 
-		m.must(m.nodes[0].Withdraw("leaver"))
+		m.must(m.nodes[0].RemoveAccess("leaver"))
 		again := trusttest.Must(m.nodes[0].AddOperator("leaver"))
 		m.wantToken("a new token of that name", again, true, m.nodes...)
-		m.must(m.nodes[0].Withdraw("leaver"))
+		m.must(m.nodes[0].RemoveAccess("leaver"))
 		m.wantToken("after a document without it", again, false, m.nodes...)
 	})
 }
@@ -146,7 +146,7 @@ func TestRemovedCertificateCanBeEnrolledAgain(t *testing.T) {
 		m.ctx = client.WithSigner(m.ctx, trusttest.Must(login.LoadSigner(file, home, nodetest.Protector)))
 		trusttest.Must(n.Client.RemoveAccess(m.ctx, m.duty, certificate.Digest().String()))
 		m.wantToken("after its removal", client.ByCertificate, false, n)
-		m.must(n.Withdraw("li"), n.Enrol(li, certificate))
+		m.must(n.RemoveAccess("li"), n.Enrol(li, certificate))
 		m.wantToken("after a new enrolment", client.ByCertificate, true, n)
 	})
 }
@@ -394,7 +394,7 @@ func TestMirrorFollowsTheSettings(t *testing.T) {
 			return !s.Peers[0].LastContact.IsZero()
 		})
 
-		m.must(city.Stop(), n.Withdraw("added"))
+		m.must(city.Stop(), n.RemoveAccess("added"))
 		m.await(n, "the stopped mirror differs", func(s *api.SettingsState) bool { return len(s.MismatchWarnings()) == 1 })
 	})
 }

@@ -154,7 +154,7 @@ func TestHTTPS(t *testing.T) {
 				TLSClientConfig:   &tls.Config{RootCAs: roots},
 				DisableKeepAlives: true,
 			}}
-			resp, err := client.Get("https://" + nodes[0].API() + "/metrics")
+			resp, err := client.Get("https://" + nodes[0].APIAddress() + "/metrics")
 			if err != nil {
 				return err
 			}

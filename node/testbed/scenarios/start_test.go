@@ -67,7 +67,7 @@ func TestStartRefused(t *testing.T) {
 		want  error  // in the error's chain; nil: not looked at
 		says  string // in the error's text
 	}{
-		{"the port of the interface is in use", listener(n.API()), syscall.EADDRINUSE, "api.listen"},
+		{"the port of the interface is in use", listener(n.APIAddress()), syscall.EADDRINUSE, "api.listen"},
 		{"the port of Raft is in use", listener(cfg.Self().Address), nil, "address already in use"},
 		{"the port of the federation is in use", listener(cfg.Federation.Listen), nil, "address already in use"},
 		{
@@ -135,7 +135,7 @@ func TestStartRefused(t *testing.T) {
 		t.Fatalf("Start() once all is fixed = %v, want nil", err)
 	}
 
-	if _, err := f.Clusters[0].WaitLeader(ctx); err != nil {
+	if _, err := f.Clusters[0].WaitForLeader(ctx); err != nil {
 		t.Error(err)
 	}
 

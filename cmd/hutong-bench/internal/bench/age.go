@@ -178,7 +178,7 @@ func (r *ageRun) run(ctx context.Context) (err error) {
 
 	for _, name := range r.options.Steps {
 		if err := r.step(ctx, name); err != nil {
-			return fmt.Errorf("step %s: %w", name, errors.Join(err, r.node.Exited()))
+			return fmt.Errorf("step %s: %w", name, errors.Join(err, r.node.CheckAlive()))
 		}
 	}
 

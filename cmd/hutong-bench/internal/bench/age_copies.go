@@ -48,7 +48,7 @@ func (r *ageRun) start(ctx context.Context, operation string, n *localnet.Node) 
 			return r.awaitCopy(ctx, n)
 		}
 
-		return r.await(ctx, "the node to be ready", n, func() error { return n.Ready(ctx) })
+		return r.await(ctx, "the node to be ready", n, func() error { return n.CheckReady(ctx) })
 	})
 }
 
@@ -72,7 +72,7 @@ func (r *ageRun) awaitCopy(ctx context.Context, n *localnet.Node) error {
 			return errors.New("it lacks the trust list")
 		}
 
-		return n.Ready(ctx)
+		return n.CheckReady(ctx)
 	})
 }
 

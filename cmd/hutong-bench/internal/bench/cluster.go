@@ -149,7 +149,7 @@ func (c *cluster) waitReplicated(ctx context.Context) error {
 				err = fmt.Errorf("its state is %+v", p)
 			}
 
-			return errors.Join(err, n.Ready(ctx))
+			return errors.Join(err, n.CheckReady(ctx))
 		},
 	)
 }

@@ -79,7 +79,7 @@ func (c *CatchUp) catchUp(ctx context.Context, f *nodetest.Federation, w *writer
 		return err
 	}
 
-	if _, err := receiver.WaitLeader(ctx); err != nil {
+	if _, err := receiver.WaitForLeader(ctx); err != nil {
 		return err
 	}
 

@@ -109,7 +109,7 @@ func followInbox(cfg *config.Config) { cfg.Federation.Directory = "inbox-" + cfg
 // newHostileRun admits an attacking province with the given number of anchors.
 func newHostileRun(ctx context.Context, c *cluster, anchors int) (*hostileRun, error) {
 	h := &hostileRun{cluster: c, attacker: newAttacker(c.World, anchors), flooded: map[trust.Subject]bool{}, ctx: ctx}
-	leader, err := c.own.WaitLeader(ctx)
+	leader, err := c.own.WaitForLeader(ctx)
 	if err != nil {
 		return nil, err
 	}

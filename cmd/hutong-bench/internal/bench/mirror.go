@@ -105,7 +105,7 @@ func (m *mirrorRun) run(ctx context.Context, dir string) (err error) {
 		return err
 	}
 
-	m.wire = newMeter(m.node.API())
+	m.wire = newMeter(m.node.APIAddress())
 	defer m.wire.Close()
 	defer func() {
 		if m.mirror != nil {
@@ -255,8 +255,8 @@ func expectRevoked(v *verdict.Verdict) error { return expectInvalid(v, verdict.C
 // load asks the node and the mirror about a code of each anchor, and then about the codes of the
 // busy issuers.
 func (m *mirrorRun) load(ctx context.Context) error {
-	err := (&server{address: m.node.API()}).withClients(func(node *server) error {
-		return (&server{address: m.mirror.API()}).withClients(func(mirror *server) (err error) {
+	err := (&server{address: m.node.APIAddress()}).withClients(func(node *server) error {
+		return (&server{address: m.mirror.APIAddress()}).withClients(func(mirror *server) (err error) {
 			servers := [2]*server{node, mirror}
 			if m.Cold, err = m.rates(ctx, servers, m.all, 0); err == nil {
 				m.Busy, err = m.rates(ctx, servers, m.busy, m.options.Duration)
@@ -269,7 +269,7 @@ func (m *mirrorRun) load(ctx context.Context) error {
 	m.MirrorRSS = mib(memoryOf(m.mirror.Process().Pid).peak)
 	m.options.Progress(fmt.Sprintf("per CPU second: node %.0f, mirror %.0f with at most %.0f MiB",
 		m.Busy.NodePerCPU, m.Busy.MirrorPerCPU, m.MirrorRSS))
-	return errors.Join(err, m.mirror.Exited())
+	return errors.Join(err, m.mirror.CheckAlive())
 }
 
 // rates lets the node and the mirror take turns. After a warm-up each is asked for d. If d is 0,

@@ -188,6 +188,6 @@ func (c *country) awaitData(ctx context.Context, n *localnet.Node) error {
 			}
 		}
 
-		return n.Ready(ctx)
+		return n.CheckReady(ctx)
 	}, n)
 }

@@ -59,7 +59,7 @@ func (c *country) idleNode(ctx context.Context, interval time.Duration) (float64
 		return 0, err
 	}
 
-	err = localnet.Retry(ctx, "the node to be ready", syncWithin, c.node.Ready, c.node)
+	err = localnet.Retry(ctx, "the node to be ready", syncWithin, c.node.CheckReady, c.node)
 	if err == nil {
 		err = delay.Sleep(ctx, interval/3)
 	}
@@ -89,7 +89,7 @@ func restart(ctx context.Context, n *localnet.Node, d *document) (Start, error) 
 	}
 
 	err := localnet.Retry(ctx, "a verdict of "+n.Name, syncWithin, func(context.Context) error {
-		conn, err := net.Dial("tcp", n.API())
+		conn, err := net.Dial("tcp", n.APIAddress())
 		if err != nil {
 			return err
 		}

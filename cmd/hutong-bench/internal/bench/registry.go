@@ -223,7 +223,7 @@ func (m *registryRun) waitCompactions(ctx context.Context) error {
 // one by an authority. Before each pair it appends 4 KiB to a file in the leader's data directory
 // and syncs it, as a baseline.
 func (m *registryRun) writeAlone(ctx context.Context) error {
-	leader, err := m.own.WaitLeader(ctx)
+	leader, err := m.own.WaitForLeader(ctx)
 	if err != nil {
 		return err
 	}
@@ -286,7 +286,7 @@ func (m *registryRun) restart(ctx context.Context) error {
 		f.PeakRSS = max(f.PeakRSS, mib(usage.peak))
 	}
 
-	leader, err := m.own.WaitLeader(ctx)
+	leader, err := m.own.WaitForLeader(ctx)
 	if err != nil {
 		return err
 	}
@@ -303,7 +303,7 @@ func (m *registryRun) restart(ctx context.Context) error {
 			return err
 		}
 
-		if err := localnet.Retry(ctx, "the restarted node", localnet.Timeout, n.Ready, m.own.Nodes...); err != nil {
+		if err := localnet.Retry(ctx, "the restarted node", localnet.Timeout, n.CheckReady, m.own.Nodes...); err != nil {
 			return err
 		}
 

@@ -169,7 +169,7 @@ func (w *writer) throughput(
 	var took time.Duration
 	for left := total; left > 0; left -= bulkPiece {
 		all := w.plan(senders, min(left, bulkPiece), size)
-		leader, err := c.WaitLeader(ctx)
+		leader, err := c.WaitForLeader(ctx)
 		if err != nil {
 			return 0, err
 		}

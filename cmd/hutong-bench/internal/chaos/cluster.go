@@ -156,7 +156,7 @@ func (c *cluster) close() (err error) {
 func (c *cluster) smallDisk() *node { return c.nodes[c.options.Seed%nodes] }
 
 func (c *cluster) waitReady(ctx context.Context) error {
-	return c.Await(ctx, "to be ready", localnet.Timeout, (*localnet.Node).Ready)
+	return c.Await(ctx, "to be ready", localnet.Timeout, (*localnet.Node).CheckReady)
 }
 
 // command runs hutong with the configuration of n.
@@ -194,7 +194,7 @@ func (c *cluster) agree(ctx context.Context) (a agreement, err error) {
 	err = localnet.Retry(ctx, "all nodes to have the same state", healWithin, func(ctx context.Context) error {
 		for i, n := range c.nodes {
 			p, applied, err := n.ProvinceState(ctx, code)
-			if err := errors.Join(err, n.Ready(ctx)); err != nil {
+			if err := errors.Join(err, n.CheckReady(ctx)); err != nil {
 				return err
 			}
 

@@ -157,7 +157,7 @@ func (t *injector) freeze(ctx context.Context, n *node, leads bool) error {
 		return bytes.Contains(stat, []byte(") T"))
 	}
 	if !poll(context.Background(), time.Millisecond, time.Second, suspended) {
-		if exitErr := n.Exited(); exitErr != nil {
+		if exitErr := n.CheckAlive(); exitErr != nil {
 			return exitErr
 		}
 
@@ -212,7 +212,7 @@ func (t *injector) restart(ctx context.Context, n *node) error {
 	boot := n.boot()
 	start := time.Now()
 	t.faultStats.pending.Go(func() {
-		poll(ctx, 2*time.Millisecond, math.MaxInt64, func() bool { return n.boot() != boot || n.Ready(ctx) == nil })
+		poll(ctx, 2*time.Millisecond, math.MaxInt64, func() bool { return n.boot() != boot || n.CheckReady(ctx) == nil })
 		took := time.Since(start)
 		p, _, err := n.ProvinceState(ctx, code)
 		if err != nil || n.boot() != boot {

@@ -27,7 +27,7 @@ func (t *injector) fillDisk(ctx context.Context) error {
 	n.busy.Lock()
 	defer n.busy.Unlock()
 
-	if err := n.Exited(); err != nil {
+	if err := n.CheckAlive(); err != nil {
 		return err
 	}
 
@@ -62,7 +62,7 @@ func fillUntilExit(n *node, filler string) error {
 
 	exited := poll(context.Background(), 20*time.Millisecond, exitWithin, func() bool {
 		err = fill(f)
-		return err != nil || n.Exited() != nil
+		return err != nil || n.CheckAlive() != nil
 	})
 	if err != nil {
 		return err

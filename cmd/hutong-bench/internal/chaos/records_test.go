@@ -160,7 +160,7 @@ func (r *recordsTrial) moved(ctx context.Context) error {
 
 func (r *recordsTrial) verify(n *localnet.Node, risky bool) {
 	issuer := r.Provinces[code].Authorities[0]
-	r.retry("a ready node", n.Ready)
+	r.retry("a ready node", n.CheckReady)
 	for range 5 {
 		claims := issuer.Claims()
 		v, err := n.Client.Verify(r.t.Context(), verdict.Request{Credential: issuer.Encode(claims)})

@@ -231,7 +231,7 @@ func (c *cluster) drive(ctx context.Context, o Options, h *history, t *faultStat
 	poll(ctx, calm, warmWithin, func() bool { return h.receipts.Load() >= least })
 	err := c.inject(ctx, o, h, t)
 	if err == nil {
-		err = c.Exited()
+		err = c.CheckAlive()
 	}
 
 	if err == nil {

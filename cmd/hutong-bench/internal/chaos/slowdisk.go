@@ -21,7 +21,7 @@ func (t *injector) slowDisk(ctx context.Context) error {
 
 	defer n.busy.Unlock()
 
-	if err := n.Exited(); err != nil {
+	if err := n.CheckAlive(); err != nil {
 		return err
 	}
 

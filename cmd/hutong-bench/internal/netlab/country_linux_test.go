@@ -155,7 +155,7 @@ func (c *country) startMirrors() {
 		c.mirrors = append(c.mirrors, m)
 		c.start(m)
 		c.t.Cleanup(func() {
-			if m.Running() {
+			if m.IsRunning() {
 				c.kill(m)
 			}
 		})

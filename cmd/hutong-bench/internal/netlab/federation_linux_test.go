@@ -120,7 +120,7 @@ func (f *federation) within(what string, condition func() bool) {
 	began := time.Now()
 	for !condition() {
 		for _, s := range f.sites {
-			if err := s.node.Exited(); err != nil {
+			if err := s.node.CheckAlive(); err != nil {
 				f.t.Fatal(err)
 			}
 		}

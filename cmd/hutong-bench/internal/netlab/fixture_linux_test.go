@@ -86,7 +86,7 @@ func (b *bed) startNode(host int, configFile string) *localnet.Node {
 	}
 
 	b.t.Cleanup(func() {
-		if n.Running() {
+		if n.IsRunning() {
 			_ = n.Kill() // it may have exited already
 		}
 	})

@@ -156,7 +156,7 @@ func (d *drill) settle() {
 	began := time.Now()
 	for _, m := range d.all() {
 		for i, p := range d.papers {
-			if !m.Running() {
+			if !m.IsRunning() {
 				break
 			}
 

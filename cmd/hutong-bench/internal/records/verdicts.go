@@ -93,7 +93,7 @@ func verdictMicroseconds(ctx context.Context, parent string) (float64, error) {
 			link := &http.Transport{MaxConnsPerHost: 1}
 			defer link.CloseIdleConnections()
 
-			url := "http://" + f.Nodes()[c%3].API() + "/v1/verify"
+			url := "http://" + f.Nodes()[c%3].APIAddress() + "/v1/verify"
 			for i := 0; i < each && err == nil; i++ {
 				request := trusttest.Must(http.NewRequestWithContext(
 					ctx,

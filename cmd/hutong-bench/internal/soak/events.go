@@ -45,7 +45,7 @@ func (w *world) injectFault(ctx context.Context) error {
 
 	w.faults++
 	m := w.up()[w.faults%len(w.up())]
-	leader, err := m.cluster().WaitLeader(ctx)
+	leader, err := m.cluster().WaitForLeader(ctx)
 	if err != nil {
 		return err
 	}

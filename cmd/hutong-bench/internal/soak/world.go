@@ -69,7 +69,7 @@ func (w *world) change(f func()) {
 
 // awake returns the nodes that can respond.
 func (m *member) awake() []*server {
-	return slices.DeleteFunc(slices.Clone(m.servers), func(s *server) bool { return !s.Running() || s.frozen })
+	return slices.DeleteFunc(slices.Clone(m.servers), func(s *server) bool { return !s.IsRunning() || s.frozen })
 }
 
 // cluster returns those nodes as a cluster. A search for the leader would wait for a frozen node.
@@ -138,7 +138,7 @@ func (w *world) settle(ctx context.Context) error {
 			}
 		}
 
-		return localnet.Parallel(all, func(s *server) error { return s.Ready(ctx) })
+		return localnet.Parallel(all, func(s *server) error { return s.CheckReady(ctx) })
 	})
 	if err != nil {
 		return err

@@ -69,7 +69,7 @@ func install(packed province.Packed, dir string, n *localnet.Node) error {
 	}
 
 	n.ConfigFile = filepath.Join(dir, config.NodeFile)
-	n.Pin = packed.Pin
+	n.ConfigPin = packed.Pin
 	if err := n.Load(); err != nil || packed.Passphrase == "" {
 		return err
 	}
