@@ -236,7 +236,7 @@ func TestBehindNginx(t *testing.T) {
 		over := func(kbits int) *client.Client {
 			line := root.from(workstation)
 			transport := line.Transport.(*http.Transport)
-			transport.DialContext = memnet.Slow(transport.DialContext, kbits)
+			transport.DialContext = memnet.Throttle(transport.DialContext, kbits)
 			return trusttest.Must(client.New(root.URL, client.Config{HTTP: line}))
 		}
 

@@ -50,7 +50,7 @@ func newSite(t *testing.T, self api.Responder) *site {
 	if network == nil {
 		s.Server = httptest.NewServer(s)
 	} else {
-		s.Server = network.Server(s)
+		s.Server = network.NewUnstartedServer(s)
 		s.Start()
 	}
 

@@ -41,7 +41,7 @@ func TestMovingUploadIsNotAbandoned(t *testing.T) {
 					judges(verdict.Valid)(w, r)
 				})
 
-				client := openWith(t, memnet.Slow(network.DialContext, c.kbits), first.URL+","+second.URL)
+				client := openWith(t, memnet.Throttle(network.DialContext, c.kbits), first.URL+","+second.URL)
 				settle(t, client)
 				first.with(func() { first.delay = 3 * time.Second })
 				v, err := client.Verify(t.Context(), fileOf(api.MaxFileBytes))

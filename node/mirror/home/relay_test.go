@@ -146,7 +146,7 @@ func TestRelayCarriesOnlyTheOfficesCredential(t *testing.T) {
 func TestRelayOfAFileOnASlowLink(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		network := memnet.New()
-		node := network.Server(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		node := network.NewUnstartedServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 			n, _ := io.Copy(io.Discard, r.Body)
 			fmt.Fprint(w, n)
 		}))
@@ -154,7 +154,7 @@ func TestRelayOfAFileOnASlowLink(t *testing.T) {
 		node.Start()
 		defer node.Close()
 
-		link := &http.Transport{DialContext: memnet.Slow(network.DialContext, 1000)}
+		link := &http.Transport{DialContext: memnet.Throttle(network.DialContext, 1000)}
 		node.Client().Transport = link
 		r := httptest.NewRequest(
 			http.MethodPost,

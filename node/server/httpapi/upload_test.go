@@ -98,7 +98,7 @@ func (s *uploadServer) dial(host byte) net.Conn {
 
 func (s *uploadServer) line(host byte, kbits int) *http.Client {
 	dial := func(context.Context, string, string) (net.Conn, error) { return s.dial(host), nil }
-	return &http.Client{Transport: &http.Transport{DialContext: memnet.Slow(dial, kbits), DisableKeepAlives: true}}
+	return &http.Client{Transport: &http.Transport{DialContext: memnet.Throttle(dial, kbits), DisableKeepAlives: true}}
 }
 
 // verify sends a broken ZIP file, and fails unless the node judges it.

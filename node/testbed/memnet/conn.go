@@ -19,7 +19,7 @@ type pipe struct {
 	wake     chan struct{}
 }
 
-func (p *pipe) change(f func()) {
+func (p *pipe) updateAndWake(f func()) {
 	p.mu.Lock()
 	f()
 	p.mu.Unlock()
@@ -29,23 +29,23 @@ func (p *pipe) change(f func()) {
 	}
 }
 
-func (p *pipe) close() { p.change(func() { p.closed = true }) }
+func (p *pipe) close() { p.updateAndWake(func() { p.closed = true }) }
 
 type conn struct {
-	from, to      *Host
-	in, out       *pipe
-	local, remote net.Addr
+	localHost, remoteHost *Host
+	readPipe, writePipe   *pipe
+	localAddr, remoteAddr net.Addr
 }
 
 func (c *conn) Read(b []byte) (int, error) {
-	for p := c.in; ; {
+	for p := c.readPipe; ; {
 		p.mu.Lock()
 		n := copy(b, p.data)
 		p.data = p.data[n:]
 		closed := p.closed
 		deadline := p.deadline
 		p.mu.Unlock()
-		var late <-chan time.Time
+		var timeout <-chan time.Time
 		switch {
 		case n > 0 || len(b) == 0:
 			return n, nil
@@ -54,23 +54,23 @@ func (c *conn) Read(b []byte) (int, error) {
 		case !deadline.IsZero() && time.Until(deadline) <= 0:
 			return 0, os.ErrDeadlineExceeded
 		case !deadline.IsZero():
-			late = time.After(time.Until(deadline))
+			timeout = time.After(time.Until(deadline))
 		}
 
 		select {
 		case <-p.wake:
-		case <-late:
+		case <-timeout:
 		}
 	}
 }
 
 func (c *conn) Write(b []byte) (n int, err error) {
-	c.out.change(func() {
-		if c.out.closed {
+	c.writePipe.updateAndWake(func() {
+		if c.writePipe.closed {
 			err = &net.OpError{Op: "write", Net: "tcp", Err: syscall.EPIPE}
 		} else {
 			n = len(b)
-			c.out.data = append(c.out.data, b...)
+			c.writePipe.data = append(c.writePipe.data, b...)
 		}
 	})
 
@@ -78,25 +78,25 @@ func (c *conn) Write(b []byte) (n int, err error) {
 }
 
 func (c *conn) Close() error {
-	c.in.change(func() {
-		c.in.closed = true
-		c.in.data = nil
+	c.readPipe.updateAndWake(func() {
+		c.readPipe.closed = true
+		c.readPipe.data = nil
 	})
 
-	c.out.close()
-	c.from.Network.mu.Lock()
-	defer c.from.Network.mu.Unlock()
+	c.writePipe.close()
+	c.localHost.Network.mu.Lock()
+	defer c.localHost.Network.mu.Unlock()
 
-	delete(c.from.Network.conns, c)
+	delete(c.localHost.Network.conns, c)
 	return nil
 }
 
 func (c *conn) SetReadDeadline(t time.Time) error {
-	c.in.change(func() { c.in.deadline = t })
+	c.readPipe.updateAndWake(func() { c.readPipe.deadline = t })
 	return nil
 }
 
 func (c *conn) SetDeadline(t time.Time) error    { return c.SetReadDeadline(t) }
 func (c *conn) SetWriteDeadline(time.Time) error { return nil }
-func (c *conn) LocalAddr() net.Addr              { return c.local }
-func (c *conn) RemoteAddr() net.Addr             { return c.remote }
+func (c *conn) LocalAddr() net.Addr              { return c.localAddr }
+func (c *conn) RemoteAddr() net.Addr             { return c.remoteAddr }

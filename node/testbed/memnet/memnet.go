@@ -1,6 +1,6 @@
-// Package memnet is a network in memory, for tests that run in fake time with testing/synctest. The
-// fake clock advances only while all goroutines of the test (its bubble) wait for each other, so a
-// goroutine that waits on a real socket would stop it.
+// Package memnet is an in-memory network, for tests that run in fake time with testing/synctest.
+// The fake clock advances only while all goroutines of the test (its bubble) wait for each other,
+// so a goroutine that waits on a real socket would stop it.
 //
 // Connections behave like TCP without delay or loss, and a write never blocks, except after
 // DialUnbuffered. An address is an IP address and a port; there are no names. All methods are safe
@@ -20,11 +20,11 @@ import (
 // A Network connects hosts. Its own Listen and Dial are those of a host that no network partition
 // affects, such as the test's.
 type Network struct {
-	mu        sync.Mutex
-	listeners map[netip.AddrPort]*listener
-	conns     map[*conn]bool // the dialling ends
-	dials     int
-	ports     int // the number handed out
+	mu                 sync.Mutex
+	listeners          map[netip.AddrPort]*listener
+	conns              map[*conn]bool // the dialling ends
+	dialCount          int
+	allocatedPortCount int
 }
 
 // firstPort is above the ports that a test may choose itself, and below those of the dialling ends.
@@ -35,14 +35,14 @@ func New() *Network {
 	return &Network{listeners: map[netip.AddrPort]*listener{}, conns: map[*conn]bool{}}
 }
 
-// Ports returns count ports that it has not returned before. It never fails.
-func (n *Network) Ports(count int) (ports []int, _ error) {
+// AllocatePorts returns count ports that it has not returned before. It never fails.
+func (n *Network) AllocatePorts(count int) (ports []int, _ error) {
 	n.mu.Lock()
 	defer n.mu.Unlock()
 
 	for range count {
-		ports = append(ports, firstPort+n.ports)
-		n.ports++
+		ports = append(ports, firstPort+n.allocatedPortCount)
+		n.allocatedPortCount++
 	}
 
 	return ports, nil
@@ -63,9 +63,9 @@ func (n *Network) DialContext(ctx context.Context, _, address string) (net.Conn,
 	return n.Dial(ctx, address)
 }
 
-// Server returns an HTTP server on a new port. The caller starts and closes it, as after
-// httptest.NewUnstartedServer.
-func (n *Network) Server(h http.Handler) *httptest.Server {
+// NewUnstartedServer returns an HTTP server on a new port. The caller starts and closes it, as
+// after httptest.NewUnstartedServer.
+func (n *Network) NewUnstartedServer(h http.Handler) *httptest.Server {
 	l, _ := n.Listen("127.0.0.1:0")                                        // a new port is free
 	return &httptest.Server{Listener: l, Config: &http.Server{Handler: h}} //nolint:gosec // only tests connect
 }
@@ -87,12 +87,13 @@ func (h *Host) Side() int {
 	return h.side
 }
 
-func (h *Host) reaches(other *Host) bool {
+func (h *Host) canReach(other *Host) bool {
 	return h.side == other.side || h.side == 0 || other.side == 0
 }
 
-// Move puts hosts on other sides and breaks the connections that cross.
-func (n *Network) Move(sides map[*Host]int) {
+// Partition moves hosts to the given sides, and breaks the connections that cross the network
+// partition.
+func (n *Network) Partition(sides map[*Host]int) {
 	n.mu.Lock()
 	defer n.mu.Unlock()
 
@@ -101,9 +102,9 @@ func (n *Network) Move(sides map[*Host]int) {
 	}
 
 	for c := range n.conns {
-		if !c.from.reaches(c.to) {
-			c.in.close()
-			c.out.close()
+		if !c.localHost.canReach(c.remoteHost) {
+			c.readPipe.close()
+			c.writePipe.close()
 			delete(n.conns, c)
 		}
 	}
@@ -112,25 +113,25 @@ func (n *Network) Move(sides map[*Host]int) {
 // Listen listens at address. Port 0 means a new port. It fails if the address is malformed or in use.
 func (h *Host) Listen(address string) (net.Listener, error) {
 	n := h.Network
-	at, err := netip.ParseAddrPort(address)
+	addrPort, err := netip.ParseAddrPort(address)
 	if err != nil {
 		return nil, &net.OpError{Op: "listen", Net: "tcp", Err: err}
 	}
 
-	if at.Port() == 0 {
-		ports, _ := n.Ports(1)
-		at = netip.AddrPortFrom(at.Addr(), uint16(ports[0])) //nolint:gosec // no test takes 55,000 ports
+	if addrPort.Port() == 0 {
+		ports, _ := n.AllocatePorts(1)
+		addrPort = netip.AddrPortFrom(addrPort.Addr(), uint16(ports[0])) //nolint:gosec // no test takes 55,000 ports
 	}
 
 	n.mu.Lock()
 	defer n.mu.Unlock()
 
-	if n.listeners[at] != nil {
-		return nil, &net.OpError{Op: "listen", Net: "tcp", Addr: net.TCPAddrFromAddrPort(at), Err: syscall.EADDRINUSE}
+	if n.listeners[addrPort] != nil {
+		return nil, &net.OpError{Op: "listen", Net: "tcp", Addr: net.TCPAddrFromAddrPort(addrPort), Err: syscall.EADDRINUSE}
 	}
 
-	l := &listener{host: h, at: at, queue: make(chan net.Conn, backlog)}
-	n.listeners[at] = l
+	l := &listener{host: h, addrPort: addrPort, acceptQueue: make(chan net.Conn, backlog)}
+	n.listeners[addrPort] = l
 	return l, nil
 }
 
@@ -141,19 +142,19 @@ func (h *Host) Dial(_ context.Context, address string) (net.Conn, error) {
 	n.mu.Lock()
 	defer n.mu.Unlock()
 
-	at, _ := netip.ParseAddrPort(address) // nobody listens at a malformed address
-	l := n.listeners[at]
-	if l == nil || !h.reaches(l.host) || len(l.queue) == cap(l.queue) {
-		return nil, &net.OpError{Op: "dial", Net: "tcp", Addr: net.TCPAddrFromAddrPort(at), Err: syscall.ECONNREFUSED}
+	addrPort, _ := netip.ParseAddrPort(address) // nobody listens at a malformed address
+	l := n.listeners[addrPort]
+	if l == nil || !h.canReach(l.host) || len(l.acceptQueue) == cap(l.acceptQueue) {
+		return nil, &net.OpError{Op: "dial", Net: "tcp", Addr: net.TCPAddrFromAddrPort(addrPort), Err: syscall.ECONNREFUSED}
 	}
 
-	n.dials++
-	local := &net.TCPAddr{IP: at.Addr().AsSlice(), Port: 32768 + n.dials%32768}
-	there := &pipe{wake: make(chan struct{}, 1)}
-	back := &pipe{wake: make(chan struct{}, 1)}
-	c := &conn{from: h, to: l.host, in: back, out: there, local: local, remote: l.Addr()}
+	n.dialCount++
+	local := &net.TCPAddr{IP: addrPort.Addr().AsSlice(), Port: 32768 + n.dialCount%32768}
+	toServer := &pipe{wake: make(chan struct{}, 1)}
+	toClient := &pipe{wake: make(chan struct{}, 1)}
+	c := &conn{localHost: h, remoteHost: l.host, readPipe: toClient, writePipe: toServer, localAddr: local, remoteAddr: l.Addr()}
 	n.conns[c] = true
-	l.queue <- &conn{from: l.host, to: h, in: there, out: back, local: l.Addr(), remote: local}
+	l.acceptQueue <- &conn{localHost: l.host, remoteHost: h, readPipe: toServer, writePipe: toClient, localAddr: l.Addr(), remoteAddr: local}
 	return c, nil
 }
 
@@ -161,15 +162,15 @@ func (h *Host) Dial(_ context.Context, address string) (net.Conn, error) {
 const backlog = 4096
 
 type listener struct {
-	host  *Host
-	at    netip.AddrPort
-	queue chan net.Conn
+	host        *Host
+	addrPort    netip.AddrPort
+	acceptQueue chan net.Conn
 }
 
-func (l *listener) Addr() net.Addr { return net.TCPAddrFromAddrPort(l.at) }
+func (l *listener) Addr() net.Addr { return net.TCPAddrFromAddrPort(l.addrPort) }
 
 func (l *listener) Accept() (net.Conn, error) {
-	if c, ok := <-l.queue; ok {
+	if c, ok := <-l.acceptQueue; ok {
 		return c, nil
 	}
 
@@ -179,13 +180,13 @@ func (l *listener) Accept() (net.Conn, error) {
 func (l *listener) Close() error {
 	n := l.host.Network
 	n.mu.Lock()
-	if n.listeners[l.at] == l {
-		delete(n.listeners, l.at)
-		close(l.queue)
+	if n.listeners[l.addrPort] == l {
+		delete(n.listeners, l.addrPort)
+		close(l.acceptQueue)
 	}
 
 	n.mu.Unlock()
-	for c := range l.queue {
+	for c := range l.acceptQueue {
 		c.Close()
 	}
 

@@ -10,34 +10,34 @@ import (
 // A DialFunc opens a connection, like http.Transport.DialContext.
 type DialFunc = func(ctx context.Context, network, address string) (net.Conn, error)
 
-// Slow returns dial with connections that each send kbits kilobits a second. They receive at full
-// speed.
-func Slow(dial DialFunc, kbits int) DialFunc {
+// Throttle wraps dial so that each connection sends kbps kilobits per second. The connections
+// receive at full speed.
+func Throttle(dial DialFunc, kbps int) DialFunc {
 	return func(ctx context.Context, network, address string) (net.Conn, error) {
 		conn, err := dial(ctx, network, address)
 		if err != nil {
 			return nil, err
 		}
 
-		return slowConn{conn, 8 * time.Millisecond / time.Duration(kbits)}, nil
+		return throttledConn{conn, 8 * time.Millisecond / time.Duration(kbps)}, nil
 	}
 }
 
-type slowConn struct {
+type throttledConn struct {
 	net.Conn
-	perByte time.Duration
+	delayPerByte time.Duration
 }
 
-func (c slowConn) Write(b []byte) (sent int, _ error) {
+func (c throttledConn) Write(b []byte) (written int, _ error) {
 	for piece := range slices.Chunk(b, 8<<10) {
 		n, err := c.Conn.Write(piece)
-		sent += n
+		written += n
 		if err != nil {
-			return sent, err
+			return written, err
 		}
 
-		time.Sleep(time.Duration(n) * c.perByte)
+		time.Sleep(time.Duration(n) * c.delayPerByte)
 	}
 
-	return sent, nil
+	return written, nil
 }

@@ -4,15 +4,15 @@ import "net"
 
 // DialUnbuffered connects to l from an IP address. Unlike with Dial, each write waits until the
 // other end has read it, so a test can be a slow reader. l must be an open listener of a Network.
-func DialUnbuffered(l net.Listener, from net.IP) net.Conn {
-	here, there := net.Pipe()
-	l.(*listener).queue <- &unbuffered{there, from}
-	return here
+func DialUnbuffered(l net.Listener, clientIP net.IP) net.Conn {
+	clientConn, serverConn := net.Pipe()
+	l.(*listener).acceptQueue <- &unbufferedConn{serverConn, clientIP}
+	return clientConn
 }
 
-type unbuffered struct {
+type unbufferedConn struct {
 	net.Conn
-	from net.IP
+	remoteIP net.IP
 }
 
-func (c *unbuffered) RemoteAddr() net.Addr { return &net.TCPAddr{IP: c.from, Port: 1} }
+func (c *unbufferedConn) RemoteAddr() net.Addr { return &net.TCPAddr{IP: c.remoteIP, Port: 1} }

@@ -83,7 +83,7 @@ func (w *world) stopNode() bool {
 // isolate cuts a node off from all others.
 func (w *world) isolate(n *member) {
 	w.notef("%s is cut off", n.name)
-	w.network.Move(map[*memnet.Host]int{n.host: 10 + len(w.history)})
+	w.network.Partition(map[*memnet.Host]int{n.host: 10 + len(w.history)})
 }
 
 func (w *world) startNode() bool {

@@ -244,7 +244,7 @@ func (w *world) divide(side func(*member) int) {
 		sides[n.host] = side(n)
 	}
 
-	w.network.Move(sides)
+	w.network.Partition(sides)
 }
 
 // expect waits until every endpoint at every admitted node gives the model's answer about l. It

@@ -42,5 +42,5 @@ func (f *Federation) Ports(n int) ([]int, error) {
 		return freeports.Allocate(n)
 	}
 
-	return f.Network.Ports(n)
+	return f.Network.AllocatePorts(n)
 }

@@ -41,7 +41,7 @@ func (r *Resolver) Start(network *memnet.Network, dir string) error {
 	}
 
 	authority := trusttest.AuthorityCode(r.Province, 1)
-	r.server = network.Server(http.HandlerFunc(func(w http.ResponseWriter, req *http.Request) {
+	r.server = network.NewUnstartedServer(http.HandlerFunc(func(w http.ResponseWriter, req *http.Request) {
 		var in adapter.ResolveRequest
 		if json.NewDecoder(req.Body).Decode(&in) != nil {
 			w.WriteHeader(http.StatusBadRequest)

@@ -114,7 +114,7 @@ func TestMirrorWhoseUpstreamHangs(t *testing.T) {
 			return nil
 		}
 
-		link := w.Network.Server(http.HandlerFunc(func(out http.ResponseWriter, r *http.Request) {
+		link := w.Network.NewUnstartedServer(http.HandlerFunc(func(out http.ResponseWriter, r *http.Request) {
 			r.Header["X-Forwarded-For"] = nil // the node would demand a token
 			proxy.ServeHTTP(out, r)
 		}))

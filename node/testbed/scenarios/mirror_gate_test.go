@@ -38,7 +38,7 @@ func TestRevocationPassesADirectory(t *testing.T) {
 		out := t.TempDir()
 		in := t.TempDir()
 		gate := filestest.NewGate(filestest.GateConfig{SourceDir: out, DestDir: in})
-		web := f.Network.Server(http.StripPrefix(files.URLPath, http.FileServer(http.Dir(out))))
+		web := f.Network.NewUnstartedServer(http.StripPrefix(files.URLPath, http.FileServer(http.Dir(out))))
 		web.Start()
 		t.Cleanup(web.Close)
 		start := func(name, publish, upstream string) *nodetest.Node {

@@ -58,7 +58,7 @@ func TestALocalNumberFromAnotherProvince(t *testing.T) {
 
 		front := &numbering{number: "440300202000000001"}
 		network := memnet.New()
-		server := network.Server(adapter.Handler(
+		server := network.NewUnstartedServer(adapter.Handler(
 			front,
 			func(string) bool { return true },
 			slog.New(slog.DiscardHandler),
@@ -179,7 +179,7 @@ func Test512QueriesReachAStoreAtOnce(t *testing.T) {
 		store := &crowded{full: make(chan struct{})}
 		store.missing.Store(open)
 		network := memnet.New()
-		server := network.Server(adapter.Handler(
+		server := network.NewUnstartedServer(adapter.Handler(
 			store,
 			func(string) bool { return true },
 			slog.New(slog.DiscardHandler),
