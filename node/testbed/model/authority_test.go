@@ -57,7 +57,7 @@ var statuses = []string{
 const maxEvents = 10
 
 func describe(f *model.Fact) string {
-	text := fmt.Sprintf("%s %s since %s", f.About, f.Status, trust.Time(f.Since))
+	text := fmt.Sprintf("%s %s since %s", f.Subject, f.Status, trust.Time(f.EffectiveAt))
 	if f.Expires != 0 {
 		text += fmt.Sprint(", expires ", trust.Time(f.Expires))
 	}
@@ -103,17 +103,17 @@ func (w *world) draftEvent(keep func(*licence) bool) *draft {
 	w.touch(l)
 	l.drafts++
 	f := model.Fact{
-		Kind:     model.Event,
-		Province: l.home().name(),
-		About:    l.truth.Licence,
-		Status:   pick(w, "status", statuses),
-		Since:    int64(now()),
+		Kind:        model.Event,
+		Province:    l.home().name(),
+		Subject:     l.truth.Licence,
+		Status:      pick(w, "status", statuses),
+		EffectiveAt: int64(now()),
 	}
 	if w.chance("late", 15) {
-		f.Since -= int64(w.number("seconds", 60))
+		f.EffectiveAt -= int64(w.number("seconds", 60))
 	}
 
-	if !model.Final(f.Status) && w.chance("expires", 50) && !l.truth.File {
+	if !model.IsFinal(f.Status) && w.chance("expires", 50) && !l.truth.IsFile {
 		f.Expires = int64(pick(w, "end", []trust.Time{
 			now() + 3,
 			now() + 20,
@@ -151,18 +151,18 @@ func (w *world) meanwhile(p *province) {
 
 // inForce reports whether the log has nothing against l.
 func (w *world) inForce(l *licence) bool {
-	return w.truth.Healed(l.home().nodes[0].truth, l.truth, model.Status, int64(now())) == model.Valid
+	return w.truth.HealedAnswers(l.home().nodes[0].truth, l.truth, model.ScopeStatus, int64(now())) == model.Valid
 }
 
 // inLog reports whether the log surely has an event.
 func (w *world) inLog(e loggedEvent) bool {
-	return !e.fact.Open() && slices.Contains(w.truth.Facts(), e.fact)
+	return !e.fact.IsOpen() && slices.Contains(w.truth.Facts(), e.fact)
 }
 
 // correction reverses a final event whose position is known.
 func (w *world) correction() bool {
 	final := func(e loggedEvent) bool {
-		return model.Final(e.fact.Status) && w.inLog(e) && !slices.Contains(w.moved, e.fact)
+		return model.IsFinal(e.fact.Status) && w.inLog(e) && !slices.Contains(w.moved, e.fact)
 	}
 
 	d := w.draftEvent(func(l *licence) bool {
@@ -186,7 +186,7 @@ func (w *world) correction() bool {
 
 // json returns the request for the operator to sign. The reason lets settle recognize the event.
 func (d *draft) json(reason string) object {
-	e := object{"status": cmp.Or(d.fact.Asked, d.fact.Status), "effective": trust.Time(d.fact.Since), "reason": reason}
+	e := object{"status": cmp.Or(d.fact.RequestedStatus, d.fact.Status), "effective": trust.Time(d.fact.EffectiveAt), "reason": reason}
 	for name, value := range d.name {
 		e[name] = value
 	}
@@ -214,7 +214,7 @@ func (d *draft) event(reason string) statuslog.Event {
 		Kind:      statuslog.KindCredential,
 		Status:    must(statuslog.ParseStatus(d.fact.Status)),
 		Reason:    reason,
-		Effective: trust.Time(d.fact.Since),
+		Effective: trust.Time(d.fact.EffectiveAt),
 		Expires:   trust.Time(d.fact.Expires),
 	}
 	if d.target != nil {
@@ -247,7 +247,7 @@ func (d *draft) event(reason string) statuslog.Event {
 func (w *world) submit(d *draft) {
 	a := d.by
 	n := pick(w, "node", running(d.by.home.nodes))
-	f := w.truth.State(d.fact)
+	f := w.truth.StateFact(d.fact)
 	w.notef("%s states: %s, as %v", a.ID, describe(f), d.name)
 	q := request{route: "POST /v1/status-batches", token: a.Token, body: d.json(label(f))}
 	wait := w.chance("wait", 60)
@@ -354,7 +354,7 @@ func (w *world) proposal() bool {
 	}
 
 	w.notef("an officer proposes: %s", describe(&d.fact))
-	if p := w.propose(pick(w, "node", running(d.by.home.nodes)), d, w.truth.State(d.fact)); p != nil {
+	if p := w.propose(pick(w, "node", running(d.by.home.nodes)), d, w.truth.StateFact(d.fact)); p != nil {
 		w.proposals = append(w.proposals, p)
 	}
 
@@ -395,11 +395,11 @@ func (w *world) certificateDraft(by *authority, about *anchor, status string) *d
 	return &draft{
 		by: by,
 		fact: model.Fact{
-			Kind:     model.Certificate,
-			Province: by.home.name(),
-			About:    about.id,
-			Status:   status,
-			Since:    int64(since),
+			Kind:        model.Certificate,
+			Province:    by.home.name(),
+			Subject:     about.id,
+			Status:      status,
+			EffectiveAt: int64(since),
 		},
 		name: object{
 			"kind":    "certificate",
@@ -433,7 +433,7 @@ func (w *world) foreignCertificateEvent() bool {
 	others := where(a.authority.home.authorities, func(other *authority) bool { return other != a.authority })
 	by := others[w.number("authority", 4)/3] // mostly the one that lists the CA
 	d := w.certificateDraft(by, a, "revoked")
-	d.fact.About += ", which is not its own," // so the fact concerns no credential
+	d.fact.Subject += ", which is not its own," // so the fact concerns no credential
 	w.submit(d)
 	return true
 }

@@ -33,7 +33,7 @@ type table struct {
 	rows, backup map[*licence]model.Row
 	seen         map[*licence]bool        // by a complete pass with the present state directory
 	read         map[*licence][]model.Row // the rows that passes may have read, in order
-	causes       map[*model.Fact]int64    // see model.World.FromTable
+	causes       map[*model.Fact]int64    // see model.World.CheckFromTable
 	anchors      []list.Anchor            // of the trust list that the connector has read last
 
 	keysBySubject map[trust.Subject]string // the licence keys to which the connector has linked files
@@ -60,14 +60,14 @@ func (a *authority) connectorDir() string { return filepath.Join(a.home.dir, "sy
 // its anchor for that, which a restored cluster may lack. The connector then reports the row, and
 // withholds the issuer heartbeat if it is adverse.
 func (t *table) names(l *licence) bool {
-	return !l.truth.File || slices.ContainsFunc(t.anchors, func(a list.Anchor) bool { return a.ID == l.anchor.id })
+	return !l.truth.IsFile || slices.ContainsFunc(t.anchors, func(a list.Anchor) bool { return a.ID == l.anchor.id })
 }
 
 func (t *table) Read(_ context.Context, _ time.Time, each func(*rows.Row) error) (rows.Result, error) {
 	for l, row := range t.rows {
 		r := rows.Row{Dated: true}
-		if l.truth.File {
-			r.Fields[rows.Licence] = l.truth.Shows
+		if l.truth.IsFile {
+			r.Fields[rows.Licence] = l.truth.ShownLicence
 			r.Fields[rows.Path] = l.exportFile()
 		} else {
 			r.Fields[rows.Identifier] = l.identifier
@@ -88,7 +88,7 @@ func (t *table) Read(_ context.Context, _ time.Time, each func(*rows.Row) error)
 		}
 
 		r.Fields[rows.Status] = row.Status
-		r.Fields[rows.Changed] = time.Unix(row.Changed, 0).Format(time.RFC3339)
+		r.Fields[rows.Changed] = time.Unix(row.ChangedAt, 0).Format(time.RFC3339)
 		if err := each(&r); err != nil {
 			return rows.Result{}, err
 		}
@@ -137,7 +137,7 @@ func (t *table) rowOf(l *licence, status string) model.Row {
 		// A restore to an older valid row does not take back a reinstatement that an interrupted
 		// pass has read.
 		if validSince = validSince && earlier.Status == "valid"; validSince {
-			row.Changed = max(row.Changed, earlier.Changed)
+			row.ChangedAt = max(row.ChangedAt, earlier.ChangedAt)
 		}
 	}
 
@@ -168,11 +168,11 @@ func (w *world) changeTable(l *licence) {
 			t.backup = maps.Clone(t.rows)
 		}
 
-		row := model.Row{Status: word, Changed: int64(now())}
+		row := model.Row{Status: word, ChangedAt: int64(now())}
 		if word == "valid" && l.file == nil {
 			row.Expires = w.someExpiry()
 		} else if word == "suspended" && w.chance("backdated", 60) {
-			row.Effective = row.Changed - 60
+			row.Effective = row.ChangedAt - 60
 		}
 
 		t.rows[l] = row
@@ -250,7 +250,7 @@ func (w *world) pass(a *authority, dir string) {
 		w.outcomes.add("operations", "pass of a connector", "refused")
 		for l, row := range t.rows {
 			if row.Status == "gibberish" { // or no pass would ever succeed
-				t.rows[l] = model.Row{Status: "suspended", Changed: int64(now())}
+				t.rows[l] = model.Row{Status: "suspended", ChangedAt: int64(now())}
 			}
 		}
 	case err != nil:
@@ -281,7 +281,7 @@ func (w *world) pass(a *authority, dir string) {
 			}
 
 			for lower := l.lower; lower != nil && replaces(t.rows[l]); lower = lower.lower {
-				if w.truth.Restored(lower.truth.Licence, l.truth.Licence) {
+				if w.truth.IsRestored(lower.truth.Licence, l.truth.Licence) {
 					continue // it follows its own row
 				}
 
@@ -311,7 +311,7 @@ func (t tap) RoundTrip(r *http.Request) (*http.Response, error) {
 		var heartbeat api.IssuerHeartbeat
 		check(json.Unmarshal(body, &heartbeat))
 		if heartbeat.Action == "" {
-			t.truth.IssuerHeartbeat(t.by.Code, int64(now()))
+			t.truth.RecordHeartbeat(t.by.Code, int64(now()))
 		}
 	}
 
@@ -378,48 +378,48 @@ func (t tap) stateEvent(e *api.Event) (about *licence, _ *model.Fact, wrong erro
 	table := t.by.table
 	key, isKey := table.keysBySubject[*e.Subject]
 	named := where(t.licences, func(l *licence) bool {
-		return !l.truth.Forged && slices.Contains(l.subjects(l.home().subjectKeys), *e.Subject)
+		return !l.truth.IsForged && slices.Contains(l.subjects(l.home().subjectKeys), *e.Subject)
 	})
 	if (len(named) == 0 && !isKey) || *e.Effective == statuslog.MinEffectiveTime {
 		return nil, nil, nil
 	}
 
 	f := model.Fact{
-		Kind:     model.Event,
-		Province: t.by.home.name(),
-		Status:   e.Status,
-		Since:    int64(*e.Effective),
-		Expires:  int64(e.Expires),
+		Kind:        model.Event,
+		Province:    t.by.home.name(),
+		Status:      e.Status,
+		EffectiveAt: int64(*e.Effective),
+		Expires:     int64(e.Expires),
 	}
 	var row model.Row
 	switch {
 	case isKey:
-		f.About = key
+		f.Subject = key
 		wrong = t.checkKeyEvent(table, f)
 	case e.Kind == "affirmation":
 		l := named[0]
 		l.drafts++
 		f.Kind = model.Affirmation
-		f.About = l.truth.Licence
+		f.Subject = l.truth.Licence
 		f.Expires = int64(must(statement.LoggedExpiry(e.Expires)))
-		f.Links = true // every row of a file has an identifier or a licence key
+		f.LinksLicence = true // every row of a file has an identifier or a licence key
 		row, wrong = t.findCause(l, f)
 		if l.hasLicenceKey() && e.Licence != nil {
-			wrong = errors.Join(wrong, table.noteKeySubject(l.truth.Shows, *e.Licence))
+			wrong = errors.Join(wrong, table.noteKeySubject(l.truth.ShownLicence, *e.Licence))
 		}
 
 	default:
 		about = named[0]
 		about.drafts++
-		f.About = about.truth.Licence
+		f.Subject = about.truth.Licence
 		row, wrong = t.findCause(about, f)
 	}
 
 	t.notef("the connector states: %s", describe(&f))
-	stated := t.truth.State(f)
+	stated := t.truth.StateFact(f)
 	table.causes[stated] = 0
 	if row.Status != "valid" { // a deleted row has no time
-		table.causes[stated] = row.Changed
+		table.causes[stated] = row.ChangedAt
 	}
 
 	return about, stated, wrong
@@ -429,8 +429,8 @@ func (t tap) stateEvent(e *api.Event) (about *licence, _ *model.Fact, wrong erro
 func (t tap) findCause(l *licence, f model.Fact) (model.Row, error) {
 	table := t.by.table
 	row := table.rowOf(l, f.Status)
-	row.Later = l.lower != nil
-	err := t.truth.FromTable(f, row, table.causes)
+	row.IsLaterVersion = l.lower != nil
+	err := t.truth.CheckFromTable(f, row, table.causes)
 
 	// Contradictory rows state no status. As with a deleted row, "other" ends when the defect does.
 	if laterRow, has := table.rows[l.later]; has && f.Status == "other" && laterRow.Status != row.Status {
@@ -442,7 +442,7 @@ func (t tap) findCause(l *licence, f model.Fact) (model.Row, error) {
 	}
 
 	row = table.rowOf(l.later, f.Status)
-	err = t.truth.FromTable(f, row, table.causes)
+	err = t.truth.CheckFromTable(f, row, table.causes)
 	if f.Kind == model.Affirmation {
 		err = errors.Join(err, t.truth.CheckRestriction(l.truth, f))
 	}

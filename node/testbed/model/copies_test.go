@@ -67,12 +67,12 @@ func (w *world) loseRevocation(history func(w *world, p *province, revoke func()
 	w.heal()
 	history(w, p, func() {
 		d := &draft{by: l.authority(), licence: l, name: l.name(false)}
-		f := w.truth.State(model.Fact{
-			Kind:     model.Event,
-			Province: p.name(),
-			About:    l.truth.Licence,
-			Status:   "revoked",
-			Since:    int64(now()),
+		f := w.truth.StateFact(model.Fact{
+			Kind:        model.Event,
+			Province:    p.name(),
+			Subject:     l.truth.Licence,
+			Status:      "revoked",
+			EffectiveAt: int64(now()),
 		})
 		d.fact = *f
 		w.calm = false
@@ -94,7 +94,7 @@ func (w *world) loseRevocation(history func(w *world, p *province, revoke func()
 	w.heal()
 	w.expect(l)
 	for _, v := range w.ask(l, cheapEndpoints[:1]) {
-		if v.Says != model.Invalid {
+		if v.Answer != model.Invalid {
 			w.failf("the revocation is lost:%v", v)
 		}
 	}

@@ -58,8 +58,8 @@ func askCode(v *visit) {
 	}
 
 	v.hear(out.judgement)
-	if v.WrongDemand && v.Says == model.Invalid {
-		v.Says = model.Unknown // that may be about the holder, and not about the licence
+	if v.WrongRequirement && v.Answer == model.Invalid {
+		v.Answer = model.Unknown // that may be about the holder, and not about the licence
 	}
 }
 
@@ -81,7 +81,7 @@ func askByQRCode(v *visit) {
 	case "0":
 		v.hearStatus("valid", true)
 	case "21", "22", "23":
-		v.Says = model.Invalid
+		v.Answer = model.Invalid
 	case "1":
 		v.excused = true // kiosks have one status for all refusals
 	}

@@ -4,7 +4,7 @@ package model_test
 
 // demandAnother returns the name and the number of somebody who does not hold the licence.
 func (v *visit) demandAnother() (name, number string) {
-	v.WrongDemand = true
+	v.WrongRequirement = true
 	v.excused = true
 	v.detail += ", for another holder"
 	return "王五", citizenNumber(0)
@@ -18,7 +18,7 @@ func askDemand(v *visit) {
 		body["credential"] = string(f.data)
 	}
 
-	v.excused = v.licence.truth.File || f.format == pdfCopy || f.format == printout
+	v.excused = v.licence.truth.IsFile || f.format == pdfCopy || f.format == printout
 	if v.turn/7%2 == 0 {
 		body["holderName"], body["holderNumber"] = v.demandAnother()
 	}

@@ -109,7 +109,7 @@ func askFeed(v *visit) {
 
 	last := feedChange{}
 	kind := "credential"
-	if l.truth.File {
+	if l.truth.IsFile {
 		kind = "file"
 	}
 
@@ -197,16 +197,16 @@ func askPack(v *visit) {
 	f := v.choose(v.licence.forms)
 
 	// A phone has no subject keys, and a pack does not say what has happened to a certificate.
-	v.excused = v.Scope >= model.Sealed ||
+	v.excused = v.Scope >= model.ScopeSealed ||
 		slices.ContainsFunc(v.truth.Facts(), func(f *model.Fact) bool {
-			return (f.About == v.licence.anchor.id || f.About == v.licence.truth.Key) &&
+			return (f.Subject == v.licence.anchor.id || f.Subject == v.licence.truth.Key) &&
 				f.Kind.Record() == model.StatusLog
 		})
 
 	// Nor does it have dates, so it refers to a node for a licence that ends while the pack may be
 	// in use.
 	lastUse := int64(now()) + maxHeadAge + int64(v.National().Policy.Clocks.Grace) + hour
-	v.excused = v.excused || v.truth.Healed(v.node.truth, v.licence.truth, model.Status, lastUse)&model.Invalid != 0
+	v.excused = v.excused || v.truth.HealedAnswers(v.node.truth, v.licence.truth, model.ScopeStatus, lastUse)&model.Invalid != 0
 	r := v.send(request{body: object{"provinces": []object{{"province": v.licence.home().Code}}}}, nil)
 	if !r.ok() {
 		return

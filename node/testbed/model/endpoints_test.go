@@ -55,11 +55,11 @@ const (
 func (s site) has(n *member) bool { return s == everywhere || (s == mirrorsOnly) == (n.mirror != nil) }
 
 var endpoints = []*endpoint{
-	{name: "verify", routes: []string{"POST /v1/verify"}, scope: model.Verdict, at: everywhere, ask: askVerify},
+	{name: "verify", routes: []string{"POST /v1/verify"}, scope: model.ScopeVerdict, at: everywhere, ask: askVerify},
 	{
 		name:   "batch",
 		routes: []string{"POST /v1/verify/batch"},
-		scope:  model.Verdict,
+		scope:  model.ScopeVerdict,
 		serves: coded,
 		at:     everywhere,
 		ask:    askBatch,
@@ -70,11 +70,11 @@ var endpoints = []*endpoint{
 		at:     everywhere,
 		ask:    askStatus,
 	},
-	{name: "receipt", routes: []string{"POST /v1/verify/receipt"}, scope: model.Verdict, ask: askReceipt},
+	{name: "receipt", routes: []string{"POST /v1/verify/receipt"}, scope: model.ScopeVerdict, ask: askReceipt},
 	{
 		name:   "verify, with a holder",
 		routes: []string{"POST /v1/verify"},
-		scope:  model.Verdict,
+		scope:  model.ScopeVerdict,
 		serves: always,
 		at:     everywhere,
 		ask:    askDemand,
@@ -82,14 +82,14 @@ var endpoints = []*endpoint{
 	{
 		name:   "page",
 		routes: []string{"POST /v1/verify/pages/{number}"},
-		scope:  model.Verdict,
+		scope:  model.ScopeVerdict,
 		at:     everywhere,
 		ask:    askPage,
 	},
 	{
 		name:   "verifyfile",
 		routes: []string{"verifyfile", "/certshare/verifyfile"},
-		scope:  model.Verdict,
+		scope:  model.ScopeVerdict,
 		ask:    askVerifyFile,
 	},
 	{
@@ -136,7 +136,7 @@ var endpoints = []*endpoint{
 	{
 		name:   "history of a file",
 		routes: []string{"POST /v1/credentials/history"},
-		scope:  model.Verdict,
+		scope:  model.ScopeVerdict,
 		serves: hasOfficer,
 		ask:    askFileHistory,
 	},
@@ -146,12 +146,12 @@ var endpoints = []*endpoint{
 	{
 		name:         "offline pack",
 		routes:       []string{"POST /v1/offline-pack"},
-		scope:        model.Verdict,
+		scope:        model.ScopeVerdict,
 		source:       dated,
 		neverInvalid: true,
 		ask:          askPack,
 	},
-	{name: "mirror's folder", routes: []string{folderRoute}, scope: model.Verdict, at: mirrorsOnly, ask: askFolder},
+	{name: "mirror's folder", routes: []string{folderRoute}, scope: model.ScopeVerdict, at: mirrorsOnly, ask: askFolder},
 }
 
 // cheapEndpoints need one signature check at most.
@@ -159,10 +159,10 @@ var cheapEndpoints = endpoints[:3]
 
 func always(*member, *licence) bool        { return true }
 func coded(_ *member, l *licence) bool     { return l.hasCodes() }
-func ownFile(n *member, l *licence) bool   { return atHome(n, l) && l.truth.File }
+func ownFile(n *member, l *licence) bool   { return atHome(n, l) && l.truth.IsFile }
 func stored(_ *member, l *licence) bool    { return l.identifier != "" }
 func atHome(n *member, l *licence) bool    { return n.home == l.home() }
-func inConsole(n *member, l *licence) bool { return atHome(n, l) && !l.truth.File }
+func inConsole(n *member, l *licence) bool { return atHome(n, l) && !l.truth.IsFile }
 
 // hasOfficer reports whether the issuer can sign in at n. One that is not enrolled has no token.
 func hasOfficer(n *member, l *licence) bool { return atHome(n, l) && l.authority().Token != "" }
@@ -202,28 +202,28 @@ func (w *world) ask(l *licence, endpoints []*endpoint) []*visit {
 					w.failf("at %s: %v", n.name, v.failure)
 				}
 
-				w.outcomes.add("endpoints", v.endpoint.name, v.Says.String())
+				w.outcomes.add("endpoints", v.endpoint.name, v.Answer.String())
 				if n.mirror != nil {
-					w.outcomes.add("endpoints of mirrors", v.endpoint.name, v.Says.String())
+					w.outcomes.add("endpoints of mirrors", v.endpoint.name, v.Answer.String())
 				}
 
-				w.outcomes.add("routes of endpoints", v.endpoint.name+": "+v.route, v.Says.String())
-				if l.truth.File {
-					w.outcomes.add("endpoints, about a PDF", v.endpoint.name, v.Says.String())
+				w.outcomes.add("routes of endpoints", v.endpoint.name+": "+v.route, v.Answer.String())
+				if l.truth.IsFile {
+					w.outcomes.add("endpoints, about a PDF", v.endpoint.name, v.Answer.String())
 				}
 
 				for _, c := range v.cases() {
-					w.outcomes.add("cases", c, v.Says.String())
+					w.outcomes.add("cases", c, v.Answer.String())
 				}
 
 				statements = append(statements, v.Statement)
 				if kind := l.truth.Outsider; kind != 0 {
-					w.outcomes.add("outsiders", outsiders[kind], v.Says.String())
+					w.outcomes.add("outsiders", outsiders[kind], v.Answer.String())
 				}
 			}
 
 			err := w.truth.Check(n.truth, l.truth, statements, int64(now()))
-			if found := model.Contradiction(statements); found != nil && again {
+			if found := model.CheckContradiction(statements); found != nil && again {
 				err = cmp.Or(err, found)
 			} else if found != nil {
 				contradiction = true
@@ -246,7 +246,7 @@ func (w *world) visitAll(l *licence, endpoints []*endpoint, turn int) (all []*vi
 	var group sync.WaitGroup
 	for i, n := range running(w.verifiers()) {
 		for j, d := range endpoints {
-			if !d.at.has(n) || (!l.enrolled() && d.scope == model.Status) || (d.serves != nil && !d.serves(n, l)) {
+			if !d.at.has(n) || (!l.enrolled() && d.scope == model.ScopeStatus) || (d.serves != nil && !d.serves(n, l)) {
 				continue
 			}
 
@@ -255,8 +255,8 @@ func (w *world) visitAll(l *licence, endpoints []*endpoint, turn int) (all []*vi
 			v.Statement = model.Statement{
 				Endpoint: d.name,
 				Scope:    d.scope,
-				Says:     model.Unknown,
-				Live:     d.source == ownState || (d.source == homeState && atHome(n, l) && n.mirror == nil),
+				Answer:   model.Unknown,
+				IsLive:   d.source == ownState || (d.source == homeState && atHome(n, l) && n.mirror == nil),
 			}
 			all = append(all, v)
 			group.Go(func() { d.ask(v) })
@@ -282,7 +282,7 @@ func (v *visit) cases() (names []string) {
 	isAdverse := func(name string) bool { return v.truth.StatusOf(name) != "valid" }
 	for name, applies := range map[string]bool{
 		v.form:                        v.form != "",
-		"another holder":              v.WrongDemand,
+		"another holder":              v.WrongRequirement,
 		"an old version in a table":   l.higher != nil && l.higher.tabled,
 		"an old version":              l.higher != nil,
 		"a version without events":    l.lower != nil && l.drafts == 0 && !v.NoIdentifier,
@@ -296,7 +296,7 @@ func (v *visit) cases() (names []string) {
 		"a feed with doubts":          v.listsDoubts,
 
 		"a regenerated file": l.isRegenerated,
-		"a status through a licence key": l.isRegenerated && isAdverse(l.truth.Shows) &&
+		"a status through a licence key": l.isRegenerated && isAdverse(l.truth.ShownLicence) &&
 			!isAdverse(l.truth.Licence),
 		"the earlier of two affirmed revisions": isAffirmed(l.later) && isAffirmed(l),
 		"the later of two affirmed revisions":   isAffirmed(l.earlier) && isAffirmed(l),
@@ -310,7 +310,7 @@ func (v *visit) cases() (names []string) {
 }
 
 func (v *visit) String() string {
-	return fmt.Sprintf("\t%s at %s says %s (%s)\n", v.Endpoint, v.node.name, v.Says, v.detail)
+	return fmt.Sprintf("\t%s at %s says %s (%s)\n", v.Endpoint, v.node.name, v.Answer, v.detail)
 }
 
 // send sends a request to the visit's route, unless it names another.
@@ -336,9 +336,9 @@ func (v *visit) choose(forms []form) form {
 	case qrcode.FormatHT1:
 		v.NoIdentifier = true
 	case extendedPDF, pdfStranger:
-		v.Scope = model.Extended
+		v.Scope = model.ScopeExtended
 	default:
-		v.Scope = model.Sealed
+		v.Scope = model.ScopeSealed
 	}
 
 	return f
@@ -359,10 +359,10 @@ var results = map[string]model.Answer{"valid": model.Valid, "invalid": model.Inv
 
 func (v *visit) hear(j judgement) {
 	if a, ok := results[j.Result]; ok {
-		v.Says = a
+		v.Answer = a
 	}
 
-	if v.Says == model.Valid {
+	if v.Answer == model.Valid {
 		v.claimsFresh()
 	}
 
@@ -384,9 +384,9 @@ func (v *visit) hearVerdict(in *verdict.Verdict) {
 func (v *visit) hearStatus(status string, fresh bool) {
 	v.detail += " " + status
 	if a := answerOf(status); a == model.Invalid {
-		v.Says = a
+		v.Answer = a
 	} else if a == model.Valid && fresh {
-		v.Says = a
+		v.Answer = a
 		v.claimsFresh()
 	}
 }
@@ -486,7 +486,7 @@ func askVerifyFile(v *visit) {
 	case "0":
 		v.hearStatus("valid", true)
 	case "1", "3", "7":
-		v.Says = model.Invalid
+		v.Answer = model.Invalid
 	}
 }
 
@@ -496,7 +496,7 @@ func askVerifyInfo(v *visit) {
 	case "0":
 		v.hearStatus("valid", true)
 	case "1", "2", "3":
-		v.Says = model.Invalid
+		v.Answer = model.Invalid
 	}
 }
 
@@ -523,12 +523,12 @@ func askQuery(v *visit) {
 	switch {
 	case a.File != nil:
 		// claims only that the log has nothing against the licence, however old it is
-		v.Says = model.Valid
+		v.Answer = model.Valid
 		v.EventsOnly = true
 	case a.Status != "":
 		v.hearStatus(a.Status, true)
 	case a.Reason == "not-in-force":
-		v.Says = model.Invalid
+		v.Answer = model.Invalid
 	}
 }
 
@@ -551,14 +551,14 @@ func askIdentity(v *visit) {
 	case "same":
 		v.hearStatus("valid", true)
 	case "different":
-		v.Says = model.Invalid
+		v.Answer = model.Invalid
 	}
 }
 
 // name returns the members by which a request names the licence: its identifier, its handle or its
 // signed range.
 func (l *licence) name(byIdentifier bool) object {
-	if l.truth.File {
+	if l.truth.IsFile {
 		return object{"file": l.signed}
 	}
 

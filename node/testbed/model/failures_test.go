@@ -125,7 +125,7 @@ func (w *world) loseSubjectKeys() bool {
 	w.start(n)
 	time.Sleep(election)
 	for _, l := range where(w.licences, func(l *licence) bool {
-		return (l.identifier != "" || l.truth.File) && len(l.events) > 0
+		return (l.identifier != "" || l.truth.IsFile) && len(l.events) > 0
 	}) {
 		w.ask(l, cheapEndpoints)
 	}

@@ -10,32 +10,32 @@ import (
 // sealed again, both revisions are files with their own affirmations. See docs/formats/writers.md.
 
 // lastAffirmation returns the affirmation that decides the expiry date of a file, or nil.
-func lastAffirmation(file string, facts []*Fact) (last *Fact) {
+func lastAffirmation(file string, facts []*Fact) (result *Fact) {
 	for _, f := range facts {
-		if f.Kind == Affirmation && f.About == file && (last == nil || f.Since >= last.Since) {
-			last = f
+		if f.Kind == Affirmation && f.Subject == file && (result == nil || f.EffectiveAt >= result.EffectiveAt) {
+			result = f
 		}
 	}
 
-	return last
+	return result
 }
 
 // LastAffirmation returns the affirmation that decides the expiry date of a file, or nil.
 func (w *World) LastAffirmation(file string) *Fact { return lastAffirmation(file, w.facts) }
 
 func isLinked(file string, facts []*Fact) bool {
-	return slices.ContainsFunc(facts, func(f *Fact) bool { return f.About == file && f.Links })
+	return slices.ContainsFunc(facts, func(f *Fact) bool { return f.Subject == file && f.LinksLicence })
 }
 
 // IsCertain reports whether the log is known to have exactly the stated facts about a file, its
 // earlier revision and its licence. Only then can the model predict what a writer derives from them.
 func (w *World) IsCertain(c Credential) bool {
-	matters := func(f *Fact) bool {
-		return f.Kind != Pin && (f.concerns(c, Status) || f.About == c.Earlier)
+	isRelevant := func(f *Fact) bool {
+		return f.Kind != Pin && (f.concerns(c, ScopeStatus) || f.Subject == c.EarlierRevision)
 	}
 
-	isUncertain := func(f *Fact) bool { return matters(f) && (f.Open() || f.VoidedBy != nil) }
-	return !slices.ContainsFunc(w.facts, isUncertain) && !slices.ContainsFunc(w.doubted, matters)
+	isUncertain := func(f *Fact) bool { return isRelevant(f) && (f.IsOpen() || f.VoidedBy != nil) }
+	return !slices.ContainsFunc(w.facts, isUncertain) && !slices.ContainsFunc(w.doubtedEvents, isRelevant)
 }
 
 // StatusOf returns the status of the events under one name, which is valid if there are none.
@@ -51,9 +51,9 @@ func (w *World) StatusOf(name string) string {
 // licence key. IsCertain must be true of c.
 func (w *World) PassesOn(c Credential, status string) bool {
 	fileStatus := w.StatusOf(c.Licence)
-	keyStatus := w.StatusOf(c.Shows)
+	keyStatus := w.StatusOf(c.ShownLicence)
 	switch {
-	case !isLinked(c.Licence, w.facts), Final(keyStatus):
+	case !isLinked(c.Licence, w.facts), IsFinal(keyStatus):
 		return false
 	case status == "superseded", fileStatus == "superseded": // a replaced file does not stand for its licence
 		return false
@@ -76,7 +76,7 @@ func (w *World) CheckRestriction(c Credential, f Fact) error {
 		return nil
 	case previous == nil:
 		return errors.New("the earlier revision was never affirmed")
-	case Outlasts(f.Expires, previous.Expires) && f.Expires != f.Since+1: // an event cannot expire before it begins
+	case Outlasts(f.Expires, previous.Expires) && f.Expires != f.EffectiveAt+1: // an event cannot expire before it begins
 		return errors.New("the earlier revision is renewed")
 	}
 

@@ -20,7 +20,7 @@ const extendedPDF = "extended PDF"
 // newPDF seals a PDF under a, and then perhaps with a further key of its authority.
 func (w *world) newPDF(a *anchor, twoKeys bool) *licence {
 	l := w.newLicence(a, now(), false, false)
-	l.truth.Shows = "the key of " + l.truth.Licence
+	l.truth.ShownLicence = "the key of " + l.truth.Licence
 	w.sealPDF(l, pdfbuild.New(pdfbuild.Page{Lines: []string{l.truth.Licence}}), twoKeys)
 	return l
 }
@@ -32,7 +32,7 @@ func (w *world) sealPDF(l *licence, content pdfbuild.File, twoKeys bool) {
 			Form:   ofdtest.FormV4,
 			Signer: ofdtest.Identity{Certificate: by.certificate, Key: by.key},
 			Seal:   l.seal(by),
-			Time:   trust.Time(l.truth.Issued),
+			Time:   trust.Time(l.truth.IssuedAt),
 		}
 		return pdftest.Seal(w.rapid, f, pdftest.SignatureSpec{Value: value})
 	}
@@ -47,7 +47,7 @@ func (w *world) sealPDF(l *licence, content pdfbuild.File, twoKeys bool) {
 	data := file.Data
 	from, to := pdftest.ContentsRange(data)
 	l.pdf = file
-	l.truth.File = true
+	l.truth.IsFile = true
 	l.signed = sm3.Sum(data[:from], data[to:])
 	l.forms = []form{
 		{format, data},
@@ -76,7 +76,7 @@ func (w *world) issuePDFUnder(a *anchor) bool {
 // somePDF returns and touches a PDF whose cluster is running, or returns nil.
 func (w *world) somePDF() *licence {
 	l := w.someLicence(func(l *licence) bool {
-		return l.truth.File && l.drafts < maxEvents && len(running(l.home().nodes)) > 0
+		return l.truth.IsFile && l.drafts < maxEvents && len(running(l.home().nodes)) > 0
 	})
 	if l != nil {
 		w.touch(l)
@@ -113,14 +113,14 @@ func (w *world) hearsay() bool {
 func (w *world) speakOfPDF(by *authority, l *licence, kind model.Kind, status string) {
 	l.drafts++
 	name := l.name(false)
-	f := model.Fact{Kind: kind, Province: l.home().name(), About: l.truth.Licence, Status: status, Since: int64(now())}
+	f := model.Fact{Kind: kind, Province: l.home().name(), Subject: l.truth.Licence, Status: status, EffectiveAt: int64(now())}
 	if kind == model.Affirmation {
 		name["kind"] = "affirmation"
 	}
 
 	if kind == model.Affirmation && l.shows != nil {
 		name["identifier"] = l.shows.identifier
-		f.Links = true
+		f.LinksLicence = true
 	}
 
 	w.submit(&draft{by: by, name: name, fact: f})

@@ -112,7 +112,7 @@ func (w *world) newEpochAfterKeyChange(p *province) {
 // restored before it could append that again.
 func (w *world) giveUpTruncatedLeaves(n *member) {
 	for _, f := range where(w.truth.Facts(), func(f *model.Fact) bool {
-		return f.Province == n.home.name() && f.Kind.Record() == model.StatusLog && f.Open()
+		return f.Province == n.home.name() && f.Kind.Record() == model.StatusLog && f.IsOpen()
 	}) {
 		w.truth.Lose(f)
 	}
@@ -197,7 +197,7 @@ func label(f *model.Fact) string { return fmt.Sprintf("fact %p", f) }
 // settle finds out which writes with an open outcome have taken effect. Either outcome is right, so
 // the model takes the log's word.
 func (w *world) settle(p *province) {
-	open := where(w.truth.Facts(), func(f *model.Fact) bool { return f.Province == p.name() && f.Open() })
+	open := where(w.truth.Facts(), func(f *model.Fact) bool { return f.Province == p.name() && f.IsOpen() })
 	if len(open) == 0 {
 		return
 	}
@@ -269,14 +269,14 @@ func (w *world) expect(l *licence) {
 		}
 
 		for _, h := range visits {
-			want := w.truth.Healed(h.node.truth, l.truth.SeenIn(h.Statement), h.Scope, int64(now()))
+			want := w.truth.HealedAnswers(h.node.truth, l.truth.SeenIn(h.Statement), h.Scope, int64(now()))
 			if !h.EventsOnly {
 				want = w.truth.WhenOverdue(l.truth, want, int64(now()))
 			}
 
 			// a maker with an overdue heartbeat may not have sent the report of a lost seal; only
 			// some forms have one
-			if h.Scope != model.Status {
+			if h.Scope != model.ScopeStatus {
 				want |= w.truth.WhenOverdue(model.Credential{Authority: maker.Code}, want, int64(now()))
 			}
 
@@ -286,7 +286,7 @@ func (w *world) expect(l *licence) {
 				want |= model.Unknown
 			}
 
-			if w.current(h.node) && h.Says&want == 0 {
+			if w.current(h.node) && h.Answer&want == 0 {
 				return fmt.Sprintf("about %s, want %s:%v", l, want, h)
 			}
 		}

@@ -2,19 +2,20 @@ package model
 
 import "slices"
 
-// Interval is every authority's heartbeat interval, in seconds.
-const Interval = 40
+// HeartbeatIntervalSeconds is every authority's heartbeat interval.
+const HeartbeatIntervalSeconds = 40
 
-// IssuerHeartbeat records that an authority has sent an issuer heartbeat. It may or may not arrive.
-func (w *World) IssuerHeartbeat(authority string, now int64) {
-	if w.heartbeats == nil {
-		w.heartbeats = map[string]int64{}
+// RecordHeartbeat records that an authority has sent an issuer heartbeat. It may or may not arrive.
+func (w *World) RecordHeartbeat(authority string, now int64) {
+	if w.lastHeartbeatAt == nil {
+		w.lastHeartbeatAt = map[string]int64{}
 	}
 
-	w.heartbeats[authority] = now
+	w.lastHeartbeatAt[authority] = now
 }
 
-// StopSource records the last heartbeat of a further source of an authority, which has arrived.
+// StopSource records the last heartbeat of an additional source of an authority. That heartbeat is
+// known to have arrived.
 func (w *World) StopSource(authority string, now int64) {
 	if w.stoppedSources == nil {
 		w.stoppedSources = map[string]int64{}
@@ -23,23 +24,24 @@ func (w *World) StopSource(authority string, now int64) {
 	w.stoppedSources[authority] = now
 }
 
-// RetireSource records that the authority has asked to retire that source.
+// RetireSource records that the authority has asked to retire its stopped source.
 func (w *World) RetireSource(authority string) { delete(w.stoppedSources, authority) }
 
-// overdueInterval returns the heartbeat interval of c's authority if it stands, and no heartbeat
-// that was ever sent keeps it at time t. Otherwise it returns nil.
+// overdueInterval returns the fact that sets the heartbeat interval of c's authority, if the
+// interval is in force and no heartbeat that was ever sent satisfies it at time t. Otherwise it
+// returns nil.
 func (w *World) overdueInterval(c Credential, t int64) *Fact {
 	for _, f := range slices.Backward(w.facts) {
-		if f.Kind != HeartbeatInterval || f.About != c.Authority {
+		if f.Kind != HeartbeatInterval || f.Subject != c.Authority {
 			continue
 		}
 
-		sent, ever := w.heartbeats[c.Authority]
-		if last, stopped := w.stoppedSources[c.Authority]; stopped {
-			sent = min(sent, last)
+		sentAt, wasSent := w.lastHeartbeatAt[c.Authority]
+		if stoppedAt, stopped := w.stoppedSources[c.Authority]; stopped {
+			sentAt = min(sentAt, stoppedAt)
 		}
 
-		if f.Status == "made" && (!ever || sent+Interval < t) {
+		if f.Status == "made" && (!wasSent || sentAt+HeartbeatIntervalSeconds < t) {
 			return f
 		}
 
@@ -55,24 +57,24 @@ func (w *World) overdueInterval(c Credential, t int64) *Fact {
 func (w *World) hidesOverdue(n *Node, c Credential, s Statement) bool {
 	f := w.overdueInterval(c, s.AsOf)
 	return f != nil &&
-		s.Says == Valid &&
+		s.Answer == Valid &&
 		!s.EventsOnly &&
-		((s.Live && n.knows[f]) || (f.AcknowledgedBefore(s.AsOf) && c.Issued < s.AsOf))
+		((s.IsLive && n.knownFacts[f]) || (f.AcknowledgedBefore(s.AsOf) && c.IssuedAt < s.AsOf))
 }
 
-// WhenOverdue returns what becomes of the answers that Healed gives about c if its authority's
-// heartbeat is overdue now. Nothing is valid, and a final status still applies. A suspension may
-// have been lifted.
-func (w *World) WhenOverdue(c Credential, healed Answer, now int64) Answer {
+// WhenOverdue returns what becomes of the answers that HealedAnswers gives about c if its
+// authority's heartbeat is overdue now. Nothing is valid, and a final status still applies. A
+// suspension may have been lifted.
+func (w *World) WhenOverdue(c Credential, healedAnswer Answer, now int64) Answer {
 	if w.overdueInterval(c, now) == nil {
-		return healed
+		return healedAnswer
 	}
 
 	if slices.ContainsFunc(w.facts, func(f *Fact) bool {
-		return (f.About == c.Licence || f.About == c.Shows) && f.Status == "suspended"
+		return (f.Subject == c.Licence || f.Subject == c.ShownLicence) && f.Status == "suspended"
 	}) {
-		healed |= Unknown
+		healedAnswer |= Unknown
 	}
 
-	return worst(healed, Unknown)
+	return worst(healedAnswer, Unknown)
 }

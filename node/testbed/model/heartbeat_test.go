@@ -25,7 +25,7 @@ func (w *world) coveredAuthority() *authority {
 // toggleInterval has the province list or drop the heartbeat interval of an authority. Only one of
 // its anchors has it.
 func (w *world) toggleInterval(a *authority) {
-	interval := uint32(model.Interval)
+	interval := uint32(model.HeartbeatIntervalSeconds)
 	status := "made"
 	if a.hasInterval = !a.hasInterval; !a.hasInterval {
 		interval = 0
@@ -62,7 +62,7 @@ func (w *world) changeHeartbeats() bool {
 	w.healAndExpect()
 	w.notef("%s stops its heartbeats", a.ID)
 	a.reporting = false
-	time.Sleep((model.Interval + 1) * time.Second)
+	time.Sleep((model.HeartbeatIntervalSeconds + 1) * time.Second)
 	w.expect(w.recent[0])
 	a.reporting = true
 	w.expect(w.recent[0])
@@ -91,7 +91,7 @@ func (w *world) loseSource(a *authority) {
 	}
 
 	w.truth.StopSource(a.Code, int64(now()))
-	time.Sleep((model.Interval + 1) * time.Second)
+	time.Sleep((model.HeartbeatIntervalSeconds + 1) * time.Second)
 	w.expect(w.recent[0])
 
 	w.notef("%s retires its second source", a.ID)
@@ -127,7 +127,7 @@ func (w *world) sendHeartbeat(a *authority, source string, action statuslog.Sour
 	}
 
 	if source == statuslog.DefaultSource {
-		w.truth.IssuerHeartbeat(a.Code, int64(now()))
+		w.truth.RecordHeartbeat(a.Code, int64(now()))
 	}
 
 	return w.write(n, q, nil).ok()

@@ -90,7 +90,7 @@ func TestModel(t *testing.T) {
 			t.Errorf("%s has never said valid at a mirror", d.name)
 		}
 
-		takesPDF := d.scope == model.Verdict && d.serves == nil && !d.neverInvalid
+		takesPDF := d.scope == model.ScopeVerdict && d.serves == nil && !d.neverInvalid
 		if takesPDF && *totalSteps**allEndpoints >= 200*100 &&
 			counts.counts[[3]string{"endpoints, about a PDF", d.name, "valid"}] == 0 {
 			t.Errorf("%s has never called a PDF valid", d.name)
@@ -164,13 +164,13 @@ func (w *world) loseDecisions() {
 
 	d := &draft{by: l.authority(), licence: l, name: l.name(true)}
 	d.fact = model.Fact{
-		Kind:     model.Event,
-		Province: p.name(),
-		About:    l.truth.Licence,
-		Status:   "revoked",
-		Since:    int64(now()),
+		Kind:        model.Event,
+		Province:    p.name(),
+		Subject:     l.truth.Licence,
+		Status:      "revoked",
+		EffectiveAt: int64(now()),
 	}
-	proposed := w.propose(p.nodes[0], d, w.truth.State(d.fact))
+	proposed := w.propose(p.nodes[0], d, w.truth.StateFact(d.fact))
 	officer("POST /v1/objections", object{
 		"identifier": l.identifier,
 		"item":       "certificateHolderName",
@@ -228,11 +228,11 @@ func (w *world) voidRevocation() {
 
 		d := &draft{by: a, licence: l, name: l.name(true)}
 		d.fact = model.Fact{
-			Kind:     model.Event,
-			Province: p.name(),
-			About:    l.truth.Licence,
-			Status:   "revoked",
-			Since:    int64(now()),
+			Kind:        model.Event,
+			Province:    p.name(),
+			Subject:     l.truth.Licence,
+			Status:      "revoked",
+			EffectiveAt: int64(now()),
 		}
 		w.submit(d)
 	}

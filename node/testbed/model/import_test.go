@@ -12,7 +12,7 @@ import (
 
 // importSheet has an officer import a row about some licence, and often a stale valid row after it.
 func (w *world) importSheet() bool {
-	d := w.draftEvent(func(l *licence) bool { return !l.truth.File && !l.related() })
+	d := w.draftEvent(func(l *licence) bool { return !l.truth.IsFile && !l.related() })
 	if d == nil {
 		return false
 	}
@@ -31,7 +31,7 @@ func (w *world) importSheet() bool {
 // a licence, and must never skip a status against a valid licence.
 func (w *world) importRow(d draft) {
 	time.Sleep(time.Second) // the event is later than all others
-	d.fact.Since = int64(now())
+	d.fact.EffectiveAt = int64(now())
 	d.fact.Expires = 0
 	n := pick(w, "node", running(d.by.home.nodes))
 	if !w.catchUp(n) {
@@ -43,7 +43,7 @@ func (w *world) importRow(d draft) {
 	changes, err := w.planImport(n, d.by, row)
 	w.notef("%s imports %s: %d selected, %v, %v", d.by.ID, describe(&d.fact), len(changes), row.Err, err)
 
-	answer := w.truth.Healed(n.truth, d.licence.truth, model.Status, int64(now()))
+	answer := w.truth.HealedAnswers(n.truth, d.licence.truth, model.ScopeStatus, int64(now()))
 	switch isSelected := len(changes) > 0; {
 	case err != nil || row.Preview.Fault != "":
 		w.outcomes.add("operations", "row of an import", "interrupted")

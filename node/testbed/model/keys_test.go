@@ -97,7 +97,7 @@ func (w *world) stranger(l *licence) *anchor {
 // sealAgain adds the forms of an OFD file with a second seal. That changes no verdict.
 func (w *world) sealAgain(l *licence) {
 	add := func(format string, by *anchor) {
-		file := must(l.sealed().Seal(l.seal(by), by.key, by.certificate.Raw, trust.Time(l.truth.Issued)))
+		file := must(l.sealed().Seal(l.seal(by), by.key, by.certificate.Raw, trust.Time(l.truth.IssuedAt)))
 		l.forms = slices.Insert(l.forms, len(l.forms)-1, form{format, must(file.Zip())})
 	}
 

@@ -7,9 +7,9 @@ import (
 
 // The examples of docs/spec.md.
 func TestFold(t *testing.T) {
-	event := func(status string, since int64) *Fact { return &Fact{Status: status, Since: since} }
+	event := func(status string, since int64) *Fact { return &Fact{Status: status, EffectiveAt: since} }
 	wrong := event("revoked", 5)
-	correction := &Fact{Status: "valid", Since: 8, Corrects: wrong}
+	correction := &Fact{Status: "valid", EffectiveAt: 8, Corrects: wrong}
 	for _, c := range []struct {
 		events []*Fact
 		want   int
@@ -35,7 +35,7 @@ func TestWhatANodeMustKnow(t *testing.T) {
 		now          = 200
 	)
 	c := Credential{Licence: "licence", Province: home}
-	says := func(a Answer) Statement { return Statement{Endpoint: "endpoint", Says: a, Live: true} }
+	says := func(a Answer) Statement { return Statement{Endpoint: "endpoint", Answer: a, IsLive: true} }
 	type scene struct {
 		*World
 		own, foreign *Node
@@ -65,10 +65,10 @@ func TestWhatANodeMustKnow(t *testing.T) {
 			return s.foreign, says(Valid)
 		}},
 		{"a head of the same second", "", func(s scene) (*Node, Statement) {
-			return s.foreign, Statement{Says: Valid, AsOf: acknowledged}
+			return s.foreign, Statement{Answer: Valid, AsOf: acknowledged}
 		}},
 		{"a later head", "says valid", func(s scene) (*Node, Statement) {
-			return s.foreign, Statement{Says: Valid, AsOf: acknowledged + 1}
+			return s.foreign, Statement{Answer: Valid, AsOf: acknowledged + 1}
 		}},
 		{"a restore loses what is unpublished", "", func(s scene) (*Node, Statement) {
 			s.Restore(home, Knowledge{})
@@ -111,7 +111,7 @@ func TestWhatANodeMustKnow(t *testing.T) {
 			w,
 			w.AddNode(home),
 			w.AddNode("440000"),
-			w.State(Fact{Kind: Event, Province: home, About: c.Licence, Status: "revoked", Since: 1}),
+			w.StateFact(Fact{Kind: Event, Province: home, Subject: c.Licence, Status: "revoked", EffectiveAt: 1}),
 		}
 		w.Acknowledge(s.revocation, home, acknowledged)
 		n, statement := row.last(s)
@@ -123,20 +123,20 @@ func TestWhatANodeMustKnow(t *testing.T) {
 }
 
 func TestEndpointsOfOneNodeAgree(t *testing.T) {
-	both := []Statement{{Endpoint: "a", Says: Valid, Live: true}, {Endpoint: "b", Says: Invalid, Live: true}}
-	if err := Contradiction(both); err == nil {
+	both := []Statement{{Endpoint: "a", Answer: Valid, IsLive: true}, {Endpoint: "b", Answer: Invalid, IsLive: true}}
+	if err := CheckContradiction(both); err == nil {
 		t.Error("Contradiction = nil for valid and invalid from one state")
 	}
 }
 
 func TestNames(t *testing.T) {
 	old := Credential{Licence: "version 1"}
-	file := Credential{Licence: "file", Shows: "version 1"}
-	event := func(about, status string) *Fact { return &Fact{About: about, Status: status} }
-	next := &Fact{About: "version 2", Status: "valid", Supersedes: []string{old.Licence}}
-	link := &Fact{Kind: Affirmation, About: file.Licence, Status: "valid", Links: true}
+	file := Credential{Licence: "file", ShownLicence: "version 1"}
+	event := func(about, status string) *Fact { return &Fact{Subject: about, Status: status} }
+	next := &Fact{Subject: "version 2", Status: "valid", Supersedes: []string{old.Licence}}
+	link := &Fact{Kind: Affirmation, Subject: file.Licence, Status: "valid", LinksLicence: true}
 	ends := func(since, end int64) *Fact {
-		return &Fact{About: old.Licence, Status: "valid", Since: since, Expires: end}
+		return &Fact{Subject: old.Licence, Status: "valid", EffectiveAt: since, Expires: end}
 	}
 
 	for _, row := range []struct {
@@ -148,18 +148,18 @@ func TestNames(t *testing.T) {
 		{"a new version", old, []*Fact{next}, Invalid},
 		{
 			"an old version is revoked",
-			Credential{Licence: next.About},
+			Credential{Licence: next.Subject},
 			[]*Fact{next, event(old.Licence, "revoked")},
 			Valid,
 		},
 		{"a linked file", file, []*Fact{link, next}, Invalid},
 		{"a file without its link", file, []*Fact{next}, Valid},
-		{"a file's revocation", old, []*Fact{{About: file.Licence, Status: "revoked", PassesTo: old.Licence}}, Invalid},
+		{"a file's revocation", old, []*Fact{{Subject: file.Licence, Status: "revoked", PassesTo: old.Licence}}, Invalid},
 		{"an end", old, []*Fact{ends(1, 5), event(old.Licence, "valid")}, Invalid},
 		{"a renewal", old, []*Fact{ends(1, 5), ends(6, 20)}, Valid},
 		{"a renewal that is older than the end", old, []*Fact{ends(2, 5), ends(1, 20)}, Invalid},
 	} {
-		if got := judge(row.c, Status, row.facts, 10); got != row.want {
+		if got := judge(row.c, ScopeStatus, row.facts, 10); got != row.want {
 			t.Errorf("%s: judge = %s, want %s", row.name, got, row.want)
 		}
 	}

@@ -16,7 +16,7 @@ import (
 // hasLicenceKey reports whether a connector may have linked the file l to a licence key.
 func (l *licence) hasLicenceKey() bool {
 	isTabled := func(revision *licence) bool { return revision != nil && revision.tabled }
-	return l.truth.File && l.shows == nil && slices.ContainsFunc([]*licence{l, l.earlier, l.later}, isTabled)
+	return l.truth.IsFile && l.shows == nil && slices.ContainsFunc([]*licence{l, l.earlier, l.later}, isTabled)
 }
 
 // newPermit seals a PDF of an operated authority, or returns nil if the chosen cluster is down.
@@ -47,7 +47,7 @@ func (w *world) newCopy() bool {
 	}
 
 	regenerated := w.newPDF(original.anchor, false)
-	regenerated.truth.Shows = original.truth.Shows
+	regenerated.truth.ShownLicence = original.truth.ShownLicence
 	regenerated.isRegenerated = true
 	w.notef("it has the licence key of %s", original)
 	w.listFile(regenerated, original, 0)
@@ -56,7 +56,7 @@ func (w *world) newCopy() bool {
 	if w.chance("the table suspends and reinstates", 40) {
 		w.writeRow(regenerated, model.Row{Status: "suspended"})
 		w.writeRow(regenerated, model.Row{Status: "valid"})
-	} else if d := w.draftEvent(func(l *licence) bool { return l.truth.Shows == original.truth.Shows }); d != nil {
+	} else if d := w.draftEvent(func(l *licence) bool { return l.truth.ShownLicence == original.truth.ShownLicence }); d != nil {
 		w.submit(d)
 	}
 
@@ -78,7 +78,7 @@ func (w *world) listFile(l, predecessor *licence, expires int64) {
 // writeRow sets the row of l, and runs the connector.
 func (w *world) writeRow(l *licence, row model.Row) {
 	time.Sleep(time.Second) // rows differ in their times
-	row.Changed = int64(now())
+	row.ChangedAt = int64(now())
 	l.tabled = true
 	l.authority().openTable().rows[l] = row
 	w.notef("the row of %s says %+v", l, row)
@@ -108,12 +108,12 @@ func (w *world) checkKeyEvent(t *table, f model.Fact) error {
 	var newest model.Row
 	for l := range t.read {
 		row := t.rowOf(l, f.Status)
-		if l.truth.Shows == f.About && row.Status == "valid" && row.Changed > newest.Changed {
+		if l.truth.ShownLicence == f.Subject && row.Status == "valid" && row.ChangedAt > newest.ChangedAt {
 			newest = row
 		}
 	}
 
-	return w.truth.FromTable(f, newest, t.causes)
+	return w.truth.CheckFromTable(f, newest, t.causes)
 }
 
 // checkFileRow checks what the row of a file implies after a complete pass: the link to its licence
@@ -127,7 +127,7 @@ func (w *world) checkFileRow(n *member, l *licence, row model.Row) {
 		w.failf("%s is not linked to its licence key after a complete pass", l)
 	}
 
-	isAffirmed := l.earlier != nil && w.truth.LastAffirmation(l.truth.Earlier) != nil
+	isAffirmed := l.earlier != nil && w.truth.LastAffirmation(l.truth.EarlierRevision) != nil
 	if isAffirmed && row.Status != "" && !w.truth.Reflects(n.truth, l.earlier.truth, row, int64(now())) {
 		w.failf("%s is valid after a complete pass, and the row of its later revision is %+v", l.earlier, row)
 	}

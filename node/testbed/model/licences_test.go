@@ -70,7 +70,7 @@ func (l *licence) codes() []form {
 }
 
 func (l *licence) String() string {
-	if l.truth.Forged {
+	if l.truth.IsForged {
 		return fmt.Sprintf("the forgery of %s under %s", l.truth.Licence, l.anchor.id)
 	}
 
@@ -85,14 +85,14 @@ func (w *world) newLicence(a *anchor, issued trust.Time, codes, file bool) *lice
 		holder: "张三",
 		number: citizenNumber(serial),
 		truth: model.Credential{
-			Licence:   fmt.Sprint("licence-", serial),
-			Anchor:    a.id,
-			Authority: a.authority.Code,
-			Province:  a.authority.home.name(),
-			Issued:    int64(issued),
-			Key:       a.keyName(),
-			OtherCA:   a.otherCA,
-			Shared:    !unshared(a),
+			Licence:           fmt.Sprint("licence-", serial),
+			Anchor:            a.id,
+			Authority:         a.authority.Code,
+			Province:          a.authority.home.name(),
+			IssuedAt:          int64(issued),
+			Key:               a.keyName(),
+			HasOtherCA:        a.otherCA,
+			SharesCertificate: !unshared(a),
 		},
 	}
 	if file {
@@ -148,7 +148,7 @@ const (
 // copies returns a PDF copy of the file, and the code on it. They date from the file's own second,
 // so they must share its verdict.
 func (l *licence) copies() []form {
-	issued := trust.Time(l.truth.Issued)
+	issued := trust.Time(l.truth.IssuedAt)
 	order := copies.Options{Cause: "测试", Format: copies.PDF, Now: issued, ExpiresAt: issued.Add(copies.MaxLifetime)}
 	file := must(copies.Make(l.forms[len(l.forms)-1].data, order, copies.Sealer{Key: l.anchor.key}))
 	return []form{{pdfCopy, file}, {printout, []byte(must(qrcode.EncodeCopy(must(pdf.Read(file, nil)), l.anchor.key)))}}
@@ -164,7 +164,7 @@ func (l *licence) code(handle trusttest.Handle) []byte {
 		Type:      licenceType,
 		Authority: a.authority.Code,
 		Handle:    handle,
-		IssuedAt:  trust.Time(l.truth.Issued),
+		IssuedAt:  trust.Time(l.truth.IssuedAt),
 		Fields:    face,
 	}, a.key, nil)))
 }
@@ -172,7 +172,7 @@ func (l *licence) code(handle trusttest.Handle) []byte {
 // seal returns the seal with which a signs l.
 func (l *licence) seal(a *anchor) []byte {
 	maker := l.home().sealMaker
-	issued := trust.Time(l.truth.Issued)
+	issued := trust.Time(l.truth.IssuedAt)
 	info := ofdbuild.SealInfo{
 		Version:   4,
 		ID:        sealID,
@@ -192,7 +192,7 @@ func (l *licence) sealed() ofdbuild.Files {
 		"证照标识", l.identifier, "证照名称", "居民身份证", "持证主体", l.holder, "持证主体代码", l.number,
 	}
 
-	return must(ofdbuild.Document(metadata...).Seal(l.seal(a), a.key, a.certificate.Raw, trust.Time(l.truth.Issued)))
+	return must(ofdbuild.Document(metadata...).Seal(l.seal(a), a.key, a.certificate.Raw, trust.Time(l.truth.IssuedAt)))
 }
 
 // subjects returns the subjects under which a reader with these keys looks for l in the log.
@@ -201,7 +201,7 @@ func (l *licence) subjects(keys []*statuslog.SubjectKey) []trust.Subject {
 	for _, key := range keys {
 		if l.identifier != "" {
 			all = append(all, key.Subject(l.identifier))
-		} else if l.truth.File {
+		} else if l.truth.IsFile {
 			all = append(all, key.FileSubject(l.signed))
 		}
 	}
@@ -214,7 +214,7 @@ func (l *licence) subjects(keys []*statuslog.SubjectKey) []trust.Subject {
 func (w *world) forge(l *licence) *licence {
 	forged := *l
 	forged.holder = "李四"
-	forged.truth.Forged = true
+	forged.truth.IsForged = true
 	forged.sign()
 	w.licences = append(w.licences, &forged)
 	return &forged

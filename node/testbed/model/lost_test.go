@@ -49,12 +49,12 @@ func (w *world) loseEventDuringSuspension() {
 	})
 
 	d := &draft{by: l.authority(), licence: l, name: l.name(false)}
-	f := w.truth.State(model.Fact{
-		Kind:     model.Event,
-		Province: home.name(),
-		About:    l.truth.Licence,
-		Status:   "suspended",
-		Since:    int64(now()),
+	f := w.truth.StateFact(model.Fact{
+		Kind:        model.Event,
+		Province:    home.name(),
+		Subject:     l.truth.Licence,
+		Status:      "suspended",
+		EffectiveAt: int64(now()),
 	})
 	d.fact = *f
 	r := w.write(home.nodes[0], request{
@@ -76,7 +76,7 @@ func (w *world) loseEventDuringSuspension() {
 	heal()
 	visits := w.ask(l, endpoints)
 	if !slices.ContainsFunc(visits, func(v *visit) bool {
-		return v.node.home == suspended && v.Says == model.Invalid
+		return v.node.home == suspended && v.Answer == model.Invalid
 	}) {
 		w.failf("%s does not apply the lost event, so this history checks nothing:%v", suspended.Code, visits)
 	}

@@ -252,7 +252,7 @@ func (w *world) lostDoubt(visits []*visit) *visit {
 
 	w.outcomes.add("endpoints of mirrors", "the upstream has a doubt", "checked")
 	for _, v := range visits {
-		if v.node.mirror != nil && v.node.mirror.current && v.endpoint.source == ownState && v.Says == model.Valid {
+		if v.node.mirror != nil && v.node.mirror.current && v.endpoint.source == ownState && v.Answer == model.Valid {
 			return v
 		}
 	}

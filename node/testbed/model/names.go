@@ -10,7 +10,7 @@ import (
 
 // reaches reports whether f is an event about the licence or file with this name, or implies one.
 func (f *Fact) reaches(name string) bool {
-	return (f.About == name && f.Kind == Event) ||
+	return (f.Subject == name && f.Kind == Event) ||
 		slices.Contains(f.Supersedes, name) ||
 		(name != "" && f.PassesTo == name)
 }
@@ -24,16 +24,16 @@ func eventsUnder(name string, facts []*Fact) (events []*Fact) {
 		}
 
 		switch e := fold(events); {
-		case f.About == name:
+		case f.Subject == name:
 			events = append(events, f)
-		case e != nil && Final(e.Status):
-			if cmp.Or(f.Asked, f.Status) == "valid" && e.Status != "superseded" && countFinal(events) == 1 {
-				events = append(events, &Fact{Status: "superseded", Since: max(f.Since, e.Since)})
+		case e != nil && IsFinal(e.Status):
+			if cmp.Or(f.RequestedStatus, f.Status) == "valid" && e.Status != "superseded" && countFinal(events) == 1 {
+				events = append(events, &Fact{Status: "superseded", EffectiveAt: max(f.EffectiveAt, e.EffectiveAt)})
 			}
 		case f.PassesTo == name:
-			events = append(events, &Fact{Status: f.Status, Since: f.Since})
+			events = append(events, &Fact{Status: f.Status, EffectiveAt: f.EffectiveAt})
 		default:
-			events = append(events, &Fact{Status: "superseded", Since: f.Since})
+			events = append(events, &Fact{Status: "superseded", EffectiveAt: f.EffectiveAt})
 		}
 	}
 
@@ -43,7 +43,7 @@ func eventsUnder(name string, facts []*Fact) (events []*Fact) {
 // countFinal returns the number of final events that no correction has reversed.
 func countFinal(events []*Fact) (n int) {
 	for _, e := range events {
-		if Final(e.Status) && !slices.ContainsFunc(events, func(later *Fact) bool { return later.Corrects == e }) {
+		if IsFinal(e.Status) && !slices.ContainsFunc(events, func(other *Fact) bool { return other.Corrects == e }) {
 			n++
 		}
 	}
@@ -51,35 +51,35 @@ func countFinal(events []*Fact) (n int) {
 	return n
 }
 
-// StaysSuperseded reports whether the correction of the event wrong must leave its licence
-// superseded. higher has the versions above it, the lowest first. certain is false if that depends
-// on an event which the log may lack.
-func (w *World) StaysSuperseded(wrong *Fact, higher []string) (stays, certain bool) {
-	for _, f := range slices.Concat(w.facts, w.doubted) {
-		uncertain := f.Open() || f.VoidedBy != nil || slices.Contains(w.doubted, f)
-		if uncertain && (f.reaches(wrong.About) || slices.ContainsFunc(higher, f.reaches)) {
+// StaysSuperseded reports whether the correction of wrongEvent must leave its licence superseded.
+// higherVersions lists the versions above that licence, lowest first. certain is false if the
+// result depends on an event that may be missing from the log.
+func (w *World) StaysSuperseded(wrongEvent *Fact, higherVersions []string) (stays, certain bool) {
+	for _, f := range slices.Concat(w.facts, w.doubtedEvents) {
+		uncertain := f.IsOpen() || f.VoidedBy != nil || slices.Contains(w.doubtedEvents, f)
+		if uncertain && (f.reaches(wrongEvent.Subject) || slices.ContainsFunc(higherVersions, f.reaches)) {
 			return false, false
 		}
 	}
 
-	undoesReplacement := wrong.Status == "superseded" && fold(eventsUnder(wrong.About, w.facts)) == wrong
-	for _, name := range higher {
+	undoesReplacement := wrongEvent.Status == "superseded" && fold(eventsUnder(wrongEvent.Subject, w.facts)) == wrongEvent
+	for _, name := range higherVersions {
 		e := fold(eventsUnder(name, w.facts))
 		if e == nil || e.Status == "not-active" {
 			break
 		}
 
-		stays = !undoesReplacement || !Final(e.Status)
+		stays = !undoesReplacement || !IsFinal(e.Status)
 	}
 
 	return stays, true
 }
 
-// Restored reports whether a person has undone the replacement of the version lower by higher, by a
-// correction after higher got a final status.
-func (w *World) Restored(lower, higher string) bool {
+// IsRestored reports whether a person has undone the replacement of the version lower by higher, by
+// a correction after higher got a final status.
+func (w *World) IsRestored(lower, higher string) bool {
 	for i, f := range w.facts {
-		undoes := f.About == lower && f.Corrects != nil && f.Corrects.Status == "superseded" && !Final(f.Status)
+		undoes := f.Subject == lower && f.Corrects != nil && f.Corrects.Status == "superseded" && !IsFinal(f.Status)
 		if undoes && countFinal(eventsUnder(higher, w.facts[:i])) > 0 {
 			return true
 		}
@@ -90,7 +90,7 @@ func (w *World) Restored(lower, higher string) bool {
 
 // judgeUnstated judges a licence without events by the nearest lower version that has some.
 func judgeUnstated(c Credential, facts []*Fact) Answer {
-	for _, name := range c.Lower {
+	for _, name := range c.LowerVersions {
 		switch e := fold(eventsUnder(name, facts)); {
 		case e == nil:
 		case e.Status == "suspended", e.Status == "revoked", e.Status == "rescinded":
@@ -106,7 +106,7 @@ func judgeUnstated(c Credential, facts []*Fact) Answer {
 // SeenIn returns c as the endpoint of a statement sees it.
 func (c Credential) SeenIn(s Statement) Credential {
 	if s.NoIdentifier {
-		c.Lower = nil
+		c.LowerVersions = nil
 	}
 
 	return c
@@ -116,18 +116,18 @@ func (c Credential) SeenIn(s Statement) Credential {
 // has an affirmation that names it.
 func judgeNames(c Credential, facts []*Fact, now int64) Answer {
 	events := eventsUnder(c.Licence, facts)
-	a := judgeEvents(events, now)
+	answer := judgeEvents(events, now)
 	if len(events) == 0 {
-		a = judgeUnstated(c, facts)
+		answer = judgeUnstated(c, facts)
 	}
 
 	if affirmation := lastAffirmation(c.Licence, facts); affirmation != nil {
-		a = worst(a, judgeEvents([]*Fact{affirmation}, now))
+		answer = worst(answer, judgeEvents([]*Fact{affirmation}, now))
 	}
 
 	if isLinked(c.Licence, facts) {
-		a = worst(a, judgeEvents(eventsUnder(c.Shows, facts), now))
+		answer = worst(answer, judgeEvents(eventsUnder(c.ShownLicence, facts), now))
 	}
 
-	return a
+	return answer
 }

@@ -52,7 +52,7 @@ func (w *world) newVersion() bool {
 	check(err)
 	l.identify(id.Serial, id.Version+1, old.hasCodes())
 	l.lower = old
-	l.truth.Lower = l.lowerVersions()
+	l.truth.LowerVersions = l.lowerVersions()
 	old.higher = l
 	w.release(l)
 	w.notef("it is version %d of %s", id.Version+1, old)
@@ -104,7 +104,7 @@ func (w *world) relateCorrection(d *draft) bool {
 
 	stays, certain := w.truth.StaysSuperseded(d.fact.Corrects, higher)
 	if stays {
-		d.fact.Asked = d.fact.Status
+		d.fact.RequestedStatus = d.fact.Status
 		d.fact.Status = "superseded"
 	}
 
@@ -121,7 +121,7 @@ func (w *world) linkFile() bool {
 
 	file := w.newPDF(l.anchor, false)
 	file.shows = l
-	file.truth.Shows = l.truth.Licence
+	file.truth.ShownLicence = l.truth.Licence
 	l.file = file
 	w.notef("it shows %s", l)
 	if l.fitsTable() && w.chance("in a table", 30) {
@@ -143,7 +143,7 @@ func (w *world) linkFile() bool {
 // linked reports whether the log surely has an affirmation that names the licence of a file.
 func (w *world) linked(file *licence) bool {
 	return slices.ContainsFunc(w.truth.Facts(), func(f *model.Fact) bool {
-		return f.About == file.truth.Licence && f.Links && !f.Open()
+		return f.Subject == file.truth.Licence && f.LinksLicence && !f.IsOpen()
 	})
 }
 
@@ -155,13 +155,13 @@ func (w *world) relate(d *draft) {
 	switch {
 	case l.shows != nil:
 		f.Status = "revoked"
-		f.PassesTo = l.truth.Shows
+		f.PassesTo = l.truth.ShownLicence
 	case l.hasLicenceKey():
 		time.Sleep(time.Second) // the event is later than all others
-		f.Since = int64(now())
+		f.EffectiveAt = int64(now())
 		f.PassesTo = ""
 		if w.truth.PassesOn(l.truth, f.Status) {
-			f.PassesTo = l.truth.Shows
+			f.PassesTo = l.truth.ShownLicence
 		}
 
 	case f.Status == "not-active":

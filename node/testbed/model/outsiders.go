@@ -15,42 +15,42 @@ const (
 	Impostor                       // in the name of a listed authority, under a self-made certificate
 )
 
-// lastIs reports whether the newest of the facts has this status.
-func lastIs(facts []*Fact, status string) bool {
+// lastStatusIs reports whether the newest of the facts has this status.
+func lastStatusIs(facts []*Fact, status string) bool {
 	return len(facts) > 0 && facts[len(facts)-1].Status == status
 }
 
 // judgeOutsider never says valid, and says invalid only with evidence.
-func judgeOutsider(c Credential, of *[kinds][]*Fact) Answer {
-	speaks := len(of[Membership]) == 0 || lastIs(of[Membership], "admitted")
-	listed := c.Outsider != Unenrolled && !lastIs(of[Grant], "refused")
+func judgeOutsider(c Credential, factsByKind *[kindCount][]*Fact) Answer {
+	isAdmitted := len(factsByKind[Membership]) == 0 || lastStatusIs(factsByKind[Membership], "admitted")
+	isListed := c.Outsider != Unenrolled && !lastStatusIs(factsByKind[Grant], "refused")
 	switch {
 	case c.Outsider == Stranger:
 		return Unknown
-	case (c.Outsider == Unenrolled || c.Outsider == Renewed) && judgeCertificate(c, of[RootCRL]) == Invalid:
+	case (c.Outsider == Unenrolled || c.Outsider == Renewed) && judgeCertificate(c, factsByKind[RootCRL]) == Invalid:
 		return Invalid
-	case speaks && (!listed || c.Outsider == Impostor) && lastIs(of[Completeness], "stated"):
+	case isAdmitted && (!isListed || c.Outsider == Impostor) && lastStatusIs(factsByKind[Completeness], "stated"):
 		return Invalid
 	}
 
 	return Unknown
 }
 
-// judgeUnanchored judges a credential whose anchor the reader lacks or rejects. Whether it finds
-// evidence depends on the form.
-func judgeUnanchored(c Credential, status Answer, of *[kinds][]*Fact) Answer {
-	stated := func(k Kind) bool { return len(of[k]) > 0 }
+// judgeUnanchored judges a credential whose anchor the reader does not have or rejects. Whether it
+// finds evidence depends on the form.
+func judgeUnanchored(c Credential, status Answer, factsByKind *[kindCount][]*Fact) Answer {
+	hasFacts := func(k Kind) bool { return len(factsByKind[k]) > 0 }
 
-	// a rejected entry still speaks against its signer
-	barred := len(of[Standing]) > 0 && judgeAnchor(c, of[Standing], of[Compromise]) == Invalid
+	// A rejected entry still counts as evidence against its signer.
+	isBarred := len(factsByKind[Standing]) > 0 && judgeAnchor(c, factsByKind[Standing], factsByKind[Compromise]) == Invalid
 
 	// The other anchor of a shared certificate may count, and then rule V7 applies.
-	barred = barred || (c.Shared && judgeProvince(c, of[Membership]) == Invalid)
-	if c.Forged ||
-		barred ||
+	isBarred = isBarred || (c.SharesCertificate && judgeProvince(c, factsByKind[Membership]) == Invalid)
+	if c.IsForged ||
+		isBarred ||
 		status != Valid ||
-		lastIs(of[Completeness], "stated") ||
-		slices.ContainsFunc([]Kind{Certificate, Seal, SealByMaker, CRL, RootCRL}, stated) {
+		lastStatusIs(factsByKind[Completeness], "stated") ||
+		slices.ContainsFunc([]Kind{Certificate, Seal, SealByMaker, CRL, RootCRL}, hasFacts) {
 		return Unknown | Invalid
 	}
 

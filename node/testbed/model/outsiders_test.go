@@ -24,7 +24,7 @@ var outsiders = map[model.Outsider]string{
 }
 
 // enrolled reports whether a listed authority issued l under an anchor, and so keeps its status.
-func (l *licence) enrolled() bool { return !l.truth.Forged && l.truth.Outsider == 0 }
+func (l *licence) enrolled() bool { return !l.truth.IsForged && l.truth.Outsider == 0 }
 
 func selfMade(name, code string, key *sm2sig.PrivateKey) *certs.Certificate {
 	t := certs.Template{CommonName: name, OrganizationCode: code, NotBefore: now() - year, NotAfter: now() + year}
@@ -90,7 +90,7 @@ func (w *world) disguise() bool {
 	a := *listed
 	a.certificate = selfMade("somebody else", "", a.key)
 	l := w.newLicence(&a, now(), false, true)
-	l.truth.Forged = true
+	l.truth.IsForged = true
 	l.sign()
 	w.notef("the withdrawn key seals %s under a self-made certificate", l)
 	w.touch(l)

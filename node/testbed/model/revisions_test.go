@@ -26,10 +26,10 @@ func (w *world) newRevision() bool {
 	}
 
 	w.affirmSomehow(first)
-	second := w.newLicence(first.anchor, trust.Time(first.truth.Issued), false, false)
+	second := w.newLicence(first.anchor, trust.Time(first.truth.IssuedAt), false, false)
 	w.sealPDF(second, first.pdf, false)
-	second.truth.Shows = first.truth.Shows
-	second.truth.Earlier = first.truth.Licence
+	second.truth.ShownLicence = first.truth.ShownLicence
+	second.truth.EarlierRevision = first.truth.Licence
 	second.earlier = first
 	first.later = second
 	w.notef("it is %s, sealed again", first)
@@ -93,7 +93,7 @@ func (w *world) affirmWithDraft(l *licence, expires int64) {
 			deciding = &d.fact
 		}
 
-		if deciding != nil && expires != 0 && model.Outlasts(deciding.Expires, max(expires, deciding.Since+1)) {
+		if deciding != nil && expires != 0 && model.Outlasts(deciding.Expires, max(expires, deciding.EffectiveAt+1)) {
 			w.failf("the draft for %s leaves %s valid after %s", l, revision, date)
 		}
 	}
@@ -110,17 +110,17 @@ func (w *world) draftOfAffirmation(l *licence, e api.Event) *draft {
 		by:   l.authority(),
 		name: object{"kind": e.Kind, "file": e.File},
 		fact: model.Fact{
-			Kind:     model.Affirmation,
-			Province: l.home().name(),
-			About:    l.truth.Licence,
-			Status:   "valid",
-			Since:    int64(now()),
-			Expires:  int64(must(statement.LoggedExpiry(e.Expires))),
-			Links:    l.earlier != nil && w.linked(l.earlier), // a new revision must inherit the link
+			Kind:         model.Affirmation,
+			Province:     l.home().name(),
+			Subject:      l.truth.Licence,
+			Status:       "valid",
+			EffectiveAt:  int64(now()),
+			Expires:      int64(must(statement.LoggedExpiry(e.Expires))),
+			LinksLicence: l.earlier != nil && w.linked(l.earlier), // a new revision must inherit the link
 		},
 	}
 	if e.Effective != nil && !e.Effective.IsZero() {
-		d.fact.Since = int64(*e.Effective)
+		d.fact.EffectiveAt = int64(*e.Effective)
 	}
 
 	if e.Licence != nil {

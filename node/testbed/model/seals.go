@@ -2,19 +2,20 @@ package model
 
 import "slices"
 
-// SealOf returns the name by which facts know the seal of an anchor's files.
+// SealOf returns the name by which facts refer to the seal of an anchor's files.
 func SealOf(anchor string) string { return "the seal of " + anchor }
 
 // judgeSeal follows "Statuses of seals" in docs/formats/signed-values.md for one authority's events.
 func judgeSeal(c Credential, events []*Fact) Answer {
-	earlier := slices.DeleteFunc(slices.Clone(events), func(e *Fact) bool { return e.Since > c.Issued })
-	if then := fold(earlier); then != nil && then.Status != "valid" {
+	eventsBeforeIssue := slices.DeleteFunc(slices.Clone(events), func(e *Fact) bool { return e.EffectiveAt > c.IssuedAt })
+	if eventAtIssue := fold(eventsBeforeIssue); eventAtIssue != nil && eventAtIssue.Status != "valid" {
 		return Invalid // whatever followed
 	}
 
-	// Unlike a certificate's suspension, that of a seal spares what is proven older.
-	if e := fold(events); e != nil && e.Status == "suspended" && c.Issued < e.Since {
-		return judgeAge(c, e.Since)
+	// Unlike the suspension of a certificate, the suspension of a seal spares credentials that are
+	// proven to be older.
+	if e := fold(events); e != nil && e.Status == "suspended" && c.IssuedAt < e.EffectiveAt {
+		return judgeAge(c, e.EffectiveAt)
 	}
 
 	return judgeCertificate(c, events)

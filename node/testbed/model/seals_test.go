@@ -12,7 +12,7 @@ const sealID = "esID"
 // authority and the seal's maker count.
 func (w *world) sealEvent() bool {
 	l := w.someLicence(func(l *licence) bool {
-		return (l.identifier != "" || l.truth.File) &&
+		return (l.identifier != "" || l.truth.IsFile) &&
 			unshared(l.anchor) &&
 			l.anchor.sealDrafts < maxSealEvents &&
 			len(running(l.home().nodes)) > 0
@@ -27,10 +27,10 @@ func (w *world) sealEvent() bool {
 	a.sealDrafts++
 	by := pick(w, "authority", append([]*authority{a.authority}, p.authorities...))
 	f := model.Fact{
-		Kind:     model.Seal,
-		Province: p.name(),
-		About:    model.SealOf(a.id),
-		Since:    int64(now() - trust.Time(w.number("hours ago", 3)/2*hour)),
+		Kind:        model.Seal,
+		Province:    p.name(),
+		Subject:     model.SealOf(a.id),
+		EffectiveAt: int64(now() - trust.Time(w.number("hours ago", 3)/2*hour)),
 		Status: pick(w, "status", []string{
 			"suspended", "suspended", "valid", "valid", "valid", "cancelled", "revoked",
 		}),
@@ -40,7 +40,7 @@ func (w *world) sealEvent() bool {
 	case p.authorities[0]:
 		f.Kind = model.SealByMaker
 	default:
-		f.About += ", which is not its own," // so the fact concerns no credential
+		f.Subject += ", which is not its own," // so the fact concerns no credential
 	}
 
 	w.submit(&draft{by: by, fact: f, name: object{"seal": object{"id": sealID, "name": a.id}}})

@@ -7,26 +7,28 @@ import (
 
 // A Row is what an authority's own table says about a licence: see docs/issue/database.md.
 type Row struct {
-	Status  string // a status, another word, or empty if the row was deleted
-	Changed int64
-	Expires int64 // 0 if it states no end; of a deleted row, its latest end that has passed
+	Status    string // a status, another word, or empty if the row was deleted
+	ChangedAt int64
+	Expires   int64 // 0 if the row states no expiry; for a deleted row, its latest expiry that has passed
 
-	Effective int64 // when an adverse status began, which may be long before Changed; 0 if it does not say
-	Later     bool  // it is about a version above 1, which needs an event even if it is valid
+	Effective      int64 // when an adverse status began, which may be long before ChangedAt; 0 if it does not say
+	IsLaterVersion bool  // the row is about a version above 1, which needs an event even if it is valid
 }
 
-// FromTable returns an error if a connector must not append the event f, given the licence's row. Call
-// it before f is stated. It judges against the log only if no event about the licence is open or void.
-// causes has each event of the connector and, if that is adverse, Row.Changed of the row behind it.
+// CheckFromTable returns an error if a connector must not append the event f, given the licence's
+// row. Call it before f is stated. It judges against the log only if no event about the licence is
+// open or void. causes holds each event of the connector and, if the event is adverse,
+// Row.ChangedAt of the row behind it.
 //
-// A row that is deleted after its end still ends the licence, unless a person has renewed that since.
-func (w *World) FromTable(f Fact, row Row, causes map[*Fact]int64) error {
-	ends := row.Status == "" &&
+// A row that is deleted after its expiry still makes the licence expire, unless a person has
+// renewed the licence since.
+func (w *World) CheckFromTable(f Fact, row Row, causes map[*Fact]int64) error {
+	expiresDeletedRow := row.Status == "" &&
 		row.Expires != 0 &&
 		f.Status == "valid" &&
 		f.Expires != 0 &&
-		f.Expires <= max(row.Expires, f.Since+1)
-	if f.Status != row.Status && f.Status != "other" && !ends {
+		f.Expires <= max(row.Expires, f.EffectiveAt+1)
+	if f.Status != row.Status && f.Status != "other" && !expiresDeletedRow {
 		return errors.New("the row has another status")
 	}
 
@@ -35,25 +37,25 @@ func (w *World) FromTable(f Fact, row Row, causes map[*Fact]int64) error {
 	}
 
 	if slices.ContainsFunc(w.facts, func(e *Fact) bool {
-		return e.reaches(f.About) && (e.Open() || e.VoidedBy != nil)
+		return e.reaches(f.Subject) && (e.IsOpen() || e.VoidedBy != nil)
 	}) {
 		return nil
 	}
 
-	events := eventsUnder(f.About, w.facts)
-	end := lastEnd(events)
-	_, ownEnd := causes[end]
+	events := eventsUnder(f.Subject, w.facts)
+	expiryEvent := lastExpiry(events)
+	_, isConnectorExpiry := causes[expiryEvent]
 	switch e := fold(events); {
-	case ends && !ownEnd && end.Since > row.Expires:
+	case expiresDeletedRow && !isConnectorExpiry && expiryEvent.EffectiveAt > row.Expires:
 		return errors.New("a person has renewed the licence since the end of its deleted row")
-	case f.Status == "valid" && f.Expires != 0 && f.Expires != end.Expires && (e == nil || e.Status == "valid"):
-		// an end or a renewal
-	case e == nil && f.Status == "valid" && !row.Later, e != nil && e.Status == f.Status:
+	case f.Status == "valid" && f.Expires != 0 && f.Expires != expiryEvent.Expires && (e == nil || e.Status == "valid"):
+		// The event is an expiry or a renewal.
+	case e == nil && f.Status == "valid" && !row.IsLaterVersion, e != nil && e.Status == f.Status:
 		return errors.New("that status is in force already")
 	case e == nil || e.Status == "valid":
-	case Final(e.Status):
+	case IsFinal(e.Status):
 		return errors.New("the licence has a final status")
-	case f.Status == "valid" && ((e.Status != "other" && row.Changed < e.Since) || row.Changed < causes[e]):
+	case f.Status == "valid" && ((e.Status != "other" && row.ChangedAt < e.EffectiveAt) || row.ChangedAt < causes[e]):
 		return errors.New("the row is older than the status that it lifts")
 	}
 
@@ -64,5 +66,5 @@ func (w *World) FromTable(f Fact, row Row, causes map[*Fact]int64) error {
 // connector's complete pass.
 func (w *World) Reflects(n *Node, c Credential, row Row, now int64) bool {
 	inForce := row.Status == "valid" && (row.Expires == 0 || row.Expires >= now)
-	return inForce || w.Healed(n, c, Status, now+2) != Valid // an event cannot end before it begins
+	return inForce || w.HealedAnswers(n, c, ScopeStatus, now+2) != Valid // an event cannot expire before it takes effect
 }

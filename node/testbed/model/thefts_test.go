@@ -14,7 +14,7 @@ import (
 // anchorTheft has a thief forge a licence with a stolen key.
 func (w *world) anchorTheft() bool {
 	l := w.someLicence(func(l *licence) bool {
-		return !l.anchor.stolen && !l.truth.File && len(l.events) > 0 && w.admitted(l.home())
+		return !l.anchor.stolen && !l.truth.IsFile && len(l.events) > 0 && w.admitted(l.home())
 	})
 	if l != nil {
 		w.steal(l)
@@ -73,7 +73,7 @@ func (w *world) stealKeysOf(p *province) (*province, []*model.Fact) {
 	}
 
 	l := w.newLicence(a, now()-50*trusttest.Day, true, true)
-	l.truth.Forged = true
+	l.truth.IsForged = true
 	l.sign()
 	w.notef("a thief has listed %s, and makes %s", a.id, l)
 	w.touchProvince(p)

@@ -1,7 +1,7 @@
 // Package model is the reference model: a second, much smaller statement of what a federation may
 // answer about a credential. TestModel applies a random history of revocations, key thefts,
 // restores and network faults to real nodes and to the model, and compares every answer. That finds
-// faults in combinations for which nobody would write a test.
+// bugs in combinations for which nobody would write a test.
 //
 // The model must not share the product's mistakes, so it is written from docs/formats and imports
 // nothing of the product. It has no keys, encodings or logs: a history is a list of facts, such as
@@ -48,29 +48,29 @@ func worst(a, b Answer) Answer {
 type Credential struct {
 	Licence, Anchor, Authority, Province string
 
-	Key   string // of the anchor; several anchors may have it, with one certificate
-	Shows string // the licence that a file shows, or its licence key; may be empty
+	Key          string // the anchor's key; several anchors may share it, with one certificate
+	ShownLicence string // the licence that a file shows, or its licence key; may be empty
 
-	Earlier string // the earlier revision of a file that was sealed again; may be empty
+	EarlierRevision string // the earlier revision of a file that was sealed again; may be empty
 
-	Lower []string // the lower versions, the highest first
+	LowerVersions []string // highest first
 
 	Outsider Outsider
 
-	Issued int64 // as the credential states it
-	Forged bool  // a thief signed it with the anchor's key
-	File   bool  // it is a sealed PDF, which is in force only if it is affirmed
+	IssuedAt int64 // as the credential states it
+	IsForged bool  // an attacker signed it with the anchor's key
+	IsFile   bool  // it is a sealed PDF, which is in force only if it is affirmed
 
-	OtherCA bool // the province's CA has not certified the key
-	Shared  bool // an anchor of another authority has the same certificate
+	HasOtherCA        bool // the province's CA has not certified the key
+	SharesCertificate bool // an anchor of another authority has the same certificate
 
-	affirmations []*Fact // of a file, as far as the reader knows them; set by judge
+	affirmations []*Fact // a file's affirmations, as far as the reader knows them; set by judge
 }
 
 // A Kind says what a fact is about.
 type Kind int
 
-// The kinds. Each comment names Fact.About and the values of Fact.Status.
+// The kinds. Each comment gives the meaning of Fact.Subject, and then the values of Fact.Status.
 const (
 	Event             Kind = iota // a licence; a status of docs/spec.md
 	Affirmation                   // a sealed PDF; valid, from its own authority
@@ -87,7 +87,7 @@ const (
 	Membership                    // a province; admitted, suspended or withdrawn
 	Pin                           // a province whose keys were stolen
 	RootCRL                       // a province; such a status of the CA above all its anchors, from the coordinator
-	kinds
+	kindCount
 )
 
 // A Record is a series of signed documents.
@@ -98,7 +98,7 @@ const (
 	StatusLog Record = iota
 	TrustList
 	NationalList
-	records
+	recordCount
 )
 
 // Record returns where facts of this kind are recorded.
@@ -115,21 +115,21 @@ func (k Kind) Record() Record {
 
 // A Fact is one statement of an authority, a CA, a province or the coordinator.
 type Fact struct {
-	Kind            Kind
-	Province, About string
-	Status          string
-	Since           int64
-	Expires         int64  // of an event or affirmation; 0 if it states none
-	Corrects        *Fact  // may be nil
-	Asked           string // the status in the request, if the node must log another
-	VoidedBy        *Fact  // the pin after which a thief's statement counts for nothing; may be nil
+	Kind              Kind
+	Province, Subject string
+	Status            string
+	EffectiveAt       int64
+	Expires           int64  // for an event or affirmation; 0 if it states no expiry
+	Corrects          *Fact  // may be nil
+	RequestedStatus   string // set if the node must log a different status from the one in the request
+	VoidedBy          *Fact  // the pin after which an attacker's statement counts for nothing; may be nil
 
-	Supersedes []string // the lower versions of the licence that the statement names
-	PassesTo   string   // of an event about a file: the licence that the file shows
-	Links      bool     // of an affirmation: it names that licence
-	NoReason   bool     // of a revocation by a CA or a root: its entry gives no reason
+	Supersedes   []string // the lower versions of the licence that the statement names
+	PassesTo     string   // for an event about a file: the licence that the file shows
+	LinksLicence bool     // for an affirmation: it names the licence that the file shows
+	NoReason     bool     // for a revocation by a CA or a root: its entry gives no reason
 
-	fate
+	propagation
 }
 
 // A Scope is the part of the truth that an endpoint reports.
@@ -137,127 +137,127 @@ type Scope int
 
 // The scopes.
 const (
-	Status   Scope = iota // the events about the licence
-	Verdict               // also its signer, certificate and province
-	Sealed                // also the seal: the verdict on a sealed file
-	Extended              // the verdict on a sealed PDF with bytes after its issuer's last signature
+	ScopeStatus   Scope = iota // the events about the licence
+	ScopeVerdict               // also its signer, certificate and province
+	ScopeSealed                // also the seal: the verdict on a sealed file
+	ScopeExtended              // the verdict on a sealed PDF with bytes after its issuer's last signature
 )
 
-func (f *Fact) concerns(c Credential, s Scope) bool {
+func (f *Fact) concerns(c Credential, scope Scope) bool {
 	switch {
-	case f.reaches(c.Licence), f.reaches(c.Shows), f.About == c.Licence && f.Kind == Affirmation,
-		slices.ContainsFunc(c.Lower, f.reaches):
+	case f.reaches(c.Licence), f.reaches(c.ShownLicence), f.Subject == c.Licence && f.Kind == Affirmation,
+		slices.ContainsFunc(c.LowerVersions, f.reaches):
 		return true
-	case s == Status:
-		return f.About == c.Province && f.Kind == Pin
-	case f.About == SealOf(c.Anchor), f.Kind == RootCRL && f.About == c.Province && c.OtherCA:
-		// that CA has certified the seal's maker
-		return s >= Sealed
+	case scope == ScopeStatus:
+		return f.Subject == c.Province && f.Kind == Pin
+	case f.Subject == SealOf(c.Anchor), f.Kind == RootCRL && f.Subject == c.Province && c.HasOtherCA:
+		// The province's CA has certified the seal's maker.
+		return scope >= ScopeSealed
 	}
 
-	return f.About == c.Licence ||
-		f.reaches(c.Earlier) ||
-		f.About == c.Anchor ||
-		f.About == c.Key ||
-		f.About == c.Authority ||
-		f.About == c.Province
+	return f.Subject == c.Licence ||
+		f.reaches(c.EarlierRevision) ||
+		f.Subject == c.Anchor ||
+		f.Subject == c.Key ||
+		f.Subject == c.Authority ||
+		f.Subject == c.Province
 }
 
 // judge returns the right answers about c for a reader that knows exactly these facts, which
 // concern c and are in order.
-func judge(c Credential, s Scope, facts []*Fact, now int64) Answer {
-	var of [kinds][]*Fact
-	var counting []*Fact
+func judge(c Credential, scope Scope, facts []*Fact, now int64) Answer {
+	var factsByKind [kindCount][]*Fact
+	var nonVoidFacts []*Fact
 	for _, f := range facts {
 		if !slices.Contains(facts, f.VoidedBy) {
-			counting = append(counting, f)
-			of[f.Kind] = append(of[f.Kind], f)
+			nonVoidFacts = append(nonVoidFacts, f)
+			factsByKind[f.Kind] = append(factsByKind[f.Kind], f)
 		}
 	}
 
-	a := judgeNames(c, counting, now)
-	if s == Status {
-		return a
+	answer := judgeNames(c, nonVoidFacts, now)
+	if scope == ScopeStatus {
+		return answer
 	}
 
 	// A file contains its earlier revision, which a lookup by one digest does not show.
-	a = worst(a, judgeEvents(eventsUnder(c.Earlier, counting), now))
+	answer = worst(answer, judgeEvents(eventsUnder(c.EarlierRevision, nonVoidFacts), now))
 	if c.Outsider != 0 {
-		return judgeOutsider(c, &of)
+		return judgeOutsider(c, &factsByKind)
 	}
 
-	if len(of[Standing]) == 0 || lastIs(of[Grant], "refused") {
-		return judgeUnanchored(c, a, &of)
+	if len(factsByKind[Standing]) == 0 || lastStatusIs(factsByKind[Grant], "refused") {
+		return judgeUnanchored(c, answer, &factsByKind)
 	}
 
-	c.affirmations = slices.DeleteFunc(of[Affirmation], func(f *Fact) bool { return f.About != c.Licence })
+	c.affirmations = slices.DeleteFunc(factsByKind[Affirmation], func(f *Fact) bool { return f.Subject != c.Licence })
 	for _, step := range []Answer{
-		judgeCertificate(c, of[Certificate]), judgeCertificate(c, of[CRL]),
-		judgeCA(c, of[RootCRL]),
-		judgeSeal(c, of[Seal]), judgeSeal(c, of[SealByMaker]),
-		judgeAnchor(c, of[Standing], of[Compromise]), judgeProvince(c, of[Membership]),
+		judgeCertificate(c, factsByKind[Certificate]), judgeCertificate(c, factsByKind[CRL]),
+		judgeCA(c, factsByKind[RootCRL]),
+		judgeSeal(c, factsByKind[Seal]), judgeSeal(c, factsByKind[SealByMaker]),
+		judgeAnchor(c, factsByKind[Standing], factsByKind[Compromise]), judgeProvince(c, factsByKind[Membership]),
 	} {
-		a = worst(a, step)
+		answer = worst(answer, step)
 	}
 
-	if (c.File && len(c.affirmations) == 0) || s == Extended {
-		a = worst(a, Unknown)
+	if (c.IsFile && len(c.affirmations) == 0) || scope == ScopeExtended {
+		answer = worst(answer, Unknown)
 	}
 
-	if c.Forged {
-		a |= Invalid // never wrong about a forgery
+	if c.IsForged {
+		answer |= Invalid // never wrong about a forgery
 	}
 
-	return a
+	return answer
 }
 
-// Final reports whether only a correction ends a status.
-func Final(status string) bool {
+// IsFinal reports whether only a correction ends a status.
+func IsFinal(status string) bool {
 	return slices.Contains([]string{"rescinded", "cancelled", "lapsed", "revoked", "superseded"}, status)
 }
 
 // fold returns the event that decides, or nil: see rules L5 to L8 of docs/spec.md. No event takes
 // effect in the future.
-func fold(events []*Fact) (decides *Fact) {
+func fold(events []*Fact) (decidingEvent *Fact) {
 	for _, e := range events {
 		switch {
-		case slices.ContainsFunc(events, func(later *Fact) bool { return later.Corrects == e }):
-		case decides == nil:
-			decides = e
-		case Final(decides.Status):
-			if Final(e.Status) && e.Since < decides.Since {
-				decides = e
+		case slices.ContainsFunc(events, func(other *Fact) bool { return other.Corrects == e }):
+		case decidingEvent == nil:
+			decidingEvent = e
+		case IsFinal(decidingEvent.Status):
+			if IsFinal(e.Status) && e.EffectiveAt < decidingEvent.EffectiveAt {
+				decidingEvent = e
 			}
-		case Final(e.Status), e.Since >= decides.Since, decides.Status == "valid" && e.Status != "valid":
-			decides = e
+		case IsFinal(e.Status), e.EffectiveAt >= decidingEvent.EffectiveAt, decidingEvent.Status == "valid" && e.Status != "valid":
+			decidingEvent = e
 		}
 	}
 
-	return decides
+	return decidingEvent
 }
 
-// lastEnd returns the event that states the end of the licence, or a zero fact. Of the valid events
-// with an end, that with the latest effective time decides.
-func lastEnd(events []*Fact) *Fact {
-	last := new(Fact)
+// lastExpiry returns the event that states the licence's expiry, or a zero fact. Among the valid
+// events with an expiry, the one with the latest effective time decides.
+func lastExpiry(events []*Fact) *Fact {
+	result := new(Fact)
 	for _, e := range events {
-		if e.Status == "valid" && e.Expires != 0 && e.Since >= last.Since {
-			last = e
+		if e.Status == "valid" && e.Expires != 0 && e.EffectiveAt >= result.EffectiveAt {
+			result = e
 		}
 	}
 
-	return last
+	return result
 }
 
 func judgeEvents(events []*Fact, now int64) Answer {
 	e := fold(events)
-	end := lastEnd(events).Expires
+	expiry := lastExpiry(events).Expires
 	switch {
 	case e == nil:
 		return Valid
-	case e.Status == "valid" && (end == 0 || now <= end):
+	case e.Status == "valid" && (expiry == 0 || now <= expiry):
 		return Valid
-	case e.Status == "valid" && now == end+1:
+	case e.Status == "valid" && now == expiry+1:
 		return Valid | Invalid // the endpoint may have read its clock in the second before
 	case e.Status == "transferred" || e.Status == "other":
 		return Unknown
@@ -272,12 +272,12 @@ func judgeCertificate(c Credential, events []*Fact) Answer {
 	switch e := fold(events); {
 	case e == nil || e.Status == "valid":
 		return Valid
-	case c.Issued >= e.Since:
+	case c.IssuedAt >= e.EffectiveAt:
 		return Invalid
 	case e.Status == "suspended":
 		return Unknown
 	case slices.ContainsFunc(events, func(e *Fact) bool { return e.Status == "revoked" && !e.NoReason }):
-		return judgeAge(c, e.Since)
+		return judgeAge(c, e.EffectiveAt)
 	case slices.ContainsFunc(events, func(e *Fact) bool { return e.NoReason }) && len(c.affirmations) == 0:
 		return Unknown // any affirmation would do
 	}
@@ -285,61 +285,61 @@ func judgeCertificate(c Credential, events []*Fact) Answer {
 	return Valid
 }
 
-// judgeAge judges a credential that must be proven older than a time. In these histories only the
+// judgeAge judges a credential that must be proven older than cutoff. In these histories only the
 // affirmation of a file proves that. It is recorded between its effective time and its
 // acknowledgement, so either answer is right if the time lies between them.
-func judgeAge(c Credential, before int64) Answer {
-	a := Unknown
+func judgeAge(c Credential, cutoff int64) Answer {
+	answer := Unknown
 	for _, f := range c.affirmations {
-		if f.AcknowledgedBefore(before) {
+		if f.AcknowledgedBefore(cutoff) {
 			return Valid
 		}
 
-		if f.Since < before {
-			a |= Valid
+		if f.EffectiveAt < cutoff {
+			answer |= Valid
 		}
 	}
 
-	return a
+	return answer
 }
 
-// judgeCA judges the status of the province's CA. If that has certified only the seal's maker, the
-// issuer's signature proves the age of the seal: see docs/formats/ofd.md. No proof helps during a
-// suspension.
+// judgeCA judges the status of the province's CA. If that CA has certified only the seal's maker,
+// the issuer's signature proves the age of the seal: see docs/formats/ofd.md. No proof helps during
+// a suspension.
 func judgeCA(c Credential, events []*Fact) Answer {
-	a := judgeCertificate(c, events)
+	answer := judgeCertificate(c, events)
 
 	// A root gives no reason when it replaces a CA's certificate (rule V13).
-	hasReason := slices.ContainsFunc(events, func(e *Fact) bool { return Final(e.Status) && !e.NoReason })
-	if a == Invalid && fold(events).NoReason && !hasReason {
+	hasReason := slices.ContainsFunc(events, func(e *Fact) bool { return IsFinal(e.Status) && !e.NoReason })
+	if answer == Invalid && fold(events).NoReason && !hasReason {
 		return Unknown
 	}
 
-	if c.OtherCA && a&Unknown != 0 && fold(events).Status != "suspended" {
+	if c.HasOtherCA && answer&Unknown != 0 && fold(events).Status != "suspended" {
 		return Valid
 	}
 
-	return a
+	return answer
 }
 
 // judgeAnchor follows step 4 of docs/spec.md.
-func judgeAnchor(c Credential, periods, thefts []*Fact) Answer {
-	a := atIssue(c, periods, Invalid)
-	for _, theft := range thefts {
-		if c.Issued >= theft.Since {
+func judgeAnchor(c Credential, periods, compromises []*Fact) Answer {
+	answer := atIssue(c, periods, Invalid)
+	for _, compromise := range compromises {
+		if c.IssuedAt >= compromise.EffectiveAt {
 			return Invalid
 		}
 
-		// The last trusted position is that of the second before the theft.
-		age := judgeAge(c, theft.Since)
-		if theft.rewound {
+		// The last trusted position is that of the second before the compromise.
+		age := judgeAge(c, compromise.EffectiveAt)
+		if compromise.isRewound {
 			age |= Unknown // V8 also compares positions, which no longer follow from the times
 		}
 
-		a = worst(a, age)
+		answer = worst(answer, age)
 	}
 
-	return a
+	return answer
 }
 
 // judgeProvince also doubts every credential of a province that is not admitted now: its
@@ -353,11 +353,12 @@ func judgeProvince(c Credential, periods []*Fact) Answer {
 	return a
 }
 
-// atIssue judges the period in which c was issued. before is the answer if c precedes all periods.
-func atIssue(c Credential, periods []*Fact, before Answer) Answer {
+// atIssue judges the period in which c was issued. fallback is the answer if c precedes all
+// periods.
+func atIssue(c Credential, periods []*Fact, fallback Answer) Answer {
 	for _, p := range slices.Backward(periods) {
 		switch {
-		case p.Since > c.Issued:
+		case p.EffectiveAt > c.IssuedAt:
 		case p.Status == "suspended":
 			return Unknown
 		case p.Status == "withdrawn":
@@ -367,5 +368,5 @@ func atIssue(c Credential, periods []*Fact, before Answer) Answer {
 		}
 	}
 
-	return before
+	return fallback
 }
