@@ -22,7 +22,7 @@ import (
 // and a non-member never gets it.
 func TestSubjectKeySpreadsInsideTheCluster(t *testing.T) {
 	t.Parallel()
-	nodetest.Bubble(t, func(t *testing.T, ctx context.Context) {
+	nodetest.RunInBubble(t, func(t *testing.T, ctx context.Context) {
 		check := func(err error) {
 			t.Helper()
 			if err != nil {
@@ -30,8 +30,8 @@ func TestSubjectKeySpreadsInsideTheCluster(t *testing.T) {
 			}
 		}
 
-		f := nodetest.Ready(t, ctx, nodetest.Plan{Clusters: []nodetest.ClusterPlan{
-			{Province: "310000", Nodes: 3},
+		f := nodetest.StartReady(t, ctx, nodetest.Plan{Clusters: []nodetest.ClusterPlan{
+			{Province: "310000", NodeCount: 3},
 			{Province: "330000"},
 		}})
 		nodes := f.Clusters[0].Nodes
@@ -69,7 +69,7 @@ func TestSubjectKeySpreadsInsideTheCluster(t *testing.T) {
 		next := f.Provinces["310000"].DraftList()
 		next.SubjectKeyDigest = key.Digest()
 		check(f.Publish(ctx, next))
-		check(nodetest.Until(ctx, "a member has stored the key", func() (bool, error) {
+		check(nodetest.WaitUntil(ctx, "a member has stored the key", func() (bool, error) {
 			_, err := os.Stat(filepath.Join(member.DataDir, "subject-keys", key.Digest().String()+".pem"))
 			return err == nil, nil
 		}))

@@ -18,7 +18,7 @@ import (
 // before that feature is closed, and the stop ends within ten seconds of fake time.
 func TestStopWhileAFeatureHangs(t *testing.T) {
 	t.Parallel()
-	plan := nodetest.Plan{Clusters: []nodetest.ClusterPlan{{Province: "310000", Nodes: 3}}}
+	plan := nodetest.Plan{Clusters: []nodetest.ClusterPlan{{Province: "310000", NodeCount: 3}}}
 	nodetest.Run(t, plan, func(t *testing.T, ctx context.Context, f *nodetest.Federation) {
 		token := trusttest.Must(f.Nodes()[0].AddOperator("operator"))
 		check := func(err error) {
@@ -59,7 +59,7 @@ func TestStopWhileAFeatureHangs(t *testing.T) {
 
 		ended := make(chan error, 1)
 		go func() { ended <- n.Run(running) }()
-		check(nodetest.Until(ctx, "the node leads", func() (bool, error) {
+		check(nodetest.WaitUntil(ctx, "the node leads", func() (bool, error) {
 			return other.Client.ChangeMember(ctx, token, "transfer-leader", api.MemberChange{ID: cfg.Node}) == nil &&
 				n.Leads(), nil
 		}))

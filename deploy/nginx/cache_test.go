@@ -33,7 +33,7 @@ func TestMirrorsShareTheCache(t *testing.T) {
 		}
 	}
 
-	check(errors.Join(f.PublishAll(ctx), f.WaitLists(ctx, f.Nodes()[0])))
+	check(errors.Join(f.PublishAll(ctx), f.WaitForLists(ctx, f.Nodes()[0])))
 	police := f.Provinces["310000"].Authorities[0]
 	nginx := startNginx(t, f, "/hutong")
 	var all []*nodetest.Node
@@ -55,7 +55,7 @@ func TestMirrorsShareTheCache(t *testing.T) {
 			police.NextBatch(trusttest.Event(handle, statuslog.StatusRevoked)),
 		))
 		for _, m := range all {
-			check(nodetest.Until(ctx, m.Name+" knows the revocation", func() (bool, error) {
+			check(nodetest.WaitUntil(ctx, m.Name+" knows the revocation", func() (bool, error) {
 				v, err := m.Client.Verify(ctx, verdict.Request{Credential: code})
 				return err == nil && v.HasFinding(verdict.CredentialRevoked), err
 			}))

@@ -49,11 +49,11 @@ const (
 
 func startNodes(t *testing.T, nodes int, rate config.Rate) *nodetest.Federation {
 	f := trusttest.Must(nodetest.Start(t.Context(), nodetest.Plan{
-		Sockets: true,
-		Dir:     t.TempDir(),
+		UseSockets: true,
+		Dir:        t.TempDir(),
 		Clusters: []nodetest.ClusterPlan{{
 			Province:    "310000",
-			Nodes:       nodes,
+			NodeCount:   nodes,
 			Authorities: []trusttest.AuthorityConfig{{ID: "police", Types: []string{"licence"}}},
 			Configure: func(c *config.Config) {
 				c.API.TrustedProxies = []string{"127.0.0.1/32"}
@@ -166,11 +166,11 @@ func TestBehindNginx(t *testing.T) {
 
 	signing := client.WithSigner(ctx, trusttest.Must(login.LoadSigner(keys, "310000", nodetest.Protector)))
 	for _, n := range f.Nodes() {
-		err := nodetest.Until(ctx, "the node knows the list and the officer", func() (bool, error) {
+		err := nodetest.WaitUntil(ctx, "the node knows the list and the officer", func() (bool, error) {
 			_, err := n.Client.Federation(signing, client.ByCertificate)
 			return err == nil, nil
 		})
-		if err := errors.Join(err, f.WaitLists(ctx, n)); err != nil {
+		if err := errors.Join(err, f.WaitForLists(ctx, n)); err != nil {
 			t.Fatal(err)
 		}
 	}

@@ -45,9 +45,9 @@ func expect(t *testing.T, name string, run func(*collector, pending), want ...Re
 
 func TestPlainNode(t *testing.T) {
 	f := trusttest.Must(nodetest.Start(t.Context(), nodetest.Plan{
-		Sockets:  true,
-		Dir:      t.TempDir(),
-		Clusters: []nodetest.ClusterPlan{{Province: "310000", TLS: true}},
+		UseSockets: true,
+		Dir:        t.TempDir(),
+		Clusters:   []nodetest.ClusterPlan{{Province: "310000", TLS: true}},
 	}))
 	defer f.Close()
 

@@ -75,8 +75,8 @@ func TestProgramsOfThePage(t *testing.T) {
 	ctx := t.Context()
 	folder := t.TempDir()
 	f := trusttest.Must(nodetest.Start(ctx, nodetest.Plan{
-		Sockets: true,
-		Dir:     t.TempDir(),
+		UseSockets: true,
+		Dir:        t.TempDir(),
 		Clusters: []nodetest.ClusterPlan{{
 			Province:    "310000",
 			Authorities: []trusttest.AuthorityConfig{{ID: "police", Types: []string{"licence"}}},
@@ -85,8 +85,8 @@ func TestProgramsOfThePage(t *testing.T) {
 	defer f.Close()
 
 	address := f.Nodes()[0].URL()
-	err := errors.Join(f.PublishAll(ctx), nodetest.Until(ctx, "the folder has a head", func() (bool, error) {
-		return f.FillFolder(ctx, address, f.NationalLists[0].Digest, folder) == nil, nil
+	err := errors.Join(f.PublishAll(ctx), nodetest.WaitUntil(ctx, "the folder has a head", func() (bool, error) {
+		return f.RunMirrorOnce(ctx, address, f.NationalLists[0].Digest, folder) == nil, nil
 	}))
 	if err != nil {
 		t.Fatal(err)

@@ -39,8 +39,8 @@ type country struct {
 }
 
 func start(t *testing.T, ctx context.Context) *country {
-	f := nodetest.Started(t, ctx, nodetest.Plan{
-		StandIns: []trust.Province{centre},
+	f := nodetest.StartForTest(t, ctx, nodetest.Plan{
+		FakeProvinces: []trust.Province{centre},
 		Clusters: []nodetest.ClusterPlan{
 			{Province: shanghai, Authorities: []trusttest.AuthorityConfig{{ID: "police", Types: types}}},
 			{Province: zhejiang},
@@ -79,7 +79,7 @@ func (c *country) await(
 ) (got api.CountryChanges) {
 	c.t.Helper()
 	var last error
-	err := nodetest.Until(c.ctx, "the changes", func() (bool, error) {
+	err := nodetest.WaitUntil(c.ctx, "the changes", func() (bool, error) {
 		got, last = n.Client.CountryChanges(c.ctx, code)
 		return last == nil && done(got), nil
 	})
@@ -135,7 +135,7 @@ func kindsOf(got api.CountryChanges) string {
 
 func TestHonestWorkAndThenEveryWarning(t *testing.T) {
 	t.Parallel()
-	nodetest.Bubble(t, func(t *testing.T, ctx context.Context) {
+	nodetest.RunInBubble(t, func(t *testing.T, ctx context.Context) {
 		c := start(t, ctx)
 		police := c.p.Authorities[0]
 		c.revoke(police, 100)
@@ -178,7 +178,7 @@ func TestHonestWorkAndThenEveryWarning(t *testing.T) {
 			t.Errorf("the metrics lack %s: %v", want, err)
 		}
 
-		c.check(nodetest.Until(c.ctx, "the warning is due", func() (bool, error) {
+		c.check(nodetest.WaitUntil(c.ctx, "the warning is due", func() (bool, error) {
 			state, err := c.other.Client.Raw(c.ctx, "/v1/country")
 			return strings.Contains(string(state), "名称“公安部”"), err
 		}))
@@ -202,7 +202,7 @@ func TestHonestWorkAndThenEveryWarning(t *testing.T) {
 // may also do at any time.
 func TestRemovedAnchorStaysInTheHistory(t *testing.T) {
 	t.Parallel()
-	nodetest.Bubble(t, func(t *testing.T, ctx context.Context) {
+	nodetest.RunInBubble(t, func(t *testing.T, ctx context.Context) {
 		c := start(t, ctx)
 		p := c.Provinces[centre]
 		first := p.Lists[0].Anchors

@@ -69,12 +69,12 @@ func start(t *testing.T, nodes int, interval time.Duration) *world {
 		licences:     map[string]string{},
 	}
 	w.f = trusttest.Must(nodetest.Start(ctx, nodetest.Plan{
-		Sockets: true,
-		Dir:     t.TempDir(),
+		UseSockets: true,
+		Dir:        t.TempDir(),
 		Clusters: []nodetest.ClusterPlan{
 			{
 				Province:  home,
-				Nodes:     nodes,
+				NodeCount: nodes,
 				Configure: func(c *config.Config) { c.CRLs.Interval = config.Duration(interval) },
 			},
 			{Province: away},
@@ -130,7 +130,7 @@ func (w *world) visitor() *nodetest.Node { return w.f.Nodes()[len(w.f.Nodes())-1
 func (w *world) wantVerdict(id string, result verdict.Result, code verdict.Finding) {
 	w.Helper()
 	var last *verdict.Verdict
-	err := nodetest.Until(w.ctx, "the verdict", func() (_ bool, err error) {
+	err := nodetest.WaitUntil(w.ctx, "the verdict", func() (_ bool, err error) {
 		last, err = w.visitor().Client.Verify(w.ctx, verdict.Request{Credential: w.licences[id]})
 		return err == nil &&
 			last.Result == result &&
@@ -146,7 +146,7 @@ func (w *world) wantVerdict(id string, result verdict.Result, code verdict.Findi
 func (w *world) settled(n *nodetest.Node, partitions int) map[string]api.CRLPartition {
 	w.Helper()
 	byAnchor := map[string]api.CRLPartition{}
-	w.must(nodetest.Until(w.ctx, "the fetches", func() (bool, error) {
+	w.must(nodetest.WaitUntil(w.ctx, "the fetches", func() (bool, error) {
 		state, err := n.Client.CRLs(w.ctx)
 		done := err == nil && state.Leader != "" && len(state.Partitions) == partitions
 		for _, p := range state.Partitions {
@@ -246,7 +246,7 @@ func TestSlapd(t *testing.T) {
 	}
 
 	operator := trusttest.Must(n.AddOperator("operator"))
-	w.must(nodetest.Until(w.ctx, "the node knows the token", func() (bool, error) {
+	w.must(nodetest.WaitUntil(w.ctx, "the node knows the token", func() (bool, error) {
 		_, err := n.Client.Federation(w.ctx, operator)
 		return err == nil, nil
 	}))

@@ -65,14 +65,14 @@ func check(t *testing.T, errs ...error) {
 }
 
 func startCity(t *testing.T, ctx context.Context) *city {
-	f := nodetest.Ready(t, ctx, nodetest.Plan{
-		Queries: true,
+	f := nodetest.StartReady(t, ctx, nodetest.Plan{
+		EnableQueries: true,
 		Clusters: []nodetest.ClusterPlan{{
-			Province:    province,
-			Store:       config.AdapterDialect,
-			Codes:       true,
-			Authorities: []trusttest.AuthorityConfig{{ID: "police", Types: []string{"licence"}}},
-			Configure:   func(c *config.Config) { c.Services.OpenTypes = []string{nodetest.LicenceType} },
+			Province:     province,
+			StoreDialect: config.AdapterDialect,
+			LiveCodes:    true,
+			Authorities:  []trusttest.AuthorityConfig{{ID: "police", Types: []string{"licence"}}},
+			Configure:    func(c *config.Config) { c.Services.OpenTypes = []string{nodetest.LicenceType} },
 		}},
 	})
 	c := &city{Federation: f, ctx: ctx, node: f.Nodes()[0], logs: t.TempDir()}
@@ -108,7 +108,7 @@ func wantProblem(t *testing.T, what string, err error, code string) {
 // The steps share one city, and the later ones change it.
 func TestMirrorAndItsHome(t *testing.T) {
 	t.Parallel()
-	nodetest.Bubble(t, func(t *testing.T, ctx context.Context) {
+	nodetest.RunInBubble(t, func(t *testing.T, ctx context.Context) {
 		c := startCity(t, ctx)
 		c.tokenOpensNothing(t)
 		c.relay(t)
@@ -158,7 +158,7 @@ func (c *city) query() api.Query {
 
 func (c *city) liveCode() verdict.Request {
 	return verdict.Request{
-		Credential: trusttest.Must(c.Stores[province].Show(nodetest.Patterns(province)[0], c.id)),
+		Credential: trusttest.Must(c.Stores[province].NewLiveCode(nodetest.CodePatterns(province)[0], c.id)),
 		Purpose:    purpose,
 	}
 }
@@ -235,7 +235,7 @@ func (c *city) likeTheCheckPage(t *testing.T) {
 
 func (c *city) lag(t *testing.T) {
 	trusttest.Must(c.node.AddToken(access.Principal{Role: access.RoleMirror, Name: "xuhui", Region: "310104"}))
-	check(t, nodetest.Until(c.ctx, "one mirror is current and one never heard of", func() (bool, error) {
+	check(t, nodetest.WaitUntil(c.ctx, "one mirror is current and one never heard of", func() (bool, error) {
 		state, err := c.node.Client.Node(c.ctx)
 		m := state.Mirrors
 		return len(m) == 2 &&
@@ -260,7 +260,7 @@ func (c *city) lag(t *testing.T) {
 // file and by its disk.
 func (c *city) awaitKeys(t *testing.T, held bool) {
 	t.Helper()
-	check(t, nodetest.Until(c.ctx, "the subject keys follow the operator's choice", func() (bool, error) {
+	check(t, nodetest.WaitUntil(c.ctx, "the subject keys follow the operator's choice", func() (bool, error) {
 		v, err := c.mirror.Client.Verify(c.ctx, verdict.Request{Credential: string(c.file)})
 		stored, _ := os.ReadDir(filepath.Join(c.mirror.DataDir(), subjectkeys.Folder))
 		if err != nil || held {
@@ -309,7 +309,7 @@ func (c *city) disconnected(t *testing.T) {
 
 	check(t, c.node.Start())
 	var uses api.Uses
-	check(t, nodetest.Until(c.ctx, "the record arrives", func() (done bool, err error) {
+	check(t, nodetest.WaitUntil(c.ctx, "the record arrives", func() (done bool, err error) {
 		uses, err = c.node.Client.Uses(c.ctx, police.Token, api.UsesRequest{
 			Handle: hex.EncodeToString(claims.Handle[:]),
 		})
@@ -328,8 +328,8 @@ func (c *city) removed(t *testing.T) {
 
 func TestEveryNodeShowsAReport(t *testing.T) {
 	t.Parallel()
-	nodetest.Bubble(t, func(t *testing.T, ctx context.Context) {
-		f := nodetest.Ready(t, ctx, nodetest.Plan{Clusters: []nodetest.ClusterPlan{{Province: province, Nodes: 2}}})
+	nodetest.RunInBubble(t, func(t *testing.T, ctx context.Context) {
+		f := nodetest.StartReady(t, ctx, nodetest.Plan{Clusters: []nodetest.ClusterPlan{{Province: province, NodeCount: 2}}})
 		token := trusttest.Must(f.Nodes()[0].AddToken(access.Principal{
 			Role:   access.RoleMirror,
 			Name:   pudong,
@@ -352,7 +352,7 @@ func TestEveryNodeShowsAReport(t *testing.T) {
 			t.Fatalf("the report = %d %s, want 200", resp.StatusCode, trusttest.Must(io.ReadAll(resp.Body)))
 		}
 
-		check(t, nodetest.Until(ctx, "the other node shows the mirror without data as behind", func() (bool, error) {
+		check(t, nodetest.WaitUntil(ctx, "the other node shows the mirror without data as behind", func() (bool, error) {
 			state, err := f.Nodes()[1].Client.Node(ctx)
 			return len(state.Mirrors) == 1 &&
 				state.Mirrors[0].Health == api.MirrorBehind &&

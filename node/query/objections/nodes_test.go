@@ -20,7 +20,7 @@ import (
 // way.
 func TestAcrossProvinces(t *testing.T) {
 	t.Parallel()
-	nodetest.Bubble(t, func(t *testing.T, ctx context.Context) {
+	nodetest.RunInBubble(t, func(t *testing.T, ctx context.Context) {
 		check := func(err error) {
 			t.Helper()
 			if err != nil {
@@ -28,10 +28,10 @@ func TestAcrossProvinces(t *testing.T) {
 			}
 		}
 
-		f := nodetest.Ready(t, ctx, nodetest.Plan{
-			Queries: true,
+		f := nodetest.StartReady(t, ctx, nodetest.Plan{
+			EnableQueries: true,
 			Clusters: []nodetest.ClusterPlan{
-				{Province: "440000", Nodes: 3, Store: "gbt36906"}, {Province: "310000"},
+				{Province: "440000", NodeCount: 3, StoreDialect: "gbt36906"}, {Province: "310000"},
 			},
 		})
 		home := f.Clusters[0]
@@ -50,7 +50,7 @@ func TestAcrossProvinces(t *testing.T) {
 
 		reach := func(want api.ObjectionState, call func() (api.Objection, error)) (o api.Objection) {
 			t.Helper()
-			check(nodetest.Until(ctx, string(want), func() (_ bool, err error) {
+			check(nodetest.WaitUntil(ctx, string(want), func() (_ bool, err error) {
 				o, err = call()
 				return o.State == want, err
 			}))
@@ -78,7 +78,7 @@ func TestAcrossProvinces(t *testing.T) {
 			})
 
 			reach(d.State, func() (api.Objection, error) { return hall.Find(ctx, filed) })
-			check(nodetest.Until(ctx, "上海 says "+result, func() (bool, error) {
+			check(nodetest.WaitUntil(ctx, "上海 says "+result, func() (bool, error) {
 				v, err := counter.Client.Verify(ctx, verdict.Request{Credential: string(file)})
 				return err == nil && string(v.Result) == result && v.DisputedSince.IsZero() != disputed, err
 			}))

@@ -49,10 +49,10 @@ func withAndWithoutTLCP(b *testing.B, measure func(*testing.B, *nodetest.Federat
 	for _, tlcp := range []bool{false, true} {
 		b.Run(fmt.Sprint("tlcp=", tlcp), func(b *testing.B) {
 			measure(b, trusttest.Must(nodetest.New(nodetest.Plan{
-				Sockets: true,
-				Dir:     b.TempDir(),
+				UseSockets: true,
+				Dir:        b.TempDir(),
 				Clusters: []nodetest.ClusterPlan{
-					{Province: "310000", Nodes: 2, TLS: !tlcp, TLCP: tlcp}, {Province: "320000", TLCP: tlcp},
+					{Province: "310000", NodeCount: 2, TLS: !tlcp, TLCP: tlcp}, {Province: "320000", TLCP: tlcp},
 				},
 			})))
 		})

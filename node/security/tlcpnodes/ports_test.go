@@ -33,9 +33,9 @@ import (
 
 func TestCluster(t *testing.T) {
 	f := trusttest.Must(nodetest.New(nodetest.Plan{
-		Sockets:  true,
-		Dir:      t.TempDir(),
-		Clusters: []nodetest.ClusterPlan{{Province: "310000", Nodes: 2, TLCP: true}},
+		UseSockets: true,
+		Dir:        t.TempDir(),
+		Clusters:   []nodetest.ClusterPlan{{Province: "310000", NodeCount: 2, TLCP: true}},
 	}))
 	ca := tlcpcerttest.New(t)
 	other := tlcpcerttest.New(t)
@@ -102,7 +102,7 @@ func (r *transcript) await(t *testing.T, text string) {
 	ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
 	defer cancel()
 
-	err := nodetest.Until(ctx, text, func() (bool, error) { return strings.Contains(r.String(), text), nil })
+	err := nodetest.WaitUntil(ctx, text, func() (bool, error) { return strings.Contains(r.String(), text), nil })
 	if err != nil {
 		t.Errorf("%v; got %s", err, r)
 	}
@@ -136,8 +136,8 @@ func gateway(t *testing.T, to string, channel admission.Channel, seen io.Writer)
 
 func TestFederation(t *testing.T) {
 	f := trusttest.Must(nodetest.New(nodetest.Plan{
-		Sockets: true,
-		Dir:     t.TempDir(),
+		UseSockets: true,
+		Dir:        t.TempDir(),
 		Clusters: []nodetest.ClusterPlan{
 			{Province: "310000", TLCP: true}, {Province: "330000", TLCP: true}, {Province: "340000", TLCP: true},
 		},

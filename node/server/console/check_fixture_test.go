@@ -101,7 +101,7 @@ func newCounter(t testing.TB) *counter {
 	c.indeterminate = withStatus(statuslog.StatusOther)
 	c.warned = housing.Encode(claims(housing))
 	c.forged = trusttest.Must(qrcode.Encode(claims(police), trusttest.NewKey(), nil))
-	if err := f.WaitLists(t.Context(), c.node); err != nil {
+	if err := f.WaitForLists(t.Context(), c.node); err != nil {
 		t.Fatal(err)
 	}
 

@@ -91,7 +91,7 @@ func TestVerdictArrivesBeforePages(t *testing.T) {
 		mirror := trusttest.Must(g.federation.StartMirror("mirror", nil, g.node.URL()))
 		defer mirror.Stop()
 
-		if err := g.federation.WaitLists(t.Context(), mirror); err != nil {
+		if err := g.federation.WaitForLists(t.Context(), mirror); err != nil {
 			t.Fatal(err)
 		}
 

@@ -76,15 +76,15 @@ func TestAProvincesOwnCode(t *testing.T) {
 
 	var replacement atomic.Pointer[string]
 	f := browsertest.Start(t, nodetest.Plan{
-		Queries: true,
+		EnableQueries: true,
 		Clusters: []nodetest.ClusterPlan{
 			{Province: "310000"},
-			{Province: "330000", Codes: true},
-			{Province: "440000", Store: "gbt36906", Codes: true, Configure: releasePhotos(t, &replacement)},
+			{Province: "330000", LiveCodes: true},
+			{Province: "440000", StoreDialect: "gbt36906", LiveCodes: true, Configure: releasePhotos(t, &replacement)},
 		},
 	})
 	v := &visit{T: t, here: f.Clusters[0].Nodes[0], store: f.Stores["440000"]}
-	v.must(f.WaitLists(t.Context(), v.here))
+	v.must(f.WaitForLists(t.Context(), v.here))
 	id, _, err := v.store.Issue(citizen, citizenNumber)
 	v.must(err)
 	p := browsertest.Open(t, browsertest.URL(v.here, ""), browsertest.PreloadScript(countSent))
@@ -95,7 +95,7 @@ func TestAProvincesOwnCode(t *testing.T) {
 		p.Audit("code-" + state)
 	}
 
-	code := trusttest.Must(v.store.Show(nodetest.Patterns("440000")[0], id))
+	code := trusttest.Must(v.store.NewLiveCode(nodetest.CodePatterns("440000")[0], id))
 	counterPaste(p, code)
 	see("用办事单位的账号登录", "signed-out", 0)
 	if text := p.Text("#result"); strings.Contains(text, "联网") || strings.Contains(text, "实体") {
@@ -151,7 +151,7 @@ func TestAProvincesOwnCode(t *testing.T) {
 	counterPaste(p, code)
 	see("此码已经用过", "used", 2)
 
-	counterPaste(p, trusttest.Must(v.store.Show(nodetest.Patterns("440000")[1], id)))
+	counterPaste(p, trusttest.Must(v.store.NewLiveCode(nodetest.CodePatterns("440000")[1], id)))
 	see("没有送往任何省份", "ambiguous", 2)
 	p.Eval(endSession, nil)
 	p.Press("广东")
@@ -168,7 +168,7 @@ func TestAProvincesOwnCode(t *testing.T) {
 	for i, photo := range []string{strings.Repeat("/9j/", 1<<20), "?"} {
 		replacement.Store(&photo)
 		p.SendKeys(kb.Escape)
-		counterPaste(p, trusttest.Must(v.store.Show(nodetest.Patterns("440000")[0], id)))
+		counterPaste(p, trusttest.Must(v.store.NewLiveCode(nodetest.CodePatterns("440000")[0], id)))
 		see("请用身份证件核对本人", "photo-omitted", 5+i)
 		p.WaitText("#result", "所示证照目前有效")
 		p.Wait(noPhoto)

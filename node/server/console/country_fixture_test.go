@@ -46,9 +46,9 @@ func newCountry(t *testing.T) *country {
 	policy.Clocks.HeadInterval = 2
 	policy.Clocks.MaxHeadAge = 3600
 	f := browsertest.Start(t, nodetest.Plan{
-		Clusters: []nodetest.ClusterPlan{{Province: shanghai}},
-		StandIns: standIns,
-		Policy:   policy,
+		Clusters:      []nodetest.ClusterPlan{{Province: shanghai}},
+		FakeProvinces: standIns,
+		Policy:        policy,
 	})
 	c := &country{Federation: f, node: f.Nodes()[0], standIns: standIns}
 	c.NextNational(func(l *national.List) {
@@ -122,7 +122,7 @@ func (c *country) waitLists(t *testing.T) {
 	ctx, cancel := context.WithTimeout(t.Context(), 2*time.Minute)
 	defer cancel()
 
-	if err := c.WaitLists(ctx, c.node); err != nil {
+	if err := c.WaitForLists(ctx, c.node); err != nil {
 		t.Fatal(err)
 	}
 }

@@ -29,20 +29,20 @@ func TestFollowUps(t *testing.T) {
 	}
 
 	f := browsertest.Start(t, nodetest.Plan{
-		Queries: true,
+		EnableQueries: true,
 		Clusters: []nodetest.ClusterPlan{
 			{Province: "310000", Authorities: []trusttest.AuthorityConfig{{ID: "police", Types: []string{"licence", localType}}}},
 			// CertShare searches without the name
-			{Province: "440000", Store: "certshare", Codes: true, Configure: open},
+			{Province: "440000", StoreDialect: "certshare", LiveCodes: true, Configure: open},
 			{
-				Province:  "330000",
-				Store:     "gbt36906",
-				Configure: func(c *config.Config) { c.Services.Rights[0].Operations = []string{"copy"} },
+				Province:     "330000",
+				StoreDialect: "gbt36906",
+				Configure:    func(c *config.Config) { c.Services.Rights[0].Operations = []string{"copy"} },
 			},
 		},
 	})
 	v := &visit{T: t, here: f.Clusters[0].Nodes[0], home: f.Clusters[1].Nodes[0], store: f.Stores["440000"]}
-	v.must(f.WaitLists(t.Context(), v.here))
+	v.must(f.WaitForLists(t.Context(), v.here))
 	var err error
 	v.identifier, v.original, err = v.store.Issue(citizen, citizenNumber)
 	v.must(err)
@@ -195,13 +195,13 @@ func (v *visit) abandonBeforeSignIn(token, next string) {
 
 func (v *visit) copyFromLiveCode() {
 	p := v.workstation
-	counterPaste(p, trusttest.Must(v.store.Show(nodetest.Patterns("440000")[0], v.identifier)))
+	counterPaste(p, trusttest.Must(v.store.NewLiveCode(nodetest.CodePatterns("440000")[0], v.identifier)))
 	p.WaitText(".shown", "调取加注件")
 	p.Press("调取加注件")
 	v.seeFollowUp("已收到加注件", "live-code") // showing the code was the consent
 	p.Press("关闭")
 
-	counterPaste(p, trusttest.Must(v.store.Show(nodetest.Patterns("440000")[1], v.identifier)))
+	counterPaste(p, trusttest.Must(v.store.NewLiveCode(nodetest.CodePatterns("440000")[1], v.identifier)))
 	p.WaitText("#result", "没有送往任何省份") // a bare number, although only one province has its shape
 	p.Press("广东")
 	v.seeFollowUp("发码省没有给出证照标识", "live-code-without")

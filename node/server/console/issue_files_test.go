@@ -66,10 +66,10 @@ func newArchive(t *testing.T) *archive {
 	}
 	f := browsertest.Start(t, nodetest.Plan{Clusters: []nodetest.ClusterPlan{
 		{
-			Province:    "310000",
-			SubjectKey:  true,
-			Authorities: grants,
-			Configure:   func(c *config.Config) { c.API.TrustedProxies = []string{"127.0.0.1/32"} },
+			Province:      "310000",
+			HasSubjectKey: true,
+			Authorities:   grants,
+			Configure:     func(c *config.Config) { c.API.TrustedProxies = []string{"127.0.0.1/32"} },
 		},
 		{Province: "520000"},
 	}})
@@ -178,7 +178,7 @@ func (a *archive) wantElsewhere(want verdict.Result, names ...string) {
 
 	for _, name := range names {
 		var v *verdict.Verdict
-		err := nodetest.Until(ctx, name+" is "+string(want), func() (_ bool, err error) {
+		err := nodetest.WaitUntil(ctx, name+" is "+string(want), func() (_ bool, err error) {
 			v, err = a.elsewhere.Client.Verify(a.Context(), verdict.Request{Credential: string(a.files[name])})
 			return err == nil && v.Result == want, err
 		})

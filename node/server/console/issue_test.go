@@ -49,8 +49,8 @@ func TestIssue(t *testing.T) {
 	types := []string{"11100000000013127D001"}
 	f := browsertest.Start(t, nodetest.Plan{Clusters: []nodetest.ClusterPlan{
 		{
-			Province: "310000",
-			Nodes:    3,
+			Province:  "310000",
+			NodeCount: 3,
 			Authorities: []trusttest.AuthorityConfig{
 				{ID: "police", Types: types, Operated: true}, {ID: "signer", Types: types},
 			},

@@ -18,7 +18,7 @@ func TestCheckPageOnAMirror(t *testing.T) {
 	m := trusttest.Must(c.StartMirror("mirror", nil, c.node.URL()))
 	defer m.Stop()
 
-	if err := c.WaitLists(t.Context(), m); err != nil {
+	if err := c.WaitForLists(t.Context(), m); err != nil {
 		t.Fatal(err)
 	}
 

@@ -34,7 +34,7 @@ const operateEdits = `window.edits = {};
 func operateOpen(t *testing.T, clusters ...nodetest.ClusterPlan) (*browsertest.Page, []*nodetest.Node) {
 	nodes := browsertest.Start(t, nodetest.Plan{Clusters: clusters}).Nodes()
 	p := browsertest.Open(t, browsertest.URL(nodes[0], "operate.html"), browsertest.PreloadScript(operateEdits))
-	p.SignIn(browsertest.AddToken(t, nodes[0], "engineer", "", nodes[1:clusters[0].Nodes]...))
+	p.SignIn(browsertest.AddToken(t, nodes[0], "engineer", "", nodes[1:clusters[0].NodeCount]...))
 	p.WaitText(".todo", "做一次备份")
 	return p, nodes
 }
@@ -46,7 +46,7 @@ func operateShows(p *browsertest.Page, state, text string) {
 }
 
 func TestOperateCluster(t *testing.T) {
-	p, nodes := operateOpen(t, nodetest.ClusterPlan{Province: "440000", Nodes: 3})
+	p, nodes := operateOpen(t, nodetest.ClusterPlan{Province: "440000", NodeCount: 3})
 	stop := func(i int) {
 		if err := nodes[i].Stop(); err != nil {
 			t.Fatal(err)
@@ -112,7 +112,7 @@ func TestOperateCluster(t *testing.T) {
 }
 
 func TestOperateStates(t *testing.T) {
-	p, _ := operateOpen(t, nodetest.ClusterPlan{Province: "440000", Nodes: 1},
+	p, _ := operateOpen(t, nodetest.ClusterPlan{Province: "440000", NodeCount: 1},
 		nodetest.ClusterPlan{
 			Province:    "520000",
 			Authorities: []trusttest.AuthorityConfig{{ID: "police", Types: []string{"licence"}}},
@@ -193,7 +193,7 @@ func TestOperateStates(t *testing.T) {
 }
 
 func TestOperateCRLs(t *testing.T) {
-	p, _ := operateOpen(t, nodetest.ClusterPlan{Province: "440000", Nodes: 1})
+	p, _ := operateOpen(t, nodetest.ClusterPlan{Province: "440000", NodeCount: 1})
 	p.Eval(
 		`edits["../v1/crls"] = (body) => body.partitions.push({ health: "stale", thisUpdate: "2026-01-01T00:00:00Z", nextUpdate: "2026-01-02T00:00:00Z",
 		addresses: [{ address: "ldap://ca.example/cn=crl1,c=cn", error: "the server has no such entry" }] }); 0`,
@@ -208,7 +208,7 @@ func TestOperateCRLs(t *testing.T) {
 }
 
 func TestOperateMirrors(t *testing.T) {
-	p, nodes := operateOpen(t, nodetest.ClusterPlan{Province: "440000", Nodes: 1})
+	p, nodes := operateOpen(t, nodetest.ClusterPlan{Province: "440000", NodeCount: 1})
 	_, err := nodes[0].AddToken(access.Principal{Role: access.RoleMirror, Name: "shenzhen", Region: "440300"})
 	if err != nil {
 		t.Fatal(err)

@@ -101,7 +101,7 @@ func (c *patrolCorpus) start(t *testing.T) *nodetest.Node {
 		t.Fatal(err)
 	}
 
-	if err := f.WaitLists(ctx, f.Nodes()[0]); err != nil {
+	if err := f.WaitForLists(ctx, f.Nodes()[0]); err != nil {
 		t.Fatal(err)
 	}
 

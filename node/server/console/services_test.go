@@ -36,8 +36,8 @@ type visit struct {
 
 func TestServices(t *testing.T) {
 	f := browsertest.Start(t, nodetest.Plan{
-		Queries:  true,
-		Clusters: []nodetest.ClusterPlan{{Province: "310000"}, {Province: "440000", Store: "gbt36906"}},
+		EnableQueries: true,
+		Clusters:      []nodetest.ClusterPlan{{Province: "310000"}, {Province: "440000", StoreDialect: "gbt36906"}},
 	})
 	v := &visit{
 		T:        t,

@@ -147,8 +147,8 @@ func TestSignInWithOIDC(t *testing.T) {
 		Roles:       []access.Grant{{Group: "ops", Role: access.RoleOperator}},
 	}
 	nodes := browsertest.Start(t, nodetest.Plan{Clusters: []nodetest.ClusterPlan{{
-		Province: "440000",
-		Nodes:    2,
+		Province:  "440000",
+		NodeCount: 2,
 		Configure: func(c *config.Config) {
 			c.API.OIDC = oidc
 			c.API.TrustedProxies = []string{"127.0.0.1/32"}

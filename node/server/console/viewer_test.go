@@ -123,7 +123,7 @@ func newGallery(t testing.TB) *gallery {
 	)
 	g.pdf = g.sealPDF(pdftest.Document())
 	g.longerPDF = counterFile(t, dir, "longer.pdf", slices.Concat(g.pdf, []byte("% later\n")))
-	if err := f.WaitLists(t.Context(), g.node); err != nil {
+	if err := f.WaitForLists(t.Context(), g.node); err != nil {
 		t.Fatal(err)
 	}
 

@@ -67,8 +67,8 @@ func Start(t testing.TB, plan nodetest.Plan) *nodetest.Federation {
 	ctx, cancel := context.WithTimeout(t.Context(), 2*time.Minute)
 	defer cancel()
 
-	plan.Sockets = true
-	return nodetest.Ready(t, ctx, plan)
+	plan.UseSockets = true
+	return nodetest.StartReady(t, ctx, plan)
 }
 
 // URL returns the plain HTTP address of a console page at n. The empty name stands for the check page.

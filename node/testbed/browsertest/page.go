@@ -96,7 +96,7 @@ func (p *Page) Wait(expression string) {
 	script := runtime.EvaluateParams{Expression: "(async () => Boolean(" + expression + "))()"}
 
 	var lastErr error
-	err := nodetest.Until(ctx, expression, func() (ok bool, _ error) {
+	err := nodetest.WaitUntil(ctx, expression, func() (ok bool, _ error) {
 		if pageErrors := p.takePageErrors(); len(pageErrors) > 0 {
 			return false, fmt.Errorf("waiting until %s: %q", expression, pageErrors)
 		}

@@ -101,7 +101,7 @@ func startProcess(cmd *exec.Cmd, dir string) (address string, stop func(), err e
 	defer cancel()
 
 	var output []byte
-	err = nodetest.Until(ctx, "the browser listens", func() (_ bool, err error) {
+	err = nodetest.WaitUntil(ctx, "the browser listens", func() (_ bool, err error) {
 		output, err = os.ReadFile(logFile.Name())
 		return listenAddressPattern.Match(output), err
 	})

@@ -15,7 +15,7 @@ import (
 func (v *visit) showCode() string {
 	v.detail = "the app's code"
 	p := v.licence.home()
-	start := nodetest.Patterns(p.Code)[0].Start
+	start := nodetest.CodePatterns(p.Code)[0].Start
 	if p.store == nil {
 		return start + strings.Repeat("0", licencestore.CodeDigits)
 	}

@@ -216,7 +216,7 @@ func (w *world) live(t *testing.T, history func()) (failed any) {
 		run()
 	}
 
-	nodetest.Bubble(t, func(*testing.T, context.Context) {
+	nodetest.RunInBubble(t, func(*testing.T, context.Context) {
 		guarded(func() {
 			w.found(dir)
 			history()

@@ -142,13 +142,13 @@ func now() trust.Time { return trust.TimeOf(time.Now()) }
 
 // found creates the federation, starts it and waits until it has agreed on the first lists.
 func (w *world) found(dir string) {
-	plan := nodetest.Plan{Dir: dir, Queries: true, Policy: national.DefaultPolicy()}
+	plan := nodetest.Plan{Dir: dir, EnableQueries: true, Policy: national.DefaultPolicy()}
 	plan.Policy.Clocks.HeadInterval = headInterval
 	plan.Policy.Clocks.MaxHeadAge = maxHeadAge
 	for _, code := range codes {
 		plan.Clusters = append(plan.Clusters, nodetest.ClusterPlan{
-			Province: code,
-			Codes:    true,
+			Province:  code,
+			LiveCodes: true,
 			Authorities: []trusttest.AuthorityConfig{
 				{ID: "operated-" + string(code), Operated: true},
 				{ID: "signing-" + string(code)},
@@ -157,7 +157,7 @@ func (w *world) found(dir string) {
 		})
 	}
 
-	plan.Clusters[0].Nodes = 3
+	plan.Clusters[0].NodeCount = 3
 	f := must(nodetest.New(plan))
 	w.World = f.World
 	w.network = f.Network
@@ -243,7 +243,7 @@ func (w *world) addProvince(c *localnet.Cluster, requesterToken string) {
 	p.signList(func(l *list.List) {
 		l.SubjectKeyDigest = digest
 		l.EncryptionKey = p.EncryptionKey().Public()
-		l.Codes = nodetest.Patterns(p.Code)
+		l.Codes = nodetest.CodePatterns(p.Code)
 		if w.chance("second officer", 30) {
 			l.ApprovalAbove = 10
 		}
@@ -261,7 +261,7 @@ func configure(cfg *config.Config) {
 func configureShared(cfg *config.Config, p *province) {
 	cfg.Stores = licencestore.NodeConfig(p.storeDir(), "http://"+p.storeAddress(), "gbt36906")
 	cfg.Services = config.Services{IdentityType: licenceType, MissesPerPerson: 1_000_000, MissesPerRequester: 1_000_000}
-	cfg.Stores = append(cfg.Stores, nodetest.ResolvingStore(p.storeDir(), "http://"+p.storeAddress()))
+	cfg.Stores = append(cfg.Stores, nodetest.ResolvingStoreConfig(p.storeDir(), "http://"+p.storeAddress()))
 	cfg.Services.Codes = []config.CodeRelease{{
 		Pattern: "app",
 		Fields:  []string{"certificateHolderName", "certificateHolderCode"},

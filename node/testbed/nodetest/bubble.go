@@ -12,23 +12,24 @@ import (
 	"github.com/hutong-project/hutong/node/testbed/localnet"
 )
 
-// BubbleStart is the time at which every Bubble starts: 16:00 on a Monday in Beijing.
+// BubbleStart is the time at which every bubble starts: 16:00 on a Monday in Beijing.
 var BubbleStart = time.Date(2026, 11, 2, 8, 0, 0, 0, time.UTC)
 
-// startMeter starts a goroutine that libp2p never ends, so it must be outside of any bubble.
+// startMeter starts a goroutine that libp2p never stops, so it must be called outside any bubble.
 var startMeter = sync.OnceFunc(func() { metrics.NewBandwidthCounter().LogSentMessage(1) })
 
-// Run runs a test of whole nodes: it calls Ready in a Bubble.
+// Run runs a test of complete nodes: it calls StartReady in a bubble; see RunInBubble.
 func Run(t *testing.T, plan Plan, test func(t *testing.T, ctx context.Context, f *Federation)) {
 	t.Helper()
-	Bubble(t, func(t *testing.T, ctx context.Context) { test(t, ctx, Ready(t, ctx, plan)) })
+	RunInBubble(t, func(t *testing.T, ctx context.Context) { test(t, ctx, StartReady(t, ctx, plan)) })
 }
 
-// Bubble runs test in fake time, with testing/synctest. Time passes only while all goroutines wait, and
-// each second of it costs the nodes' Raft heartbeats. ctx ends after ten minutes, so that a wait for a
-// condition fails instead of hanging. The test also fails if a goroutine outlives it. Call t.Parallel
-// and t.Run outside. A goroutine that waits for a sync.Mutex or a real socket stops the clock.
-func Bubble(t *testing.T, test func(t *testing.T, ctx context.Context)) {
+// RunInBubble runs test in fake time, with testing/synctest. Time passes only while all goroutines
+// wait, and each second of it costs the work of the nodes' Raft heartbeats. ctx is done after ten
+// minutes, so that a wait for a condition fails instead of hanging. The test also fails if a
+// goroutine outlives it. Call t.Parallel and t.Run outside the bubble. A goroutine that waits for a
+// sync.Mutex or a real socket stops the clock.
+func RunInBubble(t *testing.T, test func(t *testing.T, ctx context.Context)) {
 	t.Helper()
 	startMeter()
 	synctest.Test(t, func(t *testing.T) {
@@ -41,9 +42,9 @@ func Bubble(t *testing.T, test func(t *testing.T, ctx context.Context)) {
 	})
 }
 
-// Started is Start for a test. It sets plan.Dir if that is empty, and stops the nodes when the test
-// ends.
-func Started(t testing.TB, ctx context.Context, plan Plan) *Federation {
+// StartForTest is Start for a test. It sets plan.Dir if that is empty, and stops the nodes when the
+// test ends.
+func StartForTest(t testing.TB, ctx context.Context, plan Plan) *Federation {
 	t.Helper()
 	if plan.Dir == "" {
 		plan.Dir = t.TempDir()
@@ -63,15 +64,16 @@ func Started(t testing.TB, ctx context.Context, plan Plan) *Federation {
 	return f
 }
 
-// Ready calls Started, publishes the trust lists, and waits until every node has them all.
-func Ready(t testing.TB, ctx context.Context, plan Plan) *Federation {
+// StartReady calls StartForTest, publishes the trust lists, and waits until every node has them
+// all.
+func StartReady(t testing.TB, ctx context.Context, plan Plan) *Federation {
 	t.Helper()
-	f := Started(t, ctx, plan)
+	f := StartForTest(t, ctx, plan)
 	if err := f.PublishAll(ctx); err != nil {
 		t.Fatal(err)
 	}
 
-	if err := localnet.Parallel(f.Nodes(), func(n *Node) error { return f.WaitLists(ctx, n) }); err != nil {
+	if err := localnet.Parallel(f.Nodes(), func(n *Node) error { return f.WaitForLists(ctx, n) }); err != nil {
 		t.Fatal(err)
 	}
 

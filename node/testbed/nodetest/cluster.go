@@ -31,113 +31,113 @@ const Passphrase = "nodetest"
 // Protector opens all key files. Tests derive their keys in one round. Benchmarks keep the real
 // cost, which is part of a node's start.
 var Protector = func() keyfile.Protector {
-	g := keyfile.WithPassphrase(Passphrase)
+	protector := keyfile.WithPassphrase(Passphrase)
 	if testing.Testing() {
-		g.Rounds = 1
+		protector.Rounds = 1
 	}
 
-	return g
+	return protector
 }()
 
 // addCluster admits a province and writes the files of its nodes, except for the configurations.
-func (f *Federation) addCluster(plan Plan, cp ClusterPlan) error {
-	c := &localnet.Cluster{Province: cp.Province, Dir: filepath.Join(plan.Dir, string(cp.Province))}
-	f.Clusters = append(f.Clusters, c)
-	p := f.Admit(cp.Province)
-	if cp.Types != nil {
-		p.Entry.Types = cp.Types
+func (f *Federation) addCluster(plan Plan, clusterPlan ClusterPlan) error {
+	cluster := &localnet.Cluster{Province: clusterPlan.Province, Dir: filepath.Join(plan.Dir, string(clusterPlan.Province))}
+	f.Clusters = append(f.Clusters, cluster)
+	province := f.Admit(clusterPlan.Province)
+	if clusterPlan.Types != nil {
+		province.Entry.Types = clusterPlan.Types
 	}
 
-	f.withCodes[p.Code] = cp.Codes
-	if cp.Codes {
-		p.Entry.CodeStarts = []pattern.Grant{
+	f.hasLiveCodes[province.Code] = clusterPlan.LiveCodes
+	if clusterPlan.LiveCodes {
+		province.Entry.CodeStarts = []pattern.Grant{
 			{Kind: pattern.Live},
-			{Start: Patterns(p.Code)[0].Start, Kind: pattern.Live},
+			{Start: CodePatterns(province.Code)[0].Start, Kind: pattern.Live},
 		}
 	}
 
 	if plan.Roots == nil {
-		p.CA = f.Root.NewSubordinate("测试省级认证中心 " + string(p.Code))
-		p.NewAnchors = append(p.NewAnchors, trusttest.BareAnchor("ca", p.CA.Certificate.Raw))
+		province.CA = f.Root.NewSubordinate("测试省级认证中心 " + string(province.Code))
+		province.NewAnchors = append(province.NewAnchors, trusttest.BareAnchor("ca", province.CA.Certificate.Raw))
 	}
 
-	for _, g := range cp.Authorities {
-		p.AddAuthority(g)
+	for _, g := range clusterPlan.Authorities {
+		province.AddAuthority(g)
 	}
 
-	if cp.Store != "" {
-		f.Stores[p.Code] = newStore(p)
+	if clusterPlan.StoreDialect != "" {
+		f.Stores[province.Code] = newStore(province)
 	}
 
-	settings, err := localnet.NewSettings(c.Dir)
+	settings, err := localnet.NewSettings(cluster.Dir)
 	if err != nil {
 		return err
 	}
 
-	shared, err := writeSecrets(c.Dir, settings.DraftFile, p)
+	sharedConfig, err := writeSecrets(cluster.Dir, settings.DraftFile, province)
 	if err != nil {
 		return err
 	}
 
 	log := cmp.Or(plan.Logger, slog.New(slog.DiscardHandler))
-	if s := f.Stores[p.Code]; s != nil {
-		if err := s.start(f.outside(), c.Dir, cp.Store, &shared, log); err != nil {
+	if s := f.Stores[province.Code]; s != nil {
+		if err := s.start(f.externalNetwork(), cluster.Dir, clusterPlan.StoreDialect, &sharedConfig, log); err != nil {
 			return err
 		}
 
-		if cp.Codes {
-			shared.Stores = append(shared.Stores, ResolvingStore(filepath.Join(c.Dir, "licences"), s.URL))
+		if clusterPlan.LiveCodes {
+			sharedConfig.Stores = append(sharedConfig.Stores, ResolvingStoreConfig(filepath.Join(cluster.Dir, "licences"), s.URL))
 		}
 	}
 
-	if cp.SubjectKey {
-		shared.Keys.SubjectFiles = []string{filepath.Join(c.Dir, "subject.pem")}
-		if f.SubjectKeys[p.Code], err = keyfile.NewSubjectKey(shared.Keys.SubjectFiles[0], Protector); err != nil {
+	if clusterPlan.HasSubjectKey {
+		sharedConfig.Keys.SubjectFiles = []string{filepath.Join(cluster.Dir, "subject.pem")}
+		if f.SubjectKeys[province.Code], err = keyfile.NewSubjectKey(sharedConfig.Keys.SubjectFiles[0], Protector); err != nil {
 			return err
 		}
 	}
 
-	if plan.Queries {
-		requester := Requester{Code: trusttest.AuthorityCode(p.Code, 9000)}
+	if plan.EnableQueries {
+		requester := Requester{Code: trusttest.AuthorityCode(province.Code, 9000)}
 		requester.Token, err = access.AddRequesterToken(settings.DraftFile, "test-requester", requester.Code)
 		if err != nil {
 			return err
 		}
 
-		f.Requesters[p.Code] = requester
-		shared.API.Sharing = &config.Sharing{}
-		shared.Keys.EncryptionFiles = []string{filepath.Join(c.Dir, "encryption.pem")}
-		err := keyfile.SaveSM2(shared.Keys.EncryptionFiles[0], keyclient.RoleEncryption, p.EncryptionKey(), Protector)
+		f.Requesters[province.Code] = requester
+		sharedConfig.API.Sharing = &config.Sharing{}
+		sharedConfig.Keys.EncryptionFiles = []string{filepath.Join(cluster.Dir, "encryption.pem")}
+		err := keyfile.SaveSM2(sharedConfig.Keys.EncryptionFiles[0], keyclient.RoleEncryption, province.EncryptionKey(), Protector)
 		if err != nil {
 			return err
 		}
 	}
 
-	ips := cp.IPs
+	ips := clusterPlan.IPs
 	if ips == nil {
-		ips = slices.Repeat([]string{"127.0.0.1"}, max(cp.Nodes, 1))
+		ips = slices.Repeat([]string{"127.0.0.1"}, max(clusterPlan.NodeCount, 1))
 	}
 
-	if p.Entry.Peers, err = addNodes(c, shared, ips, f.Ports); err != nil {
+	if province.Entry.Peers, err = addNodes(cluster, sharedConfig, ips, f.AllocatePorts); err != nil {
 		return err
 	}
 
-	for _, n := range c.Nodes {
+	for _, n := range cluster.Nodes {
 		n.Binary = plan.Binary
 		n.Logger = log
 		n.Settings = settings
-		f.place(n)
-		if cp.Configure != nil {
-			cp.Configure(&n.Config)
+		f.assignHost(n)
+		if clusterPlan.Configure != nil {
+			clusterPlan.Configure(&n.Config)
 		}
 	}
 
-	if cp.TLCP {
-		return writePairs(c, NodeAuthority(f.World, p))
+	if clusterPlan.TLCP {
+		return writeTLCPPairs(cluster, NewNodeCA(f.World, province))
 	}
 
-	if cp.TLS {
-		return writeCertificates(c)
+	if clusterPlan.TLS {
+		return writeTLSCertificates(cluster)
 	}
 
 	return nil
@@ -145,17 +145,17 @@ func (f *Federation) addCluster(plan Plan, cp ClusterPlan) error {
 
 // writeSecrets writes a cluster's passphrase, tokens and online keys, and returns the configuration
 // that its nodes share.
-func writeSecrets(dir, tokens string, own *trusttest.Province) (config.Config, error) {
+func writeSecrets(dir, tokensFile string, province *trusttest.Province) (config.Config, error) {
 	cfg := config.Config{
-		Province: string(own.Code),
+		Province: string(province.Code),
 		DataDir:  "data",
 		Cluster:  config.Cluster{Bootstrap: true, RaftHeartbeat: config.Duration(DefaultRaftHeartbeat)},
 		// Many nodes share one disk, so a slow sync must not terminate the process.
 		Disk:       config.Disk{ReserveMiB: new(1), FailureTimeout: config.Duration(2 * time.Minute)},
-		Federation: config.Federation{IdentityFile: "peer.pem", ExchangeInterval: config.Duration(DefaultExchange)},
+		Federation: config.Federation{IdentityFile: "peer.pem", ExchangeInterval: config.Duration(DefaultExchangeInterval)},
 		API:        config.API{Allow: []string{"127.0.0.0/8"}},
 		Keys: config.Keys{
-			HeadFiles:      []string{filepath.Join(dir, "head-"+string(own.Code)+".pem")},
+			HeadFiles:      []string{filepath.Join(dir, "head-"+string(province.Code)+".pem")},
 			OperatorFile:   filepath.Join(dir, "operator.pem"),
 			SecretFile:     filepath.Join(dir, "secret.pem"),
 			PassphraseFile: filepath.Join(dir, "passphrase"),
@@ -167,15 +167,15 @@ func writeSecrets(dir, tokens string, own *trusttest.Province) (config.Config, e
 		return cfg, err
 	}
 
-	for _, a := range own.Authorities {
-		if a.Token, err = access.AddToken(tokens, a.ID, a.Code); err != nil {
+	for _, a := range province.Authorities {
+		if a.Token, err = access.AddToken(tokensFile, a.ID, a.Code); err != nil {
 			return cfg, err
 		}
 	}
 
 	keys := map[string]*sm2sig.PrivateKey{
-		cfg.Keys.HeadFiles[0]: own.HeadKey(),
-		cfg.Keys.OperatorFile: own.OperatorKey(),
+		cfg.Keys.HeadFiles[0]: province.HeadKey(),
+		cfg.Keys.OperatorFile: province.OperatorKey(),
 		cfg.Keys.SecretFile:   trusttest.NewKey(),
 	}
 	roles := map[string]keyclient.Role{
@@ -192,26 +192,26 @@ func writeSecrets(dir, tokens string, own *trusttest.Province) (config.Config, e
 
 // addNodes adds a node on free ports of each IP address, and returns the peers for the national list.
 func addNodes(
-	c *localnet.Cluster,
+	cluster *localnet.Cluster,
 	cfg config.Config,
 	ips []string,
-	take func(int) ([]int, error),
+	allocatePorts func(int) ([]int, error),
 ) (peers []national.Peer, err error) {
-	ports, err := take(3 * len(ips))
+	ports, err := allocatePorts(3 * len(ips))
 	if err != nil {
 		return nil, err
 	}
 
 	cfg.Cluster.Members = make([]config.Member, len(ips)) // shared by all nodes
 	for i, ip := range ips {
-		raft := ports[3*i]
-		p2p := ports[3*i+1]
-		api := ports[3*i+2]
+		raftPort := ports[3*i]
+		p2pPort := ports[3*i+1]
+		apiPort := ports[3*i+2]
 		cfg.Node = fmt.Sprintf("node-%d", i+1)
-		cfg.Cluster.Members[i] = config.Member{ID: cfg.Node, Address: fmt.Sprint(ip, ":", raft)}
-		cfg.Federation.Listen = fmt.Sprint(ip, ":", p2p)
-		cfg.API.Listen = fmt.Sprint("127.0.0.1:", api)
-		dir := filepath.Join(c.Dir, cfg.Node)
+		cfg.Cluster.Members[i] = config.Member{ID: cfg.Node, Address: fmt.Sprint(ip, ":", raftPort)}
+		cfg.Federation.Listen = fmt.Sprint(ip, ":", p2pPort)
+		cfg.API.Listen = fmt.Sprint("127.0.0.1:", apiPort)
+		dir := filepath.Join(cluster.Dir, cfg.Node)
 		if err := os.Mkdir(dir, 0o700); err != nil {
 			return nil, err
 		}
@@ -221,8 +221,8 @@ func addNodes(
 			return nil, err
 		}
 
-		peers = append(peers, national.Peer{ID: id.String(), Addrs: []string{fmt.Sprintf("/ip4/%s/tcp/%d", ip, p2p)}})
-		c.Nodes = append(c.Nodes, &Node{
+		peers = append(peers, national.Peer{ID: id.String(), Addrs: []string{fmt.Sprintf("/ip4/%s/tcp/%d", ip, p2pPort)}})
+		cluster.Nodes = append(cluster.Nodes, &Node{
 			Name:       cfg.Province + "/" + cfg.Node,
 			ConfigFile: filepath.Join(dir, "node.yaml"),
 			Config:     cfg,
@@ -232,8 +232,8 @@ func addNodes(
 	return peers, nil
 }
 
-// writeCertificates gives the cluster an ID, a CA and a certificate for each node.
-func writeCertificates(c *localnet.Cluster) error {
+// writeTLSCertificates gives the cluster an ID, a CA and a certificate for each node.
+func writeTLSCertificates(c *localnet.Cluster) error {
 	now := time.Now()
 	ca := trusttest.Must(clustertls.NewAuthority(c.Province, now))
 	return localnet.Parallel(c.Nodes, func(n *Node) error {

@@ -7,10 +7,10 @@ import (
 	"github.com/hutong-project/hutong/trust/registry/pattern"
 )
 
-// Patterns returns the shapes of the live codes of a province with ClusterPlan.Codes. The first is
-// its own address. The second is a bare number, which all such provinces share.
-func Patterns(code trust.Province) []pattern.Pattern {
-	shape := func(id, name, start string) pattern.Pattern {
+// CodePatterns returns the patterns of the live codes of a province with ClusterPlan.LiveCodes. The
+// first is the province's own address. The second is a bare number, which all such provinces share.
+func CodePatterns(province trust.Province) []pattern.Pattern {
+	newPattern := func(id, name, start string) pattern.Pattern {
 		n := len(start) + licencestore.CodeDigits
 		return pattern.Pattern{
 			ID:        id,
@@ -24,21 +24,21 @@ func Patterns(code trust.Province) []pattern.Pattern {
 	}
 
 	return []pattern.Pattern{
-		shape("app", "示例码", "https://app-"+string(code)+".example/"),
-		shape("bare", "示例证照码", ""),
+		newPattern("app", "示例码", "https://app-"+string(province)+".example/"),
+		newPattern("bare", "示例证照码", ""),
 	}
 }
 
-// ResolvingStore returns the setting by which a node has the store in dir, which serves at url,
-// resolve the codes of Patterns.
-func ResolvingStore(dir, url string) config.Store {
+// ResolvingStoreConfig returns the setting that makes a node resolve the codes of CodePatterns
+// through the store in dir, which serves at url.
+func ResolvingStoreConfig(dir, url string) config.Store {
 	s := licencestore.NodeConfig(dir, url, config.AdapterDialect)[0]
 	s.Patterns = []string{"app", "bare"}
 	return s
 }
 
-// Show returns a live code of one holder's licences, as her app would.
-func (s *Store) Show(p pattern.Pattern, identifiers ...string) (string, error) {
+// NewLiveCode returns a live code for one holder's licences, as the holder's app would.
+func (s *Store) NewLiveCode(p pattern.Pattern, identifiers ...string) (string, error) {
 	code, err := s.licences.NewCode(licencestore.CodeRequest{Start: p.Start, Identifiers: identifiers})
 	return code.Code, err
 }

@@ -29,8 +29,8 @@ type scanning struct {
 }
 
 func (s *scanning) show(shape int) verdict.Request {
-	p := nodetest.Patterns(home)[shape]
-	code := must(s.store.Show(p, s.id))
+	p := nodetest.CodePatterns(home)[shape]
+	code := must(s.store.NewLiveCode(p, s.id))
 	s.secrets = append(s.secrets, strings.TrimPrefix(code, p.Start))
 	return verdict.Request{Credential: code, Purpose: purpose, Clerk: clerk}
 }

@@ -2,8 +2,9 @@
 // and benchmarks. A Plan describes the provinces. The package takes keys and lists from a
 // trusttest.World, writes each node's files, and starts the nodes with package localnet.
 //
-// A test calls Run. Its nodes then run in fake time on a network in memory, so that neither the load of
-// the machine nor the hour can change a result. Plan.Sockets is for what only real sockets can show.
+// A test calls Run. Its nodes then run in fake time on an in-memory network, so that neither the
+// machine's load nor the time of day can change a result. Plan.UseSockets is for behaviour that
+// only real sockets can show.
 package nodetest
 
 import (
@@ -29,62 +30,66 @@ import (
 
 // A Plan describes a federation.
 type Plan struct {
-	// absolute path of an empty directory
+	// Dir is the absolute path of an empty directory.
 	Dir string
-	// at least one
+	// Clusters must have at least one element.
 	Clusters []ClusterPlan
-	// program that runs the nodes; empty means that they run in this process
+	// Binary is the program that runs the nodes. If it is empty, they run in this process.
 	Binary string
-	// DER of the national roots; nil means the world's root, with a CA below it for each cluster
+	// Roots are the national roots in DER. Nil means the world's root, with a CA below it for each
+	// cluster.
 	Roots [][]byte
-	// zero means the default policy with a head every 2 s
+	// Policy defaults to the default policy with a head every 2 s.
 	Policy national.Policy
-	// for in-process nodes; nil discards their logs
+	// Logger is used by in-process nodes. Nil discards their logs.
 	Logger *slog.Logger
-	// StandIns are further members, without clusters. The test signs their heads with SignHead, and
-	// Publish signs one with each list.
-	StandIns []trust.Province
-	// Queries gives each cluster an encryption key, which Publish adds to its trust lists, a
+	// FakeProvinces are additional members that have no cluster. The test signs their heads with
+	// SignHead, and Publish signs a head with each list.
+	FakeProvinces []trust.Province
+	// EnableQueries gives each cluster an encryption key, which Publish adds to its trust lists, a
 	// requester and the sharing interface.
-	Queries bool
-	// Sockets puts the nodes on the loopback interface, where other programs can reach them. They
-	// cannot run in a Bubble then. Binary implies it.
-	Sockets bool
+	EnableQueries bool
+	// UseSockets puts the nodes on the loopback interface, where other programs can reach them.
+	// They then cannot run in a bubble. Binary implies UseSockets.
+	UseSockets bool
 	// Network is for a test whose own servers must exist before the nodes. Nil means a new one,
-	// unless Sockets is set.
+	// unless UseSockets is set.
 	Network *memnet.Network
 }
 
 // A ClusterPlan describes a province that has nodes.
 type ClusterPlan struct {
 	Province trust.Province
-	// 0 means 1
-	Nodes int
-	// of each node, for Raft and libp2p; nil means 127.0.0.1
+	// NodeCount defaults to 1.
+	NodeCount int
+	// IPs holds each node's address for Raft and libp2p. Nil means 127.0.0.1.
 	IPs []string
-	// use mutual TLS between the nodes
+	// TLS enables mutual TLS between the nodes.
 	TLS bool
-	// use TLCP instead, and also towards other provinces
+	// TLCP enables TLCP instead of TLS, also for connections to other provinces.
 	TLCP bool
-	// credential type patterns that it may grant; nil means all
+	// Types are the credential type patterns that the province may grant. Nil means all.
 	Types []string
-	// requires Plan.Roots to be nil
+	// Authorities requires Plan.Roots to be nil.
 	Authorities []trusttest.AuthorityConfig
-	// dialect of its licence store: gbt36906, certshare, or empty for none
-	Store string
-	// grant it the starts of Patterns, which Publish lists and its Store resolves
-	Codes bool
-	// give it a subject key, which Publish names in its trust lists; a Store has its own
-	SubjectKey bool
-	// edits each node's configuration; may be nil
+	// StoreDialect is the dialect of the province's licence store: gbt36906, certshare, or empty
+	// for no store.
+	StoreDialect string
+	// LiveCodes grants the province the prefixes of CodePatterns. Publish lists the patterns, and
+	// the province's store resolves them.
+	LiveCodes bool
+	// HasSubjectKey gives the province a subject key, which Publish names in its trust lists. A
+	// licence store comes with its own subject key.
+	HasSubjectKey bool
+	// Configure edits each node's configuration. It may be nil.
 	Configure func(*config.Config)
 }
 
 // Default intervals. They are short, but long enough to avoid spurious elections with many nodes on
 // few cores.
 const (
-	DefaultRaftHeartbeat = 400 * time.Millisecond
-	DefaultExchange      = 500 * time.Millisecond
+	DefaultRaftHeartbeat    = 400 * time.Millisecond
+	DefaultExchangeInterval = 500 * time.Millisecond
 )
 
 // A Node is a node of a Federation.
@@ -94,16 +99,16 @@ type Node = localnet.Node
 type Federation struct {
 	*trusttest.World
 	localnet.Federation
-	Network    *memnet.Network // nil with Plan.Sockets
+	Network    *memnet.Network // nil with Plan.UseSockets
 	HTTP       *http.Client    // reaches every address of the nodes' network
 	Stores     map[trust.Province]*Store
-	Requesters map[trust.Province]Requester // with Plan.Queries
+	Requesters map[trust.Province]Requester // with Plan.EnableQueries
 
-	SubjectKeys map[trust.Province]*statuslog.SubjectKey // with ClusterPlan.SubjectKey
+	SubjectKeys map[trust.Province]*statuslog.SubjectKey // with ClusterPlan.HasSubjectKey
 
-	standIns  *standIns
-	queries   bool
-	withCodes map[trust.Province]bool
+	fakeProvinces  *fakeProvinces
+	queriesEnabled bool
+	hasLiveCodes   map[trust.Province]bool
 }
 
 // New writes all files and signs the first national list. It starts no node.
@@ -113,20 +118,20 @@ func New(plan Plan) (*Federation, error) {
 		plan.Policy.Clocks.HeadInterval = 2
 	}
 
-	if plan.Network == nil && !plan.Sockets && plan.Binary == "" {
+	if plan.Network == nil && !plan.UseSockets && plan.Binary == "" {
 		plan.Network = memnet.New()
 	}
 
 	f := &Federation{
-		queries: plan.Queries,
-		World:   trusttest.NewWorld(trusttest.Config{Policy: plan.Policy, Roots: plan.Roots}),
+		queriesEnabled: plan.EnableQueries,
+		World:          trusttest.NewWorld(trusttest.Config{Policy: plan.Policy, Roots: plan.Roots}),
 	}
 	f.useNetwork(plan.Network)
 	f.Stores = map[trust.Province]*Store{}
 	f.Requesters = map[trust.Province]Requester{}
 	f.SubjectKeys = map[trust.Province]*statuslog.SubjectKey{}
-	f.withCodes = map[trust.Province]bool{}
-	if err := f.addStandIns(plan); err != nil {
+	f.hasLiveCodes = map[trust.Province]bool{}
+	if err := f.addFakeProvinces(plan); err != nil {
 		return nil, err
 	}
 
@@ -137,8 +142,8 @@ func New(plan Plan) (*Federation, error) {
 	}
 
 	pin := f.NextNational(nil).Digest.String()
-	f.standIns.offerNational(f.World)
-	if err := f.standIns.listen(); err != nil {
+	f.fakeProvinces.offerNational(f.World)
+	if err := f.fakeProvinces.listen(); err != nil {
 		return nil, errors.Join(err, f.Close())
 	}
 
@@ -169,7 +174,7 @@ func Start(ctx context.Context, plan Plan) (*Federation, error) {
 
 // PublishNational publishes the latest national list at every cluster.
 func (f *Federation) PublishNational(ctx context.Context) error {
-	f.standIns.offerNational(f.World)
+	f.fakeProvinces.offerNational(f.World)
 	return localnet.Parallel(f.Clusters, func(c *localnet.Cluster) error {
 		return c.PublishNational(ctx, f.National().Raw)
 	})
@@ -177,41 +182,41 @@ func (f *Federation) PublishNational(ctx context.Context) error {
 
 // Publish signs a draft trust list and publishes it at the cluster of its province or of that
 // province's host. If the cluster accepts the list, the next draft follows it.
-func (f *Federation) Publish(ctx context.Context, l *list.List) error {
-	p := f.Provinces[l.Province]
-	if f.queries && l.EncryptionKey == nil {
-		l.EncryptionKey = p.EncryptionKey().Public()
+func (f *Federation) Publish(ctx context.Context, draft *list.List) error {
+	province := f.Provinces[draft.Province]
+	if f.queriesEnabled && draft.EncryptionKey == nil {
+		draft.EncryptionKey = province.EncryptionKey().Public()
 	}
 
-	if s := f.Stores[p.Code]; s != nil && l.SubjectKeyDigest.IsZero() {
-		l.SubjectKeyDigest = s.subjectKey
+	if s := f.Stores[province.Code]; s != nil && draft.SubjectKeyDigest.IsZero() {
+		draft.SubjectKeyDigest = s.subjectKeyDigest
 	}
 
-	if key := f.SubjectKeys[p.Code]; key != nil && l.SubjectKeyDigest.IsZero() {
-		l.SubjectKeyDigest = key.Digest()
+	if key := f.SubjectKeys[province.Code]; key != nil && draft.SubjectKeyDigest.IsZero() {
+		draft.SubjectKeyDigest = key.Digest()
 	}
 
-	if f.withCodes[p.Code] && l.Codes == nil {
-		l.Codes = Patterns(p.Code)
+	if f.hasLiveCodes[province.Code] && draft.Codes == nil {
+		draft.Codes = CodePatterns(province.Code)
 	}
 
-	raw, err := l.Sign(p.ListKey())
+	raw, err := draft.Sign(province.ListKey())
 	if err != nil {
-		return fmt.Errorf("signing a trust list of %s: %w", p.Code, err)
+		return fmt.Errorf("signing a trust list of %s: %w", province.Code, err)
 	}
 
-	i := slices.IndexFunc(f.Clusters, func(c *localnet.Cluster) bool { return c.Province == p.Code })
+	i := slices.IndexFunc(f.Clusters, func(c *localnet.Cluster) bool { return c.Province == province.Code })
 	if i < 0 {
-		p.RecordList(raw)
-		f.SignHead(p, nil)
+		province.RecordList(raw)
+		f.SignHead(province, nil)
 		return nil
 	}
 
 	if err := f.Clusters[i].PublishList(ctx, raw); err != nil {
-		return fmt.Errorf("publishing a trust list of %s: %w", p.Code, err)
+		return fmt.Errorf("publishing a trust list of %s: %w", province.Code, err)
 	}
 
-	p.RecordList(raw)
+	province.RecordList(raw)
 	return nil
 }
 
@@ -222,16 +227,16 @@ func (f *Federation) PublishAll(ctx context.Context) error {
 	})
 }
 
-// WaitLists waits until n has the latest trust list and a fresh head of every province that has
+// WaitForLists waits until n has the latest trust list and a fresh head of every province that has
 // published a list.
-func (f *Federation) WaitLists(ctx context.Context, n *Node) error {
-	return Until(ctx, n.Name+" has all trust lists", func() (bool, error) {
+func (f *Federation) WaitForLists(ctx context.Context, n *Node) error {
+	return WaitUntil(ctx, n.Name+" has all trust lists", func() (bool, error) {
 		state, err := n.Client.Node(ctx)
 		for _, p := range f.Provinces {
-			current := func(s api.ProvinceState) bool {
+			isCurrent := func(s api.ProvinceState) bool {
 				return s.TrustListDigest == p.Lists[len(p.Lists)-1].Digest && s.Sequence > 0 && s.Freshness == "fresh"
 			}
-			if len(p.Lists) > 0 && !slices.ContainsFunc(state.Provinces, current) {
+			if len(p.Lists) > 0 && !slices.ContainsFunc(state.Provinces, isCurrent) {
 				return false, err
 			}
 		}
@@ -240,9 +245,9 @@ func (f *Federation) WaitLists(ctx context.Context, n *Node) error {
 	})
 }
 
-// Until polls condition every 20 ms until it is true or ctx is done. Unlike localnet.Retry, it
+// WaitUntil polls condition every 20 ms until it is true or ctx is done. Unlike localnet.Retry, it
 // stops at the first error.
-func Until(ctx context.Context, what string, condition func() (bool, error)) error {
+func WaitUntil(ctx context.Context, description string, condition func() (bool, error)) error {
 	for tick := time.Tick(20 * time.Millisecond); ; {
 		if done, err := condition(); err != nil || done {
 			return err
@@ -251,7 +256,7 @@ func Until(ctx context.Context, what string, condition func() (bool, error)) err
 		select {
 		case <-tick:
 		case <-ctx.Done():
-			return fmt.Errorf("waiting until %s: %w", what, ctx.Err())
+			return fmt.Errorf("waiting until %s: %w", description, ctx.Err())
 		}
 	}
 }

@@ -23,7 +23,7 @@ import (
 	"github.com/hutong-project/hutong/trust/registry"
 )
 
-// A ClusterPort is the Raft port of a node that does not run.
+// A ClusterPort is the Raft port of a node that is not running.
 type ClusterPort struct {
 	*raftport.Port
 	members consensustest.Servers
@@ -39,10 +39,10 @@ func OpenClusterPort(n *Node, change func(*raftport.Config)) (p *ClusterPort, er
 		p.members.Add(m.ID, m.Address)
 	}
 
-	c := raftport.Config{BindAddr: cfg.Self().Address, LocalProvince: cfg.ProvinceCode(), Members: p.members.All}
+	portConfig := raftport.Config{BindAddr: cfg.Self().Address, LocalProvince: cfg.ProvinceCode(), Members: p.members.All}
 	if t := cfg.Cluster.TLS; t != nil {
-		c.Credentials, err = clustertls.Open(clustertls.Config{
-			Province:        c.LocalProvince,
+		portConfig.Credentials, err = clustertls.Open(clustertls.Config{
+			Province:        portConfig.LocalProvince,
 			NodeID:          cfg.Node,
 			CertificateFile: t.CertificateFile,
 			KeyFile:         t.KeyFile,
@@ -51,9 +51,9 @@ func OpenClusterPort(n *Node, change func(*raftport.Config)) (p *ClusterPort, er
 			Logger:          n.Logger,
 		})
 	} else {
-		c.Channel, err = tlcpnodes.OpenCluster(
+		portConfig.Channel, err = tlcpnodes.OpenCluster(
 			tlcpcert.Config{Paths: *cfg.Cluster.TLCP, LoadKey: tlcpcerttest.LoadKey},
-			c.LocalProvince,
+			portConfig.LocalProvince,
 			cfg.Node,
 		)
 	}
@@ -63,64 +63,64 @@ func OpenClusterPort(n *Node, change func(*raftport.Config)) (p *ClusterPort, er
 	}
 
 	if change != nil {
-		change(&c)
+		change(&portConfig)
 	}
 
-	p.Port, err = raftport.Listen(c)
+	p.Port, err = raftport.Listen(portConfig)
 	return p, err
 }
 
 // Handshake connects to another port, sends one byte and disconnects. It returns the errors of both
 // ends. A failure closes the other port.
-func (p *ClusterPort) Handshake(to *ClusterPort) error {
-	accepted := make(chan error, 1)
+func (p *ClusterPort) Handshake(target *ClusterPort) error {
+	acceptErr := make(chan error, 1)
 	go func() {
-		conn, err := to.Accept()
+		conn, err := target.Accept()
 		if err == nil {
 			_, err = io.ReadFull(conn, make([]byte, 1))
 			conn.Close()
 		}
 
-		accepted <- err
+		acceptErr <- err
 	}()
 
-	address := to.members[0].Address
-	for _, m := range to.members {
-		if string(m.ID) == to.id {
+	address := target.members[0].Address
+	for _, m := range target.members {
+		if string(m.ID) == target.id {
 			address = m.Address
 		}
 	}
 
 	conn, err := p.Dial(address, time.Minute)
 	if err != nil {
-		return errors.Join(err, to.Close(), <-accepted)
+		return errors.Join(err, target.Close(), <-acceptErr)
 	}
 	defer conn.Close()
 
 	_, err = conn.Write([]byte{0})
-	return errors.Join(err, <-accepted)
+	return errors.Join(err, <-acceptErr)
 }
 
-// A FederationPort is the libp2p transport of a node that does not run.
+// A FederationPort is the libp2p transport of a node that is not running.
 type FederationPort struct{ *transport.Transport }
 
 // OpenPort listens on a real socket like the node, and admits the peers of the national list.
 // change edits the configuration first and may be nil.
 func (f *Federation) OpenPort(n *Node, change func(*transport.Config)) (p *FederationPort, err error) {
 	cfg := &n.Config
-	c := transport.Config{
+	transportConfig := transport.Config{
 		Listen:     cfg.Federation.Listen,
 		Logger:     n.Logger,
 		Registerer: prometheus.NewRegistry(),
 		OnReject:   func(string) {},
 	}
-	c.Identity, err = keyfile.LoadIdentity(
+	transportConfig.Identity, err = keyfile.LoadIdentity(
 		filepath.Join(filepath.Dir(n.ConfigFile), cfg.Federation.IdentityFile),
 		cfg.Node,
 		Protector,
 	)
 	if t := cfg.Federation.TLCP; t != nil && err == nil {
-		c.TLCP, err = tlcpnodes.OpenFederation(
+		transportConfig.TLCP, err = tlcpnodes.OpenFederation(
 			tlcpcert.Config{Paths: *t, LoadKey: tlcpcerttest.LoadKey},
 			cfg.ProvinceCode(),
 			cfg.Node,
@@ -133,11 +133,11 @@ func (f *Federation) OpenPort(n *Node, change func(*transport.Config)) (p *Feder
 	}
 
 	if change != nil {
-		change(&c)
+		change(&transportConfig)
 	}
 
 	p = new(FederationPort)
-	if p.Transport, err = transport.Open(c); err != nil {
+	if p.Transport, err = transport.Open(transportConfig); err != nil {
 		return nil, err
 	}
 
@@ -145,17 +145,17 @@ func (f *Federation) OpenPort(n *Node, change func(*transport.Config)) (p *Feder
 	return p, nil
 }
 
-// Handshake connects to another port, waits for its answer to libp2p's identify request, and
+// Handshake connects to another port, waits for its response to libp2p's identify request, and
 // disconnects.
-func (p *FederationPort) Handshake(ctx context.Context, to *FederationPort) error {
-	id := to.Host().ID()
+func (p *FederationPort) Handshake(ctx context.Context, target *FederationPort) error {
+	id := target.Host().ID()
 
-	// without backoff
+	// A forced dial bypasses the backoff.
 	if err := p.Host().Connect(network.WithForceDirectDial(ctx, ""), peer.AddrInfo{ID: id}); err != nil {
 		return err
 	}
 
-	if !to.IsConnected(p.Host().ID()) {
+	if !target.IsConnected(p.Host().ID()) {
 		return errors.New("the other port dropped the connection")
 	}
 

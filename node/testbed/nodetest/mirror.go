@@ -13,41 +13,42 @@ import (
 	"github.com/hutong-project/hutong/trust"
 )
 
-// StartMirror starts a mirror that follows upstreams, which are addresses or directories. It belongs to
-// the first cluster's province, and runs like that cluster's nodes. change may edit it before its
-// start, and may be nil. The mirror may not be ready yet: see WaitReady. The caller stops it.
+// StartMirror starts a mirror that follows upstreams, which are addresses or directories. It
+// belongs to the first cluster's province, and runs like that cluster's nodes. change edits the
+// mirror before it starts, and may be nil. The mirror may not be ready yet: see WaitReady. The
+// caller stops it.
 func (f *Federation) StartMirror(name string, change func(*Node), upstreams ...string) (*Node, error) {
-	ports, err := f.Ports(1)
+	ports, err := f.AllocatePorts(1)
 	if err != nil {
 		return nil, err
 	}
 
 	c := f.Clusters[0]
-	like := c.Nodes[0]
-	m := localnet.NewMirror(
+	template := c.Nodes[0]
+	mirrorNode := localnet.NewMirror(
 		filepath.Dir(c.Dir),
 		name,
 		fmt.Sprint("127.0.0.1:", ports[0]),
-		like.Config.NationalPinDigest(),
+		template.Config.NationalPinDigest(),
 		upstreams...,
 	)
-	m.Config.Province = string(c.Province)
-	m.Binary = like.Binary
-	m.Logger = like.Logger
-	f.place(m)
+	mirrorNode.Config.Province = string(c.Province)
+	mirrorNode.Binary = template.Binary
+	mirrorNode.Logger = template.Logger
+	f.assignHost(mirrorNode)
 	if change != nil {
-		change(m)
+		change(mirrorNode)
 	}
 
-	if m.Config.Mirror.TokenFile != "" { // it is joined
-		m.Settings = like.Settings
+	if mirrorNode.Config.Mirror.TokenFile != "" { // the mirror has joined the province
+		mirrorNode.Settings = template.Settings
 	}
 
-	if err := m.Configure(); err != nil {
+	if err := mirrorNode.Configure(); err != nil {
 		return nil, err
 	}
 
-	return m, m.Start()
+	return mirrorNode, mirrorNode.Start()
 }
 
 // WaitReady waits until a node or a mirror is ready.
@@ -55,8 +56,8 @@ func WaitReady(ctx context.Context, n *Node) error {
 	return localnet.Retry(ctx, n.Name+" to be ready", localnet.Timeout, n.CheckReady, n)
 }
 
-// FillFolder does what `hutong node run --once` does.
-func (f *Federation) FillFolder(ctx context.Context, upstream string, pin trust.Digest, dir string) error {
+// RunMirrorOnce does what `hutong node run --once` does.
+func (f *Federation) RunMirrorOnce(ctx context.Context, upstream string, pin trust.Digest, dir string) error {
 	cfg := &config.Config{
 		DataDir:     dir,
 		NationalPin: pin.String(),
@@ -69,7 +70,7 @@ func (f *Federation) FillFolder(ctx context.Context, upstream string, pin trust.
 	_, err := mirror.SyncOnce(ctx, mirror.Config{
 		Settings:    cfg,
 		Logger:      slog.New(slog.DiscardHandler),
-		Environment: server.Environment{Network: f.outside()},
+		Environment: server.Environment{Network: f.externalNetwork()},
 	})
 	return err
 }

@@ -19,8 +19,8 @@ func (f *Federation) useNetwork(network *memnet.Network) {
 	f.HTTP = &http.Client{Transport: t}
 }
 
-// outside returns the network of all that is not a node. Nil means TCP.
-func (f *Federation) outside() transport.Network {
+// externalNetwork returns the network for everything that is not a node. Nil means TCP.
+func (f *Federation) externalNetwork() transport.Network {
 	if f.Network == nil {
 		return nil
 	}
@@ -28,16 +28,16 @@ func (f *Federation) outside() transport.Network {
 	return f.Network
 }
 
-// place gives a node or a mirror its own host.
-func (f *Federation) place(n *Node) {
+// assignHost gives a node or a mirror its own host.
+func (f *Federation) assignHost(n *Node) {
 	n.KeyRounds = Protector.Rounds
 	if f.Network != nil {
 		n.Host = f.Network.NewHost()
 	}
 }
 
-// Ports returns n unused ports of the nodes' network. It fails if this machine has too few.
-func (f *Federation) Ports(n int) ([]int, error) {
+// AllocatePorts returns n unused ports of the nodes' network. It fails if this machine has too few.
+func (f *Federation) AllocatePorts(n int) ([]int, error) {
 	if f.Network == nil {
 		return freeports.Allocate(n)
 	}

@@ -21,29 +21,30 @@ import (
 	"github.com/hutong-project/hutong/trust/trusttest"
 )
 
-// A Resolver stands in for the system that resolves a province's own code. Every code is good, and
-// shows a licence of its own.
+// A Resolver simulates the system that resolves a province's own codes. It accepts every code, and
+// each code shows a licence of its own.
 type Resolver struct {
 	Province trust.Province
 	Pattern  pattern.Pattern
-	// Called runs before each answer, concurrently. It returns the licence's local number.
-	Called func(adapter.ResolveRequest) string
-	Store  config.Store // set by Start; put it into the configuration of the province's nodes
+	// OnResolve is called before each response, possibly concurrently. It returns the licence's
+	// local number.
+	OnResolve   func(adapter.ResolveRequest) string
+	StoreConfig config.Store // set by Start; put it into the configuration of the province's nodes
 
 	server *httptest.Server
 }
 
 // Start serves on a network, and writes a token into dir. The caller must call Close.
 func (r *Resolver) Start(network *memnet.Network, dir string) error {
-	token := filepath.Join(dir, fmt.Sprintf("resolver-%s.token", r.Province))
-	if err := keyfile.Write(token, []byte("resolver")); err != nil {
+	tokenFile := filepath.Join(dir, fmt.Sprintf("resolver-%s.token", r.Province))
+	if err := keyfile.Write(tokenFile, []byte("resolver")); err != nil {
 		return err
 	}
 
 	authority := trusttest.AuthorityCode(r.Province, 1)
 	r.server = network.NewUnstartedServer(http.HandlerFunc(func(w http.ResponseWriter, req *http.Request) {
-		var in adapter.ResolveRequest
-		if json.NewDecoder(req.Body).Decode(&in) != nil {
+		var request adapter.ResolveRequest
+		if json.NewDecoder(req.Body).Decode(&request) != nil {
 			w.WriteHeader(http.StatusBadRequest)
 			return
 		}
@@ -51,7 +52,7 @@ func (r *Resolver) Start(network *memnet.Network, dir string) error {
 		_ = json.NewEncoder(w).Encode(adapter.Resolution{
 			State: adapter.CodeGood,
 			Licences: []adapter.Licence{{
-				LocalNumber: r.Called(in),
+				LocalNumber: r.OnResolve(request),
 				Authority:   authority,
 				Type:        LicenceType,
 				Status:      "active",
@@ -61,30 +62,30 @@ func (r *Resolver) Start(network *memnet.Network, dir string) error {
 	}))
 
 	r.server.Start()
-	r.Store = config.Store{
+	r.StoreConfig = config.Store{
 		Dialect:        config.AdapterDialect,
 		Address:        r.server.URL,
 		Patterns:       []string{r.Pattern.ID},
 		AllIdentifiers: true,
-		TokenFile:      token,
+		TokenFile:      tokenFile,
 	}
 	return nil
 }
 
 // Configure makes r a node's only store, open to every requester.
 func (r *Resolver) Configure(c *config.Config) {
-	c.Stores = []config.Store{r.Store}
+	c.Stores = []config.Store{r.StoreConfig}
 	c.Services.OpenTypes = []string{LicenceType}
 }
 
-// Close waits for the open calls.
+// Close stops the server and waits for the calls in progress.
 func (r *Resolver) Close() { r.server.Close() }
 
-// ListResolvers grants the starts, publishes the patterns, and waits until every node has all
-// lists. A province may have one resolver.
-func (f *Federation) ListResolvers(ctx context.Context, all ...*Resolver) error {
+// PublishResolvers grants the code prefixes, publishes the patterns, and waits until every node has
+// all lists. A province may have one resolver.
+func (f *Federation) PublishResolvers(ctx context.Context, resolvers ...*Resolver) error {
 	f.NextNational(func(l *national.List) {
-		for _, r := range all {
+		for _, r := range resolvers {
 			i := slices.IndexFunc(l.Provinces, func(p national.Province) bool { return p.Code == r.Province })
 			l.Provinces[i].CodeStarts = []pattern.Grant{{Start: r.Pattern.Start, Kind: r.Pattern.Kind}}
 		}
@@ -94,7 +95,7 @@ func (f *Federation) ListResolvers(ctx context.Context, all ...*Resolver) error 
 		return err
 	}
 
-	for _, r := range all {
+	for _, r := range resolvers {
 		l := f.Provinces[r.Province].DraftList()
 		l.Codes = []pattern.Pattern{r.Pattern}
 		if err := f.Publish(ctx, l); err != nil {
@@ -102,5 +103,5 @@ func (f *Federation) ListResolvers(ctx context.Context, all ...*Resolver) error 
 		}
 	}
 
-	return localnet.Parallel(f.Nodes(), func(n *Node) error { return f.WaitLists(ctx, n) })
+	return localnet.Parallel(f.Nodes(), func(n *Node) error { return f.WaitForLists(ctx, n) })
 }

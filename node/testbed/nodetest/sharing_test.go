@@ -26,19 +26,19 @@ func TestOldClients(t *testing.T) {
 	for _, store := range []string{"gbt36906", "certshare"} {
 		t.Run(store, func(t *testing.T) {
 			t.Parallel()
-			nodetest.Bubble(t, func(t *testing.T, ctx context.Context) { testOldClients(t, ctx, store) })
+			nodetest.RunInBubble(t, func(t *testing.T, ctx context.Context) { testOldClients(t, ctx, store) })
 		})
 	}
 }
 
 func testOldClients(t *testing.T, ctx context.Context, store string) {
-	f := nodetest.Ready(t, ctx, nodetest.Plan{
-		Queries: true,
+	f := nodetest.StartReady(t, ctx, nodetest.Plan{
+		EnableQueries: true,
 		Clusters: []nodetest.ClusterPlan{
-			{Province: asking, Nodes: 3},
+			{Province: asking, NodeCount: 3},
 			{
-				Province: home,
-				Store:    store,
+				Province:     home,
+				StoreDialect: store,
 				Configure: func(c *config.Config) {
 					c.Services.Rights = append(c.Services.Rights, config.Right{
 						Province:   string(asking),

@@ -36,14 +36,14 @@ type Store struct {
 	HoldersToken string
 	URL          string
 
-	licences   *licencestore.Store
-	maker      *trusttest.Authority
-	subjectKey trust.Digest
-	serial     atomic.Int64
-	stop       func() error
+	licences         *licencestore.Store
+	sealMaker        *trusttest.Authority
+	subjectKeyDigest trust.Digest
+	serial           atomic.Int64
+	stop             func() error
 }
 
-// newStore grants a store's authorities.
+// newStore returns a store, and adds its authorities to the province.
 func newStore(p *trusttest.Province) *Store {
 	grant := func(id string, role list.Role, types ...string) *trusttest.Authority {
 		a := p.AddAuthority(trusttest.AuthorityConfig{ID: id, Types: append([]string{}, types...), Operated: true})
@@ -55,7 +55,7 @@ func newStore(p *trusttest.Province) *Store {
 
 	return &Store{
 		Authority: grant("store", list.RoleIssuer, LicenceType),
-		maker:     grant("store-seal-maker", list.RoleSealMaker),
+		sealMaker: grant("store-seal-maker", list.RoleSealMaker),
 		stop:      func() error { return nil },
 	}
 }
@@ -73,7 +73,7 @@ func (s *Store) start(
 		return err
 	}
 
-	s.subjectKey = key.Digest()
+	s.subjectKeyDigest = key.Digest()
 	s.HoldersToken, err = access.AddHoldersToken(filepath.Join(clusterDir, "access.yaml"), "store-holders")
 	if err != nil {
 		return err
@@ -88,21 +88,21 @@ func (s *Store) start(
 		return err
 	}
 
-	l, err := transport.NetworkOrTCP(network).Listen("127.0.0.1:0")
+	listener, err := transport.NetworkOrTCP(network).Listen("127.0.0.1:0")
 	if err != nil {
 		return errors.Join(err, s.licences.Close())
 	}
 
 	ctx, cancel := context.WithCancel(context.Background())
-	ended := make(chan error)
-	go func() { ended <- s.licences.Serve(ctx, l, log) }()
+	serveErr := make(chan error)
+	go func() { serveErr <- s.licences.Serve(ctx, listener, log) }()
 	s.stop = sync.OnceValue(func() error {
 		cancel()
-		err := <-ended
+		err := <-serveErr
 		return errors.Join(err, s.licences.Close())
 	})
 
-	s.URL = "http://" + l.Addr().String()
+	s.URL = "http://" + listener.Addr().String()
 	cfg.Stores = licencestore.NodeConfig(dir, s.URL, dialect)
 	cfg.Services.IdentityType = LicenceType
 	cfg.Services.OpenTypes = []string{LicenceType}
@@ -110,33 +110,33 @@ func (s *Store) start(
 	return nil
 }
 
-// Issue seals a licence for a person, with more files in its package, and adds it to the store.
+// Issue seals a licence for a person, with extraFiles in its package, and adds it to the store.
 // Call it after the trust list is published.
-func (s *Store) Issue(name, number string, more ...ofdbuild.File) (id string, file []byte, err error) {
-	a := s.Authority
+func (s *Store) Issue(name, number string, extraFiles ...ofdbuild.File) (id string, file []byte, err error) {
+	authority := s.Authority
 	now := trust.TimeOf(time.Now())
-	id = trusttest.Must(identifier.NewLicence(LicenceType, a.Code, fmt.Sprintf("TEST%012d", s.serial.Add(1)), 1)).Text()
+	id = trusttest.Must(identifier.NewLicence(LicenceType, authority.Code, fmt.Sprintf("TEST%012d", s.serial.Add(1)), 1)).Text()
 	info := ofdbuild.SealInfo{
 		Version:   4,
 		Name:      "测试专用章",
-		Signers:   [][]byte{a.Certificate.Raw},
+		Signers:   [][]byte{authority.Certificate.Raw},
 		CreatedAt: now,
 		NotBefore: now,
 		NotAfter:  now + trusttest.Day,
 	}
-	seal := trusttest.Must(ofdbuild.Sign(info.DER(), s.maker.Key, s.maker.Certificate.Raw))
+	seal := trusttest.Must(ofdbuild.Sign(info.DER(), s.sealMaker.Key, s.sealMaker.Certificate.Raw))
 	document := append(
 		ofdbuild.Document("证照标识", id, "证照名称", "居民身份证", "持证主体", name, "持证主体代码", number),
-		more...,
+		extraFiles...,
 	)
-	file = trusttest.Must(trusttest.Must(document.Seal(seal, a.Key, a.Certificate.Raw, now)).Zip())
+	file = trusttest.Must(trusttest.Must(document.Seal(seal, authority.Key, authority.Certificate.Raw, now)).Zip())
 	_, err = s.licences.Add(file)
 	return id, file, err
 }
 
-// Close stops the nodes, the stand-ins and the stores. Only the nodes can be started again.
+// Close stops the nodes, the fake provinces and the stores. Only the nodes can be started again.
 func (f *Federation) Close() error {
-	err := errors.Join(f.Federation.Close(), f.standIns.close())
+	err := errors.Join(f.Federation.Close(), f.fakeProvinces.close())
 	f.HTTP.CloseIdleConnections()
 	for _, s := range f.Stores {
 		err = errors.Join(err, s.stop())

@@ -14,27 +14,27 @@ import (
 	"github.com/hutong-project/hutong/trust/trusttest"
 )
 
-// NodeAuthority returns a new CA under the world's root that may certify the nodes of p in the
+// NewNodeCA returns a new CA under the world's root that may certify the nodes of p in the
 // federation.
-func NodeAuthority(w *trusttest.World, p *trusttest.Province) *tlcpcert.Authority {
+func NewNodeCA(w *trusttest.World, p *trusttest.Province) *tlcpcert.Authority {
 	key := trusttest.NewKey()
 	t := certs.Template{CommonName: string(p.Code), Organization: p.Entry.NameZH, IsCA: true}
 	return &tlcpcert.Authority{Key: key, Certificate: w.Root.Certify(t, key.Public())}
 }
 
-// writePairs gives each node TLCP pairs for the cluster and the federation.
-func writePairs(c *localnet.Cluster, provincial *tlcpcert.Authority) error {
-	own := trusttest.Must(tlcpcert.NewAuthority("cluster", trusttest.NewKey(), time.Now()))
+// writeTLCPPairs gives each node TLCP pairs for the cluster and the federation.
+func writeTLCPPairs(c *localnet.Cluster, provincialCA *tlcpcert.Authority) error {
+	clusterCA := trusttest.Must(tlcpcert.NewAuthority("cluster", trusttest.NewKey(), time.Now()))
 	caFile := filepath.Join(c.Dir, "tlcp-nodes-ca.pem")
-	return errors.Join(keyfile.Write(caFile, own.PEM()), localnet.Parallel(c.Nodes, func(n *Node) error {
+	return errors.Join(keyfile.Write(caFile, clusterCA.PEM()), localnet.Parallel(c.Nodes, func(n *Node) error {
 		cfg := &n.Config
 		dir := filepath.Dir(n.ConfigFile)
 		subject := tlcpnodes.Subject(c.Province, n.Config.Node)
 		cfg.Cluster.TLCP = new(tlcpcert.PathsFor(filepath.Join(dir, "tlcp-cluster.pem"), caFile))
 		cfg.Federation.TLCP = new(tlcpcert.PathsFor(filepath.Join(dir, "tlcp-federation.pem"), ""))
 		return errors.Join(
-			tlcpcerttest.Write(own, subject, *cfg.Cluster.TLCP),
-			tlcpcerttest.Write(provincial, subject, *cfg.Federation.TLCP),
+			tlcpcerttest.Write(clusterCA, subject, *cfg.Cluster.TLCP),
+			tlcpcerttest.Write(provincialCA, subject, *cfg.Federation.TLCP),
 		)
 	}))
 }

@@ -23,7 +23,7 @@ import (
 // A node reaches a store that requires its certificate. The client reaches the node over TLCP too.
 func TestStoreOverTLCP(t *testing.T) {
 	t.Parallel()
-	nodetest.Bubble(t, func(t *testing.T, ctx context.Context) {
+	nodetest.RunInBubble(t, func(t *testing.T, ctx context.Context) {
 		ca := tlcpcerttest.New(t)
 		subject := tlcpcert.Subject{Name: "server", Hosts: []string{"127.0.0.1"}}
 		pair := ca.Issue(t, subject)
@@ -31,12 +31,12 @@ func TestStoreOverTLCP(t *testing.T) {
 		network := memnet.New()
 		store := tlcp.NewListener(must(network.Listen("127.0.0.1:0")), settings)
 		front := new(http.Server)
-		f := nodetest.Ready(t, ctx, nodetest.Plan{
-			Network: network,
-			Queries: true,
+		f := nodetest.StartReady(t, ctx, nodetest.Plan{
+			Network:       network,
+			EnableQueries: true,
 			Clusters: []nodetest.ClusterPlan{{
-				Province: home,
-				Store:    "gbt36906",
+				Province:     home,
+				StoreDialect: "gbt36906",
 				Configure: func(c *config.Config) {
 					proxy := httputil.NewSingleHostReverseProxy(must(url.Parse(c.Stores[0].Address)))
 					front.Handler = proxy

@@ -47,18 +47,18 @@ func whoLearnsWhat(t *testing.T, ctx context.Context, program string) {
 
 	log := slog.New(slog.NewJSONHandler(logFile, &slog.HandlerOptions{Level: slog.LevelDebug}))
 	debug := func(c *config.Config) { c.Log.Level = "debug" }
-	f := nodetest.Ready(t, ctx, nodetest.Plan{
-		Dir:     dir,
-		Binary:  program,
-		Queries: true,
-		Logger:  log,
+	f := nodetest.StartReady(t, ctx, nodetest.Plan{
+		Dir:           dir,
+		Binary:        program,
+		EnableQueries: true,
+		Logger:        log,
 		Clusters: []nodetest.ClusterPlan{
 			{Province: asking, Configure: debug},
-			{Province: relaying, Codes: true, Configure: debug},
+			{Province: relaying, LiveCodes: true, Configure: debug},
 			{
-				Province: home,
-				Store:    "certshare",
-				Codes:    true,
+				Province:     home,
+				StoreDialect: "certshare",
+				LiveCodes:    true,
 				Configure: func(c *config.Config) {
 					debug(c)
 					c.Services.Codes = []config.CodeRelease{
@@ -157,7 +157,7 @@ func (v visit) must(err error) {
 
 func (v visit) until(what string, done func() bool) {
 	v.Helper()
-	v.must(nodetest.Until(v.ctx, what, func() (bool, error) { return done(), nil }))
+	v.must(nodetest.WaitUntil(v.ctx, what, func() (bool, error) { return done(), nil }))
 }
 
 func (v visit) ask(q api.Query, want query.Outcome) api.Answer {

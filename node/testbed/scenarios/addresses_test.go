@@ -17,7 +17,7 @@ import (
 // stopped.
 func TestWriteFailsOverToADiscoveredNode(t *testing.T) {
 	t.Parallel()
-	nodetest.Bubble(t, func(t *testing.T, ctx context.Context) {
+	nodetest.RunInBubble(t, func(t *testing.T, ctx context.Context) {
 		check := func(err error) {
 			t.Helper()
 			if err != nil {
@@ -26,8 +26,8 @@ func TestWriteFailsOverToADiscoveredNode(t *testing.T) {
 		}
 
 		grants := []trusttest.AuthorityConfig{{ID: "police", Types: []string{"licence"}, Operated: true}}
-		f := nodetest.Ready(t, ctx, nodetest.Plan{
-			Clusters: []nodetest.ClusterPlan{{Province: home, Nodes: 3, Authorities: grants}},
+		f := nodetest.StartReady(t, ctx, nodetest.Plan{
+			Clusters: []nodetest.ClusterPlan{{Province: home, NodeCount: 3, Authorities: grants}},
 		})
 		seed := f.Nodes()[0]
 		police := f.Provinces[home].Authorities[0]

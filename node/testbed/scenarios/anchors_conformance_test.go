@@ -174,14 +174,14 @@ func (g *genuine) anchors(code trust.Province, subject string) []list.Anchor {
 // the genuine national root, and looks at what every province's node makes of them.
 func TestConformanceGenuineAnchors(t *testing.T) {
 	t.Parallel()
-	nodetest.Bubble(t, func(t *testing.T, ctx context.Context) {
+	nodetest.RunInBubble(t, func(t *testing.T, ctx context.Context) {
 		g := readGenuine(t)
 		plan := nodetest.Plan{Roots: [][]byte{g.root.Raw}, Clusters: []nodetest.ClusterPlan{{Province: observer}}}
 		for code := range g.provinces {
 			plan.Clusters = append(plan.Clusters, nodetest.ClusterPlan{Province: code})
 		}
 
-		f := nodetest.Started(t, ctx, plan)
+		f := nodetest.StartForTest(t, ctx, plan)
 		for code := range g.provinces {
 			j := f.Provinces[code]
 			l := j.DraftList()
@@ -195,7 +195,7 @@ func TestConformanceGenuineAnchors(t *testing.T) {
 		var first []api.ProvinceState
 		for _, c := range f.Clusters {
 			n := c.Nodes[0]
-			if err := f.WaitLists(ctx, n); err != nil {
+			if err := f.WaitForLists(ctx, n); err != nil {
 				t.Fatal(err)
 			}
 

@@ -56,10 +56,10 @@ func TestAuditLogWithAKeyServer(t *testing.T) {
 		c.Audit = config.Audit{MinFreeMiB: 1, Readers: []string{string(trusttest.Must(reader.Public().MarshalText()))}}
 	}
 
-	f := nodetest.Started(t, ctx, nodetest.Plan{
-		Queries: true,
+	f := nodetest.StartForTest(t, ctx, nodetest.Plan{
+		EnableQueries: true,
 		Clusters: []nodetest.ClusterPlan{
-			{Province: home, Store: "gbt36906", Configure: audited},
+			{Province: home, StoreDialect: "gbt36906", Configure: audited},
 			{Province: elsewhere},
 		},
 	})
@@ -67,8 +67,8 @@ func TestAuditLogWithAKeyServer(t *testing.T) {
 	abroad := f.Clusters[1].Nodes[0]
 	token := f.Requesters[home].Token
 	check(f.PublishAll(ctx))
-	check(f.WaitLists(ctx, n))
-	check(f.WaitLists(ctx, abroad))
+	check(f.WaitForLists(ctx, n))
+	check(f.WaitForLists(ctx, abroad))
 	const (
 		name   = "示例甲"
 		number = "990000199001010017"

@@ -46,11 +46,11 @@ func (w work) matches(want work) bool {
 //
 // The test is not parallel, because the probe observes the whole process.
 func TestChecksOfOneRevocation(t *testing.T) {
-	nodetest.Bubble(t, func(t *testing.T, ctx context.Context) {
+	nodetest.RunInBubble(t, func(t *testing.T, ctx context.Context) {
 		// The periodic exchange would deliver some heads a second time, so it must not occur during
 		// the test.
 		plan := pairPlan(nodetest.ClusterPlan{
-			Nodes:     3,
+			NodeCount: 3,
 			Configure: func(c *config.Config) { c.Federation.ExchangeInterval = config.Duration(time.Hour) },
 		})
 		plan.Clusters[1].Configure = plan.Clusters[0].Configure

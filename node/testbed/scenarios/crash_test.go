@@ -19,7 +19,7 @@ import (
 // revocation that it acknowledged while the other province was away, and delivers it.
 func TestCrashedNodeKeepsWhatItAcknowledged(t *testing.T) {
 	t.Parallel()
-	nodetest.Bubble(t, func(t *testing.T, ctx context.Context) {
+	nodetest.RunInBubble(t, func(t *testing.T, ctx context.Context) {
 		check := func(errs ...error) {
 			t.Helper()
 			if err := errors.Join(errs...); err != nil {

@@ -51,7 +51,7 @@ func TestDataOnItsOwnDisk(t *testing.T) {
 			os.Symlink("absent", links+"/broken"),
 		),
 	)
-	nodetest.Bubble(t, func(t *testing.T, ctx context.Context) {
+	nodetest.RunInBubble(t, func(t *testing.T, ctx context.Context) {
 		f := trusttest.Must(nodetest.New(nodetest.Plan{
 			Dir:      t.TempDir(),
 			Clusters: []nodetest.ClusterPlan{{Province: home}},

@@ -33,7 +33,7 @@ func TestRecoveryTakesOwnDataFromADirectory(t *testing.T) {
 
 func recoverFromADirectory(t *testing.T, newEpoch bool) {
 	t.Parallel()
-	nodetest.Bubble(t, func(t *testing.T, ctx context.Context) {
+	nodetest.RunInBubble(t, func(t *testing.T, ctx context.Context) {
 		check := func(errs ...error) {
 			t.Helper()
 			if err := errors.Join(errs...); err != nil {
@@ -43,7 +43,7 @@ func recoverFromADirectory(t *testing.T, newEpoch bool) {
 
 		written := t.TempDir()
 		stick := filepath.Join(t.TempDir(), "stick")
-		f := nodetest.Started(t, ctx, nodetest.Plan{Clusters: []nodetest.ClusterPlan{
+		f := nodetest.StartForTest(t, ctx, nodetest.Plan{Clusters: []nodetest.ClusterPlan{
 			{
 				Province:    home,
 				Authorities: []trusttest.AuthorityConfig{{ID: "police", Types: []string{licence}}},
@@ -57,7 +57,7 @@ func recoverFromADirectory(t *testing.T, newEpoch bool) {
 		here := f.Clusters[0].Nodes[0]
 		police := f.Provinces[home].Authorities[0]
 		token := trusttest.Must(here.AddOperator("operator"))
-		check(f.PublishAll(ctx), f.WaitLists(ctx, here), f.Clusters[1].Nodes[0].Stop())
+		check(f.PublishAll(ctx), f.WaitForLists(ctx, here), f.Clusters[1].Nodes[0].Stop())
 		var backup bytes.Buffer
 		trusttest.Must(here.Client.Snapshot(ctx, token, &backup))
 		code, handle := police.Issue()
@@ -67,10 +67,10 @@ func recoverFromADirectory(t *testing.T, newEpoch bool) {
 			police.NextBatch(trusttest.Event(handle, statuslog.StatusRevoked)),
 		))
 		mirror := t.TempDir()
-		check(nodetest.Until(ctx, "the stick has the revocation", func() (bool, error) {
+		check(nodetest.WaitUntil(ctx, "the stick has the revocation", func() (bool, error) {
 			err := errors.Join(
 				files.NewWriter(files.WriterConfig{Dir: written, Source: files.NewHTTPSource(here.URL(), f.HTTP, "")}).WriteOnce(ctx),
-				f.FillFolder(ctx, written, here.Config.NationalPinDigest(), mirror),
+				f.RunMirrorOnce(ctx, written, here.Config.NationalPinDigest(), mirror),
 			)
 			if err != nil {
 				return false, nil
@@ -100,13 +100,13 @@ func recoverFromADirectory(t *testing.T, newEpoch bool) {
 		}
 
 		check(os.Rename(written, stick))
-		check(nodetest.Until(ctx, "the cluster has its batch back", func() (bool, error) {
+		check(nodetest.WaitUntil(ctx, "the cluster has its batch back", func() (bool, error) {
 			p, _, err := here.ProvinceState(ctx, home)
 			return err == nil && p.Log.Size == 1, nil
 		}))
 
 		check(here.Client.ChangeMember(ctx, token, "give-up", api.GiveUp{Province: elsewhere}))
-		check(nodetest.Until(ctx, "the recovery has ended", func() (bool, error) {
+		check(nodetest.WaitUntil(ctx, "the recovery has ended", func() (bool, error) {
 			state, err := here.Client.Node(ctx)
 			return state.Recovering == "", err
 		}))

@@ -30,9 +30,9 @@ import (
 // endpoint of another province, and alarms it.
 func TestRevocationThatStopsCounting(t *testing.T) {
 	t.Parallel()
-	nodetest.Bubble(t, func(t *testing.T, ctx context.Context) {
+	nodetest.RunInBubble(t, func(t *testing.T, ctx context.Context) {
 		inbox := t.TempDir()
-		f := nodetest.Started(t, ctx, nodetest.Plan{Clusters: []nodetest.ClusterPlan{
+		f := nodetest.StartForTest(t, ctx, nodetest.Plan{Clusters: []nodetest.ClusterPlan{
 			{Province: home, Authorities: []trusttest.AuthorityConfig{{ID: "police", Types: []string{licence}}}},
 			{
 				Province: elsewhere,
@@ -55,7 +55,7 @@ func TestRevocationThatStopsCounting(t *testing.T) {
 		}
 
 		check(f.PublishAll(ctx))
-		check(f.WaitLists(ctx, there))
+		check(f.WaitForLists(ctx, there))
 		text, handle := police.Issue()
 		state := func(number uint64, s statuslog.Status, result verdict.Result) {
 			t.Helper()
@@ -66,7 +66,7 @@ func TestRevocationThatStopsCounting(t *testing.T) {
 
 		alarm := func(want bool) {
 			t.Helper()
-			check(nodetest.Until(ctx, "the warning and the metric follow", func() (bool, error) {
+			check(nodetest.WaitUntil(ctx, "the warning and the metric follow", func() (bool, error) {
 				node, err := there.Client.Node(ctx)
 				metrics, _ := there.Client.Raw(ctx, "/metrics")
 				warns := slices.ContainsFunc(node.Warnings, func(w string) bool {
@@ -97,7 +97,7 @@ func TestRevocationThatStopsCounting(t *testing.T) {
 			}
 
 			dir := t.TempDir()
-			check(nodetest.Until(ctx, "a new mirror has the doubt", func() (bool, error) {
+			check(nodetest.WaitUntil(ctx, "a new mirror has the doubt", func() (bool, error) {
 				return doubtsByFolder(ctx, f, there, dir, text)
 			}))
 
@@ -166,7 +166,7 @@ func doubtsByFolder(
 	n *nodetest.Node,
 	dir, credential string,
 ) (bool, error) {
-	if err := f.FillFolder(ctx, n.URL(), n.Config.NationalPinDigest(), dir); err != nil {
+	if err := f.RunMirrorOnce(ctx, n.URL(), n.Config.NationalPinDigest(), dir); err != nil {
 		return false, err
 	}
 

@@ -13,8 +13,8 @@ import (
 // A feature that is off has no routes, so a client gets 404 before its token is checked.
 func TestFeaturesThatAreOff(t *testing.T) {
 	t.Parallel()
-	nodetest.Bubble(t, func(t *testing.T, ctx context.Context) {
-		f := nodetest.Started(t, ctx, nodetest.Plan{Clusters: []nodetest.ClusterPlan{{
+	nodetest.RunInBubble(t, func(t *testing.T, ctx context.Context) {
+		f := nodetest.StartForTest(t, ctx, nodetest.Plan{Clusters: []nodetest.ClusterPlan{{
 			Province: home,
 			Configure: func(c *config.Config) {
 				c.Records.Off = true

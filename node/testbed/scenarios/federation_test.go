@@ -51,7 +51,7 @@ type pair struct {
 // startPair starts both provinces and waits until each holds the other's list.
 func startPair(t *testing.T, ctx context.Context, homeNodes int) *pair {
 	t.Helper()
-	return startPairWith(t, ctx, nodetest.ClusterPlan{Nodes: homeNodes})
+	return startPairWith(t, ctx, nodetest.ClusterPlan{NodeCount: homeNodes})
 }
 
 // startPairWith takes Nodes and Configure of the home cluster, and TLCP of both, from plan.
@@ -64,7 +64,7 @@ func pairPlan(plan nodetest.ClusterPlan) nodetest.Plan {
 	return nodetest.Plan{Clusters: []nodetest.ClusterPlan{
 		{
 			Province:  home,
-			Nodes:     plan.Nodes,
+			NodeCount: plan.NodeCount,
 			TLCP:      plan.TLCP,
 			Configure: plan.Configure,
 			Types:     []string{licence, health},
@@ -84,7 +84,7 @@ func pairPlan(plan nodetest.ClusterPlan) nodetest.Plan {
 // startPairOf starts a plan from pairPlan.
 func startPairOf(t *testing.T, ctx context.Context, plan nodetest.Plan) *pair {
 	t.Helper()
-	f := nodetest.Ready(t, ctx, plan)
+	f := nodetest.StartReady(t, ctx, plan)
 	p := &pair{Federation: f, here: f.Clusters[0].Nodes[0], there: f.Clusters[1].Nodes[0], lists: f.Provinces[home]}
 	p.hospital = p.lists.Authorities[0]
 	p.police = p.lists.Authorities[1]
@@ -127,7 +127,7 @@ func becomes(
 ) {
 	t.Helper()
 	var last *verdict.Verdict
-	err := nodetest.Until(ctx, "the change has travelled", func() (bool, error) {
+	err := nodetest.WaitUntil(ctx, "the change has travelled", func() (bool, error) {
 		v, err := n.Client.Verify(ctx, verdict.Request{Credential: text})
 		last = v
 		return err == nil && v.Result == result && (code == "" || v.HasFinding(code)), err
@@ -141,7 +141,7 @@ func becomes(
 // another province.
 func TestCredentialJudgedElsewhere(t *testing.T) {
 	t.Parallel()
-	nodetest.Bubble(t, func(t *testing.T, ctx context.Context) {
+	nodetest.RunInBubble(t, func(t *testing.T, ctx context.Context) {
 		p := startPair(t, ctx, 1)
 		now := trust.TimeOf(time.Now())
 		stranger := *p.police
@@ -362,7 +362,7 @@ func testTampered(t *testing.T, ctx context.Context, p *pair) {
 // An authority's status changes take effect in other provinces.
 func TestStatusTravels(t *testing.T) {
 	t.Parallel()
-	nodetest.Bubble(t, func(t *testing.T, ctx context.Context) {
+	nodetest.RunInBubble(t, func(t *testing.T, ctx context.Context) {
 		p := startPair(t, ctx, 1)
 		claims := p.police.Claims()
 		text := issue(t, p.police, claims)
@@ -457,7 +457,7 @@ func testOperated(t *testing.T, ctx context.Context, p *pair) {
 // Credentials issued after the issuer's withdrawal are invalid. Earlier ones stay valid, with a note.
 func TestIssuerWithdrawn(t *testing.T) {
 	t.Parallel()
-	nodetest.Bubble(t, func(t *testing.T, ctx context.Context) {
+	nodetest.RunInBubble(t, func(t *testing.T, ctx context.Context) {
 		p := startPair(t, ctx, 1)
 		older := p.police.Claims()
 		newer := p.police.Claims()
@@ -517,7 +517,7 @@ func TestIssuerWithdrawn(t *testing.T) {
 // TestSubjectsDecide: a CA certifies many; only those that its anchor names may issue.
 func TestSubjectsDecide(t *testing.T) {
 	t.Parallel()
-	nodetest.Bubble(t, func(t *testing.T, ctx context.Context) {
+	nodetest.RunInBubble(t, func(t *testing.T, ctx context.Context) {
 		p := startPair(t, ctx, 1)
 		key, err := sm2sig.Generate(rand.Reader)
 		if err != nil {

@@ -20,7 +20,7 @@ import (
 // format version, the older node becomes unready and its verdicts indeterminate. An upgrade fixes both.
 func TestProvincesWithTwoPrograms(t *testing.T) {
 	t.Parallel()
-	nodetest.Bubble(t, func(t *testing.T, ctx context.Context) {
+	nodetest.RunInBubble(t, func(t *testing.T, ctx context.Context) {
 		p := startPair(t, ctx, 1)
 		restart := func(n *nodetest.Node, reads int) {
 			t.Helper()
@@ -46,7 +46,7 @@ func TestProvincesWithTwoPrograms(t *testing.T) {
 
 		wait := func(what string, condition func() (bool, error)) {
 			t.Helper()
-			if err := nodetest.Until(ctx, what, condition); err != nil {
+			if err := nodetest.WaitUntil(ctx, what, condition); err != nil {
 				t.Fatal(err)
 			}
 		}

@@ -32,11 +32,11 @@ type twoIssuers struct {
 
 func startTwoIssuers(t *testing.T, ctx context.Context) twoIssuers {
 	types := []string{nodetest.LicenceType}
-	f := nodetest.Started(t, ctx, nodetest.Plan{
-		Queries: true,
+	f := nodetest.StartForTest(t, ctx, nodetest.Plan{
+		EnableQueries: true,
 		Clusters: []nodetest.ClusterPlan{{
-			Province: home,
-			Store:    "gbt36906",
+			Province:     home,
+			StoreDialect: "gbt36906",
 			Authorities: []trusttest.AuthorityConfig{
 				{ID: "a", Types: types, Operated: true},
 				{ID: "b", Types: types, Operated: true},
@@ -52,7 +52,7 @@ func (w twoIssuers) publish(change func(*list.List)) {
 	w.Helper()
 	l := w.f.Provinces[home].DraftList()
 	change(l)
-	if err := errors.Join(w.f.Publish(w.ctx, l), w.f.WaitLists(w.ctx, w.n)); err != nil {
+	if err := errors.Join(w.f.Publish(w.ctx, l), w.f.WaitForLists(w.ctx, w.n)); err != nil {
 		w.Fatal(err)
 	}
 }
@@ -77,7 +77,7 @@ func (w twoIssuers) refused(what string, err error, code string) {
 
 func TestADoubtIsNotClearedCheaply(t *testing.T) {
 	t.Parallel()
-	nodetest.Bubble(t, func(t *testing.T, ctx context.Context) {
+	nodetest.RunInBubble(t, func(t *testing.T, ctx context.Context) {
 		w := startTwoIssuers(t, ctx)
 		p := w.f.Provinces[home]
 		now := trust.TimeOf(time.Now())
@@ -123,7 +123,7 @@ func TestADoubtIsNotClearedCheaply(t *testing.T) {
 
 func TestOneAuthorityOwnsAnIdentifier(t *testing.T) {
 	t.Parallel()
-	nodetest.Bubble(t, func(t *testing.T, ctx context.Context) {
+	nodetest.RunInBubble(t, func(t *testing.T, ctx context.Context) {
 		w := startTwoIssuers(t, ctx)
 		id := trusttest.Must(identifier.NewLicence(nodetest.LicenceType, w.a.Code, "X1", 1)).Text()
 		_, err := w.push(w.b, "foreign", api.Event{Identifier: id, Status: "revoked"})

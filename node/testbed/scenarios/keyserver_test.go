@@ -89,7 +89,7 @@ func startHeld(t *testing.T, ctx context.Context, nodes int, tlcp bool) (*pair, 
 		}
 	}
 
-	p := startPairWith(t, ctx, nodetest.ClusterPlan{Nodes: nodes, TLCP: tlcp})
+	p := startPairWith(t, ctx, nodetest.ClusterPlan{NodeCount: nodes, TLCP: tlcp})
 	server := keyservertest.Start(t)
 	protector := nodetest.Protector
 	protector.KeyServer = server.Client
@@ -121,7 +121,7 @@ func examine(ctx context.Context, n *nodetest.Node) *doctor.Report {
 
 func awaitKeyServerWarning(t *testing.T, ctx context.Context, n *nodetest.Node, want bool) {
 	t.Helper()
-	err := nodetest.Until(ctx, "the status tells the key server's state", func() (bool, error) {
+	err := nodetest.WaitUntil(ctx, "the status tells the key server's state", func() (bool, error) {
 		s, err := n.Client.Node(ctx)
 		return err == nil && slices.Contains(s.Warnings, operate.KeyServerWarning) == want, err
 	})
@@ -215,7 +215,7 @@ func TestLeaderWithoutKeyServerHandsOver(t *testing.T) {
 func awaitHeads(t *testing.T, ctx context.Context, n *nodetest.Node) {
 	t.Helper()
 	seen := map[uint64]bool{}
-	err := nodetest.Until(ctx, "more heads", func() (bool, error) {
+	err := nodetest.WaitUntil(ctx, "more heads", func() (bool, error) {
 		s, _, err := n.ProvinceState(ctx, home)
 		if err == nil {
 			seen[s.Sequence] = true
@@ -258,7 +258,7 @@ func TestTLCPClusterKeepsItsLeaderWithoutAnyKeyServer(t *testing.T) {
 		h.Stop()
 	}
 
-	err := nodetest.Until(ctx, "the leader rules out both followers", func() (bool, error) {
+	err := nodetest.WaitUntil(ctx, "the leader rules out both followers", func() (bool, error) {
 		log, err := os.ReadFile(leader.ConfigFile + ".log")
 		return bytes.Count(log, []byte("leadership is not handed")) >= 2, err
 	})
@@ -288,7 +288,7 @@ func TestRestoreBelowAHighWaterMark(t *testing.T) {
 
 	var backup bytes.Buffer
 	token := trusttest.Must(p.here.AddOperator("backup"))
-	must(nodetest.Until(ctx, "a backup", func() (bool, error) {
+	must(nodetest.WaitUntil(ctx, "a backup", func() (bool, error) {
 		_, err := p.here.Client.Snapshot(ctx, token, &backup)
 		return err == nil, nil
 	}), p.there.Stop())
@@ -301,7 +301,7 @@ func TestRestoreBelowAHighWaterMark(t *testing.T) {
 		repair.RestoreOptions{},
 		p.here.Logger,
 	))
-	must(p.there.Start(), p.here.Start(), nodetest.Until(ctx, "the doctor names the way out", func() (bool, error) {
+	must(p.there.Start(), p.here.Start(), nodetest.WaitUntil(ctx, "the doctor names the way out", func() (bool, error) {
 		report := examine(ctx, p.here)
 		return strings.Contains(fmt.Sprint(report.Findings), "keys repair"), nil
 	}))

@@ -20,7 +20,7 @@ import (
 // succeed once a second node returns.
 func TestWithoutLeader(t *testing.T) {
 	t.Parallel()
-	nodetest.Bubble(t, func(t *testing.T, ctx context.Context) {
+	nodetest.RunInBubble(t, func(t *testing.T, ctx context.Context) {
 		p := startPair(t, ctx, 3)
 		nodes := p.Clusters[0].Nodes
 		claims := p.police.Claims()
@@ -38,7 +38,7 @@ func TestWithoutLeader(t *testing.T) {
 
 		following := p.NextNational(func(*national.List) {})
 		for _, n := range nodes {
-			if err := p.WaitLists(ctx, n); err != nil {
+			if err := p.WaitForLists(ctx, n); err != nil {
 				t.Fatal(err)
 			}
 		}
@@ -99,7 +99,7 @@ func TestWithoutLeader(t *testing.T) {
 func waitLeaderless(t *testing.T, ctx context.Context, n *nodetest.Node) {
 	t.Helper()
 	var since time.Time
-	err := nodetest.Until(ctx, n.Name+" knows that there is no leader", func() (bool, error) {
+	err := nodetest.WaitUntil(ctx, n.Name+" knows that there is no leader", func() (bool, error) {
 		state, err := n.Client.Node(ctx)
 		switch {
 		case err != nil || state.Leader != "" || state.Leading:

@@ -38,7 +38,7 @@ func TestTLCPListeners(t *testing.T) {
 		},
 	}
 
-	nodes, token := startPlanWithOperator(t, nodetest.Plan{Sockets: true, Clusters: []nodetest.ClusterPlan{plan}})
+	nodes, token := startPlanWithOperator(t, nodetest.Plan{UseSockets: true, Clusters: []nodetest.ClusterPlan{plan}})
 	api := nodes[0].APIAddress()
 	files := ca.Open(t, tlcpcert.Subject{Name: "officer", ClientOnly: true})
 	over := func(identity func() *tlcp.Identity) *http.Transport {

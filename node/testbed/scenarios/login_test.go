@@ -20,7 +20,7 @@ import (
 
 func TestLoginByTLCP(t *testing.T) {
 	t.Parallel()
-	nodetest.Bubble(t, func(t *testing.T, ctx context.Context) {
+	nodetest.RunInBubble(t, func(t *testing.T, ctx context.Context) {
 		ca := tlcpcerttest.New(t)
 		nodes, _ := startWithOperator(t, nodetest.ClusterPlan{
 			Province: home,

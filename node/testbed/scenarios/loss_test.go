@@ -32,7 +32,7 @@ import (
 // returns at its position, no two observed heads conflict, and the province accepts new batches.
 func TestLosingACluster(t *testing.T) {
 	t.Parallel()
-	nodetest.Bubble(t, func(t *testing.T, ctx context.Context) {
+	nodetest.RunInBubble(t, func(t *testing.T, ctx context.Context) {
 		watching, stop := context.WithCancel(ctx)
 		defer stop()
 
@@ -87,10 +87,10 @@ func TestLosingACluster(t *testing.T) {
 // heads that these see until watching ends.
 func startLoss(ctx context.Context, t *testing.T, watching context.Context) *loss {
 	t.Helper()
-	f := nodetest.Started(t, ctx, nodetest.Plan{Clusters: []nodetest.ClusterPlan{
+	f := nodetest.StartForTest(t, ctx, nodetest.Plan{Clusters: []nodetest.ClusterPlan{
 		{
 			Province:    home,
-			Nodes:       3,
+			NodeCount:   3,
 			Types:       []string{licence},
 			Authorities: []trusttest.AuthorityConfig{{ID: "police", Types: []string{licence}}},
 		},
@@ -102,7 +102,7 @@ func startLoss(ctx context.Context, t *testing.T, watching context.Context) *los
 
 	l := &loss{t: t, f: f, police: f.Provinces[home].Authorities[0], pushing: make(chan struct{}, 1)}
 	for _, n := range []*nodetest.Node{l.witness(1), l.witness(2)} {
-		if err := f.WaitLists(ctx, n); err != nil {
+		if err := f.WaitForLists(ctx, n); err != nil {
 			t.Fatal(err)
 		}
 	}
@@ -160,7 +160,7 @@ func (l *loss) heldByOthers(ctx context.Context) uint64 {
 
 func (l *loss) until(ctx context.Context, what string, done func() bool) {
 	l.t.Helper()
-	if err := nodetest.Until(ctx, what, func() (bool, error) { return done(), nil }); err != nil {
+	if err := nodetest.WaitUntil(ctx, what, func() (bool, error) { return done(), nil }); err != nil {
 		_, text, _ := l.f.Clusters[0].Nodes[0].Client.Ready(context.WithoutCancel(ctx))
 		l.t.Fatalf("%v: %s", err, text)
 	}

@@ -39,7 +39,7 @@ func (w *world) awaitAddresses(n *nodetest.Node, self api.Responder, want ...api
 
 func TestAddressList(t *testing.T) {
 	t.Parallel()
-	nodetest.Bubble(t, func(t *testing.T, ctx context.Context) {
+	nodetest.RunInBubble(t, func(t *testing.T, ctx context.Context) {
 		w := newWorld(t, ctx)
 		var ahead atomic.Int64
 		want := []api.Address{{Name: w.node.Config.Node, URL: w.node.Client.BaseURL(), Region: "310000"}}
@@ -94,8 +94,8 @@ func TestAddressList(t *testing.T) {
 // one.
 func TestMirrorWhoseUpstreamHangs(t *testing.T) {
 	t.Parallel()
-	nodetest.Bubble(t, func(t *testing.T, ctx context.Context) {
-		f := nodetest.Ready(t, ctx, nodetest.Plan{
+	nodetest.RunInBubble(t, func(t *testing.T, ctx context.Context) {
+		f := nodetest.StartReady(t, ctx, nodetest.Plan{
 			Policy: national.DefaultPolicy(),
 			Clusters: []nodetest.ClusterPlan{ // a head only every 30 s
 				{Province: "310000", Authorities: []trusttest.AuthorityConfig{{ID: "police", Types: []string{"licence"}}}},
@@ -136,7 +136,7 @@ func TestMirrorWhoseUpstreamHangs(t *testing.T) {
 		}
 
 		w.await(far, w.revoked(), verdict.CredentialRevoked)
-		w.must(nodetest.Until(w.ctx, "the far mirror is fresh", func() (bool, error) { return fresh(far), nil }))
+		w.must(nodetest.WaitUntil(w.ctx, "the far mirror is fresh", func() (bool, error) { return fresh(far), nil }))
 		for range 20 {
 			time.Sleep(time.Second)
 			if !fresh(near) || !fresh(far) {
@@ -164,6 +164,6 @@ func TestMirrorWhoseUpstreamHangs(t *testing.T) {
 		w.must(near.Stop())
 		w.must(near.Start())
 		w.await(far, revoked, verdict.CredentialRevoked)
-		w.must(nodetest.Until(w.ctx, "the far mirror is fresh again", func() (bool, error) { return fresh(far), nil }))
+		w.must(nodetest.WaitUntil(w.ctx, "the far mirror is fresh again", func() (bool, error) { return fresh(far), nil }))
 	})
 }

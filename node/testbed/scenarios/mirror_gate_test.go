@@ -21,7 +21,7 @@ import (
 // a running mirror.
 func TestRevocationPassesADirectory(t *testing.T) {
 	t.Parallel()
-	nodetest.Bubble(t, func(t *testing.T, ctx context.Context) {
+	nodetest.RunInBubble(t, func(t *testing.T, ctx context.Context) {
 		check := func(err error) {
 			t.Helper()
 			if err != nil {
@@ -29,7 +29,7 @@ func TestRevocationPassesADirectory(t *testing.T) {
 			}
 		}
 
-		f := nodetest.Ready(t, ctx, nodetest.Plan{Clusters: []nodetest.ClusterPlan{{
+		f := nodetest.StartReady(t, ctx, nodetest.Plan{Clusters: []nodetest.ClusterPlan{{
 			Province:    "310000",
 			Authorities: []trusttest.AuthorityConfig{{ID: "police", Types: []string{"licence"}}},
 		}}})
@@ -57,7 +57,7 @@ func TestRevocationPassesADirectory(t *testing.T) {
 		becomes := func(want verdict.Result) {
 			t.Helper()
 			for _, m := range []*nodetest.Node{inner, served} {
-				check(nodetest.Until(ctx, m.Name+" says "+string(want), func() (bool, error) {
+				check(nodetest.WaitUntil(ctx, m.Name+" says "+string(want), func() (bool, error) {
 					v, err := m.Client.Verify(ctx, verdict.Request{Credential: code})
 					return err == nil && v.Result == want, gate.Step()
 				}))

@@ -71,7 +71,7 @@ func (w *loneWorld) restore(afterStart ...func() error) []string {
 // them back, and the mirror works on.
 func TestRecoveryTakesAMirrorsCopy(t *testing.T) {
 	t.Parallel()
-	nodetest.Bubble(t, func(t *testing.T, ctx context.Context) {
+	nodetest.RunInBubble(t, func(t *testing.T, ctx context.Context) {
 		w := newLoneWorld(t, ctx)
 		good, _ := w.police.Issue()
 		next := w.NextNational(nil)
@@ -84,7 +84,7 @@ func TestRecoveryTakesAMirrorsCopy(t *testing.T) {
 		}
 
 		w.must(nodetest.WaitReady(ctx, w.node))
-		w.must(w.WaitLists(ctx, w.node))
+		w.must(w.WaitForLists(ctx, w.node))
 		if got := trusttest.Must(w.node.Client.Node(ctx)).National; got.Digest != next.Digest {
 			t.Errorf("the restored node has national list %d, want %d", got.Sequence, next.Sequence)
 		}
@@ -121,7 +121,7 @@ func TestRecoveryTakesAMirrorsCopy(t *testing.T) {
 // has seen the contradiction, it no longer calls itself fresh.
 func TestRecoveryNamesAMirrorThatItMissed(t *testing.T) {
 	t.Parallel()
-	nodetest.Bubble(t, func(t *testing.T, ctx context.Context) {
+	nodetest.RunInBubble(t, func(t *testing.T, ctx context.Context) {
 		w := newLoneWorld(t, ctx)
 		good, _ := w.police.Issue()
 		lost := w.revoked()
@@ -153,7 +153,7 @@ func TestRecoveryNamesAMirrorThatItMissed(t *testing.T) {
 // The report must name that mirror.
 func TestRecoveryNamesAMirrorBeyondThePinnedLog(t *testing.T) {
 	t.Parallel()
-	nodetest.Bubble(t, func(t *testing.T, ctx context.Context) {
+	nodetest.RunInBubble(t, func(t *testing.T, ctx context.Context) {
 		w := newLoneWorld(t, ctx)
 		w.await(w.city, w.revoked(), verdict.CredentialRevoked)
 		pinned := trusttest.Must(w.node.Client.Node(ctx)).Provinces[0].Log

@@ -36,7 +36,7 @@ type world struct {
 }
 
 func newWorld(t *testing.T, ctx context.Context) *world {
-	f := nodetest.Ready(t, ctx, nodetest.Plan{Clusters: []nodetest.ClusterPlan{
+	f := nodetest.StartReady(t, ctx, nodetest.Plan{Clusters: []nodetest.ClusterPlan{
 		{Province: "310000", Authorities: []trusttest.AuthorityConfig{{ID: "police", Types: []string{"licence"}}}},
 	}})
 	return &world{f, t, ctx, f.Nodes()[0], f.Provinces["310000"].Authorities[0]}
@@ -77,7 +77,7 @@ func (w *world) judge(n *nodetest.Node, code string) *verdict.Verdict {
 // await waits until n judges a code with a reason.
 func (w *world) await(n *nodetest.Node, code string, reason verdict.Finding) {
 	w.t.Helper()
-	w.must(nodetest.Until(w.ctx, n.Name+" says "+string(reason), func() (bool, error) {
+	w.must(nodetest.WaitUntil(w.ctx, n.Name+" says "+string(reason), func() (bool, error) {
 		v, err := n.Client.Verify(w.ctx, verdict.Request{Credential: code})
 		return err == nil && v.HasFinding(reason), nil
 	}))
@@ -86,7 +86,7 @@ func (w *world) await(n *nodetest.Node, code string, reason verdict.Finding) {
 // awaitState waits until the state of n meets a condition.
 func (w *world) awaitState(n *nodetest.Node, what string, met func(api.NodeState) bool) (state api.NodeState) {
 	w.t.Helper()
-	w.must(nodetest.Until(w.ctx, what, func() (_ bool, err error) {
+	w.must(nodetest.WaitUntil(w.ctx, what, func() (_ bool, err error) {
 		state, err = n.Client.Node(w.ctx)
 		return err == nil && met(state), err
 	}))
@@ -112,7 +112,7 @@ func (w *world) problemOf(n *nodetest.Node, method, path, body string) (int, str
 // A mirror of a mirror judges like the node, and refuses what only a node can do.
 func TestChain(t *testing.T) {
 	t.Parallel()
-	nodetest.Bubble(t, func(t *testing.T, ctx context.Context) {
+	nodetest.RunInBubble(t, func(t *testing.T, ctx context.Context) {
 		w := newWorld(t, ctx)
 		near := w.mirror("near", nil, w.node.URL())
 		far := w.mirror("far", nil, near.URL())
@@ -122,7 +122,7 @@ func TestChain(t *testing.T) {
 		w.await(far, revoked, verdict.CredentialRevoked)
 		for _, code := range []string{valid, revoked, valid[:len(valid)-3] + "000", "no code"} {
 			var got, want []byte
-			w.must(nodetest.Until(w.ctx, "both judge in one second and by one head", func() (bool, error) {
+			w.must(nodetest.WaitUntil(w.ctx, "both judge in one second and by one head", func() (bool, error) {
 				a := w.judge(far, code)
 				b := w.judge(w.node, code)
 				got = trusttest.Must(strictjson.Marshal(a))
@@ -176,7 +176,7 @@ func TestChain(t *testing.T) {
 // One without data gives no verdict.
 func TestCutOff(t *testing.T) {
 	t.Parallel()
-	nodetest.Bubble(t, func(t *testing.T, ctx context.Context) {
+	nodetest.RunInBubble(t, func(t *testing.T, ctx context.Context) {
 		w := newWorld(t, ctx)
 		valid, _ := w.police.Issue()
 		revoked := w.revoked()
@@ -218,7 +218,7 @@ func TestCutOff(t *testing.T) {
 
 func TestWrongPin(t *testing.T) {
 	t.Parallel()
-	nodetest.Bubble(t, func(t *testing.T, ctx context.Context) {
+	nodetest.RunInBubble(t, func(t *testing.T, ctx context.Context) {
 		w := newWorld(t, ctx)
 		m := w.mirror("mirror", func(m *nodetest.Node) {
 			m.Config.NationalPin = trust.Digest{1}.String()
@@ -237,7 +237,7 @@ func TestWrongClock(t *testing.T) {
 	for name, offset := range map[string]time.Duration{"ahead": day, "behind": -day} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
-			nodetest.Bubble(t, func(t *testing.T, ctx context.Context) {
+			nodetest.RunInBubble(t, func(t *testing.T, ctx context.Context) {
 				w := newWorld(t, ctx)
 				var shift atomic.Int64
 				shift.Store(int64(offset))

@@ -18,7 +18,7 @@ import (
 // check refuses another list.
 func TestPinnedListIsAccepted(t *testing.T) {
 	t.Parallel()
-	nodetest.Bubble(t, func(t *testing.T, ctx context.Context) {
+	nodetest.RunInBubble(t, func(t *testing.T, ctx context.Context) {
 		f := trusttest.Must(nodetest.New(nodetest.Plan{
 			Dir:      t.TempDir(),
 			Clusters: []nodetest.ClusterPlan{{Province: home}},

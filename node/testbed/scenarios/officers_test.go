@@ -79,7 +79,7 @@ func (o officer) call(path string, in, out any) string {
 func (o officer) until(what string, done func() bool) {
 	ctx, cancel := context.WithTimeout(o.t.Context(), time.Minute)
 	defer cancel()
-	if err := nodetest.Until(ctx, what, func() (bool, error) { return done(), nil }); err != nil {
+	if err := nodetest.WaitUntil(ctx, what, func() (bool, error) { return done(), nil }); err != nil {
 		o.t.Error(err)
 	}
 }
@@ -113,11 +113,11 @@ type officers struct {
 
 func TestOfficers(t *testing.T) {
 	t.Parallel()
-	nodetest.Bubble(t, func(t *testing.T, ctx context.Context) {
-		f := nodetest.Started(t, ctx, nodetest.Plan{Clusters: []nodetest.ClusterPlan{
+	nodetest.RunInBubble(t, func(t *testing.T, ctx context.Context) {
+		f := nodetest.StartForTest(t, ctx, nodetest.Plan{Clusters: []nodetest.ClusterPlan{
 			{
-				Province: home,
-				Nodes:    3,
+				Province:  home,
+				NodeCount: 3,
 				Authorities: []trusttest.AuthorityConfig{
 					{ID: "police", Types: []string{licence}, Operated: true},
 					{ID: "hospital", Types: []string{health}, Operated: true},

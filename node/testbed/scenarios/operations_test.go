@@ -22,9 +22,9 @@ import (
 // rules and the dashboard name.
 func TestAlertsUseRealMetrics(t *testing.T) {
 	t.Parallel()
-	nodetest.Bubble(t, func(t *testing.T, ctx context.Context) {
+	nodetest.RunInBubble(t, func(t *testing.T, ctx context.Context) {
 		p := startPairWith(t, ctx, nodetest.ClusterPlan{
-			Nodes: 1,
+			NodeCount: 1,
 			Configure: func(c *config.Config) {
 				reader := trusttest.Must(sm2sig.Generate(nil)).Public()
 				c.Keys.AuditFile = c.Keys.OperatorFile
@@ -93,7 +93,7 @@ func TestAlertsUseRealMetrics(t *testing.T) {
 				continue
 			}
 
-			err := nodetest.Until(ctx, name, func() (bool, error) {
+			err := nodetest.WaitUntil(ctx, name, func() (bool, error) {
 				return strings.Contains(read(n.HTTP.Get("http://"+n.APIAddress()+"/metrics")), "\n"+name), nil
 			})
 			if err != nil {

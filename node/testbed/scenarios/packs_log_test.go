@@ -34,7 +34,7 @@ func download(n *nodetest.Node, request string) (status int, body []byte) {
 
 func TestPacksFollowTheLog(t *testing.T) {
 	t.Parallel()
-	nodetest.Bubble(t, func(t *testing.T, ctx context.Context) {
+	nodetest.RunInBubble(t, func(t *testing.T, ctx context.Context) {
 		check := func(err error) {
 			t.Helper()
 			if err != nil {
@@ -46,7 +46,7 @@ func TestPacksFollowTheLog(t *testing.T) {
 			{ID: "police", Types: []string{"licence"}},
 			{ID: "trade", Types: []string{"permit"}},
 		}
-		f := nodetest.Ready(t, ctx, nodetest.Plan{
+		f := nodetest.StartReady(t, ctx, nodetest.Plan{
 			Clusters: []nodetest.ClusterPlan{{Province: "310000", Authorities: grants}},
 		})
 		n := f.Nodes()[0]
@@ -61,7 +61,7 @@ func TestPacksFollowTheLog(t *testing.T) {
 		request := `{"provinces":[{"province":"310000"}]}`
 		expect := func(what string, subjects uint64, text string, want verdict.Finding) (p *pack.Pack) {
 			t.Helper()
-			check(nodetest.Until(ctx, what, func() (_ bool, err error) {
+			check(nodetest.WaitUntil(ctx, what, func() (_ bool, err error) {
 				_, raw := download(n, request)
 				if p, err = packtest.Open(raw); err != nil {
 					return false, fmt.Errorf("%w: %.200q", err, raw)

@@ -41,12 +41,12 @@ func judgeOffline(t *testing.T, n *nodetest.Node, credential string, later time.
 // its key (rule V8).
 func TestTheftInAnotherProvinceReachesThePack(t *testing.T) {
 	t.Parallel()
-	nodetest.Bubble(t, func(t *testing.T, ctx context.Context) {
+	nodetest.RunInBubble(t, func(t *testing.T, ctx context.Context) {
 		grants := []trusttest.AuthorityConfig{
 			{ID: "police", Types: []string{"licence"}},
 			{ID: "harbour", Types: []string{"licence"}},
 		}
-		f := nodetest.Ready(t, ctx, nodetest.Plan{Clusters: []nodetest.ClusterPlan{
+		f := nodetest.StartReady(t, ctx, nodetest.Plan{Clusters: []nodetest.ClusterPlan{
 			{Province: home, Authorities: grants}, {Province: elsewhere, Authorities: grants[:1]},
 		}})
 		n := f.Clusters[0].Nodes[0]
@@ -79,7 +79,7 @@ func TestTheftInAnotherProvinceReachesThePack(t *testing.T) {
 
 func TestImportedCRLReachesThePack(t *testing.T) {
 	t.Parallel()
-	nodetest.Bubble(t, func(t *testing.T, ctx context.Context) {
+	nodetest.RunInBubble(t, func(t *testing.T, ctx context.Context) {
 		check := func(err error) {
 			t.Helper()
 			if err != nil {
@@ -88,7 +88,7 @@ func TestImportedCRLReachesThePack(t *testing.T) {
 		}
 
 		grants := []trusttest.AuthorityConfig{{ID: "police", Types: []string{"licence"}, Operated: true}}
-		f := nodetest.Ready(t, ctx, nodetest.Plan{
+		f := nodetest.StartReady(t, ctx, nodetest.Plan{
 			Clusters: []nodetest.ClusterPlan{{Province: home, Authorities: grants}},
 		})
 		n := f.Nodes()[0]
@@ -107,7 +107,7 @@ func TestImportedCRLReachesThePack(t *testing.T) {
 				Entries:    entries,
 			}
 			trusttest.Must(n.Client.ImportCRL(ctx, police.Token, f.Provinces[home].CA.SignCRL(crl)))
-			check(nodetest.Until(ctx, fmt.Sprint("the pack follows CRL ", i+1), func() (bool, error) {
+			check(nodetest.WaitUntil(ctx, fmt.Sprint("the pack follows CRL ", i+1), func() (bool, error) {
 				v := judgeOffline(t, n, text, 0)
 				return v.HasFinding(verdict.StatusMayHaveChanged) == (entries != nil) &&
 					(v.Result == verdict.Valid) == (entries == nil), nil

@@ -13,7 +13,7 @@ import (
 // asked.
 func TestWaitPublished(t *testing.T) {
 	t.Parallel()
-	nodetest.Bubble(t, func(t *testing.T, ctx context.Context) {
+	nodetest.RunInBubble(t, func(t *testing.T, ctx context.Context) {
 		p := startPair(t, ctx, 3)
 		batch := func() []byte {
 			signed := p.police.NextBatch(trusttest.Event(p.police.Claims().Handle, statuslog.StatusRevoked))

@@ -26,7 +26,7 @@ import (
 // names nodes that are down.
 func TestUsesComeHome(t *testing.T) {
 	t.Parallel()
-	nodetest.Bubble(t, func(t *testing.T, ctx context.Context) {
+	nodetest.RunInBubble(t, func(t *testing.T, ctx context.Context) {
 		p := startPair(t, ctx, 3)
 		claims := p.police.Claims()
 		text := issue(t, p.police, claims)
@@ -36,7 +36,7 @@ func TestUsesComeHome(t *testing.T) {
 		query := api.UsesRequest{Handle: hex.EncodeToString(claims.Handle[:])}
 		for _, n := range p.Clusters[0].Nodes {
 			var uses api.Uses
-			err := nodetest.Until(ctx, "both uses are seen at "+n.Name, func() (done bool, err error) {
+			err := nodetest.WaitUntil(ctx, "both uses are seen at "+n.Name, func() (done bool, err error) {
 				uses, err = n.Client.Uses(ctx, p.police.Token, query)
 				return len(uses.Uses) >= 2 && len(uses.Missing) == 0, err
 			})
@@ -75,7 +75,7 @@ func TestUsesComeHome(t *testing.T) {
 			t.Fatal(err)
 		}
 
-		err = nodetest.Until(ctx, "another authority's look has a record", func() (bool, error) {
+		err = nodetest.WaitUntil(ctx, "another authority's look has a record", func() (bool, error) {
 			uses, err := p.here.Client.Uses(ctx, p.police.Token, query)
 			return slices.ContainsFunc(uses.Uses, func(u api.Use) bool { return u.Requester == p.hospital.Code }), err
 		})
@@ -100,7 +100,7 @@ func TestUsesComeHome(t *testing.T) {
 		}
 
 		var uses api.Uses
-		err = nodetest.Until(ctx, "only node-3 is missing", func() (done bool, err error) { // a busy one may be late
+		err = nodetest.WaitUntil(ctx, "only node-3 is missing", func() (done bool, err error) { // a busy one may be late
 			uses, err = p.here.Client.Uses(ctx, p.police.Token, query)
 			return slices.Equal(uses.Missing, []string{"node-3"}), err
 		})
@@ -115,13 +115,13 @@ func TestUsesComeHome(t *testing.T) {
 // the operator accepts that.
 func TestRecordsOfQueriesSurviveARestore(t *testing.T) {
 	t.Parallel()
-	nodetest.Bubble(t, func(t *testing.T, ctx context.Context) {
-		f := nodetest.Started(t, ctx, nodetest.Plan{
-			Queries: true,
+	nodetest.RunInBubble(t, func(t *testing.T, ctx context.Context) {
+		f := nodetest.StartForTest(t, ctx, nodetest.Plan{
+			EnableQueries: true,
 			Clusters: []nodetest.ClusterPlan{{
-				Province: home,
-				Nodes:    3,
-				Store:    config.AdapterDialect,
+				Province:     home,
+				NodeCount:    3,
+				StoreDialect: config.AdapterDialect,
 				Configure: func(c *config.Config) {
 					c.Services.Rights = []config.Right{{
 						Province:   "*",
@@ -140,7 +140,7 @@ func TestRecordsOfQueriesSurviveARestore(t *testing.T) {
 		id, _, err := store.Issue("示例甲", "990000199001010017")
 		trusttest.Must(0, err)
 		for _, n := range nodes {
-			trusttest.Must(0, f.WaitLists(ctx, n))
+			trusttest.Must(0, f.WaitForLists(ctx, n))
 			q := api.Query{Operation: query.Info, Province: home, Identifier: id}
 			if a, err := n.Client.Query(ctx, f.Requesters[home].Token, q); a.Reason != "purpose-needed" {
 				t.Errorf("without a purpose the answer is %+v, %v, want purpose-needed", a, err)

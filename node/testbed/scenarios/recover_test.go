@@ -20,7 +20,7 @@ import (
 // and the lost nodes cannot rejoin.
 func TestRecoveringACluster(t *testing.T) {
 	t.Parallel()
-	nodetest.Bubble(t, func(t *testing.T, ctx context.Context) {
+	nodetest.RunInBubble(t, func(t *testing.T, ctx context.Context) {
 		watching, stop := context.WithCancel(ctx)
 		defer stop()
 

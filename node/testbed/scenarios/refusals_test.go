@@ -93,7 +93,7 @@ func newKey(t *testing.T) *sm2sig.PrivateKey {
 // Invalid status batches are refused.
 func TestBatchesRefused(t *testing.T) {
 	t.Parallel()
-	nodetest.Bubble(t, func(t *testing.T, ctx context.Context) {
+	nodetest.RunInBubble(t, func(t *testing.T, ctx context.Context) {
 		p := startPair(t, ctx, 1)
 		claims := p.police.Claims()
 		event := trusttest.Event(claims.Handle, statuslog.StatusRevoked)
@@ -273,13 +273,13 @@ func TestBatchesRefused(t *testing.T) {
 // Invalid trust lists and national lists are refused.
 func TestListsRefused(t *testing.T) {
 	t.Parallel()
-	nodetest.Bubble(t, func(t *testing.T, ctx context.Context) {
+	nodetest.RunInBubble(t, func(t *testing.T, ctx context.Context) {
 		p := startPair(t, ctx, 1)
 		if err := p.Publish(ctx, p.lists.DraftList()); err != nil { // number 2, so that there is a lower one
 			t.Fatal(err)
 		}
 
-		if err := p.WaitLists(ctx, p.there); err != nil {
+		if err := p.WaitForLists(ctx, p.there); err != nil {
 			t.Fatal(err)
 		}
 
@@ -577,8 +577,8 @@ func post(ctx context.Context, n *nodetest.Node, path, token, kind string, body 
 // docs/integrate/http.md.
 func TestBodyThatNeverEnds(t *testing.T) {
 	t.Parallel()
-	nodetest.Bubble(t, func(t *testing.T, ctx context.Context) {
-		f := nodetest.Started(t, ctx, nodetest.Plan{Clusters: []nodetest.ClusterPlan{{Province: home}}})
+	nodetest.RunInBubble(t, func(t *testing.T, ctx context.Context) {
+		f := nodetest.StartForTest(t, ctx, nodetest.Plan{Clusters: []nodetest.ClusterPlan{{Province: home}}})
 		n := f.Clusters[0].Nodes[0]
 		conn, err := f.Network.Dial(ctx, n.APIAddress())
 		if err != nil {

@@ -44,7 +44,7 @@ func TestStrayCodes(t *testing.T) {
 
 	defer site.Close()
 
-	nodetest.Bubble(t, func(t *testing.T, ctx context.Context) {
+	nodetest.RunInBubble(t, func(t *testing.T, ctx context.Context) {
 		const (
 			counter = trust.Province("440000")
 			secret  = "5EC7E7A0B1C2D3E4"
@@ -57,7 +57,7 @@ func TestStrayCodes(t *testing.T) {
 			r := &nodetest.Resolver{
 				Province: code,
 				Pattern:  p,
-				Called: func(in adapter.ResolveRequest) string {
+				OnResolve: func(in adapter.ResolveRequest) string {
 					mu.Lock()
 					defer mu.Unlock()
 
@@ -98,33 +98,33 @@ func TestStrayCodes(t *testing.T) {
 		defer logs.Close()
 
 		plan := nodetest.Plan{
-			Network: network,
-			Queries: true,
-			Logger:  slog.New(slog.NewJSONHandler(logs, &slog.HandlerOptions{Level: slog.LevelDebug})),
+			Network:       network,
+			EnableQueries: true,
+			Logger:        slog.New(slog.NewJSONHandler(logs, &slog.HandlerOptions{Level: slog.LevelDebug})),
 		}
 		for _, r := range []*nodetest.Resolver{{Province: counter}, owner, rival} {
 			plan.Clusters = append(plan.Clusters, nodetest.ClusterPlan{
-				Province:   r.Province,
-				SubjectKey: true,
+				Province:      r.Province,
+				HasSubjectKey: true,
 				Configure: func(c *config.Config) {
 					c.Keys.AuditFile = c.Keys.OperatorFile
 					c.Audit = config.Audit{
 						MinFreeMiB: 1,
 						Readers:    []string{string(trusttest.Must(reader.Public().MarshalText()))},
 					}
-					if r.Called != nil {
+					if r.OnResolve != nil {
 						r.Configure(c)
 					}
 				},
 			})
 		}
 
-		f := nodetest.Started(t, ctx, plan)
+		f := nodetest.StartForTest(t, ctx, plan)
 		if err := f.PublishAll(ctx); err != nil {
 			t.Fatal(err)
 		}
 
-		if err := f.ListResolvers(ctx, owner, rival); err != nil {
+		if err := f.PublishResolvers(ctx, owner, rival); err != nil {
 			t.Fatal(err)
 		}
 

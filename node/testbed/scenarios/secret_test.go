@@ -17,7 +17,7 @@ import (
 // A head key must not give access to the console.
 func TestOnlyTheClusterSecretMakesSessions(t *testing.T) {
 	t.Parallel()
-	nodetest.Bubble(t, func(t *testing.T, ctx context.Context) {
+	nodetest.RunInBubble(t, func(t *testing.T, ctx context.Context) {
 		nodes, token := startWithOperator(t, nodetest.ClusterPlan{Province: home})
 		cfg := &nodes[0].Config
 		tokens := trusttest.Must(access.OpenTokens(nodes[0].Settings.DraftFile))

@@ -21,9 +21,9 @@ import (
 // A node notifies the service manager when it is ready, while it is alive, and before it stops serving.
 func TestServiceManager(t *testing.T) {
 	f, err := nodetest.New(nodetest.Plan{
-		Sockets:  true,
-		Dir:      t.TempDir(),
-		Clusters: []nodetest.ClusterPlan{{Province: home}},
+		UseSockets: true,
+		Dir:        t.TempDir(),
+		Clusters:   []nodetest.ClusterPlan{{Province: home}},
 	})
 	if err != nil {
 		t.Fatal(err)

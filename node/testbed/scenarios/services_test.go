@@ -20,7 +20,7 @@ import (
 // All nodes of the home province agree on consents, spent codes and misses, also after a restart.
 func TestServicesInACluster(t *testing.T) {
 	t.Parallel()
-	nodetest.Bubble(t, func(t *testing.T, ctx context.Context) {
+	nodetest.RunInBubble(t, func(t *testing.T, ctx context.Context) {
 		check := func(err error) {
 			t.Helper()
 			if err != nil {
@@ -28,9 +28,9 @@ func TestServicesInACluster(t *testing.T) {
 			}
 		}
 
-		f := nodetest.Started(t, ctx, nodetest.Plan{
-			Queries:  true,
-			Clusters: []nodetest.ClusterPlan{{Province: home, Nodes: 3, Store: "gbt36906"}, {Province: elsewhere}},
+		f := nodetest.StartForTest(t, ctx, nodetest.Plan{
+			EnableQueries: true,
+			Clusters:      []nodetest.ClusterPlan{{Province: home, NodeCount: 3, StoreDialect: "gbt36906"}, {Province: elsewhere}},
 		})
 		check(f.PublishAll(ctx))
 		nodes := f.Clusters[0].Nodes
@@ -38,7 +38,7 @@ func TestServicesInACluster(t *testing.T) {
 		s := f.Stores[home]
 		hall := f.Requesters[home].Token
 		for _, n := range append([]*nodetest.Node{abroad}, nodes...) {
-			check(f.WaitLists(ctx, n))
+			check(f.WaitForLists(ctx, n))
 		}
 
 		person := api.IdentityCheck{Province: home, Name: "示例甲", Number: "990000199001010017", Purpose: "示例事项"}
@@ -88,12 +88,12 @@ func TestServicesInACluster(t *testing.T) {
 		for _, n := range nodes {
 			check(n.Stop())
 			check(n.Start())
-			check(nodetest.Until(ctx, "the node is ready", func() (bool, error) { return n.CheckReady(ctx) == nil, nil }))
+			check(nodetest.WaitUntil(ctx, "the node is ready", func() (bool, error) { return n.CheckReady(ctx) == nil, nil }))
 			want(summary(n.Client.Query(ctx, hall, q)), "code-used")
 			want(summary(n.Client.CheckIdentity(ctx, hall, person)), "too-many-guesses")
 		}
 
-		check(nodetest.Until(ctx, "the holder sees the identity check", func() (bool, error) {
+		check(nodetest.WaitUntil(ctx, "the holder sees the identity check", func() (bool, error) {
 			page, err := nodes[0].Client.Uses(ctx, s.HoldersToken, api.UsesRequest{Identifier: id})
 			return slices.ContainsFunc(page.Uses, func(u api.Use) bool {
 				return u.Query == a.ID && u.Province == elsewhere && u.Operation == "identity" && u.Outcome == "same"
@@ -104,10 +104,10 @@ func TestServicesInACluster(t *testing.T) {
 
 func TestChangedRightAppliesWithoutARestart(t *testing.T) {
 	t.Parallel()
-	nodetest.Bubble(t, func(t *testing.T, ctx context.Context) {
-		f := nodetest.Ready(t, ctx, nodetest.Plan{
-			Queries:  true,
-			Clusters: []nodetest.ClusterPlan{{Province: home, Store: "gbt36906"}},
+	nodetest.RunInBubble(t, func(t *testing.T, ctx context.Context) {
+		f := nodetest.StartReady(t, ctx, nodetest.Plan{
+			EnableQueries: true,
+			Clusters:      []nodetest.ClusterPlan{{Province: home, StoreDialect: "gbt36906"}},
 		})
 		n := f.Clusters[0].Nodes[0]
 		person := api.IdentityCheck{Province: home, Name: "示例甲", Number: "990000199001010017", Purpose: "示例事项"}

@@ -38,10 +38,10 @@ type managed struct {
 // manage runs test with a cluster that has not started.
 func manage(t *testing.T, size int, test func(*managed)) {
 	t.Parallel()
-	nodetest.Bubble(t, func(t *testing.T, ctx context.Context) {
+	nodetest.RunInBubble(t, func(t *testing.T, ctx context.Context) {
 		f := trusttest.Must(nodetest.New(nodetest.Plan{
 			Dir:      t.TempDir(),
-			Clusters: []nodetest.ClusterPlan{{Province: home, Nodes: size}},
+			Clusters: []nodetest.ClusterPlan{{Province: home, NodeCount: size}},
 		}))
 		m := &managed{T: t, Federation: f, ctx: ctx, nodes: f.Nodes()}
 		t.Cleanup(func() { m.must(f.Close()) })

@@ -27,7 +27,7 @@ import (
 
 // The officer's key is in a key server, which has a real socket. So the test runs on the real clock.
 func TestSignedRequestsInACluster(t *testing.T) {
-	nodes, _ := startWithOperator(t, nodetest.ClusterPlan{Province: home, Nodes: 2})
+	nodes, _ := startWithOperator(t, nodetest.ClusterPlan{Province: home, NodeCount: 2})
 	file := filepath.Join(t.TempDir(), "li.pem")
 	protector := keyfile.Protector{KeyServer: keyservertest.Start(t).Client}
 	certificate := trusttest.Must(login.Create(file, "li", 1, protector))

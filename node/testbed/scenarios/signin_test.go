@@ -49,8 +49,8 @@ func startPlanWithOperator(t *testing.T, plan nodetest.Plan) ([]*nodetest.Node, 
 // cookie at the other, also after restarts and at a node that missed it.
 func TestSessionAtEveryNode(t *testing.T) {
 	t.Parallel()
-	nodetest.Bubble(t, func(t *testing.T, ctx context.Context) {
-		nodes, token := startWithOperator(t, nodetest.ClusterPlan{Province: home, Nodes: 2})
+	nodetest.RunInBubble(t, func(t *testing.T, ctx context.Context) {
+		nodes, token := startWithOperator(t, nodetest.ClusterPlan{Province: home, NodeCount: 2})
 		jar, _ := cookiejar.New(nil)
 		header := http.Header{"Authorization": {"Bearer " + token}}
 		post := func(n *nodetest.Node, path string, want int) (body []byte) {
@@ -133,7 +133,7 @@ func TestSessionAtEveryNode(t *testing.T) {
 // A node serves the certificate in its directory, and a new one without a restart.
 func TestHTTPS(t *testing.T) {
 	t.Parallel()
-	nodetest.Bubble(t, func(t *testing.T, ctx context.Context) {
+	nodetest.RunInBubble(t, func(t *testing.T, ctx context.Context) {
 		dir := t.TempDir()
 		files := config.HTTPS{CertificateFile: filepath.Join(dir, "api.crt"), KeyFile: filepath.Join(dir, "api.key")}
 		trusttest.Must(0, httpstest.Write(files.CertificateFile, files.KeyFile, "127.0.0.1"))

@@ -22,8 +22,8 @@ func TestRefusedHeadIsAProblemAtEveryNode(t *testing.T) {
 	t.Parallel()
 	grants := []trusttest.AuthorityConfig{{ID: "police", Types: []string{"licence"}}}
 	plan := nodetest.Plan{
-		Clusters: []nodetest.ClusterPlan{{Province: home, Nodes: 3, Authorities: grants}},
-		StandIns: []trust.Province{"440000"},
+		Clusters:      []nodetest.ClusterPlan{{Province: home, NodeCount: 3, Authorities: grants}},
+		FakeProvinces: []trust.Province{"440000"},
 	}
 	nodetest.Run(t, plan, func(t *testing.T, ctx context.Context, f *nodetest.Federation) {
 		police := f.Provinces[home].Authorities[0]
@@ -47,7 +47,7 @@ func TestRefusedHeadIsAProblemAtEveryNode(t *testing.T) {
 
 func awaitRefusal(t *testing.T, ctx context.Context, n *nodetest.Node, want bool) {
 	t.Helper()
-	err := nodetest.Until(ctx, "the metric follows the refusal", func() (bool, error) {
+	err := nodetest.WaitUntil(ctx, "the metric follows the refusal", func() (bool, error) {
 		metrics, err := n.Client.Raw(ctx, "/metrics")
 		return bytes.Contains(metrics, []byte("\nhutong_standing_problems 1")) == want, err
 	})

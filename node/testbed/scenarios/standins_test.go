@@ -19,7 +19,7 @@ func TestTwoProvinces(t *testing.T) {
 			{Province: "310000", Authorities: []trusttest.AuthorityConfig{police}},
 			{Province: "330000"},
 		},
-		StandIns: []trust.Province{"440000"},
+		FakeProvinces: []trust.Province{"440000"},
 	}
 	nodetest.Run(t, plan, func(t *testing.T, ctx context.Context, f *nodetest.Federation) {
 		f.Provinces["440000"].AddAuthority(police)
@@ -28,7 +28,7 @@ func TestTwoProvinces(t *testing.T) {
 		}
 
 		there := f.Clusters[1].Nodes[0]
-		if err := f.WaitLists(ctx, there); err != nil {
+		if err := f.WaitForLists(ctx, there); err != nil {
 			t.Fatal(err)
 		}
 

@@ -29,9 +29,9 @@ func TestStartRefused(t *testing.T) {
 	defer cancel()
 
 	f, err := nodetest.New(nodetest.Plan{
-		Sockets:  true,
-		Dir:      t.TempDir(),
-		Clusters: []nodetest.ClusterPlan{{Province: home}, {Province: elsewhere}},
+		UseSockets: true,
+		Dir:        t.TempDir(),
+		Clusters:   []nodetest.ClusterPlan{{Province: home}, {Province: elsewhere}},
 	})
 	if err != nil {
 		t.Fatal(err)

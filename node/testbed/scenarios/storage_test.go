@@ -50,7 +50,7 @@ func filesWith(dir, text string) map[string][]byte {
 // disks before, and gone afterwards.
 func TestEncryptingACluster(t *testing.T) {
 	t.Parallel()
-	nodetest.Bubble(t, func(t *testing.T, ctx context.Context) {
+	nodetest.RunInBubble(t, func(t *testing.T, ctx context.Context) {
 		const name = "欧阳示例"
 		must := func(err error) {
 			t.Helper()
@@ -59,10 +59,10 @@ func TestEncryptingACluster(t *testing.T) {
 			}
 		}
 
-		f := nodetest.Started(t, ctx, nodetest.Plan{Clusters: []nodetest.ClusterPlan{
+		f := nodetest.StartForTest(t, ctx, nodetest.Plan{Clusters: []nodetest.ClusterPlan{
 			{
 				Province:    home,
-				Nodes:       3,
+				NodeCount:   3,
 				Authorities: []trusttest.AuthorityConfig{{ID: "police", Types: []string{licence}, Operated: true}},
 			},
 		}})
@@ -163,7 +163,7 @@ func TestStorageOutlivesTheKeyServer(t *testing.T) {
 	h := keyservertest.Start(t)
 	key := filepath.Join(t.TempDir(), "storage.pem")
 	trusttest.Must(keydir.NewKey(key, keyclient.RoleStorage, keyfile.Protector{KeyServer: h.Client}))
-	n := nodetest.Started(t, t.Context(), nodetest.Plan{Clusters: []nodetest.ClusterPlan{{
+	n := nodetest.StartForTest(t, t.Context(), nodetest.Plan{Clusters: []nodetest.ClusterPlan{{
 		Province: home,
 		Configure: func(c *config.Config) {
 			c.Keys.Server = h.Socket

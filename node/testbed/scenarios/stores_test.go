@@ -48,7 +48,7 @@ func (n *numbering) Find(ctx context.Context, r adapter.FindRequest) (adapter.Fi
 
 func TestALocalNumberFromAnotherProvince(t *testing.T) {
 	t.Parallel()
-	nodetest.Bubble(t, func(t *testing.T, ctx context.Context) {
+	nodetest.RunInBubble(t, func(t *testing.T, ctx context.Context) {
 		check := func(err error) {
 			t.Helper()
 			if err != nil {
@@ -67,12 +67,12 @@ func TestALocalNumberFromAnotherProvince(t *testing.T) {
 		defer server.Close()
 
 		var behind config.Store
-		f := nodetest.Started(t, ctx, nodetest.Plan{
-			Network: network,
-			Queries: true,
+		f := nodetest.StartForTest(t, ctx, nodetest.Plan{
+			Network:       network,
+			EnableQueries: true,
 			Clusters: []nodetest.ClusterPlan{{
-				Province: home,
-				Store:    config.AdapterDialect,
+				Province:     home,
+				StoreDialect: config.AdapterDialect,
 				Configure: func(c *config.Config) {
 					behind = c.Stores[0]
 					c.Stores = []config.Store{{
@@ -95,8 +95,8 @@ func TestALocalNumberFromAnotherProvince(t *testing.T) {
 		own := f.Nodes()[0]
 		abroad := f.Nodes()[1]
 		s := f.Stores[home]
-		check(f.WaitLists(ctx, own))
-		check(f.WaitLists(ctx, abroad))
+		check(f.WaitForLists(ctx, own))
+		check(f.WaitForLists(ctx, abroad))
 		id, _, err := s.Issue("示例甲", "990000199001010017")
 		check(err)
 		store := trusttest.Must(upstream.Open(behind, nodetest.Protector))
@@ -114,7 +114,7 @@ func TestALocalNumberFromAnotherProvince(t *testing.T) {
 		until := func(what string, holds func(api.Answer) bool) {
 			t.Helper()
 			var a api.Answer
-			err := nodetest.Until(ctx, what, func() (_ bool, err error) {
+			err := nodetest.WaitUntil(ctx, what, func() (_ bool, err error) {
 				a, err = abroad.Client.Query(ctx, f.Requesters[elsewhere].Token, q)
 				return holds(a), err
 			})
@@ -174,7 +174,7 @@ func (c *crowded) Find(ctx context.Context, r adapter.FindRequest) (adapter.Find
 // No bound between a client in one province and the store of another is lower than the relay's.
 func Test512QueriesReachAStoreAtOnce(t *testing.T) {
 	t.Parallel()
-	nodetest.Bubble(t, func(t *testing.T, ctx context.Context) {
+	nodetest.RunInBubble(t, func(t *testing.T, ctx context.Context) {
 		const open = 512
 		store := &crowded{full: make(chan struct{})}
 		store.missing.Store(open)
@@ -187,12 +187,12 @@ func Test512QueriesReachAStoreAtOnce(t *testing.T) {
 		server.Start()
 		defer server.Close()
 
-		f := nodetest.Started(t, ctx, nodetest.Plan{
-			Network: network,
-			Queries: true,
+		f := nodetest.StartForTest(t, ctx, nodetest.Plan{
+			Network:       network,
+			EnableQueries: true,
 			Clusters: []nodetest.ClusterPlan{{
-				Province: home,
-				Store:    config.AdapterDialect,
+				Province:     home,
+				StoreDialect: config.AdapterDialect,
 				Configure: func(c *config.Config) {
 					c.Stores = []config.Store{{
 						Dialect:   config.AdapterDialect,
@@ -220,7 +220,7 @@ func Test512QueriesReachAStoreAtOnce(t *testing.T) {
 			return a.Outcome == query.NotFound, err
 		}
 
-		err := errors.Join(f.PublishAll(ctx), nodetest.Until(ctx, "the home answers", func() (bool, error) {
+		err := errors.Join(f.PublishAll(ctx), nodetest.WaitUntil(ctx, "the home answers", func() (bool, error) {
 			return answered("alone")
 		}))
 		if err != nil {

@@ -14,8 +14,8 @@ import (
 // and both sides export it.
 func TestSuspendedProvinceRaisesItsAlert(t *testing.T) {
 	t.Parallel()
-	nodetest.Bubble(t, func(t *testing.T, ctx context.Context) {
-		p := startPairWith(t, ctx, nodetest.ClusterPlan{Nodes: 3})
+	nodetest.RunInBubble(t, func(t *testing.T, ctx context.Context) {
+		p := startPairWith(t, ctx, nodetest.ClusterPlan{NodeCount: 3})
 		list := p.NextNational(func(l *national.List) {
 			e := &l.Provinces[0]
 			e.History = append(e.History, national.Period{Status: e.Status, Since: e.Since})

@@ -161,7 +161,7 @@ func ownCA(o *office) {
 	ctx, cancel := context.WithTimeout(o.Context(), time.Minute)
 	defer cancel()
 
-	must(0, nodetest.Until(ctx, "a pass over TLS", func() (bool, error) {
+	must(0, nodetest.WaitUntil(ctx, "a pass over TLS", func() (bool, error) {
 		_, err := o.try()
 		return err == nil, nil
 	}))

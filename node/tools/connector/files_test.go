@@ -38,7 +38,7 @@ func (o *office) wantVerdict(want string, files ...pdfbuild.File) {
 
 	for i, f := range files {
 		got := ""
-		must(0, nodetest.Until(ctx, "an issuer heartbeat", func() (bool, error) {
+		must(0, nodetest.WaitUntil(ctx, "an issuer heartbeat", func() (bool, error) {
 			v := must(client.WhileBusy(o.Context(), func() (*verdict.Verdict, error) {
 				return o.node.Verify(o.Context(), verdict.Request{Credential: string(f.Data)})
 			}))

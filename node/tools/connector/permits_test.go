@@ -102,7 +102,7 @@ func (o *permitOffice) useMachineToken() {
 	ctx, cancel := context.WithTimeout(o.Context(), time.Minute)
 	defer cancel()
 
-	must(0, nodetest.Until(ctx, "the node knows the token", func() (bool, error) {
+	must(0, nodetest.WaitUntil(ctx, "the node knows the token", func() (bool, error) {
 		_, err := o.node.Profile(ctx, o.cfg.Token)
 		return err == nil, nil
 	}))
@@ -170,7 +170,7 @@ func (o *permitOffice) wantHeartbeat() {
 	defer cancel()
 
 	startedAt := trust.TimeOf(time.Now())
-	must(0, nodetest.Until(ctx, "the next second", func() (bool, error) {
+	must(0, nodetest.WaitUntil(ctx, "the next second", func() (bool, error) {
 		return trust.TimeOf(time.Now()) > startedAt, nil
 	}))
 

@@ -207,7 +207,7 @@ func restoredCluster(o *office) {
 	defer cancel()
 
 	var backup bytes.Buffer
-	must(0, nodetest.Until(ctx, "the node knows the token", func() (bool, error) {
+	must(0, nodetest.WaitUntil(ctx, "the node knows the token", func() (bool, error) {
 		_, err := o.node.Snapshot(ctx, operator, &backup)
 		return err == nil, nil
 	}))

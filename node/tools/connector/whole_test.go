@@ -78,7 +78,7 @@ func reloaded(o *office) {
 		ctx, cancel := context.WithTimeout(o.Context(), time.Minute)
 		defer cancel()
 
-		err := nodetest.Until(ctx, "the connector waits for the lock", func() (waits bool, err error) {
+		err := nodetest.WaitUntil(ctx, "the connector waits for the lock", func() (waits bool, err error) {
 			err = o.db.DB.QueryRow("SELECT count(*) > 0 FROM pg_locks WHERE NOT granted").Scan(&waits)
 			return waits, err
 		})
@@ -190,7 +190,7 @@ func signIn(o *office) {
 		_, last = o.try()
 		return last != nil && strings.Contains(last.Error(), "sign-in method is not supported"), nil
 	}
-	if nodetest.Until(ctx, "the server has reloaded its rules", refused) != nil {
+	if nodetest.WaitUntil(ctx, "the server has reloaded its rules", refused) != nil {
 		o.Errorf("Pass() = %v, want an error about the sign-in method", last)
 	}
 }

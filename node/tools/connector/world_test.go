@@ -47,9 +47,9 @@ type world struct {
 
 func newWorld(t *testing.T, rate config.Rate, approvalAbove uint32) *world {
 	plan := nodetest.ClusterPlan{
-		Province:   province,
-		SubjectKey: true,
-		Configure:  func(cfg *config.Config) { cfg.API.Rate = rate },
+		Province:      province,
+		HasSubjectKey: true,
+		Configure:     func(cfg *config.Config) { cfg.API.Rate = rate },
 	}
 	for i := range 32 {
 		plan.Authorities = append(plan.Authorities, trusttest.AuthorityConfig{
@@ -59,7 +59,7 @@ func newWorld(t *testing.T, rate config.Rate, approvalAbove uint32) *world {
 		})
 	}
 
-	f := must(nodetest.New(nodetest.Plan{Sockets: true, Dir: t.TempDir(), Clusters: []nodetest.ClusterPlan{plan}}))
+	f := must(nodetest.New(nodetest.Plan{UseSockets: true, Dir: t.TempDir(), Clusters: []nodetest.ClusterPlan{plan}}))
 	t.Cleanup(func() { must(0, f.Close()) })
 	must(0, f.Start())
 	must(client.WhileBusy(t.Context(), func() (int, error) { return 0, f.PublishNational(t.Context()) }))
@@ -225,7 +225,7 @@ func (o *office) until(c *connector.Connector, what string, done func(connector.
 	ctx, cancel := context.WithTimeout(o.Context(), time.Minute)
 	defer cancel()
 
-	err := nodetest.Until(ctx, what, func() (_ bool, err error) {
+	err := nodetest.WaitUntil(ctx, what, func() (_ bool, err error) {
 		out, err = c.Pass(ctx)
 		return err == nil && done(out), err
 	})

@@ -168,7 +168,7 @@ func (o *office) decide(decision string) bool {
 	defer cancel()
 
 	var statusCode int
-	must(0, nodetest.Until(ctx, "the node knows the officer's token", func() (bool, error) {
+	must(0, nodetest.WaitUntil(ctx, "the node knows the officer's token", func() (bool, error) {
 		resp, err := http.DefaultClient.Do(r)
 		if err != nil {
 			return false, err

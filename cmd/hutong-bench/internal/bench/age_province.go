@@ -59,13 +59,13 @@ func foundAged(ctx context.Context, dir string, log AgedLog, progress func(strin
 
 	all := grants(agedPrefix, liveAuthorities+log.Authorities)
 	f, err := nodetest.Start(ctx, nodetest.Plan{
-		Dir:     dir,
-		Sockets: true,
-		Policy:  national.DefaultPolicy(),
+		Dir:        dir,
+		UseSockets: true,
+		Policy:     national.DefaultPolicy(),
 		Clusters: []nodetest.ClusterPlan{{
-			Province:    sample.Code,
-			Authorities: all[:liveAuthorities],
-			SubjectKey:  true,
+			Province:      sample.Code,
+			Authorities:   all[:liveAuthorities],
+			HasSubjectKey: true,
 			// No node can join a cluster that has no ID.
 			Configure: func(c *config.Config) { c.Cluster.ID = trust.Digest{1}.String() },
 		}},

@@ -55,7 +55,7 @@ func withTempDir(use func(dir string) error) error {
 // to five times.
 func withFederation(ctx context.Context, plan nodetest.Plan, use func(*nodetest.Federation) error) error {
 	plan.Policy = national.DefaultPolicy()
-	plan.Sockets = true
+	plan.UseSockets = true
 	return withTempDir(func(dir string) error {
 		for attempt := 1; ; attempt++ {
 			plan.Dir = filepath.Join(dir, strconv.Itoa(attempt))
@@ -105,7 +105,7 @@ func withCluster(
 ) error {
 	plan := nodetest.ClusterPlan{
 		Province:    sample.Code,
-		Nodes:       clusterNodes,
+		NodeCount:   clusterNodes,
 		TLS:         true,
 		Authorities: grants("issuer-", signers+1),
 	}

@@ -170,11 +170,11 @@ func withConnected(ctx context.Context, plan nodetest.Plan, use func(*nodetest.F
 				return state.Connected == len(plan.Clusters)-1, err
 			}
 
-			if err := f.WaitLists(ctx, node); err != nil {
+			if err := f.WaitForLists(ctx, node); err != nil {
 				return err
 			}
 
-			if err := nodetest.Until(ctx, node.Name+" is connected to all peers", connected); err != nil {
+			if err := nodetest.WaitUntil(ctx, node.Name+" is connected to all peers", connected); err != nil {
 				return err
 			}
 		}
@@ -192,7 +192,7 @@ func provincesExcept(code trust.Province) []trust.Province {
 func waitLog(ctx context.Context, home *localnet.Cluster, nodes []*localnet.Node, observe func()) error {
 	want, _, err := home.Nodes[0].ProvinceState(ctx, home.Province)
 	for i := 0; i < len(nodes) && err == nil; i++ {
-		err = nodetest.Until(ctx, nodes[i].Name+" has the log of "+string(home.Province), func() (bool, error) {
+		err = nodetest.WaitUntil(ctx, nodes[i].Name+" has the log of "+string(home.Province), func() (bool, error) {
 			have, _, err := nodes[i].ProvinceState(ctx, home.Province)
 			observe()
 			return have.Log.Size >= want.Log.Size, err

@@ -254,7 +254,7 @@ func (p *prober) follow(ctx context.Context, home *localnet.Cluster, size int) e
 	var group errgroup.Group
 	for _, n := range f.Nodes() {
 		group.Go(func() error {
-			return nodetest.Until(ctx, n.Name+" has the revocation", func() (bool, error) {
+			return nodetest.WaitUntil(ctx, n.Name+" has the revocation", func() (bool, error) {
 				_ = delay.Sleep(ctx, probePause) // Verify checks ctx
 				v, err := n.Client.Verify(ctx, verdict.Request{Credential: text})
 
@@ -282,7 +282,7 @@ func (p *prober) follow(ctx context.Context, home *localnet.Cluster, size int) e
 func waitDrained(ctx context.Context, f *nodetest.Federation) error {
 	ctx, cancel := context.WithTimeout(ctx, syncWithin)
 	defer cancel()
-	return nodetest.Until(ctx, "every node has every log", func() (bool, error) {
+	return nodetest.WaitUntil(ctx, "every node has every log", func() (bool, error) {
 		sizes := map[string]uint64{}
 		for _, n := range f.Nodes() {
 			state, err := n.Client.Node(ctx)

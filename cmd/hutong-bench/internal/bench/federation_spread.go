@@ -180,7 +180,7 @@ func revoke(ctx context.Context, f *nodetest.Federation, home *localnet.Cluster)
 	for _, n := range f.Nodes() {
 		group.Go(func() error {
 			// Poll the status, which is cheaper than a verdict.
-			return nodetest.Until(ctx, n.Name+" has the revocation", func() (bool, error) {
+			return nodetest.WaitUntil(ctx, n.Name+" has the revocation", func() (bool, error) {
 				s, err := n.Client.Status(ctx, a.Province, hex.EncodeToString(handle[:]))
 				if err != nil || len(s.Statuses) == 0 {
 					return false, err

@@ -137,7 +137,7 @@ func (s *fixture) costs(ctx context.Context, d time.Duration, verdicts ...*workl
 // waitTables verifies codes until their issuers have as many key tables as fit into the budget.
 func (s *fixture) waitTables(ctx context.Context) error {
 	next := 0
-	return nodetest.Until(ctx, "the key tables are built", func() (bool, error) {
+	return nodetest.WaitUntil(ctx, "the key tables are built", func() (bool, error) {
 		k := s.Known.Stats()
 		if int64(k.Tables) >= min(int64(len(s.Issuers)), k.Budget/sm2sig.TableSize) {
 			return true, nil

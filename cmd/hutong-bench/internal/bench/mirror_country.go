@@ -49,9 +49,9 @@ func newCountry(dir string, o MirrorOptions) (*country, error) {
 	policy := national.DefaultPolicy()
 	policy.Clocks.HeadInterval = o.HeadInterval
 	f, err := nodetest.New(nodetest.Plan{
-		Sockets: true,
-		Dir:     dir,
-		Policy:  policy,
+		UseSockets: true,
+		Dir:        dir,
+		Policy:     policy,
 		Clusters: []nodetest.ClusterPlan{{
 			Province:    sample.Code,
 			Authorities: grants("issuer-", 1),

@@ -117,12 +117,12 @@ func Sync(ctx context.Context, o SyncOptions) (_ *SyncReport, err error) {
 	}
 
 	home := nodetest.ClusterPlan{
-		Province:    sample.Code,
-		Nodes:       clusterNodes,
-		TLS:         true,
-		SubjectKey:  true,
-		Authorities: grants("office-", 2),
-		Configure:   configure,
+		Province:      sample.Code,
+		NodeCount:     clusterNodes,
+		TLS:           true,
+		HasSubjectKey: true,
+		Authorities:   grants("office-", 2),
+		Configure:     configure,
 	}
 	home.Authorities[0].Operated = true
 	home.Authorities[1].Operated = true
@@ -223,11 +223,11 @@ func (s *syncRun) firstLoad(ctx context.Context) error {
 		return err
 	}
 
-	if err := s.WaitLists(ctx, s.Nodes()[0]); err != nil {
+	if err := s.WaitForLists(ctx, s.Nodes()[0]); err != nil {
 		return err
 	}
 
-	if err := s.WaitLists(ctx, s.Clusters[1].Nodes[0]); err != nil {
+	if err := s.WaitForLists(ctx, s.Clusters[1].Nodes[0]); err != nil {
 		return err
 	}
 
@@ -293,7 +293,7 @@ func (s *syncRun) follow(ctx context.Context) error {
 	await := func(code string, want verdict.Result) error {
 		ctx, cancel := context.WithTimeout(ctx, syncWithin)
 		defer cancel()
-		return nodetest.Until(ctx, "the other province says "+string(want), func() (bool, error) {
+		return nodetest.WaitUntil(ctx, "the other province says "+string(want), func() (bool, error) {
 			v, err := s.Clusters[1].Nodes[0].Client.Verify(ctx, verdict.Request{Credential: code})
 			return err == nil && v.Result == want, err
 		})

@@ -78,7 +78,7 @@ func (s *syncRun) affirm(ctx context.Context, archive string) error {
 	}
 
 	node := s.Nodes()[0]
-	if err := s.WaitLists(ctx, node); err != nil {
+	if err := s.WaitForLists(ctx, node); err != nil {
 		return err
 	}
 

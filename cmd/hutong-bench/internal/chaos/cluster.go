@@ -62,7 +62,7 @@ func (c *cluster) start(ctx context.Context) (err error) {
 	types := []string{"11100000000013127D001"}
 	plan := nodetest.ClusterPlan{
 		Province:    code,
-		Nodes:       nodes,
+		NodeCount:   nodes,
 		TLS:         true,
 		Authorities: []trusttest.AuthorityConfig{{ID: "issuer-1", Types: types}, {ID: "issuer-2", Types: types, Operated: true}},
 		Configure: func(cfg *config.Config) {

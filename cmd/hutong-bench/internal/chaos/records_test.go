@@ -56,7 +56,7 @@ func TestRecords(t *testing.T) {
 			var database *servers.Database
 			plan := nodetest.ClusterPlan{
 				Province:    code,
-				Nodes:       nodes,
+				NodeCount:   nodes,
 				Authorities: []trusttest.AuthorityConfig{{ID: "issuer-1", Types: []string{"11100000000013127D001"}}},
 			}
 			address := ""

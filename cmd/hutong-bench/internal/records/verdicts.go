@@ -52,11 +52,11 @@ func verdictMicroseconds(ctx context.Context, parent string) (float64, error) {
 	}
 
 	f, err := nodetest.Start(ctx, nodetest.Plan{
-		Sockets: true,
-		Dir:     dir,
+		UseSockets: true,
+		Dir:        dir,
 		Clusters: []nodetest.ClusterPlan{{
 			Province:    "310000",
-			Nodes:       3,
+			NodeCount:   3,
 			Authorities: []trusttest.AuthorityConfig{{ID: "issuer", Types: []string{"11100000000013127D001"}}},
 			Configure: func(c *config.Config) {
 				c.Keys.AuditFile = key
@@ -71,7 +71,7 @@ func verdictMicroseconds(ctx context.Context, parent string) (float64, error) {
 
 	err = f.PublishAll(ctx)
 	for _, n := range f.Nodes() {
-		err = errors.Join(err, f.WaitLists(ctx, n))
+		err = errors.Join(err, f.WaitForLists(ctx, n))
 	}
 
 	if err != nil {

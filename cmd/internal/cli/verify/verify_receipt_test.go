@@ -21,9 +21,9 @@ import (
 
 func TestVerifyReceipt(t *testing.T) {
 	f := trusttest.Must(nodetest.New(nodetest.Plan{
-		Sockets:  true,
-		Dir:      t.TempDir(),
-		Clusters: []nodetest.ClusterPlan{{Province: "310000"}},
+		UseSockets: true,
+		Dir:        t.TempDir(),
+		Clusters:   []nodetest.ClusterPlan{{Province: "310000"}},
 	}))
 	t.Cleanup(func() { _ = f.Close() })
 	if err := errors.Join(f.Start(), f.PublishNational(t.Context())); err != nil {
@@ -75,8 +75,8 @@ func TestVerifyReceipt(t *testing.T) {
 	dir := t.TempDir()
 	err := errors.Join(
 		f.PublishAll(t.Context()),
-		nodetest.Until(t.Context(), "the folder has a head", func() (bool, error) {
-			return f.FillFolder(t.Context(), url, f.NationalLists[0].Digest, dir) == nil, nil
+		nodetest.WaitUntil(t.Context(), "the folder has a head", func() (bool, error) {
+			return f.RunMirrorOnce(t.Context(), url, f.NationalLists[0].Digest, dir) == nil, nil
 		}),
 	)
 	if err != nil {
@@ -110,9 +110,9 @@ func TestVerifyReceipt(t *testing.T) {
 
 	err = errors.Join(
 		f.PublishNational(t.Context()),
-		nodetest.Until(t.Context(), "the folder has the outdated list", func() (bool, error) {
+		nodetest.WaitUntil(t.Context(), "the folder has the outdated list", func() (bool, error) {
 			return cli.Now() > f.NationalLists[2].NextUpdate &&
-				f.FillFolder(t.Context(), url, f.NationalLists[0].Digest, dir) == nil, nil
+				f.RunMirrorOnce(t.Context(), url, f.NationalLists[0].Digest, dir) == nil, nil
 		}),
 	)
 	if err != nil {
