@@ -118,7 +118,7 @@ func record(t *testing.T, gm bool) *recording {
 	})
 
 	r.streams = readStreams(t, file)
-	r.secrets = search.For(holder, impostor, holderNumber, purpose, r.visit.kept, r.visit.revoked, r.passphrase)
+	r.secrets = search.ForTexts(holder, impostor, holderNumber, purpose, r.visit.kept, r.visit.revoked, r.passphrase)
 	r.secrets.Add("machine token", []byte(r.visit.holdersToken))
 
 	// A subject in a status log is public. This credential's status never changes, so its subject
@@ -136,7 +136,7 @@ func record(t *testing.T, gm bool) *recording {
 func (r *recording) inStreams() (found []string) {
 	for _, s := range r.streams {
 		for _, data := range s.sent {
-			found = append(found, r.secrets.In(data)...)
+			found = append(found, r.secrets.InBytes(data)...)
 		}
 	}
 

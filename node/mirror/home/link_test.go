@@ -196,7 +196,7 @@ func (c *city) relay(t *testing.T) {
 	c.likeTheCheckPage(t)
 
 	for _, dir := range []string{c.mirror.DataDir(), c.logs} {
-		if found := search.For(secrets...).InDir(t, dir); len(found) > 0 {
+		if found := search.ForTexts(secrets...).InDir(t, dir); len(found) > 0 {
 			t.Errorf("the mirror has stored %v", found)
 		}
 	}

@@ -100,12 +100,12 @@ func whoLearnsWhat(t *testing.T, ctx context.Context, program string) {
 	scans.want(v.requester.Token, scans.show(0), "invalid home credential-revoked")
 
 	serial := strings.Split(id, ".")[7]
-	secrets := search.For(append(
+	secrets := search.ForTexts(append(
 		scans.secrets, name, number, purpose, clerk, ground, id, serial, code, string(copied.File[100:130]),
 		scans.photo[200:240],
 	)...)
 	for _, n := range nodes {
-		if found := secrets.In(v.http(n, "GET", "/metrics", "", "")); found != nil {
+		if found := secrets.InBytes(v.http(n, "GET", "/metrics", "", "")); found != nil {
 			t.Errorf("the metrics of %s contain %q", n.Name, found)
 		}
 	}
@@ -116,7 +116,7 @@ func whoLearnsWhat(t *testing.T, ctx context.Context, program string) {
 	}
 
 	if program != "" {
-		if !slices.Contains(search.For(name).InMemory(v.counter.Process()), name) {
+		if !slices.Contains(search.ForTexts(name).InMemory(v.counter.Process()), name) {
 			t.Error("the search misses the name in the requesting node's memory")
 		}
 
@@ -134,7 +134,7 @@ func whoLearnsWhat(t *testing.T, ctx context.Context, program string) {
 		}
 	}
 
-	if len(search.For(v.requester.Code).InDir(t, records)) == 0 || len(search.For(purpose).InDir(t, records)) == 0 {
+	if len(search.ForTexts(v.requester.Code).InDir(t, records)) == 0 || len(search.ForTexts(purpose).InDir(t, records)) == 0 {
 		t.Error("the search misses the requester or the purpose in the records of use")
 	}
 }
@@ -234,7 +234,7 @@ func (v visit) otherServices(id string) {
 		&link,
 	))
 	file := v.http(v.counter, "GET", must(url.Parse(link.Data.Content)).RequestURI(), "", "")
-	if search.For(name).In(file) == nil {
+	if search.ForTexts(name).InBytes(file) == nil {
 		v.Fatalf("the download is %.200q, want the copy", file)
 	}
 

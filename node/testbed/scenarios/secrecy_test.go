@@ -128,7 +128,7 @@ func TestStrayCodes(t *testing.T) {
 			t.Fatal(err)
 		}
 
-		secrets := search.For(secret, code, number)
+		secrets := search.ForTexts(secret, code, number)
 		call := func(n *nodetest.Node, method, path string, body any) string {
 			text, ok := body.(string)
 			if !ok {
@@ -142,7 +142,7 @@ func TestStrayCodes(t *testing.T) {
 			defer response.Body.Close()
 
 			answer := trusttest.Must(io.ReadAll(response.Body))
-			if found := secrets.In(answer); found != nil {
+			if found := secrets.InBytes(answer); found != nil {
 				t.Errorf("the response to %s %s repeats %q: %s", path, text, found, answer)
 			}
 
@@ -279,12 +279,12 @@ func TestStrayCodes(t *testing.T) {
 			}
 		}
 
-		found := secrets.In([]byte(audit))
+		found := secrets.InBytes([]byte(audit))
 		if found != nil || !strings.Contains(audit, "purpose:(withheld)") || !strings.Contains(audit, "purpose:办事") {
 			t.Errorf("the audit logs contain %q, want the purposes without any code:\n%s", found, audit)
 		}
 
-		if found := secrets.In(trusttest.Must(os.ReadFile(logs.Name()))); found != nil {
+		if found := secrets.InBytes(trusttest.Must(os.ReadFile(logs.Name()))); found != nil {
 			t.Errorf("the log contains %q", found)
 		}
 	})

@@ -32,8 +32,8 @@ import (
 	"github.com/hutong-project/hutong/trust/trusttest"
 )
 
-// shortest is the size in bytes below which a pattern would match ciphertext by chance.
-const shortest = 6
+// minPatternBytes is the size in bytes below which a pattern would match ciphertext by chance.
+const minPatternBytes = 6
 
 // A Search is a set of secrets. The zero value is empty.
 type Search struct {
@@ -45,9 +45,9 @@ type pattern struct {
 	name  string
 }
 
-// For returns a search for texts in UTF-8, GB 18030, URLs and JSON, and for their unkeyed digests,
-// which allow guessing. Each text is its own name.
-func For(texts ...string) *Search {
+// ForTexts returns a search for texts in UTF-8, GB 18030, URLs and JSON, and for their unkeyed
+// digests, which allow guessing. Each text is its own name.
+func ForTexts(texts ...string) *Search {
 	s := new(Search)
 	for _, text := range texts {
 		digest := sm3.Sum([]byte(text))
@@ -69,68 +69,69 @@ func For(texts ...string) *Search {
 // Add adds a secret as it is, in hexadecimal and in base64. It panics if the secret has fewer than
 // six bytes.
 func (s *Search) Add(name string, secret []byte) {
-	if len(secret) < shortest {
+	if len(secret) < minPatternBytes {
 		panic("search: too short: " + name)
 	}
 
 	forms := []string{string(secret), hex.EncodeToString(secret), strings.ToUpper(hex.EncodeToString(secret))}
 	for skip := range 3 { // one of the three alignments matches
-		whole := secret[skip:][:(len(secret)-skip)/3*3]
-		forms = append(forms, base64.StdEncoding.EncodeToString(whole), base64.URLEncoding.EncodeToString(whole))
+		alignedPart := secret[skip:][:(len(secret)-skip)/3*3]
+		forms = append(forms, base64.StdEncoding.EncodeToString(alignedPart), base64.URLEncoding.EncodeToString(alignedPart))
 	}
 
 	for _, form := range forms {
 		p := (pattern{[]byte(form), name})
-		if len(form) >= shortest {
+		if len(form) >= minPatternBytes {
 			start := binary.BigEndian.Uint16(p.bytes)
 			s.patterns[start] = append(s.patterns[start], p)
 		}
 	}
 }
 
-// In returns the names of the secrets in data and in its zstd frames, ZIP entries and PEM blocks.
-func (s *Search) In(data []byte) (found []string) {
-	// skip reserved space, but a key may end in zeros
+// InBytes returns the names of the secrets in data and in its zstd frames, ZIP entries and PEM
+// blocks.
+func (s *Search) InBytes(data []byte) (names []string) {
+	// Skip the zeros of reserved space, but keep a few, because a key may end in zeros.
 	data = data[:min(len(data), len(bytes.TrimRight(data, "\x00"))+32)]
-	all := [][]byte{data}
-	for rest := range from(data, "\x28\xb5\x2f\xfd") {
+	buffers := [][]byte{data}
+	for rest := range suffixesStartingWith(data, "\x28\xb5\x2f\xfd") {
 		r := must(zstd.NewReader(
 			bytes.NewReader(rest),
 			zstd.WithDecoderConcurrency(1),
 			zstd.WithDecoderMaxMemory(32<<20),
 		))
-		plain, _ := io.ReadAll(r) // other data follows the frame
-		all = append(all, plain)
+		content, _ := io.ReadAll(r) // other data follows the frame
+		buffers = append(buffers, content)
 		r.Close()
 	}
 
-	for rest := range from(data, "PK\x03\x04") {
+	for rest := range suffixesStartingWith(data, "PK\x03\x04") {
 		if len(rest) > 30 {
 			start := 30 + int(binary.LittleEndian.Uint16(rest[26:])) + int(binary.LittleEndian.Uint16(rest[28:]))
-			plain, _ := io.ReadAll(flate.NewReader(bytes.NewReader(rest[min(start, len(rest)):])))
-			all = append(all, plain)
+			content, _ := io.ReadAll(flate.NewReader(bytes.NewReader(rest[min(start, len(rest)):])))
+			buffers = append(buffers, content)
 		}
 	}
 
 	for block, rest := pem.Decode(data); block != nil; block, rest = pem.Decode(rest) {
-		all = append(all, block.Bytes)
+		buffers = append(buffers, block.Bytes)
 	}
 
-	for _, b := range all {
-		for ; len(b) >= shortest; b = b[1:] {
+	for _, b := range buffers {
+		for ; len(b) >= minPatternBytes; b = b[1:] {
 			for _, p := range s.patterns[binary.BigEndian.Uint16(b)] {
-				if bytes.HasPrefix(b, p.bytes) && !slices.Contains(found, p.name) {
-					found = append(found, p.name)
+				if bytes.HasPrefix(b, p.bytes) && !slices.Contains(names, p.name) {
+					names = append(names, p.name)
 				}
 			}
 		}
 	}
 
-	return found
+	return names
 }
 
-// from yields each suffix of data that starts with magic.
-func from(data []byte, magic string) func(func([]byte) bool) {
+// suffixesStartingWith yields each suffix of data that starts with magic.
+func suffixesStartingWith(data []byte, magic string) func(func([]byte) bool) {
 	return func(yield func([]byte) bool) {
 		for i := bytes.Index(data, []byte(magic)); i >= 0 && yield(data[i:]); i = bytes.Index(data, []byte(magic)) {
 			data = data[i+1:]
@@ -141,7 +142,7 @@ func from(data []byte, magic string) func(func([]byte) bool) {
 // InDir returns the secrets by file. It decodes Pebble's tables, including deleted entries.
 // Pebble's log and the Raft log are uncompressed.
 func (s *Search) InDir(t *testing.T, dir string) map[string][]string {
-	found := map[string][]string{}
+	namesByFile := map[string][]string{}
 	err := filepath.WalkDir(dir, func(path string, d fs.DirEntry, err error) error {
 		if err != nil || !d.Type().IsRegular() {
 			return err
@@ -152,8 +153,8 @@ func (s *Search) InDir(t *testing.T, dir string) map[string][]string {
 			data = append(tableEntries(t, data), data...)
 		}
 
-		if secrets := s.In(append([]byte(path+"\n"), data...)); secrets != nil {
-			found[path] = secrets
+		if secrets := s.InBytes(append([]byte(path+"\n"), data...)); secrets != nil {
+			namesByFile[path] = secrets
 		}
 
 		return nil
@@ -162,7 +163,7 @@ func (s *Search) InDir(t *testing.T, dir string) map[string][]string {
 		t.Fatal(err)
 	}
 
-	return found
+	return namesByFile
 }
 
 // registryComparer matches the name of the state database's comparer, which changes with the layout
@@ -204,7 +205,7 @@ func tableEntries(t *testing.T, file []byte) (entries []byte) {
 }
 
 // InMemory searches the writable memory of a child process on Linux.
-func (s *Search) InMemory(p *os.Process) (found []string) {
+func (s *Search) InMemory(p *os.Process) (names []string) {
 	memory := must(os.Open(fmt.Sprintf("/proc/%d/mem", p.Pid)))
 	defer memory.Close()
 
@@ -213,11 +214,11 @@ func (s *Search) InMemory(p *os.Process) (found []string) {
 		if _, err := fmt.Sscanf(line, "%x-%x rw", &start, &end); err == nil {
 			data := make([]byte, end-start)
 			n, _ := memory.ReadAt(data, start) // the process may have unmapped it
-			found = append(found, s.In(data[:n])...)
+			names = append(names, s.InBytes(data[:n])...)
 		}
 	}
 
-	return found
+	return names
 }
 
 func must[T any](v T, err error) T { return trusttest.Must(v, err) }

@@ -45,7 +45,7 @@ func TestSearchFindsEncodedSecrets(t *testing.T) {
 		}
 	}
 
-	found := For(purpose).InDir(t, dir)
+	found := ForTexts(purpose).InDir(t, dir)
 	if len(found) != len(files)+1 {
 		t.Errorf("found %v, want each file and Pebble's table", found)
 	}
