@@ -1,6 +1,6 @@
-// Package openidtest is a stand-in for a province's OpenID Connect provider, for tests of signing
-// in to the console. Like a real one it checks the client's secret and PKCE (RFC 7636), and redeems
-// each code once. It asks for no password: the test says who signs in.
+// Package openidtest simulates a province's OpenID Connect provider, for tests of signing in to the
+// console. Like a real one it checks the client's secret and PKCE (RFC 7636), and redeems each code
+// once. It asks for no password: the test says who signs in.
 package openidtest
 
 import (
@@ -32,7 +32,7 @@ type Claims map[string]any
 // A Provider is an HTTPS server whose URL is the issuer. It is safe for concurrent use.
 type Provider struct {
 	*httptest.Server
-	changes sync.Map // path → Change
+	editorsByPath sync.Map // the values are of type ResponseEditor
 
 	mu     sync.Mutex
 	key    ed25519.PrivateKey
@@ -50,21 +50,21 @@ func Start(t testing.TB) *Provider {
 	p := &Provider{key: private, codes: map[string]url.Values{}}
 	mux := http.NewServeMux()
 	mux.Handle("/", discovery)
-	mux.HandleFunc("/auth", p.authorize)
-	mux.HandleFunc("/token", p.redeem)
+	mux.HandleFunc("/auth", p.handleAuthorize)
+	mux.HandleFunc("/token", p.handleToken)
 	p.Server = httptest.NewUnstartedServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
-		change, found := p.changes.Load(r.URL.Path)
+		editor, found := p.editorsByPath.Load(r.URL.Path)
 		if !found {
 			mux.ServeHTTP(w, r)
 			return
 		}
 
-		usual := httptest.NewRecorder()
+		recorder := httptest.NewRecorder()
 		body := map[string]any{}
-		mux.ServeHTTP(usual, r)
-		_ = json.Unmarshal(usual.Body.Bytes(), &body) // an error has no JSON
+		mux.ServeHTTP(recorder, r)
+		_ = json.Unmarshal(recorder.Body.Bytes(), &body) // an error has no JSON
 		w.Header().Set("Content-Type", "application/json")
-		w.WriteHeader(change.(Change)(body))
+		w.WriteHeader(editor.(ResponseEditor)(body))
 		_ = json.NewEncoder(w).Encode(body)
 	}))
 
@@ -82,22 +82,24 @@ func (p *Provider) SetClaims(claims Claims) {
 	p.claims = claims
 }
 
-// A Change edits a JSON response and returns its HTTP status.
-type Change func(body map[string]any) (status int)
+// A ResponseEditor edits a JSON response and returns its HTTP status.
+type ResponseEditor func(body map[string]any) (status int)
 
-// Change alters all later responses at a path, such as /keys or /token.
-func (p *Provider) Change(path string, change Change) { p.changes.Store(path, change) }
+// EditResponses applies editor to all later responses at a path, such as /keys or /token.
+func (p *Provider) EditResponses(path string, editor ResponseEditor) {
+	p.editorsByPath.Store(path, editor)
+}
 
-// Forge makes the provider sign with a key that it has not published.
-func (p *Provider) Forge() {
+// UseUnpublishedKey makes the provider sign with a key that it has not published.
+func (p *Provider) UseUnpublishedKey() {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	_, p.key, _ = ed25519.GenerateKey(nil) // never fails
 }
 
-// authorize sends the browser back from a page and not by a redirect, as a login form does, so that
-// the request is cross-site.
-func (p *Provider) authorize(w http.ResponseWriter, r *http.Request) {
+// handleAuthorize sends the browser back from a page and not by a redirect, as a login form does,
+// so that the request is cross-site.
+func (p *Provider) handleAuthorize(w http.ResponseWriter, r *http.Request) {
 	w.Header().Set("Content-Type", "text/html")
 	w.Header().Set("Refresh", "0; url="+r.FormValue("redirect_uri")+"?"+p.Approve(r.URL.Query()).Encode())
 }
@@ -112,7 +114,7 @@ func (p *Provider) Approve(request url.Values) url.Values {
 	return url.Values{"code": {code}, "state": request["state"]}
 }
 
-func (p *Provider) redeem(w http.ResponseWriter, r *http.Request) {
+func (p *Provider) handleToken(w http.ResponseWriter, r *http.Request) {
 	code := r.FormValue("code")
 	challenge := oauth2.S256ChallengeFromVerifier(r.FormValue("code_verifier"))
 	p.mu.Lock()

@@ -75,7 +75,7 @@ func TestUnusableKeysDoNotSpoilTheKeySet(t *testing.T) {
 		`"key"`,
 	} {
 		f := begin(t, openidtest.Start(t))
-		f.provider.Change("/keys", func(body map[string]any) int {
+		f.provider.EditResponses("/keys", func(body map[string]any) int {
 			own := body["keys"].([]any)[0].(map[string]any)
 			own["x5c"] = []string{"AA=="} // stands for a certificate that crypto/x509 cannot read
 			body["keys"] = []any{json.RawMessage(other), own}
@@ -96,7 +96,7 @@ func TestFinishRejects(t *testing.T) {
 
 	respond := func(path string, status int, name string, value any) func(*flow) {
 		return func(f *flow) {
-			f.provider.Change(path, func(body map[string]any) int {
+			f.provider.EditResponses(path, func(body map[string]any) int {
 				body[name] = value
 				return status
 			})
@@ -105,7 +105,7 @@ func TestFinishRejects(t *testing.T) {
 
 	key := func(name string, value any) func(*flow) {
 		return func(f *flow) {
-			f.provider.Change("/keys", func(body map[string]any) int {
+			f.provider.EditResponses("/keys", func(body map[string]any) int {
 				body["keys"].([]any)[0].(map[string]any)[name] = value
 				return 200
 			})
@@ -175,7 +175,7 @@ func TestFinishRejects(t *testing.T) {
 		{"unsigned", signedWith("none"), CauseAlgorithm, `"none"`},
 		{"no key set", respond("/keys", 404, "keys", nil), CauseKeySet, "status 404"},
 		{"no list of keys", respond("/keys", 200, "keys", "1"), CauseKeySet, "no JWK Set"},
-		{"forged", func(f *flow) { f.provider.Forge() }, CauseSignature, "usable keys: 1 of 1"},
+		{"forged", func(f *flow) { f.provider.UseUnpublishedKey() }, CauseSignature, "usable keys: 1 of 1"},
 		{"another key id", key("kid", "2"), CauseSignature, "usable keys: 0 of 1"},
 		{"a key for encryption", key("use", "enc"), CauseSignature, "usable keys: 0 of 1"},
 		{"a key for another algorithm", key("alg", "RS256"), CauseSignature, "usable keys: 0 of 1"},
