@@ -17,26 +17,26 @@ import (
 // has sealed new.ofd. A company has sealed licences/forged.ofd in its name.
 func existing(ts *testscript.TestScript, _ bool, args []string) {
 	t := fatal{ts}
-	p := pkitest.New(t, ts.MkAbs("pki"), pkitest.Options{Authorities: number(ts, args[0])})
+	p := pkitest.New(t, ts.MkAbs("pki"), pkitest.Options{AuthorityCount: number(ts, args[0])})
 	p.WriteLicences(ts.MkAbs("licences"), 1)
 	office := p.Authorities[0]
 	renewed := p.Issue(pkitest.Profile{
-		Name:  office.Name,
-		Code:  office.Code,
-		KeyOf: office,
-		From:  time.Now().Add(-time.Hour),
-		Until: office.Until.AddDate(1, 0, 0),
+		Name:      office.Name,
+		Code:      office.Code,
+		KeyOf:     office,
+		NotBefore: time.Now().Add(-time.Hour),
+		NotAfter:  office.NotAfter.AddDate(1, 0, 0),
 	})
-	company := p.Issue(pkitest.Profile{Name: "示例公司", Code: p.Code("91", 0)})
+	company := p.Issue(pkitest.Profile{Name: "示例公司", Code: p.CreditCode("91", 0)})
 	old := pkitest.Licence{Signer: office, Serial: 1}
 	ts.Check(os.Mkdir(ts.MkAbs("cas"), 0o700))
 	for name, x := range map[string]*pkitest.Party{"root.pem": p.Root, "cas/ca.pem": p.CA, "renewed.pem": renewed} {
-		ts.Check(os.WriteFile(ts.MkAbs(name), []byte(ts.ReadFile(x.File)), 0o600))
+		ts.Check(os.WriteFile(ts.MkAbs(name), []byte(ts.ReadFile(x.CertificateFile)), 0o600))
 	}
 
 	for name, l := range map[string]pkitest.Licence{
 		"old.ofd":             old,
-		"new.ofd":             {Signer: renewed, Serial: 2, Sealed: time.Now()},
+		"new.ofd":             {Signer: renewed, Serial: 2, SealedAt: time.Now()},
 		"licences/forged.ofd": {Signer: company, Authority: office.Code},
 	} {
 		ts.Check(os.WriteFile(ts.MkAbs(name), p.Seal(l).Zip(t), 0o600))

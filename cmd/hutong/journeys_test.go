@@ -94,13 +94,13 @@ func newJourney(t *testing.T, authorities int) *journey {
 		servers.ForTest(t, servers.StartMariaDB),
 	}
 	j.pki = pkitest.New(t, t.TempDir(), pkitest.Options{
-		Authorities: authorities,
-		Partitions:  4,
-		LDAP:        "ldap://" + j.directory.Address,
+		AuthorityCount:    authorities,
+		CRLPartitionCount: 4,
+		LDAPAddress:       "ldap://" + j.directory.Address,
 	})
-	j.put("coordinator", "root.pem", trusttest.Must(os.ReadFile(j.pki.Root.File)))
-	j.put("workstation", "cas/ca.pem", trusttest.Must(os.ReadFile(j.pki.CA.File)))
-	for partition := range j.pki.Partitions {
+	j.put("coordinator", "root.pem", trusttest.Must(os.ReadFile(j.pki.Root.CertificateFile)))
+	j.put("workstation", "cas/ca.pem", trusttest.Must(os.ReadFile(j.pki.CA.CertificateFile)))
+	for partition := range j.pki.CRLPartitionCount {
 		j.must(j.directory.PutCRL(j.pki.DN(partition), j.pki.CRL(partition)))
 	}
 

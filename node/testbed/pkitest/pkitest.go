@@ -1,6 +1,7 @@
 // Package pkitest makes what a province has before it installs Hutong: a root, a licensed CA, a
 // maker of electronic seals, issuing authorities, and licences that were sealed last year. OpenSSL
-// 3 makes every key, certificate and CRL, so that tests meet X.509 that this project did not write.
+// 3 makes every key, certificate and CRL, so that tests run against X.509 data that this project
+// did not write.
 package pkitest
 
 import (
@@ -22,18 +23,18 @@ import (
 
 // Options describe a PKI.
 type Options struct {
-	Province    string // default: 310000
-	Authorities int
-	Partitions  int    // of the CA's CRL; default: 1
-	LDAP        string // such as ldap://127.0.0.1:3890; "": certificates name no distribution point
-	Base        string // the DN above the partitions; default: ou=crl,o=ca,c=cn
+	Province          string // default: 310000
+	AuthorityCount    int
+	CRLPartitionCount int    // default: 1
+	LDAPAddress       string // such as ldap://127.0.0.1:3890; if empty, certificates name no distribution point
+	BaseDN            string // the DN above the partitions; default: ou=crl,o=ca,c=cn
 }
 
 // A PKI is a root with one licensed CA. It is not safe for concurrent use.
 type PKI struct {
 	Options
-	Root, CA, Maker *Party
-	Authorities     []*Party
+	Root, CA, SealMaker *Party
+	Authorities         []*Party
 
 	t      ofdtest.T
 	dir    string
@@ -45,18 +46,18 @@ type PKI struct {
 type Party struct {
 	ofdtest.Identity
 	Profile
-	File, KeyFile string // PEM; the key is not encrypted
+	CertificateFile, KeyFile string // PEM; the key is not encrypted
 }
 
 // A Profile describes a certificate to issue.
 type Profile struct {
-	Name        string
-	Code        string    // 统一社会信用代码, for extension 1.2.156.10260.4.1.4; may be ""
-	From, Until time.Time // default: from two years ago until in three years
-	Partition   int       // of the CRL that covers it, from 0
-	Extensions  []string  // lines of OpenSSL's configuration; default: the key usage of a signer
-	KeyOf       *Party    // certify this party's key again; nil: a new key
-	By          *Party    // default: the PKI's CA
+	Name                string
+	Code                string    // 统一社会信用代码, for extension 1.2.156.10260.4.1.4; may be ""
+	NotBefore, NotAfter time.Time // default: two years ago, and three years from now
+	Partition           int       // the CRL partition that covers the certificate, counted from 0
+	Extensions          []string  // lines of OpenSSL's configuration; default: the key usage of a signer
+	KeyOf               *Party    // certify this party's key again; nil: a new key
+	Issuer              *Party    // default: the PKI's CA
 
 	selfSigned bool
 }
@@ -64,104 +65,104 @@ type Profile struct {
 // CAExtensions are the Profile.Extensions of a CA.
 var CAExtensions = []string{"basicConstraints=critical,CA:TRUE", "keyUsage=critical,keyCertSign,cRLSign"}
 
-// distID is the default user ID of GM/T 0009. OpenSSL 3.0 uses an empty one unless told.
+// distID is the default user ID of GM/T 0009. OpenSSL 3.0 uses an empty one by default.
 const distID = "distid:1234567812345678"
 
 // New makes a PKI in dir, which it creates. Authority i is a state organ whose certificate is in
-// partition i mod Partitions. The seal maker has no code, and is in partition 0. Each certificate
-// takes two runs of OpenSSL.
-func New(t ofdtest.T, dir string, o Options) *PKI {
+// partition i mod CRLPartitionCount. The seal maker has no code, and is in partition 0. Each
+// certificate takes two runs of OpenSSL.
+func New(t ofdtest.T, dir string, opts Options) *PKI {
 	t.Helper()
-	o.Province = cmp.Or(o.Province, "310000")
-	o.Partitions = max(o.Partitions, 1)
-	o.Base = cmp.Or(o.Base, "ou=crl,o=ca,c=cn")
-	p := &PKI{Options: o, t: t, now: time.Now().Truncate(time.Second)}
+	opts.Province = cmp.Or(opts.Province, "310000")
+	opts.CRLPartitionCount = max(opts.CRLPartitionCount, 1)
+	opts.BaseDN = cmp.Or(opts.BaseDN, "ou=crl,o=ca,c=cn")
+	p := &PKI{Options: opts, t: t, now: time.Now().Truncate(time.Second)}
 	var err error
 	p.dir, err = filepath.Abs(dir)
-	p.check(err)
-	p.check(os.MkdirAll(dir, 0o700))
-	from := p.now.AddDate(-10, 0, 0)
-	until := p.now.AddDate(10, 0, 0)
-	p.Root = p.Issue(Profile{Name: "Test ROOTCA", From: from, Until: until, Extensions: CAExtensions, selfSigned: true})
-	p.CA = p.Issue(Profile{Name: "Test Licensed CA", From: from, Until: until, Extensions: CAExtensions, By: p.Root})
-	p.Maker = p.Issue(Profile{Name: "示例电子印章系统"})
-	for i := range o.Authorities {
+	p.requireNoError(err)
+	p.requireNoError(os.MkdirAll(dir, 0o700))
+	notBefore := p.now.AddDate(-10, 0, 0)
+	notAfter := p.now.AddDate(10, 0, 0)
+	p.Root = p.Issue(Profile{Name: "Test ROOTCA", NotBefore: notBefore, NotAfter: notAfter, Extensions: CAExtensions, selfSigned: true})
+	p.CA = p.Issue(Profile{Name: "Test Licensed CA", NotBefore: notBefore, NotAfter: notAfter, Extensions: CAExtensions, Issuer: p.Root})
+	p.SealMaker = p.Issue(Profile{Name: "示例电子印章系统"})
+	for i := range opts.AuthorityCount {
 		p.Authorities = append(p.Authorities, p.Issue(Profile{
 			Name:      fmt.Sprintf("示例第%d局", i+1),
-			Code:      p.Code("11", i),
-			Partition: i % o.Partitions,
+			Code:      p.CreditCode("11", i),
+			Partition: i % opts.CRLPartitionCount,
 		}))
 	}
 
 	return p
 }
 
-// Code returns the n-th credit code of the province for a kind of body: 11 for state organs, 91 for
-// companies.
-func (p *PKI) Code(kind string, n int) string {
+// CreditCode returns the n-th credit code of the province for a kind of body: 11 for state organs,
+// 91 for companies.
+func (p *PKI) CreditCode(kind string, n int) string {
 	code, err := identifier.MakeUSCC(kind, p.Province, fmt.Sprintf("%08d", 70_000_000+n))
-	p.check(err)
+	p.requireNoError(err)
 	return string(code)
 }
 
 // DN returns the entry of a partition, such as cn=crl0,ou=crl,o=ca,c=cn.
-func (p *PKI) DN(partition int) string { return fmt.Sprintf("cn=crl%d,%s", partition, p.Base) }
+func (p *PKI) DN(partition int) string { return fmt.Sprintf("cn=crl%d,%s", partition, p.BaseDN) }
 
-// Address returns the distribution point of a partition.
-func (p *PKI) Address(partition int) string {
-	return p.LDAP + "/" + p.DN(partition) + "?certificateRevocationList?base?objectClass=cRLDistributionPoint"
+// DistributionPoint returns the distribution point of a partition.
+func (p *PKI) DistributionPoint(partition int) string {
+	return p.LDAPAddress + "/" + p.DN(partition) + "?certificateRevocationList?base?objectClass=cRLDistributionPoint"
 }
 
 // Issue makes a certificate.
-func (p *PKI) Issue(f Profile) *Party {
+func (p *PKI) Issue(profile Profile) *Party {
 	p.t.Helper()
-	f.From = cmp.Or(f.From, p.now.AddDate(-2, 0, 0))
-	f.Until = cmp.Or(f.Until, p.now.AddDate(3, 0, 0))
-	f.By = cmp.Or(f.By, p.CA)
-	lines := append([]string{"subjectKeyIdentifier=hash"}, f.Extensions...)
-	if f.Extensions == nil {
-		lines = append(lines, "keyUsage=critical,digitalSignature,nonRepudiation")
+	profile.NotBefore = cmp.Or(profile.NotBefore, p.now.AddDate(-2, 0, 0))
+	profile.NotAfter = cmp.Or(profile.NotAfter, p.now.AddDate(3, 0, 0))
+	profile.Issuer = cmp.Or(profile.Issuer, p.CA)
+	extensions := append([]string{"subjectKeyIdentifier=hash"}, profile.Extensions...)
+	if profile.Extensions == nil {
+		extensions = append(extensions, "keyUsage=critical,digitalSignature,nonRepudiation")
 	}
 
-	if f.Code != "" {
-		lines = append(lines, "1.2.156.10260.4.1.4=ASN1:PRINTABLESTRING:"+f.Code)
+	if profile.Code != "" {
+		extensions = append(extensions, "1.2.156.10260.4.1.4=ASN1:PRINTABLESTRING:"+profile.Code)
 	}
 
-	if p.LDAP != "" && p.CA != nil && f.By == p.CA {
-		lines = append(lines, "crlDistributionPoints=point")
+	if p.LDAPAddress != "" && p.CA != nil && profile.Issuer == p.CA {
+		extensions = append(extensions, "crlDistributionPoints=point")
 	}
 
-	config := p.configure(lines, f.Partition, "")
+	config := p.writeCAConfig(extensions, profile.Partition, "")
 	name := filepath.Join(p.dir, fmt.Sprint(p.serial))
-	x := &Party{Profile: f, File: name + ".pem", KeyFile: name + ".key"}
-	key := []string{"-newkey", "sm2", "-noenc", "-keyout", x.KeyFile}
-	if f.KeyOf != nil {
-		x.KeyFile = f.KeyOf.KeyFile
-		key = []string{"-key", f.KeyOf.KeyFile}
+	party := &Party{Profile: profile, CertificateFile: name + ".pem", KeyFile: name + ".key"}
+	keyArgs := []string{"-newkey", "sm2", "-noenc", "-keyout", party.KeyFile}
+	if profile.KeyOf != nil {
+		party.KeyFile = profile.KeyOf.KeyFile
+		keyArgs = []string{"-key", profile.KeyOf.KeyFile}
 	}
 
-	p.openssl(append([]string{
-		"req", "-new", "-config", os.DevNull, "-utf8", "-subj", "/C=CN/CN=" + f.Name, "-sm3", "-sigopt", distID,
+	p.runOpenSSL(append([]string{
+		"req", "-new", "-config", os.DevNull, "-utf8", "-subj", "/C=CN/CN=" + profile.Name, "-sm3", "-sigopt", distID,
 		"-out", "request",
-	}, key...)...)
-	by := []string{"-selfsign", "-keyfile", x.KeyFile}
-	if !f.selfSigned {
-		by = []string{"-cert", f.By.File, "-keyfile", f.By.KeyFile}
+	}, keyArgs...)...)
+	issuerArgs := []string{"-selfsign", "-keyfile", party.KeyFile}
+	if !profile.selfSigned {
+		issuerArgs = []string{"-cert", profile.Issuer.CertificateFile, "-keyfile", profile.Issuer.KeyFile}
 	}
 
-	p.openssl(append(
+	p.runOpenSSL(append(
 		[]string{
 			"ca", "-config", config, "-batch", "-notext", "-preserveDN", "-extensions", "extensions",
-			"-sigopt", distID, "-vfyopt", distID, "-startdate", stamp(f.From), "-enddate", stamp(f.Until),
-			"-in", "request", "-out", x.File,
+			"-sigopt", distID, "-vfyopt", distID, "-startdate", formatTime(profile.NotBefore), "-enddate", formatTime(profile.NotAfter),
+			"-in", "request", "-out", party.CertificateFile,
 		},
-		by...,
+		issuerArgs...,
 	)...)
 	var err error
-	x.Certificate, err = certs.Parse(p.readPEM(x.File))
-	p.check(err)
-	x.Key = p.readKey(x.KeyFile)
-	return x
+	party.Certificate, err = certs.Parse(p.readPEM(party.CertificateFile))
+	p.requireNoError(err)
+	party.Key = p.readKey(party.KeyFile)
+	return party
 }
 
 // CRL returns the DER of a new CRL of the CA for a partition, valid for a day. It revokes these parties
@@ -169,30 +170,30 @@ func (p *PKI) Issue(f Profile) *Party {
 func (p *PKI) CRL(partition int, revoked ...*Party) []byte {
 	p.t.Helper()
 	var index strings.Builder
-	for _, x := range revoked {
+	for _, party := range revoked {
 		fmt.Fprintf(&index, "R\t%s\t%s,keyCompromise\t%s\tunknown\t/CN=%[3]s\n",
-			stamp(x.Until)[2:], stamp(x.From)[2:], strings.ToUpper(x.Certificate.SerialText))
+			formatTime(party.NotAfter)[2:], formatTime(party.NotBefore)[2:], strings.ToUpper(party.Certificate.SerialText))
 	}
 
-	lines := []string{"authorityKeyIdentifier=keyid"}
-	if p.LDAP != "" {
-		lines = append(lines, "issuingDistributionPoint=critical,@point")
+	extensions := []string{"authorityKeyIdentifier=keyid"}
+	if p.LDAPAddress != "" {
+		extensions = append(extensions, "issuingDistributionPoint=critical,@point")
 	}
 
-	p.openssl(
-		"ca", "-config", p.configure(lines, partition, index.String()), "-gencrl", "-crldays", "1",
-		"-crlexts", "extensions", "-sigopt", distID, "-cert", p.CA.File, "-keyfile", p.CA.KeyFile, "-out", "crl",
+	p.runOpenSSL(
+		"ca", "-config", p.writeCAConfig(extensions, partition, index.String()), "-gencrl", "-crldays", "1",
+		"-crlexts", "extensions", "-sigopt", distID, "-cert", p.CA.CertificateFile, "-keyfile", p.CA.KeyFile, "-out", "crl",
 	)
 	return p.readPEM(filepath.Join(p.dir, "crl"))
 }
 
-// configure takes the next serial number, writes the files of one run of openssl ca, and returns
-// the name of its configuration.
-func (p *PKI) configure(extensions []string, partition int, index string) string {
+// writeCAConfig takes the next serial number, writes the files of one run of openssl ca, and
+// returns the name of its configuration.
+func (p *PKI) writeCAConfig(extensions []string, partition int, index string) string {
 	p.serial++
 	config := "[ca]\ndefault_ca=own\n[own]\ndatabase=index\nserial=serial\ncrlnumber=serial\nnew_certs_dir=.\ndefault_md=sm3\npolicy=policy\n" +
 		"[policy]\ncountryName=optional\ncommonName=supplied\n[point]\nfullname=@names\n[names]\nURI=" +
-		p.Address(
+		p.DistributionPoint(
 			partition,
 		) +
 		"\n[extensions]\n" + strings.Join(
@@ -204,26 +205,26 @@ func (p *PKI) configure(extensions []string, partition int, index string) string
 		"index":       index,
 		"serial":      fmt.Sprintf("10%06X\n", p.serial),
 	} {
-		p.check(os.WriteFile(filepath.Join(p.dir, name), []byte(text), 0o600))
+		p.requireNoError(os.WriteFile(filepath.Join(p.dir, name), []byte(text), 0o600))
 	}
 
 	return "openssl.cnf"
 }
 
-func stamp(t time.Time) string { return t.UTC().Format("20060102150405Z") }
+func formatTime(t time.Time) string { return t.UTC().Format("20060102150405Z") }
 
-func (p *PKI) openssl(args ...string) {
+func (p *PKI) runOpenSSL(args ...string) {
 	p.t.Helper()
-	run := exec.Command("openssl", args...)
-	run.Dir = p.dir
-	if out, err := run.CombinedOutput(); err != nil {
+	cmd := exec.Command("openssl", args...)
+	cmd.Dir = p.dir
+	if out, err := cmd.CombinedOutput(); err != nil {
 		p.t.Fatal(fmt.Sprintf("openssl %s: %v\n%s", strings.Join(args, " "), err, out))
 	}
 }
 
 func (p *PKI) readPEM(file string) []byte {
 	text, err := os.ReadFile(file)
-	p.check(err)
+	p.requireNoError(err)
 	block, _ := pem.Decode(text)
 	if block == nil {
 		p.t.Fatal(file, " is not PEM")
@@ -244,15 +245,15 @@ func (p *PKI) readKey(file string) *sm2sig.PrivateKey {
 		Scalar  []byte
 	}
 	_, err := asn1.Unmarshal(p.readPEM(file), &info)
-	p.check(err)
+	p.requireNoError(err)
 	_, err = asn1.Unmarshal(info.Key, &ec)
-	p.check(err)
+	p.requireNoError(err)
 	key, err := sm2sig.FromScalar(ec.Scalar)
-	p.check(err)
+	p.requireNoError(err)
 	return key
 }
 
-func (p *PKI) check(err error) {
+func (p *PKI) requireNoError(err error) {
 	p.t.Helper()
 	if err != nil {
 		p.t.Fatal(err)

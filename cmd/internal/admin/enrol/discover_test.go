@@ -33,7 +33,7 @@ func TestDiscoverAndImportTwice(t *testing.T) {
 	w := newWorld(t)
 	first := w.Authorities[0]
 	second := w.Authorities[1]
-	expired := w.Issue(pkitest.Profile{Name: first.Name, Code: first.Code, Until: time.Now().AddDate(0, -6, 0)})
+	expired := w.Issue(pkitest.Profile{Name: first.Name, Code: first.Code, NotAfter: time.Now().AddDate(0, -6, 0)})
 	w.seal("old", pkitest.Licence{Signer: expired})
 	os.Remove(filepath.Join(w.samples, "ca.cer"))
 	_, rows := w.discover()
@@ -47,7 +47,7 @@ func TestDiscoverAndImportTwice(t *testing.T) {
 		"chain.p7b",
 		must(
 			exec.Command(
-				"openssl", "crl2pkcs7", "-nocrl", "-certfile", w.Root.File, "-certfile", w.CA.File,
+				"openssl", "crl2pkcs7", "-nocrl", "-certfile", w.Root.CertificateFile, "-certfile", w.CA.CertificateFile,
 				"-outform", "DER",
 			).Output(),
 		),
@@ -55,7 +55,7 @@ func TestDiscoverAndImportTwice(t *testing.T) {
 
 	_, rows = w.discover()
 	sheet := enrol.WriteSheet(rows, i18n.EN)
-	if bytes.Contains(sheet, []byte(pkitest.Holder)) || bytes.Contains(sheet, []byte("1.2.156.3005")) {
+	if bytes.Contains(sheet, []byte(pkitest.HolderName)) || bytes.Contains(sheet, []byte("1.2.156.3005")) {
 		t.Error("the spreadsheet has a holder's name or an identifier")
 	}
 
@@ -69,8 +69,8 @@ func TestDiscoverAndImportTwice(t *testing.T) {
 	if a.Since != second.Certificate.NotBefore ||
 		a.Signer != list.SignerOperator ||
 		a.Coverage.Interval != province.DefaultInterval ||
-		!slices.Equal(a.CRLs, []string{w.Address(1)}) ||
-		!slices.Equal(a.Types, []string{pkitest.Type}) ||
+		!slices.Equal(a.CRLs, []string{w.DistributionPoint(1)}) ||
+		!slices.Equal(a.Types, []string{pkitest.DefaultType}) ||
 		a.Name != second.Name ||
 		a.Stage != province.StageNew {
 		t.Errorf("anchor = %+v, want the terms that its certificate and licence imply", a)
@@ -119,18 +119,18 @@ func TestDiscoverAndImportTwice(t *testing.T) {
 func TestForgeriesEnrolNobody(t *testing.T) {
 	w := newWorld(t)
 	victim := w.Authorities[0]
-	fakeCA := pkitest.New(t, t.TempDir(), pkitest.Options{Authorities: 1}) // the same names and codes
-	w.put("fake.pem", slices.Concat(must(os.ReadFile(fakeCA.CA.File)), must(os.ReadFile(fakeCA.Root.File))))
+	fakeCA := pkitest.New(t, t.TempDir(), pkitest.Options{AuthorityCount: 1}) // the same names and codes
+	w.put("fake.pem", slices.Concat(must(os.ReadFile(fakeCA.CA.CertificateFile)), must(os.ReadFile(fakeCA.Root.CertificateFile))))
 	fake := fakeCA.Authorities[0]
-	company := w.Issue(pkitest.Profile{Name: victim.Name + " " + victim.Code, Code: w.Code("91", 0)})
+	company := w.Issue(pkitest.Profile{Name: victim.Name + " " + victim.Code, Code: w.CreditCode("91", 0)})
 	person := w.Issue(pkitest.Profile{Name: victim.Name})
 	named := w.Issue(pkitest.Profile{Name: victim.Code + victim.Name})
 	stamper := w.Issue(pkitest.Profile{Name: "时间戳", Extensions: []string{"extendedKeyUsage=critical,timeStamping"}})
 	plainStamper := w.Issue(pkitest.Profile{Name: "无用途的时间戳"})
-	ownMaker := w.Issue(pkitest.Profile{Name: "伪造者的制章系统", Until: time.Now().AddDate(0, -18, 0)})
+	ownMaker := w.Issue(pkitest.Profile{Name: "伪造者的制章系统", NotAfter: time.Now().AddDate(0, -18, 0)})
 	w.seal("1", pkitest.Licence{Signer: fake})
-	w.seal("2", pkitest.Licence{Signer: company, Authority: victim.Code, Maker: ownMaker, Stamper: stamper})
-	w.seal("3", pkitest.Licence{Signer: company, Stamper: plainStamper})
+	w.seal("2", pkitest.Licence{Signer: company, Authority: victim.Code, SealMaker: ownMaker, Timestamper: stamper})
+	w.seal("3", pkitest.Licence{Signer: company, Timestamper: plainStamper})
 	w.seal("4", pkitest.Licence{Signer: person, Authority: victim.Code})
 	w.seal("5", pkitest.Licence{Signer: named, Authority: victim.Code})
 	w.seal("6", pkitest.Licence{Signer: w.Authorities[1], Authority: victim.Code, Type: otherType})
@@ -149,7 +149,7 @@ func TestForgeriesEnrolNobody(t *testing.T) {
 		ShouldCover: func(name string) bool { return name != "OFD.xml" },
 	}).Zip(t))
 	w.seal("another key", pkitest.Licence{Signer: &impostor, Type: otherType})
-	w.seal("too early", pkitest.Licence{Signer: victim, Type: otherType, Sealed: time.Now().AddDate(-3, 0, 0)})
+	w.seal("too early", pkitest.Licence{Signer: victim, Type: otherType, SealedAt: time.Now().AddDate(-3, 0, 0)})
 
 	survey, rows := w.discover()
 	if survey.Licences != 8 {

@@ -16,7 +16,7 @@ import (
 )
 
 func (w *world) chain(x *pkitest.Party) []byte {
-	return slices.Concat(must(os.ReadFile(w.CA.File)), must(os.ReadFile(x.File)))
+	return slices.Concat(must(os.ReadFile(w.CA.CertificateFile)), must(os.ReadFile(x.CertificateFile)))
 }
 
 func TestCertificatesThatDoNotFit(t *testing.T) {
@@ -64,7 +64,7 @@ func TestCertificatesThatDoNotFit(t *testing.T) {
 		file := w.chain(w.Issue(c.Profile))
 		i := province.ImportedAnchor{ID: "x", Name: "示例", Authority: own}
 		i.Roles = []list.Role{c.role}
-		i.Types = []string{pkitest.Type}
+		i.Types = []string{pkitest.DefaultType}
 		i.Formats = []string{"OFD"}
 		_, err := w.p.List.ImportAnchor(file, i, now())
 		if err == nil || !strings.Contains(err.Error(), c.says) || len(w.p.List.Draft.Anchors) > 0 {
@@ -85,8 +85,8 @@ func TestCertificatesThatDoNotFit(t *testing.T) {
 
 func TestRenew(t *testing.T) {
 	w := newWorld(t)
-	code := w.Code("11", 7)
-	ending := w.Issue(pkitest.Profile{Name: "示例", Code: code, Until: time.Now().AddDate(0, 0, 5)})
+	code := w.CreditCode("11", 7)
+	ending := w.Issue(pkitest.Profile{Name: "示例", Code: code, NotAfter: time.Now().AddDate(0, 0, 5)})
 	w.seal("ending", pkitest.Licence{Signer: ending})
 	_, rows := w.discover()
 	_, _, err := w.load(rows)
@@ -102,14 +102,14 @@ func TestRenew(t *testing.T) {
 	for name, x := range map[string]*pkitest.Party{
 		"the same":            ending,
 		"another authority's": w.Authorities[0],
-		"a stranger's":        w.Maker,
+		"a stranger's":        w.SealMaker,
 	} {
 		if _, err := w.p.List.RenewAnchor(id, w.chain(x), false, now()); err == nil {
 			t.Errorf("RenewAnchor(%s certificate) succeeds", name)
 		}
 	}
 
-	next := w.Issue(pkitest.Profile{Name: "示例", Code: code, From: time.Now(), Partition: 1})
+	next := w.Issue(pkitest.Profile{Name: "示例", Code: code, NotBefore: time.Now(), Partition: 1})
 	results := must(w.p.List.RenewAnchor(id, w.chain(next), false, now()+60))
 	old := find(id)
 	renewed := find(results[0].Anchor.ID)
@@ -118,7 +118,7 @@ func TestRenew(t *testing.T) {
 		renewed.Coverage != old.Coverage ||
 		renewed.Signer != old.Signer ||
 		!slices.Equal(renewed.Types, old.Types) ||
-		!slices.Equal(renewed.CRLs, []string{w.Address(1)}) ||
+		!slices.Equal(renewed.CRLs, []string{w.DistributionPoint(1)}) ||
 		renewed.Since != next.Certificate.NotBefore {
 		t.Errorf("RenewAnchor = %+v after %+v, want the same terms with the new certificate's start and partition",
 			renewed, old)

@@ -31,7 +31,7 @@ func (w *world) certify(by *pkitest.Party, template certs.Template) *pkitest.Par
 
 func TestUnusableCRLAddressesAreOmitted(t *testing.T) {
 	w := newWorld(t)
-	code := w.Code("11", 7)
+	code := w.CreditCode("11", 7)
 	usable := []string{"http://crl.example/ca.crl", "ldap://ldap.example/CN=crl1,O=%22Example%20Co.,%20Ltd.%22,C=CN"}
 	unusable := []string{
 		"ldap:///CN=CA,DC=example?certificateRevocationList",
@@ -110,7 +110,7 @@ func TestUnusableCRLAddressesAreOmitted(t *testing.T) {
 
 func TestDiscoverDemandsWhatACertificateLacks(t *testing.T) {
 	w := newWorld(t)
-	code := w.Code("11", 7)
+	code := w.CreditCode("11", 7)
 	for _, c := range []struct {
 		template   certs.Template
 		name, says string

@@ -70,7 +70,7 @@ func newWorld(t *testing.T) *world {
 	w := &world{
 		t:       t,
 		samples: t.TempDir(),
-		PKI:     pkitest.New(t, t.TempDir(), pkitest.Options{Authorities: 2, Partitions: 2, LDAP: "ldap://ca.example"}),
+		PKI:     pkitest.New(t, t.TempDir(), pkitest.Options{AuthorityCount: 2, CRLPartitionCount: 2, LDAPAddress: "ldap://ca.example"}),
 	}
 	w.p = admitted(t, w.Root.Certificate)
 	w.WriteLicences(w.samples, 1)
