@@ -57,8 +57,8 @@ func (a *changeAudit) Commit(e auditlog.Entry) error {
 // TestOldOrForgedCRLIsRefused has a province of its own, because the numbers of a CA's CRLs only rise.
 func TestOldOrForgedCRLIsRefused(t *testing.T) {
 	p := apitest.Must[*sample.Province](t)(sample.Open(t.Context(), sample.Config{
-		Dir:     filepath.Join(t.TempDir(), "data"),
-		Issuers: 2,
+		Dir:         filepath.Join(t.TempDir(), "data"),
+		IssuerCount: 2,
 	}))
 	defer p.Close()
 

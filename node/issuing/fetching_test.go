@@ -49,8 +49,8 @@ type fetching struct {
 
 func newFetching(t *testing.T) *fetching {
 	p := apitest.Must[*sample.Province](t)(sample.Open(t.Context(), sample.Config{
-		Dir:     filepath.Join(t.TempDir(), "data"),
-		Issuers: 1,
+		Dir:         filepath.Join(t.TempDir(), "data"),
+		IssuerCount: 1,
 	}))
 	t.Cleanup(func() { _ = p.Close() })
 
@@ -95,7 +95,7 @@ func (f *fetching) start(member string, allow ...string) {
 	f.front = f.world.NewServerWith(f.t, apitest.WithFeature(f.t, fetcher, host))
 	f.metrics = host.Metrics
 
-	stop := sample.Background(fetcher.Run, func() error { return nil })
+	stop := sample.RunInBackground(fetcher.Run, func() error { return nil })
 	f.t.Cleanup(func() { _ = stop() })
 }
 

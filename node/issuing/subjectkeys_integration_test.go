@@ -35,7 +35,7 @@ func TestEventsByIdentifier(t *testing.T) {
 
 	var receipt api.Receipt
 	apitest.ReadJSON(t, f.Send(k.said(strings.ToLower(apitest.LicenceID), "suspended")), &receipt)
-	if err := k.WaitHead(t.Context()); err != nil {
+	if err := k.WaitForHead(t.Context()); err != nil {
 		t.Fatal(err)
 	}
 
@@ -67,7 +67,7 @@ func TestEventsByIdentifier(t *testing.T) {
 
 	// the next version, so it supersedes under that subject too
 	apitest.ReadJSON(t, f.Send(k.said(apitest.OtherLicenceID, "revoked")), &receipt)
-	if err := k.WaitHead(t.Context()); err != nil {
+	if err := k.WaitForHead(t.Context()); err != nil {
 		t.Fatal(err)
 	}
 

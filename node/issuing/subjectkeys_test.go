@@ -45,9 +45,9 @@ type keyed struct {
 func newKeyed(t *testing.T) *keyed {
 	t.Helper()
 	p := apitest.Must[*sample.Province](t)(sample.Open(t.Context(), sample.Config{
-		Dir:        filepath.Join(t.TempDir(), "data"),
-		Issuers:    2,
-		Neighbours: []trust.Province{"440000"},
+		Dir:         filepath.Join(t.TempDir(), "data"),
+		IssuerCount: 2,
+		Neighbours:  []trust.Province{"440000"},
 	}))
 	t.Cleanup(func() {
 		if err := p.Close(); err != nil {
@@ -87,7 +87,7 @@ func (k *keyed) name(keys ...*statuslog.SubjectKey) {
 		k.t.Fatal(err)
 	}
 
-	if err := k.WaitHead(k.t.Context()); err != nil {
+	if err := k.WaitForHead(k.t.Context()); err != nil {
 		k.t.Fatal(err)
 	}
 }

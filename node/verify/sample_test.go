@@ -17,9 +17,9 @@ func TestProvince(t *testing.T) {
 	defer cancel()
 
 	p, err := sample.Open(ctx, sample.Config{
-		Dir:        t.TempDir() + "/data",
-		Issuers:    2,
-		Neighbours: []trust.Province{"330000"},
+		Dir:         t.TempDir() + "/data",
+		IssuerCount: 2,
+		Neighbours:  []trust.Province{"330000"},
 	})
 	if err != nil {
 		t.Fatal(err)
@@ -46,7 +46,7 @@ func TestProvince(t *testing.T) {
 		}
 	}
 
-	if err := p.WaitHead(ctx); err != nil {
+	if err := p.WaitForHead(ctx); err != nil {
 		t.Error(err)
 	}
 
@@ -74,7 +74,7 @@ func TestCertificateRevoked(t *testing.T) {
 	ctx, cancel := context.WithTimeout(t.Context(), 2*time.Minute)
 	defer cancel()
 
-	p, err := sample.Open(ctx, sample.Config{Dir: t.TempDir() + "/data", Issuers: 2})
+	p, err := sample.Open(ctx, sample.Config{Dir: t.TempDir() + "/data", IssuerCount: 2})
 	if err != nil {
 		t.Fatal(err)
 	}

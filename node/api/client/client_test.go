@@ -194,7 +194,7 @@ func refusals(t *testing.T, ctx context.Context, c *client.Client, tokens [2]str
 func serve(t *testing.T, ctx context.Context) (*sample.Province, *client.Client, [2]string) {
 	t.Helper()
 	dir := t.TempDir()
-	p, err := sample.Open(ctx, sample.Config{Dir: filepath.Join(dir, "data"), Issuers: 2})
+	p, err := sample.Open(ctx, sample.Config{Dir: filepath.Join(dir, "data"), IssuerCount: 2})
 	if err != nil {
 		t.Fatal(err)
 	}

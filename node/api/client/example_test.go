@@ -107,7 +107,7 @@ func startNode() exampleNode {
 	defer cancel()
 
 	dir := trusttest.Must(os.MkdirTemp("", "client"))
-	p := trusttest.Must(sample.Open(ctx, sample.Config{Dir: filepath.Join(dir, "data"), Issuers: 1}))
+	p := trusttest.Must(sample.Open(ctx, sample.Config{Dir: filepath.Join(dir, "data"), IssuerCount: 1}))
 	issuer := p.Issuers[0]
 	tokens := filepath.Join(dir, "access.yaml")
 	credential, handle := issuer.Issue()

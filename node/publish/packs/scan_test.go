@@ -19,7 +19,7 @@ import (
 )
 
 func TestAnEndInTheLogJoinsTheSetBeforeItPasses(t *testing.T) {
-	p := trusttest.Must(sample.Open(t.Context(), sample.Config{Dir: t.TempDir() + "/data", Issuers: 1}))
+	p := trusttest.Must(sample.Open(t.Context(), sample.Config{Dir: t.TempDir() + "/data", IssuerCount: 1}))
 	defer p.Close()
 
 	now := time.Now()
@@ -84,7 +84,7 @@ func TestAHistoryThatIsTooLongJoinsTheSet(t *testing.T) {
 // A device sees only the last trust list. If that names no subject key, it would not know that
 // revocations are kept under one.
 func TestAProvinceThatDroppedASubjectKeyIsOmitted(t *testing.T) {
-	p := trusttest.Must(sample.Open(t.Context(), sample.Config{Dir: t.TempDir() + "/data", Issuers: 1}))
+	p := trusttest.Must(sample.Open(t.Context(), sample.Config{Dir: t.TempDir() + "/data", IssuerCount: 1}))
 	defer p.Close()
 
 	r := p.Registry.ReadTx()

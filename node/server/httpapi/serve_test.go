@@ -373,7 +373,7 @@ func TestLists(t *testing.T) {
 
 func TestShow(t *testing.T) {
 	w := apitest.Open(t)
-	if err := w.WaitHead(t.Context()); err != nil {
+	if err := w.WaitForHead(t.Context()); err != nil {
 		t.Fatal(err)
 	}
 

@@ -67,7 +67,7 @@ func newWorld() (*World, error) {
 		return nil, err
 	}
 
-	p, err := sample.Open(ctx, sample.Config{Dir: filepath.Join(dir, "data"), Issuers: 2})
+	p, err := sample.Open(ctx, sample.Config{Dir: filepath.Join(dir, "data"), IssuerCount: 2})
 	if err != nil {
 		return nil, err
 	}

@@ -17,7 +17,7 @@ const raftHeartbeat = 50 * time.Millisecond
 // RegistryConfig returns the configuration of a single-node registry for the province Code of w.
 func RegistryConfig(dir string, w *trusttest.World) consensus.Config {
 	const address = "127.0.0.1:0" // never dialled
-	own := w.Provinces[Code]
+	localProvince := w.Provinces[Code]
 	return consensus.Config{
 		Dir:              dir,
 		NodeID:           "sample",
@@ -26,15 +26,15 @@ func RegistryConfig(dir string, w *trusttest.World) consensus.Config {
 		Members:          []consensus.Member{{ID: "sample", Address: address}},
 		LocalProvince:    Code,
 		Pin:              w.NationalLists[0].Digest,
-		HeadKeys:         []*sm2sig.PrivateKey{own.HeadKey()},
-		OperatorKey:      own.OperatorKey(),
+		HeadKeys:         []*sm2sig.PrivateKey{localProvince.HeadKey()},
+		OperatorKey:      localProvince.OperatorKey(),
 		Logger:           slog.New(slog.DiscardHandler),
 		HeartbeatTimeout: raftHeartbeat,
 	}
 }
 
 // StartRegistry runs a registry with RegistryConfig and makes it accept the national lists of w.
-// stop stops and closes it.
+// The returned function stops and closes the registry.
 func StartRegistry(
 	ctx context.Context,
 	dir string,
@@ -44,7 +44,7 @@ func StartRegistry(
 		return nil, nil, err
 	}
 
-	stop = Background(r.Run, r.Close)
+	stop = RunInBackground(r.Run, r.Close)
 	if err := retryNoLeader(ctx, func() error { return r.AcceptNational(ctx, w.RawNationalLists()) }); err != nil {
 		return nil, nil, errors.Join(err, stop())
 	}
@@ -52,9 +52,9 @@ func StartRegistry(
 	return r, stop, nil
 }
 
-// Background calls run in a goroutine. stop cancels run, waits for it, calls cleanup and returns
-// both errors. It is idempotent.
-func Background(run func(context.Context) error, cleanup func() error) (stop func() error) {
+// RunInBackground calls run in a goroutine. The returned function cancels run, waits for it, calls
+// cleanup and returns both errors. It is idempotent.
+func RunInBackground(run func(context.Context) error, cleanup func() error) (stop func() error) {
 	ctx, cancel := context.WithCancel(context.Background())
 	done := make(chan error, 1)
 	go func() { done <- run(ctx) }()

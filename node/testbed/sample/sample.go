@@ -22,12 +22,12 @@ import (
 	"github.com/hutong-project/hutong/trust/trusttest"
 )
 
-// Config describes the province. Dir and Issuers are required.
+// Config describes the province. Dir and IssuerCount are required.
 type Config struct {
-	Dir        string           // data directory; created if missing
-	Issuers    int              // 1 to 1,000
-	Neighbours []trust.Province // appear in the national list, but publish nothing
-	Policy     national.Policy  // zero means national.DefaultPolicy
+	Dir         string           // data directory; created if missing
+	IssuerCount int              // 1 to 1,000
+	Neighbours  []trust.Province // appear in the national list, but publish nothing
+	Policy      national.Policy  // zero means national.DefaultPolicy
 }
 
 // Properties of the sample province.
@@ -39,10 +39,10 @@ const (
 
 // A Province is the running sample. Its methods are safe for concurrent use.
 type Province struct {
-	Registry *consensus.Registry
-	Known    *knownkeys.Manager
-	CA       *trusttest.CA          // the provincial CA, which certifies the issuers
-	Issuers  []*trusttest.Authority // the last one is operated; the others sign their own batches
+	Registry  *consensus.Registry
+	KnownKeys *knownkeys.Manager
+	CA        *trusttest.CA          // the provincial CA, which certifies the issuers
+	Issuers   []*trusttest.Authority // the operator signs for the last issuer; the others sign their own batches
 
 	world *trusttest.World
 	close func() error
@@ -52,22 +52,22 @@ type Province struct {
 // Open creates the province. It returns once the registry has signed a head over the national list
 // and the first trust list.
 func Open(ctx context.Context, cfg Config) (*Province, error) {
-	if cfg.Issuers < 1 || cfg.Issuers > 1000 {
-		return nil, fmt.Errorf("creating a sample province: %d issuers, want 1 to 1000", cfg.Issuers)
+	if cfg.IssuerCount < 1 || cfg.IssuerCount > 1000 {
+		return nil, fmt.Errorf("creating a sample province: %d issuers, want 1 to 1000", cfg.IssuerCount)
 	}
 
 	w := newWorld(cfg)
-	r, stop, err := StartRegistry(ctx, cfg.Dir, w)
+	registry, stop, err := StartRegistry(ctx, cfg.Dir, w)
 	if err != nil {
 		return nil, err
 	}
 
-	p := &Province{Registry: r, CA: w.Provinces[Code].CA, Issuers: w.Provinces[Code].Authorities, world: w}
-	p.Known = knownkeys.New(r, knownkeys.DefaultBudget, slog.New(slog.DiscardHandler))
-	p.close = Background(p.Known.Run, stop)
-	err = p.publish(ctx, p.TrustList(1, trust.Digest{}, nil))
+	p := &Province{Registry: registry, CA: w.Provinces[Code].CA, Issuers: w.Provinces[Code].Authorities, world: w}
+	p.KnownKeys = knownkeys.New(registry, knownkeys.DefaultBudget, slog.New(slog.DiscardHandler))
+	p.close = RunInBackground(p.KnownKeys.Run, stop)
+	err = p.publishList(ctx, p.TrustList(1, trust.Digest{}, nil))
 	if err == nil {
-		err = r.Linearize(ctx)
+		err = registry.Linearize(ctx)
 	}
 
 	if err != nil {
@@ -79,20 +79,20 @@ func Open(ctx context.Context, cfg Config) (*Province, error) {
 
 func newWorld(cfg Config) *trusttest.World {
 	w := trusttest.NewWorld(trusttest.Config{Policy: cfg.Policy})
-	own := w.Admit(Code)
-	own.CA = w.Root.NewSubordinate("sample provincial CA")
-	digits := max(2, len(strconv.Itoa(cfg.Issuers))) // so that the IDs sort numerically
-	for i := 1; i <= cfg.Issuers; i++ {
-		own.AddAuthority(trusttest.AuthorityConfig{
+	localProvince := w.Admit(Code)
+	localProvince.CA = w.Root.NewSubordinate("sample provincial CA")
+	digits := max(2, len(strconv.Itoa(cfg.IssuerCount))) // so that the IDs sort numerically
+	for i := 1; i <= cfg.IssuerCount; i++ {
+		localProvince.AddAuthority(trusttest.AuthorityConfig{
 			ID:       fmt.Sprintf("issuer-%0*d", digits, i),
 			Types:    []string{CredentialType},
-			Operated: i == cfg.Issuers,
+			Operated: i == cfg.IssuerCount,
 		})
 	}
 
-	own.NewAnchors = append(own.NewAnchors, trusttest.Anchor("ca", own.Authorities[0].Code, own.CA.Certificate))
-	for _, code := range cfg.Neighbours {
-		w.Admit(code)
+	localProvince.NewAnchors = append(localProvince.NewAnchors, trusttest.Anchor("ca", localProvince.Authorities[0].Code, localProvince.CA.Certificate))
+	for _, province := range cfg.Neighbours {
+		w.Admit(province)
 	}
 
 	w.NextNational(nil)
@@ -111,39 +111,39 @@ func (p *Province) NextNational() []byte {
 // TrustList returns the envelope of a trust list with the initial anchors. previous is zero for
 // number 1. change, which may be nil, edits the list before it is signed.
 func (p *Province) TrustList(number uint64, previous trust.Digest, change func(*list.List)) []byte {
-	own := p.world.Provinces[Code]
-	l := own.DraftList()
+	localProvince := p.world.Provinces[Code]
+	l := localProvince.DraftList()
 	l.Number = number
 	l.Previous = previous
 	if change != nil {
 		change(l)
 	}
 
-	return trusttest.Must(l.Sign(own.ListKey()))
+	return trusttest.Must(l.Sign(localProvince.ListKey()))
 }
 
 // Publish publishes the next TrustList and waits until a head covers it.
 func (p *Province) Publish(ctx context.Context, change func(*list.List)) error {
 	current := p.Registry.View().Provinces[Code].List
-	return p.publish(ctx, p.TrustList(current.Number+1, current.Digest, change))
+	return p.publishList(ctx, p.TrustList(current.Number+1, current.Digest, change))
 }
 
-func (p *Province) publish(ctx context.Context, envelope []byte) error {
+func (p *Province) publishList(ctx context.Context, envelope []byte) error {
 	if err := retryNoLeader(ctx, func() error { return p.Registry.PublishList(ctx, envelope) }); err != nil {
 		return err
 	}
 
-	return p.WaitHead(ctx)
+	return p.WaitForHead(ctx)
 }
 
-// WaitHead waits until a signed head covers the current national list, trust list and log.
-func (p *Province) WaitHead(ctx context.Context) error {
+// WaitForHead waits until a signed head covers the current national list, trust list and log.
+func (p *Province) WaitForHead(ctx context.Context) error {
 	for {
 		changed := p.Registry.Changed()
 		v := p.Registry.View()
-		own := v.Provinces[Code]
-		if own != nil && own.List != nil && own.Head != nil && own.Head.TrustList.Digest == own.List.Digest &&
-			own.Head.Head.Log.Size == own.Log.Size && own.Head.NationalList.Digest == v.National.Digest {
+		localProvince := v.Provinces[Code]
+		if localProvince != nil && localProvince.List != nil && localProvince.Head != nil && localProvince.Head.TrustList.Digest == localProvince.List.Digest &&
+			localProvince.Head.Head.Log.Size == localProvince.Log.Size && localProvince.Head.NationalList.Digest == v.National.Digest {
 			return nil
 		}
 
@@ -155,10 +155,10 @@ func (p *Province) WaitHead(ctx context.Context) error {
 	}
 }
 
-// SetStatus appends one batch that gives all handles the status, effective now.
+// SetStatus appends one batch that sets the status of all the handles, effective now.
 func (p *Province) SetStatus(
 	ctx context.Context,
-	a *trusttest.Authority,
+	authority *trusttest.Authority,
 	status statuslog.Status,
 	handles ...trusttest.Handle,
 ) (consensus.Receipt, error) {
@@ -167,16 +167,16 @@ func (p *Province) SetStatus(
 		events[i] = trusttest.Event(h, status)
 	}
 
-	if a.Operated {
-		return p.Registry.AppendEvents(ctx, a.Code, events)
+	if authority.Operated {
+		return p.Registry.AppendEvents(ctx, authority.Code, events)
 	}
 
 	p.mu.Lock()
 	defer p.mu.Unlock()
 
-	receipt, err := p.Registry.AppendBatch(ctx, a.SignBatch(a.Number+1, events...))
+	receipt, err := p.Registry.AppendBatch(ctx, authority.SignBatch(authority.Number+1, events...))
 	if err == nil {
-		a.Number++
+		authority.Number++
 	}
 
 	return receipt, err

@@ -138,7 +138,7 @@ func (s *fixture) costs(ctx context.Context, d time.Duration, verdicts ...*workl
 func (s *fixture) waitTables(ctx context.Context) error {
 	next := 0
 	return nodetest.WaitUntil(ctx, "the key tables are built", func() (bool, error) {
-		k := s.Known.Stats()
+		k := s.KnownKeys.Stats()
 		if int64(k.Tables) >= min(int64(len(s.Issuers)), k.Budget/sm2sig.TableSize) {
 			return true, nil
 		}
@@ -163,10 +163,10 @@ func (r *GrowthReport) measureIssuers(ctx context.Context, s *fixture, d time.Du
 		return err
 	}
 
-	row := &IssuersRow{Issuers: len(s.Issuers), Cost: cost[0], Tables: s.Known.Stats().Tables}
+	row := &IssuersRow{Issuers: len(s.Issuers), Cost: cost[0], Tables: s.KnownKeys.Stats().Tables}
 	r.Figures.Issuers = append(r.Figures.Issuers, row)
 	if row.Tables < row.Issuers {
-		s.Known.SetBudget(int64(s.Known.Stats().KnownKeys) * sm2sig.TableSize)
+		s.KnownKeys.SetBudget(int64(s.KnownKeys.Stats().KnownKeys) * sm2sig.TableSize)
 		if cost, err = s.costs(ctx, d, onAllCores(s.good, s.verifyCode)); err == nil {
 			row.AllTables = &cost[0]
 		}

@@ -52,7 +52,7 @@ func (s *fixture) withServer(use func(*server) error) (err error) {
 	})
 
 	// All credentials are the province's own, so no record is forwarded.
-	stopRecords := sample.Background(func(ctx context.Context) error { return uses.Run(ctx, nil) }, uses.Close)
+	stopRecords := sample.RunInBackground(func(ctx context.Context) error { return uses.Run(ctx, nil) }, uses.Close)
 	shared := route.NewShared(route.Config{
 		Node:          "bench",
 		Province:      sample.Code,
@@ -66,7 +66,7 @@ func (s *fixture) withServer(use func(*server) error) (err error) {
 		Tokens: access.NewTokens(nil),
 		Logger: log,
 	})
-	wait := sample.Background(func(context.Context) error { return front.Serve(l) }, stopRecords)
+	wait := sample.RunInBackground(func(context.Context) error { return front.Serve(l) }, stopRecords)
 	defer func() {
 		ctx, cancel := context.WithTimeout(context.Background(), 5*time.Second)
 		defer cancel()

@@ -141,7 +141,7 @@ func (m *mirrorRun) startNode(ctx context.Context) (err error) {
 		}
 	}
 
-	m.stopHeads = sample.Background(
+	m.stopHeads = sample.RunInBackground(
 		func(ctx context.Context) error { return m.signHeads(ctx, m.interval) },
 		func() error { return nil },
 	)
