@@ -1,4 +1,4 @@
-// Package scenarios has only tests. They start whole nodes and mirrors, mostly with package
-// nodetest, and observe them from outside. Tests that need the private names of package node stay
-// there.
+// Package scenarios contains only tests. They start complete nodes and mirrors, mostly with package
+// nodetest, and observe them from outside. Tests that need the unexported names of package node
+// stay in that package.
 package scenarios
