@@ -88,10 +88,10 @@ type journey struct {
 }
 
 func newJourney(t *testing.T, authorities int) *journey {
-	j := &journey{stage: newStage(t), directory: servers.ForTest(t, servers.StartLDAP)}
+	j := &journey{stage: newStage(t), directory: servers.StartForTest(t, servers.StartLDAP)}
 	j.databases = [...]*servers.Database{
-		servers.ForTest(t, servers.StartPostgreSQL),
-		servers.ForTest(t, servers.StartMariaDB),
+		servers.StartForTest(t, servers.StartPostgreSQL),
+		servers.StartForTest(t, servers.StartMariaDB),
 	}
 	j.pki = pkitest.New(t, t.TempDir(), pkitest.Options{
 		AuthorityCount:    authorities,

@@ -39,7 +39,7 @@ func TestMirrorsShareTheCache(t *testing.T) {
 	var all []*nodetest.Node
 	for i := range mirrors {
 		m := trusttest.Must(f.StartMirror(fmt.Sprint("mirror-", i), func(m *nodetest.Node) {
-			m.Config.Mirror.CAFile = nginx.Certificate
+			m.Config.Mirror.CAFile = nginx.CertificateFile
 		}, nginx.URL))
 
 		t.Cleanup(func() { _ = m.Stop() })
@@ -62,7 +62,7 @@ func TestMirrorsShareTheCache(t *testing.T) {
 		}
 	}
 
-	log := string(trusttest.Must(os.ReadFile(nginx.AccessLog)))
+	log := string(trusttest.Must(os.ReadFile(nginx.AccessLogFile)))
 	fromNode := map[string]int{}
 	fromCache := map[string]int{}
 	document := ""

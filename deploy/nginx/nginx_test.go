@@ -75,18 +75,18 @@ type front struct {
 }
 
 func startNginx(t *testing.T, f *nodetest.Federation, path string) front {
-	site := servers.NginxSite{File: "hutong.conf", Path: path}
+	site := servers.NginxSite{ConfigFile: "hutong.conf", Path: path}
 	for _, n := range f.Nodes() {
 		site.Nodes = append(site.Nodes, n.APIAddress())
 	}
 
-	return front{servers.ForTest(t, site.Start), t}
+	return front{servers.StartForTest(t, site.Start), t}
 }
 
 // from returns an HTTP client with a source address.
 func (f front) from(address string) *http.Client {
 	roots := x509.NewCertPool()
-	roots.AppendCertsFromPEM(trusttest.Must(os.ReadFile(f.Certificate)))
+	roots.AppendCertsFromPEM(trusttest.Must(os.ReadFile(f.CertificateFile)))
 	dialer := &net.Dialer{LocalAddr: &net.TCPAddr{IP: net.ParseIP(address)}}
 	transport := &http.Transport{DialContext: dialer.DialContext, TLSClientConfig: &tls.Config{RootCAs: roots}}
 	f.t.Cleanup(transport.CloseIdleConnections)
@@ -268,7 +268,7 @@ func TestBehindNginx(t *testing.T) {
 
 	t.Run("batch of the command line", func(t *testing.T) {
 		cmd := exec.Command(
-			tier.HutongBinary(t), "verify", "--batch", "-", "--node", below.URL, "--cacert", below.Certificate,
+			tier.HutongBinary(t), "verify", "--batch", "-", "--node", below.URL, "--cacert", below.CertificateFile,
 		)
 		cmd.Stdin = strings.NewReader(batch)
 		cmd.Env = append(os.Environ(), "HUTONG_LANG=en")
@@ -294,7 +294,7 @@ func TestBehindNginx(t *testing.T) {
 	})
 
 	t.Run("no query in the log", func(t *testing.T) {
-		log := string(trusttest.Must(os.ReadFile(below.AccessLog)))
+		log := string(trusttest.Must(os.ReadFile(below.AccessLogFile)))
 		if !strings.Contains(log, "/v1/feed/") || strings.Contains(log, "after=") {
 			t.Errorf("the access log is\n%.2000s", log)
 		}

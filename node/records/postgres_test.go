@@ -32,7 +32,7 @@ func withDatabase(t *testing.T, server *servers.Database) suite {
 }
 
 func TestPostgreSQL(t *testing.T) {
-	server := servers.ForTest(t, servers.StartPostgreSQL)
+	server := servers.StartForTest(t, servers.StartPostgreSQL)
 	for _, tests := range []map[string]func(*testing.T, suite){forBothStores, forPostgreSQL} {
 		for name, test := range tests {
 			t.Run(name, func(t *testing.T) { test(t, withDatabase(t, server)) })

@@ -64,7 +64,7 @@ func start(t *testing.T, nodes int, interval time.Duration) *world {
 	w := &world{
 		T:            t,
 		ctx:          ctx,
-		slapd:        servers.ForTest(t, servers.StartLDAP),
+		slapd:        servers.StartForTest(t, servers.StartLDAP),
 		certificates: map[string]*certs.Certificate{},
 		licences:     map[string]string{},
 	}

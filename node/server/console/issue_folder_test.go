@@ -195,12 +195,12 @@ func TestFolder(t *testing.T) {
 		t.Run(language, func(t *testing.T) {
 			f := newFolderTest(t, language)
 			site := servers.NginxSite{
-				File:  "../../../deploy/nginx/hutong.conf",
-				Nodes: []string{f.here.APIAddress()},
-				Path:  "/hutong",
-				Port:  trusttest.Must(freeports.Allocate(1))[0],
+				ConfigFile: "../../../deploy/nginx/hutong.conf",
+				Nodes:      []string{f.here.APIAddress()},
+				Path:       "/hutong",
+				Port:       trusttest.Must(freeports.Allocate(1))[0],
 			}
-			servers.ForTest(t, site.Start)
+			servers.StartForTest(t, site.Start)
 			f.page = f.signInAt(fmt.Sprintf("https://%s:%d/hutong", browsertest.RemoteHost, site.Port), "li")
 			for _, name := range smallFolder[:6] {
 				f.savePDF("Permit "+rand.Text(), name)

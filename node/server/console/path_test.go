@@ -51,13 +51,13 @@ func TestUnderAPath(t *testing.T) {
 
 	n := f.Nodes()[0]
 	police := f.Provinces["310000"].Authorities[0]
-	nginx := servers.ForTest(
+	nginx := servers.StartForTest(
 		t,
 		servers.NginxSite{
-			File:  "../../../deploy/nginx/hutong.conf",
-			Nodes: []string{n.APIAddress()},
-			Path:  "/hutong",
-			Port:  port,
+			ConfigFile: "../../../deploy/nginx/hutong.conf",
+			Nodes:      []string{n.APIAddress()},
+			Path:       "/hutong",
+			Port:       port,
 		}.Start,
 	)
 	code, _ := police.Issue()
@@ -97,7 +97,7 @@ func TestUnderAPath(t *testing.T) {
 	open("patrol.html")
 	p.save("下载到本机")
 	p.WaitText("#installed", "没有网络也能打开")
-	log := string(trusttest.Must(os.ReadFile(nginx.AccessLog)))
+	log := string(trusttest.Must(os.ReadFile(nginx.AccessLogFile)))
 	if !strings.Contains(log, "/hutong/console/signin.html 200") || strings.Count(log, "/oidc/callback 303") != 1 {
 		t.Errorf("nginx has logged\n%s\nwant a sign-in through it", log)
 	}

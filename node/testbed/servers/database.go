@@ -13,7 +13,7 @@ const DatabasePassword = "s3cret-of-the-database"
 // A Database is a running SQL server with one empty database, in UTF-8 and in the zone +08:00.
 type Database struct {
 	Address string  // for `hutong issuer sync`: a URL with the user, the password and the database
-	DB      *sql.DB // has all rights
+	DB      *sql.DB // has all privileges
 	Port    int
 
 	server *process
@@ -25,17 +25,17 @@ func (d *Database) Exec(ctx context.Context, statements string) error {
 	return err
 }
 
-// Stop ends the server abruptly and keeps its files.
-func (d *Database) Stop() { d.server.end() }
+// Stop stops the server abruptly and keeps its files.
+func (d *Database) Stop() { d.server.terminate() }
 
 // Start starts the server again after Stop.
 func (d *Database) Start(ctx context.Context) error {
-	was := d.server.cmd
-	server, err := run(
+	prevCmd := d.server.cmd
+	server, err := startProcess(
 		ctx,
 		d.server.dir,
-		&exec.Cmd{Path: was.Path, Args: was.Args, Dir: was.Dir, SysProcAttr: was.SysProcAttr},
-		d.server.stop,
+		&exec.Cmd{Path: prevCmd.Path, Args: prevCmd.Args, Dir: prevCmd.Dir, SysProcAttr: prevCmd.SysProcAttr},
+		d.server.stopSignal,
 		d.DB.PingContext,
 	)
 	if err == nil {

@@ -14,14 +14,14 @@ import (
 	"github.com/hutong-project/hutong/consensus/transport/freeports"
 )
 
-const mariaDBUser = "CREATE DATABASE hutong;\nCREATE USER hutong@'127.0.0.1' IDENTIFIED BY '" + DatabasePassword +
+const mariaDBInitSQL = "CREATE DATABASE hutong;\nCREATE USER hutong@'127.0.0.1' IDENTIFIED BY '" + DatabasePassword +
 	"';\nGRANT ALL ON *.* TO hutong@'127.0.0.1';\n"
 
 // StartMariaDB starts MariaDB. It does not sync its files at a commit.
 func StartMariaDB(ctx context.Context) (*Database, error) {
-	install, errInstall := find("mariadb-install-db", "mariadb-server")
-	program, err := find("mariadbd", "mariadb-server")
-	if err = errors.Join(errInstall, err); err != nil {
+	installProgram, installErr := findProgram("mariadb-install-db", "mariadb-server")
+	program, err := findProgram("mariadbd", "mariadb-server")
+	if err = errors.Join(installErr, err); err != nil {
 		return nil, err
 	}
 
@@ -35,32 +35,32 @@ func StartMariaDB(ctx context.Context) (*Database, error) {
 		return nil, err
 	}
 
-	first := filepath.Join(dir, "first.sql")
-	common := []string{
+	initFile := filepath.Join(dir, "first.sql")
+	commonArgs := []string{
 		"--no-defaults", "--datadir=" + filepath.Join(dir, "data"),
 		"--tmpdir=" + dir, "--innodb-log-file-size=8M",
 		"--innodb-flush-log-at-trx-commit=0", "--skip-name-resolve",
 	}
-	create := exec.CommandContext(
+	initCmd := exec.CommandContext(
 		ctx,
-		install,
-		append(common, "--skip-test-db", "--auth-root-authentication-method=normal")...,
+		installProgram,
+		append(commonArgs, "--skip-test-db", "--auth-root-authentication-method=normal")...,
 	)
-	server := exec.Command(
+	serverCmd := exec.Command(
 		program,
 		append(
-			common,
+			commonArgs,
 			"--bind-address=127.0.0.1",
 			fmt.Sprint("--port=", ports[0]),
 			"--socket="+filepath.Join(dir, "socket"),
 			"--character-set-server=utf8mb4",
 			"--default-time-zone=+08:00",
-			"--init-file="+first,
+			"--init-file="+initFile,
 		)...,
 	)
-	err = errors.Join(os.WriteFile(first, []byte(mariaDBUser), 0o644), withoutRoot(dir, create, server))
+	err = errors.Join(os.WriteFile(initFile, []byte(mariaDBInitSQL), 0o644), dropRootPrivileges(dir, initCmd, serverCmd))
 	if err == nil {
-		err = prepare(create)
+		err = runInitCommand(initCmd)
 	}
 
 	if err != nil {
@@ -79,7 +79,7 @@ func StartMariaDB(ctx context.Context) (*Database, error) {
 		return nil, errors.Join(err, os.RemoveAll(dir))
 	}
 
-	if d.server, err = run(ctx, dir, server, os.Kill, d.DB.PingContext); err != nil {
+	if d.server, err = startProcess(ctx, dir, serverCmd, os.Kill, d.DB.PingContext); err != nil {
 		return nil, errors.Join(err, d.DB.Close())
 	}
 

@@ -18,23 +18,24 @@ import (
 
 // An NginxSite describes what nginx serves.
 type NginxSite struct {
-	File  string   // path of deploy/nginx/hutong.conf
-	Nodes []string // host:port of each
-	Path  string   // such as /hutong; empty means the root
-	Port  int      // 0 means a free one
+	ConfigFile string   // path of deploy/nginx/hutong.conf
+	Nodes      []string // host:port of each node
+	Path       string   // such as /hutong; empty means the root
+	Port       int      // 0 means any free port
 }
 
 // Nginx is Debian's nginx with the configuration that the project ships. It connects to the nodes
-// from 127.0.0.1, and its cache of files serves only that address.
+// from 127.0.0.1, and its file cache serves only that address.
 type Nginx struct {
 	*process
-	URL         string // https://127.0.0.1:PORT, with the path
-	Certificate string // PEM file, self-signed
-	AccessLog   string // file
+	URL             string // https://127.0.0.1:PORT, with the path
+	CertificateFile string // PEM, self-signed
+	AccessLogFile   string
 }
 
-// nginxMain stands in for Debian's nginx.conf. One process runs as the caller, who need not be root.
-const nginxMain = `daemon off; master_process off; pid nginx.pid; error_log stderr;
+// nginxMainConfig replaces Debian's nginx.conf. A single process runs as the calling user, who need
+// not be root.
+const nginxMainConfig = `daemon off; master_process off; pid nginx.pid; error_log stderr;
 events {}
 http {
 	access_log off;
@@ -45,12 +46,12 @@ http {
 // Start starts nginx. It changes only what an operator would: addresses, file names, the path, and
 // plain HTTP to the nodes.
 func (s NginxSite) Start(ctx context.Context) (_ *Nginx, err error) {
-	program, err := find("nginx", "nginx-light")
+	program, err := findProgram("nginx", "nginx-light")
 	if err != nil {
 		return nil, err
 	}
 
-	shipped, err := os.ReadFile(s.File)
+	shippedConfig, err := os.ReadFile(s.ConfigFile)
 	if err != nil {
 		return nil, err
 	}
@@ -71,11 +72,11 @@ func (s NginxSite) Start(ctx context.Context) (_ *Nginx, err error) {
 
 	address := fmt.Sprintf("127.0.0.1:%d", s.Port)
 	n := &Nginx{
-		URL:         "https://" + address + s.Path,
-		Certificate: filepath.Join(dir, "hutong.crt"),
-		AccessLog:   filepath.Join(dir, "hutong.log"),
+		URL:             "https://" + address + s.Path,
+		CertificateFile: filepath.Join(dir, "hutong.crt"),
+		AccessLogFile:   filepath.Join(dir, "hutong.log"),
 	}
-	site := strings.NewReplacer(
+	siteConfig := strings.NewReplacer(
 		"listen 443 ",
 		"listen "+address+" ",
 		"proxy_pass https:",
@@ -92,20 +93,20 @@ func (s NginxSite) Start(ctx context.Context) (_ *Nginx, err error) {
 		"127.0.0.1/32 ",
 		"location / {",
 		"location "+s.Path+"/ {",
-	).Replace(string(shipped))
-	site = regexp.MustCompile(
+	).Replace(string(shippedConfig))
+	siteConfig = regexp.MustCompile(
 		`(?m)(?:^ +server 10\.\S+( .*\n))+`,
-	).ReplaceAllString(site, "server "+strings.Join(s.Nodes, "${1}server ")+"${1}")
+	).ReplaceAllString(siteConfig, "server "+strings.Join(s.Nodes, "${1}server ")+"${1}")
 	err = errors.Join(
-		httpstest.Write(n.Certificate, filepath.Join(dir, "hutong.key"), "127.0.0.1"),
-		os.WriteFile(filepath.Join(dir, "hutong.conf"), []byte(site), 0o600),
-		os.WriteFile(filepath.Join(dir, "nginx.conf"), []byte(nginxMain), 0o600))
+		httpstest.Write(n.CertificateFile, filepath.Join(dir, "hutong.key"), "127.0.0.1"),
+		os.WriteFile(filepath.Join(dir, "hutong.conf"), []byte(siteConfig), 0o600),
+		os.WriteFile(filepath.Join(dir, "nginx.conf"), []byte(nginxMainConfig), 0o600))
 	if err != nil {
 		return nil, errors.Join(err, os.RemoveAll(dir))
 	}
 
 	cmd := exec.Command(program, "-p", dir, "-c", filepath.Join(dir, "nginx.conf"), "-e", "stderr")
-	n.process, err = run(ctx, dir, cmd, syscall.SIGTERM, func(ctx context.Context) error {
+	n.process, err = startProcess(ctx, dir, cmd, syscall.SIGTERM, func(ctx context.Context) error {
 		conn, err := new(net.Dialer).DialContext(ctx, "tcp", address)
 		if err != nil {
 			return err

@@ -25,12 +25,12 @@ func (d *Database) Pause(ctx context.Context) (resume func(), _ error) {
 		return nil, err
 	}
 
-	send := func(signal syscall.Signal) {
+	signalAll := func(signal syscall.Signal) {
 		for _, pid := range pids {
-			_ = syscall.Kill(pid, signal) // a connection may have ended
+			_ = syscall.Kill(pid, signal) // a connection may have been closed
 		}
 	}
 
-	send(syscall.SIGSTOP)
-	return func() { send(syscall.SIGCONT) }, nil
+	signalAll(syscall.SIGSTOP)
+	return func() { signalAll(syscall.SIGCONT) }, nil
 }

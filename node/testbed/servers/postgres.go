@@ -18,7 +18,7 @@ import (
 
 // StartPostgreSQL starts PostgreSQL. It does not sync its files.
 func StartPostgreSQL(ctx context.Context) (*Database, error) {
-	initdb, err := find("initdb", "postgresql", "/usr/lib/postgresql/*/bin")
+	initdb, err := findProgram("initdb", "postgresql", "/usr/lib/postgresql/*/bin")
 	if err != nil {
 		return nil, err
 	}
@@ -33,20 +33,20 @@ func StartPostgreSQL(ctx context.Context) (*Database, error) {
 		return nil, err
 	}
 
-	data := filepath.Join(dir, "data")
-	password := filepath.Join(dir, "password")
-	create := exec.CommandContext(
-		ctx, initdb, "-D", data, "-U", "hutong", "-E", "UTF8", "--no-locale", "--no-sync", "-A", "scram-sha-256",
-		"--pwfile", password,
+	dataDir := filepath.Join(dir, "data")
+	passwordFile := filepath.Join(dir, "password")
+	initCmd := exec.CommandContext(
+		ctx, initdb, "-D", dataDir, "-U", "hutong", "-E", "UTF8", "--no-locale", "--no-sync", "-A", "scram-sha-256",
+		"--pwfile", passwordFile,
 	)
-	server := exec.Command(
-		filepath.Join(filepath.Dir(initdb), "postgres"), "-D", data, "-h", "127.0.0.1",
+	serverCmd := exec.Command(
+		filepath.Join(filepath.Dir(initdb), "postgres"), "-D", dataDir, "-h", "127.0.0.1",
 		"-p", strconv.Itoa(ports[0]), "-k", "", "-F", "-c", "TimeZone=Asia/Shanghai", "-c", "wal_level=minimal",
 		"-c", "max_wal_senders=0",
 	)
-	err = errors.Join(os.WriteFile(password, []byte(DatabasePassword), 0o644), withoutRoot(dir, create, server))
+	err = errors.Join(os.WriteFile(passwordFile, []byte(DatabasePassword), 0o644), dropRootPrivileges(dir, initCmd, serverCmd))
 	if err == nil {
-		err = prepare(create)
+		err = runInitCommand(initCmd)
 	}
 
 	if err != nil {
@@ -61,15 +61,15 @@ func StartPostgreSQL(ctx context.Context) (*Database, error) {
 		return nil, errors.Join(err, os.RemoveAll(dir))
 	}
 
-	if d.server, err = run(ctx, dir, server, syscall.SIGQUIT, d.DB.PingContext); err != nil {
+	if d.server, err = startProcess(ctx, dir, serverCmd, syscall.SIGQUIT, d.DB.PingContext); err != nil {
 		return nil, errors.Join(err, d.DB.Close())
 	}
 
 	return d, nil
 }
 
-// prepare runs the command that creates a server's files.
-func prepare(cmd *exec.Cmd) error {
+// runInitCommand runs the command that creates a server's files.
+func runInitCommand(cmd *exec.Cmd) error {
 	if output, err := cmd.CombinedOutput(); err != nil {
 		return fmt.Errorf("running %s: %w\n%s", filepath.Base(cmd.Path), err, output)
 	}

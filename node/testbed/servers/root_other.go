@@ -4,5 +4,5 @@ package servers
 
 import "os/exec"
 
-// withoutRoot does nothing on a system without root.
-func withoutRoot(string, ...*exec.Cmd) error { return nil }
+// dropRootPrivileges does nothing on a system without root.
+func dropRootPrivileges(string, ...*exec.Cmd) error { return nil }

@@ -8,9 +8,9 @@ import (
 	"syscall"
 )
 
-// withoutRoot gives dir to the user nobody and has the commands run as that user, if this process
-// is root. Databases refuse root.
-func withoutRoot(dir string, commands ...*exec.Cmd) error {
+// dropRootPrivileges makes the user nobody own dir and run the commands, if this process runs as
+// root. Databases refuse to run as root.
+func dropRootPrivileges(dir string, commands ...*exec.Cmd) error {
 	const nobody = 65534
 	if os.Geteuid() != 0 {
 		return nil

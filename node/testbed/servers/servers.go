@@ -1,6 +1,6 @@
-// Package servers starts the programs that a province already runs, so that tests meet the real
-// ones: Debian's OpenLDAP, PostgreSQL, MariaDB and nginx. Each listens on a free port of 127.0.0.1
-// and keeps its files in a temporary directory, which Close removes.
+// Package servers starts the programs that a province already runs, so that tests run against the
+// real software: Debian's OpenLDAP, PostgreSQL, MariaDB and nginx. Each listens on a free port of
+// 127.0.0.1 and keeps its files in a temporary directory, which Close removes.
 package servers
 
 import (
@@ -19,11 +19,11 @@ import (
 // ErrNotInstalled is returned when a server's program is not on this machine.
 var ErrNotInstalled = errors.New("not installed")
 
-// ForTest starts a server for the length of a test. If the server is not installed, it calls
-// tier.Lacks.
-func ForTest[S interface{ Close() error }](t testing.TB, start func(context.Context) (S, error)) S {
+// StartForTest starts a server for the duration of a test. If the server is not installed, it calls
+// tier.SkipOrFail.
+func StartForTest[S interface{ Close() error }](t testing.TB, start func(context.Context) (S, error)) S {
 	t.Helper()
-	s, err := start(t.Context())
+	server, err := start(t.Context())
 	if errors.Is(err, ErrNotInstalled) {
 		tier.SkipOrFail(t, err.Error())
 	}
@@ -33,16 +33,17 @@ func ForTest[S interface{ Close() error }](t testing.TB, start func(context.Cont
 	}
 
 	t.Cleanup(func() {
-		if err := s.Close(); err != nil {
+		if err := server.Close(); err != nil {
 			t.Error(err)
 		}
 	})
 
-	return s
+	return server
 }
 
-// find returns the path of a program, from PATH or else from the directories that match a pattern.
-func find(program, debianPackage string, patterns ...string) (string, error) {
+// findProgram returns the path of a program, from PATH or else from the directories that match a
+// pattern.
+func findProgram(program, debianPackage string, patterns ...string) (string, error) {
 	if path, err := exec.LookPath(program); err == nil {
 		return path, nil
 	}
@@ -58,71 +59,71 @@ func find(program, debianPackage string, patterns ...string) (string, error) {
 
 // A process is a running server.
 type process struct {
-	dir   string
-	cmd   *exec.Cmd
-	stop  os.Signal // asks the server to end at once
-	ended chan struct{}
+	dir        string
+	cmd        *exec.Cmd
+	stopSignal os.Signal // asks the server to exit immediately
+	exited     chan struct{}
 }
 
-// run starts cmd, which must stay in the foreground, and waits until ready succeeds. The process
-// owns dir, also if run fails.
-func run(
+// startProcess starts cmd, which must stay in the foreground, and waits until checkReady succeeds.
+// It takes ownership of dir even if it fails.
+func startProcess(
 	ctx context.Context,
 	dir string,
 	cmd *exec.Cmd,
-	stop os.Signal,
-	ready func(context.Context) error,
+	stopSignal os.Signal,
+	checkReady func(context.Context) error,
 ) (*process, error) {
-	log, err := os.Create(filepath.Join(dir, "output.log"))
+	logFile, err := os.Create(filepath.Join(dir, "output.log"))
 	if err != nil {
 		return nil, errors.Join(err, os.RemoveAll(dir))
 	}
-	defer log.Close()
+	defer logFile.Close()
 
-	cmd.Stdout = log
-	cmd.Stderr = log
+	cmd.Stdout = logFile
+	cmd.Stderr = logFile
 	if err := cmd.Start(); err != nil {
 		return nil, errors.Join(err, os.RemoveAll(dir))
 	}
 
-	p := &process{dir: dir, cmd: cmd, stop: stop, ended: make(chan struct{})}
+	p := &process{dir: dir, cmd: cmd, stopSignal: stopSignal, exited: make(chan struct{})}
 	go func() {
-		_ = cmd.Wait() // a server that ends is reported by ready
-		close(p.ended)
+		_ = cmd.Wait() // if the server exits, checkReady reports the error
+		close(p.exited)
 	}()
 
 	ctx, cancel := context.WithTimeout(ctx, 2*time.Minute)
 	defer cancel()
 
 	for {
-		if err = ready(ctx); err == nil {
+		if err = checkReady(ctx); err == nil {
 			return p, nil
 		}
 
 		select {
 		case <-time.After(50 * time.Millisecond):
 			continue
-		case <-p.ended:
+		case <-p.exited:
 		case <-ctx.Done():
 		}
 
-		output, _ := os.ReadFile(log.Name())
+		output, _ := os.ReadFile(logFile.Name())
 		return nil, errors.Join(fmt.Errorf("starting %s: %w\n%s", filepath.Base(cmd.Path), err, output), p.Close())
 	}
 }
 
 // Close stops the server and removes its files.
 func (p *process) Close() error {
-	p.end()
+	p.terminate()
 	return os.RemoveAll(p.dir)
 }
 
-func (p *process) end() {
-	_ = p.cmd.Process.Signal(p.stop) // it may have ended already
+func (p *process) terminate() {
+	_ = p.cmd.Process.Signal(p.stopSignal) // the process may have exited already
 	select {
-	case <-p.ended:
+	case <-p.exited:
 	case <-time.After(10 * time.Second):
 		_ = p.cmd.Process.Kill()
-		<-p.ended
+		<-p.exited
 	}
 }

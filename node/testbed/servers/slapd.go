@@ -15,7 +15,7 @@ import (
 	"github.com/go-ldap/ldap/v3"
 )
 
-// The directory's one tree and its administrator. Anybody may read.
+// The directory's only tree and its administrator. Anyone may read the tree.
 const (
 	ldapSuffix   = "c=cn"
 	ldapAdmin    = "cn=admin," + ldapSuffix
@@ -43,18 +43,18 @@ type LDAP struct {
 
 // StartLDAP starts slapd with an empty tree.
 func StartLDAP(ctx context.Context) (*LDAP, error) {
-	program, err := find("slapd", "slapd")
+	program, err := findProgram("slapd", "slapd")
 	if err != nil {
 		return nil, err
 	}
 
-	free, err := net.Listen("tcp", "127.0.0.1:0")
+	listener, err := net.Listen("tcp", "127.0.0.1:0")
 	if err != nil {
 		return nil, err
 	}
 
-	s := &LDAP{Address: free.Addr().String()}
-	if err := free.Close(); err != nil {
+	s := &LDAP{Address: listener.Addr().String()}
+	if err := listener.Close(); err != nil {
 		return nil, err
 	}
 
@@ -63,14 +63,14 @@ func StartLDAP(ctx context.Context) (*LDAP, error) {
 		return nil, err
 	}
 
-	conf := filepath.Join(dir, "slapd.conf")
-	if err := os.WriteFile(conf, fmt.Appendf(nil, slapdConf, dir), 0o600); err != nil {
+	configFile := filepath.Join(dir, "slapd.conf")
+	if err := os.WriteFile(configFile, fmt.Appendf(nil, slapdConf, dir), 0o600); err != nil {
 		return nil, errors.Join(err, os.RemoveAll(dir))
 	}
 
-	cmd := exec.Command(program, "-d", "0", "-f", conf, "-h", "ldap://"+s.Address) // -d keeps it in the foreground
-	s.process, err = run(ctx, dir, cmd, syscall.SIGTERM, func(context.Context) error {
-		return s.put(ldapSuffix, "", nil)
+	cmd := exec.Command(program, "-d", "0", "-f", configFile, "-h", "ldap://"+s.Address) // -d keeps it in the foreground
+	s.process, err = startProcess(ctx, dir, cmd, syscall.SIGTERM, func(context.Context) error {
+		return s.putAttribute(ldapSuffix, "", nil)
 	})
 	if err != nil {
 		return nil, err
@@ -79,25 +79,25 @@ func StartLDAP(ctx context.Context) (*LDAP, error) {
 	return s, nil
 }
 
-// URL returns the address of the CRL at an entry, as a certificate names it.
-func (s *LDAP) URL(dn string) string {
-	return "ldap://" + s.Address + "/" + dn + "?certificateRevocationList;binary"
+// URL returns the address of the CRL at an entry, in the form that a certificate uses.
+func (l *LDAP) URL(dn string) string {
+	return "ldap://" + l.Address + "/" + dn + "?certificateRevocationList;binary"
 }
 
-// PutCRL publishes a CRL (DER) at an entry such as cn=crl1,ou=crl,o=Some CA,c=cn, in place of the
-// last one. It creates the entry and those above it. Their names may have the types cn, ou, o, l
-// and st, and no commas in their values.
-func (s *LDAP) PutCRL(dn string, der []byte) error {
-	return s.put(dn, "certificateRevocationList;binary", []string{string(der)})
+// PutCRL publishes a CRL (DER) at an entry such as cn=crl1,ou=crl,o=Some CA,c=cn, replacing the
+// previous CRL. It creates the entry and those above it. Their names may have the types cn, ou, o,
+// l and st, and no commas in their values.
+func (l *LDAP) PutCRL(dn string, der []byte) error {
+	return l.putAttribute(dn, "certificateRevocationList;binary", []string{string(der)})
 }
 
 // PutDeltaCRL is PutCRL for the entry's delta CRL.
-func (s *LDAP) PutDeltaCRL(dn string, der []byte) error {
-	return s.put(dn, "deltaRevocationList;binary", []string{string(der)})
+func (l *LDAP) PutDeltaCRL(dn string, der []byte) error {
+	return l.putAttribute(dn, "deltaRevocationList;binary", []string{string(der)})
 }
 
 // PutReferral makes a new entry refer to the LDAP URL of another server.
-func (s *LDAP) PutReferral(dn, url string) error { return s.put(dn, "ref", []string{url}) }
+func (l *LDAP) PutReferral(dn, url string) error { return l.putAttribute(dn, "ref", []string{url}) }
 
 var ldapClasses = map[string]string{
 	"c":  "country",
@@ -108,9 +108,10 @@ var ldapClasses = map[string]string{
 	"cn": "device",
 }
 
-// put creates the missing entries down to dn, and sets an attribute of the last unless it is empty.
-func (s *LDAP) put(dn, attribute string, values []string) error {
-	conn, err := ldap.DialURL("ldap://" + s.Address)
+// putAttribute creates the missing entries down to dn. Unless attribute is empty, it also sets that
+// attribute on the entry dn.
+func (l *LDAP) putAttribute(dn, attribute string, values []string) error {
+	conn, err := ldap.DialURL("ldap://" + l.Address)
 	if err != nil {
 		return err
 	}
@@ -123,19 +124,19 @@ func (s *LDAP) put(dn, attribute string, values []string) error {
 	parts := strings.Split(dn, ",")
 	for i, part := range slices.Backward(parts) {
 		kind, _, _ := strings.Cut(part, "=")
-		add := ldap.NewAddRequest(strings.Join(parts[i:], ","), nil)
+		addRequest := ldap.NewAddRequest(strings.Join(parts[i:], ","), nil)
 		class := ldapClasses[strings.ToLower(strings.TrimSpace(kind))]
 		if i == 0 && attribute == "ref" {
 			class = "referral"
 		}
 
-		add.Attribute("objectClass", []string{class, "extensibleObject"})
+		addRequest.Attribute("objectClass", []string{class, "extensibleObject"})
 		if i == 0 && attribute != "" {
-			add.Attribute(attribute, values)
+			addRequest.Attribute(attribute, values)
 		}
 
-		if err = conn.Add(add); err != nil && !ldap.IsErrorWithCode(err, ldap.LDAPResultEntryAlreadyExists) {
-			return fmt.Errorf("adding %s: %w", add.DN, err)
+		if err = conn.Add(addRequest); err != nil && !ldap.IsErrorWithCode(err, ldap.LDAPResultEntryAlreadyExists) {
+			return fmt.Errorf("adding %s: %w", addRequest.DN, err)
 		}
 	}
 
@@ -143,7 +144,7 @@ func (s *LDAP) put(dn, attribute string, values []string) error {
 		return nil
 	}
 
-	change := ldap.NewModifyRequest(dn, nil)
-	change.Replace(attribute, values)
-	return conn.Modify(change)
+	modifyRequest := ldap.NewModifyRequest(dn, nil)
+	modifyRequest.Replace(attribute, values)
+	return conn.Modify(modifyRequest)
 }

@@ -30,7 +30,7 @@ func TestDatabases(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
-			db := servers.ForTest(t, start)
+			db := servers.StartForTest(t, start)
 			w := newWorld(t, exampleRate, 0)
 			for name, test := range map[string]func(*office){
 				"following":              following,

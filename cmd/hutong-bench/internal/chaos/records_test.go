@@ -61,7 +61,7 @@ func TestRecords(t *testing.T) {
 			}
 			address := ""
 			if store == "postgres" {
-				database = servers.ForTest(t, servers.StartPostgreSQL)
+				database = servers.StartForTest(t, servers.StartPostgreSQL)
 				passfile := filepath.Join(t.TempDir(), "pgpass") // published settings must not contain the password
 				if err := os.WriteFile(passfile, []byte("*:*:*:*:"+servers.DatabasePassword), 0o600); err != nil {
 					t.Fatal(err)
