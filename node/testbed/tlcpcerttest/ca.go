@@ -38,7 +38,7 @@ func New(t testing.TB) *CA {
 	return ca
 }
 
-// Issue writes a pair with new keys.
+// Issue writes a certificate pair with new keys.
 func (ca *CA) Issue(t testing.TB, s tlcpcert.Subject) tlcpcert.Paths {
 	t.Helper()
 	p := tlcpcert.PathsFor(filepath.Join(t.TempDir(), "pair.pem"), ca.File)
@@ -49,26 +49,27 @@ func (ca *CA) Issue(t testing.TB, s tlcpcert.Subject) tlcpcert.Paths {
 	return p
 }
 
-// Open issues a pair and opens it.
+// Open issues a certificate pair and opens it.
 func (ca *CA) Open(t testing.TB, s tlcpcert.Subject) *tlcpcert.Files {
 	t.Helper()
 	return trusttest.Must(tlcpcert.Open(tlcpcert.Config{Paths: ca.Issue(t, s), LoadKey: LoadKey}))
 }
 
-// Write writes a pair with new keys to the new files of p. It ignores p.CA.
+// Write writes a certificate pair with new keys to the paths in p, which must be new files. It
+// ignores p.CA.
 func Write(ca *tlcpcert.Authority, s tlcpcert.Subject, p tlcpcert.Paths) error {
-	sign := trusttest.Must(sm2sig.Generate(nil))
-	encrypt := trusttest.Must(sm2sig.Generate(nil))
+	signKey := trusttest.Must(sm2sig.Generate(nil))
+	encryptKey := trusttest.Must(sm2sig.Generate(nil))
 	protector := keyfile.WithPassphrase(Passphrase)
 	protector.Rounds = 1 // the real number would take most of a test's time
 	return errors.Join(
-		keyfile.Write(p.Certificate, trusttest.Must(ca.Issue(s, sign.Public(), encrypt.Public(), time.Now()))),
-		keyfile.SaveSM2(p.SignKey, keyclient.RoleTLCPSign, sign, protector),
-		keyfile.SaveSM2(p.EncryptKey, keyclient.RoleTLCPEncrypt, encrypt, protector),
+		keyfile.Write(p.Certificate, trusttest.Must(ca.Issue(s, signKey.Public(), encryptKey.Public(), time.Now()))),
+		keyfile.SaveSM2(p.SignKey, keyclient.RoleTLCPSign, signKey, protector),
+		keyfile.SaveSM2(p.EncryptKey, keyclient.RoleTLCPEncrypt, encryptKey, protector),
 	)
 }
 
-// LoadKey opens a key of this package.
+// LoadKey loads a key that this package has written.
 func LoadKey(path string) (*sm2sig.PrivateKey, error) {
 	return keyfile.LoadSM2(path, keyfile.WithPassphrase(Passphrase))
 }
