@@ -238,15 +238,15 @@ func (w *world) pass(a *authority, dir string) {
 		t.read[l] = append(t.read[l], row)
 	}
 
-	out, err := c.Pass(ctx)
+	out, err := c.RunPass(ctx)
 	if h := out.Hold; err == nil && h != nil && (h.Replaces || h.LacksTypes) {
 		check(connector.Confirm(dir, h.Code))
-		out, err = c.Pass(ctx)
+		out, err = c.RunPass(ctx)
 	}
 
 	w.notef("the connector of %s at %s: %+v, %v", a.ID, n.name, out, err)
 	switch {
-	case errors.Is(err, connector.ErrUnmapped):
+	case errors.Is(err, connector.ErrUnmappedStatus):
 		w.outcomes.add("operations", "pass of a connector", "refused")
 		for l, row := range t.rows {
 			if row.Status == "gibberish" { // or no pass would ever succeed

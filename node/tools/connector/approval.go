@@ -18,16 +18,16 @@ import (
 // leavesWronglyValid reports whether a licence could wrongly pass under the next heartbeat as long
 // as the item is not in the log. That is never true of a first affirmation, a renewal or a
 // reinstatement.
-func (o *outbox) leavesWronglyValid(it *item, now trust.Time) bool {
-	e := &it.event
+func (o *outbox) leavesWronglyValid(item *outboxItem, now trust.Time) bool {
+	e := &item.event
 	current := new(o.view.historyOf(e.Kind, e.Subject)).state().ApplyExpiry(now)
 	isFirstAffirmation := e.Kind == statuslog.KindAffirmation && current.Entry == nil
-	if it.hasInterimStatus || isFirstAffirmation || current.Status != statuslog.StatusValid {
+	if item.hasInterimStatus || isFirstAffirmation || current.Status != statuslog.StatusValid {
 		return false
 	}
 
 	heartbeatOverdueAt := now + trust.Time(o.authority.Interval)
-	expiresSooner := ended(e.Expires, heartbeatOverdueAt) && e.Expires < cmp.Or(current.Expires, statuslog.NoExpiry)
+	expiresSooner := hasExpired(e.Expires, heartbeatOverdueAt) && e.Expires < cmp.Or(current.Expires, statuslog.NoExpiry)
 	addsLink := e.Licence != nil // until then, the licence's status does not reach the file
 	return e.Status != statuslog.StatusValid || expiresSooner || addsLink
 }
@@ -38,23 +38,23 @@ func (o *outbox) leavesWronglyValid(it *item, now trust.Time) bool {
 //
 // These events count towards the daily allowance. If the node refuses them for that reason, the
 // licences stay valid, and the heartbeat is withheld instead.
-func (o *outbox) sendInterimStatuses(ctx context.Context, items []item) error {
+func (o *outbox) sendInterimStatuses(ctx context.Context, items []outboxItem) error {
 	now := trust.TimeOf(time.Now())
-	code := codeInLog(sourceStatusCode(Unapproved.String()), o.cfg.Name)
+	code := codeInLog(sourceStatusCode(ProblemUnapproved.String()), o.cfg.SourceName)
 
-	var interimItems []item
-	var coveredItems []*item
+	var interimItems []outboxItem
+	var coveredItems []*outboxItem
 	for i := range items {
-		it := &items[i]
-		if !it.event.Status.IsFinal() || !o.leavesWronglyValid(it, now) {
+		item := &items[i]
+		if !item.event.Status.IsFinal() || !o.leavesWronglyValid(item, now) {
 			continue
 		}
 
-		h := o.view.historyOf(it.event.Kind, it.event.Subject)
-		e, problem := eventFor(&row{key: it.row.key, status: statuslog.StatusOther, word: code}, h, h.state(), now)
-		if problem != HistoryFull {
-			interimItems = append(interimItems, item{event: *e, row: it.row})
-			coveredItems = append(coveredItems, it)
+		h := o.view.historyOf(item.event.Kind, item.event.Subject)
+		e, problem := eventFor(&row{key: item.row.key, status: statuslog.StatusOther, sourceStatus: code}, h, h.state(), now)
+		if problem != ProblemHistoryFull {
+			interimItems = append(interimItems, outboxItem{event: *e, row: item.row})
+			coveredItems = append(coveredItems, item)
 		}
 	}
 
@@ -62,16 +62,16 @@ func (o *outbox) sendInterimStatuses(ctx context.Context, items []item) error {
 		return o.view.err
 	}
 
-	err := o.append(ctx, interimItems)
-	if hasCode(err, state.ApprovalRequired) {
+	err := o.appendBatch(ctx, interimItems)
+	if hasProblemCode(err, state.ApprovalRequired) {
 		return nil
 	} else if err != nil {
 		return err
 	}
 
-	for _, it := range coveredItems {
-		it.hasInterimStatus = true
-		it.row.batch = o.number // so that a corrected row may lift the status; see mayReplace
+	for _, item := range coveredItems {
+		item.hasInterimStatus = true
+		item.row.lastAgreedBatch = o.lastBatchNumber // so that a corrected row may lift the status; see checkReplacement
 	}
 
 	return nil

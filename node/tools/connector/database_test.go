@@ -79,11 +79,11 @@ func TestDatabases(t *testing.T) {
 
 func following(o *office) {
 	o.set("吊销", "n = 0")
-	o.cfg.Poll = time.Hour // no comparison follows the first
+	o.cfg.PollInterval = time.Hour // no comparison follows the first
 	c, done := o.open()
 	pass := func(sent int) {
 		o.Helper()
-		if out := must(c.Pass(o.Context())); out.Sent != sent {
+		if out := must(c.RunPass(o.Context())); out.Sent != sent {
 			o.Fatalf("Pass() = %+v, want %d sent so far", out, sent)
 		}
 	}
@@ -105,7 +105,7 @@ func following(o *office) {
 	o.want("revoked valid suspended - -")
 	done()
 
-	o.cfg.Compare = time.Nanosecond
+	o.cfg.CompareInterval = time.Nanosecond
 	o.once(2, false)
 	c, done = o.open()
 	defer done()
@@ -139,7 +139,7 @@ func badRows(o *office) {
 	o.wantReport("no-licence", "odd-identifier", "other-authority", "twice", "unknown-status")
 	o.once(0, false)
 
-	o.cfg.Words["挂起"] = 2
+	o.cfg.StatusByWord["挂起"] = 2
 	o.set("正常", "n = 1")
 	o.sql(
 		"DELETE FROM $T WHERE n = 102 OR n < 0; UPDATE $T SET id = CONCAT('verbatim:', id) WHERE zt = '吊销' AND n = 2",
@@ -180,22 +180,22 @@ func firstLoad(o *office) {
 	}
 
 	o.database.Query = "SELECT id AS identifier, id AS status FROM " + o.table
-	if _, err := o.try(); !errors.Is(err, connector.ErrUnmapped) || strings.Contains(err.Error(), "1.2.156") {
-		o.Errorf("Pass() with the wrong column = %v, want %v and none of its values", err, connector.ErrUnmapped)
+	if _, err := o.try(); !errors.Is(err, connector.ErrUnmappedStatus) || strings.Contains(err.Error(), "1.2.156") {
+		o.Errorf("Pass() with the wrong column = %v, want %v and none of its values", err, connector.ErrUnmappedStatus)
 	}
 
 	o.database.Query = right
 	o.set("吊销", "n = 0")
 	o.set("暂停", "n = 1")
 	_, err := o.try()
-	if !errors.Is(err, connector.ErrUnmapped) ||
+	if !errors.Is(err, connector.ErrUnmappedStatus) ||
 		!strings.Contains(err.Error(), `"暂停"`) ||
 		len(o.events()) > 0 ||
 		!o.profile().Overdue {
 		o.Fatalf("Pass() with a word that is not mapped = %v, want an error that names it, and nothing sent", err)
 	}
 
-	o.cfg.Words["暂停"] = statuslog.StatusSuspended
+	o.cfg.StatusByWord["暂停"] = statuslog.StatusSuspended
 	o.once(2, false)
 	if o.profile().Overdue {
 		o.Error("no issuer heartbeat after the right query")
@@ -205,7 +205,7 @@ func firstLoad(o *office) {
 }
 
 func massChanges(o *office) {
-	o.cfg.Compare = time.Nanosecond
+	o.cfg.CompareInterval = time.Nanosecond
 	c, done := o.open()
 	defer done()
 

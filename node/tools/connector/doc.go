@@ -13,8 +13,8 @@
 // therefore make it easy to end a licence's validity and hard to restore it. Any status other than
 // valid is called adverse, and to lift one is to make the licence valid again.
 //   - A row that is missing, contradictory or unreadable gives its licence the adverse status
-//     "other" (see decide).
-//   - A row lifts a suspension only if it became valid after the suspension (see mayReplace).
+//     "other" (see decideEvent).
+//   - A row lifts a suspension only if it became valid after the suspension (see checkReplacement).
 //   - A final status, such as revoked, is never lifted.
 //   - A missing expiry date never means permanent.
 //   - An unusually large change is held until a person confirms it (see limitChanges).

@@ -28,15 +28,15 @@ func spellings(o *office) {
 	twin(1, "暂扣")
 	o.set("暂扣", "n IN (1, 2, 4)")
 	o.sql("UPDATE $T SET changed = %s", unknownTime)
-	o.cfg.Poll = time.Hour // no comparison follows the first
+	o.cfg.PollInterval = time.Hour // no comparison follows the first
 	c, done := o.open()
-	must(c.Pass(o.Context()))
+	must(c.RunPass(o.Context()))
 	twin(2, "正常")
 	twin(3, "暂扣")
-	must(c.Pass(o.Context()))
+	must(c.RunPass(o.Context()))
 	o.sql("UPDATE $T SET changed = %s WHERE n = 503", unknownTime) // as if a minute had passed
 	o.set("正常", "n IN (0, 1, 3, 4)")
-	must(c.Pass(o.Context()))
+	must(c.RunPass(o.Context()))
 	o.want("other suspended suspended suspended valid")
 	done()
 
@@ -82,15 +82,15 @@ func timeOfHeartbeat(o *office) {
 	defer db.Close()
 
 	compared := time.Now().Add(-10 * time.Minute)
-	o.cfg.Poll = time.Hour
-	o.cfg.Compare = time.Hour
+	o.cfg.PollInterval = time.Hour
+	o.cfg.CompareInterval = time.Hour
 	o.cfg.Source = comparedAt{db, compared}
 	c, done := o.open()
 	defer done()
 
-	must(c.Pass(o.Context()))
+	must(c.RunPass(o.Context()))
 	o.sql("UPDATE $T SET zt = '吊销' WHERE n = 0")
-	must(c.Pass(o.Context()))
+	must(c.RunPass(o.Context()))
 	if got := o.profile().AsOf; got != trust.TimeOf(compared) {
 		o.Errorf("the heartbeat has the time %s, want that of the comparison, %s", got, compared)
 	}

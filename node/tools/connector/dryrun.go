@@ -7,18 +7,18 @@ import (
 	"path/filepath"
 )
 
-// A dry run makes an ordinary pass on a copy of the state, and lists the events in place of sending
+// A dry run makes an ordinary pass on a copy of the state, and lists the events instead of sending
 // them.
 
-// useCopy makes c work on a checkpoint of its state. The original stays open, so that its lock also
-// covers the copy.
-func (c *Connector) useCopy() error {
-	dir := filepath.Join(c.cfg.Dir, Temporary+"dry-run")
+// switchToStateCopy makes c work on a checkpoint of its state. The original stays open, so that its
+// lock also covers the copy.
+func (c *Connector) switchToStateCopy() error {
+	dir := filepath.Join(c.cfg.Dir, TempPrefix+"dry-run")
 	if err := c.store.db.Checkpoint(filepath.Join(dir, "db")); err != nil {
 		return err
 	}
 
-	code, err := os.ReadFile(filepath.Join(c.dir, confirmedFile))
+	code, err := os.ReadFile(filepath.Join(c.storeDir, confirmedFile))
 	if err == nil {
 		err = os.WriteFile(filepath.Join(dir, confirmedFile), code, 0o600)
 	}
@@ -27,25 +27,25 @@ func (c *Connector) useCopy() error {
 		return err
 	}
 
-	copied, err := openStore(dir)
+	storeCopy, err := openStore(dir)
 	if err != nil {
 		return err
 	}
 
-	c.original = c.store
-	c.store = copied
-	c.dir = dir
-	c.statuses = map[string]int{}
+	c.originalStore = c.store
+	c.store = storeCopy
+	c.storeDir = dir
+	c.sentByStatus = map[string]int{}
 	return nil
 }
 
-// list counts events as if they were sent, and adds them to the report.
-func (o *outbox) list(items []item) {
+// reportDryRunEvents counts events as if they were sent, and adds them to the report.
+func (o *outbox) reportDryRunEvents(items []outboxItem) {
 	for i := range items {
 		status := items[i].event.Status
 		o.report(&row{name: items[i].row.name, status: status}, 0)
-		o.statuses[status.String()]++
+		o.sentByStatus[status.String()]++
 	}
 
-	o.total += len(items)
+	o.totalSent += len(items)
 }

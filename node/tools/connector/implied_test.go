@@ -273,14 +273,14 @@ func linkedFiles(o *office) {
 // versions follows changes, which show the row of one version without the other.
 func versions(o *office) {
 	o.database.Query = "SELECT id AS identifier, zt AS status, changed FROM " + o.table
-	o.cfg.Poll = time.Hour // no comparison follows the first
+	o.cfg.PollInterval = time.Hour // no comparison follows the first
 	c, done := o.open()
-	must(c.Pass(o.Context()))
+	must(c.RunPass(o.Context()))
 	o.sql("INSERT INTO $T VALUES (0, '%s', '正常', CURRENT_TIMESTAMP(6))", o.version(0, 2))
-	must(c.Pass(o.Context()))
+	must(c.RunPass(o.Context()))
 	o.sql("UPDATE $T SET changed = %s", unknownTime)
 	o.set("注销", fmt.Sprintf("id = '%s'", o.id(0)))
-	must(c.Pass(o.Context()))
+	must(c.RunPass(o.Context()))
 	done()
 	o.once(0, false)
 	o.wantNamed(o.id(0), "superseded", o.version(0, 2), "valid")

@@ -17,16 +17,18 @@ import (
 //
 // The connector itself writes adverse statuses and expiry dates only against files, because an
 // officer cannot name a key and so could not correct them. It keeps a row for each key only to
-// report an officer's status that contradicts the table, and to lift a suspension; see mayReplace.
+// report an officer's status that contradicts the table, and to lift a suspension; see
+// checkReplacement.
 
-// parseLicenceKey returns the row for the licence key of in. The parser must have a subject key.
-func (p *parser) parseLicenceKey(in *source.Row) (row, error) {
-	r, err := p.parse(in, func(in *source.Row, r *row) error {
-		r.name = in.Fields[source.Licence]
+// parseLicenceKey returns the row for the licence key of sourceRow. The parser must have a subject
+// key.
+func (p *parser) parseLicenceKey(sourceRow *source.Row) (row, error) {
+	r, err := p.parse(sourceRow, func(sourceRow *source.Row, r *row) error {
+		r.name = sourceRow.Fields[source.Licence]
 		r.usesLicenceKey = true
 
-		subject := statement.LicenceKeySubject(p.keys[len(p.keys)-1], p.Authority, p.sourceName, r.name)
-		r.key = keyOf(statuslog.KindCredential, subject)
+		subject := statement.LicenceKeySubject(p.subjectKeys[len(p.subjectKeys)-1], p.Authority, p.sourceName, r.name)
+		r.key = newRowKey(statuslog.KindCredential, subject)
 		return nil
 	})
 
@@ -48,6 +50,6 @@ func (r *row) isLicenceKey() bool {
 // licence's identifier would no longer reach the file.
 func (r *row) keyWouldReplaceLink(affirmations history) bool {
 	return r.usesLicenceKey && slices.ContainsFunc(affirmations.entries, func(e statuslog.Entry) bool {
-		return e.Licence != nil && !slices.Contains(r.licence, *e.Licence)
+		return e.Licence != nil && !slices.Contains(r.licenceSubjects, *e.Licence)
 	})
 }

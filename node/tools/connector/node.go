@@ -24,68 +24,69 @@ import (
 // An authority is what the node says about the token's authority under one trust list. It is immutable.
 type authority struct {
 	api.AuthorityProfile
-	province trust.Province
-	list     trust.Digest
-	anchors  []list.Anchor
-	listed   map[string]bool         // the codes of the province's authorities
-	types    map[string]bool         // the codes of the credential types that its anchors may issue
-	keys     []*statuslog.SubjectKey // the current one first
-	files    *signedranges.Reader
+	province          trust.Province
+	trustListDigest   trust.Digest
+	anchors           []list.Anchor
+	listedAuthorities map[string]bool         // the codes of the province's authorities
+	grantedTypes      map[string]bool         // the codes of the credential types that its anchors may issue
+	subjectKeys       []*statuslog.SubjectKey // the current key first
+	rangeReader       *signedranges.Reader
 }
 
-// retryTimeout is how long one request is repeated while the node responds with 429 or 503.
+// retryTimeout is how long one request is retried while the node responds with 429 or 503.
 const retryTimeout = 5 * time.Minute
 
-// ask repeats a request while the node is busy or not ready. Every request of the connector is safe
-// to repeat.
-func ask[T any](ctx context.Context, c *Connector, send func() (T, error)) (T, error) {
-	for start, first := time.Now(), true; ; first = false {
-		out, err := send()
-		p, refused := errors.AsType[*client.ProblemError](err)
-		busy := refused && (p.Status == http.StatusTooManyRequests || p.Status == http.StatusServiceUnavailable)
+// callWithRetry retries a request while the node is busy or not ready. Every request of the
+// connector is safe to retry.
+func callWithRetry[T any](ctx context.Context, c *Connector, send func() (T, error)) (T, error) {
+	for start, isFirstAttempt := time.Now(), true; ; isFirstAttempt = false {
+		response, err := send()
+		problem, refused := errors.AsType[*client.ProblemError](err)
+		busy := refused && (problem.Status == http.StatusTooManyRequests || problem.Status == http.StatusServiceUnavailable)
 		if !busy || time.Since(start) > retryTimeout {
-			return out, err
+			return response, err
 		}
 
-		if first {
+		if isFirstAttempt {
 			c.cfg.Log.Info("waiting for the node", "error", err)
 		}
 
 		if delay.Sleep(ctx, time.Second/2+rand.N(time.Second/2)) != nil {
-			return out, err
+			return response, err
 		}
 	}
 }
 
-func hasCode[C ~string](err error, code C) bool {
+func hasProblemCode[C ~string](err error, code C) bool {
 	p, ok := errors.AsType[*client.ProblemError](err)
 	return ok && p.Code == string(code)
 }
 
-// catchUp brings the copy of the authority's events up to date. It reports whether that changed it.
-func (c *Connector) catchUp(ctx context.Context) (news bool, _ error) {
+// refreshLog brings the copy of the authority's events up to date. It reports whether the copy
+// changed.
+func (c *Connector) refreshLog(ctx context.Context) (changed bool, _ error) {
 	for {
-		page, err := ask(ctx, c, func() (api.OwnBatches, error) {
+		page, err := callWithRetry(ctx, c, func() (api.OwnBatches, error) {
 			return c.cfg.Node.OwnBatches(ctx, c.cfg.Token, c.store.Cursor)
 		})
 		if err != nil {
-			return news, fmt.Errorf("reading the authority's batches: %w", err)
+			return changed, fmt.Errorf("reading the authority's batches: %w", err)
 		}
 
-		// After a reset the profile has a new generation, and may lack sources.
-		if c.authority == nil || c.authority.list != page.TrustList || page.Reset != "" {
+		// After a reset the profile has a new generation, and may be missing sources.
+		if c.authority == nil || c.authority.trustListDigest != page.TrustList || page.Reset != "" {
 			if err := c.loadAuthority(ctx, page.Province, page.TrustList); err != nil {
-				return news, err
+				return changed, err
 			}
 		}
 
 		if err := c.storePage(&page); err != nil {
-			return news, err
+			return changed, err
 		}
 
-		news = news || page.Reset != "" || len(page.Batches) > 0
+		changed = changed || page.Reset != "" || len(page.Batches) > 0
 		if !page.More {
-			return news, nil
+			return changed, nil
 		}
 	}
 }
@@ -96,16 +97,16 @@ func (c *Connector) storePage(page *api.OwnBatches) error {
 		return nil
 	}
 
-	w := c.store.change()
-	number := c.store.Number
+	w := c.store.newWriteBatch()
+	batchNumber := c.store.Number
 	if page.Reset != "" {
 		if page.Reset != api.ResetStart {
 			c.cfg.Log.Warn("the status log has changed its past, and is read again", "cause", page.Reset)
 		}
 
-		w.clear(tableLog)
-		number = 0
-		c.compared = nil
+		w.clearTable(tableLog)
+		batchNumber = 0
+		c.lastComparison = nil
 	}
 
 	for i := range page.Batches {
@@ -122,73 +123,73 @@ func (c *Connector) storePage(page *api.OwnBatches) error {
 			}
 
 			if !entries[j].Void {
-				number = max(number, entries[j].Number)
+				batchNumber = max(batchNumber, entries[j].Number)
 			}
 
 			if mayRestore(&entries[j]) { // the table may imply fewer rows now
-				c.compared = nil
+				c.lastComparison = nil
 			}
 		}
 	}
 
-	before := c.store.progress
+	prevState := c.store.syncState
 	c.store.Cursor = page.Next
-	c.store.Number = number
+	c.store.Number = batchNumber
 	err := w.commit(false)
 	if err != nil {
-		c.store.progress = before
+		c.store.syncState = prevState
 	}
 
 	return err
 }
 
-// loadAuthority learns who the authority is under a trust list.
+// loadAuthority fetches the authority's details under the given trust list.
 func (c *Connector) loadAuthority(ctx context.Context, province trust.Province, digest trust.Digest) (err error) {
 	node := c.cfg.Node
 	token := c.cfg.Token
-	a := &authority{province: province, list: digest, listed: map[string]bool{}, types: map[string]bool{}}
-	a.AuthorityProfile, err = c.profile(ctx)
+	a := &authority{province: province, trustListDigest: digest, listedAuthorities: map[string]bool{}, grantedTypes: map[string]bool{}}
+	a.AuthorityProfile, err = c.fetchProfile(ctx)
 	if err != nil {
 		return err
 	}
 
-	raw, err := ask(ctx, c, func() ([]byte, error) {
+	raw, err := callWithRetry(ctx, c, func() ([]byte, error) {
 		return node.Raw(ctx, fmt.Sprintf("/v1/trust-lists/%s?digest=%s", province, digest))
 	})
 	if err != nil {
 		return fmt.Errorf("reading the trust list: %w", err)
 	}
 
-	d, err := list.Read(raw)
+	trustList, err := list.Read(raw)
 	if err != nil {
 		return err
 	}
 
-	a.anchors = d.Anchors
-	a.files = signedranges.NewReader(d.Anchors, a.Authority)
+	a.anchors = trustList.Anchors
+	a.rangeReader = signedranges.NewReader(trustList.Anchors, a.Authority)
 	for i := range a.anchors {
 		anchor := &a.anchors[i]
-		a.listed[anchor.Authority] = true
+		a.listedAuthorities[anchor.Authority] = true
 		if anchor.Authority == a.Authority && anchor.HasRole(list.RoleIssuer) {
 			for _, code := range anchor.CredentialTypes {
-				a.types[code] = true
+				a.grantedTypes[code] = true
 			}
 		}
 	}
 
-	keys, err := ask(ctx, c, func() (api.SubjectKeys, error) { return node.SubjectKeys(ctx, token) })
-	if err != nil && !hasCode(err, route.ErrNoSubjectKey.Code) {
+	keys, err := callWithRetry(ctx, c, func() (api.SubjectKeys, error) { return node.SubjectKeys(ctx, token) })
+	if err != nil && !hasProblemCode(err, route.ErrNoSubjectKey.Code) {
 		return err
 	}
 
 	for _, k := range keys.Keys {
-		secret, _ := hex.DecodeString(k.Key) // too short after an error
+		secret, _ := hex.DecodeString(k.Key) // after an error, the secret is too short and is rejected below
 		key, err := statuslog.ReadSubjectKey(secret)
 		if err != nil {
 			return err
 		}
 
-		a.keys = append(a.keys, key)
+		a.subjectKeys = append(a.subjectKeys, key)
 	}
 
 	if err := c.checkAuthority(a); err != nil {
@@ -204,7 +205,7 @@ func (c *Connector) checkAuthority(a *authority) error {
 	switch name := string(a.province) + " " + a.Authority; {
 	case c.store.Authority != "" && c.store.Authority != name:
 		return fmt.Errorf("%s belongs to the authority %s, and the token to %s", c.cfg.Dir, c.store.Authority, name)
-	case !a.listed[a.Authority]:
+	case !a.listedAuthorities[a.Authority]:
 		return fmt.Errorf("the trust list has no anchor of the authority %s", a.Authority)
 	case c.cfg.Signer == nil && !a.Operated:
 		return fmt.Errorf("the authority %s signs for itself; name its key directory with --dir", a.Authority)
@@ -213,14 +214,14 @@ func (c *Connector) checkAuthority(a *authority) error {
 	return nil
 }
 
-// checkInterval returns an error that names the operator's command if the trust list has no
-// interval for the authority.
-func (a *authority) checkInterval() error {
+// checkHeartbeatInterval returns an error if the trust list has no heartbeat interval for the
+// authority. The error names the command that the operator must run.
+func (a *authority) checkHeartbeatInterval() error {
 	if a.Interval != 0 {
 		return nil
 	}
 
-	// checkAuthority has found one
+	// checkAuthority has ensured that there is such an anchor.
 	i := slices.IndexFunc(a.anchors, func(e list.Anchor) bool { return e.Authority == a.Authority })
 	return fmt.Errorf(
 		"the trust list has no heartbeat interval for the authority %s, so its licences would stay valid if the connector stopped; "+
@@ -230,36 +231,36 @@ func (a *authority) checkInterval() error {
 	)
 }
 
-// heartbeat states that the log has all that the source had at asOf. The caller must have held
-// nothing back.
-func (c *Connector) heartbeat(ctx context.Context, asOf time.Time) error {
-	s := c.compared.authority.NewHeartbeat(c.cfg.Name, asOf) // its generation was read before the comparison
-	s.Batch = c.store.Number
-	s.Instance = c.store.Instance
-	profile, err := c.pushHeartbeat(ctx, s)
+// sendHeartbeat states that the log contains every change that the source had at asOf. The caller
+// must have held nothing back.
+func (c *Connector) sendHeartbeat(ctx context.Context, asOf time.Time) error {
+	heartbeat := c.lastComparison.authority.NewHeartbeat(c.cfg.SourceName, asOf) // its generation was read before the comparison
+	heartbeat.Batch = c.store.Number
+	heartbeat.Instance = c.store.Instance
+	profile, err := c.pushHeartbeat(ctx, heartbeat)
 	if err != nil {
 		return err
 	}
 
-	c.signed = asOf
-	if !c.store.TypesChecked { // a type that loses its last row later is no sign of another source
+	c.lastHeartbeatAt = asOf
+	if !c.store.TypesChecked { // if a type loses its last row later, that is not a sign of another source
 		c.store.TypesChecked = true
-		if err := c.store.change().commit(true); err != nil {
+		if err := c.store.newWriteBatch().commit(true); err != nil {
 			return err
 		}
 	}
 
-	return c.rememberSources(s.Generation, &profile)
+	return c.saveSourceNames(heartbeat.Generation, &profile)
 }
 
 // pushHeartbeat returns errLogChanged if the log may have lost changes, or another connector has
 // taken over the source.
-func (c *Connector) pushHeartbeat(ctx context.Context, s api.IssuerHeartbeat) (api.AuthorityProfile, error) {
-	profile, err := ask(ctx, c, func() (api.AuthorityProfile, error) { return c.cfg.PushHeartbeat(ctx, s) })
-	if hasCode(err, "conflict") {
+func (c *Connector) pushHeartbeat(ctx context.Context, heartbeat api.IssuerHeartbeat) (api.AuthorityProfile, error) {
+	profile, err := callWithRetry(ctx, c, func() (api.AuthorityProfile, error) { return c.cfg.PushHeartbeat(ctx, heartbeat) })
+	if hasProblemCode(err, "conflict") {
 		c.authority = nil
-		c.compared = nil
-		c.signed = time.Time{}
+		c.lastComparison = nil
+		c.lastHeartbeatAt = time.Time{}
 		return profile, errLogChanged
 	}
 
@@ -270,14 +271,14 @@ func (c *Connector) pushHeartbeat(ctx context.Context, s api.IssuerHeartbeat) (a
 	return profile, nil
 }
 
-// PushHeartbeat sends s to cfg.Node, signed by cfg.Signer if there is one. It returns the profile
-// after it. Errors are those of the signer and of [client.Client.PushHeartbeat].
-func (cfg *Config) PushHeartbeat(ctx context.Context, s api.IssuerHeartbeat) (api.AuthorityProfile, error) {
+// PushHeartbeat sends heartbeat to cfg.Node, signed by cfg.Signer if there is one. It returns the
+// updated profile. Errors are those of the signer and of [client.Client.PushHeartbeat].
+func (cfg *Config) PushHeartbeat(ctx context.Context, heartbeat api.IssuerHeartbeat) (api.AuthorityProfile, error) {
 	if cfg.Signer == nil {
-		return cfg.Node.PushHeartbeat(ctx, cfg.Token, s)
+		return cfg.Node.PushHeartbeat(ctx, cfg.Token, heartbeat)
 	}
 
-	envelope, err := cfg.Signer.SignHeartbeat(s)
+	envelope, err := cfg.Signer.SignHeartbeat(heartbeat)
 	if err != nil {
 		return api.AuthorityProfile{}, err
 	}
@@ -285,6 +286,6 @@ func (cfg *Config) PushHeartbeat(ctx context.Context, s api.IssuerHeartbeat) (ap
 	return cfg.Node.PushSignedHeartbeat(ctx, cfg.Token, envelope)
 }
 
-func (c *Connector) profile(ctx context.Context) (api.AuthorityProfile, error) {
-	return ask(ctx, c, func() (api.AuthorityProfile, error) { return c.cfg.Node.Profile(ctx, c.cfg.Token) })
+func (c *Connector) fetchProfile(ctx context.Context) (api.AuthorityProfile, error) {
+	return callWithRetry(ctx, c, func() (api.AuthorityProfile, error) { return c.cfg.Node.Profile(ctx, c.cfg.Token) })
 }

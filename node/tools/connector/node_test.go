@@ -22,7 +22,7 @@ func TestCheckAuthority(t *testing.T) {
 			a := testParser().authority
 			a.Authority = c.ofToken
 			a.Operated = c.operated
-			connector := Connector{store: &store{progress: progress{Authority: c.ofState}}}
+			connector := Connector{store: &store{syncState: syncState{Authority: c.ofState}}}
 			err := connector.checkAuthority(a)
 			if (err == nil) != (c.want == "") || (err != nil && !strings.Contains(err.Error(), c.want)) {
 				t.Errorf("checkAuthority(%+v) = %v", c, err)

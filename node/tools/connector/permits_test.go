@@ -407,7 +407,7 @@ func wholeFileChecksums(o *permitOffice) {
 }
 
 func manyRenewals(o *permitOffice) {
-	o.cfg.Limit = 2
+	o.cfg.DailyChangeLimit = 2
 	files := o.addPermits(6)
 	o.once(6, false)
 
@@ -437,7 +437,7 @@ func (o *permitOffice) cancelInTable() {
 }
 
 func cancellationApproved(o *permitOffice) {
-	o.cfg.Name = "food"
+	o.cfg.SourceName = "food"
 	o.cancelInTable()
 	o.wantHeartbeat()
 	o.decide("approve")
@@ -532,12 +532,12 @@ func dueExpiryWaits(o *permitOffice) {
 
 	o.sql("UPDATE $T SET expires = '%s'", pastDate)
 	o.set("正常", "n = 1")
-	o.cfg.Poll = time.Hour // no comparison follows the first
+	o.cfg.PollInterval = time.Hour // no comparison follows the first
 	c, closeConnector := o.open()
 	defer closeConnector()
 
-	must(c.Pass(o.Context()))
-	must(c.Pass(o.Context()))
+	must(c.RunPass(o.Context()))
+	must(c.RunPass(o.Context()))
 	o.wantOverdue(o.a)
 }
 

@@ -9,7 +9,7 @@ func TestProgressCountsChangedRows(t *testing.T) {
 	var got [][2]uint64
 	n := newNodeless(t)
 	n.step(nil, "abcde,valid")
-	n.cfg.Progress.Send = func(done, total uint64) { got = append(got, [2]uint64{done, total}) }
+	n.cfg.Progress.OnSend = func(done, total uint64) { got = append(got, [2]uint64{done, total}) }
 	n.step(nil, "abc,valid de,suspended")
 
 	if want := [][2]uint64{{1, 2}, {2, 2}}; !slices.Equal(got, want) {

@@ -90,14 +90,14 @@ func TestANewRevisionKeepsTheTermsOfItsFile(t *testing.T) {
 				t.Errorf("the last step again sends %v, want nothing", n.sent)
 			}
 
-			v := n.store.view()
+			v := n.store.newView()
 			defer v.close()
 
-			h := v.historyOf(statuslog.KindAffirmation, n.authority.keys[0].FileSubject(trust.Digest{2}))
+			h := v.historyOf(statuslog.KindAffirmation, n.authority.subjectKeys[0].FileSubject(trust.Digest{2}))
 			got := h.state().ApplyExpiry(trust.TimeOf(time.Now()) + 2)
 			expired := got.Status == statuslog.StatusExpired
 			id := trusttest.Must(identifier.NewLicence(licenceType, own, fmt.Sprint('a'), 1)).Text()
-			linked := got.Licence != nil && *got.Licence == n.authority.keys[0].Subject(id)
+			linked := got.Licence != nil && *got.Licence == n.authority.subjectKeys[0].Subject(id)
 			if got.Entry == nil || expired != c.expired || linked != c.linked {
 				t.Errorf("the revision is %+v, want it affirmed, expired: %t, linked: %t", got, c.expired, c.linked)
 			}

@@ -135,7 +135,7 @@ func dryRun(o *office) {
 	dry("map[valid:1]", false, "吊销", "正常", "暂扣")
 	o.load(0, o.rows("吊销", "暂扣", "暂扣")...)
 	o.wantReport()
-	if left := must(filepath.Glob(filepath.Join(o.cfg.Dir, connector.Temporary+"*"))); left != nil {
+	if left := must(filepath.Glob(filepath.Join(o.cfg.Dir, connector.TempPrefix+"*"))); left != nil {
 		o.Errorf("a dry run has left %v", left)
 	}
 }
@@ -174,8 +174,8 @@ func (o *office) follow(failure error) *connector.Connector {
 }
 
 func laterFailure(o *office) {
-	o.cfg.Poll = time.Millisecond
-	o.cfg.Compare = time.Nanosecond
+	o.cfg.PollInterval = time.Millisecond
+	o.cfg.CompareInterval = time.Nanosecond
 	o.export(o.rows("暂扣")...)
 	c := o.follow(errors.New("the server hangs"))
 	o.until(c, "a comparison has failed", func(connector.Outcome) bool {
@@ -183,7 +183,7 @@ func laterFailure(o *office) {
 	})
 
 	o.export(o.rows("正常", "吊销")...)
-	must(c.Pass(o.Context()))
+	must(c.RunPass(o.Context()))
 	must(0, c.Close())
 	o.want("suspended revoked")
 
@@ -212,13 +212,13 @@ func restoredCluster(o *office) {
 		return err == nil, nil
 	}))
 
-	o.cfg.Poll = time.Hour // no comparison follows the first
+	o.cfg.PollInterval = time.Hour // no comparison follows the first
 	o.export(o.rows("吊销")...)
 	c := o.follow(nil)
 	defer c.Close()
 
 	o.asSource("archive", o.TempDir(), 0, o.id(200)+",正常") // the backup does not know it
-	must(c.Pass(ctx))
+	must(c.RunPass(ctx))
 
 	must(0, n.Stop())
 	must(node.Restore(
@@ -230,7 +230,7 @@ func restoredCluster(o *office) {
 	must(0, n.Start())
 	must(0, nodetest.WaitReady(ctx, n))
 	o.want("-")
-	must(c.Pass(ctx))
+	must(c.RunPass(ctx))
 	o.want("revoked")
 	if p := o.profile(); !p.Overdue || !p.HasSource("archive") {
 		o.Errorf("after the restore: %+v, want the authority to wait for its other source", p)
@@ -243,7 +243,7 @@ func (o *office) asSource(name, dir string, sent int, rows ...string) {
 	before := o.cfg
 	defer func() { o.cfg = before }()
 
-	o.cfg.Name = name
+	o.cfg.SourceName = name
 	o.cfg.Dir = dir
 	o.export(append([]string{"identifier,status"}, rows...)...)
 	o.once(sent, false)
@@ -280,12 +280,12 @@ func copiedState(o *office) {
 	original := o.follow(nil)
 	defer original.Close()
 
-	must(original.Pass(o.Context()))
+	must(original.RunPass(o.Context()))
 	o.cfg.Dir = copied
 	o.once(0, false)
 
 	o.export(o.rows("吊销")...)
-	if out := must(original.Pass(o.Context())); out.Sent != 0 || out.Hold == nil || !out.Hold.TakenOver {
+	if out := must(original.RunPass(o.Context())); out.Sent != 0 || out.Hold == nil || !out.Hold.TakenOver {
 		o.Errorf("Pass() of the original = %+v, want it taken over and nothing sent", out)
 	}
 }
@@ -297,7 +297,7 @@ func mistakenVersion(o *office) {
 	c := o.follow(nil)
 	defer c.Close()
 
-	must(c.Pass(o.Context()))
+	must(c.RunPass(o.Context()))
 	o.want("superseded")
 	wrong := o.folded(statuslog.KindCredential, o.subject(o.id(0))).Entry.Ref
 	correction := api.Event{Identifier: o.id(0), Status: "valid", Corrects: new(api.Position(wrong))}
@@ -305,7 +305,7 @@ func mistakenVersion(o *office) {
 
 	for _, status := range []string{"valid", "suspended"} {
 		o.export("identifier,status", o.id(0)+","+status, mistake)
-		must(c.Pass(o.Context()))
+		must(c.RunPass(o.Context()))
 		o.want(status)
 	}
 }

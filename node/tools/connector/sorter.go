@@ -15,11 +15,11 @@ import (
 // rows evenly over buckets, and one bucket fits into memory: 2 MB for ten million rows. A full
 // buffer goes to a temporary file.
 type sorter struct {
-	dir     string
-	buckets [1 << bucketBits]bucket
-	file    *os.File // nil until a buffer is full
-	size    int64    // of file
-	rows    int
+	dir      string
+	buckets  [1 << bucketBits]bucket
+	file     *os.File // nil until a buffer is full
+	fileSize int64
+	rowCount int
 }
 
 const (
@@ -28,7 +28,7 @@ const (
 )
 
 type bucket struct {
-	buffer []byte     // rows, each after its length in four bytes
+	buffer []byte     // rows, each prefixed with its four-byte length
 	chunks [][2]int64 // the offsets and lengths of earlier buffers
 }
 
@@ -37,32 +37,32 @@ func (s *sorter) add(r *row) (err error) {
 	start := len(b.buffer)
 	b.buffer = r.appendTo(append(b.buffer, 0, 0, 0, 0))
 	binary.BigEndian.PutUint32(b.buffer[start:], uint32(len(b.buffer)-start-4))
-	s.rows++
+	s.rowCount++
 	if len(b.buffer) < bufferBytes {
 		return nil
 	}
 
 	if s.file == nil {
-		if s.file, err = osfile.CreateTemp(s.dir, Temporary); err != nil {
+		if s.file, err = osfile.CreateTemp(s.dir, TempPrefix); err != nil {
 			return err
 		}
 	}
 
 	n, err := s.file.Write(b.buffer)
 	b.buffer = b.buffer[:0]
-	b.chunks = append(b.chunks, [2]int64{s.size, int64(n)})
-	s.size += int64(n)
+	b.chunks = append(b.chunks, [2]int64{s.fileSize, int64(n)})
+	s.fileSize += int64(n)
 	return err
 }
 
-// groups yields the rows of each key, in the order of the keys and then of add. The slice is
-// reused. An error ends the sequence.
+// groups yields the rows of each key, ordered by key and then by insertion. The slice is reused. An
+// error ends the sequence.
 func (s *sorter) groups(ctx context.Context) iter.Seq2[[]row, error] {
 	return func(yield func([]row, error) bool) {
 		var data []byte
 		var group []row
 		for i := range s.buckets {
-			encoded, err := s.sorted(&s.buckets[i], &data)
+			encoded, err := s.sortBucket(&s.buckets[i], &data)
 			if err != nil {
 				yield(nil, err)
 				return
@@ -74,14 +74,14 @@ func (s *sorter) groups(ctx context.Context) iter.Seq2[[]row, error] {
 			}
 
 			for j := range encoded {
-				r, err := readRow(encoded[j])
+				r, err := decodeRow(encoded[j])
 				if err != nil {
 					yield(nil, err)
 					return
 				}
 
 				group = append(group, r)
-				if j+1 == len(encoded) || key(encoded[j+1]) != r.key {
+				if j+1 == len(encoded) || rowKey(encoded[j+1]) != r.key {
 					if !yield(group, nil) {
 						return
 					}
@@ -93,9 +93,10 @@ func (s *sorter) groups(ctx context.Context) iter.Seq2[[]row, error] {
 	}
 }
 
-// sorted returns the encoded rows of a bucket. They refer to *memory, which it reuses.
-func (s *sorter) sorted(b *bucket, memory *[]byte) (encoded [][]byte, _ error) {
-	data := (*memory)[:0]
+// sortBucket returns the encoded rows of a bucket in order. They point into *scratch, which is
+// reused.
+func (s *sorter) sortBucket(b *bucket, scratch *[]byte) (encoded [][]byte, _ error) {
+	data := (*scratch)[:0]
 	for _, chunk := range b.chunks {
 		start := len(data)
 		size := int(chunk[1])
@@ -106,7 +107,7 @@ func (s *sorter) sorted(b *bucket, memory *[]byte) (encoded [][]byte, _ error) {
 	}
 
 	data = append(data, b.buffer...)
-	*memory = data
+	*scratch = data
 	for len(data) > 0 {
 		end := 4 + binary.BigEndian.Uint32(data)
 		encoded = append(encoded, data[4:end])
@@ -114,7 +115,7 @@ func (s *sorter) sorted(b *bucket, memory *[]byte) (encoded [][]byte, _ error) {
 	}
 
 	slices.SortFunc(encoded, func(a, b []byte) int {
-		if order := bytes.Compare(a[:len(key{})], b[:len(key{})]); order != 0 {
+		if order := bytes.Compare(a[:len(rowKey{})], b[:len(rowKey{})]); order != 0 {
 			return order
 		}
 
@@ -124,7 +125,7 @@ func (s *sorter) sorted(b *bucket, memory *[]byte) (encoded [][]byte, _ error) {
 	return encoded, nil
 }
 
-// close removes the file. If that fails, the next start does it.
+// close removes the temporary file. If that fails, the file is removed at the next start.
 func (s *sorter) close() {
 	if s.file != nil {
 		_ = s.file.Close()

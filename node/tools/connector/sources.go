@@ -14,23 +14,25 @@ import (
 )
 
 // An authority may keep its licences in several sources, each with a name and a connector. The
-// authority is current only while every source that the cluster knows is. So the cluster must know
-// them all, and two must never share a name: the heartbeats of one would hide that the other stopped.
+// authority is current only while every source known to the cluster is current. So the cluster must
+// know them all, and two must never share a name: the heartbeats of one would hide that the other
+// stopped.
 
-// sourceProgress is what a state directory remembers about the authority's sources.
-type sourceProgress struct {
-	Source       string   // the name that the directory has taken; empty: none yet
+// sourceState is what a state directory remembers about the authority's sources.
+type sourceState struct {
+	Source       string   // the source name that the directory has claimed; empty if none yet
 	TypesChecked bool     // the table had every granted type, or a person has confirmed that it need not
-	AllSources   []string // the authority's, as the cluster last named them
-	Generation   uint64   // of the heartbeats at that time
+	AllSources   []string // the authority's sources, as the cluster last listed them
+	Generation   uint64   // the heartbeat generation at that time
 
-	Instance uint64 // of its heartbeats; see statuslog.Heartbeat
-	Highest  uint64 // instance that the cluster has shown for the source; a restored cluster may forget it
-	Location string // of the directory when it chose Instance
+	Instance uint64 // the instance in this directory's heartbeats; see statuslog.Heartbeat
+	Highest  uint64 // the highest instance that the cluster has shown for the source; a restored cluster may forget it
+	Location string // where the directory was when it chose Instance
 }
 
-// locate returns the host and the path of a state directory, which tell it from a copy.
-func locate(dir string) (string, error) {
+// stateLocation returns the host and the path of a state directory, which distinguish it from a
+// copy.
+func stateLocation(dir string) (string, error) {
 	host, err := os.Hostname()
 	if err != nil {
 		return "", err
@@ -40,9 +42,9 @@ func locate(dir string) (string, error) {
 	return host + ":" + path, err
 }
 
-// checkSource takes the source's name, and makes it known to the cluster. It returns what a person
-// must confirm before the first heartbeat, or nil.
-func (c *Connector) checkSource(ctx context.Context) (*Hold, error) {
+// registerSource claims the source's name, and makes it known to the cluster. It returns what a
+// person must confirm before the first heartbeat, or nil.
+func (c *Connector) registerSource(ctx context.Context) (*Hold, error) {
 	s := c.store
 	if c.authority.Interval == 0 {
 		return nil, nil
@@ -50,31 +52,31 @@ func (c *Connector) checkSource(ctx context.Context) (*Hold, error) {
 
 	// Another connector may have started since the profile was read, so ask before anything is sent.
 	profile := c.authority.AuthorityProfile
-	maySend := c.unsettled || s.Source == ""
+	maySend := c.mayHavePendingRows || s.Source == ""
 	if maySend {
 		var err error
-		if profile, err = c.profile(ctx); err != nil {
+		if profile, err = c.fetchProfile(ctx); err != nil {
 			return nil, err
 		}
 	}
 
-	if shown := profile.HighestInstance(c.cfg.Name); shown > s.Highest {
-		s.Highest = shown
-		if err := s.change().commit(true); err != nil {
+	if clusterInstance := profile.HighestInstance(c.cfg.SourceName); clusterInstance > s.Highest {
+		s.Highest = clusterInstance
+		if err := s.newWriteBatch().commit(true); err != nil {
 			return nil, err
 		}
 	}
 
-	hold := &Hold{Rows: c.compared.count, TakenOver: s.Source != "" && s.Highest > s.Instance}
-	hold.Replaces = hold.TakenOver || (s.Source == "" && profile.HasSource(c.cfg.Name))
-	absent := c.absentTypes()
-	hold.LacksTypes = len(absent) > 0
-	hold.Code = c.code(fmt.Sprintln("source", c.cfg.Name, hold.Replaces, absent))
+	hold := &Hold{Rows: c.lastComparison.rowCount, TakenOver: s.Source != "" && s.Highest > s.Instance}
+	hold.Replaces = hold.TakenOver || (s.Source == "" && profile.HasSource(c.cfg.SourceName))
+	absentTypes := c.absentTypes()
+	hold.LacksTypes = len(absentTypes) > 0
+	hold.Code = c.confirmationCode(fmt.Sprintln("source", c.cfg.SourceName, hold.Replaces, absentTypes))
 	if hold.TakenOver { // an earlier confirmation must not take the source back
-		hold.Code = c.code(fmt.Sprintln(hold.Code, s.Instance))
+		hold.Code = c.confirmationCode(fmt.Sprintln(hold.Code, s.Instance))
 	}
 
-	code, err := c.confirmed()
+	code, err := c.readConfirmedCode()
 	switch {
 	case err != nil:
 		return nil, err
@@ -87,42 +89,44 @@ func (c *Connector) checkSource(ctx context.Context) (*Hold, error) {
 		hold = nil
 	}
 
-	if err := c.takeSource(); err != nil {
+	if err := c.claimSource(); err != nil {
 		return nil, err
 	}
 
 	// Other connectors must not vouch for this table while it is loaded or held.
-	if maySend && !c.cfg.DryRun && profile.HighestInstance(c.cfg.Name) < s.Instance {
-		if profile, err = c.announce(ctx, c.cfg.Name, s.Instance); err != nil {
+	if maySend && !c.cfg.DryRun && profile.HighestInstance(c.cfg.SourceName) < s.Instance {
+		if profile, err = c.announceSource(ctx, c.cfg.SourceName, s.Instance); err != nil {
 			return nil, err
 		}
 	}
 
-	return hold, c.announceSources(ctx, profile)
+	return hold, c.announceMissingSources(ctx, profile)
 }
 
-// takeSource chooses a new instance if the directory is new, takes its source back, or is in another
-// location. It may then be a copy whose original is still in use.
-func (c *Connector) takeSource() error {
+// claimSource chooses a new instance if the directory is new, is taking its source back, or is in a
+// different location. A directory in a different location may be a copy whose original is still in
+// use.
+func (c *Connector) claimSource() error {
 	s := c.store
 	if s.Location == c.location && s.Instance >= s.Highest {
 		return nil
 	}
 
-	s.Source = c.cfg.Name
+	s.Source = c.cfg.SourceName
 	s.Location = c.location
 
 	// The time is also above the instances that a restored cluster has forgotten.
 	s.Instance = max(uint64(time.Now().UnixMicro()), s.Highest+1, s.Instance+1)
 
-	// Stored first, or after a crash the directory would take its own announcement for another's.
-	return s.change().commit(true)
+	// The instance is stored before it is announced. Otherwise, after a crash, the connector would
+	// mistake its own announcement for that of another directory.
+	return s.newWriteBatch().commit(true)
 }
 
-// announce makes a source known to the cluster, and returns the profile after that. The instance 0
-// takes the source from nobody.
-func (c *Connector) announce(ctx context.Context, name string, instance uint64) (api.AuthorityProfile, error) {
-	announcement := c.authority.NewHeartbeat(name, c.compared.AsOf)
+// announceSource makes a source known to the cluster, and returns the updated profile. Instance 0
+// does not take the source away from any connector.
+func (c *Connector) announceSource(ctx context.Context, name string, instance uint64) (api.AuthorityProfile, error) {
+	announcement := c.authority.NewHeartbeat(name, c.lastComparison.AsOf)
 	announcement.Action = statuslog.AnnounceSource
 	announcement.Instance = instance
 	return c.pushHeartbeat(ctx, announcement)
@@ -132,14 +136,14 @@ func (c *Connector) announce(ctx context.Context, name string, instance uint64) 
 // in ascending order. They may be in a source that nobody has connected. It returns nil once that
 // has been checked, and for a table without identifiers, which shows no types.
 func (c *Connector) absentTypes() (absent []string) {
-	found := c.compared.types
-	if c.store.TypesChecked || len(found) == 0 {
+	foundTypes := c.lastComparison.foundTypes
+	if c.store.TypesChecked || len(foundTypes) == 0 {
 		return nil
 	}
 
-	for granted := range c.compared.authority.types {
-		if !found[granted] {
-			absent = append(absent, granted)
+	for grantedType := range c.lastComparison.authority.grantedTypes {
+		if !foundTypes[grantedType] {
+			absent = append(absent, grantedType)
 		}
 	}
 
@@ -147,30 +151,31 @@ func (c *Connector) absentTypes() (absent []string) {
 	return absent
 }
 
-// announceSources tells the cluster, once in each generation, of the sources that it does not know.
-// After a restore they are all that are newer than the backup, and their connectors may be down.
-func (c *Connector) announceSources(ctx context.Context, profile api.AuthorityProfile) error {
+// announceMissingSources tells the cluster, once per generation, about the sources that it does not
+// know. After a restore, these are all the sources that are newer than the backup, and their
+// connectors may be down.
+func (c *Connector) announceMissingSources(ctx context.Context, profile api.AuthorityProfile) error {
 	if c.cfg.DryRun || c.store.Generation == c.authority.Generation {
 		return nil
 	}
 
-	for _, name := range append([]string{c.cfg.Name}, c.store.AllSources...) {
+	for _, name := range append([]string{c.cfg.SourceName}, c.store.AllSources...) {
 		if profile.HasSource(name) {
 			continue
 		}
 
 		var err error
-		if profile, err = c.announce(ctx, name, 0); err != nil {
+		if profile, err = c.announceSource(ctx, name, 0); err != nil {
 			return err
 		}
 	}
 
-	return c.rememberSources(c.authority.Generation, &profile)
+	return c.saveSourceNames(c.authority.Generation, &profile)
 }
 
-// rememberSources stores the names of the sources in a profile, unless a later generation has begun,
-// in which the cluster may have forgotten some.
-func (c *Connector) rememberSources(generation uint64, profile *api.AuthorityProfile) error {
+// saveSourceNames stores the names of the sources in a profile, unless a later generation has
+// begun, in which the cluster may have forgotten some.
+func (c *Connector) saveSourceNames(generation uint64, profile *api.AuthorityProfile) error {
 	if profile.Generation != generation {
 		return nil
 	}
@@ -186,31 +191,33 @@ func (c *Connector) rememberSources(generation uint64, profile *api.AuthorityPro
 
 	c.store.Generation = generation
 	c.store.AllSources = names
-	return c.store.change().commit(true)
+	return c.store.newWriteBatch().commit(true)
 }
 
 // In the log, the source status code of a connector's event names its source, as in
 // "sync@drugs:暂扣". The default source leaves its name out. In a history, it is the connector's own
-// source whose name is left out. So fromConnector is false for another source's events, and they
+// source whose name is left out. So isFromConnector is false for another source's events, and they
 // are protected like a person's.
 const namedSourcePrefix = syncCodePrefix + "@"
 
-// codeInLog converts the source status code of an event that the connector of a source sends.
+// codeInLog converts a source status code to its form in the log, for an event that the connector
+// of source sends.
 func codeInLog(code, source string) string {
 	author, _, _ := strings.Cut(code, ":")
 	if author != syncCodePrefix || source == statuslog.DefaultSource {
 		return code
 	}
 
-	named := namedSourcePrefix + source + code[len(author):]
-	if len(named) > statuslog.MaxSourceStatusCodeBytes {
+	qualifiedCode := namedSourcePrefix + source + code[len(author):]
+	if len(qualifiedCode) > statuslog.MaxSourceStatusCodeBytes {
 		return namedSourcePrefix + source
 	}
 
-	return named
+	return qualifiedCode
 }
 
-// codeInHistory converts the source status code of an event that the connector of a source reads.
+// codeInHistory converts a source status code to its form in a history, for an event that the
+// connector of source reads.
 func codeInHistory(code, source string) string {
 	author, _, _ := strings.Cut(code, ":")
 	switch {
@@ -224,26 +231,27 @@ func codeInHistory(code, source string) string {
 	return code
 }
 
-func fromOtherSource(e *statuslog.Entry) bool {
+func isFromOtherSource(e *statuslog.Entry) bool {
 	return strings.HasPrefix(e.SourceStatusCode, namedSourcePrefix)
 }
 
-// leftOtherSource reports whether e says only that another source has lost the licence's row.
-func leftOtherSource(e *statuslog.Entry) bool {
+// isMissingFromOtherSource reports whether e says only that another source has lost the licence's
+// row.
+func isMissingFromOtherSource(e *statuslog.Entry) bool {
 	_, word, _ := strings.Cut(e.SourceStatusCode, ":")
-	return fromOtherSource(e) && e.Status == statuslog.StatusOther && word == Missing.String()
+	return isFromOtherSource(e) && e.Status == statuslog.StatusOther && word == ProblemMissing.String()
 }
 
-// movedAway reports whether this source has stated that the licence's row is missing, and another
-// has stated a status since. That source answers for the licence now.
-func (h *history) movedAway() bool {
+// hasMovedToOtherSource reports whether this source has stated that the licence's row is missing,
+// and another has stated a status since. That source is responsible for the licence now.
+func (h *history) hasMovedToOtherSource() bool {
 	takenOver := false
 	for _, e := range slices.Backward(h.entries) {
 		switch {
 		case e.Void:
-		case fromConnector(&e):
-			return takenOver && e.SourceStatusCode == sourceStatusCode(Missing.String())
-		case fromOtherSource(&e):
+		case isFromConnector(&e):
+			return takenOver && e.SourceStatusCode == sourceStatusCode(ProblemMissing.String())
+		case isFromOtherSource(&e):
 			takenOver = true
 		}
 	}

@@ -25,7 +25,7 @@ func TestASourceOwnsOnlyItsEvents(t *testing.T) {
 
 				for _, reader := range names {
 					e := &statuslog.Entry{Event: statuslog.Event{SourceStatusCode: codeInHistory(logged, reader)}}
-					if fromConnector(e) != (reader == writer) || fromOtherSource(e) != (reader != writer) {
+					if isFromConnector(e) != (reader == writer) || isFromOtherSource(e) != (reader != writer) {
 						t.Errorf("%s reads the code %q of %s as %q", reader, logged, writer, e.SourceStatusCode)
 					}
 				}
@@ -49,7 +49,7 @@ func TestMovedAway(t *testing.T) {
 				h.entries = append(h.entries, statuslog.Entry{Event: statuslog.Event{SourceStatusCode: code}})
 			}
 
-			if got := h.movedAway(); got != want {
+			if got := h.hasMovedToOtherSource(); got != want {
 				t.Errorf("movedAway(%s) = %v, want %v", codes, got, want)
 			}
 		})
@@ -70,13 +70,13 @@ func TestHoldsOfASource(t *testing.T) {
 		t.Run(c.name, func(t *testing.T) {
 			n := newNodeless(t)
 			n.authority.Interval = 60
-			n.authority.types = map[string]bool{"granted": true}
-			n.store.sourceProgress = sourceProgress{Source: n.cfg.Name, Instance: 1, Highest: c.highest}
-			n.compared = &reading{authority: n.authority, types: map[string]bool{c.foundType: true}}
+			n.authority.grantedTypes = map[string]bool{"granted": true}
+			n.store.sourceState = sourceState{Source: n.cfg.SourceName, Instance: 1, Highest: c.highest}
+			n.lastComparison = &readResult{authority: n.authority, foundTypes: map[string]bool{c.foundType: true}}
 			var got Hold
-			if hold := trusttest.Must(n.checkSource(t.Context())); hold != nil {
-				trusttest.Must(0, n.publish(hold))
-				trusttest.Must(0, Confirm(n.dir, hold.Code))
+			if hold := trusttest.Must(n.registerSource(t.Context())); hold != nil {
+				trusttest.Must(0, n.publishHold(hold))
+				trusttest.Must(0, Confirm(n.storeDir, hold.Code))
 				got = *hold
 				got.Code = ""
 			}
@@ -85,7 +85,7 @@ func TestHoldsOfASource(t *testing.T) {
 				t.Errorf("checkSource() = %+v, want %+v", got, c.want)
 			}
 
-			if hold := trusttest.Must(n.checkSource(t.Context())); hold != nil {
+			if hold := trusttest.Must(n.registerSource(t.Context())); hold != nil {
 				t.Errorf("checkSource() after the confirmation = %+v, want nil", hold)
 			}
 		})

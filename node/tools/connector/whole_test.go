@@ -124,7 +124,7 @@ func changingTable(o *office) {
 func serversZone(o *office) {
 	// no comparison follows the first
 	o.cfg.Zone = must(source.ParseZone("+12:00"))
-	o.cfg.Poll = time.Hour
+	o.cfg.PollInterval = time.Hour
 	o.database.Zone = o.cfg.Zone
 	zoned := "timestamptz"
 	if o.mySQL() {
@@ -139,9 +139,9 @@ func serversZone(o *office) {
 	c, done := o.open()
 	defer done()
 
-	must(c.Pass(o.Context()))
+	must(c.RunPass(o.Context()))
 	o.sql("UPDATE $T SET zt = '吊销', zoned = NOW() WHERE n = 1")
-	must(c.Pass(o.Context()))
+	must(c.RunPass(o.Context()))
 	o.want("suspended revoked -")
 	o.wantReport()
 }

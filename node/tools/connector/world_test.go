@@ -110,11 +110,11 @@ func (w *world) office(t *testing.T, db *servers.Database, n int) *office {
 		Query:   "SELECT id AS 证照标识, zt AS status, changed FROM " + o.table + "; ",
 	}
 	o.cfg = connector.Config{
-		Node:  w.node,
-		Token: o.Token,
-		Dir:   t.TempDir(),
-		Log:   slog.New(slog.NewTextHandler(&o.log, nil)),
-		Words: map[string]statuslog.Status{},
+		Node:         w.node,
+		Token:        o.Token,
+		Dir:          t.TempDir(),
+		Log:          slog.New(slog.NewTextHandler(&o.log, nil)),
+		StatusByWord: map[string]statuslog.Status{},
 	}
 	kind := "timestamp(6)"
 	if o.mySQL() {
@@ -192,7 +192,7 @@ func (o *office) open() (*connector.Connector, func()) {
 func (o *office) try() (connector.Outcome, error) {
 	c, done := o.open()
 	defer done()
-	return c.Pass(o.Context())
+	return c.RunPass(o.Context())
 }
 
 // once is `hutong issuer sync --once`. It checks the number of events that it sends, and whether it
@@ -226,7 +226,7 @@ func (o *office) until(c *connector.Connector, what string, done func(connector.
 	defer cancel()
 
 	err := nodetest.WaitUntil(ctx, what, func() (_ bool, err error) {
-		out, err = c.Pass(ctx)
+		out, err = c.RunPass(ctx)
 		return err == nil && done(out), err
 	})
 	if err != nil {

@@ -124,7 +124,7 @@ func twoAtOnce(o *office) {
 	read.Add(2)
 	for _, name := range []string{"one", "two"} {
 		o.cfg.Dir = o.TempDir()
-		o.cfg.Name = name
+		o.cfg.SourceName = name
 		o.cfg.Source = meeting{db, sync.OnceFunc(func() {
 			read.Done()
 			read.Wait()
@@ -133,7 +133,7 @@ func twoAtOnce(o *office) {
 		c, done := o.open()
 		ended.Go(func() {
 			defer done()
-			if _, err := c.Pass(o.Context()); err != nil {
+			if _, err := c.RunPass(o.Context()); err != nil {
 				o.Error(err)
 			}
 		})

@@ -36,29 +36,29 @@ type nodeless struct {
 }
 
 func newNodeless(t *testing.T) *nodeless {
-	db := trusttest.Must(pebble.Open("", &pebble.Options{FS: vfs.NewMem(), Logger: quiet{pebble.DefaultLogger}}))
+	db := trusttest.Must(pebble.Open("", &pebble.Options{FS: vfs.NewMem(), Logger: quietLogger{pebble.DefaultLogger}}))
 	t.Cleanup(func() { db.Close() })
 
 	dir := t.TempDir()
 	n := &nodeless{t: t}
 	n.Connector = &Connector{
 		cfg: Config{
-			Signer: n,
-			Dir:    dir,
-			Log:    slog.New(slog.DiscardHandler),
-			Name:   statuslog.DefaultSource,
-			Zone:   trust.ChinaZone,
-			Limit:  2,
+			Signer:           n,
+			Dir:              dir,
+			Log:              slog.New(slog.DiscardHandler),
+			SourceName:       statuslog.DefaultSource,
+			Zone:             trust.ChinaZone,
+			DailyChangeLimit: 2,
 		},
-		dir:       dir,
-		store:     &store{db: db, reader: statuslog.DefaultSource},
+		storeDir:  dir,
+		store:     &store{db: db, sourceName: statuslog.DefaultSource},
 		authority: testParser(1).authority,
 	}
 	return n
 }
 
 func (n *nodeless) Append(_ context.Context, number uint64, events []statuslog.Event) error {
-	w := n.store.change()
+	w := n.store.newWriteBatch()
 	for i, e := range events {
 		trusttest.Must(0, w.putEntry(&statuslog.Entry{
 			Ref:      statuslog.EventRef{Position: number, Index: uint32(i)},
@@ -128,7 +128,7 @@ func rangeText(n byte) string { return statement.FormatRange(trust.Digest{n}) }
 func (n *nodeless) step(extra []string, rows string) string {
 	rows, confirms := strings.CutPrefix(rows, "confirm ")
 	if confirms {
-		trusttest.Must(0, Confirm(n.dir, n.hold.Code))
+		trusttest.Must(0, Confirm(n.storeDir, n.hold.Code))
 	}
 
 	if rows, isOfficer := strings.CutPrefix(rows, "officer "); isOfficer {
@@ -143,10 +143,10 @@ func (n *nodeless) writeAsOfficer(file source.File) string {
 	ctx := n.t.Context()
 	n.cfg.Source = file
 	n.sent = nil
-	in := trusttest.Must(n.read(ctx, n.authority, time.Time{}))
+	in := trusttest.Must(n.readSource(ctx, n.authority, time.Time{}))
 	defer in.rows.close()
 
-	v := n.store.view()
+	v := n.store.newView()
 	defer v.close()
 
 	now := trust.TimeOf(time.Now())
@@ -164,13 +164,13 @@ func (n *nodeless) writeAsOfficer(file source.File) string {
 			Effective: now,
 			Expires:   r.expires,
 		}
-		if r.affirms && r.status == statuslog.StatusValid {
+		if r.affirmsFile && r.status == statuslog.StatusValid {
 			e.Kind = statuslog.KindAffirmation
-			e.Licence = &r.licence[0]
+			e.Licence = &r.licenceSubjects[0]
 		}
 
-		if ended(e.Expires, now) { // an event cannot expire before it takes effect
-			e.Effective = max(e.Expires-1, new(v.historyOf(e.Kind, e.Subject)).lastEnd().Effective)
+		if hasExpired(e.Expires, now) { // an event cannot expire before it takes effect
+			e.Effective = max(e.Expires-1, new(v.historyOf(e.Kind, e.Subject)).lastExpiryEntry().Effective)
 			e.Expires = e.Effective + 1
 		}
 
@@ -186,8 +186,8 @@ func (n *nodeless) writeAsOfficer(file source.File) string {
 func (n *nodeless) load(file source.File) string {
 	n.cfg.Source = file
 	n.sent = nil
-	trusttest.Must(0, n.refresh(n.t.Context()))
-	trusttest.Must(0, n.settle(n.t.Context(), nil))
+	trusttest.Must(0, n.refreshTable(n.t.Context()))
+	trusttest.Must(0, n.reconcile(n.t.Context(), nil))
 	n.hold = n.outcome.Hold
 
 	slices.Sort(n.sent)
@@ -206,7 +206,7 @@ func (n *nodeless) problems() []string {
 		found["[held]"] = true
 	}
 
-	if _, err := os.Stat(filepath.Join(n.dir, DroppedFile)); err == nil {
+	if _, err := os.Stat(filepath.Join(n.storeDir, DroppedFile)); err == nil {
 		found["[dropped]"] = true
 	}
 
@@ -305,8 +305,8 @@ func TestEndsAndFiles(t *testing.T) {
 }
 
 func TestIsRestored(t *testing.T) {
-	lower := row{key: someKey}
-	higher := row{key: keyOf(statuslog.KindCredential, trust.Subject{2})}
+	lower := row{key: placeholderKey}
+	higher := row{key: newRowKey(statuslog.KindCredential, trust.Subject{2})}
 	superseded := row{key: lower.key, status: statuslog.StatusSuperseded}
 	corrected := row{key: lower.key, status: statuslog.StatusValid}
 	ended := row{key: higher.key, status: statuslog.StatusCancelled}
@@ -321,7 +321,7 @@ func TestIsRestored(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			n := newNodeless(t)
 			for i, r := range c.log {
-				e := r.event(r.key.subject(), dayOne)
+				e := r.toEvent(r.key.subject(), dayOne)
 				if r.status == corrected.status {
 					e.Corrects = &statuslog.EventRef{}
 				}
@@ -329,7 +329,7 @@ func TestIsRestored(t *testing.T) {
 				trusttest.Must(0, n.Append(t.Context(), uint64(i), []statuslog.Event{e}))
 			}
 
-			v := n.store.view()
+			v := n.store.newView()
 			if got := v.isRestored(&lower, &higher); got != c.want {
 				t.Errorf("isRestored() = %v, want %v", got, c.want)
 			}
@@ -341,11 +341,11 @@ func TestIsRestored(t *testing.T) {
 
 func TestEarlierProposals(t *testing.T) {
 	n := newNodeless(t)
-	n.noted = map[trust.Digest]bool{}
+	n.recordedProposals = map[trust.Digest]bool{}
 	n.store.Pass = 1
-	e := statuslog.Event{Kind: statuslog.KindCredential, Subject: someKey.subject(), Status: statuslog.StatusValid}
+	e := statuslog.Event{Kind: statuslog.KindCredential, Subject: placeholderKey.subject(), Status: statuslog.StatusValid}
 	p := api.Proposal{ID: trust.Digest{1}, Events: []api.Event{api.EventFromLog(&e)}}
-	trusttest.Must(0, n.note(&p))
+	trusttest.Must(0, n.recordProposal(&p))
 
 	for _, c := range []struct {
 		name   string
@@ -354,19 +354,19 @@ func TestEarlierProposals(t *testing.T) {
 		pass   uint64
 		want   Problem
 	}{
-		{"pending with the same status", state.ProposalPending, statuslog.StatusValid, 1, Unapproved},
+		{"pending with the same status", state.ProposalPending, statuslog.StatusValid, 1, ProblemUnapproved},
 		{"pending with another status", state.ProposalPending, statuslog.StatusRevoked, 1, 0},
-		{"rejected and the row is unchanged", state.ProposalRejected, statuslog.StatusValid, 1, Rejected},
+		{"rejected and the row is unchanged", state.ProposalRejected, statuslog.StatusValid, 1, ProblemRejected},
 		{"rejected and the row has changed", state.ProposalRejected, statuslog.StatusValid, 2, 0},
 	} {
 		t.Run(c.name, func(t *testing.T) {
-			o := outbox{view: n.store.view()}
+			o := outbox{view: n.store.newView()}
 			defer o.view.close()
 
-			o.stages = map[trust.Digest]state.ProposalStatus{p.ID: c.stage}
+			o.proposalStages = map[trust.Digest]state.ProposalStatus{p.ID: c.stage}
 			proposed := e
 			proposed.Status = c.status
-			if got := o.proposed(&item{event: proposed, row: &row{since: c.pass}}); got != c.want {
+			if got := o.proposalProblem(&outboxItem{event: proposed, row: &row{firstSeenPass: c.pass}}); got != c.want {
 				t.Errorf("proposed(%s in pass %d) after one that is %v = %s, want %s",
 					c.status, c.pass, c.stage, got, c.want)
 			}
