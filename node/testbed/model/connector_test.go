@@ -65,30 +65,30 @@ func (t *table) names(l *licence) bool {
 
 func (t *table) Read(_ context.Context, _ time.Time, each func(*rows.Row) error) (rows.Result, error) {
 	for l, row := range t.rows {
-		r := rows.Row{Dated: true}
+		r := rows.Row{HasChangedColumn: true}
 		if l.truth.IsFile {
-			r.Fields[rows.Licence] = l.truth.ShownLicence
-			r.Fields[rows.Path] = l.exportFile()
+			r.Fields[rows.ColumnLicence] = l.truth.ShownLicence
+			r.Fields[rows.ColumnPath] = l.exportFile()
 		} else {
-			r.Fields[rows.Identifier] = l.identifier
-			r.Fields[rows.Handle] = l.handleText()
+			r.Fields[rows.ColumnIdentifier] = l.identifier
+			r.Fields[rows.ColumnHandle] = l.handleText()
 		}
 
 		if l.file != nil {
-			r.Fields[rows.Path] = l.file.exportFile()
+			r.Fields[rows.ColumnPath] = l.file.exportFile()
 		}
 
-		r.Fields[rows.Expires] = "长期"
+		r.Fields[rows.ColumnExpires] = "长期"
 		if row.Expires != 0 {
-			r.Fields[rows.Expires] = time.Unix(row.Expires, 0).Format(time.RFC3339)
+			r.Fields[rows.ColumnExpires] = time.Unix(row.Expires, 0).Format(time.RFC3339)
 		}
 
 		if row.Effective != 0 {
-			r.Fields[rows.Effective] = time.Unix(row.Effective, 0).Format(time.RFC3339)
+			r.Fields[rows.ColumnEffective] = time.Unix(row.Effective, 0).Format(time.RFC3339)
 		}
 
-		r.Fields[rows.Status] = row.Status
-		r.Fields[rows.Changed] = time.Unix(row.ChangedAt, 0).Format(time.RFC3339)
+		r.Fields[rows.ColumnStatus] = row.Status
+		r.Fields[rows.ColumnChanged] = time.Unix(row.ChangedAt, 0).Format(time.RFC3339)
 		if err := each(&r); err != nil {
 			return rows.Result{}, err
 		}

@@ -175,8 +175,8 @@ func firstLoad(o *office) {
 	}
 
 	o.database.Query = "SELECT n AS identifier, zt AS status FROM " + o.table
-	if _, err := o.try(); !errors.Is(err, source.ErrOnlyNumbers) || !o.profile().Overdue {
-		o.Errorf("Pass() with printed numbers = %v, want %v and no heartbeat", err, source.ErrOnlyNumbers)
+	if _, err := o.try(); !errors.Is(err, source.ErrOnlyPrintedNumbers) || !o.profile().Overdue {
+		o.Errorf("Pass() with printed numbers = %v, want %v and no heartbeat", err, source.ErrOnlyPrintedNumbers)
 	}
 
 	o.database.Query = "SELECT id AS identifier, id AS status FROM " + o.table

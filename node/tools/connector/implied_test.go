@@ -33,7 +33,7 @@ func (o *office) load(sent int, lines ...string) {
 
 // export makes lines the source.
 func (o *office) export(lines ...string) {
-	o.cfg.Source = source.File{Content: strings.NewReader(strings.Join(lines, "\n")), Written: time.Now()}
+	o.cfg.Source = source.File{Content: strings.NewReader(strings.Join(lines, "\n")), ExportedAt: time.Now()}
 }
 
 // wantNamed checks pairs of a name and its status.

@@ -24,7 +24,7 @@ import (
 // key.
 func (p *parser) parseLicenceKey(sourceRow *source.Row) (row, error) {
 	r, err := p.parse(sourceRow, func(sourceRow *source.Row, r *row) error {
-		r.name = sourceRow.Fields[source.Licence]
+		r.name = sourceRow.Fields[source.ColumnLicence]
 		r.usesLicenceKey = true
 
 		subject := statement.LicenceKeySubject(p.subjectKeys[len(p.subjectKeys)-1], p.Authority, p.sourceName, r.name)

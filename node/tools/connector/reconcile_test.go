@@ -117,7 +117,7 @@ func fileOf(extra []string, rows string) source.File {
 		}
 	}
 
-	return source.File{Content: strings.NewReader(strings.Join(lines, "\n")), Written: time.Now()}
+	return source.File{Content: strings.NewReader(strings.Join(lines, "\n")), ExportedAt: time.Now()}
 }
 
 // rangeText returns a made-up value for the column digest.

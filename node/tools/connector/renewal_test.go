@@ -24,7 +24,7 @@ func TestJSONWithoutTheMemberRenewsNothing(t *testing.T) {
 		{`,"expires":"长期"`, "valid+end"},
 	} {
 		line := `{"handle":"000102030405060708090a0b0c0d0e0f","status":"valid"` + step.member + "}"
-		file := source.File{Content: strings.NewReader(line), Written: time.Now()}
+		file := source.File{Content: strings.NewReader(line), ExportedAt: time.Now()}
 		if got := n.load(file); got != step.want {
 			t.Fatalf("load(%s) = %q, want %q", line, got, step.want)
 		}

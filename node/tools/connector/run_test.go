@@ -158,11 +158,11 @@ func (f *followed) Read(ctx context.Context, since time.Time, each func(*source.
 	}
 
 	result, err := f.cfg.Source.Read(ctx, since, func(r *source.Row) error {
-		r.Spelling = 1
+		r.SpellingChecksum = 1
 		return each(r)
 	})
 
-	result.Follows = true
+	result.SupportsIncremental = true
 	return result, err
 }
 

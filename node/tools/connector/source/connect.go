@@ -11,37 +11,37 @@ import (
 	"github.com/jackc/pgx/v5/pgconn"
 )
 
-// connectError replaces a driver's error of connecting with its cause and remedy. It wraps no
-// network error, which a command would take for a node's.
-func connectError(location string, err error) error {
-	const refused = "the database %s refuses the account: %s; check the user, the password and the database's name in the address"
+// explainConnectError replaces a driver's connection error with its cause and remedy. It does not
+// wrap network errors, because a command would mistake them for errors in reaching a node.
+func explainConnectError(location string, err error) error {
+	const refusalFormat = "the database %s refuses the account: %s; check the user, the password and the database's name in the address"
 	if e, ok := errors.AsType[*pgconn.PgError](err); ok {
-		return fmt.Errorf(refused, location, e.Message)
+		return fmt.Errorf(refusalFormat, location, e.Message)
 	}
 
 	if e, ok := errors.AsType[*mysql.MySQLError](err); ok {
-		return fmt.Errorf(refused, location, e.Message)
+		return fmt.Errorf(refusalFormat, location, e.Message)
 	}
 
-	network, _ := errors.AsType[*net.OpError](err)
+	netErr, _ := errors.AsType[*net.OpError](err)
 	switch {
-	case errors.Is(err, errSignIn):
+	case errors.Is(err, errUnsupportedAuth):
 		return err
 	case errors.Is(err, mysql.ErrUnknownPlugin), errors.Is(err, mysql.ErrCleartextPassword),
 		errors.Is(err, mysql.ErrOldPassword):
-		return errSignIn
+		return errUnsupportedAuth
 	case errors.As(err, new(*tls.CertificateVerificationError)):
 		return fmt.Errorf(
 			"the certificate of the database %s is not trusted, has expired or has another name; add ?sslrootcert=FILE with its CA to the address",
 			location,
 		)
 	case errors.Is(err, mysql.ErrNoTLS), strings.Contains(err.Error(), "server refused TLS"):
-		// PostgreSQL's driver has no type for it
+		// PostgreSQL's driver has no type for this error.
 		return fmt.Errorf(
 			"the server at %s offers no TLS; check the port, or add ?sslmode=disable to the address on a network that you trust",
 			location,
 		)
-	case errors.As(err, new(*net.DNSError)), network != nil && network.Op == "dial":
+	case errors.As(err, new(*net.DNSError)), netErr != nil && netErr.Op == "dial":
 		return fmt.Errorf(
 			"no database answers at %s; check the host and the port in the address, and that the server runs",
 			location,

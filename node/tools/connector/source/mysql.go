@@ -21,7 +21,7 @@ import (
 // server converts a TIMESTAMP to that zone, and leaves a DATETIME as it is.
 type mysqlSession struct{ db *sql.DB }
 
-func mySQL(u *url.URL) (func(context.Context) (connection, error), error) {
+func newMySQLDialer(u *url.URL) (func(context.Context) (connection, error), error) {
 	cfg := mysql.NewConfig()
 	cfg.Net = "tcp"
 	cfg.Addr = net.JoinHostPort(u.Hostname(), cmp.Or(u.Port(), "3306"))
@@ -34,7 +34,7 @@ func mySQL(u *url.URL) (func(context.Context) (connection, error), error) {
 		return nil, err
 	}
 
-	if cfg.TLS, err = mysqlTLS(u); err != nil {
+	if cfg.TLS, err = mysqlTLSConfig(u); err != nil {
 		return nil, err
 	}
 
@@ -50,11 +50,11 @@ func mySQL(u *url.URL) (func(context.Context) (connection, error), error) {
 	}, err
 }
 
-// mysqlTLS gives sslmode and sslrootcert the meaning that they have for PostgreSQL.
-func mysqlTLS(u *url.URL) (*tls.Config, error) {
+// mysqlTLSConfig gives sslmode and sslrootcert the meaning that they have for PostgreSQL.
+func mysqlTLSConfig(u *url.URL) (*tls.Config, error) {
 	options := u.Query()
 	mode := options.Get("sslmode")
-	file := options.Get("sslrootcert")
+	caFile := options.Get("sslrootcert")
 	options.Del("sslmode")
 	options.Del("sslrootcert")
 	switch {
@@ -62,18 +62,18 @@ func mysqlTLS(u *url.URL) (*tls.Config, error) {
 		return nil, errors.New("the database address: MySQL takes only sslmode=verify-full or disable, and sslrootcert")
 	case mode == "disable":
 		return nil, nil
-	case file == "":
+	case caFile == "":
 		return &tls.Config{ServerName: u.Hostname()}, nil
 	}
 
-	text, err := os.ReadFile(file)
+	text, err := os.ReadFile(caFile)
 	if err != nil {
 		return nil, err
 	}
 
 	roots := x509.NewCertPool()
 	if !roots.AppendCertsFromPEM(text) {
-		return nil, fmt.Errorf("%s has no certificate in PEM", file)
+		return nil, fmt.Errorf("%s has no certificate in PEM", caFile)
 	}
 
 	return &tls.Config{ServerName: u.Hostname(), RootCAs: roots}, nil
@@ -82,22 +82,22 @@ func mysqlTLS(u *url.URL) (*tls.Config, error) {
 func (m mysqlSession) query(
 	ctx context.Context,
 	statement string,
-	header func([]field) error,
-	row func([][]byte) error,
+	onHeader func([]field) error,
+	onRow func([][]byte) error,
 ) error {
-	err := m.read(ctx, statement, header, row)
-	if refused, ok := errors.AsType[*mysql.MySQLError](err); ok {
-		return withoutValues(string(refused.SQLState[:]), err)
+	err := m.runQuery(ctx, statement, onHeader, onRow)
+	if serverErr, ok := errors.AsType[*mysql.MySQLError](err); ok {
+		return redactDataError(string(serverErr.SQLState[:]), err)
 	}
 
 	return err
 }
 
-func (m mysqlSession) read(
+func (m mysqlSession) runQuery(
 	ctx context.Context,
 	statement string,
-	header func([]field) error,
-	row func([][]byte) error,
+	onHeader func([]field) error,
+	onRow func([][]byte) error,
 ) error {
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel() // after a failure, this ends the transaction without reading the rest
@@ -133,7 +133,7 @@ func (m mysqlSession) read(
 		targets[i] = &values[i]
 	}
 
-	if err := header(fields); err != nil {
+	if err := onHeader(fields); err != nil {
 		return err
 	}
 
@@ -142,7 +142,7 @@ func (m mysqlSession) read(
 			return err
 		}
 
-		if err := row(values); err != nil {
+		if err := onRow(values); err != nil {
 			return err
 		}
 	}
@@ -155,15 +155,15 @@ func (m mysqlSession) read(
 }
 
 func mysqlField(t *sql.ColumnType, zone *time.Location) field {
-	f := field{name: t.Name(), quoted: "`" + strings.ReplaceAll(t.Name(), "`", "``") + "`"}
+	f := field{name: t.Name(), quotedName: "`" + strings.ReplaceAll(t.Name(), "`", "``") + "`"}
 	switch t.DatabaseTypeName() {
 	case "TIMESTAMP":
-		f.layout = time.DateTime
+		f.timeLayout = time.DateTime
 		f.zone = zone
 	case "DATETIME":
-		f.layout = time.DateTime
+		f.timeLayout = time.DateTime
 	case "DATE":
-		f.layout = time.DateOnly
+		f.timeLayout = time.DateOnly
 	}
 
 	return f

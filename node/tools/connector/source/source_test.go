@@ -48,8 +48,8 @@ func TestParseTime(t *testing.T) {
 
 	for _, text := range []string{"yesterday", "2026-02-30 00:00:00+08", "2026-12-26 16:52:17 CST"} {
 		t.Run(fmt.Sprintf("rejects %q", text), func(t *testing.T) {
-			if _, err := source.ParseTime(text, shanghai); !errors.Is(err, source.ErrNoTime) {
-				t.Errorf("ParseTime(%q) = %v, want %v", text, err, source.ErrNoTime)
+			if _, err := source.ParseTime(text, shanghai); !errors.Is(err, source.ErrInvalidTime) {
+				t.Errorf("ParseTime(%q) = %v, want %v", text, err, source.ErrInvalidTime)
 			}
 		})
 	}
@@ -150,7 +150,7 @@ func TestRowsHaveTheTotal(t *testing.T) {
 				t.Context(),
 				time.Time{},
 				func(r *source.Row) error {
-					totals = append(totals, r.Total)
+					totals = append(totals, r.TotalRows)
 					return nil
 				},
 			)

@@ -7,19 +7,19 @@ import (
 	_ "time/tzdata" // an authority's machine may lack the database of zones
 )
 
-// ErrNoTime is returned when ParseTime knows no layout for a text.
-var ErrNoTime = errors.New("not a time")
+// ErrInvalidTime is returned when a text matches none of the layouts of ParseTime.
+var ErrInvalidTime = errors.New("not a time")
 
 // The layouts of times, as databases and spreadsheets write them. time.Parse also accepts a
 // fraction after the seconds.
 var (
-	withZone = []string{
+	layoutsWithZone = []string{
 		"2006-01-02 15:04:05Z07",
 		"2006-01-02 15:04:05Z07:00",
 		"2006-01-02 15:04:05Z0700",
 		"2006-01-02 15:04:05Z07:00:00",
 	}
-	withoutZone = []string{"2006-1-2 15:04:05", "2006-1-2", "2006-1-2 15:04", "20060102", "20060102150405"}
+	layoutsWithoutZone = []string{"2006-1-2 15:04:05", "2006-1-2", "2006-1-2 15:04", "20060102", "20060102150405"}
 )
 
 // ParseTime parses a time or a date, which stands for its midnight. zone applies to a text without
@@ -34,10 +34,10 @@ func ParseTime(text string, zone *time.Location) (time.Time, error) {
 	}
 
 	text = strings.ReplaceAll(strings.Replace(text, "T", " ", 1), "/", "-")
-	layouts := withoutZone
+	layouts := layoutsWithoutZone
 	afterDate := text[min(len(text), len(time.DateOnly)):]
 	if strings.ContainsAny(afterDate, "Z+-") {
-		layouts = withZone
+		layouts = layoutsWithZone
 	}
 
 	for _, layout := range layouts {
@@ -52,7 +52,7 @@ func ParseTime(text string, zone *time.Location) (time.Time, error) {
 		return t, nil
 	}
 
-	return time.Time{}, ErrNoTime
+	return time.Time{}, ErrInvalidTime
 }
 
 // ParseZone parses the name of a zone, such as Asia/Shanghai, or an offset such as +08:00.
