@@ -246,9 +246,9 @@ func (c *city) lag(t *testing.T) {
 	}))
 
 	findings := doctor.Examine(c.ctx, doctor.Options{
-		Node:   c.node.URL(),
-		Client: connect.Config{Dial: c.Network.DialContext},
-		Now:    c.Now(),
+		NodeAddress:  c.node.URL(),
+		ClientConfig: connect.Config{Dial: c.Network.DialContext},
+		Now:          c.Now(),
 	}).Findings
 	findings = slices.DeleteFunc(findings, func(f doctor.Finding) bool { return f.Check != "mirror" })
 	if len(findings) != 1 || !strings.Contains(findings[0].Symptom, "xuhui") {

@@ -113,9 +113,9 @@ func startHeld(t *testing.T, ctx context.Context, nodes int, tlcp bool) (*pair, 
 
 func examine(ctx context.Context, n *nodetest.Node) *doctor.Report {
 	return doctor.Examine(ctx, doctor.Options{
-		Node:   n.URL(),
-		Client: connect.Config{Dial: n.Host.Network.DialContext},
-		Now:    trust.TimeOf(time.Now()),
+		NodeAddress:  n.URL(),
+		ClientConfig: connect.Config{Dial: n.Host.Network.DialContext},
+		Now:          trust.TimeOf(time.Now()),
 	})
 }
 

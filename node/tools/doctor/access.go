@@ -8,60 +8,60 @@ import (
 	"github.com/hutong-project/hutong/node/security/access"
 )
 
-var renewLogins = advice{
-	operator,
+var adviceRenewLogins = advice{
+	whoOperator,
 	"Find them with `hutong province access list`. Enrol new certificates, then remove the old entries.",
 }
 
-// access counts the tokens that api.machineTokensOnly refuses. It prints no names.
-func (r *Report) access(cfg *config.Config, all []access.Principal) {
-	refused := 0
-	for _, p := range all {
+// checkAccess reports how many tokens api.machineTokensOnly refuses. It does not print their names.
+func (r *Report) checkAccess(cfg *config.Config, principals []access.Principal) {
+	refusedCount := 0
+	for _, p := range principals {
 		if p.EnrolledCertificate() == nil && cfg.API.MachineTokensOnly && !p.Machine {
-			refused++
+			refusedCount++
 		}
 	}
 
-	if refused > 0 {
-		r.add(Warning, "login", fmt.Sprintf("api.machineTokensOnly refuses %d tokens", refused), renewLogins)
+	if refusedCount > 0 {
+		r.addFinding(LevelWarning, "login", fmt.Sprintf("api.machineTokensOnly refuses %d tokens", refusedCount), adviceRenewLogins)
 	}
 }
 
-// settings reports where the province settings have not arrived. The node's state has their numbers
-// without a token.
-func (r *Report) settings(node string, s *api.SettingsState, mirror bool) {
-	if s == nil {
+// checkSettings reports where the province settings have not arrived. The node's state shows their
+// numbers without requiring a token.
+func (r *Report) checkSettings(node string, settings *api.SettingsState, isMirror bool) {
+	if settings == nil {
 		return
 	}
 
-	for _, text := range s.MismatchWarnings() {
-		r.add(
-			Problem,
+	for _, text := range settings.MismatchWarnings() {
+		r.addFinding(
+			LevelProblem,
 			"settings",
 			text,
-			advice{operator, "Removed tokens may still work there. Read its log, check its link to the nodes, " +
+			advice{whoOperator, "Removed tokens may still work there. Read its log, check its link to the nodes, " +
 				"and run `hutong province publish`. After a change of the settings key, install its new bundle."},
 		)
 	}
 
-	if !s.Replicated && !mirror && s.InForce.Number > 0 {
-		r.add(
-			Problem,
+	if !settings.Replicated && !isMirror && settings.InForce.Number > 0 {
+		r.addFinding(
+			LevelProblem,
 			"settings",
-			fmt.Sprintf("province settings %d are in force at this node, but are not replicated", s.InForce.Number),
-			advice{operator, "Start a majority of the nodes. If this stays, run `hutong province publish`."},
+			fmt.Sprintf("province settings %d are in force at this node, but are not replicated", settings.InForce.Number),
+			advice{whoOperator, "Start a majority of the nodes. If this stays, run `hutong province publish`."},
 		)
 	}
 
-	if !s.Restored.IsZero() {
-		r.add(Problem, "access", api.RestoredAccessWarning(s.Restored),
+	if !settings.Restored.IsZero() {
+		r.addFinding(LevelProblem, "access", api.RestoredAccessWarning(settings.Restored),
 			advice{
-				operator,
+				whoOperator,
 				"Check `hutong province access list`, remove what must not work, and run `hutong province publish`.",
 			})
 	}
 
-	for _, text := range s.RestartWarnings(node) {
-		r.add(Problem, "restart", text, advice{operator, "Run `systemctl restart hutong` there, one node at a time."})
+	for _, text := range settings.RestartWarnings(node) {
+		r.addFinding(LevelProblem, "restart", text, advice{whoOperator, "Run `systemctl restart hutong` there, one node at a time."})
 	}
 }

@@ -32,10 +32,10 @@ func TestSettingsFindings(t *testing.T) {
 		}
 		test.change(s)
 		var r Report
-		r.state(&api.NodeState{Node: "node-1", Settings: s}, 1)
+		r.checkNodeState(&api.NodeState{Node: "node-1", Settings: s}, 1)
 		got := ""
 		for _, f := range r.Findings {
-			if f.Level == Problem {
+			if f.Level == LevelProblem {
 				got += f.Check
 			}
 		}

@@ -1,10 +1,10 @@
 // Package doctor diagnoses a node for `hutong doctor`. Each Finding says what is wrong, who can fix
 // it, and how.
 //
-// It works whether or not the node runs. It checks the configuration and the files that it names,
-// and asks the running node through the routes that need no token. If the node does not respond, it
-// examines the machine for what would keep the node from starting. It never opens the node's
-// database and changes nothing, so it is safe to run at any time.
+// It works whether or not the node is running. It checks the configuration and the files that it
+// names, and asks the running node through the routes that need no token. If the node does not
+// respond, it examines the machine for what would keep the node from starting. It never opens the
+// node's database and changes nothing, so it is safe to run at any time.
 package doctor
 
 import (
@@ -24,21 +24,21 @@ type Level string
 
 // The levels.
 const (
-	Problem Level = "problem" // act now
-	Warning Level = "warning" // act on the next working day
+	LevelProblem Level = "problem" // act now
+	LevelWarning Level = "warning" // act on the next working day
 )
 
 // The people who can act.
 const (
-	operator      = "this node's operator"
-	administrator = "the administrator of the machine or network"
-	listSigners   = "the holders of this province's list keys"
-	coordinator   = "the national coordinator"
-	authority     = "the issuing authority"
+	whoOperator      = "this node's operator"
+	whoAdministrator = "the administrator of the machine or network"
+	whoListSigners   = "the holders of this province's list keys"
+	whoCoordinator   = "the national coordinator"
+	whoAuthority     = "the issuing authority"
 )
 
-// timeout bounds all requests to the node together.
-const timeout = 15 * time.Second
+// nodeTimeout bounds all requests to the node together.
+const nodeTimeout = 15 * time.Second
 
 // A Finding is one thing that is wrong.
 type Finding struct {
@@ -55,15 +55,15 @@ type Finding struct {
 type Report struct {
 	Examined []string  `json:"examined"` // the configuration file and the node's address
 	Findings []Finding `json:"findings"` // problems first
-	// RecordDays is how many days of records of use fit at the present rate. It is absent without
-	// records, and with PostgreSQL.
+	// RecordDays is how many days of usage records fit at the current rate. It is absent if there
+	// are no records, or if they are kept in PostgreSQL.
 	RecordDays int64 `json:"recordDays,omitzero"`
 }
 
-// Problems counts the findings of that level.
-func (r *Report) Problems() (n int) {
+// ProblemCount returns the number of findings with LevelProblem.
+func (r *Report) ProblemCount() (n int) {
 	for _, f := range r.Findings {
-		if f.Level == Problem {
+		if f.Level == LevelProblem {
 			n++
 		}
 	}
@@ -73,38 +73,38 @@ func (r *Report) Problems() (n int) {
 
 type advice struct{ who, remedy string }
 
-func (r *Report) add(level Level, check, symptom string, a advice) {
+func (r *Report) addFinding(level Level, check, symptom string, a advice) {
 	r.Findings = append(r.Findings, Finding{Level: level, Check: check, Symptom: symptom, Who: a.who, Remedy: a.remedy})
 }
 
 func problemIf(urgent bool) Level {
 	if urgent {
-		return Problem
+		return LevelProblem
 	}
 
-	return Warning
+	return LevelWarning
 }
 
-// Options say what to examine. Config, Node or both must be set.
+// Options say what to examine. At least one of ConfigFile and NodeAddress must be set.
 type Options struct {
-	Config         string         // file
-	Node           string         // address; default: from Config
+	ConfigFile     string
+	NodeAddress    string         // default: taken from ConfigFile
 	PassphraseFile string         // overrides keys.passphraseFile
-	Client         connect.Config // for requests to the node
+	ClientConfig   connect.Config // for requests to the node
 	Now            trust.Time
 }
 
 // Examine runs all checks that the options allow. A file or node that it cannot read is a finding.
-func Examine(ctx context.Context, o Options) *Report {
+func Examine(ctx context.Context, opts Options) *Report {
 	r := &Report{Findings: []Finding{}}
 	var cfg *config.Config
-	if o.Config != "" {
-		cfg = r.configuration(o)
+	if opts.ConfigFile != "" {
+		cfg = r.checkConfiguration(opts)
 	}
 
-	if cfg != nil || o.Node != "" {
-		if responds := r.running(ctx, cfg, o); !responds && cfg != nil {
-			r.machine(ctx, cfg)
+	if cfg != nil || opts.NodeAddress != "" {
+		if responds := r.checkRunningNode(ctx, cfg, opts); !responds && cfg != nil {
+			r.checkMachine(ctx, cfg)
 		}
 	}
 
@@ -112,7 +112,8 @@ func Examine(ctx context.Context, o Options) *Report {
 	return r
 }
 
-// ExamineAll examines one or more nodes concurrently. It reports once what several have in common.
+// ExamineAll examines one or more nodes concurrently. A finding that several nodes share is
+// reported once.
 func ExamineAll(ctx context.Context, nodes []Options) *Report {
 	reports := make([]*Report, len(nodes))
 	var group sync.WaitGroup
@@ -125,26 +126,26 @@ func ExamineAll(ctx context.Context, nodes []Options) *Report {
 		return reports[0]
 	}
 
-	all := &Report{Findings: []Finding{}}
+	combined := &Report{Findings: []Finding{}}
 	for i, r := range reports {
-		all.Examined = append(all.Examined, r.Examined...)
+		combined.Examined = append(combined.Examined, r.Examined...)
 		if r.RecordDays > 0 {
-			all.RecordDays = min(cmp.Or(all.RecordDays, r.RecordDays), r.RecordDays)
+			combined.RecordDays = min(cmp.Or(combined.RecordDays, r.RecordDays), r.RecordDays)
 		}
 
 		for _, f := range r.Findings {
-			at := slices.IndexFunc(all.Findings, func(g Finding) bool {
+			index := slices.IndexFunc(combined.Findings, func(g Finding) bool {
 				return g.Level == f.Level && g.Check == f.Check && g.Symptom == f.Symptom
 			})
-			if at < 0 {
-				at = len(all.Findings)
-				all.Findings = append(all.Findings, f)
+			if index < 0 {
+				index = len(combined.Findings)
+				combined.Findings = append(combined.Findings, f)
 			}
 
-			all.Findings[at].At = append(all.Findings[at].At, nodes[i].Node)
+			combined.Findings[index].At = append(combined.Findings[index].At, nodes[i].NodeAddress)
 		}
 	}
 
-	slices.SortStableFunc(all.Findings, func(a, b Finding) int { return cmp.Compare(a.Level, b.Level) })
-	return all
+	slices.SortStableFunc(combined.Findings, func(a, b Finding) int { return cmp.Compare(a.Level, b.Level) })
+	return combined
 }

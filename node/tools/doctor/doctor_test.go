@@ -29,19 +29,19 @@ func TestFindings(t *testing.T) {
 			p.Status = "admitted"
 		}
 
-		return func(r *Report) { r.province(&p) }
+		return func(r *Report) { r.checkProvince(&p) }
 	}
 
 	deadline := func(what string, days trust.Time, due bool) func(*Report) {
 		return func(r *Report) {
-			r.state(&api.NodeState{Deadlines: []api.DeadlineState{{What: what, Until: now + days*day, Due: due}}}, now)
+			r.checkNodeState(&api.NodeState{Deadlines: []api.DeadlineState{{What: what, Until: now + days*day, Due: due}}}, now)
 		}
 	}
 
 	own := func(status string) func(*Report) {
 		cutOff := state{Province: "330000", Status: "admitted", Oldest: "head", Sequence: 1}
 		return func(r *Report) {
-			r.state(&api.NodeState{
+			r.checkNodeState(&api.NodeState{
 				Province:  "440000",
 				Provinces: []state{cutOff, {Province: "440000", Status: status, Local: true}},
 			}, now)
@@ -50,14 +50,16 @@ func TestFindings(t *testing.T) {
 
 	warned := func(warning string) func(*Report) {
 		empty := state{Province: "440000", Status: "admitted", Local: true}
-		return func(r *Report) { r.state(&api.NodeState{Warnings: []string{warning}, Provinces: []state{empty}}, now) }
+		return func(r *Report) {
+			r.checkNodeState(&api.NodeState{Warnings: []string{warning}, Provinces: []state{empty}}, now)
+		}
 	}
 
-	metrics := func(text string) func(*Report) { return func(r *Report) { r.metrics(parseMetrics(text), now) } }
-	checks := func(text string) func(*Report) { return func(r *Report) { r.notReady(text) } }
+	metrics := func(text string) func(*Report) { return func(r *Report) { r.checkMetrics(parseMetrics(text), now) } }
+	checks := func(text string) func(*Report) { return func(r *Report) { r.addReadinessFailures(text) } }
 	crl := func(health api.CRLHealth, fault string) func(*Report) {
 		return func(r *Report) {
-			r.crls(api.CRLs{
+			r.checkCRLs(api.CRLs{
 				Partitions: []api.CRLPartition{{
 					Health:    health,
 					Anchors:   []string{"police"},
@@ -77,65 +79,65 @@ func TestFindings(t *testing.T) {
 			"problem freshness the operator of province 440000",
 		},
 		"new neighbour": {province(state{Oldest: "head"}), "warning freshness the operator of province 440000"},
-		"own head":      {province(state{Oldest: "head", Local: true}), "problem freshness " + operator},
-		"own list":      {province(state{Oldest: "trust list", Local: true}), "problem freshness " + listSigners},
+		"own head":      {province(state{Oldest: "head", Local: true}), "problem freshness " + whoOperator},
+		"own list":      {province(state{Oldest: "trust list", Local: true}), "problem freshness " + whoListSigners},
 		"fork": {
 			province(state{Oldest: "contested national list", Sequence: 1}),
-			"problem freshness " + coordinator,
+			"problem freshness " + whoCoordinator,
 		},
-		"equivocation":    {province(state{Equivocation: "two heads"}), "problem equivocation " + coordinator},
-		"diverged":        {warned(operate.DivergedWarning), "problem diverged " + operator},
-		"new epoch":       {warned(operate.EpochWarning), "problem epoch " + listSigners},
-		"peer ahead":      {warned(operate.PeersAheadWarning), "problem heads-missing " + coordinator},
-		"suspended":       {province(state{Status: "suspended", Local: true}), "problem suspended " + coordinator},
-		"own suspended":   {own("suspended"), "problem suspended " + coordinator},
-		"own withdrawn":   {own("withdrawn"), "problem withdrawn " + operator},
+		"equivocation":    {province(state{Equivocation: "two heads"}), "problem equivocation " + whoCoordinator},
+		"diverged":        {warned(operate.DivergedWarning), "problem diverged " + whoOperator},
+		"new epoch":       {warned(operate.EpochWarning), "problem epoch " + whoListSigners},
+		"peer ahead":      {warned(operate.PeersAheadWarning), "problem heads-missing " + whoCoordinator},
+		"suspended":       {province(state{Status: "suspended", Local: true}), "problem suspended " + whoCoordinator},
+		"own suspended":   {own("suspended"), "problem suspended " + whoCoordinator},
+		"own withdrawn":   {own("withdrawn"), "problem withdrawn " + whoOperator},
 		"other withdrawn": {province(state{Status: "withdrawn", Equivocation: "two heads", Oldest: "head"}), ""},
 		"other suspended": {province(state{Status: "suspended"}), ""},
 		"rejected anchor": {
 			province(state{Freshness: "fresh", Local: true, RefusedAnchors: make([]api.RefusedAnchor, 1)}),
-			"problem anchor " + listSigners,
+			"problem anchor " + whoListSigners,
 		},
 		"overdue authorities": {
 			province(state{Freshness: "fresh", Local: true, Overdue: make([]api.OverdueAuthority, 200)}),
-			"problem heartbeat " + authority,
+			"problem heartbeat " + whoAuthority,
 		},
 		"not due":           {deadline("trust-list", 30, false), ""},
-		"due":               {deadline("trust-list", 10, true), "warning trust-list " + listSigners},
-		"nearly expired":    {deadline("national-list", 2, true), "problem national-list " + coordinator},
+		"due":               {deadline("trust-list", 10, true), "warning trust-list " + whoListSigners},
+		"nearly expired":    {deadline("national-list", 2, true), "problem national-list " + whoCoordinator},
 		"fresh CRL":         {crl(api.CRLFresh, ""), ""},
-		"failing CRL":       {crl(api.CRLFailing, "refused"), "warning crl " + operator},
-		"unread delta CRL":  {crl(api.CRLPartial, ""), "problem crl " + operator},
-		"overdue CRL":       {crl(api.CRLStale, ""), "problem crl " + operator},
-		"CRL never fetched": {crl(api.CRLNotLoaded, "refused"), "problem crl " + operator},
+		"failing CRL":       {crl(api.CRLFailing, "refused"), "warning crl " + whoOperator},
+		"unread delta CRL":  {crl(api.CRLPartial, ""), "problem crl " + whoOperator},
+		"overdue CRL":       {crl(api.CRLStale, ""), "problem crl " + whoOperator},
+		"CRL never fetched": {crl(api.CRLNotLoaded, "refused"), "problem crl " + whoOperator},
 		"unneeded CRL":      {crl(api.CRLUnneeded, "refused"), ""},
-		"holidays ended":    {deadline("holidays", -30, true), "warning holidays " + operator},
+		"holidays ended":    {deadline("holidays", -30, true), "warning holidays " + whoOperator},
 		"no metrics":        {metrics(""), ""},
 		"disk filling": {
 			metrics("hutong_disk_free_bytes 1e10\nhutong_disk_size_bytes 1e11"),
-			"warning disk-space " + administrator,
+			"warning disk-space " + whoAdministrator,
 		},
 		"disk full": {
 			metrics("hutong_disk_free_bytes 0\nhutong_disk_size_bytes 1e11"),
-			"problem disk-space " + administrator,
+			"problem disk-space " + whoAdministrator,
 		},
-		"no database": {metrics("hutong_use_records_database 0"), "warning records-no-database " + operator},
+		"no database": {metrics("hutong_use_records_database 0"), "warning records-no-database " + whoOperator},
 		"database fails": {
 			metrics("hutong_use_records_database 1\nhutong_use_records_database_failing_seconds 9"),
-			"warning records-database " + administrator,
+			"warning records-database " + whoAdministrator,
 		},
 		"open files": {
 			metrics("process_open_fds 900\nprocess_max_fds 1024"),
-			"warning open-files " + administrator,
+			"warning open-files " + whoAdministrator,
 		},
 		"recent backup": {metrics("hutong_backup_due_timestamp_seconds 1.9e9"), ""},
-		"clock":         {checks("[+] leader ok\n[-] clock: behind\n"), "problem clock " + administrator},
+		"clock":         {checks("[+] leader ok\n[-] clock: behind\n"), "problem clock " + whoAdministrator},
 		"old build": {
 			checks("[-] national-list: list 2 asks for format version 2"),
-			"problem national-list " + operator,
+			"problem national-list " + whoOperator,
 		},
-		"unknown check": {checks("[-] new: failed"), "problem new " + operator},
-		"no reason":     {checks("Bad Gateway"), "problem ready " + operator},
+		"unknown check": {checks("[-] new: failed"), "problem new " + whoOperator},
+		"no reason":     {checks("Bad Gateway"), "problem ready " + whoOperator},
 	} {
 		var r Report
 		c.examine(&r)
@@ -165,7 +167,7 @@ func TestNodeDownBehindProxy(t *testing.T) {
 
 	_, err = n.Node(t.Context())
 	var r Report
-	if r.unreachable(err) || r.Findings[0].Check != "down" {
+	if r.addRequestFailure(err) || r.Findings[0].Check != "down" {
 		t.Errorf("findings for %v = %+v, want that the node is down", err, r.Findings)
 	}
 }

@@ -23,104 +23,104 @@ import (
 	"github.com/hutong-project/hutong/trust/crypto/sm2sig"
 )
 
-var resetHighWaterMark = advice{
-	administrator,
+var adviceResetHighWaterMark = advice{
+	whoAdministrator,
 	"After a restore, follow `hutong keys repair --help` on every node. Otherwise treat the node's keys as stolen.",
 }
 
-var startKeyServer = advice{
-	administrator,
+var adviceStartKeyServer = advice{
+	whoAdministrator,
 	"Read `journalctl -u hutong-keys`, check the device, and run `systemctl restart hutong-keys`. Leave the node running.",
 }
 
-var restorePassphrase = advice{
-	operator,
+var adviceRestorePassphrase = advice{
+	whoOperator,
 	"As root, run `systemctl start hutong-passphrase`. If the file is still missing, repeat `hutong node install`, which encrypts the passphrase.",
 }
 
-// configuration checks the configuration and the files that it names. It returns nil if the
+// checkConfiguration checks the configuration and the files that it names. It returns nil if the
 // configuration is invalid.
-func (r *Report) configuration(o Options) *config.Config {
-	r.Examined = append(r.Examined, o.Config)
-	cfg, err := config.Load(o.Config)
+func (r *Report) checkConfiguration(opts Options) *config.Config {
+	r.Examined = append(r.Examined, opts.ConfigFile)
+	cfg, err := config.Load(opts.ConfigFile)
 	if err != nil {
-		r.add(Problem, "configuration", err.Error(), advice{
-			operator,
+		r.addFinding(LevelProblem, "configuration", err.Error(), advice{
+			whoOperator,
 			"Install the node's bundle again with `hutong node install`. Do not restart a running node before that.",
 		})
 		return nil
 	}
 
 	if keydir.CheckUser(cfg.DataDir) != nil {
-		r.add(Warning, "user", "root can read files that the node's user cannot, so this run misses wrong owners",
-			advice{operator, "Run `runuser -u hutong -- hutong doctor`."})
+		r.addFinding(LevelWarning, "user", "root can read files that the node's user cannot, so this run misses wrong owners",
+			advice{whoOperator, "Run `runuser -u hutong -- hutong doctor`."})
 	}
 
-	cfg.Keys.PassphraseFile = cmp.Or(o.PassphraseFile, cfg.Keys.PassphraseFile)
-	if decrypted, err := checkFiles(cfg); errors.Is(err, sm2sig.ErrUnavailable) {
-		r.add(Problem, "key-server", err.Error(), startKeyServer)
+	cfg.Keys.PassphraseFile = cmp.Or(opts.PassphraseFile, cfg.Keys.PassphraseFile)
+	if keysDecrypted, err := checkFiles(cfg); errors.Is(err, sm2sig.ErrUnavailable) {
+		r.addFinding(LevelProblem, "key-server", err.Error(), adviceStartKeyServer)
 	} else if err != nil {
 		for line := range strings.SplitSeq(err.Error(), "\n") {
 			if file := cfg.Keys.PassphraseFile; file != "" && !keydir.Exists(file) && strings.Contains(line, file+":") {
-				r.add(Problem, "passphrase", line, restorePassphrase)
+				r.addFinding(LevelProblem, "passphrase", line, adviceRestorePassphrase)
 				continue
 			}
 
-			r.add(Problem, "files", line, advice{
-				operator,
+			r.addFinding(LevelProblem, "files", line, advice{
+				whoOperator,
 				"Check the passphrase, or repeat `hutong node install`. Keys need the node's user as owner and mode 0600. Do not restart a running node before that.",
 			})
 		}
-	} else if !decrypted {
-		r.add(Warning, "passphrase", "there is no passphrase, so the keys were not opened",
+	} else if !keysDecrypted {
+		r.addFinding(LevelWarning, "passphrase", "there is no passphrase, so the keys were not opened",
 			advice{
-				operator,
+				whoOperator,
 				"Pass --passphrase-file. In /etc/hutong, `hutong node install` encrypts the passphrase, so that the node can restart unattended.",
 			})
 	}
 
 	for _, warning := range server.SecretWarnings(cfg) {
-		r.add(Warning, "secrets", warning, advice{
-			operator,
+		r.addFinding(LevelWarning, "secrets", warning, advice{
+			whoOperator,
 			"Follow docs/operate/assessment.md, and pack the node's files again.",
 		})
 	}
 
 	if _, err := datadir.ReadIdentity(store.DiskFS, cfg.DataDir); errors.Is(err, state.ErrNeedsNewerRelease) {
-		r.add(Problem, "release", err.Error(),
+		r.addFinding(LevelProblem, "release", err.Error(),
 			advice{
-				operator,
+				whoOperator,
 				"Install the release that the other nodes run. Do not restart a running node before that.",
 			})
 	} else if errors.Is(err, datadir.ErrWrongDir) {
-		r.add(Problem, "data", err.Error(), advice{
-			operator,
+		r.addFinding(LevelProblem, "data", err.Error(), advice{
+			whoOperator,
 			"Do as the symptom says. Do not restart a running node before that.",
 		})
 	}
 
-	if held, err := livesettings.Open(cfg, nil, nil); err == nil { // checkFiles has reported an error
-		cfg = held.Config()
-		r.access(cfg, held.Current().Access)
+	if settings, err := livesettings.Open(cfg, nil, nil); err == nil { // checkFiles has already reported any error
+		cfg = settings.Config()
+		r.checkAccess(cfg, settings.Current().Access)
 	}
 
-	for _, d := range cfg.HolidayDeadlines(o.Now) {
-		if d.IsDue(o.Now) {
-			r.holidays(d.Text(o.Now))
+	for _, d := range cfg.HolidayDeadlines(opts.Now) {
+		if d.IsDue(opts.Now) {
+			r.addHolidayWarning(d.Text(opts.Now))
 		}
 	}
 
 	if cfg.Mirror == nil && len(cfg.Cluster.Members) < 3 {
-		r.add(Warning, "cluster-size", "cluster.members has fewer than three nodes, so one failure stops the province",
-			advice{operator, "Add nodes with `hutong province node add`."})
+		r.addFinding(LevelWarning, "cluster-size", "cluster.members has fewer than three nodes, so one failure stops the province",
+			advice{whoOperator, "Add nodes with `hutong province node add`."})
 	}
 
-	r.protections(cfg)
+	r.checkProtections(cfg)
 	return cfg
 }
 
 // checkFiles is node.Check for a node or a mirror.
-func checkFiles(cfg *config.Config) (decrypted bool, err error) {
+func checkFiles(cfg *config.Config) (keysDecrypted bool, err error) {
 	if cfg.Mirror != nil {
 		return true, mirror.CheckConfig(cfg)
 	}
@@ -128,22 +128,23 @@ func checkFiles(cfg *config.Config) (decrypted bool, err error) {
 	return node.Check(cfg)
 }
 
-// holidays warns of the calendar's end once, although both the file and the running node may show it.
-func (r *Report) holidays(symptom string) {
+// addHolidayWarning warns that the holiday calendar is running out. It warns only once, although
+// both the file and the running node may show the problem.
+func (r *Report) addHolidayWarning(symptom string) {
 	if !slices.ContainsFunc(r.Findings, func(f Finding) bool { return f.Check == string(expiry.Holidays) }) {
-		r.add(Warning, string(expiry.Holidays), symptom,
+		r.addFinding(LevelWarning, string(expiry.Holidays), symptom,
 			advice{
-				operator,
+				whoOperator,
 				"Copy the State Council's notice into objections.holidays and objections.workdays in settings.yaml, and run `hutong province publish`.",
 			})
 	}
 }
 
-// machine looks for reasons why a node does not run. It never binds the node's ports, because the
-// node may be starting.
-func (r *Report) machine(ctx context.Context, cfg *config.Config) {
+// checkMachine looks for reasons why a node is not running. It never binds the node's ports,
+// because the node may be starting.
+func (r *Report) checkMachine(ctx context.Context, cfg *config.Config) {
 	if usage, err := store.DiskFS.GetDiskUsage(cfg.DataDir); err == nil { // a new node has no directory yet
-		r.disk(float64(usage.AvailBytes), float64(usage.TotalBytes))
+		r.checkDiskSpace(float64(usage.AvailBytes), float64(usage.TotalBytes))
 	}
 
 	for _, address := range []string{
@@ -154,39 +155,39 @@ func (r *Report) machine(ctx context.Context, cfg *config.Config) {
 		host, _, _ := net.SplitHostPort(address)
 		l, err := net.Listen("tcp", net.JoinHostPort(host, "0"))
 		if err != nil {
-			r.add(Problem, "address", fmt.Sprintf("this machine cannot listen on %s", address),
+			r.addFinding(LevelProblem, "address", fmt.Sprintf("this machine cannot listen on %s", address),
 				advice{
-					operator,
+					whoOperator,
 					"Check that this is the right machine. Behind a gateway, set cluster.listen for this node in settings.yaml to an address that `ip address` shows; pack and install.",
 				})
 			continue
 		}
 
 		l.Close()
-		if accepts(ctx, address) {
-			r.add(Warning, "port", fmt.Sprintf("a process already listens on %s", address),
+		if canConnect(ctx, address) {
+			r.addFinding(LevelWarning, "port", fmt.Sprintf("a process already listens on %s", address),
 				advice{
-					administrator,
+					whoAdministrator,
 					"Find it with `ss -ltnp`. Unless it is this node, stop it or move it to another port.",
 				})
 		}
 	}
 }
 
-// members names the other nodes whose cluster port is unreachable from this machine.
-func (r *Report) members(ctx context.Context, cfg *config.Config) {
+// checkClusterPorts reports the other nodes whose cluster port is unreachable from this machine.
+func (r *Report) checkClusterPorts(ctx context.Context, cfg *config.Config) {
 	for _, m := range cfg.Cluster.Members {
-		if m.ID != cfg.Node && !accepts(ctx, m.Address) {
-			r.add(Problem, "cluster-port", fmt.Sprintf("node %s accepts no connection on %s", m.ID, m.Address),
+		if m.ID != cfg.Node && !canConnect(ctx, m.Address) {
+			r.addFinding(LevelProblem, "cluster-port", fmt.Sprintf("node %s accepts no connection on %s", m.ID, m.Address),
 				advice{
-					administrator,
+					whoAdministrator,
 					"Start that node with `systemctl start hutong`. If it runs, open the port in the firewall.",
 				})
 		}
 	}
 }
 
-func accepts(ctx context.Context, address string) bool {
+func canConnect(ctx context.Context, address string) bool {
 	conn, err := (&net.Dialer{Timeout: 2 * time.Second}).DialContext(ctx, "tcp", address)
 	if err == nil {
 		conn.Close()
@@ -195,15 +196,16 @@ func accepts(ctx context.Context, address string) bool {
 	return err == nil
 }
 
-// disk warns if less than a fifth is free. Below 1 GiB that is a problem. The arguments are bytes.
-func (r *Report) disk(free, size float64) {
-	if free < size/5 {
-		r.add(
-			problemIf(free < 1<<30),
+// checkDiskSpace warns if less than a fifth of the disk is free. If that is also less than 1 GiB,
+// it reports a problem.
+func (r *Report) checkDiskSpace(freeBytes, totalBytes float64) {
+	if freeBytes < totalBytes/5 {
+		r.addFinding(
+			problemIf(freeBytes < 1<<30),
 			"disk-space",
-			fmt.Sprintf("only %d of %d MiB are free on the data disk", int64(free)>>20, int64(size)>>20),
+			fmt.Sprintf("only %d of %d MiB are free on the data disk", int64(freeBytes)>>20, int64(totalBytes)>>20),
 			advice{
-				administrator,
+				whoAdministrator,
 				"Enlarge the disk or delete files outside dataDir. If the node stopped with 75, run `hutong node compact --free-reserve` and start it.",
 			},
 		)

@@ -11,13 +11,13 @@ import (
 
 func TestMirrorGetsItsOwnAdvice(t *testing.T) {
 	for lastError, want := range map[string][]advice{
-		"":           {wait, publishNational, mendMirror},
-		"not-pinned": {mendUpstream, mendUpstream, mendMirror},
+		"":           {adviceWait, advicePublishNationalList, adviceFixMirror},
+		"not-pinned": {adviceFixUpstream, adviceFixUpstream, adviceFixMirror},
 	} {
 		var r Report
-		r.notReady("[-] caught-up: no data\n[-] national-list: none accepted yet")
-		r.state(&api.NodeState{Warnings: []string{"no home node answers"}}, 0)
-		adviseMirror(r.Findings, &api.MirrorState{LastError: lastError})
+		r.addReadinessFailures("[-] caught-up: no data\n[-] national-list: none accepted yet")
+		r.checkNodeState(&api.NodeState{Warnings: []string{"no home node answers"}}, 0)
+		adaptAdviceToMirror(r.Findings, &api.MirrorState{LastError: lastError})
 		var got []advice
 		for _, f := range r.Findings {
 			got = append(got, advice{f.Who, f.Remedy})

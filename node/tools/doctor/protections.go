@@ -7,14 +7,15 @@ import (
 	"github.com/hutong-project/hutong/node/config"
 )
 
-// protections warns of what `hutong province init` provides and this node lacks.
-func (r *Report) protections(cfg *config.Config) {
+// checkProtections warns about protections that `hutong province init` provides but this node does
+// not have.
+func (r *Report) checkProtections(cfg *config.Config) {
 	host, _, _ := net.SplitHostPort(cfg.API.Listen)
 	if cfg.API.TLS == nil && cfg.API.TLCP == nil && len(cfg.API.TrustedProxies) == 0 {
-		r.plainHTTP(host)
+		r.checkPlainHTTP(host)
 	}
 
-	if cfg.Mirror != nil { // it keeps only public data unless it was given keys
+	if cfg.Mirror != nil { // a mirror keeps only public data unless it was given keys
 		return
 	}
 
@@ -36,8 +37,8 @@ func (r *Report) protections(cfg *config.Config) {
 		},
 	} {
 		if !key.present {
-			r.add(Warning, string(key.kind)+"-key", key.symptom, advice{
-				operator,
+			r.addFinding(LevelWarning, string(key.kind)+"-key", key.symptom, advice{
+				whoOperator,
 				fmt.Sprintf(
 					"Repeat `hutong node install`. If the bundle has no such key, first run `hutong province key rotate %s`.",
 					key.kind,
@@ -47,12 +48,12 @@ func (r *Report) protections(cfg *config.Config) {
 	}
 }
 
-// plainHTTP warns unless host, on which a node speaks plain HTTP, is loopback.
-func (r *Report) plainHTTP(host string) {
+// checkPlainHTTP warns unless host, on which a node speaks plain HTTP, is loopback.
+func (r *Report) checkPlainHTTP(host string) {
 	if host != "localhost" && !net.ParseIP(host).IsLoopback() {
-		r.add(Warning, "plain-http", "tokens and credentials reach this node unencrypted",
+		r.addFinding(LevelWarning, "plain-http", "tokens and credentials reach this node unencrypted",
 			advice{
-				operator,
+				whoOperator,
 				"Run `hutong province set plain-http --off` and install the new bundles, or publish an HTTPS front end in api.trustedProxies.",
 			})
 	}

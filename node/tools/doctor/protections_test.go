@@ -24,19 +24,19 @@ func TestMissingProtections(t *testing.T) {
 	} {
 		var r Report
 		var got []string
-		r.protections(&c.cfg)
+		r.checkProtections(&c.cfg)
 		for _, f := range r.Findings {
 			got = append(got, f.Check)
 		}
 
-		if !slices.Equal(got, c.want) || r.Problems() > 0 {
+		if !slices.Equal(got, c.want) || r.ProblemCount() > 0 {
 			t.Errorf("case %d: findings = %+v, want the warnings %q", i, r.Findings, c.want)
 		}
 	}
 }
 
 func TestCommonFindingIsReportedOnce(t *testing.T) {
-	r := ExamineAll(t.Context(), []Options{{Config: "absent.yaml"}, {Config: "absent.yaml"}, {Config: "other.yaml"}})
+	r := ExamineAll(t.Context(), []Options{{ConfigFile: "absent.yaml"}, {ConfigFile: "absent.yaml"}, {ConfigFile: "other.yaml"}})
 	if len(r.Findings) != 2 || len(r.Findings[0].At) != 2 || len(r.Findings[1].At) != 1 {
 		t.Errorf("findings = %+v, want one of two nodes and one of the third", r.Findings)
 	}

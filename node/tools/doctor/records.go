@@ -18,12 +18,12 @@ func (r *Report) checkDelivery(state *api.NodeState, samples map[string]float64)
 	}
 
 	remedy := advice{
-		administrator,
+		whoAdministrator,
 		"Open the federation port (7200 by default) between your nodes and that province's nodes, and ask its operator whether they are running. Objections, queries and restores also need this direct connection.",
 	}
 	if state.Mirror != nil {
 		remedy = advice{
-			operator,
+			whoOperator,
 			"Check the mirror's connection to its province's nodes, and run `hutong doctor` there.",
 		}
 	}
@@ -32,44 +32,44 @@ func (r *Report) checkDelivery(state *api.NodeState, samples map[string]float64)
 		waitingSeconds := samples[`hutong_use_records_waiting_seconds{province="`+string(p.Province)+`"}`]
 		if p.IsAdmitted() && waitingSeconds > maxDeliverySeconds {
 			symptom := fmt.Sprintf("usage records for %s have been undelivered for over an hour", p.Province)
-			r.add(Problem, "records-undelivered", symptom, remedy)
+			r.addFinding(LevelProblem, "records-undelivered", symptom, remedy)
 		}
 	}
 }
 
-// records checks the metrics of the records of use.
-func (r *Report) records(m map[string]float64) {
-	r.RecordDays = int64(m["hutong_use_records_capacity_days"])
-	if keep := int64(m["hutong_use_records_keep_days"]); r.RecordDays > 0 && r.RecordDays < keep {
-		r.add(
-			Warning,
+// checkUsageRecords checks the metrics about usage records.
+func (r *Report) checkUsageRecords(samples map[string]float64) {
+	r.RecordDays = int64(samples["hutong_use_records_capacity_days"])
+	if retentionDays := int64(samples["hutong_use_records_keep_days"]); r.RecordDays > 0 && r.RecordDays < retentionDays {
+		r.addFinding(
+			LevelWarning,
 			"records-room",
-			fmt.Sprintf("records of use are to be kept for %d days, but only %d fit", keep, r.RecordDays),
+			fmt.Sprintf("records of use are to be kept for %d days, but only %d fit", retentionDays, r.RecordDays),
 			advice{
-				operator,
+				whoOperator,
 				"Raise records.maxMiB, enlarge the disk or set records.postgres (docs/operate/routine.md).",
 			},
 		)
 	}
 
-	if database, keeps := m["hutong_use_records_database"]; keeps && database == 0 {
-		r.add(
-			Warning,
+	if usesDatabase, keepsRecords := samples["hutong_use_records_database"]; keepsRecords && usesDatabase == 0 {
+		r.addFinding(
+			LevelWarning,
 			"records-no-database",
 			"each record of use is on one node only, and is lost with that node's disk",
 			advice{
-				operator,
+				whoOperator,
 				"Set records.postgres in settings.yaml and publish it (docs/operate/routine.md). Until then, save a backup daily: it has the records of queries.",
 			},
 		)
 	}
 
-	if seconds := int64(m["hutong_use_records_database_failing_seconds"]); seconds > 0 {
-		r.add(
+	if seconds := int64(samples["hutong_use_records_database_failing_seconds"]); seconds > 0 {
+		r.addFinding(
 			problemIf(seconds > 300),
 			"records-database",
 			fmt.Sprintf("PostgreSQL has failed for %d s; the records of use wait on the nodes", seconds),
-			advice{administrator, "`hutong status records` shows the database's error (docs/operate/routine.md)."},
+			advice{whoAdministrator, "`hutong status records` shows the database's error (docs/operate/routine.md)."},
 		)
 	}
 }

@@ -22,78 +22,78 @@ import (
 	"github.com/hutong-project/hutong/trust"
 )
 
-// running checks the running node and reports whether it responds. cfg may be nil.
-func (r *Report) running(ctx context.Context, cfg *config.Config, o Options) (responds bool) {
-	n, err := Connect(cfg, o.Node, o.Client)
+// checkRunningNode checks the running node and reports whether it responds. cfg may be nil.
+func (r *Report) checkRunningNode(ctx context.Context, cfg *config.Config, opts Options) (responds bool) {
+	nodeClient, err := Connect(cfg, opts.NodeAddress, opts.ClientConfig)
 	if err != nil {
-		return r.unreachable(err)
+		return r.addRequestFailure(err)
 	}
-	defer n.Close()
+	defer nodeClient.Close()
 
-	r.Examined = append(r.Examined, n.BaseURL())
-	limited, cancel := context.WithTimeout(ctx, timeout)
+	r.Examined = append(r.Examined, nodeClient.BaseURL())
+	requestCtx, cancel := context.WithTimeout(ctx, nodeTimeout)
 	defer cancel()
 
-	state, err := n.Node(limited)
+	state, err := nodeClient.Node(requestCtx)
 	if err != nil {
-		return r.unreachable(err)
+		return r.addRequestFailure(err)
 	}
 
 	if cfg != nil && (state.Node != cfg.Node || state.Province != cfg.ProvinceCode()) {
-		r.add(
-			Problem,
+		r.addFinding(
+			LevelProblem,
 			"identity",
 			fmt.Sprintf("node %s of %s responds, but the configuration is for node %s of %s",
 				state.Node, state.Province, cfg.Node, cfg.Province),
-			advice{operator, "Check --node and api.listen, and that this machine has its own node's configuration."},
+			advice{whoOperator, "Check --node and api.listen, and that this machine has its own node's configuration."},
 		)
 	}
 
-	if at, err := url.Parse(n.BaseURL()); cfg == nil && err == nil && at.Scheme == "http" {
-		r.plainHTTP(at.Hostname())
+	if baseURL, err := url.Parse(nodeClient.BaseURL()); cfg == nil && err == nil && baseURL.Scheme == "http" {
+		r.checkPlainHTTP(baseURL.Hostname())
 	}
 
-	ready, checks, readyErr := n.Ready(limited)
-	metrics, metricsErr := n.Raw(limited, "/metrics")
+	ready, checks, readyErr := nodeClient.Ready(requestCtx)
+	metrics, metricsErr := nodeClient.Raw(requestCtx, "/metrics")
 	if readyErr != nil {
-		r.unreachable(readyErr)
+		r.addRequestFailure(readyErr)
 	} else if metricsErr != nil {
-		r.unreachable(metricsErr)
+		r.addRequestFailure(metricsErr)
 	}
 
-	first := len(r.Findings)
+	firstNewFinding := len(r.Findings)
 	if readyErr == nil && !ready {
-		r.notReady(checks)
+		r.addReadinessFailures(checks)
 	}
 
 	if cfg != nil && (state.Leader == "" || len(state.Missing) > 0) {
-		r.members(ctx, cfg)
+		r.checkClusterPorts(ctx, cfg)
 	}
 
-	r.state(&state, o.Now)
+	r.checkNodeState(&state, opts.Now)
 	if state.Mirror != nil {
-		adviseMirror(r.Findings[first:], state.Mirror)
-		r.mirrorKeys(state.Mirror)
+		adaptAdviceToMirror(r.Findings[firstNewFinding:], state.Mirror)
+		r.checkMirrorSubjectKeys(state.Mirror)
 	}
 
-	r.roots(limited, n)
-	if crls, err := n.CRLs(limited); err == nil {
-		r.crls(crls)
+	r.checkTrialRoot(requestCtx, nodeClient)
+	if crls, err := nodeClient.CRLs(requestCtx); err == nil {
+		r.checkCRLs(crls)
 	} else if ready && state.Mirror == nil { // only a node fetches CRLs
-		r.unreachable(err)
+		r.addRequestFailure(err)
 	}
 
 	samples := parseMetrics(string(metrics))
-	r.metrics(samples, o.Now)
+	r.checkMetrics(samples, opts.Now)
 	r.checkDelivery(&state, samples)
 	return true
 }
 
-// Connect returns a client for address, or else for api.listen. There it trusts the certificate
-// that the configuration names.
-func Connect(cfg *config.Config, address string, with connect.Config) (*client.Client, error) {
+// Connect returns a client for address or, if that is empty, for api.listen. In the latter case,
+// the client trusts the certificate that the configuration names.
+func Connect(cfg *config.Config, address string, clientConfig connect.Config) (*client.Client, error) {
 	if address != "" {
-		return connect.Open(address, with)
+		return connect.Open(address, clientConfig)
 	}
 
 	host, port, _ := net.SplitHostPort(cfg.API.Listen)
@@ -103,11 +103,11 @@ func Connect(cfg *config.Config, address string, with connect.Config) (*client.C
 
 	address = net.JoinHostPort(host, port)
 	if cfg.API.TLCP != nil {
-		return connectTLCP(cfg.API, address, with)
+		return connectTLCP(cfg.API, address, clientConfig)
 	}
 
 	if cfg.API.TLS == nil {
-		return connect.Open("http://"+address, with)
+		return connect.Open("http://"+address, clientConfig)
 	}
 
 	leaf, err := keydir.ParseFile(cfg.API.TLS.CertificateFile, firstCertificate)
@@ -121,29 +121,29 @@ func Connect(cfg *config.Config, address string, with connect.Config) (*client.C
 		host = leaf.IPAddresses[0].String()
 	}
 
-	with.CAFile = cfg.API.TLS.CertificateFile
+	clientConfig.CAFile = cfg.API.TLS.CertificateFile
 
-	// the name may belong to a load balancer
-	with.Dial = func(ctx context.Context, network, _ string) (net.Conn, error) {
+	// The name in the certificate may belong to a load balancer.
+	clientConfig.Dial = func(ctx context.Context, network, _ string) (net.Conn, error) {
 		return new(net.Dialer).DialContext(ctx, network, address)
 	}
 
-	return connect.Open("https://"+net.JoinHostPort(host, port), with)
+	return connect.Open("https://"+net.JoinHostPort(host, port), clientConfig)
 }
 
 // connectTLCP prefers api.monitor, which needs neither the key server nor a client certificate.
-func connectTLCP(api config.API, address string, with connect.Config) (*client.Client, error) {
+func connectTLCP(api config.API, address string, clientConfig connect.Config) (*client.Client, error) {
 	if api.Monitor != "" {
-		return connect.Open("http://"+api.Monitor, with)
+		return connect.Open("http://"+api.Monitor, clientConfig)
 	}
 
-	own, err := tlcpcert.ReadPair(api.TLCP.Certificate)
+	localPair, err := tlcpcert.ReadPair(api.TLCP.Certificate)
 	if err != nil {
 		return nil, err
 	}
 
 	return connect.NewTLCPClient("https://"+address, &tlcp.Config{VerifyPeer: func(p *tlcp.Peer) error {
-		if p.SignCert.Digest() != own.SignCert.Digest() {
+		if p.SignCert.Digest() != localPair.SignCert.Digest() {
 			return errors.New("the server does not use the certificate in tlcp-api.pem")
 		}
 
@@ -151,34 +151,34 @@ func connectTLCP(api config.API, address string, with connect.Config) (*client.C
 	}})
 }
 
-// unreachable explains a failed request and reports whether a server responded.
-func (r *Report) unreachable(err error) (responds bool) {
-	var certificate *tls.CertificateVerificationError
+// addRequestFailure explains a failed request and reports whether a server responded.
+func (r *Report) addRequestFailure(err error) (responds bool) {
+	var certErr *tls.CertificateVerificationError
 	var problem *client.ProblemError
 	switch {
-	case errors.As(err, &certificate):
-		r.add(Problem, "https", err.Error(), advice{
-			operator,
+	case errors.As(err, &certErr):
+		r.addFinding(LevelProblem, "https", err.Error(), advice{
+			whoOperator,
 			"Use the province's profile, or name the node's CA in --cacert, and use a name in its certificate. If that has expired, run `hutong province key rotate certificates` and install the bundles.",
 		})
 	case errors.Is(err, tlcp.ErrHandshake):
-		r.add(Problem, "https", err.Error(), advice{
-			operator,
+		r.addFinding(LevelProblem, "https", err.Error(), advice{
+			whoOperator,
 			"Check api.allow, the key server, --cacert and --tlcp-cert. With api.monitor, this command needs no TLCP.",
 		})
 	case errors.As(err, &problem) && problem.Status == http.StatusForbidden:
-		r.add(Problem, "access", err.Error(), advice{
-			operator,
+		r.addFinding(LevelProblem, "access", err.Error(), advice{
+			whoOperator,
 			"Add this machine's address to api.allow in settings.yaml, and run `hutong province publish` from an address that is allowed. If you have none, run `hutong province publish --settings-only --out FILE` and `hutong province pack`, install one node's bundle and restart that node.",
 		})
 	case problem != nil, errors.Is(err, client.ErrResponse), errors.Is(err, http.ErrSchemeMismatch):
-		r.add(Problem, "response", err.Error(), advice{
-			operator,
+		r.addFinding(LevelProblem, "response", err.Error(), advice{
+			whoOperator,
 			"Check the port and the choice of http or https. Use the same version of hutong as the node.",
 		})
 	default:
-		r.add(Problem, "down", err.Error(), advice{
-			operator,
+		r.addFinding(LevelProblem, "down", err.Error(), advice{
+			whoOperator,
 			"Check the address. Run `systemctl status hutong` and `journalctl -u hutong -n 50` on the node, and look up the exit code in docs/operate/runbook.md.",
 		})
 		return false
@@ -189,34 +189,34 @@ func (r *Report) unreachable(err error) (responds bool) {
 
 // parseMetrics returns the samples of Prometheus text, keyed by their name with its labels.
 func parseMetrics(text string) map[string]float64 {
-	m := map[string]float64{}
+	samples := map[string]float64{}
 	for line := range strings.SplitSeq(text, "\n") {
 		name, number, _ := strings.Cut(line, " ")
 		if value, err := strconv.ParseFloat(number, 64); err == nil {
-			m[name] = value
+			samples[name] = value
 		}
 	}
 
-	return m
+	return samples
 }
 
-// metrics checks the samples without labels. It skips a check whose metric is absent.
-func (r *Report) metrics(m map[string]float64, now trust.Time) {
-	r.records(m)
-	if free, ok := m["hutong_disk_free_bytes"]; ok {
-		r.disk(free, m["hutong_disk_size_bytes"])
+// checkMetrics checks the samples without labels. It skips a check whose metric is absent.
+func (r *Report) checkMetrics(samples map[string]float64, now trust.Time) {
+	r.checkUsageRecords(samples)
+	if free, ok := samples["hutong_disk_free_bytes"]; ok {
+		r.checkDiskSpace(free, samples["hutong_disk_size_bytes"])
 	}
 
-	open := m["process_open_fds"]
-	limit := m["process_max_fds"]
-	if limit > 0 && open > 0.8*limit {
-		r.add(Warning, "open-files", fmt.Sprintf("the node has %d of at most %d files open", int64(open), int64(limit)),
-			advice{administrator, "Raise LimitNOFILE with `systemctl edit hutong` and restart the node."})
+	openFiles := samples["process_open_fds"]
+	maxFiles := samples["process_max_fds"]
+	if maxFiles > 0 && openFiles > 0.8*maxFiles {
+		r.addFinding(LevelWarning, "open-files", fmt.Sprintf("the node has %d of at most %d files open", int64(openFiles), int64(maxFiles)),
+			advice{whoAdministrator, "Raise LimitNOFILE with `systemctl edit hutong` and restart the node."})
 	}
 
-	if due, ok := m["hutong_backup_due_timestamp_seconds"]; ok && due < float64(now) {
-		r.add(Warning, "backup", "this node knows of no backup of the cluster within the last two days",
-			advice{operator, "Run `hutong backup save` daily."})
+	if dueAt, ok := samples["hutong_backup_due_timestamp_seconds"]; ok && dueAt < float64(now) {
+		r.addFinding(LevelWarning, "backup", "this node knows of no backup of the cluster within the last two days",
+			advice{whoOperator, "Run `hutong backup save` daily."})
 	}
 }
 

@@ -37,7 +37,7 @@ if it finds a problem, and 0 for warnings.`
 		}
 
 		err = cli.Emit(c, report, func(w i18n.Printer) { printFindings(w, report) })
-		if err == nil && report.Problems() > 0 {
+		if err == nil && report.ProblemCount() > 0 {
 			return cli.ResultError(cli.ExitRefused)
 		}
 
@@ -55,7 +55,7 @@ func printFindings(w i18n.Printer, r *doctor.Report) {
 	}
 
 	for _, f := range r.Findings {
-		if f.Level == doctor.Problem {
+		if f.Level == doctor.LevelProblem {
 			w.Printf("\nPROBLEM [%s]\n", f.Check)
 		} else {
 			w.Printf("\nWARNING [%s]\n", f.Check)
@@ -72,7 +72,7 @@ func printFindings(w i18n.Printer, r *doctor.Report) {
 		w.Printf("  symptom: %s\n  who acts: %s\n  remedy: %s\n", symptom, phrase.Message(f.Who), phrase.Word(f.Remedy))
 	}
 
-	w.Printf("\nproblems: %d, warnings: %d\n", r.Problems(), len(r.Findings)-r.Problems())
+	w.Printf("\nproblems: %d, warnings: %d\n", r.ProblemCount(), len(r.Findings)-r.ProblemCount())
 }
 
 func doctorTargets(c *cobra.Command, file string) (all []doctor.Options, _ error) {
@@ -106,14 +106,14 @@ func doctorTargets(c *cobra.Command, file string) (all []doctor.Options, _ error
 
 	for _, address := range nodes {
 		o := doctor.Options{
-			Config:         file,
-			Node:           address,
+			ConfigFile:     file,
+			NodeAddress:    address,
 			PassphraseFile: cli.PassphraseFile(c),
-			Client:         nodeclient.Config(),
+			ClientConfig:   nodeclient.Config(),
 			Now:            cli.Now(),
 		}
 		if address != "" {
-			o.Client = nodeclient.ConfigFor(address)
+			o.ClientConfig = nodeclient.ConfigFor(address)
 		}
 
 		all = append(all, o)
