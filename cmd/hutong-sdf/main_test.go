@@ -75,12 +75,12 @@ func start(t *testing.T, short bool) rig {
 		t.Fatalf("%v\n%s", err, out)
 	}
 
-	if err := keyserver.CreateWith(dir, pin, s); err != nil {
+	if err := keyserver.CreateWithDevice(dir, pin, s); err != nil {
 		t.Fatal(err)
 	}
 
 	return rig{
-		keyservertest.Serve(t, keyserver.Config{Dir: dir, Passphrase: pin, Indexes: []uint32{1, 2, 3}}),
+		keyservertest.Serve(t, keyserver.Config{Dir: dir, Passphrase: pin, DeviceIndexes: []uint32{1, 2, 3}}),
 		t,
 		device,
 	}

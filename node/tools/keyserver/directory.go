@@ -18,14 +18,14 @@ import (
 )
 
 const (
-	masterName   = "keyserver.json"
-	usageLogName = "usage-log"
+	masterFileName  = "keyserver.json"
+	usageLogDirName = "usage-log"
 
-	maxRounds = 10_000_000
+	maxKDFRounds = 10_000_000
 )
 
-// rounds is the cost of PBKDF2-HMAC-SM3 for a new directory. Only tests change it.
-var rounds = 200_000
+// kdfRounds is the cost of PBKDF2-HMAC-SM3 for a new directory. Only tests change it.
+var kdfRounds = 200_000
 
 // A masterFile contains the master keys, wrapped under a passphrase or by a device.
 type masterFile struct {
@@ -35,23 +35,23 @@ type masterFile struct {
 	Rounds  int           `json:"rounds,omitzero"`
 	Node    []byte        `json:"node"`             // for keyclient.NodeRoles
 	Offline []byte        `json:"offline,omitzero"` // for the other roles; absent in a clone
-	Unused  bool          `json:"unused,omitzero"`  // a clone that has never served, and so may lack a usage log
+	Unused  bool          `json:"unused,omitzero"`  // a clone that has never served, and so may not have a usage log
 }
 
-// masters are the master keys in clear, 32 bytes each. offline may be nil.
-type masters struct{ node, offline []byte }
+// masterKeys holds the master keys in plaintext, 32 bytes each. offline may be nil.
+type masterKeys struct{ node, offline []byte }
 
-type wrapper interface {
+type keyWrapper interface {
 	Wrap(secret []byte) ([]byte, error)
 	Unwrap(wrapped []byte) ([]byte, error)
 }
 
 type passphraseKey struct{ cipher *sm4.Cipher }
 
-// Wrap implements wrapper.
+// Wrap implements keyWrapper.
 func (k passphraseKey) Wrap(secret []byte) ([]byte, error) { return k.cipher.Encrypt(secret, nil), nil }
 
-// Unwrap implements wrapper.
+// Unwrap implements keyWrapper.
 func (k passphraseKey) Unwrap(wrapped []byte) ([]byte, error) {
 	secret, err := k.cipher.Decrypt(wrapped, nil)
 	if err != nil {
@@ -61,14 +61,15 @@ func (k passphraseKey) Unwrap(wrapped []byte) ([]byte, error) {
 	return secret, nil
 }
 
-func random(n int) []byte {
+func randomBytes(n int) []byte {
 	b := make([]byte, n)
 	_, _ = rand.Read(b) // never fails
 	return b
 }
 
-// wrapper also returns the device, if there is one. The caller closes it.
-func (f *masterFile) wrapper(passphrase []byte) (wrapper, *sdf.Device, error) {
+// openWrapper returns the keyWrapper that protects the master keys. It also returns the device, if
+// there is one, which the caller must close.
+func (f *masterFile) openWrapper(passphrase []byte) (keyWrapper, *sdf.Device, error) {
 	if len(passphrase) == 0 {
 		return nil, nil, errors.New("the key server's passphrase is empty")
 	}
@@ -86,7 +87,7 @@ func (f *masterFile) wrapper(passphrase []byte) (wrapper, *sdf.Device, error) {
 	return passphraseKey{sm4.New([sm4.KeySize]byte(key))}, nil, nil
 }
 
-func (f *masterFile) unwrap(w wrapper) (m masters, err error) {
+func (f *masterFile) unwrap(w keyWrapper) (m masterKeys, err error) {
 	if m.node, err = w.Unwrap(f.Node); err == nil && f.Offline != nil {
 		m.offline, err = w.Unwrap(f.Offline)
 	}
@@ -94,15 +95,15 @@ func (f *masterFile) unwrap(w wrapper) (m masters, err error) {
 	return m, err
 }
 
-// wrap returns the file for m. settings is nil for software.
-func (m masters) wrap(passphrase []byte, settings *sdf.Settings) (*masterFile, error) {
+// wrap returns the masterFile for m. settings is nil for a software key server.
+func (m masterKeys) wrap(passphrase []byte, settings *sdf.Settings) (*masterFile, error) {
 	f := &masterFile{Version: 1, Device: settings}
 	if settings == nil {
-		f.Salt = random(16)
-		f.Rounds = rounds
+		f.Salt = randomBytes(16)
+		f.Rounds = kdfRounds
 	}
 
-	w, device, err := f.wrapper(passphrase)
+	w, device, err := f.openWrapper(passphrase)
 	if err != nil {
 		return nil, err
 	}
@@ -118,7 +119,7 @@ func (m masters) wrap(passphrase []byte, settings *sdf.Settings) (*masterFile, e
 	return f, err
 }
 
-func readMaster(path string) (*masterFile, error) {
+func readMasterFile(path string) (*masterFile, error) {
 	file, err := os.Open(path)
 	if err != nil {
 		return nil, fmt.Errorf("%w; `hutong keys init` creates a key server", err)
@@ -128,15 +129,15 @@ func readMaster(path string) (*masterFile, error) {
 	data, err := io.ReadAll(io.LimitReader(file, 16<<10))
 	f := new(masterFile)
 	if err == nil {
-		err = strictjson.UnmarshalVersion(masterName, data, 1, f)
+		err = strictjson.UnmarshalVersion(masterFileName, data, 1, f)
 	}
 
 	if err != nil {
 		return nil, fmt.Errorf("reading %s: %w", path, err)
 	}
 
-	if f.Device == nil && (f.Rounds < 1 || f.Rounds > maxRounds) {
-		return nil, fmt.Errorf("reading %s: want 1 to %d rounds", path, maxRounds)
+	if f.Device == nil && (f.Rounds < 1 || f.Rounds > maxKDFRounds) {
+		return nil, fmt.Errorf("reading %s: want 1 to %d rounds", path, maxKDFRounds)
 	}
 
 	return f, nil
@@ -148,13 +149,13 @@ func (f *masterFile) write(dir string) error {
 		return err
 	}
 
-	return atomicfile.Replace(filepath.Join(dir, masterName), append(data, '\n'), func(path string) error {
-		_, err := readMaster(path)
+	return atomicfile.Replace(filepath.Join(dir, masterFileName), append(data, '\n'), func(path string) error {
+		_, err := readMasterFile(path)
 		return err
 	})
 }
 
-func (f *masterFile) create(dir string) error {
+func (f *masterFile) initDir(dir string) error {
 	if err := os.MkdirAll(dir, 0o700); err != nil {
 		return err
 	}
@@ -186,39 +187,39 @@ func (f *masterFile) create(dir string) error {
 }
 
 // Create makes a software key server with new master keys. dir must be empty or missing.
-func Create(dir string, passphrase []byte) error { return CreateWith(dir, passphrase, nil) }
+func Create(dir string, passphrase []byte) error { return CreateWithDevice(dir, passphrase, nil) }
 
-// CreateWith is like Create. Unless device is nil, the device wraps the master keys and passphrase
-// is its PIN.
-func CreateWith(dir string, passphrase []byte, device *sdf.Settings) error {
-	m := masters{random(32), random(32)}
+// CreateWithDevice is like Create. Unless device is nil, the device wraps the master keys and
+// passphrase is its PIN.
+func CreateWithDevice(dir string, passphrase []byte, device *sdf.Settings) error {
+	m := masterKeys{randomBytes(32), randomBytes(32)}
 	f, err := m.wrap(passphrase, device)
 	if err != nil {
 		return err
 	}
 
-	if err := f.create(dir); err != nil {
+	if err := f.initDir(dir); err != nil {
 		return err
 	}
 
-	record, err := m.openUsageLog(dir, DefaultUsageLogMiB)
+	usageLog, err := m.openUsageLog(dir, DefaultUsageLogMiB)
 	if err != nil {
 		return err
 	}
 
-	return record.Close()
+	return usageLog.Close()
 }
 
 // Clone makes a node's key server in newDir, with the passphrase or device of dir and a usage log
 // of its own. It gets only the master key for keyclient.NodeRoles, so it cannot open the files of
 // offline keys.
 func Clone(dir, newDir string) error {
-	f, err := readMaster(filepath.Join(dir, masterName))
+	f, err := readMasterFile(filepath.Join(dir, masterFileName))
 	if err != nil {
 		return err
 	}
 
 	f.Offline = nil
 	f.Unused = true
-	return f.create(newDir)
+	return f.initDir(newDir)
 }

@@ -20,20 +20,20 @@ import (
 	"github.com/hutong-project/hutong/trust/encoding/strictjson"
 )
 
-const maxLabel = 100 // characters
+const maxLabelLength = 100 // characters
 
-// content is the encrypted part of a key file.
-type content struct {
+// keyContent is the encrypted part of a key file.
+type keyContent struct {
 	Origin keyclient.Origin `json:"origin"`
 	// Secret is a private scalar, or salt ‖ secret. For a key inside a device, it is the random
-	// source of derived keys, because GM/T 0018 derives none. If the key server has a device, the
-	// device has wrapped it.
+	// source of derived keys, because GM/T 0018 has no key derivation. If the key server has a
+	// device, Secret is wrapped by the device.
 	Secret []byte `json:"secret"`
 }
 
-// A key is an authentic key file.
-type key struct {
-	content
+// A loadedKey is a key file that has been authenticated and decrypted.
+type loadedKey struct {
+	keyContent
 	private privateKey // nil for a secret
 }
 
@@ -45,7 +45,7 @@ type privateKey interface {
 }
 
 type deviceKey struct {
-	content
+	keyContent
 	device *sdf.Device
 	public *sm2sig.PublicKey
 }
@@ -72,7 +72,7 @@ func (k deviceKey) DeriveKey(purpose string) ([32]byte, error) {
 
 func refuse(err error) error { return keylog.Refusal{Err: err} }
 
-var errForeign = refuse(errors.New("the key file is changed, or a key server with another master key made it"))
+var errForeignKeyFile = refuse(errors.New("the key file is changed, or a key server with another master key made it"))
 
 func (s *Server) checkRole(role keyclient.Role) error {
 	if !slices.Contains(s.cfg.Roles, role) {
@@ -82,11 +82,12 @@ func (s *Server) checkRole(role keyclient.Role) error {
 	return nil
 }
 
-// cipher returns nil if the key server lacks the master key for role.
-func (s *Server) cipher(role keyclient.Role) *sm4.Cipher {
-	master := s.masters.node
+// fileCipher returns the cipher for the key files of role, or nil if the key server does not have
+// the master key for role.
+func (s *Server) fileCipher(role keyclient.Role) *sm4.Cipher {
+	master := s.masterKeys.node
 	if role.IsOffline() {
-		master = s.masters.offline
+		master = s.masterKeys.offline
 	}
 
 	if master == nil {
@@ -97,7 +98,7 @@ func (s *Server) cipher(role keyclient.Role) *sm4.Cipher {
 	return sm4.New([sm4.KeySize]byte(key[:]))
 }
 
-func (s *Server) secretOf(c content) ([]byte, error) {
+func (s *Server) unwrapSecret(c keyContent) ([]byte, error) {
 	if s.device != nil {
 		return s.device.Unwrap(c.Secret)
 	}
@@ -105,28 +106,28 @@ func (s *Server) secretOf(c content) ([]byte, error) {
 	return c.Secret, nil
 }
 
-// decrypt authenticates a key file and enrols its key.
-func (s *Server) decrypt(f *keyclient.File, by string) (*key, error) {
-	name := string(f.Header()) + string(f.Ciphertext)
-	if k, found := s.keys.Load(name); found {
-		return k.(*key), nil
+// loadKey authenticates a key file and enrols its key.
+func (s *Server) loadKey(f *keyclient.File, caller string) (*loadedKey, error) {
+	cacheKey := string(f.Header()) + string(f.Ciphertext)
+	if k, found := s.keyCache.Load(cacheKey); found {
+		return k.(*loadedKey), nil
 	}
 
-	k := new(key)
-	cipher := s.cipher(f.Role)
+	k := new(loadedKey)
+	cipher := s.fileCipher(f.Role)
 	if cipher == nil {
-		return nil, errForeign
+		return nil, errForeignKeyFile
 	}
 
-	text, err := cipher.Decrypt(f.Ciphertext, f.Header())
-	if err != nil || strictjson.Unmarshal(text, &k.content) != nil || (k.Origin.Index != 0 && s.device == nil) {
-		return nil, errForeign
+	plaintext, err := cipher.Decrypt(f.Ciphertext, f.Header())
+	if err != nil || strictjson.Unmarshal(plaintext, &k.keyContent) != nil || (k.Origin.Index != 0 && s.device == nil) {
+		return nil, errForeignKeyFile
 	}
 
 	if k.Origin.Index != 0 {
-		k.private = deviceKey{k.content, s.device, f.PublicKey}
+		k.private = deviceKey{k.keyContent, s.device, f.PublicKey}
 	} else if f.PublicKey != nil {
-		scalar, err := s.secretOf(k.content)
+		scalar, err := s.unwrapSecret(k.keyContent)
 		if err != nil {
 			return nil, err
 		}
@@ -137,19 +138,19 @@ func (s *Server) decrypt(f *keyclient.File, by string) (*key, error) {
 	}
 
 	if !s.usageLog.Knows(f.ID) {
-		err := s.usageLog.Append(keylog.Entry{Op: keylog.OpEnrol, By: by, Key: f.ID, Role: f.Role, Origin: &k.Origin})
+		err := s.usageLog.Append(keylog.Entry{Op: keylog.OpEnrol, By: caller, Key: f.ID, Role: f.Role, Origin: &k.Origin})
 		if err != nil {
 			return nil, err
 		}
 	}
 
-	s.keys.Store(name, k)
+	s.keyCache.Store(cacheKey, k)
 	return k, nil
 }
 
-// create serves Generate, Import and Wrap, and describes the new key in e. The caller holds
-// s.creating until it has recorded e.
-func (s *Server) create(request frame.Frame, e *keylog.Entry) ([]byte, error) {
+// createKey serves Generate, Import and Wrap, and describes the new key in entry. The caller must
+// hold s.createMu until it has recorded entry.
+func (s *Server) createKey(request frame.Frame, entry *keylog.Entry) ([]byte, error) {
 	role, label, _ := strings.Cut(string(request.Key), " ")
 	f := keyclient.File{Role: keyclient.Role(role)}
 	if err := s.checkRole(f.Role); err != nil {
@@ -157,44 +158,44 @@ func (s *Server) create(request frame.Frame, e *keylog.Entry) ([]byte, error) {
 	}
 
 	if f.Role.IsSecret() != (request.Code == frame.Wrap) {
-		return nil, wrongOperation(f.Role, request.Code)
+		return nil, refuseOperation(f.Role, request.Code)
 	}
 
-	shown := slices.DeleteFunc([]rune(label), func(r rune) bool { return !unicode.IsPrint(r) })
-	c := content{Origin: keyclient.Origin{
-		Label:    string(shown[max(0, len(shown)-maxLabel):]),
+	printableLabel := slices.DeleteFunc([]rune(label), func(r rune) bool { return !unicode.IsPrint(r) })
+	content := keyContent{Origin: keyclient.Origin{
+		Label:    string(printableLabel[max(0, len(printableLabel)-maxLabelLength):]),
 		Made:     trust.TimeOf(time.Now()),
-		By:       e.By,
+		By:       entry.By,
 		Imported: request.Code != frame.Generate,
 	}}
-	err := s.fill(request, &f, &c)
+	err := s.setKeyMaterial(request, &f, &content)
 	if err == nil && s.device != nil {
-		c.Secret, err = s.device.Wrap(c.Secret)
+		content.Secret, err = s.device.Wrap(content.Secret)
 	}
 
 	if err != nil {
 		return nil, err
 	}
 
-	text, err := strictjson.Marshal(c)
+	plaintext, err := strictjson.Marshal(content)
 	if err != nil {
 		return nil, err
 	}
 
-	f.Ciphertext = s.cipher(f.Role).Encrypt(text, f.Header())
-	e.Op = keylog.OpCreate
-	e.Key = f.ID
-	e.Role = f.Role
-	e.Origin = &c.Origin
+	f.Ciphertext = s.fileCipher(f.Role).Encrypt(plaintext, f.Header())
+	entry.Op = keylog.OpCreate
+	entry.Key = f.ID
+	entry.Role = f.Role
+	entry.Origin = &content.Origin
 	return f.Marshal(), nil
 }
 
-func wrongOperation(role keyclient.Role, code frame.Code) error {
+func refuseOperation(role keyclient.Role, code frame.Code) error {
 	return refuse(fmt.Errorf("the role %s does not allow the operation %s", role, code))
 }
 
-// fill sets the key material of f and c.
-func (s *Server) fill(request frame.Frame, f *keyclient.File, c *content) (err error) {
+// setKeyMaterial sets the key material of f and content.
+func (s *Server) setKeyMaterial(request frame.Frame, f *keyclient.File, content *keyContent) (err error) {
 	var private *sm2sig.PrivateKey
 	switch {
 	case request.Code == frame.Wrap:
@@ -202,17 +203,17 @@ func (s *Server) fill(request frame.Frame, f *keyclient.File, c *content) (err e
 			return refuse(fmt.Errorf("a secret of %d bytes, want 1 to %d", len(request.Data), keyclient.MaxSecretBytes))
 		}
 
-		c.Secret = append(random(keyclient.SaltSize), request.Data...)
-		f.ID = trust.KeyID(sm3.Sum(c.Secret))
+		content.Secret = append(randomBytes(keyclient.SaltSize), request.Data...)
+		f.ID = trust.KeyID(sm3.Sum(content.Secret))
 		return nil
 	case request.Code == frame.Import:
 		if private, err = sm2sig.FromScalar(request.Data); err != nil {
 			return refuse(err)
 		}
 	case s.device != nil:
-		if c.Origin.Index, f.PublicKey, err = s.unusedKey(f.Role); err == nil {
+		if content.Origin.Index, f.PublicKey, err = s.findUnusedDeviceKey(f.Role); err == nil {
 			f.ID = f.PublicKey.ID()
-			c.Secret = random(32)
+			content.Secret = randomBytes(32)
 		}
 
 		return err
@@ -224,15 +225,15 @@ func (s *Server) fill(request frame.Frame, f *keyclient.File, c *content) (err e
 
 	f.PublicKey = private.Public()
 	f.ID = private.Public().ID()
-	c.Secret, err = private.Scalar()
+	content.Secret, err = private.Scalar()
 	return err
 }
 
-// unusedKey finds a key in the device that the key inventory lacks. GM/T 0018 has no call that
-// makes an internal key.
-func (s *Server) unusedKey(role keyclient.Role) (uint32, *sm2sig.PublicKey, error) {
+// findUnusedDeviceKey finds a key in the device that is not in the key inventory. GM/T 0018 has no
+// call that creates an internal key.
+func (s *Server) findUnusedDeviceKey(role keyclient.Role) (uint32, *sm2sig.PublicKey, error) {
 	keys, _ := s.usageLog.Inventory()
-	for _, index := range s.cfg.Indexes {
+	for _, index := range s.cfg.DeviceIndexes {
 		// A client with the master index could decrypt the master keys.
 		if index == 0 || index == s.device.MasterIndex() ||
 			slices.ContainsFunc(keys, func(k keyclient.Key) bool {

@@ -11,8 +11,8 @@
 // The server also prevents double signing. Heads, trust lists, national lists and the audit log's
 // signatures are numbered, and two different statements with one number would be equivocation. For
 // each such series the server keeps a high-water mark, the highest number that it has signed, and
-// refuses to go back; see policy.Follows. The marks are local: key servers that share a master key
-// do not share them.
+// refuses to go back; see policy.CheckSequence. The marks are local: key servers that share a
+// master key do not share them.
 //
 // No result is returned before the usage log (package keylog) has accepted the use. Destroy,
 // ResetHighWaterMark and ChangePassphrase cannot be reached through the socket, so a client cannot
@@ -38,42 +38,42 @@ import (
 )
 
 const (
-	// DefaultUsageLogMiB keeps about two million uses.
+	// DefaultUsageLogMiB is enough for about two million uses.
 	DefaultUsageLogMiB = 1024
-	fileMiB            = 8
+	usageLogFileMiB    = 8
 )
 
 // Config configures a Server.
 type Config struct {
 	Dir        string
 	Passphrase []byte           // or the device's PIN
-	Roles      []keyclient.Role // that clients may use; nil means keyclient.NodeRoles
-	// Indexes are key pairs in the device that new keys may take. No other key server may be given
-	// the same ones.
-	Indexes     []uint32
-	UsageLogMiB int          // bounds the usage log; at least 16, or 0 for DefaultUsageLogMiB
-	Logger      *slog.Logger // may be nil
-	NewUsageLog string       // unless empty, the reason why Open shall replace a missing usage log
+	Roles      []keyclient.Role // the roles that clients may use; nil means keyclient.NodeRoles
+	// DeviceIndexes are the indexes of the key pairs in the device that may be assigned to new
+	// keys. No other key server may be given the same indexes.
+	DeviceIndexes     []uint32
+	UsageLogMiB       int          // bounds the usage log; at least 16, or 0 for DefaultUsageLogMiB
+	Logger            *slog.Logger // may be nil
+	NewUsageLogReason string       // if not empty, Open replaces a missing usage log and records this reason
 }
 
 // A Server is an open key server. It is safe for concurrent use.
 type Server struct {
-	cfg      Config
-	lock     *os.File
-	masters  masters
-	device   *sdf.Device // nil for software
-	usageLog *keylog.Log
+	cfg        Config
+	dirLock    *os.File
+	masterKeys masterKeys
+	device     *sdf.Device // nil for a software key server
+	usageLog   *keylog.Log
 
-	rewriting sync.Mutex
-	file      *masterFile // as on the disk
+	masterFileMu sync.Mutex
+	masterFile   *masterFile // as stored on disk
 
-	creating sync.Mutex // so that two new keys cannot take one index
-	keys     sync.Map   // the Context and Encrypted of an authentic file → *key
-	closing  sync.Once
+	createMu  sync.Mutex // so that two new keys cannot take one index
+	keyCache  sync.Map   // maps the Context and Encrypted of an authentic file to its *loadedKey
+	closeOnce sync.Once
 }
 
 // Open locks the directory and unwraps the master keys. It returns sm2sig.ErrPassphrase for a wrong
-// passphrase, and keylog.ErrDamaged if the high-water marks cannot be trusted.
+// passphrase, and keylog.ErrCorrupt if the high-water marks cannot be trusted.
 func Open(cfg Config) (*Server, error) {
 	cfg.Logger = cmp.Or(cfg.Logger, slog.New(slog.DiscardHandler))
 	cfg.UsageLogMiB = cmp.Or(cfg.UsageLogMiB, DefaultUsageLogMiB)
@@ -91,39 +91,39 @@ func Open(cfg Config) (*Server, error) {
 }
 
 func (s *Server) open(passphrase []byte) error {
-	f, err := readMaster(filepath.Join(s.cfg.Dir, masterName))
+	f, err := readMasterFile(filepath.Join(s.cfg.Dir, masterFileName))
 	switch {
 	case err != nil:
 		return err
-	case s.cfg.UsageLogMiB < 2*fileMiB:
-		return fmt.Errorf("a usage log of %d MiB, want at least %d", s.cfg.UsageLogMiB, 2*fileMiB)
+	case s.cfg.UsageLogMiB < 2*usageLogFileMiB:
+		return fmt.Errorf("a usage log of %d MiB, want at least %d", s.cfg.UsageLogMiB, 2*usageLogFileMiB)
 	case f.Offline == nil && slices.ContainsFunc(s.cfg.Roles, keyclient.Role.IsOffline):
 		return errors.New("it is a node's key server and has no master key for offline roles")
-	case f.Device == nil && len(s.cfg.Indexes) > 0:
+	case f.Device == nil && len(s.cfg.DeviceIndexes) > 0:
 		return errors.New("it has no device, so it has no indexes")
 	}
 
-	if s.lock, err = lockDir(s.cfg.Dir); err != nil {
+	if s.dirLock, err = lockDir(s.cfg.Dir); err != nil {
 		return err
 	}
 
-	var w wrapper
-	if w, s.device, err = f.wrapper(passphrase); err != nil {
+	var w keyWrapper
+	if w, s.device, err = f.openWrapper(passphrase); err != nil {
 		return err
 	}
 
-	if s.masters, err = f.unwrap(w); err != nil {
+	if s.masterKeys, err = f.unwrap(w); err != nil {
 		return err
 	}
 
-	s.file = f
+	s.masterFile = f
 	return s.openUsageLog()
 }
 
 // Close releases the usage log, the device and the directory. Serve must have returned. Later calls
 // do nothing.
 func (s *Server) Close() (err error) {
-	s.closing.Do(func() {
+	s.closeOnce.Do(func() {
 		if s.usageLog != nil {
 			err = s.usageLog.Close()
 		}
@@ -132,16 +132,16 @@ func (s *Server) Close() (err error) {
 			s.device.Close()
 		}
 
-		if s.lock != nil {
-			unlockDir(s.lock)
+		if s.dirLock != nil {
+			unlockDir(s.dirLock)
 		}
 	})
 
 	return err
 }
 
-// Report verifies the usage log and returns the key inventory. If the device does not answer,
-// Device has the reason.
+// Report verifies the usage log and returns the key inventory. If the device does not respond, the
+// report's Device field holds the reason.
 func (s *Server) Report() *keyclient.Report {
 	r := &keyclient.Report{Roles: s.cfg.Roles, UsageLog: s.usageLog.Verify()}
 	r.Keys, r.HighWaterMarks = s.usageLog.Inventory()
@@ -155,20 +155,21 @@ func (s *Server) Report() *keyclient.Report {
 	return r
 }
 
-// Enrol adds the key of a file to the key inventory, unless it is there, and returns its ID.
+// Enrol adds the key of a file to the key inventory, unless it is already there, and returns its
+// ID.
 func (s *Server) Enrol(file []byte) (string, error) {
 	f, err := keyclient.ParseFile(file)
 	if err != nil {
 		return "", err
 	}
 
-	_, err = s.decrypt(f, operator())
+	_, err = s.loadKey(f, currentUserName())
 	return f.ID.String(), err
 }
 
-// Destroy makes this key server refuse a key for ever, whichever copy of its file is shown. id is
-// the key's ID, or a unique start of it with at least eight digits. Only the vendor's tool can
-// erase a key in a device.
+// Destroy makes this key server refuse a key permanently, whichever copy of its file is presented.
+// id is the key's ID, or a unique prefix of at least eight digits. Only the vendor's tool can erase
+// a key in a device.
 func (s *Server) Destroy(id, reason string) (keyclient.Key, error) {
 	keys, _ := s.usageLog.Inventory()
 	keys = slices.DeleteFunc(keys, func(k keyclient.Key) bool {
@@ -183,7 +184,7 @@ func (s *Server) Destroy(id, reason string) (keyclient.Key, error) {
 
 	return keys[0], s.usageLog.Append(keylog.Entry{
 		Op:     keylog.OpDestroy,
-		By:     operator(),
+		By:     currentUserName(),
 		Key:    keys[0].ID,
 		Role:   keys[0].Role,
 		Reason: reason,
@@ -194,7 +195,7 @@ func (s *Server) Destroy(id, reason string) (keyclient.Key, error) {
 // the series may have any number.
 func (s *Server) ResetHighWaterMark(series, reason string) (keyclient.HighWaterMark, error) {
 	if m, found := s.usageLog.HighWaterMark(series); found {
-		return m, s.usageLog.Append(keylog.Entry{Op: keylog.OpReset, By: operator(), HighWaterMark: &m, Reason: reason})
+		return m, s.usageLog.Append(keylog.Entry{Op: keylog.OpReset, By: currentUserName(), HighWaterMark: &m, Reason: reason})
 	}
 
 	return keyclient.HighWaterMark{}, fmt.Errorf("there is no high-water mark %.40q; see `hutong keys report`", series)
@@ -206,24 +207,24 @@ func (s *Server) ChangePassphrase(passphrase []byte) error {
 		return errors.New("change a device's PIN with the vendor's tool")
 	}
 
-	f, err := s.masters.wrap(passphrase, nil)
+	f, err := s.masterKeys.wrap(passphrase, nil)
 	if err != nil {
 		return err
 	}
 
-	s.rewriting.Lock()
-	defer s.rewriting.Unlock()
+	s.masterFileMu.Lock()
+	defer s.masterFileMu.Unlock()
 
-	f.Unused = s.file.Unused
+	f.Unused = s.masterFile.Unused
 	if err := f.write(s.cfg.Dir); err != nil {
 		return err
 	}
 
-	s.file = f
-	return s.usageLog.Append(keylog.Entry{Op: "change-passphrase", By: operator()})
+	s.masterFile = f
+	return s.usageLog.Append(keylog.Entry{Op: "change-passphrase", By: currentUserName()})
 }
 
-func operator() string { return userName(os.Getuid()) }
+func currentUserName() string { return userName(os.Getuid()) }
 
 func userName(uid int) string {
 	name := strconv.Itoa(uid)

@@ -13,8 +13,8 @@ import (
 	"github.com/hutong-project/hutong/trust/encoding/strictjson"
 )
 
-func (s *Server) respond(request frame.Frame, by string) frame.Frame {
-	result, err := s.execute(request, by)
+func (s *Server) handleRequest(request frame.Frame, caller string) frame.Frame {
+	result, err := s.execute(request, caller)
 	switch {
 	case err == nil:
 		if request.Code == frame.Decrypt || request.Code == frame.Derive {
@@ -26,7 +26,7 @@ func (s *Server) respond(request frame.Frame, by string) frame.Frame {
 		return frame.Frame{Code: frame.BadCiphertext}
 	case errors.As(err, new(keylog.Refusal)):
 		s.cfg.Logger.Warn("the key server refused a request",
-			"operation", request.Code.String(), "by", by, "error", err)
+			"operation", request.Code.String(), "by", caller, "error", err)
 		if errors.As(err, new(policy.Conflict)) {
 			return frame.Frame{Code: frame.DoubleSign, Data: []byte(err.Error())}
 		}
@@ -34,7 +34,7 @@ func (s *Server) respond(request frame.Frame, by string) frame.Frame {
 		return frame.Frame{Code: frame.Refused, Data: []byte(err.Error())}
 	}
 
-	s.cfg.Logger.Error("a request to the key server failed", "operation", request.Code.String(), "by", by, "error", err)
+	s.cfg.Logger.Error("a request to the key server failed", "operation", request.Code.String(), "by", caller, "error", err)
 	return frame.Frame{Code: frame.Failed, Data: []byte(err.Error())}
 }
 
@@ -48,8 +48,8 @@ func (s *Server) respond(request frame.Frame, by string) frame.Frame {
 // after a crash that follows it the client can repeat the same statement. Raising the mark first
 // would use up a number whenever the device fails, and holding the lock while signing would
 // serialize all signatures.
-func (s *Server) execute(request frame.Frame, by string) (result []byte, err error) {
-	e := keylog.Entry{Op: request.Code.String(), By: by}
+func (s *Server) execute(request frame.Frame, caller string) (result []byte, err error) {
+	entry := keylog.Entry{Op: request.Code.String(), By: caller}
 	switch request.Code {
 	case frame.Ping:
 		if s.device != nil {
@@ -63,29 +63,29 @@ func (s *Server) execute(request frame.Frame, by string) (result []byte, err err
 		m, _ := s.usageLog.HighWaterMark(string(request.Data))
 		return strictjson.Marshal(m)
 	case frame.Generate, frame.Import, frame.Wrap:
-		s.creating.Lock()
-		defer s.creating.Unlock()
-		result, err = s.create(request, &e)
+		s.createMu.Lock()
+		defer s.createMu.Unlock()
+		result, err = s.createKey(request, &entry)
 	case frame.Check:
-		return s.use(request, &e)
+		return s.useKey(request, &entry)
 	case frame.Sign, frame.Decrypt, frame.Derive, frame.Unwrap:
-		result, err = s.use(request, &e)
+		result, err = s.useKey(request, &entry)
 	default:
 		return nil, refuse(fmt.Errorf("it knows no operation %d", request.Code))
 	}
 
-	record := s.usageLog.Append
-	if e.Role.IsHandshake() && e.Origin == nil && s.usageLog.Knows(e.Key) {
-		record = s.usageLog.Count
+	recordEntry := s.usageLog.Append
+	if entry.Role.IsHandshake() && entry.Origin == nil && s.usageLog.Knows(entry.Key) {
+		recordEntry = s.usageLog.Count
 	}
 
 	if err == nil {
-		err = record(e)
+		err = recordEntry(entry)
 	}
 
 	if err != nil {
-		e.Failure = err.Error()
-		if err := record(e); err != nil {
+		entry.Failure = err.Error()
+		if err := recordEntry(entry); err != nil {
 			s.cfg.Logger.Error("writing the key usage log", "error", err)
 		}
 	}
@@ -93,61 +93,61 @@ func (s *Server) execute(request frame.Frame, by string) (result []byte, err err
 	return result, err
 }
 
-// use serves a request for an existing key and describes it in e.
-func (s *Server) use(request frame.Frame, e *keylog.Entry) ([]byte, error) {
+// useKey serves a request for an existing key and describes it in entry.
+func (s *Server) useKey(request frame.Frame, entry *keylog.Entry) ([]byte, error) {
 	f, err := keyclient.ParseFile(request.Key)
 	if err != nil {
 		return nil, refuse(err)
 	}
 
-	e.Key = f.ID
-	e.Role = f.Role
+	entry.Key = f.ID
+	entry.Role = f.Role
 	if err := s.checkRole(f.Role); err != nil {
 		return nil, err
 	}
 
-	k, err := s.decrypt(f, e.By)
+	k, err := s.loadKey(f, entry.By)
 	if err != nil {
 		return nil, err
 	}
 
-	if err := s.usageLog.Admit(*e); err != nil {
+	if err := s.usageLog.Admit(*entry); err != nil {
 		return nil, err
 	}
 
 	switch {
 	case request.Code == frame.Check:
-		return nil, s.check(f, k)
+		return nil, s.checkKeyAvailable(f, k)
 	case f.Role.IsSecret() != (request.Code == frame.Unwrap):
-		return nil, wrongOperation(f.Role, request.Code)
+		return nil, refuseOperation(f.Role, request.Code)
 	case request.Code == frame.Unwrap:
-		return s.secretOf(k.content)
+		return s.unwrapSecret(k.keyContent)
 	}
 
-	e.Input = sm3.Sum(request.Data)
-	return compute(k.private, request, e)
+	entry.Input = sm3.Sum(request.Data)
+	return runPrivateKeyOperation(k.private, request, entry)
 }
 
-func compute(private privateKey, request frame.Frame, e *keylog.Entry) ([]byte, error) {
+func runPrivateKeyOperation(private privateKey, request frame.Frame, entry *keylog.Entry) ([]byte, error) {
 	switch request.Code {
 	case frame.Sign:
-		statement, err := policy.Sign(e.Role, request.Data)
-		e.Kind = statement.Kind
-		e.HighWaterMark = statement.HighWaterMark
+		statement, err := policy.Sign(entry.Role, request.Data)
+		entry.Kind = statement.Kind
+		entry.HighWaterMark = statement.HighWaterMark
 		if err != nil {
 			return nil, refuse(err)
 		}
 
 		return private.SignRaw(request.Data)
 	case frame.Decrypt:
-		if err := policy.Decrypt(e.Role, request.Data); err != nil {
+		if err := policy.Decrypt(entry.Role, request.Data); err != nil {
 			return nil, refuse(err)
 		}
 
 		return private.Decrypt(request.Data, sm2sig.C1C3C2)
 	}
 
-	if err := policy.Derive(e.Role, request.Data); err != nil {
+	if err := policy.Derive(entry.Role, request.Data); err != nil {
 		return nil, refuse(err)
 	}
 
@@ -155,10 +155,10 @@ func compute(private privateKey, request frame.Frame, e *keylog.Entry) ([]byte, 
 	return derived[:], err
 }
 
-// check asks the device, if the key needs one.
-func (s *Server) check(f *keyclient.File, k *key) error {
+// checkKeyAvailable checks that the device can provide the key, if the key needs a device.
+func (s *Server) checkKeyAvailable(f *keyclient.File, k *loadedKey) error {
 	if k.Origin.Index == 0 {
-		_, err := s.secretOf(k.content)
+		_, err := s.unwrapSecret(k.keyContent)
 		return err
 	}
 

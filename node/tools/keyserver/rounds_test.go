@@ -1,4 +1,4 @@
 package keyserver
 
 // With the real number of rounds, the tests would spend nearly all their time deriving keys.
-func init() { rounds = 10 }
+func init() { kdfRounds = 10 }

@@ -41,7 +41,7 @@ func Listen(socket string) (net.Listener, error) {
 		}
 	}
 
-	l, err := (&net.ListenConfig{Control: restrict}).Listen(context.Background(), "unix", socket)
+	l, err := (&net.ListenConfig{Control: restrictSocketMode}).Listen(context.Background(), "unix", socket)
 	if err != nil {
 		return nil, err
 	}
@@ -53,23 +53,23 @@ func Listen(socket string) (net.Listener, error) {
 	return l, nil
 }
 
-// Serve answers requests until ctx ends, and then returns nil. It closes l. It returns
-// keylog.ErrBroken if the disk fails.
-func (s *Server) Serve(ctx context.Context, l net.Listener) error {
-	if err := s.requireUsageLog(); err != nil {
-		return errors.Join(err, l.Close())
+// Serve handles requests until ctx is done, and then returns nil. It closes listener. It returns
+// keylog.ErrWriteFailed if the disk fails.
+func (s *Server) Serve(ctx context.Context, listener net.Listener) error {
+	if err := s.markUsed(); err != nil {
+		return errors.Join(err, listener.Close())
 	}
 
 	group, ctx := errgroup.WithContext(ctx)
 	group.SetLimit(maxConnections)
 	group.Go(func() error {
-		defer l.Close()
-		return s.flush(ctx)
+		defer listener.Close()
+		return s.runFlushLoop(ctx)
 	})
 
 	group.Go(func() error {
 		for {
-			conn, err := l.Accept()
+			conn, err := listener.Accept()
 			if err != nil {
 				if ctx.Err() != nil || errors.Is(err, net.ErrClosed) {
 					return nil
@@ -90,7 +90,7 @@ func (s *Server) Serve(ctx context.Context, l net.Listener) error {
 	return group.Wait()
 }
 
-func (s *Server) flush(ctx context.Context) error {
+func (s *Server) runFlushLoop(ctx context.Context) error {
 	for tick := time.Tick(flushInterval); ; {
 		select {
 		case <-ctx.Done():
@@ -110,15 +110,15 @@ func (s *Server) serveConnection(ctx context.Context, conn net.Conn) {
 	defer conn.Close()
 	defer context.AfterFunc(ctx, func() { conn.Close() })()
 
-	by := userName(peerUID(conn))
-	in := bufio.NewReader(conn)
+	caller := userName(peerUID(conn))
+	reader := bufio.NewReader(conn)
 	for conn.SetReadDeadline(time.Now().Add(idleTimeout)) == nil {
-		request, err := frame.Read(in)
+		request, err := frame.Read(reader)
 		if err != nil {
 			return
 		}
 
-		response := s.respond(request, by)
+		response := s.handleRequest(request, caller)
 		if conn.SetWriteDeadline(time.Now().Add(writeTimeout)) != nil || frame.Write(conn, response) != nil {
 			return
 		}

@@ -9,11 +9,12 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// Harden forbids core dumps of this process, and debuggers without root.
-func Harden() error { return unix.Prctl(unix.PR_SET_DUMPABLE, 0, 0, 0, 0) }
+// HardenProcess disables core dumps of this process, and prevents debuggers without root privileges
+// from attaching to it.
+func HardenProcess() error { return unix.Prctl(unix.PR_SET_DUMPABLE, 0, 0, 0, 0) }
 
-// lockDir takes exclusive use of dir until unlockDir. Two key servers on one usage log would forget
-// each other's high-water marks.
+// lockDir locks dir exclusively until unlockDir. Two key servers on one usage log would forget each
+// other's high-water marks.
 func lockDir(dir string) (*os.File, error) {
 	f, err := os.Open(dir)
 	if err != nil {
@@ -28,8 +29,9 @@ func lockDir(dir string) (*os.File, error) {
 	return f, nil
 }
 
-// unlockDir ends the lock at once and closes f. Closing alone is not enough: a child process has a
-// copy of f from its fork to its exec, and a lock lasts until the last copy is closed (flock(2)).
+// unlockDir releases the lock immediately and closes f. Closing alone is not enough: a child
+// process has a copy of f from its fork to its exec, and a lock lasts until the last copy is closed
+// (flock(2)).
 func unlockDir(f *os.File) {
 	_ = unix.Flock(int(f.Fd()), unix.LOCK_UN)
 	f.Close()
@@ -51,13 +53,14 @@ func peerUID(conn net.Conn) int {
 	return uid
 }
 
-// restrict sets the mode of a socket before it gets its name, so that no stranger connects in between.
-func restrict(_, _ string, c syscall.RawConn) error {
-	var inner error
-	err := c.Control(func(fd uintptr) { inner = unix.Fchmod(int(fd), socketMode) })
+// restrictSocketMode sets the mode of a socket before it is bound, so that no unauthorised user can
+// connect in between.
+func restrictSocketMode(_, _ string, c syscall.RawConn) error {
+	var chmodErr error
+	err := c.Control(func(fd uintptr) { chmodErr = unix.Fchmod(int(fd), socketMode) })
 	if err != nil {
 		return err
 	}
 
-	return inner
+	return chmodErr
 }

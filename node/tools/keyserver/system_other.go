@@ -9,15 +9,15 @@ import (
 	"syscall"
 )
 
-var errSystem = errors.New("the key server runs only on Linux")
+var errUnsupportedOS = errors.New("the key server runs only on Linux")
 
-// Harden fails on this system.
-func Harden() error { return errSystem }
+// HardenProcess fails on this system.
+func HardenProcess() error { return errUnsupportedOS }
 
-func lockDir(string) (*os.File, error) { return nil, errSystem }
+func lockDir(string) (*os.File, error) { return nil, errUnsupportedOS }
 
 func unlockDir(*os.File) {}
 
 func peerUID(net.Conn) int { return -1 }
 
-func restrict(string, string, syscall.RawConn) error { return errSystem }
+func restrictSocketMode(string, string, syscall.RawConn) error { return errUnsupportedOS }

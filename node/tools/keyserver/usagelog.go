@@ -11,50 +11,51 @@ import (
 	"github.com/hutong-project/hutong/trust/crypto/sm3"
 )
 
-// openUsageLog starts a usage log if dir has none.
-func (m masters) openUsageLog(dir string, mib int) (*keylog.Log, error) {
+// openUsageLog opens the usage log in dir, and creates one if there is none.
+func (m masterKeys) openUsageLog(dir string, maxMiB int) (*keylog.Log, error) {
 	master := m.node
 	if m.offline != nil { // a node's key server must be unable to forge this usage log
 		master = m.offline
 	}
 
 	return keylog.Open(keylog.Config{
-		Dir:       filepath.Join(dir, usageLogName),
+		Dir:       filepath.Join(dir, usageLogDirName),
 		Key:       sm3.HMAC(master, []byte("record")),
-		FileBytes: fileMiB << 20,
-		Files:     uint64(mib / fileMiB),
+		FileBytes: usageLogFileMiB << 20,
+		Files:     uint64(maxMiB / usageLogFileMiB),
 	})
 }
 
-// openUsageLog replaces a lost usage log only on request. Without it, the key server would sign old
-// numbers, use destroyed keys, and hand out a device's keys again in other roles.
+// openUsageLog opens the usage log. It replaces a lost log only on request, because without the old
+// log the key server would sign old numbers, use destroyed keys, and hand out a device's keys again
+// in other roles.
 func (s *Server) openUsageLog() error {
-	path := filepath.Join(s.cfg.Dir, usageLogName)
-	reason := s.cfg.NewUsageLog
+	path := filepath.Join(s.cfg.Dir, usageLogDirName)
+	reason := s.cfg.NewUsageLogReason
 	_, err := os.Stat(path)
 	switch {
 	case err == nil && reason != "":
 		return fmt.Errorf("%s exists; move it aside as evidence first", path)
-	case errors.Is(err, fs.ErrNotExist) && reason == "" && !s.file.Unused:
+	case errors.Is(err, fs.ErrNotExist) && reason == "" && !s.masterFile.Unused:
 		return fmt.Errorf("%w: %s is missing; put it back, or see `hutong keys repair --help`", keylog.ErrDamaged, path)
 	}
 
-	if s.usageLog, err = s.masters.openUsageLog(s.cfg.Dir, s.cfg.UsageLogMiB); err != nil || reason == "" {
+	if s.usageLog, err = s.masterKeys.openUsageLog(s.cfg.Dir, s.cfg.UsageLogMiB); err != nil || reason == "" {
 		return err
 	}
 
-	return s.usageLog.Append(keylog.Entry{Op: "new-usage-log", By: operator(), Reason: reason})
+	return s.usageLog.Append(keylog.Entry{Op: "new-usage-log", By: currentUserName(), Reason: reason})
 }
 
-// requireUsageLog makes a clone need its usage log from now on.
-func (s *Server) requireUsageLog() error {
-	s.rewriting.Lock()
-	defer s.rewriting.Unlock()
+// markUsed records that a clone has served, so that it requires its usage log from now on.
+func (s *Server) markUsed() error {
+	s.masterFileMu.Lock()
+	defer s.masterFileMu.Unlock()
 
-	if !s.file.Unused {
+	if !s.masterFile.Unused {
 		return nil
 	}
 
-	s.file.Unused = false
-	return s.file.write(s.cfg.Dir)
+	s.masterFile.Unused = false
+	return s.masterFile.write(s.cfg.Dir)
 }

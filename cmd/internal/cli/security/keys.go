@@ -113,7 +113,7 @@ most 128 bytes, so import a key for CertShare. No real device has been tested.`
 			}
 		}
 
-		return keyserver.CreateWith(*dir, passphrase, settings)
+		return keyserver.CreateWithDevice(*dir, passphrase, settings)
 	}
 
 	return cli.Does(c, func([]string) error {
@@ -174,7 +174,7 @@ elsewhere.`
 			return err
 		}
 
-		if cfg.Indexes, err = parseIndexes(*indexes); err != nil {
+		if cfg.DeviceIndexes, err = parseIndexes(*indexes); err != nil {
 			return err
 		}
 
@@ -254,7 +254,7 @@ func keyServerPassphrase(c *cobra.Command, fresh bool) ([]byte, error) {
 		return nil, errKeyServerPassphrase
 	}
 
-	if err := keyserver.Harden(); err != nil {
+	if err := keyserver.HardenProcess(); err != nil {
 		return nil, err
 	}
 

@@ -168,7 +168,7 @@ server hands them out again as new keys.`
 }
 
 func beginRecord(c *cobra.Command, cfg keyserver.Config, reason string) error {
-	cfg.NewUsageLog = reason
+	cfg.NewUsageLogReason = reason
 	if err := useKeyServer(c, cfg, func(*keyserver.Server) error { return nil }); err != nil {
 		return err
 	}
