@@ -137,7 +137,7 @@ func (s *Server) loadKey(f *keyclient.File, caller string) (*loadedKey, error) {
 		}
 	}
 
-	if !s.usageLog.Knows(f.ID) {
+	if !s.usageLog.HasKey(f.ID) {
 		err := s.usageLog.Append(keylog.Entry{Op: keylog.OpEnrol, By: caller, Key: f.ID, Role: f.Role, Origin: &k.Origin})
 		if err != nil {
 			return nil, err
@@ -243,7 +243,7 @@ func (s *Server) findUnusedDeviceKey(role keyclient.Role) (uint32, *sm2sig.Publi
 		}
 
 		public, err := s.device.Public(index, policy.Decrypts(role))
-		if err != nil || !s.usageLog.Knows(public.ID()) {
+		if err != nil || !s.usageLog.HasKey(public.ID()) {
 			return index, public, err
 		}
 	}

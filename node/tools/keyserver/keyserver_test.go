@@ -257,7 +257,7 @@ func TestCloneNeedsItsRecordOnceItHasServed(t *testing.T) {
 	)
 	keyservertest.Serve(t, cfg).Stop()
 	want(t, "deleting", os.RemoveAll(record), nil)
-	want(t, "Open", errOf(keyserver.Open(cfg)), keylog.ErrDamaged)
+	want(t, "Open", errOf(keyserver.Open(cfg)), keylog.ErrCorrupt)
 }
 
 func TestMasterFileOfALaterVersion(t *testing.T) {

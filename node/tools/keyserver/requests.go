@@ -75,8 +75,8 @@ func (s *Server) execute(request frame.Frame, caller string) (result []byte, err
 	}
 
 	recordEntry := s.usageLog.Append
-	if entry.Role.IsHandshake() && entry.Origin == nil && s.usageLog.Knows(entry.Key) {
-		recordEntry = s.usageLog.Count
+	if entry.Role.IsHandshake() && entry.Origin == nil && s.usageLog.HasKey(entry.Key) {
+		recordEntry = s.usageLog.AppendCounted
 	}
 
 	if err == nil {
@@ -111,7 +111,7 @@ func (s *Server) useKey(request frame.Frame, entry *keylog.Entry) ([]byte, error
 		return nil, err
 	}
 
-	if err := s.usageLog.Admit(*entry); err != nil {
+	if err := s.usageLog.CheckEntry(*entry); err != nil {
 		return nil, err
 	}
 

@@ -98,7 +98,7 @@ func (s *Server) runFlushLoop(ctx context.Context) error {
 		case <-tick:
 		}
 
-		if err := s.usageLog.Flush(); errors.Is(err, keylog.ErrBroken) {
+		if err := s.usageLog.Flush(); errors.Is(err, keylog.ErrWriteFailed) {
 			return err
 		} else if err != nil {
 			s.cfg.Logger.Error("writing the key usage log", "error", err)

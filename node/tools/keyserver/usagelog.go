@@ -19,10 +19,10 @@ func (m masterKeys) openUsageLog(dir string, maxMiB int) (*keylog.Log, error) {
 	}
 
 	return keylog.Open(keylog.Config{
-		Dir:       filepath.Join(dir, usageLogDirName),
-		Key:       sm3.HMAC(master, []byte("record")),
-		FileBytes: usageLogFileMiB << 20,
-		Files:     uint64(maxMiB / usageLogFileMiB),
+		Dir:          filepath.Join(dir, usageLogDirName),
+		HMACKey:      sm3.HMAC(master, []byte("record")),
+		MaxFileBytes: usageLogFileMiB << 20,
+		MaxFiles:     uint64(maxMiB / usageLogFileMiB),
 	})
 }
 
@@ -37,7 +37,7 @@ func (s *Server) openUsageLog() error {
 	case err == nil && reason != "":
 		return fmt.Errorf("%s exists; move it aside as evidence first", path)
 	case errors.Is(err, fs.ErrNotExist) && reason == "" && !s.masterFile.Unused:
-		return fmt.Errorf("%w: %s is missing; put it back, or see `hutong keys repair --help`", keylog.ErrDamaged, path)
+		return fmt.Errorf("%w: %s is missing; put it back, or see `hutong keys repair --help`", keylog.ErrCorrupt, path)
 	}
 
 	if s.usageLog, err = s.masterKeys.openUsageLog(s.cfg.Dir, s.cfg.UsageLogMiB); err != nil || reason == "" {

@@ -16,12 +16,12 @@ import (
 	"github.com/hutong-project/hutong/trust/encoding/strictjson"
 )
 
-// ErrDamaged is returned when a line or a file of the usage log was changed or removed.
-var ErrDamaged = errors.New("the key usage log is damaged")
+// ErrCorrupt is returned when a line or a file of the usage log was changed or removed.
+var ErrCorrupt = errors.New("the key usage log is damaged")
 
 const (
-	extentFile = "extent"
-	maxRead    = 1 << 30 // bytes of one file; far more than is written between two calls of Flush
+	extentFile   = "extent"
+	maxReadBytes = 1 << 30 // per file; far more than is written between two calls of Flush
 )
 
 // An extent says how much of the usage log must exist. Without it, nobody would notice a missing
@@ -30,113 +30,115 @@ type extent struct {
 	First uint64       `json:"first"` // file number
 	Last  uint64       `json:"last"`
 	Size  int64        `json:"size"`  // bytes of the last file
-	Check trust.Digest `json:"check"` // of the line that ends there
+	Check trust.Digest `json:"check"` // the check value of the line that ends at Size
 }
 
 func fileName(number uint64) string { return fmt.Sprintf("%010d.log", number) }
 
-// seed is the check value before the first line of a file. It binds the content to the name.
-func seed(name string) trust.Digest { return sm3.Sum([]byte(name)) }
+// initialCheckValue is the check value before the first line of a file. It binds the content to the
+// name.
+func initialCheckValue(name string) trust.Digest { return sm3.Sum([]byte(name)) }
 
-// encode returns a line: HMAC-SM3(previous ‖ JSON) in hexadecimal, a space and the JSON.
-func (c *Config) encode(previous trust.Digest, v any) (line []byte, check trust.Digest, err error) {
+// encodeLine returns a line: HMAC-SM3(previous ‖ JSON) in hexadecimal, a space and the JSON.
+func (c *Config) encodeLine(previous trust.Digest, v any) (line []byte, check trust.Digest, err error) {
 	text, err := strictjson.Marshal(v)
 	if err != nil {
 		return nil, check, err
 	}
 
-	check = sm3.HMAC(c.Key[:], previous[:], text)
+	check = sm3.HMAC(c.HMACKey[:], previous[:], text)
 	return fmt.Appendf(nil, "%x %s\n", check[:], text), check, nil
 }
 
-// A line is an authentic line of a file.
-type line struct {
-	text  []byte // JSON
-	check trust.Digest
-	end   int64 // offset after the line
+// A logLine is an authenticated line of a file.
+type logLine struct {
+	text       []byte // JSON
+	checkValue trust.Digest
+	endOffset  int64 // offset after the line
 }
 
-// decode returns the lines before the first one that is incomplete or not authentic.
-func (c *Config) decode(name string, data []byte) (lines []line) {
-	at := line{check: seed(name)}
+// decodeLines returns the lines before the first one that is incomplete or not authentic.
+func (c *Config) decodeLines(name string, data []byte) (lines []logLine) {
+	current := logLine{checkValue: initialCheckValue(name)}
 	for raw := range bytes.Lines(data) {
 		digits, rest, _ := bytes.Cut(raw, []byte(" "))
 		text, complete := bytes.CutSuffix(rest, []byte("\n"))
-		at = line{text, sm3.HMAC(c.Key[:], at.check[:], text), at.end + int64(len(raw))}
-		if !complete || !hmac.Equal(digits, hex.AppendEncode(nil, at.check[:])) {
+		current = logLine{text, sm3.HMAC(c.HMACKey[:], current.checkValue[:], text), current.endOffset + int64(len(raw))}
+		if !complete || !hmac.Equal(digits, hex.AppendEncode(nil, current.checkValue[:])) {
 			break
 		}
 
-		lines = append(lines, at)
+		lines = append(lines, current)
 	}
 
 	return lines
 }
 
-// read returns at least one line. If x is nil, the whole file must be authentic. Otherwise it must
-// be authentic up to the end of x.
-func (c *Config) read(name string, x *extent) ([]line, error) {
+// readLines returns the authentic lines of a file, of which there is at least one. If
+// requiredExtent is nil, the whole file must be authentic. Otherwise the file must be authentic up
+// to the end of requiredExtent.
+func (c *Config) readLines(name string, requiredExtent *extent) ([]logLine, error) {
 	f, err := os.Open(filepath.Join(c.Dir, name))
 	if err != nil {
-		return nil, fmt.Errorf("%w: %v", ErrDamaged, err)
+		return nil, fmt.Errorf("%w: %v", ErrCorrupt, err)
 	}
 	defer f.Close()
 
-	data, err := io.ReadAll(io.LimitReader(f, maxRead))
+	data, err := io.ReadAll(io.LimitReader(f, maxReadBytes))
 	if err != nil {
 		return nil, err
 	}
 
-	lines := c.decode(name, data)
+	lines := c.decodeLines(name, data)
 	for _, l := range lines {
-		if (x == nil && l.end == int64(len(data))) || (x != nil && l.end == x.Size && l.check == x.Check) {
+		if (requiredExtent == nil && l.endOffset == int64(len(data))) || (requiredExtent != nil && l.endOffset == requiredExtent.Size && l.checkValue == requiredExtent.Check) {
 			return lines, nil
 		}
 	}
 
-	return nil, fmt.Errorf("%w: line %d of %s is changed or missing", ErrDamaged, len(lines)+1, f.Name())
+	return nil, fmt.Errorf("%w: line %d of %s is changed or missing", ErrCorrupt, len(lines)+1, f.Name())
 }
 
-// create durably replaces a file by one line.
-func (c *Config) create(name string, v any) (line, error) {
-	data, check, err := c.encode(seed(name), v)
+// createFile durably creates or replaces a file, with a single line as its content.
+func (c *Config) createFile(name string, v any) (logLine, error) {
+	data, check, err := c.encodeLine(initialCheckValue(name), v)
 	if err != nil {
-		return line{}, err
+		return logLine{}, err
 	}
 
-	return line{check: check, end: int64(len(data))}, atomicfile.Replace(
+	return logLine{checkValue: check, endOffset: int64(len(data))}, atomicfile.Replace(
 		filepath.Join(c.Dir, name),
 		data,
 		func(string) error { return nil },
 	)
 }
 
-// verify checks all files of x and counts their lines.
-func (c *Config) verify(x extent) (count uint64, err error) {
+// verifyFiles checks all files of logExtent and counts their lines.
+func (c *Config) verifyFiles(logExtent extent) (lineCount uint64, err error) {
 	var previous trust.Digest
-	for number := x.First; number <= x.Last; number++ {
-		var until *extent
-		if number == x.Last {
-			until = &x
+	for number := logExtent.First; number <= logExtent.Last; number++ {
+		var requiredExtent *extent
+		if number == logExtent.Last {
+			requiredExtent = &logExtent
 		}
 
-		lines, err := c.read(fileName(number), until)
+		lines, err := c.readLines(fileName(number), requiredExtent)
 		if err != nil {
-			return count, err
+			return lineCount, err
 		}
 
-		var first Entry
-		if err := strictjson.Unmarshal(lines[0].text, &first); err != nil {
-			return count, err
+		var firstEntry Entry
+		if err := strictjson.Unmarshal(lines[0].text, &firstEntry); err != nil {
+			return lineCount, err
 		}
 
-		if number > x.First && (first.Start == nil || first.Start.Previous != previous) {
-			return count, fmt.Errorf("%w: the end of %s is missing", ErrDamaged, fileName(number-1))
+		if number > logExtent.First && (firstEntry.Start == nil || firstEntry.Start.Previous != previous) {
+			return lineCount, fmt.Errorf("%w: the end of %s is missing", ErrCorrupt, fileName(number-1))
 		}
 
-		previous = lines[len(lines)-1].check
-		count = count + uint64(len(lines))
+		previous = lines[len(lines)-1].checkValue
+		lineCount = lineCount + uint64(len(lines))
 	}
 
-	return count, nil
+	return lineCount, nil
 }

@@ -2,9 +2,10 @@
 // a key.
 //
 // The log is also the server's only mutable state about keys. The key inventory and the high-water
-// marks (the highest number signed in each series) are rebuilt from it at the start, so one write and
-// one sync make a signature's log line and its high-water mark durable together. The log is a bounded
-// series of files. Each file begins with a snapshot of the state, so the oldest files can be deleted.
+// marks (the highest number signed in each series) are rebuilt from it at startup, so one write and
+// one sync make a signature's log line and its high-water mark durable together. The log is a
+// bounded series of files. Each file begins with a snapshot of the state, so the oldest files can
+// be deleted.
 //
 // The lines form an HMAC-SM3 chain, and a separate file records how far the chain must reach, so a
 // changed or removed line or file is detected. Replacing the whole directory by an older copy is
@@ -26,16 +27,16 @@ import (
 	"github.com/hutong-project/hutong/trust/encoding/strictjson"
 )
 
-// ErrBroken is returned after a failure that leaves the content of the disk unknown. The Log must
-// be opened again.
-var ErrBroken = errors.New("the key usage log cannot be written")
+// ErrWriteFailed is returned after a failure that leaves the content of the disk unknown. The Log
+// must be opened again.
+var ErrWriteFailed = errors.New("the key usage log cannot be written")
 
 // Config configures a Log.
 type Config struct {
-	Dir       string
-	Key       [32]byte // for the check values
-	FileBytes int64    // Flush starts a new file beyond this size
-	Files     uint64   // and keeps this many, at least one
+	Dir          string
+	HMACKey      [32]byte // for the check values
+	MaxFileBytes int64    // Flush starts a new file beyond this size
+	MaxFiles     uint64   // the number of files that Flush keeps; at least one
 }
 
 // A Log is safe for concurrent use. Only one may be open for a directory. Its locks are taken in
@@ -43,24 +44,24 @@ type Config struct {
 type Log struct {
 	cfg Config
 
-	verifying sync.Mutex // Flush deletes no file meanwhile
+	verifyMu sync.Mutex // while it is held, Flush does not delete files
 
-	flushing sync.Mutex
-	saved    extent // as in extentFile
+	flushMu     sync.Mutex
+	savedExtent extent // as in extentFile
 
-	syncing sync.Mutex // callers that wait here share the next sync
-	synced  extent
+	syncMu       sync.Mutex // callers that wait here share the next sync
+	syncedExtent extent
 
-	mu      sync.Mutex // orders the lines; held for writes to the page cache, and for a sync only when a file is full
-	file    file
-	written extent
-	state   state
-	counted map[Entry]uint64
-	broken  error
+	mu            sync.Mutex // orders the lines; held for writes to the page cache, and for a sync only when a file is full
+	file          logFile
+	writtenExtent extent
+	state         state
+	pendingCounts map[Entry]uint64
+	writeErr      error
 }
 
-// file is the part of os.File that tests make fail.
-type file interface {
+// logFile is the subset of os.File in which tests inject failures.
+type logFile interface {
 	WriteAt(data []byte, offset int64) (int, error)
 	Truncate(size int64) error
 	Sync() error
@@ -69,39 +70,39 @@ type file interface {
 
 func now() trust.Time { return trust.TimeOf(time.Now()) }
 
-// Open verifies and replays the last file. It drops an end that a crash tore. It starts a new usage
-// log if cfg.Dir does not exist.
+// Open verifies and replays the last file. It truncates a torn write that a crash left at the end.
+// It starts a new usage log if cfg.Dir does not exist.
 func Open(cfg Config) (*Log, error) {
 	if _, err := os.Stat(cfg.Dir); errors.Is(err, fs.ErrNotExist) {
-		if err := begin(cfg); err != nil {
+		if err := createLog(cfg); err != nil {
 			return nil, err
 		}
 	}
 
 	l := &Log{
-		cfg:     cfg,
-		counted: map[Entry]uint64{},
-		state:   state{keys: map[trust.KeyID]keyclient.Key{}, marks: map[string]keyclient.HighWaterMark{}},
+		cfg:           cfg,
+		pendingCounts: map[Entry]uint64{},
+		state:         state{keys: map[trust.KeyID]keyclient.Key{}, marksBySeries: map[string]keyclient.HighWaterMark{}},
 	}
-	lines, err := cfg.read(extentFile, nil)
+	lines, err := cfg.readLines(extentFile, nil)
 	if err != nil {
 		return nil, err
 	}
 
-	if err := strictjson.Unmarshal(lines[0].text, &l.saved); err != nil {
+	if err := strictjson.Unmarshal(lines[0].text, &l.savedExtent); err != nil {
 		return nil, err
 	}
 
 	// A crash may leave a later file, but only with its first line.
-	if later, _ := cfg.read(fileName(l.saved.Last+1), nil); len(later) > 1 {
-		return nil, fmt.Errorf("%w: %s is an older copy", ErrDamaged, filepath.Join(cfg.Dir, extentFile))
+	if nextFileLines, _ := cfg.readLines(fileName(l.savedExtent.Last+1), nil); len(nextFileLines) > 1 {
+		return nil, fmt.Errorf("%w: %s is an older copy", ErrCorrupt, filepath.Join(cfg.Dir, extentFile))
 	}
 
-	if lines, err = cfg.read(fileName(l.saved.Last), &l.saved); err != nil {
+	if lines, err = cfg.readLines(fileName(l.savedExtent.Last), &l.savedExtent); err != nil {
 		return nil, err
 	}
 
-	l.written = l.saved
+	l.writtenExtent = l.savedExtent
 	for _, line := range lines {
 		var e Entry
 		if err := strictjson.Unmarshal(line.text, &e); err != nil {
@@ -109,48 +110,48 @@ func Open(cfg Config) (*Log, error) {
 		}
 
 		l.state.apply(&e)
-		l.written.Size = line.end
-		l.written.Check = line.check
+		l.writtenExtent.Size = line.endOffset
+		l.writtenExtent.Check = line.checkValue
 	}
 
-	if l.file, err = os.OpenFile(filepath.Join(cfg.Dir, fileName(l.written.Last)), os.O_WRONLY, 0); err != nil {
+	if l.file, err = os.OpenFile(filepath.Join(cfg.Dir, fileName(l.writtenExtent.Last)), os.O_WRONLY, 0); err != nil {
 		return nil, err
 	}
 
-	if err := l.file.Truncate(l.written.Size); err != nil {
+	if err := l.file.Truncate(l.writtenExtent.Size); err != nil {
 		return nil, errors.Join(err, l.file.Close())
 	}
 
 	return l, nil
 }
 
-// begin creates an empty usage log atomically.
-func begin(cfg Config) error {
-	final := cfg.Dir
+// createLog creates an empty usage log atomically.
+func createLog(cfg Config) error {
+	finalDir := cfg.Dir
 	cfg.Dir += ".new"
 	if err := os.MkdirAll(cfg.Dir, 0o700); err != nil {
 		return err
 	}
 
-	first, err := cfg.create(fileName(1), startEntry(&state{since: now()}, trust.Digest{}))
+	firstLine, err := cfg.createFile(fileName(1), newStartEntry(&state{startedAt: now()}, trust.Digest{}))
 	if err != nil {
 		return err
 	}
 
-	if _, err := cfg.create(extentFile, extent{1, 1, first.end, first.check}); err != nil {
+	if _, err := cfg.createFile(extentFile, extent{1, 1, firstLine.endOffset, firstLine.checkValue}); err != nil {
 		return err
 	}
 
-	if err := os.Rename(cfg.Dir, final); err != nil {
+	if err := os.Rename(cfg.Dir, finalDir); err != nil {
 		return err
 	}
 
-	return atomicfile.SyncDir(filepath.Dir(final))
+	return atomicfile.SyncDir(filepath.Dir(finalDir))
 }
 
-func startEntry(s *state, previous trust.Digest) Entry {
-	keys, marks := s.sorted()
-	return Entry{Time: now(), Op: "start", Start: &start{previous, s.since, keys, marks}}
+func newStartEntry(s *state, previous trust.Digest) Entry {
+	keys, marks := s.sortedInventory()
+	return Entry{Time: now(), Op: "start", Start: &snapshot{previous, s.startedAt, keys, marks}}
 }
 
 // Append writes e with the current time. It returns a Refusal if e contradicts the key inventory or
@@ -163,147 +164,151 @@ func startEntry(s *state, previous trust.Digest) Entry {
 // once, and a power failure after the next Flush.
 func (l *Log) Append(e Entry) error {
 	l.mu.Lock()
-	err := l.admit(&e)
+	err := l.checkEntryLocked(&e)
 	if err == nil {
-		err = l.write(e)
+		err = l.writeLocked(e)
 	}
 
-	until := l.written
+	writtenExtent := l.writtenExtent
 	l.mu.Unlock()
 	if err == nil && e.Failure == "" && (e.HighWaterMark != nil || e.Origin != nil || e.Op == OpDestroy) {
-		return l.sync(until)
+		return l.syncUpTo(writtenExtent)
 	}
 
 	return err
 }
 
-// Count is like Append for uses that unauthenticated peers can cause, such as TLCP handshakes. It only
-// counts them in memory, and Flush writes one line for all entries that differ only in Input. The log
-// is bounded, so with a line for each use a flood of handshakes could push the older lines out.
-func (l *Log) Count(e Entry) error {
+// AppendCounted is like Append for uses that unauthenticated peers can cause, such as TLCP
+// handshakes. It only counts them in memory, and Flush writes one line for all entries that differ
+// only in Input. The log is bounded, so with a line for each use a flood of handshakes could push
+// the older lines out.
+func (l *Log) AppendCounted(e Entry) error {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 
-	if err := l.admit(&e); err != nil {
+	if err := l.checkEntryLocked(&e); err != nil {
 		return err
 	}
 
 	e.Input = trust.Digest{}
-	l.counted[e]++
+	l.pendingCounts[e]++
 	return nil
 }
 
-// Admit returns the Refusal that Append would return now, or ErrBroken. It writes nothing.
-func (l *Log) Admit(e Entry) error {
+// CheckEntry returns the Refusal that Append would return now, or ErrWriteFailed. It writes
+// nothing.
+func (l *Log) CheckEntry(e Entry) error {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	return l.admit(&e)
+	return l.checkEntryLocked(&e)
 }
 
-func (l *Log) admit(e *Entry) error {
-	if err := l.state.admit(e); err != nil && l.broken == nil {
+func (l *Log) checkEntryLocked(e *Entry) error {
+	if err := l.state.checkEntry(e); err != nil && l.writeErr == nil {
 		return Refusal{err}
 	}
 
-	return l.broken
+	return l.writeErr
 }
 
-// write needs mu. After a full disk, a later write can succeed.
-func (l *Log) write(e Entry) error {
+// writeLocked appends e to the file. The caller must hold mu. If it fails because the disk is full,
+// a later write can still succeed.
+func (l *Log) writeLocked(e Entry) error {
 	e.Time = now()
-	line, check, err := l.cfg.encode(l.written.Check, e)
+	line, check, err := l.cfg.encodeLine(l.writtenExtent.Check, e)
 	if err != nil {
 		return err
 	}
 
-	if _, err := l.file.WriteAt(line, l.written.Size); err != nil {
-		if truncateErr := l.fail(l.file.Truncate(l.written.Size)); truncateErr != nil {
+	if _, err := l.file.WriteAt(line, l.writtenExtent.Size); err != nil {
+		if truncateErr := l.failLocked(l.file.Truncate(l.writtenExtent.Size)); truncateErr != nil {
 			return truncateErr
 		}
 
 		return err
 	}
 
-	l.written.Size = l.written.Size + int64(len(line))
-	l.written.Check = check
+	l.writtenExtent.Size = l.writtenExtent.Size + int64(len(line))
+	l.writtenExtent.Check = check
 	l.state.apply(&e)
 	return nil
 }
 
-// fail needs mu. It breaks the Log unless err is nil, and returns the first such error.
-func (l *Log) fail(err error) error {
-	if err != nil && l.broken == nil {
-		l.broken = fmt.Errorf("%w: %v", ErrBroken, err)
+// failLocked marks the Log as failed unless err is nil, and returns the first such error. The
+// caller must hold mu.
+func (l *Log) failLocked(err error) error {
+	if err != nil && l.writeErr == nil {
+		l.writeErr = fmt.Errorf("%w: %v", ErrWriteFailed, err)
 	}
 
-	return l.broken
+	return l.writeErr
 }
 
-func (l *Log) sync(until extent) error {
-	l.syncing.Lock()
-	defer l.syncing.Unlock()
+func (l *Log) syncUpTo(target extent) error {
+	l.syncMu.Lock()
+	defer l.syncMu.Unlock()
 
-	if l.synced.Last > until.Last || (l.synced.Last == until.Last && l.synced.Size >= until.Size) {
+	if l.syncedExtent.Last > target.Last || (l.syncedExtent.Last == target.Last && l.syncedExtent.Size >= target.Size) {
 		return nil
 	}
 
 	l.mu.Lock()
-	until = l.written
+	target = l.writtenExtent
 	l.mu.Unlock()
-	err := l.file.Sync() // file changes only under both locks
+	err := l.file.Sync() // l.file changes only under both locks
 	l.mu.Lock()
 	defer l.mu.Unlock()
 
-	if l.fail(err) == nil {
-		l.synced = until
+	if l.failLocked(err) == nil {
+		l.syncedExtent = target
 	}
 
-	return l.broken
+	return l.writeErr
 }
 
 // Flush makes all entries durable and protects them against truncation. It also enforces the size
 // limit. Call it every second.
 func (l *Log) Flush() error {
-	l.flushing.Lock()
-	defer l.flushing.Unlock()
+	l.flushMu.Lock()
+	defer l.flushMu.Unlock()
 
-	until, err := l.writeCounted()
-	if syncErr := l.sync(until); syncErr != nil {
+	writtenExtent, err := l.writePendingCounts()
+	if syncErr := l.syncUpTo(writtenExtent); syncErr != nil {
 		return syncErr
 	}
 
-	if err != nil || until == l.saved {
+	if err != nil || writtenExtent == l.savedExtent {
 		return err
 	}
 
-	if until.Size >= l.cfg.FileBytes {
+	if writtenExtent.Size >= l.cfg.MaxFileBytes {
 		return l.rotate()
 	}
 
-	return l.save(until)
+	return l.saveExtent(writtenExtent)
 }
 
-func (l *Log) writeCounted() (extent, error) {
+func (l *Log) writePendingCounts() (extent, error) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 
-	for e, count := range l.counted {
+	for e, count := range l.pendingCounts {
 		merged := e
 		merged.Count = count
-		if err := l.write(merged); err != nil {
-			return l.written, err
+		if err := l.writeLocked(merged); err != nil {
+			return l.writtenExtent, err
 		}
 
-		delete(l.counted, e)
+		delete(l.pendingCounts, e)
 	}
 
-	return l.written, l.broken
+	return l.writtenExtent, l.writeErr
 }
 
-func (l *Log) save(x extent) error {
-	_, err := l.cfg.create(extentFile, x)
+func (l *Log) saveExtent(x extent) error {
+	_, err := l.cfg.createFile(extentFile, x)
 	if err == nil {
-		l.saved = x
+		l.savedExtent = x
 	}
 
 	return err
@@ -312,19 +317,19 @@ func (l *Log) save(x extent) error {
 // rotate starts the next file and deletes the oldest. The new file takes effect with the extent
 // that names it.
 func (l *Log) rotate() error {
-	l.syncing.Lock()
-	defer l.syncing.Unlock()
+	l.syncMu.Lock()
+	defer l.syncMu.Unlock()
 
 	l.mu.Lock()
 	defer l.mu.Unlock()
 
-	if err := l.fail(l.file.Sync()); err != nil {
+	if err := l.failLocked(l.file.Sync()); err != nil {
 		return err
 	}
 
-	old := l.written
-	name := fileName(l.written.Last + 1)
-	first, err := l.cfg.create(name, startEntry(&l.state, old.Check))
+	oldExtent := l.writtenExtent
+	name := fileName(l.writtenExtent.Last + 1)
+	firstLine, err := l.cfg.createFile(name, newStartEntry(&l.state, oldExtent.Check))
 	if err != nil {
 		return err
 	}
@@ -334,34 +339,34 @@ func (l *Log) rotate() error {
 		return err
 	}
 
-	next := extent{old.First, old.Last + 1, first.end, first.check}
-	if next.Last-next.First >= l.cfg.Files && l.verifying.TryLock() {
-		defer l.verifying.Unlock()
-		next.First = next.Last - l.cfg.Files + 1
+	newExtent := extent{oldExtent.First, oldExtent.Last + 1, firstLine.endOffset, firstLine.checkValue}
+	if newExtent.Last-newExtent.First >= l.cfg.MaxFiles && l.verifyMu.TryLock() {
+		defer l.verifyMu.Unlock()
+		newExtent.First = newExtent.Last - l.cfg.MaxFiles + 1
 	}
 
-	if err := l.fail(l.save(next)); err != nil {
+	if err := l.failLocked(l.saveExtent(newExtent)); err != nil {
 		return errors.Join(err, f.Close())
 	}
 
 	err = l.file.Close()
 	l.file = f
-	l.written = next
-	l.synced = next
-	for number := old.First; number < next.First; number++ {
+	l.writtenExtent = newExtent
+	l.syncedExtent = newExtent
+	for number := oldExtent.First; number < newExtent.First; number++ {
 		err = errors.Join(err, os.Remove(filepath.Join(l.cfg.Dir, fileName(number))))
 	}
 
 	return err
 }
 
-// Knows reports whether the key inventory has a key.
-func (l *Log) Knows(id trust.KeyID) bool {
+// HasKey reports whether the key inventory contains the key with the given ID.
+func (l *Log) HasKey(id trust.KeyID) bool {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 
-	_, known := l.state.keys[id]
-	return known
+	_, ok := l.state.keys[id]
+	return ok
 }
 
 // HighWaterMark returns the high-water mark of a series. If there is none, only Series is set.
@@ -369,7 +374,7 @@ func (l *Log) HighWaterMark(series string) (m keyclient.HighWaterMark, found boo
 	l.mu.Lock()
 	defer l.mu.Unlock()
 
-	m, found = l.state.marks[series]
+	m, found = l.state.marksBySeries[series]
 	m.Series = series
 	return m, found
 }
@@ -378,19 +383,19 @@ func (l *Log) HighWaterMark(series string) (m keyclient.HighWaterMark, found boo
 func (l *Log) Inventory() ([]keyclient.Key, []keyclient.HighWaterMark) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	return l.state.sorted()
+	return l.state.sortedInventory()
 }
 
-// Verify reads all retained files. Appends continue meanwhile.
+// Verify reads and verifies all retained files. It does not block appends.
 func (l *Log) Verify() keyclient.UsageLog {
-	l.verifying.Lock()
-	defer l.verifying.Unlock()
+	l.verifyMu.Lock()
+	defer l.verifyMu.Unlock()
 
-	until, unwritten := l.writeCounted()
-	lines, err := l.cfg.verify(until)
-	r := keyclient.UsageLog{Since: l.state.since, Lines: lines, Last: until.Check} // since is constant after Open
+	writtenExtent, writeErr := l.writePendingCounts()
+	lines, err := l.cfg.verifyFiles(writtenExtent)
+	r := keyclient.UsageLog{Since: l.state.startedAt, Lines: lines, Last: writtenExtent.Check} // startedAt is constant after Open
 	if err == nil {
-		err = unwritten
+		err = writeErr
 	}
 
 	if err != nil {

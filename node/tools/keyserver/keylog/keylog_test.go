@@ -30,12 +30,12 @@ func check(t *testing.T, errs ...error) {
 
 // filled returns a Log that has signed 1 to 10 and retains the files 3 to 5, with three lines each.
 func filled(t *testing.T) *Log {
-	l := trusttest.Must(Open(Config{Dir: filepath.Join(t.TempDir(), "record"), FileBytes: 1, Files: 3}))
+	l := trusttest.Must(Open(Config{Dir: filepath.Join(t.TempDir(), "record"), MaxFileBytes: 1, MaxFiles: 3}))
 	t.Cleanup(func() { l.file.Close() })
 	check(t, l.Append(Entry{Op: OpCreate, Key: id, Origin: &keyclient.Origin{Made: 1}}))
 	for n := uint64(1); n < 10; n += 2 {
 		if n == 9 {
-			l.cfg.FileBytes = 1 << 20
+			l.cfg.MaxFileBytes = 1 << 20
 		}
 
 		check(t, l.Append(signed(n)), l.Append(signed(n+1)), l.Flush())
@@ -47,11 +47,11 @@ func filled(t *testing.T) *Log {
 func TestBoundedAndCrashSafe(t *testing.T) {
 	l := filled(t)
 	for i := range 1000 {
-		check(t, l.Count(Entry{Op: "sign", Key: id, Input: trust.Digest{byte(i)}}))
+		check(t, l.AppendCounted(Entry{Op: "sign", Key: id, Input: trust.Digest{byte(i)}}))
 	}
 
 	check(t, l.Flush(), l.Append(signed(11)))
-	trusttest.Must(l.file.WriteAt([]byte("a torn li"), l.written.Size))
+	trusttest.Must(l.file.WriteAt([]byte("a torn li"), l.writtenExtent.Size))
 
 	l = trusttest.Must(Open(l.cfg))
 	defer l.Close()
@@ -102,7 +102,7 @@ func TestTampering(t *testing.T) {
 			}
 
 			if file == extentFile || file == fileName(5) {
-				if _, err := Open(l.cfg); !errors.Is(err, ErrDamaged) {
+				if _, err := Open(l.cfg); !errors.Is(err, ErrCorrupt) {
 					t.Errorf("%s, %s: Open = %v, want ErrDamaged", file, name, err)
 				}
 			}
@@ -118,20 +118,20 @@ func TestTampering(t *testing.T) {
 
 // A faulty file reports errors although the call took effect.
 type faulty struct {
-	file
+	logFile
 	write, sync error
 }
 
-func (f *faulty) Sync() error { return cmp.Or(f.file.Sync(), f.sync) }
+func (f *faulty) Sync() error { return cmp.Or(f.logFile.Sync(), f.sync) }
 
 func (f *faulty) WriteAt(data []byte, offset int64) (int, error) {
-	n, err := f.file.WriteAt(data, offset)
+	n, err := f.logFile.WriteAt(data, offset)
 	return n, cmp.Or(err, f.write)
 }
 
 func TestFailingDisk(t *testing.T) {
 	l := filled(t)
-	disk := &faulty{file: l.file, write: syscall.ENOSPC}
+	disk := &faulty{logFile: l.file, write: syscall.ENOSPC}
 	l.file = disk
 	if err := l.Append(signed(1000)); !errors.Is(err, syscall.ENOSPC) {
 		t.Errorf("Append on a full disk = %v", err)
@@ -140,7 +140,7 @@ func TestFailingDisk(t *testing.T) {
 	disk.write = nil
 	check(t, l.Append(signed(11)))
 	for _, disk.sync = range []error{syscall.EIO, nil} { // a later sync does not write the lost pages
-		if err := l.Append(signed(12)); !errors.Is(err, ErrBroken) || !errors.Is(l.Flush(), ErrBroken) {
+		if err := l.Append(signed(12)); !errors.Is(err, ErrWriteFailed) || !errors.Is(l.Flush(), ErrWriteFailed) {
 			t.Errorf("Append without a durable high-water mark = %v, want ErrBroken", err)
 		}
 	}
@@ -148,10 +148,10 @@ func TestFailingDisk(t *testing.T) {
 
 func FuzzDecode(f *testing.F) {
 	var c Config
-	good, _, _ := c.encode(seed("a"), extent{Check: seed("b")})
+	good, _, _ := c.encodeLine(initialCheckValue("a"), extent{Check: initialCheckValue("b")})
 	f.Add(good)
 	f.Fuzz(func(t *testing.T, data []byte) {
-		if lines := c.decode("a", data); (len(lines) == 1) != bytes.HasPrefix(data, good) {
+		if lines := c.decodeLines("a", data); (len(lines) == 1) != bytes.HasPrefix(data, good) {
 			t.Errorf("decode(%q) accepts %d lines", data, len(lines))
 		}
 	})

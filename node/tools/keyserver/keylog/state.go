@@ -21,7 +21,7 @@ const (
 // Operations that the state interprets. Any other operation with a Key counts as a use.
 const (
 	OpCreate  = "create"                // this key server generated, imported or wrapped the key
-	OpEnrol   = "enrol"                 // another key server with the same master key did
+	OpEnrol   = "enrol"                 // another key server with the same master key created the key
 	OpDestroy = "destroy"               // the key is refused from now on
 	OpReset   = "reset-high-water-mark" // HighWaterMark is forgotten
 )
@@ -33,23 +33,24 @@ type Entry struct {
 	By   string         `json:"by,omitzero"`
 	Key  trust.KeyID    `json:"key,omitzero"`
 	Role keyclient.Role `json:"role,omitzero"`
-	// of the statement
+	// Kind is the kind of the signed statement.
 	Kind string `json:"kind,omitzero"`
-	// SM3 of the message, ciphertext or purpose
+	// Input is the SM3 digest of the message, ciphertext or purpose.
 	Input trust.Digest `json:"input,omitzero"`
-	// of equal uses that Count merged
+	// Count is the number of identical uses that AppendCounted merged into this entry.
 	Count uint64 `json:"count,omitzero"`
-	// a failed operation changes only the key's count of failures
+	// Failure is the error of a failed operation, which changes only the key's failure count.
 	Failure string `json:"failure,omitzero"`
-	// as an operator gave it
+	// Reason is the reason that an operator gave.
 	Reason        string                   `json:"reason,omitzero"`
 	HighWaterMark *keyclient.HighWaterMark `json:"highWaterMark,omitzero"`
 	Origin        *keyclient.Origin        `json:"origin,omitzero"` // with OpCreate and OpEnrol
-	Start         *start                   `json:"start,omitzero"`
+	Start         *snapshot                `json:"start,omitzero"`
 }
 
-// A start is the first line of a file. It makes the earlier files unnecessary for the state.
-type start struct {
+// A snapshot is the first line of a file. With it, the state can be rebuilt without the earlier
+// files.
+type snapshot struct {
 	Previous       trust.Digest              `json:"previous,omitzero"` // check value of the line before
 	Since          trust.Time                `json:"since"`
 	Keys           []keyclient.Key           `json:"keys"`
@@ -65,37 +66,37 @@ func (r Refusal) Error() string { return r.Err.Error() }
 // Unwrap returns Err.
 func (r Refusal) Unwrap() error { return r.Err }
 
-var errFull = errors.New("its key inventory is full")
+var errInventoryFull = errors.New("its key inventory is full")
 
 // state is the result of all entries.
 type state struct {
-	since trust.Time
-	keys  map[trust.KeyID]keyclient.Key
-	marks map[string]keyclient.HighWaterMark
+	startedAt     trust.Time
+	keys          map[trust.KeyID]keyclient.Key
+	marksBySeries map[string]keyclient.HighWaterMark
 }
 
-// admit returns an error if e contradicts earlier entries.
-func (s *state) admit(e *Entry) error {
-	key, known := s.keys[e.Key]
+// checkEntry returns an error if e contradicts earlier entries.
+func (s *state) checkEntry(e *Entry) error {
+	key, isKnown := s.keys[e.Key]
 	switch {
 	case e.Failure != "" || e.Op == OpReset:
 		return nil
 	case key.Destroyed != 0:
 		return fmt.Errorf("key %s was destroyed at %s", e.Key.Short(), key.Destroyed)
-	case known && key.Role != e.Role:
+	case isKnown && key.Role != e.Role:
 		return fmt.Errorf("key %s already has the role %s", e.Key.Short(), key.Role)
 	case e.Op == OpCreate && len(s.keys) >= maxKeys:
-		return errFull
+		return errInventoryFull
 	case e.HighWaterMark == nil:
 		return nil
 	}
 
-	if last, found := s.marks[e.HighWaterMark.Series]; found {
-		return policy.Follows(last, *e.HighWaterMark)
+	if mark, found := s.marksBySeries[e.HighWaterMark.Series]; found {
+		return policy.Follows(mark, *e.HighWaterMark)
 	}
 
-	if len(s.marks) >= maxSeries {
-		return errFull
+	if len(s.marksBySeries) >= maxSeries {
+		return errInventoryFull
 	}
 
 	return nil
@@ -104,26 +105,26 @@ func (s *state) admit(e *Entry) error {
 func (s *state) apply(e *Entry) {
 	switch {
 	case e.Start != nil:
-		s.since = e.Start.Since
+		s.startedAt = e.Start.Since
 		for _, k := range e.Start.Keys {
 			s.keys[k.ID] = k
 		}
 
 		for _, m := range e.Start.HighWaterMarks {
-			s.marks[m.Series] = m
+			s.marksBySeries[m.Series] = m
 		}
 	case e.HighWaterMark == nil || e.Failure != "":
 	case e.Op == OpReset:
-		delete(s.marks, e.HighWaterMark.Series)
+		delete(s.marksBySeries, e.HighWaterMark.Series)
 	default:
-		s.marks[e.HighWaterMark.Series] = *e.HighWaterMark
+		s.marksBySeries[e.HighWaterMark.Series] = *e.HighWaterMark
 	}
 
-	key, known := s.keys[e.Key]
+	key, isKnown := s.keys[e.Key]
 	switch {
-	case !known && e.Origin != nil && e.Failure == "":
+	case !isKnown && e.Origin != nil && e.Failure == "":
 		key = keyclient.Key{ID: e.Key, Role: e.Role, Origin: *e.Origin}
-	case !known || e.Origin != nil:
+	case !isKnown || e.Origin != nil:
 		return
 	case e.Failure != "":
 		key.Failures += max(e.Count, 1)
@@ -138,7 +139,7 @@ func (s *state) apply(e *Entry) {
 	s.keys[e.Key] = key
 }
 
-func (s *state) sorted() ([]keyclient.Key, []keyclient.HighWaterMark) {
+func (s *state) sortedInventory() ([]keyclient.Key, []keyclient.HighWaterMark) {
 	keys := slices.AppendSeq([]keyclient.Key{}, maps.Values(s.keys))
 	slices.SortFunc(keys, func(a, b keyclient.Key) int {
 		return cmp.Or(
@@ -148,7 +149,7 @@ func (s *state) sorted() ([]keyclient.Key, []keyclient.HighWaterMark) {
 		)
 	})
 
-	marks := slices.AppendSeq([]keyclient.HighWaterMark{}, maps.Values(s.marks))
+	marks := slices.AppendSeq([]keyclient.HighWaterMark{}, maps.Values(s.marksBySeries))
 	slices.SortFunc(marks, func(a, b keyclient.HighWaterMark) int { return cmp.Compare(a.Series, b.Series) })
 	return keys, marks
 }
