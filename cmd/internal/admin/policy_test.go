@@ -143,7 +143,7 @@ func samples() (all []sample) {
 func TestEachRoleSignsOnlyItsStatements(t *testing.T) {
 	for _, s := range samples() {
 		for _, role := range keyclient.AllRoles {
-			got, err := policy.Sign(role, s.message)
+			got, err := policy.CheckSign(role, s.message)
 			if want := slices.Contains(strings.Fields(s.roles), string(role)); (err == nil) != want {
 				t.Errorf("Sign(%s, %.70q) = %v, want allowed: %t", role, s.message, err, want)
 			}
@@ -155,7 +155,7 @@ func TestEachRoleSignsOnlyItsStatements(t *testing.T) {
 
 			longer := slices.Concat(s.message, []byte("\n!"))
 			if err == nil {
-				if _, err := policy.Sign(role, longer); err == nil {
+				if _, err := policy.CheckSign(role, longer); err == nil {
 					t.Errorf("%s signs %s with trailing bytes", role, got.Kind)
 				}
 			}
@@ -172,7 +172,7 @@ func FuzzSign(f *testing.F) {
 	prefix := strings.TrimSuffix(string(dsse.PAE(head.PayloadType, nil)), "0 ")
 	f.Fuzz(func(t *testing.T, message []byte) {
 		for _, role := range keyclient.AllRoles {
-			s, err := policy.Sign(role, message)
+			s, err := policy.CheckSign(role, message)
 			if err == nil &&
 				!role.IsHandshake() &&
 				strings.HasPrefix(string(message), prefix) &&

@@ -27,7 +27,7 @@ func (s *Server) handleRequest(request frame.Frame, caller string) frame.Frame {
 	case errors.As(err, new(keylog.Refusal)):
 		s.cfg.Logger.Warn("the key server refused a request",
 			"operation", request.Code.String(), "by", caller, "error", err)
-		if errors.As(err, new(policy.Conflict)) {
+		if errors.As(err, new(policy.ConflictError)) {
 			return frame.Frame{Code: frame.DoubleSign, Data: []byte(err.Error())}
 		}
 
@@ -131,7 +131,7 @@ func (s *Server) useKey(request frame.Frame, entry *keylog.Entry) ([]byte, error
 func runPrivateKeyOperation(private privateKey, request frame.Frame, entry *keylog.Entry) ([]byte, error) {
 	switch request.Code {
 	case frame.Sign:
-		statement, err := policy.Sign(entry.Role, request.Data)
+		statement, err := policy.CheckSign(entry.Role, request.Data)
 		entry.Kind = statement.Kind
 		entry.HighWaterMark = statement.HighWaterMark
 		if err != nil {
@@ -140,14 +140,14 @@ func runPrivateKeyOperation(private privateKey, request frame.Frame, entry *keyl
 
 		return private.SignRaw(request.Data)
 	case frame.Decrypt:
-		if err := policy.Decrypt(entry.Role, request.Data); err != nil {
+		if err := policy.CheckDecrypt(entry.Role, request.Data); err != nil {
 			return nil, refuse(err)
 		}
 
 		return private.Decrypt(request.Data, sm2sig.C1C3C2)
 	}
 
-	if err := policy.Derive(entry.Role, request.Data); err != nil {
+	if err := policy.CheckDerive(entry.Role, request.Data); err != nil {
 		return nil, refuse(err)
 	}
 
@@ -162,7 +162,7 @@ func (s *Server) checkKeyAvailable(f *keyclient.File, k *loadedKey) error {
 		return err
 	}
 
-	public, err := s.device.Public(k.Origin.Index, policy.Decrypts(f.Role))
+	public, err := s.device.Public(k.Origin.Index, policy.IsEncryptionRole(f.Role))
 	if err == nil && !public.Equal(f.PublicKey) {
 		return fmt.Errorf("index %d of the device has another key", k.Origin.Index)
 	}

@@ -92,7 +92,7 @@ func (s *state) checkEntry(e *Entry) error {
 	}
 
 	if mark, found := s.marksBySeries[e.HighWaterMark.Series]; found {
-		return policy.Follows(mark, *e.HighWaterMark)
+		return policy.CheckSequence(mark, *e.HighWaterMark)
 	}
 
 	if len(s.marksBySeries) >= maxSeries {

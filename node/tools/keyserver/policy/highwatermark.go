@@ -15,7 +15,7 @@ import (
 	"github.com/hutong-project/hutong/trust/registry/national"
 )
 
-var logName = regexp.MustCompile(`^[!-~]{1,128}$`)
+var logNamePattern = regexp.MustCompile(`^[!-~]{1,128}$`)
 
 // highWaterMarkOf returns the series and number of a statement, which become the high-water mark if
 // it is signed. It returns nil for a kind that has no numbers.
@@ -24,7 +24,7 @@ var logName = regexp.MustCompile(`^[!-~]{1,128}$`)
 // again. Heads and lists are read with the verifiers' parser. With a parser of its own, a crafted
 // payload could show one number to the key server and another to verifiers.
 func highWaterMarkOf(kind string, payload []byte) (*keyclient.HighWaterMark, error) {
-	mark := func(series string, epoch, number uint64) *keyclient.HighWaterMark {
+	newMark := func(series string, epoch, number uint64) *keyclient.HighWaterMark {
 		return &keyclient.HighWaterMark{Series: series, Epoch: epoch, Number: number, Payload: sm3.Sum(payload)}
 	}
 
@@ -35,7 +35,7 @@ func highWaterMarkOf(kind string, payload []byte) (*keyclient.HighWaterMark, err
 			return nil, err
 		}
 
-		return mark("head/"+string(h.Province), h.Epoch, h.Sequence), nil
+		return newMark("head/"+string(h.Province), h.Epoch, h.Sequence), nil
 	case "trust-list":
 		var l list.List
 		if err := strictjson.Unmarshal(payload, &l); err != nil {
@@ -46,14 +46,14 @@ func highWaterMarkOf(kind string, payload []byte) (*keyclient.HighWaterMark, err
 			return nil, err
 		}
 
-		return mark("list/"+string(l.Province), l.Epoch, l.Number), nil
+		return newMark("list/"+string(l.Province), l.Epoch, l.Number), nil
 	case "national-list":
 		var l national.List
 		if err := strictjson.Unmarshal(payload, &l); err != nil {
 			return nil, err
 		}
 
-		return mark("national", 0, l.Sequence), nil
+		return newMark("national", 0, l.Sequence), nil
 	case "audit-signature":
 		var statement struct {
 			Log    string       `json:"log"`
@@ -64,22 +64,22 @@ func highWaterMarkOf(kind string, payload []byte) (*keyclient.HighWaterMark, err
 			return nil, err
 		}
 
-		if !logName.MatchString(statement.Log) {
+		if !logNamePattern.MatchString(statement.Log) {
 			return nil, strconv.ErrSyntax
 		}
 
-		return mark("audit/"+statement.Log, 0, statement.Number), nil
+		return newMark("audit/"+statement.Log, 0, statement.Number), nil
 	}
 
 	return nil, nil
 }
 
-// A Conflict is the refusal to sign a statement whose number is not above the high-water mark of
-// its series.
-type Conflict struct{ error }
+// A ConflictError is the refusal to sign a statement whose number is not above the high-water mark
+// of its series.
+type ConflictError struct{ error }
 
-// Follows decides whether the key server may sign next, given last, the highest statement of the
-// same series that it has signed. It returns a Conflict if not.
+// CheckSequence decides whether the key server may sign next, given last, the highest statement of
+// the same series that it has signed. It returns a ConflictError if not.
 //
 // Two different statements with the same number are proof of equivocation, and other provinces stop
 // trusting their signer. An honest signer can produce them too, after it was restored from a backup
@@ -87,7 +87,7 @@ type Conflict struct{ error }
 // then the number. Numbers may be skipped. A lower number is always refused, because only the last
 // payload is remembered. The same number is allowed for the identical payload, so that a client
 // whose response was lost can repeat its request.
-func Follows(last, next keyclient.HighWaterMark) (err error) {
+func CheckSequence(last, next keyclient.HighWaterMark) (err error) {
 	switch order := cmp.Or(cmp.Compare(next.Epoch, last.Epoch), cmp.Compare(next.Number, last.Number)); {
 	case order < 0:
 		err = fmt.Errorf("%s: (%d, %d) is below (%d, %d), which it has signed",
@@ -98,7 +98,7 @@ func Follows(last, next keyclient.HighWaterMark) (err error) {
 		return nil
 	}
 
-	return Conflict{
+	return ConflictError{
 		fmt.Errorf(
 			"%w; if nobody has that statement, stop the key server and run `hutong keys repair --reset-high-water-mark %s --dir DIR --reason TEXT`",
 			err,

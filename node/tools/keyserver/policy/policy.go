@@ -1,10 +1,11 @@
 // Package policy decides what the key server may sign, decrypt or derive with a key of each role.
 // For example, the key that signs heads cannot be made to sign a trust list or a certificate, even
-// by a client that has been taken over.
+// by a compromised client.
 //
-// The client's word is not trusted for this. The package recognizes the kind of a statement from the
-// bytes to be signed, and no message matches two kinds. For numbered statements it also extracts the
-// number, and Follows decides whether signing it would contradict an earlier signature.
+// The client's word is not trusted for this. The package recognizes the kind of a statement from
+// the bytes to be signed, and no message matches two kinds. For numbered statements it also
+// extracts the number, and CheckSequence decides whether signing it would contradict an earlier
+// signature.
 //
 // It does not judge whether a statement is true. Its errors never quote a message, because they are
 // logged.
@@ -19,8 +20,8 @@ import (
 	"github.com/hutong-project/hutong/trust/crypto/sm2sig"
 )
 
-// kinds lists the statements that each role signs. The other roles sign nothing.
-var kinds = map[keyclient.Role][]string{
+// kindsByRole lists the statements that each role signs. The other roles sign nothing.
+var kindsByRole = map[keyclient.Role][]string{
 	keyclient.RoleNational:   {"national-list", "key-proof-national"},
 	keyclient.RoleRoot:       {"certificate", "crl"},
 	keyclient.RoleList:       {"trust-list", "province-request", "key-proof-list"},
@@ -41,33 +42,33 @@ type Statement struct {
 	HighWaterMark *keyclient.HighWaterMark // only for heads, trust lists, national lists and audit signatures
 }
 
-// Sign returns an error unless a key of role may sign message. Kind is set in both cases.
-func Sign(role keyclient.Role, message []byte) (s Statement, err error) {
-	kind, payload := recognize(message)
-	s.Kind = kind
-	if !slices.Contains(kinds[role], kind) {
-		return s, fmt.Errorf("a key of role %s signs no statement of kind %s", role, kind)
+// CheckSign returns an error unless a key of role may sign message. Kind is set in both cases.
+func CheckSign(role keyclient.Role, message []byte) (statement Statement, err error) {
+	kind, payload := classifyMessage(message)
+	statement.Kind = kind
+	if !slices.Contains(kindsByRole[role], kind) {
+		return statement, fmt.Errorf("a key of role %s signs no statement of kind %s", role, kind)
 	}
 
-	if s.HighWaterMark, err = highWaterMarkOf(kind, payload); err != nil {
-		return s, fmt.Errorf("the statement of kind %s is malformed", kind)
+	if statement.HighWaterMark, err = highWaterMarkOf(kind, payload); err != nil {
+		return statement, fmt.Errorf("the statement of kind %s is malformed", kind)
 	}
 
-	return s, nil
+	return statement, nil
 }
 
-// Decrypts reports whether role needs an encryption key. A device keeps those apart from its
-// signing keys.
-func Decrypts(role keyclient.Role) bool {
+// IsEncryptionRole reports whether role needs an encryption key. A device keeps those apart from
+// its signing keys.
+func IsEncryptionRole(role keyclient.Role) bool {
 	return role == keyclient.RoleEncryption || role == keyclient.RoleAuditReader || role == keyclient.RoleTLCPEncrypt
 }
 
 // preMasterSize is the length in bytes of TLCP's pre-master secret (GB/T 38636).
 const preMasterSize = 48
 
-// Decrypt returns an error unless a key of role may decrypt ciphertext.
-func Decrypt(role keyclient.Role, ciphertext []byte) error {
-	if !Decrypts(role) ||
+// CheckDecrypt returns an error unless a key of role may decrypt ciphertext.
+func CheckDecrypt(role keyclient.Role, ciphertext []byte) error {
+	if !IsEncryptionRole(role) ||
 		(role == keyclient.RoleTLCPEncrypt && len(ciphertext) != sm2sig.CiphertextOverhead+preMasterSize) {
 		return fmt.Errorf("a key of role %s does not decrypt this", role)
 	}
@@ -75,8 +76,8 @@ func Decrypt(role keyclient.Role, ciphertext []byte) error {
 	return nil
 }
 
-// Derive returns an error unless a key of role may derive a key for purpose.
-func Derive(role keyclient.Role, purpose []byte) error {
+// CheckDerive returns an error unless a key of role may derive a key for purpose.
+func CheckDerive(role keyclient.Role, purpose []byte) error {
 	if (role != keyclient.RoleClusterSecret && role != keyclient.RoleStorage) ||
 		!bytes.HasPrefix(purpose, []byte("hutong/v1/")) ||
 		len(purpose) > 256 {

@@ -41,36 +41,36 @@ var (
 	}
 )
 
-// recognize returns the kind of message and, for an envelope, its payload. TLCP is last, because
-// the peer chooses its first bytes.
-func recognize(message []byte) (kind string, payload []byte) {
-	if kind, payload = envelope(message); kind != "" {
+// classifyMessage returns the kind of message and, for an envelope, its payload. TLCP is tried
+// last, because the peer chooses its first bytes.
+func classifyMessage(message []byte) (kind string, payload []byte) {
+	if kind, payload = classifyEnvelope(message); kind != "" {
 		return kind, payload
 	}
 
-	return cmp.Or(keyProof(message), encryptedMessage(message), cose(message), structure(message),
-		httpRequest(message), handshake(message), "unknown"), nil
+	return cmp.Or(classifyKeyProof(message), classifyEncryptedMessage(message), classifyCOSE(message), classifyDER(message),
+		classifyHTTPRequest(message), classifyHandshake(message), "unknown"), nil
 }
 
-// envelope reverses dsse.PAE.
-func envelope(message []byte) (kind string, payload []byte) {
-	p := bytes.SplitN(message, []byte(" "), 5)
-	if len(p) != 5 ||
-		string(p[0]) != "DSSEv1" ||
-		string(p[1]) != strconv.Itoa(len(p[2])) ||
-		string(p[3]) != strconv.Itoa(len(p[4])) {
+// classifyEnvelope reverses dsse.PAE.
+func classifyEnvelope(message []byte) (kind string, payload []byte) {
+	parts := bytes.SplitN(message, []byte(" "), 5)
+	if len(parts) != 5 ||
+		string(parts[0]) != "DSSEv1" ||
+		string(parts[1]) != strconv.Itoa(len(parts[2])) ||
+		string(parts[3]) != strconv.Itoa(len(parts[4])) {
 		return "", nil
 	}
 
-	return envelopeKinds[string(p[2])], p[4]
+	return envelopeKinds[string(parts[2])], parts[4]
 }
 
-func keyProof(message []byte) string {
+func classifyKeyProof(message []byte) string {
 	for _, role := range []national.Role{national.RoleNational, national.RoleList, national.RoleHead} {
-		code, found := bytes.CutPrefix(message, national.KeyProofMessage(role, ""))
+		province, found := bytes.CutPrefix(message, national.KeyProofMessage(role, ""))
 		if found &&
-			((role == national.RoleNational && len(code) == 0) ||
-				(role != national.RoleNational && trust.Province(code).Valid())) {
+			((role == national.RoleNational && len(province) == 0) ||
+				(role != national.RoleNational && trust.Province(province).Valid())) {
 			return "key-proof-" + string(role)
 		}
 	}
@@ -78,7 +78,7 @@ func keyProof(message []byte) string {
 	return ""
 }
 
-func encryptedMessage(message []byte) string {
+func classifyEncryptedMessage(message []byte) string {
 	if !bytes.HasPrefix(message, []byte("hutong/query/1")) {
 		return ""
 	}
@@ -90,9 +90,9 @@ func encryptedMessage(message []byte) string {
 	return "encrypted-message"
 }
 
-// cose reads a Sig_structure (RFC 9052, 4.4).
-func cose(message []byte) string {
-	var s struct {
+// classifyCOSE reads a Sig_structure (RFC 9052, 4.4).
+func classifyCOSE(message []byte) string {
+	var sigStructure struct {
 		_                            struct{} `cbor:",toarray"`
 		Context                      string
 		Protected, External, Payload []byte
@@ -101,12 +101,12 @@ func cose(message []byte) string {
 		Type string `cbor:"16,keyasint"`
 	}
 	if !bytes.HasPrefix(message, []byte("\x84\x6aSignature1")) ||
-		cbor.Unmarshal(message, &s) != nil ||
-		strictCBOR.Unmarshal(s.Protected, &header) != nil {
+		cbor.Unmarshal(message, &sigStructure) != nil ||
+		strictCBOR.Unmarshal(sigStructure.Protected, &header) != nil {
 		return ""
 	}
 
-	if string(s.External) != header.Type {
+	if string(sigStructure.External) != header.Type {
 		return ""
 	}
 
@@ -115,8 +115,8 @@ func cose(message []byte) string {
 
 var strictCBOR, _ = cbor.DecOptions{DupMapKey: cbor.DupMapKeyEnforcedAPF}.DecMode() // constant, valid options
 
-// httpRequest recognizes a signature base (RFC 9421, 2.5).
-func httpRequest(message []byte) string {
+// classifyHTTPRequest recognizes a signature base (RFC 9421, 2.5).
+func classifyHTTPRequest(message []byte) string {
 	const maxBytes = 16 << 10
 	if len(message) > maxBytes || !bytes.HasPrefix(message, []byte(`"@method": `)) ||
 		!bytes.HasPrefix(message[bytes.LastIndexByte(message, '\n')+1:], []byte(`"@signature-params": (`)) {
@@ -126,9 +126,9 @@ func httpRequest(message []byte) string {
 	return "http-request"
 }
 
-// structures lists the first tags of each DER sequence: TBSCertificate and TBSCertList (RFC 5280),
-// CertificationRequestInfo (RFC 2986), SES_SealInfo and TBS_Sign (GB/T 38540).
-var structures = []struct {
+// derStructures lists the first tags of each DER sequence: TBSCertificate and TBSCertList (RFC
+// 5280), CertificationRequestInfo (RFC 2986), SES_SealInfo and TBS_Sign (GB/T 38540).
+var derStructures = []struct {
 	kind string
 	tags []asn1.Tag
 }{
@@ -143,13 +143,13 @@ var structures = []struct {
 	{"sealed-file", []asn1.Tag{asn1.INTEGER, asn1.SEQUENCE, asn1.GeneralizedTime, asn1.BIT_STRING, asn1.IA5String}},
 }
 
-func structure(message cryptobyte.String) string {
+func classifyDER(message cryptobyte.String) string {
 	var content cryptobyte.String
 	if !message.ReadASN1(&content, asn1.SEQUENCE) || !message.Empty() {
 		return ""
 	}
 
-	for _, s := range structures {
+	for _, s := range derStructures {
 		rest := content
 		if !slices.ContainsFunc(s.tags, func(tag asn1.Tag) bool { return !rest.SkipASN1(tag) }) {
 			return s.kind
@@ -159,26 +159,26 @@ func structure(message cryptobyte.String) string {
 	return ""
 }
 
-// handshake recognizes TLCP (GB/T 38636). A client signs the handshake or its digest. A server
-// signs both random values and its encryption certificate.
-func handshake(message cryptobyte.String) string {
-	if len(message) == len(trust.Digest{}) || transcript(message) {
+// classifyHandshake recognizes TLCP (GB/T 38636). A client signs the handshake or its digest. A
+// server signs both random values and its encryption certificate.
+func classifyHandshake(message cryptobyte.String) string {
+	if len(message) == len(trust.Digest{}) || isHandshakeTranscript(message) {
 		return "tlcp-client"
 	}
 
 	var certificate, content, tbs cryptobyte.String
 	if message.Skip(2*32) && message.ReadUint24LengthPrefixed(&certificate) && message.Empty() &&
 		certificate.ReadASN1(&content, asn1.SEQUENCE) && certificate.Empty() &&
-		content.ReadASN1Element(&tbs, asn1.SEQUENCE) && structure(tbs) == "certificate" {
+		content.ReadASN1Element(&tbs, asn1.SEQUENCE) && classifyDER(tbs) == "certificate" {
 		return "tlcp-server"
 	}
 
 	return ""
 }
 
-// transcript reports whether s is the TLCP messages from ClientHello to ClientKeyExchange, with
-// certificates on both sides.
-func transcript(s cryptobyte.String) bool {
+// isHandshakeTranscript reports whether s is the TLCP messages from ClientHello to
+// ClientKeyExchange, with certificates on both sides.
+func isHandshakeTranscript(s cryptobyte.String) bool {
 	for _, want := range []uint8{1, 2, 11, 12, 13, 14, 11, 16} {
 		var kind uint8
 		var body cryptobyte.String
