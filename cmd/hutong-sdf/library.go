@@ -212,7 +212,7 @@ func (s *session) execute(op frame.Code, index uint32, data []byte) ([]byte, err
 
 func (s *session) decrypt(index uint32, data []byte) ([]byte, error) {
 	size := len(data) - sm2sig.CiphertextOverhead
-	if size < 1 || size > sdf.MaxPlaintext {
+	if size < 1 || size > sdf.MaxPlaintextBytes {
 		return nil, errRequest
 	}
 

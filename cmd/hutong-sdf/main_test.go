@@ -201,7 +201,7 @@ func TestFaultsOfTheDevice(t *testing.T) {
 		r.want(
 			"a wrong PIN at the start",
 			errOf(keyserver.Open(keyserver.Config{Dir: clone, Passphrase: pin})),
-			sdf.ErrPIN,
+			sdf.ErrPINRefused,
 		)
 	})
 }

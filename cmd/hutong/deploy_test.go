@@ -299,7 +299,7 @@ func TestImage(t *testing.T) {
 
 func TestWrongPINIsNotRepeated(t *testing.T) {
 	final := readUnit(t, "../../deploy/hutong-keys.service")["Service.RestartPreventExitStatus"]
-	if code := cli.ExitCode(sdf.ErrPIN); !slices.Contains(final, strconv.Itoa(code)) {
+	if code := cli.ExitCode(sdf.ErrPINRefused); !slices.Contains(final, strconv.Itoa(code)) {
 		t.Errorf("exit code %d, want one of %v, after which systemd does not restart", code, final)
 	}
 }

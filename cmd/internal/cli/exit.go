@@ -70,7 +70,7 @@ func ExitCode(err error) int {
 		errors.Is(err, repair.ErrResyncRefused),
 		errors.Is(err, atrest.ErrAltered), errors.Is(err, atrest.ErrNotEncrypted),
 		errors.Is(err, signing.ErrPending), errors.Is(err, signing.ErrComplete), errors.Is(err, keylog.ErrCorrupt),
-		errors.Is(err, sdf.ErrPIN):
+		errors.Is(err, sdf.ErrPINRefused):
 		return ExitRefused
 	}
 

@@ -242,7 +242,7 @@ func (s *Server) findUnusedDeviceKey(role keyclient.Role) (uint32, *sm2sig.Publi
 			continue
 		}
 
-		public, err := s.device.Public(index, policy.IsEncryptionRole(role))
+		public, err := s.device.PublicKey(index, policy.IsEncryptionRole(role))
 		if err != nil || !s.usageLog.HasKey(public.ID()) {
 			return index, public, err
 		}

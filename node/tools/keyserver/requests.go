@@ -162,7 +162,7 @@ func (s *Server) checkKeyAvailable(f *keyclient.File, k *loadedKey) error {
 		return err
 	}
 
-	public, err := s.device.Public(k.Origin.Index, policy.IsEncryptionRole(f.Role))
+	public, err := s.device.PublicKey(k.Origin.Index, policy.IsEncryptionRole(f.Role))
 	if err == nil && !public.Equal(f.PublicKey) {
 		return fmt.Errorf("index %d of the device has another key", k.Origin.Index)
 	}

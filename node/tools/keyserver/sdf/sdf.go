@@ -22,7 +22,7 @@ import (
 	"github.com/hutong-project/hutong/trust/crypto/sm4"
 )
 
-// The requests to hutong-sdf, which reads them from descriptor 3 and answers on descriptor 4. Key
+// The requests to hutong-sdf, which reads them from descriptor 3 and responds on descriptor 4. Key
 // is the index as four big-endian bytes. The response is frame.OK, frame.Refused for a wrong PIN,
 // frame.BadCiphertext if a decryption fails, or frame.Failed.
 const (
@@ -34,21 +34,21 @@ const (
 	OpDecrypt                                // C1 ‖ C3 ‖ C2 → message
 )
 
-// MaxPlaintext is the longest message that a device decrypts, in bytes. Some libraries copy
+// MaxPlaintextBytes is the longest message that a device decrypts, in bytes. Some libraries copy
 // ciphertexts into fixed buffers.
-const MaxPlaintext = 128
+const MaxPlaintextBytes = 128
 
-// Settings name a device.
+// Settings describe a device and how to call it.
 type Settings struct {
 	Program        string `json:"program"`        // absolute path of hutong-sdf
 	Library        string `json:"library"`        // absolute path of the vendor's library
-	MasterIndex    uint32 `json:"masterIndex"`    // of the encryption key that wraps secrets
+	MasterIndex    uint32 `json:"masterIndex"`    // index of the encryption key that wraps secrets
 	Sessions       int    `json:"sessions"`       // concurrent calls, 1 to 64
 	TimeoutSeconds int    `json:"timeoutSeconds"` // for one call, 1 to 60
 	ShortDecrypt   bool   `json:"shortDecrypt"`   // the vendor's SDF_InternalDecrypt_ECC has no uiAlgID
 }
 
-func (s Settings) check() error {
+func (s Settings) validate() error {
 	if !filepath.IsAbs(s.Program) || !filepath.IsAbs(s.Library) || s.MasterIndex == 0 ||
 		s.Sessions < 1 || s.Sessions > 64 || s.TimeoutSeconds < 1 || s.TimeoutSeconds > 60 {
 		return errors.New(
@@ -59,16 +59,16 @@ func (s Settings) check() error {
 	return nil
 }
 
-var errWrong = errors.New("the device's answer does not match the key")
+var errKeyMismatch = errors.New("the device's answer does not match the key")
 
-func request(op frame.Code, index uint32, data []byte) frame.Frame {
+func newRequest(op frame.Code, index uint32, data []byte) frame.Frame {
 	return frame.Frame{Code: op, Key: binary.BigEndian.AppendUint32(nil, index), Data: data}
 }
 
 // Info returns the device's maker, model and serial number.
 func (d *Device) Info() (info string, err error) {
-	err = d.use(0, func(s *session) error {
-		text, err := s.call(request(OpInfo, 0, nil))
+	err = d.withSession(0, func(s *session) error {
+		text, err := s.call(newRequest(OpInfo, 0, nil))
 		info = strings.ToValidUTF8(string(text), "?")
 		return err
 	})
@@ -76,15 +76,15 @@ func (d *Device) Info() (info string, err error) {
 	return info, err
 }
 
-// Public returns the encryption key or the signing key at index.
-func (d *Device) Public(index uint32, encryption bool) (key *sm2sig.PublicKey, err error) {
+// PublicKey returns the encryption key or the signing key at index.
+func (d *Device) PublicKey(index uint32, forEncryption bool) (key *sm2sig.PublicKey, err error) {
 	op := OpSigningKey
-	if encryption {
+	if forEncryption {
 		op = OpEncryptionKey
 	}
 
-	err = d.use(index, func(s *session) error {
-		point, err := s.call(request(op, index, nil))
+	err = d.withSession(index, func(s *session) error {
+		point, err := s.call(newRequest(op, index, nil))
 		if err == nil {
 			key, err = sm2sig.FromPoint(point)
 		}
@@ -95,13 +95,14 @@ func (d *Device) Public(index uint32, encryption bool) (key *sm2sig.PublicKey, e
 	return key, err
 }
 
-// Sign returns r ‖ s by the signing key at index, after verifying it under public.
+// Sign signs message with the signing key at index. It returns r ‖ s after verifying the signature
+// under public.
 func (d *Device) Sign(index uint32, public *sm2sig.PublicKey, message []byte) ([]byte, error) {
-	var rs []byte
+	var signature []byte
 	e := public.Digest(message)
-	err := d.use(index, func(s *session) (err error) {
-		if rs, err = s.call(request(OpSign, index, e[:])); err == nil && !public.VerifyRaw(message, rs) {
-			return errWrong
+	err := d.withSession(index, func(s *session) (err error) {
+		if signature, err = s.call(newRequest(OpSign, index, e[:])); err == nil && !public.VerifyRaw(message, signature) {
+			return errKeyMismatch
 		}
 
 		return err
@@ -110,7 +111,7 @@ func (d *Device) Sign(index uint32, public *sm2sig.PublicKey, message []byte) ([
 		return nil, err
 	}
 
-	return rs, nil
+	return signature, nil
 }
 
 // Decrypt decrypts C1 ‖ C3 ‖ C2 with the encryption key at index. Vendors' error codes differ, so it
@@ -126,14 +127,14 @@ func (d *Device) Decrypt(index uint32, public *sm2sig.PublicKey, ciphertext []by
 		return nil, sm2sig.ErrDecryption
 	}
 
-	if size > MaxPlaintext {
-		return nil, fmt.Errorf("a key in a device decrypts at most %d bytes", MaxPlaintext)
+	if size > MaxPlaintextBytes {
+		return nil, fmt.Errorf("a key in a device decrypts at most %d bytes", MaxPlaintextBytes)
 	}
 
-	err = d.use(index, func(s *session) (err error) {
-		message, err = s.call(request(OpDecrypt, index, ciphertext))
-		if errors.Is(err, errUndecrypted) {
-			if err := s.probe(index, public); err != nil {
+	err = d.withSession(index, func(s *session) (err error) {
+		message, err = s.call(newRequest(OpDecrypt, index, ciphertext))
+		if errors.Is(err, errDeviceDecrypt) {
+			if err := s.probeDecryption(index, public); err != nil {
 				return err
 			}
 
@@ -141,7 +142,7 @@ func (d *Device) Decrypt(index uint32, public *sm2sig.PublicKey, ciphertext []by
 		}
 
 		if err == nil && len(message) != size {
-			return errWrong
+			return errKeyMismatch
 		}
 
 		return err
@@ -150,16 +151,16 @@ func (d *Device) Decrypt(index uint32, public *sm2sig.PublicKey, ciphertext []by
 	return message, err
 }
 
-func (s *session) probe(index uint32, public *sm2sig.PublicKey) error {
+func (s *session) probeDecryption(index uint32, public *sm2sig.PublicKey) error {
 	want := []byte(rand.Text())
 	ciphertext, err := public.Encrypt(want, sm2sig.C1C3C2)
 	if err != nil {
 		return err
 	}
 
-	got, err := s.call(request(OpDecrypt, index, ciphertext))
+	got, err := s.call(newRequest(OpDecrypt, index, ciphertext))
 	if err == nil && !bytes.Equal(got, want) {
-		return errWrong
+		return errKeyMismatch
 	}
 
 	return err
@@ -168,39 +169,39 @@ func (s *session) probe(index uint32, public *sm2sig.PublicKey) error {
 // Wrap encrypts secret with SM4-GCM under a new key, and that key with SM2 to the master index. It
 // checks that the device can unwrap the result.
 func (d *Device) Wrap(secret []byte) ([]byte, error) {
-	public, err := d.Public(d.settings.MasterIndex, true)
+	public, err := d.PublicKey(d.settings.MasterIndex, true)
 	if err != nil {
 		return nil, err
 	}
 
 	var key [sm4.KeySize]byte
 	_, _ = rand.Read(key[:]) // never fails
-	wrapped, err := public.Encrypt(key[:], sm2sig.C1C3C2)
+	ciphertext, err := public.Encrypt(key[:], sm2sig.C1C3C2)
 	if err != nil {
 		return nil, err
 	}
 
-	wrapped = append(wrapped, sm4.New(key).Encrypt(secret, nil)...)
-	_, err = d.Unwrap(wrapped)
-	return wrapped, err
+	ciphertext = append(ciphertext, sm4.New(key).Encrypt(secret, nil)...)
+	_, err = d.Unwrap(ciphertext)
+	return ciphertext, err
 }
 
 // Unwrap reverses Wrap.
 func (d *Device) Unwrap(wrapped []byte) ([]byte, error) {
-	const split = sm2sig.CiphertextOverhead + sm4.KeySize
-	if len(wrapped) < split {
+	const wrappedKeySize = sm2sig.CiphertextOverhead + sm4.KeySize
+	if len(wrapped) < wrappedKeySize {
 		return nil, sm4.ErrDecryption
 	}
 
-	public, err := d.Public(d.settings.MasterIndex, true)
+	public, err := d.PublicKey(d.settings.MasterIndex, true)
 	if err != nil {
 		return nil, err
 	}
 
-	key, err := d.Decrypt(d.settings.MasterIndex, public, wrapped[:split])
-	if err != nil { // %v: the caller's own ciphertext is not at fault
+	key, err := d.Decrypt(d.settings.MasterIndex, public, wrapped[:wrappedKeySize])
+	if err != nil { // not %w, because the caller's own ciphertext is not at fault
 		return nil, fmt.Errorf("unwrapping with index %d of the device: %v", d.settings.MasterIndex, err)
 	}
 
-	return sm4.New([sm4.KeySize]byte(key)).Decrypt(wrapped[split:], nil)
+	return sm4.New([sm4.KeySize]byte(key)).Decrypt(wrapped[wrappedKeySize:], nil)
 }

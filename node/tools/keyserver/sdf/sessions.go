@@ -14,14 +14,15 @@ import (
 )
 
 const (
-	backoff   = 200 * time.Millisecond // after the device could not be opened
-	stopGrace = 500 * time.Millisecond // for a process to close its session
+	openBackoff = 200 * time.Millisecond // after the device could not be opened
+	stopGrace   = 500 * time.Millisecond // for a process to close its session
 )
 
 var (
-	// ErrPIN is returned when the device refuses the PIN. More attempts could lock the device.
-	ErrPIN         = errors.New("the device refused the PIN; restart the key server to try again")
-	errUndecrypted = errors.New("the device could not decrypt")
+	// ErrPINRefused is returned when the device refuses the PIN. More attempts could lock the
+	// device.
+	ErrPINRefused    = errors.New("the device refused the PIN; restart the key server to try again")
+	errDeviceDecrypt = errors.New("the device could not decrypt")
 )
 
 // A Device is safe for concurrent use.
@@ -31,37 +32,37 @@ type Device struct {
 	timeout  time.Duration
 	sessions chan *session // nil stands for a session that is not open
 
-	mu      sync.Mutex
-	denied  map[uint32]bool // by index; more attempts could lock the device
-	absent  error
-	retryAt time.Time
+	mu                sync.Mutex
+	pinRefusedByIndex map[uint32]bool // more attempts could lock the device
+	openErr           error
+	retryAt           time.Time
 }
 
 // New returns a Device that opens sessions on demand. pin is the access password of every private
 // key that it uses.
-func New(s Settings, pin []byte) (*Device, error) {
-	if err := s.check(); err != nil {
+func New(settings Settings, pin []byte) (*Device, error) {
+	if err := settings.validate(); err != nil {
 		return nil, err
 	}
 
 	d := &Device{
-		settings: s,
-		pin:      bytes.Clone(pin),
-		timeout:  time.Duration(s.TimeoutSeconds) * time.Second,
-		sessions: make(chan *session, s.Sessions),
-		denied:   map[uint32]bool{},
+		settings:          settings,
+		pin:               bytes.Clone(pin),
+		timeout:           time.Duration(settings.TimeoutSeconds) * time.Second,
+		sessions:          make(chan *session, settings.Sessions),
+		pinRefusedByIndex: map[uint32]bool{},
 	}
-	for range s.Sessions {
+	for range settings.Sessions {
 		d.sessions <- nil
 	}
 
 	return d, nil
 }
 
-// MasterIndex returns that setting.
+// MasterIndex returns the index of the encryption key that wraps secrets.
 func (d *Device) MasterIndex() uint32 { return d.settings.MasterIndex }
 
-// Close waits for the calls in progress and ends all processes. Call it once.
+// Close waits for the calls in progress and stops all child processes. Call it once.
 func (d *Device) Close() {
 	for range d.settings.Sessions {
 		if s := <-d.sessions; s != nil {
@@ -70,9 +71,9 @@ func (d *Device) Close() {
 	}
 }
 
-// use calls f with a session. An old session may have lost its device, so after a failure f runs
-// once more on a new one.
-func (d *Device) use(index uint32, f func(*session) error) (err error) {
+// withSession calls f with a session. An old session may have lost its device, so after a failure f
+// runs once more on a new one.
+func (d *Device) withSession(index uint32, f func(*session) error) (err error) {
 	var s *session
 	select {
 	case s = <-d.sessions:
@@ -82,56 +83,57 @@ func (d *Device) use(index uint32, f func(*session) error) (err error) {
 	}
 
 	d.mu.Lock()
-	denied := d.denied[index]
+	pinRefused := d.pinRefusedByIndex[index]
 	d.mu.Unlock()
-	if denied {
-		return ErrPIN
+	if pinRefused {
+		return ErrPINRefused
 	}
 
 	for {
-		fresh := s == nil
-		if fresh {
-			if s, err = d.open(); err != nil {
+		isNewSession := s == nil
+		if isNewSession {
+			if s, err = d.openSession(); err != nil {
 				return err
 			}
 		}
 
-		if err = f(s); err == nil || errors.Is(err, sm2sig.ErrDecryption) || errors.Is(err, ErrPIN) {
-			d.answered(index, err)
+		if err = f(s); err == nil || errors.Is(err, sm2sig.ErrDecryption) || errors.Is(err, ErrPINRefused) {
+			d.recordResponse(index, err)
 			return err
 		}
 
 		s.stop()
 		s = nil
-		if fresh || errors.Is(err, os.ErrDeadlineExceeded) {
+		if isNewSession || errors.Is(err, os.ErrDeadlineExceeded) {
 			return err
 		}
 	}
 }
 
-// answered ends the backoff, because the device is present.
-func (d *Device) answered(index uint32, err error) {
+// recordResponse ends the backoff, because the device has responded. It also remembers a refused
+// PIN.
+func (d *Device) recordResponse(index uint32, err error) {
 	d.mu.Lock()
 	defer d.mu.Unlock()
 
 	d.retryAt = time.Time{}
-	if errors.Is(err, ErrPIN) {
-		d.denied[index] = true
+	if errors.Is(err, ErrPINRefused) {
+		d.pinRefusedByIndex[index] = true
 	}
 }
 
-func (d *Device) open() (*session, error) {
+func (d *Device) openSession() (*session, error) {
 	d.mu.Lock()
-	err := d.absent
-	early := time.Now().Before(d.retryAt)
+	err := d.openErr
+	inBackoff := time.Now().Before(d.retryAt)
 	d.mu.Unlock()
-	if early {
+	if inBackoff {
 		return nil, err
 	}
 
-	s, err := d.start()
+	s, err := d.startProcess()
 	if err == nil {
-		if _, err = s.call(request(OpOpen, 0, d.pin)); err == nil {
+		if _, err = s.call(newRequest(OpOpen, 0, d.pin)); err == nil {
 			return s, nil
 		}
 
@@ -141,59 +143,59 @@ func (d *Device) open() (*session, error) {
 	d.mu.Lock()
 	defer d.mu.Unlock()
 
-	d.absent = err
-	d.retryAt = time.Now().Add(backoff)
+	d.openErr = err
+	d.retryAt = time.Now().Add(openBackoff)
 	return nil, err
 }
 
 // A session is one process of hutong-sdf.
 type session struct {
-	process  *exec.Cmd
-	to, from *os.File
-	timeout  time.Duration
+	process                   *exec.Cmd
+	requestPipe, responsePipe *os.File
+	timeout                   time.Duration
 }
 
-func (d *Device) start() (*session, error) {
-	requests, to, err := os.Pipe()
+func (d *Device) startProcess() (*session, error) {
+	childRequestPipe, requestPipe, err := os.Pipe()
 	if err != nil {
 		return nil, err
 	}
-	defer requests.Close()
+	defer childRequestPipe.Close()
 
-	from, responses, err := os.Pipe()
+	responsePipe, childResponsePipe, err := os.Pipe()
 	if err != nil {
-		to.Close()
+		requestPipe.Close()
 		return nil, err
 	}
-	defer responses.Close()
+	defer childResponsePipe.Close()
 
-	// Vendors' libraries print their arguments, so the standard streams lead nowhere.
+	// Vendors' libraries print their arguments, so the standard streams are discarded.
 	process := exec.Command(
 		d.settings.Program,
 		fmt.Sprint("-short-decrypt=", d.settings.ShortDecrypt),
 		d.settings.Library,
 	)
-	process.ExtraFiles = []*os.File{requests, responses}
+	process.ExtraFiles = []*os.File{childRequestPipe, childResponsePipe}
 	if err := process.Start(); err != nil {
-		to.Close()
-		from.Close()
+		requestPipe.Close()
+		responsePipe.Close()
 		return nil, err
 	}
 
-	return &session{process, to, from, d.timeout}, nil
+	return &session{process, requestPipe, responsePipe, d.timeout}, nil
 }
 
 func (s *session) call(request frame.Frame) ([]byte, error) {
 	var response frame.Frame
 
-	// a request fits into the pipe
-	err := s.from.SetDeadline(time.Now().Add(s.timeout))
+	// Only the read needs a deadline, because a request fits into the pipe's buffer.
+	err := s.responsePipe.SetDeadline(time.Now().Add(s.timeout))
 	if err == nil {
-		err = frame.Write(s.to, request)
+		err = frame.Write(s.requestPipe, request)
 	}
 
 	if err == nil {
-		response, err = frame.Read(s.from)
+		response, err = frame.Read(s.responsePipe)
 	}
 
 	switch {
@@ -202,18 +204,18 @@ func (s *session) call(request frame.Frame) ([]byte, error) {
 	case response.Code == frame.OK:
 		return response.Data, nil
 	case response.Code == frame.Refused:
-		return nil, ErrPIN
+		return nil, ErrPINRefused
 	case response.Code == frame.BadCiphertext:
-		return nil, fmt.Errorf("%w: %.200q", errUndecrypted, response.Data)
+		return nil, fmt.Errorf("%w: %.200q", errDeviceDecrypt, response.Data)
 	}
 
 	return nil, fmt.Errorf("the device failed: %.200q", response.Data)
 }
 
 func (s *session) stop() {
-	s.to.Close()
-	kill := time.AfterFunc(stopGrace, func() { _ = s.process.Process.Kill() })
+	s.requestPipe.Close()
+	killTimer := time.AfterFunc(stopGrace, func() { _ = s.process.Process.Kill() })
 	_ = s.process.Wait() // the failed call has reported the cause
-	kill.Stop()
-	s.from.Close()
+	killTimer.Stop()
+	s.responsePipe.Close()
 }
