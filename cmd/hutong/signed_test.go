@@ -35,7 +35,7 @@ func TestFilesThatChangeAfterTheFirstCheckAreRefused(t *testing.T) {
 	log := slog.New(slog.DiscardHandler)
 	defer store.Close()
 
-	store.UseVerifier(v)
+	store.SetVerifier(v)
 	trusttest.Must(store.Handler(log))
 
 	trusttest.Must(0, write(licencestore.AdminTokenFile, "the intruder's"))

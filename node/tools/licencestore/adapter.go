@@ -13,7 +13,7 @@ import (
 
 func (l *Licence) holders() []query.Holder { return names.Holders(dialect.HolderIn(l.Fields)) }
 
-func (l *Licence) record() adapter.Licence {
+func (l *Licence) toAdapterLicence() adapter.Licence {
 	name, _ := identifier.ParseName(l.Identifier()) // Add has checked it
 	return adapter.Licence{
 		Identifier: name.Text(),
@@ -26,32 +26,32 @@ func (l *Licence) record() adapter.Licence {
 }
 
 // Find implements adapter.Adapter. The store has no local numbers.
-func (s answerer) Find(_ context.Context, r adapter.FindRequest) (adapter.FindResponse, error) {
-	answer := adapter.FindResponse{Licences: []adapter.Licence{}}
+func (h queryHandler) Find(_ context.Context, r adapter.FindRequest) (adapter.FindResponse, error) {
+	response := adapter.FindResponse{Licences: []adapter.Licence{}}
 	if r.LocalNumber != "" {
-		return answer, adapter.ErrNotOffered
+		return response, adapter.ErrNotOffered
 	}
 
-	found, err := s.find(&query.Query{Identifier: r.Identifier, Type: r.Type, Holder: r.Holder})
+	licences, err := h.findLicences(&query.Query{Identifier: r.Identifier, Type: r.Type, Holder: r.Holder})
 	if errors.Is(err, ErrNotFound) {
-		return answer, nil
+		return response, nil
 	} else if err != nil {
-		return answer, err
+		return response, err
 	}
 
-	for _, l := range found {
-		record := l.record()
+	for _, l := range licences {
+		record := l.toAdapterLicence()
 		if record.HeldBy(query.Holder{Number: r.Holder.Number, NumberType: r.Holder.NumberType}) == query.Same {
-			answer.Licences = append(answer.Licences, record)
+			response.Licences = append(response.Licences, record)
 		}
 	}
 
-	return answer, nil
+	return response, nil
 }
 
 // Copy implements adapter.Adapter.
-func (s answerer) Copy(ctx context.Context, r adapter.CopyRequest) (adapter.CopyResponse, error) {
-	a := s.Ask(ctx, query.Query{
+func (h queryHandler) Copy(ctx context.Context, r adapter.CopyRequest) (adapter.CopyResponse, error) {
+	a := h.Ask(ctx, query.Query{
 		Operation:  query.Copy,
 		Identifier: r.Identifier,
 		Purpose:    r.Cause,

@@ -104,8 +104,8 @@ func TestAdapterAndItsCheck(t *testing.T) {
 		}
 	}
 
-	s.codes.all["old"] = liveCode{[]string{id(1)}, now() - 1}
-	if _, state := s.codes.spend("old"); state != adapter.CodeExpired {
+	s.codes.byDigest["old"] = liveCode{[]string{id(1)}, now() - 1}
+	if _, state := s.codes.redeem("old"); state != adapter.CodeExpired {
 		t.Errorf("an old code is %s, want expired", state)
 	}
 

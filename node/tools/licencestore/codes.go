@@ -24,22 +24,22 @@ import (
 	"github.com/hutong-project/hutong/trust/query"
 )
 
-// CodeDigits is the number of lower-case hexadecimal digits that follow the start of a live code.
+// CodeDigits is the number of lower-case hexadecimal digits that follow the prefix of a live code.
 const CodeDigits = 32
 
 const (
 	codeLifetime = 5 * time.Minute
-	// codeMemory is how long an ended code is still told from an unknown one.
-	codeMemory = time.Hour
-	maxCodes   = 1 << 18
-	maxShown   = 16 // licences of one code
+	// codeRetention is how long an expired code can still be distinguished from an unknown code.
+	codeRetention      = time.Hour
+	maxCodes           = 1 << 18
+	maxLicencesPerCode = 16
 )
 
-// A CodeRequest is the body of POST /codes. The caller plays the holder's app, and must have
+// A CodeRequest is the body of POST /codes. The caller acts as the holder's app, and must have
 // authenticated the holder.
 type CodeRequest struct {
-	Start       string   `json:"start"`       // of the province's pattern
-	Identifiers []string `json:"identifiers"` // 1 to 16, of one holder
+	Start       string   `json:"start"`       // the prefix from the province's pattern
+	Identifiers []string `json:"identifiers"` // 1 to 16 licences of the same holder
 }
 
 // A Code is a live code. It shows its licences once, to whoever presents it.
@@ -48,27 +48,28 @@ type Code struct {
 	Expires trust.Time `json:"expires"`
 }
 
-// liveCodes are kept in memory, so a restart ends them. The zero value is ready for concurrent use.
+// liveCodes are kept in memory, so a restart invalidates them. The zero value is ready for
+// concurrent use.
 type liveCodes struct {
-	mu    sync.Mutex
-	all   map[string]liveCode // by keyed digest
-	swept trust.Time
+	mu          sync.Mutex
+	byDigest    map[string]liveCode // the digests are keyed
+	lastSweepAt trust.Time
 }
 
 type liveCode struct {
 	identifiers []string // nil once used
-	expires     trust.Time
+	expiresAt   trust.Time
 }
 
-// NewCode makes a live code. It returns a trust.Refusal for licences that the store lacks or that
-// have no holder in common.
+// NewCode makes a live code. It returns a trust.Refusal for licences that are not in the store or
+// that have no holder in common.
 func (s *Store) NewCode(r CodeRequest) (Code, error) {
-	if len(r.Identifiers) == 0 || len(r.Identifiers) > maxShown || len(r.Start) > query.MaxTextChars {
+	if len(r.Identifiers) == 0 || len(r.Identifiers) > maxLicencesPerCode || len(r.Start) > query.MaxTextChars {
 		return Code{}, trust.Refuse(trust.Malformed, "want 1 to %d identifiers, and a start of at most %d bytes",
-			maxShown, query.MaxTextChars)
+			maxLicencesPerCode, query.MaxTextChars)
 	}
 
-	shown, err := s.show(r.Identifiers)
+	resolution, err := s.resolveLicences(r.Identifiers)
 	if errors.Is(err, ErrNotFound) {
 		return Code{}, trust.Refuse(
 			trust.Malformed,
@@ -78,7 +79,7 @@ func (s *Store) NewCode(r CodeRequest) (Code, error) {
 		return Code{}, err
 	}
 
-	if shown.Check() != nil {
+	if resolution.Check() != nil {
 		return Code{}, trust.Refuse(trust.Malformed, "a code shows different licences that all name the same holder")
 	}
 
@@ -89,20 +90,20 @@ func (s *Store) NewCode(r CodeRequest) (Code, error) {
 }
 
 func (s *Store) codeKey(code []byte) string {
-	return string(s.key(0, "code", hex.EncodeToString(code)))
+	return string(s.dbKey(0, "code", hex.EncodeToString(code)))
 }
 
-func (s *Store) show(identifiers []string) (adapter.Resolution, error) {
+func (s *Store) resolveLicences(identifiers []string) (adapter.Resolution, error) {
 	r := adapter.Resolution{State: adapter.CodeGood}
 	for _, id := range identifiers {
-		l, err := s.licence(identifier.Canonical(id))
+		l, err := s.loadLicence(identifier.Canonical(id))
 		if err != nil {
 			return adapter.Resolution{}, err
 		}
 
-		record := l.record()
+		record := l.toAdapterLicence()
 		if slices.ContainsFunc(record.Holders, isFictitious) {
-			record.Fields = map[string]string{query.PhotoField: drawnPortrait()}
+			record.Fields = map[string]string{query.PhotoField: placeholderPortrait()}
 			maps.Copy(record.Fields, l.Fields)
 		}
 
@@ -116,52 +117,52 @@ func (c *liveCodes) add(key string, code liveCode) error {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 
-	if now := now(); now > c.swept.Add(time.Minute) {
-		c.swept = now
-		maps.DeleteFunc(c.all, func(_ string, old liveCode) bool { return now > old.expires.Add(codeMemory) })
+	if now := now(); now > c.lastSweepAt.Add(time.Minute) {
+		c.lastSweepAt = now
+		maps.DeleteFunc(c.byDigest, func(_ string, old liveCode) bool { return now > old.expiresAt.Add(codeRetention) })
 	}
 
-	if len(c.all) >= maxCodes {
+	if len(c.byDigest) >= maxCodes {
 		return trust.Refuse(trust.TooCostly, "the store has made too many codes within an hour")
 	}
 
-	if c.all == nil {
-		c.all = map[string]liveCode{}
+	if c.byDigest == nil {
+		c.byDigest = map[string]liveCode{}
 	}
 
-	c.all[key] = code
+	c.byDigest[key] = code
 	return nil
 }
 
-func (c *liveCodes) spend(key string) ([]string, adapter.CodeState) {
+func (c *liveCodes) redeem(key string) ([]string, adapter.CodeState) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 
-	code, known := c.all[key]
+	code, ok := c.byDigest[key]
 	switch {
-	case !known:
+	case !ok:
 		return nil, adapter.CodeUnknown
 	case code.identifiers == nil:
 		return nil, adapter.CodeUsed
-	case now() > code.expires:
+	case now() > code.expiresAt:
 		return nil, adapter.CodeExpired
 	}
 
-	c.all[key] = liveCode{expires: code.expires}
+	c.byDigest[key] = liveCode{expiresAt: code.expiresAt}
 	return code.identifiers, adapter.CodeGood
 }
 
-// Resolve implements adapter.Adapter. It spends the code.
-func (s answerer) Resolve(_ context.Context, r adapter.ResolveRequest) (adapter.Resolution, error) {
-	identifiers, state := s.codes.spend(s.codeKey(r.Code))
+// Resolve implements adapter.Adapter. It uses up the code.
+func (h queryHandler) Resolve(_ context.Context, r adapter.ResolveRequest) (adapter.Resolution, error) {
+	identifiers, state := h.codes.redeem(h.codeKey(r.Code))
 	if state != adapter.CodeGood {
 		return adapter.Resolution{State: state}, nil
 	}
 
-	return s.show(identifiers)
+	return h.resolveLicences(identifiers)
 }
 
-func (s answerer) serveCode(w http.ResponseWriter, r *http.Request) {
+func (h queryHandler) handleNewCode(w http.ResponseWriter, r *http.Request) {
 	var request CodeRequest
 	body, err := io.ReadAll(http.MaxBytesReader(w, r.Body, query.MaxBodyBytes))
 	if err != nil || strictjson.Unmarshal(body, &request) != nil {
@@ -169,21 +170,21 @@ func (s answerer) serveCode(w http.ResponseWriter, r *http.Request) {
 		return
 	}
 
-	code, err := s.NewCode(request)
+	code, err := h.NewCode(request)
 	if refusal, refused := trust.AsRefusal(err); refused {
 		http.Error(w, refusal.Detail, http.StatusUnprocessableEntity)
 		return
 	}
 
 	if err != nil {
-		s.log.Error("reading the database", "error", err)
+		h.log.Error("reading the database", "error", err)
 		http.Error(w, "数据库故障 the database failed", http.StatusInternalServerError)
 		return
 	}
 
 	w.Header().Set("Content-Type", "application/json")
 	w.Header().Set("Cache-Control", "no-store")
-	_ = json.NewEncoder(w).Encode(code) // the client may have left
+	_ = json.NewEncoder(w).Encode(code) // the client may have disconnected
 }
 
 // RequestCode asks the running store at url for a live code. token is the content of AdminTokenFile.
@@ -191,7 +192,7 @@ func RequestCode(ctx context.Context, url, token string, r CodeRequest) (code Co
 	ctx, cancel := context.WithTimeout(ctx, 10*time.Second)
 	defer cancel()
 
-	body, _ := json.Marshal(r) // only strings
+	body, _ := json.Marshal(r) // cannot fail, because r contains only strings
 	request, err := http.NewRequestWithContext(
 		ctx,
 		http.MethodPost,

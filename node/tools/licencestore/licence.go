@@ -15,9 +15,9 @@ import (
 	"github.com/hutong-project/hutong/trust/verdict"
 )
 
-// MaxFile is the size in bytes of the largest original. It leaves room for the marks within the 8
-// MiB of an answer.
-const MaxFile = 7 << 20
+// MaxFileBytes is the size in bytes of the largest original. It leaves room for the marks within
+// the 8 MiB of an answer.
+const MaxFileBytes = 7 << 20
 
 // A Licence is the metadata of an original. It is personal data.
 type Licence struct {
@@ -49,41 +49,41 @@ func (l *Licence) status() string {
 }
 
 func readLicence(file []byte) (*Licence, error) {
-	if len(file) > MaxFile {
-		return nil, trust.Refuse(trust.TooLarge, "the file has more than %d bytes", MaxFile)
+	if len(file) > MaxFileBytes {
+		return nil, trust.Refuse(trust.TooLarge, "the file has more than %d bytes", MaxFileBytes)
 	}
 
-	c, err := ofd.Read(file, budget.New(verdict.MaxWork, nil))
+	cred, err := ofd.Read(file, budget.New(verdict.MaxWork, nil))
 	if err != nil {
 		return nil, trust.Refuse(trust.Malformed, "not a sealed OFD file: %v", err)
 	}
 
-	if !intact(file) {
+	if !hasIntactSeals(file) {
 		return nil, trust.Refuse(trust.Malformed, "a seal of the file is broken")
 	}
 
-	id, _, err := identifier.ParseLicence(c.Identifier)
+	id, _, err := identifier.ParseLicence(cred.Identifier)
 	if err != nil {
 		return nil, trust.Refuse(trust.Malformed, "the file has no valid identifier (证照标识)")
 	}
 
-	l := &Licence{Fields: map[string]string{}, Signer: c.KID}
-	l.From, l.Until = c.Extend(func(*credential.Credential) bool { return true }).Period()
-	for _, claim := range c.Fields {
+	l := &Licence{Fields: map[string]string{}, Signer: cred.KID}
+	l.From, l.Until = cred.Extend(func(*credential.Credential) bool { return true }).Period()
+	for _, claim := range cred.Fields {
 		name := dialect.LongName(claim.Name)
 		value := strings.TrimSpace(claim.Value)
 		if name == "" || value == "" {
 			continue
 		}
 
-		if before, twice := l.Fields[name]; twice && before != value {
+		if prevValue, isDuplicate := l.Fields[name]; isDuplicate && prevValue != value {
 			return nil, trust.Refuse(trust.Malformed, "the metadata has two values for one field")
 		}
 
 		l.Fields[name] = value
 	}
 
-	if !c.CopyExpiresAt.IsZero() || l.Fields["certificateCopyCause"] != "" {
+	if !cred.CopyExpiresAt.IsZero() || l.Fields["certificateCopyCause"] != "" {
 		return nil, trust.Refuse(trust.Malformed, "the file is an annotated copy, not an original")
 	}
 
@@ -92,8 +92,8 @@ func readLicence(file []byte) (*Licence, error) {
 	return l, nil
 }
 
-// intact reports whether the file passes the checks that need no trust list.
-func intact(file []byte) bool {
+// hasIntactSeals reports whether the file passes the checks that need no trust list.
+func hasIntactSeals(file []byte) bool {
 	p, err := ofd.Open(file, budget.New(verdict.MaxWork, nil))
 	if err != nil {
 		return false

@@ -12,13 +12,14 @@ import (
 	"github.com/hutong-project/hutong/trust/query"
 )
 
-// isFictitious reports whether h holds specimens: no region has the code 990000. Anybody else must
-// not get drawnPortrait, because a requester would file it as that person's photo.
+// isFictitious reports whether h is a holder of specimen licences: no region has the code 990000.
+// No other holder may get placeholderPortrait, because a requester would file it as that person's
+// photo.
 func isFictitious(h query.Holder) bool { return strings.HasPrefix(h.Number, "990000") }
 
-// drawnPortrait returns a PNG in base64 that stands in for a specimen's photo. It has no face, so
-// that nobody takes it for a likeness.
-var drawnPortrait = sync.OnceValue(func() string {
+// placeholderPortrait returns a PNG in base64 that stands in for a specimen's photo. It has no
+// face, so that nobody takes it for a likeness.
+var placeholderPortrait = sync.OnceValue(func() string {
 	const width, height = 358, 441 // pixels, as on an identity card
 
 	background := color.RGBA{0xd6, 0xe6, 0xf5, 0xff}
@@ -27,7 +28,7 @@ var drawnPortrait = sync.OnceValue(func() string {
 	hair := color.RGBA{0x2b, 0x26, 0x24, 0xff}
 	picture := image.NewPaletted(image.Rect(0, 0, width, height), color.Palette{background, coat, skin, hair})
 
-	ellipse := func(centreY, radiusX, radiusY int, c color.Color) {
+	drawEllipse := func(centreY, radiusX, radiusY int, c color.Color) {
 		index := uint8(picture.Palette.Index(c))
 		for y := -radiusY; y <= radiusY; y++ {
 			for x := -radiusX; x <= radiusX; x++ {
@@ -40,10 +41,10 @@ var drawnPortrait = sync.OnceValue(func() string {
 		}
 	}
 
-	ellipse(height, 165, 125, coat)
-	ellipse(295, 38, 55, skin) // neck
-	ellipse(160, 96, 105, hair)
-	ellipse(200, 80, 95, skin)
+	drawEllipse(height, 165, 125, coat)
+	drawEllipse(295, 38, 55, skin) // neck
+	drawEllipse(160, 96, 105, hair)
+	drawEllipse(200, 80, 95, skin)
 
 	var file bytes.Buffer
 	_ = png.Encode(&file, picture) // writing to a buffer cannot fail

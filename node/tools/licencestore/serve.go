@@ -32,27 +32,27 @@ func NodeConfig(dir, url, dialect string) []config.Store {
 	return []config.Store{{Dialect: dialect, Address: url + prefix, TokenFile: filepath.Join(dir, NodeTokenFile)}}
 }
 
-// UseVerifier makes a later Handler or Serve check the token files with v, which may be nil.
-func (s *Store) UseVerifier(v *signedfile.Verifier) { s.signed = v }
+// SetVerifier makes a later Handler or Serve check the token files with v, which may be nil.
+func (s *Store) SetVerifier(v *signedfile.Verifier) { s.fileVerifier = v }
 
 // Handler serves the adapter contract, both dialects of the sharing interface, POST /licences and
 // POST /codes. It reads the token files once.
 func (s *Store) Handler(log *slog.Logger) (http.Handler, error) {
-	isNode, nodeErr := s.tokenCheck(NodeTokenFile)
-	isAdmin, adminErr := s.tokenCheck(AdminTokenFile)
+	isNodeToken, nodeErr := s.newTokenMatcher(NodeTokenFile)
+	isAdminToken, adminErr := s.newTokenMatcher(AdminTokenFile)
 	if err := errors.Join(nodeErr, adminErr); err != nil {
 		return nil, err
 	}
 
 	mux := http.NewServeMux()
 	mux.Handle("/", sharing.New(sharing.Config{
-		Sender:       answerer{s, log},
-		Authenticate: func(token string) (sharing.Client, bool) { return sharing.Client{Name: "node"}, isNode(token) },
+		Sender:       queryHandler{s, log},
+		Authenticate: func(token string) (sharing.Client, bool) { return sharing.Client{Name: "node"}, isNodeToken(token) },
 	}))
-	mux.Handle("/adapter/", http.StripPrefix("/adapter", adapter.Handler(answerer{s, log}, isNode, log)))
-	forAdmin := func(pattern string, handle http.HandlerFunc) {
+	mux.Handle("/adapter/", http.StripPrefix("/adapter", adapter.Handler(queryHandler{s, log}, isNodeToken, log)))
+	registerAdminRoute := func(pattern string, handle http.HandlerFunc) {
 		mux.HandleFunc(pattern, func(w http.ResponseWriter, r *http.Request) {
-			if !isAdmin(access.BearerToken(r.Header.Get("Authorization"))) {
+			if !isAdminToken(access.BearerToken(r.Header.Get("Authorization"))) {
 				http.Error(w, "未获得授权 this needs the token in "+AdminTokenFile, http.StatusUnauthorized)
 				return
 			}
@@ -61,9 +61,9 @@ func (s *Store) Handler(log *slog.Logger) (http.Handler, error) {
 		})
 	}
 
-	forAdmin("POST /codes", answerer{s, log}.serveCode)
-	forAdmin("POST /licences", func(w http.ResponseWriter, r *http.Request) {
-		file, err := io.ReadAll(io.LimitReader(r.Body, MaxFile+1))
+	registerAdminRoute("POST /codes", queryHandler{s, log}.handleNewCode)
+	registerAdminRoute("POST /licences", func(w http.ResponseWriter, r *http.Request) {
+		file, err := io.ReadAll(io.LimitReader(r.Body, MaxFileBytes+1))
 		if err != nil {
 			http.Error(w, "请求不完整 the request is incomplete", http.StatusBadRequest)
 			return
@@ -82,17 +82,17 @@ func (s *Store) Handler(log *slog.Logger) (http.Handler, error) {
 		}
 
 		w.Header().Set("Content-Type", "application/json")
-		_ = json.NewEncoder(w).Encode(l.Summary()) // the client may have left
+		_ = json.NewEncoder(w).Encode(l.Summary()) // the client may have disconnected
 	})
 
 	return mux, nil
 }
 
-func (s *Store) tokenCheck(file string) (func(string) bool, error) {
+func (s *Store) newTokenMatcher(file string) (func(string) bool, error) {
 	path := filepath.Join(s.dir, file)
 	want, err := keyfile.Read(path)
 	if err == nil {
-		err = s.signed.CheckCovered(path, want)
+		err = s.fileVerifier.CheckCovered(path, want)
 	}
 
 	if err == nil {
@@ -104,7 +104,7 @@ func (s *Store) tokenCheck(file string) (func(string) bool, error) {
 	}, err
 }
 
-// Serve serves Handler on l until ctx ends, and waits for the requests in progress. It closes l.
+// Serve serves Handler on l until ctx is done, and waits for the requests in progress. It closes l.
 func (s *Store) Serve(ctx context.Context, l net.Listener, log *slog.Logger) error {
 	handler, err := s.Handler(log)
 	if err != nil {

@@ -50,20 +50,20 @@ const (
 	tableHolder  = 'h' // digest of type and holder's number ‖ the key in tableLicence → Licence
 )
 
-// ErrNotFound is returned when the store has no licence with an identifier.
+// ErrNotFound is returned when the store has no licence with the given identifier.
 var ErrNotFound = errors.New("the store has no such licence")
 
 // A Store is safe for concurrent use. Only one process can open it.
 type Store struct {
-	dir       string
-	db        *pebble.DB
-	indexKey  [32]byte
-	cipher    *sm4.Cipher
-	protector keyfile.Protector
-	signed    *signedfile.Verifier
-	sealers   []copies.Sealer
-	writing   sync.Mutex // keeps the three tables consistent
-	codes     liveCodes
+	dir          string
+	db           *pebble.DB
+	indexKey     [32]byte
+	cipher       *sm4.Cipher
+	protector    keyfile.Protector
+	fileVerifier *signedfile.Verifier
+	sealers      []copies.Sealer
+	writeMu      sync.Mutex // keeps the three tables consistent
+	codes        liveCodes
 }
 
 // Create creates an empty store in a new directory.
@@ -88,18 +88,18 @@ func Create(dir string, protector keyfile.Protector) error {
 		return err
 	}
 
-	return errors.Join(s.db.Set(s.marker(), nil, pebble.Sync), s.Close())
+	return errors.Join(s.db.Set(s.markerKey(), nil, pebble.Sync), s.Close())
 }
 
-// Open opens an existing store. It makes each copy with the first sealer that copies the original's
-// signer.
+// Open opens an existing store. It makes each copy with the first sealer that can copy the
+// originals of that signer.
 func Open(dir string, protector keyfile.Protector, sealers ...copies.Sealer) (*Store, error) {
 	s, err := open(dir, protector, &pebble.Options{ErrorIfNotExists: true})
 	if err != nil {
 		return nil, err
 	}
 
-	_, closer, err := s.db.Get(s.marker())
+	_, closer, err := s.db.Get(s.markerKey())
 	if err != nil {
 		return nil, errors.Join(
 			fmt.Errorf("checking that %s belongs to the database in %s: %w", keyFile, dir, err),
@@ -112,17 +112,18 @@ func Open(dir string, protector keyfile.Protector, sealers ...copies.Sealer) (*S
 	return s, closer.Close()
 }
 
-// UseFonts gives all sealers the fonts for PDF copies. Call it before Serve.
-func (s *Store) UseFonts(set *fonts.Set) {
+// SetFonts gives all sealers the fonts for PDF copies. Call it before Serve.
+func (s *Store) SetFonts(set *fonts.Set) {
 	for i := range s.sealers {
 		s.sealers[i].Fonts = set
 	}
 }
 
-// marker binds the database to its key. With another key, every answer would be "not found".
-func (s *Store) marker() []byte { return s.key(0, "version 1") }
+// markerKey returns the database key whose presence binds the database to its key file. With a
+// different key file, every answer would be "not found".
+func (s *Store) markerKey() []byte { return s.dbKey(0, "version 1") }
 
-func open(dir string, protector keyfile.Protector, o *pebble.Options) (*Store, error) {
+func open(dir string, protector keyfile.Protector, options *pebble.Options) (*Store, error) {
 	secret, err := keyfile.LoadSubjectKey(filepath.Join(dir, keyFile), protector)
 	if errors.Is(err, sm2sig.ErrUnavailable) || errors.Is(err, keyfile.ErrNoKeyServer) {
 		return nil, err
@@ -136,41 +137,41 @@ func open(dir string, protector keyfile.Protector, o *pebble.Options) (*Store, e
 		indexKey: sm3.HMAC(secret.Bytes(), []byte("hutong store keys")),
 		cipher:   sm4.New([sm4.KeySize]byte(valueKey[:])),
 	}
-	o.Logger = quiet{pebble.DefaultLogger}
-	o.FormatMajorVersion = pebbledb.Format
-	if s.db, err = pebble.Open(filepath.Join(dir, databaseDir), o); err != nil {
+	options.Logger = quietLogger{pebble.DefaultLogger}
+	options.FormatMajorVersion = pebbledb.Format
+	if s.db, err = pebble.Open(filepath.Join(dir, databaseDir), options); err != nil {
 		return nil, fmt.Errorf("opening the database in %s, which only one process may use: %w", dir, err)
 	}
 
 	return s, nil
 }
 
-type quiet struct{ pebble.Logger }
+type quietLogger struct{ pebble.Logger }
 
-func (quiet) Infof(string, ...any) {}
+func (quietLogger) Infof(string, ...any) {}
 
 // Close closes the database. No other call may be in progress.
 func (s *Store) Close() error { return s.db.Close() }
 
-func (s *Store) key(table byte, parts ...string) []byte {
+func (s *Store) dbKey(table byte, parts ...string) []byte {
 	digest := sm3.HMAC(s.indexKey[:], []byte{table}, []byte(strings.ToUpper(strings.Join(parts, "\x00"))))
 	return append([]byte{table}, digest[:]...)
 }
 
-// keys returns the keys of a licence: in tableFile, in tableLicence, and in tableHolder for each
-// holder.
-func (s *Store) keys(l *Licence) [][]byte {
-	own := s.key(tableLicence, l.Identifier())
-	all := [][]byte{s.key(tableFile, l.Identifier()), own}
+// dbKeysOf returns the keys of a licence: in tableFile, in tableLicence, and in tableHolder for
+// each holder.
+func (s *Store) dbKeysOf(l *Licence) [][]byte {
+	licenceKey := s.dbKey(tableLicence, l.Identifier())
+	keys := [][]byte{s.dbKey(tableFile, l.Identifier()), licenceKey}
 	for _, h := range l.holders() {
-		all = append(all, append(s.key(tableHolder, l.Fields[dialect.FieldTypeCode], names.NumberKey(h.Number)), own...))
+		keys = append(keys, append(s.dbKey(tableHolder, l.Fields[dialect.FieldTypeCode], names.NumberKey(h.Number)), licenceKey...))
 	}
 
-	return all
+	return keys
 }
 
-// Add stores an original durably and replaces one with the same identifier. An unusable file
-// results in a trust.Refusal.
+// Add stores an original durably and replaces any original with the same identifier. An unusable
+// file results in a trust.Refusal.
 func (s *Store) Add(file []byte) (*Licence, error) {
 	l, err := readLicence(file)
 	if err != nil {
@@ -182,14 +183,14 @@ func (s *Store) Add(file []byte) (*Licence, error) {
 		return nil, err
 	}
 
-	return l, s.write(func(b *pebble.Batch) error {
+	return l, s.commitBatch(func(b *pebble.Batch) error {
 		err := s.remove(b, l.Identifier())
 		if errors.Is(err, ErrNotFound) {
 			err = nil
 		}
 
 		value := file
-		for _, key := range s.keys(l) {
+		for _, key := range s.dbKeysOf(l) {
 			err = errors.Join(err, b.Set(key, s.cipher.Encrypt(value, key), nil))
 			value = record
 		}
@@ -200,25 +201,25 @@ func (s *Store) Add(file []byte) (*Licence, error) {
 
 // Remove deletes a licence. Its ciphertext remains on disk until Pebble compacts it.
 func (s *Store) Remove(identifier string) error {
-	return s.write(func(b *pebble.Batch) error { return s.remove(b, identifier) })
+	return s.commitBatch(func(b *pebble.Batch) error { return s.remove(b, identifier) })
 }
 
 func (s *Store) remove(b *pebble.Batch, identifier string) error {
-	l, err := s.licence(identifier)
+	l, err := s.loadLicence(identifier)
 	if err != nil {
 		return err
 	}
 
-	for _, key := range s.keys(l) {
+	for _, key := range s.dbKeysOf(l) {
 		err = errors.Join(err, b.Delete(key, nil))
 	}
 
 	return err
 }
 
-func (s *Store) write(fill func(*pebble.Batch) error) error {
-	s.writing.Lock()
-	defer s.writing.Unlock()
+func (s *Store) commitBatch(fill func(*pebble.Batch) error) error {
+	s.writeMu.Lock()
+	defer s.writeMu.Unlock()
 
 	b := s.db.NewBatch()
 	defer b.Close()
@@ -231,8 +232,8 @@ func (s *Store) write(fill func(*pebble.Batch) error) error {
 }
 
 func (s *Store) get(table byte, identifier string) ([]byte, error) {
-	key := s.key(table, identifier)
-	sealed, closer, err := s.db.Get(key)
+	key := s.dbKey(table, identifier)
+	ciphertext, closer, err := s.db.Get(key)
 	if errors.Is(err, pebble.ErrNotFound) {
 		return nil, ErrNotFound
 	}
@@ -243,10 +244,10 @@ func (s *Store) get(table byte, identifier string) ([]byte, error) {
 
 	defer closer.Close()
 
-	return s.cipher.Decrypt(sealed, key)
+	return s.cipher.Decrypt(ciphertext, key)
 }
 
-func (s *Store) licence(identifier string) (*Licence, error) {
+func (s *Store) loadLicence(identifier string) (*Licence, error) {
 	record, err := s.get(tableLicence, identifier)
 	if err != nil {
 		return nil, err
@@ -256,8 +257,8 @@ func (s *Store) licence(identifier string) (*Licence, error) {
 	return l, json.Unmarshal(record, l)
 }
 
-// Each calls visit for every licence, in no useful order.
-func (s *Store) Each(visit func(*Licence)) error { return s.scan([]byte{tableLicence}, visit) }
+// ForEach calls visit for every licence, in no particular order.
+func (s *Store) ForEach(visit func(*Licence)) error { return s.scan([]byte{tableLicence}, visit) }
 
 func (s *Store) scan(prefix []byte, visit func(*Licence)) (err error) {
 	it, err := s.db.NewIter(&pebble.IterOptions{

@@ -82,7 +82,7 @@ func TestOnlySpecimensHaveThePortrait(t *testing.T) {
 
 	for i, holder := range []string{number, "11010519491231002X"} {
 		must(s.Add(original(i+1, holder, "长期")))
-		shown := must(s.show([]string{id(i + 1)}))
+		shown := must(s.resolveLicences([]string{id(i + 1)}))
 
 		got := shown.Licences[0].Fields[query.PhotoField] != ""
 		if want := holder == number; got != want {
@@ -104,7 +104,7 @@ func TestBothDialects(t *testing.T) {
 
 	// a shop's registration number
 	must(s.Add(must(sealed("ZZBS", id(6), "CZZTDM", "330106600101234", "CZZTDMLXDM", "099").Zip())))
-	if err := s.db.Set(s.key(tableLicence, id(3)), []byte("damaged"), nil); err != nil {
+	if err := s.db.Set(s.dbKey(tableLicence, id(3)), []byte("damaged"), nil); err != nil {
 		t.Fatal(err)
 	}
 
@@ -217,7 +217,7 @@ func TestTokensAndUploads(t *testing.T) {
 		{"/licences", NodeTokenFile, original(1, number, "长期"), "未获得授权"},
 		{"/licences", AdminTokenFile, original(1, number, "长期"), id(1)},
 		{"/licences", AdminTokenFile, []byte("<html>"), "not a sealed OFD"},
-		{"/licences", AdminTokenFile, make([]byte, MaxFile+1), "more than"},
+		{"/licences", AdminTokenFile, make([]byte, MaxFileBytes+1), "more than"},
 		{"/licences", AdminTokenFile, must(sealed("持证主体", name).Zip()), "no valid identifier"},
 		{"/licences", AdminTokenFile, must(sealed("ZZBS", id(1), "持证主体", "甲", "CZZT", "乙").Zip()), "two values"},
 		{
@@ -259,12 +259,12 @@ func TestChangesSurviveARestart(t *testing.T) {
 
 	s = must(Open(s.dir, protector))
 	for holder, want := range map[string]int{"before": 0, number: 2} {
-		if found := must(s.find(&query.Query{Type: kind, Holder: query.Holder{Number: holder}})); len(found) != want {
+		if found := must(s.findLicences(&query.Query{Type: kind, Holder: query.Holder{Number: holder}})); len(found) != want {
 			t.Errorf("holder %s has %d licences, want %d", holder, len(found), want)
 		}
 	}
 
-	a := (answerer{s, discard}).Ask(t.Context(), query.Query{Operation: query.Copy, Identifier: id(1), Purpose: "事"})
+	a := (queryHandler{s, discard}).Ask(t.Context(), query.Query{Operation: query.Copy, Identifier: id(1), Purpose: "事"})
 	if a.Outcome != query.NotProvided {
 		t.Errorf("a copy without the issuer's key = %s, want not-provided", a.Outcome)
 	}

@@ -57,7 +57,7 @@ add, list and remove need a stopped store. A running store accepts new files at 
 				return err
 			}
 
-			s.UseFonts(set)
+			s.SetFonts(set)
 		}
 
 		l, err := listenOn(*listen, protector)
@@ -65,7 +65,7 @@ add, list and remove need a stopped store. A running store accepts new files at 
 			return err
 		}
 
-		s.UseVerifier(verifierOf(c))
+		s.SetVerifier(verifierOf(c))
 		return s.Serve(c.Context(), l, cli.ServiceLog(c, slog.LevelInfo))
 	})
 
@@ -208,7 +208,7 @@ func storeList() *cobra.Command {
 	c := cli.Command("list", cobra.NoArgs, "Print the identifier and title of every licence")
 	return withStore(c, new([]string), func(s *licencestore.Store, _ keyfile.Protector, _ []string) error {
 		all := []query.Found{}
-		if err := s.Each(func(l *licencestore.Licence) { all = append(all, l.Summary()) }); err != nil {
+		if err := s.ForEach(func(l *licencestore.Licence) { all = append(all, l.Summary()) }); err != nil {
 			return err
 		}
 
