@@ -12,9 +12,9 @@ import (
 	"github.com/hutong-project/hutong/trust/credential/pdf/fonts"
 )
 
-// wellKnown lists where Linux distributions, macOS and Windows keep Chinese fonts, best first. Load
-// takes the first of each group.
-var wellKnown = [][]string{
+// wellKnownPaths lists where Linux distributions, macOS and Windows keep Chinese fonts, best first.
+// Load uses the first readable font of each group.
+var wellKnownPaths = [][]string{
 	{
 		"/usr/share/fonts/opentype/noto/NotoSerifCJK-Regular.ttc",
 		"/usr/share/fonts/google-noto-cjk/NotoSerifCJK-Regular.ttc",
@@ -27,18 +27,19 @@ var wellKnown = [][]string{
 		"/System/Library/Fonts/Supplemental/Songti.ttc",
 		`C:\Windows\Fonts\simsun.ttc`,
 	},
-	{ // the rare characters of the second plane
+	{ // rare characters in Unicode plane 2
 		"/usr/share/fonts/truetype/hanazono/HanaMinB.ttf",
 		`C:\Windows\Fonts\simsunb.ttf`,
 	},
 }
 
-// Load reads font files; the first that has a character supplies it. Without paths it reads the
-// well-known Chinese fonts of this machine that it can, which may be none.
+// Load reads font files. Each character comes from the first font that has it. If there are no
+// paths, Load reads the well-known Chinese fonts that are readable on this machine, of which there
+// may be none.
 func Load(paths ...string) (*fonts.Set, error) {
 	var files [][]byte
 	for _, path := range paths {
-		file, err := read(path)
+		file, err := readFont(path)
 		if err != nil {
 			return nil, err
 		}
@@ -47,16 +48,16 @@ func Load(paths ...string) (*fonts.Set, error) {
 	}
 
 	if len(paths) == 0 {
-		files = installed()
+		files = readInstalledFonts()
 	}
 
 	return fonts.New(files...)
 }
 
-func installed() (files [][]byte) {
-	for _, group := range wellKnown {
+func readInstalledFonts() (files [][]byte) {
+	for _, group := range wellKnownPaths {
 		for _, path := range group {
-			if file, err := read(path); err == nil {
+			if file, err := readFont(path); err == nil {
 				files = append(files, file)
 				break
 			}
@@ -66,7 +67,7 @@ func installed() (files [][]byte) {
 	return files
 }
 
-func read(path string) ([]byte, error) {
+func readFont(path string) ([]byte, error) {
 	file, err := os.ReadFile(path)
 	if err == nil {
 		_, err = fonts.New(file)
