@@ -27,16 +27,17 @@ const pageSize = 50
 type Config struct {
 	Address   string `json:"address"` // ends in /license-app/v1
 	PlainHTTP bool   `json:"plainHTTP,omitzero"`
-	// Login and Operator go to the library as they are: account, password, app_key, app_secret,
-	// org_code; and the registered user.
+	// Login and Operator are sent to the store unchanged. Login holds account, password, app_key,
+	// app_secret and org_code. Operator describes the registered user.
 	Login    map[string]string `json:"login"`
 	Operator map[string]string `json:"operator"`
 
-	// the type code of each license_item_code that is served
+	// Types maps each license_item_code that is served to its type code.
 	Types map[string]string `json:"types"`
-	// the credit code of each issue_org_code that is not one
+	// Authorities maps each issue_org_code that is not a credit code to the authority's credit
+	// code.
 	Authorities map[string]string `json:"authorities,omitempty"`
-	// what precedes the auth_code in a scanned code
+	// CodeStart is the text that precedes the auth_code in a scanned code.
 	CodeStart string `json:"codeStart,omitzero"`
 }
 
@@ -47,7 +48,7 @@ type Adapter struct {
 	session   session
 }
 
-// New checks cfg. It does not contact the library.
+// New validates cfg and returns an Adapter. It does not contact the store.
 func New(cfg Config) (*Adapter, error) {
 	switch {
 	case config.ParseBaseURL(cfg.Address) == nil:
@@ -61,52 +62,52 @@ func New(cfg Config) (*Adapter, error) {
 	}
 
 	transport := outbound.NewTransport(outbound.Config{IdleTimeout: idleTimeout})
-	return &Adapter{cfg: cfg, session: session{turn: make(chan struct{}, 1)}, transport: transport}, nil
+	return &Adapter{cfg: cfg, session: session{lock: make(chan struct{}, 1)}, transport: transport}, nil
 }
 
-// Find asks license/auth, by holder or by local number. The library knows no identifiers, and
-// demands the matter.
-func (a *Adapter) Find(ctx context.Context, r adapter.FindRequest) (adapter.FindResponse, error) {
-	found := adapter.FindResponse{Licences: []adapter.Licence{}}
-	if r.LocalNumber == "" && r.Holder.Number == "" {
-		return found, adapter.ErrNotOffered
+// Find searches by holder or by local number, using license/auth. The store does not support
+// identifiers, and requires the request to specify a matter.
+func (a *Adapter) Find(ctx context.Context, req adapter.FindRequest) (adapter.FindResponse, error) {
+	result := adapter.FindResponse{Licences: []adapter.Licence{}}
+	if req.LocalNumber == "" && req.Holder.Number == "" {
+		return result, adapter.ErrNotOffered
 	}
 
-	if r.Matter.Code == "" || r.Matter.Name == "" {
-		return found, fmt.Errorf("%w: the query states no matter", adapter.ErrRefused)
+	if req.Matter.Code == "" || req.Matter.Name == "" {
+		return result, fmt.Errorf("%w: the query states no matter", adapter.ErrRefused)
 	}
 
-	records, err := a.records(ctx, &r)
+	records, err := a.fetchRecords(ctx, &req)
 	if err != nil {
-		return found, err
+		return result, err
 	}
 
 	for _, record := range records {
-		// so none would not mean "not found"
-		if r.LocalNumber != "" && !strings.EqualFold(strings.TrimSpace(record.Code), r.LocalNumber) {
-			return found, unusable("license_code")
+		// If the store returns a different number, an empty result would not mean "not found".
+		if req.LocalNumber != "" && !strings.EqualFold(strings.TrimSpace(record.Code), req.LocalNumber) {
+			return result, invalidFieldError("license_code")
 		}
 
-		if a.cfg.Types[record.Item] != r.Type {
+		if a.cfg.Types[record.ItemCode] != req.Type {
 			continue
 		}
 
-		l, err := a.licence(record)
+		licence, err := a.toLicence(record)
 		if err != nil {
-			return found, err
+			return result, err
 		}
 
-		if (r.Authority == "" || r.Authority == l.Authority) &&
-			l.HeldBy(query.Holder{Number: r.Holder.Number, NumberType: r.Holder.NumberType}) != query.Different {
-			found.Licences = append(found.Licences, l)
+		if (req.Authority == "" || req.Authority == licence.Authority) &&
+			licence.HeldBy(query.Holder{Number: req.Holder.Number, NumberType: req.Holder.NumberType}) != query.Different {
+			result.Licences = append(result.Licences, licence)
 		}
 	}
 
-	return found, found.Check(&r)
+	return result, result.Check(&req)
 }
 
-// records returns all pages, or fails.
-func (a *Adapter) records(ctx context.Context, r *adapter.FindRequest) (all []record, _ error) {
+// fetchRecords returns the records from all pages of the result. It never returns a partial result.
+func (a *Adapter) fetchRecords(ctx context.Context, r *adapter.FindRequest) (allRecords []record, _ error) {
 	request := map[string]any{
 		"service_item_code": r.Matter.Code,
 		"service_item_name": r.Matter.Name,
@@ -122,52 +123,52 @@ func (a *Adapter) records(ctx context.Context, r *adapter.FindRequest) (all []re
 
 	for page := 1; ; page++ {
 		request["page_index"] = page
-		var records []record
-		e, err := a.call(ctx, "license/auth", url.Values{}, request)
+		var pageRecords []record
+		resp, err := a.call(ctx, "license/auth", url.Values{}, request)
 		if err == nil {
-			err = e.decode(&records)
+			err = resp.decode(&pageRecords)
 		}
 
 		if err != nil {
 			return nil, err
 		}
 
-		all = append(all, records...)
+		allRecords = append(allRecords, pageRecords...)
 		switch {
-		case e.Total == nil, *e.Total > 4*adapter.MaxLicences, len(records) == 0 && len(all) < *e.Total:
-			return nil, unusable("total_count")
-		case len(all) >= *e.Total:
-			return all, nil
+		case resp.Total == nil, *resp.Total > 4*adapter.MaxLicences, len(pageRecords) == 0 && len(allRecords) < *resp.Total:
+			return nil, invalidFieldError("total_count")
+		case len(allRecords) >= *resp.Total:
+			return allRecords, nil
 		}
 	}
 }
 
-// Resolve takes a code for an auth_code (用证码), and asks license/get_license.
+// Resolve treats the code as an auth_code (用证码) and looks it up with license/get_license.
 func (a *Adapter) Resolve(ctx context.Context, r adapter.ResolveRequest) (adapter.Resolution, error) {
 	code, ok := strings.CutPrefix(string(r.Code), a.cfg.CodeStart)
 	if !ok || code == "" {
 		return adapter.Resolution{State: adapter.CodeUnknown}, nil
 	}
 
-	e, err := a.call(ctx, "license/get_license", url.Values{"auth_code": {code}}, nil)
+	resp, err := a.call(ctx, "license/get_license", url.Values{"auth_code": {code}}, nil)
 	switch {
 	case err != nil:
 		return adapter.Resolution{}, err
-	case !e.mentions("用证码", "auth_code"): // the other errors say nothing about the code
-	case e.mentions("已使用", "已被使用"):
+	case !resp.hasErrorContaining("用证码", "auth_code"): // the other errors say nothing about the code
+	case resp.hasErrorContaining("已使用", "已被使用"):
 		return adapter.Resolution{State: adapter.CodeUsed}, nil
-	case e.mentions("不存在", "无效"):
+	case resp.hasErrorContaining("不存在", "无效"):
 		return adapter.Resolution{State: adapter.CodeUnknown}, nil
-	case e.mentions("过期", "失效"):
+	case resp.hasErrorContaining("过期", "失效"):
 		return adapter.Resolution{State: adapter.CodeExpired}, nil
 	}
 
-	var shown record
-	if err := e.decode(&shown); err != nil {
+	var rec record
+	if err := resp.decode(&rec); err != nil {
 		return adapter.Resolution{}, err
 	}
 
-	l, err := a.licence(shown)
+	l, err := a.toLicence(rec)
 	if err != nil {
 		return adapter.Resolution{}, err
 	}

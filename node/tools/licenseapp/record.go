@@ -12,18 +12,18 @@ import (
 	"github.com/hutong-project/hutong/trust/query"
 )
 
-// A record is a licence as the library has it.
+// A record is a licence in the store's format.
 type record struct {
 	Code       string `json:"license_code"`
-	Item       string `json:"license_item_code"`
+	ItemCode   string `json:"license_item_code"`
 	Status     string `json:"license_status"`
 	Title      string `json:"name"`
 	Number     string `json:"id_code"`
 	Issuer     string `json:"issue_org_code"`
 	IssuerName string `json:"issue_org_name"`
-	Issued     string `json:"issue_date"`
-	From       string `json:"begin_date"`
-	Until      string `json:"expiry_date"`
+	IssueDate  string `json:"issue_date"`
+	BeginDate  string `json:"begin_date"`
+	ExpiryDate string `json:"expiry_date"`
 	Fields     string `json:"data_fields"` // JSON
 
 	// Several holders are joined by commas.
@@ -32,37 +32,38 @@ type record struct {
 	HolderNumbers string `json:"holder_identity_num"`
 }
 
-// licence translates a record. It has an identifier only if the record's fields state one.
-func (a *Adapter) licence(r record) (l adapter.Licence, err error) {
-	l = adapter.Licence{
+// toLicence converts a record. The licence has an identifier only if the record's fields contain
+// one.
+func (a *Adapter) toLicence(r record) (licence adapter.Licence, err error) {
+	licence = adapter.Licence{
 		LocalNumber: strings.TrimSpace(r.Code),
-		Type:        a.cfg.Types[r.Item],
+		Type:        a.cfg.Types[r.ItemCode],
 		Authority:   cmp.Or(a.cfg.Authorities[r.Issuer], r.Issuer),
 	}
-	if l.Type == "" || l.LocalNumber == "" {
-		return l, unusable("license_code, license_item_code")
+	if licence.Type == "" || licence.LocalNumber == "" {
+		return licence, invalidFieldError("license_code, license_item_code")
 	}
 
-	if _, err := identifier.ParseUSCC(l.Authority); err != nil { // no status could be found under it
-		return l, unusable("issue_org_code")
+	if _, err := identifier.ParseUSCC(licence.Authority); err != nil { // no status could be found under an invalid authority code
+		return licence, invalidFieldError("issue_org_code")
 	}
 
-	if l.Fields, err = r.fields(); err != nil {
-		return l, err
+	if licence.Fields, err = r.parseFields(); err != nil {
+		return licence, err
 	}
 
-	if l.Holders, err = r.holders(); err != nil {
-		return l, err
+	if licence.Holders, err = r.parseHolders(); err != nil {
+		return licence, err
 	}
 
-	l.Identifier = l.Fields[dialect.FieldIdentifier]
-	l.Status = r.status()
-	return l, l.Check()
+	licence.Identifier = licence.Fields[dialect.FieldIdentifier]
+	licence.Status = r.status()
+	return licence, licence.Check()
 }
 
-// fields reads data_fields, which is an object or a list of {name, value}. Unreadable fields could
-// hide the identifier, so they fail.
-func (r *record) fields() (map[string]string, error) {
+// parseFields parses data_fields, which is an object or a list of {name, value}. Unreadable fields
+// are an error, because they could hide the identifier.
+func (r *record) parseFields() (map[string]string, error) {
 	var list []struct {
 		Name  string
 		Value json.RawMessage
@@ -71,7 +72,7 @@ func (r *record) fields() (map[string]string, error) {
 	if json.Unmarshal(text, &list) == nil {
 		var members []string
 		for _, f := range list {
-			name, _ := json.Marshal(f.Name) // a string
+			name, _ := json.Marshal(f.Name) // cannot fail for a string
 			members = append(members, string(name)+":"+cmp.Or(string(f.Value), "null"))
 		}
 
@@ -81,27 +82,27 @@ func (r *record) fields() (map[string]string, error) {
 	var reader dialect.Reader
 	fields := reader.Fields(string(text))
 	if reader.Err != nil {
-		return nil, unusable("data_fields")
+		return nil, invalidFieldError("data_fields")
 	}
 
-	day := func(text string) string { return strings.TrimSuffix(text, " 00:00:00") }
-	own := map[string]string{
+	trimMidnight := func(text string) string { return strings.TrimSuffix(text, " 00:00:00") }
+	standardFields := map[string]string{
 		dialect.FieldTitle:                r.Title,
 		dialect.FieldNumber:               r.Number,
 		"certificateIssuingAuthorityName": r.IssuerName,
-		"certificateIssuedDate":           day(r.Issued),
-		"certificateEffectiveDate":        day(r.From),
-		"certificateExpiringDate":         day(r.Until),
+		"certificateIssuedDate":           trimMidnight(r.IssueDate),
+		"certificateEffectiveDate":        trimMidnight(r.BeginDate),
+		"certificateExpiringDate":         trimMidnight(r.ExpiryDate),
 	}
-	maps.DeleteFunc(own, func(_, value string) bool { return value == "" })
-	maps.Copy(fields, own)
+	maps.DeleteFunc(standardFields, func(_, value string) bool { return value == "" })
+	maps.Copy(fields, standardFields)
 	return fields, nil
 }
 
-// numberTypes translates the library's types of a holder's number into those of GB/T 36903.
+// numberTypes translates the store's types of a holder's number into those of GB/T 36903.
 var numberTypes = map[string]string{"10": "111", "49": "001"}
 
-func (r *record) holders() (all []query.Holder, _ error) {
+func (r *record) parseHolders() (holders []query.Holder, _ error) {
 	split := func(text string) []string { return strings.Split(strings.ReplaceAll(text, "，", ","), ",") }
 	names := split(r.HolderNames)
 	types := split(r.HolderTypes)
@@ -111,22 +112,22 @@ func (r *record) holders() (all []query.Holder, _ error) {
 	}
 
 	if len(names) != len(numbers) || (len(types) != len(numbers) && len(types) != 1) {
-		return nil, unusable("holder_name, holder_identity_type, holder_identity_num")
+		return nil, invalidFieldError("holder_name, holder_identity_type, holder_identity_num")
 	}
 
 	for i := range numbers {
-		kind := strings.TrimSpace(types[min(i, len(types)-1)])
-		all = append(all, query.Holder{
+		numberType := strings.TrimSpace(types[min(i, len(types)-1)])
+		holders = append(holders, query.Holder{
 			Name:       strings.TrimSpace(names[i]),
 			Number:     strings.TrimSpace(numbers[i]),
-			NumberType: cmp.Or(numberTypes[kind], kind),
+			NumberType: cmp.Or(numberTypes[numberType], numberType),
 		})
 	}
 
-	return all, nil
+	return holders, nil
 }
 
-// status translates the library's status. The node applies the dates.
+// status translates the store's status. The node checks the validity dates itself.
 func (r *record) status() string {
 	switch r.Status {
 	case "ISSUED":

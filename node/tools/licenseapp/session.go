@@ -19,16 +19,17 @@ import (
 )
 
 const (
-	callWithin  = 5 * time.Second // the node waits for 6
-	idleTimeout = 15 * time.Second
-	maxResponse = 8 << 20 // bytes
-	// tokenLifetime is a guess. A token that ends earlier is renewed when the library refuses it.
+	callTimeout      = 5 * time.Second // the node waits for 6 seconds
+	idleTimeout      = 15 * time.Second
+	maxResponseBytes = 8 << 20
+	// tokenLifetime is a guess. A token that expires earlier is renewed when the store refuses it.
 	tokenLifetime = 20 * time.Minute
-	// loginPause follows a failed login, so that a wrong password does not lock the account.
-	loginPause = 10 * time.Second
+	// loginBackoff is the delay after a failed login, so that a wrong password does not lock the
+	// account.
+	loginBackoff = 10 * time.Second
 )
 
-// An envelope is any response of the library.
+// An envelope is the structure that all of the store's responses share.
 type envelope struct {
 	Ack    string `json:"ack_code"`
 	Errors []struct {
@@ -42,14 +43,15 @@ type envelope struct {
 	unauthorized bool // HTTP status 401
 }
 
-func unusable(member string) error {
-	return fmt.Errorf("%w: the library's %s is unusable", adapter.ErrBadResponse, member)
+func invalidFieldError(field string) error {
+	return fmt.Errorf("%w: the library's %s is unusable", adapter.ErrBadResponse, field)
 }
 
 func (e *envelope) succeeded() bool { return e.Ack == "SUCCESS" && len(e.Errors) == 0 }
 
-// mentions reports whether an error has one of the words, which are in lower case.
-func (e *envelope) mentions(words ...string) bool {
+// hasErrorContaining reports whether any error in the response contains one of the words, which
+// must be in lower case.
+func (e *envelope) hasErrorContaining(words ...string) bool {
 	for _, failure := range e.Errors {
 		text := strings.ToLower(fmt.Sprint(failure.Code, " ", failure.Message))
 		if slices.ContainsFunc(words, func(word string) bool { return strings.Contains(text, word) }) {
@@ -66,70 +68,72 @@ func (e *envelope) decode(data any) error {
 	}
 
 	if len(e.Data) > 0 && json.Unmarshal(e.Data, data) != nil {
-		return unusable("data")
+		return invalidFieldError("data")
 	}
 
 	return nil
 }
 
-// A session is the library's access token. Its fields belong to whoever has filled turn.
+// A session holds the store's access token. A goroutine must acquire the lock, by sending to it,
+// before it uses the other fields.
 type session struct {
-	turn   chan struct{}
-	token  string
-	failed error
-	until  time.Time // of the token, or of the failure
+	lock      chan struct{}
+	token     string
+	loginErr  error
+	expiresAt time.Time // when the token or the cached error expires
 }
 
-// token returns a token other than stale. One caller logs in for all.
-func (a *Adapter) token(ctx context.Context, stale string) (string, error) {
+// acquireToken returns a token other than staleToken. Concurrent callers share a single login.
+func (a *Adapter) acquireToken(ctx context.Context, staleToken string) (string, error) {
 	s := &a.session
 	select {
-	case s.turn <- struct{}{}:
-		defer func() { <-s.turn }()
+	case s.lock <- struct{}{}:
+		defer func() { <-s.lock }()
 	case <-ctx.Done():
 		return "", ctx.Err()
 	}
 
-	if time.Now().Before(s.until) && (s.failed != nil || s.token != stale) {
-		return s.token, s.failed
+	if time.Now().Before(s.expiresAt) && (s.loginErr != nil || s.token != staleToken) {
+		return s.token, s.loginErr
 	}
 
-	e, err := a.send(context.WithoutCancel(ctx), "security/login", nil, a.cfg.Login)
-	if err == nil && (!e.succeeded() || e.Token == "") {
+	resp, err := a.send(context.WithoutCancel(ctx), "security/login", nil, a.cfg.Login)
+	if err == nil && (!resp.succeeded() || resp.Token == "") {
 		err = errors.New("the library refused the login")
 	}
 
-	s.token = e.Token
-	s.failed = err
-	s.until = time.Now().Add(tokenLifetime)
+	s.token = resp.Token
+	s.loginErr = err
+	s.expiresAt = time.Now().Add(tokenLifetime)
 	if err != nil {
-		s.until = time.Now().Add(loginPause)
+		s.expiresAt = time.Now().Add(loginBackoff)
 	}
 
 	return s.token, err
 }
 
-// call repeats a request once if the library refuses the token, because it has then done nothing.
-func (a *Adapter) call(ctx context.Context, path string, query url.Values, body any) (e envelope, err error) {
+// call sends an authenticated request. It retries once if the store refuses the token, because the
+// request has then had no effect.
+func (a *Adapter) call(ctx context.Context, path string, query url.Values, body any) (resp envelope, err error) {
 	var token string
 	for range 2 {
-		if token, err = a.token(ctx, token); err != nil {
-			return e, err
+		if token, err = a.acquireToken(ctx, token); err != nil {
+			return resp, err
 		}
 
 		query.Set("access_token", token)
-		e, err = a.send(ctx, path, query, body)
-		if err != nil || (!e.unauthorized && !e.mentions("token", "令牌", "登录")) {
-			return e, err
+		resp, err = a.send(ctx, path, query, body)
+		if err != nil || (!resp.unauthorized && !resp.hasErrorContaining("token", "令牌", "登录")) {
+			return resp, err
 		}
 	}
 
-	return e, errors.New("the library refused a new token")
+	return resp, errors.New("the library refused a new token")
 }
 
-// send posts body, or gets if it is nil.
-func (a *Adapter) send(ctx context.Context, path string, query url.Values, body any) (e envelope, _ error) {
-	ctx, cancel := context.WithTimeout(ctx, callWithin)
+// send makes a POST request with body, or a GET request if body is nil.
+func (a *Adapter) send(ctx context.Context, path string, query url.Values, body any) (result envelope, _ error) {
+	ctx, cancel := context.WithTimeout(ctx, callTimeout)
 	defer cancel()
 
 	method := http.MethodGet
@@ -146,7 +150,7 @@ func (a *Adapter) send(ctx context.Context, path string, query url.Values, body 
 		bytes.NewReader(content),
 	)
 	if err != nil {
-		return e, err
+		return result, err
 	}
 
 	request.URL.RawQuery = query.Encode()
@@ -154,31 +158,31 @@ func (a *Adapter) send(ctx context.Context, path string, query url.Values, body 
 	response, err := a.transport.RoundTrip(request)
 	if err == nil {
 		defer response.Body.Close()
-		content, err = io.ReadAll(io.LimitReader(response.Body, maxResponse))
+		content, err = io.ReadAll(io.LimitReader(response.Body, maxResponseBytes))
 	}
 
-	switch _, network := errors.AsType[net.Error](err); {
-	case network:
-		return e, err
-	case err != nil: // it may quote the response
-		return e, errors.New("the library's certificate or response is unusable")
+	switch _, isNetworkErr := errors.AsType[net.Error](err); {
+	case isNetworkErr:
+		return result, err
+	case err != nil: // err may quote the response
+		return result, errors.New("the library's certificate or response is unusable")
 	case response.StatusCode == http.StatusUnauthorized:
 		return envelope{unauthorized: true}, nil
 	case response.StatusCode >= 500 || response.StatusCode == http.StatusTooManyRequests:
-		return e, fmt.Errorf("HTTP status %d", response.StatusCode)
+		return result, fmt.Errorf("HTTP status %d", response.StatusCode)
 	}
 
 	reader := dialect.Reader{Charset: dialect.CharsetOf(response.Header)}
 	switch text := reader.Decode(content); {
 	case reader.Err != nil: // encoding/json would replace the bytes
-		return e, unusable("charset")
-	case json.Unmarshal([]byte(text), &e) != nil || e.Ack == "":
-		return envelope{}, unusable("ack_code")
+		return result, invalidFieldError("charset")
+	case json.Unmarshal([]byte(text), &result) != nil || result.Ack == "":
+		return envelope{}, invalidFieldError("ack_code")
 	}
 
-	for i := range e.Errors { // a message may quote the code, whose sender must not choose what the error means
-		e.Errors[i].Message = strings.ReplaceAll(e.Errors[i].Message, query.Get("auth_code"), "")
+	for i := range result.Errors { // A message may quote the code, and whoever sent the code must not be able to influence how the error is interpreted.
+		result.Errors[i].Message = strings.ReplaceAll(result.Errors[i].Message, query.Get("auth_code"), "")
 	}
 
-	return e, nil
+	return result, nil
 }
