@@ -15,40 +15,40 @@ import (
 	"github.com/hutong-project/hutong/node/base/i18n"
 )
 
-type text struct{ key, place string }
+type message struct{ key, location string }
 
 var (
-	// forDevelopers matches directories and files that no operator reads.
-	forDevelopers = regexp.MustCompile(
+	// developerPathPattern matches directories and files that no operator reads.
+	developerPathPattern = regexp.MustCompile(
 		`(^|/)(testdata|\w+test|testbed|missing|costly|freeports|i18n|boltdb|pdfdraw|zstd)$|_test\.go$|/(openapi|metrics|draw/svg|fonts/subset)\.go$`,
 	)
-	// forMachines matches functions whose arguments are not shown to people.
-	forMachines = regexp.MustCompile(
+	// machineFuncPattern matches functions whose arguments are not shown to people.
+	machineFuncPattern = regexp.MustCompile(
 		`^(panic|regexp\.\w+|prometheus\.\w+|(strings|bytes)\.(Has|Cut|Trim|Contains|Index)\w*|\[\]byte|.*\.Header(\(\))?\.\w+)$`,
 	)
-	bilingual = regexp.MustCompile(`^(define|warn|\w+\.finding)$`) // they take both languages
-	logs      = regexp.MustCompile(`(?i)log(ger)?(\(\))?\.(Debug|Info|Warn|Error|Log)(Context)?$`)
-	prints    = regexp.MustCompile(
+	bilingualFuncPattern = regexp.MustCompile(`^(define|warn|\w+\.finding)$`) // these functions take both languages
+	logFuncPattern       = regexp.MustCompile(`(?i)log(ger)?(\(\))?\.(Debug|Info|Warn|Error|Log)(Context)?$`)
+	printFuncPattern     = regexp.MustCompile(
 		`^(fmt\.(Errorf|Fprint\w*)|(errors|phrase)\.New|i18n\.Sentence|(cli\.)?Emitf|.*\.(Printf|Header|Field))$`,
 	)
-	flags = regexp.MustCompile(`(Flags\(\)|^flags)\.\w+$|[a-z]Flag$`)
+	flagFuncPattern = regexp.MustCompile(`(Flags\(\)|^flags)\.\w+$|[a-z]Flag$`)
 
-	verbs    = regexp.MustCompile(`%[-+#0-9.\[\]]*[a-zA-Z]`)
-	word     = regexp.MustCompile(`(^|[ (])([A-Za-z][a-z']+|[A-Z]{5,}:)($|[ ,:;)]|\.$)`)
-	notProse = regexp.MustCompile(
+	formatVerbPattern = regexp.MustCompile(`%[-+#0-9.\[\]]*[a-zA-Z]`)
+	wordPattern       = regexp.MustCompile(`(^|[ (])([A-Za-z][a-z']+|[A-Z]{5,}:)($|[ ,:;)]|\.$)`)
+	nonProsePattern   = regexp.MustCompile(
 		`^[<{#]|^hutong [a-z -]+( CODE)? --|^hutong(:|( [a-z]+){0,2})$|^[a-z]+ --dir DIR|="|^(GET|POST|PUT|DELETE) /\S*$`,
 	)
-	chinese = regexp.MustCompile(`^[^A-Za-z]*\p{Han}`)
+	chinesePattern = regexp.MustCompile(`^[^A-Za-z]*\p{Han}`)
 )
 
-// extract returns the English texts in the Go files under dirs. A text is a string with a word and
-// a space, or a single word that is printed or logged directly. Texts that stand next to their
-// Chinese are left out.
-func extract(root fs.FS, dirs []string) ([]text, error) {
-	x := extractor{files: token.NewFileSet()}
+// extractMessages returns the English messages in the Go files under dirs. A message is a string
+// that contains a word and a space, or a single word that is printed or logged directly. Messages
+// that appear next to their Chinese translation are omitted.
+func extractMessages(root fs.FS, dirs []string) ([]message, error) {
+	x := extractor{fileSet: token.NewFileSet()}
 	for _, dir := range dirs {
 		err := fs.WalkDir(root, dir, func(path string, d fs.DirEntry, err error) error {
-			skip := forDevelopers.MatchString(path)
+			skip := developerPathPattern.MatchString(path)
 			switch {
 			case err == nil && skip && d.IsDir():
 				return fs.SkipDir
@@ -61,7 +61,7 @@ func extract(root fs.FS, dirs []string) ([]text, error) {
 				return err
 			}
 
-			file, err := parser.ParseFile(x.files, path, source, parser.SkipObjectResolution)
+			file, err := parser.ParseFile(x.fileSet, path, source, parser.SkipObjectResolution)
 			if err == nil {
 				ast.Inspect(file, x.visit)
 			}
@@ -73,12 +73,12 @@ func extract(root fs.FS, dirs []string) ([]text, error) {
 		}
 	}
 
-	return x.texts, nil
+	return x.messages, nil
 }
 
 type extractor struct {
-	files *token.FileSet
-	texts []text
+	fileSet  *token.FileSet
+	messages []message
 }
 
 func (x *extractor) visit(n ast.Node) bool {
@@ -92,88 +92,90 @@ func (x *extractor) visit(n ast.Node) bool {
 		return !slices.ContainsFunc(n.Elts, isChinese)
 	case *ast.AssignStmt:
 		if field, ok := n.Lhs[0].(*ast.SelectorExpr); ok && field.Sel.Name == "Long" {
-			x.add(n, i18n.Paragraphs(x.format(n.Rhs[0])), false, "")
+			x.addMessages(n, i18n.Paragraphs(x.toFormatString(n.Rhs[0])), false, "")
 			return false
 		}
 	case *ast.CallExpr:
-		x.call(n)
+		x.visitCall(n)
 		return false
 	case *ast.BinaryExpr:
 		if n.Op != token.ADD {
 			return true
 		}
 
-		x.add(n, strings.Split(x.format(n), "\n"), false, "")
+		x.addMessages(n, strings.Split(x.toFormatString(n), "\n"), false, "")
 		return false
 	case *ast.BasicLit:
-		x.add(n, strings.Split(x.format(n), "\n"), false, "")
+		x.addMessages(n, strings.Split(x.toFormatString(n), "\n"), false, "")
 	}
 
 	return true
 }
 
-func (x *extractor) call(c *ast.CallExpr) {
-	name := types.ExprString(c.Fun)
-	args := c.Args
-	ast.Inspect(c.Fun, x.visit)
+func (x *extractor) visitCall(call *ast.CallExpr) {
+	name := types.ExprString(call.Fun)
+	args := call.Args
+	ast.Inspect(call.Fun, x.visit)
 	switch {
-	case len(args) == 0 || forMachines.MatchString(name):
+	case len(args) == 0 || machineFuncPattern.MatchString(name):
 		return
-	case name == "Command" || name == "cli.Command": // starts with the syntax
+	case name == "Command" || name == "cli.Command": // the first argument is the command's syntax
 		args = args[1:]
-	case logs.MatchString(name):
-		x.add(c, []string{x.format(args[0])}, true, " (log)")
+	case logFuncPattern.MatchString(name):
+		x.addMessages(call, []string{x.toFormatString(args[0])}, true, " (log)")
 		args = args[1:]
 	}
 
-	if slices.ContainsFunc(args, isMetric) || bilingual.MatchString(name) {
+	if slices.ContainsFunc(args, isMetric) || bilingualFuncPattern.MatchString(name) {
 		return
 	}
 
-	if flags.MatchString(name) { // help is looked up whole, so TestHelpInChinese checks a text that is put together
+	if flagFuncPattern.MatchString(name) { // Help is looked up as a whole, so concatenated texts are left to TestHelpInChinese.
 		args = slices.DeleteFunc(slices.Clone(args), func(arg ast.Expr) bool {
-			_, sum := arg.(*ast.BinaryExpr)
-			return sum
+			_, isConcat := arg.(*ast.BinaryExpr)
+			return isConcat
 		})
 	}
 
-	direct := prints.MatchString(name)
+	isPrinted := printFuncPattern.MatchString(name)
 	for _, arg := range args {
-		x.add(arg, strings.Split(x.format(arg), "\n"), direct, "")
+		x.addMessages(arg, strings.Split(x.toFormatString(arg), "\n"), isPrinted, "")
 	}
 }
 
-// format returns a concatenation as a format string, and visits the operands that are not literals.
-func (x *extractor) format(e ast.Expr) string {
-	if sum, ok := e.(*ast.BinaryExpr); ok && sum.Op == token.ADD {
-		return x.format(sum.X) + x.format(sum.Y)
+// toFormatString returns a concatenation as a format string, and visits the operands that are not
+// literals.
+func (x *extractor) toFormatString(e ast.Expr) string {
+	if concat, ok := e.(*ast.BinaryExpr); ok && concat.Op == token.ADD {
+		return x.toFormatString(concat.X) + x.toFormatString(concat.Y)
 	}
 
 	if _, ok := e.(*ast.BasicLit); ok {
-		return literal(e)
+		return literalValue(e)
 	}
 
 	ast.Inspect(e, x.visit)
 	return "%s"
 }
 
-func (x *extractor) add(n ast.Node, parts []string, direct bool, note string) {
+func (x *extractor) addMessages(n ast.Node, parts []string, isPrinted bool, note string) {
 	for _, part := range parts {
 		key := i18n.Key(part)
-		if !direct && !strings.Contains(key, " ") {
+		if !isPrinted && !strings.Contains(key, " ") {
 			continue
 		}
 
-		bare := verbs.ReplaceAllString(key, " ")
-		if word.MatchString(bare) && !notProse.MatchString(key) && !chinese.MatchString(bare) {
-			at := x.files.Position(n.Pos())
-			x.texts = append(x.texts, text{key, fmt.Sprintf("%s:%d%s", at.Filename, at.Line, note)})
+		plainText := formatVerbPattern.ReplaceAllString(key, " ")
+		if wordPattern.MatchString(plainText) && !nonProsePattern.MatchString(key) && !chinesePattern.MatchString(plainText) {
+			pos := x.fileSet.Position(n.Pos())
+			x.messages = append(x.messages, message{key, fmt.Sprintf("%s:%d%s", pos.Filename, pos.Line, note)})
 		}
 	}
 }
 
-// literal returns the value of a string literal or of a field that is one, or else "".
-func literal(e ast.Expr) (value string) {
+// literalValue returns the value of a string literal, or of a field that is set to a string
+// literal. Otherwise it returns "".
+func literalValue(e ast.Expr) (value string) {
 	if field, ok := e.(*ast.KeyValueExpr); ok {
 		e = field.Value
 	}
@@ -185,6 +187,6 @@ func literal(e ast.Expr) (value string) {
 	return value
 }
 
-func isChinese(e ast.Expr) bool { return chinese.MatchString(literal(e)) }
+func isChinese(e ast.Expr) bool { return chinesePattern.MatchString(literalValue(e)) }
 
-func isMetric(e ast.Expr) bool { return strings.HasPrefix(literal(e), "hutong_") }
+func isMetric(e ast.Expr) bool { return strings.HasPrefix(literalValue(e), "hutong_") }

@@ -16,8 +16,8 @@ import (
 	"github.com/hutong-project/hutong/node/base/i18n"
 )
 
-// program lists the directories whose texts need Chinese.
-var program = []string{
+// defaultDirs lists the directories whose texts need a Chinese translation.
+var defaultDirs = []string{
 	"cmd/hutong", "cmd/internal/cli", "cmd/internal/admin", "cmd/internal/profile", "node", "consensus",
 	"federation", "trust",
 }
@@ -25,24 +25,25 @@ var program = []string{
 func main() {
 	dirs := os.Args[1:]
 	if len(dirs) == 0 {
-		dirs = program
+		dirs = defaultDirs
 	}
 
-	texts, err := missing(os.DirFS("."), dirs)
+	messages, err := findUntranslated(os.DirFS("."), dirs)
 	if err != nil {
 		log.Fatal(err)
 	}
 
-	for _, t := range texts {
-		fmt.Printf("# %s\nen %s\n\n", t.place, t.key)
+	for _, msg := range messages {
+		fmt.Printf("# %s\nen %s\n\n", msg.location, msg.key)
 	}
 
-	os.Exit(min(len(texts), 1))
+	os.Exit(min(len(messages), 1))
 }
 
-// missing returns the texts under dirs that have no entry, each once.
-func missing(root fs.FS, dirs []string) (lacking []text, err error) {
-	known := map[string]bool{}
+// findUntranslated returns the messages under dirs that have no catalogue entry, without
+// duplicates.
+func findUntranslated(root fs.FS, dirs []string) (untranslated []message, err error) {
+	knownKeys := map[string]bool{}
 	names, _ := fs.Glob(root, "node/base/i18n/zh/*.txt") // fails only for a malformed pattern
 	for _, name := range names {
 		content, err := fs.ReadFile(root, name)
@@ -52,18 +53,18 @@ func missing(root fs.FS, dirs []string) (lacking []text, err error) {
 
 		for line := range strings.Lines(string(content)) {
 			if en, ok := strings.CutPrefix(line, "en "); ok {
-				known[i18n.Key(en)] = true
+				knownKeys[i18n.Key(en)] = true
 			}
 		}
 	}
 
-	texts, err := extract(root, dirs)
-	for _, t := range texts {
-		if !known[t.key] {
-			lacking = append(lacking, t)
-			known[t.key] = true
+	messages, err := extractMessages(root, dirs)
+	for _, msg := range messages {
+		if !knownKeys[msg.key] {
+			untranslated = append(untranslated, msg)
+			knownKeys[msg.key] = true
 		}
 	}
 
-	return lacking, err
+	return untranslated, err
 }

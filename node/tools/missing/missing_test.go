@@ -8,18 +8,18 @@ import (
 )
 
 func TestEveryTextHasChinese(t *testing.T) {
-	texts, err := missing(os.DirFS("../../.."), program)
+	texts, err := findUntranslated(os.DirFS("../../.."), defaultDirs)
 	if err != nil {
 		t.Fatal(err)
 	}
 
 	for _, text := range texts {
-		t.Errorf("%s: node/base/i18n/zh lacks\nen %s", text.place, text.key)
+		t.Errorf("%s: node/base/i18n/zh lacks\nen %s", text.location, text.key)
 	}
 }
 
 func TestMissing(t *testing.T) {
-	texts, err := missing(fstest.MapFS{
+	texts, err := findUntranslated(fstest.MapFS{
 		"node/base/i18n/zh/a.txt": {Data: []byte("en no leader\nzh 没有领导节点\n")},
 		"node/a.go": {Data: []byte(`package a
 func f() {
