@@ -47,12 +47,12 @@ func (w *world) importRow(d draft) {
 	switch isSelected := len(changes) > 0; {
 	case err != nil || row.Preview.Fault != "":
 		w.outcomes.add("operations", "row of an import", "interrupted")
-	case isSelected && row.StatesValid() && answer == model.Invalid:
+	case isSelected && row.HasStatusValid() && answer == model.Invalid:
 		w.failf("an import would reinstate %s", d.licence)
 	case isSelected:
 		w.outcomes.add("operations", "row of an import", "sent")
 		w.submit(&d)
-	case !row.StatesValid() && answer == model.Valid:
+	case !row.HasStatusValid() && answer == model.Valid:
 		w.failf("an import skips its row, and leaves %s valid", d.licence)
 	default:
 		w.outcomes.add("operations", "row of an import", "skipped")

@@ -18,7 +18,7 @@ import (
 	"github.com/hutong-project/hutong/trust/status/statuslog"
 )
 
-// maxPreviewEvents is the number of events at which a request for previews is full.
+// maxPreviewEvents is the number of events after which no more rows are added to a preview request.
 const maxPreviewEvents = 1000
 
 // A Row is one row of a spreadsheet of statuses.
@@ -33,8 +33,8 @@ type Row struct {
 // A Planner compares rows with an authority's status log.
 type Planner struct {
 	Node      *client.Client
-	Token     string                              // of the authority
-	Authority string                              // its code
+	Token     string                              // the authority's token
+	Authority string                              // the authority's code
 	Doubts    map[string]api.Change               // the result of ReadDoubts; if it is nil, no doubt is settled
 	Progress  func(checkedRows, totalRows uint64) // may be nil
 }
@@ -51,13 +51,13 @@ func (p *Planner) Plan(ctx context.Context, rows []*Row) (changes []*Row, logged
 
 // previewRows sets the preview and the subject of each row that has no error.
 func (p *Planner) previewRows(ctx context.Context, rows []*Row) error {
-	pending := slices.DeleteFunc(slices.Clone(rows), func(r *Row) bool { return r.Err != nil })
-	for len(pending) > 0 {
+	pendingRows := slices.DeleteFunc(slices.Clone(rows), func(r *Row) bool { return r.Err != nil })
+	for len(pendingRows) > 0 {
 		// The node counts an event for each version of an identifier.
 		request := api.Events{Authority: p.Authority}
-		for i, size := 0, 0; i < len(pending) && size < maxPreviewEvents; i++ {
-			request.Events = append(request.Events, pending[i].request())
-			size += max(statement.Version(pending[i].Identifier), 1)
+		for i, size := 0, 0; i < len(pendingRows) && size < maxPreviewEvents; i++ {
+			request.Events = append(request.Events, pendingRows[i].toAPIEvent())
+			size += max(statement.Version(pendingRows[i].Identifier), 1)
 		}
 
 		previews, err := client.WhileBusy(ctx, func() ([]api.EventPreview, error) {
@@ -72,25 +72,25 @@ func (p *Planner) previewRows(ctx context.Context, rows []*Row) error {
 		}
 
 		for i, preview := range previews {
-			pending[i].Preview = preview
-			pending[i].Event.Subject = preview.Subject
+			pendingRows[i].Preview = preview
+			pendingRows[i].Event.Subject = preview.Subject
 			if preview.Fault != "" {
-				pending[i].Err = errors.New(preview.Fault)
+				pendingRows[i].Err = errors.New(preview.Fault)
 			}
 		}
 
-		pending = pending[len(previews):]
+		pendingRows = pendingRows[len(previews):]
 		if p.Progress != nil {
-			p.Progress(uint64(len(rows)-len(pending)), uint64(len(rows)))
+			p.Progress(uint64(len(rows)-len(pendingRows)), uint64(len(rows)))
 		}
 	}
 
 	return nil
 }
 
-// selectChanges is Plan for rows that have their previews.
+// selectChanges does the rest of Plan's work once the rows have been previewed.
 func (p *Planner) selectChanges(ctx context.Context, rows []*Row) (changes []*Row, loggedCount int, _ error) {
-	selected := map[string]*Row{}
+	selectedByKey := map[string]*Row{}
 	for _, row := range rows {
 		if row.Err != nil {
 			continue
@@ -103,18 +103,18 @@ func (p *Planner) selectChanges(ctx context.Context, rows []*Row) (changes []*Ro
 			return nil, 0, err
 		}
 
-		earlier := selected[key]
-		rowErr := row.check(doubt, inDoubt)
+		earlierRow := selectedByKey[key]
+		rowErr := row.validate(doubt, inDoubt)
 		switch {
 		case isLogged && !inDoubt:
 			loggedCount++
 		case rowErr != nil:
 			row.Err = rowErr
-		case earlier == nil:
-			selected[key] = row
+		case earlierRow == nil:
+			selectedByKey[key] = row
 			changes = append(changes, row)
-		case !reflect.DeepEqual(earlier.Event, row.Event):
-			row.Err = fmt.Errorf("row %d is about the same licence; import this row separately", earlier.Number)
+		case !reflect.DeepEqual(earlierRow.Event, row.Event):
+			row.Err = fmt.Errorf("row %d is about the same licence; import this row separately", earlierRow.Number)
 		}
 	}
 
@@ -129,7 +129,7 @@ func (p *Planner) isLogged(ctx context.Context, row *Row) (bool, error) {
 	}
 
 	if row.Event.Successor == nil {
-		return row.Preview.Logged || !row.StatesValid(), nil
+		return row.Preview.Logged || !row.HasStatusValid(), nil
 	}
 
 	history, err := client.WhileBusy(ctx, func() (api.History, error) {
@@ -149,34 +149,34 @@ var errNotInDoubt = errors.New(
 	"the subject is not in doubt, so its status stays as it is; if the spreadsheet came from another province's node, specify --doubts-node",
 )
 
-// check returns why a previewed row must not be sent, or nil.
-func (r *Row) check(doubt api.Change, inDoubt bool) error {
-	// The list of doubts may lag behind the log, so the preview has the last word.
-	previous := r.Preview.Previous
-	isAdverseNow := previous != 0 && previous != statuslog.StatusValid && previous != statuslog.StatusInDoubt
-	needsDoubt := r.StatesValid() || r.Event.Kind != statuslog.KindCredential
+// validate returns an error if a previewed row must not be sent.
+func (r *Row) validate(doubt api.Change, inDoubt bool) error {
+	// The list of doubts may lag behind the log, so the preview takes precedence.
+	previousStatus := r.Preview.Previous
+	isAdverseNow := previousStatus != 0 && previousStatus != statuslog.StatusValid && previousStatus != statuslog.StatusInDoubt
+	needsDoubt := r.HasStatusValid() || r.Event.Kind != statuslog.KindCredential
 	isDateInDoubt := !doubt.InDoubtAfter.IsZero()
 	switch {
-	case (needsDoubt && !inDoubt) || (r.StatesValid() && isAdverseNow):
+	case (needsDoubt && !inDoubt) || (r.HasStatusValid() && isAdverseNow):
 		return errNotInDoubt
-	case r.StatesValid() && isDateInDoubt && r.Event.Expires.IsZero():
+	case r.HasStatusValid() && isDateInDoubt && r.Event.Expires.IsZero():
 		return statement.ErrNoExpiry
-	case r.StatesValid() && !isDateInDoubt && !r.Event.Expires.IsZero():
+	case r.HasStatusValid() && !isDateInDoubt && !r.Event.Expires.IsZero():
 		return ErrChangesExpiry
 	case r.Preview.Status != r.Event.Status:
 		return fmt.Errorf("the row would have no effect, because the status stays %s", r.Preview.Status)
-	case r.Preview.Logged && !r.Event.Effective.IsZero() && previous == statuslog.StatusValid && !inDoubt:
+	case r.Preview.Logged && !r.Event.Effective.IsZero() && previousStatus == statuslog.StatusValid && !inDoubt:
 		return errors.New("this change was sent before, and has been lifted since; to repeat it, leave effective empty")
 	}
 
 	return nil
 }
 
-// StatesValid reports whether the row states the status valid.
-func (r *Row) StatesValid() bool { return r.Event.Status == statuslog.StatusValid }
+// HasStatusValid reports whether the row's status is valid.
+func (r *Row) HasStatusValid() bool { return r.Event.Status == statuslog.StatusValid }
 
-// request returns the row as an event for the node's preview.
-func (r *Row) request() api.Event {
+// toAPIEvent returns the row as an event for the node's preview.
+func (r *Row) toAPIEvent() api.Event {
 	e := api.EventFromLog(&r.Event)
 	if r.Identifier != "" {
 		e.Subject = nil

@@ -27,7 +27,7 @@ func TestValidRowInDoubt(t *testing.T) {
 				Event:   statuslog.Event{Kind: statuslog.KindCredential, Status: statuslog.StatusValid},
 				Preview: api.EventPreview{Previous: c.previous, Status: statuslog.StatusValid},
 			}
-			if err := row.check(c.doubt, true); !errors.Is(err, c.want) {
+			if err := row.validate(c.doubt, true); !errors.Is(err, c.want) {
 				t.Errorf("check() = %v, want %v", err, c.want)
 			}
 		})

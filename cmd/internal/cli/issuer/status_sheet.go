@@ -78,7 +78,7 @@ func (r *statusRow) parse(record sheet.Row) (err error) {
 		)
 	}
 
-	if r.StatesValid() && !r.bySubject {
+	if r.HasStatusValid() && !r.bySubject {
 		return statement.ErrReinstatesInBulk
 	}
 
@@ -136,7 +136,7 @@ func (r *statusRow) parseDates(record sheet.Row) (err error) {
 		return nil
 	}
 
-	if !r.StatesValid() {
+	if !r.HasStatusValid() {
 		return statusimport.ErrChangesExpiry
 	}
 

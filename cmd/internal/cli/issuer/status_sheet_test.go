@@ -41,7 +41,7 @@ func FuzzReadStatusSheet(f *testing.F) {
 	f.Fuzz(func(t *testing.T, data []byte) {
 		rows, _ := readStatusSheet(data)
 		for _, row := range rows {
-			if row.Err == nil && row.StatesValid() && row.Identifier != "" {
+			if row.Err == nil && row.HasStatusValid() && row.Identifier != "" {
 				t.Errorf("row %d of %q reinstates an identifier", row.Number, data)
 			}
 		}
