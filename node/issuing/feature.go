@@ -34,7 +34,7 @@ type Federation interface {
 // FeatureConfig names the other features that issuing uses. A mirror has none of them.
 type FeatureConfig struct {
 	Federation Federation
-	Records    verify.Records // nil if records are off
+	Records    verify.UsageRecorder // nil if records are off
 	Verifier   *verify.Handler
 }
 

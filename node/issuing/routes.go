@@ -27,12 +27,12 @@ import (
 // Config holds the dependencies of a Handler.
 type Config struct {
 	StatusLog     StatusLog
-	Publication   PublicationWaiter  // if nil, no batch is ever confirmed as published
-	Proposals     ProposalStore      // nil disables the proposal routes
-	Confirmations ConfirmationSource // nil disables the progress route
-	Heartbeats    HeartbeatRecorder  // nil disables the issuer heartbeat route
-	Records       verify.Records     // may be nil
-	Verifier      *verify.Handler    // for histories and drafts
+	Publication   PublicationWaiter    // if nil, no batch is ever confirmed as published
+	Proposals     ProposalStore        // nil disables the proposal routes
+	Confirmations ConfirmationSource   // nil disables the progress route
+	Heartbeats    HeartbeatRecorder    // nil disables the issuer heartbeat route
+	Records       verify.UsageRecorder // may be nil
+	Verifier      *verify.Handler      // for histories and drafts
 }
 
 // A Handler appends the status events of authorities to the log, and looks them up.

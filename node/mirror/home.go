@@ -26,7 +26,7 @@ func (m *Mirror) homeFeature() feature.Feature {
 
 			if recorder = m.openRecords(linkCfg); recorder != nil {
 				linkCfg.Records = recorder
-				m.verifyConfig.Records = recorder
+				m.verifyConfig.UsageRecorder = recorder
 				h.Metrics.MustRegister(recorder)
 			}
 

@@ -12,7 +12,7 @@ func BenchmarkJudged(b *testing.B) {
 	k := &Manager{metrics: newMetrics(), pendingRecords: make([]wire.UsageRecord, 0, maxPending)}
 	v := judged(sh, one, verdict.Valid)
 	for b.Loop() {
-		k.Judged(v, "")
+		k.RecordVerdict(v, "")
 		if len(k.pendingRecords) == maxPending {
 			k.pendingRecords = k.pendingRecords[:0]
 		}

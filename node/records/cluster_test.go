@@ -173,7 +173,7 @@ func TestQueryAsksAllMembers(t *testing.T) {
 		b := c.at("b")
 		a.receive(told(zj, one, 1, then))
 		c.at("c").receive(told(zj, one, 1, then)) // its sender had no response
-		b.Judged(judged(sh, one, verdict.Valid), "")
+		b.RecordVerdict(judged(sh, one, verdict.Valid), "")
 		later(time.Minute)
 		wantAll(t, b.find(one), 2)
 		if len(b.ask(sh, one, 9)) != 1 {
@@ -207,7 +207,7 @@ func TestLostDisk(t *testing.T) {
 		later(time.Hour)
 		now := present()
 		c.at("a").receive(told(zj, one, 1, now-9*aDay))
-		c.at("a").Judged(judged(zj, two, verdict.Valid), "")
+		c.at("a").RecordVerdict(judged(zj, two, verdict.Valid), "")
 		c.wipe("a")
 		c.start("a")
 		for range 2 { // at once, and when the gap is written
@@ -255,7 +255,7 @@ func TestRemovalSaysWhatItLoses(t *testing.T) {
 		c.join("d")
 		later(time.Minute)
 
-		c.at("b").Judged(judged(zj, two, verdict.Valid), "")
+		c.at("b").RecordVerdict(judged(zj, two, verdict.Valid), "")
 		wantHoldsRecords(t, c.remove("a", "b", false), "another province")
 		to.fail(nil)
 		trusttest.Must(0, c.remove("a", "b", false))
@@ -263,7 +263,7 @@ func TestRemovalSaysWhatItLoses(t *testing.T) {
 		wantAll(t, c.at("a").find(one), 0)
 
 		then := present()
-		c.at("c").Judged(judged(sh, one, verdict.Valid), "")
+		c.at("c").RecordVerdict(judged(sh, one, verdict.Valid), "")
 		for _, by := range []string{"a", "c"} {
 			wantHoldsRecords(t, c.remove(by, "c", false), "move them to PostgreSQL")
 			if c.at("c").IsLeaving() {
@@ -389,7 +389,7 @@ func TestOutgoingIsBounded(t *testing.T) {
 		then := present()
 		abroad.run(to)
 		for range 500 {
-			abroad.Judged(judged(sh, one, verdict.Valid), "")
+			abroad.RecordVerdict(judged(sh, one, verdict.Valid), "")
 		}
 
 		later(3 * cleanupInterval)

@@ -27,7 +27,7 @@ func TestCrash(t *testing.T) {
 		fs := vfs.NewCrashableMem()
 		d := open(t, sh, func(cfg *Config) { cfg.FS = fs })
 		d.run(&provinces{})
-		d.Judged(judged(sh, one, verdict.Valid), "")
+		d.RecordVerdict(judged(sh, one, verdict.Valid), "")
 		later(2 * flushInterval)
 		kept, err := d.Receive(t.Context(), []wire.UsageRecord{told(zj, one, 9, trust.TimeOf(time.Now()))})
 		if kept != 1 || err != nil {
@@ -57,7 +57,7 @@ func TestFailingDisk(t *testing.T) {
 	d := open(t, sh, func(cfg *Config) { cfg.FS = fs })
 	failing.Store(true)
 	for range 3 {
-		d.Judged(judged(sh, one, verdict.Valid), "")
+		d.RecordVerdict(judged(sh, one, verdict.Valid), "")
 		d.flush(false)
 	}
 
@@ -146,7 +146,7 @@ func TestMoreThanTheDiskTakes(t *testing.T) {
 		d := open(t, sh, asIs)
 		v := judged(sh, one, verdict.Valid)
 		for range maxPending + 5 {
-			d.Judged(v, "")
+			d.RecordVerdict(v, "")
 		}
 
 		if got := len(d.pendingRecords); got != maxPending {

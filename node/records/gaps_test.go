@@ -22,7 +22,7 @@ func TestSenderKeepsLessThanTheHome(t *testing.T) {
 		to := &provinces{at: map[trust.Province]*testManager{sh: home}, err: errors.New("out of reach")}
 		then := present()
 		abroad.run(to)
-		abroad.Judged(judged(sh, one, verdict.Valid), "")
+		abroad.RecordVerdict(judged(sh, one, verdict.Valid), "")
 		later(3 * cleanupInterval)
 		to.fail(nil)
 		later(time.Minute)

@@ -53,7 +53,7 @@ func TestMirrorRecordReachesHolderOnce(t *testing.T) {
 		mirror := open(t, "", listed)
 		node.run(&provinces{at: map[trust.Province]*testManager{sh: home}})
 		mirror.run(&lossyLink{node, 100})
-		mirror.Judged(judged(sh, subject, verdict.Invalid), welfare)
+		mirror.RecordVerdict(judged(sh, subject, verdict.Invalid), welfare)
 		later(35 * time.Second)
 		if seconds, lost := mirror.Backlog(); seconds != 35 || lost != 0 {
 			t.Errorf("Backlog() = %d s, %d lost, want 35, 0", seconds, lost)

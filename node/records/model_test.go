@@ -121,7 +121,7 @@ func (h *history) traffic(calm bool) {
 			continue
 		case kind == 0 || c.own == zj:
 			u.VerifierProvince = c.own
-			d.Judged(judged(sh, one, verdict.Valid), u.Requester)
+			d.RecordVerdict(judged(sh, one, verdict.Valid), u.Requester)
 		case kind == 1:
 			_, err = d.StoreQuery([]wire.UsageRecord{u})
 		default:

@@ -140,7 +140,7 @@ var forPostgreSQL = map[string]func(*testing.T, suite){
 		repeated := told(zj, one, 1, present())
 		for _, id := range []string{"a", "b", "c"} {
 			c.join(id + "2")
-			c.at(id).Judged(judged(sh, one, verdict.Valid), "")
+			c.at(id).RecordVerdict(judged(sh, one, verdict.Valid), "")
 			c.at(id).receive(repeated)
 
 			// each call waits two seconds for the database
@@ -165,7 +165,7 @@ var forPostgreSQL = map[string]func(*testing.T, suite){
 			t.Errorf("the answer is %+v, want the spooled record, and the database missing", a)
 		}
 
-		s.Judged(judged(sh, one, verdict.Valid), "")
+		s.RecordVerdict(judged(sh, one, verdict.Valid), "")
 		closed := make(chan error, 1)
 		go func() { closed <- s.Close() }()
 		select {

@@ -22,12 +22,12 @@ func TestAVerdictLeavesARecord(t *testing.T) {
 	bubble(t, func(t *testing.T) {
 		d := open(t, sh, asIs)
 		d.run(&provinces{})
-		d.Judged(judged(sh, one, verdict.Invalid), welfare)
-		d.Judged(judged(sh, two, verdict.Valid), "")
-		d.Judged(&verdict.Verdict{Result: verdict.Invalid, Subject: one}, "") // no proven issuer
+		d.RecordVerdict(judged(sh, one, verdict.Invalid), welfare)
+		d.RecordVerdict(judged(sh, two, verdict.Valid), "")
+		d.RecordVerdict(&verdict.Verdict{Result: verdict.Invalid, Subject: one}, "") // no proven issuer
 
 		// it has no subject
-		d.Judged(&verdict.Verdict{Result: verdict.Valid, Issuer: &verdict.Issuer{Province: sh}}, "")
+		d.RecordVerdict(&verdict.Verdict{Result: verdict.Valid, Issuer: &verdict.Issuer{Province: sh}}, "")
 		now := trust.TimeOf(time.Now())
 		later(2 * flushInterval)
 
@@ -69,7 +69,7 @@ func TestStoppingLosesNothing(t *testing.T) {
 	bubble(t, func(t *testing.T) {
 		d := open(t, sh, asIs)
 		d.run(&provinces{})
-		d.Judged(judged(sh, one, verdict.Valid), "")
+		d.RecordVerdict(judged(sh, one, verdict.Valid), "")
 		d.close()
 		if _, err := d.Receive(t.Context(), []wire.UsageRecord{told(zj, one, 1, d.Since()+1)}); !errors.Is(err, errClosed) {
 			t.Errorf("Take after Close = %v, want %v", err, errClosed)
@@ -90,7 +90,7 @@ func TestDelivery(t *testing.T) {
 		abroad.run(to)
 		const many = wire.MaxUsageRecords + 10
 		for range many {
-			abroad.Judged(judged(sh, one, verdict.Valid), welfare)
+			abroad.RecordVerdict(judged(sh, one, verdict.Valid), welfare)
 		}
 
 		later(time.Minute)
@@ -134,7 +134,7 @@ func TestNothingStaysAbroad(t *testing.T) {
 		abroad := open(t, zj, asIs)
 		to := &provinces{at: map[trust.Province]*testManager{sh: home}, err: errors.New("out of reach")}
 		abroad.run(to)
-		abroad.Judged(judged(sh, subject, verdict.Valid), "")
+		abroad.RecordVerdict(judged(sh, subject, verdict.Valid), "")
 		later(2 * flushInterval)
 		if !abroad.files(subject[:]) {
 			t.Fatal("the record is in no file before it is handed over: the test looks for the wrong thing")
@@ -158,8 +158,8 @@ func TestOddRecord(t *testing.T) {
 		abroad.run(&provinces{at: map[trust.Province]*testManager{sh: home}})
 		odd := judged(sh, one, verdict.Valid)
 		odd.Issuer.Authority = strings.Repeat("x", 1000)
-		abroad.Judged(odd, "")
-		abroad.Judged(judged(sh, one, verdict.Valid), "")
+		abroad.RecordVerdict(odd, "")
+		abroad.RecordVerdict(judged(sh, one, verdict.Valid), "")
 		later(20 * time.Second)
 		got := home.ask(sh, one, 10)
 		if len(got) != 1 || abroad.counted("hutong_use_records_lost_total", lostRefused) != 1 {
@@ -191,7 +191,7 @@ func TestNothingElseIsWritten(t *testing.T) {
 			Digest: trust.Digest{0xee},
 			Fields: []verdict.Claim{{Name: "姓名", Value: "张三"}},
 		}
-		d.Judged(v, "")
+		d.RecordVerdict(v, "")
 		later(time.Minute)
 		uses := d.outgoing()
 		if len(uses) != 1 {

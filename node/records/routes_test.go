@@ -35,7 +35,7 @@ type fakeRecords struct {
 	missing []string
 }
 
-func (n *fakeRecords) Judged(v *verdict.Verdict, requester string) {
+func (n *fakeRecords) RecordVerdict(v *verdict.Verdict, requester string) {
 	n.mu.Lock()
 	defer n.mu.Unlock()
 	n.judged = append(n.judged, fmt.Sprintf("%s %q %s", v.Result, requester, v.Subject))
@@ -54,7 +54,7 @@ func (*fakeRecords) State() api.RecordsState { return api.RecordsState{} }
 // with makes a server write and read the given records.
 func with(notes *fakeRecords) func(*apitest.Config) {
 	return func(c *apitest.Config) {
-		c.VerifyConfig.Records = notes
+		c.VerifyConfig.UsageRecorder = notes
 		c.ExtraRoutes = func(f *apitest.TestServer) []route.Route { return records.Routes(f.Shared, notes) }
 	}
 }

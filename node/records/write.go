@@ -23,7 +23,7 @@ const idleFlushInterval = 10 * time.Second
 // RecordVerdict queues a record of a verdict without blocking. requester is the authority whose
 // access token came with the request, or "". Verdicts without a proven issuer leave no record,
 // because a forgery can name anyone.
-func (m *Manager) Judged(v *verdict.Verdict, requester string) {
+func (m *Manager) RecordVerdict(v *verdict.Verdict, requester string) {
 	if v.Issuer == nil || v.Subject.IsZero() {
 		return
 	}

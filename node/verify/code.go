@@ -13,65 +13,67 @@ import (
 	"github.com/hutong-project/hutong/trust/verdict"
 )
 
-// A Sender sends a query to its home, at most once. It reports failures as outcomes.
+// A Sender sends a query to the home province, at most once. It reports failures as outcomes.
 type Sender interface {
 	Ask(context.Context, query.Query) query.Answer
 }
 
 var (
-	errOnlyNow   = trust.Refuse(trust.Malformed, "validAt does not apply to a province's own code")
-	errStrayScan = trust.Refuse(trust.Malformed, "a parameter contains a live code; remove it and scan again")
+	errValidAtUnsupported  = trust.Refuse(trust.Malformed, "validAt does not apply to a province's own code")
+	errLiveCodeInParameter = trust.Refuse(trust.Malformed, "a parameter contains a live code; remove it and scan again")
 )
 
-// askHome sends a province's own code to its home in the name of an authority, and returns the verdict
-// on the answer. The home writes the record of use. After an error the code has gone nowhere.
-func (h *Handler) askHome(
+// queryHome sends a province's own code to its home province on behalf of an authority, and returns
+// a verdict based on the response. The home province writes the usage record. If queryHome returns
+// an error, the code has not been sent.
+func (h *Handler) queryHome(
 	ctx context.Context,
 	audit *route.AuditEntry,
 	authority string,
-	in verdict.Request,
+	req verdict.Request,
 	scan *verdict.ScannedCode,
 ) (*verdict.Verdict, error) {
 	start := time.Now()
 	view := h.Source.View()
 	code := scan.Code.Text()
-	p := scan.Home.Pattern
-	holder := in.Holder()
+	codePattern := scan.Home.Pattern
+	holder := req.Holder()
 
 	// These parameters are kept in logs, so none may contain a live code.
-	logged := strings.Join([]string{
-		in.Purpose, in.Clerk, in.Matter, in.MatterName, in.Case, holder.Name, holder.Number,
+	loggedText := strings.Join([]string{
+		req.Purpose, req.Clerk, req.Matter, req.MatterName, req.Case, holder.Name, holder.Number,
 	}, "\n")
 	switch {
-	case !in.ValidAt.IsZero():
-		return nil, errOnlyNow
-	case view.CodePatterns().ContainsLiveCode(logged) || (p.Kind == pattern.Live && strings.Contains(logged, code)):
-		return nil, errStrayScan
+	case !req.ValidAt.IsZero():
+		return nil, errValidAtUnsupported
+	case view.CodePatterns().ContainsLiveCode(loggedText) || (codePattern.Kind == pattern.Live && strings.Contains(loggedText, code)):
+		return nil, errLiveCodeInParameter
 	}
 
-	q := query.CodeRequest{Code: []byte(code), Pattern: p.ID, Disclose: in.Disclose}.ToQuery(query.Query{
+	q := query.CodeRequest{Code: []byte(code), Pattern: codePattern.ID, Disclose: req.Disclose}.ToQuery(query.Query{
 		Home:      scan.Home.Province,
 		Authority: identifier.USCC(authority),
-		Purpose:   strings.TrimSpace(in.Purpose),
-		Clerk:     in.Clerk,
-		Matter:    query.Matter{Code: in.Matter, Name: in.MatterName},
-		Case:      in.Case,
-		Type:      in.Type,
+		Purpose:   strings.TrimSpace(req.Purpose),
+		Clerk:     req.Clerk,
+		Matter:    query.Matter{Code: req.Matter, Name: req.MatterName},
+		Case:      req.Case,
+		Type:      req.Type,
 		Holder:    holder,
 	})
 
-	// Check a completed copy before sending: the client's fault must not look like the home's.
-	checked := q
-	checked.ID = query.NewID()
-	checked.Time = h.Now()
-	checked.From = q.Home
-	if err := checked.Check(); err != nil {
+	// Validate a completed copy before sending, so that the client's mistake is not blamed on the
+	// home province.
+	completeQuery := q
+	completeQuery.ID = query.NewID()
+	completeQuery.Time = h.Now()
+	completeQuery.From = q.Home
+	if err := completeQuery.Check(); err != nil {
 		return nil, err
 	}
 
 	answer := audit.RunQuery(&q, func() query.Answer { return h.sender.Ask(ctx, q) })
-	about := verdict.HomeAnswer{Pattern: p.ID, Name: p.Name, Printed: p.Kind != pattern.Live}
-	v := verdict.JudgeHomeAnswer(view, verdict.Input{Request: in, Now: h.Now()}, about, &q, &answer)
+	homeAnswer := verdict.HomeAnswer{Pattern: codePattern.ID, Name: codePattern.Name, Printed: codePattern.Kind != pattern.Live}
+	v := verdict.JudgeHomeAnswer(view, verdict.Input{Request: req, Now: h.Now()}, homeAnswer, &q, &answer)
 	h.Metrics.ObserveVerdict(v.Result, "code", time.Since(start))
 	return v, nil
 }

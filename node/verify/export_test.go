@@ -11,13 +11,13 @@ import (
 
 const (
 	MaxBatches   = maxBatches
-	MaxID        = maxID
+	MaxID        = maxIDBytes
 	FormType     = formType
 	MaxFormParts = maxFormParts
-	MaxFormValue = maxFormValue
+	MaxFormValue = maxFormValueBytes
 )
 
-var MaxFiles = maxFiles()
+var MaxFiles = maxConcurrentFiles()
 
 // Parts points to what tests watch or replace in a Handler.
 type Parts struct {
@@ -29,9 +29,9 @@ type Parts struct {
 }
 
 func (h *Handler) Parts() Parts {
-	return Parts{&h.files, &h.batches, &h.cores, &h.base.Now, &h.signer.keys}
+	return Parts{&h.fileQueue, &h.batchSlots, &h.coreSlots, &h.baseVerifier.Now, &h.signer.keys}
 }
 
 func (h *Handler) LineHandler(c *route.Call, defaults verdict.Request) ndjson.Handler {
-	return h.lineHandler(c, defaults)
+	return h.newLineHandler(c, defaults)
 }

@@ -18,32 +18,32 @@ import (
 	"github.com/hutong-project/hutong/trust/verdict"
 )
 
-// maxFiles limits the files judged at a time. It leaves one core for cheaper requests.
-func maxFiles() int { return limit.MaxConcurrentFiles(runtime.GOMAXPROCS(0) - 1) }
+// maxConcurrentFiles limits the files judged at a time. It leaves one core for cheaper requests.
+func maxConcurrentFiles() int { return limit.MaxConcurrentFiles(runtime.GOMAXPROCS(0) - 1) }
 
-// formType is the media type of a browser form. The credential, as text or file, and each parameter
-// are one part.
+// formType is the media type of a browser form. The form has one part for the credential, as text
+// or a file, and one for each parameter.
 const formType = "multipart/form-data"
 
-// MaxFormFrame bounds the bytes of a form other than the credential.
-const MaxFormFrame = 64 << 10
+// MaxFormOverhead bounds the bytes of a form other than the credential.
+const MaxFormOverhead = 64 << 10
 
 // Limits of the parts of a form.
 const (
-	maxFormParts = 24
-	maxFormValue = 2 << 10 // bytes per parameter
+	maxFormParts      = 24
+	maxFormValueBytes = 2 << 10 // per parameter
 )
 
 // readForm parses a form. Errors do not repeat the names of parts, which are untrusted input.
-func readForm(body []byte, boundary string) (in verdict.Request, err error) {
+func readForm(body []byte, boundary string) (req verdict.Request, err error) {
 	if boundary == "" {
-		return in, trust.Refuse(trust.Malformed, "the form has no boundary")
+		return req, trust.Refuse(trust.Malformed, "the form has no boundary")
 	}
 
 	form := multipart.NewReader(bytes.NewReader(body), boundary)
 	params := url.Values{}
 	hasCredential := false
-	for parts := 0; ; parts++ {
+	for partCount := 0; ; partCount++ {
 		part, err := form.NextRawPart()
 		if errors.Is(err, io.EOF) {
 			break
@@ -52,18 +52,19 @@ func readForm(body []byte, boundary string) (in verdict.Request, err error) {
 		switch {
 		case err != nil:
 			return verdict.Request{}, trust.Refuse(trust.Malformed, "the form cannot be read")
-		case parts == maxFormParts:
+		case partCount == maxFormParts:
 			return verdict.Request{}, trust.Refuse(trust.Malformed, "the form has more than %d parts", maxFormParts)
 		case hasCredential && part.FormName() == "credential":
 			return verdict.Request{}, trust.Refuse(trust.Malformed, "the form has two credentials; send one at a time")
 		case !isKnownPart(part.FormName()):
-			// The name is checked before the size, because a misnamed file exceeds maxFormValue.
+			// The name is checked before the size, because a misnamed file exceeds
+			// maxFormValueBytes.
 			return verdict.Request{}, trust.Refuse(
 				trust.Malformed,
 				"the form has an unknown part; the file or code must be named credential, and a parameter one of %v",
 				allParameters,
 			)
-		case !plainEncoding(part.Header.Get("Content-Transfer-Encoding")):
+		case !isIdentityEncoding(part.Header.Get("Content-Transfer-Encoding")):
 			return verdict.Request{}, trust.Refuse(
 				trust.Malformed,
 				"a part of the form has a transfer encoding; send parts unencoded",
@@ -80,30 +81,30 @@ func readForm(body []byte, boundary string) (in verdict.Request, err error) {
 			continue
 		}
 
-		in.Credential, err = readCredentialPart(part, len(body))
+		req.Credential, err = readCredentialPart(part, len(body))
 		if err != nil {
 			return verdict.Request{}, err
 		}
 
 		hasCredential = true
-		kind, _, _ := strings.Cut(part.Header.Get("Content-Type"), ";")
-		in.As = cmp.Or(strings.TrimPrefix(path.Ext(part.FileName()), "."), declaredKinds[kind])
+		mediaType, _, _ := strings.Cut(part.Header.Get("Content-Type"), ";")
+		req.As = cmp.Or(strings.TrimPrefix(path.Ext(part.FileName()), "."), fileKindsByMediaType[mediaType])
 	}
 
 	if !hasCredential {
 		return verdict.Request{}, trust.Refuse(trust.Malformed, "the form has no part named credential")
 	}
 
-	return withParameters(in, params)
+	return withParameters(req, params)
 }
 
 func readParameterPart(part io.Reader) (string, error) {
-	value, err := io.ReadAll(io.LimitReader(part, maxFormValue+1))
+	value, err := io.ReadAll(io.LimitReader(part, maxFormValueBytes+1))
 	switch {
 	case err != nil:
 		return "", trust.Refuse(trust.Malformed, "the form cannot be read")
-	case len(value) > maxFormValue:
-		return "", trust.Refuse(trust.TooLarge, "a part of the form has more than %d bytes", maxFormValue)
+	case len(value) > maxFormValueBytes:
+		return "", trust.Refuse(trust.TooLarge, "a part of the form has more than %d bytes", maxFormValueBytes)
 	}
 
 	return string(value), nil
@@ -118,7 +119,7 @@ func readCredentialPart(part io.Reader, bodySize int) (string, error) {
 	case err != nil:
 		return "", trust.Refuse(trust.Malformed, "the form cannot be read")
 	case size > api.MaxFileBytes:
-		return "", &http.MaxBytesError{Limit: api.MaxFileBytes} // gets a verdict: see inquiryOf
+		return "", &http.MaxBytesError{Limit: api.MaxFileBytes} // results in a verdict; see newVerification
 	}
 
 	return value.String(), nil
@@ -134,8 +135,8 @@ func isKnownPart(name string) bool {
 	return err == nil
 }
 
-// plainEncoding reports whether a transfer encoding leaves the content unchanged.
-func plainEncoding(name string) bool {
+// isIdentityEncoding reports whether a transfer encoding leaves the content unchanged.
+func isIdentityEncoding(name string) bool {
 	switch strings.ToLower(name) {
 	case "", "7bit", "8bit", "binary":
 		return true

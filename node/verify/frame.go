@@ -9,10 +9,10 @@ import (
 	"github.com/hutong-project/hutong/trust/verdict"
 )
 
-// frame tells a live scanner whether a frame shows a code. It judges nothing, so it leaves no audit
-// entry, record of use or count. The scanner then sends that one frame for a verdict. Frames wait
-// in the queue of files.
-func (h *Handler) frame(c *route.Call) error {
+// handleFrame tells a live scanner whether a camera frame shows a code. It judges nothing, so it
+// leaves no audit entry or usage record and is not counted. The scanner then submits the frame that
+// has a code for a verdict. Frames wait in the same queue as files.
+func (h *Handler) handleFrame(c *route.Call) error {
 	frame, err := c.ReadBody(h.VerifyBodyQuota, formats.MaxFrameBytes)
 	if err != nil {
 		return err
@@ -22,20 +22,21 @@ func (h *Handler) frame(c *route.Call) error {
 		return err
 	}
 
-	sighting, err := h.sight(c.R.Context(), frame)
+	detection, err := h.detectAndRelease(c.R.Context(), frame)
 	if err != nil {
 		return route.Malformed("", err)
 	}
 
 	c.Audit.MarkRoutine()
-	return c.WriteJSON(sighting)
+	return c.WriteJSON(detection)
 }
 
-// sight releases the slot, so that a slow client does not hold it.
-func (h *Handler) sight(ctx context.Context, frame []byte) (formats.Detection, error) {
-	defer h.files.Release()
+// detectAndRelease looks for a code in frame and then releases the file slot, so that a slow client
+// does not hold the slot.
+func (h *Handler) detectAndRelease(ctx context.Context, frame []byte) (formats.Detection, error) {
+	defer h.fileQueue.Release()
 
-	ctx, cancel := context.WithTimeout(ctx, maxJudging)
+	ctx, cancel := context.WithTimeout(ctx, judgeTimeout)
 	defer cancel()
 
 	return formats.Detect(frame, budget.New(verdict.MaxWork, ctx.Done()))

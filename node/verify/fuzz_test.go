@@ -42,7 +42,7 @@ func FuzzReadVerify(f *testing.F) {
 		),
 	)
 	f.Fuzz(func(t *testing.T, kind, query string, body []byte) {
-		in, err := readVerify(kind, query, body)
+		in, err := parseVerifyRequest(kind, query, body)
 		if err != nil {
 			if !reflect.ValueOf(in).IsZero() {
 				t.Errorf("readVerify = %+v with %v, want nothing with an error", in, err)
@@ -61,7 +61,7 @@ func FuzzReadVerify(f *testing.F) {
 			return // invalid UTF-8 has no JSON form
 		}
 
-		again, err := readVerify(route.JSONType, "", raw)
+		again, err := parseVerifyRequest(route.JSONType, "", raw)
 		if err != nil || again != in {
 			t.Errorf("readVerify(%s) = %+v, %v, want %+v", raw, again, err, in)
 		}
@@ -84,7 +84,7 @@ func FuzzReadLine(f *testing.F) {
 	}
 
 	f.Fuzz(func(t *testing.T, line []byte) {
-		in, id, err := readLine(line, verdict.Request{As: "a"})
+		in, id, err := parseLine(line, verdict.Request{As: "a"})
 		if err != nil {
 			if p, log := route.ProblemOf(err); log || p.Status != 400 || in != (verdict.Request{}) {
 				t.Errorf("readLine(%q) = %+v, %v", line, in, err)

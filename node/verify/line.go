@@ -12,20 +12,20 @@ import (
 	"github.com/hutong-project/hutong/trust/verdict"
 )
 
-// maxID is the size limit of a line's id, in bytes.
-const maxID = 256
+// maxIDBytes is the size limit of a line's id, in bytes.
+const maxIDBytes = 256
 
-// readLine parses one line of a batch: a JSON object, or a bare credential, which never begins with
-// a brace. It returns the line's id, if valid, even with an error.
-func readLine(text []byte, defaults verdict.Request) (in verdict.Request, id strictjson.Value, err error) {
-	in = defaults
+// parseLine parses one line of a batch: a JSON object, or a bare credential, which never begins
+// with a brace. It returns the line's id, if valid, even with an error.
+func parseLine(text []byte, defaults verdict.Request) (req verdict.Request, id strictjson.Value, err error) {
+	req = defaults
 	if len(text) == 0 {
 		return verdict.Request{}, id, trust.Refuse(trust.Malformed, "the line is empty")
 	}
 
 	if text[0] != '{' {
-		in.Credential = string(text)
-		return acceptUnlessFile(in, id)
+		req.Credential = string(text)
+		return acceptUnlessFile(req, id)
 	}
 
 	var buf [8]strictjson.Member
@@ -34,7 +34,7 @@ func readLine(text []byte, defaults verdict.Request) (in verdict.Request, id str
 		return verdict.Request{}, id, route.Malformed("", err)
 	}
 
-	// The id comes first, so that the response to an error in any other field has it.
+	// Read the id first, so that the response includes it even if another field is invalid.
 	hasCredential := false
 	for i := range fields {
 		m := &fields[i]
@@ -53,66 +53,66 @@ func readLine(text []byte, defaults verdict.Request) (in verdict.Request, id str
 	}
 
 	for i := range fields {
-		if in, err = withField(in, &fields[i]); err != nil {
+		if req, err = withField(req, &fields[i]); err != nil {
 			return verdict.Request{}, id, err
 		}
 	}
 
-	return acceptUnlessFile(in, id)
+	return acceptUnlessFile(req, id)
 }
 
 func checkID(v *strictjson.Value) error {
-	if (v.Kind != strictjson.String && v.Kind != strictjson.Number) || len(v.Text) > maxID {
-		return trust.Refuse(trust.Malformed, "id: want a string or a number of at most %d bytes", maxID)
+	if (v.Kind != strictjson.String && v.Kind != strictjson.Number) || len(v.Text) > maxIDBytes {
+		return trust.Refuse(trust.Malformed, "id: want a string or a number of at most %d bytes", maxIDBytes)
 	}
 
 	return nil
 }
 
-// withField returns in with one JSON field of a line applied. The error does not repeat the field.
-func withField(in verdict.Request, m *strictjson.Member) (verdict.Request, error) {
+// withField returns req with one JSON field of a line applied. The error does not quote the field.
+func withField(req verdict.Request, member *strictjson.Member) (verdict.Request, error) {
 	switch {
-	case m.Name == "id":
-		return in, nil
-	case m.Name == "credential" && m.Value.Kind == strictjson.String:
-		in.Credential = m.Value.Text
-		return in, nil
-	case m.Name == "credential":
-		return in, trust.Refuse(trust.Malformed, "credential: wrong JSON type")
+	case member.Name == "id":
+		return req, nil
+	case member.Name == "credential" && member.Value.Kind == strictjson.String:
+		req.Credential = member.Value.Text
+		return req, nil
+	case member.Name == "credential":
+		return req, trust.Refuse(trust.Malformed, "credential: wrong JSON type")
 	}
 
-	p, err := lineParameters.find(m.Name)
+	param, err := lineParameters.find(member.Name)
 	if err != nil {
-		return in, err
+		return req, err
 	}
 
-	want := strictjson.String
-	if p.kind == reflect.Bool {
-		want = strictjson.Boolean
+	wantKind := strictjson.String
+	if param.kind == reflect.Bool {
+		wantKind = strictjson.Boolean
 	}
 
-	if m.Value.Kind != want {
-		return in, trust.Refuse(trust.Malformed, "%s: wrong JSON type", p.name)
+	if member.Value.Kind != wantKind {
+		return req, trust.Refuse(trust.Malformed, "%s: wrong JSON type", param.name)
 	}
 
-	return p.set(in, m.Value.Text)
+	return param.set(req, member.Value.Text)
 }
 
-// acceptUnlessFile returns what readLine does. A batch takes no files, because each needs its own
-// memory quota and slot.
-func acceptUnlessFile(in verdict.Request, id strictjson.Value) (verdict.Request, strictjson.Value, error) {
-	if formats.IsFile(in.Credential) {
+// acceptUnlessFile returns req and id as the results of parseLine, or an error if the credential is
+// a file. A batch cannot contain files, because each file needs its own memory quota and slot.
+func acceptUnlessFile(req verdict.Request, id strictjson.Value) (verdict.Request, strictjson.Value, error) {
+	if formats.IsFile(req.Credential) {
 		return verdict.Request{}, id, trust.Refuse(trust.Malformed, "credential: send files to POST /v1/verify")
 	}
 
-	return in, id, nil
+	return req, id, nil
 }
 
-// appendResponse appends one response line with v, or with p if v is nil.
-func appendResponse(dst []byte, number uint64, id *strictjson.Value, v *verdict.Verdict, p api.Problem) []byte {
+// appendResponse appends one response line with v, or with problem if v is nil.
+func appendResponse(dst []byte, lineNumber uint64, id *strictjson.Value, v *verdict.Verdict, problem api.Problem) []byte {
 	start := len(dst)
 	dst = append(dst, `{"line":`...)
-	dst = strconv.AppendUint(dst, number, 10)
+	dst = strconv.AppendUint(dst, lineNumber, 10)
 	if id.Kind != 0 {
 		dst = id.AppendTo(append(dst, `,"id":`...))
 	}
@@ -125,10 +125,10 @@ func appendResponse(dst []byte, number uint64, id *strictjson.Value, v *verdict.
 			return append(dst, "}\n"...)
 		}
 
-		p = route.ErrInternal.Problem
+		problem = route.ErrInternal.Problem
 	}
 
-	text, err := strictjson.Marshal(p)
+	text, err := strictjson.Marshal(problem)
 	if err != nil {
 		return dst[:start] // unreachable: a Problem always encodes
 	}

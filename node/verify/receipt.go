@@ -23,34 +23,35 @@ type receiptSigner struct {
 	province trust.Province
 	node     string
 	keys     []*sm2sig.PrivateKey
-	turns    *limit.Queue // not the files' queue, which a slow key server would block
+	queue    *limit.Queue // separate from the file queue, which a slow key server would block
 }
 
-// maxSigning bounds the receipts being signed. Anybody can ask for one, and heads need the key
-// server too.
-const maxSigning = 2
+// maxConcurrentSignings limits how many receipts are signed at a time. Anybody can request a
+// receipt, and the key server is also needed to sign heads.
+const maxConcurrentSignings = 2
 
 var errNoReceiptKey = route.Unavailable("not-ready", "This node has no key that may sign receipts")
 
-// receipt verifies one credential and signs the verdict.
-func (h *Handler) receipt(c *route.Call) error {
-	v, err := h.answer(c)
+// handleReceipt verifies one credential and signs the verdict.
+func (h *Handler) handleReceipt(c *route.Call) error {
+	v, err := h.readAndJudge(c)
 	if err != nil {
 		return err
 	}
 
-	signed := api.SignedVerdict{Verdict: v, Province: h.signer.province, Node: h.signer.node}
-	signed.Envelope, signed.PNG, err = h.signReceipt(c.R, v)
+	signedVerdict := api.SignedVerdict{Verdict: v, Province: h.signer.province, Node: h.signer.node}
+	signedVerdict.Envelope, signedVerdict.PNG, err = h.signReceipt(c.R, v)
 	if err != nil {
 		if v.Home == nil {
 			return err
 		}
 
-		// The code went home and may be spent, so the client must get the verdict and not try again.
+		// The code was sent to its home province and may now be used up, so the client must get the
+		// verdict instead of retrying.
 		c.Log.Warn("cannot sign the receipt for a code", "error", err)
 	}
 
-	return c.WritePrivateJSON(signed)
+	return c.WritePrivateJSON(signedVerdict)
 }
 
 func (h *Handler) signReceipt(r *http.Request, v *verdict.Verdict) (text string, png []byte, err error) {
@@ -75,66 +76,67 @@ func (h *Handler) signReceipt(r *http.Request, v *verdict.Verdict) (text string,
 		return "", nil, err
 	}
 
-	defer h.files.Release()
+	defer h.fileQueue.Release()
 
 	png, err = receipt.PNG(envelope)
 	return string(envelope), png, err
 }
 
-func (s receiptSigner) sign(r *http.Request, l *national.List, v *verdict.Verdict) ([]byte, error) {
+func (s receiptSigner) sign(r *http.Request, nationalList *national.List, v *verdict.Verdict) ([]byte, error) {
 	ctx, cancel := context.WithTimeout(r.Context(), route.QueueTimeout)
 	defer cancel()
 
-	if s.turns.Acquire(ctx, limit.AddressGroup(r.RemoteAddr)) != nil {
+	if s.queue.Acquire(ctx, limit.AddressGroup(r.RemoteAddr)) != nil {
 		return nil, consensus.ErrBusy
 	}
 
-	defer s.turns.Release()
+	defer s.queue.Release()
 
-	return receipt.New(s.province, s.node, v).Sign(l, s.keys)
+	return receipt.New(s.province, s.node, v).Sign(nationalList, s.keys)
 }
 
-var errNoNational = route.Unavailable("not-ready", "No national list has been accepted yet")
+var errNoNationalList = route.Unavailable("not-ready", "No national list has been accepted yet")
 
-// checkReceipt says whether a receipt of any province is genuine.
-func (h *Handler) checkReceipt(c *route.Call) error {
-	in, err := h.readRequest(c, c.R.URL.RawQuery)
+// handleCheckReceipt reports whether a receipt from any province is genuine.
+func (h *Handler) handleCheckReceipt(c *route.Call) error {
+	req, err := h.readRequest(c, c.R.URL.RawQuery)
 	if err != nil {
 		return err
 	}
 
-	if in != (verdict.Request{Credential: in.Credential, As: in.As}) {
+	if req != (verdict.Request{Credential: req.Credential, As: req.As}) {
 		return trust.Refuse(trust.Malformed, "the check of a receipt has no parameters")
 	}
 
-	found, err := h.examine(c.R, in.Credential)
+	finding, err := h.verifyReceipt(c.R, req.Credential)
 	if err != nil {
 		return err
 	}
 
-	return c.WritePrivateJSON(found)
+	return c.WritePrivateJSON(finding)
 }
 
-// examine releases a file's slot before the response, so that a slow client does not hold it.
-func (h *Handler) examine(r *http.Request, input string) (none receipt.Finding, _ error) {
+// verifyReceipt checks the receipt in input. It releases the file slot before the response is
+// written, so that a slow client does not hold the slot.
+func (h *Handler) verifyReceipt(r *http.Request, input string) (zero receipt.Finding, _ error) {
 	if formats.IsFile(input) {
 		if err := h.awaitFileSlot(r); err != nil {
-			return none, err
+			return zero, err
 		}
 
-		defer h.files.Release()
+		defer h.fileQueue.Release()
 	}
 
 	view := h.Source.View()
 	if view.National == nil {
-		return none, errNoNational
+		return zero, errNoNationalList
 	}
 
 	if err := view.CheckNationalListFresh(h.Now()); err != nil {
-		return none, err
+		return zero, err
 	}
 
-	ctx, cancel := context.WithTimeout(r.Context(), maxJudging)
+	ctx, cancel := context.WithTimeout(r.Context(), judgeTimeout)
 	defer cancel()
 
 	return receipt.Check([]byte(input), &view.National.List, budget.New(verdict.MaxWork, ctx.Done())), nil

@@ -9,20 +9,22 @@ import (
 	"github.com/hutong-project/hutong/node/server/route"
 )
 
-// A Relay passes a request on to a node, unchanged and at most once, and writes the node's
-// response. A mirror can neither ask a code's home nor check the office's credential, so the node
-// judges such a request anew.
+// A Relay forwards a request to a node, unchanged and at most once, and writes the node's response.
+// A mirror can neither query a code's home province nor authenticate the office, so the node judges
+// such a request again.
 type Relay interface {
-	Pass(c *route.Call, body []byte) error
+	Forward(c *route.Call, body []byte) error
 }
 
-// errForHome is returned at a mirror for a province's own code that comes with a credential.
-var errForHome = errors.New("the request is for a home node")
+// errNeedsRelay is returned at a mirror if a request for a province's own code carries
+// authentication.
+var errNeedsRelay = errors.New("the request is for a home node")
 
-// A keptBody is a body that has been read. A signature covers its exact bytes.
-type keptBody struct {
+// A retainedBody is a request body that has been read. Its exact bytes are retained because a
+// signature covers them.
+type retainedBody struct {
 	io.ReadCloser
 	bytes []byte
 }
 
-func (h *Handler) mayRelay(r *http.Request) bool { return h.relay != nil && api.HasAuthHeaders(r) }
+func (h *Handler) canRelay(r *http.Request) bool { return h.relay != nil && api.HasAuthHeaders(r) }

@@ -17,16 +17,16 @@ import (
 
 // A parameter is a field of verdict.Request under its JSON name.
 type parameter struct {
-	name  string
-	field int // index in verdict.Request
-	kind  reflect.Kind
+	name       string
+	fieldIndex int // index in verdict.Request
+	kind       reflect.Kind
 }
 
 type parameters []parameter
 
 // allParameters are the fields of verdict.Request other than the credential. lineParameters are
 // those that a batch line may set.
-var allParameters, lineParameters = func() (all, line parameters) {
+var allParameters, lineParameters = func() (all, perLine parameters) {
 	for f := range reflect.TypeFor[verdict.Request]().Fields() {
 		name, _, _ := strings.Cut(f.Tag.Get("json"), ",")
 		if name == "credential" || name == "-" {
@@ -36,14 +36,14 @@ var allParameters, lineParameters = func() (all, line parameters) {
 		p := parameter{name, f.Index[0], f.Type.Kind()}
 		all = append(all, p)
 		if f.Tag.Get("batch") != "shared" {
-			line = append(line, p)
+			perLine = append(perLine, p)
 		}
 	}
 
-	return all, line
+	return all, perLine
 }()
 
-// find returns the named parameter. The error does not repeat name, which may be a misplaced
+// find returns the named parameter. The error does not quote name, which may be a misplaced
 // credential.
 func (ps parameters) find(name string) (parameter, error) {
 	if i := slices.IndexFunc(ps, func(p parameter) bool { return p.name == name }); i >= 0 {
@@ -55,9 +55,9 @@ func (ps parameters) find(name string) (parameter, error) {
 
 func (p parameter) String() string { return p.name }
 
-// set returns in with the parameter set to value. The error does not repeat value.
-func (p parameter) set(in verdict.Request, value string) (_ verdict.Request, err error) {
-	switch field := reflect.ValueOf(&in).Elem().Field(p.field).Addr().Interface().(type) {
+// set returns req with the parameter set to value. The error does not quote value.
+func (p parameter) set(req verdict.Request, value string) (_ verdict.Request, err error) {
+	switch field := reflect.ValueOf(&req).Elem().Field(p.fieldIndex).Addr().Interface().(type) {
 	case *string:
 		*field = value
 	case **string:
@@ -73,7 +73,7 @@ func (p parameter) set(in verdict.Request, value string) (_ verdict.Request, err
 		err = fmt.Errorf("parameter %s has the unsupported type %T", p.name, field)
 	}
 
-	return in, err
+	return req, err
 }
 
 func parseBool(name, value string) (bool, error) {
@@ -84,13 +84,13 @@ func parseBool(name, value string) (bool, error) {
 	return value == "true", nil
 }
 
-var errParameters = trust.Refuse(
+var errQueryNotAllowed = trust.Refuse(
 	trust.Malformed,
 	"query parameters are allowed only if the body is the bare credential",
 )
 
-// declaredKinds maps the media types that matter to formats.ReadAs to its kinds of file.
-var declaredKinds = map[string]string{
+// fileKindsByMediaType maps the media types that matter to formats.ReadAs to its kinds of file.
+var fileKindsByMediaType = map[string]string{
 	"application/zip":              formats.AsZip,
 	"application/x-zip-compressed": formats.AsZip,
 	"message/rfc822":               formats.AsMail,
@@ -99,55 +99,55 @@ var declaredKinds = map[string]string{
 	"text/html":                    formats.AsHTML,
 }
 
-// readVerify parses a verification request: a form, a JSON object, or a bare credential with
-// parameters in the query. It keeps no reference to body. The format of a bare credential is
-// detected from its bytes, because clients often mislabel files. Its media type is the default of
-// the parameter as.
-func readVerify(contentType, rawQuery string, body []byte) (verdict.Request, error) {
-	kind := contentType
+// parseVerifyRequest parses a verification request: a form, a JSON object, or a bare credential
+// with parameters in the query. It keeps no reference to body. The format of a bare credential is
+// detected from its bytes, because clients often mislabel files. The media type provides the
+// default for the "as" parameter.
+func parseVerifyRequest(contentType, rawQuery string, body []byte) (verdict.Request, error) {
+	mediaType := contentType
 	boundary := ""
-	if kind != formats.TextType {
+	if mediaType != formats.TextType {
 		var params map[string]string
-		kind, params, _ = mime.ParseMediaType(contentType)
+		mediaType, params, _ = mime.ParseMediaType(contentType)
 		boundary = params["boundary"]
 	}
 
-	switch kind {
+	switch mediaType {
 	case formType:
 		if rawQuery != "" {
-			return verdict.Request{}, errParameters
+			return verdict.Request{}, errQueryNotAllowed
 		}
 
 		return readForm(body, boundary)
 	case route.JSONType:
-		var in verdict.Request
-		err := strictjson.UnmarshalRequest(body, &in)
+		var req verdict.Request
+		err := strictjson.UnmarshalRequest(body, &req)
 		if err != nil && (formats.IsSharingResponse(body) || formats.IsReceipt(string(body))) {
-			break // JSON that is the input itself
+			break // the JSON is itself the input to verify
 		}
 
 		if rawQuery != "" {
-			return verdict.Request{}, errParameters
+			return verdict.Request{}, errQueryNotAllowed
 		}
 
 		if err != nil {
 			return verdict.Request{}, route.Malformed("", err)
 		}
 
-		if err := checkParameters(in); err != nil {
+		if err := checkParameters(req); err != nil {
 			return verdict.Request{}, err
 		}
 
-		return in, nil
+		return req, nil
 	}
 
-	return withQuery(verdict.Request{Credential: string(body), As: declaredKinds[kind]}, rawQuery)
+	return withQuery(verdict.Request{Credential: string(body), As: fileKindsByMediaType[mediaType]}, rawQuery)
 }
 
-// withQuery returns in with the parameters of a URL query.
-func withQuery(in verdict.Request, rawQuery string) (verdict.Request, error) {
+// withQuery returns req with the parameters of a URL query.
+func withQuery(req verdict.Request, rawQuery string) (verdict.Request, error) {
 	if rawQuery == "" {
-		return in, nil
+		return req, nil
 	}
 
 	query, err := url.ParseQuery(rawQuery)
@@ -159,12 +159,12 @@ func withQuery(in verdict.Request, rawQuery string) (verdict.Request, error) {
 		query["validAt"][i] = route.RestoreOffsetSign(value)
 	}
 
-	return withParameters(in, query)
+	return withParameters(req, query)
 }
 
-// withParameters returns in with the parameters of a query or form. Each may appear once.
-func withParameters(in verdict.Request, given url.Values) (verdict.Request, error) {
-	for name, values := range given {
+// withParameters returns req with the parameters of a query or form. Each may appear once.
+func withParameters(req verdict.Request, params url.Values) (verdict.Request, error) {
+	for name, values := range params {
 		if len(values) != 1 {
 			return verdict.Request{}, trust.Refuse(trust.Malformed, "a parameter appears twice")
 		}
@@ -174,27 +174,27 @@ func withParameters(in verdict.Request, given url.Values) (verdict.Request, erro
 			return verdict.Request{}, err
 		}
 
-		in, err = p.set(in, values[0])
+		req, err = p.set(req, values[0])
 		if err != nil {
 			return verdict.Request{}, err
 		}
 	}
 
-	if err := checkParameters(in); err != nil {
+	if err := checkParameters(req); err != nil {
 		return verdict.Request{}, err
 	}
 
-	return in, nil
+	return req, nil
 }
 
-func checkParameters(in verdict.Request) error {
-	if err := in.CheckHolder(); err != nil {
+func checkParameters(req verdict.Request) error {
+	if err := req.CheckHolder(); err != nil {
 		return err
 	}
 
-	if in.NumberType != "" && in.HolderNumber == nil {
+	if req.NumberType != "" && req.HolderNumber == nil {
 		return trust.BadField("numberType", "want holderNumber with it")
 	}
 
-	return route.CheckConsistency(in.Consistency)
+	return route.CheckConsistency(req.Consistency)
 }

@@ -15,7 +15,7 @@ import (
 // callSubjectKey asks another node for a subject key.
 const callSubjectKey = "subject-key"
 
-// SubjectKeysConfig names what SubjectKeys uses.
+// SubjectKeysConfig holds the dependencies of SubjectKeys.
 type SubjectKeysConfig struct {
 	Federation subjectkeys.Source
 }
@@ -27,30 +27,31 @@ type SubjectKeys struct {
 	cache *subjectkeys.Cache
 }
 
-// Feature opens k, fetches the keys that it lacks, and gives listed keys to the other nodes.
+// Feature returns a feature that opens k, fetches missing keys, and serves listed keys to the other
+// nodes.
 func (k *SubjectKeys) Feature(cfg SubjectKeysConfig) feature.Feature {
 	return feature.Feature{
 		Step:  "setting up the caches",
 		Open:  k.open,
-		Calls: []feature.Call{feature.NewCall(callSubjectKey, k.Listed)},
+		Calls: []feature.Call{feature.NewCall(callSubjectKey, k.ListedKey)},
 		Run:   func(ctx context.Context) error { return k.cache.Run(ctx, keySource{cfg.Federation, k.host.Members}) },
 	}
 }
 
-func (k *SubjectKeys) open(h *feature.Host) (err error) {
-	k.host = h
+func (k *SubjectKeys) open(host *feature.Host) (err error) {
+	k.host = host
 	k.cache, err = subjectkeys.Open(subjectkeys.Config{
-		Dir:       filepath.Join(h.Config.DataDir, subjectkeys.Folder),
-		Protector: h.Protector,
-		Own:       h.Keys.Subject,
-		Registry:  h.PublishedRegistry,
-		Logger:    h.Log.With("part", "subjectkeys"),
+		Dir:       filepath.Join(host.Config.DataDir, subjectkeys.Folder),
+		Protector: host.Protector,
+		Own:       host.Keys.Subject,
+		Registry:  host.PublishedRegistry,
+		Logger:    host.Log.With("part", "subjectkeys"),
 	})
 	if err != nil {
 		return err
 	}
 
-	return h.Metrics.Register(k.cache.Collector())
+	return host.Metrics.Register(k.cache.Collector())
 }
 
 // SubjectKey returns the key with the given SM3, or nil.
@@ -58,9 +59,9 @@ func (k *SubjectKeys) SubjectKey(digest trust.Digest) *statuslog.SubjectKey {
 	return k.cache.SubjectKey(digest)
 }
 
-// Listed returns the bytes of a key, or nil unless the node holds it and an accepted trust list
+// ListedKey returns the bytes of a key, or nil unless the node holds it and an accepted trust list
 // names it. It never fails.
-func (k *SubjectKeys) Listed(_ context.Context, digest trust.Digest) ([]byte, error) {
+func (k *SubjectKeys) ListedKey(_ context.Context, digest trust.Digest) ([]byte, error) {
 	key := k.SubjectKey(digest)
 	if key == nil {
 		return nil, nil
@@ -84,10 +85,10 @@ type keySource struct {
 // SubjectKey implements subjectkeys.Source. It asks other provinces first, then the other members.
 func (s keySource) SubjectKey(
 	ctx context.Context,
-	code trust.Province,
+	province trust.Province,
 	digest trust.Digest,
 ) (*statuslog.SubjectKey, error) {
-	key, err := s.federation.SubjectKey(ctx, code, digest)
+	key, err := s.federation.SubjectKey(ctx, province, digest)
 	if err == nil {
 		return key, nil
 	}

@@ -12,12 +12,12 @@ import (
 	"github.com/hutong-project/hutong/trust/verdict"
 )
 
-// WithFile reads a request whose body is a credential, and calls f with it and its parameter as. f
-// runs in one of the slots that limit the work on files. The errors are those of POST /v1/verify, and
-// that of f.
+// WithFile reads a request whose body is a credential, and calls f with the credential and the "as"
+// parameter. f runs in one of the slots that limit the work on files. WithFile returns the same
+// errors as POST /v1/verify, or the error from f.
 func (h *Handler) WithFile(c *route.Call, f func(verdict.Request) error) error {
 	query := url.Values{"as": c.R.URL.Query()["as"]}
-	in, err := h.readRequest(c, query.Encode())
+	req, err := h.readRequest(c, query.Encode())
 	if err != nil {
 		return err
 	}
@@ -26,31 +26,32 @@ func (h *Handler) WithFile(c *route.Call, f func(verdict.Request) error) error {
 		return err
 	}
 
-	defer h.files.Release()
+	defer h.fileQueue.Release()
 
-	return f(verdict.Request{Credential: in.Credential, As: in.As})
+	return f(verdict.Request{Credential: req.Credential, As: req.As})
 }
 
-// JudgeUnrecorded returns the verdict of POST /v1/verify in the state tx, and the credential unless
-// it is unreadable. It sends no code to its home, and leaves the record of use to the caller.
+// JudgeUnrecorded returns the verdict that POST /v1/verify would give in the state tx, and the
+// credential if it is readable. It never sends a code to its home province, and leaves the usage
+// record to the caller.
 func (h *Handler) JudgeUnrecorded(
 	c *route.Call,
 	tx *consensus.ReadTx,
-	in verdict.Request,
+	req verdict.Request,
 ) (*verdict.Verdict, *credential.Credential) {
-	ctx, cancel := context.WithTimeout(c.R.Context(), maxJudging)
+	ctx, cancel := context.WithTimeout(c.R.Context(), judgeTimeout)
 	defer cancel()
 
-	work := budget.New(verdict.MaxWork, ctx.Done())
-	parsed, parseErr := formats.ReadAs(in.Credential, in.As, work)
+	workBudget := budget.New(verdict.MaxWork, ctx.Done())
+	cred, parseErr := formats.ReadAs(req.Credential, req.As, workBudget)
 
-	v := h.verifier(tx, "", c.Audit)
-	v.Records = nil
-	v.usage = nil // it is no check at a counter
-	out := v.Conclude(verdict.Input{Request: in, Budget: work}, parsed, parseErr)
+	verifier := h.newVerifier(tx, "", c.Audit)
+	verifier.UsageRecorder = nil
+	verifier.usage = nil // this is not a check at a service counter
+	result := verifier.Conclude(verdict.Input{Request: req, Budget: workBudget}, cred, parseErr)
 	if parseErr != nil {
-		return out, nil
+		return result, nil
 	}
 
-	return out, parsed
+	return result, cred
 }

@@ -104,7 +104,7 @@ func (l *Link) Routes(shared *route.Shared) []route.Route {
 			rt.Handle = l.handleSession
 		case receiptPattern:
 			rt.Policy = requireOffice
-			rt.Handle = l.newRelayHandler(shared.VerifyBodyQuota, api.MaxFileBytes+verify.MaxFormFrame)
+			rt.Handle = l.newRelayHandler(shared.VerifyBodyQuota, api.MaxFileBytes+verify.MaxFormOverhead)
 		default:
 			rt.Handle = l.newRelayHandler(shared.TokenBodyQuota, route.MaxSmallBodyBytes)
 		}
@@ -133,7 +133,7 @@ func (l *Link) newRelayHandler(quota *route.BodyQuota, limit int64) func(*route.
 			return err
 		}
 
-		return l.Pass(c, body)
+		return l.Forward(c, body)
 	}
 }
 
@@ -148,7 +148,7 @@ func requireCredential(c *route.Call) error {
 }
 
 // Forward implements verify.Relay.
-func (l *Link) Pass(c *route.Call, body []byte) error {
+func (l *Link) Forward(c *route.Call, body []byte) error {
 	return l.relay(c, body, func(resp *http.Response) error {
 		for _, name := range responseHeaders {
 			if values := resp.Header.Values(name); values != nil {

@@ -62,7 +62,7 @@ func (s *fixture) withServer(use func(*server) error) (err error) {
 	})
 	front := httpapi.New(httpapi.Config{
 		Shared: shared,
-		Routes: verify.New(shared, verify.Config{Records: uses}).Routes(),
+		Routes: verify.New(shared, verify.Config{UsageRecorder: uses}).Routes(),
 		Tokens: access.NewTokens(nil),
 		Logger: log,
 	})

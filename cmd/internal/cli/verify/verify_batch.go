@@ -144,11 +144,11 @@ func judgeLines(c *cobra.Command, flags *verifyFlags, lines io.Reader) (io.ReadC
 
 	// that of POST /v1/verify/batch
 	verifier := verify.Verifier{
-		View:        held.View(),
-		Status:      held.Status(),
-		SubjectKeys: keys,
-		Now:         cli.Now,
-		Records:     records,
+		View:          held.View(),
+		Status:        held.Status(),
+		SubjectKeys:   keys,
+		Now:           cli.Now,
+		UsageRecorder: records,
 	}
 	go func() {
 		err := verifier.VerifyLines(c.Context(), flags.request, lines, out)

@@ -121,7 +121,7 @@ func (flags *verifyFlags) offlineJudge(c *cobra.Command) (verdictSource, func(),
 			keys.explain(c)
 		}
 
-		records.Judged(v, "")
+		records.RecordVerdict(v, "")
 		if page == 0 {
 			return outcomeOf(v), records.err()
 		}

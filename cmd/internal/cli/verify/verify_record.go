@@ -28,7 +28,7 @@ func (flags *verifyFlags) recordFile() *recordFile {
 
 // Judged implements verify.Records. If the record of a disclosure cannot be made durable, it takes
 // the disclosure back.
-func (f *recordFile) Judged(v *verdict.Verdict, _ string) {
+func (f *recordFile) RecordVerdict(v *verdict.Verdict, _ string) {
 	record := disclosure.NewRecord(v)
 	if record == nil {
 		return
