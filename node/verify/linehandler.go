@@ -48,8 +48,8 @@ func (h *lineHandler) End(lineNumber uint64, err error, out []byte) []byte {
 	switch {
 	case errors.Is(err, consensus.ErrClosed), errors.Is(err, consensus.ErrBusy):
 		// the node is stopping, or the batch was evicted
-	case errors.Is(err, ndjson.ErrEndless):
-		err = trust.Refuse(trust.TooLarge, "the line does not end within %d bytes", ndjson.MaxSkipped)
+	case errors.Is(err, ndjson.ErrUnterminatedLine):
+		err = trust.Refuse(trust.TooLarge, "the line does not end within %d bytes", ndjson.MaxSkippedBytes)
 	default:
 		err = trust.Refuse(trust.Malformed, "the body was truncated or paused for too long")
 	}
@@ -125,7 +125,7 @@ func (l *parsedLine) parse(line *ndjson.Line, defaults verdict.Request) (cred *c
 	l.input.Budget = budget.New(verdict.MaxWork, nil) // text is cheap, so Handle stops only between lines
 	if line.TooLong {
 		l.input.Request = defaults
-		l.parseErr = trust.Refuse(trust.TooLarge, "the line has more than %d bytes", ndjson.MaxLine)
+		l.parseErr = trust.Refuse(trust.TooLarge, "the line has more than %d bytes", ndjson.MaxLineBytes)
 		return nil, nil
 	}
 

@@ -13,101 +13,101 @@ const maxChunks = 4
 type Handler interface {
 	// Admit blocks until the given number of lines may be handled. Reading pauses meanwhile. An
 	// error ends the stream.
-	Admit(ctx context.Context, lines int) error
+	Admit(ctx context.Context, lineCount int) error
 	// Handle appends the responses to lines, in order. It is called concurrently.
 	Handle(ctx context.Context, lines []Line, out []byte) []byte
-	// End appends a final response, which reports that err prevented handling line number and all
-	// later lines.
-	End(number uint64, err error, out []byte) []byte
+	// End appends a final response, which reports that err prevented the handling of line
+	// lineNumber and all later lines.
+	End(lineNumber uint64, err error, out []byte) []byte
 }
 
 // Process reads lines from in and writes one response per line to out. If reading fails, a line
 // does not end or ctx is done, the last response gives the cause. The caller must ensure that reads
 // from in return soon after ctx is done.
 //
-// Process waits for all its goroutines. The error is that of writing to out.
-func Process(ctx context.Context, in io.Reader, out io.Writer, h Handler) error {
+// Process waits for all its goroutines. It returns an error only if writing to out fails.
+func Process(ctx context.Context, in io.Reader, out io.Writer, handler Handler) error {
 	ctx, cancel := context.WithCancelCause(ctx)
 	defer cancel(nil)
 
 	// the final response may need an extra chunk
-	free := make(chan *chunk, maxChunks+1)
-	filled := make(chan *chunk, maxChunks)
+	freeChunks := make(chan *chunk, maxChunks+1)
+	filledChunks := make(chan *chunk, maxChunks)
 	for range maxChunks {
-		free <- nil // allocated on demand: most streams need one
+		freeChunks <- nil // allocated on demand: most streams need one
 	}
 
-	written := make(chan error, 1)
-	go func() { written <- write(out, filled, free, cancel) }()
+	writeErrCh := make(chan error, 1)
+	go func() { writeErrCh <- writeResponses(out, filledChunks, freeChunks, cancel) }()
 
-	r := reader{in: bufio.NewReaderSize(in, bufferSize)}
+	r := reader{input: bufio.NewReaderSize(in, readBufferSize)}
 
 	// The loop declares endErr, so each chunk's goroutine reads its own copy.
 	for endErr := error(nil); endErr == nil; {
-		var p *chunk
+		var c *chunk
 		select {
-		case p = <-free:
+		case c = <-freeChunks:
 		case <-ctx.Done(): // the final response does not wait for a free chunk
 		}
 
-		if p == nil {
-			p = &chunk{handled: make(chan struct{}, 1)}
+		if c == nil {
+			c = &chunk{done: make(chan struct{}, 1)}
 		}
 
-		p.reset()
-		endErr = next(ctx, &r, p, h)
+		c.reset()
+		endErr = readChunk(ctx, &r, c, handler)
 		go func() {
-			if len(p.ends) > 0 {
-				p.split()
-				p.responses = h.Handle(ctx, p.lines, p.responses)
+			if len(c.lineEnds) > 0 {
+				c.splitLines()
+				c.responses = handler.Handle(ctx, c.lines, c.responses)
 			}
 
 			if endErr != nil && endErr != io.EOF {
-				p.responses = h.End(p.first+uint64(len(p.ends)), endErr, p.responses)
+				c.responses = handler.End(c.firstLineNumber+uint64(len(c.lineEnds)), endErr, c.responses)
 			}
 
-			p.handled <- struct{}{}
+			c.done <- struct{}{}
 		}()
 
-		filled <- p
+		filledChunks <- c
 	}
 
-	close(filled)
-	return <-written
+	close(filledChunks)
+	return <-writeErrCh
 }
 
-// next reads a chunk and waits for its admission. It discards lines that are not admitted.
-func next(ctx context.Context, r *reader, p *chunk, h Handler) error {
+// readChunk reads a chunk and waits for its admission. It discards lines that are not admitted.
+func readChunk(ctx context.Context, r *reader, c *chunk, handler Handler) error {
 	if ctx.Err() != nil {
-		p.first = r.read + 1
+		c.firstLineNumber = r.linesRead + 1
 		return context.Cause(ctx)
 	}
 
-	endErr := r.fill(p)
-	if len(p.ends) == 0 {
+	endErr := r.fillChunk(c)
+	if len(c.lineEnds) == 0 {
 		return endErr
 	}
 
-	if err := h.Admit(ctx, len(p.ends)); err != nil {
-		p.ends = p.ends[:0]
+	if err := handler.Admit(ctx, len(c.lineEnds)); err != nil {
+		c.lineEnds = c.lineEnds[:0]
 		return err
 	}
 
 	return endErr
 }
 
-// write writes the responses in order. After an error it calls failed, which stops reading, and
-// drains the remaining chunks.
-func write(out io.Writer, filled <-chan *chunk, free chan<- *chunk, failed context.CancelCauseFunc) (err error) {
-	for p := range filled {
-		<-p.handled
-		if err == nil && len(p.responses) > 0 {
-			if _, err = out.Write(p.responses); err != nil {
-				failed(err)
+// writeResponses writes the responses in order. After an error it calls cancel, which stops
+// reading, and drains the remaining chunks.
+func writeResponses(out io.Writer, filledChunks <-chan *chunk, freeChunks chan<- *chunk, cancel context.CancelCauseFunc) (err error) {
+	for c := range filledChunks {
+		<-c.done
+		if err == nil && len(c.responses) > 0 {
+			if _, err = out.Write(c.responses); err != nil {
+				cancel(err)
 			}
 		}
 
-		free <- p
+		freeChunks <- c
 	}
 
 	return err

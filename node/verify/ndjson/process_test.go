@@ -46,7 +46,7 @@ func (e *echo) End(number uint64, err error, answers []byte) []byte {
 }
 
 func TestAnswer(t *testing.T) {
-	long := strings.Repeat("x", MaxLine)
+	long := strings.Repeat("x", MaxLineBytes)
 	for _, c := range []struct{ name, in, want string }{
 		{"nothing", "", ""},
 		{"one", "abc\n", "1 3 false\n"},
@@ -56,8 +56,8 @@ func TestAnswer(t *testing.T) {
 		{"too long", "a\n" + long + "x\nb\n" + long + "xyz", "1 1 false\n2 0 true\n3 1 false\n4 0 true\n"},
 		{
 			"endless",
-			"a\n" + strings.Repeat("x", MaxSkipped+2*bufferSize) + "\nb\n",
-			"1 1 false\n2 end " + ErrEndless.Error() + "\n",
+			"a\n" + strings.Repeat("x", MaxSkippedBytes+2*readBufferSize) + "\nb\n",
+			"1 1 false\n2 end " + ErrUnterminatedLine.Error() + "\n",
 		},
 	} {
 		var out bytes.Buffer
@@ -153,7 +153,7 @@ func TestBackpressure(t *testing.T) {
 		ended := make(chan error, 1)
 		go func() { ended <- Process(t.Context(), in, stuck, &echo{}) }()
 		synctest.Wait()
-		if read := 1<<30 - in.left; read > maxChunks*MaxChunkLines+bufferSize {
+		if read := 1<<30 - in.left; read > maxChunks*MaxChunkLines+readBufferSize {
 			t.Errorf("%d lines were read and none taken", read)
 		}
 
@@ -207,7 +207,7 @@ func FuzzProcess(f *testing.F) {
 			fmt.Fprintf(&want, "%d %d %t\n", n, len(line), false)
 		}
 
-		if len(text) <= MaxLine && out.String() != want.String() {
+		if len(text) <= MaxLineBytes && out.String() != want.String() {
 			t.Errorf("answers %q to %q, want %q", out.String(), text, want.String())
 		}
 	})
