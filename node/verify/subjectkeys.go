@@ -41,9 +41,9 @@ func (k *SubjectKeys) Feature(cfg SubjectKeysConfig) feature.Feature {
 func (k *SubjectKeys) open(host *feature.Host) (err error) {
 	k.host = host
 	k.cache, err = subjectkeys.Open(subjectkeys.Config{
-		Dir:       filepath.Join(host.Config.DataDir, subjectkeys.Folder),
+		Dir:       filepath.Join(host.Config.DataDir, subjectkeys.DirName),
 		Protector: host.Protector,
-		Own:       host.Keys.Subject,
+		LocalKeys: host.Keys.Subject,
 		Registry:  host.PublishedRegistry,
 		Logger:    host.Log.With("part", "subjectkeys"),
 	})

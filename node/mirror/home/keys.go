@@ -18,7 +18,7 @@ type keyGrant struct {
 func (g *keyGrant) setGranted(ctx context.Context, granted bool) {
 	if !granted {
 		g.stop()
-		g.cache.Drop()
+		g.cache.DeleteFetched()
 		return
 	}
 

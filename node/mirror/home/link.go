@@ -76,7 +76,7 @@ func New(cfg Config) *Link {
 	l.pool.preferredIndex.Store(rand.Int32N(int32(max(len(cfg.Nodes), 1))))
 	l.keyCache = sync.OnceValues(func() (*subjectkeys.Cache, error) {
 		return subjectkeys.Open(subjectkeys.Config{
-			Dir:       filepath.Join(cfg.Dir, subjectkeys.Folder),
+			Dir:       filepath.Join(cfg.Dir, subjectkeys.DirName),
 			Protector: cfg.Protector,
 			Registry:  cfg.Registry,
 			Logger:    cfg.Logger,
@@ -120,7 +120,7 @@ func (l *Link) runReportLoop(ctx context.Context) error {
 	}
 
 	if l.cfg.Token == "" {
-		cache.Drop()
+		cache.DeleteFetched()
 		<-ctx.Done()
 		return nil
 	}

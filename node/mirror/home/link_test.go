@@ -262,7 +262,7 @@ func (c *city) awaitKeys(t *testing.T, held bool) {
 	t.Helper()
 	check(t, nodetest.WaitUntil(c.ctx, "the subject keys follow the operator's choice", func() (bool, error) {
 		v, err := c.mirror.Client.Verify(c.ctx, verdict.Request{Credential: string(c.file)})
-		stored, _ := os.ReadDir(filepath.Join(c.mirror.DataDir(), subjectkeys.Folder))
+		stored, _ := os.ReadDir(filepath.Join(c.mirror.DataDir(), subjectkeys.DirName))
 		if err != nil || held {
 			return v.Result == verdict.Valid && len(stored) == 1 && strings.HasSuffix(stored[0].Name(), ".pem"), err
 		}
@@ -282,10 +282,10 @@ func (c *city) subjectKeys(t *testing.T) {
 		c.awaitKeys(t, held)
 	}
 
-	dir := filepath.Join(c.mirror.DataDir(), subjectkeys.Folder)
+	dir := filepath.Join(c.mirror.DataDir(), subjectkeys.DirName)
 	digest := trusttest.Must(trust.ParseDigest(strings.TrimSuffix(trusttest.Must(os.ReadDir(dir))[0].Name(), ".pem")))
-	wrong := subjectkeys.Read(dir, func() (keyfile.Protector, error) { return keyfile.WithPassphrase("wrong"), nil })
-	right := subjectkeys.Read(dir, func() (keyfile.Protector, error) { return nodetest.Protector, nil })
+	wrong := subjectkeys.NewReader(dir, func() (keyfile.Protector, error) { return keyfile.WithPassphrase("wrong"), nil })
+	right := subjectkeys.NewReader(dir, func() (keyfile.Protector, error) { return nodetest.Protector, nil })
 	if wrong.SubjectKey(digest) != nil || wrong.Err() == nil || right.SubjectKey(digest) == nil {
 		t.Errorf(
 			"reading the stored key: %v with a wrong passphrase and %v with the right one, want only the second to work",

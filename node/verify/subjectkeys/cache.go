@@ -3,9 +3,9 @@
 // a secret key of the issuing province, and a verifier needs that key to look up the status. A
 // trust list names the keys by their SM3 digests.
 //
-// The own province's keys are configured. Those of other provinces are fetched from admitted peers,
-// checked against the digest, and stored in encrypted files that only their owner can read. While a
-// key is missing, the verdicts that need it are indeterminate.
+// The local province's keys are configured. Those of other provinces are fetched from admitted
+// peers, checked against the digest, and stored in encrypted files that only their owner can read.
+// While a key is missing, the verdicts that need it are indeterminate.
 //
 // Keys are kept out of the Raft state, because its snapshots and backups leave the machine. They
 // never appear in logs, metrics or errors either. A node that has lost a key fetches it again.
@@ -37,9 +37,9 @@ import (
 )
 
 const (
-	backoff       = 30 * time.Second // after a failed fetch
-	maxConcurrent = 4                // fetches for one province
-	extension     = ".pem"           // follows the key's SM3 in a file name
+	fetchBackoff         = 30 * time.Second // after a failed fetch
+	maxConcurrentFetches = 4                // per province
+	keyFileExtension     = ".pem"           // follows the key's SM3 in a file name
 )
 
 // Registry provides the cluster's state.
@@ -50,51 +50,52 @@ type Registry interface {
 
 // A Source fetches a province's subject key from another node by its SM3.
 type Source interface {
-	SubjectKey(ctx context.Context, code trust.Province, digest trust.Digest) (*statuslog.SubjectKey, error)
+	SubjectKey(ctx context.Context, province trust.Province, digest trust.Digest) (*statuslog.SubjectKey, error)
 }
 
 // Config configures a Cache.
 type Config struct {
 	Dir       string                  // for fetched keys; created if absent, mode 0700
 	Protector keyfile.Protector       // encrypts the stored keys
-	Own       []*statuslog.SubjectKey // the configured keys
+	LocalKeys []*statuslog.SubjectKey // the configured keys
 	Registry  Registry
 	Logger    *slog.Logger
 }
 
 // A Cache holds subject keys. Its methods are safe for concurrent use.
 type Cache struct {
-	cfg Config
-	own map[trust.Digest]bool
+	cfg          Config
+	localDigests map[trust.Digest]bool
 
-	files sync.Mutex // serializes keep and forget, so that a forgotten key leaves no file; locked before mu
+	filesMu sync.Mutex // filesMu serializes store and pruneUnlisted, so that a pruned key leaves no file behind. It is locked before mu.
 
-	mu   sync.RWMutex
-	held map[trust.Digest]*statuslog.SubjectKey // nil for an unreadable file
-	busy map[trust.Province]bool                // provinces with a running fetchAll
+	mu            sync.RWMutex
+	keys          map[trust.Digest]*statuslog.SubjectKey // nil for an unreadable file
+	busyProvinces map[trust.Province]bool                // provinces with a running fetchAll
 
-	tried map[listing]time.Time // owned by Run
+	lastAttemptAt map[listedKey]time.Time // owned by Run
 }
 
-// A listing is a key that a province's trust list names. Several provinces may name the same key.
-type listing struct {
+// A listedKey is a key that a province's trust list names. Several provinces may name the same key.
+type listedKey struct {
 	province trust.Province
 	digest   trust.Digest
 }
 
-// Open loads previously fetched keys. Run fetches unreadable ones again. Until then their files
-// stay, because a mistyped passphrase must not cost a mirror without a link its keys.
+// Open loads previously fetched keys. Run fetches unreadable keys again. Their files are kept until
+// then, so that a mirror without a network link does not lose its keys because of a mistyped
+// passphrase.
 func Open(cfg Config) (*Cache, error) {
 	c := &Cache{
-		cfg:   cfg,
-		own:   map[trust.Digest]bool{},
-		held:  map[trust.Digest]*statuslog.SubjectKey{},
-		busy:  map[trust.Province]bool{},
-		tried: map[listing]time.Time{},
+		cfg:           cfg,
+		localDigests:  map[trust.Digest]bool{},
+		keys:          map[trust.Digest]*statuslog.SubjectKey{},
+		busyProvinces: map[trust.Province]bool{},
+		lastAttemptAt: map[listedKey]time.Time{},
 	}
-	for _, key := range cfg.Own {
-		c.held[key.Digest()] = key
-		c.own[key.Digest()] = true
+	for _, key := range cfg.LocalKeys {
+		c.keys[key.Digest()] = key
+		c.localDigests[key.Digest()] = true
 	}
 
 	if err := os.MkdirAll(cfg.Dir, 0o700); err != nil {
@@ -109,7 +110,7 @@ func Open(cfg Config) (*Cache, error) {
 	var group errgroup.Group
 	group.SetLimit(runtime.GOMAXPROCS(0))
 	for _, e := range entries {
-		name, isKey := strings.CutSuffix(e.Name(), extension)
+		name, isKey := strings.CutSuffix(e.Name(), keyFileExtension)
 		if digest, err := trust.ParseDigest(name); isKey && err == nil {
 			group.Go(func() error { return c.load(digest) })
 		}
@@ -124,19 +125,19 @@ func Open(cfg Config) (*Cache, error) {
 
 // load reads a stored key, or notes that its file is unreadable.
 func (c *Cache) load(digest trust.Digest) error {
-	key, err := loadKey(c.path(digest), digest, c.cfg.Protector)
+	key, err := loadKey(c.keyPath(digest), digest, c.cfg.Protector)
 	if errors.Is(err, sm2sig.ErrUnavailable) {
 		return err
 	} else if err != nil {
 		c.cfg.Logger.Warn("a stored subject key cannot be read and is fetched again",
-			"file", filepath.Base(c.path(digest)), "error", err)
+			"file", filepath.Base(c.keyPath(digest)), "error", err)
 		key = nil
 	}
 
 	c.mu.Lock()
 	defer c.mu.Unlock()
 
-	c.held[digest] = cmp.Or(key, c.held[digest]) // an unreadable file must not hide a configured key
+	c.keys[digest] = cmp.Or(key, c.keys[digest]) // an unreadable file must not hide a configured key
 	return nil
 }
 
@@ -144,26 +145,26 @@ func (c *Cache) load(digest trust.Digest) error {
 func (c *Cache) SubjectKey(digest trust.Digest) *statuslog.SubjectKey {
 	c.mu.RLock()
 	defer c.mu.RUnlock()
-	return c.held[digest]
+	return c.keys[digest]
 }
 
-// Missing returns the number of listed keys that this node lacks.
-func (c *Cache) Missing() int {
-	missing := 0
-	for digest := range wanted(c.cfg.Registry.View()) {
+// MissingCount returns the number of listed keys that this node does not have.
+func (c *Cache) MissingCount() int {
+	count := 0
+	for digest := range provincesByListedKey(c.cfg.Registry.View()) {
 		if c.SubjectKey(digest) == nil {
-			missing++
+			count++
 		}
 	}
 
-	return missing
+	return count
 }
 
-// Run fetches missing keys and drops unlisted ones until ctx ends. Provinces are fetched
+// Run fetches missing keys and drops unlisted ones until ctx is done. Provinces are fetched
 // independently, so a slow one delays only its own keys.
-func (c *Cache) Run(ctx context.Context, from Source) error {
-	pace := time.NewTicker(backoff / 2)
-	defer pace.Stop()
+func (c *Cache) Run(ctx context.Context, source Source) error {
+	ticker := time.NewTicker(fetchBackoff / 2)
+	defer ticker.Stop()
 
 	var fetchers sync.WaitGroup
 	defer fetchers.Wait()
@@ -171,16 +172,16 @@ func (c *Cache) Run(ctx context.Context, from Source) error {
 	for {
 		changed := c.cfg.Registry.Changed() // before the view is read, so that no change is missed
 		view := c.cfg.Registry.View()
-		c.forget(view)
-		for code, digests := range c.claimDue(view) {
-			fetchers.Go(func() { c.fetchAll(ctx, from, code, digests) })
+		c.pruneUnlisted(view)
+		for province, digests := range c.claimDueKeys(view) {
+			fetchers.Go(func() { c.fetchAll(ctx, source, province, digests) })
 		}
 
 		select {
 		case <-ctx.Done():
 			return nil
 		case <-changed:
-		case <-pace.C:
+		case <-ticker.C:
 			continue
 		}
 
@@ -191,61 +192,61 @@ func (c *Cache) Run(ctx context.Context, from Source) error {
 	}
 }
 
-// wanted maps each listed key to the provinces that list it.
-func wanted(view *registry.View) map[trust.Digest][]trust.Province {
-	named := map[trust.Digest][]trust.Province{}
-	for code, p := range view.Provinces {
-		if p.List == nil {
+// provincesByListedKey maps the digest of each listed key to the provinces that list it.
+func provincesByListedKey(view *registry.View) map[trust.Digest][]trust.Province {
+	provincesByKey := map[trust.Digest][]trust.Province{}
+	for province, state := range view.Provinces {
+		if state.List == nil {
 			continue
 		}
 
-		for _, digest := range p.List.SubjectKeyDigests() {
-			named[digest] = append(named[digest], code)
+		for _, digest := range state.List.SubjectKeyDigests() {
+			provincesByKey[digest] = append(provincesByKey[digest], province)
 		}
 	}
 
-	return named
+	return provincesByKey
 }
 
-// claimDue returns the missing keys that are not in backoff, and marks their provinces as busy. It
-// skips provinces that are already busy.
-func (c *Cache) claimDue(view *registry.View) map[trust.Province][]trust.Digest {
-	named := wanted(view)
-	due := map[trust.Province][]trust.Digest{}
+// claimDueKeys returns the missing keys that are not in backoff, and marks their provinces as busy.
+// It skips provinces that are already busy.
+func (c *Cache) claimDueKeys(view *registry.View) map[trust.Province][]trust.Digest {
+	provincesByKey := provincesByListedKey(view)
+	dueKeys := map[trust.Province][]trust.Digest{}
 	c.mu.Lock()
 	defer c.mu.Unlock()
 
-	for digest, codes := range named {
-		for _, code := range codes {
-			at := (listing{code, digest})
-			if c.held[digest] == nil && !c.busy[code] && time.Since(c.tried[at]) >= backoff {
-				due[code] = append(due[code], digest)
-				c.tried[at] = time.Now()
+	for digest, provinces := range provincesByKey {
+		for _, province := range provinces {
+			key := (listedKey{province, digest})
+			if c.keys[digest] == nil && !c.busyProvinces[province] && time.Since(c.lastAttemptAt[key]) >= fetchBackoff {
+				dueKeys[province] = append(dueKeys[province], digest)
+				c.lastAttemptAt[key] = time.Now()
 			}
 		}
 	}
 
-	for code := range due {
-		c.busy[code] = true
+	for province := range dueKeys {
+		c.busyProvinces[province] = true
 	}
 
-	return due
+	return dueKeys
 }
 
 // fetchAll fetches keys of one province and then clears its busy mark.
-func (c *Cache) fetchAll(ctx context.Context, from Source, code trust.Province, digests []trust.Digest) {
+func (c *Cache) fetchAll(ctx context.Context, source Source, province trust.Province, digests []trust.Digest) {
 	var group errgroup.Group
-	group.SetLimit(maxConcurrent)
+	group.SetLimit(maxConcurrentFetches)
 	for _, digest := range digests {
 		group.Go(func() error {
-			key, err := from.SubjectKey(ctx, code, digest)
+			key, err := source.SubjectKey(ctx, province, digest)
 			if err == nil {
-				err = c.keep(digest, key)
+				err = c.store(digest, key)
 			}
 
 			if err != nil && ctx.Err() == nil {
 				c.cfg.Logger.Debug("a subject key cannot be fetched yet",
-					"province", code, "digest", digest.Short(), "error", err)
+					"province", province, "digest", digest.Short(), "error", err)
 			}
 
 			return nil
@@ -256,31 +257,31 @@ func (c *Cache) fetchAll(ctx context.Context, from Source, code trust.Province, 
 	c.mu.Lock()
 	defer c.mu.Unlock()
 
-	delete(c.busy, code)
+	delete(c.busyProvinces, province)
 }
 
-// keep stores a fetched key. If the write fails, the key stays in memory until the node stops.
-func (c *Cache) keep(digest trust.Digest, key *statuslog.SubjectKey) error {
+// store saves a fetched key. If the write fails, the key stays in memory until the node stops.
+func (c *Cache) store(digest trust.Digest, key *statuslog.SubjectKey) error {
 	if key.Digest() != digest {
 		return trust.Refuse(trust.Contradiction, "a subject key does not have the requested SM3")
 	}
 
-	c.files.Lock()
-	defer c.files.Unlock()
+	c.filesMu.Lock()
+	defer c.filesMu.Unlock()
 
 	c.mu.Lock()
-	old, stored := c.held[digest]
-	c.held[digest] = key
+	oldKey, exists := c.keys[digest]
+	c.keys[digest] = key
 	c.mu.Unlock()
 
-	hasUnreadableFile := stored && old == nil
+	hasUnreadableFile := exists && oldKey == nil
 	if hasUnreadableFile {
-		if err := c.remove(digest); err != nil {
+		if err := c.removeKeyFile(digest); err != nil {
 			return err
 		}
 	}
 
-	err := keyfile.SaveSubjectKey(c.path(digest), key, c.cfg.Protector)
+	err := keyfile.SaveSubjectKey(c.keyPath(digest), key, c.cfg.Protector)
 	if errors.Is(err, fs.ErrExist) {
 		return nil
 	}
@@ -288,47 +289,47 @@ func (c *Cache) keep(digest trust.Digest, key *statuslog.SubjectKey) error {
 	return err
 }
 
-// forget deletes fetched keys that are no longer listed. It does nothing until a national list is
-// accepted.
-func (c *Cache) forget(view *registry.View) {
+// pruneUnlisted deletes fetched keys that are no longer listed. It does nothing until a national
+// list is accepted.
+func (c *Cache) pruneUnlisted(view *registry.View) {
 	if view.National == nil {
 		return
 	}
 
-	c.keepOnly(wanted(view))
+	c.keepOnly(provincesByListedKey(view))
 }
 
-// Drop deletes all fetched keys from memory and disk. Run must not be running.
-func (c *Cache) Drop() { c.keepOnly(nil) }
+// DeleteFetched deletes all fetched keys from memory and disk. Run must not be running.
+func (c *Cache) DeleteFetched() { c.keepOnly(nil) }
 
-func (c *Cache) keepOnly(named map[trust.Digest][]trust.Province) {
-	maps.DeleteFunc(c.tried, func(at listing, _ time.Time) bool { return named[at.digest] == nil })
-	c.files.Lock()
-	defer c.files.Unlock()
+func (c *Cache) keepOnly(provincesByKey map[trust.Digest][]trust.Province) {
+	maps.DeleteFunc(c.lastAttemptAt, func(key listedKey, _ time.Time) bool { return provincesByKey[key.digest] == nil })
+	c.filesMu.Lock()
+	defer c.filesMu.Unlock()
 
 	c.mu.Lock()
-	var gone []trust.Digest
-	for digest := range c.held {
-		if named[digest] == nil && !c.own[digest] {
-			gone = append(gone, digest)
-			delete(c.held, digest)
+	var removedDigests []trust.Digest
+	for digest := range c.keys {
+		if provincesByKey[digest] == nil && !c.localDigests[digest] {
+			removedDigests = append(removedDigests, digest)
+			delete(c.keys, digest)
 		}
 	}
 
 	c.mu.Unlock()
-	for _, digest := range gone {
-		if err := c.remove(digest); err != nil {
+	for _, digest := range removedDigests {
+		if err := c.removeKeyFile(digest); err != nil {
 			c.cfg.Logger.Warn("an unlisted subject key cannot be removed", "digest", digest.Short(), "error", err)
 		}
 	}
 }
 
-func (c *Cache) path(digest trust.Digest) string {
-	return filepath.Join(c.cfg.Dir, digest.String()+extension)
+func (c *Cache) keyPath(digest trust.Digest) string {
+	return filepath.Join(c.cfg.Dir, digest.String()+keyFileExtension)
 }
 
-func (c *Cache) remove(digest trust.Digest) error {
-	err := os.Remove(c.path(digest))
+func (c *Cache) removeKeyFile(digest trust.Digest) error {
+	err := os.Remove(c.keyPath(digest))
 	if errors.Is(err, fs.ErrNotExist) {
 		return nil
 	}

@@ -151,30 +151,30 @@ func TestCache(t *testing.T) {
 		cfg := Config{
 			Dir:       dir,
 			Protector: keyfile.WithPassphrase("p"),
-			Own:       []*statuslog.SubjectKey{own},
+			LocalKeys: []*statuslog.SubjectKey{own},
 			Registry:  b,
 			Logger:    slog.New(slog.NewTextHandler(&log, &slog.HandlerOptions{Level: slog.LevelDebug})),
 		}
 		k, stop := running(t, cfg, s)
-		later(backoff - time.Second)
-		if k.SubjectKey(own.Digest()) != own || k.SubjectKey(one.Digest()) != nil || k.Missing() != 1 || s.asked != 1 {
-			t.Errorf("without a source: %d missing after %d queries, want 1 after 1", k.Missing(), s.asked)
+		later(fetchBackoff - time.Second)
+		if k.SubjectKey(own.Digest()) != own || k.SubjectKey(one.Digest()) != nil || k.MissingCount() != 1 || s.asked != 1 {
+			t.Errorf("without a source: %d missing after %d queries, want 1 after 1", k.MissingCount(), s.asked)
 		}
 
 		s.give(one.Digest(), two) // a lie
-		later(backoff)
+		later(fetchBackoff)
 		if k.SubjectKey(one.Digest()) != nil || k.SubjectKey(two.Digest()) != nil {
 			t.Error("a key with another SM3 is held")
 		}
 
 		s.give(one.Digest(), one)
-		later(2 * backoff)
-		if k.SubjectKey(one.Digest()) == nil || k.Missing() != 0 {
+		later(2 * fetchBackoff)
+		if k.SubjectKey(one.Digest()) == nil || k.MissingCount() != 0 {
 			t.Error("a key that can be had is not held")
 		}
 
 		asked := s.asked
-		later(10 * backoff)
+		later(10 * fetchBackoff)
 		if s.asked != asked {
 			t.Errorf("a key that is held was asked for %d times more", s.asked-asked)
 		}
@@ -189,7 +189,7 @@ func TestCache(t *testing.T) {
 
 		b.name(two, one)
 		later(3 * time.Second)
-		if k.SubjectKey(one.Digest()) == nil || k.Missing() != 1 {
+		if k.SubjectKey(one.Digest()) == nil || k.MissingCount() != 1 {
 			t.Error("the earlier key is gone once there is a new one")
 		}
 
@@ -227,19 +227,19 @@ func TestInvalidStoredKeys(t *testing.T) {
 		}
 	}
 
-	save(one.Digest().String()+extension, two, "p")
-	save(two.Digest().String()+extension, two, "another")
-	save("notes"+extension, one, "p")
+	save(one.Digest().String()+keyFileExtension, two, "p")
+	save(two.Digest().String()+keyFileExtension, two, "another")
+	save("notes"+keyFileExtension, one, "p")
 	k, err := Open(Config{Dir: dir, Protector: protector, Registry: b, Logger: slog.New(slog.DiscardHandler)})
 	if err != nil {
 		t.Fatal(err)
 	}
 
-	if k.Missing() != 2 {
-		t.Errorf("Missing() = %d, want 2", k.Missing())
+	if k.MissingCount() != 2 {
+		t.Errorf("Missing() = %d, want 2", k.MissingCount())
 	}
 
-	k.Drop()
+	k.DeleteFetched()
 	if left, err := os.ReadDir(dir); err != nil || len(left) != 1 {
 		t.Errorf("files left = %v, %v, want the one that is no key's", left, err)
 	}
@@ -280,12 +280,12 @@ func TestStallingProvince(t *testing.T) {
 		b.mu.Lock()
 		b.view = both
 		b.mu.Unlock()
-		later(backoff / 2)
+		later(fetchBackoff / 2)
 		if k.SubjectKey(one.Digest()) == nil {
 			t.Error("the key is missing while another province stalls")
 		}
 
-		later(10 * backoff)
+		later(10 * fetchBackoff)
 		stop()
 		if s.asked > 6 {
 			t.Errorf("%d requests, want at most one for each of the 6 listings", s.asked)
@@ -307,7 +307,7 @@ func TestWrongPassphraseCostsNoKey(t *testing.T) {
 	}
 
 	for _, passphrase := range []string{"first", "second"} { // the second replaces a file that it cannot read
-		if err := open(passphrase).keep(one.Digest(), one); err != nil {
+		if err := open(passphrase).store(one.Digest(), one); err != nil {
 			t.Fatal(err)
 		}
 	}
@@ -317,7 +317,7 @@ func TestWrongPassphraseCostsNoKey(t *testing.T) {
 		t.Error("want the key with the right passphrase only, also after a start with a wrong one")
 	}
 
-	mistaken.Drop()
+	mistaken.DeleteFetched()
 	if left, _ := os.ReadDir(dir); len(left) != 0 {
 		t.Errorf("Drop() left %d unreadable files, want none", len(left))
 	}

@@ -15,7 +15,7 @@ func TestReader(t *testing.T) {
 	stored := key(1).Digest()
 	misnamed := key(2).Digest()
 	for _, name := range []trust.Digest{stored, misnamed} {
-		err := keyfile.SaveSubjectKey(filepath.Join(dir, name.String()+extension), key(1), protector)
+		err := keyfile.SaveSubjectKey(filepath.Join(dir, name.String()+keyFileExtension), key(1), protector)
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -36,7 +36,7 @@ func TestReader(t *testing.T) {
 		"no passphrase": {[]trust.Digest{stored}, errors.New("no terminal"), outcome{prompts: 1, failed: true}},
 	} {
 		var got outcome
-		r := Read(dir, func() (keyfile.Protector, error) {
+		r := NewReader(dir, func() (keyfile.Protector, error) {
 			got.prompts++
 			return protector, c.promptErr
 		})

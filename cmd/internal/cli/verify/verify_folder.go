@@ -161,7 +161,7 @@ func (flags *verifyFlags) loadSubjectKeys(c *cobra.Command) (*keyring, error) {
 	protector := sync.OnceValues(func() (keyfile.Protector, error) { return cli.ReadProtector(c) })
 	keys := &keyring{
 		given:  map[trust.Digest]*statuslog.SubjectKey{},
-		stored: subjectkeys.Read(filepath.Join(flags.registry, subjectkeys.Folder), protector),
+		stored: subjectkeys.NewReader(filepath.Join(flags.registry, subjectkeys.DirName), protector),
 	}
 	for _, file := range flags.subjectKeys {
 		g, err := protector()
