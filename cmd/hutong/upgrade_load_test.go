@@ -112,7 +112,7 @@ func startUpgradeLoad(u *upgrade) *upgradeLoad {
 }
 
 func issueNow(a *authority.Authority) (text, handle string) {
-	claims := authority.Claims{Type: upgradeLicence, Issued: trust.TimeOf(time.Now()), Handle: authority.NewHandle()}
+	claims := authority.Claims{Type: upgradeLicence, IssuedAt: trust.TimeOf(time.Now()), Handle: authority.NewHandle()}
 	text, _, err := a.Issue(claims)
 	return trusttest.Must(text, err), hex.EncodeToString(claims.Handle[:])
 }

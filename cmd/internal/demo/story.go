@@ -53,8 +53,8 @@ type story struct {
 // issue issues a credential of m. Unset claims get defaults.
 func (s *story) issue(m *member, c authority.Claims) (issued, error) {
 	c.Type = cmp.Or(c.Type, m.typeCode)
-	c.Issued = cmp.Or(c.Issued, now())
-	c.Expires = cmp.Or(c.Expires, c.Issued.Add(10*year))
+	c.IssuedAt = cmp.Or(c.IssuedAt, now())
+	c.ExpiresAt = cmp.Or(c.ExpiresAt, c.IssuedAt.Add(10*year))
 	c.Fields = []credential.Claim{{Name: "证照名称", Value: m.kind}, {Name: "持证主体", Value: holder}}
 	text, handle, err := m.authority.Issue(c)
 	if err != nil {
@@ -139,12 +139,12 @@ func (s *story) rejected(ctx context.Context) error {
 	}
 
 	expiry := now() - 1
-	expired, err := s.issue(zhejiang, authority.Claims{Issued: now() - 60, Expires: expiry})
+	expired, err := s.issue(zhejiang, authority.Claims{IssuedAt: now() - 60, ExpiresAt: expiry})
 	if err != nil {
 		return err
 	}
 
-	forged, err := s.issue(shanghai, authority.Claims{Issued: now() - 60, Expires: expiry})
+	forged, err := s.issue(shanghai, authority.Claims{IssuedAt: now() - 60, ExpiresAt: expiry})
 	if err != nil {
 		return err
 	}

@@ -190,7 +190,7 @@ func (m *member) send(ctx context.Context, e statuslog.Event) error {
 
 	_, err := a.Push([]statuslog.Event{e}, now(), func(signed []byte) error {
 		_, err := counter.PushBatch(a.signing(ctx), a.token, signed)
-		return authority.Outcome(err)
+		return authority.ToSendError(err)
 	})
 
 	return err

@@ -114,9 +114,9 @@ func newDrill(c *country) *drill {
 	for range 6 {
 		for _, by := range c.issuers {
 			text, handle, err := by.Issue(authority.Claims{
-				Type:    licence,
-				Issued:  now,
-				Expires: now.Add(24 * time.Hour),
+				Type:      licence,
+				IssuedAt:  now,
+				ExpiresAt: now.Add(24 * time.Hour),
 			})
 			c.must(err)
 			d.papers = append(d.papers, &paper{text: text, handle: handle[:], by: by})
@@ -142,7 +142,7 @@ func (d *drill) revoke() {
 		d.eventually("a revocation", func(ctx context.Context) error {
 			_, err := p.by.Push([]statuslog.Event{event}, now, func(signed []byte) error {
 				_, err := p.by.nodes.PushBatch(ctx, p.by.token, signed)
-				return authority.Outcome(err)
+				return authority.ToSendError(err)
 			})
 
 			return err

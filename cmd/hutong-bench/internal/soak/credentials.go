@@ -171,7 +171,7 @@ func (w *world) work(ctx context.Context, m *member) error {
 			status:  statuslog.StatusValid,
 			next:    kind.status,
 		}
-		text, handle, err := kind.by.Issue(authority.Claims{Type: credentialType, Issued: w.now(), Expires: c.expires})
+		text, handle, err := kind.by.Issue(authority.Claims{Type: credentialType, IssuedAt: w.now(), ExpiresAt: c.expires})
 		if err != nil {
 			return err
 		}
@@ -216,7 +216,7 @@ func (w *world) push(ctx context.Context, m *member, events []statuslog.Event) e
 	}
 
 	_, err = m.authority.Push(events, w.now(), func(signed []byte) error {
-		return authority.Outcome(w.retry(ctx, "a receipt of "+string(m.Code), func(ctx context.Context) error {
+		return authority.ToSendError(w.retry(ctx, "a receipt of "+string(m.Code), func(ctx context.Context) error {
 			receipt, err := pick(m.awake()).Client.PushBatch(ctx, m.token, signed)
 			p, ok := errors.AsType[*client.ProblemError](err)
 			if ok && p.Status < http.StatusInternalServerError && !client.IsBusy(err) {

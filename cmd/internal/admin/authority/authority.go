@@ -10,10 +10,11 @@
 //	outbox/               a batch, or events for the cluster to sign, without a receipt yet
 //	batches/              the accepted batches, to send again if the cluster loses them
 //
-// A cluster accepts an authority's batches only with consecutive numbers, so that none can be
-// replayed or omitted. The package therefore never gives two batches one number: it stores a batch
-// before sending it, and repeats one with an unknown outcome, byte for byte, before the next. It
-// prints nothing and does not use the network; Push passes the bytes to its caller.
+// A cluster accepts an authority's batches only if they are numbered consecutively, so that no
+// batch can be replayed or omitted. The package therefore never gives two batches the same number:
+// it stores each batch before sending it and, if the outcome is unknown, resends the batch byte for
+// byte before the next one. The package prints nothing and does not use the network; Push passes
+// the bytes to its caller.
 package authority
 
 import (
@@ -37,34 +38,34 @@ import (
 
 // Files in the key directory.
 const (
-	RequestFile   = "issuer.json"
-	CSRFile       = "issuer.csr"
-	credentialKey = "keys/credential.pem"
-	statusKey     = "keys/status.pem"
+	RequestFile        = "issuer.json"
+	CSRFile            = "issuer.csr"
+	credentialKeyFile  = "keys/credential.pem"
+	firstStatusKeyFile = "keys/status.pem"
 )
 
 // An Authority is a loaded key directory. It is safe for concurrent use.
 type Authority struct {
 	Request
-	Digest trust.Digest // of the request; compare it over a separate channel
+	RequestDigest trust.Digest // to be compared over a separate channel
 
-	dir        string
-	credential func() (*sm2sig.PrivateKey, error)
-	status     func() (*sm2sig.PrivateKey, error)
-	pushing    sync.Mutex
+	dir               string
+	loadCredentialKey func() (*sm2sig.PrivateKey, error)
+	loadStatusKey     func() (*sm2sig.PrivateKey, error)
+	pushMu            sync.Mutex
 }
 
-// IsKeyDir reports whether dir is an authority's key directory. A copy of the request alone, as an
-// operator receives it, is not one.
+// IsKeyDir reports whether dir is an authority's key directory. A directory that contains only a
+// copy of the request, as an operator receives it, is not a key directory.
 func IsKeyDir(dir string) bool {
-	return keydir.Exists(filepath.Join(dir, RequestFile)) && keydir.Exists(filepath.Join(dir, credentialKey))
+	return keydir.Exists(filepath.Join(dir, RequestFile)) && keydir.Exists(filepath.Join(dir, credentialKeyFile))
 }
 
 // Create makes dir a key directory with new keys, protected by protector. id is the anchor id that
 // the authority requests.
 //
-// dir may have other files, but no request and no keys of another role: the error is then
-// keydir.ErrNotEmpty. The request is written last, and Create continues with the keys of an
+// dir may contain other files, but if it contains a request or the keys of another role, Create
+// returns keydir.ErrNotEmpty. The request is written last, and Create reuses any keys left by an
 // interrupted call.
 func Create(
 	dir string,
@@ -72,16 +73,18 @@ func Create(
 	province trust.Province,
 	authority, name, id string,
 ) (*Authority, error) {
-	r := Request{Version: keydir.RequestVersion, Province: province, Authority: authority, Name: name, ID: id}
-	if err := r.check(); err != nil {
+	request := Request{Version: keydir.RequestVersion, Province: province, Authority: authority, Name: name, ID: id}
+	if err := request.validate(); err != nil {
 		return nil, err
 	}
 
-	keys, _ := os.ReadDir(filepath.Join(dir, "keys")) // if it is unreadable, writing a key fails too
-	foreign := func(e os.DirEntry) bool { return "keys/"+e.Name() != credentialKey && "keys/"+e.Name() != statusKey }
+	keyEntries, _ := os.ReadDir(filepath.Join(dir, "keys")) // if the directory is unreadable, writing a key fails too
+	isForeignKey := func(e os.DirEntry) bool {
+		return "keys/"+e.Name() != credentialKeyFile && "keys/"+e.Name() != firstStatusKeyFile
+	}
 	if keydir.Exists(filepath.Join(dir, RequestFile)) ||
-		keydir.Exists(filepath.Join(dir, numberFile)) ||
-		slices.ContainsFunc(keys, foreign) {
+		keydir.Exists(filepath.Join(dir, batchNumberFile)) ||
+		slices.ContainsFunc(keyEntries, isForeignKey) {
 		return nil, fmt.Errorf("creating directory %s: %w", dir, keydir.ErrNotEmpty)
 	}
 
@@ -91,20 +94,20 @@ func Create(
 		}
 	}
 
-	credential, err := openOrMakeKey(filepath.Join(dir, credentialKey), keyclient.RoleCredential, protector)
+	credentialKey, err := loadOrCreateKey(filepath.Join(dir, credentialKeyFile), keyclient.RoleCredential, protector)
 	if err != nil {
 		return nil, err
 	}
 
-	status, err := openOrMakeKey(filepath.Join(dir, statusKey), keyclient.RoleStatus, protector)
+	statusKey, err := loadOrCreateKey(filepath.Join(dir, firstStatusKeyFile), keyclient.RoleStatus, protector)
 	if err != nil {
 		return nil, err
 	}
 
-	return r.save(dir, protector, credential, status)
+	return request.signAndSave(dir, protector, credentialKey, statusKey)
 }
 
-func openOrMakeKey(path string, role keyclient.Role, protector keyfile.Protector) (*sm2sig.PrivateKey, error) {
+func loadOrCreateKey(path string, role keyclient.Role, protector keyfile.Protector) (*sm2sig.PrivateKey, error) {
 	if keydir.Exists(path) {
 		return keyfile.LoadSM2(path, protector)
 	}
@@ -119,19 +122,20 @@ func Load(dir string, protector keyfile.Protector) (*Authority, error) {
 		return nil, keydir.WithRemedy(err, "hutong issuer init")
 	}
 
-	r, digest, err := ReadRequest(raw)
+	request, digest, err := ReadRequest(raw)
 	if err != nil {
 		return nil, fmt.Errorf("loading %s: %w", dir, keydir.WithRemedy(fmt.Errorf("reading %s: %w", RequestFile, err), ""))
 	}
 
-	a := &Authority{Request: *r, Digest: digest, dir: dir}
-	a.credential = opener(filepath.Join(dir, credentialKey), protector, r.CredentialKey)
-	a.status = opener(statusKeyFile(dir, r.StatusKey), protector, r.StatusKey)
+	a := &Authority{Request: *request, RequestDigest: digest, dir: dir}
+	a.loadCredentialKey = newKeyLoader(filepath.Join(dir, credentialKeyFile), protector, request.CredentialKey)
+	a.loadStatusKey = newKeyLoader(statusKeyFile(dir, request.StatusKey), protector, request.StatusKey)
 	return a, nil
 }
 
-// opener opens a key once and checks that it is the one that the request names.
-func opener(path string, protector keyfile.Protector, want *sm2sig.PublicKey) func() (*sm2sig.PrivateKey, error) {
+// newKeyLoader returns a function that loads a key once and checks that it matches the public key
+// in the request.
+func newKeyLoader(path string, protector keyfile.Protector, want *sm2sig.PublicKey) func() (*sm2sig.PrivateKey, error) {
 	return sync.OnceValues(func() (*sm2sig.PrivateKey, error) {
 		key, err := keyfile.LoadSM2(path, protector)
 		if err != nil {
@@ -148,21 +152,22 @@ func opener(path string, protector keyfile.Protector, want *sm2sig.PublicKey) fu
 }
 
 // SigningKey returns the credential key, for formats that Issue does not support.
-func (a *Authority) SigningKey() (*sm2sig.PrivateKey, error) { return a.credential() }
+func (a *Authority) SigningKey() (*sm2sig.PrivateKey, error) { return a.loadCredentialKey() }
 
 // Claims is the content of a credential. Issue adds the province, anchor and authority.
 type Claims struct {
-	Type   string // 证照类型代码
-	Issued trust.Time
-	// zero: from Issued on
+	Type     string // 证照类型代码
+	IssuedAt trust.Time
+	// If NotBefore is zero, the credential is valid from IssuedAt.
 	NotBefore trust.Time
-	// zero: 长期
-	Expires trust.Time
-	// a short-lived presentation code
-	Presentation bool
-	// zero: random, for a licence without an identifier; all forms of a licence share it
+	// If ExpiresAt is zero, the credential does not expire (长期).
+	ExpiresAt trust.Time
+	// IsPresentation marks a short-lived presentation code.
+	IsPresentation bool
+	// Handle is shared by all forms of a licence. It may be zero only for a licence without an
+	// identifier, which then gets a random handle.
 	Handle [qrcode.HandleSize]byte
-	// the visible claims
+	// Fields are the visible claims.
 	Fields []credential.Claim
 }
 
@@ -172,16 +177,16 @@ func NewHandle() (handle [qrcode.HandleSize]byte) {
 	return handle
 }
 
-// Issue signs a credential as an HT1 code and returns its text and status handle. It leaves it to
-// verifiers to check that the type is granted.
-func (a *Authority) Issue(c Claims) (text string, handle [qrcode.HandleSize]byte, err error) {
-	key, err := a.credential()
+// Issue signs a credential as an HT1 code and returns its text and status handle. Checking that the
+// type is granted is left to verifiers.
+func (a *Authority) Issue(claims Claims) (text string, handle [qrcode.HandleSize]byte, err error) {
+	key, err := a.loadCredentialKey()
 	if err != nil {
 		return "", handle, err
 	}
 
-	if handle = c.Handle; handle == [qrcode.HandleSize]byte{} {
-		if id, _ := credential.FieldValue(c.Fields, fields.Identifier); id != "" {
+	if handle = claims.Handle; handle == [qrcode.HandleSize]byte{} {
+		if id, _ := credential.FieldValue(claims.Fields, fields.Identifier); id != "" {
 			return "", handle, errors.New("a licence with an identifier needs the handle that a node derives from it")
 		}
 
@@ -189,16 +194,16 @@ func (a *Authority) Issue(c Claims) (text string, handle [qrcode.HandleSize]byte
 	}
 
 	text, err = qrcode.Encode(qrcode.Claims{
-		IsPresentation: c.Presentation,
+		IsPresentation: claims.IsPresentation,
 		Province:       a.Province,
 		Anchor:         a.ID,
-		Type:           c.Type,
+		Type:           claims.Type,
 		Authority:      a.Authority,
 		Handle:         handle,
-		IssuedAt:       c.Issued,
-		NotBefore:      c.NotBefore,
-		ExpiresAt:      c.Expires,
-		Fields:         c.Fields,
+		IssuedAt:       claims.IssuedAt,
+		NotBefore:      claims.NotBefore,
+		ExpiresAt:      claims.ExpiresAt,
+		Fields:         claims.Fields,
 	}, key, nil)
 	return text, handle, err
 }

@@ -44,10 +44,10 @@ func create(t *testing.T) (*authority.Authority, string) {
 func TestIssue(t *testing.T) {
 	a, _ := create(t)
 	claims := authority.Claims{
-		Type:    licence,
-		Issued:  now,
-		Expires: now + 3600,
-		Fields:  []credential.Claim{{Name: "准驾车型", Value: "C1"}},
+		Type:      licence,
+		IssuedAt:  now,
+		ExpiresAt: now + 3600,
+		Fields:    []credential.Claim{{Name: "准驾车型", Value: "C1"}},
 	}
 	text, handle, err := a.Issue(claims)
 	if err != nil {
@@ -83,7 +83,7 @@ func TestIssue(t *testing.T) {
 		t.Errorf("Issue() twice gave the same handle (error %v)", err)
 	}
 
-	claims.Presentation = true
+	claims.IsPresentation = true
 	claims.Handle = handle
 	text, shown, err := a.Issue(claims)
 	if err != nil || shown != handle {
@@ -97,7 +97,7 @@ func TestIssue(t *testing.T) {
 
 func TestIssueOfExpired(t *testing.T) {
 	a, _ := create(t)
-	text, _, err := a.Issue(authority.Claims{Type: licence, Issued: now - 7200, Expires: now - 3600})
+	text, _, err := a.Issue(authority.Claims{Type: licence, IssuedAt: now - 7200, ExpiresAt: now - 3600})
 	if err != nil {
 		t.Fatalf("Issue(expired) = %v, want a credential: a demonstration needs one", err)
 	}
@@ -138,7 +138,7 @@ func TestKeysAreGuarded(t *testing.T) {
 		t.Fatal(err)
 	}
 
-	if _, _, err := wrong.Issue(authority.Claims{Type: licence, Issued: now}); !errors.Is(err, sm2sig.ErrPassphrase) {
+	if _, _, err := wrong.Issue(authority.Claims{Type: licence, IssuedAt: now}); !errors.Is(err, sm2sig.ErrPassphrase) {
 		t.Errorf("Issue with a wrong passphrase = %v, want ErrPassphrase", err)
 	}
 
@@ -151,7 +151,7 @@ func TestKeysAreGuarded(t *testing.T) {
 		t.Fatal(err)
 	}
 
-	_, _, err = a.Issue(authority.Claims{Type: licence, Issued: now})
+	_, _, err = a.Issue(authority.Claims{Type: licence, IssuedAt: now})
 	if !errors.Is(err, keyfile.ErrExposed) || !strings.Contains(err.Error(), "chmod 600") {
 		t.Errorf("Issue with an exposed key = %v, want ErrExposed and the remedy", err)
 	}
@@ -224,7 +224,7 @@ func (c *cluster) take(signed []byte) error {
 	}
 
 	if want := uint64(len(c.taken) + 1); batch.Number != want {
-		return &authority.ExpectedError{Number: want}
+		return &authority.BatchNumberError{Expected: want}
 	}
 
 	c.taken = append(c.taken, signed)
@@ -235,7 +235,7 @@ func TestPush(t *testing.T) {
 	a, dir := create(t)
 	c := &cluster{t: t, a: a}
 	for want := uint64(1); want <= 3; want++ {
-		if done, err := a.Push(revocation(byte(want), now), now, c.send); err != nil || done.Number != want {
+		if done, err := a.Push(revocation(byte(want), now), now, c.send); err != nil || done.BatchNumber != want {
 			t.Fatalf("Push %d = %+v, %v, want number %d", want, done, err, want)
 		}
 	}
@@ -245,7 +245,7 @@ func TestPush(t *testing.T) {
 		t.Fatal(err)
 	}
 
-	if last, err := again.Last(); last != 3 || err != nil {
+	if last, err := again.LastBatchNumber(); last != 3 || err != nil {
 		t.Errorf("Last() after a new start = %d, %v, want 3", last, err)
 	}
 
@@ -259,12 +259,12 @@ func TestPushFollowsTheExpectedNumber(t *testing.T) {
 	a, _ := create(t)
 	c := &cluster{t: t, a: a, taken: make([][]byte, 4)} // a copy of the key directory sent four
 	done, err := a.Push(revocation(1, now), now, c.send)
-	if err != nil || done.Number != 5 {
+	if err != nil || done.BatchNumber != 5 {
 		t.Errorf("Push = %+v, %v, want number 5", done, err)
 	}
 
-	always := func([]byte) error { return &authority.ExpectedError{Number: 9} }
-	var expected *authority.ExpectedError
+	always := func([]byte) error { return &authority.BatchNumberError{Expected: 9} }
+	var expected *authority.BatchNumberError
 	if _, err := a.Push(revocation(2, now), now, always); !errors.As(err, &expected) {
 		t.Errorf("Push to a cluster that always wants another number = %v, want an ExpectedError after one try", err)
 	}
@@ -285,7 +285,7 @@ func TestPushAfterUnknownOutcome(t *testing.T) {
 
 		c.a = a
 		done, err := a.Push(revocation(2, now), now, c.send)
-		if err != nil || done.Resent != 1 || done.Number != 2 || len(c.taken) != 2 {
+		if err != nil || done.ResentNumber != 1 || done.BatchNumber != 2 || len(c.taken) != 2 {
 			t.Errorf("next Push (first one taken: %v) = %+v, %v with %d taken, want batch 1 again, then 2",
 				lost, done, err, len(c.taken))
 		}
@@ -300,7 +300,7 @@ func TestPushRefused(t *testing.T) {
 	}
 
 	done, err := a.Push(revocation(1, now), now, c.send)
-	if err != nil || done.Resent != 0 || done.Number != 1 {
+	if err != nil || done.ResentNumber != 0 || done.BatchNumber != 1 {
 		t.Errorf("Push after a refusal = %+v, %v, want number 1 and nothing sent again", done, err)
 	}
 }

@@ -11,10 +11,10 @@ import (
 	"github.com/hutong-project/hutong/trust"
 )
 
-const eventsFile = "outbox/events.json"
+const outboxEventsFile = "outbox/events.json"
 
-// unsignedRequest is a request to sign events that has no receipt yet.
-type unsignedRequest struct {
+// A pendingRequest asks the cluster to sign events, and has no receipt yet.
+type pendingRequest struct {
 	Key  string     `json:"key"` // idempotency key
 	Body storedBody `json:"events"`
 }
@@ -33,12 +33,13 @@ func (b storedBody) toAPI() api.Events {
 // an idempotency key. send returns nil for a receipt, a *trust.Refusal for a rejection, and any
 // other error if the outcome is unknown.
 //
-// If the outcome is unknown, the request stays in the outbox. The next call sends it first and
-// reports resent; the cluster counts it once. If that call has the same events, it sends nothing
-// else. The implied events at their end may be missing, because the log has them now.
+// If the outcome is unknown, the request stays in the outbox. The next call sends that request
+// first and sets resent; the cluster counts the request only once. If the next call has the same
+// events, it sends nothing else. It may omit the implied events at the end, because the log now
+// contains them.
 func (a *Authority) PushEvents(
 	events []api.Event,
-	send func(key string, in api.Events) error,
+	send func(key string, body api.Events) error,
 ) (resent bool, err error) {
 	unlock, err := a.lock()
 	if err != nil {
@@ -46,54 +47,54 @@ func (a *Authority) PushEvents(
 	}
 	defer unlock()
 
-	path := filepath.Join(a.dir, eventsFile)
-	now := unsignedRequest{
+	path := filepath.Join(a.dir, outboxEventsFile)
+	request := pendingRequest{
 		Key:  client.NewIdempotencyKey(),
 		Body: storedBody{Authority: a.Authority, Events: toStoredEvents(events)},
 	}
-	before, err := a.resendRequest(send)
-	resent = before != nil
-	if err != nil || (resent && reflect.DeepEqual(before.Events[:min(len(events), len(before.Events))], events)) {
+	resentBody, err := a.resendOutboxRequest(send)
+	resent = resentBody != nil
+	if err != nil || (resent && reflect.DeepEqual(resentBody.Events[:min(len(events), len(resentBody.Events))], events)) {
 		return resent, err
 	}
 
-	if err := keydir.WriteJSON(path, now); err != nil {
+	if err := keydir.WriteJSON(path, request); err != nil {
 		return resent, err
 	}
 
-	return resent, finishRequest(path, send(now.Key, now.Body.toAPI()))
+	return resent, finishRequest(path, send(request.Key, request.Body.toAPI()))
 }
 
-// resendRequest sends the request in the outbox and returns it, or nil if there is none.
-func (a *Authority) resendRequest(send func(key string, in api.Events) error) (*api.Events, error) {
-	path := filepath.Join(a.dir, eventsFile)
+// resendOutboxRequest sends the request in the outbox and returns it, or nil if there is none.
+func (a *Authority) resendOutboxRequest(send func(key string, body api.Events) error) (*api.Events, error) {
+	path := filepath.Join(a.dir, outboxEventsFile)
 	if !keydir.Exists(path) {
 		return nil, nil
 	}
 
-	var before unsignedRequest
-	if err := keydir.ReadJSON(path, &before); err != nil {
+	var request pendingRequest
+	if err := keydir.ReadJSON(path, &request); err != nil {
 		return nil, err
 	}
 
-	body := before.Body.toAPI()
-	outcome := send(before.Key, body)
-	if isSenderError(outcome) { // the first attempt may have succeeded
-		return &body, outcome
+	body := request.Body.toAPI()
+	sendErr := send(request.Key, body)
+	if isSenderError(sendErr) { // the first attempt may have succeeded
+		return &body, sendErr
 	}
 
-	return &body, finishRequest(path, outcome)
+	return &body, finishRequest(path, sendErr)
 }
 
 // finishRequest removes the request from the outbox unless its outcome is unknown.
-func finishRequest(path string, outcome error) error {
-	if _, refused := trust.AsRefusal(outcome); outcome != nil && !refused {
-		return outcome
+func finishRequest(path string, sendErr error) error {
+	if _, refused := trust.AsRefusal(sendErr); sendErr != nil && !refused {
+		return sendErr
 	}
 
 	if err := keydir.Remove(path); err != nil {
-		return errors.Join(outcome, err)
+		return errors.Join(sendErr, err)
 	}
 
-	return outcome
+	return sendErr
 }

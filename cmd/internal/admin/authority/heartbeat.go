@@ -4,11 +4,11 @@ import "github.com/hutong-project/hutong/trust/status/statuslog"
 
 // SignHeartbeat returns an issuer heartbeat in an envelope, signed with the status key. It stores
 // nothing.
-func (a *Authority) SignHeartbeat(s statuslog.Heartbeat) ([]byte, error) {
-	key, err := a.status()
+func (a *Authority) SignHeartbeat(heartbeat statuslog.Heartbeat) ([]byte, error) {
+	key, err := a.loadStatusKey()
 	if err != nil {
 		return nil, err
 	}
 
-	return s.Sign(key)
+	return heartbeat.Sign(key)
 }

@@ -14,68 +14,72 @@ import (
 	"github.com/hutong-project/hutong/trust"
 )
 
-// keptDir has one file for each request that the cluster has signed. The names sort in the order in
-// which it first accepted them.
-const keptDir = "events"
+// requestArchiveDir contains one file for each request that the cluster has signed. The file names
+// sort in the order in which the cluster first accepted the requests.
+const requestArchiveDir = "events"
 
-// A keptRequest is a request that the cluster has signed, and the batch that has it.
-type keptRequest struct {
+// An archivedRequest is a request that the cluster has signed, together with a reference to the
+// batch that contains its events.
+type archivedRequest struct {
 	Events []storedEvent `json:"events"` // each with its effective time
 	Batch  trust.Digest  `json:"batch"`
 	First  uint32        `json:"first"`
 }
 
-// KeepEvents stores events that the cluster has signed, for ResendEvents. They must name subjects,
-// because the key directory never stores identifiers. Repeating it with the same receipt has no effect.
-func (a *Authority) KeepEvents(events []api.Event, r api.Receipt) error {
-	if err := os.MkdirAll(filepath.Join(a.dir, keptDir), 0o700); err != nil {
+// ArchiveEvents stores events that the cluster has signed, for use by ResendEvents. The events must
+// name subjects, because the key directory never stores identifiers. A second call with the same
+// receipt has no effect.
+func (a *Authority) ArchiveEvents(events []api.Event, receipt api.Receipt) error {
+	if err := os.MkdirAll(filepath.Join(a.dir, requestArchiveDir), 0o700); err != nil {
 		return err
 	}
 
-	name := fmt.Sprintf("%010d-%06d-%04d-%x.json", int64(r.Recorded), r.Number, r.First, r.Digest[:4])
-	return keepRequest(filepath.Join(a.dir, keptDir, name), events, r)
+	name := fmt.Sprintf("%010d-%06d-%04d-%x.json", int64(receipt.Recorded), receipt.Number, receipt.First, receipt.Digest[:4])
+	return archiveRequest(filepath.Join(a.dir, requestArchiveDir, name), events, receipt)
 }
 
-func keepRequest(path string, events []api.Event, r api.Receipt) error {
+func archiveRequest(path string, events []api.Event, receipt api.Receipt) error {
 	events = slices.Clone(events)
 	for i := range events { // with a later time, a resent reinstatement would lift a newer suspension
-		events[i].Effective = cmp.Or(events[i].Effective, &r.Recorded)
+		events[i].Effective = cmp.Or(events[i].Effective, &receipt.Recorded)
 	}
 
-	return keydir.WriteJSON(path, keptRequest{Events: toStoredEvents(events), Batch: r.Digest, First: r.First})
+	return keydir.WriteJSON(path, archivedRequest{Events: toStoredEvents(events), Batch: receipt.Digest, First: receipt.First})
 }
 
-// Logged has an authority's batches in the status log, by the SM3 of the signed batch.
-type Logged map[trust.Digest]bool
+// LoggedBatches is the set of an authority's batches in the status log, keyed by the SM3 digest of
+// the signed batch.
+type LoggedBatches map[trust.Digest]bool
 
 // An EventLog is the status log of a cluster that signs for the authority.
 type EventLog interface {
-	// Read must include all that the cluster acknowledged before the call.
-	Read() (Logged, error)
-	// Send appends events once for each key. Its error is as for PushEvents.
-	Send(key string, in api.Events) (api.Receipt, error)
+	// Read must include every batch that the cluster acknowledged before the call.
+	Read() (LoggedBatches, error)
+	// Send appends events once per idempotency key. Its errors mean the same as those of the send
+	// function of PushEvents.
+	Send(key string, body api.Events) (api.Receipt, error)
 }
 
-// ResendEvents sends the kept requests that the log has lost, in their order and with their
-// effective times, and then the request in the outbox. It returns the number of events that were
-// accepted, even with an error. It may be repeated after any failure.
+// ResendEvents sends the archived requests that the log has lost, in their original order and with
+// their original effective times, and then the request in the outbox. It returns the number of
+// events that were accepted, even on error. It is safe to retry after any failure.
 //
-// A request that is unreadable, is rejected or has a correction needs a person. The error names its
-// file, and the others are still sent.
-func (a *Authority) ResendEvents(log EventLog) (sent int, left error) {
+// A request that is unreadable, is rejected or contains a correction must be handled manually. The
+// error names the file of that request, and the other requests are still sent.
+func (a *Authority) ResendEvents(log EventLog) (sentCount int, skippedErr error) {
 	unlock, err := a.lock()
 	if err != nil {
 		return 0, err
 	}
 	defer unlock()
 
-	// before the log, so that a newer request does not look lost
-	files, err := os.ReadDir(filepath.Join(a.dir, keptDir))
+	// List the files before reading the log, so that a newer request does not appear to be lost.
+	files, err := os.ReadDir(filepath.Join(a.dir, requestArchiveDir))
 	if err != nil && !errors.Is(err, fs.ErrNotExist) {
 		return 0, err
 	}
 
-	logged, err := log.Read()
+	loggedBatches, err := log.Read()
 	if err != nil {
 		return 0, err
 	}
@@ -83,47 +87,47 @@ func (a *Authority) ResendEvents(log EventLog) (sent int, left error) {
 	for _, file := range slices.DeleteFunc(files, func(f fs.DirEntry) bool {
 		return filepath.Ext(f.Name()) != ".json"
 	}) {
-		path := filepath.Join(a.dir, keptDir, file.Name())
-		n, err := a.resendKept(path, logged, log)
-		sent += n
-		if rejected(err) && !isSenderError(err) {
-			left = errors.Join(
-				left,
+		path := filepath.Join(a.dir, requestArchiveDir, file.Name())
+		n, err := a.resendRequestIfLost(path, loggedBatches, log)
+		sentCount += n
+		if isRejected(err) && !isSenderError(err) {
+			skippedErr = errors.Join(
+				skippedErr,
 				fmt.Errorf("%s was not resent; submit its changes again, and delete it: %w", path, err),
 			)
 		} else if err != nil {
-			return sent, errors.Join(left, err)
+			return sentCount, errors.Join(skippedErr, err)
 		}
 	}
 
-	_, err = a.resendRequest(func(key string, in api.Events) error {
-		r, err := log.Send(key, in)
+	_, err = a.resendOutboxRequest(func(key string, body api.Events) error {
+		receipt, err := log.Send(key, body)
 		if err != nil {
 			return err
 		}
 
-		sent += len(in.Events)
-		return a.KeepEvents(in.Events, r)
+		sentCount += len(body.Events)
+		return a.ArchiveEvents(body.Events, receipt)
 	})
 
-	return sent, errors.Join(left, err)
+	return sentCount, errors.Join(skippedErr, err)
 }
 
-// resendKept sends the request at path if the log has lost it. Numbers cannot tell, because the
-// cluster assigns the lost ones again.
-func (a *Authority) resendKept(path string, logged Logged, log EventLog) (sent int, _ error) {
-	var kept keptRequest
-	switch err := keydir.ReadJSON(path, &kept); {
+// resendRequestIfLost sends the request at path if the log has lost it. Batch numbers do not reveal
+// the loss, because the cluster reuses the numbers of lost batches.
+func (a *Authority) resendRequestIfLost(path string, loggedBatches LoggedBatches, log EventLog) (sentCount int, _ error) {
+	var request archivedRequest
+	switch err := keydir.ReadJSON(path, &request); {
 	case err != nil:
 		return 0, trust.Refuse(trust.Malformed, "%v", err)
-	case logged[kept.Batch]:
+	case loggedBatches[request.Batch]:
 		return 0, nil
-	case slices.ContainsFunc(kept.Events, func(e storedEvent) bool { return e.Corrects != nil }):
+	case slices.ContainsFunc(request.Events, func(e storedEvent) bool { return e.Corrects != nil }):
 		return 0, trust.Refuse(trust.Contradiction, "it corrects a position of the log that another event may have now")
 	}
 
-	events := toAPIEvents(kept.Events)
-	r, err := log.Send(fmt.Sprintf("resend-%x-%d", kept.Batch[:16], kept.First), api.Events{
+	events := toAPIEvents(request.Events)
+	receipt, err := log.Send(fmt.Sprintf("resend-%x-%d", request.Batch[:16], request.First), api.Events{
 		Authority: a.Authority,
 		Events:    events,
 	})
@@ -131,5 +135,5 @@ func (a *Authority) resendKept(path string, logged Logged, log EventLog) (sent i
 		return 0, err
 	}
 
-	return len(events), keepRequest(path, events, r)
+	return len(events), archiveRequest(path, events, receipt)
 }

@@ -17,13 +17,13 @@ var errLine = errors.New("the line broke")
 
 // An eventLog counts each key once, and rejects the reason "rejected".
 type eventLog struct {
-	authority.Logged
+	authority.LoggedBatches
 	receipts map[string]api.Receipt
 	got      []api.Event
 	broken   bool // responses are lost
 }
 
-func (l *eventLog) Read() (authority.Logged, error) { return l.Logged, nil }
+func (l *eventLog) Read() (authority.LoggedBatches, error) { return l.LoggedBatches, nil }
 
 func (l *eventLog) Send(key string, in api.Events) (api.Receipt, error) {
 	if in.Events[0].Reason == "rejected" {
@@ -33,7 +33,7 @@ func (l *eventLog) Send(key string, in api.Events) (api.Receipt, error) {
 	if _, repeated := l.receipts[key]; !repeated {
 		r := api.Receipt{Digest: sm3.Sum([]byte(key)), Recorded: keptFrom + 100}
 		l.receipts[key] = r
-		l.Logged[r.Digest] = true
+		l.LoggedBatches[r.Digest] = true
 		l.got = append(l.got, in.Events...)
 	}
 
@@ -49,7 +49,7 @@ const keptFrom trust.Time = 1_800_000_000
 func TestResendEvents(t *testing.T) {
 	a, _ := create(t)
 	log := &eventLog{receipts: map[string]api.Receipt{}, broken: true}
-	log.Logged = authority.Logged{sm3.Sum([]byte("logged")): true}
+	log.LoggedBatches = authority.LoggedBatches{sm3.Sum([]byte("logged")): true}
 	for i, e := range []api.Event{
 		{Reason: "logged"},
 		{Reason: "first"},
@@ -57,7 +57,7 @@ func TestResendEvents(t *testing.T) {
 		{Corrects: &api.Position{Position: 2}},
 		{Reason: "second"},
 	} {
-		err := a.KeepEvents([]api.Event{e}, api.Receipt{
+		err := a.ArchiveEvents([]api.Event{e}, api.Receipt{
 			Digest:   sm3.Sum([]byte(e.Reason)),
 			Recorded: keptFrom + trust.Time(i),
 		})

@@ -11,24 +11,24 @@ import (
 )
 
 const (
-	numberFile = "number.json"
-	outboxFile = "outbox/batch.cose"
+	batchNumberFile = "number.json"
+	outboxBatchFile = "outbox/batch.cose"
 )
 
-// Pushed is the result of Push.
-type Pushed struct {
-	Number   uint64   // of the batch
-	Resent   uint64   // an earlier batch with an unknown outcome that was resent first, or 0
-	Restored []uint64 // batches that the cluster had lost and has received again; set even on error
+// PushResult is the result of Push.
+type PushResult struct {
+	BatchNumber     uint64
+	ResentNumber    uint64   // an earlier batch with an unknown outcome that was resent first, or 0
+	RestoredNumbers []uint64 // batches that the cluster had lost and has received again; set even on error
 }
 
-type numberState struct {
+type batchNumberState struct {
 	Last uint64 `json:"last"`
 }
 
 // Push signs events as the next batch and passes it to send. send returns:
 //   - nil, if the cluster returned a receipt;
-//   - an *ExpectedError, after which Push retries once with that number;
+//   - a *BatchNumberError, after which Push retries once with that number;
 //   - a *trust.Refusal, if the cluster rejected the batch;
 //   - any other error, if the outcome is unknown.
 //
@@ -37,74 +37,75 @@ type numberState struct {
 // wrong token or address. If the cluster has lost accepted batches, Push resends them before
 // anything else.
 //
-// The key directory stores the batch number, so only one copy of it may be in use. Calls from
-// several processes are serialized.
+// The key directory stores the batch number, so only one copy of the directory may be in use. Calls
+// from several processes are serialized.
 func (a *Authority) Push(
 	events []statuslog.Event,
 	now trust.Time,
 	send func(signed []byte) error,
-) (done Pushed, err error) {
+) (result PushResult, err error) {
 	unlock, err := a.lock()
 	if err != nil {
-		return done, err
+		return result, err
 	}
 	defer unlock()
 
-	send = a.restoring(now, send, &done.Restored)
-	if done.Resent, err = a.resend(now, send); err != nil {
-		return done, err
+	send = a.withLostBatchRecovery(now, send, &result.RestoredNumbers)
+	if result.ResentNumber, err = a.resendOutboxBatch(now, send); err != nil {
+		return result, err
 	}
 
-	last, err := a.Last()
+	lastNumber, err := a.LastBatchNumber()
 	if err != nil {
-		return done, err
+		return result, err
 	}
 
-	if done.Number, err = a.follow(events, last+1, now, send); rejected(err) {
-		err = a.drop(err)
+	if result.BatchNumber, err = a.deliverOrRenumber(events, lastNumber+1, now, send); isRejected(err) {
+		err = a.dropOutboxBatch(err)
 	}
 
-	return done, err
+	return result, err
 }
 
-// PushAs is Push for a caller that has decided on the log, and will decide again after any failure.
-// The batch gets exactly this number and never enters the outbox. Batches from the outbox and
-// batches that the cluster has lost go first, and may use up the number.
+// PushNumbered is like Push, for a caller that chose the events based on the state of the log and
+// will choose again after any failure. The batch gets exactly the given number and never enters the
+// outbox. Batches from the outbox and batches that the cluster has lost are sent first, and may use
+// up the number.
 //
-// Number is set once the batch was passed to send.
-func (a *Authority) PushAs(
+// The result's BatchNumber is set once the batch has been passed to send.
+func (a *Authority) PushNumbered(
 	number uint64,
 	events []statuslog.Event,
 	now trust.Time,
 	send func(signed []byte) error,
-) (done Pushed, err error) {
+) (result PushResult, err error) {
 	unlock, err := a.lock()
 	if err != nil {
-		return done, err
+		return result, err
 	}
 	defer unlock()
 
-	restoring := a.restoring(now, send, &done.Restored)
-	if done.Resent, err = a.resend(now, restoring); err != nil {
-		return done, err
+	sendWithRecovery := a.withLostBatchRecovery(now, send, &result.RestoredNumbers)
+	if result.ResentNumber, err = a.resendOutboxBatch(now, sendWithRecovery); err != nil {
+		return result, err
 	}
 
-	last, err := a.Last()
-	if err == nil && last >= number { // the caller is behind, or the cluster is
-		_, err = a.hasReceipt(last, restoring)
+	lastNumber, err := a.LastBatchNumber()
+	if err == nil && lastNumber >= number { // either the caller or the cluster is behind
+		_, err = a.resendForReceipt(lastNumber, sendWithRecovery)
 	}
 
 	if err != nil {
-		return done, err
+		return result, err
 	}
 
-	signed, err := a.Batch(events, number, now)
+	signedBatch, err := a.SignBatch(events, number, now)
 	if err != nil {
-		return done, err
+		return result, err
 	}
 
-	done.Number = number
-	return done, a.record(number, signed, send(signed))
+	result.BatchNumber = number
+	return result, a.recordOutcome(number, signedBatch, send(signedBatch))
 }
 
 // Resend sends the batch in the outbox, and the accepted batches that the cluster has lost. It
@@ -116,70 +117,71 @@ func (a *Authority) Resend(now trust.Time, send func(signed []byte) error) error
 	}
 	defer unlock()
 
-	send = a.restoring(now, send, new([]uint64))
-	if _, err := a.resend(now, send); err != nil {
+	send = a.withLostBatchRecovery(now, send, new([]uint64))
+	if _, err := a.resendOutboxBatch(now, send); err != nil {
 		return err
 	}
 
-	last, err := a.Last()
-	if err != nil || last == 0 {
+	lastNumber, err := a.LastBatchNumber()
+	if err != nil || lastNumber == 0 {
 		return err
 	}
 
-	return a.sendLost(last, now, send)
+	return a.resendArchivedBatch(lastNumber, now, send)
 }
 
-// lock excludes other goroutines and other processes.
+// lock locks the key directory against other goroutines and other processes.
 func (a *Authority) lock() (unlock func(), err error) {
-	a.pushing.Lock()
+	a.pushMu.Lock()
 	release, err := keydir.Lock(a.dir)
 	if err != nil {
-		a.pushing.Unlock()
+		a.pushMu.Unlock()
 		return nil, err
 	}
 
 	return func() {
 		release()
-		a.pushing.Unlock()
+		a.pushMu.Unlock()
 	}, nil
 }
 
-func readBatch(path string) (signed []byte, batch *statuslog.SignedBatch, err error) {
-	if signed, err = keydir.Read(path); err != nil {
+func readBatch(path string) (raw []byte, batch *statuslog.SignedBatch, err error) {
+	if raw, err = keydir.Read(path); err != nil {
 		return nil, nil, err
 	}
 
-	if batch, err = statuslog.ReadBatch(signed); err != nil {
+	if batch, err = statuslog.ReadBatch(raw); err != nil {
 		return nil, nil, fmt.Errorf("reading %s: %w", path, err)
 	}
 
-	return signed, batch, nil
+	return raw, batch, nil
 }
 
 func batchFile(dir string, number uint64) string {
 	return filepath.Join(dir, "batches", fmt.Sprintf("%06d.cose", number))
 }
 
-// Last returns the number of the last accepted batch, or 0.
-func (a *Authority) Last() (uint64, error) {
-	path := filepath.Join(a.dir, numberFile)
+// LastBatchNumber returns the number of the last accepted batch, or 0.
+func (a *Authority) LastBatchNumber() (uint64, error) {
+	path := filepath.Join(a.dir, batchNumberFile)
 	if !keydir.Exists(path) {
 		return 0, nil
 	}
 
-	var state numberState
+	var state batchNumberState
 	err := keydir.ReadJSON(path, &state)
 	return state.Last, err
 }
 
-// Unsent reports whether the outbox has a change without a receipt.
-func (a *Authority) Unsent() bool {
-	return keydir.Exists(filepath.Join(a.dir, outboxFile)) || keydir.Exists(filepath.Join(a.dir, eventsFile))
+// HasUnsentChanges reports whether the outbox has a change without a receipt.
+func (a *Authority) HasUnsentChanges() bool {
+	return keydir.Exists(filepath.Join(a.dir, outboxBatchFile)) || keydir.Exists(filepath.Join(a.dir, outboxEventsFile))
 }
 
-// Batch signs events as the batch with the given number. It stores nothing; use Push to send batches.
-func (a *Authority) Batch(events []statuslog.Event, number uint64, now trust.Time) ([]byte, error) {
-	key, err := a.status()
+// SignBatch signs events as the batch with the given number. It stores nothing; use Push to send
+// batches.
+func (a *Authority) SignBatch(events []statuslog.Event, number uint64, now trust.Time) ([]byte, error) {
+	key, err := a.loadStatusKey()
 	if err != nil {
 		return nil, err
 	}
@@ -188,61 +190,61 @@ func (a *Authority) Batch(events []statuslog.Event, number uint64, now trust.Tim
 	return batch.Sign(key)
 }
 
-// follow delivers events under number or, failing that, under the number that the cluster expects.
-// It returns the number used.
-func (a *Authority) follow(
+// deliverOrRenumber delivers events under number or, failing that, under the number that the
+// cluster expects. It returns the number used.
+func (a *Authority) deliverOrRenumber(
 	events []statuslog.Event,
 	number uint64,
 	now trust.Time,
 	send func([]byte) error,
 ) (uint64, error) {
-	err := a.deliver(events, number, now, send)
-	var expected *ExpectedError
-	if errors.As(err, &expected) && expected.Number != number {
-		number = expected.Number
-		err = a.deliver(events, number, now, send)
+	err := a.deliverBatch(events, number, now, send)
+	var numberErr *BatchNumberError
+	if errors.As(err, &numberErr) && numberErr.Expected != number {
+		number = numberErr.Expected
+		err = a.deliverBatch(events, number, now, send)
 	}
 
 	return number, err
 }
 
-// deliver signs one batch, puts it in the outbox, sends it and records the outcome.
-func (a *Authority) deliver(events []statuslog.Event, number uint64, now trust.Time, send func([]byte) error) error {
-	signed, err := a.Batch(events, number, now)
+// deliverBatch signs one batch, puts it in the outbox, sends it and records the outcome.
+func (a *Authority) deliverBatch(events []statuslog.Event, number uint64, now trust.Time, send func([]byte) error) error {
+	signedBatch, err := a.SignBatch(events, number, now)
 	if err != nil {
 		return err
 	}
 
-	if err := keydir.Write(filepath.Join(a.dir, outboxFile), signed); err != nil {
+	if err := keydir.Write(filepath.Join(a.dir, outboxBatchFile), signedBatch); err != nil {
 		return err
 	}
 
-	return a.record(number, signed, send(signed))
+	return a.recordOutcome(number, signedBatch, send(signedBatch))
 }
 
-// resend sends the batch in the outbox and returns its number, or 0 if the outbox is empty. It
-// signs the events again if another batch has used the number or the key has been closed. Events
-// are dropped only if the cluster rejects their content.
-func (a *Authority) resend(now trust.Time, send func([]byte) error) (number uint64, err error) {
-	path := filepath.Join(a.dir, outboxFile)
+// resendOutboxBatch sends the batch in the outbox and returns its number, or 0 if the outbox is
+// empty. It signs the events again if another batch has used the number or the key has been closed.
+// Events are dropped only if the cluster rejects their content.
+func (a *Authority) resendOutboxBatch(now trust.Time, send func([]byte) error) (number uint64, err error) {
+	path := filepath.Join(a.dir, outboxBatchFile)
 	if !keydir.Exists(path) {
 		return 0, nil
 	}
 
-	signed, batch, err := readBatch(path)
+	signedBatch, batch, err := readBatch(path)
 	if err != nil {
 		return 0, err
 	}
 
 	number = batch.Number
-	err = a.record(number, signed, send(signed))
-	var expected *ExpectedError
+	err = a.recordOutcome(number, signedBatch, send(signedBatch))
+	var numberErr *BatchNumberError
 	switch {
-	case errors.As(err, &expected):
-		number = expected.Number
-		err = a.deliver(batch.Events, number, now, send)
-	case keyRefused(err) && batch.KeyID != a.StatusKey.ID():
-		number, err = a.follow(batch.Events, number, now, send)
+	case errors.As(err, &numberErr):
+		number = numberErr.Expected
+		err = a.deliverBatch(batch.Events, number, now, send)
+	case isKeyRefused(err) && batch.KeyID != a.StatusKey.ID():
+		number, err = a.deliverOrRenumber(batch.Events, number, now, send)
 	}
 
 	if err == nil {
@@ -250,50 +252,50 @@ func (a *Authority) resend(now trust.Time, send func([]byte) error) (number uint
 	}
 
 	if _, refused := trust.AsRefusal(err); refused && !isSenderError(err) {
-		err = a.saveRejected(number, err)
+		err = a.saveRejectedBatch(number, err)
 	}
 
 	return number, fmt.Errorf("resending batch %d, which has no receipt: %w", number, err)
 }
 
-// record archives an accepted batch. After any other outcome the batch stays in the outbox.
-func (a *Authority) record(number uint64, signed []byte, outcome error) error {
-	if outcome != nil {
-		return outcome
+// recordOutcome archives an accepted batch. After any other outcome the batch stays in the outbox.
+func (a *Authority) recordOutcome(number uint64, signedBatch []byte, sendErr error) error {
+	if sendErr != nil {
+		return sendErr
 	}
 
-	if err := a.archive(number, signed); err != nil {
+	if err := a.archiveBatch(number, signedBatch); err != nil {
 		return err
 	}
 
-	if err := keydir.WriteJSON(filepath.Join(a.dir, numberFile), numberState{Last: number}); err != nil {
+	if err := keydir.WriteJSON(filepath.Join(a.dir, batchNumberFile), batchNumberState{Last: number}); err != nil {
 		return err
 	}
 
-	return keydir.Remove(filepath.Join(a.dir, outboxFile))
+	return keydir.Remove(filepath.Join(a.dir, outboxBatchFile))
 }
 
-// saveRejected moves a rejected batch from the outbox to its own file, because the cause may have
-// been a wrong clock.
-func (a *Authority) saveRejected(number uint64, outcome error) error {
-	signed, err := keydir.Read(filepath.Join(a.dir, outboxFile))
+// saveRejectedBatch moves a rejected batch from the outbox to its own file, because the cause may
+// have been a wrong clock.
+func (a *Authority) saveRejectedBatch(number uint64, sendErr error) error {
+	signedBatch, err := keydir.Read(filepath.Join(a.dir, outboxBatchFile))
 	if err != nil {
-		return errors.Join(outcome, err)
+		return errors.Join(sendErr, err)
 	}
 
-	kept := filepath.Join(a.dir, "outbox", fmt.Sprintf("refused-%06d.cose", number))
-	if err := keydir.Write(kept, signed); err != nil {
-		return errors.Join(outcome, err)
+	savedPath := filepath.Join(a.dir, "outbox", fmt.Sprintf("refused-%06d.cose", number))
+	if err := keydir.Write(savedPath, signedBatch); err != nil {
+		return errors.Join(sendErr, err)
 	}
 
-	return a.drop(fmt.Errorf("%w (the batch is saved in %s; submit its changes again)", outcome, kept))
+	return a.dropOutboxBatch(fmt.Errorf("%w (the batch is saved in %s; submit its changes again)", sendErr, savedPath))
 }
 
-// drop empties the outbox after a rejection.
-func (a *Authority) drop(outcome error) error {
-	if err := keydir.Remove(filepath.Join(a.dir, outboxFile)); err != nil {
-		return errors.Join(outcome, err)
+// dropOutboxBatch empties the outbox after a rejection.
+func (a *Authority) dropOutboxBatch(sendErr error) error {
+	if err := keydir.Remove(filepath.Join(a.dir, outboxBatchFile)); err != nil {
+		return errors.Join(sendErr, err)
 	}
 
-	return outcome
+	return sendErr
 }

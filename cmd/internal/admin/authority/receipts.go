@@ -13,16 +13,16 @@ import (
 	"github.com/hutong-project/hutong/trust/verdict/receipt"
 )
 
-// KeepReceipt checks the signed receipt in r under the national list l and stores it as
-// receipts/NUMBER-DIGEST.json. signed is the batch that was sent, or nil if the cluster signed it.
-// Refusals: Incomplete (r is unsigned), DigestMismatch (the signed statement is about something
-// else), and those of receipt.ReadBatch and Verify.
-func (a *Authority) KeepReceipt(r *api.Receipt, signed []byte, l *national.List) error {
-	if r.Envelope == "" {
+// SaveReceipt verifies the signed receipt in response against nationalList and stores it as
+// receipts/NUMBER-DIGEST.json. signedBatch is the batch that was sent, or nil if the cluster signed
+// it. Refusals: Incomplete (response is unsigned), DigestMismatch (the signed statement is about
+// something else), and those of receipt.ReadBatch and Verify.
+func (a *Authority) SaveReceipt(response *api.Receipt, signedBatch []byte, nationalList *national.List) error {
+	if response.Envelope == "" {
 		return trust.Refuse(trust.Incomplete, "the node did not sign the receipt")
 	}
 
-	d, err := receipt.ReadBatch([]byte(r.Envelope))
+	doc, err := receipt.ReadBatch([]byte(response.Envelope))
 	if err != nil {
 		return err
 	}
@@ -30,28 +30,28 @@ func (a *Authority) KeepReceipt(r *api.Receipt, signed []byte, l *national.List)
 	want := receipt.Batch{
 		Province:     a.Province,
 		Authority:    a.Authority,
-		Number:       r.Number,
-		Digest:       r.Digest,
-		Position:     r.Position,
-		Recorded:     r.Recorded,
-		Version:      d.Version,
-		NationalList: d.NationalList,
-		Extensions:   d.Extensions,
+		Number:       response.Number,
+		Digest:       response.Digest,
+		Position:     response.Position,
+		Recorded:     response.Recorded,
+		Version:      doc.Version,
+		NationalList: doc.NationalList,
+		Extensions:   doc.Extensions,
 	}
-	if signed != nil {
-		want.Digest = sm3.Sum(signed)
+	if signedBatch != nil {
+		want.Digest = sm3.Sum(signedBatch)
 	}
 
-	if !reflect.DeepEqual(d.Batch, want) {
+	if !reflect.DeepEqual(doc.Batch, want) {
 		return trust.Refuse(trust.DigestMismatch, "the signed receipt is about another batch")
 	}
 
-	if err := d.Verify(l); err != nil {
+	if err := doc.Verify(nationalList); err != nil {
 		return err
 	}
 
 	return keydir.Write(
-		filepath.Join(a.dir, "receipts", fmt.Sprintf("%06d-%x.json", d.Number, d.Digest[:4])),
-		[]byte(r.Envelope),
+		filepath.Join(a.dir, "receipts", fmt.Sprintf("%06d-%x.json", doc.Number, doc.Digest[:4])),
+		[]byte(response.Envelope),
 	)
 }

@@ -40,16 +40,16 @@ func TestOnlyAProofOfTheSentBatchIsKept(t *testing.T) {
 	unsigned.Envelope = ""
 	moved.Position = 4
 	for want, err := range map[trust.RefusalCode]error{
-		trust.Incomplete:     a.KeepReceipt(&unsigned, batch, &before),
-		trust.DigestMismatch: a.KeepReceipt(&r, []byte("another"), &before),
-		trust.UnknownKey:     a.KeepReceipt(&r, batch, &stranger.NextNational(nil).List),
+		trust.Incomplete:     a.SaveReceipt(&unsigned, batch, &before),
+		trust.DigestMismatch: a.SaveReceipt(&r, []byte("another"), &before),
+		trust.UnknownKey:     a.SaveReceipt(&r, batch, &stranger.NextNational(nil).List),
 	} {
 		if got, refused := trust.AsRefusal(err); !refused || got.Code != want {
 			t.Errorf("KeepReceipt() = %v, want %s", err, want)
 		}
 	}
 
-	if a.KeepReceipt(&moved, batch, &before) == nil {
+	if a.SaveReceipt(&moved, batch, &before) == nil {
 		t.Error("KeepReceipt() accepts a statement about another position")
 	}
 
@@ -58,7 +58,7 @@ func TestOnlyAProofOfTheSentBatchIsKept(t *testing.T) {
 		t.Errorf("%d refused receipts were kept", n)
 	}
 
-	if err := a.KeepReceipt(&r, batch, &before); err != nil || kept() != 1 {
+	if err := a.SaveReceipt(&r, batch, &before); err != nil || kept() != 1 {
 		t.Errorf("KeepReceipt() = %v with %d files, want one", err, kept())
 	}
 }

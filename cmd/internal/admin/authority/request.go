@@ -24,7 +24,7 @@ type Request struct {
 	Province      trust.Province    `json:"province"`
 	Authority     string            `json:"authority"` // 统一社会信用代码
 	Name          string            `json:"name"`      // display name
-	ID            string            `json:"id"`        // of the requested anchor
+	ID            string            `json:"id"`        // the id of the requested anchor
 	CredentialKey *sm2sig.PublicKey `json:"credentialKey"`
 	StatusKey     *sm2sig.PublicKey `json:"statusKey"`
 }
@@ -40,10 +40,10 @@ func ReadRequest(raw []byte) (*Request, trust.Digest, error) {
 		return nil, digest, err
 	}
 
-	return r, digest, r.check()
+	return r, digest, r.validate()
 }
 
-func (r *Request) check() error {
+func (r *Request) validate() error {
 	if !r.Province.Valid() {
 		return trust.Refuse(trust.Malformed, "request: province %.20q, want six digits such as 310000", r.Province)
 	}
@@ -60,24 +60,24 @@ func (r *Request) check() error {
 		return err
 	}
 
-	if !validID(r.ID) {
+	if !isValidID(r.ID) {
 		return trust.Refuse(trust.Malformed, "request: id %.70q, want 1 to 64 of a-z, 0-9, dot and hyphen", r.ID)
 	}
 
 	return nil
 }
 
-var validID = regexp.MustCompile(`^[a-z0-9.-]{1,64}$`).MatchString
+var isValidID = regexp.MustCompile(`^[a-z0-9.-]{1,64}$`).MatchString
 
-// save signs the request with both keys, writes it to dir and loads dir.
-func (r Request) save(
+// signAndSave signs the request with both keys, writes it to dir and loads dir.
+func (r Request) signAndSave(
 	dir string,
 	protector keyfile.Protector,
-	credential, status *sm2sig.PrivateKey,
+	credentialKey, statusKey *sm2sig.PrivateKey,
 ) (*Authority, error) {
-	r.CredentialKey = credential.Public()
-	r.StatusKey = status.Public()
-	raw, err := keydir.SignRequest(RequestType, r, credential, status)
+	r.CredentialKey = credentialKey.Public()
+	r.StatusKey = statusKey.Public()
+	raw, err := keydir.SignRequest(RequestType, r, credentialKey, statusKey)
 	if err != nil {
 		return nil, err
 	}
@@ -89,9 +89,9 @@ func (r Request) save(
 	return Load(dir, protector)
 }
 
-// WriteCSR writes CSRFile, replacing an earlier one.
+// WriteCSR writes CSRFile, replacing any existing file.
 func (a *Authority) WriteCSR() error {
-	key, err := a.credential()
+	key, err := a.loadCredentialKey()
 	if err != nil {
 		return err
 	}

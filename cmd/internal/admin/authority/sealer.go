@@ -11,38 +11,38 @@ import (
 	"github.com/hutong-project/hutong/trust/crypto/certs"
 )
 
-// The files with which a key directory seals copies of another key's originals.
+// These files let a key directory seal copies of originals that a different key has sealed.
 const (
 	SealFile        = "seal.der"        // the electronic seal for CertificateFile
-	CertificateFile = "certificate.pem" // of the credential key, from the province
+	CertificateFile = "certificate.pem" // the credential key's certificate, from the province
 	OriginalsFile   = "originals.pem"   // the certificates that seal the originals
 )
 
-// Sealer opens the credential key for sealing copies. With SealFile or OriginalsFile, it fails
+// Sealer opens the credential key for sealing copies. If SealFile or OriginalsFile exists, it fails
 // unless all three files are readable. Otherwise the sealer copies only its own key's originals and
 // reuses their seals.
-func (a *Authority) Sealer() (s copies.Sealer, err error) {
-	if s.Key, err = a.SigningKey(); err != nil {
-		return s, err
+func (a *Authority) Sealer() (sealer copies.Sealer, err error) {
+	if sealer.Key, err = a.SigningKey(); err != nil {
+		return sealer, err
 	}
 
-	if s.Seal, err = keydir.Read(filepath.Join(a.dir, SealFile)); errors.Is(err, fs.ErrNotExist) {
-		// a copy maker that could copy nothing
-		if _, absent := os.Stat(filepath.Join(a.dir, OriginalsFile)); absent == nil {
-			return s, err
+	if sealer.Seal, err = keydir.Read(filepath.Join(a.dir, SealFile)); errors.Is(err, fs.ErrNotExist) {
+		// The directory is set up to copy another key's originals, but cannot do so without a seal.
+		if _, statErr := os.Stat(filepath.Join(a.dir, OriginalsFile)); statErr == nil {
+			return sealer, err
 		}
 
-		return s, nil
+		return sealer, nil
 	} else if err != nil {
-		return s, err
+		return sealer, err
 	}
 
 	chain, err := keydir.ParseFile(filepath.Join(a.dir, CertificateFile), certs.ParseFile)
 	if err != nil {
-		return s, err
+		return sealer, err
 	}
 
-	s.Certificate = chain[0].Raw
-	s.OriginalSigners, err = keydir.ParseFile(filepath.Join(a.dir, OriginalsFile), certs.ParseFile)
-	return s, err
+	sealer.Certificate = chain[0].Raw
+	sealer.OriginalSigners, err = keydir.ParseFile(filepath.Join(a.dir, OriginalsFile), certs.ParseFile)
+	return sealer, err
 }

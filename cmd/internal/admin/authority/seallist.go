@@ -16,24 +16,25 @@ import (
 	"github.com/hutong-project/hutong/trust/status/statuslog"
 )
 
-// MaxSealList is the size limit of a list of ended seals, in bytes: about half a million rows.
-const MaxSealList = 64 << 20
+// MaxSealListBytes is the size limit of a list of ended seals, in bytes: about half a million rows.
+const MaxSealListBytes = 64 << 20
 
 // An EndedSeal is one row of the national status system's list of ended seals (docs/issue/revoke.md).
 type EndedSeal struct {
-	Row   int // from 1, without a header line
+	Row   int // counted from 1, excluding the header line
 	Event statuslog.Event
-	Fault error // why the row is unusable; Event is then zero
+	Err   error // why the row is unusable; Event is then zero
 }
 
-// Untyped reports whether the row does not say why the seal ended. It then counts as lost.
-func (s *EndedSeal) Untyped() bool { return s.Fault == nil && s.Event.SourceStatusCode == "" }
+// IsReasonMissing reports whether the row does not say why the seal ended. Such a seal is treated
+// as lost.
+func (s *EndedSeal) IsReasonMissing() bool { return s.Err == nil && s.Event.SourceStatusCode == "" }
 
 // ReadSealList parses a list of ended seals: a JSON array, or CSV with a header line, in UTF-8 or
 // GB 18030. It ignores unknown members and columns. An error concerns the whole file.
 func ReadSealList(data []byte) ([]EndedSeal, error) {
-	if len(data) > MaxSealList {
-		return nil, trust.Refuse(trust.TooLarge, "the list has more than %d MiB; split it", MaxSealList>>20)
+	if len(data) > MaxSealListBytes {
+		return nil, trust.Refuse(trust.TooLarge, "the list has more than %d MiB; split it", MaxSealListBytes>>20)
 	}
 
 	text, ok := charset.Guess(data).Decode(data)
@@ -41,12 +42,12 @@ func ReadSealList(data []byte) ([]EndedSeal, error) {
 		return nil, trust.Refuse(trust.Malformed, "the list is neither UTF-8 nor GB 18030")
 	}
 
-	read := sealRowsOfCSV
+	parseRows := parseCSVSealRows
 	if text = strings.TrimSpace(strings.TrimPrefix(text, "\ufeff")); strings.HasPrefix(text, "[") {
-		read = sealRowsOfJSON
+		parseRows = parseJSONSealRows
 	}
 
-	rows, err := read(text)
+	rows, err := parseRows(text)
 	if err != nil {
 		return nil, trust.Refuse(trust.Malformed, "reading the list: %v", err)
 	}
@@ -54,7 +55,7 @@ func ReadSealList(data []byte) ([]EndedSeal, error) {
 	seals := make([]EndedSeal, len(rows))
 	for i, r := range rows {
 		seals[i].Row = i + 1
-		seals[i].Event, seals[i].Fault = r.event()
+		seals[i].Event, seals[i].Err = r.toEvent()
 	}
 
 	return seals, nil
@@ -67,7 +68,7 @@ type sealRow struct {
 	Type sealValue `json:"invalidType"`
 }
 
-// A sealValue is a JSON string, or the text of any other value. null is empty.
+// A sealValue is a JSON string, or the text of any other value. JSON null becomes the empty string.
 type sealValue string
 
 func (v *sealValue) UnmarshalJSON(text []byte) error {
@@ -79,16 +80,16 @@ func (v *sealValue) UnmarshalJSON(text []byte) error {
 	return json.Unmarshal(text, (*string)(v))
 }
 
-func sealRowsOfJSON(text string) (rows []sealRow, err error) {
+func parseJSONSealRows(text string) (rows []sealRow, err error) {
 	err = json.Unmarshal([]byte(text), &rows)
 	return rows, err
 }
 
-func sealRowsOfCSV(text string) (rows []sealRow, _ error) {
+func parseCSVSealRows(text string) (rows []sealRow, _ error) {
 	lines, err := csv.NewReader(strings.NewReader(text)).ReadAll()
-	if bad, ok := errors.AsType[*csv.ParseError](err); ok && bad.StartLine > 1 {
+	if parseErr, ok := errors.AsType[*csv.ParseError](err); ok && parseErr.StartLine > 1 {
 		return nil, fmt.Errorf("line %d has a stray quote, or not as many cells as the first; export the list again",
-			bad.StartLine)
+			parseErr.StartLine)
 	}
 
 	if len(lines) == 0 || !slices.Contains(lines[0], "sealCode") || !slices.Contains(lines[0], "revocationTime") {
@@ -110,35 +111,35 @@ func sealRowsOfCSV(text string) (rows []sealRow, _ error) {
 	return rows, nil
 }
 
-// roundedNumber matches what a spreadsheet makes of a seal code, such as 5.00112E+13.
-var roundedNumber = regexp.MustCompile(`^\s*\d(\.\d+)?[eE]\+\d+\s*$`)
+// roundedNumberPattern matches a seal code that a spreadsheet has rounded, such as 5.00112E+13.
+var roundedNumberPattern = regexp.MustCompile(`^\s*\d(\.\d+)?[eE]\+\d+\s*$`)
 
-func (r sealRow) event() (none statuslog.Event, err error) {
-	e := statuslog.Event{Kind: statuslog.KindSeal, SourceStatusCode: strings.TrimSpace(string(r.Type))}
-	if roundedNumber.MatchString(string(r.Code)) {
-		return none, errors.New("a spreadsheet has rounded sealCode; export the column as text")
+func (r sealRow) toEvent() (zero statuslog.Event, err error) {
+	event := statuslog.Event{Kind: statuslog.KindSeal, SourceStatusCode: strings.TrimSpace(string(r.Type))}
+	if roundedNumberPattern.MatchString(string(r.Code)) {
+		return zero, errors.New("a spreadsheet has rounded sealCode; export the column as text")
 	}
 
-	if e.Subject, err = statuslog.ParseSealSubject(string(r.Code), string(r.Name)); err != nil {
-		return none, err
+	if event.Subject, err = statuslog.ParseSealSubject(string(r.Code), string(r.Name)); err != nil {
+		return zero, err
 	}
 
-	switch e.SourceStatusCode {
+	switch event.SourceStatusCode {
 	case "", "0", "吊销", "2", "挂失": // only 撤销 rules out that somebody else has the seal
-		e.Status = statuslog.StatusRevoked
+		event.Status = statuslog.StatusRevoked
 	case "1", "撤销":
-		e.Status = statuslog.StatusRescinded
+		event.Status = statuslog.StatusRescinded
 	default:
-		return none, fmt.Errorf("invalidType %.20q, want 0, 1, 2 or none", e.SourceStatusCode)
+		return zero, fmt.Errorf("invalidType %.20q, want 0, 1, 2 or none", event.SourceStatusCode)
 	}
 
 	for _, layout := range []string{time.DateTime, time.RFC3339, "2006/1/2 15:04:05", "2006/1/2 15:04", time.DateOnly} {
 		t, err := time.ParseInLocation(layout, strings.TrimSpace(string(r.Time)), trust.ChinaZone)
 		if err == nil && t.Year() > 1970 {
-			e.Effective = trust.TimeOf(t)
-			return e, nil
+			event.Effective = trust.TimeOf(t)
+			return event, nil
 		}
 	}
 
-	return none, fmt.Errorf("revocationTime %.40q, want a time such as 2026-11-22 16:00:00", string(r.Time))
+	return zero, fmt.Errorf("revocationTime %.40q, want a time such as 2026-11-22 16:00:00", string(r.Time))
 }

@@ -52,12 +52,12 @@ func TestReadSealList(t *testing.T) {
 		for _, s := range seals {
 			got += fmt.Sprint("; ", s.Row, " ")
 			switch {
-			case s.Fault != nil:
-				got += s.Fault.Error()
+			case s.Err != nil:
+				got += s.Err.Error()
 				continue
 			case s.Event.Subject != statuslog.SealSubject("31010100000001", ""):
 				t.Errorf("%s: the subject is not that of the seal code", c.name)
-			case s.Untyped():
+			case s.IsReasonMissing():
 				got += "untyped "
 			}
 
@@ -78,7 +78,7 @@ func FuzzReadSealList(f *testing.F) {
 	f.Fuzz(func(t *testing.T, data []byte) {
 		seals, _ := ReadSealList(data)
 		for _, s := range seals {
-			if s.Fault == nil && (!s.Event.Status.IsFinal() || s.Event.CheckNew() != nil) {
+			if s.Err == nil && (!s.Event.Status.IsFinal() || s.Event.CheckNew() != nil) {
 				t.Errorf("row %d = %+v, want a final event", s.Row, s.Event)
 			}
 		}

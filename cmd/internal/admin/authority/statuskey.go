@@ -9,46 +9,47 @@ import (
 	"github.com/hutong-project/hutong/trust/crypto/sm2sig"
 )
 
-// NewStatusKey generates a new status key and writes a request that names it. The cluster rejects
-// batches signed with it until the trust list names it. The old key file is kept.
-func NewStatusKey(dir string, protector keyfile.Protector) (*Authority, error) {
+// RotateStatusKey generates a new status key and writes a request that names it. The cluster
+// rejects batches signed with the new key until the trust list includes that key. The old key file
+// is kept.
+func RotateStatusKey(dir string, protector keyfile.Protector) (*Authority, error) {
 	unlock, err := keydir.Lock(dir)
 	if err != nil {
 		return nil, err
 	}
 	defer unlock()
 
-	a, err := Load(dir, protector)
+	authority, err := Load(dir, protector)
 	if err != nil {
 		return nil, err
 	}
 
-	credential, err := a.credential()
+	credentialKey, err := authority.loadCredentialKey()
 	if err != nil {
 		return nil, err
 	}
 
-	key, file, err := protector.Generate(keyclient.RoleStatus, statusKey)
+	statusKey, keyFileData, err := protector.Generate(keyclient.RoleStatus, firstStatusKeyFile)
 	if err != nil {
 		return nil, err
 	}
 
-	if err := keyfile.Write(laterStatusKey(dir, key.Public()), file); err != nil {
+	if err := keyfile.Write(rotatedStatusKeyFile(dir, statusKey.Public()), keyFileData); err != nil {
 		return nil, err
 	}
 
-	return a.Request.save(dir, protector, credential, key)
+	return authority.Request.signAndSave(dir, protector, credentialKey, statusKey)
 }
 
-func laterStatusKey(dir string, key *sm2sig.PublicKey) string {
+func rotatedStatusKeyFile(dir string, key *sm2sig.PublicKey) string {
 	return filepath.Join(dir, "keys", "status-"+key.ID().Short()+".pem")
 }
 
 // statusKeyFile returns the file of the status key that the request names.
 func statusKeyFile(dir string, key *sm2sig.PublicKey) string {
-	if later := laterStatusKey(dir, key); keydir.Exists(later) {
-		return later
+	if path := rotatedStatusKeyFile(dir, key); keydir.Exists(path) {
+		return path
 	}
 
-	return filepath.Join(dir, statusKey)
+	return filepath.Join(dir, firstStatusKeyFile)
 }

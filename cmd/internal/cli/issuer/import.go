@@ -174,7 +174,7 @@ type importContent struct {
 
 // readImport reads a file, and detects its type from the content.
 func readImport(file string) (content importContent, _ error) {
-	data, err := readBounded(file, max(2*certs.MaxCRLSize, authority.MaxSealList)) // base64 adds a third
+	data, err := readBounded(file, max(2*certs.MaxCRLSize, authority.MaxSealListBytes)) // base64 adds a third
 	if err != nil {
 		return content, err
 	}

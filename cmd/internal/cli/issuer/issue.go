@@ -90,7 +90,7 @@ func issuerIssue() *cobra.Command {
 			}
 		}
 
-		claims.Issued = cli.Now()
+		claims.IssuedAt = cli.Now()
 		if err := lifetime(&claims, days, presentation); err != nil {
 			return err
 		}
@@ -178,9 +178,9 @@ func issuerIssue() *cobra.Command {
 		out := issueOutput{
 			text,
 			hex.EncodeToString(given[:]),
-			claims.Presentation,
-			claims.Issued,
-			claims.Expires,
+			claims.IsPresentation,
+			claims.IssuedAt,
+			claims.ExpiresAt,
 			issuance.Subject,
 		}
 		return cli.Emit(c, out, func(w i18n.Printer) { w.Printf("%s\n", text) })
@@ -247,10 +247,10 @@ func lifetime(claims *authority.Claims, days int, presentation time.Duration) er
 	case presentation < 0 || presentation > qrcode.MaxPresentationLifetime:
 		return fmt.Errorf("--presentation %v, want at most %v", presentation, qrcode.MaxPresentationLifetime)
 	case presentation > 0:
-		claims.Presentation = true
-		claims.Expires = claims.Issued.Add(max(presentation, time.Second))
+		claims.IsPresentation = true
+		claims.ExpiresAt = claims.IssuedAt.Add(max(presentation, time.Second))
 	case days > 0:
-		claims.Expires = claims.Issued.Add(time.Duration(days) * 24 * time.Hour)
+		claims.ExpiresAt = claims.IssuedAt.Add(time.Duration(days) * 24 * time.Hour)
 	}
 
 	return nil

@@ -94,7 +94,7 @@ In a directory that has the keys already, the command keeps them and only writes
 			return err
 		}
 
-		out := issuerInitOutput{*dir, a.Province, a.Authority, a.ID, a.Digest}
+		out := issuerInitOutput{*dir, a.Province, a.Authority, a.ID, a.RequestDigest}
 		return cli.Emit(c, out, func(w i18n.Printer) {
 			w.Printf("%s (%s), request digest\n  %s\n", a.Name, a.Authority, out.Request)
 			w.Printf("Send %s to the operator of province %s.\n",
@@ -193,12 +193,12 @@ func issuerRotate() *cobra.Command {
 			return err
 		}
 
-		made, err := authority.NewStatusKey(*dir, protector)
+		made, err := authority.RotateStatusKey(*dir, protector)
 		if err != nil {
 			return err
 		}
 
-		out := issuerInitOutput{*dir, made.Province, made.Authority, made.ID, made.Digest}
+		out := issuerInitOutput{*dir, made.Province, made.Authority, made.ID, made.RequestDigest}
 		return cli.Emit(c, out, func(w i18n.Printer) {
 			w.Printf("status key %s, request digest\n  %s\n", made.StatusKey.ID().Short(), out.Request)
 			w.Printf("Send %s to the operator of province %s, who lists it with `hutong province anchor import`.\n",

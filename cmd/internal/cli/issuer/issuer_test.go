@@ -117,8 +117,8 @@ func TestInitBesideTheProfile(t *testing.T) {
 		d.run(line, cli.ExitRefused, "belongs to authority "+police+" in 310000, but the token to "+seals)
 	}
 
-	if len(d.rejected) > 0 || first.Unsent() {
-		t.Errorf("with another authority's token: requests %v, outbox %v; want neither", d.rejected, first.Unsent())
+	if len(d.rejected) > 0 || first.HasUnsentChanges() {
+		t.Errorf("with another authority's token: requests %v, outbox %v; want neither", d.rejected, first.HasUnsentChanges())
 	}
 
 	t.Setenv(cli.TokenVariable, "token")

@@ -90,7 +90,7 @@ func (s *sender) pushSigned(ctx context.Context, events []statuslog.Event) (*pus
 				s.keep(ctx, &out.Receipt, signed)
 			}
 
-			return authority.Outcome(err)
+			return authority.ToSendError(err)
 		}
 	}
 
@@ -104,7 +104,7 @@ func (s *sender) pushSigned(ctx context.Context, events []statuslog.Event) (*pus
 		return nil, err
 	}
 
-	out.Resent = done.Resent
+	out.Resent = done.ResentNumber
 	return &out, nil
 }
 
@@ -115,7 +115,7 @@ func (s *sender) pushUnsigned(ctx context.Context, events []statuslog.Event) (*p
 	var nodeErr error
 	resent, err := s.authority.PushEvents(s.request(events).Events, func(key string, in api.Events) error {
 		out, nodeErr = s.postAndWait(ctx, key, in)
-		return authority.Outcome(nodeErr)
+		return authority.ToSendError(nodeErr)
 	})
 
 	if _, refused := trust.AsRefusal(err); refused && nodeErr != nil {

@@ -92,8 +92,8 @@ type eventLog struct {
 }
 
 // Read lists the authority's batches.
-func (l eventLog) Read() (logged authority.Logged, err error) {
-	logged = authority.Logged{}
+func (l eventLog) Read() (logged authority.LoggedBatches, err error) {
+	logged = authority.LoggedBatches{}
 	for page := (api.OwnBatches{More: true}); page.More; {
 		if page, err = l.node.OwnBatches(l.ctx, l.token, page.Next); err != nil {
 			return logged, err
@@ -122,5 +122,5 @@ func (l eventLog) Send(key string, in api.Events) (api.Receipt, error) {
 	}
 
 	r, err := l.postUnsigned(l.ctx, key, in)
-	return r, authority.Outcome(err)
+	return r, authority.ToSendError(err)
 }

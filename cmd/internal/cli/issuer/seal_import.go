@@ -74,8 +74,8 @@ func (s *sender) newEndings(
 	for _, r := range rows {
 		key := moment{r.Event.Subject, r.Event.Effective}
 		switch i, repeated := seen[key]; {
-		case r.Fault != nil:
-			reject(r.Row, r.Fault)
+		case r.Err != nil:
+			reject(r.Row, r.Err)
 		case !repeated:
 			seen[key] = len(good)
 			good = append(good, r)
@@ -104,7 +104,7 @@ func (s *sender) newEndings(
 			default:
 				events = append(events, asked[i])
 				previews = append(previews, p)
-				if chunk[i].Untyped() {
+				if chunk[i].IsReasonMissing() {
 					untyped++
 				}
 			}

@@ -223,7 +223,7 @@ func (s *sender) trustList(ctx context.Context) (*list.Document, error) {
 }
 
 // push signs events as the authority's next batch and sends it.
-func (s *sender) push(events []statuslog.Event, send func([]byte) error) (authority.Pushed, error) {
+func (s *sender) push(events []statuslog.Event, send func([]byte) error) (authority.PushResult, error) {
 	done, err := s.authority.Push(events, cli.Now(), send)
 	s.reportRestored(done)
 	return done, err
@@ -233,7 +233,7 @@ func (s *sender) push(events []statuslog.Event, send func([]byte) error) (author
 func (s *sender) post(ctx context.Context, receipt *api.Receipt) func([]byte) error {
 	return func(signed []byte) (err error) {
 		*receipt, err = s.postBatch(ctx, signed)
-		return authority.Outcome(err)
+		return authority.ToSendError(err)
 	}
 }
 
@@ -251,7 +251,7 @@ func (s *sender) postBatch(ctx context.Context, signed []byte) (api.Receipt, err
 func (s *sender) postEvents(ctx context.Context, key string, in api.Events) (api.Receipt, error) {
 	r, err := s.postUnsigned(ctx, key, in)
 	if err == nil && s.dir != "" {
-		if err := s.authority.KeepEvents(in.Events, r); err != nil {
+		if err := s.authority.ArchiveEvents(in.Events, r); err != nil {
 			s.notices.Printf("batch %d was accepted, but cannot be resent after a restore: %v\n", r.Number, err)
 		}
 	}
@@ -284,7 +284,7 @@ func (s *sender) keep(ctx context.Context, r *api.Receipt, signed []byte) {
 	}
 
 	if err == nil {
-		err = s.authority.KeepReceipt(r, signed, s.national)
+		err = s.authority.SaveReceipt(r, signed, s.national)
 	}
 
 	if err != nil {
@@ -305,8 +305,8 @@ func whileBusy[T any](ctx context.Context, notices i18n.Printer, send func() (T,
 	})
 }
 
-func (s *sender) reportRestored(done authority.Pushed) {
-	for _, number := range done.Restored {
+func (s *sender) reportRestored(done authority.PushResult) {
+	for _, number := range done.RestoredNumbers {
 		s.notices.Printf("the cluster had lost batch %d after accepting it; it was sent again\n", number)
 	}
 }

@@ -98,12 +98,12 @@ func (s *sender) show(c *cobra.Command) error {
 	a := s.authority
 	out := showOutput{Province: a.Province, Authority: a.Authority, Name: a.Name}
 	if s.dir != "" {
-		last, err := a.Last()
+		last, err := a.LastBatchNumber()
 		if err != nil {
 			return err
 		}
 
-		out.Keys = &keyDirState{s.dir, a.ID, a.Digest, a.StatusKey.ID().Short(), last, a.Unsent()}
+		out.Keys = &keyDirState{s.dir, a.ID, a.RequestDigest, a.StatusKey.ID().Short(), last, a.HasUnsentChanges()}
 	}
 
 	if s.node != nil && s.unanswered == nil {

@@ -31,7 +31,7 @@ func TestWrongSender(t *testing.T) {
 		{429, "too-many-requests"},
 	} {
 		a, _ := create(t)
-		answer := authority.Outcome(&client.ProblemError{Problem: api.Problem{Status: test.status, Code: test.code}})
+		answer := authority.ToSendError(&client.ProblemError{Problem: api.Problem{Status: test.status, Code: test.code}})
 		c := &cluster{t: t, a: a, fault: errors.New("connection reset")}
 		if _, err := a.Push(revocation(1, now), now, c.send); err == nil {
 			t.Fatal("Push over a broken connection = nil, want its error")
@@ -42,7 +42,7 @@ func TestWrongSender(t *testing.T) {
 			t.Errorf("Push answered with %s = %v, want that answer", test.code, err)
 		}
 
-		if done, err := a.Push(revocation(3, now), now, c.send); err != nil || done.Resent != 1 || len(c.taken) != 2 {
+		if done, err := a.Push(revocation(3, now), now, c.send); err != nil || done.ResentNumber != 1 || len(c.taken) != 2 {
 			t.Errorf("Push after %s = %+v, %v with %d taken, want batch 1 sent again, then 2",
 				test.code, done, err, len(c.taken))
 		}
@@ -62,7 +62,7 @@ func TestRefusedStatementIsKept(t *testing.T) {
 		t.Fatal(err)
 	}
 
-	c.fault = authority.Outcome(&client.ProblemError{Problem: api.Problem{Status: 422, Code: "from-future"}})
+	c.fault = authority.ToSendError(&client.ProblemError{Problem: api.Problem{Status: 422, Code: "from-future"}})
 	_, err = a.Push(revocation(2, now), now, c.send)
 	if err == nil || !strings.Contains(err.Error(), "refused-000001.cose") {
 		t.Errorf("Push of a batch from the future = %v, want an error that names the file", err)
@@ -73,7 +73,7 @@ func TestRefusedStatementIsKept(t *testing.T) {
 		t.Errorf("the refused batch: %v, want it as it was", err)
 	}
 
-	if done, err := a.Push(revocation(3, now), now, c.send); err != nil || done.Resent != 0 || len(c.taken) != 1 {
+	if done, err := a.Push(revocation(3, now), now, c.send); err != nil || done.ResentNumber != 0 || len(c.taken) != 1 {
 		t.Errorf("Push afterwards = %+v, %v with %d taken, want it alone", done, err, len(c.taken))
 	}
 }
@@ -83,13 +83,13 @@ func TestWrongSenderOfSomethingNew(t *testing.T) {
 	c := &cluster{
 		t:     t,
 		a:     a,
-		fault: authority.Outcome(&client.ProblemError{Problem: api.Problem{Status: 401, Code: "unauthorized"}}),
+		fault: authority.ToSendError(&client.ProblemError{Problem: api.Problem{Status: 401, Code: "unauthorized"}}),
 	}
 	if _, err := a.Push(revocation(1, now), now, c.send); err == nil {
 		t.Fatal("Push with a wrong token = nil, want the refusal")
 	}
 
-	if done, err := a.Push(revocation(1, now), now, c.send); err != nil || done.Resent != 0 || len(c.taken) != 1 {
+	if done, err := a.Push(revocation(1, now), now, c.send); err != nil || done.ResentNumber != 0 || len(c.taken) != 1 {
 		t.Errorf("Push with the right token = %+v, %v with %d taken, want it sent once", done, err, len(c.taken))
 	}
 }

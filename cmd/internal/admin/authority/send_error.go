@@ -10,14 +10,16 @@ import (
 	"github.com/hutong-project/hutong/trust"
 )
 
-// An ExpectedError reports that the cluster expects a different batch number.
-type ExpectedError struct{ Number uint64 }
+// A BatchNumberError reports that the cluster expects a different batch number.
+type BatchNumberError struct{ Expected uint64 }
 
-// Error names the number.
-func (e *ExpectedError) Error() string { return fmt.Sprintf("the cluster expects number %d", e.Number) }
+// Error returns a message that includes the expected number.
+func (e *BatchNumberError) Error() string {
+	return fmt.Sprintf("the cluster expects number %d", e.Expected)
+}
 
-// Outcome converts a client error into the form that Push expects from its send function.
-func Outcome(err error) error {
+// ToSendError converts a client error into the form that Push expects from its send function.
+func ToSendError(err error) error {
 	var problem *client.ProblemError
 	if !errors.As(err, &problem) {
 		return err
@@ -25,7 +27,7 @@ func Outcome(err error) error {
 
 	switch {
 	case problem.Code == string(trust.WrongNumber) && problem.Expected > 0:
-		return &ExpectedError{Number: problem.Expected}
+		return &BatchNumberError{Expected: problem.Expected}
 	case problem.Code == string(api.Replayed): // the first copy may have been accepted
 		return err
 	case errors.Is(err, api.ErrUploadStalled): // the node has not seen the batch, so it may be sent again
@@ -42,8 +44,8 @@ func Outcome(err error) error {
 // isSenderError reports whether a refusal concerns the sender: a wrong token, address or key, or an
 // authority that is not listed yet. The cluster may have accepted the same content earlier, or may
 // accept it later.
-func isSenderError(outcome error) bool {
-	refusal, refused := trust.AsRefusal(outcome)
+func isSenderError(sendErr error) bool {
+	refusal, refused := trust.AsRefusal(sendErr)
 	if !refused {
 		return false
 	}
@@ -58,14 +60,14 @@ func isSenderError(outcome error) bool {
 	return false
 }
 
-// rejected reports whether the cluster certainly did not accept the batch.
-func rejected(outcome error) bool {
-	var expected *ExpectedError
-	_, refused := trust.AsRefusal(outcome)
-	return refused || errors.As(outcome, &expected)
+// isRejected reports whether the cluster certainly did not accept the batch.
+func isRejected(sendErr error) bool {
+	var numberErr *BatchNumberError
+	_, refused := trust.AsRefusal(sendErr)
+	return refused || errors.As(sendErr, &numberErr)
 }
 
-func keyRefused(outcome error) bool {
-	refusal, refused := trust.AsRefusal(outcome)
+func isKeyRefused(sendErr error) bool {
+	refusal, refused := trust.AsRefusal(sendErr)
 	return refused && refusal.Code == trust.UnknownKey
 }

@@ -33,7 +33,7 @@ func TestPushRestoresWhatTheClusterLost(t *testing.T) {
 		before := append([][]byte{}, c.taken...)
 		c.taken = c.taken[:left:left] // back from a backup
 		done, err := a.Push(revocation(4, now), now, c.send)
-		if err != nil || done.Number != 4 || len(c.taken) != 4 || !reflect.DeepEqual(c.taken[:3], before) {
+		if err != nil || done.BatchNumber != 4 || len(c.taken) != 4 || !reflect.DeepEqual(c.taken[:3], before) {
 			t.Errorf(
 				"Push to a cluster with %d of 3 batches = %+v, %v with %d taken, want the lost ones as they were, then 4",
 				left,
@@ -43,12 +43,12 @@ func TestPushRestoresWhatTheClusterLost(t *testing.T) {
 			)
 		}
 
-		if want := []uint64{1, 2, 3}[left:]; !reflect.DeepEqual(done.Restored, want) {
-			t.Errorf("Push to a cluster with %d of 3 batches restored %v, want %v", left, done.Restored, want)
+		if want := []uint64{1, 2, 3}[left:]; !reflect.DeepEqual(done.RestoredNumbers, want) {
+			t.Errorf("Push to a cluster with %d of 3 batches restored %v, want %v", left, done.RestoredNumbers, want)
 		}
 
 		again, err := a.Push(revocation(5, now), now, c.send)
-		if err != nil || again.Number != 5 || again.Restored != nil {
+		if err != nil || again.BatchNumber != 5 || again.RestoredNumbers != nil {
 			t.Errorf("next Push = %+v, %v, want number 5 and nothing restored", again, err)
 		}
 	}
@@ -65,15 +65,15 @@ func TestRestoringResumes(t *testing.T) {
 
 		return c.send(signed)
 	})
-	if !errors.Is(err, broken) || !reflect.DeepEqual(done.Restored, []uint64{2}) {
+	if !errors.Is(err, broken) || !reflect.DeepEqual(done.RestoredNumbers, []uint64{2}) {
 		t.Fatalf("Push that broke off at batch 3 = %+v, %v, want 2 restored and the error", done, err)
 	}
 
 	done, err = a.Push(revocation(5, now), now, c.send)
 	if err != nil ||
-		!reflect.DeepEqual(done.Restored, []uint64{3}) ||
-		done.Resent != 4 ||
-		done.Number != 5 ||
+		!reflect.DeepEqual(done.RestoredNumbers, []uint64{3}) ||
+		done.ResentNumber != 4 ||
+		done.BatchNumber != 5 ||
 		len(c.taken) != 5 {
 		t.Errorf("next Push = %+v, %v with %d taken, want 3 restored, 4 sent again, then 5", done, err, len(c.taken))
 	}
@@ -103,7 +103,7 @@ func TestPushNamesMissingCopies(t *testing.T) {
 		t.Fatal(err)
 	}
 
-	if done, err := a.Push(revocation(5, now), now, c.send); err != nil || done.Number != 5 || len(c.taken) != 5 {
+	if done, err := a.Push(revocation(5, now), now, c.send); err != nil || done.BatchNumber != 5 || len(c.taken) != 5 {
 		t.Errorf("Push with the copy put back = %+v, %v with %d taken, want all", done, err, len(c.taken))
 	}
 }
@@ -112,14 +112,14 @@ func TestPushNamesMissingCopies(t *testing.T) {
 func TestLostBatchesOfAClosedKey(t *testing.T) {
 	_, dir, c := pushed(t)
 	c.taken = c.taken[:1:1]
-	a, err := authority.NewStatusKey(dir, protector)
+	a, err := authority.RotateStatusKey(dir, protector)
 	if err != nil {
 		t.Fatal(err)
 	}
 
 	c.a = a
 	done, err := a.Push(revocation(4, now), now, c.sendPresent)
-	if err != nil || done.Number != 4 || !reflect.DeepEqual(done.Restored, []uint64{2, 3}) || len(c.taken) != 4 {
+	if err != nil || done.BatchNumber != 4 || !reflect.DeepEqual(done.RestoredNumbers, []uint64{2, 3}) || len(c.taken) != 4 {
 		t.Fatalf("Push = %+v, %v with %d taken, want 2 and 3 signed anew, then 4", done, err, len(c.taken))
 	}
 
@@ -144,7 +144,7 @@ func TestNumbersAreReused(t *testing.T) {
 
 		return c.send(signed)
 	})
-	if err != nil || done.Number != 2 || done.Restored != nil {
+	if err != nil || done.BatchNumber != 2 || done.RestoredNumbers != nil {
 		t.Errorf("Push = %+v, %v, want number 2 and nothing restored", done, err)
 	}
 
@@ -176,7 +176,7 @@ func TestContinueWithoutLostBatches(t *testing.T) {
 	}
 
 	done, err := a.Push(revocation(5, now), now, c.send)
-	if err != nil || done.Resent != 2 || done.Number != 3 || done.Restored != nil || len(c.taken) != 3 {
+	if err != nil || done.ResentNumber != 2 || done.BatchNumber != 3 || done.RestoredNumbers != nil || len(c.taken) != 3 {
 		t.Errorf("Push = %+v, %v with %d taken, want what waited as 2, then 3", done, err, len(c.taken))
 	}
 
@@ -194,17 +194,17 @@ func TestContinueWithoutLostBatches(t *testing.T) {
 func TestPushAs(t *testing.T) {
 	a, _, c := pushed(t)
 	c.taken = c.taken[:1:1]
-	done, err := a.PushAs(2, revocation(4, now), now, c.send)
-	if err == nil || !reflect.DeepEqual(done.Restored, []uint64{2, 3}) || len(c.taken) != 3 {
+	done, err := a.PushNumbered(2, revocation(4, now), now, c.send)
+	if err == nil || !reflect.DeepEqual(done.RestoredNumbers, []uint64{2, 3}) || len(c.taken) != 3 {
 		t.Fatalf("PushAs(2) = %+v, %v with %d taken, want the lost batches restored and a refusal",
 			done, err, len(c.taken))
 	}
 
-	if _, err := a.PushAs(4, revocation(4, now), now, c.send); err != nil || len(c.taken) != 4 {
+	if _, err := a.PushNumbered(4, revocation(4, now), now, c.send); err != nil || len(c.taken) != 4 {
 		t.Errorf("PushAs(4) = %v with %d taken, want 4", err, len(c.taken))
 	}
 
-	if done, err := a.Push(revocation(5, now), now, c.send); err != nil || done.Number != 5 || done.Resent != 0 {
+	if done, err := a.Push(revocation(5, now), now, c.send); err != nil || done.BatchNumber != 5 || done.ResentNumber != 0 {
 		t.Errorf("Push after PushAs = %+v, %v, want number 5 and an empty outbox", done, err)
 	}
 }
