@@ -3,9 +3,10 @@
 // manifest of all files. Packages, containers and Kubernetes all use this file.
 //
 // The manifest itself names the keys that signed it, so Read proves only that the bundle is
-// complete and unchanged, not who made it. The first installation trusts the bundle because its
-// passphrase, which travels separately, or the key server decrypts a value that names the signer.
-// Later installations also compare the signers with the settingsKey that is already installed.
+// complete and unchanged, not who made it. The first installation trusts the bundle because a value
+// that names the signer can be decrypted with the key server or with the bundle's passphrase, which
+// travels separately. Later installations also compare the signers with the settingsKey that is
+// already installed.
 package bundle
 
 import (
@@ -39,49 +40,50 @@ const (
 	maxManifestBytes = 1 << 20
 )
 
-// A Manifest says for whom a bundle is and what it contains.
+// A Manifest states which node or mirror a bundle is for and what the bundle contains.
 type Manifest struct {
-	Version  int            `json:"formatVersion"` // 1
-	Province trust.Province `json:"province"`
-	Cluster  trust.Digest   `json:"cluster"`
-	Name     string         `json:"name"` // node-1, or the name of a mirror
-	Node     string         `json:"node"` // as in node.yaml
-	Mirror   bool           `json:"mirror,omitzero"`
-	National uint64         `json:"nationalList"` // number of the newest national list in the key directory
-	Serial   uint64         `json:"serial"`       // rises with every bundle of a key directory
-	// Source is the digest of all that the bundle was made from. A bundle with another digest than
-	// the directory's is out of date.
+	Version      int            `json:"formatVersion"` // 1
+	Province     trust.Province `json:"province"`
+	Cluster      trust.Digest   `json:"cluster"`
+	Name         string         `json:"name"` // node-1, or the name of a mirror
+	Node         string         `json:"node"` // as in node.yaml
+	Mirror       bool           `json:"mirror,omitzero"`
+	NationalList uint64         `json:"nationalList"` // number of the newest national list in the key directory
+	Serial       uint64         `json:"serial"`       // increases with every bundle made from a key directory
+	// Source is the digest of all the inputs that the bundle was made from. A bundle is out of date
+	// if this digest differs from the key directory's.
 	Source trust.Digest `json:"source"`
 	// Origins are the digests of the encrypted files from which the secrets were converted.
-	Origins []File `json:"origins,omitzero"`
-	// Keys have all signed the manifest: the config key first, then the earlier config keys that
-	// the key directory still has.
+	Origins []FileDigest `json:"origins,omitzero"`
+	// Keys lists the keys that have signed the manifest: the config key first, then the earlier
+	// config keys that the key directory still has.
 	Keys    []*sm2sig.PublicKey `json:"keys"`
 	Binding string              `json:"binding"` // ties the config key to the secrets: see CheckBinding
-	Digests []File              `json:"files"`   // of all files but ManifestFile, in ascending order of name
+	Digests []FileDigest        `json:"files"`   // covers every file except ManifestFile, in ascending order of name
 }
 
-// A File is the name and SM3 digest of a file in a bundle.
-type File struct {
+// A FileDigest is the name and SM3 digest of a file in a bundle.
+type FileDigest struct {
 	Name   string       `json:"name"`
 	Digest trust.Digest `json:"digest"`
 }
 
-// SignedBy reports whether the key has signed the manifest.
-func (m *Manifest) SignedBy(id trust.KeyID) bool {
+// IsSignedBy reports whether the key has signed the manifest.
+func (m *Manifest) IsSignedBy(id trust.KeyID) bool {
 	return slices.ContainsFunc(m.Keys, func(k *sm2sig.PublicKey) bool { return k.ID() == id })
 }
 
 // A Bundle is the content of the directory of one node or mirror.
 type Bundle struct {
 	Manifest
-	Files map[string][]byte // by names that have no directory part; includes ManifestFile
+	Files map[string][]byte // keyed by base name; includes ManifestFile
 }
 
-// fileName matches the names that are valid on every system and as the key of a Kubernetes Secret.
-var fileName = regexp.MustCompile(`^[A-Za-z0-9][A-Za-z0-9._-]{0,99}$`)
+// fileNamePattern matches the names that are valid on every system and as the key of a Kubernetes
+// Secret.
+var fileNamePattern = regexp.MustCompile(`^[A-Za-z0-9][A-Za-z0-9._-]{0,99}$`)
 
-func damaged(format string, args ...any) error {
+func newCorruptError(format string, args ...any) error {
 	return trust.Refuse(
 		trust.Malformed,
 		"the bundle is damaged or incomplete (%s); copy it again, or write it anew with `hutong province pack`",
@@ -92,91 +94,92 @@ func damaged(format string, args ...any) error {
 // Open reads the bundle in a file.
 func Open(path string) (*Bundle, error) { return keydir.ParseFile(path, Read) }
 
-// Read parses a bundle. It refuses with Malformed anything but plain files with plain names that
-// match a correctly signed manifest.
+// Read parses a bundle. It refuses the bundle as Malformed unless it contains only regular files
+// with plain names that match a correctly signed manifest.
 func Read(raw []byte) (*Bundle, error) {
 	b := &Bundle{Files: map[string][]byte{}}
 	for archive := tar.NewReader(bytes.NewReader(raw)); ; {
-		h, err := archive.Next()
+		header, err := archive.Next()
 		if errors.Is(err, io.EOF) {
 			break
 		} else if err != nil {
-			return nil, damaged("tar")
+			return nil, newCorruptError("tar")
 		}
 
-		// Only the plain format, because a sparse file of the others expands without bound.
-		_, repeated := b.Files[h.Name]
-		if repeated ||
-			h.Format != tar.FormatUSTAR ||
-			h.Typeflag != tar.TypeReg ||
-			!fileName.MatchString(h.Name) ||
+		// Accept only USTAR, because the other formats allow sparse files, which can expand without
+		// bound.
+		_, isDuplicate := b.Files[header.Name]
+		if isDuplicate ||
+			header.Format != tar.FormatUSTAR ||
+			header.Typeflag != tar.TypeReg ||
+			!fileNamePattern.MatchString(header.Name) ||
 			len(b.Files) == maxFiles {
-			return nil, damaged("%.100q", h.Name)
+			return nil, newCorruptError("%.100q", header.Name)
 		}
 
-		if b.Files[h.Name], err = io.ReadAll(archive); err != nil {
-			return nil, damaged("%s", h.Name)
+		if b.Files[header.Name], err = io.ReadAll(archive); err != nil {
+			return nil, newCorruptError("%s", header.Name)
 		}
 	}
 
-	m, err := ReadManifest(b.Files[ManifestFile])
+	manifest, err := ReadManifest(b.Files[ManifestFile])
 	if err != nil {
 		return nil, err
 	}
 
-	for _, f := range m.Digests {
+	for _, f := range manifest.Digests {
 		if content, found := b.Files[f.Name]; !found || sm3.Sum(content) != f.Digest {
-			return nil, damaged("%.100s", f.Name)
+			return nil, newCorruptError("%.100s", f.Name)
 		}
 	}
 
-	if !slices.Equal(m.Digests, b.describe()) {
-		return nil, damaged(ManifestFile)
+	if !slices.Equal(manifest.Digests, b.fileDigests()) {
+		return nil, newCorruptError(ManifestFile)
 	}
 
-	b.Manifest = *m
+	b.Manifest = *manifest
 	return b, nil
 }
 
 // ReadManifest parses the content of ManifestFile and verifies the signatures of all keys that it
 // names.
 func ReadManifest(raw []byte) (*Manifest, error) {
-	m := new(Manifest)
+	manifest := new(Manifest)
 	envelope, err := dsse.Parse(raw, maxManifestBytes)
 	if err == nil {
-		err = strictjson.UnmarshalVersion(ManifestFile, envelope.Payload, 1, m)
+		err = strictjson.UnmarshalVersion(ManifestFile, envelope.Payload, 1, manifest)
 	}
 
 	if trust.IsUnsupportedVersion(err) {
 		return nil, err
 	}
 
-	if err != nil || len(m.Keys) == 0 || slices.Contains(m.Keys, nil) {
-		return nil, damaged(ManifestFile)
+	if err != nil || len(manifest.Keys) == 0 || slices.Contains(manifest.Keys, nil) {
+		return nil, newCorruptError(ManifestFile)
 	}
 
-	if _, err := envelope.Verify(PayloadType, m.Keys, len(m.Keys)); err != nil {
-		return nil, damaged(ManifestFile)
+	if _, err := envelope.Verify(PayloadType, manifest.Keys, len(manifest.Keys)); err != nil {
+		return nil, newCorruptError(ManifestFile)
 	}
 
-	return m, nil
+	return manifest, nil
 }
 
-func (b *Bundle) describe() (files []File) {
+func (b *Bundle) fileDigests() (digests []FileDigest) {
 	for _, name := range slices.Sorted(maps.Keys(b.Files)) {
 		if name != ManifestFile {
-			files = append(files, File{name, sm3.Sum(b.Files[name])})
+			digests = append(digests, FileDigest{name, sm3.Sum(b.Files[name])})
 		}
 	}
 
-	return files
+	return digests
 }
 
-// Sign completes the manifest for the present files, and stores it as ManifestFile. The config key
-// comes first.
+// Sign completes the manifest for the current files, signs it and stores it as ManifestFile. The
+// first key must be the config key.
 func (b *Bundle) Sign(keys ...*sm2sig.PrivateKey) (err error) {
 	b.Version = 1
-	b.Digests = b.describe()
+	b.Digests = b.fileDigests()
 	b.Keys = nil
 	for _, key := range keys {
 		b.Keys = append(b.Keys, key.Public())
@@ -191,14 +194,14 @@ func (b *Bundle) Tar() ([]byte, error) {
 	var out bytes.Buffer
 	archive := tar.NewWriter(&out)
 	for _, name := range slices.Sorted(maps.Keys(b.Files)) {
-		h := &tar.Header{
+		header := &tar.Header{
 			Typeflag: tar.TypeReg,
 			Name:     name,
 			Mode:     0o600,
 			Size:     int64(len(b.Files[name])),
 			Format:   tar.FormatUSTAR,
 		}
-		if err := archive.WriteHeader(h); err != nil {
+		if err := archive.WriteHeader(header); err != nil {
 			return nil, err
 		}
 
@@ -211,8 +214,8 @@ func (b *Bundle) Tar() ([]byte, error) {
 	return out.Bytes(), err
 }
 
-// Unpack writes the files into dir for the owner alone, and replaces those that exist. Unlike an
-// installation, it checks nothing and removes nothing.
+// Unpack writes the files into dir with access for their owner only, replacing existing files.
+// Unlike an installation, it checks nothing and removes nothing.
 func (b *Bundle) Unpack(dir string) error {
 	if err := os.MkdirAll(dir, 0o700); err != nil {
 		return err

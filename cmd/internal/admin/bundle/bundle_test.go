@@ -35,7 +35,7 @@ func TestRoundTrip(t *testing.T) {
 		t.Fatalf("Read(Tar()) = %+v, %v, want %+v", got, err, b)
 	}
 
-	if !got.SignedBy(earlier.Public().ID()) || got.SignedBy(newKey().Public().ID()) {
+	if !got.IsSignedBy(earlier.Public().ID()) || got.IsSignedBy(newKey().Public().ID()) {
 		t.Errorf("SignedBy() does not tell the signers %v from another key", got.Keys)
 	}
 }
@@ -91,7 +91,7 @@ func TestBinding(t *testing.T) {
 	key := newKey()
 	forger := newKey()
 	protector := keyfile.WithPassphrase("genuine")
-	genuine := trusttest.Must(MirrorEncrypter(protector).Bind(key.Public()))
+	genuine := trusttest.Must(NewMirrorEncrypter(protector).Bind(key.Public()))
 	b := signed(key)
 	b.Binding = genuine
 	if b.CheckBinding(protector) != nil {
@@ -103,7 +103,7 @@ func TestBinding(t *testing.T) {
 		"no binding":          "",
 		"the genuine binding": genuine,
 		"a binding in clear":  bindingText(forger.Public()),
-		"another passphrase":  trusttest.Must(MirrorEncrypter(keyfile.WithPassphrase("guessed")).Bind(forger.Public())),
+		"another passphrase":  trusttest.Must(NewMirrorEncrypter(keyfile.WithPassphrase("guessed")).Bind(forger.Public())),
 	} {
 		b.Binding = binding
 		if b.CheckBinding(protector) == nil {

@@ -9,32 +9,33 @@ import (
 )
 
 const (
-	containerAPI     = "0.0.0.0:8100" // the same for all nodes, because the pods of a StatefulSet share their probes
-	containerConsole = "0.0.0.0:8101"
-	containerMonitor = "127.0.0.1:8102" // for the probes, whichever protocol the API speaks
-	containerDrain   = config.Duration(5 * time.Second)
+	containerAPIAddr     = "0.0.0.0:8100" // the same for all nodes, because the pods of a StatefulSet share their probes
+	containerConsoleAddr = "0.0.0.0:8101"
+	containerMonitorAddr = "127.0.0.1:8102" // for the probes, whichever protocol the API speaks
+	containerDrainPeriod = config.Duration(5 * time.Second)
 )
 
-// InContainer makes a node or mirror listen on all addresses, with HTTP on port 8100, and drain
-// before it stops. private says that the node's member address is in the cluster's own network.
-func InContainer(c *config.Config, private bool) {
-	c.API.Listen = containerAPI
-	c.API.Monitor = containerMonitor
-	c.API.Drain = containerDrain
-	if c.API.Console != nil {
-		c.API.Console.Listen = containerConsole
+// ConfigureForContainer makes a node or mirror listen on all addresses, with HTTP on port 8100, and
+// drain before it stops. isPrivateAddr indicates that the node's member address is in the cluster's
+// own network.
+func ConfigureForContainer(cfg *config.Config, isPrivateAddr bool) {
+	cfg.API.Listen = containerAPIAddr
+	cfg.API.Monitor = containerMonitorAddr
+	cfg.API.Drain = containerDrainPeriod
+	if cfg.API.Console != nil {
+		cfg.API.Console.Listen = containerConsoleAddr
 	}
 
-	if c.Mirror != nil {
+	if cfg.Mirror != nil {
 		return
 	}
 
-	c.Federation.Listen = withHost(c.Federation.Listen, "0.0.0.0")
+	cfg.Federation.Listen = withHost(cfg.Federation.Listen, "0.0.0.0")
 
 	// A container owns only an IP address of its cluster's network. A pod's name may still resolve
 	// to its predecessor.
-	if _, err := netip.ParseAddrPort(c.Self().Address); err != nil || !private {
-		c.Cluster.Listen = withHost(c.Self().Address, "0.0.0.0")
+	if _, err := netip.ParseAddrPort(cfg.Self().Address); err != nil || !isPrivateAddr {
+		cfg.Cluster.Listen = withHost(cfg.Self().Address, "0.0.0.0")
 	}
 }
 

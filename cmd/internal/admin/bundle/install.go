@@ -21,51 +21,50 @@ import (
 
 const stagingDir = ".staging" // in the target, so that its files can be renamed into place
 
-// An Owner is the user and group of a service.
-type Owner struct{ UID, GID int }
+// A ServiceUser is the user and group of a service.
+type ServiceUser struct{ UID, GID int }
 
 // A Target says where and how to install a bundle.
 type Target struct {
 	Dir string
-	// DataHome, if set, gets the data directory and its siblings, such as the audit log. Later
-	// installations remember it.
+	// DataHome, if set, is the parent of the data directory and its siblings, such as the audit
+	// log. Later installations remember it.
 	DataHome string
-	// Owner, if set, gets the files and DataHome. It also gets Dir, unless that is
-	// config.InstallDir, which stays root's.
-	Owner *Owner
-	// Pinned, if set, is the key of the service's pin. It counts in place of the installed
-	// manifest's key, which others could replace.
-	Pinned  trust.KeyID
-	NewKey  bool // accept another config key
-	Replace bool // accept the bundle of another node, if the installed one has no data left
-	// Check opens the files of the new configuration. Nothing is replaced unless it succeeds.
-	Check func(*config.Config) error
+	// Owner, if set, becomes the owner of the files and of DataHome. It also becomes the owner of
+	// Dir, unless Dir is config.InstallDir, which remains owned by root.
+	Owner *ServiceUser
+	// PinnedKeyID, if set, is the key in the service's pin. It takes precedence over the key in the
+	// installed manifest, which other users could replace.
+	PinnedKeyID  trust.KeyID
+	AllowNewKey  bool // accept a different config key
+	AllowReplace bool // accept the bundle of a different node, if the installed node has no data left
+	// CheckConfig opens the files of the new configuration. Nothing is replaced unless it succeeds.
+	CheckConfig func(*config.Config) error
 }
 
-// Installed describes a finished installation.
-type Installed struct {
+// InstallResult describes a finished installation.
+type InstallResult struct {
 	Dir     string   `json:"dir"`
 	DataDir string   `json:"dataDir"`
-	Pin     string   `json:"pin,omitzero"`     // of a signed configuration
+	Pin     string   `json:"pin,omitzero"`     // set if the configuration is signed
 	Removed []string `json:"removed,omitzero"` // files that the bundle no longer has
 	Edited  []string `json:"edited,omitzero"`  // files that were changed or added on the machine
 	KeptIn  string   `json:"keptIn,omitzero"`  // the directory with copies of Edited and SubjectKeys
 
-	SubjectKeys []string `json:"subjectKeys,omitzero"` // files of subject keys that the bundle may lack
+	SubjectKeys []string `json:"subjectKeys,omitzero"` // subject key files that may be missing from the bundle
 }
 
-// An installation is one call of Install.
+// An installation holds the state of one call to Install.
 type installation struct {
 	*Bundle
 	Target
-	Installed
-	// Dir, whose owner may lay links at any time; nothing that root reads or changes through them
-	// may lie outside
+	InstallResult
+	// root confines file access to Dir, whose owner may create links at any time. The root user
+	// must not read or change anything outside Dir through those links.
 	root *os.Root
-	// nil for the first installation
-	old *Manifest
-	// the new one
-	cfg *config.Config
+	// oldManifest is nil for the first installation.
+	oldManifest *Manifest
+	newCfg      *config.Config
 }
 
 // Install makes b the content of a node's directory, and leaves alone the files there that a node
@@ -73,53 +72,54 @@ type installation struct {
 //
 // All checks run on a staged copy, so a refusal changes nothing. The directory may hold the data or
 // be a mount point, so its files are replaced one by one. Meanwhile config.IncompleteFile keeps a
-// node from starting with a mixture; repeating the call completes the work.
-func (b *Bundle) Install(t Target) (done Installed, err error) {
-	if t.Dir, err = filepath.Abs(t.Dir); err != nil {
-		return done, err
+// node from starting with a mixture of old and new files; calling Install again completes an
+// interrupted installation.
+func (b *Bundle) Install(target Target) (result InstallResult, err error) {
+	if target.Dir, err = filepath.Abs(target.Dir); err != nil {
+		return result, err
 	}
 
-	if keydir.Exists(filepath.Join(t.Dir, "keys")) {
-		return done, errors.New(
+	if keydir.Exists(filepath.Join(target.Dir, "keys")) {
+		return result, errors.New(
 			"--dir names a key directory, from which nothing runs; name a directory of the node's own",
 		)
 	}
 
-	if err := os.MkdirAll(t.Dir, 0o700); err != nil {
-		return done, err
+	if err := os.MkdirAll(target.Dir, 0o700); err != nil {
+		return result, err
 	}
 
-	unlock, err := keydir.Lock(t.Dir)
+	unlock, err := keydir.Lock(target.Dir)
 	if err != nil {
-		return done, err
+		return result, err
 	}
 	defer unlock()
 
-	in := &installation{Bundle: b, Target: t, Installed: Installed{Dir: t.Dir}}
-	if in.root, err = os.OpenRoot(t.Dir); err != nil {
-		return done, err
+	inst := &installation{Bundle: b, Target: target, InstallResult: InstallResult{Dir: target.Dir}}
+	if inst.root, err = os.OpenRoot(target.Dir); err != nil {
+		return result, err
 	}
 
-	defer in.root.Close()
-	defer in.root.RemoveAll(stagingDir)
+	defer inst.root.Close()
+	defer inst.root.RemoveAll(stagingDir)
 
 	for _, step := range []func() error{
-		in.admit, in.stage, in.admitData, in.check, in.keepEdits, in.createDataHome, in.commit,
+		inst.checkManifest, inst.stageFiles, inst.checkDataDir, inst.checkStagedConfig, inst.backUpLocalFiles, inst.createDataHome, inst.commit,
 	} {
 		if err := step(); err != nil {
-			return done, err
+			return result, err
 		}
 	}
 
-	return in.Installed, nil
+	return inst.InstallResult, nil
 }
 
 func (in *installation) path(names ...string) string {
 	return filepath.Join(in.Target.Dir, filepath.Join(names...))
 }
 
-// read returns the content of a file in Dir. It follows no link.
-func (in *installation) read(name string) ([]byte, error) {
+// readFile returns the content of a file in Dir. It does not follow links.
+func (in *installation) readFile(name string) ([]byte, error) {
 	if info, err := in.root.Lstat(name); err == nil && (!info.Mode().IsRegular() || info.Size() > keydir.MaxFileBytes) {
 		return nil, fmt.Errorf(
 			"%s is a link or no file of a node; find out who put it there, delete it, and repeat the command",
@@ -130,8 +130,8 @@ func (in *installation) read(name string) ([]byte, error) {
 	return in.root.ReadFile(name)
 }
 
-// write creates a subdirectory of Dir with private files.
-func (in *installation) write(dir string, files map[string][]byte) error {
+// writeSubdir creates a subdirectory of Dir with private files.
+func (in *installation) writeSubdir(dir string, files map[string][]byte) error {
 	if runtime.GOOS == "windows" { // modes do not make a file private there
 		return (&Bundle{Files: files}).Unpack(in.path(dir))
 	}
@@ -155,10 +155,10 @@ func (in *installation) write(dir string, files map[string][]byte) error {
 	return atomicfile.SyncDir(in.path(dir))
 }
 
-func staged(name string) string { return filepath.Join(stagingDir, name) }
+func stagedPath(name string) string { return filepath.Join(stagingDir, name) }
 
-// stage writes the files into stagingDir and loads them.
-func (in *installation) stage() (err error) {
+// stageFiles writes the files into stagingDir and loads them.
+func (in *installation) stageFiles() (err error) {
 	files := maps.Clone(in.Files)
 	if in.DataHome != "" {
 		if in.DataHome, err = filepath.Abs(in.DataHome); err != nil {
@@ -166,8 +166,8 @@ func (in *installation) stage() (err error) {
 		}
 
 		files[config.DataHomeFile] = []byte(in.DataHome + "\n")
-	} else if remembered, err := in.read(config.DataHomeFile); err == nil {
-		files[config.DataHomeFile] = remembered
+	} else if savedDataHome, err := in.readFile(config.DataHomeFile); err == nil {
+		files[config.DataHomeFile] = savedDataHome
 	} else if !errors.Is(err, fs.ErrNotExist) {
 		return err
 	}
@@ -176,76 +176,76 @@ func (in *installation) stage() (err error) {
 		return err
 	}
 
-	if err := in.write(stagingDir, files); err != nil {
+	if err := in.writeSubdir(stagingDir, files); err != nil {
 		return err
 	}
 
-	if in.cfg, err = config.LoadForDir(in.path(stagingDir, config.NodeFile), in.Target.Dir); err == nil {
-		in.DataDir = in.cfg.DataDir
+	if in.newCfg, err = config.LoadForDir(in.path(stagingDir, config.NodeFile), in.Target.Dir); err == nil {
+		in.DataDir = in.newCfg.DataDir
 	}
 
 	return err
 }
 
-func (in *installation) check() error {
+func (in *installation) checkStagedConfig() error {
 	if text := in.Files[config.NodeFile]; signedfile.IsSigned(text) {
-		s, err := signedfile.Parse(config.NodeFile, text)
+		signedConfig, err := signedfile.Parse(config.NodeFile, text)
 		if err != nil {
 			return err
 		}
 
-		in.Pin = signedfile.Pin{Key: in.Keys[0].ID(), MinSerial: s.Serial, Subject: s.Subject}.String()
+		in.Pin = signedfile.Pin{Key: in.Keys[0].ID(), MinSerial: signedConfig.Serial, Subject: signedConfig.Subject}.String()
 	}
 
 	// The config key has signed the manifest, so the bundle may also switch the signature of
 	// node.yaml off.
-	in.cfg.Source.Pin = in.Pin
-	in.cfg.Source.IgnoreSerials = in.Pin == ""
-	return in.Check(in.cfg)
+	in.newCfg.Source.Pin = in.Pin
+	in.newCfg.Source.IgnoreSerials = in.Pin == ""
+	return in.CheckConfig(in.newCfg)
 }
 
-// keepEdits copies the files that neither the installed bundle nor the new one accounts for, and
-// the subject keys that could be lost. It notes which files must go.
-func (in *installation) keepEdits() error {
+// backUpLocalFiles copies the files that match neither the installed bundle nor the new one, and
+// the subject keys that could be lost. It also records which files must be removed.
+func (in *installation) backUpLocalFiles() error {
 	entries, err := os.ReadDir(in.Target.Dir)
 	if err != nil {
 		return err
 	}
 
-	edits := map[string][]byte{}
+	backups := map[string][]byte{}
 	for _, e := range entries {
 		name := e.Name()
 		if !config.IsKnownFile(name) {
 			continue
 		}
 
-		content, err := in.read(name)
+		content, err := in.readFile(name)
 		if err != nil {
 			return err
 		}
 
-		next, stays := in.Files[name]
-		if !stays {
+		newContent, isInBundle := in.Files[name]
+		if !isInBundle {
 			in.Removed = append(in.Removed, name)
 		}
 
-		installed := in.old != nil && slices.Contains(in.old.Digests, File{name, sm3.Sum(content)})
-		if !installed && !bytes.Equal(content, next) {
+		isUnmodified := in.oldManifest != nil && slices.Contains(in.oldManifest.Digests, FileDigest{name, sm3.Sum(content)})
+		if !isUnmodified && !bytes.Equal(content, newContent) {
 			in.Edited = append(in.Edited, name)
-			edits[name] = content
+			backups[name] = content
 		} else if in.mayLoseSubjectKey(name) {
 			in.SubjectKeys = append(in.SubjectKeys, name)
-			edits[name] = content
+			backups[name] = content
 		}
 	}
 
-	if len(edits) == 0 {
+	if len(backups) == 0 {
 		return nil
 	}
 
 	dir := keydir.UnusedName(in.Target.Dir, "edited-%d", 1)
 	in.KeptIn = in.path(dir)
-	if err := in.write(dir, edits); err != nil {
+	if err := in.writeSubdir(dir, backups); err != nil {
 		return err
 	}
 
@@ -260,7 +260,7 @@ func (in *installation) createDataHome() error {
 		return nil
 	}
 
-	// The node's user must be able to pass through new parents.
+	// The node's user must be able to traverse newly created parent directories.
 	if err := os.MkdirAll(filepath.Dir(home), 0o755); err != nil {
 		return err
 	}
@@ -269,10 +269,10 @@ func (in *installation) createDataHome() error {
 		return err
 	}
 
-	return in.give(os.Lchown, home)
+	return in.setOwner(os.Lchown, home)
 }
 
-func (in *installation) give(chown func(string, int, int) error, path string) error {
+func (in *installation) setOwner(chown func(string, int, int) error, path string) error {
 	if in.Owner == nil {
 		return nil
 	}
@@ -280,8 +280,8 @@ func (in *installation) give(chown func(string, int, int) error, path string) er
 	return chown(path, in.Owner.UID, in.Owner.GID)
 }
 
-// commit moves the staged files into place. The manifest comes last, so that a repetition compares
-// with the same installed bundle.
+// commit moves the staged files into place. The manifest comes last, so that a retry compares
+// against the same installed bundle.
 func (in *installation) commit() error {
 	names := slices.DeleteFunc(slices.Sorted(maps.Keys(in.Files)), func(name string) bool {
 		return name == ManifestFile || name == config.NodeFile
@@ -289,22 +289,22 @@ func (in *installation) commit() error {
 
 	names = slices.Insert(names, 0, config.NodeFile) // a running node checks a changed CA file against its signature
 	for _, name := range names {
-		if err := in.give(in.root.Lchown, staged(name)); err != nil {
+		if err := in.setOwner(in.root.Lchown, stagedPath(name)); err != nil {
 			return err
 		}
 	}
 
-	for _, name := range []string{config.DataHomeFile, ManifestFile} { // they stay the installer's, and hold no secret
+	for _, name := range []string{config.DataHomeFile, ManifestFile} { // these files remain owned by the installing user, and contain no secrets
 		if keydir.Exists(in.path(stagingDir, name)) {
 			names = append(names, name)
-			if err := in.root.Chmod(staged(name), 0o644); err != nil {
+			if err := in.root.Chmod(stagedPath(name), 0o644); err != nil {
 				return err
 			}
 		}
 	}
 
 	if in.Target.Dir != config.InstallDir {
-		if err := in.give(os.Lchown, in.Target.Dir); err != nil {
+		if err := in.setOwner(os.Lchown, in.Target.Dir); err != nil {
 			return err
 		}
 	} else if in.Owner != nil {
@@ -321,23 +321,23 @@ func (in *installation) commit() error {
 		return err
 	}
 
-	obsolete := []string{}
+	obsoletePaths := []string{}
 	for _, name := range in.Removed {
-		obsolete = append(obsolete, in.path(name))
+		obsoletePaths = append(obsoletePaths, in.path(name))
 	}
 
-	if in.Pin == "" && keydir.Exists(in.cfg.SerialsFile()) {
-		obsolete = append(obsolete, in.cfg.SerialsFile())
+	if in.Pin == "" && keydir.Exists(in.newCfg.SerialsFile()) {
+		obsoletePaths = append(obsoletePaths, in.newCfg.SerialsFile())
 	}
 
-	for _, path := range obsolete {
+	for _, path := range obsoletePaths {
 		if err := keydir.Remove(path); err != nil {
 			return err
 		}
 	}
 
 	for _, name := range names {
-		if err := in.root.Rename(staged(name), name); err != nil {
+		if err := in.root.Rename(stagedPath(name), name); err != nil {
 			return err
 		}
 	}

@@ -34,12 +34,12 @@ func packed(t *testing.T, change func(*Bundle), signers ...*sm2sig.PrivateKey) *
 		strings.Repeat("ab", 32) + "\n"
 	b := &Bundle{
 		Manifest: Manifest{
-			Province: "310000",
-			Cluster:  trust.Digest{1},
-			Name:     "node-1",
-			Node:     "a",
-			National: 2,
-			Serial:   5,
+			Province:     "310000",
+			Cluster:      trust.Digest{1},
+			Name:         "node-1",
+			Node:         "a",
+			NationalList: 2,
+			Serial:       5,
 		},
 		Files: map[string][]byte{config.NodeFile: []byte(text), "head-1.pem": []byte("one")},
 	}
@@ -60,7 +60,7 @@ func packed(t *testing.T, change func(*Bundle), signers ...*sm2sig.PrivateKey) *
 
 func installedAt(t *testing.T) Target {
 	t.Helper()
-	at := Target{Dir: filepath.Join(t.TempDir(), "node"), Check: (*config.Config).CheckSignature}
+	at := Target{Dir: filepath.Join(t.TempDir(), "node"), CheckConfig: (*config.Config).CheckSignature}
 	trusttest.Must(packed(t, nil).Install(at))
 	return at
 }
@@ -98,18 +98,18 @@ func TestRefusedInstallationChangesNothing(t *testing.T) {
 		"for province 330000": {bundle: packed(t, func(b *Bundle) { b.Province = "330000" })},
 		"for cluster":         {bundle: packed(t, func(b *Bundle) { b.Cluster[0]++ })},
 		"national list 1, but": {bundle: packed(t, func(b *Bundle) {
-			b.National = 1
+			b.NationalList = 1
 			b.Serial = 6
 		})},
 		"serial 4":                {bundle: packed(t, func(b *Bundle) { b.Serial = 4 })},
 		"is signed by key":        {bundle: packed(t, nil, otherKey)},
 		"replaces the config key": {bundle: packed(t, nil, otherKey, configKey)},
-		"config key is":           {packed(t, nil), func(at *Target) { at.Pinned = otherKey.Public().ID() }},
-		"still has data":          {packed(t, other), func(at *Target) { at.Replace = true }},
+		"config key is":           {packed(t, nil), func(at *Target) { at.PinnedKeyID = otherKey.Public().ID() }},
+		"still has data":          {packed(t, other), func(at *Target) { at.AllowReplace = true }},
 		"the node's data is in":   {packed(t, nil), func(at *Target) { at.DataHome = t.TempDir() }},
 		"has other files":         {packed(t, nil), func(at *Target) { at.DataHome = at.Dir }},
 		"no such passphrase": {packed(t, func(b *Bundle) { b.Serial++ }), func(at *Target) {
-			at.Check = func(*config.Config) error { return errors.New("no such passphrase") }
+			at.CheckConfig = func(*config.Config) error { return errors.New("no such passphrase") }
 		}},
 	} {
 		at := installedAt(t)
@@ -133,7 +133,7 @@ func TestAnotherClusterKeepsTheSubjectKeys(t *testing.T) {
 	at := installedAt(t)
 	trusttest.Must(packed(t, func(b *Bundle) { b.Files["subject-1.pem"] = []byte("old") }).Install(at))
 
-	at.Replace = true
+	at.AllowReplace = true
 	rebuilt := packed(t, func(b *Bundle) {
 		b.Cluster[0]++
 		b.Files["subject-1.pem"] = []byte("new")
@@ -190,7 +190,7 @@ func TestInterruptedInstallationIsRepeated(t *testing.T) {
 	broken := at
 
 	// its rename, the last but one, fails
-	broken.Check = func(cfg *config.Config) error { return os.Remove(cfg.Path("peer.pem")) }
+	broken.CheckConfig = func(cfg *config.Config) error { return os.Remove(cfg.Path("peer.pem")) }
 	if _, err := next.Install(broken); err == nil {
 		t.Fatal("Install() succeeded without a staged file")
 	}
@@ -222,8 +222,8 @@ func TestDataHomeIsRemembered(t *testing.T) {
 
 func TestDeliberateChanges(t *testing.T) {
 	at := installedAt(t)
-	at.NewKey = true
-	at.Replace = true
+	at.AllowNewKey = true
+	at.AllowReplace = true
 	trusttest.Must(packed(t, func(b *Bundle) { b.Serial = 6 }, otherKey, configKey).Install(at))
 	if _, err := packed(t, nil).Install(at); err == nil {
 		t.Error("the flags admitted an older bundle of the earlier key")

@@ -19,12 +19,12 @@ import (
 )
 
 const (
-	nodesAnnotation = "hutong/nodes" // of the StatefulSet: the node of each pod, by ordinal
-	podLabel        = "statefulset.kubernetes.io/pod-name"
+	nodesAnnotation = "hutong/nodes" // a StatefulSet annotation that names the node of each pod, by ordinal
+	podNameLabel    = "statefulset.kubernetes.io/pod-name"
 )
 
-// object has the fields of Kubernetes objects that must agree with the nodes' configurations.
-type object struct {
+// kubeObject has the fields of Kubernetes objects that must agree with the nodes' configurations.
+type kubeObject struct {
 	Kind     string
 	Metadata struct {
 		Name, Namespace string
@@ -53,8 +53,8 @@ type container struct {
 	} `yaml:"volumeMounts"`
 }
 
-// mounts reports whether one of the container's volumes contains the file.
-func (c container) mounts(file string) bool {
+// hasMountFor reports whether one of the container's volumes contains the file.
+func (c container) hasMountFor(file string) bool {
 	for _, m := range c.Mounts {
 		if strings.HasPrefix(file+"/", strings.TrimSuffix(m.Path, "/")+"/") {
 			return true
@@ -72,37 +72,37 @@ type podVolume struct {
 
 // A Deployment is a province's copy of deploy/kubernetes/hutong.yaml.
 type Deployment struct {
-	set      object
-	services []object
-	nodes    []string // by ordinal
+	statefulSet    kubeObject
+	services       []kubeObject
+	nodesByOrdinal []string
 }
 
-// ReadDeployment parses a manifest with one StatefulSet. It returns a refusal unless that has three
-// or five replicas.
+// ReadDeployment parses a manifest with one StatefulSet. It returns a refusal unless the
+// StatefulSet has three or five replicas.
 func ReadDeployment(text []byte) (*Deployment, error) {
 	if len(text) > config.MaxFileBytes {
 		return nil, fmt.Errorf("the file is over %d bytes", config.MaxFileBytes)
 	}
 
-	kinds := map[string][]object{}
-	for documents := yaml.NewDecoder(bytes.NewReader(text)); ; {
-		var o object
-		if err := documents.Decode(&o); errors.Is(err, io.EOF) {
+	objectsByKind := map[string][]kubeObject{}
+	for decoder := yaml.NewDecoder(bytes.NewReader(text)); ; {
+		var o kubeObject
+		if err := decoder.Decode(&o); errors.Is(err, io.EOF) {
 			break
 		} else if err != nil {
 			return nil, err
 		}
 
-		kinds[o.Kind] = append(kinds[o.Kind], o)
+		objectsByKind[o.Kind] = append(objectsByKind[o.Kind], o)
 	}
 
-	if n := len(kinds["StatefulSet"]); n != 1 {
+	if n := len(objectsByKind["StatefulSet"]); n != 1 {
 		return nil, trust.Refuse(trust.Malformed, "%d StatefulSets, want one", n)
 	}
 
-	m := &Deployment{set: kinds["StatefulSet"][0], services: kinds["Service"]}
-	m.nodes = strings.Fields(m.set.Metadata.Annotations[nodesAnnotation])
-	if n := m.set.Spec.Replicas; n != 3 && n != 5 {
+	deployment := &Deployment{statefulSet: objectsByKind["StatefulSet"][0], services: objectsByKind["Service"]}
+	deployment.nodesByOrdinal = strings.Fields(deployment.statefulSet.Metadata.Annotations[nodesAnnotation])
+	if n := deployment.statefulSet.Spec.Replicas; n != 3 && n != 5 {
 		return nil, trust.Refuse(
 			trust.NoQuorum,
 			"%d replicas, want 3 or 5: two nodes survive no failure, and four no more than three do",
@@ -110,27 +110,27 @@ func ReadDeployment(text []byte) (*Deployment, error) {
 		)
 	}
 
-	return m, nil
+	return deployment, nil
 }
 
-func (m *Deployment) pod(node string) string {
-	return fmt.Sprint(m.set.Metadata.Name, "-", slices.Index(m.nodes, node))
+func (d *Deployment) podName(node string) string {
+	return fmt.Sprint(d.statefulSet.Metadata.Name, "-", slices.Index(d.nodesByOrdinal, node))
 }
 
-// Hosts returns the name of each node's pod in the cluster's network. It returns a refusal unless
-// there is a pod for exactly these nodes.
-func (m *Deployment) Hosts(nodes []string) (hosts []string, err error) {
-	if len(nodes) != m.set.Spec.Replicas ||
-		!slices.Equal(slices.Sorted(slices.Values(nodes)), slices.Sorted(slices.Values(m.nodes))) {
+// PodHosts returns the name of each node's pod in the cluster's network. It returns a refusal
+// unless the pods correspond exactly to these nodes.
+func (d *Deployment) PodHosts(nodes []string) (hosts []string, err error) {
+	if len(nodes) != d.statefulSet.Spec.Replicas ||
+		!slices.Equal(slices.Sorted(slices.Values(nodes)), slices.Sorted(slices.Values(d.nodesByOrdinal))) {
 		return nil, trust.Refuse(
 			trust.Malformed,
 			"the StatefulSet has %d replicas and its annotation %s names %v, but the province has the nodes %v",
-			m.set.Spec.Replicas, nodesAnnotation, m.nodes, nodes,
+			d.statefulSet.Spec.Replicas, nodesAnnotation, d.nodesByOrdinal, nodes,
 		)
 	}
 
 	for _, node := range nodes {
-		hosts = append(hosts, m.pod(node)+"."+m.set.Spec.ServiceName)
+		hosts = append(hosts, d.podName(node)+"."+d.statefulSet.Spec.ServiceName)
 	}
 
 	return hosts, nil
@@ -138,26 +138,26 @@ func (m *Deployment) Hosts(nodes []string) (hosts []string, err error) {
 
 // ServiceHosts returns the DNS names of the Services through which clients reach any of the nodes.
 // It includes the qualified names only if the manifest specifies the Service's namespace.
-func (m *Deployment) ServiceHosts() (hosts []string) {
-	for _, service := range m.services {
+func (d *Deployment) ServiceHosts() (hosts []string) {
+	for _, service := range d.services {
 		name := service.Metadata.Name
-		if name == m.set.Spec.ServiceName || !m.selectsAllPods(service) {
+		if name == d.statefulSet.Spec.ServiceName || !d.selectsAllPods(service) {
 			continue
 		}
 
 		hosts = append(hosts, name)
 		if namespace := service.Metadata.Namespace; namespace != "" {
-			qualified := name + "." + namespace
-			hosts = append(hosts, qualified, qualified+".svc", qualified+".svc.cluster.local")
+			qualifiedName := name + "." + namespace
+			hosts = append(hosts, qualifiedName, qualifiedName+".svc", qualifiedName+".svc.cluster.local")
 		}
 	}
 
 	return hosts
 }
 
-func (m *Deployment) selectsAllPods(service object) bool {
+func (d *Deployment) selectsAllPods(service kubeObject) bool {
 	for label, value := range service.Spec.Selector {
-		if value != m.set.Spec.Template.Metadata.Labels[label] {
+		if value != d.statefulSet.Spec.Template.Metadata.Labels[label] {
 			return false
 		}
 	}
@@ -165,28 +165,28 @@ func (m *Deployment) selectsAllPods(service object) bool {
 	return len(service.Spec.Selector) > 0
 }
 
-// Secrets returns a JSON list with a Secret for each bundle: that of a node is named like its pod,
-// and that of a mirror mirror-NAME after the name of the StatefulSet. It returns a refusal unless
-// the manifest has a volume and a Service for each node, and a volume for the passphrase or the key
-// server's socket.
-func (m *Deployment) Secrets(bundles []*Bundle) ([]byte, error) {
+// Secrets returns a JSON list with a Secret for each bundle. A node's Secret has the name of its
+// pod, and a mirror's Secret has the name of the StatefulSet followed by -mirror-NAME. Secrets
+// returns a refusal unless the manifest has a volume and a Service for each node, and a volume for
+// the passphrase or the key server's socket.
+func (d *Deployment) Secrets(bundles []*Bundle) ([]byte, error) {
 	var secrets []any
 	for _, b := range bundles {
-		name := m.set.Metadata.Name + "-mirror-" + b.Name
+		name := d.statefulSet.Metadata.Name + "-mirror-" + b.Name
 		if !b.Mirror {
 			cfg, err := config.Parse(b.Files[config.NodeFile])
 			if err == nil {
-				err = m.check(b, cfg)
+				err = d.checkNodeResources(b, cfg)
 			}
 
 			if err != nil {
 				return nil, err
 			}
 
-			name = m.pod(b.Name)
+			name = d.podName(b.Name)
 		}
 
-		metadata := map[string]string{"name": name, "namespace": m.set.Metadata.Namespace}
+		metadata := map[string]string{"name": name, "namespace": d.statefulSet.Metadata.Namespace}
 		secrets = append(secrets, map[string]any{
 			"apiVersion": "v1",
 			"kind":       "Secret",
@@ -198,21 +198,21 @@ func (m *Deployment) Secrets(bundles []*Bundle) ([]byte, error) {
 	return json.MarshalIndent(map[string]any{"apiVersion": "v1", "kind": "List", "items": secrets}, "", " ")
 }
 
-func (m *Deployment) check(b *Bundle, cfg *config.Config) error {
-	pod := m.pod(b.Name)
-	protector := cmp.Or(cfg.Keys.PassphraseFile, config.PassphraseFile)
+func (d *Deployment) checkNodeResources(b *Bundle, cfg *config.Config) error {
+	pod := d.podName(b.Name)
+	protectorPath := cmp.Or(cfg.Keys.PassphraseFile, config.PassphraseFile)
 	if keyfile.ProtectionOf(b.Files[config.PeerKeyFile]) == keyfile.ByKeyServer {
-		protector = cmp.Or(cfg.Keys.Server, config.KeyServerSocket)
+		protectorPath = cmp.Or(cfg.Keys.Server, config.KeyServerSocket)
 	}
 
-	if !slices.ContainsFunc(m.set.Spec.Template.Spec.Volumes, func(v podVolume) bool { return v.Secret.Name == pod }) {
+	if !slices.ContainsFunc(d.statefulSet.Spec.Template.Spec.Volumes, func(v podVolume) bool { return v.Secret.Name == pod }) {
 		return trust.Refuse(trust.Malformed, "the StatefulSet has no volume for the Secret %s", pod)
 	}
 
-	for _, file := range []string{protector, cfg.Keys.PassphraseFile} {
+	for _, file := range []string{protectorPath, cfg.Keys.PassphraseFile} {
 		if file != "" &&
-			!slices.ContainsFunc(m.set.Spec.Template.Spec.Containers, func(c container) bool {
-				return c.mounts(file)
+			!slices.ContainsFunc(d.statefulSet.Spec.Template.Spec.Containers, func(c container) bool {
+				return c.hasMountFor(file)
 			}) {
 			return trust.Refuse(
 				trust.Malformed,
@@ -223,8 +223,8 @@ func (m *Deployment) check(b *Bundle, cfg *config.Config) error {
 	}
 
 	port, _ := strconv.Atoi(portOf(cfg.Federation.Listen))
-	for _, s := range m.services {
-		if s.Spec.Selector[podLabel] == pod && slices.Contains(s.Spec.Ports, servicePort{port}) {
+	for _, s := range d.services {
+		if s.Spec.Selector[podNameLabel] == pod && slices.Contains(s.Spec.Ports, servicePort{port}) {
 			return nil
 		}
 	}

@@ -6,9 +6,9 @@ import (
 	"github.com/hutong-project/hutong/trust"
 )
 
-// MissingSubjectKey returns the UnknownKey refusal for a key directory, or its bundle, that lacks a
-// subject key of the province.
-func MissingSubjectKey(digest trust.Digest) error {
+// NewMissingSubjectKeyError returns the UnknownKey refusal for a key directory, or its bundle, that
+// is missing one of the province's subject keys.
+func NewMissingSubjectKeyError(digest trust.Digest) error {
 	return trust.Refuse(
 		trust.UnknownKey,
 		"the key directory lacks subject key %s, without which revocations cannot be found; copy the directory of a node that has it, run `hutong province discard --restore --old-node DIR`, and install the new bundles",
@@ -16,45 +16,46 @@ func MissingSubjectKey(digest trust.Digest) error {
 	)
 }
 
-// CheckKeepsSubjectKeys returns MissingSubjectKey if the node in dir has a subject key that is not
-// in the staged files. It compares the keys themselves, because two copies of a key directory give
-// different keys the same file name.
-func CheckKeepsSubjectKeys(dir string, staged []string, protector keyfile.Protector) error {
-	installed, err := config.SubjectKey.Find(dir)
-	if err != nil || len(installed) == 0 {
+// CheckKeepsSubjectKeys returns the refusal from NewMissingSubjectKeyError if the node in dir has a
+// subject key that is not in the staged files. It compares the keys themselves, because two copies
+// of a key directory give different keys the same file name.
+func CheckKeepsSubjectKeys(dir string, stagedPaths []string, protector keyfile.Protector) error {
+	installedPaths, err := config.SubjectKey.Find(dir)
+	if err != nil || len(installedPaths) == 0 {
 		return err
 	}
 
-	kept := map[trust.Digest]bool{}
-	for _, path := range staged {
+	stagedDigests := map[trust.Digest]bool{}
+	for _, path := range stagedPaths {
 		key, err := keyfile.LoadSubjectKey(path, protector)
 		if err != nil {
 			return err
 		}
 
-		kept[key.Digest()] = true
+		stagedDigests[key.Digest()] = true
 	}
 
-	for _, path := range installed {
+	for _, path := range installedPaths {
 		key, err := keyfile.LoadSubjectKey(path, protector)
 		if err != nil {
-			continue // it is damaged, or has another passphrase; see mayLoseSubjectKey
+			continue // the file is corrupt or has a different passphrase; see mayLoseSubjectKey
 		}
 
-		if !kept[key.Digest()] {
-			return MissingSubjectKey(key.Digest())
+		if !stagedDigests[key.Digest()] {
+			return NewMissingSubjectKeyError(key.Digest())
 		}
 	}
 
 	return nil
 }
 
-// mayLoseSubjectKey reports whether the installed file is a subject key that the bundle may lack.
-// Under another passphrase the keys cannot be compared, so the installation keeps a copy.
+// mayLoseSubjectKey reports whether the installed file is a subject key that may be missing from
+// the bundle. The keys cannot be compared if the passphrase differs, so the installation keeps a
+// copy.
 func (in *installation) mayLoseSubjectKey(name string) bool {
-	if config.SubjectKey.Number(name) == 0 || in.old == nil {
+	if config.SubjectKey.Number(name) == 0 || in.oldManifest == nil {
 		return false
 	}
 
-	return in.Files[name] == nil || in.Cluster != in.old.Cluster
+	return in.Files[name] == nil || in.Cluster != in.oldManifest.Cluster
 }

@@ -100,12 +100,12 @@ func (p *Province) collect(m machine, draft *draftSettings, common map[string][]
 		Bundle: &bundle.Bundle{
 			Files: maps.Clone(common),
 			Manifest: bundle.Manifest{
-				Province: p.Code,
-				Cluster:  p.ClusterID,
-				Name:     m.name,
-				Node:     m.id,
-				Mirror:   m.mirror != nil,
-				National: p.National.Sequence,
+				Province:     p.Code,
+				Cluster:      p.ClusterID,
+				Name:         m.name,
+				Node:         m.id,
+				Mirror:       m.mirror != nil,
+				NationalList: p.National.Sequence,
 			},
 		},
 	}
@@ -129,7 +129,7 @@ func (p *Province) collect(m machine, draft *draftSettings, common map[string][]
 		}
 	}
 
-	source := fmt.Appendln(nil, c.National, p.SignedConfiguration, len(p.configKeys()))
+	source := fmt.Appendln(nil, c.NationalList, p.SignedConfiguration, len(p.configKeys()))
 	for _, name := range slices.Sorted(maps.Keys(c.Files)) {
 		source = fmt.Appendln(source, name, sm3.Sum(c.Files[name]))
 	}
@@ -138,7 +138,7 @@ func (p *Province) collect(m machine, draft *draftSettings, common map[string][]
 	old, err := bundle.Open(p.BundleFile(m.name))
 	if err == nil &&
 		old.Name == m.name &&
-		slices.ContainsFunc(p.keysOf(ConfigKey, ""), func(k Key) bool { return old.SignedBy(k.ID) }) {
+		slices.ContainsFunc(p.keysOf(ConfigKey, ""), func(k Key) bool { return old.IsSignedBy(k.ID) }) {
 		c.old = old
 	}
 
@@ -161,7 +161,7 @@ func (p *Province) configKeys() (files []string) {
 // after the key directory's passphrase changed.
 func (c *contents) newPassphrase() bool {
 	return c.old == nil ||
-		!slices.ContainsFunc(c.Origins, func(f bundle.File) bool { return slices.Contains(c.old.Origins, f) })
+		!slices.ContainsFunc(c.Origins, func(f bundle.FileDigest) bool { return slices.Contains(c.old.Origins, f) })
 }
 
 // changed reports whether a running node needs c, whose secrets are encrypted and whose node.yaml

@@ -136,7 +136,7 @@ func (p *Province) configOf(m machine, draft *draftSettings) ([]byte, error) {
 	}
 
 	if where.Container {
-		bundle.InContainer(c, m.ClusterHost != "")
+		bundle.ConfigureForContainer(c, m.ClusterHost != "")
 	}
 
 	if where.Kubernetes != "" && m.mirror == nil { // a pod's node.yaml is not in config.InstallDir itself

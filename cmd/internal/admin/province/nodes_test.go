@@ -31,9 +31,9 @@ func TestOnePin(t *testing.T) {
 	for _, name := range []string{"node-1", "node-4"} {
 		cfg := w.installed(name)
 		b := trusttest.Must(bundle.Open(w.province.BundleFile(name)))
-		if cfg.NationalPinDigest() != first.Digest || !bytes.Equal(b.Files[config.NationalFile], first.Raw) || b.National != 2 {
+		if cfg.NationalPinDigest() != first.Digest || !bytes.Equal(b.Files[config.NationalFile], first.Raw) || b.NationalList != 2 {
 			t.Errorf("%s pins %s and names list %d, want the first list %s and the number 2",
-				name, cfg.NationalPinDigest().Short(), b.National, first.Digest.Short())
+				name, cfg.NationalPinDigest().Short(), b.NationalList, first.Digest.Short())
 		}
 	}
 }

@@ -125,7 +125,7 @@ func TestRotationWritesOnlyWhatChanged(t *testing.T) {
 			after.Serial, before.Serial)
 	}
 
-	if !after.Keys[0].Equal(p.ConfigPublic()) || !after.SignedBy(before.Keys[0].ID()) {
+	if !after.Keys[0].Equal(p.ConfigPublic()) || !after.IsSignedBy(before.Keys[0].ID()) {
 		t.Errorf("the bundle is signed by %v, want the new config key and the old one", after.Keys)
 	}
 

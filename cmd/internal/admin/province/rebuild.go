@@ -106,7 +106,7 @@ func (s *State) hasSubjectKey(digest trust.Digest) bool {
 func (s *State) CheckSubjectKeys(d *list.Document) error {
 	for _, digest := range d.SubjectKeyDigests() {
 		if !s.hasSubjectKey(digest) {
-			return bundle.MissingSubjectKey(digest)
+			return bundle.NewMissingSubjectKeyError(digest)
 		}
 	}
 

@@ -84,7 +84,7 @@ func (s *service) prepare(t *bundle.Target) error {
 	text, _ := os.ReadFile(s.dropIn) // absent without a pin
 	if found := pinLine.FindSubmatch(text); found != nil {
 		pin, err := signedfile.ParsePin(string(found[1]))
-		t.Pinned = pin.Key
+		t.PinnedKeyID = pin.Key
 		return err
 	}
 

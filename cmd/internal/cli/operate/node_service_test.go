@@ -20,7 +20,7 @@ func TestServiceSetUp(t *testing.T) {
 		open    = passphraseTool + " open node <"
 		reload  = "systemctl daemon-reload <"
 	)
-	usual := bundle.Installed{DataDir: config.InstallDataDir}
+	usual := bundle.InstallResult{DataDir: config.InstallDataDir}
 	secret := config.Keys{Passphrase: []byte("secret")}
 	for name, c := range map[string]struct {
 		out            installOutput
@@ -30,7 +30,7 @@ func TestServiceSetUp(t *testing.T) {
 		dropIn         string
 	}{
 		"node": {
-			installOutput{Installed: usual},
+			installOutput{InstallResult: usual},
 			secret,
 			true,
 			true,
@@ -38,7 +38,7 @@ func TestServiceSetUp(t *testing.T) {
 			"[Service]\n",
 		},
 		"mirror, not started": {
-			installOutput{Installed: usual, Mirror: true},
+			installOutput{InstallResult: usual, Mirror: true},
 			secret,
 			true,
 			false,
@@ -46,7 +46,7 @@ func TestServiceSetUp(t *testing.T) {
 			"[Service]\nMemoryMax=2G\nRestartPreventExitStatus=\nRestartPreventExitStatus=74 77 83\n",
 		},
 		"key server, pin and disk": {
-			installOutput{Installed: bundle.Installed{DataDir: "/disk/data", Pin: "K:1:node/a"}},
+			installOutput{InstallResult: bundle.InstallResult{DataDir: "/disk/data", Pin: "K:1:node/a"}},
 			config.Keys{Server: "/s"},
 			false,
 			true,
