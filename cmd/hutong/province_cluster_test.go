@@ -83,7 +83,7 @@ func newCluster(t *testing.T, threshold int) *fakeCluster {
 	}))
 	trusttest.Must(f.coordinator.Admit(
 		trusttest.Must(os.ReadFile(filepath.Join("sh", province.RequestFile))),
-		coordinator.Terms{},
+		coordinator.AdmissionTerms{},
 		protector,
 		cli.Now(),
 	))

@@ -38,7 +38,7 @@ func TestFirstListFitsAScreen(t *testing.T) {
 	))
 	trusttest.Must(c.Admit(
 		trusttest.Must(keydir.Read(filepath.Join(p.Dir(), province.RequestFile))),
-		coordinator.Terms{},
+		coordinator.AdmissionTerms{},
 		protector,
 		now,
 	))

@@ -172,8 +172,8 @@ func anchorName(certificate *certs.Certificate) string {
 func (e *enrolment) authorities() []string { return slices.Sorted(maps.Keys(e.names)) }
 
 // terms grants the home province RSA, all types, and the authorities of other provinces.
-func (e *enrolment) terms() coordinator.Terms {
-	return coordinator.Terms{RSA: new(true), Authorities: e.authorities()}
+func (e *enrolment) terms() coordinator.AdmissionTerms {
+	return coordinator.AdmissionTerms{AllowRSA: new(true), Authorities: e.authorities()}
 }
 
 // importAnchors does what `hutong province anchor import --force` does. An anchor that cannot be

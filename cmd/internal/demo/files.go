@@ -218,7 +218,7 @@ func (d *filesDemo) found(ctx context.Context) error {
 // admitAll signs a national list with the provinces and the signers' certificates.
 func (d *filesDemo) admitAll() error {
 	for i, m := range d.members {
-		var terms coordinator.Terms
+		var terms coordinator.AdmissionTerms
 		if i == filesHome {
 			terms = d.enrolment.terms()
 		}

@@ -67,10 +67,10 @@ func (w *world) admit(m *member) error {
 		types = []string{typeIdentity, typeDriving, m.typeCode}
 	}
 
-	err := w.coordinator.AdmitProvince(m.Province, coordinator.Terms{Types: types})
+	err := w.coordinator.AdmitProvince(m.Province, coordinator.AdmissionTerms{Types: types})
 	for _, p := range w.patternsOf(m) {
 		if err == nil {
-			err = w.coordinator.GrantStart(m.Code, pattern.Grant{Start: p.Start, Kind: p.Kind}, false, now())
+			err = w.coordinator.GrantCodePrefix(m.Code, pattern.Grant{Start: p.Start, Kind: p.Kind}, false, now())
 		}
 	}
 

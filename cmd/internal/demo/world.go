@@ -88,7 +88,7 @@ func (w *world) createProvinces(ctx context.Context, dir, binary string, nodes i
 		return err
 	}
 
-	options := coordinator.Options{Operator: "Hutong demo", Keys: 3, Threshold: 2}
+	options := coordinator.Options{Operator: "Hutong demo", KeyCount: 3, Threshold: 2}
 	w.coordinator, err = founding.CreateCoordinator(filepath.Join(dir, "national"), national.protector, options, now)
 	if err != nil {
 		return err

@@ -134,7 +134,7 @@ func (w *world) upgrade(ctx context.Context, nodes ...int) error {
 }
 
 func (w *world) raiseFormat(ctx context.Context) error {
-	if err := w.coordinator.RaiseFormat(nextFormat, nil, w.now()); err != nil {
+	if err := w.coordinator.RaiseFormatVersion(nextFormat, nil, w.now()); err != nil {
 		return err
 	}
 
@@ -144,7 +144,7 @@ func (w *world) raiseFormat(ctx context.Context) error {
 func (w *world) newEpoch(ctx context.Context) error {
 	m := w.members[1]
 	log := m.servers[0].province(m.Code).Log
-	_, err := w.coordinator.NewEpoch(m.Code, national.LogState{Size: log.Size, Root: log.Root}, w.now())
+	_, err := w.coordinator.StartEpoch(m.Code, national.LogState{Size: log.Size, Root: log.Root}, w.now())
 	if err != nil {
 		return err
 	}

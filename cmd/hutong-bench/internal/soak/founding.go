@@ -48,7 +48,7 @@ func (w *world) found(ctx context.Context) (err error) {
 		Skew:          3600,
 		FormatVersion: 1,
 	}
-	options := coordinator.Options{Operator: "Hutong soak", Policy: policy, Since: since}
+	options := coordinator.Options{Operator: "Hutong soak", Policy: policy, RootNotBefore: since}
 	w.coordinator, err = founding.CreateCoordinator(filepath.Join(w.Dir, "national"), w.protector, options, w.now)
 	if err != nil {
 		return err
@@ -89,7 +89,7 @@ func (w *world) admit(code trust.Province, since trust.Time) (err error) {
 	}
 
 	w.members = append(w.members, m)
-	return w.coordinator.AdmitProvince(m.Province, coordinator.Terms{Since: since})
+	return w.coordinator.AdmitProvince(m.Province, coordinator.AdmissionTerms{MemberSince: since})
 }
 
 func (w *world) launch(m *member, since trust.Time) (err error) {

@@ -16,132 +16,134 @@ import (
 	"github.com/hutong-project/hutong/trust/registry/national"
 )
 
-// Terms are the conditions of an admission. For a province that is already listed, a zero field
-// keeps the current value.
-type Terms struct {
-	Types       []string   // patterns of the credential types that it may grant; default: all
+// AdmissionTerms are the conditions of an admission. For a province that is already listed, a zero
+// field keeps the current value.
+type AdmissionTerms struct {
+	Types       []string   // patterns of the credential types that the province may grant; default: all
 	Authorities []string   // patterns of issuers outside the province that it may list; default: none
-	Since       trust.Time // start of the membership, for a new province only; default: now
+	MemberSince trust.Time // start of the membership, for a new province only; default: now
 
-	RSA *bool // whether its sealed documents and time stamps may use RS256; default: no
+	AllowRSA *bool // whether the province's sealed documents and timestamps may use RS256; default: no
 
-	// Replacing allows the request to replace all list keys or all head keys, as after a theft.
-	// Normally one of each must remain, so that existing signatures stay valid until a new key has
-	// signed. No head key is retired then.
-	Replacing bool
-	// Stolen names retired head keys, or head keys that the request lacks, by the first digits of
-	// their ids. They leave the list, so their receipts can no longer be confirmed.
-	Stolen []string
+	// ReplaceAllKeys allows the request to replace all list keys or all head keys, for example
+	// after a theft. If it is set, no head key is retired. Normally one key of each kind must
+	// remain, so that existing signatures stay valid until a new key has signed.
+	ReplaceAllKeys bool
+	// StolenKeyPrefixes identifies retired head keys, or head keys that the request omits, by the
+	// first digits of their ids. These keys are removed from the list, so their receipts can no
+	// longer be confirmed.
+	StolenKeyPrefixes []string
 }
 
 // An Admission is the result of Admit.
 type Admission struct {
-	Entry    national.Province
-	Digest   trust.Digest // of the request; compare it with the province over a separate channel
-	Replaced bool         // the province was already in the draft
-	// Retired names the head keys that the draft retires. With Replacing or Stolen it also names
-	// those that earlier lists have retired, because a thief may have their files too.
-	Retired []trust.KeyID
+	Entry         national.Province
+	RequestDigest trust.Digest // to be compared with the province over a separate channel
+	WasInDraft    bool         // the province was already in the draft
+	// RetiredKeyIDs lists the head keys that the draft retires. With ReplaceAllKeys or
+	// StolenKeyPrefixes it also lists the keys that earlier lists have retired, because an attacker
+	// may have their files too.
+	RetiredKeyIDs []trust.KeyID
 }
 
 // Admit adds the requesting province to the draft. For a listed province it replaces the keys,
 // peers and names, and keeps the status, epoch and history. It retires the head keys that the
-// request lacks.
-// It issues the CA certificate under the coordinator's own root, unless the province already has a
-// certificate for that key that is not due. It renews that root if it is due. Without such a root,
-// the entry names the CA key instead.
+// request omits. It issues the CA certificate under the coordinator's own root, unless the province
+// already has a certificate for that key that is not due for renewal, and it renews the root if the
+// root is due. If the coordinator has no root of its own, the entry names the CA key instead.
 //
 // Refusals: UnknownProvince (not in GB/T 2260), Malformed (undialable peers), WrongSuccession (no
-// key remains and Replacing is not set), UnknownKey (Stolen).
-func (c *Coordinator) Admit(request []byte, t Terms, protector keyfile.Protector, now trust.Time) (*Admission, error) {
+// key remains and ReplaceAllKeys is not set), UnknownKey (StolenKeyPrefixes).
+func (c *Coordinator) Admit(rawRequest []byte, terms AdmissionTerms, protector keyfile.Protector, now trust.Time) (*Admission, error) {
 	if err := c.CheckEditable(); err != nil {
 		return nil, err
 	}
 
-	r, digest, err := province.ReadRequest(request)
+	request, digest, err := province.ReadRequest(rawRequest)
 	if err != nil {
 		return nil, err
 	}
 
-	if err := admissible(r, c.entry(r.Code), t); err != nil {
+	if err := validateAdmission(request, c.draftEntry(request.Code), terms); err != nil {
 		return nil, err
 	}
 
-	t.Since = cmp.Or(t.Since, now)
-	a := &Admission{Digest: digest}
-	old := c.entry(r.Code)
-	a.Replaced = old != nil
-	a.Entry = entryOf(r, old, t)
-	if a.Entry.RetiredHeadKeys, a.Retired, err = c.retiredKeys(old, &a.Entry, t); err != nil {
+	terms.MemberSince = cmp.Or(terms.MemberSince, now)
+	result := &Admission{RequestDigest: digest}
+	oldEntry := c.draftEntry(request.Code)
+	result.WasInDraft = oldEntry != nil
+	result.Entry = buildEntry(request, oldEntry, terms)
+	if result.Entry.RetiredHeadKeys, result.RetiredKeyIDs, err = c.retiredKeys(oldEntry, &result.Entry, terms); err != nil {
 		return nil, err
 	}
 
-	held := a.Entry.CACertificate
-	a.Entry.CAKey = r.CAKey
-	a.Entry.CACertificate = nil
+	existingCert := result.Entry.CACertificate
+	result.Entry.CAKey = request.CAKey
+	result.Entry.CACertificate = nil
 	if !c.HasOwnRoot() {
-		return a, c.saveDraft(c.Draft.with(a.Entry), now)
+		return result, c.saveDraft(c.Draft.withProvince(result.Entry), now)
 	}
 
-	a.Entry.CAKey = nil
-	if a.Entry.CACertificate, err = c.caCertificate(r, held, protector, t.Since, now); err != nil {
+	result.Entry.CAKey = nil
+	if result.Entry.CACertificate, err = c.ensureCACertificate(request, existingCert, protector, terms.MemberSince, now); err != nil {
 		return nil, err
 	}
 
-	if err := c.saveDraft(c.Draft.with(a.Entry), now); err != nil {
+	if err := c.saveDraft(c.Draft.withProvince(result.Entry), now); err != nil {
 		return nil, err
 	}
 
-	return a, c.renewRoot(protector, now)
+	return result, c.renewRootIfDue(protector, now)
 }
 
-// NeedsEpoch reports whether r comes from a new key directory of a published province, for which
-// the draft starts no epoch yet. The cluster of that directory starts empty, and fetches the
-// province's revocations only if an epoch names their log. The CA key identifies a directory,
-// because no command replaces it.
-func (c *Coordinator) NeedsEpoch(r *province.Request) bool {
-	published := c.published(r.Code)
-	drafted := c.entry(r.Code)
-	if published == nil || drafted == nil || drafted.Epoch > published.Epoch {
+// NeedsNewEpoch reports whether request comes from a new key directory of a published province, for
+// which the draft does not start a new epoch yet. The cluster of that directory starts empty, and
+// fetches the province's revocations only if an epoch names their log. The CA key identifies a
+// directory, because no command replaces it.
+func (c *Coordinator) NeedsNewEpoch(request *province.Request) bool {
+	publishedEntry := c.publishedEntry(request.Code)
+	draftEntry := c.draftEntry(request.Code)
+	if publishedEntry == nil || draftEntry == nil || draftEntry.Epoch > publishedEntry.Epoch {
 		return false
 	}
 
-	if drafted.InCompromisedEpoch() {
-		return false // it is readmitted only with an epoch from the pinned head
+	if draftEntry.InCompromisedEpoch() {
+		return false // the province can be readmitted only with an epoch that starts from the pinned head
 	}
 
-	if published.CAKey != nil {
-		return !published.CAKey.Equal(r.CAKey)
+	if publishedEntry.CAKey != nil {
+		return !publishedEntry.CAKey.Equal(request.CAKey)
 	}
 
-	ca, err := certs.Parse(published.CACertificate)
-	return err != nil || !bytes.Equal(ca.RawSPKI, r.CAKey.Bytes())
+	ca, err := certs.Parse(publishedEntry.CACertificate)
+	return err != nil || !bytes.Equal(ca.RawSPKI, request.CAKey.Bytes())
 }
 
-// admissible applies the checks that go beyond the rules of the list. old is the current entry, or nil.
-func admissible(r *province.Request, old *national.Province, t Terms) error {
-	if _, _, known := identifier.ProvinceName(r.Code); !known {
-		return trust.Refuse(trust.UnknownProvince, "%s is not a province of GB/T 2260", r.Code)
+// validateAdmission applies the checks that go beyond the rules of the list. oldEntry is the
+// current entry, or nil.
+func validateAdmission(request *province.Request, oldEntry *national.Province, terms AdmissionTerms) error {
+	if _, _, known := identifier.ProvinceName(request.Code); !known {
+		return trust.Refuse(trust.UnknownProvince, "%s is not a province of GB/T 2260", request.Code)
 	}
 
-	if err := admission.CheckDialable("the request of "+string(r.Code), r.Peers); err != nil {
+	if err := admission.CheckDialable("the request of "+string(request.Code), request.Peers); err != nil {
 		return err
 	}
 
-	if old == nil || t.Replacing {
+	if oldEntry == nil || terms.ReplaceAllKeys {
 		return nil
 	}
 
-	for what, keys := range map[string][2][]national.Key{
-		"list": {old.ListKeys, r.ListKeys},
-		"head": {old.HeadKeys, r.HeadKeys},
+	for keyRole, keys := range map[string][2][]national.Key{
+		"list": {oldEntry.ListKeys, request.ListKeys},
+		"head": {oldEntry.HeadKeys, request.HeadKeys},
 	} {
 		if !province.SharesKey(keys[0], keys[1]) {
 			return trust.Refuse(
 				trust.WrongSuccession,
 				"the request of %s keeps none of its %s keys, so their signatures would stop counting immediately; keep one until the new key has signed, or add --replace-keys",
-				r.Code,
-				what,
+				request.Code,
+				keyRole,
 			)
 		}
 	}
@@ -149,73 +151,73 @@ func admissible(r *province.Request, old *national.Province, t Terms) error {
 	return nil
 }
 
-func entryOf(r *province.Request, old *national.Province, t Terms) national.Province {
-	e := national.Province{
+func buildEntry(request *province.Request, oldEntry *national.Province, terms AdmissionTerms) national.Province {
+	entry := national.Province{
 		Status:     national.Admitted,
-		Since:      t.Since,
+		Since:      terms.MemberSince,
 		History:    []national.Period{},
 		Epoch:      1,
 		Algorithms: []string{string(certs.SM2)},
 		Types:      []string{"*"},
 	}
-	if old != nil {
-		e = *old
+	if oldEntry != nil {
+		entry = *oldEntry
 	}
 
-	e.Code = r.Code
-	e.NameZH = r.NameZH
-	e.NameEN = r.NameEN
-	e.ListKeys = r.ListKeys
-	e.ListThreshold = r.ListThreshold
-	e.HeadKeys = r.HeadKeys
-	e.Peers = r.Peers
-	e.API = r.API
-	if len(t.Types) > 0 {
-		e.Types = t.Types
+	entry.Code = request.Code
+	entry.NameZH = request.NameZH
+	entry.NameEN = request.NameEN
+	entry.ListKeys = request.ListKeys
+	entry.ListThreshold = request.ListThreshold
+	entry.HeadKeys = request.HeadKeys
+	entry.Peers = request.Peers
+	entry.API = request.API
+	if len(terms.Types) > 0 {
+		entry.Types = terms.Types
 	}
 
-	if len(t.Authorities) > 0 {
-		e.Authorities = t.Authorities
+	if len(terms.Authorities) > 0 {
+		entry.Authorities = terms.Authorities
 	}
 
-	if t.RSA != nil {
-		e.Algorithms = slices.DeleteFunc(slices.Clone(e.Algorithms), func(a string) bool {
+	if terms.AllowRSA != nil {
+		entry.Algorithms = slices.DeleteFunc(slices.Clone(entry.Algorithms), func(a string) bool {
 			return a == string(certs.RS256)
 		})
 
-		if *t.RSA {
-			e.Algorithms = append(e.Algorithms, string(certs.RS256))
+		if *terms.AllowRSA {
+			entry.Algorithms = append(entry.Algorithms, string(certs.RS256))
 		}
 	}
 
-	return e
+	return entry
 }
 
-// caCertificate returns the certificate of the province's CA key: held, unless the key or the root
-// has changed or it is due.
-func (c *Coordinator) caCertificate(
-	r *province.Request,
-	held []byte,
+// ensureCACertificate returns a certificate for the province's CA key. It returns existingCert,
+// unless the key or the root has changed or the certificate is due for renewal.
+func (c *Coordinator) ensureCACertificate(
+	request *province.Request,
+	existingCert []byte,
 	protector keyfile.Protector,
-	since, now trust.Time,
+	memberSince, now trust.Time,
 ) ([]byte, error) {
-	ca, err := certs.Parse(held)
-	if err == nil && bytes.Equal(ca.RawSPKI, r.CAKey.Bytes()) && ca.Issuer() == c.root.Subject() && !due(ca, now) {
-		return held, nil
+	ca, err := certs.Parse(existingCert)
+	if err == nil && bytes.Equal(ca.RawSPKI, request.CAKey.Bytes()) && ca.Issuer() == c.root.Subject() && !isDueForRenewal(ca, now) {
+		return existingCert, nil
 	}
 
-	key, err := keyfile.LoadSM2(filepath.Join(c.dir, rootKey), protector)
+	key, err := keyfile.LoadSM2(filepath.Join(c.dir, rootKeyFile), protector)
 	if err != nil {
 		return nil, err
 	}
 
-	from := start(since, now)
+	notBefore := caNotBefore(memberSince, now)
 	return certs.Issue(rand.Reader, certs.Template{
-		CommonName:   r.NameZH + "证照签发机构认证中心",
-		Organization: r.NameZH,
+		CommonName:   request.NameZH + "证照签发机构认证中心",
+		Organization: request.NameZH,
 		IsCA:         true,
 		PathLen:      0,
-		NotBefore:    from,
-		NotAfter:     from.Add(certs.MaxValidity),
-	}, r.CAKey, c.root, key)
+		NotBefore:    notBefore,
+		NotAfter:     notBefore.Add(certs.MaxValidity),
+	}, request.CAKey, c.root, key)
 }

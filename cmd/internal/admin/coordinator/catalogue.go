@@ -32,7 +32,8 @@ func (c *Coordinator) PutTypes(entries []national.CredentialType, now trust.Time
 	return c.saveDraft(draft, now)
 }
 
-// RemoveType removes an entry from the catalogue of the draft. That invalidates no credential.
+// RemoveType removes an entry from the catalogue of the draft. This does not invalidate any
+// credential.
 func (c *Coordinator) RemoveType(code string, now trust.Time) error {
 	if err := c.CheckEditable(); err != nil {
 		return err
@@ -49,7 +50,7 @@ func (c *Coordinator) RemoveType(code string, now trust.Time) error {
 	return c.saveDraft(draft, now)
 }
 
-// typeColumns have the Chinese names of GB/T 36902, where it has the column.
+// typeColumns uses the Chinese names from GB/T 36902 for the columns that the standard defines.
 var typeColumns = []sheet.Column{
 	{EN: "code", ZH: "证照类型代码"},
 	{EN: "name", ZH: "证照类型名称"},
@@ -59,7 +60,7 @@ var typeColumns = []sheet.Column{
 	{EN: "nationwide", ZH: "全国互认", Optional: true},
 }
 
-var yesOrNo = map[string]bool{
+var boolsByWord = map[string]bool{
 	"yes":   true,
 	"y":     true,
 	"true":  true,
@@ -72,40 +73,40 @@ var yesOrNo = map[string]bool{
 	"否":     false,
 }
 
-// maxFaults is the number of faulty rows that ReadTypes reports.
-const maxFaults = 10
+// maxRowErrors is the maximum number of invalid rows that ReadTypes reports.
+const maxRowErrors = 10
 
-// ReadTypes parses a CSV file of credential types (docs/coordinate/routine.md). An empty or absent
-// optional cell keeps the value that the type has in known, so that a ministry's plain table never
-// removes the mark "sensitive". The error names the first faulty rows.
-func ReadTypes(file []byte, known national.Catalogue) (entries []national.CredentialType, _ error) {
+// ReadTypes parses a CSV file of credential types (docs/coordinate/routine.md). If an optional cell
+// is empty or absent, the type keeps the value that it has in catalogue, so that a ministry's plain
+// table never removes the "sensitive" mark. The error lists the first invalid rows.
+func ReadTypes(file []byte, catalogue national.Catalogue) (entries []national.CredentialType, _ error) {
 	rows, err := sheet.Read(file, typeColumns, 2*national.MaxCatalogueEntries)
 	if err != nil {
 		return nil, err
 	}
 
-	var faults []error
-	first := map[string]int{}
+	var rowErrs []error
+	rowsByCode := map[string]int{}
 	for _, row := range rows {
 		if row.Empty() {
 			continue
 		}
 
-		t, err := typeOfRow(row, known)
-		if err == nil && first[t.Code] != 0 {
-			err = fmt.Errorf("row %d has the same code", first[t.Code])
+		credType, err := parseTypeRow(row, catalogue)
+		if err == nil && rowsByCode[credType.Code] != 0 {
+			err = fmt.Errorf("row %d has the same code", rowsByCode[credType.Code])
 		}
 
 		if err == nil {
-			entries = append(entries, t)
-			first[t.Code] = row.Number
-		} else if len(faults) < maxFaults {
-			faults = append(faults, fmt.Errorf("row %d: %w", row.Number, err))
+			entries = append(entries, credType)
+			rowsByCode[credType.Code] = row.Number
+		} else if len(rowErrs) < maxRowErrors {
+			rowErrs = append(rowErrs, fmt.Errorf("row %d: %w", row.Number, err))
 		}
 	}
 
-	if len(faults) > 0 {
-		return nil, errors.Join(faults...)
+	if len(rowErrs) > 0 {
+		return nil, errors.Join(rowErrs...)
 	}
 
 	if len(entries) == 0 {
@@ -115,32 +116,32 @@ func ReadTypes(file []byte, known national.Catalogue) (entries []national.Creden
 	return entries, nil
 }
 
-func typeOfRow(row sheet.Row, known national.Catalogue) (national.CredentialType, error) {
+func parseTypeRow(row sheet.Row, catalogue national.Catalogue) (national.CredentialType, error) {
 	codes, err := row.Codes("code")
 	if err != nil {
 		return national.CredentialType{}, err
 	}
 
 	code := strings.Join(codes, " ")
-	t, _ := known.Find(code)
-	t.Code = code
-	t.NameZH = row.Text("name")
-	t.DefinedBy = row.Text("defined-by")
-	t.NameEN = cmp.Or(row.Text("name-en"), t.NameEN)
-	t.Kind = cmp.Or(row.Text("nationwide"), t.Kind)
+	credType, _ := catalogue.Find(code)
+	credType.Code = code
+	credType.NameZH = row.Text("name")
+	credType.DefinedBy = row.Text("defined-by")
+	credType.NameEN = cmp.Or(row.Text("name-en"), credType.NameEN)
+	credType.Kind = cmp.Or(row.Text("nationwide"), credType.Kind)
 	if cell := row.Text("sensitive"); cell != "" {
-		var understood bool
-		if t.Sensitive, understood = yesOrNo[strings.ToLower(cell)]; !understood {
-			return t, fmt.Errorf("column sensitive: %.20q, want yes, no or nothing", cell)
+		var ok bool
+		if credType.Sensitive, ok = boolsByWord[strings.ToLower(cell)]; !ok {
+			return credType, fmt.Errorf("column sensitive: %.20q, want yes, no or nothing", cell)
 		}
 	}
 
-	if strings.Contains(t.NameZH+t.DefinedBy, "??") {
-		return t, fmt.Errorf(
+	if strings.Contains(credType.NameZH+credType.DefinedBy, "??") {
+		return credType, fmt.Errorf(
 			"column name: the spreadsheet program has changed it to %.40q; type it again and save as CSV UTF-8",
-			t.NameZH,
+			credType.NameZH,
 		)
 	}
 
-	return t, t.Check()
+	return credType, credType.Check()
 }

@@ -9,82 +9,83 @@ import (
 	"github.com/hutong-project/hutong/trust/registry/national"
 )
 
-// A Change is a new status for a province.
-type Change struct {
+// A StatusChange is a new status for a province.
+type StatusChange struct {
 	Status   national.Status
 	Reason   string
 	LastHead *national.HeadRef // for a withdrawal: the last head that counts
 }
 
-// Change sets a province's status in the draft, appends the old status to its history and returns
-// the entry. A withdrawal is permanent. It fails with NotReady unless the last published list
-// suspends the province. An admitted province keeps signing heads, so the named last head would be
-// outdated before the list is signed.
-func (c *Coordinator) Change(code trust.Province, change Change, now trust.Time) (*national.Province, error) {
-	old, err := c.changeable(code)
+// ChangeStatus sets a province's status in the draft, appends the old status to its history and
+// returns the entry. A withdrawal is permanent, and fails with NotReady unless the last published
+// list suspends the province: an admitted province keeps signing heads, so the given last head
+// would be outdated before the list is signed.
+func (c *Coordinator) ChangeStatus(province trust.Province, change StatusChange, now trust.Time) (*national.Province, error) {
+	oldEntry, err := c.editableEntry(province)
 	switch {
 	case err != nil:
 		return nil, err
-	case old.Status == change.Status:
-		return nil, fmt.Errorf("changing %s: it is already %s, since %s", code, old.Status, old.Since)
+	case oldEntry.Status == change.Status:
+		return nil, fmt.Errorf("changing %s: it is already %s, since %s", province, oldEntry.Status, oldEntry.Since)
 	case change.Status == national.Withdrawn && change.LastHead == nil:
 		return nil, errors.New("withdrawing a province: its last head is required")
 	case change.Status == national.Withdrawn &&
-		(c.published(code) == nil || c.published(code).Status != national.Suspended):
+		(c.publishedEntry(province) == nil || c.publishedEntry(province).Status != national.Suspended):
 		return nil, trust.Refuse(
 			trust.NotReady,
 			"%s is still signing heads: suspend it and publish that list, then withdraw it",
-			code,
+			province,
 		)
 	}
 
-	e := change.applyTo(*old, now)
-	return &e, c.saveDraft(c.Draft.with(e), now)
+	entry := change.applyTo(*oldEntry, now)
+	return &entry, c.saveDraft(c.Draft.withProvince(entry), now)
 }
 
-func (c Change) applyTo(e national.Province, now trust.Time) national.Province {
-	e.History = append(slices.Clone(e.History), national.Period{Status: e.Status, Since: e.Since, Reason: e.Reason})
-	e.Status = c.Status
-	e.Reason = c.Reason
-	e.LastHead = c.LastHead
-	e.Since = max(now, e.Since+1) // two changes within one second
-	return e
+func (c StatusChange) applyTo(entry national.Province, now trust.Time) national.Province {
+	entry.History = append(slices.Clone(entry.History), national.Period{Status: entry.Status, Since: entry.Since, Reason: entry.Reason})
+	entry.Status = c.Status
+	entry.Reason = c.Reason
+	entry.LastHead = c.LastHead
+	entry.Since = max(now, entry.Since+1) // there may be two changes within one second
+	return entry
 }
 
-// NewEpoch starts the province's next epoch from the given log state. It resolves equivocation, or
-// a stolen head key that skipped ahead. The numbers of the province's lists and heads restart, and
-// nodes reject all data of older epochs. Its cluster continues once it has published a trust list.
-// A second call before publication changes the state but not the epoch number.
+// StartEpoch starts the province's next epoch from the given log state. It resolves equivocation,
+// or a stolen head key that skipped ahead. The numbers of the province's lists and heads restart,
+// and nodes reject all data of older epochs. The province's cluster resumes once it has published a
+// trust list. A second call before publication changes the state but not the epoch number.
 //
 // Refusals: Contradiction or Malformed (an impossible state), WrongSuccession (a withdrawn province).
-func (c *Coordinator) NewEpoch(
-	code trust.Province,
+func (c *Coordinator) StartEpoch(
+	province trust.Province,
 	state national.LogState,
 	now trust.Time,
 ) (*national.Province, error) {
-	old, err := c.changeable(code)
+	oldEntry, err := c.editableEntry(province)
 	if err != nil {
 		return nil, err
 	}
 
-	e := *old
-	e.LogState = &state
-	e.Epoch = 2
-	if published := c.published(code); published != nil {
-		e.Epoch = published.Epoch + 1
+	entry := *oldEntry
+	entry.LogState = &state
+	entry.Epoch = 2
+	if published := c.publishedEntry(province); published != nil {
+		entry.Epoch = published.Epoch + 1
 	}
 
-	if e.Compromised != nil {
-		return &e, c.saveSuccessor(c.Draft.with(e), now)
+	if entry.Compromised != nil {
+		return &entry, c.saveSuccessorDraft(c.Draft.withProvince(entry), now)
 	}
 
-	return &e, c.saveDraft(c.Draft.with(e), now)
+	return &entry, c.saveDraft(c.Draft.withProvince(entry), now)
 }
 
-// RaiseFormat puts a format version in force for all provinces with the next list. behind lists the
-// provinces with nodes that cannot read it. They cannot verify or publish until they upgrade. A
-// version that does not exceed the published one is rejected with Rollback.
-func (c *Coordinator) RaiseFormat(version int, behind []trust.Province, now trust.Time) error {
+// RaiseFormatVersion puts a format version in force for all provinces with the next list.
+// laggingProvinces lists the provinces with nodes that cannot read that version. They cannot verify
+// or publish until they upgrade. A version that does not exceed the published one is rejected with
+// Rollback.
+func (c *Coordinator) RaiseFormatVersion(version int, laggingProvinces []trust.Province, now trust.Time) error {
 	if err := c.CheckEditable(); err != nil {
 		return err
 	}
@@ -96,26 +97,26 @@ func (c *Coordinator) RaiseFormat(version int, behind []trust.Province, now trus
 
 	draft := c.Draft
 	draft.Policy.FormatVersion = version
-	draft.Behind = behind
+	draft.Behind = laggingProvinces
 	return c.saveDraft(draft, now)
 }
 
-// changeable returns the province's entry in the draft if it may be changed.
-func (c *Coordinator) changeable(code trust.Province) (*national.Province, error) {
+// editableEntry returns the province's entry in the draft if it may be changed.
+func (c *Coordinator) editableEntry(province trust.Province) (*national.Province, error) {
 	if err := c.CheckEditable(); err != nil {
 		return nil, err
 	}
 
-	e := c.entry(code)
+	entry := c.draftEntry(province)
 	switch {
-	case e == nil:
-		return nil, trust.Refuse(trust.UnknownProvince, "%s is not in the list; admit it first", code)
-	case e.Status == national.Withdrawn:
+	case entry == nil:
+		return nil, trust.Refuse(trust.UnknownProvince, "%s is not in the list; admit it first", province)
+	case entry.Status == national.Withdrawn:
 		return nil, trust.Refuse(trust.WrongSuccession, "%s was withdrawn at %s, and a withdrawal is permanent",
-			code, e.Since)
+			province, entry.Since)
 	}
 
-	return e, nil
+	return entry, nil
 }
 
 // SetPolicy stores the clocks and the skew for all members in the draft. Refusals: Malformed and
@@ -131,14 +132,15 @@ func (c *Coordinator) SetPolicy(clocks national.Clocks, skew int, now trust.Time
 	return c.saveDraft(draft, now)
 }
 
-// SetClocks gives a member its own clocks in the draft. With nil it follows the policy again.
-func (c *Coordinator) SetClocks(code trust.Province, clocks *national.Clocks, now trust.Time) error {
-	old, err := c.changeable(code)
+// SetClocks gives a member its own clocks in the draft. If clocks is nil, the member follows the
+// policy again.
+func (c *Coordinator) SetClocks(province trust.Province, clocks *national.Clocks, now trust.Time) error {
+	oldEntry, err := c.editableEntry(province)
 	if err != nil {
 		return err
 	}
 
-	e := *old
-	e.Clocks = clocks
-	return c.saveDraft(c.Draft.with(e), now)
+	entry := *oldEntry
+	entry.Clocks = clocks
+	return c.saveDraft(c.Draft.withProvince(entry), now)
 }

@@ -10,56 +10,56 @@ import (
 	"github.com/hutong-project/hutong/trust/registry/pattern"
 )
 
-// GrantStart lets a member list codes with a start, in the draft. It replaces a grant of the same
-// start. Unless shared is set, a start that overlaps another member's is refused as OverClaim. The
-// empty start is always shared.
-func (c *Coordinator) GrantStart(code trust.Province, g pattern.Grant, shared bool, now trust.Time) error {
-	old, err := c.changeable(code)
+// GrantCodePrefix changes the draft to let a member list codes that start with a given prefix. It
+// replaces any grant of the same prefix. Unless allowOverlap is set, a prefix that overlaps another
+// member's is refused as OverClaim. The empty prefix is always shared.
+func (c *Coordinator) GrantCodePrefix(province trust.Province, grant pattern.Grant, allowOverlap bool, now trust.Time) error {
+	oldEntry, err := c.editableEntry(province)
 	if err != nil {
 		return err
 	}
 
-	if err := g.Check("code"); err != nil {
+	if err := grant.Check("code"); err != nil {
 		return err
 	}
 
-	drafted := national.List{Provinces: c.Draft.Provinces, OutsideCodes: c.Draft.OutsideCodes}
-	if rivals := drafted.OverlappingMembers(code, g.Start); len(rivals) > 0 && g.Start != "" && !shared {
+	draftList := national.List{Provinces: c.Draft.Provinces, OutsideCodes: c.Draft.OutsideCodes}
+	if conflicts := draftList.OverlappingMembers(province, grant.Start); len(conflicts) > 0 && grant.Start != "" && !allowOverlap {
 		return trust.Refuse(
 			trust.OverClaim,
 			"the start overlaps one of %s, whose codes %s could be sent; if both really use it, add --shared",
-			rivals[0], code,
+			conflicts[0], province,
 		)
 	}
 
-	e := *old
-	e.CodeStarts = append(withoutStart(e.CodeStarts, g.Start), g)
-	slices.SortFunc(e.CodeStarts, func(a, b pattern.Grant) int { return cmp.Compare(a.Start, b.Start) })
-	return c.saveDraft(c.Draft.with(e), now)
+	entry := *oldEntry
+	entry.CodeStarts = append(withoutGrant(entry.CodeStarts, grant.Start), grant)
+	slices.SortFunc(entry.CodeStarts, func(a, b pattern.Grant) int { return cmp.Compare(a.Start, b.Start) })
+	return c.saveDraft(c.Draft.withProvince(entry), now)
 }
 
-// WithdrawStart ends a grant in the draft, also one of a withdrawn province.
-func (c *Coordinator) WithdrawStart(code trust.Province, start string, now trust.Time) error {
+// WithdrawCodePrefix removes a grant from the draft, even if the province has been withdrawn.
+func (c *Coordinator) WithdrawCodePrefix(province trust.Province, prefix string, now trust.Time) error {
 	if err := c.CheckEditable(); err != nil {
 		return err
 	}
 
-	old := c.entry(code)
-	if old == nil {
-		return trust.Refuse(trust.UnknownProvince, "%s is not in the draft", code)
+	oldEntry := c.draftEntry(province)
+	if oldEntry == nil {
+		return trust.Refuse(trust.UnknownProvince, "%s is not in the draft", province)
 	}
 
-	e := *old
-	if e.CodeStarts = withoutStart(e.CodeStarts, start); len(e.CodeStarts) == len(old.CodeStarts) {
-		return fmt.Errorf("%s has no such grant; see `hutong national set code`", code)
+	entry := *oldEntry
+	if entry.CodeStarts = withoutGrant(entry.CodeStarts, prefix); len(entry.CodeStarts) == len(oldEntry.CodeStarts) {
+		return fmt.Errorf("%s has no such grant; see `hutong national set code`", province)
 	}
 
-	return c.saveDraft(c.Draft.with(e), now)
+	return c.saveDraft(c.Draft.withProvince(entry), now)
 }
 
-func withoutStart(all []pattern.Grant, start string) (rest []pattern.Grant) {
-	for _, g := range all {
-		if g.Start != start {
+func withoutGrant(grants []pattern.Grant, prefix string) (rest []pattern.Grant) {
+	for _, g := range grants {
+		if g.Start != prefix {
 			rest = append(rest, g)
 		}
 	}
@@ -67,19 +67,19 @@ func withoutStart(all []pattern.Grant, start string) (rest []pattern.Grant) {
 	return rest
 }
 
-// AddOutsideCode names a code of a ministry that has not joined, in the draft. It replaces one with
-// the same id.
-func (c *Coordinator) AddOutsideCode(o pattern.OutsideCode, now trust.Time) error {
+// AddOutsideCode adds to the draft a code of a ministry that has not joined. It replaces any code
+// with the same id.
+func (c *Coordinator) AddOutsideCode(code pattern.OutsideCode, now trust.Time) error {
 	if err := c.CheckEditable(); err != nil {
 		return err
 	}
 
-	if err := o.Check("code"); err != nil {
+	if err := code.Check("code"); err != nil {
 		return err
 	}
 
 	draft := c.Draft
-	draft.OutsideCodes = append(withoutCode(draft.OutsideCodes, o.Pattern.ID), o)
+	draft.OutsideCodes = append(withoutCode(draft.OutsideCodes, code.Pattern.ID), code)
 	slices.SortFunc(draft.OutsideCodes, func(a, b pattern.OutsideCode) int {
 		return cmp.Compare(a.Pattern.ID, b.Pattern.ID)
 	})
@@ -101,8 +101,8 @@ func (c *Coordinator) RemoveOutsideCode(id string, now trust.Time) error {
 	return c.saveDraft(draft, now)
 }
 
-func withoutCode(all []pattern.OutsideCode, id string) (rest []pattern.OutsideCode) {
-	for _, o := range all {
+func withoutCode(codes []pattern.OutsideCode, id string) (rest []pattern.OutsideCode) {
+	for _, o := range codes {
 		if o.Pattern.ID != id {
 			rest = append(rest, o)
 		}

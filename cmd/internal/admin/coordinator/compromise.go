@@ -11,120 +11,121 @@ import (
 	"github.com/hutong-project/hutong/trust/registry/national"
 )
 
-// Compromised makes last the province's last head that counts, and returns the entry. It suspends
-// an admitted province for the given reason, and drops its retired head keys. A withdrawn province
-// can be marked too.
+// MarkCompromised makes lastHead the province's last head that counts, and returns the entry. It
+// suspends an admitted province for the given reason, and drops its retired head keys. A withdrawn
+// province can be marked too.
 //
-// Refusals: UnknownProvince, those of CheckPastHead, and WrongSuccession (a head of another epoch,
-// a later head than the one already pinned, or a new epoch in the draft).
-func (c *Coordinator) Compromised(last *head.Document, reason string, now trust.Time) (*national.Province, error) {
+// Refusals: UnknownProvince, those of CheckPastHead, and WrongSuccession (a head from a different
+// epoch, a later head than the one already pinned, or a new epoch in the draft).
+func (c *Coordinator) MarkCompromised(lastHead *head.Document, reason string, now trust.Time) (*national.Province, error) {
 	if err := c.CheckEditable(); err != nil {
 		return nil, err
 	}
 
-	if err := CheckPastHead(last, c.Last(), c.List); err != nil {
+	if err := CheckPastHead(lastHead, c.Last(), c.PublishedList); err != nil {
 		return nil, err
 	}
 
-	// the draft has every province that was published
-	e := Emergency{Reason: reason, LastHead: last}.applyTo(*c.entry(last.Province), now)
-	return &e, c.saveSuccessor(c.Draft.with(e), now)
+	// The draft contains every province that has been published.
+	entry := EmergencySuspension{Reason: reason, LastHead: lastHead}.applyTo(*c.draftEntry(lastHead.Province), now)
+	return &entry, c.saveSuccessorDraft(c.Draft.withProvince(entry), now)
 }
 
-// An Emergency suspends a province in a list of its own, which needs no key directory.
-type Emergency struct {
+// An EmergencySuspension suspends a province in a list of its own, which needs no key directory.
+type EmergencySuspension struct {
 	Province trust.Province
 	Reason   string
 	LastHead *head.Document // after a theft, the last head that counts; the caller must check it with CheckPastHead
 }
 
-func (m Emergency) applyTo(e national.Province, now trust.Time) national.Province {
-	if e.Status == national.Admitted {
-		e = Change{Status: national.Suspended, Reason: m.Reason}.applyTo(e, now)
+func (s EmergencySuspension) applyTo(entry national.Province, now trust.Time) national.Province {
+	if entry.Status == national.Admitted {
+		entry = StatusChange{Status: national.Suspended, Reason: s.Reason}.applyTo(entry, now)
 	}
 
-	if m.LastHead != nil {
-		// the thief may have the old key files too
-		e.Compromised = new(m.LastHead.CompromiseEntry())
-		e.RetiredHeadKeys = nil
+	if s.LastHead != nil {
+		// The attacker may have the old key files too.
+		entry.Compromised = new(s.LastHead.CompromiseEntry())
+		entry.RetiredHeadKeys = nil
 	}
 
-	return e
+	return entry
 }
 
-// After returns the unsigned list that follows before and has only this change, or nil if before
-// has the change already. Refusals: UnknownProvince and those of national.Document.CheckContinues.
-func (m Emergency) After(before *national.Document, now trust.Time, days int) (*national.Document, error) {
-	was, listed := before.Province(m.Province)
-	if !listed {
-		return nil, trust.Refuse(trust.UnknownProvince, "%s is not in the list; admit it first", m.Province)
+// NextList returns the unsigned list that follows prev and makes only this change, or nil if prev
+// already includes the change. Refusals: UnknownProvince and those of
+// national.Document.CheckFollowsTrusted.
+func (s EmergencySuspension) NextList(prev *national.Document, now trust.Time, days int) (*national.Document, error) {
+	oldEntry, isListed := prev.Province(s.Province)
+	if !isListed {
+		return nil, trust.Refuse(trust.UnknownProvince, "%s is not in the list; admit it first", s.Province)
 	}
 
-	e := m.applyTo(*was, now)
-	if reflect.DeepEqual(e, *was) {
+	entry := s.applyTo(*oldEntry, now)
+	if reflect.DeepEqual(entry, *oldEntry) {
 		return nil, nil
 	}
 
-	d, err := draftOf(before).with(e).after(before, now, days)
+	doc, err := draftFromList(prev).withProvince(entry).buildList(prev, now, days)
 	if err != nil {
 		return nil, err
 	}
 
-	return d, d.CheckFollowsTrusted(before)
+	return doc, doc.CheckFollowsTrusted(prev)
 }
 
-// Is reports whether d makes this change and no other. Its time and reason may differ.
-func (m Emergency) Is(d *draft.Draft) bool {
-	if !slices.Equal(d.EmergencyProvinces(), []trust.Province{m.Province}) {
+// Matches reports whether d makes this change and no other. Its time and reason may differ.
+func (s EmergencySuspension) Matches(d *draft.Draft) bool {
+	if !slices.Equal(d.EmergencyProvinces(), []trust.Province{s.Province}) {
 		return false
 	}
 
-	was, _ := d.Predecessor.Province(m.Province)
-	is, _ := d.Province(m.Province)
-	want := m.applyTo(*was, is.Since)
-	return is.Status == want.Status && reflect.DeepEqual(is.Compromised, want.Compromised) &&
-		len(is.RetiredHeadKeys) == len(want.RetiredHeadKeys)
+	oldEntry, _ := d.Predecessor.Province(s.Province)
+	newEntry, _ := d.Province(s.Province)
+	want := s.applyTo(*oldEntry, newEntry.Since)
+	return newEntry.Status == want.Status && reflect.DeepEqual(newEntry.Compromised, want.Compromised) &&
+		len(newEntry.RetiredHeadKeys) == len(want.RetiredHeadKeys)
 }
 
-// Lists returns the national list with a number.
-type Lists func(number uint64) (*national.Document, error)
+// A ListLookup returns the national list with the given number.
+type ListLookup func(number uint64) (*national.Document, error)
 
-// List returns a published list. It implements Lists.
-func (c *Coordinator) List(number uint64) (*national.Document, error) {
+// PublishedList returns the published list with the given number. It is a ListLookup.
+func (c *Coordinator) PublishedList(number uint64) (*national.Document, error) {
 	return c.ReadPublished(0, number)
 }
 
-// CheckPastHead verifies h with the keys in the national list that it names. lists has the chain up
-// to newest, which may be nil. Refusals: UnknownProvince, DigestMismatch and those of
-// head.Document.CheckSigned.
-func CheckPastHead(h *head.Document, newest *national.Document, lists Lists) error {
-	if newest == nil {
-		return trust.Refuse(trust.UnknownProvince, "%s is not in the list; admit it first", h.Province)
+// CheckPastHead verifies pastHead with the keys in the national list that it names. lookupList
+// provides the chain up to newestList, which may be nil. Refusals: UnknownProvince, DigestMismatch
+// and those of head.Document.CheckSigned.
+func CheckPastHead(pastHead *head.Document, newestList *national.Document, lookupList ListLookup) error {
+	if newestList == nil {
+		return trust.Refuse(trust.UnknownProvince, "%s is not in the list; admit it first", pastHead.Province)
 	}
 
-	n, err := lists(min(h.NationalList.Sequence, newest.Sequence))
+	nationalList, err := lookupList(min(pastHead.NationalList.Sequence, newestList.Sequence))
 	if err != nil {
 		return err
 	}
 
-	entry, listed := n.Province(h.Province)
-	if !listed || n.Digest != h.NationalList.Digest {
+	entry, isListed := nationalList.Province(pastHead.Province)
+	if !isListed || nationalList.Digest != pastHead.NationalList.Digest {
 		return trust.Refuse(trust.DigestMismatch, "head %d of %s names a national list that was not published here",
-			h.Sequence, h.Province)
+			pastHead.Sequence, pastHead.Province)
 	}
 
-	return h.CheckSigned(entry)
+	return pastHead.CheckSigned(entry)
 }
 
-// saveSuccessor is saveDraft for a change that nodes could reject as a wrong succession. A list
-// must have been published.
-func (c *Coordinator) saveSuccessor(d Draft, now trust.Time) error {
-	next, err := c.next(d, now, signing.DefaultDays)
+// saveSuccessorDraft is like saveDraft, for a change that nodes could reject as a wrong succession.
+// A list must have been published.
+func (c *Coordinator) saveSuccessorDraft(d Draft, now trust.Time) error {
+	nextList, err := c.buildNextList(d, now, signing.DefaultDays)
 	if err != nil {
 		return err
 	}
 
-	if err := next.CheckFollowsTrusted(c.Last()); err != nil {
+	if err := nextList.CheckFollowsTrusted(c.Last()); err != nil {
 		return err
 	}
 

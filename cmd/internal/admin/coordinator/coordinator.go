@@ -12,7 +12,7 @@
 //	published/                  the published lists
 //
 // Keys are never overwritten, and every completed list is the successor of the last published one.
-// A change of the draft would invalidate the signatures collected so far, so it fails with
+// Changing the draft would invalidate the signatures collected so far, so it fails with
 // signing.ErrPending while a list is being signed. The package prints nothing and does not use the
 // network.
 package coordinator
@@ -38,23 +38,23 @@ import (
 )
 
 const (
-	draftFile       = "draft.json"
-	newestFile      = "national.json"
-	rootCertificate = "root.pem"
-	keyFile         = "keys/national-%d.pem"
-	rootKey         = "keys/root.pem"
+	draftFile     = "draft.json"
+	exchangeFile  = "national.json"
+	rootCertFile  = "root.pem"
+	keyFileFormat = "keys/national-%d.pem"
+	rootKeyFile   = "keys/root.pem"
 )
 
-// Options configure a new coordinator. Zero Keys and Threshold mean 2 of 3. A zero Policy means the
-// default policy.
+// Options configure a new coordinator. If KeyCount and Threshold are zero, 2 of 3 keys must sign. A
+// zero Policy means the default policy.
 type Options struct {
-	Operator  string         // display name
-	Keys      int            // number of keys to generate
-	Signers   []national.Key // keys that stay with their signers
-	Threshold int
-	Policy    national.Policy
-	Since     trust.Time // start of the own root's validity, at most a year ago; default: now
-	// Roots are results of ReadRoots. With any, the coordinator gets no root of its own.
+	Operator      string         // display name
+	KeyCount      int            // number of keys to generate
+	SignerKeys    []national.Key // keys that stay with their signers
+	Threshold     int
+	Policy        national.Policy
+	RootNotBefore trust.Time // when the coordinator's own root becomes valid, at most a year ago; default: now
+	// Roots come from ReadRoots. If there are any, the coordinator gets no root of its own.
 	Roots []*certs.Certificate
 }
 
@@ -70,7 +70,7 @@ type Draft struct {
 	RevokedCertificates []national.RootCRL    `json:"revokedCertificates,omitzero"`
 	OutsideCodes        []pattern.OutsideCode `json:"outsideCodes,omitzero"`
 	Catalogue           national.Catalogue    `json:"catalogue,omitzero"`
-	// no command sets them; they are kept from the list before
+	// No command sets Extensions. They are carried over from the previous list.
 	Extensions trust.Extensions `json:"extensions,omitzero"`
 	// Behind lists the provinces that could not read Policy.FormatVersion when it was raised. The
 	// preview shows them.
@@ -81,60 +81,62 @@ type Draft struct {
 type Coordinator struct {
 	*signing.Lifecycle[national.Document]
 	Draft Draft
-	// AllDiscarded lets Sign replace any file that the key has signed with the same number. It is a
-	// statement of the key's owner.
+	// AllDiscarded lets Sign replace any file that the key has signed with the same number. It
+	// represents the key owner's assurance that those files were discarded.
 	AllDiscarded bool
 
 	dir  string
-	root *certs.Certificate // its own, or nil
+	root *certs.Certificate // the coordinator's own root, or nil
 }
 
-// Create creates dir with new keys, protected by protector. Without o.Roots it also creates a root.
-func Create(dir string, protector keyfile.Protector, o Options, now trust.Time) (*Coordinator, error) {
-	if o.Keys == 0 && len(o.Signers) == 0 && o.Threshold == 0 {
-		o.Keys = 3
-		o.Threshold = 2
+// Create creates dir with new keys, protected by protector. If opts.Roots is empty, it also creates
+// a root.
+func Create(dir string, protector keyfile.Protector, opts Options, now trust.Time) (*Coordinator, error) {
+	if opts.KeyCount == 0 && len(opts.SignerKeys) == 0 && opts.Threshold == 0 {
+		opts.KeyCount = 3
+		opts.Threshold = 2
 	}
 
-	if n := o.Keys + len(o.Signers); o.Keys < 0 || o.Threshold < 1 || o.Threshold > n || n > 9 {
+	if keyCount := opts.KeyCount + len(opts.SignerKeys); opts.KeyCount < 0 || opts.Threshold < 1 || opts.Threshold > keyCount || keyCount > 9 {
 		return nil, fmt.Errorf(
 			"creating a coordinator: threshold %d of %d keys, want at most 9 keys and a threshold they can reach",
-			o.Threshold, n,
+			opts.Threshold, keyCount,
 		)
 	}
 
-	if err := checkDistinct(o.Signers); err != nil {
+	if err := checkDistinctKeys(opts.SignerKeys); err != nil {
 		return nil, err
 	}
 
-	if err := national.CheckText("operator", o.Operator); err != nil {
+	if err := national.CheckText("operator", opts.Operator); err != nil {
 		return nil, err
 	}
 
-	o.Policy = cmp.Or(o.Policy, national.DefaultPolicy())
-	o.Since = start(cmp.Or(o.Since, now), now)
-	if err := makeDirectory(dir, len(o.Roots) == 0); err != nil {
+	opts.Policy = cmp.Or(opts.Policy, national.DefaultPolicy())
+	opts.RootNotBefore = caNotBefore(cmp.Or(opts.RootNotBefore, now), now)
+	if err := createKeyDir(dir, len(opts.Roots) == 0); err != nil {
 		return nil, err
 	}
 
-	if err := populate(dir, protector, o); err != nil {
+	if err := populateKeyDir(dir, protector, opts); err != nil {
 		return nil, fmt.Errorf("creating %s: %w", dir, err)
 	}
 
 	return Load(dir)
 }
 
-// makeDirectory accepts a directory with input files, or with the keys of an interrupted Create.
-func makeDirectory(dir string, ownRoot bool) error {
-	has := func(name string) bool { return keydir.Exists(filepath.Join(dir, name)) }
-	published, _ := os.ReadDir(filepath.Join(dir, "published"))
-	if len(published) > 0 || has(draftFile) || has(newestFile) {
+// createKeyDir creates dir and its subdirectories. dir may already contain input files, or the keys
+// left by an interrupted Create.
+func createKeyDir(dir string, willCreateRoot bool) error {
+	hasFile := func(name string) bool { return keydir.Exists(filepath.Join(dir, name)) }
+	publishedFiles, _ := os.ReadDir(filepath.Join(dir, "published"))
+	if len(publishedFiles) > 0 || hasFile(draftFile) || hasFile(exchangeFile) {
 		return fmt.Errorf("creating directory %s: %w", dir, keydir.ErrNotEmpty)
 	}
 
-	if ownRoot && has(rootCertificate) && !has(rootKey) {
+	if willCreateRoot && hasFile(rootCertFile) && !hasFile(rootKeyFile) {
 		return fmt.Errorf("%s exists; to found the federation on it, name it with --root",
-			filepath.Join(dir, rootCertificate))
+			filepath.Join(dir, rootCertFile))
 	}
 
 	return errors.Join(
@@ -143,8 +145,9 @@ func makeDirectory(dir string, ownRoot bool) error {
 	)
 }
 
-// keyAt generates the key at path, unless an interrupted command has done so.
-func keyAt(path string, role keyclient.Role, protector keyfile.Protector) (*sm2sig.PrivateKey, error) {
+// loadOrCreateKey generates the key at path, or loads it if an interrupted command has already
+// generated it.
+func loadOrCreateKey(path string, role keyclient.Role, protector keyfile.Protector) (*sm2sig.PrivateKey, error) {
 	if keydir.Exists(path) {
 		return keyfile.LoadSM2(path, protector)
 	}
@@ -152,46 +155,48 @@ func keyAt(path string, role keyclient.Role, protector keyfile.Protector) (*sm2s
 	return keydir.NewKey(path, role, protector)
 }
 
-func populate(dir string, protector keyfile.Protector, o Options) error {
-	draft := Draft{Operator: o.Operator, Threshold: o.Threshold, Policy: o.Policy, Provinces: []national.Province{}}
-	for i := range o.Keys {
-		if err := draft.addKey(filepath.Join(dir, fmt.Sprintf(keyFile, i+1)), protector); err != nil {
+func populateKeyDir(dir string, protector keyfile.Protector, opts Options) error {
+	draft := Draft{Operator: opts.Operator, Threshold: opts.Threshold, Policy: opts.Policy, Provinces: []national.Province{}}
+	for i := range opts.KeyCount {
+		if err := draft.addKey(filepath.Join(dir, fmt.Sprintf(keyFileFormat, i+1)), protector); err != nil {
 			return err
 		}
 	}
 
-	draft.Keys = append(draft.Keys, o.Signers...)
-	if len(o.Roots) > 0 {
-		return keydir.WriteJSON(filepath.Join(dir, draftFile), draft.withRoots(o.Roots))
+	draft.Keys = append(draft.Keys, opts.SignerKeys...)
+	if len(opts.Roots) > 0 {
+		return keydir.WriteJSON(filepath.Join(dir, draftFile), draft.withRoots(opts.Roots))
 	}
 
-	root, err := keyAt(filepath.Join(dir, rootKey), keyclient.RoleRoot, protector)
+	rootKey, err := loadOrCreateKey(filepath.Join(dir, rootKeyFile), keyclient.RoleRoot, protector)
 	if err != nil {
 		return err
 	}
 
-	der, err := rootFor(o.Operator+national.TrialRootName, o.Operator, root, o.Since)
+	der, err := issueRootCertificate(opts.Operator+national.TrialRootName, opts.Operator, rootKey, opts.RootNotBefore)
 	if err != nil {
 		return err
 	}
 
 	draft.Roots = [][]byte{der}
 	return errors.Join(
-		keydir.WriteCertificate(filepath.Join(dir, rootCertificate), der),
+		keydir.WriteCertificate(filepath.Join(dir, rootCertFile), der),
 		keydir.WriteJSON(filepath.Join(dir, draftFile), draft), // last, because it marks the directory as complete
 	)
 }
 
 // KeyFile returns the path of the i-th key of the national list, counted from 0.
-func (c *Coordinator) KeyFile(i int) string { return filepath.Join(c.dir, fmt.Sprintf(keyFile, i+1)) }
+func (c *Coordinator) KeyFile(i int) string {
+	return filepath.Join(c.dir, fmt.Sprintf(keyFileFormat, i+1))
+}
 
-// IsDirectory reports whether dir is a coordinator's key directory. A province's has a draft too,
-// and beside it province.json.
-func IsDirectory(dir string) bool {
+// IsKeyDir reports whether dir is a coordinator's key directory. A province's key directory also
+// has a draft, but is distinguished by province.json.
+func IsKeyDir(dir string) bool {
 	return keydir.Exists(filepath.Join(dir, draftFile)) && !keydir.Exists(filepath.Join(dir, "province.json"))
 }
 
-// Load reads the key directory dir. It decrypts no key.
+// Load reads the key directory dir. It does not decrypt any key.
 func Load(dir string) (*Coordinator, error) {
 	c := &Coordinator{dir: dir}
 	if err := keydir.ReadJSON(filepath.Join(dir, draftFile), &c.Draft); err != nil {
@@ -206,14 +211,14 @@ func Load(dir string) (*Coordinator, error) {
 }
 
 func (c *Coordinator) load() (err error) {
-	path := filepath.Join(c.dir, rootCertificate)
-	if keydir.Exists(path) || keydir.Exists(filepath.Join(c.dir, rootKey)) {
+	path := filepath.Join(c.dir, rootCertFile)
+	if keydir.Exists(path) || keydir.Exists(filepath.Join(c.dir, rootKeyFile)) {
 		chain, err := keydir.ParseFile(path, certs.ParseFile)
 		if err != nil {
 			return err
 		}
 
-		// otherwise it is an existing root, and an input of Create
+		// A certificate with any other name is an existing root that was an input to Create.
 		if strings.Contains(chain[0].CommonName(), national.TrialRootName) {
 			c.root = chain[0]
 		}
@@ -222,16 +227,16 @@ func (c *Coordinator) load() (err error) {
 	c.Lifecycle, err = signing.Load(c.dir, signing.Rules[national.Document]{
 		Name:    "national list",
 		Command: "hutong national",
-		Export:  c.NewestFile(),
+		Export:  c.ExchangeFile(),
 		Read:    national.Read,
-		Header:  header,
-		Quorum:  c.quorum,
-		Next:    c.toSign,
-		Signing: func(keyFile string, signed []byte) error {
-			return signer.Note(keyFile, signed, func(d trust.Digest) bool { return c.AllDiscarded || c.Discarded(d) })
+		Header:  signingHeader,
+		Quorum:  c.requiredQuorum,
+		Next:    c.listToSign,
+		Signing: func(keyFile string, signedList []byte) error {
+			return signer.Note(keyFile, signedList, func(d trust.Digest) bool { return c.AllDiscarded || c.IsDiscarded(d) })
 		},
 		Review: func(d *national.Document, _ trust.Time) *signing.Preview {
-			return review(c.Last(), d, c.Draft.Behind)
+			return buildPreview(c.Last(), d, c.Draft.Behind)
 		},
 	})
 
@@ -240,12 +245,12 @@ func (c *Coordinator) load() (err error) {
 
 // addKey generates a national key at path and adds it to the draft.
 func (d *Draft) addKey(path string, protector keyfile.Protector) error {
-	private, err := keyAt(path, keyclient.RoleNational, protector)
+	privateKey, err := loadOrCreateKey(path, keyclient.RoleNational, protector)
 	if err != nil {
 		return err
 	}
 
-	key, err := national.NewKey(private, national.RoleNational, "")
+	key, err := national.NewKey(privateKey, national.RoleNational, "")
 	d.Keys = append(d.Keys, key)
 	return err
 }

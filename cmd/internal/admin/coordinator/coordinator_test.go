@@ -65,7 +65,7 @@ func provinceFolder(t *testing.T, code trust.Province) (dir string, request []by
 
 func admit(t *testing.T, c *coordinator.Coordinator, request []byte, types ...string) *coordinator.Admission {
 	t.Helper()
-	a, err := c.Admit(request, coordinator.Terms{Types: types}, protector, now)
+	a, err := c.Admit(request, coordinator.AdmissionTerms{Types: types}, protector, now)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -99,7 +99,7 @@ func TestFirstList(t *testing.T) {
 	c, dir := create(t)
 	a := admit(t, c, request(t, "330000"))
 	admit(t, c, request(t, "310000"), "11100000000013338W*")
-	if a.Replaced || a.Entry.NameZH != "浙江省" {
+	if a.WasInDraft || a.Entry.NameZH != "浙江省" {
 		t.Errorf("Admit() = %+v, want a new entry of 浙江省", a)
 	}
 
@@ -143,8 +143,8 @@ func TestFirstList(t *testing.T) {
 		t.Fatal(err)
 	}
 
-	if given, err := os.ReadFile(c.NewestFile()); err != nil || string(given) != string(d.Raw) {
-		t.Errorf("%s is not the complete list (%v)", c.NewestFile(), err)
+	if given, err := os.ReadFile(c.ExchangeFile()); err != nil || string(given) != string(d.Raw) {
+		t.Errorf("%s is not the complete list (%v)", c.ExchangeFile(), err)
 	}
 
 	if err := d.CheckPinned(s.Digest); err != nil {
@@ -166,7 +166,7 @@ func TestSuccession(t *testing.T) {
 	c, dir := create(t)
 	admit(t, c, request(t, "310000"))
 	sign(t, c, 2, now)
-	_, err := c.Admit(request(t, "330000"), coordinator.Terms{}, protector, now)
+	_, err := c.Admit(request(t, "330000"), coordinator.AdmissionTerms{}, protector, now)
 	if !errors.Is(err, signing.ErrPending) {
 		t.Errorf("Admit while a list is being signed = %v, want ErrPending", err)
 	}
@@ -225,24 +225,24 @@ func TestChange(t *testing.T) {
 		t.Fatal(err)
 	}
 
-	_, err := c.Change("330000", coordinator.Change{Status: national.Suspended}, now)
+	_, err := c.ChangeStatus("330000", coordinator.StatusChange{Status: national.Suspended}, now)
 	if codeOf(err) != trust.UnknownProvince {
 		t.Errorf("Change(no member) = %v, want %s", err, trust.UnknownProvince)
 	}
 
-	if _, err := c.Change("310000", coordinator.Change{Status: national.Withdrawn}, now); err == nil {
+	if _, err := c.ChangeStatus("310000", coordinator.StatusChange{Status: national.Withdrawn}, now); err == nil {
 		t.Error("Change(withdrawn without a last head) = nil, want an error")
 	}
 
 	// All within the second in which it was admitted.
-	e, err := c.Change("310000", coordinator.Change{Status: national.Suspended, Reason: "审查"}, now)
+	e, err := c.ChangeStatus("310000", coordinator.StatusChange{Status: national.Suspended, Reason: "审查"}, now)
 	if err != nil || e.Since != now+1 || len(e.History) != 1 {
 		t.Fatalf("Change(suspended) = %+v, %v, want since one second later and one ended status", e, err)
 	}
 
 	head := &national.HeadRef{Epoch: 1, Sequence: 7, Digest: trust.Digest{1}}
-	withdrawal := coordinator.Change{Status: national.Withdrawn, Reason: "合并", LastHead: head}
-	if _, err := c.Change("310000", withdrawal, now+1); codeOf(err) != trust.NotReady {
+	withdrawal := coordinator.StatusChange{Status: national.Withdrawn, Reason: "合并", LastHead: head}
+	if _, err := c.ChangeStatus("310000", withdrawal, now+1); codeOf(err) != trust.NotReady {
 		t.Errorf("Change(withdrawn before the suspension is published) = %v, want %s", err, trust.NotReady)
 	}
 
@@ -251,7 +251,7 @@ func TestChange(t *testing.T) {
 		t.Fatal(err)
 	}
 
-	if _, err = c.Change("310000", withdrawal, now+1); err != nil {
+	if _, err = c.ChangeStatus("310000", withdrawal, now+1); err != nil {
 		t.Fatal(err)
 	}
 
@@ -271,7 +271,7 @@ func TestChange(t *testing.T) {
 		t.Fatal(err)
 	}
 
-	_, err = c.Change("310000", coordinator.Change{Status: national.Admitted}, now+9)
+	_, err = c.ChangeStatus("310000", coordinator.StatusChange{Status: national.Admitted}, now+9)
 	if codeOf(err) != trust.WrongSuccession {
 		t.Errorf("Change(admitted after a withdrawal) = %v, want %s", err, trust.WrongSuccession)
 	}
@@ -282,18 +282,18 @@ func TestAdmitAgainKeepsThePast(t *testing.T) {
 	raw := request(t, "310000")
 	first := admit(t, c, raw, "a*")
 	sameKey := admit(t, c, raw)
-	if !sameKey.Replaced ||
+	if !sameKey.WasInDraft ||
 		string(sameKey.Entry.CACertificate) != string(first.Entry.CACertificate) ||
 		sameKey.Entry.Types[0] != "a*" {
 		t.Errorf("Admit(same request) = %+v, want the certificate and the types that were there", sameKey)
 	}
 
 	replacement := request(t, "310000")
-	if _, err := c.Admit(replacement, coordinator.Terms{}, protector, now); codeOf(err) != trust.WrongSuccession {
+	if _, err := c.Admit(replacement, coordinator.AdmissionTerms{}, protector, now); codeOf(err) != trust.WrongSuccession {
 		t.Errorf("Admit(keys that share none) = %v, want %s", err, trust.WrongSuccession)
 	}
 
-	other, err := c.Admit(replacement, coordinator.Terms{Replacing: true}, protector, now)
+	other, err := c.Admit(replacement, coordinator.AdmissionTerms{ReplaceAllKeys: true}, protector, now)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -317,7 +317,7 @@ func TestAdmitRefuses(t *testing.T) {
 		{"no envelope", []byte(`{"code":"310000"}`), trust.Malformed},
 		{"too much", make([]byte, keydir.MaxRequestBytes+1), trust.TooLarge},
 	} {
-		if _, err := c.Admit(test.raw, coordinator.Terms{}, protector, now); codeOf(err) != test.want {
+		if _, err := c.Admit(test.raw, coordinator.AdmissionTerms{}, protector, now); codeOf(err) != test.want {
 			t.Errorf("Admit(%s) = %v, want %s", test.name, err, test.want)
 		}
 	}
@@ -359,7 +359,7 @@ func TestSignRefuses(t *testing.T) {
 		t.Errorf("Create over a directory = %v, want ErrNotEmpty", err)
 	}
 
-	_, err = coordinator.Create(dir+"2", protector, coordinator.Options{Operator: "x", Keys: 2, Threshold: 3}, now)
+	_, err = coordinator.Create(dir+"2", protector, coordinator.Options{Operator: "x", KeyCount: 2, Threshold: 3}, now)
 	if err == nil {
 		t.Error("Create(3 of 2) = nil, want an error")
 	}

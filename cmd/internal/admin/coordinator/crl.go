@@ -14,14 +14,14 @@ import (
 // A CRLImport counts what a CRL has changed in the draft.
 type CRLImport struct {
 	New     int `json:"new"`     // certificates newly revoked or put on hold
-	Changed int `json:"changed"` // with an earlier time or a more severe reason
+	Changed int `json:"changed"` // entries that now have an earlier time or a more severe reason
 	Lifted  int `json:"lifted"`  // holds that ended
-	Kept    int `json:"kept"`    // entries that stay, although the CRL omits them or is milder
+	Kept    int `json:"kept"`    // entries that stay although the CRL omits them or is less severe
 }
 
 // ImportCRL verifies a CRL under a root of the draft, and merges it into the draft's revocations. A
-// revocation never ends or becomes milder. A hold ends when a newer CRL of its series omits it. A
-// delta CRL only adds.
+// revocation never ends or becomes less severe. A hold ends when a newer CRL of its series omits
+// it. A delta CRL only adds.
 //
 // CRLs are ordered by thisUpdate alone, because the state's roots give every CRL the number 0. An
 // expired CRL is accepted, because its revocations remain true. Refusals: UnknownKey,
@@ -31,16 +31,16 @@ func (c *Coordinator) ImportCRL(crl *certs.CRL, now trust.Time) (*CRLImport, err
 		return nil, err
 	}
 
-	n, err := c.Drafted(now)
+	draftList, err := c.DraftList(now)
 	if err != nil {
 		return nil, err
 	}
 
-	root, err := rootOf(crl, n.Roots)
+	root, err := findCRLIssuer(crl, draftList.Roots)
 	switch {
 	case err != nil:
 		return nil, err
-	case crl.ThisUpdate > now+trust.Time(n.Policy.Skew):
+	case crl.ThisUpdate > now+trust.Time(draftList.Policy.Skew):
 		return nil, trust.Refuse(trust.FromFuture, "the CRL's thisUpdate %s is later than %s", crl.ThisUpdate, now)
 	case crl.EntryCount > national.MaxRevocations:
 		return nil, trust.Refuse(trust.TooLarge, "the CRL has %d entries; the national list holds at most %d",
@@ -50,29 +50,29 @@ func (c *Coordinator) ImportCRL(crl *certs.CRL, now trust.Time) (*CRLImport, err
 	draft := c.Draft
 	series := trust.Digest(statuslog.CRLSubject(root, crl.RawPartition))
 	draft.RevokedCertificates = slices.Clone(draft.RevokedCertificates)
-	at := slices.IndexFunc(draft.RevokedCertificates, func(held national.RootCRL) bool { return held.Series == series })
-	if at < 0 && crl.IsDelta {
+	index := slices.IndexFunc(draft.RevokedCertificates, func(rootCRL national.RootCRL) bool { return rootCRL.Series == series })
+	if index < 0 && crl.IsDelta {
 		return nil, trust.Refuse(trust.Contradiction, "this is a delta CRL; import the root's complete CRL first")
-	} else if at < 0 {
-		at = len(draft.RevokedCertificates)
+	} else if index < 0 {
+		index = len(draft.RevokedCertificates)
 		draft.RevokedCertificates = append(draft.RevokedCertificates, national.RootCRL{
 			Issuer: root.RawSubject,
 			Series: series,
 		})
 	}
 
-	held := &draft.RevokedCertificates[at]
-	if crl.ThisUpdate < held.ThisUpdate {
+	storedCRL := &draft.RevokedCertificates[index]
+	if crl.ThisUpdate < storedCRL.ThisUpdate {
 		return nil, trust.Refuse(trust.Rollback, "the CRL is of %s, and the draft has a newer one of %s",
-			crl.ThisUpdate, held.ThisUpdate)
+			crl.ThisUpdate, storedCRL.ThisUpdate)
 	}
 
-	return merge(held, crl), c.saveDraft(draft, now)
+	return mergeCRL(storedCRL, crl), c.saveDraft(draft, now)
 }
 
-// rootOf returns the root that has signed crl.
-func rootOf(crl *certs.CRL, roots []*certs.Certificate) (*certs.Certificate, error) {
-	why := error(trust.Refuse(
+// findCRLIssuer returns the root that has signed crl.
+func findCRLIssuer(crl *certs.CRL, roots []*certs.Certificate) (*certs.Certificate, error) {
+	refusalErr := error(trust.Refuse(
 		trust.UnknownKey,
 		"the CRL's issuer %q is not a root of the draft; the CRLs of other CAs are for the provinces",
 		crl.IssuerText,
@@ -87,47 +87,47 @@ func rootOf(crl *certs.CRL, roots []*certs.Certificate) (*certs.Certificate, err
 			return root, nil
 		}
 
-		why = trust.Refuse(trust.BadSignature, "CRL: under the certificate of its CA: %v", err)
+		refusalErr = trust.Refuse(trust.BadSignature, "CRL: under the certificate of its CA: %v", err)
 	}
 
-	return nil, why
+	return nil, refusalErr
 }
 
-// merge replaces held.Entries and held.ThisUpdate. Of two CRLs with one thisUpdate neither is
-// newer, so neither lifts a hold.
-func merge(held *national.RootCRL, crl *certs.CRL) *CRLImport {
-	listed := make(map[string]national.Revocation, crl.EntryCount)
+// mergeCRL merges crl into storedCRL, replacing its Entries and ThisUpdate. If two CRLs have the
+// same thisUpdate, neither is newer, so neither lifts a hold.
+func mergeCRL(storedCRL *national.RootCRL, crl *certs.CRL) *CRLImport {
+	entriesBySerial := make(map[string]national.Revocation, crl.EntryCount)
 	for e := range crl.Entries() {
 		if e.Reason != certs.RemoveFromCRL {
-			since := max(1, min(e.RevokedAt, cmp.Or(e.InvalidityDate, e.RevokedAt), crl.ThisUpdate))
+			revokedAt := max(1, min(e.RevokedAt, cmp.Or(e.InvalidityDate, e.RevokedAt), crl.ThisUpdate))
 			serial := national.SerialOf(e.SerialDER)
-			listed[serial] = national.Revocation{Serial: serial, Since: since, Reason: e.Reason}
+			entriesBySerial[serial] = national.Revocation{Serial: serial, Since: revokedAt, Reason: e.Reason}
 		}
 	}
 
-	done := &CRLImport{New: len(listed)}
-	for _, old := range held.Entries {
-		stated, still := listed[old.Serial]
+	result := &CRLImport{New: len(entriesBySerial)}
+	for _, oldEntry := range storedCRL.Entries {
+		newEntry, isStillListed := entriesBySerial[oldEntry.Serial]
 		switch {
-		case !still && old.Reason == certs.CertificateHold && !crl.IsDelta && crl.ThisUpdate > held.ThisUpdate:
-			done.Lifted++
-		case !still:
-			listed[old.Serial] = old
-			done.Kept++
+		case !isStillListed && oldEntry.Reason == certs.CertificateHold && !crl.IsDelta && crl.ThisUpdate > storedCRL.ThisUpdate:
+			result.Lifted++
+		case !isStillListed:
+			entriesBySerial[oldEntry.Serial] = oldEntry
+			result.Kept++
 		default:
-			done.New--
-			if listed[old.Serial] = old.Merge(stated); listed[old.Serial] != old {
-				done.Changed++
-			} else if stated != old {
-				done.Kept++
+			result.New--
+			if entriesBySerial[oldEntry.Serial] = oldEntry.Merge(newEntry); entriesBySerial[oldEntry.Serial] != oldEntry {
+				result.Changed++
+			} else if newEntry != oldEntry {
+				result.Kept++
 			}
 		}
 	}
 
-	held.ThisUpdate = crl.ThisUpdate
-	held.Entries = slices.SortedFunc(maps.Values(listed), func(a, b national.Revocation) int {
+	storedCRL.ThisUpdate = crl.ThisUpdate
+	storedCRL.Entries = slices.SortedFunc(maps.Values(entriesBySerial), func(a, b national.Revocation) int {
 		return cmp.Compare(a.Serial, b.Serial)
 	})
 
-	return done
+	return result
 }

@@ -60,7 +60,7 @@ func TestDiscardResetsNewestFile(t *testing.T) {
 		t.Fatal(err)
 	}
 
-	if _, err := os.Stat(c.NewestFile()); !errors.Is(err, fs.ErrNotExist) {
+	if _, err := os.Stat(c.ExchangeFile()); !errors.Is(err, fs.ErrNotExist) {
 		t.Errorf("newest list after the first was dropped: %v, want none", err)
 	}
 
@@ -79,7 +79,7 @@ func TestDiscardResetsNewestFile(t *testing.T) {
 		t.Fatal(err)
 	}
 
-	if raw, err := os.ReadFile(c.NewestFile()); err != nil || string(raw) != string(published.Raw) {
+	if raw, err := os.ReadFile(c.ExchangeFile()); err != nil || string(raw) != string(published.Raw) {
 		t.Errorf("newest list after the second was dropped: %v, want the first", err)
 	}
 }
@@ -97,13 +97,13 @@ func TestDiscardDraft(t *testing.T) {
 	mistakes := func() {
 		t.Helper()
 		for _, code := range []trust.Province{"310000", "330000"} {
-			_, err := c.Change(code, coordinator.Change{Status: national.Suspended, Reason: "误"}, now+1)
+			_, err := c.ChangeStatus(code, coordinator.StatusChange{Status: national.Suspended, Reason: "误"}, now+1)
 			if err != nil {
 				t.Fatal(err)
 			}
 		}
 
-		if _, err := c.NewEpoch("310000", national.LogState{Root: statuslog.EmptyRoot()}, now+1); err != nil {
+		if _, err := c.StartEpoch("310000", national.LogState{Root: statuslog.EmptyRoot()}, now+1); err != nil {
 			t.Fatal(err)
 		}
 

@@ -22,62 +22,62 @@ func (c *Coordinator) DiscardDraft(now trust.Time) error {
 
 	draft := c.Draft
 	draft.Provinces = []national.Province{}
-	if l := c.Last(); l != nil {
-		draft = draftOf(l)
+	if lastList := c.Last(); lastList != nil {
+		draft = draftFromList(lastList)
 	}
 
 	return c.saveDraft(draft, now)
 }
 
-func draftOf(l *national.Document) Draft {
+func draftFromList(doc *national.Document) Draft {
 	return Draft{
-		Operator:            l.Operator,
-		Keys:                l.Keys,
-		Threshold:           l.Threshold,
-		Roots:               l.List.Roots,
-		Provinces:           l.Provinces,
-		Policy:              l.Policy,
-		RevokedCertificates: l.RevokedCertificates,
-		OutsideCodes:        l.OutsideCodes,
-		Catalogue:           l.Catalogue,
-		Extensions:          l.Extensions,
+		Operator:            doc.Operator,
+		Keys:                doc.Keys,
+		Threshold:           doc.Threshold,
+		Roots:               doc.List.Roots,
+		Provinces:           doc.Provinces,
+		Policy:              doc.Policy,
+		RevokedCertificates: doc.RevokedCertificates,
+		OutsideCodes:        doc.OutsideCodes,
+		Catalogue:           doc.Catalogue,
+		Extensions:          doc.Extensions,
 	}
 }
 
 // DiscardChanges resets one province to its entry in the last published list and returns that
 // entry. If the province was never published, DiscardChanges removes it and returns nil.
-func (c *Coordinator) DiscardChanges(code trust.Province, now trust.Time) (*national.Province, error) {
+func (c *Coordinator) DiscardChanges(province trust.Province, now trust.Time) (*national.Province, error) {
 	if err := c.CheckEditable(); err != nil {
 		return nil, err
 	}
 
-	if c.entry(code) == nil { // the draft has every province that was published
-		return nil, trust.Refuse(trust.UnknownProvince, "%s is not in the draft", code)
+	if c.draftEntry(province) == nil { // the draft has every province that was published
+		return nil, trust.Refuse(trust.UnknownProvince, "%s is not in the draft", province)
 	}
 
-	if published := c.published(code); published != nil {
-		return published, c.saveDraft(c.Draft.with(*published), now)
+	if published := c.publishedEntry(province); published != nil {
+		return published, c.saveDraft(c.Draft.withProvince(*published), now)
 	}
 
-	return nil, c.saveDraft(c.Draft.without(code), now)
+	return nil, c.saveDraft(c.Draft.withoutProvince(province), now)
 }
 
-// published returns the province's entry in the last published list, or nil.
-func (c *Coordinator) published(code trust.Province) *national.Province {
+// publishedEntry returns the province's entry in the last published list, or nil.
+func (c *Coordinator) publishedEntry(province trust.Province) *national.Province {
 	if c.Last() == nil {
 		return nil
 	}
 
-	entry, _ := c.Last().Province(code)
+	entry, _ := c.Last().Province(province)
 	return entry
 }
 
 // CheckLastHead verifies h with the province's keys in the draft. A node that joins later verifies
 // a last head with the same keys. Refusals: UnknownProvince and those of head.Document.CheckSigned.
-func (c *Coordinator) CheckLastHead(code trust.Province, h *head.Document) error {
-	entry := c.entry(code)
+func (c *Coordinator) CheckLastHead(province trust.Province, h *head.Document) error {
+	entry := c.draftEntry(province)
 	if entry == nil {
-		return trust.Refuse(trust.UnknownProvince, "%s is not in the draft", code)
+		return trust.Refuse(trust.UnknownProvince, "%s is not in the draft", province)
 	}
 
 	return h.CheckSigned(entry)
@@ -85,19 +85,19 @@ func (c *Coordinator) CheckLastHead(code trust.Province, h *head.Document) error
 
 // CheckHead is like CheckLastHead but also accepts the keys in the last published list. While a
 // head key is being replaced, nodes still have heads that the old key signed.
-func (c *Coordinator) CheckHead(code trust.Province, h *head.Document) error {
-	err := c.CheckLastHead(code, h)
-	if published := c.published(code); err != nil && published != nil && h.CheckSigned(published) == nil {
+func (c *Coordinator) CheckHead(province trust.Province, h *head.Document) error {
+	err := c.CheckLastHead(province, h)
+	if published := c.publishedEntry(province); err != nil && published != nil && h.CheckSigned(published) == nil {
 		return nil
 	}
 
 	return err
 }
 
-// entry returns the province's entry in the draft, or nil.
-func (c *Coordinator) entry(code trust.Province) *national.Province {
+// draftEntry returns the province's entry in the draft, or nil.
+func (c *Coordinator) draftEntry(province trust.Province) *national.Province {
 	for i := range c.Draft.Provinces {
-		if c.Draft.Provinces[i].Code == code {
+		if c.Draft.Provinces[i].Code == province {
 			return &c.Draft.Provinces[i]
 		}
 	}
@@ -107,7 +107,7 @@ func (c *Coordinator) entry(code trust.Province) *national.Province {
 
 // saveDraft stores d if it yields a well-formed list.
 func (c *Coordinator) saveDraft(d Draft, now trust.Time) error {
-	if _, err := c.next(d, now, signing.DefaultDays); err != nil {
+	if _, err := c.buildNextList(d, now, signing.DefaultDays); err != nil {
 		return err
 	}
 
@@ -119,15 +119,15 @@ func (c *Coordinator) saveDraft(d Draft, now trust.Time) error {
 	return nil
 }
 
-// without returns a copy of d that lacks the province.
-func (d Draft) without(code trust.Province) Draft {
-	d.Provinces = slices.DeleteFunc(slices.Clone(d.Provinces), func(p national.Province) bool { return p.Code == code })
+// withoutProvince returns a copy of d without the province.
+func (d Draft) withoutProvince(province trust.Province) Draft {
+	d.Provinces = slices.DeleteFunc(slices.Clone(d.Provinces), func(p national.Province) bool { return p.Code == province })
 	return d
 }
 
-// with returns a copy of d in which e is added or replaced.
-func (d Draft) with(e national.Province) Draft {
-	d.Provinces = append(d.without(e.Code).Provinces, e)
+// withProvince returns a copy of d in which entry is added or replaced.
+func (d Draft) withProvince(entry national.Province) Draft {
+	d.Provinces = append(d.withoutProvince(entry.Code).Provinces, entry)
 	slices.SortFunc(d.Provinces, func(a, b national.Province) int { return cmp.Compare(a.Code, b.Code) })
 	return d
 }

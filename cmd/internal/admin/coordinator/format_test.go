@@ -16,11 +16,11 @@ func TestRaiseFormat(t *testing.T) {
 		t.Fatal(err)
 	}
 
-	if err := c.RaiseFormat(1, nil, now); codeOf(err) != trust.Rollback {
+	if err := c.RaiseFormatVersion(1, nil, now); codeOf(err) != trust.Rollback {
 		t.Errorf("RaiseFormat(1) = %v, want %s", err, trust.Rollback)
 	}
 
-	if err := c.RaiseFormat(2, []trust.Province{"330000"}, now); err != nil {
+	if err := c.RaiseFormatVersion(2, []trust.Province{"330000"}, now); err != nil {
 		t.Fatal(err)
 	}
 

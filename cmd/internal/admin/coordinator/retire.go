@@ -10,78 +10,80 @@ import (
 	"github.com/hutong-project/hutong/trust/registry/national"
 )
 
-// retireAfter is how long after the issue of the list that replaces a head key its receipts may be
-// dated. Nodes sign with the old key until that list is signed and has reached them, which takes up
-// to Recent and a weekend. A shorter time would gain little, because a thief of the key can state
-// an earlier time, and would leave genuine receipts unconfirmed.
-const retireAfter = 7 * day
+// retirementGracePeriod limits the dates on a replaced head key's receipts, counted from the issue
+// of the list that replaces the key. Nodes sign with the old key until that list is signed and has
+// reached them, which takes up to SigningWindow plus a weekend. A shorter period would leave
+// genuine receipts unconfirmed, and would gain little, because an attacker with the key can state
+// an earlier time.
+const retirementGracePeriod = 7 * day
 
-// retiredKeys returns the retired head keys of the entry next, which replaces old in the draft, and the
-// ids for Admission.Retired. A key is retired only if it was published, and if nothing points to a
-// theft. Its Until stays zero until a list has it; see Draft.dated. Refusal: UnknownKey (t.Stolen).
+// retiredKeys returns the retired head keys of newEntry, which replaces oldEntry in the draft, and
+// the ids for Admission.RetiredKeyIDs. A key is retired only if it was published and nothing
+// suggests that it was stolen. Its Until stays zero until a list includes it; see
+// Draft.withRetirementTimes. Refusal: UnknownKey (terms.StolenKeyPrefixes).
 func (c *Coordinator) retiredKeys(
-	old, next *national.Province,
-	t Terms,
-) (keys []national.RetiredKey, named []trust.KeyID, _ error) {
-	var left []national.Key // the keys that t.Stolen may name
-	if old != nil {
-		published := c.published(old.Code)
-		inUse := func(key *sm2sig.PublicKey) bool { return published != nil && hasKey(published.HeadKeys, key) }
-		former := slices.Clone(old.RetiredHeadKeys)
-		for _, k := range old.HeadKeys {
-			if inUse(k.Key) && !old.InCompromisedEpoch() {
-				former = append(former, national.RetiredKey{Key: k.Key})
-			} else if !hasKey(next.HeadKeys, k.Key) {
-				left = append(left, k)
+	oldEntry, newEntry *national.Province,
+	terms AdmissionTerms,
+) (keys []national.RetiredKey, reportedIDs []trust.KeyID, _ error) {
+	var formerKeys []national.Key // the keys that terms.StolenKeyPrefixes may name
+	if oldEntry != nil {
+		publishedEntry := c.publishedEntry(oldEntry.Code)
+		isInUse := func(key *sm2sig.PublicKey) bool { return publishedEntry != nil && hasKey(publishedEntry.HeadKeys, key) }
+		candidates := slices.Clone(oldEntry.RetiredHeadKeys)
+		for _, k := range oldEntry.HeadKeys {
+			if isInUse(k.Key) && !oldEntry.InCompromisedEpoch() {
+				candidates = append(candidates, national.RetiredKey{Key: k.Key})
+			} else if !hasKey(newEntry.HeadKeys, k.Key) {
+				formerKeys = append(formerKeys, k)
 			}
 		}
 
-		for _, k := range former {
-			if hasKey(next.HeadKeys, k.Key) {
+		for _, k := range candidates {
+			if hasKey(newEntry.HeadKeys, k.Key) {
 				continue
 			}
 
-			left = append(left, national.Key{Key: k.Key})
-			if inUse(k.Key) && t.Replacing { // even if an earlier admission has retired it in the draft
+			formerKeys = append(formerKeys, national.Key{Key: k.Key})
+			if isInUse(k.Key) && terms.ReplaceAllKeys { // even if an earlier admission has retired it in the draft
 				continue
 			}
 
 			keys = append(keys, k)
-			if inUse(k.Key) || t.Replacing || len(t.Stolen) > 0 {
-				named = append(named, k.Key.ID())
+			if isInUse(k.Key) || terms.ReplaceAllKeys || len(terms.StolenKeyPrefixes) > 0 {
+				reportedIDs = append(reportedIDs, k.Key.ID())
 			}
 		}
 	}
 
-	for _, prefix := range t.Stolen {
-		at, err := province.KeyAt(left, prefix, "replaced or retired head keys")
+	for _, prefix := range terms.StolenKeyPrefixes {
+		index, err := province.KeyAt(formerKeys, prefix, "replaced or retired head keys")
 		if err != nil {
 			return nil, nil, err
 		}
 
-		keys = slices.DeleteFunc(keys, func(k national.RetiredKey) bool { return k.Key.Equal(left[at].Key) })
-		named = slices.DeleteFunc(named, func(id trust.KeyID) bool { return id == left[at].Key.ID() })
+		keys = slices.DeleteFunc(keys, func(k national.RetiredKey) bool { return k.Key.Equal(formerKeys[index].Key) })
+		reportedIDs = slices.DeleteFunc(reportedIDs, func(id trust.KeyID) bool { return id == formerKeys[index].Key.ID() })
 	}
 
-	if len(keys) == 0 { // a list has no empty array here
+	if len(keys) == 0 { // a list must not contain an empty array here
 		return nil, nil, nil
 	}
 
-	return keys, named, nil
+	return keys, reportedIDs, nil
 }
 
 func hasKey(keys []national.Key, key *sm2sig.PublicKey) bool {
 	return slices.ContainsFunc(keys, func(k national.Key) bool { return k.Key.Equal(key) })
 }
 
-// dated returns a copy of d in which each retired key without a time has the one that l gives it,
-// or else otherwise. l may be nil.
-func (d Draft) dated(l *national.Document, otherwise trust.Time) Draft {
-	listed := map[trust.KeyID]trust.Time{}
-	if l != nil {
-		for _, p := range l.Provinces {
+// withRetirementTimes returns a copy of d in which each retired key that has no time gets the time
+// from doc or, failing that, fallbackTime. doc may be nil.
+func (d Draft) withRetirementTimes(doc *national.Document, fallbackTime trust.Time) Draft {
+	timesByKeyID := map[trust.KeyID]trust.Time{}
+	if doc != nil {
+		for _, p := range doc.Provinces {
 			for _, k := range p.RetiredHeadKeys {
-				listed[k.Key.ID()] = k.Until
+				timesByKeyID[k.Key.ID()] = k.Until
 			}
 		}
 	}
@@ -90,7 +92,7 @@ func (d Draft) dated(l *national.Document, otherwise trust.Time) Draft {
 	for i := range d.Provinces {
 		keys := slices.Clone(d.Provinces[i].RetiredHeadKeys)
 		for j, k := range keys {
-			keys[j].Until = cmp.Or(k.Until, listed[k.Key.ID()], otherwise)
+			keys[j].Until = cmp.Or(k.Until, timesByKeyID[k.Key.ID()], fallbackTime)
 		}
 
 		d.Provinces[i].RetiredHeadKeys = keys

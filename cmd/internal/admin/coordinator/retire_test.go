@@ -30,8 +30,8 @@ func TestRetiredHeadKeys(t *testing.T) {
 	publish := func(at trust.Time) []national.RetiredKey {
 		t.Helper()
 		sign(t, c, 2, at)
-		if err := c.Published(); err != nil || c.Changed() {
-			t.Fatalf("Published() = %v, Changed() = %t, want nil and false", err, c.Changed())
+		if err := c.Published(); err != nil || c.HasDraftChanges() {
+			t.Fatalf("Published() = %v, Changed() = %t, want nil and false", err, c.HasDraftChanges())
 		}
 
 		return c.Last().Provinces[0].RetiredHeadKeys
@@ -40,25 +40,25 @@ func TestRetiredHeadKeys(t *testing.T) {
 	both := change(province.KeyChange{Add: true})
 	old := admit(t, c, both).Entry.HeadKeys[0].Key
 	onlyNew := change(province.KeyChange{Drop: old.ID().String()})
-	wantNone := func(what string, terms coordinator.Terms) {
+	wantNone := func(what string, terms coordinator.AdmissionTerms) {
 		t.Helper()
 		a := trusttest.Must(c.Admit(onlyNew, terms, protector, now))
-		if a.Entry.RetiredHeadKeys != nil || len(a.Retired) > 0 {
+		if a.Entry.RetiredHeadKeys != nil || len(a.RetiredKeyIDs) > 0 {
 			t.Errorf("%s: Admit() retires %v, want none", what, a.Entry.RetiredHeadKeys)
 		}
 
 		admit(t, c, both)
 	}
 
-	wantNone("a key that was never published", coordinator.Terms{})
+	wantNone("a key that was never published", coordinator.AdmissionTerms{})
 	publish(now)
-	wantNone("replacing", coordinator.Terms{Replacing: true})
-	wantNone("stolen", coordinator.Terms{Stolen: []string{old.ID().Short()}})
+	wantNone("replacing", coordinator.AdmissionTerms{ReplaceAllKeys: true})
+	wantNone("stolen", coordinator.AdmissionTerms{StolenKeyPrefixes: []string{old.ID().Short()}})
 	admit(t, c, onlyNew)
-	wantNone("replacing, after an admission without it", coordinator.Terms{Replacing: true})
+	wantNone("replacing, after an admission without it", coordinator.AdmissionTerms{ReplaceAllKeys: true})
 	admit(t, c, onlyNew)
-	if a := admit(t, c, onlyNew); len(a.Retired) != 1 {
-		t.Errorf("a repeated Admit() names %v as retired, want the old key", a.Retired)
+	if a := admit(t, c, onlyNew); len(a.RetiredKeyIDs) != 1 {
+		t.Errorf("a repeated Admit() names %v as retired, want the old key", a.RetiredKeyIDs)
 	}
 
 	if a := admit(t, c, both); a.Entry.RetiredHeadKeys != nil {
@@ -77,13 +77,13 @@ func TestRetiredHeadKeys(t *testing.T) {
 	}
 
 	// The thief of the present keys may have the earlier ones too, so the coordinator is told of those.
-	if a := admit(t, c, onlyNew); len(a.Retired) > 0 {
-		t.Errorf("a routine Admit() names %v as retired, want none", a.Retired)
+	if a := admit(t, c, onlyNew); len(a.RetiredKeyIDs) > 0 {
+		t.Errorf("a routine Admit() names %v as retired, want none", a.RetiredKeyIDs)
 	}
 
-	a := trusttest.Must(c.Admit(onlyNew, coordinator.Terms{Replacing: true}, protector, issued.Add(week)))
-	if len(a.Retired) != 1 {
-		t.Errorf("Admit() after a theft names %v as retired, want the old key", a.Retired)
+	a := trusttest.Must(c.Admit(onlyNew, coordinator.AdmissionTerms{ReplaceAllKeys: true}, protector, issued.Add(week)))
+	if len(a.RetiredKeyIDs) != 1 {
+		t.Errorf("Admit() after a theft names %v as retired, want the old key", a.RetiredKeyIDs)
 	}
 
 	// A compromise drops the key, and is still an emergency. The keys that it replaces are not retired.
@@ -100,13 +100,13 @@ func TestRetiredHeadKeys(t *testing.T) {
 		NationalList: head.NationalRef{Sequence: last.Sequence, Digest: last.Digest},
 	}
 	key := trusttest.Must(keyfile.LoadSM2(filepath.Join(dir, "keys/head-2.pem"), protector))
-	m := coordinator.Emergency{
+	m := coordinator.EmergencySuspension{
 		Province: "310000",
 		Reason:   "theft",
 		LastHead: trusttest.Must(head.Read(trusttest.Must(h.Sign(key)))),
 	}
-	d := trusttest.Must(m.After(last, at, signing.DefaultDays))
-	if got := d.Provinces[0].RetiredHeadKeys; got != nil || !m.Is(&draft.Draft{Document: d, Predecessor: last}) {
+	d := trusttest.Must(m.NextList(last, at, signing.DefaultDays))
+	if got := d.Provinces[0].RetiredHeadKeys; got != nil || !m.Matches(&draft.Draft{Document: d, Predecessor: last}) {
 		t.Errorf("the emergency retires %v or is not recognized, want no key", got)
 	}
 
@@ -115,14 +115,14 @@ func TestRetiredHeadKeys(t *testing.T) {
 		raw = trusttest.Must(signing.AddSignature(raw, trusttest.Must(keyfile.LoadSM2(c.KeyFile(i), protector))))
 	}
 
-	if dropped, err := c.Follow(trusttest.Must(national.Read(raw))); err != nil || len(dropped) > 0 {
+	if dropped, err := c.AdoptList(trusttest.Must(national.Read(raw))); err != nil || len(dropped) > 0 {
 		t.Fatalf("Follow() = %v, %v, want no dropped change", dropped, err)
 	}
 
-	trusttest.Must(c.Admit(change(province.KeyChange{Add: true}), coordinator.Terms{}, protector, at))
+	trusttest.Must(c.Admit(change(province.KeyChange{Add: true}), coordinator.AdmissionTerms{}, protector, at))
 	a = trusttest.Must(c.Admit(
 		change(province.KeyChange{Drop: key.Public().ID().String()}),
-		coordinator.Terms{},
+		coordinator.AdmissionTerms{},
 		protector,
 		at,
 	))

@@ -12,8 +12,8 @@ import (
 	"github.com/hutong-project/hutong/trust/registry/national"
 )
 
-// minFingerprint is the number of hexadecimal digits that select a root.
-const minFingerprint = 16
+// minFingerprintDigits is the minimum number of hexadecimal digits needed to select a root.
+const minFingerprintDigits = 16
 
 // ReadRoots parses a file of certificates in PEM, DER or base64. Each must be a CA that has signed
 // its own certificate.
@@ -23,49 +23,49 @@ func ReadRoots(file []byte) ([]*certs.Certificate, error) {
 		return nil, err
 	}
 
-	for _, c := range roots {
-		if !c.IsCA {
+	for _, cert := range roots {
+		if !cert.IsCA {
 			return nil, trust.Refuse(
 				trust.Malformed,
 				"%q is not a CA certificate; `hutong national root add --single` admits one signer",
-				c.SubjectText,
+				cert.SubjectText,
 			)
 		}
 
-		if c.Issuer() != c.Subject() {
+		if cert.Issuer() != cert.Subject() {
 			return nil, trust.Refuse(
 				trust.Malformed,
 				"%q is not a root: its issuer is %q; provinces list the CAs below a root with the role ca",
-				c.SubjectText, c.IssuerText,
+				cert.SubjectText, cert.IssuerText,
 			)
 		}
 
-		if err := c.CheckSignatureFrom(c); err != nil {
-			return nil, trust.Refuse(trust.Malformed, "%q is not a self-signed CA certificate: %v", c.SubjectText, err)
+		if err := cert.CheckSignatureFrom(cert); err != nil {
+			return nil, trust.Refuse(trust.Malformed, "%q is not a self-signed CA certificate: %v", cert.SubjectText, err)
 		}
 	}
 
 	return roots, nil
 }
 
-// ReadSingle parses a file with one end certificate. As a root it certifies nobody, so it admits
-// one signer without that signer's CA.
-func ReadSingle(file []byte) ([]*certs.Certificate, error) {
-	all, err := certs.ParseFile(file)
+// ReadSingleSigner parses a file with one end-entity certificate. As a root, such a certificate
+// cannot certify others, so it admits one signer without admitting that signer's CA.
+func ReadSingleSigner(file []byte) ([]*certs.Certificate, error) {
+	certificates, err := certs.ParseFile(file)
 	switch {
 	case err != nil:
 		return nil, err
-	case len(all) != 1 || all[0].IsCA:
+	case len(certificates) != 1 || certificates[0].IsCA:
 		return nil, trust.Refuse(trust.Malformed, "--single wants a file with one certificate, which is not a CA's")
-	case !all[0].CanVerify(certs.SM2) && !all[0].CanVerify(certs.RS256):
+	case !certificates[0].CanVerify(certs.SM2) && !certificates[0].CanVerify(certs.RS256):
 		return nil, trust.Refuse(trust.Malformed, "%q has the key %s, want SM2, or RSA of 2048 bits or more",
-			all[0].SubjectText, all[0].KeyType())
+			certificates[0].SubjectText, certificates[0].KeyType())
 	}
 
-	return all, nil
+	return certificates, nil
 }
 
-// withRoots returns a copy of d that also has the roots, each once.
+// withRoots returns a copy of d with the roots added, skipping duplicates.
 func (d Draft) withRoots(roots []*certs.Certificate) Draft {
 	d.Roots = slices.Clone(d.Roots)
 	for _, root := range roots {
@@ -85,17 +85,18 @@ func (d Draft) hasRoot(root *certs.Certificate) bool {
 // provinces get CA certificates.
 func (c *Coordinator) HasOwnRoot() bool { return c.root != nil && c.Draft.hasRoot(c.root) }
 
-// PublishedRoot reports whether the last published list has the root.
-func (c *Coordinator) PublishedRoot(root *certs.Certificate) bool {
+// IsRootPublished reports whether the last published list has the root.
+func (c *Coordinator) IsRootPublished(root *certs.Certificate) bool {
 	return c.Last() != nil && Draft{Roots: c.Last().List.Roots}.hasRoot(root)
 }
 
-// Drafted returns the unsigned list that the draft yields.
-func (c *Coordinator) Drafted(now trust.Time) (*national.Document, error) {
-	return c.next(c.Draft, now, 1)
+// DraftList returns the unsigned list that the draft yields.
+func (c *Coordinator) DraftList(now trust.Time) (*national.Document, error) {
+	return c.buildNextList(c.Draft, now, 1)
 }
 
-// AddRoots adds the results of ReadRoots or ReadSingle to the draft, unless it has them.
+// AddRoots adds the results of ReadRoots or ReadSingleSigner to the draft, skipping those that it
+// already contains.
 func (c *Coordinator) AddRoots(roots []*certs.Certificate, now trust.Time) error {
 	if err := c.CheckEditable(); err != nil {
 		return err
@@ -104,12 +105,12 @@ func (c *Coordinator) AddRoots(roots []*certs.Certificate, now trust.Time) error
 	return c.saveDraft(c.Draft.withRoots(roots), now)
 }
 
-// FindRoot returns the root of n whose SM3 starts with fingerprint. Letter case and colons do not
-// matter.
-func FindRoot(n *national.Document, fingerprint string) (*certs.Certificate, error) {
+// FindRoot returns the root of nationalList whose SM3 digest starts with fingerprint. Letter case
+// and colons do not matter.
+func FindRoot(nationalList *national.Document, fingerprint string) (*certs.Certificate, error) {
 	prefix := strings.ToLower(strings.ReplaceAll(fingerprint, ":", ""))
-	for _, root := range n.Roots {
-		if len(prefix) >= minFingerprint && strings.HasPrefix(root.Digest().String(), prefix) {
+	for _, root := range nationalList.Roots {
+		if len(prefix) >= minFingerprintDigits && strings.HasPrefix(root.Digest().String(), prefix) {
 			return root, nil
 		}
 	}
@@ -117,12 +118,12 @@ func FindRoot(n *national.Document, fingerprint string) (*certs.Certificate, err
 	return nil, fmt.Errorf(
 		"the draft has no root %.100q; give its file, or at least %d digits of a fingerprint from `hutong national root`",
 		fingerprint,
-		minFingerprint,
+		minFingerprintDigits,
 	)
 }
 
 // RemoveRoot removes a root from the draft. Its revocations stay, so they apply again if the root
-// comes back. Ask Orphans first.
+// is added back. Call DependentAnchors first.
 func (c *Coordinator) RemoveRoot(root *certs.Certificate, now trust.Time) error {
 	if err := c.CheckEditable(); err != nil {
 		return err
@@ -139,21 +140,21 @@ func (c *Coordinator) RemoveRoot(root *certs.Certificate, now trust.Time) error 
 	return c.saveDraft(draft, now)
 }
 
-// Orphans returns the anchors of a province's trust list that count under n, and would not without
-// root. They include withdrawn anchors, whose earlier credentials need the path too. n must have
-// the province.
-func Orphans(d *list.Document, n *national.Document, root *certs.Certificate) []*list.AcceptedAnchor {
-	entry, _ := n.Province(d.Province)
-	others := slices.DeleteFunc(slices.Clone(n.Roots), func(c *certs.Certificate) bool {
+// DependentAnchors returns the anchors in trustList that count under nationalList but would not
+// count without root. They include withdrawn anchors, whose earlier credentials also need the
+// certification path. nationalList must include the province of trustList.
+func DependentAnchors(trustList *list.Document, nationalList *national.Document, root *certs.Certificate) []*list.AcceptedAnchor {
+	entry, _ := nationalList.Province(trustList.Province)
+	otherRoots := slices.DeleteFunc(slices.Clone(nationalList.Roots), func(c *certs.Certificate) bool {
 		return c.Digest() == root.Digest()
 	})
 
-	stays := map[string]bool{}
-	for _, a := range list.Evaluate(d, entry, others).Anchors {
-		stays[a.ID] = true
+	unaffectedIDs := map[string]bool{}
+	for _, a := range list.Evaluate(trustList, entry, otherRoots).Anchors {
+		unaffectedIDs[a.ID] = true
 	}
 
-	return slices.DeleteFunc(list.Evaluate(d, entry, n.Roots).Anchors, func(a *list.AcceptedAnchor) bool {
-		return stays[a.ID]
+	return slices.DeleteFunc(list.Evaluate(trustList, entry, nationalList.Roots).Anchors, func(a *list.AcceptedAnchor) bool {
+		return unaffectedIDs[a.ID]
 	})
 }

@@ -27,7 +27,7 @@ func TestRotatedKeysNeedBothThresholds(t *testing.T) {
 	}
 
 	drop := []string{first.Keys[0].Key.ID().String(), first.Keys[1].Key.ID().String()[:8]}
-	done, err := c.Rotate(coordinator.Rotation{Add: 1, Drop: drop}, protector, now)
+	done, err := c.Rotate(coordinator.Rotation{NewKeyCount: 1, DropKeyIDs: drop}, protector, now)
 	if err != nil || len(done.Keys) != 2 || done.Threshold != 2 || len(done.Dropped) != 2 {
 		t.Fatalf("Rotate() = %+v, %v, want 2 of 2 keys", done, err)
 	}
@@ -92,7 +92,7 @@ func TestNewEpoch(t *testing.T) {
 	empty := national.LogState{Root: statuslog.EmptyRoot()}
 	stands := national.LogState{Size: 7, Root: trust.Digest{7}}
 	for _, state := range []national.LogState{empty, stands} {
-		e, err := c.NewEpoch("310000", state, now+1)
+		e, err := c.StartEpoch("310000", state, now+1)
 		if err != nil || e.Epoch != 2 || *e.LogState != state {
 			t.Fatalf("NewEpoch() = %+v, %v, want epoch 2 with the state named last", e, err)
 		}
@@ -103,11 +103,11 @@ func TestNewEpoch(t *testing.T) {
 		t.Fatal(err)
 	}
 
-	if e, err := c.NewEpoch("310000", stands, now+2); err != nil || e.Epoch != 3 {
+	if e, err := c.StartEpoch("310000", stands, now+2); err != nil || e.Epoch != 3 {
 		t.Errorf("NewEpoch() after publishing = %+v, %v, want epoch 3", e, err)
 	}
 
-	_, err := c.NewEpoch("310000", national.LogState{Size: 1, Root: statuslog.EmptyRoot()}, now+2)
+	_, err := c.StartEpoch("310000", national.LogState{Size: 1, Root: statuslog.EmptyRoot()}, now+2)
 	if codeOf(err) != trust.Contradiction {
 		t.Errorf("NewEpoch(a state that no log has) = %v, want %s", err, trust.Contradiction)
 	}
@@ -154,7 +154,7 @@ func TestCheckHeadWhileAKeyIsReplaced(t *testing.T) {
 	}
 
 	replacement, second := provinceFolder(t, "310000")
-	if _, err := c.Admit(second, coordinator.Terms{Replacing: true}, protector, now); err != nil {
+	if _, err := c.Admit(second, coordinator.AdmissionTerms{ReplaceAllKeys: true}, protector, now); err != nil {
 		t.Fatal(err)
 	}
 

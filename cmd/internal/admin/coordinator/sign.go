@@ -14,18 +14,18 @@ import (
 	"github.com/hutong-project/hutong/trust/registry/national"
 )
 
-// next returns the list that follows the last published one.
-func (c *Coordinator) next(d Draft, now trust.Time, days int) (*national.Document, error) {
-	return d.after(c.Last(), now, days)
+// buildNextList returns the list that follows the last published one.
+func (c *Coordinator) buildNextList(d Draft, now trust.Time, days int) (*national.Document, error) {
+	return d.buildList(c.Last(), now, days)
 }
 
-// after returns the unsigned list with the content of d that follows last, which may be nil.
-func (d Draft) after(last *national.Document, now trust.Time, days int) (*national.Document, error) {
+// buildList returns the unsigned list with the content of d that follows prev, which may be nil.
+func (d Draft) buildList(prev *national.Document, now trust.Time, days int) (*national.Document, error) {
 	if err := signing.CheckDays("national list", days); err != nil {
 		return nil, err
 	}
 
-	l := &national.List{
+	list := &national.List{
 		Version:             national.FormatVersion,
 		Sequence:            1,
 		Issued:              now,
@@ -40,22 +40,23 @@ func (d Draft) after(last *national.Document, now trust.Time, days int) (*nation
 		Catalogue:           d.Catalogue,
 		Extensions:          d.Extensions,
 	}
-	if last != nil {
-		l.Sequence = last.Sequence + 1
-		l.Previous = last.Digest
-		l.Issued = max(now, last.Issued)
+	if prev != nil {
+		list.Sequence = prev.Sequence + 1
+		list.Previous = prev.Digest
+		list.Issued = max(now, prev.Issued)
 	}
 
-	for i := range l.Provinces {
-		// A withdrawal must not postdate the list. Change may have moved it one second ahead.
-		if p := &l.Provinces[i]; p.Status == national.Withdrawn && p.Since == l.Issued+1 {
-			l.Issued = p.Since
+	for i := range list.Provinces {
+		// A withdrawal must not postdate the list. ChangeStatus may have moved the withdrawal one
+		// second ahead.
+		if p := &list.Provinces[i]; p.Status == national.Withdrawn && p.Since == list.Issued+1 {
+			list.Issued = p.Since
 		}
 	}
 
-	l.Provinces = d.dated(last, l.Issued.Add(retireAfter)).Provinces
-	l.NextUpdate = l.Issued.Add(time.Duration(days) * 24 * time.Hour)
-	raw, err := l.Sign()
+	list.Provinces = d.withRetirementTimes(prev, list.Issued.Add(retirementGracePeriod)).Provinces
+	list.NextUpdate = list.Issued.Add(time.Duration(days) * 24 * time.Hour)
+	raw, err := list.Sign()
 	if err != nil {
 		return nil, err
 	}
@@ -63,18 +64,19 @@ func (d Draft) after(last *national.Document, now trust.Time, days int) (*nation
 	return national.Read(raw)
 }
 
-// NewestFile returns the path of the list to pass on: see Offer.
-func (c *Coordinator) NewestFile() string { return filepath.Join(c.dir, newestFile) }
+// ExchangeFile returns the path of the list that is passed to the signers and then to the
+// provinces. See UpdateExchangeFile.
+func (c *Coordinator) ExchangeFile() string { return filepath.Join(c.dir, exchangeFile) }
 
 // PublishedFile returns the path of a published list.
 func (c *Coordinator) PublishedFile(number uint64) string {
 	return filepath.Join(c.dir, "published", fmt.Sprintf("%06d.json", number))
 }
 
-// Chain returns the lists from number from up to newest, for a node that is behind.
-func (c *Coordinator) Chain(from uint64, newest *national.Document) (chain [][]byte, _ error) {
-	for n := max(from, 1); n < newest.Sequence; n++ {
-		d, err := c.List(n)
+// Chain returns the lists from firstNumber up to newestList, for a node that is behind.
+func (c *Coordinator) Chain(firstNumber uint64, newestList *national.Document) (chain [][]byte, _ error) {
+	for n := max(firstNumber, 1); n < newestList.Sequence; n++ {
+		d, err := c.PublishedList(n)
 		if err != nil {
 			return nil, err
 		}
@@ -82,85 +84,86 @@ func (c *Coordinator) Chain(from uint64, newest *national.Document) (chain [][]b
 		chain = append(chain, d.Raw)
 	}
 
-	return append(chain, newest.Raw), nil
+	return append(chain, newestList.Raw), nil
 }
 
-func header(d *national.Document) signing.Header {
-	return signing.Header{Number: d.Sequence, Digest: d.Digest, Raw: d.Raw}
+func signingHeader(doc *national.Document) signing.Header {
+	return signing.Header{Number: doc.Sequence, Digest: doc.Digest, Raw: doc.Raw}
 }
 
-// review compares d with last, which may be nil. If d raises the format version, review names the
-// provinces that are behind.
-func review(last, d *national.Document, behind []trust.Province) *signing.Preview {
-	var old *national.List
-	if last != nil {
-		old = &last.List
+// buildPreview compares doc with prev, which may be nil. If doc raises the format version, the
+// preview names the provinces that cannot read it yet.
+func buildPreview(prev, doc *national.Document, laggingProvinces []trust.Province) *signing.Preview {
+	var prevList *national.List
+	if prev != nil {
+		prevList = &prev.List
 	}
 
-	p := &signing.Preview{
-		Title:      phrase.New("national list %d", d.Sequence),
-		NextUpdate: d.NextUpdate,
-		Changes:    national.Diff(old, &d.List),
+	preview := &signing.Preview{
+		Title:      phrase.New("national list %d", doc.Sequence),
+		NextUpdate: doc.NextUpdate,
+		Changes:    national.Diff(prevList, &doc.List),
 	}
-	p.Warnings = national.DangerousChanges(last, d)
-	if last != nil && d.NextUpdate < last.NextUpdate {
-		p.Warnings = append(p.Warnings, phrase.New("It expires sooner than the list before it."))
+	preview.Warnings = national.DangerousChanges(prev, doc)
+	if prev != nil && doc.NextUpdate < prev.NextUpdate {
+		preview.Warnings = append(preview.Warnings, phrase.New("It expires sooner than the list before it."))
 	}
 
-	if version := d.Policy.FormatVersion; old != nil && version > old.Policy.FormatVersion {
-		for _, code := range behind {
-			p.Changes = append(
-				p.Changes,
+	if version := doc.Policy.FormatVersion; prevList != nil && version > prevList.Policy.FormatVersion {
+		for _, province := range laggingProvinces {
+			preview.Changes = append(
+				preview.Changes,
 				phrase.New(
 					"%s: NOT ALL OF ITS NODES AND MIRRORS READ format version %d: its credentials are indeterminate until they are upgraded",
-					code,
+					province,
 					version,
 				),
 			)
 		}
 	}
 
-	return p
+	return preview
 }
 
-func ownQuorum(d *national.Document) signing.Quorum {
-	return signing.Quorum{Keys: d.Keys, Threshold: d.Threshold, Description: "a key of the national list"}
+func listQuorum(doc *national.Document) signing.Quorum {
+	return signing.Quorum{Keys: doc.Keys, Threshold: doc.Threshold, Description: "a key of the national list"}
 }
 
-// quorum also requires the previous list's keys if d changes the keys or the threshold.
-func (c *Coordinator) quorum(d *national.Document) (signing.Quorum, error) {
-	return quorumAfter(d, c.Last())
+// requiredQuorum returns the quorum that must sign doc. It includes the previous list's keys if doc
+// changes the keys or the threshold.
+func (c *Coordinator) requiredQuorum(doc *national.Document) (signing.Quorum, error) {
+	return successorQuorum(doc, c.Last())
 }
 
-// CountCopy counts the signatures on a copy of a list. If last is nil, it cannot count those of the
-// previous list's keys.
-func CountCopy(d, last *national.Document) (*signing.Progress, error) {
-	q, err := quorumAfter(d, last)
+// CountSignatures counts the signatures on a copy of a list. If prev is nil, it cannot count those
+// of the previous list's keys.
+func CountSignatures(doc, prev *national.Document) (*signing.Progress, error) {
+	q, err := successorQuorum(doc, prev)
 	if err != nil {
 		return nil, err
 	}
 
-	return q.Count(header(d))
+	return q.Count(signingHeader(doc))
 }
 
-func quorumAfter(d, last *national.Document) (signing.Quorum, error) {
-	q := ownQuorum(d)
-	if last == nil {
-		return q, nil
+func successorQuorum(doc, prev *national.Document) (signing.Quorum, error) {
+	quorum := listQuorum(doc)
+	if prev == nil {
+		return quorum, nil
 	}
 
-	if d.Threshold != last.Threshold ||
-		!slices.EqualFunc(d.Keys, last.Keys, func(x, y national.Key) bool { return x.Key.Equal(y.Key) }) {
-		q.Before = last.Keys
-		q.BeforeThreshold = last.Threshold
+	if doc.Threshold != prev.Threshold ||
+		!slices.EqualFunc(doc.Keys, prev.Keys, func(x, y national.Key) bool { return x.Key.Equal(y.Key) }) {
+		quorum.Before = prev.Keys
+		quorum.BeforeThreshold = prev.Threshold
 	}
 
-	return q, checkFollows(d, last)
+	return quorum, checkSuccession(doc, prev)
 }
 
-// checkFollows applies the nodes' succession check but tolerates missing signatures.
-func checkFollows(d, last *national.Document) error {
-	err := d.CheckFollows(last)
+// checkSuccession applies the nodes' succession check but tolerates missing signatures.
+func checkSuccession(doc, prev *national.Document) error {
+	err := doc.CheckFollows(prev)
 	if r, ok := trust.AsRefusal(err); ok && r.Code == trust.ThresholdMissed {
 		return nil
 	}
@@ -168,40 +171,40 @@ func checkFollows(d, last *national.Document) error {
 	return err
 }
 
-// PreviewCopy describes a copy of the pending list to a signer on another machine. If last is nil,
+// PreviewCopy describes a copy of the pending list to a signer on another machine. If prev is nil,
 // it describes the whole list.
-func PreviewCopy(d, last *national.Document) (*signing.Preview, error) {
-	if last != nil {
-		if err := checkFollows(d, last); err != nil {
+func PreviewCopy(doc, prev *national.Document) (*signing.Preview, error) {
+	if prev != nil {
+		if err := checkSuccession(doc, prev); err != nil {
 			return nil, err
 		}
 	}
 
-	return review(last, d, nil), nil
+	return buildPreview(prev, doc, nil), nil
 }
 
 // SignCopy signs a copy of the pending list without the key directory. The key must be in that list
-// or in last, which may be nil. Refusals: UnknownKey, and those of signer.Note.
+// or in prev, which may be nil. Refusals: UnknownKey, and those of signer.RecordFileSignature.
 func SignCopy(
-	d, last *national.Document,
+	doc, prev *national.Document,
 	keyFile string,
 	protector keyfile.Protector,
-	discarded signer.Discarded,
+	isDiscarded signer.Discarded,
 ) ([]byte, error) {
-	q := ownQuorum(d)
-	if last != nil {
-		q.Before = last.Keys
+	quorum := listQuorum(doc)
+	if prev != nil {
+		quorum.Before = prev.Keys
 	}
 
-	key, err := q.OpenKey(keyFile, protector)
+	key, err := quorum.OpenKey(keyFile, protector)
 	if err != nil {
 		return nil, err
 	}
 
-	raw, err := signing.AddSignature(d.Raw, key)
+	raw, err := signing.AddSignature(doc.Raw, key)
 	if err != nil {
 		return nil, err
 	}
 
-	return raw, signer.Note(keyFile, raw, discarded)
+	return raw, signer.Note(keyFile, raw, isDiscarded)
 }

@@ -15,8 +15,8 @@ import (
 )
 
 const (
-	signerKey     = "key.pem"
-	signerRequest = "signer.json"
+	signerKeyFile     = "key.pem"
+	signerRequestFile = "signer.json"
 )
 
 // A Signer has one key of the national list on a machine of their own.
@@ -28,27 +28,27 @@ type Signer struct {
 
 // CreateSigner writes a new key into dir, protected by protector, and the request to list it.
 func CreateSigner(dir string, protector keyfile.Protector) (*Signer, error) {
-	s := &Signer{Key: filepath.Join(dir, signerKey), Request: filepath.Join(dir, signerRequest)}
-	if keydir.Exists(s.Request) {
-		return nil, fmt.Errorf("%s exists already; for another key, choose a new directory with --dir", s.Request)
+	signer := &Signer{Key: filepath.Join(dir, signerKeyFile), Request: filepath.Join(dir, signerRequestFile)}
+	if keydir.Exists(signer.Request) {
+		return nil, fmt.Errorf("%s exists already; for another key, choose a new directory with --dir", signer.Request)
 	}
 
 	if err := os.MkdirAll(dir, 0o700); err != nil {
 		return nil, err
 	}
 
-	private, err := keyAt(s.Key, keyclient.RoleNational, protector)
+	privateKey, err := loadOrCreateKey(signer.Key, keyclient.RoleNational, protector)
 	if err != nil {
 		return nil, err
 	}
 
-	key, err := national.NewKey(private, national.RoleNational, "")
+	key, err := national.NewKey(privateKey, national.RoleNational, "")
 	if err != nil {
 		return nil, err
 	}
 
-	s.ID = key.Key.ID()
-	return s, keydir.WriteJSON(s.Request, key)
+	signer.ID = key.Key.ID()
+	return signer, keydir.WriteJSON(signer.Request, key)
 }
 
 // ReadSigner parses a signer's request (docs/formats/requests.md) and verifies its proof. Refusals:
@@ -69,10 +69,10 @@ func ReadSigner(raw []byte) (national.Key, error) {
 	return key, nil
 }
 
-func checkDistinct(keys []national.Key) error {
-	public := national.PublicKeys(keys)
-	for i, key := range public {
-		if slices.ContainsFunc(public[:i], key.Equal) {
+func checkDistinctKeys(keys []national.Key) error {
+	publicKeys := national.PublicKeys(keys)
+	for i, key := range publicKeys {
+		if slices.ContainsFunc(publicKeys[:i], key.Equal) {
 			return trust.Refuse(trust.Contradiction, "key %s appears twice; each signer needs their own key",
 				key.ID().Short())
 		}
@@ -81,10 +81,10 @@ func checkDistinct(keys []national.Key) error {
 	return nil
 }
 
-// KeyFiles returns the files of national keys in dir, which is a signer's or a coordinator's.
+// KeyFiles returns the files of national keys in dir, which belongs to a signer or a coordinator.
 func KeyFiles(dir string) (files []string) {
-	if own := filepath.Join(dir, signerKey); keydir.Exists(own) && keydir.Exists(filepath.Join(dir, signerRequest)) {
-		files = append(files, own)
+	if path := filepath.Join(dir, signerKeyFile); keydir.Exists(path) && keydir.Exists(filepath.Join(dir, signerRequestFile)) {
+		files = append(files, path)
 	}
 
 	entries, _ := os.ReadDir(filepath.Join(dir, "keys"))
@@ -97,14 +97,14 @@ func KeyFiles(dir string) (files []string) {
 	return files
 }
 
-// SignerFile returns the path at which the signer with the directory dir keeps the list in force,
-// or "" if dir is no signer's.
-func SignerFile(dir string) string {
-	if !keydir.Exists(filepath.Join(dir, signerRequest)) ||
-		!keydir.Exists(filepath.Join(dir, signerKey)) ||
-		IsDirectory(dir) {
+// SignerListFile returns the path in dir at which a signer keeps the list in force, or "" if dir is
+// not a signer's directory.
+func SignerListFile(dir string) string {
+	if !keydir.Exists(filepath.Join(dir, signerRequestFile)) ||
+		!keydir.Exists(filepath.Join(dir, signerKeyFile)) ||
+		IsKeyDir(dir) {
 		return ""
 	}
 
-	return filepath.Join(dir, newestFile)
+	return filepath.Join(dir, exchangeFile)
 }

@@ -16,46 +16,48 @@ import (
 	"github.com/hutong-project/hutong/trust/registry/national"
 )
 
-// The own root and the provinces' CAs last certs.MaxValidity, ten years. A renewal keeps the name
-// and the key, so the certificates below stay valid.
+// The coordinator's own root and the provinces' CAs are valid for certs.MaxValidity, which is ten
+// years. A renewal keeps the name and the key, so the certificates issued under them stay valid.
 const (
-	year       = 365 * 24 * time.Hour
-	backdating = time.Hour // of certificates, for machines whose clock is behind
-	renewAhead = 6 * year  // more than the five years of an authority's certificate
+	year          = 365 * 24 * time.Hour
+	certBackdate  = time.Hour // allows for machines whose clock is behind
+	renewalWindow = 6 * year  // more than the five years of an authority's certificate
 )
 
-// start returns the NotBefore of a CA that is wanted from since. An early date must not use up its
-// lifetime.
-func start(since, now trust.Time) trust.Time {
-	return max(min(since, now), now.Add(-year)).Add(-backdating)
+// caNotBefore returns the NotBefore of a CA that should be valid from requestedStart. The result is
+// limited so that an early date does not use up the CA's lifetime.
+func caNotBefore(requestedStart, now trust.Time) trust.Time {
+	return max(min(requestedStart, now), now.Add(-year)).Add(-certBackdate)
 }
 
-func due(c *certs.Certificate, now trust.Time) bool { return c.NotAfter < now.Add(renewAhead) }
+func isDueForRenewal(cert *certs.Certificate, now trust.Time) bool {
+	return cert.NotAfter < now.Add(renewalWindow)
+}
 
-func rootFor(name, operator string, key *sm2sig.PrivateKey, from trust.Time) ([]byte, error) {
+func issueRootCertificate(name, operator string, key *sm2sig.PrivateKey, notBefore trust.Time) ([]byte, error) {
 	return certs.CreateSelfSigned(rand.Reader, certs.Template{
 		CommonName:   name,
 		Organization: operator,
 		IsCA:         true,
 		PathLen:      -1,
-		NotBefore:    from,
-		NotAfter:     from.Add(certs.MaxValidity),
+		NotBefore:    notBefore,
+		NotAfter:     notBefore.Add(certs.MaxValidity),
 	}, key)
 }
 
-// renewRoot certifies the own root's key again if its certificate is due. The old certificate stays
-// in the draft, for earlier credentials.
-func (c *Coordinator) renewRoot(protector keyfile.Protector, now trust.Time) error {
-	if !due(c.root, now) {
+// renewRootIfDue issues a new certificate for the key of the coordinator's own root if the current
+// one is due for renewal. The old certificate stays in the draft, for earlier credentials.
+func (c *Coordinator) renewRootIfDue(protector keyfile.Protector, now trust.Time) error {
+	if !isDueForRenewal(c.root, now) {
 		return nil
 	}
 
-	key, err := keyfile.LoadSM2(filepath.Join(c.dir, rootKey), protector)
+	key, err := keyfile.LoadSM2(filepath.Join(c.dir, rootKeyFile), protector)
 	if err != nil {
 		return err
 	}
 
-	der, err := rootFor(c.root.CommonName(), c.Draft.Operator, key, start(now, now))
+	der, err := issueRootCertificate(c.root.CommonName(), c.Draft.Operator, key, caNotBefore(now, now))
 	if err != nil {
 		return err
 	}
@@ -75,7 +77,7 @@ func (c *Coordinator) ReplaceRoot(protector keyfile.Protector, now trust.Time) (
 		return nil, trust.Refuse(trust.Contradiction, "the coordinator has no root of its own")
 	}
 
-	path := filepath.Join(c.dir, rootKey)
+	path := filepath.Join(c.dir, rootKeyFile)
 	if keydir.Exists(path) {
 		err := os.Rename(path, filepath.Join(c.dir, keydir.UnusedName(c.dir, "keys/root-retired-%d.pem", 1)))
 		if err != nil {
@@ -88,11 +90,11 @@ func (c *Coordinator) ReplaceRoot(protector keyfile.Protector, now trust.Time) (
 		return nil, err
 	}
 
-	der, err := rootFor(
+	der, err := issueRootCertificate(
 		c.Draft.Operator+national.TrialRootName+" "+key.Public().ID().Short(),
 		c.Draft.Operator,
 		key,
-		start(now, now),
+		caNotBefore(now, now),
 	)
 	if err == nil {
 		err = c.useRoot(der, now)
@@ -101,12 +103,12 @@ func (c *Coordinator) ReplaceRoot(protector keyfile.Protector, now trust.Time) (
 	return c.root, err
 }
 
-// useRoot adds a certificate of the own root's key to the draft. Later CA certificates are issued
-// under it.
+// useRoot adds a certificate for the key of the coordinator's own root to the draft. Later CA
+// certificates are issued under it.
 func (c *Coordinator) useRoot(der []byte, now trust.Time) (err error) {
 	draft := c.Draft
 	draft.Roots = append(slices.Clone(draft.Roots), der)
-	if err := c.saveDraft(draft, now); err != nil { // first: after an interruption, the root is then still due
+	if err := c.saveDraft(draft, now); err != nil { // save the draft first, so that the root is still due for renewal after an interruption
 		return err
 	}
 
@@ -114,5 +116,5 @@ func (c *Coordinator) useRoot(der []byte, now trust.Time) (err error) {
 		return err
 	}
 
-	return keydir.WriteCertificate(filepath.Join(c.dir, rootCertificate), der)
+	return keydir.WriteCertificate(filepath.Join(c.dir, rootCertFile), der)
 }

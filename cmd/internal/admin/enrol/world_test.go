@@ -37,7 +37,7 @@ func admitted(t *testing.T, root *certs.Certificate) *province.Province {
 	dir := t.TempDir()
 	c := must(coordinator.Create(filepath.Join(dir, "national"), protector, coordinator.Options{
 		Operator:  "协调方",
-		Keys:      1,
+		KeyCount:  1,
 		Threshold: 1,
 		Roots:     []*certs.Certificate{root},
 	}, now()))
@@ -47,7 +47,7 @@ func admitted(t *testing.T, root *certs.Certificate) *province.Province {
 	}))
 	must(c.Admit(
 		must(os.ReadFile(filepath.Join(p.Dir(), province.RequestFile))),
-		coordinator.Terms{},
+		coordinator.AdmissionTerms{},
 		protector,
 		now(),
 	))

@@ -81,7 +81,7 @@ func (c *Coordinator) CreateProvince(
 }
 
 // AdmitProvince adds p to the draft of the national list.
-func (c *Coordinator) AdmitProvince(p *Province, terms coordinator.Terms) error {
+func (c *Coordinator) AdmitProvince(p *Province, terms coordinator.AdmissionTerms) error {
 	request, err := os.ReadFile(filepath.Join(p.Dir(), province.RequestFile))
 	if err != nil {
 		return err

@@ -24,7 +24,7 @@ func TestAdmittingAgainRenewsTheRootAndTheCA(t *testing.T) {
 		c := trusttest.Must(coordinator.Load(filepath.Join(w.dir, "national")))
 		renewed := trusttest.Must(
 			certs.Parse(
-				trusttest.Must(c.Admit(request, coordinator.Terms{}, protector, now+5*year)).Entry.CACertificate,
+				trusttest.Must(c.Admit(request, coordinator.AdmissionTerms{}, protector, now+5*year)).Entry.CACertificate,
 			),
 		)
 		if len(c.Draft.Roots) != 2 {

@@ -72,7 +72,7 @@ func (w *world) admit(types ...string) *coordinator.Admission {
 		w.t.Fatal(err)
 	}
 
-	a, err := w.coordinator.Admit(raw, coordinator.Terms{Types: types}, protector, now)
+	a, err := w.coordinator.Admit(raw, coordinator.AdmissionTerms{Types: types}, protector, now)
 	if err != nil {
 		w.t.Fatal(err)
 	}

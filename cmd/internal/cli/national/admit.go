@@ -31,7 +31,7 @@ type admitOutput struct {
 }
 
 func nationalAdmit() *cobra.Command {
-	var terms coordinator.Terms
+	var terms coordinator.AdmissionTerms
 	c := cli.Command("admit REQUEST.json", cobra.ExactArgs(1),
 		"Add a province to the draft or replace its keys; with a root of your own, also issue its CA certificate")
 	c.Flags().StringArrayVar(
@@ -52,13 +52,13 @@ func nationalAdmit() *cobra.Command {
 		"let its sealed PDFs and time stamps use RSA of 2048 bits or more with SHA-2; --rsa=false ends that",
 	)
 	c.Flags().BoolVar(
-		&terms.Replacing,
+		&terms.ReplaceAllKeys,
 		"replace-keys",
 		false,
 		"allow replacing all list keys or all head keys, after theft or loss; receipts of the replaced head keys can no longer be confirmed",
 	)
 	c.Flags().StringArrayVar(
-		&terms.Stolen,
+		&terms.StolenKeyPrefixes,
 		"stolen",
 		nil,
 		"id of a replaced or retired head key that may be stolen; its receipts can no longer be confirmed; may be repeated",
@@ -66,11 +66,11 @@ func nationalAdmit() *cobra.Command {
 	ws := workspaceFlags(c)
 	admit := func(f *coordinator.Coordinator, protector keyfile.Protector, request []byte) (err error) {
 		if c.Flags().Changed("rsa") {
-			terms.RSA = rsa
+			terms.AllowRSA = rsa
 		}
 
 		var log *national.LogState
-		if terms.Replacing {
+		if terms.ReplaceAllKeys {
 			if log, err = ws.logToContinue(c.Context(), f, request); err != nil {
 				return err
 			}
@@ -83,11 +83,11 @@ func nationalAdmit() *cobra.Command {
 
 		e := &done.Entry
 		out := admitOutput{
-			e.Code, e.NameZH, e.NameEN, done.Digest, done.Replaced, e.Types, e.Algorithms, len(e.Peers),
-			done.Retired, nil,
+			e.Code, e.NameZH, e.NameEN, done.RequestDigest, done.WasInDraft, e.Types, e.Algorithms, len(e.Peers),
+			done.RetiredKeyIDs, nil,
 		}
 		if log != nil {
-			next, err := f.NewEpoch(e.Code, *log, cli.Now())
+			next, err := f.StartEpoch(e.Code, *log, cli.Now())
 			if err != nil {
 				return err
 			}
@@ -121,7 +121,7 @@ func (w *workspace) logToContinue(
 	request []byte,
 ) (*national.LogState, error) {
 	r, _, err := province.ReadRequest(request)
-	if err != nil || !f.NeedsEpoch(r) {
+	if err != nil || !f.NeedsNewEpoch(r) {
 		return nil, err
 	}
 

@@ -71,7 +71,7 @@ func (o *centre) found(
 
 	request, err := keydir.Read(filepath.Join(o.dir, province.RequestFile))
 	if err == nil {
-		_, err = made.Admit(request, coordinator.Terms{}, protector, cli.Now())
+		_, err = made.Admit(request, coordinator.AdmissionTerms{}, protector, cli.Now())
 	}
 
 	return made, err

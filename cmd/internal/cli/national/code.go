@@ -89,7 +89,7 @@ func (o codeFlags) grant(f *coordinator.Coordinator, args []string) error {
 		)
 	}
 
-	if err := f.GrantStart(code, g, *o.shared, cli.Now()); err != nil {
+	if err := f.GrantCodePrefix(code, g, *o.shared, cli.Now()); err != nil {
 		return err
 	}
 
@@ -113,7 +113,7 @@ func (o codeFlags) withdraw(f *coordinator.Coordinator, args []string) error {
 		return err
 	}
 
-	if err := f.WithdrawStart(code, start, cli.Now()); err != nil {
+	if err := f.WithdrawCodePrefix(code, start, cli.Now()); err != nil {
 		return err
 	}
 

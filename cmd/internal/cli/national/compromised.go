@@ -62,7 +62,7 @@ coordinator's draft or, with --key or in a signer's directory, in a list of its 
 		}
 
 		// pin shows the history under the lists up to newest, or calls action with the chosen head.
-		pin := func(newest *national.Document, lists coordinator.Lists, action func(*head.Document) error) error {
+		pin := func(newest *national.Document, lists coordinator.ListLookup, action func(*head.Document) error) error {
 			heads, err := pastHeads(c.Context(), newest, lists, r.node, code)
 			if err != nil {
 				return err
@@ -91,7 +91,7 @@ coordinator's draft or, with --key or in a signer's directory, in a list of its 
 		case *chosen == "":
 			return r.asking(func([]string) error {
 				if r.f != nil {
-					return pin(r.f.Last(), r.f.List, nil)
+					return pin(r.f.Last(), r.f.PublishedList, nil)
 				}
 
 				newest, err := r.source().List(0)
@@ -105,7 +105,7 @@ coordinator's draft or, with --key or in a signer's directory, in a list of its 
 			return r.open(func() error {
 				return r.run(func(s *signer.Session) error {
 					return pin(s.InForce, r.source().upTo(s.InForce), func(last *head.Document) error {
-						return r.emergency(s, coordinator.Emergency{Province: code, Reason: *reason, LastHead: last})
+						return r.emergency(s, coordinator.EmergencySuspension{Province: code, Reason: *reason, LastHead: last})
 					})
 				})
 			})
@@ -116,7 +116,7 @@ coordinator's draft or, with --key or in a signer's directory, in a list of its 
 				return err
 			}
 
-			return pin(f.Last(), f.List, func(last *head.Document) error {
+			return pin(f.Last(), f.PublishedList, func(last *head.Document) error {
 				return markCompromised(c, f, last, *reason)
 			})
 		})
@@ -124,7 +124,7 @@ coordinator's draft or, with --key or in a signer's directory, in a list of its 
 }
 
 func markCompromised(c *cobra.Command, f *coordinator.Coordinator, last *head.Document, reason string) error {
-	e, err := f.Compromised(last, reason, cli.Now())
+	e, err := f.MarkCompromised(last, reason, cli.Now())
 	if err != nil {
 		return err
 	}
@@ -145,7 +145,7 @@ func markCompromised(c *cobra.Command, f *coordinator.Coordinator, last *head.Do
 func pastHeads(
 	ctx context.Context,
 	newest *national.Document,
-	lists coordinator.Lists,
+	lists coordinator.ListLookup,
 	node string,
 	code trust.Province,
 ) (heads []*head.Document, _ error) {

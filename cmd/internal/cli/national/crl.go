@@ -44,7 +44,7 @@ func rootCRL(ws *workspace) action {
 			CRLImport:  *done,
 		}
 		if ws.typed("node") || ws.probe() {
-			n, err := f.Drafted(now)
+			n, err := f.DraftList(now)
 			if err != nil {
 				return err
 			}

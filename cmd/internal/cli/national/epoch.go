@@ -69,7 +69,7 @@ func nationalNewEpoch() *cobra.Command {
 			}
 		}
 
-		e, err := f.NewEpoch(code, agreed, cli.Now())
+		e, err := f.StartEpoch(code, agreed, cli.Now())
 		if err != nil {
 			return err
 		}

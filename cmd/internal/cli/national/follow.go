@@ -71,7 +71,7 @@ func (w *workspace) follow() {
 // fetch records the node's newer lists in f, and prints what that costs the draft.
 func (w *workspace) fetch(f *coordinator.Coordinator, n source) error {
 	step := func(d *national.Document) error {
-		dropped, err := f.Follow(d)
+		dropped, err := f.AdoptList(d)
 		w.warn(dropped)
 		return err
 	}
@@ -97,14 +97,14 @@ func (w *workspace) fetch(f *coordinator.Coordinator, n source) error {
 // mergeWaiting takes the node's signatures on the list that f has handed out, which others may sign
 // as a file.
 func mergeWaiting(f *coordinator.Coordinator, n source) error {
-	if f.Expected() == nil {
+	if f.ExpectedList() == nil {
 		return nil
 	}
 
 	envelopes, err := n.Drafts()
 	for _, d := range draft.Collect(f.Last(), envelopes) {
-		if f.Expects(d.Digest) {
-			_, err = f.Take(d.Document)
+		if f.IsExpected(d.Digest) {
+			_, err = f.ImportCopy(d.Document)
 		}
 	}
 
@@ -158,7 +158,7 @@ func (s source) Drafts() ([][]byte, error) {
 }
 
 // upTo returns the chain that ends with newest. Each list is verified by the digest in its successor.
-func (s source) upTo(newest *national.Document) coordinator.Lists {
+func (s source) upTo(newest *national.Document) coordinator.ListLookup {
 	chain := []*national.Document{newest}
 	failure := error(nil)
 	return func(number uint64) (*national.Document, error) {

@@ -49,7 +49,7 @@ func setFormat(ws *workspace) action {
 			return err
 		}
 
-		if err := f.RaiseFormat(version, behind, cli.Now()); err != nil {
+		if err := f.RaiseFormatVersion(version, behind, cli.Now()); err != nil {
 			return err
 		}
 

@@ -51,7 +51,7 @@ must belong to another province, and all must report the same last head.`
 		r.avoid = code
 		inDraft := func(status national.Status) func([]string) error {
 			return r.editing(func(f *coordinator.Coordinator, _ []string) (err error) {
-				change := coordinator.Change{Status: status, Reason: *reason}
+				change := coordinator.StatusChange{Status: status, Reason: *reason}
 				if status == national.Withdrawn {
 					if err := r.needNode(); err != nil {
 						return err
@@ -71,7 +71,7 @@ must belong to another province, and all must report the same last head.`
 			suspend.flags = "reason,key,yes,days,discarded,rival,after"
 			suspend.run = r.asking(func([]string) error {
 				return r.run(func(s *signer.Session) error {
-					return r.emergency(s, coordinator.Emergency{Province: code, Reason: *reason})
+					return r.emergency(s, coordinator.EmergencySuspension{Province: code, Reason: *reason})
 				})
 			})
 		}
@@ -81,8 +81,8 @@ must belong to another province, and all must report the same last head.`
 	})
 }
 
-func changeStatus(c *cobra.Command, f *coordinator.Coordinator, code trust.Province, change coordinator.Change) error {
-	e, err := f.Change(code, change, cli.Now())
+func changeStatus(c *cobra.Command, f *coordinator.Coordinator, code trust.Province, change coordinator.StatusChange) error {
+	e, err := f.ChangeStatus(code, change, cli.Now())
 	if err != nil {
 		return err
 	}

@@ -60,7 +60,7 @@ func nationalInit() *cobra.Command {
 		"file with an existing root certificate; the federation then has no root key of its own; may be repeated",
 	)
 	dir := cli.DirFlag(c, "key directory to create")
-	c.Flags().IntVar(&o.Keys, "keys", 3, "number of keys to generate here, if no SIGNER.json is given")
+	c.Flags().IntVar(&o.KeyCount, "keys", 3, "number of keys to generate here, if no SIGNER.json is given")
 	c.Flags().IntVar(&o.Threshold, "threshold", 2, "number of keys that must sign a list")
 	centre := centreFlags(c)
 	return cli.Does(c, func(args []string) (err error) {
@@ -74,15 +74,15 @@ func nationalInit() *cobra.Command {
 				return err
 			}
 
-			o.Signers = append(o.Signers, key)
+			o.SignerKeys = append(o.SignerKeys, key)
 		}
 
-		if len(o.Signers) > 0 {
+		if len(o.SignerKeys) > 0 {
 			if c.Flags().Changed("keys") {
 				return errors.New("--keys generates keys here, and these signers keep their own; leave out --keys")
 			}
 
-			o.Keys = 0
+			o.KeyCount = 0
 		}
 
 		if o.Roots, err = readRoots(*roots, coordinator.ReadRoots); err != nil {
@@ -90,7 +90,7 @@ func nationalInit() *cobra.Command {
 		}
 
 		var protector keyfile.Protector
-		if o.Keys > 0 || len(o.Roots) == 0 || centre.dir != "" {
+		if o.KeyCount > 0 || len(o.Roots) == 0 || centre.dir != "" {
 			if protector, err = cli.NewProtector(c); err != nil {
 				return err
 			}
@@ -101,7 +101,7 @@ func nationalInit() *cobra.Command {
 			return err
 		}
 
-		if _, err := made.Offer(cli.Now()); err != nil {
+		if _, err := made.UpdateExchangeFile(cli.Now()); err != nil {
 			return err
 		}
 
@@ -121,7 +121,7 @@ func nationalInit() *cobra.Command {
 
 		for i, k := range made.Draft.Keys {
 			out.Keys = append(out.Keys, keyOutput{ID: k.Key.ID()})
-			if i < o.Keys {
+			if i < o.KeyCount {
 				out.Keys[i].File = made.KeyFile(i)
 			}
 		}
@@ -133,8 +133,8 @@ func nationalInit() *cobra.Command {
 				w.Printf("the centre (100000) is admitted in the draft; its key directory is %s\n", out.Centre)
 			}
 
-			if len(o.Signers) > 0 {
-				printSigners(w, o.Signers)
+			if len(o.SignerKeys) > 0 {
+				printSigners(w, o.SignerKeys)
 				return
 			}
 
@@ -153,15 +153,15 @@ func nationalRotate() *cobra.Command {
 	var r coordinator.Rotation
 	c := cli.Command("rotate [--signer FILE] [--add N] [--drop KEYID] [--threshold K]", cobra.NoArgs,
 		"Change the coordinator's keys; both the old and the new keys must sign")
-	c.Flags().IntVar(&r.Add, "add", 0, "number of keys to generate")
+	c.Flags().IntVar(&r.NewKeyCount, "add", 0, "number of keys to generate")
 	c.Flags().StringArrayVar(
-		&r.Drop,
+		&r.DropKeyIDs,
 		"drop",
 		nil,
 		"id of a key to drop, or a prefix of at least 8 digits; may be repeated",
 	)
 	c.Flags().IntVar(&r.Threshold, "threshold", 0, "number of keys that must sign from then on (default: unchanged)")
-	signerFlag(c, &r.Signers)
+	signerFlag(c, &r.SignerKeys)
 	ws := workspaceFlags(c)
 	rotate := func(f *coordinator.Coordinator, protector keyfile.Protector) error {
 		out, err := f.Rotate(r, protector, cli.Now())
@@ -181,12 +181,12 @@ func nationalRotate() *cobra.Command {
 			}
 
 			t.Print(w)
-			printSigners(w, r.Signers)
+			printSigners(w, r.SignerKeys)
 			w.Printf("The next list must meet both the old and the new threshold. Only the signers need to know.\n")
 		})
 	}
 
 	return cli.Does(c, func([]string) error {
-		return ws.editWithKeys(func(*coordinator.Coordinator) bool { return r.Add > 0 }, rotate)
+		return ws.editWithKeys(func(*coordinator.Coordinator) bool { return r.NewKeyCount > 0 }, rotate)
 	})
 }

@@ -104,7 +104,7 @@ func (o signOutput) print(w i18n.Printer) {
 
 // checkHasDraft refuses if the coordinator's draft has changes that d lacks.
 func (w *workspace) checkHasDraft(d *national.Document) error {
-	if w.f == nil || !w.f.Changed() || w.f.Expects(d.Digest) {
+	if w.f == nil || !w.f.HasDraftChanges() || w.f.IsExpected(d.Digest) {
 		return nil
 	}
 
@@ -120,7 +120,7 @@ func (w *workspace) checkHasDraft(d *national.Document) error {
 func (w *workspace) send(address string, d *national.Document) (before bool, err error) {
 	cli.SayNode(w.c, address)
 	before, err = cli.CallNode(address, func(n *client.Client) (bool, error) { return w.sendChain(n, d) })
-	if err == nil && w.f != nil && w.f.Expects(d.Digest) {
+	if err == nil && w.f != nil && w.f.IsExpected(d.Digest) {
 		err = w.f.Published()
 	}
 

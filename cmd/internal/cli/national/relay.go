@@ -60,11 +60,11 @@ func emergencyFlags(c *cobra.Command) *relay {
 
 // signsAtOnce reports whether an emergency is signed now. Otherwise it goes into the coordinator's
 // draft.
-func (r *relay) signsAtOnce() bool { return r.flags.Key != "" || !coordinator.IsDirectory(*r.dir) }
+func (r *relay) signsAtOnce() bool { return r.flags.Key != "" || !coordinator.IsKeyDir(*r.dir) }
 
 // isDiscarded implements signer.Discarded.
 func (r *relay) isDiscarded(digest trust.Digest) bool {
-	return r.discarded || (r.f != nil && r.f.Discarded(digest))
+	return r.discarded || (r.f != nil && r.f.IsDiscarded(digest))
 }
 
 // run calls action with the signer's session.
@@ -147,7 +147,7 @@ func (r *relay) start(s *signer.Session, d *national.Document, own *ownDraft) er
 
 // emergency signs a list with the change m. It signs or voids the list of another signer only if
 // told to.
-func (r *relay) emergency(s *signer.Session, m coordinator.Emergency) (err error) {
+func (r *relay) emergency(s *signer.Session, m coordinator.EmergencySuspension) (err error) {
 	base := s.Base()
 	now := cli.Now()
 	if r.after != "" {
@@ -158,7 +158,7 @@ func (r *relay) emergency(s *signer.Session, m coordinator.Emergency) (err error
 
 	for _, w := range s.Waiting {
 		// another signer was first
-		if _, err := s.Plan(w.Document); w.Previous == base.Digest && m.Is(w) && err == nil && !r.rival {
+		if _, err := s.Plan(w.Document); w.Previous == base.Digest && m.Matches(w) && err == nil && !r.rival {
 			return r.sign(s, w.Document, nil)
 		}
 
@@ -167,7 +167,7 @@ func (r *relay) emergency(s *signer.Session, m coordinator.Emergency) (err error
 		}
 	}
 
-	d, err := m.After(base, now, r.flags.Days)
+	d, err := m.NextList(base, now, r.flags.Days)
 	switch {
 	case err != nil:
 		return err
@@ -299,7 +299,7 @@ func (r *relay) keepInForce(d *national.Document) (string, error) {
 		return r.f.PublishedFile(d.Sequence), r.fetch(r.f, r.source())
 	}
 
-	if file := coordinator.SignerFile(*r.dir); file != "" {
+	if file := coordinator.SignerListFile(*r.dir); file != "" {
 		return file, keydir.Write(file, d.Raw)
 	}
 

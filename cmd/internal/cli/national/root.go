@@ -113,7 +113,7 @@ func rootAdd(ws *workspace) action {
 					return singlesInSheet(sheet, f, cli.Stderr(c))
 				}
 			} else if *single {
-				read = coordinator.ReadSingle
+				read = coordinator.ReadSingleSigner
 			}
 
 			some, err := keydir.ParseFile(file, read)
@@ -166,7 +166,7 @@ func rootReplace(ws *workspace) action {
 func rootList(ws *workspace) action {
 	c := ws.c
 	list := func(f *coordinator.Coordinator) error {
-		n, err := f.Drafted(cli.Now())
+		n, err := f.DraftList(cli.Now())
 		if err != nil {
 			return err
 		}
@@ -187,7 +187,7 @@ func rootRemove(ws *workspace) action {
 	c := ws.c
 	force := c.Flags().Bool("force", false, "remove it even if anchors lose their path, or if that is unknown")
 	return action{"remove", 1, 1, "force", ws.editing(func(f *coordinator.Coordinator, args []string) error {
-		n, err := f.Drafted(cli.Now())
+		n, err := f.DraftList(cli.Now())
 		if err != nil {
 			return err
 		}
@@ -198,9 +198,9 @@ func rootRemove(ws *workspace) action {
 		}
 
 		out := rootRemoveOutput{Root: describeRoots([]*certs.Certificate{root}, &f.Draft)[0]}
-		if f.PublishedRoot(root) {
+		if f.IsRootPublished(root) {
 			out.impact = impactAt(c.Context(), f, ws.node, func(d *list.Document) []*list.AcceptedAnchor {
-				return coordinator.Orphans(d, n, root)
+				return coordinator.DependentAnchors(d, n, root)
 			})
 
 			out.print(cli.PreviewWriter(c))

@@ -37,7 +37,7 @@ func singlesInSheet(file []byte, f *coordinator.Coordinator, notices i18n.Printe
 		}
 	}
 
-	draft, err := f.Drafted(cli.Now())
+	draft, err := f.DraftList(cli.Now())
 	if err != nil {
 		return nil, err
 	}
@@ -58,7 +58,7 @@ func singlesInSheet(file []byte, f *coordinator.Coordinator, notices i18n.Printe
 			)
 		}
 
-		if _, err := coordinator.ReadSingle(r.Certificate.Raw); err != nil {
+		if _, err := coordinator.ReadSingleSigner(r.Certificate.Raw); err != nil {
 			return nil, fmt.Errorf("row %d %.40q: %w", r.Number, r.Name, err)
 		}
 

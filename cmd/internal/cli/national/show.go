@@ -95,7 +95,7 @@ func (o *showOutput) from(w *workspace, number uint64) error {
 
 func (o *showOutput) fromDir(f *coordinator.Coordinator, number uint64) (err error) {
 	if number > 0 {
-		o.document, err = f.List(number)
+		o.document, err = f.PublishedList(number)
 		return err
 	}
 
@@ -117,7 +117,7 @@ func (o *showOutput) fromDir(f *coordinator.Coordinator, number uint64) (err err
 		d.Missing = max(p.Threshold-p.Signatures, p.BeforeThreshold-p.Before, 0)
 	case !errors.Is(err, signing.ErrNothingPending):
 		return err
-	case !f.Changed() && f.Expected() == nil:
+	case !f.HasDraftChanges() && f.ExpectedList() == nil:
 		return nil
 	}
 

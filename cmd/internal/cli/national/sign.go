@@ -103,7 +103,7 @@ func (r *relay) signFile(file, beforeFile string) error {
 		return err
 	}
 
-	p, err := coordinator.CountCopy(d, before)
+	p, err := coordinator.CountSignatures(d, before)
 	if err != nil {
 		return err
 	}
@@ -148,7 +148,7 @@ func (r *relay) signFile(file, beforeFile string) error {
 		return err
 	}
 
-	if p, err = coordinator.CountCopy(d, before); err != nil {
+	if p, err = coordinator.CountSignatures(d, before); err != nil {
 		return err
 	}
 
@@ -190,14 +190,14 @@ func (r *relay) signInDirectory(f *coordinator.Coordinator, file string) error {
 	now := cli.Now()
 	days := r.flags.Days
 	if d := r.given; d != nil {
-		dropped, err := f.Take(d)
+		dropped, err := f.ImportCopy(d)
 		r.warn(dropped)
 		if err != nil {
 			return err
 		}
 
 		if last := f.Last(); last != nil && d.Sequence <= last.Sequence {
-			if d, err = f.List(d.Sequence); err != nil {
+			if d, err = f.PublishedList(d.Sequence); err != nil {
 				return err
 			}
 
@@ -205,7 +205,7 @@ func (r *relay) signInDirectory(f *coordinator.Coordinator, file string) error {
 		}
 
 		now = d.Issued
-		days = coordinator.Days(d)
+		days = coordinator.LifetimeDays(d)
 	}
 
 	if p, err := f.Pending(); err == nil && p.Complete {
@@ -215,7 +215,7 @@ func (r *relay) signInDirectory(f *coordinator.Coordinator, file string) error {
 		}
 
 		if file != "" || coordinator.IsRecent(d, now) {
-			return r.conclude(d, f.NewestFile(), p, nil)
+			return r.conclude(d, f.ExchangeFile(), p, nil)
 		}
 
 		if err := f.Published(); err != nil {
@@ -286,7 +286,7 @@ func (r *relay) signInDirectory(f *coordinator.Coordinator, file string) error {
 		return err
 	}
 
-	return r.conclude(d, f.NewestFile(), p, preview.Changes)
+	return r.conclude(d, f.ExchangeFile(), p, preview.Changes)
 }
 
 // catchUpNode gives the node the published lists that it lacks, because it takes signatures only
@@ -309,22 +309,22 @@ func (r *relay) catchUpNode(f *coordinator.Coordinator) (err error) {
 // changes its dates.
 func (r *relay) prepare(f *coordinator.Coordinator, now trust.Time, days int) error {
 	_, err := f.Pending()
-	if err != nil && r.given == nil && !f.Changed() && coordinator.IsRecent(f.Last(), now) && !r.typed("days") {
+	if err != nil && r.given == nil && !f.HasDraftChanges() && coordinator.IsRecent(f.Last(), now) && !r.typed("days") {
 		return r.concludeAt(f.Last(), f.PublishedFile(f.Last().Sequence))
 	}
 
-	d, err := f.Prepare(now, days)
+	d, err := f.PrepareForSigning(now, days)
 	if err != nil {
 		return err
 	}
 
-	return r.concludeAt(d, f.NewestFile())
+	return r.concludeAt(d, f.ExchangeFile())
 }
 
 // concludeAt is conclude for a list of the coordinator's directory that got no signature.
 func (r *relay) concludeAt(d *national.Document, file string) error {
-	before, _ := r.f.List(d.Sequence - 1) // nil for the first
-	p, err := coordinator.CountCopy(d, before)
+	before, _ := r.f.PublishedList(d.Sequence - 1) // nil for the first
+	p, err := coordinator.CountSignatures(d, before)
 	if err != nil {
 		return err
 	}

@@ -93,13 +93,13 @@ func (w *workspace) needNode() error {
 // open chooses the node and calls action. In a coordinator's directory it holds the lock, first
 // takes back what was signed elsewhere, and afterwards brings national.json up to date.
 func (w *workspace) open(action func() error) error {
-	if !coordinator.IsDirectory(*w.dir) {
+	if !coordinator.IsKeyDir(*w.dir) {
 		if err := w.chooseNode(w.signersMembers()); err != nil {
 			return err
 		}
 
 		err := action()
-		if errors.As(err, new(x509.UnknownAuthorityError)) && w.members == nil && coordinator.SignerFile(*w.dir) != "" {
+		if errors.As(err, new(x509.UnknownAuthorityError)) && w.members == nil && coordinator.SignerListFile(*w.dir) != "" {
 			return fmt.Errorf(
 				"the certificate of %s is not from a trusted CA; copy the coordinator's national.json into this directory, because it names the nodes and their CAs",
 				w.first(),
@@ -111,7 +111,7 @@ func (w *workspace) open(action func() error) error {
 
 	return coordinatorDir.Change(*w.dir, func(f *coordinator.Coordinator) error {
 		w.f = f
-		notes, err := f.TakeBack()
+		notes, err := f.ImportExchangeFile()
 		w.warn(notes)
 		if err != nil {
 			return err
@@ -122,7 +122,7 @@ func (w *workspace) open(action func() error) error {
 		}
 
 		err = action()
-		_, offerErr := f.Offer(cli.Now())
+		_, offerErr := f.UpdateExchangeFile(cli.Now())
 		if err != nil {
 			return err
 		}
@@ -133,7 +133,7 @@ func (w *workspace) open(action func() error) error {
 
 // inDirectory is open for an action that needs the coordinator's directory.
 func (w *workspace) inDirectory(action func(*coordinator.Coordinator) error) error {
-	if !coordinator.IsDirectory(*w.dir) {
+	if !coordinator.IsKeyDir(*w.dir) {
 		return fmt.Errorf(
 			"%s is not the coordinator's key directory; name that with --dir, or create it with `hutong national init`",
 			*w.dir,
@@ -159,10 +159,10 @@ func (w *workspace) edit(action func(*coordinator.Coordinator) error) error {
 			return err
 		}
 
-		d, err := f.Offer(cli.Now())
-		if err == nil && d != nil && f.Expects(d.Digest) {
+		d, err := f.UpdateExchangeFile(cli.Now())
+		if err == nil && d != nil && f.IsExpected(d.Digest) {
 			cli.Hanging(cli.PreviewWriter(w.c), 0, "%s has national list %d, ready for `hutong national sign`",
-				f.NewestFile(), d.Sequence)
+				f.ExchangeFile(), d.Sequence)
 		}
 
 		return err
@@ -236,7 +236,7 @@ func (w *workspace) signersMembers() []national.Province {
 		return w.given.Provinces
 	}
 
-	if d, err := keydir.ParseFile(coordinator.SignerFile(*w.dir), national.ReadTrusted); err == nil {
+	if d, err := keydir.ParseFile(coordinator.SignerListFile(*w.dir), national.ReadTrusted); err == nil {
 		return d.Provinces
 	}
 

@@ -24,8 +24,8 @@ func TestFollowKeepsOtherChanges(t *testing.T) {
 		trusttest.Must(c.Sign(c.KeyFile(i), protector, now, signing.DefaultDays))
 	}
 
-	if err := c.Published(); err != nil || c.Changed() {
-		t.Fatalf("Published() = %v, Changed() = %v, want nil and false", err, c.Changed())
+	if err := c.Published(); err != nil || c.HasDraftChanges() {
+		t.Fatalf("Published() = %v, Changed() = %v, want nil and false", err, c.HasDraftChanges())
 	}
 
 	admit(t, c, shanghai, "only-this")
@@ -36,12 +36,12 @@ func TestFollowKeepsOtherChanges(t *testing.T) {
 
 	trusttest.Must(c.Freeze(now, signing.DefaultDays))
 
-	d := trusttest.Must(coordinator.Emergency{
+	d := trusttest.Must(coordinator.EmergencySuspension{
 		Province: "310000",
 		Reason:   "theft",
-	}.After(c.Last(), now+1, signing.DefaultDays))
+	}.NextList(c.Last(), now+1, signing.DefaultDays))
 	for i := range 2 {
-		if _, err := c.Follow(d); err == nil {
+		if _, err := c.AdoptList(d); err == nil {
 			t.Fatalf("Follow() accepts a list with %d signatures", i)
 		}
 
@@ -52,7 +52,7 @@ func TestFollowKeepsOtherChanges(t *testing.T) {
 		)
 	}
 
-	if dropped, err := c.Follow(d); err != nil || len(dropped) != 1 {
+	if dropped, err := c.AdoptList(d); err != nil || len(dropped) != 1 {
 		t.Fatalf("Follow() = %v, %v, want one dropped change", dropped, err)
 	}
 
@@ -67,7 +67,7 @@ func TestFollowKeepsOtherChanges(t *testing.T) {
 			national.Diff(&d.List, &next.List))
 	}
 
-	again, err := (coordinator.Emergency{Province: "310000", Reason: "again"}).After(d, now+2, 1)
+	again, err := (coordinator.EmergencySuspension{Province: "310000", Reason: "again"}).NextList(d, now+2, 1)
 	if again != nil || err != nil {
 		t.Errorf("After() = a list or %v, want neither for a suspended province", err)
 	}
@@ -81,13 +81,13 @@ func TestExtensionsAreKept(t *testing.T) {
 	l := trusttest.Must(c.Next(now, signing.DefaultDays)).List
 	l.Extensions = trust.Extensions{"x": {1}}
 	key := func(i int) *sm2sig.PrivateKey { return trusttest.Must(keyfile.LoadSM2(c.KeyFile(i), protector)) }
-	trusttest.Must(c.Follow(trusttest.Must(national.Read(trusttest.Must(l.Sign(key(0), key(1)))))))
+	trusttest.Must(c.AdoptList(trusttest.Must(national.Read(trusttest.Must(l.Sign(key(0), key(1)))))))
 	c = trusttest.Must(coordinator.Load(dir))
 	built := map[string]*national.Document{"next": trusttest.Must(c.Next(now+1, signing.DefaultDays))}
-	built["emergency"] = trusttest.Must(coordinator.Emergency{
+	built["emergency"] = trusttest.Must(coordinator.EmergencySuspension{
 		Province: "310000",
 		Reason:   "theft",
-	}.After(c.Last(), now+1, signing.DefaultDays))
+	}.NextList(c.Last(), now+1, signing.DefaultDays))
 	if err := c.DiscardDraft(now + 1); err != nil {
 		t.Fatal(err)
 	}
