@@ -224,7 +224,7 @@ func TestSheetIsImportedWholeOrNotAtAll(t *testing.T) {
 	f.run(0, publish)
 	const otherType = "11100000000013127D001"
 	row := func(name string, consent bool) *enrol.Row {
-		r := &enrol.Row{Consent: consent}
+		r := &enrol.Row{HasConsent: consent}
 		r.Certificate = trusttest.Must(certs.Parse(f.police().Certificate))
 		r.ID = "police"
 		r.Name = name
@@ -249,7 +249,7 @@ func TestSheetIsImportedWholeOrNotAtAll(t *testing.T) {
 		{[]*enrol.Row{good}, " --yes", 0, "gains", true},
 		{[]*enrol.Row{good}, "", 0, "nothing changes", true},
 	} {
-		if err := os.WriteFile("rows.csv", enrol.WriteSheet(step.rows, i18n.EN), 0o600); err != nil {
+		if err := os.WriteFile("rows.csv", enrol.EncodeSheet(step.rows, i18n.EN), 0o600); err != nil {
 			t.Fatal(err)
 		}
 

@@ -53,7 +53,7 @@ func planEnrolment(home trust.Province, files []*userFile) (*enrolment, error) {
 
 	// Files rarely need their timestamps to pass, so those services get only the room that is left.
 	for _, f := range files {
-		for _, signer := range f.signers.All {
+		for _, signer := range f.signers.Signers {
 			if f.authority != "" && isTimestamper(signer) && e.admit(signer) {
 				e.addAnchor(f, signer)
 			}
@@ -66,7 +66,7 @@ func planEnrolment(home trust.Province, files []*userFile) (*enrolment, error) {
 func isTimestamper(signer enrol.Signer) bool { return signer.Role == list.RoleTimestamp }
 
 func (e *enrolment) addFile(f *userFile) (err error) {
-	required := slices.DeleteFunc(slices.Clone(f.signers.All), isTimestamper)
+	required := slices.DeleteFunc(slices.Clone(f.signers.Signers), isTimestamper)
 	if len(required) == 0 {
 		return nil
 	}
@@ -189,11 +189,11 @@ func (e *enrolment) importAnchors(p *province.Province) error {
 	}
 
 	// The first plan marks the bad rows, and the second leaves them out.
-	if _, err := enrol.Plan(p.List, rows, now()); err != nil {
+	if _, err := enrol.PlanImport(p.List, rows, now()); err != nil {
 		return err
 	}
 
-	plan, err := enrol.Plan(p.List, rows, now())
+	plan, err := enrol.PlanImport(p.List, rows, now())
 	if err != nil {
 		return err
 	}

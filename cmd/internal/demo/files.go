@@ -51,9 +51,9 @@ type FilesOptions struct {
 // A userFile is one of the user's files. Its content is read whenever it is needed, and never kept.
 type userFile struct {
 	path       string
-	signers    enrol.Signers // empty unless the file is an intact sample
-	authority  string        // credit code; empty unless the signers are enrolled
-	obstacle   phrase.Text   // why the file was not enrolled or affirmed
+	signers    enrol.FileSigners // empty unless the file is an intact sample
+	authority  string            // credit code; empty unless the signers are enrolled
+	obstacle   phrase.Text       // why the file was not enrolled or affirmed
 	isAffirmed bool
 	logSize    uint64 // of the home province after the affirmation
 	verdict    *verdict.Verdict

@@ -113,7 +113,7 @@ func (f *userFile) details(l i18n.Language) []string {
 	}
 
 	details := []string{v.Issuer.Name}
-	for i, signer := range f.signers.All {
+	for i, signer := range f.signers.Signers {
 		if i > 0 && signer.Role == list.RoleIssuer {
 			name := anchorName(signer.Certificate)
 			details = append(details, l.Sprintf("also signed by %q, who may have changed the content", name))

@@ -38,7 +38,7 @@ func TestDiscoverAndImportTwice(t *testing.T) {
 	os.Remove(filepath.Join(w.samples, "ca.cer"))
 	_, rows := w.discover()
 	if slices.ContainsFunc(rows, func(r *enrol.Row) bool {
-		return r.Consent || !strings.Contains(remarks(r), w.CA.Name)
+		return r.HasConsent || !strings.Contains(remarks(r), w.CA.Name)
 	}) {
 		t.Error("without the CA a row has consent, or does not name the CA")
 	}
@@ -54,7 +54,7 @@ func TestDiscoverAndImportTwice(t *testing.T) {
 	)
 
 	_, rows = w.discover()
-	sheet := enrol.WriteSheet(rows, i18n.EN)
+	sheet := enrol.EncodeSheet(rows, i18n.EN)
 	if bytes.Contains(sheet, []byte(pkitest.HolderName)) || bytes.Contains(sheet, []byte("1.2.156.3005")) {
 		t.Error("the spreadsheet has a holder's name or an identifier")
 	}
@@ -105,7 +105,7 @@ func TestDiscoverAndImportTwice(t *testing.T) {
 	var gains []string
 	for i, r := range plan.Results {
 		gains = append(gains, r.Gains...)
-		if r.New || len(r.Warnings) > 0 || !rows[i].Listed {
+		if r.New || len(r.Warnings) > 0 || !rows[i].IsListed {
 			t.Errorf("second import of %s: new %v, warnings %v, want a listed anchor", r.Anchor.ID, r.New, r.Warnings)
 		}
 	}
@@ -152,8 +152,8 @@ func TestForgeriesEnrolNobody(t *testing.T) {
 	w.seal("too early", pkitest.Licence{Signer: victim, Type: otherType, SealedAt: time.Now().AddDate(-3, 0, 0)})
 
 	survey, rows := w.discover()
-	if survey.Licences != 8 {
-		t.Errorf("%d licences count, want 8", survey.Licences)
+	if survey.LicenceCount != 8 {
+		t.Errorf("%d licences count, want 8", survey.LicenceCount)
 	}
 
 	for _, c := range []struct {
@@ -173,8 +173,8 @@ func TestForgeriesEnrolNobody(t *testing.T) {
 		{stamper, "", "anybody can add"},
 		{plainStamper, "", "anybody can add"},
 	} {
-		if r := w.rowOf(rows, c.party, c.code); r.Consent || !strings.Contains(remarks(r), c.says) {
-			t.Errorf("row of %s: consent %v, remarks %q, want none and %q", c.party.Name, r.Consent, remarks(r), c.says)
+		if r := w.rowOf(rows, c.party, c.code); r.HasConsent || !strings.Contains(remarks(r), c.says) {
+			t.Errorf("row of %s: consent %v, remarks %q, want none and %q", c.party.Name, r.HasConsent, remarks(r), c.says)
 		}
 	}
 
@@ -186,7 +186,7 @@ func TestForgeriesEnrolNobody(t *testing.T) {
 	}
 
 	for _, r := range rows { // a careless person
-		r.Consent = true
+		r.HasConsent = true
 	}
 
 	read, _, err := w.load(rows)
@@ -210,8 +210,8 @@ func TestForgeriesEnrolNobody(t *testing.T) {
 // contributes nothing.
 func TestConformanceDiscover(t *testing.T) {
 	dir := filepath.Join(conformance.Dir(t), "ofd")
-	survey := must(enrol.Read(t.Context(), []string{dir}, ignoreProgress))
-	rows := must(survey.Rows(admitted(t, ofdtest.NewRootCA(t, "root").Certificate), now()))
+	survey := must(enrol.SurveyFiles(t.Context(), []string{dir}, ignoreProgress))
+	rows := must(survey.ProposeRows(admitted(t, ofdtest.NewRootCA(t, "root").Certificate), now()))
 	tax := must(
 		certs.ParseFile(must(os.ReadFile(filepath.Join(dir, "certs", "taxtest-ca2-signer-030000003265.pem")))),
 	)[0]
@@ -221,7 +221,7 @@ func TestConformanceDiscover(t *testing.T) {
 		t.Error("no row for the tax office's signer with its CRL address")
 	}
 
-	if slices.ContainsFunc(rows, func(r *enrol.Row) bool { return r.Consent || r.Chained }) {
+	if slices.ContainsFunc(rows, func(r *enrol.Row) bool { return r.HasConsent || r.ChainsToRoot }) {
 		t.Error("a row has consent or a chain")
 	}
 
@@ -230,8 +230,8 @@ func TestConformanceDiscover(t *testing.T) {
 		t.Errorf("the remarks are %s, want the remedy and no accusation", remarks)
 	}
 
-	tampered := must(enrol.Read(t.Context(), []string{filepath.Join(dir, "tampered-invoice.ofd")}, ignoreProgress))
-	if tampered.Licences != 0 {
+	tampered := must(enrol.SurveyFiles(t.Context(), []string{filepath.Join(dir, "tampered-invoice.ofd")}, ignoreProgress))
+	if tampered.LicenceCount != 0 {
 		t.Error("the tampered invoice counts")
 	}
 }
@@ -253,7 +253,7 @@ func TestDiscoverFindsEachKeyOfAFile(t *testing.T) {
 		t.Errorf("rows = %+v and %+v, want two signers of files", a, b)
 	}
 
-	if b.Consent || !strings.Contains(remarks(b), "second key") || strings.Contains(remarks(a), "second key") {
+	if b.HasConsent || !strings.Contains(remarks(b), "second key") || strings.Contains(remarks(a), "second key") {
 		t.Errorf("rows = %+v and %+v, want only the second marked as a further signer, without consent", a, b)
 	}
 }
@@ -269,17 +269,17 @@ func TestDiscoverPDF(t *testing.T) {
 	w.put("altered.pdf", pdftest.Alter(file))
 	s, rows := w.discover()
 	r := w.rowOf(rows, office, "")
-	if r.Consent ||
-		r.Samples != 1 ||
+	if r.HasConsent ||
+		r.SampleCount != 1 ||
 		!r.OnlyBareFiles() ||
 		len(r.Types) > 0 ||
 		len(r.Remarks) != 1 ||
-		len(s.Skipped) != 2 {
+		len(s.SkippedFiles) != 2 {
 		t.Fatalf("row = %+v, %d reasons to skip, want one sample, no type, and one remark in place of consent",
-			r, len(s.Skipped))
+			r, len(s.SkippedFiles))
 	}
 
-	r.Consent = true
+	r.HasConsent = true
 	_, _, err := w.load(rows)
 	if err != nil ||
 		!slices.ContainsFunc(w.p.List.Draft.Anchors, func(a list.Anchor) bool { return a.AllowsFormat("PDF") }) {

@@ -62,12 +62,12 @@ func TestUnusableCRLAddressesAreOmitted(t *testing.T) {
 	r := w.rowOf(rows, x, "")
 	doubted := w.rowOf(rows, without, "")
 	check("discover", r.CRLs, remarks(r))
-	if !r.Consent || doubted.Consent || !strings.Contains(remarks(doubted), "no usable CRL address") {
+	if !r.HasConsent || doubted.HasConsent || !strings.Contains(remarks(doubted), "no usable CRL address") {
 		t.Errorf("consent = %v, and %v without any usable address (%s), want true and false",
-			r.Consent, doubted.Consent, remarks(doubted))
+			r.HasConsent, doubted.HasConsent, remarks(doubted))
 	}
 
-	doubted.Consent = true
+	doubted.HasConsent = true
 	doubted.CRLs = []string{"htp://crl.example/ca.crl"}
 	if _, _, err := w.load(rows); err == nil {
 		t.Error("an import accepts or omits an address that a person mistyped")
@@ -134,7 +134,7 @@ func TestDiscoverDemandsWhatACertificateLacks(t *testing.T) {
 		)
 		_, rows := w.discover()
 		r := w.rowOf(rows, x, "")
-		r.Consent = true
+		r.HasConsent = true
 		_, _, err := w.load(rows)
 		if r.Name != c.name || !strings.Contains(remarks(r), c.says) || (err == nil) != c.imports {
 			t.Errorf("row of %s: name %q, remarks %q, import %v, want %q, %q and success %v",

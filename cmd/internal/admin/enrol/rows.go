@@ -20,7 +20,7 @@ import (
 	"github.com/hutong-project/hutong/trust/registry/review"
 )
 
-// maxRows is about as many anchors as fit into a trust list.
+// maxRows is roughly the number of anchors that fit into a trust list.
 const maxRows = 12_000
 
 var errTooManyRows = fmt.Errorf("more than %d rows; a trust list cannot hold so many anchors", maxRows)
@@ -28,46 +28,46 @@ var errTooManyRows = fmt.Errorf("more than %d rows; a trust list cannot hold so 
 // A Row is one certificate in one role for one authority.
 type Row struct {
 	province.ImportedAnchor
-	Consent bool
+	HasConsent bool
 
-	// Survey.Rows fills these fields. An import ignores them.
-	Listed, Chained bool
-	Claimed         string // the authority that the samples name
-	Samples         int
-	First, Last     trust.Time // when the samples were signed
-	Remarks         []phrase.Text
+	// Survey.ProposeRows fills these fields. An import ignores them.
+	IsListed, ChainsToRoot      bool
+	ClaimedAuthority            string // the authority that the samples name
+	SampleCount                 int
+	FirstSignedAt, LastSignedAt trust.Time // when the samples were signed
+	Remarks                     []phrase.Text
 
-	Number int   // in the spreadsheet that it was read from, from 1
-	Err    error // why it cannot be read or imported
+	Number int   // the row's position in the spreadsheet that it was read from, counted from 1
+	Err    error // why the row cannot be read or imported
 }
 
-// A column has a name in each language. An import finds it by either.
+// A column has a name in each language. An import accepts either name.
 type column struct {
-	en, zh  string
-	informs bool // an import ignores it
-	cell    func(*Row) any
+	nameEN, nameZH  string
+	isInformational bool // an import ignores the column
+	cellValue       func(*Row) any
 }
 
 var columns = []column{
-	{"consent", "同意", false, func(r *Row) any { return yesOrEmpty(r.Consent) }},
+	{"consent", "同意", false, func(r *Row) any { return yesOrEmpty(r.HasConsent) }},
 	{"remarks", "备注", true, func(r *Row) any { return r.Remarks }},
-	{"listed", "已登记", true, func(r *Row) any { return yesOrEmpty(r.Listed) }},
+	{"listed", "已登记", true, func(r *Row) any { return yesOrEmpty(r.IsListed) }},
 	{"name", "名称", false, func(r *Row) any { return r.Name }},
 	{"authority", "机构代码", false, func(r *Row) any { return r.Authority }},
 	{"code-in-certificate", "证书中的代码", true, func(r *Row) any { return review.OwnerOf(r.Certificate).Code }},
-	{"code-in-licences", "证照中的代码", true, func(r *Row) any { return r.Claimed }},
+	{"code-in-licences", "证照中的代码", true, func(r *Row) any { return r.ClaimedAuthority }},
 	{"roles", "角色", false, func(r *Row) any { return strings.Trim(fmt.Sprint(r.Roles), "[]") }},
 	{"types", "证照类型代码", false, func(r *Row) any { return strings.Join(r.Types, " ") }},
 	{"formats", "格式", false, func(r *Row) any { return strings.Join(r.Formats, " ") }},
-	{"samples", "样本数", true, func(r *Row) any { return strconv.Itoa(r.Samples) }},
-	{"first-licence", "最早签发", true, func(r *Row) any { return timeText(r.First) }},
-	{"last-licence", "最晚签发", true, func(r *Row) any { return timeText(r.Last) }},
-	{"certificate-from", "证书生效", true, func(r *Row) any { return timeText(r.Certificate.NotBefore) }},
-	{"certificate-until", "证书到期", true, func(r *Row) any { return timeText(r.Certificate.NotAfter) }},
-	{"since", "授权起始", false, func(r *Row) any { return timeText(cmp.Or(r.Since, r.Certificate.NotBefore)) }},
+	{"samples", "样本数", true, func(r *Row) any { return strconv.Itoa(r.SampleCount) }},
+	{"first-licence", "最早签发", true, func(r *Row) any { return formatTime(r.FirstSignedAt) }},
+	{"last-licence", "最晚签发", true, func(r *Row) any { return formatTime(r.LastSignedAt) }},
+	{"certificate-from", "证书生效", true, func(r *Row) any { return formatTime(r.Certificate.NotBefore) }},
+	{"certificate-until", "证书到期", true, func(r *Row) any { return formatTime(r.Certificate.NotAfter) }},
+	{"since", "授权起始", false, func(r *Row) any { return formatTime(cmp.Or(r.Since, r.Certificate.NotBefore)) }},
 	{"signer", "状态签署方", false, func(r *Row) any { return string(cmp.Or(r.Signer, list.SignerSelf)) }},
 	{"coverage", "状态覆盖", false, func(r *Row) any { return string(cmp.Or(r.Coverage, list.CoverageNone)) }},
-	{"interval", "心跳间隔", false, func(r *Row) any { return intervalText(r.Interval) }},
+	{"interval", "心跳间隔", false, func(r *Row) any { return formatInterval(r.Interval) }},
 	{"crls", "CRL地址", false, func(r *Row) any { return strings.Join(r.CRLs, " | ") }},
 	{"id", "编号", false, func(r *Row) any { return r.ID }},
 	{"subject", "证书主体", true, func(r *Row) any { return r.Certificate.SubjectText }},
@@ -76,8 +76,8 @@ var columns = []column{
 	{"certificate", "证书", false, func(r *Row) any { return base64.StdEncoding.EncodeToString(r.Certificate.Raw) }},
 }
 
-// consents are the words of the column consent, in lower case.
-var consents = map[string]bool{
+// consentByWord maps the lower-case words allowed in the consent column to their meaning.
+var consentByWord = map[string]bool{
 	"yes": true,
 	"y":   true,
 	"是":   true,
@@ -93,7 +93,7 @@ type yesOrEmpty bool
 
 func fingerprint(c *certs.Certificate) string { return "sm3:" + c.Digest().String() }
 
-func timeText(t trust.Time) string {
+func formatTime(t trust.Time) string {
 	if t.IsZero() {
 		return ""
 	}
@@ -101,7 +101,7 @@ func timeText(t trust.Time) string {
 	return t.Std().In(trust.ChinaZone).Format(time.DateTime)
 }
 
-func intervalText(seconds uint32) string {
+func formatInterval(seconds uint32) string {
 	switch {
 	case seconds == 0:
 		return "0"
@@ -112,23 +112,23 @@ func intervalText(seconds uint32) string {
 	return fmt.Sprintf("%ds", seconds)
 }
 
-// WriteSheet returns the CSV file of rows, in language l.
-func WriteSheet(rows []*Row, l i18n.Language) []byte {
+// EncodeSheet returns rows as a CSV file in the given language.
+func EncodeSheet(rows []*Row, lang i18n.Language) []byte {
 	records := make([][]string, 1+len(rows))
-	for _, c := range columns {
-		records[0] = append(records[0], l.Pick(c.zh, c.en))
+	for _, col := range columns {
+		records[0] = append(records[0], lang.Pick(col.nameZH, col.nameEN))
 		for i, r := range rows {
 			var text string
-			switch cell := c.cell(r).(type) {
+			switch cell := col.cellValue(r).(type) {
 			case string:
 				text = cell
 			case yesOrEmpty:
 				if cell {
-					text = l.Pick("是", "yes")
+					text = lang.Pick("是", "yes")
 				}
 			case []phrase.Text:
 				for _, remark := range cell {
-					text += l.Sprintf("%s", remark) + " | "
+					text += lang.Sprintf("%s", remark) + " | "
 				}
 
 				text = strings.TrimSuffix(text, " | ")
@@ -138,52 +138,52 @@ func WriteSheet(rows []*Row, l i18n.Language) []byte {
 		}
 	}
 
-	return writeCSV(records)
+	return encodeCSV(records)
 }
 
-// ReadSheet returns the rows of a spreadsheet that have consent or an Err, and the number of the
-// others. It checks only their form.
-func ReadSheet(file []byte) (rows []*Row, declined int, err error) {
+// ReadSheet returns the rows of a spreadsheet that have consent or an Err, and the number of
+// declined rows. It checks only that the rows are well formed.
+func ReadSheet(file []byte) (rows []*Row, declinedCount int, err error) {
 	records, err := readCSV(file)
 	if err != nil {
 		return nil, 0, err
 	}
 
 	for _, record := range records {
-		r := &Row{Number: record.Number}
+		row := &Row{Number: record.Number}
 
-		// every fault is reported with the name
-		r.ID = record.Text("id")
-		r.Name = record.Text("name")
-		consent, known := consents[strings.ToLower(record.Text("consent"))]
+		// Set these first, because every problem is reported with the row's name.
+		row.ID = record.Text("id")
+		row.Name = record.Text("name")
+		consent, ok := consentByWord[strings.ToLower(record.Text("consent"))]
 		switch {
-		case !known:
-			r.Err = fmt.Errorf("column consent: %.20q, want yes, no or nothing", record.Text("consent"))
+		case !ok:
+			row.Err = fmt.Errorf("column consent: %.20q, want yes, no or nothing", record.Text("consent"))
 		case consent:
-			r.Consent = true
-			r.Err = r.read(record)
+			row.HasConsent = true
+			row.Err = row.readAnchor(record)
 		case record.Text("certificate") != "":
-			declined++
+			declinedCount++
 			continue
 		default: // an empty row, or somebody's note
 			continue
 		}
 
-		rows = append(rows, r)
+		rows = append(rows, row)
 	}
 
-	return rows, declined, nil
+	return rows, declinedCount, nil
 }
 
-// read fills the anchor, and returns the first fault of the row.
-func (r *Row) read(from sheet.Row) error {
-	all, err := certs.ParseFile([]byte(from.Text("certificate")))
+// readAnchor fills in the anchor from record, and returns the first problem that it finds.
+func (r *Row) readAnchor(record sheet.Row) error {
+	certificates, err := certs.ParseFile([]byte(record.Text("certificate")))
 	if err != nil {
 		return fmt.Errorf("column certificate: %w", err)
 	}
 
-	r.Certificate = all[0]
-	if !strings.EqualFold(from.Text("fingerprint"), fingerprint(r.Certificate)) {
+	r.Certificate = certificates[0]
+	if !strings.EqualFold(record.Text("fingerprint"), fingerprint(r.Certificate)) {
 		return errors.New("the fingerprint is not that of the certificate; was only a part of the columns sorted?")
 	}
 
@@ -194,26 +194,26 @@ func (r *Row) read(from sheet.Row) error {
 		)
 	}
 
-	var faults [6]error
+	var errs [6]error
 	var authority, roles []string
-	authority, faults[0] = from.Codes("authority")
-	roles, faults[1] = from.Codes("roles")
-	r.Types, faults[2] = from.Codes("types")
-	r.Formats, faults[3] = from.Codes("formats")
-	r.Since, faults[4] = parseSince(from.Text("since"))
+	authority, errs[0] = record.Codes("authority")
+	roles, errs[1] = record.Codes("roles")
+	r.Types, errs[2] = record.Codes("types")
+	r.Formats, errs[3] = record.Codes("formats")
+	r.Since, errs[4] = parseSince(record.Text("since"))
 	r.Authority = strings.Join(authority, " ")
 	for _, role := range roles {
 		r.Roles = append(r.Roles, list.Role(role))
 	}
 
-	for address := range strings.FieldsFuncSeq(from.Text("crls"), func(c rune) bool { return c == '|' || c == '\n' }) {
+	for address := range strings.FieldsFuncSeq(record.Text("crls"), func(c rune) bool { return c == '|' || c == '\n' }) {
 		if address = strings.TrimSpace(address); address != "" {
 			r.CRLs = append(r.CRLs, address)
 		}
 	}
 
-	faults[5] = r.readStatusTerms(from)
-	for _, err := range faults {
+	errs[5] = r.readStatusTerms(record)
+	for _, err := range errs {
 		if err != nil {
 			return err
 		}
@@ -222,11 +222,11 @@ func (r *Row) read(from sheet.Row) error {
 	return nil
 }
 
-// readStatusTerms reads the signer, the coverage and the interval. For an issuer, empty cells mean
-// what Survey.Rows proposes.
-func (r *Row) readStatusTerms(from sheet.Row) error {
-	r.Signer = list.SignerKind(from.Text("signer"))
-	r.Coverage = list.CoverageKind(from.Text("coverage"))
+// readStatusTerms reads the signer, the coverage and the interval. For an issuer, empty cells
+// default to what Survey.ProposeRows proposes.
+func (r *Row) readStatusTerms(record sheet.Row) error {
+	r.Signer = list.SignerKind(record.Text("signer"))
+	r.Coverage = list.CoverageKind(record.Text("coverage"))
 	if len(r.Roles) == 0 || slices.Contains(r.Roles, list.RoleIssuer) {
 		r.Signer = cmp.Or(r.Signer, list.SignerOperator)
 		r.Coverage = cmp.Or(r.Coverage, list.CoverageLog)
@@ -236,24 +236,26 @@ func (r *Row) readStatusTerms(from sheet.Row) error {
 		return nil
 	}
 
-	interval, err := time.ParseDuration(cmp.Or(from.Text("interval"), intervalText(province.DefaultInterval)))
+	interval, err := time.ParseDuration(cmp.Or(record.Text("interval"), formatInterval(province.DefaultInterval)))
 	if r.Interval = uint32(interval / time.Second); err != nil || interval != time.Duration(r.Interval)*time.Second {
 		return fmt.Errorf("column interval: %.20q, want a duration such as 15m or 2h, or 0 for none",
-			from.Text("interval"))
+			record.Text("interval"))
 	}
 
 	return nil
 }
 
-// dateSeparators reduces the forms in which spreadsheet programs save a date to one.
-var dateSeparators = strings.NewReplacer("/", "-", "年", "-", "月", "-", "日", " ")
+// dateNormaliser converts the various forms in which spreadsheet programs save a date to a single
+// form.
+var dateNormaliser = strings.NewReplacer("/", "-", "年", "-", "月", "-", "日", " ")
 
-// ParseTime reads a date, or a date and time, in China, or a time in RFC 3339, in whole seconds. A
-// date means its first second. The year must come first, because 3/1/2025 has two readings.
+// ParseTime parses a date or a date and time in China's time zone, or an RFC 3339 time. It accepts
+// only whole seconds. A date alone means the start of that day. The year must come first, because
+// 3/1/2025 is ambiguous.
 func ParseTime(text string) (_ time.Time, ok bool) {
-	plain := strings.Join(strings.Fields(dateSeparators.Replace(text)), " ")
+	normalisedText := strings.Join(strings.Fields(dateNormaliser.Replace(text)), " ")
 	for _, layout := range []string{"2006-1-2 15:04:05", "2006-1-2 15:04", "2006-1-2", time.RFC3339} {
-		if t, err := time.ParseInLocation(layout, plain, trust.ChinaZone); err == nil && t.Nanosecond() == 0 {
+		if t, err := time.ParseInLocation(layout, normalisedText, trust.ChinaZone); err == nil && t.Nanosecond() == 0 {
 			return t, true
 		}
 	}
@@ -261,7 +263,7 @@ func ParseTime(text string) (_ time.Time, ok bool) {
 	return time.Time{}, false
 }
 
-// parseSince reads the column since. "" is zero.
+// parseSince parses a cell of the "since" column. An empty cell yields the zero time.
 func parseSince(text string) (trust.Time, error) {
 	if text == "" {
 		return 0, nil

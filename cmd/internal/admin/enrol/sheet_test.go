@@ -24,7 +24,7 @@ const allDigits = "113100000000000017"
 
 func sampleRow(t ofdtest.T) *Row {
 	return &Row{
-		Consent: true,
+		HasConsent: true,
 		ImportedAnchor: province.ImportedAnchor{
 			Certificate: ofdtest.NewRootCA(t, "示例").Certificate,
 			ID:          "office",
@@ -68,7 +68,7 @@ func save(records [][]string, comma rune) []byte {
 
 func TestReadsWhatSpreadsheetProgramsSave(t *testing.T) {
 	want := sampleRow(t)
-	written := WriteSheet([]*Row{want}, i18n.ZH)
+	written := EncodeSheet([]*Row{want}, i18n.ZH)
 	if !bytes.HasPrefix(written, []byte(byteOrderMark+"同意,")) ||
 		!bytes.Contains(written, []byte(",'"+allDigits+",")) {
 		t.Errorf("WriteSheet = %.300q, want a byte order mark, Chinese names and a protected code", written)
@@ -96,7 +96,7 @@ func TestReadsWhatSpreadsheetProgramsSave(t *testing.T) {
 
 	for name, file := range map[string][]byte{
 		"as written":             written,
-		"in English":             WriteSheet([]*Row{want}, i18n.EN),
+		"in English":             EncodeSheet([]*Row{want}, i18n.EN),
 		"semicolons":             save(cells, ';'),
 		"reordered and extended": save(reordered, ','),
 		"GB 18030":               encoded(simplifiedchinese.GB18030.NewEncoder().Bytes(save(cells, ','))),
@@ -126,7 +126,7 @@ func TestReadsWhatSpreadsheetProgramsSave(t *testing.T) {
 }
 
 func TestDamagedCellsAreReportedByRow(t *testing.T) {
-	cells := cellsOf(t, WriteSheet([]*Row{sampleRow(t)}, i18n.EN))
+	cells := cellsOf(t, EncodeSheet([]*Row{sampleRow(t)}, i18n.EN))
 	cells[1][slices.Index(cells[0], "remarks")] = "two\nlines"
 	for _, c := range []struct{ column, cell, says string }{
 		{"authority", "1.131E+17", "rounded"},
@@ -174,7 +174,7 @@ func TestDamagedCellsAreReportedByRow(t *testing.T) {
 func TestNamesAreNoFormulas(t *testing.T) {
 	r := sampleRow(t)
 	for _, r.Name = range []string{"=cmd|'/c calc'!A1", "+1", "-1", "@SUM(1)", "'a", "1131E12"} {
-		file := WriteSheet([]*Row{r}, i18n.EN)
+		file := EncodeSheet([]*Row{r}, i18n.EN)
 		cells := cellsOf(t, file)
 		rows, _, _ := ReadSheet(file)
 		if cell := cells[1][slices.Index(cells[0], "name")]; cell != textPrefix+r.Name || rows[0].Name != r.Name {
@@ -185,11 +185,11 @@ func TestNamesAreNoFormulas(t *testing.T) {
 }
 
 func FuzzReadSheet(f *testing.F) {
-	f.Add(WriteSheet([]*Row{sampleRow(f)}, i18n.ZH))
+	f.Add(EncodeSheet([]*Row{sampleRow(f)}, i18n.ZH))
 	f.Fuzz(func(t *testing.T, file []byte) {
 		rows, _, _ := ReadSheet(file)
 		for _, r := range rows {
-			if r.Err == nil && (!r.Consent || r.Certificate == nil) {
+			if r.Err == nil && (!r.HasConsent || r.Certificate == nil) {
 				t.Errorf("row %d has no fault, but lacks consent or a certificate", r.Number)
 			}
 		}

@@ -15,51 +15,51 @@ import (
 	"github.com/hutong-project/hutong/trust/verdict"
 )
 
-// A Signer is a certificate in the role in which it took part in a sealed file.
+// A Signer is a certificate together with the role that it played in a sealed file.
 type Signer struct {
 	Certificate *certs.Certificate
 	Role        list.Role
 }
 
-// Signers is what a trust list must contain for one sealed file to pass.
-type Signers struct {
-	All            []Signer // the file's first signer comes first
+// FileSigners is what a trust list must contain for one sealed file to pass.
+type FileSigners struct {
+	Signers        []Signer // the file's first signer comes first
 	Authority      string   // the credit code in the file or in the first signer's certificate, or ""
 	Types, Formats []string
 }
 
-// ReadSigners surveys a single file as Read does. If the file does not count as a sample, it
+// ReadSigners surveys a single file as SurveyFiles does. If the file does not count as a sample, it
 // returns nil and the reason.
-func ReadSigners(ctx context.Context, path string) (*Signers, phrase.Text) {
+func ReadSigners(ctx context.Context, path string) (*FileSigners, phrase.Text) {
 	sample, reason := readSample(path, nil, budget.New(verdict.MaxWork, ctx.Done()))
 	if sample == nil {
 		return nil, reason
 	}
 
-	survey := &Survey{seen: map[sightingKey]*sighting{}}
-	survey.add(sample)
+	survey := &Survey{statsBySigner: map[signerID]*signerStats{}}
+	survey.addSample(sample)
 
-	signers := &Signers{All: []Signer{{sample.chain[0], list.RoleIssuer}}}
-	for key, seen := range survey.seen {
-		if !seen.signedFirst {
-			signers.All = append(signers.All, Signer{seen.certificate, key.role})
+	signers := &FileSigners{Signers: []Signer{{sample.chain[0], list.RoleIssuer}}}
+	for key, stats := range survey.statsBySigner {
+		if !stats.isFirstSigner {
+			signers.Signers = append(signers.Signers, Signer{stats.certificate, key.role})
 			continue
 		}
 
 		signers.Authority = key.authority
-		signers.Types = slices.Sorted(maps.Keys(seen.types))
-		signers.Formats = slices.Sorted(maps.Keys(seen.formats))
+		signers.Types = slices.Sorted(maps.Keys(stats.types))
+		signers.Formats = slices.Sorted(maps.Keys(stats.formats))
 	}
 
-	slices.SortFunc(signers.All[1:], func(a, b Signer) int {
+	slices.SortFunc(signers.Signers[1:], func(a, b Signer) int {
 		return cmp.Or(cmp.Compare(a.Role, b.Role), bytes.Compare(a.Certificate.Raw, b.Certificate.Raw))
 	})
 
 	return signers, phrase.Text{}
 }
 
-// CertificateFiles returns the files below a folder that Read takes for certificates. If path is
-// not a folder, it returns path itself, whatever its extension.
+// CertificateFiles returns the files below a folder that SurveyFiles treats as certificate files.
+// If path is not a folder, it returns path itself, whatever its extension.
 func CertificateFiles(ctx context.Context, path string) (files []string, _ error) {
 	info, err := os.Stat(path)
 	if err != nil {
@@ -70,6 +70,6 @@ func CertificateFiles(ctx context.Context, path string) (files []string, _ error
 		return []string{path}, nil
 	}
 
-	err = walk(ctx, []string{path}, true, func(file string) { files = append(files, file) })
+	err = walkFiles(ctx, []string{path}, true, func(file string) { files = append(files, file) })
 	return files, err
 }

@@ -27,38 +27,38 @@ import (
 
 // A Survey is what a set of files says about a province's signers.
 type Survey struct {
-	Files, Licences int        // all files that were read, and the licences among them that count
-	Skipped         []*Skipped // by reason
+	FileCount, LicenceCount int          // the number of files read, and of the licences among them that count as samples
+	SkippedFiles            []*SkipGroup // grouped by reason
 
-	certificates []*certs.Certificate // from files of certificates, and the chains that credentials carry
-	seen         map[sightingKey]*sighting
+	certificates  []*certs.Certificate // from certificate files, and from the chains that credentials carry
+	statsBySigner map[signerID]*signerStats
 }
 
-// Skipped counts the files that contribute nothing for one reason.
-type Skipped struct {
+// A SkipGroup counts the files that were skipped for the same reason.
+type SkipGroup struct {
 	Reason  phrase.Text `json:"reason"`
 	Files   int         `json:"files"`
 	Example string      `json:"example"` // the first path in alphabetical order
 }
 
-// A sightingKey includes the authority that the licences name, so a licence that names another adds
-// nothing to a signer's row.
-type sightingKey struct {
-	certificate trust.Digest
-	role        list.Role
-	authority   string
+// A signerID identifies a signer's row. It includes the authority that the licences name, so a
+// licence that names a different authority adds nothing to the row.
+type signerID struct {
+	certDigest trust.Digest
+	role       list.Role
+	authority  string
 }
 
-// A sighting sums up the samples of one row.
-type sighting struct {
-	certificate    *certs.Certificate
-	claimed        bool // the samples name the authority
-	signedFirst    bool // it is the issuer of a sample, and not only a further signer
-	samples        int
-	first, last    trust.Time
-	types, formats map[string]bool
-	late           bool                 // of a seal maker: it made a seal after its certificate had expired
-	vouchers       map[sightingKey]bool // of a seal maker: the signers whose signatures cover its seals
+// signerStats summarises the samples of one row.
+type signerStats struct {
+	certificate                 *certs.Certificate
+	isAuthorityClaimed          bool // the samples name the authority
+	isFirstSigner               bool // the signer issued a sample, and is not just an additional signer
+	sampleCount                 int
+	firstSignedAt, lastSignedAt trust.Time
+	types, formats              map[string]bool
+	madeSealAfterExpiry         bool              // for a seal maker: it made a seal after its certificate had expired
+	coveringSigners             map[signerID]bool // for a seal maker: the signers whose signatures cover its seals
 }
 
 // A sample is a licence whose signature verifies.
@@ -70,68 +70,68 @@ type sample struct {
 
 var certificateExtensions = []string{".pem", ".cer", ".crt", ".der", ".p7b", ".p7c"}
 
-// Read surveys the files at and below paths. Files of certificates are known by their extension,
-// and every other file is read as a credential. It calls progress after each file, never
+// SurveyFiles surveys the files at and below paths. Certificate files are recognised by their
+// extension, and every other file is read as a credential. It calls progress after each file, never
 // concurrently. It fails if a directory cannot be read.
-func Read(ctx context.Context, paths []string, progress func(done, total uint64)) (*Survey, error) {
+func SurveyFiles(ctx context.Context, paths []string, progress func(done, total uint64)) (*Survey, error) {
 	var total uint64
-	for _, certificates := range []bool{true, false} {
-		if err := walk(ctx, paths, certificates, func(string) { total++ }); err != nil {
+	for _, wantCertificates := range []bool{true, false} {
+		if err := walkFiles(ctx, paths, wantCertificates, func(string) { total++ }); err != nil {
 			return nil, err
 		}
 	}
 
-	s := &Survey{seen: map[sightingKey]*sighting{}}
-	err := walk(ctx, paths, true, func(path string) {
-		s.Files++
-		all, err := keydir.ParseFile(path, certs.ParseFile)
+	survey := &Survey{statsBySigner: map[signerID]*signerStats{}}
+	err := walkFiles(ctx, paths, true, func(path string) {
+		survey.FileCount++
+		certificates, err := keydir.ParseFile(path, certs.ParseFile)
 		if err != nil {
-			s.skip(path, phrase.New("no readable certificate"))
+			survey.recordSkippedFile(path, phrase.New("no readable certificate"))
 		}
 
-		s.addCertificates(all)
-		progress(uint64(s.Files), total)
+		survey.addCertificates(certificates)
+		progress(uint64(survey.FileCount), total)
 	})
 	if err != nil {
 		return nil, err
 	}
 
-	known := slices.Clone(s.certificates)
+	knownCerts := slices.Clone(survey.certificates)
 	files := make(chan string)
 	var workers sync.WaitGroup
-	var mu sync.Mutex // guards s
+	var mu sync.Mutex // guards survey
 	for range runtime.GOMAXPROCS(0) {
 		workers.Go(func() {
 			for path := range files {
-				x, why := readSample(path, known, budget.New(verdict.MaxWork, ctx.Done()))
+				sample, skipReason := readSample(path, knownCerts, budget.New(verdict.MaxWork, ctx.Done()))
 				mu.Lock()
-				s.Files++
-				if x == nil {
-					s.skip(path, why)
+				survey.FileCount++
+				if sample == nil {
+					survey.recordSkippedFile(path, skipReason)
 				} else {
-					s.add(x)
+					survey.addSample(sample)
 				}
 
-				progress(uint64(s.Files), total)
+				progress(uint64(survey.FileCount), total)
 				mu.Unlock()
 			}
 		})
 	}
 
-	err = walk(ctx, paths, false, func(path string) { files <- path })
+	err = walkFiles(ctx, paths, false, func(path string) { files <- path })
 	close(files)
 	workers.Wait()
-	if err == nil && len(s.seen) >= maxRows {
+	if err == nil && len(survey.statsBySigner) >= maxRows {
 		err = errTooManyRows
 	}
 
-	slices.SortFunc(s.Skipped, func(a, b *Skipped) int { return strings.Compare(a.Reason.Format, b.Reason.Format) })
-	return s, err
+	slices.SortFunc(survey.SkippedFiles, func(a, b *SkipGroup) int { return strings.Compare(a.Reason.Format, b.Reason.Format) })
+	return survey, err
 }
 
-// walk visits either the files of certificates or the others. It follows links to files, and to the
-// directories in paths.
-func walk(ctx context.Context, paths []string, certificates bool, visit func(path string)) error {
+// walkFiles visits either the certificate files or all other files. It follows links to files, and
+// to the directories in paths.
+func walkFiles(ctx context.Context, paths []string, wantCertificates bool, visit func(path string)) error {
 	for _, root := range paths {
 		if info, err := os.Stat(root); err == nil && info.IsDir() {
 			root += string(filepath.Separator)
@@ -139,7 +139,7 @@ func walk(ctx context.Context, paths []string, certificates bool, visit func(pat
 
 		err := filepath.WalkDir(root, func(path string, _ fs.DirEntry, err error) error {
 			if err != nil ||
-				slices.Contains(certificateExtensions, strings.ToLower(filepath.Ext(path))) != certificates {
+				slices.Contains(certificateExtensions, strings.ToLower(filepath.Ext(path))) != wantCertificates {
 				return err
 			}
 
@@ -157,16 +157,16 @@ func walk(ctx context.Context, paths []string, certificates bool, visit func(pat
 	return ctx.Err()
 }
 
-// readSample returns the licence in a file, or why it does not count.
-func readSample(path string, known []*certs.Certificate, work *budget.Budget) (*sample, phrase.Text) {
+// readSample returns the licence in a file, or the reason why the file does not count as a sample.
+func readSample(path string, knownCerts []*certs.Certificate, workBudget *budget.Budget) (*sample, phrase.Text) {
 	file, err := keydir.Read(path)
 	if err != nil {
 		return nil, phrase.New("the file cannot be read")
 	}
 
-	c, err := formats.ReadAs(string(file), strings.TrimPrefix(filepath.Ext(path), "."), work)
-	if err == nil && c.File != nil {
-		err = c.File.SignatureErr
+	cred, err := formats.ReadAs(string(file), strings.TrimPrefix(filepath.Ext(path), "."), workBudget)
+	if err == nil && cred.File != nil {
+		err = cred.File.SignatureErr
 	}
 
 	if errors.Is(err, credential.ErrRewritten) {
@@ -177,52 +177,52 @@ func readSample(path string, known []*certs.Certificate, work *budget.Budget) (*
 		return nil, phrase.New("not a signed credential in a known format")
 	}
 
-	x := &sample{Credential: c}
-	for _, der := range c.Chain {
-		carried, err := certs.Parse(der)
+	result := &sample{Credential: cred}
+	for _, der := range cred.Chain {
+		cert, err := certs.Parse(der)
 		if err != nil {
 			break
 		}
 
-		x.chain = append(x.chain, carried)
+		result.chain = append(result.chain, cert)
 	}
 
-	if len(x.chain) == 0 {
+	if len(result.chain) == 0 {
 		return nil, phrase.New("the credential carries no certificate")
 	}
 
-	intact := x.chain[0].Verify(certs.Algorithm(c.Algorithm), c.Message, c.Signature)
-	if intact && c.SealedDocument != nil {
-		x.parties, intact = c.SealedDocument.Parties(known)
+	isIntact := result.chain[0].Verify(certs.Algorithm(cred.Algorithm), cred.Message, cred.Signature)
+	if isIntact && cred.SealedDocument != nil {
+		result.parties, isIntact = cred.SealedDocument.Parties(knownCerts)
 	}
 
 	switch {
-	case c.HasUnacceptedAlgorithm:
+	case cred.HasUnacceptedAlgorithm:
 		return nil, phrase.New("signed with an algorithm that is not accepted, such as SHA-1")
-	case !intact:
+	case !isIntact:
 		return nil, phrase.New("a signature does not verify, or does not cover the data")
-	case c.IsCopy():
+	case cred.IsCopy():
 		return nil, phrase.New("an annotated copy, which its issuer may not have sealed")
-	case !c.IssuedAt.IsZero() && !x.chain[0].InForce(c.IssuedAt):
+	case !cred.IssuedAt.IsZero() && !result.chain[0].InForce(cred.IssuedAt):
 		return nil, phrase.New("signed while its certificate was not in force")
 	}
 
-	return x, phrase.Text{}
+	return result, phrase.Text{}
 }
 
-func (s *Survey) skip(path string, why phrase.Text) {
-	at := slices.IndexFunc(s.Skipped, func(k *Skipped) bool { return k.Reason.Format == why.Format })
-	if at < 0 {
-		at = len(s.Skipped)
-		s.Skipped = append(s.Skipped, &Skipped{Reason: why, Example: path})
+func (s *Survey) recordSkippedFile(path string, reason phrase.Text) {
+	index := slices.IndexFunc(s.SkippedFiles, func(group *SkipGroup) bool { return group.Reason.Format == reason.Format })
+	if index < 0 {
+		index = len(s.SkippedFiles)
+		s.SkippedFiles = append(s.SkippedFiles, &SkipGroup{Reason: reason, Example: path})
 	}
 
-	s.Skipped[at].Files++
-	s.Skipped[at].Example = min(s.Skipped[at].Example, path)
+	s.SkippedFiles[index].Files++
+	s.SkippedFiles[index].Example = min(s.SkippedFiles[index].Example, path)
 }
 
-func (s *Survey) addCertificates(all []*certs.Certificate) {
-	for _, c := range all {
+func (s *Survey) addCertificates(certificates []*certs.Certificate) {
+	for _, c := range certificates {
 		if len(s.certificates) < maxRows &&
 			!slices.ContainsFunc(s.certificates, func(k *certs.Certificate) bool { return k.Digest() == c.Digest() }) {
 			s.certificates = append(s.certificates, c)
@@ -230,68 +230,69 @@ func (s *Survey) addCertificates(all []*certs.Certificate) {
 	}
 }
 
-// add counts a sample. Only its issuer gains a type.
-func (s *Survey) add(x *sample) {
-	s.Licences++
-	s.addCertificates(x.chain[1:])
-	claimed := x.Authority
-	if licence, _, err := identifier.ParseLicence(x.Identifier); err == nil && claimed == "" {
-		claimed = licence.Issuer
+// addSample counts a sample. Only the sample's issuer gains its credential type.
+func (s *Survey) addSample(sample *sample) {
+	s.LicenceCount++
+	s.addCertificates(sample.chain[1:])
+	claimedAuthority := sample.Authority
+	if licence, _, err := identifier.ParseLicence(sample.Identifier); err == nil && claimedAuthority == "" {
+		claimedAuthority = licence.Issuer
 	}
 
-	issuerKey, issuer := s.sight(x, x.chain[0], list.RoleIssuer, claimed)
-	issuer.signedFirst = true
-	if national.IsValidType(x.Type) && len(issuer.types) < list.MaxCredentialTypes {
-		issuer.types[x.Type] = true
+	issuerKey, issuer := s.recordSigner(sample, sample.chain[0], list.RoleIssuer, claimedAuthority)
+	issuer.isFirstSigner = true
+	if national.IsValidType(sample.Type) && len(issuer.types) < list.MaxCredentialTypes {
+		issuer.types[sample.Type] = true
 	}
 
-	for _, p := range x.parties {
-		switch p.Role {
+	for _, party := range sample.parties {
+		switch party.Role {
 		case credential.RoleSealMaker:
-			_, maker := s.sight(x, p.Certificate, list.RoleSealMaker, "")
-			maker.late = maker.late || p.MadeAfterExpiry
-			if p.IsCovered {
-				maker.vouchers[issuerKey] = true
+			_, maker := s.recordSigner(sample, party.Certificate, list.RoleSealMaker, "")
+			maker.madeSealAfterExpiry = maker.madeSealAfterExpiry || party.MadeAfterExpiry
+			if party.IsCovered {
+				maker.coveringSigners[issuerKey] = true
 			}
 		case credential.RoleTimestamper:
-			s.sight(x, p.Certificate, list.RoleTimestamp, "")
+			s.recordSigner(sample, party.Certificate, list.RoleTimestamp, "")
 		case credential.RoleCosigner:
-			// Names do not tell an authority's second key from a holder's, so a person decides.
-			s.sight(x, p.Certificate, list.RoleIssuer, "")
+			// Names do not distinguish an authority's second key from a holder's, so a person
+			// decides.
+			s.recordSigner(sample, party.Certificate, list.RoleIssuer, "")
 		}
 	}
 }
 
-// sight counts x for the row of c in a role. If claimed is no credit code, the authority is the one
-// that c names.
-func (s *Survey) sight(x *sample, c *certs.Certificate, role list.Role, claimed string) (sightingKey, *sighting) {
-	key := sightingKey{certificate: c.Digest(), role: role}
-	if review.IsCreditCode(claimed) {
-		key.authority = claimed
-	} else if code := review.OwnerOf(c).Code; review.IsCreditCode(code) {
+// recordSigner counts sample towards the row of cert in the given role. If claimedAuthority is not
+// a credit code, the authority is the one that cert names.
+func (s *Survey) recordSigner(sample *sample, cert *certs.Certificate, role list.Role, claimedAuthority string) (signerID, *signerStats) {
+	key := signerID{certDigest: cert.Digest(), role: role}
+	if review.IsCreditCode(claimedAuthority) {
+		key.authority = claimedAuthority
+	} else if code := review.OwnerOf(cert).Code; review.IsCreditCode(code) {
 		key.authority = code
 	}
 
-	seen := s.seen[key]
-	if seen == nil {
-		seen = &sighting{
-			certificate: c,
-			types:       map[string]bool{},
-			formats:     map[string]bool{},
-			vouchers:    map[sightingKey]bool{},
+	stats := s.statsBySigner[key]
+	if stats == nil {
+		stats = &signerStats{
+			certificate:     cert,
+			types:           map[string]bool{},
+			formats:         map[string]bool{},
+			coveringSigners: map[signerID]bool{},
 		}
-		if len(s.seen) < maxRows { // otherwise Read fails
-			s.seen[key] = seen
+		if len(s.statsBySigner) < maxRows { // otherwise SurveyFiles fails
+			s.statsBySigner[key] = stats
 		}
 	}
 
-	seen.samples++
-	seen.claimed = seen.claimed || review.IsCreditCode(claimed)
-	seen.formats[x.Format] = true
-	seen.last = max(seen.last, x.IssuedAt)
-	if seen.first.IsZero() || (!x.IssuedAt.IsZero() && x.IssuedAt < seen.first) {
-		seen.first = x.IssuedAt
+	stats.sampleCount++
+	stats.isAuthorityClaimed = stats.isAuthorityClaimed || review.IsCreditCode(claimedAuthority)
+	stats.formats[sample.Format] = true
+	stats.lastSignedAt = max(stats.lastSignedAt, sample.IssuedAt)
+	if stats.firstSignedAt.IsZero() || (!sample.IssuedAt.IsZero() && sample.IssuedAt < stats.firstSignedAt) {
+		stats.firstSignedAt = sample.IssuedAt
 	}
 
-	return key, seen
+	return key, stats
 }

@@ -87,15 +87,15 @@ func (w *world) put(name string, file []byte) {
 func (w *world) seal(name string, l pkitest.Licence) { w.put(name+".ofd", w.Seal(l).Zip(w.t)) }
 
 func (w *world) discover() (*enrol.Survey, []*enrol.Row) {
-	s := must(enrol.Read(w.t.Context(), []string{w.samples}, ignoreProgress))
-	return s, must(s.Rows(w.p, now()))
+	s := must(enrol.SurveyFiles(w.t.Context(), []string{w.samples}, ignoreProgress))
+	return s, must(s.ProposeRows(w.p, now()))
 }
 
 // load passes rows through a spreadsheet and imports it. It returns the rows that were read, and
 // the error of saving.
 func (w *world) load(rows []*enrol.Row) ([]*enrol.Row, *province.Import, error) {
-	read, _, err := enrol.ReadSheet(enrol.WriteSheet(rows, i18n.ZH))
-	plan := must(enrol.Plan(w.p.List, must(read, err), now()))
+	read, _, err := enrol.ReadSheet(enrol.EncodeSheet(rows, i18n.ZH))
+	plan := must(enrol.PlanImport(w.p.List, must(read, err), now()))
 	return read, plan, plan.Save(now())
 }
 

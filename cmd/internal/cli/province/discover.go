@@ -26,7 +26,7 @@ type discoverOutput struct {
 	National  dryrun.NationalName `json:"national"`
 	Files     int                 `json:"files"`
 	Licences  int                 `json:"licences"`
-	Skipped   []*enrol.Skipped    `json:"skipped"`
+	Skipped   []*enrol.SkipGroup  `json:"skipped"`
 	Rows      int                 `json:"rows"`
 	Proposed  int                 `json:"proposed"`  // rows with consent
 	Undecided int                 `json:"undecided"` // chained rows without consent
@@ -53,37 +53,37 @@ func provinceAnchorDiscover() *cobra.Command {
 		}
 
 		progress := cli.NewProgress(c)
-		survey, err := enrol.Read(c.Context(), paths, progress.Items(phrase.New("reading files")))
+		survey, err := enrol.SurveyFiles(c.Context(), paths, progress.Items(phrase.New("reading files")))
 		progress.Stop()
 		if err != nil {
 			return err
 		}
 
-		rows, err := survey.Rows(p, cli.Now())
+		rows, err := survey.ProposeRows(p, cli.Now())
 		if err != nil {
 			return err
 		}
 
 		out := discoverOutput{
 			File:     *file,
-			Files:    survey.Files,
-			Licences: survey.Licences,
-			Skipped:  survey.Skipped,
+			Files:    survey.FileCount,
+			Licences: survey.LicenceCount,
+			Skipped:  survey.SkippedFiles,
 			Rows:     len(rows),
 		}
 		out.National = dryrun.NationalName{Sequence: p.National.Sequence, Issued: p.National.Issued}
 		for _, r := range rows {
 			switch {
-			case r.Consent:
+			case r.HasConsent:
 				out.Proposed++
-			case r.Chained:
+			case r.ChainsToRoot:
 				out.Undecided++
 			default:
 				out.Unchained++
 			}
 		}
 
-		if out.Earlier, err = writeKeeping(*file, enrol.WriteSheet(rows, cli.Stdout(c).Language)); err != nil {
+		if out.Earlier, err = writeKeeping(*file, enrol.EncodeSheet(rows, cli.Stdout(c).Language)); err != nil {
 			return err
 		}
 

@@ -45,7 +45,7 @@ func (i *anchorImport) sheet(c *cobra.Command, p *province.Province, file []byte
 	}
 
 	now := cli.Now()
-	plan, err := enrol.Plan(p.List, rows, now)
+	plan, err := enrol.PlanImport(p.List, rows, now)
 	if err != nil {
 		return err
 	}
