@@ -101,7 +101,7 @@ func (w *world) signNational() (err error) {
 
 // configure gives a province the national list, writes its settings and installs its nodes' bundles.
 func (w *world) configure(ctx context.Context, m *member) error {
-	if err := w.coordinator.Deliver(m.Province); err != nil {
+	if err := w.coordinator.DeliverNationalList(m.Province); err != nil {
 		return err
 	}
 
@@ -193,7 +193,7 @@ func (w *world) publishFirstList(ctx context.Context, m *member) error {
 		}
 
 		g.Since = now().Add(-10 * time.Minute)
-		anchor, err := m.Grant(a.ID, g)
+		anchor, err := m.GrantAnchor(a.ID, g)
 		if err != nil {
 			return err
 		}

@@ -93,7 +93,7 @@ func (w *world) admit(code trust.Province, since trust.Time) (err error) {
 }
 
 func (w *world) launch(m *member, since trust.Time) (err error) {
-	if err := w.coordinator.Deliver(m.Province); err != nil {
+	if err := w.coordinator.DeliverNationalList(m.Province); err != nil {
 		return err
 	}
 
@@ -184,7 +184,7 @@ func (w *world) publishNational(ctx context.Context) error {
 	}
 
 	for _, m := range w.members {
-		if err := w.coordinator.Deliver(m.Province); err != nil {
+		if err := w.coordinator.DeliverNationalList(m.Province); err != nil {
 			return err
 		}
 	}

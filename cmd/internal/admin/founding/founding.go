@@ -3,8 +3,8 @@
 // commands. Tests that need no key files use package nodetest instead.
 //
 // The order is: CreateCoordinator; CreateProvince and AdmitProvince for each province; SignList;
-// Deliver to each province; Install and start the nodes; then CreateAuthority, Grant and
-// PublishList in each province. The package starts no node.
+// DeliverNationalList to each province; Install and start the nodes; then CreateAuthority,
+// GrantAnchor and PublishList in each province. The package does not start any node.
 package founding
 
 import (
@@ -25,7 +25,7 @@ import (
 	"github.com/hutong-project/hutong/trust/registry/list"
 )
 
-// A Coordinator is a coordinator whose keys are all at hand.
+// A Coordinator is a coordinator whose keys are all available locally.
 type Coordinator struct {
 	*coordinator.Coordinator
 	protector keyfile.Protector
@@ -37,10 +37,10 @@ type Coordinator struct {
 func CreateCoordinator(
 	dir string,
 	protector keyfile.Protector,
-	o coordinator.Options,
+	opts coordinator.Options,
 	now func() trust.Time,
 ) (*Coordinator, error) {
-	c, err := coordinator.Create(dir, protector, o, now())
+	c, err := coordinator.Create(dir, protector, opts, now())
 	if err != nil {
 		return nil, err
 	}
@@ -49,26 +49,26 @@ func CreateCoordinator(
 }
 
 // CreateProvince creates a province in dir, whose nodes have free ports on loopback and serve plain
-// HTTP. It does not admit it.
+// HTTP. It does not admit the province.
 func (c *Coordinator) CreateProvince(
 	dir string,
 	protector keyfile.Protector,
 	code trust.Province,
-	nodes int,
+	nodeCount int,
 ) (*Province, error) {
-	ports, err := freeports.Allocate(4 * nodes)
+	ports, err := freeports.Allocate(4 * nodeCount)
 	if err != nil {
 		return nil, err
 	}
 
 	options := province.Options{Code: code, PlainHTTP: true}
-	for p := range slices.Chunk(ports, 4) {
+	for nodePorts := range slices.Chunk(ports, 4) {
 		options.Nodes = append(options.Nodes, province.Addresses{
 			Host:    "127.0.0.1",
-			Raft:    p[0],
-			P2P:     p[1],
-			API:     p[2],
-			Console: p[3],
+			Raft:    nodePorts[0],
+			P2P:     nodePorts[1],
+			API:     nodePorts[2],
+			Console: nodePorts[3],
 		})
 	}
 
@@ -100,21 +100,21 @@ func (c *Coordinator) SignList(days int) (envelope []byte, err error) {
 		}
 	}
 
-	signed, err := c.ToPublish()
+	signedList, err := c.ToPublish()
 	if err != nil {
 		return nil, err
 	}
 
-	return signed.Raw, c.Published()
+	return signedList.Raw, c.Published()
 }
 
-// Deliver gives p the last national list.
-func (c *Coordinator) Deliver(p *Province) error {
+// DeliverNationalList gives p the last national list.
+func (c *Coordinator) DeliverNationalList(p *Province) error {
 	_, err := p.ImportNational(c.Last().Raw)
 	return err
 }
 
-// A Province is a province whose keys are all at hand.
+// A Province is a province whose keys are all available locally.
 type Province struct {
 	*province.Province
 	protector keyfile.Protector
@@ -136,29 +136,30 @@ func (p *Province) CreateAuthority(
 	return authority.Create(filepath.Join(p.Dir(), id), protector, p.Code, string(code), name, id)
 }
 
-// Grant adds an anchor to the draft of the trust list, for the authority in the subdirectory id.
-func (p *Province) Grant(id string, g province.AnchorGrant) (*list.Anchor, error) {
+// GrantAnchor adds an anchor to the draft of the trust list, for the authority in the subdirectory
+// id.
+func (p *Province) GrantAnchor(id string, grant province.AnchorGrant) (*list.Anchor, error) {
 	request, err := os.ReadFile(filepath.Join(p.Dir(), id, authority.RequestFile))
 	if err != nil {
 		return nil, err
 	}
 
-	return p.List.AddAnchor(request, g, p.protector, p.now())
+	return p.List.AddAnchor(request, grant, p.protector, p.now())
 }
 
 // PublishList signs the draft of the trust list with the first list key and sends it to the
 // province's cluster.
-func (p *Province) PublishList(ctx context.Context, to *localnet.Cluster, days int) error {
+func (p *Province) PublishList(ctx context.Context, cluster *localnet.Cluster, days int) error {
 	if _, err := p.List.Sign(p.ListKeyFile(0), p.protector, p.now(), days); err != nil {
 		return err
 	}
 
-	signed, err := p.List.ToPublish()
+	signedList, err := p.List.ToPublish()
 	if err != nil {
 		return err
 	}
 
-	if err := to.PublishList(ctx, signed.Raw); err != nil {
+	if err := cluster.PublishList(ctx, signedList.Raw); err != nil {
 		return err
 	}
 

@@ -16,40 +16,41 @@ import (
 	"github.com/hutong-project/hutong/node/testbed/localnet"
 )
 
-// InstallDir is the subdirectory of a key directory that stands for the machines. It has a
-// directory for each installed bundle.
+// InstallDir is the subdirectory of a key directory that simulates the machines. It has a directory
+// for each installed bundle.
 const InstallDir = "machines"
 
 // A Section is a part of a YAML file.
 type Section = map[string]any
 
-// WriteSettings replaces settings.yaml by the shared settings of c, and by the nodes' own settings,
-// by id.
-func (p *Province) WriteSettings(c *config.Config, nodes Section) error {
-	shared, err := c.SharedSettings().Render()
+// WriteSettings overwrites settings.yaml with the shared settings of cfg and the per-node settings
+// in settingsByNodeID.
+func (p *Province) WriteSettings(cfg *config.Config, settingsByNodeID Section) error {
+	sharedYAML, err := cfg.SharedSettings().Render()
 	if err != nil {
 		return err
 	}
 
-	own, err := yaml.Marshal(Section{"nodes": nodes})
+	nodesYAML, err := yaml.Marshal(Section{"nodes": settingsByNodeID})
 	if err != nil {
 		return err
 	}
 
-	return keydir.Write(filepath.Join(p.Dir(), province.SettingsFile), slices.Concat(shared, own))
+	return keydir.Write(filepath.Join(p.Dir(), province.SettingsFile), slices.Concat(sharedYAML, nodesYAML))
 }
 
-// Install writes the bundles that are due and unpacks each one that nodes names, by the name of the
-// bundle. A node that has no configuration yet is prepared to start; a running one only gets the files.
-func (p *Province) Install(nodes map[string]*localnet.Node) error {
-	written, err := p.Pack(p.protector, time.Now(), func(name string) bool { return nodes[name] != nil })
+// Install writes the bundles that are missing or out of date, and unpacks those that have an entry
+// in nodesByBundle. A node that has no configuration yet is prepared to start; a running one only
+// gets the files.
+func (p *Province) Install(nodesByBundle map[string]*localnet.Node) error {
+	bundles, err := p.Pack(p.protector, time.Now(), func(name string) bool { return nodesByBundle[name] != nil })
 	if err != nil {
 		return err
 	}
 
-	for _, packed := range written {
-		if n := nodes[packed.Name]; n != nil {
-			if err := install(packed, filepath.Join(p.Dir(), InstallDir, packed.Name), n); err != nil {
+	for _, info := range bundles {
+		if n := nodesByBundle[info.Name]; n != nil {
+			if err := installBundle(info, filepath.Join(p.Dir(), InstallDir, info.Name), n); err != nil {
 				return err
 			}
 		}
@@ -58,62 +59,62 @@ func (p *Province) Install(nodes map[string]*localnet.Node) error {
 	return nil
 }
 
-func install(packed province.Packed, dir string, n *localnet.Node) error {
-	b, err := bundle.Open(packed.File)
+func installBundle(info province.Packed, dir string, node *localnet.Node) error {
+	b, err := bundle.Open(info.File)
 	if err != nil {
 		return err
 	}
 
-	if err := b.Unpack(dir); err != nil || n.ConfigFile != "" {
+	if err := b.Unpack(dir); err != nil || node.ConfigFile != "" {
 		return err
 	}
 
-	n.ConfigFile = filepath.Join(dir, config.NodeFile)
-	n.ConfigPin = packed.Pin
-	if err := n.Load(); err != nil || packed.Passphrase == "" {
+	node.ConfigFile = filepath.Join(dir, config.NodeFile)
+	node.ConfigPin = info.Pin
+	if err := node.Load(); err != nil || info.Passphrase == "" {
 		return err
 	}
 
-	n.Config.Keys.Passphrase = []byte(packed.Passphrase) // for a node that runs in this process
-	n.Env = slices.Concat(n.Env, []string{keyfile.PassphraseVariable + "=" + packed.Passphrase})
+	node.Config.Keys.Passphrase = []byte(info.Passphrase) // for a node that runs in this process
+	node.Env = slices.Concat(node.Env, []string{keyfile.PassphraseVariable + "=" + info.Passphrase})
 	return nil
 }
 
-// InstallNodes is Install for the province's nodes, in their order.
+// InstallNodes is like Install, but takes the province's nodes in order.
 func (p *Province) InstallNodes(nodes []*localnet.Node) error {
-	named := map[string]*localnet.Node{}
+	nodesByBundle := map[string]*localnet.Node{}
 	for i, n := range nodes {
 		name, _, err := p.BundleName(p.Nodes[i].ID)
 		if err != nil {
 			return err
 		}
 
-		named[name] = n
+		nodesByBundle[name] = n
 	}
 
-	return p.Install(named)
+	return p.Install(nodesByBundle)
 }
 
 // PublishSettings signs the drafts of access and settings, and sends them to a running node.
-func (p *Province) PublishSettings(ctx context.Context, to *localnet.Node) error {
+func (p *Province) PublishSettings(ctx context.Context, node *localnet.Node) error {
 	draft, err := p.DraftSettings()
 	if err != nil {
 		return err
 	}
 
-	signed, err := p.SignSettings(draft, 0, p.protector, p.now())
+	signedSettings, err := p.SignSettings(draft, 0, p.protector, p.now())
 	if err != nil {
 		return err
 	}
 
 	return localnet.Retry(
 		ctx,
-		to.Name+" to accept the province settings",
+		node.Name+" to accept the province settings",
 		localnet.Timeout,
 		func(ctx context.Context) error {
-			_, err := to.Client.PublishSettings(ctx, signed.Raw)
+			_, err := node.Client.PublishSettings(ctx, signedSettings.Raw)
 			return err
 		},
-		to,
+		node,
 	)
 }
