@@ -78,7 +78,7 @@ func newCluster(t *testing.T, threshold int) *fakeCluster {
 	p := trusttest.Must(province.Create("sh", protector, province.Options{
 		Code:          "310000",
 		Nodes:         nodes,
-		ListKeys:      2,
+		ListKeyCount:  2,
 		ListThreshold: threshold,
 	}))
 	trusttest.Must(f.coordinator.Admit(
@@ -87,7 +87,7 @@ func newCluster(t *testing.T, threshold int) *fakeCluster {
 		protector,
 		cli.Now(),
 	))
-	trusttest.Must(p.ImportNational(f.nextNational()))
+	trusttest.Must(p.ImportNationalList(f.nextNational()))
 	trusttest.Must(authority.Create("police", protector, p.Code, policeCode, "上海市公安局", "police"))
 	for i := range f.nodes {
 		server := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {

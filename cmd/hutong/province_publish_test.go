@@ -231,7 +231,7 @@ func TestSheetIsImportedWholeOrNotAtAll(t *testing.T) {
 		r.Authority = policeCode
 		r.Types = []string{otherType}
 		r.Formats = []string{"HT1"}
-		r.Coverage = list.CoverageLog
+		r.StatusCoverage = list.CoverageLog
 		return r
 	}
 	good := row("上海市公安局", true)

@@ -37,7 +37,7 @@ func foundKeyDirectory(t *testing.T) {
 	p := trusttest.Must(province.Create("sh", protector, province.Options{
 		Code:          "310000",
 		Nodes:         []province.Addresses{{Host: "127.0.0.1", Raft: 7101, P2P: 7201, API: 8101}},
-		ListKeys:      2,
+		ListKeyCount:  2,
 		ListThreshold: 2,
 	}))
 	request := trusttest.Must(os.ReadFile(filepath.Join("sh", province.RequestFile)))
@@ -45,7 +45,7 @@ func foundKeyDirectory(t *testing.T) {
 	options := coordinator.Options{Operator: "国家政务服务平台"}
 	centre := trusttest.Must(founding.CreateCoordinator("national", protector, options, cli.Now))
 	trusttest.Must(centre.Admit(request, coordinator.AdmissionTerms{}, protector, cli.Now()))
-	trusttest.Must(p.ImportNational(trusttest.Must(centre.SignList(30))))
+	trusttest.Must(p.ImportNationalList(trusttest.Must(centre.SignList(30))))
 	trusttest.Must(authority.Create("police", protector, p.Code, "11310000002420084Y", "上海市公安局", "police"))
 }
 
@@ -220,12 +220,12 @@ func TestProvinceComparesWithTheNodes(t *testing.T) {
 			},
 			Provinces: []api.ProvinceState{{
 				Province:        "310000",
-				TrustListDigest: published.List.Digest,
+				TrustListDigest: published.TrustList.Digest,
 				RefusedAnchors:  []api.RefusedAnchor{},
 			}},
 		}
 		test.change(&s)
-		checkProvince(t, test.line+" --node "+serveNodeState(t, s, published.List.Raw), test.exit, test.want)
+		checkProvince(t, test.line+" --node "+serveNodeState(t, s, published.TrustList.Raw), test.exit, test.want)
 	}
 }
 

@@ -73,7 +73,7 @@ func providePassphrase(ts *testscript.TestScript, dir string, b *bundle.Bundle, 
 
 	p, err := province.Load(dir)
 	ts.Check(err)
-	passphrase, err := p.Passphrase(mirror, protector)
+	passphrase, err := p.BundlePassphrase(mirror, protector)
 	ts.Check(err)
 	ts.Check(os.MkdirAll(filepath.Dir(file), 0o700))
 	ts.Check(os.WriteFile(file, []byte(passphrase), 0o600))

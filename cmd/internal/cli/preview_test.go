@@ -30,7 +30,7 @@ func TestFirstListFitsAScreen(t *testing.T) {
 	c := trusttest.Must(coordinator.Create(filepath.Join(dir, "national"), protector, coordinator.Options{
 		Operator: "国家政务服务平台",
 	}, now))
-	nodes := trusttest.Must(province.Layout([]string{"127.0.0.1"}, 7100, 3))
+	nodes := trusttest.Must(province.LayOutNodes([]string{"127.0.0.1"}, 7100, 3))
 	p := trusttest.Must(province.Create(
 		filepath.Join(dir, "p"),
 		protector,
@@ -46,11 +46,11 @@ func TestFirstListFitsAScreen(t *testing.T) {
 		trusttest.Must(c.Sign(c.KeyFile(i), protector, now, 30))
 	}
 
-	trusttest.Must(p.ImportNational(trusttest.Must(c.ToPublish()).Raw))
+	trusttest.Must(p.ImportNationalList(trusttest.Must(c.ToPublish()).Raw))
 
 	root := trusttest.NewWorld(trusttest.Config{}).Root
 	key := trusttest.NewKey().Public()
-	p.National.Roots = append(p.National.Roots, root.Certificate)
+	p.NationalList.Roots = append(p.NationalList.Roots, root.Certificate)
 	add := func(id string, n int, role list.Role, c *certs.Certificate) *list.Anchor {
 		a := trusttest.Anchor(id, trusttest.AuthorityCode("310000", n), c)
 		a.Roles = []list.Role{role}
@@ -60,8 +60,8 @@ func TestFirstListFitsAScreen(t *testing.T) {
 			a.StatusCoverage = list.Coverage{Kind: list.CoverageNone}
 		}
 
-		p.List.Draft.Anchors = append(p.List.Draft.Anchors, a)
-		return &p.List.Draft.Anchors[len(p.List.Draft.Anchors)-1]
+		p.TrustList.Draft.Anchors = append(p.TrustList.Draft.Anchors, a)
+		return &p.TrustList.Draft.Anchors[len(p.TrustList.Draft.Anchors)-1]
 	}
 
 	cas := []*trusttest.CA{root.NewSubordinate("上海市数字证书认证中心"), root.NewSubordinate("北京数字认证")}
@@ -87,7 +87,7 @@ func TestFirstListFitsAScreen(t *testing.T) {
 		cas[0].Certify(certs.Template{CommonName: "时间戳", ExtendedKeyUsage: []string{certs.Timestamping}}, key),
 	)
 
-	preview := trusttest.Must(p.List.Preview(now, signing.DefaultDays))
+	preview := trusttest.Must(p.TrustList.Preview(now, signing.DefaultDays))
 	for _, language := range []i18n.Language{i18n.EN, i18n.ZH} {
 		var screen strings.Builder
 		PrintPreview(language.NewPrinter(&screen), preview)

@@ -28,7 +28,7 @@ const maxSigners = national.MaxRoots - 1
 type enrolment struct {
 	home          trust.Province
 	certificates  map[trust.Digest]*certs.Certificate
-	anchors       map[string]*province.ImportedAnchor // by ID
+	anchors       map[string]*province.AnchorSpec // by ID
 	filesByAnchor map[string][]*userFile
 	names         map[string]string      // of the authorities, by credit code
 	inventedCodes map[trust.KeyID]string // for signers that state no credit code
@@ -40,7 +40,7 @@ func planEnrolment(home trust.Province, files []*userFile) (*enrolment, error) {
 	e := &enrolment{
 		home:          home,
 		certificates:  map[trust.Digest]*certs.Certificate{},
-		anchors:       map[string]*province.ImportedAnchor{},
+		anchors:       map[string]*province.AnchorSpec{},
 		filesByAnchor: map[string][]*userFile{},
 		names:         map[string]string{},
 		inventedCodes: map[trust.KeyID]string{},
@@ -133,7 +133,7 @@ func (e *enrolment) addAnchor(f *userFile, signer enrol.Signer) {
 	}
 
 	if e.anchors[id] == nil {
-		e.anchors[id] = &province.ImportedAnchor{
+		e.anchors[id] = &province.AnchorSpec{
 			Certificate: certificate,
 			ID:          id,
 			Name:        name,
@@ -161,7 +161,7 @@ func union(a, b []string) []string {
 
 // anchorName returns a name that a trust list accepts, whatever the certificate contains.
 func anchorName(certificate *certs.Certificate) string {
-	words := strings.FieldsFunc(province.NameOf(certificate, list.RoleIssuer), func(r rune) bool {
+	words := strings.FieldsFunc(province.AnchorName(certificate, list.RoleIssuer), func(r rune) bool {
 		return r == ' ' || r == unicode.ReplacementChar || !unicode.IsPrint(r)
 	})
 
@@ -181,19 +181,19 @@ func (e *enrolment) terms() coordinator.AdmissionTerms {
 func (e *enrolment) importAnchors(p *province.Province) error {
 	var rows []*enrol.Row
 	for _, id := range slices.Sorted(maps.Keys(e.anchors)) {
-		row := &enrol.Row{ImportedAnchor: *e.anchors[id]}
+		row := &enrol.Row{AnchorSpec: *e.anchors[id]}
 		row.Authority = cmp.Or(row.Authority, p.Request.Authority)
 		noHeartbeat := new(uint32) // no connector runs
-		p.List.SetDefaults(&row.AnchorGrant, row.Authority, false, noHeartbeat)
+		p.TrustList.SetGrantDefaults(&row.AnchorGrant, row.Authority, false, noHeartbeat)
 		rows = append(rows, row)
 	}
 
 	// The first plan marks the bad rows, and the second leaves them out.
-	if _, err := enrol.PlanImport(p.List, rows, now()); err != nil {
+	if _, err := enrol.PlanImport(p.TrustList, rows, now()); err != nil {
 		return err
 	}
 
-	plan, err := enrol.PlanImport(p.List, rows, now())
+	plan, err := enrol.PlanImport(p.TrustList, rows, now())
 	if err != nil {
 		return err
 	}

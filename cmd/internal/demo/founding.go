@@ -171,16 +171,16 @@ func (w *world) publishFirstList(ctx context.Context, m *member) error {
 	sealed := []string{ofd.Format, pdf.Format}
 	grants := map[*issuer]province.AnchorGrant{m.authority: {Types: types, Formats: []string{qrcode.FormatHT1}}}
 	if m.sealer != nil {
-		grants[m.sealer] = province.AnchorGrant{Types: types, Formats: sealed, Coverage: list.CoverageNone}
+		grants[m.sealer] = province.AnchorGrant{Types: types, Formats: sealed, StatusCoverage: list.CoverageNone}
 		grants[m.sealMaker] = province.AnchorGrant{
-			Roles:    []list.Role{list.RoleSealMaker},
-			Formats:  sealed,
-			Coverage: list.CoverageNone,
+			Roles:          []list.Role{list.RoleSealMaker},
+			Formats:        sealed,
+			StatusCoverage: list.CoverageNone,
 		}
 	}
 
 	if m == w.visit.home {
-		grants[m.sealer] = province.AnchorGrant{Types: types, Formats: sealed, Signer: list.SignerOperator}
+		grants[m.sealer] = province.AnchorGrant{Types: types, Formats: sealed, StatusSigner: list.SignerOperator}
 		grants[w.visit.police] = province.AnchorGrant{Types: []string{typeIdentity, typeDriving}, Formats: sealed}
 		for _, a := range w.visit.issuers() {
 			grants[a.copyMaker] = province.AnchorGrant{Types: grants[a].Types, Roles: []list.Role{list.RoleCopyMaker}}
@@ -189,10 +189,10 @@ func (w *world) publishFirstList(ctx context.Context, m *member) error {
 
 	for a, g := range grants {
 		if m.operated && a == m.authority {
-			g.Signer = list.SignerOperator
+			g.StatusSigner = list.SignerOperator
 		}
 
-		g.Since = now().Add(-10 * time.Minute)
+		g.GrantedSince = now().Add(-10 * time.Minute)
 		anchor, err := m.GrantAnchor(a.ID, g)
 		if err != nil {
 			return err
@@ -202,13 +202,13 @@ func (w *world) publishFirstList(ctx context.Context, m *member) error {
 	}
 
 	for _, p := range w.patternsOf(m) {
-		if err := m.List.AddCode(p, now()); err != nil {
+		if err := m.TrustList.AddCode(p, now()); err != nil {
 			return err
 		}
 	}
 
 	if m == w.visit.home {
-		err := m.List.SetCounterFields(list.CounterFields{Type: typeDriving, Fields: []string{vehicleClass}}, now())
+		err := m.TrustList.SetCounterFields(list.CounterFields{Type: typeDriving, Fields: []string{vehicleClass}}, now())
 		if err != nil {
 			return err
 		}

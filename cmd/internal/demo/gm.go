@@ -116,8 +116,8 @@ func (g *gm) addKeys(m *member) error {
 }
 
 func (m *member) issuePair(file, name string, hosts ...string) error {
-	_, err := m.TLCP().Issue(
-		province.Pair{File: m.path(file), Name: name, Hosts: hosts, Protector: m.users.protector},
+	_, err := m.TLCP().IssuePair(
+		province.CertPairSpec{File: m.path(file), Name: name, Hosts: hosts, Protector: m.users.protector},
 		m.own.protector,
 		time.Now(),
 	)

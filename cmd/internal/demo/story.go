@@ -378,8 +378,8 @@ func (s *story) issuerWithdrawn(ctx context.Context) error {
 
 	since := now()
 	start := time.Now()
-	change := province.AnchorChange{Status: list.Withdrawn, Since: since, Reason: "demo"}
-	if _, err := m.List.ChangeAnchor(m.authority.ID, change, since); err != nil {
+	change := province.AnchorStatusChange{Status: list.Withdrawn, EffectiveAt: since, Reason: "demo"}
+	if _, err := m.TrustList.ChangeAnchorStatus(m.authority.ID, change, since); err != nil {
 		return err
 	}
 

@@ -99,7 +99,7 @@ func (w *world) launch(m *member, since trust.Time) (err error) {
 
 	// TLS uses the system's clock. These certificates are valid by that clock, and due for renewal
 	// by the soak's.
-	if err := m.Renew(w.protector, time.Now().Add((2-clustertls.DefaultValidityDays)*day)); err != nil {
+	if err := m.RenewCertificates(w.protector, time.Now().Add((2-clustertls.DefaultValidityDays)*day)); err != nil {
 		return err
 	}
 
@@ -167,7 +167,7 @@ func (w *world) addIssuer(m *member, since trust.Time) (err error) {
 	}
 
 	// A certificate's lifetime counts from its issuance, so that is dated back too.
-	_, err = m.List.AddAnchor(
+	_, err = m.TrustList.AddAnchor(
 		request,
 		province.AnchorGrant{Types: []string{credentialType}, Formats: []string{qrcode.FormatHT1}},
 		w.protector,

@@ -99,7 +99,7 @@ func (w *world) renew(ctx context.Context, kind expiry.Kind, m *member) error {
 	case expiry.TrustList:
 		return w.publishList(ctx, m)
 	case expiry.ClusterCertificate:
-		return errors.Join(m.Renew(w.protector, w.clock.now()), m.install())
+		return errors.Join(m.RenewCertificates(w.protector, w.clock.now()), m.install())
 	}
 
 	return errors.New("it should not be due")

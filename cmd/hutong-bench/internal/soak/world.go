@@ -162,7 +162,7 @@ func (w *world) current(s, other *server) error {
 	for _, m := range w.up() {
 		p := s.province(m.Code)
 		if (p.Local && s.state.Applied < m.written) ||
-			p.TrustListDigest != m.List.Last().Digest ||
+			p.TrustListDigest != m.TrustList.Last().Digest ||
 			p.Issued < w.now().Add(-day/2) ||
 			p.Freshness != "fresh" ||
 			p.Log.Root != other.province(m.Code).Log.Root {

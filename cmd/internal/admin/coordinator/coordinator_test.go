@@ -46,7 +46,7 @@ func request(t *testing.T, code trust.Province) []byte {
 func provinceFolder(t *testing.T, code trust.Province) (dir string, request []byte) {
 	t.Helper()
 	dir = filepath.Join(t.TempDir(), string(code))
-	nodes, err := province.Layout([]string{"127.0.0.1"}, 7100, 3)
+	nodes, err := province.LayOutNodes([]string{"127.0.0.1"}, 7100, 3)
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -140,7 +140,7 @@ func TestOwnRootIsRemoved(t *testing.T) {
 	take := func() {
 		sign(t, c, 2, now)
 		trusttest.Must(0, c.Published())
-		trusttest.Must(trusttest.Must(province.Load(dir)).ImportNational(c.Last().Raw))
+		trusttest.Must(trusttest.Must(province.Load(dir)).ImportNationalList(c.Last().Raw))
 	}
 
 	take()

@@ -56,7 +56,7 @@ func (c *Coordinator) retiredKeys(
 	}
 
 	for _, prefix := range terms.StolenKeyPrefixes {
-		index, err := province.KeyAt(formerKeys, prefix, "replaced or retired head keys")
+		index, err := province.FindKeyByPrefix(formerKeys, prefix, "replaced or retired head keys")
 		if err != nil {
 			return nil, nil, err
 		}

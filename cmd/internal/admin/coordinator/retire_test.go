@@ -24,7 +24,7 @@ func TestRetiredHeadKeys(t *testing.T) {
 	p := trusttest.Must(province.Load(dir))
 	change := func(k province.KeyChange) []byte {
 		k.Role = national.RoleHead
-		return trusttest.Must(os.ReadFile(trusttest.Must(p.ChangeKeys(k, protector)).Request))
+		return trusttest.Must(os.ReadFile(trusttest.Must(p.ChangeKeys(k, protector)).RequestFile))
 	}
 
 	publish := func(at trust.Time) []national.RetiredKey {
@@ -37,9 +37,9 @@ func TestRetiredHeadKeys(t *testing.T) {
 		return c.Last().Provinces[0].RetiredHeadKeys
 	}
 
-	both := change(province.KeyChange{Add: true})
+	both := change(province.KeyChange{AddKey: true})
 	old := admit(t, c, both).Entry.HeadKeys[0].Key
-	onlyNew := change(province.KeyChange{Drop: old.ID().String()})
+	onlyNew := change(province.KeyChange{DropKeyID: old.ID().String()})
 	wantNone := func(what string, terms coordinator.AdmissionTerms) {
 		t.Helper()
 		a := trusttest.Must(c.Admit(onlyNew, terms, protector, now))
@@ -119,9 +119,9 @@ func TestRetiredHeadKeys(t *testing.T) {
 		t.Fatalf("Follow() = %v, %v, want no dropped change", dropped, err)
 	}
 
-	trusttest.Must(c.Admit(change(province.KeyChange{Add: true}), coordinator.AdmissionTerms{}, protector, at))
+	trusttest.Must(c.Admit(change(province.KeyChange{AddKey: true}), coordinator.AdmissionTerms{}, protector, at))
 	a = trusttest.Must(c.Admit(
-		change(province.KeyChange{Drop: key.Public().ID().String()}),
+		change(province.KeyChange{DropKeyID: key.Public().ID().String()}),
 		coordinator.AdmissionTerms{},
 		protector,
 		at,

@@ -49,7 +49,7 @@ func (c *Coordinator) Rotate(rotation Rotation, protector keyfile.Protector, now
 	}
 
 	for _, prefix := range rotation.DropKeyIDs {
-		index, err := province.KeyAt(draft.Keys, prefix, "draft")
+		index, err := province.FindKeyByPrefix(draft.Keys, prefix, "draft")
 		if err != nil {
 			return nil, err
 		}

@@ -60,15 +60,15 @@ func TestDiscoverAndImportTwice(t *testing.T) {
 	}
 
 	_, plan, err := w.load(rows)
-	if err != nil || len(w.p.List.Draft.Anchors) != 5 {
-		t.Fatalf("import = %d anchors, %v, want the CA, the maker and three signers", len(w.p.List.Draft.Anchors), err)
+	if err != nil || len(w.p.TrustList.Draft.Anchors) != 5 {
+		t.Fatalf("import = %d anchors, %v, want the CA, the maker and three signers", len(w.p.TrustList.Draft.Anchors), err)
 	}
 
-	listed := must(w.p.List.Anchors(now()))
+	listed := must(w.p.TrustList.Anchors(now()))
 	a := listed[slices.IndexFunc(listed, func(a province.ListedAnchor) bool { return a.Authority == second.Code })]
 	if a.Since != second.Certificate.NotBefore ||
 		a.Signer != list.SignerOperator ||
-		a.Coverage.Interval != province.DefaultInterval ||
+		a.Coverage.Interval != province.DefaultHeartbeatInterval ||
 		!slices.Equal(a.CRLs, []string{w.DistributionPoint(1)}) ||
 		!slices.Equal(a.Types, []string{pkitest.DefaultType}) ||
 		a.Name != second.Name ||
@@ -86,7 +86,7 @@ func TestDiscoverAndImportTwice(t *testing.T) {
 	// A crash left a file whose token never counted.
 	dir := t.TempDir()
 	file := filepath.Join(dir, first.Code+".profile")
-	err = cmp.Or(os.WriteFile(file, []byte("ht_left"), 0o644), w.p.AddProfiles(dir, must(w.p.WithoutToken(plan))))
+	err = cmp.Or(os.WriteFile(file, []byte("ht_left"), 0o644), w.p.AddProfiles(dir, must(w.p.AuthoritiesWithoutToken(plan))))
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -104,13 +104,13 @@ func TestDiscoverAndImportTwice(t *testing.T) {
 	_, plan, err = w.load(rows)
 	var gains []string
 	for i, r := range plan.Results {
-		gains = append(gains, r.Gains...)
-		if r.New || len(r.Warnings) > 0 || !rows[i].IsListed {
-			t.Errorf("second import of %s: new %v, warnings %v, want a listed anchor", r.Anchor.ID, r.New, r.Warnings)
+		gains = append(gains, r.AddedGrants...)
+		if r.IsNew || len(r.Warnings) > 0 || !rows[i].IsListed {
+			t.Errorf("second import of %s: new %v, warnings %v, want a listed anchor", r.Anchor.ID, r.IsNew, r.Warnings)
 		}
 	}
 
-	lacking := must(w.p.WithoutToken(plan))
+	lacking := must(w.p.AuthoritiesWithoutToken(plan))
 	if err != nil || len(plan.Results) != 5 || !slices.Equal(gains, []string{otherType}) || lacking != nil {
 		t.Errorf("second import = %v, gains %v, tokens for %v, want only the new type", err, gains, lacking)
 	}
@@ -179,10 +179,10 @@ func TestForgeriesEnrolNobody(t *testing.T) {
 	}
 
 	_, _, err := w.load(rows)
-	if err != nil || len(w.p.List.Draft.Anchors) != 4 ||
-		slices.ContainsFunc(w.p.List.Draft.Anchors, func(a list.Anchor) bool { return a.IssuesType(otherType) }) {
+	if err != nil || len(w.p.TrustList.Draft.Anchors) != 4 ||
+		slices.ContainsFunc(w.p.TrustList.Draft.Anchors, func(a list.Anchor) bool { return a.IssuesType(otherType) }) {
 		t.Fatalf("import = %d anchors, %v, want the four genuine ones without the other type",
-			len(w.p.List.Draft.Anchors), err)
+			len(w.p.TrustList.Draft.Anchors), err)
 	}
 
 	for _, r := range rows { // a careless person
@@ -190,9 +190,9 @@ func TestForgeriesEnrolNobody(t *testing.T) {
 	}
 
 	read, _, err := w.load(rows)
-	if err == nil || len(w.p.List.Draft.Anchors) != 4 {
+	if err == nil || len(w.p.TrustList.Draft.Anchors) != 4 {
 		t.Errorf("import of every row = %v with %d anchors, want an error and no change",
-			err, len(w.p.List.Draft.Anchors))
+			err, len(w.p.TrustList.Draft.Anchors))
 	}
 
 	for _, r := range []*enrol.Row{
@@ -249,7 +249,7 @@ func TestDiscoverFindsEachKeyOfAFile(t *testing.T) {
 	_, rows := w.discover()
 	a := w.rowOf(rows, first, "")
 	b := w.rowOf(rows, second, "")
-	if !a.OnlyBareFiles() || !b.OnlyBareFiles() {
+	if !a.IssuesOnlyBareFiles() || !b.IssuesOnlyBareFiles() {
 		t.Errorf("rows = %+v and %+v, want two signers of files", a, b)
 	}
 
@@ -271,7 +271,7 @@ func TestDiscoverPDF(t *testing.T) {
 	r := w.rowOf(rows, office, "")
 	if r.HasConsent ||
 		r.SampleCount != 1 ||
-		!r.OnlyBareFiles() ||
+		!r.IssuesOnlyBareFiles() ||
 		len(r.Types) > 0 ||
 		len(r.Remarks) != 1 ||
 		len(s.SkippedFiles) != 2 {
@@ -282,7 +282,7 @@ func TestDiscoverPDF(t *testing.T) {
 	r.HasConsent = true
 	_, _, err := w.load(rows)
 	if err != nil ||
-		!slices.ContainsFunc(w.p.List.Draft.Anchors, func(a list.Anchor) bool { return a.AllowsFormat("PDF") }) {
+		!slices.ContainsFunc(w.p.TrustList.Draft.Anchors, func(a list.Anchor) bool { return a.AllowsFormat("PDF") }) {
 		t.Errorf("import = %v, want an anchor for PDF", err)
 	}
 }

@@ -62,22 +62,22 @@ func TestCertificatesThatDoNotFit(t *testing.T) {
 	} {
 		c.Name += "示例"
 		file := w.chain(w.Issue(c.Profile))
-		i := province.ImportedAnchor{ID: "x", Name: "示例", Authority: own}
+		i := province.AnchorSpec{ID: "x", Name: "示例", Authority: own}
 		i.Roles = []list.Role{c.role}
 		i.Types = []string{pkitest.DefaultType}
 		i.Formats = []string{"OFD"}
-		_, err := w.p.List.ImportAnchor(file, i, now())
-		if err == nil || !strings.Contains(err.Error(), c.says) || len(w.p.List.Draft.Anchors) > 0 {
+		_, err := w.p.TrustList.ImportAnchor(file, i, now())
+		if err == nil || !strings.Contains(err.Error(), c.says) || len(w.p.TrustList.Draft.Anchors) > 0 {
 			t.Errorf("ImportAnchor(%s) = %v, want an error with %q and no change", name, err, c.says)
 		}
 
 		i.Force = true
-		results, err := w.p.List.ImportAnchor(file, i, now())
+		results, err := w.p.TrustList.ImportAnchor(file, i, now())
 		if err != nil || len(results) != 2 || len(results[0].Warnings) == 0 || !results[1].Anchor.HasRole(list.RoleCA) {
 			t.Errorf("ImportAnchor(%s, forced) = %v, want a warning, and the CA as a second anchor", name, err)
 		}
 
-		if err := w.p.List.DiscardAnchors("", now()); err != nil {
+		if err := w.p.TrustList.DiscardAnchors("", now()); err != nil {
 			t.Fatal(err)
 		}
 	}
@@ -92,7 +92,7 @@ func TestRenew(t *testing.T) {
 	_, _, err := w.load(rows)
 	id := w.rowOf(must(rows, err), ending, "").ID
 	find := func(id string) province.ListedAnchor {
-		all := must(w.p.List.Anchors(now()))
+		all := must(w.p.TrustList.Anchors(now()))
 		return all[slices.IndexFunc(all, func(a province.ListedAnchor) bool { return a.ID == id })]
 	}
 	if !find(id).NeedsRenewal {
@@ -104,13 +104,13 @@ func TestRenew(t *testing.T) {
 		"another authority's": w.Authorities[0],
 		"a stranger's":        w.SealMaker,
 	} {
-		if _, err := w.p.List.RenewAnchor(id, w.chain(x), false, now()); err == nil {
+		if _, err := w.p.TrustList.RenewAnchor(id, w.chain(x), false, now()); err == nil {
 			t.Errorf("RenewAnchor(%s certificate) succeeds", name)
 		}
 	}
 
 	next := w.Issue(pkitest.Profile{Name: "示例", Code: code, NotBefore: time.Now(), Partition: 1})
-	results := must(w.p.List.RenewAnchor(id, w.chain(next), false, now()+60))
+	results := must(w.p.TrustList.RenewAnchor(id, w.chain(next), false, now()+60))
 	old := find(id)
 	renewed := find(results[0].Anchor.ID)
 	if old.NeedsRenewal ||
@@ -124,13 +124,13 @@ func TestRenew(t *testing.T) {
 			renewed, old)
 	}
 
-	if again := must(w.p.List.RenewAnchor(id, w.chain(next), false, now())); again[0].Changes() {
+	if again := must(w.p.TrustList.RenewAnchor(id, w.chain(next), false, now())); again[0].ChangesDraft() {
 		t.Error("a second RenewAnchor changes the draft")
 	}
 
-	must(w.p.List.ChangeAnchor(id, province.AnchorChange{Status: list.Withdrawn, CompromisedSince: now()}, now()))
+	must(w.p.TrustList.ChangeAnchorStatus(id, province.AnchorStatusChange{Status: list.Withdrawn, CompromisedSince: now()}, now()))
 	stolen := w.Issue(pkitest.Profile{Name: "示例", Code: code, KeyOf: ending})
-	_, err = w.p.List.RenewAnchor(renewed.ID, w.chain(stolen), false, now())
+	_, err = w.p.TrustList.RenewAnchor(renewed.ID, w.chain(stolen), false, now())
 	if err == nil || !strings.Contains(err.Error(), "compromised") {
 		t.Errorf("RenewAnchor(a compromised key) = %v, want a refusal", err)
 	}

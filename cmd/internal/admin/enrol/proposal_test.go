@@ -78,7 +78,7 @@ func TestUnusableCRLAddressesAreOmitted(t *testing.T) {
 		t.Fatal(err)
 	}
 
-	renewed := must(w.p.List.RenewAnchor(doubted.ID, signer(w.CA, mixed).Certificate.Raw, false, now()))[0]
+	renewed := must(w.p.TrustList.RenewAnchor(doubted.ID, signer(w.CA, mixed).Certificate.Raw, false, now()))[0]
 	check("RenewAnchor", renewed.Anchor.CRLs, fmt.Sprint(renewed.Notes))
 
 	ca := w.certify(w.CA, certs.Template{CommonName: "示例下级CA", IsCA: true, CRLAddresses: mixed})
@@ -87,13 +87,13 @@ func TestUnusableCRLAddressesAreOmitted(t *testing.T) {
 		chain = append(chain, pem.EncodeToMemory(&pem.Block{Type: "CERTIFICATE", Bytes: party.Certificate.Raw})...)
 	}
 
-	i := province.ImportedAnchor{
+	i := province.AnchorSpec{
 		ID:          "x",
 		Name:        "示例局",
 		Authority:   code,
 		AnchorGrant: province.AnchorGrant{Formats: []string{"PDF"}},
 	}
-	results := must(w.p.List.ImportAnchor(chain, i, now()))
+	results := must(w.p.TrustList.ImportAnchor(chain, i, now()))
 	check("ImportAnchor", results[0].Anchor.CRLs, fmt.Sprint(results[0].Notes))
 	check("ImportAnchor, for the CA,", results[1].Anchor.CRLs, fmt.Sprint(results[1].Notes))
 
@@ -102,7 +102,7 @@ func TestUnusableCRLAddressesAreOmitted(t *testing.T) {
 		many = append(many, fmt.Sprintf("http://crl%d.example/ca.crl", n))
 	}
 
-	cut := must(w.p.List.RenewAnchor("x", signer(w.CA, many).Certificate.Raw, false, now()))[0]
+	cut := must(w.p.TrustList.RenewAnchor("x", signer(w.CA, many).Certificate.Raw, false, now()))[0]
 	if len(cut.Anchor.CRLs) != list.MaxCRLs || !strings.Contains(fmt.Sprint(cut.Notes), many[list.MaxCRLs]) {
 		t.Errorf("RenewAnchor lists %q and says %s, want a warning about the last address", cut.Anchor.CRLs, cut.Notes)
 	}

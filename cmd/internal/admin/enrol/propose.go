@@ -32,11 +32,11 @@ type proposal struct {
 // addition, a seal maker needs a signer with consent who has used its seal, and a CA needs a row
 // that depends on it.
 func (s *Survey) ProposeRows(keyDir *province.Province, now trust.Time) ([]*Row, error) {
-	if keyDir.National == nil {
-		return nil, province.ErrNoNational
+	if keyDir.NationalList == nil {
+		return nil, province.ErrNoNationalList
 	}
 
-	prop := &proposal{province: keyDir, pool: keyDir.List.Pool(s.certificates), caRowsByDigest: map[trust.Digest]*Row{}}
+	prop := &proposal{province: keyDir, pool: keyDir.TrustList.CertPool(s.certificates), caRowsByDigest: map[trust.Digest]*Row{}}
 	rowsByKey := map[signerID]*Row{}
 	for key, stats := range s.statsBySigner {
 		rowsByKey[key] = prop.addSignerRow(key, stats)
@@ -45,7 +45,7 @@ func (s *Survey) ProposeRows(keyDir *province.Province, now trust.Time) ([]*Row,
 	for _, cert := range s.certificates {
 		if prop.caRowsByDigest[cert.Digest()] == nil &&
 			cert.IsCA &&
-			!slices.ContainsFunc(keyDir.National.Roots, func(root *certs.Certificate) bool {
+			!slices.ContainsFunc(keyDir.NationalList.Roots, func(root *certs.Certificate) bool {
 				return root.Digest() == cert.Digest()
 			}) {
 			prop.ensureCARow(cert)
@@ -95,13 +95,13 @@ func (s *Survey) ProposeRows(keyDir *province.Province, now trust.Time) ([]*Row,
 func (p *proposal) findRenewals() (renewals []*Row, neededDigests map[trust.Digest]bool) {
 	neededDigests = map[trust.Digest]bool{}
 	for _, row := range p.caRowsByDigest {
-		if _, revoked := p.province.National.Revocation(row.Certificate); revoked || row.IsListed {
+		if _, revoked := p.province.NationalList.Revocation(row.Certificate); revoked || row.IsListed {
 			continue
 		}
 
 		isOtherInUse := func(c *certs.Certificate) bool {
 			otherRow := p.caRowsByDigest[c.Digest()]
-			return otherRow != row && ((otherRow != nil && otherRow.SampleCount > 0) || p.province.List.HasCertificate(c))
+			return otherRow != row && ((otherRow != nil && otherRow.SampleCount > 0) || p.province.TrustList.HasCertificate(c))
 		}
 
 		path, err := p.findPath(row.Certificate)
@@ -119,7 +119,7 @@ func (p *proposal) findRenewals() (renewals []*Row, neededDigests map[trust.Dige
 }
 
 func (p *proposal) findPath(c *certs.Certificate) ([]*certs.Certificate, error) {
-	return p.province.List.FindPath(p.pool, c, budget.New(budget.Second, nil))
+	return p.province.TrustList.FindPath(p.pool, c, budget.New(budget.Second, nil))
 }
 
 func compareRows(a, b *Row) int {
@@ -142,12 +142,12 @@ func (p *proposal) addSignerRow(key signerID, stats *signerStats) *Row {
 		SampleCount:   stats.sampleCount,
 		FirstSignedAt: stats.firstSignedAt,
 		LastSignedAt:  stats.lastSignedAt,
-		ImportedAnchor: province.ImportedAnchor{
+		AnchorSpec: province.AnchorSpec{
 			Certificate: cert,
 			ID:          province.AnchorID(cmp.Or(idPrefixes[key.role], key.authority, string(key.role)), cert),
-			Name:        province.NameOf(cert, key.role),
+			Name:        province.AnchorName(cert, key.role),
 			Authority:   key.authority,
-			CRLs:        p.province.List.CRLAddresses(cert),
+			CRLs:        p.province.TrustList.CRLAddresses(cert),
 			AnchorGrant: province.AnchorGrant{
 				Roles:   []list.Role{key.role},
 				Types:   slices.Sorted(maps.Keys(stats.types)),
@@ -161,7 +161,7 @@ func (p *proposal) addSignerRow(key signerID, stats *signerStats) *Row {
 
 	switch {
 	case key.role == list.RoleIssuer:
-		p.province.List.SetDefaults(&row.AnchorGrant, row.Authority, false, nil)
+		p.province.TrustList.SetGrantDefaults(&row.AnchorGrant, row.Authority, false, nil)
 	case key.authority == "":
 		row.Authority = p.province.Request.Authority
 	}
@@ -175,7 +175,7 @@ func (p *proposal) addSignerRow(key signerID, stats *signerStats) *Row {
 		row.addRemark(
 			"it only signed beside another signer, and may be a holder; if it is an authority's second key, give it that authority's name and code",
 		)
-	} else if key.role == list.RoleIssuer && row.OnlyBareFiles() && !row.IsListed {
+	} else if key.role == list.RoleIssuer && row.IssuesOnlyBareFiles() && !row.IsListed {
 		row.addRemark("companies and persons sign files too; check that this signer is an issuing authority")
 	}
 
@@ -189,7 +189,7 @@ func (p *proposal) addSignerRow(key signerID, stats *signerStats) *Row {
 // ensureCARow returns the row of a CA, and adds it if it is missing.
 func (p *proposal) ensureCARow(cert *certs.Certificate) *Row {
 	if p.caRowsByDigest[cert.Digest()] == nil {
-		p.caRowsByDigest[cert.Digest()] = &Row{ImportedAnchor: p.province.List.CAAnchor(cert)}
+		p.caRowsByDigest[cert.Digest()] = &Row{AnchorSpec: p.province.TrustList.CAAnchor(cert)}
 		p.addRow(p.caRowsByDigest[cert.Digest()], true)
 	}
 
@@ -201,8 +201,8 @@ func (p *proposal) ensureCARow(cert *certs.Certificate) *Row {
 func (p *proposal) addRow(row *Row, anyAuthority bool) []*certs.Certificate {
 	p.rows = append(p.rows, row)
 	var listedAnchor *list.Anchor
-	for i := range p.province.List.Draft.Anchors {
-		anchor := &p.province.List.Draft.Anchors[i]
+	for i := range p.province.TrustList.Draft.Anchors {
+		anchor := &p.province.TrustList.Draft.Anchors[i]
 		roleMatches := anchor.HasRole(row.Roles[0]) || row.Roles[0] == list.RoleCA // a CA can link other certificates to a root, whatever its role
 		if roleMatches && bytes.Equal(anchor.Certificate, row.Certificate.Raw) && (anyAuthority || anchor.Authority == row.Authority) &&
 			(listedAnchor == nil ||
@@ -242,13 +242,13 @@ func (r *Row) copyTermsFrom(anchor *list.Anchor) {
 	r.Authority = anchor.Authority
 	r.CRLs = anchor.CRLs
 	r.AnchorGrant = province.AnchorGrant{
-		Roles:    anchor.Roles,
-		Types:    union(anchor.CredentialTypes, r.Types),
-		Formats:  union(anchor.Formats, r.Formats),
-		Since:    anchor.GrantedSince(),
-		Signer:   anchor.StatusSigner,
-		Coverage: anchor.StatusCoverage.Kind,
-		Interval: anchor.StatusCoverage.Interval,
+		Roles:             anchor.Roles,
+		Types:             union(anchor.CredentialTypes, r.Types),
+		Formats:           union(anchor.Formats, r.Formats),
+		GrantedSince:      anchor.GrantedSince(),
+		StatusSigner:      anchor.StatusSigner,
+		StatusCoverage:    anchor.StatusCoverage.Kind,
+		HeartbeatInterval: anchor.StatusCoverage.Interval,
 	}
 	if anchor.Status != list.Granted {
 		r.addRemark("the anchor is %s", phrase.Word(anchor.Status))
@@ -259,7 +259,7 @@ func (r *Row) copyTermsFrom(anchor *list.Anchor) {
 // remarks, and gives consent to the rows that have no remarks.
 func (p *proposal) reviewRows(now trust.Time) error {
 	rows := slices.DeleteFunc(slices.Clone(p.rows), func(r *Row) bool { return !r.ChainsToRoot })
-	plan, err := PlanImport(p.province.List, rows, now)
+	plan, err := PlanImport(p.province.TrustList, rows, now)
 	if err != nil {
 		return err
 	}
@@ -273,8 +273,8 @@ func (p *proposal) reviewRows(now trust.Time) error {
 		row.Remarks = append(row.Remarks, result.Warnings...)
 		row.HasConsent = len(row.Remarks) == 0
 		row.Remarks = append(row.Remarks, result.Notes...)
-		if len(result.Gains) > 0 {
-			row.addRemark("not listed yet: %s", strings.Join(result.Gains, " "))
+		if len(result.AddedGrants) > 0 {
+			row.addRemark("not listed yet: %s", strings.Join(result.AddedGrants, " "))
 		}
 	}
 
@@ -283,11 +283,11 @@ func (p *proposal) reviewRows(now trust.Time) error {
 
 // PlanImport plans the import of the rows without an Err, and sets the Err of those that cannot be
 // imported. The results are in the order of those rows.
-func PlanImport(trustList *province.TrustList, rows []*Row, now trust.Time) (*province.Import, error) {
+func PlanImport(trustList *province.TrustList, rows []*Row, now trust.Time) (*province.ImportPlan, error) {
 	rows = slices.DeleteFunc(slices.Clone(rows), func(r *Row) bool { return r.Err != nil })
-	anchors := make([]province.ImportedAnchor, len(rows))
+	anchors := make([]province.AnchorSpec, len(rows))
 	for i, r := range rows {
-		anchors[i] = r.ImportedAnchor
+		anchors[i] = r.AnchorSpec
 	}
 
 	plan, err := trustList.PlanImport(anchors, now)

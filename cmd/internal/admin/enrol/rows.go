@@ -27,7 +27,7 @@ var errTooManyRows = fmt.Errorf("more than %d rows; a trust list cannot hold so 
 
 // A Row is one certificate in one role for one authority.
 type Row struct {
-	province.ImportedAnchor
+	province.AnchorSpec
 	HasConsent bool
 
 	// Survey.ProposeRows fills these fields. An import ignores them.
@@ -64,10 +64,10 @@ var columns = []column{
 	{"last-licence", "最晚签发", true, func(r *Row) any { return formatTime(r.LastSignedAt) }},
 	{"certificate-from", "证书生效", true, func(r *Row) any { return formatTime(r.Certificate.NotBefore) }},
 	{"certificate-until", "证书到期", true, func(r *Row) any { return formatTime(r.Certificate.NotAfter) }},
-	{"since", "授权起始", false, func(r *Row) any { return formatTime(cmp.Or(r.Since, r.Certificate.NotBefore)) }},
-	{"signer", "状态签署方", false, func(r *Row) any { return string(cmp.Or(r.Signer, list.SignerSelf)) }},
-	{"coverage", "状态覆盖", false, func(r *Row) any { return string(cmp.Or(r.Coverage, list.CoverageNone)) }},
-	{"interval", "心跳间隔", false, func(r *Row) any { return formatInterval(r.Interval) }},
+	{"since", "授权起始", false, func(r *Row) any { return formatTime(cmp.Or(r.GrantedSince, r.Certificate.NotBefore)) }},
+	{"signer", "状态签署方", false, func(r *Row) any { return string(cmp.Or(r.StatusSigner, list.SignerSelf)) }},
+	{"coverage", "状态覆盖", false, func(r *Row) any { return string(cmp.Or(r.StatusCoverage, list.CoverageNone)) }},
+	{"interval", "心跳间隔", false, func(r *Row) any { return formatInterval(r.HeartbeatInterval) }},
 	{"crls", "CRL地址", false, func(r *Row) any { return strings.Join(r.CRLs, " | ") }},
 	{"id", "编号", false, func(r *Row) any { return r.ID }},
 	{"subject", "证书主体", true, func(r *Row) any { return r.Certificate.SubjectText }},
@@ -200,7 +200,7 @@ func (r *Row) readAnchor(record sheet.Row) error {
 	roles, errs[1] = record.Codes("roles")
 	r.Types, errs[2] = record.Codes("types")
 	r.Formats, errs[3] = record.Codes("formats")
-	r.Since, errs[4] = parseSince(record.Text("since"))
+	r.GrantedSince, errs[4] = parseSince(record.Text("since"))
 	r.Authority = strings.Join(authority, " ")
 	for _, role := range roles {
 		r.Roles = append(r.Roles, list.Role(role))
@@ -225,19 +225,19 @@ func (r *Row) readAnchor(record sheet.Row) error {
 // readStatusTerms reads the signer, the coverage and the interval. For an issuer, empty cells
 // default to what Survey.ProposeRows proposes.
 func (r *Row) readStatusTerms(record sheet.Row) error {
-	r.Signer = list.SignerKind(record.Text("signer"))
-	r.Coverage = list.CoverageKind(record.Text("coverage"))
+	r.StatusSigner = list.SignerKind(record.Text("signer"))
+	r.StatusCoverage = list.CoverageKind(record.Text("coverage"))
 	if len(r.Roles) == 0 || slices.Contains(r.Roles, list.RoleIssuer) {
-		r.Signer = cmp.Or(r.Signer, list.SignerOperator)
-		r.Coverage = cmp.Or(r.Coverage, list.CoverageLog)
+		r.StatusSigner = cmp.Or(r.StatusSigner, list.SignerOperator)
+		r.StatusCoverage = cmp.Or(r.StatusCoverage, list.CoverageLog)
 	}
 
-	if r.Coverage != list.CoverageLog {
+	if r.StatusCoverage != list.CoverageLog {
 		return nil
 	}
 
-	interval, err := time.ParseDuration(cmp.Or(record.Text("interval"), formatInterval(province.DefaultInterval)))
-	if r.Interval = uint32(interval / time.Second); err != nil || interval != time.Duration(r.Interval)*time.Second {
+	interval, err := time.ParseDuration(cmp.Or(record.Text("interval"), formatInterval(province.DefaultHeartbeatInterval)))
+	if r.HeartbeatInterval = uint32(interval / time.Second); err != nil || interval != time.Duration(r.HeartbeatInterval)*time.Second {
 		return fmt.Errorf("column interval: %.20q, want a duration such as 15m or 2h, or 0 for none",
 			record.Text("interval"))
 	}

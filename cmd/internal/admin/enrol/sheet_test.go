@@ -25,7 +25,7 @@ const allDigits = "113100000000000017"
 func sampleRow(t ofdtest.T) *Row {
 	return &Row{
 		HasConsent: true,
-		ImportedAnchor: province.ImportedAnchor{
+		AnchorSpec: province.AnchorSpec{
 			Certificate: ofdtest.NewRootCA(t, "示例").Certificate,
 			ID:          "office",
 			Name:        `示例局, "一"处`,
@@ -35,13 +35,13 @@ func sampleRow(t ofdtest.T) *Row {
 				"http://ca.example/1.crl",
 			},
 			AnchorGrant: province.AnchorGrant{
-				Roles:    []list.Role{list.RoleIssuer, list.RoleSealMaker},
-				Types:    []string{allDigits + "001"},
-				Formats:  []string{"OFD"},
-				Signer:   list.SignerOperator,
-				Coverage: list.CoverageLog,
-				Interval: province.DefaultInterval,
-				Since:    ofdtest.SignedAt + 8*3600,
+				Roles:             []list.Role{list.RoleIssuer, list.RoleSealMaker},
+				Types:             []string{allDigits + "001"},
+				Formats:           []string{"OFD"},
+				StatusSigner:      list.SignerOperator,
+				StatusCoverage:    list.CoverageLog,
+				HeartbeatInterval: province.DefaultHeartbeatInterval,
+				GrantedSince:      ofdtest.SignedAt + 8*3600,
 			},
 		},
 	}
@@ -114,13 +114,13 @@ func TestReadsWhatSpreadsheetProgramsSave(t *testing.T) {
 			continue
 		}
 
-		got := rows[0].ImportedAnchor
+		got := rows[0].AnchorSpec
 		if got.Certificate.Digest() == want.Certificate.Digest() {
 			got.Certificate = want.Certificate
 		}
 
-		if !reflect.DeepEqual(got, want.ImportedAnchor) {
-			t.Errorf("ReadSheet(%s) = %+v, want %+v", name, got, want.ImportedAnchor)
+		if !reflect.DeepEqual(got, want.AnchorSpec) {
+			t.Errorf("ReadSheet(%s) = %+v, want %+v", name, got, want.AnchorSpec)
 		}
 	}
 }

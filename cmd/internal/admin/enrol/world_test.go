@@ -43,7 +43,7 @@ func admitted(t *testing.T, root *certs.Certificate) *province.Province {
 	}, now()))
 	p := must(province.Create(filepath.Join(dir, "province"), protector, province.Options{
 		Code:  "310000",
-		Nodes: must(province.Layout([]string{"127.0.0.1"}, 7100, 1)),
+		Nodes: must(province.LayOutNodes([]string{"127.0.0.1"}, 7100, 1)),
 	}))
 	must(c.Admit(
 		must(os.ReadFile(filepath.Join(p.Dir(), province.RequestFile))),
@@ -52,7 +52,7 @@ func admitted(t *testing.T, root *certs.Certificate) *province.Province {
 		now(),
 	))
 	must(c.Sign(c.KeyFile(0), protector, now(), 30))
-	must(p.ImportNational(must(c.ToPublish()).Raw))
+	must(p.ImportNationalList(must(c.ToPublish()).Raw))
 	return p
 }
 
@@ -93,9 +93,9 @@ func (w *world) discover() (*enrol.Survey, []*enrol.Row) {
 
 // load passes rows through a spreadsheet and imports it. It returns the rows that were read, and
 // the error of saving.
-func (w *world) load(rows []*enrol.Row) ([]*enrol.Row, *province.Import, error) {
+func (w *world) load(rows []*enrol.Row) ([]*enrol.Row, *province.ImportPlan, error) {
 	read, _, err := enrol.ReadSheet(enrol.EncodeSheet(rows, i18n.ZH))
-	plan := must(enrol.PlanImport(w.p.List, must(read, err), now()))
+	plan := must(enrol.PlanImport(w.p.TrustList, must(read, err), now()))
 	return read, plan, plan.Save(now())
 }
 

@@ -110,7 +110,7 @@ func (c *Coordinator) SignList(days int) (envelope []byte, err error) {
 
 // DeliverNationalList gives p the last national list.
 func (c *Coordinator) DeliverNationalList(p *Province) error {
-	_, err := p.ImportNational(c.Last().Raw)
+	_, err := p.ImportNationalList(c.Last().Raw)
 	return err
 }
 
@@ -144,17 +144,17 @@ func (p *Province) GrantAnchor(id string, grant province.AnchorGrant) (*list.Anc
 		return nil, err
 	}
 
-	return p.List.AddAnchor(request, grant, p.protector, p.now())
+	return p.TrustList.AddAnchor(request, grant, p.protector, p.now())
 }
 
 // PublishList signs the draft of the trust list with the first list key and sends it to the
 // province's cluster.
 func (p *Province) PublishList(ctx context.Context, cluster *localnet.Cluster, days int) error {
-	if _, err := p.List.Sign(p.ListKeyFile(0), p.protector, p.now(), days); err != nil {
+	if _, err := p.TrustList.Sign(p.ListKeyFile(0), p.protector, p.now(), days); err != nil {
 		return err
 	}
 
-	signedList, err := p.List.ToPublish()
+	signedList, err := p.TrustList.ToPublish()
 	if err != nil {
 		return err
 	}
@@ -163,5 +163,5 @@ func (p *Province) PublishList(ctx context.Context, cluster *localnet.Cluster, d
 		return err
 	}
 
-	return p.List.Published()
+	return p.TrustList.Published()
 }

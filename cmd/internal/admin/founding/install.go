@@ -59,7 +59,7 @@ func (p *Province) Install(nodesByBundle map[string]*localnet.Node) error {
 	return nil
 }
 
-func installBundle(info province.Packed, dir string, node *localnet.Node) error {
+func installBundle(info province.PackedBundle, dir string, node *localnet.Node) error {
 	b, err := bundle.Open(info.File)
 	if err != nil {
 		return err

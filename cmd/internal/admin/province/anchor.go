@@ -21,25 +21,25 @@ import (
 )
 
 const (
-	// certificateYears is the lifetime of an authority's certificate. Credentials outlive it,
-	// because their time of issue decides.
+	// certificateYears is the lifetime of an authority's certificate. Credentials outlive the
+	// certificate, because they are judged by their time of issue.
 	certificateYears = 5
 	year             = 365 * 24 * time.Hour
 
-	// backdating starts a certificate's validity early, for signers whose clock is behind.
-	backdating = time.Hour
+	// certBackdate starts a certificate's validity early, for signers whose clock is behind.
+	certBackdate = time.Hour
 )
 
 // An AnchorGrant lists the permissions of an authority.
 type AnchorGrant struct {
-	Types    []string          // credential types, at least one for an issuer or a copy maker
-	Roles    []list.Role       // empty: issuer
-	Formats  []string          // empty: HT1
-	Signer   list.SignerKind   // empty: self
-	Coverage list.CoverageKind // empty: log
-	Interval uint32            // heartbeat interval in seconds; 0: none
-	Since    trust.Time        // zero: now
-	Force    bool              // list the anchor even if nodes will reject it
+	Types             []string          // credential types, at least one for an issuer or a copy maker
+	Roles             []list.Role       // default: issuer
+	Formats           []string          // default: HT1
+	StatusSigner      list.SignerKind   // default: self
+	StatusCoverage    list.CoverageKind // default: log
+	HeartbeatInterval uint32            // in seconds; 0 means no heartbeats
+	GrantedSince      trust.Time        // default: now
+	Force             bool              // list the anchor even if nodes will reject it
 }
 
 // rolesOrIssuer returns the sorted roles, or RoleIssuer if there are none.
@@ -51,31 +51,31 @@ func rolesOrIssuer(roles []list.Role) []list.Role {
 	return slices.Compact(slices.Sorted(slices.Values(roles)))
 }
 
-// OnlyBareFiles reports whether the anchor can issue nothing but sealed files without an
+// IssuesOnlyBareFiles reports whether the anchor can issue nothing but sealed files without an
 // identifier, which need no type.
-func (g AnchorGrant) OnlyBareFiles() bool {
-	other := func(format string) bool {
+func (g AnchorGrant) IssuesOnlyBareFiles() bool {
+	needsType := func(format string) bool {
 		return !strings.EqualFold(format, pdf.Format) && (!strings.EqualFold(format, ofd.Format) || len(g.Types) > 0)
 	}
 
-	return len(g.Formats) > 0 && !slices.ContainsFunc(g.Formats, other) && !slices.Contains(g.Roles, list.RoleCopyMaker)
+	return len(g.Formats) > 0 && !slices.ContainsFunc(g.Formats, needsType) && !slices.Contains(g.Roles, list.RoleCopyMaker)
 }
 
 func (g AnchorGrant) needsTypes() bool {
-	return !g.OnlyBareFiles() &&
+	return !g.IssuesOnlyBareFiles() &&
 		slices.ContainsFunc(rolesOrIssuer(g.Roles), func(r list.Role) bool {
 			return r == list.RoleIssuer || r == list.RoleCopyMaker
 		})
 }
 
-// limitCopyMaker gives a copy maker the one format of copies, and removes its say in statuses: its
-// keys lie in a store.
-func limitCopyMaker(a *list.Anchor) {
-	if a.HasRole(list.RoleCopyMaker) {
-		a.Formats = []string{ofd.Format}
-		a.StatusKeys = nil
-		a.StatusSigner = list.SignerSelf
-		a.StatusCoverage = list.Coverage{Kind: list.CoverageNone}
+// restrictCopyMaker limits a copy maker to the only format that copies use, and stops it from
+// changing statuses, because its keys are kept in a licence store.
+func restrictCopyMaker(anchor *list.Anchor) {
+	if anchor.HasRole(list.RoleCopyMaker) {
+		anchor.Formats = []string{ofd.Format}
+		anchor.StatusKeys = nil
+		anchor.StatusSigner = list.SignerSelf
+		anchor.StatusCoverage = list.Coverage{Kind: list.CoverageNone}
 	}
 }
 
@@ -83,212 +83,212 @@ func limitCopyMaker(a *list.Anchor) {
 // draft. It also adds the province's CA if that is missing. Unless Force is set, a type that the
 // national list does not grant is rejected with OverClaim.
 func (l *TrustList) AddAnchor(
-	request []byte,
-	g AnchorGrant,
+	rawRequest []byte,
+	grant AnchorGrant,
 	protector keyfile.Protector,
 	now trust.Time,
 ) (*list.Anchor, error) {
-	r, _, err := authority.ReadRequest(request)
+	request, _, err := authority.ReadRequest(rawRequest)
 	if err != nil {
 		return nil, err
 	}
 
-	if err := l.mayAdd(r, g); err != nil {
+	if err := l.validateNewAnchor(request, grant); err != nil {
 		return nil, err
 	}
 
-	if g.Formats, err = formatNames(g.Formats); err != nil {
+	if grant.Formats, err = canonicalFormatNames(grant.Formats); err != nil {
 		return nil, err
 	}
 
-	if err := l.enrollment.National.CheckNotRevoked([]*certs.Certificate{l.enrollment.ca}, now); err != nil {
+	if err := l.enrollment.NationalList.CheckNotRevoked([]*certs.Certificate{l.enrollment.caCert}, now); err != nil {
 		return nil, err
 	}
 
-	since := cmp.Or(g.Since, now)
-	der, err := l.enrollment.issueCertificate(r, g.Roles, protector, min(now, since), now)
+	grantedAt := cmp.Or(grant.GrantedSince, now)
+	der, err := l.enrollment.issueCertificate(request, grant.Roles, protector, min(now, grantedAt), now)
 	if err != nil {
 		return nil, err
 	}
 
-	a := list.Anchor{
-		ID:              r.ID,
-		Name:            r.Name,
-		Authority:       r.Authority,
-		Roles:           rolesOrIssuer(g.Roles),
+	anchor := list.Anchor{
+		ID:              request.ID,
+		Name:            request.Name,
+		Authority:       request.Authority,
+		Roles:           rolesOrIssuer(grant.Roles),
 		Certificate:     der,
-		CredentialTypes: slices.Clone(g.Types),
-		Formats:         g.Formats,
+		CredentialTypes: slices.Clone(grant.Types),
+		Formats:         grant.Formats,
 		Status:          list.Granted,
-		Since:           since,
+		Since:           grantedAt,
 		StatusSigner:    list.SignerSelf,
-		StatusCoverage:  list.Coverage{Kind: list.CoverageLog, Since: since},
+		StatusCoverage:  list.Coverage{Kind: list.CoverageLog, Since: grantedAt},
 	}
-	if len(a.Formats) == 0 {
-		a.Formats = []string{"HT1"}
-	}
-
-	if g.Coverage == list.CoverageNone {
-		a.StatusCoverage = list.Coverage{Kind: list.CoverageNone}
+	if len(anchor.Formats) == 0 {
+		anchor.Formats = []string{"HT1"}
 	}
 
-	a.StatusCoverage.Interval = g.Interval
-	if g.Signer == list.SignerOperator {
-		a.StatusSigner = list.SignerOperator
+	if grant.StatusCoverage == list.CoverageNone {
+		anchor.StatusCoverage = list.Coverage{Kind: list.CoverageNone}
+	}
+
+	anchor.StatusCoverage.Interval = grant.HeartbeatInterval
+	if grant.StatusSigner == list.SignerOperator {
+		anchor.StatusSigner = list.SignerOperator
 	} else {
-		a.StatusKeys = []list.StatusKey{{Key: r.StatusKey}}
+		anchor.StatusKeys = []list.StatusKey{{Key: request.StatusKey}}
 	}
 
-	limitCopyMaker(&a)
+	restrictCopyMaker(&anchor)
 	draft := l.Draft.clone()
-	l.addCA(&draft, since)
-	draft.insert(a)
+	l.addCA(&draft, grantedAt)
+	draft.insertAnchor(anchor)
 	if err := l.saveDraft(draft, now); err != nil {
 		return nil, err
 	}
 
-	return &a, keydir.WriteCertificate(filepath.Join(l.dir, "certificates", r.ID+".pem"), der)
+	return &anchor, keydir.WriteCertificate(filepath.Join(l.dir, "certificates", request.ID+".pem"), der)
 }
 
-func (l *TrustList) mayAdd(r *authority.Request, g AnchorGrant) error {
-	switch err := l.checkGrantable(); {
+func (l *TrustList) validateNewAnchor(request *authority.Request, grant AnchorGrant) error {
+	switch err := l.checkHasNationalList(); {
 	case err != nil:
 		return err
-	case l.enrollment.ca == nil:
+	case l.enrollment.caCert == nil:
 		return errNoCA
-	case slices.Contains(g.Roles, list.RoleCA):
+	case slices.Contains(grant.Roles, list.RoleCA):
 		return errors.New("adding an anchor: a CA has its certificate already; import that file instead of the request")
-	case r.Province != l.enrollment.Request.Code:
+	case request.Province != l.enrollment.Request.Code:
 		return trust.Refuse(
 			trust.ForeignProvince,
 			"the request is for province %s, but the key directory belongs to %s",
-			r.Province, l.enrollment.Request.Code,
+			request.Province, l.enrollment.Request.Code,
 		)
-	case l.Draft.find(r.ID) != nil:
+	case l.Draft.findAnchor(request.ID) != nil:
 		return fmt.Errorf(
 			"adding an anchor: id %s is in use; a renewed certificate is a new anchor, so request another id",
-			r.ID,
+			request.ID,
 		)
-	case len(g.Types) == 0 && g.needsTypes():
+	case len(grant.Types) == 0 && grant.needsTypes():
 		return errors.New("adding an anchor: no credential type; name at least one with --type")
-	case g.Signer != "" && g.Signer != list.SignerSelf && g.Signer != list.SignerOperator:
+	case grant.StatusSigner != "" && grant.StatusSigner != list.SignerSelf && grant.StatusSigner != list.SignerOperator:
 		return fmt.Errorf("adding an anchor: signer %.20q, want %s or %s",
-			g.Signer, list.SignerSelf, list.SignerOperator)
-	case g.Coverage != "" && g.Coverage != list.CoverageLog && g.Coverage != list.CoverageNone:
+			grant.StatusSigner, list.SignerSelf, list.SignerOperator)
+	case grant.StatusCoverage != "" && grant.StatusCoverage != list.CoverageLog && grant.StatusCoverage != list.CoverageNone:
 		return fmt.Errorf("adding an anchor: coverage %.20q, want %s or %s",
-			g.Coverage, list.CoverageLog, list.CoverageNone)
+			grant.StatusCoverage, list.CoverageLog, list.CoverageNone)
 	}
 
-	return l.enrollment.checkTypes(g.Types, g.Force)
+	return l.enrollment.checkTypes(grant.Types, grant.Force)
 }
 
-// addCA adds the province's CA certificate to the draft, once.
-func (l *TrustList) addCA(d *Draft, since trust.Time) {
-	if slices.ContainsFunc(d.Anchors, func(a list.Anchor) bool {
-		return bytes.Equal(a.Certificate, l.enrollment.ca.Raw)
+// addCA adds the province's CA certificate to the draft, unless it is already there.
+func (l *TrustList) addCA(draft *Draft, grantedAt trust.Time) {
+	if slices.ContainsFunc(draft.Anchors, func(a list.Anchor) bool {
+		return bytes.Equal(a.Certificate, l.enrollment.caCert.Raw)
 	}) {
 		return
 	}
 
 	id := string(l.enrollment.Request.Code) + "-ca"
-	for n := 2; d.find(id) != nil; n++ { // a renewed CA certificate: the old one stays
+	for n := 2; draft.findAnchor(id) != nil; n++ { // after the CA certificate is renewed, the old anchor keeps its id
 		id = fmt.Sprintf("%s-ca-%d", l.enrollment.Request.Code, n)
 	}
 
-	d.insert(list.Anchor{
+	draft.insertAnchor(list.Anchor{
 		ID:             id,
 		Name:           l.enrollment.Request.NameZH + "证照签发机构认证中心",
 		Authority:      l.enrollment.Request.Authority,
 		Roles:          []list.Role{list.RoleCA},
-		Certificate:    l.enrollment.ca.Raw,
+		Certificate:    l.enrollment.caCert.Raw,
 		Status:         list.Granted,
-		Since:          since,
+		Since:          grantedAt,
 		StatusSigner:   list.SignerSelf,
 		StatusCoverage: list.Coverage{Kind: list.CoverageNone},
 	})
 }
 
-// An AnchorChange is a new status for an anchor.
-type AnchorChange struct {
+// An AnchorStatusChange is a new status for an anchor.
+type AnchorStatusChange struct {
 	Status           list.Status
 	Reason           string
-	Since            trust.Time // zero: now
-	CompromisedSince trust.Time // zero: unchanged
-	LastTrustedIndex uint64     // with CompromisedSince: the last trusted log position
+	EffectiveAt      trust.Time // default: now
+	CompromisedSince trust.Time // zero leaves it unchanged
+	LastTrustedIndex uint64     // the last trusted log position; used only with CompromisedSince
 }
 
-// ChangeAnchor sets an anchor's status in the draft and appends the old status to its history.
-// Anchors are never removed, so credentials issued earlier keep their verdicts.
-func (l *TrustList) ChangeAnchor(id string, c AnchorChange, now trust.Time) (*list.Anchor, error) {
+// ChangeAnchorStatus sets an anchor's status in the draft and appends the old status to its
+// history. Anchors are never removed, so credentials issued earlier keep their verdicts.
+func (l *TrustList) ChangeAnchorStatus(id string, change AnchorStatusChange, now trust.Time) (*list.Anchor, error) {
 	draft := l.Draft.clone()
-	a := draft.find(id)
+	anchor := draft.findAnchor(id)
 	switch {
-	case a == nil:
+	case anchor == nil:
 		return nil, fmt.Errorf("changing an anchor: unknown id %.70q; the draft has %s",
-			id, strings.Join(draft.ids(), " "))
-	case a.Status == c.Status && c.CompromisedSince.IsZero():
-		return nil, fmt.Errorf("changing anchor %s: it is already %s, since %s", id, a.Status, a.Since)
+			id, strings.Join(draft.anchorIDs(), " "))
+	case anchor.Status == change.Status && change.CompromisedSince.IsZero():
+		return nil, fmt.Errorf("changing anchor %s: it is already %s, since %s", id, anchor.Status, anchor.Since)
 	}
 
-	if a.HasRole(list.RoleCA) && c.Status != list.Granted {
-		if err := l.checkUnneeded(a, now); err != nil {
+	if anchor.HasRole(list.RoleCA) && change.Status != list.Granted {
+		if err := l.checkNoDependentAnchors(anchor, now); err != nil {
 			return nil, err
 		}
 	}
 
-	if a.Status != c.Status {
-		since := cmp.Or(c.Since, max(now, a.Since+1)) // two changes within one second
-		if since <= a.Since {
+	if anchor.Status != change.Status {
+		effectiveAt := cmp.Or(change.EffectiveAt, max(now, anchor.Since+1)) // there may be two changes within one second
+		if effectiveAt <= anchor.Since {
 			return nil, fmt.Errorf("changing anchor %s: %s is not after %s, when it became %s",
-				id, since, a.Since, a.Status)
+				id, effectiveAt, anchor.Since, anchor.Status)
 		}
 
-		a.History = append(a.History, list.Period{Status: a.Status, Since: a.Since, Reason: a.Reason})
-		a.Status = c.Status
-		a.Since = since
-		a.Reason = c.Reason
+		anchor.History = append(anchor.History, list.Period{Status: anchor.Status, Since: anchor.Since, Reason: anchor.Reason})
+		anchor.Status = change.Status
+		anchor.Since = effectiveAt
+		anchor.Reason = change.Reason
 	}
 
-	if !c.CompromisedSince.IsZero() {
-		a.CompromisedSince = c.CompromisedSince
-		a.LastTrustedIndex = &c.LastTrustedIndex
+	if !change.CompromisedSince.IsZero() {
+		anchor.CompromisedSince = change.CompromisedSince
+		anchor.LastTrustedIndex = &change.LastTrustedIndex
 	}
 
-	return a, l.saveDraft(draft, now)
+	return anchor, l.saveDraft(draft, now)
 }
 
-// SameKey returns the ids of the other anchors in the draft whose certificates have the key of a's.
-// Its theft applies to them too.
-func (d *Draft) SameKey(a *list.Anchor) (ids []string) {
-	own, err := certs.Parse(a.Certificate)
+// AnchorsSharingKey returns the ids of the other anchors in the draft whose certificates have the
+// same key as the certificate of anchor. A theft of that key affects them too.
+func (d *Draft) AnchorsSharingKey(anchor *list.Anchor) (ids []string) {
+	cert, err := certs.Parse(anchor.Certificate)
 	if err != nil {
 		return nil
 	}
 
 	for i := range d.Anchors {
-		other := &d.Anchors[i]
-		c, err := certs.Parse(other.Certificate)
-		if err == nil && other.ID != a.ID && c.CanonicalKeyID() == own.CanonicalKeyID() {
-			ids = append(ids, other.ID)
+		otherAnchor := &d.Anchors[i]
+		otherCert, err := certs.Parse(otherAnchor.Certificate)
+		if err == nil && otherAnchor.ID != anchor.ID && otherCert.CanonicalKeyID() == cert.CanonicalKeyID() {
+			ids = append(ids, otherAnchor.ID)
 		}
 	}
 
 	return ids
 }
 
-// stolenKeys maps the id of each anchor without a record of theft to the id of a compromised anchor
-// that has the same key.
-func (d Draft) stolenKeys() map[string]string {
-	shared := map[string]string{}
+// anchorsWithStolenKey maps the id of each anchor without a record of theft to the id of a
+// compromised anchor that has the same key.
+func (d Draft) anchorsWithStolenKey() map[string]string {
+	compromisedByID := map[string]string{}
 	for i := range d.Anchors {
 		if a := &d.Anchors[i]; !a.CompromisedSince.IsZero() {
-			for _, id := range d.SameKey(a) {
-				if d.find(id).CompromisedSince.IsZero() {
-					shared[id] = a.ID
+			for _, id := range d.AnchorsSharingKey(a) {
+				if d.findAnchor(id).CompromisedSince.IsZero() {
+					compromisedByID[id] = a.ID
 				}
 			}
 		}
 	}
 
-	return shared
+	return compromisedByID
 }

@@ -13,9 +13,9 @@ func TestAnEarlyGrantGetsACertificateInForce(t *testing.T) {
 	w.join()
 	request, _ := w.issuer("police")
 	since := now.Add(-8 * 365 * 24 * time.Hour)
-	a, err := w.province.List.AddAnchor(
+	a, err := w.province.TrustList.AddAnchor(
 		request,
-		province.AnchorGrant{Types: []string{licence}, Since: since},
+		province.AnchorGrant{Types: []string{licence}, GrantedSince: since},
 		protector,
 		now,
 	)

@@ -21,11 +21,11 @@ import (
 var errNoCA = errors.New("the province has no CA certificate under a national root, so it certifies no authority; " +
 	"the authority asks a licensed CA with `hutong issuer init`, and you list the result with `hutong province anchor import CERT.pem --request issuer.json`")
 
-// loadCA takes the CA certificate from the province's entry. It ignores one whose root the
-// coordinator has removed.
+// loadCA takes the CA certificate from the province's entry. It ignores a certificate whose root
+// the coordinator has removed.
 func (e *Enrollment) loadCA() error {
-	e.ca = nil
-	der := e.Entry().CACertificate
+	e.caCert = nil
+	der := e.NationalEntry().CACertificate
 	if der == nil {
 		return nil
 	}
@@ -37,33 +37,33 @@ func (e *Enrollment) loadCA() error {
 
 	if !bytes.Equal(ca.RawSPKI, e.Request.CAKey.Bytes()) {
 		return fmt.Errorf("the CA certificate is for key %s, want %s of %s",
-			ca.KeyID().Short(), e.Request.CAKey.ID().Short(), caKey)
+			ca.KeyID().Short(), e.Request.CAKey.ID().Short(), caKeyFile)
 	}
 
-	_, err = certs.NewPool(e.National.Roots, nil).FindPath(ca, certs.PathOptions{FirstIsCertificateIssuer: true}, nil)
+	_, err = certs.NewPool(e.NationalList.Roots, nil).FindPath(ca, certs.PathOptions{FirstIsCertificateIssuer: true}, nil)
 	if err == nil {
-		e.ca = ca
+		e.caCert = ca
 	}
 
 	return nil
 }
 
-// nodesCA opens the CA that certifies the province's nodes to other provinces. If the national list
-// names its key, it needs no root.
-func (e *Enrollment) nodesCA(protector keyfile.Protector, now time.Time) (*tlcpcert.Authority, error) {
-	if e.ca == nil && e.Entry().CAKey == nil {
+// openFederationCA opens the CA that certifies the province's nodes to other provinces. If the
+// national list names the CA's key, the CA needs no root.
+func (e *Enrollment) openFederationCA(protector keyfile.Protector, now time.Time) (*tlcpcert.Authority, error) {
+	if e.caCert == nil && e.NationalEntry().CAKey == nil {
 		return nil, errors.New(
 			"the root of the province's CA is no longer in the national list; have the coordinator admit request.json again",
 		)
 	}
 
-	key, err := keyfile.LoadSM2(filepath.Join(e.dir, caKey), protector)
+	key, err := keyfile.LoadSM2(filepath.Join(e.dir, caKeyFile), protector)
 	if err != nil {
 		return nil, err
 	}
 
-	if e.ca != nil {
-		return &tlcpcert.Authority{Key: key, Certificate: e.ca}, nil
+	if e.caCert != nil {
+		return &tlcpcert.Authority{Key: key, Certificate: e.caCert}, nil
 	}
 
 	ca, err := tlcpcert.NewAuthority("hutong-nodes-"+string(e.Request.Code), key, now)
@@ -75,48 +75,49 @@ func (e *Enrollment) nodesCA(protector keyfile.Protector, now time.Time) (*tlcpc
 	return ca, nil
 }
 
-// checkUnneeded refuses to suspend or withdraw an anchor with the role ca while granted anchors
-// depend on it. Its status changes no verdict, so the operator would believe that they had ended.
-func (l *TrustList) checkUnneeded(ca *list.Anchor, now trust.Time) error {
-	if l.enrollment.National == nil {
-		return ErrNoNational
+// checkNoDependentAnchors refuses to suspend or withdraw an anchor with the role ca while granted
+// anchors depend on it. A CA's status does not affect any verdict, so the operator would wrongly
+// believe that those anchors had been stopped too.
+func (l *TrustList) checkNoDependentAnchors(caAnchor *list.Anchor, now trust.Time) error {
+	if l.enrollment.NationalList == nil {
+		return ErrNoNationalList
 	}
 
 	draft := l.Draft.clone()
-	draft.Anchors = slices.DeleteFunc(draft.Anchors, func(a list.Anchor) bool { return a.ID == ca.ID })
-	with, err := l.evaluate(l.Draft, now)
+	draft.Anchors = slices.DeleteFunc(draft.Anchors, func(a list.Anchor) bool { return a.ID == caAnchor.ID })
+	withCA, err := l.evaluateDraft(l.Draft, now)
 	if err != nil {
 		return err
 	}
 
-	without, err := l.evaluate(draft, now)
+	withoutCA, err := l.evaluateDraft(draft, now)
 	if err != nil {
 		return err
 	}
 
-	var ids []string
-	for _, a := range with.Anchors {
+	var dependentIDs []string
+	for _, a := range withCA.Anchors {
 		if a.Status == list.Granted &&
-			slices.ContainsFunc(without.RefusedAnchors, func(r list.RefusedAnchor) bool { return r.ID == a.ID }) {
-			ids = append(ids, a.ID)
+			slices.ContainsFunc(withoutCA.RefusedAnchors, func(r list.RefusedAnchor) bool { return r.ID == a.ID }) {
+			dependentIDs = append(dependentIDs, a.ID)
 		}
 	}
 
-	if len(ids) > 0 {
+	if len(dependentIDs) > 0 {
 		return fmt.Errorf(
 			"%s only links paths, so its status would stop nothing; first suspend or withdraw the anchors below it: %s",
-			ca.ID, strings.Join(ids, " "),
+			caAnchor.ID, strings.Join(dependentIDs, " "),
 		)
 	}
 
 	return nil
 }
 
-func (l *TrustList) evaluate(draft Draft, now trust.Time) (*list.Evaluated, error) {
-	d, err := l.build(draft, now, signing.DefaultDays)
+func (l *TrustList) evaluateDraft(draft Draft, now trust.Time) (*list.Evaluated, error) {
+	d, err := l.buildList(draft, now, signing.DefaultDays)
 	if err != nil {
 		return nil, err
 	}
 
-	return list.Evaluate(d, l.enrollment.Entry(), l.enrollment.National.Roots), nil
+	return list.Evaluate(d, l.enrollment.NationalEntry(), l.enrollment.NationalList.Roots), nil
 }

@@ -24,65 +24,65 @@ import (
 const (
 	// HTTPSCAFile has the CAs that clients and mirrors trust for HTTPS: the province's own, and any
 	// that the operator has appended.
-	HTTPSCAFile = "https-ca.pem"
-	clusterCA   = config.ClusterCAFile
+	HTTPSCAFile   = "https-ca.pem"
+	clusterCAFile = config.ClusterCAFile
 )
 
-// An issuer issues the certificates of nodes and mirrors. It opens a CA only when it needs it,
+// A certIssuer issues the certificates of nodes and mirrors. It opens each CA only when needed,
 // because the CA's key may be offline.
-type issuer struct {
-	p         *Province
+type certIssuer struct {
+	province  *Province
 	protector keyfile.Protector
 	now       time.Time
 
-	cluster, https      func() (*clustertls.Authority, error)
-	private, federation func() (*tlcpcert.Authority, error)
+	openClusterCA, openHTTPSCA      func() (*clustertls.Authority, error)
+	openPrivateCA, openFederationCA func() (*tlcpcert.Authority, error)
 }
 
-func (p *Province) issuer(protector keyfile.Protector, now time.Time) *issuer {
-	return &issuer{
-		p:          p,
-		protector:  protector,
-		now:        now,
-		cluster:    sync.OnceValues(func() (*clustertls.Authority, error) { return p.openCA(clusterCA, protector) }),
-		https:      sync.OnceValues(func() (*clustertls.Authority, error) { return p.openCA(HTTPSCAFile, protector) }),
-		private:    sync.OnceValues(func() (*tlcpcert.Authority, error) { return p.TLCP().privateCA(protector, now) }),
-		federation: sync.OnceValues(func() (*tlcpcert.Authority, error) { return p.nodesCA(protector, now) }),
+func (p *Province) newCertIssuer(protector keyfile.Protector, now time.Time) *certIssuer {
+	return &certIssuer{
+		province:         p,
+		protector:        protector,
+		now:              now,
+		openClusterCA:    sync.OnceValues(func() (*clustertls.Authority, error) { return p.openCA(clusterCAFile, protector) }),
+		openHTTPSCA:      sync.OnceValues(func() (*clustertls.Authority, error) { return p.openCA(HTTPSCAFile, protector) }),
+		openPrivateCA:    sync.OnceValues(func() (*tlcpcert.Authority, error) { return p.TLCP().openPrivateCA(protector, now) }),
+		openFederationCA: sync.OnceValues(func() (*tlcpcert.Authority, error) { return p.openFederationCA(protector, now) }),
 	}
 }
 
 // createCAs creates the CAs that have no certificate file, and keeps them open.
-func (c *issuer) createCAs() error {
+func (c *certIssuer) createCAs() error {
 	create := func(
 		file string,
-		open *func() (*clustertls.Authority, error),
-		found func(trust.Province, time.Time) (*clustertls.Authority, error),
+		openCA *func() (*clustertls.Authority, error),
+		newCA func(trust.Province, time.Time) (*clustertls.Authority, error),
 	) error {
-		if keydir.Exists(c.p.path(file)) {
+		if keydir.Exists(c.province.path(file)) {
 			return nil
 		}
 
-		ca, err := found(c.p.Code, c.now)
+		ca, err := newCA(c.province.Code, c.now)
 		if err != nil {
 			return err
 		}
 
-		*open = func() (*clustertls.Authority, error) { return ca, nil }
-		err = keyfile.SaveECDSA(c.p.path("keys/"+file), keyclient.RoleOfflineSecret, ca.Key, c.protector)
+		*openCA = func() (*clustertls.Authority, error) { return ca, nil }
+		err = keyfile.SaveECDSA(c.province.path("keys/"+file), keyclient.RoleOfflineSecret, ca.Key, c.protector)
 		if err != nil {
 			return fmt.Errorf("%s is missing; bring it back, or remove keys/%[1]s too for a new CA: %w", file, err)
 		}
 
-		return keydir.Write(c.p.path(file), ca.PEM())
+		return keydir.Write(c.province.path(file), ca.PEM())
 	}
 
-	if err := create(clusterCA, &c.cluster, clustertls.NewAuthority); err != nil {
+	if err := create(clusterCAFile, &c.openClusterCA, clustertls.NewAuthority); err != nil {
 		return err
 	}
 
-	err := create(HTTPSCAFile, &c.https, clustertls.NewServerAuthority)
-	if err == nil && len(c.p.TLCPConnections) > 0 && !keydir.Exists(c.p.path(TLCPCAFile)) {
-		_, err = c.private()
+	err := create(HTTPSCAFile, &c.openHTTPSCA, clustertls.NewServerAuthority)
+	if err == nil && len(c.province.TLCPConnections) > 0 && !keydir.Exists(c.province.path(TLCPCAFile)) {
+		_, err = c.openPrivateCA()
 	}
 
 	return err
@@ -100,7 +100,7 @@ func (p *Province) openCA(file string, protector keyfile.Protector) (*clustertls
 	}
 
 	for _, cert := range certificates {
-		if public, ok := cert.PublicKey.(*ecdsa.PublicKey); ok && public.Equal(key.Public()) {
+		if publicKey, ok := cert.PublicKey.(*ecdsa.PublicKey); ok && publicKey.Equal(key.Public()) {
 			return &clustertls.Authority{Key: key, Certificate: cert}, nil
 		}
 	}
@@ -109,16 +109,16 @@ func (p *Province) openCA(file string, protector keyfile.Protector) (*clustertls
 		file, "keys/"+file)
 }
 
-// Renew issues new certificates for the keys of all nodes and mirrors. It leaves those of outside
-// CAs alone. hosts are further names of the nodes' HTTP interface from now on. A CA whose
-// certificate and key were removed is created anew. Call Pack afterwards.
-func (p *Province) Renew(protector keyfile.Protector, now time.Time, hosts ...string) error {
-	all, err := p.machines()
+// RenewCertificates issues new certificates for the keys of all nodes and mirrors, but leaves
+// certificates from external CAs alone. hosts are additional names for the nodes' HTTP interface
+// from now on. A CA whose certificate and key were removed is created again. Call Pack afterwards.
+func (p *Province) RenewCertificates(protector keyfile.Protector, now time.Time, hosts ...string) error {
+	machines, err := p.machines()
 	if err != nil {
 		return err
 	}
 
-	if err := checkNames(hosts); err != nil {
+	if err := validateHostNames(hosts); err != nil {
 		return err
 	}
 
@@ -126,53 +126,53 @@ func (p *Province) Renew(protector keyfile.Protector, now time.Time, hosts ...st
 		return err
 	}
 
-	c := p.issuer(protector, now)
-	if err := c.createCAs(); err != nil {
+	issuer := p.newCertIssuer(protector, now)
+	if err := issuer.createCAs(); err != nil {
 		return err
 	}
 
-	err = p.change(func(s *State) error {
-		s.Hosts = union(s.Hosts, hosts)
+	err = p.updateState(func(s *State) error {
+		s.Hosts = sortedUnion(s.Hosts, hosts)
 		return nil
 	})
 	if err != nil {
 		return err
 	}
 
-	return c.certifyAll(all, true)
+	return issuer.certifyAll(machines, true)
 }
 
-// certifyAll issues the certificates that are missing, have lost their key or lack a host. With
-// renew it issues the others too.
-func (c *issuer) certifyAll(machines []machine, renew bool) error {
-	var g errgroup.Group
+// certifyAll issues the certificates that are missing, have lost their key or do not cover every
+// host. If renew is set, it reissues the others too.
+func (c *certIssuer) certifyAll(machines []machine, renew bool) error {
+	var group errgroup.Group
 	for _, m := range machines {
-		if m.https {
-			g.Go(func() error { return c.certifyHTTPS(m, renew) })
+		if m.servesHTTPS {
+			group.Go(func() error { return c.certifyHTTPS(m, renew) })
 		}
 
-		if m.mirror == nil && !c.p.uses(ClusterConnection) {
-			g.Go(func() error { return c.certifyMember(m, renew) })
+		if m.mirror == nil && !c.province.usesTLCP(ClusterConnection) {
+			group.Go(func() error { return c.certifyMember(m, renew) })
 		}
 
-		for file, subject := range c.p.pairsOf(m) {
-			g.Go(func() error { return c.certifyPair(m, file, subject, renew) })
+		for file, subject := range c.province.requiredCertPairs(m) {
+			group.Go(func() error { return c.certifyPair(m, file, subject, renew) })
 		}
 	}
 
-	return g.Wait()
+	return group.Wait()
 }
 
-func (c *issuer) until() time.Time { return c.now.AddDate(0, 0, clustertls.DefaultValidityDays) }
+func (c *certIssuer) notAfter() time.Time { return c.now.AddDate(0, 0, clustertls.DefaultValidityDays) }
 
-func (c *issuer) certifyMember(m machine, renew bool) error {
-	file := c.p.path(m.file(config.ClusterCertificateFile))
-	keyFile := c.p.path(m.file(config.ClusterKeyFile))
-	if !renew && keydir.Exists(file) && keydir.Exists(keyFile) {
+func (c *certIssuer) certifyMember(m machine, renew bool) error {
+	certFile := c.province.path(m.filePath(config.ClusterCertificateFile))
+	keyFile := c.province.path(m.filePath(config.ClusterKeyFile))
+	if !renew && keydir.Exists(certFile) && keydir.Exists(keyFile) {
 		return nil
 	}
 
-	ca, err := c.cluster()
+	ca, err := c.openClusterCA()
 	if err != nil {
 		return err
 	}
@@ -180,7 +180,7 @@ func (c *issuer) certifyMember(m machine, renew bool) error {
 	var key *ecdsa.PrivateKey
 	if keydir.Exists(keyFile) {
 		key, err = keyfile.LoadECDSA(keyFile, c.protector)
-	} else if key, err = newKeyFor(file); err == nil {
+	} else if key, err = newKeyFor(certFile); err == nil {
 		err = keyfile.SaveECDSA(keyFile, keyclient.RoleSecret, key, c.protector)
 	}
 
@@ -188,68 +188,68 @@ func (c *issuer) certifyMember(m machine, renew bool) error {
 		return err
 	}
 
-	text, err := ca.Issue(c.p.Code, m.id, &key.PublicKey, c.now, c.until())
+	certPEM, err := ca.Issue(c.province.Code, m.id, &key.PublicKey, c.now, c.notAfter())
 	if err != nil {
 		return err
 	}
 
-	return keydir.Write(file, text)
+	return keydir.Write(certFile, certPEM)
 }
 
-// newKeyFor generates a key. It first removes the certificate, so that an interruption cannot leave
-// it beside another key.
-func newKeyFor(certificate string) (*ecdsa.PrivateKey, error) {
-	if err := keydir.Remove(certificate); err != nil {
+// newKeyFor generates a key for certFile. It first removes that file, so that an interruption
+// cannot leave the certificate next to a key that does not match it.
+func newKeyFor(certFile string) (*ecdsa.PrivateKey, error) {
+	if err := keydir.Remove(certFile); err != nil {
 		return nil, err
 	}
 
 	return clustertls.NewKey()
 }
 
-func (c *issuer) certifyHTTPS(m machine, renew bool) error {
-	file := c.p.path(m.file(config.HTTPSCertificateFile))
-	keyFile := c.p.path(m.file(config.HTTPSKeyFile))
-	hosts := c.p.hostsOf(m)
-	var public *ecdsa.PublicKey
-	if old, err := keydir.ParseFile(file, clustertls.ParseCertificates); err == nil && keydir.Exists(keyFile) {
-		own, ok := old[0].PublicKey.(*ecdsa.PublicKey)
-		if !ok || !clustertls.HasServerCAIssuer(c.p.Code, old[0]) || (!renew && covers(old[0], hosts)) {
+func (c *certIssuer) certifyHTTPS(m machine, renew bool) error {
+	certFile := c.province.path(m.filePath(config.HTTPSCertificateFile))
+	keyFile := c.province.path(m.filePath(config.HTTPSKeyFile))
+	hosts := c.province.certificateHosts(m)
+	var publicKey *ecdsa.PublicKey
+	if oldChain, err := keydir.ParseFile(certFile, clustertls.ParseCertificates); err == nil && keydir.Exists(keyFile) {
+		oldKey, ok := oldChain[0].PublicKey.(*ecdsa.PublicKey)
+		if !ok || !clustertls.HasServerCAIssuer(c.province.Code, oldChain[0]) || (!renew && coversHosts(oldChain[0], hosts)) {
 			return nil
 		}
 
-		public = own
-	} else if keydir.Exists(file) && keydir.Exists(keyFile) {
+		publicKey = oldKey
+	} else if keydir.Exists(certFile) && keydir.Exists(keyFile) {
 		return err
 	}
 
-	ca, err := c.https()
-	if err == nil && public == nil {
-		public, err = c.newHTTPSKey(m, file, keyFile)
+	ca, err := c.openHTTPSCA()
+	if err == nil && publicKey == nil {
+		publicKey, err = c.createHTTPSKey(m, certFile, keyFile)
 	}
 
 	if err != nil {
 		return err
 	}
 
-	text, err := ca.IssueServer(m.id, hosts, public, c.now, c.until())
+	certPEM, err := ca.IssueServer(m.id, hosts, publicKey, c.now, c.notAfter())
 	if err != nil {
 		return err
 	}
 
-	return keydir.Write(file, text)
+	return keydir.Write(certFile, certPEM)
 }
 
-// UntrustedByProfiles returns the names of the nodes and mirrors whose HTTPS certificate does not
-// chain to the province's own CA. A CA that the operator has appended to HTTPSCAFile does not count,
-// because it is missing from the profiles that were handed out earlier.
-func (p *Province) UntrustedByProfiles() (names []string, _ error) {
+// MachinesUntrustedByProfiles returns the names of the nodes and mirrors whose HTTPS certificate
+// does not chain to the province's own CA. A CA that the operator has appended to HTTPSCAFile does
+// not count, because it is missing from the profiles that were handed out earlier.
+func (p *Province) MachinesUntrustedByProfiles() (names []string, _ error) {
 	machines, err := p.machines()
 	if err != nil {
 		return nil, err
 	}
 
 	for _, m := range machines {
-		if !m.https {
+		if !m.servesHTTPS {
 			continue
 		}
 
@@ -258,7 +258,7 @@ func (p *Province) UntrustedByProfiles() (names []string, _ error) {
 			return nil, err
 		}
 
-		chain, err := keydir.ParseFile(p.path(m.file(config.HTTPSCertificateFile)), clustertls.ParseCertificates)
+		chain, err := keydir.ParseFile(p.path(m.filePath(config.HTTPSCertificateFile)), clustertls.ParseCertificates)
 		if err != nil {
 			return nil, err
 		}
@@ -272,14 +272,15 @@ func (p *Province) UntrustedByProfiles() (names []string, _ error) {
 	return names, nil
 }
 
-// newHTTPSKey stores a new key as a keyfile.Secret, the form that a key from a licensed CA has too.
-func (c *issuer) newHTTPSKey(m machine, certificate, file string) (*ecdsa.PublicKey, error) {
-	protector, err := c.p.protectorOf(m.owner(), c.protector)
+// createHTTPSKey stores a new key as a keyfile.Secret, the same form in which a key from a licensed
+// CA is stored.
+func (c *certIssuer) createHTTPSKey(m machine, certFile, keyFile string) (*ecdsa.PublicKey, error) {
+	protector, err := c.province.protectorFor(m.mirrorName(), c.protector)
 	if err != nil {
 		return nil, err
 	}
 
-	key, err := newKeyFor(certificate)
+	key, err := newKeyFor(certFile)
 	if err != nil {
 		return nil, err
 	}
@@ -289,67 +290,67 @@ func (c *issuer) newHTTPSKey(m machine, certificate, file string) (*ecdsa.Public
 		return nil, err
 	}
 
-	encrypted, err := protector.Encrypt(file, pem.EncodeToMemory(&pem.Block{Type: "PRIVATE KEY", Bytes: der}))
+	encryptedKey, err := protector.Encrypt(keyFile, pem.EncodeToMemory(&pem.Block{Type: "PRIVATE KEY", Bytes: der}))
 	if err != nil {
 		return nil, err
 	}
 
-	return &key.PublicKey, keydir.Write(file, encrypted)
+	return &key.PublicKey, keydir.Write(keyFile, encryptedKey)
 }
 
-func covers(certificate interface{ VerifyHostname(string) error }, hosts []string) bool {
+func coversHosts(certificate interface{ VerifyHostname(string) error }, hosts []string) bool {
 	return !slices.ContainsFunc(hosts, func(host string) bool { return certificate.VerifyHostname(host) != nil })
 }
 
-// pairsOf returns the TLCP pairs that a machine needs, by file name. That of the federation waits
-// for the national list.
-func (p *Province) pairsOf(m machine) map[string]tlcpcert.Subject {
+// requiredCertPairs returns the TLCP pairs that a machine needs, by file name. The federation's
+// pair is omitted until a national list has been imported.
+func (p *Province) requiredCertPairs(m machine) map[string]tlcpcert.Subject {
 	pairs := map[string]tlcpcert.Subject{}
-	if m.tlcp {
-		pairs[APIConnection.CertificateFile()] = tlcpcert.Subject{Name: m.id, Hosts: p.hostsOf(m)}
+	if m.servesTLCP {
+		pairs[APIConnection.CertificateFile()] = tlcpcert.Subject{Name: m.id, Hosts: p.certificateHosts(m)}
 	}
 
-	if m.mirror != nil && p.uses(APIConnection) {
+	if m.mirror != nil && p.usesTLCP(APIConnection) {
 		pairs[config.MirrorTLCPFile] = tlcpcert.Subject{Name: m.id, ClientOnly: true}
 	}
 
-	if m.mirror == nil && p.uses(ClusterConnection) {
+	if m.mirror == nil && p.usesTLCP(ClusterConnection) {
 		pairs[ClusterConnection.CertificateFile()] = tlcpnodes.Subject(p.Code, m.id)
 	}
 
-	if m.mirror == nil && p.uses(FederationConnection) && p.National != nil {
+	if m.mirror == nil && p.usesTLCP(FederationConnection) && p.NationalList != nil {
 		pairs[FederationConnection.CertificateFile()] = tlcpnodes.Subject(p.Code, m.id)
 	}
 
 	return pairs
 }
 
-func (c *issuer) certifyPair(m machine, name string, subject tlcpcert.Subject, renew bool) error {
-	paths := tlcpcert.PathsFor(c.p.path(m.file(name)), "")
-	open := c.private
-	old, err := tlcpcert.ReadPair(paths.Certificate)
-	whole := err == nil && keydir.Exists(paths.SignKey) && keydir.Exists(paths.EncryptKey)
-	if whole && !renew && covers(old, subject.Hosts) {
+func (c *certIssuer) certifyPair(m machine, name string, subject tlcpcert.Subject, renew bool) error {
+	paths := tlcpcert.PathsFor(c.province.path(m.filePath(name)), "")
+	openCA := c.openPrivateCA
+	oldPair, err := tlcpcert.ReadPair(paths.Certificate)
+	isComplete := err == nil && keydir.Exists(paths.SignKey) && keydir.Exists(paths.EncryptKey)
+	if isComplete && !renew && coversHosts(oldPair, subject.Hosts) {
 		return nil
 	}
 
 	if name == FederationConnection.CertificateFile() {
-		open = c.federation
+		openCA = c.openFederationCA
 	}
 
-	ca, err := open()
-	if err != nil || (whole && old.SignCert.Issuer() != ca.Certificate.Subject()) {
+	ca, err := openCA()
+	if err != nil || (isComplete && oldPair.SignCert.Issuer() != ca.Certificate.Subject()) {
 		return err
 	}
 
-	if whole { // the keys may have a passphrase of their own
-		return certifyPair(c.p.dir, ca, paths.Certificate, subject, tlcpcert.Request{
-			SignKey:    old.SignCert.SM2Key(),
-			EncryptKey: old.EncryptCert.SM2Key(),
+	if isComplete { // the keys may have a passphrase of their own
+		return certifyPair(c.province.dir, ca, paths.Certificate, subject, tlcpcert.Request{
+			SignKey:    oldPair.SignCert.SM2Key(),
+			EncryptKey: oldPair.EncryptCert.SM2Key(),
 		}, c.now)
 	}
 
-	protector, err := c.p.protectorOf(m.owner(), c.protector)
+	protector, err := c.province.protectorFor(m.mirrorName(), c.protector)
 	if err != nil {
 		return err
 	}
@@ -358,5 +359,5 @@ func (c *issuer) certifyPair(m machine, name string, subject tlcpcert.Subject, r
 		return err
 	}
 
-	return writePair(c.p.dir, ca, paths.Certificate, subject, protector, c.now)
+	return writePair(c.province.dir, ca, paths.Certificate, subject, protector, c.now)
 }

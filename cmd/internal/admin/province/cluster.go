@@ -11,136 +11,136 @@ import (
 )
 
 // NextAddresses returns the addresses of the next node. On a host of its own it gets the ports of
-// the first node. On a shared host, or with a base port, its number is added as in Layout. An empty
-// host is that of the first node.
-func (p *Province) NextAddresses(host string, base int) (Addresses, error) {
-	first := p.Nodes[0]
+// the first node. On a shared host, or with a base port, its number is added as in LayOutNodes. If
+// host is empty, the first node's host is used.
+func (p *Province) NextAddresses(host string, basePort int) (Addresses, error) {
+	firstNode := p.Nodes[0]
 	if host == "" {
-		host = first.Host
+		host = firstNode.Host
 	}
 
-	if _, shared := p.NodeAt(host); !shared && base == 0 {
-		return Addresses{Host: host, Raft: first.Raft, P2P: first.P2P, API: first.API}, checkHosts(host, "")
+	if _, isHostShared := p.FindNode(host); !isHostShared && basePort == 0 {
+		return Addresses{Host: host, Raft: firstNode.Raft, P2P: firstNode.P2P, API: firstNode.API}, validateHostAndListen(host, "")
 	}
 
-	if base == 0 {
-		base = first.Raft - 1
+	if basePort == 0 {
+		basePort = firstNode.Raft - 1
 	}
 
-	all, err := Layout([]string{host}, base, len(p.Nodes)+1)
+	addresses, err := LayOutNodes([]string{host}, basePort, len(p.Nodes)+1)
 	if err != nil {
 		return Addresses{}, err
 	}
 
-	return all[len(all)-1], nil
+	return addresses[len(addresses)-1], nil
 }
 
-// NodeAt returns the newest current node that has this host, id or name.
-func (p *Province) NodeAt(where string) (found Node, ok bool) {
-	for i, n := range p.current() {
-		if where == n.Host || where == n.ID || where == nodeName(i) {
-			found = n
+// FindNode returns the newest current node that has this host, id or name.
+func (p *Province) FindNode(hostOrID string) (node Node, ok bool) {
+	for i, n := range p.currentNodes() {
+		if hostOrID == n.Host || hostOrID == n.ID || hostOrID == nodeName(i) {
+			node = n
 			ok = true
 		}
 	}
 
-	return found, ok
+	return node, ok
 }
 
-// Added returns the node that an earlier AddNode made for where, a host or an id, so that a command
-// can be repeated. Only loopback and a base port ask for a further node on a host, once the last
-// one there has joined.
-func (p *Province) Added(where string, base int) (_ Node, ok bool, err error) {
-	n, ok := p.NodeAt(where)
-	ip, _ := netip.ParseAddr(where)
+// FindAddedNode returns the node that an earlier AddNode created for hostOrID, so that a command
+// can be run again safely. A host that already has a node gets an additional one only if the host
+// is loopback or a base port is given, and only once the last node there has joined.
+func (p *Province) FindAddedNode(hostOrID string, basePort int) (_ Node, ok bool, err error) {
+	node, ok := p.FindNode(hostOrID)
+	ip, _ := netip.ParseAddr(hostOrID)
 	switch {
-	case !ok, !n.Joining && where == n.Host && (ip.IsLoopback() || base != 0):
-		return n, false, nil
-	case slices.Index(p.Nodes, n) < p.Founding:
-		return n, false, fmt.Errorf(
+	case !ok, !node.Joining && hostOrID == node.Host && (ip.IsLoopback() || basePort != 0):
+		return node, false, nil
+	case slices.Index(p.Nodes, node) < p.Founding:
+		return node, false, fmt.Errorf(
 			"%s is at %s already; to replace it, first run `hutong province node remove %[1]s`; for a second node there, pass --base-port",
-			n.ID,
-			n.Host,
+			node.ID,
+			node.Host,
 		)
 	}
 
-	return n, true, nil
+	return node, true, nil
 }
 
 // AddNode records a node that will join the running cluster, and creates its peer key. The node
-// gets an unused id and never bootstraps a cluster. Call Pack afterwards, and Joined once the
-// cluster has it.
-func (p *Province) AddNode(a Addresses, protector keyfile.Protector) (n Node, err error) {
-	if p.National == nil {
-		return n, ErrNoNational
+// gets an unused id and never bootstraps a cluster. Call Pack afterwards, and MarkJoined once the
+// node is a member of the cluster.
+func (p *Province) AddNode(addresses Addresses, protector keyfile.Protector) (node Node, err error) {
+	if p.NationalList == nil {
+		return node, ErrNoNationalList
 	}
 
 	i := len(p.Nodes)
-	n = Node{ID: fmt.Sprintf("%s-%d", p.Code, i+1), Addresses: a, Joining: true}
-	if err := p.checkPlace(n); err != nil {
-		return n, err
+	node = Node{ID: fmt.Sprintf("%s-%d", p.Code, i+1), Addresses: addresses, Joining: true}
+	if err := p.validateNodeAddresses(node); err != nil {
+		return node, err
 	}
 
 	if err := p.checkProtector(protector); err != nil {
-		return n, err
+		return node, err
 	}
 
-	if n.Peer, err = p.newPeer(i, n, 0, protector); err != nil {
-		return n, err
+	if node.Peer, err = p.createPeerKey(i, node, 0, protector); err != nil {
+		return node, err
 	}
 
-	return n, p.change(func(s *State) error {
-		s.Nodes = append(s.Nodes, n)
+	return node, p.updateState(func(s *State) error {
+		s.Nodes = append(s.Nodes, node)
 		return nil
 	})
 }
 
-// checkPlace rejects malformed hosts, and ports that another node has.
-func (s *State) checkPlace(n Node) error {
-	for _, other := range s.current() {
-		if other.ID != n.ID &&
-			other.Host == n.Host &&
-			(other.Raft == n.Raft || other.P2P == n.P2P || other.API == n.API) {
+// validateNodeAddresses rejects malformed hosts, and ports that another node uses.
+func (s *State) validateNodeAddresses(node Node) error {
+	for _, otherNode := range s.currentNodes() {
+		if otherNode.ID != node.ID &&
+			otherNode.Host == node.Host &&
+			(otherNode.Raft == node.Raft || otherNode.P2P == node.P2P || otherNode.API == node.API) {
 			return fmt.Errorf("node %s already uses one of the ports %s:%d, %d, %d; choose another host or --base-port",
-				other.ID, n.Host, n.Raft, n.P2P, n.API)
+				otherNode.ID, node.Host, node.Raft, node.P2P, node.API)
 		}
 
-		if other.ID != n.ID && other.Member() == n.Member() {
+		if otherNode.ID != node.ID && otherNode.MemberAddress() == node.MemberAddress() {
 			return fmt.Errorf(
 				"%s and %s would both have the cluster address %s; specify a different --listen address for each node, or 0.0.0.0",
-				other.ID,
-				n.ID,
-				n.Member(),
+				otherNode.ID,
+				node.ID,
+				node.MemberAddress(),
 			)
 		}
 	}
 
-	if n.ClusterHost != "" {
-		if err := checkHosts(n.ClusterHost, ""); err != nil {
+	if node.ClusterHost != "" {
+		if err := validateHostAndListen(node.ClusterHost, ""); err != nil {
 			return err
 		}
 	}
 
-	if err := checkHosts(n.Host, n.Listen); err != nil {
+	if err := validateHostAndListen(node.Host, node.Listen); err != nil {
 		return err
 	}
 
-	return s.requireListenBehindNAT(n)
+	return s.requireListenBehindNAT(node)
 }
 
 // requireListenBehindNAT rejects a node without a listen address in a cluster behind NAT. The node
 // would try to bind the gateway's address, or the other nodes would dial the gateway.
-func (s *State) requireListenBehindNAT(n Node) error {
-	if n.Listen != "" || s.Placement.Container || net.ParseIP(n.Host).IsLoopback() {
+func (s *State) requireListenBehindNAT(node Node) error {
+	if node.Listen != "" || s.Placement.Container || net.ParseIP(node.Host).IsLoopback() {
 		return nil
 	}
 
-	for _, other := range s.current() {
-		if other.Listen != "" && other.Listen != other.Host {
+	for _, otherNode := range s.currentNodes() {
+		if otherNode.Listen != "" && otherNode.Listen != otherNode.Host {
 			return fmt.Errorf(
 				"%s listens on %s instead of its host, so the cluster may be behind NAT; specify the machine's own IP address with --listen",
-				other.ID,
-				other.Listen,
+				otherNode.ID,
+				otherNode.Listen,
 			)
 		}
 	}
@@ -148,14 +148,14 @@ func (s *State) requireListenBehindNAT(n Node) error {
 	return nil
 }
 
-// Joined records that the cluster has the node.
-func (p *Province) Joined(id string) error {
+// MarkJoined records that the node has joined the cluster.
+func (p *Province) MarkJoined(id string) error {
 	i, err := p.nodeIndex(id)
 	if err != nil {
 		return err
 	}
 
-	return p.change(func(s *State) error {
+	return p.updateState(func(s *State) error {
 		s.Nodes[i].Joining = false
 		return nil
 	})
@@ -163,60 +163,60 @@ func (p *Province) Joined(id string) error {
 
 // RemoveNode permanently removes a node from the bundles and from future lists. Its id is never
 // reused. RemoveNode returns the digest of the new request. If the request's keys are offline, the
-// digest is zero; call it again when they are back. Call Pack afterwards.
-func (p *Province) RemoveNode(id string, protector keyfile.Protector) (request trust.Digest, err error) {
+// digest is zero; call RemoveNode again when they are available. Call Pack afterwards.
+func (p *Province) RemoveNode(id string, protector keyfile.Protector) (requestDigest trust.Digest, err error) {
 	i, err := p.nodeIndex(id)
 	if err != nil {
-		return request, err
+		return requestDigest, err
 	}
 
-	n := p.Nodes[i]
-	if !n.Gone && len(p.URLs()) == 1 {
-		return request, fmt.Errorf("removing %s: it is the only node that is left", id)
+	node := p.Nodes[i]
+	if !node.Gone && len(p.URLs()) == 1 {
+		return requestDigest, fmt.Errorf("removing %s: it is the only node that is left", id)
 	}
 
-	n.Gone = true
-	n.NextPeer = ""
-	n.Joining = false
-	r, err := p.savePeer(i, n, "", protector)
+	node.Gone = true
+	node.NextPeer = ""
+	node.Joining = false
+	update, err := p.saveNode(i, node, "", protector)
 	if err != nil {
-		return request, err
+		return requestDigest, err
 	}
 
-	return r.Request, p.removeBundle(nodeName(i))
+	return update.RequestDigest, p.removeBundle(nodeName(i))
 }
 
-// MoveNode gives a node the Host, Listen and ClusterHost of to, and its ports unless those are
-// zero. It returns the node and the digest of the new request, which is zero if the request's keys
-// are offline. Call Pack afterwards.
+// MoveNode gives a node the Host, Listen and ClusterHost of newAddresses, and also the ports unless
+// they are zero. It returns the node and the digest of the new request, which is zero if the
+// request's keys are offline. Call Pack afterwards.
 func (p *Province) MoveNode(
 	id string,
-	to Addresses,
+	newAddresses Addresses,
 	protector keyfile.Protector,
-) (n Node, request trust.Digest, err error) {
+) (node Node, requestDigest trust.Digest, err error) {
 	i, err := p.nodeIndex(id)
 	if err != nil {
-		return n, request, err
+		return node, requestDigest, err
 	}
 
-	if n = p.Nodes[i]; n.Gone {
-		return n, request, fmt.Errorf("moving %s: it was removed", id)
+	if node = p.Nodes[i]; node.Gone {
+		return node, requestDigest, fmt.Errorf("moving %s: it was removed", id)
 	}
 
-	if to.Raft == 0 {
-		to.Raft = n.Raft
-		to.P2P = n.P2P
-		to.API = n.API
-		to.Console = n.Console
+	if newAddresses.Raft == 0 {
+		newAddresses.Raft = node.Raft
+		newAddresses.P2P = node.P2P
+		newAddresses.API = node.API
+		newAddresses.Console = node.Console
 	}
 
-	n.Addresses = to
-	if err := p.checkPlace(n); err != nil {
-		return n, request, err
+	node.Addresses = newAddresses
+	if err := p.validateNodeAddresses(node); err != nil {
+		return node, requestDigest, err
 	}
 
-	r, err := p.savePeer(i, n, "", protector)
-	return n, r.Request, err
+	update, err := p.saveNode(i, node, "", protector)
+	return node, update.RequestDigest, err
 }
 
 // Node returns a node, even a removed one, by its id or by the name of its bundle.

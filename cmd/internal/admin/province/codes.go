@@ -9,18 +9,19 @@ import (
 	"github.com/hutong-project/hutong/trust/registry/pattern"
 )
 
-// AddCode puts the pattern of one of the province's own codes into the draft. It replaces one with
-// the same id. A start that the imported national list does not grant is refused as OverClaim.
-func (l *TrustList) AddCode(p pattern.Pattern, now trust.Time) error {
-	if err := l.checkGrantable(); err != nil {
+// AddCode puts the pattern of one of the province's own codes into the draft. It replaces any
+// pattern with the same id. A prefix that the imported national list does not grant is refused as
+// OverClaim.
+func (l *TrustList) AddCode(codePattern pattern.Pattern, now trust.Time) error {
+	if err := l.checkHasNationalList(); err != nil {
 		return err
 	}
 
-	if err := p.Check("code"); err != nil {
+	if err := codePattern.Check("code"); err != nil {
 		return err
 	}
 
-	if err := l.CheckCode(p); err != nil {
+	if err := l.CheckCode(codePattern); err != nil {
 		return fmt.Errorf(
 			"%w; ask the coordinator for `hutong national set code`, then import the new list with `hutong province join`",
 			err,
@@ -28,19 +29,20 @@ func (l *TrustList) AddCode(p pattern.Pattern, now trust.Time) error {
 	}
 
 	draft := l.Draft.clone()
-	draft.Codes = append(withoutCode(draft.Codes, p.ID), p)
+	draft.Codes = append(withoutCode(draft.Codes, codePattern.ID), codePattern)
 	slices.SortFunc(draft.Codes, func(a, b pattern.Pattern) int { return cmp.Compare(a.ID, b.ID) })
 	return l.saveDraft(draft, now)
 }
 
-// CheckCode returns an OverClaim refusal if nodes with the imported national list ignore p.
-func (l *TrustList) CheckCode(p pattern.Pattern) error {
+// CheckCode returns an OverClaim refusal if nodes with the imported national list ignore
+// codePattern.
+func (l *TrustList) CheckCode(codePattern pattern.Pattern) error {
 	var grants []pattern.Grant
-	if entry := l.enrollment.Entry(); entry != nil {
+	if entry := l.enrollment.NationalEntry(); entry != nil {
 		grants = entry.CodeStarts
 	}
 
-	return p.CheckGranted(grants)
+	return codePattern.CheckGranted(grants)
 }
 
 // RemoveCode undoes AddCode.
@@ -53,8 +55,8 @@ func (l *TrustList) RemoveCode(id string, now trust.Time) error {
 	return l.saveDraft(draft, now)
 }
 
-func withoutCode(all []pattern.Pattern, id string) (rest []pattern.Pattern) {
-	for _, p := range all {
+func withoutCode(patterns []pattern.Pattern, id string) (rest []pattern.Pattern) {
+	for _, p := range patterns {
 		if p.ID != id {
 			rest = append(rest, p)
 		}

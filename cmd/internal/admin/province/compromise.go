@@ -5,10 +5,11 @@ import (
 	"github.com/hutong-project/hutong/trust/registry/list"
 )
 
-// Pinned returns the digest of the trust list that the next one must continue after a compromise. It is
-// zero if there was no compromise, or if the province has published a list since its next epoch began.
-func (l *TrustList) Pinned() trust.Digest {
-	entry := l.enrollment.Entry()
+// PinnedDigest returns the digest of the trust list that the next one must continue after a
+// compromise. It is zero if there was no compromise, or if the province has published a list since
+// its next epoch began.
+func (l *TrustList) PinnedDigest() trust.Digest {
+	entry := l.enrollment.NationalEntry()
 	if entry == nil || entry.Compromised == nil || (l.Last() != nil && l.Last().Epoch > entry.Compromised.Head.Epoch) {
 		return trust.Digest{}
 	}
@@ -16,39 +17,39 @@ func (l *TrustList) Pinned() trust.Digest {
 	return entry.Compromised.TrustList
 }
 
-// RestoreFrom resets the draft and the published lists to d, a list that the nodes have. After a
-// compromise Pinned must name d, so that no anchor, grant or key of the thief enters the next
-// epoch; the refusal is DigestMismatch. Otherwise the list keys must have signed d, and the
-// directory must be behind it.
-func (l *TrustList) RestoreFrom(d *list.Document, now trust.Time) error {
-	switch pinned := l.Pinned(); {
-	case !pinned.IsZero() && d.Digest != pinned:
+// RestoreFrom resets the draft and the published lists to doc, a list that the nodes have. After a
+// compromise, doc must match PinnedDigest, so that none of the attacker's anchors, grants or keys
+// enters the next epoch; a mismatch is refused with DigestMismatch. In all other cases the list
+// keys must have signed doc, and the directory must be behind it.
+func (l *TrustList) RestoreFrom(doc *list.Document, now trust.Time) error {
+	switch pinnedDigest := l.PinnedDigest(); {
+	case !pinnedDigest.IsZero() && doc.Digest != pinnedDigest:
 		return trust.Refuse(trust.DigestMismatch, "trust list %s is not the one that the national list pins",
-			d.Digest.Short())
-	case !pinned.IsZero():
-	case !l.Behind(d):
+			doc.Digest.Short())
+	case !pinnedDigest.IsZero():
+	case !l.IsBehind(doc):
 		return nil
 	default:
-		if err := d.CheckSigned(l.enrollment.Entry()); err != nil {
+		if err := doc.CheckSigned(l.enrollment.NationalEntry()); err != nil {
 			return err
 		}
 	}
 
-	return l.resetTo(d, now)
+	return l.resetTo(doc, now)
 }
 
 // checkRestored rejects a key directory whose last list does not count, or is missing.
 func (l *TrustList) checkRestored() error {
-	if pinned := l.Pinned(); !pinned.IsZero() && (l.Last() == nil || l.Last().Digest != pinned) {
+	if pinnedDigest := l.PinnedDigest(); !pinnedDigest.IsZero() && (l.Last() == nil || l.Last().Digest != pinnedDigest) {
 		return trust.Refuse(
 			trust.WrongSuccession,
 			"the province was compromised, and its next list must continue trust list %s; run `hutong province discard --restore`",
-			pinned.Short(),
+			pinnedDigest.Short(),
 		)
 	}
 
-	if start := l.enrollment.Entry().LogState; l.Rebuilt() && start != nil && start.Size > 0 {
-		return ErrNotContinued
+	if logState := l.enrollment.NationalEntry().LogState; l.IsRebuilt() && logState != nil && logState.Size > 0 {
+		return ErrMissingLastList
 	}
 
 	return nil

@@ -25,45 +25,47 @@ import (
 
 // Options configure a new province. ListKeys and ListThreshold default to 1.
 type Options struct {
-	Code          trust.Province // of GB/T 2260
-	Nodes         []Addresses    // 1 to 9: see Layout
-	ListKeys      int
+	Code          trust.Province // a GB/T 2260 code
+	Nodes         []Addresses    // 1 to 9: see LayOutNodes
+	ListKeyCount  int
 	ListThreshold int
 	Authority     string   // the operator's 统一社会信用代码, under which its CA is listed; default: Code
-	Allow         []string // address ranges of the clients, for settings.yaml
+	AllowedRanges []string // address ranges of the clients, for settings.yaml
 
-	// SubjectKeys are those of a lost key directory, oldest first. Without any, one is generated.
+	// SubjectKeys are the subject keys of a lost key directory, oldest first. If there are none, a
+	// key is generated.
 	SubjectKeys []*statuslog.SubjectKey
 
-	TLCP                           []Connection
+	TLCPConnections                []Connection
 	PlainHTTP, SignedConfiguration bool
 }
 
-// foundingFile marks a directory in which Create is at work. It becomes the stateFile in the last step.
-const foundingFile = stateFile + ".new"
+// pendingStateFile marks a directory in which Create is in progress. It is renamed to stateFile in
+// the last step.
+const pendingStateFile = stateFile + ".new"
 
-// created lists what Create writes beside the stateFile. It replaces none of them, unless an
-// interrupted Create has left them.
-var created = []string{
+// initialFiles lists what Create writes in addition to stateFile. Create replaces these files only
+// if an interrupted call left them behind.
+var initialFiles = []string{
 	"keys", "nodes", "received", "published", RequestFile, TokensFile, SettingsFile, draftFile, profile.File,
-	AuditKeysFile, clusterCA, HTTPSCAFile, TLCPCAFile,
+	AuditKeysFile, clusterCAFile, HTTPSCAFile, TLCPCAFile,
 }
 
 // Create makes dir a key directory with all keys, protected by protector, and with the operator's
 // token and profile. dir may hold unrelated files. Create rejects an unknown code with
 // trust.UnknownProvince. After an interruption it starts afresh.
-func Create(dir string, protector keyfile.Protector, o Options) (*Province, error) {
-	s, err := o.state()
+func Create(dir string, protector keyfile.Protector, opts Options) (*Province, error) {
+	state, err := opts.initialState()
 	if err != nil {
 		return nil, err
 	}
 
-	o.ListKeys = max(o.ListKeys, 1)
-	o.ListThreshold = max(o.ListThreshold, 1)
-	if o.ListThreshold > o.ListKeys || o.ListKeys > 9 {
+	opts.ListKeyCount = max(opts.ListKeyCount, 1)
+	opts.ListThreshold = max(opts.ListThreshold, 1)
+	if opts.ListThreshold > opts.ListKeyCount || opts.ListKeyCount > 9 {
 		return nil, fmt.Errorf(
 			"creating a province: list threshold %d of %d keys, want at most 9 keys and a threshold they can reach",
-			o.ListThreshold, o.ListKeys,
+			opts.ListThreshold, opts.ListKeyCount,
 		)
 	}
 
@@ -77,20 +79,20 @@ func Create(dir string, protector keyfile.Protector, o Options) (*Province, erro
 	}
 	defer unlock()
 
-	p := &Province{State: *s, Enrollment: &Enrollment{dir: dir}}
-	if err := p.claim(); err != nil {
+	p := &Province{State: *state, Enrollment: &Enrollment{dir: dir}}
+	if err := p.prepareKeyDir(); err != nil {
 		return nil, err
 	}
 
-	if err := p.populate(protector, o); err != nil {
+	if err := p.populateKeyDir(protector, opts); err != nil {
 		return nil, fmt.Errorf("creating %s: %w", dir, err)
 	}
 
 	return Load(dir)
 }
 
-// claim marks the directory as being created, and removes what an earlier attempt has left.
-func (p *Province) claim() error {
+// prepareKeyDir marks the directory as being created, and removes what an earlier attempt has left.
+func (p *Province) prepareKeyDir() error {
 	if keydir.Exists(p.path(stateFile)) {
 		return fmt.Errorf(
 			"%s is a province's key directory already; continue with `hutong province join`, or choose another --dir",
@@ -98,9 +100,9 @@ func (p *Province) claim() error {
 		)
 	}
 
-	interrupted := keydir.Exists(p.path(foundingFile))
-	for _, name := range created {
-		if _, err := os.Lstat(p.path(name)); err == nil && !interrupted {
+	wasInterrupted := keydir.Exists(p.path(pendingStateFile))
+	for _, name := range initialFiles {
+		if _, err := os.Lstat(p.path(name)); err == nil && !wasInterrupted {
 			return fmt.Errorf("%s is in the way; move it, or choose another --dir", p.path(name))
 		}
 
@@ -109,7 +111,7 @@ func (p *Province) claim() error {
 		}
 	}
 
-	err := keydir.Write(p.path(foundingFile), nil)
+	err := keydir.Write(p.path(pendingStateFile), nil)
 	for _, sub := range []string{"keys", "nodes", "received", "published", "certificates"} {
 		err = errors.Join(err, os.MkdirAll(p.path(sub), 0o700))
 	}
@@ -117,39 +119,39 @@ func (p *Province) claim() error {
 	return err
 }
 
-func (o Options) state() (*State, error) {
-	zh, en, ok := identifier.ProvinceName(o.Code)
+func (o Options) initialState() (*State, error) {
+	nameZH, nameEN, ok := identifier.ProvinceName(o.Code)
 	if !ok {
 		return nil, trust.Refuse(trust.UnknownProvince, "%.20q is not a province of GB/T 2260; codes look like 310000",
 			o.Code)
 	}
 
-	s := &State{
+	state := &State{
 		Version:             1,
 		Code:                o.Code,
-		NameZH:              zh,
-		NameEN:              en,
+		NameZH:              nameZH,
+		NameEN:              nameEN,
 		Authority:           o.Authority,
 		ClusterID:           newClusterID(),
 		Founding:            len(o.Nodes),
-		TLCPConnections:     union(o.TLCP, nil),
+		TLCPConnections:     sortedUnion(o.TLCPConnections, nil),
 		PlainHTTP:           o.PlainHTTP,
 		SignedConfiguration: o.SignedConfiguration,
 	}
-	for _, r := range o.Allow {
-		if _, err := netip.ParsePrefix(r); err != nil {
-			return nil, fmt.Errorf("--allow %.60q: want an address range such as 10.31.0.0/16", r)
+	for _, addrRange := range o.AllowedRanges {
+		if _, err := netip.ParsePrefix(addrRange); err != nil {
+			return nil, fmt.Errorf("--allow %.60q: want an address range such as 10.31.0.0/16", addrRange)
 		}
 	}
 
-	if err := checkConnections(o.TLCP); err != nil {
+	if err := validateConnections(o.TLCPConnections); err != nil {
 		return nil, err
 	}
 
-	if s.Authority == "" {
-		s.Authority = string(o.Code)
-	} else if _, err := identifier.ParseUSCC(s.Authority); err != nil {
-		return nil, fmt.Errorf("creating a province: authority %.40q is not a 统一社会信用代码: %w", s.Authority, err)
+	if state.Authority == "" {
+		state.Authority = string(o.Code)
+	} else if _, err := identifier.ParseUSCC(state.Authority); err != nil {
+		return nil, fmt.Errorf("creating a province: authority %.40q is not a 统一社会信用代码: %w", state.Authority, err)
 	}
 
 	if n := len(o.Nodes); n > 9 || n < 1 {
@@ -157,13 +159,13 @@ func (o Options) state() (*State, error) {
 	}
 
 	for i, a := range o.Nodes {
-		s.Nodes = append(s.Nodes, Node{ID: fmt.Sprintf("%s-%d", o.Code, i+1), Addresses: a})
-		if err := s.checkPlace(s.Nodes[i]); err != nil {
+		state.Nodes = append(state.Nodes, Node{ID: fmt.Sprintf("%s-%d", o.Code, i+1), Addresses: a})
+		if err := state.validateNodeAddresses(state.Nodes[i]); err != nil {
 			return nil, err
 		}
 	}
 
-	return s, nil
+	return state, nil
 }
 
 func newClusterID() (d trust.Digest) {
@@ -171,11 +173,11 @@ func newClusterID() (d trust.Digest) {
 	return d
 }
 
-// populate generates the keys and writes the files that name them.
-func (p *Province) populate(protector keyfile.Protector, o Options) error {
-	kinds := slices.Concat(slices.Repeat([]Kind{ListKey}, o.ListKeys), []Kind{HeadKey, ConfigKey}, nodeKinds)
-	if len(o.SubjectKeys) > 0 {
-		kinds = slices.DeleteFunc(kinds, func(kind Kind) bool { return kind == SubjectKey })
+// populateKeyDir generates the keys and writes the files that name them.
+func (p *Province) populateKeyDir(protector keyfile.Protector, opts Options) error {
+	kinds := slices.Concat(slices.Repeat([]KeyKind{ListKey}, opts.ListKeyCount), []KeyKind{HeadKey, ConfigKey}, nodeKeyKinds)
+	if len(opts.SubjectKeys) > 0 {
+		kinds = slices.DeleteFunc(kinds, func(kind KeyKind) bool { return kind == SubjectKey })
 	}
 
 	for _, kind := range kinds {
@@ -183,40 +185,40 @@ func (p *Province) populate(protector keyfile.Protector, o Options) error {
 	}
 
 	// Each key costs a key derivation, so they are made in parallel.
-	var g errgroup.Group
-	var ca *sm2sig.PrivateKey
-	private := make([]*sm2sig.PrivateKey, len(kinds))
-	issuer := p.issuer(protector, time.Now())
+	var group errgroup.Group
+	var caKey *sm2sig.PrivateKey
+	privateKeys := make([]*sm2sig.PrivateKey, len(kinds))
+	issuer := p.newCertIssuer(protector, time.Now())
 	for i := range p.Keys {
-		g.Go(func() (err error) {
-			private[i], err = p.Keys[i].generate(p.dir, protector)
+		group.Go(func() (err error) {
+			privateKeys[i], err = p.Keys[i].generate(p.dir, protector)
 			return err
 		})
 	}
 
-	g.Go(func() (err error) {
-		ca, err = keydir.NewKey(p.path(caKey), keyclient.RoleCA, protector)
+	group.Go(func() (err error) {
+		caKey, err = keydir.NewKey(p.path(caKeyFile), keyclient.RoleCA, protector)
 		return err
 	})
 
-	g.Go(func() error { return p.newAuditor(protector) })
-	g.Go(issuer.createCAs)
-	if err := g.Wait(); err != nil {
+	group.Go(func() error { return p.createAuditorKey(protector) })
+	group.Go(issuer.createCAs)
+	if err := group.Wait(); err != nil {
 		return err
 	}
 
-	if err := p.addSubjectKeys(p.dir, o.SubjectKeys, protector); err != nil {
+	if err := p.addSubjectKeys(p.dir, opts.SubjectKeys, protector); err != nil {
 		return err
 	}
 
 	for i := range p.Nodes {
-		g.Go(func() (err error) {
-			p.Nodes[i].Peer, err = p.newPeer(i, p.Nodes[i], 0, protector)
+		group.Go(func() (err error) {
+			p.Nodes[i].Peer, err = p.createPeerKey(i, p.Nodes[i], 0, protector)
 			return err
 		})
 	}
 
-	if err := g.Wait(); err != nil {
+	if err := group.Wait(); err != nil {
 		return err
 	}
 
@@ -225,18 +227,18 @@ func (p *Province) populate(protector keyfile.Protector, o Options) error {
 	}
 
 	err := errors.Join(
-		p.writeFirstRequest(o.ListThreshold, private[:o.ListKeys], private[o.ListKeys], ca),
+		p.writeFirstRequest(opts.ListThreshold, privateKeys[:opts.ListKeyCount], privateKeys[opts.ListKeyCount], caKey),
 		p.writeAuditKeys(""),
 		p.writeFirstProfile(protector),
-		keydir.Write(p.path(SettingsFile), firstSettings(p.Nodes[0].ID, o.Allow)),
-		keydir.WriteJSON(p.path(draftFile), p.firstDraft()),
-		keydir.WriteJSON(p.path(foundingFile), &p.State),
+		keydir.Write(p.path(SettingsFile), initialSettings(p.Nodes[0].ID, opts.AllowedRanges)),
+		keydir.WriteJSON(p.path(draftFile), p.initialDraft()),
+		keydir.WriteJSON(p.path(pendingStateFile), &p.State),
 	)
 	if err != nil {
 		return err
 	}
 
-	if err := os.Rename(p.path(foundingFile), p.path(stateFile)); err != nil {
+	if err := os.Rename(p.path(pendingStateFile), p.path(stateFile)); err != nil {
 		return err
 	}
 
@@ -245,35 +247,35 @@ func (p *Province) populate(protector keyfile.Protector, o Options) error {
 
 func (p *Province) writeFirstRequest(
 	threshold int,
-	lists []*sm2sig.PrivateKey,
-	head, ca *sm2sig.PrivateKey,
+	listKeys []*sm2sig.PrivateKey,
+	headKey, caKey *sm2sig.PrivateKey,
 ) (err error) {
-	r := Request{
+	request := Request{
 		Version:       keydir.RequestVersion,
 		Code:          p.Code,
 		NameZH:        p.NameZH,
 		NameEN:        p.NameEN,
 		Authority:     p.Authority,
 		ListThreshold: threshold,
-		CAKey:         ca.Public(),
-		ListKeys:      make([]national.Key, len(lists)),
+		CAKey:         caKey.Public(),
+		ListKeys:      make([]national.Key, len(listKeys)),
 		HeadKeys:      make([]national.Key, 1),
 	}
-	if err := p.describeNodes(&r, p.dir); err != nil {
+	if err := p.fillEndpoints(&request, p.dir); err != nil {
 		return err
 	}
 
-	for i, key := range lists {
-		if r.ListKeys[i], err = national.NewKey(key, national.RoleList, p.Code); err != nil {
+	for i, key := range listKeys {
+		if request.ListKeys[i], err = national.NewKey(key, national.RoleList, p.Code); err != nil {
 			return err
 		}
 	}
 
-	if r.HeadKeys[0], err = national.NewKey(head, national.RoleHead, p.Code); err != nil {
+	if request.HeadKeys[0], err = national.NewKey(headKey, national.RoleHead, p.Code); err != nil {
 		return err
 	}
 
-	raw, err := keydir.SignRequest(RequestType, r, slices.Concat(lists, []*sm2sig.PrivateKey{head, ca})...)
+	raw, err := keydir.SignRequest(RequestType, request, slices.Concat(listKeys, []*sm2sig.PrivateKey{headKey, caKey})...)
 	if err != nil {
 		return err
 	}

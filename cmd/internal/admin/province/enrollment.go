@@ -23,125 +23,128 @@ import (
 // An Enrollment is the province's request to the coordinator, and the national list and CA
 // certificate that it received in return.
 type Enrollment struct {
-	Request  Request
-	Digest   trust.Digest       // of the request; compare it over a separate channel
-	National *national.Document // nil before ImportNational
+	Request       Request
+	RequestDigest trust.Digest       // to be compared over a separate channel
+	NationalList  *national.Document // nil before ImportNationalList
 
-	dir string
-	ca  *certs.Certificate // nil unless the province has a CA under a national root
+	dir    string
+	caCert *certs.Certificate // nil unless the province has a CA under a national root
 }
 
-// ErrNoNational is returned when an operation needs the national list before ImportNational.
-var ErrNoNational = errors.New("the key directory has no national list yet; import it with `hutong province join`")
+// ErrNoNationalList is returned when an operation needs the national list before
+// ImportNationalList.
+var ErrNoNationalList = errors.New("the key directory has no national list yet; import it with `hutong province join`")
 
-func (e *Enrollment) loadRequest(code trust.Province) error {
+func (e *Enrollment) loadRequest(province trust.Province) error {
 	raw, err := keydir.Read(filepath.Join(e.dir, RequestFile))
 	if err != nil {
 		return err
 	}
 
-	r, digest, err := ReadRequest(raw)
+	request, digest, err := ReadRequest(raw)
 	if err != nil {
 		return fmt.Errorf("reading %s: %w", RequestFile, err)
 	}
 
-	if r.Code != code {
-		return fmt.Errorf("%s belongs to %s, but %s to %s", RequestFile, r.Code, stateFile, code)
+	if request.Code != province {
+		return fmt.Errorf("%s belongs to %s, but %s to %s", RequestFile, request.Code, stateFile, province)
 	}
 
-	e.Request = *r
-	e.Digest = digest
+	e.Request = *request
+	e.RequestDigest = digest
 	return nil
 }
 
-// loadNational reads the national list and the CA certificate, if they have been imported.
-func (e *Enrollment) loadNational() (err error) {
-	path := filepath.Join(e.dir, NationalFile)
+// loadNationalList reads the national list and the CA certificate, if they have been imported.
+func (e *Enrollment) loadNationalList() (err error) {
+	path := filepath.Join(e.dir, NationalListFile)
 	if !keydir.Exists(path) {
 		return nil
 	}
 
-	if e.National, err = keydir.ParseFile(path, e.readNational); err != nil {
+	if e.NationalList, err = keydir.ParseFile(path, e.readNationalList); err != nil {
 		return err
 	}
 
 	return e.loadCA()
 }
 
-// readNational reads a national list and checks that it is complete and has this province.
-func (e *Enrollment) readNational(raw []byte) (*national.Document, error) {
-	d, err := national.Read(raw)
+// readNationalList reads a national list and checks that it is fully signed and includes this
+// province.
+func (e *Enrollment) readNationalList(raw []byte) (*national.Document, error) {
+	doc, err := national.Read(raw)
 	if err != nil {
 		return nil, err
 	}
 
-	if err := d.CheckPinned(d.Digest); err != nil { // checks only the list's own threshold
+	if err := doc.CheckPinned(doc.Digest); err != nil { // checks only the list's own threshold
 		return nil, fmt.Errorf(
 			"%w; the coordinator has it fully signed with `hutong national sign`, and sends it again",
 			err,
 		)
 	}
 
-	if _, ok := d.Province(e.Request.Code); !ok {
+	if _, ok := doc.Province(e.Request.Code); !ok {
 		return nil, trust.Refuse(
 			trust.UnknownProvince,
 			"national list %d has no province %s; the coordinator admits it with `hutong national admit`",
-			d.Sequence, e.Request.Code,
+			doc.Sequence, e.Request.Code,
 		)
 	}
 
-	return d, nil
+	return doc, nil
 }
 
-// readNewer parses a national list and checks that it may replace the imported one.
-func (e *Enrollment) readNewer(raw []byte) (*national.Document, error) {
-	d, err := e.readNational(raw)
+// readNewerNationalList parses a national list and checks that it may replace the imported one.
+func (e *Enrollment) readNewerNationalList(raw []byte) (*national.Document, error) {
+	doc, err := e.readNationalList(raw)
 	if err != nil {
 		return nil, err
 	}
 
-	if err := e.checkKeys(d); err != nil {
+	if err := e.checkKeys(doc); err != nil {
 		return nil, err
 	}
 
-	if e.National != nil && d.Sequence < e.National.Sequence {
+	if e.NationalList != nil && doc.Sequence < e.NationalList.Sequence {
 		return nil, trust.Refuse(trust.Rollback, "national list %d is older than list %d in the key directory",
-			d.Sequence, e.National.Sequence)
+			doc.Sequence, e.NationalList.Sequence)
 	}
 
-	return d, nil
+	return doc, nil
 }
 
 // checkKeys rejects a national list that has none of the province's list keys or none of its head
 // keys. Keys from both the request and the imported list count, because the request is ahead of the
 // lists during a key change.
-func (e *Enrollment) checkKeys(d *national.Document) error {
-	entry, _ := d.Province(e.Request.Code)
+func (e *Enrollment) checkKeys(doc *national.Document) error {
+	entry, _ := doc.Province(e.Request.Code)
 	listKeys := e.Request.ListKeys
 	headKeys := e.Request.HeadKeys
-	if held := e.Entry(); held != nil {
-		listKeys = slices.Concat(listKeys, held.ListKeys)
-		headKeys = slices.Concat(headKeys, held.HeadKeys)
+	if importedEntry := e.NationalEntry(); importedEntry != nil {
+		listKeys = slices.Concat(listKeys, importedEntry.ListKeys)
+		headKeys = slices.Concat(headKeys, importedEntry.HeadKeys)
 	}
 
 	if !SharesKey(entry.ListKeys, listKeys) || !SharesKey(entry.HeadKeys, headKeys) {
 		return trust.Refuse(
 			trust.UnknownKey,
 			"national list %d has other keys for %s than %s; was another request admitted?",
-			d.Sequence, e.Request.Code, RequestFile,
+			doc.Sequence, e.Request.Code, RequestFile,
 		)
 	}
 
 	return nil
 }
 
-// Entry returns the province's entry in the national list, or nil before ImportNational.
-func (e *Enrollment) Entry() *national.Province {
-	if e.National == nil {
+// NationalEntry returns the province's entry in the national list, or nil before
+// ImportNationalList.
+func (e *Enrollment) NationalEntry() *national.Province {
+	if e.NationalList == nil {
 		return nil
 	}
 
-	entry, _ := e.National.Province(e.Request.Code)
+	entry, _ := e.NationalList.Province(e.Request.Code)
 	return entry
 }
 
@@ -150,31 +153,31 @@ func (e *Enrollment) Entry() *national.Province {
 // it, and that code has a check digit.
 func (e *Enrollment) checkTypes(types []string, force bool) error {
 	const (
-		authority = 18
-		whole     = 21
+		authorityCodeLen = 18
+		typeCodeLen      = 21
 	)
 	if force {
 		return nil
 	}
 
-	for _, t := range types {
-		if entry := e.Entry(); !entry.MayGrantType(t) {
+	for _, credType := range types {
+		if entry := e.NationalEntry(); !entry.MayGrantType(credType) {
 			return trust.Refuse(
 				trust.OverClaim,
 				"national list %d grants %s the types %q, not %q: every node would reject the anchor; the coordinator widens the grant with `hutong national admit --type`",
-				e.National.Sequence,
+				e.NationalList.Sequence,
 				e.Request.Code,
 				strings.Join(entry.Types, " "),
-				t,
+				credType,
 			)
 		}
 
-		if len(t) == whole {
-			if _, err := identifier.ParseUSCC(t[:authority]); err != nil {
+		if len(credType) == typeCodeLen {
+			if _, err := identifier.ParseUSCC(credType[:authorityCodeLen]); err != nil {
 				return trust.Refuse(
 					trust.Malformed,
 					"credential type %s looks misspelt: %v; if it is right, add --force",
-					t, err,
+					credType, err,
 				)
 			}
 		}
@@ -186,10 +189,10 @@ func (e *Enrollment) checkTypes(types []string, force bool) error {
 // errKeyOffline is returned when a key of the request is not in the key directory.
 var errKeyOffline = errors.New("bring it back for this command")
 
-// signRequest signs r with all its keys, and writes it. If a key is missing, it changes nothing and
-// returns errKeyOffline.
-func (e *Enrollment) signRequest(r Request, protector keyfile.Protector) error {
-	held := map[trust.KeyID]*sm2sig.PrivateKey{}
+// signRequest signs request with all its keys, and writes it. If a key is missing, it changes
+// nothing and returns errKeyOffline.
+func (e *Enrollment) signRequest(request Request, protector keyfile.Protector) error {
+	keysByID := map[trust.KeyID]*sm2sig.PrivateKey{}
 	for _, pattern := range []string{"list-*.pem", "head*.pem", "ca.pem"} {
 		paths, err := filepath.Glob(filepath.Join(e.dir, "keys", pattern))
 		if err != nil {
@@ -202,56 +205,56 @@ func (e *Enrollment) signRequest(r Request, protector keyfile.Protector) error {
 				return err
 			}
 
-			held[key.Public().ID()] = key
+			keysByID[key.Public().ID()] = key
 		}
 	}
 
 	var signers []*sm2sig.PrivateKey
-	for _, public := range r.keys() {
-		if held[public.ID()] == nil {
+	for _, publicKey := range request.publicKeys() {
+		if keysByID[publicKey.ID()] == nil {
 			return fmt.Errorf("signing the request: the file of key %s is not in %s; %w",
-				public.ID().Short(), filepath.Join(e.dir, "keys"), errKeyOffline)
+				publicKey.ID().Short(), filepath.Join(e.dir, "keys"), errKeyOffline)
 		}
 
-		signers = append(signers, held[public.ID()])
+		signers = append(signers, keysByID[publicKey.ID()])
 	}
 
-	raw, err := keydir.SignRequest(RequestType, r, signers...)
+	raw, err := keydir.SignRequest(RequestType, request, signers...)
 	if err != nil {
 		return err
 	}
 
-	read, digest, err := ReadRequest(raw)
+	parsedRequest, digest, err := ReadRequest(raw)
 	if err != nil {
 		return err
 	}
 
-	e.Request = *read
-	e.Digest = digest
+	e.Request = *parsedRequest
+	e.RequestDigest = digest
 	return keydir.Write(filepath.Join(e.dir, RequestFile), raw)
 }
 
-// saveNational stores the national list and the CA certificate, if the province has one.
-func (e *Enrollment) saveNational(d *national.Document) error {
-	e.National = d
+// saveNationalList stores the national list and the CA certificate, if the province has one.
+func (e *Enrollment) saveNationalList(doc *national.Document) error {
+	e.NationalList = doc
 	if err := e.loadCA(); err != nil {
 		return err
 	}
 
-	if e.ca != nil { // for the authorities' own software
-		if err := keydir.WriteCertificate(filepath.Join(e.dir, caCertificate), e.ca.Raw); err != nil {
+	if e.caCert != nil { // for the authorities' own software
+		if err := keydir.WriteCertificate(filepath.Join(e.dir, caCertFile), e.caCert.Raw); err != nil {
 			return err
 		}
 	}
 
-	return keydir.Write(filepath.Join(e.dir, NationalFile), d.Raw)
+	return keydir.Write(filepath.Join(e.dir, NationalListFile), doc.Raw)
 }
 
-// quorum returns the province's list keys according to the imported national list.
-func (e *Enrollment) quorum() (signing.Quorum, error) {
-	entry := e.Entry()
+// listQuorum returns the province's list keys according to the imported national list.
+func (e *Enrollment) listQuorum() (signing.Quorum, error) {
+	entry := e.NationalEntry()
 	if entry == nil {
-		return signing.Quorum{}, ErrNoNational
+		return signing.Quorum{}, ErrNoNationalList
 	}
 
 	return signing.Quorum{
@@ -260,37 +263,37 @@ func (e *Enrollment) quorum() (signing.Quorum, error) {
 		Description: fmt.Sprintf(
 			"a list key of %s in national list %d, the newest in this directory; import the list that names the key with `hutong province join`",
 			entry.Code,
-			e.National.Sequence,
+			e.NationalList.Sequence,
 		),
 	}, nil
 }
 
-// issueCertificate issues an authority's end-entity certificate under the province's CA. Its
-// lifetime counts from now, even if it starts earlier.
+// issueCertificate issues an authority's end-entity certificate under the province's CA. The
+// certificate's lifetime is counted from now, even if its validity starts earlier.
 func (e *Enrollment) issueCertificate(
-	r *authority.Request,
+	request *authority.Request,
 	roles []list.Role,
 	protector keyfile.Protector,
-	from, now trust.Time,
+	validFrom, now trust.Time,
 ) ([]byte, error) {
-	key, err := keyfile.LoadSM2(filepath.Join(e.dir, caKey), protector)
+	key, err := keyfile.LoadSM2(filepath.Join(e.dir, caKeyFile), protector)
 	if err != nil {
 		return nil, err
 	}
 
-	t := certs.Template{
-		CommonName:       r.Name,
-		Organization:     r.Name,
-		OrganizationCode: r.Authority,
-		NotBefore:        from.Add(-backdating),
+	template := certs.Template{
+		CommonName:       request.Name,
+		Organization:     request.Name,
+		OrganizationCode: request.Authority,
+		NotBefore:        validFrom.Add(-certBackdate),
 		NotAfter:         now.Add(certificateYears * year),
 	}
 	if slices.Contains(roles, list.RoleTimestamp) {
-		t.ExtendedKeyUsage = []string{certs.Timestamping}
+		template.ExtendedKeyUsage = []string{certs.Timestamping}
 		if len(roles) > 1 {
-			t.ExtendedKeyUsage = append(t.ExtendedKeyUsage, certs.DocumentSigning)
+			template.ExtendedKeyUsage = append(template.ExtendedKeyUsage, certs.DocumentSigning)
 		}
 	}
 
-	return certs.Issue(rand.Reader, t, r.CredentialKey, e.ca, key)
+	return certs.Issue(rand.Reader, template, request.CredentialKey, e.caCert, key)
 }

@@ -10,7 +10,7 @@ import (
 
 // ReadRequest never panics, and an accepted request names keys and a province.
 func FuzzReadRequest(f *testing.F) {
-	nodes, err := province.Layout([]string{"127.0.0.1"}, 7100, 1)
+	nodes, err := province.LayOutNodes([]string{"127.0.0.1"}, 7100, 1)
 	if err != nil {
 		f.Fatal(err)
 	}

@@ -9,58 +9,60 @@ import (
 	"github.com/hutong-project/hutong/trust/registry/review"
 )
 
-// setInterval gives a and the other covered anchors of its authority an interval in seconds,
-// because the shortest of them would count. It returns the changes of the others.
-func setInterval(anchors []list.Anchor, a *list.Anchor, interval uint32) (changes []phrase.Text) {
-	a.StatusCoverage.Interval = interval
+// setHeartbeatInterval sets the interval, in seconds, of anchor and of its authority's other
+// anchors that the log covers, because the shortest of their intervals would apply. It returns the
+// changes to the other anchors.
+func setHeartbeatInterval(anchors []list.Anchor, anchor *list.Anchor, interval uint32) (changes []phrase.Text) {
+	anchor.StatusCoverage.Interval = interval
 	for i := range anchors {
-		if other := &anchors[i]; other.Authority == a.Authority && other.StatusCoverage.Kind == list.CoverageLog {
-			before := *other
-			other.StatusCoverage.Interval = interval
-			changes = append(changes, review.AnchorChanges(&before, other)...)
+		if sibling := &anchors[i]; sibling.Authority == anchor.Authority && sibling.StatusCoverage.Kind == list.CoverageLog {
+			oldSibling := *sibling
+			sibling.StatusCoverage.Interval = interval
+			changes = append(changes, review.AnchorChanges(&oldSibling, sibling)...)
 		}
 	}
 
 	return changes
 }
 
-// DefaultInterval is the heartbeat interval of a new issuer, in seconds. Its licences are then not
-// valid before its revocations have arrived.
-const DefaultInterval = 15 * 60
+// DefaultHeartbeatInterval is the heartbeat interval of a new issuer, in seconds. It ensures that
+// the issuer's licences are not judged valid before its revocations have arrived.
+const DefaultHeartbeatInterval = 15 * 60
 
-// SetDefaults fills the empty status terms of a new anchor of an authority. An issuer is covered by the
-// log and has a heartbeat interval of DefaultInterval, unless interval is set. It signs its batches if
-// it brings a status key; otherwise the operator does. An authority that already reports keeps its
-// terms. Bare files need no heartbeats, because they are valid only once they are affirmed.
-func (l *TrustList) SetDefaults(g *AnchorGrant, authority string, hasStatusKey bool, interval *uint32) {
+// SetGrantDefaults fills the empty status terms of a new anchor of an authority. An issuer is
+// covered by the log and has a heartbeat interval of DefaultHeartbeatInterval, unless interval is
+// set. It signs its batches if it has a status key; otherwise the operator does. An authority that
+// already reports statuses keeps its terms. Bare files need no heartbeats, because they are valid
+// only once they are affirmed.
+func (l *TrustList) SetGrantDefaults(grant *AnchorGrant, authority string, hasStatusKey bool, interval *uint32) {
 	signer := list.SignerSelf
 	coverage := list.CoverageNone
-	seconds := uint32(DefaultInterval)
-	if slices.Contains(rolesOrIssuer(g.Roles), list.RoleIssuer) {
+	defaultInterval := uint32(DefaultHeartbeatInterval)
+	if slices.Contains(rolesOrIssuer(grant.Roles), list.RoleIssuer) {
 		coverage = list.CoverageLog
 	}
 
-	if g.OnlyBareFiles() {
-		seconds = 0
+	if grant.IssuesOnlyBareFiles() {
+		defaultInterval = 0
 	}
 
-	if g.Coverage = cmp.Or(g.Coverage, coverage); g.Coverage == list.CoverageLog && !hasStatusKey {
+	if grant.StatusCoverage = cmp.Or(grant.StatusCoverage, coverage); grant.StatusCoverage == list.CoverageLog && !hasStatusKey {
 		signer = list.SignerOperator
 	}
 
 	for _, a := range l.Draft.Anchors {
 		if a.Authority == authority && a.Status == list.Granted && a.StatusCoverage.Kind == list.CoverageLog {
-			seconds = a.StatusCoverage.Interval
-			if g.Coverage == list.CoverageLog && !hasStatusKey {
+			defaultInterval = a.StatusCoverage.Interval
+			if grant.StatusCoverage == list.CoverageLog && !hasStatusKey {
 				signer = a.StatusSigner
 			}
 		}
 	}
 
-	g.Signer = cmp.Or(g.Signer, signer)
+	grant.StatusSigner = cmp.Or(grant.StatusSigner, signer)
 	if interval != nil {
-		g.Interval = *interval
-	} else if g.Coverage == list.CoverageLog {
-		g.Interval = seconds
+		grant.HeartbeatInterval = *interval
+	} else if grant.StatusCoverage == list.CoverageLog {
+		grant.HeartbeatInterval = defaultInterval
 	}
 }

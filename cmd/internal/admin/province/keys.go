@@ -11,121 +11,121 @@ import (
 	"github.com/hutong-project/hutong/trust/registry/national"
 )
 
-// minKeyPrefix is the minimum number of hexadecimal digits that identify a key.
-const minKeyPrefix = 8
+// minKeyPrefixLen is the minimum number of hexadecimal digits that identify a key.
+const minKeyPrefixLen = 8
 
 // A KeyChange changes the province's keys in the national list. Rotate with overlap: add a key,
 // have the request admitted and published, sign with the new key, and then drop the old one.
 type KeyChange struct {
 	Role          national.Role // RoleList or RoleHead
-	Add           bool          // generate a key
-	Drop          string        // id of the key to drop, or a prefix of at least 8 digits
-	ListThreshold int           // zero: unchanged
-	Stolen        bool          // allow the change to invalidate the published trust list
+	AddKey        bool          // generate a key
+	DropKeyID     string        // id of the key to drop, or a prefix of at least 8 digits
+	ListThreshold int           // zero leaves the threshold unchanged
+	IsStolen      bool          // allow the change to invalidate the published trust list
 }
 
-// KeyChanged is the result of ChangeKeys.
-type KeyChanged struct {
-	File    string       // of the added key, if any
-	ID      trust.KeyID  // of the added or dropped key
-	Digest  trust.Digest // of the new request; compare it over a separate channel
-	Request string       // its file
+// KeyChangeResult is the result of ChangeKeys.
+type KeyChangeResult struct {
+	KeyFile       string       // the file of the added key, if any
+	KeyID         trust.KeyID  // the added or dropped key
+	RequestDigest trust.Digest // to be compared over a separate channel
+	RequestFile   string
 }
 
 // ChangeKeys writes a new request for the coordinator with the changed keys and the current peers.
 // Every key in the request signs it. An empty change updates only the peers. Key files are never
 // removed.
-func (p *Province) ChangeKeys(c KeyChange, protector keyfile.Protector) (*KeyChanged, error) {
-	done := &KeyChanged{Request: filepath.Join(p.dir, RequestFile)}
-	r := p.Request
-	if err := p.describeNodes(&r, p.dir); err != nil {
+func (p *Province) ChangeKeys(change KeyChange, protector keyfile.Protector) (*KeyChangeResult, error) {
+	result := &KeyChangeResult{RequestFile: filepath.Join(p.dir, RequestFile)}
+	request := p.Request
+	if err := p.fillEndpoints(&request, p.dir); err != nil {
 		return nil, err
 	}
 
-	if c.ListThreshold != 0 {
-		r.ListThreshold = c.ListThreshold
+	if change.ListThreshold != 0 {
+		request.ListThreshold = change.ListThreshold
 	}
 
-	keys := &r.HeadKeys
-	if c.Role == national.RoleList {
-		keys = &r.ListKeys
+	keys := &request.HeadKeys
+	if change.Role == national.RoleList {
+		keys = &request.ListKeys
 	}
 
 	*keys = slices.Clone(*keys)
-	if c.Drop != "" {
-		at, err := KeyAt(*keys, c.Drop, "request")
+	if change.DropKeyID != "" {
+		index, err := FindKeyByPrefix(*keys, change.DropKeyID, "request")
 		if err != nil {
 			return nil, err
 		}
 
-		done.ID = (*keys)[at].Key.ID()
-		*keys = slices.Delete(*keys, at, at+1)
+		result.KeyID = (*keys)[index].Key.ID()
+		*keys = slices.Delete(*keys, index, index+1)
 	}
 
-	count := len(r.ListKeys)
-	if c.Add && c.Role == national.RoleList {
-		count++
+	listKeyCount := len(request.ListKeys)
+	if change.AddKey && change.Role == national.RoleList {
+		listKeyCount++
 	}
 
-	if (len(r.HeadKeys) == 0 && !c.Add) ||
-		r.ListThreshold < 1 ||
-		r.ListThreshold > count ||
-		count > 9 ||
-		len(r.HeadKeys) > 9 {
+	if (len(request.HeadKeys) == 0 && !change.AddKey) ||
+		request.ListThreshold < 1 ||
+		request.ListThreshold > listKeyCount ||
+		listKeyCount > 9 ||
+		len(request.HeadKeys) > 9 {
 		return nil, trust.Refuse(
 			trust.Contradiction,
 			"threshold %d of %d list keys and %d head keys, want a threshold that they can reach, at least one of each and at most 9",
-			r.ListThreshold,
-			count,
-			len(r.HeadKeys),
+			request.ListThreshold,
+			listKeyCount,
+			len(request.HeadKeys),
 		)
 	}
 
-	if err := p.checkListStaysValid(c, &r); err != nil {
+	if err := p.checkListStaysValid(change, &request); err != nil {
 		return nil, err
 	}
 
-	if c.Add { // the State names the key before the request does
-		added, private, err := p.addKey(Kind(c.Role), "", protector)
+	if change.AddKey { // record the key in the State before the request refers to it
+		newKey, privateKey, err := p.addKey(KeyKind(change.Role), "", protector)
 		if err != nil {
 			return nil, err
 		}
 
-		key, err := national.NewKey(private, c.Role, p.Code)
+		key, err := national.NewKey(privateKey, change.Role, p.Code)
 		if err != nil {
 			return nil, err
 		}
 
 		*keys = append(*keys, key)
-		done.File = p.path(added.File)
-		done.ID = added.ID
+		result.KeyFile = p.path(newKey.File)
+		result.KeyID = newKey.ID
 	}
 
-	if err := p.signRequest(r, protector); err != nil {
+	if err := p.signRequest(request, protector); err != nil {
 		return nil, err
 	}
 
-	done.Digest = p.Digest
-	return done, nil
+	result.RequestDigest = p.RequestDigest
+	return result, nil
 }
 
 // checkListStaysValid rejects keys that would invalidate the published trust list. None of the
 // province's credentials could be verified until the next list had reached every node.
-func (p *Province) checkListStaysValid(c KeyChange, r *Request) error {
-	if p.List.Last() == nil || c.Stolen || (c.Role != national.RoleList && c.ListThreshold == 0) {
+func (p *Province) checkListStaysValid(change KeyChange, request *Request) error {
+	if p.TrustList.Last() == nil || change.IsStolen || (change.Role != national.RoleList && change.ListThreshold == 0) {
 		return nil
 	}
 
-	err := p.List.Last().CheckKeys(&national.Province{
+	err := p.TrustList.Last().CheckKeys(&national.Province{
 		Code:          p.Code,
-		ListKeys:      r.ListKeys,
-		ListThreshold: r.ListThreshold,
+		ListKeys:      request.ListKeys,
+		ListThreshold: request.ListThreshold,
 	})
 	if err != nil {
 		return trust.Refuse(
 			trust.WrongSuccession,
 			"trust list %d would become invalid: first publish a list signed by the remaining keys (%v)",
-			p.List.Last().Number, err,
+			p.TrustList.Last().Number, err,
 		)
 	}
 
@@ -139,59 +139,59 @@ func SharesKey(a, b []national.Key) bool {
 	})
 }
 
-// KeyAt returns the index of the only key whose id starts with prefix. of names the keys' source in
-// errors.
-func KeyAt(keys []national.Key, prefix, of string) (int, error) {
+// FindKeyByPrefix returns the index of the only key whose id starts with prefix. source says where
+// the keys come from, for error messages.
+func FindKeyByPrefix(keys []national.Key, prefix, source string) (int, error) {
 	ids := make([]trust.KeyID, len(keys))
 	for i, k := range keys {
 		ids[i] = k.Key.ID()
 	}
 
-	return keyWith(ids, prefix, of)
+	return findKeyIDByPrefix(ids, prefix, source)
 }
 
-func keyWith(ids []trust.KeyID, prefix, of string) (int, error) {
-	if len(prefix) < minKeyPrefix {
-		return 0, fmt.Errorf("selecting a key: %q, want at least %d digits of its id", prefix, minKeyPrefix)
+func findKeyIDByPrefix(ids []trust.KeyID, prefix, source string) (int, error) {
+	if len(prefix) < minKeyPrefixLen {
+		return 0, fmt.Errorf("selecting a key: %q, want at least %d digits of its id", prefix, minKeyPrefixLen)
 	}
 
-	found := -1
+	matchIndex := -1
 	for i, id := range ids {
 		if !strings.HasPrefix(id.String(), strings.ToLower(prefix)) {
 			continue
 		}
 
-		if found >= 0 {
+		if matchIndex >= 0 {
 			return 0, fmt.Errorf("selecting a key: two keys begin with %s", prefix)
 		}
 
-		found = i
+		matchIndex = i
 	}
 
-	if found < 0 {
-		short := make([]string, len(ids))
+	if matchIndex < 0 {
+		shortIDs := make([]string, len(ids))
 		for i, id := range ids {
-			short[i] = id.Short()
+			shortIDs[i] = id.Short()
 		}
 
 		return 0, trust.Refuse(trust.UnknownKey, "no key of the %s has an id that begins with %.70s; the ids are %s",
-			of, prefix, strings.Join(short, ", "))
+			source, prefix, strings.Join(shortIDs, ", "))
 	}
 
-	return found, nil
+	return matchIndex, nil
 }
 
 // DroppableKind returns the kind of the key whose id starts with prefix: ListKey or HeadKey for a
 // key of the request, or StatusKind.
-func (p *Province) DroppableKind(prefix string) (Kind, error) {
+func (p *Province) DroppableKind(prefix string) (KeyKind, error) {
 	var ids []trust.KeyID
-	var kinds []Kind
+	var kinds []KeyKind
 	for _, k := range p.Keys {
-		if p.inRequest(k) {
+		if p.isInRequest(k) {
 			ids = append(ids, k.ID)
 			kinds = append(kinds, k.Kind)
-		} else if len(prefix) >= minKeyPrefix && strings.HasPrefix(k.ID.String(), strings.ToLower(prefix)) &&
-			slices.Contains([]Kind{StorageKey, SecretKey, EncryptionKey}, k.Kind) {
+		} else if len(prefix) >= minKeyPrefixLen && strings.HasPrefix(k.ID.String(), strings.ToLower(prefix)) &&
+			slices.Contains([]KeyKind{StorageKey, SecretKey, EncryptionKey}, k.Kind) {
 			return "", fmt.Errorf(
 				"once a newer key has replaced it and no data needs it, move %s out of the key directory and run `hutong province pack`",
 				p.path(k.File),
@@ -199,15 +199,15 @@ func (p *Province) DroppableKind(prefix string) (Kind, error) {
 		}
 	}
 
-	for _, k := range p.List.Draft.StatusKeys() {
+	for _, k := range p.TrustList.Draft.StatusKeys() {
 		ids = append(ids, k.Key.ID())
 		kinds = append(kinds, StatusKind)
 	}
 
-	at, err := keyWith(ids, prefix, "province")
+	index, err := findKeyIDByPrefix(ids, prefix, "province")
 	if err != nil {
 		return "", err
 	}
 
-	return kinds[at], nil
+	return kinds[index], nil
 }

@@ -22,15 +22,15 @@ func TestImportWhileKeysChange(t *testing.T) {
 				old = w.province.Request.ListKeys[0].Key.ID()
 			}
 
-			w.change(province.KeyChange{Role: role, Add: true})
-			w.change(province.KeyChange{Role: role, Drop: old.String()})
+			w.change(province.KeyChange{Role: role, AddKey: true})
+			w.change(province.KeyChange{Role: role, DropKeyID: old.String()})
 			p, err := province.Load(w.province.Dir())
 			if err != nil {
 				t.Fatalf("Load after the key of the national list was dropped = %v, want no error", err)
 			}
 
 			w.province = p
-			if _, err := p.ImportNational(p.National.Raw); err != nil {
+			if _, err := p.ImportNationalList(p.NationalList.Raw); err != nil {
 				t.Errorf("Nodes with the list of before the change = %v, want no error", err)
 			}
 		})
@@ -41,8 +41,8 @@ func TestImportWhileKeysChange(t *testing.T) {
 // by now.
 func TestRotatePeerAfterKeysChanged(t *testing.T) {
 	w := newWorld(t, province.Options{})
-	w.change(province.KeyChange{Role: national.RoleList, Add: true})
-	w.change(province.KeyChange{Role: national.RoleHead, Add: true})
+	w.change(province.KeyChange{Role: national.RoleList, AddKey: true})
+	w.change(province.KeyChange{Role: national.RoleHead, AddKey: true})
 
 	// A key that cannot be opened: nothing changes, and the next attempt goes through.
 	key := w.province.ListKeyFile(1)
@@ -50,7 +50,7 @@ func TestRotatePeerAfterKeysChanged(t *testing.T) {
 		t.Fatal(err)
 	}
 
-	if _, err := w.province.RotatePeer("310000-1", protector); err == nil {
+	if _, err := w.province.StartPeerRotation("310000-1", protector); err == nil {
 		t.Fatal("RotatePeer with a list key that others can read = nil, want an error")
 	}
 
@@ -58,7 +58,7 @@ func TestRotatePeerAfterKeysChanged(t *testing.T) {
 		t.Fatal(err)
 	}
 
-	r, err := w.province.RotatePeer("310000-1", protector)
+	r, err := w.province.StartPeerRotation("310000-1", protector)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -66,9 +66,9 @@ func TestRotatePeerAfterKeysChanged(t *testing.T) {
 	named := slices.ContainsFunc(w.province.Request.Peers, func(p national.Peer) bool {
 		return p.ID == r.Node.NextPeer
 	})
-	if r.Request != w.province.Digest || !named {
+	if r.RequestDigest != w.province.RequestDigest || !named {
 		t.Errorf("RotatePeer = request %s that names the new peer: %t, want %s and true",
-			r.Request, named, w.province.Digest)
+			r.RequestDigest, named, w.province.RequestDigest)
 	}
 
 	// With an offline key, the request stays unchanged.
@@ -76,8 +76,8 @@ func TestRotatePeerAfterKeysChanged(t *testing.T) {
 		t.Fatal(err)
 	}
 
-	if r, err = w.province.RotatePeer("310000-2", protector); err != nil || !r.Request.IsZero() {
-		t.Errorf("RotatePeer without a list key = request %s, %v, want none and no error", r.Request, err)
+	if r, err = w.province.StartPeerRotation("310000-2", protector); err != nil || !r.RequestDigest.IsZero() {
+		t.Errorf("RotatePeer without a list key = request %s, %v, want none and no error", r.RequestDigest, err)
 	}
 }
 

@@ -27,32 +27,32 @@ type TrustList struct {
 	dir        string
 	enrollment *Enrollment
 	peers      func() []national.Peer
-	sent       sentLists
+	sentLists  sentLists
 }
 
-func loadTrustList(dir string, e *Enrollment, peers func() []national.Peer) (l *TrustList, err error) {
-	l = &TrustList{dir: dir, enrollment: e, peers: peers}
-	if err := keydir.ReadJSON(filepath.Join(dir, draftFile), &l.Draft); err != nil {
+func loadTrustList(dir string, enrollment *Enrollment, peers func() []national.Peer) (trustList *TrustList, err error) {
+	trustList = &TrustList{dir: dir, enrollment: enrollment, peers: peers}
+	if err := keydir.ReadJSON(filepath.Join(dir, draftFile), &trustList.Draft); err != nil {
 		return nil, err
 	}
 
-	if err := l.loadSent(); err != nil {
+	if err := trustList.loadSentLists(); err != nil {
 		return nil, err
 	}
 
-	l.Lifecycle, err = signing.Load(dir, signing.Rules[list.Document]{
+	trustList.Lifecycle, err = signing.Load(dir, signing.Rules[list.Document]{
 		Name:    "trust list",
 		Command: "hutong province",
 		Read:    list.Read,
-		Next:    l.next,
-		Review:  l.review,
-		Quorum:  func(*list.Document) (signing.Quorum, error) { return e.quorum() },
+		Next:    trustList.buildNextList,
+		Review:  trustList.previewList,
+		Quorum:  func(*list.Document) (signing.Quorum, error) { return enrollment.listQuorum() },
 		Header: func(d *list.Document) signing.Header {
 			return signing.Header{Epoch: d.Epoch, Number: d.Number, Digest: d.Digest, Raw: d.Raw}
 		},
 	})
 
-	return l, err
+	return trustList, err
 }
 
 // A Draft holds the parts of the trust list that the operator chooses.
@@ -66,19 +66,19 @@ type Draft struct {
 	ApprovalAbove      uint32            `json:"approvalAbove,omitzero"`
 	CompleteTypes      []string          `json:"completeTypes,omitzero"`
 	OpenedTypes        []string          `json:"openedTypes,omitzero"`
-	// in ascending order of type
+	// Counter is sorted by type.
 	Counter []list.CounterFields `json:"counter,omitzero"`
-	// in ascending order of ID
+	// Codes is sorted by ID.
 	Codes []pattern.Pattern `json:"codes,omitzero"`
-	// no command sets them; they are kept from the list before
+	// No command sets Extensions. They are carried over from the previous list.
 	Extensions trust.Extensions `json:"extensions,omitzero"`
 }
 
-func (s *State) firstDraft() Draft {
+func (s *State) initialDraft() Draft {
 	d := Draft{Anchors: []list.Anchor{}, SupplyPoints: []string{}}
-	d.OperatorStatusKeys = []list.StatusKey{{Key: s.newest(OperatorKey, "").Public}}
-	d.SubjectKeyDigest = trust.Digest(s.newest(SubjectKey, "").ID)
-	d.EncryptionKey = s.newest(EncryptionKey, "").Public
+	d.OperatorStatusKeys = []list.StatusKey{{Key: s.newestKey(OperatorKey, "").Public}}
+	d.SubjectKeyDigest = trust.Digest(s.newestKey(SubjectKey, "").ID)
+	d.EncryptionKey = s.newestKey(EncryptionKey, "").Public
 
 	subjectKeys := s.keysOf(SubjectKey, "")
 	for _, k := range subjectKeys[:len(subjectKeys)-1] {
@@ -99,7 +99,7 @@ func (d Draft) clone() Draft {
 	return d
 }
 
-func (d *Draft) find(id string) *list.Anchor {
+func (d *Draft) findAnchor(id string) *list.Anchor {
 	for i := range d.Anchors {
 		if d.Anchors[i].ID == id {
 			return &d.Anchors[i]
@@ -109,15 +109,15 @@ func (d *Draft) find(id string) *list.Anchor {
 	return nil
 }
 
-func (d *Draft) insert(a list.Anchor) {
-	at, _ := slices.BinarySearchFunc(d.Anchors, a.ID, func(x list.Anchor, id string) int {
+func (d *Draft) insertAnchor(anchor list.Anchor) {
+	index, _ := slices.BinarySearchFunc(d.Anchors, anchor.ID, func(x list.Anchor, id string) int {
 		return cmp.Compare(x.ID, id)
 	})
 
-	d.Anchors = slices.Insert(d.Anchors, at, a)
+	d.Anchors = slices.Insert(d.Anchors, index, anchor)
 }
 
-func (d *Draft) ids() []string {
+func (d *Draft) anchorIDs() []string {
 	ids := make([]string, len(d.Anchors))
 	for i := range d.Anchors {
 		ids[i] = d.Anchors[i].ID
@@ -127,35 +127,35 @@ func (d *Draft) ids() []string {
 }
 
 // SetApprovalAbove sets list.List.ApprovalAbove in the draft.
-func (l *TrustList) SetApprovalAbove(changes uint32, now trust.Time) error {
+func (l *TrustList) SetApprovalAbove(changeCount uint32, now trust.Time) error {
 	draft := l.Draft.clone()
-	draft.ApprovalAbove = changes
+	draft.ApprovalAbove = changeCount
 	return l.saveDraft(draft, now)
 }
 
-// SetComplete adds credential types to list.List.CompleteTypes in the draft, or removes them. It
-// refuses to add a type that no anchor issues, which is likely a typing error, and to remove one
+// SetTypesComplete adds credential types to list.List.CompleteTypes in the draft, or removes them.
+// It refuses to add a type that no anchor issues, which is likely a typing error, and to remove one
 // that is not there.
-func (l *TrustList) SetComplete(types []string, complete bool, now trust.Time) error {
+func (l *TrustList) SetTypesComplete(types []string, isComplete bool, now trust.Time) error {
 	draft := l.Draft.clone()
-	stated := slices.DeleteFunc(slices.Clone(draft.CompleteTypes), func(t string) bool {
+	completeTypes := slices.DeleteFunc(slices.Clone(draft.CompleteTypes), func(t string) bool {
 		return slices.Contains(types, t)
 	})
 
 	for _, t := range types {
 		switch {
-		case !complete && !slices.Contains(draft.CompleteTypes, t):
+		case !isComplete && !slices.Contains(draft.CompleteTypes, t):
 			return fmt.Errorf("the draft does not state that the type %.40q is complete", t)
-		case complete && review.CountIssuers(draft.Anchors, t) == 0:
+		case isComplete && review.CountIssuers(draft.Anchors, t) == 0:
 			return fmt.Errorf("no anchor of the draft issues the type %.40q", t)
-		case complete:
-			stated = append(stated, t)
+		case isComplete:
+			completeTypes = append(completeTypes, t)
 		}
 	}
 
-	slices.Sort(stated)
-	draft.CompleteTypes = slices.Compact(stated)
-	if len(stated) == 0 {
+	slices.Sort(completeTypes)
+	draft.CompleteTypes = slices.Compact(completeTypes)
+	if len(completeTypes) == 0 {
 		draft.CompleteTypes = nil
 	}
 
@@ -164,7 +164,7 @@ func (l *TrustList) SetComplete(types []string, complete bool, now trust.Time) e
 
 // saveDraft stores d if it yields a well-formed list.
 func (l *TrustList) saveDraft(d Draft, now trust.Time) error {
-	if _, err := l.build(d, now, signing.DefaultDays); err != nil {
+	if _, err := l.buildList(d, now, signing.DefaultDays); err != nil {
 		return err
 	}
 
@@ -176,75 +176,76 @@ func (l *TrustList) saveDraft(d Draft, now trust.Time) error {
 	return nil
 }
 
-// draftOf returns the draft that yields the content of d.
-func draftOf(d *list.Document) Draft {
+// draftFromList returns the draft that yields the content of doc.
+func draftFromList(doc *list.Document) Draft {
 	return Draft{
-		Anchors:            d.Anchors,
-		OperatorStatusKeys: d.OperatorStatusKeys,
-		SupplyPoints:       d.SupplyPoints,
-		SubjectKeyDigest:   d.SubjectKeyDigest,
-		EarlierSubjectKeys: d.EarlierSubjectKeys,
-		EncryptionKey:      d.EncryptionKey,
-		ApprovalAbove:      d.ApprovalAbove,
-		Codes:              d.Codes,
-		CompleteTypes:      d.CompleteTypes,
-		OpenedTypes:        d.OpenedTypes,
-		Counter:            d.Counter,
-		Extensions:         d.Extensions,
+		Anchors:            doc.Anchors,
+		OperatorStatusKeys: doc.OperatorStatusKeys,
+		SupplyPoints:       doc.SupplyPoints,
+		SubjectKeyDigest:   doc.SubjectKeyDigest,
+		EarlierSubjectKeys: doc.EarlierSubjectKeys,
+		EncryptionKey:      doc.EncryptionKey,
+		ApprovalAbove:      doc.ApprovalAbove,
+		Codes:              doc.Codes,
+		CompleteTypes:      doc.CompleteTypes,
+		OpenedTypes:        doc.OpenedTypes,
+		Counter:            doc.Counter,
+		Extensions:         doc.Extensions,
 	}
 }
 
-// content returns the first list of the current epoch that d yields, without its dates.
-func (l *TrustList) content(d Draft) *list.List {
-	next := &list.List{
+// undatedList returns the list that draft yields, numbered as the first of the current epoch and
+// without dates.
+func (l *TrustList) undatedList(draft Draft) *list.List {
+	nextList := &list.List{
 		Version:            list.FormatVersion,
 		Province:           l.enrollment.Request.Code,
 		Epoch:              1,
 		Number:             1,
-		Anchors:            d.Anchors,
-		OperatorStatusKeys: d.OperatorStatusKeys,
-		SupplyPoints:       d.SupplyPoints,
+		Anchors:            draft.Anchors,
+		OperatorStatusKeys: draft.OperatorStatusKeys,
+		SupplyPoints:       draft.SupplyPoints,
 		Peers:              l.peers(),
-		SubjectKeyDigest:   d.SubjectKeyDigest,
-		EarlierSubjectKeys: d.EarlierSubjectKeys,
-		EncryptionKey:      d.EncryptionKey,
-		ApprovalAbove:      d.ApprovalAbove,
-		Codes:              d.Codes,
-		CompleteTypes:      d.CompleteTypes,
-		OpenedTypes:        d.OpenedTypes,
-		Counter:            d.Counter,
-		Extensions:         d.Extensions,
+		SubjectKeyDigest:   draft.SubjectKeyDigest,
+		EarlierSubjectKeys: draft.EarlierSubjectKeys,
+		EncryptionKey:      draft.EncryptionKey,
+		ApprovalAbove:      draft.ApprovalAbove,
+		Codes:              draft.Codes,
+		CompleteTypes:      draft.CompleteTypes,
+		OpenedTypes:        draft.OpenedTypes,
+		Counter:            draft.Counter,
+		Extensions:         draft.Extensions,
 	}
-	if entry := l.enrollment.Entry(); entry != nil {
-		next.Epoch = entry.Epoch
+	if entry := l.enrollment.NationalEntry(); entry != nil {
+		nextList.Epoch = entry.Epoch
 	}
 
-	return next
+	return nextList
 }
 
-// build returns the unsigned list that d yields after the last published one, and after every list
-// that has left the directory.
-func (l *TrustList) build(d Draft, now trust.Time, days int) (*list.Document, error) {
-	next := l.content(d)
-	next.Issued = now
-	before := l.sent.Lists
-	if last := l.Last(); last != nil {
-		before = append([]sentList{sentOf(last)}, before...)
+// buildList returns the unsigned list that draft yields. It follows the last published list and
+// every list that has left the directory.
+func (l *TrustList) buildList(draft Draft, now trust.Time, days int) (*list.Document, error) {
+	nextList := l.undatedList(draft)
+	nextList.Issued = now
+	earlierLists := l.sentLists.Lists
+	if lastList := l.Last(); lastList != nil {
+		earlierLists = append([]sentList{newSentList(lastList)}, earlierLists...)
 	}
 
-	for _, b := range before {
-		next.Issued = max(next.Issued, b.Issued)
-		if b.Epoch == next.Epoch && b.Number >= next.Number {
-			next.Number = b.Number + 1
-			next.Previous = b.Digest
+	for _, prev := range earlierLists {
+		nextList.Issued = max(nextList.Issued, prev.Issued)
+		if prev.Epoch == nextList.Epoch && prev.Number >= nextList.Number {
+			nextList.Number = prev.Number + 1
+			nextList.Previous = prev.Digest
 		}
 	}
 
-	next.NextUpdate = next.Issued.Add(time.Duration(days) * 24 * time.Hour)
-	return unsigned(next)
+	nextList.NextUpdate = nextList.Issued.Add(time.Duration(days) * 24 * time.Hour)
+	return newUnsignedDocument(nextList)
 }
 
-func unsigned(l *list.List) (*list.Document, error) {
+func newUnsignedDocument(l *list.List) (*list.Document, error) {
 	raw, err := l.Sign()
 	if err != nil {
 		return nil, err
@@ -253,53 +254,54 @@ func unsigned(l *list.List) (*list.Document, error) {
 	return list.Read(raw)
 }
 
-// IsDraft reports whether d, which may be nil, is in the current epoch and differs from the draft
-// only in its number and dates.
-func (l *TrustList) IsDraft(d *list.Document) bool {
-	if d == nil {
+// MatchesDraft reports whether doc, which may be nil, is in the current epoch and differs from the
+// draft only in its number and dates.
+func (l *TrustList) MatchesDraft(doc *list.Document) bool {
+	if doc == nil {
 		return false
 	}
 
-	same := l.content(l.Draft)
-	same.Number = d.Number
-	same.Previous = d.Previous
-	same.Issued = d.Issued
-	same.NextUpdate = d.NextUpdate
-	built, err := unsigned(same)
-	return err == nil && built.Digest == d.Digest
+	draftList := l.undatedList(l.Draft)
+	draftList.Number = doc.Number
+	draftList.Previous = doc.Previous
+	draftList.Issued = doc.Issued
+	draftList.NextUpdate = doc.NextUpdate
+	draftDoc, err := newUnsignedDocument(draftList)
+	return err == nil && draftDoc.Digest == doc.Digest
 }
 
-// checkGrantable fails unless there is a national list to check grants against.
-func (l *TrustList) checkGrantable() error {
-	if l.enrollment.National == nil {
-		return ErrNoNational
+// checkHasNationalList fails unless there is a national list to check grants against.
+func (l *TrustList) checkHasNationalList() error {
+	if l.enrollment.NationalList == nil {
+		return ErrNoNationalList
 	}
 
 	return nil
 }
 
-// next builds the next list from the draft and applies the checks that a node applies on publication.
-func (l *TrustList) next(now trust.Time, days int) (*list.Document, error) {
-	if l.enrollment.National == nil {
-		return nil, ErrNoNational
+// buildNextList builds the next list from the draft and applies the checks that a node applies on
+// publication.
+func (l *TrustList) buildNextList(now trust.Time, days int) (*list.Document, error) {
+	if l.enrollment.NationalList == nil {
+		return nil, ErrNoNationalList
 	}
 
 	if err := l.checkRestored(); err != nil {
 		return nil, err
 	}
 
-	d, err := l.build(l.Draft, now, days)
+	doc, err := l.buildList(l.Draft, now, days)
 	if err != nil {
 		return nil, err
 	}
 
-	if err := admission.CheckDialable("peers", d.Peers); err != nil || l.Last() == nil {
-		return d, err
+	if err := admission.CheckDialable("peers", doc.Peers); err != nil || l.Last() == nil {
+		return doc, err
 	}
 
-	if err := d.CheckFollows(l.Last()); err != nil {
+	if err := doc.CheckFollows(l.Last()); err != nil {
 		return nil, err
 	}
 
-	return d, d.CheckKeepsHistory(l.Last())
+	return doc, doc.CheckKeepsHistory(l.Last())
 }

@@ -17,25 +17,27 @@ import (
 	"github.com/hutong-project/hutong/node/security/tlcpcert"
 )
 
-// Default distances from the HTTP port. The next province on one machine starts at 200.
+// These are the default offsets from the HTTP port. The next province on the same machine starts at
+// offset 200.
 const (
-	consoleOffset = 100
-	monitorOffset = 150
+	consolePortOffset = 100
+	monitorPortOffset = 150
 )
 
 // A machine is a current node or a mirror: something that gets a bundle.
 type machine struct {
-	name, id string // such as node-1 and 310000-1; a mirror's name is both
-	index    int    // of a node in State.Nodes
+	name, id  string // such as node-1 and 310000-1; a mirror uses its name for both
+	nodeIndex int    // index into State.Nodes
 	Addresses
-	mirror      *access.Principal // nil for a node
-	https, tlcp bool              // how it serves HTTP
+	mirror                  *access.Principal // nil for a node
+	servesHTTPS, servesTLCP bool
 }
 
-func (m machine) file(name string) string { return ownFile(m.name, name) }
+func (m machine) filePath(name string) string { return machineFile(m.name, name) }
 
-// owner returns the Key.Mirror of the machine's keys.
-func (m machine) owner() string {
+// mirrorName returns the name of a mirror, or "" for a node. It is the Key.Mirror of the machine's
+// keys.
+func (m machine) mirrorName() string {
 	if m.mirror == nil {
 		return ""
 	}
@@ -43,32 +45,32 @@ func (m machine) owner() string {
 	return m.name
 }
 
-func (s *State) nodeMachines() (all []machine) {
-	for i, n := range s.current() {
-		all = append(all, machine{
-			name:      nodeName(i),
-			id:        n.ID,
-			index:     i,
-			Addresses: n.Addresses,
-			tlcp:      s.uses(APIConnection),
-			https:     !s.uses(APIConnection) && !s.PlainHTTP,
+func (s *State) nodeMachines() (machines []machine) {
+	for i, n := range s.currentNodes() {
+		machines = append(machines, machine{
+			name:        nodeName(i),
+			id:          n.ID,
+			nodeIndex:   i,
+			Addresses:   n.Addresses,
+			servesTLCP:  s.usesTLCP(APIConnection),
+			servesHTTPS: !s.usesTLCP(APIConnection) && !s.PlainHTTP,
 		})
 	}
 
-	return all
+	return machines
 }
 
-// mirrorMachine describes a mirror. It listens on the port of its address; without an address it
-// serves only its own machine.
-func (s *State) mirrorMachine(who access.Principal) machine {
-	m := machine{name: who.Name, id: who.Name, mirror: &who}
-	u, _ := url.Parse(cmp.Or(who.Address, "http://"+config.DefaultMirrorListen)) // CheckMirror has checked it
-	secure := u.Scheme == "https"
+// mirrorMachine describes a mirror. The mirror listens on the port of its address; without an
+// address it serves only its own machine.
+func (s *State) mirrorMachine(mirror access.Principal) machine {
+	m := machine{name: mirror.Name, id: mirror.Name, mirror: &mirror}
+	u, _ := url.Parse(cmp.Or(mirror.Address, "http://"+config.DefaultMirrorListen)) // CheckMirror has checked it
+	isSecure := u.Scheme == "https"
 	m.Host = u.Hostname()
-	m.tlcp = secure && s.uses(APIConnection)
-	m.https = secure && !s.uses(APIConnection)
+	m.servesTLCP = isSecure && s.usesTLCP(APIConnection)
+	m.servesHTTPS = isSecure && !s.usesTLCP(APIConnection)
 	defaultPort := "80"
-	if secure {
+	if isSecure {
 		defaultPort = "443"
 	}
 
@@ -80,78 +82,79 @@ func (s *State) mirrorMachine(who access.Principal) machine {
 	return m
 }
 
-// hostsOf returns the names in a machine's certificate for HTTP.
-func (s *State) hostsOf(m machine) []string {
+// certificateHosts returns the names in a machine's certificate for HTTP.
+func (s *State) certificateHosts(m machine) []string {
 	hosts := []string{m.Host, m.Listen, m.ClusterHost, "localhost", "127.0.0.1", "::1"}
 	if m.mirror == nil {
 		hosts = append(hosts, s.Hosts...)
 	}
 
-	return slices.DeleteFunc(union(hosts, nil), func(host string) bool {
+	return slices.DeleteFunc(sortedUnion(hosts, nil), func(host string) bool {
 		return host == "" || host == "0.0.0.0" || host == "::"
 	})
 }
 
-// configOf returns the node.yaml of a machine.
-func (p *Province) configOf(m machine, draft *draftSettings) ([]byte, error) {
-	key, err := p.ConfigPublic().MarshalText()
+// renderConfig returns the node.yaml of a machine.
+func (p *Province) renderConfig(m machine, draft *settingsDraft) ([]byte, error) {
+	settingsKey, err := p.ConfigPublicKey().MarshalText()
 	if err != nil {
 		return nil, err
 	}
 
-	where := p.Placement
-	c := &config.Config{
+	placement := p.Placement
+	cfg := &config.Config{
 		Province:    string(p.Code),
 		Node:        m.id,
 		NationalPin: p.Pin.String(),
-		SettingsKey: string(key),
-		DataDir:     where.DataDir,
+		SettingsKey: string(settingsKey),
+		DataDir:     placement.DataDir,
 		Cluster:     config.Cluster{ID: p.ClusterID.String()},
-		API:         config.API{Listen: m.listenOn(m.API)},
-		Keys:        config.Keys{PassphraseFile: where.PassphraseFile, Server: where.KeyServer},
+		API:         config.API{Listen: m.listenAddress(m.API)},
+		Keys:        config.Keys{PassphraseFile: placement.PassphraseFile, Server: placement.KeyServer},
 	}
-	if m.tlcp {
-		c.API.TLCP = new(tlcpcert.Paths)
-		c.API.Monitor = m.listenOn(m.API + monitorOffset)
+	if m.servesTLCP {
+		cfg.API.TLCP = new(tlcpcert.Paths)
+		cfg.API.Monitor = m.listenAddress(m.API + monitorPortOffset)
 
-		// else the nodes may share a machine and their ports
-		if at, _ := netip.ParseAddrPort(c.API.Monitor); !at.Addr().IsLoopback() {
-			c.API.Monitor = fmt.Sprint("127.0.0.1:", m.API+monitorOffset)
+		// Keep an address that is already loopback, because such nodes may share a machine and
+		// their port numbers.
+		if addrPort, _ := netip.ParseAddrPort(cfg.API.Monitor); !addrPort.Addr().IsLoopback() {
+			cfg.API.Monitor = fmt.Sprint("127.0.0.1:", m.API+monitorPortOffset)
 		}
 
-		c.API.Console = &config.Console{
-			Listen: m.listenOn(cmp.Or(m.Console, m.API+consoleOffset)),
+		cfg.API.Console = &config.Console{
+			Listen: m.listenAddress(cmp.Or(m.Console, m.API+consolePortOffset)),
 			TLCP:   new(tlcpcert.Paths),
 		}
 	}
 
 	sections := []string{m.name}
 	if m.mirror != nil {
-		c.Mirror = &config.Mirror{Home: p.URLs()}
-		c.API.Region = m.mirror.Region
-		c.Keys.Server = ""
+		cfg.Mirror = &config.Mirror{Home: p.URLs()}
+		cfg.API.Region = m.mirror.Region
+		cfg.Keys.Server = ""
 	} else {
-		p.configureNode(c, m)
-		sections = []string{allNodes, m.name, m.id}
+		p.configureNode(cfg, m)
+		sections = []string{allNodesSection, m.name, m.id}
 	}
 
-	if where.Container {
-		bundle.ConfigureForContainer(c, m.ClusterHost != "")
+	if placement.Container {
+		bundle.ConfigureForContainer(cfg, m.ClusterHost != "")
 	}
 
-	if where.Kubernetes != "" && m.mirror == nil { // a pod's node.yaml is not in config.InstallDir itself
-		c.DataDir = cmp.Or(c.DataDir, config.InstallDataDir)
+	if placement.Kubernetes != "" && m.mirror == nil { // a pod's node.yaml is not in config.InstallDir itself
+		cfg.DataDir = cmp.Or(cfg.DataDir, config.InstallDataDir)
 	}
 
 	for _, section := range sections {
-		if text := draft.own[section]; text != nil {
-			if err := c.Override(text); err != nil {
+		if text := draft.overridesBySection[section]; text != nil {
+			if err := cfg.Override(text); err != nil {
 				return nil, fmt.Errorf("reading %s, section nodes.%s: %w", p.path(SettingsFile), section, err)
 			}
 		}
 	}
 
-	text, err := c.Render()
+	text, err := cfg.Render()
 	if err == nil {
 		_, err = config.Parse(text)
 	}
@@ -164,38 +167,38 @@ func (p *Province) configOf(m machine, draft *draftSettings) ([]byte, error) {
 	return text, nil
 }
 
-func (s *State) configureNode(c *config.Config, m machine) {
-	for i, n := range s.current() {
-		c.Cluster.Members = append(c.Cluster.Members, config.Member{
+func (s *State) configureNode(cfg *config.Config, m machine) {
+	for i, n := range s.currentNodes() {
+		cfg.Cluster.Members = append(cfg.Cluster.Members, config.Member{
 			ID:      n.ID,
-			Address: n.Member(),
+			Address: n.MemberAddress(),
 			Joined:  i >= s.Founding,
 		})
 	}
 
-	c.Federation.Listen = m.listenOn(m.P2P)
-	if listen := m.clusterListen(); listen != m.Member() {
-		c.Cluster.Listen = listen
+	cfg.Federation.Listen = m.listenAddress(m.P2P)
+	if listen := m.clusterListenAddress(); listen != m.MemberAddress() {
+		cfg.Cluster.Listen = listen
 	}
 
 	// By default a node advertises the host of its cluster address, which clients may not reach.
-	clientURL := strings.ToLower(s.URL(s.Nodes[m.index]))
+	clientURL := strings.ToLower(s.URL(s.Nodes[m.nodeIndex]))
 	if m.memberHost() != m.Host && api.PlainURLPattern.MatchString(clientURL) {
-		c.API.URL = clientURL
+		cfg.API.URL = clientURL
 	}
 
-	if s.uses(ClusterConnection) {
-		c.Cluster.TLCP = new(tlcpcert.Paths)
+	if s.usesTLCP(ClusterConnection) {
+		cfg.Cluster.TLCP = new(tlcpcert.Paths)
 	}
 
-	if s.uses(FederationConnection) {
-		c.Federation.TLCP = new(tlcpcert.Paths)
+	if s.usesTLCP(FederationConnection) {
+		cfg.Federation.TLCP = new(tlcpcert.Paths)
 	}
 }
 
-// allowed returns api.allow: loopback, the machines' outside and local IP addresses, and the
+// buildAllowlist returns api.allow: loopback, the machines' outside and local IP addresses, and the
 // operator's ranges.
-func allowed(ranges []string, machines ...machine) []string {
+func buildAllowlist(ranges []string, machines ...machine) []string {
 	var members []config.Member
 	for _, m := range machines {
 		for _, host := range []string{m.Host, m.localIP()} {
@@ -203,8 +206,8 @@ func allowed(ranges []string, machines ...machine) []string {
 		}
 	}
 
-	all := config.DefaultAllow(members)
-	return append(all, slices.DeleteFunc(slices.Clone(ranges), func(r string) bool {
-		return slices.Contains(all, r)
+	defaultRanges := config.DefaultAllow(members)
+	return append(defaultRanges, slices.DeleteFunc(slices.Clone(ranges), func(r string) bool {
+		return slices.Contains(defaultRanges, r)
 	})...)
 }

@@ -17,8 +17,8 @@ import (
 // Addresses are the listening and advertised addresses of one node.
 type Addresses struct {
 	Host string `json:"host"` // advertised IP address or DNS name
-	// Listen is the machine's own IP address if it differs from Host, as behind a gateway. 0.0.0.0
-	// and :: mean all addresses.
+	// Listen is the machine's own IP address if it differs from Host, for example behind a gateway.
+	// 0.0.0.0 and :: mean all addresses.
 	Listen string `json:"listen,omitzero"`
 	API    int    `json:"api"`  // port of the HTTP interface
 	Raft   int    `json:"raft"` // port of the cluster's traffic
@@ -48,33 +48,34 @@ const BasePort = 7100
 // minPort is the lowest port that the service can bind, because it runs without privileges.
 const minPort = 1024
 
-// Layout returns the addresses of n nodes. hosts has one entry for all nodes, or one for each; then
-// n may be 0. A node has the ports base (Raft), base + 100 (federation) and base + 1000 (HTTP). If
-// it shares its host, or n goes with a single host, node i adds i to each.
-func Layout(hosts []string, base, n int) ([]Addresses, error) {
-	numbered := n > 0 && len(hosts) == 1
-	if n = cmp.Or(n, len(hosts)); n < 1 || (len(hosts) != 1 && len(hosts) != n) {
+// LayOutNodes returns the addresses of nodeCount nodes. hosts has either a single entry for all
+// nodes or one entry per node, in which case nodeCount may be 0. A node uses the ports basePort
+// (Raft), basePort + 100 (federation) and basePort + 1000 (HTTP). Node i adds i to each port if it
+// shares its host, or if nodeCount is given with a single host.
+func LayOutNodes(hosts []string, basePort, nodeCount int) ([]Addresses, error) {
+	alwaysOffsetPorts := nodeCount > 0 && len(hosts) == 1
+	if nodeCount = cmp.Or(nodeCount, len(hosts)); nodeCount < 1 || (len(hosts) != 1 && len(hosts) != nodeCount) {
 		return nil, fmt.Errorf("laying out nodes: %d hosts for %d nodes, want one for all or one for each",
-			len(hosts), n)
+			len(hosts), nodeCount)
 	}
 
-	if base < minPort || base+1000+n > 65535 {
-		return nil, fmt.Errorf("laying out nodes: base port %d, want %d to %d", base, minPort, 65535-1000-n)
+	if basePort < minPort || basePort+1000+nodeCount > 65535 {
+		return nil, fmt.Errorf("laying out nodes: base port %d, want %d to %d", basePort, minPort, 65535-1000-nodeCount)
 	}
 
-	nodes := make([]Addresses, 0, n)
-	for i := 1; i <= n; i++ {
+	nodes := make([]Addresses, 0, nodeCount)
+	for i := 1; i <= nodeCount; i++ {
 		host := hosts[0]
 		if len(hosts) > 1 {
 			host = hosts[i-1]
 		}
 
-		if err := checkHosts(host, ""); err != nil {
+		if err := validateHostAndListen(host, ""); err != nil {
 			return nil, err
 		}
 
-		port := base
-		if numbered || slices.Contains(hosts[:i-1], host) || slices.Contains(hosts[i:], host) {
+		port := basePort
+		if alwaysOffsetPorts || slices.Contains(hosts[:i-1], host) || slices.Contains(hosts[i:], host) {
 			port += i
 		}
 
@@ -84,24 +85,24 @@ func Layout(hosts []string, base, n int) ([]Addresses, error) {
 	return nodes, nil
 }
 
-// ListenOn sets the nodes' Listen addresses. own is empty, or has one entry for all nodes, or one
-// for each.
-func ListenOn(nodes []Addresses, own []string) error {
-	if len(own) > 1 && len(own) != len(nodes) {
+// SetListenAddresses sets the nodes' Listen addresses. listenIPs is empty, has a single entry for
+// all nodes, or has one entry per node.
+func SetListenAddresses(nodes []Addresses, listenIPs []string) error {
+	if len(listenIPs) > 1 && len(listenIPs) != len(nodes) {
 		return fmt.Errorf("laying out nodes: %d addresses to listen on for %d nodes, want one for all or one for each",
-			len(own), len(nodes))
+			len(listenIPs), len(nodes))
 	}
 
 	for i := range nodes {
-		switch len(own) {
+		switch len(listenIPs) {
 		case 0:
 		case 1:
-			nodes[i].Listen = own[0]
+			nodes[i].Listen = listenIPs[0]
 		default:
-			nodes[i].Listen = own[i]
+			nodes[i].Listen = listenIPs[i]
 		}
 
-		if err := checkHosts(nodes[i].Host, nodes[i].Listen); err != nil {
+		if err := validateHostAndListen(nodes[i].Host, nodes[i].Listen); err != nil {
 			return err
 		}
 	}
@@ -109,10 +110,10 @@ func ListenOn(nodes []Addresses, own []string) error {
 	return nil
 }
 
-// checkHosts rejects an undialable host and a malformed listen address.
-func checkHosts(host, listen string) error {
-	if why := config.HostProblem(host); why != "" {
-		return fmt.Errorf("laying out nodes: host %.100q: %s", host, why)
+// validateHostAndListen rejects an undialable host and a malformed listen address.
+func validateHostAndListen(host, listen string) error {
+	if problem := config.HostProblem(host); problem != "" {
+		return fmt.Errorf("laying out nodes: host %.100q: %s", host, problem)
 	}
 
 	if ip := net.ParseIP(listen); listen != "" && (ip == nil || ip.IsMulticast()) {
@@ -125,19 +126,19 @@ func checkHosts(host, listen string) error {
 
 // Multiaddr returns the address of the node's federation listener.
 func (a Addresses) Multiaddr() string {
-	kind := "dns"
+	protocol := "dns"
 	if ip, err := netip.ParseAddr(a.Host); err == nil {
-		kind = "ip6"
+		protocol = "ip6"
 		if ip.Is4() {
-			kind = "ip4"
+			protocol = "ip4"
 		}
 	}
 
-	return fmt.Sprintf("/%s/%s/tcp/%d", kind, a.Host, a.P2P)
+	return fmt.Sprintf("/%s/%s/tcp/%d", protocol, a.Host, a.P2P)
 }
 
-// Member returns the address at which the other nodes of the cluster reach the node.
-func (a Addresses) Member() string {
+// MemberAddress returns the address at which the other nodes of the cluster reach the node.
+func (a Addresses) MemberAddress() string {
 	return net.JoinHostPort(a.memberHost(), strconv.Itoa(a.Raft))
 }
 
@@ -156,7 +157,7 @@ func (a Addresses) localIP() string {
 
 // URL returns the address of a node's HTTP interface.
 func (s *State) URL(n Node) string {
-	if s.PlainHTTP && !s.uses(APIConnection) {
+	if s.PlainHTTP && !s.usesTLCP(APIConnection) {
 		return "http://" + n.hostPort(n.API)
 	}
 
@@ -164,16 +165,16 @@ func (s *State) URL(n Node) string {
 }
 
 // URLs returns the addresses of the current nodes' HTTP interfaces.
-func (s *State) URLs() (all []string) {
-	for _, n := range s.current() {
-		all = append(all, s.URL(n))
+func (s *State) URLs() (urls []string) {
+	for _, n := range s.currentNodes() {
+		urls = append(urls, s.URL(n))
 	}
 
-	return all
+	return urls
 }
 
-// current yields the nodes that have not been removed, each with its index.
-func (s *State) current() iter.Seq2[int, Node] {
+// currentNodes yields the nodes that have not been removed, each with its index.
+func (s *State) currentNodes() iter.Seq2[int, Node] {
 	return func(yield func(int, Node) bool) {
 		for i, n := range s.Nodes {
 			if !n.Gone && !yield(i, n) {
@@ -185,14 +186,14 @@ func (s *State) current() iter.Seq2[int, Node] {
 
 func (a Addresses) hostPort(port int) string { return net.JoinHostPort(a.Host, strconv.Itoa(port)) }
 
-func (a Addresses) listenOn(port int) string {
+func (a Addresses) listenAddress(port int) string {
 	return net.JoinHostPort(cmp.Or(a.Listen, bindHost(a.Host)), strconv.Itoa(port))
 }
 
-// clusterListen returns the address on which the node accepts the cluster's traffic.
-func (a Addresses) clusterListen() string {
+// clusterListenAddress returns the address on which the node accepts the cluster's traffic.
+func (a Addresses) clusterListenAddress() string {
 	if a.ClusterHost == "" || a.ClusterHost == a.Host {
-		return a.listenOn(a.Raft)
+		return a.listenAddress(a.Raft)
 	}
 
 	return net.JoinHostPort(bindHost(a.ClusterHost), strconv.Itoa(a.Raft))
@@ -210,17 +211,17 @@ func bindHost(host string) string {
 
 func nodeName(i int) string { return fmt.Sprintf("node-%d", i+1) }
 
-// ownFile returns the path in the key directory of a file that belongs to one node or mirror.
-func ownFile(name, file string) string { return "nodes/" + name + "/" + file }
+// machineFile returns the path in the key directory of a file that belongs to one node or mirror.
+func machineFile(machineName, file string) string { return "nodes/" + machineName + "/" + file }
 
-// peerFile returns the file of the i-th node's peer key after the given number of rotations.
-func peerFile(i, replaced int) string {
-	return ownFile(nodeName(i), fmt.Sprintf("peer-%d.pem", replaced+1))
+// peerKeyFile returns the file of the i-th node's peer key after the given number of rotations.
+func peerKeyFile(i, rotationCount int) string {
+	return machineFile(nodeName(i), fmt.Sprintf("peer-%d.pem", rotationCount+1))
 }
 
 func (s *State) peers() []national.Peer {
 	peers := make([]national.Peer, 0, len(s.Nodes))
-	for _, n := range s.current() {
+	for _, n := range s.currentNodes() {
 		peers = append(peers, national.Peer{ID: n.Peer, Addrs: []string{n.Multiaddr()}})
 		if n.NextPeer != "" {
 			peers = append(peers, national.Peer{ID: n.NextPeer, Addrs: []string{n.Multiaddr()}})

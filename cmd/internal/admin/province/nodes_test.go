@@ -24,7 +24,7 @@ import (
 func TestOnePin(t *testing.T) {
 	w := newWorld(t, province.Options{})
 	w.join()
-	first := w.province.National
+	first := w.province.NationalList
 	w.admit("a*")
 	w.join()
 	w.addNode("")
@@ -48,13 +48,13 @@ func TestRepin(t *testing.T) {
 		return w.signed()
 	}
 
-	trusttest.Must(w.province.ImportNational(w.signed()))
-	if d := trusttest.Must(w.province.ImportNational(instead("a*"))); w.installed("node-1").NationalPinDigest() != d.Digest {
+	trusttest.Must(w.province.ImportNationalList(w.signed()))
+	if d := trusttest.Must(w.province.ImportNationalList(instead("a*"))); w.installed("node-1").NationalPinDigest() != d.Digest {
 		t.Error("the first bundles pin the dropped list")
 	}
 
 	list := instead("b*")
-	if _, err := w.province.ImportNational(list); codeOf(err) != trust.NotPinned {
+	if _, err := w.province.ImportNationalList(list); codeOf(err) != trust.NotPinned {
 		t.Errorf("ImportNational(a list in place of the pinned one) = %v, want %s", err, trust.NotPinned)
 	}
 
@@ -77,22 +77,22 @@ func TestAddedNodeIsFoundAgain(t *testing.T) {
 	w := newWorld(t, province.Options{})
 	w.join()
 	for host, again := range map[string]bool{"127.0.0.1": false, "10.0.0.9": true} {
-		if _, found, err := w.province.Added(host, 0); found || err != nil {
+		if _, found, err := w.province.FindAddedNode(host, 0); found || err != nil {
 			t.Errorf("Added(%s) at first = %v, %v, want no node", host, found, err)
 		}
 
 		added := w.addNode(host)
-		if n, found, _ := w.province.Added(host, 0); !found || n.ID != added.ID {
+		if n, found, _ := w.province.FindAddedNode(host, 0); !found || n.ID != added.ID {
 			t.Errorf("Added(%s) before it joined = %s, %v, want %s", host, n.ID, found, added.ID)
 		}
 
-		trusttest.Must(0, w.province.Joined(added.ID))
-		if _, found, _ := w.province.Added(host, 0); found != again {
+		trusttest.Must(0, w.province.MarkJoined(added.ID))
+		if _, found, _ := w.province.FindAddedNode(host, 0); found != again {
 			t.Errorf("Added(%s) after it joined = %v, want %v", host, found, again)
 		}
 	}
 
-	if _, _, err := w.province.Added("310000-1", 0); err == nil {
+	if _, _, err := w.province.FindAddedNode("310000-1", 0); err == nil {
 		t.Error("Added(a founding node) = nil, want an error")
 	}
 }
@@ -116,16 +116,16 @@ func TestRemoveNode(t *testing.T) {
 	names := func(peers []national.Peer) bool {
 		return slices.ContainsFunc(peers, func(n national.Peer) bool { return n.ID == gone.Peer })
 	}
-	if request != p.Digest || names(p.Request.Peers) || len(p.Request.Peers) != 2 {
+	if request != p.RequestDigest || names(p.Request.Peers) || len(p.Request.Peers) != 2 {
 		t.Errorf("the new request %s names %v, want %s and the two that are left",
-			request.Short(), p.Request.Peers, p.Digest.Short())
+			request.Short(), p.Request.Peers, p.RequestDigest.Short())
 	}
 
 	if l := w.sign(1, now); names(l.Peers) || len(l.Peers) != 2 {
 		t.Errorf("the next trust list names %v, want the two that are left", l.Peers)
 	}
 
-	if _, err := p.RotatePeer(gone.ID, protector); err == nil {
+	if _, err := p.StartPeerRotation(gone.ID, protector); err == nil {
 		t.Error("RotatePeer() of the node that is gone = nil, want an error")
 	}
 
@@ -239,7 +239,7 @@ func TestAllConfigurationsNameTheSameMembers(t *testing.T) {
 			t.Errorf("MoveNode(%s) = nil, want an error", host)
 		}
 
-		if _, err := province.Layout([]string{host}, 7100, 1); err == nil {
+		if _, err := province.LayOutNodes([]string{host}, 7100, 1); err == nil {
 			t.Errorf("Layout(%s) = nil, want an error", host)
 		}
 	}
@@ -248,16 +248,16 @@ func TestAllConfigurationsNameTheSameMembers(t *testing.T) {
 // api.allow has the nodes, because a request to a node's address comes from that address when it is
 // made on its machine. It follows joins, moves and removals, and the operator's own ranges stay.
 func TestAllowListFollowsNodes(t *testing.T) {
-	nodes := trusttest.Must(province.Layout(
+	nodes := trusttest.Must(province.LayOutNodes(
 		[]string{"10.44.0.1", "10.44.0.2", "node3.sh.example", "2001:db8::4"},
 		7100,
 		0,
 	))
-	w := newWorld(t, province.Options{Nodes: nodes, Allow: []string{"10.9.0.0/16"}})
+	w := newWorld(t, province.Options{Nodes: nodes, AllowedRanges: []string{"10.9.0.0/16"}})
 	w.join()
 	p := w.province
-	if n := w.addNode("10.44.0.5"); n.Member() != "10.44.0.5:7100" {
-		t.Errorf("the new node is at %s, want the same port as on the other machines", n.Member())
+	if n := w.addNode("10.44.0.5"); n.MemberAddress() != "10.44.0.5:7100" {
+		t.Errorf("the new node is at %s, want the same port as on the other machines", n.MemberAddress())
 	}
 
 	if _, _, err := p.MoveNode("310000-1", province.Addresses{Host: "10.55.0.1"}, protector); err != nil {
@@ -294,7 +294,7 @@ func TestListenAndAdvertisedAddresses(t *testing.T) {
 		},
 	} {
 		t.Run(name, func(t *testing.T) {
-			w := newWorld(t, province.Options{Nodes: trusttest.Must(province.Layout([]string{"10.0.0.1"}, 7100, 0))})
+			w := newWorld(t, province.Options{Nodes: trusttest.Must(province.LayOutNodes([]string{"10.0.0.1"}, 7100, 0))})
 			w.join()
 			if _, _, err := w.province.MoveNode("310000-1", test.addresses, protector); err != nil {
 				t.Fatal(err)

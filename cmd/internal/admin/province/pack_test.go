@@ -48,7 +48,7 @@ func TestContentOfABundle(t *testing.T) {
 		"\ufeffnodes:\r\n  all: {log: {level: warn}}\r\n  310000-2:\r\n    log: {level: debug}\r\n  typo: {}\r\n"+
 			"stores:\r\n- {dialect: adapter, address: 'https://store.example'}\r\n",
 	)
-	trusttest.Must(w.province.ImportNational(w.signed()))
+	trusttest.Must(w.province.ImportNationalList(w.signed()))
 	_, err := w.province.Pack(protector, time.Now(), nil)
 	if err == nil || !strings.Contains(err.Error(), "store-1.token") {
 		t.Errorf("Pack() without the store's token = %v, want its file named", err)
@@ -91,7 +91,7 @@ func TestRotationWritesOnlyWhatChanged(t *testing.T) {
 	w.join()
 	p := w.province
 	before := w.bundle("node-1")
-	for _, kind := range []province.Kind{
+	for _, kind := range []province.KeyKind{
 		province.SubjectKey,
 		province.EncryptionKey,
 		province.StorageKey,
@@ -99,11 +99,11 @@ func TestRotationWritesOnlyWhatChanged(t *testing.T) {
 		province.SecretKey,
 		province.ConfigKey,
 	} {
-		if _, err := p.Rotate(kind, "", keyfile.WithPassphrase("wrong"), now); err == nil {
+		if _, err := p.RotateKey(kind, "", keyfile.WithPassphrase("wrong"), now); err == nil {
 			t.Errorf("Rotate(%s) accepts a wrong passphrase", kind)
 		}
 
-		trusttest.Must(p.Rotate(kind, "", protector, now))
+		trusttest.Must(p.RotateKey(kind, "", protector, now))
 	}
 
 	secret := p.Keys[slices.IndexFunc(p.Keys, func(k province.Key) bool { return k.Kind == province.SecretKey })]
@@ -125,12 +125,12 @@ func TestRotationWritesOnlyWhatChanged(t *testing.T) {
 			after.Serial, before.Serial)
 	}
 
-	if !after.Keys[0].Equal(p.ConfigPublic()) || !after.IsSignedBy(before.Keys[0].ID()) {
+	if !after.Keys[0].Equal(p.ConfigPublicKey()) || !after.IsSignedBy(before.Keys[0].ID()) {
 		t.Errorf("the bundle is signed by %v, want the new config key and the old one", after.Keys)
 	}
 
 	written := trusttest.Must(p.Pack(protector, time.Now(), func(name string) bool { return name == "node-1" }))
-	if len(written) != 1 || written[0].Changed || written[0].First {
+	if len(written) != 1 || written[0].Changed || written[0].HasNewPassphrase {
 		t.Fatalf("Pack(node-1) = %+v, want that bundle alone, unchanged", written)
 	}
 
@@ -225,15 +225,15 @@ func TestBundleOfAMirror(t *testing.T) {
 
 func TestKubernetes(t *testing.T) {
 	hosts := []string{"10.31.0.1", "10.31.0.2", "10.31.0.3"}
-	w := newWorld(t, province.Options{Nodes: trusttest.Must(province.Layout(hosts, province.BasePort, 0))})
+	w := newWorld(t, province.Options{Nodes: trusttest.Must(province.LayOutNodes(hosts, province.BasePort, 0))})
 	w.join()
 	manifest := string(trusttest.Must(os.ReadFile("../../../../deploy/kubernetes/hutong.yaml")))
 	p := w.province
 	secrets := func(manifest string) (err error) {
 		w.write("hutong.yaml", manifest)
-		if err = p.Place(province.Placement{Kubernetes: filepath.Join(p.Dir(), "hutong.yaml")}, nil); err == nil {
+		if err = p.SetPlacement(province.Placement{Kubernetes: filepath.Join(p.Dir(), "hutong.yaml")}, nil); err == nil {
 			w.install()
-			_, err = p.WriteSecrets()
+			_, err = p.WriteKubernetesSecrets()
 		}
 
 		return err
@@ -265,14 +265,14 @@ func TestKubernetes(t *testing.T) {
 			cfg.Self().Address, cfg.API.Listen)
 	}
 
-	if err := p.Place(province.Placement{}, []string{"a"}); err == nil {
+	if err := p.SetPlacement(province.Placement{}, []string{"a"}); err == nil {
 		t.Error("Place(too few hosts) = nil, want an error")
 	}
 }
 
 func TestCreateAmongOtherFiles(t *testing.T) {
 	dir := t.TempDir()
-	o := province.Options{Code: shanghai, Nodes: trusttest.Must(province.Layout([]string{"10.0.0.1"}, 7100, 0))}
+	o := province.Options{Code: shanghai, Nodes: trusttest.Must(province.LayOutNodes([]string{"10.0.0.1"}, 7100, 0))}
 	for _, name := range []string{config.NationalFile, province.RequestFile} {
 		trusttest.Must(0, os.WriteFile(filepath.Join(dir, name), []byte("unrelated"), 0o600))
 	}
@@ -295,7 +295,7 @@ func TestCreateAmongOtherFiles(t *testing.T) {
 	}
 
 	_, err = province.Create(dir, protector, o)
-	if err == nil || trusttest.Must(province.Load(dir)).Digest != p.Digest {
+	if err == nil || trusttest.Must(province.Load(dir)).RequestDigest != p.RequestDigest {
 		t.Errorf("Create() in a key directory = %v, want a refusal that changes nothing", err)
 	}
 
@@ -315,7 +315,7 @@ func TestCertificateNamesKubernetesService(t *testing.T) {
 	w := newWorld(t, province.Options{})
 	w.join()
 	p := w.province
-	if err := p.Place(province.Placement{Kubernetes: manifest}, nil); err != nil {
+	if err := p.SetPlacement(province.Placement{Kubernetes: manifest}, nil); err != nil {
 		t.Fatal(err)
 	}
 

@@ -9,71 +9,72 @@ import (
 	"github.com/hutong-project/hutong/trust/registry/national"
 )
 
-// ImportNational stores a national list from the coordinator. The first one becomes the list that
-// the cluster starts from. Call it again for each newer list, and Pack afterwards.
+// ImportNationalList stores a national list from the coordinator. The first one becomes the list
+// that the cluster starts from. Call it again for each newer list, and Pack afterwards.
 //
-// It rejects a list that misses its own threshold, lacks this province, or has none of its keys. It
-// rejects with NotPinned a list that replaces the pinned one once there are bundles; see Repin.
-func (p *Province) ImportNational(nationalList []byte) (*national.Document, error) {
-	return p.importNational(nationalList, p.Serial == 0)
+// It rejects a list that does not meet its own threshold, does not include this province, or has
+// none of the province's keys. Once bundles exist, it rejects a list that replaces the pinned one
+// with NotPinned; see Repin.
+func (p *Province) ImportNationalList(nationalList []byte) (*national.Document, error) {
+	return p.importNationalList(nationalList, p.Serial == 0)
 }
 
-// Repin is ImportNational for a list that the coordinator signed instead of the pinned one, which
-// it dropped before any node had it. A node that has started from the dropped list must be
-// installed anew, without its data. Any other list leaves the pin as it is.
+// Repin is like ImportNationalList, for a list that the coordinator signed to replace the pinned
+// list, having dropped the pinned list before any node had it. A node that has started from the
+// dropped list must be reinstalled without its data. Any other list leaves the pin unchanged.
 func (p *Province) Repin(nationalList []byte) (*national.Document, error) {
-	return p.importNational(nationalList, true)
+	return p.importNationalList(nationalList, true)
 }
 
-func (p *Province) importNational(raw []byte, repin bool) (*national.Document, error) {
-	d, err := p.readNewer(raw)
+func (p *Province) importNationalList(raw []byte, allowRepin bool) (*national.Document, error) {
+	doc, err := p.readNewerNationalList(raw)
 	if err != nil {
 		return nil, err
 	}
 
-	pin := p.Pin.IsZero() || p.replacesPinned(d)
-	if pin && !repin {
+	needsNewPin := p.Pin.IsZero() || p.replacesPinnedList(doc)
+	if needsNewPin && !allowRepin {
 		return nil, trust.Refuse(
 			trust.NotPinned,
 			"national list %d has digest %s, but the bundles pin %s, a conflicting list; if the coordinator dropped that list before any node had it, repeat with --repin",
-			d.Sequence,
-			d.Digest.Short(),
+			doc.Sequence,
+			doc.Digest.Short(),
 			p.Pin.Short(),
 		)
 	}
 
-	if err := keydir.Write(p.receivedFile(d.Sequence), d.Raw); err != nil {
+	if err := keydir.Write(p.receivedFile(doc.Sequence), doc.Raw); err != nil {
 		return nil, err
 	}
 
-	if err := p.saveNational(d); err != nil {
+	if err := p.saveNationalList(doc); err != nil {
 		return nil, err
 	}
 
-	if pin || d.Digest == p.Pin {
-		err := p.change(func(s *State) error {
-			s.Pin = d.Digest
-			return keydir.Write(p.path(pinnedFile), d.Raw)
+	if needsNewPin || doc.Digest == p.Pin {
+		err := p.updateState(func(s *State) error {
+			s.Pin = doc.Digest
+			return keydir.Write(p.path(pinnedListFile), doc.Raw)
 		})
 		if err != nil {
 			return nil, err
 		}
 	}
 
-	return d, nil
+	return doc, nil
 }
 
-// pinned returns the national list that the cluster starts from.
-func (p *Province) pinned() (*national.Document, error) {
-	if p.National == nil || p.Pin.IsZero() {
-		return nil, ErrNoNational
+// readPinnedList returns the national list that the cluster starts from.
+func (p *Province) readPinnedList() (*national.Document, error) {
+	if p.NationalList == nil || p.Pin.IsZero() {
+		return nil, ErrNoNationalList
 	}
 
-	d, err := keydir.ParseFile(p.path(pinnedFile), national.Read)
+	d, err := keydir.ParseFile(p.path(pinnedListFile), national.Read)
 	if err != nil || d.Digest != p.Pin {
 		return nil, fmt.Errorf(
 			"%s is not the national list %s that the cluster starts from; repeat `hutong province join` with that list, or restore the file",
-			p.path(pinnedFile),
+			p.path(pinnedListFile),
 			p.Pin.Short(),
 		)
 	}
@@ -85,43 +86,44 @@ func (p *Province) receivedFile(sequence uint64) string {
 	return p.path("received/" + config.LaterNationalFile(sequence))
 }
 
-// laterLists returns the imported national lists that follow pinned, by their names in a bundle. A
-// node verifies each list by the one before, so they end at the first that was not imported, or at
-// the limits of a bundle. Other provinces offer the rest within five minutes.
-func (p *Province) laterLists(pinned *national.Document) map[string][]byte {
+// nationalListsAfter returns the imported national lists that follow pinnedList, keyed by their
+// names in a bundle. A node verifies each list against the previous one, so the result stops at the
+// first list that was not imported, or at the limits of a bundle. Other provinces offer the rest
+// within five minutes.
+func (p *Province) nationalListsAfter(pinnedList *national.Document) map[string][]byte {
 	const maxLists = 500 // half the files of a bundle
 
-	room := keydir.MaxFileBytes / 2
+	remainingBytes := keydir.MaxFileBytes / 2
 	if p.Placement.Kubernetes != "" {
-		room = 128<<10 - len(pinned.Raw) // kubectl apply keeps a Secret's base64 within 256 KiB
+		remainingBytes = 128<<10 - len(pinnedList.Raw) // kubectl apply keeps a Secret's base64 within 256 KiB
 	}
 
 	files := map[string][]byte{}
-	for last := pinned; last.Sequence < p.National.Sequence && len(files) < maxLists; {
-		next, err := keydir.ParseFile(p.receivedFile(last.Sequence+1), national.ReadTrusted)
-		if err != nil || next.Previous != last.Digest || len(next.Raw) > room {
+	for prev := pinnedList; prev.Sequence < p.NationalList.Sequence && len(files) < maxLists; {
+		next, err := keydir.ParseFile(p.receivedFile(prev.Sequence+1), national.ReadTrusted)
+		if err != nil || next.Previous != prev.Digest || len(next.Raw) > remainingBytes {
 			break
 		}
 
 		files[config.LaterNationalFile(next.Sequence)] = next.Raw
-		room -= len(next.Raw)
-		last = next
+		remainingBytes -= len(next.Raw)
+		prev = next
 	}
 
 	return files
 }
 
-// replacesPinned reports whether d was signed instead of the pinned list, which means that no node
-// received the pinned list.
-func (p *Province) replacesPinned(d *national.Document) bool {
-	switch held := p.National; {
-	case d.Digest == p.Pin:
+// replacesPinnedList reports whether doc was signed instead of the pinned list, which means that no
+// node received the pinned list.
+func (p *Province) replacesPinnedList(doc *national.Document) bool {
+	switch importedList := p.NationalList; {
+	case doc.Digest == p.Pin:
 		return false
-	case d.Sequence == 1:
+	case doc.Sequence == 1:
 		return true // no earlier list exists, and no later one has been imported
-	case held == nil || held.Digest != p.Pin:
+	case importedList == nil || importedList.Digest != p.Pin:
 		return false
 	default:
-		return d.Sequence == held.Sequence || (d.Sequence == held.Sequence+1 && d.Previous != held.Digest)
+		return doc.Sequence == importedList.Sequence || (doc.Sequence == importedList.Sequence+1 && doc.Previous != importedList.Digest)
 	}
 }

@@ -13,31 +13,31 @@ import (
 	"github.com/hutong-project/hutong/trust/registry/review"
 )
 
-// fewExpiring is the number of expiring certificates that a signer reads by name.
-const fewExpiring = 4
+// maxExpiryWarnings is the number of expiring certificates that a preview lists by name.
+const maxExpiryWarnings = 4
 
-// review is Review against the last published list.
-func (l *TrustList) review(d *list.Document, now trust.Time) *signing.Preview {
-	return Review(l.Last(), d, l.enrollment.National, now)
+// previewList calls PreviewList with the last published list.
+func (l *TrustList) previewList(doc *list.Document, now trust.Time) *signing.Preview {
+	return PreviewList(l.Last(), doc, l.enrollment.NationalList, now)
 }
 
-// Review shows a signer how d differs from before, which may be nil. The national list n must have
-// the province of d. It warns of anchors that nodes will reject, that expire soon or before the
-// list, or whose names suggest another province.
-func Review(before, d *list.Document, n *national.Document, now trust.Time) *signing.Preview {
-	old := &list.List{}
-	draft := draftOf(d)
-	if before != nil {
-		old = &before.List
+// PreviewList shows a signer how doc differs from prev, which may be nil. nationalList must include
+// the province of doc. The preview warns about anchors that nodes will reject, that expire soon or
+// before the list does, or whose names suggest a different province.
+func PreviewList(prev, doc *list.Document, nationalList *national.Document, now trust.Time) *signing.Preview {
+	oldList := &list.List{}
+	draft := draftFromList(doc)
+	if prev != nil {
+		oldList = &prev.List
 	}
 
-	entry, _ := n.Province(d.Province)
+	entry, _ := nationalList.Province(doc.Province)
 	preview := &signing.Preview{
-		Title:      phrase.New("trust list %d of %s", d.Number, d.Province),
-		NextUpdate: d.NextUpdate,
+		Title:      phrase.New("trust list %d of %s", doc.Number, doc.Province),
+		NextUpdate: doc.NextUpdate,
 	}
-	changes := review.Compare(old, &d.List)
-	types := n.TypeCatalogue()
+	changes := review.Compare(oldList, &doc.List)
+	types := nationalList.TypeCatalogue()
 	preview.Changes = review.LabelTypes(types, changes.Lines())
 	preview.Summary = changes.Summarize()
 	for i := range preview.Summary {
@@ -48,26 +48,26 @@ func Review(before, d *list.Document, n *national.Document, now trust.Time) *sig
 		preview.Warnings = append(preview.Warnings, phrase.New(format, args...))
 	}
 
-	evaluated := list.Evaluate(d, entry, n.Roots)
-	for _, r := range evaluated.RefusedAnchors {
+	evaluation := list.Evaluate(doc, entry, nationalList.Roots)
+	for _, r := range evaluation.RefusedAnchors {
 		warn("every node will reject anchor %s: %s: %s", r.ID, r.Code, phrase.Message(r.Detail))
 	}
 
-	for _, c := range d.Counter {
-		if t, _ := types.Find(c.Type); t.Sensitive && !slices.Contains(d.OpenedTypes, c.Type) {
+	for _, c := range doc.Counter {
+		if t, _ := types.Find(c.Type); t.Sensitive && !slices.Contains(doc.OpenedTypes, c.Type) {
 			warn("%s is sensitive, so no counter sees its fields at once; `hutong province set open` changes that",
 				types.Label(c.Type))
 		}
 	}
 
-	for _, p := range d.Codes {
+	for _, p := range doc.Codes {
 		if p.CheckGranted(entry.CodeStarts) != nil {
 			warn("every node will ignore the code %s: over-claim: it is not granted", p.ID)
 		}
 	}
 
-	for _, r := range evaluated.RevokedAnchors(n, now) {
-		switch a := draft.find(r.ID); {
+	for _, r := range evaluation.RevokedAnchors(nationalList, now) {
+		switch a := draft.findAnchor(r.ID); {
 		case a == nil || a.Status != list.Granted:
 		case r.CAReplaced:
 			warn("anchor %s needs the new certificate of its CA: %s", r.ID, phrase.Message(r.Detail))
@@ -76,22 +76,22 @@ func Review(before, d *list.Document, n *national.Document, now trust.Time) *sig
 		}
 	}
 
-	known := draftOf(&list.Document{List: *old}).stolenKeys()
-	stolen := draft.stolenKeys()
-	for _, a := range d.Anchors {
-		if with := stolen[a.ID]; with != "" && known[a.ID] == "" {
-			warn("anchor %s has the stolen key of anchor %s, so the theft applies to it too", a.ID, with)
+	oldCompromisedByID := draftFromList(&list.Document{List: *oldList}).anchorsWithStolenKey()
+	compromisedByID := draft.anchorsWithStolenKey()
+	for _, a := range doc.Anchors {
+		if compromisedID := compromisedByID[a.ID]; compromisedID != "" && oldCompromisedByID[a.ID] == "" {
+			warn("anchor %s has the stolen key of anchor %s, so the theft applies to it too", a.ID, compromisedID)
 		}
 	}
 
-	expiring := evaluated.ToIndexed().ExpiringBefore(max(now.Add(list.ExpiryWarningPeriod), d.NextUpdate))
-	slices.SortStableFunc(expiring, func(a, b *list.AcceptedAnchor) int {
+	expiringAnchors := evaluation.ToIndexed().ExpiringBefore(max(now.Add(list.ExpiryWarningPeriod), doc.NextUpdate))
+	slices.SortStableFunc(expiringAnchors, func(a, b *list.AcceptedAnchor) int {
 		return cmp.Compare(a.Certificate.NotAfter, b.Certificate.NotAfter)
 	})
 
-	for i, a := range expiring {
-		if i == fewExpiring {
-			warn("%d more certificates expire soon", len(expiring)-i)
+	for i, a := range expiringAnchors {
+		if i == maxExpiryWarnings {
+			warn("%d more certificates expire soon", len(expiringAnchors)-i)
 			break
 		}
 
@@ -99,11 +99,11 @@ func Review(before, d *list.Document, n *national.Document, now trust.Time) *sig
 			a.ID, a.Certificate.NotAfter)
 	}
 
-	for _, a := range d.Anchors {
-		for _, other := range n.Provinces {
-			if a.Status == list.Granted && other.Code != d.Province && strings.HasPrefix(a.Name, other.NameZH) {
+	for _, a := range doc.Anchors {
+		for _, otherProvince := range nationalList.Provinces {
+			if a.Status == list.Granted && otherProvince.Code != doc.Province && strings.HasPrefix(a.Name, otherProvince.NameZH) {
 				warn("check this name before you sign: %s is named %s, which suggests %s (%s)",
-					a.ID, a.Name, other.NameZH, other.Code)
+					a.ID, a.Name, otherProvince.NameZH, otherProvince.Code)
 			}
 		}
 	}

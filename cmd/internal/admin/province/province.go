@@ -11,7 +11,7 @@
 //	NAME-ca.pem          the CAs for cluster, https and tlcp; their keys are keys/NAME-ca.pem and can be kept offline
 //	nodes/NAME/          the keys and certificates of one node or mirror, under their names in its bundle
 //	NAME.tar             its bundle
-//	request.json         the request to the coordinator, signed by all its keys
+//	request.jsonBody         the request to the coordinator, signed by all its keys
 //	received/            the national lists that were imported
 //	draft.json           the content of the next trust list
 //	pending.json         the list that is being signed
@@ -25,8 +25,9 @@
 // derived from province.json, so after an interrupted command Pack can always make them again.
 //
 // Keys are never overwritten, and a new trust list keeps the history of the last published one,
-// because old credentials are judged by it. The draft may change while a list is being signed; the
-// next signature then starts a new list. The package prints nothing and does not use the network.
+// because old credentials are judged by that history. The draft may change while a list is being
+// signed; the next signature then starts a new list. The package prints nothing and does not use
+// the network.
 package province
 
 import (
@@ -41,16 +42,16 @@ import (
 
 // Files in the key directory.
 const (
-	RequestFile   = "request.json"
-	NationalFile  = "received/national.json"
-	pinnedFile    = "received/pinned.json"
-	SettingsFile  = "settings.yaml"
-	TokensFile    = "access.yaml"
-	caCertificate = "ca.pem"
-	stateFile     = "province.json"
-	draftFile     = "draft.json"
+	RequestFile      = "request.json"
+	NationalListFile = "received/national.json"
+	pinnedListFile   = "received/pinned.json"
+	SettingsFile     = "settings.yaml"
+	TokensFile       = "access.yaml"
+	caCertFile       = "ca.pem"
+	stateFile        = "province.json"
+	draftFile        = "draft.json"
 
-	caKey = "keys/ca.pem"
+	caKeyFile = "keys/ca.pem"
 )
 
 // State is the content of province.json. It contains no secrets.
@@ -65,19 +66,19 @@ type State struct {
 	Founding  int            `json:"founding"` // number of Nodes that bootstrap the cluster
 	Keys      []Key          `json:"keys"`     // oldest first
 
-	AuditReaders []string `json:"auditReaders"` // as audit.readers
+	AuditReaders []string `json:"auditReaders"` // the value of audit.readers
 
-	// the connections that use TLCP
+	// TLCPConnections lists the connections that use TLCP.
 	TLCPConnections []Connection `json:"tlcpConnections,omitzero"`
-	// further names in the nodes' certificates for HTTP, such as a load balancer's
+	// Hosts lists additional names for the nodes' HTTP certificates, such as a load balancer's.
 	Hosts []string `json:"hosts,omitzero"`
-	// the nodes serve HTTP in clear, unless they use TLCP for it
+	// PlainHTTP makes the nodes serve unencrypted HTTP, unless they use TLCP for it.
 	PlainHTTP bool `json:"plainHttp,omitzero"`
-	// each node.yaml is signed
+	// SignedConfiguration is set if each node.yaml is signed.
 	SignedConfiguration bool      `json:"signedConfiguration,omitzero"`
 	Placement           Placement `json:"placement,omitzero"`
 
-	Serial uint64 `json:"serial,omitzero"` // of the newest bundles; zero before the first
+	Serial uint64 `json:"serial,omitzero"` // the serial of the newest bundles; zero until a bundle is written
 	// Pin is the digest of the national list that the cluster starts from. It is part of the
 	// cluster's identity.
 	Pin trust.Digest `json:"pin,omitzero"`
@@ -88,7 +89,7 @@ type State struct {
 type Province struct {
 	State
 	*Enrollment
-	List *TrustList
+	TrustList *TrustList
 }
 
 func listKeyFile(i int) string { return fmt.Sprintf("keys/list-%d.pem", i+1) }
@@ -102,7 +103,7 @@ func (p *Province) TokensFile() string { return filepath.Join(p.dir, TokensFile)
 // Exists reports whether dir is the key directory of a province.
 func Exists(dir string) bool { return keydir.Exists(filepath.Join(dir, stateFile)) }
 
-// Load reads the key directory dir. It decrypts no key.
+// Load reads the key directory dir. It does not decrypt any key.
 func Load(dir string) (*Province, error) {
 	p := &Province{Enrollment: &Enrollment{dir: dir}}
 	decode := func(text []byte) (any, error) {
@@ -115,16 +116,16 @@ func Load(dir string) (*Province, error) {
 
 	err := p.loadRequest(p.Code)
 	if err == nil {
-		p.List, err = loadTrustList(dir, p.Enrollment, p.State.peers)
+		p.TrustList, err = loadTrustList(dir, p.Enrollment, p.State.peers)
 	}
 
 	if err != nil {
 		return nil, fmt.Errorf("loading %s: %w", dir, keydir.WithRemedy(err, ""))
 	}
 
-	if err := p.loadNational(); err != nil {
+	if err := p.loadNationalList(); err != nil {
 		return nil, fmt.Errorf("loading %s: %v; delete %s and import the list again: `hutong province join FILE`",
-			dir, err, NationalFile)
+			dir, err, NationalListFile)
 	}
 
 	return p, nil
@@ -137,24 +138,24 @@ func (s *State) save(dir string) error { return keydir.WriteJSON(filepath.Join(d
 
 func (p *Province) path(name string) string { return filepath.Join(p.dir, name) }
 
-// change applies edit to a copy of the State and stores that. If either fails, the State stays as
-// it was.
-func (p *Province) change(edit func(s *State) error) error {
-	s := p.State
-	s.Nodes = slices.Clone(s.Nodes)
-	s.Keys = slices.Clone(s.Keys)
-	if err := edit(&s); err != nil {
+// updateState applies edit to a copy of the State and stores the copy. If either step fails, the
+// State stays as it was.
+func (p *Province) updateState(edit func(s *State) error) error {
+	newState := p.State
+	newState.Nodes = slices.Clone(newState.Nodes)
+	newState.Keys = slices.Clone(newState.Keys)
+	if err := edit(&newState); err != nil {
 		return err
 	}
 
-	if err := p.updateProfile(&s); err != nil {
+	if err := p.updateProfile(&newState); err != nil {
 		return err
 	}
 
-	if err := s.save(p.dir); err != nil {
+	if err := newState.save(p.dir); err != nil {
 		return err
 	}
 
-	p.State = s
+	p.State = newState
 	return nil
 }

@@ -24,7 +24,7 @@ import (
 )
 
 func TestNodesCanBeLoaded(t *testing.T) {
-	nodes, err := province.Layout([]string{"10.31.0.1", "node2.sh.example", "2001:db8::3"}, 7100, 3)
+	nodes, err := province.LayOutNodes([]string{"10.31.0.1", "node2.sh.example", "2001:db8::3"}, 7100, 3)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -43,12 +43,12 @@ func TestNodesCanBeLoaded(t *testing.T) {
 		}
 
 		if c.ProvinceCode() != shanghai ||
-			c.NationalPinDigest() != w.province.National.Digest ||
+			c.NationalPinDigest() != w.province.NationalList.Digest ||
 			c.Self().ID != w.province.State.Nodes[i].ID {
 			t.Errorf("%s = %+v, want this province, the list's digest and node %d's id", path, c, i+1)
 		}
 
-		c.Keys.Passphrase = []byte(trusttest.Must(w.province.Passphrase("", protector)))
+		c.Keys.Passphrase = []byte(trusttest.Must(w.province.BundlePassphrase("", protector)))
 		if opened, err := node.Check(c); !opened || err != nil {
 			t.Errorf("Check(%s) = %v, %v, want opened keys", path, opened, err)
 		}
@@ -57,7 +57,7 @@ func TestNodesCanBeLoaded(t *testing.T) {
 			c.Keys.AuditFile == "" ||
 			len(c.Keys.StorageFiles) != 1 ||
 			len(c.Keys.EncryptionFiles) != 1 ||
-			w.province.List.Draft.EncryptionKey == nil {
+			w.province.TrustList.Draft.EncryptionKey == nil {
 			t.Errorf("%s has HTTPS %v and the keys %+v, want HTTPS and audit, storage and encryption keys",
 				path, c.API.TLS, c.Keys)
 		}
@@ -87,8 +87,8 @@ func TestNodesCanBeLoaded(t *testing.T) {
 
 	w.admit("a*")
 	w.join()
-	if w.province.National.Sequence != 2 {
-		t.Errorf("national list %d, want the newer one", w.province.National.Sequence)
+	if w.province.NationalList.Sequence != 2 {
+		t.Errorf("national list %d, want the newer one", w.province.NationalList.Sequence)
 	}
 }
 
@@ -107,7 +107,7 @@ func TestNodesRefuses(t *testing.T) {
 		return raw
 	}
 
-	unsigned, err := w.province.National.List.Sign()
+	unsigned, err := w.province.NationalList.List.Sign()
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -118,8 +118,8 @@ func TestNodesRefuses(t *testing.T) {
 		want     string
 	}{
 		{"a list without signatures", unsigned, string(trust.ThresholdMissed)},
-		{"another country's list", other.province.National.Raw, "other keys"},
-		{"another province's certificate", withCA(other.province.Entry().CACertificate), "is for key"},
+		{"another country's list", other.province.NationalList.Raw, "other keys"},
+		{"another province's certificate", withCA(other.province.NationalEntry().CACertificate), "is for key"},
 		{"no certificate", withCA([]byte("x")), "reading the CA certificate"},
 	} {
 		p, err := province.Load(w.province.Dir())
@@ -127,22 +127,22 @@ func TestNodesRefuses(t *testing.T) {
 			t.Fatal(err)
 		}
 
-		if _, err := p.ImportNational(test.national); err == nil || !strings.Contains(err.Error(), test.want) {
+		if _, err := p.ImportNationalList(test.national); err == nil || !strings.Contains(err.Error(), test.want) {
 			t.Errorf("Nodes(%s) = %v, want an error with %q", test.name, err, test.want)
 		}
 	}
 }
 
 func TestAnAnchorThatCounts(t *testing.T) {
-	w := newWorld(t, province.Options{ListKeys: 3, ListThreshold: 2}, licence)
+	w := newWorld(t, province.Options{ListKeyCount: 3, ListThreshold: 2}, licence)
 	w.join()
 	raw, a := w.issuer("310000-police-1")
-	_, err := w.province.List.AddAnchor(raw, province.AnchorGrant{Types: []string{licence}}, protector, now)
+	_, err := w.province.TrustList.AddAnchor(raw, province.AnchorGrant{Types: []string{licence}}, protector, now)
 	if err != nil {
 		t.Fatal(err)
 	}
 
-	preview, err := w.province.List.Preview(now, 7)
+	preview, err := w.province.TrustList.Preview(now, 7)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -154,21 +154,21 @@ func TestAnAnchorThatCounts(t *testing.T) {
 		t.Errorf("Preview() = %+v, want the anchor added and nothing refused", preview)
 	}
 
-	if s, err := w.province.List.Sign(w.province.ListKeyFile(2), protector, now, 7); err != nil || s.Complete {
+	if s, err := w.province.TrustList.Sign(w.province.ListKeyFile(2), protector, now, 7); err != nil || s.Complete {
 		t.Fatalf("ListSign(key 3) = %+v, %v, want 1 of 2", s, err)
 	}
 
-	s, err := w.province.List.Sign(w.province.ListKeyFile(2), protector, now, 7)
+	s, err := w.province.TrustList.Sign(w.province.ListKeyFile(2), protector, now, 7)
 	if err != nil || s.Signatures != 1 || !s.Again {
 		t.Errorf("ListSign(key 3) again = %+v, %v, want still 1 of 2", s, err)
 	}
 
-	if _, err := w.province.List.ToPublish(); codeOf(err) != trust.ThresholdMissed {
+	if _, err := w.province.TrustList.ToPublish(); codeOf(err) != trust.ThresholdMissed {
 		t.Errorf("ToPublish with 1 of 2 = %v, want %s", err, trust.ThresholdMissed)
 	}
 
 	d := w.sign(1, now)
-	if err := d.CheckSigned(w.province.Entry()); err != nil {
+	if err := d.CheckSigned(w.province.NationalEntry()); err != nil {
 		t.Errorf("CheckSigned() = %v", err)
 	}
 
@@ -176,7 +176,7 @@ func TestAnAnchorThatCounts(t *testing.T) {
 		t.Errorf("next update %v, want seven days after %v", d.NextUpdate, now)
 	}
 
-	e := list.Evaluate(d, w.province.Entry(), w.province.National.Roots)
+	e := list.Evaluate(d, w.province.NationalEntry(), w.province.NationalList.Roots)
 	if len(e.RefusedAnchors) != 0 || len(e.Anchors) != 2 {
 		t.Fatalf("Evaluate() = %d anchors, refused %+v, want the CA and the issuer", len(e.Anchors), e.RefusedAnchors)
 	}
@@ -201,8 +201,8 @@ func TestAnAnchorThatCounts(t *testing.T) {
 func TestAnchorAddWarnsEarly(t *testing.T) {
 	w := newWorld(t, province.Options{}, licence)
 	raw, _ := w.issuer("police")
-	_, err := w.province.List.AddAnchor(raw, province.AnchorGrant{Types: []string{licence}}, protector, now)
-	if !errors.Is(err, province.ErrNoNational) {
+	_, err := w.province.TrustList.AddAnchor(raw, province.AnchorGrant{Types: []string{licence}}, protector, now)
+	if !errors.Is(err, province.ErrNoNationalList) {
 		t.Errorf("AnchorAdd without a national list = %v, want ErrNoNational", err)
 	}
 
@@ -214,33 +214,33 @@ func TestAnchorAddWarnsEarly(t *testing.T) {
 	}{
 		{"a type not granted", province.AnchorGrant{Types: []string{licence, "other"}}, string(trust.OverClaim)},
 		{"no type", province.AnchorGrant{}, "no credential type"},
-		{"an unknown signer", province.AnchorGrant{Types: []string{licence}, Signer: "me"}, "signer"},
-		{"an unknown coverage", province.AnchorGrant{Types: []string{licence}, Coverage: "some"}, "coverage"},
+		{"an unknown signer", province.AnchorGrant{Types: []string{licence}, StatusSigner: "me"}, "signer"},
+		{"an unknown coverage", province.AnchorGrant{Types: []string{licence}, StatusCoverage: "some"}, "coverage"},
 		{"an unknown format", province.AnchorGrant{Types: []string{licence}, Formats: []string{"DOCX"}}, "want HT1"},
 	} {
-		_, err := w.province.List.AddAnchor(raw, test.grant, protector, now)
+		_, err := w.province.TrustList.AddAnchor(raw, test.grant, protector, now)
 		if err == nil || !strings.Contains(err.Error(), test.want) {
 			t.Errorf("AnchorAdd(%s) = %v, want an error with %q", test.name, err, test.want)
 		}
 	}
 
-	if len(w.province.List.Draft.Anchors) != 0 {
-		t.Errorf("refused anchors left %d in the draft", len(w.province.List.Draft.Anchors))
+	if len(w.province.TrustList.Draft.Anchors) != 0 {
+		t.Errorf("refused anchors left %d in the draft", len(w.province.TrustList.Draft.Anchors))
 	}
 
-	_, err = w.province.List.AddAnchor(raw, province.AnchorGrant{Types: []string{"other"}, Force: true}, protector, now)
+	_, err = w.province.TrustList.AddAnchor(raw, province.AnchorGrant{Types: []string{"other"}, Force: true}, protector, now)
 	if err != nil {
 		t.Fatalf("AnchorAdd(forced) = %v", err)
 	}
 
-	preview, err := w.province.List.Preview(now, 7)
+	preview, err := w.province.TrustList.Preview(now, 7)
 	if err != nil ||
 		len(preview.Warnings) != 1 ||
 		!strings.Contains(preview.Warnings[0].String(), ": "+string(trust.OverClaim)+": ") {
 		t.Errorf("Preview(forced) = %+v, %v, want the anchor among the refused", preview, err)
 	}
 
-	_, err = w.province.List.AddAnchor(raw, province.AnchorGrant{Types: []string{licence}}, protector, now)
+	_, err = w.province.TrustList.AddAnchor(raw, province.AnchorGrant{Types: []string{licence}}, protector, now)
 	if err == nil || !strings.Contains(err.Error(), "another id") {
 		t.Errorf("AnchorAdd(same id) = %v, want an error with the remedy", err)
 	}
@@ -250,27 +250,27 @@ func TestTheftNamesTheAnchorsOfTheKey(t *testing.T) {
 	w := newWorld(t, province.Options{})
 	w.join()
 	raw, _ := w.issuer("police")
-	_, err := w.province.List.AddAnchor(raw, province.AnchorGrant{Types: []string{licence}}, protector, now)
+	_, err := w.province.TrustList.AddAnchor(raw, province.AnchorGrant{Types: []string{licence}}, protector, now)
 	if err != nil {
 		t.Fatal(err)
 	}
 
-	draft := &w.province.List.Draft.Anchors
+	draft := &w.province.TrustList.Draft.Anchors
 	own := (*draft)[slices.IndexFunc(*draft, func(a list.Anchor) bool { return a.ID == "police" })]
 	shared := own
 	shared.ID = "shared"
 	shared.StatusKeys = nil
 	*draft = append(*draft, shared)
-	if got := w.province.List.Draft.SameKey(&own); !slices.Equal(got, []string{"shared"}) {
+	if got := w.province.TrustList.Draft.AnchorsSharingKey(&own); !slices.Equal(got, []string{"shared"}) {
 		t.Errorf("SameKey(police) = %q, want only shared", got)
 	}
 
-	theft := province.AnchorChange{Status: list.Withdrawn, Reason: "stolen", CompromisedSince: now}
-	if _, err := w.province.List.ChangeAnchor("police", theft, now+1); err != nil {
+	theft := province.AnchorStatusChange{Status: list.Withdrawn, Reason: "stolen", CompromisedSince: now}
+	if _, err := w.province.TrustList.ChangeAnchorStatus("police", theft, now+1); err != nil {
 		t.Fatal(err)
 	}
 
-	listed, err := w.province.List.Anchors(now + 1)
+	listed, err := w.province.TrustList.Anchors(now + 1)
 	if err != nil ||
 		!slices.ContainsFunc(listed, func(a province.ListedAnchor) bool {
 			return a.ID == "shared" && a.StolenKeyOf == "police"
@@ -283,9 +283,9 @@ func TestAnchorChangeKeepsThePast(t *testing.T) {
 	w := newWorld(t, province.Options{})
 	w.join()
 	raw, _ := w.issuer("police")
-	_, err := w.province.List.AddAnchor(
+	_, err := w.province.TrustList.AddAnchor(
 		raw,
-		province.AnchorGrant{Types: []string{licence}, Since: now - 1000},
+		province.AnchorGrant{Types: []string{licence}, GrantedSince: now - 1000},
 		protector,
 		now,
 	)
@@ -294,33 +294,33 @@ func TestAnchorChangeKeepsThePast(t *testing.T) {
 	}
 
 	first := w.sign(1, now)
-	_, err = w.province.List.ChangeAnchor("nobody", province.AnchorChange{Status: list.Withdrawn}, now)
+	_, err = w.province.TrustList.ChangeAnchorStatus("nobody", province.AnchorStatusChange{Status: list.Withdrawn}, now)
 	if err == nil || !strings.Contains(err.Error(), "police") {
 		t.Errorf("AnchorChange(nobody) = %v, want an error that names the ids there are", err)
 	}
 
-	if _, err := w.province.List.ChangeAnchor("police", province.AnchorChange{Status: list.Granted}, now); err == nil {
+	if _, err := w.province.TrustList.ChangeAnchorStatus("police", province.AnchorStatusChange{Status: list.Granted}, now); err == nil {
 		t.Error("AnchorChange(granted → granted) = nil, want an error")
 	}
 
-	_, err = w.province.List.ChangeAnchor("police", province.AnchorChange{
-		Status: list.Withdrawn,
-		Since:  now - 1000,
+	_, err = w.province.TrustList.ChangeAnchorStatus("police", province.AnchorStatusChange{
+		Status:      list.Withdrawn,
+		EffectiveAt: now - 1000,
 	}, now)
 	if err == nil {
 		t.Error("AnchorChange(since the grant itself) = nil, want an error")
 	}
 
-	for _, c := range []province.AnchorChange{
+	for _, c := range []province.AnchorStatusChange{
 		{Status: list.Suspended, Reason: "审查"}, {Status: list.Granted},
 		{Status: list.Withdrawn, Reason: "机构合并", CompromisedSince: now - 10, LastTrustedIndex: 4},
 	} {
-		if _, err := w.province.List.ChangeAnchor("police", c, now); err != nil {
+		if _, err := w.province.TrustList.ChangeAnchorStatus("police", c, now); err != nil {
 			t.Fatal(err)
 		}
 	}
 
-	preview, err := w.province.List.Preview(now, 7)
+	preview, err := w.province.TrustList.Preview(now, 7)
 	if err != nil || !slices.ContainsFunc(trusttest.English(preview.Changes), func(s string) bool {
 		return strings.Contains(s, "granted → withdrawn") && strings.Contains(s, "机构合并")
 	}) {
@@ -332,7 +332,7 @@ func TestAnchorChangeKeepsThePast(t *testing.T) {
 		t.Errorf("list %d after list 1 = %v, want a list 2 that follows and keeps", second.Number, err)
 	}
 
-	e := list.Evaluate(second, w.province.Entry(), w.province.National.Roots)
+	e := list.Evaluate(second, w.province.NationalEntry(), w.province.NationalList.Roots)
 	a := e.Anchors[slices.IndexFunc(e.Anchors, func(a *list.AcceptedAnchor) bool { return a.ID == "police" })]
 	for at, want := range map[trust.Time]list.Status{
 		now - 1001: "",
@@ -353,22 +353,22 @@ func TestAnchorChangeKeepsThePast(t *testing.T) {
 
 func TestListLifecycle(t *testing.T) {
 	w := newWorld(t, province.Options{})
-	_, err := w.province.List.Sign(w.province.ListKeyFile(0), protector, now, 7)
-	if !errors.Is(err, province.ErrNoNational) {
+	_, err := w.province.TrustList.Sign(w.province.ListKeyFile(0), protector, now, 7)
+	if !errors.Is(err, province.ErrNoNationalList) {
 		t.Errorf("ListSign without a national list = %v, want ErrNoNational", err)
 	}
 
 	w.join()
-	if _, err := w.province.List.ToPublish(); !errors.Is(err, signing.ErrNothingPending) {
+	if _, err := w.province.TrustList.ToPublish(); !errors.Is(err, signing.ErrNothingPending) {
 		t.Errorf("ToPublish of nothing = %v, want ErrNothingPending", err)
 	}
 
-	_, err = w.province.List.Sign(filepath.Join(w.province.Dir(), "keys/head-1.pem"), protector, now, 7)
+	_, err = w.province.TrustList.Sign(filepath.Join(w.province.Dir(), "keys/head-1.pem"), protector, now, 7)
 	if codeOf(err) != trust.UnknownKey {
 		t.Errorf("ListSign(head key) = %v, want %s", err, trust.UnknownKey)
 	}
 
-	if _, err := w.province.List.Sign(w.province.ListKeyFile(0), protector, now, 7); err != nil {
+	if _, err := w.province.TrustList.Sign(w.province.ListKeyFile(0), protector, now, 7); err != nil {
 		t.Fatal(err)
 	}
 
@@ -377,25 +377,25 @@ func TestListLifecycle(t *testing.T) {
 		t.Fatal(err)
 	}
 
-	if s, err := p.List.Pending(); err != nil || s == nil || !s.Complete {
+	if s, err := p.TrustList.Pending(); err != nil || s == nil || !s.Complete {
 		t.Errorf("Pending() after a new start = %+v, %v, want a complete list", s, err)
 	}
 
 	raw, _ := w.issuer("police")
-	_, err = p.List.AddAnchor(raw, province.AnchorGrant{Types: []string{licence}}, protector, now)
-	if err != nil || p.List.IsDraft(p.List.Newest()) {
+	_, err = p.TrustList.AddAnchor(raw, province.AnchorGrant{Types: []string{licence}}, protector, now)
+	if err != nil || p.TrustList.MatchesDraft(p.TrustList.NewestSigned()) {
 		t.Errorf("AddAnchor while a list is being signed = %v, want a draft that differs from that list", err)
 	}
 
-	if err := p.List.Discard(false); !errors.Is(err, signing.ErrComplete) {
+	if err := p.TrustList.Discard(false); !errors.Is(err, signing.ErrComplete) {
 		t.Errorf("Discard(complete) = %v, want ErrComplete", err)
 	}
 
-	if err := p.List.Discard(true); err != nil {
+	if err := p.TrustList.Discard(true); err != nil {
 		t.Errorf("Discard(never published) = %v", err)
 	}
 
-	if d := p.List.Newest(); d != nil {
+	if d := p.TrustList.NewestSigned(); d != nil {
 		t.Errorf("Newest() after Discard = list %d, want none", d.Number)
 	}
 }
@@ -404,9 +404,9 @@ func TestOperatorSigns(t *testing.T) {
 	w := newWorld(t, province.Options{})
 	w.join()
 	raw, a := w.issuer("police")
-	anchor, err := w.province.List.AddAnchor(
+	anchor, err := w.province.TrustList.AddAnchor(
 		raw,
-		province.AnchorGrant{Types: []string{licence}, Signer: list.SignerOperator, Coverage: list.CoverageNone},
+		province.AnchorGrant{Types: []string{licence}, StatusSigner: list.SignerOperator, StatusCoverage: list.CoverageNone},
 		protector,
 		now,
 	)
@@ -434,7 +434,7 @@ func TestOperatorSigns(t *testing.T) {
 }
 
 func TestCreateRefuses(t *testing.T) {
-	nodes, err := province.Layout([]string{"127.0.0.1"}, 7100, 1)
+	nodes, err := province.LayOutNodes([]string{"127.0.0.1"}, 7100, 1)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -442,7 +442,7 @@ func TestCreateRefuses(t *testing.T) {
 	for name, o := range map[string]province.Options{
 		"an unknown province":      {Code: "990000", Nodes: nodes},
 		"no node":                  {Code: shanghai},
-		"a threshold out of reach": {Code: shanghai, Nodes: nodes, ListKeys: 1, ListThreshold: 2},
+		"a threshold out of reach": {Code: shanghai, Nodes: nodes, ListKeyCount: 1, ListThreshold: 2},
 		"a wrong authority":        {Code: shanghai, Nodes: nodes, Authority: "x"},
 	} {
 		dir := filepath.Join(t.TempDir(), "p")
@@ -455,24 +455,24 @@ func TestCreateRefuses(t *testing.T) {
 		}
 	}
 
-	if _, err := province.Layout([]string{"a", "b"}, 7100, 3); err == nil {
+	if _, err := province.LayOutNodes([]string{"a", "b"}, 7100, 3); err == nil {
 		t.Error("Layout(2 hosts, 3 nodes) = nil, want an error")
 	}
 
-	if _, err := province.Layout([]string{"a"}, 65000, 3); err == nil {
+	if _, err := province.LayOutNodes([]string{"a"}, 65000, 3); err == nil {
 		t.Error("Layout(base 65000) = nil, want an error")
 	}
 }
 
 func TestRequestNeedsEveryProof(t *testing.T) {
-	w := newWorld(t, province.Options{ListKeys: 2, ListThreshold: 2})
+	w := newWorld(t, province.Options{ListKeyCount: 2, ListThreshold: 2})
 	raw, err := os.ReadFile(filepath.Join(w.province.Dir(), province.RequestFile))
 	if err != nil {
 		t.Fatal(err)
 	}
 
 	r, digest, err := province.ReadRequest(raw)
-	if err != nil || digest != w.province.Digest || len(r.ListKeys) != 2 {
+	if err != nil || digest != w.province.RequestDigest || len(r.ListKeys) != 2 {
 		t.Fatalf("ReadRequest(own) = %+v, %v", r, err)
 	}
 
@@ -484,7 +484,7 @@ func TestRequestNeedsEveryProof(t *testing.T) {
 // Each node has a certificate and a configuration that names it; without one, the nodes may not be
 // on two machines.
 func TestNodesHaveCertificates(t *testing.T) {
-	layout, err := province.Layout([]string{"10.31.0.1", "10.31.0.2"}, 7100, 2)
+	layout, err := province.LayOutNodes([]string{"10.31.0.1", "10.31.0.2"}, 7100, 2)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -514,7 +514,7 @@ func TestNodesHaveCertificates(t *testing.T) {
 		}
 
 		before := opened.ExpiresAt()
-		if err := w.province.Renew(protector, time.Now().Add(24*time.Hour)); err != nil {
+		if err := w.province.RenewCertificates(protector, time.Now().Add(24*time.Hour)); err != nil {
 			t.Fatal(err)
 		}
 
@@ -525,7 +525,7 @@ func TestNodesHaveCertificates(t *testing.T) {
 			)
 		}
 
-		if err := w.province.Renew(protector, time.Now().Add(time.Duration(i+1)*10*time.Minute)); err != nil {
+		if err := w.province.RenewCertificates(protector, time.Now().Add(time.Duration(i+1)*10*time.Minute)); err != nil {
 			t.Fatal(err)
 		}
 

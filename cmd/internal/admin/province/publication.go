@@ -19,57 +19,58 @@ import (
 	"github.com/hutong-project/hutong/trust/registry/national"
 )
 
-// maxPublication bounds the file of a Publication, which has four documents in base64.
-const maxPublication = 4 * keydir.MaxFileBytes
+// maxPublicationBytes limits the size of a Publication's file, which contains four documents in
+// base64.
+const maxPublicationBytes = 4 * keydir.MaxFileBytes
 
-// A Publication carries signed documents from a key directory without a network to the nodes. It
-// has no secret, and the nodes verify each document, so anybody may carry it.
+// A Publication carries signed documents from an offline key directory to the nodes. It contains no
+// secrets, and the nodes verify each document, so anybody may carry it.
 type Publication struct {
-	Province trust.Province
-	National *national.Document
-	List     *list.Document   // the newest that has all signatures, or nil
-	Signing  *list.Document   // a later one that lacks signatures, or nil
-	Settings *settings.Signed // may be nil
-	Partial  bool             // a part of the draft could not be signed
+	Province     trust.Province
+	NationalList *national.Document
+	TrustList    *list.Document   // the newest fully signed list, or nil
+	PendingList  *list.Document   // a later list that still needs signatures, or nil
+	Settings     *settings.Signed // may be nil
+	IsPartial    bool             // a part of the draft could not be signed
 
-	// Continues is set if the key directory had published a list of this epoch before.
-	Continues bool
-	// Begun has the result of TrustList.Begun.
-	Begun []trust.Digest
+	// ContinuesEpoch is set if the key directory had published a list of this epoch before.
+	ContinuesEpoch bool
+	// SentDigests holds the result of TrustList.SentDigests.
+	SentDigests []trust.Digest
 }
 
 // A publicationFile is a Publication as strict JSON, with each document as the base64 of its whole
-// envelope. The file itself is not signed. A reader refuses it unless the national list has the
-// province, List meets that entry's threshold, and Signing follows List.
+// envelope. The file itself is not signed. A reader refuses it unless the national list includes
+// the province, TrustList meets that entry's threshold, and PendingList follows TrustList.
 type publicationFile struct {
-	Version  int            `json:"formatVersion"` // 1
-	Province trust.Province `json:"province"`
-	National []byte         `json:"nationalList"`
-	List     []byte         `json:"trustList,omitzero"`
-	Signing  []byte         `json:"beingSigned,omitzero"`
-	Settings []byte         `json:"settings,omitzero"`
-	Partial  bool           `json:"partial,omitzero"`
+	Version      int            `json:"formatVersion"` // 1
+	Province     trust.Province `json:"province"`
+	NationalList []byte         `json:"nationalList"`
+	TrustList    []byte         `json:"trustList,omitzero"`
+	BeingSigned  []byte         `json:"beingSigned,omitzero"`
+	Settings     []byte         `json:"settings,omitzero"`
+	Partial      bool           `json:"partial,omitzero"`
 
 	Continues bool           `json:"continues,omitzero"`
 	Begun     []trust.Digest `json:"begun,omitzero"`
 }
 
-// IsDir reports whether dir is a province's key directory.
-func IsDir(dir string) bool { return keydir.Exists(filepath.Join(dir, stateFile)) }
+// IsKeyDir reports whether dir is a province's key directory.
+func IsKeyDir(dir string) bool { return keydir.Exists(filepath.Join(dir, stateFile)) }
 
 // Write replaces the file at path atomically.
-func (f *Publication) Write(path string) error {
-	none := new(list.Document)
+func (p *Publication) Write(path string) error {
+	emptyList := new(list.Document)
 	text, err := json.Marshal(publicationFile{
 		1,
-		f.Province,
-		f.National.Raw,
-		cmp.Or(f.List, none).Raw,
-		cmp.Or(f.Signing, none).Raw,
-		cmp.Or(f.Settings, new(settings.Signed)).Raw,
-		f.Partial,
-		f.Continues,
-		f.Begun,
+		p.Province,
+		p.NationalList.Raw,
+		cmp.Or(p.TrustList, emptyList).Raw,
+		cmp.Or(p.PendingList, emptyList).Raw,
+		cmp.Or(p.Settings, new(settings.Signed)).Raw,
+		p.IsPartial,
+		p.ContinuesEpoch,
+		p.SentDigests,
 	})
 	if err != nil {
 		return err
@@ -84,7 +85,7 @@ func (f *Publication) Write(path string) error {
 // ReadPublication reads the file at path. It checks that the documents belong together, not that
 // they are genuine.
 func ReadPublication(path string) (*Publication, error) {
-	text, err := keyfile.ReadUpTo(path, maxPublication)
+	text, err := keyfile.ReadUpTo(path, maxPublicationBytes)
 	if err != nil {
 		return nil, err
 	}
@@ -94,7 +95,7 @@ func ReadPublication(path string) (*Publication, error) {
 		return nil, err
 	}
 
-	f, ok := file.parse()
+	publication, ok := file.parse()
 	if err != nil || !ok {
 		return nil, trust.Refuse(
 			trust.Malformed,
@@ -103,72 +104,72 @@ func ReadPublication(path string) (*Publication, error) {
 		)
 	}
 
-	return f, nil
+	return publication, nil
 }
 
-func (file *publicationFile) parse() (f *Publication, ok bool) {
-	f = &Publication{Province: file.Province, Partial: file.Partial, Continues: file.Continues, Begun: file.Begun}
+func (file *publicationFile) parse() (publication *Publication, ok bool) {
+	publication = &Publication{Province: file.Province, IsPartial: file.Partial, ContinuesEpoch: file.Continues, SentDigests: file.Begun}
 	var err error
-	if f.National, err = national.Read(file.National); err != nil {
+	if publication.NationalList, err = national.Read(file.NationalList); err != nil {
 		return nil, false
 	}
 
-	if file.List != nil {
-		if f.List, err = list.Read(file.List); err != nil {
+	if file.TrustList != nil {
+		if publication.TrustList, err = list.Read(file.TrustList); err != nil {
 			return nil, false
 		}
 	}
 
-	if file.Signing != nil {
-		if f.Signing, err = list.Read(file.Signing); err != nil {
+	if file.BeingSigned != nil {
+		if publication.PendingList, err = list.Read(file.BeingSigned); err != nil {
 			return nil, false
 		}
 	}
 
 	if file.Settings != nil {
-		if f.Settings, err = settings.Read(file.Settings); err != nil {
+		if publication.Settings, err = settings.Read(file.Settings); err != nil {
 			return nil, false
 		}
 	}
 
-	entry, listed := f.National.Province(f.Province)
-	return f, listed && (f.List == nil || f.List.CheckSigned(entry) == nil) &&
-		(f.Signing == nil || (f.Signing.Province == f.Province && f.Signing.CheckFollows(f.List) == nil))
+	entry, isListed := publication.NationalList.Province(publication.Province)
+	return publication, isListed && (publication.TrustList == nil || publication.TrustList.CheckSigned(entry) == nil) &&
+		(publication.PendingList == nil || (publication.PendingList.Province == publication.Province && publication.PendingList.CheckFollows(publication.TrustList) == nil))
 }
 
 // Quorum returns the keys that must sign the list.
-func (f *Publication) Quorum() signing.Quorum {
-	entry, _ := f.National.Province(f.Province)
+func (p *Publication) Quorum() signing.Quorum {
+	entry, _ := p.NationalList.Province(p.Province)
 	return signing.Quorum{
 		Keys:      entry.ListKeys,
 		Threshold: entry.ListThreshold,
 		Description: fmt.Sprintf("a list key of %s in national list %d; name another with --key",
-			entry.Code, f.National.Sequence),
+			entry.Code, p.NationalList.Sequence),
 	}
 }
 
-// Sign adds a signature to f.Signing, which becomes f.List once it has enough.
-func (f *Publication) Sign(key *sm2sig.PrivateKey) (*signing.Progress, error) {
-	raw, err := signing.AddSignature(f.Signing.Raw, key)
+// Sign adds a signature to PendingList, which becomes TrustList once it has enough signatures.
+func (p *Publication) Sign(key *sm2sig.PrivateKey) (*signing.Progress, error) {
+	raw, err := signing.AddSignature(p.PendingList.Raw, key)
 	if err != nil {
 		return nil, err
 	}
 
-	d, err := list.Read(raw)
+	doc, err := list.Read(raw)
 	if err != nil {
 		return nil, err
 	}
 
-	progress, err := f.Quorum().Count(signing.Header{Epoch: d.Epoch, Number: d.Number, Digest: d.Digest, Raw: raw})
+	progress, err := p.Quorum().Count(signing.Header{Epoch: doc.Epoch, Number: doc.Number, Digest: doc.Digest, Raw: raw})
 	if err != nil {
 		return nil, err
 	}
 
-	progress.Again = len(raw) == len(f.Signing.Raw)
-	f.Signing = d
+	progress.Again = len(raw) == len(p.PendingList.Raw)
+	p.PendingList = doc
 	if progress.Complete {
-		f.List = d
-		f.Signing = nil
+		p.TrustList = doc
+		p.PendingList = nil
 	}
 
 	return progress, nil

@@ -16,68 +16,68 @@ import (
 // Revocations count only under the status keys of that list, and are found only with its subject
 // keys. Other provinces still have the list, and the old nodes have the subject keys.
 
-// ErrNotContinued is returned when a key directory would sign its first trust list, although the
+// ErrMissingLastList is returned when a key directory would sign its first trust list, although the
 // province has a status log from an earlier epoch.
-var ErrNotContinued = trust.Refuse(
+var ErrMissingLastList = trust.Refuse(
 	trust.WrongSuccession,
 	"this key directory lacks the province's last trust list, without which its revocations do not count; run `hutong province discard --restore --node URL` with a node of another province",
 )
 
-// Rebuilt reports whether the province has had an earlier epoch, while this directory has no
+// IsRebuilt reports whether the province has had an earlier epoch, while this directory has no
 // published list.
-func (l *TrustList) Rebuilt() bool {
-	entry := l.enrollment.Entry()
+func (l *TrustList) IsRebuilt() bool {
+	entry := l.enrollment.NationalEntry()
 	return entry != nil && entry.Epoch > 1 && l.Last() == nil
 }
 
-// Continue makes d, a list of an earlier epoch, the draft and the last published list of a rebuilt
-// directory. then is the province's authentic entry at the end of that epoch. The refusals are
-// those of list.Document.CheckSigned.
-func (l *TrustList) Continue(d *list.Document, then *national.Province, now trust.Time) error {
-	if err := d.CheckSigned(then); err != nil {
+// ContinueFrom makes doc, a list of an earlier epoch, the draft and the last published list of a
+// rebuilt directory. pastEntry is the province's authentic entry at the end of that epoch. The
+// refusals are those of list.Document.CheckSigned.
+func (l *TrustList) ContinueFrom(doc *list.Document, pastEntry *national.Province, now trust.Time) error {
+	if err := doc.CheckSigned(pastEntry); err != nil {
 		return err
 	}
 
-	return l.resetTo(d, now)
+	return l.resetTo(doc, now)
 }
 
-// resetTo makes d the draft and the last published list.
-func (l *TrustList) resetTo(d *list.Document, now trust.Time) error {
-	draft := draftOf(d).clone()
-	if l.Rebuilt() {
-		draft.addOwnKeys(l.Draft)
+// resetTo makes doc the draft and the last published list.
+func (l *TrustList) resetTo(doc *list.Document, now trust.Time) error {
+	draft := draftFromList(doc).clone()
+	if l.IsRebuilt() {
+		draft.addLocalKeys(l.Draft)
 	}
 
-	// The draft comes first, so that publishing still fails after an interruption.
+	// Save the draft first, so that publishing still fails after an interruption.
 	if err := l.saveDraft(draft, now); err != nil {
 		return err
 	}
 
-	return l.Restore(d)
+	return l.Restore(doc)
 }
 
-// addOwnKeys puts the operator and encryption keys of a rebuilt directory's draft into d, because
+// addLocalKeys puts the operator and encryption keys of a rebuilt directory's draft into d, because
 // the new nodes have no others.
-func (d *Draft) addOwnKeys(own Draft) {
-	for _, key := range own.OperatorStatusKeys {
+func (d *Draft) addLocalKeys(localDraft Draft) {
+	for _, key := range localDraft.OperatorStatusKeys {
 		isListed := slices.ContainsFunc(d.OperatorStatusKeys, func(k list.StatusKey) bool {
 			return k.Key.Equal(key.Key)
 		})
 		if !isListed {
 			d.OperatorStatusKeys = append(d.OperatorStatusKeys, key)
-			d.EncryptionKey = own.EncryptionKey
+			d.EncryptionKey = localDraft.EncryptionKey
 		}
 	}
 }
 
-// ImportSubjectKeys stores those of keys, oldest first, that the directory lacks. It leaves the
-// draft as it is, and fails for a wrong passphrase. Call Pack afterwards.
+// ImportSubjectKeys stores the given keys, oldest first, skipping those that the directory already
+// has. It leaves the draft unchanged, and fails if the passphrase is wrong. Call Pack afterwards.
 func (p *Province) ImportSubjectKeys(keys []*statuslog.SubjectKey, protector keyfile.Protector) error {
 	if err := p.checkProtector(protector); err != nil {
 		return err
 	}
 
-	return p.change(func(s *State) error { return s.addSubjectKeys(p.dir, keys, protector) })
+	return p.updateState(func(s *State) error { return s.addSubjectKeys(p.dir, keys, protector) })
 }
 
 func (s *State) addSubjectKeys(dir string, keys []*statuslog.SubjectKey, protector keyfile.Protector) error {
@@ -102,9 +102,10 @@ func (s *State) hasSubjectKey(digest trust.Digest) bool {
 	return slices.ContainsFunc(s.keysOf(SubjectKey, ""), func(k Key) bool { return k.ID == trust.KeyID(digest) })
 }
 
-// CheckSubjectKeys returns an UnknownKey refusal if d names a subject key that the directory lacks.
-func (s *State) CheckSubjectKeys(d *list.Document) error {
-	for _, digest := range d.SubjectKeyDigests() {
+// CheckSubjectKeys returns an UnknownKey refusal if doc names a subject key that the directory does
+// not have.
+func (s *State) CheckSubjectKeys(doc *list.Document) error {
+	for _, digest := range doc.SubjectKeyDigests() {
 		if !s.hasSubjectKey(digest) {
 			return bundle.NewMissingSubjectKeyError(digest)
 		}

@@ -59,7 +59,7 @@ func TestPublishingMonthlySuffices(t *testing.T) {
 	const longestGap = (31 + 9) * day
 
 	d := &list.Document{List: list.List{Issued: now, NextUpdate: now + signing.DefaultDays*day}}
-	if !province.Due(d, d.NextUpdate-longestGap) {
+	if !province.IsDueForRenewal(d, d.NextUpdate-longestGap) {
 		t.Error("Due(40 days before the expiry) = false, want true")
 	}
 }

@@ -21,7 +21,7 @@ type Request struct {
 	Code          trust.Province    `json:"code"`
 	NameZH        string            `json:"nameZh"`
 	NameEN        string            `json:"nameEn"`
-	Authority     string            `json:"authority"` // of the operator
+	Authority     string            `json:"authority"` // the operator's authority code
 	ListKeys      []national.Key    `json:"listKeys"`
 	ListThreshold int               `json:"listThreshold"`
 	HeadKeys      []national.Key    `json:"headKeys"`
@@ -34,15 +34,15 @@ type Request struct {
 // the sender, compare the digest with the province over a separate channel.
 func ReadRequest(raw []byte) (*Request, trust.Digest, error) {
 	r := new(Request)
-	digest, err := keydir.ReadRequest(raw, RequestType, r, r.keys)
+	digest, err := keydir.ReadRequest(raw, RequestType, r, r.publicKeys)
 	if err != nil {
 		return nil, digest, err
 	}
 
-	return r, digest, r.check()
+	return r, digest, r.validate()
 }
 
-func (r *Request) check() error {
+func (r *Request) validate() error {
 	if !r.Code.Valid() {
 		return trust.Refuse(trust.UnknownProvince, "request: code %.20q, want six digits such as 310000", r.Code)
 	}
@@ -68,8 +68,8 @@ func (r *Request) check() error {
 		}
 	}
 
-	for what, text := range map[string]string{"nameZh": r.NameZH, "nameEn": r.NameEN, "authority": r.Authority} {
-		if err := national.CheckText("request: "+what, text); err != nil {
+	for field, text := range map[string]string{"nameZh": r.NameZH, "nameEn": r.NameEN, "authority": r.Authority} {
+		if err := national.CheckText("request: "+field, text); err != nil {
 			return err
 		}
 	}
@@ -81,42 +81,42 @@ func (r *Request) check() error {
 	return r.API.Check("request: api")
 }
 
-// describeNodes puts into r where other provinces and the coordinator reach the nodes.
-func (s *State) describeNodes(r *Request, dir string) error {
+// fillEndpoints records in request where other provinces and the coordinator can reach the nodes.
+func (s *State) fillEndpoints(request *Request, dir string) error {
 	ca, err := s.serverCA(dir)
-	r.Peers = s.peers()
-	r.API = national.NewAPI(s.URLs(), ca)
+	request.Peers = s.peers()
+	request.API = national.NewAPI(s.URLs(), ca)
 	return err
 }
 
-// describe signs a request that describes the nodes of s, and returns its digest. That is zero if
-// the request's keys are offline.
-func (p *Province) describe(s *State, protector keyfile.Protector) (digest trust.Digest, err error) {
-	r := p.Request
-	if err = s.describeNodes(&r, p.dir); err == nil {
-		err = p.signRequest(r, protector)
+// signUpdatedRequest signs a request that describes the nodes of state, and returns its digest. The
+// digest is zero if the request's keys are offline.
+func (p *Province) signUpdatedRequest(state *State, protector keyfile.Protector) (digest trust.Digest, err error) {
+	request := p.Request
+	if err = state.fillEndpoints(&request, p.dir); err == nil {
+		err = p.signRequest(request, protector)
 	}
 
 	if errors.Is(err, errKeyOffline) {
 		return digest, nil
 	}
 
-	return p.Digest, err
+	return p.RequestDigest, err
 }
 
-// RefreshRequest signs a new request if the present one names other addresses or CAs than the HTTP
-// interface has. digest is zero if it does not, or if the request's keys are offline.
-func (p *Province) RefreshRequest(protector keyfile.Protector) (digest trust.Digest, outdated bool, err error) {
-	var now Request
-	if err := p.describeNodes(&now, p.dir); err != nil || reflect.DeepEqual(now.API, p.Request.API) {
+// RefreshRequest signs a new request if the addresses or CAs in the current one no longer match the
+// HTTP interface. digest is zero if they still match, or if the request's keys are offline.
+func (p *Province) RefreshRequest(protector keyfile.Protector) (digest trust.Digest, wasOutdated bool, err error) {
+	var freshRequest Request
+	if err := p.fillEndpoints(&freshRequest, p.dir); err != nil || reflect.DeepEqual(freshRequest.API, p.Request.API) {
 		return digest, false, err
 	}
 
-	digest, err = p.describe(&p.State, protector)
+	digest, err = p.signUpdatedRequest(&p.State, protector)
 	return digest, true, err
 }
 
-func (r *Request) keys() []*sm2sig.PublicKey {
+func (r *Request) publicKeys() []*sm2sig.PublicKey {
 	keys := national.PublicKeys(slices.Concat(r.ListKeys, r.HeadKeys))
 	if r.CAKey != nil {
 		keys = append(keys, r.CAKey)

@@ -12,8 +12,8 @@ import (
 const sentFile = "sent.json"
 
 // sentLists are the lists that have left the directory, oldest first, and that no node has
-// confirmed. Even one that lacked signatures may have been completed elsewhere, so its number is
-// never used again: two lists with one number are equivocation.
+// confirmed. Even a list that was missing signatures may have been completed elsewhere, so its
+// number is never used again: two lists with one number are equivocation.
 type sentLists struct {
 	Lists []sentList `json:"lists"`
 }
@@ -25,49 +25,49 @@ type sentList struct {
 	Digest trust.Digest `json:"digest"`
 }
 
-func sentOf(d *list.Document) sentList { return sentList{d.Epoch, d.Number, d.Issued, d.Digest} }
+func newSentList(d *list.Document) sentList { return sentList{d.Epoch, d.Number, d.Issued, d.Digest} }
 
-func (l *TrustList) loadSent() error {
+func (l *TrustList) loadSentLists() error {
 	if path := filepath.Join(l.dir, sentFile); keydir.Exists(path) {
-		return keydir.ReadJSON(path, &l.sent)
+		return keydir.ReadJSON(path, &l.sentLists)
 	}
 
 	return nil
 }
 
-func (l *TrustList) saveSent(lists []sentList) error {
-	if slices.Equal(lists, l.sent.Lists) {
+func (l *TrustList) saveSentLists(lists []sentList) error {
+	if slices.Equal(lists, l.sentLists.Lists) {
 		return nil
 	}
 
-	sent := sentLists{append([]sentList{}, lists...)}
-	if err := keydir.WriteJSON(filepath.Join(l.dir, sentFile), sent); err != nil {
+	record := sentLists{append([]sentList{}, lists...)}
+	if err := keydir.WriteJSON(filepath.Join(l.dir, sentFile), record); err != nil {
 		return err
 	}
 
-	l.sent = sent
+	l.sentLists = record
 	return nil
 }
 
 func (l *TrustList) wasSent(d *list.Document) bool {
-	return d != nil && slices.Contains(l.sent.Lists, sentOf(d))
+	return d != nil && slices.Contains(l.sentLists.Lists, newSentList(d))
 }
 
-// Sending records that the pending list is about to leave the directory.
-func (l *TrustList) Sending() error {
-	if d, _ := l.BeingSigned(); d != nil && !l.wasSent(d) {
-		return l.saveSent(append(slices.Clone(l.sent.Lists), sentOf(d)))
+// MarkPendingSent records that the pending list is about to leave the directory.
+func (l *TrustList) MarkPendingSent() error {
+	if d, _ := l.PendingList(); d != nil && !l.wasSent(d) {
+		return l.saveSentLists(append(slices.Clone(l.sentLists.Lists), newSentList(d)))
 	}
 
 	return nil
 }
 
-// Begun returns the digests of the lists after the last published one that have left the directory.
-// Officers may have completed and published them elsewhere.
-func (l *TrustList) Begun() (digests []trust.Digest) {
-	last := l.Last()
-	for _, s := range l.sent.Lists {
-		isLater := last == nil || s.Epoch > last.Epoch || (s.Epoch == last.Epoch && s.Number > last.Number)
+// SentDigests returns the digests of the lists after the last published one that have left the
+// directory. Officers may have completed and published them elsewhere.
+func (l *TrustList) SentDigests() (digests []trust.Digest) {
+	lastList := l.Last()
+	for _, s := range l.sentLists.Lists {
+		isLater := lastList == nil || s.Epoch > lastList.Epoch || (s.Epoch == lastList.Epoch && s.Number > lastList.Number)
 		if isLater {
 			digests = append(digests, s.Digest)
 		}
@@ -76,86 +76,86 @@ func (l *TrustList) Begun() (digests []trust.Digest) {
 	return digests
 }
 
-// Behind reports whether a node's list d shows that another copy of the directory has published
-// since this one.
-func (l *TrustList) Behind(d *list.Document) bool {
-	if d == nil || d.Epoch < l.enrollment.Entry().Epoch || l.knows(d) {
+// IsBehind reports whether doc, a list from a node, shows that another copy of the directory has
+// published more recently than this copy.
+func (l *TrustList) IsBehind(doc *list.Document) bool {
+	if doc == nil || doc.Epoch < l.enrollment.NationalEntry().Epoch || l.isLocalList(doc) {
 		return false
 	}
 
-	if own, err := l.ReadPublished(d.Epoch, d.Number); err == nil {
-		return own.Digest != d.Digest
+	if localList, err := l.ReadPublished(doc.Epoch, doc.Number); err == nil {
+		return localList.Digest != doc.Digest
 	}
 
-	last := l.Last()
-	return last == nil || d.Epoch > last.Epoch || (d.Epoch == last.Epoch && d.Number >= last.Number)
+	lastList := l.Last()
+	return lastList == nil || doc.Epoch > lastList.Epoch || (doc.Epoch == lastList.Epoch && doc.Number >= lastList.Number)
 }
 
-// knows reports whether this directory began the list d, and d is the last published list or a
-// later one.
-func (l *TrustList) knows(d *list.Document) bool {
-	pending, _ := l.BeingSigned()
-	return l.wasSent(d) ||
-		(l.Last() != nil && l.Last().Digest == d.Digest) ||
-		(pending != nil && pending.Digest == d.Digest)
+// isLocalList reports whether this directory created the list doc, and doc is the last published
+// list or a later one.
+func (l *TrustList) isLocalList(doc *list.Document) bool {
+	pending, _ := l.PendingList()
+	return l.wasSent(doc) ||
+		(l.Last() != nil && l.Last().Digest == doc.Digest) ||
+		(pending != nil && pending.Digest == doc.Digest)
 }
 
 // HasPublished reports whether the directory has published a list in the current epoch, to the nodes
 // or to a file.
 func (l *TrustList) HasPublished() bool {
-	return l.Last() != nil && l.enrollment.National != nil && l.Last().Epoch == l.enrollment.Entry().Epoch
+	return l.Last() != nil && l.enrollment.NationalList != nil && l.Last().Epoch == l.enrollment.NationalEntry().Epoch
 }
 
 // WasInForce reports whether a node has confirmed the last list of the current epoch.
 func (l *TrustList) WasInForce() bool { return l.HasPublished() && !l.wasSent(l.Last()) }
 
-// isOwnComplete reports whether this directory began d, and d has its signatures.
-func (l *TrustList) isOwnComplete(d *list.Document) bool {
-	if d == nil || l.enrollment.National == nil {
+// isSignedLocalList reports whether this directory created doc, and doc is fully signed.
+func (l *TrustList) isSignedLocalList(doc *list.Document) bool {
+	if doc == nil || l.enrollment.NationalList == nil {
 		return false
 	}
 
-	return l.knows(d) && d.CheckSigned(l.enrollment.Entry()) == nil
+	return l.isLocalList(doc) && doc.CheckSigned(l.enrollment.NationalEntry()) == nil
 }
 
-// Completed records d, which may be nil, as published. It does nothing unless this directory began
-// d and d has its signatures.
-func (l *TrustList) Completed(d *list.Document) error {
-	if !l.isOwnComplete(d) {
+// RecordCompleted records doc, which may be nil, as published. It does nothing unless this
+// directory created doc and doc is fully signed.
+func (l *TrustList) RecordCompleted(doc *list.Document) error {
+	if !l.isSignedLocalList(doc) {
 		return nil
 	}
 
-	// A later list that is still being signed was shown against an earlier list than d. It is
-	// dropped, and publish shows it anew.
-	if last := l.Last(); last == nil || last.Epoch < d.Epoch || last.Number < d.Number {
-		return l.Restore(d)
+	// Any later list that is still being signed was previewed against a list older than doc. It is
+	// dropped, and the publish command previews it again.
+	if lastList := l.Last(); lastList == nil || lastList.Epoch < doc.Epoch || lastList.Number < doc.Number {
+		return l.Restore(doc)
 	}
 
 	return nil
 }
 
-// Confirmed is Completed for a list that a node has.
-func (l *TrustList) Confirmed(d *list.Document) error {
-	if !l.isOwnComplete(d) {
+// RecordConfirmed is like RecordCompleted, for a list that a node is known to have.
+func (l *TrustList) RecordConfirmed(doc *list.Document) error {
+	if !l.isSignedLocalList(doc) {
 		return nil
 	}
 
-	if err := l.Completed(d); err != nil {
+	if err := l.RecordCompleted(doc); err != nil {
 		return err
 	}
 
-	return l.saveSent(slices.DeleteFunc(slices.Clone(l.sent.Lists), func(s sentList) bool {
-		return s.Epoch < d.Epoch || (s.Epoch == d.Epoch && s.Number <= d.Number)
+	return l.saveSentLists(slices.DeleteFunc(slices.Clone(l.sentLists.Lists), func(s sentList) bool {
+		return s.Epoch < doc.Epoch || (s.Epoch == doc.Epoch && s.Number <= doc.Number)
 	}))
 }
 
-// DropSigned drops the pending list. If it has left the directory, its number stays used unless the
-// caller asserts with neverPublished that no node has received it. That assertion also drops a
+// DropSignedList drops the pending list. If it has left the directory, its number stays used unless
+// the caller asserts with neverPublished that no node has received it. That assertion also drops a
 // complete list, or else the last list that was written to a file.
-func (l *TrustList) DropSigned(neverPublished bool) (err error) {
-	d, _ := l.BeingSigned()
-	if d == nil && neverPublished && l.wasSent(l.Last()) {
-		d = l.Last()
+func (l *TrustList) DropSignedList(neverPublished bool) (err error) {
+	doc, _ := l.PendingList()
+	if doc == nil && neverPublished && l.wasSent(l.Last()) {
+		doc = l.Last()
 		err = l.Unpublish()
 	} else {
 		err = l.Discard(neverPublished)
@@ -165,5 +165,5 @@ func (l *TrustList) DropSigned(neverPublished bool) (err error) {
 		return err
 	}
 
-	return l.saveSent(slices.DeleteFunc(slices.Clone(l.sent.Lists), func(s sentList) bool { return s == sentOf(d) }))
+	return l.saveSentLists(slices.DeleteFunc(slices.Clone(l.sentLists.Lists), func(s sentList) bool { return s == newSentList(doc) }))
 }

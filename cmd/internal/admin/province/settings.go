@@ -18,8 +18,8 @@ import (
 	"github.com/hutong-project/hutong/trust/phrase"
 )
 
-// signedSettingsFile has the newest signed province settings. It is written before a document
-// leaves the directory, so that no number is used twice that a node may have accepted.
+// signedSettingsFile contains the newest signed province settings. It is written before a document
+// leaves the directory, so that a number that a node may have accepted is never reused.
 const signedSettingsFile = "settings.json"
 
 // LastSettings returns the newest signed province settings, or nil if there are none.
@@ -29,30 +29,31 @@ func (p *Province) LastSettings() (*settings.Signed, error) {
 		return nil, nil
 	}
 
-	last, err := keydir.ParseFile(path, settings.Read)
+	lastSettings, err := keydir.ParseFile(path, settings.Read)
 	if err != nil {
 		return nil, keydir.WithRemedy(err, "")
 	}
 
-	return last, nil
+	return lastSettings, nil
 }
 
 // DraftSettings returns the unnumbered province settings that access.yaml and settings.yaml yield.
-func (p *Province) DraftSettings() (d settings.Document, err error) {
-	if d.Access, err = access.List(p.TokensFile()); err != nil {
-		return d, err
+func (p *Province) DraftSettings() (doc settings.Document, err error) {
+	if doc.Access, err = access.List(p.TokensFile()); err != nil {
+		return doc, err
 	}
 
-	d.Shared, err = p.SharedSettings()
-	return d, err
+	doc.Shared, err = p.SharedSettings()
+	return doc, err
 }
 
 func (p *Province) verifySettings(raw []byte) (*settings.Signed, error) {
-	return settings.Verify(raw, settings.Pin{Key: p.ConfigPublic(), Province: p.Code, ClusterID: p.ClusterID.String()})
+	return settings.Verify(raw, settings.Pin{Key: p.ConfigPublicKey(), Province: p.Code, ClusterID: p.ClusterID.String()})
 }
 
-// SignedByCurrentKey reports whether the directory's current config key signed s, which may be nil.
-func (p *Province) SignedByCurrentKey(s *settings.Signed) bool {
+// IsSignedByCurrentKey reports whether the directory's current config key signed s, which may be
+// nil.
+func (p *Province) IsSignedByCurrentKey(s *settings.Signed) bool {
 	if s == nil {
 		return false
 	}
@@ -61,43 +62,43 @@ func (p *Province) SignedByCurrentKey(s *settings.Signed) bool {
 	return err == nil
 }
 
-// SignSettings signs and stores the content of d, under a number above the directory's last one and
-// above inForce.
+// SignSettings signs and stores the content of doc, under a number above the directory's last one
+// and above numberInForce.
 func (p *Province) SignSettings(
-	d settings.Document,
-	inForce uint64,
+	doc settings.Document,
+	numberInForce uint64,
 	protector keyfile.Protector,
 	now trust.Time,
 ) (*settings.Signed, error) {
-	last, err := p.LastSettings()
+	lastSettings, err := p.LastSettings()
 	if err != nil {
 		return nil, err
 	}
 
-	// The nodes compare only the numbers of one key, so a new key need not continue what a thief
-	// has pushed up.
-	if last != nil && (p.SignedByCurrentKey(last) || last.Number < strictjson.MaxInteger/2) {
-		inForce = max(inForce, last.Number)
+	// The nodes compare numbers only between documents signed by the same key, so a new key need
+	// not continue from a number that an attacker has inflated.
+	if lastSettings != nil && (p.IsSignedByCurrentKey(lastSettings) || lastSettings.Number < strictjson.MaxInteger/2) {
+		numberInForce = max(numberInForce, lastSettings.Number)
 	}
 
-	if inForce >= strictjson.MaxInteger {
+	if numberInForce >= strictjson.MaxInteger {
 		return nil, trust.Refuse(
 			trust.TooLarge,
 			"the province settings have the highest number, so the config key was stolen; run `hutong province key rotate config`",
 		)
 	}
 
-	key, err := p.ConfigKey(protector)
+	key, err := p.OpenConfigKey(protector)
 	if err != nil {
 		return nil, err
 	}
 
-	d.Province = p.Code
-	d.Cluster = p.ClusterID.String()
-	d.Number = inForce + 1
-	d.Issued = now
-	d.Access = append([]access.Principal{}, d.Access...)
-	raw, err := settings.Sign(d, key)
+	doc.Province = p.Code
+	doc.Cluster = p.ClusterID.String()
+	doc.Number = numberInForce + 1
+	doc.Issued = now
+	doc.Access = append([]access.Principal{}, doc.Access...)
+	raw, err := settings.Sign(doc, key)
 	if err != nil {
 		return nil, err
 	}
@@ -120,104 +121,105 @@ func (p *Province) RevertSettings(previous *settings.Signed) error {
 	return keydir.Write(p.path(signedSettingsFile), previous.Raw)
 }
 
-// SignedSettings returns the envelope of the newest province settings. It signs the draft only if
-// there are none, so a bundle never publishes a change. After the config key has changed, it signs
-// the newest settings again, without the entries that the draft has lost.
-func (p *Province) SignedSettings(protector keyfile.Protector) ([]byte, error) {
-	last, err := p.LastSettings()
+// EnsureSignedSettings returns the envelope of the newest province settings. It signs the draft
+// only if there are none, so a bundle never publishes a change. After the config key has changed,
+// it signs the newest settings again, without the entries that have been removed from the draft.
+func (p *Province) EnsureSignedSettings(protector keyfile.Protector) ([]byte, error) {
+	lastSettings, err := p.LastSettings()
 	if err != nil {
 		return nil, err
 	}
 
-	if p.SignedByCurrentKey(last) {
-		return last.Raw, nil
+	if p.IsSignedByCurrentKey(lastSettings) {
+		return lastSettings.Raw, nil
 	}
 
-	d, err := p.DraftSettings()
+	doc, err := p.DraftSettings()
 	if err != nil {
 		return nil, err
 	}
 
-	if last != nil {
-		drafted := byEntry(d.Access)
-		d.Shared = last.Shared
-		d.Access = slices.DeleteFunc(last.Access, func(e access.Principal) bool {
-			return drafted[e.EntryID()].Name == ""
+	if lastSettings != nil {
+		draftEntries := indexByEntry(doc.Access)
+		doc.Shared = lastSettings.Shared
+		doc.Access = slices.DeleteFunc(lastSettings.Access, func(e access.Principal) bool {
+			return draftEntries[e.EntryID()].Name == ""
 		})
 	}
 
-	signed, err := p.SignSettings(d, 0, protector, trust.TimeOf(time.Now()))
+	signedSettings, err := p.SignSettings(doc, 0, protector, trust.TimeOf(time.Now()))
 	if err != nil {
 		return nil, err
 	}
 
-	return signed.Raw, nil
+	return signedSettings.Raw, nil
 }
 
 // RestoreSettings makes the province settings of a node the directory's newest, if they are not
-// older, and resets access.yaml to them. It leaves settings.yaml, which is written by hand.
-func (p *Province) RestoreSettings(there api.Settings) (*settings.Signed, error) {
-	s, err := p.verifySettings(there.Envelope)
+// older, and resets access.yaml to them. It does not change settings.yaml, which is written by
+// hand.
+func (p *Province) RestoreSettings(nodeSettings api.Settings) (*settings.Signed, error) {
+	signedSettings, err := p.verifySettings(nodeSettings.Envelope)
 	if err != nil {
 		return nil, err
 	}
 
-	if err := access.WriteTokenFile(p.TokensFile(), settings.RemainingEntries(s.Access, there.Removals)); err != nil {
+	if err := access.WriteTokenFile(p.TokensFile(), settings.RemainingEntries(signedSettings.Access, nodeSettings.Removals)); err != nil {
 		return nil, err
 	}
 
-	return s, keydir.Write(filepath.Join(p.dir, signedSettingsFile), s.Raw)
+	return signedSettings, keydir.Write(filepath.Join(p.dir, signedSettingsFile), signedSettings.Raw)
 }
 
-// DropRemoved deletes from access.yaml the entries that were removed at the nodes, and returns the
-// removals that applied.
-func (p *Province) DropRemoved(removals []api.Removal) ([]api.Removal, error) {
-	all, err := access.List(p.TokensFile())
+// ApplyAccessRemovals deletes from access.yaml the entries that were removed at the nodes, and
+// returns the removals that applied.
+func (p *Province) ApplyAccessRemovals(removals []api.Removal) ([]api.Removal, error) {
+	principals, err := access.List(p.TokensFile())
 	if err != nil {
 		return nil, err
 	}
 
-	drafted := byEntry(all)
-	applied := slices.DeleteFunc(slices.Clone(removals), func(r api.Removal) bool {
-		return drafted[r.Entry].Name == ""
+	draftEntries := indexByEntry(principals)
+	appliedRemovals := slices.DeleteFunc(slices.Clone(removals), func(r api.Removal) bool {
+		return draftEntries[r.Entry].Name == ""
 	})
-	if len(applied) == 0 {
+	if len(appliedRemovals) == 0 {
 		return nil, nil
 	}
 
-	return applied, access.WriteTokenFile(p.TokensFile(), settings.RemainingEntries(all, applied))
+	return appliedRemovals, access.WriteTokenFile(p.TokensFile(), settings.RemainingEntries(principals, appliedRemovals))
 }
 
-func byEntry(all []access.Principal) map[string]access.Principal {
-	m := make(map[string]access.Principal, len(all))
-	for _, e := range all {
+func indexByEntry(principals []access.Principal) map[string]access.Principal {
+	m := make(map[string]access.Principal, len(principals))
+	for _, e := range principals {
 		m[e.EntryID()] = e
 	}
 
 	return m
 }
 
-// SettingsChanges describes how d differs from last, which may be nil. It is empty if they have the
-// same content.
-func SettingsChanges(last *settings.Signed, d settings.Document) (changes []phrase.Text) {
-	old := cmp.Or(last, new(settings.Signed))
-	before := byEntry(old.Access)
-	after := byEntry(d.Access)
-	for _, e := range old.Access {
-		if !e.Equal(after[e.EntryID()]) {
+// SettingsChanges describes how doc differs from prev, which may be nil. The result is empty if
+// they have the same content.
+func SettingsChanges(prev *settings.Signed, doc settings.Document) (changes []phrase.Text) {
+	oldSettings := cmp.Or(prev, new(settings.Signed))
+	oldEntries := indexByEntry(oldSettings.Access)
+	newEntries := indexByEntry(doc.Access)
+	for _, e := range oldSettings.Access {
+		if !e.Equal(newEntries[e.EntryID()]) {
 			changes = append(changes, phrase.New("- access of %s", DescribeAccess(e)))
 		}
 	}
 
-	for _, e := range d.Access {
-		if !e.Equal(before[e.EntryID()]) {
+	for _, e := range doc.Access {
+		if !e.Equal(oldEntries[e.EntryID()]) {
 			changes = append(changes, phrase.New("+ access of %s", DescribeAccess(e)))
 		}
 	}
 
-	if old.Shared != d.Shared {
+	if oldSettings.Shared != doc.Shared {
 		changes = append(changes, phrase.New("settings.yaml changes:"))
-		for _, line := range diffLines(old.Shared, d.Shared) {
+		for _, line := range diffLines(oldSettings.Shared, doc.Shared) {
 			changes = append(changes, phrase.New("%s", line))
 		}
 	}
@@ -227,37 +229,38 @@ func SettingsChanges(last *settings.Signed, d settings.Document) (changes []phra
 
 // DescribeAccess returns an entry's name, its rights and the start of its digest, in the words of
 // access.yaml.
-func DescribeAccess(e access.Principal) string {
-	parts := []string{cmp.Or(e.Role, access.RoleAuthority), e.Requester(), e.Region, e.Address, e.Person}
+func DescribeAccess(principal access.Principal) string {
+	parts := []string{cmp.Or(principal.Role, access.RoleAuthority), principal.Requester(), principal.Region, principal.Address, principal.Person}
 	for _, flag := range []struct {
-		set  bool
-		name string
-	}{{e.Certificate != "", "certificate"}, {e.Machine, "machine"}, {e.SubjectKeys, "subjectKeys"}} {
-		if flag.set {
+		isSet bool
+		name  string
+	}{{principal.Certificate != "", "certificate"}, {principal.Machine, "machine"}, {principal.SubjectKeys, "subjectKeys"}} {
+		if flag.isSet {
 			parts = append(parts, flag.name)
 		}
 	}
 
 	parts = append(
 		slices.DeleteFunc(parts, func(s string) bool { return s == "" }),
-		e.Digest[:min(len(e.Digest), minKeyPrefix)],
+		principal.Digest[:min(len(principal.Digest), minKeyPrefixLen)],
 	)
-	return strconv.Quote(e.Name) + " (" + strings.Join(parts, ", ") + ")"
+	return strconv.Quote(principal.Name) + " (" + strings.Join(parts, ", ") + ")"
 }
 
-// diffLines returns the lines that only one of two YAML texts has, marked - and +. Each line
-// follows the lines that enclose it, so that equal lines in different blocks are told apart.
-func diffLines(old, new string) (diff []string) {
-	before := pathLines(old)
-	after := pathLines(new)
-	for _, line := range before {
-		if !slices.Contains(after, line) {
+// diffLines returns the lines that only one of two YAML texts has, marked - and +. Each line is
+// prefixed with the lines that enclose it, so that identical lines in different blocks can be told
+// apart.
+func diffLines(oldYAML, newYAML string) (diff []string) {
+	oldLines := flattenYAML(oldYAML)
+	newLines := flattenYAML(newYAML)
+	for _, line := range oldLines {
+		if !slices.Contains(newLines, line) {
 			diff = append(diff, "- "+line)
 		}
 	}
 
-	for _, line := range after {
-		if !slices.Contains(before, line) {
+	for _, line := range newLines {
+		if !slices.Contains(oldLines, line) {
 			diff = append(diff, "+ "+line)
 		}
 	}
@@ -265,7 +268,7 @@ func diffLines(old, new string) (diff []string) {
 	return diff
 }
 
-func pathLines(text string) (lines []string) {
+func flattenYAML(text string) (lines []string) {
 	var path []string
 	var depths []int
 	for line := range strings.Lines(text) {

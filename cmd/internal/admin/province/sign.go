@@ -18,26 +18,27 @@ var ErrNoListKey = errors.New(
 	"no list key is in the key directory; name one with --key, or write the list for another machine with --out FILE",
 )
 
-// BeingSigned returns the pending list and its signatures, or nil.
-func (l *TrustList) BeingSigned() (*list.Document, *signing.Progress) {
+// PendingList returns the pending list and its signing progress, or nil.
+func (l *TrustList) PendingList() (*list.Document, *signing.Progress) {
 	progress, err := l.Pending()
 	if err != nil {
 		return nil, nil
 	}
 
-	d, err := l.Next(0, 0) // the pending list has its dates
+	doc, err := l.Next(0, 0) // the arguments are unused, because the pending list already has its dates
 	if err != nil {
 		return nil, nil
 	}
 
-	return d, progress
+	return doc, progress
 }
 
-// Newest returns the newest list that nodes would accept by its epoch and signatures, or nil.
-func (l *TrustList) Newest() *list.Document {
-	pending, _ := l.BeingSigned()
+// NewestSigned returns the newest list that nodes would accept based on its epoch and signatures,
+// or nil.
+func (l *TrustList) NewestSigned() *list.Document {
+	pending, _ := l.PendingList()
 	for _, d := range []*list.Document{pending, l.Last()} {
-		if d != nil && l.enrollment.National != nil && d.CheckSigned(l.enrollment.Entry()) == nil {
+		if d != nil && l.enrollment.NationalList != nil && d.CheckSigned(l.enrollment.NationalEntry()) == nil {
 			return d
 		}
 	}
@@ -45,14 +46,17 @@ func (l *TrustList) Newest() *list.Document {
 	return nil
 }
 
-// Due reports whether d is in the last third of its lifetime, in which nodes warn of its expiry.
-func Due(d *list.Document, now trust.Time) bool { return now >= d.NextUpdate-(d.NextUpdate-d.Issued)/3 }
+// IsDueForRenewal reports whether doc is in the last third of its lifetime, in which nodes warn of
+// its expiry.
+func IsDueForRenewal(doc *list.Document, now trust.Time) bool {
+	return now >= doc.NextUpdate-(doc.NextUpdate-doc.Issued)/3
+}
 
-// ToSign returns the list for the next signature: the pending list if it still matches the draft
-// and is not Due, or else a new one. Deliver a complete pending list first, because a new list
-// would replace it.
-func (l *TrustList) ToSign(now trust.Time, days int) (*list.Document, error) {
-	if d, _ := l.BeingSigned(); l.IsDraft(d) && !Due(d, now) {
+// ListToSign returns the list for the next signature: the pending list if it still matches the
+// draft and is not due for renewal, or else a new one. Deliver a complete pending list first,
+// because a new list would replace it.
+func (l *TrustList) ListToSign(now trust.Time, days int) (*list.Document, error) {
+	if d, _ := l.PendingList(); l.MatchesDraft(d) && !IsDueForRenewal(d, now) {
 		return d, nil
 	}
 
@@ -60,19 +64,19 @@ func (l *TrustList) ToSign(now trust.Time, days int) (*list.Document, error) {
 		return nil, err
 	}
 
-	return l.next(now, days)
+	return l.buildNextList(now, days)
 }
 
-// Drafted returns the unsigned list that the draft yields.
-func (l *TrustList) Drafted(now trust.Time) (*list.Document, error) {
-	return l.next(now, signing.DefaultDays)
+// DraftList returns the unsigned list that the draft yields.
+func (l *TrustList) DraftList(now trust.Time) (*list.Document, error) {
+	return l.buildNextList(now, signing.DefaultDays)
 }
 
 // KeyFiles returns the files of list keys in the directory.
 func (l *TrustList) KeyFiles() (files []string) {
 	entries, _ := os.ReadDir(filepath.Join(l.dir, "keys")) // the directory may be on a medium that is not mounted
 	for _, e := range entries {
-		if is, _ := filepath.Match("list-*.pem", e.Name()); is {
+		if isListKey, _ := filepath.Match("list-*.pem", e.Name()); isListKey {
 			files = append(files, filepath.Join(l.dir, "keys", e.Name()))
 		}
 	}
@@ -80,33 +84,33 @@ func (l *TrustList) KeyFiles() (files []string) {
 	return files
 }
 
-// OpenKeys opens the list key in the file chosen. If that is empty, it opens those of the directory
-// that the national list names and protector can open, since each officer may have a passphrase of
-// their own. It fails if there is none.
-func (l *TrustList) OpenKeys(chosen string, protector keyfile.Protector) (keys []*sm2sig.PrivateKey, err error) {
-	q, err := l.enrollment.quorum()
+// OpenKeys opens the list key in keyFile. If keyFile is empty, it opens every key in the directory
+// that the national list names and that protector can open, since each officer may have their own
+// passphrase. It fails if no key can be opened.
+func (l *TrustList) OpenKeys(keyFile string, protector keyfile.Protector) (keys []*sm2sig.PrivateKey, err error) {
+	quorum, err := l.enrollment.listQuorum()
 	if err != nil {
 		return nil, err
 	}
 
-	files := []string{chosen}
-	if chosen == "" {
+	files := []string{keyFile}
+	if keyFile == "" {
 		files = l.KeyFiles()
 	}
 
-	var first error
+	var firstErr error
 	for _, file := range files {
-		key, err := q.OpenKey(file, protector)
+		key, err := quorum.OpenKey(file, protector)
 		if err == nil {
 			keys = append(keys, key)
-		} else if first == nil {
-			first = err
+		} else if firstErr == nil {
+			firstErr = err
 		}
 	}
 
 	if len(keys) == 0 {
-		if first != nil {
-			return nil, first
+		if firstErr != nil {
+			return nil, firstErr
 		}
 
 		return nil, ErrNoListKey
@@ -115,20 +119,20 @@ func (l *TrustList) OpenKeys(chosen string, protector keyfile.Protector) (keys [
 	return keys, nil
 }
 
-// SignWith makes d, a result of ToSign, the pending list and adds the signatures of keys. It drops
-// another pending list.
-func (l *TrustList) SignWith(d *list.Document, keys []*sm2sig.PrivateKey) (*signing.Progress, error) {
-	signed, err := AddSignatures(d.Raw, keys)
+// SignWith makes doc, a result of ListToSign, the pending list and adds the signatures of keys. It
+// drops any other pending list.
+func (l *TrustList) SignWith(doc *list.Document, keys []*sm2sig.PrivateKey) (*signing.Progress, error) {
+	signedList, err := AddSignatures(doc.Raw, keys)
 	if err != nil {
 		return nil, err
 	}
 
-	pending, progress := l.BeingSigned()
-	if pending != nil && pending.Digest != d.Digest && progress.Complete && pending.Epoch == d.Epoch {
-		return nil, fmt.Errorf("signing trust list %d: %w", d.Number, signing.ErrComplete)
+	pending, progress := l.PendingList()
+	if pending != nil && pending.Digest != doc.Digest && progress.Complete && pending.Epoch == doc.Epoch {
+		return nil, fmt.Errorf("signing trust list %d: %w", doc.Number, signing.ErrComplete)
 	}
 
-	return l.Replace(signed)
+	return l.Replace(signedList)
 }
 
 // AddSignatures returns the envelope raw with the signatures of keys.

@@ -14,7 +14,7 @@ import (
 // A StatusKey is a key of the draft that signs status batches.
 type StatusKey struct {
 	*list.StatusKey
-	Anchor string // the owner; empty for the operator
+	AnchorID string // the owner; empty for the operator
 }
 
 // StatusKeys returns the keys of the draft that sign status batches, the operator's first.
@@ -26,7 +26,7 @@ func (d *Draft) StatusKeys() (keys []StatusKey) {
 	for i := range d.Anchors {
 		a := &d.Anchors[i]
 		for j := range a.StatusKeys {
-			keys = append(keys, StatusKey{StatusKey: &a.StatusKeys[j], Anchor: a.ID})
+			keys = append(keys, StatusKey{StatusKey: &a.StatusKeys[j], AnchorID: a.ID})
 		}
 	}
 
@@ -44,9 +44,9 @@ func (d *Draft) hasStatusKey(authority string) bool {
 }
 
 // CloseStatusKey ends the span of an authority's or the operator's status key in the draft. The
-// key's batches stop counting from log position until on, including batches that are already
-// logged. Call it again to correct the position.
-func (l *TrustList) CloseStatusKey(id string, until uint64, now trust.Time) (*StatusKey, error) {
+// key's batches stop counting from log position endPosition onwards, including batches that are
+// already logged. Call it again to correct the position.
+func (l *TrustList) CloseStatusKey(idPrefix string, endPosition uint64, now trust.Time) (*StatusKey, error) {
 	draft := l.Draft.clone()
 	keys := draft.StatusKeys()
 	ids := make([]trust.KeyID, len(keys))
@@ -54,64 +54,65 @@ func (l *TrustList) CloseStatusKey(id string, until uint64, now trust.Time) (*St
 		ids[i] = k.Key.ID()
 	}
 
-	at, err := keyWith(ids, id, "draft")
+	index, err := findKeyIDByPrefix(ids, idPrefix, "draft")
 	if err != nil {
 		return nil, err
 	}
 
-	keys[at].Until = &until
-	return &keys[at], l.saveDraft(draft, now)
+	keys[index].Until = &endPosition
+	return &keys[index], l.saveDraft(draft, now)
 }
 
 // AddStatusKey adds the status key in an authority's request to its anchor. The anchor's credential
-// key must have signed the request. A key in a seal device cannot do that. Then confirmed must be
-// the request's digest, as the authority told it over another channel.
-func (l *TrustList) AddStatusKey(request []byte, confirmed string, now trust.Time) (*StatusKey, error) {
-	r, digest, err := authority.ReadRequest(request)
+// key must have signed the request. A key in a seal device cannot sign requests; in that case
+// confirmedDigest must be the request's digest, as confirmed by the authority over a separate
+// channel.
+func (l *TrustList) AddStatusKey(rawRequest []byte, confirmedDigest string, now trust.Time) (*StatusKey, error) {
+	request, digest, err := authority.ReadRequest(rawRequest)
 	if err != nil {
 		return nil, err
 	}
 
-	if confirmed != "" && confirmed != digest.String() {
+	if confirmedDigest != "" && confirmedDigest != digest.String() {
 		return nil, trust.Refuse(trust.UnknownKey, "the request has another digest; ask the authority to send it again")
 	}
 
 	draft := l.Draft.clone()
-	a := draft.find(r.ID)
-	if a == nil {
+	anchor := draft.findAnchor(request.ID)
+	if anchor == nil {
 		return nil, trust.Refuse(
 			trust.UnknownAuthority,
 			"the draft has no anchor %s; `hutong province anchor import` with --type lists one, with its status key; name a certificate from a licensed CA as CERT.pem --request issuer.json",
-			r.ID,
+			request.ID,
 		)
 	}
 
-	c, err := certs.Parse(a.Certificate)
+	cert, err := certs.Parse(anchor.Certificate)
 	if err != nil {
 		return nil, err
 	}
 
-	if a.Authority != r.Authority {
+	if anchor.Authority != request.Authority {
 		return nil, trust.Refuse(trust.UnknownKey, "the request is from authority %s, want %s",
-			r.Authority, a.Authority)
+			request.Authority, anchor.Authority)
 	}
 
-	if confirmed == "" && !bytes.Equal(c.RawSPKI, r.CredentialKey.Bytes()) {
+	if confirmedDigest == "" && !bytes.Equal(cert.RawSPKI, request.CredentialKey.Bytes()) {
 		return nil, trust.Refuse(
 			trust.UnknownKey,
 			"the request is not signed with the credential key of anchor %s; a new credential key needs a new anchor. If the authority seals with a key of its own, ask it for the request's digest by telephone, and pass --digest",
-			r.ID,
+			request.ID,
 		)
 	}
 
-	key := list.StatusKey{Key: r.StatusKey}
-	at := slices.IndexFunc(a.StatusKeys, func(k list.StatusKey) bool {
-		return k.Key.Equal(r.StatusKey) && k.Until == nil
+	key := list.StatusKey{Key: request.StatusKey}
+	index := slices.IndexFunc(anchor.StatusKeys, func(k list.StatusKey) bool {
+		return k.Key.Equal(request.StatusKey) && k.Until == nil
 	})
-	if at >= 0 {
-		return &StatusKey{StatusKey: &a.StatusKeys[at], Anchor: a.ID}, nil // the command was repeated
+	if index >= 0 {
+		return &StatusKey{StatusKey: &anchor.StatusKeys[index], AnchorID: anchor.ID}, nil // the command was repeated
 	}
 
-	a.StatusKeys = append(a.StatusKeys, key)
-	return &StatusKey{StatusKey: &key, Anchor: a.ID}, l.saveDraft(draft, now)
+	anchor.StatusKeys = append(anchor.StatusKeys, key)
+	return &StatusKey{StatusKey: &key, AnchorID: anchor.ID}, l.saveDraft(draft, now)
 }

@@ -16,7 +16,7 @@ func TestAddStatusKeyRefuses(t *testing.T) {
 	w := newWorld(t, province.Options{})
 	w.join()
 	listed, _ := w.issuer("police")
-	_, err := w.province.List.AddAnchor(listed, province.AnchorGrant{Types: []string{licence}}, protector, now)
+	_, err := w.province.TrustList.AddAnchor(listed, province.AnchorGrant{Types: []string{licence}}, protector, now)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -40,16 +40,16 @@ func TestAddStatusKeyRefuses(t *testing.T) {
 		{"no such anchor", unlisted, trust.UnknownAuthority},
 		{"another credential key", other, trust.UnknownKey},
 	} {
-		if _, err := w.province.List.AddStatusKey(test.request, "", now); codeOf(err) != test.want {
+		if _, err := w.province.TrustList.AddStatusKey(test.request, "", now); codeOf(err) != test.want {
 			t.Errorf("%s: AddStatusKey = %v, want %s", test.name, err, test.want)
 		}
 	}
 
-	if _, err := w.province.List.AddStatusKey(listed, "", now); err != nil {
+	if _, err := w.province.TrustList.AddStatusKey(listed, "", now); err != nil {
 		t.Errorf("AddStatusKey(the key that is listed) = %v, want no change", err)
 	}
 
-	if n := len(w.province.List.Draft.StatusKeys()); n != 2 {
+	if n := len(w.province.TrustList.Draft.StatusKeys()); n != 2 {
 		t.Errorf("the draft has %d status keys after what was refused, want 2", n)
 	}
 }
@@ -59,13 +59,13 @@ func TestOperatorKeyIsReplaced(t *testing.T) {
 	w := newWorld(t, province.Options{})
 	w.join()
 	before := w.sign(1, now)
-	k, err := w.province.Rotate(province.OperatorKey, "", protector, now)
+	k, err := w.province.RotateKey(province.OperatorKey, "", protector, now)
 	if err != nil {
 		t.Fatal(err)
 	}
 
 	old := before.OperatorStatusKeys[0].Key.ID()
-	if _, err := w.province.List.CloseStatusKey(old.String(), 7, now); err != nil {
+	if _, err := w.province.TrustList.CloseStatusKey(old.String(), 7, now); err != nil {
 		t.Fatal(err)
 	}
 

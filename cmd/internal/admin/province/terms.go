@@ -19,147 +19,147 @@ type AnchorTerms struct {
 	AddTypes, DropTypes     []string
 	AddFormats, DropFormats []string
 	Name                    string
-	Since                   trust.Time // the corrected start of the current status
-	Signer                  list.SignerKind
-	Coverage                list.CoverageKind
-	Interval                *uint32  // heartbeat interval in seconds, for the whole authority; 0 removes it
+	StatusSince             trust.Time // the corrected start of the current status
+	StatusSigner            list.SignerKind
+	StatusCoverage          list.CoverageKind
+	HeartbeatInterval       *uint32  // in seconds, for the whole authority; 0 removes the interval
 	AddCRLs, DropCRLs       []string // addresses
 	Force                   bool     // add types that the national list does not grant, or that look misspelt
 }
 
 // ChangeTerms changes an anchor's grant in the draft. It returns one line per change, with the effect
 // on existing credentials. It fails if nodes would reject the result or if a status would be lost.
-func (l *TrustList) ChangeTerms(id string, t AnchorTerms, now trust.Time) (*list.Anchor, []phrase.Text, error) {
-	if err := l.checkGrantable(); err != nil {
+func (l *TrustList) ChangeTerms(id string, terms AnchorTerms, now trust.Time) (*list.Anchor, []phrase.Text, error) {
+	if err := l.checkHasNationalList(); err != nil {
 		return nil, nil, err
 	}
 
 	draft := l.Draft.clone()
-	a := draft.find(id)
-	if a == nil {
+	anchor := draft.findAnchor(id)
+	if anchor == nil {
 		return nil, nil, fmt.Errorf("changing an anchor: unknown id %.70q; the draft has %s",
-			id, strings.Join(draft.ids(), " "))
+			id, strings.Join(draft.anchorIDs(), " "))
 	}
 
-	before := *a
-	if err := l.enrollment.checkTypes(t.AddTypes, t.Force); err != nil {
+	oldAnchor := *anchor
+	if err := l.enrollment.checkTypes(terms.AddTypes, terms.Force); err != nil {
 		return nil, nil, err
 	}
 
-	added, err := formatNames(t.AddFormats)
+	addedFormats, err := canonicalFormatNames(terms.AddFormats)
 	if err != nil {
 		return nil, nil, err
 	}
 
-	if a.CredentialTypes, err = changedSet("type", a.CredentialTypes, t.AddTypes, t.DropTypes); err != nil {
+	if anchor.CredentialTypes, err = applySetChanges("type", anchor.CredentialTypes, terms.AddTypes, terms.DropTypes); err != nil {
 		return nil, nil, err
 	}
 
-	dropped := slices.Clone(t.DropFormats)
-	for i, name := range dropped {
-		if known, err := formats.ParseName(name); err == nil && !slices.Contains(a.Formats, name) {
-			dropped[i] = known
+	droppedFormats := slices.Clone(terms.DropFormats)
+	for i, name := range droppedFormats {
+		if canonicalName, err := formats.ParseName(name); err == nil && !slices.Contains(anchor.Formats, name) {
+			droppedFormats[i] = canonicalName
 		}
 	}
 
-	if a.Formats, err = changedSet("format", a.Formats, added, dropped); err != nil {
+	if anchor.Formats, err = applySetChanges("format", anchor.Formats, addedFormats, droppedFormats); err != nil {
 		return nil, nil, err
 	}
 
-	a.Name = cmp.Or(t.Name, a.Name)
-	a.Since = cmp.Or(t.Since, a.Since)
-	a.StatusSigner = cmp.Or(t.Signer, a.StatusSigner)
-	if t.Coverage != "" && t.Coverage != a.StatusCoverage.Kind {
-		a.StatusCoverage = list.Coverage{Kind: t.Coverage}
-		if t.Coverage == list.CoverageLog {
-			a.StatusCoverage.Since = now
+	anchor.Name = cmp.Or(terms.Name, anchor.Name)
+	anchor.Since = cmp.Or(terms.StatusSince, anchor.Since)
+	anchor.StatusSigner = cmp.Or(terms.StatusSigner, anchor.StatusSigner)
+	if terms.StatusCoverage != "" && terms.StatusCoverage != anchor.StatusCoverage.Kind {
+		anchor.StatusCoverage = list.Coverage{Kind: terms.StatusCoverage}
+		if terms.StatusCoverage == list.CoverageLog {
+			anchor.StatusCoverage.Since = now
 		}
 	}
 
-	if len(t.AddCRLs) > 0 && l.isSingleSigner(a.Certificate) {
+	if len(terms.AddCRLs) > 0 && l.isSingleSigner(anchor.Certificate) {
 		return nil, nil, fmt.Errorf("changing anchor %s: nodes cannot check a CRL for a single signer", id)
 	}
 
-	if a.CRLs, err = changedSet("CRL", a.CRLs, t.AddCRLs, t.DropCRLs); err != nil {
+	if anchor.CRLs, err = applySetChanges("CRL", anchor.CRLs, terms.AddCRLs, terms.DropCRLs); err != nil {
 		return nil, nil, err
 	}
 
-	if len(a.CRLs) == 0 {
-		a.CRLs = nil // the list omits the member
+	if len(anchor.CRLs) == 0 {
+		anchor.CRLs = nil // so that the field is omitted from the list
 	}
 
-	var others []phrase.Text
-	if t.Interval != nil {
-		others = setInterval(draft.Anchors, a, *t.Interval)
+	var siblingChanges []phrase.Text
+	if terms.HeartbeatInterval != nil {
+		siblingChanges = setHeartbeatInterval(draft.Anchors, anchor, *terms.HeartbeatInterval)
 	}
 
-	changes := append(review.AnchorChanges(&before, a), others...)
+	changes := append(review.AnchorChanges(&oldAnchor, anchor), siblingChanges...)
 	if len(changes) == 0 {
 		return nil, nil, fmt.Errorf("changing anchor %s: nothing changes", id)
 	}
 
-	next, err := l.build(draft, now, signing.DefaultDays)
+	nextList, err := l.buildList(draft, now, signing.DefaultDays)
 	if err == nil && l.Last() != nil {
-		err = next.CheckKeepsHistory(l.Last())
+		err = nextList.CheckKeepsHistory(l.Last())
 	}
 
 	if err != nil {
 		return nil, nil, err
 	}
 
-	if (t.Signer != "" || t.Coverage != "") &&
-		a.StatusSigner == list.SignerSelf &&
-		a.StatusCoverage.Kind == list.CoverageLog &&
-		!draft.hasStatusKey(a.Authority) {
+	if (terms.StatusSigner != "" || terms.StatusCoverage != "") &&
+		anchor.StatusSigner == list.SignerSelf &&
+		anchor.StatusCoverage.Kind == list.CoverageLog &&
+		!draft.hasStatusKey(anchor.Authority) {
 		return nil, nil, errNoStatusKey
 	}
 
-	return a, changes, l.saveDraft(draft, now)
+	return anchor, changes, l.saveDraft(draft, now)
 }
 
-func changedSet(what string, now, add, drop []string) ([]string, error) {
-	now = slices.Clone(now)
-	for _, x := range drop {
-		at := slices.Index(now, x)
-		if at < 0 {
-			return nil, fmt.Errorf("there is no %s %.70q to drop; there are %s", what, x, strings.Join(now, " "))
+func applySetChanges(noun string, values, toAdd, toDrop []string) ([]string, error) {
+	values = slices.Clone(values)
+	for _, value := range toDrop {
+		index := slices.Index(values, value)
+		if index < 0 {
+			return nil, fmt.Errorf("there is no %s %.70q to drop; there are %s", noun, value, strings.Join(values, " "))
 		}
 
-		now = slices.Delete(now, at, at+1)
+		values = slices.Delete(values, index, index+1)
 	}
 
-	for _, x := range add {
-		if !slices.Contains(now, x) {
-			now = append(now, x)
+	for _, value := range toAdd {
+		if !slices.Contains(values, value) {
+			values = append(values, value)
 		}
 	}
 
-	return now, nil
+	return values, nil
 }
 
-// formatNames returns formats as trust lists name them.
-func formatNames(names []string) ([]string, error) {
-	all := make([]string, len(names))
+// canonicalFormatNames converts format names to the spelling that trust lists use.
+func canonicalFormatNames(names []string) ([]string, error) {
+	canonicalNames := make([]string, len(names))
 	for i, name := range names {
 		var err error
-		if all[i], err = formats.ParseName(name); err != nil {
+		if canonicalNames[i], err = formats.ParseName(name); err != nil {
 			return nil, err
 		}
 	}
 
-	return all, nil
+	return canonicalNames, nil
 }
 
-// DiscardRules resets everything that the command set changes to the last published list. Keys
-// stay, because the nodes may have them.
+// DiscardRules resets everything that `hutong province set` changes in the draft to its value in
+// the last published list. Keys stay, because the nodes may have them.
 func (l *TrustList) DiscardRules(now trust.Time) error {
 	draft := l.Draft.clone()
-	last := cmp.Or(l.Last(), new(list.Document))
-	draft.ApprovalAbove = last.ApprovalAbove
-	draft.Codes = last.Codes
-	draft.Counter = last.Counter
-	draft.CompleteTypes = last.CompleteTypes
-	draft.OpenedTypes = last.OpenedTypes
+	lastList := cmp.Or(l.Last(), new(list.Document))
+	draft.ApprovalAbove = lastList.ApprovalAbove
+	draft.Codes = lastList.Codes
+	draft.Counter = lastList.Counter
+	draft.CompleteTypes = lastList.CompleteTypes
+	draft.OpenedTypes = lastList.OpenedTypes
 	return l.saveDraft(draft, now)
 }
 
@@ -168,13 +168,13 @@ func (l *TrustList) DiscardAnchors(id string, now trust.Time) error {
 	draft := l.Draft.clone()
 	draft.Anchors = slices.DeleteFunc(draft.Anchors, func(a list.Anchor) bool { return id == "" || a.ID == id })
 	if id != "" && len(draft.Anchors) == len(l.Draft.Anchors) {
-		return fmt.Errorf("there is no anchor with id %.70q; there are %s", id, strings.Join(draft.ids(), " "))
+		return fmt.Errorf("there is no anchor with id %.70q; there are %s", id, strings.Join(draft.anchorIDs(), " "))
 	}
 
 	if l.Last() != nil {
 		for _, a := range l.Last().Anchors {
 			if id == "" || a.ID == id {
-				draft.insert(a)
+				draft.insertAnchor(a)
 			}
 		}
 	}

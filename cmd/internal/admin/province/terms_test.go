@@ -19,9 +19,9 @@ func TestAnchorTerms(t *testing.T) {
 	w := newWorld(t, province.Options{}, licence, "other")
 	w.join()
 	raw, _ := w.issuer("police")
-	_, err := w.province.List.AddAnchor(
+	_, err := w.province.TrustList.AddAnchor(
 		raw,
-		province.AnchorGrant{Types: []string{licence}, Signer: list.SignerOperator},
+		province.AnchorGrant{Types: []string{licence}, StatusSigner: list.SignerOperator},
 		protector,
 		now,
 	)
@@ -30,10 +30,10 @@ func TestAnchorTerms(t *testing.T) {
 	}
 
 	w.sign(1, now)
-	_, changes, err := w.province.List.ChangeTerms("police", province.AnchorTerms{
-		AddTypes:  []string{"other"},
-		DropTypes: []string{licence},
-		Coverage:  list.CoverageNone,
+	_, changes, err := w.province.TrustList.ChangeTerms("police", province.AnchorTerms{
+		AddTypes:       []string{"other"},
+		DropTypes:      []string{licence},
+		StatusCoverage: list.CoverageNone,
 	}, now+1)
 	if err != nil || len(changes) != 3 || !slices.ContainsFunc(trusttest.English(changes), func(s string) bool {
 		return strings.Contains(s, "− type "+licence+": such credentials that it has already issued")
@@ -42,26 +42,26 @@ func TestAnchorTerms(t *testing.T) {
 			changes, err)
 	}
 
-	_, _, err = w.province.List.ChangeTerms("police", province.AnchorTerms{Signer: list.SignerSelf}, now+1)
+	_, _, err = w.province.TrustList.ChangeTerms("police", province.AnchorTerms{StatusSigner: list.SignerSelf}, now+1)
 	if codeOf(err) != trust.WrongSuccession {
 		t.Errorf("AnchorTerms(signer self) = %v, want %s", err, trust.WrongSuccession)
 	}
 
-	if err := w.province.List.DiscardAnchors("police", now+1); err != nil {
+	if err := w.province.TrustList.DiscardAnchors("police", now+1); err != nil {
 		t.Fatal(err)
 	}
 
-	preview, err := w.province.List.Preview(now+1, signing.DefaultDays)
+	preview, err := w.province.TrustList.Preview(now+1, signing.DefaultDays)
 	if err != nil || len(preview.Changes) != 0 {
 		t.Errorf("Preview after all was taken back: %v, %v, want no changes", preview, err)
 	}
 
-	if _, err := w.province.List.Sign(w.province.ListKeyFile(0), protector, now+1, signing.DefaultDays); err != nil {
+	if _, err := w.province.TrustList.Sign(w.province.ListKeyFile(0), protector, now+1, signing.DefaultDays); err != nil {
 		t.Fatal(err)
 	}
 
-	_, _, err = w.province.List.ChangeTerms("police", province.AnchorTerms{Name: "x"}, now+1)
-	if err != nil || w.province.List.IsDraft(w.province.List.Newest()) {
+	_, _, err = w.province.TrustList.ChangeTerms("police", province.AnchorTerms{Name: "x"}, now+1)
+	if err != nil || w.province.TrustList.MatchesDraft(w.province.TrustList.NewestSigned()) {
 		t.Errorf("ChangeTerms while a list is being signed = %v, want a draft that differs from that list", err)
 	}
 }
@@ -71,12 +71,12 @@ func TestBorrowedNames(t *testing.T) {
 	w := newWorld(t, province.Options{}, licence)
 	w.join()
 	raw, _ := w.issuer("police")
-	_, err := w.province.List.AddAnchor(raw, province.AnchorGrant{Types: []string{licence}}, protector, now)
+	_, err := w.province.TrustList.AddAnchor(raw, province.AnchorGrant{Types: []string{licence}}, protector, now)
 	if err != nil {
 		t.Fatal(err)
 	}
 
-	w.province.National.Provinces = append(w.province.National.Provinces, national.Province{
+	w.province.NationalList.Provinces = append(w.province.NationalList.Provinces, national.Province{
 		Code:   "330000",
 		NameZH: "浙江省",
 	})
@@ -86,11 +86,11 @@ func TestBorrowedNames(t *testing.T) {
 	}{{"公安局", 0}, {"上海市公安局", 0}, {"浙江省公安厅", 1}} {
 		name := test.name
 		want := test.want
-		if _, _, err := w.province.List.ChangeTerms("police", province.AnchorTerms{Name: name}, now); err != nil {
+		if _, _, err := w.province.TrustList.ChangeTerms("police", province.AnchorTerms{Name: name}, now); err != nil {
 			t.Fatal(err)
 		}
 
-		preview, err := w.province.List.Preview(now, signing.DefaultDays)
+		preview, err := w.province.TrustList.Preview(now, signing.DefaultDays)
 		if err != nil {
 			t.Fatal(err)
 		}

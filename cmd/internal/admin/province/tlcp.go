@@ -26,23 +26,25 @@ func Connections() []Connection {
 	return []Connection{ClusterConnection, FederationConnection, APIConnection}
 }
 
-func (s *State) uses(w Connection) bool { return slices.Contains(s.TLCPConnections, w) }
+func (s *State) usesTLCP(connection Connection) bool {
+	return slices.Contains(s.TLCPConnections, connection)
+}
 
-// TLCP manages the certificate pairs of the province's clients and servers.
-type TLCP struct{ p *Province }
+// TLCPManager manages the certificate pairs of the province's clients and servers.
+type TLCPManager struct{ province *Province }
 
-// TLCP returns the part that manages pairs.
-func (p *Province) TLCP() TLCP { return TLCP{p} }
+// TLCP returns the manager of the province's certificate pairs.
+func (p *Province) TLCP() TLCPManager { return TLCPManager{p} }
 
-// SetTLCP makes exactly the given connections use TLCP; the others use TLS, and the federation
-// Noise alone. hosts are further names of the HTTP interface, such as a load balancer's, and add to
-// the earlier ones. Call Pack afterwards, which issues the pairs.
+// SetTLCP makes exactly the given connections use TLCP; the others use TLS, and the federation uses
+// only Noise. hosts are additional names for the HTTP interface, such as a load balancer's, and are
+// added to the earlier ones. Call Pack afterwards, which issues the pairs.
 func (p *Province) SetTLCP(connections []Connection, hosts []string, protector keyfile.Protector, now time.Time) error {
-	if err := checkConnections(connections); err != nil {
+	if err := validateConnections(connections); err != nil {
 		return err
 	}
 
-	if err := checkNames(hosts); err != nil {
+	if err := validateHostNames(hosts); err != nil {
 		return err
 	}
 
@@ -50,59 +52,59 @@ func (p *Province) SetTLCP(connections []Connection, hosts []string, protector k
 		return err
 	}
 
-	if p.uses(APIConnection) && !slices.Contains(connections, APIConnection) && p.PlainHTTP {
+	if p.usesTLCP(APIConnection) && !slices.Contains(connections, APIConnection) && p.PlainHTTP {
 		return errors.New(
 			"without TLCP the HTTP interface would be unencrypted; first switch plain HTTP off with `hutong province set`",
 		)
 	}
 
 	if len(connections) > 0 {
-		if _, err := p.TLCP().privateCA(protector, now); err != nil {
+		if _, err := p.TLCP().openPrivateCA(protector, now); err != nil {
 			return err
 		}
 	}
 
-	return p.change(func(s *State) error {
-		s.TLCPConnections = union(connections, nil)
-		s.Hosts = union(s.Hosts, hosts)
+	return p.updateState(func(s *State) error {
+		s.TLCPConnections = sortedUnion(connections, nil)
+		s.Hosts = sortedUnion(s.Hosts, hosts)
 		return nil
 	})
 }
 
-// SetPlainHTTP chooses whether the nodes serve HTTP in clear, as behind a front end, instead of
-// HTTPS. Call Pack afterwards.
-func (p *Province) SetPlainHTTP(on bool) error {
-	return p.change(func(s *State) error {
-		s.PlainHTTP = on
+// SetPlainHTTP chooses whether the nodes serve unencrypted HTTP instead of HTTPS, for example
+// behind a front end. Call Pack afterwards.
+func (p *Province) SetPlainHTTP(enabled bool) error {
+	return p.updateState(func(s *State) error {
+		s.PlainHTTP = enabled
 		return nil
 	})
 }
 
 // SetSignedConfiguration chooses whether each node.yaml is signed; see docs/operate/assessment.md.
 // Call Pack afterwards.
-func (p *Province) SetSignedConfiguration(on bool) error {
-	return p.change(func(s *State) error {
-		s.SignedConfiguration = on
+func (p *Province) SetSignedConfiguration(enabled bool) error {
+	return p.updateState(func(s *State) error {
+		s.SignedConfiguration = enabled
 		return nil
 	})
 }
 
-// union returns the distinct values in ascending order, or nil.
-func union[T cmp.Ordered](a, b []T) []T {
+// sortedUnion returns the distinct values in ascending order, or nil.
+func sortedUnion[T cmp.Ordered](a, b []T) []T {
 	return slices.Compact(slices.Sorted(slices.Values(slices.Concat(a, b))))
 }
 
-func checkConnections(connections []Connection) error {
-	if slices.ContainsFunc(connections, func(w Connection) bool { return !slices.Contains(Connections(), w) }) {
+func validateConnections(connections []Connection) error {
+	if slices.ContainsFunc(connections, func(c Connection) bool { return !slices.Contains(Connections(), c) }) {
 		return fmt.Errorf("connections %.20q, want one or more of %q", connections, Connections())
 	}
 
 	return nil
 }
 
-func checkNames(hosts []string) (err error) {
+func validateHostNames(hosts []string) (err error) {
 	for _, host := range hosts {
-		err = errors.Join(err, checkHosts(host, ""))
+		err = errors.Join(err, validateHostAndListen(host, ""))
 	}
 
 	return err

@@ -17,7 +17,7 @@ import (
 )
 
 func TestPairsFollowTheNodes(t *testing.T) {
-	w := newWorld(t, province.Options{Nodes: trusttest.Must(province.Layout([]string{"10.0.0.1"}, 7100, 1))})
+	w := newWorld(t, province.Options{Nodes: trusttest.Must(province.LayOutNodes([]string{"10.0.0.1"}, 7100, 1))})
 	w.join()
 	c := w.province
 	err := c.SetTLCP([]province.Connection{province.APIConnection}, nil, keyfile.WithPassphrase("wrong"), now.Std())
@@ -56,7 +56,7 @@ func TestPairsFollowTheNodes(t *testing.T) {
 	outside := trusttest.Must(os.ReadFile(tlcpcerttest.New(t).Issue(t, tlcpcert.Subject{Name: "outside"}).Certificate))
 	w.write("nodes/node-2/tlcp-api.pem", string(outside))
 	before := trusttest.Must(os.ReadFile(cfg.Cluster.TLCP.Certificate))
-	trusttest.Must(0, c.Renew(protector, now.Std()))
+	trusttest.Must(0, c.RenewCertificates(protector, now.Std()))
 	w.install()
 	if !bytes.Equal(trusttest.Must(os.ReadFile(cfg.API.TLCP.Certificate)), outside) ||
 		bytes.Equal(trusttest.Must(os.ReadFile(cfg.Cluster.TLCP.Certificate)), before) {

@@ -15,23 +15,23 @@ import (
 	"github.com/hutong-project/hutong/trust/registry/review"
 )
 
-// WithoutToken returns the sorted codes of the imported authorities that can state statuses and
-// have no entry for a program in access.yaml. An officer's entry does not count, unless it has the
-// name that AddProfiles would use.
-func (p *Province) WithoutToken(i *Import) (authorities []string, err error) {
+// AuthoritiesWithoutToken returns the sorted codes of the imported authorities that can report
+// statuses and have no entry for a program in access.yaml. An officer's entry does not count,
+// unless it has the name that AddProfiles would use.
+func (p *Province) AuthoritiesWithoutToken(plan *ImportPlan) (authorities []string, err error) {
 	entries, err := access.List(p.TokensFile())
 	if err != nil {
 		return nil, err
 	}
 
-	for _, r := range i.Results {
-		a := &r.Anchor
-		states := a.StatusSigner == list.SignerOperator || a.StatusCoverage.Kind == list.CoverageLog
+	for _, r := range plan.Results {
+		anchor := &r.Anchor
+		reportsStatuses := anchor.StatusSigner == list.SignerOperator || anchor.StatusCoverage.Kind == list.CoverageLog
 		hasToken := slices.ContainsFunc(entries, func(e access.Principal) bool {
-			return e.Authority == a.Authority && (e.Machine || e.Name == a.Authority)
+			return e.Authority == anchor.Authority && (e.Machine || e.Name == anchor.Authority)
 		})
-		if states && a.Status == list.Granted && review.IsCreditCode(a.Authority) && !hasToken {
-			authorities = append(authorities, a.Authority)
+		if reportsStatuses && anchor.Status == list.Granted && review.IsCreditCode(anchor.Authority) && !hasToken {
+			authorities = append(authorities, anchor.Authority)
 		}
 	}
 
@@ -40,8 +40,8 @@ func (p *Province) WithoutToken(i *Import) (authorities []string, err error) {
 }
 
 // AddProfiles creates a machine's token for each authority, in dir/CODE.profile. The files are
-// durable before access.yaml names their digests, so the caller can repeat the call after a crash.
-// It never reuses a file, whose token may have been removed after a leak.
+// durable before access.yaml names their digests, so the caller can retry after a crash. An
+// existing file is never reused, because its token may have been removed after a leak.
 func (p *Province) AddProfiles(dir string, authorities []string) error {
 	if len(authorities) == 0 {
 		return nil
@@ -51,54 +51,54 @@ func (p *Province) AddProfiles(dir string, authorities []string) error {
 		return fmt.Errorf("creating a directory: %w", err)
 	}
 
-	all := make([]access.Principal, len(authorities))
+	principals := make([]access.Principal, len(authorities))
 	for i, code := range authorities {
-		all[i] = access.Principal{Name: code, Authority: code, Machine: true}
+		principals[i] = access.Principal{Name: code, Authority: code, Machine: true}
 	}
 
-	return access.AddAll(p.TokensFile(), all, func(who access.Principal, token string) error {
-		return p.WriteProfile(filepath.Join(dir, who.Authority+".profile"), who.Name, token)
+	return access.AddAll(p.TokensFile(), principals, func(principal access.Principal, token string) error {
+		return p.WriteProfile(filepath.Join(dir, principal.Authority+".profile"), principal.Name, token)
 	})
 }
 
-// WriteProfile writes a profile for the province's nodes, with a token unless that is empty.
+// WriteProfile writes a profile for the province's nodes, including token unless it is empty.
 func (p *Province) WriteProfile(path, name, token string) error {
-	made, err := p.Profile(name, token)
+	newProfile, err := p.Profile(name, token)
 	if err != nil {
 		return err
 	}
 
-	return profile.Write(path, made)
+	return profile.Write(path, newProfile)
 }
 
-// ProfileInUse reports whether there is a file at path that a new profile must not replace. It may
-// replace a profile of this province whose token the draft lacks: that token was removed, or an
-// interrupted command never added it.
-func (p *Province) ProfileInUse(path string) bool {
-	old, err := profile.Read(path)
+// IsProfileInUse reports whether there is a file at path that a new profile must not replace. A
+// profile of this province may be replaced if its token is not in the draft: that token was
+// removed, or an interrupted command never added it.
+func (p *Province) IsProfileInUse(path string) bool {
+	oldProfile, err := profile.Read(path)
 	if err != nil {
 		return !errors.Is(err, fs.ErrNotExist)
 	}
 
-	all, err := access.List(p.TokensFile())
-	digest := sm3.Sum([]byte(old.Token)).String()
+	principals, err := access.List(p.TokensFile())
+	digest := sm3.Sum([]byte(oldProfile.Token)).String()
 	return err != nil ||
-		old.Province != p.Code ||
-		slices.ContainsFunc(all, func(e access.Principal) bool { return e.Digest == digest })
+		oldProfile.Province != p.Code ||
+		slices.ContainsFunc(principals, func(e access.Principal) bool { return e.Digest == digest })
 }
 
-// LeftProfiles returns the profiles with a token that lie in the key directory or one level below
-// it, as paths relative to it. It omits the operator's own, and files that it cannot read.
-func (p *Province) LeftProfiles() (left []string) {
+// LeftoverProfiles returns the relative paths of the profiles with a token in the key directory or
+// one level below it. It omits the operator's own profile and any files that it cannot read.
+func (p *Province) LeftoverProfiles() (paths []string) {
 	for _, pattern := range []string{"*.profile", "*/*.profile"} {
 		names, _ := fs.Glob(os.DirFS(p.path(".")), pattern) // fails only for a malformed pattern
 		for _, name := range names {
-			found, err := profile.Read(p.path(name))
-			if err == nil && found.Token != "" && name != profile.File {
-				left = append(left, name)
+			candidate, err := profile.Read(p.path(name))
+			if err == nil && candidate.Token != "" && name != profile.File {
+				paths = append(paths, name)
 			}
 		}
 	}
 
-	return left
+	return paths
 }

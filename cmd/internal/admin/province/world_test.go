@@ -50,7 +50,7 @@ func newWorld(t *testing.T, o province.Options, types ...string) *world {
 
 	o.Code = shanghai
 	if o.Nodes == nil {
-		if o.Nodes, err = province.Layout([]string{"127.0.0.1"}, 7100, 3); err != nil {
+		if o.Nodes, err = province.LayOutNodes([]string{"127.0.0.1"}, 7100, 3); err != nil {
 			t.Fatal(err)
 		}
 	}
@@ -94,7 +94,7 @@ func (w *world) join() []string {
 // take signs and imports the national list, and returns the result of install.
 func (w *world) take() []string {
 	w.t.Helper()
-	if _, err := w.province.ImportNational(w.signed()); err != nil {
+	if _, err := w.province.ImportNationalList(w.signed()); err != nil {
 		w.t.Fatal(err)
 	}
 
@@ -135,7 +135,7 @@ func (w *world) installed(name string) *config.Config {
 	}
 
 	cfg.Keys.Passphrase = []byte(
-		trusttest.Must(w.province.Passphrase(map[bool]string{true: name}[cfg.Mirror != nil], protector)),
+		trusttest.Must(w.province.BundlePassphrase(map[bool]string{true: name}[cfg.Mirror != nil], protector)),
 	)
 	return cfg
 }
@@ -185,17 +185,17 @@ func (w *world) issuer(id string) ([]byte, *authority.Authority) {
 func (w *world) sign(n int, at trust.Time) *list.Document {
 	w.t.Helper()
 	for i := range n {
-		if _, err := w.province.List.Sign(w.province.ListKeyFile(i), protector, at, signing.DefaultDays); err != nil {
+		if _, err := w.province.TrustList.Sign(w.province.ListKeyFile(i), protector, at, signing.DefaultDays); err != nil {
 			w.t.Fatal(err)
 		}
 	}
 
-	d, err := w.province.List.ToPublish()
+	d, err := w.province.TrustList.ToPublish()
 	if err != nil {
 		w.t.Fatal(err)
 	}
 
-	if err := w.province.List.Published(); err != nil {
+	if err := w.province.TrustList.Published(); err != nil {
 		w.t.Fatal(err)
 	}
 

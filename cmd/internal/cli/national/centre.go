@@ -50,7 +50,7 @@ func (o *centre) found(
 		return coordinator.Create(dir, protector, options, cli.Now())
 	}
 
-	nodes, err := province.Layout(o.hosts, o.base, o.nodes)
+	nodes, err := province.LayOutNodes(o.hosts, o.base, o.nodes)
 	if err == nil {
 		err = keydir.Create(o.dir) // so that a mistake leaves no coordinator behind
 	}

@@ -112,7 +112,7 @@ func provinceAccessAdd() *cobra.Command {
 		}
 
 		deliver := func(_ access.Principal, token string) error {
-			nameTaken := *file == "" && p.ProfileInUse(out.Profile)
+			nameTaken := *file == "" && p.IsProfileInUse(out.Profile)
 			switch {
 			case *file == "-" || (nameTaken && token == ""): // a person's certificate needs no second profile
 				out.Profile = ""
@@ -188,7 +188,7 @@ func withDirOrProfile(
 	dir := cli.DirFlag(c, cli.ProvinceDir.Usage)
 	flags := addNodeFlags(c)
 	cli.Does(c, func(args []string) error {
-		if !c.Flags().Changed("dir") && !province.IsDir(*dir) {
+		if !c.Flags().Changed("dir") && !province.IsKeyDir(*dir) {
 			return action(nil, flags, args)
 		}
 

@@ -42,7 +42,7 @@ func emitAnchor(c *cobra.Command, p *province.Province, x *list.Anchor) error {
 		Reason:    x.Reason,
 	}
 	if !x.CompromisedSince.IsZero() {
-		out.SameKey = p.List.Draft.SameKey(x)
+		out.SameKey = p.TrustList.Draft.AnchorsSharingKey(x)
 	}
 
 	for _, k := range x.StatusKeys {
@@ -60,7 +60,7 @@ func emitAnchor(c *cobra.Command, p *province.Province, x *list.Anchor) error {
 		}
 
 		for _, t := range out.Types {
-			w.Printf("  may issue %s\n", p.National.TypeCatalogue().Label(t))
+			w.Printf("  may issue %s\n", p.NationalList.TypeCatalogue().Label(t))
 		}
 
 		if every := x.StatusCoverage.Interval; every > 0 && x.Status == list.Granted {
@@ -102,16 +102,16 @@ func provinceAnchorChange() *cobra.Command {
 	c.Flags().StringArrayVar(&t.AddFormats, "add-format", nil, "format to grant: HT1, OFD or PDF; may be repeated")
 	c.Flags().StringArrayVar(&t.DropFormats, "drop-format", nil, "format that was listed by mistake; may be repeated")
 	c.Flags().StringVar(&t.Name, "name", "", "display name")
-	cli.ParsedFlag(c, &t.Signer, signerKind, "signer", "", "operator: the cluster may sign its status changes, too")
+	cli.ParsedFlag(c, &t.StatusSigner, signerKind, "signer", "", "operator: the cluster may sign its status changes, too")
 	cli.ParsedFlag(
 		c,
-		&t.Coverage,
+		&t.StatusCoverage,
 		coverageKind,
 		"coverage",
 		"",
 		"log: from now on all its status changes reach the status log; none: they do not",
 	)
-	intervalFlag(c, &t.Interval)
+	intervalFlag(c, &t.HeartbeatInterval)
 	c.Flags().BoolVar(&t.Force, "force", false, "add types that nodes will reject or that look misspelt")
 	c.Flags().StringArrayVar(
 		&t.AddCRLs,
@@ -128,7 +128,7 @@ func provinceAnchorChange() *cobra.Command {
 	termFlags := flagNames(c)
 	cli.TimeFlag(
 		c,
-		&t.Since,
+		&t.StatusSince,
 		"since",
 		"start of the new status (default: now); alone: corrected start of the current status",
 	)
@@ -143,14 +143,14 @@ func provinceAnchorChange() *cobra.Command {
 		case change.Status != "" && term != "":
 			return fmt.Errorf("--%s changes the terms; change the status in a command of its own", term)
 		case change.Status != "":
-			change.Since = t.Since
-			x, err := p.List.ChangeAnchor(args[0], change, cli.Now())
+			change.EffectiveAt = t.StatusSince
+			x, err := p.TrustList.ChangeAnchorStatus(args[0], change, cli.Now())
 			if err != nil {
 				return err
 			}
 
 			return emitAnchor(c, p, x)
-		case term == "" && t.Since.IsZero():
+		case term == "" && t.StatusSince.IsZero():
 			return errors.New("say what changes, such as --withdraw or --add-type; --help lists all")
 		}
 
@@ -162,7 +162,7 @@ func provinceAnchorChange() *cobra.Command {
 			return err
 		}
 
-		x, changes, err := p.List.ChangeTerms(args[0], t, cli.Now())
+		x, changes, err := p.TrustList.ChangeTerms(args[0], t, cli.Now())
 		if err != nil {
 			return err
 		}
@@ -174,8 +174,8 @@ func provinceAnchorChange() *cobra.Command {
 
 // statusFlags adds the flags that change an anchor's status. The returned function gives the
 // change, whose Status is empty without them.
-func statusFlags(c *cobra.Command) func() (province.AnchorChange, error) {
-	var change province.AnchorChange
+func statusFlags(c *cobra.Command) func() (province.AnchorStatusChange, error) {
+	var change province.AnchorStatusChange
 	withdraw := c.Flags().Bool(
 		"withdraw",
 		false,
@@ -196,7 +196,7 @@ func statusFlags(c *cobra.Command) func() (province.AnchorChange, error) {
 		"with --compromised-since: the last status log position before the theft",
 	)
 	c.MarkFlagsMutuallyExclusive("withdraw", "suspend", "grant")
-	return func() (province.AnchorChange, error) {
+	return func() (province.AnchorStatusChange, error) {
 		switch {
 		case *withdraw:
 			change.Status = list.Withdrawn

@@ -44,8 +44,8 @@ func provinceAnchorDiscover() *cobra.Command {
 			return err
 		}
 
-		if p.National == nil {
-			return province.ErrNoNational
+		if p.NationalList == nil {
+			return province.ErrNoNationalList
 		}
 
 		if _, err := os.Stat(filepath.Dir(*file)); err != nil { // before the long survey
@@ -71,7 +71,7 @@ func provinceAnchorDiscover() *cobra.Command {
 			Skipped:  survey.SkippedFiles,
 			Rows:     len(rows),
 		}
-		out.National = dryrun.NationalName{Sequence: p.National.Sequence, Issued: p.National.Issued}
+		out.National = dryrun.NationalName{Sequence: p.NationalList.Sequence, Issued: p.NationalList.Issued}
 		for _, r := range rows {
 			switch {
 			case r.HasConsent:
@@ -137,7 +137,7 @@ func provinceAnchorList() *cobra.Command {
 	)
 	return cli.ProvinceDir.With(c, func(p *province.Province, _ []string) error {
 		now := cli.Now()
-		anchors, err := p.List.Anchors(now)
+		anchors, err := p.TrustList.Anchors(now)
 		if err != nil {
 			return err
 		}

@@ -22,7 +22,7 @@ import (
 
 // toPublish prints the last lines of a command that has changed the draft.
 func toPublish(w i18n.Printer, p *province.Province) {
-	if d, progress := p.List.BeingSigned(); d != nil && !progress.Complete && !p.List.IsDraft(d) {
+	if d, progress := p.TrustList.PendingList(); d != nil && !progress.Complete && !p.TrustList.MatchesDraft(d) {
 		cli.Indented(
 			w,
 			0,
@@ -37,11 +37,11 @@ func toPublish(w i18n.Printer, p *province.Province) {
 // resolveTypes replaces the names among types by their codes in the national catalogue.
 func resolveTypes(p *province.Province, types []string) (err error) {
 	for i := range types {
-		if p.National == nil {
-			return province.ErrNoNational
+		if p.NationalList == nil {
+			return province.ErrNoNationalList
 		}
 
-		if types[i], err = p.National.TypeCatalogue().Resolve(types[i]); err != nil {
+		if types[i], err = p.NationalList.TypeCatalogue().Resolve(types[i]); err != nil {
 			return fmt.Errorf(
 				"%w (`hutong province join` without a file fetches the newest national list, which may have more types)",
 				err,
@@ -107,7 +107,7 @@ func provinceDiscard() *cobra.Command {
 			}
 		}
 
-		switch err := p.List.DropSigned(*never); {
+		switch err := p.TrustList.DropSignedList(*never); {
 		case errors.Is(err, signing.ErrComplete):
 			return fmt.Errorf("%w; if you are sure that no node has it, add --never-published", err)
 		case errors.Is(err, signing.ErrNothingPending):
@@ -130,8 +130,8 @@ func checkNeverPublished(c *cobra.Command, p *province.Province, flags *nodeFlag
 	}
 	defer nodes.close()
 
-	pending, _ := p.List.BeingSigned()
-	d := cmp.Or(pending, p.List.Last())
+	pending, _ := p.TrustList.PendingList()
+	d := cmp.Or(pending, p.TrustList.Last())
 	if d == nil {
 		return nil
 	}
@@ -149,11 +149,11 @@ func checkNeverPublished(c *cobra.Command, p *province.Province, flags *nodeFlag
 }
 
 func revertDraft(c *cobra.Command, p *province.Province, id string) error {
-	if d, progress := p.List.BeingSigned(); d != nil && progress.Complete {
+	if d, progress := p.TrustList.PendingList(); d != nil && progress.Complete {
 		return fmt.Errorf("%w; send it with `hutong province publish` first", signing.ErrComplete)
 	}
 
-	if err := p.List.DiscardAnchors(id, cli.Now()); err != nil {
+	if err := p.TrustList.DiscardAnchors(id, cli.Now()); err != nil {
 		return err
 	}
 
@@ -161,7 +161,7 @@ func revertDraft(c *cobra.Command, p *province.Province, id string) error {
 		return cli.Emitf(c, struct{}{}, "%s is reset to the last published list\n", id)
 	}
 
-	if err := p.List.DiscardRules(cli.Now()); err != nil {
+	if err := p.TrustList.DiscardRules(cli.Now()); err != nil {
 		return err
 	}
 
@@ -199,7 +199,7 @@ func restoreDraft(c *cobra.Command, p *province.Province, flags *nodeFlags, old 
 	}
 
 	var out restoreOutput
-	pinned := p.List.Pinned()
+	pinned := p.TrustList.PinnedDigest()
 	d, err := nodes.trustList(cmp.Or(pinned, nodes.newestList()), nil)
 	if err != nil {
 		return err
@@ -244,7 +244,7 @@ func restoreDraft(c *cobra.Command, p *province.Province, flags *nodeFlags, old 
 	}
 
 	// This is no refusal, because an urgent list can be published while the nodes have the key.
-	if published := p.List.Last(); published != nil {
+	if published := p.TrustList.Last(); published != nil {
 		if err := p.CheckSubjectKeys(published); err != nil {
 			cli.Stderr(c).Printf("warning: %s\n", explain(err))
 		}

@@ -37,7 +37,7 @@ Without --host, three nodes run on this machine.`
 	dir := cli.DirFlag(c, cli.ProvinceDir.Usage)
 	f := c.Flags()
 	f.StringSliceVar(&hosts, "host", nil, "advertised IP address or name of each node: 3 or 5 survive a failure")
-	f.StringSliceVar(&o.Allow, "allow", nil, "address ranges of the clients, such as 10.31.0.0/16")
+	f.StringSliceVar(&o.AllowedRanges, "allow", nil, "address ranges of the clients, such as 10.31.0.0/16")
 	f.IntVar(&n, "nodes", 0, "number of nodes, if all run on one machine")
 	f.StringSliceVar(
 		&listen,
@@ -51,7 +51,7 @@ Without --host, three nodes run on this machine.`
 		province.BasePort,
 		"a node listens on this (cluster), + 100 (federation) and + 1000 (HTTP); on a shared machine, node i adds i",
 	)
-	f.IntVar(&o.ListKeys, "list-keys", 1, "number of keys for trust lists")
+	f.IntVar(&o.ListKeyCount, "list-keys", 1, "number of keys for trust lists")
 	f.IntVar(&o.ListThreshold, "list-threshold", 1, "number of keys that must sign a trust list")
 	f.StringVar(
 		&o.Authority,
@@ -81,17 +81,17 @@ Without --host, three nodes run on this machine.`
 			return errNoNodes
 		}
 
-		if o.Nodes, err = province.Layout(hosts, base, n); err != nil {
+		if o.Nodes, err = province.LayOutNodes(hosts, base, n); err != nil {
 			return err
 		}
 
-		if err := province.ListenOn(o.Nodes, listen); err != nil {
+		if err := province.SetListenAddresses(o.Nodes, listen); err != nil {
 			return err
 		}
 
 		o.Code = trust.Province(args[0])
 		for _, connection := range connections {
-			o.TLCP = append(o.TLCP, province.Connection(connection))
+			o.TLCPConnections = append(o.TLCPConnections, province.Connection(connection))
 		}
 
 		if o.SubjectKeys, err = old.subjectKeys(); err != nil {
@@ -109,7 +109,7 @@ Without --host, three nodes run on this machine.`
 			return cli.Usage(err, trust.UnknownProvince)
 		}
 
-		return cli.Emit(c, provinceInitOutput{*dir, p.Code, p.NameZH, p.Digest, p.Nodes}, func(w i18n.Printer) {
+		return cli.Emit(c, provinceInitOutput{*dir, p.Code, p.NameZH, p.RequestDigest, p.Nodes}, func(w i18n.Printer) {
 			printProvince(w, p)
 		})
 	})
@@ -119,7 +119,7 @@ var errNoNodes = errors.New("--nodes: want 1 to 9 (3 or 5 survive a loss)")
 
 func printProvince(w i18n.Printer, p *province.Province) {
 	in := func(name string) string { return filepath.Join(p.Dir(), name) }
-	w.Printf("%s %s, request digest\n  %s\n", p.Code, p.NameZH, p.Digest)
+	w.Printf("%s %s, request digest\n  %s\n", p.Code, p.NameZH, p.RequestDigest)
 	for _, n := range p.Nodes {
 		w.Printf("node %s at %s, peer\n  %s\n", n.ID, p.URL(n), n.Peer)
 	}

@@ -45,7 +45,7 @@ missing or out of date. With both FILE and --node, it also sends the list to tha
 			}
 
 			earlierPin := p.Pin
-			take := p.ImportNational
+			take := p.ImportNationalList
 			if *repin {
 				take = p.Repin
 			}
@@ -75,7 +75,7 @@ missing or out of date. With both FILE and --node, it also sends the list to tha
 					)
 				}
 
-				if p.List.Rebuilt() {
+				if p.TrustList.IsRebuilt() {
 					w.Printf(
 						"The province had an earlier key directory. Before you install, copy an old node's /etc/hutong and /run/hutong/passphrase, and run `hutong province discard --restore --node URL` with a node of another province.\n",
 					)
@@ -93,7 +93,7 @@ func nationalListFrom(c *cobra.Command, p *province.Province, files []string, no
 	switch {
 	case len(files) > 0:
 		return keydir.Read(files[0])
-	case p.National == nil || node == "":
+	case p.NationalList == nil || node == "":
 		return nil, errors.New("name the file from the coordinator: hutong province join national.json")
 	}
 

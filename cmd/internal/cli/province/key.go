@@ -35,12 +35,12 @@ func keyCommand() *cobra.Command {
 
 // The kinds of `key rotate` that are no province.Kind.
 const (
-	peerKind        province.Kind = "peer"
-	certificateKind province.Kind = "certificates"
+	peerKind        province.KeyKind = "peer"
+	certificateKind province.KeyKind = "certificates"
 )
 
 // afterRotation has the steps that follow the rotation of each kind.
-var afterRotation = map[province.Kind]phrase.Text{
+var afterRotation = map[province.KeyKind]phrase.Text{
 	province.ListKey: phrase.New(
 		"When the national list names the key, run `hutong province join`, sign a trust list with the new key, and drop the old one with `hutong province key drop`.",
 	),
@@ -71,15 +71,15 @@ var afterRotation = map[province.Kind]phrase.Text{
 const kinds = "list, head, operator, subject, encryption, storage, audit, secret, config, peer NODE, certificates"
 
 type keyOutput struct {
-	Kind    province.Kind `json:"kind"`
-	ID      string        `json:"id,omitzero"`
-	File    string        `json:"file,omitzero"`    // of a new key
-	Request trust.Digest  `json:"request,omitzero"` // digest of the new request, if there is one
-	Bundles bundles       `json:"bundles"`
+	Kind    province.KeyKind `json:"kind"`
+	ID      string           `json:"id,omitzero"`
+	File    string           `json:"file,omitzero"`    // of a new key
+	Request trust.Digest     `json:"request,omitzero"` // digest of the new request, if there is one
+	Bundles bundles          `json:"bundles"`
 }
 
 type rotation struct {
-	kind      province.Kind
+	kind      province.KeyKind
 	owner     string // a node or a mirror
 	threshold int
 	readers   []*sm2sig.PublicKey
@@ -128,7 +128,7 @@ func keyRotate() *cobra.Command {
 	return cli.ProvinceDir.WithKeys(
 		cli.Changes(c),
 		func(p *province.Province, protector keyfile.Protector, args []string) error {
-			r.kind = province.Kind(args[0])
+			r.kind = province.KeyKind(args[0])
 			r.owner = strings.Join(args[1:], "")
 			if err := r.check(); err != nil {
 				return err
@@ -153,7 +153,7 @@ func keyRotate() *cobra.Command {
 				case province.ListKey, province.HeadKey:
 					printKeyRequest(w, p)
 				case province.AuditKey:
-					w.Printf("Give %s to the auditor.\n", p.AuditKeysOf(r.owner))
+					w.Printf("Give %s to the auditor.\n", p.AuditKeysPath(r.owner))
 				case peerKind:
 					printRequest(w, out.Request)
 				}
@@ -179,7 +179,7 @@ func shortID(id string) string {
 }
 
 func printKeyRequest(w i18n.Printer, p *province.Province) {
-	w.Printf("request digest\n  %s\n", p.Digest)
+	w.Printf("request digest\n  %s\n", p.RequestDigest)
 	w.Printf("Send %s to the national coordinator; the change takes effect with a new national list.\n",
 		filepath.Join(p.Dir(), province.RequestFile))
 }
@@ -198,7 +198,7 @@ func printNewInterface(w i18n.Printer, p *province.Province, request trust.Diges
 }
 
 func (r *rotation) check() error {
-	is := func(kinds ...province.Kind) bool { return slices.Contains(kinds, r.kind) }
+	is := func(kinds ...province.KeyKind) bool { return slices.Contains(kinds, r.kind) }
 	switch _, known := afterRotation[r.kind]; {
 	case !known:
 		return fmt.Errorf("there is no kind of key %.20q; choose one of: %s", r.kind, kinds)
@@ -218,7 +218,7 @@ func (r *rotation) check() error {
 func (r *rotation) run(p *province.Province, protector keyfile.Protector) (keyOutput, error) {
 	switch r.kind {
 	case certificateKind:
-		if err := p.Renew(protector, time.Now(), r.hosts...); err != nil {
+		if err := p.RenewCertificates(protector, time.Now(), r.hosts...); err != nil {
 			return keyOutput{}, err
 		}
 
@@ -230,26 +230,26 @@ func (r *rotation) run(p *province.Province, protector keyfile.Protector) (keyOu
 		r.newCA = outdated
 		return keyOutput{Kind: r.kind, Request: request}, nil
 	case peerKind:
-		done, err := p.RotatePeer(r.owner, protector)
+		done, err := p.StartPeerRotation(r.owner, protector)
 		if err != nil {
 			return keyOutput{}, err
 		}
 
-		return keyOutput{Kind: r.kind, ID: done.Node.NextPeer, File: done.KeyFile, Request: done.Request}, nil
+		return keyOutput{Kind: r.kind, ID: done.Node.NextPeer, File: done.KeyFile, Request: done.RequestDigest}, nil
 	case province.ListKey, province.HeadKey:
 		done, err := p.ChangeKeys(province.KeyChange{
 			Role:          national.Role(r.kind),
-			Add:           true,
+			AddKey:        true,
 			ListThreshold: r.threshold,
 		}, protector)
 		if err != nil {
 			return keyOutput{}, err
 		}
 
-		return keyOutput{Kind: r.kind, ID: done.ID.String(), File: done.File, Request: done.Digest}, nil
+		return keyOutput{Kind: r.kind, ID: done.KeyID.String(), File: done.KeyFile, Request: done.RequestDigest}, nil
 	}
 
-	k, err := p.Rotate(r.kind, r.owner, protector, cli.Now())
+	k, err := p.RotateKey(r.kind, r.owner, protector, cli.Now())
 	if err != nil {
 		return keyOutput{}, err
 	}

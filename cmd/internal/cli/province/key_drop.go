@@ -35,7 +35,7 @@ peer key. --name and --pair revoke the TLCP keys of a stolen client or server, o
 		0,
 		"number of list keys that must sign from then on (default: unchanged)",
 	)
-	f.BoolVar(&change.Stolen, "stolen", false, "drop the key even though that invalidates the published trust list")
+	f.BoolVar(&change.IsStolen, "stolen", false, "drop the key even though that invalidates the published trust list")
 	until := f.String(
 		"until",
 		"",
@@ -70,7 +70,7 @@ peer key. --name and --pair revoke the TLCP keys of a stolen client or server, o
 		}
 
 		change.Role = national.Role(kind)
-		change.Drop = args[0]
+		change.DropKeyID = args[0]
 		return dropFromRequest(c, p, change)
 	})
 }
@@ -88,9 +88,9 @@ func dropFromRequest(c *cobra.Command, p *province.Province, change province.Key
 
 	return cli.Emit(
 		c,
-		keyOutput{Kind: province.Kind(change.Role), ID: done.ID.String(), Request: done.Digest, Bundles: bundles{}},
+		keyOutput{Kind: province.KeyKind(change.Role), ID: done.KeyID.String(), Request: done.RequestDigest, Bundles: bundles{}},
 		func(w i18n.Printer) {
-			w.Printf("%s key %s is dropped from the request\n", phrase.Word(change.Role), done.ID.Short())
+			w.Printf("%s key %s is dropped from the request\n", phrase.Word(change.Role), done.KeyID.Short())
 			printKeyRequest(w, p)
 			if change.Role == national.RoleHead {
 				cli.Hanging(
@@ -111,7 +111,7 @@ func finishPeer(c *cobra.Command, p *province.Province, node string) error {
 		return err
 	}
 
-	r, err := p.FinishPeer(node, protector)
+	r, err := p.FinishPeerRotation(node, protector)
 	if err != nil {
 		return err
 	}
@@ -121,13 +121,13 @@ func finishPeer(c *cobra.Command, p *province.Province, node string) error {
 		return err
 	}
 
-	return cli.Emit(c, keyOutput{peerKind, r.Node.Peer, r.KeyFile, r.Request, written}, func(w i18n.Printer) {
+	return cli.Emit(c, keyOutput{peerKind, r.Node.Peer, r.KeyFile, r.RequestDigest, written}, func(w i18n.Printer) {
 		w.Printf("node %s is peer\n  %s\n", r.Node.ID, r.Node.Peer)
 		written.print(w)
 		w.Printf(
 			"When the node runs with its new bundle, run `hutong province publish`; the old peer is then rejected.\n",
 		)
-		printRequest(w, r.Request)
+		printRequest(w, r.RequestDigest)
 	})
 }
 
@@ -139,7 +139,7 @@ func revokePairs(c *cobra.Command, p *province.Province, name, file string) erro
 
 	pairs := make([]*tlcp.Peer, 1)
 	if file == "" {
-		pairs, err = p.TLCP().Issued(name)
+		pairs, err = p.TLCP().IssuedPairs(name)
 	} else {
 		pairs[0], err = tlcpcert.ReadPair(file)
 	}
@@ -187,7 +187,7 @@ func closeStatusKey(c *cobra.Command, p *province.Province, id, position, node s
 		)
 	}
 
-	k, err := p.List.CloseStatusKey(id, until, cli.Now())
+	k, err := p.TrustList.CloseStatusKey(id, until, cli.Now())
 	if err != nil {
 		return err
 	}
@@ -206,11 +206,11 @@ func closeStatusKey(c *cobra.Command, p *province.Province, id, position, node s
 }
 
 func statusOwner(k province.StatusKey) phrase.Text {
-	if k.Anchor == "" {
+	if k.AnchorID == "" {
 		return phrase.New("the operator")
 	}
 
-	return phrase.New("anchor %s", k.Anchor)
+	return phrase.New("anchor %s", k.AnchorID)
 }
 
 // nextPosition asks a node of the province for the next position in its status log.

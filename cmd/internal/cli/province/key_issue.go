@@ -33,7 +33,7 @@ func keyIssue() *cobra.Command {
 	return cli.ProvinceDir.WithKeys(
 		cli.Changes(c),
 		func(p *province.Province, protector keyfile.Protector, _ []string) error {
-			want := province.Pair{File: *out, Name: *name, Hosts: *hosts, Protector: protector}
+			want := province.CertPairSpec{File: *out, Name: *name, Hosts: *hosts, Protector: protector}
 			if *request != "" {
 				return issueOnRequest(c, p.TLCP(), want, *request, protector)
 			}
@@ -51,7 +51,7 @@ func keyIssue() *cobra.Command {
 				want.Protector = keyfile.WithPassphrase(string(passphrase))
 			}
 
-			pair, err := p.TLCP().Issue(want, protector, time.Now())
+			pair, err := p.TLCP().IssuePair(want, protector, time.Now())
 			if err != nil {
 				return err
 			}
@@ -70,8 +70,8 @@ func keyIssue() *cobra.Command {
 
 func issueOnRequest(
 	c *cobra.Command,
-	t province.TLCP,
-	want province.Pair,
+	t province.TLCPManager,
+	want province.CertPairSpec,
 	file string,
 	protector keyfile.Protector,
 ) error {
@@ -81,7 +81,7 @@ func issueOnRequest(
 	}
 
 	want.Request = &request
-	pair, err := t.Issue(want, protector, time.Now())
+	pair, err := t.IssuePair(want, protector, time.Now())
 	if err != nil {
 		return err
 	}

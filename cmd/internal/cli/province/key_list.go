@@ -9,11 +9,11 @@ import (
 )
 
 type keyEntry struct {
-	Kind  province.Kind `json:"kind"`
-	ID    string        `json:"id"`
-	State string        `json:"state"`
-	Owner string        `json:"owner,omitzero"` // a node, a mirror or an anchor; absent for the province
-	File  string        `json:"file,omitzero"`
+	Kind  province.KeyKind `json:"kind"`
+	ID    string           `json:"id"`
+	State string           `json:"state"`
+	Owner string           `json:"owner,omitzero"` // a node, a mirror or an anchor; absent for the province
+	File  string           `json:"file,omitzero"`
 	// The log positions for which a status key is valid.
 	From  uint64  `json:"from,omitzero"`
 	Until *uint64 `json:"until,omitzero"`
@@ -35,7 +35,7 @@ func statusKeyEntry(k province.StatusKey) keyEntry {
 		Kind:  province.StatusKind,
 		ID:    k.Key.ID().String(),
 		State: "open",
-		Owner: k.Anchor,
+		Owner: k.AnchorID,
 		From:  k.From,
 		Until: k.Until,
 	}
@@ -81,10 +81,10 @@ func keysOf(p *province.Province) (all []keyEntry) {
 		}
 	}
 
-	for _, k := range p.List.Draft.StatusKeys() {
+	for _, k := range p.TrustList.Draft.StatusKeys() {
 		e := statusKeyEntry(k)
 		e.File = operator[e.ID]
-		if k.Anchor == "" {
+		if k.AnchorID == "" {
 			e.Kind = province.OperatorKey
 		}
 

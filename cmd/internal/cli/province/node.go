@@ -139,25 +139,25 @@ clients reach the mirror; without one it serves only its own machine. Repeat the
 			return err
 		}
 
-		out := nodeOutput{Node: n.ID, Address: n.Member()}
+		out := nodeOutput{Node: n.ID, Address: n.MemberAddress()}
 		if out.Bundles, err = pack(c, p, protector); err != nil {
 			return err
 		}
 
 		err = out.recordCluster(inCluster(p.Code, func(m *members) error {
-			return m.join(api.Join{ID: n.ID, Address: n.Member(), ReadOnly: *readOnly})
+			return m.join(api.Join{ID: n.ID, Address: n.MemberAddress(), ReadOnly: *readOnly})
 		}))
 		if err != nil {
 			return err
 		}
 
 		if out.Cluster {
-			if err := p.Joined(n.ID); err != nil {
+			if err := p.MarkJoined(n.ID); err != nil {
 				return err
 			}
 		}
 
-		clusterCommand := "hutong province node add " + n.ID + " " + n.Member()
+		clusterCommand := "hutong province node add " + n.ID + " " + n.MemberAddress()
 		if *readOnly {
 			clusterCommand += " --read-only"
 		}
@@ -191,10 +191,10 @@ func addNode(
 	wish province.Addresses,
 	base int,
 ) (province.Node, error) {
-	n, added, err := p.Added(args[0], base)
+	n, added, err := p.FindAddedNode(args[0], base)
 
 	// Only the cluster's part of an earlier command, ID HOST:PORT, has a second argument.
-	strayArgument := len(args) == 2 && (!added || args[1] != n.Member())
+	strayArgument := len(args) == 2 && (!added || args[1] != n.MemberAddress())
 	hasMirrorFlag := c.Flags().Changed("region") || c.Flags().Changed("subject-keys")
 	if strayArgument || hasMirrorFlag {
 		return n, errors.New("a node needs only its host; for a mirror, add --mirror")
@@ -238,21 +238,21 @@ Away from the key directory it does the cluster's part, and HOST may have a port
 
 		oldURL := p.URL(n)
 		var out nodeOutput
-		if args[1] != n.Member() { // else only the cluster's part remains
+		if args[1] != n.MemberAddress() { // else only the cluster's part remains
 			if n, out.Request, err = moveNode(c, p, protector, n, args[1], to, *base); err != nil {
 				return err
 			}
 		} else {
-			out.Request = p.Digest
+			out.Request = p.RequestDigest
 		}
 
 		out.Node = n.ID
-		out.Address = n.Member()
+		out.Address = n.MemberAddress()
 		if out.Bundles, err = pack(c, p, protector); err != nil {
 			return err
 		}
 
-		err = out.recordCluster(inCluster(p.Code, func(m *members) error { return m.move(n.ID, n.Member()) }))
+		err = out.recordCluster(inCluster(p.Code, func(m *members) error { return m.move(n.ID, n.MemberAddress()) }))
 		if err != nil {
 			return err
 		}
@@ -260,7 +260,7 @@ Away from the key directory it does the cluster's part, and HOST may have a port
 		return out.emit(c, func(w i18n.Printer) {
 			w.Printf("node %s is now at %s\n", n.ID, p.URL(n))
 			out.Bundles.print(w)
-			out.printRemaining(w, "hutong province node move "+n.ID+" "+n.Member())
+			out.printRemaining(w, "hutong province node move "+n.ID+" "+n.MemberAddress())
 			w.Printf("Run `hutong province publish` to inform the other provinces.\n")
 			printOldAddress(w, p, oldURL)
 			printRequest(w, out.Request)
@@ -300,7 +300,7 @@ func moveNode(
 	}
 
 	if base != 0 {
-		at, err := province.Layout([]string{host}, base, 0)
+		at, err := province.LayOutNodes([]string{host}, base, 0)
 		if err != nil {
 			return n, trust.Digest{}, err
 		}

@@ -120,22 +120,22 @@ func importSubjectKeys(c *cobra.Command, p *province.Province, keys []*statuslog
 // d may be nil.
 func (s *targets) restoreList(p *province.Province, d *list.Document) (restored bool, _ error) {
 	switch {
-	case !p.List.Pinned().IsZero() || p.List.Behind(d):
-		return true, p.List.RestoreFrom(d, cli.Now())
-	case !p.List.Rebuilt():
+	case !p.TrustList.PinnedDigest().IsZero() || p.TrustList.IsBehind(d):
+		return true, p.TrustList.RestoreFrom(d, cli.Now())
+	case !p.TrustList.IsRebuilt():
 		return false, nil
 	case d == nil: // the province's own new nodes were asked
-		return false, province.ErrNotContinued
-	case d.Epoch == p.Entry().Epoch: // this directory sent it, and missed the confirmation
+		return false, province.ErrMissingLastList
+	case d.Epoch == p.NationalEntry().Epoch: // this directory sent it, and missed the confirmation
 		return false, nil
 	}
 
-	lastEntry, err := s.lastEntryOf(d.Epoch, p.National)
+	lastEntry, err := s.lastEntryOf(d.Epoch, p.NationalList)
 	if err != nil {
 		return false, err
 	}
 
-	return true, p.List.Continue(d, lastEntry, cli.Now())
+	return true, p.TrustList.ContinueFrom(d, lastEntry, cli.Now())
 }
 
 // lastEntryOf returns the province's entry at the end of an epoch. It goes back from the national
@@ -144,7 +144,7 @@ func (s *targets) lastEntryOf(epoch uint64, held *national.Document) (*national.
 	for {
 		entry, listed := held.Province(s.province)
 		if !listed {
-			return nil, province.ErrNotContinued
+			return nil, province.ErrMissingLastList
 		}
 
 		if entry.Epoch <= epoch {

@@ -111,17 +111,17 @@ func (b *publication) toFile() error {
 		return err
 	}
 
-	continues := b.p.List.HasPublished() // before this run's list counts as published
+	continues := b.p.TrustList.HasPublished() // before this run's list counts as published
 	for _, run := range []func() error{b.publishSettings, b.publishList} {
 		if err := b.step(run); err != nil {
 			return err
 		}
 	}
 
-	f := &province.Publication{Province: b.p.Code, National: b.p.National, List: b.docs.list, Settings: b.docs.settings}
-	if d, _ := b.p.List.BeingSigned(); b.p.List.IsDraft(d) && !b.settingsOnly {
-		f.Signing = d
-		if err := b.p.List.Sending(); err != nil {
+	f := &province.Publication{Province: b.p.Code, NationalList: b.p.NationalList, TrustList: b.docs.list, Settings: b.docs.settings}
+	if d, _ := b.p.TrustList.PendingList(); b.p.TrustList.MatchesDraft(d) && !b.settingsOnly {
+		f.PendingList = d
+		if err := b.p.TrustList.MarkPendingSent(); err != nil {
 			return err
 		}
 	}
@@ -130,9 +130,9 @@ func (b *publication) toFile() error {
 		return b.finish(b.c, b.docs)
 	}
 
-	f.Continues = continues
-	f.Begun = b.p.List.Begun()
-	f.Partial = len(b.Problems) > 0
+	f.ContinuesEpoch = continues
+	f.SentDigests = b.p.TrustList.SentDigests()
+	f.IsPartial = len(b.Problems) > 0
 	b.checkBundles(b.p)
 	return b.write(f)
 }
@@ -145,20 +145,20 @@ func (b *publication) write(f *province.Publication) error {
 
 	b.File = b.out
 	cli.PreviewWriter(b.c).Printf("wrote %s\n", b.out)
-	if f.Signing != nil {
+	if f.PendingList != nil {
 		b.lacksSignatures(f, b.out)
 	} else {
 		b.lacks(exitNotYet, "on a machine that reaches the nodes, run `hutong province publish %s`", b.out)
 	}
 
-	return b.finish(b.c, documents{f.List, f.Settings})
+	return b.finish(b.c, documents{f.TrustList, f.Settings})
 }
 
 func (b *publication) lacksSignatures(f *province.Publication, file string) {
 	b.lacks(
 		exitNotYet,
 		"trust list %d lacks signatures; the next officer runs `hutong province publish %s --key KEY --out %[2]s`, or signs in the key directory",
-		f.Signing.Number,
+		f.PendingList.Number,
 		file,
 	)
 }
@@ -172,7 +172,7 @@ func (b *publication) fromFile(path, dir string, flags *nodeFlags) error {
 		return err
 	}
 
-	if b.sign.Key != "" && f.Signing != nil {
+	if b.sign.Key != "" && f.PendingList != nil {
 		if err := b.signFile(f); err != nil {
 			return err
 		}
@@ -184,7 +184,7 @@ func (b *publication) fromFile(path, dir string, flags *nodeFlags) error {
 
 	var wasInForce bool
 	err = inKeyDirectory(dir, f, func(p *province.Province) error {
-		wasInForce = p.List.WasInForce()
+		wasInForce = p.TrustList.WasInForce()
 		return b.compareWithDraft(f, p)
 	})
 	if err != nil {
@@ -201,38 +201,38 @@ func (b *publication) fromFile(path, dir string, flags *nodeFlags) error {
 
 	defer b.nodes.close()
 
-	if err := b.nodes.checkNotEmptied(f.Continues || wasInForce, wasInForce); err != nil {
+	if err := b.nodes.checkNotEmptied(f.ContinuesEpoch || wasInForce, wasInForce); err != nil {
 		return err
 	}
 
-	if f.Signing != nil && b.nodes.newestList() == f.Signing.Digest { // another copy of the file got the signatures
-		f.List = f.Signing
-		f.Signing = nil
+	if f.PendingList != nil && b.nodes.newestList() == f.PendingList.Digest { // another copy of the file got the signatures
+		f.TrustList = f.PendingList
+		f.PendingList = nil
 	}
 
-	if f.Signing != nil {
+	if f.PendingList != nil {
 		b.lacksSignatures(f, path)
 	}
 
-	if f.List != nil {
-		if b.inForce, err = b.nodes.trustList(b.nodes.newestList(), f.List); err != nil {
+	if f.TrustList != nil {
+		if b.inForce, err = b.nodes.trustList(b.nodes.newestList(), f.TrustList); err != nil {
 			return err
 		}
 
 		// The key directory is not old if it only missed that its own list was completed elsewhere.
-		isOwn := b.inForce != nil && slices.Contains(f.Begun, b.inForce.Digest)
-		if isOwn && b.inForce.CheckFollows(f.List) == nil {
-			f.List = b.inForce
+		isOwn := b.inForce != nil && slices.Contains(f.SentDigests, b.inForce.Digest)
+		if isOwn && b.inForce.CheckFollows(f.TrustList) == nil {
+			f.TrustList = b.inForce
 		}
 
-		if err := checkNotOld(f.List, b.inForce); err != nil {
+		if err := checkNotOld(f.TrustList, b.inForce); err != nil {
 			return err
 		}
 	}
 
 	b.sendFile(f)
-	b.failed(inKeyDirectory(dir, f, func(p *province.Province) error { return p.List.Confirmed(b.docs.list) }))
-	if f.Partial {
+	b.failed(inKeyDirectory(dir, f, func(p *province.Province) error { return p.TrustList.RecordConfirmed(b.docs.list) }))
+	if f.IsPartial {
 		b.lacks(
 			exitNotYet,
 			"the file has only a part of the draft; run `hutong province publish --out FILE` in the key directory again",
@@ -249,19 +249,19 @@ func (b *publication) sendFile(f *province.Publication) {
 		b.failed(b.sendSettings())
 	}
 
-	b.failed(b.sendNational(f.National))
-	if f.List != nil {
-		if err := b.checkInstalled(f.List); err != nil {
+	b.failed(b.sendNational(f.NationalList))
+	if f.TrustList != nil {
+		if err := b.checkInstalled(f.TrustList); err != nil {
 			b.failed(err)
-		} else if err := b.sendList(f.List); err != nil {
-			b.failed(fmt.Errorf("sending trust list %d: %w; run `hutong doctor`", f.List.Number, err))
+		} else if err := b.sendList(f.TrustList); err != nil {
+			b.failed(fmt.Errorf("sending trust list %d: %w; run `hutong doctor`", f.TrustList.Number, err))
 		}
 	}
 }
 
 // inKeyDirectory calls change if dir is the key directory of the province of f.
 func inKeyDirectory(dir string, f *province.Publication, change func(*province.Province) error) error {
-	if !province.IsDir(dir) {
+	if !province.IsKeyDir(dir) {
 		return nil
 	}
 
@@ -278,14 +278,14 @@ func inKeyDirectory(dir string, f *province.Publication, change func(*province.P
 func (b *publication) compareWithDraft(f *province.Publication, p *province.Province) error {
 	draft, err := p.DraftSettings()
 	b.failed(err)
-	if err == nil && !f.Partial {
+	if err == nil && !f.IsPartial {
 		settingsChanged := len(province.SettingsChanges(f.Settings, draft)) > 0
-		if settingsChanged || !p.List.IsDraft(cmp.Or(f.Signing, f.List)) {
+		if settingsChanged || !p.TrustList.MatchesDraft(cmp.Or(f.PendingList, f.TrustList)) {
 			b.lacks(exitNotYet, "the draft has changes that the file lacks; run `hutong province publish`")
 		}
 	}
 
-	return p.List.Completed(f.List)
+	return p.TrustList.RecordCompleted(f.TrustList)
 }
 
 // signFile shows the list in f that lacks signatures, and adds that of --key. This machine cannot
@@ -302,17 +302,17 @@ func (b *publication) signFile(f *province.Publication) error {
 		return err
 	}
 
-	preview := province.Review(f.List, f.Signing, f.National, cli.Now())
-	if f.List != nil {
+	preview := province.PreviewList(f.TrustList, f.PendingList, f.NationalList, cli.Now())
+	if f.TrustList != nil {
 		cli.Indented(cli.PreviewWriter(b.c), 0, "Compared with trust list %d of %s (%s):",
-			f.List.Number, f.List.Issued, f.List.Digest.Short())
+			f.TrustList.Number, f.TrustList.Issued, f.TrustList.Digest.Short())
 
 		// Signing again changes nothing if the list has this key's signature.
-		signed, _ := province.AddSignatures(f.List.Raw, []*sm2sig.PrivateKey{key})
-		if !bytes.Equal(signed, f.List.Raw) {
+		signed, _ := province.AddSignatures(f.TrustList.Raw, []*sm2sig.PrivateKey{key})
+		if !bytes.Equal(signed, f.TrustList.Raw) {
 			preview.Warnings = append(preview.Warnings,
 				phrase.New("this key did not sign trust list %d; check its digest %s with `hutong province show`",
-					f.List.Number, f.List.Digest))
+					f.TrustList.Number, f.TrustList.Digest))
 		}
 	}
 

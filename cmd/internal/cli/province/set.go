@@ -192,7 +192,7 @@ func (s *setter) secondOfficer() error {
 		return errors.New("--above: want at least 1")
 	}
 
-	if err := s.p.List.SetApprovalAbove(s.above, cli.Now()); err != nil {
+	if err := s.p.TrustList.SetApprovalAbove(s.above, cli.Now()); err != nil {
 		return err
 	}
 
@@ -205,67 +205,67 @@ func (s *setter) complete() error {
 		rules = append(rules, completeRule(s.p, t, !s.off))
 	}
 
-	if err := s.p.List.SetComplete(s.types, !s.off, cli.Now()); err != nil {
+	if err := s.p.TrustList.SetTypesComplete(s.types, !s.off, cli.Now()); err != nil {
 		return err
 	}
 
 	return s.done(map[string][]string{
-		"completeTypes": append([]string{}, s.p.List.Draft.CompleteTypes...),
+		"completeTypes": append([]string{}, s.p.TrustList.Draft.CompleteTypes...),
 	}, rules...)
 }
 
 func completeRule(p *province.Province, code string, on bool) phrase.Text {
 	if !on {
-		return phrase.New("%s: an unlisted issuer is indeterminate again", p.National.TypeCatalogue().Label(code))
+		return phrase.New("%s: an unlisted issuer is indeterminate again", p.NationalList.TypeCatalogue().Label(code))
 	}
 
 	return phrase.New("%s: an unlisted issuer among this province's authorities is invalid",
-		p.National.TypeCatalogue().Label(code))
+		p.NationalList.TypeCatalogue().Label(code))
 }
 
 func (s *setter) counter() error {
 	chosen := list.CounterFields{Type: s.types[0], Fields: s.fields}
-	if err := s.p.List.SetCounterFields(chosen, cli.Now()); err != nil {
+	if err := s.p.TrustList.SetCounterFields(chosen, cli.Now()); err != nil {
 		return err
 	}
 
 	return s.done(
-		map[string][]list.CounterFields{"counter": append([]list.CounterFields{}, s.p.List.Draft.Counter...)},
+		map[string][]list.CounterFields{"counter": append([]list.CounterFields{}, s.p.TrustList.Draft.Counter...)},
 		counterRule(s.p, chosen),
 	)
 }
 
 func counterRule(p *province.Province, chosen list.CounterFields) phrase.Text {
 	if len(chosen.Fields) == 0 {
-		return phrase.New("%s: a verdict carries no field unless it is asked to", p.National.TypeCatalogue().Label(chosen.Type))
+		return phrase.New("%s: a verdict carries no field unless it is asked to", p.NationalList.TypeCatalogue().Label(chosen.Type))
 	}
 
 	return phrase.New("%s: a verdict carries %s, unless it is invalid",
-		p.National.TypeCatalogue().Label(chosen.Type), strings.Join(chosen.Fields, ", "))
+		p.NationalList.TypeCatalogue().Label(chosen.Type), strings.Join(chosen.Fields, ", "))
 }
 
 func (s *setter) open() error {
-	if err := s.p.List.SetOpened(s.types[0], !s.off, cli.Now()); err != nil {
+	if err := s.p.TrustList.SetTypeOpened(s.types[0], !s.off, cli.Now()); err != nil {
 		return err
 	}
 
 	return s.done(
-		map[string][]string{"openedTypes": append([]string{}, s.p.List.Draft.OpenedTypes...)},
+		map[string][]string{"openedTypes": append([]string{}, s.p.TrustList.Draft.OpenedTypes...)},
 		openRule(s.p, s.types[0], !s.off),
 	)
 }
 
 func openRule(p *province.Province, code string, on bool) phrase.Text {
 	if !on {
-		return phrase.New("%s: closed while the catalogue marks it as sensitive", p.National.TypeCatalogue().Label(code))
+		return phrase.New("%s: closed while the catalogue marks it as sensitive", p.NationalList.TypeCatalogue().Label(code))
 	}
 
-	return phrase.New("%s: this province's own settings apply, even if it is sensitive", p.National.TypeCatalogue().Label(code))
+	return phrase.New("%s: this province's own settings apply, even if it is sensitive", p.NationalList.TypeCatalogue().Label(code))
 }
 
 func (s *setter) code() error {
 	if s.off {
-		if err := s.p.List.RemoveCode(s.id, cli.Now()); err != nil {
+		if err := s.p.TrustList.RemoveCode(s.id, cli.Now()); err != nil {
 			return err
 		}
 
@@ -280,7 +280,7 @@ func (s *setter) code() error {
 		return err
 	}
 
-	if err := s.p.List.AddCode(code, cli.Now()); err != nil {
+	if err := s.p.TrustList.AddCode(code, cli.Now()); err != nil {
 		return err
 	}
 

@@ -45,7 +45,7 @@ func (i *anchorImport) sheet(c *cobra.Command, p *province.Province, file []byte
 	}
 
 	now := cli.Now()
-	plan, err := enrol.PlanImport(p.List, rows, now)
+	plan, err := enrol.PlanImport(p.TrustList, rows, now)
 	if err != nil {
 		return err
 	}
@@ -57,9 +57,9 @@ func (i *anchorImport) sheet(c *cobra.Command, p *province.Province, file []byte
 	out := sheetOutput{Declined: declined}
 	for _, r := range plan.Results {
 		switch {
-		case r.New:
+		case r.IsNew:
 			out.Added = append(out.Added, r.Anchor.ID)
-		case r.Changes():
+		case r.ChangesDraft():
 			out.Extended = append(out.Extended, r.Anchor.ID)
 		default:
 			out.Unchanged++
@@ -67,12 +67,12 @@ func (i *anchorImport) sheet(c *cobra.Command, p *province.Province, file []byte
 	}
 
 	if i.profiles != "" {
-		if out.Tokens, err = p.WithoutToken(plan); err != nil {
+		if out.Tokens, err = p.AuthoritiesWithoutToken(plan); err != nil {
 			return err
 		}
 	}
 
-	printPlan(cli.PreviewWriter(c), p.National.TypeCatalogue(), plan, &out)
+	printPlan(cli.PreviewWriter(c), p.NationalList.TypeCatalogue(), plan, &out)
 	if out.Unchanged == len(rows) && len(out.Tokens) == 0 {
 		return cli.Emitf(c, out, "nothing changes\n")
 	}
@@ -127,13 +127,13 @@ func reportBadRows(w i18n.Printer, rows []*enrol.Row) error {
 
 // printPlan summarizes an import in a few lines, and then prints what needs attention: wider grants
 // and warnings.
-func printPlan(w i18n.Printer, catalogue national.Catalogue, plan *province.Import, out *sheetOutput) {
+func printPlan(w i18n.Printer, catalogue national.Catalogue, plan *province.ImportPlan, out *sheetOutput) {
 	roles := anchorCounts{}
 	types := anchorCounts{}
 	hosts := anchorCounts{}
 	noInterval := 0
 	for _, r := range plan.Results {
-		if !r.New {
+		if !r.IsNew {
 			continue
 		}
 
@@ -164,8 +164,8 @@ func printPlan(w i18n.Printer, catalogue national.Catalogue, plan *province.Impo
 	t.Field("new tokens", len(out.Tokens))
 	t.Print(w)
 	for _, r := range plan.Results {
-		if len(r.Gains) > 0 {
-			cli.Hanging(w, 0, "%s %s gains %s", r.Anchor.ID, r.Anchor.Name, strings.Join(r.Gains, " "))
+		if len(r.AddedGrants) > 0 {
+			cli.Hanging(w, 0, "%s %s gains %s", r.Anchor.ID, r.Anchor.Name, strings.Join(r.AddedGrants, " "))
 		}
 
 		printWarnings(w, &r)

@@ -52,25 +52,25 @@ func provinceShow() *cobra.Command {
 	offline := c.Flags().Bool("offline", false, "do not ask the nodes")
 	flags := addNodeFlags(c)
 	return cli.ProvinceDir.With(c, func(p *province.Province, _ []string) error {
-		d := p.List.Draft
+		d := p.TrustList.Draft
 		out := &showOutput{
 			Province:      p.Code,
-			Request:       p.Digest,
+			Request:       p.RequestDigest,
 			Anchors:       len(d.Anchors),
 			ApprovalAbove: d.ApprovalAbove,
 			CompleteTypes: d.CompleteTypes,
 			OpenedTypes:   d.OpenedTypes,
 			Counter:       d.Counter,
-			Profiles:      p.LeftProfiles(),
+			Profiles:      p.LeftoverProfiles(),
 		}
 		out.Dir, _ = filepath.Abs(p.Dir())
 		for _, code := range d.Codes {
-			out.Codes = append(out.Codes, codeOutput{code, p.List.CheckCode(code) == nil})
+			out.Codes = append(out.Codes, codeOutput{code, p.TrustList.CheckCode(code) == nil})
 		}
 
 		switch {
-		case p.National == nil:
-			out.failed(province.ErrNoNational)
+		case p.NationalList == nil:
+			out.failed(province.ErrNoNationalList)
 		case *offline:
 			out.compareDraft(p)
 			out.lacks(exitNotYet, "the nodes were not asked")
@@ -90,9 +90,9 @@ func provinceShow() *cobra.Command {
 // compareDraft finds what the draft changes in the newest signed documents.
 func (o *showOutput) compareDraft(p *province.Province) {
 	var err error
-	o.National = p.National.Sequence
-	o.docs.list = p.List.Newest()
-	if _, progress := p.List.BeingSigned(); progress != nil && !progress.Complete {
+	o.National = p.NationalList.Sequence
+	o.docs.list = p.TrustList.NewestSigned()
+	if _, progress := p.TrustList.PendingList(); progress != nil && !progress.Complete {
 		o.Signing = progress
 	}
 
@@ -105,11 +105,11 @@ func (o *showOutput) compareDraft(p *province.Province) {
 	}
 
 	o.Changes = o.settingsChanges
-	if !p.List.IsDraft(o.docs.list) {
-		d, err := p.List.Drafted(cli.Now())
+	if !p.TrustList.MatchesDraft(o.docs.list) {
+		d, err := p.TrustList.DraftList(cli.Now())
 		o.failed(err)
 		if err == nil {
-			o.preview = province.Review(cmp.Or(o.docs.list, p.List.Last()), d, p.National, cli.Now())
+			o.preview = province.PreviewList(cmp.Or(o.docs.list, p.TrustList.Last()), d, p.NationalList, cli.Now())
 			o.Changes = slices.Concat(o.Changes, o.preview.Changes)
 		}
 	}
@@ -117,7 +117,7 @@ func (o *showOutput) compareDraft(p *province.Province) {
 	switch {
 	case o.preview != nil || len(o.settingsChanges) > 0:
 		o.lacks(exitNotYet, "the draft has changes; run `hutong province publish`")
-	case o.docs.list != nil && province.Due(o.docs.list, cli.Now()):
+	case o.docs.list != nil && province.IsDueForRenewal(o.docs.list, cli.Now()):
 		o.lacks(exitNotYet, "the trust list is due for renewal; run `hutong province publish`")
 	}
 
@@ -136,14 +136,14 @@ func (o *showOutput) compareNodes(c *cobra.Command, p *province.Province, flags 
 
 	reached := nodes.survey() == nil
 	if reached {
-		inForce, err := nodes.trustList(nodes.newestList(), p.List.Newest())
+		inForce, err := nodes.trustList(nodes.newestList(), p.TrustList.NewestSigned())
 		o.failed(err)
 		if isOldCopy(p, inForce) {
 			o.failed(errBehindList(inForce))
 		}
 
-		o.failed(p.List.Confirmed(inForce))
-		o.failed(nodes.checkNotEmptied(p.List.HasPublished(), p.List.WasInForce()))
+		o.failed(p.TrustList.RecordConfirmed(inForce))
+		o.failed(nodes.checkNotEmptied(p.TrustList.HasPublished(), p.TrustList.WasInForce()))
 	}
 
 	o.compareDraft(p)
@@ -181,7 +181,7 @@ func (o *showOutput) print(w i18n.Printer, p *province.Province) {
 	t.Field("province settings", o.Settings)
 	t.Field("anchors in the draft", o.Anchors)
 	t.Print(w)
-	if p.National != nil {
+	if p.NationalList != nil {
 		o.printRules(w, p)
 	}
 

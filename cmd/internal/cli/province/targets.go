@@ -285,8 +285,8 @@ func (s *targets) trustList(digest trust.Digest, known *list.Document) (*list.Do
 // importNational imports the national lists that the nodes have beyond the directory's. Each must
 // follow the one before, so a node is not trusted.
 func (s *targets) importNational(p *province.Province) error {
-	if p.National == nil {
-		return province.ErrNoNational
+	if p.NationalList == nil {
+		return province.ErrNoNationalList
 	}
 
 	if len(s.reached()) == 0 {
@@ -294,7 +294,7 @@ func (s *targets) importNational(p *province.Province) error {
 	}
 
 	t := s.newest()
-	held := p.National
+	held := p.NationalList
 	for t.state.National != nil && held.Sequence < t.state.National.Sequence {
 		next, err := t.importNextNational(s.c.Context(), p, held)
 		if err != nil {
@@ -333,7 +333,7 @@ func (t *target) importNextNational(
 		return nil, err
 	}
 
-	if _, err := p.ImportNational(raw); err != nil {
+	if _, err := p.ImportNationalList(raw); err != nil {
 		return nil, err
 	}
 

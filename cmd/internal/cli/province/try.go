@@ -53,9 +53,9 @@ func provinceTry() *cobra.Command {
 
 		// the lock is not held while the samples are judged
 		err := cli.ProvinceDir.Change(*dir, func(p *province.Province) (err error) {
-			cfg.National = p.National
-			cfg.InForce = p.List.Last()
-			cfg.Draft, err = p.List.Drafted(cfg.Now)
+			cfg.National = p.NationalList
+			cfg.InForce = p.TrustList.Last()
+			cfg.Draft, err = p.TrustList.DraftList(cfg.Now)
 			return err
 		})
 		if err != nil {

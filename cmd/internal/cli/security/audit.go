@@ -244,7 +244,7 @@ func auditExport() *cobra.Command {
 		"only the entries with this item, such as holder:NUMBER; repeatable",
 	)
 	return withAuditLog(c, func(check auditlog.VerifyConfig) error {
-		if own := auditorFile(c, province.AuditorKey); len(*files) == 0 && own == "" {
+		if own := auditorFile(c, province.AuditorKeyFile); len(*files) == 0 && own == "" {
 			return errors.New("run this in the province's key directory, or name the auditor's key with --key")
 		} else if len(*files) == 0 {
 			*files = []string{own}

@@ -59,7 +59,7 @@ func keysRequest() *cobra.Command {
 
 		const send = "Send %s to the province's operator, and confirm its digest by another channel:\n  %s\n"
 		if *pair != "" {
-			path, request, err := province.RequestPair(*pair, *name, protector)
+			path, request, err := province.WritePairRequest(*pair, *name, protector)
 			if err != nil {
 				return err
 			}

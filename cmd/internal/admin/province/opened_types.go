@@ -8,21 +8,21 @@ import (
 	"github.com/hutong-project/hutong/trust/registry/review"
 )
 
-// SetOpened adds a credential type to list.List.OpenedTypes in the draft, or removes it. It refuses
-// to add a type that no anchor issues, which is likely a typing error, and to remove one that is
-// not there.
-func (l *TrustList) SetOpened(credentialType string, opened bool, now trust.Time) error {
+// SetTypeOpened adds a credential type to list.List.OpenedTypes in the draft, or removes it. It
+// refuses to add a type that no anchor issues, which is likely a typing error, and to remove one
+// that is not there.
+func (l *TrustList) SetTypeOpened(credentialType string, isOpened bool, now trust.Time) error {
 	draft := l.Draft.clone()
 	draft.OpenedTypes = slices.DeleteFunc(slices.Clone(draft.OpenedTypes), func(t string) bool {
 		return t == credentialType
 	})
 
 	switch {
-	case !opened && len(draft.OpenedTypes) == len(l.Draft.OpenedTypes):
+	case !isOpened && len(draft.OpenedTypes) == len(l.Draft.OpenedTypes):
 		return fmt.Errorf("the draft does not open the type %.40q", credentialType)
-	case opened && review.CountIssuers(draft.Anchors, credentialType) == 0:
+	case isOpened && review.CountIssuers(draft.Anchors, credentialType) == 0:
 		return fmt.Errorf("no anchor of the draft issues the type %.40q", credentialType)
-	case opened:
+	case isOpened:
 		draft.OpenedTypes = append(draft.OpenedTypes, credentialType)
 	}
 

@@ -1,0 +1,206 @@
+package province
+
+import (
+	"bytes"
+	"fmt"
+	"maps"
+	"os"
+	"path/filepath"
+	"regexp"
+	"slices"
+	"strings"
+
+	"github.com/hutong-project/hutong/cmd/internal/admin/bundle"
+	"github.com/hutong-project/hutong/node/config"
+	"github.com/hutong-project/hutong/node/security/keys/keydir"
+	"github.com/hutong-project/hutong/node/security/signedfile"
+	"github.com/hutong-project/hutong/trust/crypto/sm2sig"
+	"github.com/hutong-project/hutong/trust/crypto/sm3"
+)
+
+var (
+	// sharedFilePattern matches the files beside SettingsFile that go into the bundle of every
+	// node.
+	sharedFilePattern = regexp.MustCompile(`^(store-.*|oidc.*|tlcp-(.*-)?ca\.pem)$`)
+	// managedFilePattern matches the files in a machine's folder that are never added to its bundle
+	// merely because they are present.
+	managedFilePattern = regexp.MustCompile(`^(.*\.(yaml|json)|[a-z]+-[0-9]+\.pem|(https|cluster)(-key)?\.pem|` +
+		`tlcp-(cluster|federation|api|mirror)(-sign-key|-encrypt-key)?\.pem)$`)
+)
+
+// bundleSources returns the files in the key directory that a machine's bundle holds, keyed by
+// their names in the bundle. The list keys, the config keys and the keys of CAs are never among
+// them.
+func (p *Province) bundleSources(m machine) (map[string]string, error) {
+	sources := map[string]string{}
+	addMachineFiles := func(names ...string) {
+		for _, name := range names {
+			sources[name] = m.filePath(name)
+		}
+	}
+
+	for _, k := range p.Keys {
+		if k.Mirror == m.mirrorName() && p.isKeyNeeded(k) {
+			sources[filepath.Base(k.File)] = k.File
+		}
+	}
+
+	if m.servesHTTPS {
+		addMachineFiles(config.HTTPSCertificateFile, config.HTTPSKeyFile)
+	}
+
+	for name := range p.requiredCertPairs(m) {
+		stem := strings.TrimSuffix(name, ".pem")
+		addMachineFiles(name, stem+"-sign-key.pem", stem+"-encrypt-key.pem")
+	}
+
+	switch {
+	case m.mirror != nil && p.usesTLCP(APIConnection):
+		sources[config.UpstreamCAFile] = TLCPCAFile
+		sources[config.TLCPCAFile] = TLCPCAFile
+	case m.mirror != nil && !p.PlainHTTP:
+		sources[config.UpstreamCAFile] = HTTPSCAFile
+	case m.mirror == nil:
+		sources[config.PeerKeyFile] = peerKeyFile(m.nodeIndex, p.Nodes[m.nodeIndex].PeerKeys)
+		if !p.usesTLCP(ClusterConnection) {
+			addMachineFiles(config.ClusterCertificateFile, config.ClusterKeyFile)
+			sources[config.ClusterCAFile] = clusterCAFile
+		}
+
+		if err := p.addMatchingSources(sources, "", sharedFilePattern.MatchString); err != nil {
+			return nil, err
+		}
+	}
+
+	return sources, p.addMatchingSources(sources, m.filePath(""), func(name string) bool { return !managedFilePattern.MatchString(name) })
+}
+
+func (p *Province) addMatchingSources(sources map[string]string, folder string, isWanted func(name string) bool) error {
+	entries, err := os.ReadDir(p.path(folder))
+	for _, e := range entries {
+		if config.IsKnownFile(e.Name()) && isWanted(e.Name()) {
+			sources[e.Name()] = folder + e.Name()
+		}
+	}
+
+	return err
+}
+
+// bundleContents is a machine's bundle while its secrets are still in the form that they have in
+// the key directory.
+type bundleContents struct {
+	machine
+	*bundle.Bundle
+	sourcesByName map[string]string
+	oldBundle     *bundle.Bundle // the existing bundle in the key directory; nil if it is missing or not signed by a config key
+}
+
+// collectBundleContents reads the inputs of the bundle for m. documents holds the bundle's signed
+// documents. Nothing is decrypted.
+func (p *Province) collectBundleContents(m machine, draft *settingsDraft, documents map[string][]byte) (contents *bundleContents, err error) {
+	contents = &bundleContents{
+		machine: m,
+		Bundle: &bundle.Bundle{
+			Files: maps.Clone(documents),
+			Manifest: bundle.Manifest{
+				Province:     p.Code,
+				Cluster:      p.ClusterID,
+				Name:         m.name,
+				Node:         m.id,
+				Mirror:       m.mirror != nil,
+				NationalList: p.NationalList.Sequence,
+			},
+		},
+	}
+	if contents.Files[config.NodeFile], err = p.renderConfig(m, draft); err != nil {
+		return nil, err
+	}
+
+	if contents.sourcesByName, err = p.bundleSources(m); err != nil {
+		return nil, err
+	}
+
+	for name, file := range contents.sourcesByName {
+		if contents.Files[name], err = keydir.Read(p.path(file)); err != nil {
+			return nil, keydir.WithRemedy(err, "")
+		}
+	}
+
+	for i, store := range draft.shared.Stores {
+		if name := store.FileName(i, ".token"); m.mirror == nil && contents.Files[name] == nil {
+			return nil, fmt.Errorf("%s names a licence store; put its token into %s", SettingsFile, p.path(name))
+		}
+	}
+
+	digestInput := fmt.Appendln(nil, contents.NationalList, p.SignedConfiguration, len(p.configKeyFiles()))
+	for _, name := range slices.Sorted(maps.Keys(contents.Files)) {
+		digestInput = fmt.Appendln(digestInput, name, sm3.Sum(contents.Files[name]))
+	}
+
+	contents.Source = sm3.Sum(digestInput)
+	oldBundle, err := bundle.Open(p.BundleFile(m.name))
+	if err == nil &&
+		oldBundle.Name == m.name &&
+		slices.ContainsFunc(p.keysOf(ConfigKey, ""), func(k Key) bool { return oldBundle.IsSignedBy(k.ID) }) {
+		contents.oldBundle = oldBundle
+	}
+
+	return contents, nil
+}
+
+// configKeyFiles returns the files of the config key and of the earlier ones that the operator has
+// not destroyed, newest first.
+func (p *Province) configKeyFiles() (files []string) {
+	for _, k := range slices.Backward(p.keysOf(ConfigKey, "")) {
+		if files == nil || keydir.Exists(p.path(k.File)) {
+			files = append(files, p.path(k.File))
+		}
+	}
+
+	return files
+}
+
+// hasNewPassphrase reports whether the bundle, whose secrets must already be encrypted, has no
+// secret in common with the old bundle. This happens, for example, after the key directory's
+// passphrase has changed.
+func (c *bundleContents) hasNewPassphrase() bool {
+	return c.oldBundle == nil ||
+		!slices.ContainsFunc(c.Origins, func(f bundle.FileDigest) bool { return slices.Contains(c.oldBundle.Origins, f) })
+}
+
+// needsInstall reports whether the bundle must be installed on a running node. The bundle's secrets
+// must already be encrypted, and its node.yaml must not be signed yet. Changes to the province
+// settings and later national lists are ignored, because the node receives them when they are
+// published.
+func (c *bundleContents) needsInstall(isConfigSigned bool) bool {
+	if c.oldBundle == nil || signedfile.IsSigned(c.oldBundle.Files[config.NodeFile]) != isConfigSigned {
+		return true
+	}
+
+	oldFiles := maps.Clone(c.oldBundle.Files)
+	delete(oldFiles, bundle.ManifestFile)
+	oldFiles[config.NodeFile] = signedfile.Body(oldFiles[config.NodeFile])
+	oldFiles[config.SettingsFile] = c.Files[config.SettingsFile]
+	for name, content := range c.Files {
+		if strings.HasPrefix(name, "national-") {
+			oldFiles[name] = content
+		}
+	}
+
+	return !maps.EqualFunc(oldFiles, c.Files, bytes.Equal)
+}
+
+// signConfig signs node.yaml, and with it the files of the CAs. It returns the pin that the node needs.
+func (c *bundleContents) signConfig(key *sm2sig.PrivateKey) (pin string, err error) {
+	statement := signedfile.Statement{Subject: (&config.Config{Node: c.id}).SignatureSubject(), Serial: c.Serial}
+	for _, name := range slices.Sorted(maps.Keys(c.Files)) {
+		if strings.HasSuffix(name, "-ca.pem") {
+			statement.Files = append(statement.Files, signedfile.File{Path: name, Digest: sm3.Sum(c.Files[name])})
+		} else if name == config.HTTPSCertificateFile || config.StorageKey.Number(name)+config.AuditKey.Number(name) > 0 {
+			statement.Required = append(statement.Required, name)
+		}
+	}
+
+	c.Files[config.NodeFile], err = signedfile.Sign(c.Files[config.NodeFile], statement, key)
+	return signedfile.Pin{Key: key.Public().ID(), MinSerial: statement.Serial, Subject: statement.Subject}.String(), err
+}

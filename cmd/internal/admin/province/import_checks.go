@@ -1,0 +1,81 @@
+package province
+
+import (
+	"bytes"
+	"slices"
+	"strings"
+
+	"github.com/hutong-project/hutong/trust"
+	"github.com/hutong-project/hutong/trust/crypto/certs"
+	"github.com/hutong-project/hutong/trust/phrase"
+	"github.com/hutong-project/hutong/trust/registry/list"
+	"github.com/hutong-project/hutong/trust/registry/review"
+)
+
+// reviewCertificate checks what nodes do not: that the anchor's certificate belongs to its
+// authority, and can pass verification in the anchor's roles.
+func (l *TrustList) reviewCertificate(result *ImportResult, anchor *list.AcceptedAnchor) {
+	if err := anchor.CheckRoles(); err != nil {
+		result.rejectUnlessForced(trust.Refuse(trust.Contradiction, "%v", err))
+	}
+
+	if anchor.Certificate.IsCA {
+		return
+	}
+
+	canIssue := anchor.HasRole(list.RoleIssuer) || anchor.HasRole(list.RoleCopyMaker)
+	warn := func(format string, args ...any) {
+		result.Warnings = append(result.Warnings, phrase.New(format, args...))
+	}
+	switch owner := review.OwnerOf(anchor.Certificate); {
+	case !review.IsCreditCode(anchor.Authority) && (canIssue || anchor.Authority != l.enrollment.Request.Authority):
+		result.rejectUnlessForced(trust.Refuse(trust.Malformed, "authority %.40q is not a 统一社会信用代码", anchor.Authority))
+	case owner.Code != "" && !owner.MatchesAuthority(anchor.Authority):
+		result.rejectUnlessForced(trust.Refuse(trust.Contradiction, "the certificate names the authority %s, not %s",
+			owner.Code, anchor.Authority))
+	case !canIssue:
+	case owner.Code == "":
+		warn("the certificate names no authority code; check that %s is the authority's own", anchor.Certificate.SubjectText)
+	case !owner.IsCertified:
+		warn("the code is only in the certificate's name; check that %s is the authority's own",
+			anchor.Certificate.SubjectText)
+	case !strings.HasPrefix(anchor.Authority, "11"): // GB 32100: registered by the 机构编制 department, as a 机关
+		warn("%s is not the code of a state organ; check that this body may issue licences", anchor.Authority)
+	}
+
+	if canIssue && !anchor.MayIssueAny() {
+		warn("it has no type, so it counts only as a further signer of others' credentials")
+	}
+}
+
+// reviewAgainstDraft compares a new anchor with those that have the same key.
+func (l *TrustList) reviewAgainstDraft(result *ImportResult, cert *certs.Certificate) {
+	for i := range l.Draft.Anchors {
+		switch a := &l.Draft.Anchors[i]; {
+		case !a.CompromisedSince.IsZero() && bytes.Contains(a.Certificate, cert.RawSPKI):
+			result.rejectUnlessForced(newCompromisedKeyError(a))
+		case bytes.Equal(a.Certificate, cert.Raw) && slices.ContainsFunc(a.Roles, result.Anchor.HasRole):
+			result.Warnings = append(result.Warnings, phrase.New("the certificate is also listed as %s", a.ID))
+		}
+	}
+}
+
+// reviewCRLAddresses reports the addresses of cert that a new anchor cannot have. If one of them
+// was needed, `hutong status crls` says so.
+func (l *TrustList) reviewCRLAddresses(result *ImportResult, cert *certs.Certificate) {
+	_, omissionNotes := l.splitCRLAddresses(cert)
+	result.Notes = omissionNotes
+	if len(omissionNotes) > 0 && len(result.Anchor.CRLs) == 0 {
+		result.Warnings = append(
+			result.Warnings,
+			phrase.New(
+				"it has no usable CRL address, so nodes will not learn that its CA revokes it; ask the CA for one",
+			),
+		)
+	}
+}
+
+func newCompromisedKeyError(anchor *list.Anchor) error {
+	return trust.Refuse(trust.Contradiction, "the key is that of anchor %s, which is compromised since %s",
+		anchor.ID, anchor.CompromisedSince)
+}

@@ -1,0 +1,200 @@
+package province
+
+import (
+	"bytes"
+	"errors"
+	"fmt"
+	"io/fs"
+	"path/filepath"
+	"regexp"
+	"slices"
+	"strconv"
+	"strings"
+
+	"github.com/goccy/go-yaml"
+
+	"github.com/hutong-project/hutong/cmd/internal/profile"
+	"github.com/hutong-project/hutong/node/config"
+	"github.com/hutong-project/hutong/node/security/access"
+	"github.com/hutong-project/hutong/node/security/keys/keydir"
+	"github.com/hutong-project/hutong/node/security/keys/keyfile"
+)
+
+// allNodesSection is the section of SettingsFile with the settings that go into the node.yaml of
+// every node.
+const allNodesSection = "all"
+
+// initialSettings returns the SettingsFile of a new province.
+func initialSettings(nodeID string, allowedRanges []string) []byte {
+	apiSection := "# api:\n#   allow: [10.31.0.0/16]\n"
+	if len(allowedRanges) > 0 {
+		quotedRanges := make([]string, len(allowedRanges))
+		for i, r := range allowedRanges {
+			quotedRanges[i] = strconv.Quote(r)
+		}
+
+		apiSection = "api:\n  allow: [" + strings.Join(quotedRanges, ", ") + "]\n"
+	}
+
+	return []byte(`# The settings of all nodes. After a change: hutong province publish
+# 所有节点的设置。修改后运行：hutong province publish
+
+# The clients' networks, beside the nodes and mirrors themselves. 客户端网段（节点和镜像自身除外）。
+` + apiSection + `
+# Production needs PostgreSQL for the records of use. 生产环境须用 PostgreSQL 保存用证记录。
+# records:
+#   postgres: postgres://hutong@db.example/hutong?passfile=/etc/hutong/pgpass
+
+# The settings of single nodes or mirrors. After a change: hutong province pack, then hutong node install
+# 单个节点或镜像的设置。修改后运行：hutong province pack，然后 hutong node install
+# nodes:
+#   all: {log: {level: info}}
+#   ` + nodeID + `: {disk: {cacheMiB: 1024}}
+`)
+}
+
+// settingsDraft is the content of SettingsFile.
+type settingsDraft struct {
+	shared             *config.SharedSettings
+	overridesBySection map[string][]byte // YAML, keyed by node id, name or allNodesSection
+}
+
+// topLevelPattern matches a line that starts a section of a YAML file.
+var topLevelPattern = regexp.MustCompile(`^[^\s#]`)
+
+// parseSettings parses the "nodes" section and the rest of the file separately. In each part the
+// other part's lines are left blank, so that errors report the file's line numbers.
+func parseSettings(data []byte) (*settingsDraft, error) {
+	text, err := config.DecodeText(data)
+	if err != nil {
+		return nil, err
+	}
+
+	var sharedYAML, nodesYAML []byte
+	currentPart := &sharedYAML
+	otherPart := &nodesYAML
+	for line := range bytes.Lines(text) {
+		if topLevelPattern.Match(line) && bytes.HasPrefix(line, []byte("nodes:")) != (currentPart == &nodesYAML) {
+			currentPart, otherPart = otherPart, currentPart
+		}
+
+		*currentPart = append(*currentPart, line...)
+		*otherPart = append(*otherPart, '\n')
+	}
+
+	draft := &settingsDraft{overridesBySection: map[string][]byte{}}
+	if draft.shared, err = config.ParseShared(sharedYAML); err != nil {
+		return nil, err
+	}
+
+	if draft.shared.Audit.Readers != nil {
+		return nil, errors.New("audit.readers: remove it, and run `hutong province key rotate audit --readers FILE`")
+	}
+
+	var sections struct{ Nodes map[string]map[string]any }
+	if err := config.Decode(nodesYAML, &sections); err != nil {
+		return nil, err
+	}
+
+	for name, section := range sections.Nodes {
+		if draft.overridesBySection[name], err = yaml.Marshal(section); err != nil {
+			return nil, err
+		}
+	}
+
+	return draft, nil
+}
+
+func (p *Province) readSettingsFile() (*settingsDraft, error) {
+	return keydir.ParseFile(p.path(SettingsFile), parseSettings)
+}
+
+// SharedSettings returns the validated draft of the settings that are the same on all nodes, as
+// YAML. It adds the readers of the audit logs, and lets api.allow admit the nodes and mirrors.
+func (p *Province) SharedSettings() (string, error) {
+	draft, err := p.readSettingsFile()
+	if err != nil {
+		return "", err
+	}
+
+	machines, err := p.machines()
+	if err != nil {
+		return "", err
+	}
+
+	draft.shared.Audit.Readers = p.AuditReaders
+	draft.shared.API.Allow = buildAllowlist(draft.shared.API.Allow, machines...)
+	text, err := draft.shared.Render()
+	return string(text), err
+}
+
+// ServerCA returns the PEM certificates with which a client verifies the nodes. It is empty if they
+// serve plain HTTP.
+func (p *Province) ServerCA() (string, error) { return p.serverCA(p.dir) }
+
+func (s *State) serverCA(dir string) (string, error) {
+	file := HTTPSCAFile
+	if s.usesTLCP(APIConnection) {
+		file = TLCPCAFile
+	} else if s.PlainHTTP {
+		return "", nil
+	}
+
+	text, err := keydir.Read(filepath.Join(dir, file))
+	return string(text), err
+}
+
+// Profile returns a profile for the province's nodes.
+func (p *Province) Profile(name, token string) (*profile.Profile, error) {
+	ca, err := p.ServerCA()
+	return &profile.Profile{Name: name, Province: p.Code, Nodes: p.URLs(), CA: ca, Token: token}, err
+}
+
+// writeFirstProfile creates the operator's token. With a key server, the profile contains the token
+// only in wrapped form.
+func (p *Province) writeFirstProfile(protector keyfile.Protector) error {
+	const name = "operator"
+	token, err := access.Add(p.TokensFile(), access.Principal{Name: name, Role: access.RoleOperator})
+	if err == nil && protector.KeyServer != nil {
+		var wrappedToken []byte
+		wrappedToken, err = protector.Encrypt(p.path(profile.File), []byte(token))
+		token = string(wrappedToken)
+	}
+
+	if err != nil {
+		return err
+	}
+
+	operatorProfile, err := p.Profile(name, token)
+	if err != nil {
+		return err
+	}
+
+	return profile.Write(p.path(profile.File), operatorProfile)
+}
+
+// updateProfile gives the operator's profile the addresses and the CA of newState. If the profile's
+// addresses differ from the nodes', the operator has edited it, so it is left alone.
+func (p *Province) updateProfile(newState *State) error {
+	operatorProfile, err := profile.Read(p.path(profile.File))
+	if errors.Is(err, fs.ErrNotExist) || (err == nil && !slices.Equal(operatorProfile.Nodes, p.URLs())) {
+		return nil
+	}
+
+	if err != nil {
+		return err
+	}
+
+	ca, err := newState.serverCA(p.dir)
+	if err != nil || (operatorProfile.CA == ca && slices.Equal(operatorProfile.Nodes, newState.URLs())) {
+		return err
+	}
+
+	operatorProfile.CA = ca
+	operatorProfile.Nodes = newState.URLs()
+	if err := profile.Write(p.path(profile.File), operatorProfile); err != nil {
+		return fmt.Errorf("writing %s: %w", profile.File, err)
+	}
+
+	return nil
+}
