@@ -88,7 +88,7 @@ func ReadTypes(file []byte, catalogue national.Catalogue) (entries []national.Cr
 	var rowErrs []error
 	rowsByCode := map[string]int{}
 	for _, row := range rows {
-		if row.Empty() {
+		if row.IsEmpty() {
 			continue
 		}
 

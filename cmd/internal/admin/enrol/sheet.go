@@ -67,7 +67,7 @@ func readCSV(file []byte) ([]sheet.Row, error) {
 	rows, err := sheet.Read(file, importColumns, maxRows)
 	if errors.Is(err, sheet.ErrTooManyRows) {
 		return nil, errTooManyRows
-	} else if errors.Is(err, sheet.ErrColumn) {
+	} else if errors.Is(err, sheet.ErrInvalidHeader) {
 		return nil, fmt.Errorf("%w; `hutong province anchor discover` writes such a spreadsheet", err)
 	}
 

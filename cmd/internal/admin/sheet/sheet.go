@@ -17,26 +17,27 @@ import (
 	"github.com/hutong-project/hutong/trust/encoding/charset"
 )
 
-// ByteOrderMark starts a file that Excel is to open as UTF-8.
+// ByteOrderMark at the start of a file makes Excel open it as UTF-8.
 const ByteOrderMark = "\ufeff"
 
 // TextPrefix before a cell makes a spreadsheet program treat it as text. In a CSV file the program
 // shows the prefix and saves it again.
 const TextPrefix = "'"
 
-// Errors of Read.
+// These errors are returned by Read.
 var (
-	ErrTooManyRows = errors.New("the spreadsheet has too many rows")
-	ErrColumn      = errors.New("the first row must name each column once")
+	ErrTooManyRows   = errors.New("the spreadsheet has too many rows")
+	ErrInvalidHeader = errors.New("the first row must name each column once")
 )
 
-// rounded matches what a spreadsheet program makes of a long code without the prefix.
-var rounded = regexp.MustCompile(`^\d(?:[.,]\d+)?[Ee]\+\d+$|^\d{15}0{3,}$`)
+// roundedNumberPattern matches a long code that a spreadsheet program has rounded because it had no
+// TextPrefix.
+var roundedNumberPattern = regexp.MustCompile(`^\d(?:[.,]\d+)?[Ee]\+\d+$|^\d{15}0{3,}$`)
 
-// A Column has a name in each language. Read finds it by either.
+// A Column has a name in each language. Read accepts either name.
 type Column struct {
 	EN, ZH   string
-	Optional bool // if it is absent, its cells are empty
+	Optional bool // if the column is absent, its cells are empty
 }
 
 func (c Column) hasName(name string) bool {
@@ -46,8 +47,8 @@ func (c Column) hasName(name string) bool {
 
 // A Row is a row of a spreadsheet.
 type Row struct {
-	Number  int               // as the program shows it, from 1
-	cells   map[string]string // by the English name of the column
+	Number  int               // as shown by the spreadsheet program, counted from 1
+	cells   map[string]string // keyed by the column's English name
 	columns []Column
 }
 
@@ -58,11 +59,11 @@ func (r Row) Text(column string) string {
 
 // Codes returns the codes in a cell, and fails if the program has turned one into a number.
 func (r Row) Codes(column string) ([]string, error) {
-	if cell := r.cells[column]; rounded.MatchString(cell) {
-		at := slices.IndexFunc(r.columns, func(c Column) bool { return c.EN == column })
+	if cell := r.cells[column]; roundedNumberPattern.MatchString(cell) {
+		index := slices.IndexFunc(r.columns, func(c Column) bool { return c.EN == column })
 		return nil, fmt.Errorf(
 			"column %s (%s): the spreadsheet program has rounded the code to %s; type it again with ' in front",
-			column, r.columns[at].ZH, cell,
+			column, r.columns[index].ZH, cell,
 		)
 	}
 
@@ -71,8 +72,8 @@ func (r Row) Codes(column string) ([]string, error) {
 	}), nil
 }
 
-// Empty reports whether all cells of the known columns are empty.
-func (r Row) Empty() bool {
+// IsEmpty reports whether all cells of the known columns are empty.
+func (r Row) IsEmpty() bool {
 	return !slices.ContainsFunc(r.columns, func(c Column) bool { return r.cells[c.EN] != "" })
 }
 
@@ -108,11 +109,11 @@ func readHeader(file []byte) ([]string, *csv.Reader, error) {
 		return nil, nil, err
 	}
 
-	first, _, _ := strings.Cut(text, "\n")
+	firstLine, _, _ := strings.Cut(text, "\n")
 	r := csv.NewReader(strings.NewReader(text))
 	r.FieldsPerRecord = -1
 	r.Comma = slices.MaxFunc([]rune(",;\t"), func(a, b rune) int {
-		return strings.Count(first, string(a)) - strings.Count(first, string(b))
+		return strings.Count(firstLine, string(a)) - strings.Count(firstLine, string(b))
 	})
 
 	header, err := r.Read()
@@ -152,47 +153,47 @@ func ReadStrict(file []byte, columns []Column, maxRows int) ([]Row, error) {
 
 // Read returns up to maxRows rows below the header. It accepts commas, semicolons or tabs, and
 // ignores unknown columns.
-func Read(file []byte, columns []Column, maxRows int) (records []Row, err error) {
+func Read(file []byte, columns []Column, maxRows int) (rows []Row, err error) {
 	header, r, err := readHeader(file)
 	if err != nil {
 		return nil, err
 	}
 
-	at, err := findColumns(header, columns)
+	indexByColumn, err := findColumns(header, columns)
 	if err != nil {
 		return nil, err
 	}
 
-	for breaks := 0; ; { // line breaks within cells, which start no row
+	for cellBreakCount := 0; ; { // line breaks within cells do not start a new row
 		cells, err := r.Read()
 		if err == io.EOF {
-			return records, nil
+			return rows, nil
 		}
 
 		if err != nil {
 			return nil, err
 		}
 
-		if len(records) == maxRows {
+		if len(rows) == maxRows {
 			return nil, ErrTooManyRows
 		}
 
 		line, _ := r.FieldPos(0)
-		row := Row{line - breaks, map[string]string{}, columns}
-		for name, i := range at {
+		row := Row{line - cellBreakCount, map[string]string{}, columns}
+		for name, i := range indexByColumn {
 			if i < len(cells) {
 				row.cells[name] = strings.TrimSpace(cells[i])
 			}
 		}
 
-		breaks += strings.Count(strings.Join(cells, ""), "\n")
-		records = append(records, row)
+		cellBreakCount += strings.Count(strings.Join(cells, ""), "\n")
+		rows = append(rows, row)
 	}
 }
 
 // findColumns returns the position of each column.
 func findColumns(header []string, columns []Column) (map[string]int, error) {
-	at := map[string]int{}
+	indexByColumn := map[string]int{}
 	for _, c := range columns {
 		i := slices.IndexFunc(header, c.hasName)
 		if i < 0 && c.Optional {
@@ -200,11 +201,11 @@ func findColumns(header []string, columns []Column) (map[string]int, error) {
 		}
 
 		if i < 0 || slices.ContainsFunc(header[i+1:], c.hasName) {
-			return nil, fmt.Errorf("%w: %s (%s)", ErrColumn, c.EN, c.ZH)
+			return nil, fmt.Errorf("%w: %s (%s)", ErrInvalidHeader, c.EN, c.ZH)
 		}
 
-		at[c.EN] = i
+		indexByColumn[c.EN] = i
 	}
 
-	return at, nil
+	return indexByColumn, nil
 }

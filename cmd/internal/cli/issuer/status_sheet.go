@@ -49,7 +49,7 @@ func readStatusSheet(data []byte) ([]*statusRow, error) {
 
 	var rows []*statusRow
 	for _, record := range records {
-		if record.Empty() {
+		if record.IsEmpty() {
 			continue
 		}
 
