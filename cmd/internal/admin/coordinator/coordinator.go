@@ -233,7 +233,7 @@ func (c *Coordinator) load() (err error) {
 		Quorum:  c.requiredQuorum,
 		Next:    c.listToSign,
 		Signing: func(keyFile string, signedList []byte) error {
-			return signer.Note(keyFile, signedList, func(d trust.Digest) bool { return c.AllDiscarded || c.IsDiscarded(d) })
+			return signer.RecordFileSignature(keyFile, signedList, func(d trust.Digest) bool { return c.AllDiscarded || c.IsDiscarded(d) })
 		},
 		Review: func(d *national.Document, _ trust.Time) *signing.Preview {
 			return buildPreview(c.Last(), d, c.Draft.Behind)

@@ -189,7 +189,7 @@ func SignCopy(
 	doc, prev *national.Document,
 	keyFile string,
 	protector keyfile.Protector,
-	isDiscarded signer.Discarded,
+	isDiscarded signer.DiscardedFunc,
 ) ([]byte, error) {
 	quorum := listQuorum(doc)
 	if prev != nil {
@@ -206,5 +206,5 @@ func SignCopy(
 		return nil, err
 	}
 
-	return raw, signer.Note(keyFile, raw, isDiscarded)
+	return raw, signer.RecordFileSignature(keyFile, raw, isDiscarded)
 }

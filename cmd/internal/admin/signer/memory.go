@@ -1,6 +1,6 @@
 // Package signer prevents a signer of the national list from signing two different lists with one
 // number, which would fork the federation. Signers fetch drafts from a node that they need not
-// trust, and a hostile node could show each of them another draft.
+// trust, and a hostile node could show each of them a different draft.
 //
 // Beside each key file the package therefore stores what that key has signed, and it writes each
 // signature there before the signature leaves the machine. docs/formats/national-drafts.md has the
@@ -19,8 +19,8 @@ import (
 	"github.com/hutong-project/hutong/trust/registry/national"
 )
 
-// stored is the content of memory.json.
-type stored struct {
+// storedMemory is the content of memory.json.
+type storedMemory struct {
 	InForce       []byte        `json:"inForce,omitzero"` // envelope
 	HighestSigned uint64        `json:"highestSigned,omitzero"`
 	Signed        []storedEntry `json:"signed"`
@@ -31,112 +31,114 @@ type storedEntry struct {
 	Sent bool   `json:"sent,omitzero"`
 }
 
-// An entry is the latest list that the key has signed after one predecessor.
-type entry struct {
+// A signedEntry is the latest list that the key has signed after a given predecessor.
+type signedEntry struct {
 	*national.Document
-	// to a node, so that it cannot be taken back; otherwise the coordinator has it as a file, and
-	// can discard it
-	sent bool
+	// sentToNode is set if the list was sent to a node, so that it cannot be taken back. Otherwise
+	// the coordinator has the list as a file, and can discard it.
+	sentToNode bool
 }
 
-// A memory is locked until close is called.
-type memory struct {
-	dir   string
-	close func()
-	// the newest list that the key's owner has seen in force; nil before the first use of a node
-	inForce *national.Document
-	// the highest number that the key has signed as a file; the lists below it are in force
-	highestSigned uint64
-	signed        []entry
+// A keyMemory records what a key has signed. It is locked until unlock is called.
+type keyMemory struct {
+	dir    string
+	unlock func()
+	// listInForce is the newest list that the key's owner has seen in force. It is nil until a node
+	// has been used.
+	listInForce *national.Document
+	// highestSignedNumber is the highest number of any list that the key has signed as a file. The
+	// lists below that number are in force.
+	highestSignedNumber uint64
+	entries             []signedEntry
 }
 
-func locate(keyFile string) (*memory, error) {
+func locateMemory(keyFile string) (*keyMemory, error) {
 	keyFile, err := filepath.EvalSymlinks(keyFile) // a link must not get a memory of its own
 	if err != nil {
 		return nil, err
 	}
 
-	return &memory{dir: strings.TrimSuffix(keyFile, ".pem") + ".memory"}, nil
+	return &keyMemory{dir: strings.TrimSuffix(keyFile, ".pem") + ".memory"}, nil
 }
 
-func openMemory(keyFile string) (*memory, error) {
-	m, err := locate(keyFile)
+func openMemory(keyFile string) (*keyMemory, error) {
+	memory, err := locateMemory(keyFile)
 	if err != nil {
 		return nil, err
 	}
 
-	if err := os.MkdirAll(m.dir, 0o700); err != nil {
+	if err := os.MkdirAll(memory.dir, 0o700); err != nil {
 		return nil, fmt.Errorf("a key remembers what it signs, beside its file: %w", err)
 	}
 
-	if m.close, err = keydir.Lock(m.dir); err != nil {
+	if memory.unlock, err = keydir.Lock(memory.dir); err != nil {
 		return nil, err
 	}
 
-	if err := m.load(); err != nil {
-		m.close()
-		return nil, fmt.Errorf("reading %s: %w", m.file(), err)
+	if err := memory.load(); err != nil {
+		memory.unlock()
+		return nil, fmt.Errorf("reading %s: %w", memory.filePath(), err)
 	}
 
-	return m, nil
+	return memory, nil
 }
 
-func (m *memory) file() string { return filepath.Join(m.dir, "memory.json") }
+func (m *keyMemory) filePath() string { return filepath.Join(m.dir, "memory.json") }
 
-func (m *memory) load() (err error) {
-	var s stored
-	if !keydir.Exists(m.file()) {
+func (m *keyMemory) load() (err error) {
+	var record storedMemory
+	if !keydir.Exists(m.filePath()) {
 		return nil
 	}
 
-	if err := keydir.ReadJSON(m.file(), &s); err != nil {
+	if err := keydir.ReadJSON(m.filePath(), &record); err != nil {
 		return err
 	}
 
-	m.highestSigned = s.HighestSigned
-	if s.InForce != nil {
-		if m.inForce, err = national.ReadTrusted(s.InForce); err != nil {
+	m.highestSignedNumber = record.HighestSigned
+	if record.InForce != nil {
+		if m.listInForce, err = national.ReadTrusted(record.InForce); err != nil {
 			return err
 		}
 	}
 
-	for _, e := range s.Signed {
+	for _, e := range record.Signed {
 		d, err := national.ReadTrusted(e.List)
 		if err != nil {
 			return err
 		}
 
-		m.signed = append(m.signed, entry{d, e.Sent})
+		m.entries = append(m.entries, signedEntry{d, e.Sent})
 	}
 
 	return nil
 }
 
-func (m *memory) save() error {
-	s := stored{HighestSigned: m.highestSigned, Signed: []storedEntry{}}
-	if m.inForce != nil {
-		s.InForce = m.inForce.Raw
+func (m *keyMemory) save() error {
+	record := storedMemory{HighestSigned: m.highestSignedNumber, Signed: []storedEntry{}}
+	if m.listInForce != nil {
+		record.InForce = m.listInForce.Raw
 	}
 
-	for _, e := range m.signed {
-		s.Signed = append(s.Signed, storedEntry{e.Raw, e.sent})
+	for _, e := range m.entries {
+		record.Signed = append(record.Signed, storedEntry{e.Raw, e.sentToNode})
 	}
 
-	return keydir.WriteJSON(m.file(), s)
+	return keydir.WriteJSON(m.filePath(), record)
 }
 
-// put replaces the entry with the predecessor of e.
-func (m *memory) put(e entry) {
-	m.signed = append(slices.DeleteFunc(m.signed, func(old entry) bool { return old.Previous == e.Previous }), e)
+// put adds e, replacing any entry that has the same predecessor.
+func (m *keyMemory) put(e signedEntry) {
+	m.entries = append(slices.DeleteFunc(m.entries, func(old signedEntry) bool { return old.Previous == e.Previous }), e)
 }
 
-// Discarded reports whether the coordinator has discarded the list with a digest, so that nobody
-// will publish it.
-type Discarded func(trust.Digest) bool
+// A DiscardedFunc reports whether the coordinator has discarded the list with the given digest, so
+// that nobody will publish it.
+type DiscardedFunc func(trust.Digest) bool
 
-func (f Discarded) has(digest trust.Digest) bool { return f != nil && f(digest) }
+func (f DiscardedFunc) includes(digest trust.Digest) bool { return f != nil && f(digest) }
 
-func errOtherFile(e entry) error {
+func newConflictingFileError(e signedEntry) error {
 	return trust.Refuse(
 		trust.Equivocation,
 		"this key has signed another national list %d as a file, with digest %s; if the coordinator has discarded that list, add --discarded",
@@ -145,71 +147,73 @@ func errOtherFile(e entry) error {
 	)
 }
 
-// Known returns the lists in the memory of the key in keyFile: the one last seen in force, and then
-// those that it has signed. It returns none if the memory is unreadable, which stops any signature.
-func Known(keyFile string) (lists []*national.Document) {
-	m, err := locate(keyFile)
+// KnownLists returns the lists in the memory of the key in keyFile: the list last seen in force,
+// and then the lists that the key has signed. It returns nil if the memory is unreadable, in which
+// case the key cannot sign anyway.
+func KnownLists(keyFile string) (lists []*national.Document) {
+	m, err := locateMemory(keyFile)
 	if err != nil || m.load() != nil {
 		return nil
 	}
 
-	if m.inForce != nil {
-		lists = append(lists, m.inForce)
+	if m.listInForce != nil {
+		lists = append(lists, m.listInForce)
 	}
 
-	for _, e := range m.signed {
+	for _, e := range m.entries {
 		lists = append(lists, e.Document)
 	}
 
 	return lists
 }
 
-// Note records that the key in keyFile has signed a list that travels as a file. It replaces
-// another file with that number only if discarded, which may be nil, says so. Refusals: Rollback
-// (an old number), Equivocation (it could contradict another list).
-func Note(keyFile string, signed []byte, discarded Discarded) error {
-	d, err := national.ReadTrusted(signed)
+// RecordFileSignature records that the key in keyFile has signed a list that is passed around as a
+// file. It replaces a different file with the same number only if isDiscarded, which may be nil,
+// reports that file as discarded. Refusals: Rollback (an old number), Equivocation (the list could
+// contradict another list).
+func RecordFileSignature(keyFile string, signedList []byte, isDiscarded DiscardedFunc) error {
+	doc, err := national.ReadTrusted(signedList)
 	if err != nil {
 		return err
 	}
 
-	m, err := openMemory(keyFile)
+	memory, err := openMemory(keyFile)
 	if err != nil {
 		return err
 	}
-	defer m.close()
+	defer memory.unlock()
 
-	if known := m.inForce; known != nil && (d.Sequence <= known.Sequence || d.Contradicts(known)) {
+	if listInForce := memory.listInForce; listInForce != nil && (doc.Sequence <= listInForce.Sequence || doc.Contradicts(listInForce)) {
 		return trust.Refuse(
 			trust.Equivocation,
 			"this key has seen national list %d in force, which this list does not follow; the coordinator must run `hutong national show` with a node",
-			known.Sequence,
+			listInForce.Sequence,
 		)
 	}
 
-	if d.Sequence < m.highestSigned {
+	if doc.Sequence < memory.highestSignedNumber {
 		return trust.Refuse(trust.Rollback, "this key has signed national list %d, so list %d is old",
-			m.highestSigned, d.Sequence)
+			memory.highestSignedNumber, doc.Sequence)
 	}
 
-	for _, e := range m.signed {
+	for _, entry := range memory.entries {
 		switch {
-		case e.Sequence != d.Sequence || (!e.sent && discarded.has(e.Digest)):
-		case e.Digest == d.Digest:
+		case entry.Sequence != doc.Sequence || (!entry.sentToNode && isDiscarded.includes(entry.Digest)):
+		case entry.Digest == doc.Digest:
 			return nil
-		case !e.sent:
-			return errOtherFile(e)
+		case !entry.sentToNode:
+			return newConflictingFileError(entry)
 		default:
 			return trust.Refuse(
 				trust.Equivocation,
 				"this key has signed another national list %d through a node; go on with --node",
-				d.Sequence,
+				doc.Sequence,
 			)
 		}
 	}
 
-	m.signed = slices.DeleteFunc(m.signed, func(e entry) bool { return !e.sent || e.Sequence < d.Sequence })
-	m.highestSigned = d.Sequence
-	m.put(entry{Document: d})
-	return m.save()
+	memory.entries = slices.DeleteFunc(memory.entries, func(e signedEntry) bool { return !e.sentToNode || e.Sequence < doc.Sequence })
+	memory.highestSignedNumber = doc.Sequence
+	memory.put(signedEntry{Document: doc})
+	return memory.save()
 }

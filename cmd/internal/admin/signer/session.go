@@ -15,191 +15,195 @@ import (
 )
 
 var (
-	// ErrNothingWaits is returned when there is no list to sign.
-	ErrNothingWaits = errors.New("no national list waits for a signature at this node")
-	// ErrSeveralWait is returned when the signer must choose among lists.
-	ErrSeveralWait = errors.New(
+	// ErrNoListWaiting is returned when there is no list to sign.
+	ErrNoListWaiting = errors.New("no national list waits for a signature at this node")
+	// ErrSeveralListsWaiting is returned when the signer must choose among lists.
+	ErrSeveralListsWaiting = errors.New(
 		"several national lists wait; ask the other signers which one is right, and name it with --digest",
 	)
 )
 
 // A Node is a source of lists. It is not trusted.
 type Node interface {
-	// List returns the list with a number, or with 0 the one in force.
+	// List returns the list with the given number, or the list in force if number is 0.
 	List(number uint64) (*national.Document, error)
-	// Drafts returns the envelopes of the lists that wait for signatures.
+	// Drafts returns the envelopes of the lists that are waiting for signatures.
 	Drafts() ([][]byte, error)
 }
 
-// Follow calls step with each list of n after from, up to the one in force, and returns that. It
-// verifies each succession first. Refusals: Rollback (the node is behind), Equivocation (it has
-// another chain), and those of national.Document.CheckFollows.
-func Follow(n Node, from *national.Document, step func(*national.Document) error) (*national.Document, error) {
-	newest, err := n.List(0)
+// FollowChain calls visit for each of the node's lists after prev, up to the list in force, and
+// returns the list in force. It verifies each succession first. Refusals: Rollback (the node is
+// behind), Equivocation (the node has a different chain), and those of
+// national.Document.CheckFollows.
+func FollowChain(node Node, prev *national.Document, visit func(*national.Document) error) (*national.Document, error) {
+	newestList, err := node.List(0)
 	if err != nil {
 		return nil, err
 	}
 
-	if newest.Sequence < from.Sequence {
+	if newestList.Sequence < prev.Sequence {
 		return nil, trust.Refuse(
 			trust.Rollback,
 			"the node has national list %d, and list %d is in force; ask another node",
-			newest.Sequence, from.Sequence,
+			newestList.Sequence, prev.Sequence,
 		)
 	}
 
-	for from.Digest != newest.Digest {
-		d := newest
-		if from.Sequence+1 < newest.Sequence {
-			if d, err = n.List(from.Sequence + 1); err != nil {
+	for prev.Digest != newestList.Digest {
+		doc := newestList
+		if prev.Sequence+1 < newestList.Sequence {
+			if doc, err = node.List(prev.Sequence + 1); err != nil {
 				return nil, err
 			}
 		}
 
-		if d.Contradicts(from) {
+		if doc.Contradicts(prev) {
 			return nil, trust.Refuse(
 				trust.Equivocation,
 				"the node's national list %d is not on the chain of list %d with digest %s; ask another node",
-				d.Sequence, from.Sequence, from.Digest,
+				doc.Sequence, prev.Sequence, prev.Digest,
 			)
 		}
 
-		if err := d.CheckFollows(from); err != nil {
+		if err := doc.CheckFollows(prev); err != nil {
 			return nil, err
 		}
 
-		if err := step(d); err != nil {
+		if err := visit(doc); err != nil {
 			return nil, err
 		}
 
-		from = d
+		prev = doc
 	}
 
-	return from, nil
+	return prev, nil
 }
 
-// A Session is one signer's look at one node. It is not safe for concurrent use.
+// A Session is one signer's view of one node. It is not safe for concurrent use.
 type Session struct {
-	InForce *national.Document
-	Waiting []*draft.Draft // at the node or in the key's memory, in the order of draft.Collect
-	// Voided are the lists that the key has sent, and that another list has made impossible since.
-	Voided []*national.Document
+	ListInForce  *national.Document
+	WaitingLists []*draft.Draft // at the node or in the key's memory, in the order of draft.Collect
+	// VoidedLists are the lists that the key has sent, and that another list has since made
+	// impossible.
+	VoidedLists []*national.Document
 
-	// Abandon lets the key sign a later rival of a defeated list that it has signed. Lost has keys, by
-	// a prefix of their ids, that count towards that defeat. Both are statements of the key's owner.
-	Abandon bool
-	Lost    []string
+	// AllowAbandon lets the key sign a later rival of a list that it has signed and that can no
+	// longer be completed. LostKeyPrefixes identifies lost keys, which cannot help to complete that
+	// list, by a prefix of their ids. Both fields are assurances by the key's owner.
+	AllowAbandon    bool
+	LostKeyPrefixes []string
 
 	key       *sm2sig.PrivateKey
-	memory    *memory
+	memory    *keyMemory
 	envelopes [][]byte // from the node
 	now       trust.Time
 }
 
-// Open decrypts the key, locks its memory, and reads the state of n. The caller must call Close.
-// Refusals: those of Follow.
-func Open(keyFile string, protector keyfile.Protector, n Node, now trust.Time) (_ *Session, err error) {
-	s := &Session{now: now}
-	if s.key, err = keyfile.LoadSM2(keyFile, protector); err != nil {
+// Open decrypts the key, locks its memory, and reads the state of node. The caller must call Close.
+// Refusals: those of FollowChain.
+func Open(keyFile string, protector keyfile.Protector, node Node, now trust.Time) (_ *Session, err error) {
+	session := &Session{now: now}
+	if session.key, err = keyfile.LoadSM2(keyFile, protector); err != nil {
 		return nil, err
 	}
 
-	if s.memory, err = openMemory(keyFile); err != nil {
+	if session.memory, err = openMemory(keyFile); err != nil {
 		return nil, err
 	}
 
-	if err := s.read(n); err != nil {
-		s.Close()
+	if err := session.readNodeState(node); err != nil {
+		session.Close()
 		return nil, err
 	}
 
-	return s, nil
+	return session, nil
 }
 
 // Close unlocks the memory.
-func (s *Session) Close() { s.memory.close() }
+func (s *Session) Close() { s.memory.unlock() }
 
-func (s *Session) read(n Node) (err error) {
-	chain := map[trust.Digest]bool{}
-	if known := s.memory.inForce; known != nil {
-		s.InForce, err = Follow(n, known, func(d *national.Document) error {
-			chain[d.Digest] = true
+func (s *Session) readNodeState(node Node) (err error) {
+	chainDigests := map[trust.Digest]bool{}
+	if knownList := s.memory.listInForce; knownList != nil {
+		s.ListInForce, err = FollowChain(node, knownList, func(d *national.Document) error {
+			chainDigests[d.Digest] = true
 			return nil
 		})
-	} else if s.InForce, err = n.List(0); err == nil {
-		// An invented list does no harm, because a signature names its predecessor. The highest
+	} else if s.ListInForce, err = node.List(0); err == nil {
+		// A fabricated list does no harm, because a signature names its predecessor. The highest
 		// signed number excludes an old one.
-		err = s.InForce.CheckPinned(s.InForce.Digest)
+		err = s.ListInForce.CheckPinned(s.ListInForce.Digest)
 	}
 
 	if err != nil {
 		return err
 	}
 
-	if highest := s.memory.highestSigned; s.InForce.Sequence+1 < highest {
+	if highestNumber := s.memory.highestSignedNumber; s.ListInForce.Sequence+1 < highestNumber {
 		return trust.Refuse(trust.Rollback, "the node has national list %d, and list %d is in force; ask another node",
-			s.InForce.Sequence, highest-1)
+			s.ListInForce.Sequence, highestNumber-1)
 	}
 
-	for _, e := range s.memory.signed {
-		if e.sent && s.past(e) && !chain[e.Digest] {
-			s.Voided = append(s.Voided, e.Document)
+	for _, e := range s.memory.entries {
+		if e.sentToNode && s.isSettled(e) && !chainDigests[e.Digest] {
+			s.VoidedLists = append(s.VoidedLists, e.Document)
 		}
 	}
 
-	if s.envelopes, err = n.Drafts(); err != nil {
+	if s.envelopes, err = node.Drafts(); err != nil {
 		return err
 	}
 
-	s.collect()
+	s.refreshWaitingLists()
 	return nil
 }
 
-// past reports whether e is in force or can no longer be.
-func (s *Session) past(e entry) bool {
-	return e.Sequence <= s.InForce.Sequence || e.Contradicts(s.InForce)
+// isSettled reports whether e is in force or can no longer come into force.
+func (s *Session) isSettled(e signedEntry) bool {
+	return e.Sequence <= s.ListInForce.Sequence || e.Contradicts(s.ListInForce)
 }
 
-func (s *Session) collect() {
-	all := slices.Clone(s.envelopes)
-	for _, e := range s.memory.signed {
-		all = append(all, e.Raw)
+func (s *Session) refreshWaitingLists() {
+	envelopes := slices.Clone(s.envelopes)
+	for _, e := range s.memory.entries {
+		envelopes = append(envelopes, e.Raw)
 	}
 
-	future := func(d *national.Document) bool { return d.CheckTime(s.now, s.InForce.Policy.Skew) != nil }
-	s.Waiting = slices.DeleteFunc(draft.Collect(s.InForce, all), func(d *draft.Draft) bool {
-		return future(d.Document)
+	isFromFuture := func(d *national.Document) bool { return d.CheckTime(s.now, s.ListInForce.Policy.Skew) != nil }
+	s.WaitingLists = slices.DeleteFunc(draft.Collect(s.ListInForce, envelopes), func(d *draft.Draft) bool {
+		return isFromFuture(d.Document)
 	})
 }
 
-// ForgetFiles drops the discarded lists that the key has signed as files. Sign makes it durable.
-func (s *Session) ForgetFiles(discarded Discarded) {
-	s.memory.signed = slices.DeleteFunc(s.memory.signed, func(e entry) bool {
-		return !e.sent && discarded.has(e.Digest)
+// ForgetDiscardedFiles drops the discarded lists that the key has signed as files. Sign persists
+// the change.
+func (s *Session) ForgetDiscardedFiles(isDiscarded DiscardedFunc) {
+	s.memory.entries = slices.DeleteFunc(s.memory.entries, func(e signedEntry) bool {
+		return !e.sentToNode && isDiscarded.includes(e.Digest)
 	})
 
-	s.collect()
+	s.refreshWaitingLists()
 }
 
-// Include counts the valid signatures on an untrusted copy of a list as if the node had them.
-func (s *Session) Include(d *national.Document) {
-	s.envelopes = append(s.envelopes, d.Raw)
-	s.collect()
+// IncludeCopy counts the valid signatures on an untrusted copy of a list as if the node had them.
+func (s *Session) IncludeCopy(doc *national.Document) {
+	s.envelopes = append(s.envelopes, doc.Raw)
+	s.refreshWaitingLists()
 }
 
-// OnlyAsFile reports whether the key has signed d as a file, and not through a node.
-func (s *Session) OnlyAsFile(d *national.Document) bool {
-	return slices.ContainsFunc(s.memory.signed, func(e entry) bool { return !e.sent && e.Digest == d.Digest })
+// HasSignedOnlyAsFile reports whether the key has signed doc as a file, and not through a node.
+func (s *Session) HasSignedOnlyAsFile(doc *national.Document) bool {
+	return slices.ContainsFunc(s.memory.entries, func(e signedEntry) bool { return !e.sentToNode && e.Digest == doc.Digest })
 }
 
-// Find returns the waiting list with a digest, or nil.
-func (s *Session) Find(digest trust.Digest) *draft.Draft {
-	return s.first(func(d *draft.Draft) bool { return d.Digest == digest })
+// FindWaiting returns the waiting list with the given digest, or nil.
+func (s *Session) FindWaiting(digest trust.Digest) *draft.Draft {
+	return s.firstWaiting(func(d *draft.Draft) bool { return d.Digest == digest })
 }
 
-func (s *Session) first(match func(*draft.Draft) bool) *draft.Draft {
-	if at := slices.IndexFunc(s.Waiting, match); at >= 0 {
-		return s.Waiting[at]
+func (s *Session) firstWaiting(match func(*draft.Draft) bool) *draft.Draft {
+	if i := slices.IndexFunc(s.WaitingLists, match); i >= 0 {
+		return s.WaitingLists[i]
 	}
 
 	return nil
@@ -210,57 +214,57 @@ func (s *Session) HasSigned(d *draft.Draft) bool {
 	return slices.Contains(d.SignedBy, s.key.Public().ID())
 }
 
-// Choose returns the waiting list whose digest starts with prefix. It prefers an emergency, and
-// then a list that this key may sign. Of a list and its successor it returns the successor. Errors:
-// ErrNothingWaits, and ErrSeveralWait if the choice is the signer's.
-func (s *Session) Choose(prefix string) (*national.Document, error) {
-	found := slices.DeleteFunc(slices.Clone(s.Waiting), func(d *draft.Draft) bool {
+// ChooseList returns the waiting list whose digest starts with prefix. It prefers an emergency
+// list, and then a list that this key may sign. If both a list and its successor match, it returns
+// the successor. Errors: ErrNoListWaiting, and ErrSeveralListsWaiting if the signer must choose.
+func (s *Session) ChooseList(prefix string) (*national.Document, error) {
+	candidates := slices.DeleteFunc(slices.Clone(s.WaitingLists), func(d *draft.Draft) bool {
 		return !strings.HasPrefix(d.Digest.String(), prefix)
 	})
 
 	prefer := func(match func(*draft.Draft) bool) {
-		if slices.ContainsFunc(found, match) {
-			found = slices.DeleteFunc(found, func(d *draft.Draft) bool { return !match(d) })
+		if slices.ContainsFunc(candidates, match) {
+			candidates = slices.DeleteFunc(candidates, func(d *draft.Draft) bool { return !match(d) })
 		}
 	}
 
-	prefer((*draft.Draft).IsEmergency) // even if the key must not sign it, so that its owner hears of it
+	prefer((*draft.Draft).IsEmergency) // even if the key must not sign it, so that the key's owner learns about it
 	prefer(func(d *draft.Draft) bool {
 		_, err := s.Plan(d.Document)
 		return err == nil
 	})
 
-	all := slices.Clone(found)
+	candidatesCopy := slices.Clone(candidates)
 	prefer(func(d *draft.Draft) bool {
-		return !slices.ContainsFunc(all, func(next *draft.Draft) bool { return next.Previous == d.Digest })
+		return !slices.ContainsFunc(candidatesCopy, func(next *draft.Draft) bool { return next.Previous == d.Digest })
 	})
 
-	switch len(found) {
+	switch len(candidates) {
 	case 0:
-		return nil, ErrNothingWaits
+		return nil, ErrNoListWaiting
 	case 1:
-		return found[0].Document, nil
+		return candidates[0].Document, nil
 	}
 
-	return nil, ErrSeveralWait
+	return nil, ErrSeveralListsWaiting
 }
 
-// Base returns the list on which this key's emergency builds: the next one if it has signed that,
-// or else the one in force.
-func (s *Session) Base() *national.Document {
-	if d := s.first(func(d *draft.Draft) bool { return d.Previous == s.InForce.Digest && s.HasSigned(d) }); d != nil {
+// EmergencyBase returns the list that an emergency list from this key must follow: the next list if
+// the key has signed it, and otherwise the list in force.
+func (s *Session) EmergencyBase() *national.Document {
+	if d := s.firstWaiting(func(d *draft.Draft) bool { return d.Previous == s.ListInForce.Digest && s.HasSigned(d) }); d != nil {
 		return d.Document
 	}
 
-	return s.InForce
+	return s.ListInForce
 }
 
-// Rivals returns the waiting lists that d would void: the others with its predecessor, and their
-// successors.
-func (s *Session) Rivals(d *national.Document) (rivals []*draft.Draft) {
-	rival := func(r *national.Document) bool { return r.Previous == d.Previous && r.Digest != d.Digest }
-	for _, r := range s.Waiting {
-		if rival(r.Document) || rival(r.Predecessor) {
+// Rivals returns the waiting lists that doc would void: the other lists with the same predecessor,
+// and their successors.
+func (s *Session) Rivals(doc *national.Document) (rivals []*draft.Draft) {
+	isRival := func(r *national.Document) bool { return r.Previous == doc.Previous && r.Digest != doc.Digest }
+	for _, r := range s.WaitingLists {
+		if isRival(r.Document) || isRival(r.Predecessor) {
 			rivals = append(rivals, r)
 		}
 	}
@@ -269,48 +273,48 @@ func (s *Session) Rivals(d *national.Document) (rivals []*draft.Draft) {
 }
 
 // A Step is one list to sign, with the list that it follows.
-type Step struct{ Before, List *national.Document }
+type Step struct{ Predecessor, List *national.Document }
 
-// Plan returns what the key must sign for the untrusted list d: d itself, after its predecessor if
-// that still waits. Refusals: UnknownKey, Equivocation (the key has signed a rival), Contradiction
-// (a threshold that is no majority), WrongSuccession, and those of national.Document's
-// CheckContinues, CheckTime and CheckProofs.
-func (s *Session) Plan(d *national.Document) (plan []Step, err error) {
-	before := s.InForce
-	if waiting := s.Find(d.Previous); waiting != nil && waiting.Previous == before.Digest {
-		if plan, err = s.Plan(waiting.Document); err != nil {
+// Plan returns what the key must sign for the untrusted list doc: first its predecessor, if that
+// list is still waiting, and then doc itself. Refusals: UnknownKey, Equivocation (the key has
+// signed a rival), Contradiction (a threshold that is not a majority), WrongSuccession, and those
+// of national.Document's CheckFollowsTrusted, CheckTime and CheckProofs.
+func (s *Session) Plan(doc *national.Document) (plan []Step, err error) {
+	prev := s.ListInForce
+	if waitingPrev := s.FindWaiting(doc.Previous); waitingPrev != nil && waitingPrev.Previous == prev.Digest {
+		if plan, err = s.Plan(waitingPrev.Document); err != nil {
 			return nil, err
 		}
 
-		before = waiting.Document
+		prev = waitingPrev.Document
 	}
 
-	if waiting := s.Find(d.Digest); waiting != nil {
-		d = waiting.Document
-	} else if d, err = unsigned(d); err != nil {
+	if waitingList := s.FindWaiting(doc.Digest); waitingList != nil {
+		doc = waitingList.Document
+	} else if doc, err = stripSignatures(doc); err != nil {
 		return nil, err
 	}
 
-	if err := errors.Join(d.CheckFollowsTrusted(before), d.CheckTime(s.now, before.Policy.Skew)); err != nil {
+	if err := errors.Join(doc.CheckFollowsTrusted(prev), doc.CheckTime(s.now, prev.Policy.Skew)); err != nil {
 		return nil, err
 	}
 
-	if err := s.checkMaySign(before, d); err != nil {
+	if err := s.checkMaySign(prev, doc); err != nil {
 		return nil, err
 	}
 
-	return append(plan, Step{before, d}), d.CheckProofs()
+	return append(plan, Step{prev, doc}), doc.CheckProofs()
 }
 
-// unsigned returns d without its signatures, which nobody has verified.
-func unsigned(d *national.Document) (*national.Document, error) {
-	e, err := draft.Format.Parse(d.Raw)
+// stripSignatures returns doc without its signatures, which nobody has verified.
+func stripSignatures(doc *national.Document) (*national.Document, error) {
+	envelope, err := draft.Format.Parse(doc.Raw)
 	if err != nil {
 		return nil, err
 	}
 
-	e.Signatures = e.Signatures[:0]
-	raw, err := e.Marshal()
+	envelope.Signatures = envelope.Signatures[:0]
+	raw, err := envelope.Marshal()
 	if err != nil {
 		return nil, err
 	}
@@ -318,65 +322,65 @@ func unsigned(d *national.Document) (*national.Document, error) {
 	return national.ReadTrusted(raw)
 }
 
-func (s *Session) checkMaySign(before, d *national.Document) error {
-	among := func(l *national.Document) bool {
+func (s *Session) checkMaySign(prev, doc *national.Document) error {
+	isKeyIn := func(l *national.Document) bool {
 		return slices.ContainsFunc(national.PublicKeys(l.Keys), s.key.Public().Equal)
 	}
 
 	switch {
-	case !draft.QuorumsOverlap(&before.List):
+	case !draft.QuorumsOverlap(&prev.List):
 		return trust.Refuse(
 			trust.Contradiction,
 			"%d of %d keys are no majority, so two groups could sign two lists; sign with files",
-			before.Threshold, len(before.Keys),
+			prev.Threshold, len(prev.Keys),
 		)
-	case !among(before) && !among(d):
+	case !isKeyIn(prev) && !isKeyIn(doc):
 		return trust.Refuse(trust.UnknownKey, "key %s is not a key of national list %d",
-			s.key.Public().ID().Short(), d.Sequence)
-	case !among(before) && s.Find(d.Digest) == nil:
+			s.key.Public().ID().Short(), doc.Sequence)
+	case !isKeyIn(prev) && s.FindWaiting(doc.Digest) == nil:
 		return trust.Refuse(trust.UnknownKey, "a key of the list in force must sign first")
 	}
 
-	own := slices.Clone(s.memory.signed)
-	for _, w := range s.Waiting { // a copy of the key may have another memory
-		if s.HasSigned(w) && !s.OnlyAsFile(w.Document) {
-			own = append(own, entry{w.Document, true})
+	entries := slices.Clone(s.memory.entries)
+	for _, w := range s.WaitingLists { // a copy of the key may have a separate memory
+		if s.HasSigned(w) && !s.HasSignedOnlyAsFile(w.Document) {
+			entries = append(entries, signedEntry{w.Document, true})
 		}
 	}
 
-	for _, e := range own {
+	for _, entry := range entries {
 		switch {
-		case e.Previous != d.Previous || e.Digest == d.Digest:
-		case draft.Compare(d, e.Document) > 0 && draft.CannotComplete(e.Document, before, s.Waiting, s.lost(before)):
-			if !s.Abandon { // a stolen key could take part in the defeat, and then complete that list all the same
+		case entry.Previous != doc.Previous || entry.Digest == doc.Digest:
+		case draft.Compare(doc, entry.Document) > 0 && draft.CannotComplete(entry.Document, prev, s.WaitingLists, s.lostKeyIDs(prev)):
+			if !s.AllowAbandon { // a stolen key could appear to give up that list, and then complete it anyway
 				return trust.Refuse(
 					trust.Equivocation,
 					"this key has signed another national list %d, with digest %s, which the other keys have given up; if their owners confirm that by telephone, add --abandon",
-					e.Sequence,
-					e.Digest.Short(),
+					entry.Sequence,
+					entry.Digest.Short(),
 				)
 			}
-		case e.sent:
+		case entry.sentToNode:
 			return trust.Refuse(
 				trust.Equivocation,
 				"this key has signed another national list %d, with digest %s; signing this one too could fork the country, so other signers must sign it",
-				e.Sequence,
-				e.Digest.Short(),
+				entry.Sequence,
+				entry.Digest.Short(),
 			)
 		default:
-			return errOtherFile(e)
+			return newConflictingFileError(entry)
 		}
 	}
 
 	return nil
 }
 
-// lost returns the keys of l that s.Lost names.
-func (s *Session) lost(l *national.Document) (ids []trust.KeyID) {
-	const shortest = 8
-	for _, k := range l.Keys {
-		if slices.ContainsFunc(s.Lost, func(prefix string) bool {
-			return len(prefix) >= shortest && strings.HasPrefix(k.Key.ID().String(), prefix)
+// lostKeyIDs returns the keys of doc that s.LostKeyPrefixes names.
+func (s *Session) lostKeyIDs(doc *national.Document) (ids []trust.KeyID) {
+	const minPrefixLen = 8
+	for _, k := range doc.Keys {
+		if slices.ContainsFunc(s.LostKeyPrefixes, func(prefix string) bool {
+			return len(prefix) >= minPrefixLen && strings.HasPrefix(k.Key.ID().String(), prefix)
 		}) {
 			ids = append(ids, k.Key.ID())
 		}
@@ -387,7 +391,7 @@ func (s *Session) lost(l *national.Document) (ids []trust.KeyID) {
 
 // Sign signs the result of Plan, and records it durably. It returns the lists with all known
 // signatures, to be posted in this order.
-func (s *Session) Sign(plan []Step) (signed []*draft.Draft, _ error) {
+func (s *Session) Sign(plan []Step) (signedLists []*draft.Draft, _ error) {
 	for _, step := range plan {
 		raw, err := signing.AddSignature(step.List.Raw, s.key)
 		if err != nil {
@@ -399,20 +403,20 @@ func (s *Session) Sign(plan []Step) (signed []*draft.Draft, _ error) {
 			return nil, err
 		}
 
-		s.memory.put(entry{d, true})
+		s.memory.put(signedEntry{d, true})
 	}
 
-	s.collect()
+	s.refreshWaitingLists()
 	for _, step := range plan {
-		d := s.Find(step.List.Digest)
+		d := s.FindWaiting(step.List.Digest)
 		if d == nil {
 			return nil, fmt.Errorf("national list %d is no valid draft", step.List.Sequence)
 		}
 
-		signed = append(signed, d)
+		signedLists = append(signedLists, d)
 	}
 
-	s.memory.inForce = s.InForce
-	s.memory.signed = slices.DeleteFunc(s.memory.signed, s.past)
-	return signed, s.memory.save()
+	s.memory.listInForce = s.ListInForce
+	s.memory.entries = slices.DeleteFunc(s.memory.entries, s.isSettled)
+	return signedLists, s.memory.save()
 }

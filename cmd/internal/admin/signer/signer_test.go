@@ -89,8 +89,8 @@ func (c *country) sign(who int, n node, d *national.Document) error {
 	}
 	defer s.Close()
 
-	s.Abandon = c.abandon
-	s.Lost = c.lost
+	s.AllowAbandon = c.abandon
+	s.LostKeyPrefixes = c.lost
 	plan, err := s.Plan(d)
 	if err != nil {
 		return err
@@ -214,11 +214,11 @@ func TestNodeShowsAnOldList(t *testing.T) {
 	c := newCountry(t)
 	second := c.list(c.first, 1)
 	rival := c.list(c.first, 2)
-	c.want("", signer.Note(c.files[wang], second.Raw, nil))
+	c.want("", signer.RecordFileSignature(c.files[wang], second.Raw, nil))
 	c.want(trust.Equivocation, c.sign(wang, c.silent(), rival))
-	c.want("", signer.Note(c.files[wang], c.list(second, 3).Raw, nil))
+	c.want("", signer.RecordFileSignature(c.files[wang], c.list(second, 3).Raw, nil))
 	c.want(trust.Rollback, c.sign(wang, c.silent(), rival))
-	c.want(trust.Rollback, signer.Note(c.files[wang], rival.Raw, nil))
+	c.want(trust.Rollback, signer.RecordFileSignature(c.files[wang], rival.Raw, nil))
 }
 
 func TestPlanRefuses(t *testing.T) {
@@ -235,24 +235,24 @@ func TestFilesAndNodesShareOneMemory(t *testing.T) {
 	c := newCountry(t)
 	a := c.list(c.first, 1)
 	b := c.list(c.first, 2)
-	c.want("", signer.Note(c.files[wang], b.Raw, nil))
-	c.want(trust.Equivocation, signer.Note(c.files[wang], a.Raw, nil))
-	c.want("", signer.Note(c.files[wang], a.Raw, func(d trust.Digest) bool { return d == b.Digest }))
+	c.want("", signer.RecordFileSignature(c.files[wang], b.Raw, nil))
+	c.want(trust.Equivocation, signer.RecordFileSignature(c.files[wang], a.Raw, nil))
+	c.want("", signer.RecordFileSignature(c.files[wang], a.Raw, func(d trust.Digest) bool { return d == b.Digest }))
 	c.want(trust.Equivocation, c.sign(wang, c.silent(), b))
 
 	c.want("", c.sign(li, c.silent(), b))
-	c.want(trust.Equivocation, signer.Note(c.files[li], a.Raw, nil))
-	c.want("", signer.Note(c.files[li], b.Raw, nil))
+	c.want(trust.Equivocation, signer.RecordFileSignature(c.files[li], a.Raw, nil))
+	c.want("", signer.RecordFileSignature(c.files[li], b.Raw, nil))
 	c.want(trust.Equivocation, c.sign(li, c.silent(), a))
 
 	link := filepath.Join(t.TempDir(), "link.pem")
 	c.want("", os.Symlink(c.files[li], link))
-	c.want(trust.Equivocation, signer.Note(link, a.Raw, nil))
+	c.want(trust.Equivocation, signer.RecordFileSignature(link, a.Raw, nil))
 
 	s := trusttest.Must(signer.Open(c.files[wang], protector, c.honest(), now))
 	defer s.Close()
 
-	s.ForgetFiles(func(d trust.Digest) bool { return d == a.Digest })
+	s.ForgetDiscardedFiles(func(d trust.Digest) bool { return d == a.Digest })
 	_, err := s.Plan(b)
 	c.want("", err)
 }
@@ -277,10 +277,10 @@ func TestChoose(t *testing.T) {
 	choose := func(who int) (*national.Document, error) {
 		s := trusttest.Must(signer.Open(c.files[who], protector, c.honest(), now))
 		defer s.Close()
-		return s.Choose("")
+		return s.ChooseList("")
 	}
 
-	if _, err := choose(zhao); !errors.Is(err, signer.ErrNothingWaits) {
+	if _, err := choose(zhao); !errors.Is(err, signer.ErrNoListWaiting) {
 		t.Errorf("Choose() = %v, want ErrNothingWaits", err)
 	}
 
@@ -293,7 +293,7 @@ func TestChoose(t *testing.T) {
 
 	c.want("", c.sign(wang, c.silent(), c.list(c.first, 5)))
 	c.want("", c.sign(zhao, c.silent(), c.list(c.first, 6)))
-	if _, err := choose(li); !errors.Is(err, signer.ErrSeveralWait) {
+	if _, err := choose(li); !errors.Is(err, signer.ErrSeveralListsWaiting) {
 		t.Errorf("Choose() = %v, want ErrSeveralWait", err)
 	}
 

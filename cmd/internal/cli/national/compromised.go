@@ -104,7 +104,7 @@ coordinator's draft or, with --key or in a signer's directory, in a list of its 
 		case r.signsAtOnce():
 			return r.open(func() error {
 				return r.run(func(s *signer.Session) error {
-					return pin(s.InForce, r.source().upTo(s.InForce), func(last *head.Document) error {
+					return pin(s.ListInForce, r.source().upTo(s.ListInForce), func(last *head.Document) error {
 						return r.emergency(s, coordinator.EmergencySuspension{Province: code, Reason: *reason, LastHead: last})
 					})
 				})

@@ -90,7 +90,7 @@ func (w *workspace) fetch(f *coordinator.Coordinator, n source) error {
 		}
 	}
 
-	_, err := signer.Follow(n, f.Last(), step)
+	_, err := signer.FollowChain(n, f.Last(), step)
 	return err
 }
 

@@ -44,7 +44,7 @@ func joinKeys(ids []trust.KeyID) string {
 
 func (r *relay) previews(s *signer.Session, plan []signer.Step, own *ownDraft) (previews []*signing.Preview, _ error) {
 	for i, step := range plan {
-		p, err := coordinator.PreviewCopy(step.List, step.Before)
+		p, err := coordinator.PreviewCopy(step.List, step.Predecessor)
 		if err != nil {
 			return nil, err
 		}
@@ -53,7 +53,7 @@ func (r *relay) previews(s *signer.Session, plan []signer.Step, own *ownDraft) (
 			p = own.preview
 		}
 
-		if s.OnlyAsFile(step.List) {
+		if s.HasSignedOnlyAsFile(step.List) {
 			p.Warnings = append(
 				p.Warnings,
 				phrase.New(
@@ -66,7 +66,7 @@ func (r *relay) previews(s *signer.Session, plan []signer.Step, own *ownDraft) (
 			p.Warnings = append(p.Warnings, phrase.New("This voids %s.", brief(rival)))
 		}
 
-		if d := s.Find(step.List.Digest); d != nil && s.HasSigned(d) {
+		if d := s.FindWaiting(step.List.Digest); d != nil && s.HasSigned(d) {
 			p.Warnings = append(p.Warnings, phrase.New("You have signed this list already, and your key counts once."))
 		}
 
@@ -81,7 +81,7 @@ func (r *relay) previews(s *signer.Session, plan []signer.Step, own *ownDraft) (
 // is only advice, so an error is ignored.
 func (r *relay) doubtPins(step signer.Step) (doubts []phrase.Text) {
 	for _, p := range step.List.Provinces {
-		was, listed := step.Before.Province(p.Code)
+		was, listed := step.Predecessor.Province(p.Code)
 		if !listed || p.Compromised == nil || reflect.DeepEqual(p.Compromised, was.Compromised) {
 			continue
 		}

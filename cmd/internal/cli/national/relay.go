@@ -89,10 +89,10 @@ func (r *relay) run(action func(*signer.Session) error) error {
 	}
 	defer s.Close()
 
-	s.ForgetFiles(r.isDiscarded)
-	s.Abandon = r.abandon
-	s.Lost = r.lost
-	for _, d := range s.Voided {
+	s.ForgetDiscardedFiles(r.isDiscarded)
+	s.AllowAbandon = r.abandon
+	s.LostKeyPrefixes = r.lost
+	for _, d := range s.VoidedLists {
 		cli.Hanging(
 			cli.PreviewWriter(r.c),
 			0,
@@ -107,15 +107,15 @@ func (r *relay) run(action func(*signer.Session) error) error {
 
 func (r *relay) signWaiting(prefix string) error {
 	return r.run(func(s *signer.Session) error {
-		d, err := s.Choose(prefix)
-		if errors.Is(err, signer.ErrNothingWaits) {
+		d, err := s.ChooseList(prefix)
+		if errors.Is(err, signer.ErrNoListWaiting) {
 			return fmt.Errorf(
 				"%w, and list %d is in force; name the same node as the first signer; if that node is lost, whoever has signed must sign again at this one",
 				err,
-				s.InForce.Sequence,
+				s.ListInForce.Sequence,
 			)
 		} else if err != nil {
-			r.describe(s.Waiting)
+			r.describe(s.WaitingLists)
 			return err
 		}
 
@@ -133,7 +133,7 @@ type ownDraft struct {
 func (r *relay) start(s *signer.Session, d *national.Document, own *ownDraft) error {
 	others := s.Rivals(d)
 	if !r.rival &&
-		((len(others) > 0 && s.Find(d.Digest) == nil) || slices.ContainsFunc(others, (*draft.Draft).IsEmergency)) {
+		((len(others) > 0 && s.FindWaiting(d.Digest) == nil) || slices.ContainsFunc(others, (*draft.Draft).IsEmergency)) {
 		r.describe(others)
 		return trust.Refuse(
 			trust.Contradiction,
@@ -141,22 +141,22 @@ func (r *relay) start(s *signer.Session, d *national.Document, own *ownDraft) er
 		)
 	}
 
-	s.Include(d)
+	s.IncludeCopy(d)
 	return r.sign(s, d, own)
 }
 
 // emergency signs a list with the change m. It signs or voids the list of another signer only if
 // told to.
 func (r *relay) emergency(s *signer.Session, m coordinator.EmergencySuspension) (err error) {
-	base := s.Base()
+	base := s.EmergencyBase()
 	now := cli.Now()
 	if r.after != "" {
-		if base, err = s.Choose(r.after); err != nil {
+		if base, err = s.ChooseList(r.after); err != nil {
 			return err
 		}
 	}
 
-	for _, w := range s.Waiting {
+	for _, w := range s.WaitingLists {
 		// another signer was first
 		if _, err := s.Plan(w.Document); w.Previous == base.Digest && m.Matches(w) && err == nil && !r.rival {
 			return r.sign(s, w.Document, nil)
@@ -171,7 +171,7 @@ func (r *relay) emergency(s *signer.Session, m coordinator.EmergencySuspension) 
 	switch {
 	case err != nil:
 		return err
-	case d == nil && base == s.InForce:
+	case d == nil && base == s.ListInForce:
 		return fmt.Errorf("national list %d has this change of %s already", base.Sequence, m.Province)
 	case d == nil:
 		return r.sign(s, base, nil)

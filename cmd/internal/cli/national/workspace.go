@@ -220,7 +220,7 @@ func (w *workspace) remembered() []*national.Document {
 		return nil
 	}
 
-	return signer.Known(key)
+	return signer.KnownLists(key)
 }
 
 // signersMembers returns the members in the newest list that the signer's key remembers, or else in
