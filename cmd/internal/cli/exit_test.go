@@ -51,7 +51,7 @@ func TestExitCodes(t *testing.T) {
 		{problem(500), 3, "Refused"},
 		{problem(503), 3, "Refused"},
 		{signing.ErrPending, 1, "publish it"},
-		{fmt.Errorf("x: %w", signing.ErrComplete), 1, "equivocation"},
+		{fmt.Errorf("x: %w", signing.ErrFullySigned), 1, "equivocation"},
 		{&net.OpError{Op: "dial", Net: "tcp", Err: errors.New("connection refused")}, 3, "is a node running there?"},
 		{
 			fmt.Errorf("opening: %w", &consensus.StopError{

@@ -46,7 +46,7 @@ func TestFirstListFitsAScreen(t *testing.T) {
 		trusttest.Must(c.Sign(c.KeyFile(i), protector, now, 30))
 	}
 
-	trusttest.Must(p.ImportNationalList(trusttest.Must(c.ToPublish()).Raw))
+	trusttest.Must(p.ImportNationalList(trusttest.Must(c.ListToPublish()).Raw))
 
 	root := trusttest.NewWorld(trusttest.Config{}).Root
 	key := trusttest.NewKey().Public()
@@ -87,7 +87,7 @@ func TestFirstListFitsAScreen(t *testing.T) {
 		cas[0].Certify(certs.Template{CommonName: "时间戳", ExtendedKeyUsage: []string{certs.Timestamping}}, key),
 	)
 
-	preview := trusttest.Must(p.TrustList.Preview(now, signing.DefaultDays))
+	preview := trusttest.Must(p.TrustList.Preview(now, signing.DefaultLifetimeDays))
 	for _, language := range []i18n.Language{i18n.EN, i18n.ZH} {
 		var screen strings.Builder
 		PrintPreview(language.NewPrinter(&screen), preview)

@@ -23,7 +23,7 @@ func AddSignFlags(c *cobra.Command, isList bool) *SignFlags {
 	c.Flags().StringVar(&f.Key, "key", "", "file with the signing key")
 	c.Flags().BoolVar(&f.yes, "yes", false, "sign without asking")
 	if isList {
-		c.Flags().IntVar(&f.Days, "days", signing.DefaultDays, "number of days for which the list is valid")
+		c.Flags().IntVar(&f.Days, "days", signing.DefaultLifetimeDays, "number of days for which the list is valid")
 	}
 
 	return f

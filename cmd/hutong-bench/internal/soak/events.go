@@ -154,7 +154,7 @@ func (w *world) newEpoch(ctx context.Context) error {
 		return err
 	}
 
-	if err := m.cluster().PublishNational(ctx, w.coordinator.Last().Raw); err != nil {
+	if err := m.cluster().PublishNational(ctx, w.coordinator.LastPublished().Raw); err != nil {
 		return err
 	}
 

@@ -155,14 +155,14 @@ func (w *world) settle(ctx context.Context) error {
 
 // current returns an error unless s has all that was published, and the same logs as other.
 func (w *world) current(s, other *server) error {
-	if n := s.state.National; n == nil || n.Digest != w.coordinator.Last().Digest {
+	if n := s.state.National; n == nil || n.Digest != w.coordinator.LastPublished().Digest {
 		return errors.New("it lacks the national list")
 	}
 
 	for _, m := range w.up() {
 		p := s.province(m.Code)
 		if (p.Local && s.state.Applied < m.written) ||
-			p.TrustListDigest != m.TrustList.Last().Digest ||
+			p.TrustListDigest != m.TrustList.LastPublished().Digest ||
 			p.Issued < w.now().Add(-day/2) ||
 			p.Freshness != "fresh" ||
 			p.Log.Root != other.province(m.Code).Log.Root {

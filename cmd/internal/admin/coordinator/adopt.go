@@ -15,9 +15,9 @@ import (
 
 // HasDraftChanges reports whether the draft differs from the last published list.
 func (c *Coordinator) HasDraftChanges() bool {
-	draft := c.Draft.withRetirementTimes(c.Last(), 0)
+	draft := c.Draft.withRetirementTimes(c.LastPublished(), 0)
 	draft.Behind = nil
-	return c.Last() == nil || !equalJSON(draft, draftFromList(c.Last()))
+	return c.LastPublished() == nil || !equalJSON(draft, draftFromList(c.LastPublished()))
 }
 
 // CheckEditable returns signing.ErrPending while a list is being signed.
@@ -32,11 +32,11 @@ func (c *Coordinator) CheckEditable() error {
 // checkSignedSuccessor verifies that the untrusted list doc is fully signed and follows the last
 // published one. Nothing precedes list 1, so the keys of the draft must have signed that list.
 func (c *Coordinator) checkSignedSuccessor(doc *national.Document) error {
-	if c.Last() != nil {
-		return doc.CheckFollows(c.Last())
+	if c.LastPublished() != nil {
+		return doc.CheckFollows(c.LastPublished())
 	}
 
-	if progress, err := draftQuorum(c.Draft).Count(signingHeader(doc)); err != nil || !progress.Complete || doc.Sequence != 1 {
+	if progress, err := draftQuorum(c.Draft).CountSignatures(signingHeader(doc)); err != nil || !progress.Complete || doc.Sequence != 1 {
 		return trust.Refuse(
 			trust.NotPinned,
 			"national list %d with digest %s is not the first list of this coordinator; ask another node",
@@ -57,11 +57,11 @@ func (c *Coordinator) AdoptList(doc *national.Document) (droppedChanges []phrase
 		return nil, err
 	}
 
-	c.Draft = c.Draft.withRetirementTimes(c.Last(), 0).withRetirementTimes(doc, 0) // a time that a list has filled in does not count as a change
+	c.Draft = c.Draft.withRetirementTimes(c.LastPublished(), 0).withRetirementTimes(doc, 0) // a time that a list has filled in does not count as a change
 	base := Draft{}
 	incoming := draftFromList(doc)
 	draft := c.Draft
-	if lastList := c.Last(); lastList != nil {
+	if lastList := c.LastPublished(); lastList != nil {
 		base = draftFromList(lastList)
 	}
 

@@ -21,10 +21,10 @@ func TestFollowKeepsOtherChanges(t *testing.T) {
 	shanghai := request(t, "310000")
 	admit(t, c, shanghai)
 	for i := range 2 {
-		trusttest.Must(c.Sign(c.KeyFile(i), protector, now, signing.DefaultDays))
+		trusttest.Must(c.Sign(c.KeyFile(i), protector, now, signing.DefaultLifetimeDays))
 	}
 
-	if err := c.Published(); err != nil || c.HasDraftChanges() {
+	if err := c.MarkPublished(); err != nil || c.HasDraftChanges() {
 		t.Fatalf("Published() = %v, Changed() = %v, want nil and false", err, c.HasDraftChanges())
 	}
 
@@ -34,12 +34,12 @@ func TestFollowKeepsOtherChanges(t *testing.T) {
 		t.Fatal(err)
 	}
 
-	trusttest.Must(c.Freeze(now, signing.DefaultDays))
+	trusttest.Must(c.Freeze(now, signing.DefaultLifetimeDays))
 
 	d := trusttest.Must(coordinator.EmergencySuspension{
 		Province: "310000",
 		Reason:   "theft",
-	}.NextList(c.Last(), now+1, signing.DefaultDays))
+	}.NextList(c.LastPublished(), now+1, signing.DefaultLifetimeDays))
 	for i := range 2 {
 		if _, err := c.AdoptList(d); err == nil {
 			t.Fatalf("Follow() accepts a list with %d signatures", i)
@@ -56,7 +56,7 @@ func TestFollowKeepsOtherChanges(t *testing.T) {
 		t.Fatalf("Follow() = %v, %v, want one dropped change", dropped, err)
 	}
 
-	next := trusttest.Must(trusttest.Must(coordinator.Load(dir)).Next(now+2, signing.DefaultDays))
+	next := trusttest.Must(trusttest.Must(coordinator.Load(dir)).NextList(now+2, signing.DefaultLifetimeDays))
 	p := next.Provinces[0]
 	if next.Previous != d.Digest ||
 		p.Status != national.Suspended ||
@@ -78,21 +78,21 @@ func TestFollowKeepsOtherChanges(t *testing.T) {
 func TestExtensionsAreKept(t *testing.T) {
 	c, dir := create(t)
 	admit(t, c, request(t, "310000"))
-	l := trusttest.Must(c.Next(now, signing.DefaultDays)).List
+	l := trusttest.Must(c.NextList(now, signing.DefaultLifetimeDays)).List
 	l.Extensions = trust.Extensions{"x": {1}}
 	key := func(i int) *sm2sig.PrivateKey { return trusttest.Must(keyfile.LoadSM2(c.KeyFile(i), protector)) }
 	trusttest.Must(c.AdoptList(trusttest.Must(national.Read(trusttest.Must(l.Sign(key(0), key(1)))))))
 	c = trusttest.Must(coordinator.Load(dir))
-	built := map[string]*national.Document{"next": trusttest.Must(c.Next(now+1, signing.DefaultDays))}
+	built := map[string]*national.Document{"next": trusttest.Must(c.NextList(now+1, signing.DefaultLifetimeDays))}
 	built["emergency"] = trusttest.Must(coordinator.EmergencySuspension{
 		Province: "310000",
 		Reason:   "theft",
-	}.NextList(c.Last(), now+1, signing.DefaultDays))
+	}.NextList(c.LastPublished(), now+1, signing.DefaultLifetimeDays))
 	if err := c.DiscardDraft(now + 1); err != nil {
 		t.Fatal(err)
 	}
 
-	built["discarded"] = trusttest.Must(c.Next(now+1, signing.DefaultDays))
+	built["discarded"] = trusttest.Must(c.NextList(now+1, signing.DefaultLifetimeDays))
 	for name, d := range built {
 		if !reflect.DeepEqual(d.Extensions, l.Extensions) {
 			t.Errorf("%s: extensions = %v, want %v", name, d.Extensions, l.Extensions)

@@ -90,9 +90,9 @@ func (c *Coordinator) RaiseFormatVersion(version int, laggingProvinces []trust.P
 		return err
 	}
 
-	if c.Last() != nil && version <= c.Last().Policy.FormatVersion {
+	if c.LastPublished() != nil && version <= c.LastPublished().Policy.FormatVersion {
 		return trust.Refuse(trust.Rollback, "format version %d, the published list has %d",
-			version, c.Last().Policy.FormatVersion)
+			version, c.LastPublished().Policy.FormatVersion)
 	}
 
 	draft := c.Draft

@@ -22,7 +22,7 @@ func (c *Coordinator) MarkCompromised(lastHead *head.Document, reason string, no
 		return nil, err
 	}
 
-	if err := CheckPastHead(lastHead, c.Last(), c.PublishedList); err != nil {
+	if err := CheckPastHead(lastHead, c.LastPublished(), c.PublishedList); err != nil {
 		return nil, err
 	}
 
@@ -120,12 +120,12 @@ func CheckPastHead(pastHead *head.Document, newestList *national.Document, looku
 // saveSuccessorDraft is like saveDraft, for a change that nodes could reject as a wrong succession.
 // A list must have been published.
 func (c *Coordinator) saveSuccessorDraft(d Draft, now trust.Time) error {
-	nextList, err := c.buildNextList(d, now, signing.DefaultDays)
+	nextList, err := c.buildNextList(d, now, signing.DefaultLifetimeDays)
 	if err != nil {
 		return err
 	}
 
-	if err := nextList.CheckFollowsTrusted(c.Last()); err != nil {
+	if err := nextList.CheckFollowsTrusted(c.LastPublished()); err != nil {
 		return err
 	}
 

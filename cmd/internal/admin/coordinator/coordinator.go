@@ -225,18 +225,18 @@ func (c *Coordinator) load() (err error) {
 	}
 
 	c.Lifecycle, err = signing.Load(c.dir, signing.Rules[national.Document]{
-		Name:    "national list",
-		Command: "hutong national",
-		Export:  c.ExchangeFile(),
-		Read:    national.Read,
-		Header:  signingHeader,
-		Quorum:  c.requiredQuorum,
-		Next:    c.listToSign,
-		Signing: func(keyFile string, signedList []byte) error {
+		Name:       "national list",
+		Command:    "hutong national",
+		ExportFile: c.ExchangeFile(),
+		Read:       national.Read,
+		Header:     signingHeader,
+		Quorum:     c.requiredQuorum,
+		BuildNext:  c.listToSign,
+		OnSign: func(keyFile string, signedList []byte) error {
 			return signer.RecordFileSignature(keyFile, signedList, func(d trust.Digest) bool { return c.AllDiscarded || c.IsDiscarded(d) })
 		},
-		Review: func(d *national.Document, _ trust.Time) *signing.Preview {
-			return buildPreview(c.Last(), d, c.Draft.Behind)
+		BuildPreview: func(d *national.Document, _ trust.Time) *signing.Preview {
+			return buildPreview(c.LastPublished(), d, c.Draft.Behind)
 		},
 	})
 

@@ -79,7 +79,7 @@ func sign(t *testing.T, c *coordinator.Coordinator, n int, at trust.Time) *signi
 	var s *signing.Progress
 	for i := range n {
 		var err error
-		if s, err = c.Sign(c.KeyFile(i), protector, at, signing.DefaultDays); err != nil {
+		if s, err = c.Sign(c.KeyFile(i), protector, at, signing.DefaultLifetimeDays); err != nil {
 			t.Fatal(err)
 		}
 	}
@@ -119,11 +119,11 @@ func TestFirstList(t *testing.T) {
 		t.Errorf("Sign(key 1) = %+v, want 1 of 2", s)
 	}
 
-	if _, err := c.ToPublish(); codeOf(err) != trust.ThresholdMissed {
+	if _, err := c.ListToPublish(); codeOf(err) != trust.ThresholdMissed {
 		t.Errorf("ToPublish with 1 of 2 signatures = %v, want %s", err, trust.ThresholdMissed)
 	}
 
-	again, err := c.Sign(c.KeyFile(0), protector, now+5, signing.DefaultDays)
+	again, err := c.Sign(c.KeyFile(0), protector, now+5, signing.DefaultLifetimeDays)
 	if err != nil || again.Signatures != 1 || !again.Again || again.Digest != s.Digest {
 		t.Errorf("Sign(key 1) again = %+v, %v, want still 1 of 2", again, err)
 	}
@@ -133,12 +133,12 @@ func TestFirstList(t *testing.T) {
 		t.Fatal(err)
 	}
 
-	s, err = c.Sign(c.KeyFile(2), protector, now+86400, signing.DefaultDays)
+	s, err = c.Sign(c.KeyFile(2), protector, now+86400, signing.DefaultLifetimeDays)
 	if err != nil || !s.Complete {
 		t.Fatalf("Sign(key 3) = %+v, %v, want complete", s, err)
 	}
 
-	d, err := c.ToPublish()
+	d, err := c.ListToPublish()
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -151,7 +151,7 @@ func TestFirstList(t *testing.T) {
 		t.Errorf("CheckPinned(digest of Sign) = %v", err)
 	}
 
-	if d.Issued != now || d.NextUpdate != now+signing.DefaultDays*86400 {
+	if d.Issued != now || d.NextUpdate != now+signing.DefaultLifetimeDays*86400 {
 		t.Errorf("issued %v, next update %v, want those of the first signature", d.Issued, d.NextUpdate)
 	}
 
@@ -171,16 +171,16 @@ func TestSuccession(t *testing.T) {
 		t.Errorf("Admit while a list is being signed = %v, want ErrPending", err)
 	}
 
-	if err := c.Discard(false); !errors.Is(err, signing.ErrComplete) {
+	if err := c.Discard(false); !errors.Is(err, signing.ErrFullySigned) {
 		t.Errorf("Discard of a complete list = %v, want ErrComplete", err)
 	}
 
-	first, err := c.ToPublish()
+	first, err := c.ListToPublish()
 	if err != nil {
 		t.Fatal(err)
 	}
 
-	if err := c.Published(); err != nil {
+	if err := c.MarkPublished(); err != nil {
 		t.Fatal(err)
 	}
 
@@ -190,7 +190,7 @@ func TestSuccession(t *testing.T) {
 		t.Errorf("Sign() = %+v, want number 2", s)
 	}
 
-	second, err := c.ToPublish()
+	second, err := c.ListToPublish()
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -199,7 +199,7 @@ func TestSuccession(t *testing.T) {
 		t.Errorf("CheckFollows(list 1) = %v", err)
 	}
 
-	if err := c.Published(); err != nil {
+	if err := c.MarkPublished(); err != nil {
 		t.Fatal(err)
 	}
 
@@ -208,7 +208,7 @@ func TestSuccession(t *testing.T) {
 		t.Fatal(err)
 	}
 
-	chain, err := c.Chain(1, trusttest.Must(c.ToPublish()))
+	chain, err := c.Chain(1, trusttest.Must(c.ListToPublish()))
 	if err != nil ||
 		len(chain) != 2 ||
 		string(chain[0]) != string(first.Raw) ||
@@ -221,7 +221,7 @@ func TestChange(t *testing.T) {
 	c, _ := create(t)
 	admit(t, c, request(t, "310000"))
 	sign(t, c, 2, now)
-	if err := c.Published(); err != nil {
+	if err := c.MarkPublished(); err != nil {
 		t.Fatal(err)
 	}
 
@@ -247,7 +247,7 @@ func TestChange(t *testing.T) {
 	}
 
 	sign(t, c, 2, now+1)
-	if err := c.Published(); err != nil {
+	if err := c.MarkPublished(); err != nil {
 		t.Fatal(err)
 	}
 
@@ -256,7 +256,7 @@ func TestChange(t *testing.T) {
 	}
 
 	sign(t, c, 2, now+1)
-	d, err := c.ToPublish()
+	d, err := c.ListToPublish()
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -267,7 +267,7 @@ func TestChange(t *testing.T) {
 		t.Errorf("entry = %+v, want suspended, then withdrawn with its last head", p)
 	}
 
-	if err := c.Published(); err != nil {
+	if err := c.MarkPublished(); err != nil {
 		t.Fatal(err)
 	}
 
@@ -350,7 +350,7 @@ func TestSignRefuses(t *testing.T) {
 		t.Error("Sign(good for 0 days) = nil, want an error")
 	}
 
-	if s, err := c.Pending(); s != nil || !errors.Is(err, signing.ErrNothingPending) {
+	if s, err := c.PendingProgress(); s != nil || !errors.Is(err, signing.ErrNothingPending) {
 		t.Errorf("Pending() after refusals = %+v, %v, want none", s, err)
 	}
 

@@ -124,7 +124,7 @@ func TestImportCRL(t *testing.T) {
 	}
 
 	sign(t, c, 2, now)
-	trusttest.Must(0, c.Published())
+	trusttest.Must(0, c.MarkPublished())
 	trusttest.Must(0, c.DiscardDraft(now))
 	if got := c.Draft.RevokedCertificates; len(got) != 1 || !slices.Equal(got[0].Entries, last) {
 		t.Errorf("after DiscardDraft the draft has %v, want %v", got, last)
@@ -139,12 +139,12 @@ func TestOwnRootIsRemoved(t *testing.T) {
 	admit(t, c, request)
 	take := func() {
 		sign(t, c, 2, now)
-		trusttest.Must(0, c.Published())
-		trusttest.Must(trusttest.Must(province.Load(dir)).ImportNationalList(c.Last().Raw))
+		trusttest.Must(0, c.MarkPublished())
+		trusttest.Must(trusttest.Must(province.Load(dir)).ImportNationalList(c.LastPublished().Raw))
 	}
 
 	take()
-	own := c.Last().Roots[0]
+	own := c.LastPublished().Roots[0]
 	if err := c.RemoveRoot(own, now); codeOf(err) != trust.Contradiction {
 		t.Errorf("RemoveRoot(the only one) = %v, want %s", err, trust.Contradiction)
 	}

@@ -27,7 +27,7 @@ func TestPublishedInterrupted(t *testing.T) {
 		t.Fatal(err)
 	}
 
-	if err := c.Published(); err != nil {
+	if err := c.MarkPublished(); err != nil {
 		t.Fatal(err)
 	}
 
@@ -43,7 +43,7 @@ func TestPublishedInterrupted(t *testing.T) {
 		t.Errorf("pending.json after Load() = %v, want none", err)
 	}
 
-	if d, err := c.ToPublish(); err != nil || d.Sequence != 1 {
+	if d, err := c.ListToPublish(); err != nil || d.Sequence != 1 {
 		t.Errorf("ToPublish() = %v, want list 1 as published", err)
 	}
 
@@ -65,11 +65,11 @@ func TestDiscardResetsNewestFile(t *testing.T) {
 	}
 
 	sign(t, c, 2, now)
-	if err := c.Published(); err != nil {
+	if err := c.MarkPublished(); err != nil {
 		t.Fatal(err)
 	}
 
-	published, err := c.ToPublish()
+	published, err := c.ListToPublish()
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -90,7 +90,7 @@ func TestDiscardDraft(t *testing.T) {
 	admit(t, c, request(t, "310000"))
 	admit(t, c, request(t, "330000"))
 	sign(t, c, 2, now)
-	if err := c.Published(); err != nil {
+	if err := c.MarkPublished(); err != nil {
 		t.Fatal(err)
 	}
 
@@ -112,7 +112,7 @@ func TestDiscardDraft(t *testing.T) {
 
 	changes := func() []string {
 		t.Helper()
-		p, err := c.Preview(now, signing.DefaultDays)
+		p, err := c.Preview(now, signing.DefaultLifetimeDays)
 		if err != nil {
 			t.Fatal(err)
 		}

@@ -22,7 +22,7 @@ func (c *Coordinator) DiscardDraft(now trust.Time) error {
 
 	draft := c.Draft
 	draft.Provinces = []national.Province{}
-	if lastList := c.Last(); lastList != nil {
+	if lastList := c.LastPublished(); lastList != nil {
 		draft = draftFromList(lastList)
 	}
 
@@ -64,11 +64,11 @@ func (c *Coordinator) DiscardChanges(province trust.Province, now trust.Time) (*
 
 // publishedEntry returns the province's entry in the last published list, or nil.
 func (c *Coordinator) publishedEntry(province trust.Province) *national.Province {
-	if c.Last() == nil {
+	if c.LastPublished() == nil {
 		return nil
 	}
 
-	entry, _ := c.Last().Province(province)
+	entry, _ := c.LastPublished().Province(province)
 	return entry
 }
 
@@ -107,7 +107,7 @@ func (c *Coordinator) draftEntry(province trust.Province) *national.Province {
 
 // saveDraft stores d if it yields a well-formed list.
 func (c *Coordinator) saveDraft(d Draft, now trust.Time) error {
-	if _, err := c.buildNextList(d, now, signing.DefaultDays); err != nil {
+	if _, err := c.buildNextList(d, now, signing.DefaultLifetimeDays); err != nil {
 		return err
 	}
 

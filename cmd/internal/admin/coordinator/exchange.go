@@ -64,7 +64,7 @@ func (c *Coordinator) listToSign(now trust.Time, days int) (*national.Document, 
 // circulation. Otherwise, freezing the list is the only way to prevent two lists with the same
 // number.
 func (c *Coordinator) quorumsOverlap() bool {
-	if lastList := c.Last(); lastList != nil {
+	if lastList := c.LastPublished(); lastList != nil {
 		return draft.QuorumsOverlap(&lastList.List)
 	}
 
@@ -83,13 +83,13 @@ func (c *Coordinator) UpdateExchangeFile(now trust.Time) (doc *national.Document
 	case doc != nil:
 		return doc, nil
 	case c.HasDraftChanges() && c.quorumsOverlap():
-		if doc, err = c.listToSign(now, signing.DefaultDays); err != nil {
+		if doc, err = c.listToSign(now, signing.DefaultLifetimeDays); err != nil {
 			return nil, err
 		}
-	case c.Last() == nil:
+	case c.LastPublished() == nil:
 		return nil, keydir.Remove(c.ExchangeFile())
 	default:
-		doc = c.Last()
+		doc = c.LastPublished()
 	}
 
 	if raw, _ := keydir.Read(c.ExchangeFile()); bytes.Equal(raw, doc.Raw) {
@@ -102,7 +102,7 @@ func (c *Coordinator) UpdateExchangeFile(now trust.Time) (doc *national.Document
 // PrepareForSigning writes the next list to ExchangeFile for signers elsewhere, even if only its
 // dates change. It needs no key.
 func (c *Coordinator) PrepareForSigning(now trust.Time, days int) (*national.Document, error) {
-	buildList := c.Next
+	buildList := c.NextList
 	if !c.quorumsOverlap() {
 		buildList = c.Freeze
 	}
@@ -117,11 +117,11 @@ func (c *Coordinator) PrepareForSigning(now trust.Time, days int) (*national.Doc
 
 // pendingList returns the list that is being signed, or nil.
 func (c *Coordinator) pendingList() *national.Document {
-	if _, err := c.Pending(); err != nil {
+	if _, err := c.PendingProgress(); err != nil {
 		return nil
 	}
 
-	d, _ := c.Next(0, 0) // the pending list has passed the same checks in Pending
+	d, _ := c.NextList(0, 0) // the pending list has passed the same checks in Pending
 	return d
 }
 
@@ -152,7 +152,7 @@ func (c *Coordinator) ImportCopy(doc *national.Document) (droppedChanges []phras
 
 	switch pending := c.pendingList(); {
 	case pending != nil && pending.Digest == doc.Digest:
-		_, err := c.Merge(doc.Raw)
+		_, err := c.MergeSignatures(doc.Raw)
 		return nil, err
 	case pending == nil && c.matchesDraft(doc):
 		return nil, c.importDraftCopy(doc)
@@ -175,7 +175,7 @@ func (c *Coordinator) importDraftCopy(doc *national.Document) error {
 		return err
 	}
 
-	progress, err := quorum.Count(signingHeader(doc))
+	progress, err := quorum.CountSignatures(signingHeader(doc))
 	if err != nil {
 		return err
 	}
@@ -188,7 +188,7 @@ func (c *Coordinator) importDraftCopy(doc *national.Document) error {
 		return err
 	}
 
-	_, err = c.Merge(doc.Raw)
+	_, err = c.MergeSignatures(doc.Raw)
 	return err
 }
 
@@ -243,8 +243,8 @@ func (c *Coordinator) IsDiscarded(digest trust.Digest) bool {
 func (c *Coordinator) Discard(neverPublished bool) error {
 	doc := c.pendingList()
 	dropList := func() error { return c.Lifecycle.Discard(neverPublished) }
-	if progress, err := c.Pending(); err == nil && progress.Complete && !neverPublished {
-		return signing.ErrComplete
+	if progress, err := c.PendingProgress(); err == nil && progress.Complete && !neverPublished {
+		return signing.ErrFullySigned
 	} else if err != nil {
 		if doc = c.offeredList(); doc == nil {
 			return err

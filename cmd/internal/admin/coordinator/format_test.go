@@ -12,7 +12,7 @@ import (
 func TestRaiseFormat(t *testing.T) {
 	c, _ := create(t)
 	sign(t, c, 2, now)
-	if err := c.Published(); err != nil {
+	if err := c.MarkPublished(); err != nil {
 		t.Fatal(err)
 	}
 

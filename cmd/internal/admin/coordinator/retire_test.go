@@ -30,11 +30,11 @@ func TestRetiredHeadKeys(t *testing.T) {
 	publish := func(at trust.Time) []national.RetiredKey {
 		t.Helper()
 		sign(t, c, 2, at)
-		if err := c.Published(); err != nil || c.HasDraftChanges() {
+		if err := c.MarkPublished(); err != nil || c.HasDraftChanges() {
 			t.Fatalf("Published() = %v, Changed() = %t, want nil and false", err, c.HasDraftChanges())
 		}
 
-		return c.Last().Provinces[0].RetiredHeadKeys
+		return c.LastPublished().Provinces[0].RetiredHeadKeys
 	}
 
 	both := change(province.KeyChange{AddKey: true})
@@ -87,7 +87,7 @@ func TestRetiredHeadKeys(t *testing.T) {
 	}
 
 	// A compromise drops the key, and is still an emergency. The keys that it replaces are not retired.
-	last := c.Last()
+	last := c.LastPublished()
 	at := issued.Add(week)
 	h := head.Head{
 		Version:      1,
@@ -105,7 +105,7 @@ func TestRetiredHeadKeys(t *testing.T) {
 		Reason:   "theft",
 		LastHead: trusttest.Must(head.Read(trusttest.Must(h.Sign(key)))),
 	}
-	d := trusttest.Must(m.NextList(last, at, signing.DefaultDays))
+	d := trusttest.Must(m.NextList(last, at, signing.DefaultLifetimeDays))
 	if got := d.Provinces[0].RetiredHeadKeys; got != nil || !m.Matches(&draft.Draft{Document: d, Predecessor: last}) {
 		t.Errorf("the emergency retires %v or is not recognized, want no key", got)
 	}

@@ -87,7 +87,7 @@ func (c *Coordinator) HasOwnRoot() bool { return c.root != nil && c.Draft.hasRoo
 
 // IsRootPublished reports whether the last published list has the root.
 func (c *Coordinator) IsRootPublished(root *certs.Certificate) bool {
-	return c.Last() != nil && Draft{Roots: c.Last().List.Roots}.hasRoot(root)
+	return c.LastPublished() != nil && Draft{Roots: c.LastPublished().List.Roots}.hasRoot(root)
 }
 
 // DraftList returns the unsigned list that the draft yields.

@@ -17,11 +17,11 @@ import (
 func TestRotatedKeysNeedBothThresholds(t *testing.T) {
 	c, dir := create(t)
 	sign(t, c, 2, now)
-	if err := c.Published(); err != nil {
+	if err := c.MarkPublished(); err != nil {
 		t.Fatal(err)
 	}
 
-	first, err := c.ToPublish()
+	first, err := c.ListToPublish()
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -43,7 +43,7 @@ func TestRotatedKeysNeedBothThresholds(t *testing.T) {
 		{filepath.Join(dir, "keys/national-1.pem"), 2, 2, true, ""},
 	}
 	for _, step := range steps {
-		s, err := c.Sign(step.file, protector, now+1, signing.DefaultDays)
+		s, err := c.Sign(step.file, protector, now+1, signing.DefaultLifetimeDays)
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -65,12 +65,12 @@ func TestRotatedKeysNeedBothThresholds(t *testing.T) {
 			)
 		}
 
-		if _, err := c.ToPublish(); codeOf(err) != step.refusedToLeave {
+		if _, err := c.ListToPublish(); codeOf(err) != step.refusedToLeave {
 			t.Errorf("ToPublish() after %s = %v, want %q", filepath.Base(step.file), err, step.refusedToLeave)
 		}
 	}
 
-	second, err := c.ToPublish()
+	second, err := c.ListToPublish()
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -85,7 +85,7 @@ func TestNewEpoch(t *testing.T) {
 	c, _ := create(t)
 	admit(t, c, request(t, "310000"))
 	sign(t, c, 2, now)
-	if err := c.Published(); err != nil {
+	if err := c.MarkPublished(); err != nil {
 		t.Fatal(err)
 	}
 
@@ -99,7 +99,7 @@ func TestNewEpoch(t *testing.T) {
 	}
 
 	sign(t, c, 2, now+1)
-	if err := c.Published(); err != nil {
+	if err := c.MarkPublished(); err != nil {
 		t.Fatal(err)
 	}
 
@@ -149,7 +149,7 @@ func TestCheckHeadWhileAKeyIsReplaced(t *testing.T) {
 	stolen, first := provinceFolder(t, "310000")
 	admit(t, c, first)
 	sign(t, c, 2, now)
-	if err := c.Published(); err != nil {
+	if err := c.MarkPublished(); err != nil {
 		t.Fatal(err)
 	}
 

@@ -16,12 +16,12 @@ import (
 
 // buildNextList returns the list that follows the last published one.
 func (c *Coordinator) buildNextList(d Draft, now trust.Time, days int) (*national.Document, error) {
-	return d.buildList(c.Last(), now, days)
+	return d.buildList(c.LastPublished(), now, days)
 }
 
 // buildList returns the unsigned list with the content of d that follows prev, which may be nil.
 func (d Draft) buildList(prev *national.Document, now trust.Time, days int) (*national.Document, error) {
-	if err := signing.CheckDays("national list", days); err != nil {
+	if err := signing.ValidateLifetime("national list", days); err != nil {
 		return nil, err
 	}
 
@@ -132,7 +132,7 @@ func listQuorum(doc *national.Document) signing.Quorum {
 // requiredQuorum returns the quorum that must sign doc. It includes the previous list's keys if doc
 // changes the keys or the threshold.
 func (c *Coordinator) requiredQuorum(doc *national.Document) (signing.Quorum, error) {
-	return successorQuorum(doc, c.Last())
+	return successorQuorum(doc, c.LastPublished())
 }
 
 // CountSignatures counts the signatures on a copy of a list. If prev is nil, it cannot count those
@@ -143,7 +143,7 @@ func CountSignatures(doc, prev *national.Document) (*signing.Progress, error) {
 		return nil, err
 	}
 
-	return q.Count(signingHeader(doc))
+	return q.CountSignatures(signingHeader(doc))
 }
 
 func successorQuorum(doc, prev *national.Document) (signing.Quorum, error) {
@@ -154,8 +154,8 @@ func successorQuorum(doc, prev *national.Document) (signing.Quorum, error) {
 
 	if doc.Threshold != prev.Threshold ||
 		!slices.EqualFunc(doc.Keys, prev.Keys, func(x, y national.Key) bool { return x.Key.Equal(y.Key) }) {
-		quorum.Before = prev.Keys
-		quorum.BeforeThreshold = prev.Threshold
+		quorum.PreviousKeys = prev.Keys
+		quorum.PreviousThreshold = prev.Threshold
 	}
 
 	return quorum, checkSuccession(doc, prev)
@@ -193,7 +193,7 @@ func SignCopy(
 ) ([]byte, error) {
 	quorum := listQuorum(doc)
 	if prev != nil {
-		quorum.Before = prev.Keys
+		quorum.PreviousKeys = prev.Keys
 	}
 
 	key, err := quorum.OpenKey(keyFile, protector)

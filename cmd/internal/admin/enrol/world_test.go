@@ -52,7 +52,7 @@ func admitted(t *testing.T, root *certs.Certificate) *province.Province {
 		now(),
 	))
 	must(c.Sign(c.KeyFile(0), protector, now(), 30))
-	must(p.ImportNationalList(must(c.ToPublish()).Raw))
+	must(p.ImportNationalList(must(c.ListToPublish()).Raw))
 	return p
 }
 

@@ -100,17 +100,17 @@ func (c *Coordinator) SignList(days int) (envelope []byte, err error) {
 		}
 	}
 
-	signedList, err := c.ToPublish()
+	signedList, err := c.ListToPublish()
 	if err != nil {
 		return nil, err
 	}
 
-	return signedList.Raw, c.Published()
+	return signedList.Raw, c.MarkPublished()
 }
 
 // DeliverNationalList gives p the last national list.
 func (c *Coordinator) DeliverNationalList(p *Province) error {
-	_, err := p.ImportNationalList(c.Last().Raw)
+	_, err := p.ImportNationalList(c.LastPublished().Raw)
 	return err
 }
 
@@ -154,7 +154,7 @@ func (p *Province) PublishList(ctx context.Context, cluster *localnet.Cluster, d
 		return err
 	}
 
-	signedList, err := p.TrustList.ToPublish()
+	signedList, err := p.TrustList.ListToPublish()
 	if err != nil {
 		return err
 	}
@@ -163,5 +163,5 @@ func (p *Province) PublishList(ctx context.Context, cluster *localnet.Cluster, d
 		return err
 	}
 
-	return p.TrustList.Published()
+	return p.TrustList.MarkPublished()
 }

@@ -72,8 +72,8 @@ func (l *TrustList) Anchors(now trust.Time) ([]ListedAnchor, error) {
 		expiringIDs[a.ID] = true
 	}
 
-	signedList, _ := l.ToPublish() // nil if no list is fully signed
-	publishedJSON := encodedAnchors(l.Last())
+	signedList, _ := l.ListToPublish() // nil if no list is fully signed
+	publishedJSON := encodedAnchors(l.LastPublished())
 	signedJSON := encodedAnchors(signedList)
 	draftJSON := encodedAnchors(doc)
 	entries := []ListedAnchor{}

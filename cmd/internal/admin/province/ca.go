@@ -114,7 +114,7 @@ func (l *TrustList) checkNoDependentAnchors(caAnchor *list.Anchor, now trust.Tim
 }
 
 func (l *TrustList) evaluateDraft(draft Draft, now trust.Time) (*list.Evaluated, error) {
-	d, err := l.buildList(draft, now, signing.DefaultDays)
+	d, err := l.buildList(draft, now, signing.DefaultLifetimeDays)
 	if err != nil {
 		return nil, err
 	}

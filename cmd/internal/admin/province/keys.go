@@ -112,11 +112,11 @@ func (p *Province) ChangeKeys(change KeyChange, protector keyfile.Protector) (*K
 // checkListStaysValid rejects keys that would invalidate the published trust list. None of the
 // province's credentials could be verified until the next list had reached every node.
 func (p *Province) checkListStaysValid(change KeyChange, request *Request) error {
-	if p.TrustList.Last() == nil || change.IsStolen || (change.Role != national.RoleList && change.ListThreshold == 0) {
+	if p.TrustList.LastPublished() == nil || change.IsStolen || (change.Role != national.RoleList && change.ListThreshold == 0) {
 		return nil
 	}
 
-	err := p.TrustList.Last().CheckKeys(&national.Province{
+	err := p.TrustList.LastPublished().CheckKeys(&national.Province{
 		Code:          p.Code,
 		ListKeys:      request.ListKeys,
 		ListThreshold: request.ListThreshold,
@@ -125,7 +125,7 @@ func (p *Province) checkListStaysValid(change KeyChange, request *Request) error
 		return trust.Refuse(
 			trust.WrongSuccession,
 			"trust list %d would become invalid: first publish a list signed by the remaining keys (%v)",
-			p.TrustList.Last().Number, err,
+			p.TrustList.LastPublished().Number, err,
 		)
 	}
 

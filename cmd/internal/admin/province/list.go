@@ -41,12 +41,12 @@ func loadTrustList(dir string, enrollment *Enrollment, peers func() []national.P
 	}
 
 	trustList.Lifecycle, err = signing.Load(dir, signing.Rules[list.Document]{
-		Name:    "trust list",
-		Command: "hutong province",
-		Read:    list.Read,
-		Next:    trustList.buildNextList,
-		Review:  trustList.previewList,
-		Quorum:  func(*list.Document) (signing.Quorum, error) { return enrollment.listQuorum() },
+		Name:         "trust list",
+		Command:      "hutong province",
+		Read:         list.Read,
+		BuildNext:    trustList.buildNextList,
+		BuildPreview: trustList.previewList,
+		Quorum:       func(*list.Document) (signing.Quorum, error) { return enrollment.listQuorum() },
 		Header: func(d *list.Document) signing.Header {
 			return signing.Header{Epoch: d.Epoch, Number: d.Number, Digest: d.Digest, Raw: d.Raw}
 		},
@@ -164,7 +164,7 @@ func (l *TrustList) SetTypesComplete(types []string, isComplete bool, now trust.
 
 // saveDraft stores d if it yields a well-formed list.
 func (l *TrustList) saveDraft(d Draft, now trust.Time) error {
-	if _, err := l.buildList(d, now, signing.DefaultDays); err != nil {
+	if _, err := l.buildList(d, now, signing.DefaultLifetimeDays); err != nil {
 		return err
 	}
 
@@ -229,7 +229,7 @@ func (l *TrustList) buildList(draft Draft, now trust.Time, days int) (*list.Docu
 	nextList := l.undatedList(draft)
 	nextList.Issued = now
 	earlierLists := l.sentLists.Lists
-	if lastList := l.Last(); lastList != nil {
+	if lastList := l.LastPublished(); lastList != nil {
 		earlierLists = append([]sentList{newSentList(lastList)}, earlierLists...)
 	}
 
@@ -295,13 +295,13 @@ func (l *TrustList) buildNextList(now trust.Time, days int) (*list.Document, err
 		return nil, err
 	}
 
-	if err := admission.CheckDialable("peers", doc.Peers); err != nil || l.Last() == nil {
+	if err := admission.CheckDialable("peers", doc.Peers); err != nil || l.LastPublished() == nil {
 		return doc, err
 	}
 
-	if err := doc.CheckFollows(l.Last()); err != nil {
+	if err := doc.CheckFollows(l.LastPublished()); err != nil {
 		return nil, err
 	}
 
-	return doc, doc.CheckKeepsHistory(l.Last())
+	return doc, doc.CheckKeepsHistory(l.LastPublished())
 }

@@ -59,7 +59,7 @@ func TestRepin(t *testing.T) {
 	}
 
 	d := trusttest.Must(w.province.Repin(list))
-	trusttest.Must(0, w.coordinator.Published())
+	trusttest.Must(0, w.coordinator.MarkPublished())
 	w.admit("c*")
 	trusttest.Must(w.province.Repin(w.signed())) // a later list changes no pin
 	if got := w.installed("node-2").NationalPinDigest(); got != d.Digest {

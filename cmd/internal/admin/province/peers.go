@@ -70,8 +70,8 @@ func (p *Province) FinishPeerRotation(nodeID string, protector keyfile.Protector
 		return nil, fmt.Errorf("finishing the rotation of %s: none was started", nodeID)
 	}
 
-	if p.TrustList.Last() == nil ||
-		!slices.ContainsFunc(p.TrustList.Last().Peers, func(l national.Peer) bool { return l.ID == node.NextPeer }) {
+	if p.TrustList.LastPublished() == nil ||
+		!slices.ContainsFunc(p.TrustList.LastPublished().Peers, func(l national.Peer) bool { return l.ID == node.NextPeer }) {
 		return nil, fmt.Errorf(
 			"finishing the rotation of %s: no published trust list names its new peer; run `hutong province publish` first",
 			nodeID,

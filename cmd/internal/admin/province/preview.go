@@ -18,7 +18,7 @@ const maxExpiryWarnings = 4
 
 // previewList calls PreviewList with the last published list.
 func (l *TrustList) previewList(doc *list.Document, now trust.Time) *signing.Preview {
-	return PreviewList(l.Last(), doc, l.enrollment.NationalList, now)
+	return PreviewList(l.LastPublished(), doc, l.enrollment.NationalList, now)
 }
 
 // PreviewList shows a signer how doc differs from prev, which may be nil. nationalList must include

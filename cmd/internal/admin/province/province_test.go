@@ -163,7 +163,7 @@ func TestAnAnchorThatCounts(t *testing.T) {
 		t.Errorf("ListSign(key 3) again = %+v, %v, want still 1 of 2", s, err)
 	}
 
-	if _, err := w.province.TrustList.ToPublish(); codeOf(err) != trust.ThresholdMissed {
+	if _, err := w.province.TrustList.ListToPublish(); codeOf(err) != trust.ThresholdMissed {
 		t.Errorf("ToPublish with 1 of 2 = %v, want %s", err, trust.ThresholdMissed)
 	}
 
@@ -359,7 +359,7 @@ func TestListLifecycle(t *testing.T) {
 	}
 
 	w.join()
-	if _, err := w.province.TrustList.ToPublish(); !errors.Is(err, signing.ErrNothingPending) {
+	if _, err := w.province.TrustList.ListToPublish(); !errors.Is(err, signing.ErrNothingPending) {
 		t.Errorf("ToPublish of nothing = %v, want ErrNothingPending", err)
 	}
 
@@ -377,7 +377,7 @@ func TestListLifecycle(t *testing.T) {
 		t.Fatal(err)
 	}
 
-	if s, err := p.TrustList.Pending(); err != nil || s == nil || !s.Complete {
+	if s, err := p.TrustList.PendingProgress(); err != nil || s == nil || !s.Complete {
 		t.Errorf("Pending() after a new start = %+v, %v, want a complete list", s, err)
 	}
 
@@ -387,7 +387,7 @@ func TestListLifecycle(t *testing.T) {
 		t.Errorf("AddAnchor while a list is being signed = %v, want a draft that differs from that list", err)
 	}
 
-	if err := p.TrustList.Discard(false); !errors.Is(err, signing.ErrComplete) {
+	if err := p.TrustList.Discard(false); !errors.Is(err, signing.ErrFullySigned) {
 		t.Errorf("Discard(complete) = %v, want ErrComplete", err)
 	}
 

@@ -160,7 +160,7 @@ func (p *Publication) Sign(key *sm2sig.PrivateKey) (*signing.Progress, error) {
 		return nil, err
 	}
 
-	progress, err := p.Quorum().Count(signing.Header{Epoch: doc.Epoch, Number: doc.Number, Digest: doc.Digest, Raw: raw})
+	progress, err := p.Quorum().CountSignatures(signing.Header{Epoch: doc.Epoch, Number: doc.Number, Digest: doc.Digest, Raw: raw})
 	if err != nil {
 		return nil, err
 	}

@@ -27,7 +27,7 @@ var ErrMissingLastList = trust.Refuse(
 // published list.
 func (l *TrustList) IsRebuilt() bool {
 	entry := l.enrollment.NationalEntry()
-	return entry != nil && entry.Epoch > 1 && l.Last() == nil
+	return entry != nil && entry.Epoch > 1 && l.LastPublished() == nil
 }
 
 // ContinueFrom makes doc, a list of an earlier epoch, the draft and the last published list of a

@@ -58,7 +58,7 @@ func TestPublishingMonthlySuffices(t *testing.T) {
 	const day = 86400
 	const longestGap = (31 + 9) * day
 
-	d := &list.Document{List: list.List{Issued: now, NextUpdate: now + signing.DefaultDays*day}}
+	d := &list.Document{List: list.List{Issued: now, NextUpdate: now + signing.DefaultLifetimeDays*day}}
 	if !province.IsDueForRenewal(d, d.NextUpdate-longestGap) {
 		t.Error("Due(40 days before the expiry) = false, want true")
 	}

@@ -65,7 +65,7 @@ func (l *TrustList) MarkPendingSent() error {
 // SentDigests returns the digests of the lists after the last published one that have left the
 // directory. Officers may have completed and published them elsewhere.
 func (l *TrustList) SentDigests() (digests []trust.Digest) {
-	lastList := l.Last()
+	lastList := l.LastPublished()
 	for _, s := range l.sentLists.Lists {
 		isLater := lastList == nil || s.Epoch > lastList.Epoch || (s.Epoch == lastList.Epoch && s.Number > lastList.Number)
 		if isLater {
@@ -87,7 +87,7 @@ func (l *TrustList) IsBehind(doc *list.Document) bool {
 		return localList.Digest != doc.Digest
 	}
 
-	lastList := l.Last()
+	lastList := l.LastPublished()
 	return lastList == nil || doc.Epoch > lastList.Epoch || (doc.Epoch == lastList.Epoch && doc.Number >= lastList.Number)
 }
 
@@ -96,18 +96,18 @@ func (l *TrustList) IsBehind(doc *list.Document) bool {
 func (l *TrustList) isLocalList(doc *list.Document) bool {
 	pending, _ := l.PendingList()
 	return l.wasSent(doc) ||
-		(l.Last() != nil && l.Last().Digest == doc.Digest) ||
+		(l.LastPublished() != nil && l.LastPublished().Digest == doc.Digest) ||
 		(pending != nil && pending.Digest == doc.Digest)
 }
 
 // HasPublished reports whether the directory has published a list in the current epoch, to the nodes
 // or to a file.
 func (l *TrustList) HasPublished() bool {
-	return l.Last() != nil && l.enrollment.NationalList != nil && l.Last().Epoch == l.enrollment.NationalEntry().Epoch
+	return l.LastPublished() != nil && l.enrollment.NationalList != nil && l.LastPublished().Epoch == l.enrollment.NationalEntry().Epoch
 }
 
 // WasInForce reports whether a node has confirmed the last list of the current epoch.
-func (l *TrustList) WasInForce() bool { return l.HasPublished() && !l.wasSent(l.Last()) }
+func (l *TrustList) WasInForce() bool { return l.HasPublished() && !l.wasSent(l.LastPublished()) }
 
 // isSignedLocalList reports whether this directory created doc, and doc is fully signed.
 func (l *TrustList) isSignedLocalList(doc *list.Document) bool {
@@ -127,7 +127,7 @@ func (l *TrustList) RecordCompleted(doc *list.Document) error {
 
 	// Any later list that is still being signed was previewed against a list older than doc. It is
 	// dropped, and the publish command previews it again.
-	if lastList := l.Last(); lastList == nil || lastList.Epoch < doc.Epoch || lastList.Number < doc.Number {
+	if lastList := l.LastPublished(); lastList == nil || lastList.Epoch < doc.Epoch || lastList.Number < doc.Number {
 		return l.Restore(doc)
 	}
 
@@ -154,8 +154,8 @@ func (l *TrustList) RecordConfirmed(doc *list.Document) error {
 // complete list, or else the last list that was written to a file.
 func (l *TrustList) DropSignedList(neverPublished bool) (err error) {
 	doc, _ := l.PendingList()
-	if doc == nil && neverPublished && l.wasSent(l.Last()) {
-		doc = l.Last()
+	if doc == nil && neverPublished && l.wasSent(l.LastPublished()) {
+		doc = l.LastPublished()
 		err = l.Unpublish()
 	} else {
 		err = l.Discard(neverPublished)

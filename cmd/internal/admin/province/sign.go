@@ -20,12 +20,12 @@ var ErrNoListKey = errors.New(
 
 // PendingList returns the pending list and its signing progress, or nil.
 func (l *TrustList) PendingList() (*list.Document, *signing.Progress) {
-	progress, err := l.Pending()
+	progress, err := l.PendingProgress()
 	if err != nil {
 		return nil, nil
 	}
 
-	doc, err := l.Next(0, 0) // the arguments are unused, because the pending list already has its dates
+	doc, err := l.NextList(0, 0) // the arguments are unused, because the pending list already has its dates
 	if err != nil {
 		return nil, nil
 	}
@@ -37,7 +37,7 @@ func (l *TrustList) PendingList() (*list.Document, *signing.Progress) {
 // or nil.
 func (l *TrustList) NewestSigned() *list.Document {
 	pending, _ := l.PendingList()
-	for _, d := range []*list.Document{pending, l.Last()} {
+	for _, d := range []*list.Document{pending, l.LastPublished()} {
 		if d != nil && l.enrollment.NationalList != nil && d.CheckSigned(l.enrollment.NationalEntry()) == nil {
 			return d
 		}
@@ -60,7 +60,7 @@ func (l *TrustList) ListToSign(now trust.Time, days int) (*list.Document, error)
 		return d, nil
 	}
 
-	if err := signing.CheckDays("trust list", days); err != nil {
+	if err := signing.ValidateLifetime("trust list", days); err != nil {
 		return nil, err
 	}
 
@@ -69,7 +69,7 @@ func (l *TrustList) ListToSign(now trust.Time, days int) (*list.Document, error)
 
 // DraftList returns the unsigned list that the draft yields.
 func (l *TrustList) DraftList(now trust.Time) (*list.Document, error) {
-	return l.buildNextList(now, signing.DefaultDays)
+	return l.buildNextList(now, signing.DefaultLifetimeDays)
 }
 
 // KeyFiles returns the files of list keys in the directory.
@@ -129,10 +129,10 @@ func (l *TrustList) SignWith(doc *list.Document, keys []*sm2sig.PrivateKey) (*si
 
 	pending, progress := l.PendingList()
 	if pending != nil && pending.Digest != doc.Digest && progress.Complete && pending.Epoch == doc.Epoch {
-		return nil, fmt.Errorf("signing trust list %d: %w", doc.Number, signing.ErrComplete)
+		return nil, fmt.Errorf("signing trust list %d: %w", doc.Number, signing.ErrFullySigned)
 	}
 
-	return l.Replace(signedList)
+	return l.ReplacePending(signedList)
 }
 
 // AddSignatures returns the envelope raw with the signatures of keys.

@@ -98,9 +98,9 @@ func (l *TrustList) ChangeTerms(id string, terms AnchorTerms, now trust.Time) (*
 		return nil, nil, fmt.Errorf("changing anchor %s: nothing changes", id)
 	}
 
-	nextList, err := l.buildList(draft, now, signing.DefaultDays)
-	if err == nil && l.Last() != nil {
-		err = nextList.CheckKeepsHistory(l.Last())
+	nextList, err := l.buildList(draft, now, signing.DefaultLifetimeDays)
+	if err == nil && l.LastPublished() != nil {
+		err = nextList.CheckKeepsHistory(l.LastPublished())
 	}
 
 	if err != nil {
@@ -154,7 +154,7 @@ func canonicalFormatNames(names []string) ([]string, error) {
 // the last published list. Keys stay, because the nodes may have them.
 func (l *TrustList) DiscardRules(now trust.Time) error {
 	draft := l.Draft.clone()
-	lastList := cmp.Or(l.Last(), new(list.Document))
+	lastList := cmp.Or(l.LastPublished(), new(list.Document))
 	draft.ApprovalAbove = lastList.ApprovalAbove
 	draft.Codes = lastList.Codes
 	draft.Counter = lastList.Counter
@@ -171,8 +171,8 @@ func (l *TrustList) DiscardAnchors(id string, now trust.Time) error {
 		return fmt.Errorf("there is no anchor with id %.70q; there are %s", id, strings.Join(draft.anchorIDs(), " "))
 	}
 
-	if l.Last() != nil {
-		for _, a := range l.Last().Anchors {
+	if l.LastPublished() != nil {
+		for _, a := range l.LastPublished().Anchors {
 			if id == "" || a.ID == id {
 				draft.insertAnchor(a)
 			}

@@ -51,12 +51,12 @@ func TestAnchorTerms(t *testing.T) {
 		t.Fatal(err)
 	}
 
-	preview, err := w.province.TrustList.Preview(now+1, signing.DefaultDays)
+	preview, err := w.province.TrustList.Preview(now+1, signing.DefaultLifetimeDays)
 	if err != nil || len(preview.Changes) != 0 {
 		t.Errorf("Preview after all was taken back: %v, %v, want no changes", preview, err)
 	}
 
-	if _, err := w.province.TrustList.Sign(w.province.ListKeyFile(0), protector, now+1, signing.DefaultDays); err != nil {
+	if _, err := w.province.TrustList.Sign(w.province.ListKeyFile(0), protector, now+1, signing.DefaultLifetimeDays); err != nil {
 		t.Fatal(err)
 	}
 
@@ -90,7 +90,7 @@ func TestBorrowedNames(t *testing.T) {
 			t.Fatal(err)
 		}
 
-		preview, err := w.province.TrustList.Preview(now, signing.DefaultDays)
+		preview, err := w.province.TrustList.Preview(now, signing.DefaultLifetimeDays)
 		if err != nil {
 			t.Fatal(err)
 		}

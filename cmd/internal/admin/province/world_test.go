@@ -84,7 +84,7 @@ func (w *world) admit(types ...string) *coordinator.Admission {
 func (w *world) join() []string {
 	w.t.Helper()
 	written := w.take()
-	if err := w.coordinator.Published(); err != nil {
+	if err := w.coordinator.MarkPublished(); err != nil {
 		w.t.Fatal(err)
 	}
 
@@ -157,7 +157,7 @@ func (w *world) signed() []byte {
 		}
 	}
 
-	d, err := w.coordinator.ToPublish()
+	d, err := w.coordinator.ListToPublish()
 	if err != nil {
 		w.t.Fatal(err)
 	}
@@ -185,17 +185,17 @@ func (w *world) issuer(id string) ([]byte, *authority.Authority) {
 func (w *world) sign(n int, at trust.Time) *list.Document {
 	w.t.Helper()
 	for i := range n {
-		if _, err := w.province.TrustList.Sign(w.province.ListKeyFile(i), protector, at, signing.DefaultDays); err != nil {
+		if _, err := w.province.TrustList.Sign(w.province.ListKeyFile(i), protector, at, signing.DefaultLifetimeDays); err != nil {
 			w.t.Fatal(err)
 		}
 	}
 
-	d, err := w.province.TrustList.ToPublish()
+	d, err := w.province.TrustList.ListToPublish()
 	if err != nil {
 		w.t.Fatal(err)
 	}
 
-	if err := w.province.TrustList.Published(); err != nil {
+	if err := w.province.TrustList.MarkPublished(); err != nil {
 		w.t.Fatal(err)
 	}
 

@@ -54,10 +54,10 @@ func load(t *testing.T, files map[string][]byte, q signing.Quorum) *signing.Life
 	}
 
 	return must(signing.Load(dir, signing.Rules[signing.Header]{
-		Read:   read,
-		Header: func(h *signing.Header) signing.Header { return *h },
-		Next:   func(trust.Time, int) (*signing.Header, error) { return read(unsigned(1, 1)) },
-		Quorum: func(*signing.Header) (signing.Quorum, error) { return q, nil },
+		Read:      read,
+		Header:    func(h *signing.Header) signing.Header { return *h },
+		BuildNext: func(trust.Time, int) (*signing.Header, error) { return read(unsigned(1, 1)) },
+		Quorum:    func(*signing.Header) (signing.Quorum, error) { return q, nil },
 	}))
 }
 
@@ -70,7 +70,7 @@ func TestLoad(t *testing.T) {
 		"published/11-000001.json.void": []byte("not a list"),
 		"pending.json":                  unsigned(10, 2),
 	}, signing.Quorum{})
-	if got := l.Last(); got.Epoch != 10 || got.Number != 2 {
+	if got := l.LastPublished(); got.Epoch != 10 || got.Number != 2 {
 		t.Errorf("Last() = list %d of epoch %d, want 2 of 10", got.Number, got.Epoch)
 	}
 
@@ -86,7 +86,7 @@ func TestMerge(t *testing.T) {
 	first := must(keydir.NewKey(file, keyclient.RoleList, protector))
 	second := must(sm2sig.Generate(nil))
 	l := load(t, nil, signing.Quorum{Keys: []national.Key{{Key: first.Public()}, {Key: second.Public()}}, Threshold: 2})
-	must(l.Sign(file, protector, 0, signing.DefaultDays))
+	must(l.Sign(file, protector, 0, signing.DefaultLifetimeDays))
 
 	copyBy := func(signer, label *sm2sig.PrivateKey) []byte {
 		e := must(dsse.Parse(must(signing.AddSignature(unsigned(1, 1), signer)), keydir.MaxFileBytes))
@@ -101,12 +101,12 @@ func TestMerge(t *testing.T) {
 		"forged":      copyBy(outsider, second),
 		"mislabelled": copyBy(second, outsider),
 	} {
-		if p, err := l.Merge(raw); err != nil || !p.Again || p.Signatures != 1 || p.Complete {
+		if p, err := l.MergeSignatures(raw); err != nil || !p.Again || p.Signatures != 1 || p.Complete {
 			t.Errorf("Merge(%s) = %+v, %v, want no change", name, p, err)
 		}
 	}
 
-	if p, err := l.Merge(copyBy(second, second)); err != nil || p.Again || !p.Complete {
+	if p, err := l.MergeSignatures(copyBy(second, second)); err != nil || p.Again || !p.Complete {
 		t.Errorf("Merge(valid) = %+v, %v, want a complete list", p, err)
 	}
 }

@@ -16,11 +16,11 @@ import (
 type Quorum struct {
 	Keys      []national.Key
 	Threshold int
-	// Before and BeforeThreshold belong to the previous list, whose keys must approve a change of
-	// keys. Otherwise they are zero.
-	Before          []national.Key
-	BeforeThreshold int
-	Description     string // completes "the key is not …" in messages
+	// PreviousKeys and PreviousThreshold belong to the previous list, whose keys must approve a
+	// change of keys. They are zero if there is no such change.
+	PreviousKeys      []national.Key
+	PreviousThreshold int
+	Description       string // completes "the key is not …" in messages
 }
 
 // Progress counts the distinct keys of a Quorum that have signed a document.
@@ -42,14 +42,14 @@ func (p *Progress) checkComplete(name, command string) error {
 		return nil
 	}
 
-	has := fmt.Sprintf("%d of %d signatures", p.Signatures, p.Threshold)
+	countText := fmt.Sprintf("%d of %d signatures", p.Signatures, p.Threshold)
 	if p.Signatures >= p.Threshold {
-		has = fmt.Sprintf("%d of %d signatures of the previous list's keys, which must approve the new keys",
+		countText = fmt.Sprintf("%d of %d signatures of the previous list's keys, which must approve the new keys",
 			p.Before, p.BeforeThreshold)
 	}
 
 	return trust.Refuse(trust.ThresholdMissed, "%s %d has %s; collect the others with `%s sign`",
-		name, p.Number, has, command)
+		name, p.Number, countText, command)
 }
 
 // OpenKey decrypts the key in file. A key outside the quorum is rejected with UnknownKey.
@@ -59,7 +59,7 @@ func (q Quorum) OpenKey(file string, protector keyfile.Protector) (*sm2sig.Priva
 		return nil, err
 	}
 
-	if !slices.ContainsFunc(national.PublicKeys(slices.Concat(q.Keys, q.Before)), key.Public().Equal) {
+	if !slices.ContainsFunc(national.PublicKeys(slices.Concat(q.Keys, q.PreviousKeys)), key.Public().Equal) {
 		return nil, trust.Refuse(trust.UnknownKey, "%s contains key %s, which is not %s",
 			file, key.Public().ID().Short(), q.Description)
 	}
@@ -67,79 +67,80 @@ func (q Quorum) OpenKey(file string, protector keyfile.Protector) (*sm2sig.Priva
 	return key, nil
 }
 
-// Count verifies and counts the signatures of a document.
-func (q Quorum) Count(h Header) (*Progress, error) {
-	e, err := dsse.Parse(h.Raw, keydir.MaxFileBytes)
+// CountSignatures verifies and counts the signatures of a document.
+func (q Quorum) CountSignatures(header Header) (*Progress, error) {
+	envelope, err := dsse.Parse(header.Raw, keydir.MaxFileBytes)
 	if err != nil {
 		return nil, err
 	}
 
-	count := func(keys []national.Key) int {
-		signers, _ := e.Verify(e.PayloadType, national.PublicKeys(keys), 1) // fails only if no key has signed
+	countSigners := func(keys []national.Key) int {
+		signers, _ := envelope.Verify(envelope.PayloadType, national.PublicKeys(keys), 1) // fails only if no key has signed
 		return len(signers)
 	}
 
-	p := &Progress{
-		Epoch:           h.Epoch,
-		Number:          h.Number,
-		Digest:          h.Digest,
-		Signatures:      count(q.Keys),
+	progress := &Progress{
+		Epoch:           header.Epoch,
+		Number:          header.Number,
+		Digest:          header.Digest,
+		Signatures:      countSigners(q.Keys),
 		Threshold:       q.Threshold,
-		Before:          count(q.Before),
-		BeforeThreshold: q.BeforeThreshold,
+		Before:          countSigners(q.PreviousKeys),
+		BeforeThreshold: q.PreviousThreshold,
 	}
-	p.Complete = p.Signatures >= p.Threshold && p.Before >= p.BeforeThreshold
-	return p, nil
+	progress.Complete = progress.Signatures >= progress.Threshold && progress.Before >= progress.BeforeThreshold
+	return progress, nil
 }
 
-// signatureBy returns the index of key's valid signature in e, or -1. Like a node, it ignores a
-// signature under another key id.
-func signatureBy(e *dsse.Envelope, key *sm2sig.PublicKey) int {
-	return slices.IndexFunc(e.Signatures, func(s dsse.Signature) bool {
-		return s.KeyID == key.ID().String() && key.Verify(dsse.PAE(e.PayloadType, e.Payload), s.Sig)
+// findSignature returns the index of key's valid signature in envelope, or -1. Like a node, it
+// ignores a signature under a different key id.
+func findSignature(envelope *dsse.Envelope, key *sm2sig.PublicKey) int {
+	return slices.IndexFunc(envelope.Signatures, func(s dsse.Signature) bool {
+		return s.KeyID == key.ID().String() && key.Verify(dsse.PAE(envelope.PayloadType, envelope.Payload), s.Sig)
 	})
 }
 
 // AddSignature returns the envelope raw with a signature by key. It returns raw unchanged if key
 // has already signed.
 func AddSignature(raw []byte, key *sm2sig.PrivateKey) ([]byte, error) {
-	e, err := dsse.Parse(raw, keydir.MaxFileBytes)
-	if err != nil || signatureBy(e, key.Public()) >= 0 {
+	envelope, err := dsse.Parse(raw, keydir.MaxFileBytes)
+	if err != nil || findSignature(envelope, key.Public()) >= 0 {
 		return raw, err
 	}
 
-	if err := e.Sign(key); err != nil {
+	if err := envelope.Sign(key); err != nil {
 		return nil, err
 	}
 
-	return e.Marshal()
+	return envelope.Marshal()
 }
 
-// mergeSignatures adds to the envelope raw the valid signatures by keys that only other has.
-func mergeSignatures(raw, other []byte, keys []national.Key) ([]byte, error) {
-	ours, err := dsse.Parse(raw, keydir.MaxFileBytes)
+// mergeSignatures adds to the envelope raw any valid signatures by keys that are present only in
+// rawCopy.
+func mergeSignatures(raw, rawCopy []byte, keys []national.Key) ([]byte, error) {
+	pendingEnvelope, err := dsse.Parse(raw, keydir.MaxFileBytes)
 	if err != nil {
 		return nil, err
 	}
 
-	theirs, err := dsse.Parse(other, keydir.MaxFileBytes)
+	copyEnvelope, err := dsse.Parse(rawCopy, keydir.MaxFileBytes)
 	if err != nil {
 		return nil, err
 	}
 
-	if theirs.Digest() != ours.Digest() {
+	if copyEnvelope.Digest() != pendingEnvelope.Digest() {
 		return nil, trust.Refuse(
 			trust.Contradiction,
 			"the copy is another list, with digest %s; the pending list has %s",
-			theirs.Digest(), ours.Digest(),
+			copyEnvelope.Digest(), pendingEnvelope.Digest(),
 		)
 	}
 
 	for _, k := range keys {
-		if at := signatureBy(theirs, k.Key); at >= 0 && signatureBy(ours, k.Key) < 0 {
-			ours.Signatures = append(ours.Signatures, theirs.Signatures[at])
+		if i := findSignature(copyEnvelope, k.Key); i >= 0 && findSignature(pendingEnvelope, k.Key) < 0 {
+			pendingEnvelope.Signatures = append(pendingEnvelope.Signatures, copyEnvelope.Signatures[i])
 		}
 	}
 
-	return ours.Marshal()
+	return pendingEnvelope.Marshal()
 }

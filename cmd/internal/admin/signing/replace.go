@@ -2,22 +2,22 @@ package signing
 
 import "os"
 
-// Replace makes the list in the envelope raw the pending one, in a single write. The caller decides
-// whether another may be dropped.
-func (l *Lifecycle[D]) Replace(raw []byte) (*Progress, error) { return l.savePending(raw) }
+// ReplacePending makes the list in the envelope raw the pending one, in a single write. The caller
+// decides whether an existing pending list may be dropped.
+func (l *Lifecycle[D]) ReplacePending(raw []byte) (*Progress, error) { return l.savePending(raw) }
 
-// Unpublish takes back the last published list, which no node may ever have received. It renames
-// its file to *.void.
+// Unpublish retracts the last published list and renames its file to *.void. The list must never
+// have reached a node.
 func (l *Lifecycle[D]) Unpublish() error {
-	h := l.rules.Header(l.last)
-	file := publishedFile(l.dir, h.Epoch, h.Number)
+	header := l.rules.Header(l.lastPublished)
+	file := publishedFile(l.dir, header.Epoch, header.Number)
 	if err := os.Rename(file, file+".void"); err != nil {
 		return err
 	}
 
-	loaded, err := Load(l.dir, l.rules)
+	lifecycle, err := Load(l.dir, l.rules)
 	if err == nil {
-		*l = *loaded
+		*l = *lifecycle
 	}
 
 	return err

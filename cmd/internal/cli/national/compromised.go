@@ -91,7 +91,7 @@ coordinator's draft or, with --key or in a signer's directory, in a list of its 
 		case *chosen == "":
 			return r.asking(func([]string) error {
 				if r.f != nil {
-					return pin(r.f.Last(), r.f.PublishedList, nil)
+					return pin(r.f.LastPublished(), r.f.PublishedList, nil)
 				}
 
 				newest, err := r.source().List(0)
@@ -116,7 +116,7 @@ coordinator's draft or, with --key or in a signer's directory, in a list of its 
 				return err
 			}
 
-			return pin(f.Last(), f.PublishedList, func(last *head.Document) error {
+			return pin(f.LastPublished(), f.PublishedList, func(last *head.Document) error {
 				return markCompromised(c, f, last, *reason)
 			})
 		})

@@ -37,13 +37,13 @@ func nationalDiscard() *cobra.Command {
 
 		return w.inDirectory(func(f *coordinator.Coordinator) error {
 			cli.SayDir(c, *w.dir)
-			if err := f.Discard(*never); errors.Is(err, signing.ErrComplete) {
+			if err := f.Discard(*never); errors.Is(err, signing.ErrFullySigned) {
 				return fmt.Errorf("%w; if you are sure that no node has it, add --never-published", err)
 			} else if err != nil {
 				return err
 			}
 
-			if f.Last() != nil {
+			if f.LastPublished() != nil {
 				cli.Hanging(
 					cli.Stderr(c),
 					0,

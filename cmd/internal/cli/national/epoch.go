@@ -162,7 +162,7 @@ func heldLogs(
 	}
 
 	var missing []string
-	if last := f.Last(); last != nil {
+	if last := f.LastPublished(); last != nil {
 		for _, p := range last.Provinces {
 			if p.Status == national.Admitted && !slices.Contains(covered, string(p.Code)) {
 				missing = append(missing, string(p.Code))

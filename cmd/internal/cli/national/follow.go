@@ -34,7 +34,7 @@ func withAddresses(members, draft []national.Province) []national.Province {
 // then chooses again.
 func (w *workspace) catchUp() error {
 	for {
-		last := w.f.Last()
+		last := w.f.LastPublished()
 		asked := w.node
 		members := w.f.Draft.Provinces
 		if last != nil {
@@ -49,7 +49,7 @@ func (w *workspace) catchUp() error {
 		w.inForce = nil
 		w.failure = nil
 		w.follow()
-		if w.f.Last() == last {
+		if w.f.LastPublished() == last {
 			return nil
 		}
 	}
@@ -59,7 +59,7 @@ func (w *workspace) catchUp() error {
 // on the next one. It notes a failure instead of returning it, because no node must be able to stop
 // the coordinator's work.
 func (w *workspace) follow() {
-	if !w.probe() || w.inForce == nil || (w.f.Last() != nil && w.inForce.Sequence < w.f.Last().Sequence) {
+	if !w.probe() || w.inForce == nil || (w.f.LastPublished() != nil && w.inForce.Sequence < w.f.LastPublished().Sequence) {
 		return
 	}
 
@@ -76,7 +76,7 @@ func (w *workspace) fetch(f *coordinator.Coordinator, n source) error {
 		return err
 	}
 
-	if f.Last() == nil {
+	if f.LastPublished() == nil {
 		first := w.inForce
 		if first.Sequence > 1 {
 			var err error
@@ -90,7 +90,7 @@ func (w *workspace) fetch(f *coordinator.Coordinator, n source) error {
 		}
 	}
 
-	_, err := signer.FollowChain(n, f.Last(), step)
+	_, err := signer.FollowChain(n, f.LastPublished(), step)
 	return err
 }
 
@@ -102,7 +102,7 @@ func mergeWaiting(f *coordinator.Coordinator, n source) error {
 	}
 
 	envelopes, err := n.Drafts()
-	for _, d := range draft.Collect(f.Last(), envelopes) {
+	for _, d := range draft.Collect(f.LastPublished(), envelopes) {
 		if f.IsExpected(d.Digest) {
 			_, err = f.ImportCopy(d.Document)
 		}

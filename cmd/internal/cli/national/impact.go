@@ -37,11 +37,11 @@ func impactAt(
 	node string,
 	affected func(*list.Document) []*list.AcceptedAnchor,
 ) (m impact) {
-	if f.Last() == nil {
+	if f.LastPublished() == nil {
 		return m
 	}
 
-	for _, p := range f.Last().Provinces {
+	for _, p := range f.LastPublished().Provinces {
 		d, err := currentList(ctx, f, node, p.Code)
 		if err != nil {
 			m.Unknown = append(m.Unknown, unknownProvince{p.Code, cli.Message(err)})

@@ -121,7 +121,7 @@ func (w *workspace) send(address string, d *national.Document) (before bool, err
 	cli.SayNode(w.c, address)
 	before, err = cli.CallNode(address, func(n *client.Client) (bool, error) { return w.sendChain(n, d) })
 	if err == nil && w.f != nil && w.f.IsExpected(d.Digest) {
-		err = w.f.Published()
+		err = w.f.MarkPublished()
 	}
 
 	return before, err

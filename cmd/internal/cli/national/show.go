@@ -99,19 +99,19 @@ func (o *showOutput) fromDir(f *coordinator.Coordinator, number uint64) (err err
 		return err
 	}
 
-	o.document = f.Last()
-	next, err := f.Next(cli.Now(), signing.DefaultDays)
+	o.document = f.LastPublished()
+	next, err := f.NextList(cli.Now(), signing.DefaultLifetimeDays)
 	if err != nil {
 		return err
 	}
 
-	preview, err := f.Preview(cli.Now(), signing.DefaultDays)
+	preview, err := f.Preview(cli.Now(), signing.DefaultLifetimeDays)
 	if err != nil {
 		return err
 	}
 
 	d := shownDraft{Number: next.Sequence, Missing: next.Threshold, Changes: preview.Changes, preview: preview}
-	switch p, err := f.Pending(); {
+	switch p, err := f.PendingProgress(); {
 	case err == nil:
 		d.Digest = p.Digest
 		d.Missing = max(p.Threshold-p.Signatures, p.BeforeThreshold-p.Before, 0)

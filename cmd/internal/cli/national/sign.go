@@ -196,7 +196,7 @@ func (r *relay) signInDirectory(f *coordinator.Coordinator, file string) error {
 			return err
 		}
 
-		if last := f.Last(); last != nil && d.Sequence <= last.Sequence {
+		if last := f.LastPublished(); last != nil && d.Sequence <= last.Sequence {
 			if d, err = f.PublishedList(d.Sequence); err != nil {
 				return err
 			}
@@ -208,8 +208,8 @@ func (r *relay) signInDirectory(f *coordinator.Coordinator, file string) error {
 		days = coordinator.LifetimeDays(d)
 	}
 
-	if p, err := f.Pending(); err == nil && p.Complete {
-		d, err := f.ToPublish()
+	if p, err := f.PendingProgress(); err == nil && p.Complete {
+		d, err := f.ListToPublish()
 		if err != nil {
 			return err
 		}
@@ -218,7 +218,7 @@ func (r *relay) signInDirectory(f *coordinator.Coordinator, file string) error {
 			return r.conclude(d, f.ExchangeFile(), p, nil)
 		}
 
-		if err := f.Published(); err != nil {
+		if err := f.MarkPublished(); err != nil {
 			return err
 		}
 	}
@@ -231,7 +231,7 @@ func (r *relay) signInDirectory(f *coordinator.Coordinator, file string) error {
 		return err
 	}
 
-	d, err := f.Next(now, days)
+	d, err := f.NextList(now, days)
 	if err != nil {
 		return err
 	}
@@ -246,7 +246,7 @@ func (r *relay) signInDirectory(f *coordinator.Coordinator, file string) error {
 			return err
 		}
 
-		signed, err := f.Next(now, days)
+		signed, err := f.NextList(now, days)
 		if err != nil {
 			return err
 		}
@@ -265,7 +265,7 @@ func (r *relay) signInDirectory(f *coordinator.Coordinator, file string) error {
 					return err
 				}
 
-				_, err := f.Merge(signed)
+				_, err := f.MergeSignatures(signed)
 				return copyBack(err)
 			}})
 		})
@@ -282,7 +282,7 @@ func (r *relay) signInDirectory(f *coordinator.Coordinator, file string) error {
 		return err
 	}
 
-	if d, err = f.Next(now, days); err != nil {
+	if d, err = f.NextList(now, days); err != nil {
 		return err
 	}
 
@@ -292,13 +292,13 @@ func (r *relay) signInDirectory(f *coordinator.Coordinator, file string) error {
 // catchUpNode gives the node the published lists that it lacks, because it takes signatures only
 // for the list after its own.
 func (r *relay) catchUpNode(f *coordinator.Coordinator) (err error) {
-	if last := f.Last(); last != nil && r.probe() && (r.inForce == nil || r.inForce.Sequence < last.Sequence) {
+	if last := f.LastPublished(); last != nil && r.probe() && (r.inForce == nil || r.inForce.Sequence < last.Sequence) {
 		if _, r.failure = r.send(r.first(), last); r.failure == nil {
 			r.inForce = last
 		}
 	}
 
-	if r.typed("node") && f.Last() != nil {
+	if r.typed("node") && f.LastPublished() != nil {
 		return r.failure
 	}
 
@@ -308,9 +308,9 @@ func (r *relay) catchUpNode(f *coordinator.Coordinator) (err error) {
 // prepare writes the next list for signers elsewhere. A recent list needs no successor that only
 // changes its dates.
 func (r *relay) prepare(f *coordinator.Coordinator, now trust.Time, days int) error {
-	_, err := f.Pending()
-	if err != nil && r.given == nil && !f.HasDraftChanges() && coordinator.IsRecent(f.Last(), now) && !r.typed("days") {
-		return r.concludeAt(f.Last(), f.PublishedFile(f.Last().Sequence))
+	_, err := f.PendingProgress()
+	if err != nil && r.given == nil && !f.HasDraftChanges() && coordinator.IsRecent(f.LastPublished(), now) && !r.typed("days") {
+		return r.concludeAt(f.LastPublished(), f.PublishedFile(f.LastPublished().Sequence))
 	}
 
 	d, err := f.PrepareForSigning(now, days)

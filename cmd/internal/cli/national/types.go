@@ -140,7 +140,7 @@ func typeRemove(ws *workspace) action {
 			return fmt.Errorf("the draft has no credential type %.40q", args[0])
 		}
 
-		if published, is := f.Last().TypeCatalogue().Find(t.Code); is && !*force {
+		if published, is := f.LastPublished().TypeCatalogue().Find(t.Code); is && !*force {
 			if err := checkUnused(c.Context(), ws.node, published); err != nil {
 				return err
 			}

@@ -148,8 +148,8 @@ func (w *workspace) inDirectory(action func(*coordinator.Coordinator) error) err
 func (w *workspace) edit(action func(*coordinator.Coordinator) error) error {
 	return w.inDirectory(func(f *coordinator.Coordinator) error {
 		cli.SayDir(w.c, *w.dir)
-		if p, err := f.Pending(); err == nil && p.Complete {
-			if err := f.Published(); err != nil {
+		if p, err := f.PendingProgress(); err == nil && p.Complete {
+			if err := f.MarkPublished(); err != nil {
 				return err
 			}
 		}

@@ -67,7 +67,7 @@ func (q *statusQuery) loss(n *client.Client) error {
 }
 
 func lostList(p *province.Province, state *api.NodeState) uint64 {
-	last := p.TrustList.Last()
+	last := p.TrustList.LastPublished()
 	held := func(s api.ProvinceState) bool {
 		return s.Province == p.Code && (s.Epoch > last.Epoch || (s.Epoch == last.Epoch && s.TrustList >= last.Number))
 	}

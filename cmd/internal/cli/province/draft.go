@@ -108,7 +108,7 @@ func provinceDiscard() *cobra.Command {
 		}
 
 		switch err := p.TrustList.DropSignedList(*never); {
-		case errors.Is(err, signing.ErrComplete):
+		case errors.Is(err, signing.ErrFullySigned):
 			return fmt.Errorf("%w; if you are sure that no node has it, add --never-published", err)
 		case errors.Is(err, signing.ErrNothingPending):
 			return fmt.Errorf("%w; add --draft to revert changes to the draft", signing.ErrNothingPending)
@@ -131,7 +131,7 @@ func checkNeverPublished(c *cobra.Command, p *province.Province, flags *nodeFlag
 	defer nodes.close()
 
 	pending, _ := p.TrustList.PendingList()
-	d := cmp.Or(pending, p.TrustList.Last())
+	d := cmp.Or(pending, p.TrustList.LastPublished())
 	if d == nil {
 		return nil
 	}
@@ -150,7 +150,7 @@ func checkNeverPublished(c *cobra.Command, p *province.Province, flags *nodeFlag
 
 func revertDraft(c *cobra.Command, p *province.Province, id string) error {
 	if d, progress := p.TrustList.PendingList(); d != nil && progress.Complete {
-		return fmt.Errorf("%w; send it with `hutong province publish` first", signing.ErrComplete)
+		return fmt.Errorf("%w; send it with `hutong province publish` first", signing.ErrFullySigned)
 	}
 
 	if err := p.TrustList.DiscardAnchors(id, cli.Now()); err != nil {
@@ -244,7 +244,7 @@ func restoreDraft(c *cobra.Command, p *province.Province, flags *nodeFlags, old 
 	}
 
 	// This is no refusal, because an urgent list can be published while the nodes have the key.
-	if published := p.TrustList.Last(); published != nil {
+	if published := p.TrustList.LastPublished(); published != nil {
 		if err := p.CheckSubjectKeys(published); err != nil {
 			cli.Stderr(c).Printf("warning: %s\n", explain(err))
 		}

@@ -109,7 +109,7 @@ func (o *showOutput) compareDraft(p *province.Province) {
 		d, err := p.TrustList.DraftList(cli.Now())
 		o.failed(err)
 		if err == nil {
-			o.preview = province.PreviewList(cmp.Or(o.docs.list, p.TrustList.Last()), d, p.NationalList, cli.Now())
+			o.preview = province.PreviewList(cmp.Or(o.docs.list, p.TrustList.LastPublished()), d, p.NationalList, cli.Now())
 			o.Changes = slices.Concat(o.Changes, o.preview.Changes)
 		}
 	}

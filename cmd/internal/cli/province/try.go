@@ -54,7 +54,7 @@ func provinceTry() *cobra.Command {
 		// the lock is not held while the samples are judged
 		err := cli.ProvinceDir.Change(*dir, func(p *province.Province) (err error) {
 			cfg.National = p.NationalList
-			cfg.InForce = p.TrustList.Last()
+			cfg.InForce = p.TrustList.LastPublished()
 			cfg.Draft, err = p.TrustList.DraftList(cfg.Now)
 			return err
 		})
