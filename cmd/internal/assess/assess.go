@@ -4,8 +4,9 @@
 // explains the report.
 //
 // It is meant to run against a node in production, so it tampers only with copies and writes only
-// below TMPDIR. The node and the key server log the probes like any other request. A report has no
-// secrets and no personal data. It gives no score, because that is the assessor's decision.
+// below TMPDIR. The node and the key server log the probes like any other request. A report
+// contains no secrets and no personal data. It gives no score, because that is the assessor's
+// decision.
 package assess
 
 import (
@@ -31,46 +32,46 @@ import (
 
 // Options are the assessor's inputs. A check whose input is empty has the result NotChecked.
 type Options struct {
-	Capture     string              // pcap or pcapng file
+	CaptureFile string              // pcap or pcapng file
 	AuditKeys   []*sm2sig.PublicKey // from the auditor, oldest first
-	Checkpoints []auditlog.Witness  // in addition to the witnesses on the machine
-	Program     string              // the file that the release must cover
-	Release     string              // directory with SM3SUMS and SM3SUMS.sig
+	Checkpoints []auditlog.Witness  // in addition to the witnesses stored on the machine
+	ProgramFile string              // the file that the release must cover
+	ReleaseDir  string              // contains SM3SUMS and SM3SUMS.sig
 	ReleaseKey  *sm2sig.PublicKey
 }
 
 type collector struct {
-	report    *Report
-	cfg       *config.Config
-	settings  *livesettings.Store
-	protector keyfile.Protector
-	scratch   string // directory for copies
+	report     *Report
+	cfg        *config.Config
+	settings   *livesettings.Store
+	protector  keyfile.Protector
+	scratchDir string // holds the copies that are tampered with
 }
 
-// Collect examines the node of cfg, which comes from config.LoadChecked. It needs the node's
-// machine and user. Whatever it finds there is a result. It fails if the capture is unreadable,
-// TMPDIR is unusable or ctx ends.
-func Collect(ctx context.Context, cfg *config.Config, o Options) (*Report, error) {
+// Collect examines the node that cfg describes; cfg must come from config.LoadAndVerify. Collect
+// must run on the node's machine, as the node's user. Problems that it finds there are results, not
+// errors. It fails if the capture is unreadable, TMPDIR is unusable or ctx is done.
+func Collect(ctx context.Context, cfg *config.Config, opts Options) (*Report, error) {
 	settings, err := livesettings.Open(cfg, nil, nil)
 	if err != nil {
 		return nil, err
 	}
 
 	cfg = settings.Config()
-	scratch, err := os.MkdirTemp("", "hutong-assess-")
+	scratchDir, err := os.MkdirTemp("", "hutong-assess-")
 	if err != nil {
 		return nil, err
 	}
-	defer os.RemoveAll(scratch)
+	defer os.RemoveAll(scratchDir)
 
 	protector, _ := server.NewProtector(cfg) // each check that needs a key reports its absence
 	defer protector.Close()
 
 	c := &collector{
-		cfg:       cfg,
-		settings:  settings,
-		protector: protector,
-		scratch:   scratch,
+		cfg:        cfg,
+		settings:   settings,
+		protector:  protector,
+		scratchDir: scratchDir,
 		report: &Report{
 			Notice:        notice,
 			Province:      cfg.Province,
@@ -78,91 +79,93 @@ func Collect(ctx context.Context, cfg *config.Config, o Options) (*Report, error
 			Time:          trust.TimeOf(time.Now()),
 			Version:       release.Version,
 			Configuration: sm3.Sum(cfg.Source.Text),
-			Algorithms:    algorithms(cfg),
+			Algorithms:    listAlgorithms(cfg),
 		},
 	}
-	c.knownAnswers()
-	c.tables()
-	c.program(o)
-	c.signedFiles()
-	c.auditLog(o)
-	c.storage()
-	c.listeners(ctx)
-	c.outgoing()
-	c.principals()
-	c.api(ctx)
-	c.certificates()
-	c.keys()
-	if err := c.capture(ctx, o.Capture); err != nil {
+	c.checkKnownAnswers()
+	c.checkPrecomputedTables()
+	c.checkProgram(opts)
+	c.checkSignedFiles()
+	c.checkAuditLog(opts)
+	c.checkStorage()
+	c.checkListeners(ctx)
+	c.checkOutgoingConnections()
+	c.checkLogin()
+	c.checkAPI(ctx)
+	c.checkCertificates()
+	c.checkKeys()
+	if err := c.checkCapture(ctx, opts.CaptureFile); err != nil {
 		return nil, err
 	}
 
-	c.report.link()
+	c.report.linkChecksToItems()
 	return c.report, ctx.Err()
 }
 
-// A pending check enters the report through exactly one of its methods.
-type pending struct {
+// A pendingCheck is a check that has no result yet. Call exactly one of its methods to add it to
+// the report.
+type pendingCheck struct {
 	report            *Report
 	id, title, remedy string
 }
 
-// check starts a check. The title states what is expected, and the remedy applies to a gap.
-func (c *collector) check(id, title, remedy string) pending {
-	return pending{c.report, id, title, remedy}
+// newCheck starts a check. The title states what is expected. The remedy is shown only if the
+// result is a gap.
+func (c *collector) newCheck(id, title, remedy string) pendingCheck {
+	return pendingCheck{c.report, id, title, remedy}
 }
 
-func (p pending) add(result Result, ran bool, detail string) {
+func (p pendingCheck) record(result Result, ran bool, detail string) {
 	p.report.Checks = append(p.report.Checks, Check{
 		ID:     p.id,
 		Result: result,
 		Ran:    ran,
 		Title:  p.title,
 		Detail: detail,
-		Remedy: pick(result == Gap, p.remedy, ""),
+		Remedy: ifElse(result == Gap, p.remedy, ""),
 	})
 }
 
-func (p pending) observed(ok bool, format string, args ...any) {
-	p.add(pick(ok, Observed, Gap), true, fmt.Sprintf(format, args...))
+func (p pendingCheck) recordObservation(ok bool, format string, args ...any) {
+	p.record(ifElse(ok, Observed, Gap), true, fmt.Sprintf(format, args...))
 }
 
-func (p pending) setting(ok bool, format string, args ...any) {
-	p.add(pick(ok, Configured, Gap), false, fmt.Sprintf(format, args...))
+func (p pendingCheck) recordSetting(ok bool, format string, args ...any) {
+	p.record(ifElse(ok, Configured, Gap), false, fmt.Sprintf(format, args...))
 }
 
-func (p pending) skipped(why string) { p.add(NotChecked, false, why) }
-func (p pending) manual(how string)  { p.add(Manual, false, how) }
+func (p pendingCheck) skip(reason string)               { p.record(NotChecked, false, reason) }
+func (p pendingCheck) recordManual(instructions string) { p.record(Manual, false, instructions) }
 
-// verified requires that verify accepts data, and refuses a copy with one bit of data[at] changed.
-// A file that cannot be read decides nothing.
-func (p pending) verified(what string, data []byte, at int, verify func([]byte) error) bool {
-	if err := verify(data); unreadable(err) {
-		p.skipped(say(err))
+// verifyAndTamper checks that verify accepts data, and that it refuses a copy in which one bit of
+// data[offset] is flipped. If a file cannot be read, the check is skipped.
+func (p pendingCheck) verifyAndTamper(description string, data []byte, offset int, verify func([]byte) error) bool {
+	if err := verify(data); isPathError(err) {
+		p.skip(errorInChinese(err))
 		return false
 	} else if err != nil {
-		p.observed(false, "原件验证失败：%s", say(err))
+		p.recordObservation(false, "原件验证失败：%s", errorInChinese(err))
 		return false
 	}
 
-	changed := slices.Clone(data)
-	changed[at] ^= 1
-	if err := verify(changed); unreadable(err) {
-		p.skipped(say(err))
+	tampered := slices.Clone(data)
+	tampered[offset] ^= 1
+	if err := verify(tampered); isPathError(err) {
+		p.skip(errorInChinese(err))
 	} else if err == nil {
-		p.observed(false, "改动一位的副本未被拒绝")
+		p.recordObservation(false, "改动一位的副本未被拒绝")
 	} else {
-		p.observed(true, "%s。原件验证成功，改动一位的副本被拒绝", what)
+		p.recordObservation(true, "%s。原件验证成功，改动一位的副本被拒绝", description)
 	}
 
 	return true
 }
 
-func unreadable(err error) bool { return errors.As(err, new(*fs.PathError)) }
+func isPathError(err error) bool { return errors.As(err, new(*fs.PathError)) }
 
-func say(err error) string { return i18n.ZH.Explain(err) }
+func errorInChinese(err error) string { return i18n.ZH.Explain(err) }
 
-func pick[T any](condition bool, yes, no T) T {
+func ifElse[T any](condition bool, yes, no T) T {
 	if condition {
 		return yes
 	}

@@ -26,9 +26,9 @@ import (
 	"github.com/hutong-project/hutong/trust/trusttest"
 )
 
-func resultsOf(run func(*collector, pending)) (all []Result) {
+func resultsOf(run func(*collector, pendingCheck)) (all []Result) {
 	c := &collector{report: new(Report)}
-	run(c, c.check("", "", ""))
+	run(c, c.newCheck("", "", ""))
 	for _, check := range c.report.Checks {
 		all = append(all, check.Result)
 	}
@@ -36,7 +36,7 @@ func resultsOf(run func(*collector, pending)) (all []Result) {
 	return all
 }
 
-func expect(t *testing.T, name string, run func(*collector, pending), want ...Result) {
+func expect(t *testing.T, name string, run func(*collector, pendingCheck), want ...Result) {
 	t.Helper()
 	if got := resultsOf(run); !slices.Equal(got, want) {
 		t.Errorf("%s = %v, want %v", name, got, want)
@@ -108,18 +108,18 @@ func TestProbesDistrustSettings(t *testing.T) {
 	ca := tlcpcerttest.New(t)
 	subject := tlcpcert.Subject{Name: "node"}
 	pair := ca.Issue(t, subject)
-	l := listener{tlcp: &pair, mutual: true}
+	l := listener{tlcp: &pair, requiresClientCert: true}
 	probe := func(name string, start func(*httptest.Server), want ...Result) {
 		s := httptest.NewUnstartedServer(nil)
 		l.address = s.Listener.Addr().String()
 		start(s)
 		defer s.Close()
 
-		expect(t, name, func(c *collector, p pending) {
+		expect(t, name, func(c *collector, p pendingCheck) {
 			c.protector.Passphrase = []byte(tlcpcerttest.Passphrase)
 			c.probeTLCP(t.Context(), l)
-			l.refuses(t.Context(), p, sendTLS)
-			l.refuses(t.Context(), p, sendPlain)
+			l.checkRefusal(t.Context(), p, sendTLS)
+			l.checkRefusal(t.Context(), p, sendPlain)
 		}, want...)
 	}
 
@@ -132,8 +132,8 @@ func TestProbesDistrustSettings(t *testing.T) {
 
 	var owner collector
 	owner.protector.Passphrase = []byte(tlcpcerttest.Passphrase)
-	probe("anonymous clients", with(trusttest.Must(owner.clientOf(l)).Identity), Observed, Gap, Observed, Observed)
-	l.mutual = false
+	probe("anonymous clients", with(trusttest.Must(owner.clientConfigFor(l)).Identity), Observed, Gap, Observed, Observed)
+	l.requiresClientCert = false
 	probe("another pair", with(ca.Open(t, subject).Identity), Gap, Observed, Observed)
 	probe("TLS", (*httptest.Server).StartTLS, Gap, Gap, Gap)
 	probe("a filter", func(s *httptest.Server) {
@@ -144,8 +144,8 @@ func TestProbesDistrustSettings(t *testing.T) {
 
 func TestVerifierMustAcceptAndRefuse(t *testing.T) {
 	for name, err := range map[string]error{"accepts all": nil, "refuses all": errors.ErrUnsupported} {
-		expect(t, name, func(_ *collector, p pending) {
-			p.verified("", []byte{0}, 0, func([]byte) error { return err })
+		expect(t, name, func(_ *collector, p pendingCheck) {
+			p.verifyAndTamper("", []byte{0}, 0, func([]byte) error { return err })
 		}, Gap)
 	}
 }
@@ -155,8 +155,8 @@ func TestJudgeCapture(t *testing.T) {
 		return capture.Group{Kind: capture.Kind{Protocol: p, Suite: suite}, Connections: 1, Own: own}
 	}
 
-	of := func(g ...capture.Group) func(*collector, pending) {
-		return func(c *collector, p pending) { c.judgeCapture(p, g) }
+	of := func(g ...capture.Group) func(*collector, pendingCheck) {
+		return func(c *collector, p pendingCheck) { c.judgeCapture(p, g) }
 	}
 
 	good := group(capture.TLCP, "0xe053", 1)
@@ -169,8 +169,8 @@ func TestJudgeCapture(t *testing.T) {
 }
 
 func TestJudgeDevice(t *testing.T) {
-	with := func(k Key) func(*collector, pending) {
-		return func(_ *collector, p pending) {
+	with := func(k Key) func(*collector, pendingCheck) {
+		return func(_ *collector, p pendingCheck) {
 			judgeDevice(p, "device", []Key{{File: "a", Role: keyclient.RoleHead, Made: 1, Index: 2}, k})
 		}
 	}
@@ -183,7 +183,7 @@ func TestJudgeDevice(t *testing.T) {
 
 // The report lists the 3 general and the 41 scored items of level 3, as the manual says.
 func TestReportListsTheItems(t *testing.T) {
-	if got, want := len(items()), 3+41; got != want {
+	if got, want := len(parseItems()), 3+41; got != want {
 		t.Errorf("len(items()) = %d, want %d", got, want)
 	}
 }

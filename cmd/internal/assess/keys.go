@@ -14,26 +14,26 @@ import (
 	"github.com/hutong-project/hutong/trust/crypto/certs"
 )
 
-const useDevice = "采购经认证的密码机，运行 hutong keys init --dir DIR --library FILE，再更换密钥"
+const remedyUseDevice = "采购经认证的密码机，运行 hutong keys init --dir DIR --library FILE，再更换密钥"
 
-func (c *collector) keys() {
+func (c *collector) checkKeys() {
 	if c.cfg.IsPassphraseNearKeys() {
-		c.check(
+		c.newCheck(
 			"keys/passphrase",
 			"口令不与密钥放在一起",
 			"hutong node install BUNDLE",
-		).setting(false, "设置 keys.passphraseFile 指向密钥旁的明文文件")
+		).recordSetting(false, "设置 keys.passphraseFile 指向密钥旁的明文文件")
 	}
 
-	var outside, unread []string
+	var unprotectedFiles, readErrors []string
 	for _, f := range server.SecretFiles(c.cfg) {
 		key := Key{File: filepath.Base(f.Path), Protection: f.Protection}
 		content, _ := keyfile.Read(f.Path)
-		if held, err := keyclient.ParseFile(content); err == nil {
-			key.ID = held.ID
-			key.Role = held.Role
+		if serverKey, err := keyclient.ParseFile(content); err == nil {
+			key.ID = serverKey.ID
+			key.Role = serverKey.Role
 		} else {
-			outside = append(outside, key.File)
+			unprotectedFiles = append(unprotectedFiles, key.File)
 		}
 
 		c.report.Keys = append(c.report.Keys, key)
@@ -41,53 +41,53 @@ func (c *collector) keys() {
 
 	for _, path := range c.cfg.FilePathFields() { // SecretFiles omits a file that is missing or exposed
 		content, err := os.ReadFile(*path)
-		secret := keyfile.ProtectionOf(content) != keyfile.Unencrypted || slices.Contains(c.cfg.ExternalSecretFiles(), *path)
-		if err == nil && secret {
+		isSecret := keyfile.ProtectionOf(content) != keyfile.Unencrypted || slices.Contains(c.cfg.ExternalSecretFiles(), *path)
+		if err == nil && isSecret {
 			_, err = keyfile.Read(*path)
 		}
 
 		if err != nil {
-			unread = append(unread, say(err))
+			readErrors = append(readErrors, errorInChinese(err))
 		}
 	}
 
-	switch p := c.check("keys/held", "节点的密钥均由密钥服务器保护", "hutong keys import --key-server SOCKET DIR"); {
-	case len(outside) > 0:
-		p.observed(false, "未受其保护：%s", strings.Join(outside, "、"))
-	case len(unread) > 0:
-		p.skipped(strings.Join(unread, "；"))
+	switch p := c.newCheck("keys/held", "节点的密钥均由密钥服务器保护", "hutong keys import --key-server SOCKET DIR"); {
+	case len(unprotectedFiles) > 0:
+		p.recordObservation(false, "未受其保护：%s", strings.Join(unprotectedFiles, "、"))
+	case len(readErrors) > 0:
+		p.skip(strings.Join(readErrors, "；"))
 	default:
-		p.observed(true, "读取 %d 个密钥文件，均为密钥服务器的格式", len(c.report.Keys))
+		p.recordObservation(true, "读取 %d 个密钥文件，均为密钥服务器的格式", len(c.report.Keys))
 	}
 
-	c.check("keys/offline", "离线密钥的生命周期有记录", "").manual(
+	c.newCheck("keys/offline", "离线密钥的生命周期有记录", "").recordManual(
 		"清单、CA 和配置密钥应保存在节点之外。请在其所在机器运行 hutong keys report",
 	)
-	c.register()
+	c.checkKeyServer()
 }
 
-func (c *collector) register() {
-	device := c.check("device/keys", "节点的 SM2 私钥在密码设备内", useDevice)
+func (c *collector) checkKeyServer() {
+	deviceCheck := c.newCheck("device/keys", "节点的 SM2 私钥在密码设备内", remedyUseDevice)
 	if c.protector.KeyServer == nil {
-		device.setting(false, "没有使用密钥服务器，私钥在节点进程内")
+		deviceCheck.recordSetting(false, "没有使用密钥服务器，私钥在节点进程内")
 		return
 	}
 
-	record := c.check("keys/record", "密钥使用日志的 HMAC-SM3 链完好", incident)
-	r, err := c.protector.KeyServer.Report()
+	usageLogCheck := c.newCheck("keys/record", "密钥使用日志的 HMAC-SM3 链完好", remedyIncident)
+	report, err := c.protector.KeyServer.Report()
 	if err != nil {
-		device.skipped(say(err))
-		record.skipped(say(err))
+		deviceCheck.skip(errorInChinese(err))
+		usageLogCheck.skip(errorInChinese(err))
 		return
 	}
 
-	record.observed(r.UsageLog.Problem == "", "密钥服务器验证了自 %s 起的 %d 行，末行校验值 %s %s",
-		i18n.ZH.Time(r.UsageLog.Since), r.UsageLog.Lines, r.UsageLog.Last, r.UsageLog.Problem)
-	c.check("keys/roles", "节点不能使用离线密钥", "hutong keys serve --dir DIR --socket SOCKET --roles node").
-		observed(!slices.ContainsFunc(r.Roles, keyclient.Role.IsOffline), "密钥服务器提供的角色：%v", r.Roles)
+	usageLogCheck.recordObservation(report.UsageLog.Problem == "", "密钥服务器验证了自 %s 起的 %d 行，末行校验值 %s %s",
+		i18n.ZH.Time(report.UsageLog.Since), report.UsageLog.Lines, report.UsageLog.Last, report.UsageLog.Problem)
+	c.newCheck("keys/roles", "节点不能使用离线密钥", "hutong keys serve --dir DIR --socket SOCKET --roles node").
+		recordObservation(!slices.ContainsFunc(report.Roles, keyclient.Role.IsOffline), "密钥服务器提供的角色：%v", report.Roles)
 	keys := c.report.Keys
-	for _, k := range r.Keys {
-		i := slices.IndexFunc(keys, func(own Key) bool { return own.ID == k.ID })
+	for _, k := range report.Keys {
+		i := slices.IndexFunc(keys, func(fileKey Key) bool { return fileKey.ID == k.ID })
 		if i < 0 {
 			i = len(keys)
 			keys = append(keys, Key{})
@@ -100,47 +100,47 @@ func (c *collector) register() {
 	}
 
 	c.report.Keys = keys
-	judgeDevice(device, r.Device, keys)
+	judgeDevice(deviceCheck, report.Device, keys)
 }
 
-func judgeDevice(p pending, device string, keys []Key) {
-	used := slices.DeleteFunc(slices.Clone(keys), func(k Key) bool { return k.File == "" || k.Role.IsSecret() })
+func judgeDevice(check pendingCheck, device string, keys []Key) {
+	keysInUse := slices.DeleteFunc(slices.Clone(keys), func(k Key) bool { return k.File == "" || k.Role.IsSecret() })
 	switch {
 	case device == "":
-		p.observed(false, "密钥服务器以软件运算，没有连接密码设备")
-	case slices.ContainsFunc(used, func(k Key) bool { return k.Role == "" || (!k.Made.IsZero() && k.Index == 0) }):
-		p.observed(false, "已连接 %s，但部分密钥仍以软件运算，见密钥表", device)
-	case len(used) == 0 || slices.ContainsFunc(used, func(k Key) bool { return k.Made.IsZero() }):
-		p.skipped("已连接 " + device + "，但部分密钥尚未登记，见密钥表")
+		check.recordObservation(false, "密钥服务器以软件运算，没有连接密码设备")
+	case slices.ContainsFunc(keysInUse, func(k Key) bool { return k.Role == "" || (!k.Made.IsZero() && k.Index == 0) }):
+		check.recordObservation(false, "已连接 %s，但部分密钥仍以软件运算，见密钥表", device)
+	case len(keysInUse) == 0 || slices.ContainsFunc(keysInUse, func(k Key) bool { return k.Made.IsZero() }):
+		check.skip("已连接 " + device + "，但部分密钥尚未登记，见密钥表")
 	default:
-		p.observed(true, "设备自报为 %s，%d 个密钥有设备索引。未核实设备的认证证书", device, len(used))
+		check.recordObservation(true, "设备自报为 %s，%d 个密钥有设备索引。未核实设备的认证证书", device, len(keysInUse))
 	}
 }
 
-func unnamed(place string, c *certs.Certificate) Certificate {
-	use := pick(c.IsCA, "CA", pick(c.KeyUsagePresent && c.KeyUsage&certs.DigitalSignature == 0, "加密", "签名"))
+func describeWithoutNames(place string, cert *certs.Certificate) Certificate {
+	use := ifElse(cert.IsCA, "CA", ifElse(cert.KeyUsagePresent && cert.KeyUsage&certs.DigitalSignature == 0, "加密", "签名"))
 	return Certificate{
 		Place:     place,
-		Algorithm: pick(c.KeyType() == "?", "其他", c.KeyType()),
+		Algorithm: ifElse(cert.KeyType() == "?", "其他", cert.KeyType()),
 		Use:       use,
-		NotBefore: c.NotBefore,
-		NotAfter:  c.NotAfter,
-		Digest:    c.Digest(),
+		NotBefore: cert.NotBefore,
+		NotAfter:  cert.NotAfter,
+		Digest:    cert.Digest(),
 	}
 }
 
-func (c *collector) describe(place string, all []*certs.Certificate) {
-	for _, one := range all {
-		d := unnamed(place, one)
-		d.Subject = one.SubjectText
-		d.Issuer = one.IssuerText
-		d.Serial = one.SerialText
-		c.report.Certificates = append(c.report.Certificates, d)
+func (c *collector) addCertificates(place string, certificates []*certs.Certificate) {
+	for _, cert := range certificates {
+		entry := describeWithoutNames(place, cert)
+		entry.Subject = cert.SubjectText
+		entry.Issuer = cert.IssuerText
+		entry.Serial = cert.SerialText
+		c.report.Certificates = append(c.report.Certificates, entry)
 	}
 }
 
-// certificates lists and checks the certificates of the channels.
-func (c *collector) certificates() {
+// checkCertificates lists and checks the certificates of the node's network channels.
+func (c *collector) checkCertificates() {
 	files := c.cfg.CAFiles()
 	for _, l := range listenersOf(c.cfg) {
 		if l.tlcp != nil {
@@ -163,27 +163,27 @@ func (c *collector) certificates() {
 	files = slices.DeleteFunc(files, func(file string) bool { return file == "" })
 	slices.Sort(files)
 	for _, file := range slices.Compact(files) {
-		all, err := tlcpcert.ReadCertificates(file)
+		certificates, err := tlcpcert.ReadCertificates(file)
 		name := filepath.Base(file)
-		foreign := slices.ContainsFunc(all, func(one *certs.Certificate) bool { return one.SM2Key() == nil })
-		p := c.check(
+		hasNonSM2Key := slices.ContainsFunc(certificates, func(cert *certs.Certificate) bool { return cert.SM2Key() == nil })
+		check := c.newCheck(
 			"certificates/"+name,
 			"证书 "+name+" 使用 SM2 且在有效期内",
-			pick(foreign, enableTLCP, "hutong province key rotate certificates"),
+			ifElse(hasNonSM2Key, remedyEnableTLCP, "hutong province key rotate certificates"),
 		)
 		if err != nil {
-			p.skipped(say(err))
+			check.skip(errorInChinese(err))
 			continue
 		}
 
-		c.describe(name, all)
-		_, inForce := certs.AllInForce(all, c.report.Time)
-		p.observed(
-			inForce && !foreign,
+		c.addCertificates(name, certificates)
+		_, inForce := certs.AllInForce(certificates, c.report.Time)
+		check.recordObservation(
+			inForce && !hasNonSM2Key,
 			"共 %d 张，%s，%s",
-			len(all),
-			pick(foreign, "有非 SM2 公钥", "均为 SM2 公钥"),
-			pick(inForce, "均在有效期内", "有的不在有效期内"),
+			len(certificates),
+			ifElse(hasNonSM2Key, "有非 SM2 公钥", "均为 SM2 公钥"),
+			ifElse(inForce, "均在有效期内", "有的不在有效期内"),
 		)
 	}
 }

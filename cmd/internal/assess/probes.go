@@ -23,36 +23,37 @@ import (
 )
 
 const (
-	probeTimeout = 5 * time.Second // for one connection
-	tlcpAlert    = "\x15\x01\x01"  // content type and version of a record
-	enableTLCP   = "hutong province set tlcp"
-	restart      = "确认该端口属于本节点，并用当前配置重启节点"
-	notReached   = "无法判断。节点及其密钥服务器须在运行，且 allow 须包含本机地址："
+	probeTimeout      = 5 * time.Second // for one connection
+	tlcpAlert         = "\x15\x01\x01"  // content type and version of a record
+	remedyEnableTLCP  = "hutong province set tlcp"
+	remedyRestart     = "确认该端口属于本节点，并用当前配置重启节点"
+	unreachablePrefix = "无法判断。节点及其密钥服务器须在运行，且 allow 须包含本机地址："
 )
 
-var errOtherCertificate = errors.New("端口出示的证书与配置不符")
+var errCertificateMismatch = errors.New("端口出示的证书与配置不符")
 
 type listener struct {
-	id, name, address string
-	tlcp              *config.TLCP
-	mutual            bool // clients need a certificate
-	gateway           bool // the settings leave TLCP to another device
+	id, name, address  string
+	tlcp               *config.TLCP
+	requiresClientCert bool
+	behindGateway      bool // the settings leave TLCP to a separate device
 }
 
-// listenersOf returns the API first. It omits api.monitor, which cannot leave the machine.
+// listenersOf returns the node's listeners, starting with the API. It omits api.monitor, which is
+// reachable only from the local machine.
 func listenersOf(cfg *config.Config) []listener {
 	api := cfg.API
-	f := cfg.Federation
-	all := []listener{
+	federation := cfg.Federation
+	listeners := []listener{
 		{"http/api", "接口", api.Listen, api.TLCP, api.RequireClientCertificate, len(api.TrustedProxies) > 0},
 		{"nodes/cluster", "集群", cmp.Or(cfg.Cluster.Listen, cfg.Self().Address), cfg.Cluster.TLCP, true, false},
-		{"nodes/federation", "省际", f.Listen, f.TLCP, true, len(f.Via) > 0},
+		{"nodes/federation", "省际", federation.Listen, federation.TLCP, true, len(federation.Via) > 0},
 	}
 	if c := api.Console; c != nil {
-		all = append(all, listener{"http/console", "控制台", c.Listen, c.TLCP, c.RequireClientCertificate, false})
+		listeners = append(listeners, listener{"http/console", "控制台", c.Listen, c.TLCP, c.RequireClientCertificate, false})
 	}
 
-	return all
+	return listeners
 }
 
 func (l listener) dial(ctx context.Context) (net.Conn, error) {
@@ -65,64 +66,64 @@ func (l listener) dial(ctx context.Context) (net.Conn, error) {
 	return conn, conn.SetDeadline(time.Now().Add(probeTimeout))
 }
 
-func (c *collector) listeners(ctx context.Context) {
+func (c *collector) checkListeners(ctx context.Context) {
 	for _, l := range listenersOf(c.cfg) {
 		if l.tlcp != nil {
 			c.probeTLCP(ctx, l)
-			l.refuses(ctx, c.check(l.id+"-tls", l.name+"端口拒绝 TLS", restart), sendTLS)
-			l.refuses(ctx, c.check(l.id+"-plain", l.name+"端口拒绝明文", restart), sendPlain)
+			l.checkRefusal(ctx, c.newCheck(l.id+"-tls", l.name+"端口拒绝 TLS", remedyRestart), sendTLS)
+			l.checkRefusal(ctx, c.newCheck(l.id+"-plain", l.name+"端口拒绝明文", remedyRestart), sendPlain)
 			continue
 		}
 
-		p := c.check(l.id, l.name+"端口只使用 TLCP", enableTLCP)
-		if reply, _ := l.reply(ctx, sendTLS); reply != "" && !l.gateway {
-			p.observed(false, "未配置 TLCP。%s 以%s应答", l.address, protocolOf(reply))
-		} else if l.gateway {
-			p.skipped("节点自身未配置 TLCP，而是配置了网关。请出示网关的认证证书和网关外侧的抓包，并证明无法绕过网关")
+		p := c.newCheck(l.id, l.name+"端口只使用 TLCP", remedyEnableTLCP)
+		if reply, _ := l.probe(ctx, sendTLS); reply != "" && !l.behindGateway {
+			p.recordObservation(false, "未配置 TLCP。%s 以%s应答", l.address, protocolOf(reply))
+		} else if l.behindGateway {
+			p.skip("节点自身未配置 TLCP，而是配置了网关。请出示网关的认证证书和网关外侧的抓包，并证明无法绕过网关")
 		} else {
-			p.setting(false, "未配置 TLCP")
+			p.recordSetting(false, "未配置 TLCP")
 		}
 	}
 }
 
-// clientOf returns a client that accepts only the listener's own pair. It shows that pair if the
-// listener requires one.
-func (c *collector) clientOf(l listener) (*tlcp.Config, error) {
-	own, err := tlcpcert.ReadPair(l.tlcp.Certificate)
+// clientConfigFor returns a client configuration that accepts only the listener's own certificate
+// pair. The client presents the same pair if the listener requires a client certificate.
+func (c *collector) clientConfigFor(l listener) (*tlcp.Config, error) {
+	listenerPair, err := tlcpcert.ReadPair(l.tlcp.Certificate)
 	if err != nil {
 		return nil, err
 	}
 
-	client := &tlcp.Config{VerifyPeer: func(p *tlcp.Peer) error {
-		return pick(
-			p.SignCert.Digest() == own.SignCert.Digest() && p.EncryptCert.Digest() == own.EncryptCert.Digest(),
+	clientConfig := &tlcp.Config{VerifyPeer: func(p *tlcp.Peer) error {
+		return ifElse(
+			p.SignCert.Digest() == listenerPair.SignCert.Digest() && p.EncryptCert.Digest() == listenerPair.EncryptCert.Digest(),
 			nil,
-			errOtherCertificate,
+			errCertificateMismatch,
 		)
 	}}
 
-	if l.mutual {
+	if l.requiresClientCert {
 		load := func(path string) (*sm2sig.PrivateKey, error) { return keyfile.LoadSM2(path, c.protector) }
 		files, err := tlcpcert.Open(tlcpcert.Config{Paths: *l.tlcp, SettingName: l.id, LoadKey: load})
 		if err != nil {
 			return nil, err
 		}
 
-		client.Identity = files.Identity
+		clientConfig.Identity = files.Identity
 	}
 
-	return client, nil
+	return clientConfig, nil
 }
 
-func (l listener) handshake(ctx context.Context, client *tlcp.Config, suite tlcp.Suite) error {
+func (l listener) handshake(ctx context.Context, clientConfig *tlcp.Config, suite tlcp.Suite) error {
 	raw, err := l.dial(ctx)
 	if err != nil {
 		return err
 	}
 
 	conn := tlcp.Client(raw, &tlcp.Config{
-		Identity:   client.Identity,
-		VerifyPeer: client.VerifyPeer,
+		Identity:   clientConfig.Identity,
+		VerifyPeer: clientConfig.VerifyPeer,
 		Suites:     []tlcp.Suite{suite},
 	})
 	defer conn.Close()
@@ -131,55 +132,56 @@ func (l listener) handshake(ctx context.Context, client *tlcp.Config, suite tlcp
 }
 
 func (c *collector) probeTLCP(ctx context.Context, l listener) {
-	p := c.check(l.id, l.name+"端口完成 TLCP 握手", restart)
-	client, err := c.clientOf(l)
+	check := c.newCheck(l.id, l.name+"端口完成 TLCP 握手", remedyRestart)
+	clientConfig, err := c.clientConfigFor(l)
 	if err != nil {
-		p.skipped(say(err))
+		check.skip(errorInChinese(err))
 		return
 	}
 
-	err = l.handshake(ctx, client, tlcp.GCM)
+	err = l.handshake(ctx, clientConfig, tlcp.GCM)
 	if err == nil {
-		err = l.handshake(ctx, client, tlcp.CBC)
+		err = l.handshake(ctx, clientConfig, tlcp.CBC)
 	}
 
 	switch {
-	case errors.Is(err, tlcp.ErrNotTLCP), errors.Is(err, errOtherCertificate):
-		p.observed(false, "%s", say(err))
+	case errors.Is(err, tlcp.ErrNotTLCP), errors.Is(err, errCertificateMismatch):
+		check.recordObservation(false, "%s", errorInChinese(err))
 		return
 	case err != nil:
-		p.skipped(notReached + say(err))
+		check.skip(unreachablePrefix + errorInChinese(err))
 		return
 	}
 
-	p.observed(true, "地址 %s，版本 0x0101，套件 %s（%#x）和 %s（%#x），%s鉴别，双证书与配置一致",
-		l.address, tlcp.GCM, uint16(tlcp.GCM), tlcp.CBC, uint16(tlcp.CBC), pick(l.mutual, "双向", "单向"))
-	if !l.mutual {
+	check.recordObservation(true, "地址 %s，版本 0x0101，套件 %s（%#x）和 %s（%#x），%s鉴别，双证书与配置一致",
+		l.address, tlcp.GCM, uint16(tlcp.GCM), tlcp.CBC, uint16(tlcp.CBC), ifElse(l.requiresClientCert, "双向", "单向"))
+	if !l.requiresClientCert {
 		return
 	}
 
-	p = c.check(l.id+"-anonymous", l.name+"端口拒绝没有证书的对端", restart)
-	if err := l.handshake(ctx, &tlcp.Config{VerifyPeer: client.VerifyPeer}, tlcp.GCM); err == nil {
-		p.observed(false, "握手成功")
+	check = c.newCheck(l.id+"-anonymous", l.name+"端口拒绝没有证书的对端", remedyRestart)
+	if err := l.handshake(ctx, &tlcp.Config{VerifyPeer: clientConfig.VerifyPeer}, tlcp.GCM); err == nil {
+		check.recordObservation(false, "握手成功")
 	} else if errors.As(err, new(tlcp.Alert)) {
-		p.observed(true, "%s", say(err))
+		check.recordObservation(true, "%s", errorInChinese(err))
 	} else {
-		p.skipped(notReached + say(err))
+		check.skip(unreachablePrefix + errorInChinese(err))
 	}
 }
 
-// refuses requires a TLCP alert. Silence proves nothing, because an address filter or a rate limit
-// also closes connections.
-func (l listener) refuses(ctx context.Context, p pending, send func(net.Conn)) {
-	if reply, err := l.reply(ctx, send); err != nil {
-		p.skipped(notReached + say(err))
+// checkRefusal checks that the listener responds to send with a TLCP alert. Silence proves nothing,
+// because an address filter or a rate limit also closes connections.
+func (l listener) checkRefusal(ctx context.Context, check pendingCheck, send func(net.Conn)) {
+	if reply, err := l.probe(ctx, send); err != nil {
+		check.skip(unreachablePrefix + errorInChinese(err))
 	} else {
-		p.observed(strings.HasPrefix(reply, tlcpAlert), "端口以%s应答（% x）", protocolOf(reply), reply)
+		check.recordObservation(strings.HasPrefix(reply, tlcpAlert), "端口以%s应答（% x）", protocolOf(reply), reply)
 	}
 }
 
-// reply returns the first seven bytes of the response, which is the size of an alert.
-func (l listener) reply(ctx context.Context, send func(net.Conn)) (string, error) {
+// probe connects, calls send and returns the first seven bytes of the response, which is the size
+// of an alert.
+func (l listener) probe(ctx context.Context, send func(net.Conn)) (string, error) {
 	conn, err := l.dial(ctx)
 	if err != nil {
 		return "", err
@@ -187,21 +189,21 @@ func (l listener) reply(ctx context.Context, send func(net.Conn)) (string, error
 	defer conn.Close()
 
 	send(conn)
-	var first bytes.Buffer
-	_, err = io.CopyN(&first, conn, 7)
-	return first.String(), err
+	var prefix bytes.Buffer
+	_, err = io.CopyN(&prefix, conn, 7)
+	return prefix.String(), err
 }
 
-// writeOnly leaves the response to another reader.
-type writeOnly struct{ net.Conn }
+// A writeOnlyConn reads nothing, which leaves the response for another reader.
+type writeOnlyConn struct{ net.Conn }
 
-func (writeOnly) Read([]byte) (int, error) { return 0, io.EOF }
+func (writeOnlyConn) Read([]byte) (int, error) { return 0, io.EOF }
 
-// A failure to send shows in the reply.
+// sendPlain sends a plaintext HTTP request. A write error shows up when the response is read.
 func sendPlain(conn net.Conn) { _, _ = conn.Write([]byte("GET /livez HTTP/1.0\r\n\r\n")) }
 
 func sendTLS(conn net.Conn) {
-	_ = tls.Client(writeOnly{conn}, &tls.Config{ServerName: "localhost", MinVersion: tls.VersionTLS10}).Handshake()
+	_ = tls.Client(writeOnlyConn{conn}, &tls.Config{ServerName: "localhost", MinVersion: tls.VersionTLS10}).Handshake()
 }
 
 func protocolOf(reply string) string {
@@ -220,80 +222,81 @@ func protocolOf(reply string) string {
 	return "其他协议"
 }
 
-// outgoing reads the settings of the node's HTTP clients. It calls no other system.
-func (c *collector) outgoing() {
+// checkOutgoingConnections checks the settings of the node's HTTP clients. It does not contact any
+// other system.
+func (c *collector) checkOutgoingConnections() {
 	for i, s := range c.cfg.Stores {
 		setting := config.StoreTLCPName(i)
-		set := s.TLCP != nil
-		c.check(
+		isSet := s.TLCP != nil
+		c.newCheck(
 			"http/"+setting,
 			"经 TLCP 访问证照库",
 			"设置 "+setting,
-		).setting(set, "%s设置 %s", pick(set, "已", "未"), setting)
+		).recordSetting(isSet, "%s设置 %s", ifElse(isSet, "已", "未"), setting)
 	}
 }
 
-func (c *collector) capture(ctx context.Context, file string) error {
-	p := c.check(
+func (c *collector) checkCapture(ctx context.Context, file string) error {
+	check := c.newCheck(
 		"capture/suites",
 		"抓包中的握手均为 TLCP 和 SM2、SM3、SM4 套件",
-		"查明这些端口的用途。属于节点的端口："+enableTLCP,
+		"查明这些端口的用途。属于节点的端口："+remedyEnableTLCP,
 	)
 	if file == "" {
-		p.skipped("未提供 --capture")
+		check.skip("未提供 --capture")
 		return nil
 	}
 
-	var own []trust.Digest
+	var nodeCerts []trust.Digest
 	for _, l := range listenersOf(c.cfg) {
 		if l.tlcp == nil {
 			continue
 		}
 
-		if pair, err := tlcpcert.ReadPair(l.tlcp.Certificate); err == nil { // certificates reports the error
-			own = append(own, pair.SignCert.Digest())
+		if pair, err := tlcpcert.ReadPair(l.tlcp.Certificate); err == nil { // checkCertificates reports the error
+			nodeCerts = append(nodeCerts, pair.SignCert.Digest())
 		}
 	}
 
-	s, err := capture.Read(ctx, file, own)
+	summary, err := capture.Read(ctx, file, nodeCerts)
 	if err == nil {
-		c.report.Capture = s
-		c.judgeCapture(p, s.Groups)
+		c.report.Capture = summary
+		c.judgeCapture(check, summary.Groups)
 	}
 
 	return err
 }
 
-func (c *collector) judgeCapture(p pending, groups []capture.Group) {
-	var good, own, unknown int
-	var ports []int
+func (c *collector) judgeCapture(check pendingCheck, groups []capture.Group) {
+	var tlcpCount, nodeCertCount, unknownCount int
+	var noncompliantPorts []int
 	for _, g := range groups {
 		switch {
 		case g.Protocol == capture.Refused:
 		case g.Protocol == capture.Unknown:
-			unknown += g.Connections
+			unknownCount += g.Connections
 		case g.Protocol == capture.TLCP && strings.HasSuffix(labels[g.Suite], "_SM3"):
-			good = good + g.Connections
-			own = own + g.Own
+			tlcpCount = tlcpCount + g.Connections
+			nodeCertCount = nodeCertCount + g.Own
 		default:
-			ports = append(ports, g.Port)
+			noncompliantPorts = append(noncompliantPorts, g.Port)
 		}
 	}
 
 	switch {
-	case len(ports) > 0:
-		p.observed(false, "端口 %v 上有其他协议或套件", slices.Compact(ports))
-	case own == 0:
-		p.skipped("抓包中没有带本节点证书的握手。请先开始抓包，再重启节点")
+	case len(noncompliantPorts) > 0:
+		check.recordObservation(false, "端口 %v 上有其他协议或套件", slices.Compact(noncompliantPorts))
+	case nodeCertCount == 0:
+		check.skip("抓包中没有带本节点证书的握手。请先开始抓包，再重启节点")
 	default:
-		p.observed(true, "共 %d 个 TLCP 连接，其中 %d 个带本节点的证书", good, own)
+		check.recordObservation(true, "共 %d 个 TLCP 连接，其中 %d 个带本节点的证书", tlcpCount, nodeCertCount)
 	}
 
-	if unknown > 0 {
-		c.check(
+	if unknownCount > 0 {
+		c.newCheck(
 			"capture/incomplete",
 			"抓包中的每个连接都可判断",
 			"",
-		).skipped(fmt.Sprintf("有 %d 个连接缺少开头或服务端的应答", unknown))
+		).skip(fmt.Sprintf("有 %d 个连接缺少开头或服务端的应答", unknownCount))
 	}
 }

@@ -14,7 +14,7 @@ import (
 	"github.com/hutong-project/hutong/trust"
 )
 
-// A Result is the outcome of one check. None means that an item is passed.
+// A Result is the outcome of one check. No Result implies that an item has passed the assessment.
 type Result string
 
 // The results.
@@ -22,7 +22,7 @@ const (
 	Gap        Result = "gap"
 	NotChecked Result = "not-checked" // an input was missing, or the outcome was unclear
 	Manual     Result = "manual"      // only a person can check it
-	Configured Result = "configured"  // a setting says so
+	Configured Result = "configured"  // the only evidence is a setting
 	Observed   Result = "observed"    // the check ran, with the expected outcome
 )
 
@@ -46,12 +46,13 @@ type Item struct {
 	HighRisk bool             `json:"highRisk"` // 高风险判定指引 may rate a gap as a high risk
 	Title    string           `json:"title"`
 	Hutong   string           `json:"hutong"`   // settings and commands, whether in use or not
-	Province string           `json:"province"` // what it must buy or rule
-	Checks   map[Result][]int `json:"checks"`   // their numbers; empty if software cannot check the item
+	Province string           `json:"province"` // what the province must buy or regulate
+	Checks   map[Result][]int `json:"checks"`   // the checks' numbers; empty if software cannot check the item
 	topics   []string
 }
 
-// An Algorithm says what one place uses, according to the source code and the settings.
+// An Algorithm lists the algorithms used in one place, according to the source code and the
+// settings.
 type Algorithm struct {
 	Place string `json:"place"`
 	Uses  string `json:"uses"`
@@ -59,8 +60,8 @@ type Algorithm struct {
 	Note  string `json:"note,omitzero"`
 }
 
-// A Certificate describes one that the node shows or trusts. A log-in certificate has no names or
-// serial here.
+// A Certificate describes a certificate that the node presents or trusts. The names and serial
+// number of a login certificate are omitted.
 type Certificate struct {
 	Place     string       `json:"place"`
 	Subject   string       `json:"subject,omitzero"`
@@ -80,7 +81,7 @@ type Key struct {
 	Protection keyfile.Protection `json:"protection"`
 	ID         trust.KeyID        `json:"id,omitzero"`
 	Role       keyclient.Role     `json:"role,omitzero"`
-	Made       trust.Time         `json:"made,omitzero"` // zero if the key inventory lacks the key
+	Made       trust.Time         `json:"made,omitzero"` // zero if the key is not in the key inventory
 	Imported   bool               `json:"imported,omitzero"`
 	Index      uint32             `json:"index,omitzero"` // in the device
 	Uses       uint64             `json:"uses,omitzero"`
@@ -112,7 +113,7 @@ var notice = []string{
 	"报告只反映一个节点在采集时的情况，且没有签名。被入侵的机器可以伪造报告，请在测评人员见证下采集。",
 }
 
-// With returns the checks that have a result.
+// With returns the checks that have the given result.
 func (r *Report) With(result Result) []Check {
 	return slices.DeleteFunc(slices.Clone(r.Checks), func(c Check) bool { return c.Result != result })
 }
@@ -129,24 +130,25 @@ var (
 	//go:embed items.txt
 	itemTable string
 	//go:embed report.html
-	page string
+	reportTemplate string
 
-	results = []Result{Gap, NotChecked, Manual, Observed, Configured}
+	resultOrder = []Result{Gap, NotChecked, Manual, Observed, Configured}
 )
 
-func items() (all []Item) {
+func parseItems() (items []Item) {
 	for line := range strings.Lines(strings.ReplaceAll(itemTable, "`", "")) {
-		f := strings.Split(strings.TrimSpace(line), " | ")
-		force, risk := strings.CutSuffix(f[2], "!")
-		all = append(all, Item{f[1], force, risk, f[3], f[4], f[5], map[Result][]int{}, strings.Fields(f[0])})
+		columns := strings.Split(strings.TrimSpace(line), " | ")
+		force, highRisk := strings.CutSuffix(columns[2], "!")
+		items = append(items, Item{columns[1], force, highRisk, columns[3], columns[4], columns[5], map[Result][]int{}, strings.Fields(columns[0])})
 	}
 
-	return all
+	return items
 }
 
-// link orders and numbers the checks, and joins them with the items of their topics.
-func (r *Report) link() {
-	r.Items = items()
+// linkChecksToItems sorts and numbers the checks, and links each check to the items that cover its
+// topic.
+func (r *Report) linkChecksToItems() {
+	r.Items = parseItems()
 	for i := range r.Checks {
 		c := &r.Checks[i]
 		topic, _, _ := strings.Cut(c.ID, "/")
@@ -158,7 +160,7 @@ func (r *Report) link() {
 		}
 	}
 
-	rank := func(c Check) int { return pick(c.HighRisk, -1, slices.Index(results, c.Result)) }
+	rank := func(c Check) int { return ifElse(c.HighRisk, -1, slices.Index(resultOrder, c.Result)) }
 	slices.SortStableFunc(r.Checks, func(a, b Check) int { return rank(a) - rank(b) })
 	for i, c := range r.Checks {
 		r.Checks[i].Number = i + 1
@@ -197,6 +199,6 @@ func (r *Report) WriteHTML(w io.Writer) error {
 	return template.Must(template.New("").Funcs(template.FuncMap{
 		"time":    i18n.ZH.Time,
 		"label":   func(v any) string { return labels[v] },
-		"results": func() []Result { return results },
-	}).Parse(page)).Execute(w, r)
+		"results": func() []Result { return resultOrder },
+	}).Parse(reportTemplate)).Execute(w, r)
 }

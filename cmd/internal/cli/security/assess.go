@@ -31,10 +31,10 @@ The exit code is 1 if it finds a gap, and otherwise 2 if a check could not run. 
 	cli.UsesKeys(c)
 	out := cli.RequiredFlag(c, "out", "directory to create")
 	file := cli.NodeDirFlags(c)
-	c.Flags().StringVar(&o.Capture, "capture", "", "pcap or pcapng file of the node's traffic; needs tshark")
+	c.Flags().StringVar(&o.CaptureFile, "capture", "", "pcap or pcapng file of the node's traffic; needs tshark")
 	trusted := c.Flags().String("audit-trust", "", "the auditor's copy of audit-keys.pem")
 	checkpoint := c.Flags().String("audit-checkpoint", "", "a checkpoint of the audit log that the auditor has kept")
-	c.Flags().StringVar(&o.Release, "release", "", "directory with the signed checksums of this program's release")
+	c.Flags().StringVar(&o.ReleaseDir, "release", "", "directory with the signed checksums of this program's release")
 	releaseKey := c.Flags().String(
 		"release-key",
 		"",
@@ -78,7 +78,7 @@ The exit code is 1 if it finds a gap, and otherwise 2 if a check could not run. 
 }
 
 func readAssessorFiles(o *assess.Options, trusted, checkpoint, releaseKey string) (err error) {
-	o.Program, err = os.Executable()
+	o.ProgramFile, err = os.Executable()
 	if err == nil && trusted != "" {
 		o.AuditKeys, err = auditlog.ReadKeys(trusted)
 	}
