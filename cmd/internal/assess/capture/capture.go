@@ -1,7 +1,7 @@
-// Package capture shows an assessor which protocols and cipher suites a node really uses. It has
-// the program tshark read a packet capture, and counts the TCP connections by protocol and
-// algorithm. It decrypts nothing and verifies no signature. A summary has no addresses, names or
-// content, so it can be handed over.
+// Package capture shows an assessor which protocols and cipher suites a node really uses. It reads
+// a packet capture with tshark and counts the TCP connections by protocol and algorithm. It
+// decrypts nothing and verifies no signature. A summary has no addresses, names or content, so it
+// can be handed over.
 package capture
 
 import (
@@ -30,7 +30,7 @@ type Protocol string
 // The protocols.
 const (
 	TLCP    Protocol = "tlcp"    // ServerHello with version 0x0101
-	TLS     Protocol = "tls"     // ServerHello with another version
+	TLS     Protocol = "tls"     // ServerHello with any other version
 	Other   Protocol = "other"   // the server sent data without a ServerHello
 	Refused Protocol = "refused" // the server sent only a TLCP alert
 	Unknown Protocol = "unknown" // the start or the server's response is missing
@@ -40,12 +40,12 @@ const (
 	maxConnections = 200_000
 	maxLineBytes   = 4 << 20
 	maxAlgorithms  = 16 // for each group
-	alertBytes     = 7  // a record with one plain alert
+	alertBytes     = 7  // the size of a record with one unencrypted alert
 )
 
 var (
-	errOutput    = errors.New("the output of tshark is malformed or has too many connections")
-	errShortened = errors.New("packets are shortened; capture again with tcpdump -s 0")
+	errInvalidOutput    = errors.New("the output of tshark is malformed or has too many connections")
+	errTruncatedPackets = errors.New("packets are shortened; capture again with tcpdump -s 0")
 )
 
 // A Kind is what the connections of a Group have in common.
@@ -60,8 +60,8 @@ type Kind struct {
 type Group struct {
 	Kind
 	Connections int      `json:"connections"`
-	Mutual      int      `json:"mutual"`              // with a CertificateVerify of the client
-	Own         int      `json:"own"`                 // with one of the given certificates
+	Mutual      int      `json:"mutual"`              // connections in which the client sent a CertificateVerify
+	Own         int      `json:"own"`                 // connections that used one of the certificates passed to Read
 	Algorithms  []string `json:"algorithms,omitzero"` // object identifiers of the certificates' keys and signatures
 }
 
@@ -74,16 +74,16 @@ type Summary struct {
 	Groups  []Group      `json:"groups"`
 }
 
-var fields = []string{
+var tsharkFields = []string{
 	"frame.time_epoch", "tcp.stream", "tcp.srcport", "tcp.dstport", "tcp.flags", "tcp.len", "tcp.payload",
 	"tls.handshake.type", "tls.handshake.version", "tls.handshake.ciphersuite", "tls.handshake.certificate",
 	"x509af.algorithm.id", "frame.len", "frame.cap_len",
 }
 
-// Read summarizes a pcap or pcapng file of up to 200,000 connections. own lists the digests of the
-// certificates that Group.Own counts. It fails if tshark is missing or cannot read the whole file,
-// or if a packet is shortened.
-func Read(ctx context.Context, path string, own []trust.Digest) (*Summary, error) {
+// Read summarizes a pcap or pcapng file of up to 200,000 connections. nodeCerts lists the digests
+// of the certificates that Group.Own counts. Read fails if tshark is missing or cannot read the
+// whole file, or if a packet is truncated.
+func Read(ctx context.Context, path string, nodeCerts []trust.Digest) (*Summary, error) {
 	file, err := os.Open(path)
 	if err != nil {
 		return nil, err
@@ -97,13 +97,13 @@ func Read(ctx context.Context, path string, own []trust.Digest) (*Summary, error
 		ctx, "tshark", "-n", "-r", "-", "-d", "tcp.port==1-65535,tls", "-o", "tcp.reassemble_out_of_order:TRUE",
 		"-T", "fields",
 	)
-	for _, f := range fields {
+	for _, f := range tsharkFields {
 		cmd.Args = append(cmd.Args, "-e", f)
 	}
 
 	hash := sm3.New()
 
-	// neither passphrases nor personal preferences
+	// The minimal environment keeps passphrases and personal preferences away from tshark.
 	cmd.Stdin = io.TeeReader(file, hash)
 	cmd.Env = []string{"HOME=/nonexistent"}
 	out, err := cmd.StdoutPipe()
@@ -115,7 +115,7 @@ func Read(ctx context.Context, path string, own []trust.Digest) (*Summary, error
 		return nil, fmt.Errorf("reading %s with tshark: %w", path, err)
 	}
 
-	s, err := summarize(out, own)
+	summary, err := summarize(out, nodeCerts)
 	if err != nil {
 		cancel()
 	}
@@ -134,48 +134,48 @@ func Read(ctx context.Context, path string, own []trust.Digest) (*Summary, error
 		return nil, fmt.Errorf("reading %s with tshark: %w", path, err)
 	}
 
-	s.Digest = trust.Digest(hash.Sum(nil))
-	return s, nil
+	summary.Digest = trust.Digest(hash.Sum(nil))
+	return summary, nil
 }
 
-// A packet maps fields to their values, which commas separate.
+// A packet maps tshark fields to their comma-separated values.
 type packet map[string]string
 
-func (p packet) list(field string) []string {
+func (p packet) values(field string) []string {
 	return strings.FieldsFunc(p[field], func(r rune) bool { return r == ',' })
 }
 
 func (p packet) number(field string) int {
-	whole, _, _ := strings.Cut(p[field], ".")
-	n, _ := strconv.ParseUint(whole, 0, 32) // 0 if the packet lacks the field
+	integerPart, _, _ := strings.Cut(p[field], ".")
+	n, _ := strconv.ParseUint(integerPart, 0, 32) // 0 if the field is missing
 	return int(n)
 }
 
-func summarize(lines io.Reader, own []trust.Digest) (*Summary, error) {
-	s := new(Summary)
+func summarize(lines io.Reader, nodeCerts []trust.Digest) (*Summary, error) {
+	summary := new(Summary)
 	streams := map[string]*Group{}
 	scanner := bufio.NewScanner(lines)
 	scanner.Buffer(nil, maxLineBytes)
 	for scanner.Scan() {
 		values := bytes.Split(scanner.Bytes(), []byte("\t"))
-		p := packet{}
-		if len(values) != len(fields) || len(streams) > maxConnections {
-			return nil, errOutput
+		pkt := packet{}
+		if len(values) != len(tsharkFields) || len(streams) > maxConnections {
+			return nil, errInvalidOutput
 		}
 
-		for i, f := range fields {
-			p[f] = string(values[i])
+		for i, f := range tsharkFields {
+			pkt[f] = string(values[i])
 		}
 
-		if p.number("frame.cap_len") < p.number("frame.len") { // half a ServerHello would count as another protocol
-			return nil, errShortened
+		if pkt.number("frame.cap_len") < pkt.number("frame.len") { // half a ServerHello would count as a different protocol
+			return nil, errTruncatedPackets
 		}
 
-		s.Packets++
-		s.From = cmp.Or(s.From, trust.Time(p.number("frame.time_epoch")))
-		id := p["tcp.stream"]
+		summary.Packets++
+		summary.From = cmp.Or(summary.From, trust.Time(pkt.number("frame.time_epoch")))
+		id := pkt["tcp.stream"]
 		if id == "" {
-			s.NotTCP++
+			summary.NotTCP++
 			continue
 		}
 
@@ -183,15 +183,15 @@ func summarize(lines io.Reader, own []trust.Digest) (*Summary, error) {
 			streams[id] = new(Group)
 		}
 
-		streams[id].observe(p, own)
+		streams[id].addPacket(pkt, nodeCerts)
 	}
 
-	s.Groups = merge(streams)
-	return s, scanner.Err()
+	summary.Groups = groupByKind(streams)
+	return summary, scanner.Err()
 }
 
-// observe adds a packet to a group of one connection.
-func (g *Group) observe(p packet, own []trust.Digest) {
+// addPacket adds a packet to a group that represents a single connection.
+func (g *Group) addPacket(pkt packet, nodeCerts []trust.Digest) {
 	const (
 		syn               = 0x02
 		ack               = 0x10
@@ -199,25 +199,25 @@ func (g *Group) observe(p packet, own []trust.Digest) {
 		serverHello       = "2"
 		certificateVerify = "15"
 	)
-	if p.number("tcp.flags")&(syn|ack) == syn {
-		g.Port = p.number("tcp.dstport")
+	if pkt.number("tcp.flags")&(syn|ack) == syn {
+		g.Port = pkt.number("tcp.dstport")
 	}
 
-	from := p.number("tcp.srcport")
-	size := p.number("tcp.len")
-	messages := p.list("tls.handshake.type")
+	srcPort := pkt.number("tcp.srcport")
+	size := pkt.number("tcp.len")
+	messages := pkt.values("tls.handshake.type")
 	switch {
 	case size == 0:
 		return
 	case g.Version != "":
 	case slices.Contains(messages, serverHello):
-		g.Kind = (Kind{from, TLS, p["tls.handshake.version"], p["tls.handshake.ciphersuite"]})
+		g.Kind = (Kind{srcPort, TLS, pkt["tls.handshake.version"], pkt["tls.handshake.ciphersuite"]})
 		if g.Version == "0x0101" {
 			g.Protocol = TLCP
 		}
-	case from != g.Port:
+	case srcPort != g.Port:
 		g.Protocol = cmp.Or(g.Protocol, Unknown)
-	case g.Protocol != Other && size == alertBytes && strings.HasPrefix(p["tcp.payload"], alert):
+	case g.Protocol != Other && size == alertBytes && strings.HasPrefix(pkt["tcp.payload"], alert):
 		// tshark misses an alert after plaintext
 		g.Protocol = Refused
 	default:
@@ -228,28 +228,28 @@ func (g *Group) observe(p packet, own []trust.Digest) {
 		g.Mutual = 1
 	}
 
-	for _, text := range p.list("tls.handshake.certificate") {
-		if der, err := hex.DecodeString(text); err == nil && slices.Contains(own, sm3.Sum(der)) {
+	for _, text := range pkt.values("tls.handshake.certificate") {
+		if der, err := hex.DecodeString(text); err == nil && slices.Contains(nodeCerts, sm3.Sum(der)) {
 			g.Own = 1
 		}
 	}
 
-	g.addAlgorithms(p.list("x509af.algorithm.id"))
+	g.addAlgorithms(pkt.values("x509af.algorithm.id"))
 }
 
 func (g *Group) addAlgorithms(ids []string) {
-	all := slices.Concat(g.Algorithms, ids)
-	slices.Sort(all)
-	all = slices.Compact(all)
-	g.Algorithms = all[:min(len(all), maxAlgorithms)]
+	merged := slices.Concat(g.Algorithms, ids)
+	slices.Sort(merged)
+	merged = slices.Compact(merged)
+	g.Algorithms = merged[:min(len(merged), maxAlgorithms)]
 }
 
-func merge(streams map[string]*Group) []Group {
+func groupByKind(streams map[string]*Group) []Group {
 	groups := map[Kind]Group{}
-	for _, one := range streams {
-		if g := groups[one.Kind]; one.Protocol != "" {
-			g.addAlgorithms(one.Algorithms)
-			groups[one.Kind] = Group{one.Kind, g.Connections + 1, g.Mutual + one.Mutual, g.Own + one.Own, g.Algorithms}
+	for _, stream := range streams {
+		if g := groups[stream.Kind]; stream.Protocol != "" {
+			g.addAlgorithms(stream.Algorithms)
+			groups[stream.Kind] = Group{stream.Kind, g.Connections + 1, g.Mutual + stream.Mutual, g.Own + stream.Own, g.Algorithms}
 		}
 	}
 

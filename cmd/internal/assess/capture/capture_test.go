@@ -48,8 +48,8 @@ func TestSummarize(t *testing.T) {
 }
 
 func TestShortenedPacketIsRefused(t *testing.T) {
-	if s, err := read(syn + strings.TrimSpace(data) + "|136|96"); !errors.Is(err, errShortened) {
-		t.Errorf("summarize = %v, %v, want %v", s, err, errShortened)
+	if s, err := read(syn + strings.TrimSpace(data) + "|136|96"); !errors.Is(err, errTruncatedPackets) {
+		t.Errorf("summarize = %v, %v, want %v", s, err, errTruncatedPackets)
 	}
 }
 
