@@ -32,7 +32,7 @@ func TestBatchAborted(t *testing.T) {
 	c.SetErr(&out)
 	err := c.ExecuteContext(t.Context())
 	if cli.ExitCode(err) != cli.ExitCouldNotRun ||
-		!strings.Contains(cli.Message(err), "line 2 and all later lines") ||
+		!strings.Contains(cli.ErrorMessage(err), "line 2 and all later lines") ||
 		strings.Count(out.String(), "\n") != 1 {
 		t.Errorf("verify --batch = %v and\n%s\nwant only line 1, and that the batch was cut off at line 2", err, &out)
 	}

@@ -23,7 +23,7 @@ func WithNode(
 ) *cobra.Command {
 	address := NodeFlag(c)
 	tokenFile := TokenFlag(c, tokenKind)
-	return Does(c, func(args []string) error {
+	return SetAction(c, func(args []string) error {
 		token, err := ReadToken(*tokenFile)
 		if err != nil {
 			return err
@@ -35,8 +35,8 @@ func WithNode(
 		}
 		defer n.Close()
 
-		if changes(c) {
-			SayNode(c, *address)
+		if isMutating(c) {
+			PrintNode(c, *address)
 		}
 
 		return action(n, token, args)
@@ -54,13 +54,13 @@ func CallNode[T any](address string, fn func(*client.Client) (T, error)) (result
 	return fn(n)
 }
 
-// NodeState asks the node at address for its state.
-func NodeState(ctx context.Context, address string) (api.NodeState, error) {
+// FetchNodeState asks the node at address for its state.
+func FetchNodeState(ctx context.Context, address string) (api.NodeState, error) {
 	return CallNode(address, func(n *client.Client) (api.NodeState, error) { return n.Node(ctx) })
 }
 
-// NationalListOf fetches the node's newest national list. It checks no signature.
-func NationalListOf(ctx context.Context, n *client.Client) (*national.List, error) {
+// FetchNationalList fetches the node's newest national list. It does not verify the signatures.
+func FetchNationalList(ctx context.Context, n *client.Client) (*national.List, error) {
 	raw, err := n.Raw(ctx, "/v1/national-list")
 	if err != nil {
 		return nil, err
@@ -74,14 +74,15 @@ func NationalListOf(ctx context.Context, n *client.Client) (*national.List, erro
 	return &d.List, nil
 }
 
-// TypeCode returns the code of the credential type that text names: see national.Catalogue.Resolve.
-// It asks n for the catalogue only if text is a name. An empty text stays empty.
-func TypeCode(ctx context.Context, n *client.Client, text string) (string, error) {
+// ResolveTypeCode returns the code of the credential type that text names: see
+// national.Catalogue.Resolve. It asks n for the catalogue only if text is a name. An empty text
+// stays empty.
+func ResolveTypeCode(ctx context.Context, n *client.Client, text string) (string, error) {
 	if text == "" || national.IsValidType(text) {
 		return text, nil
 	}
 
-	l, err := NationalListOf(ctx, n)
+	l, err := FetchNationalList(ctx, n)
 	if err != nil {
 		return "", err
 	}
@@ -89,19 +90,19 @@ func TypeCode(ctx context.Context, n *client.Client, text string) (string, error
 	return l.Catalogue.Resolve(text)
 }
 
-// TrustListAt fetches the trust list with a digest from a node.
-func TrustListAt(ctx context.Context, node string, code trust.Province, digest trust.Digest) (*list.Document, error) {
-	path := fmt.Sprintf("/v1/trust-lists/%s?digest=%s", code, digest)
+// FetchTrustList fetches the province's trust list with the given digest from a node.
+func FetchTrustList(ctx context.Context, node string, province trust.Province, digest trust.Digest) (*list.Document, error) {
+	path := fmt.Sprintf("/v1/trust-lists/%s?digest=%s", province, digest)
 	raw, err := CallNode(node, func(n *client.Client) ([]byte, error) { return n.Raw(ctx, path) })
 	if err != nil {
 		return nil, err
 	}
 
-	d, err := list.Read(raw)
-	if err == nil && d.Digest != digest {
+	doc, err := list.Read(raw)
+	if err == nil && doc.Digest != digest {
 		return nil, trust.Refuse(trust.DigestMismatch, "trust list of %s has digest %s, the head pins %s",
-			code, d.Digest.Short(), digest.Short())
+			province, doc.Digest.Short(), digest.Short())
 	}
 
-	return d, err
+	return doc, err
 }

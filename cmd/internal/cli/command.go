@@ -7,7 +7,7 @@ import (
 	"github.com/spf13/cobra"
 )
 
-const isGroup = "group" // an annotation
+const groupAnnotation = "group"
 
 // annotate sets an annotation of c and returns c.
 func annotate(c *cobra.Command, name string) *cobra.Command {
@@ -19,8 +19,11 @@ func annotate(c *cobra.Command, name string) *cobra.Command {
 	return c
 }
 
-// misspelled reports whether the command line names a subcommand that the Group c lacks.
-func misspelled(c *cobra.Command) bool { return c.Annotations[isGroup] != "" && c.Flags().NArg() > 0 }
+// hasUnknownSubcommand reports whether the command line names a subcommand that the Group c does
+// not have.
+func hasUnknownSubcommand(c *cobra.Command) bool {
+	return c.Annotations[groupAnnotation] != "" && c.Flags().NArg() > 0
+}
 
 // Group returns a command that only has subcommands.
 func Group(use, short string, commands ...*cobra.Command) *cobra.Command {
@@ -36,9 +39,9 @@ func Group(use, short string, commands ...*cobra.Command) *cobra.Command {
 	return g
 }
 
-// groupCompletion adds cobra's command completion as a Group. The output of root must be set,
-// because cobra keeps it.
-func groupCompletion(root *cobra.Command) {
+// addCompletionGroup adds cobra's completion command as a Group. The output of root must already be
+// set, because cobra captures it here.
+func addCompletionGroup(root *cobra.Command) {
 	root.InitDefaultCompletionCmd()
 	for _, c := range root.Commands() {
 		if c.Name() == "completion" {
@@ -47,57 +50,58 @@ func groupCompletion(root *cobra.Command) {
 	}
 }
 
-// makeGroup lets g show its help, or name the commands if it is given another.
-func makeGroup(g *cobra.Command, commands []*cobra.Command) {
+// makeGroup makes group print its help when it is run without arguments, and suggest or list its
+// subcommands when it is given an unknown one.
+func makeGroup(group *cobra.Command, commands []*cobra.Command) {
 	var names []string
 	for _, c := range commands {
 		names = append(names, c.Name())
 	}
 
-	g.Args = cobra.ArbitraryArgs
-	g.Annotations = map[string]string{isGroup: "yes"}
-	unknown := func(name string) error {
-		for _, g.SuggestionsMinimumDistance = range []int{1, 2} { // the nearest first
-			if meant := g.SuggestionsFor(name); len(meant) > 0 {
+	group.Args = cobra.ArbitraryArgs
+	group.Annotations = map[string]string{groupAnnotation: "yes"}
+	unknownCommandError := func(name string) error {
+		for _, group.SuggestionsMinimumDistance = range []int{1, 2} { // closest matches first
+			if suggestions := group.SuggestionsFor(name); len(suggestions) > 0 {
 				return fmt.Errorf("%s has no command %.40q; did you mean %s?",
-					g.CommandPath(), name, strings.Join(meant, ", "))
+					group.CommandPath(), name, strings.Join(suggestions, ", "))
 			}
 		}
 
-		if elsewhere := pathsOf(g.Root(), name); len(elsewhere) > 0 {
+		if otherPaths := findCommandPaths(group.Root(), name); len(otherPaths) > 0 {
 			return fmt.Errorf("%s has no command %.40q; did you mean %s?",
-				g.CommandPath(), name, strings.Join(elsewhere, ", "))
+				group.CommandPath(), name, strings.Join(otherPaths, ", "))
 		}
 
-		return fmt.Errorf("%s has no command %.40q; there are %s", g.CommandPath(), name, strings.Join(names, ", "))
+		return fmt.Errorf("%s has no command %.40q; there are %s", group.CommandPath(), name, strings.Join(names, ", "))
 	}
 
-	g.RunE = func(c *cobra.Command, args []string) error {
+	group.RunE = func(c *cobra.Command, args []string) error {
 		if len(args) == 0 {
 			return c.Help()
 		}
 
-		return unknown(args[0])
+		return unknownCommandError(args[0])
 	}
 
 	// The flags after a misspelled subcommand are unknown to the group, but they are not the mistake.
-	g.SetFlagErrorFunc(func(c *cobra.Command, err error) error {
-		if c == g && c.Flags().NArg() > 0 {
-			return unknown(c.Flags().Arg(0))
+	group.SetFlagErrorFunc(func(c *cobra.Command, err error) error {
+		if c == group && c.Flags().NArg() > 0 {
+			return unknownCommandError(c.Flags().Arg(0))
 		}
 
 		return err
 	})
 }
 
-// pathsOf returns the paths of the commands with this name below c.
-func pathsOf(c *cobra.Command, name string) (paths []string) {
+// findCommandPaths returns the paths of the commands with this name below c.
+func findCommandPaths(c *cobra.Command, name string) (paths []string) {
 	for _, sub := range c.Commands() {
 		if sub.Name() == name && !sub.Hidden {
 			paths = append(paths, sub.CommandPath())
 		}
 
-		paths = append(paths, pathsOf(sub, name)...)
+		paths = append(paths, findCommandPaths(sub, name)...)
 	}
 
 	return paths
@@ -113,13 +117,14 @@ func Section(title string, commands ...*cobra.Command) []*cobra.Command {
 }
 
 // Command returns a command without an action. The caller adds flags and then sets the action with
-// Does, or with one of the With… functions, which also add the flags for the resource that they open.
+// SetAction, or with one of the WithLock… functions, which also add the flags for the resource that
+// they open.
 func Command(use string, args cobra.PositionalArgs, short string) *cobra.Command {
 	return &cobra.Command{Use: use, Args: args, Short: short}
 }
 
-// Does sets the action of c and returns c.
-func Does(c *cobra.Command, action func(args []string) error) *cobra.Command {
+// SetAction sets the action of c and returns c.
+func SetAction(c *cobra.Command, action func(args []string) error) *cobra.Command {
 	c.RunE = func(_ *cobra.Command, args []string) error { return action(args) }
 	return c
 }

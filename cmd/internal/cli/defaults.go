@@ -26,9 +26,9 @@ const (
 	TokenVariable = "HUTONG_TOKEN"
 )
 
-// variables maps a flag to the environment variable that supplies it. The order is always flag,
-// environment, profile.
-var variables = map[string]string{
+// envVarsByFlag maps each flag to the environment variable that supplies it. The order of
+// precedence is always flag, environment, profile.
+var envVarsByFlag = map[string]string{
 	"node":           NodeVariable,
 	"cacert":         nodeclient.CAVariable,
 	"tlcp-cert":      nodeclient.CertificateVariable,
@@ -38,12 +38,12 @@ var variables = map[string]string{
 	"login-province": "HUTONG_LOGIN_PROVINCE",
 }
 
-// given returns the value of a flag on the command line, or else that of its variable. c need not
-// have the flag.
-func given(c *cobra.Command, name string) string {
+// flagOrEnv returns the value of a flag on the command line, or else the value of its environment
+// variable. c need not have the flag.
+func flagOrEnv(c *cobra.Command, name string) string {
 	f := c.Flag(name)
 	if f == nil || !f.Changed {
-		return os.Getenv(variables[name])
+		return os.Getenv(envVarsByFlag[name])
 	}
 
 	if list, ok := f.Value.(pflag.SliceValue); ok {
@@ -53,21 +53,22 @@ func given(c *cobra.Command, name string) string {
 	return f.Value.String()
 }
 
-// SetVariables returns the names of the variables that are set and take precedence over a profile.
-func SetVariables() []string {
-	all := append(slices.Sorted(maps.Values(variables)), TokenVariable)
-	if all = slices.DeleteFunc(all, func(name string) bool { return os.Getenv(name) == "" }); len(all) == 0 {
+// OverridingVariables returns the names of the environment variables that are set and take
+// precedence over a profile.
+func OverridingVariables() []string {
+	names := append(slices.Sorted(maps.Values(envVarsByFlag)), TokenVariable)
+	if names = slices.DeleteFunc(names, func(name string) bool { return os.Getenv(name) == "" }); len(names) == 0 {
 		return nil
 	}
 
-	return all
+	return names
 }
 
 // SplitList splits text at commas and spaces.
 func SplitList(text string) []string { return strings.Fields(strings.ReplaceAll(text, ",", " ")) }
 
-// connectionFlags adds the flags of every client to c and its subcommands.
-func connectionFlags(c *cobra.Command) {
+// addConnectionFlags adds the flags for connecting to a node to c and its subcommands.
+func addConnectionFlags(c *cobra.Command) {
 	f := c.PersistentFlags()
 	f.String(
 		"cacert",
@@ -91,56 +92,57 @@ func connectionFlags(c *cobra.Command) {
 	)
 }
 
-// An invocation is the command that this process runs. It reads the profile at the first need, so
-// that a faulty profile cannot stop a command that calls no node.
+// An invocation is the command that this process runs. It reads the profile on first use, so that
+// an invalid profile cannot break a command that does not call a node.
 type invocation struct {
-	c     *cobra.Command
-	named bool // a flag or a variable names the nodes
-	find  func() (found, error)
-	// usable is for a command whose nodes are named otherwise. It warns about a faulty profile and
-	// returns nil.
-	usable func() *profile.Profile
+	cmd              *cobra.Command
+	hasExplicitNodes bool // from a flag or an environment variable
+	loadProfile      func() (foundProfile, error)
+	// optionalProfile is for a command whose nodes are specified in some other way. If the profile
+	// is invalid, it prints a warning and returns nil.
+	optionalProfile func() *profile.Profile
 }
 
-type found struct {
+type foundProfile struct {
 	*profile.Profile
-	path  string
-	stray bool // only the current directory vouches for its nodes
+	path      string
+	untrusted bool // only the current directory vouches for its nodes
 }
 
-// findProfile returns the profile of c. Anybody can send an archive with a profile in it, so that of a
-// directory counts only in a province's key directory, and only for the commands of its operator.
-func findProfile(c *cobra.Command) (f found, err error) {
-	_, below, _ := strings.Cut(c.CommandPath(), " ")
-	group, _, _ := strings.Cut(below, " ")
-	operator := slices.Contains([]string{"province", "status", "doctor", "assess", "backup", "cluster", "audit"}, group)
-	if dir := c.Flags().Lookup("dir"); operator && dir != nil && dir.Changed && province.Exists(dir.Value.String()) {
-		f.Profile, f.path, err = profile.Find(dir.Value.String())
-		return f, err
+// findProfile returns the profile for c. Anybody can send an archive that contains a profile, so a
+// directory's profile is used only if the directory is a province's key directory, and only for the
+// operator's commands.
+func findProfile(c *cobra.Command) (result foundProfile, err error) {
+	_, subcommandPath, _ := strings.Cut(c.CommandPath(), " ")
+	group, _, _ := strings.Cut(subcommandPath, " ")
+	isOperatorCommand := slices.Contains([]string{"province", "status", "doctor", "assess", "backup", "cluster", "audit"}, group)
+	if dir := c.Flags().Lookup("dir"); isOperatorCommand && dir != nil && dir.Changed && province.Exists(dir.Value.String()) {
+		result.Profile, result.path, err = profile.Find(dir.Value.String())
+		return result, err
 	}
 
-	f.Profile, f.path, err = profile.Find()
-	if !operator || !province.Exists(".") || (err != nil && group != "province") {
-		return f, err
+	result.Profile, result.path, err = profile.Find()
+	if !isOperatorCommand || !province.Exists(".") || (err != nil && group != "province") {
+		return result, err
 	}
 
-	here, path, err := profile.Find(".")
+	cwdProfile, path, err := profile.Find(".")
 	switch {
 	case group == "province":
-		return found{here, path, false}, err
-	case f.Profile == nil:
-		return found{here, path, true}, err
-	case err == nil && here != nil && here.CA == f.CA && f.Owns(strings.Join(here.Nodes, ",")):
-		return found{here, path, false}, nil
+		return foundProfile{cwdProfile, path, false}, err
+	case result.Profile == nil:
+		return foundProfile{cwdProfile, path, true}, err
+	case err == nil && cwdProfile != nil && cwdProfile.CA == result.CA && result.Owns(strings.Join(cwdProfile.Nodes, ",")):
+		return foundProfile{cwdProfile, path, false}, nil
 	}
 
-	return f, nil
+	return result, nil
 }
 
-// refuseStray fails if the nodes come from a profile that merely lies in the current directory.
-// Call it before using a token or a certificate that is not the profile's.
-func (in *invocation) refuseStray() error {
-	if f, _ := in.find(); in.named || !f.stray || f.Profile == nil {
+// checkNodesTrusted fails if the nodes come from a profile that merely happens to be in the current
+// directory. Call it before using a token or a certificate that does not come from the profile.
+func (in *invocation) checkNodesTrusted() error {
+	if f, _ := in.loadProfile(); in.hasExplicitNodes || !f.untrusted || f.Profile == nil {
 		return nil
 	}
 
@@ -148,35 +150,36 @@ func (in *invocation) refuseStray() error {
 		"if you trust it, run `hutong use hutong.profile`, or else pass --node URL")
 }
 
-var running atomic.Pointer[invocation]
+var currentInvocation atomic.Pointer[invocation]
 
-// begin makes c the running command, and fills its --node if that is required or an OptionalNodeFlag.
-func begin(c *cobra.Command) error {
-	in := &invocation{
-		c:     c,
-		named: len(SplitList(given(c, "node"))) > 0,
-		find:  sync.OnceValues(func() (found, error) { return findProfile(c) }),
+// startInvocation makes c the running command. It fills in the default of --node if that flag is
+// required or is an OptionalNodeFlag.
+func startInvocation(c *cobra.Command) error {
+	inv := &invocation{
+		cmd:              c,
+		hasExplicitNodes: len(SplitList(flagOrEnv(c, "node"))) > 0,
+		loadProfile:      sync.OnceValues(func() (foundProfile, error) { return findProfile(c) }),
 	}
-	in.usable = sync.OnceValue(func() *profile.Profile {
-		f, err := in.find()
+	inv.optionalProfile = sync.OnceValue(func() *profile.Profile {
+		f, err := inv.loadProfile()
 		if err != nil {
-			Stderr(c).Printf("warning: %s\n", Stderr(c).Message(Message(err), f.path))
+			Stderr(c).Printf("warning: %s\n", Stderr(c).Message(ErrorMessage(err), f.path))
 		}
 
 		return f.Profile
 	})
 
-	running.Store(in)
+	currentInvocation.Store(inv)
 	nodeclient.Set(connect.Config{
-		CAFile:          given(c, "cacert"),
-		CertificateFile: given(c, "tlcp-cert"),
-		Region:          given(c, "region"),
-		Discover:        SplitList(given(c, "discover")),
+		CAFile:          flagOrEnv(c, "cacert"),
+		CertificateFile: flagOrEnv(c, "tlcp-cert"),
+		Region:          flagOrEnv(c, "region"),
+		Discover:        SplitList(flagOrEnv(c, "discover")),
 		Protector:       sync.OnceValues(func() (keyfile.Protector, error) { return ReadProtector(c) }),
-	}, in.usable)
+	}, inv.optionalProfile)
 
-	node := c.Flags().Lookup("node")
-	if node == nil || node.Changed || (!required(node) && node.Annotations[takesDefault] == nil) {
+	nodeFlag := c.Flags().Lookup("node")
+	if nodeFlag == nil || nodeFlag.Changed || (!isRequired(nodeFlag) && nodeFlag.Annotations[takesDefaultAnnotation] == nil) {
 		return nil
 	}
 
@@ -184,17 +187,17 @@ func begin(c *cobra.Command) error {
 	switch {
 	case err != nil:
 		return err
-	case len(nodes) == 0 && required(node):
+	case len(nodes) == 0 && isRequired(nodeFlag):
 		return ErrNoNode
 	case len(nodes) == 0:
 		return nil
 	}
 
-	node.Changed = required(node) // cobra checks it next
-	return node.Value.Set(strings.Join(nodes, ","))
+	nodeFlag.Changed = isRequired(nodeFlag) // cobra checks it next
+	return nodeFlag.Value.Set(strings.Join(nodes, ","))
 }
 
-func required(f *pflag.Flag) bool { return f.Annotations[cobra.BashCompOneRequiredFlag] != nil }
+func isRequired(f *pflag.Flag) bool { return f.Annotations[cobra.BashCompOneRequiredFlag] != nil }
 
 // ErrNoNode is returned when a command needs a node, and no flag, variable or profile names one.
 var ErrNoNode = errors.New(
@@ -204,15 +207,16 @@ var ErrNoNode = errors.New(
 // Profile returns the profile in effect for the running command and its file, or nil if there is
 // none. It fails like profile.Find.
 func Profile() (p *profile.Profile, path string, err error) {
-	f, err := running.Load().find()
+	f, err := currentInvocation.Load().loadProfile()
 	return f.Profile, f.path, err
 }
 
-// Nodes returns the addresses of the running command c: those of --node, $HUTONG_NODE or the
-// profile, or none. c need not have the flag. Joined with commas they suit CallNode and
-// nodeclient.Open. It fails if it needs the profile and that is faulty.
+// Nodes returns the node addresses for the running command c, taken from --node, $HUTONG_NODE or
+// the profile. There may be none, and c need not have the flag. Join the addresses with commas to
+// pass them to CallNode or nodeclient.Open. Nodes fails if it needs the profile and the profile is
+// invalid.
 func Nodes(c *cobra.Command) ([]string, error) {
-	if nodes := SplitList(given(c, "node")); len(nodes) > 0 {
+	if nodes := SplitList(flagOrEnv(c, "node")); len(nodes) > 0 {
 		return nodes, nil
 	}
 
@@ -224,57 +228,58 @@ func Nodes(c *cobra.Command) ([]string, error) {
 	return p.Nodes, nil
 }
 
-// ownProfile returns the profile if all nodes of the running command are its own, and otherwise nil.
-func (in *invocation) ownProfile() *profile.Profile {
-	if nodes, err := Nodes(in.c); err == nil && in.usable().Owns(strings.Join(nodes, ",")) {
-		return in.usable()
+// matchingProfile returns the profile if all nodes of the running command belong to it, and nil
+// otherwise.
+func (in *invocation) matchingProfile() *profile.Profile {
+	if nodes, err := Nodes(in.cmd); err == nil && in.optionalProfile().Owns(strings.Join(nodes, ",")) {
+		return in.optionalProfile()
 	}
 
 	return nil
 }
 
-// NodeUsage is the help of a --node whose default is Nodes.
+// NodeUsage is the help text for a --node flag whose default comes from Nodes.
 const NodeUsage = "address of a node; may be repeated (default: $HUTONG_NODE, or the profile)"
 
-const takesDefault = "takes-default" // an annotation of --node
+const takesDefaultAnnotation = "takes-default" // set on --node
 
-// NodeFlag adds --node. The result has commas between several addresses, and is never empty when
+// NodeFlag adds --node. The result is a comma-separated list of addresses, and is never empty when
 // the action runs: see Nodes and ErrNoNode.
 func NodeFlag(c *cobra.Command) *string {
 	addresses := OptionalNodeFlag(c)
-	Require(c, "node")
+	RequireFlags(c, "node")
 	return addresses
 }
 
-// OptionalNodeFlag is like NodeFlag, but the result is empty if no node is known. The flag is
+// OptionalNodeFlag is like NodeFlag, but the result is empty if no node is configured. The flag is
 // Changed only if the user typed it.
 func OptionalNodeFlag(c *cobra.Command) *string {
 	addresses := new(string)
 	nodeclient.Flag(c.Flags(), addresses, NodeUsage)
-	c.Flag("node").Annotations = map[string][]string{takesDefault: {"yes"}}
+	c.Flag("node").Annotations = map[string][]string{takesDefaultAnnotation: {"yes"}}
 	return addresses
 }
 
-const changesAnnotation = "changes"
+const mutatingAnnotation = "changes"
 
-// Changes marks a command that changes something, and returns it. WithNode, WithStoppedNode and
-// KeyDir then say where.
-func Changes(c *cobra.Command) *cobra.Command { return annotate(c, changesAnnotation) }
+// MarkMutating marks c as a command that changes something, and returns c. WithNode,
+// WithStoppedNode and KeyDir then print where the change is made.
+func MarkMutating(c *cobra.Command) *cobra.Command { return annotate(c, mutatingAnnotation) }
 
-func changes(c *cobra.Command) bool { return c.Annotations[changesAnnotation] != "" }
+func isMutating(c *cobra.Command) bool { return c.Annotations[mutatingAnnotation] != "" }
 
-// SayNode tells standard error at which nodes the running command c is about to change something,
-// and the profile that they belong to.
-func SayNode(c *cobra.Command, addresses string) {
-	if p := running.Load().usable(); p.Owns(addresses) {
+// PrintNode prints to standard error the nodes at which the running command c is about to change
+// something, and the profile that they belong to.
+func PrintNode(c *cobra.Command, addresses string) {
+	if p := currentInvocation.Load().optionalProfile(); p.Owns(addresses) {
 		Stderr(c).Printf("at %s (profile %s)\n", addresses, p.Name)
 	} else {
 		Stderr(c).Printf("at node %s\n", addresses)
 	}
 }
 
-// SayDir tells standard error in which directory c is about to change something.
-func SayDir(c *cobra.Command, dir string) {
+// PrintDir prints to standard error the directory in which c is about to change something.
+func PrintDir(c *cobra.Command, dir string) {
 	if absolute, err := filepath.Abs(dir); err == nil {
 		dir = absolute
 	}

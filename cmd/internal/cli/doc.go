@@ -1,4 +1,4 @@
-// Package cli has what the commands of hutong share: flags, input, output, exit codes, and the
+// Package cli contains what the hutong commands share: flags, input, output, exit codes, and the
 // steps that sign a list.
 //
 // The commands are in its subdirectories, one for each role, and cmd/hutong lists them. A command's
@@ -8,7 +8,8 @@
 // A command takes its nodes, CA and token from its flags, then the environment, then a profile: see
 // Nodes and ReadToken.
 //
-// A function makes a Command, adds flags, and sets the action with Does or with one of the With…
-// functions. The action prints its result with Emit. Its error decides the exit code: see ExitCode.
-// Its examples are in cmd/hutong/examples.txt.
+// Each command has a constructor that creates a Command, adds flags, and sets the action with
+// SetAction or with one of the WithLock… functions. The action prints its result with Emit, and its
+// error determines the exit code: see ExitCode. The examples for all commands are in
+// cmd/hutong/examples.txt.
 package cli

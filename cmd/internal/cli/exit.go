@@ -24,7 +24,8 @@ const (
 	ExitIndeterminate = 2 // could not be decided
 	ExitCouldNotRun   = 3 // usage, files, network, a node that is not ready
 	ExitNotRead       = 4 // there was no credential to judge
-	// consensus.ExitStorage and its neighbours: 74 and above, of a node whose disk or state is bad
+	// Codes from 74 up (consensus.ExitStorage and the related constants) are used by a node whose
+	// disk or state is bad.
 )
 
 // A ResultError sets the exit code and prints nothing.
@@ -32,8 +33,8 @@ type ResultError int
 
 func (ResultError) Error() string { return "" }
 
-// ResultOf returns the exit code of a verdict as an error, or nil for valid.
-func ResultOf(r verdict.Result) error {
+// VerdictError returns the exit code of a verdict as an error, or nil for valid.
+func VerdictError(r verdict.Result) error {
 	switch r {
 	case verdict.Valid:
 		return nil
@@ -50,12 +51,12 @@ func ResultOf(r verdict.Result) error {
 func ExitCode(err error) int {
 	var result ResultError
 	var problem *client.ProblemError
-	var stopped *consensus.StopError
+	var stopErr *consensus.StopError
 	switch {
 	case err == nil:
 		return ExitDone
-	case errors.As(err, &stopped):
-		return stopped.Code
+	case errors.As(err, &stopErr):
+		return stopErr.Code
 	case errors.As(err, &result):
 		return int(result)
 	case errors.As(err, &problem):
@@ -81,8 +82,9 @@ func ExitCode(err error) int {
 	return ExitCouldNotRun
 }
 
-// Usage turns a refusal of a command-line value into a usage error, which has a different exit code.
-func Usage(err error, code trust.RefusalCode) error {
+// AsUsageError turns a refusal of a command-line value into a usage error, which has a different
+// exit code.
+func AsUsageError(err error, code trust.RefusalCode) error {
 	if r, ok := trust.AsRefusal(err); ok && r.Code == code {
 		return fmt.Errorf("%s", r.Detail)
 	}

@@ -33,11 +33,11 @@ func TestExitCodes(t *testing.T) {
 		text string // in the message; empty: no message
 	}{
 		{nil, 0, ""},
-		{ResultOf(verdict.Valid), 0, ""},
-		{ResultOf(verdict.Invalid), 1, ""},
-		{ResultOf(verdict.Indeterminate), 2, ""},
-		{ResultOf(verdict.NotRead), 4, ""},
-		{ResultOf("new in a later version"), 2, ""},
+		{VerdictError(verdict.Valid), 0, ""},
+		{VerdictError(verdict.Invalid), 1, ""},
+		{VerdictError(verdict.Indeterminate), 2, ""},
+		{VerdictError(verdict.NotRead), 4, ""},
+		{VerdictError("new in a later version"), 2, ""},
 		{fmt.Errorf("signing: %w", trust.Refuse(trust.UnknownKey, "none")), 1, "signing: unknown-key: none"},
 		{problem(403), 1, "Refused"},
 		{problem(409), 1, "Refused"},
@@ -71,7 +71,7 @@ func TestExitCodes(t *testing.T) {
 			t.Errorf("exitCode(%v) = %d, want %d", test.err, got, test.want)
 		}
 
-		if got := Message(test.err); !strings.Contains(got, test.text) || (test.text == "") != (got == "") {
+		if got := ErrorMessage(test.err); !strings.Contains(got, test.text) || (test.text == "") != (got == "") {
 			t.Errorf("message(%v) = %q, want %q in it", test.err, got, test.text)
 		}
 	}

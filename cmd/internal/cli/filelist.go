@@ -23,10 +23,10 @@ func IsFolder(path string) bool {
 // It skips hidden entries, special files and links to folders. An entry that cannot be read stays in
 // the list, so that the caller reports it. A folder without files is an error.
 func ExpandFolders(arguments []string) ([]string, error) {
-	var expanded []string
+	var paths []string
 	for _, argument := range arguments {
 		if !IsFolder(argument) {
-			expanded = append(expanded, argument)
+			paths = append(paths, argument)
 			continue
 		}
 
@@ -35,10 +35,10 @@ func ExpandFolders(arguments []string) ([]string, error) {
 			return nil, fmt.Errorf("the folder %q contains no files", argument)
 		}
 
-		expanded = append(expanded, files...)
+		paths = append(paths, files...)
 	}
 
-	return expanded, nil
+	return paths, nil
 }
 
 func filesBelow(folder string) (files []string) {
@@ -52,7 +52,7 @@ func filesBelow(folder string) (files []string) {
 			return nil
 		}
 
-		if path == "-" { // it would mean standard input
+		if path == "-" { // "-" would mean standard input
 			path = "./-"
 		}
 
@@ -81,7 +81,7 @@ func NewFileList(out i18n.Printer, names []string) *FileList {
 	const maxNameWidth = 48 // a longer name shifts only its own line
 	l := &FileList{out: out, counts: map[string]int{}}
 	for _, name := range names {
-		l.nameWidth = min(max(l.nameWidth, Columns(name)), maxNameWidth)
+		l.nameWidth = min(max(l.nameWidth, DisplayWidth(name)), maxNameWidth)
 	}
 
 	return l
@@ -97,10 +97,10 @@ func (l *FileList) Add(result phrase.Text, name string, details ...string) {
 	l.counts[word]++
 
 	resultWidth := max( // the longest word differs between the languages
-		Columns(l.out.Sprintf("%s", ResultWord(verdict.Indeterminate))),
-		Columns(l.out.Sprintf("%s", ResultWord(verdict.NotRead))),
+		DisplayWidth(l.out.Sprintf("%s", ResultWord(verdict.Indeterminate))),
+		DisplayWidth(l.out.Sprintf("%s", ResultWord(verdict.NotRead))),
 	)
-	line := pad(word, resultWidth) + "  " + pad(name, l.nameWidth) + "  " + strings.Join(details, l.out.Pick("；", "; "))
+	line := padRight(word, resultWidth) + "  " + padRight(name, l.nameWidth) + "  " + strings.Join(details, l.out.Pick("；", "; "))
 	l.out.Printf("%s\n", i18n.Printable(strings.TrimRight(line, " ")))
 }
 

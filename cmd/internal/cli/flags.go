@@ -13,8 +13,8 @@ import (
 	"github.com/hutong-project/hutong/trust"
 )
 
-// Require marks flags as required.
-func Require(c *cobra.Command, flags ...string) {
+// RequireFlags marks flags as required.
+func RequireFlags(c *cobra.Command, flags ...string) {
 	for _, f := range flags {
 		if err := c.MarkFlagRequired(f); err != nil {
 			panic(err) // the flag does not exist: a bug in this program
@@ -22,20 +22,20 @@ func Require(c *cobra.Command, flags ...string) {
 	}
 }
 
-// RequiredFlag adds a string flag that the user must give.
+// RequiredFlag adds a string flag that the user must specify.
 func RequiredFlag(c *cobra.Command, name, usage string) *string {
 	value := c.Flags().String(name, "", usage)
-	Require(c, name)
+	RequireFlags(c, name)
 	return value
 }
 
-// ExactlyOne requires exactly one of the flags.
-func ExactlyOne(c *cobra.Command, flags ...string) {
+// RequireExactlyOne requires exactly one of the flags.
+func RequireExactlyOne(c *cobra.Command, flags ...string) {
 	c.MarkFlagsOneRequired(flags...)
 	c.MarkFlagsMutuallyExclusive(flags...)
 }
 
-// OperatorToken is the kind of token that operators have, for TokenFlag and WithNode.
+// OperatorToken describes an operator's token in the help text of TokenFlag and WithNode.
 const OperatorToken = "an operator's access token"
 
 // TokenFlag adds --token-file and the LoginFlags. kind appears in the help. Pass the result to
@@ -74,7 +74,7 @@ func TimeFlag(c *cobra.Command, p *trust.Time, name, usage string) {
 			)
 		}
 
-		// zero would be an absent flag
+		// A zero time would look as if the flag had been omitted.
 		if trust.TimeOf(t).IsZero() || t.Format(time.DateTime) == "1970-01-01 00:00:00" {
 			return 0, errors.New("this is a null date; give the real time or omit the flag")
 		}

@@ -16,7 +16,7 @@ func FontFlag(c *cobra.Command) *[]string {
 	)
 }
 
-// LoadFonts reads the files of FontFlag. It warns if they have no Chinese.
+// LoadFonts reads the files of FontFlag. It warns if none of the fonts has Chinese characters.
 func LoadFonts(c *cobra.Command, paths []string) (*fonts.Set, error) {
 	set, err := fontfiles.Load(paths...)
 	if err == nil && !fontfiles.HasChinese(set) {

@@ -8,19 +8,19 @@ import (
 // usesFlagPrefix, followed by the name of a global flag, is an annotation of a command.
 const usesFlagPrefix = "uses-flag-"
 
-// UsesGlobalFlags lists the named global flags in the help of c.
+// ShowGlobalFlags lists the named global flags in the help of c.
 //
 // Every command accepts all global flags, so that a script can always pass the same ones, but its
 // help lists only those that have an effect. By default these are --lang and --output. A command
 // with --node lists all of them, because connecting may need a client key.
-func UsesGlobalFlags(c *cobra.Command, names ...string) {
+func ShowGlobalFlags(c *cobra.Command, names ...string) {
 	for _, name := range names {
 		annotate(c, usesFlagPrefix+name)
 	}
 }
 
-// UsesKeys is UsesGlobalFlags for a command that creates or opens keys.
-func UsesKeys(c *cobra.Command) { UsesGlobalFlags(c, "passphrase-file", "key-server") }
+// ShowKeyFlags is ShowGlobalFlags for a command that creates or opens keys.
+func ShowKeyFlags(c *cobra.Command) { ShowGlobalFlags(c, "passphrase-file", "key-server") }
 
 func usesGlobalFlag(c *cobra.Command, name string) bool {
 	return name == "lang" || name == "output" || c.Flag("node") != nil || c.Annotations[usesFlagPrefix+name] != ""

@@ -10,18 +10,18 @@ import (
 
 // A KeyDir describes the key directory of a role.
 type KeyDir[T any] struct {
-	Usage string
-	Load  func(dir string) (T, error)
+	FlagUsage string
+	Load      func(dir string) (T, error)
 }
 
 // ProvinceDir is the key directory of a province.
-var ProvinceDir = KeyDir[*province.Province]{Usage: "the province's key directory", Load: province.Load}
+var ProvinceDir = KeyDir[*province.Province]{FlagUsage: "the province's key directory", Load: province.Load}
 
 // DirFlag adds --dir, whose default is the current directory.
 func DirFlag(c *cobra.Command, usage string) *string { return c.Flags().String("dir", ".", usage) }
 
-// Change locks and loads dir, and calls action.
-func (k KeyDir[T]) Change(dir string, action func(T) error) error {
+// RunLocked locks and loads dir, and calls action.
+func (k KeyDir[T]) RunLocked(dir string, action func(T) error) error {
 	if !keydir.Exists(dir) {
 		_, err := k.Load(dir) // the error names the command that creates the directory
 		return err
@@ -33,39 +33,39 @@ func (k KeyDir[T]) Change(dir string, action func(T) error) error {
 	}
 	defer unlock()
 
-	loaded, err := k.Load(dir)
+	contents, err := k.Load(dir)
 	if err != nil {
 		return err
 	}
 
-	return action(loaded)
+	return action(contents)
 }
 
-// run is Change for a command, which says where it changes something.
+// run is like RunLocked, but first prints the directory if c is a mutating command.
 func (k KeyDir[T]) run(c *cobra.Command, dir string, action func(T) error) error {
-	if changes(c) && keydir.Exists(dir) {
-		SayDir(c, dir)
+	if isMutating(c) && keydir.Exists(dir) {
+		PrintDir(c, dir)
 	}
 
-	return k.Change(dir, action)
+	return k.RunLocked(dir, action)
 }
 
-// With adds --dir and runs action while that directory is locked.
-func (k KeyDir[T]) With(c *cobra.Command, action func(loaded T, args []string) error) *cobra.Command {
-	dir := DirFlag(c, k.Usage)
-	return Does(c, func(args []string) error {
+// WithLock adds --dir and runs action while that directory is locked.
+func (k KeyDir[T]) WithLock(c *cobra.Command, action func(loaded T, args []string) error) *cobra.Command {
+	dir := DirFlag(c, k.FlagUsage)
+	return SetAction(c, func(args []string) error {
 		return k.run(c, *dir, func(loaded T) error { return action(loaded, args) })
 	})
 }
 
-// WithKeys is like With. It reads the passphrase before it takes the lock.
+// WithKeys is like WithLock. It reads the passphrase before it takes the lock.
 func (k KeyDir[T]) WithKeys(
 	c *cobra.Command,
 	action func(loaded T, protector keyfile.Protector, args []string) error,
 ) *cobra.Command {
-	UsesKeys(c)
-	dir := DirFlag(c, k.Usage)
-	return Does(c, func(args []string) error {
+	ShowKeyFlags(c)
+	dir := DirFlag(c, k.FlagUsage)
+	return SetAction(c, func(args []string) error {
 		protector, err := ReadProtector(c)
 		if err != nil {
 			return err

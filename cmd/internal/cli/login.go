@@ -23,59 +23,60 @@ import (
 // for its nodes.
 var ErrNoToken = errors.New("no access token")
 
-// An identity is how a command authenticates: by the first of token and login that is set, or else
-// by its TLCP certificate.
+// An identity says how a command authenticates: with token if it is set, or else with
+// loginCertFile, or else with its TLCP certificate.
 type identity struct {
-	token    string // a key server may have wrapped it
-	login    string // a certificate's file
-	audience string // of signed requests
-	tlcp     bool
+	token         string // may be wrapped by a key server
+	loginCertFile string
+	audience      string // of signed requests
+	hasTLCPCert   bool
 }
 
-// identity returns what applies without --token-file. In the environment and in the profile, a
-// token wins over a certificate, unless the command takes no token. The profile counts only if the
-// command's nodes are its own.
+// identity returns the identity to use in the absence of --token-file. In both the environment and
+// the profile, a token takes precedence over a certificate, unless the command does not accept
+// tokens. The profile is used only if the command's nodes belong to it.
 func (in *invocation) identity() identity {
-	c := in.c
-	p := cmp.Or(in.ownProfile(), new(profile.Profile))
+	c := in.cmd
+	prof := cmp.Or(in.matchingProfile(), new(profile.Profile))
 	id := identity{
-		login:    given(c, "login"),
-		audience: cmp.Or(given(c, "login-province"), string(p.Province)),
-		tlcp:     cmp.Or(given(c, "tlcp-cert"), p.TLCPCertificate) != "",
+		loginCertFile: flagOrEnv(c, "login"),
+		audience:      cmp.Or(flagOrEnv(c, "login-province"), string(prof.Province)),
+		hasTLCPCert:   cmp.Or(flagOrEnv(c, "tlcp-cert"), prof.TLCPCertificate) != "",
 	}
 	if !c.Flags().Changed("login") {
 		id.token = os.Getenv(TokenVariable)
 	}
 
-	if id.token == "" && id.login == "" {
-		id.token = p.Token
-		id.login = p.Login
+	if id.token == "" && id.loginCertFile == "" {
+		id.token = prof.Token
+		id.loginCertFile = prof.Login
 
-		// The profile knows a mirror that --node names without the prefix, which would keep the
-		// token from it.
+		// The mirror prefix normally keeps the token from being sent to a mirror. Drop the token if
+		// --node omits the prefix for an address that the profile knows to be a mirror.
 		nodes, _ := Nodes(c)
 		if slices.ContainsFunc(nodes, func(a string) bool {
-			return p.IsMirror(a) && !strings.HasPrefix(a, client.MirrorPrefix)
+			return prof.IsMirror(a) && !strings.HasPrefix(a, client.MirrorPrefix)
 		}) {
 			id.token = ""
 		}
 	}
 
-	if c.Annotations[onlyLogin] != "" {
+	if c.Annotations[loginOnlyAnnotation] != "" {
 		id.token = ""
-		id.login = cmp.Or(id.login, p.Login)
+		id.loginCertFile = cmp.Or(id.loginCertFile, prof.Login)
 	}
 
 	return id
 }
 
-// ReadToken returns the running command's access token: from file, which only its owner may read,
-// from the environment, or from the profile if the command's Nodes are its own. Send it to no other
-// address. If there is only a certificate, it returns client.ByCertificate.
+// ReadToken returns the running command's access token. It takes the token from file, which must be
+// readable only by its owner, or else from the environment, or else from the profile if the
+// command's Nodes belong to the profile. Do not send the token to any other address. If there is
+// only a certificate, ReadToken returns client.ByCertificate.
 func ReadToken(file string) (string, error) {
-	in := running.Load()
-	if in != nil && cmp.Or(file, os.Getenv(TokenVariable)) != "" {
-		if err := in.refuseStray(); err != nil {
+	inv := currentInvocation.Load()
+	if inv != nil && cmp.Or(file, os.Getenv(TokenVariable)) != "" {
+		if err := inv.checkNodesTrusted(); err != nil {
 			return "", err
 		}
 	}
@@ -89,15 +90,15 @@ func ReadToken(file string) (string, error) {
 		return "", fmt.Errorf("%s is empty; name a file with an access token", file)
 	}
 
-	switch id := in.identity(); {
+	switch id := inv.identity(); {
 	case strings.TrimSpace(id.token) != "":
 		data, err := keyfile.NewSecret(profile.File, KeyServerProtector()).Open([]byte(id.token))
 		return strings.TrimSpace(string(data)), err
-	case id.login != "" || id.tlcp:
+	case id.loginCertFile != "" || id.hasTLCPCert:
 		return client.ByCertificate, nil
-	case in.usable() != nil && in.usable().Token != "":
+	case inv.optionalProfile() != nil && inv.optionalProfile().Token != "":
 		return "", fmt.Errorf("%w: that of the profile %s goes only to its own nodes; pass --token-file",
-			ErrNoToken, in.usable().Name)
+			ErrNoToken, inv.optionalProfile().Name)
 	}
 
 	return "", fmt.Errorf(
@@ -106,14 +107,14 @@ func ReadToken(file string) (string, error) {
 	)
 }
 
-const onlyLogin = "only-login" // an annotation
+const loginOnlyAnnotation = "only-login"
 
-// OnlyLoginFlags is LoginFlags for a command that takes no token, so that one in the environment or
-// the profile is ignored.
-func OnlyLoginFlags(c *cobra.Command) { LoginFlags(annotate(c, onlyLogin)) }
+// LoginOnlyFlags is LoginFlags for a command that does not accept tokens. A token in the
+// environment or the profile is ignored.
+func LoginOnlyFlags(c *cobra.Command) { LoginFlags(annotate(c, loginOnlyAnnotation)) }
 
-// LoginFlags adds the flags for signed requests to a command that has --token-file, and opens the
-// key before the command runs, if it has a node.
+// LoginFlags adds the flags for signed requests to a command that has --token-file. If the command
+// has a node to call, the key is opened before the command runs.
 func LoginFlags(c *cobra.Command) {
 	c.Flags().String(
 		"login",
@@ -130,12 +131,12 @@ func LoginFlags(c *cobra.Command) {
 			return nil
 		}
 
-		id := running.Load().identity()
-		if id.token != "" || id.login == "" {
+		id := currentInvocation.Load().identity()
+		if id.token != "" || id.loginCertFile == "" {
 			return nil
 		}
 
-		if err := running.Load().refuseStray(); err != nil && given(c, "login") != "" {
+		if err := currentInvocation.Load().checkNodesTrusted(); err != nil && flagOrEnv(c, "login") != "" {
 			return err
 		}
 
@@ -149,13 +150,13 @@ func LoginFlags(c *cobra.Command) {
 			return err
 		}
 
-		signer, err := login.LoadSigner(id.login, audience, protector)
+		signer, err := login.LoadSigner(id.loginCertFile, audience, protector)
 		if err != nil {
 			return err
 		}
 
 		if deadline := expiry.LoginDeadline(audience, signer.Certificate); deadline.IsDue(Now()) {
-			Stderr(c).Printf("warning: %s: %s\n", id.login, phrase.Message(deadline.Text(Now())))
+			Stderr(c).Printf("warning: %s: %s\n", id.loginCertFile, phrase.Message(deadline.Text(Now())))
 		}
 
 		c.SetContext(client.WithSigner(c.Context(), signer))

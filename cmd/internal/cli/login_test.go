@@ -38,7 +38,7 @@ func TestLoginWarnsBeforeExpiry(t *testing.T) {
 				time.Sleep(test.age)
 
 				var stderr strings.Builder
-				c := Does(Command("work", cobra.NoArgs, ""), func([]string) error { return nil })
+				c := SetAction(Command("work", cobra.NoArgs, ""), func([]string) error { return nil })
 				LoginFlags(c)
 				root := Root(c)
 				root.SetErr(&stderr)

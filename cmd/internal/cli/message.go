@@ -23,9 +23,9 @@ import (
 	"github.com/hutong-project/hutong/trust"
 )
 
-// Message returns the line for standard error. It replaces the words of libraries, and adds a
-// remedy for common errors.
-func Message(err error) string {
+// ErrorMessage returns the line to print on standard error for err. It rewords errors that come
+// from libraries, and adds a remedy for common errors.
+func ErrorMessage(err error) string {
 	if err == nil || errors.As(err, new(ResultError)) {
 		return ""
 	}
@@ -35,22 +35,23 @@ func Message(err error) string {
 	}
 
 	text := err.Error()
-	if foreign, plain := reword(err); foreign != nil {
-		text = strings.Replace(text, foreign.Error(), plain.Error(), 1)
+	if libraryErr, replacement := rewordLibraryError(err); libraryErr != nil {
+		text = strings.Replace(text, libraryErr.Error(), replacement.Error(), 1)
 	}
 
-	if r := remedy(err); r != nil {
+	if r := remedyFor(err); r != nil {
 		text += "; " + r.Error()
 	}
 
 	return strings.ReplaceAll(text, "\n", "\n  ")
 }
 
-// reword returns the error of a library in the chain of err and the words for it, or nil.
-func reword(err error) (foreign, plain error) {
+// rewordLibraryError returns the library error in the chain of err and a plainly worded
+// replacement. Both are nil if there is no such error.
+func rewordLibraryError(err error) (libraryErr, replacement error) {
 	if e, ok := errors.AsType[*url.Error](err); ok && e.Op != "parse" {
-		if u, err := url.Parse(e.URL); err == nil { // the path and the query say nothing, and may be personal data
-			return e, fmt.Errorf("%s: %w", u.Scheme+"://"+u.Host, connectionFault(e))
+		if u, err := url.Parse(e.URL); err == nil { // the path and URL query do not help, and may be personal data
+			return e, fmt.Errorf("%s: %w", u.Scheme+"://"+u.Host, explainConnectionError(e))
 		}
 	}
 
@@ -63,7 +64,7 @@ func reword(err error) (foreign, plain error) {
 	}
 
 	if e, ok := errors.AsType[*net.OpError](err); ok && e.Addr != nil {
-		return e, fmt.Errorf("%s: %w", e.Addr.String(), innermost(e))
+		return e, fmt.Errorf("%s: %w", e.Addr.String(), rootCause(e))
 	}
 
 	if e, ok := errors.AsType[*yaml.SyntaxError](err); ok && e.Token != nil {
@@ -87,11 +88,11 @@ func reword(err error) (foreign, plain error) {
 	return nil, nil
 }
 
-// connectionFault says why an HTTP request got no response.
-func connectionFault(e *url.Error) error {
-	if wrong, ok := errors.AsType[x509.HostnameError](e); ok {
-		names := wrong.Certificate.DNSNames
-		for _, ip := range wrong.Certificate.IPAddresses {
+// explainConnectionError says why an HTTP request got no response.
+func explainConnectionError(urlErr *url.Error) error {
+	if hostErr, ok := errors.AsType[x509.HostnameError](urlErr); ok {
+		names := hostErr.Certificate.DNSNames
+		for _, ip := range hostErr.Certificate.IPAddresses {
 			names = append(names[:len(names):len(names)], ip.String())
 		}
 
@@ -99,41 +100,41 @@ func connectionFault(e *url.Error) error {
 			strings.Join(names, " "))
 	}
 
-	invalid, isInvalid := errors.AsType[x509.CertificateInvalidError](e)
-	switch text := e.Err.Error(); {
-	case errors.Is(e, tlcp.ErrHandshake):
-		return e.Err
-	case isInvalid && invalid.Reason == x509.Expired:
+	certErr, isCertErr := errors.AsType[x509.CertificateInvalidError](urlErr)
+	switch text := urlErr.Err.Error(); {
+	case errors.Is(urlErr, tlcp.ErrHandshake):
+		return urlErr.Err
+	case isCertErr && certErr.Reason == x509.Expired:
 		return errors.New(
 			"its certificate has expired or is not yet valid; check this machine's clock, or ask the operator to renew it",
 		)
-	case errors.As(e, new(*tls.CertificateVerificationError)), errors.As(e, new(x509.UnknownAuthorityError)):
+	case errors.As(urlErr, new(*tls.CertificateVerificationError)), errors.As(urlErr, new(x509.UnknownAuthorityError)):
 		return errors.New(
 			"its certificate is not from a trusted CA; run `hutong use FILE` with a profile for this node, or name the CA in --cacert or HUTONG_CACERT",
 		)
-	case errors.Is(e, http.ErrSchemeMismatch):
+	case errors.Is(urlErr, http.ErrSchemeMismatch):
 		return errors.New("it speaks plain HTTP; write http:// in its address")
 	case strings.Contains(text, "tls: protocol version not supported"),
 		strings.Contains(text, `malformed HTTP response "\x15\x01\x01`):
 		return errors.New("a node with TLCP needs an https address and its SM2 CA in --cacert")
-	case strings.Contains(text, "malformed HTTP"), errors.As(e, new(tls.RecordHeaderError)):
+	case strings.Contains(text, "malformed HTTP"), errors.As(urlErr, new(tls.RecordHeaderError)):
 		return errors.New("this is not the HTTP port of a node; check the address")
-	case errors.As(e, new(*net.DNSError)):
+	case errors.As(urlErr, new(*net.DNSError)):
 		return errors.New("the host's name cannot be resolved; check the address")
-	case e.Timeout():
+	case urlErr.Timeout():
 		return errors.New("no answer in time")
-	case errors.Is(e, io.EOF), errors.Is(e, io.ErrUnexpectedEOF):
+	case errors.Is(urlErr, io.EOF), errors.Is(urlErr, io.ErrUnexpectedEOF):
 		return errors.New(
 			"the connection was closed without an answer; check the address, and whether the node is running",
 		)
-	case errors.As(e, new(*os.SyscallError)):
-		return innermost(e)
+	case errors.As(urlErr, new(*os.SyscallError)):
+		return rootCause(urlErr)
 	}
 
-	return e.Err
+	return urlErr.Err
 }
 
-func innermost(err error) error {
+func rootCause(err error) error {
 	for errors.Unwrap(err) != nil {
 		err = errors.Unwrap(err)
 	}
@@ -141,15 +142,15 @@ func innermost(err error) error {
 	return err
 }
 
-// remedy returns what to do about err, or nil.
-func remedy(err error) error {
+// remedyFor returns advice on what to do about err, or nil.
+func remedyFor(err error) error {
 	alert, isAlert := errors.AsType[tlcp.Alert](err)
-	network, _ := errors.AsType[*net.OpError](err)
+	netErr, _ := errors.AsType[*net.OpError](err)
 	problem, _ := errors.AsType[*client.ProblemError](err)
 	refusal, _ := trust.AsRefusal(err)
-	file, _ := errors.AsType[*fs.PathError](err)
+	pathErr, _ := errors.AsType[*fs.PathError](err)
 	text := err.Error()
-	unexplained := file != nil && strings.HasSuffix(text, file.Error()) // otherwise the command has added a remedy
+	isBarePathErr := pathErr != nil && strings.HasSuffix(text, pathErr.Error()) // otherwise the command has added a remedy
 	switch {
 	case isAlert && alert.IsInternalError():
 		return errors.New("the server cannot use its keys: try another node, and check its key server")
@@ -157,22 +158,22 @@ func remedy(err error) error {
 		return errors.New("docs/formats/tlcp.md says which certificates form a pair")
 	case errors.Is(err, tlcp.ErrHandshake):
 		return errors.New("check --cacert, --tlcp-cert and the node's api.allow")
-	case network != nil && network.Op == "dial" && network.Net != "unix" && !errors.As(err, new(*net.DNSError)):
+	case netErr != nil && netErr.Op == "dial" && netErr.Net != "unix" && !errors.As(err, new(*net.DNSError)):
 		return errors.New(
 			"is a node running there? `hutong use` shows the remembered addresses, and `hutong node run` starts a node",
 		)
 	case strings.Contains(text, "(401 ") && !strings.Contains(text, "(401 unauthorized)"):
 		return errors.New("see docs/operate/assessment.md")
 	case problem != nil && problem.Status == http.StatusUnauthorized,
-		refusal != nil && refusal.Code == "unauthorized": // the response to a batch: see authority.Outcome
+		refusal != nil && refusal.Code == "unauthorized": // the response to a batch: see authority.ToSendError
 		return errors.New(
 			"a new token works once the province's operator has run `hutong province publish`; a removed one never works again, so ask for another (`hutong province access add`)",
 		)
-	case unexplained && errors.Is(file, fs.ErrNotExist):
+	case isBarePathErr && errors.Is(pathErr, fs.ErrNotExist):
 		return errors.New("check the path")
-	case unexplained && errors.Is(file, fs.ErrExist):
+	case isBarePathErr && errors.Is(pathErr, fs.ErrExist):
 		return errors.New("choose another name, or remove it first")
-	case unexplained && errors.Is(file, fs.ErrPermission):
+	case isBarePathErr && errors.Is(pathErr, fs.ErrPermission):
 		return errors.New("run the command as the user who owns it")
 	}
 

@@ -16,16 +16,16 @@ import (
 	"github.com/hutong-project/hutong/trust/crypto/sm4/atrest"
 )
 
-// InstalledConfig is the configuration that the systemd unit uses.
-const InstalledConfig = "/etc/hutong/node.yaml"
+// InstalledConfigPath is the configuration file that the systemd unit uses.
+const InstalledConfigPath = "/etc/hutong/node.yaml"
 
 // ConfigFlag adds --config. Pass the result to ConfigFile.
 func ConfigFlag(c *cobra.Command) *string {
 	return c.Flags().String("config", "", "the node's configuration (default: ./node.yaml, or /etc/hutong/node.yaml)")
 }
 
-// NodeDirFlags adds --config, and --dir as `node install` and `node run` take it. Pass the result of
-// the returned function to ConfigFile.
+// NodeDirFlags adds --config, and --dir with the same meaning as in `node install` and `node run`.
+// Pass the result of the returned function to ConfigFile.
 func NodeDirFlags(c *cobra.Command) func() string {
 	file := ConfigFlag(c)
 	dir := c.Flags().String("dir", "", "the node's directory, in place of --config")
@@ -40,32 +40,32 @@ func NodeDirFlags(c *cobra.Command) func() string {
 	}
 }
 
-// ErrNoConfig is returned when no configuration is named and there is none in the usual places.
+// ErrNoConfig is returned when no configuration is specified and there is none in the usual places.
 var ErrNoConfig = errors.New(
 	"there is no node.yaml here or in /etc/hutong; name the node's configuration with --config, or run `hutong node install BUNDLE` first",
 )
 
-// ConfigFile returns given unless it is empty, and otherwise ./node.yaml or InstalledConfig,
-// whichever exists first, or ErrNoConfig.
-func ConfigFile(given string) (string, error) {
-	if given != "" {
-		return given, nil
+// ConfigFile returns flagValue if it is not empty. Otherwise it returns the first of ./node.yaml
+// and InstalledConfigPath that exists, or ErrNoConfig.
+func ConfigFile(flagValue string) (string, error) {
+	if flagValue != "" {
+		return flagValue, nil
 	}
 
 	if _, err := os.Lstat("node.yaml"); err == nil {
 		return "node.yaml", nil
 	}
 
-	if _, err := os.Lstat(InstalledConfig); !errors.Is(err, fs.ErrNotExist) { // loading reports a lack of permission
-		return InstalledConfig, nil
+	if _, err := os.Lstat(InstalledConfigPath); !errors.Is(err, fs.ErrNotExist) { // loading will report a permission error
+		return InstalledConfigPath, nil
 	}
 
 	return "", ErrNoConfig
 }
 
 // LoadConfig loads the configuration that ConfigFile returns, and verifies its signature.
-func LoadConfig(given string) (*config.Config, error) {
-	path, err := ConfigFile(given)
+func LoadConfig(flagValue string) (*config.Config, error) {
+	path, err := ConfigFile(flagValue)
 	if err != nil {
 		return nil, err
 	}
@@ -81,21 +81,22 @@ func WithStoppedNode(c *cobra.Command, action func(cfg *config.Config, args []st
 // WithNodeData adds NodeDirFlags for a command that works on a stopped node's data directory.
 // unlock, if set, reads the passphrase.
 //
-// The node must own every file there. For the installed node, root therefore becomes the
-// directory's owner before the action, and must have opened its own files by then. Elsewhere the
-// command refuses to run as root if the directory belongs to another user.
+// The node's user must own every file in that directory. For the installed node, a process running
+// as root therefore switches to the directory's owner before the action, and must have opened
+// root's files by then. For any other node, the command refuses to run as root if the directory
+// belongs to another user.
 func WithNodeData(
 	c *cobra.Command,
 	unlock func(*cobra.Command, *config.Config) error,
 	action func(*config.Config, []string) error,
 ) *cobra.Command {
 	if unlock != nil {
-		UsesKeys(c)
+		ShowKeyFlags(c)
 	}
 
-	file := NodeDirFlags(c)
-	return Does(c, func(args []string) error {
-		cfg, err := LoadConfig(file())
+	configPath := NodeDirFlags(c)
+	return SetAction(c, func(args []string) error {
+		cfg, err := LoadConfig(configPath())
 		if err != nil {
 			return err
 		}
@@ -122,8 +123,8 @@ func WithNodeData(
 			return err
 		}
 
-		if changes(c) {
-			SayDir(c, cfg.DataDir)
+		if isMutating(c) {
+			PrintDir(c, cfg.DataDir)
 		}
 
 		return action(cfg, args)
@@ -134,26 +135,26 @@ func WithNodeData(
 // those of --config, or else those of the key directory, or else those of the node that ConfigFile
 // finds. The keys are nil if there are none.
 func StorageKeysFlags(c *cobra.Command) func() (*atrest.Keys, error) {
-	UsesKeys(c)
-	file := ConfigFlag(c)
+	ShowKeyFlags(c)
+	configPath := ConfigFlag(c)
 	dir := DirFlag(c, "the province's key directory, for its storage keys")
 	c.MarkFlagsMutuallyExclusive("config", "dir")
 	return func() (*atrest.Keys, error) {
-		if own, _ := config.StorageKey.Find(filepath.Join(*dir, "keys")); *file == "" && own != nil {
+		if keyFiles, _ := config.StorageKey.Find(filepath.Join(*dir, "keys")); *configPath == "" && keyFiles != nil {
 			protector, err := ReadProtector(c)
 			if err != nil {
 				return nil, err
 			}
 
-			slices.Reverse(own)
-			return server.OpenStorageKeys(&config.Config{Keys: config.Keys{StorageFiles: own}}, protector)
+			slices.Reverse(keyFiles)
+			return server.OpenStorageKeys(&config.Config{Keys: config.Keys{StorageFiles: keyFiles}}, protector)
 		}
 
 		if c.Flags().Changed("dir") {
-			*file = filepath.Join(*dir, config.NodeFile)
+			*configPath = filepath.Join(*dir, config.NodeFile)
 		}
 
-		cfg, err := LoadConfig(*file)
+		cfg, err := LoadConfig(*configPath)
 		if errors.Is(err, ErrNoConfig) {
 			return nil, nil
 		}
@@ -176,5 +177,5 @@ func unlockStorage(c *cobra.Command, cfg *config.Config) error {
 		return nil
 	}
 
-	return NodeProtector(c, cfg)
+	return ReadNodePassphrase(c, cfg)
 }

@@ -12,13 +12,13 @@ import (
 	"github.com/hutong-project/hutong/trust/verdict"
 )
 
-// Screen is the maximum width of a table, in columns.
-const Screen = 80
+// ScreenWidth is the maximum width of a table, in columns.
+const ScreenWidth = 80
 
-// Emit prints v as one JSON object with -o json. Otherwise it calls table.
-func Emit(c *cobra.Command, v any, table func(w i18n.Printer)) error {
+// Emit prints v as one JSON object with -o json. Otherwise it calls printText.
+func Emit(c *cobra.Command, v any, printText func(w i18n.Printer)) error {
 	if !WantsJSON(c) {
-		table(Stdout(c))
+		printText(Stdout(c))
 		return nil
 	}
 
@@ -31,28 +31,29 @@ func Emit(c *cobra.Command, v any, table func(w i18n.Printer)) error {
 	return err
 }
 
-// A Table prints rows in columns; the last column is wrapped so that lines fit the screen.
-// A cell is printed like an argument of i18n.Printer.Printf, so a string is data.
+// A Table prints rows in columns; the last column is wrapped so that lines fit the screen. A cell
+// is printed like an argument of i18n.Printer.Printf, so a plain string is treated as data and is
+// not translated.
 type Table struct {
-	Unwrapped bool // the last column stays on one line, so that it can be copied
-	rows      [][]any
+	NoWrap bool // the last column stays on one line, so that it can be copied
+	rows   [][]any
 }
 
-// Row adds a row.
-func (t *Table) Row(cells ...any) { t.rows = append(t.rows, cells) }
+// AddRow adds a row.
+func (t *Table) AddRow(cells ...any) { t.rows = append(t.rows, cells) }
 
-// Header adds a row of labels, which are translated.
-func (t *Table) Header(labels ...string) {
+// AddHeader adds a row of labels, which are translated.
+func (t *Table) AddHeader(labels ...string) {
 	cells := make([]any, len(labels))
 	for i, label := range labels {
 		cells[i] = phrase.Word(label)
 	}
 
-	t.Row(cells...)
+	t.AddRow(cells...)
 }
 
-// Field adds a row with a label, which is translated, and its value.
-func (t *Table) Field(label string, value any) { t.Row(phrase.Word(label), value) }
+// AddField adds a row with a label, which is translated, and its value.
+func (t *Table) AddField(label string, value any) { t.AddRow(phrase.Word(label), value) }
 
 // Print writes the rows to w.
 func (t *Table) Print(w i18n.Printer) {
@@ -68,21 +69,21 @@ func (t *Table) Print(w i18n.Printer) {
 				widths = append(widths, 0)
 			}
 
-			widths[i] = max(widths[i], Columns(cell))
+			widths[i] = max(widths[i], DisplayWidth(cell))
 		}
 	}
 
 	for _, row := range rows {
 		var line strings.Builder
-		last := len(row) - 1
-		for i, cell := range row[:last] {
-			line.WriteString(pad(cell, widths[i]) + "  ")
+		lastColumn := len(row) - 1
+		for i, cell := range row[:lastColumn] {
+			line.WriteString(padRight(cell, widths[i]) + "  ")
 		}
 
-		indent := Columns(line.String())
-		parts := row[last:]
-		if !t.Unwrapped {
-			parts = wrap(row[last], max(Screen-indent, 20))
+		indent := DisplayWidth(line.String())
+		parts := row[lastColumn:]
+		if !t.NoWrap {
+			parts = wrap(row[lastColumn], max(ScreenWidth-indent, 20))
 		}
 
 		for i, part := range parts {
@@ -97,16 +98,16 @@ func (t *Table) Print(w i18n.Printer) {
 	}
 }
 
-// Indented is like Printf. It wraps the text to the screen and indents every line.
-func Indented(w i18n.Printer, spaces int, format string, args ...any) {
-	for _, line := range wrap(w.Sprintf(format, args...), Screen-spaces) {
+// PrintIndented is like Printf. It wraps the text to the screen and indents every line.
+func PrintIndented(w i18n.Printer, spaces int, format string, args ...any) {
+	for _, line := range wrap(w.Sprintf(format, args...), ScreenWidth-spaces) {
 		w.Printf("%s\n", strings.Repeat(" ", spaces)+line)
 	}
 }
 
-// Hanging is like Indented, with a hanging indent.
-func Hanging(w i18n.Printer, spaces int, format string, args ...any) {
-	for i, line := range wrap(w.Sprintf(format, args...), Screen-spaces-4) {
+// PrintHangingIndent is like PrintIndented, with a hanging indent.
+func PrintHangingIndent(w i18n.Printer, spaces int, format string, args ...any) {
+	for i, line := range wrap(w.Sprintf(format, args...), ScreenWidth-spaces-4) {
 		if i > 0 {
 			line = "    " + line
 		}
@@ -124,7 +125,7 @@ func PreviewWriter(c *cobra.Command) i18n.Printer {
 	return Stdout(c)
 }
 
-// WantsJSON reports whether the user gave -o json.
+// WantsJSON reports whether the user passed -o json.
 func WantsJSON(c *cobra.Command) bool { return c.Flag("output").Value.String() == "json" }
 
 // Emitf is Emit for a result whose text is one format string.

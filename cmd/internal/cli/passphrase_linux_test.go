@@ -97,13 +97,13 @@ func TestNodePromptsUntilInterrupted(t *testing.T) {
 	root.SetIn(program)
 	root.SetErr(&typist{keyboard, []string{"one"}})
 	var cfg config.Config
-	if err := NodeProtector(root, &cfg); err != nil || string(cfg.Keys.Passphrase) != "one" {
+	if err := ReadNodePassphrase(root, &cfg); err != nil || string(cfg.Keys.Passphrase) != "one" {
 		t.Errorf("nodeProtector = %q, %v", cfg.Keys.Passphrase, err)
 	}
 
 	interrupt()
 	root.SetErr(io.Discard)
-	for _, err := range []error{NodeProtector(root, &cfg), Confirm(root, false, "Sign this?")} {
+	for _, err := range []error{ReadNodePassphrase(root, &cfg), Confirm(root, false, "Sign this?")} {
 		if !errors.Is(err, context.Canceled) {
 			t.Errorf("an interrupted prompt returns %v", err)
 		}

@@ -15,50 +15,50 @@ import (
 )
 
 // PrintPreview shows a signer what the next list changes.
-func PrintPreview(w i18n.Printer, p *signing.Preview) {
-	title := phrase.New("%s, valid until %s:", p.Title, p.NextUpdate)
-	if p.Summary == nil {
-		PrintChanges(w, title, p.Changes)
+func PrintPreview(w i18n.Printer, preview *signing.Preview) {
+	title := phrase.New("%s, valid until %s:", preview.Title, preview.NextUpdate)
+	if preview.Summary == nil {
+		PrintChanges(w, title, preview.Changes)
 	} else {
 		w.Printf("%s\n", title)
 	}
 
-	dangerous := 0
-	shortened := false
-	for _, s := range p.Summary {
-		if s.DangerousCount > 0 {
-			Hanging(w, 0, "! %s", s.Heading)
+	dangerousCount := 0
+	isShortened := false
+	for _, section := range preview.Summary {
+		if section.DangerousCount > 0 {
+			PrintHangingIndent(w, 0, "! %s", section.Heading)
 		} else {
-			w.Printf("%s\n", s.Heading)
+			w.Printf("%s\n", section.Heading)
 		}
 
-		for _, line := range s.Lines {
-			Hanging(w, 2, "%s", line)
+		for _, line := range section.Lines {
+			PrintHangingIndent(w, 2, "%s", line)
 		}
 
-		dangerous = dangerous + s.DangerousCount
-		shortened = shortened || s.Shortened
+		dangerousCount = dangerousCount + section.DangerousCount
+		isShortened = isShortened || section.Shortened
 	}
 
-	for _, line := range p.Warnings {
-		Hanging(w, 0, "! %s", line)
+	for _, line := range preview.Warnings {
+		PrintHangingIndent(w, 0, "! %s", line)
 	}
 
-	if shortened {
+	if isShortened {
 		w.Printf("--all shows every change and every new certificate.\n")
 	}
 
-	if p.Summary != nil {
-		w.Printf("Dangerous changes: %d\n", dangerous)
+	if preview.Summary != nil {
+		w.Printf("Dangerous changes: %d\n", dangerousCount)
 	}
 }
 
-// page prints a preview. If a person at a terminal will be asked to sign, it stops after each
+// printPaged prints a preview. If a person at a terminal will be asked to sign, it stops after each
 // screen, so that nothing scrolls past unseen.
-func (f *SignFlags) page(c *cobra.Command, print func(i18n.Printer)) error {
+func (f *SignFlags) printPaged(c *cobra.Command, print func(i18n.Printer)) error {
 	w := PreviewWriter(c)
 	height := 0
-	if in, ok := c.InOrStdin().(*os.File); ok && !f.yes && term.IsTerminal(int(in.Fd())) {
+	if stdin, ok := c.InOrStdin().(*os.File); ok && !f.assumeYes && term.IsTerminal(int(stdin.Fd())) {
 		if out, ok := w.Out.(*os.File); ok {
 			_, height, _ = term.GetSize(int(out.Fd())) // 0 unless it is a terminal
 		}
@@ -66,19 +66,19 @@ func (f *SignFlags) page(c *cobra.Command, print func(i18n.Printer)) error {
 
 	var text strings.Builder
 	print(w.NewPrinter(&text))
-	return inScreens(c, w, text.String(), height)
+	return paginate(c, w, text.String(), height)
 }
 
-// inScreens prints text, and waits for Enter between screens of height lines. It does not wait if
-// they are too small for that.
-func inScreens(c *cobra.Command, w i18n.Printer, text string, height int) error {
+// paginate prints text, and waits for Enter between screens of height lines. It does not wait if
+// the screen is too small for paging.
+func paginate(c *cobra.Command, w i18n.Printer, text string, height int) error {
 	lines := slices.Collect(strings.Lines(text))
-	keys := bufio.NewReader(c.InOrStdin())
-	for room := height - 2; room > 0 && len(lines) > room; { // the questions need two lines
-		w.Printf("%s", strings.Join(lines[:room], ""))
-		lines = lines[room:]
+	stdin := bufio.NewReader(c.InOrStdin())
+	for pageSize := height - 2; pageSize > 0 && len(lines) > pageSize; { // the prompts need two lines
+		w.Printf("%s", strings.Join(lines[:pageSize], ""))
+		lines = lines[pageSize:]
 		w.Printf("%d more lines; press Enter", len(lines))
-		if _, err := Interruptible(c.Context(), func() (string, error) { return keys.ReadString('\n') }); err != nil {
+		if _, err := ReadInterruptibly(c.Context(), func() (string, error) { return stdin.ReadString('\n') }); err != nil {
 			return err
 		}
 	}

@@ -33,9 +33,9 @@ const (
 // A command's work consists of steps, of which one is shown at a time. A Progress is safe for
 // concurrent use.
 type Progress struct {
-	out      i18n.Printer
-	disabled bool
-	terminal bool
+	out        i18n.Printer
+	disabled   bool
+	isTerminal bool
 
 	mu        sync.Mutex
 	step      *progressStep // nil while stopped
@@ -46,9 +46,9 @@ type Progress struct {
 // NewProgress returns the progress display of c. The caller must call Stop.
 func NewProgress(c *cobra.Command) *Progress {
 	return &Progress{
-		out:      Stderr(c),
-		disabled: WantsJSON(c),
-		terminal: writesToTerminal(c.ErrOrStderr()) && os.Getenv("TERM") != "dumb",
+		out:        Stderr(c),
+		disabled:   WantsJSON(c),
+		isTerminal: writesToTerminal(c.ErrOrStderr()) && os.Getenv("TERM") != "dumb",
 	}
 }
 
@@ -57,16 +57,16 @@ func writesToTerminal(w io.Writer) bool {
 	return ok && term.IsTerminal(int(file.Fd()))
 }
 
-// Items returns the function that reports on a step which counts items, such as files. A total of 0
-// means that the total is unknown. The step starts with its first report, replacing the previous
-// step, and starts again if done decreases.
-func (p *Progress) Items(name phrase.Text) (report func(done, total uint64)) {
+// TrackItems returns the function that reports on a step which counts items, such as files. A total
+// of 0 means that the total is unknown. The step starts with its first report, replacing the
+// previous step, and starts again if done decreases.
+func (p *Progress) TrackItems(name phrase.Text) (report func(done, total uint64)) {
 	step := &progressStep{name: name, format: formatCount}
 	return func(done, total uint64) { p.report(step, done, total) }
 }
 
-// Bytes is like Items, for a step that counts bytes.
-func (p *Progress) Bytes(name phrase.Text) (report func(done, total uint64)) {
+// TrackBytes is like TrackItems, for a step that counts bytes.
+func (p *Progress) TrackBytes(name phrase.Text) (report func(done, total uint64)) {
 	step := &progressStep{name: name, format: formatBytes}
 	return func(done, total uint64) { p.report(step, done, total) }
 }
@@ -95,7 +95,7 @@ func (p *Progress) report(step *progressStep, done, total uint64) {
 	step.total = total
 
 	switch sinceUpdate := now.Sub(p.updatedAt); {
-	case p.terminal && (sinceUpdate >= barInterval || (p.bar != nil && done == total)):
+	case p.isTerminal && (sinceUpdate >= barInterval || (p.bar != nil && done == total)):
 		if p.bar == nil {
 			p.bar = newProgressBar(p.out.Out, p.out.Sprintf("%s", step.name), total > 0)
 		}
@@ -128,16 +128,16 @@ func (p *Progress) removeBar() {
 // Writer returns the writer to use in place of w while the display is running. If w is the terminal
 // that shows the bar, each line appears above the bar as soon as the line is complete.
 func (p *Progress) Writer(w io.Writer) io.Writer {
-	if p.disabled || !p.terminal || !writesToTerminal(w) {
+	if p.disabled || !p.isTerminal || !writesToTerminal(w) {
 		return w
 	}
 
 	return &lineWriter{progress: p, out: w}
 }
 
-// Log is like CommandLog, for messages that are logged while the display is running.
-func (p *Progress) Log(level slog.Level) *slog.Logger {
-	return textLog(p.out.NewPrinter(p.Writer(p.out.Out)), level)
+// Logger is like NewCommandLogger, for messages that are logged while the display is running.
+func (p *Progress) Logger(level slog.Level) *slog.Logger {
+	return newTextLogger(p.out.NewPrinter(p.Writer(p.out.Out)), level)
 }
 
 // A lineWriter passes on only complete lines, because redrawing the bar would erase a partial line.

@@ -42,9 +42,9 @@ func TestProgressWithoutTerminal(t *testing.T) {
 				}
 
 				progress := NewProgress(c)
-				report := progress.Items(phrase.New("verifying"))
+				report := progress.TrackItems(phrase.New("verifying"))
 				if test.bytes {
-					report = progress.Bytes(phrase.New("verifying"))
+					report = progress.TrackBytes(phrase.New("verifying"))
 				}
 
 				for _, done := range test.done {
@@ -65,9 +65,9 @@ func TestProgressWithoutTerminal(t *testing.T) {
 func TestProgressBarKeepsOutputIntact(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		var screen strings.Builder
-		progress := &Progress{out: i18n.EN.NewPrinter(&screen), terminal: true}
+		progress := &Progress{out: i18n.EN.NewPrinter(&screen), isTerminal: true}
 		out := &lineWriter{progress: progress, out: &screen}
-		report := progress.Items(phrase.New("verifying"))
+		report := progress.TrackItems(phrase.New("verifying"))
 
 		for done := range uint64(3) {
 			report(done, 4)

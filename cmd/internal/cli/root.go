@@ -18,11 +18,11 @@ import (
 )
 
 // Run runs one command line and returns the exit code.
-func Run(root *cobra.Command, args []string, in io.Reader, out, errs io.Writer) int {
+func Run(root *cobra.Command, args []string, stdin io.Reader, stdout, stderr io.Writer) int {
 	// The handler is installed first and never removed, so that a signal during shutdown cannot
 	// change the exit code.
 	ctx, _ := signal.NotifyContext(context.Background(), os.Interrupt, syscall.SIGTERM)
-	if len(args) > 0 && args[0] == "help" { // one way to the help, so that it too names a misspelled command
+	if len(args) > 0 && args[0] == "help" { // treat it as --help, so that it also reports a misspelled command
 		args = append(slices.Clone(args[1:]), "--help")
 	}
 
@@ -32,30 +32,30 @@ func Run(root *cobra.Command, args []string, in io.Reader, out, errs io.Writer) 
 	}
 
 	root.SetArgs(args)
-	root.SetIn(in)
-	root.SetOut(out)
-	root.SetErr(errs)
-	groupCompletion(root)
+	root.SetIn(stdin)
+	root.SetOut(stdout)
+	root.SetErr(stderr)
+	addCompletionGroup(root)
 	c, err := root.ExecuteContextC(ctx)
-	if err == nil && misspelled(c) { // cobra answers --help before it runs anything
+	if err == nil && hasUnknownSubcommand(c) { // cobra handles --help before it runs anything
 		err = c.RunE(c, c.Flags().Args())
 	}
 
-	err = usageError(c, err)
+	err = rewordUsageError(c, err)
 	printError(c, args, err)
 	return ExitCode(err)
 }
 
-// Root returns the command hutong, with the flags that all commands share.
+// Root returns the top-level hutong command, with the flags that all commands share.
 func Root(commands ...*cobra.Command) *cobra.Command {
-	cobra.EnableCommandSorting = false // the lists are in the order of use
+	cobra.EnableCommandSorting = false // commands are listed in the order in which they are used
 	root := Group("hutong", "Verify electronic credentials of every province, and run a province's node", commands...)
-	connectionFlags(root)
+	addConnectionFlags(root)
 	installHelp(root)
-	show := root.HelpFunc()
+	showHelp := root.HelpFunc()
 	root.SetHelpFunc(func(c *cobra.Command, args []string) {
-		if !misspelled(c) {
-			show(c, args)
+		if !hasUnknownSubcommand(c) {
+			showHelp(c, args)
 		}
 	})
 
@@ -78,7 +78,7 @@ func Root(commands ...*cobra.Command) *cobra.Command {
 			return fmt.Errorf("-o %.20q, want table or json", *output)
 		}
 
-		return begin(c)
+		return startInvocation(c)
 	}
 
 	return root

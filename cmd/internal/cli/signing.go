@@ -11,19 +11,19 @@ import (
 
 // SignFlags are the flags of every command that signs with an offline key.
 type SignFlags struct {
-	Key  string
-	yes  bool
-	Days int  // lists only
-	All  bool // show every change instead of a summary
+	KeyFile      string
+	assumeYes    bool
+	ValidityDays int  // lists only
+	ShowAll      bool // show every change instead of a summary
 }
 
 // AddSignFlags adds --key and --yes, and --days for a list.
 func AddSignFlags(c *cobra.Command, isList bool) *SignFlags {
 	f := new(SignFlags)
-	c.Flags().StringVar(&f.Key, "key", "", "file with the signing key")
-	c.Flags().BoolVar(&f.yes, "yes", false, "sign without asking")
+	c.Flags().StringVar(&f.KeyFile, "key", "", "file with the signing key")
+	c.Flags().BoolVar(&f.assumeYes, "yes", false, "sign without asking")
 	if isList {
-		c.Flags().IntVar(&f.Days, "days", signing.DefaultLifetimeDays, "number of days for which the list is valid")
+		c.Flags().IntVar(&f.ValidityDays, "days", signing.DefaultLifetimeDays, "number of days for which the list is valid")
 	}
 
 	return f
@@ -39,9 +39,9 @@ func (f *SignFlags) Approve(c *cobra.Command) (keyfile.Protector, error) {
 	return protector, f.Confirm(c)
 }
 
-// Show prints the previews of the lists that are to be signed.
-func (f *SignFlags) Show(c *cobra.Command, previews ...*signing.Preview) error {
-	return f.page(c, func(w i18n.Printer) {
+// ShowPreviews prints the previews of the lists that are to be signed.
+func (f *SignFlags) ShowPreviews(c *cobra.Command, previews ...*signing.Preview) error {
+	return f.printPaged(c, func(w i18n.Printer) {
 		for _, p := range previews {
 			PrintPreview(w, p)
 		}
@@ -49,21 +49,21 @@ func (f *SignFlags) Show(c *cobra.Command, previews ...*signing.Preview) error {
 }
 
 // Confirm asks the signer to confirm what has been shown.
-func (f *SignFlags) Confirm(c *cobra.Command) error { return Confirm(c, f.yes, "Sign this?") }
+func (f *SignFlags) Confirm(c *cobra.Command) error { return Confirm(c, f.assumeYes, "Sign this?") }
 
-// PrintProgress prints the count of signatures, and nextStep once there are enough.
-func PrintProgress(w i18n.Printer, p *signing.Progress, nextStep phrase.Text) {
-	if p.Again {
+// PrintSigningProgress prints the count of signatures, and nextStep once there are enough.
+func PrintSigningProgress(w i18n.Printer, progress *signing.Progress, nextStep phrase.Text) {
+	if progress.Again {
 		w.Printf("this key has already signed and counts once\n")
 	}
 
-	w.Printf("%d of %d signatures\n", p.Signatures, p.Threshold)
-	if p.BeforeThreshold > 0 {
-		w.Printf("%d of %d signatures of the previous list's keys\n", p.Before, p.BeforeThreshold)
+	w.Printf("%d of %d signatures\n", progress.Signatures, progress.Threshold)
+	if progress.BeforeThreshold > 0 {
+		w.Printf("%d of %d signatures of the previous list's keys\n", progress.Before, progress.BeforeThreshold)
 	}
 
-	w.Printf("digest %s\n", p.Digest)
-	if p.Complete {
+	w.Printf("digest %s\n", progress.Digest)
+	if progress.Complete {
 		w.Printf("complete: %s\n", nextStep)
 	}
 }
@@ -76,6 +76,6 @@ func PrintChanges(w i18n.Printer, heading phrase.Text, changes []phrase.Text) {
 	}
 
 	for _, line := range changes {
-		Hanging(w, 2, "%s", line)
+		PrintHangingIndent(w, 2, "%s", line)
 	}
 }

@@ -17,7 +17,7 @@ import (
 
 func sampleRoot() *cobra.Command {
 	nothing := func([]string) error { return nil }
-	c := Does(Command("send FILE", cobra.ExactArgs(1), ""), nothing)
+	c := SetAction(Command("send FILE", cobra.ExactArgs(1), ""), nothing)
 	for _, name := range []string{"reason", "left", "right", "user", "group"} {
 		c.Flags().String(name, "", "")
 	}
@@ -25,10 +25,10 @@ func sampleRoot() *cobra.Command {
 	c.Flags().Int("days", 0, "")
 	c.Flags().Duration("wait", 0, "")
 	ParsedFlag(c, new(string), OneOf("a", "b"), "kind", "", "")
-	Require(c, "reason")
-	ExactlyOne(c, "left", "right")
+	RequireFlags(c, "reason")
+	RequireExactlyOne(c, "left", "right")
 	c.MarkFlagsRequiredTogether("user", "group")
-	return Root(Group("mail", "", c), Does(Command("version", cobra.NoArgs, ""), nothing))
+	return Root(Group("mail", "", c), SetAction(Command("version", cobra.NoArgs, ""), nothing))
 }
 
 func TestUsageErrors(t *testing.T) {
@@ -74,7 +74,7 @@ func TestMessageHasNoWordsOfLibraries(t *testing.T) {
 		"reading: not a tar archive":        tar.ErrHeader,
 		"reading: the data ends too early":  io.ErrUnexpectedEOF,
 	} {
-		got := Message(fmt.Errorf("reading: %w", err))
+		got := ErrorMessage(fmt.Errorf("reading: %w", err))
 		if !strings.Contains(got, want) || strings.Contains(got, "secret") {
 			t.Errorf("Message(%v) = %q, want %q in it", err, got, want)
 		}

@@ -18,8 +18,8 @@ func runeWidth(r rune) int {
 	return 1
 }
 
-// Columns returns the width of s on a terminal.
-func Columns(s string) int {
+// DisplayWidth returns the width of s on a terminal.
+func DisplayWidth(s string) int {
 	n := 0
 	for _, r := range s {
 		n += runeWidth(r)
@@ -28,17 +28,17 @@ func Columns(s string) int {
 	return n
 }
 
-// pad returns s followed by spaces up to width columns.
-func pad(s string, width int) string {
-	return s + strings.Repeat(" ", max(0, width-Columns(s)))
+// padRight returns s followed by spaces up to width columns.
+func padRight(s string, width int) string {
+	return s + strings.Repeat(" ", max(0, width-DisplayWidth(s)))
 }
 
 // wrap breaks s into lines of at most width columns. It prefers to break at a space or next to a
 // wide character.
 func wrap(s string, width int) []string {
 	var lines []string
-	for Columns(s) > width {
-		cut := breakAt(s, width)
+	for DisplayWidth(s) > width {
+		cut := lineBreakOffset(s, width)
 		if cut == 0 { // not even one character fits
 			break
 		}
@@ -50,27 +50,27 @@ func wrap(s string, width int) []string {
 	return append(lines, s)
 }
 
-// breakAt returns where the first line of s ends, in bytes.
-func breakAt(s string, width int) int {
-	used := 0
-	best := 0
-	wideBefore := false
+// lineBreakOffset returns where the first line of s ends, in bytes.
+func lineBreakOffset(s string, width int) int {
+	usedWidth := 0
+	lastBreak := 0
+	prevIsWide := false
 	for i, r := range s {
 		w := runeWidth(r)
-		if r == ' ' || w == 2 || wideBefore {
-			best = i
+		if r == ' ' || w == 2 || prevIsWide {
+			lastBreak = i
 		}
 
-		if used+w > width {
-			if best > 0 {
-				return best
+		if usedWidth+w > width {
+			if lastBreak > 0 {
+				return lastBreak
 			}
 
 			return i
 		}
 
-		used = used + w
-		wideBefore = w == 2
+		usedWidth = usedWidth + w
+		prevIsWide = w == 2
 	}
 
 	return len(s)
@@ -78,13 +78,13 @@ func breakAt(s string, width int) int {
 
 // Truncate shortens s to width columns and ends it with ….
 func Truncate(s string, width int) string {
-	if Columns(s) <= width {
+	if DisplayWidth(s) <= width {
 		return s
 	}
 
-	used := 1 // of …
+	usedWidth := 1 // the width of …
 	for i, r := range s {
-		if used += runeWidth(r); used > width {
+		if usedWidth += runeWidth(r); usedWidth > width {
 			return s[:i] + "…"
 		}
 	}

@@ -22,12 +22,12 @@ func TestColumns(t *testing.T) {
 		"\u3000":  2,
 		"𠀀":       2,
 	} {
-		if got := Columns(s); got != want {
+		if got := DisplayWidth(s); got != want {
 			t.Errorf("columns(%q) = %d, want %d", s, got, want)
 		}
 	}
 
-	if got := pad("上海", 6); got != "上海  " {
+	if got := padRight("上海", 6); got != "上海  " {
 		t.Errorf("pad(上海, 6) = %q, want two spaces", got)
 	}
 }

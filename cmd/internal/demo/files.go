@@ -128,7 +128,7 @@ func (d *filesDemo) forEachFile(ctx context.Context, step phrase.Text, do func(*
 	defer d.options.Progress.Stop()
 
 	const maxWorkers = 4 // limits the files in memory and the requests to a node
-	reportProgress := d.options.Progress.Items(step)
+	reportProgress := d.options.Progress.TrackItems(step)
 	var mu sync.Mutex // guards done, and keeps its reports in order
 	var done uint64
 	var workers errgroup.Group
@@ -278,7 +278,7 @@ func (d *filesDemo) affirmAll(ctx context.Context) error {
 		err := d.retryWhileUnavailable(ctx, func(ctx context.Context) error { return d.affirm(ctx, leader.Client, f) })
 		f.isAffirmed = err == nil
 		if err != nil && f.obstacle.Format == "" {
-			f.obstacle = phrase.New("%s", phrase.Message(cli.Message(err)))
+			f.obstacle = phrase.New("%s", phrase.Message(cli.ErrorMessage(err)))
 		}
 	})
 }

@@ -42,7 +42,7 @@ func (d *filesDemo) printFilesAsJSON() error {
 	for _, f := range d.files {
 		line := fileLine{Step: "file", File: i18n.Printable(f.path), Verdict: f.verdict, Obstacle: f.obstacle.String()}
 		if f.verifyErr != nil {
-			line.Error = cli.Message(f.verifyErr)
+			line.Error = cli.ErrorMessage(f.verifyErr)
 		}
 
 		if err := d.printJSON(line); err != nil {
@@ -86,14 +86,14 @@ func (d *filesDemo) printResults() error {
 	lines := d.newFileList()
 	for _, f := range d.files {
 		if f.verifyErr != nil {
-			lines.AddError(f.path, cli.Message(f.verifyErr))
+			lines.AddError(f.path, cli.ErrorMessage(f.verifyErr))
 		} else {
 			lines.Add(cli.ResultWord(f.verdict.Result), f.path, f.details(out.Language)...)
 		}
 	}
 
 	lines.PrintSummary()
-	cli.Indented(out, 0, "%s", out.Text(console.DemoNoticeEN))
+	cli.PrintIndented(out, 0, "%s", out.Text(console.DemoNoticeEN))
 	return nil
 }
 

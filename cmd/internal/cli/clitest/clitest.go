@@ -34,8 +34,8 @@ func init() {
 func CheckWidth(t *testing.T, text string) {
 	t.Helper()
 	for line := range strings.Lines(text) {
-		if n := cli.Columns(strings.TrimSuffix(line, "\n")); n > cli.Screen {
-			t.Errorf("%d columns, want at most %d: %q", n, cli.Screen, line)
+		if n := cli.DisplayWidth(strings.TrimSuffix(line, "\n")); n > cli.ScreenWidth {
+			t.Errorf("%d columns, want at most %d: %q", n, cli.ScreenWidth, line)
 		}
 	}
 }

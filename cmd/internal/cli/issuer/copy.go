@@ -33,7 +33,7 @@ func issuerCopy() *cobra.Command {
 		cobra.ExactArgs(1),
 		"Make a marked and sealed copy (加注件) of an OFD file",
 	)
-	cli.UsesKeys(c)
+	cli.ShowKeyFlags(c)
 	c.Flags().StringVar(&cause, "cause", "", "for whom and for what; a store passes certificateCopyCause unchanged")
 	c.Flags().StringVar(
 		&until,
@@ -53,8 +53,8 @@ func issuerCopy() *cobra.Command {
 		"certificates of other keys whose originals may be copied",
 	)
 	fontPaths := cli.FontFlag(c)
-	cli.Require(c, "cause", "out")
-	return cli.Does(c, func(args []string) (err error) {
+	cli.RequireFlags(c, "cause", "out")
+	return cli.SetAction(c, func(args []string) (err error) {
 		order := copies.Options{
 			Cause:  cause,
 			Format: strings.ToLower(strings.TrimPrefix(filepath.Ext(out), ".")),

@@ -82,9 +82,9 @@ func (f *credentialFlags) read(c *cobra.Command, args []string) (err error) {
 	case !isFile && noHandle == nil:
 		return errors.New("the argument looks like a status handle; put --handle before it")
 	case isPrintedNumber(args[0]):
-		return cli.Usage(statement.ErrLocalNumber, trust.Malformed)
+		return cli.AsUsageError(statement.ErrLocalNumber, trust.Malformed)
 	default:
-		f.text, err = cli.CredentialText(c, args[0])
+		f.text, err = cli.ReadCredentialArg(c, args[0])
 	}
 
 	return err
@@ -94,7 +94,7 @@ func (f *credentialFlags) read(c *cobra.Command, args []string) (err error) {
 // 沪卫证字2026第17号. It has digits, and is neither a file nor a code.
 func isPrintedNumber(argument string) bool {
 	const digits = "0123456789"
-	isCode := cli.IsText(argument) && strings.Trim(argument, digits) != ""
+	isCode := cli.IsCredentialText(argument) && strings.Trim(argument, digits) != ""
 	return strings.ContainsAny(argument, digits) && !isCode && !cli.IsFileName(argument)
 }
 

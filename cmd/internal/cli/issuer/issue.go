@@ -79,7 +79,7 @@ func issuerIssue() *cobra.Command {
 	)
 	c.Flags().StringArrayVar(&face, "claim", nil, "NAME=VALUE that the code shows; may be repeated")
 	c.MarkFlagsMutuallyExclusive("handle", "identifier")
-	return cli.Does(c, func(args []string) (err error) {
+	return cli.SetAction(c, func(args []string) (err error) {
 		if claims.Fields, err = faceClaims(face); err != nil {
 			return err
 		}
@@ -119,7 +119,7 @@ func issuerIssue() *cobra.Command {
 
 			defer s.node.Close()
 
-			cli.SayNode(c, *address)
+			cli.PrintNode(c, *address)
 			if err := s.meet(c.Context()); err != nil {
 				return err
 			}
@@ -197,7 +197,7 @@ func typeCode(ctx context.Context, addresses, text string) (string, error) {
 		return "", fmt.Errorf("give the type's code, or a node that knows its name: %w", cli.ErrNoNode)
 	}
 
-	return cli.CallNode(addresses, func(n *client.Client) (string, error) { return cli.TypeCode(ctx, n, text) })
+	return cli.CallNode(addresses, func(n *client.Client) (string, error) { return cli.ResolveTypeCode(ctx, n, text) })
 }
 
 // licenceHandle asks the node for the handle of the licence with an identifier.

@@ -77,9 +77,9 @@ In a directory that has the keys already, the command keeps them and only writes
 	)
 	address := cli.OptionalNodeFlag(c)
 	tokenFile := cli.TokenFlag(c, authorityToken)
-	return cli.Does(c, func([]string) (err error) {
+	return cli.SetAction(c, func([]string) (err error) {
 		var a *authority.Authority
-		cli.SayDir(c, *dir)
+		cli.PrintDir(c, *dir)
 		if authority.IsKeyDir(*dir) {
 			a, err = reopen(c, *dir, r)
 		} else if err = complete(c.Context(), &r, *address, *tokenFile); err == nil {
@@ -147,7 +147,7 @@ func complete(ctx context.Context, r *authority.Request, addresses, tokenFile st
 func differs[T ~string](given, known T) bool { return given != "" && given != known }
 
 func create(c *cobra.Command, dir string, r authority.Request) (*authority.Authority, error) {
-	protector, err := cli.NewProtector(c)
+	protector, err := cli.ReadProtectorForNewKeys(c)
 	if err != nil {
 		return nil, err
 	}
@@ -155,7 +155,7 @@ func create(c *cobra.Command, dir string, r authority.Request) (*authority.Autho
 	a, err := authority.Create(
 		dir, protector, r.Province, r.Authority, r.Name, cmp.Or(r.ID, strings.ToLower(r.Authority)),
 	)
-	return a, cli.Usage(err, trust.Malformed)
+	return a, cli.AsUsageError(err, trust.Malformed)
 }
 
 // reopen loads a key directory, unless the flags in r describe another.
@@ -179,15 +179,15 @@ func reopen(c *cobra.Command, dir string, r authority.Request) (*authority.Autho
 
 func issuerRotate() *cobra.Command {
 	c := cli.Command("rotate", cobra.NoArgs, "Generate a new status key and a request that names it")
-	cli.UsesKeys(c)
+	cli.ShowKeyFlags(c)
 	dir := cli.DirFlag(c, "the authority's key directory")
-	return cli.Does(c, func([]string) error {
+	return cli.SetAction(c, func([]string) error {
 		// before a passphrase is asked for, or a lock file is left there
 		if _, err := authority.Load(*dir, keyfile.Protector{}); err != nil {
 			return err
 		}
 
-		cli.SayDir(c, *dir)
+		cli.PrintDir(c, *dir)
 		protector, err := cli.ReadProtector(c)
 		if err != nil {
 			return err

@@ -20,7 +20,7 @@ import (
 // explainFlag says what to give instead of a local number, and returns any other error unchanged.
 func explainFlag(_ *cobra.Command, err error) error {
 	if unknown, ok := errors.AsType[*pflag.NotExistError](err); ok && unknown.GetSpecifiedName() == "local-number" {
-		return cli.Usage(statement.ErrLocalNumber, trust.Malformed)
+		return cli.AsUsageError(statement.ErrLocalNumber, trust.Malformed)
 	}
 
 	return err

@@ -88,7 +88,7 @@ func issuerChange(verb, short string, status statuslog.Status, choices string) *
 			s.warnOfUnlinkedFiles(c.Context())
 		}
 
-		if s.unreplicated != nil && cli.Message(err) == "" {
+		if s.unreplicated != nil && cli.ErrorMessage(err) == "" {
 			return s.unreplicated
 		}
 
@@ -234,7 +234,7 @@ func (s *sender) prepare(ctx context.Context, which *credentialFlags, e *statusl
 
 func parseStatus(name string) (statuslog.Status, error) {
 	status, err := statuslog.ParseStatus(name)
-	return status, cli.Usage(err, trust.Malformed)
+	return status, cli.AsUsageError(err, trust.Malformed)
 }
 
 func parseRef(s string) (*statuslog.EventRef, error) {

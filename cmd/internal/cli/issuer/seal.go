@@ -150,10 +150,10 @@ func (f *sealFlags) resolve(c *cobra.Command) (seal credential.Seal, err error) 
 
 	if f.file == "" {
 		seal.Subject, err = statuslog.ParseSealSubject(f.id, f.name)
-		return seal, cli.Usage(err, trust.Malformed)
+		return seal, cli.AsUsageError(err, trust.Malformed)
 	}
 
-	text, err := cli.CredentialText(c, f.file)
+	text, err := cli.ReadCredentialArg(c, f.file)
 	if err != nil {
 		return seal, err
 	}

@@ -62,7 +62,7 @@ func keyDirFlag(c *cobra.Command) func() string {
 // the node and cannot sign yet.
 func withAuthority(c *cobra.Command, action func(s *sender, args []string) error) *cobra.Command {
 	dir := keyDirFlag(c)
-	return cli.WithNode(cli.Changes(c), authorityToken, func(n *client.Client, token string, args []string) error {
+	return cli.WithNode(cli.MarkMutating(c), authorityToken, func(n *client.Client, token string, args []string) error {
 		s := &sender{dir: dir(), notices: cli.Stderr(c), node: n, token: token}
 		if err := s.meet(c.Context()); err != nil {
 			return err
@@ -280,7 +280,7 @@ func (s *sender) keep(ctx context.Context, r *api.Receipt, signed []byte) {
 
 	var err error
 	if s.national == nil {
-		s.national, err = cli.NationalListOf(ctx, s.node)
+		s.national, err = cli.FetchNationalList(ctx, s.node)
 	}
 
 	if err == nil {

@@ -61,7 +61,7 @@ genuine rows, change the others to valid, and send the file. After a new epoch, 
 		false,
 		"like --doubts, with valid in every row, if a thief wrote all these events",
 	)
-	return cli.Does(c, func([]string) (err error) {
+	return cli.SetAction(c, func([]string) (err error) {
 		s := &sender{dir: dir(), notices: cli.Stderr(c)}
 		table := *doubts || *disown
 		if s.dir != "" {

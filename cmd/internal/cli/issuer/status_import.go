@@ -53,7 +53,7 @@ func (im *statusImport) run(rows []*statusRow) error {
 	for _, row := range rows {
 		if row.Err != nil {
 			im.out.BadRows = append(im.out.BadRows, row.Number)
-			im.notices.Printf("row %d: %v\n", row.Number, phrase.Message(cli.Message(row.Err)))
+			im.notices.Printf("row %d: %v\n", row.Number, phrase.Message(cli.ErrorMessage(row.Err)))
 		}
 	}
 
@@ -96,7 +96,7 @@ func (im *statusImport) resolveSuccessors(ctx context.Context, rows []*statusRow
 	progress := cli.NewProgress(im.c)
 	defer progress.Stop()
 
-	report := progress.Items(phrase.New("looking up successors"))
+	report := progress.TrackItems(phrase.New("looking up successors"))
 	for i, row := range rows {
 		if row.Err != nil || row.successor == "" {
 			continue
@@ -132,7 +132,7 @@ func (im *statusImport) selectChanges(ctx context.Context, rows []*statusRow) (c
 		Token:     im.token,
 		Authority: im.authority.Authority,
 		Doubts:    im.doubts,
-		Progress:  progress.Items(phrase.New("checking rows")),
+		Progress:  progress.TrackItems(phrase.New("checking rows")),
 	}
 	changes, im.out.Known, err = planner.Plan(ctx, candidates)
 	return changes, err
@@ -172,7 +172,7 @@ func (im *statusImport) send(ctx context.Context, changes []*statusimport.Row) (
 	progress := im.newProgress(im.c)
 	defer progress.Stop()
 
-	report := progress.Items(phrase.New("preparing rows"))
+	report := progress.TrackItems(phrase.New("preparing rows"))
 	var direct, proposed []*target
 	for i, row := range changes {
 		report(uint64(i), uint64(len(changes)))
@@ -191,7 +191,7 @@ func (im *statusImport) send(ctx context.Context, changes []*statusimport.Row) (
 		}
 	}
 
-	report = progress.Items(phrase.New("sending rows"))
+	report = progress.TrackItems(phrase.New("sending rows"))
 	sentRows := 0
 	for _, b := range slices.Concat(batchesOf(direct), batchesOf(proposed)) {
 		// The earlier batches may have used up the day's allowance without a second officer.

@@ -58,7 +58,7 @@ func (t *target) readAgain(c *cobra.Command) (string, error) {
 		return t.text, nil
 	}
 
-	return cli.CredentialText(c, t.argument)
+	return cli.ReadCredentialArg(c, t.argument)
 }
 
 // targetsOf returns a target for each argument.
@@ -141,7 +141,7 @@ func (j *job) run(targets []*target, progress *cli.Progress) error {
 
 	j.c.SetOut(progress.Writer(j.c.OutOrStdout()))
 	j.c.SetErr(progress.Writer(j.c.ErrOrStderr()))
-	report := progress.Items(phrase.New("processing files"))
+	report := progress.TrackItems(phrase.New("processing files"))
 	defer progress.Stop()
 
 	var stopped error
@@ -256,7 +256,7 @@ func (j *job) print(t *target, number int) error {
 		return nil // the error is the command's
 	}
 
-	out := failedOutput{File: name, Error: cli.Message(t.err)}
+	out := failedOutput{File: name, Error: cli.ErrorMessage(t.err)}
 	if t.err == nil {
 		out.Error = errUnconfirmed.Error()
 		out.Unconfirmed = true

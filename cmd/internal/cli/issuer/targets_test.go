@@ -43,7 +43,7 @@ func TestBrokenConnectionKeepsOnlyConfirmedResults(t *testing.T) {
 		read:  func(*target) error { return nil },
 		apply: func(group []*target) error { return sendBatches(t.Context(), group, send) },
 	}
-	cli.Does(c, func([]string) error {
+	cli.SetAction(c, func([]string) error {
 		err = j.run(targets, cli.NewProgress(c))
 		return err
 	})

@@ -56,7 +56,7 @@ func printUses(w i18n.Printer, uses api.Uses) {
 	var rows cli.Table
 	for _, u := range uses.Uses {
 		if u.Query != "" {
-			rows.Row(
+			rows.AddRow(
 				u.Time,
 				u.Province,
 				u.Requester,
@@ -80,7 +80,7 @@ func printUses(w i18n.Printer, uses api.Uses) {
 			why = append(why, strings.TrimSpace(r.Code+" "+w.Pick(r.ZH, "")))
 		}
 
-		rows.Row(u.Time, u.Province, u.Requester, cli.ResultWord(u.Result), strings.Join(why, ", "))
+		rows.AddRow(u.Time, u.Province, u.Requester, cli.ResultWord(u.Result), strings.Join(why, ", "))
 	}
 
 	rows.Print(w)

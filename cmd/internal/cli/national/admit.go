@@ -98,7 +98,7 @@ func nationalAdmit() *cobra.Command {
 		return cli.Emit(c, out, func(w i18n.Printer) { printAdmitted(w, out) })
 	}
 
-	return cli.Does(c, func(args []string) error {
+	return cli.SetAction(c, func(args []string) error {
 		request, err := keydir.Read(args[0])
 		if err != nil {
 			return err
@@ -158,15 +158,15 @@ func printAdmitted(w i18n.Printer, out admitOutput) {
 	}
 
 	var t cli.Table
-	t.Field("request", out.Request.String())
+	t.AddField("request", out.Request.String())
 	for _, pattern := range out.Types {
-		t.Field("may grant", pattern)
+		t.AddField("may grant", pattern)
 	}
 
-	t.Field("algorithms", strings.Join(out.Algorithms, " "))
+	t.AddField("algorithms", strings.Join(out.Algorithms, " "))
 	t.Print(w)
 	for _, id := range out.Retired {
-		cli.Hanging(
+		cli.PrintHangingIndent(
 			w,
 			0,
 			"Head key %s is retired, and its receipts can still be confirmed. If it may be stolen, repeat this command with --stolen and that id.",
@@ -176,7 +176,7 @@ func printAdmitted(w i18n.Printer, out admitOutput) {
 
 	if out.Epoch != nil {
 		out.Epoch.printStart(w)
-		cli.Hanging(
+		cli.PrintHangingIndent(
 			w,
 			0,
 			"The request comes from a new key directory, whose cluster needs this epoch to get its revocations back. The old nodes must have stopped; if they stop only now, run `hutong national new-epoch %s` before anyone signs. Signers must name a node of another province with --node.",

@@ -36,7 +36,7 @@ func showChanges(ws *workspace) action {
 func printChanges(w i18n.Printer, all api.CountryChanges, oneMember bool) {
 	w.Printf("%s\n", say(w, all.Summary))
 	if len(all.Behind) > 0 {
-		cli.Hanging(w, 0, "not fully examined yet: %s", joinCodes(all.Behind))
+		cli.PrintHangingIndent(w, 0, "not fully examined yet: %s", joinCodes(all.Behind))
 	}
 
 	for _, warning := range all.Warnings {
@@ -47,7 +47,7 @@ func printChanges(w i18n.Printer, all api.CountryChanges, oneMember bool) {
 			w.Printf("earlier warning about %s %s, noticed %s\n", warning.Province, say(w, warning.Name), warning.Time)
 		}
 
-		cli.Hanging(w, 2, "%s", say(w, warning.Text))
+		cli.PrintHangingIndent(w, 2, "%s", say(w, warning.Text))
 		if warning.More > 0 {
 			w.Printf("  further warnings of this kind: %d\n", warning.More)
 		}
@@ -66,7 +66,7 @@ func printChanges(w i18n.Printer, all api.CountryChanges, oneMember bool) {
 
 		// In English, a time with its UTC would fill most of the line.
 		at := w.Pick(w.Time(e.Time), e.Time.Std().Local().Format("2006-01-02 15:04"))
-		cli.Hanging(w, 0, "%s  %s %s: %s", at, e.Province, say(w, e.Name), say(w, e.Title))
+		cli.PrintHangingIndent(w, 0, "%s  %s %s: %s", at, e.Province, say(w, e.Name), say(w, e.Title))
 		if oneMember {
 			printEntry(w, e)
 		}
@@ -84,7 +84,7 @@ func printChanges(w i18n.Printer, all api.CountryChanges, oneMember bool) {
 // printEntry prints the changes of one trust list, and counts the details.
 func printEntry(w i18n.Printer, e api.HistoryEntry) {
 	if len(e.Rows) == 0 {
-		cli.Hanging(w, 2, "nothing changes but the dates of the list")
+		cli.PrintHangingIndent(w, 2, "nothing changes but the dates of the list")
 	}
 
 	details := 0
@@ -96,20 +96,20 @@ func printEntry(w i18n.Printer, e api.HistoryEntry) {
 	}
 
 	if details > 0 {
-		cli.Hanging(w, 2, "digests, keys, peers and other details, which -o json shows: %d", details)
+		cli.PrintHangingIndent(w, 2, "digests, keys, peers and other details, which -o json shows: %d", details)
 	}
 
 	if o := e.Omitted; o != (api.OmittedChanges{}) {
-		cli.Hanging(w, 2, "too many to keep: %d dangerous changes, %d routine ones, %d details",
+		cli.PrintHangingIndent(w, 2, "too many to keep: %d dangerous changes, %d routine ones, %d details",
 			o.Dangerous, o.Routine, o.Details)
 	}
 }
 
 func printChangeRow(w i18n.Printer, row api.ChangeRow) {
 	if row.Authority == "" {
-		cli.Hanging(w, 2, "the whole province")
+		cli.PrintHangingIndent(w, 2, "the whole province")
 	} else {
-		cli.Hanging(w, 2, "%s (%s)", row.Name, row.Authority)
+		cli.PrintHangingIndent(w, 2, "%s (%s)", row.Name, row.Authority)
 	}
 
 	for _, change := range row.Changes {
@@ -122,7 +122,7 @@ func printChangeRow(w i18n.Printer, row api.ChangeRow) {
 			text = w.Sprintf("DANGEROUS: %s: %s", say(w, *change.Danger), text)
 		}
 
-		cli.Hanging(w, 4, "%s", text)
+		cli.PrintHangingIndent(w, 4, "%s", text)
 	}
 
 	var names []string
@@ -131,10 +131,10 @@ func printChangeRow(w i18n.Printer, row api.ChangeRow) {
 	}
 
 	if len(names) > 0 {
-		cli.Hanging(w, 4, "its types: %s", strings.Join(names, ", "))
+		cli.PrintHangingIndent(w, 4, "its types: %s", strings.Join(names, ", "))
 	}
 
 	if row.MoreTypes > 0 {
-		cli.Hanging(w, 4, "further types: %d", row.MoreTypes)
+		cli.PrintHangingIndent(w, 4, "further types: %d", row.MoreTypes)
 	}
 }

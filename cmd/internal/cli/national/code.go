@@ -79,7 +79,7 @@ func (o codeFlags) grant(f *coordinator.Coordinator, args []string) error {
 		return err
 	}
 
-	if g.Start, err = cli.Start(c); err != nil {
+	if g.Start, err = cli.PatternStart(c); err != nil {
 		return err
 	}
 
@@ -108,7 +108,7 @@ func (o codeFlags) withdraw(f *coordinator.Coordinator, args []string) error {
 		return err
 	}
 
-	start, err := cli.Start(c)
+	start, err := cli.PatternStart(c)
 	if err != nil {
 		return err
 	}
@@ -170,12 +170,12 @@ func (o codeFlags) list(f *coordinator.Coordinator) error {
 	for _, p := range f.Draft.Provinces {
 		for _, g := range p.CodeStarts {
 			out.Grants = append(out.Grants, grantOutput{p.Code, g.Start, g.Kind})
-			t.Row(p.Code, g.Describe())
+			t.AddRow(p.Code, g.Describe())
 		}
 	}
 
 	for _, o := range out.Outside {
-		t.Row(pattern.Ministries, o.Describe())
+		t.AddRow(pattern.Ministries, o.Describe())
 	}
 
 	return cli.Emit(c, out, func(w i18n.Printer) {

@@ -55,7 +55,7 @@ coordinator's draft or, with --key or in a signer's directory, in a list of its 
 		"digest of the last head that counts, or a prefix of at least 16 digits (default: only show the history)",
 	)
 	reason := c.Flags().String("reason", "密钥失窃", "the reason, as free text")
-	return cli.Does(c, func(args []string) error {
+	return cli.SetAction(c, func(args []string) error {
 		code, err := trust.ParseProvince(args[0])
 		if err != nil {
 			return err
@@ -194,7 +194,7 @@ func showHistory(c *cobra.Command, types national.Catalogue, node string, heads 
 			TrustList: h.TrustList,
 		}
 		if h.TrustList.Digest != previous.Digest {
-			d, err := cli.TrustListAt(c.Context(), node, h.Province, h.TrustList.Digest)
+			d, err := cli.FetchTrustList(c.Context(), node, h.Province, h.TrustList.Digest)
 			if err != nil {
 				return err
 			}
@@ -213,7 +213,7 @@ func showHistory(c *cobra.Command, types national.Catalogue, node string, heads 
 			}
 
 			for _, line := range h.Changes {
-				cli.Hanging(w, 4, "%s", line)
+				cli.PrintHangingIndent(w, 4, "%s", line)
 			}
 
 			w.Printf("  head %d of %s with %d leaves, digest %s\n", h.Sequence, h.Issued, h.Leaves, h.Digest)

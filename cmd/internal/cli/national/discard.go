@@ -27,7 +27,7 @@ func nationalDiscard() *cobra.Command {
 	)
 	revert := c.Flags().Bool("draft", false, "reset one entry of the draft, or all, to the last published list")
 	c.MarkFlagsMutuallyExclusive("draft", "never-published")
-	return cli.Does(c, func(args []string) error {
+	return cli.SetAction(c, func(args []string) error {
 		switch {
 		case *revert:
 			return w.edit(func(f *coordinator.Coordinator) error { return revertDraft(c, f, args) })
@@ -36,7 +36,7 @@ func nationalDiscard() *cobra.Command {
 		}
 
 		return w.inDirectory(func(f *coordinator.Coordinator) error {
-			cli.SayDir(c, *w.dir)
+			cli.PrintDir(c, *w.dir)
 			if err := f.Discard(*never); errors.Is(err, signing.ErrFullySigned) {
 				return fmt.Errorf("%w; if you are sure that no node has it, add --never-published", err)
 			} else if err != nil {
@@ -44,7 +44,7 @@ func nationalDiscard() *cobra.Command {
 			}
 
 			if f.LastPublished() != nil {
-				cli.Hanging(
+				cli.PrintHangingIndent(
 					cli.Stderr(c),
 					0,
 					"WARNING: if a signer has sent this list to a node, it still waits there and can take effect. Tell all signers not to sign it.",

@@ -99,7 +99,7 @@ func nationalNewEpoch() *cobra.Command {
 		})
 	}
 
-	return cli.Does(c, func(args []string) (err error) {
+	return cli.SetAction(c, func(args []string) (err error) {
 		if ws.avoid, err = trust.ParseProvince(args[0]); err != nil {
 			return err
 		}
@@ -141,7 +141,7 @@ func heldLogs(
 ) (held []heldLog, _ error) {
 	covered := append(slices.Clone(without), string(code))
 	for _, node := range nodes {
-		state, err := cli.NodeState(ctx, node)
+		state, err := cli.FetchNodeState(ctx, node)
 		if err != nil {
 			return nil, fmt.Errorf("%w; name another node with --node, or leave its province out with --without", err)
 		}

@@ -189,7 +189,7 @@ func (s source) upTo(newest *national.Document) coordinator.ListLookup {
 // warnIfBehind says why follow has failed, if it has.
 func (w *workspace) warnIfBehind() {
 	if w.failure != nil {
-		cli.Hanging(cli.Stderr(w.c), 0, "WARNING: this directory may lack a newer list, because %s failed: %s",
-			w.first(), phrase.Message(cli.Message(w.failure)))
+		cli.PrintHangingIndent(cli.Stderr(w.c), 0, "WARNING: this directory may lack a newer list, because %s failed: %s",
+			w.first(), phrase.Message(cli.ErrorMessage(w.failure)))
 	}
 }

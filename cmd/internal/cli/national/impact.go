@@ -44,7 +44,7 @@ func impactAt(
 	for _, p := range f.LastPublished().Provinces {
 		d, err := currentList(ctx, f, node, p.Code)
 		if err != nil {
-			m.Unknown = append(m.Unknown, unknownProvince{p.Code, cli.Message(err)})
+			m.Unknown = append(m.Unknown, unknownProvince{p.Code, cli.ErrorMessage(err)})
 			continue
 		}
 
@@ -72,7 +72,7 @@ func currentList(
 		return nil, err
 	}
 
-	d, err := cli.TrustListAt(ctx, node, code, h.TrustList.Digest)
+	d, err := cli.FetchTrustList(ctx, node, code, h.TrustList.Digest)
 	if err == nil && d.Province != code {
 		return nil, trust.Refuse(trust.ForeignProvince, "trust list of %s, want of %s", d.Province, code)
 	}

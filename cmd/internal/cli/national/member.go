@@ -42,7 +42,7 @@ withdraw: permanently withdraws a suspended province; the status of its credenti
 must belong to another province, and all must report the same last head.`
 	reason := cli.RequiredFlag(c, "reason", "the reason, as free text")
 	r := emergencyFlags(c)
-	return cli.Does(c, func(args []string) error {
+	return cli.SetAction(c, func(args []string) error {
 		code, err := trust.ParseProvince(args[0])
 		if err != nil {
 			return err
@@ -133,7 +133,7 @@ func lastHead(
 // checkSuspended rejects a node that may still accept heads of the province. The withdrawal must
 // name a head that is still the last one when the list is signed, days later.
 func checkSuspended(ctx context.Context, node string, code trust.Province) error {
-	state, err := cli.NodeState(ctx, node)
+	state, err := cli.FetchNodeState(ctx, node)
 	if err != nil {
 		return err
 	}

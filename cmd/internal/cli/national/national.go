@@ -53,7 +53,7 @@ func nationalInit() *cobra.Command {
 	var o coordinator.Options
 	c := cli.Command("init NAME [--root FILE] [SIGNER.json...]", cobra.MinimumNArgs(1),
 		"Create the coordinator's key directory, on existing roots or, for a trial, with a root of its own")
-	cli.UsesKeys(c)
+	cli.ShowKeyFlags(c)
 	roots := c.Flags().StringArray(
 		"root",
 		nil,
@@ -63,7 +63,7 @@ func nationalInit() *cobra.Command {
 	c.Flags().IntVar(&o.KeyCount, "keys", 3, "number of keys to generate here, if no SIGNER.json is given")
 	c.Flags().IntVar(&o.Threshold, "threshold", 2, "number of keys that must sign a list")
 	centre := centreFlags(c)
-	return cli.Does(c, func(args []string) (err error) {
+	return cli.SetAction(c, func(args []string) (err error) {
 		if o.Operator = args[0]; strings.HasSuffix(o.Operator, ".json") {
 			return fmt.Errorf("%s looks like a signer's file; give the coordinator's name first", o.Operator)
 		}
@@ -91,7 +91,7 @@ func nationalInit() *cobra.Command {
 
 		var protector keyfile.Protector
 		if o.KeyCount > 0 || len(o.Roots) == 0 || centre.dir != "" {
-			if protector, err = cli.NewProtector(c); err != nil {
+			if protector, err = cli.ReadProtectorForNewKeys(c); err != nil {
 				return err
 			}
 		}
@@ -105,9 +105,9 @@ func nationalInit() *cobra.Command {
 			return err
 		}
 
-		cli.SayDir(c, *dir)
+		cli.PrintDir(c, *dir)
 		if len(o.Roots) == 0 {
-			cli.Hanging(
+			cli.PrintHangingIndent(
 				cli.Stderr(c),
 				0,
 				"WARNING: a root of the coordinator's own is for trials only. 电子签名法 demands a licensed CA: for production, name the state's roots with --root.",
@@ -140,7 +140,7 @@ func nationalInit() *cobra.Command {
 
 			var t cli.Table
 			for _, k := range out.Keys {
-				t.Row("  "+k.File, k.ID.Short())
+				t.AddRow("  "+k.File, k.ID.Short())
 			}
 
 			t.Print(w)
@@ -173,11 +173,11 @@ func nationalRotate() *cobra.Command {
 			w.Printf("%d of %d keys sign national lists from the next one on\n", out.Threshold, len(out.Keys))
 			var t cli.Table
 			for _, file := range out.Added {
-				t.Field("  new", file)
+				t.AddField("  new", file)
 			}
 
 			for _, id := range out.Dropped {
-				t.Field("  dropped", id.String())
+				t.AddField("  dropped", id.String())
 			}
 
 			t.Print(w)
@@ -186,7 +186,7 @@ func nationalRotate() *cobra.Command {
 		})
 	}
 
-	return cli.Does(c, func([]string) error {
+	return cli.SetAction(c, func([]string) error {
 		return ws.editWithKeys(func(*coordinator.Coordinator) bool { return r.NewKeyCount > 0 }, rotate)
 	})
 }

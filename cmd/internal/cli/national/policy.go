@@ -119,10 +119,10 @@ func policyOf(p national.Policy, members []national.Province) policyOutput {
 
 func (p policyOutput) print(w i18n.Printer) {
 	var t cli.Table
-	t.Header("in seconds", "head interval", "max head age", "grace")
-	t.Row(phrase.New("all members"), p.Clocks.HeadInterval, p.Clocks.MaxHeadAge, p.Clocks.Grace)
+	t.AddHeader("in seconds", "head interval", "max head age", "grace")
+	t.AddRow(phrase.New("all members"), p.Clocks.HeadInterval, p.Clocks.MaxHeadAge, p.Clocks.Grace)
 	for _, own := range p.Own {
-		t.Row(own.Province, own.Clocks.HeadInterval, own.Clocks.MaxHeadAge, own.Clocks.Grace)
+		t.AddRow(own.Province, own.Clocks.HeadInterval, own.Clocks.MaxHeadAge, own.Clocks.Grace)
 	}
 
 	t.Print(w)

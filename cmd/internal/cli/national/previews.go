@@ -19,7 +19,7 @@ import (
 // describe prints waiting lists in brief.
 func (r *relay) describe(waiting []*draft.Draft) {
 	for _, d := range waiting {
-		cli.Hanging(cli.PreviewWriter(r.c), 0, "%s", brief(d))
+		cli.PrintHangingIndent(cli.PreviewWriter(r.c), 0, "%s", brief(d))
 	}
 }
 
@@ -86,7 +86,7 @@ func (r *relay) doubtPins(step signer.Step) (doubts []phrase.Text) {
 			continue
 		}
 
-		if state, _ := cli.NodeState(r.c.Context(), r.first()); state.Province == p.Code {
+		if state, _ := cli.FetchNodeState(r.c.Context(), r.first()); state.Province == p.Code {
 			doubts = append(
 				doubts,
 				phrase.New("This node belongs to %s itself. Use a node of another province.", p.Code),

@@ -44,7 +44,7 @@ func (w *workspace) conclude(d *national.Document, file string, p *signing.Progr
 			before, err := w.send(address, d)
 			result := publishedNode{Node: address, Taken: err == nil, Before: before}
 			if err != nil {
-				result.Error = cli.Message(err)
+				result.Error = cli.ErrorMessage(err)
 				if failed == nil {
 					failed = err
 				}
@@ -72,8 +72,8 @@ func (w *workspace) conclude(d *national.Document, file string, p *signing.Progr
 
 	isUnsent := failed != nil && d.Sequence > 1 // no node runs before the first list
 	if isUnsent {
-		cli.Hanging(cli.Stderr(w.c), 0, "WARNING: the list is only in the file, because %s failed: %s",
-			w.first(), phrase.Message(cli.Message(failed)))
+		cli.PrintHangingIndent(cli.Stderr(w.c), 0, "WARNING: the list is only in the file, because %s failed: %s",
+			w.first(), phrase.Message(cli.ErrorMessage(failed)))
 	}
 
 	if err := w.checkHasDraft(d); err != nil {
@@ -88,7 +88,7 @@ func (w *workspace) conclude(d *national.Document, file string, p *signing.Progr
 }
 
 func (o signOutput) print(w i18n.Printer) {
-	cli.PrintProgress(w, &o.Progress, phrase.New("give %s to the provinces", o.File))
+	cli.PrintSigningProgress(w, &o.Progress, phrase.New("give %s to the provinces", o.File))
 	if !o.Complete {
 		w.Printf("Pass %s to the next signer, who runs `hutong national sign FILE`.\n", o.File)
 	}
@@ -118,7 +118,7 @@ func (w *workspace) checkHasDraft(d *national.Document) error {
 // send gives a node the complete list d, and reports whether the node had it before. The
 // coordinator's directory then counts it as published.
 func (w *workspace) send(address string, d *national.Document) (before bool, err error) {
-	cli.SayNode(w.c, address)
+	cli.PrintNode(w.c, address)
 	before, err = cli.CallNode(address, func(n *client.Client) (bool, error) { return w.sendChain(n, d) })
 	if err == nil && w.f != nil && w.f.IsExpected(d.Digest) {
 		err = w.f.MarkPublished()

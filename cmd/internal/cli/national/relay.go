@@ -33,7 +33,7 @@ type relay struct {
 // relayFlags adds the flags of a signer.
 func relayFlags(c *cobra.Command) *relay {
 	r := &relay{workspace: workspaceFlags(c), flags: cli.AddSignFlags(c, true)}
-	r.key = &r.flags.Key
+	r.key = &r.flags.KeyFile
 	c.Flag("key").Usage = "file with the signing key (default: the only one in the directory)"
 	c.Flags().BoolVar(
 		&r.discarded,
@@ -60,7 +60,7 @@ func emergencyFlags(c *cobra.Command) *relay {
 
 // signsAtOnce reports whether an emergency is signed now. Otherwise it goes into the coordinator's
 // draft.
-func (r *relay) signsAtOnce() bool { return r.flags.Key != "" || !coordinator.IsKeyDir(*r.dir) }
+func (r *relay) signsAtOnce() bool { return r.flags.KeyFile != "" || !coordinator.IsKeyDir(*r.dir) }
 
 // isDiscarded implements signer.Discarded.
 func (r *relay) isDiscarded(digest trust.Digest) bool {
@@ -93,7 +93,7 @@ func (r *relay) run(action func(*signer.Session) error) error {
 	s.AllowAbandon = r.abandon
 	s.LostKeyPrefixes = r.lost
 	for _, d := range s.VoidedLists {
-		cli.Hanging(
+		cli.PrintHangingIndent(
 			cli.PreviewWriter(r.c),
 			0,
 			"! National list %d with digest %s, which you signed, did not take effect. Check whether its changes are still needed.",
@@ -167,7 +167,7 @@ func (r *relay) emergency(s *signer.Session, m coordinator.EmergencySuspension) 
 		}
 	}
 
-	d, err := m.NextList(base, now, r.flags.Days)
+	d, err := m.NextList(base, now, r.flags.ValidityDays)
 	switch {
 	case err != nil:
 		return err
@@ -210,7 +210,7 @@ func (r *relay) sign(s *signer.Session, d *national.Document, own *ownDraft) err
 		return err
 	}
 
-	if err := r.flags.Show(r.c, previews...); err != nil {
+	if err := r.flags.ShowPreviews(r.c, previews...); err != nil {
 		return err
 	}
 
@@ -227,7 +227,7 @@ func (r *relay) sign(s *signer.Session, d *national.Document, own *ownDraft) err
 		return err
 	}
 
-	cli.SayNode(r.c, r.first())
+	cli.PrintNode(r.c, r.first())
 	var out []relayedList
 	var file string
 	for i, d := range signed {

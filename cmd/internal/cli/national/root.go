@@ -35,7 +35,7 @@ remove ROOT: removes the root with that file or fingerprint, unless anchors depe
 replace: gives your own root a new key, after a loss or a theft; the old root stays until you remove it.`
 	w := workspaceFlags(c)
 	actions := []action{rootList(w), rootAdd(w), rootCRL(w), rootRemove(w), rootReplace(w)}
-	return cli.Does(c, func(args []string) error { return choose(c, args, actions...) })
+	return cli.SetAction(c, func(args []string) error { return choose(c, args, actions...) })
 }
 
 type rootOutput struct {

@@ -20,5 +20,5 @@ code CODE: lets a province receive the codes with a start, such as those of ÈöèÁ
 code ID: names the code of a ministry that has not joined, and the app that checks it.`
 	w := workspaceFlags(c)
 	actions := []action{setPolicy(w), setFormat(w), setCode(w)}
-	return cli.Does(c, func(args []string) error { return choose(c, args, actions...) })
+	return cli.SetAction(c, func(args []string) error { return choose(c, args, actions...) })
 }

@@ -52,7 +52,7 @@ changes [CODE]: shows what looks wrong in the members' trust lists, and the hist
 	ws := workspaceFlags(c)
 	number := c.Flags().Uint64("number", 0, "show this earlier list instead of the newest")
 	all := c.Flags().Bool("all", false, "show every field of the list")
-	return cli.Does(c, func(args []string) (err error) {
+	return cli.SetAction(c, func(args []string) (err error) {
 		out := showOutput{Drafts: []shownDraft{}}
 		switch {
 		case len(args) == 2, len(args) == 1 && args[0] == "changes":
@@ -189,9 +189,9 @@ func (o *showOutput) printSummary(w i18n.Printer) {
 	policyOf(d.Policy, d.Provinces).print(w)
 	w.Printf("\n")
 	var t cli.Table
-	t.Header("member", "status", "epoch", "may grant")
+	t.AddHeader("member", "status", "epoch", "may grant")
 	for _, p := range d.Provinces {
-		t.Row(
+		t.AddRow(
 			string(p.Code)+" "+cli.Truncate(w.Pick(p.NameZH, p.NameEN), nameColumns),
 			phrase.Word(p.Status),
 			p.Epoch,

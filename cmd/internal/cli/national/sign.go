@@ -59,7 +59,7 @@ Without a key there, the command writes the next list to national.json, even if 
 		"",
 		"with FILE: the previous list, to show only the changes (default: the one that the key remembers)",
 	)
-	return cli.Does(c, func(args []string) (err error) {
+	return cli.SetAction(c, func(args []string) (err error) {
 		var file string
 		if len(args) == 1 {
 			if *digest != "" {
@@ -176,7 +176,7 @@ func (r *relay) predecessor(d *national.Document, file string) (*national.Docume
 }
 
 func (r *relay) approve(preview *signing.Preview) (keyfile.Protector, error) {
-	if err := r.flags.Show(r.c, preview); err != nil {
+	if err := r.flags.ShowPreviews(r.c, preview); err != nil {
 		return keyfile.Protector{}, err
 	}
 
@@ -186,9 +186,9 @@ func (r *relay) approve(preview *signing.Preview) (keyfile.Protector, error) {
 // signInDirectory takes the next step with the coordinator's list. file is empty, or has a copy to
 // take back and to keep up to date.
 func (r *relay) signInDirectory(f *coordinator.Coordinator, file string) error {
-	cli.SayDir(r.c, *r.dir)
+	cli.PrintDir(r.c, *r.dir)
 	now := cli.Now()
-	days := r.flags.Days
+	days := r.flags.ValidityDays
 	if d := r.given; d != nil {
 		dropped, err := f.ImportCopy(d)
 		r.warn(dropped)

@@ -12,10 +12,10 @@ import (
 
 func nationalSigner() *cobra.Command {
 	c := cli.Command("signer", cobra.NoArgs, "Generate a signer's key on the signer's own machine")
-	cli.UsesKeys(c)
+	cli.ShowKeyFlags(c)
 	dir := cli.DirFlag(c, "key directory to create")
-	return cli.Does(c, func([]string) error {
-		protector, err := cli.NewProtector(c)
+	return cli.SetAction(c, func([]string) error {
+		protector, err := cli.ReadProtectorForNewKeys(c)
 		if err != nil {
 			return err
 		}
@@ -25,7 +25,7 @@ func nationalSigner() *cobra.Command {
 			return err
 		}
 
-		cli.SayDir(c, *dir)
+		cli.PrintDir(c, *dir)
 		return cli.Emitf(c, s, "key id %s\nKeep %s. Send %s to the coordinator, and compare the id by telephone.\n",
 			s.ID, s.Key, s.Request)
 	})

@@ -28,7 +28,7 @@ func nationalStatus() *cobra.Command {
 		"Show the state of all members and what is due, or one member with its authorities",
 	)
 	ws := workspaceFlags(c)
-	return cli.Does(c, ws.asking(func(args []string) error {
+	return cli.SetAction(c, ws.asking(func(args []string) error {
 		if len(args) == 0 {
 			all, err := cli.CallNode(ws.node, func(n *client.Client) (api.Country, error) {
 				return n.Country(c.Context())
@@ -72,20 +72,20 @@ func nationalStatus() *cobra.Command {
 const maxAuthorities = 1 << 16
 
 func printCountry(w i18n.Printer, all api.Country) {
-	cli.Indented(w, 0, "%s", say(w, all.Headline))
+	cli.PrintIndented(w, 0, "%s", say(w, all.Headline))
 	if all.National == nil {
 		printDue(w, all.Due)
 		return
 	}
 
-	cli.Indented(w, 0, "%s", say(w, all.Summary))
+	cli.PrintIndented(w, 0, "%s", say(w, all.Summary))
 	printDue(w, all.Due)
 	w.Printf("\n")
-	t := cli.Table{Unwrapped: true}
-	t.Header("member", "state", "list", "age", "format", "auth.", "uncovered", "overdue")
+	t := cli.Table{NoWrap: true}
+	t.AddHeader("member", "state", "list", "age", "format", "auth.", "uncovered", "overdue")
 	for _, m := range all.Members {
 		a := m.Authorities
-		t.Row(
+		t.AddRow(
 			string(m.Province)+" "+cli.Truncate(say(w, m.Name), nameColumns),
 			say(w, m.State),
 			heldList(m),
@@ -111,8 +111,8 @@ var levelWords = map[api.Level]phrase.Text{
 func printDue(w i18n.Printer, due []api.Due) {
 	for _, d := range due {
 		w.Printf("\n")
-		cli.Hanging(w, 0, "%s  %s", levelWords[d.Level], say(w, d.Title))
-		cli.Indented(w, 2, "%s", say(w, d.Text))
+		cli.PrintHangingIndent(w, 0, "%s  %s", levelWords[d.Level], say(w, d.Title))
+		cli.PrintIndented(w, 2, "%s", say(w, d.Text))
 		if !d.Since.IsZero() {
 			w.Printf("  since %s\n", d.Since)
 		}
@@ -160,10 +160,10 @@ func printMember(w i18n.Printer, d api.MemberDetail) {
 	m := d.Member
 	w.Printf("%s %s: %s\n", m.Province, say(w, m.Name), say(w, m.State))
 	var t cli.Table
-	t.Field("  national list", heldList(m))
-	t.Field("  age", ageOf(m))
-	t.Field("  format", known(m.FormatVersion > 0, m.FormatVersion))
-	t.Field(
+	t.AddField("  national list", heldList(m))
+	t.AddField("  age", ageOf(m))
+	t.AddField("  format", known(m.FormatVersion > 0, m.FormatVersion))
+	t.AddField(
 		"  trust list",
 		known(
 			m.TrustList > 0,
@@ -172,11 +172,11 @@ func printMember(w i18n.Printer, d api.MemberDetail) {
 	)
 	t.Print(w)
 	for _, e := range m.Evidence {
-		cli.Hanging(w, 0, "! %s", say(w, e.Text))
+		cli.PrintHangingIndent(w, 0, "! %s", say(w, e.Text))
 	}
 
 	for _, r := range d.RefusedAnchors {
-		cli.Hanging(w, 2, "anchor %s is rejected: %s: %s",
+		cli.PrintHangingIndent(w, 2, "anchor %s is rejected: %s: %s",
 			i18n.Printable(r.ID), i18n.Printable(r.Code), phrase.Message(i18n.Printable(r.Detail)))
 	}
 
@@ -187,7 +187,7 @@ func printMember(w i18n.Printer, d api.MemberDetail) {
 
 	w.Printf("\n")
 	t = cli.Table{}
-	t.Header("authority", "revocations", "ends", "name")
+	t.AddHeader("authority", "revocations", "ends", "name")
 	for _, a := range d.Authorities {
 		coverage := coverageWords[a.Coverage]
 		if a.Overdue {
@@ -195,7 +195,7 @@ func printMember(w i18n.Printer, d api.MemberDetail) {
 		}
 
 		until := a.Until.Std().In(trust.ChinaZone).Format(time.DateOnly)
-		t.Row(i18n.Printable(a.Authority), coverage, until, i18n.Printable(a.Name))
+		t.AddRow(i18n.Printable(a.Authority), coverage, until, i18n.Printable(a.Name))
 	}
 
 	t.Print(w)

@@ -34,7 +34,7 @@ import FILE.csv: adds the types of a spreadsheet; types that it lacks stay.
 remove CODE: removes a type, unless it is in use or sensitive.`
 	w := workspaceFlags(c)
 	actions := []action{typeList(w), typeAdd(w), typeImport(w), typeRemove(w)}
-	return cli.Does(c, func(args []string) error { return choose(c, args, actions...) })
+	return cli.SetAction(c, func(args []string) error { return choose(c, args, actions...) })
 }
 
 func typeAdd(ws *workspace) action {
@@ -227,7 +227,7 @@ func typeList(ws *workspace) action {
 			func(w i18n.Printer) {
 				var table cli.Table
 				for _, t := range f.Draft.Catalogue {
-					table.Row(t.Code, typeName(w, t.NameZH, t.NameEN, t.Sensitive), t.DefinedBy)
+					table.AddRow(t.Code, typeName(w, t.NameZH, t.NameEN, t.Sensitive), t.DefinedBy)
 				}
 
 				table.Print(w)
@@ -264,18 +264,18 @@ func printIssued(w i18n.Printer, all api.CredentialTypes) {
 			state = phrase.New("not in the catalogue")
 		}
 
-		kinds.Row(w.Pick(k.Name.ZH, k.Name.EN), state)
+		kinds.AddRow(w.Pick(k.Name.ZH, k.Name.EN), state)
 	}
 
 	for _, t := range all.Types {
-		types.Row(t.Code, typeName(w, t.NameZH, t.NameEN, t.Sensitive), issued(t.IssuedIn))
+		types.AddRow(t.Code, typeName(w, t.NameZH, t.NameEN, t.Sensitive), issued(t.IssuedIn))
 		if len(t.OpenedIn) > 0 {
-			types.Row("", "", phrase.New("opened in %s", joinCodes(t.OpenedIn)))
+			types.AddRow("", "", phrase.New("opened in %s", joinCodes(t.OpenedIn)))
 		}
 	}
 
 	for _, t := range all.Uncatalogued {
-		types.Row(t.Code, phrase.New("not in the catalogue"), issued(t.IssuedIn))
+		types.AddRow(t.Code, phrase.New("not in the catalogue"), issued(t.IssuedIn))
 	}
 
 	kinds.Print(w)

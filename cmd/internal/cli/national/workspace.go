@@ -25,8 +25,8 @@ import (
 )
 
 var coordinatorDir = cli.KeyDir[*coordinator.Coordinator]{
-	Usage: "the coordinator's or a signer's key directory",
-	Load:  coordinator.Load,
+	FlagUsage: "the coordinator's or a signer's key directory",
+	Load:      coordinator.Load,
 }
 
 // probeTimeout bounds the first request to a node, so that one that is unreachable delays offline
@@ -54,7 +54,7 @@ type workspace struct {
 
 // workspaceFlags adds --dir, --node and --offline.
 func workspaceFlags(c *cobra.Command) *workspace {
-	w := &workspace{c: c, dir: cli.DirFlag(c, coordinatorDir.Usage), key: new(string)}
+	w := &workspace{c: c, dir: cli.DirFlag(c, coordinatorDir.FlagUsage), key: new(string)}
 	nodeclient.Flag(
 		c.Flags(),
 		&w.node,
@@ -109,7 +109,7 @@ func (w *workspace) open(action func() error) error {
 		return err
 	}
 
-	return coordinatorDir.Change(*w.dir, func(f *coordinator.Coordinator) error {
+	return coordinatorDir.RunLocked(*w.dir, func(f *coordinator.Coordinator) error {
 		w.f = f
 		notes, err := f.ImportExchangeFile()
 		w.warn(notes)
@@ -147,7 +147,7 @@ func (w *workspace) inDirectory(action func(*coordinator.Coordinator) error) err
 // so the change goes into the next one.
 func (w *workspace) edit(action func(*coordinator.Coordinator) error) error {
 	return w.inDirectory(func(f *coordinator.Coordinator) error {
-		cli.SayDir(w.c, *w.dir)
+		cli.PrintDir(w.c, *w.dir)
 		if p, err := f.PendingProgress(); err == nil && p.Complete {
 			if err := f.MarkPublished(); err != nil {
 				return err
@@ -161,7 +161,7 @@ func (w *workspace) edit(action func(*coordinator.Coordinator) error) error {
 
 		d, err := f.UpdateExchangeFile(cli.Now())
 		if err == nil && d != nil && f.IsExpected(d.Digest) {
-			cli.Hanging(cli.PreviewWriter(w.c), 0, "%s has national list %d, ready for `hutong national sign`",
+			cli.PrintHangingIndent(cli.PreviewWriter(w.c), 0, "%s has national list %d, ready for `hutong national sign`",
 				f.ExchangeFile(), d.Sequence)
 		}
 
@@ -189,7 +189,7 @@ func (w *workspace) editWithKeys(
 
 func (w *workspace) warn(notes []phrase.Text) {
 	for _, line := range notes {
-		cli.Hanging(cli.PreviewWriter(w.c), 0, "! %s", line)
+		cli.PrintHangingIndent(cli.PreviewWriter(w.c), 0, "! %s", line)
 	}
 }
 
@@ -283,7 +283,7 @@ func (w *workspace) probe() bool {
 		w.probed = true
 		w.inForce, w.failure = source{ctx, w.first()}.List(0)
 		if w.failure != nil { // a node that has no list yet still reports its state
-			if state, err := cli.NodeState(ctx, w.first()); err == nil && state.National == nil {
+			if state, err := cli.FetchNodeState(ctx, w.first()); err == nil && state.National == nil {
 				w.failure = nil
 			}
 		}

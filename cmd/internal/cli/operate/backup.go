@@ -48,12 +48,12 @@ func backupSave() *cobra.Command {
 	)
 	return cli.WithNode(c, cli.OperatorToken, func(node *client.Client, token string, args []string) error {
 		progress := cli.NewProgress(c)
-		report := progress.Bytes(phrase.New("downloading"))
+		report := progress.TrackBytes(phrase.New("downloading"))
 		download := func(w io.Writer) (int64, error) {
 			return node.Snapshot(c.Context(), token, &progressWriter{to: w, report: report})
 		}
 
-		label, size, err := backup.Save(store.DiskFS, args[0], download, progress.Bytes(phrase.New("verifying")))
+		label, size, err := backup.Save(store.DiskFS, args[0], download, progress.TrackBytes(phrase.New("verifying")))
 		progress.Stop()
 		if err != nil {
 			return err
@@ -96,14 +96,14 @@ func backupInspect() *cobra.Command {
 	c := cli.Command("inspect FILE", cobra.ExactArgs(1),
 		"Verify and summarize a backup offline; needs its size in temporary disk space")
 	storageKeys := cli.StorageKeysFlags(c)
-	return cli.Does(c, func(args []string) error {
+	return cli.SetAction(c, func(args []string) error {
 		keys, err := storageKeys()
 		if err != nil {
 			return err
 		}
 
 		progress := cli.NewProgress(c)
-		out, err := inspectBackup(args[0], keys, progress.Bytes(phrase.New("verifying")))
+		out, err := inspectBackup(args[0], keys, progress.TrackBytes(phrase.New("verifying")))
 		progress.Stop()
 		if errors.Is(err, atrest.ErrMissingKey) {
 			return fmt.Errorf(
@@ -132,9 +132,9 @@ func backupInspect() *cobra.Command {
 			}
 
 			var t cli.Table
-			t.Header("province", "epoch", "head", "list", "log")
+			t.AddHeader("province", "epoch", "head", "list", "log")
 			for _, p := range out.Provinces {
-				t.Row(p.Province, p.Epoch, p.Sequence, p.List, p.Log)
+				t.AddRow(p.Province, p.Epoch, p.Sequence, p.List, p.Log)
 			}
 
 			t.Print(w)
@@ -244,14 +244,14 @@ and signs nothing until it has fetched its published data from the other provinc
 		return err
 	}
 
-	return cli.WithStoppedNode(cli.Changes(c), func(cfg *config.Config, args []string) (err error) {
+	return cli.WithStoppedNode(cli.MarkMutating(c), func(cfg *config.Config, args []string) (err error) {
 		defer file.Close()
 
 		how.CheckNewNode = func(v *registry.View) error { return node.CheckListed(cfg, v, newer) }
 		out := restoredOutput{File: args[0], DataDir: cfg.DataDir}
 		progress := cli.NewProgress(c)
-		source := trackReads(file, progress.Bytes(phrase.New("restoring")))
-		out.Label, err = node.Restore(cfg, source, how, progress.Log(slog.LevelWarn))
+		source := trackReads(file, progress.TrackBytes(phrase.New("restoring")))
+		out.Label, err = node.Restore(cfg, source, how, progress.Logger(slog.LevelWarn))
 		progress.Stop()
 		if err != nil {
 			return fmt.Errorf("restoring %s: %w", args[0], err)

@@ -45,7 +45,7 @@ func clusterTransferLeader() *cobra.Command {
 		cobra.MaximumNArgs(1),
 		"Transfer leadership to a node (default: the most up-to-date one)",
 	)
-	return cli.WithNode(cli.Changes(c), cli.OperatorToken, func(n *client.Client, token string, args []string) error {
+	return cli.WithNode(cli.MarkMutating(c), cli.OperatorToken, func(n *client.Client, token string, args []string) error {
 		return changeMember(c, n, token, "transfer-leader", api.MemberChange{ID: strings.Join(args, "")})
 	})
 }
@@ -64,7 +64,7 @@ func clusterRole() *cobra.Command {
 		false,
 		"even if the node is unreachable or behind, or if no majority is reachable afterwards",
 	)
-	return cli.WithNode(cli.Changes(c), cli.OperatorToken, func(n *client.Client, token string, args []string) error {
+	return cli.WithNode(cli.MarkMutating(c), cli.OperatorToken, func(n *client.Client, token string, args []string) error {
 		id := args[0]
 		change := roleChanges[args[1]]
 		if change == "" {

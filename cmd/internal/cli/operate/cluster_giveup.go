@@ -20,7 +20,7 @@ func clusterGiveUp() *cobra.Command {
 		false,
 		"accept the loss of the published changes that only this province has",
 	)
-	return cli.WithNode(cli.Changes(c), cli.OperatorToken, func(n *client.Client, token string, args []string) error {
+	return cli.WithNode(cli.MarkMutating(c), cli.OperatorToken, func(n *client.Client, token string, args []string) error {
 		code, err := trust.ParseProvince(args[0])
 		if err != nil {
 			return err

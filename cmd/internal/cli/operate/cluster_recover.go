@@ -41,10 +41,10 @@ signs nothing until it has asked the other provinces what it had published.`
 		false,
 		"declare that no other province has data of this one, and do not ask them",
 	)
-	cli.ExactlyOne(c, "inspect", "lost")
+	cli.RequireExactlyOne(c, "inspect", "lost")
 	return cli.WithStoppedNode(c, func(cfg *config.Config, _ []string) (err error) {
 		progress := cli.NewProgress(c)
-		log := progress.Log(slog.LevelError)
+		log := progress.Logger(slog.LevelError)
 		if inspect {
 			found, err := node.Inspect(cfg, log)
 			if err != nil {
@@ -54,10 +54,10 @@ signs nothing until it has asked the other provinces what it had published.`
 			return cli.Emit(c, found, func(w i18n.Printer) { printInspection(w, found) })
 		}
 
-		cli.SayDir(c, cfg.DataDir)
+		cli.PrintDir(c, cfg.DataDir)
 		out := recoveredOutput{Kept: cfg.DataDir + ".before-recover"}
 		limit.SetGoMemoryLimit() // for the cache of the audit
-		how.Progress = progress.Items(phrase.New("auditing batches"))
+		how.Progress = progress.TrackItems(phrase.New("auditing batches"))
 		out.Inspection, err = node.Recover(c.Context(), cfg, how, log)
 		progress.Stop()
 		if err != nil {
@@ -94,9 +94,9 @@ func printInspection(w i18n.Printer, f repair.Inspection) {
 	w.Printf("%s: last entry is %d of term %d, newest snapshot %d, in %s\n",
 		f.Node, f.LastIndex, f.LastTerm, f.Snapshot, f.DataDir)
 	var t cli.Table
-	t.Header("node", "vote", "address")
+	t.AddHeader("node", "vote", "address")
 	for _, m := range f.Members {
-		t.Row(m.ID, phrase.Word(strconv.FormatBool(m.Voter)), m.Address)
+		t.AddRow(m.ID, phrase.Word(strconv.FormatBool(m.Voter)), m.Address)
 	}
 
 	t.Print(w)
@@ -114,10 +114,10 @@ disagree without a majority; see docs/operate/nodes.md. This node must be stoppe
 version of hutong that they run. The command copies the state on which a majority of all voters agrees, or the state of the
 node named by --from. The node keeps its Raft log, its vote and its id.`
 	c.Flags().StringVar(&from, "from", "", "id of the node with the correct state, if no majority agrees")
-	return cli.WithNodeData(cli.Changes(c), cli.NodeProtector, func(cfg *config.Config, _ []string) error {
+	return cli.WithNodeData(cli.MarkMutating(c), cli.ReadNodePassphrase, func(cfg *config.Config, _ []string) error {
 		progress := cli.NewProgress(c)
-		report := progress.Bytes(phrase.New("downloading"))
-		done, err := node.Resync(c.Context(), cfg, from, report, progress.Log(slog.LevelError))
+		report := progress.TrackBytes(phrase.New("downloading"))
+		done, err := node.Resync(c.Context(), cfg, from, report, progress.Logger(slog.LevelError))
 		progress.Stop()
 		if err != nil {
 			return err

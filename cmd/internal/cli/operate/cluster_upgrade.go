@@ -23,7 +23,7 @@ formats, so you can go back, until you run this command with --finalize. Take a 
 	)
 	return cli.WithNode(c, cli.OperatorToken, func(n *client.Client, token string, _ []string) error {
 		if finalize {
-			cli.SayNode(c, c.Flag("node").Value.String())
+			cli.PrintNode(c, c.Flag("node").Value.String())
 		}
 
 		v, err := n.Upgrade(c.Context(), token, finalize)

@@ -32,7 +32,7 @@ func clusterFetchCRLs() *cobra.Command {
 		cobra.NoArgs,
 		"Fetch all CRLs now and wait for the results; fail if a CRL arrives from none of its addresses",
 	)
-	return cli.WithNode(cli.Changes(c), cli.OperatorToken, func(n *client.Client, token string, _ []string) error {
+	return cli.WithNode(cli.MarkMutating(c), cli.OperatorToken, func(n *client.Client, token string, _ []string) error {
 		state, err := n.FetchCRLs(c.Context(), token)
 		for pauses := delay.NewBackoff(50*time.Millisecond, 5*time.Second); err == nil && pendingCRLs(state) > 0; {
 			pause := pauses.NextBackOff()
@@ -99,8 +99,8 @@ func printCRLs(w i18n.Printer, state api.CRLs) {
 		w.Printf("The leader does not respond, so the results of the fetches are unknown.\n")
 	}
 
-	t := cli.Table{Unwrapped: true}
-	t.Header("health", "last success", "next update", "address")
+	t := cli.Table{NoWrap: true}
+	t.AddHeader("health", "last success", "next update", "address")
 	for _, p := range state.Partitions {
 		for _, a := range p.Addresses {
 			health := p.Health
@@ -111,7 +111,7 @@ func printCRLs(w i18n.Printer, state api.CRLs) {
 				next = p.DeltaNextUpdate
 			}
 
-			t.Row(phrase.Word(health), timeOrDash(a.LastSuccess), timeOrDash(next), a.Address)
+			t.AddRow(phrase.Word(health), timeOrDash(a.LastSuccess), timeOrDash(next), a.Address)
 		}
 	}
 

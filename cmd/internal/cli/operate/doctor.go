@@ -25,7 +25,7 @@ Without flags it examines $HUTONG_NODE, or else the node that is installed here,
 if it finds a problem, and 0 for warnings.`
 	file := cli.NodeDirFlags(c)
 	nodeclient.Flag(c.Flags(), new(string), "address of a node; may be repeated (default: that of the configuration)")
-	return cli.Does(c, func([]string) error {
+	return cli.SetAction(c, func([]string) error {
 		targets, err := doctorTargets(c, file())
 		if err != nil {
 			return err

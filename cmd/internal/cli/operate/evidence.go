@@ -95,8 +95,8 @@ func EvidenceCommand() *cobra.Command {
 		"",
 		"digest that this list must have (default: the digest is printed, for you to compare)",
 	)
-	cli.Require(c, "national-list")
-	return cli.Does(c, func(args []string) error {
+	cli.RequireFlags(c, "national-list")
+	return cli.SetAction(c, func(args []string) error {
 		f, err := keydir.ParseFile(args[0], proof.Read)
 		if err != nil {
 			return err
@@ -162,9 +162,9 @@ func printProofs(w i18n.Printer, out *verifiedEvidence) {
 		}
 
 		if p.Proved {
-			cli.Hanging(w, 0, "%d: PROVED, %s: %s", i+1, who, phrase.Message(p.Why))
+			cli.PrintHangingIndent(w, 0, "%d: PROVED, %s: %s", i+1, who, phrase.Message(p.Why))
 		} else {
-			cli.Hanging(w, 0, "%d: NOT PROVED, %s: %s: %s", i+1, who, p.Code, phrase.Message(p.Detail))
+			cli.PrintHangingIndent(w, 0, "%d: NOT PROVED, %s: %s: %s", i+1, who, p.Code, phrase.Message(p.Detail))
 		}
 
 		for _, other := range p.Others {

@@ -45,8 +45,8 @@ error, one JSON object per line. On SIGHUP it rereads log.level. Other changes o
 With --upstream it runs a mirror that has no bundle: a verifier that fetches the signed data of all provinces, and gives the same
 verdicts as a node. When it is cut off, it answers from its own data and says how old that is. HTTPS, TLCP, limits, an audit log
 and encryption need a configuration, which replaces the other flags.`
-	cli.UsesKeys(c)
-	cli.UsesGlobalFlags(c, "cacert", "tlcp-cert")
+	cli.ShowKeyFlags(c)
+	cli.ShowGlobalFlags(c, "cacert", "tlcp-cert")
 	file := cli.ConfigFlag(c)
 	dir := c.Flags().String(
 		"dir",
@@ -63,7 +63,7 @@ and encryption need a configuration, which replaces the other flags.`
 	)
 	c.MarkFlagsMutuallyExclusive("check", "once")
 	c.MarkFlagsMutuallyExclusive("config", "dir")
-	return cli.Does(c, func([]string) error {
+	return cli.SetAction(c, func([]string) error {
 		hangup := make(chan os.Signal, 1)
 		signal.Notify(hangup, syscall.SIGHUP) // first, so that a SIGHUP during startup does not kill the process
 		defer signal.Stop(hangup)
@@ -92,7 +92,7 @@ and encryption need a configuration, which replaces the other flags.`
 		case once:
 			return mirrorOnce(c, mirror.Config{
 				Settings: cfg,
-				Logger:   cli.CommandLog(c, max(level.Level(), slog.LevelWarn)),
+				Logger:   cli.NewCommandLogger(c, max(level.Level(), slog.LevelWarn)),
 			})
 		case check && cfg.Mirror != nil:
 			return checkMirror(c, cfg)
@@ -126,10 +126,10 @@ func runSettings(file, dir string, flags flagMirror) (*config.Config, error) {
 }
 
 func serve(c *cobra.Command, cfg *config.Config, hangup <-chan os.Signal, level *slog.LevelVar) error {
-	log := cli.ServiceLog(c, level)
+	log := cli.NewServiceLogger(c, level)
 	if cfg.Mirror == nil {
 		log = log.With("node", cfg.Node)
-		if err := cli.NodeProtector(c, cfg); err != nil {
+		if err := cli.ReadNodePassphrase(c, cfg); err != nil {
 			return err
 		}
 	}

@@ -45,7 +45,7 @@ How each kind of data is protected at rest:
 			return node.VerifyStorage(cfg)
 		}
 
-		cli.SayDir(c, cfg.DataDir)
+		cli.PrintDir(c, cfg.DataDir)
 		return node.EncryptStorage(cfg, *fromPlain)
 	}
 
@@ -63,9 +63,9 @@ How each kind of data is protected at rest:
 			}
 
 			var t cli.Table
-			t.Header("storage key", "state files", "Raft entries", "record files")
+			t.AddHeader("storage key", "state files", "Raft entries", "record files")
 			for _, key := range slices.Sorted(maps.Keys(used)) {
-				t.Row(key, strconv.Itoa(out.State[key]), strconv.Itoa(out.RaftLog[key]), strconv.Itoa(out.Records[key]))
+				t.AddRow(key, strconv.Itoa(out.State[key]), strconv.Itoa(out.RaftLog[key]), strconv.Itoa(out.Records[key]))
 			}
 
 			t.Print(w)
@@ -93,7 +93,7 @@ either the old or the new log intact.
 
 --free-reserve only removes the reserve file of a node that stopped on a full disk. The node recreates the file once there is space.`
 	free := c.Flags().Bool("free-reserve", false, "remove the reserve file to free space on a full disk, then exit")
-	return cli.WithNodeData(cli.Changes(c), nil, func(cfg *config.Config, _ []string) (err error) {
+	return cli.WithNodeData(cli.MarkMutating(c), nil, func(cfg *config.Config, _ []string) (err error) {
 		if *free {
 			return freeReserve(c, cfg)
 		}

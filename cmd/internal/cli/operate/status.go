@@ -68,8 +68,8 @@ func printNode(w i18n.Printer, n nodeStatus) {
 	}
 
 	if own := s.SuspendedProvince(); own != nil {
-		cli.Hanging(w, 2, "NOT ADMITTED: %s", own.SuspensionText())
-		cli.Hanging(
+		cli.PrintHangingIndent(w, 2, "NOT ADMITTED: %s", own.SuspensionText())
+		cli.PrintHangingIndent(
 			w,
 			2,
 			"None of its credentials is valid. It receives no data of other provinces, so their credentials become indeterminate here.",
@@ -77,37 +77,37 @@ func printNode(w i18n.Printer, n nodeStatus) {
 	}
 
 	if s.Excluded != "" {
-		cli.Hanging(w, 2, "EXCLUDED by other nodes of its cluster: %s", phrase.Message(s.Excluded))
+		cli.PrintHangingIndent(w, 2, "EXCLUDED by other nodes of its cluster: %s", phrase.Message(s.Excluded))
 	}
 
 	if s.Clock != "" {
-		cli.Hanging(w, 2, "CLOCK: %s", phrase.Message(s.Clock))
+		cli.PrintHangingIndent(w, 2, "CLOCK: %s", phrase.Message(s.Clock))
 	}
 
 	for _, warning := range s.Warnings {
-		cli.Hanging(w, 2, "WARNING: %s", phrase.Message(warning))
+		cli.PrintHangingIndent(w, 2, "WARNING: %s", phrase.Message(warning))
 	}
 
 	for _, m := range s.Missing {
-		cli.Hanging(w, 2, "MISSING: %s", phrase.Message(m.String()))
+		cli.PrintHangingIndent(w, 2, "MISSING: %s", phrase.Message(m.String()))
 	}
 
 	if s.Recovering != "" {
-		cli.Hanging(w, 2, "RECOVERING, it accepts no events and signs nothing: %s", phrase.Message(s.Recovering))
+		cli.PrintHangingIndent(w, 2, "RECOVERING, it accepts no events and signs nothing: %s", phrase.Message(s.Recovering))
 	}
 
 	if s.Loss != nil {
-		cli.Hanging(w, 2, "LOSS: %s; see `hutong status loss`", phrase.Message(s.Loss.String()))
+		cli.PrintHangingIndent(w, 2, "LOSS: %s; see `hutong status loss`", phrase.Message(s.Loss.String()))
 	}
 
 	if s.Split != "" {
-		cli.Hanging(w, 2, "SPLIT, it accepts no writes, signs nothing and verifies nothing: %s",
+		cli.PrintHangingIndent(w, 2, "SPLIT, it accepts no writes, signs nothing and verifies nothing: %s",
 			phrase.Message(s.Split))
 	}
 
 	for _, d := range s.Deadlines {
 		if d.Due {
-			cli.Hanging(w, 2, "EXPIRES: %s", phrase.Message(d.Detail))
+			cli.PrintHangingIndent(w, 2, "EXPIRES: %s", phrase.Message(d.Detail))
 		}
 	}
 
@@ -119,9 +119,9 @@ func printNode(w i18n.Printer, n nodeStatus) {
 	w.Printf("  national list %d, %s, next update %s\n",
 		s.National.Sequence, phrase.Word(s.National.Freshness), s.National.NextUpdate)
 	var t cli.Table
-	t.Header("  province", "state", "head", "age", "list", "anch", "log", "from")
+	t.AddHeader("  province", "state", "head", "age", "list", "anch", "log", "from")
 	for _, p := range s.Provinces {
-		t.Row(
+		t.AddRow(
 			"  "+string(p.Province)+" "+cli.Truncate(p.NameZH, 12),
 			phrase.Word(stateOf(&p)),
 			p.Sequence,
@@ -137,28 +137,28 @@ func printNode(w i18n.Printer, n nodeStatus) {
 	printMirrors(w, s.Mirrors)
 	for _, p := range s.Provinces {
 		for _, r := range p.RefusedAnchors {
-			cli.Hanging(w, 2, "%s: anchor %s is rejected: %s: %s", p.Province, r.ID, r.Code, phrase.Message(r.Detail))
+			cli.PrintHangingIndent(w, 2, "%s: anchor %s is rejected: %s: %s", p.Province, r.ID, r.Code, phrase.Message(r.Detail))
 		}
 
 		if p.Holds == registry.ListOlder && p.IsAdmitted() {
-			cli.Hanging(w, 2, "%s: %s", p.Province, phrase.New("it still has national list %d", p.NationalList))
+			cli.PrintHangingIndent(w, 2, "%s: %s", p.Province, phrase.New("it still has national list %d", p.NationalList))
 		}
 
 		if p.Equivocation != "" {
-			cli.Hanging(w, 2, "%s contradicts itself: %s", p.Province, phrase.Message(p.Equivocation))
+			cli.PrintHangingIndent(w, 2, "%s contradicts itself: %s", p.Province, phrase.Message(p.Equivocation))
 		}
 
 		if c := p.CatchUp; c != nil {
-			cli.Hanging(w, 2, "%s: catching up, %d of %d leaves, %d per second from %d peers",
+			cli.PrintHangingIndent(w, 2, "%s: catching up, %d of %d leaves, %d per second from %d peers",
 				p.Province, c.Have, c.Of, c.LeavesPerSecond, len(c.Sources))
 		}
 
 		if p.Shrunk != "" {
-			cli.Hanging(w, 2, "%s: its trust list dropped earlier content: %s", p.Province, phrase.Message(p.Shrunk))
+			cli.PrintHangingIndent(w, 2, "%s: its trust list dropped earlier content: %s", p.Province, phrase.Message(p.Shrunk))
 		}
 
 		if p.LastError != "" {
-			cli.Hanging(w, 2, "%s: last error: %s", p.Province, phrase.Message(p.LastError))
+			cli.PrintHangingIndent(w, 2, "%s: last error: %s", p.Province, phrase.Message(p.LastError))
 		}
 	}
 }
@@ -166,13 +166,13 @@ func printNode(w i18n.Printer, n nodeStatus) {
 func printMirrors(w i18n.Printer, all []api.AdmittedMirror) {
 	for _, m := range all {
 		if problem := m.Problem(); problem != "" {
-			cli.Hanging(w, 2, "%s", phrase.Message(problem))
+			cli.PrintHangingIndent(w, 2, "%s", phrase.Message(problem))
 		} else {
 			w.Printf("  mirror %s is current, lag %d s\n", m.Name, m.LagSeconds)
 		}
 
 		if m.Release != "" {
-			cli.Hanging(w, 2, "mirror %s runs release %s and reads format version %d",
+			cli.PrintHangingIndent(w, 2, "mirror %s runs release %s and reads format version %d",
 				m.Name, m.Release, m.FormatVersion)
 		}
 	}
@@ -229,7 +229,7 @@ func pollNodes[T any](
 }
 
 func askStatus(ctx context.Context, address string) (status nodeStatus, settled bool, err error) {
-	state, err := cli.NodeState(ctx, address)
+	state, err := cli.FetchNodeState(ctx, address)
 	if err != nil {
 		return nodeStatus{Address: address, Error: err.Error()}, false, err
 	}

@@ -55,9 +55,9 @@ func printFederation(w i18n.Printer, s *api.FederationState) {
 	}
 
 	var t cli.Table
-	t.Header("province", "standing", "head", "age", "lag", "leaves", "from")
+	t.AddHeader("province", "standing", "head", "age", "lag", "leaves", "from")
 	for _, p := range s.Provinces {
-		t.Row(
+		t.AddRow(
 			string(p.Province)+" "+cli.Truncate(p.NameZH, 12),
 			phrase.Word(p.Standing),
 			headOf(p.Epoch, p.Sequence),
@@ -76,7 +76,7 @@ func printFederation(w i18n.Printer, s *api.FederationState) {
 
 	for _, p := range s.Provinces {
 		for _, line := range remarks(&p, newest) {
-			cli.Hanging(w, 2, "%s: %s", p.Province, line)
+			cli.PrintHangingIndent(w, 2, "%s: %s", p.Province, line)
 		}
 	}
 }

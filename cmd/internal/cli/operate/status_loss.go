@@ -57,7 +57,7 @@ func (q *statusQuery) loss(n *client.Client) error {
 	}
 
 	if q.acknowledge {
-		cli.SayNode(q.c, q.c.Flag("node").Value.String())
+		cli.PrintNode(q.c, q.c.Flag("node").Value.String())
 		if out.Loss, err = n.AcknowledgeLoss(q.c.Context(), token, out.Finished); err != nil {
 			return err
 		}
@@ -79,12 +79,12 @@ func lostList(p *province.Province, state *api.NodeState) uint64 {
 }
 
 func (o lossOutput) print(w i18n.Printer) {
-	cli.Indented(w, 0, "The recovery ended at %s: %s", o.Finished, phrase.Message(o.Why))
+	cli.PrintIndented(w, 0, "The recovery ended at %s: %s", o.Finished, phrase.Message(o.Why))
 	w.Printf("\n")
 	var t cli.Table
-	t.Header("", "restored", "came back up to")
-	t.Row(phrase.New("head"), headOf(o.From.Epoch, o.From.Head), headOf(o.To.Epoch, o.To.Head))
-	t.Row(phrase.New("trust list"), o.From.TrustList, o.To.TrustList)
+	t.AddHeader("", "restored", "came back up to")
+	t.AddRow(phrase.New("head"), headOf(o.From.Epoch, o.From.Head), headOf(o.To.Epoch, o.To.Head))
+	t.AddRow(phrase.New("trust list"), o.From.TrustList, o.To.TrustList)
 	for _, b := range o.To.Batches {
 		var before uint64
 		at := slices.IndexFunc(o.From.Batches, func(old registry.LastBatch) bool {
@@ -99,18 +99,18 @@ func (o lossOutput) print(w i18n.Printer) {
 			name = phrase.New("last batch of dispute flags")
 		}
 
-		t.Row(name, before, b.Number)
+		t.AddRow(name, before, b.Number)
 	}
 
 	t.Print(w)
 	w.Printf("\n")
-	cli.Hanging(
+	cli.PrintHangingIndent(
 		w,
 		0,
 		"MAY BE LOST: status changes and trust lists since %s. Each authority runs `hutong issuer resend`, or submits its changes again.",
 		o.UnpublishedSince,
 	)
-	cli.Hanging(
+	cli.PrintHangingIndent(
 		w,
 		0,
 		"MAY BE LOST: a national list after number %d, if it was completed at this cluster. Ask the coordinator; its last signer repeats `hutong national sign`.",
@@ -120,9 +120,9 @@ func (o lossOutput) print(w i18n.Printer) {
 	startedEmpty := o.From.Head == 0 && o.From.TrustList == 0
 	if startedEmpty {
 		// Other provinces have no copy of these, and Since is only when the recovery began.
-		cli.Hanging(w, 0, "LOST: all objections, their decisions and proposals. Earlier codes and links are refused.")
+		cli.PrintHangingIndent(w, 0, "LOST: all objections, their decisions and proposals. Earlier codes and links are refused.")
 	} else {
-		cli.Hanging(
+		cli.PrintHangingIndent(
 			w,
 			0,
 			"LOST: objections, their decisions and proposals since %s. Open proposals have expired, and earlier codes and links are refused.",
@@ -130,13 +130,13 @@ func (o lossOutput) print(w i18n.Printer) {
 		)
 	}
 
-	cli.Hanging(
+	cli.PrintHangingIndent(
 		w,
 		0,
 		"MAY BE LOST: province settings, so removed tokens may work again. Check `hutong province access list`, and run `hutong province publish` unless you have done so since the recovery.",
 	)
 	if o.To.Head == 0 {
-		cli.Hanging(
+		cli.PrintHangingIndent(
 			w,
 			0,
 			"No head came back, so the loss may have begun before these times. Authorities must check their earlier changes too.",
@@ -144,11 +144,11 @@ func (o lossOutput) print(w i18n.Printer) {
 	}
 
 	for _, code := range o.Without {
-		cli.Hanging(w, 0, "%s was given up, and may have changes that are missing here.", code)
+		cli.PrintHangingIndent(w, 0, "%s was given up, and may have changes that are missing here.", code)
 	}
 
 	for _, name := range o.Mirrors {
-		cli.Hanging(
+		cli.PrintHangingIndent(
 			w,
 			0,
 			"The mirror %s may have changes that are missing here. If it says that this province contradicts itself, stop it, delete the directory `registry` in its folder, and start it.",
@@ -157,7 +157,7 @@ func (o lossOutput) print(w i18n.Printer) {
 	}
 
 	if o.LostList > 0 {
-		cli.Hanging(
+		cli.PrintHangingIndent(
 			w,
 			0,
 			"LOST: trust list %d of the key directory. Run `hutong province publish` now: it may close a stolen key.",

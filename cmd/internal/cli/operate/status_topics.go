@@ -84,9 +84,9 @@ evidence: the proofs that a province, or the coordinator, contradicted itself.`
 		false,
 		"for loss: record that you have read the report, and have told the authorities",
 	)
-	q.dir = cli.DirFlag(c, cli.ProvinceDir.Usage)
+	q.dir = cli.DirFlag(c, cli.ProvinceDir.FlagUsage)
 	f.StringVar(&q.out, "out", "", "for evidence: file to write (default: standard output)")
-	return cli.Does(c, func(args []string) error {
+	return cli.SetAction(c, func(args []string) error {
 		if len(args) == 0 {
 			if err := q.onlyFlags("wait", "ready"); err != nil {
 				return err
@@ -144,7 +144,7 @@ func (q *statusQuery) members(n *client.Client) error {
 
 func printMembers(w i18n.Printer, nodes []api.ClusterNode) {
 	var t cli.Table
-	t.Header("node", "role", "applied", "health", "address")
+	t.AddHeader("node", "role", "applied", "health", "address")
 	for _, n := range nodes {
 		role := "no vote"
 		switch {
@@ -161,7 +161,7 @@ func printMembers(w i18n.Printer, nodes []api.ClusterNode) {
 			applied = n.Applied
 		}
 
-		t.Row(n.ID, phrase.Word(role), applied, phrase.Word(n.Health), n.Address)
+		t.AddRow(n.ID, phrase.Word(role), applied, phrase.Word(n.Health), n.Address)
 	}
 
 	t.Print(w)

@@ -59,7 +59,7 @@ func principalFlags(c *cobra.Command) func() (access.Principal, error) {
 		"for a program, which cannot use the console or approve; api.machineTokensOnly accepts only such tokens",
 	)
 	c.MarkFlagsMutuallyExclusive("requester", "operator", "holders")
-	cli.ExactlyOne(c, "authority", "operator", "holders")
+	cli.RequireExactlyOne(c, "authority", "operator", "holders")
 	return func() (access.Principal, error) {
 		switch _, err := identifier.ParseUSCC(who.Authority); {
 		case holders:
@@ -99,7 +99,7 @@ func provinceAccessAdd() *cobra.Command {
 		"SM2 certificate with which the person signs in, by TLCP or by signed requests, instead of a token",
 	)
 	file := c.Flags().String("out", "", "profile to write, or - to print only the token (default: NAME.profile)")
-	return cli.ProvinceDir.With(cli.Changes(c), func(p *province.Province, args []string) error {
+	return cli.ProvinceDir.WithLock(cli.MarkMutating(c), func(p *province.Province, args []string) error {
 		who, err := principal()
 		if err != nil {
 			return err
@@ -185,9 +185,9 @@ func withDirOrProfile(
 	c *cobra.Command,
 	action func(p *province.Province, flags *nodeFlags, args []string) error,
 ) *nodeFlags {
-	dir := cli.DirFlag(c, cli.ProvinceDir.Usage)
+	dir := cli.DirFlag(c, cli.ProvinceDir.FlagUsage)
 	flags := addNodeFlags(c)
-	cli.Does(c, func(args []string) error {
+	cli.SetAction(c, func(args []string) error {
 		if !c.Flags().Changed("dir") && !province.IsKeyDir(*dir) {
 			return action(nil, flags, args)
 		}

@@ -133,7 +133,7 @@ func provinceAnchorChange() *cobra.Command {
 		"start of the new status (default: now); alone: corrected start of the current status",
 	)
 	statusOf := statusFlags(c)
-	return cli.ProvinceDir.With(cli.Changes(c), func(p *province.Province, args []string) error {
+	return cli.ProvinceDir.WithLock(cli.MarkMutating(c), func(p *province.Province, args []string) error {
 		change, err := statusOf()
 		if err != nil {
 			return err

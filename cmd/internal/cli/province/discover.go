@@ -36,9 +36,9 @@ type discoverOutput struct {
 func provinceAnchorDiscover() *cobra.Command {
 	c := cli.Command("discover PATH...", cobra.MinimumNArgs(1),
 		"Read existing licences and CA certificates, and write a spreadsheet of the anchors that they need")
-	dir := cli.DirFlag(c, cli.ProvinceDir.Usage)
+	dir := cli.DirFlag(c, cli.ProvinceDir.FlagUsage)
 	file := c.Flags().String("out", "anchors.csv", "spreadsheet to write; an earlier one is kept under another name")
-	return cli.Does(c, func(paths []string) error {
+	return cli.SetAction(c, func(paths []string) error {
 		p, err := province.Load(*dir) // without the lock: this may take hours, and changes nothing there
 		if err != nil {
 			return err
@@ -53,7 +53,7 @@ func provinceAnchorDiscover() *cobra.Command {
 		}
 
 		progress := cli.NewProgress(c)
-		survey, err := enrol.SurveyFiles(c.Context(), paths, progress.Items(phrase.New("reading files")))
+		survey, err := enrol.SurveyFiles(c.Context(), paths, progress.TrackItems(phrase.New("reading files")))
 		progress.Stop()
 		if err != nil {
 			return err
@@ -93,7 +93,7 @@ func provinceAnchorDiscover() *cobra.Command {
 
 // printNational names the key directory's national list, which may be older than the coordinator's.
 func printNational(w i18n.Printer, n dryrun.NationalName) {
-	cli.Hanging(w, 0, "It uses national list %d of %s; `hutong province join` imports a newer one.",
+	cli.PrintHangingIndent(w, 0, "It uses national list %d of %s; `hutong province join` imports a newer one.",
 		n.Sequence, n.Issued)
 }
 
@@ -114,7 +114,7 @@ func writeKeeping(path string, content []byte) (earlier string, err error) {
 func (out discoverOutput) print(w i18n.Printer) {
 	w.Printf("files: %d, of which licences that verify: %d\n", out.Files, out.Licences)
 	for _, s := range out.Skipped {
-		cli.Hanging(w, 2, "%d skipped, such as %q: %s", s.Files, s.Example, s.Reason)
+		cli.PrintHangingIndent(w, 2, "%d skipped, such as %q: %s", s.Files, s.Example, s.Reason)
 	}
 
 	w.Printf("rows in %s: %d\n", out.File, out.Rows)
@@ -135,7 +135,7 @@ func provinceAnchorList() *cobra.Command {
 		cobra.NoArgs,
 		"List the anchors of the draft, with their expiry and whether they are published",
 	)
-	return cli.ProvinceDir.With(c, func(p *province.Province, _ []string) error {
+	return cli.ProvinceDir.WithLock(c, func(p *province.Province, _ []string) error {
 		now := cli.Now()
 		anchors, err := p.TrustList.Anchors(now)
 		if err != nil {
@@ -144,9 +144,9 @@ func provinceAnchorList() *cobra.Command {
 
 		return cli.Emit(c, map[string][]province.ListedAnchor{"anchors": anchors}, func(w i18n.Printer) {
 			var t cli.Table
-			t.Header("id", "stage", "expires", "name")
+			t.AddHeader("id", "stage", "expires", "name")
 			for _, a := range anchors {
-				t.Row(
+				t.AddRow(
 					a.ID,
 					phrase.Word(a.Stage),
 					a.NotAfter.Std().In(trust.ChinaZone).Format(time.DateOnly),

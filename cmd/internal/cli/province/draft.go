@@ -23,7 +23,7 @@ import (
 // toPublish prints the last lines of a command that has changed the draft.
 func toPublish(w i18n.Printer, p *province.Province) {
 	if d, progress := p.TrustList.PendingList(); d != nil && !progress.Complete && !p.TrustList.MatchesDraft(d) {
-		cli.Indented(
+		cli.PrintIndented(
 			w,
 			0,
 			"Trust list %d, which is being signed, lacks this change. Publishing replaces it, and its signers sign again.",
@@ -91,7 +91,7 @@ func provinceDiscard() *cobra.Command {
 	c.MarkFlagsMutuallyExclusive("draft", "never-published", "restore")
 	flags := addNodeFlags(c)
 	old := addOldNodeFlags(c)
-	return cli.ProvinceDir.With(cli.Changes(c), func(p *province.Province, args []string) error {
+	return cli.ProvinceDir.WithLock(cli.MarkMutating(c), func(p *province.Province, args []string) error {
 		switch id := strings.Join(args, ""); {
 		case id != "" && !*draft:
 			return fmt.Errorf("discard: %s requires --draft; a list that is being signed is dropped whole", "ANCHOR")

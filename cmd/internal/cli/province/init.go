@@ -33,8 +33,8 @@ func provinceInit() *cobra.Command {
 	c.Long = `Creates all keys, the nodes' certificates, settings.yaml, the operator's profile and the request to the coordinator.
 CODE is the province's GB/T 2260 code, such as 310000. The nodes serve HTTPS, encrypt their data and keep an audit log.
 Without --host, three nodes run on this machine.`
-	cli.UsesKeys(c)
-	dir := cli.DirFlag(c, cli.ProvinceDir.Usage)
+	cli.ShowKeyFlags(c)
+	dir := cli.DirFlag(c, cli.ProvinceDir.FlagUsage)
 	f := c.Flags()
 	f.StringSliceVar(&hosts, "host", nil, "advertised IP address or name of each node: 3 or 5 survive a failure")
 	f.StringSliceVar(&o.AllowedRanges, "allow", nil, "address ranges of the clients, such as 10.31.0.0/16")
@@ -69,7 +69,7 @@ Without --host, three nodes run on this machine.`
 	)
 	f.BoolVar(&o.PlainHTTP, "plain-http", false, "serve HTTP in clear, behind a front end or for a trial")
 	old := addOldNodeFlags(c)
-	return cli.Does(c, func(args []string) (err error) {
+	return cli.SetAction(c, func(args []string) (err error) {
 		if len(hosts) == 0 {
 			hosts = []string{"127.0.0.1"}
 			if !f.Changed("nodes") {
@@ -98,15 +98,15 @@ Without --host, three nodes run on this machine.`
 			return err
 		}
 
-		protector, err := cli.NewProtector(c)
+		protector, err := cli.ReadProtectorForNewKeys(c)
 		if err != nil {
 			return err
 		}
 
-		cli.SayDir(c, *dir)
+		cli.PrintDir(c, *dir)
 		p, err := province.Create(*dir, protector, o)
 		if err != nil {
-			return cli.Usage(err, trust.UnknownProvince)
+			return cli.AsUsageError(err, trust.UnknownProvince)
 		}
 
 		return cli.Emit(c, provinceInitOutput{*dir, p.Code, p.NameZH, p.RequestDigest, p.Nodes}, func(w i18n.Printer) {

@@ -37,7 +37,7 @@ missing or out of date. With both FILE and --node, it also sends the list to tha
 	)
 	node := cli.OptionalNodeFlag(c)
 	return cli.ProvinceDir.WithKeys(
-		cli.Changes(c),
+		cli.MarkMutating(c),
 		func(p *province.Province, protector keyfile.Protector, args []string) error {
 			list, err := nationalListFrom(c, p, args, *node)
 			if err != nil {
@@ -101,7 +101,7 @@ func nationalListFrom(c *cobra.Command, p *province.Province, files []string, no
 }
 
 func sendNational(c *cobra.Command, node string, list []byte) error {
-	cli.SayNode(c, node)
+	cli.PrintNode(c, node)
 	_, err := cli.CallNode(node, func(n *client.Client) (api.ListAccepted, error) {
 		return client.WhileBusy(c.Context(), func() (api.ListAccepted, error) {
 			return n.PublishNational(c.Context(), list)

@@ -126,7 +126,7 @@ func keyRotate() *cobra.Command {
 		"further name or IP address of the HTTP interface, such as a load balancer's",
 	)
 	return cli.ProvinceDir.WithKeys(
-		cli.Changes(c),
+		cli.MarkMutating(c),
 		func(p *province.Province, protector keyfile.Protector, args []string) error {
 			r.kind = province.KeyKind(args[0])
 			r.owner = strings.Join(args[1:], "")

@@ -45,7 +45,7 @@ peer key. --name and --pair revoke the TLCP keys of a stolen client or server, o
 	file := f.String("pair", "", "revoke the pair in this file")
 	node := cli.OptionalNodeFlag(c)
 	c.MarkFlagsMutuallyExclusive("name", "pair")
-	return cli.ProvinceDir.With(cli.Changes(c), func(p *province.Province, args []string) error {
+	return cli.ProvinceDir.WithLock(cli.MarkMutating(c), func(p *province.Province, args []string) error {
 		namesKeyOrNode := len(args) > 0
 		namesPairs := *name != "" || *file != ""
 		if namesKeyOrNode == namesPairs {
@@ -93,7 +93,7 @@ func dropFromRequest(c *cobra.Command, p *province.Province, change province.Key
 			w.Printf("%s key %s is dropped from the request\n", phrase.Word(change.Role), done.KeyID.Short())
 			printKeyRequest(w, p)
 			if change.Role == national.RoleHead {
-				cli.Hanging(
+				cli.PrintHangingIndent(
 					w,
 					0,
 					"The request cannot report a theft. If this key or an earlier head key may be stolen, tell the coordinator its id for `hutong national admit --stolen`; otherwise it still confirms receipts.",
@@ -215,7 +215,7 @@ func statusOwner(k province.StatusKey) phrase.Text {
 
 // nextPosition asks a node of the province for the next position in its status log.
 func nextPosition(ctx context.Context, node string, code trust.Province) (uint64, error) {
-	state, err := cli.NodeState(ctx, node)
+	state, err := cli.FetchNodeState(ctx, node)
 	if err != nil {
 		return 0, err
 	}

@@ -28,10 +28,10 @@ func keyIssue() *cobra.Command {
 		"file with the passphrase for the pair's keys (default: protect them like the province's keys)",
 	)
 	request := c.Flags().String("request", "", "certify the keys in this request, and create none")
-	cli.Require(c, "name", "out")
+	cli.RequireFlags(c, "name", "out")
 	c.MarkFlagsMutuallyExclusive("request", "owner-passphrase-file")
 	return cli.ProvinceDir.WithKeys(
-		cli.Changes(c),
+		cli.MarkMutating(c),
 		func(p *province.Province, protector keyfile.Protector, _ []string) error {
 			want := province.CertPairSpec{File: *out, Name: *name, Hosts: *hosts, Protector: protector}
 			if *request != "" {

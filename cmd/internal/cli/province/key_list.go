@@ -48,17 +48,17 @@ func statusKeyEntry(k province.StatusKey) keyEntry {
 
 func keyList() *cobra.Command {
 	c := cli.Command("list", cobra.NoArgs, "Show all keys with their kind, id and state")
-	return cli.ProvinceDir.With(c, func(p *province.Province, _ []string) error {
+	return cli.ProvinceDir.WithLock(c, func(p *province.Province, _ []string) error {
 		entries := keysOf(p)
 		var t cli.Table
-		t.Header("key type", "key id", "state", "held by", "file")
+		t.AddHeader("key type", "key id", "state", "held by", "file")
 		for _, e := range entries {
 			state := stateWords[e.State]
 			if e.Until != nil {
 				state = phrase.New("until %d", *e.Until)
 			}
 
-			t.Row(string(e.Kind), shortID(e.ID), state, e.Owner, e.File)
+			t.AddRow(string(e.Kind), shortID(e.ID), state, e.Owner, e.File)
 		}
 
 		return cli.Emit(c, map[string][]keyEntry{"keys": entries}, t.Print)

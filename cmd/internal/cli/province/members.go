@@ -70,7 +70,7 @@ func clusterFlags(c *cobra.Command) clusterCall {
 			}
 
 			if err != nil {
-				cli.Stderr(c).Printf("warning: %s\n", cli.Stderr(c).Message(cli.Message(err)))
+				cli.Stderr(c).Printf("warning: %s\n", cli.Stderr(c).Message(cli.ErrorMessage(err)))
 				continue
 			}
 
@@ -85,7 +85,7 @@ func clusterFlags(c *cobra.Command) clusterCall {
 					address, own)
 			}
 
-			cli.SayNode(c, address)
+			cli.PrintNode(c, address)
 			return change(&members{c, n, token, current})
 		}
 

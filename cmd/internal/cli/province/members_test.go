@@ -34,7 +34,7 @@ func TestInterruptedChangeOfMembersFails(t *testing.T) {
 	var err error
 	c := cli.Command("change", cobra.NoArgs, "Change the members")
 	inCluster := clusterFlags(c)
-	cli.Does(c, func([]string) error {
+	cli.SetAction(c, func([]string) error {
 		c.SetContext(lateInterrupt{context.Background()})
 		err = inCluster("310000", func(*members) error { return nil })
 		return err

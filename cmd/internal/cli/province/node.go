@@ -44,8 +44,8 @@ func withOrWithoutKeys(
 	action func(*province.Province, keyfile.Protector, []string) error,
 	clusterOnly func([]string) (nodeOutput, error),
 ) *cobra.Command {
-	withKeys := cli.ProvinceDir.WithKeys(cli.Changes(c), action).RunE
-	return cli.Does(c, func(args []string) error {
+	withKeys := cli.ProvinceDir.WithKeys(cli.MarkMutating(c), action).RunE
+	return cli.SetAction(c, func(args []string) error {
 		if c.Flags().Changed("dir") || province.Exists(".") {
 			return withKeys(c, args)
 		}

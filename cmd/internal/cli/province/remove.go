@@ -57,8 +57,8 @@ func provinceAccessRemove() *cobra.Command {
 				}
 			}
 
-			cli.SayDir(c, p.Dir())
-			r.report.failed(cli.ProvinceDir.Change(p.Dir(), r.inDraft))
+			cli.PrintDir(c, p.Dir())
+			r.report.failed(cli.ProvinceDir.RunLocked(p.Dir(), r.inDraft))
 		}
 
 		if r.Removed == 0 && len(r.report.Problems) == 0 {
@@ -121,7 +121,7 @@ func (r *removal) atNodes(p *province.Province, flags *nodeFlags) error {
 		return err
 	}
 
-	cli.SayNode(r.c, flags.addresses)
+	cli.PrintNode(r.c, flags.addresses)
 	answers := make([]api.Removed, len(nodes.all))
 	nodes.each(func(t *target) {
 		nodes.ask(t)
@@ -213,7 +213,7 @@ func (r *removal) finish() error {
 	err := cli.Emit(r.c, r, func(w i18n.Printer) {
 		r.report.printNodes(w)
 		if r.lockout {
-			cli.Indented(
+			cli.PrintIndented(
 				w,
 				0,
 				"That was an operator's access that you need. In the key directory, run `hutong province access add NAME --operator --out hutong.profile` and `hutong province publish`; neither needs a token.",

@@ -62,7 +62,7 @@ func (r *report) failed(err error) {
 	}
 }
 
-func explain(err error) phrase.Text { return phrase.New("%s", phrase.Message(cli.Message(err))) }
+func explain(err error) phrase.Text { return phrase.New("%s", phrase.Message(cli.ErrorMessage(err))) }
 
 // documents are what the nodes should have. Either may be nil.
 type documents struct {

@@ -172,7 +172,7 @@ func (b *publication) fromFile(path, dir string, flags *nodeFlags) error {
 		return err
 	}
 
-	if b.sign.Key != "" && f.PendingList != nil {
+	if b.sign.KeyFile != "" && f.PendingList != nil {
 		if err := b.signFile(f); err != nil {
 			return err
 		}
@@ -265,7 +265,7 @@ func inKeyDirectory(dir string, f *province.Publication, change func(*province.P
 		return nil
 	}
 
-	return cli.ProvinceDir.Change(dir, func(p *province.Province) error {
+	return cli.ProvinceDir.RunLocked(dir, func(p *province.Province) error {
 		if p.Code != f.Province {
 			return nil
 		}
@@ -297,14 +297,14 @@ func (b *publication) signFile(f *province.Publication) error {
 		return err
 	}
 
-	key, err := f.Quorum().OpenKey(b.sign.Key, protector)
+	key, err := f.Quorum().OpenKey(b.sign.KeyFile, protector)
 	if err != nil {
 		return err
 	}
 
 	preview := province.PreviewList(f.TrustList, f.PendingList, f.NationalList, cli.Now())
 	if f.TrustList != nil {
-		cli.Indented(cli.PreviewWriter(b.c), 0, "Compared with trust list %d of %s (%s):",
+		cli.PrintIndented(cli.PreviewWriter(b.c), 0, "Compared with trust list %d of %s (%s):",
 			f.TrustList.Number, f.TrustList.Issued, f.TrustList.Digest.Short())
 
 		// Signing again changes nothing if the list has this key's signature.

@@ -84,7 +84,7 @@ tlcp [--connections LIST] [--host NAME]: these connections, and no others, use T
 signed-configuration: a node starts only with a signed node.yaml.
 
 plain-http: the nodes serve HTTP without TLS, behind a front end or for a trial.`
-	cli.UsesKeys(c)
+	cli.ShowKeyFlags(c)
 	s := &setter{c: c}
 	c.Flags().Uint32Var(
 		&s.above,
@@ -122,7 +122,7 @@ plain-http: the nodes serve HTTP without TLS, behind a front end or for a trial.
 		c.ValidArgs = append(c.ValidArgs, t.name)
 	}
 
-	return cli.ProvinceDir.With(cli.Changes(c), func(p *province.Province, args []string) error {
+	return cli.ProvinceDir.WithLock(cli.MarkMutating(c), func(p *province.Province, args []string) error {
 		at := slices.Index(c.ValidArgs, args[0])
 		if at < 0 {
 			return fmt.Errorf("there is no %.40q to set; there are %s", args[0], strings.Join(c.ValidArgs, ", "))

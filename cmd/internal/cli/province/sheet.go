@@ -156,23 +156,23 @@ func printPlan(w i18n.Printer, catalogue national.Catalogue, plan *province.Impo
 	}
 
 	var t cli.Table
-	t.Field("new anchors", roles.text())
-	t.Field("their types", types.text())
-	t.Field("their CRL servers", hosts.text())
-	t.Field("already listed", len(out.Extended)+out.Unchanged)
-	t.Field("rows without consent", out.Declined)
-	t.Field("new tokens", len(out.Tokens))
+	t.AddField("new anchors", roles.text())
+	t.AddField("their types", types.text())
+	t.AddField("their CRL servers", hosts.text())
+	t.AddField("already listed", len(out.Extended)+out.Unchanged)
+	t.AddField("rows without consent", out.Declined)
+	t.AddField("new tokens", len(out.Tokens))
 	t.Print(w)
 	for _, r := range plan.Results {
 		if len(r.AddedGrants) > 0 {
-			cli.Hanging(w, 0, "%s %s gains %s", r.Anchor.ID, r.Anchor.Name, strings.Join(r.AddedGrants, " "))
+			cli.PrintHangingIndent(w, 0, "%s %s gains %s", r.Anchor.ID, r.Anchor.Name, strings.Join(r.AddedGrants, " "))
 		}
 
 		printWarnings(w, &r)
 	}
 
 	if noInterval > 0 {
-		cli.Hanging(
+		cli.PrintHangingIndent(
 			w,
 			0,
 			"warning: new issuers without a heartbeat interval: %d; their licences are valid even if no revocation has arrived",

@@ -51,7 +51,7 @@ func provinceShow() *cobra.Command {
 	all := c.Flags().Bool("all", false, "show every change, with each new certificate, instead of a summary")
 	offline := c.Flags().Bool("offline", false, "do not ask the nodes")
 	flags := addNodeFlags(c)
-	return cli.ProvinceDir.With(c, func(p *province.Province, _ []string) error {
+	return cli.ProvinceDir.WithLock(c, func(p *province.Province, _ []string) error {
 		d := p.TrustList.Draft
 		out := &showOutput{
 			Province:      p.Code,
@@ -160,26 +160,26 @@ func (o *showOutput) compareNodes(c *cobra.Command, p *province.Province, flags 
 }
 
 func (o *showOutput) print(w i18n.Printer, p *province.Province) {
-	t := cli.Table{Unwrapped: true}
-	t.Field("key directory", o.Dir)
-	t.Field("province", string(p.Code)+" "+p.NameZH)
-	t.Field("request", o.Request.String())
-	t.Field("national list", o.National)
+	t := cli.Table{NoWrap: true}
+	t.AddField("key directory", o.Dir)
+	t.AddField("province", string(p.Code)+" "+p.NameZH)
+	t.AddField("request", o.Request.String())
+	t.AddField("national list", o.National)
 	if d := o.docs.list; d != nil {
-		t.Field("trust list", phrase.New("%d, valid until %s", d.Number, d.NextUpdate))
-		t.Field("its digest", d.Digest.String())
+		t.AddField("trust list", phrase.New("%d, valid until %s", d.Number, d.NextUpdate))
+		t.AddField("its digest", d.Digest.String())
 	}
 
 	if s := o.Signing; s != nil {
-		t.Field(
+		t.AddField(
 			"being signed",
 			phrase.New("trust list %d (%s), with %d of %d signatures",
 				s.Number, s.Digest.Short(), s.Signatures, s.Threshold),
 		)
 	}
 
-	t.Field("province settings", o.Settings)
-	t.Field("anchors in the draft", o.Anchors)
+	t.AddField("province settings", o.Settings)
+	t.AddField("anchors in the draft", o.Anchors)
 	t.Print(w)
 	if p.NationalList != nil {
 		o.printRules(w, p)

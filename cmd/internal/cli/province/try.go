@@ -29,7 +29,7 @@ func provinceTry() *cobra.Command {
 		cobra.MinimumNArgs(1),
 		"Show what the draft would change for sample credentials; exit code 0 all pass, 1 it does harm, 2 some still do not pass, 4 none was judged",
 	)
-	dir := cli.DirFlag(c, cli.ProvinceDir.Usage)
+	dir := cli.DirFlag(c, cli.ProvinceDir.FlagUsage)
 	node := new(string)
 	nodeclient.Flag(
 		c.Flags(),
@@ -37,22 +37,22 @@ func provinceTry() *cobra.Command {
 		"address of a node, which must confirm that the key directory has the lists in force",
 	)
 	all := c.Flags().Bool("all", false, "show every authority and anchor")
-	return cli.Does(c, func(paths []string) error {
+	return cli.SetAction(c, func(paths []string) error {
 		progress := cli.NewProgress(c)
 		cfg := dryrun.Config{
 			Now:      cli.Now(),
-			Progress: progress.Items(phrase.New("verifying")),
+			Progress: progress.TrackItems(phrase.New("verifying")),
 			Read: func(file string) (string, error) {
 				if file == "-" {
 					file = "./-"
 				}
 
-				return cli.CredentialText(c, file)
+				return cli.ReadCredentialArg(c, file)
 			},
 		}
 
 		// the lock is not held while the samples are judged
-		err := cli.ProvinceDir.Change(*dir, func(p *province.Province) (err error) {
+		err := cli.ProvinceDir.RunLocked(*dir, func(p *province.Province) (err error) {
 			cfg.National = p.NationalList
 			cfg.InForce = p.TrustList.LastPublished()
 			cfg.Draft, err = p.TrustList.DraftList(cfg.Now)
@@ -108,7 +108,7 @@ func provinceTry() *cobra.Command {
 // confirmInForce fails unless a node has the lists that the key directory takes to be in force. A
 // copy of the directory may have published since.
 func confirmInForce(ctx context.Context, node string, cfg dryrun.Config) error {
-	state, err := cli.NodeState(ctx, node)
+	state, err := cli.FetchNodeState(ctx, node)
 	if err != nil {
 		return err
 	}
@@ -172,7 +172,7 @@ func printDryRun(w i18n.Printer, r *dryrun.Report, all bool) {
 
 	printNational(w, r.National)
 	for _, a := range r.Rejected {
-		cli.Hanging(w, 0, "! %s",
+		cli.PrintHangingIndent(w, 0, "! %s",
 			phrase.New("every node will reject anchor %s: %s: %s", a.ID, a.Code, phrase.Message(a.Detail)))
 	}
 
@@ -201,10 +201,10 @@ func printDryRun(w i18n.Printer, r *dryrun.Report, all bool) {
 			ids = append(ids[:10:10], "…")
 		}
 
-		cli.Hanging(w, 0, "New or changed anchors that no sample uses: %d (%s)", len(r.Untried), strings.Join(ids, " "))
+		cli.PrintHangingIndent(w, 0, "New or changed anchors that no sample uses: %d (%s)", len(r.Untried), strings.Join(ids, " "))
 	}
 
-	cli.Indented(
+	cli.PrintIndented(
 		w,
 		0,
 		"These are no verdicts: no status, CRL or issuer heartbeat was read. A sample that passes may be revoked. Only a node can tell.",
@@ -226,9 +226,9 @@ func printAlike(w i18n.Printer, groups []dryrun.Group, all bool) {
 	w.Printf("  %s\n", outcome)
 	for _, r := range first.Reasons {
 		if first.Change == dryrun.StartsPassing {
-			cli.Hanging(w, 2, "until now %s: %s", r.Code, w.Pick(r.ZH, r.EN))
+			cli.PrintHangingIndent(w, 2, "until now %s: %s", r.Code, w.Pick(r.ZH, r.EN))
 		} else {
-			cli.Hanging(w, 2, "%s: %s", r.Code, w.Pick(r.ZH, r.EN))
+			cli.PrintHangingIndent(w, 2, "%s: %s", r.Code, w.Pick(r.ZH, r.EN))
 		}
 	}
 
@@ -250,13 +250,13 @@ func printAlike(w i18n.Printer, groups []dryrun.Group, all bool) {
 
 		name := strconv.Quote(g.Example) // strangers may have chosen it
 		if owner := strings.TrimSpace(g.Authority + " " + g.Anchor); owner != "" {
-			cli.Hanging(w, 4, "%d of %s, such as %s", g.Count, owner, name)
+			cli.PrintHangingIndent(w, 4, "%d of %s, such as %s", g.Count, owner, name)
 		} else {
-			cli.Hanging(w, 4, "%d, such as %s", g.Count, name)
+			cli.PrintHangingIndent(w, 4, "%d, such as %s", g.Count, name)
 		}
 
 		for _, text := range g.Correct {
-			cli.Hanging(w, 6, "→ %s", text)
+			cli.PrintHangingIndent(w, 6, "→ %s", text)
 		}
 	}
 }

@@ -28,7 +28,7 @@ func AssessCommand() *cobra.Command {
 	c.Long = `Checks a running node and writes report.html and report.json, in Chinese. Run it on the node's machine, as the node's user.
 
 The exit code is 1 if it finds a gap, and otherwise 2 if a check could not run. Even 0 does not mean that the assessment is passed.`
-	cli.UsesKeys(c)
+	cli.ShowKeyFlags(c)
 	out := cli.RequiredFlag(c, "out", "directory to create")
 	file := cli.NodeDirFlags(c)
 	c.Flags().StringVar(&o.CaptureFile, "capture", "", "pcap or pcapng file of the node's traffic; needs tshark")
@@ -41,10 +41,10 @@ The exit code is 1 if it finds a gap, and otherwise 2 if a check could not run. 
 		"the publisher's public key, obtained separately from the release",
 	)
 	c.MarkFlagsRequiredTogether("release", "release-key")
-	return cli.Does(c, func([]string) error {
+	return cli.SetAction(c, func([]string) error {
 		cfg, err := cli.LoadConfig(file())
 		if err == nil && cli.PassphraseFile(c) != "" {
-			err = cli.NodeProtector(c, cfg)
+			err = cli.ReadNodePassphrase(c, cfg)
 		}
 
 		if err == nil {

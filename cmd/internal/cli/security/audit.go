@@ -47,7 +47,7 @@ func withAuditLog(c *cobra.Command, action func(auditlog.VerifyConfig) error) *c
 		"",
 		"the province's audit-keys.pem; do not take it from the node (default: that of the key directory)",
 	)
-	cli.DirFlag(c, cli.ProvinceDir.Usage)
+	cli.DirFlag(c, cli.ProvinceDir.FlagUsage)
 	file := cli.ConfigFlag(c) // its checkpoint file and key server are the witnesses
 	dir := c.Flags().String("log", "", "directory with a copy of the audit log, in place of --config")
 	checkpoints := c.Flags().StringArray(
@@ -56,7 +56,7 @@ func withAuditLog(c *cobra.Command, action func(auditlog.VerifyConfig) error) *c
 		"file with a checkpoint that the log must reach; repeatable",
 	)
 	c.MarkFlagsMutuallyExclusive("config", "log")
-	return cli.Does(c, func([]string) error {
+	return cli.SetAction(c, func([]string) error {
 		if *trusted = cmp.Or(*trusted, auditorFile(c, province.AuditKeysFile)); *trusted == "" {
 			return errors.New(
 				"run this in the province's key directory, or name a copy of its audit-keys.pem with --trust",
@@ -121,7 +121,7 @@ checkpoint for 180 days.
 The exit code is 1 if the log was changed or truncated; a replaced disk looks the same. It is 2 if nothing contradicts the log, but
 lines are unsigned or no witness confirms it; if the node runs, try again. In an export, rely only on entries that are marked as
 signed.`
-	cli.UsesGlobalFlags(c, "key-server")
+	cli.ShowGlobalFlags(c, "key-server")
 	return withAuditLog(c, func(check auditlog.VerifyConfig) error {
 		r, err := auditlog.Verify(check)
 		if err != nil {
@@ -222,7 +222,7 @@ func (f *auditFilter) selects(e *auditlog.Entry) bool {
 func auditExport() *cobra.Command {
 	var f auditFilter
 	c := cli.Command("export [--log DIR]", cobra.NoArgs, "Verify an audit log and print its entries as lines of JSON")
-	cli.UsesKeys(c)
+	cli.ShowKeyFlags(c)
 	files := c.Flags().StringArray(
 		"key",
 		nil,
@@ -336,7 +336,7 @@ func auditPseudonym() *cobra.Command {
 		"Print the pseudonym of a token's or an officer's name in a node's log",
 	)
 	storageKeys := cli.StorageKeysFlags(c)
-	return cli.Does(c, func(args []string) error {
+	return cli.SetAction(c, func(args []string) error {
 		keys, err := storageKeys()
 		if keys == nil {
 			if err != nil {

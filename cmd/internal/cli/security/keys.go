@@ -116,7 +116,7 @@ most 128 bytes, so import a key for CertShare. No real device has been tested.`
 		return keyserver.CreateWithDevice(*dir, passphrase, settings)
 	}
 
-	return cli.Does(c, func([]string) error {
+	return cli.SetAction(c, func([]string) error {
 		if err := create(); err != nil {
 			return err
 		}
@@ -167,9 +167,9 @@ elsewhere.`
 		keyserver.DefaultUsageLogMiB,
 		"size of the key usage log; the oldest lines are deleted",
 	)
-	return cli.Does(c, func([]string) (err error) {
+	return cli.SetAction(c, func([]string) (err error) {
 		cfg.Dir = *dir
-		cfg.Logger = cli.ServiceLog(c, slog.LevelInfo)
+		cfg.Logger = cli.NewServiceLogger(c, slog.LevelInfo)
 		if cfg.Roles, err = keyclient.ParseRoles(*roles); err != nil {
 			return err
 		}
@@ -280,7 +280,7 @@ var errKeyServerPassphrase = errors.New(
 func enterKeyServerPassphrase(c *cobra.Command, fresh bool) ([]byte, error) {
 	terminal, ok := c.InOrStdin().(*os.File)
 	if !ok || !term.IsTerminal(int(terminal.Fd())) {
-		return cli.Interruptible(c.Context(), func() ([]byte, error) { return passphraseLine(c.InOrStdin()) })
+		return cli.ReadInterruptibly(c.Context(), func() ([]byte, error) { return passphraseLine(c.InOrStdin()) })
 	}
 
 	if fresh {

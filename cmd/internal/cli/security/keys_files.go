@@ -17,9 +17,9 @@ func keysExport() *cobra.Command {
 	c := cli.Command("export FILE --out FILE", cobra.ExactArgs(1), "Copy an SM2 key into the form that GmSSL reads")
 	c.Long = `OpenSSL and BouncyCastle read Hutong's key files as they are. GmSSL needs another encryption. The copy has the same passphrase, and
 Hutong reads it too. A key in a key server cannot be copied.`
-	cli.UsesGlobalFlags(c, "passphrase-file")
+	cli.ShowGlobalFlags(c, "passphrase-file")
 	out := cli.RequiredFlag(c, "out", "the new key file")
-	return cli.Does(c, func(args []string) error {
+	return cli.SetAction(c, func(args []string) error {
 		passphrase, err := cli.AskPassphrase(c, false)
 		if err != nil {
 			return err
@@ -36,7 +36,7 @@ Hutong reads it too. A key in a key server cannot be copied.`
 func keysRequest() *cobra.Command {
 	c := cli.Command("request --name NAME (--out FILE | --pair PAIR.pem)", cobra.NoArgs,
 		"Create your own keys for signing in or for TLCP, and the file to send to the province's operator")
-	cli.UsesKeys(c)
+	cli.ShowKeyFlags(c)
 	name := cli.RequiredFlag(c, "name", "the name in the certificate")
 	out := c.Flags().String(
 		"out",
@@ -49,10 +49,10 @@ func keysRequest() *cobra.Command {
 		"",
 		"for TLCP: where the pair will be; its keys and the request are written beside it",
 	)
-	cli.ExactlyOne(c, "out", "pair")
+	cli.RequireExactlyOne(c, "out", "pair")
 	c.MarkFlagsMutuallyExclusive("days", "pair")
-	return cli.Does(c, func([]string) error {
-		protector, err := cli.NewProtector(c)
+	return cli.SetAction(c, func([]string) error {
+		protector, err := cli.ReadProtectorForNewKeys(c)
 		if err != nil {
 			return err
 		}

@@ -21,14 +21,14 @@ func keysImport() *cobra.Command {
 	c := cli.Command("import DIR|FILE --key-server SOCKET", cobra.ExactArgs(1), "Move existing keys into a key server")
 	c.Long = `Replaces each key file by one that only the key server can use. The public keys stay the same. There is no way back, so back up
 the key server first. Older copies of the files still open with the passphrase: destroy them, or rotate the keys.`
-	cli.UsesKeys(c)
+	cli.ShowKeyFlags(c)
 	role := c.Flags().String(
 		"role",
 		"",
 		"the role of FILE, if its name does not tell; secret for a token or another file in clear",
 	)
 	yes := c.Flags().Bool("yes", false, "do not ask for confirmation")
-	return cli.Does(c, func(args []string) error {
+	return cli.SetAction(c, func(args []string) error {
 		protector := cli.KeyServerProtector()
 		if protector.KeyServer == nil {
 			return errors.New("no key server: pass --key-server")

@@ -25,7 +25,7 @@ func keysReport() *cobra.Command {
 		cobra.NoArgs,
 		"List a key server's keys and high-water marks, and verify its key usage log",
 	)
-	cli.UsesGlobalFlags(c, "key-server")
+	cli.ShowGlobalFlags(c, "key-server")
 	socket := c.Flags().String("socket", "", "the key server's unix socket")
 	dir := c.Flags().String("dir", "", "the directory of a stopped key server")
 	c.MarkFlagsMutuallyExclusive("socket", "dir")
@@ -38,7 +38,7 @@ func keysReport() *cobra.Command {
 		return cli.ResultError(cli.ExitRefused)
 	}
 
-	return cli.Does(c, func([]string) error {
+	return cli.SetAction(c, func([]string) error {
 		if *dir != "" {
 			return useKeyServer(c, stoppedKeyServer(*dir), func(s *keyserver.Server) error { return show(s.Report()) })
 		}
@@ -109,7 +109,7 @@ func withReason(
 	dir := cli.RequiredFlag(c, "dir", "the directory of a stopped key server")
 	reason := cli.RequiredFlag(c, "reason", "why; it enters the key usage log")
 	yes := c.Flags().Bool("yes", false, "do not ask for confirmation")
-	return cli.Does(c, func(args []string) error {
+	return cli.SetAction(c, func(args []string) error {
 		if strings.TrimSpace(*reason) == "" || len(*reason) > 500 {
 			return errors.New("--reason needs 1 to 500 bytes")
 		}
@@ -141,7 +141,7 @@ no high-water marks, destroyed keys or used indexes. With a new or restored log,
 server hands them out again as new keys.`
 	series := c.Flags().String("reset-high-water-mark", "", "forget the highest signed number of this series")
 	fresh := c.Flags().Bool("new-usage-log", false, "replace a lost key usage log by an empty one")
-	cli.ExactlyOne(c, "reset-high-water-mark", "new-usage-log")
+	cli.RequireExactlyOne(c, "reset-high-water-mark", "new-usage-log")
 	question := func() string {
 		if *fresh {
 			return "Forget all high-water marks, destroyed keys and used indexes?"
@@ -227,7 +227,7 @@ func keysPassphrase() *cobra.Command {
 		"Change a stopped key server's passphrase: enter the old one, then the new one",
 	)
 	dir := cli.RequiredFlag(c, "dir", "the directory of a stopped key server")
-	return cli.Does(c, func([]string) error {
+	return cli.SetAction(c, func([]string) error {
 		return useKeyServer(c, stoppedKeyServer(*dir), func(s *keyserver.Server) error {
 			passphrase, err := enterKeyServerPassphrase(c, true)
 			if err != nil {

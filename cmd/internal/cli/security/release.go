@@ -28,7 +28,7 @@ func VerifyReleaseCommand() *cobra.Command {
 	)
 	keyFile := cli.RequiredFlag(c, "key", "the publisher's public key, obtained separately from the release")
 	program := c.Flags().String("program", "", "check this installed program instead of the files in DIR")
-	return cli.Does(c, func(args []string) error {
+	return cli.SetAction(c, func(args []string) error {
 		key, err := keydir.ParseFile(*keyFile, release.ParseKey)
 		if err != nil {
 			return err

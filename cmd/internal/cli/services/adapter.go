@@ -43,7 +43,7 @@ func adapterCheck() *cobra.Command {
 	)
 	c.Long = `Asks for the licence by each of its numbers and holders, and for licences that do not exist. IDENTIFIER is a 证照标识 or
 LOCAL:TYPE:ISSUER:NUMBER. It prints no personal data. The exit status is 1 if a rule is broken.`
-	cli.UsesGlobalFlags(c, "key-server")
+	cli.ShowGlobalFlags(c, "key-server")
 	url := cli.RequiredFlag(c, "url", "the adapter's address, as in the node's stores")
 	tokenFile := cli.RequiredFlag(c, "token-file", "the token with which the nodes call the adapter")
 	ca := c.Flags().String("ca", "", "PEM file of the adapter's CAs (default: the system's)")
@@ -61,7 +61,7 @@ LOCAL:TYPE:ISSUER:NUMBER. It prints no personal data. The exit status is 1 if a 
 		"the code of the matter (事项编码); some stores demand it",
 	)
 	c.Flags().StringVar(&p.Use.Matter.Name, "matter-name", "", "the name of the matter")
-	return cli.Does(c, func(args []string) (err error) {
+	return cli.SetAction(c, func(args []string) (err error) {
 		if err := identifier.Check(args[0]); err != nil {
 			return err
 		}
@@ -169,14 +169,14 @@ func adapterLicenseApp() *cobra.Command {
 	)
 	c.Long = `Serves the province's nodes until SIGINT or SIGTERM. It logs in to the library and renews its token.
 It has been tested only against a stand-in, never against a real library.`
-	cli.UsesKeys(c)
+	cli.ShowKeyFlags(c)
 	settings := cli.RequiredFlag(c, "settings", "JSON file with the library's address, account and types; mode 0600")
 	tokenFile := cli.RequiredFlag(c, "token-file", "the token with which the nodes call the adapter")
 	listen := c.Flags().String("listen", "127.0.0.1:8210", "host:port; any address but loopback needs TLS")
 	certificate := c.Flags().String("tls-certificate", "", "PEM file with the server's certificate chain")
 	key := c.Flags().String("tls-key", "", "PEM file with the server's key")
 	c.MarkFlagsRequiredTogether("tls-certificate", "tls-key")
-	return cli.Does(c, func([]string) error {
+	return cli.SetAction(c, func([]string) error {
 		text, settingsErr := keyfile.LoadSecret(*settings, cli.KeyServerProtector())
 		token, err := keyfile.LoadSecret(*tokenFile, cli.KeyServerProtector())
 		if err := errors.Join(settingsErr, err); err != nil {
@@ -204,7 +204,7 @@ It has been tested only against a stand-in, never against a real library.`
 			return err
 		}
 
-		log := cli.ServiceLog(c, slog.LevelInfo)
+		log := cli.NewServiceLogger(c, slog.LevelInfo)
 		isNode := func(got string) bool { return subtle.ConstantTimeCompare([]byte(got), token) == 1 }
 		return adapter.Serve(c.Context(), l, adapter.Handler(library, isNode, log), log)
 	})

@@ -38,7 +38,7 @@ func tlcpServerFlags(
 		files, err := tlcpcert.Open(tlcpcert.Config{
 			Paths:        tlcpcert.PathsFor(*pair, *ca),
 			SettingName:  "--tlcp-server-cert",
-			Logger:       cli.ServiceLog(c, slog.LevelInfo),
+			Logger:       cli.NewServiceLogger(c, slog.LevelInfo),
 			FileVerifier: verifierOf(c),
 			LoadKey:      func(path string) (*sm2sig.PrivateKey, error) { return keyfile.LoadSM2(path, protector) },
 		})

@@ -45,7 +45,7 @@ func signedService(c *cobra.Command) *cobra.Command {
 		"sign these settings with the province's keys/config.pem, print the pin and exit",
 	)
 	serve := c.RunE
-	return cli.Does(c, func(args []string) error {
+	return cli.SetAction(c, func(args []string) error {
 		stem := filepath.Join(c.Flag("dir").Value.String(), signedSubject)
 		s := serviceSettings{
 			covered: []string{licencestore.NodeTokenFile, licencestore.AdminTokenFile},
@@ -128,7 +128,7 @@ func (s serviceSettings) enforce(c *cobra.Command) (err error) {
 	}
 
 	c.SetContext(context.WithValue(c.Context(), verifierKey{}, v))
-	return v.Enforce(cli.ServiceLog(c, slog.LevelInfo))
+	return v.Enforce(cli.NewServiceLogger(c, slog.LevelInfo))
 }
 
 type verifierKey struct{}

@@ -66,7 +66,7 @@ add, list and remove need a stopped store. A running store accepts new files at 
 		}
 
 		s.SetVerifier(verifierOf(c))
-		return s.Serve(c.Context(), l, cli.ServiceLog(c, slog.LevelInfo))
+		return s.Serve(c.Context(), l, cli.NewServiceLogger(c, slog.LevelInfo))
 	})
 
 	return signedService(c)
@@ -119,9 +119,9 @@ func withStore(
 	issuers *[]string,
 	action func(s *licencestore.Store, protector keyfile.Protector, args []string) error,
 ) *cobra.Command {
-	cli.UsesKeys(c)
+	cli.ShowKeyFlags(c)
 	dir := c.Flags().String("dir", ".", storeDirUsage)
-	return cli.Does(c, func(args []string) error {
+	return cli.SetAction(c, func(args []string) error {
 		protector, err := cli.ReadProtector(c)
 		if err != nil {
 			return err
@@ -154,10 +154,10 @@ func withStore(
 
 func storeInit() *cobra.Command {
 	c := cli.Command("init", cobra.NoArgs, "Create an empty store with its key and tokens")
-	cli.UsesKeys(c)
+	cli.ShowKeyFlags(c)
 	dir := c.Flags().String("dir", ".", "a new or empty directory")
-	return cli.Does(c, func([]string) error {
-		protector, err := cli.NewProtector(c)
+	return cli.SetAction(c, func([]string) error {
+		protector, err := cli.ReadProtectorForNewKeys(c)
 		if err != nil {
 			return err
 		}
@@ -184,7 +184,7 @@ func storeAdd() *cobra.Command {
 		"Add sealed OFD originals, replacing those with the same identifiers",
 	)
 	return withStore(c, new([]string), func(s *licencestore.Store, _ keyfile.Protector, files []string) error {
-		cli.SayDir(c, c.Flag("dir").Value.String())
+		cli.PrintDir(c, c.Flag("dir").Value.String())
 		var added []query.Found
 		for _, name := range files {
 			var l *licencestore.Licence
@@ -220,7 +220,7 @@ func storeList() *cobra.Command {
 func storeRemove() *cobra.Command {
 	c := cli.Command("remove IDENTIFIER", cobra.ExactArgs(1), "Delete a licence from the store, without revoking it")
 	return withStore(c, new([]string), func(s *licencestore.Store, _ keyfile.Protector, args []string) error {
-		cli.SayDir(c, c.Flag("dir").Value.String())
+		cli.PrintDir(c, c.Flag("dir").Value.String())
 		if err := s.Remove(args[0]); err != nil {
 			return err
 		}
@@ -236,11 +236,11 @@ func storeCode() *cobra.Command {
 		"Make a live code for one holder's licences, as the province's app would",
 	)
 	c.Long = `Asks the running store for a code: the start and 32 hexadecimal digits. It works once, within 5 minutes, for whoever has it.`
-	cli.UsesGlobalFlags(c, "key-server")
+	cli.ShowGlobalFlags(c, "key-server")
 	dir := c.Flags().String("dir", ".", storeDirUsage)
 	start := cli.RequiredFlag(c, "start", "the start of the province's pattern for these codes")
 	url := c.Flags().String("url", "http://127.0.0.1:8200", "address of the running store")
-	return cli.Does(c, func(identifiers []string) error {
+	return cli.SetAction(c, func(identifiers []string) error {
 		if config.ParseBaseURL(*url) == nil || config.IsCleartextURL(*url) {
 			return errors.New("--url: want an https address, or an http address on this machine")
 		}

@@ -54,7 +54,7 @@ It then trusts whoever signed them, so "valid" proves nothing about them. The fi
 		false,
 		"use TLCP, key servers, certificates, and signed and encrypted files; then tamper with the files",
 	)
-	return cli.Does(c, func(paths []string) error {
+	return cli.SetAction(c, func(paths []string) error {
 		binary, err := os.Executable()
 		if err != nil {
 			return fmt.Errorf("finding this program: %w", err)

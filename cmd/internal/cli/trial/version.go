@@ -26,7 +26,7 @@ func thisBuild() versionOutput {
 // VersionCommand returns `hutong version`.
 func VersionCommand() *cobra.Command {
 	c := cli.Command("version", cobra.NoArgs, "Print the version")
-	return cli.Does(c, func([]string) error {
+	return cli.SetAction(c, func([]string) error {
 		v := thisBuild()
 		return cli.Emitf(c, v, "%s %s %s %s %s\n",
 			c.Root().Name(), v.Version, cmp.Or(v.Commit, "(devel)"), v.Go, v.Platform)
@@ -40,7 +40,7 @@ func SelfTestCommand() *cobra.Command {
 		cobra.NoArgs,
 		"Test cryptography, storage and verdicts on this machine, with temporary nodes on loopback",
 	)
-	return cli.Does(c, func([]string) error {
+	return cli.SetAction(c, func([]string) error {
 		if err := demo.SelfTest(c.Context(), cli.PreviewWriter(c)); err != nil {
 			return fmt.Errorf("the self-test failed: %w", err)
 		}

@@ -15,8 +15,8 @@ func LoginCommand() *cobra.Command {
 		"Print a code that signs in to the console once, within two minutes",
 	)
 	node := cli.NodeFlag(c)
-	cli.OnlyLoginFlags(c)
-	return cli.Does(c, func([]string) error {
+	cli.LoginOnlyFlags(c)
+	return cli.SetAction(c, func([]string) error {
 		code, err := cli.CallNode(*node, func(n *client.Client) (string, error) {
 			return client.ConsoleCode(c.Context(), n)
 		})

@@ -70,7 +70,7 @@ func checkOperation(c *cobra.Command, args []string) error {
 		}
 	}
 
-	cli.Require(c, op.needs...) // cobra checks them later
+	cli.RequireFlags(c, op.needs...) // cobra checks them later
 	return nil
 }
 
@@ -123,7 +123,7 @@ func QueryCommand() *cobra.Command {
 	cli.TimeFlag(c, &q.Until, "until", "expiry of the copy (default: in 30 days)")
 	return cli.WithNode(c, requesterToken, func(n *client.Client, token string, args []string) (err error) {
 		q.Operation = query.Operation(args[0])
-		if q.Type, err = cli.TypeCode(c.Context(), n, q.Type); err != nil {
+		if q.Type, err = cli.ResolveTypeCode(c.Context(), n, q.Type); err != nil {
 			return err
 		}
 

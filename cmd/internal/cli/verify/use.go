@@ -35,7 +35,7 @@ Either way it also remembers --cacert, --token-file, --tlcp-cert, --login, --log
 A command takes its flags first, then the environment, and then this profile.
 An operator's commands also find hutong.profile in a province's key directory.
 A profile's token and CA are used only for the profile's own nodes.`
-	cli.UsesGlobalFlags(c, "cacert", "tlcp-cert", "region", "discover")
+	cli.ShowGlobalFlags(c, "cacert", "tlcp-cert", "region", "discover")
 	forget := c.Flags().Bool("forget", false, "delete the remembered profile")
 	c.Flags().String(
 		"name",
@@ -45,7 +45,7 @@ A profile's token and CA are used only for the profile's own nodes.`
 	c.Flags().String("token-file", "", "file with the access token to remember")
 	c.Flags().String("login", "", "the certificate with which to sign requests; its key lies beside it")
 	c.Flags().String("login-province", "", "code of the nodes' province, which signed requests name")
-	return cli.Does(c, func(args []string) error {
+	return cli.SetAction(c, func(args []string) error {
 		switch {
 		case *forget && len(args) > 0:
 			return errors.New("--forget takes no argument; type `hutong use --forget`")
@@ -91,7 +91,7 @@ var profileFlags = []profileFlag{
 	}},
 	{"login-province", func(p *profile.Profile, code string) (err error) {
 		p.Province, err = trust.ParseProvince(code)
-		return cli.Usage(err, trust.Malformed)
+		return cli.AsUsageError(err, trust.Malformed)
 	}},
 	{"cacert", func(p *profile.Profile, file string) error {
 		text, err := os.ReadFile(file)
@@ -203,7 +203,7 @@ type useOutput struct {
 
 // showProfile prints p, which may be nil, without its token.
 func showProfile(c *cobra.Command, p *profile.Profile, path string) error {
-	out := useOutput{File: path, Overridden: cli.SetVariables()}
+	out := useOutput{File: path, Overridden: cli.OverridingVariables()}
 	if p != nil {
 		out.Profile = new(*p)
 		out.HasToken = p.Token != ""
@@ -227,11 +227,11 @@ func showProfile(c *cobra.Command, p *profile.Profile, path string) error {
 
 func printProfile(w i18n.Printer, out useOutput) {
 	p := out.Profile
-	t := cli.Table{Unwrapped: true}
+	t := cli.Table{NoWrap: true}
 	field := func(label phrase.Text, values ...string) {
 		for _, value := range values {
 			if value != "" {
-				t.Row(label, value)
+				t.AddRow(label, value)
 			}
 		}
 	}
@@ -241,11 +241,11 @@ func printProfile(w i18n.Printer, out useOutput) {
 	field(phrase.New("province"), string(p.Province))
 	field(phrase.New("node"), p.Nodes...)
 	if out.HasCA {
-		t.Row(phrase.New("trusted CA"), phrase.New("stored in the profile"))
+		t.AddRow(phrase.New("trusted CA"), phrase.New("stored in the profile"))
 	}
 
 	if out.HasToken {
-		t.Row(phrase.New("access token"), phrase.New("stored in the profile"))
+		t.AddRow(phrase.New("access token"), phrase.New("stored in the profile"))
 	}
 
 	field(phrase.New("TLCP certificate"), p.TLCPCertificate)

@@ -69,7 +69,7 @@ func verifyBatch(c *cobra.Command, file string, flags *verifyFlags) (err error) 
 	progress := cli.NewProgress(c)
 	defer progress.Stop()
 
-	report := progress.Bytes(phrase.New("verifying"))
+	report := progress.TrackBytes(phrase.New("verifying"))
 	out := bufio.NewWriter(progress.Writer(c.OutOrStdout()))
 	scan := bufio.NewScanner(responses)
 	scan.Buffer(make([]byte, 64<<10), maxResponseLine)
@@ -184,7 +184,7 @@ func (s *batchSummary) add(response *api.LineResponse) {
 	}
 
 	if response.Verdict != nil {
-		code = cli.ExitCode(cli.ResultOf(response.Verdict.Result))
+		code = cli.ExitCode(cli.VerdictError(response.Verdict.Result))
 	}
 
 	if worse(code, s.worst) {

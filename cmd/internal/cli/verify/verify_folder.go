@@ -148,7 +148,7 @@ func (k *keyring) SubjectKey(digest trust.Digest) *statuslog.SubjectKey {
 // explain says why a key is missing.
 func (k *keyring) explain(c *cobra.Command) {
 	if err := k.stored.Err(); err != nil {
-		cli.Stderr(c).Printf("hutong: the mirror's key cannot be used: %s\n", phrase.Message(cli.Message(err)))
+		cli.Stderr(c).Printf("hutong: the mirror's key cannot be used: %s\n", phrase.Message(cli.ErrorMessage(err)))
 		return
 	}
 

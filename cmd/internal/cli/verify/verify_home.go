@@ -26,30 +26,30 @@ func removePhoto(v *verdict.Verdict) {
 
 // describeHome adds what the home province said about its code.
 func describeHome(w i18n.Printer, about *cli.Table, h *verdict.HomeAnswer) {
-	about.Field(
+	about.AddField(
 		"basis",
 		phrase.New("the answer of %s to query %s",
 			w.Pick(h.ProvinceZH, cmp.Or(h.ProvinceEN, string(h.Province))), h.Query),
 	)
 	if h.Match != "" {
-		about.Field("  match", string(h.Match))
+		about.AddField("  match", string(h.Match))
 	}
 
 	for _, l := range h.Licences {
-		about.Field("credential", typeName(w, l.Type, l.TypeName, l.TypeNameEN))
-		about.Field("  status", statusWord(w, l.Status))
-		about.Field("  issuer", cmp.Or(l.AuthorityName, l.Authority))
+		about.AddField("credential", typeName(w, l.Type, l.TypeName, l.TypeNameEN))
+		about.AddField("  status", statusWord(w, l.Status))
+		about.AddField("  issuer", cmp.Or(l.AuthorityName, l.Authority))
 		if l.Holder != "" {
-			about.Field("  holder", l.Holder)
+			about.AddField("  holder", l.Holder)
 		}
 
 		for _, name := range slices.Sorted(maps.Keys(l.Fields)) {
-			about.Row("  "+name, l.Fields[name])
+			about.AddRow("  "+name, l.Fields[name])
 		}
 
 		if l.HolderCode != "" {
-			about.Field("  identifier", l.Identifier)
-			about.Field("  holder's code", l.HolderCode)
+			about.AddField("  identifier", l.Identifier)
+			about.AddField("  holder's code", l.HolderCode)
 		}
 	}
 }

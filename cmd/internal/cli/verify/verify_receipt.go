@@ -38,12 +38,12 @@ func verifyReceiptCommand() *cobra.Command {
 		"Check a receipt, as a file or a photo of its code; exit code 0 confirmed, 1 refused, 2 indeterminate, 4 not read",
 	)
 	flags.addSource(c)
-	return cli.Does(c, func(args []string) error {
+	return cli.SetAction(c, func(args []string) error {
 		if err := flags.chooseSource(c); err != nil {
 			return err
 		}
 
-		data, err := cli.CredentialText(c, args[0])
+		data, err := cli.ReadCredentialArg(c, args[0])
 		if err != nil {
 			return notVerified(err)
 		}
@@ -61,7 +61,7 @@ func verifyReceiptCommand() *cobra.Command {
 			return err
 		}
 
-		return cli.ResultOf(receiptOutcomes[out.Outcome].exit)
+		return cli.VerdictError(receiptOutcomes[out.Outcome].exit)
 	})
 }
 
@@ -106,14 +106,14 @@ func (flags *verifyFlags) nationalList(c *cobra.Command) (*national.List, error)
 	}
 
 	return cli.CallNode(flags.node, func(n *client.Client) (*national.List, error) {
-		return cli.NationalListOf(c.Context(), n)
+		return cli.FetchNationalList(c.Context(), n)
 	})
 }
 
 func printReceipt(w i18n.Printer, types national.Catalogue, out receipt.Finding) {
 	w.Printf("%s\n", receiptOutcomes[out.Outcome].word)
 	if out.Detail != "" {
-		cli.Indented(w, 2, "%s", phrase.Message(out.Detail))
+		cli.PrintIndented(w, 2, "%s", phrase.Message(out.Detail))
 	}
 
 	if b := out.Batch; b != nil {
@@ -127,28 +127,28 @@ func printReceipt(w i18n.Printer, types national.Catalogue, out receipt.Finding)
 	}
 
 	var about cli.Table
-	about.Field("it says", cli.ResultWord(r.Result))
+	about.AddField("it says", cli.ResultWord(r.Result))
 	for _, reason := range out.Reasons {
-		about.Field("  reason", phrase.New("%s: %s", reason.Code, w.Pick(reason.ZH, reason.EN)))
+		about.AddField("  reason", phrase.New("%s: %s", reason.Code, w.Pick(reason.ZH, reason.EN)))
 	}
 
-	about.Field("  as of", r.ValidAt)
+	about.AddField("  as of", r.ValidAt)
 	if r.Credential != (trust.Digest{}) {
-		about.Field("credential", r.Credential.String())
+		about.AddField("credential", r.Credential.String())
 	}
 
 	if r.Type != "" {
-		about.Field("  type", r.Type)
+		about.AddField("  type", r.Type)
 	}
 
 	if r.Issuer != "" {
-		about.Field("  issuer", string(r.IssuedIn)+": "+r.Issuer)
+		about.AddField("  issuer", string(r.IssuedIn)+": "+r.Issuer)
 	}
 
 	if h := r.Home; h != nil {
-		about.Field("basis", phrase.New("the answer of %s to query %s", r.IssuedIn, h.Query))
+		about.AddField("basis", phrase.New("the answer of %s to query %s", r.IssuedIn, h.Query))
 		if h.Match != "" {
-			about.Field("  match", string(h.Match)+": "+strings.Join(h.Compared, ", "))
+			about.AddField("  match", string(h.Match)+": "+strings.Join(h.Compared, ", "))
 		}
 
 		for _, status := range slices.Sorted(maps.Keys(h.Types)) {
@@ -158,11 +158,11 @@ func printReceipt(w i18n.Printer, types national.Catalogue, out receipt.Finding)
 				names = append(names, typeName(w, code, t.NameZH, t.NameEN))
 			}
 
-			about.Row("  "+statusWord(w, status), strings.Join(names, ", "))
+			about.AddRow("  "+statusWord(w, status), strings.Join(names, ", "))
 		}
 	}
 
-	about.Field("signed", phrase.New("%s by node %s of %s", r.EvaluatedAt, r.Node, r.Province))
-	about.Field("evidence", evidence(&verdict.Verdict{Evidence: r.Evidence.Evidence()}))
+	about.AddField("signed", phrase.New("%s by node %s of %s", r.EvaluatedAt, r.Node, r.Province))
+	about.AddField("evidence", evidence(&verdict.Verdict{Evidence: r.Evidence.Evidence()}))
 	about.Print(w)
 }

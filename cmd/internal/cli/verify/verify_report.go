@@ -22,24 +22,24 @@ func printResult(w i18n.Printer, v *verdict.Verdict) {
 }
 
 func printReason(w i18n.Printer, r verdict.Reason) {
-	cli.Indented(w, 2, "%s", cli.ReasonText(w.Language, r))
+	cli.PrintIndented(w, 2, "%s", cli.ReasonText(w.Language, r))
 	if r.Detail != "" {
-		cli.Indented(w, 4, "%s", detail(r.Detail))
+		cli.PrintIndented(w, 4, "%s", detail(r.Detail))
 	}
 
 	if r.Outcome != verdict.Passed || r.Finding == verdict.ExpiryNotStated {
-		cli.Indented(w, 4, "→ %s", w.Pick(r.Advice.ZH, r.Advice.EN))
+		cli.PrintIndented(w, 4, "→ %s", w.Pick(r.Advice.ZH, r.Advice.EN))
 	}
 }
 
 func printVerdict(w i18n.Printer, v *verdict.Verdict) {
 	printResult(w, v)
 	if since := v.DisputedSince; !since.IsZero() {
-		cli.Indented(w, 2, "Disputed since %s. This does not change the result.", since)
+		cli.PrintIndented(w, 2, "Disputed since %s. This does not change the result.", since)
 	}
 
 	if v.NotFresh && v.Result != verdict.Invalid {
-		cli.Indented(
+		cli.PrintIndented(
 			w,
 			2,
 			"The address that answered is not fresh, and may have missed a recent revocation. Ask another address too.",
@@ -57,15 +57,15 @@ func printVerdict(w i18n.Printer, v *verdict.Verdict) {
 			kind = phrase.Join(kind, phrase.New("presentation code"))
 		}
 
-		about.Field("credential", kind)
+		about.AddField("credential", kind)
 		if c.Type != "" {
-			about.Field("  type", typeName(w, c.Type, c.TypeName, c.TypeNameEN))
+			about.AddField("  type", typeName(w, c.Type, c.TypeName, c.TypeNameEN))
 		}
 
-		about.Field("  validity", validity(v))
+		about.AddField("  validity", validity(v))
 		describeFields(&about, c)
 		for _, d := range c.Defects {
-			about.Field("  note", phrase.New("%s: %s", d.Code, detail(d.Detail)))
+			about.AddField("  note", phrase.New("%s: %s", d.Code, detail(d.Detail)))
 		}
 	}
 
@@ -74,8 +74,8 @@ func printVerdict(w i18n.Printer, v *verdict.Verdict) {
 	}
 
 	if i := v.Issuer; i != nil {
-		about.Field("issuer", issuerName(w.Language, i))
-		about.Field(
+		about.AddField("issuer", issuerName(w.Language, i))
+		about.AddField(
 			"  authority",
 			phrase.New("%s, anchor %s of %s, %s", i.Authority, i.Anchor, i.Province, phrase.Word(i.Status)),
 		)
@@ -86,20 +86,20 @@ func printVerdict(w i18n.Printer, v *verdict.Verdict) {
 	}
 
 	if a := v.Evidence.Authority; a != nil {
-		about.Field("  status data", authorityData(a))
+		about.AddField("  status data", authorityData(a))
 	}
 
 	if s := v.Successor; s != nil {
-		about.Field("successor", phrase.New("in %s, subject %s", s.Province, s.Subject))
+		about.AddField("successor", phrase.New("in %s, subject %s", s.Province, s.Subject))
 	}
 
-	about.Field("asked for", v.ValidAt)
-	about.Field("evidence", evidence(v))
+	about.AddField("asked for", v.ValidAt)
+	about.AddField("evidence", evidence(v))
 	about.Print(w)
 	var steps cli.Table
 	for _, c := range v.Checks {
 		outcome := string(c.Outcome)
-		steps.Row(
+		steps.AddRow(
 			fmt.Sprintf("  %d %s", c.Step, w.Pick(cmp.Or(stepWords[c.Step], c.Name), c.Name)),
 			w.Pick(cmp.Or(outcomeWords[c.Outcome], outcome), outcome),
 			c.Code,
@@ -121,64 +121,64 @@ func describeFields(about *cli.Table, c *verdict.Credential) {
 	}
 
 	for _, claim := range slices.Concat(fields, c.Tags) {
-		about.Row("  "+i18n.Printable(claim.Name), i18n.Printable(claim.Value))
+		about.AddRow("  "+i18n.Printable(claim.Name), i18n.Printable(claim.Value))
 	}
 }
 
 // describeClaimed quotes the names, because the signer chose them.
 func describeClaimed(about *cli.Table, v *verdict.Verdict) {
 	c := v.Claimed
-	about.Field("claims to be from", phrase.New("%q; nobody vouches for this", cmp.Or(c.Name, c.Authority, "?")))
+	about.AddField("claims to be from", phrase.New("%q; nobody vouches for this", cmp.Or(c.Name, c.Authority, "?")))
 	if c.Name != "" && c.Authority != "" {
-		about.Field("  authority", c.Authority)
+		about.AddField("  authority", c.Authority)
 	}
 
 	if c.Seal != "" {
-		about.Field("  seal", phrase.New("%q", c.Seal))
+		about.AddField("  seal", phrase.New("%q", c.Seal))
 	}
 
 	switch {
 	case c.ChainsToRoot:
-		about.Field("  certificate", phrase.New("from %q; it chains to a national root", c.CertifiedBy))
+		about.AddField("  certificate", phrase.New("from %q; it chains to a national root", c.CertifiedBy))
 	case c.Name != "":
-		about.Field("  certificate", phrase.New("from %q; it chains to no national root", c.CertifiedBy))
+		about.AddField("  certificate", phrase.New("from %q; it chains to no national root", c.CertifiedBy))
 	}
 
 	if c.LastSigner != "" {
-		about.Field("  signed last by", phrase.New("%q", c.LastSigner))
+		about.AddField("  signed last by", phrase.New("%q", c.LastSigner))
 	}
 
 	switch {
 	case v.MatchesOwnSignature() && !v.HasCode(verdict.ChangedAfterSealing.Reason().Code):
-		about.Field("  signature", phrase.New("intact under that certificate; the content is unchanged"))
+		about.AddField("  signature", phrase.New("intact under that certificate; the content is unchanged"))
 	case c.Signed:
-		about.Field(
+		about.AddField(
 			"  signature",
 			phrase.New("made under that certificate, but it does not confirm the present content"),
 		)
 	default:
-		about.Field("  signature", phrase.New("could not be checked"))
+		about.AddField("  signature", phrase.New("could not be checked"))
 	}
 }
 
 // describeFile names no type and no lifetime that the authority has not stated: the file may be a
 // letter.
 func describeFile(about *cli.Table, c *verdict.Credential) {
-	about.Field("file", phrase.New("sealed %s; read it to see what it is", c.Format))
+	about.AddField("file", phrase.New("sealed %s; read it to see what it is", c.Format))
 	if !c.Issued.IsZero() {
-		about.Field("  sealed", c.Issued)
+		about.AddField("  sealed", c.Issued)
 	}
 
 	if !c.Expires.IsZero() {
-		about.Field("  validity", phrase.New("until %s", c.Expires))
+		about.AddField("  validity", phrase.New("until %s", c.Expires))
 	}
 
 	if c.SealedBytes != 0 {
-		about.Field("  sealed version", phrase.New("head -c %d FILE > sealed.pdf", c.SealedBytes))
+		about.AddField("  sealed version", phrase.New("head -c %d FILE > sealed.pdf", c.SealedBytes))
 	}
 
 	for _, d := range c.Defects {
-		about.Field("  note", phrase.New("%s: %s", d.Code, detail(d.Detail)))
+		about.AddField("  note", phrase.New("%s: %s", d.Code, detail(d.Detail)))
 	}
 }
 
