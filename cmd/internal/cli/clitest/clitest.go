@@ -16,16 +16,16 @@ import (
 )
 
 // Run runs a command line in English, with c as the only command of hutong, and returns the exit
-// code. It never reads the profile that the person who runs the tests has remembered.
-func Run(c *cobra.Command, args []string, in io.Reader, out, errs io.Writer) int {
-	return cli.Run(cli.Root(c), append([]string{"--lang=en"}, args...), in, out, errs)
+// code. It never reads the saved profile of the person who runs the tests.
+func Run(c *cobra.Command, args []string, stdin io.Reader, stdout, stderr io.Writer) int {
+	return cli.Run(cli.Root(c), append([]string{"--lang=en"}, args...), stdin, stdout, stderr)
 }
 
-// It runs before any test, so that a test can remember a profile of its own. Scripts run copies of
-// the test program under other names, and give those a directory for profiles themselves.
+// init runs before any test, so that a test can still save a profile of its own. Scripts run copies
+// of the test binary under other names, and set the profile directory for those copies themselves.
 func init() {
 	if strings.HasSuffix(strings.TrimSuffix(os.Args[0], ".exe"), ".test") {
-		// the name is valid
+		// Setenv cannot fail, because the name is valid.
 		_ = os.Setenv("XDG_CONFIG_HOME", filepath.Join(os.TempDir(), "hutong-no-profile-"+rand.Text()))
 	}
 }
