@@ -13,12 +13,12 @@ import (
 // maxBatchEvents keeps a request with the longest reasons within statuslog.MaxBatchBytes.
 const maxBatchEvents = 1000
 
-// A batch has the events of several targets, each once. Two targets may be copies of one file, or
-// show one licence.
+// A batch holds the events of several targets, without duplicates. Duplicates arise when two
+// targets are copies of the same file or show the same licence.
 type batch struct {
-	targets []*target
-	events  []statuslog.Event
-	index   map[eventKey]int // in events
+	targets    []*target
+	events     []statuslog.Event
+	indexByKey map[eventKey]int // into events
 }
 
 // An eventKey may occur only once in a batch.
@@ -30,29 +30,30 @@ type eventKey struct {
 
 func keyOf(e statuslog.Event) eventKey { return eventKey{e.Kind, e.Subject, e.Effective} }
 
-// batchesOf packs the targets that have events, in order. The events of one stay together.
-func batchesOf(targets []*target) (all []*batch) {
-	var last *batch
+// packBatches packs the targets that have events into batches, in order. The events of a target
+// stay in the same batch.
+func packBatches(targets []*target) (batches []*batch) {
+	var current *batch
 	for _, t := range withoutErrors(targets) {
 		if len(t.events) == 0 {
 			continue
 		}
 
-		if last == nil || !last.fits(t) {
-			last = &batch{index: map[eventKey]int{}}
-			all = append(all, last)
+		if current == nil || !current.canAdd(t) {
+			current = &batch{indexByKey: map[eventKey]int{}}
+			batches = append(batches, current)
 		}
 
-		last.add(t)
+		current.add(t)
 	}
 
-	return all
+	return batches
 }
 
-func (b *batch) fits(t *target) bool {
+func (b *batch) canAdd(t *target) bool {
 	contradicts := func(e statuslog.Event) bool {
-		i, taken := b.index[keyOf(e)]
-		return taken && !reflect.DeepEqual(b.events[i], e)
+		i, exists := b.indexByKey[keyOf(e)]
+		return exists && !reflect.DeepEqual(b.events[i], e)
 	}
 
 	return len(b.events)+len(t.events) <= maxBatchEvents && !slices.ContainsFunc(t.events, contradicts)
@@ -61,18 +62,18 @@ func (b *batch) fits(t *target) bool {
 func (b *batch) add(t *target) {
 	b.targets = append(b.targets, t)
 	for _, e := range t.events {
-		if _, taken := b.index[keyOf(e)]; !taken {
-			b.index[keyOf(e)] = len(b.events)
+		if _, exists := b.indexByKey[keyOf(e)]; !exists {
+			b.indexByKey[keyOf(e)] = len(b.events)
 			b.events = append(b.events, e)
 		}
 	}
 }
 
-// previewAll returns the previews of each target's events. It refuses a target with a faulty event,
-// for which the node would refuse the whole batch.
+// previewAll returns the previews of each target's events. It refuses a target with an invalid
+// event, for which the node would refuse the whole batch.
 func (s *sender) previewAll(ctx context.Context, targets []*target) (map[*target][]api.EventPreview, error) {
 	byTarget := map[*target][]api.EventPreview{}
-	for _, b := range batchesOf(targets) {
+	for _, b := range packBatches(targets) {
 		previews, err := s.preview(ctx, b.events)
 		if err != nil {
 			return nil, err
@@ -80,7 +81,7 @@ func (s *sender) previewAll(ctx context.Context, targets []*target) (map[*target
 
 		for _, t := range b.targets {
 			for _, e := range t.events {
-				preview := previews[b.index[keyOf(e)]]
+				preview := previews[b.indexByKey[keyOf(e)]]
 				byTarget[t] = append(byTarget[t], preview)
 				if preview.Fault != "" {
 					t.err = trust.Refuse(trust.Malformed, "%s", preview.Fault)
@@ -92,13 +93,14 @@ func (s *sender) previewAll(ctx context.Context, targets []*target) (map[*target
 	return byTarget, nil
 }
 
-// sendAll appends the events of the targets. It proposes those that need a second officer, so that
-// the others do not wait with them.
+// sendAll appends the targets' events to the log. Events that need a second officer are proposed
+// separately, so that they do not delay the others.
 func (s *sender) sendAll(ctx context.Context, targets []*target) error {
-	// A licence's change must reach the outbox while the node is down, so it has no preview.
+	// A change to a licence must reach the outbox even while the node is down, so it is not
+	// previewed.
 	hasFiles := slices.ContainsFunc(targets, func(t *target) bool { return t.digests != nil })
 	if s.dir != "" && !hasFiles {
-		if s.operator {
+		if s.clusterSigns {
 			return sendBatches(ctx, targets, s.pushUnsigned)
 		}
 
@@ -110,37 +112,38 @@ func (s *sender) sendAll(ctx context.Context, targets []*target) error {
 		return err
 	}
 
-	var direct, proposed []*target
+	var directTargets, proposedTargets []*target
 	for _, t := range targets {
 		if s.needsApproval(previews[t]) {
-			proposed = append(proposed, t)
+			proposedTargets = append(proposedTargets, t)
 		} else {
-			direct = append(direct, t)
+			directTargets = append(directTargets, t)
 		}
 	}
 
-	if err := sendBatches(ctx, direct, s.pushDirectly); err != nil {
+	if err := sendBatches(ctx, directTargets, s.pushDirectly); err != nil {
 		return err
 	}
 
-	return sendBatches(ctx, proposed, s.propose)
+	return sendBatches(ctx, proposedTargets, s.propose)
 }
 
 // A sendFunc sends events as one batch or proposal. If it signs them, it sets their effective times.
-type sendFunc func(context.Context, []statuslog.Event) (*pushedOutput, error)
+type sendFunc func(context.Context, []statuslog.Event) (*pushResult, error)
 
-// sendBatches gives each target with events the receipt or the refusal of its batch.
+// sendBatches sends the targets' events in batches, and records the receipt or refusal of each
+// batch on its targets.
 func sendBatches(ctx context.Context, targets []*target, send sendFunc) error {
-	for _, b := range batchesOf(targets) {
+	for _, b := range packBatches(targets) {
 		out, err := send(ctx, b.events)
-		if err := blame(err, b.targets...); err != nil {
+		if err := recordRefusal(err, b.targets...); err != nil {
 			return err
 		}
 
 		for _, t := range withoutErrors(b.targets) {
-			t.out = new(*out)
-			t.out.Digests = t.digests
-			t.stated.Effective = b.events[b.index[keyOf(t.events[0])]].Effective
+			t.result = new(*out)
+			t.result.Digests = t.digests
+			t.statedEvent.Effective = b.events[b.indexByKey[keyOf(t.events[0])]].Effective
 		}
 	}
 

@@ -25,9 +25,9 @@ type copyOutput struct {
 	Until  trust.Time `json:"until"`
 }
 
-func issuerCopy() *cobra.Command {
+func newCopyCommand() *cobra.Command {
 	var files sealerFiles
-	var cause, until, out string
+	var cause, untilText, outFile string
 	c := cli.Command(
 		"copy ORIGINAL --cause TEXT --out FILE",
 		cobra.ExactArgs(1),
@@ -36,18 +36,18 @@ func issuerCopy() *cobra.Command {
 	cli.ShowKeyFlags(c)
 	c.Flags().StringVar(&cause, "cause", "", "for whom and for what; a store passes certificateCopyCause unchanged")
 	c.Flags().StringVar(
-		&until,
+		&untilText,
 		"until",
 		"",
 		"the last day (2026-01-31) or second (2026-01-31 17:00:00) in China, within 90 days (default: in 30 days)",
 	)
-	c.Flags().StringVar(&out, "out", "", "the new file, ending in .ofd or .pdf")
+	c.Flags().StringVar(&outFile, "out", "", "the new file, ending in .ofd or .pdf")
 	c.Flags().StringVar(&files.dir, "dir", "", keyDirUsage)
 	c.Flags().StringVar(&files.key, "key", "", "instead of --dir: an encrypted SM2 key file")
 	c.Flags().StringVar(&files.certificate, "certificate", "", "the key's certificate (default: the original's)")
 	c.Flags().StringVar(&files.seal, "seal", "", "the electronic seal, in DER (default: the original's)")
 	c.Flags().StringVar(
-		&files.originals,
+		&files.originalSigners,
 		"original-signers",
 		"",
 		"certificates of other keys whose originals may be copied",
@@ -57,14 +57,14 @@ func issuerCopy() *cobra.Command {
 	return cli.SetAction(c, func(args []string) (err error) {
 		order := copies.Options{
 			Cause:  cause,
-			Format: strings.ToLower(strings.TrimPrefix(filepath.Ext(out), ".")),
+			Format: strings.ToLower(strings.TrimPrefix(filepath.Ext(outFile), ".")),
 			Now:    cli.Now(),
 		}
 		if order.Format != copies.OFD && order.Format != copies.PDF {
 			return errors.New("--out: want a name that ends in .ofd or .pdf")
 		}
 
-		if order.ExpiresAt, err = copyExpiry(until, order.Now); err != nil {
+		if order.ExpiresAt, err = parseCopyExpiry(untilText, order.Now); err != nil {
 			return err
 		}
 
@@ -90,37 +90,37 @@ func issuerCopy() *cobra.Command {
 			return err
 		}
 
-		if err := writePrivate(out, file); err != nil {
+		if err := writePrivate(outFile, file); err != nil {
 			return err
 		}
 
-		return cli.Emit(c, copyOutput{out, order.Format, order.ExpiresAt}, func(w i18n.Printer) {
-			w.Printf("wrote %s, valid until %s\n", out, order.ExpiresAt)
+		return cli.Emit(c, copyOutput{outFile, order.Format, order.ExpiresAt}, func(w i18n.Printer) {
+			w.Printf("wrote %s, valid until %s\n", outFile, order.ExpiresAt)
 		})
 	})
 }
 
-func warnOfGaps(c *cobra.Command, g copies.Gaps) {
-	if g.MissingGlyphCount > 0 {
+func warnOfGaps(c *cobra.Command, gaps copies.Gaps) {
+	if gaps.MissingGlyphCount > 0 {
 		cli.Stderr(c).Printf(
 			"warning: characters that no font has: %d; the copy shows a box with the code point for each. Add a font with --font\n",
-			g.MissingGlyphCount,
+			gaps.MissingGlyphCount,
 		)
 	}
 
-	if len(g.OmissionCodes) > 0 {
+	if len(gaps.OmissionCodes) > 0 {
 		cli.Stderr(c).Printf("warning: the copy says that parts of the licence's pages are not drawn: %s\n",
-			strings.Join(g.OmissionCodes, ", "))
+			strings.Join(gaps.OmissionCodes, ", "))
 	}
 
-	if g.NoQRCode {
+	if gaps.NoQRCode {
 		cli.Stderr(c).Printf(
 			"warning: the certificates and the cause do not fit into a QR code, so a printout cannot be checked\n",
 		)
 	}
 }
 
-func copyExpiry(text string, now trust.Time) (trust.Time, error) {
+func parseCopyExpiry(text string, now trust.Time) (trust.Time, error) {
 	if text == "" {
 		return now.Add(copies.DefaultLifetime), nil
 	}
@@ -131,7 +131,7 @@ func copyExpiry(text string, now trust.Time) (trust.Time, error) {
 
 	t, err := time.ParseInLocation(time.DateTime, text, trust.ChinaZone)
 	if err != nil {
-		t, err = time.Parse(time.RFC3339, text) // as commands print it
+		t, err = time.Parse(time.RFC3339, text) // the format that commands print
 	}
 
 	if err != nil {
@@ -141,45 +141,45 @@ func copyExpiry(text string, now trust.Time) (trust.Time, error) {
 	return trust.TimeOf(t), nil
 }
 
-// sealerFiles names the parts of a copies.Sealer.
-type sealerFiles struct{ dir, key, certificate, seal, originals string }
+// sealerFiles holds the paths of the files that make up a copies.Sealer.
+type sealerFiles struct{ dir, key, certificate, seal, originalSigners string }
 
-func (f sealerFiles) load(c *cobra.Command) (s copies.Sealer, err error) {
-	if s, err = f.open(c); err != nil {
-		return s, err
+func (f sealerFiles) load(c *cobra.Command) (sealer copies.Sealer, err error) {
+	if sealer, err = f.loadKey(c); err != nil {
+		return sealer, err
 	}
 
 	if f.certificate != "" {
 		chain, err := keydir.ParseFile(f.certificate, certs.ParseFile)
 		if err != nil {
-			return s, err
+			return sealer, err
 		}
 
-		s.Certificate = chain[0].Raw
+		sealer.Certificate = chain[0].Raw
 	}
 
-	if f.originals != "" {
-		if s.OriginalSigners, err = keydir.ParseFile(f.originals, certs.ParseFile); err != nil {
-			return s, err
+	if f.originalSigners != "" {
+		if sealer.OriginalSigners, err = keydir.ParseFile(f.originalSigners, certs.ParseFile); err != nil {
+			return sealer, err
 		}
 	}
 
 	if f.seal != "" {
-		s.Seal, err = os.ReadFile(f.seal)
+		sealer.Seal, err = os.ReadFile(f.seal)
 	}
 
-	return s, err
+	return sealer, err
 }
 
-func (f sealerFiles) open(c *cobra.Command) (s copies.Sealer, _ error) {
+func (f sealerFiles) loadKey(c *cobra.Command) (sealer copies.Sealer, _ error) {
 	if f.dir != "" && f.key != "" {
-		return s, errors.New("want either --dir or --key")
+		return sealer, errors.New("want either --dir or --key")
 	}
 
 	if f.key == "" {
 		a, err := loadKeys(c, cmp.Or(f.dir, "."))
 		if err != nil {
-			return s, err
+			return sealer, err
 		}
 
 		return a.Sealer()
@@ -187,8 +187,8 @@ func (f sealerFiles) open(c *cobra.Command) (s copies.Sealer, _ error) {
 
 	protector, err := cli.ReadProtector(c)
 	if err == nil {
-		s.Key, err = keyfile.LoadSM2(f.key, protector)
+		sealer.Key, err = keyfile.LoadSM2(f.key, protector)
 	}
 
-	return s, err
+	return sealer, err
 }

@@ -12,7 +12,7 @@ import (
 func TestCopyExpiryReadsAPrintedTime(t *testing.T) {
 	const want = trust.Time(1_800_000_000)
 	text := i18n.ZH.Time(want)
-	if got, err := copyExpiry(text, 0); got != want {
+	if got, err := parseCopyExpiry(text, 0); got != want {
 		t.Errorf("copyExpiry(%s) = %s, %v, want %s", text, got, err, want)
 	}
 }

@@ -25,27 +25,27 @@ import (
 // credentialFlags select one credential.
 type credentialFlags struct {
 	handle, identifier string
-	text               string // the credential itself; set by read
+	text               string // the credential itself; set by parseArgument
 
-	start trust.Time // of the licence that text shows; set by resolve
+	validFrom trust.Time // of the licence that text shows; set by resolve
 }
 
-// addCredentialFlags makes c require exactly one of an argument, its flags and others, which must
-// exist.
-func addCredentialFlags(c *cobra.Command, others ...string) *credentialFlags {
+// addCredentialFlags adds --identifier and --handle. It makes c require exactly one of these: an
+// argument, one of the two flags, or one of otherFlags, which must already exist.
+func addCredentialFlags(c *cobra.Command, otherFlags ...string) *credentialFlags {
 	f := new(credentialFlags)
 	c.Flags().StringVar(&f.handle, "handle", "", "the credential's status handle, 32 hexadecimal digits")
 	c.Flags().StringVar(&f.identifier, "identifier", "", "the credential's identifier; it is sent only to the node")
-	flags := append([]string{"identifier", "handle"}, others...)
+	flags := append([]string{"identifier", "handle"}, otherFlags...)
 	c.Args = func(_ *cobra.Command, args []string) error {
-		given := len(args)
+		selectorCount := len(args)
 		for _, name := range flags {
 			if c.Flags().Changed(name) {
-				given++
+				selectorCount++
 			}
 		}
 
-		if given != 1 {
+		if selectorCount != 1 {
 			return fmt.Errorf("name one credential: by its file, its code or its 证照标识, or with one of --%s",
 				strings.Join(flags, ", --"))
 		}
@@ -56,30 +56,30 @@ func addCredentialFlags(c *cobra.Command, others ...string) *credentialFlags {
 	return f
 }
 
-// read takes the argument, if there is one, for an identifier, or else for the credential's text or
-// file.
-func (f *credentialFlags) read(c *cobra.Command, args []string) (err error) {
+// parseArgument interprets the argument, if there is one, as an identifier, or else as the
+// credential's text or file.
+func (f *credentialFlags) parseArgument(c *cobra.Command, args []string) (err error) {
 	if len(args) == 0 {
 		return nil
 	}
 
 	name := identifier.Canonical(args[0])
-	_, unparsed := identifier.ParseName(name)
-	_, noHandle := parseHandle(args[0])
+	_, identifierErr := identifier.ParseName(name)
+	_, handleErr := parseHandle(args[0])
 	switch isFile := cli.IsFileName(args[0]); {
-	case unparsed == nil && keydir.Exists(args[0]):
+	case identifierErr == nil && keydir.Exists(args[0]):
 		return errors.New("the argument is both an identifier and the name of a file; put --identifier or ./ before it")
 	case !isFile && strings.HasPrefix(args[0], statement.RangePrefix):
 		return errors.New(
 			"the argument looks like the digest of a signed range; to change the file's status, put --digest before it",
 		)
 	case !isFile &&
-		(unparsed == nil ||
+		(identifierErr == nil ||
 			identifier.IsLocal(args[0]) ||
 			strings.HasPrefix(name, identifier.Root+".") ||
 			strings.HasPrefix(args[0], identifier.VerbatimPrefix)):
 		f.identifier = args[0]
-	case !isFile && noHandle == nil:
+	case !isFile && handleErr == nil:
 		return errors.New("the argument looks like a status handle; put --handle before it")
 	case isPrintedNumber(args[0]):
 		return cli.AsUsageError(statement.ErrLocalNumber, trust.Malformed)
@@ -91,7 +91,7 @@ func (f *credentialFlags) read(c *cobra.Command, args []string) (err error) {
 }
 
 // isPrintedNumber reports whether an argument looks like the number on a licence, such as
-// 沪卫证字2026第17号. It has digits, and is neither a file nor a code.
+// 沪卫证字2026第17号. Such a number contains digits and is neither a file nor a code.
 func isPrintedNumber(argument string) bool {
 	const digits = "0123456789"
 	isCode := cli.IsCredentialText(argument) && strings.Trim(argument, digits) != ""
@@ -105,34 +105,36 @@ func (f *credentialFlags) resolve(owner *authority.Authority) (trust.Province, e
 		return "", nil
 	}
 
-	read, err := readOwn(owner, f.text)
+	cred, err := parseCredential(owner, f.text)
 	switch {
 	case err != nil:
 		return "", err
-	case identifier.Check(identifier.VerbatimPrefix+read.Identifier) == nil:
-		// It reaches every form, even if the handle does not belong to it. A code whose identifier
-		// no request can spell still has its handle.
-		f.identifier = identifier.VerbatimPrefix + read.Identifier
-		f.start = read.NotBefore
-	case len(read.Handle) == statuslog.HandleSize:
-		f.handle = hex.EncodeToString(read.Handle)
+	case identifier.Check(identifier.VerbatimPrefix+cred.Identifier) == nil:
+		// The identifier covers every form of the licence, even if the handle does not belong to
+		// it. A code whose identifier cannot be expressed in a request can still be addressed by
+		// its handle.
+		f.identifier = identifier.VerbatimPrefix + cred.Identifier
+		f.validFrom = cred.NotBefore
+	case len(cred.Handle) == statuslog.HandleSize:
+		f.handle = hex.EncodeToString(cred.Handle)
 	default:
 		return "", errors.New("the credential has neither a status handle nor an identifier")
 	}
 
-	return read.Province, nil
+	return cred.Province, nil
 }
 
-// resolveOwn is resolve for a credential that the authority must have issued. If a file does not
-// state its authority, the node's verdict says whose it is. Two authorities may use one number, so
-// another's file would otherwise change the status of the wrong licence.
-func (s *sender) resolveOwn(ctx context.Context, f *credentialFlags) error {
+// resolveOwnCredential is like resolve, for a credential that the authority must have issued. If a
+// file does not state its authority, the node's verdict identifies the issuer. Two authorities may
+// use the same number, so another authority's file could otherwise change the status of the wrong
+// licence.
+func (s *sender) resolveOwnCredential(ctx context.Context, f *credentialFlags) error {
 	_, refusal := f.resolve(s.authority)
 	if refusal == nil {
 		return nil
 	}
 
-	if read, err := formats.Read(f.text, nil); err != nil || !lacksAuthority(read) {
+	if cred, err := formats.Read(f.text, nil); err != nil || !isMissingAuthority(cred) {
 		return refusal
 	}
 
@@ -153,34 +155,36 @@ func (s *sender) resolveOwn(ctx context.Context, f *credentialFlags) error {
 	return err
 }
 
-// readOwn parses a credential. If owner is not nil, it rejects the credential of another authority.
-func readOwn(owner *authority.Authority, text string) (*credential.Credential, error) {
-	read, err := formats.Read(text, nil)
+// parseCredential parses a credential. If owner is not nil, it rejects the credential of another
+// authority.
+func parseCredential(owner *authority.Authority, text string) (*credential.Credential, error) {
+	cred, err := formats.Read(text, nil)
 	if err != nil {
 		return nil, err
 	}
 
-	if err := checkOwn(owner, read); err != nil {
+	if err := checkIssuedBy(owner, cred); err != nil {
 		return nil, err
 	}
 
 	// The identifier in an altered file may be that of somebody else's licence.
-	if err := signedranges.CheckIntact(read); errors.Is(err, signedranges.ErrAltered) {
+	if err := signedranges.CheckIntact(cred); errors.Is(err, signedranges.ErrAltered) {
 		return nil, err
 	}
 
-	return read, nil
+	return cred, nil
 }
 
-// checkOwn refuses a credential that does not name owner as its issuer. A nil owner accepts any.
-func checkOwn(owner *authority.Authority, read *credential.Credential) error {
+// checkIssuedBy refuses a credential that does not name owner as its issuer. A nil owner accepts
+// any credential.
+func checkIssuedBy(owner *authority.Authority, cred *credential.Credential) error {
 	if owner != nil &&
-		((read.Province != "" && read.Province != owner.Province) || read.Authority != owner.Authority) {
+		((cred.Province != "" && cred.Province != owner.Province) || cred.Authority != owner.Authority) {
 		return trust.Refuse(
 			trust.UnknownAuthority,
 			"the credential belongs to authority %s in %s, but you act for %s in %s; only the issuer may change a status",
-			read.Authority,
-			read.Province,
+			cred.Authority,
+			cred.Province,
 			owner.Authority,
 			owner.Province,
 		)

@@ -17,15 +17,16 @@ import (
 	"github.com/hutong-project/hutong/trust/status/statuslog"
 )
 
-// isBareFile reports whether data is a sealed file whose status is stated by its ranges.
+// isBareFile reports whether data is a sealed file whose status is recorded under its signed
+// ranges.
 func isBareFile(data string) bool {
 	c, err := formats.Read(data, nil)
 	return err == nil && c.IsBareFile()
 }
 
-// fileReader returns the reader of the authority's sealed files.
-func (s *sender) fileReader(ctx context.Context) (*signedranges.Reader, error) {
-	d, err := s.trustList(ctx)
+// newFileReader returns a reader for the authority's sealed files.
+func (s *sender) newFileReader(ctx context.Context) (*signedranges.Reader, error) {
+	d, err := s.fetchTrustList(ctx)
 	if err != nil {
 		return nil, err
 	}
@@ -33,38 +34,38 @@ func (s *sender) fileReader(ctx context.Context) (*signedranges.Reader, error) {
 	return signedranges.NewReader(d.Anchors, s.authority.Authority), nil
 }
 
-// lookUpRanges returns the authority's statements about all digests of the targets.
-func (s *sender) lookUpRanges(ctx context.Context, targets []*target) (map[trust.Digest]api.RangeStatus, error) {
+// lookupRanges returns the authority's statements about all digests of the targets.
+func (s *sender) lookupRanges(ctx context.Context, targets []*target) (map[trust.Digest]api.RangeStatus, error) {
 	var digests []trust.Digest
 	for _, t := range targets {
 		digests = append(digests, t.digests...)
 	}
 
-	all := map[trust.Digest]api.RangeStatus{}
-	for some := range slices.Chunk(digests, api.MaxRanges) {
-		found, err := whileBusy(ctx, s.notices, func() ([]api.RangeStatus, error) {
-			return s.node.LookupRanges(ctx, s.token, api.RangesRequest{Ranges: some})
+	statusByDigest := map[trust.Digest]api.RangeStatus{}
+	for chunk := range slices.Chunk(digests, api.MaxRanges) {
+		statuses, err := retryWhileBusy(ctx, s.notices, func() ([]api.RangeStatus, error) {
+			return s.node.LookupRanges(ctx, s.token, api.RangesRequest{Ranges: chunk})
 		})
 		if err != nil {
 			return nil, err
 		}
 
-		if len(found) != len(some) {
-			return nil, fmt.Errorf("the node looked up %d of %d signed ranges", len(found), len(some))
+		if len(statuses) != len(chunk) {
+			return nil, fmt.Errorf("the node looked up %d of %d signed ranges", len(statuses), len(chunk))
 		}
 
-		for i, digest := range some {
-			all[digest] = found[i]
+		for i, digest := range chunk {
+			statusByDigest[digest] = statuses[i]
 		}
 	}
 
-	return all, nil
+	return statusByDigest, nil
 }
 
-// loadRanges sets the ranges of the targets that are bare files. It gives an err to those that
+// loadRanges sets the ranges of the targets that are bare files. It sets err on the targets that
 // another authority with the same certificate has affirmed.
 func (s *sender) loadRanges(c *cobra.Command, targets []*target) error {
-	found, err := s.lookUpRanges(c.Context(), targets)
+	statusByDigest, err := s.lookupRanges(c.Context(), targets)
 	if err != nil {
 		return err
 	}
@@ -72,7 +73,7 @@ func (s *sender) loadRanges(c *cobra.Command, targets []*target) error {
 	s.rangeDigests = map[trust.Subject]trust.Digest{}
 	for _, t := range targets {
 		for _, digest := range t.digests {
-			r := found[digest]
+			r := statusByDigest[digest]
 			s.rangeDigests[r.Subject] = digest
 			t.ranges = append(
 				t.ranges,
@@ -80,9 +81,9 @@ func (s *sender) loadRanges(c *cobra.Command, targets []*target) error {
 			)
 		}
 
-		mayBeOthers := slices.ContainsFunc(t.digests, func(d trust.Digest) bool { return found[d].AffirmedByOther })
-		if mayBeOthers && t.argument != "" { // --digest has no file
-			if err := blame(s.checkIssuer(c, t), t); err != nil {
+		affirmedByOther := slices.ContainsFunc(t.digests, func(d trust.Digest) bool { return statusByDigest[d].AffirmedByOther })
+		if affirmedByOther && t.argument != "" { // --digest has no file
+			if err := recordRefusal(s.checkIssuer(c, t), t); err != nil {
 				return err
 			}
 		}
@@ -99,7 +100,7 @@ func (s *sender) checkIssuer(c *cobra.Command, t *target) error {
 		return err
 	}
 
-	history, err := whileBusy(c.Context(), s.notices, func() (api.History, error) {
+	history, err := retryWhileBusy(c.Context(), s.notices, func() (api.History, error) {
 		return s.node.FileHistory(c.Context(), s.token, []byte(text))
 	})
 	if err != nil {
@@ -114,36 +115,37 @@ func (s *sender) checkIssuer(c *cobra.Command, t *target) error {
 }
 
 // withDigests returns a request whose affirmations name their files by digest, so that the node
-// finds earlier ones under any subject key.
-func (s *sender) withDigests(in api.Events) api.Events {
-	in.Events = slices.Clone(in.Events)
-	for i, e := range in.Events {
+// finds earlier affirmations under any subject key.
+func (s *sender) withDigests(request api.Events) api.Events {
+	request.Events = slices.Clone(request.Events)
+	for i, e := range request.Events {
 		if e.Kind != statuslog.KindAffirmation.String() || e.Subject == nil {
 			continue
 		}
 
-		if digest, known := s.rangeDigests[*e.Subject]; known {
-			in.Events[i].File = digest
-			in.Events[i].Subject = nil
+		if digest, ok := s.rangeDigests[*e.Subject]; ok {
+			request.Events[i].File = digest
+			request.Events[i].Subject = nil
 		}
 	}
 
-	return in
+	return request
 }
 
 // fileFlags select a sealed file by its ranges.
 type fileFlags struct {
-	digests []trust.Digest
-	unknown bool
+	digests            []trust.Digest
+	allowNeverAffirmed bool
 }
 
-func addFileFlags(c *cobra.Command, adverse bool) *fileFlags {
+func addFileFlags(c *cobra.Command, isAdverse bool) *fileFlags {
 	f := new(fileFlags)
 	c.Flags().Func(
 		"digest",
 		"SM3 of a signed range of a file, as affirm printed it; repeat it for each range",
 		func(text string) error {
-			// JSON has digests without the prefix. checkKnown catches a checksum of the whole file.
+			// JSON output shows digests without the prefix. checkKnown catches a checksum of the
+			// whole file.
 			if !strings.Contains(text, ":") {
 				text = statement.RangePrefix + text
 			}
@@ -159,9 +161,9 @@ func addFileFlags(c *cobra.Command, adverse bool) *fileFlags {
 		},
 	)
 
-	if adverse {
+	if isAdverse {
 		c.Flags().BoolVar(
-			&f.unknown,
+			&f.allowNeverAffirmed,
 			"never-affirmed",
 			false,
 			"accept a --digest about which the log has nothing, although it cannot be checked",
@@ -171,10 +173,10 @@ func addFileFlags(c *cobra.Command, adverse bool) *fileFlags {
 	return f
 }
 
-// checkKnown guards against a mistyped --digest, whose event would reach no file. ranges has the
-// state of each digest, if the flag was given.
+// checkKnown guards against a mistyped --digest, whose event would not affect any file. ranges
+// holds the state of each digest, if the flag was given.
 func (f *fileFlags) checkKnown(ranges []statement.Range, notices i18n.Printer) error {
-	if len(f.digests) > 0 && !f.unknown {
+	if len(f.digests) > 0 && !f.allowNeverAffirmed {
 		if err := statement.CheckRangesKnown(ranges); err != nil {
 			return err
 		}

@@ -19,12 +19,12 @@ import (
 )
 
 type importFlags struct {
-	yes             bool
+	assumeYes       bool
 	doubtsNode      string
 	doubtsTokenFile string
 }
 
-func issuerImport() *cobra.Command {
+func newImportCommand() *cobra.Command {
 	c := cli.Command(
 		"import FILE…",
 		cobra.MinimumNArgs(1),
@@ -36,14 +36,14 @@ A CRL is DER, PEM or base64. Its CA must be one of the authority's anchors or mu
 A list of seals is a JSON array or CSV with sealCode, sealName, revocationTime and optionally invalidType. A seal without invalidType counts as lost.
 The command logs what the status log lacks, so it may be repeated after an interruption or with a longer list.`
 	flags := new(importFlags)
-	c.Flags().BoolVar(&flags.yes, "yes", false, "do not ask for confirmation")
+	c.Flags().BoolVar(&flags.assumeYes, "yes", false, "do not ask for confirmation")
 	c.Flags().StringVar(&flags.doubtsNode, "doubts-node", "", "the other province's node that listed the doubts")
 	c.Flags().StringVar(&flags.doubtsTokenFile, "doubts-token-file", "", "file with an access token for --doubts-node")
-	operatorFlag(c)
+	addOperatorFlag(c)
 	return withAuthority(c, func(s *sender, files []string) error {
 		crls := make([]*certs.CRL, len(files))
 		for i, file := range files { // read all files before the first import
-			content, err := readImport(file)
+			content, err := readImportFile(file)
 			switch {
 			case err != nil:
 				return fmt.Errorf("%s: %w", file, err)
@@ -55,12 +55,12 @@ The command logs what the status log lacks, so it may be repeated after an inter
 				importer := statusImport{sender: s, c: c, flags: flags}
 				return importer.run(content.statuses)
 			default:
-				return s.importSeals(c, content.seals, flags.yes)
+				return s.importSeals(c, content.seals, flags.assumeYes)
 			}
 		}
 
-		if s.unanswered != nil { // a CRL names no authority that the node could compare with the token's
-			return s.unanswered
+		if s.profileErr != nil { // a CRL names no authority that the node could compare with the token's
+			return s.profileErr
 		}
 
 		return s.importCRLs(c, files, crls)
@@ -79,25 +79,25 @@ func (s *sender) importCRLs(c *cobra.Command, files []string, crls []*certs.CRL)
 	}
 
 	return cli.Emit(c, out, func(w i18n.Printer) {
-		for i, o := range out {
+		for i, result := range out {
 			w.Printf(
 				"%s: CRL %s of %s, valid until %s, %d entries: %d new, %d changed, %d lifted, %d kept, in %d batches\n",
-				o.File,
-				o.Number,
-				o.Issuer,
-				o.NextUpdate,
-				o.Entries,
-				o.New,
-				o.Changed,
-				o.Lifted,
-				o.Kept,
-				o.Batches,
+				result.File,
+				result.Number,
+				result.Issuer,
+				result.NextUpdate,
+				result.Entries,
+				result.New,
+				result.Changed,
+				result.Lifted,
+				result.Kept,
+				result.Batches,
 			)
-			for _, d := range o.Defects {
+			for _, d := range result.Defects {
 				w.Printf("  accepted despite a defect: %s\n", phrase.Message(d))
 			}
 
-			if o.New+o.Changed > 0 && omitsReason(crls[i]) {
+			if result.New+result.Changed > 0 && omitsReason(crls[i]) {
 				w.Printf(
 					"It revokes certificates without a reason. If one is an authority's, its earlier licences may be indeterminate until it affirms them; see docs/operate/authorities.md.\n",
 				)
@@ -106,7 +106,8 @@ func (s *sender) importCRLs(c *cobra.Command, files []string, crls []*certs.CRL)
 	})
 }
 
-// omitsReason reports whether crl has an entry without a reason, which may mean a theft.
+// omitsReason reports whether crl has an entry without a reason, which may mean that the key was
+// stolen.
 func omitsReason(crl *certs.CRL) bool {
 	for e := range crl.Entries() {
 		if e.Reason == certs.Unspecified {
@@ -132,7 +133,7 @@ type crlOutput struct {
 	Defects    []string   `json:"defects"`
 }
 
-// importCRL sends one CRL until the node has logged all of it.
+// importCRL sends a CRL repeatedly until the node has logged all of it.
 func importCRL(c *cobra.Command, n *client.Client, token string, crl *certs.CRL) (*crlOutput, error) {
 	out := &crlOutput{
 		Issuer:     crl.IssuerText,
@@ -143,7 +144,7 @@ func importCRL(c *cobra.Command, n *client.Client, token string, crl *certs.CRL)
 		Defects:    append([]string{}, crl.Defects...),
 	}
 	for {
-		part, err := whileBusy(c.Context(), cli.Stderr(c), func() (api.CRLImport, error) {
+		part, err := retryWhileBusy(c.Context(), cli.Stderr(c), func() (api.CRLImport, error) {
 			return n.ImportCRL(c.Context(), token, crl.Raw)
 		})
 		if err != nil {
@@ -172,8 +173,8 @@ type importContent struct {
 	statuses []*statusRow
 }
 
-// readImport reads a file, and detects its type from the content.
-func readImport(file string) (content importContent, _ error) {
+// readImportFile reads a file, and detects its type from the content.
+func readImportFile(file string) (content importContent, _ error) {
 	data, err := readBounded(file, max(2*certs.MaxCRLSize, authority.MaxSealListBytes)) // base64 adds a third
 	if err != nil {
 		return content, err

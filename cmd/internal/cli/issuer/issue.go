@@ -33,23 +33,23 @@ type issueOutput struct {
 	Handle       string     `json:"handle"`
 	Presentation bool       `json:"presentation"`
 	Issued       trust.Time `json:"issued"`
-	Expires      trust.Time `json:"expires,omitzero"` // none: 长期
+	Expires      trust.Time `json:"expires,omitzero"` // zero means permanent (长期)
 
 	Issuance trust.Subject `json:"issuance"` // the subject of an event of kind issuance
 }
 
-func issuerIssue() *cobra.Command {
-	var handle, id, image string
+func newIssueCommand() *cobra.Command {
+	var handle, id, pngFile string
 	var register bool
 	var days int
-	var presentation time.Duration
-	var face []string
+	var presentationLifetime time.Duration
+	var claimArgs []string
 	var claims authority.Claims
 	c := cli.Command("issue TYPE", cobra.ExactArgs(1), "Sign a credential and print it as the text of a QR code")
 	c.Long = `TYPE is the name of a credential type, such as 机动车驾驶证, or its code. A node is asked only for a name, an identifier or --register.`
 	dir := cli.DirFlag(c, "the authority's key directory")
 	address := cli.OptionalNodeFlag(c)
-	tokenFile := cli.TokenFlag(c, authorityToken)
+	tokenFile := cli.TokenFlag(c, authorityTokenUsage)
 	c.Flags().StringVar(
 		&id,
 		"identifier",
@@ -62,11 +62,11 @@ func issuerIssue() *cobra.Command {
 		false,
 		"log the content, so that the credential stays valid after a theft of the key",
 	)
-	operatorFlag(c)
-	c.Flags().StringVar(&image, "png", "", "also write the image to this new file")
+	addOperatorFlag(c)
+	c.Flags().StringVar(&pngFile, "png", "", "also write the image to this new file")
 	c.Flags().IntVar(&days, "days", 365, "days of validity; 0 means no expiry")
 	c.Flags().DurationVar(
-		&presentation,
+		&presentationLifetime,
 		"presentation",
 		0,
 		"issue a presentation code with this lifetime, such as 5m, instead of a credential",
@@ -77,10 +77,10 @@ func issuerIssue() *cobra.Command {
 		"",
 		"32 hexadecimal digits: the status handle of the credential that is presented (default: a new one)",
 	)
-	c.Flags().StringArrayVar(&face, "claim", nil, "NAME=VALUE that the code shows; may be repeated")
+	c.Flags().StringArrayVar(&claimArgs, "claim", nil, "NAME=VALUE that the code shows; may be repeated")
 	c.MarkFlagsMutuallyExclusive("handle", "identifier")
 	return cli.SetAction(c, func(args []string) (err error) {
-		if claims.Fields, err = faceClaims(face); err != nil {
+		if claims.Fields, err = parseClaims(claimArgs); err != nil {
 			return err
 		}
 
@@ -91,28 +91,28 @@ func issuerIssue() *cobra.Command {
 		}
 
 		claims.IssuedAt = cli.Now()
-		if err := lifetime(&claims, days, presentation); err != nil {
+		if err := setLifetime(&claims, days, presentationLifetime); err != nil {
 			return err
 		}
 
-		f, err := loadKeys(c, *dir)
+		issuingAuthority, err := loadKeys(c, *dir)
 		if err != nil {
 			return err
 		}
 
-		if claims.Type, err = typeCode(c.Context(), *address, args[0]); err != nil {
+		if claims.Type, err = resolveTypeCode(c.Context(), *address, args[0]); err != nil {
 			return err
 		}
 
-		stated, _ := credential.FieldValue(claims.Fields, fields.Identifier)
-		if id = cmp.Or(id, stated); stated != "" && identifier.Canonical(id) != identifier.Canonical(stated) {
+		claimedID, _ := credential.FieldValue(claims.Fields, fields.Identifier)
+		if id = cmp.Or(id, claimedID); claimedID != "" && identifier.Canonical(id) != identifier.Canonical(claimedID) {
 			return errors.New("--identifier differs from the claim 证照标识")
 		}
 
-		s := &sender{dir: *dir, authority: f, opened: true, notices: cli.Stderr(c)}
-		derive := id != "" && handle == ""
-		supersede := statement.Version(id) > 1 && *address != ""
-		if derive || supersede || register {
+		s := &sender{dir: *dir, authority: issuingAuthority, keysUnlocked: true, notices: cli.Stderr(c)}
+		shouldDeriveHandle := id != "" && handle == ""
+		shouldSupersede := statement.Version(id) > 1 && *address != ""
+		if shouldDeriveHandle || shouldSupersede || register {
 			if s.node, s.token, err = dial(*address, *tokenFile); err != nil {
 				return fmt.Errorf("an identifier and --register need a node: %w", err)
 			}
@@ -120,13 +120,13 @@ func issuerIssue() *cobra.Command {
 			defer s.node.Close()
 
 			cli.PrintNode(c, *address)
-			if err := s.meet(c.Context()); err != nil {
+			if err := s.identifyAuthority(c.Context()); err != nil {
 				return err
 			}
 
 			// a credential that is never printed must leave nothing in the outbox
-			if s.unanswered != nil {
-				return s.unanswered
+			if s.profileErr != nil {
+				return s.profileErr
 			}
 
 			if err := s.chooseSigner(c); err != nil {
@@ -134,50 +134,50 @@ func issuerIssue() *cobra.Command {
 			}
 		}
 
-		if derive {
-			if claims.Handle, err = s.licenceHandle(c.Context(), id); err != nil {
+		if shouldDeriveHandle {
+			if claims.Handle, err = s.fetchHandle(c.Context(), id); err != nil {
 				return err
 			}
 		}
 
-		text, given, err := f.Issue(claims)
+		text, issuedHandle, err := issuingAuthority.Issue(claims)
 		if err != nil {
 			return err
 		}
 
-		read, err := formats.Read(text, nil)
+		cred, err := formats.Read(text, nil)
 		if err != nil {
 			return err
 		}
 
-		issuance, err := issuanceOf(f, read)
+		issuance, err := issuanceOf(issuingAuthority, cred)
 		if err != nil {
 			return err
 		}
 
 		issuance.Identifier = id // the code need not show it
 		issuance.IssuedEarlier = false
-		if statement.Version(id) > 1 && !supersede {
+		if statement.Version(id) > 1 && !shouldSupersede {
 			s.notices.Printf("WARNING: without a node, the lower versions of the licence are not superseded\n")
-		} else if err := s.supersede(c.Context(), issuance); err != nil {
+		} else if err := s.supersedeLowerVersions(c.Context(), issuance); err != nil {
 			return fmt.Errorf("superseding the lower versions: %w", err)
 		}
 
 		if register {
-			if _, err := s.register(c, []statuslog.Event{issuance.Event}); err != nil {
+			if _, err := s.registerIssuances(c, []statuslog.Event{issuance.Event}); err != nil {
 				return err
 			}
 		}
 
-		if image != "" {
-			if err := writePNG(image, text); err != nil {
+		if pngFile != "" {
+			if err := writePNG(pngFile, text); err != nil {
 				return err
 			}
 		}
 
 		out := issueOutput{
 			text,
-			hex.EncodeToString(given[:]),
+			hex.EncodeToString(issuedHandle[:]),
 			claims.IsPresentation,
 			claims.IssuedAt,
 			claims.ExpiresAt,
@@ -187,8 +187,9 @@ func issuerIssue() *cobra.Command {
 	})
 }
 
-// typeCode returns the code of the type that text names. A code needs no node.
-func typeCode(ctx context.Context, addresses, text string) (string, error) {
+// resolveTypeCode returns the code of the type that text names. It does not need a node if text is
+// already a code.
+func resolveTypeCode(ctx context.Context, addresses, text string) (string, error) {
 	if national.IsValidType(text) {
 		return text, nil
 	}
@@ -200,8 +201,8 @@ func typeCode(ctx context.Context, addresses, text string) (string, error) {
 	return cli.CallNode(addresses, func(n *client.Client) (string, error) { return cli.ResolveTypeCode(ctx, n, text) })
 }
 
-// licenceHandle asks the node for the handle of the licence with an identifier.
-func (s *sender) licenceHandle(ctx context.Context, id string) (handle [qrcode.HandleSize]byte, err error) {
+// fetchHandle asks the node for the handle of the licence with an identifier.
+func (s *sender) fetchHandle(ctx context.Context, id string) (handle [qrcode.HandleSize]byte, err error) {
 	status, err := s.node.LookupStatus(ctx, s.token, api.StatusRequest{
 		Province:    s.authority.Province,
 		Identifier:  id,
@@ -240,7 +241,7 @@ func writePrivate(file string, data []byte) error {
 	return errors.Join(err, f.Close())
 }
 
-func lifetime(claims *authority.Claims, days int, presentation time.Duration) error {
+func setLifetime(claims *authority.Claims, days int, presentation time.Duration) error {
 	switch {
 	case days < 0 || days > 100*366:
 		return fmt.Errorf("--days %d, want 0 (no expiry) to %d", days, 100*366)
@@ -256,21 +257,21 @@ func lifetime(claims *authority.Claims, days int, presentation time.Duration) er
 	return nil
 }
 
-func faceClaims(pairs []string) ([]credential.Claim, error) {
-	var face []credential.Claim
+func parseClaims(pairs []string) ([]credential.Claim, error) {
+	var claims []credential.Claim
 	for i, pair := range pairs {
 		name, value, ok := strings.Cut(pair, "=")
 		if !ok || name == "" || value == "" {
 			return nil, fmt.Errorf("--claim number %d is not NAME=VALUE", i+1)
 		}
 
-		face = append(face, credential.Claim{Name: name, Value: value})
+		claims = append(claims, credential.Claim{Name: name, Value: value})
 	}
 
-	return face, nil
+	return claims, nil
 }
 
-// parseHandle reads a status handle. Its errors do not repeat it.
+// parseHandle parses a status handle. Its errors do not include the handle.
 func parseHandle(s string) (handle [qrcode.HandleSize]byte, err error) {
 	raw, err := hex.DecodeString(s)
 	if err != nil || len(raw) != len(handle) {

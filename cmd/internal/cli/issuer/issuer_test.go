@@ -146,7 +146,7 @@ func TestArgumentNamesTheCredential(t *testing.T) {
 		"LOCAL:11100000000013338W011:" + police + ":2": {},
 	} {
 		var got credentialFlags
-		err := got.read(new(cobra.Command), []string{argument})
+		err := got.parseArgument(new(cobra.Command), []string{argument})
 		if got != want || (err != nil) != (want == credentialFlags{}) {
 			t.Errorf("read(%s) = %+v, %v, want %+v", argument, got, err, want)
 		}

@@ -18,7 +18,7 @@ func (s *sender) pushOrPropose(
 	ctx context.Context,
 	events []statuslog.Event,
 	previews []api.EventPreview,
-) (*pushedOutput, error) {
+) (*pushResult, error) {
 	if s.needsApproval(previews) {
 		return s.propose(ctx, events)
 	}
@@ -27,43 +27,43 @@ func (s *sender) pushOrPropose(
 }
 
 // propose is the sendFunc for events that need a second officer.
-func (s *sender) propose(ctx context.Context, events []statuslog.Event) (*pushedOutput, error) {
+func (s *sender) propose(ctx context.Context, events []statuslog.Event) (*pushResult, error) {
 	key := client.NewIdempotencyKey()
-	proposal, err := whileBusy(ctx, s.notices, func() (api.Proposal, error) {
-		return s.node.Propose(ctx, s.token, key, s.withDigests(s.request(events)))
+	proposal, err := retryWhileBusy(ctx, s.notices, func() (api.Proposal, error) {
+		return s.node.Propose(ctx, s.token, key, s.withDigests(s.newRequest(events)))
 	})
 	if err != nil {
 		return nil, err
 	}
 
-	return &pushedOutput{Proposal: &proposal.ID}, nil
+	return &pushResult{Proposal: &proposal.ID}, nil
 }
 
-// pushDirectly is the sendFunc for events that need no second officer. The cluster's requests do
-// not enter the outbox, so it needs no key directory.
-func (s *sender) pushDirectly(ctx context.Context, events []statuslog.Event) (*pushedOutput, error) {
-	if !s.operator {
+// pushDirectly is the sendFunc for events that need no second officer. Requests that the cluster
+// signs bypass the outbox, so they do not need a key directory.
+func (s *sender) pushDirectly(ctx context.Context, events []statuslog.Event) (*pushResult, error) {
+	if !s.clusterSigns {
 		return s.pushSigned(ctx, events)
 	}
 
-	return s.postAndWait(ctx, client.NewIdempotencyKey(), s.request(events))
+	return s.postAndWait(ctx, client.NewIdempotencyKey(), s.newRequest(events))
 }
 
 // postAndWait is postEvents, followed by the wait for replication if the command asks for that.
-func (s *sender) postAndWait(ctx context.Context, key string, in api.Events) (*pushedOutput, error) {
-	receipt, err := s.postEvents(ctx, key, in)
+func (s *sender) postAndWait(ctx context.Context, idempotencyKey string, request api.Events) (*pushResult, error) {
+	receipt, err := s.postEvents(ctx, idempotencyKey, request)
 	if err != nil {
 		return nil, err
 	}
 
-	out := &pushedOutput{Receipt: receipt}
+	out := &pushResult{Receipt: receipt}
 	if !s.waitReplicated {
 		return out, nil
 	}
 
-	// The key is the same, so the request only waits.
-	if _, err := s.node.PushEventsPublished(ctx, s.token, key, s.withDigests(in)); err != nil {
-		s.unreplicated = err
+	// The idempotency key is the same, so this request only waits.
+	if _, err := s.node.PushEventsPublished(ctx, s.token, idempotencyKey, s.withDigests(request)); err != nil {
+		s.replicationErr = err
 	} else {
 		out.Published = true
 	}
@@ -71,23 +71,23 @@ func (s *sender) postAndWait(ctx context.Context, key string, in api.Events) (*p
 	return out, nil
 }
 
-// pushSigned is the sendFunc of an authority that signs.
-func (s *sender) pushSigned(ctx context.Context, events []statuslog.Event) (*pushedOutput, error) {
-	var out pushedOutput
-	send := s.post(ctx, &out.Receipt)
+// pushSigned is the sendFunc of an authority that signs for itself.
+func (s *sender) pushSigned(ctx context.Context, events []statuslog.Event) (*pushResult, error) {
+	var out pushResult
+	send := s.batchPoster(ctx, &out.Receipt)
 	if s.waitReplicated {
-		send = func(signed []byte) (err error) {
-			out.Receipt, err = s.node.PushPublished(ctx, s.token, signed)
+		send = func(signedBatch []byte) (err error) {
+			out.Receipt, err = s.node.PushPublished(ctx, s.token, signedBatch)
 			out.Published = err == nil
-			s.unreplicated = nil // a province that has this batch has the earlier ones too
+			s.replicationErr = nil // a province that has this batch has the earlier ones too
 			if problem, ok := errors.AsType[*client.ProblemError](err); ok && problem.Receipt != nil {
 				out.Receipt = *problem.Receipt
-				s.unreplicated = err
+				s.replicationErr = err
 				err = nil
 			}
 
 			if err == nil {
-				s.keep(ctx, &out.Receipt, signed)
+				s.storeReceipt(ctx, &out.Receipt, signedBatch)
 			}
 
 			return authority.ToSendError(err)
@@ -99,22 +99,22 @@ func (s *sender) pushSigned(ctx context.Context, events []statuslog.Event) (*pus
 		events[i].Effective = cmp.Or(events[i].Effective, now)
 	}
 
-	done, err := s.push(events, send)
+	result, err := s.signAndPush(events, send)
 	if err != nil {
 		return nil, err
 	}
 
-	out.Resent = done.ResentNumber
+	out.Resent = result.ResentNumber
 	return &out, nil
 }
 
 // pushUnsigned is the sendFunc that asks the cluster to sign, through the outbox. The cluster fills
 // in a zero effective time, so a repeated command makes the same request.
-func (s *sender) pushUnsigned(ctx context.Context, events []statuslog.Event) (*pushedOutput, error) {
-	var out *pushedOutput
+func (s *sender) pushUnsigned(ctx context.Context, events []statuslog.Event) (*pushResult, error) {
+	var out *pushResult
 	var nodeErr error
-	resent, err := s.authority.PushEvents(s.request(events).Events, func(key string, in api.Events) error {
-		out, nodeErr = s.postAndWait(ctx, key, in)
+	resent, err := s.authority.PushEvents(s.newRequest(events).Events, func(key string, request api.Events) error {
+		out, nodeErr = s.postAndWait(ctx, key, request)
 		return authority.ToSendError(nodeErr)
 	})
 

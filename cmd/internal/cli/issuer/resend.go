@@ -16,11 +16,11 @@ import (
 )
 
 type resendOutput struct {
-	Before uint64 `json:"before"` // the log's last batch of the authority
-	Last   uint64 `json:"last"`   // afterwards
+	Before uint64 `json:"before"` // the authority's last batch in the log before resending
+	Last   uint64 `json:"last"`   // the same after resending
 }
 
-func issuerResend() *cobra.Command {
+func newResendCommand() *cobra.Command {
 	c := cli.Command(
 		"resend",
 		cobra.NoArgs,
@@ -33,21 +33,22 @@ func issuerResend() *cobra.Command {
 			)
 		}
 
-		if s.unanswered != nil {
-			return s.unanswered
+		if s.profileErr != nil {
+			return s.profileErr
 		}
 
-		if s.operator {
+		if s.clusterSigns {
 			return s.resendEvents(c)
 		}
 
-		return s.resendBatches(c, s.listed.LastBatch)
+		return s.resendBatches(c, s.profile.LastBatch)
 	})
 }
 
-// resendBatches serves an authority that signs. before is its last batch in the log.
-func (s *sender) resendBatches(c *cobra.Command, before uint64) error {
-	if err := s.authority.Resend(cli.Now(), s.post(c.Context(), new(api.Receipt))); err != nil {
+// resendBatches resends the batches of an authority that signs for itself. lastLoggedBatch is the
+// number of its last batch in the log.
+func (s *sender) resendBatches(c *cobra.Command, lastLoggedBatch uint64) error {
+	if err := s.authority.Resend(cli.Now(), s.batchPoster(c.Context(), new(api.Receipt))); err != nil {
 		return err
 	}
 
@@ -56,7 +57,7 @@ func (s *sender) resendBatches(c *cobra.Command, before uint64) error {
 		return err
 	}
 
-	out := resendOutput{Before: before, Last: profile.LastBatch}
+	out := resendOutput{Before: lastLoggedBatch, Last: profile.LastBatch}
 	return cli.Emit(c, out, func(w i18n.Printer) {
 		if out.Last > out.Before {
 			w.Printf("the log lacked the batches %d to %d, and has them now\n", out.Before+1, out.Last)
@@ -70,18 +71,18 @@ type resentEventsOutput struct {
 	Events int `json:"events"`
 }
 
-// resendEvents serves an authority for which the cluster signs.
+// resendEvents resends the events of an authority for which the cluster signs.
 func (s *sender) resendEvents(c *cobra.Command) error {
-	sent, err := s.authority.ResendEvents(eventLog{c.Context(), s})
-	if err != nil && sent == 0 {
+	sentCount, err := s.authority.ResendEvents(eventLog{c.Context(), s})
+	if err != nil && sentCount == 0 {
 		return err
 	}
 
 	return errors.Join(err, cli.Emitf(
 		c,
-		resentEventsOutput{sent},
+		resentEventsOutput{sentCount},
 		"events resent: %d. Changes that were made without this directory or approved in the console must be submitted again\n",
-		sent,
+		sentCount,
 	))
 }
 
@@ -92,35 +93,35 @@ type eventLog struct {
 }
 
 // Read lists the authority's batches.
-func (l eventLog) Read() (logged authority.LoggedBatches, err error) {
-	logged = authority.LoggedBatches{}
+func (l eventLog) Read() (loggedBatches authority.LoggedBatches, err error) {
+	loggedBatches = authority.LoggedBatches{}
 	for page := (api.OwnBatches{More: true}); page.More; {
 		if page, err = l.node.OwnBatches(l.ctx, l.token, page.Next); err != nil {
-			return logged, err
+			return loggedBatches, err
 		}
 
 		if page.Reset != "" {
-			clear(logged)
+			clear(loggedBatches)
 		}
 
 		for _, b := range page.Batches {
-			logged[sm3.Sum(b.Signed)] = true
+			loggedBatches[sm3.Sum(b.Signed)] = true
 		}
 	}
 
-	return logged, nil
+	return loggedBatches, nil
 }
 
 // Send posts events and stores the receipt.
-func (l eventLog) Send(key string, in api.Events) (api.Receipt, error) {
+func (l eventLog) Send(key string, request api.Events) (api.Receipt, error) {
 	// Version 1.0.0-rc.2 kept a permanent affirmation without a date, which a node now refuses.
-	in.Events = slices.Clone(in.Events)
-	for i, e := range in.Events {
+	request.Events = slices.Clone(request.Events)
+	for i, e := range request.Events {
 		if e.Kind == statuslog.KindAffirmation.String() && e.Expires.IsZero() {
-			in.Events[i].Expires = statuslog.NoExpiry
+			request.Events[i].Expires = statuslog.NoExpiry
 		}
 	}
 
-	r, err := l.postUnsigned(l.ctx, key, in)
+	r, err := l.postUnsigned(l.ctx, key, request)
 	return r, authority.ToSendError(err)
 }

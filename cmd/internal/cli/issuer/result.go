@@ -18,9 +18,9 @@ import (
 // signs dates the event by its own clock, which may be ahead of the node's.
 const maxClockWait trust.Time = 5
 
-// pushedOutput is the result for one credential.
-type pushedOutput struct {
-	File string `json:"file,omitzero"` // among many credentials: its path, or # and its number
+// pushResult is the result for one credential.
+type pushResult struct {
+	File string `json:"file,omitzero"` // with multiple credentials: the path, or # and the credential's number
 	api.Receipt
 	// number of an earlier batch that was sent again first
 	Resent uint64 `json:"resent,omitzero"`
@@ -28,79 +28,80 @@ type pushedOutput struct {
 	ResentEvents bool `json:"resentEvents,omitzero"`
 	// another province has the batch; set only with --wait-replicated
 	Published bool `json:"published,omitzero"`
-	// it was affirmed before, and the receipt has only the state
+	// the credential was already affirmed, and the receipt contains only the state
 	Unchanged bool `json:"unchanged,omitzero"`
 
 	Proposal *trust.Digest  `json:"proposal,omitzero"` // the events wait for a second officer, and the receipt is empty
 	Digests  []trust.Digest `json:"digests,omitzero"`  // of the signed ranges of a sealed file
 }
 
-// readResults sets the state of each target whose events are in the log. It only warns of a
-// failure, because the receipts must still be printed.
+// readResults sets the state of each target whose events are in the log. A failure causes only a
+// warning, because the receipts must still be printed.
 func (s *sender) readResults(ctx context.Context, targets []*target) {
-	var unread []*target
-	var wait trust.Time
+	var pendingTargets []*target
+	var waitSeconds trust.Time
 	for _, t := range withoutErrors(targets) {
-		if t.out == nil || t.out.Proposal != nil {
+		if t.result == nil || t.result.Proposal != nil {
 			continue
 		}
 
 		// A batch with several events has no state in its receipt, and a file's affirmation may be
-		// under another subject key than its status.
-		if t.out.State != nil && t.digests == nil {
+		// under a different subject key from its status.
+		if t.result.State != nil && t.digests == nil {
 			continue
 		}
 
-		t.out.State = nil
-		unread = append(unread, t)
-		if ahead := t.stated.Effective - t.out.Recorded; ahead <= maxClockWait {
-			wait = max(wait, ahead)
+		t.result.State = nil
+		pendingTargets = append(pendingTargets, t)
+		if secondsAhead := t.statedEvent.Effective - t.result.Recorded; secondsAhead <= maxClockWait {
+			waitSeconds = max(waitSeconds, secondsAhead)
 		}
 	}
 
-	time.Sleep(time.Duration(wait) * time.Second)
-	if err := s.readStates(ctx, unread); err != nil {
+	time.Sleep(time.Duration(waitSeconds) * time.Second)
+	if err := s.readStates(ctx, pendingTargets); err != nil {
 		s.notices.Printf("the change is in the log, but the resulting status could not be read: %v\n", err)
 	}
 }
 
 func (s *sender) readStates(ctx context.Context, targets []*target) error {
-	ranges, err := s.lookUpRanges(ctx, targets)
+	ranges, err := s.lookupRanges(ctx, targets)
 	if err != nil {
 		return err
 	}
 
 	isAdverse := func(st api.AuthorityStatus) bool { return st.Status != statuslog.StatusValid }
 	for _, t := range targets {
-		var found api.CredentialStatus
+		var status api.CredentialStatus
 		if t.digests == nil {
-			in := api.StatusRequest{Handle: t.licence.handle, Identifier: t.licence.identifier, Index: t.out.Index}
-			if found, err = s.status(ctx, in); err != nil {
+			request := api.StatusRequest{Handle: t.licence.handle, Identifier: t.licence.identifier, Index: t.result.Index}
+			if status, err = s.lookupStatus(ctx, request); err != nil {
 				return err
 			}
 		}
 
-		// A status against any range is one against the file. Otherwise the last range decides.
+		// An adverse status on any range applies to the whole file. Otherwise the last range
+		// decides.
 		for _, digest := range t.digests {
-			found.Statuses = ranges[digest].Statuses
-			found.Affirmations = ranges[digest].Affirmations
-			if slices.ContainsFunc(found.Statuses, isAdverse) {
+			status.Statuses = ranges[digest].Statuses
+			status.Affirmations = ranges[digest].Affirmations
+			if slices.ContainsFunc(status.Statuses, isAdverse) {
 				break
 			}
 		}
 
-		t.out.State = found.DecidingStatus(s.authority.Authority)
+		t.result.State = status.DecidingStatus(s.authority.Authority)
 	}
 
 	return nil
 }
 
-// hasStatusOf reports whether e has had its effect. An issuance is meant to change no status.
-func (out *pushedOutput) hasStatusOf(e statuslog.Event) bool {
+// hasStatusOf reports whether e has had its effect. An issuance is not meant to change any status.
+func (out *pushResult) hasStatusOf(e statuslog.Event) bool {
 	return e.Kind == statuslog.KindIssuance || (out.State != nil && out.State.Status == e.Status)
 }
 
-func (out *pushedOutput) emit(c *cobra.Command, e statuslog.Event) error {
+func (out *pushResult) emit(c *cobra.Command, event statuslog.Event) error {
 	return cli.Emit(c, out, func(w i18n.Printer) {
 		defer printDigests(w, out.Digests)
 
@@ -122,9 +123,9 @@ func (out *pushedOutput) emit(c *cobra.Command, e statuslog.Event) error {
 			w.Printf("an earlier request had no receipt and was sent again first; it counts once\n")
 		}
 
-		out.printResult(w, e)
-		if e.Kind == statuslog.KindAffirmation && out.hasStatusOf(e) {
-			printExpiry(w, e.Expires)
+		out.printResult(w, event)
+		if event.Kind == statuslog.KindAffirmation && out.hasStatusOf(event) {
+			printExpiry(w, event.Expires)
 		}
 
 		if out.Published {
@@ -133,31 +134,32 @@ func (out *pushedOutput) emit(c *cobra.Command, e statuslog.Event) error {
 	})
 }
 
-// printResult prints the receipt, and why the licence does not have the status of e, if so.
-func (out *pushedOutput) printResult(w i18n.Printer, e statuslog.Event) {
+// printResult prints the receipt. If the licence does not have the event's status, it also explains
+// why.
+func (out *pushResult) printResult(w i18n.Printer, event statuslog.Event) {
 	switch {
-	case out.hasStatusOf(e):
-	case out.Unchanged && e.Effective > cli.Now():
-		w.Printf("NOT YET IN FORCE: the affirmation is dated %s\n", e.Effective)
-	case !out.Unchanged && e.Effective > out.Recorded+maxClockWait:
-		w.Printf("NOT YET IN FORCE: the change is dated %s, and the node's time was %s\n", e.Effective, out.Recorded)
+	case out.hasStatusOf(event):
+	case out.Unchanged && event.Effective > cli.Now():
+		w.Printf("NOT YET IN FORCE: the affirmation is dated %s\n", event.Effective)
+	case !out.Unchanged && event.Effective > out.Recorded+maxClockWait:
+		w.Printf("NOT YET IN FORCE: the change is dated %s, and the node's time was %s\n", event.Effective, out.Recorded)
 	case out.State != nil:
-		printWhyNot(w, e, out.State)
+		printPrevailingState(w, event, out.State)
 	}
 
 	switch {
 	case out.Unchanged:
 		w.Printf("affirmed before; nothing changes\n")
-	case !out.hasStatusOf(e):
+	case !out.hasStatusOf(event):
 		w.Printf(
 			"recorded: batch %d is at position %d of the status log of %s\n",
 			out.Number,
 			out.Position,
 			out.Province,
 		)
-	case e.Kind == statuslog.KindCredential:
+	case event.Kind == statuslog.KindCredential:
 		w.Printf("%s: batch %d is at position %d of the status log of %s\n",
-			w.Pick(e.Status.Chinese(), e.Status.String()), out.Number, out.Position, out.Province)
+			w.Pick(event.Status.Chinese(), event.Status.String()), out.Number, out.Position, out.Province)
 	default:
 		w.Printf(
 			"affirmed: batch %d is at position %d of the status log of %s\n",
@@ -183,8 +185,8 @@ func printExpiry(w i18n.Printer, expiresAt trust.Time) {
 	}
 }
 
-// printWhyNot explains a state that prevails over e.
-func printWhyNot(w i18n.Printer, e statuslog.Event, state *api.AuthorityStatus) {
+// printPrevailingState explains why state prevails over event.
+func printPrevailingState(w i18n.Printer, event statuslog.Event, state *api.AuthorityStatus) {
 	if state.Status == statuslog.StatusUnknown {
 		w.Printf(
 			"the file has never been affirmed, so its status is not known; `hutong issuer affirm` makes it valid\n",
@@ -203,7 +205,7 @@ func printWhyNot(w i18n.Printer, e statuslog.Event, state *api.AuthorityStatus) 
 		w.Printf("that status is final, and only a correction reverses it\n")
 	case state.Licence != nil:
 		w.Printf("the file has the status of its licence\n")
-	case !e.Effective.IsZero() && e.Effective < state.Since:
+	case !event.Effective.IsZero() && event.Effective < state.Since:
 		w.Printf(
 			"the change takes effect before that status began, so it does not replace it; repeat it without --effective\n",
 		)

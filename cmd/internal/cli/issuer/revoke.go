@@ -19,37 +19,37 @@ import (
 	"github.com/hutong-project/hutong/trust/status/statuslog"
 )
 
-// issuerChange returns revoke, suspend or reinstate. If choices is not empty, it is the help of
-// --status.
-func issuerChange(verb, short string, status statuslog.Status, choices string) *cobra.Command {
-	e := statuslog.Event{Kind: statuslog.KindCredential, Status: status}
+// newStatusChangeCommand returns the revoke, suspend or reinstate command. If statusUsage is not
+// empty, the command gets a --status flag with that help text.
+func newStatusChangeCommand(verb, short string, status statuslog.Status, statusUsage string) *cobra.Command {
+	event := statuslog.Event{Kind: statuslog.KindCredential, Status: status}
 	c := cli.Command(verb+" (FILE | CODE | IDENTIFIER)", nil, short)
-	file := addFileFlags(c, status != statuslog.StatusValid)
-	which := addCredentialFlags(c, "digest")
+	digestFlags := addFileFlags(c, status != statuslog.StatusValid)
+	credFlags := addCredentialFlags(c, "digest")
 	if status != statuslog.StatusValid {
 		c.Use += "…"
 		checkOne := c.Args
 		c.Args = func(c *cobra.Command, args []string) error { return checkOne(c, args[:min(len(args), 1)]) }
 	}
 
-	c.SetFlagErrorFunc(explainFlag)
-	c.Flags().StringVar(&e.Reason, "reason", "", "the reason, without personal data")
-	c.Flags().StringVar(&e.SourceStatusCode, "source-status-code", "",
+	c.SetFlagErrorFunc(explainLocalNumberFlag)
+	c.Flags().StringVar(&event.Reason, "reason", "", "the reason, without personal data")
+	c.Flags().StringVar(&event.SourceStatusCode, "source-status-code", "",
 		"the status code of the authority's own system, verbatim")
-	cli.TimeFlag(c, &e.Effective, "effective", "effective time, such as 2026-11-22T08:00:00Z (default: now)")
-	wait := c.Flags().Bool(
+	cli.TimeFlag(c, &event.Effective, "effective", "effective time, such as 2026-11-22T08:00:00Z (default: now)")
+	waitReplicated := c.Flags().Bool(
 		"wait-replicated",
 		false,
 		"wait until another province has the change, so that it survives the loss of the whole cluster",
 	)
-	if choices != "" {
-		cli.ParsedFlag(c, &e.Status, parseStatus, "status", status.String(), choices)
+	if statusUsage != "" {
+		cli.ParsedFlag(c, &event.Status, parseStatus, "status", status.String(), statusUsage)
 	}
 
 	cli.ParsedFlag(
 		c,
-		&e.Corrects,
-		parseRef,
+		&event.Corrects,
+		parseEventRef,
 		"corrects",
 		"",
 		"POSITION or POSITION/INDEX of the event whose final status is reversed",
@@ -60,36 +60,36 @@ func issuerChange(verb, short string, status statuslog.Status, choices string) *
 			return errors.New("only `hutong issuer affirm` takes a folder; name each file whose status changes")
 		}
 
-		if len(args) > 1 && e.Status == statuslog.StatusValid { // revoke --status valid
+		if len(args) > 1 && event.Status == statuslog.StatusValid { // revoke --status valid
 			return statement.ErrReinstatesInBulk
 		}
 
-		if len(args) > 1 && e.Corrects != nil {
+		if len(args) > 1 && event.Corrects != nil {
 			return errors.New("--corrects applies to one credential at a time")
 		}
 
-		s.waitReplicated = *wait
-		ch := &change{
-			sender: s,
-			c:      c,
-			event:  e,
-			flags:  file,
-			files:  sync.OnceValues(func() (*signedranges.Reader, error) { return s.fileReader(c.Context()) }),
+		s.waitReplicated = *waitReplicated
+		change := &statusChange{
+			sender:     s,
+			c:          c,
+			event:      event,
+			flags:      digestFlags,
+			fileReader: sync.OnceValues(func() (*signedranges.Reader, error) { return s.newFileReader(c.Context()) }),
 		}
-		j := job{c: c, many: len(args) > 1, read: ch.read, apply: ch.apply}
+		changeJob := job{c: c, isBulk: len(args) > 1, read: change.readTarget, apply: change.apply}
 		targets := targetsOf(args)
 		if len(args) == 0 { // the flags name the credential
-			targets = []*target{{licence: *which, digests: file.digests}}
-			j.read = func(*target) error { return nil }
+			targets = []*target{{licence: *credFlags, digests: digestFlags.digests}}
+			changeJob.read = func(*target) error { return nil }
 		}
 
-		err := j.run(targets, s.newProgress(c))
-		if ch.hasAdverseIdentifier && j.done+j.proposed > 0 {
+		err := changeJob.run(targets, s.newProgress(c))
+		if change.hasAdverseIdentifier && changeJob.doneCount+changeJob.proposedCount > 0 {
 			s.warnOfUnlinkedFiles(c.Context())
 		}
 
-		if s.unreplicated != nil && cli.ErrorMessage(err) == "" {
-			return s.unreplicated
+		if s.replicationErr != nil && cli.ErrorMessage(err) == "" {
+			return s.replicationErr
 		}
 
 		return err
@@ -100,7 +100,7 @@ func issuerChange(verb, short string, status statuslog.Status, choices string) *
 // unreadable trust list does not fail the command, and the warning is then printed to be safe.
 func (s *sender) warnOfUnlinkedFiles(ctx context.Context) {
 	warnings := []string{statement.WarnOnlyLinkedFiles}
-	if trustList, err := s.trustList(ctx); err == nil {
+	if trustList, err := s.fetchTrustList(ctx); err == nil {
 		warnings = statement.IdentifierWarnings(trustList.Anchors, s.authority.Authority)
 	}
 
@@ -109,66 +109,67 @@ func (s *sender) warnOfUnlinkedFiles(ctx context.Context) {
 	}
 }
 
-// A change gives one status to credentials.
-type change struct {
+// A statusChange sets the same status on one or more credentials.
+type statusChange struct {
 	*sender
-	c     *cobra.Command
-	event statuslog.Event // without a subject
-	flags *fileFlags
-	files func() (*signedranges.Reader, error) // asks the node at the first bare file
+	c          *cobra.Command
+	event      statuslog.Event // without a subject
+	flags      *fileFlags
+	fileReader func() (*signedranges.Reader, error) // contacts the node when the first bare file is read
 
 	hasAdverseIdentifier bool // a planned statement is adverse and names an identifier
 }
 
-// read finds the names of the credential in the target's argument.
-func (ch *change) read(t *target) error {
-	var which credentialFlags
-	if err := which.read(ch.c, []string{t.argument}); err != nil {
+// readTarget determines the identifier, handle or digests of the credential in the target's
+// argument.
+func (ch *statusChange) readTarget(t *target) error {
+	var credFlags credentialFlags
+	if err := credFlags.parseArgument(ch.c, []string{t.argument}); err != nil {
 		return err
 	}
 
-	if !isBareFile(which.text) {
-		err := ch.resolveOwn(ch.c.Context(), &which)
-		t.licence = credentialFlags{handle: which.handle, identifier: which.identifier, start: which.start}
+	if !isBareFile(credFlags.text) {
+		err := ch.resolveOwnCredential(ch.c.Context(), &credFlags)
+		t.licence = credentialFlags{handle: credFlags.handle, identifier: credFlags.identifier, validFrom: credFlags.validFrom}
 		return err
 	}
 
-	reader, err := ch.files()
+	reader, err := ch.fileReader()
 	if err != nil {
 		return err
 	}
 
 	// A file that was changed after sealing cannot be affirmed, but its signed ranges can be revoked.
-	_, file, err := reader.ReadIssued(which.text)
+	_, file, err := reader.ReadIssued(credFlags.text)
 	if err != nil && !errors.Is(err, signedranges.ErrChangedAfterSealing) {
 		return err
 	}
 
 	t.digests = file.Ranges
-	t.keepText(which.text)
+	t.cacheText(credFlags.text)
 	return nil
 }
 
-func (ch *change) apply(group []*target) error {
+func (ch *statusChange) apply(group []*target) error {
 	ctx := ch.c.Context()
 	if err := ch.loadRanges(ch.c, group); err != nil {
 		return err
 	}
 
 	for _, t := range withoutErrors(group) {
-		if err := blame(ch.plan(ctx, t), t); err != nil {
+		if err := recordRefusal(ch.planEvents(ctx, t), t); err != nil {
 			return err
 		}
 	}
 
 	err := ch.sendAll(ctx, group)
-	ch.readResults(ctx, group) // also of the batches before an error
+	ch.readResults(ctx, group) // even after an error, for the batches that were sent
 	return err
 }
 
-// plan sets the events of t.
-func (ch *change) plan(ctx context.Context, t *target) (err error) {
-	statements := []statement.Statement{{Event: ch.event, Identifier: t.licence.identifier, StartsAt: t.licence.start}}
+// planEvents sets the events of t.
+func (ch *statusChange) planEvents(ctx context.Context, t *target) (err error) {
+	statements := []statement.Statement{{Event: ch.event, Identifier: t.licence.identifier, StartsAt: t.licence.validFrom}}
 	if t.digests != nil {
 		if err := ch.flags.checkKnown(t.ranges, ch.notices); err != nil {
 			return err
@@ -179,46 +180,46 @@ func (ch *change) plan(ctx context.Context, t *target) (err error) {
 		}
 	}
 
-	for _, stated := range statements {
-		ch.hasAdverseIdentifier = ch.hasAdverseIdentifier || stated.IsAdverseByIdentifier()
-		if err := statement.CheckCurrentVersion(stated, nodeStates{ctx, ch.sender}); err != nil {
+	for _, stmt := range statements {
+		ch.hasAdverseIdentifier = ch.hasAdverseIdentifier || stmt.IsAdverseByIdentifier()
+		if err := statement.CheckCurrentVersion(stmt, remoteLog{ctx, ch.sender}); err != nil {
 			return err
 		}
 	}
 
 	if t.digests == nil {
-		if err := ch.prepare(ctx, &t.licence, &statements[0].Event); err != nil {
+		if err := ch.prepareEvent(ctx, &t.licence, &statements[0].Event); err != nil {
 			return err
 		}
 	}
 
-	t.stated = ch.event
+	t.statedEvent = ch.event
 	t.notes = statement.CopyWarnings(t.ranges, ch.event.Status)
-	t.events, err = ch.expand(ctx, statements...)
+	t.events, err = ch.expandStatements(ctx, statements...)
 	return err
 }
 
-// prepare sets the event's subject. It fails if the credential has a final status that the event
-// would not change.
-func (s *sender) prepare(ctx context.Context, which *credentialFlags, e *statuslog.Event) (err error) {
-	if which.identifier == "" {
-		handle, err := parseHandle(which.handle)
+// prepareEvent sets the event's subject. It fails if the credential has a final status that the
+// event would not change.
+func (s *sender) prepareEvent(ctx context.Context, credFlags *credentialFlags, event *statuslog.Event) (err error) {
+	if credFlags.identifier == "" {
+		handle, err := parseHandle(credFlags.handle)
 		if err != nil {
 			return err
 		}
 
-		e.Subject = statuslog.HandleSubject(handle[:])
+		event.Subject = statuslog.HandleSubject(handle[:])
 	}
 
-	if which.identifier != "" {
-		e.Subject, err = s.Subject(ctx, which.identifier)
+	if credFlags.identifier != "" {
+		event.Subject, err = s.LookupSubject(ctx, credFlags.identifier)
 	}
 
-	if err != nil || e.Status.IsFinal() || e.Corrects != nil {
+	if err != nil || event.Status.IsFinal() || event.Corrects != nil {
 		return err
 	}
 
-	current, err := s.status(ctx, api.StatusRequest{Handle: which.handle, Identifier: which.identifier})
+	current, err := s.lookupStatus(ctx, api.StatusRequest{Handle: credFlags.handle, Identifier: credFlags.identifier})
 	if err != nil {
 		return err
 	}
@@ -237,7 +238,7 @@ func parseStatus(name string) (statuslog.Status, error) {
 	return status, cli.AsUsageError(err, trust.Malformed)
 }
 
-func parseRef(s string) (*statuslog.EventRef, error) {
+func parseEventRef(s string) (*statuslog.EventRef, error) {
 	position, index, _ := strings.Cut(s, "/")
 	var ref statuslog.EventRef
 	var err error

@@ -24,10 +24,10 @@ var sealActions = map[string]statuslog.Status{
 	"end":       statuslog.StatusCancelled,
 }
 
-func issuerSeal() *cobra.Command {
-	e := statuslog.Event{Kind: statuslog.KindSeal}
-	var which sealFlags
-	var keepCertificates, yes bool
+func newSealCommand() *cobra.Command {
+	event := statuslog.Event{Kind: statuslog.KindSeal}
+	var selector sealFlags
+	var keepCertificates, assumeYes bool
 	c := cli.Command(
 		"seal (lost | suspend | reinstate | end) (--file FILE | --esid ID)",
 		func(_ *cobra.Command, args []string) error {
@@ -35,7 +35,7 @@ func issuerSeal() *cobra.Command {
 				return errors.New("name one action: lost, suspend, reinstate or end")
 			}
 
-			if e.Status = sealActions[args[0]]; e.Corrects != nil && e.Status != statuslog.StatusValid {
+			if event.Status = sealActions[args[0]]; event.Corrects != nil && event.Status != statuslog.StatusValid {
 				return errors.New("--corrects needs the action reinstate")
 			}
 
@@ -47,15 +47,15 @@ func issuerSeal() *cobra.Command {
 	c.Long = `lost (挂失): earlier sealings then need a proof of their age. Set --effective to the last time at which the seal was known to be safe.
 Whoever has the seal's key can also sign without the seal. With --file, lost therefore also revokes the certificates that may use the seal.
 suspend (停用) lasts until reinstate. end (注销) takes a seal out of use in good order; earlier sealings stay valid.`
-	c.Flags().StringVar(&which.id, "esid", "", "the seal's esID; with --file, it chooses among several seals")
-	c.Flags().StringVar(&which.name, "name", "", "the seal's name; needed unless the esID is a seal code of 14 digits")
-	c.Flags().StringVar(&which.file, "file", "", "a licence that bears the seal, or the seal's own file")
-	c.Flags().StringVar(&e.Reason, "reason", "", "the reason, without personal data")
-	cli.TimeFlag(c, &e.Effective, "effective", "effective time, such as 2026-11-22T08:00:00Z (default: now)")
+	c.Flags().StringVar(&selector.id, "esid", "", "the seal's esID; with --file, it chooses among several seals")
+	c.Flags().StringVar(&selector.name, "name", "", "the seal's name; needed unless the esID is a seal code of 14 digits")
+	c.Flags().StringVar(&selector.file, "file", "", "a licence that bears the seal, or the seal's own file")
+	c.Flags().StringVar(&event.Reason, "reason", "", "the reason, without personal data")
+	cli.TimeFlag(c, &event.Effective, "effective", "effective time, such as 2026-11-22T08:00:00Z (default: now)")
 	cli.ParsedFlag(
 		c,
-		&e.Corrects,
-		parseRef,
+		&event.Corrects,
+		parseEventRef,
 		"corrects",
 		"",
 		"with reinstate: POSITION or POSITION/INDEX of the mistaken event",
@@ -66,18 +66,18 @@ suspend (停用) lasts until reinstate. end (注销) takes a seal out of use in 
 		false,
 		"with lost: do not revoke the certificates that may use the seal",
 	)
-	c.Flags().BoolVar(&yes, "yes", false, "do not ask for confirmation")
+	c.Flags().BoolVar(&assumeYes, "yes", false, "do not ask for confirmation")
 	return withSender(c, func(s *sender, _ []string) error {
 		s.warnUnlessSealMaker()
-		seal, err := which.resolve(c)
+		seal, err := selector.resolve(c)
 		if err != nil {
 			return err
 		}
 
-		e.Subject = seal.Subject
-		events := []statuslog.Event{e}
-		if e.Status == statuslog.StatusRevoked && !keepCertificates {
-			if events, err = withCertificates(c, e, seal.Signers, yes); err != nil {
+		event.Subject = seal.Subject
+		events := []statuslog.Event{event}
+		if event.Status == statuslog.StatusRevoked && !keepCertificates {
+			if events, err = withCertificateRevocations(c, event, seal.Signers, assumeYes); err != nil {
 				return err
 			}
 		}
@@ -90,7 +90,7 @@ suspend (停用) lasts until reinstate. end (注销) takes a seal out of use in 
 		switch p := previews[0]; {
 		case p.Fault != "":
 			return trust.Refuse(trust.Malformed, "%s", p.Fault)
-		case p.Status.IsFinal() && !e.Status.IsFinal():
+		case p.Status.IsFinal() && !event.Status.IsFinal():
 			return fmt.Errorf(
 				"the seal is %s, which is final; nothing was sent. If that was a mistake: hutong issuer seal reinstate --corrects",
 				p.Status,
@@ -106,17 +106,18 @@ suspend (停用) lasts until reinstate. end (注销) takes a seal out of use in 
 	})
 }
 
-// withCertificates returns the loss of a seal followed by the revocations of its signers'
-// certificates, once a person has confirmed them. Nothing has verified the file that names them.
-func withCertificates(c *cobra.Command, loss statuslog.Event, signers [][]byte, yes bool) ([]statuslog.Event, error) {
-	events := []statuslog.Event{loss}
+// withCertificateRevocations returns the event for the loss of a seal, followed by revocations of
+// its signers' certificates. A person must confirm the revocations, because the file that names the
+// certificates has not been verified.
+func withCertificateRevocations(c *cobra.Command, lossEvent statuslog.Event, signers [][]byte, assumeYes bool) ([]statuslog.Event, error) {
+	events := []statuslog.Event{lossEvent}
 	for _, der := range signers {
 		signer, err := certs.Parse(der)
 		if err != nil {
 			continue // no verdict accepts it
 		}
 
-		e := loss
+		e := lossEvent
 		e.Kind = statuslog.KindCertificate
 		e.Subject = statuslog.CertificateSubject(signer.Issuer(), signer.SerialDER)
 		if !slices.Contains(events, e) {
@@ -136,13 +137,13 @@ func withCertificates(c *cobra.Command, loss statuslog.Event, signers [][]byte, 
 	cli.Stderr(c).Printf(
 		"A revocation affects all that these certificates have signed. It counts only from their own authority; otherwise ask their CA.\n",
 	)
-	return events, cli.Confirm(c, yes, "Revoke them together with the seal?")
+	return events, cli.Confirm(c, assumeYes, "Revoke them together with the seal?")
 }
 
 // sealFlags select one seal.
 type sealFlags struct{ id, name, file string }
 
-// resolve returns the seal. Without a file, it has only a subject.
+// resolve returns the selected seal. Without a file, only its subject is set.
 func (f *sealFlags) resolve(c *cobra.Command) (seal credential.Seal, err error) {
 	if f.file == "" && f.id == "" {
 		return seal, errors.New("name the seal with --file or --esid")
@@ -158,29 +159,29 @@ func (f *sealFlags) resolve(c *cobra.Command) (seal credential.Seal, err error) 
 		return seal, err
 	}
 
-	all, err := sealsIn(text)
+	seals, err := sealsIn(text)
 	if err != nil {
 		return seal, err
 	}
 
-	chosen := slices.DeleteFunc(slices.Clone(all), func(s credential.Seal) bool {
+	matches := slices.DeleteFunc(slices.Clone(seals), func(s credential.Seal) bool {
 		return (f.id != "" && s.ID != f.id) || (f.name != "" && s.Name != f.name)
 	})
-	if len(chosen) == 0 ||
-		slices.ContainsFunc(chosen, func(s credential.Seal) bool { return s.Subject != chosen[0].Subject }) {
-		for _, s := range all {
+	if len(matches) == 0 ||
+		slices.ContainsFunc(matches, func(s credential.Seal) bool { return s.Subject != matches[0].Subject }) {
+		for _, s := range seals {
 			cli.Stderr(c).Printf("seal %q, esID %q\n", s.Name, s.ID)
 		}
 
 		return seal, errors.New("choose one of the file's seals with --esid and --name")
 	}
 
-	cli.Stderr(c).Printf("seal %q, esID %q\n", chosen[0].Name, chosen[0].ID)
-	return chosen[0], nil
+	cli.Stderr(c).Printf("seal %q, esID %q\n", matches[0].Name, matches[0].ID)
+	return matches[0], nil
 }
 
-// sealsIn returns the seals of a licence or of a seal file. Their Signers include the certificate
-// that used them there, because a seal may list only digests.
+// sealsIn returns the seals of a licence or of a seal file. The Signers of each seal include the
+// certificate that applied it to the licence, because a seal may list only digests.
 func sealsIn(text string) ([]credential.Seal, error) {
 	if s, err := eseal.ParseSeal([]byte(text)); err == nil {
 		return []credential.Seal{{
@@ -191,38 +192,38 @@ func sealsIn(text string) ([]credential.Seal, error) {
 		}}, nil
 	}
 
-	read, err := formats.Read(text, nil)
+	cred, err := formats.Read(text, nil)
 	if err != nil {
 		return nil, fmt.Errorf("the file is neither a seal nor a licence: %w", err)
 	}
 
-	if read.IsPrintout { // nobody could see which seal it means, and a loss would spare the seal's certificates
+	if cred.IsPrintout { // nobody could tell which seal is meant, and reporting a loss would not revoke the seal's certificates
 		return nil, errors.New("the code of a printout does not name its seal; give the licence's file")
 	}
 
 	var seals []credential.Seal
-	add := func(c *credential.Credential) bool {
-		for _, s := range c.Seals {
+	addSeals := func(c *credential.Credential) bool {
+		for _, seal := range c.Seals {
 			signer := c.Signer
-			if s.Additional != nil {
-				signer = s.Additional.Signer
-				if c != read {
-					break // read has it too
+			if seal.Additional != nil {
+				signer = seal.Additional.Signer
+				if c != cred {
+					break // cred has this seal too
 				}
 			}
 
 			if signer != nil {
-				s.Signers = append(slices.Clip(s.Signers), signer.Raw)
+				seal.Signers = append(slices.Clip(seal.Signers), signer.Raw)
 			}
 
-			seals = append(seals, s)
+			seals = append(seals, seal)
 		}
 
 		return false
 	}
 
-	add(read)
-	read.Extend(add)
+	addSeals(cred)
+	cred.Extend(addSeals)
 	if len(seals) == 0 {
 		return nil, errors.New("the licence bears no seal")
 	}

@@ -14,25 +14,25 @@ import (
 	"github.com/hutong-project/hutong/trust/status/statuslog"
 )
 
-// importSeals sends the rows of a list of ended seals that the log lacks.
-func (s *sender) importSeals(c *cobra.Command, rows []authority.EndedSeal, yes bool) error {
+// importSeals sends those rows of a list of invalidated seals that are missing from the log.
+func (s *sender) importSeals(c *cobra.Command, rows []authority.EndedSeal, assumeYes bool) error {
 	if err := s.chooseSigner(c); err != nil {
 		return err
 	}
 
 	s.warnUnlessSealMaker()
 	var out submitOutput
-	events, previews, untyped, err := s.newEndings(c, rows, &out)
+	events, previews, untypedCount, err := s.missingSealEvents(c, rows, &out)
 	if err != nil {
 		return err
 	}
 
-	if untyped > 0 {
+	if untypedCount > 0 {
 		cli.Stderr(c).Printf(
 			"%d seals have no invalidType. Their licences become indeterminate unless something proves their age.\n",
-			untyped,
+			untypedCount,
 		)
-		if err := cli.Confirm(c, yes, "Import them as lost?"); err != nil {
+		if err := cli.Confirm(c, assumeYes, "Import them as lost?"); err != nil {
 			return err
 		}
 	}
@@ -53,63 +53,63 @@ func (s *sender) importSeals(c *cobra.Command, rows []authority.EndedSeal, yes b
 	return errors.Join(err, out.emit(c))
 }
 
-// newEndings returns the events of the rows that the log lacks, with their previews. It reports bad
-// rows.
-func (s *sender) newEndings(
+// missingSealEvents returns the events of the rows that are missing from the log, with their
+// previews. It reports invalid rows.
+func (s *sender) missingSealEvents(
 	c *cobra.Command,
 	rows []authority.EndedSeal,
 	out *submitOutput,
-) (events []statuslog.Event, previews []api.EventPreview, untyped int, _ error) {
-	reject := func(row int, why any) {
+) (events []statuslog.Event, previews []api.EventPreview, untypedCount int, _ error) {
+	reject := func(row int, reason any) {
 		out.BadRows = append(out.BadRows, row)
-		cli.Stderr(c).Printf("row %d: %v\n", row, why)
+		cli.Stderr(c).Printf("row %d: %v\n", row, reason)
 	}
 
-	type moment struct {
-		subject trust.Subject
-		time    trust.Time
+	type sealEventKey struct {
+		subject     trust.Subject
+		effectiveAt trust.Time
 	}
-	var good []authority.EndedSeal
-	seen := map[moment]int{} // a batch can have one event for each
+	var validRows []authority.EndedSeal
+	indexByKey := map[sealEventKey]int{} // a batch may contain only one event per key
 	for _, r := range rows {
-		key := moment{r.Event.Subject, r.Event.Effective}
-		switch i, repeated := seen[key]; {
+		key := sealEventKey{r.Event.Subject, r.Event.Effective}
+		switch i, isDuplicate := indexByKey[key]; {
 		case r.Err != nil:
 			reject(r.Row, r.Err)
-		case !repeated:
-			seen[key] = len(good)
-			good = append(good, r)
+		case !isDuplicate:
+			indexByKey[key] = len(validRows)
+			validRows = append(validRows, r)
 		case r.Event.Status == statuslog.StatusRevoked:
-			good[i] = r
+			validRows[i] = r
 		}
 	}
 
-	for chunk := range slices.Chunk(good, statuslog.MaxEvents) {
-		asked := make([]statuslog.Event, len(chunk))
+	for chunk := range slices.Chunk(validRows, statuslog.MaxEvents) {
+		chunkEvents := make([]statuslog.Event, len(chunk))
 		for i := range chunk {
-			asked[i] = chunk[i].Event
+			chunkEvents[i] = chunk[i].Event
 		}
 
-		answers, err := s.preview(c.Context(), asked)
+		chunkPreviews, err := s.preview(c.Context(), chunkEvents)
 		if err != nil {
 			return nil, nil, 0, err
 		}
 
-		for i, p := range answers {
+		for i, p := range chunkPreviews {
 			switch {
 			case p.Fault != "":
 				reject(chunk[i].Row, p.Fault)
 			case p.Logged:
 				out.Known++
 			default:
-				events = append(events, asked[i])
+				events = append(events, chunkEvents[i])
 				previews = append(previews, p)
 				if chunk[i].IsReasonMissing() {
-					untyped++
+					untypedCount++
 				}
 			}
 		}
 	}
 
-	return events, previews, untyped, nil
+	return events, previews, untypedCount, nil
 }

@@ -21,32 +21,32 @@ import (
 	"github.com/hutong-project/hutong/trust/status/statuslog"
 )
 
-const authorityToken = "the authority's access token for its province's nodes"
+const authorityTokenUsage = "the authority's access token for its province's nodes"
 
 // A sender submits an authority's status changes to a node of its province.
 type sender struct {
-	dir       string               // the key directory, or empty
-	authority *authority.Authority // without a key directory, it has only the province, code and name
-	operator  bool                 // the cluster signs, and the authority's keys stay closed
-	opened    bool                 // authority has the protector of its keys
-	notices   i18n.Printer
+	dir          string               // the key directory, or empty
+	authority    *authority.Authority // without a key directory, it has only the province, code and name
+	clusterSigns bool                 // if set, the authority's keys are not opened
+	keysUnlocked bool                 // authority was loaded with the protector of its keys
+	notices      i18n.Printer
 
-	node       *client.Client
-	token      string
-	listed     api.AuthorityProfile // what the node says about the authority
-	unanswered error                // why listed is empty, or nil
-	national   *national.List       // fetched for the first receipt
+	node         *client.Client
+	token        string
+	profile      api.AuthorityProfile // what the node says about the authority
+	profileErr   error                // why profile is empty, or nil
+	nationalList *national.List       // fetched for the first receipt
 
 	waitReplicated bool  // each batch waits until another province has it
-	unreplicated   error // why such a wait has failed, or nil
+	replicationErr error // why such a wait has failed, or nil
 
 	rangeDigests map[trust.Subject]trust.Digest // of the files that the command has looked up
 }
 
 const keyDirUsage = "the authority's key directory (default: the current directory, if it is one)"
 
-// keyDirFlag adds --dir to a command that also works without a key directory. The result returns
-// the directory, or "" if there is none.
+// keyDirFlag adds --dir to a command that also works without a key directory. The returned function
+// returns the directory, or "" if there is none.
 func keyDirFlag(c *cobra.Command) func() string {
 	dir := c.Flags().String("dir", "", keyDirUsage)
 	return func() string {
@@ -58,13 +58,13 @@ func keyDirFlag(c *cobra.Command) func() string {
 	}
 }
 
-// withAuthority adds --dir and the flags of cli.WithNode. It runs action with a sender that has met
-// the node and cannot sign yet.
+// withAuthority adds --dir and the flags of cli.WithNode. It runs action with a sender that has
+// identified the authority but cannot sign yet.
 func withAuthority(c *cobra.Command, action func(s *sender, args []string) error) *cobra.Command {
 	dir := keyDirFlag(c)
-	return cli.WithNode(cli.MarkMutating(c), authorityToken, func(n *client.Client, token string, args []string) error {
+	return cli.WithNode(cli.MarkMutating(c), authorityTokenUsage, func(n *client.Client, token string, args []string) error {
 		s := &sender{dir: dir(), notices: cli.Stderr(c), node: n, token: token}
-		if err := s.meet(c.Context()); err != nil {
+		if err := s.identifyAuthority(c.Context()); err != nil {
 			return err
 		}
 
@@ -94,9 +94,9 @@ func dial(addresses, tokenFile string) (*client.Client, string, error) {
 	return n, token, err
 }
 
-// withSender is withAuthority for a command that has events signed.
+// withSender is withAuthority for a command whose events must be signed.
 func withSender(c *cobra.Command, action func(s *sender, args []string) error) *cobra.Command {
-	operatorFlag(c)
+	addOperatorFlag(c)
 	return withAuthority(c, func(s *sender, args []string) error {
 		if err := s.chooseSigner(c); err != nil {
 			return err
@@ -106,7 +106,7 @@ func withSender(c *cobra.Command, action func(s *sender, args []string) error) *
 	})
 }
 
-func operatorFlag(c *cobra.Command) {
+func addOperatorFlag(c *cobra.Command) {
 	c.Flags().Bool(
 		"operator",
 		false,
@@ -114,51 +114,52 @@ func operatorFlag(c *cobra.Command) {
 	)
 }
 
-// meet finds the authority, and says for whom the command acts. It refuses a key directory and a
-// token of different authorities, and a key directory of another founding of the province.
+// identifyAuthority determines and prints the authority for which the command acts. It refuses a
+// key directory and a token that belong to different authorities, and a key directory from a
+// different founding of the province.
 //
-// With a key directory it does not need an answer: a change must reach the outbox while the node is
-// down, and the node checks each request's authority against the token.
-func (s *sender) meet(ctx context.Context) (err error) {
+// With a key directory, the node need not respond: a change must reach the outbox even while the
+// node is down, and the node checks each request's authority against the token anyway.
+func (s *sender) identifyAuthority(ctx context.Context) (err error) {
 	if s.dir != "" && s.authority == nil {
 		if s.authority, err = authority.Load(s.dir, keyfile.Protector{}); err != nil {
 			return err
 		}
 	}
 
-	listed, err := whileBusy(ctx, s.notices, func() (api.AuthorityProfile, error) {
+	profile, err := retryWhileBusy(ctx, s.notices, func() (api.AuthorityProfile, error) {
 		return s.node.Profile(ctx, s.token)
 	})
 
-	switch a := s.authority; {
-	case err != nil && (a == nil || cli.ExitCode(err) == cli.ExitRefused):
+	switch dirAuthority := s.authority; {
+	case err != nil && (dirAuthority == nil || cli.ExitCode(err) == cli.ExitRefused):
 		return err
 	case err != nil:
-		s.unanswered = err
-	case a == nil:
+		s.profileErr = err
+	case dirAuthority == nil:
 		s.authority = &authority.Authority{
-			Request: authority.Request{Province: listed.Province, Authority: listed.Authority, Name: listed.Name},
+			Request: authority.Request{Province: profile.Province, Authority: profile.Authority, Name: profile.Name},
 		}
-	case a.Province != listed.Province || a.Authority != listed.Authority:
+	case dirAuthority.Province != profile.Province || dirAuthority.Authority != profile.Authority:
 		return trust.Refuse(
 			trust.UnknownAuthority,
 			"the key directory %s belongs to authority %s in %s, but the token to %s in %s; nothing was sent. "+
 				"Run `hutong use` with the right profile, or name the right key directory with --dir",
 			s.dir,
-			a.Authority,
-			a.Province,
-			listed.Authority,
-			listed.Province,
+			dirAuthority.Authority,
+			dirAuthority.Province,
+			profile.Authority,
+			profile.Province,
 		)
 	}
 
 	if s.dir != "" {
-		if err := s.authority.BindSubjectKeys(listed.SubjectKeyDigests); err != nil {
+		if err := s.authority.BindSubjectKeys(profile.SubjectKeyDigests); err != nil {
 			return err
 		}
 	}
 
-	s.listed = listed
+	s.profile = profile
 	s.notices.Printf("for authority %s\n", strings.TrimSpace(s.authority.Authority+" "+s.authority.Name))
 	return nil
 }
@@ -166,39 +167,39 @@ func (s *sender) meet(ctx context.Context) (err error) {
 // chooseSigner lets the cluster sign if the trust list allows that and the authority has no key
 // directory or no listed status key. Otherwise it reads the passphrase of the directory's keys.
 func (s *sender) chooseSigner(c *cobra.Command) error {
-	if s.dir == "" && !s.listed.Operated {
+	if s.dir == "" && !s.profile.Operated {
 		return fmt.Errorf(
 			"the cluster does not sign for authority %s; run the command in its key directory, or name that with --dir",
 			s.authority.Authority,
 		)
 	}
 
-	if s.operator = s.dir == "" || c.Flag("operator").Value.String() == "true"; s.listed.Operated && !s.operator {
-		d, err := s.trustList(c.Context())
+	if s.clusterSigns = s.dir == "" || c.Flag("operator").Value.String() == "true"; s.profile.Operated && !s.clusterSigns {
+		trustList, err := s.fetchTrustList(c.Context())
 		if err != nil {
 			return err
 		}
 
-		s.operator = !slices.ContainsFunc(d.Anchors, func(a list.Anchor) bool {
+		s.clusterSigns = !slices.ContainsFunc(trustList.Anchors, func(a list.Anchor) bool {
 			return a.Authority == s.authority.Authority && len(a.StatusKeys) > 0
 		})
 	}
 
-	if s.operator || s.opened {
+	if s.clusterSigns || s.keysUnlocked {
 		return nil
 	}
 
 	a, err := loadKeys(c, s.dir)
 	if err == nil {
 		s.authority = a
-		s.opened = true
+		s.keysUnlocked = true
 	}
 
 	return err
 }
 
-// loadKeys loads a key directory with the protector of its keys. It asks for no passphrase if dir
-// is not one.
+// loadKeys loads a key directory with the protector of its keys. It does not ask for a passphrase
+// if dir is not a key directory.
 func loadKeys(c *cobra.Command, dir string) (*authority.Authority, error) {
 	if _, err := authority.Load(dir, keyfile.Protector{}); err != nil {
 		return nil, err
@@ -212,8 +213,8 @@ func loadKeys(c *cobra.Command, dir string) (*authority.Authority, error) {
 	return authority.Load(dir, protector)
 }
 
-// trustList fetches the list in force of the authority's province.
-func (s *sender) trustList(ctx context.Context) (*list.Document, error) {
+// fetchTrustList fetches the trust list in force in the authority's province.
+func (s *sender) fetchTrustList(ctx context.Context) (*list.Document, error) {
 	raw, err := s.node.Raw(ctx, "/v1/trust-lists/"+string(s.authority.Province))
 	if err != nil {
 		return nil, fmt.Errorf("reading the trust list: %w", err)
@@ -222,36 +223,36 @@ func (s *sender) trustList(ctx context.Context) (*list.Document, error) {
 	return list.Read(raw)
 }
 
-// push signs events as the authority's next batch and sends it.
-func (s *sender) push(events []statuslog.Event, send func([]byte) error) (authority.PushResult, error) {
-	done, err := s.authority.Push(events, cli.Now(), send)
-	s.reportRestored(done)
-	return done, err
+// signAndPush signs events as the authority's next batch and sends it.
+func (s *sender) signAndPush(events []statuslog.Event, send func([]byte) error) (authority.PushResult, error) {
+	result, err := s.authority.Push(events, cli.Now(), send)
+	s.reportRestored(result)
+	return result, err
 }
 
-// post returns a send function that posts a signed batch and stores the receipt.
-func (s *sender) post(ctx context.Context, receipt *api.Receipt) func([]byte) error {
-	return func(signed []byte) (err error) {
-		*receipt, err = s.postBatch(ctx, signed)
+// batchPoster returns a send function that posts a signed batch and stores the receipt.
+func (s *sender) batchPoster(ctx context.Context, receipt *api.Receipt) func([]byte) error {
+	return func(signedBatch []byte) (err error) {
+		*receipt, err = s.postBatch(ctx, signedBatch)
 		return authority.ToSendError(err)
 	}
 }
 
-func (s *sender) postBatch(ctx context.Context, signed []byte) (api.Receipt, error) {
-	r, err := whileBusy(ctx, s.notices, func() (api.Receipt, error) { return s.node.PushBatch(ctx, s.token, signed) })
+func (s *sender) postBatch(ctx context.Context, signedBatch []byte) (api.Receipt, error) {
+	r, err := retryWhileBusy(ctx, s.notices, func() (api.Receipt, error) { return s.node.PushBatch(ctx, s.token, signedBatch) })
 	if err == nil {
-		s.keep(ctx, &r, signed)
+		s.storeReceipt(ctx, &r, signedBatch)
 	}
 
 	return r, err
 }
 
-// postEvents is postUnsigned, and keeps the events for `issuer resend`. Like keep, it only warns if
-// that fails.
-func (s *sender) postEvents(ctx context.Context, key string, in api.Events) (api.Receipt, error) {
-	r, err := s.postUnsigned(ctx, key, in)
+// postEvents calls postUnsigned, and stores the events for `issuer resend`. Like storeReceipt, it
+// only warns if storing fails.
+func (s *sender) postEvents(ctx context.Context, idempotencyKey string, request api.Events) (api.Receipt, error) {
+	r, err := s.postUnsigned(ctx, idempotencyKey, request)
 	if err == nil && s.dir != "" {
-		if err := s.authority.ArchiveEvents(in.Events, r); err != nil {
+		if err := s.authority.ArchiveEvents(request.Events, r); err != nil {
 			s.notices.Printf("batch %d was accepted, but cannot be resent after a restore: %v\n", r.Number, err)
 		}
 	}
@@ -260,40 +261,40 @@ func (s *sender) postEvents(ctx context.Context, key string, in api.Events) (api
 }
 
 // postUnsigned posts events for the cluster to sign.
-func (s *sender) postUnsigned(ctx context.Context, key string, in api.Events) (api.Receipt, error) {
-	r, err := whileBusy(ctx, s.notices, func() (api.Receipt, error) {
-		return s.node.PushEventsOnce(ctx, s.token, key, s.withDigests(in))
+func (s *sender) postUnsigned(ctx context.Context, idempotencyKey string, request api.Events) (api.Receipt, error) {
+	r, err := retryWhileBusy(ctx, s.notices, func() (api.Receipt, error) {
+		return s.node.PushEventsOnce(ctx, s.token, idempotencyKey, s.withDigests(request))
 	})
 	if err == nil {
-		s.keep(ctx, &r, nil)
+		s.storeReceipt(ctx, &r, nil)
 	}
 
 	return r, err
 }
 
-// keep checks and stores a receipt. It only warns of a failure, because the batch is in the log and
-// must not be sent as a new one.
-func (s *sender) keep(ctx context.Context, r *api.Receipt, signed []byte) {
+// storeReceipt checks and stores a receipt. A failure causes only a warning, because the batch is
+// already in the log and must not be sent again as a new batch.
+func (s *sender) storeReceipt(ctx context.Context, receipt *api.Receipt, signedBatch []byte) {
 	if s.dir == "" {
 		return
 	}
 
 	var err error
-	if s.national == nil {
-		s.national, err = cli.FetchNationalList(ctx, s.node)
+	if s.nationalList == nil {
+		s.nationalList, err = cli.FetchNationalList(ctx, s.node)
 	}
 
 	if err == nil {
-		err = s.authority.SaveReceipt(r, signed, s.national)
+		err = s.authority.SaveReceipt(receipt, signedBatch, s.nationalList)
 	}
 
 	if err != nil {
-		s.notices.Printf("batch %d was accepted, but there is no proof of that: %v\n", r.Number, err)
+		s.notices.Printf("batch %d was accepted, but there is no proof of that: %v\n", receipt.Number, err)
 	}
 }
 
-// whileBusy is client.WhileBusy with a notice at the first repetition.
-func whileBusy[T any](ctx context.Context, notices i18n.Printer, send func() (T, error)) (T, error) {
+// retryWhileBusy is client.WhileBusy with a notice on the first retry.
+func retryWhileBusy[T any](ctx context.Context, notices i18n.Printer, send func() (T, error)) (T, error) {
 	attempts := 0
 	return client.WhileBusy(ctx, func() (T, error) {
 		attempts++
@@ -305,32 +306,32 @@ func whileBusy[T any](ctx context.Context, notices i18n.Printer, send func() (T,
 	})
 }
 
-func (s *sender) reportRestored(done authority.PushResult) {
-	for _, number := range done.RestoredNumbers {
+func (s *sender) reportRestored(result authority.PushResult) {
+	for _, number := range result.RestoredNumbers {
 		s.notices.Printf("the cluster had lost batch %d after accepting it; it was sent again\n", number)
 	}
 }
 
-// Subject asks the node, which has the subject key, for the subject of an identifier. The key
+// LookupSubject asks the node, which has the subject key, for the subject of an identifier. The key
 // directory never stores identifiers.
-func (s *sender) Subject(ctx context.Context, id string) (trust.Subject, error) {
-	status, err := s.lookUp(ctx, api.StatusRequest{Identifier: id})
+func (s *sender) LookupSubject(ctx context.Context, id string) (trust.Subject, error) {
+	status, err := s.lookupOwnStatus(ctx, api.StatusRequest{Identifier: id})
 	return status.Subject, err
 }
 
-// status looks a credential up in the authority's province.
-func (s *sender) status(ctx context.Context, in api.StatusRequest) (api.CredentialStatus, error) {
-	in.Province = s.authority.Province
-	return whileBusy(
+// lookupStatus looks a credential up in the authority's province.
+func (s *sender) lookupStatus(ctx context.Context, request api.StatusRequest) (api.CredentialStatus, error) {
+	request.Province = s.authority.Province
+	return retryWhileBusy(
 		ctx,
 		s.notices,
-		func() (api.CredentialStatus, error) { return s.node.LookupStatus(ctx, s.token, in) },
+		func() (api.CredentialStatus, error) { return s.node.LookupStatus(ctx, s.token, request) },
 	)
 }
 
-// lookUp returns the authority's own status and subject for an identifier.
-func (s *sender) lookUp(ctx context.Context, in api.StatusRequest) (api.CredentialStatus, error) {
-	status, err := s.status(ctx, in)
+// lookupOwnStatus returns the authority's own status and subject for an identifier.
+func (s *sender) lookupOwnStatus(ctx context.Context, request api.StatusRequest) (api.CredentialStatus, error) {
+	status, err := s.lookupStatus(ctx, request)
 	if err == nil && status.Subject.IsZero() {
 		err = fmt.Errorf(
 			"the node at %s returned no subject: the token is not an authority's, or the node is in another province",

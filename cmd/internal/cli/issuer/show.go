@@ -26,7 +26,7 @@ type showOutput struct {
 	Authority string                `json:"authority"`
 	Name      string                `json:"name,omitzero"`
 	Keys      *keyDirState          `json:"keyDirectory,omitzero"`
-	Node      *api.AuthorityProfile `json:"node,omitzero"` // absent if no node is known
+	Node      *api.AuthorityProfile `json:"node,omitzero"` // absent if no node is configured
 
 	Waiting int `json:"waiting,omitzero"` // open proposals; counted only while the authority is overdue
 }
@@ -40,7 +40,7 @@ type keyDirState struct {
 	Unsent    bool         `json:"unsent"` // the outbox has a change without a receipt
 }
 
-func issuerShow() *cobra.Command {
+func newShowCommand() *cobra.Command {
 	c := cli.Command(
 		"show",
 		cobra.NoArgs,
@@ -63,14 +63,14 @@ genuine rows, change the others to valid, and send the file. After a new epoch, 
 	)
 	return cli.SetAction(c, func([]string) (err error) {
 		s := &sender{dir: dir(), notices: cli.Stderr(c)}
-		table := *doubts || *disown
+		listDoubts := *doubts || *disown
 		if s.dir != "" {
 			if s.authority, err = authority.Load(s.dir, keyfile.Protector{}); err != nil {
 				return err
 			}
 
-			if *address == "" && !table {
-				return s.show(c)
+			if *address == "" && !listDoubts {
+				return s.showAuthority(c)
 			}
 		}
 
@@ -80,39 +80,39 @@ genuine rows, change the others to valid, and send the file. After a new epoch, 
 
 		defer s.node.Close()
 
-		if s.dir == "" || !table { // another province's node has doubts too, and its token is not the authority's
-			if err := s.meet(c.Context()); err != nil {
+		if s.dir == "" || !listDoubts { // another province's node has doubts too, and its token is not the authority's
+			if err := s.identifyAuthority(c.Context()); err != nil {
 				return err
 			}
 		}
 
-		if table {
+		if listDoubts {
 			return printDoubts(c, s.node, s.token, s.authority, *disown)
 		}
 
-		return errors.Join(s.show(c), s.unanswered)
+		return errors.Join(s.showAuthority(c), s.profileErr)
 	})
 }
 
-func (s *sender) show(c *cobra.Command) error {
+func (s *sender) showAuthority(c *cobra.Command) error {
 	a := s.authority
 	out := showOutput{Province: a.Province, Authority: a.Authority, Name: a.Name}
 	if s.dir != "" {
-		last, err := a.LastBatchNumber()
+		lastBatch, err := a.LastBatchNumber()
 		if err != nil {
 			return err
 		}
 
-		out.Keys = &keyDirState{s.dir, a.ID, a.RequestDigest, a.StatusKey.ID().Short(), last, a.HasUnsentChanges()}
+		out.Keys = &keyDirState{s.dir, a.ID, a.RequestDigest, a.StatusKey.ID().Short(), lastBatch, a.HasUnsentChanges()}
 	}
 
-	if s.node != nil && s.unanswered == nil {
-		out.Node = &s.listed
+	if s.node != nil && s.profileErr == nil {
+		out.Node = &s.profile
 	}
 
-	if s.listed.Overdue && s.listed.SecondOfficer {
+	if s.profile.Overdue && s.profile.SecondOfficer {
 		proposals, err := s.node.Proposals(c.Context(), s.token)
-		if err != nil { // the list needs a leader, and the rest is of use without one
+		if err != nil { // listing proposals needs a leader, but the rest of the output is useful without one
 			s.notices.Printf("WARNING: %s\n", err)
 		}
 
@@ -167,27 +167,27 @@ func printDoubts(c *cobra.Command, n *client.Client, token string, a *authority.
 
 	rows := [][]string{{"kind", "subject", "status", "effective", "expires"}}
 	for _, key := range slices.Sorted(maps.Keys(doubts)) {
-		d := doubts[key]
-		row := []string{d.Kind, d.Subject.String(), d.Event.String(), d.Effective.String(), ""}
+		doubt := doubts[key]
+		row := []string{doubt.Kind, doubt.Subject.String(), doubt.Event.String(), doubt.Effective.String(), ""}
 		valid := statuslog.StatusValid.String()
-		end := d.InDoubtAfter
+		expiresAt := doubt.InDoubtAfter
 		switch {
-		case end.IsZero() && disown:
+		case expiresAt.IsZero() && disown:
 			row[2] = valid
-			row[3] = max(d.Effective, cli.Now()).String()
-		case end.IsZero():
-		case disown: // the end that counts is stated again, unless it has passed
-			if end = cmp.Or(d.Expires, statuslog.NoExpiry); end <= cli.Now() {
+			row[3] = max(doubt.Effective, cli.Now()).String()
+		case expiresAt.IsZero():
+		case disown: // restate the expiry date in force, unless it has passed
+			if expiresAt = cmp.Or(doubt.Expires, statuslog.NoExpiry); expiresAt <= cli.Now() {
 				continue
 			}
 
 			row[2] = valid
 			row[3] = cli.Now().String()
-			row[4] = end.String()
-		default: // an event cannot end before it begins
+			row[4] = expiresAt.String()
+		default: // an event cannot expire before it takes effect
 			row[2] = valid
-			row[3] = min(cli.Now(), end-1).String()
-			row[4] = end.String()
+			row[3] = min(cli.Now(), expiresAt-1).String()
+			row[4] = expiresAt.String()
 		}
 
 		rows = append(rows, row)

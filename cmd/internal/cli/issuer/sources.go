@@ -12,34 +12,34 @@ import (
 	"github.com/hutong-project/hutong/trust/status/statuslog"
 )
 
-func issuerRetire() *cobra.Command {
+func newRetireCommand() *cobra.Command {
 	c := cli.Command(
 		"retire SOURCE",
 		cobra.ExactArgs(1),
 		"Stop waiting for the heartbeats of a source that is no longer used",
 	)
 	c.Long = `Stop its connector first, because its next heartbeat brings the source back. Its licences keep the statuses that the log has.`
-	yes := c.Flags().Bool("yes", false, "do not ask for confirmation")
+	assumeYes := c.Flags().Bool("yes", false, "do not ask for confirmation")
 	return withSender(c, func(s *sender, args []string) error {
-		if s.unanswered != nil {
-			return s.unanswered
+		if s.profileErr != nil {
+			return s.profileErr
 		}
 
 		name := args[0]
-		if !s.listed.HasSource(name) {
+		if !s.profile.HasSource(name) {
 			return fmt.Errorf("the authority has no source %.40q; `hutong issuer show` lists its sources", name)
 		}
 
-		err := cli.Confirm(c, *yes, "A licence that is revoked only in this source will count as valid. Retire it?")
+		err := cli.Confirm(c, *assumeYes, "A licence that is revoked only in this source will count as valid. Retire it?")
 		if err != nil {
 			return err
 		}
 
 		var cfg connector.Config
-		s.connect(&cfg)
-		request := s.listed.NewHeartbeat(name, cli.Now().Std())
+		s.configureConnector(&cfg)
+		request := s.profile.NewHeartbeat(name, cli.Now().Std())
 		request.Action = statuslog.RetireSource
-		profile, err := whileBusy(c.Context(), s.notices, func() (api.AuthorityProfile, error) {
+		profile, err := retryWhileBusy(c.Context(), s.notices, func() (api.AuthorityProfile, error) {
 			return cfg.PushHeartbeat(c.Context(), request)
 		})
 		if err != nil {

@@ -62,7 +62,7 @@ func (im *statusImport) run(rows []*statusRow) error {
 	}
 
 	sendErr := im.send(ctx, changes)
-	if err := im.out.emit(im.c); err != nil { // also the receipts of the batches before an error
+	if err := im.out.emit(im.c); err != nil { // even after an error, print the receipts of the batches that were sent
 		return err
 	}
 
@@ -103,7 +103,7 @@ func (im *statusImport) resolveSuccessors(ctx context.Context, rows []*statusRow
 		}
 
 		report(uint64(i), uint64(len(rows)))
-		subject, err := im.Subject(ctx, row.successor)
+		subject, err := im.LookupSubject(ctx, row.successor)
 		switch {
 		case err == nil:
 			row.Event.Successor = &statuslog.Link{Province: im.authority.Province, Subject: subject}
@@ -163,7 +163,7 @@ func (im *statusImport) confirm(changes []*statusimport.Row) error {
 		im.notices.Printf("WARNING: %s\n", phrase.Message(warning))
 	}
 
-	return cli.Confirm(im.c, im.flags.yes, "Send these changes?")
+	return cli.Confirm(im.c, im.flags.assumeYes, "Send these changes?")
 }
 
 // send submits the changes with the events that they imply. Changes that need a second officer get
@@ -173,28 +173,29 @@ func (im *statusImport) send(ctx context.Context, changes []*statusimport.Row) (
 	defer progress.Stop()
 
 	report := progress.TrackItems(phrase.New("preparing rows"))
-	var direct, proposed []*target
+	var directTargets, proposedTargets []*target
 	for i, row := range changes {
 		report(uint64(i), uint64(len(changes)))
 		t := &target{events: []statuslog.Event{row.Event}}
 		if row.Preview.Implied > 0 {
-			stated := []statement.Statement{{Event: row.Event, Identifier: row.Identifier}}
-			if t.events, _, err = statement.Expand(stated, nodeStates{ctx, im.sender}, cli.Now()); err != nil {
+			statements := []statement.Statement{{Event: row.Event, Identifier: row.Identifier}}
+			if t.events, _, err = statement.Expand(statements, remoteLog{ctx, im.sender}, cli.Now()); err != nil {
 				return err
 			}
 		}
 
-		if im.operator && row.Preview.Approval {
-			proposed = append(proposed, t)
+		if im.clusterSigns && row.Preview.Approval {
+			proposedTargets = append(proposedTargets, t)
 		} else {
-			direct = append(direct, t)
+			directTargets = append(directTargets, t)
 		}
 	}
 
 	report = progress.TrackItems(phrase.New("sending rows"))
 	sentRows := 0
-	for _, b := range slices.Concat(batchesOf(direct), batchesOf(proposed)) {
-		// The earlier batches may have used up the day's allowance without a second officer.
+	for _, b := range slices.Concat(packBatches(directTargets), packBatches(proposedTargets)) {
+		// The earlier batches may have used up the daily allowance of changes that need no second
+		// officer.
 		previews, err := im.preview(ctx, b.events)
 		if err != nil {
 			return err

@@ -66,7 +66,7 @@ func readStatusSheet(data []byte) ([]*statusRow, error) {
 }
 
 func (r *statusRow) parse(record sheet.Row) (err error) {
-	if err := r.parseName(record); err != nil {
+	if err := r.parseTarget(record); err != nil {
 		return err
 	}
 
@@ -90,9 +90,9 @@ func (r *statusRow) parse(record sheet.Row) (err error) {
 	return nil
 }
 
-var errRowName = errors.New("a row must have exactly one of: an identifier, a handle, or a kind with a subject")
+var errInvalidRowTarget = errors.New("a row must have exactly one of: an identifier, a handle, or a kind with a subject")
 
-func (r *statusRow) parseName(record sheet.Row) (err error) {
+func (r *statusRow) parseTarget(record sheet.Row) (err error) {
 	r.Identifier = record.Text("identifier")
 	handleText := record.Text("handle")
 	kindText := record.Text("kind")
@@ -108,15 +108,15 @@ func (r *statusRow) parseName(record sheet.Row) (err error) {
 		r.Event.Subject = statuslog.HandleSubject(handle[:])
 		return err
 	case r.Identifier != "" || handleText != "":
-		return errRowName
+		return errInvalidRowTarget
 	}
 
 	if r.Event.Kind, err = statuslog.ParseKind(kindText); err != nil {
-		return errRowName
+		return errInvalidRowTarget
 	}
 
 	if err := r.Event.Subject.UnmarshalText([]byte(subjectText)); err != nil {
-		return errRowName
+		return errInvalidRowTarget
 	}
 
 	return nil

@@ -23,31 +23,32 @@ import (
 )
 
 // groupSize is how many credentials are read, sent and reported together. A broken connection
-// leaves at most so many unconfirmed.
+// leaves at most this many unconfirmed.
 const groupSize = 250
 
-// A target is one credential of a command that may take many. Reading fills its names, planning its
-// events, and sending its result. A target with an err takes no further part.
+// A target is one credential in a command that may take many. Reading fills in the fields that
+// identify it, planning fills in its events, and sending fills in its result. Once err is set, the
+// remaining steps skip the target.
 type target struct {
 	argument string
 
-	digests []trust.Digest    // of the signed ranges of a bare file
-	ranges  []statement.Range // what the log had about them
-	text    string            // of a bare file that cannot be read twice
-	licence credentialFlags   // of any other credential
-	issued  issued            // only for `issuer affirm`
+	digests      []trust.Digest    // of the signed ranges of a bare file
+	ranges       []statement.Range // the state of those ranges in the log
+	text         string            // of a bare file that cannot be read twice
+	licence      credentialFlags   // of any other credential
+	issuanceInfo issuanceInfo      // only for `issuer affirm`
 
-	stated statuslog.Event   // what the result is compared with
-	events []statuslog.Event // stated, and those that follow from it; empty if nothing is to be sent
+	statedEvent statuslog.Event   // what the result is compared with
+	events      []statuslog.Event // statedEvent and the events that it implies; empty if there is nothing to send
 
-	out     *pushedOutput
-	warning phrase.Text // why an affirmed file does not pass
+	result  *pushResult
+	warning phrase.Text // why an affirmed file does not pass verification
 	notes   []string    // warnings of package statement, which do not affect the exit code
 	err     error
 }
 
-// keepText keeps the content of a bare file unless readAgain can get it from the disk.
-func (t *target) keepText(text string) {
+// cacheText keeps the content of a bare file unless readAgain can get it from the disk.
+func (t *target) cacheText(text string) {
 	if info, err := os.Stat(t.argument); err != nil || !info.Mode().IsRegular() {
 		t.text = text
 	}
@@ -62,28 +63,28 @@ func (t *target) readAgain(c *cobra.Command) (string, error) {
 }
 
 // targetsOf returns a target for each argument.
-func targetsOf(args []string) (all []*target) {
+func targetsOf(args []string) (targets []*target) {
 	for _, argument := range args {
-		all = append(all, &target{argument: argument})
+		targets = append(targets, &target{argument: argument})
 	}
 
-	return all
+	return targets
 }
 
-// targetsBelow returns the PDF and OFD files at any depth of a folder, in alphabetical order. A
+// targetsInFolder returns the PDF and OFD files at any depth of a folder, in alphabetical order. A
 // folder that cannot be read, or that has no such file, becomes a target with an err.
-func targetsBelow(folder string, notices i18n.Printer) (all []*target) {
-	skipped := 0
+func targetsInFolder(folder string, notices i18n.Printer) (targets []*target) {
+	skippedCount := 0
 	visit := func(path string, entry fs.DirEntry, err error) error {
 		extension := strings.ToLower(filepath.Ext(path))
 		switch {
 		case err != nil:
-			all = append(all, &target{argument: path, err: err})
+			targets = append(targets, &target{argument: path, err: err})
 		case entry.IsDir():
 		case (extension == ".pdf" || extension == ".ofd") && entry.Type()&^fs.ModeSymlink == 0:
-			all = append(all, &target{argument: path})
+			targets = append(targets, &target{argument: path})
 		default:
-			skipped++
+			skippedCount++
 		}
 
 		return nil
@@ -91,15 +92,15 @@ func targetsBelow(folder string, notices i18n.Printer) (all []*target) {
 
 	// With the separator, the folder may be a link. visit returns no error.
 	_ = filepath.WalkDir(folder+string(filepath.Separator), visit)
-	if skipped > 0 {
-		notices.Printf("skipped in %s, because they are neither PDF nor OFD files: %d\n", folder, skipped)
+	if skippedCount > 0 {
+		notices.Printf("skipped in %s, because they are neither PDF nor OFD files: %d\n", folder, skippedCount)
 	}
 
-	if len(all) == 0 {
+	if len(targets) == 0 {
 		return []*target{{argument: folder, err: errors.New("the folder has no PDF or OFD file")}}
 	}
 
-	return all
+	return targets
 }
 
 // withoutErrors returns the targets that have not failed.
@@ -107,9 +108,10 @@ func withoutErrors(targets []*target) []*target {
 	return slices.DeleteFunc(slices.Clone(targets), func(t *target) bool { return t.err != nil })
 }
 
-// blame gives a refusal to the targets, so that the command goes on with the others. It returns any
-// other error, such as that of a broken connection, which ends the command.
-func blame(err error, targets ...*target) error {
+// recordRefusal records err on the targets if it is a refusal, so that the command continues with
+// the other targets. It returns any other error, such as a broken connection, which ends the
+// command.
+func recordRefusal(err error, targets ...*target) error {
 	if cli.ExitCode(err) != cli.ExitRefused {
 		return err
 	}
@@ -123,60 +125,60 @@ func blame(err error, targets ...*target) error {
 
 // A job is one command's work on its targets.
 type job struct {
-	c     *cobra.Command
-	many  bool                        // results are named and counted
-	read  func(*target) error         // may run concurrently; its error is the target's
-	apply func(group []*target) error // gives each an out or an err, unless it fails itself
+	c      *cobra.Command
+	isBulk bool                        // each result is labelled, and a summary is printed
+	read   func(*target) error         // may run concurrently; its error is recorded on the target
+	apply  func(group []*target) error // sets result or err on each target, unless apply itself fails
 
-	done, proposed, ineffective, failed, unconfirmed int
+	doneCount, proposedCount, ineffectiveCount, failedCount, unconfirmedCount int
 }
 
-// run prints the result of each target as soon as its group is done. Its error has the exit code of
-// the worst.
+// run prints the result of each target as soon as its group is done. Its error carries the exit
+// code of the worst result.
 func (j *job) run(targets []*target, progress *cli.Progress) error {
-	// The heap has little but the files being read. By default the garbage collector would run after
-	// nearly each, and take a quarter of the time.
-	before := debug.SetGCPercent(300)
-	defer debug.SetGCPercent(before)
+	// The heap holds little besides the files being read. By default, the garbage collector would
+	// run after nearly every file and take a quarter of the time.
+	oldGCPercent := debug.SetGCPercent(300)
+	defer debug.SetGCPercent(oldGCPercent)
 
 	j.c.SetOut(progress.Writer(j.c.OutOrStdout()))
 	j.c.SetErr(progress.Writer(j.c.ErrOrStderr()))
 	report := progress.TrackItems(phrase.New("processing files"))
 	defer progress.Stop()
 
-	var stopped error
-	printed := 0
+	var applyErr error
+	printedCount := 0
 	for group := range slices.Chunk(targets, groupSize) {
-		j.readAll(withoutErrors(group), func(started int) { report(uint64(printed+started), uint64(len(targets))) })
-		stopped = j.apply(withoutErrors(group))
+		j.readAll(withoutErrors(group), func(started int) { report(uint64(printedCount+started), uint64(len(targets))) })
+		applyErr = j.apply(withoutErrors(group))
 		for _, t := range group {
-			printed++
-			j.count(t)
-			if err := j.print(t, printed); err != nil {
+			printedCount++
+			j.countResult(t)
+			if err := j.printResult(t, printedCount); err != nil {
 				return err
 			}
 
 			*t = target{err: t.err} // frees the rest, because an archive may have millions of files
 		}
 
-		if stopped != nil {
+		if applyErr != nil {
 			break
 		}
 	}
 
 	progress.Stop()
-	if j.many {
-		j.printSummary(len(targets) - printed)
+	if j.isBulk {
+		j.printSummary(len(targets) - printedCount)
 	}
 
 	switch {
-	case stopped != nil:
-		return stopped
-	case j.failed > 0 && !j.many:
+	case applyErr != nil:
+		return applyErr
+	case j.failedCount > 0 && !j.isBulk:
 		return targets[0].err
-	case j.failed > 0:
+	case j.failedCount > 0:
 		return cli.ResultError(cli.ExitRefused)
-	case j.ineffective > 0:
+	case j.ineffectiveCount > 0:
 		return cli.ResultError(cli.ExitIndeterminate)
 	}
 
@@ -204,22 +206,22 @@ func (j *job) readAll(targets []*target, report func(started int)) {
 	workers.Wait()
 }
 
-func (j *job) count(t *target) {
+func (j *job) countResult(t *target) {
 	switch {
 	case t.err != nil:
-		j.failed++
-	case t.out == nil:
-		j.unconfirmed++
-	case t.out.Proposal != nil:
-		j.proposed++
-	case !t.out.hasStatusOf(t.stated) || t.warning.Format != "":
-		j.ineffective++
+		j.failedCount++
+	case t.result == nil:
+		j.unconfirmedCount++
+	case t.result.Proposal != nil:
+		j.proposedCount++
+	case !t.result.hasStatusOf(t.statedEvent) || t.warning.Format != "":
+		j.ineffectiveCount++
 	default:
-		j.done++
+		j.doneCount++
 	}
 }
 
-// failedOutput stands for a pushedOutput in the results of many credentials.
+// failedOutput replaces pushResult for a credential that failed in a bulk command.
 type failedOutput struct {
 	File        string `json:"file"`
 	Error       string `json:"error"`
@@ -228,19 +230,19 @@ type failedOutput struct {
 
 var errUnconfirmed = errors.New("NOT CONFIRMED: the change may or may not be in the log; repeat it")
 
-// print prints the result of the target with a number, from 1.
-func (j *job) print(t *target, number int) error {
+// printResult prints the result of a target. number is the target's position, starting at 1.
+func (j *job) printResult(t *target, number int) error {
 	name := t.argument
-	if !cli.IsFileName(name) { // a code or an identifier is not repeated
+	if !cli.IsFileName(name) { // never echo a code or an identifier
 		name = fmt.Sprint("#", number)
 	}
 
-	if t.err == nil && t.out != nil {
-		if j.many {
-			t.out.File = name
+	if t.err == nil && t.result != nil {
+		if j.isBulk {
+			t.result.File = name
 		}
 
-		err := t.out.emit(j.c, t.stated)
+		err := t.result.emit(j.c, t.statedEvent)
 		for _, note := range t.notes {
 			cli.Stderr(j.c).Printf("%s: %s\n", name, phrase.Word(note))
 		}
@@ -252,8 +254,8 @@ func (j *job) print(t *target, number int) error {
 		return err
 	}
 
-	if !j.many {
-		return nil // the error is the command's
+	if !j.isBulk {
+		return nil // the command itself returns the error
 	}
 
 	out := failedOutput{File: name, Error: cli.ErrorMessage(t.err)}
@@ -266,11 +268,11 @@ func (j *job) print(t *target, number int) error {
 	return cli.Emit(j.c, out, func(i18n.Printer) {})
 }
 
-func (j *job) printSummary(notBegun int) {
+func (j *job) printSummary(notStartedCount int) {
 	w := cli.Stderr(j.c)
 	w.Printf("done: %d; waiting for a second officer: %d; recorded with another result: %d; failed: %d\n",
-		j.done, j.proposed, j.ineffective, j.failed)
-	if j.unconfirmed+notBegun > 0 {
-		w.Printf("not confirmed: %d; not begun: %d\n", j.unconfirmed, notBegun)
+		j.doneCount, j.proposedCount, j.ineffectiveCount, j.failedCount)
+	if j.unconfirmedCount+notStartedCount > 0 {
+		w.Printf("not confirmed: %d; not begun: %d\n", j.unconfirmedCount, notStartedCount)
 	}
 }

@@ -22,26 +22,26 @@ func TestBrokenConnectionKeepsOnlyConfirmedResults(t *testing.T) {
 	var targets []*target
 	for i := range 2*groupSize + 7 {
 		e := statuslog.Event{Kind: statuslog.KindIssuance, Subject: trust.Subject{byte(i), byte(i >> 8)}}
-		targets = append(targets, &target{argument: fmt.Sprint(i, ".ofd"), stated: e, events: []statuslog.Event{e}})
+		targets = append(targets, &target{argument: fmt.Sprint(i, ".ofd"), statedEvent: e, events: []statuslog.Event{e}})
 	}
 
 	batches := 0
-	send := func(context.Context, []statuslog.Event) (*pushedOutput, error) {
+	send := func(context.Context, []statuslog.Event) (*pushResult, error) {
 		batches++
 		if batches > 1 {
 			return nil, io.ErrUnexpectedEOF
 		}
 
-		return new(pushedOutput), nil
+		return new(pushResult), nil
 	}
 
 	var err error
 	c := cli.Command("affirm", cobra.NoArgs, "Affirm")
 	j := job{
-		c:     c,
-		many:  true,
-		read:  func(*target) error { return nil },
-		apply: func(group []*target) error { return sendBatches(t.Context(), group, send) },
+		c:      c,
+		isBulk: true,
+		read:   func(*target) error { return nil },
+		apply:  func(group []*target) error { return sendBatches(t.Context(), group, send) },
 	}
 	cli.SetAction(c, func([]string) error {
 		err = j.run(targets, cli.NewProgress(c))

@@ -13,32 +13,32 @@ import (
 	"github.com/hutong-project/hutong/trust/phrase"
 )
 
-func issuerUses() *cobra.Command {
-	var q api.UsesRequest
+func newUsesCommand() *cobra.Command {
+	var request api.UsesRequest
 	c := cli.Command("uses (FILE | CODE | IDENTIFIER)", nil,
 		"Show the issuer or holder where and when a credential was verified; ask a node of its province")
-	which := addCredentialFlags(c)
-	cli.TimeFlag(c, &q.From, "from", "earliest time, such as 2026-11-22T08:00:00Z (default: the oldest record)")
-	cli.TimeFlag(c, &q.Until, "until", "latest time (default: now)")
-	c.Flags().Uint64Var(&q.Limit, "limit", 100, "maximum number of records, newest first: 1 to 1024")
-	c.Flags().StringVar(&q.Before, "before", "", "continue from the cursor that an earlier call printed")
+	credFlags := addCredentialFlags(c)
+	cli.TimeFlag(c, &request.From, "from", "earliest time, such as 2026-11-22T08:00:00Z (default: the oldest record)")
+	cli.TimeFlag(c, &request.Until, "until", "latest time (default: now)")
+	c.Flags().Uint64Var(&request.Limit, "limit", 100, "maximum number of records, newest first: 1 to 1024")
+	c.Flags().StringVar(&request.Before, "before", "", "continue from the cursor that an earlier call printed")
 	return cli.WithNode(c, "the access token", func(n *client.Client, token string, args []string) (err error) {
-		if err := which.read(c, args); err != nil {
+		if err := credFlags.parseArgument(c, args); err != nil {
 			return err
 		}
 
-		if q.Province, err = which.resolve(nil); err != nil {
+		if request.Province, err = credFlags.resolve(nil); err != nil {
 			return err
 		}
 
-		q.Handle = which.handle
-		q.Identifier = which.identifier
-		uses, err := n.Uses(c.Context(), token, q)
+		request.Handle = credFlags.handle
+		request.Identifier = credFlags.identifier
+		uses, err := n.Uses(c.Context(), token, request)
 		if err != nil {
 			return err
 		}
 
-		return cli.Emit(c, uses, func(w i18n.Printer) { printUses(w, uses) })
+		return cli.Emit(c, uses, func(w i18n.Printer) { printUsageRecords(w, uses) })
 	})
 }
 
@@ -52,38 +52,38 @@ var gapCauses = map[string]string{
 	"unavailable":   "no responding store has them",
 }
 
-func printUses(w i18n.Printer, uses api.Uses) {
-	var rows cli.Table
-	for _, u := range uses.Uses {
-		if u.Query != "" {
-			rows.AddRow(
-				u.Time,
-				u.Province,
-				u.Requester,
-				phrase.New("%s: %s", u.Operation, phrase.Word(u.Outcome)),
-				phrase.New("query %s, legal basis %s", u.Query, u.LegalBasis),
-				u.Purpose,
+func printUsageRecords(w i18n.Printer, uses api.Uses) {
+	var table cli.Table
+	for _, record := range uses.Uses {
+		if record.Query != "" {
+			table.AddRow(
+				record.Time,
+				record.Province,
+				record.Requester,
+				phrase.New("%s: %s", record.Operation, phrase.Word(record.Outcome)),
+				phrase.New("query %s, legal basis %s", record.Query, record.LegalBasis),
+				record.Purpose,
 			)
 			continue
 		}
 
-		var why []string
-		if u.Mirror != "" {
-			why = append(why, w.Sprintf("reported by mirror %s", u.Mirror))
+		var details []string
+		if record.Mirror != "" {
+			details = append(details, w.Sprintf("reported by mirror %s", record.Mirror))
 		}
 
-		if u.Disclosed {
-			why = append(why, w.Sprintf("content disclosed"))
+		if record.Disclosed {
+			details = append(details, w.Sprintf("content disclosed"))
 		}
 
-		for _, r := range u.Reasons {
-			why = append(why, strings.TrimSpace(r.Code+" "+w.Pick(r.ZH, "")))
+		for _, r := range record.Reasons {
+			details = append(details, strings.TrimSpace(r.Code+" "+w.Pick(r.ZH, "")))
 		}
 
-		rows.AddRow(u.Time, u.Province, u.Requester, cli.ResultWord(u.Result), strings.Join(why, ", "))
+		table.AddRow(record.Time, record.Province, record.Requester, cli.ResultWord(record.Result), strings.Join(details, ", "))
 	}
 
-	rows.Print(w)
+	table.Print(w)
 	if len(uses.Uses)+len(uses.Gaps) == 0 {
 		w.Printf("no uses since %s\n", uses.Since)
 	}

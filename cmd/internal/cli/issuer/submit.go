@@ -14,31 +14,32 @@ import (
 	"github.com/hutong-project/hutong/trust/status/statuslog"
 )
 
-// warnUnlessSealMaker says whose licences the authority's events about seals reach.
+// warnUnlessSealMaker warns that the seal events of an authority that is not a seal maker affect
+// only its own licences.
 func (s *sender) warnUnlessSealMaker() {
-	if s.unanswered == nil && !s.listed.SealMaker {
+	if s.profileErr == nil && !s.profile.SealMaker {
 		s.notices.Printf(
 			"warning: this authority has no anchor with the role sealMaker, so its word reaches only the seals that it has used itself\n",
 		)
 	}
 }
 
-func (s *sender) request(events []statuslog.Event) api.Events {
-	in := api.Events{Authority: s.authority.Authority}
+func (s *sender) newRequest(events []statuslog.Event) api.Events {
+	request := api.Events{Authority: s.authority.Authority}
 	for i := range events {
-		in.Events = append(in.Events, api.EventFromLog(&events[i]))
+		request.Events = append(request.Events, api.EventFromLog(&events[i]))
 	}
 
-	return in
+	return request
 }
 
 // preview returns what each of at most statuslog.MaxEvents events would do.
 func (s *sender) preview(ctx context.Context, events []statuslog.Event) ([]api.EventPreview, error) {
-	return s.previewRequest(ctx, s.withDigests(s.request(events)))
+	return s.previewRequest(ctx, s.withDigests(s.newRequest(events)))
 }
 
 func (s *sender) previewRequest(ctx context.Context, request api.Events) ([]api.EventPreview, error) {
-	previews, err := whileBusy(ctx, s.notices, func() ([]api.EventPreview, error) {
+	previews, err := retryWhileBusy(ctx, s.notices, func() ([]api.EventPreview, error) {
 		return s.node.Preview(ctx, s.token, request)
 	})
 	if err == nil && len(previews) != len(request.Events) {
@@ -50,7 +51,7 @@ func (s *sender) previewRequest(ctx context.Context, request api.Events) ([]api.
 
 // needsApproval reports whether the events with these previews must be proposed.
 func (s *sender) needsApproval(previews []api.EventPreview) bool {
-	return s.operator && slices.ContainsFunc(previews, func(p api.EventPreview) bool { return p.Approval })
+	return s.clusterSigns && slices.ContainsFunc(previews, func(p api.EventPreview) bool { return p.Approval })
 }
 
 // submit sends events as one batch, or proposes them if they need a second officer. It adds the
@@ -61,14 +62,14 @@ func (s *sender) submit(
 	previews []api.EventPreview,
 	out *submitOutput,
 ) error {
-	sent, err := s.pushOrPropose(ctx, events, previews)
+	result, err := s.pushOrPropose(ctx, events, previews)
 	switch {
 	case err != nil:
 		return err
-	case sent.Proposal != nil:
-		out.Proposals = append(out.Proposals, *sent.Proposal)
+	case result.Proposal != nil:
+		out.Proposals = append(out.Proposals, *result.Proposal)
 	default:
-		out.Receipts = append(out.Receipts, sent.Receipt)
+		out.Receipts = append(out.Receipts, result.Receipt)
 	}
 
 	return nil

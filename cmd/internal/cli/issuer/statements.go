@@ -1,0 +1,172 @@
+package issuer
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"math"
+
+	"github.com/spf13/cobra"
+	"github.com/spf13/pflag"
+
+	"github.com/hutong-project/hutong/cmd/internal/cli"
+	"github.com/hutong-project/hutong/node/api"
+	"github.com/hutong-project/hutong/trust"
+	"github.com/hutong-project/hutong/trust/phrase"
+	"github.com/hutong-project/hutong/trust/status/statement"
+	"github.com/hutong-project/hutong/trust/status/statuslog"
+)
+
+// explainLocalNumberFlag says what to specify instead of --local-number. It returns any other error
+// unchanged.
+func explainLocalNumberFlag(_ *cobra.Command, err error) error {
+	if flagErr, ok := errors.AsType[*pflag.NotExistError](err); ok && flagErr.GetSpecifiedName() == "local-number" {
+		return cli.AsUsageError(statement.ErrLocalNumber, trust.Malformed)
+	}
+
+	return err
+}
+
+// expandStatements returns the events of the statements, followed by the events that they imply. It
+// prints any warnings. The node supplies only subjects and states, so it cannot dictate what the
+// authority signs.
+func (s *sender) expandStatements(ctx context.Context, statements ...statement.Statement) ([]statuslog.Event, error) {
+	for _, stmt := range statements {
+		if stmt.Kind != statuslog.KindCredential || stmt.Corrects == nil {
+			continue
+		}
+
+		history, err := remoteLog{ctx, s}.entries(stmt.Subject)
+		if err != nil {
+			return nil, err
+		}
+
+		if err := statement.CheckCorrection(stmt.Event, history); err != nil {
+			return nil, err
+		}
+	}
+
+	events, warnings, err := statement.Expand(statements, remoteLog{ctx, s}, cli.Now())
+	for _, warning := range warnings {
+		s.notices.Printf("WARNING: %s\n", phrase.Word(warning))
+	}
+
+	if impliedCount := len(events) - len(statements); impliedCount > 0 && statements[0].Kind != statuslog.KindIssuance {
+		s.notices.Printf("further events for lower versions and linked licences: %d\n", impliedCount)
+	}
+
+	return events, err
+}
+
+// remoteLog implements statement.Log for one command.
+type remoteLog struct {
+	ctx context.Context
+	*sender
+}
+
+// Lookup implements statement.Log.
+func (l remoteLog) Lookup(name string) (trust.Subject, statuslog.State, error) {
+	status, err := l.lookupOwnStatus(l.ctx, api.StatusRequest{Identifier: name, Consistency: "linearizable"})
+	if err != nil || len(status.Statuses) == 0 {
+		return status.Subject, statuslog.State{}, err
+	}
+
+	state, err := l.State(status.Subject)
+	return status.Subject, state, err
+}
+
+// State implements statement.Log. Like a node that expands a request, it folds all events
+// regardless of the current time.
+func (l remoteLog) State(subject trust.Subject) (statuslog.State, error) {
+	entries, err := l.entries(subject)
+	return statuslog.Fold(entries, math.MaxInt64), err
+}
+
+// entries returns the authority's events about a licence in log order.
+func (l remoteLog) entries(subject trust.Subject) ([]statuslog.Entry, error) {
+	history, err := retryWhileBusy(l.ctx, l.notices, func() (api.History, error) {
+		return l.node.History(l.ctx, l.token, api.HistoryRequest{Subject: &subject})
+	})
+	if err != nil {
+		return nil, err
+	}
+
+	entries := make([]statuslog.Entry, len(history.Events))
+	for i, record := range history.Events {
+		event := &record.Event
+		entry := &entries[i]
+		if entry.Status, err = statuslog.ParseStatus(event.Status); err != nil {
+			return nil, err
+		}
+
+		entry.Ref = statuslog.EventRef(record.Position)
+		entry.Recorded = record.Recorded
+		entry.Void = record.Void
+		entry.Kind = statuslog.KindCredential
+		entry.Effective = *cmp.Or(event.Effective, &record.Recorded)
+		entry.Expires = event.Expires
+		entry.SourceStatusCode = event.SourceStatusCode
+		entry.Corrects = (*statuslog.EventRef)(event.Corrects)
+	}
+
+	return entries, nil
+}
+
+// stateOf converts the result of an authority's lookup of its own credential, which contains at
+// most one status.
+func stateOf(statuses []api.AuthorityStatus) statuslog.State {
+	if len(statuses) == 0 {
+		return statuslog.State{}
+	}
+
+	st := statuses[0]
+	if st.Status == statuslog.StatusExpired { // no event has the status expired
+		st.Status = statuslog.StatusValid
+	}
+
+	decidingEntry := &statuslog.Entry{
+		Ref:   statuslog.EventRef(st.Position),
+		Event: statuslog.Event{Status: st.Status, SourceStatusCode: st.SourceStatusCode},
+	}
+	return statuslog.State{Status: st.Status, Since: st.Since, Final: st.Status.IsFinal(), Entry: decidingEntry}
+}
+
+// supersedeLowerVersions sends the events that the issuance of a credential implies, if there are
+// any.
+func (s *sender) supersedeLowerVersions(ctx context.Context, issuance statement.Statement) error {
+	if statement.Version(issuance.Identifier) <= 1 {
+		return nil
+	}
+
+	if issuance.StartsAt > cli.Now() {
+		s.notices.Printf(
+			"WARNING: this version starts later, so the lower ones stay in force; once it has started, run `hutong issuer reinstate` with its identifier\n",
+		)
+	}
+
+	events, err := s.expandStatements(ctx, issuance)
+	if err != nil || len(events) == 1 {
+		return err
+	}
+
+	previews, err := s.preview(ctx, events[1:])
+	if err != nil {
+		return err
+	}
+
+	out, err := s.pushOrPropose(ctx, events[1:], previews)
+	if out != nil && out.Proposal != nil {
+		s.notices.Printf(
+			"the lower versions keep their status, and one against them leaves this version in doubt, until a second officer approves proposal %s in the console\n",
+			out.Proposal.Short(),
+		)
+	} else if out != nil {
+		s.notices.Printf(
+			"this version has replaced the lower ones: batch %d is at position %d\n",
+			out.Number,
+			out.Position,
+		)
+	}
+
+	return err
+}
