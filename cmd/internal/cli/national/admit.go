@@ -30,7 +30,7 @@ type admitOutput struct {
 	Epoch      *epochOutput   `json:"epoch,omitzero"`   // started for a new key directory
 }
 
-func nationalAdmit() *cobra.Command {
+func newAdmitCommand() *cobra.Command {
 	var terms coordinator.AdmissionTerms
 	c := cli.Command("admit REQUEST.json", cobra.ExactArgs(1),
 		"Add a province to the draft or replace its keys; with a root of your own, also issue its CA certificate")
@@ -46,7 +46,7 @@ func nationalAdmit() *cobra.Command {
 		nil,
 		"code of an outside issuer or ministry that the province may list, or a prefix of at least 8 characters followed by *; may be repeated",
 	)
-	rsa := c.Flags().Bool(
+	allowRSA := c.Flags().Bool(
 		"rsa",
 		false,
 		"let its sealed PDFs and time stamps use RSA of 2048 bits or more with SHA-2; --rsa=false ends that",
@@ -63,36 +63,36 @@ func nationalAdmit() *cobra.Command {
 		nil,
 		"id of a replaced or retired head key that may be stolen; its receipts can no longer be confirmed; may be repeated",
 	)
-	ws := workspaceFlags(c)
-	admit := func(f *coordinator.Coordinator, protector keyfile.Protector, request []byte) (err error) {
+	ws := addWorkspaceFlags(c)
+	admit := func(coord *coordinator.Coordinator, protector keyfile.Protector, request []byte) (err error) {
 		if c.Flags().Changed("rsa") {
-			terms.AllowRSA = rsa
+			terms.AllowRSA = allowRSA
 		}
 
 		var log *national.LogState
 		if terms.ReplaceAllKeys {
-			if log, err = ws.logToContinue(c.Context(), f, request); err != nil {
+			if log, err = ws.logToContinue(c.Context(), coord, request); err != nil {
 				return err
 			}
 		}
 
-		done, err := f.Admit(request, terms, protector, cli.Now())
+		admission, err := coord.Admit(request, terms, protector, cli.Now())
 		if err != nil {
 			return err
 		}
 
-		e := &done.Entry
+		entry := &admission.Entry
 		out := admitOutput{
-			e.Code, e.NameZH, e.NameEN, done.RequestDigest, done.WasInDraft, e.Types, e.Algorithms, len(e.Peers),
-			done.RetiredKeyIDs, nil,
+			entry.Code, entry.NameZH, entry.NameEN, admission.RequestDigest, admission.WasInDraft, entry.Types, entry.Algorithms, len(entry.Peers),
+			admission.RetiredKeyIDs, nil,
 		}
 		if log != nil {
-			next, err := f.StartEpoch(e.Code, *log, cli.Now())
+			next, err := coord.StartEpoch(entry.Code, *log, cli.Now())
 			if err != nil {
 				return err
 			}
 
-			out.Epoch = &epochOutput{Province: e.Code, Epoch: next.Epoch, Log: *log}
+			out.Epoch = &epochOutput{Province: entry.Code, Epoch: next.Epoch, Log: *log}
 		}
 
 		return cli.Emit(c, out, func(w i18n.Printer) { printAdmitted(w, out) })
@@ -104,7 +104,7 @@ func nationalAdmit() *cobra.Command {
 			return err
 		}
 
-		return ws.editWithKeys(
+		return ws.editDraftWithKeys(
 			(*coordinator.Coordinator).HasOwnRoot,
 			func(f *coordinator.Coordinator, protector keyfile.Protector) error {
 				return admit(f, protector, request)
@@ -117,35 +117,35 @@ func nationalAdmit() *cobra.Command {
 // It returns nil otherwise, and if the province has never published.
 func (w *workspace) logToContinue(
 	ctx context.Context,
-	f *coordinator.Coordinator,
+	coord *coordinator.Coordinator,
 	request []byte,
 ) (*national.LogState, error) {
 	r, _, err := province.ReadRequest(request)
-	if err != nil || !f.NeedsNewEpoch(r) {
+	if err != nil || !coord.NeedsNewEpoch(r) {
 		return nil, err
 	}
 
-	held, err := heldLogs(ctx, f, r.Code, w.nodesOfOthers([]string{string(r.Code)}), nil)
+	nodeLogs, err := fetchNodeLogs(ctx, coord, r.Code, w.otherProvinceNodes([]string{string(r.Code)}), nil)
 	if err != nil {
-		return nil, errNeedsEpoch(r.Code, err)
+		return nil, epochRequiredError(r.Code, err)
 	}
 
-	if len(held) == 0 {
+	if len(nodeLogs) == 0 {
 		return nil, nil
 	}
 
-	agreed, err := agreedLog(held, r.Code)
+	log, err := agreedLog(nodeLogs, r.Code)
 	if err != nil {
-		return nil, errNeedsEpoch(r.Code, err)
+		return nil, epochRequiredError(r.Code, err)
 	}
 
-	return &agreed, nil
+	return &log, nil
 }
 
-func errNeedsEpoch(code trust.Province, cause error) error {
+func epochRequiredError(provinceCode trust.Province, cause error) error {
 	return fmt.Errorf(
 		"a new key directory needs a new epoch, or revoked credentials become valid; first run `hutong national new-epoch %s`, which must settle this: %w",
-		code,
+		provinceCode,
 		cause,
 	)
 }

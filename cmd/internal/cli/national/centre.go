@@ -13,35 +13,36 @@ import (
 	"github.com/hutong-project/hutong/trust/credential/identifier"
 )
 
-// A centre is the member of the central bodies, which lists the ministries. Without dir, none is
-// founded.
-type centre struct {
-	dir         string
-	hosts       []string
-	nodes, base int
+// centreOptions describes the centre, the member that represents the central bodies and lists the
+// ministries. If dir is empty, no centre is created.
+type centreOptions struct {
+	dir                 string
+	hosts               []string
+	nodeCount, basePort int
 }
 
-func centreFlags(c *cobra.Command) *centre {
-	o := new(centre)
+func addCentreFlags(c *cobra.Command) *centreOptions {
+	opts := new(centreOptions)
 	c.Flags().StringVar(
-		&o.dir,
+		&opts.dir,
 		"centre",
 		"",
 		"also found and admit the centre (100000), which lists the ministries, in this key directory",
 	)
-	c.Flags().IntVar(&o.nodes, "centre-nodes", 3, "number of the centre's nodes")
+	c.Flags().IntVar(&opts.nodeCount, "centre-nodes", 3, "number of the centre's nodes")
 	c.Flags().StringSliceVar(
-		&o.hosts,
+		&opts.hosts,
 		"centre-host",
 		[]string{"127.0.0.1"},
 		"as --host of hutong province init, for the centre",
 	)
-	c.Flags().IntVar(&o.base, "centre-base-port", 7100, "as --base-port of hutong province init, for the centre")
-	return o
+	c.Flags().IntVar(&opts.basePort, "centre-base-port", 7100, "as --base-port of hutong province init, for the centre")
+	return opts
 }
 
-// found creates the coordinator in dir, and the centre.
-func (o *centre) found(
+// createCoordinator creates the coordinator in dir. If a centre was requested, it also creates and
+// admits the centre.
+func (o *centreOptions) createCoordinator(
 	dir string,
 	protector keyfile.Protector,
 	options coordinator.Options,
@@ -50,7 +51,7 @@ func (o *centre) found(
 		return coordinator.Create(dir, protector, options, cli.Now())
 	}
 
-	nodes, err := province.LayOutNodes(o.hosts, o.base, o.nodes)
+	nodes, err := province.LayOutNodes(o.hosts, o.basePort, o.nodeCount)
 	if err == nil {
 		err = keydir.Create(o.dir) // so that a mistake leaves no coordinator behind
 	}
@@ -59,7 +60,7 @@ func (o *centre) found(
 		return nil, err
 	}
 
-	made, err := coordinator.Create(dir, protector, options, cli.Now())
+	coord, err := coordinator.Create(dir, protector, options, cli.Now())
 	if err != nil {
 		return nil, err
 	}
@@ -71,8 +72,8 @@ func (o *centre) found(
 
 	request, err := keydir.Read(filepath.Join(o.dir, province.RequestFile))
 	if err == nil {
-		_, err = made.Admit(request, coordinator.AdmissionTerms{}, protector, cli.Now())
+		_, err = coord.Admit(request, coordinator.AdmissionTerms{}, protector, cli.Now())
 	}
 
-	return made, err
+	return coord, err
 }

@@ -10,44 +10,44 @@ import (
 	"github.com/hutong-project/hutong/trust"
 )
 
-func showChanges(ws *workspace) action {
+func newShowChangesAction(ws *workspace) action {
 	c := ws.c
-	return action{"changes", 0, 1, "", ws.asking(func(args []string) (err error) {
-		var code trust.Province
+	return action{"changes", 0, 1, "", ws.queryFunc(func(args []string) (err error) {
+		var province trust.Province
 		if len(args) == 1 {
-			if code, err = trust.ParseProvince(args[0]); err != nil {
+			if province, err = trust.ParseProvince(args[0]); err != nil {
 				return err
 			}
 		}
 
-		all, err := cli.CallNode(ws.node, func(n *client.Client) (api.CountryChanges, error) {
-			return n.CountryChanges(c.Context(), code)
+		changes, err := cli.CallNode(ws.nodeAddresses, func(n *client.Client) (api.CountryChanges, error) {
+			return n.CountryChanges(c.Context(), province)
 		})
 		if err != nil {
 			return err
 		}
 
-		return cli.Emit(c, all, func(w i18n.Printer) { printChanges(w, all, code != "") })
+		return cli.Emit(c, changes, func(w i18n.Printer) { printChanges(w, changes, province != "") })
 	})}
 }
 
-// printChanges prints the warnings and then the history. The rows of an entry appear only for one
-// member: those of 34 would fill screens.
-func printChanges(w i18n.Printer, all api.CountryChanges, oneMember bool) {
-	w.Printf("%s\n", say(w, all.Summary))
-	if len(all.Behind) > 0 {
-		cli.PrintHangingIndent(w, 0, "not fully examined yet: %s", joinCodes(all.Behind))
+// printChanges prints the warnings and then the history. The rows of an entry are printed only for
+// a single member, because the rows of all 34 would fill many screens.
+func printChanges(w i18n.Printer, changes api.CountryChanges, isSingleMember bool) {
+	w.Printf("%s\n", displayText(w, changes.Summary))
+	if len(changes.Behind) > 0 {
+		cli.PrintHangingIndent(w, 0, "not fully examined yet: %s", joinCodes(changes.Behind))
 	}
 
-	for _, warning := range all.Warnings {
+	for _, warning := range changes.Warnings {
 		w.Printf("\n")
 		if warning.Recent {
-			w.Printf("WARNING about %s %s, noticed %s\n", warning.Province, say(w, warning.Name), warning.Time)
+			w.Printf("WARNING about %s %s, noticed %s\n", warning.Province, displayText(w, warning.Name), warning.Time)
 		} else {
-			w.Printf("earlier warning about %s %s, noticed %s\n", warning.Province, say(w, warning.Name), warning.Time)
+			w.Printf("earlier warning about %s %s, noticed %s\n", warning.Province, displayText(w, warning.Name), warning.Time)
 		}
 
-		cli.PrintHangingIndent(w, 2, "%s", say(w, warning.Text))
+		cli.PrintHangingIndent(w, 2, "%s", displayText(w, warning.Text))
 		if warning.More > 0 {
 			w.Printf("  further warnings of this kind: %d\n", warning.More)
 		}
@@ -59,47 +59,47 @@ func printChanges(w i18n.Printer, all api.CountryChanges, oneMember bool) {
 		}
 	}
 
-	for i, e := range all.History {
-		if oneMember || i == 0 {
+	for i, e := range changes.History {
+		if isSingleMember || i == 0 {
 			w.Printf("\n")
 		}
 
-		// In English, a time with its UTC would fill most of the line.
-		at := w.Pick(w.Time(e.Time), e.Time.Std().Local().Format("2006-01-02 15:04"))
-		cli.PrintHangingIndent(w, 0, "%s  %s %s: %s", at, e.Province, say(w, e.Name), say(w, e.Title))
-		if oneMember {
+		// In English, the full time with its UTC equivalent would fill most of the line.
+		timeText := w.Pick(w.Time(e.Time), e.Time.Std().Local().Format("2006-01-02 15:04"))
+		cli.PrintHangingIndent(w, 0, "%s  %s %s: %s", timeText, e.Province, displayText(w, e.Name), displayText(w, e.Title))
+		if isSingleMember {
 			printEntry(w, e)
 		}
 	}
 
-	if all.Dropped > 0 {
-		w.Printf("\nolder lists that this node no longer describes: %d\n", all.Dropped)
+	if changes.Dropped > 0 {
+		w.Printf("\nolder lists that this node no longer describes: %d\n", changes.Dropped)
 	}
 
-	if !oneMember && len(all.History) > 0 {
+	if !isSingleMember && len(changes.History) > 0 {
 		w.Printf("\nAdd a member's code to see its whole history, with the changes.\n")
 	}
 }
 
 // printEntry prints the changes of one trust list, and counts the details.
-func printEntry(w i18n.Printer, e api.HistoryEntry) {
-	if len(e.Rows) == 0 {
+func printEntry(w i18n.Printer, entry api.HistoryEntry) {
+	if len(entry.Rows) == 0 {
 		cli.PrintHangingIndent(w, 2, "nothing changes but the dates of the list")
 	}
 
-	details := 0
-	for _, row := range e.Rows {
-		details += len(row.Details)
+	detailCount := 0
+	for _, row := range entry.Rows {
+		detailCount += len(row.Details)
 		if len(row.Changes) > 0 {
 			printChangeRow(w, row)
 		}
 	}
 
-	if details > 0 {
-		cli.PrintHangingIndent(w, 2, "digests, keys, peers and other details, which -o json shows: %d", details)
+	if detailCount > 0 {
+		cli.PrintHangingIndent(w, 2, "digests, keys, peers and other details, which -o json shows: %d", detailCount)
 	}
 
-	if o := e.Omitted; o != (api.OmittedChanges{}) {
+	if o := entry.Omitted; o != (api.OmittedChanges{}) {
 		cli.PrintHangingIndent(w, 2, "too many to keep: %d dangerous changes, %d routine ones, %d details",
 			o.Dangerous, o.Routine, o.Details)
 	}
@@ -113,13 +113,13 @@ func printChangeRow(w i18n.Printer, row api.ChangeRow) {
 	}
 
 	for _, change := range row.Changes {
-		text := say(w, change.Text)
+		text := displayText(w, change.Text)
 		if change.Anchor != "" {
 			text = w.Sprintf("anchor %s %s", change.Anchor, text)
 		}
 
 		if change.Danger != nil {
-			text = w.Sprintf("DANGEROUS: %s: %s", say(w, *change.Danger), text)
+			text = w.Sprintf("DANGEROUS: %s: %s", displayText(w, *change.Danger), text)
 		}
 
 		cli.PrintHangingIndent(w, 4, "%s", text)
@@ -127,7 +127,7 @@ func printChangeRow(w i18n.Printer, row api.ChangeRow) {
 
 	var names []string
 	for _, name := range row.Types {
-		names = append(names, say(w, name))
+		names = append(names, displayText(w, name))
 	}
 
 	if len(names) > 0 {

@@ -15,23 +15,23 @@ import (
 
 // codeFlags are the flags of `set code`.
 type codeFlags struct {
-	c       *cobra.Command
-	pattern func(id string) (pattern.Pattern, error)
-	app     *string
-	shared  *bool
+	c           *cobra.Command
+	readPattern func(id string) (pattern.Pattern, error)
+	app         *string
+	allowShared *bool
 }
 
-// setCode changes a province's grant if its argument is a member's code, and otherwise a ministry's
-// code.
-func setCode(ws *workspace) action {
+// newSetCodeAction returns the action for `set code`. If the argument is a member's code, the
+// action changes that province's grant. Otherwise it changes a ministry's code.
+func newSetCodeAction(ws *workspace) action {
 	c := ws.c
-	o := codeFlags{c: c, pattern: cli.PatternFlags(c)}
+	flags := codeFlags{c: c, readPattern: cli.PatternFlags(c)}
 	for _, name := range []string{"kind", "name", "length", "alphabet"} { // only some actions need them
 		delete(c.Flag(name).Annotations, cobra.BashCompOneRequiredFlag)
 	}
 
-	o.app = c.Flags().String("app", "", "the official app or site that clerks are told to use")
-	o.shared = c.Flags().Bool("shared", false, "grant the start although another member has it, or a part of it")
+	flags.app = c.Flags().String("app", "", "the official app or site that clerks are told to use")
+	flags.allowShared = c.Flags().Bool("shared", false, "grant the start although another member has it, or a part of it")
 	remove := c.Flags().Bool("remove", false, "end the province's grant of the start, or remove the ministry's code")
 	return action{
 		"code",
@@ -40,23 +40,23 @@ func setCode(ws *workspace) action {
 		"start,no-start,kind,shared,name,length,alphabet,end,app,remove",
 		func(args []string) error {
 			if len(args) == 0 {
-				return action{run: func([]string) error { return ws.inDirectory(o.list) }}.check(c, nil)
+				return action{run: func([]string) error { return ws.withCoordinator(flags.listCodes) }}.validateAndRun(c, nil)
 			}
 
-			var a action
-			switch member := strings.Trim(args[0], "0123456789") == ""; {
-			case member && *remove:
-				a = action{flags: "start,no-start,remove", run: ws.editing(o.withdraw)}
-			case member:
-				a = action{flags: "start,no-start,kind,shared", run: ws.editing(o.grant)}
+			var subaction action
+			switch isMember := strings.Trim(args[0], "0123456789") == ""; {
+			case isMember && *remove:
+				subaction = action{allowedFlags: "start,no-start,remove", run: ws.editFunc(flags.withdrawPrefix)}
+			case isMember:
+				subaction = action{allowedFlags: "start,no-start,kind,shared", run: ws.editFunc(flags.grantPrefix)}
 			case *remove:
-				a = action{flags: "remove", run: ws.editing(o.remove)}
+				subaction = action{allowedFlags: "remove", run: ws.editFunc(flags.removeOutsideCode)}
 			default:
-				a = action{flags: "start,no-start,kind,name,length,alphabet,end,app", run: ws.editing(o.add)}
+				subaction = action{allowedFlags: "start,no-start,kind,name,length,alphabet,end,app", run: ws.editFunc(flags.addOutsideCode)}
 			}
 
-			a.most = 1
-			return a.check(c, args)
+			subaction.maxArgs = 1
+			return subaction.validateAndRun(c, args)
 		},
 	}
 }
@@ -67,43 +67,43 @@ type grantOutput struct {
 	Kind     pattern.Kind   `json:"kind,omitzero"` // absent after a withdrawal
 }
 
-func (o codeFlags) grant(f *coordinator.Coordinator, args []string) error {
-	c := o.c
-	if err := need(c, "kind"); err != nil {
+func (f codeFlags) grantPrefix(coord *coordinator.Coordinator, args []string) error {
+	c := f.c
+	if err := checkFlagsSet(c, "kind"); err != nil {
 		return err
 	}
 
-	g := pattern.Grant{Kind: pattern.Kind(c.Flag("kind").Value.String())}
-	code, err := trust.ParseProvince(args[0])
+	grant := pattern.Grant{Kind: pattern.Kind(c.Flag("kind").Value.String())}
+	province, err := trust.ParseProvince(args[0])
 	if err != nil {
 		return err
 	}
 
-	if g.Start, err = cli.PatternStart(c); err != nil {
+	if grant.Start, err = cli.PatternStart(c); err != nil {
 		return err
 	}
 
-	if *o.shared && g.Start == "" {
+	if *f.allowShared && grant.Start == "" {
 		return errors.New(
 			"--shared is about a start, and --no-start says that there is none; leave out --shared, because codes without a start are always shared",
 		)
 	}
 
-	if err := f.GrantCodePrefix(code, g, *o.shared, cli.Now()); err != nil {
+	if err := coord.GrantCodePrefix(province, grant, *f.allowShared, cli.Now()); err != nil {
 		return err
 	}
 
 	return cli.Emitf(
 		c,
-		grantOutput{code, g.Start, g.Kind},
+		grantOutput{province, grant.Start, grant.Kind},
 		"%s is granted %s\nSign and publish the draft. The province then runs `hutong province set code`.\n",
-		code, g.Describe(),
+		province, grant.Describe(),
 	)
 }
 
-func (o codeFlags) withdraw(f *coordinator.Coordinator, args []string) error {
-	c := o.c
-	code, err := trust.ParseProvince(args[0])
+func (f codeFlags) withdrawPrefix(coord *coordinator.Coordinator, args []string) error {
+	c := f.c
+	province, err := trust.ParseProvince(args[0])
 	if err != nil {
 		return err
 	}
@@ -113,40 +113,40 @@ func (o codeFlags) withdraw(f *coordinator.Coordinator, args []string) error {
 		return err
 	}
 
-	if err := f.WithdrawCodePrefix(code, start, cli.Now()); err != nil {
+	if err := coord.WithdrawCodePrefix(province, start, cli.Now()); err != nil {
 		return err
 	}
 
 	return cli.Emitf(
 		c,
-		grantOutput{Province: code, Start: start},
+		grantOutput{Province: province, Start: start},
 		"%s loses its grant of %s; sign and publish the draft\n",
-		code, pattern.DescribeStart(start),
+		province, pattern.DescribeStart(start),
 	)
 }
 
-func (o codeFlags) add(f *coordinator.Coordinator, args []string) error {
-	c := o.c
-	if err := need(c, "name", "length", "alphabet", "kind", "app"); err != nil {
+func (f codeFlags) addOutsideCode(coord *coordinator.Coordinator, args []string) error {
+	c := f.c
+	if err := checkFlagsSet(c, "name", "length", "alphabet", "kind", "app"); err != nil {
 		return err
 	}
 
-	p, err := o.pattern(args[0])
+	p, err := f.readPattern(args[0])
 	if err != nil {
 		return err
 	}
 
-	out := pattern.OutsideCode{Pattern: p, App: *o.app}
-	if err := f.AddOutsideCode(out, cli.Now()); err != nil {
+	out := pattern.OutsideCode{Pattern: p, App: *f.app}
+	if err := coord.AddOutsideCode(out, cli.Now()); err != nil {
 		return err
 	}
 
 	return cli.Emitf(c, out, "%s\nThe code is in the draft; sign and publish it.\n", out.Describe())
 }
 
-func (o codeFlags) remove(f *coordinator.Coordinator, args []string) error {
-	c := o.c
-	if err := f.RemoveOutsideCode(args[0], cli.Now()); err != nil {
+func (f codeFlags) removeOutsideCode(coord *coordinator.Coordinator, args []string) error {
+	c := f.c
+	if err := coord.RemoveOutsideCode(args[0], cli.Now()); err != nil {
 		return err
 	}
 
@@ -163,11 +163,11 @@ type codesOutput struct {
 	Outside []pattern.OutsideCode `json:"outsideCodes"`
 }
 
-func (o codeFlags) list(f *coordinator.Coordinator) error {
-	c := o.c
-	out := codesOutput{Grants: []grantOutput{}, Outside: append([]pattern.OutsideCode{}, f.Draft.OutsideCodes...)}
+func (f codeFlags) listCodes(coord *coordinator.Coordinator) error {
+	c := f.c
+	out := codesOutput{Grants: []grantOutput{}, Outside: append([]pattern.OutsideCode{}, coord.Draft.OutsideCodes...)}
 	var t cli.Table
-	for _, p := range f.Draft.Provinces {
+	for _, p := range coord.Draft.Provinces {
 		for _, g := range p.CodeStarts {
 			out.Grants = append(out.Grants, grantOutput{p.Code, g.Start, g.Kind})
 			t.AddRow(p.Code, g.Describe())

@@ -23,7 +23,7 @@ import (
 	"github.com/hutong-project/hutong/trust/registry/review"
 )
 
-// A pastHead is one choice of `national compromised`.
+// A pastHead is one of the heads that `national compromised` offers to pin.
 type pastHead struct {
 	Sequence  uint64        `json:"sequence"`
 	Digest    trust.Digest  `json:"digest"`
@@ -39,118 +39,119 @@ type compromisedOutput struct {
 	Compromised *national.Compromise `json:"compromised"`
 }
 
-// minHeadPrefix is the number of digits that identify a head. A thief can find a head that shares
-// fewer with an honest one.
+// minHeadPrefix is the number of digits needed to identify a head. An attacker could find a head
+// that shares a shorter prefix with an honest head.
 const minHeadPrefix = 16
 
-func nationalCompromised() *cobra.Command {
+func newCompromisedCommand() *cobra.Command {
 	c := cli.Command("compromised CODE [--head DIGEST]", cobra.ExactArgs(1),
 		"After a theft of a province's keys: show its history, and pin the last trust list and head that count")
 	c.Long = `Shows the province's history at a node of another province. With --head, it pins the last head that counts: in the
 coordinator's draft or, with --key or in a signer's directory, in a list of its own that it signs at once.`
-	r := emergencyFlags(c)
-	chosen := c.Flags().String(
+	ls := addEmergencyFlags(c)
+	headPrefix := c.Flags().String(
 		"head",
 		"",
 		"digest of the last head that counts, or a prefix of at least 16 digits (default: only show the history)",
 	)
 	reason := c.Flags().String("reason", "密钥失窃", "the reason, as free text")
 	return cli.SetAction(c, func(args []string) error {
-		code, err := trust.ParseProvince(args[0])
+		province, err := trust.ParseProvince(args[0])
 		if err != nil {
 			return err
 		}
 
-		// pin shows the history under the lists up to newest, or calls action with the chosen head.
-		pin := func(newest *national.Document, lists coordinator.ListLookup, action func(*head.Document) error) error {
-			heads, err := pastHeads(c.Context(), newest, lists, r.node, code)
+		// showOrPin shows the history under the lists up to newestList, or calls action with the
+		// chosen head.
+		showOrPin := func(newestList *national.Document, lists coordinator.ListLookup, action func(*head.Document) error) error {
+			heads, err := fetchPastHeads(c.Context(), newestList, lists, ls.nodeAddresses, province)
 			if err != nil {
 				return err
 			}
 
-			if *chosen == "" {
-				return showHistory(c, newest.Catalogue, r.node, heads)
+			if *headPrefix == "" {
+				return showHistory(c, newestList.Catalogue, ls.nodeAddresses, heads)
 			}
 
-			at := slices.IndexFunc(heads, func(h *head.Document) bool {
-				return strings.HasPrefix(h.Digest.String(), *chosen)
+			i := slices.IndexFunc(heads, func(h *head.Document) bool {
+				return strings.HasPrefix(h.Digest.String(), *headPrefix)
 			})
-			if at < 0 || len(*chosen) < minHeadPrefix {
+			if i < 0 || len(*headPrefix) < minHeadPrefix {
 				return fmt.Errorf(
 					"--head %.70q: want at least %d digits of the digest in a line of the history that starts with head",
-					*chosen,
+					*headPrefix,
 					minHeadPrefix,
 				)
 			}
 
-			return action(heads[at])
+			return action(heads[i])
 		}
 
-		r.avoid = code
+		ls.excludedProvince = province
 		switch {
-		case *chosen == "":
-			return r.asking(func([]string) error {
-				if r.f != nil {
-					return pin(r.f.LastPublished(), r.f.PublishedList, nil)
+		case *headPrefix == "":
+			return ls.queryFunc(func([]string) error {
+				if ls.coord != nil {
+					return showOrPin(ls.coord.LastPublished(), ls.coord.PublishedList, nil)
 				}
 
-				newest, err := r.source().List(0)
+				newestList, err := ls.listSource().List(0)
 				if err != nil {
 					return err
 				}
 
-				return pin(newest, r.source().upTo(newest), nil)
+				return showOrPin(newestList, ls.listSource().chainUpTo(newestList), nil)
 			})(nil)
-		case r.signsAtOnce():
-			return r.open(func() error {
-				return r.run(func(s *signer.Session) error {
-					return pin(s.ListInForce, r.source().upTo(s.ListInForce), func(last *head.Document) error {
-						return r.emergency(s, coordinator.EmergencySuspension{Province: code, Reason: *reason, LastHead: last})
+		case ls.signsImmediately():
+			return ls.open(func() error {
+				return ls.withSession(func(s *signer.Session) error {
+					return showOrPin(s.ListInForce, ls.listSource().chainUpTo(s.ListInForce), func(pinnedHead *head.Document) error {
+						return ls.signEmergency(s, coordinator.EmergencySuspension{Province: province, Reason: *reason, LastHead: pinnedHead})
 					})
 				})
 			})
 		}
 
-		return r.edit(func(f *coordinator.Coordinator) error {
-			if err := r.needNode(); err != nil {
+		return ls.editDraft(func(coord *coordinator.Coordinator) error {
+			if err := ls.checkHasNode(); err != nil {
 				return err
 			}
 
-			return pin(f.LastPublished(), f.PublishedList, func(last *head.Document) error {
-				return markCompromised(c, f, last, *reason)
+			return showOrPin(coord.LastPublished(), coord.PublishedList, func(pinnedHead *head.Document) error {
+				return markCompromised(c, coord, pinnedHead, *reason)
 			})
 		})
 	})
 }
 
-func markCompromised(c *cobra.Command, f *coordinator.Coordinator, last *head.Document, reason string) error {
-	e, err := f.MarkCompromised(last, reason, cli.Now())
+func markCompromised(c *cobra.Command, coord *coordinator.Coordinator, pinnedHead *head.Document, reason string) error {
+	entry, err := coord.MarkCompromised(pinnedHead, reason, cli.Now())
 	if err != nil {
 		return err
 	}
 
 	return cli.Emitf(
 		c,
-		compromisedOutput{e.Code, e.Status, e.Compromised},
+		compromisedOutput{entry.Code, entry.Status, entry.Compromised},
 		"%s is compromised in the draft: nothing counts after head %d, with trust list %d and %d leaves; sign and publish it\n",
-		e.Code,
-		last.Sequence,
-		last.TrustList.Number,
-		last.Log.Size,
+		entry.Code,
+		pinnedHead.Sequence,
+		pinnedHead.TrustList.Number,
+		pinnedHead.Log.Size,
 	)
 }
 
-// pastHeads returns the heads that a node remembers of a province's epoch, oldest first. It omits
-// heads that do not verify, because a thief's head may name any national list.
-func pastHeads(
+// fetchPastHeads returns the heads of a province's epoch that a node has stored, oldest first. It
+// omits heads that fail verification, because an attacker's head may name any national list.
+func fetchPastHeads(
 	ctx context.Context,
-	newest *national.Document,
+	newestList *national.Document,
 	lists coordinator.ListLookup,
 	node string,
-	code trust.Province,
+	province trust.Province,
 ) (heads []*head.Document, _ error) {
 	for skip := 0; ; {
-		path := fmt.Sprintf("/v1/trust-lists/%s/history?skip=%d", code, skip)
+		path := fmt.Sprintf("/v1/trust-lists/%s/history?skip=%d", province, skip)
 		raw, err := cli.CallNode(node, func(n *client.Client) ([]byte, error) { return n.Raw(ctx, path) })
 		if err != nil {
 			return nil, err
@@ -168,23 +169,23 @@ func pastHeads(
 		skip += len(page.Heads)
 		for _, envelope := range page.Heads {
 			h, err := head.Read(envelope)
-			if err == nil && h.Province == code && coordinator.CheckPastHead(h, newest, lists) == nil {
+			if err == nil && h.Province == province && coordinator.CheckPastHead(h, newestList, lists) == nil {
 				heads = append(heads, h)
 			}
 		}
 	}
 
 	if len(heads) == 0 {
-		return nil, trust.Refuse(trust.UnknownProvince, "%s has no head of %s; ask a node that does", node, code)
+		return nil, trust.Refuse(trust.UnknownProvince, "%s has no head of %s; ask a node that does", node, province)
 	}
 
 	return heads, nil
 }
 
-// showHistory prints each head, and before it the changes of its trust list.
+// showHistory prints each head, preceded by the changes to its trust list.
 func showHistory(c *cobra.Command, types national.Catalogue, node string, heads []*head.Document) error {
 	var history []pastHead
-	previous := &list.Document{}
+	previousList := &list.Document{}
 	for _, h := range heads {
 		row := pastHead{
 			Sequence:  h.Sequence,
@@ -193,14 +194,14 @@ func showHistory(c *cobra.Command, types national.Catalogue, node string, heads 
 			Leaves:    h.Log.Size,
 			TrustList: h.TrustList,
 		}
-		if h.TrustList.Digest != previous.Digest {
+		if h.TrustList.Digest != previousList.Digest {
 			d, err := cli.FetchTrustList(c.Context(), node, h.Province, h.TrustList.Digest)
 			if err != nil {
 				return err
 			}
 
-			row.Changes = review.LabelTypes(types, review.Compare(&previous.List, &d.List).Lines())
-			previous = d
+			row.Changes = review.LabelTypes(types, review.Compare(&previousList.List, &d.List).Lines())
+			previousList = d
 		}
 
 		history = append(history, row)

@@ -22,16 +22,16 @@ type importCRLOutput struct {
 	impact // of all revocations in the draft; empty without a node
 }
 
-func rootCRL(ws *workspace) action {
+func newRootCRLAction(ws *workspace) action {
 	c := ws.c
-	return action{"crl", 1, 1, "", ws.editing(func(f *coordinator.Coordinator, args []string) error {
+	return action{"crl", 1, 1, "", ws.editFunc(func(coord *coordinator.Coordinator, args []string) error {
 		crl, err := keydir.ParseFile(args[0], parseCRL)
 		if err != nil {
 			return err
 		}
 
 		now := cli.Now()
-		done, err := f.ImportCRL(crl, now)
+		result, err := coord.ImportCRL(crl, now)
 		if err != nil {
 			return err
 		}
@@ -41,16 +41,16 @@ func rootCRL(ws *workspace) action {
 			ThisUpdate: crl.ThisUpdate,
 			NextUpdate: crl.NextUpdate,
 			Entries:    crl.EntryCount,
-			CRLImport:  *done,
+			CRLImport:  *result,
 		}
-		if ws.typed("node") || ws.probe() {
-			n, err := f.DraftList(now)
+		if ws.isFlagSet("node") || ws.probeNode() {
+			draftList, err := coord.DraftList(now)
 			if err != nil {
 				return err
 			}
 
-			out.impact = impactAt(c.Context(), f, ws.node, func(d *list.Document) []*list.AcceptedAnchor {
-				return underRevoked(d, n, now)
+			out.impact = assessImpact(c.Context(), coord, ws.nodeAddresses, func(d *list.Document) []*list.AcceptedAnchor {
+				return anchorsWithRevokedPath(d, draftList, now)
 			})
 		}
 
@@ -84,12 +84,12 @@ func parseCRL(file []byte) (*certs.CRL, error) {
 	return certs.ParseCRL(der)
 }
 
-// underRevoked returns the anchors of d with a certificate in their path that n revokes. n must
-// have the province.
-func underRevoked(d *list.Document, n *national.Document, now trust.Time) []*list.AcceptedAnchor {
-	entry, _ := n.Province(d.Province)
-	e := list.Evaluate(d, entry, n.Roots)
-	revoked := e.RevokedAnchors(n, now)
+// anchorsWithRevokedPath returns the anchors of trustList whose path contains a certificate that
+// nationalList revokes. nationalList must contain the province.
+func anchorsWithRevokedPath(trustList *list.Document, nationalList *national.Document, now trust.Time) []*list.AcceptedAnchor {
+	entry, _ := nationalList.Province(trustList.Province)
+	e := list.Evaluate(trustList, entry, nationalList.Roots)
+	revoked := e.RevokedAnchors(nationalList, now)
 	return slices.DeleteFunc(e.Anchors, func(a *list.AcceptedAnchor) bool {
 		return !slices.ContainsFunc(revoked, func(r list.RefusedAnchor) bool { return r.ID == a.ID })
 	})

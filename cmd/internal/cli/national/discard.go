@@ -13,14 +13,14 @@ import (
 	"github.com/hutong-project/hutong/trust/phrase"
 )
 
-func nationalDiscard() *cobra.Command {
+func newDiscardCommand() *cobra.Command {
 	c := cli.Command(
 		"discard [--draft [CODE]]",
 		cobra.MaximumNArgs(1),
 		"Drop the list that is being signed, or revert changes to the draft",
 	)
-	w := workspaceFlags(c)
-	never := c.Flags().Bool(
+	ws := addWorkspaceFlags(c)
+	neverPublished := c.Flags().Bool(
 		"never-published",
 		false,
 		"also drop a fully signed list; no node may ever have received it",
@@ -30,20 +30,20 @@ func nationalDiscard() *cobra.Command {
 	return cli.SetAction(c, func(args []string) error {
 		switch {
 		case *revert:
-			return w.edit(func(f *coordinator.Coordinator) error { return revertDraft(c, f, args) })
+			return ws.editDraft(func(f *coordinator.Coordinator) error { return revertDraft(c, f, args) })
 		case len(args) > 0:
 			return fmt.Errorf("discard: %s requires --draft; a list that is being signed is dropped whole", "CODE")
 		}
 
-		return w.inDirectory(func(f *coordinator.Coordinator) error {
-			cli.PrintDir(c, *w.dir)
-			if err := f.Discard(*never); errors.Is(err, signing.ErrFullySigned) {
+		return ws.withCoordinator(func(coord *coordinator.Coordinator) error {
+			cli.PrintDir(c, *ws.dir)
+			if err := coord.Discard(*neverPublished); errors.Is(err, signing.ErrFullySigned) {
 				return fmt.Errorf("%w; if you are sure that no node has it, add --never-published", err)
 			} else if err != nil {
 				return err
 			}
 
-			if f.LastPublished() != nil {
+			if coord.LastPublished() != nil {
 				cli.PrintHangingIndent(
 					cli.Stderr(c),
 					0,
@@ -56,8 +56,8 @@ func nationalDiscard() *cobra.Command {
 	})
 }
 
-func revertDraft(c *cobra.Command, f *coordinator.Coordinator, args []string) error {
-	done := func(line phrase.Text, err error) error {
+func revertDraft(c *cobra.Command, coord *coordinator.Coordinator, args []string) error {
+	report := func(line phrase.Text, err error) error {
 		if err != nil {
 			return err
 		}
@@ -66,22 +66,22 @@ func revertDraft(c *cobra.Command, f *coordinator.Coordinator, args []string) er
 	}
 
 	if len(args) == 0 {
-		return done(phrase.New("every change in the draft is reverted"), f.DiscardDraft(cli.Now()))
+		return report(phrase.New("every change in the draft is reverted"), coord.DiscardDraft(cli.Now()))
 	}
 
-	code, err := trust.ParseProvince(args[0])
+	province, err := trust.ParseProvince(args[0])
 	if err != nil {
 		return err
 	}
 
-	published, err := f.DiscardChanges(code, cli.Now())
-	if published == nil {
-		return done(phrase.New("%s was never published and is no longer in the draft", code), err)
+	publishedEntry, err := coord.DiscardChanges(province, cli.Now())
+	if publishedEntry == nil {
+		return report(phrase.New("%s was never published and is no longer in the draft", province), err)
 	}
 
-	return done(
+	return report(
 		phrase.New("%s is reset to the last published list: %s since %s",
-			code, phrase.Word(published.Status), published.Since),
+			province, phrase.Word(publishedEntry.Status), publishedEntry.Since),
 		err,
 	)
 }

@@ -21,7 +21,7 @@ type epochOutput struct {
 	Province  trust.Province    `json:"province"`
 	Epoch     uint64            `json:"epoch"`
 	Log       national.LogState `json:"log"`
-	Differing []heldLog         `json:"differing,omitzero"` // nodes that have another log
+	Differing []nodeLog         `json:"differing,omitzero"` // nodes that have a different log
 }
 
 func (out *epochOutput) printStart(w i18n.Printer) {
@@ -29,56 +29,56 @@ func (out *epochOutput) printStart(w i18n.Printer) {
 	w.Printf("  %d leaves, root %s\n", out.Log.Size, out.Log.Root)
 }
 
-func nationalNewEpoch() *cobra.Command {
+func newNewEpochCommand() *cobra.Command {
 	var root string
-	var without []string
-	var agreed national.LogState
+	var excludedProvinces []string
+	var targetLog national.LogState
 	c := cli.Command("new-epoch CODE [--size N --root DIGEST]", cobra.ExactArgs(1),
 		"Start a new epoch of a province from an agreed status log, after equivocation or a stolen head key")
-	ws := workspaceFlags(c)
+	ws := addWorkspaceFlags(c)
 	c.Flag("node").Usage = "address of a node; repeat it for every other province (default: the first node of each). Without --size, all must have the same log"
 	c.Flags().StringSliceVar(
-		&without,
+		&excludedProvinces,
 		"without",
 		nil,
 		"comma-separated provinces that cannot be asked; revocations that only they have are truncated",
 	)
-	c.Flags().Uint64Var(&agreed.Size, "size", 0, "number of leaves in the agreed log")
+	c.Flags().Uint64Var(&targetLog.Size, "size", 0, "number of leaves in the agreed log")
 	c.Flags().StringVar(&root, "root", "", "root hash of the agreed log")
-	newEpoch := func(f *coordinator.Coordinator, code trust.Province) (err error) {
-		nodes := ws.nodesOfOthers(append(slices.Clone(without), string(code)))
-		named := c.Flags().Changed("size") || c.Flags().Changed("root")
-		if !named && len(nodes) == 0 {
+	newEpoch := func(coord *coordinator.Coordinator, province trust.Province) (err error) {
+		nodes := ws.otherProvinceNodes(append(slices.Clone(excludedProvinces), string(province)))
+		isLogSpecified := c.Flags().Changed("size") || c.Flags().Changed("root")
+		if !isLogSpecified && len(nodes) == 0 {
 			return errors.New("new-epoch: specify the agreed log either with --node or with --size and --root")
 		}
 
-		if named {
-			if agreed.Root, err = trust.ParseDigest(root); err != nil {
+		if isLogSpecified {
+			if targetLog.Root, err = trust.ParseDigest(root); err != nil {
 				return fmt.Errorf("--root: %w", err)
 			}
 		}
 
-		held, err := heldLogs(c.Context(), f, code, nodes, without)
+		nodeLogs, err := fetchNodeLogs(c.Context(), coord, province, nodes, excludedProvinces)
 		if err != nil {
 			return err
 		}
 
-		if !named {
-			if agreed, err = agreedLog(held, code); err != nil {
+		if !isLogSpecified {
+			if targetLog, err = agreedLog(nodeLogs, province); err != nil {
 				return err
 			}
 		}
 
-		e, err := f.StartEpoch(code, agreed, cli.Now())
+		entry, err := coord.StartEpoch(province, targetLog, cli.Now())
 		if err != nil {
 			return err
 		}
 
 		out := epochOutput{
-			e.Code,
-			e.Epoch,
-			*e.LogState,
-			slices.DeleteFunc(held, func(h heldLog) bool { return h.Log == agreed }),
+			entry.Code,
+			entry.Epoch,
+			*entry.LogState,
+			slices.DeleteFunc(nodeLogs, func(h nodeLog) bool { return h.Log == targetLog }),
 		}
 		return cli.Emit(c, out, func(w i18n.Printer) {
 			out.printStart(w)
@@ -100,23 +100,23 @@ func nationalNewEpoch() *cobra.Command {
 	}
 
 	return cli.SetAction(c, func(args []string) (err error) {
-		if ws.avoid, err = trust.ParseProvince(args[0]); err != nil {
+		if ws.excludedProvince, err = trust.ParseProvince(args[0]); err != nil {
 			return err
 		}
 
-		return ws.edit(func(f *coordinator.Coordinator) error { return newEpoch(f, ws.avoid) })
+		return ws.editDraft(func(f *coordinator.Coordinator) error { return newEpoch(f, ws.excludedProvince) })
 	})
 }
 
-// nodesOfOthers returns the addresses of --node, or else the first node of each admitted member
-// that is not excepted.
-func (w *workspace) nodesOfOthers(except []string) (nodes []string) {
-	if w.typed("node") || w.offline {
-		return strings.Fields(strings.ReplaceAll(w.node, ",", " "))
+// otherProvinceNodes returns the addresses of --node, or else the first node of each admitted
+// member that is not in excludedProvinces.
+func (w *workspace) otherProvinceNodes(excludedProvinces []string) (nodes []string) {
+	if w.isFlagSet("node") || w.offline {
+		return strings.Fields(strings.ReplaceAll(w.nodeAddresses, ",", " "))
 	}
 
 	for _, m := range w.members {
-		if m.API != nil && m.Status == national.Admitted && !slices.Contains(except, string(m.Code)) {
+		if m.API != nil && m.Status == national.Admitted && !slices.Contains(excludedProvinces, string(m.Code)) {
 			nodes = append(nodes, m.API.URLs[0])
 		}
 	}
@@ -124,84 +124,84 @@ func (w *workspace) nodesOfOthers(except []string) (nodes []string) {
 	return nodes
 }
 
-// A heldLog is the log in the newest head of a province that one node has.
-type heldLog struct {
+// A nodeLog is a province's log according to the newest head that one node has for that province.
+type nodeLog struct {
 	Node string            `json:"node"`
 	Log  national.LogState `json:"log"`
 }
 
-// heldLogs asks the nodes for the province's log. A published batch may exist in only one other
-// province, so it refuses unless each admitted province with a cluster is among the nodes or in
-// without.
-func heldLogs(
+// fetchNodeLogs asks the nodes for the province's log. A published batch may exist in only one
+// other province, so the function refuses unless each admitted province with a cluster is either
+// represented among the nodes or listed in excludedProvinces.
+func fetchNodeLogs(
 	ctx context.Context,
-	f *coordinator.Coordinator,
-	code trust.Province,
-	nodes, without []string,
-) (held []heldLog, _ error) {
-	covered := append(slices.Clone(without), string(code))
+	coord *coordinator.Coordinator,
+	province trust.Province,
+	nodes, excludedProvinces []string,
+) (logs []nodeLog, _ error) {
+	coveredProvinces := append(slices.Clone(excludedProvinces), string(province))
 	for _, node := range nodes {
 		state, err := cli.FetchNodeState(ctx, node)
 		if err != nil {
 			return nil, fmt.Errorf("%w; name another node with --node, or leave its province out with --without", err)
 		}
 
-		covered = append(covered, string(state.Province))
+		coveredProvinces = append(coveredProvinces, string(state.Province))
 		if slices.ContainsFunc(state.Provinces, func(p api.ProvinceState) bool {
-			return p.Province == code && p.Sequence == 0
+			return p.Province == province && p.Sequence == 0
 		}) {
 			continue
 		}
 
-		d, err := headAt(ctx, f.CheckHead, node, code)
+		d, err := fetchHead(ctx, coord.CheckHead, node, province)
 		if err != nil {
 			return nil, err
 		}
 
-		held = append(held, heldLog{node, d.Log})
+		logs = append(logs, nodeLog{node, d.Log})
 	}
 
-	var missing []string
-	if last := f.LastPublished(); last != nil {
-		for _, p := range last.Provinces {
-			if p.Status == national.Admitted && !slices.Contains(covered, string(p.Code)) {
-				missing = append(missing, string(p.Code))
+	var missingProvinces []string
+	if lastList := coord.LastPublished(); lastList != nil {
+		for _, p := range lastList.Provinces {
+			if p.Status == national.Admitted && !slices.Contains(coveredProvinces, string(p.Code)) {
+				missingProvinces = append(missingProvinces, string(p.Code))
 			}
 		}
 	}
 
-	if missing != nil {
+	if missingProvinces != nil {
 		return nil, trust.Refuse(
 			trust.Incomplete,
 			"no node of %s was asked. Revocations that only they have would be truncated from the log of %s; "+
 				"add a --node of each, or accept that with --without",
-			strings.Join(missing, ", "),
-			code,
+			strings.Join(missingProvinces, ", "),
+			province,
 		)
 	}
 
-	return held, nil
+	return logs, nil
 }
 
 // agreedLog returns the log that all nodes have.
-func agreedLog(held []heldLog, code trust.Province) (national.LogState, error) {
-	if len(held) == 0 {
-		return national.LogState{}, trust.Refuse(trust.Incomplete, "none of the nodes has a head of %s", code)
+func agreedLog(logs []nodeLog, province trust.Province) (national.LogState, error) {
+	if len(logs) == 0 {
+		return national.LogState{}, trust.Refuse(trust.Incomplete, "none of the nodes has a head of %s", province)
 	}
 
-	first := held[0]
-	for _, h := range held {
-		if h.Log != first.Log {
-			return h.Log, trust.Refuse(
+	first := logs[0]
+	for _, log := range logs {
+		if log.Log != first.Log {
+			return log.Log, trust.Refuse(
 				trust.Contradiction,
 				"the log of %s has %d leaves with root %s at %s, and %d with root %s at %s; choose one with --size and --root",
-				code,
+				province,
 				first.Log.Size,
 				first.Log.Root,
 				first.Node,
-				h.Log.Size,
-				h.Log.Root,
-				h.Node,
+				log.Log.Size,
+				log.Log.Root,
+				log.Node,
 			)
 		}
 	}

@@ -17,8 +17,8 @@ import (
 	"github.com/hutong-project/hutong/trust/registry/national"
 )
 
-// withAddresses returns members with the HTTP interfaces of draft, because a province changes its
-// own before a list says so.
+// withAddresses returns members with their HTTP addresses taken from draft, because a province
+// changes its addresses before a list records the change.
 func withAddresses(members, draft []national.Province) []national.Province {
 	members = slices.Clone(members)
 	for _, d := range draft {
@@ -30,94 +30,95 @@ func withAddresses(members, draft []national.Province) []national.Province {
 	return members
 }
 
-// catchUp chooses the node and follows it. A newer list may suspend that node's province, so it
-// then chooses again.
+// catchUp chooses a node and syncs from it. A newer list may suspend that node's province, so
+// catchUp chooses again after it receives a newer list.
 func (w *workspace) catchUp() error {
 	for {
-		last := w.f.LastPublished()
-		asked := w.node
-		members := w.f.Draft.Provinces
-		if last != nil {
-			members = withAddresses(last.Provinces, members)
+		lastList := w.coord.LastPublished()
+		previousNode := w.nodeAddresses
+		members := w.coord.Draft.Provinces
+		if lastList != nil {
+			members = withAddresses(lastList.Provinces, members)
 		}
 
-		if err := w.chooseNode(members); err != nil || (w.probed && w.node == asked) {
+		if err := w.chooseNode(members); err != nil || (w.hasProbed && w.nodeAddresses == previousNode) {
 			return err
 		}
 
-		w.probed = false
-		w.inForce = nil
-		w.failure = nil
-		w.follow()
-		if w.f.LastPublished() == last {
+		w.hasProbed = false
+		w.listInForce = nil
+		w.nodeErr = nil
+		w.syncFromNode()
+		if w.coord.LastPublished() == lastList {
 			return nil
 		}
 	}
 }
 
-// follow records in the coordinator's directory what the node has seen: newer lists, and signatures
-// on the next one. It notes a failure instead of returning it, because no node must be able to stop
-// the coordinator's work.
-func (w *workspace) follow() {
-	if !w.probe() || w.inForce == nil || (w.f.LastPublished() != nil && w.inForce.Sequence < w.f.LastPublished().Sequence) {
+// syncFromNode records in the coordinator's directory what the node has seen: newer lists, and
+// signatures on the next list. It stores any error in nodeErr instead of returning it, because a
+// node must not be able to block the coordinator's work.
+func (w *workspace) syncFromNode() {
+	if !w.probeNode() || w.listInForce == nil || (w.coord.LastPublished() != nil && w.listInForce.Sequence < w.coord.LastPublished().Sequence) {
 		return
 	}
 
-	if w.failure = w.fetch(w.f, w.source()); w.failure == nil {
-		w.failure = mergeWaiting(w.f, w.source())
+	if w.nodeErr = w.fetchNewerLists(w.coord, w.listSource()); w.nodeErr == nil {
+		w.nodeErr = mergeNodeSignatures(w.coord, w.listSource())
 	}
 }
 
-// fetch records the node's newer lists in f, and prints what that costs the draft.
-func (w *workspace) fetch(f *coordinator.Coordinator, n source) error {
-	step := func(d *national.Document) error {
-		dropped, err := f.AdoptList(d)
-		w.warn(dropped)
+// fetchNewerLists records the node's newer lists in coord, and prints the changes that the draft
+// loses as a result.
+func (w *workspace) fetchNewerLists(coord *coordinator.Coordinator, src listSource) error {
+	recordList := func(d *national.Document) error {
+		dropped, err := coord.AdoptList(d)
+		w.printWarnings(dropped)
 		return err
 	}
 
-	if f.LastPublished() == nil {
-		first := w.inForce
-		if first.Sequence > 1 {
+	if coord.LastPublished() == nil {
+		firstList := w.listInForce
+		if firstList.Sequence > 1 {
 			var err error
-			if first, err = n.List(1); err != nil {
+			if firstList, err = src.List(1); err != nil {
 				return err
 			}
 		}
 
-		if err := step(first); err != nil {
+		if err := recordList(firstList); err != nil {
 			return err
 		}
 	}
 
-	_, err := signer.FollowChain(n, f.LastPublished(), step)
+	_, err := signer.FollowChain(src, coord.LastPublished(), recordList)
 	return err
 }
 
-// mergeWaiting takes the node's signatures on the list that f has handed out, which others may sign
-// as a file.
-func mergeWaiting(f *coordinator.Coordinator, n source) error {
-	if f.ExpectedList() == nil {
+// mergeNodeSignatures merges the node's signatures into the list that coord has handed out, which
+// other signers may be signing as a file.
+func mergeNodeSignatures(coord *coordinator.Coordinator, src listSource) error {
+	if coord.ExpectedList() == nil {
 		return nil
 	}
 
-	envelopes, err := n.Drafts()
-	for _, d := range draft.Collect(f.LastPublished(), envelopes) {
-		if f.IsExpected(d.Digest) {
-			_, err = f.ImportCopy(d.Document)
+	envelopes, err := src.Drafts()
+	for _, d := range draft.Collect(coord.LastPublished(), envelopes) {
+		if coord.IsExpected(d.Digest) {
+			_, err = coord.ImportCopy(d.Document)
 		}
 	}
 
 	return err
 }
 
-// A source is a node's lists. It implements signer.Node.
-type source struct {
+// A listSource fetches national lists and drafts from a node. It implements signer.Node.
+type listSource struct {
 	ctx  context.Context
 	node string
 }
 
-func (s source) List(number uint64) (*national.Document, error) {
+func (s listSource) List(number uint64) (*national.Document, error) {
 	path := "/v1/national-list"
 	if number > 0 {
 		path += fmt.Sprint("?sequence=", number)
@@ -131,18 +132,18 @@ func (s source) List(number uint64) (*national.Document, error) {
 	return national.Read(raw)
 }
 
-// maxDrafts is the most that an honest node has: two for each of the nine keys of a list and the
-// nine of its successor.
+// maxDrafts is the largest number of drafts that an honest node can have: two for each of the nine
+// keys of a list and the nine of its successor.
 const maxDrafts = 36
 
-func (s source) Drafts() ([][]byte, error) {
+func (s listSource) Drafts() ([][]byte, error) {
 	return cli.CallNode(s.node, func(n *client.Client) (envelopes [][]byte, _ error) {
-		all, err := n.NationalDrafts(s.ctx)
+		response, err := n.NationalDrafts(s.ctx)
 		if err != nil {
 			return nil, err
 		}
 
-		for _, d := range all.Drafts[:min(len(all.Drafts), maxDrafts)] {
+		for _, d := range response.Drafts[:min(len(response.Drafts), maxDrafts)] {
 			raw, err := n.NationalDraft(s.ctx, d.Digest)
 			if problem, ok := errors.AsType[*client.ProblemError](err); ok && problem.Status == http.StatusNotFound {
 				continue // its signer has just replaced it
@@ -157,39 +158,40 @@ func (s source) Drafts() ([][]byte, error) {
 	})
 }
 
-// upTo returns the chain that ends with newest. Each list is verified by the digest in its successor.
-func (s source) upTo(newest *national.Document) coordinator.ListLookup {
-	chain := []*national.Document{newest}
-	failure := error(nil)
+// chainUpTo returns the chain that ends with newestList. Each list is verified by the digest in its
+// successor.
+func (s listSource) chainUpTo(newestList *national.Document) coordinator.ListLookup {
+	chain := []*national.Document{newestList}
+	fetchErr := error(nil)
 	return func(number uint64) (*national.Document, error) {
 		for oldest := chain[len(chain)-1]; oldest.Sequence > max(number, 1); oldest = chain[len(chain)-1] {
-			if failure != nil {
-				return nil, failure
+			if fetchErr != nil {
+				return nil, fetchErr
 			}
 
-			d, err := s.List(oldest.Sequence - 1)
-			if err == nil && d.Digest != oldest.Previous {
+			predecessor, err := s.List(oldest.Sequence - 1)
+			if err == nil && predecessor.Digest != oldest.Previous {
 				err = trust.Refuse(
 					trust.DigestMismatch,
 					"the node's national list %d is not on the chain of list %d with digest %s; ask another node",
-					d.Sequence, newest.Sequence, newest.Digest,
+					predecessor.Sequence, newestList.Sequence, newestList.Digest,
 				)
 			}
 
-			failure = err
+			fetchErr = err
 			if err == nil {
-				chain = append(chain, d)
+				chain = append(chain, predecessor)
 			}
 		}
 
-		return chain[min(newest.Sequence-number, uint64(len(chain)-1))], nil
+		return chain[min(newestList.Sequence-number, uint64(len(chain)-1))], nil
 	}
 }
 
-// warnIfBehind says why follow has failed, if it has.
+// warnIfBehind prints a warning if syncFromNode has failed.
 func (w *workspace) warnIfBehind() {
-	if w.failure != nil {
+	if w.nodeErr != nil {
 		cli.PrintHangingIndent(cli.Stderr(w.c), 0, "WARNING: this directory may lack a newer list, because %s failed: %s",
-			w.first(), phrase.Message(cli.ErrorMessage(w.failure)))
+			w.firstNode(), phrase.Message(cli.ErrorMessage(w.nodeErr)))
 	}
 }

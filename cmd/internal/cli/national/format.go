@@ -18,75 +18,75 @@ type formatOutput struct {
 	Behind        []trust.Province `json:"behind"`
 }
 
-func setFormat(ws *workspace) action {
-	var leave []string
+func newSetFormatAction(ws *workspace) action {
+	var leaveBehind []string
 	c := ws.c
 	c.Flags().StringArrayVar(
-		&leave,
+		&leaveBehind,
 		"leave-behind",
 		nil,
 		"province that cannot read the version yet and is indeterminate until it can; may be repeated",
 	)
-	return action{"format", 1, 1, "leave-behind", ws.editing(func(f *coordinator.Coordinator, args []string) error {
+	return action{"format", 1, 1, "leave-behind", ws.editFunc(func(coord *coordinator.Coordinator, args []string) error {
 		version, err := strconv.Atoi(args[0])
 		if err != nil {
 			return fmt.Errorf("format: %.20q is not a version", args[0])
 		}
 
-		if err := ws.needNode(); err != nil {
+		if err := ws.checkHasNode(); err != nil {
 			return err
 		}
 
-		state, err := cli.CallNode(ws.node, func(n *client.Client) (api.FederationState, error) {
+		state, err := cli.CallNode(ws.nodeAddresses, func(n *client.Client) (api.FederationState, error) {
 			return n.Federation(c.Context(), "")
 		})
 		if err != nil {
 			return err
 		}
 
-		behind, err := behindFormat(&state, uint64(version), leave)
+		laggingProvinces, err := provincesBehindFormat(&state, uint64(version), leaveBehind)
 		if err != nil {
 			return err
 		}
 
-		if err := f.RaiseFormatVersion(version, behind, cli.Now()); err != nil {
+		if err := coord.RaiseFormatVersion(version, laggingProvinces, cli.Now()); err != nil {
 			return err
 		}
 
-		return cli.Emitf(c, formatOutput{version, append([]trust.Province{}, behind...)},
+		return cli.Emitf(c, formatOutput{version, append([]trust.Province{}, laggingProvinces...)},
 			"format version %d is in the draft; sign and publish it\n", version)
 	})}
 }
 
-// behindFormat returns the provinces that are not known to read a version. It fails unless all of
-// them are in leave.
-func behindFormat(state *api.FederationState, version uint64, leave []string) (behind []trust.Province, err error) {
-	var unnamed []string
+// provincesBehindFormat returns the provinces that are not known to read a version. It fails unless
+// all of them are in leaveBehind.
+func provincesBehindFormat(state *api.FederationState, version uint64, leaveBehind []string) (laggingProvinces []trust.Province, err error) {
+	var blockers []string
 	for i := range state.Provinces {
 		p := &state.Provinces[i]
 		if p.Status == string(national.Withdrawn) || p.FormatVersion >= version {
 			continue
 		}
 
-		behind = append(behind, p.Province)
-		if !slices.Contains(leave, string(p.Province)) {
-			said := fmt.Sprintf("reads %d", p.FormatVersion)
+		laggingProvinces = append(laggingProvinces, p.Province)
+		if !slices.Contains(leaveBehind, string(p.Province)) {
+			versionText := fmt.Sprintf("reads %d", p.FormatVersion)
 			if p.FormatVersion == 0 {
-				said = "has reported no version"
+				versionText = "has reported no version"
 			}
 
-			unnamed = append(unnamed, fmt.Sprintf("%s %s", p.Province, said))
+			blockers = append(blockers, fmt.Sprintf("%s %s", p.Province, versionText))
 		}
 	}
 
-	if len(unnamed) > 0 {
+	if len(blockers) > 0 {
 		return nil, trust.Refuse(
 			trust.NotReady,
 			"not all nodes and mirrors read format version %d: %v; upgrade them first, or name them with --leave-behind",
 			version,
-			unnamed,
+			blockers,
 		)
 	}
 
-	return behind, nil
+	return laggingProvinces, nil
 }

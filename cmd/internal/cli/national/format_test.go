@@ -19,16 +19,16 @@ func TestBehindFormat(t *testing.T) {
 		{Province: "440000", Status: "suspended"},
 		{Province: "500000", Status: "withdrawn"},
 	}}
-	behind, err := behindFormat(state, 1, []string{"440000"})
+	behind, err := provincesBehindFormat(state, 1, []string{"440000"})
 	if err != nil || !slices.Equal(behind, []trust.Province{"440000"}) {
 		t.Errorf("behindFormat(1) = %v, %v, want 440000, which has not said", behind, err)
 	}
 
-	if behind, err := behindFormat(state, 2, []string{"330000", "440000"}); err != nil || len(behind) != 2 {
+	if behind, err := provincesBehindFormat(state, 2, []string{"330000", "440000"}); err != nil || len(behind) != 2 {
 		t.Errorf("behindFormat(2) with both named = %v, %v, want both", behind, err)
 	}
 
-	_, err = behindFormat(state, 2, []string{"440000"})
+	_, err = provincesBehindFormat(state, 2, []string{"440000"})
 	if err == nil || !strings.Contains(err.Error(), "330000 reads 1") || strings.Contains(err.Error(), "440000") {
 		t.Errorf("behindFormat(2) = %v, want a refusal that names 330000 alone", err)
 	}

@@ -11,7 +11,7 @@ import (
 	"github.com/hutong-project/hutong/trust/registry/list"
 )
 
-// An impact is the effect of a change of the draft on the provinces' published anchors.
+// An impact is the effect of a change to the draft on the provinces' published anchors.
 type impact struct {
 	Anchors []affectedAnchor  `json:"anchors"`
 	Unknown []unknownProvince `json:"unknown"`
@@ -23,58 +23,59 @@ type affectedAnchor struct {
 	Name     string         `json:"name"`
 }
 
-// An unknownProvince is one whose trust list could not be read.
+// An unknownProvince is a province whose trust list could not be read.
 type unknownProvince struct {
 	Province trust.Province `json:"province"`
 	Why      string         `json:"why"`
 }
 
-// impactAt applies affected to the trust list that a node has of each published province. node may
-// be empty.
-func impactAt(
+// assessImpact calls affectedAnchors on the trust list that a node has for each published province.
+// node may be empty.
+func assessImpact(
 	ctx context.Context,
-	f *coordinator.Coordinator,
+	coord *coordinator.Coordinator,
 	node string,
-	affected func(*list.Document) []*list.AcceptedAnchor,
-) (m impact) {
-	if f.LastPublished() == nil {
-		return m
+	affectedAnchors func(*list.Document) []*list.AcceptedAnchor,
+) (result impact) {
+	if coord.LastPublished() == nil {
+		return result
 	}
 
-	for _, p := range f.LastPublished().Provinces {
-		d, err := currentList(ctx, f, node, p.Code)
+	for _, p := range coord.LastPublished().Provinces {
+		d, err := fetchCurrentTrustList(ctx, coord, node, p.Code)
 		if err != nil {
-			m.Unknown = append(m.Unknown, unknownProvince{p.Code, cli.ErrorMessage(err)})
+			result.Unknown = append(result.Unknown, unknownProvince{p.Code, cli.ErrorMessage(err)})
 			continue
 		}
 
-		for _, a := range affected(d) {
-			m.Anchors = append(m.Anchors, affectedAnchor{p.Code, a.ID, a.Name})
+		for _, a := range affectedAnchors(d) {
+			result.Anchors = append(result.Anchors, affectedAnchor{p.Code, a.ID, a.Name})
 		}
 	}
 
-	return m
+	return result
 }
 
-// currentList fetches the trust list that a province's newest head at node pins, and verifies both.
-func currentList(
+// fetchCurrentTrustList fetches the trust list that a province's newest head at node pins, and
+// verifies both.
+func fetchCurrentTrustList(
 	ctx context.Context,
-	f *coordinator.Coordinator,
+	coord *coordinator.Coordinator,
 	node string,
-	code trust.Province,
+	province trust.Province,
 ) (*list.Document, error) {
 	if node == "" {
 		return nil, errNoNode
 	}
 
-	h, err := headAt(ctx, f.CheckHead, node, code)
+	h, err := fetchHead(ctx, coord.CheckHead, node, province)
 	if err != nil {
 		return nil, err
 	}
 
-	d, err := cli.FetchTrustList(ctx, node, code, h.TrustList.Digest)
-	if err == nil && d.Province != code {
-		return nil, trust.Refuse(trust.ForeignProvince, "trust list of %s, want of %s", d.Province, code)
+	d, err := cli.FetchTrustList(ctx, node, province, h.TrustList.Digest)
+	if err == nil && d.Province != province {
+		return nil, trust.Refuse(trust.ForeignProvince, "trust list of %s, want of %s", d.Province, province)
 	}
 
 	return d, err

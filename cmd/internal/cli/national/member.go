@@ -27,7 +27,7 @@ type changeOutput struct {
 	LastHead *national.HeadRef `json:"lastHead,omitzero"`
 }
 
-func nationalMember() *cobra.Command {
+func newMemberCommand() *cobra.Command {
 	c := cli.Command(
 		"member CODE (suspend | readmit | withdraw) --reason TEXT",
 		cobra.ExactArgs(2),
@@ -41,48 +41,48 @@ readmit: ends the suspension.
 withdraw: permanently withdraws a suspended province; the status of its credentials stays unknown. Each --node
 must belong to another province, and all must report the same last head.`
 	reason := cli.RequiredFlag(c, "reason", "the reason, as free text")
-	r := emergencyFlags(c)
+	ls := addEmergencyFlags(c)
 	return cli.SetAction(c, func(args []string) error {
-		code, err := trust.ParseProvince(args[0])
+		province, err := trust.ParseProvince(args[0])
 		if err != nil {
 			return err
 		}
 
-		r.avoid = code
-		inDraft := func(status national.Status) func([]string) error {
-			return r.editing(func(f *coordinator.Coordinator, _ []string) (err error) {
+		ls.excludedProvince = province
+		setStatusInDraft := func(status national.Status) func([]string) error {
+			return ls.editFunc(func(coord *coordinator.Coordinator, _ []string) (err error) {
 				change := coordinator.StatusChange{Status: status, Reason: *reason}
 				if status == national.Withdrawn {
-					if err := r.needNode(); err != nil {
+					if err := ls.checkHasNode(); err != nil {
 						return err
 					}
 
-					if change.LastHead, err = lastHead(c.Context(), f, strings.Split(r.node, ","), code); err != nil {
+					if change.LastHead, err = fetchLastHead(c.Context(), coord, strings.Split(ls.nodeAddresses, ","), province); err != nil {
 						return err
 					}
 				}
 
-				return changeStatus(c, f, code, change)
+				return changeStatus(c, coord, province, change)
 			})
 		}
 
-		suspend := action{word: "suspend", flags: "reason", run: inDraft(national.Suspended)}
-		if r.signsAtOnce() {
-			suspend.flags = "reason,key,yes,days,discarded,rival,after"
-			suspend.run = r.asking(func([]string) error {
-				return r.run(func(s *signer.Session) error {
-					return r.emergency(s, coordinator.EmergencySuspension{Province: code, Reason: *reason})
+		suspend := action{keyword: "suspend", allowedFlags: "reason", run: setStatusInDraft(national.Suspended)}
+		if ls.signsImmediately() {
+			suspend.allowedFlags = "reason,key,yes,days,discarded,rival,after"
+			suspend.run = ls.queryFunc(func([]string) error {
+				return ls.withSession(func(s *signer.Session) error {
+					return ls.signEmergency(s, coordinator.EmergencySuspension{Province: province, Reason: *reason})
 				})
 			})
 		}
 
-		return choose(c, args[1:], suspend, action{word: "readmit", flags: "reason", run: inDraft(national.Admitted)},
-			action{word: "withdraw", flags: "reason", run: inDraft(national.Withdrawn)})
+		return dispatch(c, args[1:], suspend, action{keyword: "readmit", allowedFlags: "reason", run: setStatusInDraft(national.Admitted)},
+			action{keyword: "withdraw", allowedFlags: "reason", run: setStatusInDraft(national.Withdrawn)})
 	})
 }
 
-func changeStatus(c *cobra.Command, f *coordinator.Coordinator, code trust.Province, change coordinator.StatusChange) error {
-	e, err := f.ChangeStatus(code, change, cli.Now())
+func changeStatus(c *cobra.Command, coord *coordinator.Coordinator, province trust.Province, change coordinator.StatusChange) error {
+	e, err := coord.ChangeStatus(province, change, cli.Now())
 	if err != nil {
 		return err
 	}
@@ -92,31 +92,31 @@ func changeStatus(c *cobra.Command, f *coordinator.Coordinator, code trust.Provi
 		out.Province, phrase.Word(out.Status), out.Since)
 }
 
-// lastHead returns the last head of a suspended province. All nodes must report the same head.
-func lastHead(
+// fetchLastHead returns the last head of a suspended province. All nodes must report the same head.
+func fetchLastHead(
 	ctx context.Context,
-	f *coordinator.Coordinator,
+	coord *coordinator.Coordinator,
 	nodes []string,
-	code trust.Province,
-) (last *national.HeadRef, err error) {
+	province trust.Province,
+) (lastHead *national.HeadRef, err error) {
 	for _, node := range nodes {
-		if err := checkSuspended(ctx, node, code); err != nil {
+		if err := checkSuspended(ctx, node, province); err != nil {
 			return nil, err
 		}
 
-		d, err := headAt(ctx, f.CheckLastHead, node, code)
+		d, err := fetchHead(ctx, coord.CheckLastHead, node, province)
 		if err != nil {
 			return nil, err
 		}
 
 		ref := national.HeadRef{Epoch: d.Epoch, Sequence: d.Sequence, Digest: d.Digest}
-		if last != nil && ref != *last {
+		if lastHead != nil && ref != *lastHead {
 			return nil, trust.Refuse(
 				trust.Contradiction,
 				"%s ended with head %d of epoch %d at %s, and with head %d of epoch %d at %s; try again when the nodes have synchronized",
-				code,
-				last.Sequence,
-				last.Epoch,
+				province,
+				lastHead.Sequence,
+				lastHead.Epoch,
 				nodes[0],
 				ref.Sequence,
 				ref.Epoch,
@@ -124,35 +124,35 @@ func lastHead(
 			)
 		}
 
-		last = &ref
+		lastHead = &ref
 	}
 
-	return last, nil
+	return lastHead, nil
 }
 
 // checkSuspended rejects a node that may still accept heads of the province. The withdrawal must
 // name a head that is still the last one when the list is signed, days later.
-func checkSuspended(ctx context.Context, node string, code trust.Province) error {
+func checkSuspended(ctx context.Context, node string, province trust.Province) error {
 	state, err := cli.FetchNodeState(ctx, node)
 	if err != nil {
 		return err
 	}
 
-	if state.Province == code {
+	if state.Province == province {
 		return trust.Refuse(
 			trust.NotReady,
 			"%s is a node of %s itself, which keeps signing heads that no other province accepts; ask a node of another province",
 			node,
-			code,
+			province,
 		)
 	}
 
 	for _, p := range state.Provinces {
-		if p.Province == code && p.Status != string(national.Suspended) {
+		if p.Province == province && p.Status != string(national.Suspended) {
 			return trust.Refuse(
 				trust.NotReady,
 				"%s has %s as %s and still accepts its heads; first publish the list that suspends it to that node",
-				node, code, p.Status,
+				node, province, p.Status,
 			)
 		}
 	}
@@ -160,12 +160,12 @@ func checkSuspended(ctx context.Context, node string, code trust.Province) error
 	return nil
 }
 
-// headAt fetches a province's head from a node and verifies it with signed.
-func headAt(
+// fetchHead fetches a province's head from a node and checks it with verify.
+func fetchHead(
 	ctx context.Context,
-	signed func(trust.Province, *head.Document) error,
+	verify func(trust.Province, *head.Document) error,
 	node string,
-	code trust.Province,
+	province trust.Province,
 ) (*head.Document, error) {
 	response, err := cli.CallNode(node, func(n *client.Client) ([]byte, error) { return n.Raw(ctx, "/v1/heads") })
 	if err != nil {
@@ -178,7 +178,7 @@ func headAt(
 	}
 
 	for _, h := range heads {
-		if h.Province != code {
+		if h.Province != province {
 			continue
 		}
 
@@ -187,8 +187,8 @@ func headAt(
 			return nil, err
 		}
 
-		return d, signed(code, d)
+		return d, verify(province, d)
 	}
 
-	return nil, trust.Refuse(trust.UnknownProvince, "%s has no head of %s; ask a node that does", node, code)
+	return nil, trust.Refuse(trust.UnknownProvince, "%s has no head of %s; ask a node that does", node, province)
 }

@@ -19,19 +19,19 @@ import (
 // Command returns `hutong national`.
 func Command() *cobra.Command {
 	return cli.Group("national", "For the national coordinator: the member provinces and their keys", slices.Concat(
-		cli.Section("To found the federation:", nationalSigner(), nationalInit(), nationalAdmit()),
+		cli.Section("To found the federation:", newSignerCommand(), newInitCommand(), newAdmitCommand()),
 		cli.Section(
 			"To change the draft:",
-			nationalMember(),
-			nationalCompromised(),
-			nationalNewEpoch(),
-			nationalRotate(),
-			nationalRoot(),
-			nationalTypes(),
-			nationalSet(),
+			newMemberCommand(),
+			newCompromisedCommand(),
+			newNewEpochCommand(),
+			newRotateCommand(),
+			newRootCommand(),
+			newTypesCommand(),
+			newSetCommand(),
 		),
-		cli.Section("To sign and publish:", nationalShow(), nationalSign(), nationalDiscard()),
-		cli.Section("To watch the members:", nationalStatus()),
+		cli.Section("To sign and publish:", newShowCommand(), newSignCommand(), newDiscardCommand()),
+		cli.Section("To watch the members:", newStatusCommand()),
 	)...)
 }
 
@@ -40,7 +40,7 @@ type keyOutput struct {
 	ID   trust.KeyID `json:"id"`
 }
 
-type nationalInitOutput struct {
+type initOutput struct {
 	Dir       string       `json:"dir"`
 	Operator  string       `json:"operator"`
 	Threshold int          `json:"threshold"`
@@ -49,23 +49,23 @@ type nationalInitOutput struct {
 	Centre    string       `json:"centre,omitzero"` // its key directory
 }
 
-func nationalInit() *cobra.Command {
-	var o coordinator.Options
+func newInitCommand() *cobra.Command {
+	var opts coordinator.Options
 	c := cli.Command("init NAME [--root FILE] [SIGNER.json...]", cobra.MinimumNArgs(1),
 		"Create the coordinator's key directory, on existing roots or, for a trial, with a root of its own")
 	cli.ShowKeyFlags(c)
-	roots := c.Flags().StringArray(
+	rootFiles := c.Flags().StringArray(
 		"root",
 		nil,
 		"file with an existing root certificate; the federation then has no root key of its own; may be repeated",
 	)
 	dir := cli.DirFlag(c, "key directory to create")
-	c.Flags().IntVar(&o.KeyCount, "keys", 3, "number of keys to generate here, if no SIGNER.json is given")
-	c.Flags().IntVar(&o.Threshold, "threshold", 2, "number of keys that must sign a list")
-	centre := centreFlags(c)
+	c.Flags().IntVar(&opts.KeyCount, "keys", 3, "number of keys to generate here, if no SIGNER.json is given")
+	c.Flags().IntVar(&opts.Threshold, "threshold", 2, "number of keys that must sign a list")
+	centre := addCentreFlags(c)
 	return cli.SetAction(c, func(args []string) (err error) {
-		if o.Operator = args[0]; strings.HasSuffix(o.Operator, ".json") {
-			return fmt.Errorf("%s looks like a signer's file; give the coordinator's name first", o.Operator)
+		if opts.Operator = args[0]; strings.HasSuffix(opts.Operator, ".json") {
+			return fmt.Errorf("%s looks like a signer's file; give the coordinator's name first", opts.Operator)
 		}
 
 		for _, file := range args[1:] {
@@ -74,39 +74,39 @@ func nationalInit() *cobra.Command {
 				return err
 			}
 
-			o.SignerKeys = append(o.SignerKeys, key)
+			opts.SignerKeys = append(opts.SignerKeys, key)
 		}
 
-		if len(o.SignerKeys) > 0 {
+		if len(opts.SignerKeys) > 0 {
 			if c.Flags().Changed("keys") {
 				return errors.New("--keys generates keys here, and these signers keep their own; leave out --keys")
 			}
 
-			o.KeyCount = 0
+			opts.KeyCount = 0
 		}
 
-		if o.Roots, err = readRoots(*roots, coordinator.ReadRoots); err != nil {
+		if opts.Roots, err = readRoots(*rootFiles, coordinator.ReadRoots); err != nil {
 			return err
 		}
 
 		var protector keyfile.Protector
-		if o.KeyCount > 0 || len(o.Roots) == 0 || centre.dir != "" {
+		if opts.KeyCount > 0 || len(opts.Roots) == 0 || centre.dir != "" {
 			if protector, err = cli.ReadProtectorForNewKeys(c); err != nil {
 				return err
 			}
 		}
 
-		made, err := centre.found(*dir, protector, o)
+		coord, err := centre.createCoordinator(*dir, protector, opts)
 		if err != nil {
 			return err
 		}
 
-		if _, err := made.UpdateExchangeFile(cli.Now()); err != nil {
+		if _, err := coord.UpdateExchangeFile(cli.Now()); err != nil {
 			return err
 		}
 
 		cli.PrintDir(c, *dir)
-		if len(o.Roots) == 0 {
+		if len(opts.Roots) == 0 {
 			cli.PrintHangingIndent(
 				cli.Stderr(c),
 				0,
@@ -114,27 +114,27 @@ func nationalInit() *cobra.Command {
 			)
 		}
 
-		out := nationalInitOutput{Dir: *dir, Operator: o.Operator, Threshold: made.Draft.Threshold, Centre: centre.dir}
-		if len(o.Roots) > 0 {
-			out.Roots = describeRoots(o.Roots, &made.Draft)
+		out := initOutput{Dir: *dir, Operator: opts.Operator, Threshold: coord.Draft.Threshold, Centre: centre.dir}
+		if len(opts.Roots) > 0 {
+			out.Roots = describeRoots(opts.Roots, &coord.Draft)
 		}
 
-		for i, k := range made.Draft.Keys {
+		for i, k := range coord.Draft.Keys {
 			out.Keys = append(out.Keys, keyOutput{ID: k.Key.ID()})
-			if i < o.KeyCount {
-				out.Keys[i].File = made.KeyFile(i)
+			if i < opts.KeyCount {
+				out.Keys[i].File = coord.KeyFile(i)
 			}
 		}
 
 		return cli.Emit(c, out, func(w i18n.Printer) {
 			printRoots(w, out.Roots)
-			w.Printf("national coordinator %s: %d of %d keys sign a list\n", o.Operator, out.Threshold, len(out.Keys))
+			w.Printf("national coordinator %s: %d of %d keys sign a list\n", opts.Operator, out.Threshold, len(out.Keys))
 			if out.Centre != "" {
 				w.Printf("the centre (100000) is admitted in the draft; its key directory is %s\n", out.Centre)
 			}
 
-			if len(o.SignerKeys) > 0 {
-				printSigners(w, o.SignerKeys)
+			if len(opts.SignerKeys) > 0 {
+				printSigners(w, opts.SignerKeys)
 				return
 			}
 
@@ -149,22 +149,22 @@ func nationalInit() *cobra.Command {
 	})
 }
 
-func nationalRotate() *cobra.Command {
-	var r coordinator.Rotation
+func newRotateCommand() *cobra.Command {
+	var rotation coordinator.Rotation
 	c := cli.Command("rotate [--signer FILE] [--add N] [--drop KEYID] [--threshold K]", cobra.NoArgs,
 		"Change the coordinator's keys; both the old and the new keys must sign")
-	c.Flags().IntVar(&r.NewKeyCount, "add", 0, "number of keys to generate")
+	c.Flags().IntVar(&rotation.NewKeyCount, "add", 0, "number of keys to generate")
 	c.Flags().StringArrayVar(
-		&r.DropKeyIDs,
+		&rotation.DropKeyIDs,
 		"drop",
 		nil,
 		"id of a key to drop, or a prefix of at least 8 digits; may be repeated",
 	)
-	c.Flags().IntVar(&r.Threshold, "threshold", 0, "number of keys that must sign from then on (default: unchanged)")
-	signerFlag(c, &r.SignerKeys)
-	ws := workspaceFlags(c)
-	rotate := func(f *coordinator.Coordinator, protector keyfile.Protector) error {
-		out, err := f.Rotate(r, protector, cli.Now())
+	c.Flags().IntVar(&rotation.Threshold, "threshold", 0, "number of keys that must sign from then on (default: unchanged)")
+	addSignerFlag(c, &rotation.SignerKeys)
+	ws := addWorkspaceFlags(c)
+	rotate := func(coord *coordinator.Coordinator, protector keyfile.Protector) error {
+		out, err := coord.Rotate(rotation, protector, cli.Now())
 		if err != nil {
 			return err
 		}
@@ -181,12 +181,12 @@ func nationalRotate() *cobra.Command {
 			}
 
 			t.Print(w)
-			printSigners(w, r.SignerKeys)
+			printSigners(w, rotation.SignerKeys)
 			w.Printf("The next list must meet both the old and the new threshold. Only the signers need to know.\n")
 		})
 	}
 
 	return cli.SetAction(c, func([]string) error {
-		return ws.editWithKeys(func(*coordinator.Coordinator) bool { return r.NewKeyCount > 0 }, rotate)
+		return ws.editDraftWithKeys(func(*coordinator.Coordinator) bool { return rotation.NewKeyCount > 0 }, rotate)
 	})
 }

@@ -16,17 +16,17 @@ import (
 	"github.com/hutong-project/hutong/trust/registry/draft"
 )
 
-// describe prints waiting lists in brief.
-func (r *relay) describe(waiting []*draft.Draft) {
+// printWaitingLists prints a summary of each waiting list.
+func (ls *listSigner) printWaitingLists(waiting []*draft.Draft) {
 	for _, d := range waiting {
-		cli.PrintHangingIndent(cli.PreviewWriter(r.c), 0, "%s", brief(d))
+		cli.PrintHangingIndent(cli.PreviewWriter(ls.c), 0, "%s", summarizeDraft(d))
 	}
 }
 
-func brief(d *draft.Draft) phrase.Text {
-	if stopped := d.EmergencyProvinces(); stopped != nil {
+func summarizeDraft(d *draft.Draft) phrase.Text {
+	if stoppedProvinces := d.EmergencyProvinces(); stoppedProvinces != nil {
 		return phrase.New("national list %d, digest %s: an emergency about %s, signed by %s",
-			d.Sequence, d.Digest.Short(), joinCodes(stopped), joinKeys(d.SignedBy))
+			d.Sequence, d.Digest.Short(), joinCodes(stoppedProvinces), joinKeys(d.SignedBy))
 	}
 
 	return phrase.New("national list %d, digest %s: a routine list, signed by %s",
@@ -42,77 +42,77 @@ func joinKeys(ids []trust.KeyID) string {
 	return strings.Join(short, " ")
 }
 
-func (r *relay) previews(s *signer.Session, plan []signer.Step, own *ownDraft) (previews []*signing.Preview, _ error) {
+func (ls *listSigner) buildPreviews(session *signer.Session, plan []signer.Step, local *localDraft) (previews []*signing.Preview, _ error) {
 	for i, step := range plan {
-		p, err := coordinator.PreviewCopy(step.List, step.Predecessor)
+		preview, err := coordinator.PreviewCopy(step.List, step.Predecessor)
 		if err != nil {
 			return nil, err
 		}
 
-		if own != nil && own.preview != nil && i == len(plan)-1 {
-			p = own.preview
+		if local != nil && local.preview != nil && i == len(plan)-1 {
+			preview = local.preview
 		}
 
-		if s.HasSignedOnlyAsFile(step.List) {
-			p.Warnings = append(
-				p.Warnings,
+		if session.HasSignedOnlyAsFile(step.List) {
+			preview.Warnings = append(
+				preview.Warnings,
 				phrase.New(
 					"You signed this list as a file. If the coordinator has discarded it, stop and add --discarded.",
 				),
 			)
 		}
 
-		for _, rival := range s.Rivals(step.List) {
-			p.Warnings = append(p.Warnings, phrase.New("This voids %s.", brief(rival)))
+		for _, rival := range session.Rivals(step.List) {
+			preview.Warnings = append(preview.Warnings, phrase.New("This voids %s.", summarizeDraft(rival)))
 		}
 
-		if d := s.FindWaiting(step.List.Digest); d != nil && s.HasSigned(d) {
-			p.Warnings = append(p.Warnings, phrase.New("You have signed this list already, and your key counts once."))
+		if d := session.FindWaiting(step.List.Digest); d != nil && session.HasSigned(d) {
+			preview.Warnings = append(preview.Warnings, phrase.New("You have signed this list already, and your key counts once."))
 		}
 
-		p.Warnings = append(p.Warnings, r.doubtPins(step)...)
-		previews = append(previews, p)
+		preview.Warnings = append(preview.Warnings, ls.pinWarnings(step)...)
+		previews = append(previews, preview)
 	}
 
 	return previews, nil
 }
 
-// doubtPins asks the node whether a newly pinned head comes after a change that looks wrong. That
-// is only advice, so an error is ignored.
-func (r *relay) doubtPins(step signer.Step) (doubts []phrase.Text) {
-	for _, p := range step.List.Provinces {
-		was, listed := step.Predecessor.Province(p.Code)
-		if !listed || p.Compromised == nil || reflect.DeepEqual(p.Compromised, was.Compromised) {
+// pinWarnings asks the node whether a newly pinned head comes after a suspicious change. The result
+// is only advice, so errors are ignored.
+func (ls *listSigner) pinWarnings(step signer.Step) (warnings []phrase.Text) {
+	for _, entry := range step.List.Provinces {
+		previousEntry, wasListed := step.Predecessor.Province(entry.Code)
+		if !wasListed || entry.Compromised == nil || reflect.DeepEqual(entry.Compromised, previousEntry.Compromised) {
 			continue
 		}
 
-		if state, _ := cli.FetchNodeState(r.c.Context(), r.first()); state.Province == p.Code {
-			doubts = append(
-				doubts,
-				phrase.New("This node belongs to %s itself. Use a node of another province.", p.Code),
+		if state, _ := cli.FetchNodeState(ls.c.Context(), ls.firstNode()); state.Province == entry.Code {
+			warnings = append(
+				warnings,
+				phrase.New("This node belongs to %s itself. Use a node of another province.", entry.Code),
 			)
 		}
 
-		all, _ := cli.CallNode(r.first(), func(n *client.Client) (api.CountryChanges, error) {
-			return n.CountryChanges(r.c.Context(), p.Code)
+		changes, _ := cli.CallNode(ls.firstNode(), func(n *client.Client) (api.CountryChanges, error) {
+			return n.CountryChanges(ls.c.Context(), entry.Code)
 		})
 
-		for _, w := range all.Warnings {
-			pin := p.Compromised.Head
+		for _, w := range changes.Warnings {
+			pin := entry.Compromised.Head
 			if w.Recent && w.Before != nil && w.Before.Epoch == pin.Epoch && w.Before.Sequence < pin.Sequence {
-				doubts = append(
-					doubts,
+				warnings = append(
+					warnings,
 					phrase.New("The pinned head keeps trust list %d, in which %s",
-						w.List, say(cli.PreviewWriter(r.c), w.Text)),
+						w.List, displayText(cli.PreviewWriter(ls.c), w.Text)),
 				)
 			}
 		}
 	}
 
-	return doubts
+	return warnings
 }
 
-func printRelayed(w i18n.Printer, out []relayedList, node string) {
+func printPostedLists(w i18n.Printer, out []postedList, node string) {
 	for _, l := range out {
 		w.Printf("digest %s\n", l.Digest)
 		switch {

@@ -28,25 +28,25 @@ type publishedNode struct {
 	Error  string `json:"error,omitzero"`
 }
 
-// conclude prints the state of the list d in file, and first sends it to the nodes if it is
-// complete. One node is enough, because the others fetch it from there. If the remembered node
-// fails, a step remains: the file can still reach the provinces.
-func (w *workspace) conclude(d *national.Document, file string, p *signing.Progress, changes []phrase.Text) error {
-	out := signOutput{Progress: *p, NextUpdate: d.NextUpdate, Changes: changes, File: file}
-	var failed error
-	if p.Complete && (w.typed("node") || w.probe()) {
-		addresses := []string{w.first()}
-		if w.typed("node") {
-			addresses = strings.Split(w.node, ",")
+// publishAndReport prints the state of doc, which is stored in file. If doc is complete, it is
+// first sent to the nodes. One node is enough, because the others fetch the list from there. If the
+// default node fails, one step remains: the file can still be delivered to the provinces.
+func (w *workspace) publishAndReport(doc *national.Document, file string, progress *signing.Progress, changes []phrase.Text) error {
+	out := signOutput{Progress: *progress, NextUpdate: doc.NextUpdate, Changes: changes, File: file}
+	var sendErr error
+	if progress.Complete && (w.isFlagSet("node") || w.probeNode()) {
+		addresses := []string{w.firstNode()}
+		if w.isFlagSet("node") {
+			addresses = strings.Split(w.nodeAddresses, ",")
 		}
 
 		for _, address := range addresses {
-			before, err := w.send(address, d)
-			result := publishedNode{Node: address, Taken: err == nil, Before: before}
+			alreadyPresent, err := w.sendList(address, doc)
+			result := publishedNode{Node: address, Taken: err == nil, Before: alreadyPresent}
 			if err != nil {
 				result.Error = cli.ErrorMessage(err)
-				if failed == nil {
-					failed = err
+				if sendErr == nil {
+					sendErr = err
 				}
 			}
 
@@ -58,29 +58,29 @@ func (w *workspace) conclude(d *national.Document, file string, p *signing.Progr
 		return err
 	}
 
-	if w.typed("node") {
-		if failed != nil {
-			return failed
+	if w.isFlagSet("node") {
+		if sendErr != nil {
+			return sendErr
 		}
 
-		return w.checkHasDraft(d)
+		return w.checkIncludesDraft(doc)
 	}
 
-	if failed == nil {
-		failed = w.failure
+	if sendErr == nil {
+		sendErr = w.nodeErr
 	}
 
-	isUnsent := failed != nil && d.Sequence > 1 // no node runs before the first list
+	isUnsent := sendErr != nil && doc.Sequence > 1 // no node runs before the first list
 	if isUnsent {
 		cli.PrintHangingIndent(cli.Stderr(w.c), 0, "WARNING: the list is only in the file, because %s failed: %s",
-			w.first(), phrase.Message(cli.ErrorMessage(failed)))
+			w.firstNode(), phrase.Message(cli.ErrorMessage(sendErr)))
 	}
 
-	if err := w.checkHasDraft(d); err != nil {
+	if err := w.checkIncludesDraft(doc); err != nil {
 		return err
 	}
 
-	if isUnsent && p.Complete {
+	if isUnsent && progress.Complete {
 		return cli.ResultError(cli.ExitIndeterminate)
 	}
 
@@ -102,9 +102,9 @@ func (o signOutput) print(w i18n.Printer) {
 	}
 }
 
-// checkHasDraft refuses if the coordinator's draft has changes that d lacks.
-func (w *workspace) checkHasDraft(d *national.Document) error {
-	if w.f == nil || !w.f.HasDraftChanges() || w.f.IsExpected(d.Digest) {
+// checkIncludesDraft refuses if the coordinator's draft has changes that are missing from d.
+func (w *workspace) checkIncludesDraft(d *national.Document) error {
+	if w.coord == nil || !w.coord.HasDraftChanges() || w.coord.IsExpected(d.Digest) {
 		return nil
 	}
 
@@ -115,55 +115,55 @@ func (w *workspace) checkHasDraft(d *national.Document) error {
 	)
 }
 
-// send gives a node the complete list d, and reports whether the node had it before. The
-// coordinator's directory then counts it as published.
-func (w *workspace) send(address string, d *national.Document) (before bool, err error) {
+// sendList sends the complete list d to a node, and reports whether the node already had it. The
+// coordinator's directory then counts the list as published.
+func (w *workspace) sendList(address string, d *national.Document) (alreadyPresent bool, err error) {
 	cli.PrintNode(w.c, address)
-	before, err = cli.CallNode(address, func(n *client.Client) (bool, error) { return w.sendChain(n, d) })
-	if err == nil && w.f != nil && w.f.IsExpected(d.Digest) {
-		err = w.f.MarkPublished()
+	alreadyPresent, err = cli.CallNode(address, func(n *client.Client) (bool, error) { return w.sendChain(n, d) })
+	if err == nil && w.coord != nil && w.coord.IsExpected(d.Digest) {
+		err = w.coord.MarkPublished()
 	}
 
-	return before, err
+	return alreadyPresent, err
 }
 
-// sendChain sends each list after the node's current one, or from its pinned one, up to newest.
-// Only the coordinator has the earlier ones.
-func (w *workspace) sendChain(n *client.Client, newest *national.Document) (before bool, err error) {
+// sendChain sends every list up to newestList, starting after the node's current list or with its
+// pinned list. Only the coordinator has the earlier lists.
+func (w *workspace) sendChain(n *client.Client, newestList *national.Document) (alreadyPresent bool, err error) {
 	state, err := n.Node(w.c.Context())
 	if err != nil {
 		return false, err
 	}
 
-	from := uint64(1)
-	if held := state.National; held != nil {
-		if held.Digest == newest.Digest {
+	firstSequence := uint64(1)
+	if nodeList := state.National; nodeList != nil {
+		if nodeList.Digest == newestList.Digest {
 			return true, nil
 		}
 
-		from = held.Sequence + 1
+		firstSequence = nodeList.Sequence + 1
 	}
 
-	if from > newest.Sequence {
+	if firstSequence > newestList.Sequence {
 		return false, trust.Refuse(
 			trust.Rollback,
 			"%s already has national list %d, so list %d is old; `hutong national show` fetches the newest",
-			n.BaseURL(), from-1, newest.Sequence,
+			n.BaseURL(), firstSequence-1, newestList.Sequence,
 		)
 	}
 
-	chain := [][]byte{newest.Raw}
-	if w.f != nil {
-		if chain, err = w.f.Chain(from, newest); err != nil {
+	chain := [][]byte{newestList.Raw}
+	if w.coord != nil {
+		if chain, err = w.coord.Chain(firstSequence, newestList); err != nil {
 			return false, err
 		}
 	}
 
-	taken := state.National != nil
+	nodeHasList := state.National != nil
 	for i, raw := range chain {
 		_, err := n.PublishNational(w.c.Context(), raw)
 		var problem *client.ProblemError
-		if err != nil && !taken && i < len(chain)-1 && errors.As(err, &problem) &&
+		if err != nil && !nodeHasList && i < len(chain)-1 && errors.As(err, &problem) &&
 			(problem.Code == string(trust.NotPinned) || problem.Code == string(trust.Rollback)) {
 			continue // the node is pinned to a later list, which a peer may have sent meanwhile
 		}
@@ -172,7 +172,7 @@ func (w *workspace) sendChain(n *client.Client, newest *national.Document) (befo
 			return false, err
 		}
 
-		taken = true
+		nodeHasList = true
 	}
 
 	return false, nil

@@ -18,7 +18,7 @@ import (
 	"github.com/hutong-project/hutong/trust/registry/national"
 )
 
-func nationalRoot() *cobra.Command {
+func newRootCommand() *cobra.Command {
 	c := cli.Command(
 		"root [add FILE... | crl FILE | remove ROOT | replace]",
 		cobra.ArbitraryArgs,
@@ -33,9 +33,9 @@ crl FILE: imports a root's CRL; a CA that it revokes ends in every province.
 remove ROOT: removes the root with that file or fingerprint, unless anchors depend on it.
 
 replace: gives your own root a new key, after a loss or a theft; the old root stays until you remove it.`
-	w := workspaceFlags(c)
-	actions := []action{rootList(w), rootAdd(w), rootCRL(w), rootRemove(w), rootReplace(w)}
-	return cli.SetAction(c, func(args []string) error { return choose(c, args, actions...) })
+	ws := addWorkspaceFlags(c)
+	actions := []action{newRootListAction(ws), newRootAddAction(ws), newRootCRLAction(ws), newRootRemoveAction(ws), newRootReplaceAction(ws)}
+	return cli.SetAction(c, func(args []string) error { return dispatch(c, args, actions...) })
 }
 
 type rootOutput struct {
@@ -44,7 +44,7 @@ type rootOutput struct {
 	NotBefore   trust.Time   `json:"notBefore"`
 	NotAfter    trust.Time   `json:"notAfter"`
 	CRL         trust.Time   `json:"crl,omitzero"`    // thisUpdate of the newest imported CRL
-	Single      bool         `json:"single,omitzero"` // an end certificate, which certifies nobody
+	Single      bool         `json:"single,omitzero"` // an end-entity certificate, which cannot certify others
 	Revoked     int          `json:"revoked"`         // certificates
 }
 
@@ -86,49 +86,49 @@ func printRoots(w i18n.Printer, roots []rootOutput) {
 
 func readRoots(files []string, read func([]byte) ([]*certs.Certificate, error)) (roots []*certs.Certificate, _ error) {
 	for _, file := range files {
-		some, err := keydir.ParseFile(file, read)
+		fileRoots, err := keydir.ParseFile(file, read)
 		if err != nil {
 			return nil, err
 		}
 
-		roots = append(roots, some...)
+		roots = append(roots, fileRoots...)
 	}
 
 	return roots, nil
 }
 
-func rootAdd(ws *workspace) action {
+func newRootAddAction(ws *workspace) action {
 	c := ws.c
 	single := c.Flags().Bool(
 		"single",
 		false,
 		"each file is one signer's certificate, or a spreadsheet of anchors whose rows with consent count; their CAs stay untrusted",
 	)
-	return action{"add", 1, -1, "single", ws.editing(func(f *coordinator.Coordinator, files []string) error {
+	return action{"add", 1, -1, "single", ws.editFunc(func(coord *coordinator.Coordinator, files []string) error {
 		var roots []*certs.Certificate
 		for _, file := range files {
 			read := coordinator.ReadRoots
 			if *single && strings.EqualFold(filepath.Ext(file), ".csv") {
 				read = func(sheet []byte) ([]*certs.Certificate, error) {
-					return singlesInSheet(sheet, f, cli.Stderr(c))
+					return singleSignersInSheet(sheet, coord, cli.Stderr(c))
 				}
 			} else if *single {
 				read = coordinator.ReadSingleSigner
 			}
 
-			some, err := keydir.ParseFile(file, read)
+			fileRoots, err := keydir.ParseFile(file, read)
 			if err != nil {
 				return err
 			}
 
-			roots = append(roots, some...)
+			roots = append(roots, fileRoots...)
 		}
 
-		if err := f.AddRoots(roots, cli.Now()); err != nil {
+		if err := coord.AddRoots(roots, cli.Now()); err != nil {
 			return err
 		}
 
-		out := describeRoots(roots, &f.Draft)
+		out := describeRoots(roots, &coord.Draft)
 		return cli.Emit(c, out, func(w i18n.Printer) {
 			printRoots(w, out)
 			w.Printf(
@@ -138,15 +138,15 @@ func rootAdd(ws *workspace) action {
 	})}
 }
 
-func rootReplace(ws *workspace) action {
+func newRootReplaceAction(ws *workspace) action {
 	c := ws.c
-	replace := func(f *coordinator.Coordinator, protector keyfile.Protector) error {
-		root, err := f.ReplaceRoot(protector, cli.Now())
+	replace := func(coord *coordinator.Coordinator, protector keyfile.Protector) error {
+		root, err := coord.ReplaceRoot(protector, cli.Now())
 		if err != nil {
 			return err
 		}
 
-		out := describeRoots([]*certs.Certificate{root}, &f.Draft)
+		out := describeRoots([]*certs.Certificate{root}, &coord.Draft)
 		return cli.Emit(c, out, func(w i18n.Printer) {
 			printRoots(w, out)
 			w.Printf(
@@ -156,26 +156,26 @@ func rootReplace(ws *workspace) action {
 	}
 
 	return action{
-		word: "replace",
+		keyword: "replace",
 		run: func([]string) error {
-			return ws.editWithKeys(func(*coordinator.Coordinator) bool { return true }, replace)
+			return ws.editDraftWithKeys(func(*coordinator.Coordinator) bool { return true }, replace)
 		},
 	}
 }
 
-func rootList(ws *workspace) action {
+func newRootListAction(ws *workspace) action {
 	c := ws.c
-	list := func(f *coordinator.Coordinator) error {
-		n, err := f.DraftList(cli.Now())
+	list := func(coord *coordinator.Coordinator) error {
+		draftList, err := coord.DraftList(cli.Now())
 		if err != nil {
 			return err
 		}
 
-		out := describeRoots(n.Roots, &f.Draft)
+		out := describeRoots(draftList.Roots, &coord.Draft)
 		return cli.Emit(c, out, func(w i18n.Printer) { printRoots(w, out) })
 	}
 
-	return action{run: func([]string) error { return ws.inDirectory(list) }}
+	return action{run: func([]string) error { return ws.withCoordinator(list) }}
 }
 
 type rootRemoveOutput struct {
@@ -183,24 +183,24 @@ type rootRemoveOutput struct {
 	impact
 }
 
-func rootRemove(ws *workspace) action {
+func newRootRemoveAction(ws *workspace) action {
 	c := ws.c
 	force := c.Flags().Bool("force", false, "remove it even if anchors lose their path, or if that is unknown")
-	return action{"remove", 1, 1, "force", ws.editing(func(f *coordinator.Coordinator, args []string) error {
-		n, err := f.DraftList(cli.Now())
+	return action{"remove", 1, 1, "force", ws.editFunc(func(coord *coordinator.Coordinator, args []string) error {
+		draftList, err := coord.DraftList(cli.Now())
 		if err != nil {
 			return err
 		}
 
-		root, err := namedRoot(n, args[0])
+		root, err := findRoot(draftList, args[0])
 		if err != nil {
 			return err
 		}
 
-		out := rootRemoveOutput{Root: describeRoots([]*certs.Certificate{root}, &f.Draft)[0]}
-		if f.IsRootPublished(root) {
-			out.impact = impactAt(c.Context(), f, ws.node, func(d *list.Document) []*list.AcceptedAnchor {
-				return coordinator.DependentAnchors(d, n, root)
+		out := rootRemoveOutput{Root: describeRoots([]*certs.Certificate{root}, &coord.Draft)[0]}
+		if coord.IsRootPublished(root) {
+			out.impact = assessImpact(c.Context(), coord, ws.nodeAddresses, func(d *list.Document) []*list.AcceptedAnchor {
+				return coordinator.DependentAnchors(d, draftList, root)
 			})
 
 			out.print(cli.PreviewWriter(c))
@@ -221,7 +221,7 @@ func rootRemove(ws *workspace) action {
 			)
 		}
 
-		if err := f.RemoveRoot(root, cli.Now()); err != nil {
+		if err := coord.RemoveRoot(root, cli.Now()); err != nil {
 			return err
 		}
 
@@ -229,20 +229,20 @@ func rootRemove(ws *workspace) action {
 	})}
 }
 
-// namedRoot returns the root of n that a file or a fingerprint names.
-func namedRoot(n *national.Document, name string) (*certs.Certificate, error) {
+// findRoot returns the root of nationalList that a file or a fingerprint names.
+func findRoot(nationalList *national.Document, name string) (*certs.Certificate, error) {
 	if !keydir.Exists(name) {
-		return coordinator.FindRoot(n, name)
+		return coordinator.FindRoot(nationalList, name)
 	}
 
-	all, err := keydir.ParseFile(name, certs.ParseFile)
+	certificates, err := keydir.ParseFile(name, certs.ParseFile)
 	if err != nil {
 		return nil, err
 	}
 
-	if len(all) > 1 {
-		return nil, fmt.Errorf("%s has %d certificates; remove one root at a time", name, len(all))
+	if len(certificates) > 1 {
+		return nil, fmt.Errorf("%s has %d certificates; remove one root at a time", name, len(certificates))
 	}
 
-	return coordinator.FindRoot(n, all[0].Digest().String())
+	return coordinator.FindRoot(nationalList, certificates[0].Digest().String())
 }

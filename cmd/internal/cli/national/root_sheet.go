@@ -12,11 +12,11 @@ import (
 	"github.com/hutong-project/hutong/trust/crypto/certs"
 )
 
-// singlesInSheet returns the certificates of a province's spreadsheet of anchors that have consent
-// and no chain to a root of the draft. It fails at the first row that cannot be admitted.
+// singleSignersInSheet returns the certificates of a province's spreadsheet of anchors that have
+// consent and no chain to a root of the draft. It fails at the first row that cannot be admitted.
 //
 // A signer with a chain is left out, because as a root it would escape its CA's revocations.
-func singlesInSheet(file []byte, f *coordinator.Coordinator, notices i18n.Printer) ([]*certs.Certificate, error) {
+func singleSignersInSheet(file []byte, coord *coordinator.Coordinator, notices i18n.Printer) ([]*certs.Certificate, error) {
 	rows, _, err := enrol.ReadSheet(file)
 	if err != nil {
 		return nil, err
@@ -37,14 +37,14 @@ func singlesInSheet(file []byte, f *coordinator.Coordinator, notices i18n.Printe
 		}
 	}
 
-	draft, err := f.DraftList(cli.Now())
+	draft, err := coord.DraftList(cli.Now())
 	if err != nil {
 		return nil, err
 	}
 
 	pool := certs.NewPool(draft.Roots, cas)
 	options := certs.PathOptions{FirstIsCertificateIssuer: true}
-	var singles []*certs.Certificate
+	var signers []*certs.Certificate
 	for _, r := range rows {
 		if _, err := pool.FindPath(r.Certificate, options, budget.New(budget.Second, nil)); err == nil {
 			continue
@@ -62,12 +62,12 @@ func singlesInSheet(file []byte, f *coordinator.Coordinator, notices i18n.Printe
 			return nil, fmt.Errorf("row %d %.40q: %w", r.Number, r.Name, err)
 		}
 
-		singles = append(singles, r.Certificate)
+		signers = append(signers, r.Certificate)
 	}
 
-	if chained := len(rows) - len(singles); chained > 0 {
-		notices.Printf("rows that have a chain to a root already, and are left out: %d\n", chained)
+	if chainedCount := len(rows) - len(signers); chainedCount > 0 {
+		notices.Printf("rows that have a chain to a root already, and are left out: %d\n", chainedCount)
 	}
 
-	return singles, nil
+	return signers, nil
 }

@@ -19,7 +19,7 @@ import (
 )
 
 type showOutput struct {
-	List    *national.List `json:"list,omitzero"` // absent before the first is published
+	List    *national.List `json:"list,omitzero"` // absent until the first list is published
 	Digest  trust.Digest   `json:"digest,omitzero"`
 	Signers []trust.KeyID  `json:"signers,omitzero"`
 	Drafts  []shownDraft   `json:"drafts"`
@@ -37,7 +37,7 @@ type shownDraft struct {
 	preview *signing.Preview
 }
 
-func nationalShow() *cobra.Command {
+func newShowCommand() *cobra.Command {
 	c := cli.Command(
 		"show [FILE | changes [CODE]]",
 		cobra.MaximumNArgs(2),
@@ -49,20 +49,20 @@ it shows the node's list, and the drafts that were signed through that node.
 FILE: shows the list in that file.
 
 changes [CODE]: shows what looks wrong in the members' trust lists, and the history of their changes.`
-	ws := workspaceFlags(c)
+	ws := addWorkspaceFlags(c)
 	number := c.Flags().Uint64("number", 0, "show this earlier list instead of the newest")
-	all := c.Flags().Bool("all", false, "show every field of the list")
+	showAll := c.Flags().Bool("all", false, "show every field of the list")
 	return cli.SetAction(c, func(args []string) (err error) {
 		out := showOutput{Drafts: []shownDraft{}}
 		switch {
 		case len(args) == 2, len(args) == 1 && args[0] == "changes":
-			return choose(c, args, showChanges(ws))
+			return dispatch(c, args, newShowChangesAction(ws))
 		case len(args) == 1 && *number > 0:
 			return errors.New("a file has one list; leave out --number")
 		case len(args) == 1:
 			out.document, err = keydir.ParseFile(args[0], national.Read)
 		default:
-			err = ws.open(func() error { return out.from(ws, *number) })
+			err = ws.open(func() error { return out.load(ws, *number) })
 		}
 
 		if d := out.document; err == nil && d != nil {
@@ -75,62 +75,62 @@ changes [CODE]: shows what looks wrong in the members' trust lists, and the hist
 			return err
 		}
 
-		return cli.Emit(c, out, func(w i18n.Printer) { out.print(w, *all) })
+		return cli.Emit(c, out, func(w i18n.Printer) { out.print(w, *showAll) })
 	})
 }
 
-func (o *showOutput) from(w *workspace, number uint64) error {
+func (o *showOutput) load(ws *workspace, number uint64) error {
 	switch {
-	case w.f == nil && w.node == "":
+	case ws.coord == nil && ws.nodeAddresses == "":
 		return errors.New("no node is known, and this is not the coordinator's directory; give --node, --dir or a file")
-	case w.f == nil, w.typed("node") && !w.typed("dir"):
-		return o.fromNode(w.source(), number)
-	case w.typed("node") && w.failure != nil:
-		return w.failure
+	case ws.coord == nil, ws.isFlagSet("node") && !ws.isFlagSet("dir"):
+		return o.loadFromNode(ws.listSource(), number)
+	case ws.isFlagSet("node") && ws.nodeErr != nil:
+		return ws.nodeErr
 	}
 
-	w.warnIfBehind()
-	return o.fromDir(w.f, number)
+	ws.warnIfBehind()
+	return o.loadFromDir(ws.coord, number)
 }
 
-func (o *showOutput) fromDir(f *coordinator.Coordinator, number uint64) (err error) {
+func (o *showOutput) loadFromDir(coord *coordinator.Coordinator, number uint64) (err error) {
 	if number > 0 {
-		o.document, err = f.PublishedList(number)
+		o.document, err = coord.PublishedList(number)
 		return err
 	}
 
-	o.document = f.LastPublished()
-	next, err := f.NextList(cli.Now(), signing.DefaultLifetimeDays)
+	o.document = coord.LastPublished()
+	nextList, err := coord.NextList(cli.Now(), signing.DefaultLifetimeDays)
 	if err != nil {
 		return err
 	}
 
-	preview, err := f.Preview(cli.Now(), signing.DefaultLifetimeDays)
+	preview, err := coord.Preview(cli.Now(), signing.DefaultLifetimeDays)
 	if err != nil {
 		return err
 	}
 
-	d := shownDraft{Number: next.Sequence, Missing: next.Threshold, Changes: preview.Changes, preview: preview}
-	switch p, err := f.PendingProgress(); {
+	nextDraft := shownDraft{Number: nextList.Sequence, Missing: nextList.Threshold, Changes: preview.Changes, preview: preview}
+	switch p, err := coord.PendingProgress(); {
 	case err == nil:
-		d.Digest = p.Digest
-		d.Missing = max(p.Threshold-p.Signatures, p.BeforeThreshold-p.Before, 0)
+		nextDraft.Digest = p.Digest
+		nextDraft.Missing = max(p.Threshold-p.Signatures, p.BeforeThreshold-p.Before, 0)
 	case !errors.Is(err, signing.ErrNothingPending):
 		return err
-	case !f.HasDraftChanges() && f.ExpectedList() == nil:
+	case !coord.HasDraftChanges() && coord.ExpectedList() == nil:
 		return nil
 	}
 
-	o.Drafts = append(o.Drafts, d)
+	o.Drafts = append(o.Drafts, nextDraft)
 	return nil
 }
 
-func (o *showOutput) fromNode(n source, number uint64) (err error) {
-	if o.document, err = n.List(number); err != nil || number > 0 {
+func (o *showOutput) loadFromNode(src listSource, number uint64) (err error) {
+	if o.document, err = src.List(number); err != nil || number > 0 {
 		return err
 	}
 
-	envelopes, err := n.Drafts()
+	envelopes, err := src.Drafts()
 	if err != nil {
 		return err
 	}
@@ -147,13 +147,13 @@ func (o *showOutput) fromNode(n source, number uint64) (err error) {
 	return nil
 }
 
-func (o *showOutput) print(w i18n.Printer, all bool) {
+func (o *showOutput) print(w i18n.Printer, showAll bool) {
 	if d := o.document; d != nil {
 		w.Printf("national list %d of %s\n", d.Sequence, d.Operator)
 		w.Printf("digest %s\n", d.Digest)
 		w.Printf("valid from %s to %s\n", d.Issued, d.NextUpdate)
 		w.Printf("%d of %d signatures\n", len(o.Signers), d.Threshold)
-		if all {
+		if showAll {
 			cli.PrintChanges(w, phrase.New("all fields:"), national.Diff(nil, &d.List))
 		} else {
 			o.printSummary(w)
@@ -176,8 +176,8 @@ func (o *showOutput) print(w i18n.Printer, all bool) {
 }
 
 func (o *showOutput) printSummary(w i18n.Printer) {
-	d := o.document
-	for _, k := range d.Keys {
+	doc := o.document
+	for _, k := range doc.Keys {
 		if id := k.Key.ID(); slices.Contains(o.Signers, id) {
 			w.Printf("  key %s has signed\n", id.Short())
 		} else {
@@ -185,14 +185,14 @@ func (o *showOutput) printSummary(w i18n.Printer) {
 		}
 	}
 
-	w.Printf("roots: %d, credential types: %d\n\n", len(d.Roots), len(d.Catalogue))
-	policyOf(d.Policy, d.Provinces).print(w)
+	w.Printf("roots: %d, credential types: %d\n\n", len(doc.Roots), len(doc.Catalogue))
+	policyOf(doc.Policy, doc.Provinces).print(w)
 	w.Printf("\n")
 	var t cli.Table
 	t.AddHeader("member", "status", "epoch", "may grant")
-	for _, p := range d.Provinces {
+	for _, p := range doc.Provinces {
 		t.AddRow(
-			string(p.Code)+" "+cli.Truncate(w.Pick(p.NameZH, p.NameEN), nameColumns),
+			string(p.Code)+" "+cli.Truncate(w.Pick(p.NameZH, p.NameEN), maxNameWidth),
 			phrase.Word(p.Status),
 			p.Epoch,
 			strings.Join(p.Types, " "),

@@ -18,7 +18,7 @@ import (
 	"github.com/hutong-project/hutong/trust/registry/national"
 )
 
-func nationalSign() *cobra.Command {
+func newSignCommand() *cobra.Command {
 	c := cli.Command(
 		"sign [FILE]",
 		cobra.MaximumNArgs(1),
@@ -36,25 +36,25 @@ The first list, and any list while the node is unreachable or with --offline, is
 
 A FILE with all its signatures is only sent to the node. In the coordinator's directory, FILE is also taken back.
 Without a key there, the command writes the next list to national.json, even if only its dates change.`
-	r := relayFlags(c)
+	ls := addListSignerFlags(c)
 	digest := c.Flags().String(
 		"digest",
 		"",
 		"sign the waiting list whose digest starts like this (default: the most urgent one)",
 	)
 	c.Flags().BoolVar(
-		&r.abandon,
+		&ls.abandonPrevious,
 		"abandon",
 		false,
 		"give up the list that you signed before; the other signers must have given it up first",
 	)
 	c.Flags().StringArrayVar(
-		&r.lost,
+		&ls.lostKeyIDs,
 		"lost",
 		nil,
 		"with --abandon: id of a key that is destroyed and can never sign that list; may be repeated",
 	)
-	before := c.Flags().String(
+	previousFile := c.Flags().String(
 		"before",
 		"",
 		"with FILE: the previous list, to show only the changes (default: the one that the key remembers)",
@@ -67,176 +67,176 @@ Without a key there, the command writes the next list to national.json, even if 
 			}
 
 			file = args[0]
-			if r.given, err = keydir.ParseFile(file, national.Read); err != nil {
+			if ls.listFromFile, err = keydir.ParseFile(file, national.Read); err != nil {
 				return err
 			}
 		}
 
-		return r.open(func() error {
+		return ls.open(func() error {
 			switch {
-			case r.f != nil && *digest == "":
-				return r.signInDirectory(r.f, file)
+			case ls.coord != nil && *digest == "":
+				return ls.signInDirectory(ls.coord, file)
 			case file != "":
-				return r.signFile(file, *before)
+				return ls.signFile(file, *previousFile)
 			}
 
-			return r.signWaiting(*digest)
+			return ls.signWaiting(*digest)
 		})
 	})
 }
 
-// throughNode reports whether the list with a number is signed through the node. A node on the
-// command line is used if it can be at all.
-func (r *relay) throughNode(number uint64) bool {
-	if number == 1 || r.typed("node") {
+// signsThroughNode reports whether the list with the given number is signed through the node. A
+// node specified on the command line is used whenever possible.
+func (ls *listSigner) signsThroughNode(number uint64) bool {
+	if number == 1 || ls.isFlagSet("node") {
 		return number > 1
 	}
 
-	return r.probe() && r.inForce != nil && r.inForce.Sequence+1 >= number && draft.QuorumsOverlap(&r.inForce.List)
+	return ls.probeNode() && ls.listInForce != nil && ls.listInForce.Sequence+1 >= number && draft.QuorumsOverlap(&ls.listInForce.List)
 }
 
 // signFile signs a copy of the list outside the coordinator's directory.
-func (r *relay) signFile(file, beforeFile string) error {
-	d := r.given
-	before, err := r.predecessor(d, beforeFile)
+func (ls *listSigner) signFile(file, previousFile string) error {
+	doc := ls.listFromFile
+	previousList, err := ls.findPredecessor(doc, previousFile)
 	if err != nil {
 		return err
 	}
 
-	p, err := coordinator.CountSignatures(d, before)
+	progress, err := coordinator.CountSignatures(doc, previousList)
 	if err != nil {
 		return err
 	}
 
-	key, keyErr := r.keyFile()
+	keyPath, keyErr := ls.keyFile()
 	// Without its predecessor, a list may look complete and still need one of the previous keys.
-	if p.Complete && (before != nil || d.Sequence == 1 || keyErr != nil) {
-		return r.conclude(d, file, p, nil)
+	if progress.Complete && (previousList != nil || doc.Sequence == 1 || keyErr != nil) {
+		return ls.publishAndReport(doc, file, progress, nil)
 	}
 
 	if keyErr != nil {
 		return keyErr
 	}
 
-	if r.throughNode(d.Sequence) {
-		return r.run(func(s *signer.Session) error {
-			return r.start(s, d, &ownDraft{keep: func(signed []byte) error { return keydir.Write(file, signed) }})
+	if ls.signsThroughNode(doc.Sequence) {
+		return ls.withSession(func(s *signer.Session) error {
+			return ls.signNewList(s, doc, &localDraft{save: func(signed []byte) error { return keydir.Write(file, signed) }})
 		})
 	}
 
-	preview, err := coordinator.PreviewCopy(d, before)
+	preview, err := coordinator.PreviewCopy(doc, previousList)
 	if err != nil {
 		return err
 	}
 
-	protector, err := r.approve(preview)
+	protector, err := ls.showAndApprove(preview)
 	if err != nil {
 		return err
 	}
 
-	signed, err := coordinator.SignCopy(d, before, key, protector, r.isDiscarded)
+	signedCopy, err := coordinator.SignCopy(doc, previousList, keyPath, protector, ls.isDiscarded)
 	if err == nil {
-		err = keydir.Write(file, signed)
+		err = keydir.Write(file, signedCopy)
 	}
 
 	if err != nil {
 		return err
 	}
 
-	again := bytes.Equal(signed, d.Raw)
-	if d, err = national.ReadTrusted(signed); err != nil {
+	alreadySigned := bytes.Equal(signedCopy, doc.Raw)
+	if doc, err = national.ReadTrusted(signedCopy); err != nil {
 		return err
 	}
 
-	if p, err = coordinator.CountSignatures(d, before); err != nil {
+	if progress, err = coordinator.CountSignatures(doc, previousList); err != nil {
 		return err
 	}
 
-	p.Again = again
-	return r.conclude(d, file, p, preview.Changes)
+	progress.Again = alreadySigned
+	return ls.publishAndReport(doc, file, progress, preview.Changes)
 }
 
-// predecessor returns the list that d follows, from a file, the key's memory or the node. It
-// returns nil if none has it.
-func (r *relay) predecessor(d *national.Document, file string) (*national.Document, error) {
+// findPredecessor returns the list that d follows, from a file, the lists stored with the key, or
+// the node. It returns nil if none of them has the list.
+func (ls *listSigner) findPredecessor(d *national.Document, file string) (*national.Document, error) {
 	if file != "" {
 		return keydir.ParseFile(file, national.Read)
 	}
 
-	known := r.remembered()
-	if d.Sequence > 1 && r.probe() && r.inForce != nil {
-		known = append(known, r.inForce)
+	candidates := ls.signerKnownLists()
+	if d.Sequence > 1 && ls.probeNode() && ls.listInForce != nil {
+		candidates = append(candidates, ls.listInForce)
 	}
 
-	if at := slices.IndexFunc(known, func(l *national.Document) bool { return l.Digest == d.Previous }); at >= 0 {
-		return known[at], nil
+	if i := slices.IndexFunc(candidates, func(l *national.Document) bool { return l.Digest == d.Previous }); i >= 0 {
+		return candidates[i], nil
 	}
 
 	return nil, nil
 }
 
-func (r *relay) approve(preview *signing.Preview) (keyfile.Protector, error) {
-	if err := r.flags.ShowPreviews(r.c, preview); err != nil {
+func (ls *listSigner) showAndApprove(preview *signing.Preview) (keyfile.Protector, error) {
+	if err := ls.flags.ShowPreviews(ls.c, preview); err != nil {
 		return keyfile.Protector{}, err
 	}
 
-	return r.flags.Approve(r.c)
+	return ls.flags.Approve(ls.c)
 }
 
-// signInDirectory takes the next step with the coordinator's list. file is empty, or has a copy to
-// take back and to keep up to date.
-func (r *relay) signInDirectory(f *coordinator.Coordinator, file string) error {
-	cli.PrintDir(r.c, *r.dir)
+// signInDirectory takes the next step with the coordinator's list. If file is not empty, it names a
+// copy of the list to merge in and keep up to date.
+func (ls *listSigner) signInDirectory(coord *coordinator.Coordinator, file string) error {
+	cli.PrintDir(ls.c, *ls.dir)
 	now := cli.Now()
-	days := r.flags.ValidityDays
-	if d := r.given; d != nil {
-		dropped, err := f.ImportCopy(d)
-		r.warn(dropped)
+	days := ls.flags.ValidityDays
+	if doc := ls.listFromFile; doc != nil {
+		dropped, err := coord.ImportCopy(doc)
+		ls.printWarnings(dropped)
 		if err != nil {
 			return err
 		}
 
-		if last := f.LastPublished(); last != nil && d.Sequence <= last.Sequence {
-			if d, err = f.PublishedList(d.Sequence); err != nil {
+		if lastList := coord.LastPublished(); lastList != nil && doc.Sequence <= lastList.Sequence {
+			if doc, err = coord.PublishedList(doc.Sequence); err != nil {
 				return err
 			}
 
-			return r.concludeAt(d, file)
+			return ls.reportWithoutSigning(doc, file)
 		}
 
-		now = d.Issued
-		days = coordinator.LifetimeDays(d)
+		now = doc.Issued
+		days = coordinator.LifetimeDays(doc)
 	}
 
-	if p, err := f.PendingProgress(); err == nil && p.Complete {
-		d, err := f.ListToPublish()
+	if p, err := coord.PendingProgress(); err == nil && p.Complete {
+		d, err := coord.ListToPublish()
 		if err != nil {
 			return err
 		}
 
 		if file != "" || coordinator.IsRecent(d, now) {
-			return r.conclude(d, f.ExchangeFile(), p, nil)
+			return ls.publishAndReport(d, coord.ExchangeFile(), p, nil)
 		}
 
-		if err := f.MarkPublished(); err != nil {
+		if err := coord.MarkPublished(); err != nil {
 			return err
 		}
 	}
 
-	key, err := r.keyFile()
+	keyPath, err := ls.keyFile()
 	switch {
 	case errors.Is(err, errNoKey), err != nil && file != "":
-		return r.prepare(f, now, days)
+		return ls.prepareNextList(coord, now, days)
 	case err != nil:
 		return err
 	}
 
-	d, err := f.NextList(now, days)
+	nextList, err := coord.NextList(now, days)
 	if err != nil {
 		return err
 	}
 
-	preview, err := f.Preview(now, days)
+	preview, err := coord.Preview(now, days)
 	if err != nil {
 		return err
 	}
@@ -246,88 +246,89 @@ func (r *relay) signInDirectory(f *coordinator.Coordinator, file string) error {
 			return err
 		}
 
-		signed, err := f.NextList(now, days)
+		signedList, err := coord.NextList(now, days)
 		if err != nil {
 			return err
 		}
 
-		return keydir.Write(file, signed.Raw)
+		return keydir.Write(file, signedList.Raw)
 	}
 
-	if err := r.catchUpNode(f); err != nil {
+	if err := ls.catchUpNode(coord); err != nil {
 		return err
 	}
 
-	if r.throughNode(d.Sequence) {
-		return r.run(func(s *signer.Session) error {
-			return r.start(s, d, &ownDraft{preview, func(signed []byte) error {
-				if _, err := f.Freeze(now, days); err != nil {
+	if ls.signsThroughNode(nextList.Sequence) {
+		return ls.withSession(func(s *signer.Session) error {
+			return ls.signNewList(s, nextList, &localDraft{preview, func(signed []byte) error {
+				if _, err := coord.Freeze(now, days); err != nil {
 					return err
 				}
 
-				_, err := f.MergeSignatures(signed)
+				_, err := coord.MergeSignatures(signed)
 				return copyBack(err)
 			}})
 		})
 	}
 
-	protector, err := r.approve(preview)
+	protector, err := ls.showAndApprove(preview)
 	if err != nil {
 		return err
 	}
 
-	f.AllDiscarded = r.discarded
-	p, err := f.Sign(key, protector, now, days)
+	coord.AllDiscarded = ls.assumeDiscarded
+	progress, err := coord.Sign(keyPath, protector, now, days)
 	if err := copyBack(err); err != nil {
 		return err
 	}
 
-	if d, err = f.NextList(now, days); err != nil {
+	if nextList, err = coord.NextList(now, days); err != nil {
 		return err
 	}
 
-	return r.conclude(d, f.ExchangeFile(), p, preview.Changes)
+	return ls.publishAndReport(nextList, coord.ExchangeFile(), progress, preview.Changes)
 }
 
-// catchUpNode gives the node the published lists that it lacks, because it takes signatures only
-// for the list after its own.
-func (r *relay) catchUpNode(f *coordinator.Coordinator) (err error) {
-	if last := f.LastPublished(); last != nil && r.probe() && (r.inForce == nil || r.inForce.Sequence < last.Sequence) {
-		if _, r.failure = r.send(r.first(), last); r.failure == nil {
-			r.inForce = last
+// catchUpNode sends the node the published lists that it is missing, because a node accepts
+// signatures only for the list that follows its current list.
+func (ls *listSigner) catchUpNode(coord *coordinator.Coordinator) (err error) {
+	if lastList := coord.LastPublished(); lastList != nil && ls.probeNode() && (ls.listInForce == nil || ls.listInForce.Sequence < lastList.Sequence) {
+		if _, ls.nodeErr = ls.sendList(ls.firstNode(), lastList); ls.nodeErr == nil {
+			ls.listInForce = lastList
 		}
 	}
 
-	if r.typed("node") && f.LastPublished() != nil {
-		return r.failure
+	if ls.isFlagSet("node") && coord.LastPublished() != nil {
+		return ls.nodeErr
 	}
 
 	return nil
 }
 
-// prepare writes the next list for signers elsewhere. A recent list needs no successor that only
-// changes its dates.
-func (r *relay) prepare(f *coordinator.Coordinator, now trust.Time, days int) error {
-	_, err := f.PendingProgress()
-	if err != nil && r.given == nil && !f.HasDraftChanges() && coordinator.IsRecent(f.LastPublished(), now) && !r.typed("days") {
-		return r.concludeAt(f.LastPublished(), f.PublishedFile(f.LastPublished().Sequence))
+// prepareNextList writes the next list for signers elsewhere. A recent list needs no successor that
+// only changes its dates.
+func (ls *listSigner) prepareNextList(coord *coordinator.Coordinator, now trust.Time, days int) error {
+	_, err := coord.PendingProgress()
+	if err != nil && ls.listFromFile == nil && !coord.HasDraftChanges() && coordinator.IsRecent(coord.LastPublished(), now) && !ls.isFlagSet("days") {
+		return ls.reportWithoutSigning(coord.LastPublished(), coord.PublishedFile(coord.LastPublished().Sequence))
 	}
 
-	d, err := f.PrepareForSigning(now, days)
+	d, err := coord.PrepareForSigning(now, days)
 	if err != nil {
 		return err
 	}
 
-	return r.concludeAt(d, f.ExchangeFile())
+	return ls.reportWithoutSigning(d, coord.ExchangeFile())
 }
 
-// concludeAt is conclude for a list of the coordinator's directory that got no signature.
-func (r *relay) concludeAt(d *national.Document, file string) error {
-	before, _ := r.f.PublishedList(d.Sequence - 1) // nil for the first
-	p, err := coordinator.CountSignatures(d, before)
+// reportWithoutSigning is publishAndReport for a list in the coordinator's directory to which no
+// signature was added.
+func (ls *listSigner) reportWithoutSigning(d *national.Document, file string) error {
+	previousList, _ := ls.coord.PublishedList(d.Sequence - 1) // nil for the first list
+	p, err := coordinator.CountSignatures(d, previousList)
 	if err != nil {
 		return err
 	}
 
-	return r.conclude(d, file, p, nil)
+	return ls.publishAndReport(d, file, p, nil)
 }

@@ -10,7 +10,7 @@ import (
 	"github.com/hutong-project/hutong/trust/registry/national"
 )
 
-func nationalSigner() *cobra.Command {
+func newSignerCommand() *cobra.Command {
 	c := cli.Command("signer", cobra.NoArgs, "Generate a signer's key on the signer's own machine")
 	cli.ShowKeyFlags(c)
 	dir := cli.DirFlag(c, "key directory to create")
@@ -31,8 +31,8 @@ func nationalSigner() *cobra.Command {
 	})
 }
 
-// signerFlag adds --signer, which appends to keys.
-func signerFlag(c *cobra.Command, keys *[]national.Key) {
+// addSignerFlag adds --signer, which appends to keys.
+func addSignerFlag(c *cobra.Command, keys *[]national.Key) {
 	c.Flags().Func(
 		"signer",
 		"signer.json of a signer who keeps their own key; may be repeated",

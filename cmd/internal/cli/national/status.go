@@ -15,90 +15,91 @@ import (
 	"github.com/hutong-project/hutong/trust/registry"
 )
 
-// nameColumns is the most that a member's name takes in a table.
-const nameColumns = 14
+// maxNameWidth is the maximum width of a member's name in a table, in columns.
+const maxNameWidth = 14
 
-// say returns a node's sentence for the terminal. The node may be a thief's.
-func say(w i18n.Printer, s api.Sentence) string { return i18n.Printable(w.Pick(s.ZH, s.EN)) }
+// displayText returns a node's sentence in a form that is safe to print, because an attacker may
+// control the node.
+func displayText(w i18n.Printer, s api.Sentence) string { return i18n.Printable(w.Pick(s.ZH, s.EN)) }
 
-func nationalStatus() *cobra.Command {
+func newStatusCommand() *cobra.Command {
 	c := cli.Command(
 		"status [CODE]",
 		cobra.MaximumNArgs(1),
 		"Show the state of all members and what is due, or one member with its authorities",
 	)
-	ws := workspaceFlags(c)
-	return cli.SetAction(c, ws.asking(func(args []string) error {
+	ws := addWorkspaceFlags(c)
+	return cli.SetAction(c, ws.queryFunc(func(args []string) error {
 		if len(args) == 0 {
-			all, err := cli.CallNode(ws.node, func(n *client.Client) (api.Country, error) {
+			country, err := cli.CallNode(ws.nodeAddresses, func(n *client.Client) (api.Country, error) {
 				return n.Country(c.Context())
 			})
 			if err != nil {
 				return err
 			}
 
-			return cli.Emit(c, all, func(w i18n.Printer) { printCountry(w, all) })
+			return cli.Emit(c, country, func(w i18n.Printer) { printCountry(w, country) })
 		}
 
-		code, err := trust.ParseProvince(args[0])
+		province, err := trust.ParseProvince(args[0])
 		if err != nil {
 			return err
 		}
 
-		one, err := cli.CallNode(ws.node, func(n *client.Client) (api.MemberDetail, error) {
-			all, err := n.CountryMember(c.Context(), code, 0)
-			for page := all; err == nil &&
-				all.Next == len(all.Authorities) &&
-				all.Next > 0 &&
-				all.Next < maxAuthorities; all.Next = page.Next {
-				page, err = n.CountryMember(c.Context(), code, all.Next)
-				all.Authorities = append(all.Authorities, page.Authorities...)
+		member, err := cli.CallNode(ws.nodeAddresses, func(n *client.Client) (api.MemberDetail, error) {
+			detail, err := n.CountryMember(c.Context(), province, 0)
+			for page := detail; err == nil &&
+				detail.Next == len(detail.Authorities) &&
+				detail.Next > 0 &&
+				detail.Next < maxAuthorities; detail.Next = page.Next {
+				page, err = n.CountryMember(c.Context(), province, detail.Next)
+				detail.Authorities = append(detail.Authorities, page.Authorities...)
 				if len(page.Authorities) == 0 {
 					break
 				}
 			}
 
-			return all, err
+			return detail, err
 		})
 		if err != nil {
 			return err
 		}
 
-		return cli.Emit(c, one, func(w i18n.Printer) { printMember(w, one) })
+		return cli.Emit(c, member, func(w i18n.Printer) { printMember(w, member) })
 	}))
 }
 
-// maxAuthorities ends the pages of a node that invents them.
+// maxAuthorities stops the paging if a node keeps inventing authorities.
 const maxAuthorities = 1 << 16
 
-func printCountry(w i18n.Printer, all api.Country) {
-	cli.PrintIndented(w, 0, "%s", say(w, all.Headline))
-	if all.National == nil {
-		printDue(w, all.Due)
+func printCountry(w i18n.Printer, country api.Country) {
+	cli.PrintIndented(w, 0, "%s", displayText(w, country.Headline))
+	if country.National == nil {
+		printDueItems(w, country.Due)
 		return
 	}
 
-	cli.PrintIndented(w, 0, "%s", say(w, all.Summary))
-	printDue(w, all.Due)
+	cli.PrintIndented(w, 0, "%s", displayText(w, country.Summary))
+	printDueItems(w, country.Due)
 	w.Printf("\n")
 	t := cli.Table{NoWrap: true}
 	t.AddHeader("member", "state", "list", "age", "format", "auth.", "uncovered", "overdue")
-	for _, m := range all.Members {
+	for _, m := range country.Members {
 		a := m.Authorities
 		t.AddRow(
-			string(m.Province)+" "+cli.Truncate(say(w, m.Name), nameColumns),
-			say(w, m.State),
-			heldList(m),
-			ageOf(m),
-			known(m.FormatVersion > 0, m.FormatVersion),
-			known(m.TrustList > 0, a.Total),
-			known(m.TrustList > 0, a.None),
-			known(m.TrustList > 0, a.Overdue),
+			string(m.Province)+" "+cli.Truncate(displayText(w, m.Name), maxNameWidth),
+			displayText(w, m.State),
+			nationalListCell(m),
+			ageCell(m),
+			valueIfKnown(m.FormatVersion > 0, m.FormatVersion),
+			valueIfKnown(m.TrustList > 0, a.Total),
+			valueIfKnown(m.TrustList > 0, a.None),
+			valueIfKnown(m.TrustList > 0, a.Overdue),
 		)
 	}
 
 	t.Print(w)
-	w.Printf("\nNational list %d is valid until %s.\n", all.National.Sequence, all.National.NextUpdate)
+	w.Printf("\nNational list %d is valid until %s.\n", country.National.Sequence, country.National.NextUpdate)
 }
 
 var levelWords = map[api.Level]phrase.Text{
@@ -108,27 +109,27 @@ var levelWords = map[api.Level]phrase.Text{
 	api.LevelNotice:  phrase.New("NOTE"),
 }
 
-func printDue(w i18n.Printer, due []api.Due) {
-	for _, d := range due {
+func printDueItems(w i18n.Printer, items []api.Due) {
+	for _, item := range items {
 		w.Printf("\n")
-		cli.PrintHangingIndent(w, 0, "%s  %s", levelWords[d.Level], say(w, d.Title))
-		cli.PrintIndented(w, 2, "%s", say(w, d.Text))
-		if !d.Since.IsZero() {
-			w.Printf("  since %s\n", d.Since)
+		cli.PrintHangingIndent(w, 0, "%s  %s", levelWords[item.Level], displayText(w, item.Title))
+		cli.PrintIndented(w, 2, "%s", displayText(w, item.Text))
+		if !item.Since.IsZero() {
+			w.Printf("  since %s\n", item.Since)
 		}
 
-		if !d.Until.IsZero() {
-			w.Printf("  deadline %s\n", d.Until)
+		if !item.Until.IsZero() {
+			w.Printf("  deadline %s\n", item.Until)
 		}
 
-		w.Printf("  who acts: %s\n", say(w, d.Who))
-		if d.Command != "" {
-			w.Printf("  %s\n", i18n.Printable(d.Command))
+		w.Printf("  who acts: %s\n", displayText(w, item.Who))
+		if item.Command != "" {
+			w.Printf("  %s\n", i18n.Printable(item.Command))
 		}
 	}
 }
 
-func known(ok bool, value any) any {
+func valueIfKnown(ok bool, value any) any {
 	if !ok {
 		return "?"
 	}
@@ -136,66 +137,67 @@ func known(ok bool, value any) any {
 	return value
 }
 
-// heldList returns the number of the member's national list, with a mark unless it is the node's.
-func heldList(m api.Member) any {
+// nationalListCell returns the number of the member's national list, marked with ! if the list
+// differs from the node's.
+func nationalListCell(m api.Member) any {
 	if m.Holds != registry.ListSame {
-		return known(m.NationalList > 0, fmt.Sprint(m.NationalList, "!"))
+		return valueIfKnown(m.NationalList > 0, fmt.Sprint(m.NationalList, "!"))
 	}
 
 	return m.NationalList
 }
 
-func ageOf(m api.Member) any {
+func ageCell(m api.Member) any {
 	age := time.Duration(m.AgeSeconds) * time.Second
 	if age > time.Hour {
 		return fmt.Sprintf("%.0fh", age.Hours())
 	}
 
-	return known(!m.Issued.IsZero(), age.String())
+	return valueIfKnown(!m.Issued.IsZero(), age.String())
 }
 
 var coverageWords = map[string]phrase.Text{"log": phrase.New("status log"), "none": phrase.New("not reported")}
 
-func printMember(w i18n.Printer, d api.MemberDetail) {
-	m := d.Member
-	w.Printf("%s %s: %s\n", m.Province, say(w, m.Name), say(w, m.State))
+func printMember(w i18n.Printer, detail api.MemberDetail) {
+	member := detail.Member
+	w.Printf("%s %s: %s\n", member.Province, displayText(w, member.Name), displayText(w, member.State))
 	var t cli.Table
-	t.AddField("  national list", heldList(m))
-	t.AddField("  age", ageOf(m))
-	t.AddField("  format", known(m.FormatVersion > 0, m.FormatVersion))
+	t.AddField("  national list", nationalListCell(member))
+	t.AddField("  age", ageCell(member))
+	t.AddField("  format", valueIfKnown(member.FormatVersion > 0, member.FormatVersion))
 	t.AddField(
 		"  trust list",
-		known(
-			m.TrustList > 0,
-			phrase.New("%d, valid until %s, with %d anchors", m.TrustList, m.TrustListUntil, m.Anchors),
+		valueIfKnown(
+			member.TrustList > 0,
+			phrase.New("%d, valid until %s, with %d anchors", member.TrustList, member.TrustListUntil, member.Anchors),
 		),
 	)
 	t.Print(w)
-	for _, e := range m.Evidence {
-		cli.PrintHangingIndent(w, 0, "! %s", say(w, e.Text))
+	for _, e := range member.Evidence {
+		cli.PrintHangingIndent(w, 0, "! %s", displayText(w, e.Text))
 	}
 
-	for _, r := range d.RefusedAnchors {
+	for _, r := range detail.RefusedAnchors {
 		cli.PrintHangingIndent(w, 2, "anchor %s is rejected: %s: %s",
 			i18n.Printable(r.ID), i18n.Printable(r.Code), phrase.Message(i18n.Printable(r.Detail)))
 	}
 
-	printDue(w, d.Due)
-	if len(d.Authorities) == 0 {
+	printDueItems(w, detail.Due)
+	if len(detail.Authorities) == 0 {
 		return
 	}
 
 	w.Printf("\n")
 	t = cli.Table{}
 	t.AddHeader("authority", "revocations", "ends", "name")
-	for _, a := range d.Authorities {
+	for _, a := range detail.Authorities {
 		coverage := coverageWords[a.Coverage]
 		if a.Overdue {
 			coverage = phrase.New("OVERDUE")
 		}
 
-		until := a.Until.Std().In(trust.ChinaZone).Format(time.DateOnly)
-		t.AddRow(i18n.Printable(a.Authority), coverage, until, i18n.Printable(a.Name))
+		expiryDate := a.Until.Std().In(trust.ChinaZone).Format(time.DateOnly)
+		t.AddRow(i18n.Printable(a.Authority), coverage, expiryDate, i18n.Printable(a.Name))
 	}
 
 	t.Print(w)

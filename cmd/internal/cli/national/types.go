@@ -18,7 +18,7 @@ import (
 	"github.com/hutong-project/hutong/trust/registry/national"
 )
 
-func nationalTypes() *cobra.Command {
+func newTypesCommand() *cobra.Command {
 	c := cli.Command(
 		"types [add CODE | import FILE.csv | remove CODE]",
 		cobra.ArbitraryArgs,
@@ -32,25 +32,25 @@ add CODE: adds a type, with --name and --defined-by, or changes the given fields
 import FILE.csv: adds the types of a spreadsheet; types that it lacks stay.
 
 remove CODE: removes a type, unless it is in use or sensitive.`
-	w := workspaceFlags(c)
-	actions := []action{typeList(w), typeAdd(w), typeImport(w), typeRemove(w)}
-	return cli.SetAction(c, func(args []string) error { return choose(c, args, actions...) })
+	ws := addWorkspaceFlags(c)
+	actions := []action{newTypeListAction(ws), newTypeAddAction(ws), newTypeImportAction(ws), newTypeRemoveAction(ws)}
+	return cli.SetAction(c, func(args []string) error { return dispatch(c, args, actions...) })
 }
 
-func typeAdd(ws *workspace) action {
-	var given national.CredentialType
+func newTypeAddAction(ws *workspace) action {
+	var flagValues national.CredentialType
 	c := ws.c
-	c.Flags().StringVar(&given.NameZH, "name", "", "Chinese name of the type")
-	c.Flags().StringVar(&given.NameEN, "name-en", "", "English name of the type")
-	c.Flags().StringVar(&given.DefinedBy, "defined-by", "", "name of the body that defines the type")
+	c.Flags().StringVar(&flagValues.NameZH, "name", "", "Chinese name of the type")
+	c.Flags().StringVar(&flagValues.NameEN, "name-en", "", "English name of the type")
+	c.Flags().StringVar(&flagValues.DefinedBy, "defined-by", "", "name of the body that defines the type")
 	c.Flags().BoolVar(
-		&given.Sensitive,
+		&flagValues.Sensitive,
 		"sensitive",
 		false,
 		"close the type in every province that does not open it; --sensitive=false removes the mark",
 	)
 	c.Flags().StringVar(
-		&given.Kind,
+		&flagValues.Kind,
 		"nationwide",
 		"",
 		"which of the ten nationally recognized kinds it is, such as 驾驶证",
@@ -60,31 +60,31 @@ func typeAdd(ws *workspace) action {
 		1,
 		1,
 		"name,name-en,defined-by,sensitive,nationwide",
-		ws.editing(func(f *coordinator.Coordinator, args []string) error {
-			t, _ := f.Draft.Catalogue.Find(args[0])
-			t.Code = args[0]
+		ws.editFunc(func(coord *coordinator.Coordinator, args []string) error {
+			entry, _ := coord.Draft.Catalogue.Find(args[0])
+			entry.Code = args[0]
 			for flag, set := range map[string]func(){
-				"name":       func() { t.NameZH = given.NameZH },
-				"name-en":    func() { t.NameEN = given.NameEN },
-				"defined-by": func() { t.DefinedBy = given.DefinedBy },
-				"sensitive":  func() { t.Sensitive = given.Sensitive },
-				"nationwide": func() { t.Kind = given.Kind },
+				"name":       func() { entry.NameZH = flagValues.NameZH },
+				"name-en":    func() { entry.NameEN = flagValues.NameEN },
+				"defined-by": func() { entry.DefinedBy = flagValues.DefinedBy },
+				"sensitive":  func() { entry.Sensitive = flagValues.Sensitive },
+				"nationwide": func() { entry.Kind = flagValues.Kind },
 			} {
 				if c.Flags().Changed(flag) {
 					set()
 				}
 			}
 
-			if t.NameZH == "" || t.DefinedBy == "" {
+			if entry.NameZH == "" || entry.DefinedBy == "" {
 				return trust.Refuse(trust.Malformed, "a credential type needs --name and --defined-by")
 			}
 
-			if err := f.PutTypes([]national.CredentialType{t}, cli.Now()); err != nil {
+			if err := coord.PutTypes([]national.CredentialType{entry}, cli.Now()); err != nil {
 				return err
 			}
 
-			return cli.Emitf(c, t, "the type %s is in the draft; sign and publish it\n",
-				f.Draft.Catalogue.Label(t.Code))
+			return cli.Emitf(c, entry, "the type %s is in the draft; sign and publish it\n",
+				coord.Draft.Catalogue.Label(entry.Code))
 		}),
 	}
 }
@@ -95,27 +95,27 @@ type typeImportOutput struct {
 	Unchanged int `json:"unchanged"`
 }
 
-func typeImport(ws *workspace) action {
+func newTypeImportAction(ws *workspace) action {
 	c := ws.c
-	return action{"import", 1, 1, "", ws.editing(func(f *coordinator.Coordinator, args []string) error {
-		before := f.Draft.Catalogue
+	return action{"import", 1, 1, "", ws.editFunc(func(coord *coordinator.Coordinator, args []string) error {
+		oldCatalogue := coord.Draft.Catalogue
 		entries, err := keydir.ParseFile(args[0], func(file []byte) ([]national.CredentialType, error) {
-			return coordinator.ReadTypes(file, before)
+			return coordinator.ReadTypes(file, oldCatalogue)
 		})
 		if err != nil {
 			return err
 		}
 
-		if err := f.PutTypes(entries, cli.Now()); err != nil {
+		if err := coord.PutTypes(entries, cli.Now()); err != nil {
 			return err
 		}
 
 		var out typeImportOutput
 		for _, t := range entries {
-			switch was, listed := before.Find(t.Code); {
-			case !listed:
+			switch oldEntry, wasListed := oldCatalogue.Find(t.Code); {
+			case !wasListed:
 				out.Added++
-			case was != t:
+			case oldEntry != t:
 				out.Changed++
 			default:
 				out.Unchanged++
@@ -131,22 +131,22 @@ func typeImport(ws *workspace) action {
 	})}
 }
 
-func typeRemove(ws *workspace) action {
+func newTypeRemoveAction(ws *workspace) action {
 	c := ws.c
 	force := c.Flags().Bool("force", false, "remove it even if it is sensitive or in use, or if that is unknown")
-	return action{"remove", 1, 1, "force", ws.editing(func(f *coordinator.Coordinator, args []string) error {
-		t, listed := f.Draft.Catalogue.Find(args[0])
+	return action{"remove", 1, 1, "force", ws.editFunc(func(coord *coordinator.Coordinator, args []string) error {
+		t, listed := coord.Draft.Catalogue.Find(args[0])
 		if !listed {
 			return fmt.Errorf("the draft has no credential type %.40q", args[0])
 		}
 
-		if published, is := f.LastPublished().TypeCatalogue().Find(t.Code); is && !*force {
-			if err := checkUnused(c.Context(), ws.node, published); err != nil {
+		if publishedType, isPublished := coord.LastPublished().TypeCatalogue().Find(t.Code); isPublished && !*force {
+			if err := checkUnused(c.Context(), ws.nodeAddresses, publishedType); err != nil {
 				return err
 			}
 		}
 
-		if err := f.RemoveType(t.Code, cli.Now()); err != nil {
+		if err := coord.RemoveType(t.Code, cli.Now()); err != nil {
 			return err
 		}
 
@@ -154,8 +154,8 @@ func typeRemove(ws *workspace) action {
 	})}
 }
 
-// checkUnused returns a refusal unless nobody would miss a published type. It trusts the node,
-// which can at worst cost the type its name.
+// checkUnused returns a refusal if a published type is sensitive or may be in use. It trusts the
+// node, because at worst a false response makes the type lose its name.
 func checkUnused(ctx context.Context, node string, t national.CredentialType) error {
 	if t.Sensitive {
 		return trust.Refuse(
@@ -165,73 +165,73 @@ func checkUnused(ctx context.Context, node string, t national.CredentialType) er
 		)
 	}
 
-	unknown := trust.Refuse(
+	unknownUseErr := trust.Refuse(
 		trust.Incomplete,
 		"it is unknown whether %s is in use; give a --node that has all trust lists, or add --force",
 		t.NameZH,
 	)
 	if node == "" {
-		return unknown
+		return unknownUseErr
 	}
 
-	all, err := typesAt(ctx, node)
+	nodeTypes, err := fetchTypes(ctx, node)
 	if err != nil {
 		return err
 	}
 
-	for _, other := range append(all.Types, all.Uncatalogued...) {
-		if other.Code == t.Code && len(other.IssuedIn) > 0 {
+	for _, nodeType := range append(nodeTypes.Types, nodeTypes.Uncatalogued...) {
+		if nodeType.Code == t.Code && len(nodeType.IssuedIn) > 0 {
 			return trust.Refuse(
 				trust.Contradiction,
 				"%s is issued in %s, whose verdicts would lose the name; to accept that, add --force",
-				t.NameZH, joinCodes(other.IssuedIn),
+				t.NameZH, joinCodes(nodeType.IssuedIn),
 			)
 		}
 	}
 
-	for _, m := range all.Members {
+	for _, m := range nodeTypes.Members {
 		if !m.Known {
-			return unknown
+			return unknownUseErr
 		}
 	}
 
 	return nil
 }
 
-func typesAt(ctx context.Context, node string) (api.CredentialTypes, error) {
+func fetchTypes(ctx context.Context, node string) (api.CredentialTypes, error) {
 	return cli.CallNode(node, func(n *client.Client) (api.CredentialTypes, error) { return n.CredentialTypes(ctx) })
 }
 
 func joinCodes(members []trust.Province) string { return strings.Trim(fmt.Sprint(members), "[]") }
 
-func typeList(ws *workspace) action {
+func newTypeListAction(ws *workspace) action {
 	c := ws.c
 	list := func() error {
-		f := ws.f
-		if f == nil || ws.typed("node") {
-			if err := ws.needNode(); err != nil {
+		coord := ws.coord
+		if coord == nil || ws.isFlagSet("node") {
+			if err := ws.checkHasNode(); err != nil {
 				return err
 			}
 
-			all, err := typesAt(c.Context(), ws.node)
+			nodeTypes, err := fetchTypes(c.Context(), ws.nodeAddresses)
 			if err != nil {
 				return err
 			}
 
-			return cli.Emit(c, all, func(w i18n.Printer) { printIssued(w, all) })
+			return cli.Emit(c, nodeTypes, func(w i18n.Printer) { printIssuedTypes(w, nodeTypes) })
 		}
 
 		return cli.Emit(
 			c,
-			map[string]national.Catalogue{"types": append(national.Catalogue{}, f.Draft.Catalogue...)},
+			map[string]national.Catalogue{"types": append(national.Catalogue{}, coord.Draft.Catalogue...)},
 			func(w i18n.Printer) {
 				var table cli.Table
-				for _, t := range f.Draft.Catalogue {
+				for _, t := range coord.Draft.Catalogue {
 					table.AddRow(t.Code, typeName(w, t.NameZH, t.NameEN, t.Sensitive), t.DefinedBy)
 				}
 
 				table.Print(w)
-				w.Printf("credential types in the draft: %d\n", len(f.Draft.Catalogue))
+				w.Printf("credential types in the draft: %d\n", len(coord.Draft.Catalogue))
 			},
 		)
 	}
@@ -248,18 +248,18 @@ func typeName(w i18n.Printer, zh, en string, sensitive bool) phrase.Text {
 	return name
 }
 
-func printIssued(w i18n.Printer, all api.CredentialTypes) {
-	issued := func(in []trust.Province) phrase.Text {
-		if len(in) == 0 || len(in) > 4 {
-			return phrase.New("issued in %d of %d", len(in), len(all.Members))
+func printIssuedTypes(w i18n.Printer, nodeTypes api.CredentialTypes) {
+	describeIssuers := func(provinces []trust.Province) phrase.Text {
+		if len(provinces) == 0 || len(provinces) > 4 {
+			return phrase.New("issued in %d of %d", len(provinces), len(nodeTypes.Members))
 		}
 
-		return phrase.New("issued in %s", joinCodes(in))
+		return phrase.New("issued in %s", joinCodes(provinces))
 	}
 
 	var kinds, types cli.Table
-	for _, k := range all.Nationwide {
-		state := issued(k.IssuedIn)
+	for _, k := range nodeTypes.Nationwide {
+		state := describeIssuers(k.IssuedIn)
 		if len(k.Types) == 0 {
 			state = phrase.New("not in the catalogue")
 		}
@@ -267,25 +267,25 @@ func printIssued(w i18n.Printer, all api.CredentialTypes) {
 		kinds.AddRow(w.Pick(k.Name.ZH, k.Name.EN), state)
 	}
 
-	for _, t := range all.Types {
-		types.AddRow(t.Code, typeName(w, t.NameZH, t.NameEN, t.Sensitive), issued(t.IssuedIn))
+	for _, t := range nodeTypes.Types {
+		types.AddRow(t.Code, typeName(w, t.NameZH, t.NameEN, t.Sensitive), describeIssuers(t.IssuedIn))
 		if len(t.OpenedIn) > 0 {
 			types.AddRow("", "", phrase.New("opened in %s", joinCodes(t.OpenedIn)))
 		}
 	}
 
-	for _, t := range all.Uncatalogued {
-		types.AddRow(t.Code, phrase.New("not in the catalogue"), issued(t.IssuedIn))
+	for _, t := range nodeTypes.Uncatalogued {
+		types.AddRow(t.Code, phrase.New("not in the catalogue"), describeIssuers(t.IssuedIn))
 	}
 
 	kinds.Print(w)
 	w.Printf("\n")
 	types.Print(w)
-	if all.MoreUncatalogued > 0 {
-		w.Printf("further types that the catalogue lacks: %d\n", all.MoreUncatalogued)
+	if nodeTypes.MoreUncatalogued > 0 {
+		w.Printf("further types that the catalogue lacks: %d\n", nodeTypes.MoreUncatalogued)
 	}
 
-	for _, m := range all.Members {
+	for _, m := range nodeTypes.Members {
 		if !m.Known {
 			w.Printf("%s: the node has no trust list that counts, so its types are unknown\n", m.Code)
 		}

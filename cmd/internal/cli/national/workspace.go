@@ -29,35 +29,35 @@ var coordinatorDir = cli.KeyDir[*coordinator.Coordinator]{
 	Load:      coordinator.Load,
 }
 
-// probeTimeout bounds the first request to a node, so that one that is unreachable delays offline
-// work only briefly.
+// probeTimeout bounds the first request to a node, so that an unreachable node delays offline work
+// only briefly.
 const probeTimeout = 5 * time.Second
 
 // A workspace is the directory and the node with which a command works.
 type workspace struct {
-	c       *cobra.Command
-	dir     *string
-	offline bool
-	node    string // addresses with commas; empty if none is known
+	c             *cobra.Command
+	dir           *string
+	offline       bool
+	nodeAddresses string // comma-separated; empty if no node is known
 
 	// A command may set these before open.
-	avoid trust.Province     // its nodes are not chosen
-	key   *string            // the value of --key
-	given *national.Document // the list on the command line
+	excludedProvince trust.Province // its nodes are never chosen as the default
+	keyFlag          *string
+	listFromFile     *national.Document // the list on the command line
 
-	f       *coordinator.Coordinator // nil outside a coordinator's directory
-	members []national.Province      // of the newest known list
-	probed  bool
-	inForce *national.Document // by the node's word; nil if it has none or was not reached
-	failure error              // why the node was not reached, or its lists were not accepted
+	coord       *coordinator.Coordinator // nil outside a coordinator's directory
+	members     []national.Province      // of the newest known list
+	hasProbed   bool
+	listInForce *national.Document // according to the node; nil if the node has no list or was not reached
+	nodeErr     error              // why the node was not reached, or its lists were not accepted
 }
 
-// workspaceFlags adds --dir, --node and --offline.
-func workspaceFlags(c *cobra.Command) *workspace {
-	w := &workspace{c: c, dir: cli.DirFlag(c, coordinatorDir.FlagUsage), key: new(string)}
+// addWorkspaceFlags adds --dir, --node and --offline.
+func addWorkspaceFlags(c *cobra.Command) *workspace {
+	w := &workspace{c: c, dir: cli.DirFlag(c, coordinatorDir.FlagUsage), keyFlag: new(string)}
 	nodeclient.Flag(
 		c.Flags(),
-		&w.node,
+		&w.nodeAddresses,
 		"address of a node; may be repeated (default: $HUTONG_NODE, the profile, or the first node of the oldest member)",
 	)
 	c.Flags().BoolVar(&w.offline, "offline", false, "call no node")
@@ -65,36 +65,36 @@ func workspaceFlags(c *cobra.Command) *workspace {
 	return w
 }
 
-// typed reports whether the command line has a flag.
-func (w *workspace) typed(flag string) bool { return w.c.Flags().Changed(flag) }
+// isFlagSet reports whether a flag is set on the command line.
+func (w *workspace) isFlagSet(flag string) bool { return w.c.Flags().Changed(flag) }
 
-// first returns the first of the node's addresses. Drafts stay at one node, so a signer must not
-// fail over to another.
-func (w *workspace) first() string {
-	address, _, _ := strings.Cut(w.node, ",")
+// firstNode returns the first node address. Drafts stay at one node, so a signer must not fail over
+// to another.
+func (w *workspace) firstNode() string {
+	address, _, _ := strings.Cut(w.nodeAddresses, ",")
 	return address
 }
 
-func (w *workspace) source() source { return source{w.c.Context(), w.first()} }
+func (w *workspace) listSource() listSource { return listSource{w.c.Context(), w.firstNode()} }
 
 var errNoNode = errors.New(
 	"no node is known; copy the newest national.json into this directory, or name a node with --node",
 )
 
-// needNode fails if no node is known.
-func (w *workspace) needNode() error {
-	if w.node == "" {
+// checkHasNode fails if no node is known.
+func (w *workspace) checkHasNode() error {
+	if w.nodeAddresses == "" {
 		return errNoNode
 	}
 
 	return nil
 }
 
-// open chooses the node and calls action. In a coordinator's directory it holds the lock, first
-// takes back what was signed elsewhere, and afterwards brings national.json up to date.
+// open chooses the node and calls action. In a coordinator's directory it holds the lock, merges in
+// what was signed elsewhere before the action, and updates national.json afterwards.
 func (w *workspace) open(action func() error) error {
 	if !coordinator.IsKeyDir(*w.dir) {
-		if err := w.chooseNode(w.signersMembers()); err != nil {
+		if err := w.chooseNode(w.signerKnownMembers()); err != nil {
 			return err
 		}
 
@@ -102,17 +102,17 @@ func (w *workspace) open(action func() error) error {
 		if errors.As(err, new(x509.UnknownAuthorityError)) && w.members == nil && coordinator.SignerListFile(*w.dir) != "" {
 			return fmt.Errorf(
 				"the certificate of %s is not from a trusted CA; copy the coordinator's national.json into this directory, because it names the nodes and their CAs",
-				w.first(),
+				w.firstNode(),
 			)
 		}
 
 		return err
 	}
 
-	return coordinatorDir.RunLocked(*w.dir, func(f *coordinator.Coordinator) error {
-		w.f = f
-		notes, err := f.ImportExchangeFile()
-		w.warn(notes)
+	return coordinatorDir.RunLocked(*w.dir, func(coord *coordinator.Coordinator) error {
+		w.coord = coord
+		notes, err := coord.ImportExchangeFile()
+		w.printWarnings(notes)
 		if err != nil {
 			return err
 		}
@@ -122,7 +122,7 @@ func (w *workspace) open(action func() error) error {
 		}
 
 		err = action()
-		_, offerErr := f.UpdateExchangeFile(cli.Now())
+		_, offerErr := coord.UpdateExchangeFile(cli.Now())
 		if err != nil {
 			return err
 		}
@@ -131,8 +131,8 @@ func (w *workspace) open(action func() error) error {
 	})
 }
 
-// inDirectory is open for an action that needs the coordinator's directory.
-func (w *workspace) inDirectory(action func(*coordinator.Coordinator) error) error {
+// withCoordinator is open for an action that needs the coordinator's directory.
+func (w *workspace) withCoordinator(action func(*coordinator.Coordinator) error) error {
 	if !coordinator.IsKeyDir(*w.dir) {
 		return fmt.Errorf(
 			"%s is not the coordinator's key directory; name that with --dir, or create it with `hutong national init`",
@@ -140,54 +140,54 @@ func (w *workspace) inDirectory(action func(*coordinator.Coordinator) error) err
 		)
 	}
 
-	return w.open(func() error { return action(w.f) })
+	return w.open(func() error { return action(w.coord) })
 }
 
-// edit is inDirectory for an action that changes the draft. A fully signed list may be at a node,
-// so the change goes into the next one.
-func (w *workspace) edit(action func(*coordinator.Coordinator) error) error {
-	return w.inDirectory(func(f *coordinator.Coordinator) error {
+// editDraft is withCoordinator for an action that changes the draft. A fully signed list may
+// already be at a node, so the change goes into the next list.
+func (w *workspace) editDraft(action func(*coordinator.Coordinator) error) error {
+	return w.withCoordinator(func(coord *coordinator.Coordinator) error {
 		cli.PrintDir(w.c, *w.dir)
-		if p, err := f.PendingProgress(); err == nil && p.Complete {
-			if err := f.MarkPublished(); err != nil {
+		if p, err := coord.PendingProgress(); err == nil && p.Complete {
+			if err := coord.MarkPublished(); err != nil {
 				return err
 			}
 		}
 
 		w.warnIfBehind()
-		if err := action(f); err != nil {
+		if err := action(coord); err != nil {
 			return err
 		}
 
-		d, err := f.UpdateExchangeFile(cli.Now())
-		if err == nil && d != nil && f.IsExpected(d.Digest) {
+		d, err := coord.UpdateExchangeFile(cli.Now())
+		if err == nil && d != nil && coord.IsExpected(d.Digest) {
 			cli.PrintHangingIndent(cli.PreviewWriter(w.c), 0, "%s has national list %d, ready for `hutong national sign`",
-				f.ExchangeFile(), d.Sequence)
+				coord.ExchangeFile(), d.Sequence)
 		}
 
 		return err
 	})
 }
 
-// editWithKeys is like edit. It asks for the passphrase only if needed reports that the action uses
-// a key.
-func (w *workspace) editWithKeys(
-	needed func(*coordinator.Coordinator) bool,
+// editDraftWithKeys is like editDraft. It asks for the passphrase only if needsKey reports that the
+// action uses a key.
+func (w *workspace) editDraftWithKeys(
+	needsKey func(*coordinator.Coordinator) bool,
 	action func(*coordinator.Coordinator, keyfile.Protector) error,
 ) error {
-	return w.edit(func(f *coordinator.Coordinator) (err error) {
+	return w.editDraft(func(coord *coordinator.Coordinator) (err error) {
 		var protector keyfile.Protector
-		if needed(f) {
+		if needsKey(coord) {
 			if protector, err = cli.ReadProtector(w.c); err != nil {
 				return err
 			}
 		}
 
-		return action(f, protector)
+		return action(coord, protector)
 	})
 }
 
-func (w *workspace) warn(notes []phrase.Text) {
+func (w *workspace) printWarnings(notes []phrase.Text) {
 	for _, line := range notes {
 		cli.PrintHangingIndent(cli.PreviewWriter(w.c), 0, "! %s", line)
 	}
@@ -199,8 +199,8 @@ var errNoKey = errors.New(
 
 // keyFile returns the value of --key, or else the only key in the directory.
 func (w *workspace) keyFile() (string, error) {
-	if *w.key != "" {
-		return *w.key, nil
+	if *w.keyFlag != "" {
+		return *w.keyFlag, nil
 	}
 
 	switch files := coordinator.KeyFiles(*w.dir); len(files) {
@@ -213,8 +213,8 @@ func (w *workspace) keyFile() (string, error) {
 	}
 }
 
-// remembered returns the lists in the memory of the signer's key.
-func (w *workspace) remembered() []*national.Document {
+// signerKnownLists returns the lists that are stored with the signer's key.
+func (w *workspace) signerKnownLists() []*national.Document {
 	key, err := w.keyFile()
 	if err != nil {
 		return nil
@@ -223,17 +223,17 @@ func (w *workspace) remembered() []*national.Document {
 	return signer.KnownLists(key)
 }
 
-// signersMembers returns the members in the newest list that the signer's key remembers, or else in
-// a list at hand.
-func (w *workspace) signersMembers() []national.Province {
-	if known := w.remembered(); len(known) > 0 {
-		return slices.MaxFunc(known, func(a, b *national.Document) int {
+// signerKnownMembers returns the members in the newest list stored with the signer's key, or else
+// in the list on the command line or in the signer's directory.
+func (w *workspace) signerKnownMembers() []national.Province {
+	if knownLists := w.signerKnownLists(); len(knownLists) > 0 {
+		return slices.MaxFunc(knownLists, func(a, b *national.Document) int {
 			return cmp.Compare(a.Sequence, b.Sequence)
 		}).Provinces
 	}
 
-	if w.given != nil {
-		return w.given.Provinces
+	if w.listFromFile != nil {
+		return w.listFromFile.Provinces
 	}
 
 	if d, err := keydir.ParseFile(coordinator.SignerListFile(*w.dir), national.ReadTrusted); err == nil {
@@ -249,15 +249,15 @@ func (w *workspace) signersMembers() []national.Province {
 func (w *workspace) chooseNode(members []national.Province) error {
 	w.members = members
 	var profiles []*profile.Profile
-	var oldest *national.Province
+	var oldestMember *national.Province
 	for i, m := range members {
 		if m.API == nil {
 			continue
 		}
 
 		profiles = append(profiles, &profile.Profile{Name: string(m.Code), Nodes: m.API.URLs, CA: m.API.PEM()})
-		if m.Status == national.Admitted && m.Code != w.avoid && (oldest == nil || m.JoinedAt() < oldest.JoinedAt()) {
-			oldest = &members[i]
+		if m.Status == national.Admitted && m.Code != w.excludedProvince && (oldestMember == nil || m.JoinedAt() < oldestMember.JoinedAt()) {
+			oldestMember = &members[i]
 		}
 	}
 
@@ -266,44 +266,45 @@ func (w *workspace) chooseNode(members []national.Province) error {
 		return nil
 	}
 
-	named, err := cli.Nodes(w.c)
-	if w.node = strings.Join(named, ","); w.node == "" && oldest != nil {
-		w.node = oldest.API.URLs[0]
+	configuredNodes, err := cli.Nodes(w.c)
+	if w.nodeAddresses = strings.Join(configuredNodes, ","); w.nodeAddresses == "" && oldestMember != nil {
+		w.nodeAddresses = oldestMember.API.URLs[0]
 	}
 
 	return err
 }
 
-// probe asks the node for its list, unless it has, and reports whether the node is usable.
-func (w *workspace) probe() bool {
-	if w.node != "" && !w.probed {
+// probeNode asks the node for its list, unless it has already been asked, and reports whether the
+// node is usable.
+func (w *workspace) probeNode() bool {
+	if w.nodeAddresses != "" && !w.hasProbed {
 		ctx, cancel := context.WithTimeout(w.c.Context(), probeTimeout)
 		defer cancel()
 
-		w.probed = true
-		w.inForce, w.failure = source{ctx, w.first()}.List(0)
-		if w.failure != nil { // a node that has no list yet still reports its state
-			if state, err := cli.FetchNodeState(ctx, w.first()); err == nil && state.National == nil {
-				w.failure = nil
+		w.hasProbed = true
+		w.listInForce, w.nodeErr = listSource{ctx, w.firstNode()}.List(0)
+		if w.nodeErr != nil { // a node that has no list yet still reports its state
+			if state, err := cli.FetchNodeState(ctx, w.firstNode()); err == nil && state.National == nil {
+				w.nodeErr = nil
 			}
 		}
 	}
 
-	return w.node != "" && w.failure == nil
+	return w.nodeAddresses != "" && w.nodeErr == nil
 }
 
-// editing adapts a change of the draft to action.run.
-func (w *workspace) editing(change func(f *coordinator.Coordinator, args []string) error) func([]string) error {
+// editFunc adapts a function that changes the draft for use as action.run.
+func (w *workspace) editFunc(change func(f *coordinator.Coordinator, args []string) error) func([]string) error {
 	return func(args []string) error {
-		return w.edit(func(f *coordinator.Coordinator) error { return change(f, args) })
+		return w.editDraft(func(f *coordinator.Coordinator) error { return change(f, args) })
 	}
 }
 
-// asking adapts a query of the node to action.run.
-func (w *workspace) asking(query func(args []string) error) func([]string) error {
+// queryFunc adapts a function that queries the node for use as action.run.
+func (w *workspace) queryFunc(query func(args []string) error) func([]string) error {
 	return func(args []string) error {
 		return w.open(func() error {
-			if err := w.needNode(); err != nil {
+			if err := w.checkHasNode(); err != nil {
 				return err
 			}
 

@@ -24,17 +24,17 @@ func TestAwaitSpread(t *testing.T) {
 	for name, test := range map[string]struct {
 		later api.Member // replaces behind after a second
 		err   error
-		want  spread
+		want  propagation
 	}{
-		"it gets the list":     {later: has, want: spread{AlsoAt: "330000"}},
-		"it is down":           {later: behind, want: spread{OnlyHere: true}},
-		"it has a rival":       {later: rival, want: spread{OnlyHere: true}},
+		"it gets the list":     {later: has, want: propagation{AlsoAt: "330000"}},
+		"it is down":           {later: behind, want: propagation{OnlyHere: true}},
+		"it has a rival":       {later: rival, want: propagation{OnlyHere: true}},
 		"it is not admitted":   {later: suspended},
-		"the node falls quiet": {err: errors.New("connection refused"), want: spread{OnlyHere: true}},
+		"the node falls quiet": {err: errors.New("connection refused"), want: propagation{OnlyHere: true}},
 	} {
 		synctest.Test(t, func(t *testing.T) {
 			start := time.Now()
-			got := awaitSpread(t.Context(), func() (api.Country, error) {
+			got := awaitPropagation(t.Context(), func() (api.Country, error) {
 				if time.Since(start) < time.Second {
 					return api.Country{Members: []api.Member{own, behind}}, nil
 				}

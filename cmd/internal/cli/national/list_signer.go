@@ -1,0 +1,315 @@
+package national
+
+import (
+	"errors"
+	"fmt"
+	"slices"
+
+	"github.com/spf13/cobra"
+
+	"github.com/hutong-project/hutong/cmd/internal/admin/coordinator"
+	"github.com/hutong-project/hutong/cmd/internal/admin/signer"
+	"github.com/hutong-project/hutong/cmd/internal/admin/signing"
+	"github.com/hutong-project/hutong/cmd/internal/cli"
+	"github.com/hutong-project/hutong/node/api"
+	"github.com/hutong-project/hutong/node/api/client"
+	"github.com/hutong-project/hutong/node/base/i18n"
+	"github.com/hutong-project/hutong/node/security/keys/keydir"
+	"github.com/hutong-project/hutong/trust"
+	"github.com/hutong-project/hutong/trust/phrase"
+	"github.com/hutong-project/hutong/trust/registry/draft"
+	"github.com/hutong-project/hutong/trust/registry/national"
+)
+
+// A listSigner signs national lists through a node.
+type listSigner struct {
+	*workspace
+	flags                                        *cli.SignFlags
+	assumeDiscarded, allowRival, abandonPrevious bool
+	lostKeyIDs                                   []string
+	afterDigest                                  string
+}
+
+// addListSignerFlags adds the flags of a signer.
+func addListSignerFlags(c *cobra.Command) *listSigner {
+	ls := &listSigner{workspace: addWorkspaceFlags(c), flags: cli.AddSignFlags(c, true)}
+	ls.keyFlag = &ls.flags.KeyFile
+	c.Flag("key").Usage = "file with the signing key (default: the only one in the directory)"
+	c.Flags().BoolVar(
+		&ls.assumeDiscarded,
+		"discarded",
+		false,
+		"the coordinator has discarded the list that this key last signed as a file",
+	)
+	c.Flags().BoolVar(&ls.allowRival, "rival", false, "start this list although it voids another one that waits")
+	return ls
+}
+
+// addEmergencyFlags is addListSignerFlags for a command that makes a list of its own.
+func addEmergencyFlags(c *cobra.Command) *listSigner {
+	ls := addListSignerFlags(c)
+	c.Flags().StringVar(
+		&ls.afterDigest,
+		"after",
+		"",
+		"also sign the waiting list whose digest starts like this, and build on it",
+	)
+	c.MarkFlagsMutuallyExclusive("after", "rival")
+	return ls
+}
+
+// signsImmediately reports whether an emergency change is signed now. Otherwise it goes into the
+// coordinator's draft.
+func (ls *listSigner) signsImmediately() bool {
+	return ls.flags.KeyFile != "" || !coordinator.IsKeyDir(*ls.dir)
+}
+
+// isDiscarded implements signer.DiscardedFunc.
+func (ls *listSigner) isDiscarded(digest trust.Digest) bool {
+	return ls.assumeDiscarded || (ls.coord != nil && ls.coord.IsDiscarded(digest))
+}
+
+// withSession calls action with the signer's session.
+func (ls *listSigner) withSession(action func(*signer.Session) error) error {
+	keyPath, err := ls.keyFile()
+	if err != nil {
+		return err
+	}
+
+	if err := ls.checkHasNode(); err != nil {
+		return err
+	}
+
+	protector, err := cli.ReadProtector(ls.c)
+	if err != nil {
+		return err
+	}
+
+	session, err := signer.Open(keyPath, protector, ls.listSource(), cli.Now())
+	if err != nil {
+		return err
+	}
+	defer session.Close()
+
+	session.ForgetDiscardedFiles(ls.isDiscarded)
+	session.AllowAbandon = ls.abandonPrevious
+	session.LostKeyPrefixes = ls.lostKeyIDs
+	for _, d := range session.VoidedLists {
+		cli.PrintHangingIndent(
+			cli.PreviewWriter(ls.c),
+			0,
+			"! National list %d with digest %s, which you signed, did not take effect. Check whether its changes are still needed.",
+			d.Sequence,
+			d.Digest.Short(),
+		)
+	}
+
+	return action(session)
+}
+
+func (ls *listSigner) signWaiting(prefix string) error {
+	return ls.withSession(func(session *signer.Session) error {
+		doc, err := session.ChooseList(prefix)
+		if errors.Is(err, signer.ErrNoListWaiting) {
+			return fmt.Errorf(
+				"%w, and list %d is in force; name the same node as the first signer; if that node is lost, whoever has signed must sign again at this one",
+				err,
+				session.ListInForce.Sequence,
+			)
+		} else if err != nil {
+			ls.printWaitingLists(session.WaitingLists)
+			return err
+		}
+
+		return ls.signAndPost(session, doc, nil)
+	})
+}
+
+// A localDraft is the copy of the list being signed that is stored in the coordinator's directory
+// or in a file.
+type localDraft struct {
+	preview *signing.Preview          // may be nil
+	save    func(signed []byte) error // stores the signature
+}
+
+// signNewList signs a list that the node may not have yet.
+func (ls *listSigner) signNewList(session *signer.Session, doc *national.Document, local *localDraft) error {
+	rivals := session.Rivals(doc)
+	if !ls.allowRival &&
+		((len(rivals) > 0 && session.FindWaiting(doc.Digest) == nil) || slices.ContainsFunc(rivals, (*draft.Draft).IsEmergency)) {
+		ls.printWaitingLists(rivals)
+		return trust.Refuse(
+			trust.Contradiction,
+			"this list would void another one that waits; complete that first, with --digest and no FILE, or add --rival",
+		)
+	}
+
+	session.IncludeCopy(doc)
+	return ls.signAndPost(session, doc, local)
+}
+
+// signEmergency signs a list that contains an emergency change. It signs or voids another signer's
+// list only if told to.
+func (ls *listSigner) signEmergency(session *signer.Session, change coordinator.EmergencySuspension) (err error) {
+	base := session.EmergencyBase()
+	now := cli.Now()
+	if ls.afterDigest != "" {
+		if base, err = session.ChooseList(ls.afterDigest); err != nil {
+			return err
+		}
+	}
+
+	for _, w := range session.WaitingLists {
+		// Another signer has already started a list with the same change.
+		if _, err := session.Plan(w.Document); w.Previous == base.Digest && change.Matches(w) && err == nil && !ls.allowRival {
+			return ls.signAndPost(session, w.Document, nil)
+		}
+
+		if w.Issued == now { // only a later list can defeat it
+			now++
+		}
+	}
+
+	doc, err := change.NextList(base, now, ls.flags.ValidityDays)
+	switch {
+	case err != nil:
+		return err
+	case doc == nil && base == session.ListInForce:
+		return fmt.Errorf("national list %d has this change of %s already", base.Sequence, change.Province)
+	case doc == nil:
+		return ls.signAndPost(session, base, nil)
+	}
+
+	if rivals := session.Rivals(doc); len(rivals) > 0 && !ls.allowRival {
+		ls.printWaitingLists(rivals)
+		return trust.Refuse(
+			trust.Contradiction,
+			"another list waits. With --after DIGEST you sign it too, and any signer can complete both. "+
+				"With --rival you void it, and need signers who have not signed it",
+		)
+	}
+
+	return ls.signAndPost(session, doc, nil)
+}
+
+type postedList struct {
+	Number  uint64        `json:"number"`
+	Digest  trust.Digest  `json:"digest"`
+	Changes []phrase.Text `json:"changes"`
+	Missing int           `json:"missing"`         // signatures
+	InForce bool          `json:"inForce"`         // according to the node
+	Spread  propagation   `json:"spread,omitzero"` // of the last list in force
+}
+
+// signAndPost shows doc, asks for confirmation, signs it and posts it to the node. local may be
+// nil.
+func (ls *listSigner) signAndPost(session *signer.Session, doc *national.Document, local *localDraft) error {
+	plan, err := session.Plan(doc)
+	if err != nil {
+		return err
+	}
+
+	previews, err := ls.buildPreviews(session, plan, local)
+	if err != nil {
+		return err
+	}
+
+	if err := ls.flags.ShowPreviews(ls.c, previews...); err != nil {
+		return err
+	}
+
+	if err := ls.flags.Confirm(ls.c); err != nil {
+		return err
+	}
+
+	signedLists, err := session.Sign(plan)
+	if err == nil && local != nil {
+		err = local.save(signedLists[len(signedLists)-1].Raw)
+	}
+
+	if err != nil {
+		return err
+	}
+
+	cli.PrintNode(ls.c, ls.firstNode())
+	var out []postedList
+	var file string
+	for i, signedList := range signedLists {
+		state, err := cli.CallNode(ls.firstNode(), func(n *client.Client) (api.NationalDrafts, error) {
+			return n.PostNationalDraft(ls.c.Context(), signedList.Raw)
+		})
+		if err != nil {
+			return fmt.Errorf(
+				"sending national list %d: %w; the signature is kept, so run `hutong national sign --node URL` with this node, or with another that all signers then name",
+				signedList.Sequence,
+				err,
+			)
+		}
+
+		inForce := false
+		if state.InForce >= signedList.Sequence {
+			nodeList, err := ls.listSource().List(signedList.Sequence)
+			if inForce = err == nil && nodeList.Digest == signedList.Digest; !inForce {
+				return errors.Join(
+					err,
+					fmt.Errorf("another national list %d took effect first; repeat the change", signedList.Sequence),
+				)
+			}
+
+			if err := nodeList.CheckFollows(signedList.Predecessor); err != nil {
+				return fmt.Errorf("the node calls national list %d in force, but: %w; use another node",
+					signedList.Sequence, err)
+			}
+
+			if file, err = ls.storeListInForce(nodeList); err != nil {
+				return err
+			}
+		}
+
+		out = append(out, postedList{
+			Number:  signedList.Sequence,
+			Digest:  signedList.Digest,
+			Changes: previews[i].Changes,
+			Missing: signedList.SignaturesNeeded(),
+			InForce: inForce,
+		})
+	}
+
+	for i, l := range slices.Backward(out) {
+		if l.InForce {
+			out[i].Spread = awaitPropagation(ls.c.Context(), ls.fetchCountry, l.Number)
+			break
+		}
+	}
+
+	err = cli.Emit(ls.c, out, func(w i18n.Printer) {
+		printPostedLists(w, out, ls.firstNode())
+		if file != "" {
+			w.Printf("%s has it, for a province that is new or has new keys\n", file)
+		}
+	})
+	if err != nil || ls.c.Name() != "sign" { // an emergency list deliberately omits the draft's changes
+		return err
+	}
+
+	return ls.checkIncludesDraft(doc)
+}
+
+// storeListInForce stores a list that has taken effect in the coordinator's or the signer's
+// directory, and returns its file or "".
+func (ls *listSigner) storeListInForce(d *national.Document) (string, error) {
+	if ls.coord != nil {
+		ls.listInForce = d
+		return ls.coord.PublishedFile(d.Sequence), ls.fetchNewerLists(ls.coord, ls.listSource())
+	}
+
+	if file := coordinator.SignerListFile(*ls.dir); file != "" {
+		return file, keydir.Write(file, d.Raw)
+	}
+
+	return "", nil
+}
+
+func (ls *listSigner) fetchCountry() (api.Country, error) {
+	return cli.CallNode(ls.firstNode(), func(n *client.Client) (api.Country, error) { return n.Country(ls.c.Context()) })
+}

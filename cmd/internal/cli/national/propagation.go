@@ -1,0 +1,59 @@
+package national
+
+import (
+	"context"
+	"time"
+
+	"github.com/hutong-project/hutong/federation/delay"
+	"github.com/hutong-project/hutong/node/api"
+	"github.com/hutong-project/hutong/node/base/i18n"
+	"github.com/hutong-project/hutong/trust"
+	"github.com/hutong-project/hutong/trust/registry"
+)
+
+// propagationTimeout is how long the last signer waits for another province. Within a second of
+// receiving a list, a province signs a head that names the list.
+const propagationTimeout = 5 * time.Second
+
+// A propagation says whether a list in force would survive the loss of the node's cluster. It
+// relies on what the node reports.
+type propagation struct {
+	AlsoAt   trust.Province `json:"alsoAt,omitzero"`   // another province whose head names the list
+	OnlyHere bool           `json:"onlyHere,omitzero"` // there may be other provinces, and none is known to have it
+}
+
+// awaitPropagation waits until the head of another admitted province names the national list with
+// the given number, or a later one. It returns zero if no other province publishes.
+func awaitPropagation(ctx context.Context, fetchCountry func() (api.Country, error), number uint64) propagation {
+	for start := time.Now(); ; {
+		state, err := fetchCountry()
+		mayHaveOthers := err != nil
+		for _, m := range state.Members {
+			if m.Local ||
+				m.Issued.IsZero() ||
+				m.Standing == registry.StandingSuspended ||
+				m.Standing == registry.StandingWithdrawn {
+				continue
+			}
+
+			mayHaveOthers = true
+			if m.NationalList >= number && m.Holds != registry.ListRival {
+				return propagation{AlsoAt: m.Province}
+			}
+		}
+
+		if !mayHaveOthers || time.Since(start) >= propagationTimeout || delay.Sleep(ctx, 200*time.Millisecond) != nil {
+			return propagation{OnlyHere: mayHaveOthers}
+		}
+	}
+}
+
+func (p propagation) print(w i18n.Printer) {
+	if p.AlsoAt != "" {
+		w.Printf("%s has it too\n", p.AlsoAt)
+	} else if p.OnlyHere {
+		w.Printf(
+			"! No other province has confirmed it, so a restore of this cluster would lose it. Repeat this command with a node of another province.\n",
+		)
+	}
+}
