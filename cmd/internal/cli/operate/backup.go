@@ -31,16 +31,16 @@ import (
 // BackupCommand returns `hutong backup`.
 func BackupCommand() *cobra.Command {
 	return cli.Group("backup", "Save, inspect and restore the state of a province's cluster",
-		backupSave(), backupInspect(), backupRestore())
+		newBackupSaveCommand(), newBackupInspectCommand(), newBackupRestoreCommand())
 }
 
-type savedOutput struct {
+type saveOutput struct {
 	File  string `json:"file"`
 	Bytes int64  `json:"bytes"`
 	backup.Label
 }
 
-func backupSave() *cobra.Command {
+func newBackupSaveCommand() *cobra.Command {
 	c := cli.Command(
 		"save FILE",
 		cobra.ExactArgs(1),
@@ -50,7 +50,7 @@ func backupSave() *cobra.Command {
 		progress := cli.NewProgress(c)
 		report := progress.TrackBytes(phrase.New("downloading"))
 		download := func(w io.Writer) (int64, error) {
-			return node.Snapshot(c.Context(), token, &progressWriter{to: w, report: report})
+			return node.Snapshot(c.Context(), token, &progressWriter{dst: w, report: report})
 		}
 
 		label, size, err := backup.Save(store.DiskFS, args[0], download, progress.TrackBytes(phrase.New("verifying")))
@@ -59,7 +59,7 @@ func backupSave() *cobra.Command {
 			return err
 		}
 
-		out := savedOutput{args[0], size, label}
+		out := saveOutput{args[0], size, label}
 		err = cli.Emitf(c, out, "%s: %d bytes, the state of %s at entry %d\n",
 			out.File, out.Bytes, out.Province, out.Index)
 		if err != nil || label.RecordsMissing == "" {
@@ -79,25 +79,25 @@ type inspectOutput struct {
 	File          string `json:"file"`
 	FormatVersion int    `json:"formatVersion"`
 	backup.Label
-	National  uint64              `json:"nationalList"` // sequence; 0: none
+	National  uint64              `json:"nationalList"` // the list's sequence number; 0 if there is no list
 	Provinces []inspectedProvince `json:"provinces"`
 }
 
 type inspectedProvince struct {
 	Province trust.Province `json:"province"`
 	Local    bool           `json:"local"`
-	Epoch    uint64         `json:"epoch"`    // of the head; 0: none
-	Sequence uint64         `json:"sequence"` // of the head; 0: none
+	Epoch    uint64         `json:"epoch"`    // of the head; 0 if there is no head
+	Sequence uint64         `json:"sequence"` // of the head; 0 if there is no head
 	List     uint64         `json:"trustList"`
-	Log      uint64         `json:"log"` // leaves
+	Log      uint64         `json:"log"` // number of leaves
 }
 
-func backupInspect() *cobra.Command {
+func newBackupInspectCommand() *cobra.Command {
 	c := cli.Command("inspect FILE", cobra.ExactArgs(1),
 		"Verify and summarize a backup offline; needs its size in temporary disk space")
-	storageKeys := cli.StorageKeysFlags(c)
+	openStorageKeys := cli.StorageKeysFlags(c)
 	return cli.SetAction(c, func(args []string) error {
-		keys, err := storageKeys()
+		keys, err := openStorageKeys()
 		if err != nil {
 			return err
 		}
@@ -161,7 +161,7 @@ func inspectBackup(path string, keys *atrest.Keys, report func(done, total uint6
 		return out, fmt.Errorf("inspecting %s: %w", path, err)
 	}
 
-	out = inspectOutput{File: path, FormatVersion: backup.Version, Label: label, Provinces: inspected(view)}
+	out = inspectOutput{File: path, FormatVersion: backup.Version, Label: label, Provinces: inspectProvinces(view)}
 	if view.National != nil {
 		out.National = view.National.Sequence
 	}
@@ -169,35 +169,35 @@ func inspectBackup(path string, keys *atrest.Keys, report func(done, total uint6
 	return out, nil
 }
 
-func inspected(v *registry.View) []inspectedProvince {
-	all := []inspectedProvince{}
-	for _, code := range v.ProvinceCodes() {
-		p := v.Provinces[code]
-		line := inspectedProvince{Province: code, Local: p.IsLocal, Log: p.Log.Size}
+func inspectProvinces(view *registry.View) []inspectedProvince {
+	provinces := []inspectedProvince{}
+	for _, code := range view.ProvinceCodes() {
+		p := view.Provinces[code]
+		entry := inspectedProvince{Province: code, Local: p.IsLocal, Log: p.Log.Size}
 		if p.Head != nil {
-			line.Epoch = p.Head.Epoch
-			line.Sequence = p.Head.Sequence
+			entry.Epoch = p.Head.Epoch
+			entry.Sequence = p.Head.Sequence
 		}
 
 		if p.List != nil {
-			line.List = p.List.Number
+			entry.List = p.List.Number
 		}
 
-		all = append(all, line)
+		provinces = append(provinces, entry)
 	}
 
-	return all
+	return provinces
 }
 
-type restoredOutput struct {
+type restoreOutput struct {
 	File    string `json:"file"`
 	DataDir string `json:"dataDir"`
 	backup.Label
 	OldAccess bool `json:"oldAccess"` // this machine has no copy of the province settings from before the backup
 }
 
-func backupRestore() *cobra.Command {
-	var how repair.RestoreOptions
+func newBackupRestoreCommand() *cobra.Command {
+	var opts repair.RestoreOptions
 	var members []string
 	c := cli.Command("restore FILE", cobra.ExactArgs(1),
 		"Restore a stopped node's data directory from a backup; repeat for every node of the lost cluster")
@@ -212,30 +212,30 @@ and signs nothing until it has fetched its published data from the other provinc
 		"comma-separated nodes of the restored cluster, each ID=HOST:PORT, or ID to keep the address in the backup",
 	)
 	c.Flags().BoolVar(
-		&how.Force,
+		&opts.Force,
 		"force",
 		false,
 		"accept a backup of another cluster of the same province, one that is older than the existing state, or members that are no majority of its voters",
 	)
 	c.Flags().BoolVar(
-		&how.NoOtherProvince,
+		&opts.NoOtherProvince,
 		"no-other-province",
 		false,
 		"declare that no other province has data of this one, and do not ask them",
 	)
-	c.Flags().BoolVar(&how.FromPlain, "from-plain", false, "accept unencrypted data, whose origin cannot be verified")
+	c.Flags().BoolVar(&opts.FromPlain, "from-plain", false, "accept unencrypted data, whose origin cannot be verified")
 	listFile := c.Flags().String("national", "", "for a node with a new id: the signed national list that names it")
 
 	// The files are opened first, because root may then become the node's user.
-	var newer *national.Document
+	var nationalList *national.Document
 	var file *os.File
 	c.PreRunE = func(_ *cobra.Command, args []string) (err error) {
-		if how.Members, err = readMembers(members); err != nil {
+		if opts.Members, err = parseMembers(members); err != nil {
 			return err
 		}
 
 		if *listFile != "" {
-			if newer, err = keydir.ParseFile(*listFile, national.Read); err != nil {
+			if nationalList, err = keydir.ParseFile(*listFile, national.Read); err != nil {
 				return err
 			}
 		}
@@ -247,21 +247,21 @@ and signs nothing until it has fetched its published data from the other provinc
 	return cli.WithStoppedNode(cli.MarkMutating(c), func(cfg *config.Config, args []string) (err error) {
 		defer file.Close()
 
-		how.CheckNewNode = func(v *registry.View) error { return node.CheckListed(cfg, v, newer) }
-		out := restoredOutput{File: args[0], DataDir: cfg.DataDir}
+		opts.CheckNewNode = func(v *registry.View) error { return node.CheckListed(cfg, v, nationalList) }
+		out := restoreOutput{File: args[0], DataDir: cfg.DataDir}
 		progress := cli.NewProgress(c)
 		source := trackReads(file, progress.TrackBytes(phrase.New("restoring")))
-		out.Label, err = node.Restore(cfg, source, how, progress.Logger(slog.LevelWarn))
+		out.Label, err = node.Restore(cfg, source, opts, progress.Logger(slog.LevelWarn))
 		progress.Stop()
 		if err != nil {
 			return fmt.Errorf("restoring %s: %w", args[0], err)
 		}
 
-		held, err := livesettings.Open(cfg, nil, nil)
-		out.OldAccess = err != nil || !held.HasCopyOlderThan(out.Made)
+		storedSettings, err := livesettings.Open(cfg, nil, nil)
+		out.OldAccess = err != nil || !storedSettings.HasCopyOlderThan(out.Made)
 		return cli.Emit(c, out, func(w i18n.Printer) {
 			w.Printf("%s has the state of %s as of %s, at entry %d; %s\n",
-				out.DataDir, out.Province, out.Made, out.Index, afterRepair(how.NoOtherProvince))
+				out.DataDir, out.Province, out.Made, out.Index, recoveryNote(opts.NoOtherProvince))
 			if out.OldAccess {
 				w.Printf(
 					"WARNING: unless another node has kept its settings, access is that of %s, and tokens that were removed later work again.\n",
@@ -273,15 +273,15 @@ and signs nothing until it has fetched its published data from the other provinc
 	})
 }
 
-// readMembers parses --members.
-func readMembers(texts []string) (members []consensus.Member, err error) {
+// parseMembers parses --members.
+func parseMembers(texts []string) (members []consensus.Member, err error) {
 	for _, text := range texts {
-		id, address, named := strings.Cut(text, "=")
-		if id == "" || (named && address == "") {
+		id, address, hasAddress := strings.Cut(text, "=")
+		if id == "" || (hasAddress && address == "") {
 			return nil, fmt.Errorf("--members %.100q, want ID=HOST:PORT or ID", text)
 		}
 
-		if named {
+		if hasAddress {
 			if err := config.CheckAddress(address); err != nil {
 				return nil, fmt.Errorf("--members %.100q: %w", text, err)
 			}
@@ -293,7 +293,8 @@ func readMembers(texts []string) (members []consensus.Member, err error) {
 	return members, nil
 }
 
-// openBackup refuses a pipe before it opens it, which could wait for a writer.
+// openBackup opens a backup file. It refuses a pipe without opening it, because opening a pipe
+// could block until there is a writer.
 func openBackup(path string) (*os.File, error) {
 	if info, err := os.Stat(path); path == "-" || (err == nil && !info.Mode().IsRegular()) {
 		return nil, fmt.Errorf(

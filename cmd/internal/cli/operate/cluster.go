@@ -17,12 +17,12 @@ func ClusterCommand() *cobra.Command {
 	return cli.Group("cluster", "Steer and repair a cluster", slices.Concat(
 		cli.Section(
 			"To run the cluster:",
-			clusterTransferLeader(),
-			clusterUpgrade(),
-			clusterRole(),
-			clusterFetchCRLs(),
+			newClusterTransferLeaderCommand(),
+			newClusterUpgradeCommand(),
+			newClusterRoleCommand(),
+			newClusterFetchCRLsCommand(),
 		),
-		cli.Section("To recover:", clusterResync(), clusterRecover(), clusterGiveUp()),
+		cli.Section("To recover:", newClusterResyncCommand(), newClusterRecoverCommand(), newClusterGiveUpCommand()),
 	)...)
 }
 
@@ -31,15 +31,15 @@ type memberChangeOutput struct {
 	Node   string `json:"node,omitzero"`
 }
 
-func changeMember(c *cobra.Command, n *client.Client, token, change string, in api.MemberChange) error {
-	if err := n.ChangeMember(c.Context(), token, change, in); err != nil {
+func changeMember(c *cobra.Command, n *client.Client, token, change string, request api.MemberChange) error {
+	if err := n.ChangeMember(c.Context(), token, change, request); err != nil {
 		return err
 	}
 
-	return cli.Emitf(c, memberChangeOutput{change, in.ID}, "done: %s %s\n", change, in.ID)
+	return cli.Emitf(c, memberChangeOutput{change, request.ID}, "done: %s %s\n", change, request.ID)
 }
 
-func clusterTransferLeader() *cobra.Command {
+func newClusterTransferLeaderCommand() *cobra.Command {
 	c := cli.Command(
 		"transfer-leader [ID]",
 		cobra.MaximumNArgs(1),
@@ -53,7 +53,7 @@ func clusterTransferLeader() *cobra.Command {
 // roleChanges maps a role to the change that leads to it.
 var roleChanges = map[string]string{"voter": "promote", "non-voter": "demote"}
 
-func clusterRole() *cobra.Command {
+func newClusterRoleCommand() *cobra.Command {
 	c := cli.Command(
 		"role ID voter|non-voter",
 		cobra.ExactArgs(2),

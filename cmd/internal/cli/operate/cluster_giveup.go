@@ -9,33 +9,33 @@ import (
 	"github.com/hutong-project/hutong/trust"
 )
 
-func clusterGiveUp() *cobra.Command {
+func newClusterGiveUpCommand() *cobra.Command {
 	c := cli.Command(
 		"give-up CODE",
 		cobra.ExactArgs(1),
 		"Let a recovery finish without a province that cannot answer, at the risk of losing revocations",
 	)
-	accepted := c.Flags().Bool(
+	acceptLoss := c.Flags().Bool(
 		"accept-loss",
 		false,
 		"accept the loss of the published changes that only this province has",
 	)
 	return cli.WithNode(cli.MarkMutating(c), cli.OperatorToken, func(n *client.Client, token string, args []string) error {
-		code, err := trust.ParseProvince(args[0])
+		province, err := trust.ParseProvince(args[0])
 		if err != nil {
 			return err
 		}
 
-		if !*accepted {
+		if !*acceptLoss {
 			return trust.Refuse(
 				trust.NotReady,
 				"published revocations that only %s has would be lost, and their credentials would be valid again. "+
 					"If it returns with them, this province needs a new epoch. Follow a directory from one of its mirrors if there is one, or repeat with --accept-loss",
-				code,
+				province,
 			)
 		}
 
-		out := api.GiveUp{Province: code}
+		out := api.GiveUp{Province: province}
 		if err := n.ChangeMember(c.Context(), token, "give-up", out); err != nil {
 			return err
 		}
@@ -44,7 +44,7 @@ func clusterGiveUp() *cobra.Command {
 			c,
 			out,
 			"the recovery no longer waits for %s; have every authority send its recent changes again\n",
-			code,
+			province,
 		)
 	})
 }

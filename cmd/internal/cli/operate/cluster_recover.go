@@ -16,14 +16,14 @@ import (
 	"github.com/hutong-project/hutong/trust/phrase"
 )
 
-type recoveredOutput struct {
+type recoverOutput struct {
 	Kept string `json:"kept"` // the original data directory
 	repair.Inspection
 }
 
-func clusterRecover() *cobra.Command {
+func newClusterRecoverCommand() *cobra.Command {
 	var inspect bool
-	var how repair.RecoverOptions
+	var opts repair.RecoverOptions
 	c := cli.Command("recover (--inspect | --lost ID,ID…)", cobra.NoArgs,
 		"After the permanent loss of a majority: inspect a stopped node, or continue with it alone")
 	c.Long = `Recovers a cluster that has permanently lost most of its nodes; see docs/operate/nodes.md. The node must be stopped.
@@ -34,9 +34,9 @@ func clusterRecover() *cobra.Command {
 keeps the original. The lost ids cannot be reused, so add new nodes. The cluster starts in recovery: it accepts no events and
 signs nothing until it has asked the other provinces what it had published.`
 	c.Flags().BoolVar(&inspect, "inspect", false, "only show the end of the node's log and the members of its cluster")
-	c.Flags().StringSliceVar(&how.LostIDs, "lost", nil, "ids of all other nodes; none of them may return")
+	c.Flags().StringSliceVar(&opts.LostIDs, "lost", nil, "ids of all other nodes; none of them may return")
 	c.Flags().BoolVar(
-		&how.NoOtherProvince,
+		&opts.NoOtherProvince,
 		"no-other-province",
 		false,
 		"declare that no other province has data of this one, and do not ask them",
@@ -46,19 +46,19 @@ signs nothing until it has asked the other provinces what it had published.`
 		progress := cli.NewProgress(c)
 		log := progress.Logger(slog.LevelError)
 		if inspect {
-			found, err := node.Inspect(cfg, log)
+			inspection, err := node.Inspect(cfg, log)
 			if err != nil {
 				return err
 			}
 
-			return cli.Emit(c, found, func(w i18n.Printer) { printInspection(w, found) })
+			return cli.Emit(c, inspection, func(w i18n.Printer) { printInspection(w, inspection) })
 		}
 
 		cli.PrintDir(c, cfg.DataDir)
-		out := recoveredOutput{Kept: cfg.DataDir + ".before-recover"}
-		limit.SetGoMemoryLimit() // for the cache of the audit
-		how.Progress = progress.TrackItems(phrase.New("auditing batches"))
-		out.Inspection, err = node.Recover(c.Context(), cfg, how, log)
+		out := recoverOutput{Kept: cfg.DataDir + ".before-recover"}
+		limit.SetGoMemoryLimit() // for the audit's cache
+		opts.Progress = progress.TrackItems(phrase.New("auditing batches"))
+		out.Inspection, err = node.Recover(c.Context(), cfg, opts, log)
 		progress.Stop()
 		if err != nil {
 			return err
@@ -66,7 +66,7 @@ signs nothing until it has asked the other provinces what it had published.`
 
 		return cli.Emit(c, out, func(w i18n.Printer) {
 			w.Printf("%s continues alone from entry %d of term %d; %s\n",
-				out.Node, out.LastIndex, out.LastTerm, afterRepair(how.NoOtherProvince))
+				out.Node, out.LastIndex, out.LastTerm, recoveryNote(opts.NoOtherProvince))
 			w.Printf(
 				"start it with `hutong node run --config %s`, then add nodes under new ids; the original data directory is %s\n",
 				configPath(c, cfg),
@@ -81,8 +81,8 @@ func configPath(c *cobra.Command, cfg *config.Config) string {
 	return cmp.Or(c.Flag("config").Value.String(), cfg.Path(config.NodeFile))
 }
 
-// afterRepair says what a restored or recovered cluster does before it signs again.
-func afterRepair(noOtherProvince bool) phrase.Text {
+// recoveryNote says what a restored or recovered cluster does before it signs again.
+func recoveryNote(noOtherProvince bool) phrase.Text {
 	if noOtherProvince {
 		return phrase.New("it does not wait for other provinces; once it runs, read `hutong status loss`")
 	}
@@ -90,20 +90,20 @@ func afterRepair(noOtherProvince bool) phrase.Text {
 	return phrase.New("it is recovering until it has asked the other provinces")
 }
 
-func printInspection(w i18n.Printer, f repair.Inspection) {
+func printInspection(w i18n.Printer, inspection repair.Inspection) {
 	w.Printf("%s: last entry is %d of term %d, newest snapshot %d, in %s\n",
-		f.Node, f.LastIndex, f.LastTerm, f.Snapshot, f.DataDir)
+		inspection.Node, inspection.LastIndex, inspection.LastTerm, inspection.Snapshot, inspection.DataDir)
 	var t cli.Table
 	t.AddHeader("node", "vote", "address")
-	for _, m := range f.Members {
+	for _, m := range inspection.Members {
 		t.AddRow(m.ID, phrase.Word(strconv.FormatBool(m.Voter)), m.Address)
 	}
 
 	t.Print(w)
 }
 
-func clusterResync() *cobra.Command {
-	var from string
+func newClusterResyncCommand() *cobra.Command {
+	var sourceNodeID string
 	c := cli.Command(
 		"resync [--from ID]",
 		cobra.NoArgs,
@@ -113,27 +113,27 @@ func clusterResync() *cobra.Command {
 disagree without a majority; see docs/operate/nodes.md. This node must be stopped and the others must be running. First install the
 version of hutong that they run. The command copies the state on which a majority of all voters agrees, or the state of the
 node named by --from. The node keeps its Raft log, its vote and its id.`
-	c.Flags().StringVar(&from, "from", "", "id of the node with the correct state, if no majority agrees")
+	c.Flags().StringVar(&sourceNodeID, "from", "", "id of the node with the correct state, if no majority agrees")
 	return cli.WithNodeData(cli.MarkMutating(c), cli.ReadNodePassphrase, func(cfg *config.Config, _ []string) error {
 		progress := cli.NewProgress(c)
 		report := progress.TrackBytes(phrase.New("downloading"))
-		done, err := node.Resync(c.Context(), cfg, from, report, progress.Logger(slog.LevelError))
+		result, err := node.Resync(c.Context(), cfg, sourceNodeID, report, progress.Logger(slog.LevelError))
 		progress.Stop()
 		if err != nil {
 			return err
 		}
 
-		return cli.Emit(c, done, func(w i18n.Printer) {
-			if done.From == "" {
+		return cli.Emit(c, result, func(w i18n.Printer) {
+			if result.From == "" {
 				w.Printf(
 					"%s agrees with the majority, nothing was replaced; start it with `hutong node run --config %s`\n",
-					done.Node, configPath(c, cfg),
+					result.Node, configPath(c, cfg),
 				)
 				return
 			}
 
 			w.Printf("%s has the state of %s, at entry %d; start it with `hutong node run --config %s`\n",
-				done.Node, done.From, done.Entry, configPath(c, cfg))
+				result.Node, result.From, result.Entry, configPath(c, cfg))
 		})
 	})
 }

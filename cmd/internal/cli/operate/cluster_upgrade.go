@@ -10,7 +10,7 @@ import (
 	"github.com/hutong-project/hutong/node/base/i18n"
 )
 
-func clusterUpgrade() *cobra.Command {
+func newClusterUpgradeCommand() *cobra.Command {
 	var finalize bool
 	c := cli.Command("upgrade", cobra.NoArgs, "Show the progress of an upgrade, or finalize it")
 	c.Long = `Shows the cluster version in force and the newest one that each node supports. A new release keeps the old rules and data
@@ -53,10 +53,10 @@ func printVersions(w i18n.Printer, v api.Versions) {
 
 // upgradeTarget applies the cluster's own rule, consensus.Versions.Target, to a response.
 func upgradeTarget(v api.Versions) (uint64, error) {
-	own := consensus.Versions{InForce: v.InForce}
+	versions := consensus.Versions{InForce: v.InForce}
 	for _, n := range v.Nodes {
-		own.Nodes = append(own.Nodes, consensus.NodeVersion(n))
+		versions.Nodes = append(versions.Nodes, consensus.NodeVersion(n))
 	}
 
-	return own.Target()
+	return versions.Target()
 }

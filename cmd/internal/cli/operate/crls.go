@@ -17,16 +17,16 @@ import (
 	"github.com/hutong-project/hutong/trust/phrase"
 )
 
-func (q *statusQuery) crls(n *client.Client) error {
-	state, err := n.CRLs(q.c.Context())
+func (q *statusQuery) showCRLs(n *client.Client) error {
+	state, err := n.CRLs(q.cmd.Context())
 	if err != nil {
 		return err
 	}
 
-	return cli.Emit(q.c, state, func(w i18n.Printer) { printCRLs(w, state) })
+	return cli.Emit(q.cmd, state, func(w i18n.Printer) { printCRLs(w, state) })
 }
 
-func clusterFetchCRLs() *cobra.Command {
+func newClusterFetchCRLsCommand() *cobra.Command {
 	c := cli.Command(
 		"fetch-crls",
 		cobra.NoArgs,
@@ -34,10 +34,10 @@ func clusterFetchCRLs() *cobra.Command {
 	)
 	return cli.WithNode(cli.MarkMutating(c), cli.OperatorToken, func(n *client.Client, token string, _ []string) error {
 		state, err := n.FetchCRLs(c.Context(), token)
-		for pauses := delay.NewBackoff(50*time.Millisecond, 5*time.Second); err == nil && pendingCRLs(state) > 0; {
-			pause := pauses.NextBackOff()
+		for backoff := delay.NewBackoff(50*time.Millisecond, 5*time.Second); err == nil && countPendingAddresses(state) > 0; {
+			pause := backoff.NextBackOff()
 			if pause > time.Second {
-				cli.Stderr(c).Printf("waiting for %d addresses\n", pendingCRLs(state))
+				cli.Stderr(c).Printf("waiting for %d addresses\n", countPendingAddresses(state))
 			}
 
 			if err := delay.Sleep(c.Context(), pause); err != nil {
@@ -55,11 +55,11 @@ func clusterFetchCRLs() *cobra.Command {
 			return err
 		}
 
-		return crlsFetched(state)
+		return checkCRLsFetched(state)
 	})
 }
 
-func pendingCRLs(state api.CRLs) (n int) {
+func countPendingAddresses(state api.CRLs) (n int) {
 	for _, p := range state.Partitions {
 		for _, a := range p.Addresses {
 			if a.Pending {
@@ -71,17 +71,17 @@ func pendingCRLs(state api.CRLs) (n int) {
 	return n
 }
 
-func crlsFetched(state api.CRLs) error {
-	failing := 0
+func checkCRLsFetched(state api.CRLs) error {
+	failingCount := 0
 	for _, p := range state.Partitions {
 		if p.Health.NeedsAttention() {
-			failing++
+			failingCount++
 		}
 	}
 
 	switch {
-	case failing > 0:
-		return fmt.Errorf("%d of %d CRLs are not current or not complete", failing, len(state.Partitions))
+	case failingCount > 0:
+		return fmt.Errorf("%d of %d CRLs are not current or not complete", failingCount, len(state.Partitions))
 	case state.Leader == "":
 		return errors.New("the leader no longer responds; run the command again")
 	}
@@ -104,14 +104,14 @@ func printCRLs(w i18n.Printer, state api.CRLs) {
 	for _, p := range state.Partitions {
 		for _, a := range p.Addresses {
 			health := p.Health
-			next := p.NextUpdate
+			nextUpdate := p.NextUpdate
 			if health == api.CRLFresh && a.Error != "" { // the CRL is fresh through another address
 				health = api.CRLFailing
 			} else if a.Delta && !a.Complete {
-				next = p.DeltaNextUpdate
+				nextUpdate = p.DeltaNextUpdate
 			}
 
-			t.AddRow(phrase.Word(health), timeOrDash(a.LastSuccess), timeOrDash(next), a.Address)
+			t.AddRow(phrase.Word(health), timeOrDash(a.LastSuccess), timeOrDash(nextUpdate), a.Address)
 		}
 	}
 

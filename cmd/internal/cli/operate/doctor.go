@@ -23,10 +23,10 @@ func DoctorCommand() *cobra.Command {
 
 Without flags it examines $HUTONG_NODE, or else the node that is installed here, or else all nodes of the profile. The exit code is 1
 if it finds a problem, and 0 for warnings.`
-	file := cli.NodeDirFlags(c)
+	configFile := cli.NodeDirFlags(c)
 	nodeclient.Flag(c.Flags(), new(string), "address of a node; may be repeated (default: that of the configuration)")
 	return cli.SetAction(c, func([]string) error {
-		targets, err := doctorTargets(c, file())
+		targets, err := doctorTargets(c, configFile())
 		if err != nil {
 			return err
 		}
@@ -65,7 +65,7 @@ func printFindings(w i18n.Printer, r *doctor.Report) {
 			w.Printf("  at: %s\n", strings.Join(f.At, ", "))
 		}
 
-		// an error, or the warning of a node
+		// The symptom is an error or a node's warning.
 		symptom := strings.ReplaceAll(w.Message(f.Symptom, r.Examined...), "\n", "\n    ")
 
 		// Lines are not wrapped, so that a command can be copied whole.
@@ -75,14 +75,14 @@ func printFindings(w i18n.Printer, r *doctor.Report) {
 	w.Printf("\nproblems: %d, warnings: %d\n", r.ProblemCount(), len(r.Findings)-r.ProblemCount())
 }
 
-func doctorTargets(c *cobra.Command, file string) (all []doctor.Options, _ error) {
-	named := c.Flags().Changed("node")
-	if file == "" && !named && os.Getenv(cli.NodeVariable) == "" {
-		file, _ = cli.ConfigFile("") // without one, the profile follows
+func doctorTargets(c *cobra.Command, configFile string) (targets []doctor.Options, _ error) {
+	hasNodeFlag := c.Flags().Changed("node")
+	if configFile == "" && !hasNodeFlag && os.Getenv(cli.NodeVariable) == "" {
+		configFile, _ = cli.ConfigFile("") // if there is no configuration, the profile is used
 	}
 
 	nodes := []string{""}
-	if file == "" || named {
+	if configFile == "" || hasNodeFlag {
 		var err error
 		if nodes, err = cli.Nodes(c); err != nil {
 			return nil, err
@@ -90,34 +90,34 @@ func doctorTargets(c *cobra.Command, file string) (all []doctor.Options, _ error
 			return nil, errors.New(
 				"no node is installed here, and there is no profile; run this in the key directory, or pass --config or --node",
 			)
-		} else if file != "" && len(nodes) > 1 {
+		} else if configFile != "" && len(nodes) > 1 {
 			return nil, errors.New("--config describes one node; pass one --node with it")
 		}
 	}
 
 	// Root would miss files that the node's user cannot read. The doctor itself reports a
 	// configuration that cannot be loaded.
-	cfg, err := config.Load(file)
-	if err == nil && cfg.Dir == config.InstallDir && !named && cli.PassphraseFile(c) == "" {
+	cfg, err := config.Load(configFile)
+	if err == nil && cfg.Dir == config.InstallDir && !hasNodeFlag && cli.PassphraseFile(c) == "" {
 		if err := keydir.BecomeOwner(cfg.DataDir); err != nil {
 			return nil, err
 		}
 	}
 
 	for _, address := range nodes {
-		o := doctor.Options{
-			ConfigFile:     file,
+		opts := doctor.Options{
+			ConfigFile:     configFile,
 			NodeAddress:    address,
 			PassphraseFile: cli.PassphraseFile(c),
 			ClientConfig:   nodeclient.Config(),
 			Now:            cli.Now(),
 		}
 		if address != "" {
-			o.ClientConfig = nodeclient.ConfigFor(address)
+			opts.ClientConfig = nodeclient.ConfigFor(address)
 		}
 
-		all = append(all, o)
+		targets = append(targets, opts)
 	}
 
-	return all, nil
+	return targets, nil
 }

@@ -16,31 +16,31 @@ import (
 	"github.com/hutong-project/hutong/trust/registry/national"
 )
 
-func (q *statusQuery) evidence(n *client.Client) error {
-	raw, err := n.Raw(q.c.Context(), "/v1/federation/evidence")
+func (q *statusQuery) showEvidence(n *client.Client) error {
+	raw, err := n.Raw(q.cmd.Context(), "/v1/federation/evidence")
 	if err != nil {
 		return err
 	}
 
-	f, err := proof.Read(raw)
+	proofFile, err := proof.Read(raw)
 	if err != nil {
 		return err
 	}
 
-	if q.out == "" {
-		_, err := fmt.Fprintf(q.c.OutOrStdout(), "%s\n", strings.TrimSpace(string(raw)))
+	if q.outFile == "" {
+		_, err := fmt.Fprintf(q.cmd.OutOrStdout(), "%s\n", strings.TrimSpace(string(raw)))
 		return err
 	}
 
-	if err := keydir.Write(q.out, raw); err != nil {
+	if err := keydir.Write(q.outFile, raw); err != nil {
 		return err
 	}
 
 	return cli.Emitf(
-		q.c,
-		evidenceOutput{File: q.out, Proofs: len(f.Proofs)},
+		q.cmd,
+		evidenceOutput{File: q.outFile, Proofs: len(proofFile.Proofs)},
 		"wrote %d proofs to %s; `hutong verify evidence` needs only a national list to check them\n",
-		len(f.Proofs), q.out,
+		len(proofFile.Proofs), q.outFile,
 	)
 }
 
@@ -59,22 +59,22 @@ type verifiedProof struct {
 	Others   []otherList       `json:"others,omitzero"`
 }
 
-// An otherList is a list in the proof of a fork, except the one that the user gave.
+// An otherList is a list in the proof of a fork, other than the list that the user specified.
 type otherList struct {
 	Number  uint64        `json:"number"`
 	Digest  trust.Digest  `json:"digest"`
 	Signers []trust.KeyID `json:"signers"` // among the keys of the given list
 }
 
-func otherLists(p proof.Proof, n *national.Document) (others []otherList) {
+func otherLists(p proof.Proof, nationalList *national.Document) (lists []otherList) {
 	for _, raw := range [][]byte{p.A, p.B} {
-		if d, err := national.ReadTrusted(raw); err == nil && d.Digest != n.Digest { // a head is no list
-			signers, _ := d.SignersAmong(n.Keys, n.Threshold) // n is well-formed
-			others = append(others, otherList{d.Sequence, d.Digest, signers})
+		if d, err := national.ReadTrusted(raw); err == nil && d.Digest != nationalList.Digest { // a head does not parse as a list
+			signers, _ := d.SignersAmong(nationalList.Keys, nationalList.Threshold) // nationalList is well-formed
+			lists = append(lists, otherList{d.Sequence, d.Digest, signers})
 		}
 	}
 
-	return others
+	return lists
 }
 
 type verifiedEvidence struct {
@@ -85,10 +85,10 @@ type verifiedEvidence struct {
 
 // EvidenceCommand returns `hutong verify evidence`.
 func EvidenceCommand() *cobra.Command {
-	var list, pin string
+	var listFile, pin string
 	c := cli.Command("evidence FILE --national-list LIST.json", cobra.ExactArgs(1),
 		"Verify proofs of contradiction offline with the keys in a national list")
-	c.Flags().StringVar(&list, "national-list", "", "a national list that names the signing keys")
+	c.Flags().StringVar(&listFile, "national-list", "", "a national list that names the signing keys")
 	c.Flags().StringVar(
 		&pin,
 		"pin",
@@ -97,34 +97,34 @@ func EvidenceCommand() *cobra.Command {
 	)
 	cli.RequireFlags(c, "national-list")
 	return cli.SetAction(c, func(args []string) error {
-		f, err := keydir.ParseFile(args[0], proof.Read)
+		proofFile, err := keydir.ParseFile(args[0], proof.Read)
 		if err != nil {
 			return err
 		}
 
-		n, err := pinnedList(list, pin)
+		nationalList, err := readPinnedList(listFile, pin)
 		if err != nil {
 			return err
 		}
 
-		out := verifiedEvidence{NationalList: n.Sequence, Digest: n.Digest, Proofs: []verifiedProof{}}
-		var failed error
-		for _, p := range f.Proofs {
-			v := verifiedProof{Kind: p.Kind, Province: p.Province}
-			why, err := p.Verify(n)
+		out := verifiedEvidence{NationalList: nationalList.Sequence, Digest: nationalList.Digest, Proofs: []verifiedProof{}}
+		var resultErr error
+		for _, p := range proofFile.Proofs {
+			result := verifiedProof{Kind: p.Kind, Province: p.Province}
+			explanation, err := p.Verify(nationalList)
 			if r, refused := trust.AsRefusal(err); refused {
-				v.Code = r.Code
-				v.Detail = r.Detail
-				failed = cli.ResultError(cli.ExitRefused)
+				result.Code = r.Code
+				result.Detail = r.Detail
+				resultErr = cli.ResultError(cli.ExitRefused)
 			} else if err != nil {
 				return err
 			} else {
-				v.Proved = true
-				v.Why = why
-				v.Others = otherLists(p, n)
+				result.Proved = true
+				result.Why = explanation
+				result.Others = otherLists(p, nationalList)
 			}
 
-			out.Proofs = append(out.Proofs, v)
+			out.Proofs = append(out.Proofs, result)
 		}
 
 		err = cli.Emit(c, out, func(w i18n.Printer) { printProofs(w, &out) })
@@ -132,12 +132,13 @@ func EvidenceCommand() *cobra.Command {
 			return err
 		}
 
-		return failed
+		return resultErr
 	})
 }
 
-// pinnedList reads a national list and checks its own threshold and, if pin is not empty, its digest.
-func pinnedList(file, pin string) (*national.Document, error) {
+// readPinnedList reads a national list and checks its own threshold and, if pin is not empty, its
+// digest.
+func readPinnedList(file, pin string) (*national.Document, error) {
 	n, err := keydir.ParseFile(file, national.Read)
 	if err != nil {
 		return nil, err
@@ -156,15 +157,15 @@ func pinnedList(file, pin string) (*national.Document, error) {
 func printProofs(w i18n.Printer, out *verifiedEvidence) {
 	w.Printf("under national list %d, digest\n  %s\n", out.NationalList, out.Digest)
 	for i, p := range out.Proofs {
-		var who any = p.Province
+		var signerName any = p.Province
 		if p.Province == "" {
-			who = phrase.New("the coordinator")
+			signerName = phrase.New("the coordinator")
 		}
 
 		if p.Proved {
-			cli.PrintHangingIndent(w, 0, "%d: PROVED, %s: %s", i+1, who, phrase.Message(p.Why))
+			cli.PrintHangingIndent(w, 0, "%d: PROVED, %s: %s", i+1, signerName, phrase.Message(p.Why))
 		} else {
-			cli.PrintHangingIndent(w, 0, "%d: NOT PROVED, %s: %s: %s", i+1, who, p.Code, phrase.Message(p.Detail))
+			cli.PrintHangingIndent(w, 0, "%d: NOT PROVED, %s: %s: %s", i+1, signerName, p.Code, phrase.Message(p.Detail))
 		}
 
 		for _, other := range p.Others {

@@ -11,9 +11,9 @@ func NodeCommand() *cobra.Command {
 	return cli.Group(
 		"node",
 		"Install and run a node or a mirror on this machine",
-		nodeInstall(),
-		nodeRun(),
-		nodeCompact(),
-		nodeEncrypt(),
+		newNodeInstallCommand(),
+		newNodeRunCommand(),
+		newNodeCompactCommand(),
+		newNodeEncryptCommand(),
 	)
 }

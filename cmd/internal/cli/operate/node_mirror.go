@@ -31,54 +31,55 @@ type mirrorOnceOutput struct {
 	AgeSeconds int64      `json:"ageSeconds"`
 }
 
-// A flagMirror is a mirror that has flags in place of a configuration file.
-type flagMirror struct {
-	cfg *config.Config
-	set *pflag.FlagSet
+// A mirrorFlagSet holds the settings of a mirror that is configured by flags instead of a file.
+type mirrorFlagSet struct {
+	cfg   *config.Config
+	flags *pflag.FlagSet
 }
 
-// mirrorFlags adds the flags that stand for settings. A file excludes them, because it may be signed.
-func mirrorFlags(c *cobra.Command) flagMirror {
+// addMirrorFlags adds the flags that correspond to a mirror's settings. They cannot be combined
+// with a configuration file, because the file may be signed.
+func addMirrorFlags(c *cobra.Command) mirrorFlagSet {
 	cfg := &config.Config{Mirror: new(config.Mirror)}
-	f := pflag.NewFlagSet("", pflag.ContinueOnError)
-	f.StringArrayVar(
+	flags := pflag.NewFlagSet("", pflag.ContinueOnError)
+	flags.StringArrayVar(
 		&cfg.Mirror.Upstreams,
 		"upstream",
 		nil,
 		"address of a node or a mirror, or a directory with their files; repeat it for fallbacks",
 	)
-	f.StringVar(
+	flags.StringVar(
 		&cfg.Mirror.UpstreamTokenFile,
 		"upstream-token-file",
 		"",
 		"file with an access token, for upstreams whose api.followers does not list this machine",
 	)
-	f.StringArrayVar(
+	flags.StringArrayVar(
 		&cfg.Mirror.Home,
 		"home",
 		nil,
 		"address of a node of the province, for queries, live codes and records of use; repeat it for each node",
 	)
-	f.StringVar(
+	flags.StringVar(
 		&cfg.Mirror.TokenFile,
 		"token-file",
 		"",
 		"file with the token from hutong province node add --mirror; it goes only to --home",
 	)
-	f.StringVar(
+	flags.StringVar(
 		&cfg.NationalPin,
 		"national",
 		"",
 		"digest of the national list to start from, from a separate, trusted source (64 hexadecimal digits)",
 	)
-	f.StringVar(&cfg.API.Listen, "listen", config.DefaultMirrorListen, "host and port on which the mirror serves")
-	f.StringArrayVar(
+	flags.StringVar(&cfg.API.Listen, "listen", config.DefaultMirrorListen, "host and port on which the mirror serves")
+	flags.StringArrayVar(
 		&cfg.API.Allow,
 		"allow",
 		nil,
 		"address range of clients, such as 10.0.0.0/8; may be repeated (default: loopback and private addresses)",
 	)
-	f.Func(
+	flags.Func(
 		"followers",
 		"address range of the mirrors that may follow this one; may be repeated (default: loopback and private addresses)",
 		func(r string) error {
@@ -87,42 +88,43 @@ func mirrorFlags(c *cobra.Command) flagMirror {
 		},
 	)
 
-	f.StringVar(&cfg.Province, "province", "", "code of the province that the mirror belongs to")
-	f.StringVar(&cfg.API.Region, "region", "", "GB/T 2260 code of the mirror's city, by which clients find the nearest")
-	f.StringVar(
+	flags.StringVar(&cfg.Province, "province", "", "code of the province that the mirror belongs to")
+	flags.StringVar(&cfg.API.Region, "region", "", "GB/T 2260 code of the mirror's city, by which clients find the nearest")
+	flags.StringVar(
 		&cfg.Mirror.Publish,
 		"publish",
 		"",
 		"directory to keep filled with signed data, for a one-way gate or a memory stick",
 	)
-	f.IntVar(
+	flags.IntVar(
 		&cfg.Mirror.PublishRateKiB,
 		"publish-rate",
 		files.DefaultCopyRate>>10,
 		"with --publish: KiB a second for the copies that repair lost files",
 	)
-	c.Flags().AddFlagSet(f)
-	f.VisitAll(func(flag *pflag.Flag) { c.MarkFlagsMutuallyExclusive("config", flag.Name) })
+	c.Flags().AddFlagSet(flags)
+	flags.VisitAll(func(flag *pflag.Flag) { c.MarkFlagsMutuallyExclusive("config", flag.Name) })
 	c.MarkFlagsRequiredTogether("upstream", "national")
-	return flagMirror{cfg, f}
+	return mirrorFlagSet{cfg, flags}
 }
 
-func (m flagMirror) given() (changed bool) {
-	m.set.VisitAll(func(f *pflag.Flag) { changed = changed || f.Changed })
+func (m mirrorFlagSet) isAnySet() (changed bool) {
+	m.flags.VisitAll(func(f *pflag.Flag) { changed = changed || f.Changed })
 	return changed
 }
 
-// settings returns the configuration of the flags, with dir as the mirror's folder.
-func (m flagMirror) settings(dir string) (*config.Config, error) {
-	switch _, badPin := trust.ParseDigest(m.cfg.NationalPin); {
-	case !m.set.Changed("upstream"):
+// buildConfig returns the configuration that the flags describe, with dir as the mirror's
+// directory.
+func (m mirrorFlagSet) buildConfig(dir string) (*config.Config, error) {
+	switch _, pinErr := trust.ParseDigest(m.cfg.NationalPin); {
+	case !m.flags.Changed("upstream"):
 		return nil, errors.New(
 			"these flags are for a mirror without a bundle; add --upstream and --national, or leave them out",
 		)
 	case os.Getenv(signedfile.PinVariable) != "":
 		return nil, fmt.Errorf("%s demands a signed configuration: use --config", signedfile.PinVariable)
-	case badPin != nil:
-		return nil, fmt.Errorf("--national: %w", badPin)
+	case pinErr != nil:
+		return nil, fmt.Errorf("--national: %w", pinErr)
 	}
 
 	m.cfg.DataDir = cmp.Or(dir, config.DefaultMirrorDir)
@@ -138,7 +140,7 @@ func checkMirror(c *cobra.Command, cfg *config.Config) error {
 		"the settings can be used: a mirror of %s in %s\n", strings.Join(cfg.Mirror.Upstreams, ", "), cfg.DataDir)
 }
 
-func mirrorOnce(c *cobra.Command, cfg mirror.Config) error {
+func syncMirrorOnce(c *cobra.Command, cfg mirror.Config) error {
 	dir := cfg.Settings.DataDir
 	state, err := mirror.SyncOnce(c.Context(), cfg)
 	if err != nil {

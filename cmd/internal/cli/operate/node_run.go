@@ -29,15 +29,15 @@ import (
 )
 
 type nodeCheckOutput struct {
-	Config   string         `json:"config"`
-	Node     string         `json:"node"`
-	Province trust.Province `json:"province"`
-	Keys     bool           `json:"keysOpened"` // false: no passphrase was given
-	Warnings []string       `json:"warnings,omitzero"`
+	Config     string         `json:"config"`
+	Node       string         `json:"node"`
+	Province   trust.Province `json:"province"`
+	KeysOpened bool           `json:"keysOpened"` // false if no passphrase was provided
+	Warnings   []string       `json:"warnings,omitzero"`
 }
 
-func nodeRun() *cobra.Command {
-	var check, once bool
+func newNodeRunCommand() *cobra.Command {
+	var checkOnly, syncOnce bool
 	c := cli.Command("run [--dir DIR | --upstream ADDRESS --national DIGEST]", cobra.NoArgs, "Run a node or a mirror")
 	c.Long = `Runs the node or the mirror that hutong node install has put into a directory, until SIGINT or SIGTERM. It logs to standard
 error, one JSON object per line. On SIGHUP it rereads log.level. Other changes of its files need a restart.
@@ -47,16 +47,16 @@ verdicts as a node. When it is cut off, it answers from its own data and says ho
 and encryption need a configuration, which replaces the other flags.`
 	cli.ShowKeyFlags(c)
 	cli.ShowGlobalFlags(c, "cacert", "tlcp-cert")
-	file := cli.ConfigFlag(c)
+	configFile := cli.ConfigFlag(c)
 	dir := c.Flags().String(
 		"dir",
 		"",
 		"the node's directory, in place of --config; with --upstream, the mirror's folder (default: hutong-mirror)",
 	)
-	flags := mirrorFlags(c)
-	c.Flags().BoolVar(&check, "check", false, "check the configuration and the files that it names, then exit")
+	flags := addMirrorFlags(c)
+	c.Flags().BoolVar(&checkOnly, "check", false, "check the configuration and the files that it names, then exit")
 	c.Flags().BoolVar(
-		&once,
+		&syncOnce,
 		"once",
 		false,
 		"bring a mirror's folder up to date, then exit; fail if anything is missing",
@@ -68,18 +68,18 @@ and encryption need a configuration, which replaces the other flags.`
 		signal.Notify(hangup, syscall.SIGHUP) // first, so that a SIGHUP during startup does not kill the process
 		defer signal.Stop(hangup)
 
-		cfg, err := runSettings(*file, *dir, flags)
+		cfg, err := loadRunConfig(*configFile, *dir, flags)
 		if err != nil {
 			return err
 		}
 
 		cfg.Keys.PassphraseFile = cmp.Or(cli.PassphraseFile(c), cfg.Keys.PassphraseFile)
-		m := cfg.Mirror
-		client := nodeclient.Config()
-		if m != nil {
-			m.CAFile = cmp.Or(m.CAFile, client.CAFile)
-			m.TLCPCertificateFile = cmp.Or(m.TLCPCertificateFile, client.CertificateFile)
-		} else if once {
+		mirrorCfg := cfg.Mirror
+		clientCfg := nodeclient.Config()
+		if mirrorCfg != nil {
+			mirrorCfg.CAFile = cmp.Or(mirrorCfg.CAFile, clientCfg.CAFile)
+			mirrorCfg.TLCPCertificateFile = cmp.Or(mirrorCfg.TLCPCertificateFile, clientCfg.CertificateFile)
+		} else if syncOnce {
 			return errors.New("--once is for a mirror; run a node without it")
 		}
 
@@ -89,28 +89,28 @@ and encryption need a configuration, which replaces the other flags.`
 		}
 
 		switch {
-		case once:
-			return mirrorOnce(c, mirror.Config{
+		case syncOnce:
+			return syncMirrorOnce(c, mirror.Config{
 				Settings: cfg,
 				Logger:   cli.NewCommandLogger(c, max(level.Level(), slog.LevelWarn)),
 			})
-		case check && cfg.Mirror != nil:
+		case checkOnly && cfg.Mirror != nil:
 			return checkMirror(c, cfg)
-		case check:
-			return withLostFile(cfg, checkNode(c, cfg))
+		case checkOnly:
+			return withMissingFileAdvice(cfg, checkNode(c, cfg))
 		}
 
 		return serve(c, cfg, hangup, &level)
 	})
 }
 
-// runSettings returns the configuration of the flags, or else that of a file. It sets Go's memory
-// limit first, because defaults depend on it.
-func runSettings(file, dir string, flags flagMirror) (*config.Config, error) {
+// loadRunConfig builds the configuration from the mirror flags, or loads it from a file if none of
+// them is set. It sets Go's memory limit first, because some defaults depend on that limit.
+func loadRunConfig(file, dir string, flags mirrorFlagSet) (*config.Config, error) {
 	limit.SetGoMemoryLimit()
 
-	if flags.given() {
-		return flags.settings(dir)
+	if flags.isAnySet() {
+		return flags.buildConfig(dir)
 	}
 
 	if dir != "" {
@@ -139,24 +139,24 @@ func serve(c *cobra.Command, cfg *config.Config, hangup <-chan os.Signal, level 
 
 	var changes <-chan *config.Config
 	if cfg.Source.Path != "" {
-		changes = reload(ctx, cfg.Source.Path, hangup, level, log)
+		changes = reloadOnSignal(ctx, cfg.Source.Path, hangup, level, log)
 	}
 
 	if cfg.Mirror != nil {
 		return mirror.Run(ctx, mirror.Config{Settings: cfg, Logger: log}, changes)
 	}
 
-	return withLostFile(cfg, node.Run(ctx, cfg, log, changes))
+	return withMissingFileAdvice(cfg, node.Run(ctx, cfg, log, changes))
 }
 
-// withLostFile adds the remedy if err is about a missing file of the node's bundle. Its name is
-// fixed, so there is no path to correct.
-func withLostFile(cfg *config.Config, err error) error {
-	lost, ok := errors.AsType[*fs.PathError](err)
+// withMissingFileAdvice adds advice to err if a file from the node's bundle is missing. These files
+// have fixed names, so there is no path for the user to correct.
+func withMissingFileAdvice(cfg *config.Config, err error) error {
+	pathErr, ok := errors.AsType[*fs.PathError](err)
 	if ok &&
-		errors.Is(lost, fs.ErrNotExist) &&
-		filepath.Dir(lost.Path) == cfg.Dir &&
-		config.IsKnownFile(filepath.Base(lost.Path)) {
+		errors.Is(pathErr, fs.ErrNotExist) &&
+		filepath.Dir(pathErr.Path) == cfg.Dir &&
+		config.IsKnownFile(filepath.Base(pathErr.Path)) {
 		return fmt.Errorf("%w; run `hutong node install BUNDLE` again, or add a mirror to verify without a node's keys",
 			err)
 	}
@@ -166,13 +166,13 @@ func withLostFile(cfg *config.Config, err error) error {
 
 func checkNode(c *cobra.Command, cfg *config.Config) error {
 	file := cfg.Source.Path
-	opened, err := node.Check(cfg)
+	keysOpened, err := node.Check(cfg)
 	if err != nil {
 		return fmt.Errorf("checking the files that %s names: %w", file, err)
 	}
 
 	warnings := server.SecretWarnings(cfg)
-	return cli.Emit(c, nodeCheckOutput{file, cfg.Node, cfg.ProvinceCode(), opened, warnings}, func(w i18n.Printer) {
+	return cli.Emit(c, nodeCheckOutput{file, cfg.Node, cfg.ProvinceCode(), keysOpened, warnings}, func(w i18n.Printer) {
 		w.Printf("%s can be used: node %s of %s\n", file, cfg.Node, cfg.Province)
 		for _, warning := range warnings {
 			w.Printf("warning: %s\n", phrase.Message(warning))
@@ -183,7 +183,7 @@ func checkNode(c *cobra.Command, cfg *config.Config) error {
 				signedfile.PinVariable)
 		}
 
-		if !opened {
+		if !keysOpened {
 			w.Printf(
 				"the content of the key files was not checked, because neither keys.passphraseFile nor %s gives a passphrase\n",
 				keyfile.PassphraseVariable,
@@ -192,9 +192,9 @@ func checkNode(c *cobra.Command, cfg *config.Config) error {
 	})
 }
 
-// reload rereads the configuration on each signal until ctx is done. It logs and ignores an invalid
-// configuration.
-func reload(
+// reloadOnSignal rereads the configuration on each signal until ctx is done. It logs and ignores an
+// invalid configuration.
+func reloadOnSignal(
 	ctx context.Context,
 	file string,
 	hangup <-chan os.Signal,

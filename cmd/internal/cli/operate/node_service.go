@@ -22,29 +22,29 @@ import (
 	"github.com/hutong-project/hutong/node/security/signedfile"
 )
 
-// What the package hutong provides; see deploy/release.
+// The hutong deb and rpm packages provide this user and this tool; see deploy/release.
 const (
 	serviceUser    = "hutong"
 	passphraseTool = "/usr/sbin/hutong-passphrase"
 )
 
-// A service is hutong.service on this machine.
-type service struct {
-	dropIn  string // its name sorts before override.conf, so that `systemctl edit` wins
-	systemd bool   // is running
-	run     func(input []byte, line ...string) error
+// A systemdService manages hutong.service on this machine.
+type systemdService struct {
+	dropInPath       string // sorts before override.conf, so that `systemctl edit` takes precedence
+	isSystemdRunning bool
+	runCommand       func(input []byte, argv ...string) error
 }
 
-func systemService(ctx context.Context) *service {
-	return &service{
-		dropIn:  "/etc/systemd/system/hutong.service.d/50-install.conf",
-		systemd: keydir.Exists("/run/systemd/system"),
-		run: func(input []byte, line ...string) error {
-			command := exec.CommandContext(ctx, line[0], line[1:]...)
+func newSystemdService(ctx context.Context) *systemdService {
+	return &systemdService{
+		dropInPath:       "/etc/systemd/system/hutong.service.d/50-install.conf",
+		isSystemdRunning: keydir.Exists("/run/systemd/system"),
+		runCommand: func(input []byte, argv ...string) error {
+			command := exec.CommandContext(ctx, argv[0], argv[1:]...)
 			command.Stdin = bytes.NewReader(input)
 			if out, err := command.CombinedOutput(); err != nil {
 				return fmt.Errorf("running `%s`: %s",
-					strings.Join(line, " "), cmp.Or(strings.TrimSpace(string(out)), err.Error()))
+					strings.Join(argv, " "), cmp.Or(strings.TrimSpace(string(out)), err.Error()))
 			}
 
 			return nil
@@ -53,48 +53,50 @@ func systemService(ctx context.Context) *service {
 }
 
 var (
-	pinLine = regexp.MustCompile(`(?m)^Environment=` + signedfile.PinVariable + `=(.*)$`)
-	// outsideUnit matches the paths that the unit's sandbox hides, or that its syntax would misread.
-	outsideUnit = regexp.MustCompile(`^/(home|root|tmp|var/tmp|run/user)(/|$)|[\s\pC%"'\\]`)
+	pinLinePattern = regexp.MustCompile(`(?m)^Environment=` + signedfile.PinVariable + `=(.*)$`)
+	// unusablePathPattern matches the paths that the unit's sandbox hides, or that its syntax would
+	// misread.
+	unusablePathPattern = regexp.MustCompile(`^/(home|root|tmp|var/tmp|run/user)(/|$)|[\s\pC%"'\\]`)
 )
 
-// prepare checks that the service can be set up, before anything changes, and completes t.
-func (s *service) prepare(t *bundle.Target) error {
+// prepareTarget checks that the service can be set up, before anything is changed. It also fills in
+// the target's owner and pinned key.
+func (s *systemdService) prepareTarget(target *bundle.Target) error {
 	if os.Geteuid() != 0 {
 		return errors.New(
 			"only root can install into /etc/hutong; put sudo before the command, or name another directory with --dir",
 		)
 	}
 
-	u, err := user.Lookup(serviceUser)
+	account, err := user.Lookup(serviceUser)
 	if err != nil || !keydir.Exists(passphraseTool) {
 		return errors.New(
 			"the package hutong, with its user and its service, is not installed; install its deb or rpm file, or name another directory with --dir",
 		)
 	}
 
-	if t.Owner != nil {
+	if target.Owner != nil {
 		return errors.New("/etc/hutong belongs to the user hutong; leave out --owner")
 	}
 
-	if t.Owner, err = parseOwner(u.Uid + ":" + u.Gid); err != nil {
+	if target.Owner, err = parseOwner(account.Uid + ":" + account.Gid); err != nil {
 		return err
 	}
 
-	text, _ := os.ReadFile(s.dropIn) // absent without a pin
-	if found := pinLine.FindSubmatch(text); found != nil {
-		pin, err := signedfile.ParsePin(string(found[1]))
-		t.PinnedKeyID = pin.Key
+	text, _ := os.ReadFile(s.dropInPath) // a missing file means that there is no pin
+	if match := pinLinePattern.FindSubmatch(text); match != nil {
+		pin, err := signedfile.ParsePin(string(match[1]))
+		target.PinnedKeyID = pin.Key
 		return err
 	}
 
 	return nil
 }
 
-// fitsUnit refuses values that must not get into the drop-in.
-func fitsUnit(values ...string) error {
+// validateUnitValues refuses values that must not be written to the drop-in file.
+func validateUnitValues(values ...string) error {
 	for _, value := range values {
-		if outsideUnit.MatchString(value) {
+		if unusablePathPattern.MatchString(value) {
 			return fmt.Errorf(
 				"the service cannot use %q; choose a --data-dir, dataDir or key server outside home and temporary directories, without spaces or quotes",
 				value,
@@ -105,14 +107,14 @@ func fitsUnit(values ...string) error {
 	return nil
 }
 
-// setUp makes the service fit an installation, and notes in out what it has done. keys has what
-// opened the bundle.
-func (s *service) setUp(out *installOutput, keys config.Keys, start bool) (err error) {
+// setUp configures the service for an installation and records what it has done in out. keys holds
+// the passphrase or key server that opened the bundle.
+func (s *systemdService) setUp(out *installOutput, keys config.Keys, start bool) (err error) {
 	if keys.Passphrase != nil {
-		// Opening tests the encrypted file, and serves the commands for a stopped node before the
-		// first start.
-		if err = s.run(keys.Passphrase, passphraseTool, "encrypt", "node"); err == nil {
-			err = s.run(nil, passphraseTool, "open", "node")
+		// Opening the encrypted file tests it, and lets the commands for a stopped node work before
+		// the node's first start.
+		if err = s.runCommand(keys.Passphrase, passphraseTool, "encrypt", "node"); err == nil {
+			err = s.runCommand(nil, passphraseTool, "open", "node")
 		}
 
 		out.Encrypted = err == nil
@@ -121,11 +123,11 @@ func (s *service) setUp(out *installOutput, keys config.Keys, start bool) (err e
 		}
 	}
 
-	if err := os.MkdirAll(filepath.Dir(s.dropIn), 0o755); err != nil {
+	if err := os.MkdirAll(filepath.Dir(s.dropInPath), 0o755); err != nil {
 		return err
 	}
 
-	err = atomicfile.Write(s.dropIn, func(f *os.File) error {
+	err = atomicfile.Write(s.dropInPath, func(f *os.File) error {
 		if _, err := f.WriteString(dropInText(out, keys)); err != nil {
 			return err
 		}
@@ -136,17 +138,17 @@ func (s *service) setUp(out *installOutput, keys config.Keys, start bool) (err e
 		return err
 	}
 
-	out.DropIn = s.dropIn
-	if !s.systemd {
+	out.DropIn = s.dropInPath
+	if !s.isSystemdRunning {
 		return nil
 	}
 
-	if err := s.run(nil, "systemctl", "daemon-reload"); err != nil || !start {
+	if err := s.runCommand(nil, "systemctl", "daemon-reload"); err != nil || !start {
 		return err
 	}
 
 	for _, verb := range []string{"enable", "restart"} {
-		if err := s.run(nil, "systemctl", verb, "hutong.service"); err != nil {
+		if err := s.runCommand(nil, "systemctl", verb, "hutong.service"); err != nil {
 			return fmt.Errorf("%w; read `journalctl -u hutong -n 50` and run `hutong doctor`", err)
 		}
 	}
@@ -156,12 +158,12 @@ func (s *service) setUp(out *installOutput, keys config.Keys, start bool) (err e
 }
 
 func dropInText(out *installOutput, keys config.Keys) string {
-	unit := ""
+	unitSection := ""
 	lines := []string{"[Service]"}
-	home := filepath.Dir(out.DataDir)
+	dataParentDir := filepath.Dir(out.DataDir)
 	if out.DataDir != config.InstallDataDir {
-		unit = "[Unit]\nRequiresMountsFor=" + home + "\n"
-		lines = append(lines, "ReadWritePaths="+home)
+		unitSection = "[Unit]\nRequiresMountsFor=" + dataParentDir + "\n"
+		lines = append(lines, "ReadWritePaths="+dataParentDir)
 	}
 
 	if out.Pin != "" {
@@ -172,13 +174,13 @@ func dropInText(out *installOutput, keys config.Keys) string {
 		lines = append(lines, "Environment="+keyfile.KeyServerVariable+"="+keys.Server)
 	}
 
-	// it sizes its caches by the limit, and after a full disk a restart answers from the data that
-	// is there
+	// A mirror sizes its caches according to the memory limit. After the disk has filled up, a
+	// restarted mirror can still respond from its existing data.
 	if out.Mirror {
 		lines = append(lines, "MemoryMax=2G", "RestartPreventExitStatus=",
 			"RestartPreventExitStatus="+fmt.Sprint(consensus.ExitStorage, consensus.ExitCorruptState, consensus.ExitUpgradeRequired))
 	}
 
 	return "# `hutong node install` rewrites this file. Put your own settings into `systemctl edit hutong`.\n" +
-		unit + strings.Join(lines, "\n") + "\n"
+		unitSection + strings.Join(lines, "\n") + "\n"
 }

@@ -55,10 +55,10 @@ func TestServiceSetUp(t *testing.T) {
 		},
 	} {
 		var ran []string
-		s := &service{
-			dropIn:  filepath.Join(t.TempDir(), "d", "x.conf"),
-			systemd: c.systemd,
-			run: func(input []byte, line ...string) error {
+		s := &systemdService{
+			dropInPath:       filepath.Join(t.TempDir(), "d", "x.conf"),
+			isSystemdRunning: c.systemd,
+			runCommand: func(input []byte, line ...string) error {
 				ran = append(ran, strings.Join(line, " ")+" <"+string(input))
 				return nil
 			},
@@ -69,7 +69,7 @@ func TestServiceSetUp(t *testing.T) {
 			t.Errorf("%s: setUp() = %v, started %t after %q, want %q", name, err, c.out.Started, ran, c.ran)
 		}
 
-		_, got, _ := strings.Cut(filepath.ToSlash(string(trusttest.Must(os.ReadFile(s.dropIn)))), "\n")
+		_, got, _ := strings.Cut(filepath.ToSlash(string(trusttest.Must(os.ReadFile(s.dropInPath)))), "\n")
 		if got != c.dropIn {
 			t.Errorf("%s: drop-in = %q, want %q", name, got, c.dropIn)
 		}
@@ -86,7 +86,7 @@ func TestFitsUnit(t *testing.T) {
 		"/%h":                  false,
 		"/home/li/data":        false,
 	} {
-		if err := fitsUnit(config.InstallDataDir, value); (err == nil) != want {
+		if err := validateUnitValues(config.InstallDataDir, value); (err == nil) != want {
 			t.Errorf("fitsUnit(%q) = %v, want it accepted: %t", value, err, want)
 		}
 	}

@@ -16,7 +16,7 @@ import (
 	"github.com/hutong-project/hutong/node/config"
 )
 
-func nodeEncrypt() *cobra.Command {
+func newNodeEncryptCommand() *cobra.Command {
 	c := cli.Command(
 		"encrypt [--verify]",
 		cobra.NoArgs,
@@ -38,10 +38,10 @@ How each kind of data is protected at rest:
   drafts of the national list, history of trust lists: not encrypted; no personal data
   names, sizes and times of files, Raft term and vote: not encrypted`
 	fromPlain := c.Flags().Bool("from-plain", false, "accept unencrypted data, whose origin cannot be verified")
-	verify := c.Flags().Bool("verify", false, "only authenticate the state, the Raft log and the records of use")
+	verifyOnly := c.Flags().Bool("verify", false, "only authenticate the state, the Raft log and the records of use")
 	c.MarkFlagsMutuallyExclusive("from-plain", "verify")
-	work := func(cfg *config.Config) (node.StorageReport, error) {
-		if *verify {
+	encryptOrVerify := func(cfg *config.Config) (node.StorageReport, error) {
+		if *verifyOnly {
 			return node.VerifyStorage(cfg)
 		}
 
@@ -50,21 +50,21 @@ How each kind of data is protected at rest:
 	}
 
 	return cli.WithStoppedNode(c, func(cfg *config.Config, _ []string) error {
-		out, err := work(cfg)
+		out, err := encryptOrVerify(cfg)
 		if err != nil {
 			return err
 		}
 
 		return cli.Emit(c, out, func(w i18n.Printer) {
 			w.Printf("%s is encrypted with SM4-GCM and authentic\n", cfg.DataDir)
-			used := cryptfs.KeyCounts{}
+			usedKeys := cryptfs.KeyCounts{}
 			for _, part := range []cryptfs.KeyCounts{out.State, out.RaftLog, out.Records} {
-				maps.Copy(used, part)
+				maps.Copy(usedKeys, part)
 			}
 
 			var t cli.Table
 			t.AddHeader("storage key", "state files", "Raft entries", "record files")
-			for _, key := range slices.Sorted(maps.Keys(used)) {
+			for _, key := range slices.Sorted(maps.Keys(usedKeys)) {
 				t.AddRow(key, strconv.Itoa(out.State[key]), strconv.Itoa(out.RaftLog[key]), strconv.Itoa(out.Records[key]))
 			}
 
@@ -77,66 +77,66 @@ How each kind of data is protected at rest:
 }
 
 type compactLogOutput struct {
-	DataDir string `json:"dataDir"`
-	Before  int64  `json:"beforeBytes"`
-	After   int64  `json:"afterBytes"`
-	First   uint64 `json:"first"` // entry; 0: none
-	Last    uint64 `json:"last"`
-	Digest  string `json:"digest"` // SM3 of all records
+	DataDir     string `json:"dataDir"`
+	BeforeBytes int64  `json:"beforeBytes"`
+	AfterBytes  int64  `json:"afterBytes"`
+	First       uint64 `json:"first"` // index of the first entry, or 0 if there is none
+	Last        uint64 `json:"last"`
+	Digest      string `json:"digest"` // SM3 of all records
 }
 
-func nodeCompact() *cobra.Command {
+func newNodeCompactCommand() *cobra.Command {
 	c := cli.Command("compact [--free-reserve]", cobra.NoArgs, "Reclaim free space in the Raft log of a stopped node")
 	c.Long = `Copies the Raft log of a stopped node (raft/log.db, which never shrinks by itself) to a file without free pages, compares
 both entry by entry, and replaces the old file. It needs disk space for a second copy of the entries. An interruption leaves
 either the old or the new log intact.
 
 --free-reserve only removes the reserve file of a node that stopped on a full disk. The node recreates the file once there is space.`
-	free := c.Flags().Bool("free-reserve", false, "remove the reserve file to free space on a full disk, then exit")
+	freeReserveOnly := c.Flags().Bool("free-reserve", false, "remove the reserve file to free space on a full disk, then exit")
 	return cli.WithNodeData(cli.MarkMutating(c), nil, func(cfg *config.Config, _ []string) (err error) {
-		if *free {
+		if *freeReserveOnly {
 			return freeReserve(c, cfg)
 		}
 
-		s, err := repair.CompactLog(cfg.DataDir)
+		result, err := repair.CompactLog(cfg.DataDir)
 		if err != nil {
 			return err
 		}
 
 		out := compactLogOutput{
 			cfg.DataDir,
-			s.BytesBefore,
-			s.BytesAfter,
-			s.Summary.FirstIndex,
-			s.Summary.LastIndex,
-			s.Summary.Digest.String(),
+			result.BytesBefore,
+			result.BytesAfter,
+			result.Summary.FirstIndex,
+			result.Summary.LastIndex,
+			result.Summary.Digest.String(),
 		}
 		return cli.Emitf(
 			c,
 			out,
 			"raft/log.db in %s: %d bytes before, %d after; entries %d to %d, checked one by one\n",
-			out.DataDir, out.Before, out.After, out.First, out.Last,
+			out.DataDir, out.BeforeBytes, out.AfterBytes, out.First, out.Last,
 		)
 	})
 }
 
 type freeReserveOutput struct {
-	DataDir string `json:"dataDir"`
-	Freed   int64  `json:"freedBytes"`
+	DataDir    string `json:"dataDir"`
+	FreedBytes int64  `json:"freedBytes"`
 }
 
 func freeReserve(c *cobra.Command, cfg *config.Config) error {
-	freed, err := disk.FreeReserve(cfg.DataDir)
+	freedBytes, err := disk.FreeReserve(cfg.DataDir)
 	if err != nil {
 		return err
 	}
 
-	return cli.Emit(c, freeReserveOutput{cfg.DataDir, freed}, func(w i18n.Printer) {
-		if freed == 0 {
+	return cli.Emit(c, freeReserveOutput{cfg.DataDir, freedBytes}, func(w i18n.Printer) {
+		if freedBytes == 0 {
 			w.Printf("%s has no reserve; free disk space in another way\n", cfg.DataDir)
 			return
 		}
 
-		w.Printf("freed %d MiB in %s\n", freed>>20, cfg.DataDir)
+		w.Printf("freed %d MiB in %s\n", freedBytes>>20, cfg.DataDir)
 	})
 }

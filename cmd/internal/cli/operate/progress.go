@@ -32,16 +32,16 @@ func (r progressReader) Read(b []byte) (int, error) {
 	return r.ReadSeeker.Read(b)
 }
 
-// A progressWriter reports on a download of unknown size.
+// A progressWriter reports the progress of a download of unknown size.
 type progressWriter struct {
-	to      io.Writer
-	report  func(done, total uint64)
-	written uint64
+	dst          io.Writer
+	report       func(done, total uint64)
+	bytesWritten uint64
 }
 
 func (w *progressWriter) Write(b []byte) (int, error) {
-	n, err := w.to.Write(b)
-	w.written += uint64(n)
-	w.report(w.written, 0)
+	n, err := w.dst.Write(b)
+	w.bytesWritten += uint64(n)
+	w.report(w.bytesWritten, 0)
 	return n, err
 }

@@ -23,19 +23,19 @@ type statusOutput struct {
 
 type nodeStatus struct {
 	Address string         `json:"address"`
-	Error   string         `json:"error,omitzero"` // the node did not respond
+	Error   string         `json:"error,omitzero"` // set if the node did not respond
 	State   *api.NodeState `json:"state,omitzero"`
 }
 
-// nodes shows the state of each node, or its readiness.
-func (q *statusQuery) nodes(addresses []string) error {
-	if q.ready {
-		return showReady(q.c, addresses, q.wait)
+// showNodes shows the state of each node, or its readiness.
+func (q *statusQuery) showNodes(addresses []string) error {
+	if q.readinessOnly {
+		return showReadiness(q.cmd, addresses, q.wait)
 	}
 
-	all, failed := pollNodes(q.c.Context(), addresses, q.wait, askStatus)
-	err := cli.Emit(q.c, statusOutput{all}, func(w i18n.Printer) {
-		for _, n := range all {
+	statuses, pollErr := pollNodes(q.cmd.Context(), addresses, q.wait, fetchStatus)
+	err := cli.Emit(q.cmd, statusOutput{statuses}, func(w i18n.Printer) {
+		for _, n := range statuses {
 			if n.State != nil {
 				printNode(w, n)
 			}
@@ -45,30 +45,30 @@ func (q *statusQuery) nodes(addresses []string) error {
 		return err
 	}
 
-	return failed
+	return pollErr
 }
 
 func printNode(w i18n.Printer, n nodeStatus) {
-	s := n.State
+	state := n.State
 	leader := phrase.New("no leader")
 	switch {
-	case s.Leading:
+	case state.Leading:
 		leader = phrase.New("leading")
-	case s.Leader != "":
-		leader = phrase.New("led by %s", s.Leader)
+	case state.Leader != "":
+		leader = phrase.New("led by %s", state.Leader)
 	}
 
-	switch m := s.Mirror; {
+	switch m := state.Mirror; {
 	case m == nil:
-		w.Printf("%s: node %s of %s, %s, %d peers\n", n.Address, s.Node, s.Province, leader, s.Connected)
+		w.Printf("%s: node %s of %s, %s, %d peers\n", n.Address, state.Node, state.Province, leader, state.Connected)
 	case m.CatchingUp:
 		w.Printf("%s: a mirror of %s, fetching its first data\n", n.Address, m.Upstream)
 	default:
 		w.Printf("%s: a mirror of %s, with data of %s\n", n.Address, m.Upstream, m.AsOf)
 	}
 
-	if own := s.SuspendedProvince(); own != nil {
-		cli.PrintHangingIndent(w, 2, "NOT ADMITTED: %s", own.SuspensionText())
+	if localProvince := state.SuspendedProvince(); localProvince != nil {
+		cli.PrintHangingIndent(w, 2, "NOT ADMITTED: %s", localProvince.SuspensionText())
 		cli.PrintHangingIndent(
 			w,
 			2,
@@ -76,66 +76,66 @@ func printNode(w i18n.Printer, n nodeStatus) {
 		)
 	}
 
-	if s.Excluded != "" {
-		cli.PrintHangingIndent(w, 2, "EXCLUDED by other nodes of its cluster: %s", phrase.Message(s.Excluded))
+	if state.Excluded != "" {
+		cli.PrintHangingIndent(w, 2, "EXCLUDED by other nodes of its cluster: %s", phrase.Message(state.Excluded))
 	}
 
-	if s.Clock != "" {
-		cli.PrintHangingIndent(w, 2, "CLOCK: %s", phrase.Message(s.Clock))
+	if state.Clock != "" {
+		cli.PrintHangingIndent(w, 2, "CLOCK: %s", phrase.Message(state.Clock))
 	}
 
-	for _, warning := range s.Warnings {
+	for _, warning := range state.Warnings {
 		cli.PrintHangingIndent(w, 2, "WARNING: %s", phrase.Message(warning))
 	}
 
-	for _, m := range s.Missing {
+	for _, m := range state.Missing {
 		cli.PrintHangingIndent(w, 2, "MISSING: %s", phrase.Message(m.String()))
 	}
 
-	if s.Recovering != "" {
-		cli.PrintHangingIndent(w, 2, "RECOVERING, it accepts no events and signs nothing: %s", phrase.Message(s.Recovering))
+	if state.Recovering != "" {
+		cli.PrintHangingIndent(w, 2, "RECOVERING, it accepts no events and signs nothing: %s", phrase.Message(state.Recovering))
 	}
 
-	if s.Loss != nil {
-		cli.PrintHangingIndent(w, 2, "LOSS: %s; see `hutong status loss`", phrase.Message(s.Loss.String()))
+	if state.Loss != nil {
+		cli.PrintHangingIndent(w, 2, "LOSS: %s; see `hutong status loss`", phrase.Message(state.Loss.String()))
 	}
 
-	if s.Split != "" {
+	if state.Split != "" {
 		cli.PrintHangingIndent(w, 2, "SPLIT, it accepts no writes, signs nothing and verifies nothing: %s",
-			phrase.Message(s.Split))
+			phrase.Message(state.Split))
 	}
 
-	for _, d := range s.Deadlines {
+	for _, d := range state.Deadlines {
 		if d.Due {
 			cli.PrintHangingIndent(w, 2, "EXPIRES: %s", phrase.Message(d.Detail))
 		}
 	}
 
-	if s.National == nil {
+	if state.National == nil {
 		w.Printf("  no national list yet\n")
 		return
 	}
 
 	w.Printf("  national list %d, %s, next update %s\n",
-		s.National.Sequence, phrase.Word(s.National.Freshness), s.National.NextUpdate)
+		state.National.Sequence, phrase.Word(state.National.Freshness), state.National.NextUpdate)
 	var t cli.Table
 	t.AddHeader("  province", "state", "head", "age", "list", "anch", "log", "from")
-	for _, p := range s.Provinces {
+	for _, p := range state.Provinces {
 		t.AddRow(
 			"  "+string(p.Province)+" "+cli.Truncate(p.NameZH, 12),
-			phrase.Word(stateOf(&p)),
+			phrase.Word(provinceStateText(&p)),
 			p.Sequence,
 			ageText(p.Sequence, p.AgeSeconds),
 			p.TrustList,
 			p.Anchors,
 			p.Log.Size,
-			sourceOf(p.Local, p.Source),
+			sourceText(p.Local, p.Source),
 		)
 	}
 
 	t.Print(w)
-	printMirrors(w, s.Mirrors)
-	for _, p := range s.Provinces {
+	printMirrors(w, state.Mirrors)
+	for _, p := range state.Provinces {
 		for _, r := range p.RefusedAnchors {
 			cli.PrintHangingIndent(w, 2, "%s: anchor %s is rejected: %s: %s", p.Province, r.ID, r.Code, phrase.Message(r.Detail))
 		}
@@ -163,8 +163,8 @@ func printNode(w i18n.Printer, n nodeStatus) {
 	}
 }
 
-func printMirrors(w i18n.Printer, all []api.AdmittedMirror) {
-	for _, m := range all {
+func printMirrors(w i18n.Printer, mirrors []api.AdmittedMirror) {
+	for _, m := range mirrors {
 		if problem := m.Problem(); problem != "" {
 			cli.PrintHangingIndent(w, 2, "%s", phrase.Message(problem))
 		} else {
@@ -178,8 +178,8 @@ func printMirrors(w i18n.Printer, all []api.AdmittedMirror) {
 	}
 }
 
-// stateOf returns the freshness of an admitted province, or else its status.
-func stateOf(p *api.ProvinceState) string {
+// provinceStateText returns the freshness of an admitted province, or else its status.
+func provinceStateText(p *api.ProvinceState) string {
 	if !p.IsAdmitted() {
 		return p.Status
 	}
@@ -187,10 +187,10 @@ func stateOf(p *api.ProvinceState) string {
 	return p.Freshness
 }
 
-// sourceOf abbreviates the id of the peer that supplied the newest data.
-func sourceOf(local bool, source string) phrase.Text {
+// sourceText abbreviates the id of the peer that supplied the newest data.
+func sourceText(isLocal bool, source string) phrase.Text {
 	switch {
-	case local:
+	case isLocal:
 		return phrase.New("own")
 	case source == "":
 		return phrase.New("-")
@@ -199,36 +199,36 @@ func sourceOf(local bool, source string) phrase.Text {
 	return phrase.New("…%s", source[max(0, len(source)-5):])
 }
 
-// pollNodes calls ask for each node. It repeats the call every 100 ms until ask reports done or
-// wait has elapsed for all nodes together. It returns each node's last result and the first of
-// their errors.
+// pollNodes calls probe for each node, and retries every 100 ms until probe reports that it is
+// done. All nodes share the single time limit wait. pollNodes returns each node's last result and
+// the first of their errors.
 func pollNodes[T any](
 	ctx context.Context,
-	nodes []string,
+	addresses []string,
 	wait time.Duration,
-	ask func(context.Context, string) (T, bool, error),
-) (all []T, failed error) {
+	probe func(context.Context, string) (T, bool, error),
+) (results []T, firstErr error) {
 	ctx, cancel := context.WithTimeout(ctx, wait+30*time.Second)
 	defer cancel()
 
 	deadline := time.Now().Add(wait)
-	for _, address := range nodes {
-		result, done, err := ask(ctx, address)
+	for _, address := range addresses {
+		result, done, err := probe(ctx, address)
 		for !done && time.Now().Before(deadline) && ctx.Err() == nil {
 			_ = delay.Sleep(ctx, 100*time.Millisecond) // the loop checks ctx
-			result, done, err = ask(ctx, address)
+			result, done, err = probe(ctx, address)
 		}
 
-		all = append(all, result)
-		if failed == nil {
-			failed = err
+		results = append(results, result)
+		if firstErr == nil {
+			firstErr = err
 		}
 	}
 
-	return all, failed
+	return results, firstErr
 }
 
-func askStatus(ctx context.Context, address string) (status nodeStatus, settled bool, err error) {
+func fetchStatus(ctx context.Context, address string) (status nodeStatus, done bool, err error) {
 	state, err := cli.FetchNodeState(ctx, address)
 	if err != nil {
 		return nodeStatus{Address: address, Error: err.Error()}, false, err
@@ -238,22 +238,22 @@ func askStatus(ctx context.Context, address string) (status nodeStatus, settled 
 }
 
 type readyOutput struct {
-	Nodes []nodeReady `json:"nodes"`
+	Nodes []nodeReadiness `json:"nodes"`
 }
 
-type nodeReady struct {
+type nodeReadiness struct {
 	Address string   `json:"address"`
 	Ready   bool     `json:"ready"`
 	Checks  []string `json:"checks,omitzero"` // one line per check
-	Error   string   `json:"error,omitzero"`  // the node did not respond
+	Error   string   `json:"error,omitzero"`  // set if the node did not respond
 }
 
-// showReady prints each node's readiness checks. It succeeds only if all nodes are ready, so it can
-// serve as a health check.
-func showReady(c *cobra.Command, nodes []string, wait time.Duration) error {
-	all, failed := pollNodes(c.Context(), nodes, wait, askReady)
-	err := cli.Emit(c, readyOutput{all}, func(w i18n.Printer) {
-		for _, n := range all {
+// showReadiness prints each node's readiness checks. It succeeds only if all nodes are ready, so it
+// can serve as a health check.
+func showReadiness(c *cobra.Command, addresses []string, wait time.Duration) error {
+	results, pollErr := pollNodes(c.Context(), addresses, wait, fetchReadiness)
+	err := cli.Emit(c, readyOutput{results}, func(w i18n.Printer) {
+		for _, n := range results {
 			if n.Error == "" {
 				w.Printf("%s\n  %s\n", n.Address, phrase.Message(strings.Join(n.Checks, "\n  ")))
 			}
@@ -263,11 +263,11 @@ func showReady(c *cobra.Command, nodes []string, wait time.Duration) error {
 		return err
 	}
 
-	return failed
+	return pollErr
 }
 
-func askReady(ctx context.Context, address string) (nodeReady, bool, error) {
-	out := nodeReady{Address: address}
+func fetchReadiness(ctx context.Context, address string) (nodeReadiness, bool, error) {
+	out := nodeReadiness{Address: address}
 	text, err := cli.CallNode(address, func(n *client.Client) (text string, err error) {
 		out.Ready, text, err = n.Ready(ctx)
 		return strings.TrimSpace(text), err

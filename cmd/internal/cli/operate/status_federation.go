@@ -16,73 +16,74 @@ import (
 	"github.com/hutong-project/hutong/trust/registry/national"
 )
 
-// federation needs no token. With one it also shows the peers.
-func (q *statusQuery) federation(n *client.Client) error {
-	token, err := q.token()
+// showFederation shows the state of each province. It does not need a token, but also shows the
+// peers if a token is available.
+func (q *statusQuery) showFederation(n *client.Client) error {
+	token, err := q.readToken()
 	if err != nil && !errors.Is(err, cli.ErrNoToken) {
 		return err
 	}
 
-	state, err := n.Federation(q.c.Context(), token)
-	p, ok := errors.AsType[*client.ProblemError](err)
-	if ok && token != "" && (p.Code == "forbidden" || p.Code == "unknown-certificate") {
-		// an authority's profile, or a certificate that only serves to connect
-		state, err = n.Federation(q.c.Context(), "")
+	state, err := n.Federation(q.cmd.Context(), token)
+	problem, ok := errors.AsType[*client.ProblemError](err)
+	if ok && token != "" && (problem.Code == "forbidden" || problem.Code == "unknown-certificate") {
+		// The caller has an authority's profile, or a certificate that is only used to connect.
+		state, err = n.Federation(q.cmd.Context(), "")
 	}
 
 	if err != nil {
 		return err
 	}
 
-	return cli.Emit(q.c, state, func(w i18n.Printer) { printFederation(w, &state) })
+	return cli.Emit(q.cmd, state, func(w i18n.Printer) { printFederation(w, &state) })
 }
 
-func printFederation(w i18n.Printer, s *api.FederationState) {
-	if s.National == nil {
+func printFederation(w i18n.Printer, state *api.FederationState) {
+	if state.National == nil {
 		w.Printf("no national list yet\n")
 		return
 	}
 
 	list := phrase.New("national list %d, %s, next update %s",
-		s.National.Sequence, phrase.Word(s.National.Freshness), s.National.NextUpdate)
-	if s.Contested {
+		state.National.Sequence, phrase.Word(state.National.Freshness), state.National.NextUpdate)
+	if state.Contested {
 		list = phrase.Join(list, phrase.New("CONTESTED until the keys that signed the fork are dropped"))
 	}
 
 	w.Printf("%s\n", list)
-	for _, sequence := range s.Forks {
+	for _, sequence := range state.Forks {
 		w.Printf("the national list forked at number %d; `hutong status evidence` saves the proof\n", sequence)
 	}
 
 	var t cli.Table
 	t.AddHeader("province", "standing", "head", "age", "lag", "leaves", "from")
-	for _, p := range s.Provinces {
+	for _, p := range state.Provinces {
 		t.AddRow(
 			string(p.Province)+" "+cli.Truncate(p.NameZH, 12),
 			phrase.Word(p.Standing),
-			headOf(p.Epoch, p.Sequence),
+			headText(p.Epoch, p.Sequence),
 			ageText(p.Sequence, p.AgeSeconds),
-			lagOf(&p),
+			lagText(&p),
 			fmt.Sprint(p.Log.Size),
-			sourceOf(p.Local, p.Source),
+			sourceText(p.Local, p.Source),
 		)
 	}
 
 	t.Print(w)
-	newest := uint64(s.FormatVersion)
-	for _, p := range s.Provinces {
-		newest = max(newest, p.FormatVersion)
+	newestFormat := uint64(state.FormatVersion)
+	for _, p := range state.Provinces {
+		newestFormat = max(newestFormat, p.FormatVersion)
 	}
 
-	for _, p := range s.Provinces {
-		for _, line := range remarks(&p, newest) {
+	for _, p := range state.Provinces {
+		for _, line := range provinceProblems(&p, newestFormat) {
 			cli.PrintHangingIndent(w, 2, "%s: %s", p.Province, line)
 		}
 	}
 }
 
-// headOf formats a head as epoch.sequence.
-func headOf(epoch, sequence uint64) string {
+// headText formats a head as epoch.sequence.
+func headText(epoch, sequence uint64) string {
 	if sequence == 0 {
 		return "-"
 	}
@@ -90,7 +91,7 @@ func headOf(epoch, sequence uint64) string {
 	return fmt.Sprintf("%d.%d", epoch, sequence)
 }
 
-func lagOf(p *api.FederationProvince) phrase.Text {
+func lagText(p *api.FederationProvince) phrase.Text {
 	if p.HeadLag == 0 {
 		return phrase.New("0")
 	}
@@ -98,14 +99,14 @@ func lagOf(p *api.FederationProvince) phrase.Text {
 	return phrase.New("%d heads, %d batches", p.HeadLag, p.LogLag)
 }
 
-// remarks returns the problems of a province that need an operator's attention.
-func remarks(p *api.FederationProvince, newest uint64) (lines []phrase.Text) {
-	if p.FormatVersion > 0 && p.FormatVersion < newest {
+// provinceProblems returns the problems of a province that need an operator's attention.
+func provinceProblems(p *api.FederationProvince, newestFormat uint64) (lines []phrase.Text) {
+	if p.FormatVersion > 0 && p.FormatVersion < newestFormat {
 		lines = append(
 			lines,
 			phrase.New(
 				"not all of its nodes and mirrors read format version %d, only up to %d; upgrade them before the national list requires it",
-				newest,
+				newestFormat,
 				p.FormatVersion,
 			),
 		)

@@ -16,13 +16,14 @@ import (
 
 type lossOutput struct {
 	registry.Loss
-	NationalList uint64 `json:"nationalList"` // number of the one in force at the cluster
-	// LostList is the newest published trust list in the key directory, if the cluster lacks it.
+	NationalList uint64 `json:"nationalList"` // number of the national list in force in the cluster
+	// LostList is the number of the newest published trust list in the key directory, if the
+	// cluster does not have that list.
 	LostList uint64 `json:"lostList,omitzero"`
 }
 
-func (q *statusQuery) loss(n *client.Client) error {
-	token, err := q.token()
+func (q *statusQuery) showLoss(n *client.Client) error {
+	token, err := q.readToken()
 	if err != nil {
 		return err
 	}
@@ -32,7 +33,7 @@ func (q *statusQuery) loss(n *client.Client) error {
 		return err
 	}
 
-	state, err := n.Node(q.c.Context())
+	state, err := n.Node(q.cmd.Context())
 	if err != nil {
 		return err
 	}
@@ -42,12 +43,12 @@ func (q *statusQuery) loss(n *client.Client) error {
 			state.Province, p.Code)
 	}
 
-	out := lossOutput{LostList: lostList(p, &state)}
+	out := lossOutput{LostList: lostListNumber(p, &state)}
 	if state.National != nil {
 		out.NationalList = state.National.Sequence
 	}
 
-	if out.Loss, err = n.Loss(q.c.Context(), token); err != nil {
+	if out.Loss, err = n.Loss(q.cmd.Context(), token); err != nil {
 		return err
 	}
 
@@ -57,25 +58,25 @@ func (q *statusQuery) loss(n *client.Client) error {
 	}
 
 	if q.acknowledge {
-		cli.PrintNode(q.c, q.c.Flag("node").Value.String())
-		if out.Loss, err = n.AcknowledgeLoss(q.c.Context(), token, out.Finished); err != nil {
+		cli.PrintNode(q.cmd, q.cmd.Flag("node").Value.String())
+		if out.Loss, err = n.AcknowledgeLoss(q.cmd.Context(), token, out.Finished); err != nil {
 			return err
 		}
 	}
 
-	return cli.Emit(q.c, out, out.print)
+	return cli.Emit(q.cmd, out, out.print)
 }
 
-func lostList(p *province.Province, state *api.NodeState) uint64 {
-	last := p.TrustList.LastPublished()
-	held := func(s api.ProvinceState) bool {
-		return s.Province == p.Code && (s.Epoch > last.Epoch || (s.Epoch == last.Epoch && s.TrustList >= last.Number))
+func lostListNumber(p *province.Province, state *api.NodeState) uint64 {
+	lastList := p.TrustList.LastPublished()
+	hasLastList := func(s api.ProvinceState) bool {
+		return s.Province == p.Code && (s.Epoch > lastList.Epoch || (s.Epoch == lastList.Epoch && s.TrustList >= lastList.Number))
 	}
-	if last == nil || slices.ContainsFunc(state.Provinces, held) {
+	if lastList == nil || slices.ContainsFunc(state.Provinces, hasLastList) {
 		return 0
 	}
 
-	return last.Number
+	return lastList.Number
 }
 
 func (o lossOutput) print(w i18n.Printer) {
@@ -83,15 +84,15 @@ func (o lossOutput) print(w i18n.Printer) {
 	w.Printf("\n")
 	var t cli.Table
 	t.AddHeader("", "restored", "came back up to")
-	t.AddRow(phrase.New("head"), headOf(o.From.Epoch, o.From.Head), headOf(o.To.Epoch, o.To.Head))
+	t.AddRow(phrase.New("head"), headText(o.From.Epoch, o.From.Head), headText(o.To.Epoch, o.To.Head))
 	t.AddRow(phrase.New("trust list"), o.From.TrustList, o.To.TrustList)
 	for _, b := range o.To.Batches {
-		var before uint64
-		at := slices.IndexFunc(o.From.Batches, func(old registry.LastBatch) bool {
+		var restoredNumber uint64
+		i := slices.IndexFunc(o.From.Batches, func(old registry.LastBatch) bool {
 			return old.Authority == b.Authority
 		})
-		if at >= 0 {
-			before = o.From.Batches[at].Number
+		if i >= 0 {
+			restoredNumber = o.From.Batches[i].Number
 		}
 
 		name := phrase.New("last batch of %s", b.Authority)
@@ -99,7 +100,7 @@ func (o lossOutput) print(w i18n.Printer) {
 			name = phrase.New("last batch of dispute flags")
 		}
 
-		t.AddRow(name, before, b.Number)
+		t.AddRow(name, restoredNumber, b.Number)
 	}
 
 	t.Print(w)
@@ -119,7 +120,8 @@ func (o lossOutput) print(w i18n.Printer) {
 
 	startedEmpty := o.From.Head == 0 && o.From.TrustList == 0
 	if startedEmpty {
-		// Other provinces have no copy of these, and Since is only when the recovery began.
+		// Other provinces have no copy of this data, and Since is only the time at which the
+		// recovery began.
 		cli.PrintHangingIndent(w, 0, "LOST: all objections, their decisions and proposals. Earlier codes and links are refused.")
 	} else {
 		cli.PrintHangingIndent(

@@ -12,17 +12,17 @@ import (
 	"github.com/hutong-project/hutong/trust/phrase"
 )
 
-// records shows how one node keeps its records. With --wait it follows their move until PostgreSQL
-// has them.
-func (q *statusQuery) records(n *client.Client) error {
-	token, err := q.token()
+// showRecords shows how one node stores its records. With --wait, it follows their migration until
+// all of them are in PostgreSQL.
+func (q *statusQuery) showRecords(n *client.Client) error {
+	token, err := q.readToken()
 	if err != nil {
 		return err
 	}
 
-	for shown, deadline := 0, time.Now().Add(q.wait); ; {
-		state, err := n.Records(q.c.Context(), token)
-		show := func() error { return cli.Emit(q.c, state, func(w i18n.Printer) { printRecords(w, state) }) }
+	for shownDays, deadline := 0, time.Now().Add(q.wait); ; {
+		state, err := n.Records(q.cmd.Context(), token)
+		show := func() error { return cli.Emit(q.cmd, state, func(w i18n.Printer) { printRecords(w, state) }) }
 		switch {
 		case err != nil:
 			return err
@@ -42,12 +42,12 @@ func (q *statusQuery) records(n *client.Client) error {
 			}
 
 			return errors.New("the records are still moving; repeat the command with a longer --wait")
-		case state.DaysToMove != shown:
-			shown = state.DaysToMove
-			cli.Stderr(q.c).Printf("days that PostgreSQL lacks: %d\n", shown)
+		case state.DaysToMove != shownDays:
+			shownDays = state.DaysToMove
+			cli.Stderr(q.cmd).Printf("days that PostgreSQL lacks: %d\n", shownDays)
 		}
 
-		if err := delay.Sleep(q.c.Context(), time.Second); err != nil {
+		if err := delay.Sleep(q.cmd.Context(), time.Second); err != nil {
 			return err
 		}
 	}

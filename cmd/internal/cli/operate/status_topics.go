@@ -16,31 +16,31 @@ import (
 	"github.com/hutong-project/hutong/trust/phrase"
 )
 
-// A statusQuery is the command line of `hutong status`.
+// A statusQuery holds the flags of `hutong status`.
 type statusQuery struct {
-	c                  *cobra.Command
-	tokenFile, dir     *string
-	wait               time.Duration
-	ready, acknowledge bool
-	out                string
+	cmd                        *cobra.Command
+	tokenFile, dir             *string
+	wait                       time.Duration
+	readinessOnly, acknowledge bool
+	outFile                    string
 }
 
-// A topic is an argument of `hutong status`.
-type topic struct {
+// A statusTopic is an argument of `hutong status`.
+type statusTopic struct {
 	name  string
-	flags []string // those of topicFlags that apply
+	flags []string // the topicFlags that apply to this topic
 	show  func(*statusQuery, *client.Client) error
 }
 
 var topicFlags = []string{"wait", "ready", "acknowledge", "out"}
 
-var topics = []topic{
-	{"members", nil, (*statusQuery).members},
-	{"federation", nil, (*statusQuery).federation},
-	{"crls", nil, (*statusQuery).crls},
-	{"records", []string{"wait"}, (*statusQuery).records},
-	{"loss", []string{"acknowledge"}, (*statusQuery).loss},
-	{"evidence", []string{"out"}, (*statusQuery).evidence},
+var statusTopics = []statusTopic{
+	{"members", nil, (*statusQuery).showMembers},
+	{"federation", nil, (*statusQuery).showFederation},
+	{"crls", nil, (*statusQuery).showCRLs},
+	{"records", []string{"wait"}, (*statusQuery).showRecords},
+	{"loss", []string{"acknowledge"}, (*statusQuery).showLoss},
+	{"evidence", []string{"out"}, (*statusQuery).showEvidence},
 }
 
 // StatusCommand returns `hutong status`.
@@ -63,11 +63,11 @@ records: how one node keeps the records of use, and the progress of their move t
 loss: after a restore, what came back and what may be lost. Run it in the key directory.
 
 evidence: the proofs that a province, or the coordinator, contradicted itself.`
-	for _, t := range topics {
+	for _, t := range statusTopics {
 		c.ValidArgs = append(c.ValidArgs, t.name)
 	}
 
-	q := &statusQuery{c: c}
+	q := &statusQuery{cmd: c}
 	f := c.Flags()
 	nodes := cli.NodeFlag(c)
 	q.tokenFile = cli.TokenFlag(c, cli.OperatorToken)
@@ -77,7 +77,7 @@ evidence: the proofs that a province, or the coordinator, contradicted itself.`
 		0,
 		"maximum time to wait until each node knows its leader or, with --ready, is ready; for records, until PostgreSQL has them",
 	)
-	f.BoolVar(&q.ready, "ready", false, "show only the readiness checks; exit with 3 unless all nodes are ready")
+	f.BoolVar(&q.readinessOnly, "ready", false, "show only the readiness checks; exit with 3 unless all nodes are ready")
 	f.BoolVar(
 		&q.acknowledge,
 		"acknowledge",
@@ -85,23 +85,23 @@ evidence: the proofs that a province, or the coordinator, contradicted itself.`
 		"for loss: record that you have read the report, and have told the authorities",
 	)
 	q.dir = cli.DirFlag(c, cli.ProvinceDir.FlagUsage)
-	f.StringVar(&q.out, "out", "", "for evidence: file to write (default: standard output)")
+	f.StringVar(&q.outFile, "out", "", "for evidence: file to write (default: standard output)")
 	return cli.SetAction(c, func(args []string) error {
 		if len(args) == 0 {
-			if err := q.onlyFlags("wait", "ready"); err != nil {
+			if err := q.checkTopicFlags("wait", "ready"); err != nil {
 				return err
 			}
 
-			return q.nodes(strings.Split(*nodes, ","))
+			return q.showNodes(strings.Split(*nodes, ","))
 		}
 
-		at := slices.Index(c.ValidArgs, args[0])
-		if at < 0 {
+		i := slices.Index(c.ValidArgs, args[0])
+		if i < 0 {
 			return fmt.Errorf("hutong status has no topic %.40q; there are %s",
 				args[0], strings.Join(c.ValidArgs, ", "))
 		}
 
-		if err := q.onlyFlags(topics[at].flags...); err != nil {
+		if err := q.checkTopicFlags(statusTopics[i].flags...); err != nil {
 			return err
 		}
 
@@ -111,14 +111,14 @@ evidence: the proofs that a province, or the coordinator, contradicted itself.`
 		}
 		defer n.Close()
 
-		return topics[at].show(q, n)
+		return statusTopics[i].show(q, n)
 	})
 }
 
-// onlyFlags refuses the flags of other topics, which would otherwise be ignored.
-func (q *statusQuery) onlyFlags(allowed ...string) error {
+// checkTopicFlags refuses the flags of other topics, which would otherwise be ignored.
+func (q *statusQuery) checkTopicFlags(allowed ...string) error {
 	for _, name := range topicFlags {
-		if q.c.Flags().Changed(name) && !slices.Contains(allowed, name) {
+		if q.cmd.Flags().Changed(name) && !slices.Contains(allowed, name) {
 			return fmt.Errorf("--%s belongs to another topic; see `hutong status --help`", name)
 		}
 	}
@@ -126,20 +126,20 @@ func (q *statusQuery) onlyFlags(allowed ...string) error {
 	return nil
 }
 
-func (q *statusQuery) token() (string, error) { return cli.ReadToken(*q.tokenFile) }
+func (q *statusQuery) readToken() (string, error) { return cli.ReadToken(*q.tokenFile) }
 
-func (q *statusQuery) members(n *client.Client) error {
-	token, err := q.token()
+func (q *statusQuery) showMembers(n *client.Client) error {
+	token, err := q.readToken()
 	if err != nil {
 		return err
 	}
 
-	nodes, err := n.Members(q.c.Context(), token)
+	nodes, err := n.Members(q.cmd.Context(), token)
 	if err != nil {
 		return err
 	}
 
-	return cli.Emit(q.c, api.Cluster{Nodes: nodes}, func(w i18n.Printer) { printMembers(w, nodes) })
+	return cli.Emit(q.cmd, api.Cluster{Nodes: nodes}, func(w i18n.Printer) { printMembers(w, nodes) })
 }
 
 func printMembers(w i18n.Printer, nodes []api.ClusterNode) {
@@ -156,12 +156,12 @@ func printMembers(w i18n.Printer, nodes []api.ClusterNode) {
 			role = "reads only"
 		}
 
-		var applied any = phrase.New("unreachable")
+		var appliedIndex any = phrase.New("unreachable")
 		if n.Reachable {
-			applied = n.Applied
+			appliedIndex = n.Applied
 		}
 
-		t.AddRow(n.ID, phrase.Word(role), applied, phrase.Word(n.Health), n.Address)
+		t.AddRow(n.ID, phrase.Word(role), appliedIndex, phrase.Word(n.Health), n.Address)
 	}
 
 	t.Print(w)
