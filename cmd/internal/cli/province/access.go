@@ -22,38 +22,38 @@ import (
 	"github.com/hutong-project/hutong/trust/phrase"
 )
 
-// principalFlags adds the flags that describe a new entry of access.yaml, and returns the function
-// that reads them.
-func principalFlags(c *cobra.Command) func() (access.Principal, error) {
-	var who access.Principal
-	var operator, holders, requester bool
-	c.Flags().StringVar(&who.Authority, "authority", "", "unified social credit code of the authority")
+// addPrincipalFlags adds the flags that describe a new entry of access.yaml, and returns the
+// function that reads them.
+func addPrincipalFlags(c *cobra.Command) func() (access.Principal, error) {
+	var principal access.Principal
+	var isOperator, isHolderPlatform, isRequester bool
+	c.Flags().StringVar(&principal.Authority, "authority", "", "unified social credit code of the authority")
 	c.Flags().BoolVar(
-		&operator,
+		&isOperator,
 		"operator",
 		false,
 		"for a cluster operator, who may take snapshots but not push status changes",
 	)
 	c.Flags().StringVar(
-		&who.Person,
+		&principal.Person,
 		"person",
 		"",
 		"the name of the same person's other token, certificate or account; that person cannot approve this entry's proposals",
 	)
 	c.Flags().BoolVar(
-		&holders,
+		&isHolderPlatform,
 		"holders",
 		false,
 		"for the holders' platform, which looks up the uses of credentials and issues holders' codes",
 	)
 	c.Flags().BoolVar(
-		&requester,
+		&isRequester,
 		"requester",
 		false,
 		"with --authority: for an office that only sends queries and issues nothing",
 	)
 	c.Flags().BoolVar(
-		&who.Machine,
+		&principal.Machine,
 		"machine",
 		false,
 		"for a program, which cannot use the console or approve; api.machineTokensOnly accepts only such tokens",
@@ -61,20 +61,20 @@ func principalFlags(c *cobra.Command) func() (access.Principal, error) {
 	c.MarkFlagsMutuallyExclusive("requester", "operator", "holders")
 	cli.RequireExactlyOne(c, "authority", "operator", "holders")
 	return func() (access.Principal, error) {
-		switch _, err := identifier.ParseUSCC(who.Authority); {
-		case holders:
-			who.Role = access.RoleHolders
-		case operator:
-			who.Role = access.RoleOperator
+		switch _, err := identifier.ParseUSCC(principal.Authority); {
+		case isHolderPlatform:
+			principal.Role = access.RoleHolders
+		case isOperator:
+			principal.Role = access.RoleOperator
 		case err != nil:
-			return who, fmt.Errorf("--authority %.40q is not a 统一社会信用代码: %w", who.Authority, err)
-		case requester:
-			who.Role = access.RoleRequester
-			who.Office = who.Authority
-			who.Authority = ""
+			return principal, fmt.Errorf("--authority %.40q is not a 统一社会信用代码: %w", principal.Authority, err)
+		case isRequester:
+			principal.Role = access.RoleRequester
+			principal.Office = principal.Authority
+			principal.Authority = ""
 		}
 
-		return who, nil
+		return principal, nil
 	}
 }
 
@@ -83,38 +83,38 @@ type accessAddOutput struct {
 	Authority string `json:"authority,omitzero"` // empty for an operator or the holders' platform
 	Profile   string `json:"profile,omitzero"`
 	Token     string `json:"token,omitzero"`  // only with --out -
-	Digest    string `json:"digest,omitzero"` // of a certificate
+	Digest    string `json:"digest,omitzero"` // set only for a certificate
 }
 
-func provinceAccessAdd() *cobra.Command {
+func newAccessAddCommand() *cobra.Command {
 	c := cli.Command(
 		"add NAME (--authority USCC [--requester] | --operator | --holders) [--certificate FILE]",
 		cobra.ExactArgs(1),
 		"Give a person or a program access in the draft, and write their profile",
 	)
-	principal := principalFlags(c)
-	certificate := c.Flags().String(
+	readPrincipal := addPrincipalFlags(c)
+	certFile := c.Flags().String(
 		"certificate",
 		"",
 		"SM2 certificate with which the person signs in, by TLCP or by signed requests, instead of a token",
 	)
-	file := c.Flags().String("out", "", "profile to write, or - to print only the token (default: NAME.profile)")
+	outFile := c.Flags().String("out", "", "profile to write, or - to print only the token (default: NAME.profile)")
 	return cli.ProvinceDir.WithLock(cli.MarkMutating(c), func(p *province.Province, args []string) error {
-		who, err := principal()
+		principal, err := readPrincipal()
 		if err != nil {
 			return err
 		}
 
-		who.Name = args[0]
-		out := accessAddOutput{Name: who.Name, Authority: who.Requester(), Profile: cmp.Or(*file, who.Name+".profile")}
-		if *file == "" && filepath.Base(out.Profile) != out.Profile {
+		principal.Name = args[0]
+		out := accessAddOutput{Name: principal.Name, Authority: principal.Requester(), Profile: cmp.Or(*outFile, principal.Name+".profile")}
+		if *outFile == "" && filepath.Base(out.Profile) != out.Profile {
 			return errors.New("this name is no file name; name the profile with --out")
 		}
 
 		deliver := func(_ access.Principal, token string) error {
-			nameTaken := *file == "" && p.IsProfileInUse(out.Profile)
+			nameTaken := *outFile == "" && p.IsProfileInUse(out.Profile)
 			switch {
-			case *file == "-" || (nameTaken && token == ""): // a person's certificate needs no second profile
+			case *outFile == "-" || (nameTaken && token == ""): // a person's certificate needs no second profile
 				out.Profile = ""
 				out.Token = token
 				return nil
@@ -122,19 +122,19 @@ func provinceAccessAdd() *cobra.Command {
 				return fmt.Errorf("%s exists; name another file with --out", out.Profile)
 			}
 
-			return p.WriteProfile(out.Profile, who.Name, token)
+			return p.WriteProfile(out.Profile, principal.Name, token)
 		}
 
-		if *certificate == "" {
-			if err := access.AddAll(p.TokensFile(), []access.Principal{who}, deliver); err != nil {
+		if *certFile == "" {
+			if err := access.AddAll(p.TokensFile(), []access.Principal{principal}, deliver); err != nil {
 				return err
 			}
 		} else {
-			if out.Digest, err = enrolFile(p, who, *certificate); err != nil {
+			if out.Digest, err = enrolCertificateFile(p, principal, *certFile); err != nil {
 				return err
 			}
 
-			if err := deliver(who, ""); err != nil {
+			if err := deliver(principal, ""); err != nil {
 				return err
 			}
 		}
@@ -154,7 +154,7 @@ func provinceAccessAdd() *cobra.Command {
 				w.Printf("wrote %s; its owner runs `hutong use %s`\n", out.Profile, filepath.Base(out.Profile))
 			}
 
-			if out.Profile != "" && *certificate == "" {
+			if out.Profile != "" && *certFile == "" {
 				w.Printf(
 					"The profile has its token in clear. Unless it is your own, hand it over and delete it here.\n",
 				)
@@ -165,8 +165,8 @@ func provinceAccessAdd() *cobra.Command {
 	})
 }
 
-// enrolFile adds the certificate in a file to the draft, and returns its digest.
-func enrolFile(p *province.Province, who access.Principal, file string) (string, error) {
+// enrolCertificateFile adds the certificate in a file to the draft, and returns its digest.
+func enrolCertificateFile(p *province.Province, principal access.Principal, file string) (string, error) {
 	certificate, err := login.ReadCertificate(file)
 	if err != nil {
 		return "", err
@@ -176,11 +176,12 @@ func enrolFile(p *province.Province, who access.Principal, file string) (string,
 		return "", access.ErrCertificateExpired
 	}
 
-	return certificate.Digest().String(), p.Enrol(who, certificate)
+	return certificate.Digest().String(), p.Enrol(principal, certificate)
 }
 
-// withDirOrProfile adds --dir and the flags for nodes. It runs action with the key directory, or with a
-// nil p if there is none. It does not lock the directory, which an officer at a prompt may hold.
+// withDirOrProfile adds --dir and the node flags. It runs action with the key directory, or with a
+// nil p if there is none. It does not lock the directory, because an officer at a prompt may be
+// holding the lock.
 func withDirOrProfile(
 	c *cobra.Command,
 	action func(p *province.Province, flags *nodeFlags, args []string) error,
@@ -206,13 +207,13 @@ func withDirOrProfile(
 // The states of an access entry.
 const (
 	stateInForce     = "in-force"
-	stateUnpublished = "unpublished" // the draft has it, or has changed it
-	stateSigned      = "signed"      // the newest signed settings have it, and the nodes have not confirmed that
-	stateDropped     = "dropped"     // in force, although the draft lacks it
-	stateRemoved     = "removed"     // at the nodes, although the draft has it
+	stateUnpublished = "unpublished" // added or changed in the draft
+	stateSigned      = "signed"      // in the newest signed settings, but not confirmed by the nodes
+	stateDropped     = "dropped"     // in force, but no longer in the draft
+	stateRemoved     = "removed"     // removed on the nodes, but still in the draft
 )
 
-var accessWords = map[string]phrase.Text{
+var accessStateLabels = map[string]phrase.Text{
 	stateInForce:     phrase.New("in force"),
 	stateUnpublished: phrase.New("not published yet"),
 	stateSigned:      phrase.New("signed; the nodes have not confirmed it"),
@@ -228,39 +229,39 @@ type accessEntry struct {
 	Digest      string     `json:"digest"`
 	Expires     trust.Time `json:"expires,omitzero"`
 	State       string     `json:"state"`
-	Region      string     `json:"region,omitzero"` // of a mirror, like the next two
+	Region      string     `json:"region,omitzero"` // this and the next two fields are set only for a mirror
 	Address     string     `json:"address,omitzero"`
 	SubjectKeys bool       `json:"subjectKeys,omitzero"`
 }
 
-func accessEntryOf(who access.Principal, state string) accessEntry {
-	e := accessEntry{
-		Name:        who.Name,
-		Role:        cmp.Or(who.Role, access.RoleAuthority),
-		Authority:   who.Requester(),
+func newAccessEntry(principal access.Principal, state string) accessEntry {
+	entry := accessEntry{
+		Name:        principal.Name,
+		Role:        cmp.Or(principal.Role, access.RoleAuthority),
+		Authority:   principal.Requester(),
 		Kind:        "token",
-		Digest:      who.Digest,
+		Digest:      principal.Digest,
 		State:       state,
-		Region:      who.Region,
-		Address:     who.Address,
-		SubjectKeys: who.SubjectKeys,
+		Region:      principal.Region,
+		Address:     principal.Address,
+		SubjectKeys: principal.SubjectKeys,
 	}
-	if certificate := who.EnrolledCertificate(); certificate != nil {
-		e.Kind = "certificate"
-		e.Expires = certificate.NotAfter
-	}
-
-	if who.Machine {
-		e.Kind = "machine-" + e.Kind
+	if certificate := principal.EnrolledCertificate(); certificate != nil {
+		entry.Kind = "certificate"
+		entry.Expires = certificate.NotAfter
 	}
 
-	return e
+	if principal.Machine {
+		entry.Kind = "machine-" + entry.Kind
+	}
+
+	return entry
 }
 
-func provinceAccessList() *cobra.Command {
+func newAccessListCommand() *cobra.Command {
 	c := cli.Command("list", cobra.NoArgs, "List the tokens, certificates and mirrors, and whether they are in force")
 	withDirOrProfile(c, func(p *province.Province, flags *nodeFlags, _ []string) error {
-		entries, err := accessEntries(c, p, flags)
+		entries, err := listAccessEntries(c, p, flags)
 		if err != nil {
 			return err
 		}
@@ -269,7 +270,7 @@ func provinceAccessList() *cobra.Command {
 			for _, e := range entries {
 				w.Printf("%q  %s  %s  %s\n  %s\n",
 					e.Name, e.Kind, e.Role, strings.TrimSpace(e.Authority+e.Region+" "+e.Address), e.Digest)
-				w.Printf("  %s\n", accessWords[e.State])
+				w.Printf("  %s\n", accessStateLabels[e.State])
 				if !e.Expires.IsZero() {
 					w.Printf("  can sign in until %s\n", e.Expires)
 				}
@@ -284,92 +285,92 @@ func provinceAccessList() *cobra.Command {
 	return c
 }
 
-// accessEntries returns the entries of the draft and those in force. If the nodes do not tell, it
-// compares with the newest signed settings.
-func accessEntries(c *cobra.Command, p *province.Province, flags *nodeFlags) (entries []accessEntry, err error) {
+// listAccessEntries returns the entries in the draft and those in force. If the settings cannot be
+// fetched from the nodes, it compares the draft with the newest signed settings instead.
+func listAccessEntries(c *cobra.Command, p *province.Province, flags *nodeFlags) (entries []accessEntry, err error) {
 	var draft []access.Principal
-	var last *settings.Signed
+	var lastSettings *settings.Signed
 	if p != nil {
 		if draft, err = access.List(p.TokensFile()); err != nil {
 			return nil, err
 		}
 
-		if last, err = p.LastSettings(); err != nil {
+		if lastSettings, err = p.LastSettings(); err != nil {
 			return nil, err
 		}
 	}
 
-	current, removals, err := settingsInForce(c, p, flags, last)
+	currentSettings, removals, err := fetchSettingsInForce(c, p, flags, lastSettings)
 	if err != nil && p == nil {
 		return nil, err
 	}
 
-	nodesAnswered := err == nil
+	nodesResponded := err == nil
 	listedState := stateInForce
-	if !nodesAnswered {
+	if !nodesResponded {
 		listedState = stateSigned
-		current = last
+		currentSettings = lastSettings
 	}
 
-	inForce := settings.RemainingEntries(cmp.Or(current, new(settings.Signed)).Access, removals)
+	inForce := settings.RemainingEntries(cmp.Or(currentSettings, new(settings.Signed)).Access, removals)
 	if p == nil {
 		draft = inForce
 	}
 
 	entries = []accessEntry{}
-	for _, who := range draft {
+	for _, principal := range draft {
 		state := stateUnpublished
-		if slices.ContainsFunc(inForce, who.Equal) {
+		if slices.ContainsFunc(inForce, principal.Equal) {
 			state = listedState
-		} else if slices.ContainsFunc(removals, func(r api.Removal) bool { return r.Entry == who.EntryID() }) {
+		} else if slices.ContainsFunc(removals, func(r api.Removal) bool { return r.Entry == principal.EntryID() }) {
 			state = stateRemoved
 		}
 
-		entries = append(entries, accessEntryOf(who, state))
+		entries = append(entries, newAccessEntry(principal, state))
 	}
 
-	if !nodesAnswered {
-		return entries, nil // only they can tell that a dropped entry is still in force
+	if !nodesResponded {
+		return entries, nil // only the nodes can tell that a dropped entry is still in force
 	}
 
-	for _, who := range inForce {
-		inDraft := slices.ContainsFunc(draft, func(d access.Principal) bool { return d.Digest == who.Digest })
+	for _, principal := range inForce {
+		inDraft := slices.ContainsFunc(draft, func(d access.Principal) bool { return d.Digest == principal.Digest })
 		if !inDraft {
-			entries = append(entries, accessEntryOf(who, stateDropped))
+			entries = append(entries, newAccessEntry(principal, stateDropped))
 		}
 	}
 
 	return entries, nil
 }
 
-// settingsInForce returns the settings and removals of a node. It needs no token if the node has
-// just last.
-func settingsInForce(
+// fetchSettingsInForce returns a node's settings and removals. It does not need a token if the node
+// has exactly lastSettings.
+func fetchSettingsInForce(
 	c *cobra.Command,
 	p *province.Province,
 	flags *nodeFlags,
-	last *settings.Signed,
+	lastSettings *settings.Signed,
 ) (*settings.Signed, []api.Removal, error) {
-	nodes, err := flags.open(c, p)
+	nodes, err := flags.openTargets(c, p)
 	if err != nil {
 		return nil, nil, err
 	}
 	defer nodes.close()
 
-	if err := nodes.survey(); err != nil {
+	if err := nodes.refreshAll(); err != nil {
 		return nil, nil, err
 	}
 
-	t := nodes.newest()
-	if last != nil && t.settings().InForce.Matches(api.SettingsStamp{Digest: last.Digest}) {
-		return last, nil, nil
+	t := nodes.mostUpToDate()
+	if lastSettings != nil && t.settings().InForce.Matches(api.SettingsStamp{Digest: lastSettings.Digest}) {
+		return lastSettings, nil, nil
 	}
 
-	there, err := withToken(nodes, func(token string) (api.Settings, error) { return t.Settings(c.Context(), token) })
-	if err != nil || there.Envelope == nil {
+	nodeSettings, err := withToken(nodes, func(token string) (api.Settings, error) { return t.Settings(c.Context(), token) })
+	if err != nil || nodeSettings.Envelope == nil {
 		return nil, nil, err
 	}
 
-	s, err := settings.Read(there.Envelope)
-	return s, there.Removals, err
+	s, err := settings.Read(nodeSettings.Envelope)
+	return s, nodeSettings.Removals, err
 }

@@ -26,33 +26,33 @@ type anchorOutput struct {
 	Reason    string      `json:"reason,omitzero"`
 	// StatusKeys are the keys of a withdrawn anchor that stay valid.
 	StatusKeys []trust.KeyID `json:"statusKeys,omitzero"`
-	// SameKey are the other anchors with the key of a compromised one.
+	// SameKey lists the other anchors that share the key of a compromised anchor.
 	SameKey []string `json:"sameKey,omitzero"`
 }
 
-func emitAnchor(c *cobra.Command, p *province.Province, x *list.Anchor) error {
+func emitAnchor(c *cobra.Command, p *province.Province, anchor *list.Anchor) error {
 	out := anchorOutput{
-		ID:        x.ID,
-		Name:      x.Name,
-		Authority: x.Authority,
-		Types:     x.CredentialTypes,
-		Formats:   x.Formats,
-		Status:    x.Status,
-		Since:     x.Since,
-		Reason:    x.Reason,
+		ID:        anchor.ID,
+		Name:      anchor.Name,
+		Authority: anchor.Authority,
+		Types:     anchor.CredentialTypes,
+		Formats:   anchor.Formats,
+		Status:    anchor.Status,
+		Since:     anchor.Since,
+		Reason:    anchor.Reason,
 	}
-	if !x.CompromisedSince.IsZero() {
-		out.SameKey = p.TrustList.Draft.AnchorsSharingKey(x)
+	if !anchor.CompromisedSince.IsZero() {
+		out.SameKey = p.TrustList.Draft.AnchorsSharingKey(anchor)
 	}
 
-	for _, k := range x.StatusKeys {
-		if x.Status == list.Withdrawn && k.Until == nil {
+	for _, k := range anchor.StatusKeys {
+		if anchor.Status == list.Withdrawn && k.Until == nil {
 			out.StatusKeys = append(out.StatusKeys, k.Key.ID())
 		}
 	}
 
 	return cli.Emit(c, out, func(w i18n.Printer) {
-		if out.Status == list.Withdrawn { // Chinese has another word for it than for a province
+		if out.Status == list.Withdrawn { // Chinese uses different words for a withdrawn anchor and a withdrawn province.
 			w.Printf("%s %s (%s) is withdrawn since %s in the draft\n", out.ID, out.Name, out.Authority, out.Since)
 		} else {
 			w.Printf("%s %s (%s) is %s since %s in the draft\n",
@@ -63,9 +63,9 @@ func emitAnchor(c *cobra.Command, p *province.Province, x *list.Anchor) error {
 			w.Printf("  may issue %s\n", p.NationalList.TypeCatalogue().Label(t))
 		}
 
-		if every := x.StatusCoverage.Interval; every > 0 && x.Status == list.Granted {
+		if interval := anchor.StatusCoverage.Interval; interval > 0 && anchor.Status == list.Granted {
 			w.Printf("  its credentials are valid only while it sends a heartbeat every %s\n",
-				time.Duration(every)*time.Second)
+				time.Duration(interval)*time.Second)
 		}
 
 		for _, id := range out.SameKey {
@@ -79,48 +79,48 @@ func emitAnchor(c *cobra.Command, p *province.Province, x *list.Anchor) error {
 			)
 		}
 
-		toPublish(w, p)
+		printPublishReminder(w, p)
 	})
 }
 
-func provinceAnchorChange() *cobra.Command {
-	var t province.AnchorTerms
+func newAnchorChangeCommand() *cobra.Command {
+	var terms province.AnchorTerms
 	c := cli.Command("change ID", cobra.ExactArgs(1),
 		"Withdraw, suspend or grant an anchor in the draft, or change its types, formats, name, status terms or CRLs")
 	c.Flags().StringArrayVar(
-		&t.AddTypes,
+		&terms.AddTypes,
 		"add-type",
 		nil,
 		"code or name of a credential type to grant; may be repeated",
 	)
 	c.Flags().StringArrayVar(
-		&t.DropTypes,
+		&terms.DropTypes,
 		"drop-type",
 		nil,
 		"credential type that was listed by mistake; may be repeated",
 	)
-	c.Flags().StringArrayVar(&t.AddFormats, "add-format", nil, "format to grant: HT1, OFD or PDF; may be repeated")
-	c.Flags().StringArrayVar(&t.DropFormats, "drop-format", nil, "format that was listed by mistake; may be repeated")
-	c.Flags().StringVar(&t.Name, "name", "", "display name")
-	cli.ParsedFlag(c, &t.StatusSigner, signerKind, "signer", "", "operator: the cluster may sign its status changes, too")
+	c.Flags().StringArrayVar(&terms.AddFormats, "add-format", nil, "format to grant: HT1, OFD or PDF; may be repeated")
+	c.Flags().StringArrayVar(&terms.DropFormats, "drop-format", nil, "format that was listed by mistake; may be repeated")
+	c.Flags().StringVar(&terms.Name, "name", "", "display name")
+	cli.ParsedFlag(c, &terms.StatusSigner, parseSigner, "signer", "", "operator: the cluster may sign its status changes, too")
 	cli.ParsedFlag(
 		c,
-		&t.StatusCoverage,
-		coverageKind,
+		&terms.StatusCoverage,
+		parseCoverage,
 		"coverage",
 		"",
 		"log: from now on all its status changes reach the status log; none: they do not",
 	)
-	intervalFlag(c, &t.HeartbeatInterval)
-	c.Flags().BoolVar(&t.Force, "force", false, "add types that nodes will reject or that look misspelt")
+	addIntervalFlag(c, &terms.HeartbeatInterval)
+	c.Flags().BoolVar(&terms.Force, "force", false, "add types that nodes will reject or that look misspelt")
 	c.Flags().StringArrayVar(
-		&t.AddCRLs,
+		&terms.AddCRLs,
 		"add-crl",
 		nil,
 		"ldap or http address of the CRL that covers its certificate; may be repeated for other addresses of the same CRL",
 	)
 	c.Flags().StringArrayVar(
-		&t.DropCRLs,
+		&terms.DropCRLs,
 		"drop-crl",
 		nil,
 		"address from which the CRL is no longer fetched; may be repeated",
@@ -128,53 +128,53 @@ func provinceAnchorChange() *cobra.Command {
 	termFlags := flagNames(c)
 	cli.TimeFlag(
 		c,
-		&t.StatusSince,
+		&terms.StatusSince,
 		"since",
 		"start of the new status (default: now); alone: corrected start of the current status",
 	)
-	statusOf := statusFlags(c)
+	readStatusChange := addAnchorStatusFlags(c)
 	return cli.ProvinceDir.WithLock(cli.MarkMutating(c), func(p *province.Province, args []string) error {
-		change, err := statusOf()
+		change, err := readStatusChange()
 		if err != nil {
 			return err
 		}
 
-		switch term := firstGiven(c, termFlags); {
-		case change.Status != "" && term != "":
-			return fmt.Errorf("--%s changes the terms; change the status in a command of its own", term)
+		switch termFlag := firstSetFlag(c, termFlags); {
+		case change.Status != "" && termFlag != "":
+			return fmt.Errorf("--%s changes the terms; change the status in a command of its own", termFlag)
 		case change.Status != "":
-			change.EffectiveAt = t.StatusSince
-			x, err := p.TrustList.ChangeAnchorStatus(args[0], change, cli.Now())
+			change.EffectiveAt = terms.StatusSince
+			anchor, err := p.TrustList.ChangeAnchorStatus(args[0], change, cli.Now())
 			if err != nil {
 				return err
 			}
 
-			return emitAnchor(c, p, x)
-		case term == "" && t.StatusSince.IsZero():
+			return emitAnchor(c, p, anchor)
+		case termFlag == "" && terms.StatusSince.IsZero():
 			return errors.New("say what changes, such as --withdraw or --add-type; --help lists all")
 		}
 
-		if err := resolveTypes(p, t.AddTypes); err != nil {
+		if err := resolveTypes(p, terms.AddTypes); err != nil {
 			return err
 		}
 
-		if err := resolveTypes(p, t.DropTypes); err != nil {
+		if err := resolveTypes(p, terms.DropTypes); err != nil {
 			return err
 		}
 
-		x, changes, err := p.TrustList.ChangeTerms(args[0], t, cli.Now())
+		anchor, changes, err := p.TrustList.ChangeTerms(args[0], terms, cli.Now())
 		if err != nil {
 			return err
 		}
 
 		cli.PrintChanges(cli.PreviewWriter(c), phrase.New("In the draft:"), changes)
-		return emitAnchor(c, p, x)
+		return emitAnchor(c, p, anchor)
 	})
 }
 
-// statusFlags adds the flags that change an anchor's status. The returned function gives the
-// change, whose Status is empty without them.
-func statusFlags(c *cobra.Command) func() (province.AnchorStatusChange, error) {
+// addAnchorStatusFlags adds the flags that change an anchor's status. The returned function reads
+// the change, whose Status is empty if none of these flags is set.
+func addAnchorStatusFlags(c *cobra.Command) func() (province.AnchorStatusChange, error) {
 	var change province.AnchorStatusChange
 	withdraw := c.Flags().Bool(
 		"withdraw",
@@ -206,12 +206,12 @@ func statusFlags(c *cobra.Command) func() (province.AnchorStatusChange, error) {
 			change.Status = list.Granted
 		}
 
-		switch stolen := !change.CompromisedSince.IsZero(); {
-		case stolen != c.Flags().Changed("last-trusted"):
+		switch isCompromised := !change.CompromisedSince.IsZero(); {
+		case isCompromised != c.Flags().Changed("last-trusted"):
 			return change, errors.New(
 				"--compromised-since and --last-trusted must be used together: a thief can forge dates, so the log position decides",
 			)
-		case stolen && !*withdraw:
+		case isCompromised && !*withdraw:
 			return change, errors.New("a stolen key ends its anchor; add --withdraw")
 		case (*withdraw || *suspend) && change.Reason == "":
 			return change, errors.New("say why, with --reason")
@@ -224,11 +224,11 @@ func statusFlags(c *cobra.Command) func() (province.AnchorStatusChange, error) {
 }
 
 var (
-	signerKind   = cli.OneOf(list.SignerSelf, list.SignerOperator)
-	coverageKind = cli.OneOf(list.CoverageLog, list.CoverageNone)
+	parseSigner   = cli.OneOf(list.SignerSelf, list.SignerOperator)
+	parseCoverage = cli.OneOf(list.CoverageLog, list.CoverageNone)
 )
 
-func roleFlag(c *cobra.Command, roles *[]list.Role) {
+func addRoleFlag(c *cobra.Command, roles *[]list.Role) {
 	c.Flags().Func(
 		"role",
 		"role of the authority: issuer (default), sealMaker (of electronic seals) or timeStamp, which may be combined; or copyMaker (seals only copies, in OFD); or ca (an intermediate CA, which only links paths)",
@@ -246,21 +246,21 @@ func roleFlag(c *cobra.Command, roles *[]list.Role) {
 	)
 }
 
-// intervalFlag adds --interval, an authority's heartbeat interval. Without the flag, *seconds stays
-// nil.
-func intervalFlag(c *cobra.Command, seconds **uint32) {
+// addIntervalFlag adds --interval, an authority's heartbeat interval. Without the flag, *seconds
+// stays nil.
+func addIntervalFlag(c *cobra.Command, seconds **uint32) {
 	cli.ParsedFlag(
 		c,
 		seconds,
 		func(text string) (*uint32, error) {
 			const (
-				shortest = list.MinHeartbeatSeconds * time.Second
-				longest  = list.MaxHeartbeatSeconds * time.Second
+				minInterval = list.MinHeartbeatSeconds * time.Second
+				maxInterval = list.MaxHeartbeatSeconds * time.Second
 			)
 			d, err := time.ParseDuration(text)
-			inRange := d == 0 || (shortest <= d && d <= longest)
+			inRange := d == 0 || (minInterval <= d && d <= maxInterval)
 			if err != nil || d%time.Second != 0 || !inRange {
-				return nil, fmt.Errorf("want 0, or whole seconds from %s to %s, such as 15m", shortest, longest)
+				return nil, fmt.Errorf("want 0, or whole seconds from %s to %s, such as 15m", minInterval, maxInterval)
 			}
 
 			return new(uint32(d / time.Second)), nil

@@ -22,24 +22,24 @@ import (
 
 type discoverOutput struct {
 	File      string              `json:"file"`
-	Earlier   string              `json:"earlier,omitzero"` // where the file's earlier content is now
+	Earlier   string              `json:"earlier,omitzero"` // path to which the previous spreadsheet was moved
 	National  dryrun.NationalName `json:"national"`
 	Files     int                 `json:"files"`
 	Licences  int                 `json:"licences"`
 	Skipped   []*enrol.SkipGroup  `json:"skipped"`
 	Rows      int                 `json:"rows"`
 	Proposed  int                 `json:"proposed"`  // rows with consent
-	Undecided int                 `json:"undecided"` // chained rows without consent
+	Undecided int                 `json:"undecided"` // rows that chain to a national root but have no consent
 	Unchained int                 `json:"unchained"`
 }
 
-func provinceAnchorDiscover() *cobra.Command {
+func newAnchorDiscoverCommand() *cobra.Command {
 	c := cli.Command("discover PATH...", cobra.MinimumNArgs(1),
 		"Read existing licences and CA certificates, and write a spreadsheet of the anchors that they need")
 	dir := cli.DirFlag(c, cli.ProvinceDir.FlagUsage)
-	file := c.Flags().String("out", "anchors.csv", "spreadsheet to write; an earlier one is kept under another name")
+	outFile := c.Flags().String("out", "anchors.csv", "spreadsheet to write; an earlier one is kept under another name")
 	return cli.SetAction(c, func(paths []string) error {
-		p, err := province.Load(*dir) // without the lock: this may take hours, and changes nothing there
+		p, err := province.Load(*dir) // Do not lock the directory: the scan may take hours and does not change it.
 		if err != nil {
 			return err
 		}
@@ -48,7 +48,7 @@ func provinceAnchorDiscover() *cobra.Command {
 			return province.ErrNoNationalList
 		}
 
-		if _, err := os.Stat(filepath.Dir(*file)); err != nil { // before the long survey
+		if _, err := os.Stat(filepath.Dir(*outFile)); err != nil { // fail before the long scan
 			return err
 		}
 
@@ -65,7 +65,7 @@ func provinceAnchorDiscover() *cobra.Command {
 		}
 
 		out := discoverOutput{
-			File:     *file,
+			File:     *outFile,
 			Files:    survey.FileCount,
 			Licences: survey.LicenceCount,
 			Skipped:  survey.SkippedFiles,
@@ -83,7 +83,7 @@ func provinceAnchorDiscover() *cobra.Command {
 			}
 		}
 
-		if out.Earlier, err = writeKeeping(*file, enrol.EncodeSheet(rows, cli.Stdout(c).Language)); err != nil {
+		if out.Earlier, err = writeWithBackup(*outFile, enrol.EncodeSheet(rows, cli.Stdout(c).Language)); err != nil {
 			return err
 		}
 
@@ -91,24 +91,25 @@ func provinceAnchorDiscover() *cobra.Command {
 	})
 }
 
-// printNational names the key directory's national list, which may be older than the coordinator's.
-func printNational(w i18n.Printer, n dryrun.NationalName) {
+// printNationalList identifies the key directory's national list, which may be older than the
+// coordinator's.
+func printNationalList(w i18n.Printer, n dryrun.NationalName) {
 	cli.PrintHangingIndent(w, 0, "It uses national list %d of %s; `hutong province join` imports a newer one.",
 		n.Sequence, n.Issued)
 }
 
-// writeKeeping writes a file. If it replaces other content, which a person may have edited, it
-// returns its new name.
-func writeKeeping(path string, content []byte) (earlier string, err error) {
+// writeWithBackup writes a file. If a file with different content already exists, a person may have
+// edited it, so writeWithBackup renames that file and returns its new path.
+func writeWithBackup(path string, content []byte) (backupPath string, err error) {
 	if old, err := keydir.Read(path); err == nil && !bytes.Equal(old, content) {
 		dir, name := filepath.Split(path)
-		earlier = filepath.Join(dir, keydir.UnusedName(dir, "earlier-%d-"+strings.ReplaceAll(name, "%", "%%"), 1))
-		if err := os.Rename(path, earlier); err != nil {
+		backupPath = filepath.Join(dir, keydir.UnusedName(dir, "earlier-%d-"+strings.ReplaceAll(name, "%", "%%"), 1))
+		if err := os.Rename(path, backupPath); err != nil {
 			return "", err
 		}
 	}
 
-	return earlier, keydir.Write(path, content)
+	return backupPath, keydir.Write(path, content)
 }
 
 func (out discoverOutput) print(w i18n.Printer) {
@@ -121,7 +122,7 @@ func (out discoverOutput) print(w i18n.Printer) {
 	w.Printf("  %d with proposed consent\n", out.Proposed)
 	w.Printf("  %d for you to decide; see their remarks\n", out.Undecided)
 	w.Printf("  %d without a chain to a national root\n", out.Unchained)
-	printNational(w, out.National)
+	printNationalList(w, out.National)
 	if out.Earlier != "" {
 		w.Printf("the earlier spreadsheet is now %s\n", out.Earlier)
 	}
@@ -129,7 +130,7 @@ func (out discoverOutput) print(w i18n.Printer) {
 	w.Printf("Check every row, then run `hutong province anchor import %s`.\n", out.File)
 }
 
-func provinceAnchorList() *cobra.Command {
+func newAnchorListCommand() *cobra.Command {
 	c := cli.Command(
 		"list",
 		cobra.NoArgs,
@@ -159,34 +160,34 @@ func provinceAnchorList() *cobra.Command {
 	})
 }
 
-// describeAnchor returns the name of an anchor, and whatever distinguishes it from an issuer in
-// good order.
-func describeAnchor(a *province.ListedAnchor, now trust.Time) phrase.Text {
-	parts := []phrase.Text{phrase.New("%s", a.Name)}
-	for _, role := range a.Roles {
+// describeAnchor returns the name of an anchor, followed by anything that distinguishes it from an
+// ordinary issuer without problems.
+func describeAnchor(anchor *province.ListedAnchor, now trust.Time) phrase.Text {
+	parts := []phrase.Text{phrase.New("%s", anchor.Name)}
+	for _, role := range anchor.Roles {
 		if role != list.RoleIssuer {
 			parts = append(parts, phrase.New("%s", string(role)))
 		}
 	}
 
-	if a.Status != list.Granted {
-		parts = append(parts, phrase.Word(a.Status))
+	if anchor.Status != list.Granted {
+		parts = append(parts, phrase.Word(anchor.Status))
 	}
 
-	if a.StolenKeyOf != "" {
-		parts = append(parts, phrase.New("has the stolen key of %s", a.StolenKeyOf))
+	if anchor.StolenKeyOf != "" {
+		parts = append(parts, phrase.New("has the stolen key of %s", anchor.StolenKeyOf))
 	}
 
-	if a.NotAfter < now {
+	if anchor.NotAfter < now {
 		parts = append(parts, phrase.New("certificate expired"))
 	}
 
-	if a.NeedsRenewal {
+	if anchor.NeedsRenewal {
 		parts = append(parts, phrase.New("needs renewal"))
 	}
 
-	if a.Problem != "" {
-		parts = append(parts, phrase.New("%s", phrase.Message(a.Problem)))
+	if anchor.Problem != "" {
+		parts = append(parts, phrase.New("%s", phrase.Message(anchor.Problem)))
 	}
 
 	return phrase.Join(parts...)

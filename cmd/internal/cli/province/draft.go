@@ -20,21 +20,21 @@ import (
 	"github.com/hutong-project/hutong/trust/phrase"
 )
 
-// toPublish prints the last lines of a command that has changed the draft.
-func toPublish(w i18n.Printer, p *province.Province) {
-	if d, progress := p.TrustList.PendingList(); d != nil && !progress.Complete && !p.TrustList.MatchesDraft(d) {
+// printPublishReminder prints the last lines of a command that has changed the draft.
+func printPublishReminder(w i18n.Printer, p *province.Province) {
+	if pendingList, progress := p.TrustList.PendingList(); pendingList != nil && !progress.Complete && !p.TrustList.MatchesDraft(pendingList) {
 		cli.PrintIndented(
 			w,
 			0,
 			"Trust list %d, which is being signed, lacks this change. Publishing replaces it, and its signers sign again.",
-			d.Number,
+			pendingList.Number,
 		)
 	}
 
 	w.Printf("Run `hutong province publish` to put this into force.\n")
 }
 
-// resolveTypes replaces the names among types by their codes in the national catalogue.
+// resolveTypes replaces each type name in types with its code from the national catalogue.
 func resolveTypes(p *province.Province, types []string) (err error) {
 	for i := range types {
 		if p.NationalList == nil {
@@ -58,27 +58,27 @@ func flagNames(c *cobra.Command) (names []string) {
 	return names
 }
 
-// firstGiven returns the first of the named flags that is on the command line, or "".
-func firstGiven(c *cobra.Command, names []string) string {
-	if at := slices.IndexFunc(names, c.Flags().Changed); at >= 0 {
-		return names[at]
+// firstSetFlag returns the first of the named flags that is on the command line, or "".
+func firstSetFlag(c *cobra.Command, names []string) string {
+	if i := slices.IndexFunc(names, c.Flags().Changed); i >= 0 {
+		return names[i]
 	}
 
 	return ""
 }
 
-func provinceDiscard() *cobra.Command {
+func newDiscardCommand() *cobra.Command {
 	c := cli.Command(
 		"discard [--draft [ANCHOR] | --restore]",
 		cobra.MaximumNArgs(1),
 		"Drop the trust list that is being signed, or revert changes to the draft",
 	)
-	never := c.Flags().Bool(
+	neverPublished := c.Flags().Bool(
 		"never-published",
 		false,
 		"also drop a fully signed list, or the last one written to a file; no node may ever have received it",
 	)
-	draft := c.Flags().Bool(
+	resetDraft := c.Flags().Bool(
 		"draft",
 		false,
 		"reset one anchor of the draft, or all anchors, rules and codes, to the last published list",
@@ -90,24 +90,24 @@ func provinceDiscard() *cobra.Command {
 	)
 	c.MarkFlagsMutuallyExclusive("draft", "never-published", "restore")
 	flags := addNodeFlags(c)
-	old := addOldNodeFlags(c)
+	oldNode := addOldNodeFlags(c)
 	return cli.ProvinceDir.WithLock(cli.MarkMutating(c), func(p *province.Province, args []string) error {
 		switch id := strings.Join(args, ""); {
-		case id != "" && !*draft:
+		case id != "" && !*resetDraft:
 			return fmt.Errorf("discard: %s requires --draft; a list that is being signed is dropped whole", "ANCHOR")
 		case *restore:
-			return restoreDraft(c, p, flags, old)
-		case *old != (oldNodeFlags{}):
+			return restoreDraft(c, p, flags, oldNode)
+		case *oldNode != (oldNodeFlags{}):
 			return errors.New("--old-node requires --restore")
-		case *draft:
+		case *resetDraft:
 			return revertDraft(c, p, id)
-		case *never:
+		case *neverPublished:
 			if err := checkNeverPublished(c, p, flags); err != nil {
 				return err
 			}
 		}
 
-		switch err := p.TrustList.DropSignedList(*never); {
+		switch err := p.TrustList.DropSignedList(*neverPublished); {
 		case errors.Is(err, signing.ErrFullySigned):
 			return fmt.Errorf("%w; if you are sure that no node has it, add --never-published", err)
 		case errors.Is(err, signing.ErrNothingPending):
@@ -120,28 +120,28 @@ func provinceDiscard() *cobra.Command {
 	})
 }
 
-// checkNeverPublished refuses if a node has the list that would be dropped, whose number would then
-// be signed twice. Where no node answers, as on a machine without a network, the operator's
-// statement stands.
+// checkNeverPublished returns a refusal if a node has the list that would be discarded, because its
+// number would then be signed twice. If no node responds, as on an offline machine, it takes the
+// operator's word.
 func checkNeverPublished(c *cobra.Command, p *province.Province, flags *nodeFlags) error {
-	nodes, err := flags.open(c, p)
+	nodes, err := flags.openTargets(c, p)
 	if err != nil {
 		return err
 	}
 	defer nodes.close()
 
-	pending, _ := p.TrustList.PendingList()
-	d := cmp.Or(pending, p.TrustList.LastPublished())
-	if d == nil {
+	pendingList, _ := p.TrustList.PendingList()
+	trustList := cmp.Or(pendingList, p.TrustList.LastPublished())
+	if trustList == nil {
 		return nil
 	}
 
-	reached := nodes.survey() == nil
-	if reached && nodes.newestList() == d.Digest {
+	nodesResponded := nodes.refreshAll() == nil
+	if nodesResponded && nodes.newestListDigest() == trustList.Digest {
 		return trust.Refuse(
 			trust.Rollback,
 			"trust list %d is in force at the nodes; correct the draft, and run `hutong province publish`",
-			d.Number,
+			trustList.Number,
 		)
 	}
 
@@ -172,62 +172,63 @@ type restoreOutput struct {
 	Number   uint64       `json:"number,omitzero"` // absent if the trust list was not reset
 	Digest   trust.Digest `json:"digest,omitzero"`
 	Anchors  int          `json:"anchors,omitzero"`
-	Settings uint64       `json:"settings,omitzero"` // likewise
+	Settings uint64       `json:"settings,omitzero"` // absent if the settings were not reset
 }
 
 // restoreDraft resets those parts of the directory that are behind the nodes, or that a compromise
-// has made void.
-func restoreDraft(c *cobra.Command, p *province.Province, flags *nodeFlags, old *oldNodeFlags) error {
-	subjectKeys, err := old.subjectKeys()
+// has invalidated.
+func restoreDraft(c *cobra.Command, p *province.Province, flags *nodeFlags, oldNode *oldNodeFlags) error {
+	subjectKeys, err := oldNode.loadSubjectKeys()
 	if err != nil {
 		return err
 	}
 
-	nodes, err := flags.open(c, p)
+	nodes, err := flags.openTargets(c, p)
 	if err != nil {
 		return err
 	}
 	defer nodes.close()
 
-	nodes.anyProvince = true // after a compromise, the province's own nodes may be down
-	if err := nodes.survey(); err != nil {
+	nodes.allowAnyProvince = true // after a compromise, the province's own nodes may be down
+	if err := nodes.refreshAll(); err != nil {
 		return err
 	}
 
-	if err := nodes.importNational(p); err != nil {
+	if err := nodes.importNationalLists(p); err != nil {
 		return err
 	}
 
 	var out restoreOutput
-	pinned := p.TrustList.PinnedDigest()
-	d, err := nodes.trustList(cmp.Or(pinned, nodes.newestList()), nil)
+	pinnedDigest := p.TrustList.PinnedDigest()
+	trustList, err := nodes.fetchTrustList(cmp.Or(pinnedDigest, nodes.newestListDigest()), nil)
 	if err != nil {
 		return err
 	}
 
-	wasOldCopy := isOldCopy(p, d)
-	restored, err := nodes.restoreList(p, d)
+	wasOldCopy := isOldCopy(p, trustList)
+	listRestored, err := nodes.restoreList(p, trustList)
 	if err != nil {
 		return err
 	}
 
-	if restored {
-		out = restoreOutput{Number: d.Number, Digest: d.Digest, Anchors: len(d.Anchors)}
+	if listRestored {
+		out = restoreOutput{Number: trustList.Number, Digest: trustList.Digest, Anchors: len(trustList.Anchors)}
 		cli.PreviewWriter(c).Printf("the draft is trust list %d again, with %d anchors\n", out.Number, out.Anchors)
 	}
 
-	last, err := p.LastSettings()
+	lastSettings, err := p.LastSettings()
 	if err != nil {
 		return err
 	}
 
-	// Without a network, an old copy may have signed settings with higher numbers than the nodes'.
-	if wasOldCopy && last != nil && last.Digest != nodes.newest().settings().InForce.Digest {
-		last = nil
+	// While offline, an old copy of the key directory may have signed settings with higher numbers
+	// than those on the nodes.
+	if wasOldCopy && lastSettings != nil && lastSettings.Digest != nodes.mostUpToDate().settings().InForce.Digest {
+		lastSettings = nil
 	}
 
-	if ahead := nodes.settingsAhead(last); ahead != nil {
-		s, err := restoreSettings(c, p, nodes, ahead)
+	if nodeAhead := nodes.nodeWithNewerSettings(lastSettings); nodeAhead != nil {
+		s, err := restoreSettings(c, p, nodes, nodeAhead)
 		if err != nil {
 			return err
 		}
@@ -243,10 +244,11 @@ func restoreDraft(c *cobra.Command, p *province.Province, flags *nodeFlags, old 
 		}
 	}
 
-	// This is no refusal, because an urgent list can be published while the nodes have the key.
+	// This is only a warning, because an urgent list can be published as long as the nodes have the
+	// key.
 	if published := p.TrustList.LastPublished(); published != nil {
 		if err := p.CheckSubjectKeys(published); err != nil {
-			cli.Stderr(c).Printf("warning: %s\n", explain(err))
+			cli.Stderr(c).Printf("warning: %s\n", errorText(err))
 		}
 	}
 
@@ -261,10 +263,10 @@ func restoreDraft(c *cobra.Command, p *province.Province, flags *nodeFlags, old 
 	)
 }
 
-// restoreSettings takes over the settings of the node ahead.
-func restoreSettings(c *cobra.Command, p *province.Province, nodes *targets, ahead *target) (*settings.Signed, error) {
-	there, err := withToken(nodes, func(token string) (api.Settings, error) {
-		return ahead.Settings(c.Context(), token)
+// restoreSettings copies the settings of nodeAhead into the key directory.
+func restoreSettings(c *cobra.Command, p *province.Province, nodes *targetSet, nodeAhead *target) (*settings.Signed, error) {
+	nodeSettings, err := withToken(nodes, func(token string) (api.Settings, error) {
+		return nodeAhead.Settings(c.Context(), token)
 	})
 	if err != nil {
 		return nil, fmt.Errorf(
@@ -273,5 +275,5 @@ func restoreSettings(c *cobra.Command, p *province.Province, nodes *targets, ahe
 		)
 	}
 
-	return p.RestoreSettings(there)
+	return p.RestoreSettings(nodeSettings)
 }

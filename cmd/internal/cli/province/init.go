@@ -21,10 +21,10 @@ type provinceInitOutput struct {
 	Nodes   []province.Node `json:"nodes"`
 }
 
-func provinceInit() *cobra.Command {
-	var hosts, listen, connections []string
-	var n, base int
-	var o province.Options
+func newInitCommand() *cobra.Command {
+	var hosts, listenAddrs, tlcpConnections []string
+	var nodeCount, basePort int
+	var opts province.Options
 	c := cli.Command(
 		"init CODE --host A,B,C --allow RANGE",
 		cobra.ExactArgs(1),
@@ -37,64 +37,64 @@ Without --host, three nodes run on this machine.`
 	dir := cli.DirFlag(c, cli.ProvinceDir.FlagUsage)
 	f := c.Flags()
 	f.StringSliceVar(&hosts, "host", nil, "advertised IP address or name of each node: 3 or 5 survive a failure")
-	f.StringSliceVar(&o.AllowedRanges, "allow", nil, "address ranges of the clients, such as 10.31.0.0/16")
-	f.IntVar(&n, "nodes", 0, "number of nodes, if all run on one machine")
+	f.StringSliceVar(&opts.AllowedRanges, "allow", nil, "address ranges of the clients, such as 10.31.0.0/16")
+	f.IntVar(&nodeCount, "nodes", 0, "number of nodes, if all run on one machine")
 	f.StringSliceVar(
-		&listen,
+		&listenAddrs,
 		"listen",
 		nil,
 		"IP address to listen on if it differs from --host, as behind a gateway; one for all nodes or a comma-separated list",
 	)
 	f.IntVar(
-		&base,
+		&basePort,
 		"base-port",
 		province.BasePort,
 		"a node listens on this (cluster), + 100 (federation) and + 1000 (HTTP); on a shared machine, node i adds i",
 	)
-	f.IntVar(&o.ListKeyCount, "list-keys", 1, "number of keys for trust lists")
-	f.IntVar(&o.ListThreshold, "list-threshold", 1, "number of keys that must sign a trust list")
+	f.IntVar(&opts.ListKeyCount, "list-keys", 1, "number of keys for trust lists")
+	f.IntVar(&opts.ListThreshold, "list-threshold", 1, "number of keys that must sign a trust list")
 	f.StringVar(
-		&o.Authority,
+		&opts.Authority,
 		"authority",
 		"",
 		"the operator's unified social credit code, under which its CA is listed (default: the province's code)",
 	)
-	f.StringSliceVar(&connections, "tlcp", nil, "speak only TLCP (GB/T 38636) on these connections")
+	f.StringSliceVar(&tlcpConnections, "tlcp", nil, "speak only TLCP (GB/T 38636) on these connections")
 	c.Flag("tlcp").NoOptDefVal = "cluster,federation,api"
 	f.BoolVar(
-		&o.SignedConfiguration,
+		&opts.SignedConfiguration,
 		"signed-configuration",
 		false,
 		"sign each node.yaml; a node then needs its pin to start",
 	)
-	f.BoolVar(&o.PlainHTTP, "plain-http", false, "serve HTTP in clear, behind a front end or for a trial")
-	old := addOldNodeFlags(c)
+	f.BoolVar(&opts.PlainHTTP, "plain-http", false, "serve HTTP in clear, behind a front end or for a trial")
+	oldNode := addOldNodeFlags(c)
 	return cli.SetAction(c, func(args []string) (err error) {
 		if len(hosts) == 0 {
 			hosts = []string{"127.0.0.1"}
 			if !f.Changed("nodes") {
-				n = 3
+				nodeCount = 3
 			}
 		}
 
-		if f.Changed("nodes") && n < 1 {
-			return errNoNodes
+		if f.Changed("nodes") && nodeCount < 1 {
+			return errInvalidNodeCount
 		}
 
-		if o.Nodes, err = province.LayOutNodes(hosts, base, n); err != nil {
+		if opts.Nodes, err = province.LayOutNodes(hosts, basePort, nodeCount); err != nil {
 			return err
 		}
 
-		if err := province.SetListenAddresses(o.Nodes, listen); err != nil {
+		if err := province.SetListenAddresses(opts.Nodes, listenAddrs); err != nil {
 			return err
 		}
 
-		o.Code = trust.Province(args[0])
-		for _, connection := range connections {
-			o.TLCPConnections = append(o.TLCPConnections, province.Connection(connection))
+		opts.Code = trust.Province(args[0])
+		for _, connection := range tlcpConnections {
+			opts.TLCPConnections = append(opts.TLCPConnections, province.Connection(connection))
 		}
 
-		if o.SubjectKeys, err = old.subjectKeys(); err != nil {
+		if opts.SubjectKeys, err = oldNode.loadSubjectKeys(); err != nil {
 			return err
 		}
 
@@ -104,7 +104,7 @@ Without --host, three nodes run on this machine.`
 		}
 
 		cli.PrintDir(c, *dir)
-		p, err := province.Create(*dir, protector, o)
+		p, err := province.Create(*dir, protector, opts)
 		if err != nil {
 			return cli.AsUsageError(err, trust.UnknownProvince)
 		}
@@ -115,10 +115,10 @@ Without --host, three nodes run on this machine.`
 	})
 }
 
-var errNoNodes = errors.New("--nodes: want 1 to 9 (3 or 5 survive a loss)")
+var errInvalidNodeCount = errors.New("--nodes: want 1 to 9 (3 or 5 survive a loss)")
 
 func printProvince(w i18n.Printer, p *province.Province) {
-	in := func(name string) string { return filepath.Join(p.Dir(), name) }
+	pathOf := func(name string) string { return filepath.Join(p.Dir(), name) }
 	w.Printf("%s %s, request digest\n  %s\n", p.Code, p.NameZH, p.RequestDigest)
 	for _, n := range p.Nodes {
 		w.Printf("node %s at %s, peer\n  %s\n", n.ID, p.URL(n), n.Peer)
@@ -126,12 +126,12 @@ func printProvince(w i18n.Printer, p *province.Province) {
 
 	w.Printf(
 		"%s has the operator's token. Back this directory up without the profiles: only its keys open the nodes' data, backups and audit logs.\n",
-		in(profile.File),
+		pathOf(profile.File),
 	)
 	w.Printf("Production needs PostgreSQL for the records of use: set records.postgres in %s.\n",
-		in(province.SettingsFile))
+		pathOf(province.SettingsFile))
 	w.Printf(
 		"Send %s to the national coordinator. With the file that comes back, run `hutong province join national.json`.\n",
-		in(province.RequestFile),
+		pathOf(province.RequestFile),
 	)
 }

@@ -16,13 +16,13 @@ import (
 )
 
 type joinOutput struct {
-	National uint64       `json:"nationalList"`
-	Digest   trust.Digest `json:"digest"` // of that list
-	Pin      trust.Digest `json:"pin"`    // of the list that the cluster starts from
-	Bundles  bundles      `json:"bundles"`
+	NationalList uint64       `json:"nationalList"`
+	Digest       trust.Digest `json:"digest"` // digest of that national list
+	Pin          trust.Digest `json:"pin"`    // digest of the national list that the cluster starts from
+	Bundles      bundles      `json:"bundles"`
 }
 
-func provinceJoin() *cobra.Command {
+func newJoinCommand() *cobra.Command {
 	c := cli.Command(
 		"join [FILE]",
 		cobra.MaximumNArgs(1),
@@ -39,37 +39,37 @@ missing or out of date. With both FILE and --node, it also sends the list to tha
 	return cli.ProvinceDir.WithKeys(
 		cli.MarkMutating(c),
 		func(p *province.Province, protector keyfile.Protector, args []string) error {
-			list, err := nationalListFrom(c, p, args, *node)
+			rawList, err := loadNationalList(c, p, args, *node)
 			if err != nil {
 				return err
 			}
 
-			earlierPin := p.Pin
-			take := p.ImportNationalList
+			previousPin := p.Pin
+			importList := p.ImportNationalList
 			if *repin {
-				take = p.Repin
+				importList = p.Repin
 			}
 
-			d, err := take(list)
+			nationalList, err := importList(rawList)
 			if err != nil {
 				return err
 			}
 
-			written, err := pack(c, p, protector)
+			newBundles, err := writeBundles(c, p, protector)
 			if err != nil {
 				return err
 			}
 
 			if len(args) > 0 && c.Flags().Changed("node") {
-				if err := sendNational(c, *node, list); err != nil {
+				if err := sendNationalList(c, *node, rawList); err != nil {
 					return err
 				}
 			}
 
-			return cli.Emit(c, joinOutput{d.Sequence, d.Digest, p.Pin, written}, func(w i18n.Printer) {
-				w.Printf("national list %d, digest\n  %s\n", d.Sequence, d.Digest)
-				written.print(w)
-				if !earlierPin.IsZero() && earlierPin != p.Pin {
+			return cli.Emit(c, joinOutput{nationalList.Sequence, nationalList.Digest, p.Pin, newBundles}, func(w i18n.Printer) {
+				w.Printf("national list %d, digest\n  %s\n", nationalList.Sequence, nationalList.Digest)
+				newBundles.print(w)
+				if !previousPin.IsZero() && previousPin != p.Pin {
 					w.Printf(
 						"The bundles pin this list now. A node that has started from the dropped list must first lose its data directory.\n",
 					)
@@ -79,7 +79,7 @@ missing or out of date. With both FILE and --node, it also sends the list to tha
 					w.Printf(
 						"The province had an earlier key directory. Before you install, copy an old node's /etc/hutong and /run/hutong/passphrase, and run `hutong province discard --restore --node URL` with a node of another province.\n",
 					)
-				} else if earlierPin.IsZero() {
+				} else if previousPin.IsZero() {
 					w.Printf(
 						"When the nodes run, list the authorities with `hutong province anchor import`, and run `hutong province publish`.\n",
 					)
@@ -89,7 +89,7 @@ missing or out of date. With both FILE and --node, it also sends the list to tha
 	)
 }
 
-func nationalListFrom(c *cobra.Command, p *province.Province, files []string, node string) ([]byte, error) {
+func loadNationalList(c *cobra.Command, p *province.Province, files []string, node string) ([]byte, error) {
 	switch {
 	case len(files) > 0:
 		return keydir.Read(files[0])
@@ -100,11 +100,11 @@ func nationalListFrom(c *cobra.Command, p *province.Province, files []string, no
 	return cli.CallNode(node, func(n *client.Client) ([]byte, error) { return n.Raw(c.Context(), "/v1/national-list") })
 }
 
-func sendNational(c *cobra.Command, node string, list []byte) error {
+func sendNationalList(c *cobra.Command, node string, rawList []byte) error {
 	cli.PrintNode(c, node)
 	_, err := cli.CallNode(node, func(n *client.Client) (api.ListAccepted, error) {
 		return client.WhileBusy(c.Context(), func() (api.ListAccepted, error) {
-			return n.PublishNational(c.Context(), list)
+			return n.PublishNational(c.Context(), rawList)
 		})
 	})
 

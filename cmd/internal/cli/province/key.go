@@ -22,25 +22,25 @@ import (
 	"github.com/hutong-project/hutong/trust/registry/national"
 )
 
-func keyCommand() *cobra.Command {
+func newKeyCommand() *cobra.Command {
 	return cli.Group(
 		"key",
 		"List, replace and drop the province's keys and certificates",
-		keyList(),
-		keyRotate(),
-		keyDrop(),
-		keyIssue(),
+		newKeyListCommand(),
+		newKeyRotateCommand(),
+		newKeyDropCommand(),
+		newKeyIssueCommand(),
 	)
 }
 
-// The kinds of `key rotate` that are no province.Kind.
+// These are the additional kinds that `key rotate` accepts, beyond those defined in admin/province.
 const (
 	peerKind        province.KeyKind = "peer"
 	certificateKind province.KeyKind = "certificates"
 )
 
-// afterRotation has the steps that follow the rotation of each kind.
-var afterRotation = map[province.KeyKind]phrase.Text{
+// stepsAfterRotation holds the steps that the operator must take after rotating each kind of key.
+var stepsAfterRotation = map[province.KeyKind]phrase.Text{
 	province.ListKey: phrase.New(
 		"When the national list names the key, run `hutong province join`, sign a trust list with the new key, and drop the old one with `hutong province key drop`.",
 	),
@@ -68,27 +68,27 @@ var afterRotation = map[province.KeyKind]phrase.Text{
 	certificateKind: phrase.New("The nodes load new certificates without a restart."),
 }
 
-const kinds = "list, head, operator, subject, encryption, storage, audit, secret, config, peer NODE, certificates"
+const validKindsText = "list, head, operator, subject, encryption, storage, audit, secret, config, peer NODE, certificates"
 
 type keyOutput struct {
 	Kind    province.KeyKind `json:"kind"`
 	ID      string           `json:"id,omitzero"`
-	File    string           `json:"file,omitzero"`    // of a new key
+	File    string           `json:"file,omitzero"`    // set only for a new key
 	Request trust.Digest     `json:"request,omitzero"` // digest of the new request, if there is one
 	Bundles bundles          `json:"bundles"`
 }
 
-type rotation struct {
-	kind      province.KeyKind
-	owner     string // a node or a mirror
-	threshold int
-	readers   []*sm2sig.PublicKey
-	hosts     []string
-	newCA     bool // set by run
+type keyRotation struct {
+	kind          province.KeyKind
+	owner         string // a node or a mirror
+	listThreshold int
+	auditReaders  []*sm2sig.PublicKey
+	hosts         []string
+	hasNewCA      bool // set by run
 }
 
-func keyRotate() *cobra.Command {
-	var r rotation
+func newKeyRotateCommand() *cobra.Command {
+	var r keyRotation
 	c := cli.Command(
 		"rotate KIND [NAME]",
 		cobra.RangeArgs(1, 2),
@@ -106,14 +106,14 @@ func keyRotate() *cobra.Command {
   peer NODE      identifies a node to other provinces
   certificates   renews all certificates of nodes and mirrors for two years`
 	c.Flags().IntVar(
-		&r.threshold,
+		&r.listThreshold,
 		"list-threshold",
 		0,
 		"number of list keys that must sign from then on (default: unchanged)",
 	)
 	cli.ParsedFlag(
 		c,
-		&r.readers,
+		&r.auditReaders,
 		auditlog.ReadKeys,
 		"readers",
 		"",
@@ -130,7 +130,7 @@ func keyRotate() *cobra.Command {
 		func(p *province.Province, protector keyfile.Protector, args []string) error {
 			r.kind = province.KeyKind(args[0])
 			r.owner = strings.Join(args[1:], "")
-			if err := r.check(); err != nil {
+			if err := r.validate(); err != nil {
 				return err
 			}
 
@@ -139,7 +139,7 @@ func keyRotate() *cobra.Command {
 				return err
 			}
 
-			if out.Bundles, err = pack(c, p, protector); err != nil {
+			if out.Bundles, err = writeBundles(c, p, protector); err != nil {
 				return err
 			}
 
@@ -155,21 +155,21 @@ func keyRotate() *cobra.Command {
 				case province.AuditKey:
 					w.Printf("Give %s to the auditor.\n", p.AuditKeysPath(r.owner))
 				case peerKind:
-					printRequest(w, out.Request)
+					printPeerRequest(w, out.Request)
 				}
 
-				if r.newCA {
-					printNewInterface(w, p, out.Request)
+				if r.hasNewCA {
+					printEndpointChange(w, p, out.Request)
 				}
 
-				w.Printf("%s\n", afterRotation[r.kind])
+				w.Printf("%s\n", stepsAfterRotation[r.kind])
 			})
 		},
 	)
 }
 
-// shortID abbreviates a key id to its start, and a peer id to its end, because all of those start
-// alike.
+// shortID abbreviates a key id to its start, and a peer id to its end, because all peer ids have
+// the same prefix.
 func shortID(id string) string {
 	if d, err := trust.ParseDigest(id); err == nil {
 		return d.Short()
@@ -184,8 +184,8 @@ func printKeyRequest(w i18n.Printer, p *province.Province) {
 		filepath.Join(p.Dir(), province.RequestFile))
 }
 
-// printNewInterface says who must learn that the nodes have other addresses or another CA.
-func printNewInterface(w i18n.Printer, p *province.Province, request trust.Digest) {
+// printEndpointChange explains who must be told that the nodes have new addresses or a new CA.
+func printEndpointChange(w i18n.Printer, p *province.Province, request trust.Digest) {
 	w.Printf(
 		"Clients then need the addresses and the CA that %s now has; `hutong province access add` writes such profiles.\n",
 		profile.File,
@@ -197,56 +197,56 @@ func printNewInterface(w i18n.Printer, p *province.Province, request trust.Diges
 	}
 }
 
-func (r *rotation) check() error {
-	is := func(kinds ...province.KeyKind) bool { return slices.Contains(kinds, r.kind) }
-	switch _, known := afterRotation[r.kind]; {
-	case !known:
-		return fmt.Errorf("there is no kind of key %.20q; choose one of: %s", r.kind, kinds)
-	case is(peerKind) && r.owner == "":
+func (r *keyRotation) validate() error {
+	isKind := func(kinds ...province.KeyKind) bool { return slices.Contains(kinds, r.kind) }
+	switch _, ok := stepsAfterRotation[r.kind]; {
+	case !ok:
+		return fmt.Errorf("there is no kind of key %.20q; choose one of: %s", r.kind, validKindsText)
+	case isKind(peerKind) && r.owner == "":
 		return errors.New("name the node: hutong province key rotate peer NODE")
-	case r.owner != "" && !is(peerKind, province.StorageKey, province.AuditKey):
+	case r.owner != "" && !isKind(peerKind, province.StorageKey, province.AuditKey):
 		return errors.New("only peer, storage and audit take a name; leave it out")
-	case r.threshold != 0 && !is(province.ListKey, province.HeadKey),
-		r.readers != nil && !is(province.AuditKey),
-		r.hosts != nil && !is(certificateKind):
+	case r.listThreshold != 0 && !isKind(province.ListKey, province.HeadKey),
+		r.auditReaders != nil && !isKind(province.AuditKey),
+		r.hosts != nil && !isKind(certificateKind):
 		return errors.New("--list-threshold goes with list, --readers with audit, and --host with certificates")
 	}
 
 	return nil
 }
 
-func (r *rotation) run(p *province.Province, protector keyfile.Protector) (keyOutput, error) {
+func (r *keyRotation) run(p *province.Province, protector keyfile.Protector) (keyOutput, error) {
 	switch r.kind {
 	case certificateKind:
 		if err := p.RenewCertificates(protector, time.Now(), r.hosts...); err != nil {
 			return keyOutput{}, err
 		}
 
-		request, outdated, err := p.RefreshRequest(protector)
+		request, wasOutdated, err := p.RefreshRequest(protector)
 		if err != nil {
 			return keyOutput{}, err
 		}
 
-		r.newCA = outdated
+		r.hasNewCA = wasOutdated
 		return keyOutput{Kind: r.kind, Request: request}, nil
 	case peerKind:
-		done, err := p.StartPeerRotation(r.owner, protector)
+		result, err := p.StartPeerRotation(r.owner, protector)
 		if err != nil {
 			return keyOutput{}, err
 		}
 
-		return keyOutput{Kind: r.kind, ID: done.Node.NextPeer, File: done.KeyFile, Request: done.RequestDigest}, nil
+		return keyOutput{Kind: r.kind, ID: result.Node.NextPeer, File: result.KeyFile, Request: result.RequestDigest}, nil
 	case province.ListKey, province.HeadKey:
-		done, err := p.ChangeKeys(province.KeyChange{
+		result, err := p.ChangeKeys(province.KeyChange{
 			Role:          national.Role(r.kind),
 			AddKey:        true,
-			ListThreshold: r.threshold,
+			ListThreshold: r.listThreshold,
 		}, protector)
 		if err != nil {
 			return keyOutput{}, err
 		}
 
-		return keyOutput{Kind: r.kind, ID: done.KeyID.String(), File: done.KeyFile, Request: done.RequestDigest}, nil
+		return keyOutput{Kind: r.kind, ID: result.KeyID.String(), File: result.KeyFile, Request: result.RequestDigest}, nil
 	}
 
 	k, err := p.RotateKey(r.kind, r.owner, protector, cli.Now())
@@ -254,8 +254,8 @@ func (r *rotation) run(p *province.Province, protector keyfile.Protector) (keyOu
 		return keyOutput{}, err
 	}
 
-	if r.readers != nil {
-		if err := p.SetAuditReaders(r.readers); err != nil {
+	if r.auditReaders != nil {
+		if err := p.SetAuditReaders(r.auditReaders); err != nil {
 			return keyOutput{}, err
 		}
 	}

@@ -18,7 +18,7 @@ import (
 	"github.com/hutong-project/hutong/trust/registry/national"
 )
 
-func keyDrop() *cobra.Command {
+func newKeyDropCommand() *cobra.Command {
 	var change province.KeyChange
 	c := cli.Command(
 		"drop KEYID | NODE | --name NAME | --pair FILE",
@@ -36,28 +36,28 @@ peer key. --name and --pair revoke the TLCP keys of a stolen client or server, o
 		"number of list keys that must sign from then on (default: unchanged)",
 	)
 	f.BoolVar(&change.IsStolen, "stolen", false, "drop the key even though that invalidates the published trust list")
-	until := f.String(
+	untilPosition := f.String(
 		"until",
 		"",
 		"the first log position at which a status key is invalid, such as that of the thief's first batch; now asks a node",
 	)
 	name := f.String("name", "", "revoke all pairs that were issued under this name or node id")
-	file := f.String("pair", "", "revoke the pair in this file")
+	pairFile := f.String("pair", "", "revoke the pair in this file")
 	node := cli.OptionalNodeFlag(c)
 	c.MarkFlagsMutuallyExclusive("name", "pair")
 	return cli.ProvinceDir.WithLock(cli.MarkMutating(c), func(p *province.Province, args []string) error {
-		namesKeyOrNode := len(args) > 0
-		namesPairs := *name != "" || *file != ""
-		if namesKeyOrNode == namesPairs {
+		hasKeyOrNode := len(args) > 0
+		hasPairFlag := *name != "" || *pairFile != ""
+		if hasKeyOrNode == hasPairFlag {
 			return errors.New("name one key id, node, --name or --pair; `hutong province key list` shows the keys")
 		}
 
-		if namesPairs {
-			return revokePairs(c, p, *name, *file)
+		if hasPairFlag {
+			return revokePairs(c, p, *name, *pairFile)
 		}
 
 		if _, err := p.Node(args[0]); err == nil {
-			return finishPeer(c, p, args[0])
+			return finishPeerRotation(c, p, args[0])
 		}
 
 		kind, err := p.DroppableKind(args[0])
@@ -66,7 +66,7 @@ peer key. --name and --pair revoke the TLCP keys of a stolen client or server, o
 		}
 
 		if kind == province.StatusKind {
-			return closeStatusKey(c, p, args[0], *until, *node)
+			return closeStatusKey(c, p, args[0], *untilPosition, *node)
 		}
 
 		change.Role = national.Role(kind)
@@ -81,16 +81,16 @@ func dropFromRequest(c *cobra.Command, p *province.Province, change province.Key
 		return err
 	}
 
-	done, err := p.ChangeKeys(change, protector)
+	result, err := p.ChangeKeys(change, protector)
 	if err != nil {
 		return err
 	}
 
 	return cli.Emit(
 		c,
-		keyOutput{Kind: province.KeyKind(change.Role), ID: done.KeyID.String(), Request: done.RequestDigest, Bundles: bundles{}},
+		keyOutput{Kind: province.KeyKind(change.Role), ID: result.KeyID.String(), Request: result.RequestDigest, Bundles: bundles{}},
 		func(w i18n.Printer) {
-			w.Printf("%s key %s is dropped from the request\n", phrase.Word(change.Role), done.KeyID.Short())
+			w.Printf("%s key %s is dropped from the request\n", phrase.Word(change.Role), result.KeyID.Short())
 			printKeyRequest(w, p)
 			if change.Role == national.RoleHead {
 				cli.PrintHangingIndent(
@@ -105,29 +105,29 @@ func dropFromRequest(c *cobra.Command, p *province.Province, change province.Key
 	)
 }
 
-func finishPeer(c *cobra.Command, p *province.Province, node string) error {
+func finishPeerRotation(c *cobra.Command, p *province.Province, node string) error {
 	protector, err := cli.ReadProtector(c)
 	if err != nil {
 		return err
 	}
 
-	r, err := p.FinishPeerRotation(node, protector)
+	result, err := p.FinishPeerRotation(node, protector)
 	if err != nil {
 		return err
 	}
 
-	written, err := pack(c, p, protector)
+	newBundles, err := writeBundles(c, p, protector)
 	if err != nil {
 		return err
 	}
 
-	return cli.Emit(c, keyOutput{peerKind, r.Node.Peer, r.KeyFile, r.RequestDigest, written}, func(w i18n.Printer) {
-		w.Printf("node %s is peer\n  %s\n", r.Node.ID, r.Node.Peer)
-		written.print(w)
+	return cli.Emit(c, keyOutput{peerKind, result.Node.Peer, result.KeyFile, result.RequestDigest, newBundles}, func(w i18n.Printer) {
+		w.Printf("node %s is peer\n  %s\n", result.Node.ID, result.Node.Peer)
+		newBundles.print(w)
 		w.Printf(
 			"When the node runs with its new bundle, run `hutong province publish`; the old peer is then rejected.\n",
 		)
-		printRequest(w, r.RequestDigest)
+		printPeerRequest(w, result.RequestDigest)
 	})
 }
 
@@ -148,37 +148,37 @@ func revokePairs(c *cobra.Command, p *province.Province, name, file string) erro
 		return err
 	}
 
-	r, err := p.TLCP().Revoke(pairs)
+	revocation, err := p.TLCP().Revoke(pairs)
 	if err != nil {
 		return err
 	}
 
-	written, err := pack(c, p, protector)
+	newBundles, err := writeBundles(c, p, protector)
 	if err != nil {
 		return err
 	}
 
-	return cli.Emit(c, r, func(w i18n.Printer) {
-		for _, key := range r.Keys {
+	return cli.Emit(c, revocation, func(w i18n.Printer) {
+		for _, key := range revocation.Keys {
 			w.Printf("revoked the key %s\n", key)
 		}
 
-		for _, name := range r.Removed {
+		for _, name := range revocation.Removed {
 			w.Printf("removed the log-in of %q from access.yaml; run `hutong province publish`\n", name)
 		}
 
-		written.print(w)
+		newBundles.print(w)
 		w.Printf("Also copy tlcp-ca.pem to every other server and client.\n")
 	})
 }
 
 func closeStatusKey(c *cobra.Command, p *province.Province, id, position, node string) error {
-	until, err := strconv.ParseUint(position, 10, 64)
+	untilPosition, err := strconv.ParseUint(position, 10, 64)
 	switch {
 	case position == "now" && node == "":
 		return cli.ErrNoNode
 	case position == "now":
-		if until, err = nextPosition(c.Context(), node, p.Code); err != nil {
+		if untilPosition, err = fetchNextLogPosition(c.Context(), node, p.Code); err != nil {
 			return err
 		}
 	case err != nil:
@@ -187,7 +187,7 @@ func closeStatusKey(c *cobra.Command, p *province.Province, id, position, node s
 		)
 	}
 
-	k, err := p.TrustList.CloseStatusKey(id, until, cli.Now())
+	k, err := p.TrustList.CloseStatusKey(id, untilPosition, cli.Now())
 	if err != nil {
 		return err
 	}
@@ -195,7 +195,7 @@ func closeStatusKey(c *cobra.Command, p *province.Province, id, position, node s
 	out := statusKeyEntry(*k)
 	return cli.Emit(c, out, func(w i18n.Printer) {
 		w.Printf("status key %s of %s counts only below position %d of the status log, in the draft\n",
-			k.Key.ID().Short(), statusOwner(*k), until)
+			k.Key.ID().Short(), statusKeyOwner(*k), untilPosition)
 		w.Printf(
 			"Run `hutong province publish` to put this into force. That reverts all changes that the key signed from that position on.\n",
 		)
@@ -205,7 +205,7 @@ func closeStatusKey(c *cobra.Command, p *province.Province, id, position, node s
 	})
 }
 
-func statusOwner(k province.StatusKey) phrase.Text {
+func statusKeyOwner(k province.StatusKey) phrase.Text {
 	if k.AnchorID == "" {
 		return phrase.New("the operator")
 	}
@@ -213,19 +213,19 @@ func statusOwner(k province.StatusKey) phrase.Text {
 	return phrase.New("anchor %s", k.AnchorID)
 }
 
-// nextPosition asks a node of the province for the next position in its status log.
-func nextPosition(ctx context.Context, node string, code trust.Province) (uint64, error) {
+// fetchNextLogPosition asks a node of the province for the next position in its status log.
+func fetchNextLogPosition(ctx context.Context, node string, provinceCode trust.Province) (uint64, error) {
 	state, err := cli.FetchNodeState(ctx, node)
 	if err != nil {
 		return 0, err
 	}
 
 	for _, p := range state.Provinces {
-		if p.Province == code && p.Local {
+		if p.Province == provinceCode && p.Local {
 			return p.Log.NextPosition, nil
 		}
 	}
 
 	return 0, fmt.Errorf("asking %s for the log's next position: it is a node of %s and does not keep the log of %s",
-		node, state.Province, code)
+		node, state.Province, provinceCode)
 }

@@ -13,7 +13,7 @@ import (
 	"github.com/hutong-project/hutong/node/security/tlcpcert"
 )
 
-func keyIssue() *cobra.Command {
+func newKeyIssueCommand() *cobra.Command {
 	c := cli.Command(
 		"issue --name NAME --out PAIR.pem",
 		cobra.NoArgs,
@@ -21,25 +21,25 @@ func keyIssue() *cobra.Command {
 	)
 	name := c.Flags().String("name", "", "common name of the pair")
 	hosts := c.Flags().StringSlice("host", nil, "name or IP address of a server; without it the pair is for a client")
-	out := c.Flags().String("out", "", "file of the pair; its two keys are stored beside it")
-	owner := c.Flags().String(
+	outFile := c.Flags().String("out", "", "file of the pair; its two keys are stored beside it")
+	ownerPassphraseFile := c.Flags().String(
 		"owner-passphrase-file",
 		"",
 		"file with the passphrase for the pair's keys (default: protect them like the province's keys)",
 	)
-	request := c.Flags().String("request", "", "certify the keys in this request, and create none")
+	requestFile := c.Flags().String("request", "", "certify the keys in this request, and create none")
 	cli.RequireFlags(c, "name", "out")
 	c.MarkFlagsMutuallyExclusive("request", "owner-passphrase-file")
 	return cli.ProvinceDir.WithKeys(
 		cli.MarkMutating(c),
 		func(p *province.Province, protector keyfile.Protector, _ []string) error {
-			want := province.CertPairSpec{File: *out, Name: *name, Hosts: *hosts, Protector: protector}
-			if *request != "" {
-				return issueOnRequest(c, p.TLCP(), want, *request, protector)
+			pairSpec := province.CertPairSpec{File: *outFile, Name: *name, Hosts: *hosts, Protector: protector}
+			if *requestFile != "" {
+				return issueFromRequest(c, p.TLCP(), pairSpec, *requestFile, protector)
 			}
 
-			if *owner != "" {
-				passphrase, err := keyfile.ReadPassphrase(*owner)
+			if *ownerPassphraseFile != "" {
+				passphrase, err := keyfile.ReadPassphrase(*ownerPassphraseFile)
 				if err != nil {
 					return err
 				}
@@ -48,10 +48,10 @@ func keyIssue() *cobra.Command {
 					return err
 				}
 
-				want.Protector = keyfile.WithPassphrase(string(passphrase))
+				pairSpec.Protector = keyfile.WithPassphrase(string(passphrase))
 			}
 
-			pair, err := p.TLCP().IssuePair(want, protector, time.Now())
+			pair, err := p.TLCP().IssuePair(pairSpec, protector, time.Now())
 			if err != nil {
 				return err
 			}
@@ -68,20 +68,20 @@ func keyIssue() *cobra.Command {
 	)
 }
 
-func issueOnRequest(
+func issueFromRequest(
 	c *cobra.Command,
-	t province.TLCPManager,
-	want province.CertPairSpec,
-	file string,
+	issuer province.TLCPManager,
+	pairSpec province.CertPairSpec,
+	requestFile string,
 	protector keyfile.Protector,
 ) error {
-	request, err := keydir.ParseFile(file, tlcpcert.ParseRequest)
+	request, err := keydir.ParseFile(requestFile, tlcpcert.ParseRequest)
 	if err != nil {
 		return err
 	}
 
-	want.Request = &request
-	pair, err := t.IssuePair(want, protector, time.Now())
+	pairSpec.Request = &request
+	pair, err := issuer.IssuePair(pairSpec, protector, time.Now())
 	if err != nil {
 		return err
 	}

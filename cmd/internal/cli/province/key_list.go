@@ -19,8 +19,8 @@ type keyEntry struct {
 	Until *uint64 `json:"until,omitzero"`
 }
 
-// stateWords are the states of keyEntry for people.
-var stateWords = map[string]phrase.Text{
+// keyStateLabels holds the human-readable text for the values of keyEntry.State.
+var keyStateLabels = map[string]phrase.Text{
 	"current":   phrase.New("in use"),
 	"earlier":   phrase.New("for earlier data"),
 	"requested": phrase.New("awaits the national list"),
@@ -31,7 +31,7 @@ var stateWords = map[string]phrase.Text{
 }
 
 func statusKeyEntry(k province.StatusKey) keyEntry {
-	e := keyEntry{
+	entry := keyEntry{
 		Kind:  province.StatusKind,
 		ID:    k.Key.ID().String(),
 		State: "open",
@@ -40,20 +40,20 @@ func statusKeyEntry(k province.StatusKey) keyEntry {
 		Until: k.Until,
 	}
 	if k.Until != nil {
-		e.State = "closed"
+		entry.State = "closed"
 	}
 
-	return e
+	return entry
 }
 
-func keyList() *cobra.Command {
+func newKeyListCommand() *cobra.Command {
 	c := cli.Command("list", cobra.NoArgs, "Show all keys with their kind, id and state")
 	return cli.ProvinceDir.WithLock(c, func(p *province.Province, _ []string) error {
-		entries := keysOf(p)
+		entries := listKeyEntries(p)
 		var t cli.Table
 		t.AddHeader("key type", "key id", "state", "held by", "file")
 		for _, e := range entries {
-			state := stateWords[e.State]
+			state := keyStateLabels[e.State]
 			if e.Until != nil {
 				state = phrase.New("until %d", *e.Until)
 			}
@@ -65,13 +65,13 @@ func keyList() *cobra.Command {
 	})
 }
 
-func keysOf(p *province.Province) (all []keyEntry) {
-	operator := map[string]string{} // files, by id
+func listKeyEntries(p *province.Province) (entries []keyEntry) {
+	operatorFilesByID := map[string]string{}
 	for _, k := range p.Keys {
 		if k.Kind == province.OperatorKey {
-			operator[k.ID.String()] = k.File
+			operatorFilesByID[k.ID.String()] = k.File
 		} else {
-			all = append(all, keyEntry{
+			entries = append(entries, keyEntry{
 				Kind:  k.Kind,
 				ID:    k.ID.String(),
 				State: p.KeyState(k),
@@ -83,23 +83,23 @@ func keysOf(p *province.Province) (all []keyEntry) {
 
 	for _, k := range p.TrustList.Draft.StatusKeys() {
 		e := statusKeyEntry(k)
-		e.File = operator[e.ID]
+		e.File = operatorFilesByID[e.ID]
 		if k.AnchorID == "" {
 			e.Kind = province.OperatorKey
 		}
 
-		all = append(all, e)
+		entries = append(entries, e)
 	}
 
 	for _, n := range p.Nodes {
 		if !n.Gone {
-			all = append(all, keyEntry{Kind: peerKind, ID: n.Peer, State: "current", Owner: n.ID})
+			entries = append(entries, keyEntry{Kind: peerKind, ID: n.Peer, State: "current", Owner: n.ID})
 		}
 
 		if n.NextPeer != "" {
-			all = append(all, keyEntry{Kind: peerKind, ID: n.NextPeer, State: "next", Owner: n.ID})
+			entries = append(entries, keyEntry{Kind: peerKind, ID: n.NextPeer, State: "next", Owner: n.ID})
 		}
 	}
 
-	return all
+	return entries
 }

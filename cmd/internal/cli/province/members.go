@@ -16,34 +16,35 @@ import (
 	"github.com/hutong-project/hutong/trust"
 )
 
-// errNoCluster is returned when no node with a leader answers, so that only the key directory can
-// change.
-var errNoCluster = errors.New(
+// errNoLeader is returned when no responding node knows a leader, in which case only the key
+// directory can be changed.
+var errNoLeader = errors.New(
 	"no node of the cluster answers with a leader; check them with `hutong doctor`, then repeat the command",
 )
 
-// members changes the members of a running cluster through one of its nodes. Each change can be
-// repeated.
-type members struct {
-	c       *cobra.Command
+// A membershipClient changes the members of a running cluster through one of its nodes. Each change
+// can safely be repeated.
+type membershipClient struct {
+	cmd     *cobra.Command
 	client  *client.Client
 	token   string
-	current []api.ClusterNode
+	members []api.ClusterNode
 }
 
-// A clusterCall calls change with the first node that knows a leader. It returns errNoCluster if
-// there is none. own is the province of the key directory, if there is one.
-type clusterCall func(own trust.Province, change func(*members) error) error
+// A clusterCall calls change with a client for the first node that knows a leader. It returns
+// errNoLeader if there is no such node. localProvince is the province of the key directory, if
+// there is one.
+type clusterCall func(localProvince trust.Province, change func(*membershipClient) error) error
 
-// clusterFlags adds --node and --token-file.
-func clusterFlags(c *cobra.Command) clusterCall {
+// addClusterFlags adds --node and --token-file.
+func addClusterFlags(c *cobra.Command) clusterCall {
 	addresses := cli.OptionalNodeFlag(c)
 	tokenFile := cli.TokenFlag(c, cli.OperatorToken)
-	return func(own trust.Province, change func(*members) error) error {
-		if *addresses == "" && own == "" {
+	return func(localProvince trust.Province, change func(*membershipClient) error) error {
+		if *addresses == "" && localProvince == "" {
 			return cli.ErrNoNode
 		} else if *addresses == "" {
-			return errNoCluster
+			return errNoLeader
 		}
 
 		token, err := cli.ReadToken(*tokenFile)
@@ -58,10 +59,10 @@ func clusterFlags(c *cobra.Command) clusterCall {
 			}
 			defer n.Close()
 
-			current, err := n.Members(c.Context(), token)
-			problem, answered := errors.AsType[*client.ProblemError](err)
-			refused := answered && problem.Status < http.StatusInternalServerError
-			if refused {
+			clusterNodes, err := n.Members(c.Context(), token)
+			problem, isProblem := errors.AsType[*client.ProblemError](err)
+			isRefusal := isProblem && problem.Status < http.StatusInternalServerError
+			if isRefusal {
 				return err
 			}
 
@@ -74,76 +75,76 @@ func clusterFlags(c *cobra.Command) clusterCall {
 				continue
 			}
 
-			leader := slices.IndexFunc(current, isLeader)
-			if leader < 0 {
+			leaderIndex := slices.IndexFunc(clusterNodes, isLeader)
+			if leaderIndex < 0 {
 				continue
 			}
 
 			// A node's id starts with the code of its province.
-			if !strings.HasPrefix(current[leader].ID, string(own)) {
+			if !strings.HasPrefix(clusterNodes[leaderIndex].ID, string(localProvince)) {
 				return trust.Refuse(trust.UnknownProvince, "%s is not a node of %s; name one with --node",
-					address, own)
+					address, localProvince)
 			}
 
 			cli.PrintNode(c, address)
-			return change(&members{c, n, token, current})
+			return change(&membershipClient{c, n, token, clusterNodes})
 		}
 
-		return errNoCluster
+		return errNoLeader
 	}
 }
 
-func (m *members) find(id string) (api.ClusterNode, bool) {
-	if i := slices.IndexFunc(m.current, func(n api.ClusterNode) bool { return n.ID == id }); i >= 0 {
-		return m.current[i], true
+func (m *membershipClient) findMember(id string) (api.ClusterNode, bool) {
+	if i := slices.IndexFunc(m.members, func(n api.ClusterNode) bool { return n.ID == id }); i >= 0 {
+		return m.members[i], true
 	}
 
 	return api.ClusterNode{}, false
 }
 
-// join adds a non-voter. The join token that the cluster demands lives only for this call.
-func (m *members) join(in api.Join) error {
-	if n, ok := m.find(in.ID); ok && n.Address == in.Address {
+// join adds a non-voter. The join token that the cluster requires is used only for this call.
+func (m *membershipClient) join(req api.Join) error {
+	if n, ok := m.findMember(req.ID); ok && n.Address == req.Address {
 		return nil
 	}
 
-	token, err := m.client.NewJoinToken(m.c.Context(), m.token, 5*time.Minute)
+	token, err := m.client.NewJoinToken(m.cmd.Context(), m.token, 5*time.Minute)
 	if err != nil {
 		return err
 	}
 
-	_, err = client.WhileBusy(m.c.Context(), func() ([]api.ClusterNode, error) {
-		return m.client.Join(m.c.Context(), token.Token, in)
+	_, err = client.WhileBusy(m.cmd.Context(), func() ([]api.ClusterNode, error) {
+		return m.client.Join(m.cmd.Context(), token.Token, req)
 	})
 
 	return err
 }
 
-func (m *members) move(id, address string) error {
-	if n, ok := m.find(id); ok && n.Address == address {
+func (m *membershipClient) move(id, address string) error {
+	if n, ok := m.findMember(id); ok && n.Address == address {
 		return nil
 	}
 
-	return m.client.ChangeMember(m.c.Context(), m.token, "move", api.MemberChange{ID: id, Address: address})
+	return m.client.ChangeMember(m.cmd.Context(), m.token, "move", api.MemberChange{ID: id, Address: address})
 }
 
-func (m *members) remove(in api.MemberChange) error {
-	return m.client.ChangeMember(m.c.Context(), m.token, "remove", in)
+func (m *membershipClient) remove(req api.MemberChange) error {
+	return m.client.ChangeMember(m.cmd.Context(), m.token, "remove", req)
 }
 
-// removeIfMember is for an id that is known to be right, so that a node that is no member counts as
-// removed.
-func (m *members) removeIfMember(in api.MemberChange) error {
-	if _, ok := m.find(in.ID); !ok {
+// removeIfMember removes a node, and treats a node that is not a member as already removed. Use it
+// only with an id that is known to be correct.
+func (m *membershipClient) removeIfMember(req api.MemberChange) error {
+	if _, ok := m.findMember(req.ID); !ok {
 		return nil
 	}
 
-	return m.remove(in)
+	return m.remove(req)
 }
 
-// removeAccess takes the token of a mirror away. A mirror that was never published has none.
-func (m *members) removeAccess(name string) error {
-	_, err := m.client.RemoveAccess(m.c.Context(), m.token, name)
+// removeAccess removes a mirror's token. A mirror that was never published has no token to remove.
+func (m *membershipClient) removeAccess(name string) error {
+	_, err := m.client.RemoveAccess(m.cmd.Context(), m.token, name)
 	if problem, ok := errors.AsType[*client.ProblemError](err); ok && problem.Status == http.StatusNotFound {
 		return nil
 	}

@@ -33,10 +33,10 @@ func TestInterruptedChangeOfMembersFails(t *testing.T) {
 
 	var err error
 	c := cli.Command("change", cobra.NoArgs, "Change the members")
-	inCluster := clusterFlags(c)
+	inCluster := addClusterFlags(c)
 	cli.SetAction(c, func([]string) error {
 		c.SetContext(lateInterrupt{context.Background()})
-		err = inCluster("310000", func(*members) error { return nil })
+		err = inCluster("310000", func(*membershipClient) error { return nil })
 		return err
 	})
 

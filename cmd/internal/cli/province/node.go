@@ -19,27 +19,27 @@ import (
 	"github.com/hutong-project/hutong/trust"
 )
 
-func nodeCommand() *cobra.Command {
+func newNodeCommand() *cobra.Command {
 	return cli.Group(
 		"node",
 		"Add, move and remove the province's nodes and mirrors",
-		nodeAdd(),
-		nodeMove(),
-		nodeRemove(),
+		newNodeAddCommand(),
+		newNodeMoveCommand(),
+		newNodeRemoveCommand(),
 	)
 }
 
 type nodeOutput struct {
 	Node    string       `json:"node"`
-	Address string       `json:"address,omitzero"` // in the cluster
-	Cluster bool         `json:"cluster"`          // the running cluster has the change
+	Address string       `json:"address,omitzero"` // the node's address within the cluster
+	Cluster bool         `json:"cluster"`          // whether the running cluster has applied the change
 	Request trust.Digest `json:"request,omitzero"` // digest of the new request; absent if its keys are offline
 	Bundles bundles      `json:"bundles,omitzero"`
 }
 
-// withOrWithoutKeys runs action like cli.ProvinceDir.WithKeys. If the current directory is no key
-// directory, it runs clusterOnly.
-func withOrWithoutKeys(
+// withOptionalKeyDir runs action like cli.ProvinceDir.WithKeys. If the current directory is not a
+// key directory, it runs clusterOnly instead.
+func withOptionalKeyDir(
 	c *cobra.Command,
 	action func(*province.Province, keyfile.Protector, []string) error,
 	clusterOnly func([]string) (nodeOutput, error),
@@ -65,27 +65,27 @@ func withOrWithoutKeys(
 	})
 }
 
-// recordCluster records the result of the cluster's part of a change. Without a cluster the key
-// directory still changes.
-func (out *nodeOutput) recordCluster(err error) error {
+// recordClusterResult records the result of applying a change to the cluster. If no leader is
+// reachable, it returns nil, so that the key directory is still changed.
+func (out *nodeOutput) recordClusterResult(err error) error {
 	out.Cluster = err == nil
-	if errors.Is(err, errNoCluster) {
+	if errors.Is(err, errNoLeader) {
 		return nil
 	}
 
 	return err
 }
 
-// emit prints the result. It returns exitNotYet while the cluster's part is undone.
+// emit prints the result. It returns exitPending if the cluster has not applied the change yet.
 func (out *nodeOutput) emit(c *cobra.Command, print func(i18n.Printer)) error {
 	if err := cli.Emit(c, out, print); err != nil || out.Cluster {
 		return err
 	}
 
-	return cli.ResultError(exitNotYet)
+	return cli.ResultError(exitPending)
 }
 
-func (out *nodeOutput) printRemaining(w i18n.Printer, command string) {
+func (out *nodeOutput) printRemainingStep(w i18n.Printer, command string) {
 	if !out.Cluster {
 		w.Printf(
 			"Only the key directory has changed: no leader of the cluster answers. When one does, run this here or with the operator's profile:\n  %s\n",
@@ -94,10 +94,10 @@ func (out *nodeOutput) printRemaining(w i18n.Printer, command string) {
 	}
 }
 
-func addressFlags(c *cobra.Command, a *province.Addresses) (base *int) {
-	c.Flags().StringVar(&a.Listen, "listen", "", "IP address to listen on if it differs from HOST")
+func addAddressFlags(c *cobra.Command, addresses *province.Addresses) (basePort *int) {
+	c.Flags().StringVar(&addresses.Listen, "listen", "", "IP address to listen on if it differs from HOST")
 	c.Flags().StringVar(
-		&a.ClusterHost,
+		&addresses.ClusterHost,
 		"cluster-host",
 		"",
 		"the node's host in the cluster's private network, if it differs from HOST",
@@ -105,8 +105,8 @@ func addressFlags(c *cobra.Command, a *province.Addresses) (base *int) {
 	return c.Flags().Int("base-port", 0, "as for hutong province init (default: the present ports)")
 }
 
-func nodeAdd() *cobra.Command {
-	var wish province.Addresses
+func newNodeAddCommand() *cobra.Command {
+	var requestedAddrs province.Addresses
 	c := cli.Command(
 		"add HOST | NAME [URL] --mirror",
 		cobra.RangeArgs(1, 2),
@@ -117,8 +117,8 @@ promotes it once it has caught up. Away from the key directory, hutong province 
 
 Every node holds the key that signs for the province. To verify in a city without it, add a mirror. URL is the address at which
 clients reach the mirror; without one it serves only its own machine. Repeat the command to change a mirror.`
-	base := addressFlags(c, &wish)
-	mirror := mirrorFlags(c)
+	basePort := addAddressFlags(c, &requestedAddrs)
+	mirrorOpts := addMirrorFlags(c)
 	readOnly := c.Flags().Bool(
 		"read-only",
 		false,
@@ -128,98 +128,100 @@ clients reach the mirror; without one it serves only its own machine. Repeat the
 		c.MarkFlagsMutuallyExclusive("mirror", name)
 	}
 
-	inCluster := clusterFlags(c)
-	return withOrWithoutKeys(c, func(p *province.Province, protector keyfile.Protector, args []string) error {
-		if mirror.wanted {
-			return mirror.put(c, p, protector, args)
+	callCluster := addClusterFlags(c)
+	return withOptionalKeyDir(c, func(p *province.Province, protector keyfile.Protector, args []string) error {
+		if mirrorOpts.enabled {
+			return mirrorOpts.addOrUpdate(c, p, protector, args)
 		}
 
-		n, err := addNode(c, p, protector, args, wish, *base)
+		node, err := addNode(c, p, protector, args, requestedAddrs, *basePort)
 		if err != nil {
 			return err
 		}
 
-		out := nodeOutput{Node: n.ID, Address: n.MemberAddress()}
-		if out.Bundles, err = pack(c, p, protector); err != nil {
+		out := nodeOutput{Node: node.ID, Address: node.MemberAddress()}
+		if out.Bundles, err = writeBundles(c, p, protector); err != nil {
 			return err
 		}
 
-		err = out.recordCluster(inCluster(p.Code, func(m *members) error {
-			return m.join(api.Join{ID: n.ID, Address: n.MemberAddress(), ReadOnly: *readOnly})
+		err = out.recordClusterResult(callCluster(p.Code, func(m *membershipClient) error {
+			return m.join(api.Join{ID: node.ID, Address: node.MemberAddress(), ReadOnly: *readOnly})
 		}))
 		if err != nil {
 			return err
 		}
 
 		if out.Cluster {
-			if err := p.MarkJoined(n.ID); err != nil {
+			if err := p.MarkJoined(node.ID); err != nil {
 				return err
 			}
 		}
 
-		clusterCommand := "hutong province node add " + n.ID + " " + n.MemberAddress()
+		clusterCommand := "hutong province node add " + node.ID + " " + node.MemberAddress()
 		if *readOnly {
 			clusterCommand += " --read-only"
 		}
 
 		return out.emit(c, func(w i18n.Printer) {
-			w.Printf("node %s at %s, peer\n  %s\n", n.ID, p.URL(n), n.Peer)
+			w.Printf("node %s at %s, peer\n  %s\n", node.ID, p.URL(node), node.Peer)
 			out.Bundles.print(w)
-			out.printRemaining(w, clusterCommand)
+			out.printRemainingStep(w, clusterCommand)
 			w.Printf(
 				"Run `hutong province publish`; other provinces admit the node once a published trust list names it.\n",
 			)
 		})
 	}, func(args []string) (nodeOutput, error) {
-		if mirror.wanted || len(args) != 2 || config.CheckAddress(args[1]) != nil {
+		if mirrorOpts.enabled || len(args) != 2 || config.CheckAddress(args[1]) != nil {
 			return nodeOutput{}, errors.New(
 				"there is no key directory here; change to it or pass --dir, or give the cluster's part as `hutong province node add ID HOST:PORT`",
 			)
 		}
 
-		in := api.Join{ID: args[0], Address: args[1], ReadOnly: *readOnly}
-		return nodeOutput{Node: in.ID, Address: in.Address}, inCluster("", func(m *members) error { return m.join(in) })
+		req := api.Join{ID: args[0], Address: args[1], ReadOnly: *readOnly}
+		return nodeOutput{Node: req.ID, Address: req.Address}, callCluster("", func(m *membershipClient) error { return m.join(req) })
 	})
 }
 
-// addNode returns the node that args name, and creates it unless an earlier command has.
+// addNode returns the node named in args. It creates the node unless an earlier command has already
+// done so.
 func addNode(
 	c *cobra.Command,
 	p *province.Province,
 	protector keyfile.Protector,
 	args []string,
-	wish province.Addresses,
-	base int,
+	requestedAddrs province.Addresses,
+	basePort int,
 ) (province.Node, error) {
-	n, added, err := p.FindAddedNode(args[0], base)
+	node, alreadyAdded, err := p.FindAddedNode(args[0], basePort)
 
-	// Only the cluster's part of an earlier command, ID HOST:PORT, has a second argument.
-	strayArgument := len(args) == 2 && (!added || args[1] != n.MemberAddress())
+	// A second argument is valid only in the form ID HOST:PORT, which applies an earlier command to
+	// the cluster.
+	hasStrayArgument := len(args) == 2 && (!alreadyAdded || args[1] != node.MemberAddress())
 	hasMirrorFlag := c.Flags().Changed("region") || c.Flags().Changed("subject-keys")
-	if strayArgument || hasMirrorFlag {
-		return n, errors.New("a node needs only its host; for a mirror, add --mirror")
+	if hasStrayArgument || hasMirrorFlag {
+		return node, errors.New("a node needs only its host; for a mirror, add --mirror")
 	}
 
-	if err != nil || added {
-		return n, err
+	if err != nil || alreadyAdded {
+		return node, err
 	}
 
 	if _, err := p.Node(args[0]); err == nil {
-		return n, fmt.Errorf("%s was removed, and an id is never used again; name the new node's host", args[0])
+		return node, fmt.Errorf("%s was removed, and an id is never used again; name the new node's host", args[0])
 	}
 
-	a, err := p.NextAddresses(args[0], base)
+	addresses, err := p.NextAddresses(args[0], basePort)
 	if err != nil {
-		return n, err
+		return node, err
 	}
 
-	a.Listen = wish.Listen
-	a.ClusterHost = wish.ClusterHost
-	return p.AddNode(a, protector)
+	addresses.Listen = requestedAddrs.Listen
+	addresses.ClusterHost = requestedAddrs.ClusterHost
+	return p.AddNode(addresses, protector)
 }
 
-func nodeMove() *cobra.Command {
-	var to province.Addresses
+func newNodeMoveCommand() *cobra.Command {
+	var newAddrs province.Addresses
 	c := cli.Command(
 		"move NODE HOST",
 		cobra.ExactArgs(2),
@@ -228,48 +230,48 @@ func nodeMove() *cobra.Command {
 	c.Long = `Stop the node, run this command, and install the node's bundle at the new address. If so many nodes have moved that there is
 no leader, run it for each and install all bundles; the cluster then records the addresses automatically.
 Away from the key directory it does the cluster's part, and HOST may have a port.`
-	base := addressFlags(c, &to)
-	inCluster := clusterFlags(c)
-	return withOrWithoutKeys(c, func(p *province.Province, protector keyfile.Protector, args []string) error {
-		n, err := p.Node(args[0])
+	basePort := addAddressFlags(c, &newAddrs)
+	callCluster := addClusterFlags(c)
+	return withOptionalKeyDir(c, func(p *province.Province, protector keyfile.Protector, args []string) error {
+		node, err := p.Node(args[0])
 		if err != nil {
 			return err
 		}
 
-		oldURL := p.URL(n)
+		oldURL := p.URL(node)
 		var out nodeOutput
-		if args[1] != n.MemberAddress() { // else only the cluster's part remains
-			if n, out.Request, err = moveNode(c, p, protector, n, args[1], to, *base); err != nil {
+		if args[1] != node.MemberAddress() { // otherwise only the cluster remains to be updated
+			if node, out.Request, err = moveNode(c, p, protector, node, args[1], newAddrs, *basePort); err != nil {
 				return err
 			}
 		} else {
 			out.Request = p.RequestDigest
 		}
 
-		out.Node = n.ID
-		out.Address = n.MemberAddress()
-		if out.Bundles, err = pack(c, p, protector); err != nil {
+		out.Node = node.ID
+		out.Address = node.MemberAddress()
+		if out.Bundles, err = writeBundles(c, p, protector); err != nil {
 			return err
 		}
 
-		err = out.recordCluster(inCluster(p.Code, func(m *members) error { return m.move(n.ID, n.MemberAddress()) }))
+		err = out.recordClusterResult(callCluster(p.Code, func(m *membershipClient) error { return m.move(node.ID, node.MemberAddress()) }))
 		if err != nil {
 			return err
 		}
 
 		return out.emit(c, func(w i18n.Printer) {
-			w.Printf("node %s is now at %s\n", n.ID, p.URL(n))
+			w.Printf("node %s is now at %s\n", node.ID, p.URL(node))
 			out.Bundles.print(w)
-			out.printRemaining(w, "hutong province node move "+n.ID+" "+n.MemberAddress())
+			out.printRemainingStep(w, "hutong province node move "+node.ID+" "+node.MemberAddress())
 			w.Printf("Run `hutong province publish` to inform the other provinces.\n")
-			printOldAddress(w, p, oldURL)
-			printRequest(w, out.Request)
+			warnOfOldAddress(w, p, oldURL)
+			printPeerRequest(w, out.Request)
 		})
 	}, func(args []string) (out nodeOutput, err error) {
 		out = nodeOutput{Node: args[0], Address: args[1]}
-		err = inCluster("", func(m *members) error {
+		err = callCluster("", func(m *membershipClient) error {
 			if _, _, err := net.SplitHostPort(out.Address); err != nil { // a host alone keeps the node's port
-				n, _ := m.find(out.Node)
+				n, _ := m.findMember(out.Node)
 				_, port, _ := net.SplitHostPort(n.Address)
 				out.Address = net.JoinHostPort(out.Address, cmp.Or(port, fmt.Sprint(province.BasePort)))
 			}
@@ -289,32 +291,32 @@ func moveNode(
 	c *cobra.Command,
 	p *province.Province,
 	protector keyfile.Protector,
-	n province.Node,
+	node province.Node,
 	host string,
-	to province.Addresses,
-	base int,
+	newAddrs province.Addresses,
+	basePort int,
 ) (province.Node, trust.Digest, error) {
-	to.Host = host
+	newAddrs.Host = host
 	if !c.Flags().Changed("cluster-host") {
-		to.ClusterHost = n.ClusterHost
+		newAddrs.ClusterHost = node.ClusterHost
 	}
 
-	if base != 0 {
-		at, err := province.LayOutNodes([]string{host}, base, 0)
+	if basePort != 0 {
+		layout, err := province.LayOutNodes([]string{host}, basePort, 0)
 		if err != nil {
-			return n, trust.Digest{}, err
+			return node, trust.Digest{}, err
 		}
 
-		to.Raft = at[0].Raft
-		to.P2P = at[0].P2P
-		to.API = at[0].API
+		newAddrs.Raft = layout[0].Raft
+		newAddrs.P2P = layout[0].P2P
+		newAddrs.API = layout[0].API
 	}
 
-	return p.MoveNode(n.ID, to, protector)
+	return p.MoveNode(node.ID, newAddrs, protector)
 }
 
-func nodeRemove() *cobra.Command {
-	var in api.MemberChange
+func newNodeRemoveCommand() *cobra.Command {
+	var req api.MemberChange
 	c := cli.Command(
 		"remove NAME",
 		cobra.ExactArgs(1),
@@ -322,58 +324,59 @@ func nodeRemove() *cobra.Command {
 	)
 	c.Long = `Removes a node from the running cluster, the bundles and the next lists. Its id cannot be used again. Away from the key directory
 it does the cluster's part. A mirror loses its token at once, and deletes its subject keys.`
-	c.Flags().BoolVar(&in.Force, "force", false, "even if no majority is reachable afterwards")
+	c.Flags().BoolVar(&req.Force, "force", false, "even if no majority is reachable afterwards")
 	c.Flags().BoolVar(
-		&in.LoseRecords,
+		&req.LoseRecords,
 		"lose-records",
 		false,
 		"even if the node has records of use that exist nowhere else, or does not respond",
 	)
-	inCluster := clusterFlags(c)
-	return withOrWithoutKeys(c, func(p *province.Province, protector keyfile.Protector, args []string) error {
-		if who, _ := p.Mirror(args[0]); who.Name != "" || p.HadMirror(args[0]) {
-			return removeMirror(c, p, args[0], inCluster)
+	callCluster := addClusterFlags(c)
+	return withOptionalKeyDir(c, func(p *province.Province, protector keyfile.Protector, args []string) error {
+		if mirror, _ := p.Mirror(args[0]); mirror.Name != "" || p.HadMirror(args[0]) {
+			return removeMirror(c, p, args[0], callCluster)
 		}
 
-		n, err := p.Node(args[0])
+		node, err := p.Node(args[0])
 		if err != nil {
 			return err
 		}
 
-		// The cluster decides first, because it may refuse, and the directory's part cannot be undone.
-		out := nodeOutput{Node: n.ID}
-		in.ID = n.ID
-		err = out.recordCluster(inCluster(p.Code, func(m *members) error { return m.removeIfMember(in) }))
+		// Change the cluster first, because it may refuse, and the change to the key directory
+		// cannot be undone.
+		out := nodeOutput{Node: node.ID}
+		req.ID = node.ID
+		err = out.recordClusterResult(callCluster(p.Code, func(m *membershipClient) error { return m.removeIfMember(req) }))
 		if err != nil {
 			return err
 		}
 
-		if out.Request, err = p.RemoveNode(n.ID, protector); err != nil {
+		if out.Request, err = p.RemoveNode(node.ID, protector); err != nil {
 			return err
 		}
 
-		if out.Bundles, err = pack(c, p, protector); err != nil {
+		if out.Bundles, err = writeBundles(c, p, protector); err != nil {
 			return err
 		}
 
 		return out.emit(c, func(w i18n.Printer) {
 			w.Printf(
 				"node %s is removed; run `hutong province publish`, so that the trust list no longer names its peer\n",
-				n.ID,
+				node.ID,
 			)
 			out.Bundles.print(w)
-			out.printRemaining(w, "hutong province node remove "+n.ID)
-			printOldAddress(w, p, p.URL(n))
-			printRequest(w, out.Request)
+			out.printRemainingStep(w, "hutong province node remove "+node.ID)
+			warnOfOldAddress(w, p, p.URL(node))
+			printPeerRequest(w, out.Request)
 		})
 	}, func(args []string) (nodeOutput, error) {
-		in.ID = args[0]
-		return nodeOutput{Node: in.ID}, inCluster("", func(m *members) error { return m.remove(in) })
+		req.ID = args[0]
+		return nodeOutput{Node: req.ID}, callCluster("", func(m *membershipClient) error { return m.remove(req) })
 	})
 }
 
-// printOldAddress says that clients' profiles need a change, unless a node is still at oldURL.
-func printOldAddress(w i18n.Printer, p *province.Province, oldURL string) {
+// warnOfOldAddress warns that clients' profiles must be updated, unless a node is still at oldURL.
+func warnOfOldAddress(w i18n.Printer, p *province.Province, oldURL string) {
 	if slices.Contains(p.URLs(), oldURL) {
 		return
 	}
@@ -385,8 +388,8 @@ func printOldAddress(w i18n.Printer, p *province.Province, oldURL string) {
 	w.Printf("  %s\n", strings.Join(p.URLs(), " "))
 }
 
-// printRequest prints the next step after a change of peers.
-func printRequest(w i18n.Printer, request trust.Digest) {
+// printPeerRequest prints the next step after a change of peers.
+func printPeerRequest(w i18n.Printer, request trust.Digest) {
 	if request.IsZero() {
 		w.Printf(
 			"The national list names the old peer until a new request is admitted; the keys to sign one are not here.\n",

@@ -16,37 +16,39 @@ import (
 	"github.com/hutong-project/hutong/trust/status/statuslog"
 )
 
-// oldNodeFlags name the files of a node that has subject keys which the key directory lacks.
+// oldNodeFlags locate the files of a node that has subject keys which are missing from the key
+// directory.
 type oldNodeFlags struct {
 	dir, passphraseFile, keyServer string
 }
 
 func addOldNodeFlags(c *cobra.Command) *oldNodeFlags {
-	o := new(oldNodeFlags)
+	flags := new(oldNodeFlags)
 	f := c.Flags()
 	f.StringVar(
-		&o.dir,
+		&flags.dir,
 		"old-node",
 		"",
 		"after the key directory was lost: take the subject keys from this copy of a node's /etc/hutong",
 	)
 	f.StringVar(
-		&o.passphraseFile,
+		&flags.passphraseFile,
 		"old-passphrase-file",
 		"",
 		"with --old-node: a copy of that node's /run/hutong/passphrase",
 	)
 	f.StringVar(
-		&o.keyServer,
+		&flags.keyServer,
 		"old-key-server",
 		"",
 		"with --old-node: socket of a key server that opens that node's files",
 	)
-	return o
+	return flags
 }
 
-// subjectKeys opens the node's subject keys, oldest first. It returns none without the flags.
-func (o *oldNodeFlags) subjectKeys() (keys []*statuslog.SubjectKey, _ error) {
+// loadSubjectKeys opens the node's subject keys, oldest first. It returns nil if none of the flags
+// is set.
+func (o *oldNodeFlags) loadSubjectKeys() (keys []*statuslog.SubjectKey, _ error) {
 	if *o == (oldNodeFlags{}) {
 		return nil, nil
 	}
@@ -60,7 +62,7 @@ func (o *oldNodeFlags) subjectKeys() (keys []*statuslog.SubjectKey, _ error) {
 		return nil, errors.New("--old-node must name a copy of a node's /etc/hutong, which has the files subject-N.pem")
 	}
 
-	protector, err := o.protector()
+	protector, err := o.openProtector()
 	if err != nil {
 		return nil, err
 	}
@@ -69,7 +71,7 @@ func (o *oldNodeFlags) subjectKeys() (keys []*statuslog.SubjectKey, _ error) {
 	for _, path := range paths {
 		key, err := keyfile.LoadSubjectKey(path, protector)
 		if err != nil {
-			return nil, fmt.Errorf("%w; %w", err, errOldProtector)
+			return nil, fmt.Errorf("%w; %w", err, errOldProtectorRequired)
 		}
 
 		keys = append(keys, key)
@@ -78,24 +80,24 @@ func (o *oldNodeFlags) subjectKeys() (keys []*statuslog.SubjectKey, _ error) {
 	return keys, nil
 }
 
-var errOldProtector = errors.New(
+var errOldProtectorRequired = errors.New(
 	"name a copy of the old node's /run/hutong/passphrase with --old-passphrase-file, or its key server with --old-key-server",
 )
 
-func (o *oldNodeFlags) protector() (protector keyfile.Protector, err error) {
+func (o *oldNodeFlags) openProtector() (protector keyfile.Protector, err error) {
 	switch {
 	case o.keyServer != "":
 		protector.KeyServer = keyclient.New(keyclient.Config{Socket: o.keyServer})
 	case o.passphraseFile != "":
 		protector.Passphrase, err = keyfile.ReadPassphrase(o.passphraseFile)
 	default:
-		err = errOldProtector
+		err = errOldProtectorRequired
 	}
 
 	return protector, err
 }
 
-// importSubjectKeys stores keys in the directory, and writes bundles that have them.
+// importSubjectKeys stores keys in the directory, and writes bundles that contain them.
 func importSubjectKeys(c *cobra.Command, p *province.Province, keys []*statuslog.SubjectKey) error {
 	protector, err := cli.ReadProtector(c)
 	if err != nil {
@@ -107,42 +109,43 @@ func importSubjectKeys(c *cobra.Command, p *province.Province, keys []*statuslog
 		return err
 	}
 
-	written, err := pack(c, p, protector)
+	newBundles, err := writeBundles(c, p, protector)
 	if err != nil {
 		return err
 	}
 
-	written.print(cli.PreviewWriter(c))
+	newBundles.print(cli.PreviewWriter(c))
 	return nil
 }
 
-// restoreList resets the directory to d, which the nodes have, unless the directory is up to date.
-// d may be nil.
-func (s *targets) restoreList(p *province.Province, d *list.Document) (restored bool, _ error) {
+// restoreList resets the directory to trustList, which the nodes have, unless the directory is up
+// to date. trustList may be nil.
+func (s *targetSet) restoreList(p *province.Province, trustList *list.Document) (restored bool, _ error) {
 	switch {
-	case !p.TrustList.PinnedDigest().IsZero() || p.TrustList.IsBehind(d):
-		return true, p.TrustList.RestoreFrom(d, cli.Now())
+	case !p.TrustList.PinnedDigest().IsZero() || p.TrustList.IsBehind(trustList):
+		return true, p.TrustList.RestoreFrom(trustList, cli.Now())
 	case !p.TrustList.IsRebuilt():
 		return false, nil
-	case d == nil: // the province's own new nodes were asked
+	case trustList == nil: // the province's own new nodes were asked
 		return false, province.ErrMissingLastList
-	case d.Epoch == p.NationalEntry().Epoch: // this directory sent it, and missed the confirmation
+	case trustList.Epoch == p.NationalEntry().Epoch: // this directory sent the list but missed the confirmation
 		return false, nil
 	}
 
-	lastEntry, err := s.lastEntryOf(d.Epoch, p.NationalList)
+	lastEntry, err := s.lastEntryInEpoch(trustList.Epoch, p.NationalList)
 	if err != nil {
 		return false, err
 	}
 
-	return true, p.TrustList.ContinueFrom(d, lastEntry, cli.Now())
+	return true, p.TrustList.ContinueFrom(trustList, lastEntry, cli.Now())
 }
 
-// lastEntryOf returns the province's entry at the end of an epoch. It goes back from the national
-// list held. Each list has the digest of the one before, so the node is not trusted.
-func (s *targets) lastEntryOf(epoch uint64, held *national.Document) (*national.Province, error) {
+// lastEntryInEpoch returns the province's entry at the end of an epoch. It walks backwards from
+// nationalList. Each list contains the digest of its predecessor, so the node does not have to be
+// trusted.
+func (s *targetSet) lastEntryInEpoch(epoch uint64, nationalList *national.Document) (*national.Province, error) {
 	for {
-		entry, listed := held.Province(s.province)
+		entry, listed := nationalList.Province(s.province)
 		if !listed {
 			return nil, province.ErrMissingLastList
 		}
@@ -151,46 +154,46 @@ func (s *targets) lastEntryOf(epoch uint64, held *national.Document) (*national.
 			return entry, nil
 		}
 
-		raw, err := s.newest().Raw(s.c.Context(), fmt.Sprintf("/v1/national-list?sequence=%d", held.Sequence-1))
+		raw, err := s.mostUpToDate().Raw(s.cmd.Context(), fmt.Sprintf("/v1/national-list?sequence=%d", nationalList.Sequence-1))
 		if err != nil {
-			return nil, fmt.Errorf("%w; %w", err, errOtherNode)
+			return nil, fmt.Errorf("%w; %w", err, errNoEarlierLists)
 		}
 
-		earlier, err := national.Read(raw)
+		prevList, err := national.Read(raw)
 		if err != nil {
 			return nil, err
 		}
 
-		if earlier.Digest != held.Previous {
-			return nil, errOtherNode
+		if prevList.Digest != nationalList.Previous {
+			return nil, errNoEarlierLists
 		}
 
-		held = earlier
+		nationalList = prevList
 	}
 }
 
-var errOtherNode = errors.New("this node lacks the earlier national lists; name another with --node")
+var errNoEarlierLists = errors.New("this node lacks the earlier national lists; name another with --node")
 
-// checkNotOld refuses a file whose trust list does not continue the one in force, which may be nil.
-// Such a file may come from an old copy of the key directory. Its settings name no predecessor, so
-// the nodes would accept them as soon as their number is high enough.
-func checkNotOld(d, inForce *list.Document) error {
-	if inForce == nil {
+// checkFileNotOutdated refuses a file whose trust list does not continue listInForce, which may be
+// nil. Such a file may come from an old copy of the key directory. Its settings do not refer to a
+// predecessor, so the nodes would accept them as soon as their number is high enough.
+func checkFileNotOutdated(fileList, listInForce *list.Document) error {
+	if listInForce == nil {
 		return nil
 	}
 
-	if err := d.CheckFollows(inForce); err != nil {
-		return errOldFile(err)
+	if err := fileList.CheckFollows(listInForce); err != nil {
+		return outdatedFileError(err)
 	}
 
-	if err := d.CheckKeepsHistory(inForce); err != nil {
-		return errOldFile(err)
+	if err := fileList.CheckKeepsHistory(listInForce); err != nil {
+		return outdatedFileError(err)
 	}
 
 	return nil
 }
 
-func errOldFile(cause error) error {
+func outdatedFileError(cause error) error {
 	return fmt.Errorf(
 		"%w; the file or its key directory is older than what the nodes have; use the newest, or take the directory to a machine that reaches the nodes and run `hutong province discard --restore`",
 		cause,

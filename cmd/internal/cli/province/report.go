@@ -17,269 +17,273 @@ import (
 	"github.com/hutong-project/hutong/trust/registry/list"
 )
 
-// exitNotYet is the exit code when nothing failed, but a signature, a delivery or a restart is
+// exitPending is the exit code when nothing failed, but a signature, a delivery or a restart is
 // still needed.
-const exitNotYet = cli.ExitIndeterminate
+const exitPending = cli.ExitIndeterminate
 
-// A report says what is in force where, and what keeps the draft from being in force.
+// A report describes what is in force on each node, and what prevents the draft from being in
+// force.
 type report struct {
 	InForce  bool              `json:"inForce"`
-	Number   uint64            `json:"number"` // of the newest trust list with all signatures
+	Number   uint64            `json:"number"` // of the newest fully signed trust list
 	Digest   trust.Digest      `json:"digest,omitzero"`
 	Settings uint64            `json:"settings"`
-	Signing  *signing.Progress `json:"signing,omitzero"` // of a list that lacks signatures
+	Signing  *signing.Progress `json:"signing,omitzero"` // set if a list still needs signatures
 	Changes  []phrase.Text     `json:"changes,omitzero"`
 	File     string            `json:"file,omitzero"`
 	Nodes    []nodeReport      `json:"nodes,omitzero"`
 	Problems []phrase.Text     `json:"problems,omitzero"`
 
-	exit int
+	exitCode int
 }
 
 type nodeReport struct {
-	Node     string `json:"node"` // its address, or its name if another node reported on it
-	Mirror   bool   `json:"mirror,omitzero"`
-	List     uint64 `json:"trustList,omitzero"`
-	Settings uint64 `json:"settings,omitzero"`
-	Taken    bool   `json:"taken"` // it has the documents
-	Error    string `json:"error,omitzero"`
+	Node      string `json:"node"` // its address, or its name if another node reported on it
+	Mirror    bool   `json:"mirror,omitzero"`
+	TrustList uint64 `json:"trustList,omitzero"`
+	Settings  uint64 `json:"settings,omitzero"`
+	Taken     bool   `json:"taken"` // whether the node has the documents
+	Error     string `json:"error,omitzero"`
 
-	text phrase.Text
+	summary phrase.Text
 }
 
-// lacks records a reason why the draft is not in force. The first failure decides the exit code.
-func (r *report) lacks(exit int, format string, args ...any) {
+// addProblem records a reason why the draft is not in force. The first failure decides the exit
+// code.
+func (r *report) addProblem(exitCode int, format string, args ...any) {
 	r.Problems = append(r.Problems, phrase.New(format, args...))
-	if r.exit == cli.ExitDone || r.exit == exitNotYet {
-		r.exit = exit
+	if r.exitCode == cli.ExitDone || r.exitCode == exitPending {
+		r.exitCode = exitCode
 	}
 }
 
-// failed records an error, unless it is nil.
-func (r *report) failed(err error) {
+// addError records an error, unless it is nil.
+func (r *report) addError(err error) {
 	if err != nil {
-		r.lacks(cli.ExitCode(err), "%s", explain(err))
+		r.addProblem(cli.ExitCode(err), "%s", errorText(err))
 	}
 }
 
-func explain(err error) phrase.Text { return phrase.New("%s", phrase.Message(cli.ErrorMessage(err))) }
+func errorText(err error) phrase.Text { return phrase.New("%s", phrase.Message(cli.ErrorMessage(err))) }
 
-// documents are what the nodes should have. Either may be nil.
-type documents struct {
+// expectedDocs are the documents that the nodes should have. Either may be nil.
+type expectedDocs struct {
 	list     *list.Document
 	settings *settings.Signed
 }
 
-func (d documents) hasList(s *targets, t *target) bool {
+func (d expectedDocs) matchesList(s *targetSet, t *target) bool {
 	return d.list == nil || s.provinceState(t).TrustListDigest == d.list.Digest
 }
 
-func (d documents) hasSettings(stamp api.SettingsStamp) bool {
+func (d expectedDocs) matchesSettings(stamp api.SettingsStamp) bool {
 	return d.settings == nil || stamp.Digest == d.settings.Digest
 }
 
-// peers returns the mirrors and the members that were not asked directly, each as it was heard last.
-func (s *targets) peers() (all []api.SettingsPeer) {
-	for _, t := range s.reached() {
+// peers returns the mirrors and the cluster members that were not asked directly, each with its
+// most recently reported state.
+func (s *targetSet) peers() (peers []api.SettingsPeer) {
+	for _, t := range s.reachable() {
 		for _, peer := range t.settings().Peers {
-			asked := slices.ContainsFunc(s.all, func(t *target) bool { return t.state.Node == peer.Name })
-			switch at := slices.IndexFunc(all, func(p api.SettingsPeer) bool { return p.Name == peer.Name }); {
-			case asked && !peer.Mirror:
-			case at < 0:
-				all = append(all, peer)
-			case peer.LastContact > all[at].LastContact:
-				all[at] = peer
+			wasAsked := slices.ContainsFunc(s.nodes, func(t *target) bool { return t.state.Node == peer.Name })
+			switch i := slices.IndexFunc(peers, func(p api.SettingsPeer) bool { return p.Name == peer.Name }); {
+			case wasAsked && !peer.Mirror:
+			case i < 0:
+				peers = append(peers, peer)
+			case peer.LastContact > peers[i].LastContact:
+				peers[i] = peer
 			}
 		}
 	}
 
-	if len(s.reached()) < len(s.all) { // a node that was not reached is reported by its address
-		all = slices.DeleteFunc(all, func(p api.SettingsPeer) bool { return !p.Mirror })
+	if len(s.reachable()) < len(s.nodes) { // a node that was not reached is reported by its address
+		peers = slices.DeleteFunc(peers, func(p api.SettingsPeer) bool { return !p.Mirror })
 	}
 
-	return all
+	return peers
 }
 
-// settle waits until the nodes have d.
-func (s *targets) settle(d documents) {
+// waitForDocs waits until the nodes have docs.
+func (s *targetSet) waitForDocs(docs expectedDocs) {
 	isSettled := func(t *target) bool {
-		awaitsReplication := d.settings != nil && t.refusal == nil && !t.settings().Replicated
-		return d.hasList(s, t) && !awaitsReplication
+		awaitsReplication := docs.settings != nil && t.refusal == nil && !t.settings().Replicated
+		return docs.matchesList(s, t) && !awaitsReplication
 	}
 
-	s.await(isSettled, d.hasSettings)
+	s.waitForNodes(isSettled, docs.matchesSettings)
 }
 
-// await polls until nodeDone holds for each reached node, and peerDone for each other member that
-// they have heard from. It does not wait for mirrors, which fetch the settings with their next report.
-func (s *targets) await(nodeDone func(*target) bool, peerDone func(api.SettingsStamp) bool) {
+// waitForNodes polls until nodeDone is true for each reachable node, and peerDone is true for every
+// other member that those nodes have heard from. It does not wait for mirrors, which fetch the
+// settings with their next report.
+func (s *targetSet) waitForNodes(nodeDone func(*target) bool, peerDone func(api.SettingsStamp) bool) {
 	nodeLags := func(t *target) bool { return !nodeDone(t) }
 	peerLags := func(p api.SettingsPeer) bool { return !p.Mirror && !p.LastContact.IsZero() && !peerDone(p.Has) }
 
-	s.until(pollInterval, func() bool {
-		if s.survey() != nil {
+	s.pollUntil(pollInterval, func() bool {
+		if s.refreshAll() != nil {
 			return true // no node is left to wait for
 		}
 
-		return !slices.ContainsFunc(s.reached(), nodeLags) && !slices.ContainsFunc(s.peers(), peerLags)
+		return !slices.ContainsFunc(s.reachable(), nodeLags) && !slices.ContainsFunc(s.peers(), peerLags)
 	})
 }
 
-// compare adds a line for each node and mirror, and a problem for each way in which one of them
-// differs from d.
-func (r *report) compare(s *targets, d documents) {
-	for _, t := range s.all {
-		r.compareNode(s, t, d)
+// compareTargets adds a line for each node and mirror, and a problem for each way in which one of
+// them differs from docs.
+func (r *report) compareTargets(nodes *targetSet, docs expectedDocs) {
+	for _, t := range nodes.nodes {
+		r.compareNode(nodes, t, docs)
 	}
 
-	for _, p := range s.peers() {
-		r.comparePeer(p, d)
+	for _, p := range nodes.peers() {
+		r.comparePeer(p, docs)
 	}
 }
 
 // compareNode reports on a node that was asked directly.
-func (r *report) compareNode(s *targets, t *target, d documents) {
-	has := t.settings().InForce
-	n := nodeReport{
-		Node:     t.address,
-		List:     s.provinceState(t).TrustList,
-		Settings: has.Number,
-		Taken:    t.err == nil && d.hasList(s, t) && d.hasSettings(has),
+func (r *report) compareNode(nodes *targetSet, t *target, docs expectedDocs) {
+	stamp := t.settings().InForce
+	entry := nodeReport{
+		Node:      t.address,
+		TrustList: nodes.provinceState(t).TrustList,
+		Settings:  stamp.Number,
+		Taken:     t.err == nil && docs.matchesList(nodes, t) && docs.matchesSettings(stamp),
 	}
-	n.text = phrase.New("has trust list %d and province settings %d", n.List, n.Settings)
+	entry.summary = phrase.New("has trust list %d and province settings %d", entry.TrustList, entry.Settings)
 
-	refusedSettings := t.refusal != nil && !d.hasSettings(has)
+	refusedSettings := t.refusal != nil && !docs.matchesSettings(stamp)
 	switch {
 	case t.err != nil || refusedSettings:
 		err := t.failure()
-		n.Error = err.Error()
-		n.text = phrase.New("did not confirm")
+		entry.Error = err.Error()
+		entry.summary = phrase.New("did not confirm")
 
-		isBehind := t.err == nil && has.Number >= d.settings.Number
+		isBehind := t.err == nil && stamp.Number >= docs.settings.Number
 		if isBehind { // signing again would raise the number until it overwrites the newer settings
-			r.failed(errOldFile(err))
+			r.addError(outdatedFileError(err))
 			break
 		}
 
-		r.lacks(cli.ExitCode(err), "%s: %s; then run `hutong province publish` again", t.address, explain(err))
-	case !n.Taken:
-		r.lacks(
+		r.addProblem(cli.ExitCode(err), "%s: %s; then run `hutong province publish` again", t.address, errorText(err))
+	case !entry.Taken:
+		r.addProblem(
 			cli.ExitRefused,
 			"%s lacks the newest documents; run `hutong province publish`, and `hutong doctor` if that does not help",
 			t.address,
 		)
-	case d.settings != nil && !t.settings().Replicated:
-		r.lacks(exitNotYet, "%s has the settings, but the cluster has not replicated them; run `hutong doctor`",
+	case docs.settings != nil && !t.settings().Replicated:
+		r.addProblem(exitPending, "%s has the settings, but the cluster has not replicated them; run `hutong doctor`",
 			t.address)
 	case !t.settings().Restored.IsZero():
-		r.lacks(
-			exitNotYet,
+		r.addProblem(
+			exitPending,
 			"%s: %s; run `hutong province publish` in the key directory, with --settings-only if it has no network",
 			t.address, phrase.Message(api.RestoredAccessWarning(t.settings().Restored)),
 		)
 	}
 
-	r.add(n, has)
+	r.addNode(entry, stamp)
 }
 
-// comparePeer reports on a mirror or a member by what the nodes have heard from it.
-func (r *report) comparePeer(p api.SettingsPeer, d documents) {
-	n := nodeReport{
-		Node:     p.Name,
-		Mirror:   p.Mirror,
-		Settings: p.Has.Number,
-		Taken:    !p.LastContact.IsZero() && d.hasSettings(p.Has),
+// comparePeer reports on a mirror or a cluster member, based on what the nodes have heard from it.
+func (r *report) comparePeer(peer api.SettingsPeer, docs expectedDocs) {
+	entry := nodeReport{
+		Node:     peer.Name,
+		Mirror:   peer.Mirror,
+		Settings: peer.Has.Number,
+		Taken:    !peer.LastContact.IsZero() && docs.matchesSettings(peer.Has),
 	}
-	n.text = phrase.New("has province settings %d", n.Settings)
+	entry.summary = phrase.New("has province settings %d", entry.Settings)
 	switch {
-	case n.Taken:
-	case !p.Mirror:
-		n.text = phrase.New("did not confirm")
-		r.lacks(
+	case entry.Taken:
+	case !peer.Mirror:
+		entry.summary = phrase.New("did not confirm")
+		r.addProblem(
 			cli.ExitCouldNotRun,
 			"%s has not confirmed the settings; start it, and run `hutong province publish` again",
-			p.Name,
+			peer.Name,
 		)
-	case p.LastContact.IsZero():
-		n.text = phrase.New("is a mirror that has not reported yet")
-	case p.Following:
-		n.text = phrase.New("is a mirror with province settings %d; it fetches newer ones with its next report",
-			n.Settings)
+	case peer.LastContact.IsZero():
+		entry.summary = phrase.New("is a mirror that has not reported yet")
+	case peer.Following:
+		entry.summary = phrase.New("is a mirror with province settings %d; it fetches newer ones with its next report",
+			entry.Settings)
 	default:
-		r.lacks(
-			exitNotYet,
+		r.addProblem(
+			exitPending,
 			"the mirror %s keeps earlier access; start it, install its newest bundle, or remove it with `hutong province node remove`",
-			p.Name,
+			peer.Name,
 		)
 	}
 
-	r.add(n, p.Has)
+	r.addNode(entry, peer.Has)
 }
 
-func (r *report) add(n nodeReport, has api.SettingsStamp) {
+func (r *report) addNode(n nodeReport, stamp api.SettingsStamp) {
 	r.Nodes = append(r.Nodes, n)
-	if n.Error == "" && len(has.Restart) > 0 {
-		r.lacks(
-			exitNotYet,
+	if n.Error == "" && len(stamp.Restart) > 0 {
+		r.addProblem(
+			exitPending,
 			"%s needs a restart to apply %s; run `systemctl restart hutong` on one machine after the other",
-			n.Node, strings.Join(has.Restart, ", "),
+			n.Node, strings.Join(stamp.Restart, ", "),
 		)
 	}
 }
 
-// checkRemovals records a problem if the settings d, which are in force, list entries that were
-// removed at the nodes.
-func (r *report) checkRemovals(s *targets, d documents) {
-	listsRemoved := slices.ContainsFunc(s.reached(), func(t *target) bool {
-		return d.hasSettings(t.settings().InForce) && !t.settings().InForce.Removals.IsZero()
+// checkRemovals records a problem if the settings in docs are in force and list entries that were
+// removed on the nodes.
+func (r *report) checkRemovals(nodes *targetSet, docs expectedDocs) {
+	listsRemoved := slices.ContainsFunc(nodes.reachable(), func(t *target) bool {
+		return docs.matchesSettings(t.settings().InForce) && !t.settings().InForce.Removals.IsZero()
 	})
 	if listsRemoved {
-		r.lacks(
-			exitNotYet,
+		r.addProblem(
+			exitPending,
 			"the settings list entries that were removed at the nodes, and that stay removed; in the key directory, run `hutong province publish` with an operator's profile, or `hutong province access remove NAME` if it has no network",
 		)
 	}
 }
 
-func (r *report) describe(d documents) {
-	newest := cmp.Or(d.list, new(list.Document))
-	r.Number = newest.Number
-	r.Digest = newest.Digest
-	r.Settings = cmp.Or(d.settings, new(settings.Signed)).Number
+func (r *report) setSummary(docs expectedDocs) {
+	newestList := cmp.Or(docs.list, new(list.Document))
+	r.Number = newestList.Number
+	r.Digest = newestList.Digest
+	r.Settings = cmp.Or(docs.settings, new(settings.Signed)).Number
 	r.InForce = len(r.Problems) == 0
 }
 
 func (r *report) printNodes(w i18n.Printer) {
 	for _, n := range r.Nodes {
-		w.Printf("%s %s\n", n.Node, n.text)
+		w.Printf("%s %s\n", n.Node, n.summary)
 	}
 }
 
 // finish prints the result of a publication, and returns its exit code.
-func (r *report) finish(c *cobra.Command, d documents) error {
+func (r *report) finish(c *cobra.Command, docs expectedDocs) error {
 	if err := c.Context().Err(); err != nil {
 		return err
 	}
 
-	r.describe(d)
+	r.setSummary(docs)
 	err := cli.Emit(c, r, func(w i18n.Printer) {
 		r.printNodes(w)
-		if r.InForce && d.list != nil {
+		if r.InForce && docs.list != nil {
 			w.Printf("In force: trust list %d, valid until %s, and province settings %d.\n",
-				r.Number, d.list.NextUpdate, r.Settings)
+				r.Number, docs.list.NextUpdate, r.Settings)
 		}
 	})
 
-	result := r.result(c) // prints the problems even if standard output has failed
+	resultErr := r.reportProblems(c) // prints the problems even if standard output has failed
 	if err != nil {
 		return err
 	}
 
-	return result
+	return resultErr
 }
 
-// result prints the problems, and returns their exit code.
-func (r *report) result(c *cobra.Command) error {
+// reportProblems prints the problems, and returns an error that carries their exit code.
+func (r *report) reportProblems(c *cobra.Command) error {
 	if len(r.Problems) == 0 {
 		return nil
 	}
@@ -288,5 +292,5 @@ func (r *report) result(c *cobra.Command) error {
 		cli.Stderr(c).Printf("not in force yet: %s\n", problem)
 	}
 
-	return cli.ResultError(r.exit)
+	return cli.ResultError(r.exitCode)
 }

@@ -19,47 +19,47 @@ import (
 	"github.com/hutong-project/hutong/trust/registry/review"
 )
 
-// A setter is one run of set, with the flags of all topics.
+// A setter holds the state of one run of `hutong province set`, including the flags of all topics.
 type setter struct {
-	c                  *cobra.Command
-	p                  *province.Province
-	id                 string // of a code
-	off                bool
-	above              uint32
+	cmd                *cobra.Command
+	province           *province.Province
+	codeID             string
+	turnOff            bool
+	approvalAbove      uint32
 	types, fields      []string
 	connections, hosts []string
-	patternOf          func(id string) (pattern.Pattern, error)
+	readPattern        func(id string) (pattern.Pattern, error)
 }
 
-// A topic is something that set changes.
+// A topic is something that `hutong province set` can change.
 type topic struct {
-	name     string
-	flags    []string // besides --off
-	required []string // unless --off is given; --type is required in any case
-	run      func(*setter) error
+	name          string
+	flags         []string // accepted in addition to --off
+	requiredFlags []string // unless --off is set; --type is always required
+	run           func(*setter) error
 }
 
 var topics = []topic{
-	{"second-officer", []string{"above"}, nil, (*setter).secondOfficer},
-	{"complete", []string{"type"}, nil, (*setter).complete},
-	{"counter", []string{"type", "field"}, []string{"field"}, (*setter).counter},
-	{"open", []string{"type"}, nil, (*setter).open},
+	{"second-officer", []string{"above"}, nil, (*setter).setSecondOfficer},
+	{"complete", []string{"type"}, nil, (*setter).setCompleteTypes},
+	{"counter", []string{"type", "field"}, []string{"field"}, (*setter).setCounterFields},
+	{"open", []string{"type"}, nil, (*setter).setOpenedType},
 	{
 		"code",
 		[]string{"name", "start", "no-start", "end", "length", "alphabet", "kind"},
 		[]string{"name", "length", "alphabet", "kind"},
-		(*setter).code,
+		(*setter).setCode,
 	},
-	{"tlcp", []string{"connections", "host"}, nil, (*setter).tlcp},
+	{"tlcp", []string{"connections", "host"}, nil, (*setter).setTLCP},
 	{"signed-configuration", nil, nil, func(s *setter) error {
-		return s.nodes(func(keyfile.Protector) error { return s.p.SetSignedConfiguration(!s.off) })
+		return s.changeNodeConfig(func(keyfile.Protector) error { return s.province.SetSignedConfiguration(!s.turnOff) })
 	}},
 	{"plain-http", nil, nil, func(s *setter) error {
-		return s.nodes(func(keyfile.Protector) error { return s.p.SetPlainHTTP(!s.off) })
+		return s.changeNodeConfig(func(keyfile.Protector) error { return s.province.SetPlainHTTP(!s.turnOff) })
 	}},
 }
 
-func provinceSet() *cobra.Command {
+func newSetCommand() *cobra.Command {
 	c := cli.Command(
 		"set WHAT [ID] [--off]",
 		cobra.RangeArgs(1, 2),
@@ -85,9 +85,9 @@ signed-configuration: a node starts only with a signed node.yaml.
 
 plain-http: the nodes serve HTTP without TLS, behind a front end or for a trial.`
 	cli.ShowKeyFlags(c)
-	s := &setter{c: c}
+	s := &setter{cmd: c}
 	c.Flags().Uint32Var(
-		&s.above,
+		&s.approvalAbove,
 		"above",
 		100,
 		"number of reversible changes a day that an authority may make without a second officer",
@@ -99,7 +99,7 @@ plain-http: the nodes serve HTTP without TLS, behind a front end or for a trial.
 		nil,
 		"name of a field as the credential spells it; may be repeated, and replaces the earlier choice",
 	)
-	s.patternOf = cli.PatternFlags(c)
+	s.readPattern = cli.PatternFlags(c)
 	c.Flags().StringSliceVar(
 		&s.connections,
 		"connections",
@@ -112,25 +112,25 @@ plain-http: the nodes serve HTTP without TLS, behind a front end or for a trial.
 		nil,
 		"further names or addresses under which clients reach the nodes by TLCP",
 	)
-	names := flagNames(c)
-	for _, name := range names { // each topic has its own required flags
+	topicFlags := flagNames(c)
+	for _, name := range topicFlags { // each topic has its own required flags
 		delete(c.Flag(name).Annotations, cobra.BashCompOneRequiredFlag)
 	}
 
-	c.Flags().BoolVar(&s.off, "off", false, "take the rule, the code or the protection back")
+	c.Flags().BoolVar(&s.turnOff, "off", false, "take the rule, the code or the protection back")
 	for _, t := range topics {
 		c.ValidArgs = append(c.ValidArgs, t.name)
 	}
 
 	return cli.ProvinceDir.WithLock(cli.MarkMutating(c), func(p *province.Province, args []string) error {
-		at := slices.Index(c.ValidArgs, args[0])
-		if at < 0 {
+		i := slices.Index(c.ValidArgs, args[0])
+		if i < 0 {
 			return fmt.Errorf("there is no %.40q to set; there are %s", args[0], strings.Join(c.ValidArgs, ", "))
 		}
 
-		s.p = p
-		s.id = strings.Join(args[1:], "")
-		if err := s.check(topics[at], names); err != nil {
+		s.province = p
+		s.codeID = strings.Join(args[1:], "")
+		if err := s.validateArgs(topics[i], topicFlags); err != nil {
 			return err
 		}
 
@@ -138,35 +138,36 @@ plain-http: the nodes serve HTTP without TLS, behind a front end or for a trial.
 			return err
 		}
 
-		return topics[at].run(s)
+		return topics[i].run(s)
 	})
 }
 
-// check refuses the arguments and flags that do not belong to t, and asks for those that it needs.
-func (s *setter) check(t topic, names []string) error {
-	for _, name := range names {
-		belongs := slices.Contains(t.flags, name)
-		required := (belongs && name == "type") || (!s.off && slices.Contains(t.required, name))
-		given := s.c.Flags().Changed(name)
+// validateArgs refuses arguments and flags that do not apply to t, and checks that the required
+// ones are present.
+func (s *setter) validateArgs(t topic, topicFlags []string) error {
+	for _, name := range topicFlags {
+		isAllowed := slices.Contains(t.flags, name)
+		isRequired := (isAllowed && name == "type") || (!s.turnOff && slices.Contains(t.requiredFlags, name))
+		isSet := s.cmd.Flags().Changed(name)
 		if name == "type" {
-			given = len(s.types) > 0 // --type "" names none
+			isSet = len(s.types) > 0 // --type "" does not specify a type
 		}
 
 		switch {
-		case given && !belongs:
+		case isSet && !isAllowed:
 			return fmt.Errorf("--%s does not belong to %s; --help lists what does", name, t.name)
-		case given && s.off && name != "type":
+		case isSet && s.turnOff && name != "type":
 			return fmt.Errorf("--%s and --off contradict each other; omit one", name)
-		case !given && required:
+		case !isSet && isRequired:
 			return fmt.Errorf("%s needs --%s; --help shows an example", t.name, name)
 		}
 	}
 
 	switch {
-	case t.name == "code" && s.id == "":
+	case t.name == "code" && s.codeID == "":
 		return errors.New("name the code: `hutong province set code ID`")
-	case t.name != "code" && s.id != "":
-		return fmt.Errorf("%s takes flags, not %.40q; --help lists them", t.name, s.id)
+	case t.name != "code" && s.codeID != "":
+		return fmt.Errorf("%s takes flags, not %.40q; --help lists them", t.name, s.codeID)
 	case t.name != "complete" && len(s.types) > 1:
 		return fmt.Errorf("%s takes one --type; repeat the command for each", t.name)
 	}
@@ -174,122 +175,123 @@ func (s *setter) check(t topic, names []string) error {
 	return nil
 }
 
-// done prints the rules that the draft now has.
-func (s *setter) done(result any, rules ...phrase.Text) error {
-	return cli.Emit(s.c, result, func(w i18n.Printer) {
+// emitRules prints the rules that the draft now has.
+func (s *setter) emitRules(result any, rules ...phrase.Text) error {
+	return cli.Emit(s.cmd, result, func(w i18n.Printer) {
 		for _, rule := range rules {
 			w.Printf("%s\n", rule)
 		}
 
-		toPublish(w, s.p)
+		printPublishReminder(w, s.province)
 	})
 }
 
-func (s *setter) secondOfficer() error {
-	if s.off {
-		s.above = 0
-	} else if s.above == 0 {
+func (s *setter) setSecondOfficer() error {
+	if s.turnOff {
+		s.approvalAbove = 0
+	} else if s.approvalAbove == 0 {
 		return errors.New("--above: want at least 1")
 	}
 
-	if err := s.p.TrustList.SetApprovalAbove(s.above, cli.Now()); err != nil {
+	if err := s.province.TrustList.SetApprovalAbove(s.approvalAbove, cli.Now()); err != nil {
 		return err
 	}
 
-	return s.done(map[string]uint32{"approvalAbove": s.above}, review.ApprovalRule(s.above))
+	return s.emitRules(map[string]uint32{"approvalAbove": s.approvalAbove}, review.ApprovalRule(s.approvalAbove))
 }
 
-func (s *setter) complete() error {
+func (s *setter) setCompleteTypes() error {
 	var rules []phrase.Text
 	for _, t := range s.types {
-		rules = append(rules, completeRule(s.p, t, !s.off))
+		rules = append(rules, describeCompleteRule(s.province, t, !s.turnOff))
 	}
 
-	if err := s.p.TrustList.SetTypesComplete(s.types, !s.off, cli.Now()); err != nil {
+	if err := s.province.TrustList.SetTypesComplete(s.types, !s.turnOff, cli.Now()); err != nil {
 		return err
 	}
 
-	return s.done(map[string][]string{
-		"completeTypes": append([]string{}, s.p.TrustList.Draft.CompleteTypes...),
+	return s.emitRules(map[string][]string{
+		"completeTypes": append([]string{}, s.province.TrustList.Draft.CompleteTypes...),
 	}, rules...)
 }
 
-func completeRule(p *province.Province, code string, on bool) phrase.Text {
-	if !on {
-		return phrase.New("%s: an unlisted issuer is indeterminate again", p.NationalList.TypeCatalogue().Label(code))
+func describeCompleteRule(p *province.Province, typeCode string, enabled bool) phrase.Text {
+	if !enabled {
+		return phrase.New("%s: an unlisted issuer is indeterminate again", p.NationalList.TypeCatalogue().Label(typeCode))
 	}
 
 	return phrase.New("%s: an unlisted issuer among this province's authorities is invalid",
-		p.NationalList.TypeCatalogue().Label(code))
+		p.NationalList.TypeCatalogue().Label(typeCode))
 }
 
-func (s *setter) counter() error {
-	chosen := list.CounterFields{Type: s.types[0], Fields: s.fields}
-	if err := s.p.TrustList.SetCounterFields(chosen, cli.Now()); err != nil {
+func (s *setter) setCounterFields() error {
+	selection := list.CounterFields{Type: s.types[0], Fields: s.fields}
+	if err := s.province.TrustList.SetCounterFields(selection, cli.Now()); err != nil {
 		return err
 	}
 
-	return s.done(
-		map[string][]list.CounterFields{"counter": append([]list.CounterFields{}, s.p.TrustList.Draft.Counter...)},
-		counterRule(s.p, chosen),
+	return s.emitRules(
+		map[string][]list.CounterFields{"counter": append([]list.CounterFields{}, s.province.TrustList.Draft.Counter...)},
+		describeCounterRule(s.province, selection),
 	)
 }
 
-func counterRule(p *province.Province, chosen list.CounterFields) phrase.Text {
-	if len(chosen.Fields) == 0 {
-		return phrase.New("%s: a verdict carries no field unless it is asked to", p.NationalList.TypeCatalogue().Label(chosen.Type))
+func describeCounterRule(p *province.Province, selection list.CounterFields) phrase.Text {
+	if len(selection.Fields) == 0 {
+		return phrase.New("%s: a verdict carries no field unless it is asked to", p.NationalList.TypeCatalogue().Label(selection.Type))
 	}
 
 	return phrase.New("%s: a verdict carries %s, unless it is invalid",
-		p.NationalList.TypeCatalogue().Label(chosen.Type), strings.Join(chosen.Fields, ", "))
+		p.NationalList.TypeCatalogue().Label(selection.Type), strings.Join(selection.Fields, ", "))
 }
 
-func (s *setter) open() error {
-	if err := s.p.TrustList.SetTypeOpened(s.types[0], !s.off, cli.Now()); err != nil {
+func (s *setter) setOpenedType() error {
+	if err := s.province.TrustList.SetTypeOpened(s.types[0], !s.turnOff, cli.Now()); err != nil {
 		return err
 	}
 
-	return s.done(
-		map[string][]string{"openedTypes": append([]string{}, s.p.TrustList.Draft.OpenedTypes...)},
-		openRule(s.p, s.types[0], !s.off),
+	return s.emitRules(
+		map[string][]string{"openedTypes": append([]string{}, s.province.TrustList.Draft.OpenedTypes...)},
+		describeOpenRule(s.province, s.types[0], !s.turnOff),
 	)
 }
 
-func openRule(p *province.Province, code string, on bool) phrase.Text {
-	if !on {
-		return phrase.New("%s: closed while the catalogue marks it as sensitive", p.NationalList.TypeCatalogue().Label(code))
+func describeOpenRule(p *province.Province, typeCode string, enabled bool) phrase.Text {
+	if !enabled {
+		return phrase.New("%s: closed while the catalogue marks it as sensitive", p.NationalList.TypeCatalogue().Label(typeCode))
 	}
 
-	return phrase.New("%s: this province's own settings apply, even if it is sensitive", p.NationalList.TypeCatalogue().Label(code))
+	return phrase.New("%s: this province's own settings apply, even if it is sensitive", p.NationalList.TypeCatalogue().Label(typeCode))
 }
 
-func (s *setter) code() error {
-	if s.off {
-		if err := s.p.TrustList.RemoveCode(s.id, cli.Now()); err != nil {
+func (s *setter) setCode() error {
+	if s.turnOff {
+		if err := s.province.TrustList.RemoveCode(s.codeID, cli.Now()); err != nil {
 			return err
 		}
 
-		return s.done(
-			map[string]string{"removed": s.id},
-			phrase.New("the code %s is removed from the draft", s.id),
+		return s.emitRules(
+			map[string]string{"removed": s.codeID},
+			phrase.New("the code %s is removed from the draft", s.codeID),
 		)
 	}
 
-	code, err := s.patternOf(s.id)
+	code, err := s.readPattern(s.codeID)
 	if err != nil {
 		return err
 	}
 
-	if err := s.p.TrustList.AddCode(code, cli.Now()); err != nil {
+	if err := s.province.TrustList.AddCode(code, cli.Now()); err != nil {
 		return err
 	}
 
-	return s.done(code, code.Describe())
+	return s.emitRules(code, code.Describe())
 }
 
-// nodes applies a change that the nodes get with their bundles, and rewrites the bundles.
-func (s *setter) nodes(change func(keyfile.Protector) error) error {
-	protector, err := cli.ReadProtector(s.c)
+// changeNodeConfig applies a change that the nodes get with their bundles, and rewrites the
+// bundles.
+func (s *setter) changeNodeConfig(change func(keyfile.Protector) error) error {
+	protector, err := cli.ReadProtector(s.cmd)
 	if err != nil {
 		return err
 	}
@@ -298,33 +300,33 @@ func (s *setter) nodes(change func(keyfile.Protector) error) error {
 		return err
 	}
 
-	request, outdated, err := s.p.RefreshRequest(protector)
+	request, wasOutdated, err := s.province.RefreshRequest(protector)
 	if err != nil {
 		return err
 	}
 
-	if err := repack(s.c, s.p, protector); err != nil {
+	if err := writeAndPrintBundles(s.cmd, s.province, protector); err != nil {
 		return err
 	}
 
-	if outdated && !cli.WantsJSON(s.c) {
-		printNewInterface(cli.Stdout(s.c), s.p, request)
+	if wasOutdated && !cli.WantsJSON(s.cmd) {
+		printEndpointChange(cli.Stdout(s.cmd), s.province, request)
 	}
 
 	return nil
 }
 
-func (s *setter) tlcp() error {
+func (s *setter) setTLCP() error {
 	var connections []province.Connection
 	for _, name := range s.connections {
 		connections = append(connections, province.Connection(name))
 	}
 
-	if len(connections) == 0 && !s.off {
+	if len(connections) == 0 && !s.turnOff {
 		connections = province.Connections()
 	}
 
-	return s.nodes(func(protector keyfile.Protector) error {
-		return s.p.SetTLCP(connections, s.hosts, protector, time.Now())
+	return s.changeNodeConfig(func(protector keyfile.Protector) error {
+		return s.province.SetTLCP(connections, s.hosts, protector, time.Now())
 	})
 }

@@ -22,17 +22,17 @@ type showOutput struct {
 	Dir           string               `json:"dir"`
 	Province      trust.Province       `json:"province"`
 	Request       trust.Digest         `json:"request"`
-	National      uint64               `json:"nationalList"` // 0 before the province has joined
-	Anchors       int                  `json:"anchors"`      // of the draft, like the next five
+	NationalList  uint64               `json:"nationalList"` // 0 before the province has joined
+	Anchors       int                  `json:"anchors"`      // this and the next five fields describe the draft
 	ApprovalAbove uint32               `json:"approvalAbove"`
 	CompleteTypes []string             `json:"completeTypes,omitzero"`
 	OpenedTypes   []string             `json:"openedTypes,omitzero"`
 	Counter       []list.CounterFields `json:"counter,omitzero"`
 	Codes         []codeOutput         `json:"codes,omitzero"`
-	Profiles      []string             `json:"profiles,omitzero"` // with others' tokens, relative to Dir
+	Profiles      []string             `json:"profiles,omitzero"` // files with other people's tokens, relative to Dir
 	report
 
-	docs            documents
+	docs            expectedDocs
 	preview         *signing.Preview // of the unpublished changes to the trust list
 	settingsChanges []phrase.Text
 }
@@ -42,44 +42,44 @@ type codeOutput struct {
 	Granted bool `json:"granted"`
 }
 
-func provinceShow() *cobra.Command {
+func newShowCommand() *cobra.Command {
 	c := cli.Command(
 		"show",
 		cobra.NoArgs,
 		"Show the key directory, its draft, what the nodes have in force, and what is not published",
 	)
-	all := c.Flags().Bool("all", false, "show every change, with each new certificate, instead of a summary")
+	showAll := c.Flags().Bool("all", false, "show every change, with each new certificate, instead of a summary")
 	offline := c.Flags().Bool("offline", false, "do not ask the nodes")
 	flags := addNodeFlags(c)
 	return cli.ProvinceDir.WithLock(c, func(p *province.Province, _ []string) error {
-		d := p.TrustList.Draft
+		draft := p.TrustList.Draft
 		out := &showOutput{
 			Province:      p.Code,
 			Request:       p.RequestDigest,
-			Anchors:       len(d.Anchors),
-			ApprovalAbove: d.ApprovalAbove,
-			CompleteTypes: d.CompleteTypes,
-			OpenedTypes:   d.OpenedTypes,
-			Counter:       d.Counter,
+			Anchors:       len(draft.Anchors),
+			ApprovalAbove: draft.ApprovalAbove,
+			CompleteTypes: draft.CompleteTypes,
+			OpenedTypes:   draft.OpenedTypes,
+			Counter:       draft.Counter,
 			Profiles:      p.LeftoverProfiles(),
 		}
 		out.Dir, _ = filepath.Abs(p.Dir())
-		for _, code := range d.Codes {
+		for _, code := range draft.Codes {
 			out.Codes = append(out.Codes, codeOutput{code, p.TrustList.CheckCode(code) == nil})
 		}
 
 		switch {
 		case p.NationalList == nil:
-			out.failed(province.ErrNoNationalList)
+			out.addError(province.ErrNoNationalList)
 		case *offline:
 			out.compareDraft(p)
-			out.lacks(exitNotYet, "the nodes were not asked")
+			out.addProblem(exitPending, "the nodes were not asked")
 		default:
-			out.failed(out.compareNodes(c, p, flags))
+			out.addError(out.compareDraftAndNodes(c, p, flags))
 		}
 
-		out.describe(out.docs)
-		if *all && out.preview != nil {
+		out.setSummary(out.docs)
+		if *showAll && out.preview != nil {
 			out.preview.Summary = nil
 		}
 
@@ -87,75 +87,75 @@ func provinceShow() *cobra.Command {
 	})
 }
 
-// compareDraft finds what the draft changes in the newest signed documents.
+// compareDraft finds the differences between the draft and the newest signed documents.
 func (o *showOutput) compareDraft(p *province.Province) {
 	var err error
-	o.National = p.NationalList.Sequence
+	o.NationalList = p.NationalList.Sequence
 	o.docs.list = p.TrustList.NewestSigned()
 	if _, progress := p.TrustList.PendingList(); progress != nil && !progress.Complete {
 		o.Signing = progress
 	}
 
 	o.docs.settings, err = p.LastSettings()
-	o.failed(err)
+	o.addError(err)
 	if draft, err := p.DraftSettings(); err != nil {
-		o.failed(err)
+		o.addError(err)
 	} else {
 		o.settingsChanges = province.SettingsChanges(o.docs.settings, draft)
 	}
 
 	o.Changes = o.settingsChanges
 	if !p.TrustList.MatchesDraft(o.docs.list) {
-		d, err := p.TrustList.DraftList(cli.Now())
-		o.failed(err)
+		draftList, err := p.TrustList.DraftList(cli.Now())
+		o.addError(err)
 		if err == nil {
-			o.preview = province.PreviewList(cmp.Or(o.docs.list, p.TrustList.LastPublished()), d, p.NationalList, cli.Now())
+			o.preview = province.PreviewList(cmp.Or(o.docs.list, p.TrustList.LastPublished()), draftList, p.NationalList, cli.Now())
 			o.Changes = slices.Concat(o.Changes, o.preview.Changes)
 		}
 	}
 
 	switch {
 	case o.preview != nil || len(o.settingsChanges) > 0:
-		o.lacks(exitNotYet, "the draft has changes; run `hutong province publish`")
+		o.addProblem(exitPending, "the draft has changes; run `hutong province publish`")
 	case o.docs.list != nil && province.IsDueForRenewal(o.docs.list, cli.Now()):
-		o.lacks(exitNotYet, "the trust list is due for renewal; run `hutong province publish`")
+		o.addProblem(exitPending, "the trust list is due for renewal; run `hutong province publish`")
 	}
 
 	o.checkBundles(p)
 }
 
-// compareNodes is compareDraft, and also compares the nodes. It asks them first, because they may
-// have a list that was completed elsewhere.
-func (o *showOutput) compareNodes(c *cobra.Command, p *province.Province, flags *nodeFlags) error {
-	nodes, err := flags.open(c, p)
+// compareDraftAndNodes calls compareDraft and also checks what the nodes have. It contacts the
+// nodes first, because they may have a list that was completed elsewhere.
+func (o *showOutput) compareDraftAndNodes(c *cobra.Command, p *province.Province, flags *nodeFlags) error {
+	nodes, err := flags.openTargets(c, p)
 	if err != nil {
 		o.compareDraft(p)
 		return err
 	}
 	defer nodes.close()
 
-	reached := nodes.survey() == nil
-	if reached {
-		inForce, err := nodes.trustList(nodes.newestList(), p.TrustList.NewestSigned())
-		o.failed(err)
-		if isOldCopy(p, inForce) {
-			o.failed(errBehindList(inForce))
+	nodesResponded := nodes.refreshAll() == nil
+	if nodesResponded {
+		listInForce, err := nodes.fetchTrustList(nodes.newestListDigest(), p.TrustList.NewestSigned())
+		o.addError(err)
+		if isOldCopy(p, listInForce) {
+			o.addError(listBehindError(listInForce))
 		}
 
-		o.failed(p.TrustList.RecordConfirmed(inForce))
-		o.failed(nodes.checkNotEmptied(p.TrustList.HasPublished(), p.TrustList.WasInForce()))
+		o.addError(p.TrustList.RecordConfirmed(listInForce))
+		o.addError(nodes.checkNoDataLoss(p.TrustList.HasPublished(), p.TrustList.WasInForce()))
 	}
 
 	o.compareDraft(p)
-	if reached {
-		if ahead := nodes.settingsAhead(o.docs.settings); ahead != nil {
-			o.failed(errBehindSettings(ahead))
+	if nodesResponded {
+		if nodeAhead := nodes.nodeWithNewerSettings(o.docs.settings); nodeAhead != nil {
+			o.addError(settingsBehindError(nodeAhead))
 		}
 
 		o.checkRemovals(nodes, o.docs)
 	}
 
-	o.compare(nodes, o.docs)
+	o.compareTargets(nodes, o.docs)
 	return nil
 }
 
@@ -164,7 +164,7 @@ func (o *showOutput) print(w i18n.Printer, p *province.Province) {
 	t.AddField("key directory", o.Dir)
 	t.AddField("province", string(p.Code)+" "+p.NameZH)
 	t.AddField("request", o.Request.String())
-	t.AddField("national list", o.National)
+	t.AddField("national list", o.NationalList)
 	if d := o.docs.list; d != nil {
 		t.AddField("trust list", phrase.New("%d, valid until %s", d.Number, d.NextUpdate))
 		t.AddField("its digest", d.Digest.String())
@@ -205,20 +205,20 @@ func (o *showOutput) print(w i18n.Printer, p *province.Province) {
 	}
 }
 
-// printProfiles names only the first few, because an import may have written thousands.
+// printProfiles lists only the first few profiles, because an import may have written thousands.
 func (o *showOutput) printProfiles(w i18n.Printer) {
-	const shown = 10
+	const maxShown = 10
 	if len(o.Profiles) == 0 {
 		return
 	}
 
 	w.Printf("These profiles have tokens in clear. Hand them over, and delete them here:\n")
-	for _, name := range o.Profiles[:min(len(o.Profiles), shown)] {
+	for _, name := range o.Profiles[:min(len(o.Profiles), maxShown)] {
 		w.Printf("  %s\n", name)
 	}
 
-	if len(o.Profiles) > shown {
-		w.Printf("  %s\n", phrase.New("and %d more", len(o.Profiles)-shown))
+	if len(o.Profiles) > maxShown {
+		w.Printf("  %s\n", phrase.New("and %d more", len(o.Profiles)-maxShown))
 	}
 }
 
@@ -226,15 +226,15 @@ func (o *showOutput) printRules(w i18n.Printer, p *province.Province) {
 	w.Printf("Rules of the draft:\n")
 	rules := []phrase.Text{review.ApprovalRule(o.ApprovalAbove)}
 	for _, t := range o.CompleteTypes {
-		rules = append(rules, completeRule(p, t, true))
+		rules = append(rules, describeCompleteRule(p, t, true))
 	}
 
 	for _, t := range o.OpenedTypes {
-		rules = append(rules, openRule(p, t, true))
+		rules = append(rules, describeOpenRule(p, t, true))
 	}
 
-	for _, chosen := range o.Counter {
-		rules = append(rules, counterRule(p, chosen))
+	for _, selection := range o.Counter {
+		rules = append(rules, describeCounterRule(p, selection))
 	}
 
 	for _, code := range o.Codes {

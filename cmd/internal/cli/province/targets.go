@@ -25,11 +25,13 @@ import (
 )
 
 const (
-	// covers the first election of a cluster whose nodes were started one after the other
+	// defaultWait is long enough for the first election in a cluster whose nodes were started one
+	// after the other.
 	defaultWait = 30 * time.Second
-	// for a node's state, so that a dead machine does not delay the others for long
-	surveyTimeout = 5 * time.Second
-	// while a node has not yet applied a document
+	// stateTimeout limits a request for a node's state, so that a dead machine does not delay the
+	// others for long.
+	stateTimeout = 5 * time.Second
+	// pollInterval is the time between polls of a node that has not yet applied a document.
 	pollInterval = 100 * time.Millisecond
 )
 
@@ -50,7 +52,7 @@ func addNodeFlags(c *cobra.Command) *nodeFlags {
 	return f
 }
 
-func (f *nodeFlags) addWait(c *cobra.Command) {
+func (f *nodeFlags) addWaitFlag(c *cobra.Command) {
 	c.Flags().DurationVar(&f.wait, "wait", defaultWait, "how long to wait for a leader, and for the nodes to confirm")
 }
 
@@ -59,15 +61,15 @@ type target struct {
 	*client.Client
 	address string
 	state   api.NodeState
-	err     error // why it is not asked any more
-	refusal error // why it did not take the settings; it may still take a list
+	err     error // why the node is no longer contacted
+	refusal error // why the node did not accept the settings; it may still accept a list
 }
 
 func (t *target) settings() *api.SettingsState {
 	return cmp.Or(t.state.Settings, new(api.SettingsState))
 }
 
-// failure returns why t is not asked any more, or else its refusal, or nil.
+// failure returns why t is no longer contacted, or else its refusal, or nil.
 func (t *target) failure() error {
 	if t.err != nil {
 		return t.err
@@ -76,33 +78,33 @@ func (t *target) failure() error {
 	return t.refusal
 }
 
-// targets are the nodes that a command talks to, each directly.
-type targets struct {
-	c           *cobra.Command
-	flags       *nodeFlags
-	all         []*target
-	province    trust.Province // empty if any will do
-	anyProvince bool           // also accept the nodes of other provinces, which have this province's lists
-	token       func() (string, error)
+// A targetSet holds the nodes that a command talks to. Each node is contacted directly.
+type targetSet struct {
+	cmd              *cobra.Command
+	flags            *nodeFlags
+	nodes            []*target
+	province         trust.Province // empty if any province is acceptable
+	allowAnyProvince bool           // also accept the nodes of other provinces, which have this province's lists
+	readToken        func() (string, error)
 }
 
-// open returns the nodes of --node or the environment, or else those of the directory p. Without p
-// it falls back to the profile.
-func (f *nodeFlags) open(c *cobra.Command, p *province.Province) (*targets, error) {
-	s := &targets{c: c, flags: f, token: sync.OnceValues(func() (string, error) { return cli.ReadToken(*f.tokenFile) })}
+// openTargets opens the nodes specified by --node or the environment, or else those of the key
+// directory p. If p is nil, it falls back to the profile.
+func (f *nodeFlags) openTargets(c *cobra.Command, p *province.Province) (*targetSet, error) {
+	nodes := &targetSet{cmd: c, flags: f, readToken: sync.OnceValues(func() (string, error) { return cli.ReadToken(*f.tokenFile) })}
 	addresses, addressErr := cli.Nodes(c)
-	inEffect, _, _ := cli.Profile() // Nodes has the error, if the profile is needed
-	fallback := inEffect            // for the addresses that inEffect does not own
+	activeProfile, _, _ := cli.Profile() // cli.Nodes reports the error if the profile is needed
+	fallbackProfile := activeProfile     // for the addresses that activeProfile does not own
 	if p != nil {
-		ofDirectory, err := p.Profile(string(p.Code), "")
+		dirProfile, err := p.Profile(string(p.Code), "")
 		if err != nil {
 			return nil, err
 		}
 
-		fallback = ofDirectory
-		s.province = p.Code
+		fallbackProfile = dirProfile
+		nodes.province = p.Code
 
-		// the profile may be another province's, or lack a new node
+		// The profile may belong to a different province, or be missing a new node.
 		if f.addresses == "" && os.Getenv(cli.NodeVariable) == "" {
 			addresses = p.URLs()
 			addressErr = nil
@@ -120,61 +122,61 @@ func (f *nodeFlags) open(c *cobra.Command, p *province.Province) (*targets, erro
 		return nil, cli.ErrNoNode
 	}
 
-	// ReadToken gives out the profile's token only if the nodes of this flag are the profile's own.
+	// ReadToken returns the profile's token only if the nodes in this flag belong to the profile.
 	f.addresses = "" // Set appends
 	if c.Flags().Set("node", strings.Join(addresses, ",")) != nil {
 		return nil, cli.ErrNoNode
 	}
 
 	for _, address := range addresses {
-		through := fallback
-		if inEffect.Owns(address) {
-			through = inEffect
+		nodeProfile := fallbackProfile
+		if activeProfile.Owns(address) {
+			nodeProfile = activeProfile
 		}
 
-		n, err := nodeclient.OpenWith(through, address)
+		n, err := nodeclient.OpenWith(nodeProfile, address)
 		if err != nil {
-			s.close()
+			nodes.close()
 			return nil, err
 		}
 
-		s.all = append(s.all, &target{Client: n, address: address})
+		nodes.nodes = append(nodes.nodes, &target{Client: n, address: address})
 	}
 
-	return s, nil
+	return nodes, nil
 }
 
-func (s *targets) close() {
-	for _, t := range s.all {
+func (s *targetSet) close() {
+	for _, t := range s.nodes {
 		t.Close()
 	}
 }
 
-// reached returns the nodes that have not failed.
-func (s *targets) reached() []*target {
-	return slices.DeleteFunc(slices.Clone(s.all), func(t *target) bool { return t.err != nil })
+// reachable returns the nodes that have not failed.
+func (s *targetSet) reachable() []*target {
+	return slices.DeleteFunc(slices.Clone(s.nodes), func(t *target) bool { return t.err != nil })
 }
 
-// each calls fn for all reached nodes at once, and waits.
-func (s *targets) each(fn func(*target)) {
+// forEach calls fn concurrently for all reachable nodes, and waits for the calls to return.
+func (s *targetSet) forEach(fn func(*target)) {
 	var wg sync.WaitGroup
-	for _, t := range s.reached() {
+	for _, t := range s.reachable() {
 		wg.Go(func() { fn(t) })
 	}
 
 	wg.Wait()
 }
 
-// ask refreshes the state of t, or sets its error.
-func (s *targets) ask(t *target) {
-	ctx, cancel := context.WithTimeout(s.c.Context(), surveyTimeout)
+// refreshState refreshes the state of t, or sets its error.
+func (s *targetSet) refreshState(t *target) {
+	ctx, cancel := context.WithTimeout(s.cmd.Context(), stateTimeout)
 	defer cancel()
 
 	t.state, t.err = t.Node(ctx)
 	switch {
 	case errors.Is(t.err, context.DeadlineExceeded):
-		t.err = fmt.Errorf("no answer within %s; check the machine and the network", surveyTimeout)
-	case t.err != nil || s.anyProvince:
+		t.err = fmt.Errorf("no answer within %s; check the machine and the network", stateTimeout)
+	case t.err != nil || s.allowAnyProvince:
 	case t.state.Kind != api.KindNode:
 		t.err = errors.New("it is a mirror; name a node with --node")
 	case s.province != "" && t.state.Province != s.province:
@@ -183,37 +185,37 @@ func (s *targets) ask(t *target) {
 	}
 }
 
-// survey asks the nodes for their state. It fails if none answers.
-func (s *targets) survey() error {
-	s.each(s.ask)
-	if len(s.reached()) == 0 {
-		return fmt.Errorf("asking %s: %w", s.all[0].address, s.all[0].err)
+// refreshAll asks the nodes for their state. It fails if no node responds.
+func (s *targetSet) refreshAll() error {
+	s.forEach(s.refreshState)
+	if len(s.reachable()) == 0 {
+		return fmt.Errorf("asking %s: %w", s.nodes[0].address, s.nodes[0].err)
 	}
 
 	return nil
 }
 
-// until calls done until it returns true, the time of --wait has passed, or the command is interrupted.
-func (s *targets) until(pause time.Duration, done func() bool) {
+// pollUntil calls done until it returns true, --wait has elapsed, or the command is interrupted.
+func (s *targetSet) pollUntil(interval time.Duration, done func() bool) {
 	for deadline := time.Now().Add(s.flags.wait); !done() && time.Now().Before(deadline); {
 		select {
-		case <-time.After(pause):
-		case <-s.c.Context().Done():
+		case <-time.After(interval):
+		case <-s.cmd.Context().Done():
 			return
 		}
 	}
 }
 
-// submit sends a list through Raft: it tries the nodes in turn while they lack a leader, until one
-// accepts or refuses it.
-func (s *targets) submit(send func(*client.Client) (api.ListAccepted, error)) (err error) {
+// submitList sends a list through Raft. While there is no leader, it tries the nodes in turn until
+// one of them accepts or refuses the list.
+func (s *targetSet) submitList(send func(*client.Client) (api.ListAccepted, error)) (err error) {
 	err = cli.ErrNoNode
 	announce := sync.OnceFunc(func() {
-		cli.Stderr(s.c).Printf("waiting for the cluster to elect a leader and become ready\n")
+		cli.Stderr(s.cmd).Printf("waiting for the cluster to elect a leader and become ready\n")
 	})
 
-	s.until(5*pollInterval, func() bool {
-		for _, t := range s.reached() {
+	s.pollUntil(5*pollInterval, func() bool {
+		for _, t := range s.reachable() {
 			if _, err = send(t.Client); cli.ExitCode(err) != cli.ExitCouldNotRun {
 				return true
 			}
@@ -227,44 +229,47 @@ func (s *targets) submit(send func(*client.Client) (api.ListAccepted, error)) (e
 }
 
 // withToken calls fn with the operator's token.
-func withToken[T any](s *targets, fn func(token string) (T, error)) (none T, _ error) {
-	token, err := s.token()
+func withToken[T any](s *targetSet, fn func(token string) (T, error)) (zero T, _ error) {
+	token, err := s.readToken()
 	if err != nil {
-		return none, err
+		return zero, err
 	}
 
 	return fn(token)
 }
 
-// provinceState returns what t reports of the province.
-func (s *targets) provinceState(t *target) api.ProvinceState {
-	at := slices.IndexFunc(t.state.Provinces, func(p api.ProvinceState) bool { return p.Province == s.province })
-	if at >= 0 {
-		return t.state.Provinces[at]
+// provinceState returns what t reports about the province.
+func (s *targetSet) provinceState(t *target) api.ProvinceState {
+	i := slices.IndexFunc(t.state.Provinces, func(p api.ProvinceState) bool { return p.Province == s.province })
+	if i >= 0 {
+		return t.state.Provinces[i]
 	}
 
 	return api.ProvinceState{}
 }
 
-// newest returns the node that has applied the most. There must be a reached node.
-func (s *targets) newest() *target {
-	return slices.MaxFunc(s.reached(), func(a, b *target) int { return cmp.Compare(a.state.Applied, b.state.Applied) })
+// mostUpToDate returns the node with the highest applied index. At least one node must be
+// reachable.
+func (s *targetSet) mostUpToDate() *target {
+	return slices.MaxFunc(s.reachable(), func(a, b *target) int { return cmp.Compare(a.state.Applied, b.state.Applied) })
 }
 
-// newestList returns the digest of the trust list in force, or zero.
-func (s *targets) newestList() trust.Digest { return s.provinceState(s.newest()).TrustListDigest }
+// newestListDigest returns the digest of the trust list in force, or zero.
+func (s *targetSet) newestListDigest() trust.Digest {
+	return s.provinceState(s.mostUpToDate()).TrustListDigest
+}
 
-// trustList returns the list with a digest, or nil for zero. It fetches the list unless it is
-// known, which may be nil.
-func (s *targets) trustList(digest trust.Digest, known *list.Document) (*list.Document, error) {
+// fetchTrustList returns the trust list with the given digest, or nil if the digest is zero. It
+// does not contact a node if knownList, which may be nil, has that digest.
+func (s *targetSet) fetchTrustList(digest trust.Digest, knownList *list.Document) (*list.Document, error) {
 	switch {
 	case digest.IsZero():
 		return nil, nil
-	case known != nil && known.Digest == digest:
-		return known, nil
+	case knownList != nil && knownList.Digest == digest:
+		return knownList, nil
 	}
 
-	raw, err := s.newest().Raw(s.c.Context(), fmt.Sprintf("/v1/trust-lists/%s?digest=%s", s.province, digest))
+	raw, err := s.mostUpToDate().Raw(s.cmd.Context(), fmt.Sprintf("/v1/trust-lists/%s?digest=%s", s.province, digest))
 	if err != nil {
 		return nil, err
 	}
@@ -282,44 +287,44 @@ func (s *targets) trustList(digest trust.Digest, known *list.Document) (*list.Do
 	return d, nil
 }
 
-// importNational imports the national lists that the nodes have beyond the directory's. Each must
-// follow the one before, so a node is not trusted.
-func (s *targets) importNational(p *province.Province) error {
+// importNationalLists imports the nodes' national lists that are newer than the key directory's.
+// Each list must follow its predecessor, so the node does not have to be trusted.
+func (s *targetSet) importNationalLists(p *province.Province) error {
 	if p.NationalList == nil {
 		return province.ErrNoNationalList
 	}
 
-	if len(s.reached()) == 0 {
+	if len(s.reachable()) == 0 {
 		return nil
 	}
 
-	t := s.newest()
-	held := p.NationalList
-	for t.state.National != nil && held.Sequence < t.state.National.Sequence {
-		next, err := t.importNextNational(s.c.Context(), p, held)
+	t := s.mostUpToDate()
+	currentList := p.NationalList
+	for t.state.National != nil && currentList.Sequence < t.state.National.Sequence {
+		next, err := t.importNextNationalList(s.cmd.Context(), p, currentList)
 		if err != nil {
 			return fmt.Errorf(
 				"importing national list %d from %s: %w; get the newest from the coordinator, and run `hutong province join FILE`",
-				held.Sequence+1,
+				currentList.Sequence+1,
 				t.address,
 				err,
 			)
 		}
 
-		held = next
-		cli.PreviewWriter(s.c).Printf("imported national list %d from the nodes\n", held.Sequence)
+		currentList = next
+		cli.PreviewWriter(s.cmd).Printf("imported national list %d from the nodes\n", currentList.Sequence)
 	}
 
 	return nil
 }
 
-// importNextNational fetches the national list after held, and imports it into p.
-func (t *target) importNextNational(
+// importNextNationalList fetches the national list that follows currentList, and imports it into p.
+func (t *target) importNextNationalList(
 	ctx context.Context,
 	p *province.Province,
-	held *national.Document,
+	currentList *national.Document,
 ) (*national.Document, error) {
-	raw, err := t.Raw(ctx, fmt.Sprintf("/v1/national-list?sequence=%d", held.Sequence+1))
+	raw, err := t.Raw(ctx, fmt.Sprintf("/v1/national-list?sequence=%d", currentList.Sequence+1))
 	if err != nil {
 		return nil, err
 	}
@@ -329,7 +334,7 @@ func (t *target) importNextNational(
 		return nil, err
 	}
 
-	if err := next.CheckFollows(held); err != nil {
+	if err := next.CheckFollows(currentList); err != nil {
 		return nil, err
 	}
 
@@ -340,18 +345,18 @@ func (t *target) importNextNational(
 	return next, nil
 }
 
-// settingsAhead returns a node of the province whose settings another copy of the directory has
-// signed after last, or nil.
-func (s *targets) settingsAhead(last *settings.Signed) (ahead *target) {
-	last = cmp.Or(last, new(settings.Signed))
-	for _, t := range s.reached() {
-		has := t.settings().InForce
-		isAhead := t.state.Province == s.province && has.Number >= last.Number && has.Digest != last.Digest
-		isHighest := ahead == nil || has.Number > ahead.settings().InForce.Number
+// nodeWithNewerSettings returns a node of the province whose settings were signed after
+// lastSettings by another copy of the key directory, or nil if there is none.
+func (s *targetSet) nodeWithNewerSettings(lastSettings *settings.Signed) (nodeAhead *target) {
+	lastSettings = cmp.Or(lastSettings, new(settings.Signed))
+	for _, t := range s.reachable() {
+		stamp := t.settings().InForce
+		isAhead := t.state.Province == s.province && stamp.Number >= lastSettings.Number && stamp.Digest != lastSettings.Digest
+		isHighest := nodeAhead == nil || stamp.Number > nodeAhead.settings().InForce.Number
 		if isAhead && isHighest {
-			ahead = t
+			nodeAhead = t
 		}
 	}
 
-	return ahead
+	return nodeAhead
 }

@@ -19,11 +19,11 @@ import (
 	"github.com/hutong-project/hutong/trust/verdict"
 )
 
-// fewGroups is the number of authorities that the report shows for one reason without --all, unless
-// their samples stop passing.
-const fewGroups = 3
+// maxShownGroups is the number of authorities that the report shows for one reason without --all,
+// unless their samples stop passing.
+const maxShownGroups = 3
 
-func provinceTry() *cobra.Command {
+func newTryCommand() *cobra.Command {
 	c := cli.Command(
 		"try PATH...",
 		cobra.MinimumNArgs(1),
@@ -36,7 +36,7 @@ func provinceTry() *cobra.Command {
 		node,
 		"address of a node, which must confirm that the key directory has the lists in force",
 	)
-	all := c.Flags().Bool("all", false, "show every authority and anchor")
+	showAll := c.Flags().Bool("all", false, "show every authority and anchor")
 	return cli.SetAction(c, func(paths []string) error {
 		progress := cli.NewProgress(c)
 		cfg := dryrun.Config{
@@ -63,7 +63,7 @@ func provinceTry() *cobra.Command {
 		}
 
 		if *node != "" {
-			if err := confirmInForce(c.Context(), *node, cfg); err != nil {
+			if err := checkListsInForce(c.Context(), *node, cfg); err != nil {
 				return err
 			}
 		}
@@ -88,7 +88,7 @@ func provinceTry() *cobra.Command {
 			)
 		}
 
-		if err := cli.Emit(c, report, func(w i18n.Printer) { printDryRun(w, report, *all) }); err != nil {
+		if err := cli.Emit(c, report, func(w i18n.Printer) { printDryRun(w, report, *showAll) }); err != nil {
 			return err
 		}
 
@@ -105,32 +105,32 @@ func provinceTry() *cobra.Command {
 	})
 }
 
-// confirmInForce fails unless a node has the lists that the key directory takes to be in force. A
-// copy of the directory may have published since.
-func confirmInForce(ctx context.Context, node string, cfg dryrun.Config) error {
+// checkListsInForce returns an error unless a node has the lists that the key directory considers
+// to be in force. Another copy of the directory may have published newer lists.
+func checkListsInForce(ctx context.Context, node string, cfg dryrun.Config) error {
 	state, err := cli.FetchNodeState(ctx, node)
 	if err != nil {
 		return err
 	}
 
-	var there api.ProvinceState
+	var remoteState api.ProvinceState
 	i := slices.IndexFunc(state.Provinces, func(p api.ProvinceState) bool { return p.Province == cfg.Draft.Province })
 	if i >= 0 {
-		there = state.Provinces[i]
+		remoteState = state.Provinces[i]
 	}
 
-	var here dryrun.ListName
+	var localList dryrun.ListName
 	if cfg.InForce != nil {
-		here = dryrun.ListName{Number: cfg.InForce.Number, Digest: cfg.InForce.Digest}
+		localList = dryrun.ListName{Number: cfg.InForce.Number, Digest: cfg.InForce.Digest}
 	}
 
-	if there.TrustListDigest != here.Digest {
+	if remoteState.TrustListDigest != localList.Digest {
 		return fmt.Errorf(
 			"the node has trust list %d (%s), but the key directory last published %d (%s); send that with `hutong province publish`, or use the directory that published the node's",
-			there.TrustList,
-			there.TrustListDigest.Short(),
-			here.Number,
-			here.Digest.Short(),
+			remoteState.TrustList,
+			remoteState.TrustListDigest.Short(),
+			localList.Number,
+			localList.Digest.Short(),
 		)
 	}
 
@@ -153,7 +153,7 @@ var (
 		dryrun.StillPasses:   phrase.New("Would still pass"),
 		dryrun.NotJudged:     phrase.New("Not judged"),
 	}
-	outcomeWords = map[dryrun.Outcome]phrase.Text{
+	outcomeLabels = map[dryrun.Outcome]phrase.Text{
 		dryrun.Passes:        phrase.New("passes"),
 		dryrun.Fails:         phrase.New("fails"),
 		dryrun.Indeterminate: phrase.New("indeterminate"),
@@ -162,46 +162,46 @@ var (
 	}
 )
 
-func printDryRun(w i18n.Printer, r *dryrun.Report, all bool) {
-	if r.InForce == nil {
-		w.Printf("DRY RUN of trust list %d of %s; no list is in force\n", r.Draft, r.Province)
+func printDryRun(w i18n.Printer, report *dryrun.Report, showAll bool) {
+	if report.InForce == nil {
+		w.Printf("DRY RUN of trust list %d of %s; no list is in force\n", report.Draft, report.Province)
 	} else {
 		w.Printf("DRY RUN of trust list %d of %s against list %d (%s)\n",
-			r.Draft, r.Province, r.InForce.Number, r.InForce.Digest.Short())
+			report.Draft, report.Province, report.InForce.Number, report.InForce.Digest.Short())
 	}
 
-	printNational(w, r.National)
-	for _, a := range r.Rejected {
+	printNationalList(w, report.National)
+	for _, a := range report.Rejected {
 		cli.PrintHangingIndent(w, 0, "! %s",
 			phrase.New("every node will reject anchor %s: %s: %s", a.ID, a.Code, phrase.Message(a.Detail)))
 	}
 
-	for groups := r.Groups; len(groups) > 0; {
-		first := groups[0]
-		n := slices.IndexFunc(groups, func(g dryrun.Group) bool { return !alike(g, first) })
+	for groups := report.Groups; len(groups) > 0; {
+		firstGroup := groups[0]
+		n := slices.IndexFunc(groups, func(g dryrun.Group) bool { return !haveSameResult(g, firstGroup) })
 		if n < 0 {
 			n = len(groups)
 		}
 
-		done := len(r.Groups) - len(groups)
-		needsHeading := done == 0 || r.Groups[done-1].Change != first.Change
+		printedCount := len(report.Groups) - len(groups)
+		needsHeading := printedCount == 0 || report.Groups[printedCount-1].Change != firstGroup.Change
 		if needsHeading {
-			w.Printf("%s: %d of %d\n", changeHeadings[first.Change], r.Count(first.Change), r.Samples)
+			w.Printf("%s: %d of %d\n", changeHeadings[firstGroup.Change], report.Count(firstGroup.Change), report.Samples)
 		}
 
-		if all || first.Change != dryrun.StillPasses {
-			printAlike(w, groups[:n], all)
+		if showAll || firstGroup.Change != dryrun.StillPasses {
+			printSimilarGroups(w, groups[:n], showAll)
 		}
 
 		groups = groups[n:]
 	}
 
-	if ids := r.Untried; len(ids) > 0 {
-		if !all && len(ids) > 10 {
+	if ids := report.Untried; len(ids) > 0 {
+		if !showAll && len(ids) > 10 {
 			ids = append(ids[:10:10], "…")
 		}
 
-		cli.PrintHangingIndent(w, 0, "New or changed anchors that no sample uses: %d (%s)", len(r.Untried), strings.Join(ids, " "))
+		cli.PrintHangingIndent(w, 0, "New or changed anchors that no sample uses: %d (%s)", len(report.Untried), strings.Join(ids, " "))
 	}
 
 	cli.PrintIndented(
@@ -211,51 +211,51 @@ func printDryRun(w i18n.Printer, r *dryrun.Report, all bool) {
 	)
 }
 
-func alike(a, b dryrun.Group) bool {
+func haveSameResult(a, b dryrun.Group) bool {
 	return a.Change == b.Change && a.Before == b.Before && a.After == b.After && slices.Equal(a.Reasons, b.Reasons)
 }
 
-// printAlike prints groups that differ only in their authority and anchor.
-func printAlike(w i18n.Printer, groups []dryrun.Group, all bool) {
-	first := groups[0]
-	outcome := outcomeWords[first.After]
-	if first.Before != "" && first.Before != first.After {
-		outcome = phrase.New("%s → %s", outcomeWords[first.Before], outcome)
+// printSimilarGroups prints groups that differ only in their authority and anchor.
+func printSimilarGroups(w i18n.Printer, groups []dryrun.Group, showAll bool) {
+	firstGroup := groups[0]
+	outcome := outcomeLabels[firstGroup.After]
+	if firstGroup.Before != "" && firstGroup.Before != firstGroup.After {
+		outcome = phrase.New("%s → %s", outcomeLabels[firstGroup.Before], outcome)
 	}
 
 	w.Printf("  %s\n", outcome)
-	for _, r := range first.Reasons {
-		if first.Change == dryrun.StartsPassing {
+	for _, r := range firstGroup.Reasons {
+		if firstGroup.Change == dryrun.StartsPassing {
 			cli.PrintHangingIndent(w, 2, "until now %s: %s", r.Code, w.Pick(r.ZH, r.EN))
 		} else {
 			cli.PrintHangingIndent(w, 2, "%s: %s", r.Code, w.Pick(r.ZH, r.EN))
 		}
 	}
 
-	// A sample that a list has failed may be a forgery, so the signer sees every authority for
-	// which one starts to pass.
-	hadNoList := slices.Contains(first.Reasons, verdict.TrustListUnavailable.Reason())
-	mayBeForged := first.Change == dryrun.StartsPassing && !hadNoList
-	all = all || first.Change == dryrun.StopsPassing || mayBeForged
-	for i, g := range groups {
-		if i == fewGroups && !all {
-			rest := 0
+	// A sample that failed under an earlier list may be a forgery, so the signer sees every
+	// authority for which such a sample starts to pass.
+	hadNoList := slices.Contains(firstGroup.Reasons, verdict.TrustListUnavailable.Reason())
+	mayBeForged := firstGroup.Change == dryrun.StartsPassing && !hadNoList
+	showAll = showAll || firstGroup.Change == dryrun.StopsPassing || mayBeForged
+	for i, group := range groups {
+		if i == maxShownGroups && !showAll {
+			remainingCount := 0
 			for _, g := range groups[i:] {
-				rest += g.Count
+				remainingCount += g.Count
 			}
 
-			w.Printf("    %d more in %d groups; --all shows them\n", rest, len(groups)-i)
+			w.Printf("    %d more in %d groups; --all shows them\n", remainingCount, len(groups)-i)
 			return
 		}
 
-		name := strconv.Quote(g.Example) // strangers may have chosen it
-		if owner := strings.TrimSpace(g.Authority + " " + g.Anchor); owner != "" {
-			cli.PrintHangingIndent(w, 4, "%d of %s, such as %s", g.Count, owner, name)
+		name := strconv.Quote(group.Example) // the file name is untrusted
+		if owner := strings.TrimSpace(group.Authority + " " + group.Anchor); owner != "" {
+			cli.PrintHangingIndent(w, 4, "%d of %s, such as %s", group.Count, owner, name)
 		} else {
-			cli.PrintHangingIndent(w, 4, "%d, such as %s", g.Count, name)
+			cli.PrintHangingIndent(w, 4, "%d, such as %s", group.Count, name)
 		}
 
-		for _, text := range g.Correct {
+		for _, text := range group.Correct {
 			cli.PrintHangingIndent(w, 6, "→ %s", text)
 		}
 	}

@@ -6,19 +6,20 @@ import (
 	"github.com/hutong-project/hutong/trust"
 )
 
-// checkNotEmptied refuses a cluster that has no trust list although the province has published one
+// checkNoDataLoss refuses a cluster that has no trust list although the province has published one
 // in this epoch. Such a cluster has also lost its status log. Its verdicts are indeterminate while
-// it has no list, and with one it would take revoked credentials for valid. The nodes cannot tell
-// this from their first start until they meet a peer.
+// it has no list, but with a list it would treat revoked credentials as valid. Until they connect
+// to a peer, the nodes cannot distinguish this state from their first start.
 //
-// wasInForce says that a node has confirmed a list. Otherwise it may only have gone to a file.
-func (s *targets) checkNotEmptied(hasPublished, wasInForce bool) error {
-	if !hasPublished || !s.newestList().IsZero() {
+// wasInForce is true if a node has confirmed a list. Otherwise the list may only have been written
+// to a file.
+func (s *targetSet) checkNoDataLoss(hasPublished, wasInForce bool) error {
+	if !hasPublished || !s.newestListDigest().IsZero() {
 		return nil
 	}
 
 	// A recovery has ended without finding a list, and its report tells the operator what is lost.
-	if s.newest().state.Loss != nil {
+	if s.mostUpToDate().state.Loss != nil {
 		return nil
 	}
 

@@ -23,15 +23,15 @@ import (
 type sheetOutput struct {
 	Added     []string `json:"added"`     // ids of anchors
 	Extended  []string `json:"extended"`  // ids of listed anchors that gained types or formats
-	Unchanged int      `json:"unchanged"` // rows
+	Unchanged int      `json:"unchanged"` // number of rows
 	Declined  int      `json:"declined"`  // rows without consent
-	Tokens    []string `json:"tokens"`    // codes of authorities
+	Tokens    []string `json:"tokens"`    // codes of the authorities that get a new token
 }
 
-// sheet imports all rows with consent or none, and then writes the profiles. A second run
-// completes one that was interrupted.
-func (i *anchorImport) sheet(c *cobra.Command, p *province.Province, file []byte) error {
-	rows, declined, err := enrol.ReadSheet(file)
+// importSheet imports either all rows that have consent or none of them, and then writes the
+// profiles. If it is interrupted, running it again completes the import.
+func (i *anchorImport) importSheet(c *cobra.Command, p *province.Province, content []byte) error {
+	rows, declinedCount, err := enrol.ReadSheet(content)
 	if err != nil {
 		return err
 	}
@@ -54,7 +54,7 @@ func (i *anchorImport) sheet(c *cobra.Command, p *province.Province, file []byte
 		return err
 	}
 
-	out := sheetOutput{Declined: declined}
+	out := sheetOutput{Declined: declinedCount}
 	for _, r := range plan.Results {
 		switch {
 		case r.IsNew:
@@ -66,7 +66,7 @@ func (i *anchorImport) sheet(c *cobra.Command, p *province.Province, file []byte
 		}
 	}
 
-	if i.profiles != "" {
+	if i.profileDir != "" {
 		if out.Tokens, err = p.AuthoritiesWithoutToken(plan); err != nil {
 			return err
 		}
@@ -77,7 +77,7 @@ func (i *anchorImport) sheet(c *cobra.Command, p *province.Province, file []byte
 		return cli.Emitf(c, out, "nothing changes\n")
 	}
 
-	if err := cli.Confirm(c, i.yes, "Import this?"); err != nil {
+	if err := cli.Confirm(c, i.skipConfirm, "Import this?"); err != nil {
 		return err
 	}
 
@@ -85,7 +85,7 @@ func (i *anchorImport) sheet(c *cobra.Command, p *province.Province, file []byte
 		return err
 	}
 
-	if err := p.AddProfiles(i.profiles, out.Tokens); err != nil {
+	if err := p.AddProfiles(i.profileDir, out.Tokens); err != nil {
 		return err
 	}
 
@@ -93,32 +93,32 @@ func (i *anchorImport) sheet(c *cobra.Command, p *province.Province, file []byte
 		if len(out.Tokens) > 0 {
 			w.Printf(
 				"Give each authority its profile in %s, and delete it here: its token is in clear.\n",
-				i.profiles,
+				i.profileDir,
 			)
 			w.Printf(
 				"These are for programs. To sign in to the console, each officer needs a token from `hutong province access add`.\n",
 			)
 		}
 
-		toPublish(w, p)
+		printPublishReminder(w, p)
 	})
 }
 
 // reportBadRows prints every row that has an Err, and fails if there is one.
 func reportBadRows(w i18n.Printer, rows []*enrol.Row) error {
-	bad := 0
+	badRowCount := 0
 	for _, r := range rows {
 		if r.Err != nil {
-			bad++
+			badRowCount++
 			w.Printf("row %d %.40q: %s\n", r.Number, r.Name, phrase.Message(r.Err.Error()))
 		}
 	}
 
-	if bad > 0 {
+	if badRowCount > 0 {
 		return trust.Refuse(
 			trust.Malformed,
 			"rows with faults: %d of %d; nothing was imported; correct them, or remove their consent",
-			bad, len(rows),
+			badRowCount, len(rows),
 		)
 	}
 
@@ -131,7 +131,7 @@ func printPlan(w i18n.Printer, catalogue national.Catalogue, plan *province.Impo
 	roles := anchorCounts{}
 	types := anchorCounts{}
 	hosts := anchorCounts{}
-	noInterval := 0
+	noIntervalCount := 0
 	for _, r := range plan.Results {
 		if !r.IsNew {
 			continue
@@ -151,14 +151,14 @@ func printPlan(w i18n.Printer, catalogue national.Catalogue, plan *province.Impo
 		}
 
 		if r.Anchor.HasRole(list.RoleIssuer) && r.Anchor.StatusCoverage.Interval == 0 {
-			noInterval++
+			noIntervalCount++
 		}
 	}
 
 	var t cli.Table
-	t.AddField("new anchors", roles.text())
-	t.AddField("their types", types.text())
-	t.AddField("their CRL servers", hosts.text())
+	t.AddField("new anchors", roles.summary())
+	t.AddField("their types", types.summary())
+	t.AddField("their CRL servers", hosts.summary())
 	t.AddField("already listed", len(out.Extended)+out.Unchanged)
 	t.AddField("rows without consent", out.Declined)
 	t.AddField("new tokens", len(out.Tokens))
@@ -171,12 +171,12 @@ func printPlan(w i18n.Printer, catalogue national.Catalogue, plan *province.Impo
 		printWarnings(w, &r)
 	}
 
-	if noInterval > 0 {
+	if noIntervalCount > 0 {
 		cli.PrintHangingIndent(
 			w,
 			0,
 			"warning: new issuers without a heartbeat interval: %d; their licences are valid even if no revocation has arrived",
-			noInterval,
+			noIntervalCount,
 		)
 	}
 }
@@ -184,21 +184,21 @@ func printPlan(w i18n.Printer, catalogue national.Catalogue, plan *province.Impo
 // anchorCounts counts anchors by some property.
 type anchorCounts map[string]int
 
-// text lists the rarest values first, because a mistake is more likely there.
-func (t anchorCounts) text() phrase.Text {
-	const shown = 12
-	values := slices.SortedFunc(maps.Keys(t), func(a, b string) int { return cmp.Or(t[a]-t[b], strings.Compare(a, b)) })
+// summary lists the rarest values first, because they are more likely to be mistakes.
+func (c anchorCounts) summary() phrase.Text {
+	const maxShown = 12
+	values := slices.SortedFunc(maps.Keys(c), func(a, b string) int { return cmp.Or(c[a]-c[b], strings.Compare(a, b)) })
 	if len(values) == 0 {
 		return phrase.New("%d", 0)
 	}
 
 	var parts []phrase.Text
-	for _, value := range values[:min(len(values), shown)] {
-		parts = append(parts, phrase.New("%s (%d)", value, t[value]))
+	for _, value := range values[:min(len(values), maxShown)] {
+		parts = append(parts, phrase.New("%s (%d)", value, c[value]))
 	}
 
-	if len(values) > shown {
-		parts = append(parts, phrase.New("and %d more", len(values)-shown))
+	if len(values) > maxShown {
+		parts = append(parts, phrase.New("and %d more", len(values)-maxShown))
 	}
 
 	return phrase.Join(parts...)

@@ -1,0 +1,232 @@
+package province
+
+import (
+	"context"
+	"errors"
+	"net/http"
+	"slices"
+
+	"github.com/spf13/cobra"
+
+	"github.com/hutong-project/hutong/cmd/internal/admin/province"
+	"github.com/hutong-project/hutong/cmd/internal/cli"
+	"github.com/hutong-project/hutong/node/api"
+	"github.com/hutong-project/hutong/node/api/client"
+	"github.com/hutong-project/hutong/node/base/i18n"
+	"github.com/hutong-project/hutong/node/security/access"
+	"github.com/hutong-project/hutong/trust/crypto/sm3"
+	"github.com/hutong-project/hutong/trust/phrase"
+)
+
+// An accessRemoval holds the state of one run of `hutong province access remove`.
+type accessRemoval struct {
+	Removed int          `json:"removed"` // number of entries removed from the draft or on the nodes
+	Nodes   []nodeReport `json:"nodes,omitzero"`
+
+	cmd          *cobra.Command
+	nameOrDigest string
+	stamps       []api.SettingsStamp // from the nodes that have removed an entry
+	isLockedOut  bool                // the caller has lost their own access
+	report       report
+}
+
+func newAccessRemoveCommand() *cobra.Command {
+	c := cli.Command(
+		"remove NAME|DIGEST",
+		cobra.ExactArgs(1),
+		"Take away all tokens and certificates of a name, or one by its digest, at once at all nodes; needs no key and no key directory",
+	)
+	withDirOrProfile(c, func(p *province.Province, flags *nodeFlags, args []string) error {
+		r := &accessRemoval{cmd: c, nameOrDigest: args[0]}
+		if p == nil {
+			if err := r.removeOnNodes(nil, flags); err != nil {
+				return err
+			}
+		} else {
+			// Update the nodes first, so that a locked or invalid draft cannot keep a stolen token
+			// in force.
+			lastSettings, err := p.LastSettings()
+			mayBeInForce := lastSettings != nil || err != nil
+			if mayBeInForce {
+				if err := r.removeOnNodes(p, flags); err != nil {
+					r.report.addProblem(
+						cli.ExitCode(err),
+						"%s; `hutong province publish` also takes it away, and needs no token",
+						errorText(err),
+					)
+				}
+			}
+
+			cli.PrintDir(c, p.Dir())
+			r.report.addError(cli.ProvinceDir.RunLocked(p.Dir(), r.removeFromDraft))
+		}
+
+		if r.Removed == 0 && len(r.report.Problems) == 0 {
+			return errors.New("no entry has this name or digest; `hutong province access list` shows them")
+		}
+
+		return r.finish()
+	}).addWaitFlag(c)
+
+	return c
+}
+
+func (r *accessRemoval) matches(e access.Principal) bool {
+	return e.Name == r.nameOrDigest || e.Digest == r.nameOrDigest
+}
+
+// removeFromDraft removes the entries from access.yaml.
+func (r *accessRemoval) removeFromDraft(p *province.Province) error {
+	entries, err := access.List(p.TokensFile())
+	if err != nil || !slices.ContainsFunc(entries, r.matches) {
+		return err
+	}
+
+	removedCount, err := access.Remove(p.TokensFile(), r.nameOrDigest)
+	if err != nil {
+		return err
+	}
+
+	r.Removed = max(r.Removed, removedCount)
+	operatorRemains := slices.ContainsFunc(entries, func(e access.Principal) bool { return e.IsOperator() && !r.matches(e) })
+	r.isLockedOut = r.isLockedOut || !operatorRemains
+	cli.PreviewWriter(r.cmd).Printf("entries removed from the draft: %d\n", removedCount)
+
+	lastSettings, err := p.LastSettings()
+	if err != nil {
+		return err
+	}
+
+	unknownToNodes := len(r.stamps) == 0 && len(r.report.Problems) == 0
+	if unknownToNodes && lastSettings != nil && slices.ContainsFunc(lastSettings.Access, r.matches) {
+		r.report.addProblem(
+			exitPending,
+			"province settings %d list it, and are signed but not yet at the nodes; replace them with `hutong province publish`",
+			lastSettings.Number,
+		)
+	}
+
+	return nil
+}
+
+// removeOnNodes sends the removal to all nodes concurrently, so that a dead machine does not delay
+// the others, and waits until each node has confirmed it.
+func (r *accessRemoval) removeOnNodes(p *province.Province, flags *nodeFlags) error {
+	nodes, err := flags.openTargets(r.cmd, p)
+	if err != nil {
+		return err
+	}
+	defer nodes.close()
+
+	token, err := nodes.readToken()
+	if err != nil {
+		return err
+	}
+
+	cli.PrintNode(r.cmd, flags.addresses)
+	responses := make([]api.Removed, len(nodes.nodes))
+	nodes.forEach(func(t *target) {
+		nodes.refreshState(t)
+		if t.err == nil {
+			ctx, cancel := context.WithTimeout(r.cmd.Context(), max(flags.wait, defaultWait))
+			defer cancel()
+			responses[slices.Index(nodes.nodes, t)], t.refusal = client.WhileBusy(ctx, func() (api.Removed, error) {
+				return t.RemoveAccess(ctx, token, r.nameOrDigest)
+			})
+		}
+	})
+
+	callerDigest := sm3.Sum([]byte(token)).String()
+	removesCaller := func(x api.Removal) bool { return x.Entry == callerDigest }
+	for _, resp := range responses {
+		if len(resp.Removals) > 0 {
+			r.Removed = max(r.Removed, len(resp.Removals))
+			r.stamps = append(r.stamps, resp.State.InForce)
+			r.isLockedOut = r.isLockedOut || slices.ContainsFunc(resp.Removals, removesCaller)
+		}
+	}
+
+	// A node may reject the request because the removal of the caller's own token has reached it
+	// first. The node's state then confirms the removal.
+	if len(r.stamps) > 0 {
+		nodes.waitForNodes(r.isConfirmedBy, r.isReflectedIn)
+	}
+
+	r.reportNodes(nodes, p != nil)
+	return nil
+}
+
+func (r *accessRemoval) isReflectedIn(stamp api.SettingsStamp) bool {
+	return slices.ContainsFunc(r.stamps, stamp.Matches)
+}
+
+// isConfirmedBy reports whether t refuses the entries. That includes a node that never had them.
+func (r *accessRemoval) isConfirmedBy(t *target) bool {
+	if t.err != nil {
+		return false
+	}
+
+	problem, isProblem := errors.AsType[*client.ProblemError](t.refusal)
+	neverHadEntries := isProblem && problem.Status == http.StatusNotFound
+	return t.refusal == nil || neverHadEntries || r.isReflectedIn(t.settings().InForce)
+}
+
+func (r *accessRemoval) reportNodes(nodes *targetSet, hasKeyDir bool) {
+	retryAdvice := phrase.New("repeat this command")
+	if hasKeyDir {
+		retryAdvice = phrase.New("repeat this command, or run `hutong province publish`, which needs no token")
+	}
+
+	refusesText := phrase.New("refuses %q", r.nameOrDigest)
+	unconfirmedText := phrase.New("did not confirm")
+	for _, t := range nodes.nodes {
+		n := nodeReport{Node: t.address, Taken: r.isConfirmedBy(t), summary: refusesText}
+		if !n.Taken {
+			err := t.failure()
+			n.Error = err.Error()
+			n.summary = unconfirmedText
+			r.report.addProblem(cli.ExitCode(err), "%s: %s; %s", t.address, errorText(err), retryAdvice)
+		}
+
+		r.report.Nodes = append(r.report.Nodes, n)
+	}
+
+	if len(r.stamps) == 0 {
+		return // no node has a removal to pass on
+	}
+
+	for _, peer := range nodes.peers() {
+		n := nodeReport{Node: peer.Name, Mirror: peer.Mirror, Taken: r.isReflectedIn(peer.Has), summary: refusesText}
+		switch {
+		case n.Taken:
+		case peer.Mirror:
+			n.summary = phrase.New("is a mirror, and learns of it with its next report")
+		default:
+			n.summary = unconfirmedText
+			r.report.addProblem(cli.ExitCouldNotRun, "%s: %s; %s", peer.Name, unconfirmedText, retryAdvice)
+		}
+
+		r.report.Nodes = append(r.report.Nodes, n)
+	}
+}
+
+func (r *accessRemoval) finish() error {
+	r.Nodes = r.report.Nodes
+	err := cli.Emit(r.cmd, r, func(w i18n.Printer) {
+		r.report.printNodes(w)
+		if r.isLockedOut {
+			cli.PrintIndented(
+				w,
+				0,
+				"That was an operator's access that you need. In the key directory, run `hutong province access add NAME --operator --out hutong.profile` and `hutong province publish`; neither needs a token.",
+			)
+		}
+	})
+
+	resultErr := r.report.reportProblems(r.cmd) // prints the problems even if standard output has failed
+	if err != nil {
+		return err
+	}
+
+	return resultErr
+}

@@ -1,0 +1,102 @@
+package province
+
+import (
+	"slices"
+
+	"github.com/hutong-project/hutong/trust"
+	"github.com/hutong-project/hutong/trust/phrase"
+	"github.com/hutong-project/hutong/trust/registry/list"
+)
+
+// requiredKeys returns the keys that a node must have as soon as fetchTrustList is in force,
+// identified as in api.NodeState.Keys. fetchTrustList may be nil.
+func requiredKeys(trustList *list.Document) (keys []trust.Digest) {
+	if trustList == nil {
+		return nil
+	}
+
+	keys = append(keys, trustList.SubjectKeyDigests()...)
+	if trustList.EncryptionKey != nil {
+		keys = append(keys, trust.Digest(trustList.EncryptionKey.ID()))
+	}
+
+	return keys
+}
+
+// addedKeys returns the keys that nextList requires and prevList does not.
+func addedKeys(prevList, nextList *list.Document) []trust.Digest {
+	return slices.DeleteFunc(requiredKeys(nextList), func(key trust.Digest) bool {
+		return slices.Contains(requiredKeys(prevList), key)
+	})
+}
+
+// nodeMissingKeys returns the id of a reachable node that is missing one of keys, or "" if there is
+// none.
+func (s *targetSet) nodeMissingKeys(keys ...trust.Digest) string {
+	if s == nil {
+		return ""
+	}
+
+	for _, t := range s.reachable() {
+		nodeKeys := t.state.Keys
+		if nodeKeys != nil && slices.ContainsFunc(keys, func(key trust.Digest) bool { return !slices.Contains(nodeKeys, key) }) {
+			return t.state.Node
+		}
+	}
+
+	return ""
+}
+
+// checkKeysInstalled refuses a list that would put a key into force before a node has it, because
+// that node would stop responding.
+func (r *publishRun) checkKeysInstalled(trustList *list.Document) error {
+	node := r.nodes.nodeMissingKeys(addedKeys(r.listInForce, trustList)...)
+	if node == "" || r.beforeInstall {
+		return nil
+	}
+
+	if r.province != nil { // new bundles help only if the key directory has the key
+		if err := r.province.CheckSubjectKeys(trustList); err != nil {
+			return err
+		}
+	}
+
+	return trust.Refuse(
+		trust.NotReady,
+		"%s lacks the new subject or encryption key; install the bundles first, with `hutong node install`, and publish again; "+
+			"if the list cannot wait, as after a theft, repeat the command with --before-install",
+		node,
+	)
+}
+
+// installWarnings tells the signer of nextList which bundles the nodes need.
+func (r *publishRun) installWarnings(lastList, nextList *list.Document) (warnings []phrase.Text) {
+	// A node that was not reached may be missing any key that is new since the last list.
+	someUnreached := r.nodes == nil || len(r.nodes.reachable()) < len(r.nodes.nodes)
+	mayMissNewKeys := someUnreached && lastList != nil
+
+	keys := addedKeys(lastList, nextList)
+	if len(keys) > 0 && (mayMissNewKeys || r.nodes.nodeMissingKeys(keys...) != "") {
+		warnings = append(
+			warnings,
+			phrase.New(
+				"the subject or encryption key is new; a node without its bundle cannot judge by identifier, or answer other provinces",
+			),
+		)
+	}
+
+	if n := len(nextList.OperatorStatusKeys); n > 0 {
+		newestKey := trust.Digest(nextList.OperatorStatusKeys[n-1].Key.ID())
+		mayMissNewestKey := mayMissNewKeys && len(lastList.OperatorStatusKeys) < n
+		if mayMissNewestKey || r.nodes.nodeMissingKeys(newestKey) != "" {
+			warnings = append(
+				warnings,
+				phrase.New(
+					"the operator key is new; install the bundles right after this, because the cluster cannot sign for authorities once the old key is closed",
+				),
+			)
+		}
+	}
+
+	return warnings
+}
