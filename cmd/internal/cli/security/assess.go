@@ -19,7 +19,7 @@ import (
 
 // AssessCommand returns `hutong assess`.
 func AssessCommand() *cobra.Command {
-	var o assess.Options
+	var opts assess.Options
 	c := cli.Command(
 		"assess --out DIR",
 		cobra.NoArgs,
@@ -29,39 +29,39 @@ func AssessCommand() *cobra.Command {
 
 The exit code is 1 if it finds a gap, and otherwise 2 if a check could not run. Even 0 does not mean that the assessment is passed.`
 	cli.ShowKeyFlags(c)
-	out := cli.RequiredFlag(c, "out", "directory to create")
-	file := cli.NodeDirFlags(c)
-	c.Flags().StringVar(&o.CaptureFile, "capture", "", "pcap or pcapng file of the node's traffic; needs tshark")
-	trusted := c.Flags().String("audit-trust", "", "the auditor's copy of audit-keys.pem")
-	checkpoint := c.Flags().String("audit-checkpoint", "", "a checkpoint of the audit log that the auditor has kept")
-	c.Flags().StringVar(&o.ReleaseDir, "release", "", "directory with the signed checksums of this program's release")
-	releaseKey := c.Flags().String(
+	outDir := cli.RequiredFlag(c, "out", "directory to create")
+	configFile := cli.NodeDirFlags(c)
+	c.Flags().StringVar(&opts.CaptureFile, "capture", "", "pcap or pcapng file of the node's traffic; needs tshark")
+	auditKeysFile := c.Flags().String("audit-trust", "", "the auditor's copy of audit-keys.pem")
+	checkpointFile := c.Flags().String("audit-checkpoint", "", "a checkpoint of the audit log that the auditor has kept")
+	c.Flags().StringVar(&opts.ReleaseDir, "release", "", "directory with the signed checksums of this program's release")
+	releaseKeyFile := c.Flags().String(
 		"release-key",
 		"",
 		"the publisher's public key, obtained separately from the release",
 	)
 	c.MarkFlagsRequiredTogether("release", "release-key")
 	return cli.SetAction(c, func([]string) error {
-		cfg, err := cli.LoadConfig(file())
+		cfg, err := cli.LoadConfig(configFile())
 		if err == nil && cli.PassphraseFile(c) != "" {
 			err = cli.ReadNodePassphrase(c, cfg)
 		}
 
 		if err == nil {
-			err = readAssessorFiles(&o, *trusted, *checkpoint, *releaseKey)
+			err = readAssessorFiles(&opts, *auditKeysFile, *checkpointFile, *releaseKeyFile)
 		}
 
 		if err != nil {
 			return err
 		}
 
-		report, err := assess.Collect(c.Context(), cfg, o)
+		report, err := assess.Collect(c.Context(), cfg, opts)
 		if err == nil {
-			err = writeAssessment(*out, report)
+			err = writeAssessment(*outDir, report)
 		}
 
 		if err == nil {
-			err = cli.Emit(c, report, func(w i18n.Printer) { printAssessment(w, *out, report) })
+			err = cli.Emit(c, report, func(w i18n.Printer) { printAssessment(w, *outDir, report) })
 		}
 
 		switch {
@@ -77,19 +77,19 @@ The exit code is 1 if it finds a gap, and otherwise 2 if a check could not run. 
 	})
 }
 
-func readAssessorFiles(o *assess.Options, trusted, checkpoint, releaseKey string) (err error) {
-	o.ProgramFile, err = os.Executable()
-	if err == nil && trusted != "" {
-		o.AuditKeys, err = auditlog.ReadKeys(trusted)
+func readAssessorFiles(opts *assess.Options, auditKeysFile, checkpointFile, releaseKeyFile string) (err error) {
+	opts.ProgramFile, err = os.Executable()
+	if err == nil && auditKeysFile != "" {
+		opts.AuditKeys, err = auditlog.ReadKeys(auditKeysFile)
 	}
 
-	if err == nil && checkpoint != "" {
-		o.Checkpoints = make([]auditlog.Witness, 1)
-		o.Checkpoints[0], err = auditlog.ReadCheckpoint(checkpoint)
+	if err == nil && checkpointFile != "" {
+		opts.Checkpoints = make([]auditlog.Witness, 1)
+		opts.Checkpoints[0], err = auditlog.ReadCheckpoint(checkpointFile)
 	}
 
-	if err == nil && releaseKey != "" {
-		o.ReleaseKey, err = keydir.ParseFile(releaseKey, release.ParseKey)
+	if err == nil && releaseKeyFile != "" {
+		opts.ReleaseKey, err = keydir.ParseFile(releaseKeyFile, release.ParseKey)
 	}
 
 	return err
@@ -119,7 +119,7 @@ func writeAssessment(dir string, r *assess.Report) error {
 
 func printAssessment(w i18n.Printer, dir string, r *assess.Report) {
 	gaps := r.With(assess.Gap)
-	skipped := r.With(assess.NotChecked)
+	skippedChecks := r.With(assess.NotChecked)
 	for _, check := range gaps {
 		if check.HighRisk {
 			w.Printf("high-risk gap [%s]\n", check.ID)
@@ -130,12 +130,12 @@ func printAssessment(w i18n.Printer, dir string, r *assess.Report) {
 		w.Printf("  %s\n  → %s\n", check.Detail, check.Remedy)
 	}
 
-	for _, check := range skipped {
+	for _, check := range skippedChecks {
 		w.Printf("not checked [%s]\n", check.ID)
 		w.Printf("  %s\n", check.Detail)
 	}
 
 	w.Printf("\ngaps: %d, not checked: %d, observed: %d. This is evidence, not a verdict.\n",
-		len(gaps), len(skipped), len(r.With(assess.Observed)))
+		len(gaps), len(skippedChecks), len(r.With(assess.Observed)))
 	w.Printf("wrote %s\nwrote %s\n", filepath.Join(dir, "report.html"), filepath.Join(dir, "report.json"))
 }

@@ -33,44 +33,44 @@ func AuditCommand() *cobra.Command {
 	return cli.Group(
 		"audit",
 		"Verify and read a node's audit log",
-		auditVerify(),
-		auditExport(),
-		auditCheckpoint(),
-		auditPseudonym(),
+		newAuditVerifyCommand(),
+		newAuditExportCommand(),
+		newAuditCheckpointCommand(),
+		newAuditPseudonymCommand(),
 	)
 }
 
-// withAuditLog adds the flags that name a log, its keys and its witnesses.
+// withAuditLog adds the flags that specify an audit log, its keys and its witnesses.
 func withAuditLog(c *cobra.Command, action func(auditlog.VerifyConfig) error) *cobra.Command {
-	trusted := c.Flags().String(
+	auditKeysFile := c.Flags().String(
 		"trust",
 		"",
 		"the province's audit-keys.pem; do not take it from the node (default: that of the key directory)",
 	)
 	cli.DirFlag(c, cli.ProvinceDir.FlagUsage)
-	file := cli.ConfigFlag(c) // its checkpoint file and key server are the witnesses
-	dir := c.Flags().String("log", "", "directory with a copy of the audit log, in place of --config")
-	checkpoints := c.Flags().StringArray(
+	configFile := cli.ConfigFlag(c) // its checkpoint file and key server are the witnesses
+	logDir := c.Flags().String("log", "", "directory with a copy of the audit log, in place of --config")
+	checkpointFiles := c.Flags().StringArray(
 		"checkpoint",
 		nil,
 		"file with a checkpoint that the log must reach; repeatable",
 	)
 	c.MarkFlagsMutuallyExclusive("config", "log")
 	return cli.SetAction(c, func([]string) error {
-		if *trusted = cmp.Or(*trusted, auditorFile(c, province.AuditKeysFile)); *trusted == "" {
+		if *auditKeysFile = cmp.Or(*auditKeysFile, auditorFile(c, province.AuditKeysFile)); *auditKeysFile == "" {
 			return errors.New(
 				"run this in the province's key directory, or name a copy of its audit-keys.pem with --trust",
 			)
 		}
 
-		keys, err := auditlog.ReadKeys(*trusted)
+		keys, err := auditlog.ReadKeys(*auditKeysFile)
 		if err != nil {
 			return err
 		}
 
-		check := auditlog.VerifyConfig{Dir: *dir, Keys: keys, Now: cli.Now()}
-		if *dir == "" {
-			cfg, err := cli.LoadConfig(*file)
+		check := auditlog.VerifyConfig{Dir: *logDir, Keys: keys, Now: cli.Now()}
+		if *logDir == "" {
+			cfg, err := cli.LoadConfig(*configFile)
 			if errors.Is(err, cli.ErrNoConfig) {
 				return errors.New(
 					"no node is installed here; name a copy of its audit log with --log, or its configuration with --config",
@@ -86,21 +86,21 @@ func withAuditLog(c *cobra.Command, action func(auditlog.VerifyConfig) error) *c
 			}
 		}
 
-		for _, path := range *checkpoints {
-			w, err := auditlog.ReadCheckpoint(path)
+		for _, path := range *checkpointFiles {
+			witness, err := auditlog.ReadCheckpoint(path)
 			if err != nil {
 				return fmt.Errorf("reading %s: %w", path, err)
 			}
 
-			check.Witnesses = append(check.Witnesses, w)
+			check.Witnesses = append(check.Witnesses, witness)
 		}
 
 		return action(check)
 	})
 }
 
-// auditorFile returns the path of a file in --dir, or "" if it is absent. A node's directory does
-// not count, because the node is audited.
+// auditorFile returns the path of a file in --dir, or "" if it is absent. A node's directory is
+// ignored, because the node is what is being audited.
 func auditorFile(c *cobra.Command, name string) string {
 	dir := c.Flag("dir").Value.String()
 	if path := filepath.Join(dir, name); keydir.Exists(path) && !keydir.Exists(filepath.Join(dir, config.NodeFile)) {
@@ -110,7 +110,7 @@ func auditorFile(c *cobra.Command, name string) string {
 	return ""
 }
 
-func auditVerify() *cobra.Command {
+func newAuditVerifyCommand() *cobra.Command {
 	c := cli.Command("verify [--log DIR]", cobra.NoArgs, "Check that an audit log is complete and unchanged")
 	c.Long = `Checks the hash chain and the segment signatures of an audit log, and compares its end with witnesses of how long it was.
 
@@ -132,11 +132,11 @@ signed.`
 			return err
 		}
 
-		return auditResult(r)
+		return auditResultError(r)
 	})
 }
 
-func auditResult(r *auditlog.Report) error {
+func auditResultError(r *auditlog.Report) error {
 	if err := r.Err(); err != nil || r.IsProven() {
 		return err
 	}
@@ -176,78 +176,78 @@ func printAuditReport(w i18n.Printer, r *auditlog.Report) {
 
 // An auditFilter selects entries. Its zero value selects all.
 type auditFilter struct {
-	who, identifier, handle string
-	subjectKeys, about      []string
+	principal, identifier, handle string
+	subjectKeyFiles, items        []string
 }
 
-// resolve adds each name of the credential to about.
-func (f *auditFilter) resolve(protector keyfile.Protector) error {
-	for i, item := range f.about {
+// resolveItems adds every name under which the credential may appear to f.items.
+func (f *auditFilter) resolveItems(protector keyfile.Protector) error {
+	for i, item := range f.items {
 		kind, value, _ := strings.Cut(item, ":")
-		f.about[i] = auditlog.Item(kind, value)
+		f.items[i] = auditlog.Item(kind, value)
 	}
 
-	add := func(s trust.Subject) { f.about = append(f.about, "subject:"+hex.EncodeToString(s[:])) }
+	addSubject := func(s trust.Subject) { f.items = append(f.items, "subject:"+hex.EncodeToString(s[:])) }
 	if f.handle != "" {
 		handle, err := hex.DecodeString(f.handle)
 		if err != nil || len(handle) != statuslog.HandleSize {
 			return errors.New("handle: want 32 hexadecimal digits")
 		}
 
-		add(statuslog.HandleSubject(handle))
+		addSubject(statuslog.HandleSubject(handle))
 	}
 
 	if f.identifier == "" {
 		return nil
 	}
 
-	f.about = append(f.about, auditlog.Item("identifier", f.identifier))
-	for _, path := range f.subjectKeys {
+	f.items = append(f.items, auditlog.Item("identifier", f.identifier))
+	for _, path := range f.subjectKeyFiles {
 		key, err := keyfile.LoadSubjectKey(path, protector)
 		if err != nil {
 			return err
 		}
 
-		add(key.Subject(f.identifier))
+		addSubject(key.Subject(f.identifier))
 	}
 
 	return nil
 }
 
-func (f *auditFilter) selects(e *auditlog.Entry) bool {
-	concerns := func(item string) bool { return slices.Contains(e.About, item) }
-	return (f.who == "" || f.who == e.Who) && (len(f.about) == 0 || slices.ContainsFunc(f.about, concerns))
+func (f *auditFilter) matches(e *auditlog.Entry) bool {
+	mentionsItem := func(item string) bool { return slices.Contains(e.About, item) }
+	return (f.principal == "" || f.principal == e.Who) && (len(f.items) == 0 || slices.ContainsFunc(f.items, mentionsItem))
 }
 
-func auditExport() *cobra.Command {
-	var f auditFilter
+func newAuditExportCommand() *cobra.Command {
+	var filter auditFilter
 	c := cli.Command("export [--log DIR]", cobra.NoArgs, "Verify an audit log and print its entries as lines of JSON")
 	cli.ShowKeyFlags(c)
-	files := c.Flags().StringArray(
+	keyFiles := c.Flags().StringArray(
 		"key",
 		nil,
 		"the auditor's key; repeatable (default: keys/auditor.pem of the key directory)",
 	)
-	c.Flags().StringVar(&f.who, "who", "", "only the entries of this principal")
-	c.Flags().StringVar(&f.identifier, "identifier", "", "only the entries about the credential with this identifier")
+	c.Flags().StringVar(&filter.principal, "who", "", "only the entries of this principal")
+	c.Flags().StringVar(&filter.identifier, "identifier", "", "only the entries about the credential with this identifier")
 	c.Flags().StringArrayVar(
-		&f.subjectKeys,
+		&filter.subjectKeyFiles,
 		"subject-key",
 		nil,
 		"subject key file, so that --identifier also finds status changes; repeatable",
 	)
-	c.Flags().StringVar(&f.handle, "handle", "", "only the entries about the credential with this handle")
+	c.Flags().StringVar(&filter.handle, "handle", "", "only the entries about the credential with this handle")
 	c.Flags().StringArrayVar(
-		&f.about,
+		&filter.items,
 		"about",
 		nil,
 		"only the entries with this item, such as holder:NUMBER; repeatable",
 	)
 	return withAuditLog(c, func(check auditlog.VerifyConfig) error {
-		if own := auditorFile(c, province.AuditorKeyFile); len(*files) == 0 && own == "" {
+		if defaultKeyFile := auditorFile(c, province.AuditorKeyFile); len(*keyFiles) == 0 && defaultKeyFile == "" {
 			return errors.New("run this in the province's key directory, or name the auditor's key with --key")
-		} else if len(*files) == 0 {
-			*files = []string{own}
+		} else if len(*keyFiles) == 0 {
+			*keyFiles = []string{defaultKeyFile}
 		}
 
 		protector, err := cli.ReadProtector(c)
@@ -255,30 +255,30 @@ func auditExport() *cobra.Command {
 			return err
 		}
 
-		readers := make([]*sm2sig.PrivateKey, len(*files))
-		for i, path := range *files {
-			if readers[i], err = keyfile.LoadSM2(path, protector); err != nil {
+		readerKeys := make([]*sm2sig.PrivateKey, len(*keyFiles))
+		for i, path := range *keyFiles {
+			if readerKeys[i], err = keyfile.LoadSM2(path, protector); err != nil {
 				return err
 			}
 		}
 
-		if err := f.resolve(protector); err != nil {
+		if err := filter.resolveItems(protector); err != nil {
 			return err
 		}
 
-		return exportAudit(c, check, readers, &f)
+		return exportAudit(c, check, readerKeys, &filter)
 	})
 }
 
-func exportAudit(c *cobra.Command, check auditlog.VerifyConfig, readers []*sm2sig.PrivateKey, f *auditFilter) error {
+func exportAudit(c *cobra.Command, check auditlog.VerifyConfig, readerKeys []*sm2sig.PrivateKey, filter *auditFilter) error {
 	out := bufio.NewWriter(c.OutOrStdout())
-	summaries := 0
-	r, unreadable, err := auditlog.Export(check, readers, func(record *auditlog.Record) error {
+	summaryCount := 0
+	report, unreadableCount, err := auditlog.Export(check, readerKeys, func(record *auditlog.Record) error {
 		if record.Entry.Action == auditlog.ActionOmitted {
-			summaries++
+			summaryCount++
 		}
 
-		if err := c.Context().Err(); err != nil || !f.selects(&record.Entry) {
+		if err := c.Context().Err(); err != nil || !filter.matches(&record.Entry) {
 			return err
 		}
 
@@ -293,23 +293,23 @@ func exportAudit(c *cobra.Command, check auditlog.VerifyConfig, readers []*sm2si
 		return err
 	}
 
-	printAuditReport(cli.Stderr(c), r)
-	if summaries > 0 {
-		cli.Stderr(c).Printf("some requests were only counted: see the %d entries with the action omitted\n", summaries)
+	printAuditReport(cli.Stderr(c), report)
+	if summaryCount > 0 {
+		cli.Stderr(c).Printf("some requests were only counted: see the %d entries with the action omitted\n", summaryCount)
 	}
 
-	if unreadable > 0 && r.Err() == nil {
-		return fmt.Errorf("no --key decrypts %d of the entries", unreadable)
+	if unreadableCount > 0 && report.Err() == nil {
+		return fmt.Errorf("no --key decrypts %d of the entries", unreadableCount)
 	}
 
-	if unreadable > 0 {
-		cli.Stderr(c).Printf("entries that could not be read: %d\n", unreadable)
+	if unreadableCount > 0 {
+		cli.Stderr(c).Printf("entries that could not be read: %d\n", unreadableCount)
 	}
 
-	return auditResult(r)
+	return auditResultError(report)
 }
 
-func auditCheckpoint() *cobra.Command {
+func newAuditCheckpointCommand() *cobra.Command {
 	c := cli.Command(
 		"checkpoint",
 		cobra.NoArgs,
@@ -329,15 +329,15 @@ func auditCheckpoint() *cobra.Command {
 	})
 }
 
-func auditPseudonym() *cobra.Command {
+func newAuditPseudonymCommand() *cobra.Command {
 	c := cli.Command(
 		"pseudonym NAME",
 		cobra.ExactArgs(1),
 		"Print the pseudonym of a token's or an officer's name in a node's log",
 	)
-	storageKeys := cli.StorageKeysFlags(c)
+	loadStorageKeys := cli.StorageKeysFlags(c)
 	return cli.SetAction(c, func(args []string) error {
-		keys, err := storageKeys()
+		keys, err := loadStorageKeys()
 		if keys == nil {
 			if err != nil {
 				return err
@@ -346,7 +346,7 @@ func auditPseudonym() *cobra.Command {
 			return node.ErrNoStorageKey
 		}
 
-		hidden := keys.Pseudonym(args[0])
-		return cli.Emitf(c, map[string]string{"pseudonym": hidden}, "%s\n", hidden)
+		pseudonym := keys.Pseudonym(args[0])
+		return cli.Emitf(c, map[string]string{"pseudonym": pseudonym}, "%s\n", pseudonym)
 	})
 }

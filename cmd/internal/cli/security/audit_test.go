@@ -23,13 +23,13 @@ func TestAuditFilter(t *testing.T) {
 	}
 
 	f := auditFilter{
-		who:         "a",
-		identifier:  "1.2",
-		about:       []string{"holder:9x"},
-		subjectKeys: []string{path},
-		handle:      strings.Repeat("0", 32),
+		principal:       "a",
+		identifier:      "1.2",
+		items:           []string{"holder:9x"},
+		subjectKeyFiles: []string{path},
+		handle:          strings.Repeat("0", 32),
 	}
-	if err := f.resolve(protector); err != nil {
+	if err := f.resolveItems(protector); err != nil {
 		t.Fatal(err)
 	}
 
@@ -43,8 +43,8 @@ func TestAuditFilter(t *testing.T) {
 		subject(key.Subject("1.3")): false,
 	} {
 		about := []string{item}
-		if f.selects(&auditlog.Entry{Who: "a", About: about}) != want ||
-			f.selects(&auditlog.Entry{Who: "b", About: about}) {
+		if f.matches(&auditlog.Entry{Who: "a", About: about}) != want ||
+			f.matches(&auditlog.Entry{Who: "b", About: about}) {
 			t.Errorf("selects(%s): want %t for a, and false for b", item, want)
 		}
 	}

@@ -25,8 +25,8 @@ import (
 	"github.com/hutong-project/hutong/node/tools/keyserver/sdf"
 )
 
-// deviceSettings are the flags that have no meaning without --library.
-var deviceSettings = []string{"program", "master-index", "sessions", "device-timeout", "short-decrypt"}
+// deviceFlags are the flags that have no meaning without --library.
+var deviceFlags = []string{"program", "master-index", "sessions", "device-timeout", "short-decrypt"}
 
 const keyServerDirUsage = "the key server's directory"
 
@@ -35,15 +35,15 @@ func KeysCommand() *cobra.Command {
 	return cli.Group(
 		"keys",
 		"Keep keys outside the node, in a key server or a GM/T 0018 device",
-		keysInit(),
-		keysServe(),
-		keysImport(),
-		keysReport(),
-		keysRepair(),
-		keysDestroy(),
-		keysPassphrase(),
-		keysRequest(),
-		keysExport(),
+		newKeysInitCommand(),
+		newKeysServeCommand(),
+		newKeysImportCommand(),
+		newKeysReportCommand(),
+		newKeysRepairCommand(),
+		newKeysDestroyCommand(),
+		newKeysPassphraseCommand(),
+		newKeysRequestCommand(),
+		newKeysExportCommand(),
 	)
 }
 
@@ -51,7 +51,7 @@ type keysDirOutput struct {
 	Dir string `json:"dir"`
 }
 
-func keysInit() *cobra.Command {
+func newKeysInitCommand() *cobra.Command {
 	var device sdf.Settings
 	c := cli.Command("init --dir DIR [--from DIR | --library FILE]", cobra.NoArgs, "Create a key server")
 	c.Long = `Creates keyserver.json, with one master key for the nodes' keys and one for the offline keys. A key server made with --from gets only
@@ -68,7 +68,7 @@ Imported and derived keys are used in software. The library needs the extension 
 most 128 bytes, so import a key for CertShare. No real device has been tested.`
 	dir := cli.RequiredFlag(c, "dir", keyServerDirUsage)
 	f := c.Flags()
-	from := f.String(
+	sourceDir := f.String(
 		"from",
 		"",
 		"create a node's key server that opens the node keys of this key server, with the same passphrase or device",
@@ -94,15 +94,15 @@ most 128 bytes, so import a key for CertShare. No real device has been tested.`
 		var settings *sdf.Settings
 		if device.Library != "" {
 			settings = &device
-		} else if slices.ContainsFunc(deviceSettings, f.Changed) {
+		} else if slices.ContainsFunc(deviceFlags, f.Changed) {
 			return errors.New("the settings of a device need --library")
 		}
 
-		if *from != "" {
-			return keyserver.Clone(*from, *dir)
+		if *sourceDir != "" {
+			return keyserver.Clone(*sourceDir, *dir)
 		}
 
-		passphrase, err := keyServerPassphrase(c, settings == nil)
+		passphrase, err := readKeyServerPassphrase(c, settings == nil)
 		if err != nil {
 			return err
 		}
@@ -130,7 +130,7 @@ most 128 bytes, so import a key for CertShare. No real device has been tested.`
 	})
 }
 
-func keysServe() *cobra.Command {
+func newKeysServeCommand() *cobra.Command {
 	var cfg keyserver.Config
 	c := cli.Command("serve --dir DIR --socket PATH", cobra.NoArgs, "Run a key server")
 	c.Long = `Runs a key server until SIGINT or SIGTERM. It reads its passphrase, or the device's PIN, from the systemd credential
@@ -178,35 +178,35 @@ elsewhere.`
 			return err
 		}
 
-		return useKeyServer(c, cfg, func(s *keyserver.Server) error {
+		return withKeyServer(c, cfg, func(s *keyserver.Server) error {
 			return serveKeyServer(c.Context(), s, *socket, cfg.Logger)
 		})
 	})
 }
 
-func serveKeyServer(ctx context.Context, s *keyserver.Server, socket string, log *slog.Logger) error {
-	manager, err := sdnotify.Connect(log)
+func serveKeyServer(ctx context.Context, keyServer *keyserver.Server, socket string, log *slog.Logger) error {
+	notifier, err := sdnotify.Connect(log)
 	if err != nil {
 		return err
 	}
 
-	l, err := keyserver.Listen(socket)
+	listener, err := keyserver.Listen(socket)
 	if err != nil {
 		return err
 	}
 
 	log.Info("the key server is serving", "socket", socket)
-	self := keyclient.New(keyclient.Config{Socket: socket})
-	defer self.Close()
+	pingClient := keyclient.New(keyclient.Config{Socket: socket})
+	defer pingClient.Close()
 
-	var group sync.WaitGroup
-	defer group.Wait()
+	var wg sync.WaitGroup
+	defer wg.Wait()
 
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
 
-	group.Go(func() { manager.NotifyServing(ctx, func(context.Context) error { return self.Ping() }) })
-	return s.Serve(ctx, l)
+	wg.Go(func() { notifier.NotifyServing(ctx, func(context.Context) error { return pingClient.Ping() }) })
+	return keyServer.Serve(ctx, listener)
 }
 
 func parseIndexes(text string) (indexes []uint32, _ error) {
@@ -214,10 +214,10 @@ func parseIndexes(text string) (indexes []uint32, _ error) {
 		return nil, nil
 	}
 
-	from, to, _ := strings.Cut(text, "-")
-	first, err1 := strconv.ParseUint(from, 10, 16)
-	last, err2 := strconv.ParseUint(to, 10, 16)
-	if err1 != nil || err2 != nil || first == 0 || first > last {
+	firstText, lastText, _ := strings.Cut(text, "-")
+	first, firstErr := strconv.ParseUint(firstText, 10, 16)
+	last, lastErr := strconv.ParseUint(lastText, 10, 16)
+	if firstErr != nil || lastErr != nil || first == 0 || first > last {
 		return nil, fmt.Errorf("--indexes %.20q, want a range such as 2-40", text)
 	}
 
@@ -228,13 +228,14 @@ func parseIndexes(text string) (indexes []uint32, _ error) {
 	return indexes, nil
 }
 
-// useKeyServer opens a key server's directory with its passphrase.
-func useKeyServer(c *cobra.Command, cfg keyserver.Config, action func(*keyserver.Server) error) (err error) {
+// withKeyServer opens the key server in cfg.Dir with its passphrase, runs action, and closes the
+// server.
+func withKeyServer(c *cobra.Command, cfg keyserver.Config, action func(*keyserver.Server) error) (err error) {
 	if err := keydir.CheckUser(cfg.Dir); err != nil {
 		return err
 	}
 
-	if cfg.Passphrase, err = keyServerPassphrase(c, false); err != nil {
+	if cfg.Passphrase, err = readKeyServerPassphrase(c, false); err != nil {
 		return err
 	}
 
@@ -247,9 +248,9 @@ func useKeyServer(c *cobra.Command, cfg keyserver.Config, action func(*keyserver
 	return errors.Join(action(s), s.Close())
 }
 
-// keyServerPassphrase accepts no file and no variable, because either would leave the passphrase in
-// clear beside the keys.
-func keyServerPassphrase(c *cobra.Command, fresh bool) ([]byte, error) {
+// readKeyServerPassphrase does not accept a passphrase file or an environment variable, because
+// either would leave the passphrase in plaintext next to the keys.
+func readKeyServerPassphrase(c *cobra.Command, isNew bool) ([]byte, error) {
 	if cli.PassphraseFile(c) != "" {
 		return nil, errKeyServerPassphrase
 	}
@@ -262,7 +263,7 @@ func keyServerPassphrase(c *cobra.Command, fresh bool) ([]byte, error) {
 		f, err := os.Open(filepath.Join(dir, "keyserver-passphrase"))
 		if err == nil {
 			defer f.Close()
-			return passphraseLine(f)
+			return readPassphraseLine(f)
 		}
 
 		if !errors.Is(err, os.ErrNotExist) {
@@ -270,28 +271,28 @@ func keyServerPassphrase(c *cobra.Command, fresh bool) ([]byte, error) {
 		}
 	}
 
-	return enterKeyServerPassphrase(c, fresh)
+	return promptKeyServerPassphrase(c, isNew)
 }
 
 var errKeyServerPassphrase = errors.New(
 	"want the key server's passphrase, of 1 to 1024 bytes, from a prompt, standard input or the systemd credential keyserver-passphrase",
 )
 
-func enterKeyServerPassphrase(c *cobra.Command, fresh bool) ([]byte, error) {
+func promptKeyServerPassphrase(c *cobra.Command, isNew bool) ([]byte, error) {
 	terminal, ok := c.InOrStdin().(*os.File)
 	if !ok || !term.IsTerminal(int(terminal.Fd())) {
-		return cli.ReadInterruptibly(c.Context(), func() ([]byte, error) { return passphraseLine(c.InOrStdin()) })
+		return cli.ReadInterruptibly(c.Context(), func() ([]byte, error) { return readPassphraseLine(c.InOrStdin()) })
 	}
 
-	if fresh {
+	if isNew {
 		return cli.PromptPassphrase(c, terminal, "New passphrase of the key server: ", true, errKeyServerPassphrase)
 	}
 
 	return cli.PromptPassphrase(c, terminal, "Passphrase or PIN of the key server: ", false, errKeyServerPassphrase)
 }
 
-// passphraseLine reads byte by byte, so that the next line stays in r.
-func passphraseLine(r io.Reader) (line []byte, _ error) {
+// readPassphraseLine reads byte by byte, so that the next line stays in r.
+func readPassphraseLine(r io.Reader) (line []byte, _ error) {
 	for b := make([]byte, 1); len(line) <= 1024; line = append(line, b[0]) {
 		_, err := io.ReadFull(r, b)
 		if err != nil && err != io.EOF {

@@ -13,38 +13,38 @@ type keysExportOutput struct {
 	File string `json:"file"`
 }
 
-func keysExport() *cobra.Command {
+func newKeysExportCommand() *cobra.Command {
 	c := cli.Command("export FILE --out FILE", cobra.ExactArgs(1), "Copy an SM2 key into the form that GmSSL reads")
 	c.Long = `OpenSSL and BouncyCastle read Hutong's key files as they are. GmSSL needs another encryption. The copy has the same passphrase, and
 Hutong reads it too. A key in a key server cannot be copied.`
 	cli.ShowGlobalFlags(c, "passphrase-file")
-	out := cli.RequiredFlag(c, "out", "the new key file")
+	outFile := cli.RequiredFlag(c, "out", "the new key file")
 	return cli.SetAction(c, func(args []string) error {
 		passphrase, err := cli.AskPassphrase(c, false)
 		if err != nil {
 			return err
 		}
 
-		if err := keyfile.CopyForGmSSL(args[0], *out, passphrase); err != nil {
+		if err := keyfile.CopyForGmSSL(args[0], *outFile, passphrase); err != nil {
 			return err
 		}
 
-		return cli.Emitf(c, keysExportOutput{*out}, "wrote %s\n", *out)
+		return cli.Emitf(c, keysExportOutput{*outFile}, "wrote %s\n", *outFile)
 	})
 }
 
-func keysRequest() *cobra.Command {
+func newKeysRequestCommand() *cobra.Command {
 	c := cli.Command("request --name NAME (--out FILE | --pair PAIR.pem)", cobra.NoArgs,
 		"Create your own keys for signing in or for TLCP, and the file to send to the province's operator")
 	cli.ShowKeyFlags(c)
 	name := cli.RequiredFlag(c, "name", "the name in the certificate")
-	out := c.Flags().String(
+	certFile := c.Flags().String(
 		"out",
 		"",
 		"for signing in: the certificate's file, such as me.pem; the key is written beside it",
 	)
 	days := c.Flags().Int("days", 365, "days until the log-in certificate expires")
-	pair := c.Flags().String(
+	pairFile := c.Flags().String(
 		"pair",
 		"",
 		"for TLCP: where the pair will be; its keys and the request are written beside it",
@@ -57,18 +57,18 @@ func keysRequest() *cobra.Command {
 			return err
 		}
 
-		const send = "Send %s to the province's operator, and confirm its digest by another channel:\n  %s\n"
-		if *pair != "" {
-			path, request, err := province.WritePairRequest(*pair, *name, protector)
+		const sendAdvice = "Send %s to the province's operator, and confirm its digest by another channel:\n  %s\n"
+		if *pairFile != "" {
+			path, request, err := province.WritePairRequest(*pairFile, *name, protector)
 			if err != nil {
 				return err
 			}
 
 			digest := request.Digest().String()
-			return cli.Emitf(c, map[string]string{"request": path, "digest": digest}, send, path, digest)
+			return cli.Emitf(c, map[string]string{"request": path, "digest": digest}, sendAdvice, path, digest)
 		}
 
-		certificate, err := login.Create(*out, *name, *days, protector)
+		certificate, err := login.Create(*certFile, *name, *days, protector)
 		if err != nil {
 			return err
 		}
@@ -76,9 +76,9 @@ func keysRequest() *cobra.Command {
 		digest := certificate.Digest().String()
 		return cli.Emitf(
 			c,
-			map[string]string{"certificate": *out, "key": login.KeyFile(*out), "digest": digest},
-			send,
-			*out,
+			map[string]string{"certificate": *certFile, "key": login.KeyFile(*certFile), "digest": digest},
+			sendAdvice,
+			*certFile,
 			digest,
 		)
 	})

@@ -17,7 +17,7 @@ type keysImportOutput struct {
 	Moved []keydir.ImportItem `json:"moved,omitzero"`
 }
 
-func keysImport() *cobra.Command {
+func newKeysImportCommand() *cobra.Command {
 	c := cli.Command("import DIR|FILE --key-server SOCKET", cobra.ExactArgs(1), "Move existing keys into a key server")
 	c.Long = `Replaces each key file by one that only the key server can use. The public keys stay the same. There is no way back, so back up
 the key server first. Older copies of the files still open with the passphrase: destroy them, or rotate the keys.`
@@ -27,7 +27,7 @@ the key server first. Older copies of the files still open with the passphrase: 
 		"",
 		"the role of FILE, if its name does not tell; secret for a token or another file in clear",
 	)
-	yes := c.Flags().Bool("yes", false, "do not ask for confirmation")
+	skipConfirm := c.Flags().Bool("yes", false, "do not ask for confirmation")
 	return cli.SetAction(c, func(args []string) error {
 		protector := cli.KeyServerProtector()
 		if protector.KeyServer == nil {
@@ -49,7 +49,7 @@ the key server first. Older copies of the files still open with the passphrase: 
 			}
 		}
 
-		err = cli.Confirm(c, *yes || len(moves) == 0, "Move these files into the key server for good?")
+		err = cli.Confirm(c, *skipConfirm || len(moves) == 0, "Move these files into the key server for good?")
 		if err != nil {
 			return err
 		}

@@ -19,7 +19,7 @@ import (
 	"github.com/hutong-project/hutong/trust/phrase"
 )
 
-func keysReport() *cobra.Command {
+func newKeysReportCommand() *cobra.Command {
 	c := cli.Command(
 		"report --socket PATH | --dir DIR",
 		cobra.NoArgs,
@@ -40,7 +40,7 @@ func keysReport() *cobra.Command {
 
 	return cli.SetAction(c, func([]string) error {
 		if *dir != "" {
-			return useKeyServer(c, stoppedKeyServer(*dir), func(s *keyserver.Server) error { return show(s.Report()) })
+			return withKeyServer(c, stoppedKeyServerConfig(*dir), func(s *keyserver.Server) error { return show(s.Report()) })
 		}
 
 		path := cmp.Or(*socket, os.Getenv(keyfile.KeyServerVariable))
@@ -108,26 +108,27 @@ func withReason(
 ) *cobra.Command {
 	dir := cli.RequiredFlag(c, "dir", "the directory of a stopped key server")
 	reason := cli.RequiredFlag(c, "reason", "why; it enters the key usage log")
-	yes := c.Flags().Bool("yes", false, "do not ask for confirmation")
+	skipConfirm := c.Flags().Bool("yes", false, "do not ask for confirmation")
 	return cli.SetAction(c, func(args []string) error {
 		if strings.TrimSpace(*reason) == "" || len(*reason) > 500 {
 			return errors.New("--reason needs 1 to 500 bytes")
 		}
 
-		if err := cli.Confirm(c, *yes, question()); err != nil {
+		if err := cli.Confirm(c, *skipConfirm, question()); err != nil {
 			return err
 		}
 
-		return run(stoppedKeyServer(*dir), args, *reason)
+		return run(stoppedKeyServerConfig(*dir), args, *reason)
 	})
 }
 
-// stoppedKeyServer sets no limit on the usage log, because the service may keep more than the default.
-func stoppedKeyServer(dir string) keyserver.Config {
+// stoppedKeyServerConfig returns the configuration for opening a stopped key server. It sets no
+// limit on the usage log, because the service may keep more than the default.
+func stoppedKeyServerConfig(dir string) keyserver.Config {
 	return keyserver.Config{Dir: dir, UsageLogMiB: math.MaxInt32}
 }
 
-func keysRepair() *cobra.Command {
+func newKeysRepairCommand() *cobra.Command {
 	c := cli.Command("repair (--reset-high-water-mark SERIES | --new-usage-log) --reason TEXT", cobra.NoArgs,
 		"Let a stopped key server sign a number again, or replace its lost key usage log")
 	c.Long = `--reset-high-water-mark forgets the highest number that the key server has signed in a series, such as head/310000, list/310000 or national.
@@ -140,10 +141,10 @@ If in doubt, ask the coordinator for a new epoch.
 no high-water marks, destroyed keys or used indexes. With a new or restored log, remove all used key pairs from --indexes, or the key
 server hands them out again as new keys.`
 	series := c.Flags().String("reset-high-water-mark", "", "forget the highest signed number of this series")
-	fresh := c.Flags().Bool("new-usage-log", false, "replace a lost key usage log by an empty one")
+	newUsageLog := c.Flags().Bool("new-usage-log", false, "replace a lost key usage log by an empty one")
 	cli.RequireExactlyOne(c, "reset-high-water-mark", "new-usage-log")
 	question := func() string {
-		if *fresh {
+		if *newUsageLog {
 			return "Forget all high-water marks, destroyed keys and used indexes?"
 		}
 
@@ -151,25 +152,25 @@ server hands them out again as new keys.`
 	}
 
 	return withReason(c, question, func(cfg keyserver.Config, _ []string, reason string) error {
-		if *fresh {
-			return beginRecord(c, cfg, reason)
+		if *newUsageLog {
+			return startNewUsageLog(c, cfg, reason)
 		}
 
-		return useKeyServer(c, cfg, func(s *keyserver.Server) error {
-			m, err := s.ResetHighWaterMark(*series, reason)
+		return withKeyServer(c, cfg, func(s *keyserver.Server) error {
+			mark, err := s.ResetHighWaterMark(*series, reason)
 			if err != nil {
 				return err
 			}
 
-			return cli.Emitf(c, m, "Forgot the high-water mark %s at epoch %d, number %d.\n",
-				m.Series, m.Epoch, m.Number)
+			return cli.Emitf(c, mark, "Forgot the high-water mark %s at epoch %d, number %d.\n",
+				mark.Series, mark.Epoch, mark.Number)
 		})
 	})
 }
 
-func beginRecord(c *cobra.Command, cfg keyserver.Config, reason string) error {
+func startNewUsageLog(c *cobra.Command, cfg keyserver.Config, reason string) error {
 	cfg.NewUsageLogReason = reason
-	if err := useKeyServer(c, cfg, func(*keyserver.Server) error { return nil }); err != nil {
+	if err := withKeyServer(c, cfg, func(*keyserver.Server) error { return nil }); err != nil {
 		return err
 	}
 
@@ -185,7 +186,7 @@ type keysDestroyOutput struct {
 	Index uint32      `json:"index,omitzero"` // still to be erased in the device
 }
 
-func keysDestroy() *cobra.Command {
+func newKeysDestroyCommand() *cobra.Command {
 	c := cli.Command(
 		"destroy ID|FILE --dir DIR --reason TEXT",
 		cobra.ExactArgs(1),
@@ -216,11 +217,11 @@ func keysDestroy() *cobra.Command {
 
 	question := func() string { return "Destroy the key? Data that it encrypts becomes unreadable." }
 	return withReason(c, question, func(cfg keyserver.Config, args []string, reason string) error {
-		return useKeyServer(c, cfg, func(s *keyserver.Server) error { return destroy(s, args[0], reason) })
+		return withKeyServer(c, cfg, func(s *keyserver.Server) error { return destroy(s, args[0], reason) })
 	})
 }
 
-func keysPassphrase() *cobra.Command {
+func newKeysPassphraseCommand() *cobra.Command {
 	c := cli.Command(
 		"passphrase --dir DIR",
 		cobra.NoArgs,
@@ -228,8 +229,8 @@ func keysPassphrase() *cobra.Command {
 	)
 	dir := cli.RequiredFlag(c, "dir", "the directory of a stopped key server")
 	return cli.SetAction(c, func([]string) error {
-		return useKeyServer(c, stoppedKeyServer(*dir), func(s *keyserver.Server) error {
-			passphrase, err := enterKeyServerPassphrase(c, true)
+		return withKeyServer(c, stoppedKeyServerConfig(*dir), func(s *keyserver.Server) error {
+			passphrase, err := promptKeyServerPassphrase(c, true)
 			if err != nil {
 				return err
 			}

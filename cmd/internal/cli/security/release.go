@@ -54,7 +54,8 @@ func VerifyReleaseCommand() *cobra.Command {
 	})
 }
 
-// verifyFiles returns the release's names of the files in dir, or that of the program if there is one.
+// verifyFiles verifies the files in dir, or only program if it is set, and returns the names that
+// they have in the release.
 func verifyFiles(dir fs.FS, key *sm2sig.PublicKey, program string) ([]string, error) {
 	if program == "" {
 		return release.Verify(dir, key)
