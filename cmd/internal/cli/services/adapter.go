@@ -30,12 +30,12 @@ func AdapterCommand() *cobra.Command {
 	return cli.Group(
 		"adapter",
 		"Connect a licence store that has an interface of its own",
-		adapterCheck(),
-		adapterLicenseApp(),
+		newAdapterCheckCommand(),
+		newAdapterLicenseAppCommand(),
 	)
 }
 
-func adapterCheck() *cobra.Command {
+func newAdapterCheckCommand() *cobra.Command {
 	c := cli.Command(
 		"check --url URL --token-file FILE IDENTIFIER",
 		cobra.ExactArgs(1),
@@ -46,59 +46,59 @@ LOCAL:TYPE:ISSUER:NUMBER. It prints no personal data. The exit status is 1 if a 
 	cli.ShowGlobalFlags(c, "key-server")
 	url := cli.RequiredFlag(c, "url", "the adapter's address, as in the node's stores")
 	tokenFile := cli.RequiredFlag(c, "token-file", "the token with which the nodes call the adapter")
-	ca := c.Flags().String("ca", "", "PEM file of the adapter's CAs (default: the system's)")
+	caFile := c.Flags().String("ca", "", "PEM file of the adapter's CAs (default: the system's)")
 	codeFile := c.Flags().String(
 		"code-file",
 		"",
 		"file with an unused live code that shows the licence; the check spends it",
 	)
-	p := adapter.Probe{Use: adapter.Usage{Purpose: "接口检查"}}
-	c.Flags().StringVar(&p.Pattern, "pattern", "", "id of a pattern whose codes the adapter resolves")
+	probe := adapter.Probe{Use: adapter.Usage{Purpose: "接口检查"}}
+	c.Flags().StringVar(&probe.Pattern, "pattern", "", "id of a pattern whose codes the adapter resolves")
 	c.Flags().StringVar(
-		&p.Use.Matter.Code,
+		&probe.Use.Matter.Code,
 		"matter-code",
 		"",
 		"the code of the matter (事项编码); some stores demand it",
 	)
-	c.Flags().StringVar(&p.Use.Matter.Name, "matter-name", "", "the name of the matter")
+	c.Flags().StringVar(&probe.Use.Matter.Name, "matter-name", "", "the name of the matter")
 	return cli.SetAction(c, func(args []string) (err error) {
 		if err := identifier.Check(args[0]); err != nil {
 			return err
 		}
 
-		if p.Sample, err = identifier.ParseName(identifier.Canonical(args[0])); err != nil {
+		if probe.Sample, err = identifier.ParseName(identifier.Canonical(args[0])); err != nil {
 			return err
 		}
 
-		home, _ := identifier.HomeProvince(p.Sample.Issuer)
+		homeProvince, _ := identifier.HomeProvince(probe.Sample.Issuer)
 
 		// the issuer asks about its own licence
-		p.Use.Requester = adapter.Requester{Province: cmp.Or(home, "100000"), Authority: p.Sample.Issuer}
+		probe.Use.Requester = adapter.Requester{Province: cmp.Or(homeProvince, "100000"), Authority: probe.Sample.Issuer}
 		if *codeFile != "" {
-			if p.Pattern == "" {
+			if probe.Pattern == "" {
 				return errors.New("--code-file needs --pattern")
 			}
 
-			if p.Code, err = keydir.Read(*codeFile); err != nil {
+			if probe.Code, err = keydir.Read(*codeFile); err != nil {
 				return err
 			}
 
-			p.Code = bytes.TrimRight(p.Code, "\r\n")
+			probe.Code = bytes.TrimRight(probe.Code, "\r\n")
 		}
 
-		store, err := openAdapter(*url, *tokenFile, *ca)
+		store, err := openAdapter(*url, *tokenFile, *caFile)
 		if err != nil {
 			return err
 		}
 		defer store.Close()
 
-		p.Adapter = store
-		p.WrongTokenAdapter = store.WithWrongToken()
-		return emitFindings(c, p.Run(c.Context()))
+		probe.Adapter = store
+		probe.WrongTokenAdapter = store.WithWrongToken()
+		return emitFindings(c, probe.Run(c.Context()))
 	})
 }
 
-func openAdapter(url, tokenFile, ca string) (*upstream.Store, error) {
+func openAdapter(url, tokenFile, caFile string) (*upstream.Store, error) {
 	if config.ParseBaseURL(url) == nil || config.IsCleartextURL(url) {
 		return nil, errors.New("--url: want an https address, or an http address on this machine")
 	}
@@ -107,11 +107,11 @@ func openAdapter(url, tokenFile, ca string) (*upstream.Store, error) {
 		config.Store{Dialect: config.AdapterDialect, Address: url, TokenFile: tokenFile},
 		cli.KeyServerProtector(),
 	)
-	if err != nil || ca == "" {
+	if err != nil || caFile == "" {
 		return store, err
 	}
 
-	text, err := keydir.Read(ca)
+	text, err := keydir.Read(caFile)
 	roots := x509.NewCertPool()
 	if err == nil && !roots.AppendCertsFromPEM(text) {
 		err = errors.New("--ca: the file has no certificate")
@@ -122,27 +122,27 @@ func openAdapter(url, tokenFile, ca string) (*upstream.Store, error) {
 }
 
 func emitFindings(c *cobra.Command, findings []adapter.Finding) error {
-	type rule struct {
+	type ruleResult struct {
 		Rule   string `json:"rule"`
 		Result string `json:"result"` // kept, broken or not-offered
 		Why    string `json:"why,omitzero"`
 	}
-	var rules []rule
-	var verdict error
+	var rules []ruleResult
+	var resultErr error
 	for _, f := range findings {
-		r := rule{Rule: f.Rule, Result: "kept"}
+		r := ruleResult{Rule: f.Rule, Result: "kept"}
 		if errors.Is(f.Err, adapter.ErrNotOffered) {
 			r.Result = "not-offered"
 		} else if f.Err != nil {
 			r.Result = "broken"
 			r.Why = f.Err.Error()
-			verdict = cli.ResultError(cli.ExitRefused)
+			resultErr = cli.ResultError(cli.ExitRefused)
 		}
 
 		rules = append(rules, r)
 	}
 
-	err := cli.Emit(c, map[string][]rule{"rules": rules}, func(w i18n.Printer) {
+	err := cli.Emit(c, map[string][]ruleResult{"rules": rules}, func(w i18n.Printer) {
 		for i, r := range rules {
 			switch r.Result {
 			case "kept":
@@ -158,10 +158,10 @@ func emitFindings(c *cobra.Command, findings []adapter.Finding) error {
 		return err
 	}
 
-	return verdict
+	return resultErr
 }
 
-func adapterLicenseApp() *cobra.Command {
+func newAdapterLicenseAppCommand() *cobra.Command {
 	c := cli.Command(
 		"license-app --settings FILE --token-file FILE",
 		cobra.NoArgs,
@@ -170,44 +170,44 @@ func adapterLicenseApp() *cobra.Command {
 	c.Long = `Serves the province's nodes until SIGINT or SIGTERM. It logs in to the library and renews its token.
 It has been tested only against a stand-in, never against a real library.`
 	cli.ShowKeyFlags(c)
-	settings := cli.RequiredFlag(c, "settings", "JSON file with the library's address, account and types; mode 0600")
+	settingsFile := cli.RequiredFlag(c, "settings", "JSON file with the library's address, account and types; mode 0600")
 	tokenFile := cli.RequiredFlag(c, "token-file", "the token with which the nodes call the adapter")
-	listen := c.Flags().String("listen", "127.0.0.1:8210", "host:port; any address but loopback needs TLS")
-	certificate := c.Flags().String("tls-certificate", "", "PEM file with the server's certificate chain")
-	key := c.Flags().String("tls-key", "", "PEM file with the server's key")
+	listenAddr := c.Flags().String("listen", "127.0.0.1:8210", "host:port; any address but loopback needs TLS")
+	certFile := c.Flags().String("tls-certificate", "", "PEM file with the server's certificate chain")
+	keyFile := c.Flags().String("tls-key", "", "PEM file with the server's key")
 	c.MarkFlagsRequiredTogether("tls-certificate", "tls-key")
 	return cli.SetAction(c, func([]string) error {
-		text, settingsErr := keyfile.LoadSecret(*settings, cli.KeyServerProtector())
+		settingsJSON, settingsErr := keyfile.LoadSecret(*settingsFile, cli.KeyServerProtector())
 		token, err := keyfile.LoadSecret(*tokenFile, cli.KeyServerProtector())
 		if err := errors.Join(settingsErr, err); err != nil {
 			return err
 		}
 
-		if token = bytes.TrimSpace(token); len(token) < minToken {
-			return trust.Refuse(trust.Malformed, "--token-file: want at least %d random characters", minToken)
+		if token = bytes.TrimSpace(token); len(token) < minTokenLength {
+			return trust.Refuse(trust.Malformed, "--token-file: want at least %d random characters", minTokenLength)
 		}
 
 		var cfg licenseapp.Config
-		var library *licenseapp.Adapter
-		if err = strictjson.Unmarshal(text, &cfg); err == nil {
-			library, err = licenseapp.New(cfg)
+		var storeAdapter *licenseapp.Adapter
+		if err = strictjson.Unmarshal(settingsJSON, &cfg); err == nil {
+			storeAdapter, err = licenseapp.New(cfg)
 		}
 
 		if err != nil {
-			return fmt.Errorf("%s: %w", *settings, err)
+			return fmt.Errorf("%s: %w", *settingsFile, err)
 		}
 
-		defer library.Close()
+		defer storeAdapter.Close()
 
-		var l net.Listener
-		if l, err = listenPrivately(*listen, *certificate, *key); err != nil {
+		var listener net.Listener
+		if listener, err = listenTLSOrLoopback(*listenAddr, *certFile, *keyFile); err != nil {
 			return err
 		}
 
 		log := cli.NewServiceLogger(c, slog.LevelInfo)
-		isNode := func(got string) bool { return subtle.ConstantTimeCompare([]byte(got), token) == 1 }
-		return adapter.Serve(c.Context(), l, adapter.Handler(library, isNode, log), log)
+		isNodeToken := func(candidate string) bool { return subtle.ConstantTimeCompare([]byte(candidate), token) == 1 }
+		return adapter.Serve(c.Context(), listener, adapter.Handler(storeAdapter, isNodeToken, log), log)
 	})
 }
 
-const minToken = 16
+const minTokenLength = 16

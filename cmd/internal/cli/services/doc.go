@@ -1,4 +1,4 @@
-// Package services has the commands for a province's licence store, the system from which a node
-// fetches credentials when another province queries them. `hutong store` is a small such store, and
-// `hutong adapter` concerns a store with an interface of its own.
+// Package services implements the commands for a province's licence store, the system from which a
+// node fetches credentials when another province queries them. `hutong store` is a small licence
+// store, and `hutong adapter` connects a store that has its own interface.
 package services

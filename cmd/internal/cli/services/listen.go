@@ -14,32 +14,32 @@ import (
 	"github.com/hutong-project/hutong/trust/crypto/sm2sig"
 )
 
-// tlcpServerFlags adds the flags of a command that serves HTTP. The result listens with TLCP if
-// they are set, and otherwise calls other.
-func tlcpServerFlags(
+// addTLCPServerFlags adds the TLCP flags to a command that serves HTTP. The returned function
+// listens with TLCP if the flags are set, and otherwise calls fallback.
+func addTLCPServerFlags(
 	c *cobra.Command,
-	other func(address string) (net.Listener, error),
+	fallback func(address string) (net.Listener, error),
 ) func(string, keyfile.Protector) (net.Listener, error) {
-	pair := c.Flags().String(
+	pairFile := c.Flags().String(
 		"tlcp-server-cert",
 		"",
 		"serve only TLCP, with the certificate pair in this PEM file; its keys lie beside it",
 	)
-	ca := c.Flags().String("tlcp-client-ca", "", "require TLCP client certificates from the CAs in this PEM file")
+	caFile := c.Flags().String("tlcp-client-ca", "", "require TLCP client certificates from the CAs in this PEM file")
 	return func(address string, protector keyfile.Protector) (net.Listener, error) {
-		if *pair == "" && *ca != "" {
+		if *pairFile == "" && *caFile != "" {
 			return nil, errors.New("--tlcp-client-ca needs --tlcp-server-cert")
 		}
 
-		if *pair == "" {
-			return other(address)
+		if *pairFile == "" {
+			return fallback(address)
 		}
 
 		files, err := tlcpcert.Open(tlcpcert.Config{
-			Paths:        tlcpcert.PathsFor(*pair, *ca),
+			Paths:        tlcpcert.PathsFor(*pairFile, *caFile),
 			SettingName:  "--tlcp-server-cert",
 			Logger:       cli.NewServiceLogger(c, slog.LevelInfo),
-			FileVerifier: verifierOf(c),
+			FileVerifier: settingsVerifier(c),
 			LoadKey:      func(path string) (*sm2sig.PrivateKey, error) { return keyfile.LoadSM2(path, protector) },
 		})
 		if err != nil {
@@ -51,6 +51,6 @@ func tlcpServerFlags(
 			return nil, err
 		}
 
-		return tlcp.NewListener(l, files.ServerConfig(*ca != "")), nil
+		return tlcp.NewListener(l, files.ServerConfig(*caFile != "")), nil
 	}
 }

@@ -26,56 +26,57 @@ import (
 // StoreCommand returns `hutong store`.
 func StoreCommand() *cobra.Command {
 	return cli.Group("store", "A small licence store, for trials and for provinces that have none",
-		storeInit(), storeRun(), storeAdd(), storeList(), storeRemove(), storeCode())
+		newStoreInitCommand(), newStoreRunCommand(), newStoreAddCommand(), newStoreListCommand(), newStoreRemoveCommand(), newStoreCodeCommand())
 }
 
 const storeDirUsage = "the store's directory"
 
-func storeRun() *cobra.Command {
+func newStoreRunCommand() *cobra.Command {
 	c := cli.Command("run", cobra.NoArgs, "Serve the store's licences to the province's nodes")
 	c.Long = `Serves sealed OFD files to the province's nodes as an adapter, in GB/T 36906 and in CertShare, until SIGINT or SIGTERM.
 add, list and remove need a stopped store. A running store accepts new files at POST /licences.`
-	listen := c.Flags().String("listen", "127.0.0.1:8200", "host:port; any address but loopback needs TLS")
-	issuers := c.Flags().StringArray(
+	listenAddr := c.Flags().String("listen", "127.0.0.1:8200", "host:port; any address but loopback needs TLS")
+	issuerDirs := c.Flags().StringArray(
 		"issuer",
 		nil,
 		"key directory of an authority, to seal copies of its licences; may be repeated",
 	)
 	fontPaths := cli.FontFlag(c)
-	certificate := c.Flags().String("tls-certificate", "", "PEM file with the server's certificate chain")
-	key := c.Flags().String("tls-key", "", "PEM file with the server's key")
+	certFile := c.Flags().String("tls-certificate", "", "PEM file with the server's certificate chain")
+	keyFile := c.Flags().String("tls-key", "", "PEM file with the server's key")
 	c.MarkFlagsRequiredTogether("tls-certificate", "tls-key")
-	listenOn := tlcpServerFlags(c, func(address string) (net.Listener, error) {
-		return listenPrivately(address, *certificate, *key)
+	listenOn := addTLCPServerFlags(c, func(address string) (net.Listener, error) {
+		return listenTLSOrLoopback(address, *certFile, *keyFile)
 	})
 
 	c.MarkFlagsMutuallyExclusive("tls-certificate", "tlcp-server-cert")
-	withStore(c, issuers, func(s *licencestore.Store, protector keyfile.Protector, _ []string) error {
-		if len(*issuers) > 0 {
-			set, err := cli.LoadFonts(c, *fontPaths)
+	withStore(c, issuerDirs, func(store *licencestore.Store, protector keyfile.Protector, _ []string) error {
+		if len(*issuerDirs) > 0 {
+			fonts, err := cli.LoadFonts(c, *fontPaths)
 			if err != nil {
 				return err
 			}
 
-			s.SetFonts(set)
+			store.SetFonts(fonts)
 		}
 
-		l, err := listenOn(*listen, protector)
+		listener, err := listenOn(*listenAddr, protector)
 		if err != nil {
 			return err
 		}
 
-		s.SetVerifier(verifierOf(c))
-		return s.Serve(c.Context(), l, cli.NewServiceLogger(c, slog.LevelInfo))
+		store.SetVerifier(settingsVerifier(c))
+		return store.Serve(c.Context(), listener, cli.NewServiceLogger(c, slog.LevelInfo))
 	})
 
-	return signedService(c)
+	return withSignedSettings(c)
 }
 
-// listenPrivately listens with TLS, or else on loopback.
-func listenPrivately(address, certificate, key string) (net.Listener, error) {
-	if certificate != "" {
-		pair, err := loadTLSPair(certificate, key)
+// listenTLSOrLoopback listens with TLS if certFile is set. Otherwise it accepts only a loopback
+// address.
+func listenTLSOrLoopback(address, certFile, keyFile string) (net.Listener, error) {
+	if certFile != "" {
+		pair, err := loadTLSPair(certFile, keyFile)
 		if err != nil {
 			return nil, err
 		}
@@ -83,40 +84,40 @@ func listenPrivately(address, certificate, key string) (net.Listener, error) {
 		return tls.Listen("tcp", address, &tls.Config{Certificates: []tls.Certificate{pair}})
 	}
 
-	resolved, err := net.ResolveTCPAddr("tcp", address)
+	tcpAddr, err := net.ResolveTCPAddr("tcp", address)
 	if err != nil {
 		return nil, err
 	}
 
-	if !resolved.IP.IsLoopback() {
+	if !tcpAddr.IP.IsLoopback() {
 		return nil, errors.New(
 			"--listen: the answers are personal data; use a loopback address, or add --tls-certificate and --tls-key",
 		)
 	}
 
-	return net.Listen("tcp", resolved.String())
+	return net.Listen("tcp", tcpAddr.String())
 }
 
-// loadTLSPair is tls.LoadX509KeyPair for a key that a key server may have wrapped.
-func loadTLSPair(certificate, key string) (tls.Certificate, error) {
-	chain, chainErr := keydir.Read(certificate)
-	private, err := keydir.Read(key)
-	if keyfile.ProtectionOf(private) == keyfile.ByKeyServer {
-		private, err = keyfile.LoadSecret(key, cli.KeyServerProtector())
+// loadTLSPair is like tls.LoadX509KeyPair, but also accepts a key that a key server has wrapped.
+func loadTLSPair(certFile, keyFile string) (tls.Certificate, error) {
+	chain, chainErr := keydir.Read(certFile)
+	keyPEM, err := keydir.Read(keyFile)
+	if keyfile.ProtectionOf(keyPEM) == keyfile.ByKeyServer {
+		keyPEM, err = keyfile.LoadSecret(keyFile, cli.KeyServerProtector())
 	}
 
 	if err := errors.Join(chainErr, err); err != nil {
 		return tls.Certificate{}, err
 	}
 
-	return tls.X509KeyPair(chain, private)
+	return tls.X509KeyPair(chain, keyPEM)
 }
 
-// withStore adds --dir and runs action on the open store. issuers lists the key directories of its
-// sealers.
+// withStore adds --dir and runs action on the open store. issuerDirs lists the key directories of
+// its sealers.
 func withStore(
 	c *cobra.Command,
-	issuers *[]string,
+	issuerDirs *[]string,
 	action func(s *licencestore.Store, protector keyfile.Protector, args []string) error,
 ) *cobra.Command {
 	cli.ShowKeyFlags(c)
@@ -127,8 +128,8 @@ func withStore(
 			return err
 		}
 
-		sealers := make([]copies.Sealer, len(*issuers))
-		for i, path := range *issuers {
+		sealers := make([]copies.Sealer, len(*issuerDirs))
+		for i, path := range *issuerDirs {
 			a, err := authority.Load(path, protector)
 			if err != nil {
 				return err
@@ -152,7 +153,7 @@ func withStore(
 	})
 }
 
-func storeInit() *cobra.Command {
+func newStoreInitCommand() *cobra.Command {
 	c := cli.Command("init", cobra.NoArgs, "Create an empty store with its key and tokens")
 	cli.ShowKeyFlags(c)
 	dir := c.Flags().String("dir", ".", "a new or empty directory")
@@ -166,18 +167,18 @@ func storeInit() *cobra.Command {
 			return err
 		}
 
-		token := filepath.Join(*dir, licencestore.NodeTokenFile)
+		tokenFile := filepath.Join(*dir, licencestore.NodeTokenFile)
 		return cli.Emitf(
 			c,
-			map[string]string{"dir": *dir, "tokenFile": token},
+			map[string]string{"dir": *dir, "tokenFile": tokenFile},
 			"created a store in %s; copy %s into the province's key directory as store-NAME.token, with the store's name in settings.yaml\n",
 			*dir,
-			token,
+			tokenFile,
 		)
 	})
 }
 
-func storeAdd() *cobra.Command {
+func newStoreAddCommand() *cobra.Command {
 	c := cli.Command(
 		"add FILE...",
 		cobra.MinimumNArgs(1),
@@ -185,39 +186,39 @@ func storeAdd() *cobra.Command {
 	)
 	return withStore(c, new([]string), func(s *licencestore.Store, _ keyfile.Protector, files []string) error {
 		cli.PrintDir(c, c.Flag("dir").Value.String())
-		var added []query.Found
+		var addedLicences []query.Found
 		for _, name := range files {
-			var l *licencestore.Licence
-			file, err := keydir.Read(name)
+			var licence *licencestore.Licence
+			content, err := keydir.Read(name)
 			if err == nil {
-				l, err = s.Add(file)
+				licence, err = s.Add(content)
 			}
 
 			if err != nil {
-				return fmt.Errorf("adding %s, after %d added files: %w", name, len(added), err)
+				return fmt.Errorf("adding %s, after %d added files: %w", name, len(addedLicences), err)
 			}
 
-			added = append(added, l.Summary())
+			addedLicences = append(addedLicences, licence.Summary())
 		}
 
-		return emitLicences(c, added)
+		return emitLicences(c, addedLicences)
 	})
 }
 
-func storeList() *cobra.Command {
+func newStoreListCommand() *cobra.Command {
 	c := cli.Command("list", cobra.NoArgs, "Print the identifier and title of every licence")
 	return withStore(c, new([]string), func(s *licencestore.Store, _ keyfile.Protector, _ []string) error {
-		all := []query.Found{}
-		if err := s.ForEach(func(l *licencestore.Licence) { all = append(all, l.Summary()) }); err != nil {
+		licences := []query.Found{}
+		if err := s.ForEach(func(l *licencestore.Licence) { licences = append(licences, l.Summary()) }); err != nil {
 			return err
 		}
 
-		slices.SortFunc(all, func(a, b query.Found) int { return strings.Compare(a.Identifier, b.Identifier) })
-		return emitLicences(c, all)
+		slices.SortFunc(licences, func(a, b query.Found) int { return strings.Compare(a.Identifier, b.Identifier) })
+		return emitLicences(c, licences)
 	})
 }
 
-func storeRemove() *cobra.Command {
+func newStoreRemoveCommand() *cobra.Command {
 	c := cli.Command("remove IDENTIFIER", cobra.ExactArgs(1), "Delete a licence from the store, without revoking it")
 	return withStore(c, new([]string), func(s *licencestore.Store, _ keyfile.Protector, args []string) error {
 		cli.PrintDir(c, c.Flag("dir").Value.String())
@@ -229,7 +230,7 @@ func storeRemove() *cobra.Command {
 	})
 }
 
-func storeCode() *cobra.Command {
+func newStoreCodeCommand() *cobra.Command {
 	c := cli.Command(
 		"code --start TEXT IDENTIFIER...",
 		cobra.MinimumNArgs(1),
@@ -238,7 +239,7 @@ func storeCode() *cobra.Command {
 	c.Long = `Asks the running store for a code: the start and 32 hexadecimal digits. It works once, within 5 minutes, for whoever has it.`
 	cli.ShowGlobalFlags(c, "key-server")
 	dir := c.Flags().String("dir", ".", storeDirUsage)
-	start := cli.RequiredFlag(c, "start", "the start of the province's pattern for these codes")
+	prefix := cli.RequiredFlag(c, "start", "the start of the province's pattern for these codes")
 	url := c.Flags().String("url", "http://127.0.0.1:8200", "address of the running store")
 	return cli.SetAction(c, func(identifiers []string) error {
 		if config.ParseBaseURL(*url) == nil || config.IsCleartextURL(*url) {
@@ -251,7 +252,7 @@ func storeCode() *cobra.Command {
 		}
 
 		code, err := licencestore.RequestCode(c.Context(), *url, string(token), licencestore.CodeRequest{
-			Start:       *start,
+			Start:       *prefix,
 			Identifiers: identifiers,
 		})
 		if err != nil {
@@ -262,9 +263,9 @@ func storeCode() *cobra.Command {
 	})
 }
 
-func emitLicences(c *cobra.Command, all []query.Found) error {
-	return cli.Emit(c, map[string][]query.Found{"licences": all}, func(w i18n.Printer) {
-		for _, l := range all {
+func emitLicences(c *cobra.Command, licences []query.Found) error {
+	return cli.Emit(c, map[string][]query.Found{"licences": licences}, func(w i18n.Printer) {
+		for _, l := range licences {
 			w.Printf("%s  %q\n", l.Identifier, l.Name)
 		}
 	})

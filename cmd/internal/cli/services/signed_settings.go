@@ -20,15 +20,15 @@ import (
 	"github.com/hutong-project/hutong/trust"
 )
 
-// A serviceSettings is the configuration of a service that has only flags. DIR/NAME.signed records
-// and signs it.
+// A serviceSettings is the configuration of a service that is configured only by flags.
+// DIR/NAME.signed holds a signed copy of it.
 type serviceSettings struct {
 	signedfile.Config
-	flags   string
-	covered []string
+	flagsText    string
+	coveredFiles []string
 }
 
-// signedSubject names the store in its signature and in the files of that signature.
+// signedSubject identifies the store in its signature and in the names of the signature files.
 const signedSubject = "store"
 
 // signedFlags are the flags of `hutong store run` that its signature covers.
@@ -36,9 +36,9 @@ var signedFlags = []string{
 	"issuer", "font", "tls-certificate", "tls-key", "listen", "tlcp-server-cert", "tlcp-client-ca",
 }
 
-// signedService adds --sign-with to the finished store command, and checks the signature before the
-// command runs. The signature covers signedFlags, the CA file and the store's tokens.
-func signedService(c *cobra.Command) *cobra.Command {
+// withSignedSettings adds --sign-with to the fully built store command, and checks the signature
+// before the command runs. The signature covers signedFlags, the CA file and the store's tokens.
+func withSignedSettings(c *cobra.Command) *cobra.Command {
 	keyFile := c.Flags().String(
 		"sign-with",
 		"",
@@ -47,8 +47,8 @@ func signedService(c *cobra.Command) *cobra.Command {
 	serve := c.RunE
 	return cli.SetAction(c, func(args []string) error {
 		stem := filepath.Join(c.Flag("dir").Value.String(), signedSubject)
-		s := serviceSettings{
-			covered: []string{licencestore.NodeTokenFile, licencestore.AdminTokenFile},
+		settings := serviceSettings{
+			coveredFiles: []string{licencestore.NodeTokenFile, licencestore.AdminTokenFile},
 			Config: signedfile.Config{
 				Path:        stem + ".signed",
 				SerialsFile: stem + ".serials",
@@ -57,23 +57,23 @@ func signedService(c *cobra.Command) *cobra.Command {
 			},
 		}
 		for _, name := range signedFlags {
-			s.flags += fmt.Sprintf("%s: %q\n", name, c.Flag(name).Value)
+			settings.flagsText += fmt.Sprintf("%s: %q\n", name, c.Flag(name).Value)
 		}
 
-		if ca := c.Flag("tlcp-client-ca").Value.String(); ca != "" {
-			absolute, err := filepath.Abs(ca)
+		if caFile := c.Flag("tlcp-client-ca").Value.String(); caFile != "" {
+			absPath, err := filepath.Abs(caFile)
 			if err != nil {
 				return err
 			}
 
-			s.covered = append(s.covered, absolute)
+			settings.coveredFiles = append(settings.coveredFiles, absPath)
 		}
 
 		if *keyFile != "" {
-			return s.sign(c, *keyFile)
+			return settings.sign(c, *keyFile)
 		}
 
-		if err := s.enforce(c); err != nil {
+		if err := settings.enforceSignature(c); err != nil {
 			return err
 		}
 
@@ -96,11 +96,11 @@ func (s serviceSettings) sign(c *cobra.Command, keyFile string) error {
 		Subject: s.Subject,
 		Serial:  signedfile.NextSerial(s.SerialsFile, uint64(time.Now().UnixMilli())),
 	}
-	if statement.Files, err = signedfile.HashFiles(filepath.Dir(s.Path), s.covered); err != nil {
+	if statement.Files, err = signedfile.HashFiles(filepath.Dir(s.Path), s.coveredFiles); err != nil {
 		return err
 	}
 
-	text, err := signedfile.Sign([]byte(s.flags), statement, key)
+	text, err := signedfile.Sign([]byte(s.flagsText), statement, key)
 	if err == nil {
 		err = keydir.Write(s.Path, text)
 	}
@@ -113,28 +113,28 @@ func (s serviceSettings) sign(c *cobra.Command, keyFile string) error {
 	return cli.Emitf(c, map[string]string{"pin": pin}, "%s=%s\n", signedfile.PinVariable, pin)
 }
 
-func (s serviceSettings) enforce(c *cobra.Command) (err error) {
+func (s serviceSettings) enforceSignature(c *cobra.Command) (err error) {
 	if s.Text, err = keydir.Read(s.Path); err != nil && !errors.Is(err, fs.ErrNotExist) {
 		return err
 	}
 
-	v, err := signedfile.Open(s.Config)
-	if v == nil {
+	verifier, err := signedfile.Open(s.Config)
+	if verifier == nil {
 		return err
 	}
 
-	if string(signedfile.Body(s.Text)) != s.flags {
+	if string(signedfile.Body(s.Text)) != s.flagsText {
 		return trust.Refuse(trust.BadSignature, "the flags differ from those in %s; --sign-with signs new ones", s.Path)
 	}
 
-	c.SetContext(context.WithValue(c.Context(), verifierKey{}, v))
-	return v.Enforce(cli.NewServiceLogger(c, slog.LevelInfo))
+	c.SetContext(context.WithValue(c.Context(), verifierKey{}, verifier))
+	return verifier.Enforce(cli.NewServiceLogger(c, slog.LevelInfo))
 }
 
 type verifierKey struct{}
 
-// verifierOf returns the verifier of a signedService, or nil.
-func verifierOf(c *cobra.Command) *signedfile.Verifier {
+// settingsVerifier returns the verifier of a command that is wrapped by withSignedSettings, or nil.
+func settingsVerifier(c *cobra.Command) *signedfile.Verifier {
 	v, _ := c.Context().Value(verifierKey{}).(*signedfile.Verifier)
 	return v
 }
