@@ -14,8 +14,8 @@ import (
 
 // DemoCommand returns `hutong demo`.
 func DemoCommand() *cobra.Command {
-	var serve, table, lines, gm bool
-	var keep string
+	var serve, asTable, asJSON, useGM bool
+	var documentsDir string
 	c := cli.Command(
 		"demo [FILE | FOLDER]…",
 		cobra.ArbitraryArgs,
@@ -36,20 +36,20 @@ It then trusts whoever signed them, so "valid" proves nothing about them. The fi
 		"keep the provinces up until Ctrl-C to try the console (default on a terminal)",
 	)
 	c.Flags().StringVar(
-		&keep,
+		&documentsDir,
 		"documents",
 		"",
 		"directory in which to save valid, revoked and forged credentials to try",
 	)
 	c.Flags().BoolVar(
-		&table,
+		&asTable,
 		"table",
 		false,
 		"print every step with its verdict, reason and delay, and all nodes and tokens",
 	)
-	c.Flags().BoolVar(&lines, "json", false, "print every step as one JSON object")
+	c.Flags().BoolVar(&asJSON, "json", false, "print every step as one JSON object")
 	c.Flags().BoolVar(
-		&gm,
+		&useGM,
 		"gm",
 		false,
 		"use TLCP, key servers, certificates, and signed and encrypted files; then tamper with the files",
@@ -60,39 +60,39 @@ It then trusts whoever signed them, so "valid" proves nothing about them. The fi
 			return fmt.Errorf("finding this program: %w", err)
 		}
 
-		lines = lines || cli.WantsJSON(c)
+		asJSON = asJSON || cli.WantsJSON(c)
 		if !c.Flags().Changed("serve") {
-			serve = !lines && term.IsTerminal(int(os.Stdin.Fd())) && term.IsTerminal(int(os.Stdout.Fd()))
+			serve = !asJSON && term.IsTerminal(int(os.Stdin.Fd())) && term.IsTerminal(int(os.Stdout.Fd()))
 		}
 
 		if len(paths) > 0 {
-			if gm || table || keep != "" {
+			if useGM || asTable || documentsDir != "" {
 				return errors.New("--gm, --table and --documents cannot be combined with your own files")
 			}
 
 			return demo.RunOnFiles(c.Context(), demo.FilesOptions{
 				Binary:   binary,
 				Paths:    paths,
-				JSON:     lines,
+				JSON:     asJSON,
 				Serve:    serve,
 				Out:      cli.Stdout(c),
 				Progress: cli.NewProgress(c),
 			})
 		}
 
-		form := demo.Short
-		if lines {
-			form = demo.JSON
-		} else if table {
-			form = demo.Table
+		outputFormat := demo.Short
+		if asJSON {
+			outputFormat = demo.JSON
+		} else if asTable {
+			outputFormat = demo.Table
 		}
 
 		err = demo.Run(c.Context(), demo.Options{
 			Binary: binary,
-			GM:     gm,
-			Form:   form,
+			GM:     useGM,
+			Form:   outputFormat,
 			Serve:  serve,
-			Keep:   keep,
+			Keep:   documentsDir,
 			Out:    cli.Stdout(c),
 			Errors: cli.Stderr(c),
 		})

@@ -19,7 +19,7 @@ type versionOutput struct {
 	Platform string `json:"platform"`
 }
 
-func thisBuild() versionOutput {
+func buildInfo() versionOutput {
 	return versionOutput{release.Version, release.Commit, runtime.Version(), runtime.GOOS + "/" + runtime.GOARCH}
 }
 
@@ -27,7 +27,7 @@ func thisBuild() versionOutput {
 func VersionCommand() *cobra.Command {
 	c := cli.Command("version", cobra.NoArgs, "Print the version")
 	return cli.SetAction(c, func([]string) error {
-		v := thisBuild()
+		v := buildInfo()
 		return cli.Emitf(c, v, "%s %s %s %s %s\n",
 			c.Root().Name(), v.Version, cmp.Or(v.Commit, "(devel)"), v.Go, v.Platform)
 	})
@@ -45,7 +45,7 @@ func SelfTestCommand() *cobra.Command {
 			return fmt.Errorf("the self-test failed: %w", err)
 		}
 
-		v := thisBuild()
+		v := buildInfo()
 		return cli.Emitf(c, v, "the self-test passed on %s\n", v.Platform)
 	})
 }
