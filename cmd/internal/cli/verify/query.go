@@ -22,14 +22,14 @@ import (
 	"github.com/hutong-project/hutong/trust/query"
 )
 
-const requesterToken = "the requester's access token"
+const requesterTokenUsage = "the requester's access token"
 
-// An operation has the flags that it needs and the others that it takes, besides those that all
-// operations take.
+// An operation lists the required and optional flags of one kind of query, apart from the flags
+// that all operations accept.
 type operation struct {
-	name         query.Operation
-	arguments    int // after the name
-	needs, takes []string
+	name                         query.Operation
+	argCount                     int // not counting the operation's name
+	requiredFlags, optionalFlags []string
 }
 
 var operations = []operation{
@@ -56,8 +56,8 @@ func checkOperation(c *cobra.Command, args []string) error {
 
 	op := operations[i]
 	switch {
-	case len(args) == 1+op.arguments:
-	case op.arguments == 0:
+	case len(args) == 1+op.argCount:
+	case op.argCount == 0:
 		return fmt.Errorf("%s takes no identifier; name the person with --name and --number", op.name)
 	default:
 		return fmt.Errorf("wrong number of arguments (%d); type `%s`",
@@ -65,18 +65,18 @@ func checkOperation(c *cobra.Command, args []string) error {
 	}
 
 	for _, name := range operationFlags {
-		if c.Flags().Changed(name) && !slices.Contains(slices.Concat(op.needs, op.takes), name) {
+		if c.Flags().Changed(name) && !slices.Contains(slices.Concat(op.requiredFlags, op.optionalFlags), name) {
 			return fmt.Errorf("%s takes no --%s; leave it out", op.name, name)
 		}
 	}
 
-	cli.RequireFlags(c, op.needs...) // cobra checks them later
+	cli.RequireFlags(c, op.requiredFlags...) // cobra checks them later
 	return nil
 }
 
 // QueryCommand returns `hutong query`.
 func QueryCommand() *cobra.Command {
-	var q api.Query
+	var req api.Query
 	c := cli.Command(
 		"query OPERATION [IDENTIFIER]",
 		checkOperation,
@@ -96,55 +96,55 @@ func QueryCommand() *cobra.Command {
 	f := c.Flags()
 	cli.ParsedFlag(
 		c,
-		&q.Province,
+		&req.Province,
 		trust.ParseProvince,
 		"province",
 		"",
 		"home province (default: the one that lists the issuer)",
 	)
-	f.StringVar(&q.Purpose, "purpose", "", "the matter for which you ask")
-	f.StringVar(&q.Matter.Code, "matter-code", "", "the code of the matter (事项编码); some stores demand it")
-	f.StringVar(&q.Matter.Name, "matter-name", "", "the name of the matter")
-	f.StringVar(&q.Case, "case", "", "your number of the case (办件编号)")
-	f.StringVar(&q.HolderCode, "holder-code", "", "the holder's code; not needed with a right by law")
+	f.StringVar(&req.Purpose, "purpose", "", "the matter for which you ask")
+	f.StringVar(&req.Matter.Code, "matter-code", "", "the code of the matter (事项编码); some stores demand it")
+	f.StringVar(&req.Matter.Name, "matter-name", "", "the name of the matter")
+	f.StringVar(&req.Case, "case", "", "your number of the case (办件编号)")
+	f.StringVar(&req.HolderCode, "holder-code", "", "the holder's code; not needed with a right by law")
 	f.StringVar(
-		&q.Type,
+		&req.Type,
 		"type",
 		"",
 		"name or code of the credential type; IDENTIFIER is then the home province's own number of the licence",
 	)
-	f.StringVar(&q.Issuer, "issuer", "", "with --type: the issuer's credit code; needed with a holder's code")
-	f.StringToStringVar(&q.Fields, "field", nil, "NAME=VALUE, with a long name of GB/T 36903; repeatable")
-	f.StringSliceVar(&q.Wanted, "wanted", nil, "long names of GB/T 36903 (default: all)")
-	f.Func("name", "the person's name", setStated(&q.Holder.Name))
-	f.Func("number", "the citizen's identity number", setStated(&q.Holder.Number))
-	file := f.String("out", "", "file to create; it must not exist")
-	cli.ParsedFlag(c, &q.Format, cli.OneOf("ofd", "pdf"), "format", "ofd", "ofd for archives, pdf for people")
-	cli.TimeFlag(c, &q.Until, "until", "expiry of the copy (default: in 30 days)")
-	return cli.WithNode(c, requesterToken, func(n *client.Client, token string, args []string) (err error) {
-		q.Operation = query.Operation(args[0])
-		if q.Type, err = cli.ResolveTypeCode(c.Context(), n, q.Type); err != nil {
+	f.StringVar(&req.Issuer, "issuer", "", "with --type: the issuer's credit code; needed with a holder's code")
+	f.StringToStringVar(&req.Fields, "field", nil, "NAME=VALUE, with a long name of GB/T 36903; repeatable")
+	f.StringSliceVar(&req.Wanted, "wanted", nil, "long names of GB/T 36903 (default: all)")
+	f.Func("name", "the person's name", holderFlagParser(&req.Holder.Name))
+	f.Func("number", "the citizen's identity number", holderFlagParser(&req.Holder.Number))
+	outFile := f.String("out", "", "file to create; it must not exist")
+	cli.ParsedFlag(c, &req.Format, cli.OneOf("ofd", "pdf"), "format", "ofd", "ofd for archives, pdf for people")
+	cli.TimeFlag(c, &req.Until, "until", "expiry of the copy (default: in 30 days)")
+	return cli.WithNode(c, requesterTokenUsage, func(n *client.Client, token string, args []string) (err error) {
+		req.Operation = query.Operation(args[0])
+		if req.Type, err = cli.ResolveTypeCode(c.Context(), n, req.Type); err != nil {
 			return err
 		}
 
-		if len(args) > 1 && q.Type == "" {
-			q.Identifier = args[1]
+		if len(args) > 1 && req.Type == "" {
+			req.Identifier = args[1]
 		} else if len(args) > 1 {
-			q.LocalNumber = args[1]
+			req.LocalNumber = args[1]
 		}
 
-		a, err := answer(c.Context(), n, token, q, *file)
+		resp, err := sendQuery(c.Context(), n, token, req, *outFile)
 		if err != nil {
 			return err
 		}
 
-		return emitAnswer(c, a)
+		return emitResponse(c, resp)
 	})
 }
 
-// setStated returns the parser of a flag for a holder's name or number. It refuses a blank value,
-// such as that of an unset shell variable.
-func setStated(target **string) func(string) error {
+// holderFlagParser returns the parser of a flag for a holder's name or number. It refuses a blank
+// value, such as that of an unset shell variable.
+func holderFlagParser(target **string) func(string) error {
 	return func(value string) error {
 		if names.IsBlank(value) {
 			return errors.New("is blank, so the holder cannot be compared")
@@ -155,37 +155,39 @@ func setStated(target **string) func(string) error {
 	}
 }
 
-// answer sends q. It writes a copy to file instead of returning it.
-func answer(ctx context.Context, n *client.Client, token string, q api.Query, file string) (api.Answer, error) {
-	if q.Operation == query.Identity {
+// sendQuery sends req. If the response contains a copy, sendQuery writes the copy to outFile
+// instead of returning it.
+func sendQuery(ctx context.Context, n *client.Client, token string, req api.Query, outFile string) (api.Answer, error) {
+	if req.Operation == query.Identity {
 		return n.CheckIdentity(ctx, token, api.IdentityCheck{
-			Province: q.Province,
-			Name:     names.CleanOptional(q.Holder.Name),
-			Number:   names.CleanOptional(q.Holder.Number),
-			Purpose:  q.Purpose,
-			Matter:   q.Matter,
-			Case:     q.Case,
+			Province: req.Province,
+			Name:     names.CleanOptional(req.Holder.Name),
+			Number:   names.CleanOptional(req.Holder.Number),
+			Purpose:  req.Purpose,
+			Matter:   req.Matter,
+			Case:     req.Case,
 		})
 	}
 
-	if q.Operation != query.Copy {
-		q.Format = "" // the flag's default
-		return n.Query(ctx, token, q)
+	if req.Operation != query.Copy {
+		req.Format = "" // the flag's default
+		return n.Query(ctx, token, req)
 	}
 
-	out, err := osfile.Create(file) // first, because the query spends the code
+	out, err := osfile.Create(outFile) // Create the file first, because the query uses up the holder's code.
 	if err != nil {
 		return api.Answer{}, err
 	}
 
-	a, err := n.Query(ctx, token, q)
-	err = errors.Join(err, fillOrRemove(out, a.File))
-	a.File = nil
-	return a, err
+	resp, err := n.Query(ctx, token, req)
+	err = errors.Join(err, writeOrRemove(out, resp.File))
+	resp.File = nil
+	return resp, err
 }
 
-// fillOrRemove writes data to f and closes it. It removes the file if data is empty or the write fails.
-func fillOrRemove(f *os.File, data []byte) error {
+// writeOrRemove writes data to f and closes it. It removes the file if data is empty or the write
+// fails.
+func writeOrRemove(f *os.File, data []byte) error {
 	_, err := f.Write(data)
 	if err = errors.Join(err, f.Close()); err != nil || len(data) == 0 {
 		return errors.Join(err, os.Remove(f.Name()))
@@ -194,9 +196,9 @@ func fillOrRemove(f *os.File, data []byte) error {
 	return nil
 }
 
-// licenceStatuses has the Chinese for the status in an answer. The catalogue's "suspended" is that
-// of a province or an anchor.
-var licenceStatuses = map[string]string{
+// licenceStatusesZH holds the Chinese words for the status in a response. The message catalogue
+// cannot be used, because its translation of "suspended" is the one for a province or an anchor.
+var licenceStatusesZH = map[string]string{
 	"active":        "有效",
 	"not-yet-valid": "尚未生效",
 	"suspended":     "已暂扣",
@@ -205,38 +207,38 @@ var licenceStatuses = map[string]string{
 	"unknown":       "未知",
 }
 
-// emitAnswer prints an answer and returns its exit code.
-func emitAnswer(c *cobra.Command, a api.Answer) error {
-	err := cli.Emit(c, a, func(w i18n.Printer) {
-		w.Printf("%s: %s\n", cmp.Or(string(a.Match), a.Reason, string(a.Outcome)), w.Pick(a.ZH, a.EN))
-		if a.Status != "" {
-			w.Printf("status %s\n", statusWord(w, a.Status))
+// emitResponse prints the response to a query and returns an error that carries its exit code.
+func emitResponse(c *cobra.Command, resp api.Answer) error {
+	err := cli.Emit(c, resp, func(w i18n.Printer) {
+		w.Printf("%s: %s\n", cmp.Or(string(resp.Match), resp.Reason, string(resp.Outcome)), w.Pick(resp.ZH, resp.EN))
+		if resp.Status != "" {
+			w.Printf("status %s\n", statusWord(w, resp.Status))
 		}
 
-		for _, name := range slices.Sorted(maps.Keys(a.Fields)) {
-			w.Printf("  %q: %q\n", name, a.Fields[name]) // quoted, because another province wrote them
+		for _, name := range slices.Sorted(maps.Keys(resp.Fields)) {
+			w.Printf("  %q: %q\n", name, resp.Fields[name]) // quoted, because another province wrote them
 		}
 
-		for _, f := range a.Found {
+		for _, f := range resp.Found {
 			w.Printf("  %q: %q\n", f.Identifier, f.Name)
 		}
 
-		w.Printf("query %s\n", a.ID)
+		w.Printf("query %s\n", resp.ID)
 	})
 
 	switch {
 	case err != nil:
 		return err
-	case a.Outcome == query.TryLater ||
-		a.Outcome == query.Limited ||
-		a.Outcome == query.NotProvided ||
-		a.Outcome == query.Malformed:
+	case resp.Outcome == query.TryLater ||
+		resp.Outcome == query.Limited ||
+		resp.Outcome == query.NotProvided ||
+		resp.Outcome == query.Malformed:
 		return cli.ResultError(cli.ExitCouldNotRun)
-	case a.Outcome == query.NotAllowed || a.Match == query.Different || query.IsNotInForce(a.Status):
+	case resp.Outcome == query.NotAllowed || resp.Match == query.Different || query.IsNotInForce(resp.Status):
 		return cli.ResultError(cli.ExitRefused)
-	case a.Outcome != query.Answered ||
-		(a.Status != "" && a.Status != query.StatusActive) ||
-		(a.Match != "" && a.Match != query.Same):
+	case resp.Outcome != query.Answered ||
+		(resp.Status != "" && resp.Status != query.StatusActive) ||
+		(resp.Match != "" && resp.Match != query.Same):
 		return cli.ResultError(cli.ExitIndeterminate)
 	}
 

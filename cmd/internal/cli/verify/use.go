@@ -57,7 +57,7 @@ A profile's token and CA are used only for the profile's own nodes.`
 		case *forget:
 			return forgetProfile(c)
 		case len(args) > 0:
-			return rememberProfile(c, args)
+			return saveProfile(c, args)
 		}
 
 		p, path, err := cli.Profile()
@@ -69,8 +69,8 @@ A profile's token and CA are used only for the profile's own nodes.`
 	})
 }
 
-// A profileFlag is a flag that sets a part of a profile. Variables do not, so that nothing is
-// stored that the user did not name.
+// A profileFlag is a flag that sets part of a profile. Environment variables are ignored, so that
+// only what the user specified explicitly is stored.
 type profileFlag struct {
 	name string
 	set  func(p *profile.Profile, value string) error
@@ -85,8 +85,8 @@ var profileFlags = []profileFlag{
 		p.Region = code
 		return nil
 	}},
-	{"discover", func(p *profile.Profile, where string) error {
-		p.Discover = cli.SplitList(where)
+	{"discover", func(p *profile.Profile, value string) error {
+		p.Discover = cli.SplitList(value)
 		return nil
 	}},
 	{"login-province", func(p *profile.Profile, code string) (err error) {
@@ -95,7 +95,7 @@ var profileFlags = []profileFlag{
 	}},
 	{"cacert", func(p *profile.Profile, file string) error {
 		text, err := os.ReadFile(file)
-		// it would select the system's CAs
+		// An empty value would select the system's CAs.
 		if p.CA = strings.TrimPrefix(string(text), "\ufeff"); err == nil && p.CA == "" {
 			return fmt.Errorf("%s is empty; name a file with a certificate", file)
 		}
@@ -111,7 +111,7 @@ var profileFlags = []profileFlag{
 	}},
 	{"login", func(p *profile.Profile, file string) (err error) {
 		if _, err = login.ReadCertificate(file); err == nil {
-			p.Token = "" // it would win over the certificate
+			p.Token = "" // a token would take precedence over the certificate
 			p.Login, err = filepath.Abs(file)
 		}
 
@@ -127,8 +127,8 @@ var profileFlags = []profileFlag{
 	}},
 }
 
-func rememberProfile(c *cobra.Command, args []string) error {
-	p, err := profileOf(c, args)
+func saveProfile(c *cobra.Command, args []string) error {
+	p, err := profileFromArgs(c, args)
 	if err != nil {
 		return err
 	}
@@ -153,8 +153,9 @@ func rememberProfile(c *cobra.Command, args []string) error {
 	return showProfile(c, p, path)
 }
 
-// profileOf reads the profile that args name, or makes one of their addresses.
-func profileOf(c *cobra.Command, args []string) (*profile.Profile, error) {
+// profileFromArgs reads the profile file named in args, or creates a profile from the addresses in
+// args.
+func profileFromArgs(c *cobra.Command, args []string) (*profile.Profile, error) {
 	if nodes := cli.SplitList(strings.Join(args, ",")); len(nodes) > 0 && strings.Contains(nodes[0], "://") {
 		p := &profile.Profile{Name: "default", Nodes: nodes}
 		if u, err := url.Parse(strings.TrimPrefix(nodes[0], client.MirrorPrefix)); err == nil {
@@ -165,7 +166,7 @@ func profileOf(c *cobra.Command, args []string) (*profile.Profile, error) {
 	}
 
 	info, err := os.Stat(args[0])
-	if len(args) > 1 || errors.Is(err, os.ErrNotExist) { // not repeated: it may be a token
+	if len(args) > 1 || errors.Is(err, os.ErrNotExist) { // do not echo the argument, which may be a token
 		return nil, errors.New("want the name of one existing profile, or addresses such as https://10.31.0.1:8100")
 	}
 
@@ -179,31 +180,31 @@ func profileOf(c *cobra.Command, args []string) (*profile.Profile, error) {
 }
 
 func forgetProfile(c *cobra.Command) error {
-	forgotten, err := profile.Forget()
+	wasDeleted, err := profile.Forget()
 	if err != nil {
 		return err
 	}
 
-	out := map[string]bool{"forgotten": forgotten}
-	if !forgotten {
+	out := map[string]bool{"forgotten": wasDeleted}
+	if !wasDeleted {
 		return cli.Emitf(c, out, "no profile was remembered\n")
 	}
 
-	path, _ := profile.Remembered() // Forget has checked it
+	path, _ := profile.Remembered() // Forget has already checked the path
 	return cli.Emitf(c, out, "deleted %s; a token in it stays valid until the operator removes it\n", path)
 }
 
 type useOutput struct {
-	File       string           `json:"file,omitzero"`
-	Profile    *profile.Profile `json:"profile,omitzero"` // without the token and the CA
-	HasToken   bool             `json:"hasToken"`
-	HasCA      bool             `json:"hasCa"`
-	Overridden []string         `json:"overriddenBy,omitzero"` // names of variables
+	File         string           `json:"file,omitzero"`
+	Profile      *profile.Profile `json:"profile,omitzero"` // without the token and the CA
+	HasToken     bool             `json:"hasToken"`
+	HasCA        bool             `json:"hasCa"`
+	OverriddenBy []string         `json:"overriddenBy,omitzero"` // names of environment variables
 }
 
 // showProfile prints p, which may be nil, without its token.
 func showProfile(c *cobra.Command, p *profile.Profile, path string) error {
-	out := useOutput{File: path, Overridden: cli.OverridingVariables()}
+	out := useOutput{File: path, OverriddenBy: cli.OverridingVariables()}
 	if p != nil {
 		out.Profile = new(*p)
 		out.HasToken = p.Token != ""
@@ -219,8 +220,8 @@ func showProfile(c *cobra.Command, p *profile.Profile, path string) error {
 			printProfile(w, out)
 		}
 
-		if len(out.Overridden) > 0 {
-			w.Printf("these variables are set and take precedence: %s\n", strings.Join(out.Overridden, " "))
+		if len(out.OverriddenBy) > 0 {
+			w.Printf("these variables are set and take precedence: %s\n", strings.Join(out.OverriddenBy, " "))
 		}
 	})
 }
@@ -228,7 +229,7 @@ func showProfile(c *cobra.Command, p *profile.Profile, path string) error {
 func printProfile(w i18n.Printer, out useOutput) {
 	p := out.Profile
 	t := cli.Table{NoWrap: true}
-	field := func(label phrase.Text, values ...string) {
+	addField := func(label phrase.Text, values ...string) {
 		for _, value := range values {
 			if value != "" {
 				t.AddRow(label, value)
@@ -236,10 +237,10 @@ func printProfile(w i18n.Printer, out useOutput) {
 		}
 	}
 
-	field(phrase.New("profile"), p.Name)
-	field(phrase.New("file"), out.File)
-	field(phrase.New("province"), string(p.Province))
-	field(phrase.New("node"), p.Nodes...)
+	addField(phrase.New("profile"), p.Name)
+	addField(phrase.New("file"), out.File)
+	addField(phrase.New("province"), string(p.Province))
+	addField(phrase.New("node"), p.Nodes...)
 	if out.HasCA {
 		t.AddRow(phrase.New("trusted CA"), phrase.New("stored in the profile"))
 	}
@@ -248,9 +249,9 @@ func printProfile(w i18n.Printer, out useOutput) {
 		t.AddRow(phrase.New("access token"), phrase.New("stored in the profile"))
 	}
 
-	field(phrase.New("TLCP certificate"), p.TLCPCertificate)
-	field(phrase.New("log-in certificate"), p.Login)
-	field(phrase.New("region"), p.Region)
-	field(phrase.New("discovery"), p.Discover...)
+	addField(phrase.New("TLCP certificate"), p.TLCPCertificate)
+	addField(phrase.New("log-in certificate"), p.Login)
+	addField(phrase.New("region"), p.Region)
+	addField(phrase.New("discovery"), p.Discover...)
 	t.Print(w)
 }

@@ -22,9 +22,9 @@ import (
 	"github.com/hutong-project/hutong/trust/verdict"
 )
 
-// maxResponseLine bounds one response line. It fits a verdict with all claims of the largest
-// credential.
-const maxResponseLine = 4 << 20
+// maxResponseLineBytes limits the size of one response line. It is large enough for a verdict with
+// all claims of the largest credential.
+const maxResponseLineBytes = 4 << 20
 
 // A batchSummary counts the results of `hutong verify --batch`.
 type batchSummary struct {
@@ -32,9 +32,9 @@ type batchSummary struct {
 	Valid         uint64 `json:"valid"`
 	Invalid       uint64 `json:"invalid"`
 	Indeterminate uint64 `json:"indeterminate"`
-	NotRead       uint64 `json:"notRead"` // no credentials
+	NotRead       uint64 `json:"notRead"` // lines that are not credentials
 	Errors        uint64 `json:"errors"`  // lines without a verdict
-	worst         int    // exit code
+	worstExitCode int
 }
 
 // verifyBatch verifies one credential per line, in order. It prints the lines that need attention
@@ -58,37 +58,37 @@ func verifyBatch(c *cobra.Command, file string, flags *verifyFlags) (err error) 
 		size = info.Size()
 	}
 
-	counted := &countingReader{in: lines}
-	responses, err := judgeLines(c, flags, counted)
+	input := &countingReader{src: lines}
+	responses, err := judgeLines(c, flags, input)
 	if err != nil {
-		return notVerified(err)
+		return notVerifiedError(err)
 	}
 	defer responses.Close()
 
-	var sum batchSummary
+	var summary batchSummary
 	progress := cli.NewProgress(c)
 	defer progress.Stop()
 
-	report := progress.TrackBytes(phrase.New("verifying"))
+	reportProgress := progress.TrackBytes(phrase.New("verifying"))
 	out := bufio.NewWriter(progress.Writer(c.OutOrStdout()))
-	scan := bufio.NewScanner(responses)
-	scan.Buffer(make([]byte, 64<<10), maxResponseLine)
-	var aborted error
-	for scan.Scan() {
+	scanner := bufio.NewScanner(responses)
+	scanner.Buffer(make([]byte, 64<<10), maxResponseLineBytes)
+	var abortErr error
+	for scanner.Scan() {
 		var response api.LineResponse
-		if err := strictjson.UnmarshalResponse(scan.Bytes(), &response); err != nil {
-			return fmt.Errorf("reading response %d: %w: %v", sum.Lines+1, client.ErrResponse, err)
+		if err := strictjson.UnmarshalResponse(scanner.Bytes(), &response); err != nil {
+			return fmt.Errorf("reading response %d: %w: %v", summary.Lines+1, client.ErrResponse, err)
 		}
 
 		if response.Aborted && response.Error != nil {
-			aborted = &client.ProblemError{Problem: *response.Error}
+			abortErr = &client.ProblemError{Problem: *response.Error}
 		} else {
-			sum.add(&response)
+			summary.add(&response)
 		}
 
 		if cli.WantsJSON(c) {
-			_, err = fmt.Fprintf(out, "%s\n", scan.Bytes())
-		} else if aborted == nil {
+			_, err = fmt.Fprintf(out, "%s\n", scanner.Bytes())
+		} else if abortErr == nil {
 			err = printLine(cli.Stdout(c).NewPrinter(out), &response)
 		}
 
@@ -96,7 +96,7 @@ func verifyBatch(c *cobra.Command, file string, flags *verifyFlags) (err error) 
 			return err
 		}
 
-		report(uint64(counted.read.Load()), uint64(size))
+		reportProgress(uint64(input.bytesRead.Load()), uint64(size))
 	}
 
 	progress.Stop()
@@ -104,28 +104,28 @@ func verifyBatch(c *cobra.Command, file string, flags *verifyFlags) (err error) 
 		return err
 	}
 
-	if aborted == nil {
-		aborted = scan.Err()
+	if abortErr == nil {
+		abortErr = scanner.Err()
 	}
 
-	if aborted != nil { // no summary: it would look like that of a whole batch
-		// not %w: it is no verdict
+	if abortErr != nil { // print no summary, which would suggest that the batch was complete
+		// Do not wrap the error with %w, because it is not a verdict.
 		return fmt.Errorf("the batch was cut off; line %d and all later lines were not verified: %v",
-			sum.Lines+1, aborted)
+			summary.Lines+1, abortErr)
 	}
 
 	cli.Stderr(c).Printf("%d lines: %d valid, %d invalid, %d indeterminate, %d not read, %d not verified\n",
-		sum.Lines, sum.Valid, sum.Invalid, sum.Indeterminate, sum.NotRead, sum.Errors)
-	if sum.worst == cli.ExitDone {
+		summary.Lines, summary.Valid, summary.Invalid, summary.Indeterminate, summary.NotRead, summary.Errors)
+	if summary.worstExitCode == cli.ExitDone {
 		return nil
 	}
 
-	return cli.ResultError(sum.worst)
+	return cli.ResultError(summary.worstExitCode)
 }
 
 // judgeLines streams the lines to a node or to a mirror's folder.
 func judgeLines(c *cobra.Command, flags *verifyFlags, lines io.Reader) (io.ReadCloser, error) {
-	if flags.registry == "" {
+	if flags.registryDir == "" {
 		n, err := nodeclient.Open(flags.node)
 		if err != nil {
 			return nil, err
@@ -134,18 +134,18 @@ func judgeLines(c *cobra.Command, flags *verifyFlags, lines io.Reader) (io.ReadC
 		return n.VerifyBatch(c.Context(), flags.request, lines)
 	}
 
-	held, keys, err := flags.openFolder(c)
+	mirrorData, keys, err := flags.openFolder(c)
 	if err != nil {
 		return nil, err
 	}
 
 	responses, out := io.Pipe()
-	records := flags.recordFile()
+	records := flags.newDisclosureLog()
 
-	// that of POST /v1/verify/batch
+	// This is the same verifier that serves POST /v1/verify/batch.
 	verifier := verify.Verifier{
-		View:          held.View(),
-		Status:        held.Status(),
+		View:          mirrorData.View(),
+		Status:        mirrorData.Status(),
 		SubjectKeys:   keys,
 		Now:           cli.Now,
 		UsageRecorder: records,
@@ -156,7 +156,7 @@ func judgeLines(c *cobra.Command, flags *verifyFlags, lines io.Reader) (io.ReadC
 			err = records.err()
 		}
 
-		closeErr := held.Close()
+		closeErr := mirrorData.Close()
 		if err == nil {
 			err = closeErr
 		}
@@ -169,7 +169,7 @@ func judgeLines(c *cobra.Command, flags *verifyFlags, lines io.Reader) (io.ReadC
 
 func (s *batchSummary) add(response *api.LineResponse) {
 	s.Lines++
-	code := cli.ExitCouldNotRun
+	exitCode := cli.ExitCouldNotRun
 	switch {
 	case response.Verdict == nil:
 		s.Errors++
@@ -184,11 +184,11 @@ func (s *batchSummary) add(response *api.LineResponse) {
 	}
 
 	if response.Verdict != nil {
-		code = cli.ExitCode(cli.VerdictError(response.Verdict.Result))
+		exitCode = cli.ExitCode(cli.VerdictError(response.Verdict.Result))
 	}
 
-	if worse(code, s.worst) {
-		s.worst = code
+	if isWorseExitCode(exitCode, s.worstExitCode) {
+		s.worstExitCode = exitCode
 	}
 }
 
@@ -228,12 +228,12 @@ func printLine(w i18n.Printer, response *api.LineResponse) error {
 
 // A countingReader counts bytes for the progress line.
 type countingReader struct {
-	in   io.Reader
-	read atomic.Int64
+	src       io.Reader
+	bytesRead atomic.Int64
 }
 
 func (r *countingReader) Read(b []byte) (int, error) {
-	n, err := r.in.Read(b)
-	r.read.Add(int64(n))
+	n, err := r.src.Read(b)
+	r.bytesRead.Add(int64(n))
 	return n, err
 }

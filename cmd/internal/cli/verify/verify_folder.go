@@ -24,18 +24,18 @@ import (
 	"github.com/hutong-project/hutong/trust/verdict/disclosure"
 )
 
-// addSource adds the flags that select a node or a mirror's folder. The action calls chooseSource
-// first.
-func (flags *verifyFlags) addSource(c *cobra.Command) {
+// addSourceFlags adds the flags that select a node or a mirror's folder. The command's action must
+// call chooseSource first.
+func (flags *verifyFlags) addSourceFlags(c *cobra.Command) {
 	nodeclient.Flag(c.Flags(), &flags.node, cli.NodeUsage)
 	c.Flags().StringVar(
-		&flags.registry,
+		&flags.registryDir,
 		"registry",
 		"",
 		"verify offline with the data directory of a mirror, instead of a node",
 	)
 	c.Flags().StringVar(
-		&flags.national,
+		&flags.nationalPin,
 		"national",
 		"",
 		"with --registry: the digest of the national list from which the mirror must have started",
@@ -43,9 +43,9 @@ func (flags *verifyFlags) addSource(c *cobra.Command) {
 	c.MarkFlagsMutuallyExclusive("node", "registry")
 }
 
-// chooseSource sets the node, unless there is a folder.
+// chooseSource determines which nodes to use, unless --registry specifies a mirror's folder.
 func (flags *verifyFlags) chooseSource(c *cobra.Command) error {
-	if flags.registry != "" {
+	if flags.registryDir != "" {
 		return nil
 	}
 
@@ -71,12 +71,12 @@ func (flags *verifyFlags) chooseSource(c *cobra.Command) error {
 	return err
 }
 
-// openFolder opens a mirror's folder and says how old its data is. Its errors are never refusals,
+// openFolder opens a mirror's folder and prints the age of its data. Its errors are never refusals,
 // because a bad folder must not look like an invalid credential.
-func (flags *verifyFlags) openFolder(c *cobra.Command) (_ *folder.Registry, _ *keyring, err error) {
+func (flags *verifyFlags) openFolder(c *cobra.Command) (_ *folder.Registry, _ *subjectKeyring, err error) {
 	var pin trust.Digest
 	if c.Flags().Changed("national") { // an empty variable in a script must not switch the check off
-		if pin, err = trust.ParseDigest(flags.national); err != nil || pin.IsZero() {
+		if pin, err = trust.ParseDigest(flags.nationalPin); err != nil || pin.IsZero() {
 			return nil, nil, fmt.Errorf(
 				"--national: want the digest of a national list, 64 hexadecimal digits; `hutong national sign` prints it",
 			)
@@ -88,66 +88,67 @@ func (flags *verifyFlags) openFolder(c *cobra.Command) (_ *folder.Registry, _ *k
 		return nil, nil, err
 	}
 
-	held, err := folder.Open(flags.registry, folder.Config{Pin: pin, SubjectKeys: keys})
+	mirrorData, err := folder.Open(flags.registryDir, folder.Config{Pin: pin, SubjectKeys: keys})
 	if err != nil {
 		return nil, nil, errors.New(err.Error())
 	}
 
-	if oldest, newest := held.HeadTimes(); oldest != 0 {
+	if oldestSignedAt, newestSignedAt := mirrorData.HeadTimes(); oldestSignedAt != 0 {
 		age := func(t trust.Time) string { return (time.Duration(cli.Now()-t) * time.Second).String() }
 		cli.Stderr(c).Printf("hutong: age of the data: %s for the newest province, %s for the oldest\n",
-			age(newest), age(oldest))
+			age(newestSignedAt), age(oldestSignedAt))
 	}
 
-	return held, keys, nil
+	return mirrorData, keys, nil
 }
 
-// offlineJudge is judge for a mirror's folder.
-func (flags *verifyFlags) offlineJudge(c *cobra.Command) (verdictSource, func(), error) {
-	held, keys, err := flags.openFolder(c)
+// openFolderSource implements openSource for a mirror's folder.
+func (flags *verifyFlags) openFolderSource(c *cobra.Command) (verdictSource, func(), error) {
+	mirrorData, keys, err := flags.openFolder(c)
 	if err != nil {
 		return nil, nil, err
 	}
 
-	records := flags.recordFile()
-	return func(ctx context.Context, in verdict.Request, page int) (*outcome, error) {
-		in.Disclose = in.Disclose || page > 0
-		v := held.Judge(in.Credential, verdict.Input{
+	records := flags.newDisclosureLog()
+	return func(ctx context.Context, req verdict.Request, page int) (*verification, error) {
+		req.Disclose = req.Disclose || page > 0
+		v := mirrorData.Judge(req.Credential, verdict.Input{
 			Budget:  budget.New(verdict.MaxWork, ctx.Done()),
 			Now:     cli.Now(),
-			Request: in,
+			Request: req,
 		})
 		if v.HasFinding(verdict.SubjectKeyMissing) {
-			keys.explain(c)
+			keys.explainMissingKey(c)
 		}
 
 		records.RecordVerdict(v, "")
 		if page == 0 {
-			return outcomeOf(v), records.err()
+			return newVerification(v), records.err()
 		}
 
-		return &outcome{Showing: disclosure.Show(v, page, 0)}, records.err()
-	}, func() { _ = held.Close() }, nil // nothing was written
+		return &verification{Showing: disclosure.Show(v, page, 0)}, records.err()
+	}, func() { _ = mirrorData.Close() }, nil // nothing was written
 }
 
-// A keyring has the subject keys of the command line and of the mirror, by their SM3.
-type keyring struct {
-	given  map[trust.Digest]*statuslog.SubjectKey
-	stored *subjectkeys.Reader
+// A subjectKeyring holds the subject keys from the command line and from the mirror, indexed by
+// their SM3 digests.
+type subjectKeyring struct {
+	flagKeys   map[trust.Digest]*statuslog.SubjectKey
+	mirrorKeys *subjectkeys.Reader
 }
 
 // SubjectKey implements registry.SubjectKeys.
-func (k *keyring) SubjectKey(digest trust.Digest) *statuslog.SubjectKey {
-	if key := k.given[digest]; key != nil {
+func (k *subjectKeyring) SubjectKey(digest trust.Digest) *statuslog.SubjectKey {
+	if key := k.flagKeys[digest]; key != nil {
 		return key
 	}
 
-	return k.stored.SubjectKey(digest)
+	return k.mirrorKeys.SubjectKey(digest)
 }
 
-// explain says why a key is missing.
-func (k *keyring) explain(c *cobra.Command) {
-	if err := k.stored.Err(); err != nil {
+// explainMissingKey prints why a key is missing.
+func (k *subjectKeyring) explainMissingKey(c *cobra.Command) {
+	if err := k.mirrorKeys.Err(); err != nil {
 		cli.Stderr(c).Printf("hutong: the mirror's key cannot be used: %s\n", phrase.Message(cli.ErrorMessage(err)))
 		return
 	}
@@ -157,24 +158,24 @@ func (k *keyring) explain(c *cobra.Command) {
 	)
 }
 
-func (flags *verifyFlags) loadSubjectKeys(c *cobra.Command) (*keyring, error) {
-	protector := sync.OnceValues(func() (keyfile.Protector, error) { return cli.ReadProtector(c) })
-	keys := &keyring{
-		given:  map[trust.Digest]*statuslog.SubjectKey{},
-		stored: subjectkeys.NewReader(filepath.Join(flags.registry, subjectkeys.DirName), protector),
+func (flags *verifyFlags) loadSubjectKeys(c *cobra.Command) (*subjectKeyring, error) {
+	readProtector := sync.OnceValues(func() (keyfile.Protector, error) { return cli.ReadProtector(c) })
+	keys := &subjectKeyring{
+		flagKeys:   map[trust.Digest]*statuslog.SubjectKey{},
+		mirrorKeys: subjectkeys.NewReader(filepath.Join(flags.registryDir, subjectkeys.DirName), readProtector),
 	}
-	for _, file := range flags.subjectKeys {
-		g, err := protector()
+	for _, file := range flags.subjectKeyFiles {
+		protector, err := readProtector()
 		if err != nil {
 			return nil, err
 		}
 
-		key, err := keyfile.LoadSubjectKey(file, g)
+		key, err := keyfile.LoadSubjectKey(file, protector)
 		if err != nil {
 			return nil, err
 		}
 
-		keys.given[key.Digest()] = key
+		keys.flagKeys[key.Digest()] = key
 	}
 
 	return keys, nil

@@ -24,36 +24,36 @@ func removePhoto(v *verdict.Verdict) {
 	}
 }
 
-// describeHome adds what the home province said about its code.
-func describeHome(w i18n.Printer, about *cli.Table, h *verdict.HomeAnswer) {
-	about.AddField(
+// addHomeRows adds the home province's response about its code to the table.
+func addHomeRows(w i18n.Printer, table *cli.Table, home *verdict.HomeAnswer) {
+	table.AddField(
 		"basis",
 		phrase.New("the answer of %s to query %s",
-			w.Pick(h.ProvinceZH, cmp.Or(h.ProvinceEN, string(h.Province))), h.Query),
+			w.Pick(home.ProvinceZH, cmp.Or(home.ProvinceEN, string(home.Province))), home.Query),
 	)
-	if h.Match != "" {
-		about.AddField("  match", string(h.Match))
+	if home.Match != "" {
+		table.AddField("  match", string(home.Match))
 	}
 
-	for _, l := range h.Licences {
-		about.AddField("credential", typeName(w, l.Type, l.TypeName, l.TypeNameEN))
-		about.AddField("  status", statusWord(w, l.Status))
-		about.AddField("  issuer", cmp.Or(l.AuthorityName, l.Authority))
-		if l.Holder != "" {
-			about.AddField("  holder", l.Holder)
+	for _, licence := range home.Licences {
+		table.AddField("credential", typeName(w, licence.Type, licence.TypeName, licence.TypeNameEN))
+		table.AddField("  status", statusWord(w, licence.Status))
+		table.AddField("  issuer", cmp.Or(licence.AuthorityName, licence.Authority))
+		if licence.Holder != "" {
+			table.AddField("  holder", licence.Holder)
 		}
 
-		for _, name := range slices.Sorted(maps.Keys(l.Fields)) {
-			about.AddRow("  "+name, l.Fields[name])
+		for _, name := range slices.Sorted(maps.Keys(licence.Fields)) {
+			table.AddRow("  "+name, licence.Fields[name])
 		}
 
-		if l.HolderCode != "" {
-			about.AddField("  identifier", l.Identifier)
-			about.AddField("  holder's code", l.HolderCode)
+		if licence.HolderCode != "" {
+			table.AddField("  identifier", licence.Identifier)
+			table.AddField("  holder's code", licence.HolderCode)
 		}
 	}
 }
 
 func statusWord(w i18n.Printer, status string) string {
-	return w.Pick(cmp.Or(licenceStatuses[status], status), status)
+	return w.Pick(cmp.Or(licenceStatusesZH[status], status), status)
 }

@@ -13,45 +13,45 @@ import (
 	"github.com/hutong-project/hutong/trust/verdict/disclosure"
 )
 
-// A recordFile keeps the disclosures that no node sees, one disclosure.Record on each line. It is
-// safe for concurrent use.
-type recordFile struct {
+// A disclosureLog is a file that records the disclosures that no node sees, one disclosure.Record
+// per line. It is safe for concurrent use.
+type disclosureLog struct {
 	path string
 
-	mu     sync.Mutex
-	failed error // the first failure to write
+	mu            sync.Mutex
+	firstWriteErr error
 }
 
-func (flags *verifyFlags) recordFile() *recordFile {
-	return &recordFile{path: cmp.Or(flags.record, filepath.Clean(flags.registry)+".disclosures")}
+func (flags *verifyFlags) newDisclosureLog() *disclosureLog {
+	return &disclosureLog{path: cmp.Or(flags.recordPath, filepath.Clean(flags.registryDir)+".disclosures")}
 }
 
-// Judged implements verify.Records. If the record of a disclosure cannot be made durable, it takes
-// the disclosure back.
-func (f *recordFile) RecordVerdict(v *verdict.Verdict, _ string) {
+// RecordVerdict implements verify.UsageRecorder. If the record of a disclosure cannot be made
+// durable, it withholds the disclosure.
+func (l *disclosureLog) RecordVerdict(v *verdict.Verdict, _ string) {
 	record := disclosure.NewRecord(v)
 	if record == nil {
 		return
 	}
 
-	f.mu.Lock()
-	defer f.mu.Unlock()
+	l.mu.Lock()
+	defer l.mu.Unlock()
 
-	if err := f.add(record); err != nil {
+	if err := l.appendRecord(record); err != nil {
 		v.WithholdDisclosure()
-		if f.failed == nil {
-			f.failed = fmt.Errorf("nothing is disclosed without a record; choose another file with --record: %w", err)
+		if l.firstWriteErr == nil {
+			l.firstWriteErr = fmt.Errorf("nothing is disclosed without a record; choose another file with --record: %w", err)
 		}
 	}
 }
 
-func (f *recordFile) add(record *disclosure.Record) error {
+func (l *disclosureLog) appendRecord(record *disclosure.Record) error {
 	line, err := strictjson.Marshal(record)
 	if err != nil {
 		return err
 	}
 
-	file, err := os.OpenFile(f.path, os.O_WRONLY|os.O_CREATE|os.O_APPEND, 0o600)
+	file, err := os.OpenFile(l.path, os.O_WRONLY|os.O_CREATE|os.O_APPEND, 0o600)
 	if err != nil {
 		return err
 	}
@@ -60,9 +60,9 @@ func (f *recordFile) add(record *disclosure.Record) error {
 	return errors.Join(err, file.Sync(), file.Close())
 }
 
-// err returns why a disclosure was taken back, or nil.
-func (f *recordFile) err() error {
-	f.mu.Lock()
-	defer f.mu.Unlock()
-	return f.failed
+// err returns why a disclosure was withheld, or nil.
+func (l *disclosureLog) err() error {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	return l.firstWriteErr
 }

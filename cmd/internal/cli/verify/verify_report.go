@@ -24,7 +24,7 @@ func printResult(w i18n.Printer, v *verdict.Verdict) {
 func printReason(w i18n.Printer, r verdict.Reason) {
 	cli.PrintIndented(w, 2, "%s", cli.ReasonText(w.Language, r))
 	if r.Detail != "" {
-		cli.PrintIndented(w, 4, "%s", detail(r.Detail))
+		cli.PrintIndented(w, 4, "%s", printableDetail(r.Detail))
 	}
 
 	if r.Outcome != verdict.Passed || r.Finding == verdict.ExpiryNotStated {
@@ -34,8 +34,8 @@ func printReason(w i18n.Printer, r verdict.Reason) {
 
 func printVerdict(w i18n.Printer, v *verdict.Verdict) {
 	printResult(w, v)
-	if since := v.DisputedSince; !since.IsZero() {
-		cli.PrintIndented(w, 2, "Disputed since %s. This does not change the result.", since)
+	if disputedAt := v.DisputedSince; !disputedAt.IsZero() {
+		cli.PrintIndented(w, 2, "Disputed since %s. This does not change the result.", disputedAt)
 	}
 
 	if v.NotFresh && v.Result != verdict.Invalid {
@@ -46,139 +46,142 @@ func printVerdict(w i18n.Printer, v *verdict.Verdict) {
 		)
 	}
 
-	var about cli.Table
-	c := v.Credential
-	if c != nil && (c.Format == pdf.Format || c.Format == ofd.Format) && c.Type == "" && c.Copy == nil {
-		describeFile(&about, c)
-		describeFields(&about, c)
-	} else if c != nil {
-		kind := phrase.New("%s", c.Format)
-		if c.Presentation {
+	var table cli.Table
+	cred := v.Credential
+	if cred != nil && (cred.Format == pdf.Format || cred.Format == ofd.Format) && cred.Type == "" && cred.Copy == nil {
+		addFileRows(&table, cred)
+		addFieldRows(&table, cred)
+	} else if cred != nil {
+		kind := phrase.New("%s", cred.Format)
+		if cred.Presentation {
 			kind = phrase.Join(kind, phrase.New("presentation code"))
 		}
 
-		about.AddField("credential", kind)
-		if c.Type != "" {
-			about.AddField("  type", typeName(w, c.Type, c.TypeName, c.TypeNameEN))
+		table.AddField("credential", kind)
+		if cred.Type != "" {
+			table.AddField("  type", typeName(w, cred.Type, cred.TypeName, cred.TypeNameEN))
 		}
 
-		about.AddField("  validity", validity(v))
-		describeFields(&about, c)
-		for _, d := range c.Defects {
-			about.AddField("  note", phrase.New("%s: %s", d.Code, detail(d.Detail)))
+		table.AddField("  validity", validityText(v))
+		addFieldRows(&table, cred)
+		for _, d := range cred.Defects {
+			table.AddField("  note", phrase.New("%s: %s", d.Code, printableDetail(d.Detail)))
 		}
 	}
 
 	if v.Home != nil {
-		describeHome(w, &about, v.Home)
+		addHomeRows(w, &table, v.Home)
 	}
 
 	if i := v.Issuer; i != nil {
-		about.AddField("issuer", issuerName(w.Language, i))
-		about.AddField(
+		table.AddField("issuer", issuerName(w.Language, i))
+		table.AddField(
 			"  authority",
 			phrase.New("%s, anchor %s of %s, %s", i.Authority, i.Anchor, i.Province, phrase.Word(i.Status)),
 		)
 	}
 
 	if v.Claimed != nil {
-		describeClaimed(&about, v)
+		addClaimedIssuerRows(&table, v)
 	}
 
 	if a := v.Evidence.Authority; a != nil {
-		about.AddField("  status data", authorityData(a))
+		table.AddField("  status data", authorityDataText(a))
 	}
 
 	if s := v.Successor; s != nil {
-		about.AddField("successor", phrase.New("in %s, subject %s", s.Province, s.Subject))
+		table.AddField("successor", phrase.New("in %s, subject %s", s.Province, s.Subject))
 	}
 
-	about.AddField("asked for", v.ValidAt)
-	about.AddField("evidence", evidence(v))
-	about.Print(w)
+	table.AddField("asked for", v.ValidAt)
+	table.AddField("evidence", evidenceText(v))
+	table.Print(w)
 	var steps cli.Table
-	for _, c := range v.Checks {
-		outcome := string(c.Outcome)
+	for _, check := range v.Checks {
+		outcome := string(check.Outcome)
 		steps.AddRow(
-			fmt.Sprintf("  %d %s", c.Step, w.Pick(cmp.Or(stepWords[c.Step], c.Name), c.Name)),
-			w.Pick(cmp.Or(outcomeWords[c.Outcome], outcome), outcome),
-			c.Code,
+			fmt.Sprintf("  %d %s", check.Step, w.Pick(cmp.Or(stepLabelsZH[check.Step], check.Name), check.Name)),
+			w.Pick(cmp.Or(outcomeLabelsZH[check.Outcome], outcome), outcome),
+			check.Code,
 		)
 	}
 
 	steps.Print(w)
 }
 
-// detail prepares a message that may repeat text of the file, such as the name of one of its parts.
-func detail(text string) phrase.Message { return phrase.Message(i18n.Printable(text)) }
+// printableDetail sanitises a message that may quote text from the file, such as the name of one of
+// its parts.
+func printableDetail(text string) phrase.Message { return phrase.Message(i18n.Printable(text)) }
 
-// describeFields lists all signed fields after a disclosure, and otherwise those that a counter
-// sees at once. Without a node anybody may have signed them, so control characters are replaced.
-func describeFields(about *cli.Table, c *verdict.Credential) {
-	fields := c.CounterFields
-	if c.Fields != nil {
-		fields = c.Fields
+// addFieldRows lists all signed fields after a disclosure, and otherwise those that are shown
+// immediately at a service counter. Without a node anybody may have signed them, so control
+// characters are replaced.
+func addFieldRows(table *cli.Table, cred *verdict.Credential) {
+	fields := cred.CounterFields
+	if cred.Fields != nil {
+		fields = cred.Fields
 	}
 
-	for _, claim := range slices.Concat(fields, c.Tags) {
-		about.AddRow("  "+i18n.Printable(claim.Name), i18n.Printable(claim.Value))
+	for _, claim := range slices.Concat(fields, cred.Tags) {
+		table.AddRow("  "+i18n.Printable(claim.Name), i18n.Printable(claim.Value))
 	}
 }
 
-// describeClaimed quotes the names, because the signer chose them.
-func describeClaimed(about *cli.Table, v *verdict.Verdict) {
-	c := v.Claimed
-	about.AddField("claims to be from", phrase.New("%q; nobody vouches for this", cmp.Or(c.Name, c.Authority, "?")))
-	if c.Name != "" && c.Authority != "" {
-		about.AddField("  authority", c.Authority)
+// addClaimedIssuerRows adds what the credential claims about its issuer. It quotes the names,
+// because the signer chose them.
+func addClaimedIssuerRows(table *cli.Table, v *verdict.Verdict) {
+	claim := v.Claimed
+	table.AddField("claims to be from", phrase.New("%q; nobody vouches for this", cmp.Or(claim.Name, claim.Authority, "?")))
+	if claim.Name != "" && claim.Authority != "" {
+		table.AddField("  authority", claim.Authority)
 	}
 
-	if c.Seal != "" {
-		about.AddField("  seal", phrase.New("%q", c.Seal))
+	if claim.Seal != "" {
+		table.AddField("  seal", phrase.New("%q", claim.Seal))
 	}
 
 	switch {
-	case c.ChainsToRoot:
-		about.AddField("  certificate", phrase.New("from %q; it chains to a national root", c.CertifiedBy))
-	case c.Name != "":
-		about.AddField("  certificate", phrase.New("from %q; it chains to no national root", c.CertifiedBy))
+	case claim.ChainsToRoot:
+		table.AddField("  certificate", phrase.New("from %q; it chains to a national root", claim.CertifiedBy))
+	case claim.Name != "":
+		table.AddField("  certificate", phrase.New("from %q; it chains to no national root", claim.CertifiedBy))
 	}
 
-	if c.LastSigner != "" {
-		about.AddField("  signed last by", phrase.New("%q", c.LastSigner))
+	if claim.LastSigner != "" {
+		table.AddField("  signed last by", phrase.New("%q", claim.LastSigner))
 	}
 
 	switch {
 	case v.MatchesOwnSignature() && !v.HasCode(verdict.ChangedAfterSealing.Reason().Code):
-		about.AddField("  signature", phrase.New("intact under that certificate; the content is unchanged"))
-	case c.Signed:
-		about.AddField(
+		table.AddField("  signature", phrase.New("intact under that certificate; the content is unchanged"))
+	case claim.Signed:
+		table.AddField(
 			"  signature",
 			phrase.New("made under that certificate, but it does not confirm the present content"),
 		)
 	default:
-		about.AddField("  signature", phrase.New("could not be checked"))
+		table.AddField("  signature", phrase.New("could not be checked"))
 	}
 }
 
-// describeFile names no type and no lifetime that the authority has not stated: the file may be a
-// letter.
-func describeFile(about *cli.Table, c *verdict.Credential) {
-	about.AddField("file", phrase.New("sealed %s; read it to see what it is", c.Format))
-	if !c.Issued.IsZero() {
-		about.AddField("  sealed", c.Issued)
+// addFileRows describes a sealed file. It shows no type or lifetime that the authority has not
+// stated, because the file may be just a letter.
+func addFileRows(table *cli.Table, cred *verdict.Credential) {
+	table.AddField("file", phrase.New("sealed %s; read it to see what it is", cred.Format))
+	if !cred.Issued.IsZero() {
+		table.AddField("  sealed", cred.Issued)
 	}
 
-	if !c.Expires.IsZero() {
-		about.AddField("  validity", phrase.New("until %s", c.Expires))
+	if !cred.Expires.IsZero() {
+		table.AddField("  validity", phrase.New("until %s", cred.Expires))
 	}
 
-	if c.SealedBytes != 0 {
-		about.AddField("  sealed version", phrase.New("head -c %d FILE > sealed.pdf", c.SealedBytes))
+	if cred.SealedBytes != 0 {
+		table.AddField("  sealed version", phrase.New("head -c %d FILE > sealed.pdf", cred.SealedBytes))
 	}
 
-	for _, d := range c.Defects {
-		about.AddField("  note", phrase.New("%s: %s", d.Code, detail(d.Detail)))
+	for _, d := range cred.Defects {
+		table.AddField("  note", phrase.New("%s: %s", d.Code, printableDetail(d.Detail)))
 	}
 }
 
@@ -191,9 +194,9 @@ func issuerName(l i18n.Language, i *verdict.Issuer) string {
 	return l.Pick(i.ProvinceZH, cmp.Or(i.ProvinceEN, i.ProvinceZH)) + ": " + i.Name
 }
 
-// stepWords and outcomeWords are the Chinese labels of the report. What they lack is shown as the
-// node named it.
-var stepWords = map[verdict.Step]string{
+// stepLabelsZH and outcomeLabelsZH are the Chinese labels of the report. A step or outcome without
+// a label is shown as the node named it.
+var stepLabelsZH = map[verdict.Step]string{
 	verdict.StepStructure: "结构",
 	verdict.StepSignature: "签名",
 	verdict.StepChain:     "证书链",
@@ -205,7 +208,7 @@ var stepWords = map[verdict.Step]string{
 	verdict.StepFreshness: "数据时效",
 }
 
-var outcomeWords = map[verdict.Outcome]string{
+var outcomeLabelsZH = map[verdict.Outcome]string{
 	verdict.Passed:  "通过",
 	verdict.Failed:  "不通过",
 	verdict.Unknown: "无法判定",
@@ -213,29 +216,29 @@ var outcomeWords = map[verdict.Outcome]string{
 	verdict.Skipped: "无此项",
 }
 
-func validity(v *verdict.Verdict) phrase.Text {
-	c := v.Credential
+func validityText(v *verdict.Verdict) phrase.Text {
+	cred := v.Credential
 	var parts []phrase.Text
-	if !c.Issued.IsZero() {
-		parts = append(parts, phrase.New("issued %s", c.Issued))
+	if !cred.Issued.IsZero() {
+		parts = append(parts, phrase.New("issued %s", cred.Issued))
 	}
 
-	if !c.NotBefore.IsZero() {
-		parts = append(parts, phrase.New("from %s", c.NotBefore))
+	if !cred.NotBefore.IsZero() {
+		parts = append(parts, phrase.New("from %s", cred.NotBefore))
 	}
 
 	if v.HasFinding(verdict.ExpiryNotStated) {
 		return phrase.Join(parts...)
 	}
 
-	if c.Expires.IsZero() {
+	if cred.Expires.IsZero() {
 		return phrase.Join(append(parts, phrase.New("no expiry"))...)
 	}
 
-	return phrase.Join(append(parts, phrase.New("until %s", c.Expires))...)
+	return phrase.Join(append(parts, phrase.New("until %s", cred.Expires))...)
 }
 
-func authorityData(a *verdict.AuthorityData) phrase.Text {
+func authorityDataText(a *verdict.AuthorityData) phrase.Text {
 	interval := phrase.New("heartbeat interval %d s", a.IntervalSeconds)
 	switch {
 	case a.AsOf.IsZero():
@@ -247,25 +250,25 @@ func authorityData(a *verdict.AuthorityData) phrase.Text {
 	return phrase.Join(phrase.New("as of %s (%d s old)", a.AsOf, *a.AgeSeconds), interval)
 }
 
-func evidence(v *verdict.Verdict) phrase.Text {
-	e := v.Evidence
-	if e.NationalList == 0 {
+func evidenceText(v *verdict.Verdict) phrase.Text {
+	evidence := v.Evidence
+	if evidence.NationalList == 0 {
 		return phrase.New("none was needed or available")
 	}
 
-	parts := []phrase.Text{phrase.New("national list %d", e.NationalList)}
-	if e.TrustList != nil {
-		parts = append(parts, phrase.New("trust list %d", e.TrustList.Version))
+	parts := []phrase.Text{phrase.New("national list %d", evidence.NationalList)}
+	if evidence.TrustList != nil {
+		parts = append(parts, phrase.New("trust list %d", evidence.TrustList.Version))
 	}
 
-	if e.Head != nil {
-		parts = append(parts, phrase.New("head %d (%d s old)", e.Head.Sequence, e.Head.AgeSeconds))
+	if evidence.Head != nil {
+		parts = append(parts, phrase.New("head %d (%d s old)", evidence.Head.Sequence, evidence.Head.AgeSeconds))
 	}
 
-	if e.Log != nil {
-		parts = append(parts, phrase.New("log of %d", e.Log.Size))
-		if e.Log.Position != nil {
-			parts = append(parts, phrase.New("position %d", *e.Log.Position))
+	if evidence.Log != nil {
+		parts = append(parts, phrase.New("log of %d", evidence.Log.Size))
+		if evidence.Log.Position != nil {
+			parts = append(parts, phrase.New("position %d", *evidence.Log.Position))
 		}
 	}
 

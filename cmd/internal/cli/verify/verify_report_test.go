@@ -97,7 +97,7 @@ func TestResultsInChinese(t *testing.T) {
 		}
 
 		for outcome, o := range receiptOutcomes {
-			if got := i18n.ZH.Sprintf("%s", o.word); o.exit == result && got != want[1] {
+			if got := i18n.ZH.Sprintf("%s", o.headline); o.result == result && got != want[1] {
 				t.Errorf("a receipt that is %s = %s, want %s", outcome, got, want[1])
 			}
 		}
@@ -117,7 +117,7 @@ func TestAnswerInChinese(t *testing.T) {
 		a := api.Answer{}
 		c.SetOut(&b)
 		a.Status = status
-		_ = emitAnswer(c, a)
+		_ = emitResponse(c, a)
 		if !strings.Contains(b.String(), "\n状态 "+want+"\n") {
 			t.Errorf("the answer for %s is\n%s\nwant %s", status, &b, want)
 		}

@@ -19,21 +19,21 @@ import (
 	"github.com/hutong-project/hutong/trust/verdict/disclosure"
 )
 
-// nodeFlags have no effect without a node or its data. To ignore one would suggest that a holder or
-// a date had been checked.
-var nodeFlags = []string{
+// nodeOnlyFlags have no effect without a node or its data. Silently ignoring one of them would
+// suggest that a holder or a date had been checked.
+var nodeOnlyFlags = []string{
 	"batch", "at", "accept-stale", "type", "holder-name", "holder-number", "province", "pattern",
 	"purpose", "token-file", "login", "login-province", "cacert", "tlcp-cert", "region", "discover",
 }
 
-// chooseSourceOrNone is chooseSource for a command that can do without a source.
+// chooseSourceOrNone is like chooseSource, for a command that also works without a source.
 func (flags *verifyFlags) chooseSourceOrNone(c *cobra.Command) error {
 	err := flags.chooseSource(c)
-	if !errors.Is(err, cli.ErrNoNode) || c.Flags().Changed("node") { // an empty --node was meant to name one
+	if !errors.Is(err, cli.ErrNoNode) || c.Flags().Changed("node") { // an empty --node was meant to specify a node
 		return err
 	}
 
-	for _, name := range nodeFlags {
+	for _, name := range nodeOnlyFlags {
 		switch {
 		case !c.Flags().Changed(name):
 		case c.Flags().Changed("roots"):
@@ -46,8 +46,8 @@ func (flags *verifyFlags) chooseSourceOrNone(c *cobra.Command) error {
 	return nil
 }
 
-// isAlone reports whether chooseSourceOrNone found neither a node nor a mirror's folder.
-func (flags *verifyFlags) isAlone() bool { return flags.node == "" && flags.registry == "" }
+// isStandalone reports whether chooseSourceOrNone found neither a node nor a mirror's folder.
+func (flags *verifyFlags) isStandalone() bool { return flags.node == "" && flags.registryDir == "" }
 
 // loadRoots reads the certificates of --roots. It returns nil if the flag is absent.
 func (flags *verifyFlags) loadRoots(c *cobra.Command) (*inspection.Roots, error) {
@@ -55,7 +55,7 @@ func (flags *verifyFlags) loadRoots(c *cobra.Command) (*inspection.Roots, error)
 		return nil, nil
 	}
 
-	files, err := enrol.CertificateFiles(c.Context(), flags.roots)
+	files, err := enrol.CertificateFiles(c.Context(), flags.rootsPath)
 	if pathErr, ok := errors.AsType[*os.PathError](err); ok {
 		return nil, fmt.Errorf("--roots: cannot read %q: %w", pathErr.Path, pathErr.Err)
 	} else if err != nil {
@@ -64,41 +64,41 @@ func (flags *verifyFlags) loadRoots(c *cobra.Command) (*inspection.Roots, error)
 
 	var certificates []*certs.Certificate
 	for _, file := range files {
-		parsed, err := keydir.ParseFile(file, certs.ParseFile)
+		fileCerts, err := keydir.ParseFile(file, certs.ParseFile)
 		if err != nil {
 			cli.Stderr(c).Printf("warning: --roots: cannot read the certificates in %q\n", file)
 			continue
 		}
 
-		certificates = append(certificates, parsed...)
+		certificates = append(certificates, fileCerts...)
 	}
 
 	roots, ok := inspection.NewRoots(certificates)
 	if !ok {
 		return nil, fmt.Errorf(
 			"--roots: %q contains no root certificate; add the self-signed certificate of a CA that you trust",
-			flags.roots,
+			flags.rootsPath,
 		)
 	}
 
 	return roots, nil
 }
 
-// judgeAlone returns the verdictSource if there is neither a node nor a mirror's folder. roots may
-// be nil. The source is safe for concurrent use. It keeps no record of a disclosure, because no
-// issuer is known that the record could name.
-func judgeAlone(roots *inspection.Roots) verdictSource {
-	return func(ctx context.Context, q verdict.Request, page int) (*outcome, error) {
-		q.Disclose = q.Disclose || page > 0
-		work := budget.New(verdict.MaxWork, ctx.Done())
-		parsed, err := formats.ReadAs(q.Credential, q.As, work)
-		v, report := inspection.Inspect(parsed, err, verdict.Input{Request: q, Now: cli.Now(), Budget: work}, roots)
+// newStandaloneSource returns the verdictSource to use when there is neither a node nor a mirror's
+// folder. roots may be nil. The source is safe for concurrent use. It keeps no record of a
+// disclosure, because no issuer is known that the record could name.
+func newStandaloneSource(roots *inspection.Roots) verdictSource {
+	return func(ctx context.Context, req verdict.Request, page int) (*verification, error) {
+		req.Disclose = req.Disclose || page > 0
+		workBudget := budget.New(verdict.MaxWork, ctx.Done())
+		parsed, err := formats.ReadAs(req.Credential, req.As, workBudget)
+		v, report := inspection.Inspect(parsed, err, verdict.Input{Request: req, Now: cli.Now(), Budget: workBudget}, roots)
 
 		showing := &disclosure.Showing{Verdict: v}
 		if page > 0 {
 			showing = disclosure.Show(v, page, 0)
 		}
 
-		return &outcome{Showing: showing, inspection: report, isLocal: true}, nil
+		return &verification{Showing: showing, inspection: report, isLocal: true}, nil
 	}
 }
