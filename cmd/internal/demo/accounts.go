@@ -13,16 +13,16 @@ import (
 	"github.com/hutong-project/hutong/node/tools/keyserver"
 )
 
-// A vault protects the keys of one party, by a passphrase or in a key server.
+// A vault protects the keys of one party, either with a passphrase or in a key server.
 type vault struct {
-	protector keyfile.Protector
-	env       []string // gives a child process the same access
-	dir       string   // of the key server
+	protector    keyfile.Protector
+	env          []string // gives a child process the same access
+	keyServerDir string
 }
 
-func (w *world) newVault(ctx context.Context, root, name string) (vault, error) {
+func (w *world) newVault(ctx context.Context, rootDir, name string) (vault, error) {
 	if w.gm == nil {
-		// the passphrase is random, so few rounds suffice
+		// The passphrase is random, so a few rounds are enough.
 		protector := keyfile.Protector{Passphrase: []byte(w.passphrase), Rounds: 2048}
 		return vault{
 			protector: protector,
@@ -30,58 +30,60 @@ func (w *world) newVault(ctx context.Context, root, name string) (vault, error) 
 		}, nil
 	}
 
-	dir := filepath.Join(root, "keyservers", name)
+	dir := filepath.Join(rootDir, "keyservers", name)
 	if err := keyserver.Create(dir, w.gm.passphrase); err != nil {
 		return vault{}, err
 	}
 
-	h, err := w.gm.startKeyServer(ctx, dir, "all")
+	server, err := w.gm.startKeyServer(ctx, dir, "all")
 	if err != nil {
 		return vault{}, err
 	}
 
-	return vault{protector: h.Protector, env: []string{keyfile.KeyServerVariable + "=" + h.Socket}, dir: dir}, nil
+	return vault{protector: server.Protector, env: []string{keyfile.KeyServerVariable + "=" + server.Socket}, keyServerDir: dir}, nil
 }
 
-const loginDays = 365
+const loginValidityDays = 365
 
 // An account signs in to the nodes of one province.
 type account struct {
-	token  string      // or client.ByCertificate
-	signer *api.Signer // nil with a token
+	token  string      // client.ByCertificate if the account uses a certificate
+	signer *api.Signer // nil if the account uses a token
 }
 
-// signing returns the context for calls that pass a.token.
-func (a account) signing(ctx context.Context) context.Context {
+// withSigner returns the context for calls that pass a.token.
+func (a account) withSigner(ctx context.Context) context.Context {
 	return client.WithSigner(ctx, a.signer)
 }
 
-// newAccount gives a person a token, or else a staff number and a certificate for signed requests.
-func (w *world) newAccount(m *member, who access.Principal) (a account, err error) {
+// createAccount gives a person a token or, with Options.GM, a staff number and a certificate for
+// signing requests.
+func (w *world) createAccount(m *member, principal access.Principal) (a account, err error) {
 	if w.gm == nil {
-		a.token, err = access.Add(m.TokensFile(), who)
+		a.token, err = access.Add(m.TokensFile(), principal)
 		return a, err
 	}
 
-	who.Name = w.gm.nextStaffNumber()
-	file := m.path(who.Name + ".pem")
-	certificate, err := login.Create(file, who.Name, loginDays, m.users.protector)
+	principal.Name = w.gm.nextStaffNumber()
+	file := m.path(principal.Name + ".pem")
+	certificate, err := login.Create(file, principal.Name, loginValidityDays, m.userVault.protector)
 	if err != nil {
 		return a, err
 	}
 
-	if a.signer, err = login.LoadSigner(file, m.Code, m.users.protector); err != nil {
+	if a.signer, err = login.LoadSigner(file, m.Code, m.userVault.protector); err != nil {
 		return a, err
 	}
 
 	a.token = client.ByCertificate
-	return a, access.Enrol(m.TokensFile(), who, certificate)
+	return a, access.Enrol(m.TokensFile(), principal, certificate)
 }
 
-// nextStaffNumber replaces a name, because access.yaml and certificates are not encrypted.
-func (g *gm) nextStaffNumber() string {
-	g.staff++
-	return fmt.Sprintf("staff-%04d", g.staff)
+// nextStaffNumber returns a number to use instead of a person's name, because access.yaml and
+// certificates are not encrypted.
+func (g *gmSetup) nextStaffNumber() string {
+	g.lastStaffNumber++
+	return fmt.Sprintf("staff-%04d", g.lastStaffNumber)
 }
 
 // path returns the path of a file in the province's key directory.

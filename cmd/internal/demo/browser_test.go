@@ -25,11 +25,11 @@ import (
 func TestMain(m *testing.M) { browsertest.Main(m) }
 
 // serving runs the demo until the test ends, and returns its last line.
-func serving(t *testing.T) (c Console) {
+func serving(t *testing.T) (c ConsoleLine) {
 	browsertest.Require(t)
 	lines, out := io.Pipe()
 	ctx, stop := context.WithCancel(t.Context())
-	o := Options{Binary: tier.HutongBinary(t), Form: JSON, Serve: true, Out: i18n.EN.NewPrinter(out)}
+	o := Options{Binary: tier.HutongBinary(t), Format: FormatJSON, Serve: true, Out: i18n.EN.NewPrinter(out)}
 	done := make(chan error, 1)
 	go func() {
 		done <- Run(ctx, o)
@@ -46,7 +46,7 @@ func serving(t *testing.T) (c Console) {
 	for s := bufio.NewScanner(lines); s.Scan(); {
 		var line struct{ URL, Phone, Documents, Tokens string }
 		if json.Unmarshal(s.Bytes(), &line) == nil && line.Phone != "" {
-			return Console{URL: line.URL, Phone: line.Phone, Documents: line.Documents, Tokens: line.Tokens}
+			return ConsoleLine{URL: line.URL, Phone: line.Phone, Documents: line.Documents, Tokens: line.Tokens}
 		}
 	}
 
@@ -58,7 +58,7 @@ func serving(t *testing.T) (c Console) {
 func TestFirstMinute(t *testing.T) {
 	c := serving(t)
 	phone := browsertest.Open(t, c.Phone)
-	phone.WaitText("#text", appCode.Start)
+	phone.WaitText("#text", appPattern.Start)
 	phone.Audit("demo-phone")
 
 	var token string
@@ -81,7 +81,7 @@ func TestFirstMinute(t *testing.T) {
 	counter.Press("English")
 	counter.Wait(`document.documentElement.lang === "en"`)
 	checkLicence(t, counter, c, "demo-licence-en", "Holder … Identifier")
-	phone.Navigate(newStory(Options{Out: i18n.EN.NewPrinter(io.Discard)}).inLanguage(c.Phone))
+	phone.Navigate(newStory(Options{Out: i18n.EN.NewPrinter(io.Discard)}).withLanguage(c.Phone))
 	phone.WaitText("#copy", "Copy the code")
 	phone.Wait(`location.search === "" && document.querySelector("#counter a").search === "?lang=en"`)
 	phone.Audit("demo-phone-english")
@@ -99,7 +99,7 @@ func follow(p *browsertest.Page, phone, link string) {
 }
 
 // checkRevoking revokes one licence in each language, and checks it in 浙江 before and afterwards.
-func checkRevoking(p *browsertest.Page, c Console) {
+func checkRevoking(p *browsertest.Page, c ConsoleLine) {
 	for _, language := range []string{"en", "zh"} {
 		text := func(zh, en string) string {
 			if language == "en" {
@@ -115,7 +115,7 @@ func checkRevoking(p *browsertest.Page, c Console) {
 		}
 
 		follow(p, c.Phone+"?lang="+language, text("吊销一份证照", "Revoke a licence"))
-		p.WaitText(".viewer", holder)
+		p.WaitText(".viewer", holderName)
 		p.Audit("demo-authority-" + language)
 		checkInZhejiang()
 		p.Wait(`document.querySelector(".verdict.ok")`)
@@ -135,7 +135,7 @@ func checkRevoking(p *browsertest.Page, c Console) {
 	}
 }
 
-func checkOtherRoles(p *browsertest.Page, c Console) {
+func checkOtherRoles(p *browsertest.Page, c ConsoleLine) {
 	follow(p, c.Phone, "运维人员的页面")
 	p.WaitText("nav [aria-current=page]", "运行")
 	p.WaitText("#main", "广东")
@@ -146,7 +146,7 @@ func checkOtherRoles(p *browsertest.Page, c Console) {
 }
 
 // checkWhoMayEnter checks that only the demo's own page gets a session.
-func checkWhoMayEnter(t *testing.T, c Console) {
+func checkWhoMayEnter(t *testing.T, c ConsoleLine) {
 	own := must(url.Parse(c.Phone)).Host
 	for _, row := range []struct {
 		name, base, host, site string
@@ -173,16 +173,16 @@ func checkWhoMayEnter(t *testing.T, c Console) {
 }
 
 // checkLicence shows the driving licence. The README and the manual have the pictures of these states.
-func checkLicence(t *testing.T, counter *browsertest.Page, c Console, state, wantLabels string) {
+func checkLicence(t *testing.T, counter *browsertest.Page, c ConsoleLine, state, wantLabels string) {
 	drop(counter, c, filepath.Join(c.Documents, drivingFile))
 	counter.WaitText(".at-once", vehicleClass)
-	if strings.Contains(counter.Text("#result"), holder) {
+	if strings.Contains(counter.Text("#result"), holderName) {
 		t.Error("the name is shown before F2")
 	}
 
 	counter.Audit(state + "-result")
 	counter.SendKeys(kb.F2)
-	counter.WaitText(".viewer .signed", holder)
+	counter.WaitText(".viewer .signed", holderName)
 	counter.Wait(`document.querySelector(".viewer img").naturalWidth > 0 && !document.querySelector(".viewer .notice")`)
 	var labels []string
 	counter.Eval(`[...document.querySelectorAll(".viewer dt")].map((dt) => dt.textContent)`, &labels)
@@ -194,7 +194,7 @@ func checkLicence(t *testing.T, counter *browsertest.Page, c Console, state, wan
 }
 
 // checkLiveCodes gives the counter a picture of the phone's code, and then the text of the next code.
-func checkLiveCodes(t *testing.T, phone, counter *browsertest.Page, c Console) {
+func checkLiveCodes(t *testing.T, phone, counter *browsertest.Page, c ConsoleLine) {
 	var first struct{ PNG []byte }
 	phone.Eval(
 		`fetch("config").then((r) => r.json()).then((c) => fetch("codes/" + c.licences[0].identifier, { method: "POST" })).then((r) => r.json())`,
@@ -220,7 +220,7 @@ func checkLiveCodes(t *testing.T, phone, counter *browsertest.Page, c Console) {
 	counter.Wait(`document.querySelector(".verdict.ok")`)
 }
 
-func drop(counter *browsertest.Page, c Console, file string) {
+func drop(counter *browsertest.Page, c ConsoleLine, file string) {
 	counter.Navigate(c.URL)
 	counter.WaitText(".account", "hall")
 	counter.Upload("#files", file)
@@ -228,7 +228,7 @@ func drop(counter *browsertest.Page, c Console, file string) {
 
 // checkSamples saves each sample from the phone's page, and compares its verdict with the one that
 // the page promises.
-func checkSamples(t *testing.T, counter *browsertest.Page, c Console) {
+func checkSamples(t *testing.T, counter *browsertest.Page, c ConsoleLine) {
 	for _, s := range samples {
 		file := filepath.Join(t.TempDir(), s.File)
 		status, content := get(t, c.Phone+"samples/"+s.File)
@@ -257,7 +257,7 @@ func get(t *testing.T, url string) (status int, body []byte) {
 
 // checkConsent asks for a copy twice, from the result and with nothing typed. The holder refuses
 // the first and agrees to the second.
-func checkConsent(t *testing.T, phone, counter *browsertest.Page, c Console) {
+func checkConsent(t *testing.T, phone, counter *browsertest.Page, c ConsoleLine) {
 	for _, step := range []struct{ button, state, atCounter string }{
 		{"拒绝", "refused", "持证人没有同意"},
 		{"同意", "agreed", "已收到加注件"},

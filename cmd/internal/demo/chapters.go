@@ -6,66 +6,66 @@ import (
 	"github.com/hutong-project/hutong/trust/phrase"
 )
 
-// A chapter is a part of the story. The table has a line for each of its steps. The short story has
-// only its moral.
+// A chapter is a part of the story. The table format prints a line for each step of a chapter,
+// whereas the short format prints only its summary.
 type chapter struct {
-	play  func(context.Context) error
-	moral phrase.Text
+	play    func(context.Context) error
+	summary phrase.Text
 }
 
 func (s *story) chapters() []chapter {
-	all := []chapter{
-		{s.found, phrase.New("Shanghai, Zhejiang and Guangdong join. Each runs three nodes.")},
-		{s.judgedEverywhere, phrase.New("Each province issues a credential. The other two find it valid.")},
-		{s.documents, phrase.New("A sealed licence is valid. With another name on its page, it is not.")},
-		{s.rejected, phrase.New("An expired, a forged and an unauthorized credential do not pass.")},
-		{s.revoked, phrase.New("Each province revokes a credential. The other two reject it.")},
-		{s.suspendedAndReinstated, phrase.New("Zhejiang suspends a credential and reinstates it. The others follow.")},
-		{s.used, phrase.New("Shanghai sees where its credential was used.")},
-		{s.visited, phrase.New("%s of Guangdong lets Shanghai take a copy. A revocation ends the copy.", holder)},
+	chapters := []chapter{
+		{s.playFounding, phrase.New("Shanghai, Zhejiang and Guangdong join. Each runs three nodes.")},
+		{s.playCrossProvince, phrase.New("Each province issues a credential. The other two find it valid.")},
+		{s.playDocuments, phrase.New("A sealed licence is valid. With another name on its page, it is not.")},
+		{s.playRejections, phrase.New("An expired, a forged and an unauthorized credential do not pass.")},
+		{s.playRevocation, phrase.New("Each province revokes a credential. The other two reject it.")},
+		{s.playSuspension, phrase.New("Zhejiang suspends a credential and reinstates it. The others follow.")},
+		{s.playUsageRecords, phrase.New("Shanghai sees where its credential was used.")},
+		{s.playVisit, phrase.New("%s of Guangdong lets Shanghai take a copy. A revocation ends the copy.", holderName)},
 	}
-	if s.gm == nil { // the app's part needs a store that speaks plain HTTP, and the mirror has no TLCP pair
-		all = append(all,
-			chapter{s.scanned, phrase.New("The clerk scans the live code on the holder's phone. It works only once.")},
+	if s.gm == nil { // The app's chapter needs a store that speaks plain HTTP, and the mirror has no TLCP certificate pair.
+		chapters = append(chapters,
+			chapter{s.playLiveCodes, phrase.New("The clerk scans the live code on the holder's phone. It works only once.")},
 			chapter{
-				s.mirrored,
+				s.playMirror,
 				phrase.New("A mirror in Pudong has no key. It judges like a node and learns revocations."),
 			},
 		)
 	}
 
-	all = append(all,
-		chapter{s.applied, phrase.New("A sealed PDF is valid once its issuer affirms it, and until it is revoked.")},
-		chapter{s.leaderKilled, phrase.New("The leading node of Zhejiang is killed. Its counters go on verifying.")},
+	chapters = append(chapters,
+		chapter{s.playSealedPDF, phrase.New("A sealed PDF is valid once its issuer affirms it, and until it is revoked.")},
+		chapter{s.playLeaderFailure, phrase.New("The leading node of Zhejiang is killed. Its counters go on verifying.")},
 		chapter{
-			s.issuerWithdrawn,
+			s.playIssuerWithdrawal,
 			phrase.New("Guangdong withdraws an issuer. Only what it issued before stays valid."),
 		},
 	)
 	if s.gm != nil {
-		all = append(all, chapter{
-			s.inspected,
+		chapters = append(chapters, chapter{
+			s.playInspection,
 			phrase.New("An assessor tampers with settings, audit log and data. Each change is noticed."),
 		})
 	}
 
-	return all
+	return chapters
 }
 
-// tell plays the chapters. A moral gets a tick only if every step of its chapter had the expected
-// result.
-func (s *story) tell(ctx context.Context) error {
-	if s.form == Short {
+// playChapters plays the chapters in order. A chapter's summary gets a tick only if every step had
+// the expected result.
+func (s *story) playChapters(ctx context.Context) error {
+	if s.format == FormatShort {
 		s.out.Printf("Three provinces run on this machine. All people and licences are invented.\n\n")
 	}
 
 	for _, c := range s.chapters() {
-		before := len(s.wrongs)
+		previousFailures := len(s.failedLines)
 		if err := c.play(ctx); err != nil {
 			return err
 		}
 
-		s.conclude(c.moral, len(s.wrongs) == before)
+		s.printChapterSummary(c.summary, len(s.failedLines) == previousFailures)
 	}
 
 	return nil

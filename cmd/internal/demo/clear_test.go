@@ -80,7 +80,7 @@ func TestNothingInClear(t *testing.T) {
 		onDisk := slices.Concat(slices.Collect(maps.Values(r.secrets.InDir(t, r.dir)))...)
 		wantFound(t, "files", onDisk, licencestore.NodeTokenFile)
 		wantFound(
-			t, "traffic", r.inStreams(), holder, holderNumber, purpose, r.visit.revoked, "credential", "handle",
+			t, "traffic", r.inStreams(), holderName, holderNumber, visitPurpose, r.visit.revokedDeedID, "credential", "handle",
 			"machine token", licencestore.NodeTokenFile,
 		)
 	})
@@ -112,20 +112,20 @@ func record(t *testing.T, gm bool) *recording {
 	file := filepath.Join(cmp.Or(*keepCaptures, t.TempDir()), filepath.Base(t.Name())+".pcapng")
 	t.Setenv("TMPDIR", r.dir) // so that the search includes forgotten temporary files
 	capture(t, file, func() {
-		if err := r.play(t.Context(), r.dir, o); err != nil {
+		if err := r.run(t.Context(), r.dir, o); err != nil {
 			t.Fatalf("%v\n%s", err, &out)
 		}
 	})
 
 	r.streams = readStreams(t, file)
-	r.secrets = search.ForTexts(holder, impostor, holderNumber, purpose, r.visit.kept, r.visit.revoked, r.passphrase)
+	r.secrets = search.ForTexts(holderName, impostorName, holderNumber, visitPurpose, r.visit.validDeedID, r.visit.revokedDeedID, r.passphrase)
 	r.secrets.Add("machine token", []byte(r.visit.holdersToken))
 
 	// A subject in a status log is public. This credential's status never changes, so its subject
 	// would reveal a use.
-	subject := statuslog.HandleSubject(r.valid[r.members[0]].handle)
+	subject := statuslog.HandleSubject(r.validCredentials[r.members[0]].handle)
 	r.secrets.Add("subject", subject[:])
-	for _, p := range r.valid {
+	for _, p := range r.validCredentials {
 		r.secrets.Add("handle", p.handle)
 		r.secrets.Add("credential", []byte(p.text))
 	}

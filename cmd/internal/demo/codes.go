@@ -9,76 +9,76 @@ import (
 	"github.com/hutong-project/hutong/trust/verdict"
 )
 
-// The shapes of the story's live codes are made up. 浙江 uses the bare one too.
+// The patterns of the story's live codes are made up. 浙江 also uses the bare pattern.
 var (
-	appCode  = liveCode("app", "演示码", "https://app.gd.example/")
-	bareCode = liveCode("bare", "演示证照码", "")
+	appPattern  = newLivePattern("app", "演示码", "https://app.gd.example/")
+	barePattern = newLivePattern("bare", "演示证照码", "")
 )
 
-func liveCode(id, name, start string) pattern.Pattern {
-	n := len(start) + licencestore.CodeDigits
+func newLivePattern(id, name, prefix string) pattern.Pattern {
+	length := len(prefix) + licencestore.CodeDigits
 	return pattern.Pattern{
 		ID:        id,
 		Name:      name,
-		Start:     start,
-		MinLength: n,
-		MaxLength: n,
+		Start:     prefix,
+		MinLength: length,
+		MaxLength: length,
 		Alphabet:  pattern.Hex,
 		Kind:      pattern.Live,
 	}
 }
 
-// patternsOf returns the shapes of a province's own codes.
+// patternsOf returns the patterns of a province's own codes.
 func (w *world) patternsOf(m *member) []pattern.Pattern {
 	switch m {
 	case w.visit.home:
-		return []pattern.Pattern{appCode, bareCode}
-	case w.visit.away:
+		return []pattern.Pattern{appPattern, barePattern}
+	case w.visit.destination:
 		return nil
 	}
 
-	return []pattern.Pattern{bareCode}
+	return []pattern.Pattern{barePattern}
 }
 
-// scanned follows the citizen's live codes from the counter in 上海 to 广东.
-func (s *story) scanned(ctx context.Context) error {
-	s.heading("The holder shows the code of Guangdong's own app")
+// playLiveCodes follows the citizen's live codes from the counter in 上海 to 广东.
+func (s *story) playLiveCodes(ctx context.Context) error {
+	s.printHeading("The holder shows the code of Guangdong's own app")
 	v := &s.visit
-	t := visitStory{sequence: sequence{story: s}}
-	q := t.show(ctx, appCode, v.kept)
-	t.scan(ctx, phrase.New("scanned, not signed in"), "", q, expect{"indeterminate", "code-needs-home"})
-	t.scan(ctx, phrase.New("scanned by the clerk"), v.clerk.token, q, expect{"valid", "home-confirmed"})
-	t.scan(ctx, phrase.New("scanned again"), v.clerk.token, q, expect{"indeterminate", "code-needs-refresh"})
-	t.scan(
+	t := visitStory{stepRunner: stepRunner{story: s}}
+	request := t.showCode(ctx, appPattern, v.validDeedID)
+	t.scanCode(ctx, phrase.New("scanned, not signed in"), "", request, outcome{"indeterminate", "code-needs-home"})
+	t.scanCode(ctx, phrase.New("scanned by the clerk"), v.clerk.token, request, outcome{"valid", "home-confirmed"})
+	t.scanCode(ctx, phrase.New("scanned again"), v.clerk.token, request, outcome{"indeterminate", "code-needs-refresh"})
+	t.scanCode(
 		ctx,
 		phrase.New("code of the revoked title"),
 		v.clerk.token,
-		t.show(ctx, appCode, v.revoked),
-		expect{"invalid", "credential-revoked"},
+		t.showCode(ctx, appPattern, v.revokedDeedID),
+		outcome{"invalid", "credential-revoked"},
 	)
-	q = t.show(ctx, bareCode, v.kept)
-	t.scan(ctx, phrase.New("a bare number: whose?"), v.clerk.token, q, expect{"indeterminate", "code-ambiguous"})
-	q.Province = string(v.home.Code)
-	t.scan(ctx, phrase.New("the clerk picks Guangdong"), v.clerk.token, q, expect{"valid", "home-confirmed"})
+	request = t.showCode(ctx, barePattern, v.validDeedID)
+	t.scanCode(ctx, phrase.New("a bare number: whose?"), v.clerk.token, request, outcome{"indeterminate", "code-ambiguous"})
+	request.Province = string(v.home.Code)
+	t.scanCode(ctx, phrase.New("the clerk picks Guangdong"), v.clerk.token, request, outcome{"valid", "home-confirmed"})
 	return t.err
 }
 
-// show plays the holder's app, and returns the request that a scan of its code makes.
-func (t *visitStory) show(ctx context.Context, p pattern.Pattern, identifier string) verdict.Request {
-	q := verdict.Request{Purpose: purpose}
-	t.do(func() (err error) {
-		q.Credential, err = t.visit.liveCode(ctx, p, identifier)
+// showCode simulates the holder's app, and returns the request that results from scanning its code.
+func (s *visitStory) showCode(ctx context.Context, p pattern.Pattern, identifier string) verdict.Request {
+	request := verdict.Request{Purpose: visitPurpose}
+	s.do(func() (err error) {
+		request.Credential, err = s.visit.requestLiveCode(ctx, p, identifier)
 		return err
 	})
 
-	return q
+	return request
 }
 
-func (t *visitStory) scan(ctx context.Context, step phrase.Text, token string, q verdict.Request, want expect) {
-	t.step(step, t.visit.away, want, func() (expect, error) {
-		judged, err := t.visit.away.counter(ctx).VerifyAs(ctx, token, q)
+func (s *visitStory) scanCode(ctx context.Context, step phrase.Text, token string, request verdict.Request, want outcome) {
+	s.runStep(step, s.visit.destination, want, func() (outcome, error) {
+		result, err := s.visit.destination.counterClient(ctx).VerifyAs(ctx, token, request)
 		var line Line
-		line.setVerdict(judged)
-		return expect{line.Verdict, line.Reason}, err
+		line.setVerdict(result)
+		return outcome{line.Verdict, line.Reason}, err
 	})
 }

@@ -14,21 +14,22 @@ import (
 	"github.com/hutong-project/hutong/trust/phrase"
 )
 
-// A Console is the last line of --serve --json.
-type Console struct {
-	Line        // step "console", at: the province
+// A ConsoleLine is the last line of --serve --json.
+type ConsoleLine struct {
+	Line        // Step is "console"; At is the province
 	URL  string `json:"url"`
-	// URL of the page that plays the holder's phone
+	// Phone is the URL of the page that simulates the holder's phone.
 	Phone string `json:"phone,omitempty"`
-	// directory of the files to drop on the page
+	// Documents is the directory of the files to drop on the page.
 	Documents string `json:"documents"`
-	// directory of operator.token, officer.token, requester.token and holders.token
+	// Tokens is the directory that contains operator.token, officer.token, requester.token and
+	// holders.token.
 	Tokens string `json:"tokens"`
 }
 
 // writeTokens writes the tokens for signing in to m's console, and those of the visit, into dir.
 func (w *world) writeTokens(m *member, dir string) error {
-	operator, err := profile.Read(m.path(profile.File))
+	operatorProfile, err := profile.Read(m.path(profile.File))
 	if err != nil {
 		return err
 	}
@@ -36,40 +37,41 @@ func (w *world) writeTokens(m *member, dir string) error {
 	return errors.Join(
 		keyfile.Write(filepath.Join(dir, "requester.token"), []byte(w.visit.clerk.token+"\n")),
 		keyfile.Write(filepath.Join(dir, "holders.token"), []byte(w.visit.holdersToken+"\n")),
-		keyfile.Write(filepath.Join(dir, "operator.token"), []byte(operator.Token+"\n")),
+		keyfile.Write(filepath.Join(dir, "operator.token"), []byte(operatorProfile.Token+"\n")),
 		keyfile.Write(filepath.Join(dir, "officer.token"), []byte(m.authority.token+"\n")))
 }
 
-// Sharing is the line of --serve --json that describes the citizen's titles in the store of 广东.
-type Sharing struct {
-	Line              // step "sharing"
+// SharingLine is the line of --serve --json that describes the citizen's title deeds in the store
+// of 广东.
+type SharingLine struct {
+	Line              // Step is "sharing"
 	URL        string `json:"url"`  // a node of 上海
 	Home       string `json:"home"` // a node of 广东
 	Identifier string `json:"identifier"`
-	Revoked    string `json:"revoked"` // identifier of the revoked title
+	Revoked    string `json:"revoked"` // identifier of the revoked title deed
 	Type       string `json:"type"`
 	Name       string `json:"name"`
 	Number     string `json:"number"`
 }
 
-// showSharing prints a request in GB/T 36906 that 上海 forwards to 广东.
-func (s *story) showSharing(tokens string) error {
+// printSharingRequest prints a GB/T 36906 request that 上海 forwards to 广东.
+func (s *story) printSharingRequest(tokenDir string) error {
 	v := &s.visit
-	url := v.away.cluster.Nodes[0].Client.BaseURL()
-	if s.form == JSON {
-		return json.NewEncoder(s.out.Out).Encode(Sharing{
-			Line:       Line{Step: phrase.Word("sharing"), From: string(v.home.Code), At: string(v.away.Code)},
+	url := v.destination.cluster.Nodes[0].Client.BaseURL()
+	if s.format == FormatJSON {
+		return json.NewEncoder(s.out.Out).Encode(SharingLine{
+			Line:       Line{Step: phrase.Word("sharing"), From: string(v.home.Code), At: string(v.destination.Code)},
 			URL:        url,
 			Home:       v.home.cluster.Nodes[0].Client.BaseURL(),
-			Identifier: v.kept,
-			Revoked:    v.revoked,
-			Type:       typeTitle,
-			Name:       holder,
+			Identifier: v.validDeedID,
+			Revoked:    v.revokedDeedID,
+			Type:       typeTitleDeed,
+			Name:       holderName,
 			Number:     holderNumber,
 		})
 	}
 
-	if s.form == Short {
+	if s.format == FormatShort {
 		return nil
 	}
 
@@ -78,7 +80,7 @@ Ask Shanghai in GB/T 36906 about %s %s from Guangdong:
   curl -s %s/license/national/queryinfo \
     -H "Authorization: Bearer $(cat %s/officer.token)" \
     -d '{"data":{"certificateIdentifier":"%s"}}'
-`, holder, holderNumber, url, tokens, v.kept)
+`, holderName, holderNumber, url, tokenDir, v.validDeedID)
 	return nil
 }
 
@@ -87,26 +89,28 @@ func (m *member) consoleURL() string {
 	return strings.Replace(m.cluster.Nodes[0].Client.BaseURL(), "127.0.0.1", "localhost", 1) + console.Path
 }
 
-// inLanguage returns the address that opens a page in the language of the terminal.
-func (s *story) inLanguage(page string) string { return page + "?lang=" + string(s.out.Language) }
+// withLanguage returns the address that opens a page in the language of the terminal.
+func (s *story) withLanguage(pageURL string) string {
+	return pageURL + "?lang=" + string(s.out.Language)
+}
 
-// showConsole prints what to open, and what to try there.
-func (s *story) showConsole(m *member, tokens, phone string) error {
-	if s.form == JSON {
-		return json.NewEncoder(s.out.Out).Encode(Console{
+// printConsoleGuide prints what to open, and what to try there.
+func (s *story) printConsoleGuide(m *member, tokenDir, phoneURL string) error {
+	if s.format == FormatJSON {
+		return json.NewEncoder(s.out.Out).Encode(ConsoleLine{
 			Line:      Line{Step: phrase.Word("console"), At: string(m.Code)},
 			URL:       m.consoleURL(),
-			Phone:     phone,
-			Documents: s.keep,
-			Tokens:    tokens,
+			Phone:     phoneURL,
+			Documents: s.saveDir,
+			Tokens:    tokenDir,
 		})
 	}
 
-	if s.form == Table {
-		s.out.Printf("\nTokens to sign in with: %s\n  operator.token, officer.token, requester.token\n", tokens)
+	if s.format == FormatTable {
+		s.out.Printf("\nTokens to sign in with: %s\n  operator.token, officer.token, requester.token\n", tokenDir)
 	}
 
-	if set, err := fontfiles.Load(); err == nil && !fontfiles.HasChinese(set) { // the store looks in the same places
+	if fonts, err := fontfiles.Load(); err == nil && !fontfiles.HasChinese(fonts) { // the store looks in the same places
 		s.out.Printf("This machine has no well-known Chinese font, so PDF copies show boxes.\n")
 	}
 
@@ -117,19 +121,20 @@ Now try it, in a minute. Ctrl-C stops the demo.
   3. Drop this file on the counter: %s
   4. Press F2 to see the licence. Ask for a copy, and agree on the phone.
   5. Press "Revoke a licence" there, and see another province refuse it.
-`, s.inLanguage(phone), s.inLanguage(m.consoleURL()), filepath.Join(s.keep, drivingFile))
+`, s.withLanguage(phoneURL), s.withLanguage(m.consoleURL()), filepath.Join(s.saveDir, drivingFile))
 	return nil
 }
 
-// showGM prints commands for a node of m, because curl and most browsers do not speak TLCP.
-func (s *story) showGM(m *member) error {
+// printGMCommands prints commands for a node of m, because curl and most browsers do not speak
+// TLCP.
+func (s *story) printGMCommands(m *member) error {
 	n := m.cluster.Nodes[0]
 	url := "https://" + n.Config.API.Console.Listen + console.Path
-	if s.form == JSON {
-		return json.NewEncoder(s.out.Out).Encode(Console{
+	if s.format == FormatJSON {
+		return json.NewEncoder(s.out.Out).Encode(ConsoleLine{
 			Line:      Line{Step: phrase.Word("console"), At: string(m.Code)},
 			URL:       url,
-			Documents: s.keep,
+			Documents: s.saveDir,
 		})
 	}
 
@@ -147,7 +152,7 @@ Ctrl-C stops the demo.
 `,
 		strings.Join(m.operatorEnv(n), "\n  export "),
 		n.Client.BaseURL(),
-		s.keep,
+		s.saveDir,
 		n.ConfigFile,
 		m.path(province.AuditKeysFile),
 		n.Config.Keys.Server,

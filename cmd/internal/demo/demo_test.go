@@ -35,7 +35,7 @@ func TestVerifierIsOfferedOnlyIfItCanBeBuilt(t *testing.T) {
 			s := newStory(Options{})
 			s.Clusters = []*localnet.Cluster{{Nodes: []*localnet.Node{n}}}
 
-			stop, err := s.offerVerifier(Options{Serve: true})
+			stop, err := s.startVerifierBuilder(Options{Serve: true})
 			if err != nil {
 				t.Fatal(err)
 			}
@@ -50,19 +50,19 @@ func TestVerifierIsOfferedOnlyIfItCanBeBuilt(t *testing.T) {
 
 func TestLinesFit80Columns(t *testing.T) {
 	var out bytes.Buffer
-	r := &report{out: i18n.EN.NewPrinter(&out), form: Table}
-	r.add(Line{
+	r := &report{out: i18n.EN.NewPrinter(&out), format: FormatTable}
+	r.addLine(Line{
 		Step:     phrase.Word(strings.Repeat("证照", 40)),
 		Verdict:  "indeterminate",
 		Reason:   strings.Repeat("x", 60),
 		Expected: "indeterminate",
 		MS:       12345.6,
 	})
-	r.add(Line{Step: phrase.Word("kill -9 330000-1")})
+	r.addLine(Line{Step: phrase.Word("kill -9 330000-1")})
 	for line := range strings.Lines(out.String()) {
 		width := 0
 		for _, c := range strings.TrimRight(line, "\n") {
-			width += columns(c)
+			width += runeWidth(c)
 		}
 
 		if width != 80 {
@@ -77,9 +77,9 @@ func TestReportIsInOneLanguage(t *testing.T) {
 		i18n.ZH: "步骤 判定 原因 毫秒 ✓ 上海吊销 无效 expired 1.0",
 	} {
 		var out strings.Builder
-		r := &report{out: language.NewPrinter(&out), form: Table}
-		r.columnHeadings()
-		r.add(Line{
+		r := &report{out: language.NewPrinter(&out), format: FormatTable}
+		r.printColumnHeadings()
+		r.addLine(Line{
 			Step:     phrase.New("%s revokes", phrase.Word("Shanghai")),
 			Verdict:  "invalid",
 			Reason:   "expired",
@@ -95,10 +95,10 @@ func TestReportIsInOneLanguage(t *testing.T) {
 func TestShortStoryShowsOnlyWrongLines(t *testing.T) {
 	var out strings.Builder
 	r := &report{out: i18n.EN.NewPrinter(&out)}
-	r.heading("heading")
-	r.add(Line{Step: phrase.Word("right"), Verdict: "valid", Expected: "valid"})
-	r.add(Line{Step: phrase.Word("wrong"), Verdict: "valid", Expected: "invalid"})
-	r.conclude(phrase.Word("moral"), false)
+	r.printHeading("heading")
+	r.addLine(Line{Step: phrase.Word("right"), Verdict: "valid", Expected: "valid"})
+	r.addLine(Line{Step: phrase.Word("wrong"), Verdict: "valid", Expected: "invalid"})
+	r.printChapterSummary(phrase.Word("moral"), false)
 	if got, want := i18n.Key(out.String()), "✗ wrong valid 0.0 expected invalid ✗ moral"; got != want {
 		t.Errorf("printed %q, want %q", got, want)
 	}
@@ -107,7 +107,7 @@ func TestShortStoryShowsOnlyWrongLines(t *testing.T) {
 func TestMoralsFit80Columns(t *testing.T) {
 	for _, c := range slices.Concat(newStory(Options{}).chapters(), newStory(Options{GM: true}).chapters()) {
 		for _, language := range []i18n.Language{i18n.EN, i18n.ZH} {
-			if line := language.Sprintf("✓ %s", c.moral); !strings.HasPrefix(pad(line, 80), line) {
+			if line := language.Sprintf("✓ %s", c.summary); !strings.HasPrefix(pad(line, 80), line) {
 				t.Errorf("a line is wider than 80 columns: %s", line)
 			}
 		}
@@ -128,7 +128,7 @@ func TestWrong(t *testing.T) {
 		{Line{Verdict: "invalid", Reason: "credential-revoked", Expected: "invalid", ExpectedReason: "expired"}, true},
 		{Line{Verdict: "indeterminate", Reason: "expired", Expected: "invalid", ExpectedReason: "expired"}, true},
 	} {
-		if got := c.line.wrong(); got != c.want {
+		if got := c.line.isUnexpected(); got != c.want {
 			t.Errorf("wrong(%+v) = %v, want %v", c.line, got, c.want)
 		}
 	}
@@ -136,14 +136,14 @@ func TestWrong(t *testing.T) {
 
 func TestReportCountsWhatDiffers(t *testing.T) {
 	var out bytes.Buffer
-	s := &story{report: &report{out: i18n.EN.NewPrinter(&out), form: JSON}}
-	s.delayed(Line{Step: phrase.Word("a"), Verdict: "valid", Expected: "valid", MS: 10})
-	if err := s.outcome(); err != nil {
+	s := &story{report: &report{out: i18n.EN.NewPrinter(&out), format: FormatJSON}}
+	s.addPropagationLine(Line{Step: phrase.Word("a"), Verdict: "valid", Expected: "valid", MS: 10})
+	if err := s.checkOutcome(); err != nil {
 		t.Errorf("outcome after an expected verdict = %v, want nil", err)
 	}
 
-	s.delayed(Line{Step: phrase.Word("b"), Verdict: "valid", Expected: "invalid", MS: 30})
-	if err := s.outcome(); err == nil {
+	s.addPropagationLine(Line{Step: phrase.Word("b"), Verdict: "valid", Expected: "invalid", MS: 30})
+	if err := s.checkOutcome(); err == nil {
 		t.Error("outcome after an unexpected verdict = nil, want an error")
 	}
 
@@ -180,7 +180,7 @@ func TestForgedCredentialReadsAndDoesNotVerify(t *testing.T) {
 		t.Fatal(err)
 	}
 
-	forged, err := prolong(text, expiry)
+	forged, err := forgeExpiry(text, expiry)
 	if err != nil {
 		t.Fatal(err)
 	}

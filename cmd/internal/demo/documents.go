@@ -18,101 +18,101 @@ import (
 	"github.com/hutong-project/hutong/trust/verdict"
 )
 
-// documents verifies a photo and an OFD file in another province.
-func (s *story) documents(ctx context.Context) error {
-	s.heading("A photo and a sealed document")
-	from := s.members[0]
-	at := s.members[1]
-	photo, err := photograph(s.valid[from].text)
+// playDocuments verifies a photo and an OFD file in another province.
+func (s *story) playDocuments(ctx context.Context) error {
+	s.printHeading("A photo and a sealed document")
+	home := s.members[0]
+	verifier := s.members[1]
+	photo, err := renderPhoto(s.validCredentials[home].text)
 	if err != nil {
 		return err
 	}
 
-	if err := s.keepDocument("photo.jpg", photo); err != nil {
+	if err := s.saveDocument("photo.jpg", photo); err != nil {
 		return err
 	}
 
-	err = s.verify(
+	err = s.judgeRequest(
 		ctx,
 		phrase.New("photo of a code"),
-		from,
+		home,
 		verdict.Request{Credential: photo},
-		at,
-		expect{"valid", "part-judged"},
+		verifier,
+		outcome{"valid", "part-judged"},
 	)
 	if err != nil {
 		return err
 	}
 
-	err = s.verify(
+	err = s.judgeRequest(
 		ctx,
 		phrase.New("only a link"),
-		from,
+		home,
 		verdict.Request{Credential: "https://example.org/licence"},
-		at,
-		expect{"not-read", ""},
+		verifier,
+		outcome{"not-read", ""},
 	)
 	if err != nil {
 		return err
 	}
 
-	good, altered, err := s.sealedDocuments(from)
+	genuine, altered, err := s.sealedDocuments(home)
 	if err != nil {
 		return err
 	}
 
 	err = errors.Join(
-		s.awaitSubjectKey(ctx, from, good),
-		s.keepDocument("sealed.ofd", good),
-		s.keepDocument("altered.ofd", altered),
+		s.awaitSubjectKey(ctx, home, genuine),
+		s.saveDocument("sealed.ofd", genuine),
+		s.saveDocument("altered.ofd", altered),
 	)
 	if err != nil {
 		return err
 	}
 
-	err = s.verify(
+	err = s.judgeRequest(
 		ctx,
 		phrase.New("sealed OFD"),
-		from,
-		verdict.Request{Credential: good},
-		at,
-		expect{"valid", "status-not-published"},
+		home,
+		verdict.Request{Credential: genuine},
+		verifier,
+		outcome{"valid", "status-not-published"},
 	)
 	if err != nil {
 		return err
 	}
 
-	return s.verify(
+	return s.judgeRequest(
 		ctx,
 		phrase.New("OFD, page altered"),
-		from,
+		home,
 		verdict.Request{Credential: altered},
-		at,
-		expect{"invalid", "signature-invalid"},
+		verifier,
+		outcome{"invalid", "signature-invalid"},
 	)
 }
 
-// keepDocument saves a document if Options.Keep is set.
-func (s *story) keepDocument(name, content string) error {
-	if s.keep == "" {
+// saveDocument saves a document if Options.SaveDir is set.
+func (s *story) saveDocument(name, content string) error {
+	if s.saveDir == "" {
 		return nil
 	}
 
-	if err := os.MkdirAll(s.keep, 0o700); err != nil {
+	if err := os.MkdirAll(s.saveDir, 0o700); err != nil {
 		return err
 	}
 
-	return os.WriteFile(filepath.Join(s.keep, name), []byte(content), 0o600)
+	return os.WriteFile(filepath.Join(s.saveDir, name), []byte(content), 0o600)
 }
 
-// photograph returns a JPEG of the code on an off-white desk.
-func photograph(text string) (string, error) {
-	drawn, err := qrcode.RenderPNG(text)
+// renderPhoto returns a JPEG of the code on an off-white desk.
+func renderPhoto(text string) (string, error) {
+	pngData, err := qrcode.RenderPNG(text)
 	if err != nil {
 		return "", err
 	}
 
-	code, err := png.Decode(bytes.NewReader(drawn))
+	code, err := png.Decode(bytes.NewReader(pngData))
 	if err != nil {
 		return "", err
 	}

@@ -19,31 +19,32 @@ import (
 	"github.com/hutong-project/hutong/trust/registry/national"
 )
 
-// maxSigners is how many certificates the national list can admit beside the coordinator's root.
+// maxSigners is how many certificates the national list can admit in addition to the coordinator's
+// root.
 const maxSigners = national.MaxRoots - 1
 
 // An enrolment makes the decisions that an operator makes in the spreadsheet of `hutong province
 // anchor discover`, always in the signer's favour. Every certificate is admitted individually, so
 // it needs no chain, and no anchor gets a CRL address, so no node contacts a CA.
 type enrolment struct {
-	home          trust.Province
-	certificates  map[trust.Digest]*certs.Certificate
-	anchors       map[string]*province.AnchorSpec // by ID
-	filesByAnchor map[string][]*userFile
-	names         map[string]string      // of the authorities, by credit code
-	inventedCodes map[trust.KeyID]string // for signers that state no credit code
+	home           trust.Province
+	certificates   map[trust.Digest]*certs.Certificate
+	anchorsByID    map[string]*province.AnchorSpec
+	filesByAnchor  map[string][]*userFile
+	authorityNames map[string]string      // by credit code
+	inventedCodes  map[trust.KeyID]string // for signers that state no credit code
 }
 
-// planEnrolment sets the authority of each file whose signers can be enrolled in home, and the
-// obstacle of the others.
+// planEnrolment sets the authority of each file whose signers can be enrolled in home. For the
+// other files, it records the obstacle.
 func planEnrolment(home trust.Province, files []*userFile) (*enrolment, error) {
 	e := &enrolment{
-		home:          home,
-		certificates:  map[trust.Digest]*certs.Certificate{},
-		anchors:       map[string]*province.AnchorSpec{},
-		filesByAnchor: map[string][]*userFile{},
-		names:         map[string]string{},
-		inventedCodes: map[trust.KeyID]string{},
+		home:           home,
+		certificates:   map[trust.Digest]*certs.Certificate{},
+		anchorsByID:    map[string]*province.AnchorSpec{},
+		filesByAnchor:  map[string][]*userFile{},
+		authorityNames: map[string]string{},
+		inventedCodes:  map[trust.KeyID]string{},
 	}
 	for _, f := range files {
 		if err := e.addFile(f); err != nil {
@@ -51,10 +52,11 @@ func planEnrolment(home trust.Province, files []*userFile) (*enrolment, error) {
 		}
 	}
 
-	// Files rarely need their timestamps to pass, so those services get only the room that is left.
+	// A file rarely needs its timestamp in order to pass, so timestamping services get only the
+	// remaining slots.
 	for _, f := range files {
 		for _, signer := range f.signers.Signers {
-			if f.authority != "" && isTimestamper(signer) && e.admit(signer) {
+			if f.authority != "" && isTimestamper(signer) && e.tryAdmit(signer) {
 				e.addAnchor(f, signer)
 			}
 		}
@@ -66,44 +68,44 @@ func planEnrolment(home trust.Province, files []*userFile) (*enrolment, error) {
 func isTimestamper(signer enrol.Signer) bool { return signer.Role == list.RoleTimestamp }
 
 func (e *enrolment) addFile(f *userFile) (err error) {
-	required := slices.DeleteFunc(slices.Clone(f.signers.Signers), isTimestamper)
-	if len(required) == 0 {
+	requiredSigners := slices.DeleteFunc(slices.Clone(f.signers.Signers), isTimestamper)
+	if len(requiredSigners) == 0 {
 		return nil
 	}
 
-	if !e.admit(required...) {
+	if !e.tryAdmit(requiredSigners...) {
 		f.obstacle = phrase.New("one demo enrols at most %d certificates; run it again with fewer files", maxSigners)
 		return nil
 	}
 
-	first := required[0].Certificate
+	firstCert := requiredSigners[0].Certificate
 	f.authority = f.signers.Authority
 	if f.authority == "" {
-		if f.authority, err = e.inventCode(first.KeyID()); err != nil {
+		if f.authority, err = e.inventCode(firstCert.KeyID()); err != nil {
 			return err
 		}
 	}
 
-	e.names[f.authority] = cmp.Or(e.names[f.authority], anchorName(first))
-	for _, signer := range required {
+	e.authorityNames[f.authority] = cmp.Or(e.authorityNames[f.authority], anchorName(firstCert))
+	for _, signer := range requiredSigners {
 		e.addAnchor(f, signer)
 	}
 
 	return nil
 }
 
-// admit adds the certificates of all the signers, or of none if they do not fit.
-func (e *enrolment) admit(signers ...enrol.Signer) bool {
-	admitted := maps.Clone(e.certificates)
+// tryAdmit adds the certificates of all the signers, or of none if they do not fit.
+func (e *enrolment) tryAdmit(signers ...enrol.Signer) bool {
+	certificates := maps.Clone(e.certificates)
 	for _, signer := range signers {
-		admitted[signer.Certificate.Digest()] = signer.Certificate
+		certificates[signer.Certificate.Digest()] = signer.Certificate
 	}
 
-	if len(admitted) > maxSigners {
+	if len(certificates) > maxSigners {
 		return false
 	}
 
-	e.certificates = admitted
+	e.certificates = certificates
 	return true
 }
 
@@ -129,11 +131,11 @@ func (e *enrolment) addAnchor(f *userFile, signer enrol.Signer) {
 	name := anchorName(certificate)
 	if isIssuer {
 		id = province.AnchorID(f.authority, certificate)
-		name = e.names[f.authority]
+		name = e.authorityNames[f.authority]
 	}
 
-	if e.anchors[id] == nil {
-		e.anchors[id] = &province.AnchorSpec{
+	if e.anchorsByID[id] == nil {
+		e.anchorsByID[id] = &province.AnchorSpec{
 			Certificate: certificate,
 			ID:          id,
 			Name:        name,
@@ -141,14 +143,14 @@ func (e *enrolment) addAnchor(f *userFile, signer enrol.Signer) {
 		}
 	}
 
-	anchor := e.anchors[id]
+	anchor := e.anchorsByID[id]
 	anchor.Formats = union(anchor.Formats, f.signers.Formats)
 	if isIssuer {
 		anchor.Authority = f.authority
 		anchor.Types = union(anchor.Types, f.signers.Types)
 	}
 
-	if certificate.IsCA { // as self-signed certificates often are; a CA covers only the listed subjects
+	if certificate.IsCA { // Self-signed certificates are often CAs, and a CA covers only the listed subjects.
 		anchor.Subjects = []string{certificate.SubjectDigest().String()}
 	}
 
@@ -169,19 +171,21 @@ func anchorName(certificate *certs.Certificate) string {
 }
 
 // authorities returns the credit codes of the enrolled authorities, sorted.
-func (e *enrolment) authorities() []string { return slices.Sorted(maps.Keys(e.names)) }
+func (e *enrolment) authorities() []string { return slices.Sorted(maps.Keys(e.authorityNames)) }
 
-// terms grants the home province RSA, all types, and the authorities of other provinces.
+// terms returns the home province's terms of admission, which allow RSA, all types, and authorities
+// of other provinces.
 func (e *enrolment) terms() coordinator.AdmissionTerms {
 	return coordinator.AdmissionTerms{AllowRSA: new(true), Authorities: e.authorities()}
 }
 
-// importAnchors does what `hutong province anchor import --force` does. An anchor that cannot be
-// listed becomes the obstacle of its files, and does not affect the other anchors.
+// importAnchors does what `hutong province anchor import --force` does. If an anchor cannot be
+// listed, the error is recorded as the obstacle of its files, and the other anchors are not
+// affected.
 func (e *enrolment) importAnchors(p *province.Province) error {
 	var rows []*enrol.Row
-	for _, id := range slices.Sorted(maps.Keys(e.anchors)) {
-		row := &enrol.Row{AnchorSpec: *e.anchors[id]}
+	for _, id := range slices.Sorted(maps.Keys(e.anchorsByID)) {
+		row := &enrol.Row{AnchorSpec: *e.anchorsByID[id]}
 		row.Authority = cmp.Or(row.Authority, p.Request.Authority)
 		noHeartbeat := new(uint32) // no connector runs
 		p.TrustList.SetGrantDefaults(&row.AnchorGrant, row.Authority, false, noHeartbeat)

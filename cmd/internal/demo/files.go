@@ -32,16 +32,16 @@ import (
 	"github.com/hutong-project/hutong/trust/verdict"
 )
 
-// The provinces that enrol and that verify the user's files, as indexes into cast.
+// The provinces that enrol and that verify the user's files, as indexes into demoProvinces.
 const (
-	filesHome    = 2 // Guangdong
-	filesCounter = 1 // Zhejiang
+	filesHomeIndex     = 2 // Guangdong
+	filesVerifierIndex = 1 // Zhejiang
 )
 
 // FilesOptions configures a demo on the user's own files.
 type FilesOptions struct {
 	Binary   string   // path of this program, which also runs the nodes
-	Paths    []string // of files and folders
+	Paths    []string // files and folders
 	JSON     bool     // print one object per line instead of text
 	Serve    bool     // keep the nodes and the pages running until the context is done
 	Out      i18n.Printer
@@ -55,7 +55,7 @@ type userFile struct {
 	authority  string            // credit code; empty unless the signers are enrolled
 	obstacle   phrase.Text       // why the file was not enrolled or affirmed
 	isAffirmed bool
-	logSize    uint64 // of the home province after the affirmation
+	logSize    uint64 // size of the home province's status log after the affirmation
 	verdict    *verdict.Verdict
 	verifyErr  error // why there is no verdict
 }
@@ -65,10 +65,10 @@ func (f *userFile) extension() string { return strings.TrimPrefix(filepath.Ext(f
 // A filesDemo is the state of RunOnFiles.
 type filesDemo struct {
 	*world
-	options   FilesOptions
-	files     []*userFile
-	enrolment *enrolment
-	tokens    map[string]string // of one officer per authority, by credit code
+	options       FilesOptions
+	files         []*userFile
+	enrolment     *enrolment
+	officerTokens map[string]string // one per authority, by credit code
 }
 
 // RunOnFiles enrols the signers of the user's files in Guangdong, affirms the intact files there,
@@ -77,19 +77,19 @@ type filesDemo struct {
 // A bad file is reported and does not stop the others. RunOnFiles returns an error before it starts
 // any node if a path does not exist, a folder is empty, or no file is intact. It connects only to
 // loopback, only reads the files, and removes its temporary directory before it returns.
-func RunOnFiles(ctx context.Context, o FilesOptions) (err error) {
-	defer o.Progress.Stop()
+func RunOnFiles(ctx context.Context, opts FilesOptions) (err error) {
+	defer opts.Progress.Stop()
 
-	d := &filesDemo{world: &world{passphrase: rand.Text()}, options: o, tokens: map[string]string{}}
+	d := &filesDemo{world: &world{passphrase: rand.Text()}, options: opts, officerTokens: map[string]string{}}
 	if err := d.readSigners(ctx); err != nil {
 		return err
 	}
 
-	if d.enrolment, err = planEnrolment(cast[filesHome].code, d.files); err != nil {
+	if d.enrolment, err = planEnrolment(demoProvinces[filesHomeIndex].code, d.files); err != nil {
 		return err
 	}
 
-	if len(d.enrolment.anchors) == 0 {
+	if len(d.enrolment.anchorsByID) == 0 {
 		return errors.Join(d.printObstacles(), errNothingToEnrol)
 	}
 
@@ -104,11 +104,11 @@ func RunOnFiles(ctx context.Context, o FilesOptions) (err error) {
 	}()
 
 	d.printf("Starting three provinces on this machine. Your files stay here, unchanged.\n")
-	if err := d.createProvinces(ctx, dir, o.Binary, nodesEach); err != nil {
+	if err := d.createProvinces(ctx, dir, opts.Binary, nodesPerProvince); err != nil {
 		return err
 	}
 
-	for _, step := range []func(context.Context) error{d.found, d.awaitSync, d.affirmAll, d.awaitSync, d.verifyAll} {
+	for _, step := range []func(context.Context) error{d.startFederation, d.awaitSync, d.affirmAll, d.awaitSync, d.verifyAll} {
 		if err := step(ctx); err != nil {
 			return err
 		}
@@ -123,8 +123,8 @@ func RunOnFiles(ctx context.Context, o FilesOptions) (err error) {
 
 var errNothingToEnrol = errors.New("the demo needs at least one intact sealed OFD or PDF file")
 
-// forEachFile calls do concurrently for all files, and shows the progress.
-func (d *filesDemo) forEachFile(ctx context.Context, step phrase.Text, do func(*userFile)) error {
+// forEachFile calls process concurrently for all files, and shows the progress.
+func (d *filesDemo) forEachFile(ctx context.Context, step phrase.Text, process func(*userFile)) error {
 	defer d.options.Progress.Stop()
 
 	const maxWorkers = 4 // limits the files in memory and the requests to a node
@@ -139,7 +139,7 @@ func (d *filesDemo) forEachFile(ctx context.Context, step phrase.Text, do func(*
 				return err
 			}
 
-			do(f)
+			process(f)
 
 			mu.Lock()
 			defer mu.Unlock()
@@ -180,27 +180,28 @@ func (d *filesDemo) readSigners(ctx context.Context) error {
 	})
 }
 
-// found starts the federation, with the signers in the national list and in the home's trust list.
-func (d *filesDemo) found(ctx context.Context) error {
+// startFederation starts the federation, with the signers in the national list and in the home
+// province's trust list.
+func (d *filesDemo) startFederation(ctx context.Context) error {
 	if err := d.admitAll(); err != nil {
 		return err
 	}
 
-	home := d.members[filesHome]
+	home := d.members[filesHomeIndex]
 	for i, code := range d.enrolment.authorities() {
-		officer, err := d.newAccount(home, access.Principal{Name: fmt.Sprint("officer-", i+1), Authority: code})
+		officer, err := d.createAccount(home, access.Principal{Name: fmt.Sprint("officer-", i+1), Authority: code})
 		if err != nil {
 			return err
 		}
 
-		d.tokens[code] = officer.token
+		d.officerTokens[code] = officer.token
 	}
 
 	for _, n := range d.Nodes() {
 		n.Env = append(slices.Clip(n.Env), console.NoticeVariable+"=1")
 	}
 
-	if err := d.launch(ctx); err != nil {
+	if err := d.startNodes(ctx); err != nil {
 		return err
 	}
 
@@ -219,7 +220,7 @@ func (d *filesDemo) found(ctx context.Context) error {
 func (d *filesDemo) admitAll() error {
 	for i, m := range d.members {
 		var terms coordinator.AdmissionTerms
-		if i == filesHome {
+		if i == filesHomeIndex {
 			terms = d.enrolment.terms()
 		}
 
@@ -232,7 +233,7 @@ func (d *filesDemo) admitAll() error {
 		return err
 	}
 
-	_, err := d.coordinator.SignList(nationalDays)
+	_, err := d.coordinator.SignList(nationalListDays)
 	return err
 }
 
@@ -245,7 +246,7 @@ func (d *filesDemo) awaitSync(ctx context.Context) error {
 				return err
 			}
 
-			isBehind := i == filesHome && state.Log.Size < d.logSize()
+			isBehind := i == filesHomeIndex && state.Log.Size < d.logSize()
 			if isBehind || state.Freshness != "fresh" || state.TrustList == 0 {
 				return fmt.Errorf("missing: %s %s %s", state.Province, state.Freshness, state.LastError)
 			}
@@ -255,7 +256,8 @@ func (d *filesDemo) awaitSync(ctx context.Context) error {
 	})
 }
 
-// logSize returns how many batches the home's status log has after the affirmations so far.
+// logSize returns how many batches the home province's status log has after the affirmations so
+// far.
 func (d *filesDemo) logSize() (size uint64) {
 	for _, f := range d.files {
 		size = max(size, f.logSize)
@@ -265,7 +267,7 @@ func (d *filesDemo) logSize() (size uint64) {
 }
 
 func (d *filesDemo) affirmAll(ctx context.Context) error {
-	leader, err := d.members[filesHome].cluster.WaitForLeader(ctx)
+	leader, err := d.members[filesHomeIndex].cluster.WaitForLeader(ctx)
 	if err != nil {
 		return err
 	}
@@ -275,7 +277,7 @@ func (d *filesDemo) affirmAll(ctx context.Context) error {
 			return
 		}
 
-		err := d.retryWhileUnavailable(ctx, func(ctx context.Context) error { return d.affirm(ctx, leader.Client, f) })
+		err := d.retryWhileUnavailable(ctx, func(ctx context.Context) error { return d.affirmFile(ctx, leader.Client, f) })
 		f.isAffirmed = err == nil
 		if err != nil && f.obstacle.Format == "" {
 			f.obstacle = phrase.New("%s", phrase.Message(cli.ErrorMessage(err)))
@@ -296,21 +298,21 @@ func (d *filesDemo) retryWhileUnavailable(ctx context.Context, request func(cont
 	})
 }
 
-// affirm makes the requests of the authority's page. The node refuses a file that has changed, and
-// replaces "never" with the expiry date that the file states.
-func (d *filesDemo) affirm(ctx context.Context, node *client.Client, f *userFile) error {
+// affirmFile makes the same requests as the authority's page. The node refuses a file that has
+// changed, and replaces "never" with the expiry date that the file states.
+func (d *filesDemo) affirmFile(ctx context.Context, node *client.Client, f *userFile) error {
 	content, err := cli.ReadCredentialFile(f.path)
 	if err != nil {
 		return err
 	}
 
-	token := d.tokens[f.authority]
+	token := d.officerTokens[f.authority]
 	draft, err := node.DraftAffirmation(ctx, token, client.Affirmation{
 		File:      content,
 		Extension: f.extension(),
 		Expires:   "never",
 	})
-	if err != nil || len(draft.Events) == 0 { // without events, a duplicate has been affirmed
+	if err != nil || len(draft.Events) == 0 { // no events means that a duplicate was already affirmed
 		return err
 	}
 
@@ -327,17 +329,17 @@ func (d *filesDemo) affirm(ctx context.Context, node *client.Client, f *userFile
 var errNoSubjectKey = errors.New("the node has not received the subject key yet")
 
 func (d *filesDemo) verifyAll(ctx context.Context) error {
-	counter := d.members[filesCounter].cluster.Nodes[0].Client
+	verifier := d.members[filesVerifierIndex].cluster.Nodes[0].Client
 	return d.forEachFile(ctx, phrase.New("verifying"), func(f *userFile) {
 		f.verifyErr = d.retryWhileUnavailable(ctx, func(ctx context.Context) (err error) {
-			f.verdict, err = verifyFile(ctx, counter, f)
+			f.verdict, err = verifyFile(ctx, verifier, f)
 			return err
 		})
 	})
 }
 
-// verifyFile does not upload a file that contains no credential.
-func verifyFile(ctx context.Context, counter *client.Client, f *userFile) (*verdict.Verdict, error) {
+// verifyFile returns the verdict on a file. It does not upload a file that contains no credential.
+func verifyFile(ctx context.Context, verifier *client.Client, f *userFile) (*verdict.Verdict, error) {
 	content, err := cli.ReadCredentialFile(f.path)
 	if _, isTooLarge := trust.AsRefusal(err); err != nil && !isTooLarge {
 		return nil, err
@@ -351,7 +353,7 @@ func verifyFile(ctx context.Context, counter *client.Client, f *userFile) (*verd
 		return verdict.JudgeReadError(nil, err, verdict.Input{Now: now()}), nil
 	}
 
-	v, err := counter.Verify(ctx, verdict.Request{Credential: content, As: f.extension()})
+	v, err := verifier.Verify(ctx, verdict.Request{Credential: content, As: f.extension()})
 	if err != nil {
 		return nil, err
 	}

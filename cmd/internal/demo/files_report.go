@@ -100,28 +100,28 @@ func (d *filesDemo) printResults() error {
 func (f *userFile) isValid() bool { return f.verdict != nil && f.verdict.Result == verdict.Valid }
 
 // details explains the verdict: what the demo assumed about a valid file, or why a file failed.
-func (f *userFile) details(l i18n.Language) []string {
+func (f *userFile) details(lang i18n.Language) []string {
 	v := f.verdict
 	if !f.isValid() {
 		// "The issuer is not enrolled" would leave the user wondering why.
 		followsFromObstacle := v.Claimed != nil || v.HasFinding(verdict.FileStatusNotStated) || v.HasFinding(verdict.SealUndecided)
 		if v.Result == verdict.Indeterminate && followsFromObstacle && f.obstacle.Format != "" {
-			return []string{l.Sprintf("%s: %s", v.Reasons[0].Code, f.obstacle)}
+			return []string{lang.Sprintf("%s: %s", v.Reasons[0].Code, f.obstacle)}
 		}
 
-		return []string{cli.ReasonText(l, v.Reasons[0])}
+		return []string{cli.ReasonText(lang, v.Reasons[0])}
 	}
 
 	details := []string{v.Issuer.Name}
 	for i, signer := range f.signers.Signers {
 		if i > 0 && signer.Role == list.RoleIssuer {
 			name := anchorName(signer.Certificate)
-			details = append(details, l.Sprintf("also signed by %q, who may have changed the content", name))
+			details = append(details, lang.Sprintf("also signed by %q, who may have changed the content", name))
 		}
 	}
 
 	if v.Credential.Expires.IsZero() {
-		details = append(details, l.Text("assumed not to expire"))
+		details = append(details, lang.Text("assumed not to expire"))
 	}
 
 	return details
@@ -140,11 +140,11 @@ func (d *filesDemo) serve(ctx context.Context) error {
 		return nil
 	}
 
-	home := d.members[filesHome].counter(ctx).BaseURL()
-	counter := d.members[filesCounter].cluster.Nodes[0].Client.BaseURL()
-	desks := []phone.Desk{{Name: "counter", Node: counter, Guide: phone.FilesGuide}}
-	for code, token := range d.tokens {
-		desk := phone.Desk{Name: code, Node: home, Page: "issue.html", Token: token, Guide: phone.FilesGuide}
+	homeURL := d.members[filesHomeIndex].counterClient(ctx).BaseURL()
+	counterURL := d.members[filesVerifierIndex].cluster.Nodes[0].Client.BaseURL()
+	desks := []phone.Desk{{Name: "counter", Node: counterURL, Guide: phone.FilesGuide}}
+	for code, token := range d.officerTokens {
+		desk := phone.Desk{Name: code, Node: homeURL, Page: "issue.html", Token: token, Guide: phone.FilesGuide}
 		desks = append(desks, desk)
 	}
 
@@ -169,15 +169,15 @@ func (d *filesDemo) serve(ctx context.Context) error {
 
 // revocableFiles returns the affirmed files, starting with the valid ones.
 func (d *filesDemo) revocableFiles() []phone.File {
-	var valid, others []phone.File
+	var validFiles, otherFiles []phone.File
 	for _, f := range d.files {
 		file := phone.File{Name: i18n.Printable(f.path), Path: f.path, Desk: f.authority}
 		if f.isAffirmed && f.isValid() {
-			valid = append(valid, file)
+			validFiles = append(validFiles, file)
 		} else if f.isAffirmed {
-			others = append(others, file)
+			otherFiles = append(otherFiles, file)
 		}
 	}
 
-	return slices.Concat(valid, others)
+	return slices.Concat(validFiles, otherFiles)
 }

@@ -70,7 +70,7 @@ func sampleFiles(t *testing.T, crlURL string) []sampleFile {
 	bureau := ofdtest.NewAuthority(t, code)
 	bureau.Maker = newSigner("Seal maker", ofdtest.NotAfter)
 	licenceID := must(identifier.NewLicence(typeBuilder, code, "1", 1)).Text()
-	permit := bureau.Specimen(t, "持证主体", holder)
+	permit := bureau.Specimen(t, "持证主体", holderName)
 
 	office := newSigner("Office", ofdtest.NotAfter)
 	platform := newSigner("Platform", ofdtest.NotAfter)
@@ -240,7 +240,7 @@ func TestSignersBeyondTheLimitAffectOnlyTheirFiles(t *testing.T) {
 func TestRevokingOwnFiles(t *testing.T) {
 	browsertest.Require(t)
 	files := []sampleFile{
-		{name: "licence.ofd", content: ofdtest.NewAuthority(t, "").Specimen(t, "持证主体", holder).Zip(t)},
+		{name: "licence.ofd", content: ofdtest.NewAuthority(t, "").Specimen(t, "持证主体", holderName).Zip(t)},
 		{name: "permit.pdf", content: signedPDF(t, "permit", ofdtest.NewRSA(t, "RSA signer", 2048))},
 	}
 	for _, language := range []i18n.Language{i18n.EN, i18n.ZH} {

@@ -21,47 +21,47 @@ import (
 	"github.com/hutong-project/hutong/trust/registry/pattern"
 )
 
-// Validity of the lists.
+// The validity periods of the lists.
 const (
-	nationalDays = 30
-	listDays     = 7
+	nationalListDays = 30
+	trustListDays    = 7
 )
 
-// found admits the provinces, starts the nodes, publishes all lists and waits until every node
-// knows every province.
-func (s *story) found(ctx context.Context) (err error) {
-	s.heading("Founding the federation")
-	s.columnHeadings()
-	step := func(name phrase.Text, at trust.Province, do func() error) { // skipped after the first error
+// playFounding admits the provinces, starts the nodes, publishes all lists and waits until every
+// node knows every province.
+func (s *story) playFounding(ctx context.Context) (err error) {
+	s.printHeading("Founding the federation")
+	s.printColumnHeadings()
+	runStep := func(name phrase.Text, location trust.Province, action func() error) { // skipped after the first error
 		if err != nil {
 			return
 		}
 
 		start := time.Now()
-		if err = do(); err == nil {
-			s.add(Line{Step: name, At: string(at), MS: ms(time.Since(start))})
+		if err = action(); err == nil {
+			s.addLine(Line{Step: name, At: string(location), MS: milliseconds(time.Since(start))})
 		}
 	}
 
 	for _, m := range s.members {
-		step(phrase.New("admit %s %s", m.short, m.Code), m.Code, func() error { return s.admit(m) })
+		runStep(phrase.New("admit %s %s", m.displayName, m.Code), m.Code, func() error { return s.admitProvince(m) })
 	}
 
-	step(phrase.New("national list, 2 of 3 keys"), "", s.signNational)
-	step(phrase.New("the nodes run"), "", func() error { return s.launch(ctx) })
-	step(phrase.New("national list accepted"), "", func() error { return s.AwaitNational(ctx, 1) })
+	runStep(phrase.New("national list, 2 of 3 keys"), "", s.signNationalList)
+	runStep(phrase.New("the nodes run"), "", func() error { return s.startNodes(ctx) })
+	runStep(phrase.New("national list accepted"), "", func() error { return s.AwaitNational(ctx, 1) })
 	for _, m := range s.members {
-		step(phrase.New("%s signs its trust list", m.short), m.Code, func() error { return s.publishFirstList(ctx, m) })
+		runStep(phrase.New("%s signs its trust list", m.displayName), m.Code, func() error { return s.publishFirstList(ctx, m) })
 	}
 
-	step(phrase.New("all nodes in sync"), "", func() error {
-		return s.Await(ctx, "to know every province", localnet.Timeout, knowsAll)
+	runStep(phrase.New("all nodes in sync"), "", func() error {
+		return s.Await(ctx, "to know every province", localnet.Timeout, checkInSync)
 	})
 
 	return err
 }
 
-func (w *world) admit(m *member) error {
+func (w *world) admitProvince(m *member) error {
 	types := []string{m.typeCode}
 	if m == w.visit.home {
 		types = []string{typeIdentity, typeDriving, m.typeCode}
@@ -87,59 +87,60 @@ var catalogue = national.Catalogue{
 		NameEN:    "Builder's registration, second class",
 		DefinedBy: "住房和城乡建设部",
 	},
-	{Code: typeTitle, NameZH: "不动产权证书", NameEN: "Property title", DefinedBy: "自然资源部"},
+	{Code: typeTitleDeed, NameZH: "不动产权证书", NameEN: "Property title", DefinedBy: "自然资源部"},
 }
 
-func (w *world) signNational() (err error) {
+func (w *world) signNationalList() (err error) {
 	if err := w.coordinator.PutTypes(catalogue, now()); err != nil {
 		return err
 	}
 
-	_, err = w.coordinator.SignList(nationalDays)
+	_, err = w.coordinator.SignList(nationalListDays)
 	return err
 }
 
-// configure gives a province the national list, writes its settings and installs its nodes' bundles.
-func (w *world) configure(ctx context.Context, m *member) error {
+// configureProvince gives a province the national list, writes its settings and installs its nodes'
+// bundles.
+func (w *world) configureProvince(ctx context.Context, m *member) error {
 	if err := w.coordinator.DeliverNationalList(m.Province); err != nil {
 		return err
 	}
 
-	var shared config.Config
-	own := founding.Section{}
-	if err := w.visit.configure(m, &shared); err != nil {
+	var sharedConfig config.Config
+	nodeSettings := founding.Section{}
+	if err := w.visit.configureSharing(m, &sharedConfig); err != nil {
 		return err
 	}
 
 	if w.gm != nil {
-		if err := w.gm.protect(ctx, m, &shared, own); err != nil {
+		if err := w.gm.protectProvince(ctx, m, &sharedConfig, nodeSettings); err != nil {
 			return err
 		}
 	}
 
-	// Each process would test and build its SM2 tables, which pays only after thousands of
-	// verdicts. SelfTest keeps them.
+	// Each process would otherwise test and build its own SM2 tables, which pays off only after
+	// thousands of verdicts. SelfTest leaves the tables on.
 	if m.cluster.Nodes[0].Binary != "" {
-		own["all"] = founding.Section{"verify": founding.Section{"tablesOff": true}}
+		nodeSettings["all"] = founding.Section{"verify": founding.Section{"tablesOff": true}}
 	}
 
-	if err := m.WriteSettings(&shared, own); err != nil {
+	if err := m.WriteSettings(&sharedConfig, nodeSettings); err != nil {
 		return err
 	}
 
 	err := m.InstallNodes(m.cluster.Nodes)
 	for _, n := range m.cluster.Nodes {
 		n.Config.Cluster.RaftHeartbeat = config.Duration(raftHeartbeat)
-		n.Config.Federation.ExchangeInterval = config.Duration(exchange)
+		n.Config.Federation.ExchangeInterval = config.Duration(exchangeInterval)
 	}
 
 	return err
 }
 
-// launch starts the nodes and waits until each node knows its leader.
-func (w *world) launch(ctx context.Context) error {
+// startNodes starts the nodes and waits until each node knows its leader.
+func (w *world) startNodes(ctx context.Context) error {
 	for _, m := range w.members {
-		if err := w.configure(ctx, m); err != nil {
+		if err := w.configureProvince(ctx, m); err != nil {
 			return err
 		}
 	}
@@ -164,41 +165,41 @@ func (w *world) launch(ctx context.Context) error {
 	})
 }
 
-// publishFirstList grants the authorities of m. The sealed documents of 上海 have no status log,
-// which their verdicts report.
+// publishFirstList publishes the first trust list of m, with the grants of its authorities. The
+// sealed documents of 上海 are not covered by a status log, and their verdicts say so.
 func (w *world) publishFirstList(ctx context.Context, m *member) error {
 	types := []string{m.typeCode}
-	sealed := []string{ofd.Format, pdf.Format}
+	sealedFormats := []string{ofd.Format, pdf.Format}
 	grants := map[*issuer]province.AnchorGrant{m.authority: {Types: types, Formats: []string{qrcode.FormatHT1}}}
 	if m.sealer != nil {
-		grants[m.sealer] = province.AnchorGrant{Types: types, Formats: sealed, StatusCoverage: list.CoverageNone}
+		grants[m.sealer] = province.AnchorGrant{Types: types, Formats: sealedFormats, StatusCoverage: list.CoverageNone}
 		grants[m.sealMaker] = province.AnchorGrant{
 			Roles:          []list.Role{list.RoleSealMaker},
-			Formats:        sealed,
+			Formats:        sealedFormats,
 			StatusCoverage: list.CoverageNone,
 		}
 	}
 
 	if m == w.visit.home {
-		grants[m.sealer] = province.AnchorGrant{Types: types, Formats: sealed, StatusSigner: list.SignerOperator}
-		grants[w.visit.police] = province.AnchorGrant{Types: []string{typeIdentity, typeDriving}, Formats: sealed}
+		grants[m.sealer] = province.AnchorGrant{Types: types, Formats: sealedFormats, StatusSigner: list.SignerOperator}
+		grants[w.visit.police] = province.AnchorGrant{Types: []string{typeIdentity, typeDriving}, Formats: sealedFormats}
 		for _, a := range w.visit.issuers() {
 			grants[a.copyMaker] = province.AnchorGrant{Types: grants[a].Types, Roles: []list.Role{list.RoleCopyMaker}}
 		}
 	}
 
-	for a, g := range grants {
-		if m.operated && a == m.authority {
-			g.StatusSigner = list.SignerOperator
+	for grantee, grant := range grants {
+		if m.clusterSigns && grantee == m.authority {
+			grant.StatusSigner = list.SignerOperator
 		}
 
-		g.GrantedSince = now().Add(-10 * time.Minute)
-		anchor, err := m.GrantAnchor(a.ID, g)
+		grant.GrantedSince = now().Add(-10 * time.Minute)
+		anchor, err := m.GrantAnchor(grantee.ID, grant)
 		if err != nil {
 			return err
 		}
 
-		a.certificate = anchor.Certificate
+		grantee.certificate = anchor.Certificate
 	}
 
 	for _, p := range w.patternsOf(m) {
@@ -219,12 +220,12 @@ func (w *world) publishFirstList(ctx context.Context, m *member) error {
 
 // publishList signs and publishes the next trust list of m.
 func (w *world) publishList(ctx context.Context, m *member) error {
-	return m.PublishList(ctx, m.cluster, listDays)
+	return m.PublishList(ctx, m.cluster, trustListDays)
 }
 
-// knowsAll returns an error unless n has a trust list and a fresh head of every province.
-func knowsAll(n *localnet.Node, ctx context.Context) error {
-	for _, c := range cast {
+// checkInSync returns an error unless n has a trust list and a fresh head of every province.
+func checkInSync(n *localnet.Node, ctx context.Context) error {
+	for _, c := range demoProvinces {
 		switch p, _, err := n.ProvinceState(ctx, c.code); {
 		case err != nil:
 			return err

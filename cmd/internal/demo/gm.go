@@ -30,57 +30,57 @@ import (
 	"github.com/hutong-project/hutong/trust/crypto/sm2sig"
 )
 
-// Files that gm adds to a province's key directory.
+// The TLCP certificate pairs that gmSetup adds to a province's key directory.
 const (
-	counterPair  = "counter.pem" // may connect, and has no rights
-	operatorPair = "operator.pem"
-	storePair    = "store.pem"
+	counterPairFile  = "counter.pem" // may connect, but has no rights
+	operatorPairFile = "operator.pem"
+	storePairFile    = "store.pem"
 )
 
-// gm switches on all protection by the commercial algorithms (国密).
-type gm struct {
-	binary     string
-	passphrase []byte // of the key servers
-	keyServers []*localnet.KeyServer
-	sockets    string // directory for sockets whose usual path is too long
-	staff      int    // last staff number
+// A gmSetup enables every protection that uses the commercial cryptographic algorithms (国密).
+type gmSetup struct {
+	binary          string
+	passphrase      []byte // protects the key servers
+	keyServers      []*localnet.KeyServer
+	socketDir       string // directory for sockets whose usual path is too long
+	lastStaffNumber int
 }
 
-func (g *gm) startKeyServer(ctx context.Context, dir, roles string) (*localnet.KeyServer, error) {
+func (g *gmSetup) startKeyServer(ctx context.Context, dir, roles string) (*localnet.KeyServer, error) {
 	socket, err := g.socketFor(dir)
 	if err != nil {
 		return nil, err
 	}
 
-	h := localnet.NewKeyServer(g.binary, dir, socket, roles, g.passphrase)
-	g.keyServers = append(g.keyServers, h)
-	return h, h.Start(ctx)
+	server := localnet.NewKeyServer(g.binary, dir, socket, roles, g.passphrase)
+	g.keyServers = append(g.keyServers, server)
+	return server, server.Start(ctx)
 }
 
-// socketFor returns the path of the next key server's socket. It is in dir, unless a long TMPDIR
-// rules that out.
-func (g *gm) socketFor(dir string) (socket string, err error) {
-	const maxBytes = 103 // on macOS; Linux allows 107
-	if socket = filepath.Join(dir, "socket"); len(socket) <= maxBytes {
+// socketFor returns the path of the next key server's socket. The socket is in dir, unless a long
+// TMPDIR rules that out.
+func (g *gmSetup) socketFor(dir string) (socket string, err error) {
+	const maxPathBytes = 103 // on macOS; Linux allows 107
+	if socket = filepath.Join(dir, "socket"); len(socket) <= maxPathBytes {
 		return socket, nil
 	}
 
-	if g.sockets == "" {
-		g.sockets, err = os.MkdirTemp("/tmp", "hutong-sockets-")
+	if g.socketDir == "" {
+		g.socketDir, err = os.MkdirTemp("/tmp", "hutong-sockets-")
 	}
 
-	return filepath.Join(g.sockets, fmt.Sprint(len(g.keyServers))), err
+	return filepath.Join(g.socketDir, fmt.Sprint(len(g.keyServers))), err
 }
 
-// run runs this program without the user's settings and returns its English output. An error
+// runCommand runs this program without the user's settings and returns its English output. An error
 // includes the output.
-func (g *gm) run(ctx context.Context, env []string, args ...string) (string, error) {
+func (g *gmSetup) runCommand(ctx context.Context, env []string, args ...string) (string, error) {
 	ctx, cancel := context.WithTimeout(ctx, localnet.Timeout)
 	defer cancel()
 
 	cmd := exec.CommandContext(ctx, g.binary, args...)
-	inherited := slices.DeleteFunc(os.Environ(), func(v string) bool { return strings.HasPrefix(v, "HUTONG_") })
-	cmd.Env = slices.Concat(inherited, env, []string{"HUTONG_LANG=en"})
+	inheritedEnv := slices.DeleteFunc(os.Environ(), func(v string) bool { return strings.HasPrefix(v, "HUTONG_") })
+	cmd.Env = slices.Concat(inheritedEnv, env, []string{"HUTONG_LANG=en"})
 	out, err := cmd.CombinedOutput()
 	if err != nil {
 		err = fmt.Errorf("hutong %s: %w: %s", args[0], err, out)
@@ -89,22 +89,22 @@ func (g *gm) run(ctx context.Context, env []string, args ...string) (string, err
 	return string(out), err
 }
 
-// addKeys switches TLCP and signed configurations on. An operator who signs in by TLCP replaces the
-// operator's token.
-func (g *gm) addKeys(m *member) error {
+// addKeys enables TLCP and signed configurations. It replaces the operator's token with a TLCP
+// certificate.
+func (g *gmSetup) addKeys(m *member) error {
 	_, tokenErr := access.Remove(m.TokensFile(), "operator")
 	err := errors.Join(
 		tokenErr,
 		os.Remove(m.path(profile.File)),
-		m.SetTLCP(province.Connections(), nil, m.own.protector, time.Now()),
+		m.SetTLCP(province.Connections(), nil, m.provinceVault.protector, time.Now()),
 		m.SetSignedConfiguration(true),
 	)
-	// A handshake shows the certificates in clear, so they name posts.
-	if err := errors.Join(err, m.issuePair(counterPair, "counter"), m.issuePair(operatorPair, "operator")); err != nil {
+	// A handshake sends the certificates in the clear, so they name posts rather than people.
+	if err := errors.Join(err, m.issueTLCPPair(counterPairFile, "counter"), m.issueTLCPPair(operatorPairFile, "operator")); err != nil {
 		return err
 	}
 
-	certificate, err := login.ReadCertificate(m.path(operatorPair))
+	certificate, err := login.ReadCertificate(m.path(operatorPairFile))
 	if err != nil {
 		return err
 	}
@@ -115,10 +115,10 @@ func (g *gm) addKeys(m *member) error {
 	}, certificate)
 }
 
-func (m *member) issuePair(file, name string, hosts ...string) error {
+func (m *member) issueTLCPPair(file, name string, hosts ...string) error {
 	_, err := m.TLCP().IssuePair(
-		province.CertPairSpec{File: m.path(file), Name: name, Hosts: hosts, Protector: m.users.protector},
-		m.own.protector,
+		province.CertPairSpec{File: m.path(file), Name: name, Hosts: hosts, Protector: m.userVault.protector},
+		m.provinceVault.protector,
 		time.Now(),
 	)
 	return err
@@ -128,47 +128,49 @@ func (m *member) issuePair(file, name string, hosts ...string) error {
 func (m *member) operatorEnv(n *localnet.Node) []string {
 	return append([]string{
 		nodeclient.CAVariable + "=" + m.path(province.TLCPCAFile),
-		nodeclient.CertificateVariable + "=" + m.path(operatorPair),
+		nodeclient.CertificateVariable + "=" + m.path(operatorPairFile),
 		signedfile.PinVariable + "=" + n.ConfigPin,
-	}, m.users.env...)
+	}, m.userVault.env...)
 }
 
-// receive copies a secret that is in clear into the key directory, under its key server if it has one.
-func (m *member) receive(source, name string) error {
-	secret, err := keyfile.Read(source)
+// importSecret copies a plaintext secret into the key directory, where the key server, if there is
+// one, protects it.
+func (m *member) importSecret(sourceFile, name string) error {
+	secret, err := keyfile.Read(sourceFile)
 	if err != nil {
 		return err
 	}
 
-	return keyfile.SaveSecret(m.path(name), secret, m.own.protector)
+	return keyfile.SaveSecret(m.path(name), secret, m.provinceVault.protector)
 }
 
-// protect adds to the shared settings of m, and to its nodes' own settings.
-func (g *gm) protect(ctx context.Context, m *member, shared *config.Config, own founding.Section) error {
+// protectProvince enables the protections in the shared settings of m and in the settings of each
+// of its nodes.
+func (g *gmSetup) protectProvince(ctx context.Context, m *member, sharedConfig *config.Config, nodeSettings founding.Section) error {
 	if err := g.addKeys(m); err != nil {
 		return err
 	}
 
-	counter, err := tlcpcert.Open(tlcpcert.Config{
-		Paths:   tlcpcert.PathsFor(m.path(counterPair), m.path(province.TLCPCAFile)),
-		LoadKey: func(path string) (*sm2sig.PrivateKey, error) { return keyfile.LoadSM2(path, m.users.protector) },
+	counterCerts, err := tlcpcert.Open(tlcpcert.Config{
+		Paths:   tlcpcert.PathsFor(m.path(counterPairFile), m.path(province.TLCPCAFile)),
+		LoadKey: func(path string) (*sm2sig.PrivateKey, error) { return keyfile.LoadSM2(path, m.userVault.protector) },
 	})
 	if err != nil {
 		return err
 	}
 
-	shared.API.MachineTokensOnly = true
-	for i := range shared.Stores {
-		s := &shared.Stores[i]
+	sharedConfig.API.MachineTokensOnly = true
+	for i := range sharedConfig.Stores {
+		s := &sharedConfig.Stores[i]
 		s.Address = strings.Replace(s.Address, "http:", "https:", 1)
 		s.UseTLCP = true
 	}
 
 	for i, n := range m.cluster.Nodes {
 		id := m.Nodes[i].ID
-		n.TLCP = counter.ClientConfig()
+		n.TLCP = counterCerts.ClientConfig()
 		n.Env = nil
-		if own[id], err = g.protectNode(ctx, m, id); err != nil {
+		if nodeSettings[id], err = g.protectNode(ctx, m, id); err != nil {
 			return err
 		}
 	}
@@ -178,13 +180,13 @@ func (g *gm) protect(ctx context.Context, m *member, shared *config.Config, own 
 
 // protectNode gives a node a key server of its own, which cannot open the province's offline keys.
 // It returns the node's settings.
-func (g *gm) protectNode(ctx context.Context, m *member, id string) (founding.Section, error) {
-	dir := filepath.Join(filepath.Dir(m.own.dir), id)
-	if err := keyserver.Clone(m.own.dir, dir); err != nil {
+func (g *gmSetup) protectNode(ctx context.Context, m *member, id string) (founding.Section, error) {
+	dir := filepath.Join(filepath.Dir(m.provinceVault.keyServerDir), id)
+	if err := keyserver.Clone(m.provinceVault.keyServerDir, dir); err != nil {
 		return nil, err
 	}
 
-	h, err := g.startKeyServer(ctx, dir, "node")
+	server, err := g.startKeyServer(ctx, dir, "node")
 	if err != nil {
 		return nil, err
 	}
@@ -195,27 +197,27 @@ func (g *gm) protectNode(ctx context.Context, m *member, id string) (founding.Se
 	}
 
 	return founding.Section{
-		"keys": founding.Section{"server": h.Socket},
+		"keys": founding.Section{"server": server.Socket},
 		"api":  founding.Section{"monitor": fmt.Sprint("127.0.0.1:", ports[0])},
 		"tlcp": founding.Section{"requireClientCertificate": []string{"api", "console"}},
 	}, nil
 }
 
-func (g *gm) protectStore(ctx context.Context, v *visit) error {
-	m := v.home
-	tokens := []keydir.ImportItem{
+func (g *gmSetup) protectStore(ctx context.Context, v *visit) error {
+	home := v.home
+	tokenFiles := []keydir.ImportItem{
 		{File: filepath.Join(v.storeDir, licencestore.NodeTokenFile), Role: keyclient.RoleSecret},
 		{File: filepath.Join(v.storeDir, licencestore.AdminTokenFile), Role: keyclient.RoleSecret},
 	}
-	err := errors.Join(keydir.Import(tokens, m.users.protector), m.issuePair(storePair, "store", "127.0.0.1"))
+	err := errors.Join(keydir.Import(tokenFiles, home.userVault.protector), home.issueTLCPPair(storePairFile, "store", "127.0.0.1"))
 	if err != nil {
 		return err
 	}
 
 	v.store.Args = append(
-		v.store.Args, "--tlcp-server-cert", m.path(storePair), "--tlcp-client-ca", m.path(province.TLCPCAFile),
+		v.store.Args, "--tlcp-server-cert", home.path(storePairFile), "--tlcp-client-ca", home.path(province.TLCPCAFile),
 	)
-	out, err := g.run(ctx, m.own.env, append(slices.Clone(v.store.Args), "--sign-with", m.path("keys/config.pem"))...)
+	out, err := g.runCommand(ctx, home.provinceVault.env, append(slices.Clone(v.store.Args), "--sign-with", home.path("keys/config.pem"))...)
 	_, v.store.ConfigPin, _ = strings.Cut(strings.TrimSpace(out), signedfile.PinVariable+"=")
 	return err
 }

@@ -23,30 +23,30 @@ import (
 	"github.com/hutong-project/hutong/trust/phrase"
 )
 
-// An inspection plays an assessor at one node. It uses the real commands.
+// An inspection simulates an assessor at one node. It uses the real commands.
 type inspection struct {
-	sequence
-	at     *member
-	node   *localnet.Node
-	backup string
+	stepRunner
+	member     *member
+	node       *localnet.Node
+	backupFile string
 }
 
-var accepted = expect{"accepted", ""}
+var outcomeAccepted = outcome{"accepted", ""}
 
-// inspected signs in at a node of 广东, stops it, tampers with its files, and starts it again.
-func (s *story) inspected(ctx context.Context) error {
+// playInspection signs in at a node of 广东, stops it, tampers with its files, and starts it again.
+func (s *story) playInspection(ctx context.Context) error {
 	m := s.visit.home
-	t := inspection{sequence: sequence{story: s}, at: m, backup: m.path("backup.snapshot")}
+	t := inspection{stepRunner: stepRunner{story: s}, member: m, backupFile: m.path("backup.snapshot")}
 
-	// not every node has received records of use
-	records := largest(m.path(founding.InstallDir + "/node-*/data/records/*.log"))
+	// Not every node has received usage records.
+	recordsFile := largestFile(m.path(founding.InstallDir + "/node-*/data/records/*.log"))
 	for _, t.node = range m.cluster.Nodes {
-		if strings.HasPrefix(records, t.node.DataDir()) {
+		if strings.HasPrefix(recordsFile, t.node.DataDir()) {
 			break
 		}
 	}
 
-	s.heading(
+	s.printHeading(
 		"Signing in with SM2 certificates over TLCP\n  The access list is signed but not secret, so it has staff numbers",
 	)
 	t.signIn(ctx)
@@ -54,171 +54,172 @@ func (s *story) inspected(ctx context.Context) error {
 		return t.err
 	}
 
-	s.heading("Tampering with the files of a node")
-	t.step(phrase.New("stop node %s", t.node.Name), m, expect{}, func() (expect, error) {
-		return expect{}, t.node.Stop()
+	s.printHeading("Tampering with the files of a node")
+	t.runStep(phrase.New("stop node %s", t.node.Name), m, outcome{}, func() (outcome, error) {
+		return outcome{}, t.node.Stop()
 	})
 
 	t.tamperWithSettings(ctx)
 	t.tamperWithAuditLog(ctx)
 	t.tamperWithData(ctx)
-	t.step(phrase.New("restored, it starts"), m, accepted, func() (expect, error) {
+	t.runStep(phrase.New("restored, it starts"), m, outcomeAccepted, func() (outcome, error) {
 		if err := t.node.Start(); err != nil {
-			return expect{}, err
+			return outcome{}, err
 		}
 
-		return accepted, s.retry(ctx, "node "+t.node.Name, localnet.Timeout, t.node.CheckReady)
+		return outcomeAccepted, s.retry(ctx, "node "+t.node.Name, localnet.Timeout, t.node.CheckReady)
 	})
 
 	return t.err
 }
 
 func (t *inspection) signIn(ctx context.Context) {
-	t.accepts(ctx, phrase.New("operator's backup"), "backup", "save", "--node", t.node.Client.BaseURL(), t.backup)
-	t.step(phrase.New("not enrolled"), t.at, expect{"refused", "unknown-certificate"}, func() (expect, error) {
+	t.expectAccepted(ctx, phrase.New("operator's backup"), "backup", "save", "--node", t.node.Client.BaseURL(), t.backupFile)
+	t.runStep(phrase.New("not enrolled"), t.member, outcome{"refused", "unknown-certificate"}, func() (outcome, error) {
 		_, err := t.node.Client.Snapshot(ctx, client.ByCertificate, io.Discard)
 		if p, ok := errors.AsType[*client.ProblemError](err); ok {
-			return expect{"refused", p.Code}, nil
+			return outcome{"refused", p.Code}, nil
 		}
 
-		return accepted, err
+		return outcomeAccepted, err
 	})
 
-	t.step(phrase.New("console, with SM4-CBC"), t.at, accepted, func() (expect, error) {
-		older := *t.node.TLCP
-		older.Suites = []tlcp.Suite{tlcp.CBC}
-		browser, err := connect.NewTLCPClient("https://"+t.node.Config.API.Console.Listen, &older)
+	t.runStep(phrase.New("console, with SM4-CBC"), t.member, outcomeAccepted, func() (outcome, error) {
+		cbcConfig := *t.node.TLCP
+		cbcConfig.Suites = []tlcp.Suite{tlcp.CBC}
+		browser, err := connect.NewTLCPClient("https://"+t.node.Config.API.Console.Listen, &cbcConfig)
 		if err != nil {
-			return expect{}, err
+			return outcome{}, err
 		}
 		defer browser.Close()
 
 		_, err = browser.Raw(ctx, console.Path)
-		return accepted, err
+		return outcomeAccepted, err
 	})
 }
 
 func (t *inspection) tamperWithSettings(ctx context.Context) {
-	t.refuses(ctx, []string{"node", "run", "--config", t.node.ConfigFile},
-		tampering{
+	t.expectRefused(ctx, []string{"node", "run", "--config", t.node.ConfigFile},
+		tamperCase{
 			phrase.New("access changed"),
 			"bad-signature",
 			t.node.Config.Path(config.SettingsFile),
 			promoteHolders,
 		},
-		tampering{
+		tamperCase{
 			phrase.New("configuration changed"),
 			"bad-signature",
 			t.node.ConfigFile,
-			replace("- console", "- api"),
+			replaceFirst("- console", "- api"),
 		},
-		tampering{
+		tamperCase{
 			phrase.New("signature removed"),
 			"unsigned",
 			t.node.ConfigFile,
-			byLine(func(l [][]byte) [][]byte { return l[1:] }),
+			editLines(func(l [][]byte) [][]byte { return l[1:] }),
 		},
 	)
 }
 
 func (t *inspection) tamperWithAuditLog(ctx context.Context) {
-	verify := []string{"audit", "verify", "--config", t.node.ConfigFile, "--trust", t.at.path(province.AuditKeysFile)}
-	segment := largest(t.node.DataDir() + "-audit/*.log")
-	t.accepts(ctx, phrase.New("audit log, untouched"), verify...)
-	t.refuses(ctx, verify,
-		tampering{
+	verifyArgs := []string{"audit", "verify", "--config", t.node.ConfigFile, "--trust", t.member.path(province.AuditKeysFile)}
+	segment := largestFile(t.node.DataDir() + "-audit/*.log")
+	t.expectAccepted(ctx, phrase.New("audit log, untouched"), verifyArgs...)
+	t.expectRefused(ctx, verifyArgs,
+		tamperCase{
 			phrase.New("  a line taken out"),
 			"line-removed",
 			segment,
-			byLine(func(l [][]byte) [][]byte { return slices.Delete(l, 1, 2) }),
+			editLines(func(l [][]byte) [][]byte { return slices.Delete(l, 1, 2) }),
 		},
-		tampering{phrase.New("  a line changed"), "line-changed", segment, replace(" entries ", " entries 1")},
-		tampering{
+		tamperCase{phrase.New("  a line changed"), "line-changed", segment, replaceFirst(" entries ", " entries 1")},
+		tamperCase{
 			phrase.New("  its end cut off"),
 			"end-truncated",
 			segment,
-			byLine(func(l [][]byte) [][]byte { return l[:len(l)/2] }),
+			editLines(func(l [][]byte) [][]byte { return l[:len(l)/2] }),
 		},
 	)
 }
 
 func (t *inspection) tamperWithData(ctx context.Context) {
-	verify := []string{"node", "encrypt", "--verify", "--config", t.node.ConfigFile}
-	t.accepts(ctx, phrase.New("data, untouched"), verify...)
-	t.refuses(ctx, verify,
-		tampering{phrase.New("  records changed"), altered, largest(t.node.DataDir() + "/records/0*"), flipBit},
-		tampering{phrase.New("  state changed"), altered, largest(t.node.DataDir() + "/state/*/0*"), flipBit},
+	verifyArgs := []string{"node", "encrypt", "--verify", "--config", t.node.ConfigFile}
+	t.expectAccepted(ctx, phrase.New("data, untouched"), verifyArgs...)
+	t.expectRefused(ctx, verifyArgs,
+		tamperCase{phrase.New("  records changed"), reasonAltered, largestFile(t.node.DataDir() + "/records/0*"), flipBit},
+		tamperCase{phrase.New("  state changed"), reasonAltered, largestFile(t.node.DataDir() + "/state/*/0*"), flipBit},
 	)
-	inspect := []string{"backup", "inspect", "--config", t.node.ConfigFile, t.backup}
-	t.accepts(ctx, phrase.New("backup, untouched"), inspect...)
-	t.refuses(ctx, inspect, tampering{phrase.New("  backup changed"), altered, t.backup, flipBit})
+	inspectArgs := []string{"backup", "inspect", "--config", t.node.ConfigFile, t.backupFile}
+	t.expectAccepted(ctx, phrase.New("backup, untouched"), inspectArgs...)
+	t.expectRefused(ctx, inspectArgs, tamperCase{phrase.New("  backup changed"), reasonAltered, t.backupFile, flipBit})
 }
 
-func (t *inspection) accepts(ctx context.Context, step phrase.Text, command ...string) {
-	t.step(step, t.at, accepted, func() (expect, error) {
-		_, err := t.gm.run(ctx, t.at.operatorEnv(t.node), command...)
-		return accepted, err
+func (t *inspection) expectAccepted(ctx context.Context, step phrase.Text, command ...string) {
+	t.runStep(step, t.member, outcomeAccepted, func() (outcome, error) {
+		_, err := t.gm.runCommand(ctx, t.member.operatorEnv(t.node), command...)
+		return outcomeAccepted, err
 	})
 }
 
-// altered abbreviates atrest.ErrAltered, which has no code.
-const altered = "data is altered"
+// reasonAltered abbreviates atrest.ErrAltered, which has no code.
+const reasonAltered = "data is altered"
 
-// A tampering is a change to one file, and the reason for which a command must refuse it.
-type tampering struct {
+// A tamperCase is a change to one file, and the reason for which a command must refuse it.
+type tamperCase struct {
 	step         phrase.Text
 	reason, file string
-	change       func([]byte) []byte
+	mutate       func([]byte) []byte
 }
 
-// refuses runs command during each tampering, and restores the file.
-func (t *inspection) refuses(ctx context.Context, command []string, all ...tampering) {
-	for _, c := range all {
-		t.step(c.step, t.at, expect{"refused", c.reason}, func() (expect, error) {
+// expectRefused applies each change in turn, runs command, and restores the file.
+func (t *inspection) expectRefused(ctx context.Context, command []string, cases ...tamperCase) {
+	for _, c := range cases {
+		t.runStep(c.step, t.member, outcome{"refused", c.reason}, func() (outcome, error) {
 			original, err := os.ReadFile(c.file)
 			if err != nil {
-				return expect{}, err
+				return outcome{}, err
 			}
 
-			if err := os.WriteFile(c.file, c.change(bytes.Clone(original)), 0o600); err != nil {
-				return expect{}, err
+			if err := os.WriteFile(c.file, c.mutate(bytes.Clone(original)), 0o600); err != nil {
+				return outcome{}, err
 			}
 
-			got, err := c.result(t.gm.run(ctx, t.at.operatorEnv(t.node), command...))
+			got, err := c.classifyResult(t.gm.runCommand(ctx, t.member.operatorEnv(t.node), command...))
 			return got, errors.Join(err, os.WriteFile(c.file, original, 0o600))
 		})
 	}
 }
 
-// result counts a failure as a refusal only if its exit code is 1 and its message names the reason.
-func (c tampering) result(output string, err error) (expect, error) {
-	exit, failed := errors.AsType[*exec.ExitError](err)
-	if failed && exit.ExitCode() == 1 && strings.Contains(output, c.reason) {
-		return expect{"refused", c.reason}, nil
+// classifyResult counts a failure as a refusal only if its exit code is 1 and its message names the
+// reason.
+func (c tamperCase) classifyResult(output string, err error) (outcome, error) {
+	exitErr, isExitErr := errors.AsType[*exec.ExitError](err)
+	if isExitErr && exitErr.ExitCode() == 1 && strings.Contains(output, c.reason) {
+		return outcome{"refused", c.reason}, nil
 	}
 
-	return accepted, err
+	return outcomeAccepted, err
 }
 
-func replace(from, to string) func([]byte) []byte {
-	return func(b []byte) []byte { return bytes.Replace(b, []byte(from), []byte(to), 1) }
+func replaceFirst(oldText, newText string) func([]byte) []byte {
+	return func(b []byte) []byte { return bytes.Replace(b, []byte(oldText), []byte(newText), 1) }
 }
 
-// promoteHolders makes the holders' platform an operator in signed province settings, and keeps
-// their signature.
+// promoteHolders gives the holder platform the operator role in the signed province settings,
+// without updating the signature.
 func promoteHolders(signed []byte) []byte {
 	envelope, err := dsse.Parse(signed, len(signed))
 	if err != nil {
-		return signed // the node then accepts it, and the step fails
+		return signed // the node then accepts the settings, and the step fails
 	}
 
-	envelope.Payload = replace(`"role":"holders"`, `"role":"operator"`)(envelope.Payload)
+	envelope.Payload = replaceFirst(`"role":"holders"`, `"role":"operator"`)(envelope.Payload)
 	changed, _ := envelope.Marshal()
 	return changed
 }
 
-func byLine(change func([][]byte) [][]byte) func([]byte) []byte {
-	return func(b []byte) []byte { return bytes.Join(change(slices.Collect(bytes.Lines(b))), nil) }
+func editLines(edit func([][]byte) [][]byte) func([]byte) []byte {
+	return func(b []byte) []byte { return bytes.Join(edit(slices.Collect(bytes.Lines(b))), nil) }
 }
 
 func flipBit(b []byte) []byte {
@@ -226,18 +227,18 @@ func flipBit(b []byte) []byte {
 	return b
 }
 
-// largest returns the largest file that matches pattern. If none has content, it returns the
+// largestFile returns the largest file that matches pattern. If none has content, it returns the
 // pattern, which then fails to open.
-func largest(pattern string) string {
-	found := pattern
-	size := int64(0)
+func largestFile(pattern string) string {
+	largestPath := pattern
+	largestSize := int64(0)
 	files, _ := filepath.Glob(pattern)
 	for _, file := range files {
-		if info, err := os.Stat(file); err == nil && info.Size() > size {
-			found = file
-			size = info.Size()
+		if info, err := os.Stat(file); err == nil && info.Size() > largestSize {
+			largestPath = file
+			largestSize = info.Size()
 		}
 	}
 
-	return found
+	return largestPath
 }

@@ -16,80 +16,81 @@ import (
 	"github.com/hutong-project/hutong/trust/status/statuslog"
 )
 
-// The demo's mirror stands in 浦东新区, a district of 上海.
+// The demo's mirror is in 浦东新区, a district of 上海.
 const (
 	mirrorName   = "pudong"
 	mirrorRegion = "310115"
 )
 
-// mirrored starts a mirror, and shows that a revocation in another province counts there.
-func (s *story) mirrored(ctx context.Context) error {
-	s.heading("A mirror without a key")
-	home := s.members[0]
-	from := s.members[2]
+// playMirror starts a mirror, and shows that a revocation in another province takes effect on the
+// mirror.
+func (s *story) playMirror(ctx context.Context) error {
+	s.printHeading("A mirror without a key")
+	upstream := s.members[0]
+	home := s.members[2]
 	start := time.Now()
-	if err := s.startMirror(ctx, home); err != nil {
+	if err := s.startMirror(ctx, upstream); err != nil {
 		return fmt.Errorf("starting the mirror: %w", err)
 	}
 
-	s.add(Line{Step: phrase.New("the mirror has all data"), At: mirrorRegion, MS: ms(time.Since(start))})
-	p, err := s.issue(from, authority.Claims{})
+	s.addLine(Line{Step: phrase.New("the mirror has all data"), At: mirrorRegion, MS: milliseconds(time.Since(start))})
+	cred, err := s.issueCredential(home, authority.Claims{})
 	if err != nil {
 		return err
 	}
 
-	judge := func(step phrase.Text, expected expect) error {
+	judge := func(step phrase.Text, expected outcome) error {
 		start := time.Now()
-		line, err := s.poll(ctx, p, s.mirror.Client, Line{Step: step, At: mirrorRegion}, expected)
-		line.MS = ms(time.Since(start))
+		line, err := s.pollVerdict(ctx, cred, s.mirror.Client, Line{Step: step, At: mirrorRegion}, expected)
+		line.MS = milliseconds(time.Since(start))
 		if err == nil {
-			s.add(line)
+			s.addLine(line)
 		}
 
 		return err
 	}
 
-	if err := judge(phrase.New("%s %s → mirror", from.short, from.title), expect{"valid", ""}); err != nil {
+	if err := judge(phrase.New("%s %s → mirror", home.displayName, home.credentialLabel), outcome{"valid", ""}); err != nil {
 		return err
 	}
 
 	event := statuslog.Event{
 		Kind:      statuslog.KindCredential,
-		Subject:   statuslog.HandleSubject(p.handle),
+		Subject:   statuslog.HandleSubject(cred.handle),
 		Status:    statuslog.StatusRevoked,
 		Effective: now(),
 	}
-	if err := s.push(ctx, from, event); err != nil {
+	if err := s.pushEvent(ctx, home, event); err != nil {
 		return err
 	}
 
-	return judge(phrase.New("%s revokes → mirror", from.short), expect{"invalid", "credential-revoked"})
+	return judge(phrase.New("%s revokes → mirror", home.displayName), outcome{"invalid", "credential-revoked"})
 }
 
-// startMirror admits a mirror to m, starts it and waits until it is ready. Its bundle has no key of
-// the province.
+// startMirror admits a mirror to m, starts it and waits until it is ready. The mirror's bundle
+// contains none of the province's keys.
 func (w *world) startMirror(ctx context.Context, m *member) error {
 	ports, err := freeports.Allocate(1)
 	if err != nil {
 		return err
 	}
 
-	who := access.Principal{Name: mirrorName, Region: mirrorRegion, Address: fmt.Sprint("http://127.0.0.1:", ports[0])}
-	if _, err := m.PutMirror(who, m.own.protector); err != nil {
+	principal := access.Principal{Name: mirrorName, Region: mirrorRegion, Address: fmt.Sprint("http://127.0.0.1:", ports[0])}
+	if _, err := m.PutMirror(principal, m.provinceVault.protector); err != nil {
 		return err
 	}
 
-	like := m.cluster.Nodes[slices.IndexFunc(m.cluster.Nodes, (*localnet.Node).IsRunning)]
-	if err := m.PublishSettings(ctx, like); err != nil {
+	runningNode := m.cluster.Nodes[slices.IndexFunc(m.cluster.Nodes, (*localnet.Node).IsRunning)]
+	if err := m.PublishSettings(ctx, runningNode); err != nil {
 		return err
 	}
 
-	mirror := &localnet.Node{Binary: like.Binary, Env: m.own.env, Logger: slog.New(slog.DiscardHandler)}
+	mirror := &localnet.Node{Binary: runningNode.Binary, Env: m.provinceVault.env, Logger: slog.New(slog.DiscardHandler)}
 	if err := m.Install(map[string]*localnet.Node{mirrorName: mirror}); err != nil {
 		return err
 	}
 
-	mirror.Config.Mirror.ReportInterval = config.Duration(exchange)
+	mirror.Config.Mirror.ReportInterval = config.Duration(exchangeInterval)
 	w.mirror = mirror
 	if err := mirror.Start(); err != nil {
 		return err

@@ -12,49 +12,51 @@ import (
 
 // A Line is one step of the story. With --json, it is printed as one object with all fields present.
 type Line struct {
-	// English in JSON
+	// Step names the step. In JSON it is always in English.
 	Step phrase.Text `json:"step"`
-	// code of the issuing province
+	// From is the code of the issuing province.
 	From string `json:"from"`
-	// code of the province where the step ran
+	// At is the code of the province where the step ran.
 	At string `json:"at"`
-	// valid, invalid, indeterminate or not-read, or a query's result; else empty
+	// Verdict is valid, invalid, indeterminate, not-read or the result of a query. It is empty for
+	// other steps.
 	Verdict string `json:"verdict"`
-	// code of the first reason
+	// Reason is the code of the first reason.
 	Reason string `json:"reason"`
-	// verdict
+	// Expected is the expected verdict.
 	Expected string `json:"expected"`
-	// empty accepts any reason
+	// ExpectedReason is the expected reason. If it is empty, any reason is accepted.
 	ExpectedReason string `json:"expectedReason"`
-	// duration; for a status change, measured from its acknowledgement
+	// MS is the duration in milliseconds. For a status change, it is measured from the
+	// acknowledgement.
 	MS float64 `json:"ms"`
 }
 
-// expect is an expected verdict with an optional reason.
-type expect struct{ verdict, reason string }
+// An outcome is the expected or actual verdict of a step, with an optional reason.
+type outcome struct{ verdict, reason string }
 
-// wrong reports whether the verdict or its reason is unexpected.
-func (l Line) wrong() bool {
+// isUnexpected reports whether the verdict or its reason is unexpected.
+func (l Line) isUnexpected() bool {
 	return (l.Expected != "" && l.Verdict != l.Expected) || (l.ExpectedReason != "" && l.Reason != l.ExpectedReason)
 }
 
-// A Form is a way to print the story.
-type Form int
+// A Format is a way to print the story.
+type Format int
 
-// The forms of the story.
+// The output formats.
 const (
-	Short Form = iota // a sentence for each chapter, and the lines that are wrong
-	Table             // every line
-	JSON              // every line, as one object
+	FormatShort Format = iota // a sentence for each chapter, plus any unexpected lines
+	FormatTable               // every line
+	FormatJSON                // every line, as one object
 )
 
-// A report prints lines immediately and records the wrong ones.
+// A report prints lines immediately and records those with an unexpected result.
 type report struct {
-	out    i18n.Printer
-	form   Form
-	lines  int
-	wrongs []Line
-	delays []float64 // from the acknowledgement of a status change to the verdict in another province
+	out         i18n.Printer
+	format      Format
+	lineCount   int
+	failedLines []Line
+	delaysMS    []float64 // from the acknowledgement of a status change to the verdict in another province
 }
 
 // Column widths. The table is 80 columns wide.
@@ -64,14 +66,14 @@ const (
 	reasonWidth  = 22
 )
 
-func (r *report) heading(text string) {
-	if r.form == Table {
+func (r *report) printHeading(text string) {
+	if r.format == FormatTable {
 		r.out.Printf("\n%s\n", r.out.Text(text))
 	}
 }
 
-func (r *report) columnHeadings() {
-	if r.form == Table {
+func (r *report) printColumnHeadings() {
+	if r.format == FormatTable {
 		r.out.Printf(
 			"%s %s %s %s\n",
 			pad(r.out.Text("step"), stepWidth+3),
@@ -83,90 +85,90 @@ func (r *report) columnHeadings() {
 	}
 }
 
-func (r *report) add(l Line) {
-	r.lines++
-	if l.wrong() {
-		r.wrongs = append(r.wrongs, l)
+func (r *report) addLine(line Line) {
+	r.lineCount++
+	if line.isUnexpected() {
+		r.failedLines = append(r.failedLines, line)
 	}
 
-	if r.form == JSON {
-		l.Step = phrase.Word(strings.TrimSpace(l.Step.String()))
-		_ = json.NewEncoder(r.out.Out).Encode(l) // writing the summary reports a broken pipe
+	if r.format == FormatJSON {
+		line.Step = phrase.Word(strings.TrimSpace(line.Step.String()))
+		_ = json.NewEncoder(r.out.Out).Encode(line) // a broken pipe is reported when the summary is written
 		return
 	}
 
-	if r.form == Short && !l.wrong() {
+	if r.format == FormatShort && !line.isUnexpected() {
 		return
 	}
 
 	mark := " "
-	if l.wrong() {
+	if line.isUnexpected() {
 		mark = "✗"
-	} else if l.Expected != "" {
+	} else if line.Expected != "" {
 		mark = "✓"
 	}
 
-	step := r.out.Sprintf("%s", l.Step)
-	reason := l.Reason
-	if reason == altered { // the only reason that is no code
+	step := r.out.Sprintf("%s", line.Step)
+	reason := line.Reason
+	if reason == reasonAltered { // the only reason that is not a code
 		reason = r.out.Text(reason)
 	}
 
 	r.out.Printf("%s %s  %s %s %8.1f\n",
-		mark, pad(step, stepWidth), pad(r.out.Text(l.Verdict), verdictWidth), pad(reason, reasonWidth), l.MS)
-	if l.wrong() {
-		r.out.Printf("  expected %s %s\n", phrase.Word(l.Expected), l.ExpectedReason)
+		mark, pad(step, stepWidth), pad(r.out.Text(line.Verdict), verdictWidth), pad(reason, reasonWidth), line.MS)
+	if line.isUnexpected() {
+		r.out.Printf("  expected %s %s\n", phrase.Word(line.Expected), line.ExpectedReason)
 	}
 }
 
-// conclude prints the moral of a chapter in the short story.
-func (r *report) conclude(moral phrase.Text, right bool) {
-	if r.form != Short {
+// printChapterSummary prints the summary of a chapter. It does so only in the short format.
+func (r *report) printChapterSummary(summary phrase.Text, passed bool) {
+	if r.format != FormatShort {
 		return
 	}
 
 	mark := "✓"
-	if !right {
+	if !passed {
 		mark = "✗"
 	}
 
-	r.out.Printf("%s %s\n", mark, moral)
+	r.out.Printf("%s %s\n", mark, summary)
 }
 
-// delayed adds a line and records its duration as a propagation delay.
-func (r *report) delayed(l Line) {
-	r.delays = append(r.delays, l.MS)
-	r.add(l)
+// addPropagationLine adds a line and records its duration as a propagation delay.
+func (r *report) addPropagationLine(l Line) {
+	r.delaysMS = append(r.delaysMS, l.MS)
+	r.addLine(l)
 }
 
 // percentile returns the p-quantile of the delays, 0 ≤ p ≤ 1.
 func (r *report) percentile(p float64) float64 {
-	if len(r.delays) == 0 {
+	if len(r.delaysMS) == 0 {
 		return 0
 	}
 
-	sorted := slices.Sorted(slices.Values(r.delays))
+	sorted := slices.Sorted(slices.Values(r.delaysMS))
 	return sorted[int(p*float64(len(sorted)-1)+0.5)]
 }
 
 // pad pads or truncates s to width terminal columns.
 func pad(s string, width int) string {
-	used := 0
+	usedWidth := 0
 	for i, c := range s {
-		w := columns(c)
-		if used+w > width {
-			return s[:i] + strings.Repeat(" ", width-used)
+		w := runeWidth(c)
+		if usedWidth+w > width {
+			return s[:i] + strings.Repeat(" ", width-usedWidth)
 		}
 
-		used += w
+		usedWidth += w
 	}
 
-	return s + strings.Repeat(" ", width-used)
+	return s + strings.Repeat(" ", width-usedWidth)
 }
 
-// columns returns the terminal width of a character. It covers the wide blocks of Unicode TR11 that
-// occur here.
-func columns(c rune) int {
+// runeWidth returns the terminal width of a character. It covers the wide blocks of Unicode TR11
+// that occur here.
+func runeWidth(c rune) int {
 	if c >= 0x1100 && (c <= 0x115f ||
 		(c >= 0x2e80 && c <= 0xa4cf) ||
 		(c >= 0xac00 && c <= 0xd7a3) ||
@@ -181,4 +183,4 @@ func columns(c rune) int {
 	return 1
 }
 
-func ms(d time.Duration) float64 { return float64(d.Microseconds()) / 1000 }
+func milliseconds(d time.Duration) float64 { return float64(d.Microseconds()) / 1000 }

@@ -14,7 +14,7 @@ import (
 
 // makeSeal returns an electronic seal for an authority of m.
 func (m *member) makeSeal(owner *issuer) ([]byte, error) {
-	maker, err := m.sealMaker.SigningKey()
+	makerKey, err := m.sealMaker.SigningKey()
 	if err != nil {
 		return nil, err
 	}
@@ -34,53 +34,54 @@ func (m *member) makeSeal(owner *issuer) ([]byte, error) {
 		NotBefore: start,
 		NotAfter:  start.Add(year),
 	}
-	return ofdbuild.Sign(info.DER(), maker, m.sealMaker.certificate)
+	return ofdbuild.Sign(info.DER(), makerKey, m.sealMaker.certificate)
 }
 
 // A licence describes one of the holder's licences.
 type licence struct {
-	by              *issuer
+	issuer          *issuer
 	typeCode, title string
-	fields          []string // beyond those that all licences have; names and values alternate
+	extraFields     []string // in addition to the fields of every licence; names and values alternate
 }
 
-// seal returns a specimen of the licence with the electronic seal of its issuer, an authority of m.
-func (m *member) seal(l licence, serial int) (ofdbuild.Files, error) {
-	by := l.by
-	signer, err := by.SigningKey()
+// sealLicence returns a specimen of the licence with the electronic seal of its issuer, an
+// authority of m.
+func (m *member) sealLicence(l licence, serial int) (ofdbuild.Files, error) {
+	licenceIssuer := l.issuer
+	signer, err := licenceIssuer.SigningKey()
 	if err != nil {
 		return nil, err
 	}
 
-	number, err := identifier.NewLicence(l.typeCode, by.Request.Authority, fmt.Sprint(20260000+serial), 1)
+	licenceID, err := identifier.NewLicence(l.typeCode, licenceIssuer.Request.Authority, fmt.Sprint(20260000+serial), 1)
 	if err != nil {
 		return nil, err
 	}
 
-	seal, err := m.makeSeal(by)
+	seal, err := m.makeSeal(licenceIssuer)
 	if err != nil {
 		return nil, err
 	}
 
 	metadata := slices.Concat(
-		[]string{"ZZBS", number.Text(), "证照名称", l.title, "持证主体", holder, "持证主体代码", holderNumber},
-		l.fields,
+		[]string{"ZZBS", licenceID.Text(), "证照名称", l.title, "持证主体", holderName, "持证主体代码", holderNumber},
+		l.extraFields,
 		[]string{
 			"证照颁发机构",
-			by.Request.Name,
+			licenceIssuer.Request.Name,
 			"证照颁发日期",
 			now().Std().In(trust.ChinaZone).Format("20060102"),
 			"证照有效期截止日期",
 			"20991231",
 		},
 	)
-	return specimen.Document(metadata...).Seal(seal, signer, by.certificate, now(), specimen.Stamp)
+	return specimen.Document(metadata...).Seal(seal, signer, licenceIssuer.certificate, now(), specimen.Stamp)
 }
 
-// sealedDocuments returns a document with an electronic seal, and a copy whose page got another
-// name after sealing.
-func (s *story) sealedDocuments(m *member) (good, altered string, err error) {
-	files, err := m.seal(licence{by: m.sealer, typeCode: m.typeCode, title: m.kind}, 1)
+// sealedDocuments returns a document with an electronic seal, and a copy in which the holder's name
+// was changed after sealing.
+func (s *story) sealedDocuments(m *member) (genuine, altered string, err error) {
+	files, err := m.sealLicence(licence{issuer: m.sealer, typeCode: m.typeCode, title: m.typeName}, 1)
 	if err != nil {
 		return "", "", fmt.Errorf("sealing a document: %w", err)
 	}
@@ -90,7 +91,7 @@ func (s *story) sealedDocuments(m *member) (good, altered string, err error) {
 		return "", "", err
 	}
 
-	page := bytes.Replace(files.Data(ofdbuild.PageFile), []byte(holder), []byte(impostor), 1)
+	page := bytes.Replace(files.Data(ofdbuild.PageFile), []byte(holderName), []byte(impostorName), 1)
 	changed, err := files.WithFile(ofdbuild.PageFile, page).Zip()
 	return string(original), string(changed), err
 }

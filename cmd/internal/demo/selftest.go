@@ -16,12 +16,12 @@ import (
 // and then plays the first chapters of the demo with one node per province. The nodes run in this
 // process, because an emulated program cannot start a copy of itself.
 func SelfTest(ctx context.Context, out i18n.Printer) (err error) {
-	for name, right := range map[string]bool{
+	for name, passed := range map[string]bool{
 		"SM2": knownanswers.CheckSM2(),
 		"SM3": knownanswers.CheckSM3(),
 		"SM4": knownanswers.CheckSM4(),
 	} {
-		if !right {
+		if !passed {
 			return fmt.Errorf("%s gives a wrong result on this processor; do not run a node here", name)
 		}
 	}
@@ -31,10 +31,10 @@ func SelfTest(ctx context.Context, out i18n.Printer) (err error) {
 		return err
 	}
 
-	s := newStory(Options{Out: out, Form: Table})
+	s := newStory(Options{Out: out, Format: FormatTable})
 	defer func() { err = errors.Join(err, s.Close(), os.RemoveAll(dir)) }()
 
-	if err := s.create(ctx, dir, "", 1); err != nil {
+	if err := s.createFederation(ctx, dir, "", 1); err != nil {
 		return err
 	}
 
@@ -43,16 +43,16 @@ func SelfTest(ctx context.Context, out i18n.Printer) (err error) {
 	}
 
 	for _, chapter := range []func(context.Context) error{
-		s.found,
-		s.judgedEverywhere,
-		s.documents,
-		s.rejected,
-		s.revoked,
+		s.playFounding,
+		s.playCrossProvince,
+		s.playDocuments,
+		s.playRejections,
+		s.playRevocation,
 	} {
 		if err := chapter(ctx); err != nil {
 			return err
 		}
 	}
 
-	return s.outcome()
+	return s.checkOutcome()
 }

@@ -32,20 +32,21 @@ const (
 
 // A visit is the setting of the story about a citizen from 广东 at a counter in 上海.
 type visit struct {
-	home, away             *member
-	police                 *issuer // seals identity cards and driving licences at home
-	store                  localnet.Node
-	storeDir, storeAddress string
-	hall                   identifier.USCC // the office with the counter
-	clerk                  account         // of the hall
-	holdersToken           string
-	kept, revoked          string            // identifiers of the citizen's two titles
-	driving                string            // identifier of the driving licence
-	titles                 map[string]string // of all licences in the store, by canonical identifier
-	lastSerial             atomic.Int32
+	home, destination          *member
+	police                     *issuer // seals identity cards and driving licences in the home province
+	store                      localnet.Node
+	storeDir, storeAddress     string
+	hallCode                   identifier.USCC // credit code of the service hall that has the counter
+	clerk                      account         // works at the service hall
+	holdersToken               string
+	validDeedID, revokedDeedID string // identifiers of the citizen's two title deeds
+	drivingLicenceID           string
+	licenceTitles              map[string]string // for all licences in the store, by canonical identifier
+	lastSerial                 atomic.Int32
 }
 
-// nextSerial numbers the licences that are sealed at home. It is safe for concurrent use.
+// nextSerial numbers the licences that are sealed in the home province. It is safe for concurrent
+// use.
 func (v *visit) nextSerial() int { return int(v.lastSerial.Add(1)) }
 
 // issuers returns the authorities whose licences are in the store.
@@ -55,32 +56,32 @@ func (v *visit) issuers() []*issuer { return []*issuer{v.home.sealer, v.police} 
 func (w *world) createVisit() (err error) {
 	v := &w.visit
 	v.home = w.members[2]
-	v.away = w.members[0]
+	v.destination = w.members[0]
 	if v.police, err = w.createIssuer(v.home, 3, "police", "示例市公安局"); err != nil {
 		return err
 	}
 
-	var sealers []string
+	var issuerArgs []string
 	for _, a := range v.issuers() {
 		id := a.ID + "-copies"
-		r := a.Request
+		request := a.Request
 		dir := filepath.Join(v.home.Dir(), id)
 		a.copyMaker = new(issuer)
-		sealers = append(sealers, "--issuer", dir)
-		a.copyMaker.Authority, err = authority.Create(dir, v.home.users.protector, v.home.Code, r.Authority, r.Name, id)
+		issuerArgs = append(issuerArgs, "--issuer", dir)
+		a.copyMaker.Authority, err = authority.Create(dir, v.home.userVault.protector, v.home.Code, request.Authority, request.Name, id)
 		if err != nil {
 			return err
 		}
 	}
 
-	if v.hall, err = identifier.MakeUSCC("12", string(v.away.Code), "00000009"); err != nil {
+	if v.hallCode, err = identifier.MakeUSCC("12", string(v.destination.Code), "00000009"); err != nil {
 		return err
 	}
 
-	v.clerk, err = w.newAccount(v.away, access.Principal{
+	v.clerk, err = w.createAccount(v.destination, access.Principal{
 		Name:   "hall",
 		Role:   access.RoleRequester,
-		Office: string(v.hall),
+		Office: string(v.hallCode),
 	})
 	if err != nil {
 		return err
@@ -103,20 +104,20 @@ func (w *world) createVisit() (err error) {
 		Name:       "store",
 		ConfigFile: v.storeDir,
 		Binary:     node.Binary,
-		Env:        v.home.users.env,
+		Env:        v.home.userVault.env,
 		Args: append([]string{
 			"store", "run", "--dir", v.storeDir, "--listen", v.storeAddress,
-		}, sealers...),
+		}, issuerArgs...),
 	}
-	return licencestore.Create(v.storeDir, v.home.users.protector)
+	return licencestore.Create(v.storeDir, v.home.userVault.protector)
 }
 
-// configure turns on the sharing interface. The home province also gets its store, and gives the
-// police of 上海 a right by law.
-func (v *visit) configure(m *member, cfg *config.Config) error {
+// configureSharing turns on the sharing interface. The home province also gets its store, and gives
+// the police of 上海 a statutory right of access.
+func (v *visit) configureSharing(m *member, cfg *config.Config) error {
 	cfg.API.Sharing = &config.Sharing{}
-	if m == v.away {
-		cfg.Services.Offices = map[string]string{string(v.hall): hallName}
+	if m == v.destination {
+		cfg.Services.Offices = map[string]string{string(v.hallCode): hallName}
 	}
 
 	if m != v.home {
@@ -124,33 +125,33 @@ func (v *visit) configure(m *member, cfg *config.Config) error {
 	}
 
 	cfg.Stores = licencestore.NodeConfig(v.storeDir, "http://"+v.storeAddress, config.AdapterDialect)
-	cfg.Stores[0].Patterns = []string{appCode.ID, bareCode.ID}
+	cfg.Stores[0].Patterns = []string{appPattern.ID, barePattern.ID}
 	cfg.Services = config.Services{
 		IdentityType: typeIdentity,
 		Codes: []config.CodeRelease{
-			{Pattern: appCode.ID, Fields: []string{query.PhotoField}},
-			{Pattern: bareCode.ID, Fields: []string{query.PhotoField}},
+			{Pattern: appPattern.ID, Fields: []string{query.PhotoField}},
+			{Pattern: barePattern.ID, Fields: []string{query.PhotoField}},
 		},
 		Rights: []config.Right{{
-			Province:   string(v.away.Code),
-			Authority:  v.away.authority.Request.Authority,
+			Province:   string(v.destination.Code),
+			Authority:  v.destination.authority.Request.Authority,
 			Operations: []string{"search", "info", "copy"},
 			Law:        "演示 demo",
 		}, {
-			Province:   string(v.away.Code),
+			Province:   string(v.destination.Code),
 			Authority:  "*",
 			Operations: []string{"identity", "compare"},
 			Law:        "演示 demo",
 		}},
 	}
-	return m.receive(cfg.Stores[0].TokenFile, cfg.Stores[0].FileName(0, ".token"))
+	return m.importSecret(cfg.Stores[0].TokenFile, cfg.Stores[0].FileName(0, ".token"))
 }
 
-// fillStore adds the citizen's identity card, driving licence and two titles to the stopped store,
-// and waits until every node can judge them.
+// fillStore adds the citizen's identity card, driving licence and two title deeds to the stopped
+// store, and waits until every node can judge them.
 func (s *story) fillStore(ctx context.Context) (err error) {
 	v := &s.visit
-	store, err := licencestore.Open(v.storeDir, v.home.users.protector)
+	store, err := licencestore.Open(v.storeDir, v.home.userVault.protector)
 	if err != nil {
 		return err
 	}
@@ -158,15 +159,15 @@ func (s *story) fillStore(ctx context.Context) (err error) {
 	defer func() { err = errors.Join(err, store.Close()) }()
 
 	var file []byte
-	v.titles = map[string]string{}
-	for _, l := range []struct {
+	v.licenceTitles = map[string]string{}
+	for _, entry := range []struct {
 		licence
 		identifier *string
-		keepAs     string
+		saveAs     string
 	}{
 		{licence{v.police, typeIdentity, "居民身份证", nil}, new(string), ""},
-		{licence{v.home.sealer, typeTitle, v.home.kind, []string{"坐落", "示例市示例路1号"}}, &v.revoked, ""},
-		{licence{v.home.sealer, typeTitle, v.home.kind, []string{"坐落", "示例市示例路2号"}}, &v.kept, "licence.ofd"},
+		{licence{v.home.sealer, typeTitleDeed, v.home.typeName, []string{"坐落", "示例市示例路1号"}}, &v.revokedDeedID, ""},
+		{licence{v.home.sealer, typeTitleDeed, v.home.typeName, []string{"坐落", "示例市示例路2号"}}, &v.validDeedID, "licence.ofd"},
 		{
 			licence{
 				v.police,
@@ -174,11 +175,11 @@ func (s *story) fillStore(ctx context.Context) (err error) {
 				drivingTitle,
 				[]string{"住址", "示例市示例路2号", "初次领证日期", "20150618", vehicleClass, "C1"},
 			},
-			&v.driving,
+			&v.drivingLicenceID,
 			drivingFile,
 		},
 	} {
-		files, err := v.home.seal(l.licence, v.nextSerial())
+		files, err := v.home.sealLicence(entry.licence, v.nextSerial())
 		if err != nil {
 			return err
 		}
@@ -187,17 +188,17 @@ func (s *story) fillStore(ctx context.Context) (err error) {
 			return err
 		}
 
-		added, err := store.Add(file)
-		if err == nil && l.keepAs != "" {
-			err = s.keepDocument(l.keepAs, string(file))
+		storedLicence, err := store.Add(file)
+		if err == nil && entry.saveAs != "" {
+			err = s.saveDocument(entry.saveAs, string(file))
 		}
 
 		if err != nil {
 			return err
 		}
 
-		*l.identifier = added.Identifier()
-		v.titles[identifier.Canonical(added.Identifier())] = l.title
+		*entry.identifier = storedLicence.Identifier()
+		v.licenceTitles[identifier.Canonical(storedLicence.Identifier())] = entry.title
 	}
 
 	return s.awaitSubjectKey(ctx, v.home, string(file))
@@ -209,11 +210,11 @@ func (s *story) awaitSubjectKey(ctx context.Context, m *member, file string) err
 	return s.Await(
 		ctx,
 		"to receive the subject key of "+string(m.Code),
-		spreadWithin,
+		propagationTimeout,
 		func(n *localnet.Node, ctx context.Context) error {
-			judged, err := n.Client.Verify(ctx, verdict.Request{Credential: file})
-			if err == nil && judged.Result != verdict.Valid {
-				err = fmt.Errorf("the file is %s", judged.Result)
+			result, err := n.Client.Verify(ctx, verdict.Request{Credential: file})
+			if err == nil && result.Result != verdict.Valid {
+				err = fmt.Errorf("the file is %s", result.Result)
 			}
 
 			return err
@@ -221,7 +222,7 @@ func (s *story) awaitSubjectKey(ctx context.Context, m *member, file string) err
 	)
 }
 
-// equipCopyMaker puts a seal and the certificates into the directory of a's copy maker.
+// equipCopyMaker writes a seal and the certificates to the directory of the issuer's copy maker.
 func (v *visit) equipCopyMaker(a *issuer) error {
 	dir := filepath.Join(v.home.Dir(), a.copyMaker.ID)
 	seal, err := v.home.makeSeal(a.copyMaker)

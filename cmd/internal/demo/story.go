@@ -27,17 +27,17 @@ import (
 
 const (
 	year = 365 * 24 * time.Hour
-	// spreadWithin bounds the wait for a change to reach the other provinces.
-	spreadWithin = 20 * time.Second
+	// propagationTimeout bounds the wait for a change to reach the other provinces.
+	propagationTimeout = 20 * time.Second
 )
 
-// holder is the fictitious holder of all credentials. 𠅤 lies outside the Basic Multilingual Plane,
-// and few fonts have it.
-const holder = "王𠅤明"
+// holderName is the fictitious holder of all credentials. 𠅤 lies outside the Basic Multilingual
+// Plane, and few fonts have it.
+const holderName = "王𠅤明"
 
-// An issued is a credential with its province and status handle.
-type issued struct {
-	from   *member
+// An issuedCredential is a credential with its province and status handle.
+type issuedCredential struct {
+	home   *member
 	text   string
 	handle []byte
 }
@@ -46,55 +46,55 @@ type issued struct {
 type story struct {
 	*world
 	*report
-	valid map[*member]issued // one valid credential per province
-	keep  string             // Options.Keep
+	validCredentials map[*member]issuedCredential // one per province
+	saveDir          string                       // Options.SaveDir
 }
 
-// issue issues a credential of m. Unset claims get defaults.
-func (s *story) issue(m *member, c authority.Claims) (issued, error) {
-	c.Type = cmp.Or(c.Type, m.typeCode)
-	c.IssuedAt = cmp.Or(c.IssuedAt, now())
-	c.ExpiresAt = cmp.Or(c.ExpiresAt, c.IssuedAt.Add(10*year))
-	c.Fields = []credential.Claim{{Name: "证照名称", Value: m.kind}, {Name: "持证主体", Value: holder}}
-	text, handle, err := m.authority.Issue(c)
+// issueCredential issues a credential of m. Unset claims get defaults.
+func (s *story) issueCredential(m *member, claims authority.Claims) (issuedCredential, error) {
+	claims.Type = cmp.Or(claims.Type, m.typeCode)
+	claims.IssuedAt = cmp.Or(claims.IssuedAt, now())
+	claims.ExpiresAt = cmp.Or(claims.ExpiresAt, claims.IssuedAt.Add(10*year))
+	claims.Fields = []credential.Claim{{Name: "证照名称", Value: m.typeName}, {Name: "持证主体", Value: holderName}}
+	text, handle, err := m.authority.Issue(claims)
 	if err != nil {
-		return issued{}, fmt.Errorf("issuing in %s: %w", m.Code, err)
+		return issuedCredential{}, fmt.Errorf("issuing in %s: %w", m.Code, err)
 	}
 
-	return issued{from: m, text: text, handle: handle[:]}, nil
+	return issuedCredential{home: m, text: text, handle: handle[:]}, nil
 }
 
 // judge verifies a credential in a province and reports the verdict.
-func (s *story) judge(ctx context.Context, step phrase.Text, p issued, at *member, expected expect) error {
-	return s.verify(ctx, step, p.from, verdict.Request{Credential: p.text}, at, expected)
+func (s *story) judge(ctx context.Context, step phrase.Text, cred issuedCredential, verifier *member, expected outcome) error {
+	return s.judgeRequest(ctx, step, cred.home, verdict.Request{Credential: cred.text}, verifier, expected)
 }
 
-// verify is like judge, but takes a complete request.
-func (s *story) verify(
+// judgeRequest is like judge, but takes a complete request.
+func (s *story) judgeRequest(
 	ctx context.Context,
 	step phrase.Text,
-	from *member,
-	q verdict.Request,
-	at *member,
-	expected expect,
+	home *member,
+	request verdict.Request,
+	verifier *member,
+	expected outcome,
 ) error {
-	counter := at.counter(ctx)
+	counter := verifier.counterClient(ctx)
 	start := time.Now()
-	v, err := counter.Verify(ctx, q)
+	v, err := counter.Verify(ctx, request)
 	if err != nil {
-		return fmt.Errorf("judging at %s: %w", at.Code, err)
+		return fmt.Errorf("judging at %s: %w", verifier.Code, err)
 	}
 
 	line := Line{
 		Step:           step,
-		From:           string(from.Code),
-		At:             string(at.Code),
+		From:           string(home.Code),
+		At:             string(verifier.Code),
 		Expected:       expected.verdict,
 		ExpectedReason: expected.reason,
-		MS:             ms(time.Since(start)),
+		MS:             milliseconds(time.Since(start)),
 	}
 	line.setVerdict(v)
-	s.add(line)
+	s.addLine(line)
 	return nil
 }
 
@@ -106,18 +106,18 @@ func (l *Line) setVerdict(v *verdict.Verdict) {
 	}
 }
 
-// judgedEverywhere shows that each province's credential is valid in the other provinces.
-func (s *story) judgedEverywhere(ctx context.Context) error {
-	s.heading("Every credential judged in every other province")
+// playCrossProvince shows that each province's credential is valid in the other provinces.
+func (s *story) playCrossProvince(ctx context.Context) error {
+	s.printHeading("Every credential judged in every other province")
 	for _, m := range s.members {
-		p, err := s.issue(m, authority.Claims{})
+		cred, err := s.issueCredential(m, authority.Claims{})
 		if err != nil {
 			return err
 		}
 
-		s.valid[m] = p
-		for _, at := range s.others(m) {
-			err := s.judge(ctx, phrase.New("%s %s → %s", m.short, m.title, at.short), p, at, expect{"valid", ""})
+		s.validCredentials[m] = cred
+		for _, verifier := range s.otherMembers(m) {
+			err := s.judge(ctx, phrase.New("%s %s → %s", m.displayName, m.credentialLabel, verifier.displayName), cred, verifier, outcome{"valid", ""})
 			if err != nil {
 				return err
 			}
@@ -127,43 +127,43 @@ func (s *story) judgedEverywhere(ctx context.Context) error {
 	return nil
 }
 
-// rejected shows three invalid credentials.
-func (s *story) rejected(ctx context.Context) error {
-	s.heading("Credentials that must not pass")
+// playRejections shows three credentials that must not pass.
+func (s *story) playRejections(ctx context.Context) error {
+	s.printHeading("Credentials that must not pass")
 	shanghai := s.members[0]
 	zhejiang := s.members[1]
 	guangdong := s.members[2]
-	wrongType, err := s.issue(guangdong, authority.Claims{Type: typeIdentity})
+	wrongType, err := s.issueCredential(guangdong, authority.Claims{Type: typeIdentity})
 	if err != nil {
 		return err
 	}
 
 	expiry := now() - 1
-	expired, err := s.issue(zhejiang, authority.Claims{IssuedAt: now() - 60, ExpiresAt: expiry})
+	expired, err := s.issueCredential(zhejiang, authority.Claims{IssuedAt: now() - 60, ExpiresAt: expiry})
 	if err != nil {
 		return err
 	}
 
-	forged, err := s.issue(shanghai, authority.Claims{IssuedAt: now() - 60, ExpiresAt: expiry})
+	forged, err := s.issueCredential(shanghai, authority.Claims{IssuedAt: now() - 60, ExpiresAt: expiry})
 	if err != nil {
 		return err
 	}
 
-	if forged.text, err = prolong(forged.text, expiry); err != nil {
+	if forged.text, err = forgeExpiry(forged.text, expiry); err != nil {
 		return err
 	}
 
 	for _, c := range []struct {
 		step     phrase.Text
-		p        issued
-		at       *member
-		expected expect
+		cred     issuedCredential
+		verifier *member
+		expected outcome
 	}{
-		{phrase.New("type not granted"), wrongType, shanghai, expect{"indeterminate", "enrolment-incomplete"}},
-		{phrase.New("past its date"), expired, shanghai, expect{"invalid", "expired"}},
-		{phrase.New("tampered with"), forged, guangdong, expect{"invalid", "signature-invalid"}},
+		{phrase.New("type not granted"), wrongType, shanghai, outcome{"indeterminate", "enrolment-incomplete"}},
+		{phrase.New("past its date"), expired, shanghai, outcome{"invalid", "expired"}},
+		{phrase.New("tampered with"), forged, guangdong, outcome{"invalid", "signature-invalid"}},
 	} {
-		if err := s.judge(ctx, c.step, c.p, c.at, c.expected); err != nil {
+		if err := s.judge(ctx, c.step, c.cred, c.verifier, c.expected); err != nil {
 			return err
 		}
 	}
@@ -171,81 +171,82 @@ func (s *story) rejected(ctx context.Context) error {
 	return nil
 }
 
-// prolong forges a later expiry into a code. Only the signature reveals the change.
-func prolong(text string, expiry trust.Time) (string, error) {
+// forgeExpiry extends the expiry date in a code. Only the signature reveals the change.
+func forgeExpiry(text string, expiry trust.Time) (string, error) {
 	const prefix = qrcode.FormatHT1 + ":"
-	signed, err := qrcode.Unpack(prefix, text)
+	message, err := qrcode.Unpack(prefix, text)
 	if err != nil {
 		return "", fmt.Errorf("forging a code: %w", err)
 	}
 
 	// RFC 8949, 3.1
-	inCBOR := func(t trust.Time) []byte { return binary.BigEndian.AppendUint32([]byte{0x1a}, uint32(t)) }
-	return qrcode.Pack(prefix, bytes.Replace(signed, inCBOR(expiry), inCBOR(expiry.Add(year)), 1)), nil
+	encodeCBOR := func(t trust.Time) []byte { return binary.BigEndian.AppendUint32([]byte{0x1a}, uint32(t)) }
+	return qrcode.Pack(prefix, bytes.Replace(message, encodeCBOR(expiry), encodeCBOR(expiry.Add(year)), 1)), nil
 }
 
-// change pushes a status change and waits for the expected verdict in every other province. Delays
-// are measured from the acknowledgement.
-func (s *story) change(
+// changeStatus pushes a status change and waits for the expected verdict in every other province.
+// Delays are measured from the acknowledgement.
+func (s *story) changeStatus(
 	ctx context.Context,
 	step phrase.Text,
-	p issued,
+	cred issuedCredential,
 	status statuslog.Status,
-	expected expect,
+	expected outcome,
 ) error {
 	event := statuslog.Event{
 		Kind:      statuslog.KindCredential,
-		Subject:   statuslog.HandleSubject(p.handle),
+		Subject:   statuslog.HandleSubject(cred.handle),
 		Status:    status,
 		Effective: now(),
 	}
-	return s.spread(ctx, step, p, expected, func() error { return s.push(ctx, p.from, event) })
+	return s.pushAndAwait(ctx, step, cred, expected, func() error { return s.pushEvent(ctx, cred.home, event) })
 }
 
-// spread is change for any way to push.
-func (s *story) spread(ctx context.Context, step phrase.Text, p issued, expected expect, push func() error) error {
+// pushAndAwait is like changeStatus, but the caller supplies the function that pushes the change.
+func (s *story) pushAndAwait(ctx context.Context, step phrase.Text, cred issuedCredential, expected outcome, push func() error) error {
 	start := time.Now()
 	if err := push(); err != nil {
 		return err
 	}
 
-	acknowledged := time.Now()
-	s.add(Line{Step: step, From: string(p.from.Code), At: string(p.from.Code), MS: ms(acknowledged.Sub(start))})
+	acknowledgedAt := time.Now()
+	s.addLine(Line{Step: step, From: string(cred.home.Code), At: string(cred.home.Code), MS: milliseconds(acknowledgedAt.Sub(start))})
 
-	var reporting sync.Mutex
-	return localnet.Parallel(s.others(p.from), func(at *member) error {
-		line, err := s.await(ctx, p, at, expected)
-		line.MS = ms(time.Since(acknowledged))
-		reporting.Lock()
-		defer reporting.Unlock()
+	var reportMu sync.Mutex
+	return localnet.Parallel(s.otherMembers(cred.home), func(verifier *member) error {
+		line, err := s.awaitVerdict(ctx, cred, verifier, expected)
+		line.MS = milliseconds(time.Since(acknowledgedAt))
+		reportMu.Lock()
+		defer reportMu.Unlock()
 
 		if err == nil {
-			s.delayed(line)
+			s.addPropagationLine(line)
 		}
 
 		return err
 	})
 }
 
-// await polls a province until it returns the expected verdict. A timeout results in a wrong line,
-// not in an error.
-func (s *story) await(ctx context.Context, p issued, at *member, expected expect) (Line, error) {
-	return s.poll(ctx, p, at.counter(ctx), Line{Step: phrase.New("  → %s", at.short), At: string(at.Code)}, expected)
+// awaitVerdict polls a province until it returns the expected verdict. A timeout results in a
+// failed line, not in an error.
+func (s *story) awaitVerdict(ctx context.Context, cred issuedCredential, verifier *member, expected outcome) (Line, error) {
+	return s.pollVerdict(ctx, cred, verifier.counterClient(ctx), Line{Step: phrase.New("  → %s", verifier.displayName), At: string(verifier.Code)}, expected)
 }
 
-// poll is await for any node or mirror. It completes line.
-func (s *story) poll(ctx context.Context, p issued, counter *client.Client, line Line, expected expect) (Line, error) {
-	line.From = string(p.from.Code)
+// pollVerdict is like awaitVerdict, but works with any node or mirror. It fills in the remaining
+// fields of line.
+func (s *story) pollVerdict(ctx context.Context, cred issuedCredential, counter *client.Client, line Line, expected outcome) (Line, error) {
+	line.From = string(cred.home.Code)
 	line.Expected = expected.verdict
 	line.ExpectedReason = expected.reason
-	err := s.retry(ctx, "the verdict at "+line.At, spreadWithin, func(ctx context.Context) error {
-		v, err := counter.Verify(ctx, verdict.Request{Credential: p.text})
+	err := s.retry(ctx, "the verdict at "+line.At, propagationTimeout, func(ctx context.Context) error {
+		v, err := counter.Verify(ctx, verdict.Request{Credential: cred.text})
 		if err != nil {
 			return err
 		}
 
 		line.setVerdict(v)
-		if line.wrong() {
+		if line.isUnexpected() {
 			return errors.New("unexpected verdict")
 		}
 
@@ -258,14 +259,14 @@ func (s *story) poll(ctx context.Context, p issued, counter *client.Client, line
 	return line, err
 }
 
-// push sends one event and retries while the province has no leader.
-func (s *story) push(ctx context.Context, m *member, event statuslog.Event) error {
+// pushEvent sends one event and retries while the province has no leader.
+func (s *story) pushEvent(ctx context.Context, m *member, event statuslog.Event) error {
 	return s.retry(
 		ctx,
 		"the cluster of "+string(m.Code)+" to accept a status batch",
-		spreadWithin,
+		propagationTimeout,
 		func(ctx context.Context) error {
-			err := m.send(ctx, event)
+			err := m.sendEvent(ctx, event)
 			if _, refused := trust.AsRefusal(err); refused {
 				return localnet.Permanent(err)
 			}
@@ -275,10 +276,10 @@ func (s *story) push(ctx context.Context, m *member, event statuslog.Event) erro
 	)
 }
 
-func (s *story) revoked(ctx context.Context) error {
-	s.heading("Revocation and its propagation")
+func (s *story) playRevocation(ctx context.Context) error {
+	s.printHeading("Revocation and its propagation")
 	for _, m := range s.members {
-		if err := s.revokeNew(ctx, m); err != nil {
+		if err := s.issueAndRevoke(ctx, m); err != nil {
 			return err
 		}
 	}
@@ -286,36 +287,36 @@ func (s *story) revoked(ctx context.Context) error {
 	return nil
 }
 
-func (s *story) revokeNew(ctx context.Context, m *member) error {
-	p, err := s.issue(m, authority.Claims{})
+func (s *story) issueAndRevoke(ctx context.Context, m *member) error {
+	cred, err := s.issueCredential(m, authority.Claims{})
 	if err != nil {
 		return err
 	}
 
 	if m == s.members[1] {
-		photo, err := photograph(p.text)
+		photo, err := renderPhoto(cred.text)
 		if err != nil {
 			return err
 		}
 
-		if err := s.keepDocument("revoked.jpg", photo); err != nil {
+		if err := s.saveDocument("revoked.jpg", photo); err != nil {
 			return err
 		}
 	}
 
-	return s.change(
+	return s.changeStatus(
 		ctx,
-		phrase.New("%s revokes", m.short),
-		p,
+		phrase.New("%s revokes", m.displayName),
+		cred,
 		statuslog.StatusRevoked,
-		expect{"invalid", "credential-revoked"},
+		outcome{"invalid", "credential-revoked"},
 	)
 }
 
-func (s *story) suspendedAndReinstated(ctx context.Context) error {
-	s.heading("Suspended and reinstated")
-	p := s.valid[s.members[1]]
-	err := s.change(ctx, phrase.New("%s suspends", p.from.short), p, statuslog.StatusSuspended, expect{
+func (s *story) playSuspension(ctx context.Context) error {
+	s.printHeading("Suspended and reinstated")
+	cred := s.validCredentials[s.members[1]]
+	err := s.changeStatus(ctx, phrase.New("%s suspends", cred.home.displayName), cred, statuslog.StatusSuspended, outcome{
 		"invalid",
 		"credential-suspended",
 	})
@@ -323,15 +324,15 @@ func (s *story) suspendedAndReinstated(ctx context.Context) error {
 		return err
 	}
 
-	return s.change(ctx, phrase.New("%s reinstates", p.from.short), p, statuslog.StatusValid, expect{"valid", ""})
+	return s.changeStatus(ctx, phrase.New("%s reinstates", cred.home.displayName), cred, statuslog.StatusValid, outcome{"valid", ""})
 }
 
-// leaderKilled kills a leader. Verification continues during the election, and a revocation
+// playLeaderFailure kills a leader. Verification continues during the election, and a revocation
 // propagates afterwards.
-func (s *story) leaderKilled(ctx context.Context) error {
-	s.heading("A leader is killed")
+func (s *story) playLeaderFailure(ctx context.Context) error {
+	s.printHeading("A leader is killed")
 	m := s.members[1]
-	other := s.members[0]
+	home := s.members[0]
 	leader, err := m.cluster.WaitForLeader(ctx)
 	if err != nil {
 		return err
@@ -341,76 +342,77 @@ func (s *story) leaderKilled(ctx context.Context) error {
 		return err
 	}
 
-	killed := time.Now()
-	s.add(Line{Step: phrase.New("kill -9 %s", leader.Name), At: string(m.Code)})
-	err = s.judge(ctx, phrase.New("%s still verifies", m.short), s.valid[other], m, expect{"valid", ""})
+	killedAt := time.Now()
+	s.addLine(Line{Step: phrase.New("kill -9 %s", leader.Name), At: string(m.Code)})
+	err = s.judge(ctx, phrase.New("%s still verifies", m.displayName), s.validCredentials[home], m, outcome{"valid", ""})
 	if err != nil {
 		return err
 	}
 
-	electing, cancel := context.WithTimeout(ctx, spreadWithin)
+	electionCtx, cancel := context.WithTimeout(ctx, propagationTimeout)
 	defer cancel()
 
-	if _, err := m.cluster.WaitForLeader(electing); err != nil {
+	if _, err := m.cluster.WaitForLeader(electionCtx); err != nil {
 		return err
 	}
 
-	s.add(Line{Step: phrase.New("%s has a new leader", m.short), At: string(m.Code), MS: ms(time.Since(killed))})
-	return s.revokeNew(ctx, m)
+	s.addLine(Line{Step: phrase.New("%s has a new leader", m.displayName), At: string(m.Code), MS: milliseconds(time.Since(killedAt))})
+	return s.issueAndRevoke(ctx, m)
 }
 
-// others returns all members except m.
-func (s *story) others(m *member) []*member {
+// otherMembers returns all members except m.
+func (s *story) otherMembers(m *member) []*member {
 	return slices.DeleteFunc(slices.Clone(s.members), func(other *member) bool { return other == m })
 }
 
-// issuerWithdrawn withdraws an issuer. Its earlier credentials stay valid, and later ones are invalid.
-func (s *story) issuerWithdrawn(ctx context.Context) error {
-	s.heading("An issuer is withdrawn")
-	m := s.members[2]
-	at := s.members[0]
+// playIssuerWithdrawal withdraws an issuer. Its earlier credentials stay valid, and later ones are
+// invalid.
+func (s *story) playIssuerWithdrawal(ctx context.Context) error {
+	s.printHeading("An issuer is withdrawn")
+	home := s.members[2]
+	verifier := s.members[0]
 
-	// Signed times are whole seconds. Wait for the next one, so that the withdrawal is later than
-	// the earlier credential.
+	// Signed times are whole seconds. Wait for the next second, so that the withdrawal is later
+	// than the earlier credential.
 	if err := delay.Sleep(ctx, time.Until((now() + 1).Std())); err != nil {
 		return err
 	}
 
-	since := now()
+	withdrawnAt := now()
 	start := time.Now()
-	change := province.AnchorStatusChange{Status: list.Withdrawn, EffectiveAt: since, Reason: "demo"}
-	if _, err := m.TrustList.ChangeAnchorStatus(m.authority.ID, change, since); err != nil {
+	change := province.AnchorStatusChange{Status: list.Withdrawn, EffectiveAt: withdrawnAt, Reason: "demo"}
+	if _, err := home.TrustList.ChangeAnchorStatus(home.authority.ID, change, withdrawnAt); err != nil {
 		return err
 	}
 
-	if err := s.publishList(ctx, m); err != nil {
+	if err := s.publishList(ctx, home); err != nil {
 		return err
 	}
 
-	published := time.Now()
-	s.add(Line{
-		Step: phrase.New("%s withdraws %s", m.short, m.authority.ID),
-		At:   string(m.Code),
-		MS:   ms(published.Sub(start)),
+	publishedAt := time.Now()
+	s.addLine(Line{
+		Step: phrase.New("%s withdraws %s", home.displayName, home.authority.ID),
+		At:   string(home.Code),
+		MS:   milliseconds(publishedAt.Sub(start)),
 	})
-	later, err := s.issue(m, authority.Claims{})
+	laterCred, err := s.issueCredential(home, authority.Claims{})
 	if err != nil {
 		return err
 	}
 
-	line, err := s.await(ctx, later, at, expect{"invalid", "signer-revoked"})
+	line, err := s.awaitVerdict(ctx, laterCred, verifier, outcome{"invalid", "signer-revoked"})
 	if err != nil {
 		return err
 	}
 
-	line.Step = phrase.New("  issued after → %s", at.short)
-	line.MS = ms(time.Since(published))
-	s.delayed(line)
+	line.Step = phrase.New("  issued after → %s", verifier.displayName)
+	line.MS = milliseconds(time.Since(publishedAt))
+	s.addPropagationLine(line)
 	return s.judge(
 		ctx,
-		phrase.New("  issued before → %s", at.short),
-		s.valid[m],
-		at,
-		expect{"valid", "signer-ended-later"},
+		phrase.New("  issued before → %s", verifier.displayName),
+		s.validCredentials[home],
+		verifier,
+		outcome{"valid", "signer-ended-later"},
 	)
 }

@@ -7,11 +7,11 @@ import (
 	"github.com/hutong-project/hutong/node/testbed/builder"
 )
 
-// offerVerifier lets the nodes have the offline page's verifier built when the page is first
-// opened. It must run before they start. It does nothing if this program contains the verifier, or
-// if nobody will open a page.
-func (s *story) offerVerifier(o Options) (stop func(), err error) {
-	if !o.Serve || console.HasVerifier() {
+// startVerifierBuilder starts a server that builds the offline page's verifier when the page is
+// first opened. It must run before the nodes start. It does nothing if this program contains the
+// verifier, or if nobody will open a page.
+func (s *story) startVerifierBuilder(opts Options) (stop func(), err error) {
+	if !opts.Serve || console.HasVerifier() {
 		return func() {}, nil
 	}
 
@@ -20,8 +20,8 @@ func (s *story) offerVerifier(o Options) (stop func(), err error) {
 	}
 
 	b, err := builder.Open(func(err error) {
-		if o.Errors.Out != nil {
-			o.Errors.Printf("hutong: %v\n", err)
+		if opts.ErrOut.Out != nil {
+			opts.ErrOut.Printf("hutong: %v\n", err)
 		}
 	})
 	if err != nil {

@@ -13,82 +13,82 @@ import (
 )
 
 const (
-	purpose  = "办理公积金贷款"
-	impostor = "李某某"
+	visitPurpose = "办理公积金贷款"
+	impostorName = "李某某"
 )
 
-// A sequence of steps stops at its first error: later steps do nothing.
-type sequence struct {
+// A stepRunner runs steps until one returns an error. Later steps do nothing.
+type stepRunner struct {
 	*story
 	err error
 }
 
 type visitStory struct {
-	sequence
-	asked []string // numbers of the queries for a copy of the title that is later revoked
+	stepRunner
+	copyQueryIDs []string // the queries for a copy of the title deed that is later revoked
 }
 
-// visited follows a citizen from 广东 to a counter in 上海. 浙江 later judges the archived copies.
-func (s *story) visited(ctx context.Context) error {
-	s.heading("A citizen from Guangdong at a counter in Shanghai")
+// playVisit follows a citizen from 广东 to a counter in 上海. 浙江 later judges the archived copies.
+func (s *story) playVisit(ctx context.Context) error {
+	s.printHeading("A citizen from Guangdong at a counter in Shanghai")
 	v := &s.visit
-	t := visitStory{sequence: sequence{story: s}}
-	t.step(phrase.New("Guangdong's licence store runs"), v.home, expect{}, func() (expect, error) {
+	t := visitStory{stepRunner: stepRunner{story: s}}
+	t.runStep(phrase.New("Guangdong's licence store runs"), v.home, outcome{}, func() (outcome, error) {
 		if err := s.fillStore(ctx); err != nil {
-			return expect{}, err
+			return outcome{}, err
 		}
 
-		return expect{}, v.startStore(ctx)
+		return outcome{}, v.startStore(ctx)
 	})
 
-	t.checkIdentity(ctx, phrase.New("identity check"), holder, query.Same)
-	t.checkIdentity(ctx, phrase.New("with another name"), impostor, query.Different)
+	t.checkIdentity(ctx, phrase.New("identity check"), holderName, query.Same)
+	t.checkIdentity(ctx, phrase.New("with another name"), impostorName, query.Different)
 
-	q := api.Query{Operation: query.Copy, Identifier: v.revoked, Purpose: purpose}
-	t.ask(ctx, phrase.New("copy without consent"), q, expect{"not-allowed", "code-needed"})
-	archive := map[string]issued{}
+	q := api.Query{Operation: query.Copy, Identifier: v.revokedDeedID, Purpose: visitPurpose}
+	t.sendQuery(ctx, phrase.New("copy without consent"), q, outcome{"not-allowed", "code-needed"})
+	copiesByFormat := map[string]issuedCredential{}
 	formats := []string{"ofd", "pdf"}
 	for _, q.Format = range formats {
-		q.HolderCode = t.consent(ctx)
-		a := t.ask(ctx, phrase.New("%s copy archived", q.Format), q, expect{"answered", ""})
-		archive[q.Format] = issued{from: v.home, text: string(a.File)}
+		q.HolderCode = t.obtainConsent(ctx)
+		answer := t.sendQuery(ctx, phrase.New("%s copy archived", q.Format), q, outcome{"answered", ""})
+		copiesByFormat[q.Format] = issuedCredential{home: v.home, text: string(answer.File)}
 	}
 
-	t.ask(ctx, phrase.New("code used again"), q, expect{"not-allowed", "code-used"})
+	t.sendQuery(ctx, phrase.New("code used again"), q, outcome{"not-allowed", "code-used"})
 	for _, format := range formats {
 		t.do(func() error {
 			return s.judge(
 				ctx,
 				phrase.New("archived %s → Zhejiang", format),
-				archive[format],
+				copiesByFormat[format],
 				s.members[1],
-				expect{"valid", "annotated-copy"},
+				outcome{"valid", "annotated-copy"},
 			)
 		})
 
-		t.do(func() error { return s.keepCopy(ctx, format) })
+		t.do(func() error { return s.saveCopy(ctx, format) })
 	}
 
-	t.step(phrase.New("holder sees the uses"), v.home, expect{"complete", ""}, func() (expect, error) {
-		return expect{"complete", ""}, s.retry(ctx, "the holder's records of use", recordsWithin, t.checkUses)
+	t.runStep(phrase.New("holder sees the uses"), v.home, outcome{"complete", ""}, func() (outcome, error) {
+		return outcome{"complete", ""}, s.retry(ctx, "the holder's records of use", usageRecordTimeout, t.checkUsageRecords)
 	})
 
-	t.step(phrase.New("Guangdong revokes the title"), v.home, expect{}, func() (expect, error) {
-		a := v.home.sealer
+	t.runStep(phrase.New("Guangdong revokes the title"), v.home, outcome{}, func() (outcome, error) {
+		sealer := v.home.sealer
 		events := api.Events{
-			Authority: a.Request.Authority,
-			Events:    []api.Event{{Identifier: v.revoked, Status: "revoked"}},
+			Authority: sealer.Request.Authority,
+			Events:    []api.Event{{Identifier: v.revokedDeedID, Status: "revoked"}},
 		}
-		_, err := v.home.counter(ctx).PushEvents(a.signing(ctx), a.token, events)
-		return expect{}, err
+		_, err := v.home.counterClient(ctx).PushEvents(sealer.withSigner(ctx), sealer.token, events)
+		return outcome{}, err
 	})
 
-	worthless := expect{"invalid", "credential-revoked"}
-	for _, at := range s.members {
+	wantRevoked := outcome{"invalid", "credential-revoked"}
+	for _, verifier := range s.members {
 		for _, format := range formats {
-			t.step(phrase.New("  %s copy → %s", format, at.short), at, worthless, func() (expect, error) {
-				line, err := s.await(ctx, archive[format], at, worthless)
-				return expect{line.Verdict, line.Reason}, err
+			t.runStep(phrase.New("  %s copy → %s", format, verifier.displayName), verifier, wantRevoked, func() (outcome, error) {
+				line, err := s.awaitVerdict(ctx, copiesByFormat[format], verifier, wantRevoked)
+				return outcome{line.Verdict, line.Reason}, err
 			})
 		}
 	}
@@ -96,94 +96,95 @@ func (s *story) visited(ctx context.Context) error {
 	return t.err
 }
 
-func (t *sequence) do(action func() error) {
-	if t.err == nil {
-		t.err = action()
+func (r *stepRunner) do(action func() error) {
+	if r.err == nil {
+		r.err = action()
 	}
 }
 
-// step reports the result of action as a line.
-func (t *sequence) step(name phrase.Text, at *member, want expect, action func() (expect, error)) {
-	t.do(func() error {
+// runStep runs action and reports its result as a line.
+func (r *stepRunner) runStep(name phrase.Text, location *member, want outcome, action func() (outcome, error)) {
+	r.do(func() error {
 		start := time.Now()
 		got, err := action()
 		if err != nil {
 			return fmt.Errorf("%s: %w", name, err)
 		}
 
-		t.add(Line{
+		r.addLine(Line{
 			Step:           name,
-			From:           string(t.visit.home.Code),
-			At:             string(at.Code),
+			From:           string(r.visit.home.Code),
+			At:             string(location.Code),
 			Verdict:        got.verdict,
 			Reason:         got.reason,
 			Expected:       want.verdict,
 			ExpectedReason: want.reason,
-			MS:             ms(time.Since(start)),
+			MS:             milliseconds(time.Since(start)),
 		})
 		return nil
 	})
 }
 
-func resultOf(a api.Answer) expect {
+func outcomeOf(a api.Answer) outcome {
 	if a.Consent != nil {
-		return expect{a.Consent.State, ""}
+		return outcome{a.Consent.State, ""}
 	}
 
-	return expect{cmp.Or(string(a.Match), string(a.Outcome)), a.Reason}
+	return outcome{cmp.Or(string(a.Match), string(a.Outcome)), a.Reason}
 }
 
-func (t *visitStory) checkIdentity(ctx context.Context, step phrase.Text, name string, want query.Match) {
-	v := &t.visit
-	t.step(step, v.away, expect{string(want), ""}, func() (expect, error) {
-		check := api.IdentityCheck{Province: v.home.Code, Name: name, Number: holderNumber, Purpose: purpose}
-		a, err := v.away.counter(ctx).CheckIdentity(v.clerk.signing(ctx), v.clerk.token, check)
-		return resultOf(a), err
+func (s *visitStory) checkIdentity(ctx context.Context, step phrase.Text, name string, want query.Match) {
+	v := &s.visit
+	s.runStep(step, v.destination, outcome{string(want), ""}, func() (outcome, error) {
+		check := api.IdentityCheck{Province: v.home.Code, Name: name, Number: holderNumber, Purpose: visitPurpose}
+		a, err := v.destination.counterClient(ctx).CheckIdentity(v.clerk.withSigner(ctx), v.clerk.token, check)
+		return outcomeOf(a), err
 	})
 }
 
-func (t *visitStory) ask(ctx context.Context, step phrase.Text, q api.Query, want expect) (a api.Answer) {
-	v := &t.visit
-	t.step(step, v.away, want, func() (_ expect, err error) {
-		a, err = v.away.counter(ctx).Query(v.clerk.signing(ctx), v.clerk.token, q)
-		return resultOf(a), err
+func (s *visitStory) sendQuery(ctx context.Context, step phrase.Text, q api.Query, want outcome) (answer api.Answer) {
+	v := &s.visit
+	s.runStep(step, v.destination, want, func() (_ outcome, err error) {
+		answer, err = v.destination.counterClient(ctx).Query(v.clerk.withSigner(ctx), v.clerk.token, q)
+		return outcomeOf(answer), err
 	})
 
 	if q.Operation == query.Copy {
-		t.asked = append(t.asked, a.ID)
+		s.copyQueryIDs = append(s.copyQueryIDs, answer.ID)
 	}
 
-	return a
+	return answer
 }
 
-// consent asks the holder, confirms as the home platform, and returns the holder's code.
-func (t *visitStory) consent(ctx context.Context) (code string) {
-	v := &t.visit
-	q := api.Query{Operation: query.Consent, Province: v.home.Code, Identifier: v.revoked, Purpose: purpose}
-	begun := t.ask(ctx, phrase.New("ask the holder"), q, expect{query.ConsentPending, ""})
-	if begun.Consent == nil {
+// obtainConsent asks for the holder's consent, grants it through the home province's platform, and
+// returns the holder's code.
+func (s *visitStory) obtainConsent(ctx context.Context) (code string) {
+	v := &s.visit
+	q := api.Query{Operation: query.Consent, Province: v.home.Code, Identifier: v.revokedDeedID, Purpose: visitPurpose}
+	firstAnswer := s.sendQuery(ctx, phrase.New("ask the holder"), q, outcome{query.ConsentPending, ""})
+	if firstAnswer.Consent == nil {
 		return ""
 	}
 
-	q.Consent.ID = begun.Consent.ID
-	t.do(func() error { return app{v}.Decide(ctx, q.Consent.ID, true) })
-	t.step(
+	q.Consent.ID = firstAnswer.Consent.ID
+	s.do(func() error { return holderApp{v}.Decide(ctx, q.Consent.ID, true) })
+	s.runStep(
 		phrase.New("confirmed on the phone"),
-		v.away,
-		expect{query.ConsentGranted, ""},
-		func() (got expect, err error) {
-			err = t.retry(ctx, "the holder's code", spreadWithin, func(ctx context.Context) error {
-				a, err := v.away.counter(ctx).Query(v.clerk.signing(ctx), v.clerk.token, q)
-				got = resultOf(a)
+		v.destination,
+		outcome{query.ConsentGranted, ""},
+		func() (got outcome, err error) {
+			err = s.retry(ctx, "the holder's code", propagationTimeout, func(ctx context.Context) error {
+				answer, err := v.destination.counterClient(ctx).Query(v.clerk.withSigner(ctx), v.clerk.token, q)
+				got = outcomeOf(answer)
 				if err != nil {
 					return err
 				}
 
-				if a.Consent == nil || len(a.Consent.Grants) == 0 {
+				if answer.Consent == nil || len(answer.Consent.Grants) == 0 {
 					return fmt.Errorf("the answer is %v", got)
 				}
 
-				code = a.Consent.Grants[0].HolderCode
+				code = answer.Consent.Grants[0].HolderCode
 				return nil
 			})
 
@@ -194,43 +195,44 @@ func (t *visitStory) consent(ctx context.Context) (code string) {
 	return code
 }
 
-// checkUses returns an error unless the holder sees every request for a copy, and the verification
-// in 浙江.
-func (t *visitStory) checkUses(ctx context.Context) error {
-	v := &t.visit
-	seen, err := v.home.counter(ctx).Uses(ctx, v.holdersToken, api.UsesRequest{Identifier: v.revoked})
+// checkUsageRecords returns an error unless the holder sees every request for a copy, and the
+// verification in 浙江.
+func (s *visitStory) checkUsageRecords(ctx context.Context) error {
+	v := &s.visit
+	response, err := v.home.counterClient(ctx).Uses(ctx, v.holdersToken, api.UsesRequest{Identifier: v.revokedDeedID})
 	if err != nil {
 		return err
 	}
 
-	for _, id := range t.asked {
-		if !slices.ContainsFunc(seen.Uses, func(u api.Use) bool {
-			return u.Query == id && u.Requester == string(v.hall)
+	for _, id := range s.copyQueryIDs {
+		if !slices.ContainsFunc(response.Uses, func(u api.Use) bool {
+			return u.Query == id && u.Requester == string(v.hallCode)
 		}) {
 			return fmt.Errorf("no record of query %s", id)
 		}
 	}
 
-	third := t.members[1]
-	if !slices.ContainsFunc(seen.Uses, func(u api.Use) bool { return u.Province == third.Code }) {
-		return fmt.Errorf("no record from %s", third.short)
+	zhejiang := s.members[1]
+	if !slices.ContainsFunc(response.Uses, func(u api.Use) bool { return u.Province == zhejiang.Code }) {
+		return fmt.Errorf("no record from %s", zhejiang.displayName)
 	}
 
 	return nil
 }
 
-// keepCopy saves a copy of the title that stays valid. The police needs no code for it.
-func (s *story) keepCopy(ctx context.Context, format string) error {
+// saveCopy saves a copy of the title deed that stays valid. The police do not need a one-time code
+// to obtain it.
+func (s *story) saveCopy(ctx context.Context, format string) error {
 	v := &s.visit
-	q := api.Query{Operation: query.Copy, Identifier: v.kept, Purpose: "办理居住登记", Format: format}
-	a, err := v.away.counter(ctx).Query(v.away.authority.signing(ctx), v.away.authority.token, q)
+	q := api.Query{Operation: query.Copy, Identifier: v.validDeedID, Purpose: "办理居住登记", Format: format}
+	answer, err := v.destination.counterClient(ctx).Query(v.destination.authority.withSigner(ctx), v.destination.authority.token, q)
 	if err != nil {
 		return err
 	}
 
-	if a.Outcome != query.Answered {
-		return fmt.Errorf("asking for a copy by law: %s", a.EN)
+	if answer.Outcome != query.Answered {
+		return fmt.Errorf("asking for a copy by law: %s", answer.EN)
 	}
 
-	return s.keepDocument("copy."+format, string(a.File))
+	return s.saveDocument("copy."+format, string(answer.File))
 }

@@ -19,39 +19,39 @@ import (
 )
 
 const (
-	nodesEach = 3
+	nodesPerProvince = 3
 	// raftHeartbeat is short, so that the viewer does not wait long for a new leader.
-	raftHeartbeat = 400 * time.Millisecond
-	exchange      = 2 * time.Second
+	raftHeartbeat    = 400 * time.Millisecond
+	exchangeInterval = 2 * time.Second
 )
 
-// cast lists the provinces, each with one authority and its credential type. The authorities' codes
-// are fictitious but have valid check characters. The type codes contain the real codes of the
-// defining ministries.
-var cast = []struct {
-	code           trust.Province
-	short, title   string // the names of the province and its credential in the story
-	name           string
-	kind, typeCode string
+// demoProvinces lists the provinces, each with one authority and its credential type. The
+// authorities' codes are fictitious but have valid check characters. The type codes contain the
+// real codes of the defining ministries.
+var demoProvinces = []struct {
+	code                         trust.Province
+	displayName, credentialLabel string // the names of the province and its credential in the story
+	authorityName                string
+	typeName, typeCode           string
 }{
 	{"310000", "Shanghai", "ID card", "上海市公安局", "居民身份证", typeIdentity},
 	{"330000", "Zhejiang", "builder", "浙江省住房和城乡建设厅", "二级建造师", typeBuilder},
-	{"440000", "Guangdong", "title deed", "广东省自然资源厅", "不动产权证", typeTitle},
+	{"440000", "Guangdong", "title deed", "广东省自然资源厅", "不动产权证", typeTitleDeed},
 }
 
 // Credential types (证照类型代码).
 const (
-	typeIdentity = "11100000000013127D001" // 居民身份证
-	typeDriving  = "11100000000013127D009" // 机动车驾驶证; the last three digits are made up
-	typeBuilder  = "11100000000013338W001" // 二级建造师注册证书
-	typeTitle    = "11100000MB03271699001" // 不动产权证
+	typeIdentity  = "11100000000013127D001" // 居民身份证
+	typeDriving   = "11100000000013127D009" // 机动车驾驶证; the last three digits are made up
+	typeBuilder   = "11100000000013338W001" // 二级建造师注册证书
+	typeTitleDeed = "11100000MB03271699001" // 不动产权证
 )
 
 // A world is a federation in one directory. It is created by the same functions that the commands use.
 type world struct {
 	localnet.Federation
-	passphrase  string // of all key files or key servers
-	gm          *gm    // nil in the plain demo
+	passphrase  string   // protects all key files or key servers
+	gm          *gmSetup // nil in the plain demo
 	coordinator *founding.Coordinator
 	members     []*member
 	visit       visit
@@ -61,18 +61,19 @@ type world struct {
 // A member is a province with its nodes and authorities.
 type member struct {
 	*founding.Province
-	cluster        *localnet.Cluster
-	own, users     vault // of the province's keys; of those of its authorities, staff and store
-	short, title   phrase.Text
-	kind, typeCode string // of its credentials
-	authority      *issuer
-	// the cluster signs the authority's batches, so an officer can change a status in the console
-	operated bool
-	// only in 上海 and 广东
+	cluster                      *localnet.Cluster
+	provinceVault, userVault     vault // userVault protects the keys of the authorities, the staff and the store
+	displayName, credentialLabel phrase.Text
+	typeName, typeCode           string // the type of credential that the province issues
+	authority                    *issuer
+	// clusterSigns is true if the cluster signs the authority's batches, so that an officer can
+	// change a status in the console.
+	clusterSigns bool
+	// Only 上海 and 广东 have a sealer and a seal maker.
 	sealer, sealMaker *issuer
 }
 
-// An issuer is an authority that its province has granted.
+// An issuer is an authority that has a grant from its province.
 type issuer struct {
 	*authority.Authority
 	account
@@ -80,44 +81,44 @@ type issuer struct {
 	copyMaker   *issuer // the store's key for copies of its licences; may be nil
 }
 
-// createProvinces creates the coordinator and the provinces with their keys. The nodes will be
-// processes of binary, if it is set.
-func (w *world) createProvinces(ctx context.Context, dir, binary string, nodes int) error {
-	national, err := w.newVault(ctx, dir, "national")
+// createProvinces creates the coordinator and the provinces with their keys. If binary is set, each
+// node will run as a separate process of that program.
+func (w *world) createProvinces(ctx context.Context, dir, binary string, nodeCount int) error {
+	nationalVault, err := w.newVault(ctx, dir, "national")
 	if err != nil {
 		return err
 	}
 
 	options := coordinator.Options{Operator: "Hutong demo", KeyCount: 3, Threshold: 2}
-	w.coordinator, err = founding.CreateCoordinator(filepath.Join(dir, "national"), national.protector, options, now)
+	w.coordinator, err = founding.CreateCoordinator(filepath.Join(dir, "national"), nationalVault.protector, options, now)
 	if err != nil {
 		return err
 	}
 
-	for _, c := range cast {
-		cluster := &localnet.Cluster{Province: c.code, Dir: filepath.Join(dir, string(c.code))}
+	for _, spec := range demoProvinces {
+		cluster := &localnet.Cluster{Province: spec.code, Dir: filepath.Join(dir, string(spec.code))}
 		m := &member{
-			cluster:  cluster,
-			short:    phrase.Word(c.short),
-			title:    phrase.Word(c.title),
-			kind:     c.kind,
-			typeCode: c.typeCode,
+			cluster:         cluster,
+			displayName:     phrase.Word(spec.displayName),
+			credentialLabel: phrase.Word(spec.credentialLabel),
+			typeName:        spec.typeName,
+			typeCode:        spec.typeCode,
 		}
 		w.members = append(w.members, m)
 		w.Clusters = append(w.Clusters, cluster)
-		if m.own, err = w.newVault(ctx, dir, string(c.code)); err != nil {
+		if m.provinceVault, err = w.newVault(ctx, dir, string(spec.code)); err != nil {
 			return err
 		}
 
-		if m.users, err = w.newVault(ctx, dir, string(c.code)+"-users"); err != nil {
+		if m.userVault, err = w.newVault(ctx, dir, string(spec.code)+"-users"); err != nil {
 			return err
 		}
 
-		for range nodes {
-			cluster.Nodes = append(cluster.Nodes, &localnet.Node{Binary: binary, Env: m.own.env})
+		for range nodeCount {
+			cluster.Nodes = append(cluster.Nodes, &localnet.Node{Binary: binary, Env: m.provinceVault.env})
 		}
 
-		if m.Province, err = w.coordinator.CreateProvince(cluster.Dir, m.own.protector, c.code, nodes); err != nil {
+		if m.Province, err = w.coordinator.CreateProvince(cluster.Dir, m.provinceVault.protector, spec.code, nodeCount); err != nil {
 			return err
 		}
 	}
@@ -125,14 +126,14 @@ func (w *world) createProvinces(ctx context.Context, dir, binary string, nodes i
 	return nil
 }
 
-// create is createProvinces with the authorities of the story.
-func (w *world) create(ctx context.Context, dir, binary string, nodes int) (err error) {
-	if err := w.createProvinces(ctx, dir, binary, nodes); err != nil {
+// createFederation calls createProvinces and then creates the authorities of the story.
+func (w *world) createFederation(ctx context.Context, dir, binary string, nodeCount int) (err error) {
+	if err := w.createProvinces(ctx, dir, binary, nodeCount); err != nil {
 		return err
 	}
 
 	for i, m := range w.members {
-		if m.authority, err = w.createIssuer(m, 0, "issuer-1", cast[i].name); err != nil {
+		if m.authority, err = w.createIssuer(m, 0, "issuer-1", demoProvinces[i].authorityName); err != nil {
 			return err
 		}
 	}
@@ -153,43 +154,44 @@ func (w *world) create(ctx context.Context, dir, binary string, nodes int) (err 
 // createIssuer creates an authority's directory and account. number must be unique within the province.
 func (w *world) createIssuer(m *member, number int, id, name string) (a *issuer, err error) {
 	a = new(issuer)
-	if a.Authority, err = m.CreateAuthority(m.users.protector, number, id, name); err != nil {
+	if a.Authority, err = m.CreateAuthority(m.userVault.protector, number, id, name); err != nil {
 		return nil, err
 	}
 
-	a.account, err = w.newAccount(m, access.Principal{Name: id, Authority: a.Request.Authority})
+	a.account, err = w.createAccount(m, access.Principal{Name: id, Authority: a.Request.Authority})
 	return a, err
 }
 
-// counter returns the client of a running follower, which plays the node behind a service counter.
-func (m *member) counter(ctx context.Context) *client.Client {
+// counterClient returns the client of a running follower, which acts as the node behind a service
+// counter.
+func (m *member) counterClient(ctx context.Context) *client.Client {
 	leader, _ := m.cluster.Leader(ctx) // nil during an election
 	i := slices.IndexFunc(m.cluster.Nodes, func(n *localnet.Node) bool { return n.IsRunning() && n != leader })
 	return m.cluster.Nodes[max(i, 0)].Client // a cluster of one has no follower
 }
 
-// retry is localnet.Retry that watches all nodes.
-func (w *world) retry(ctx context.Context, what string, within time.Duration, try func(context.Context) error) error {
-	return localnet.Retry(ctx, what, within, try, w.Nodes()...)
+// retry calls localnet.Retry and has it watch all nodes.
+func (w *world) retry(ctx context.Context, description string, timeout time.Duration, attempt func(context.Context) error) error {
+	return localnet.Retry(ctx, description, timeout, attempt, w.Nodes()...)
 }
 
 func now() trust.Time { return trust.TimeOf(time.Now()) }
 
-// send sends one event of m's authority to m's cluster.
-func (m *member) send(ctx context.Context, e statuslog.Event) error {
-	counter := m.counter(ctx)
+// sendEvent sends one event of m's authority to m's cluster.
+func (m *member) sendEvent(ctx context.Context, event statuslog.Event) error {
+	counter := m.counterClient(ctx)
 	a := m.authority
-	if m.operated {
-		events := []api.Event{{Subject: &e.Subject, Status: e.Status.String(), Effective: &e.Effective}}
-		_, err := counter.PushEvents(a.signing(ctx), a.token, api.Events{
+	if m.clusterSigns {
+		events := []api.Event{{Subject: &event.Subject, Status: event.Status.String(), Effective: &event.Effective}}
+		_, err := counter.PushEvents(a.withSigner(ctx), a.token, api.Events{
 			Authority: a.Request.Authority,
 			Events:    events,
 		})
 		return err
 	}
 
-	_, err := a.Push([]statuslog.Event{e}, now(), func(signed []byte) error {
-		_, err := counter.PushBatch(a.signing(ctx), a.token, signed)
+	_, err := a.Push([]statuslog.Event{event}, now(), func(signed []byte) error {
+		_, err := counter.PushBatch(a.withSigner(ctx), a.token, signed)
 		return authority.ToSendError(err)
 	})
 

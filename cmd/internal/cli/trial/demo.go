@@ -80,23 +80,23 @@ It then trusts whoever signed them, so "valid" proves nothing about them. The fi
 			})
 		}
 
-		outputFormat := demo.Short
+		outputFormat := demo.FormatShort
 		if asJSON {
-			outputFormat = demo.JSON
+			outputFormat = demo.FormatJSON
 		} else if asTable {
-			outputFormat = demo.Table
+			outputFormat = demo.FormatTable
 		}
 
 		err = demo.Run(c.Context(), demo.Options{
-			Binary: binary,
-			GM:     useGM,
-			Form:   outputFormat,
-			Serve:  serve,
-			Keep:   documentsDir,
-			Out:    cli.Stdout(c),
-			Errors: cli.Stderr(c),
+			Binary:  binary,
+			GM:      useGM,
+			Format:  outputFormat,
+			Serve:   serve,
+			SaveDir: documentsDir,
+			Out:     cli.Stdout(c),
+			ErrOut:  cli.Stderr(c),
 		})
-		if errors.Is(err, demo.ErrDiffers) {
+		if errors.Is(err, demo.ErrUnexpectedVerdict) {
 			cli.Stderr(c).Printf("hutong: %v\n", err)
 			return cli.ResultError(cli.ExitRefused)
 		}

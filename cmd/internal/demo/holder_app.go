@@ -1,0 +1,123 @@
+package demo
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+	"path/filepath"
+
+	"github.com/hutong-project/hutong/cmd/internal/demo/phone"
+	"github.com/hutong-project/hutong/cmd/internal/profile"
+	"github.com/hutong-project/hutong/node/api"
+	"github.com/hutong-project/hutong/node/security/keys/keyfile"
+	"github.com/hutong-project/hutong/node/tools/licencestore"
+	"github.com/hutong-project/hutong/trust/credential/identifier"
+	"github.com/hutong-project/hutong/trust/registry/pattern"
+)
+
+// samples lists the story's files that a newcomer should try, starting with the best.
+var samples = []phone.Sample{
+	{File: drivingFile, Valid: true, ZH: "广东的驾驶证", EN: "a driving licence from Guangdong"},
+	{File: "copy.pdf", Valid: true, ZH: "不动产权证的加注件", EN: "an annotated copy of a title deed"},
+	{File: "photo.jpg", Valid: true, ZH: "亮证码的照片", EN: "a photo of a code"},
+	{File: "altered.ofd", ZH: "签章后被改了姓名", EN: "its name was changed after sealing"},
+	{File: "revoked.jpg", ZH: "已在浙江被吊销", EN: "revoked in Zhejiang"},
+	{File: "sealed.pdf", ZH: "文件真实，但已被吊销", EN: "genuine, but revoked"},
+}
+
+// openPhone serves the page that simulates the holder's phone.
+func (s *story) openPhone(ctx context.Context) (*phone.Server, error) {
+	v := &s.visit
+	operatorProfile, err := profile.Read(v.destination.path(profile.File))
+	if err != nil {
+		return nil, err
+	}
+
+	shanghaiURL := v.destination.counterClient(ctx).BaseURL()
+	zhejiangURL := s.members[1].counterClient(ctx).BaseURL()
+	guangdongURL := v.home.counterClient(ctx).BaseURL()
+	return phone.Open(phone.Config{
+		Holder: holderName,
+		Licences: []phone.Licence{
+			{Title: drivingTitle, Identifier: v.drivingLicenceID},
+			{Title: v.home.typeName, Identifier: v.validDeedID},
+		},
+		Counter:    v.destination.consoleURL(),
+		ClerkToken: v.clerk.token,
+		Samples:    samples,
+		SampleDir:  s.saveDir,
+		Platform:   holderApp{v},
+		NewLicence: v.newLicence,
+		Desks: []phone.Desk{
+			{
+				Name:  "authority",
+				Node:  guangdongURL,
+				Page:  "issue.html",
+				Token: v.home.sealer.token,
+				Guide: phone.SpecimenGuide,
+			},
+			{Name: "counter", Node: zhejiangURL, Guide: phone.SpecimenGuide},
+			{Name: "operator", Node: shanghaiURL, Page: "operate.html", Token: operatorProfile.Token},
+			{Name: "coordinator", Node: shanghaiURL, Page: "country.html"},
+		},
+	})
+}
+
+// newLicence seals a new title deed. A revocation is final, so the visitor gets a new licence for
+// each attempt, and the samples keep their verdicts.
+func (v *visit) newLicence() ([]byte, error) {
+	serial := v.nextSerial()
+	address := fmt.Sprintf("示例市示例路%d号", serial)
+	files, err := v.home.sealLicence(licence{v.home.sealer, typeTitleDeed, v.home.typeName, []string{"坐落", address}}, serial)
+	if err != nil {
+		return nil, err
+	}
+
+	return files.Zip()
+}
+
+// A holderApp is the holder platform of 广东, which has one user. It implements phone.Platform by
+// making the same calls as a real platform.
+type holderApp struct{ *visit }
+
+func (a holderApp) Code(ctx context.Context, identifier string) (string, error) {
+	return a.requestLiveCode(ctx, appPattern, identifier)
+}
+
+func (a holderApp) Requests(ctx context.Context) ([]phone.Request, error) {
+	pending, err := a.home.counterClient(ctx).Consents(ctx, a.holdersToken, "")
+	officeNames := map[string]string{
+		string(a.hallCode):                        hallName,
+		a.destination.authority.Request.Authority: a.destination.authority.Request.Name,
+	}
+	requests := []phone.Request{}
+	for _, c := range pending.Consents {
+		if title := a.licenceTitles[identifier.Canonical(c.Identifier)]; title != "" {
+			requests = append(requests, phone.Request{
+				PendingConsent: c,
+				Office:         cmp.Or(officeNames[string(c.Authority)], string(c.Authority)),
+				Licence:        title,
+			})
+		}
+	}
+
+	return requests, err
+}
+
+func (a holderApp) Decide(ctx context.Context, id string, granted bool) error {
+	return a.home.counterClient(ctx).DecideConsent(ctx, a.holdersToken, id, api.ConsentDecision{Granted: granted})
+}
+
+// requestLiveCode asks the store for a live code that matches the pattern p.
+func (v *visit) requestLiveCode(ctx context.Context, p pattern.Pattern, identifier string) (string, error) {
+	token, err := keyfile.LoadSecret(filepath.Join(v.storeDir, licencestore.AdminTokenFile), v.home.userVault.protector)
+	if err != nil {
+		return "", err
+	}
+
+	code, err := licencestore.RequestCode(ctx, "http://"+v.storeAddress, string(token), licencestore.CodeRequest{
+		Start:       p.Start,
+		Identifiers: []string{identifier},
+	})
+	return code.Code, err
+}
