@@ -142,9 +142,9 @@ func (d *filesDemo) serve(ctx context.Context) error {
 
 	homeURL := d.members[filesHomeIndex].counterClient(ctx).BaseURL()
 	counterURL := d.members[filesVerifierIndex].cluster.Nodes[0].Client.BaseURL()
-	desks := []phone.Desk{{Name: "counter", Node: counterURL, Guide: phone.FilesGuide}}
+	desks := []phone.Desk{{Name: "counter", NodeURL: counterURL, GuideScript: phone.FilesGuide}}
 	for code, token := range d.officerTokens {
-		desk := phone.Desk{Name: code, Node: homeURL, Page: "issue.html", Token: token, Guide: phone.FilesGuide}
+		desk := phone.Desk{Name: code, NodeURL: homeURL, Page: "issue.html", Token: token, GuideScript: phone.FilesGuide}
 		desks = append(desks, desk)
 	}
 

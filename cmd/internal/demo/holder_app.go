@@ -50,15 +50,15 @@ func (s *story) openPhone(ctx context.Context) (*phone.Server, error) {
 		NewLicence: v.newLicence,
 		Desks: []phone.Desk{
 			{
-				Name:  "authority",
-				Node:  guangdongURL,
-				Page:  "issue.html",
-				Token: v.home.sealer.token,
-				Guide: phone.SpecimenGuide,
+				Name:        "authority",
+				NodeURL:     guangdongURL,
+				Page:        "issue.html",
+				Token:       v.home.sealer.token,
+				GuideScript: phone.SpecimenGuide,
 			},
-			{Name: "counter", Node: zhejiangURL, Guide: phone.SpecimenGuide},
-			{Name: "operator", Node: shanghaiURL, Page: "operate.html", Token: operatorProfile.Token},
-			{Name: "coordinator", Node: shanghaiURL, Page: "country.html"},
+			{Name: "counter", NodeURL: zhejiangURL, GuideScript: phone.SpecimenGuide},
+			{Name: "operator", NodeURL: shanghaiURL, Page: "operate.html", Token: operatorProfile.Token},
+			{Name: "coordinator", NodeURL: shanghaiURL, Page: "country.html"},
 		},
 	})
 }
@@ -80,20 +80,20 @@ func (v *visit) newLicence() ([]byte, error) {
 // making the same calls as a real platform.
 type holderApp struct{ *visit }
 
-func (a holderApp) Code(ctx context.Context, identifier string) (string, error) {
+func (a holderApp) NewCode(ctx context.Context, identifier string) (string, error) {
 	return a.requestLiveCode(ctx, appPattern, identifier)
 }
 
-func (a holderApp) Requests(ctx context.Context) ([]phone.Request, error) {
+func (a holderApp) PendingRequests(ctx context.Context) ([]phone.ConsentRequest, error) {
 	pending, err := a.home.counterClient(ctx).Consents(ctx, a.holdersToken, "")
 	officeNames := map[string]string{
 		string(a.hallCode):                        hallName,
 		a.destination.authority.Request.Authority: a.destination.authority.Request.Name,
 	}
-	requests := []phone.Request{}
+	requests := []phone.ConsentRequest{}
 	for _, c := range pending.Consents {
 		if title := a.licenceTitles[identifier.Canonical(c.Identifier)]; title != "" {
-			requests = append(requests, phone.Request{
+			requests = append(requests, phone.ConsentRequest{
 				PendingConsent: c,
 				Office:         cmp.Or(officeNames[string(c.Authority)], string(c.Authority)),
 				Licence:        title,

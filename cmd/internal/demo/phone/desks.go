@@ -11,20 +11,21 @@ import (
 	"github.com/hutong-project/hutong/node/server/console"
 )
 
-// A Desk is a page of a node's console, which the visitor opens in a role with one link.
+// A Desk is a page of a node's console that the visitor can open in a particular role by following
+// a single link.
 //
 // All ports of a host share their cookies. A session at the node's own address would therefore
 // replace the clerk's, and be sent to every other server on localhost. So a reverse proxy serves
 // each desk below the secret path, and restricts the cookie to that desk.
 type Desk struct {
-	Name  string // the link is NAME/enter
-	Node  string // base URL, plain HTTP
-	Page  string // below console.Path; "" is the check page
-	Token string // signs the visitor in, unless it is empty; the browser never receives it
-	Guide string // the script that the page gets, which opens the file to revoke; may be empty
+	Name        string // the link is NAME/enter
+	NodeURL     string // base URL, plain HTTP
+	Page        string // relative to console.Path; "" is the check page
+	Token       string // signs the visitor in, unless it is empty; the browser never receives it
+	GuideScript string // added to the page to open the file to revoke; may be empty
 }
 
-// The values of Desk.Guide.
+// The values of Desk.GuideScript.
 const (
 	SpecimenGuide = "guide-specimen.js" // for Open
 	FilesGuide    = "guide-files.js"    // for OpenFiles
@@ -33,40 +34,40 @@ const (
 // A deskProxy serves one Desk.
 type deskProxy struct {
 	Desk
-	node *url.URL
-	path string // of the desk in the browser, without a final slash
+	nodeURL *url.URL
+	path    string // the desk's path in the browser, without a trailing slash
 }
 
 // mount adds the desk to mux, below the secret path base.
 func (d Desk) mount(mux *http.ServeMux, base string) error {
-	node, err := url.Parse(d.Node)
+	nodeURL, err := url.Parse(d.NodeURL)
 	if err != nil {
 		return err
 	}
 
-	p := deskProxy{Desk: d, node: node, path: base + "/" + d.Name}
-	mux.Handle(p.path+"/", p.proxy(p.forward, p.restrictCookies))
+	p := deskProxy{Desk: d, nodeURL: nodeURL, path: base + "/" + d.Name}
+	mux.Handle(p.path+"/", p.newHandler(p.forward, p.restrictCookies))
 	if d.Token == "" {
-		mux.Handle("GET "+p.path+"/enter", http.RedirectHandler(p.page(), http.StatusSeeOther))
+		mux.Handle("GET "+p.path+"/enter", http.RedirectHandler(p.pagePath(), http.StatusSeeOther))
 	} else {
-		mux.Handle("GET "+p.path+"/enter", p.proxy(p.signIn, p.redirectToPage))
+		mux.Handle("GET "+p.path+"/enter", p.newHandler(p.signIn, p.redirectToPage))
 	}
 
-	if d.Guide != "" {
-		pattern := "GET " + p.page()
+	if d.GuideScript != "" {
+		pattern := "GET " + p.pagePath()
 		if d.Page == "" {
-			pattern += "{$}" // not the files below it
+			pattern += "{$}" // match the page only, not the files below it
 		}
 
-		mux.Handle(pattern, p.proxy(p.fetchPage, p.addGuide))
+		mux.Handle(pattern, p.newHandler(p.fetchPage, p.addGuide))
 	}
 
 	return nil
 }
 
-func (p deskProxy) page() string { return p.path + console.Path + p.Page }
+func (p deskProxy) pagePath() string { return p.path + console.Path + p.Page }
 
-func (p deskProxy) proxy(rewrite func(*httputil.ProxyRequest), modify func(*http.Response) error) http.Handler {
+func (p deskProxy) newHandler(rewrite func(*httputil.ProxyRequest), modify func(*http.Response) error) http.Handler {
 	return http.StripPrefix(p.path, &httputil.ReverseProxy{
 		Rewrite:        rewrite,
 		ModifyResponse: modify,
@@ -77,14 +78,14 @@ func (p deskProxy) proxy(rewrite func(*httputil.ProxyRequest), modify func(*http
 	})
 }
 
-// forward keeps the browser's Host and Sec-Fetch-Site, by which the node refuses a session to
+// forward keeps the browser's Host and Sec-Fetch-Site, which the node uses to refuse a session to
 // another site or a rebound DNS name.
 func (p deskProxy) forward(r *httputil.ProxyRequest) {
-	r.SetURL(p.node)
+	r.SetURL(p.nodeURL)
 	r.Out.Host = r.In.Host
 }
 
-// signIn sends the request of the console's sign-in form.
+// signIn sends the same request as the console's sign-in form.
 func (p deskProxy) signIn(r *httputil.ProxyRequest) {
 	p.forward(r)
 	r.Out.Method = http.MethodPost
@@ -95,7 +96,7 @@ func (p deskProxy) signIn(r *httputil.ProxyRequest) {
 func (p deskProxy) redirectToPage(response *http.Response) error {
 	if response.StatusCode == http.StatusOK {
 		response.StatusCode = http.StatusSeeOther
-		response.Header.Set("Location", p.page())
+		response.Header.Set("Location", p.pagePath())
 	}
 
 	return p.restrictCookies(response)
@@ -127,7 +128,7 @@ func (p deskProxy) addGuide(response *http.Response) error {
 	}
 
 	guide := `<link rel="stylesheet" href="../../guide.css">` +
-		`<script type="module" src="../../` + p.Guide + `"></script>`
+		`<script type="module" src="../../` + p.GuideScript + `"></script>`
 	page = bytes.Replace(page, []byte("</head>"), []byte(guide+"</head>"), 1)
 	response.Body = io.NopCloser(bytes.NewReader(page))
 	response.Header.Set("Content-Length", strconv.Itoa(len(page)))

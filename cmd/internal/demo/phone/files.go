@@ -14,8 +14,9 @@ type File struct {
 	Path string `json:"-"`    // read for each request; the server keeps no copy
 }
 
-// OpenFiles is Open for a demo on the user's own files, which has no phone. The server's URL leads
-// to the desk of the first file. files must not be empty, and one desk must be named "counter".
+// OpenFiles is like Open, but for a demo on the user's own files, which has no phone. The server's
+// URL leads to the desk of the first file. files must not be empty, and one desk must be named
+// "counter".
 func OpenFiles(files []File, desks []Desk) (*Server, error) {
 	pages, _ := fs.Sub(static, "static") // the name is valid
 	mux := http.NewServeMux()
@@ -24,8 +25,8 @@ func OpenFiles(files []File, desks []Desk) (*Server, error) {
 		http.ServeFileFS(w, r, pages, "files.html")
 	})
 
-	mux.Handle("GET /files", answer(func(*http.Request) (any, error) { return files, nil }))
-	mux.Handle("GET /files/{index}", answer(func(r *http.Request) (any, error) {
+	mux.Handle("GET /files", jsonHandler(func(*http.Request) (any, error) { return files, nil }))
+	mux.Handle("GET /files/{index}", jsonHandler(func(r *http.Request) (any, error) {
 		index, err := strconv.Atoi(r.PathValue("index"))
 		if err != nil || index < 0 || index >= len(files) {
 			return nil, fs.ErrNotExist

@@ -1,4 +1,4 @@
-// Package phone serves the demo's stand-in for a citizen's app. The page shows a short-lived QR
+// Package phone serves the demo's simulation of a citizen's app. The page shows a short-lived QR
 // code, and lets the holder agree to a request for a copy or refuse it. Because a newcomer plays
 // every role, it also offers the sample files, the clerk's token, and a [Desk] for each other role.
 // A demo on the user's own files has only the desks: see [OpenFiles].
@@ -31,16 +31,16 @@ var static embed.FS
 
 // A Platform is what the holder's app calls in its home province. Its methods are called concurrently.
 type Platform interface {
-	// Code returns a new live code that shows the licence.
-	Code(ctx context.Context, identifier string) (string, error)
-	// Requests returns the requests that wait for the holder, the oldest first.
-	Requests(ctx context.Context) ([]Request, error)
+	// NewCode returns a new live code for the licence.
+	NewCode(ctx context.Context, identifier string) (string, error)
+	// PendingRequests returns the requests that await the holder's decision, oldest first.
+	PendingRequests(ctx context.Context) ([]ConsentRequest, error)
 	// Decide stores the holder's decision about a request.
 	Decide(ctx context.Context, id string, granted bool) error
 }
 
-// A Request is a request for consent, with the names that the holder reads.
-type Request struct {
+// A ConsentRequest is a request for consent, with the names that the holder reads.
+type ConsentRequest struct {
 	api.PendingConsent
 	Office  string `json:"office"`
 	Licence string `json:"licence"`
@@ -80,15 +80,15 @@ type Config struct {
 type Server struct {
 	URL string
 
-	config Config
-	http   http.Server
-	done   chan struct{}
+	config     Config
+	httpServer http.Server
+	done       chan struct{}
 }
 
 // Open serves the page on a free port of 127.0.0.1.
-func Open(c Config) (*Server, error) {
-	s := &Server{config: c}
-	if err := s.listen(s.routes(), c.Desks); err != nil {
+func Open(cfg Config) (*Server, error) {
+	s := &Server{config: cfg}
+	if err := s.listen(s.routes(), cfg.Desks); err != nil {
 		return nil, err
 	}
 
@@ -117,11 +117,11 @@ func (s *Server) listen(routes http.Handler, desks []Desk) error {
 		}
 	}
 
-	s.http.Handler = mux
-	s.http.ReadHeaderTimeout = 10 * time.Second
+	s.httpServer.Handler = mux
+	s.httpServer.ReadHeaderTimeout = 10 * time.Second
 	go func() {
 		defer close(s.done)
-		_ = s.http.Serve(listener) // it ends with Close
+		_ = s.httpServer.Serve(listener) // returns when Close is called
 	}()
 
 	return nil
@@ -129,7 +129,7 @@ func (s *Server) listen(routes http.Handler, desks []Desk) error {
 
 // Close stops the server and its connections.
 func (s *Server) Close() error {
-	err := s.http.Close()
+	err := s.httpServer.Close()
 	<-s.done
 	return err
 }
@@ -139,12 +139,12 @@ func (s *Server) routes() http.Handler {
 	mux := http.NewServeMux()
 	platform := s.config.Platform
 	mux.Handle("GET /", http.FileServerFS(files))
-	mux.Handle("GET /config", answer(func(*http.Request) (any, error) { return s.config, nil }))
-	mux.Handle("GET /requests", answer(func(r *http.Request) (any, error) { return platform.Requests(r.Context()) }))
-	mux.Handle("POST /codes/{identifier}", answer(s.code))
-	mux.Handle("POST /licences", answer(func(*http.Request) (any, error) { return s.config.NewLicence() }))
+	mux.Handle("GET /config", jsonHandler(func(*http.Request) (any, error) { return s.config, nil }))
+	mux.Handle("GET /requests", jsonHandler(func(r *http.Request) (any, error) { return platform.PendingRequests(r.Context()) }))
+	mux.Handle("POST /codes/{identifier}", jsonHandler(s.handleNewCode))
+	mux.Handle("POST /licences", jsonHandler(func(*http.Request) (any, error) { return s.config.NewLicence() }))
 	for decision, granted := range map[string]bool{"agree": true, "refuse": false} {
-		mux.Handle("POST /requests/{id}/"+decision, answer(func(r *http.Request) (any, error) {
+		mux.Handle("POST /requests/{id}/"+decision, jsonHandler(func(r *http.Request) (any, error) {
 			return nil, platform.Decide(r.Context(), r.PathValue("id"), granted)
 		}))
 	}
@@ -167,8 +167,9 @@ func withPrivacyHeaders(next http.Handler) http.Handler {
 	})
 }
 
-// answer sends the result of f as JSON, or its error with status 502.
-func answer(f func(*http.Request) (any, error)) http.HandlerFunc {
+// jsonHandler returns a handler that responds with the result of f as JSON, or with its error and
+// status 502.
+func jsonHandler(f func(*http.Request) (any, error)) http.HandlerFunc {
 	return func(w http.ResponseWriter, r *http.Request) {
 		result, err := f(r)
 		if err != nil {
@@ -177,21 +178,21 @@ func answer(f func(*http.Request) (any, error)) http.HandlerFunc {
 		}
 
 		w.Header().Set("Content-Type", "application/json")
-		_ = json.NewEncoder(w).Encode(result) // the browser may have left
+		_ = json.NewEncoder(w).Encode(result) // the browser may have disconnected
 	}
 }
 
-// code returns a new live code as text and as a PNG.
-func (s *Server) code(r *http.Request) (any, error) {
-	text, err := s.config.Platform.Code(r.Context(), r.PathValue("identifier"))
+// handleNewCode returns a new live code as text and as a PNG.
+func (s *Server) handleNewCode(r *http.Request) (any, error) {
+	text, err := s.config.Platform.NewCode(r.Context(), r.PathValue("identifier"))
 	if err != nil {
 		return nil, err
 	}
 
-	drawn, err := qr.Encode(text, qr.M)
+	qrCode, err := qr.Encode(text, qr.M)
 	if err != nil {
 		return nil, err
 	}
 
-	return map[string]any{"text": text, "png": drawn.PNG()}, nil
+	return map[string]any{"text": text, "png": qrCode.PNG()}, nil
 }
