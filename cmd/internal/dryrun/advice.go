@@ -9,14 +9,14 @@ import (
 	"github.com/hutong-project/hutong/trust/verdict"
 )
 
-// advise sets what the operator can correct.
-func (g *Group) advise() {
-	if g.Change != StopsPassing && g.Change != StillNot {
+// addCorrections fills in g.Correct with what the operator can do to make the samples pass.
+func (g *Group) addCorrections() {
+	if g.Change != StopsPassing && g.Change != StillNotPassing {
 		return
 	}
 
 	for _, r := range g.Reasons {
-		text := g.correction(r.Finding)
+		text := g.correctionFor(r.Finding)
 		if text.Format != "" &&
 			!slices.ContainsFunc(g.Correct, func(t phrase.Text) bool { return t.Format == text.Format }) {
 			g.Correct = append(g.Correct, text)
@@ -24,8 +24,9 @@ func (g *Group) advise() {
 	}
 }
 
-// correction returns nothing for a reason that no trust list can remove, such as an expired licence.
-func (g *Group) correction(f verdict.Finding) phrase.Text {
+// correctionFor returns the advice for a finding. The advice is empty if no trust list can remove
+// the finding, as with an expired licence.
+func (g *Group) correctionFor(f verdict.Finding) phrase.Text {
 	switch f {
 	case verdict.IssuerNotEnrolled, verdict.IssuerImpersonated, verdict.IssuerRuledOut:
 		return phrase.New(
@@ -36,14 +37,14 @@ func (g *Group) correction(f verdict.Finding) phrase.Text {
 	case verdict.AnchorNotYetGranted:
 		return phrase.New(
 			"the grant must start no later than %s; correct it with `hutong province anchor change --since`",
-			g.earliest.Std().In(trust.ChinaZone).Format(time.DateOnly),
+			g.earliestIssuedAt.Std().In(trust.ChinaZone).Format(time.DateOnly),
 		)
 	case verdict.AnchorSuspended, verdict.AnchorWithdrawn, verdict.KeyCompromised:
 		return phrase.New("check the date from which the anchor is suspended, withdrawn or compromised")
 	case verdict.KeyCompromisedUnproven:
 		return phrase.New("only a node can tell whether the status log proves an earlier issue")
 	case verdict.TypeNotGranted:
-		if len(g.kinds) == 0 {
+		if len(g.credentialTypes) == 0 {
 			return phrase.New(
 				"the samples state an identifier but no type, which no list can grant; the authority must add the type code to its files",
 			)
@@ -51,7 +52,7 @@ func (g *Group) correction(f verdict.Finding) phrase.Text {
 
 		return phrase.New(
 			"if the authority may issue them, add the types %.40q with `hutong province anchor change --add-type`",
-			g.kinds,
+			g.credentialTypes,
 		)
 	case verdict.FormatNotGranted:
 		return phrase.New("if the authority may use them, add the formats %q with `hutong province anchor change`",

@@ -1,10 +1,11 @@
-// Package dryrun shows an operator what a change of the trust list would do before it is signed. It
-// judges sample credentials under the draft and under the list in force, and reports the difference.
+// Package dryrun shows an operator what a change to the trust list would do before it is signed. It
+// judges sample credentials under the draft and under the list in force, and reports the
+// difference.
 //
-// It runs the real steps of a verdict, but supposes that nothing is revoked and that all data is
-// fresh. Its outcomes are therefore not verdicts, and have other names so that nobody mistakes them
-// for one. Nothing about a credential's holder leaves the package. It needs no key, writes nothing
-// and uses no network.
+// It runs the real verification steps, but assumes that nothing is revoked and that all data is
+// fresh. Its outcomes are therefore not verdicts, and are named differently so that nobody mistakes
+// them for verdicts. Nothing about a credential's holder leaves the package. The package needs no
+// key, writes nothing and does not use the network.
 package dryrun
 
 import (
@@ -25,24 +26,24 @@ import (
 
 // Config describes a dry run.
 type Config struct {
-	National *national.Document // must have the province of Draft
-	InForce  *list.Document     // the published list; nil before the first
-	Draft    *list.Document
-	Now      trust.Time
+	NationalList *national.Document // must include the province of Draft
+	ListInForce  *list.Document     // nil until the first trust list is published
+	Draft        *list.Document
+	Now          trust.Time
 
-	// Read returns the content of a sample. After a trust.Refusal the sample counts as unread; any
-	// other error ends the run.
-	Read func(file string) (string, error)
+	// ReadSample returns the content of a sample. If it returns a trust.Refusal, the sample counts
+	// as unread; any other error ends the run.
+	ReadSample func(file string) (string, error)
 	// Progress, if not nil, is called after each sample. Calls do not overlap.
 	Progress func(done, total uint64)
 }
 
-// Run judges the files at paths, and those in the folders among them.
+// Run judges the samples at paths, each of which is a file or a folder.
 func Run(ctx context.Context, cfg Config, paths []string) (*Report, error) {
-	entry, ok := cfg.National.Province(cfg.Draft.Province)
+	entry, ok := cfg.NationalList.Province(cfg.Draft.Province)
 	if !ok {
 		return nil, trust.Refuse(trust.UnknownProvince, "%s is not in national list %d",
-			cfg.Draft.Province, cfg.National.Sequence)
+			cfg.Draft.Province, cfg.NationalList.Sequence)
 	}
 
 	files, err := findFiles(paths)
@@ -50,12 +51,12 @@ func Run(ctx context.Context, cfg Config, paths []string) (*Report, error) {
 		return nil, err
 	}
 
-	draft := suppose(cfg.National, cfg.Draft, cfg.Now)
-	var inForce *supposition
+	draft := newSimulation(cfg.NationalList, cfg.Draft, cfg.Now)
+	var inForce *simulation
 
-	// as on a node, a list counts only while its signers are listed
-	if cfg.InForce != nil && cfg.InForce.CheckKeys(entry) == nil {
-		inForce = suppose(cfg.National, cfg.InForce, cfg.Now)
+	// As on a node, a trust list is in force only while its signers are in the national list.
+	if cfg.ListInForce != nil && cfg.ListInForce.CheckKeys(entry) == nil {
+		inForce = newSimulation(cfg.NationalList, cfg.ListInForce, cfg.Now)
 	}
 
 	var mu sync.Mutex
@@ -65,7 +66,7 @@ func Run(ctx context.Context, cfg Config, paths []string) (*Report, error) {
 	group.SetLimit(runtime.GOMAXPROCS(0))
 	for i, file := range files {
 		group.Go(func() (err error) {
-			if samples[i], err = try(ctx, cfg.Read, file, inForce, draft); err != nil {
+			if samples[i], err = judgeSample(ctx, cfg.ReadSample, file, inForce, draft); err != nil {
 				return err
 			}
 
@@ -85,20 +86,20 @@ func Run(ctx context.Context, cfg Config, paths []string) (*Report, error) {
 		return nil, err
 	}
 
-	return report(cfg, inForce, draft, samples), nil
+	return newReport(cfg, inForce, draft, samples), nil
 }
 
 // A sample is one file, judged under both lists.
 type sample struct {
 	file          string
-	before, after finding
+	before, after sampleResult
 }
 
-func try(
+func judgeSample(
 	ctx context.Context,
 	read func(string) (string, error),
 	file string,
-	inForce, draft *supposition,
+	inForce, draft *simulation,
 ) (sample, error) {
 	if err := ctx.Err(); err != nil {
 		return sample{}, err
@@ -106,12 +107,12 @@ func try(
 
 	content, err := read(file)
 	if _, refused := trust.AsRefusal(err); refused {
-		return sample{file: file, after: unread(err)}, nil
+		return sample{file: file, after: unreadResult(err)}, nil
 	} else if err != nil {
 		return sample{}, err
 	}
 
-	s := sample{file: file, before: withoutList, after: draft.judge(ctx, file, content)}
+	s := sample{file: file, before: noListResult, after: draft.judge(ctx, file, content)}
 	if inForce != nil && s.after.outcome != Unread {
 		s.before = inForce.judge(ctx, file, content)
 	}
@@ -119,13 +120,13 @@ func try(
 	return s, ctx.Err()
 }
 
-// findFiles returns each regular file once, in the order of paths and then by name. Inside a folder
+// findFiles returns each regular file once, ordered as in paths and then by name. Inside a folder
 // it follows links only to files.
 func findFiles(paths []string) (files []string, _ error) {
 	seen := map[string]bool{}
 	for _, root := range paths {
 		if info, err := os.Stat(root); err == nil && info.IsDir() {
-			root += string(filepath.Separator) // follows a link
+			root += string(filepath.Separator) // makes WalkDir follow a symbolic link
 		}
 
 		err := filepath.WalkDir(root, func(path string, _ fs.DirEntry, err error) error {

@@ -81,11 +81,11 @@ func (w *world) try(change func(*list.List)) *dryrun.Report {
 	slices.SortFunc(draft.Anchors, func(a, b list.Anchor) int { return strings.Compare(a.ID, b.ID) })
 	done := 0
 	r, err := dryrun.Run(w.t.Context(), dryrun.Config{
-		National: w.National(),
-		InForce:  w.inForce,
-		Draft:    trusttest.Must(list.Read(trusttest.Must(draft.Sign()))),
-		Now:      w.Now() + 200*trusttest.Day,
-		Read: func(file string) (string, error) {
+		NationalList: w.National(),
+		ListInForce:  w.inForce,
+		Draft:        trusttest.Must(list.Read(trusttest.Must(draft.Sign()))),
+		Now:          w.Now() + 200*trusttest.Day,
+		ReadSample: func(file string) (string, error) {
 			content, err := os.ReadFile(file)
 			return string(content), err
 		},
@@ -148,8 +148,8 @@ func TestWorstFirst(t *testing.T) {
 		"still-passes passes [] trade 1 trade/1.txt",
 		"not-judged other-province []  1 zhejiang.txt",
 		"not-judged unread [not-a-qr-payload]  1 notes.md")
-	if !r.Harms() ||
-		!slices.Equal(r.Untried, []string{"untried"}) ||
+	if !r.HasRegressions() ||
+		!slices.Equal(r.UntriedAnchors, []string{"untried"}) ||
 		!strings.Contains(fmt.Sprint(r.Groups[0].Correct), licence) {
 		t.Errorf("Run() = %+v, want harm, one untried anchor, and the type to add", r)
 	}
@@ -170,8 +170,8 @@ func TestWithoutAListInForce(t *testing.T) {
 				"starts-passing passes [trust-list-unavailable] police 1 police/1.txt",
 				"still-not-passing indeterminate [anchor-not-yet-granted] trade 1 trade/1.txt")
 			if r.InForce != nil ||
-				r.Harms() ||
-				len(r.Untried) > 0 ||
+				r.HasRegressions() ||
+				len(r.UntriedAnchors) > 0 ||
 				!strings.Contains(fmt.Sprint(r.Groups[1].Correct), "2025-12-31") {
 				t.Errorf("Run() = %+v, want no list in force, no harm, the CA tried, and the date to correct", r)
 			}
@@ -187,7 +187,7 @@ func TestRejectedAnchor(t *testing.T) {
 			w.anchor("stray", list.RoleSealMaker, ofdtest.NewAuthority(t, "").Maker.Certificate),
 		)
 	})
-	if len(r.Rejected) != 1 || r.Rejected[0].Code != trust.NotChained || !r.Harms() || len(r.Untried) > 0 {
+	if len(r.RejectedAnchors) != 1 || r.RejectedAnchors[0].Code != trust.NotChained || !r.HasRegressions() || len(r.UntriedAnchors) > 0 {
 		t.Errorf("Run() = %+v, want one rejected anchor", r)
 	}
 }
@@ -257,8 +257,8 @@ func TestSealedLicence(t *testing.T) {
 	})
 
 	w.want(r, append([]string{"starts-passing passes [issuer-not-enrolled] signer 1 licence.ofd"}, unchanged...)...)
-	if !slices.Equal(r.Untried, []string{"other-maker"}) {
-		t.Errorf("Untried = %q, want only the other seal maker", r.Untried)
+	if !slices.Equal(r.UntriedAnchors, []string{"other-maker"}) {
+		t.Errorf("Untried = %q, want only the other seal maker", r.UntriedAnchors)
 	}
 
 	text = strings.ReplaceAll(text+string(trusttest.Must(strictjson.Marshal(r))), w.dir, "")

@@ -21,8 +21,8 @@ const (
 	Passes        Outcome = "passes"
 	Fails         Outcome = "fails"
 	Indeterminate Outcome = "indeterminate"
-	Foreign       Outcome = "other-province" // another province's list decides
-	Unread        Outcome = "unread"         // the file is no credential
+	OtherProvince Outcome = "other-province" // another province's list decides
+	Unread        Outcome = "unread"         // the file is not a credential
 )
 
 // A Change is what the draft does to a sample.
@@ -30,68 +30,69 @@ type Change string
 
 // The changes.
 const (
-	StopsPassing  Change = "stops-passing"
-	StartsPassing Change = "starts-passing"
-	StillNot      Change = "still-not-passing"
-	StillPasses   Change = "still-passes"
-	NotJudged     Change = "not-judged" // Foreign or Unread
+	StopsPassing    Change = "stops-passing"
+	StartsPassing   Change = "starts-passing"
+	StillNotPassing Change = "still-not-passing"
+	StillPasses     Change = "still-passes"
+	NotJudged       Change = "not-judged" // Foreign or Unread
 )
 
 // Changes lists the changes, worst first.
-var Changes = []Change{StopsPassing, StartsPassing, StillNot, StillPasses, NotJudged}
+var Changes = []Change{StopsPassing, StartsPassing, StillNotPassing, StillPasses, NotJudged}
 
 // A Report is the result of a dry run.
 type Report struct {
-	DryRun   bool           `json:"dryRun"` // always true: statuses were not read
-	Province trust.Province `json:"province"`
-	Draft    uint64         `json:"draft"`            // its number
-	InForce  *ListName      `json:"inForce,omitzero"` // absent if no list counts
-	National NationalName   `json:"national"`
-	Samples  int            `json:"samples"`
-	Groups   []Group        `json:"groups"` // by Changes, then by reasons, then the largest first
+	DryRun   bool            `json:"dryRun"` // always true: statuses were not read
+	Province trust.Province  `json:"province"`
+	Draft    uint64          `json:"draft"`            // the number of the draft
+	InForce  *TrustListRef   `json:"inForce,omitzero"` // absent if no trust list is in force
+	National NationalListRef `json:"national"`
+	Samples  int             `json:"samples"`
+	Groups   []Group         `json:"groups"` // sorted as in Changes, then by reasons, then largest first
 
-	Rejected []Rejected `json:"rejectedAnchors"` // of the draft
-	Untried  []string   `json:"untriedAnchors"`  // new or changed, and used by no sample
+	RejectedAnchors []RejectedAnchor `json:"rejectedAnchors"` // in the draft
+	UntriedAnchors  []string         `json:"untriedAnchors"`  // new or changed, but not used by any sample
 }
 
-// A ListName identifies a published trust list.
-type ListName struct {
+// A TrustListRef identifies a published trust list.
+type TrustListRef struct {
 	Number uint64       `json:"number"`
 	Digest trust.Digest `json:"digest"`
 }
 
-// A NationalName identifies the national list that a dry run used. The key directory may have an
-// older one than the nodes.
-type NationalName struct {
+// A NationalListRef identifies the national list that a dry run used. The key directory may have an
+// older national list than the nodes.
+type NationalListRef struct {
 	Sequence uint64     `json:"sequence"`
 	Issued   trust.Time `json:"issued"`
 }
 
-// A Rejected is an anchor that every node would reject.
-type Rejected struct {
+// A RejectedAnchor is an anchor that every node would reject.
+type RejectedAnchor struct {
 	list.RefusedAnchor
-	Already bool `json:"already"` // also in the list in force
+	Already bool `json:"already"` // also rejected in the list in force
 }
 
-// A Group is the samples of one anchor or authority that fare alike.
+// A Group summarises the samples of one anchor or authority that have the same outcomes and
+// reasons.
 type Group struct {
 	Change Change  `json:"change"`
 	Before Outcome `json:"before,omitzero"` // absent with NotJudged
 	After  Outcome `json:"after"`
-	// Reasons are those against the samples under the draft or, with StartsPassing, under the list
-	// in force. They have no details.
+	// Reasons explains why the samples do not pass under the draft or, with StartsPassing, under
+	// the list in force. The reasons have no details.
 	Reasons   []verdict.Reason `json:"reasons"`
 	Authority string           `json:"authority,omitzero"` // without an anchor, only what the samples claim
 	Anchor    string           `json:"anchor,omitzero"`
 	Count     int              `json:"count"`
-	Example   string           `json:"example"`          // a file
+	Example   string           `json:"example"`          // the path of one sample
 	Correct   []phrase.Text    `json:"correct,omitzero"` // what would make them pass
 
-	kinds, formats []string
-	earliest       trust.Time // of issue
+	credentialTypes, formats []string
+	earliestIssuedAt         trust.Time
 }
 
-// Count returns the number of samples with a change.
+// Count returns the number of samples with the given change.
 func (r *Report) Count(c Change) (n int) {
 	for _, g := range r.Groups {
 		if g.Change == c {
@@ -102,101 +103,101 @@ func (r *Report) Count(c Change) (n int) {
 	return n
 }
 
-// Harms reports whether the draft stops a sample from passing, or has an anchor that nodes would
-// reject for the first time.
-func (r *Report) Harms() bool {
-	return r.Count(StopsPassing) > 0 || slices.ContainsFunc(r.Rejected, func(a Rejected) bool { return !a.Already })
+// HasRegressions reports whether the draft stops a sample from passing, or has an anchor that nodes
+// would reject for the first time.
+func (r *Report) HasRegressions() bool {
+	return r.Count(StopsPassing) > 0 || slices.ContainsFunc(r.RejectedAnchors, func(a RejectedAnchor) bool { return !a.Already })
 }
 
-// report takes a nil inForce if no list counts.
-func report(cfg Config, inForce, draft *supposition, samples []sample) *Report {
+// newReport summarises the judged samples. inForce is nil if no trust list is in force.
+func newReport(cfg Config, inForce, draft *simulation, samples []sample) *Report {
 	r := &Report{
 		DryRun:   true,
 		Province: cfg.Draft.Province,
 		Draft:    cfg.Draft.Number,
 		Samples:  len(samples),
-		Groups:   groups(samples),
+		Groups:   groupSamples(samples),
 	}
-	r.National = NationalName{cfg.National.Sequence, cfg.National.Issued}
-	var before, after []finding
+	r.National = NationalListRef{cfg.NationalList.Sequence, cfg.NationalList.Issued}
+	var resultsBefore, resultsAfter []sampleResult
 	for _, s := range samples {
-		before = append(before, s.before)
-		after = append(after, s.after)
+		resultsBefore = append(resultsBefore, s.before)
+		resultsAfter = append(resultsAfter, s.after)
 	}
 
-	used := map[string]bool{}
-	was := map[string]string{}
-	rejected := map[string]bool{}
-	draft.exercise(used, after)
+	usedAnchors := map[string]bool{}
+	oldAnchorJSON := map[string]string{}
+	alreadyRejected := map[string]bool{}
+	draft.markUsedAnchors(usedAnchors, resultsAfter)
 	if inForce != nil {
-		r.InForce = &ListName{cfg.InForce.Number, cfg.InForce.Digest}
-		inForce.exercise(used, before)
-		for _, a := range cfg.InForce.Anchors {
-			was[a.ID] = encoded(a)
+		r.InForce = &TrustListRef{cfg.ListInForce.Number, cfg.ListInForce.Digest}
+		inForce.markUsedAnchors(usedAnchors, resultsBefore)
+		for _, a := range cfg.ListInForce.Anchors {
+			oldAnchorJSON[a.ID] = anchorJSON(a)
 		}
 
 		for _, a := range inForce.list.RefusedAnchors {
-			rejected[a.ID] = true
+			alreadyRejected[a.ID] = true
 		}
 	}
 
 	for _, a := range draft.list.RefusedAnchors {
-		r.Rejected = append(r.Rejected, Rejected{a, rejected[a.ID]})
-		used[a.ID] = true
+		r.RejectedAnchors = append(r.RejectedAnchors, RejectedAnchor{a, alreadyRejected[a.ID]})
+		usedAnchors[a.ID] = true
 	}
 
 	for _, a := range cfg.Draft.Anchors {
-		if !used[a.ID] && was[a.ID] != encoded(a) {
-			r.Untried = append(r.Untried, a.ID)
+		if !usedAnchors[a.ID] && oldAnchorJSON[a.ID] != anchorJSON(a) {
+			r.UntriedAnchors = append(r.UntriedAnchors, a.ID)
 		}
 	}
 
 	return r
 }
 
-func encoded(a list.Anchor) string {
-	text, _ := strictjson.Marshal(a) // it was read from a list
+func anchorJSON(a list.Anchor) string {
+	text, _ := strictjson.Marshal(a) // cannot fail, because the anchor was read from a list
 	return string(text)
 }
 
-func groups(samples []sample) []Group {
-	var all []Group
-	at := map[string]int{}
-	sizes := map[string]int{}
-	alike := func(g Group) string { return fmt.Sprint(g.Change, g.Before, g.After, g.Reasons) }
+func groupSamples(samples []sample) []Group {
+	var groups []Group
+	indexByKey := map[string]int{}
+	countByOutcome := map[string]int{}
+	outcomeKey := func(g Group) string { return fmt.Sprint(g.Change, g.Before, g.After, g.Reasons) }
 	for _, s := range samples {
-		first := s.group()
-		key := fmt.Sprint(alike(first), " ", first.Authority, " ", first.Anchor)
-		if _, ok := at[key]; !ok {
-			at[key] = len(all)
-			all = append(all, first)
+		group := s.newGroup()
+		key := fmt.Sprint(outcomeKey(group), " ", group.Authority, " ", group.Anchor)
+		if _, ok := indexByKey[key]; !ok {
+			indexByKey[key] = len(groups)
+			groups = append(groups, group)
 		}
 
-		all[at[key]].add(s.after)
-		sizes[alike(first)]++
+		groups[indexByKey[key]].add(s.after)
+		countByOutcome[outcomeKey(group)]++
 	}
 
-	for i := range all {
-		all[i].advise()
+	for i := range groups {
+		groups[i].addCorrections()
 	}
 
-	slices.SortStableFunc(all, func(a, b Group) int {
+	slices.SortStableFunc(groups, func(a, b Group) int {
 		return cmp.Or(slices.Index(Changes, a.Change)-slices.Index(Changes, b.Change),
-			sizes[alike(b)]-sizes[alike(a)], cmp.Compare(alike(a), alike(b)), b.Count-a.Count)
+			countByOutcome[outcomeKey(b)]-countByOutcome[outcomeKey(a)], cmp.Compare(outcomeKey(a), outcomeKey(b)), b.Count-a.Count)
 	})
 
-	return all
+	return groups
 }
 
-// group returns the empty group to which s belongs.
-func (s sample) group() Group {
+// newGroup returns the empty group to which s belongs.
+func (s sample) newGroup() Group {
 	g := Group{
 		Before:    s.before.outcome,
 		After:     s.after.outcome,
 		Reasons:   s.after.reasons,
 		Example:   s.file,
 		Authority: cmp.Or(s.after.authority, s.before.authority),
-		Anchor:    cmp.Or(s.after.anchor, s.before.anchor),
+		Anchor:    cmp.Or(s.after.anchorID, s.before.anchorID),
 	}
 	switch {
 	case g.Before == Passes && g.After == Passes:
@@ -206,27 +207,27 @@ func (s sample) group() Group {
 	case g.After == Passes:
 		g.Change = StartsPassing
 		g.Reasons = s.before.reasons
-	case g.After == Unread || g.After == Foreign:
+	case g.After == Unread || g.After == OtherProvince:
 		g.Change = NotJudged
 		g.Before = ""
 	default:
-		g.Change = StillNot
+		g.Change = StillNotPassing
 	}
 
 	return g
 }
 
-func (g *Group) add(f finding) {
+func (g *Group) add(result sampleResult) {
 	g.Count++
-	if f.kind != "" && !slices.Contains(g.kinds, f.kind) {
-		g.kinds = append(g.kinds, f.kind)
+	if result.credentialType != "" && !slices.Contains(g.credentialTypes, result.credentialType) {
+		g.credentialTypes = append(g.credentialTypes, result.credentialType)
 	}
 
-	if !slices.Contains(g.formats, f.format) {
-		g.formats = append(g.formats, f.format)
+	if !slices.Contains(g.formats, result.format) {
+		g.formats = append(g.formats, result.format)
 	}
 
-	if !f.issued.IsZero() && (g.earliest.IsZero() || f.issued < g.earliest) {
-		g.earliest = f.issued
+	if !result.issuedAt.IsZero() && (g.earliestIssuedAt.IsZero() || result.issuedAt < g.earliestIssuedAt) {
+		g.earliestIssuedAt = result.issuedAt
 	}
 }

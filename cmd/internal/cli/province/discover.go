@@ -21,16 +21,16 @@ import (
 )
 
 type discoverOutput struct {
-	File      string              `json:"file"`
-	Earlier   string              `json:"earlier,omitzero"` // path to which the previous spreadsheet was moved
-	National  dryrun.NationalName `json:"national"`
-	Files     int                 `json:"files"`
-	Licences  int                 `json:"licences"`
-	Skipped   []*enrol.SkipGroup  `json:"skipped"`
-	Rows      int                 `json:"rows"`
-	Proposed  int                 `json:"proposed"`  // rows with consent
-	Undecided int                 `json:"undecided"` // rows that chain to a national root but have no consent
-	Unchained int                 `json:"unchained"`
+	File      string                 `json:"file"`
+	Earlier   string                 `json:"earlier,omitzero"` // path to which the previous spreadsheet was moved
+	National  dryrun.NationalListRef `json:"national"`
+	Files     int                    `json:"files"`
+	Licences  int                    `json:"licences"`
+	Skipped   []*enrol.SkipGroup     `json:"skipped"`
+	Rows      int                    `json:"rows"`
+	Proposed  int                    `json:"proposed"`  // rows with consent
+	Undecided int                    `json:"undecided"` // rows that chain to a national root but have no consent
+	Unchained int                    `json:"unchained"`
 }
 
 func newAnchorDiscoverCommand() *cobra.Command {
@@ -71,7 +71,7 @@ func newAnchorDiscoverCommand() *cobra.Command {
 			Skipped:  survey.SkippedFiles,
 			Rows:     len(rows),
 		}
-		out.National = dryrun.NationalName{Sequence: p.NationalList.Sequence, Issued: p.NationalList.Issued}
+		out.National = dryrun.NationalListRef{Sequence: p.NationalList.Sequence, Issued: p.NationalList.Issued}
 		for _, r := range rows {
 			switch {
 			case r.HasConsent:
@@ -93,7 +93,7 @@ func newAnchorDiscoverCommand() *cobra.Command {
 
 // printNationalList identifies the key directory's national list, which may be older than the
 // coordinator's.
-func printNationalList(w i18n.Printer, n dryrun.NationalName) {
+func printNationalList(w i18n.Printer, n dryrun.NationalListRef) {
 	cli.PrintHangingIndent(w, 0, "It uses national list %d of %s; `hutong province join` imports a newer one.",
 		n.Sequence, n.Issued)
 }

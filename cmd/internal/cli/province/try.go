@@ -42,7 +42,7 @@ func newTryCommand() *cobra.Command {
 		cfg := dryrun.Config{
 			Now:      cli.Now(),
 			Progress: progress.TrackItems(phrase.New("verifying")),
-			Read: func(file string) (string, error) {
+			ReadSample: func(file string) (string, error) {
 				if file == "-" {
 					file = "./-"
 				}
@@ -53,8 +53,8 @@ func newTryCommand() *cobra.Command {
 
 		// the lock is not held while the samples are judged
 		err := cli.ProvinceDir.RunLocked(*dir, func(p *province.Province) (err error) {
-			cfg.National = p.NationalList
-			cfg.InForce = p.TrustList.LastPublished()
+			cfg.NationalList = p.NationalList
+			cfg.ListInForce = p.TrustList.LastPublished()
 			cfg.Draft, err = p.TrustList.DraftList(cfg.Now)
 			return err
 		})
@@ -74,17 +74,17 @@ func newTryCommand() *cobra.Command {
 			return err
 		}
 
-		if cfg.Now > cfg.National.NextUpdate {
+		if cfg.Now > cfg.NationalList.NextUpdate {
 			cli.Stderr(c).Printf(
 				"hutong: national list %d in the key directory has expired; import the newest with `hutong province join`\n",
-				cfg.National.Sequence,
+				cfg.NationalList.Sequence,
 			)
 		}
 
-		if cfg.InForce != nil && report.InForce == nil {
+		if cfg.ListInForce != nil && report.InForce == nil {
 			cli.Stderr(c).Printf(
 				"hutong: published list %d lacks the signatures of the current list keys, so it does not count\n",
-				cfg.InForce.Number,
+				cfg.ListInForce.Number,
 			)
 		}
 
@@ -93,9 +93,9 @@ func newTryCommand() *cobra.Command {
 		}
 
 		switch {
-		case report.Harms():
+		case report.HasRegressions():
 			return cli.ResultError(cli.ExitRefused)
-		case report.Count(dryrun.StillNot) > 0:
+		case report.Count(dryrun.StillNotPassing) > 0:
 			return cli.ResultError(cli.ExitIndeterminate)
 		case report.Count(dryrun.NotJudged) == report.Samples:
 			return cli.ResultError(cli.ExitNotRead)
@@ -119,9 +119,9 @@ func checkListsInForce(ctx context.Context, node string, cfg dryrun.Config) erro
 		remoteState = state.Provinces[i]
 	}
 
-	var localList dryrun.ListName
-	if cfg.InForce != nil {
-		localList = dryrun.ListName{Number: cfg.InForce.Number, Digest: cfg.InForce.Digest}
+	var localList dryrun.TrustListRef
+	if cfg.ListInForce != nil {
+		localList = dryrun.TrustListRef{Number: cfg.ListInForce.Number, Digest: cfg.ListInForce.Digest}
 	}
 
 	if remoteState.TrustListDigest != localList.Digest {
@@ -134,11 +134,11 @@ func checkListsInForce(ctx context.Context, node string, cfg dryrun.Config) erro
 		)
 	}
 
-	if state.National != nil && state.National.Digest != cfg.National.Digest {
+	if state.National != nil && state.National.Digest != cfg.NationalList.Digest {
 		return fmt.Errorf(
 			"the node has national list %d, but the key directory has %d; import the node's with `hutong province join`",
 			state.National.Sequence,
-			cfg.National.Sequence,
+			cfg.NationalList.Sequence,
 		)
 	}
 
@@ -147,17 +147,17 @@ func checkListsInForce(ctx context.Context, node string, cfg dryrun.Config) erro
 
 var (
 	changeHeadings = map[dryrun.Change]phrase.Text{
-		dryrun.StopsPassing:  phrase.New("! Would stop passing"),
-		dryrun.StartsPassing: phrase.New("! Would start to pass"),
-		dryrun.StillNot:      phrase.New("Would still not pass"),
-		dryrun.StillPasses:   phrase.New("Would still pass"),
-		dryrun.NotJudged:     phrase.New("Not judged"),
+		dryrun.StopsPassing:    phrase.New("! Would stop passing"),
+		dryrun.StartsPassing:   phrase.New("! Would start to pass"),
+		dryrun.StillNotPassing: phrase.New("Would still not pass"),
+		dryrun.StillPasses:     phrase.New("Would still pass"),
+		dryrun.NotJudged:       phrase.New("Not judged"),
 	}
 	outcomeLabels = map[dryrun.Outcome]phrase.Text{
 		dryrun.Passes:        phrase.New("passes"),
 		dryrun.Fails:         phrase.New("fails"),
 		dryrun.Indeterminate: phrase.New("indeterminate"),
-		dryrun.Foreign:       phrase.New("of another province"),
+		dryrun.OtherProvince: phrase.New("of another province"),
 		dryrun.Unread:        phrase.New("not a credential"),
 	}
 )
@@ -171,7 +171,7 @@ func printDryRun(w i18n.Printer, report *dryrun.Report, showAll bool) {
 	}
 
 	printNationalList(w, report.National)
-	for _, a := range report.Rejected {
+	for _, a := range report.RejectedAnchors {
 		cli.PrintHangingIndent(w, 0, "! %s",
 			phrase.New("every node will reject anchor %s: %s: %s", a.ID, a.Code, phrase.Message(a.Detail)))
 	}
@@ -196,12 +196,12 @@ func printDryRun(w i18n.Printer, report *dryrun.Report, showAll bool) {
 		groups = groups[n:]
 	}
 
-	if ids := report.Untried; len(ids) > 0 {
+	if ids := report.UntriedAnchors; len(ids) > 0 {
 		if !showAll && len(ids) > 10 {
 			ids = append(ids[:10:10], "…")
 		}
 
-		cli.PrintHangingIndent(w, 0, "New or changed anchors that no sample uses: %d (%s)", len(report.Untried), strings.Join(ids, " "))
+		cli.PrintHangingIndent(w, 0, "New or changed anchors that no sample uses: %d (%s)", len(report.UntriedAnchors), strings.Join(ids, " "))
 	}
 
 	cli.PrintIndented(
