@@ -1,9 +1,9 @@
 // Package inspection tells somebody who has a sealed file, but no node, what the file shows by
 // itself: whether it is intact, who signed it, and whether its own expiry date has passed.
 //
-// The checks are those of verdict.JudgeAlone. This package sums up their results, and can check the
-// signer's certificate against roots that the user trusts. It uses no network and knows of no
-// revocation, so an intact file is not necessarily valid.
+// The checks are those of verdict.JudgeStandalone. This package summarises their results, and can
+// check the signer's certificate against roots that the user trusts. It does not use the network
+// and knows nothing about revocations, so an intact file is not necessarily valid.
 package inspection
 
 import (
@@ -41,11 +41,12 @@ type Report struct {
 	Signer string `json:"signer,omitzero"`
 	// SignedAt is the signing time that the signer states, or zero.
 	SignedAt trust.Time `json:"signedAt,omitzero"`
-	// LaterSigners names the signers with other keys, in order, if Integrity is SignedAgain.
+	// LaterSigners names the signers whose keys differ from the first signer's, in order, if
+	// Integrity is SignedAgain.
 	LaterSigners []string `json:"laterSigners,omitzero"`
 
 	// Expired and NotYetValid compare the file's own dates with the present time. Both are false
-	// unless IsSigned, because otherwise anybody may have written those dates.
+	// unless IsSigned is true, because otherwise anybody may have written those dates.
 	Expired     bool `json:"expired,omitzero"`
 	NotYetValid bool `json:"notYetValid,omitzero"`
 
@@ -53,18 +54,18 @@ type Report struct {
 	WeakAlgorithm bool `json:"weakAlgorithm,omitzero"`
 	// CertificateNotInForce reports that SignedAt is outside the certificate's validity period.
 	CertificateNotInForce bool `json:"certificateNotInForce,omitzero"`
-	// Chain is present if roots were given and IsSigned. It concerns only the first signer.
+	// Chain is present if roots were given and IsSigned is true. It concerns only the first signer.
 	Chain *Chain `json:"chain,omitzero"`
 }
 
-// IsSigned reports whether signatures that verify cover the whole content.
+// IsSigned reports whether the whole content is covered by signatures that verify.
 func (r *Report) IsSigned() bool { return r.Integrity == Intact || r.Integrity == SignedAgain }
 
-// Inspect returns the verdict of verdict.JudgeAlone and a report. parsed and readErr are the results
-// of formats.ReadAs, and roots may be nil. The report is nil unless the input is a sealed file with
-// a readable signature. Inspect is safe for concurrent use.
-func Inspect(parsed *credential.Credential, readErr error, in verdict.Input, roots *Roots) (*verdict.Verdict, *Report) {
-	v := verdict.JudgeStandalone(parsed, readErr, in)
+// Inspect returns the verdict of verdict.JudgeStandalone and a report. parsed and readErr are the
+// results of formats.ReadAs, and roots may be nil. The report is nil unless the input is a sealed
+// file with a readable signature. Inspect is safe for concurrent use.
+func Inspect(parsed *credential.Credential, readErr error, input verdict.Input, roots *Roots) (*verdict.Verdict, *Report) {
+	v := verdict.JudgeStandalone(parsed, readErr, input)
 	if v.Credential == nil || parsed.SealedDocument == nil {
 		return v, nil
 	}
@@ -83,15 +84,16 @@ func Inspect(parsed *credential.Credential, readErr error, in verdict.Input, roo
 	switch {
 	case v.Result == verdict.Invalid:
 		report.Integrity = Altered
-	case verifies(parsed, v):
-		if names, last := laterSigners(parsed, in); len(names) > 0 {
+	case signatureVerifies(parsed, v):
+		if names, lastCred := laterSigners(parsed, input); len(names) > 0 {
 			report.Integrity = SignedAgain
 			report.LaterSigners = names
 
-			// JudgeAlone reads no tagged dates if a different key signed part of the content. The
-			// later signer may shorten the period that the first one signed, but not extend it.
+			// JudgeStandalone reads no tagged dates if a different key signed part of the content.
+			// The later signer may shorten the period that the first signer signed, but not extend
+			// it.
 			narrowPeriod(v.Credential, parsed)
-			narrowPeriod(v.Credential, last)
+			narrowPeriod(v.Credential, lastCred)
 		} else if coversEverything(v) {
 			report.Integrity = Intact
 		}
@@ -101,21 +103,21 @@ func Inspect(parsed *credential.Credential, readErr error, in verdict.Input, roo
 		return v, report
 	}
 
-	report.Expired = !v.Credential.Expires.IsZero() && in.Now > v.Credential.Expires
-	report.NotYetValid = in.Now < v.Credential.NotBefore
+	report.Expired = !v.Credential.Expires.IsZero() && input.Now > v.Credential.Expires
+	report.NotYetValid = input.Now < v.Credential.NotBefore
 	if roots != nil {
-		report.Chain = roots.check(parsed, in)
+		report.Chain = roots.findChain(parsed, input)
 	}
 
 	return v, report
 }
 
-// narrowPeriod limits the dates of described to the period that c states.
-func narrowPeriod(described *verdict.Credential, c *credential.Credential) {
+// narrowPeriod limits the dates of summary to the period that c states.
+func narrowPeriod(summary *verdict.Credential, c *credential.Credential) {
 	start, expires := c.Period()
-	described.NotBefore = max(described.NotBefore, start)
+	summary.NotBefore = max(summary.NotBefore, start)
 	if !expires.IsZero() {
-		described.Expires = min(expires, cmp.Or(described.Expires, expires))
+		summary.Expires = min(expires, cmp.Or(summary.Expires, expires))
 	}
 }
 
@@ -139,29 +141,30 @@ func coversEverything(v *verdict.Verdict) bool {
 	return !slices.ContainsFunc(v.Reasons, isAboutCoverage)
 }
 
-// verifies reports whether the signature of c verifies over the content that it covers. v is the
-// verdict on c.
-func verifies(c *credential.Credential, v *verdict.Verdict) bool {
+// signatureVerifies reports whether the signature of c verifies over the content that it covers. v
+// is the verdict on c.
+func signatureVerifies(c *credential.Credential, v *verdict.Verdict) bool {
 	withoutCoverage := *v
 	withoutCoverage.Reasons = slices.DeleteFunc(slices.Clone(v.Reasons), isAboutCoverage)
 	return !c.HasUnacceptedAlgorithm && v.Result != verdict.Invalid && withoutCoverage.MatchesOwnSignature()
 }
 
-// laterSigners names those who signed after the first signer's last signature, if one of their
-// signatures covers the whole file. Anybody can put a name into a file, so a signature that does
-// not verify names nobody. last is the credential under the signature that covers the file.
-func laterSigners(first *credential.Credential, in verdict.Input) (names []string, last *credential.Credential) {
+// laterSigners returns the names of those who signed after the first signer's last signature,
+// provided that one of their signatures covers the whole file. Anybody can put a name into a file,
+// so the name in a signature that does not verify is ignored. lastCred is the credential under the
+// signature that covers the file.
+func laterSigners(firstCred *credential.Credential, input verdict.Input) (names []string, lastCred *credential.Credential) {
 	isCovered := false
-	last = first.Extend(func(next *credential.Credential) bool {
-		single := *next
-		single.LaterSigners = nil
-		v := verdict.JudgeStandalone(&single, nil, in)
-		if !verifies(&single, v) {
+	lastCred = firstCred.Extend(func(next *credential.Credential) bool {
+		singleSignature := *next
+		singleSignature.LaterSigners = nil
+		v := verdict.JudgeStandalone(&singleSignature, nil, input)
+		if !signatureVerifies(&singleSignature, v) {
 			return false
 		}
 
 		isCovered = coversEverything(v)
-		if next.Signer.KeyID() == first.Signer.KeyID() {
+		if next.Signer.KeyID() == firstCred.Signer.KeyID() {
 			names = nil
 		} else if name := nameOf(next.Signer); !slices.Contains(names, name) {
 			names = append(names, name)
@@ -173,7 +176,7 @@ func laterSigners(first *credential.Credential, in verdict.Input) (names []strin
 		return nil, nil
 	}
 
-	return names, last
+	return names, lastCred
 }
 
 func nameOf(c *certs.Certificate) string { return printableName(c.DisplayName()) }

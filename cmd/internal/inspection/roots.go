@@ -43,7 +43,7 @@ type Chain struct {
 	// Confirmed reports that there is a path, and that it was in force at the signing time.
 	Confirmed bool `json:"confirmed"`
 	// Root and RootDigest are the name and the SM3 fingerprint of the root that was reached. If
-	// they are present without Confirmed, a certificate of the path was not in force.
+	// they are present but Confirmed is false, a certificate on the path was not in force.
 	Root       string       `json:"root,omitzero"`
 	RootDigest trust.Digest `json:"rootDigest,omitzero"`
 	// MissingIssuer names the CA at which the path ends, if no trusted root certifies that CA.
@@ -53,20 +53,20 @@ type Chain struct {
 	Problem string `json:"problem,omitzero"`
 }
 
-// check looks for a path from the signer of c. The certificates that c carries serve only as
-// intermediates, even if they are self-signed.
-func (r *Roots) check(c *credential.Credential, in verdict.Input) *Chain {
+// findChain looks for a path from the signer of cred. The certificates that cred carries serve only
+// as intermediates, even if they are self-signed.
+func (r *Roots) findChain(cred *credential.Credential, input verdict.Input) *Chain {
 	intermediates := slices.Clone(r.intermediates)
-	for _, der := range c.Chain[1:] {
+	for _, der := range cred.Chain[1:] {
 		if carried, err := certs.Parse(der); err == nil {
 			intermediates = append(intermediates, carried)
 		}
 	}
 
 	pool := certs.NewPool(r.roots, intermediates)
-	path, err := pool.FindPath(c.Signer, certs.PathOptions{}, in.Budget)
+	path, err := pool.FindPath(cred.Signer, certs.PathOptions{}, input.Budget)
 	if err != nil {
-		if top := pool.TopCertificate(c.Signer); top != nil {
+		if top := pool.TopCertificate(cred.Signer); top != nil {
 			return &Chain{MissingIssuer: printableName(top.IssuerText)}
 		}
 
@@ -74,16 +74,16 @@ func (r *Roots) check(c *credential.Credential, in verdict.Input) *Chain {
 	}
 
 	// As in rule V5, a root may have certified the CA only after the signing time.
-	signedAt := cmp.Or(c.IssuedAt, in.Now)
+	signedAt := cmp.Or(cred.IssuedAt, input.Now)
 	hadExpired := func(certificate *certs.Certificate) bool { return certificate.NotAfter < signedAt }
-	pathInForce, err := pool.FindPath(c.Signer, certs.PathOptions{Exclude: hadExpired}, in.Budget)
+	pathInForce, err := pool.FindPath(cred.Signer, certs.PathOptions{Exclude: hadExpired}, input.Budget)
 	if err == nil {
 		path = pathInForce
 	}
 
 	root := path[len(path)-1]
 	return &Chain{
-		Confirmed:  err == nil && c.Signer.InForce(signedAt),
+		Confirmed:  err == nil && cred.Signer.InForce(signedAt),
 		Root:       nameOf(root),
 		RootDigest: root.Digest(),
 	}
