@@ -1,4 +1,4 @@
-// Package lint has tests of rules that span the repository and that no compiler checks: imports run
-// in one direction, the Raft state machine calls only deterministic code, the pages link to what
-// exists, their translations are current, and what is promised as stable is unchanged.
+// Package lint contains tests for repository-wide rules that no compiler checks: imports run in one
+// direction, the Raft state machine calls only deterministic code, links in the documentation
+// resolve, translations are up to date, and whatever is promised to be stable has not changed.
 package lint
