@@ -170,7 +170,7 @@ func startInvocation(c *cobra.Command) error {
 	})
 
 	currentInvocation.Store(inv)
-	nodeclient.Set(connect.Config{
+	nodeclient.Configure(connect.Config{
 		CAFile:          flagOrEnv(c, "cacert"),
 		CertificateFile: flagOrEnv(c, "tlcp-cert"),
 		Region:          flagOrEnv(c, "region"),
@@ -255,7 +255,7 @@ func NodeFlag(c *cobra.Command) *string {
 // Changed only if the user typed it.
 func OptionalNodeFlag(c *cobra.Command) *string {
 	addresses := new(string)
-	nodeclient.Flag(c.Flags(), addresses, NodeUsage)
+	nodeclient.AddNodeFlag(c.Flags(), addresses, NodeUsage)
 	c.Flag("node").Annotations = map[string][]string{takesDefaultAnnotation: {"yes"}}
 	return addresses
 }

@@ -2,24 +2,26 @@ package nodeclient
 
 import "github.com/spf13/pflag"
 
-// Flag adds --node to flags. It may be repeated, and *p then holds the addresses with commas
-// between them, as Open wants them.
-func Flag(flags *pflag.FlagSet, p *string, usage string) { flags.Var((*addresses)(p), "node", usage) }
+// AddNodeFlag adds --node to flags. The flag may be repeated, in which case *p holds a
+// comma-separated list of addresses, as Open expects.
+func AddNodeFlag(flags *pflag.FlagSet, p *string, usage string) {
+	flags.Var((*addressesValue)(p), "node", usage)
+}
 
-type addresses string
+type addressesValue string
 
 // String implements pflag.Value.
-func (a *addresses) String() string { return string(*a) }
+func (a *addressesValue) String() string { return string(*a) }
 
 // Type implements pflag.Value.
-func (a *addresses) Type() string { return "string" }
+func (a *addressesValue) Type() string { return "string" }
 
 // Set implements pflag.Value.
-func (a *addresses) Set(text string) error {
+func (a *addressesValue) Set(text string) error {
 	if *a != "" {
 		text = string(*a) + "," + text
 	}
 
-	*a = addresses(text)
+	*a = addressesValue(text)
 	return nil
 }

@@ -20,37 +20,37 @@ const (
 	CAVariable          = "HUTONG_CACERT"
 	CertificateVariable = "HUTONG_TLCP_CERT"
 	RegionVariable      = "HUTONG_REGION"
-	DiscoverVariable    = "HUTONG_DISCOVER" // with commas
+	DiscoverVariable    = "HUTONG_DISCOVER" // comma-separated
 )
 
 type settings struct {
-	given   connect.Config
-	profile func() *profile.Profile
-	further []*profile.Profile
+	baseConfig         connect.Config
+	activeProfile      func() *profile.Profile
+	additionalProfiles []*profile.Profile
 }
 
-var current atomic.Pointer[settings]
+var currentSettings atomic.Pointer[settings]
 
-func init() { Set(connect.Config{}, func() *profile.Profile { return nil }) }
+func init() { Configure(connect.Config{}, func() *profile.Profile { return nil }) }
 
-// Set gives later clients of the process the settings from flags and environment. They call
-// inEffect for the profile, which may be nil.
-func Set(given connect.Config, inEffect func() *profile.Profile) {
-	current.Store(&settings{given: given, profile: inEffect})
+// Configure stores the settings from flags and the environment for all clients that the process
+// opens later. Those clients call activeProfile to get the profile in effect, which may be nil.
+func Configure(cfg connect.Config, activeProfile func() *profile.Profile) {
+	currentSettings.Store(&settings{baseConfig: cfg, activeProfile: activeProfile})
 }
 
-// Config returns the settings from flags and environment, for a connection that no profile is meant
-// for.
-func Config() connect.Config { return current.Load().given }
+// Config returns the settings from flags and the environment, for a connection to which no profile
+// applies.
+func Config() connect.Config { return currentSettings.Load().baseConfig }
 
-// ConfigFor is Config, completed from the profile if addresses are all its own. Other nodes are
-// therefore never judged by its CA.
+// ConfigFor is like Config, but fills in missing settings from the profile if all the addresses
+// belong to it. The profile's CA is therefore never used to verify other nodes.
 func ConfigFor(addresses string) connect.Config {
-	s := current.Load()
-	return complete(s.given, s.profile(), addresses)
+	s := currentSettings.Load()
+	return applyProfile(s.baseConfig, s.activeProfile(), addresses)
 }
 
-func complete(cfg connect.Config, p *profile.Profile, addresses string) connect.Config {
+func applyProfile(cfg connect.Config, p *profile.Profile, addresses string) connect.Config {
 	if !p.Owns(addresses) {
 		return cfg
 	}
@@ -68,24 +68,24 @@ func complete(cfg connect.Config, p *profile.Profile, addresses string) connect.
 	return cfg
 }
 
-// Open returns a client of one address or several, with the settings of ConfigFor. It fails like
-// connect.Open.
+// Open returns a client for one or more addresses, with the settings of ConfigFor. It returns the
+// same errors as connect.Open.
 func Open(addresses string) (*client.Client, error) {
-	s := current.Load()
-	profiles := append([]*profile.Profile{s.profile()}, s.further...)
-	owner := max(slices.IndexFunc(profiles, func(p *profile.Profile) bool { return p.Owns(addresses) }), 0)
-	return OpenWith(profiles[owner], addresses)
+	s := currentSettings.Load()
+	profiles := append([]*profile.Profile{s.activeProfile()}, s.additionalProfiles...)
+	ownerIndex := max(slices.IndexFunc(profiles, func(p *profile.Profile) bool { return p.Owns(addresses) }), 0)
+	return OpenWithProfile(profiles[ownerIndex], addresses)
 }
 
-// Know gives Open further profiles, for the addresses that the profile in effect does not own. The
-// first owner counts.
-func Know(further []*profile.Profile) {
-	s := *current.Load()
-	s.further = further
-	current.Store(&s)
+// SetAdditionalProfiles sets the profiles that Open uses for addresses that the profile in effect
+// does not own. Open picks the first profile that owns the addresses.
+func SetAdditionalProfiles(profiles []*profile.Profile) {
+	s := *currentSettings.Load()
+	s.additionalProfiles = profiles
+	currentSettings.Store(&s)
 }
 
-// OpenWith is Open with p, which may be nil, in place of the profile in effect.
-func OpenWith(p *profile.Profile, addresses string) (*client.Client, error) {
-	return connect.Open(addresses, complete(Config(), p, addresses))
+// OpenWithProfile is like Open, but uses p, which may be nil, instead of the profile in effect.
+func OpenWithProfile(p *profile.Profile, addresses string) (*client.Client, error) {
+	return connect.Open(addresses, applyProfile(Config(), p, addresses))
 }

@@ -36,7 +36,7 @@ func TestProfileSelectsTLCP(t *testing.T) {
 		"another node": {"https://127.0.0.1:1", ca.PEM(), false},
 		"another CA":   {address, tlcpcerttest.New(t).PEM(), false},
 	} {
-		Set(
+		Configure(
 			connect.Config{
 				Protector: func() (keyfile.Protector, error) { return keyfile.WithPassphrase(tlcpcerttest.Passphrase), nil },
 			},

@@ -55,7 +55,7 @@ type workspace struct {
 // addWorkspaceFlags adds --dir, --node and --offline.
 func addWorkspaceFlags(c *cobra.Command) *workspace {
 	w := &workspace{c: c, dir: cli.DirFlag(c, coordinatorDir.FlagUsage), keyFlag: new(string)}
-	nodeclient.Flag(
+	nodeclient.AddNodeFlag(
 		c.Flags(),
 		&w.nodeAddresses,
 		"address of a node; may be repeated (default: $HUTONG_NODE, the profile, or the first node of the oldest member)",
@@ -261,7 +261,7 @@ func (w *workspace) chooseNode(members []national.Province) error {
 		}
 	}
 
-	nodeclient.Know(profiles)
+	nodeclient.SetAdditionalProfiles(profiles)
 	if w.offline {
 		return nil
 	}

@@ -24,7 +24,7 @@ func DoctorCommand() *cobra.Command {
 Without flags it examines $HUTONG_NODE, or else the node that is installed here, or else all nodes of the profile. The exit code is 1
 if it finds a problem, and 0 for warnings.`
 	configFile := cli.NodeDirFlags(c)
-	nodeclient.Flag(c.Flags(), new(string), "address of a node; may be repeated (default: that of the configuration)")
+	nodeclient.AddNodeFlag(c.Flags(), new(string), "address of a node; may be repeated (default: that of the configuration)")
 	return cli.SetAction(c, func([]string) error {
 		targets, err := doctorTargets(c, configFile())
 		if err != nil {

@@ -44,7 +44,7 @@ type nodeFlags struct {
 
 func addNodeFlags(c *cobra.Command) *nodeFlags {
 	f := &nodeFlags{tokenFile: cli.TokenFlag(c, cli.OperatorToken)}
-	nodeclient.Flag(
+	nodeclient.AddNodeFlag(
 		c.Flags(),
 		&f.addresses,
 		"address of a node; may be repeated (default: $HUTONG_NODE, or all nodes of the key directory or the profile)",
@@ -134,7 +134,7 @@ func (f *nodeFlags) openTargets(c *cobra.Command, p *province.Province) (*target
 			nodeProfile = activeProfile
 		}
 
-		n, err := nodeclient.OpenWith(nodeProfile, address)
+		n, err := nodeclient.OpenWithProfile(nodeProfile, address)
 		if err != nil {
 			nodes.close()
 			return nil, err

@@ -31,7 +31,7 @@ func newTryCommand() *cobra.Command {
 	)
 	dir := cli.DirFlag(c, cli.ProvinceDir.FlagUsage)
 	node := new(string)
-	nodeclient.Flag(
+	nodeclient.AddNodeFlag(
 		c.Flags(),
 		node,
 		"address of a node, which must confirm that the key directory has the lists in force",

@@ -27,7 +27,7 @@ import (
 // addSourceFlags adds the flags that select a node or a mirror's folder. The command's action must
 // call chooseSource first.
 func (flags *verifyFlags) addSourceFlags(c *cobra.Command) {
-	nodeclient.Flag(c.Flags(), &flags.node, cli.NodeUsage)
+	nodeclient.AddNodeFlag(c.Flags(), &flags.node, cli.NodeUsage)
 	c.Flags().StringVar(
 		&flags.registryDir,
 		"registry",
