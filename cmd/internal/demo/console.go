@@ -29,7 +29,7 @@ type ConsoleLine struct {
 
 // writeTokens writes the tokens for signing in to m's console, and those of the visit, into dir.
 func (w *world) writeTokens(m *member, dir string) error {
-	operatorProfile, err := profile.Read(m.path(profile.File))
+	operatorProfile, err := profile.Read(m.path(profile.FileName))
 	if err != nil {
 		return err
 	}

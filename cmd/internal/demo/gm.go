@@ -95,7 +95,7 @@ func (g *gmSetup) addKeys(m *member) error {
 	_, tokenErr := access.Remove(m.TokensFile(), "operator")
 	err := errors.Join(
 		tokenErr,
-		os.Remove(m.path(profile.File)),
+		os.Remove(m.path(profile.FileName)),
 		m.SetTLCP(province.Connections(), nil, m.provinceVault.protector, time.Now()),
 		m.SetSignedConfiguration(true),
 	)

@@ -28,7 +28,7 @@ var samples = []phone.Sample{
 // openPhone serves the page that simulates the holder's phone.
 func (s *story) openPhone(ctx context.Context) (*phone.Server, error) {
 	v := &s.visit
-	operatorProfile, err := profile.Read(v.destination.path(profile.File))
+	operatorProfile, err := profile.Read(v.destination.path(profile.FileName))
 	if err != nil {
 		return nil, err
 	}

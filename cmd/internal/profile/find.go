@@ -10,9 +10,9 @@ import (
 	"github.com/hutong-project/hutong/node/base/atomicfile"
 )
 
-// Remembered returns the path of the profile that `hutong use` keeps, whether or not it exists.
-// $XDG_CONFIG_HOME moves it on every system.
-func Remembered() (string, error) {
+// DefaultPath returns the path of the profile that `hutong use` saves, whether or not the file
+// exists. $XDG_CONFIG_HOME is honoured on every operating system.
+func DefaultPath() (string, error) {
 	dir := os.Getenv("XDG_CONFIG_HOME")
 	if !filepath.IsAbs(dir) {
 		var err error
@@ -23,12 +23,12 @@ func Remembered() (string, error) {
 		}
 	}
 
-	return filepath.Join(dir, "hutong", File), nil
+	return filepath.Join(dir, "hutong", FileName), nil
 }
 
-// Remember stores p as the user's profile, and returns its path.
-func Remember(p *Profile) (string, error) {
-	path, err := Remembered()
+// SaveDefault stores p as the user's default profile, and returns its path.
+func SaveDefault(p *Profile) (string, error) {
+	path, err := DefaultPath()
 	if err != nil {
 		return "", err
 	}
@@ -40,14 +40,14 @@ func Remember(p *Profile) (string, error) {
 	return path, Write(path, p)
 }
 
-// Forget removes the user's profile durably, and reports whether there was one.
-func Forget() (bool, error) {
-	path, err := Remembered()
+// RemoveDefault removes the user's default profile durably, and reports whether there was one.
+func RemoveDefault() (bool, error) {
+	path, err := DefaultPath()
 	if err != nil {
 		return false, err
 	}
 
-	atomicfile.RemoveTemporary(path) // an interrupted Remember may have left a token there
+	atomicfile.RemoveTemporary(path) // an interrupted SaveDefault may have left a token there
 	if err := os.Remove(path); errors.Is(err, fs.ErrNotExist) {
 		return false, nil
 	} else if err != nil {
@@ -57,25 +57,25 @@ func Forget() (bool, error) {
 	return true, atomicfile.SyncDir(filepath.Dir(path))
 }
 
-// Find returns the first File in dirs, or else the remembered profile, with its absolute path. It
-// returns nil if there is none.
+// Find returns the first profile named FileName in dirs, or else the user's default profile,
+// together with its absolute path. It returns nil if there is none.
 //
 // It fails if that first file is unusable, and does not try the next, which may be for another
 // province. A file that another user could have written is unusable: it would decide where tokens
 // and personal data are sent.
 func Find(dirs ...string) (*Profile, string, error) {
-	if path, err := Remembered(); err == nil {
+	if path, err := DefaultPath(); err == nil {
 		dirs = append(dirs[:len(dirs):len(dirs)], filepath.Dir(path))
 	}
 
 	for _, dir := range dirs {
-		path, err := filepath.Abs(filepath.Join(dir, File))
+		path, err := filepath.Abs(filepath.Join(dir, FileName))
 		if err != nil {
 			continue // the current directory was removed
 		}
 
 		if _, err := os.Lstat(path); err != nil {
-			continue // also in a directory that this user cannot search, as after runuser
+			continue // This includes a directory that the user cannot search, as happens after runuser.
 		}
 
 		p, err := read(path, func(info os.FileInfo) error {

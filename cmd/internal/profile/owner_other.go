@@ -4,8 +4,9 @@ package profile
 
 import "os"
 
-// othersCanWrite is always false here, where a file's mode does not say who may write.
+// othersCanWrite always returns false on these systems, where a file's mode does not say who may
+// write to it.
 func othersCanWrite(os.FileInfo) bool { return false }
 
-// OthersCanRead is always false here.
+// OthersCanRead always returns false on these systems.
 func OthersCanRead(os.FileInfo) bool { return false }

@@ -7,7 +7,7 @@ import (
 	"syscall"
 )
 
-// othersCanWrite reports whether a user other than this one and root can change the file.
+// othersCanWrite reports whether anyone except the current user and root can change the file.
 func othersCanWrite(info os.FileInfo) bool {
 	owner := int(info.Sys().(*syscall.Stat_t).Uid)
 	return (owner != os.Geteuid() && owner != 0) || info.Mode().Perm()&0o022 != 0

@@ -1,6 +1,6 @@
-// Package profile reads and writes profiles, which spare a user the same flags on every command. A
-// profile is one file with a province's node addresses, their CA, and a token or a certificate
-// (docs/formats/profile.md).
+// Package profile reads and writes profiles, which save a user from repeating the same flags on
+// every command. A profile is one file with a province's node addresses, their CA, and a token or a
+// certificate (docs/formats/profile.md).
 //
 // A command may be pointed at any other address, and must not send the token there. Profile.Owns
 // tells whether an address belongs to the profile. The package opens no connection.
@@ -27,45 +27,46 @@ import (
 	"github.com/hutong-project/hutong/trust/encoding/strictjson"
 )
 
-// File is the name of the profile that commands find in a directory.
-const File = "hutong.profile"
+// FileName is the name of the profile that commands find in a directory.
+const FileName = "hutong.profile"
 
 const (
-	maxBytes     = 1 << 20
+	maxFileBytes = 1 << 20
 	maxNameRunes = 128
 )
 
 // A Profile is the content of a profile file. Only Name and Nodes are required.
 type Profile struct {
-	// shown to the user, such as police
+	// Name is shown to the user, for example "police".
 	Name string `json:"name"`
-	// of the nodes
+	// Province is the province that the nodes belong to.
 	Province trust.Province `json:"province,omitzero"`
-	// addresses as client.New reads them, one in each element
+	// Nodes holds one address per element, in the form that client.New accepts.
 	Nodes []string `json:"nodes"`
-	// PEM; only SM2 certificates select TLCP; empty selects the system's CAs
+	// CA holds PEM certificates. If they are all SM2 certificates, TLCP is used. If CA is empty,
+	// the system's CAs are used.
 	CA string `json:"ca,omitzero"`
-	// an access token, or the text of a token file that a key server has wrapped
+	// Token is an access token, or the text of a token file that a key server has wrapped.
 	Token string `json:"token,omitzero"`
 
-	// The files of certificates whose keys lie beside them. In the file, a relative path starts at
-	// the profile's directory.
+	// TLCPCertificate and Login are the paths of certificates whose keys are stored next to them.
+	// In the profile file, a relative path is relative to the profile's directory.
 	TLCPCertificate string `json:"tlcpCertificate,omitzero"`
 	Login           string `json:"login,omitzero"`
 
 	Region   string   `json:"region,omitzero"`   // see client.Config
-	Discover []string `json:"discover,omitzero"` // likewise
+	Discover []string `json:"discover,omitzero"` // see client.Config
 }
 
-// Owns reports whether addresses, with commas between them, are all among the profile's nodes. A
-// nil profile owns none.
+// Owns reports whether all of the comma-separated addresses are among the profile's nodes. A nil
+// profile owns no address.
 func (p *Profile) Owns(addresses string) bool {
 	if p == nil {
 		return false
 	}
 
 	for address := range strings.SplitSeq(addresses, ",") {
-		if !slices.ContainsFunc(p.Nodes, func(own string) bool { return base(own) == base(address) }) {
+		if !slices.ContainsFunc(p.Nodes, func(node string) bool { return baseURL(node) == baseURL(address) }) {
 			return false
 		}
 	}
@@ -73,21 +74,22 @@ func (p *Profile) Owns(addresses string) bool {
 	return true
 }
 
-// IsMirror reports whether the profile lists an address as a mirror, which must get no token.
+// IsMirror reports whether the profile lists an address as a mirror, which must never be sent a
+// token.
 func (p *Profile) IsMirror(address string) bool {
-	return slices.ContainsFunc(p.Nodes, func(own string) bool {
-		return strings.HasPrefix(own, client.MirrorPrefix) && base(own) == base(address)
+	return slices.ContainsFunc(p.Nodes, func(node string) bool {
+		return strings.HasPrefix(node, client.MirrorPrefix) && baseURL(node) == baseURL(address)
 	})
 }
 
-func base(address string) string {
+func baseURL(address string) string {
 	return strings.TrimRight(strings.TrimPrefix(strings.TrimSpace(address), client.MirrorPrefix), "/")
 }
 
-// Check fails if a field is unusable. The error never contains the token.
-func (p *Profile) Check() error {
+// Validate returns an error if a field is unusable. The error never contains the token.
+func (p *Profile) Validate() error {
 	switch block, _ := pem.Decode([]byte(p.CA)); {
-	case p.Name == "" || utf8.RuneCountInString(p.Name) > maxNameRunes || strings.ContainsFunc(p.Name, unprintable):
+	case p.Name == "" || utf8.RuneCountInString(p.Name) > maxNameRunes || strings.ContainsFunc(p.Name, isUnprintable):
 		return fmt.Errorf("the name must have 1 to %d printable characters", maxNameRunes)
 	case len(p.Nodes) == 0 || slices.ContainsFunc(p.Nodes, func(a string) bool { return strings.Contains(a, ",") }):
 		return errors.New("nodes must list one address in each entry, and at least one")
@@ -96,7 +98,7 @@ func (p *Profile) Check() error {
 	case strings.ContainsFunc(p.Token, func(r rune) bool { return r <= ' ' || r > '~' }) &&
 		!keyclient.IsFile([]byte(p.Token)):
 		return errors.New("the token has characters that no token has")
-	case strings.ContainsFunc(p.TLCPCertificate+p.Login+strings.Join(p.Nodes, ""), unprintable):
+	case strings.ContainsFunc(p.TLCPCertificate+p.Login+strings.Join(p.Nodes, ""), isUnprintable):
 		return errors.New("an address or a path has unprintable characters")
 	}
 
@@ -108,16 +110,16 @@ func (p *Profile) Check() error {
 	return err
 }
 
-func unprintable(r rune) bool { return !unicode.IsGraphic(r) }
+func isUnprintable(r rune) bool { return !unicode.IsGraphic(r) }
 
-// Read returns the checked profile at path, with absolute paths. It accepts a byte order mark, CRLF
-// and any mode, because a profile travels by mail and USB stick. The error wraps fs.ErrNotExist if
-// there is no file.
+// Read reads and validates the profile at path, and makes the paths in it absolute. It accepts a
+// byte order mark, CRLF and any file mode, because profiles travel by mail and USB stick. The error
+// wraps fs.ErrNotExist if there is no file.
 func Read(path string) (*Profile, error) {
 	return read(path, func(os.FileInfo) error { return nil })
 }
 
-func read(path string, admit func(os.FileInfo) error) (*Profile, error) {
+func read(path string, checkFile func(os.FileInfo) error) (*Profile, error) {
 	if info, err := os.Stat(path); err == nil && !info.Mode().IsRegular() { // opening a pipe would block
 		return nil, fmt.Errorf("%s is not a profile; ask the province's operator for one", path)
 	}
@@ -133,22 +135,22 @@ func read(path string, admit func(os.FileInfo) error) (*Profile, error) {
 		return nil, err
 	}
 
-	if err := admit(info); err != nil {
+	if err := checkFile(info); err != nil {
 		return nil, err
 	}
 
-	data, err := io.ReadAll(io.LimitReader(f, maxBytes+1))
+	data, err := io.ReadAll(io.LimitReader(f, maxFileBytes+1))
 	if err != nil {
 		return nil, err
 	}
 
 	p := new(Profile)
 	// The parser's error is dropped, because it may quote the token.
-	if len(data) > maxBytes || strictjson.Unmarshal(bytes.TrimPrefix(data, []byte("\ufeff")), p) != nil {
+	if len(data) > maxFileBytes || strictjson.Unmarshal(bytes.TrimPrefix(data, []byte("\ufeff")), p) != nil {
 		return nil, fmt.Errorf("%s is not a profile; ask the province's operator for one", path)
 	}
 
-	if err := p.Check(); err != nil {
+	if err := p.Validate(); err != nil {
 		return nil, fmt.Errorf("reading the profile %s: %w; ask the province's operator for a new one", path, err)
 	}
 
@@ -163,9 +165,9 @@ func read(path string, admit func(os.FileInfo) error) (*Profile, error) {
 	return p, nil
 }
 
-// Marshal returns the content of p's file. It fails like Check.
+// Marshal returns the content of p's file. It returns an error if p fails Validate.
 func Marshal(p *Profile) ([]byte, error) {
-	if err := p.Check(); err != nil {
+	if err := p.Validate(); err != nil {
 		return nil, err
 	}
 
@@ -173,8 +175,8 @@ func Marshal(p *Profile) ([]byte, error) {
 	return append(data, '\n'), err
 }
 
-// Write replaces the file at path atomically and durably. The new file has mode 0600, whatever the
-// old one had. It fails like Check.
+// Write replaces the file at path atomically and durably. The new file has mode 0600, regardless of
+// the old file's mode. Write returns an error if p fails Validate.
 func Write(path string, p *Profile) error {
 	data, err := Marshal(p)
 	if err != nil {

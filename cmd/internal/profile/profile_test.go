@@ -36,7 +36,7 @@ func TestRoundTrip(t *testing.T) {
 		Region:   "310100",
 		Discover: []string{"sh.example"},
 	}
-	path := put(t, filepath.Join(dir, File), "old", 0o666)
+	path := put(t, filepath.Join(dir, FileName), "old", 0o666)
 	if err := Write(path, want); err != nil {
 		t.Fatal(err)
 	}
@@ -69,7 +69,7 @@ func TestReadRejects(t *testing.T) {
 		`{"name":"a","nodes":["http://a"],"region":"31"}`,
 		`{"name":"a","nodes":["http://a"]} x`,
 	} {
-		_, err := Read(put(t, filepath.Join(t.TempDir(), File), text, 0o600))
+		_, err := Read(put(t, filepath.Join(t.TempDir(), FileName), text, 0o600))
 		if err == nil || strings.Contains(err.Error(), "secret") {
 			t.Errorf("Read(%s) = %v, want an error without the token", text, err)
 		}
@@ -100,13 +100,13 @@ func TestFindRefusesWhatOthersCouldWrite(t *testing.T) {
 	}
 
 	t.Setenv("XDG_CONFIG_HOME", t.TempDir())
-	trusttest.Must(Remember(&Profile{Name: "remembered", Nodes: []string{"http://r"}}))
+	trusttest.Must(SaveDefault(&Profile{Name: "remembered", Nodes: []string{"http://r"}}))
 	dir := t.TempDir()
 	if p, _, err := Find(dir); err != nil || p.Name != "remembered" {
 		t.Fatalf("Find() = %+v, %v, want the remembered profile", p, err)
 	}
 
-	path := filepath.Join(dir, File)
+	path := filepath.Join(dir, FileName)
 	for mode, usable := range map[os.FileMode]bool{0o600: true, 0o644: true, 0o664: false, 0o606: false} {
 		put(t, path, `{"name":"here","nodes":["http://h"]}`, mode)
 		if p, _, err := Find(dir); (err == nil) != usable || (p != nil) != usable || (usable && p.Name != "here") {

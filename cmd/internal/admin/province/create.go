@@ -47,7 +47,7 @@ const pendingStateFile = stateFile + ".new"
 // initialFiles lists what Create writes in addition to stateFile. Create replaces these files only
 // if an interrupted call left them behind.
 var initialFiles = []string{
-	"keys", "nodes", "received", "published", RequestFile, TokensFile, SettingsFile, draftFile, profile.File,
+	"keys", "nodes", "received", "published", RequestFile, TokensFile, SettingsFile, draftFile, profile.FileName,
 	AuditKeysFile, clusterCAFile, HTTPSCAFile, TLCPCAFile,
 }
 

@@ -224,7 +224,7 @@ func TestAllConfigurationsNameTheSameMembers(t *testing.T) {
 			cfg.Self().Address, cfg.Federation.Listen, cfg.API.Listen)
 	}
 
-	own := trusttest.Must(profile.Read(filepath.Join(p.Dir(), profile.File)))
+	own := trusttest.Must(profile.Read(filepath.Join(p.Dir(), profile.FileName)))
 	if !slices.Equal(own.Nodes, p.URLs()) || own.Nodes[0] != "https://10.9.0.1:8101" {
 		t.Errorf("the operator's profile names %q, want %q", own.Nodes, p.URLs())
 	}

@@ -157,7 +157,7 @@ func (p *Province) writeFirstProfile(protector keyfile.Protector) error {
 	token, err := access.Add(p.TokensFile(), access.Principal{Name: name, Role: access.RoleOperator})
 	if err == nil && protector.KeyServer != nil {
 		var wrappedToken []byte
-		wrappedToken, err = protector.Encrypt(p.path(profile.File), []byte(token))
+		wrappedToken, err = protector.Encrypt(p.path(profile.FileName), []byte(token))
 		token = string(wrappedToken)
 	}
 
@@ -170,13 +170,13 @@ func (p *Province) writeFirstProfile(protector keyfile.Protector) error {
 		return err
 	}
 
-	return profile.Write(p.path(profile.File), operatorProfile)
+	return profile.Write(p.path(profile.FileName), operatorProfile)
 }
 
 // updateProfile gives the operator's profile the addresses and the CA of newState. If the profile's
 // addresses differ from the nodes', the operator has edited it, so it is left alone.
 func (p *Province) updateProfile(newState *State) error {
-	operatorProfile, err := profile.Read(p.path(profile.File))
+	operatorProfile, err := profile.Read(p.path(profile.FileName))
 	if errors.Is(err, fs.ErrNotExist) || (err == nil && !slices.Equal(operatorProfile.Nodes, p.URLs())) {
 		return nil
 	}
@@ -192,8 +192,8 @@ func (p *Province) updateProfile(newState *State) error {
 
 	operatorProfile.CA = ca
 	operatorProfile.Nodes = newState.URLs()
-	if err := profile.Write(p.path(profile.File), operatorProfile); err != nil {
-		return fmt.Errorf("writing %s: %w", profile.File, err)
+	if err := profile.Write(p.path(profile.FileName), operatorProfile); err != nil {
+		return fmt.Errorf("writing %s: %w", profile.FileName, err)
 	}
 
 	return nil

@@ -94,7 +94,7 @@ func (p *Province) LeftoverProfiles() (paths []string) {
 		names, _ := fs.Glob(os.DirFS(p.path(".")), pattern) // fails only for a malformed pattern
 		for _, name := range names {
 			candidate, err := profile.Read(p.path(name))
-			if err == nil && candidate.Token != "" && name != profile.File {
+			if err == nil && candidate.Token != "" && name != profile.FileName {
 				paths = append(paths, name)
 			}
 		}

@@ -59,7 +59,7 @@ func newWorkstation(t *testing.T) *workstation {
 	t.Chdir(t.TempDir())
 	t.Setenv(keyfile.PassphraseVariable, "a passphrase for the tests")
 	t.Setenv("XDG_CONFIG_HOME", t.TempDir())
-	_, err := profile.Remember(&profile.Profile{
+	_, err := profile.SaveDefault(&profile.Profile{
 		Name:     "police",
 		Province: "310000",
 		Nodes:    []string{node.URL},

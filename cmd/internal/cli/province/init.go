@@ -126,7 +126,7 @@ func printProvince(w i18n.Printer, p *province.Province) {
 
 	w.Printf(
 		"%s has the operator's token. Back this directory up without the profiles: only its keys open the nodes' data, backups and audit logs.\n",
-		pathOf(profile.File),
+		pathOf(profile.FileName),
 	)
 	w.Printf("Production needs PostgreSQL for the records of use: set records.postgres in %s.\n",
 		pathOf(province.SettingsFile))

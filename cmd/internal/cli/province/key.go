@@ -188,7 +188,7 @@ func printKeyRequest(w i18n.Printer, p *province.Province) {
 func printEndpointChange(w i18n.Printer, p *province.Province, request trust.Digest) {
 	w.Printf(
 		"Clients then need the addresses and the CA that %s now has; `hutong province access add` writes such profiles.\n",
-		profile.File,
+		profile.FileName,
 	)
 	if request.IsZero() {
 		w.Printf("The request still names the old ones; repeat this command when its keys are here.\n")

@@ -145,7 +145,7 @@ func saveProfile(c *cobra.Command, args []string) error {
 		return errors.New("--login needs the code of the node's province in --login-province")
 	}
 
-	path, err := profile.Remember(p)
+	path, err := profile.SaveDefault(p)
 	if err != nil {
 		return err
 	}
@@ -180,7 +180,7 @@ func profileFromArgs(c *cobra.Command, args []string) (*profile.Profile, error) 
 }
 
 func forgetProfile(c *cobra.Command) error {
-	wasDeleted, err := profile.Forget()
+	wasDeleted, err := profile.RemoveDefault()
 	if err != nil {
 		return err
 	}
@@ -190,7 +190,7 @@ func forgetProfile(c *cobra.Command) error {
 		return cli.Emitf(c, out, "no profile was remembered\n")
 	}
 
-	path, _ := profile.Remembered() // Forget has already checked the path
+	path, _ := profile.DefaultPath() // Forget has already checked the path
 	return cli.Emitf(c, out, "deleted %s; a token in it stays valid until the operator removes it\n", path)
 }
 

@@ -80,11 +80,11 @@ func TestProfiles(t *testing.T) {
 	}
 
 	for name, content := range map[string][]byte{
-		"ca.pem":               ca,
-		"token":                []byte("secret-2\r\n"),
-		"police.profile":       trusttest.Must(profile.Marshal(police)),
-		"hall/" + profile.File: trusttest.Must(profile.Marshal(hall)),
-		"hall/province.json":   nil,
+		"ca.pem":                   ca,
+		"token":                    []byte("secret-2\r\n"),
+		"police.profile":           trusttest.Must(profile.Marshal(police)),
+		"hall/" + profile.FileName: trusttest.Must(profile.Marshal(hall)),
+		"hall/province.json":       nil,
 	} {
 		if err := os.WriteFile(name, content, 0o600); err != nil {
 			t.Fatal(err)
