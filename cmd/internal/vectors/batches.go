@@ -41,7 +41,7 @@ const (
 // cborFields are values by their key in a CBOR map. A nil value removes the key.
 type cborFields map[uint64]any
 
-func (f cborFields) putInto(m map[any]any) map[any]any {
+func (f cborFields) applyTo(m map[any]any) map[any]any {
 	for k, v := range f {
 		m[k] = v
 		if v == nil {
@@ -52,29 +52,30 @@ func (f cborFields) putInto(m map[any]any) map[any]any {
 	return m
 }
 
-func batchHas(f cborFields) func(*batchDraft) { return func(b *batchDraft) { f.putInto(b.payload) } }
+func batchHas(f cborFields) func(*batchDraft) { return func(b *batchDraft) { f.applyTo(b.payload) } }
 
-func headerHas(f cborFields) func(*batchDraft) { return func(b *batchDraft) { f.putInto(b.protected) } }
+func headerHas(f cborFields) func(*batchDraft) { return func(b *batchDraft) { f.applyTo(b.protected) } }
 
-func eventHas(f cborFields) func(*batchDraft) { return func(b *batchDraft) { f.putInto(b.event(0)) } }
+func eventHas(f cborFields) func(*batchDraft) { return func(b *batchDraft) { f.applyTo(b.event(0)) } }
 
-// furtherEvent appends an event. Unless f says otherwise, it states that another licence is valid
-// since start.
-func furtherEvent(f cborFields) func(*batchDraft) {
+// extraEvent appends an event. Unless f says otherwise, the event states that a different licence
+// has been valid since start.
+func extraEvent(f cborFields) func(*batchDraft) {
 	return func(b *batchDraft) {
 		e := cborFields{
 			eventKind:      1,
 			eventSubject:   anotherSubject[:],
 			eventStatus:    1,
 			eventEffective: int64(start),
-		}.putInto(map[any]any{})
-		b.payload[batchEvents] = append(b.payload[batchEvents].([]any), f.putInto(e))
+		}.applyTo(map[any]any{})
+		b.payload[batchEvents] = append(b.payload[batchEvents].([]any), f.applyTo(e))
 	}
 }
 
-// offerEdited offers an update whose one batch revokes the usual licence, before the edits.
-func (w *world) offerEdited(expect trust.RefusalCode, edits []func(*batchDraft)) {
-	w.begin()
+// offerEditedBatch offers an update with one batch, which revokes the default licence unless the
+// edits change that.
+func (w *world) offerEditedBatch(expect trust.RefusalCode, edits []func(*batchDraft)) {
+	w.offerDefaults()
 	w.Append(
 		w.clock,
 		signBatch(w.draftBatch(event(statuslog.StatusRevoked, start)), w.StatusKey(), func(b *batchDraft) {
@@ -84,31 +85,31 @@ func (w *world) offerEdited(expect trust.RefusalCode, edits []func(*batchDraft))
 		}),
 	)
 
-	w.head(expect)
+	w.offerHead(expect)
 }
 
 // batchCounts expects that the batch still revokes the licence after the edits.
 func batchCounts(edits ...func(*batchDraft)) func(*world) {
 	return func(w *world) {
-		w.offerEdited(accepted, edits)
+		w.offerEditedBatch(accepted, edits)
 		w.wantStatus("revoked", start, "fresh")
 	}
 }
 
-// batchGives expects a code, or accepted, for the update with the edited batch, and that the
-// licence has no state afterwards.
-func batchGives(expect trust.RefusalCode, edits ...func(*batchDraft)) func(*world) {
+// wantBatchCode expects the update with the edited batch to get the given code, which may be
+// accepted, and the licence to have no state afterwards.
+func wantBatchCode(expect trust.RefusalCode, edits ...func(*batchDraft)) func(*world) {
 	return func(w *world) {
-		w.offerEdited(expect, edits)
+		w.offerEditedBatch(expect, edits)
 		w.wantStanding("fresh")
 	}
 }
 
 func batchMalformed(edits ...func(*batchDraft)) func(*world) {
-	return batchGives(trust.Malformed, edits...)
+	return wantBatchCode(trust.Malformed, edits...)
 }
 
-func statusBatches() []definition {
+func batchVectors() []definition {
 	return slices.Concat(batchForms(), eventRules(), reservedAuthorities(), batchContradictions(), batchSignatures())
 }
 
@@ -123,7 +124,7 @@ func batchForms() []definition {
 					eventReason:           strings.Repeat("吊", 85) + ".",
 					eventSourceStatusCode: strings.Repeat("7", 64),
 				}),
-				furtherEvent(cborFields{
+				extraEvent(cborFields{
 					eventStatus:    99,
 					eventEffective: int64(lastSecond),
 					eventExpires:   int64(lastSecond),
@@ -133,12 +134,12 @@ func batchForms() []definition {
 			"B1-lower-limits",
 			"The batch was made in the first second after 1970, and an event is effective from the year 1.",
 			batchCounts(
-				batchHas(cborFields{batchTime: 1}), furtherEvent(cborFields{eventEffective: int64(firstSecond)})),
+				batchHas(cborFields{batchTime: 1}), extraEvent(cborFields{eventEffective: int64(firstSecond)})),
 		),
 		passes(
 			"B1-longest-authority",
 			"The authority has 512 bytes. No anchor has it, so the batch is stored and does not count.",
-			batchGives(accepted, batchHas(cborFields{batchAuthority: strings.Repeat("A", 512)})),
+			wantBatchCode(accepted, batchHas(cborFields{batchAuthority: strings.Repeat("A", 512)})),
 		),
 		refused("B1-long-authority", "The authority has 513 bytes.", batchMalformed(batchHas(cborFields{
 			batchAuthority: strings.Repeat("A", 513),
@@ -196,36 +197,36 @@ func batchForms() []definition {
 }
 
 func eventRules() []definition {
-	usual := usualSubject[:]
-	other := anotherSubject[:]
-	inZhejiang := []any{zhejiang, other}
-	end := int64(start + day)
+	subject := defaultSubject[:]
+	otherSubject := anotherSubject[:]
+	inZhejiang := []any{zhejiang, otherSubject}
+	expiry := int64(start + day)
 	return []definition{
 		passes(
 			"B2-successors",
 			"Events of each status that may have a link have one. One names its own subject in another province.",
 			batchCounts(
-				furtherEvent(cborFields{eventStatus: 6, eventEffective: int64(start - 1), eventSuccessor: inZhejiang}),
-				furtherEvent(cborFields{eventStatus: 8, eventEffective: int64(start - 2), eventSuccessor: inZhejiang})),
+				extraEvent(cborFields{eventStatus: 6, eventEffective: int64(start - 1), eventSuccessor: inZhejiang}),
+				extraEvent(cborFields{eventStatus: 8, eventEffective: int64(start - 2), eventSuccessor: inZhejiang})),
 		),
 		passes(
 			"B2-other-kinds",
 			"An affirmation names a licence, beside an issuance and the status of a file.",
 			batchCounts(
-				furtherEvent(cborFields{eventKind: 8, eventLicence: usual, eventExpires: end}),
-				furtherEvent(cborFields{eventKind: 6}),
-				furtherEvent(cborFields{eventKind: 7, eventStatus: 7}),
+				extraEvent(cborFields{eventKind: 8, eventLicence: subject, eventExpires: expiry}),
+				extraEvent(cborFields{eventKind: 6}),
+				extraEvent(cborFields{eventKind: 7, eventStatus: 7}),
 			),
 		),
 		refused(
 			"B2-key-8",
 			"A valid event has a link under the key 8, which no field has.",
-			batchMalformed(furtherEvent(cborFields{eventUnassigned: inZhejiang})),
+			batchMalformed(extraEvent(cborFields{eventUnassigned: inZhejiang})),
 		),
 		refused(
 			"B2-licence-in-credential",
 			"A valid event of kind 1 names a licence.",
-			batchMalformed(furtherEvent(cborFields{eventLicence: usual})),
+			batchMalformed(extraEvent(cborFields{eventLicence: subject})),
 		),
 		refused(
 			"B2-successor",
@@ -233,31 +234,31 @@ func eventRules() []definition {
 			batchMalformed(eventHas(cborFields{eventSuccessor: inZhejiang})),
 		),
 		refused("B2-own-successor", "A successor is the event's own province and subject.",
-			batchMalformed(eventHas(cborFields{eventStatus: 8, eventSuccessor: []any{shanghai, usual}}))),
+			batchMalformed(eventHas(cborFields{eventStatus: 8, eventSuccessor: []any{shanghai, subject}}))),
 		refused(
 			"B2-licence-in-revocation",
 			"A revocation names a licence.",
-			batchMalformed(eventHas(cborFields{eventLicence: other})),
+			batchMalformed(eventHas(cborFields{eventLicence: otherSubject})),
 		),
 		refused(
 			"B2-licence-in-certificate",
 			"A valid event of kind 2 names a licence.",
-			batchMalformed(furtherEvent(cborFields{eventKind: 2, eventLicence: usual})),
+			batchMalformed(extraEvent(cborFields{eventKind: 2, eventLicence: subject})),
 		),
 		refused(
 			"B2-revoked-issuance",
 			"An issuance has the status revoked.",
-			batchMalformed(furtherEvent(cborFields{eventKind: 6, eventStatus: 7})),
+			batchMalformed(extraEvent(cborFields{eventKind: 6, eventStatus: 7})),
 		),
 		refused(
 			"B2-correcting-affirmation",
 			"An affirmation corrects an event.",
-			batchMalformed(furtherEvent(cborFields{eventKind: 8, eventCorrects: []any{0, 0}})),
+			batchMalformed(extraEvent(cborFields{eventKind: 8, eventCorrects: []any{0, 0}})),
 		),
 		refused(
 			"B2-file-expires",
 			"An event of kind 7 has an expires.",
-			batchMalformed(furtherEvent(cborFields{eventKind: 7, eventExpires: end})),
+			batchMalformed(extraEvent(cborFields{eventKind: 7, eventExpires: expiry})),
 		),
 		refused(
 			"B2-crl-without-expires",
@@ -268,26 +269,26 @@ func eventRules() []definition {
 			reservedBatch(trust.Malformed, " crls", true, cborFields{
 				eventKind:             4,
 				eventStatus:           1,
-				eventExpires:          end,
+				eventExpires:          expiry,
 				eventSourceStatusCode: "0x1",
 			})),
 	}
 }
 
-// reservedBatch offers a batch that the operator's key has signed, with one edited event. The usual
-// licence has no state afterwards.
-func reservedBatch(expect trust.RefusalCode, authority string, operator bool, f cborFields) func(*world) {
+// reservedBatch offers a batch that the operator's key has signed, with one edited event. The
+// default licence has no state afterwards.
+func reservedBatch(expect trust.RefusalCode, authority string, isOperator bool, f cborFields) func(*world) {
 	return func(w *world) {
-		w.begin()
+		w.offerDefaults()
 		w.Append(
 			w.clock,
 			signBatch(w.draftBatch(event(statuslog.StatusRevoked, start)), w.OperatorKey(), func(b *batchDraft) {
-				cborFields{batchAuthority: authority, batchOperator: operator}.putInto(b.payload)
-				f.putInto(b.event(0))
+				cborFields{batchAuthority: authority, batchOperator: isOperator}.applyTo(b.payload)
+				f.applyTo(b.event(0))
 			}),
 		)
 
-		w.head(expect)
+		w.offerHead(expect)
 		w.wantStanding("fresh")
 	}
 }
@@ -347,17 +348,17 @@ func reservedAuthorities() []definition {
 }
 
 func batchContradictions() []definition {
-	usual := usualSubject[:]
+	subject := defaultSubject[:]
 	return []definition{
 		passes(
 			"B4-distinct",
 			"Three further events differ from the first in the kind, in the subject, and by one second.",
 			batchCounts(
-				furtherEvent(cborFields{eventKind: 2, eventSubject: usual}), furtherEvent(nil),
-				furtherEvent(cborFields{eventSubject: usual, eventEffective: int64(start - 1)})),
+				extraEvent(cborFields{eventKind: 2, eventSubject: subject}), extraEvent(nil),
+				extraEvent(cborFields{eventSubject: subject, eventEffective: int64(start - 1)})),
 		),
 		refused("B4-same-time", "Two events have the same kind, subject and effective time.",
-			batchGives(trust.Contradiction, furtherEvent(cborFields{eventSubject: usual}))),
+			wantBatchCode(trust.Contradiction, extraEvent(cborFields{eventSubject: subject}))),
 	}
 }
 
@@ -365,11 +366,11 @@ func batchSignatures() []definition {
 	return []definition{
 		passes("B5-signed", "The signature covers the media type as external_aad.", batchCounts()),
 		refused("B5-empty-aad", "The signature was made with an empty external_aad, so the leaf does not count.",
-			batchGives(accepted, func(b *batchDraft) { b.externalAAD = "" })),
+			wantBatchCode(accepted, func(b *batchDraft) { b.externalAAD = "" })),
 		refused(
 			"B5-aad-of-a-code",
 			"The signature was made with the external_aad of an HT1 code, so the leaf does not count.",
-			batchGives(accepted, func(b *batchDraft) { b.externalAAD = codeMediaType }),
+			wantBatchCode(accepted, func(b *batchDraft) { b.externalAAD = codeMediaType }),
 		),
 	}
 }

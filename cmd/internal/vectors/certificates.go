@@ -46,12 +46,12 @@ func partyWithKey(name []byte, k *sm2sig.PrivateKey) party {
 		name,
 		k.Public().Bytes(),
 		der.Sequence(der.OID(1, 2, 156, 10197, 1, 501)),
-		func(tbs []byte) []byte { return signature(k, tbs).Sig },
+		func(tbs []byte) []byte { return signMessage(k, tbs).Sig },
 	}
 }
 
-// foreignParty returns a party with an RSA or ECDSA key.
-func foreignParty(k crypto.Signer, options crypto.SignerOpts, algorithm ...[]byte) party {
+// nonSM2Party returns a party with an RSA or ECDSA key.
+func nonSM2Party(k crypto.Signer, options crypto.SignerOpts, algorithm ...[]byte) party {
 	return party{
 		commonName(utf8String("foreign")),
 		must(x509.MarshalPKIXPublicKey(k.Public())),
@@ -65,25 +65,25 @@ func foreignParty(k crypto.Signer, options crypto.SignerOpts, algorithm ...[]byt
 }
 
 func rsaKey() *rsa.PrivateKey {
-	return shared("rsa", func() *rsa.PrivateKey { return must(rsa.GenerateKey(rand.Reader, 2048)) })
+	return memoize("rsa", func() *rsa.PrivateKey { return must(rsa.GenerateKey(rand.Reader, 2048)) })
 }
 
-// rsaParty signs with the algorithm 1.2.840.113549.1.1.n.
+// rsaParty returns a party that signs with the algorithm 1.2.840.113549.1.1.n.
 func rsaParty(n int, options crypto.SignerOpts, parameters []byte) party {
-	return foreignParty(rsaKey(), options, der.OID(1, 2, 840, 113549, 1, 1, n), parameters)
+	return nonSM2Party(rsaKey(), options, der.OID(1, 2, 840, 113549, 1, 1, n), parameters)
 }
 
 func rsaSHA256() party { return rsaParty(11, crypto.SHA256, asn1.NullBytes) }
 
 func ecdsaParty() party {
-	return foreignParty(
+	return nonSM2Party(
 		must(ecdsa.GenerateKey(elliptic.P256(), rand.Reader)),
 		crypto.SHA256,
 		der.OID(1, 2, 840, 10045, 4, 3, 2),
 	)
 }
 
-func (p party) named(name []byte) party {
+func (p party) withName(name []byte) party {
 	p.name = name
 	return p
 }
@@ -103,8 +103,8 @@ func (p party) certify(subject party, extensions ...[]byte) []byte {
 	return der.Sequence(tbs, p.algorithm, der.BitString(p.sign(tbs)))
 }
 
-// root returns a self-signed certificate of a CA.
-func (p party) root() []byte { return p.certify(p, isCA()) }
+// rootCert returns a self-signed certificate of a CA.
+func (p party) rootCert() []byte { return p.certify(p, basicCA()) }
 
 // extension returns the extension 2.5.29.n.
 func extension(n int, critical bool, value []byte) []byte {
@@ -116,8 +116,8 @@ func unknownExtension(critical bool) []byte {
 	return der.Sequence(der.OID(2, 999, 1), der.If(critical, der.True()), der.OctetString(asn1.NullBytes))
 }
 
-// isCA returns the basicConstraints of a CA, with at most one pathLenConstraint.
-func isCA(pathLen ...int) []byte {
+// basicCA returns the basicConstraints extension of a CA. pathLen is an optional pathLenConstraint.
+func basicCA(pathLen ...int) []byte {
 	parts := [][]byte{der.True()}
 	for _, n := range pathLen {
 		parts = append(parts, der.Int(n))
@@ -133,10 +133,10 @@ func caAnchor(id string, certificate []byte) list.Anchor {
 	return a
 }
 
-// withChain gives the usual anchor the last certificate, and adds an anchor with the role ca before
-// it for each of the others.
+// withChain gives the last certificate to the default anchor. For each other certificate, it
+// inserts an anchor with the role ca before the default anchor.
 func withChain(certificates ...[]byte) edit {
-	return change(func(l *list.List) {
+	return editValue(func(l *list.List) {
 		last := len(certificates) - 1
 		l.Anchors[0].Certificate = certificates[last]
 		for i, c := range certificates[:last] {
@@ -145,144 +145,144 @@ func withChain(certificates ...[]byte) edit {
 	})
 }
 
-// chain defines a vector by the code of the usual anchor. certificates returns the only root, any
-// CAs, and last the anchor's certificate. The province may use SM2 and RSA.
-func chain(code trust.RefusalCode, name, description string, certificates func() [][]byte) definition {
-	return expecting(code, name, description, func(w *world) {
-		c := certificates()
-		w.national(accepted, set("roots", c[:1]), inEntry("algorithms.1", "RS256"))
-		w.list(withChain(c[1:]...))
-		w.head(accepted)
-		w.wantCountingIf(code)
+// chainCase defines a vector that expects code for the default anchor. certificates returns the
+// only root, then any CAs, and finally the anchor's certificate. The province may use SM2 and RSA.
+func chainCase(code trust.RefusalCode, name, description string, certificates func() [][]byte) definition {
+	return defineCase(code, name, description, func(w *world) {
+		chain := certificates()
+		w.offerNational(accepted, set("roots", chain[:1]), setEntry("algorithms.1", "RS256"))
+		w.signList(withChain(chain[1:]...))
+		w.offerHead(accepted)
+		w.wantAnchorCode(code)
 	})
 }
 
-func certificates() []definition {
-	return slices.Concat(algorithms(), issuerNames(), paths(), constraints())
+func certificateVectors() []definition {
+	return slices.Concat(certificateAlgorithms(), issuerNames(), certificatePaths(), certificateConstraints())
 }
 
 const notChained = trust.NotChained
 
-func algorithms() []definition {
+func certificateAlgorithms() []definition {
 	root := sm2Party("root")
 	signer := sm2Party("signer")
-	under := func(issuer party) [][]byte { return [][]byte{issuer.root(), issuer.certify(signer)} }
+	chainFrom := func(issuer party) [][]byte { return [][]byte{issuer.rootCert(), issuer.certify(signer)} }
 	return []definition{
-		chain(accepted, "C1-sm2", "An SM2 root has certified an SM2 key, without extensions.", func() [][]byte {
-			return under(root)
+		chainCase(accepted, "C1-sm2", "An SM2 root has certified an SM2 key, without extensions.", func() [][]byte {
+			return chainFrom(root)
 		}),
-		chain(accepted, "C1-rsa-root", "The root signs with RSA, PKCS #1 v1.5 and SHA-256.", func() [][]byte {
-			return under(rsaSHA256())
+		chainCase(accepted, "C1-rsa-root", "The root signs with RSA, PKCS #1 v1.5 and SHA-256.", func() [][]byte {
+			return chainFrom(rsaSHA256())
 		}),
-		chain(accepted, "C1-pss-root", "The root signs with RSA, PSS and SHA-384.", func() [][]byte {
+		chainCase(accepted, "C1-pss-root", "The root signs with RSA, PSS and SHA-384.", func() [][]byte {
 			sha384 := der.Sequence(der.OID(2, 16, 840, 1, 101, 3, 4, 2, 2), asn1.NullBytes)
 			parameters := der.Sequence(
 				der.Tagged(0, sha384),
 				der.Tagged(1, der.Sequence(der.OID(1, 2, 840, 113549, 1, 1, 8), sha384)),
 				der.Tagged(2, der.Int(48)),
 			)
-			return under(rsaParty(10, &rsa.PSSOptions{Hash: crypto.SHA384, SaltLength: 48}, parameters))
+			return chainFrom(rsaParty(10, &rsa.PSSOptions{Hash: crypto.SHA384, SaltLength: 48}, parameters))
 		}),
-		chain(accepted, "C1-ecdsa-root", "The root signs with ECDSA on P-256 and SHA-256.", func() [][]byte {
-			return under(ecdsaParty())
+		chainCase(accepted, "C1-ecdsa-root", "The root signs with ECDSA on P-256 and SHA-256.", func() [][]byte {
+			return chainFrom(ecdsaParty())
 		}),
-		chain(accepted, "C1-rsa-key", "The anchor's key is RSA of 2,048 bits.", func() [][]byte {
-			return [][]byte{root.root(), root.certify(rsaSHA256())}
+		chainCase(accepted, "C1-rsa-key", "The anchor's key is RSA of 2,048 bits.", func() [][]byte {
+			return [][]byte{root.rootCert(), root.certify(rsaSHA256())}
 		}),
-		chain(
+		chainCase(
 			trust.OverClaim,
 			"C1-short-rsa-key",
 			"The anchor's key is RSA of 2,046 bits, so it fits no algorithm.",
 			func() [][]byte {
 				n := new(big.Int).Rsh(rsaKey().N, 2)
-				short := party{
+				shortKeyParty := party{
 					name: signer.name,
 					spki: must(x509.MarshalPKIXPublicKey(&rsa.PublicKey{N: n.SetBit(n, 0, 1), E: 65537})),
 				}
-				return [][]byte{root.root(), root.certify(short)}
+				return [][]byte{root.rootCert(), root.certify(shortKeyParty)}
 			},
 		),
-		chain(trust.OverClaim, "C1-ecdsa-key", "The anchor's key is ECDSA, so it fits no algorithm.", func() [][]byte {
-			return [][]byte{root.root(), root.certify(ecdsaParty())}
+		chainCase(trust.OverClaim, "C1-ecdsa-key", "The anchor's key is ECDSA, so it fits no algorithm.", func() [][]byte {
+			return [][]byte{root.rootCert(), root.certify(ecdsaParty())}
 		}),
-		chain(
+		chainCase(
 			notChained,
 			"C1-sha1",
 			"The root has signed the anchor's certificate with RSA and SHA-1.",
 			func() [][]byte {
-				return [][]byte{rsaSHA256().root(), rsaParty(5, crypto.SHA1, asn1.NullBytes).certify(signer)}
+				return [][]byte{rsaSHA256().rootCert(), rsaParty(5, crypto.SHA1, asn1.NullBytes).certify(signer)}
 			},
 		),
-		chain(malformed, "C1-trailing-byte", "A byte follows the anchor's certificate.", func() [][]byte {
-			return [][]byte{root.root(), append(root.certify(signer), 0)}
+		chainCase(malformed, "C1-trailing-byte", "A byte follows the anchor's certificate.", func() [][]byte {
+			return [][]byte{root.rootCert(), append(root.certify(signer), 0)}
 		}),
-		chain(malformed, "C1-extension-twice", "The anchor's certificate has basicConstraints twice.", func() [][]byte {
-			return [][]byte{root.root(), root.certify(signer, extension(19, true, der.Sequence()), isCA())}
+		chainCase(malformed, "C1-extension-twice", "The anchor's certificate has basicConstraints twice.", func() [][]byte {
+			return [][]byte{root.rootCert(), root.certify(signer, extension(19, true, der.Sequence()), basicCA())}
 		}),
 	}
 }
 
 func issuerNames() []definition {
-	names := func(code trust.RefusalCode, name, description string, subject, issuer []byte) definition {
-		return chain(code, name, description, func() [][]byte {
+	nameCase := func(code trust.RefusalCode, name, description string, subject, issuer []byte) definition {
+		return chainCase(code, name, description, func() [][]byte {
 			root := sm2Party("root")
-			return [][]byte{root.named(subject).root(), root.named(issuer).certify(sm2Party("signer"))}
+			return [][]byte{root.withName(subject).rootCert(), root.withName(issuer).certify(sm2Party("signer"))}
 		})
 	}
 
 	cn := func(text string) []byte { return commonName(utf8String(text)) }
-	a := attribute(3, utf8String("a"))
-	b := attribute(10, utf8String("b"))
+	cnAttr := attribute(3, utf8String("a"))
+	orgAttr := attribute(10, utf8String("b"))
 	return []definition{
-		names(
+		nameCase(
 			accepted,
 			"C2-case-and-space",
 			"The issuer name differs from the root's in string type, letter case and white space.",
 			cn("example ca"),
 			commonName(der.Element(asn1.TagPrintableString, []byte(" Example  CA "))),
 		),
-		names(
+		nameCase(
 			accepted,
 			"C2-bmp-string",
 			"The issuer name is a BMPString, and the root's a UTF8String.",
 			cn("根A"),
 			commonName(der.Element(asn1.TagBMPString, []byte{0x68, 0x39, 0, 'a'})),
 		),
-		names(
+		nameCase(
 			accepted,
 			"C2-order-within-rdn",
 			"The issuer name has the attributes of an RDN in another order, and an empty RDN.",
-			der.Sequence(der.Set(a, b)),
-			der.Sequence(der.Set(), der.Set(b, a)),
+			der.Sequence(der.Set(cnAttr, orgAttr)),
+			der.Sequence(der.Set(), der.Set(orgAttr, cnAttr)),
 		),
-		names(
+		nameCase(
 			notChained,
 			"C2-order-of-rdns",
 			"The issuer name has the root's RDNs in another order.",
-			der.Sequence(der.Set(a), der.Set(b)),
-			der.Sequence(der.Set(b), der.Set(a)),
+			der.Sequence(der.Set(cnAttr), der.Set(orgAttr)),
+			der.Sequence(der.Set(orgAttr), der.Set(cnAttr)),
 		),
-		names(
+		nameCase(
 			notChained,
 			"C2-case-beyond-ascii",
 			"The issuer name differs from the root's in the case of a letter that is not ASCII.",
 			cn("é"),
 			cn("É"),
 		),
-		names(notChained, "C2-empty", "The issuer name and the root's name are empty.", der.Sequence(), der.Sequence()),
+		nameCase(notChained, "C2-empty", "The issuer name and the root's name are empty.", der.Sequence(), der.Sequence()),
 	}
 }
 
-func paths() []definition {
+func certificatePaths() []definition {
 	root := sm2Party("root")
 	signer := sm2Party("signer")
-	ofLength := func(n int) func() [][]byte {
+	pathOfLength := func(n int) func() [][]byte {
 		return func() [][]byte {
 			issuer := root
-			path := [][]byte{root.root()}
+			path := [][]byte{root.rootCert()}
 			for i := range n - 2 {
 				ca := sm2Party(fmt.Sprint("ca ", i+1))
-				issuer, path = ca, append(path, issuer.certify(ca, isCA()))
+				issuer, path = ca, append(path, issuer.certify(ca, basicCA()))
 			}
 
 			return append(path, issuer.certify(signer))
@@ -290,24 +290,24 @@ func paths() []definition {
 	}
 
 	return []definition{
-		chain(accepted, "C3-longest", "The path has 6 certificates.", ofLength(6)),
-		chain(notChained, "C3-too-long", "The path has 7 certificates.", ofLength(7)),
-		chain(
+		chainCase(accepted, "C3-longest", "The path has 6 certificates.", pathOfLength(6)),
+		chainCase(notChained, "C3-too-long", "The path has 7 certificates.", pathOfLength(7)),
+		chainCase(
 			accepted,
 			"C3-key-identifiers",
 			"The authority key identifier differs from the root's subject key identifier.",
 			func() [][]byte {
 				return [][]byte{
-					root.certify(root, isCA(), extension(14, false, der.OctetString([]byte{1}))),
+					root.certify(root, basicCA(), extension(14, false, der.OctetString([]byte{1}))),
 					root.certify(signer, extension(35, false, der.Sequence([]byte{0x80, 1, 2}))),
 				}
 			},
 		),
-		chain(accepted, "C3-single-signer", "The anchor's certificate is a root and no CA.", func() [][]byte {
+		chainCase(accepted, "C3-single-signer", "The anchor's certificate is a root and no CA.", func() [][]byte {
 			c := signer.certify(signer)
 			return [][]byte{c, c}
 		}),
-		chain(
+		chainCase(
 			notChained,
 			"C3-under-single-signer",
 			"A root that is no CA has signed the anchor's certificate.",
@@ -315,27 +315,27 @@ func paths() []definition {
 				return [][]byte{root.certify(root), root.certify(signer)}
 			},
 		),
-		chain(notChained, "C3-other-key", "The issuer has the root's name and another key.", func() [][]byte {
-			return [][]byte{root.root(), sm2Party("other").named(root.name).certify(signer)}
+		chainCase(notChained, "C3-other-key", "The issuer has the root's name and another key.", func() [][]byte {
+			return [][]byte{root.rootCert(), sm2Party("other").withName(root.name).certify(signer)}
 		}),
-		chain(notChained, "C3-other-name", "The issuer has the root's key and another name.", func() [][]byte {
-			return [][]byte{root.root(), root.named(sm2Party("other").name).certify(signer)}
+		chainCase(notChained, "C3-other-name", "The issuer has the root's key and another name.", func() [][]byte {
+			return [][]byte{root.rootCert(), root.withName(sm2Party("other").name).certify(signer)}
 		}),
 	}
 }
 
-func constraints() []definition {
+func certificateConstraints() []definition {
 	root := sm2Party("root")
 	ca := sm2Party("ca 1")
 	signer := sm2Party("signer")
-	through := func(ofRoot []byte, ca party, ofCA ...[]byte) func() [][]byte {
+	chainVia := func(rootExtension []byte, ca party, caExtensions ...[]byte) func() [][]byte {
 		return func() [][]byte {
-			return [][]byte{root.certify(root, ofRoot), root.certify(ca, ofCA...), ca.certify(signer)}
+			return [][]byte{root.certify(root, rootExtension), root.certify(ca, caExtensions...), ca.certify(signer)}
 		}
 	}
 
 	signerWith := func(extensions ...[]byte) func() [][]byte {
-		return func() [][]byte { return [][]byte{root.root(), root.certify(signer, extensions...)} }
+		return func() [][]byte { return [][]byte{root.rootCert(), root.certify(signer, extensions...)} }
 	}
 
 	keyCertSign := extension(15, true, []byte{3, 2, 2, 0x04})
@@ -343,52 +343,52 @@ func constraints() []definition {
 	host := []byte("\x82\x0aexample.cn") // a GeneralName
 
 	return []definition{
-		chain(
+		chainCase(
 			accepted,
 			"C4-path-length",
 			"One CA with keyCertSign is below a root whose path length is 1.",
-			through(isCA(1), ca, isCA(0), keyCertSign),
+			chainVia(basicCA(1), ca, basicCA(0), keyCertSign),
 		),
-		chain(
+		chainCase(
 			accepted,
 			"C4-self-issued",
 			"A self-issued CA is below a root whose path length is 0.",
-			through(isCA(0), ca.named(root.name), isCA()),
+			chainVia(basicCA(0), ca.withName(root.name), basicCA()),
 		),
-		chain(
+		chainCase(
 			notChained,
 			"C4-path-length-exceeded",
 			"One CA is below a root whose path length is 0.",
-			through(isCA(0), ca, isCA()),
+			chainVia(basicCA(0), ca, basicCA()),
 		),
-		chain(
+		chainCase(
 			notChained,
 			"C4-path-length-of-intermediate",
 			"One CA is below an intermediate CA whose path length is 0. The root has no limit.",
 			func() [][]byte {
-				lower := sm2Party("ca 2")
+				lowerCA := sm2Party("ca 2")
 				return [][]byte{
-					root.root(),
-					root.certify(ca, isCA(0)),
-					ca.certify(lower, isCA()),
-					lower.certify(signer),
+					root.rootCert(),
+					root.certify(ca, basicCA(0)),
+					ca.certify(lowerCA, basicCA()),
+					lowerCA.certify(signer),
 				}
 			},
 		),
-		chain(
+		chainCase(
 			notChained,
 			"C4-no-ca",
 			"The issuer of the anchor's certificate has keyCertSign and is no CA.",
-			through(isCA(), ca, keyCertSign),
+			chainVia(basicCA(), ca, keyCertSign),
 		),
-		chain(
+		chainCase(
 			notChained,
 			"C4-key-usage",
 			"The key usage of a CA lacks keyCertSign.",
-			through(isCA(), ca, isCA(), digitalSignature),
+			chainVia(basicCA(), ca, basicCA(), digitalSignature),
 		),
 
-		chain(
+		chainCase(
 			accepted,
 			"C5-allowed",
 			"The anchor's certificate has critical extensions that are allowed, and an unknown one that is not critical.",
@@ -400,21 +400,21 @@ func constraints() []definition {
 				unknownExtension(false),
 			),
 		),
-		chain(
+		chainCase(
 			notChained,
 			"C5-unknown-critical",
 			"The anchor's certificate has an unknown critical extension.",
 			signerWith(unknownExtension(true)),
 		),
-		chain(
+		chainCase(
 			notChained,
 			"C5-unknown-critical-in-root",
 			"The root has an unknown critical extension.",
 			func() [][]byte {
-				return [][]byte{root.certify(root, isCA(), unknownExtension(true)), root.certify(signer)}
+				return [][]byte{root.certify(root, basicCA(), unknownExtension(true)), root.certify(signer)}
 			},
 		),
-		chain(notChained, "C5-name-constraints", "A CA has name constraints that are not critical.",
-			through(isCA(), ca, isCA(), extension(30, false, der.Sequence(der.Tagged(0, der.Sequence(host)))))),
+		chainCase(notChained, "C5-name-constraints", "A CA has name constraints that are not critical.",
+			chainVia(basicCA(), ca, basicCA(), extension(30, false, der.Sequence(der.Tagged(0, der.Sequence(host)))))),
 	}
 }

@@ -17,10 +17,10 @@ import (
 
 // A draft is a JSON document before it is signed.
 type draft struct {
-	text        []byte
-	payloadType string
-	keys        []*sm2sig.PrivateKey
-	after       []edit // apply to the envelope
+	text          []byte
+	payloadType   string
+	keys          []*sm2sig.PrivateKey
+	envelopeEdits []edit
 }
 
 // An edit changes a draft. Edits apply in order, and panic if they find nothing to change.
@@ -29,28 +29,28 @@ type edit func(*draft)
 // A document is a signed envelope, which may be malformed.
 type document struct {
 	raw    []byte
-	digest trust.Digest // of the payload that was signed
+	digest trust.Digest // digest of the payload that was signed
 }
 
-// sign returns the JSON of content in an envelope. It validates nothing.
-func sign(payloadType string, content any, keys []*sm2sig.PrivateKey, edits ...edit) document {
+// signDocument returns the JSON of content in an envelope. It validates nothing.
+func signDocument(payloadType string, content any, keys []*sm2sig.PrivateKey, edits ...edit) document {
 	d := draft{text: must(strictjson.Marshal(content)), payloadType: payloadType, keys: keys}
 	d.apply(edits)
-	e := dsse.New(d.payloadType, d.text)
+	envelope := dsse.New(d.payloadType, d.text)
 	for _, key := range d.keys {
-		e.Signatures = append(e.Signatures, signature(key, dsse.PAE(e.PayloadType, e.Payload)))
+		envelope.Signatures = append(envelope.Signatures, signMessage(key, dsse.PAE(envelope.PayloadType, envelope.Payload)))
 	}
 
-	return document{edited(e, d.after...), sm3.Sum(d.text)}
+	return document{editedJSON(envelope, d.envelopeEdits...), sm3.Sum(d.text)}
 }
 
-func signature(key *sm2sig.PrivateKey, message []byte) dsse.Signature {
+func signMessage(key *sm2sig.PrivateKey, message []byte) dsse.Signature {
 	id := key.Public().ID().String()
-	return dsse.Signature{KeyID: id, Sig: shared(id+string(message), func() []byte { return must(key.Sign(message)) })}
+	return dsse.Signature{KeyID: id, Sig: memoize(id+string(message), func() []byte { return must(key.Sign(message)) })}
 }
 
-// edited returns the JSON of content after the edits.
-func edited(content any, edits ...edit) []byte {
+// editedJSON returns the JSON of content after the edits.
+func editedJSON(content any, edits ...edit) []byte {
 	d := draft{text: must(strictjson.Marshal(content))}
 	d.apply(edits)
 	return d.text
@@ -69,10 +69,12 @@ func signedBy(keys ...*sm2sig.PrivateKey) edit { return func(d *draft) { d.keys 
 func signedAs(payloadType string) edit { return func(d *draft) { d.payloadType = payloadType } }
 
 // inEnvelope applies edits to the envelope, after signing.
-func inEnvelope(edits ...edit) edit { return func(d *draft) { d.after = append(d.after, edits...) } }
+func inEnvelope(edits ...edit) edit {
+	return func(d *draft) { d.envelopeEdits = append(d.envelopeEdits, edits...) }
+}
 
-// change edits the text as a value of its Go type.
-func change[T any](f func(*T)) edit {
+// editValue decodes the text into its Go type, lets f change the value, and encodes it again.
+func editValue[T any](f func(*T)) edit {
 	return func(d *draft) {
 		v := new(T)
 		if err := strictjson.Unmarshal(d.text, v); err != nil {
@@ -84,39 +86,39 @@ func change[T any](f func(*T)) edit {
 	}
 }
 
-// rewrite edits the text as bytes.
-func rewrite(f func([]byte) []byte) edit { return func(d *draft) { d.text = f(d.text) } }
+// editBytes edits the text as bytes.
+func editBytes(f func([]byte) []byte) edit { return func(d *draft) { d.text = f(d.text) } }
 
 // replace replaces the first occurrence of old in the text.
-func replace(old, with string) edit {
-	return rewrite(func(text []byte) []byte { return replaced(text, old, with) })
+func replace(old, replacement string) edit {
+	return editBytes(func(text []byte) []byte { return mustReplace(text, old, replacement) })
 }
 
-func replaced(text []byte, old, with string) []byte {
+func mustReplace(text []byte, old, replacement string) []byte {
 	if !bytes.Contains(text, []byte(old)) {
 		panic(fmt.Sprintf("the text has no %q", old))
 	}
 
-	return bytes.Replace(text, []byte(old), []byte(with), 1)
+	return bytes.Replace(text, []byte(old), []byte(replacement), 1)
 }
 
 // A literal is a value for set that is inserted as it is, even if it is not JSON.
 type literal string
 
-// set sets the value at a path such as provinces.0.epoch. A new member or the item after the last
-// is appended.
+// set sets the value at a path such as provinces.0.epoch. If the path names a new member, or the
+// index after the last item, the value is appended.
 func set(path string, value any) edit {
 	text, ok := value.(literal)
 	if !ok {
 		text = literal(must(strictjson.Marshal(value)))
 	}
 
-	return rewrite(func(old []byte) []byte { return setAt(old, strings.Split(path, "."), []byte(text)) })
+	return editBytes(func(old []byte) []byte { return setAt(old, strings.Split(path, "."), []byte(text)) })
 }
 
 // drop removes the member or item at a path.
 func drop(path string) edit {
-	return rewrite(func(old []byte) []byte { return setAt(old, strings.Split(path, "."), nil) })
+	return editBytes(func(old []byte) []byte { return setAt(old, strings.Split(path, "."), nil) })
 }
 
 // setAt returns text with value at path, or without that path if value is nil. It keeps the order

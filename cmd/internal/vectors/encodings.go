@@ -12,12 +12,12 @@ import (
 
 const malformed = trust.Malformed
 
-func encodings() []definition {
-	return slices.Concat(jsonSyntax(), jsonForms(), addresses(), cborEncoding(), versions(), extensions())
+func encodingVectors() []definition {
+	return slices.Concat(jsonSyntax(), jsonForms(), addressForms(), cborEncoding(), formatVersions(), documentExtensions())
 }
 
-func around(before, after string) edit {
-	return rewrite(func(text []byte) []byte { return slices.Concat([]byte(before), text, []byte(after)) })
+func surround(prefix, suffix string) edit {
+	return editBytes(func(text []byte) []byte { return slices.Concat([]byte(prefix), text, []byte(suffix)) })
 }
 
 func jsonSyntax() []definition {
@@ -26,9 +26,9 @@ func jsonSyntax() []definition {
 			accepted,
 			"J1-white-space",
 			"The payload and the envelope have white space around and between their tokens.",
-			around(" \t\r\n", "\n"),
+			surround(" \t\r\n", "\n"),
 			replace(`,"sequence":`, " ,\n \"sequence\" : "),
-			inEnvelope(around("\n", " \r\n")),
+			inEnvelope(surround("\n", " \r\n")),
 		),
 		firstNational(
 			accepted,
@@ -40,7 +40,7 @@ func jsonSyntax() []definition {
 			malformed,
 			"J1-byte-order-mark",
 			"The payload begins with a byte order mark.",
-			around("\ufeff", ""),
+			surround("\ufeff", ""),
 		),
 		firstNational(
 			malformed,
@@ -50,18 +50,18 @@ func jsonSyntax() []definition {
 		),
 		firstNational(malformed, "J1-half-surrogate", "A keyid that no key has is an escaped half of a surrogate pair.",
 			inEnvelope(set("signatures.2", literal(`{"keyid":"\ud840","sig":"AA=="}`)))),
-		firstNational(malformed, "J1-second-value", "A second value follows the payload's object.", around("", "{}")),
+		firstNational(malformed, "J1-second-value", "A second value follows the payload's object.", surround("", "{}")),
 		firstNational(
 			malformed,
 			"J1-form-feed",
 			"A form feed, which is no white space of JSON, follows the envelope.",
-			inEnvelope(around("", "\f")),
+			inEnvelope(surround("", "\f")),
 		),
 
 		firstHead(accepted, "J2-any-order", "The members of a head are in another order, and one name is escaped.",
 			drop("formatVersion"), set("formatVersion", 1), replace(`"epoch"`, `"\u0065poch"`)),
 		firstList(accepted, "J2-zero-allowed", "The optional lastTrustedIndex is 0, which its form allows.",
-			inAnchor("compromisedSince", start), inAnchor("lastTrustedIndex", 0)),
+			setAnchor("compromisedSince", start), setAnchor("lastTrustedIndex", 0)),
 		firstHead(
 			malformed,
 			"J2-unknown-member",
@@ -104,8 +104,8 @@ func jsonSyntax() []definition {
 			"An entry lacks the required member peers, whose value may be empty.",
 			drop("provinces.0.peers"),
 		),
-		firstNational(malformed, "J2-null", "An optional member is null.", inEntry("clocks", literal("null"))),
-		firstNational(malformed, "J2-empty-string", "An optional reason is empty.", inEntry("reason", "")),
+		firstNational(malformed, "J2-null", "An optional member is null.", setEntry("clocks", literal("null"))),
+		firstNational(malformed, "J2-empty-string", "An optional reason is empty.", setEntry("reason", "")),
 		firstList(
 			malformed,
 			"J2-empty-array",
@@ -117,11 +117,11 @@ func jsonSyntax() []definition {
 }
 
 func jsonForms() []definition {
-	from := func(text string) edit { return set("operatorStatusKeys.0.from", literal(text)) }
+	withNumber := func(text string) edit { return set("operatorStatusKeys.0.from", literal(text)) }
 	return []definition{
-		firstList(accepted, "J3-largest-number", "A number is 2^53 − 1.", from("9007199254740991")),
-		firstList(malformed, "J3-number-too-large", "A number is 2^53.", from("9007199254740992")),
-		firstList(malformed, "J3-minus-zero", "A number is -0.", from("-0")),
+		firstList(accepted, "J3-largest-number", "A number is 2^53 − 1.", withNumber("9007199254740991")),
+		firstList(malformed, "J3-number-too-large", "A number is 2^53.", withNumber("9007199254740992")),
+		firstList(malformed, "J3-minus-zero", "A number is -0.", withNumber("-0")),
 		firstNational(malformed, "J3-fraction", "A number is 2.0.", set("threshold", literal("2.0"))),
 		firstNational(malformed, "J3-exponent", "A number is 6e1.", set("policy.skew", literal("6e1"))),
 		firstNational(malformed, "J3-true-for-number", "A number is true.", set("policy.skew", true)),
@@ -129,56 +129,56 @@ func jsonForms() []definition {
 			accepted,
 			"J3-base64",
 			"Bytes have the characters + and /, and padding.",
-			inEntry("caCertificate", "+/+/AQ=="),
+			setEntry("caCertificate", "+/+/AQ=="),
 		),
 		firstNational(
 			malformed,
 			"J3-base64-url",
 			"Bytes are in the alphabet for URLs.",
-			inEntry("caCertificate", "-_-_AQ=="),
+			setEntry("caCertificate", "-_-_AQ=="),
 		),
-		firstNational(malformed, "J3-base64-unpadded", "Bytes lack their padding.", inEntry("caCertificate", "AQ")),
+		firstNational(malformed, "J3-base64-unpadded", "Bytes lack their padding.", setEntry("caCertificate", "AQ")),
 		firstNational(
 			malformed,
 			"J3-base64-unused-bits",
 			"Bytes have unused bits that are not zero.",
-			inEntry("caCertificate", "AR=="),
+			setEntry("caCertificate", "AR=="),
 		),
 		firstNational(
 			malformed,
 			"J3-base64-line-break",
 			"Bytes have a line break.",
-			inEntry("caCertificate", "AQID\nAQID"),
+			setEntry("caCertificate", "AQID\nAQID"),
 		),
 		firstNational(
 			accepted,
 			"J3-earliest-time",
 			"A time is the first second after 1970 began.",
-			inEntry("since", "1970-01-01T00:00:01Z"),
+			setEntry("since", "1970-01-01T00:00:01Z"),
 		),
 		firstNational(
 			malformed,
 			"J3-time-zero",
 			"A time is 1970-01-01T00:00:00Z.",
-			inEntry("since", "1970-01-01T00:00:00Z"),
+			setEntry("since", "1970-01-01T00:00:00Z"),
 		),
 		firstNational(
 			malformed,
 			"J3-time-offset",
 			"A time has an offset.",
-			inEntry("since", "2026-01-01T08:00:00+08:00"),
+			setEntry("since", "2026-01-01T08:00:00+08:00"),
 		),
 		firstNational(
 			malformed,
 			"J3-time-fraction",
 			"A time has a fraction of a second.",
-			inEntry("since", "2026-01-01T00:00:00.0Z"),
+			setEntry("since", "2026-01-01T00:00:00.0Z"),
 		),
 		firstNational(
 			malformed,
 			"J3-no-such-day",
 			"A time is on 29 February 2026.",
-			inEntry("since", "2026-02-29T00:00:00Z"),
+			setEntry("since", "2026-02-29T00:00:00Z"),
 		),
 		firstList(
 			malformed,
@@ -197,10 +197,10 @@ func jsonForms() []definition {
 			accepted,
 			"J3-longest-type",
 			"A type has 128 characters.",
-			inAnchor("credentialTypes.1", strings.Repeat("T", 128)),
+			setAnchor("credentialTypes.1", strings.Repeat("T", 128)),
 		),
-		firstList(malformed, "J3-type-with-star", "A type has a star.", inAnchor("credentialTypes.1", "111*")),
-		firstNational(malformed, "J3-pattern", "A pattern has its star in the middle.", inEntry("types.1", "11*01")),
+		firstList(malformed, "J3-type-with-star", "A type has a star.", setAnchor("credentialTypes.1", "111*")),
+		firstNational(malformed, "J3-pattern", "A pattern has its star in the middle.", setEntry("types.1", "11*01")),
 		firstNational(
 			accepted,
 			"J3-longest-text",
@@ -225,37 +225,37 @@ func jsonForms() []definition {
 			malformed,
 			"J4-trailing-ideographic-space",
 			"A text ends with U+3000.",
-			inEntry("nameZh", "上海\u3000"),
+			setEntry("nameZh", "上海\u3000"),
 		),
 		firstNational(malformed, "J4-direction-mark", "A text has U+202E.", set("operator", "a\u202eb")),
 		firstNational(malformed, "J4-private-use", "A text has U+E000.", set("operator", "a\ue000b")),
-		firstList(malformed, "J4-hangul-filler", "An anchor's name has U+3164.", inAnchor("name", "公安\u3164局")),
+		firstList(malformed, "J4-hangul-filler", "An anchor's name has U+3164.", setAnchor("name", "公安\u3164局")),
 	}
 }
 
-func addresses() []definition {
-	point := func(addresses ...string) edit { return set("supplyPoints", addresses) }
-	peer := func(id string, addrs ...string) edit { return inEntry("peers.0", national.Peer{ID: id, Addrs: addrs}) }
-	longest := "https://example.cn/" + strings.Repeat("a", 493)
+func addressForms() []definition {
+	supplyPoints := func(addresses ...string) edit { return set("supplyPoints", addresses) }
+	peer := func(id string, addrs ...string) edit { return setEntry("peers.0", national.Peer{ID: id, Addrs: addrs}) }
+	longestURL := "https://example.cn/" + strings.Repeat("a", 493)
 	return []definition{
 		firstList(
 			accepted,
 			"J5-addresses",
 			"Addresses have each kind of host, the highest port, a query and the greatest length.",
-			point("https://a-1.example.cn:65535/a%2Fb?c=d&e",
-				"https://192.0.2.255", "https://[2001:db8::1]:8443/", longest),
+			supplyPoints("https://a-1.example.cn:65535/a%2Fb?c=d&e",
+				"https://192.0.2.255", "https://[2001:db8::1]:8443/", longestURL),
 		),
-		firstList(malformed, "J5-too-long", "An address has 513 bytes.", point(longest+"a")),
-		firstList(malformed, "J5-http", "An address has the scheme http.", point("http://example.cn")),
-		firstList(malformed, "J5-user", "An address has a user.", point("https://user@example.cn")),
-		firstList(malformed, "J5-fragment", "An address has a fragment.", point("https://example.cn/#a")),
-		firstList(malformed, "J5-numeric-label", "The last label of a host is numeric.", point("https://192.0.2.256")),
-		firstList(malformed, "J5-port", "A port is 65,536.", point("https://example.cn:65536")),
+		firstList(malformed, "J5-too-long", "An address has 513 bytes.", supplyPoints(longestURL+"a")),
+		firstList(malformed, "J5-http", "An address has the scheme http.", supplyPoints("http://example.cn")),
+		firstList(malformed, "J5-user", "An address has a user.", supplyPoints("https://user@example.cn")),
+		firstList(malformed, "J5-fragment", "An address has a fragment.", supplyPoints("https://example.cn/#a")),
+		firstList(malformed, "J5-numeric-label", "The last label of a host is numeric.", supplyPoints("https://192.0.2.256")),
+		firstList(malformed, "J5-port", "A port is 65,536.", supplyPoints("https://example.cn:65536")),
 		firstList(
 			malformed,
 			"J5-ipv4-in-ipv6",
 			"An IPv6 address has an IPv4 part.",
-			point("https://[::ffff:192.0.2.1]"),
+			supplyPoints("https://[::ffff:192.0.2.1]"),
 		),
 		firstNational(
 			accepted,
@@ -273,12 +273,13 @@ func addresses() []definition {
 	}
 }
 
-// firstBatch edits a batch that revokes the credential, and offers it with the first head.
+// firstBatch defines a vector that edits a batch that revokes the credential, and offers it with
+// the first head.
 func firstBatch(code trust.RefusalCode, name, description string, f func(*batchDraft)) definition {
-	return expecting(code, name, description, func(w *world) {
-		w.national(accepted)
+	return defineCase(code, name, description, func(w *world) {
+		w.offerNational(accepted)
 		w.Append(start, signBatch(w.draftBatch(event(statuslog.StatusRevoked, start)), w.StatusKey(), f))
-		w.head(code)
+		w.offerHead(code)
 		if code == accepted {
 			w.wantStatus("revoked", start, "fresh")
 		} else {
@@ -288,9 +289,9 @@ func firstBatch(code trust.RefusalCode, name, description string, f func(*batchD
 }
 
 func cborEncoding() []definition {
-	encoded := func(f func(payload []byte) []byte) func(*batchDraft) { return func(b *batchDraft) { b.rewrite = f } }
-	swap := func(old, with string) func(*batchDraft) {
-		return encoded(func(payload []byte) []byte { return replaced(payload, old, with) })
+	editPayload := func(f func(payload []byte) []byte) func(*batchDraft) { return func(b *batchDraft) { b.rewrite = f } }
+	replaceBytes := func(old, replacement string) func(*batchDraft) {
+		return editPayload(func(payload []byte) []byte { return mustReplace(payload, old, replacement) })
 	}
 
 	return []definition{
@@ -304,23 +305,23 @@ func cborEncoding() []definition {
 			malformed,
 			"J6-long-integer",
 			"The number of a batch is not in its shortest form.",
-			swap("\x04\x01\x05", "\x04\x18\x01\x05"),
+			replaceBytes("\x04\x01\x05", "\x04\x18\x01\x05"),
 		),
 		firstBatch(malformed, "J6-indefinite-length", "The map of a batch has an indefinite length.",
-			encoded(func(payload []byte) []byte { return slices.Concat([]byte{0xbf}, payload[1:], []byte{0xff}) })),
+			editPayload(func(payload []byte) []byte { return slices.Concat([]byte{0xbf}, payload[1:], []byte{0xff}) })),
 		firstBatch(malformed, "J6-key-order", "Key 6 of a batch comes before key 4.", func(b *batchDraft) {
 			delete(b.payload, uint64(6))
 			b.rewrite = func(payload []byte) []byte {
 				payload[0]++ // the number of keys
-				return replaced(payload, "\x04\x01\x05", "\x06\xf4\x04\x01\x05")
+				return mustReplace(payload, "\x04\x01\x05", "\x06\xf4\x04\x01\x05")
 			}
 		}),
-		firstBatch(malformed, "J6-tag", "The time of a batch has the tag 1.", swap("\x04\x01\x05", "\x04\x01\x05\xc1")),
+		firstBatch(malformed, "J6-tag", "The time of a batch has the tag 1.", replaceBytes("\x04\x01\x05", "\x04\x01\x05\xc1")),
 		firstBatch(
 			malformed,
 			"J6-trailing-byte",
 			"A byte follows the map of a batch.",
-			encoded(func(payload []byte) []byte { return append(payload, 0) }),
+			editPayload(func(payload []byte) []byte { return append(payload, 0) }),
 		),
 		firstBatch(malformed, "J6-unknown-key", "An event has the key 12.", func(b *batchDraft) { b.event(0)[12] = 1 }),
 		firstBatch(malformed, "J6-bad-utf8", "The reason of an event is not UTF-8.", func(b *batchDraft) {
@@ -332,23 +333,23 @@ func cborEncoding() []definition {
 	}
 }
 
-func versions() []definition {
+func formatVersions() []definition {
 	const unsupported = trust.UnsupportedVersion
-	later := all(set("formatVersion", 2), set("later", literal(`[null,-1.5]`)))
+	version2 := combine(set("formatVersion", 2), set("later", literal(`[null,-1.5]`)))
 	return []definition{
 		firstBatch(accepted, "J7-version-1", "Both lists, the head and a batch have version 1.", func(*batchDraft) {}),
 		firstNational(
 			unsupported,
 			"J7-later-national-list",
 			"A national list has version 2 and an unknown member.",
-			later,
+			version2,
 		),
-		firstList(unsupported, "J7-later-trust-list", "A trust list has version 2 and an unknown member.", later),
+		firstList(unsupported, "J7-later-trust-list", "A trust list has version 2 and an unknown member.", version2),
 		firstHead(
 			unsupported,
 			"J7-later-head",
 			"A head has version 2, which follows an unknown member, and lacks its log.",
-			later,
+			version2,
 			drop("log"),
 			drop("formatVersion"),
 			set("formatVersion", 2),
@@ -358,8 +359,8 @@ func versions() []definition {
 			b.payload[9] = "x"
 		}),
 		refused("J7-later-evidence", "An evidence file has version 2 and an unknown member.", func(w *world) {
-			w.begin()
-			w.evidence(unsupported, nil, later)
+			w.offerDefaults()
+			w.offerEvidence(unsupported, nil, version2)
 			w.wantStanding("fresh")
 		}),
 		firstNational(malformed, "J7-zero", "A national list has version 0.", set("formatVersion", 0)),
@@ -369,8 +370,8 @@ func versions() []definition {
 	}
 }
 
-func extensions() []definition {
-	numbered := func(n int) map[string][]byte {
+func documentExtensions() []definition {
+	makeExtensions := func(n int) map[string][]byte {
 		e := map[string][]byte{}
 		for i := range n {
 			e[fmt.Sprint("example.", i)] = []byte{1}
@@ -379,37 +380,37 @@ func extensions() []definition {
 		return e
 	}
 
-	one := func(name string, size int) edit {
+	withExtension := func(name string, size int) edit {
 		return set("extensions", map[string][]byte{name: make([]byte, size)})
 	}
 
 	return []definition{
-		firstNational(accepted, "J8-eight", "A national list has 8 extensions.", set("extensions", numbered(8))),
+		firstNational(accepted, "J8-eight", "A national list has 8 extensions.", set("extensions", makeExtensions(8))),
 		firstList(
 			accepted,
 			"J8-longest-name",
 			"A trust list has an extension whose name has 64 characters.",
-			one(strings.Repeat("a.-9", 16), 1),
+			withExtension(strings.Repeat("a.-9", 16), 1),
 		),
-		firstHead(accepted, "J8-longest-value", "A head has an extension of 512 bytes.", one("a", 512)),
+		firstHead(accepted, "J8-longest-value", "A head has an extension of 512 bytes.", withExtension("a", 512)),
 		firstBatch(accepted, "J8-batch", "A batch with extensions counts.", func(b *batchDraft) {
 			b.payload[8] = map[string][]byte{"b": {1}, "aa": {2}}
 		}),
-		firstNational(malformed, "J8-nine", "A national list has 9 extensions.", set("extensions", numbered(9))),
+		firstNational(malformed, "J8-nine", "A national list has 9 extensions.", set("extensions", makeExtensions(9))),
 		firstNational(
 			malformed,
 			"J8-none",
 			"The extensions of a national list are empty.",
-			set("extensions", numbered(0)),
+			set("extensions", makeExtensions(0)),
 		),
-		firstNational(malformed, "J8-upper-case", "The name of an extension has an upper-case letter.", one("A", 1)),
+		firstNational(malformed, "J8-upper-case", "The name of an extension has an upper-case letter.", withExtension("A", 1)),
 		firstList(
 			malformed,
 			"J8-name-too-long",
 			"The name of an extension has 65 characters.",
-			one(strings.Repeat("a", 65), 1),
+			withExtension(strings.Repeat("a", 65), 1),
 		),
-		firstHead(malformed, "J8-value-too-long", "An extension has 513 bytes.", one("a", 513)),
+		firstHead(malformed, "J8-value-too-long", "An extension has 513 bytes.", withExtension("a", 513)),
 		firstBatch(malformed, "J8-empty-value", "An extension of a batch has no bytes.", func(b *batchDraft) {
 			b.payload[8] = map[string][]byte{"a": {}}
 		}),

@@ -10,38 +10,38 @@ import (
 	"github.com/hutong-project/hutong/trust/trusttest/vector"
 )
 
-func equivocation() []definition {
-	return slices.Concat(contradictingHeads(), evidenceFiles(), proofs())
+func equivocationVectors() []definition {
+	return slices.Concat(contradictingHeads(), evidenceFiles(), equivocationProofs())
 }
 
 func contradictingHeads() []definition {
-	// after offers head 2, with trust list 2 and a revocation, and then a head with edits.
-	after := func(code trust.RefusalCode, name, description, standing string, edits func(w *world) edit) definition {
-		return expecting(code, name, description, func(w *world) {
-			w.begin()
-			w.list()
+	// thirdHead offers head 2, which pins trust list 2 and a revocation, and then an edited head.
+	thirdHead := func(code trust.RefusalCode, name, description, standing string, edits func(w *world) edit) definition {
+		return defineCase(code, name, description, func(w *world) {
+			w.offerDefaults()
+			w.signList()
 			w.logAt(start, statuslog.StatusRevoked)
-			w.head(accepted)
-			w.head(code, edits(w))
+			w.offerHead(accepted)
+			w.offerHead(code, edits(w))
 			w.wantStatus("revoked", start, standing)
 		})
 	}
 
-	contradicting := func(name, description string, edits ...edit) definition {
-		return after(trust.Equivocation, name, description, "equivocating", func(*world) edit { return all(edits...) })
+	conflictCase := func(name, description string, edits ...edit) definition {
+		return thirdHead(trust.Equivocation, name, description, "equivocating", func(*world) edit { return combine(edits...) })
 	}
 
 	return []definition{
-		after(accepted, "E1-consistent", "The next head pins the same trust list and log.", "fresh", func(*world) edit {
-			return all()
+		thirdHead(accepted, "E1-consistent", "The next head pins the same trust list and log.", "fresh", func(*world) edit {
+			return combine()
 		}),
-		contradicting(
+		conflictCase(
 			"E1-same-sequence",
 			"Another head has the accepted sequence.",
 			set("sequence", 2),
 			set("issued", start+1),
 		),
-		after(
+		thirdHead(
 			trust.Equivocation,
 			"E1-lower-version",
 			"The next head pins the former trust list.",
@@ -50,18 +50,18 @@ func contradictingHeads() []definition {
 				return set("trustList", w.Heads[0].TrustList)
 			},
 		),
-		contradicting("E1-smaller-log", "The next head pins a smaller log.", set("log", emptyLog)),
-		contradicting(
+		conflictCase("E1-smaller-log", "The next head pins a smaller log.", set("log", emptyLog)),
+		conflictCase(
 			"E1-other-list",
 			"The next head pins another trust list of the same version.",
 			set("trustList.digest", someDigest),
 		),
-		contradicting(
+		conflictCase(
 			"E1-other-root",
 			"The next head pins another root at the same size.",
 			set("log.root", someDigest),
 		),
-		contradicting(
+		conflictCase(
 			"E1-earlier-with-larger-log",
 			"A head with a lower sequence pins a larger log.",
 			set("sequence", 1),
@@ -72,60 +72,60 @@ func contradictingHeads() []definition {
 			"E1-further-head",
 			"After an equivocation, a head that continues the accepted one is refused.",
 			func(w *world) {
-				w.begin()
-				w.head(trust.Equivocation, set("sequence", 1), set("issued", start+1))
+				w.offerDefaults()
+				w.offerHead(trust.Equivocation, set("sequence", 1), set("issued", start+1))
 				w.logAt(start, statuslog.StatusValid)
-				w.head(trust.Equivocation)
+				w.offerHead(trust.Equivocation)
 				w.wantStanding("equivocating")
 			},
 		),
 	}
 }
 
-// evidence offers an evidence file.
-func (w *world) evidence(expect trust.RefusalCode, proofs []evidence.Proof, edits ...edit) {
-	w.offer(expect, vector.Input{Evidence: edited(evidence.File{Version: 1, Proofs: proofs}, edits...)})
+// offerEvidence offers an evidence file.
+func (w *world) offerEvidence(expect trust.RefusalCode, proofs []evidence.Proof, edits ...edit) {
+	w.offer(expect, vector.Input{Evidence: editedJSON(evidence.File{Version: 1, Proofs: proofs}, edits...)})
 }
 
-// twoHeads returns the proof of two next heads. edits apply to the second, which is issued a second
-// later.
-func (w *world) twoHeads(edits ...edit) evidence.Proof {
+// headsProof returns a proof that consists of two versions of the next head. The edits apply to the
+// second version, which is issued a second later.
+func (w *world) headsProof(edits ...edit) evidence.Proof {
 	return evidence.Proof{
 		Kind:     evidence.KindHeads,
 		Province: shanghai,
 		A:        w.signHead().raw,
-		B:        w.signHead(set("issued", start+1), all(edits...)).raw,
+		B:        w.signHead(set("issued", start+1), combine(edits...)).raw,
 	}
 }
 
-// twoLogs returns the proof that a log of two leaves and one of three differ at index 1. Their
+// forkProof returns the proof that a log of two leaves and a log of three differ at index 1. Their
 // heads do not contradict each other.
-func (w *world) twoLogs() evidence.Proof {
+func (w *world) forkProof() evidence.Proof {
 	hashOf := func(index int) trust.Digest { return sm3.Sum([]byte{0}, w.Leaves[index]) }
-	p := evidence.Proof{Kind: evidence.KindLeaves, Province: shanghai, Fork: &statuslog.Fork{Index: 1}}
+	proof := evidence.Proof{Kind: evidence.KindLeaves, Province: shanghai, Fork: &statuslog.Fork{Index: 1}}
 	w.logAt(start, statuslog.StatusValid)
 	w.logAt(start, statuslog.StatusRevoked)
-	p.A = w.signHead().raw
-	p.Fork.A = statuslog.Inclusion{Leaf: w.Leaves[1], Path: []trust.Digest{hashOf(0)}}
-	w.truncate(1)
+	proof.A = w.signHead().raw
+	proof.Fork.A = statuslog.Inclusion{Leaf: w.Leaves[1], Path: []trust.Digest{hashOf(0)}}
+	w.truncateLog(1)
 	w.logAt(start, statuslog.StatusSuspended)
 	w.logAt(start, statuslog.StatusValid)
-	p.B = w.signHead(set("sequence", 3)).raw
-	p.Fork.B = statuslog.Inclusion{Leaf: w.Leaves[1], Path: []trust.Digest{hashOf(0), hashOf(2)}}
-	return p
+	proof.B = w.signHead(set("sequence", 3)).raw
+	proof.Fork.B = statuslog.Inclusion{Leaf: w.Leaves[1], Path: []trust.Digest{hashOf(0), hashOf(2)}}
+	return proof
 }
 
-// proving offers the usual data, and then an evidence file with one proof about the province. A
-// proof that holds meets its rule.
-func proving(
+// proofCase defines a vector that offers the default data, and then an evidence file with one proof
+// about the province. The vector passes if the proof holds.
+func proofCase(
 	code trust.RefusalCode,
 	name, description string,
-	proof func(*world) evidence.Proof,
+	makeProof func(*world) evidence.Proof,
 	edits ...edit,
 ) definition {
-	return expecting(code, name, description, func(w *world) {
-		w.begin()
-		w.evidence(code, []evidence.Proof{proof(w)}, edits...)
+	return defineCase(code, name, description, func(w *world) {
+		w.offerDefaults()
+		w.offerEvidence(code, []evidence.Proof{makeProof(w)}, edits...)
 		if code == accepted {
 			w.wantStanding("equivocating")
 		} else {
@@ -134,52 +134,52 @@ func proving(
 	})
 }
 
-func ofHeads(edits ...edit) func(*world) evidence.Proof {
-	return func(w *world) evidence.Proof { return w.twoHeads(edits...) }
+func twoHeads(edits ...edit) func(*world) evidence.Proof {
+	return func(w *world) evidence.Proof { return w.headsProof(edits...) }
 }
 
 func evidenceFiles() []definition {
-	padded := func(code trust.RefusalCode, name, description string, size int) definition {
-		return expecting(code, name, description, func(w *world) {
-			w.begin()
-			w.evidence(code, nil)
+	sizeCase := func(code trust.RefusalCode, name, description string, size int) definition {
+		return defineCase(code, name, description, func(w *world) {
+			w.offerDefaults()
+			w.offerEvidence(code, nil)
 			w.padTo(size)
 			w.wantStanding("fresh")
 		})
 	}
 
 	return []definition{
-		padded(accepted, "E2-largest", "A file without proofs has 32 MiB.", 32<<20),
-		padded(trust.TooLarge, "E2-too-large", "A file has one byte more than 32 MiB.", 32<<20+1),
-		proving(malformed, "E2-kind", "A proof has an unknown kind.", ofHeads(), set("proofs.0.kind", "lists")),
-		proving(
+		sizeCase(accepted, "E2-largest", "A file without proofs has 32 MiB.", 32<<20),
+		sizeCase(trust.TooLarge, "E2-too-large", "A file has one byte more than 32 MiB.", 32<<20+1),
+		proofCase(malformed, "E2-kind", "A proof has an unknown kind.", twoHeads(), set("proofs.0.kind", "lists")),
+		proofCase(
 			malformed,
 			"E2-province-missing",
 			"A proof of heads has no province.",
-			ofHeads(),
+			twoHeads(),
 			drop("proofs.0.province"),
 		),
-		proving(
+		proofCase(
 			malformed,
 			"E2-fork-missing",
 			"A proof of leaves has no fork.",
-			ofHeads(),
+			twoHeads(),
 			set("proofs.0.kind", "leaves"),
 		),
-		proving(malformed, "E2-fork-with-heads", "A proof of heads has a fork.", func(w *world) evidence.Proof {
-			p := w.twoHeads()
-			p.Fork = w.twoLogs().Fork
+		proofCase(malformed, "E2-fork-with-heads", "A proof of heads has a fork.", func(w *world) evidence.Proof {
+			p := w.headsProof()
+			p.Fork = w.forkProof().Fork
 			return p
 		}),
 	}
 }
 
-func proofs() []definition {
-	twoLogs := (*world).twoLogs
-	lists := func(code trust.RefusalCode, name, description string, edits ...edit) definition {
-		return expecting(code, name, description, func(w *world) {
-			w.begin()
-			w.evidence(code, []evidence.Proof{{
+func equivocationProofs() []definition {
+	twoLogs := (*world).forkProof
+	listsCase := func(code trust.RefusalCode, name, description string, edits ...edit) definition {
+		return defineCase(code, name, description, func(w *world) {
+			w.offerDefaults()
+			w.offerEvidence(code, []evidence.Proof{{
 				Kind: evidence.KindNationalLists,
 				A:    w.signNational().raw,
 				B:    w.signNational(edits...).raw,
@@ -188,82 +188,82 @@ func proofs() []definition {
 		})
 	}
 
-	other := set("operator", "another")
+	otherOperator := set("operator", "another")
 	return []definition{
-		proving(accepted, "E3-heads", "Two heads have the same sequence.", ofHeads()),
-		proving(
+		proofCase(accepted, "E3-heads", "Two heads have the same sequence.", twoHeads()),
+		proofCase(
 			malformed,
 			"E3-consistent-heads",
 			"Two heads do not contradict each other.",
-			ofHeads(set("sequence", 3)),
+			twoHeads(set("sequence", 3)),
 		),
-		proving(
+		proofCase(
 			trust.UnknownKey,
 			"E3-unknown-key",
 			"No head key has signed the second head.",
-			ofHeads(signedBy(key("other"))),
+			twoHeads(signedBy(key("other"))),
 		),
-		proving(accepted, "E3-leaves", "Two logs of different sizes have different leaves at one index.", twoLogs),
-		proving(
+		proofCase(accepted, "E3-leaves", "Two logs of different sizes have different leaves at one index.", twoLogs),
+		proofCase(
 			trust.RootMismatch,
 			"E3-wrong-path",
 			"The path of the second leaf does not give its head's root.",
 			twoLogs,
 			set("proofs.0.fork.b.path.1", someDigest),
 		),
-		proving(
+		proofCase(
 			trust.RootMismatch,
 			"E3-wrong-first-leaf",
 			"The first leaf is not in the log of its head.",
 			func(w *world) evidence.Proof {
-				p := w.twoLogs()
-				p.Fork.A.Leaf = w.Leaves[2] // of the second log
+				p := w.forkProof()
+				p.Fork.A.Leaf = w.Leaves[2] // a leaf from the second log
 				return p
 			},
 		),
-		proving(
+		proofCase(
 			malformed,
 			"E3-two-epochs",
 			"The logs of two heads have different leaves at one index, but the second head is of the next epoch.",
 			func(w *world) evidence.Proof {
-				p := w.twoLogs()
+				p := w.forkProof()
 				p.B = w.signHead(set("sequence", 3), set("epoch", 2)).raw
 				return p
 			},
 		),
-		proving(
+		proofCase(
 			malformed,
 			"E3-short-path",
 			"The path of the second leaf lacks a digest.",
 			twoLogs,
 			drop("proofs.0.fork.b.path.1"),
 		),
-		proving(malformed, "E3-same-leaf", "Both sides of a fork have the same leaf.", func(w *world) evidence.Proof {
-			p := w.twoLogs()
+		proofCase(malformed, "E3-same-leaf", "Both sides of a fork have the same leaf.", func(w *world) evidence.Proof {
+			p := w.forkProof()
 			p.B = p.A
 			p.Fork.B = p.Fork.A
 			return p
 		}),
 		refused("E3-no-head", "The reader has no head of the province.", func(w *world) {
-			w.national(accepted)
-			w.evidence(trust.Incomplete, []evidence.Proof{w.twoHeads()})
+			w.offerNational(accepted)
+			w.offerEvidence(trust.Incomplete, []evidence.Proof{w.headsProof()})
 			w.wantUnavailable()
 		}),
 		refused("E3-earlier-epoch", "Two heads of an earlier epoch contradict each other.", func(w *world) {
-			w.begin()
-			p := w.twoHeads()
-			w.national(accepted, inEpoch(2, emptyLog))
-			w.head(accepted)
-			w.evidence(trust.WrongEpoch, []evidence.Proof{p})
+			w.offerDefaults()
+			p := w.headsProof()
+			w.offerNational(accepted, inEpoch(2, emptyLog))
+			w.offerHead(accepted)
+			w.offerEvidence(trust.WrongEpoch, []evidence.Proof{p})
 			w.wantStanding("fresh")
 		}),
-		lists(accepted, "E3-national-lists", "Two national lists 2 meet the thresholds.", other),
-		lists(malformed, "E3-same-national-list", "Two envelopes have the same national list.", signedByNational(1, 2)),
-		lists(
+		listsCase(accepted, "E3-national-lists", "Two national lists 2 meet the thresholds.", otherOperator),
+		listsCase(malformed, "E3-same-national-list", "Two envelopes have the same national list.", signedByNational(1, 2)),
+		listsCase(
 			trust.ThresholdMissed,
 			"E3-unsigned-national-list",
 			"The second national list misses the threshold of the list before the fork.",
-			other,
+			otherOperator,
 			newKeys(),
 			signedBy(key("new")),
 		),

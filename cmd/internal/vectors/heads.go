@@ -11,17 +11,18 @@ import (
 	"github.com/hutong-project/hutong/trust/trusttest/vector"
 )
 
-func heads() []definition {
-	return slices.Concat(headForms(), headSignatures(), lastHeads(), headSuccession(), pinnedData(), epochs())
+func headVectors() []definition {
+	return slices.Concat(headForms(), headSignatures(), lastHeads(), headSuccession(), pinnedData(), epochChanges())
 }
 
-// nextHead edits the second head, which is issued ten seconds after the first and pins a revocation.
+// nextHead defines a vector that edits the second head, which is issued ten seconds after the first
+// and pins a revocation.
 func nextHead(code trust.RefusalCode, name, description string, edits ...edit) definition {
-	return expecting(code, name, description, func(w *world) {
-		w.begin()
+	return defineCase(code, name, description, func(w *world) {
+		w.offerDefaults()
 		w.clock += 10
 		w.logAt(start, statuslog.StatusRevoked)
-		w.head(code, edits...)
+		w.offerHead(code, edits...)
 		if code == accepted {
 			w.wantStatus("revoked", start, "fresh")
 		} else {
@@ -30,11 +31,12 @@ func nextHead(code trust.RefusalCode, name, description string, edits ...edit) d
 	})
 }
 
-// logAt logs a status of the usual credential that is effective, signed and recorded at one time.
-func (p *province) logAt(at trust.Time, status statuslog.Status) {
+// logAt logs a status of the default credential that takes effect, is signed and is recorded at
+// eventTime.
+func (p *province) logAt(eventTime trust.Time, status statuslog.Status) {
 	defer func(now trust.Time) { p.w.clock = now }(p.w.clock)
-	p.w.clock = at
-	p.log(event(status, at))
+	p.w.clock = eventTime
+	p.log(event(status, eventTime))
 }
 
 func headForms() []definition {
@@ -87,20 +89,20 @@ func headForms() []definition {
 func headSignatures() []definition {
 	return []definition{
 		passes("H2-any-head-key", "The second of two head keys has signed.", func(w *world) {
-			w.national(accepted, inEntry("headKeys.1", proved("other", national.RoleHead, shanghai)))
-			w.head(accepted, signedBy(key("other")))
+			w.offerNational(accepted, setEntry("headKeys.1", provenKey("other", national.RoleHead, shanghai)))
+			w.offerHead(accepted, signedBy(key("other")))
 			w.wantStanding("fresh")
 		}),
 		refused("H2-no-national-list", "A head arrives before any national list.", func(w *world) {
-			w.national(accepted)
-			w.v.Inputs = nil
-			w.head(trust.NotReady)
+			w.offerNational(accepted)
+			w.vector.Inputs = nil
+			w.offerHead(trust.NotReady)
 			w.wantUnavailable()
 		}),
 		refused("H2-unknown-province", "The national list has no entry for the update's province.", func(w *world) {
-			w.national(accepted)
-			z := w.admit(zhejiang)
-			z.head(trust.UnknownProvince)
+			w.offerNational(accepted)
+			z := w.admitProvince(zhejiang)
+			z.offerHead(trust.UnknownProvince)
 			z.wantUnavailable()
 		}),
 		firstHead(
@@ -114,20 +116,20 @@ func headSignatures() []definition {
 			"H2-altered",
 			"A head was altered after it was signed.",
 			afterSigning(func(e *dsse.Envelope) {
-				e.Payload = replaced(e.Payload, `"sequence":1`, `"sequence":2`)
+				e.Payload = mustReplace(e.Payload, `"sequence":1`, `"sequence":2`)
 			}),
 		),
 		refused("H2-list-key", "The province's list key has signed a head.", func(w *world) {
-			w.national(accepted)
-			w.head(trust.UnknownKey, signedBy(w.ListKey()))
+			w.offerNational(accepted)
+			w.offerHead(trust.UnknownKey, signedBy(w.ListKey()))
 			w.wantUnavailable()
 		}),
 		refused("H2-retired-key", "A retired head key has signed a head before its until.", func(w *world) {
-			w.national(accepted, inEntry("retiredHeadKeys", []national.RetiredKey{{
+			w.offerNational(accepted, setEntry("retiredHeadKeys", []national.RetiredKey{{
 				Key:   key("other").Public(),
 				Until: start + day,
 			}}))
-			w.head(trust.UnknownKey, signedBy(key("other")))
+			w.offerHead(trust.UnknownKey, signedBy(key("other")))
 			w.wantUnavailable()
 		}),
 
@@ -140,43 +142,44 @@ func headSignatures() []definition {
 		),
 		nextHead(trust.WrongEpoch, "H3-higher-epoch", "A head has a higher epoch than the entry.", set("epoch", 2)),
 		refused("H3-lower-epoch", "A head of epoch 1 arrives after epoch 2 has begun.", func(w *world) {
-			w.begin()
-			late := w.signHead()
-			w.national(accepted, inEpoch(2, emptyLog))
-			w.offerHead(trust.WrongEpoch, late)
+			w.offerDefaults()
+			lateHead := w.signHead()
+			w.offerNational(accepted, inEpoch(2, emptyLog))
+			w.offerSignedHead(trust.WrongEpoch, lateHead)
 			w.wantUnavailable()
 		}),
 	}
 }
 
-// pin signs the first trust list and a head with the sequence 2, and returns that head with what
-// pins it after a theft.
-func (w *world) pin() (document, national.Compromise) {
-	l := w.list()
+// signPinnedHead signs the first trust list and a head with sequence 2. It returns the head, and
+// the record that pins it after a key compromise.
+func (w *world) signPinnedHead() (document, national.Compromise) {
+	l := w.signList()
 	h := w.signHead(set("sequence", 2))
-	return h, national.Compromise{Head: refOf(h), TrustList: l.digest, Log: w.logState()}
+	return h, national.Compromise{Head: headRef(h), TrustList: l.digest, Log: w.logState()}
 }
 
 func lastHeads() []definition {
-	const wrong = trust.WrongSuccession
+	const wrongSuccession = trust.WrongSuccession
 
-	// The second national list limits the heads of a province of which the reader has none. It
-	// names head 2; without edits, that head is offered.
-	limited := func(
+	// In a limitCase, the reader has no head of the province, and the second national list
+	// restricts which heads are acceptable. That list names head 2, which is the head offered if
+	// there are no edits.
+	limitCase := func(
 		code trust.RefusalCode,
 		name, description, standing string,
 		limit func(national.Compromise) edit,
 		edits ...edit,
 	) definition {
-		return expecting(code, name, description, func(w *world) {
-			w.national(accepted)
-			offered, c := w.pin()
+		return defineCase(code, name, description, func(w *world) {
+			w.offerNational(accepted)
+			offeredHead, pinned := w.signPinnedHead()
 			if len(edits) > 0 {
-				offered = w.signHead(edits...)
+				offeredHead = w.signHead(edits...)
 			}
 
-			w.national(accepted, limit(c))
-			w.offerHead(code, offered)
+			w.offerNational(accepted, limit(pinned))
+			w.offerSignedHead(code, offeredHead)
 			if code == accepted {
 				w.wantStanding(standing)
 			} else {
@@ -187,44 +190,44 @@ func lastHeads() []definition {
 
 	withdrawn := func(c national.Compromise) edit { return withdrawal(start, c.Head) }
 	return []definition{
-		limited(accepted, "H4-pinned", "In a compromised epoch, the pinned head arrives.", "suspended", theft),
-		limited(
-			wrong,
+		limitCase(accepted, "H4-pinned", "In a compromised epoch, the pinned head arrives.", "suspended", compromise),
+		limitCase(
+			wrongSuccession,
 			"H4-before-pinned",
 			"In a compromised epoch, a head with a lower sequence than the pinned one arrives.",
 			"",
-			theft,
+			compromise,
 			set("sequence", 1),
 		),
-		limited(
-			wrong,
+		limitCase(
+			wrongSuccession,
 			"H4-after-pinned",
 			"In a compromised epoch, a head with a higher sequence than the pinned one arrives.",
 			"",
-			theft,
+			compromise,
 			set("sequence", 3),
 		),
-		limited(
-			wrong,
+		limitCase(
+			wrongSuccession,
 			"H4-other-pinned",
 			"In a compromised epoch, another head with the sequence of the pinned one arrives.",
 			"",
-			theft,
+			compromise,
 			set("sequence", 2),
 			set("issued", start-1),
 		),
-		limited(
-			wrong,
+		limitCase(
+			wrongSuccession,
 			"H4-pinned-with-other-list",
 			"The pinned head does not name the pinned trust list.",
 			"",
 			func(c national.Compromise) edit {
 				c.TrustList = someDigest
-				return theft(c)
+				return compromise(c)
 			},
 		),
-		limited(accepted, "H4-last", "The last head of a withdrawn province arrives.", "withdrawn", withdrawn),
-		limited(
+		limitCase(accepted, "H4-last", "The last head of a withdrawn province arrives.", "withdrawn", withdrawn),
+		limitCase(
 			accepted,
 			"H4-before-last",
 			"A head before the last one of a withdrawn province arrives.",
@@ -232,15 +235,15 @@ func lastHeads() []definition {
 			withdrawn,
 			set("sequence", 1),
 		),
-		limited(
-			wrong,
+		limitCase(
+			wrongSuccession,
 			"H4-after-last",
 			"A head after the last one of a withdrawn province arrives.",
 			"",
 			withdrawn,
 			set("sequence", 3),
 		),
-		limited(
+		limitCase(
 			trust.DigestMismatch,
 			"H4-other-last",
 			"Another head with the sequence of the last one arrives.",
@@ -253,13 +256,14 @@ func lastHeads() []definition {
 }
 
 func headSuccession() []definition {
-	const firstRise = 10 * (365*24*60*60 + 1) // since the province joined
+	const maxFirstSequence = 10 * (365*24*60*60 + 1) // the rise allowed since the province joined
 
-	// An earlier period shows that the rise does not count from the current one.
-	first := func(code trust.RefusalCode, name, description string, sequence int) definition {
-		return expecting(code, name, description, func(w *world) {
-			w.national(accepted, period(national.Suspended, start-2), period(national.Admitted, start-1))
-			w.head(code, set("sequence", sequence))
+	// The entry has an earlier period, to show that the rise is not counted from the start of the
+	// current period.
+	sequenceCase := func(code trust.RefusalCode, name, description string, sequence int) definition {
+		return defineCase(code, name, description, func(w *world) {
+			w.offerNational(accepted, newPeriod(national.Suspended, start-2), newPeriod(national.Admitted, start-1))
+			w.offerHead(code, set("sequence", sequence))
 			w.wantFreshIf(code)
 		})
 	}
@@ -267,30 +271,30 @@ func headSuccession() []definition {
 	return []definition{
 		nextHead(accepted, "H5-same-second", "The next head has the same issued.", set("issued", start)),
 		passes("H5-again", "The accepted head arrives again, which does not make it fresh.", func(w *world) {
-			w.national(accepted)
-			h := w.head(accepted)
+			w.offerNational(accepted)
+			h := w.offerHead(accepted)
 			w.clock += 301
-			w.offerHead(accepted, h)
+			w.offerSignedHead(accepted, h)
 			w.wantStanding("stale")
 		}),
 		refused("H5-replayed", "Head 1 arrives again, when head 2 has long expired.", func(w *world) {
-			w.national(accepted)
-			h := w.head(accepted)
-			w.head(accepted)
+			w.offerNational(accepted)
+			h := w.offerHead(accepted)
+			w.offerHead(accepted)
 			w.clock += 3 * day
-			w.offerHead(trust.Rollback, h)
+			w.offerSignedHead(trust.Rollback, h)
 			w.wantStanding("expired")
 		}),
 		refused("H5-issued", "The next head was issued one second before the accepted one.", func(w *world) {
-			w.begin()
-			w.head(trust.Rollback, set("issued", start-1))
+			w.offerDefaults()
+			w.offerHead(trust.Rollback, set("issued", start-1))
 			w.wantStanding("fresh")
 		}),
 		refused("H5-national-list", "The next head names a lower national list than the accepted one.", func(w *world) {
-			first := w.national(accepted)
-			w.national(accepted)
-			w.head(accepted)
-			w.head(trust.Rollback, set("nationalList.sequence", 1), set("nationalList.digest", first.digest))
+			list1 := w.offerNational(accepted)
+			w.offerNational(accepted)
+			w.offerHead(accepted)
+			w.offerHead(trust.Rollback, set("nationalList.sequence", 1), set("nationalList.digest", list1.digest))
 			w.wantStanding("fresh")
 		}),
 
@@ -301,24 +305,24 @@ func headSuccession() []definition {
 			"The sequence rises by 111 in 10 seconds.",
 			set("sequence", 112),
 		),
-		first(
+		sequenceCase(
 			accepted,
 			"H6-greatest-first",
 			"The first head has the greatest sequence that the time since the first period allows.",
-			firstRise,
+			maxFirstSequence,
 		),
-		first(
+		sequenceCase(
 			trust.FastForward,
 			"H6-first-fast-forward",
 			"The first head's sequence is one above what the time since the first period allows.",
-			firstRise+1,
+			maxFirstSequence+1,
 		),
 		refused(
 			"H6-below-log-state",
 			"The first head of an epoch has a smaller log than its logState.",
 			func(w *world) {
-				w.national(accepted, inEpoch(2, someLog))
-				w.head(trust.Rollback)
+				w.offerNational(accepted, inEpoch(2, someLog))
+				w.offerHead(trust.Rollback)
 				w.wantUnavailable()
 			},
 		),
@@ -326,9 +330,9 @@ func headSuccession() []definition {
 			"H6-other-log-state",
 			"The first head of an epoch has the size of its logState and another root.",
 			func(w *world) {
-				w.national(accepted, inEpoch(2, someLog))
+				w.offerNational(accepted, inEpoch(2, someLog))
 				w.logAt(start, statuslog.StatusValid)
-				w.head(trust.RootMismatch)
+				w.offerHead(trust.RootMismatch)
 				w.wantUnavailable()
 			},
 		),
@@ -356,11 +360,11 @@ func pinnedData() []definition {
 			"H7-former-epoch",
 			"The first head of an epoch pins the stored trust list of the former epoch.",
 			func(w *world) {
-				w.begin()
-				pinned := w.Heads[0].TrustList
-				w.national(accepted, inEpoch(2, emptyLog))
-				first := w.signHead(set("trustList.digest", pinned.Digest))
-				w.offer(trust.WrongEpoch, vector.Input{Province: w.Code, Head: first.raw})
+				w.offerDefaults()
+				pinnedList := w.Heads[0].TrustList
+				w.offerNational(accepted, inEpoch(2, emptyLog))
+				newHead := w.signHead(set("trustList.digest", pinnedList.Digest))
+				w.offer(trust.WrongEpoch, vector.Input{Province: w.Code, Head: newHead.raw})
 				w.wantUnavailable()
 			},
 		),
@@ -378,12 +382,12 @@ func pinnedData() []definition {
 		),
 
 		passes("H8-appended", "Two new leaves follow a stored one.", func(w *world) {
-			w.national(accepted)
+			w.offerNational(accepted)
 			w.logAt(start-2, statuslog.StatusValid)
-			w.head(accepted)
+			w.offerHead(accepted)
 			w.logAt(start, statuslog.StatusSuspended)
 			w.logAt(start, statuslog.StatusRevoked)
-			w.head(accepted)
+			w.offerHead(accepted)
 			w.wantStatus("revoked", start, "fresh")
 		}),
 		nextHead(mismatch, "H8-other-root", "The leaves do not give the head's root.", set("log.root", someDigest)),
@@ -394,92 +398,93 @@ func pinnedData() []definition {
 			set("log.size", 2),
 		),
 		refused("H8-leaf-too-many", "An update has a leaf that its head does not pin.", func(w *world) {
-			w.begin()
+			w.offerDefaults()
 			h := w.signHead()
 			w.logAt(start, statuslog.StatusRevoked)
-			w.offerHead(mismatch, h)
+			w.offerSignedHead(mismatch, h)
 			w.wantStanding("fresh")
 		}),
 		refused("H8-rewritten", "A head pins a longer log in which the stored leaf has been replaced.", func(w *world) {
-			w.national(accepted)
+			w.offerNational(accepted)
 			w.logAt(start, statuslog.StatusRevoked)
-			w.head(accepted)
-			w.truncate(0)
+			w.offerHead(accepted)
+			w.truncateLog(0)
 			w.logAt(start, statuslog.StatusValid)
-			w.stored = 1
+			w.readerLeafCount = 1
 			w.logAt(start, statuslog.StatusValid)
-			w.head(mismatch)
+			w.offerHead(mismatch)
 			w.wantStatus("revoked", start, "fresh")
 		}),
 	}
 }
 
-func epochs() []definition {
-	// twoLeaves offers a suspension and then its end, and returns the log's state between them.
-	twoLeaves := func(w *world) national.LogState {
-		w.national(accepted)
+func epochChanges() []definition {
+	// offerTwoLeaves offers a suspension and the event that lifts it, and returns the log's state
+	// between the two.
+	offerTwoLeaves := func(w *world) national.LogState {
+		w.offerNational(accepted)
 		w.logAt(start-2, statuslog.StatusSuspended)
-		between := w.logState()
+		midState := w.logState()
 		w.logAt(start-1, statuslog.StatusValid)
-		w.head(accepted)
-		return between
+		w.offerHead(accepted)
+		return midState
 	}
 
-	// stolen offers the pinned data, the thief's next head, the national list that pins the former,
-	// and that data again.
-	stolen := func(w *world, thief func()) {
-		w.national(accepted)
+	// playCompromise offers the genuine data, the attacker's next head, a national list that pins
+	// the genuine data, and then the genuine data again.
+	playCompromise := func(w *world, attack func()) {
+		w.offerNational(accepted)
 		w.logAt(start-1, statuslog.StatusSuspended)
-		h, c := w.pin()
-		l := w.pending
-		w.offerHead(accepted, h)
-		thief()
-		w.head(accepted)
-		w.national(accepted, theft(c))
-		w.truncate(1)
-		w.pending = l
-		w.offerHead(accepted, h)
+		pinnedHead, pinned := w.signPinnedHead()
+		pinnedList := w.pendingList
+		w.offerSignedHead(accepted, pinnedHead)
+		attack()
+		w.offerHead(accepted)
+		w.offerNational(accepted, compromise(pinned))
+		w.truncateLog(1)
+		w.pendingList = pinnedList
+		w.offerSignedHead(accepted, pinnedHead)
 	}
 
 	return []definition{
 		passes("H9-log-kept", "A new epoch begins with the whole log.", func(w *world) {
-			twoLeaves(w)
-			w.national(accepted, inEpoch(2, w.logState()))
-			w.head(accepted)
+			offerTwoLeaves(w)
+			w.offerNational(accepted, inEpoch(2, w.logState()))
+			w.offerHead(accepted)
 			w.wantStatus("valid", start-1, "fresh")
 		}),
 		refused("H9-log-truncated", "A new epoch removes the leaf that ended a suspension.", func(w *world) {
-			w.national(accepted, inEpoch(2, twoLeaves(w)))
-			w.truncate(1)
-			w.head(accepted)
+			w.offerNational(accepted, inEpoch(2, offerTwoLeaves(w)))
+			w.truncateLog(1)
+			w.offerHead(accepted)
 			w.wantStatus("suspended", start-2, "fresh")
 		}),
 		refused(
 			"H9-log-emptied",
 			"A new epoch begins with a log that the reader never had, so it receives that log from its first leaf.",
 			func(w *world) {
-				w.national(accepted)
+				w.offerNational(accepted)
 				w.logAt(start-1, statuslog.StatusValid)
-				w.head(accepted)
-				w.truncate(0)
+				w.offerHead(accepted)
+				w.truncateLog(0)
 				w.logAt(start-2, statuslog.StatusSuspended)
-				w.national(accepted, inEpoch(2, w.logState()))
-				w.head(accepted)
+				w.offerNational(accepted, inEpoch(2, w.logState()))
+				w.offerHead(accepted)
 				w.wantStatus("suspended", start-2, "fresh")
 			},
 		),
 		passes("H9-equivocation-ended", "A new epoch ends an equivocation.", func(w *world) {
-			w.begin()
-			w.head(trust.Equivocation, set("sequence", 1), set("issued", start+1))
-			w.national(accepted, inEpoch(2, emptyLog))
-			w.head(accepted)
+			w.offerDefaults()
+			w.offerHead(trust.Equivocation, set("sequence", 1), set("issued", start+1))
+			w.offerNational(accepted, inEpoch(2, emptyLog))
+			w.offerHead(accepted)
 			w.wantStanding("fresh")
 		}),
 		refused(
 			"H9-leaf-dropped",
 			"A compromised epoch drops the accepted leaf with which a thief ended a suspension.",
 			func(w *world) {
-				stolen(w, func() { w.logAt(start, statuslog.StatusValid) })
+				playCompromise(w, func() { w.logAt(start, statuslog.StatusValid) })
 				w.wantStatus("suspended", start-1, "suspended")
 			},
 		),
@@ -487,7 +492,7 @@ func epochs() []definition {
 			"H9-list-dropped",
 			"A compromised epoch drops the accepted trust list with which a thief added an anchor.",
 			func(w *world) {
-				stolen(w, func() { w.list(secondAnchor("thief")) })
+				playCompromise(w, func() { w.signList(secondAnchor("thief")) })
 				w.wantAnchor("thief", vector.Unavailable, "")
 			},
 		),

@@ -1,5 +1,5 @@
-// Command vectors writes the test vectors of the specification that docs/vectors lacks. Run it in
-// the repository's root:
+// Command vectors writes those of the specification's test vectors that are missing from
+// docs/vectors. Run it in the repository's root:
 //
 //	go run ./cmd/internal/vectors [PATTERN]
 //
@@ -28,23 +28,23 @@ import (
 // definitions returns all vectors, in the order of the specification.
 func definitions() []definition {
 	return slices.Concat(
-		encodings(),
-		signatures(),
-		certificates(),
-		nationalLists(),
-		trustLists(),
-		heads(),
-		equivocation(),
-		statusBatches(),
-		logLeaves(),
-		logStates(),
-		freshnessOfData(),
-		verdictResults(),
-		verdictSigners(),
-		verdictLicences(),
-		verdictCertificates(),
-		sealedFiles(),
-		signedReceipts(),
+		encodingVectors(),
+		signatureVectors(),
+		certificateVectors(),
+		nationalListVectors(),
+		trustListVectors(),
+		headVectors(),
+		equivocationVectors(),
+		batchVectors(),
+		leafVectors(),
+		stateVectors(),
+		freshnessVectors(),
+		resultVectors(),
+		signerVectors(),
+		licenceVectors(),
+		revocationVectors(),
+		sealedFileVectors(),
+		receiptVectors(),
 	)
 }
 
@@ -61,8 +61,8 @@ func passes(name, description string, steps func(*world)) definition {
 	return definition{name, true, description, steps}
 }
 
-// refused defines a vector that breaks the rule. It must have exactly one fault, so that the order
-// of checks cannot change its code.
+// refused defines a vector that breaks the rule. The vector must have exactly one defect, so that
+// the order of checks cannot change its code.
 func refused(name, description string, steps func(*world)) definition {
 	return definition{name, false, description, steps}
 }
@@ -93,18 +93,18 @@ func main() {
 }
 
 func writeMissing(dir, pattern string) error {
-	selected, err := regexp.Compile(pattern)
+	nameFilter, err := regexp.Compile(pattern)
 	if err != nil {
 		return err
 	}
 
 	for _, d := range definitions() {
-		if !selected.MatchString(d.name) {
+		if !nameFilter.MatchString(d.name) {
 			continue
 		}
 
 		v, path := d.build()
-		if err := create(filepath.Join(dir, path), v); err != nil && !errors.Is(err, fs.ErrExist) {
+		if err := writeNewFile(filepath.Join(dir, path), v); err != nil && !errors.Is(err, fs.ErrExist) {
 			return fmt.Errorf("writing %s: %w", d.name, err)
 		}
 	}
@@ -112,7 +112,7 @@ func writeMissing(dir, pattern string) error {
 	return nil
 }
 
-func create(path string, v *vector.Vector) error {
+func writeNewFile(path string, v *vector.Vector) error {
 	data, err := v.Marshal()
 	if err != nil {
 		return err

@@ -13,14 +13,14 @@ import (
 const contradiction = trust.Contradiction
 
 var (
-	joined     = start - 365*day // when the provinces were admitted
+	joinedAt   = start - 365*day // when the provinces were admitted
 	someDigest = sm3.Sum([]byte("example"))
 	emptyLog   = national.LogState{Root: sm3.Sum()}
 	someLog    = national.LogState{Size: 1, Root: someDigest}
 	someHead   = national.HeadRef{Epoch: 1, Sequence: 5, Digest: someDigest}
 )
 
-func nationalLists() []definition {
+func nationalListVectors() []definition {
 	return slices.Concat(
 		nationalForms(),
 		nationalContradictions(),
@@ -32,21 +32,21 @@ func nationalLists() []definition {
 	)
 }
 
-// proved returns the named key with its proof.
-func proved(name string, role national.Role, code trust.Province) national.Key {
+// provenKey returns the named key with its proof.
+func provenKey(name string, role national.Role, code trust.Province) national.Key {
 	return national.Key{
 		Key:   key(name).Public(),
-		Proof: signature(key(name), []byte("hutong/key-proof/v1\x00"+string(role)+"\x00"+string(code))).Sig,
+		Proof: signMessage(key(name), []byte("hutong/key-proof/v1\x00"+string(role)+"\x00"+string(code))).Sig,
 	}
 }
 
 // inShanghai edits the first entry of a national list.
 func inShanghai(f func(*national.Province)) edit {
-	return change(func(l *national.List) { f(&l.Provinces[0]) })
+	return editValue(func(l *national.List) { f(&l.Provinces[0]) })
 }
 
-// period begins a new period of Shanghai's status.
-func period(status national.Status, since trust.Time) edit {
+// newPeriod begins a new period of Shanghai's status.
+func newPeriod(status national.Status, since trust.Time) edit {
 	return inShanghai(func(p *national.Province) {
 		p.History = append(p.History, national.Period{Status: p.Status, Since: p.Since, Reason: p.Reason})
 		p.Status = status
@@ -55,30 +55,31 @@ func period(status national.Status, since trust.Time) edit {
 	})
 }
 
-func withdrawal(since trust.Time, last national.HeadRef) edit {
-	return all(period(national.Withdrawn, since), inEntry("lastHead", last))
+func withdrawal(since trust.Time, lastHead national.HeadRef) edit {
+	return combine(newPeriod(national.Withdrawn, since), setEntry("lastHead", lastHead))
 }
 
-// theft suspends Shanghai and pins its last data that counts.
-func theft(c national.Compromise) edit {
-	return all(period(national.Suspended, start), inEntry("compromised", c))
+// compromise suspends Shanghai and pins the last of its data that still counts.
+func compromise(c national.Compromise) edit {
+	return combine(newPeriod(national.Suspended, start), setEntry("compromised", c))
 }
 
 func inEpoch(epoch int, log national.LogState) edit {
-	return all(inEntry("epoch", epoch), inEntry("logState", log))
+	return combine(setEntry("epoch", epoch), setEntry("logState", log))
 }
 
-// refOf returns the reference to a well-formed head.
-func refOf(d document) national.HeadRef {
+// headRef returns the reference to a well-formed head.
+func headRef(d document) national.HeadRef {
 	h := must(head.Read(d.raw))
 	return national.HeadRef{Epoch: h.Epoch, Sequence: h.Sequence, Digest: d.digest}
 }
 
-// twoProvinces edits a first national list that also has Zhejiang, and that is refused.
+// twoProvinces defines a vector in which the first national list also includes Zhejiang, and is
+// refused because of the edits.
 func twoProvinces(code trust.RefusalCode, name, description string, edits ...edit) definition {
 	return refused(name, description, func(w *world) {
-		w.admit(zhejiang)
-		w.national(code, edits...)
+		w.admitProvince(zhejiang)
+		w.offerNational(code, edits...)
 		w.wantUnavailable()
 	})
 }
@@ -96,14 +97,14 @@ func nationalForms() []definition {
 			accepted,
 			"N1-optional-members",
 			"An entry has optional members, and clocks with their least values.",
-			inEntry("reason", "joined"),
-			inEntry("clocks", national.Clocks{HeadInterval: 1, MaxHeadAge: 2}),
-			inEntry("authorities", []string{"11330000*"}),
-			inEntry("retiredHeadKeys", []national.RetiredKey{{Key: key("other").Public(), Until: start}}),
-			inEntry("api", national.API{URLs: []string{"http://192.0.2.1:8100"}}),
+			setEntry("reason", "joined"),
+			setEntry("clocks", national.Clocks{HeadInterval: 1, MaxHeadAge: 2}),
+			setEntry("authorities", []string{"11330000*"}),
+			setEntry("retiredHeadKeys", []national.RetiredKey{{Key: key("other").Public(), Until: start}}),
+			setEntry("api", national.API{URLs: []string{"http://192.0.2.1:8100"}}),
 		),
 		passes("N1-no-provinces", "A list has neither provinces nor roots.", func(w *world) {
-			w.national(accepted, drop("provinces.0"), drop("roots.0"))
+			w.offerNational(accepted, drop("provinces.0"), drop("roots.0"))
 			w.wantUnavailable()
 		}),
 		firstNational(malformed, "N1-skew-too-large", "The skew is 3,601.", set("policy.skew", 3601)),
@@ -111,35 +112,35 @@ func nationalForms() []definition {
 			malformed,
 			"N1-grace-too-long",
 			"The grace of an entry is 31,622,401.",
-			inEntry("clocks", national.Clocks{HeadInterval: 30, MaxHeadAge: 300, Grace: 31622401}),
+			setEntry("clocks", national.Clocks{HeadInterval: 30, MaxHeadAge: 300, Grace: 31622401}),
 		),
 		firstNational(
 			malformed,
 			"N1-epoch-zero",
 			"The epoch of an entry is 0.",
-			inEntry("epoch", 0),
-			inEntry("logState", emptyLog),
+			setEntry("epoch", 0),
+			setEntry("logState", emptyLog),
 		),
-		firstNational(malformed, "N1-status", "The status of an entry is granted.", inEntry("status", "granted")),
-		firstNational(malformed, "N1-algorithm", "An entry has the algorithm ES256.", inEntry("algorithms.1", "ES256")),
+		firstNational(malformed, "N1-status", "The status of an entry is granted.", setEntry("status", "granted")),
+		firstNational(malformed, "N1-algorithm", "An entry has the algorithm ES256.", setEntry("algorithms.1", "ES256")),
 		firstNational(malformed, "N1-no-head-key", "An entry has no head key.", drop("provinces.0.headKeys.0")),
 		firstNational(
 			malformed,
 			"N1-short-authority-pattern",
 			"A pattern of authorities has 7 characters before its star.",
-			inEntry("authorities", []string{"1133000*"}),
+			setEntry("authorities", []string{"1133000*"}),
 		),
 		firstNational(malformed, "N1-root", "A root is no certificate.", set("roots.1", []byte("no certificate"))),
-		firstNational(malformed, "N1-root-twice", "A root occurs twice.", change(func(l *national.List) {
+		firstNational(malformed, "N1-root-twice", "A root occurs twice.", editValue(func(l *national.List) {
 			l.Roots = slices.Repeat(l.Roots, 2)
 		})),
 		firstNational(
 			malformed,
 			"N1-pattern-twice",
 			"A pattern occurs twice in the types of an entry.",
-			inEntry("types.1", "*"),
+			setEntry("types.1", "*"),
 		),
-		twoProvinces(malformed, "N1-order", "The provinces descend.", change(func(l *national.List) {
+		twoProvinces(malformed, "N1-order", "The provinces descend.", editValue(func(l *national.List) {
 			slices.Reverse(l.Provinces)
 		})),
 	}
@@ -147,7 +148,7 @@ func nationalForms() []definition {
 
 func nationalContradictions() []definition {
 	peer := national.Peer{ID: "12D3KooWExample"}
-	stolen := national.Compromise{Head: someHead, TrustList: someDigest, Log: emptyLog}
+	pinned := national.Compromise{Head: someHead, TrustList: someDigest, Log: emptyLog}
 	return []definition{
 		firstNational(
 			accepted,
@@ -156,8 +157,8 @@ func nationalContradictions() []definition {
 			set("nextUpdate", start+1),
 			set("threshold", 3),
 			signedByNational(0, 1, 2),
-			period(national.Suspended, joined+1),
-			period(national.Admitted, joined+2),
+			newPeriod(national.Suspended, joinedAt+1),
+			newPeriod(national.Admitted, joinedAt+2),
 		),
 		firstNational(contradiction, "N2-next-update", "nextUpdate equals issued.", set("nextUpdate", start)),
 		firstNational(contradiction, "N2-previous-in-first", "List 1 has a previous.", set("previous", someDigest)),
@@ -166,14 +167,14 @@ func nationalContradictions() []definition {
 			contradiction,
 			"N2-threshold",
 			"The list threshold of an entry exceeds the number of its keys.",
-			inEntry("listThreshold", 2),
+			setEntry("listThreshold", 2),
 		),
 		firstNational(contradiction, "N2-threshold-zero", "The coordinator's threshold is 0.", set("threshold", 0)),
 		firstNational(
 			contradiction,
 			"N2-list-threshold-zero",
 			"The list threshold of an entry is 0.",
-			inEntry("listThreshold", 0),
+			setEntry("listThreshold", 0),
 		),
 		firstNational(
 			contradiction,
@@ -185,7 +186,7 @@ func nationalContradictions() []definition {
 			contradiction,
 			"N2-key-twice",
 			"A key of the coordinator is also a head key.",
-			inEntry("headKeys.1", proved("national 2", national.RoleHead, shanghai)),
+			setEntry("headKeys.1", provenKey("national 2", national.RoleHead, shanghai)),
 		),
 		firstNational(
 			contradiction,
@@ -199,7 +200,7 @@ func nationalContradictions() []definition {
 			contradiction,
 			"N2-peer-twice",
 			"Two provinces have the same peer id.",
-			inEntry("peers.0", peer),
+			setEntry("peers.0", peer),
 			set("provinces.1.peers.0", peer),
 		),
 		firstNational(contradiction, "N2-no-root", "A list has a province and no root.", drop("roots.0")),
@@ -207,14 +208,14 @@ func nationalContradictions() []definition {
 			contradiction,
 			"N2-periods",
 			"Two periods begin at the same time.",
-			period(national.Suspended, joined),
+			newPeriod(national.Suspended, joinedAt),
 		),
 		firstNational(
 			contradiction,
 			"N2-withdrawal-in-history",
 			"A period of the history is withdrawn.",
-			period(national.Withdrawn, joined+1),
-			period(national.Admitted, joined+2),
+			newPeriod(national.Withdrawn, joinedAt+1),
+			newPeriod(national.Admitted, joinedAt+2),
 		),
 		firstNational(
 			contradiction,
@@ -226,13 +227,13 @@ func nationalContradictions() []definition {
 			contradiction,
 			"N2-last-head-missing",
 			"A withdrawn entry has no lastHead.",
-			period(national.Withdrawn, start),
+			newPeriod(national.Withdrawn, start),
 		),
 		firstNational(
 			contradiction,
 			"N2-last-head-of-admitted",
 			"An admitted entry has a lastHead.",
-			inEntry("lastHead", someHead),
+			setEntry("lastHead", someHead),
 		),
 		firstNational(
 			contradiction,
@@ -245,58 +246,58 @@ func nationalContradictions() []definition {
 			contradiction,
 			"N2-two-cas",
 			"An entry has caKey and caCertificate.",
-			inEntry("caKey", key("other").Public()),
-			inEntry("caCertificate", []byte{1}),
+			setEntry("caKey", key("other").Public()),
+			setEntry("caCertificate", []byte{1}),
 		),
-		firstNational(contradiction, "N2-log-state-missing", "Epoch 2 has no logState.", inEntry("epoch", 2)),
+		firstNational(contradiction, "N2-log-state-missing", "Epoch 2 has no logState.", setEntry("epoch", 2)),
 		firstNational(
 			contradiction,
 			"N2-log-state-root",
 			"A log state of size 1 has the root of no leaves.",
 			inEpoch(2, emptyLog),
-			inEntry("logState.size", 1),
+			setEntry("logState.size", 1),
 		),
 		firstNational(
 			contradiction,
 			"N2-compromised-later",
 			"The compromised head is of a later epoch.",
-			theft(stolen),
-			inEntry("compromised.head.epoch", 2),
+			compromise(pinned),
+			setEntry("compromised.head.epoch", 2),
 		),
 		firstNational(
 			contradiction,
 			"N2-compromised-admitted",
 			"An entry is admitted in its compromised epoch.",
-			inEntry("compromised", stolen),
+			setEntry("compromised", pinned),
 		),
 	}
 }
 
 func keyProofs() []definition {
-	const bad = trust.BadSignature
+	const badSignature = trust.BadSignature
 	return []definition{
 		firstNational(
 			accepted,
 			"N3-proved",
 			"Further keys are proved for each role.",
-			set("keys.3", proved("a", national.RoleNational, "")),
-			inEntry("listKeys.1", proved("b", national.RoleList, shanghai)),
-			inEntry("headKeys.1", proved("c", national.RoleHead, shanghai)),
+			set("keys.3", provenKey("a", national.RoleNational, "")),
+			setEntry("listKeys.1", provenKey("b", national.RoleList, shanghai)),
+			setEntry("headKeys.1", provenKey("c", national.RoleHead, shanghai)),
 		),
 		firstNational(
-			bad,
+			badSignature,
 			"N3-other-role",
 			"A head key is proved for the role list.",
-			inEntry("headKeys.1", proved("a", national.RoleList, shanghai)),
+			setEntry("headKeys.1", provenKey("a", national.RoleList, shanghai)),
 		),
 		firstNational(
-			bad,
+			badSignature,
 			"N3-other-province",
 			"A list key is proved for another province.",
-			inEntry("listKeys.1", proved("a", national.RoleList, zhejiang)),
+			setEntry("listKeys.1", provenKey("a", national.RoleList, zhejiang)),
 		),
-		firstNational(bad, "N3-other-key", "A key of the coordinator has the proof of another key.",
-			set("keys.3", proved("a", national.RoleNational, "")), set("keys.3.key", key("b").Public())),
+		firstNational(badSignature, "N3-other-key", "A key of the coordinator has the proof of another key.",
+			set("keys.3", provenKey("a", national.RoleNational, "")), set("keys.3.key", key("b").Public())),
 	}
 }
 
@@ -307,7 +308,7 @@ func revokedCertificates() []definition {
 		Reason string     `json:"reason"`
 	}
 	series := func(entries ...entry) edit {
-		return all(
+		return combine(
 			set("revokedCertificates", []national.RootCRL{{
 				Issuer:     sm2Party("root").name,
 				Series:     someDigest,
@@ -340,7 +341,7 @@ func revokedCertificates() []definition {
 			series(serial("01"), serial("0080")),
 		),
 		firstNational(malformed, "N4-series-twice", "Two series have the same digest.", series(serial("01")),
-			change(func(l *national.List) { l.RevokedCertificates = slices.Repeat(l.RevokedCertificates, 2) })),
+			editValue(func(l *national.List) { l.RevokedCertificates = slices.Repeat(l.RevokedCertificates, 2) })),
 		firstNational(contradiction, "N4-since", "An entry's since is one second after thisUpdate.", series(entry{
 			"01",
 			start + 1,
@@ -351,47 +352,47 @@ func revokedCertificates() []definition {
 
 // newKeys replaces the coordinator's keys with the one key "new".
 func newKeys() edit {
-	return all(set("keys", []national.Key{proved("new", national.RoleNational, "")}), set("threshold", 1))
+	return combine(set("keys", []national.Key{provenKey("new", national.RoleNational, "")}), set("threshold", 1))
 }
 
 func nationalSuccession() []definition {
-	const missed = trust.ThresholdMissed
-	seventh := all(set("sequence", 7), set("previous", someDigest))
-	suspension := period(national.Suspended, start)
+	const belowThreshold = trust.ThresholdMissed
+	sequence7 := combine(set("sequence", 7), set("previous", someDigest))
+	suspension := newPeriod(national.Suspended, start)
 	return []definition{
-		firstNational(accepted, "N5-pinned", "The pinned list has the sequence 7.", seventh),
+		firstNational(accepted, "N5-pinned", "The pinned list has the sequence 7.", sequence7),
 		refused("N5-not-pinned", "The first list is fully signed and has another digest than the pin.", func(w *world) {
-			w.v.Pin = w.signNational(set("operator", "another")).digest
-			w.national(trust.NotPinned)
+			w.vector.Pin = w.signNational(set("operator", "another")).digest
+			w.offerNational(trust.NotPinned)
 			w.wantUnavailable()
 		}),
 		firstNational(
-			missed,
+			belowThreshold,
 			"N5-threshold",
 			"The pinned list is signed by one of its keys and by an unlisted one.",
 			signedBy(nationalKey(0), key("other")),
 		),
 
 		passes("N6-next", "List 2 takes effect, although list 1 is past its nextUpdate.", func(w *world) {
-			w.national(accepted)
+			w.offerNational(accepted)
 			w.clock += 40 * day
-			w.national(accepted)
-			w.head(accepted)
+			w.offerNational(accepted)
+			w.offerHead(accepted)
 			w.wantStanding("fresh")
 		}),
 		passes("N6-again", "List 1 arrives again after list 2, and has no effect.", func(w *world) {
-			first := w.national(accepted)
-			w.head(accepted)
-			w.national(accepted, suspension)
-			w.offerNational(accepted, first)
+			list1 := w.offerNational(accepted)
+			w.offerHead(accepted)
+			w.offerNational(accepted, suspension)
+			w.offerSignedNational(accepted, list1)
 			w.wantStanding("suspended")
 		}),
 		refused("N6-rollback", "List 1 arrives after list 2, which was pinned.", func(w *world) {
-			first := w.signNational()
-			w.RecordNational(must(national.Read(first.raw)))
-			w.national(accepted, suspension)
-			w.head(accepted)
-			w.offerNational(trust.Rollback, first)
+			list1 := w.signNational()
+			w.RecordNational(must(national.Read(list1.raw)))
+			w.offerNational(accepted, suspension)
+			w.offerHead(accepted)
+			w.offerSignedNational(trust.Rollback, list1)
 			w.wantStanding("suspended")
 		}),
 		nextNational(trust.Incomplete, "N6-gap", "List 3 arrives after list 1.", suspension, set("sequence", 3)),
@@ -404,7 +405,7 @@ func nationalSuccession() []definition {
 			signedBy(nationalKey(0), nationalKey(1), key("new")),
 		),
 		nextNational(
-			missed,
+			belowThreshold,
 			"N7-former-threshold",
 			"A list with new keys misses the threshold of the list in force.",
 			suspension,
@@ -412,7 +413,7 @@ func nationalSuccession() []definition {
 			signedBy(nationalKey(0), key("new")),
 		),
 		nextNational(
-			missed,
+			belowThreshold,
 			"N7-own-threshold",
 			"A list with new keys misses its own threshold.",
 			suspension,
@@ -428,9 +429,9 @@ func nationalSuccession() []definition {
 			set("issued", start-1),
 		),
 		refused("N8-epoch", "The next list lowers an epoch from 3 to 2.", func(w *world) {
-			w.national(accepted, inEpoch(3, emptyLog))
-			w.head(accepted)
-			w.national(trust.Rollback, inEntry("epoch", 2))
+			w.offerNational(accepted, inEpoch(3, emptyLog))
+			w.offerHead(accepted)
+			w.offerNational(trust.Rollback, setEntry("epoch", 2))
 			w.wantStanding("fresh")
 		}),
 
@@ -458,112 +459,113 @@ func nationalSuccession() []definition {
 }
 
 func entrySuccession() []definition {
-	const wrong = trust.WrongSuccession
+	const wrongSuccession = trust.WrongSuccession
 
-	// The reader has no head, so only the code of the second list shows the rule.
-	two := func(code trust.RefusalCode, name, description string, first edit, second ...edit) definition {
-		return expecting(code, name, description, func(w *world) {
-			w.national(accepted, first)
-			w.national(code, second...)
+	// The reader has no head, so the rule's effect shows only in the code that the second list
+	// gets.
+	twoLists := func(code trust.RefusalCode, name, description string, firstEdit edit, secondEdits ...edit) definition {
+		return defineCase(code, name, description, func(w *world) {
+			w.offerNational(accepted, firstEdit)
+			w.offerNational(code, secondEdits...)
 			w.wantUnavailable()
 		})
 	}
 
-	stolen := theft(national.Compromise{Head: someHead, TrustList: someDigest, Log: someLog})
+	keyTheft := compromise(national.Compromise{Head: someHead, TrustList: someDigest, Log: someLog})
 	newKey := func(role national.Role) edit {
-		return inEntry(fmt.Sprint(role, "Keys.0"), proved(fmt.Sprint("new ", role), role, shanghai))
+		return setEntry(fmt.Sprint(role, "Keys.0"), provenKey(fmt.Sprint("new ", role), role, shanghai))
 	}
 
 	newListKey := newKey(national.RoleList)
 	newHeadKey := newKey(national.RoleHead)
 	return []definition{
 		passes("N9-withdrawal", "The next list adds a period, with which the province is withdrawn.", func(w *world) {
-			w.national(accepted)
-			w.national(accepted, withdrawal(start, refOf(w.head(accepted))))
+			w.offerNational(accepted)
+			w.offerNational(accepted, withdrawal(start, headRef(w.offerHead(accepted))))
 			w.wantStanding("withdrawn")
 		}),
-		nextNational(wrong, "N9-province-removed", "The next list lacks the province.", drop("provinces.0")),
+		nextNational(wrongSuccession, "N9-province-removed", "The next list lacks the province.", drop("provinces.0")),
 		nextNational(
-			wrong,
+			wrongSuccession,
 			"N9-period-lost",
 			"The next list suspends the province and omits the former period.",
-			inEntry("status", "suspended"),
-			inEntry("since", start),
+			setEntry("status", "suspended"),
+			setEntry("since", start),
 		),
 		nextNational(
-			wrong,
+			wrongSuccession,
 			"N9-reason-changed",
 			"The next list adds a reason to the current period.",
-			inEntry("reason", "joined"),
+			setEntry("reason", "joined"),
 		),
-		two(
-			wrong,
+		twoLists(
+			wrongSuccession,
 			"N9-last-head-changed",
 			"The next list changes the lastHead.",
 			withdrawal(start, someHead),
-			inEntry("lastHead.sequence", 6),
+			setEntry("lastHead.sequence", 6),
 		),
-		two(
-			wrong,
+		twoLists(
+			wrongSuccession,
 			"N9-log-state-changed",
 			"The next list changes the logState within the epoch.",
 			inEpoch(2, emptyLog),
-			inEntry("logState", someLog),
+			setEntry("logState", someLog),
 		),
-		two(
+		twoLists(
 			accepted,
 			"N9-earlier-theft",
 			"The next list moves the compromised head to a lower sequence.",
-			stolen,
-			inEntry("compromised.head.sequence", 4),
+			keyTheft,
+			setEntry("compromised.head.sequence", 4),
 		),
-		two(
-			wrong,
+		twoLists(
+			wrongSuccession,
 			"N9-later-theft",
 			"The next list moves the compromised head to a higher sequence.",
-			stolen,
-			inEntry("compromised.head.sequence", 6),
+			keyTheft,
+			setEntry("compromised.head.sequence", 6),
 		),
-		two(wrong, "N9-theft-removed", "The next list omits compromised.", stolen, drop("provinces.0.compromised")),
-		two(
+		twoLists(wrongSuccession, "N9-theft-removed", "The next list omits compromised.", keyTheft, drop("provinces.0.compromised")),
+		twoLists(
 			accepted,
 			"N9-after-theft",
 			"The epoch after a compromised one has the pinned log and new keys.",
-			stolen,
+			keyTheft,
 			inEpoch(2, someLog),
 			newListKey,
 			newHeadKey,
 		),
-		two(
-			wrong,
+		twoLists(
+			wrongSuccession,
 			"N9-after-theft-other-log",
 			"The epoch after a compromised one begins with another log.",
-			stolen,
+			keyTheft,
 			inEpoch(2, emptyLog),
 			newListKey,
 			newHeadKey,
 		),
-		two(
-			wrong,
+		twoLists(
+			wrongSuccession,
 			"N9-after-theft-same-key",
 			"The epoch after a compromised one keeps a head key.",
-			stolen,
+			keyTheft,
 			inEpoch(2, someLog),
 			newListKey,
 		),
-		two(
-			wrong,
+		twoLists(
+			wrongSuccession,
 			"N9-after-theft-same-list-key",
 			"The epoch after a compromised one keeps a list key.",
-			stolen,
+			keyTheft,
 			inEpoch(2, someLog),
 			newHeadKey,
 		),
-		two(
-			wrong,
+		twoLists(
+			wrongSuccession,
 			"N9-after-theft-retired-key",
 			"The epoch after a compromised one retires a former head key.",
-			stolen,
+			keyTheft,
 			inEpoch(2, someLog),
 			inShanghai(func(p *national.Province) {
 				p.RetiredHeadKeys = []national.RetiredKey{{Key: p.HeadKeys[0].Key, Until: start}}
@@ -576,19 +578,20 @@ func entrySuccession() []definition {
 
 func nationalForks() []definition {
 	const fork = trust.Equivocation
-	other := set("operator", "another")
-	rotation := all(newKeys(), signedBy(nationalKey(0), nationalKey(1), key("new")))
+	otherOperator := set("operator", "another")
+	rotation := combine(newKeys(), signedBy(nationalKey(0), nationalKey(1), key("new")))
 
-	// rival offers list 2, then lists with the edits in later, and then another list 2.
-	rival := func(w *world, code trust.RefusalCode, edits edit, later ...edit) {
-		w.begin()
-		second := w.signNational(other, edits)
-		w.national(accepted)
-		for _, e := range later {
-			w.national(accepted, e)
+	// offerFork offers list 2, then one more list for each of laterEdits, and finally a different
+	// list 2.
+	offerFork := func(w *world, code trust.RefusalCode, forkEdit edit, laterEdits ...edit) {
+		w.offerDefaults()
+		forkedList := w.signNational(otherOperator, forkEdit)
+		w.offerNational(accepted)
+		for _, e := range laterEdits {
+			w.offerNational(accepted, e)
 		}
 
-		w.offerNational(code, second)
+		w.offerSignedNational(code, forkedList)
 	}
 
 	return []definition{
@@ -596,31 +599,31 @@ func nationalForks() []definition {
 			"N11-same-number",
 			"A second list 2 proves a fork, and the list in force is contested.",
 			func(w *world) {
-				rival(w, fork, all())
+				offerFork(w, fork, combine())
 				w.wantStanding("stale")
 			},
 		),
 		refused("N11-other-previous", "List 2 names another previous, which proves a fork.", func(w *world) {
-			w.begin()
-			w.national(fork, set("previous", someDigest))
+			w.offerDefaults()
+			w.offerNational(fork, set("previous", someDigest))
 			w.wantStanding("stale")
 		}),
 		refused("N11-first-list", "A second list 1 meets the threshold of the pinned one.", func(w *world) {
-			second := w.signNational(other)
-			w.begin()
-			w.offerNational(fork, second)
+			forkedList := w.signNational(otherOperator)
+			w.offerDefaults()
+			w.offerSignedNational(fork, forkedList)
 			w.wantStanding("stale")
 		}),
 		refused("N11-same-keys", "A later list with the same keys is still contested.", func(w *world) {
-			rival(w, fork, all())
-			w.national(accepted)
+			offerFork(w, fork, combine())
+			w.offerNational(accepted)
 			w.wantStanding("stale")
 		}),
 		refused(
 			"N11-former-keys",
 			"A fork whose signers have been replaced is refused, and contests nothing.",
 			func(w *world) {
-				rival(w, fork, all(), rotation)
+				offerFork(w, fork, combine(), rotation)
 				w.wantStanding("fresh")
 			},
 		),
@@ -628,7 +631,7 @@ func nationalForks() []definition {
 			"N11-unproven",
 			"A second list 2 meets only the threshold of its own keys, so it proves no fork.",
 			func(w *world) {
-				rival(w, trust.ThresholdMissed, all(newKeys(), signedBy(key("new"))))
+				offerFork(w, trust.ThresholdMissed, combine(newKeys(), signedBy(key("new"))))
 				w.wantStanding("fresh")
 			},
 		),
@@ -636,13 +639,13 @@ func nationalForks() []definition {
 			"N11-own-threshold",
 			"A second list 2 meets the threshold of list 1 and misses its own, so it proves no fork.",
 			func(w *world) {
-				rival(w, trust.ThresholdMissed, newKeys())
+				offerFork(w, trust.ThresholdMissed, newKeys())
 				w.wantStanding("fresh")
 			},
 		),
 		passes("N11-new-keys", "After a fork, a list with new keys is not contested.", func(w *world) {
-			rival(w, fork, all())
-			w.national(accepted, rotation)
+			offerFork(w, fork, combine())
+			w.offerNational(accepted, rotation)
 			w.wantStanding("fresh")
 		}),
 	}

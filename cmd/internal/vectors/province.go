@@ -19,11 +19,11 @@ import (
 // A province signs trust lists, heads and batches, and offers them to the reader.
 type province struct {
 	*trusttest.Province
-	authority *trusttest.Authority // of the anchor anchorID
+	authority *trusttest.Authority // the authority of the default anchor, anchorID
 
-	w       *world
-	pending *pendingList // the next head pins and carries it
-	stored  int          // how many of Leaves the reader has
+	w               *world
+	pendingList     *pendingList // pinned by the next head and sent with it
+	readerLeafCount int          // how many of Leaves the reader has
 }
 
 type pendingList struct {
@@ -31,12 +31,12 @@ type pendingList struct {
 	number uint64
 }
 
-// admit adds a province with one authority to the next national list.
-func (w *world) admit(code trust.Province) *province {
+// admitProvince adds a province with one authority to the next national list.
+func (w *world) admitProvince(code trust.Province) *province {
 	p := &province{Province: w.Admit(code), w: w}
-	p.Entry = shared("entry of "+string(code), func() national.Province { return p.Entry })
+	p.Entry = memoize("entry of "+string(code), func() national.Province { return p.Entry })
 	p.authority = p.AddAuthority(trusttest.AuthorityConfig{ID: anchorID, Types: []string{credentialType}})
-	p.authority.Certificate = shared("certificate of "+string(code), func() *certs.Certificate {
+	p.authority.Certificate = memoize("certificate of "+string(code), func() *certs.Certificate {
 		return p.authority.Certificate
 	})
 
@@ -53,8 +53,9 @@ func (p *province) epoch() uint64 {
 	return p.Entry.Epoch
 }
 
-// list signs the next trust list, for the next head. In a new epoch it is the first one.
-func (p *province) list(edits ...edit) document {
+// signList signs the next trust list, which the next head will pin. In a new epoch, the numbering
+// restarts at 1.
+func (p *province) signList(edits ...edit) document {
 	l := p.DraftList()
 	l.Issued = p.w.clock
 	l.NextUpdate = p.w.clock + p.ListLifetime
@@ -64,22 +65,22 @@ func (p *province) list(edits ...edit) document {
 		l.Previous = trust.Digest{}
 	}
 
-	p.pending = &pendingList{sign(list.PayloadType, l, []*sm2sig.PrivateKey{p.ListKey()}, edits...), l.Number}
-	if read, err := list.Read(p.pending.raw); err == nil { // an edit may have changed the number
-		p.pending.number = read.Number
+	p.pendingList = &pendingList{signDocument(list.PayloadType, l, []*sm2sig.PrivateKey{p.ListKey()}, edits...), l.Number}
+	if parsed, err := list.Read(p.pendingList.raw); err == nil { // an edit may have changed the number
+		p.pendingList.number = parsed.Number
 	}
 
-	return p.pending.document
+	return p.pendingList.document
 }
 
-// signHead signs the next head. It pins the newest trust list and all of Leaves. If the epoch has
-// no trust list, it signs one first.
+// signHead signs the next head, which pins the newest trust list and all of Leaves. If the epoch
+// has no trust list yet, signHead signs one first.
 func (p *province) signHead(edits ...edit) document {
-	if n := len(p.Lists); p.pending == nil && (n == 0 || p.Lists[n-1].Epoch != p.epoch()) {
-		p.list()
+	if n := len(p.Lists); p.pendingList == nil && (n == 0 || p.Lists[n-1].Epoch != p.epoch()) {
+		p.signList()
 	}
 
-	n := p.w.National()
+	nationalList := p.w.National()
 	h := head.Head{
 		Version:      head.FormatVersion,
 		Province:     p.Code,
@@ -87,10 +88,10 @@ func (p *province) signHead(edits ...edit) document {
 		Sequence:     1,
 		Issued:       p.w.clock,
 		Log:          p.logState(),
-		NationalList: head.NationalRef{Sequence: n.Sequence, Digest: n.Digest},
+		NationalList: head.NationalRef{Sequence: nationalList.Sequence, Digest: nationalList.Digest},
 	}
-	if p.pending != nil {
-		h.TrustList = head.ListRef{Number: p.pending.number, Digest: p.pending.digest}
+	if p.pendingList != nil {
+		h.TrustList = head.ListRef{Number: p.pendingList.number, Digest: p.pendingList.digest}
 	} else {
 		h.TrustList = head.ListRef{Number: p.Lists[len(p.Lists)-1].Number, Digest: p.Lists[len(p.Lists)-1].Digest}
 	}
@@ -99,51 +100,51 @@ func (p *province) signHead(edits ...edit) document {
 		h.Sequence = p.Heads[n-1].Sequence + 1
 	}
 
-	return sign(head.PayloadType, &h, []*sm2sig.PrivateKey{p.HeadKey()}, edits...)
+	return signDocument(head.PayloadType, &h, []*sm2sig.PrivateKey{p.HeadKey()}, edits...)
 }
 
 func (p *province) logState() national.LogState {
 	return national.LogState{Size: p.Tree.Size(), Root: p.Tree.Root()}
 }
 
-// head signs the next head and offers it. expect is accepted or a refusal code.
-func (p *province) head(expect trust.RefusalCode, edits ...edit) document {
+// offerHead signs the next head and offers it. expect is either accepted or a refusal code.
+func (p *province) offerHead(expect trust.RefusalCode, edits ...edit) document {
 	d := p.signHead(edits...)
-	p.offerHead(expect, d)
+	p.offerSignedHead(expect, d)
 	return d
 }
 
-// offerHead offers a head with the pending trust list, which is then no longer pending, and with
-// the leaves that the reader lacks.
-func (p *province) offerHead(expect trust.RefusalCode, d document) {
-	in := vector.Input{Province: p.Code, Head: d.raw}
-	if p.pending != nil {
-		in.TrustList = p.pending.raw
-		p.pending = nil
+// offerSignedHead offers a head together with the pending trust list and the leaves that the reader
+// does not have yet. The list is then no longer pending.
+func (p *province) offerSignedHead(expect trust.RefusalCode, doc document) {
+	input := vector.Input{Province: p.Code, Head: doc.raw}
+	if p.pendingList != nil {
+		input.TrustList = p.pendingList.raw
+		p.pendingList = nil
 	}
 
-	if len(p.Leaves) > p.stored {
-		in.Leaves = slices.Clone(p.Leaves[p.stored:])
+	if len(p.Leaves) > p.readerLeafCount {
+		input.Leaves = slices.Clone(p.Leaves[p.readerLeafCount:])
 	}
 
-	p.w.offer(expect, in)
+	p.w.offer(expect, input)
 	if expect != accepted {
 		return
 	}
 
-	if in.TrustList != nil {
-		p.RecordList(in.TrustList)
+	if input.TrustList != nil {
+		p.RecordList(input.TrustList)
 	}
 
-	p.Heads = append(p.Heads, must(head.Read(d.raw)))
-	p.stored = len(p.Leaves)
+	p.Heads = append(p.Heads, must(head.Read(doc.raw)))
+	p.readerLeafCount = len(p.Leaves)
 }
 
-// event returns a change of the credential with the usual handle.
+// event returns a status event for the credential with the default handle.
 func event(status statuslog.Status, effective trust.Time) statuslog.Event {
 	return statuslog.Event{
 		Kind:      statuslog.KindCredential,
-		Subject:   statuslog.HandleSubject(handle[:]),
+		Subject:   statuslog.HandleSubject(defaultHandle[:]),
 		Status:    status,
 		Effective: effective,
 	}
@@ -162,25 +163,25 @@ func (p *province) log(events ...statuslog.Event) {
 	p.Append(p.w.clock, must(p.draftBatch(events...).Sign(p.StatusKey())))
 }
 
-// appendLeaf appends any bytes to the status log.
+// appendLeaf appends arbitrary bytes to the status log.
 func (p *province) appendLeaf(leaf []byte) {
 	p.Leaves = append(p.Leaves, leaf)
 	p.Tree.Append(leaf)
 }
 
-// truncate keeps the first size leaves of the status log.
-func (p *province) truncate(size int) {
-	kept := p.Leaves[:size]
+// truncateLog keeps the first size leaves of the status log.
+func (p *province) truncateLog(size int) {
+	leaves := p.Leaves[:size]
 	p.ResetLog()
-	for _, leaf := range kept {
+	for _, leaf := range leaves {
 		p.appendLeaf(leaf)
 	}
 
-	p.stored = min(p.stored, size)
+	p.readerLeafCount = min(p.readerLeafCount, size)
 }
 
-// A batchDraft is the parts of a status batch before it is signed. The maps have the keys of the
-// specification.
+// A batchDraft holds the parts of a status batch before it is signed. The maps use the keys that
+// the specification defines.
 type batchDraft struct {
 	protected, unprotected, payload map[any]any
 	externalAAD                     string

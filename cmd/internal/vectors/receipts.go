@@ -11,12 +11,12 @@ import (
 	"github.com/hutong-project/hutong/trust/trusttest/vector"
 )
 
-// A receiptKind is the payload type of a receipt, and its smallest payload. That names Shanghai,
-// national list 1 and the time start.
+// A receiptKind holds the payload type of a receipt and its smallest payload. The payload names
+// Shanghai, national list 1 and the time start.
 type receiptKind struct{ payloadType, payload string }
 
 var (
-	ofVerification = receiptKind{
+	verifyReceipt = receiptKind{
 		"application/vnd.hutong.receipt+json",
 		fmt.Sprintf(
 			`{"formatVersion":1,"province":"310000","node":"node-1","evaluatedAt":"%s","validAt":"%s","result":"valid","evidence":{"nationalList":1}}`,
@@ -24,24 +24,24 @@ var (
 			start-day,
 		),
 	}
-	ofBatch = receiptKind{
+	batchReceipt = receiptKind{
 		"application/vnd.hutong.batch-receipt+json",
 		fmt.Sprintf(
 			`{"formatVersion":1,"province":"310000","authority":"%s","number":1,"digest":"%s","position":0,"recorded":"%s","nationalList":1}`,
-			usualAuthority,
+			defaultAuthority,
 			sm3.Sum([]byte("batch")),
 			start,
 		),
 	}
 )
 
-// receiptGives expects an outcome for a receipt under Shanghai's first head key. lists offers what
-// the reader has.
-func receiptGives(outcome string, kind receiptKind, lists func(*world), edits ...edit) func(*world) {
+// wantReceipt expects an outcome for a receipt that is signed with Shanghai's first head key. setup
+// offers the lists that the reader should have.
+func wantReceipt(outcome string, kind receiptKind, setup func(*world), edits ...edit) func(*world) {
 	return func(w *world) {
-		lists(w)
-		payload := rewrite(func([]byte) []byte { return []byte(kind.payload) })
-		d := sign(
+		setup(w)
+		payload := editBytes(func([]byte) []byte { return []byte(kind.payload) })
+		d := signDocument(
 			kind.payloadType,
 			struct{}{},
 			[]*sm2sig.PrivateKey{w.HeadKey()},
@@ -51,11 +51,11 @@ func receiptGives(outcome string, kind receiptKind, lists func(*world), edits ..
 	}
 }
 
-func signedReceipts() []definition {
-	firstList := func(w *world) { w.national(accepted) }
-	replacesKey := func(w *world, edits ...edit) {
+func receiptVectors() []definition {
+	firstList := func(w *world) { w.offerNational(accepted) }
+	replaceKey := func(w *world, edits ...edit) {
 		w.clock += day
-		w.national(
+		w.offerNational(
 			accepted,
 			append(
 				edits,
@@ -64,10 +64,10 @@ func signedReceipts() []definition {
 		)
 	}
 
-	retired := func(until trust.Time) func(*world) {
+	retireKey := func(until trust.Time) func(*world) {
 		return func(w *world) {
 			firstList(w)
-			replacesKey(w, set("provinces.0.retiredHeadKeys", []national.RetiredKey{{
+			replaceKey(w, set("provinces.0.retiredHeadKeys", []national.RetiredKey{{
 				Key:   w.HeadKey().Public(),
 				Until: until,
 			}}))
@@ -76,23 +76,23 @@ func signedReceipts() []definition {
 
 	laterStatus := func(status national.Status) func(*world) {
 		return func(w *world) {
-			w.begin()
+			w.offerDefaults()
 			w.clock += day
 			w.changeMembership(status, w.clock)
 		}
 	}
 
-	padded := func(size int) edit {
-		return inEnvelope(rewrite(func(text []byte) []byte {
+	padTo := func(size int) edit {
+		return inEnvelope(editBytes(func(text []byte) []byte {
 			return fmt.Appendf(text[:len(text)-1], "%*s", size-len(text)+1, "}")
 		}))
 	}
 
-	altered := inEnvelope(set(
+	alterResult := inEnvelope(set(
 		"payload",
-		edited(
+		editedJSON(
 			struct{}{},
-			rewrite(func([]byte) []byte { return []byte(ofVerification.payload) }),
+			editBytes(func([]byte) []byte { return []byte(verifyReceipt.payload) }),
 			set("result", "invalid"),
 		),
 	))
@@ -119,123 +119,123 @@ func signedReceipts() []definition {
 		passes(
 			"R1-verification",
 			"A head key has signed a verification receipt of 4 KiB.",
-			receiptGives("confirmed", ofVerification, firstList, padded(4096)),
+			wantReceipt("confirmed", verifyReceipt, firstList, padTo(4096)),
 		),
 		passes(
 			"R1-all-members",
 			"The receipt has every optional member, and an unknown reason.",
-			receiptGives("confirmed", ofVerification, firstList, allMembers...),
+			wantReceipt("confirmed", verifyReceipt, firstList, allMembers...),
 		),
 		passes(
 			"R1-batch",
 			"A head key has signed a batch receipt of 8 KiB.",
-			receiptGives("confirmed", ofBatch, firstList, padded(8192)),
+			wantReceipt("confirmed", batchReceipt, firstList, padTo(8192)),
 		),
 		refused(
 			"R1-suspended",
 			"The province was suspended after the receipt.",
-			receiptGives("indeterminate", ofVerification, laterStatus(national.Suspended)),
+			wantReceipt("indeterminate", verifyReceipt, laterStatus(national.Suspended)),
 		),
 		refused(
 			"R1-withdrawn",
 			"The province was withdrawn after the receipt.",
-			receiptGives("indeterminate", ofBatch, laterStatus(national.Withdrawn)),
+			wantReceipt("indeterminate", batchReceipt, laterStatus(national.Withdrawn)),
 		),
 		refused(
 			"R1-too-large",
 			"A verification receipt has a byte more than 4 KiB.",
-			receiptGives("not-read", ofVerification, firstList, padded(4097)),
+			wantReceipt("not-read", verifyReceipt, firstList, padTo(4097)),
 		),
 		refused(
 			"R1-batch-too-large",
 			"A batch receipt has a byte more than 8 KiB.",
-			receiptGives("not-read", ofBatch, firstList, padded(8193)),
+			wantReceipt("not-read", batchReceipt, firstList, padTo(8193)),
 		),
 		refused("R1-other-payload-type", "A receipt is signed as a head.",
-			receiptGives("not-read", ofVerification, firstList, signedAs("application/vnd.hutong.head+json"))),
+			wantReceipt("not-read", verifyReceipt, firstList, signedAs("application/vnd.hutong.head+json"))),
 		refused(
 			"R1-unknown-member",
 			"The receipt has an unknown member.",
-			receiptGives("not-read", ofVerification, firstList, set("holder", "张三")),
+			wantReceipt("not-read", verifyReceipt, firstList, set("holder", "张三")),
 		),
 		refused(
 			"R1-unknown-result",
 			"The result is not one of V1.",
-			receiptGives("not-read", ofVerification, firstList, set("result", "genuine")),
+			wantReceipt("not-read", verifyReceipt, firstList, set("result", "genuine")),
 		),
 		refused(
 			"R1-version-2",
 			"The receipt has the format version 2.",
-			receiptGives("not-read", ofVerification, firstList, set("formatVersion", 2)),
+			wantReceipt("not-read", verifyReceipt, firstList, set("formatVersion", 2)),
 		),
 		refused(
 			"R1-batch-without-position",
 			"A batch receipt lacks its position.",
-			receiptGives("not-read", ofBatch, firstList, drop("position")),
+			wantReceipt("not-read", batchReceipt, firstList, drop("position")),
 		),
 
 		passes(
 			"R2-at-until",
 			"A retired key has signed, and evaluatedAt is its until.",
-			receiptGives("confirmed", ofVerification, retired(start)),
+			wantReceipt("confirmed", verifyReceipt, retireKey(start)),
 		),
 		passes(
 			"R2-batch-at-until",
 			"A retired key has signed, and recorded is its until.",
-			receiptGives("confirmed", ofBatch, retired(start)),
+			wantReceipt("confirmed", batchReceipt, retireKey(start)),
 		),
 		refused(
 			"R2-after-until",
 			"A retired key has signed, and evaluatedAt is a second after its until.",
-			receiptGives("indeterminate", ofVerification, retired(start-1)),
+			wantReceipt("indeterminate", verifyReceipt, retireKey(start-1)),
 		),
 		refused(
 			"R2-batch-after-until",
 			"A retired key has signed, and recorded is a second after its until.",
-			receiptGives("indeterminate", ofBatch, retired(start-1)),
+			wantReceipt("indeterminate", batchReceipt, retireKey(start-1)),
 		),
 		refused(
 			"R2-dropped",
 			"A later list drops the retired key.",
-			receiptGives("indeterminate", ofVerification, func(w *world) {
-				retired(start)(w)
-				w.national(accepted, drop("provinces.0.retiredHeadKeys"))
+			wantReceipt("indeterminate", verifyReceipt, func(w *world) {
+				retireKey(start)(w)
+				w.offerNational(accepted, drop("provinces.0.retiredHeadKeys"))
 			}),
 		),
 
 		passes(
 			"R3-names-unknown-list",
 			"The receipt names a national list that the reader lacks, but the list in force has its key.",
-			receiptGives("confirmed", ofVerification, firstList, set("evidence.nationalList", 9)),
+			wantReceipt("confirmed", verifyReceipt, firstList, set("evidence.nationalList", 9)),
 		),
 		refused(
 			"R3-altered",
 			"The result was changed after signing.",
-			receiptGives("refused", ofVerification, firstList, altered),
+			wantReceipt("refused", verifyReceipt, firstList, alterResult),
 		),
 		refused(
 			"R3-altered-under-retired-key",
 			"A receipt under a retired key was changed after signing.",
-			receiptGives("refused", ofVerification, retired(start), altered),
+			wantReceipt("refused", verifyReceipt, retireKey(start), alterResult),
 		),
 		refused(
 			"R3-key-replaced",
 			"The list that the receipt names has its key, but the list in force does not.",
-			receiptGives("indeterminate", ofVerification, func(w *world) {
+			wantReceipt("indeterminate", verifyReceipt, func(w *world) {
 				firstList(w)
-				replacesKey(w)
+				replaceKey(w)
 			}),
 		),
 		refused(
 			"R3-unlisted-key",
 			"No list has the key that signed.",
-			receiptGives("indeterminate", ofVerification, firstList, signedBy(key("stranger"))),
+			wantReceipt("indeterminate", verifyReceipt, firstList, signedBy(key("stranger"))),
 		),
 		refused(
 			"R3-key-of-another-province",
 			"The receipt names Zhejiang, and Shanghai's head key has signed it.",
-			receiptGives("indeterminate", ofVerification, func(w *world) {
-				w.admit(zhejiang)
+			wantReceipt("indeterminate", verifyReceipt, func(w *world) {
+				w.admitProvince(zhejiang)
 				firstList(w)
 			}, set("province", zhejiang)),
 		),

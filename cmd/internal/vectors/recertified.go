@@ -9,7 +9,7 @@ import (
 )
 
 // recertifyCA lists a second certificate with the name and key of ca, after all other anchors.
-func (s *showing) recertifyCA(ca *trusttest.CA, notBefore trust.Time) *certs.Certificate {
+func (s *scenario) recertifyCA(ca *trusttest.CA, notBefore trust.Time) *certs.Certificate {
 	template := certs.Template{CommonName: ca.Certificate.DisplayName(), IsCA: true, NotBefore: notBefore}
 	c := s.Root.Certify(template, ca.Key.Public())
 	a := trusttest.BareAnchor("z-ca-2", c.Raw)
@@ -18,21 +18,23 @@ func (s *showing) recertifyCA(ca *trusttest.CA, notBefore trust.Time) *certs.Cer
 	return c
 }
 
-// replacedCAs has the part of V13 about CAs whose key a root certifies again.
+// replacedCAs covers the part of V13 about CAs whose key a root certifies again.
 func replacedCAs() []definition {
 	const (
 		unconfirmed = "signer-unconfirmed"
 		revoked     = "signer-revoked"
 	)
-	revokeOnly := func(reason certs.Reason) func(*showing) {
-		return func(s *showing) { s.rootRevokes(s.belowListedCA(certs.Template{}).Certificate, reason, timeOfIssue) }
+	revokeOnly := func(reason certs.Reason) func(*scenario) {
+		return func(s *scenario) {
+			s.revokeByRoot(s.addIntermediate(certs.Template{}).Certificate, reason, timeOfIssue)
+		}
 	}
 
-	revokeOneOfTwo := func(index int, reason certs.Reason, since trust.Time) func(*showing) {
-		return func(s *showing) {
-			ca := s.belowListedCA(certs.Template{})
-			both := []*certs.Certificate{ca.Certificate, s.recertifyCA(ca, onDay(1))}
-			s.rootRevokes(both[index], reason, since)
+	revokeOneOfTwo := func(index int, reason certs.Reason, since trust.Time) func(*scenario) {
+		return func(s *scenario) {
+			ca := s.addIntermediate(certs.Template{})
+			caCerts := []*certs.Certificate{ca.Certificate, s.recertifyCA(ca, onDay(1))}
+			s.revokeByRoot(caCerts[index], reason, since)
 		}
 	}
 
@@ -40,54 +42,54 @@ func replacedCAs() []definition {
 		passes(
 			"V13-ca-replaced-first",
 			"The first of two certificates of the CA's key is revoked without a reason.",
-			shownValid(revokeOneOfTwo(0, certs.Unspecified, timeOfIssue)),
+			wantValid(revokeOneOfTwo(0, certs.Unspecified, timeOfIssue)),
 		),
 		passes(
 			"V13-ca-replaced-second",
 			"The second of two certificates of the CA's key is revoked without a reason.",
-			shownValid(revokeOneOfTwo(1, certs.Unspecified, timeOfIssue)),
+			wantValid(revokeOneOfTwo(1, certs.Unspecified, timeOfIssue)),
 		),
 		passes("V13-ca-replaced-in-log", "A CRL in the log supersedes one of two certificates of the CA's key.",
-			shownValid(func(s *showing) {
-				ca := s.belowListedCA(certs.Template{})
+			wantValid(func(s *scenario) {
+				ca := s.addIntermediate(certs.Template{})
 				s.recertifyCA(ca, onDay(1))
 				s.logFromCRLs(certificateEvent(ca.Certificate, statuslog.StatusSuperseded, timeOfIssue))
 			})),
 		passes("V13-anchor-ca-replaced", "The anchor is a superseded CA, whose new certificate has the role ca.",
-			shownValid(func(s *showing) {
-				ca := s.anchorIsCA(s.Root)
+			wantValid(func(s *scenario) {
+				ca := s.useCAAnchor(s.Root)
 				s.recertifyCA(ca, onDay(1))
-				s.rootRevokes(ca.Certificate, certs.Superseded, timeOfIssue)
+				s.revokeByRoot(ca.Certificate, certs.Superseded, timeOfIssue)
 			})),
 		refused(
 			"V13-ca-superseded",
 			"The CA's only certificate is superseded from the time of issue.",
-			shownUnknown(unconfirmed, revokeOnly(certs.Superseded)),
+			wantUnknown(unconfirmed, revokeOnly(certs.Superseded)),
 		),
 		refused(
 			"V13-ca-no-reason",
 			"The CA's only certificate is revoked without a reason from the time of issue.",
-			shownUnknown(unconfirmed, revokeOnly(certs.Unspecified)),
+			wantUnknown(unconfirmed, revokeOnly(certs.Unspecified)),
 		),
 		refused(
 			"V13-ca-ceased",
 			"The CA's only certificate is revoked with cessationOfOperation from the time of issue.",
-			shownInvalid(revoked, revokeOnly(certs.CessationOfOperation)),
+			wantInvalid(revoked, revokeOnly(certs.CessationOfOperation)),
 		),
 		refused(
 			"V13-ca-compromised-first",
 			"The first of two certificates of the CA's key is revoked with cACompromise.",
-			shownInvalid(revoked, revokeOneOfTwo(0, certs.CACompromise, timeOfIssue)),
+			wantInvalid(revoked, revokeOneOfTwo(0, certs.CACompromise, timeOfIssue)),
 		),
 		refused(
 			"V13-ca-compromised-second",
 			"The second of two certificates of the CA's key is revoked with cACompromise.",
-			shownInvalid(revoked, revokeOneOfTwo(1, certs.CACompromise, timeOfIssue)),
+			wantInvalid(revoked, revokeOneOfTwo(1, certs.CACompromise, timeOfIssue)),
 		),
 		refused(
 			"V13-ca-compromised-later",
 			"One of two certificates of the CA's key is revoked with keyCompromise after the time of issue.",
-			shownUnknown(unconfirmed, revokeOneOfTwo(1, certs.KeyCompromise, timeOfIssue+1)),
+			wantUnknown(unconfirmed, revokeOneOfTwo(1, certs.KeyCompromise, timeOfIssue+1)),
 		),
 	}
 }

@@ -15,7 +15,7 @@ import (
 	"github.com/hutong-project/hutong/trust/registry/list"
 )
 
-func signatures() []definition { return slices.Concat(keysAndSignatures(), envelopes()) }
+func signatureVectors() []definition { return slices.Concat(keysAndSignatures(), envelopeRules()) }
 
 // nationalKey returns one of the coordinator's three keys. The threshold is 2.
 func nationalKey(i int) *sm2sig.PrivateKey { return key("national " + string(rune('0'+i))) }
@@ -31,10 +31,10 @@ func signedByNational(indexes ...int) edit {
 }
 
 // afterSigning edits the envelope as a value.
-func afterSigning(f func(e *dsse.Envelope)) edit { return inEnvelope(change(f)) }
+func afterSigning(f func(e *dsse.Envelope)) edit { return inEnvelope(editValue(f)) }
 
-// reencoded replaces the first signature with another encoding of its r and s.
-func reencoded(encode func(r, s *big.Int) []byte) edit {
+// reencode replaces the first signature with another encoding of its r and s.
+func reencode(encode func(r, s *big.Int) []byte) edit {
 	return afterSigning(func(e *dsse.Envelope) {
 		var sig struct{ R, S *big.Int }
 		must(asn1.Unmarshal(e.Signatures[0].Sig, &sig))
@@ -45,59 +45,59 @@ func reencoded(encode func(r, s *big.Int) []byte) edit {
 func derSignature(r, s *big.Int) []byte { return der.Sequence(der.BigInt(r), der.BigInt(s)) }
 
 func keysAndSignatures() []definition {
-	const prefix = 26 // bytes before the point
+	const prefixLen = 26 // bytes before the point
 	spki := key("other").Public().Bytes()
 	offCurve := bytes.Clone(spki)
 	offCurve[len(spki)-1] ^= 1
-	compressed := der.Sequence(
-		spki[2:prefix-3],
-		der.BitString(slices.Concat([]byte{2 + spki[len(spki)-1]&1}, spki[prefix+1:prefix+33])),
+	compressedKey := der.Sequence(
+		spki[2:prefixLen-3],
+		der.BitString(slices.Concat([]byte{2 + spki[len(spki)-1]&1}, spki[prefixLen+1:prefixLen+33])),
 	)
 
-	// GB/T 32918.5
-	n, _ := new(big.Int).SetString("fffffffeffffffffffffffffffffffff7203df6b21c6052b53bbf40939d54123", 16)
-	const bad = trust.BadSignature
+	// The order of the curve, from GB/T 32918.5.
+	order, _ := new(big.Int).SetString("fffffffeffffffffffffffffffffffff7203df6b21c6052b53bbf40939d54123", 16)
+	const badSignature = trust.BadSignature
 	return []definition{
-		firstNational(accepted, "S1-key", "A key is the 91 bytes of a point on the curve.", inEntry("caKey", spki)),
-		firstNational(malformed, "S1-off-curve", "The point of a key is not on the curve.", inEntry("caKey", offCurve)),
-		firstNational(malformed, "S1-compressed", "The point of a key is compressed.", inEntry("caKey", compressed)),
+		firstNational(accepted, "S1-key", "A key is the 91 bytes of a point on the curve.", setEntry("caKey", spki)),
+		firstNational(malformed, "S1-off-curve", "The point of a key is not on the curve.", setEntry("caKey", offCurve)),
+		firstNational(malformed, "S1-compressed", "The point of a key is compressed.", setEntry("caKey", compressedKey)),
 		firstNational(
 			malformed,
 			"S1-other-curve",
 			"A key names the curve P-256.",
-			inEntry("caKey", replaced(spki, "\x2a\x81\x1c\xcf\x55\x01\x82\x2d", "\x2a\x86\x48\xce\x3d\x03\x01\x07")),
+			setEntry("caKey", mustReplace(spki, "\x2a\x81\x1c\xcf\x55\x01\x82\x2d", "\x2a\x86\x48\xce\x3d\x03\x01\x07")),
 		),
 
-		firstHead(accepted, "S2-der", "A head's signature is in DER.", reencoded(derSignature)),
-		firstHead(bad, "S2-raw", "A head's signature is r and s in 64 bytes.", reencoded(func(r, s *big.Int) []byte {
+		firstHead(accepted, "S2-der", "A head's signature is in DER.", reencode(derSignature)),
+		firstHead(badSignature, "S2-raw", "A head's signature is r and s in 64 bytes.", reencode(func(r, s *big.Int) []byte {
 			return append(r.FillBytes(make([]byte, 32)), s.FillBytes(make([]byte, 32))...)
 		})),
 		firstHead(
-			bad,
+			badSignature,
 			"S2-leading-zero",
 			"The r of a head's signature has a needless zero byte.",
-			reencoded(func(r, s *big.Int) []byte {
+			reencode(func(r, s *big.Int) []byte {
 				return der.Sequence(der.Element(asn1.TagInteger, []byte{0}, der.BigInt(r)[2:]), der.BigInt(s))
 			}),
 		),
-		firstHead(bad, "S2-trailing-byte", "A byte follows a head's signature.", reencoded(func(r, s *big.Int) []byte {
+		firstHead(badSignature, "S2-trailing-byte", "A byte follows a head's signature.", reencode(func(r, s *big.Int) []byte {
 			return append(derSignature(r, s), 0)
 		})),
 		firstHead(
-			bad,
+			badSignature,
 			"S2-out-of-range",
 			"A head's signature has s + n in place of s.",
-			reencoded(func(r, s *big.Int) []byte { return derSignature(r, s.Add(s, n)) }),
+			reencode(func(r, s *big.Int) []byte { return derSignature(r, s.Add(s, order)) }),
 		),
 	}
 }
 
-func envelopes() []definition {
-	const missed = trust.ThresholdMissed
-	padded := func(code trust.RefusalCode, name, description string, size int) definition {
-		return expecting(code, name, description, func(w *world) {
-			w.national(accepted)
-			w.head(code)
+func envelopeRules() []definition {
+	const belowThreshold = trust.ThresholdMissed
+	sizeCase := func(code trust.RefusalCode, name, description string, size int) definition {
+		return defineCase(code, name, description, func(w *world) {
+			w.offerNational(accepted)
+			w.offerHead(code)
 			w.padTo(size)
 			w.wantFreshIf(code)
 		})
@@ -113,19 +113,19 @@ func envelopes() []definition {
 	}
 
 	return []definition{
-		padded(accepted, "S3-largest-head", "The envelope of a head has 48 KiB.", 48<<10),
-		padded(trust.TooLarge, "S3-head-too-large", "The envelope of a head has one byte more than 48 KiB.", 48<<10+1),
+		sizeCase(accepted, "S3-largest-head", "The envelope of a head has 48 KiB.", 48<<10),
+		sizeCase(trust.TooLarge, "S3-head-too-large", "The envelope of a head has one byte more than 48 KiB.", 48<<10+1),
 		passes("S3-largest-national-list", "The envelope of a national list has 2 MiB.", func(w *world) {
-			w.national(accepted)
+			w.offerNational(accepted)
 			w.padTo(2 << 20)
-			w.head(accepted)
+			w.offerHead(accepted)
 			w.wantStanding("fresh")
 		}),
 		refused(
 			"S3-national-list-too-large",
 			"The envelope of a national list has one byte more than 2 MiB.",
 			func(w *world) {
-				w.national(trust.TooLarge)
+				w.offerNational(trust.TooLarge)
 				w.padTo(2<<20 + 1)
 				w.wantUnavailable()
 			},
@@ -145,11 +145,11 @@ func envelopes() []definition {
 			"A wrong signature of a listed key and one of an unknown key precede the right ones.",
 			signedBy(key("other"), nationalKey(0), nationalKey(1)),
 			afterSigning(func(e *dsse.Envelope) {
-				e.Signatures = slices.Insert(e.Signatures, 0, signature(nationalKey(0), []byte("another message")))
+				e.Signatures = slices.Insert(e.Signatures, 0, signMessage(nationalKey(0), []byte("another message")))
 			}),
 		),
-		firstNational(missed, "S4-payload-alone", "A signature covers the payload alone.",
-			afterSigning(func(e *dsse.Envelope) { e.Signatures[0] = signature(nationalKey(0), e.Payload) })),
+		firstNational(belowThreshold, "S4-payload-alone", "A signature covers the payload alone.",
+			afterSigning(func(e *dsse.Envelope) { e.Signatures[0] = signMessage(nationalKey(0), e.Payload) })),
 		firstHead(
 			trust.BadSignature,
 			"S4-other-payload-type",
@@ -157,9 +157,9 @@ func envelopes() []definition {
 			signedAs(list.PayloadType),
 			inEnvelope(set("payloadType", head.PayloadType)),
 		),
-		firstNational(missed, "S4-other-keyid", "A right signature has the key id of another listed key.",
+		firstNational(belowThreshold, "S4-other-keyid", "A right signature has the key id of another listed key.",
 			inEnvelope(set("signatures.0.keyid", nationalKey(2).Public().ID()))),
-		firstNational(missed, "S4-upper-case-keyid", "A right signature has its key id in upper case.",
+		firstNational(belowThreshold, "S4-upper-case-keyid", "A right signature has its key id in upper case.",
 			afterSigning(func(e *dsse.Envelope) { e.Signatures[0].KeyID = strings.ToUpper(e.Signatures[0].KeyID) })),
 
 		firstNational(
@@ -168,9 +168,9 @@ func envelopes() []definition {
 			"The last and the first of three keys meet a threshold of 2.",
 			signedByNational(2, 0),
 		),
-		firstNational(missed, "S5-missed", "One key has signed, and the threshold is 2.", signedByNational(0)),
+		firstNational(belowThreshold, "S5-missed", "One key has signed, and the threshold is 2.", signedByNational(0)),
 		firstNational(
-			missed,
+			belowThreshold,
 			"S5-signed-twice",
 			"One key has made two different signatures, and the threshold is 2.",
 			signedByNational(0, 0),
@@ -178,6 +178,6 @@ func envelopes() []definition {
 				e.Signatures[1].Sig = must(nationalKey(0).Sign(dsse.PAE(e.PayloadType, e.Payload)))
 			}),
 		),
-		firstNational(missed, "S5-unsigned", "An envelope has no signature.", signedBy()),
+		firstNational(belowThreshold, "S5-unsigned", "An envelope has no signature.", signedBy()),
 	}
 }

@@ -8,26 +8,26 @@ import (
 	"github.com/hutong-project/hutong/trust/trusttest"
 )
 
-// Subjects follow the formulas of the specification here, so that a mistake in package statuslog
-// cannot enter the vectors.
+// This file derives subjects directly from the specification's formulas, so that a mistake in
+// package statuslog cannot enter the vectors.
 
 var (
-	usualSubject   = subjectOfHandle(handle)
+	defaultSubject = subjectOfHandle(defaultHandle)
 	anotherSubject = subjectOfHandle(trusttest.Handle{0xff})
 
 	oldSubjectKey = []byte("an earlier subject key, 32 bytes")
 	newSubjectKey = []byte("the current subject key 32 bytes")
 
-	usualAuthority  = trusttest.AuthorityCode(shanghai, 1)
-	usualIdentifier = identifierOf(usualAuthority)
+	defaultAuthority  = trusttest.AuthorityCode(shanghai, 1)
+	defaultIdentifier = identifierOf(defaultAuthority)
 )
 
-const usualNumber = "JY-2027/0001"
+const printedNumber = "JY-2027/0001"
 
 // identifierOf returns a 证照标识 with an authority as its issuer.
-func identifierOf(authority string) string { return versionOf(authority, 1) }
+func identifierOf(authority string) string { return versionedID(authority, 1) }
 
-func versionOf(authority string, version int) string {
+func versionedID(authority string, version int) string {
 	return must(identifier.NewLicence(credentialType, authority, "A20270001", version)).Text()
 }
 
@@ -35,14 +35,15 @@ func subjectOfHandle(h trusttest.Handle) trust.Subject {
 	return trust.Subject(sm3.Sum([]byte("hutong/handle/v1\x00"), h[:]))
 }
 
-// handleOfName returns the handle of an identifier, which must be in upper case and have its root.
-func handleOfName(subjectKey []byte, name string) trusttest.Handle {
-	sum := sm3.HMAC(subjectKey, []byte("hutong/identifier/v1\x00"+name))
+// handleOfIdentifier returns the handle of an identifier, which must be in upper case and have its
+// root.
+func handleOfIdentifier(subjectKey []byte, id string) trusttest.Handle {
+	sum := sm3.HMAC(subjectKey, []byte("hutong/identifier/v1\x00"+id))
 	return trusttest.Handle(sum[:16])
 }
 
-func subjectOfName(subjectKey []byte, name string) trust.Subject {
-	return subjectOfHandle(handleOfName(subjectKey, name))
+func subjectOfIdentifier(subjectKey []byte, id string) trust.Subject {
+	return subjectOfHandle(handleOfIdentifier(subjectKey, id))
 }
 
 func subjectOfCertificate(c *certs.Certificate) trust.Subject {
@@ -54,13 +55,13 @@ func subjectOfCRL(ca *certs.Certificate) trust.Subject {
 	return trust.Subject(sm3.Sum([]byte("hutong/crl/v1\x00"), []byte(ca.Subject()), id[:]))
 }
 
-// subjectOfIssuance takes the signature as r ‖ s.
+// subjectOfIssuance returns the subject of an issuance. The signature must be in the form r ‖ s.
 func subjectOfIssuance(signed, signature []byte) trust.Subject {
 	content := sm3.Sum(signed)
 	return trust.Subject(sm3.Sum([]byte("hutong/issuance/v1\x00"), content[:], signature))
 }
 
-// subjectOfSeal takes an esID of 14 digits.
+// subjectOfSeal returns the subject of a seal, given its 14-digit esID.
 func subjectOfSeal(id string) trust.Subject {
 	digest := sm3.Sum([]byte(id))
 	return trust.Subject(sm3.Sum([]byte("hutong/seal/v1\x00"), digest[:]))
@@ -70,11 +71,11 @@ func subjectOfFile(subjectKey []byte, signedRange trust.Digest) trust.Subject {
 	return trust.Subject(sm3.HMAC(subjectKey, []byte("hutong/file/v1\x00"), signedRange[:]))
 }
 
-// namesSubjectKeys makes a trust list name its current subject key, and the earlier ones.
-func namesSubjectKeys(current []byte, earlier ...[]byte) edit {
-	edits := []edit{set("subjectKeyDigest", sm3.Sum(current))}
+// withSubjectKeys makes a trust list name its current subject key, and the earlier ones.
+func withSubjectKeys(currentKey []byte, earlierKeys ...[]byte) edit {
+	edits := []edit{set("subjectKeyDigest", sm3.Sum(currentKey))}
 	var digests []trust.Digest
-	for _, k := range earlier {
+	for _, k := range earlierKeys {
 		digests = append(digests, sm3.Sum(k))
 	}
 

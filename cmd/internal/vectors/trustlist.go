@@ -11,7 +11,7 @@ import (
 	"github.com/hutong-project/hutong/trust/trusttest/vector"
 )
 
-func trustLists() []definition {
+func trustListVectors() []definition {
 	return slices.Concat(
 		listForms(),
 		listContradictions(),
@@ -24,7 +24,7 @@ func trustLists() []definition {
 
 // secondAnchor appends a copy of the first anchor under another id, without its status keys.
 func secondAnchor(id string) edit {
-	return change(func(l *list.List) {
+	return editValue(func(l *list.List) {
 		a := l.Anchors[0]
 		a.ID = id
 		a.StatusKeys = nil
@@ -32,10 +32,10 @@ func secondAnchor(id string) edit {
 	})
 }
 
-// onlyRole gives the first anchor one role, and takes away what an anchor that states no status
-// must not have.
+// onlyRole gives the first anchor a single role, and removes the members that are not allowed in an
+// anchor that states no status.
 func onlyRole(role list.Role) edit {
-	return change(func(l *list.List) {
+	return editValue(func(l *list.List) {
 		l.Anchors[0] = trusttest.BareAnchor(anchorID, l.Anchors[0].Certificate)
 		l.Anchors[0].Roles = []list.Role{role}
 	})
@@ -53,9 +53,9 @@ func listForms() []definition {
 			set("approvalAbove", uint32(1<<32-1)),
 			set("completeTypes", []string{credentialType}),
 			set("openedTypes", []string{credentialType}),
-			inAnchor("id", strings.Repeat("a.-9", 16)),
-			inAnchor("roles", []string{"timeStamp", "issuer", "sealMaker"}),
-			inAnchor("statusCoverage.interval", 3),
+			setAnchor("id", strings.Repeat("a.-9", 16)),
+			setAnchor("roles", []string{"timeStamp", "issuer", "sealMaker"}),
+			setAnchor("statusCoverage.interval", 3),
 		),
 		firstList(
 			accepted,
@@ -64,27 +64,27 @@ func listForms() []definition {
 			drop("anchors.0"),
 			drop("operatorStatusKeys.0"),
 		),
-		firstList(malformed, "T1-id", "An anchor's id has an upper-case letter.", inAnchor("id", "Police")),
+		firstList(malformed, "T1-id", "An anchor's id has an upper-case letter.", setAnchor("id", "Police")),
 		firstList(malformed, "T1-order", "The anchors descend.", secondAnchor("market")),
 		firstList(malformed, "T1-id-twice", "Two anchors have the same id.", secondAnchor(anchorID)),
-		firstList(malformed, "T1-format-twice", "A format occurs twice in an anchor.", inAnchor("formats.1", "HT1")),
+		firstList(malformed, "T1-format-twice", "A format occurs twice in an anchor.", setAnchor("formats.1", "HT1")),
 		firstList(malformed, "T1-no-role", "An anchor has no role.", drop("anchors.0.roles.0")),
 		firstList(
 			malformed,
 			"T1-ca-with-other-role",
 			"An anchor has the roles ca and issuer.",
 			onlyRole(list.RoleCA),
-			inAnchor("roles.1", "issuer"),
+			setAnchor("roles.1", "issuer"),
 		),
-		firstList(malformed, "T1-signer", "An anchor's statusSigner is other.", inAnchor("statusSigner", "other")),
-		firstList(malformed, "T1-interval", "An anchor's interval is 2.", inAnchor("statusCoverage.interval", 2)),
+		firstList(malformed, "T1-signer", "An anchor's statusSigner is other.", setAnchor("statusSigner", "other")),
+		firstList(malformed, "T1-interval", "An anchor's interval is 2.", setAnchor("statusCoverage.interval", 2)),
 		firstList(malformed, "T1-approval", "approvalAbove is 2^32.", set("approvalAbove", uint64(1<<32))),
 	}
 }
 
 func listContradictions() []definition {
-	earlier := func(since trust.Time) edit {
-		return all(inAnchor("since", start), inAnchor("history.0", list.Period{Status: list.Withdrawn, Since: since}))
+	earlierPeriod := func(since trust.Time) edit {
+		return combine(setAnchor("since", start), setAnchor("history.0", list.Period{Status: list.Withdrawn, Since: since}))
 	}
 
 	return []definition{
@@ -93,24 +93,24 @@ func listContradictions() []definition {
 			"T2-limits",
 			"nextUpdate, a period and the end of a span each follow their predecessor by one.",
 			set("nextUpdate", start+1),
-			earlier(start-1),
-			inAnchor("statusKeys.0.until", 1),
+			earlierPeriod(start-1),
+			setAnchor("statusKeys.0.until", 1),
 		),
 		firstList(contradiction, "T2-next-update", "nextUpdate equals issued.", set("nextUpdate", start)),
 		firstList(contradiction, "T2-previous-in-first", "Version 1 has a previous.", set("previous", someDigest)),
 		refused("T2-previous-missing", "Version 2 has no previous.", func(w *world) {
-			w.begin()
-			w.list(drop("previous"))
-			w.head(contradiction)
+			w.offerDefaults()
+			w.signList(drop("previous"))
+			w.offerHead(contradiction)
 			w.wantStanding("fresh")
 		}),
 		firstList(
 			contradiction,
 			"T2-status-key-twice",
 			"An anchor's status key is also the operator's.",
-			change(func(l *list.List) { l.OperatorStatusKeys = l.Anchors[0].StatusKeys }),
+			editValue(func(l *list.List) { l.OperatorStatusKeys = l.Anchors[0].StatusKeys }),
 		),
-		firstList(contradiction, "T2-encryption-key", "The encryption key is a status key.", change(func(l *list.List) {
+		firstList(contradiction, "T2-encryption-key", "The encryption key is a status key.", editValue(func(l *list.List) {
 			l.EncryptionKey = l.OperatorStatusKeys[0].Key
 		})),
 		firstList(
@@ -119,52 +119,52 @@ func listContradictions() []definition {
 			"A list has earlier subject keys and no current one.",
 			set("earlierSubjectKeys", []trust.Digest{someDigest}),
 		),
-		firstList(contradiction, "T2-periods", "Two periods of an anchor begin at the same time.", earlier(start)),
+		firstList(contradiction, "T2-periods", "Two periods of an anchor begin at the same time.", earlierPeriod(start)),
 		firstList(
 			contradiction,
 			"T2-empty-span",
 			"A status key's until equals its from.",
-			inAnchor("statusKeys.0.until", 0),
+			setAnchor("statusKeys.0.until", 0),
 		),
 		firstList(
 			contradiction,
 			"T2-last-trusted-index",
 			"An anchor has compromisedSince without lastTrustedIndex.",
-			inAnchor("compromisedSince", start),
+			setAnchor("compromisedSince", start),
 		),
 		firstList(
 			contradiction,
 			"T2-coverage",
 			"The coverage none has a since.",
-			inAnchor("statusCoverage.kind", "none"),
+			setAnchor("statusCoverage.kind", "none"),
 		),
 		firstList(
 			contradiction,
 			"T2-copy-maker",
 			"A copyMaker has the statusSigner operator.",
 			onlyRole(list.RoleCopyMaker),
-			inAnchor("statusSigner", "operator"),
+			setAnchor("statusSigner", "operator"),
 		),
 		firstList(
 			contradiction,
 			"T2-ca",
 			"An anchor with the role ca has a format.",
 			onlyRole(list.RoleCA),
-			inAnchor("formats.0", "HT1"),
+			setAnchor("formats.0", "HT1"),
 		),
 	}
 }
 
 func listSignatures() []definition {
-	const missed = trust.ThresholdMissed
-	second := proved("second list key", national.RoleList, shanghai)
-	twoKeys := all(inEntry("listKeys.1", second), inEntry("listThreshold", 2))
+	const belowThreshold = trust.ThresholdMissed
+	secondKey := provenKey("second list key", national.RoleList, shanghai)
+	twoKeys := combine(setEntry("listKeys.1", secondKey), setEntry("listThreshold", 2))
 
-	// later offers the usual data, and then a national list with an edit.
-	later := func(name, description string, e edit, result string) definition {
+	// entryChange defines a vector that offers the default data, and then an edited national list.
+	entryChange := func(name, description string, e edit, result string) definition {
 		return definition{name, result == vector.Counts, description, func(w *world) {
-			w.begin()
-			w.national(accepted, e)
+			w.offerDefaults()
+			w.offerNational(accepted, e)
 			w.wantAnchor(anchorID, result, "")
 		}}
 	}
@@ -174,16 +174,16 @@ func listSignatures() []definition {
 			"T3-signed",
 			"A list meets a threshold of 2, and was issued exactly the skew after now.",
 			func(w *world) {
-				w.national(accepted, twoKeys)
-				w.list(set("issued", start+60), signedBy(w.ListKey(), key("second list key")))
-				w.head(accepted)
-				w.wantCountingIf(accepted)
+				w.offerNational(accepted, twoKeys)
+				w.signList(set("issued", start+60), signedBy(w.ListKey(), key("second list key")))
+				w.offerHead(accepted)
+				w.wantAnchorCode(accepted)
 			},
 		),
 		refused("T3-threshold", "One list key and the head key have signed, and the threshold is 2.", func(w *world) {
-			w.national(accepted, twoKeys)
-			w.list(signedBy(w.ListKey(), w.HeadKey()))
-			w.head(missed)
+			w.offerNational(accepted, twoKeys)
+			w.signList(signedBy(w.ListKey(), w.HeadKey()))
+			w.offerHead(belowThreshold)
 			w.wantAnchor(anchorID, vector.Unavailable, "")
 		}),
 		firstList(
@@ -200,19 +200,19 @@ func listSignatures() []definition {
 			set("issued", start+61),
 		),
 
-		later(
+		entryChange(
 			"T5-key-added",
 			"A list still counts after the entry has gained a list key.",
-			inEntry("listKeys.1", second),
+			setEntry("listKeys.1", secondKey),
 			vector.Counts,
 		),
-		later(
+		entryChange(
 			"T5-key-dropped",
 			"A list no longer counts after its signer has left the entry.",
-			inEntry("listKeys.0", second),
+			setEntry("listKeys.0", secondKey),
 			vector.Unavailable,
 		),
-		later(
+		entryChange(
 			"T5-threshold-raised",
 			"A list no longer counts after the threshold has risen.",
 			twoKeys,
@@ -222,54 +222,55 @@ func listSignatures() []definition {
 			"T5-signed-again",
 			"After its signer has left the entry, the same list counts again under the new key.",
 			func(w *world) {
-				w.national(accepted)
-				first := w.list()
-				again := w.list(signedBy(key("second list key")))
-				w.pending.document = first
-				w.head(accepted)
-				w.national(accepted, inEntry("listKeys.0", second))
-				w.pending = &pendingList{again, 1}
-				w.head(accepted)
-				w.wantCountingIf(accepted)
+				w.offerNational(accepted)
+				originalList := w.signList()
+				reissuedList := w.signList(signedBy(key("second list key")))
+				w.pendingList.document = originalList
+				w.offerHead(accepted)
+				w.offerNational(accepted, setEntry("listKeys.0", secondKey))
+				w.pendingList = &pendingList{reissuedList, 1}
+				w.offerHead(accepted)
+				w.wantAnchorCode(accepted)
 			},
 		),
 	}
 }
 
 func listSuccession() []definition {
-	const added = "police-2"
+	const newAnchorID = "police-2"
 
-	// next offers the usual data, and then a trust list with a further anchor.
-	next := func(code trust.RefusalCode, name, description string, edits ...edit) definition {
-		return expecting(code, name, description, func(w *world) {
-			w.begin()
-			w.list(secondAnchor(added), all(edits...))
-			w.head(code)
+	// nextList defines a vector that offers the default data, and then a trust list with an
+	// additional anchor.
+	nextList := func(code trust.RefusalCode, name, description string, edits ...edit) definition {
+		return defineCase(code, name, description, func(w *world) {
+			w.offerDefaults()
+			w.signList(secondAnchor(newAnchorID), combine(edits...))
+			w.offerHead(code)
 			if code == accepted {
-				w.wantAnchor(added, vector.Counts, "")
+				w.wantAnchor(newAnchorID, vector.Counts, "")
 			} else {
-				w.wantAnchor(added, vector.Unavailable, "")
+				w.wantAnchor(newAnchorID, vector.Unavailable, "")
 			}
 		})
 	}
 
 	return []definition{
-		next(accepted, "T4-next", "Version 2 names version 1, and has the same issued."),
-		next(
+		nextList(accepted, "T4-next", "Version 2 names version 1, and has the same issued."),
+		nextList(
 			accepted,
 			"T4-skipped",
 			"Version 3 follows version 1, and names a list that the reader lacks.",
 			set("version", 3),
 			set("previous", someDigest),
 		),
-		next(trust.Rollback, "T4-issued", "Version 2 was issued one second before version 1.", set("issued", start-1)),
-		next(
+		nextList(trust.Rollback, "T4-issued", "Version 2 was issued one second before version 1.", set("issued", start-1)),
+		nextList(
 			trust.WrongSuccession,
 			"T4-other-previous",
 			"Version 2 does not name the stored list.",
 			set("previous", someDigest),
 		),
-		next(
+		nextList(
 			trust.Equivocation,
 			"T4-same-version",
 			"The next head pins another version 1.",
@@ -280,121 +281,121 @@ func listSuccession() []definition {
 			"T4-higher-epoch",
 			"The first list of epoch 2 has a lower version and an earlier issued than the stored one.",
 			func(w *world) {
-				w.national(accepted)
-				w.list(set("version", 5), set("previous", someDigest))
-				w.head(accepted)
-				w.national(accepted, inEpoch(2, emptyLog))
-				w.list(secondAnchor(added), set("issued", start-1))
-				w.head(accepted)
-				w.wantAnchor(added, vector.Counts, "")
+				w.offerNational(accepted)
+				w.signList(set("version", 5), set("previous", someDigest))
+				w.offerHead(accepted)
+				w.offerNational(accepted, inEpoch(2, emptyLog))
+				w.signList(secondAnchor(newAnchorID), set("issued", start-1))
+				w.offerHead(accepted)
+				w.wantAnchor(newAnchorID, vector.Counts, "")
 			},
 		),
 	}
 }
 
-// anchor defines a vector by the code of the usual anchor, after edits of the national list and of
-// the trust list.
-func anchor(code trust.RefusalCode, name, description string, ofNational edit, ofList ...edit) definition {
-	return expecting(code, name, description, func(w *world) {
-		w.national(accepted, ofNational)
-		w.list(ofList...)
-		w.head(accepted)
-		w.wantCountingIf(code)
+// anchorCase defines a vector that edits the national list and the trust list, and expects code for
+// the default anchor.
+func anchorCase(code trust.RefusalCode, name, description string, nationalEdit edit, listEdits ...edit) definition {
+	return defineCase(code, name, description, func(w *world) {
+		w.offerNational(accepted, nationalEdit)
+		w.signList(listEdits...)
+		w.offerHead(accepted)
+		w.wantAnchorCode(code)
 	})
 }
 
 func anchorClaims() []definition {
-	const over = trust.OverClaim
+	const overClaim = trust.OverClaim
 	root := sm2Party("root")
-	usual := all()
-	types := func(patterns ...string) edit { return inEntry("types", patterns) }
-	authority := func(code string) edit { return inAnchor("authority", code) }
-	outside := trusttest.AuthorityCode(zhejiang, 1)
+	noEdit := combine()
+	types := func(patterns ...string) edit { return setEntry("types", patterns) }
+	authority := func(code string) edit { return setAnchor("authority", code) }
+	zhejiangCode := trusttest.AuthorityCode(zhejiang, 1)
 	return []definition{
-		anchor(
+		anchorCase(
 			accepted,
 			"T6-ca-with-subjects",
 			"An anchor with subjects is a CA.",
-			set("roots.0", root.root()),
-			withChain(root.certify(sm2Party("ca 1"), isCA())),
-			inAnchor("subjects.0", trusttest.AuthorityCode(shanghai, 1)),
+			set("roots.0", root.rootCert()),
+			withChain(root.certify(sm2Party("ca 1"), basicCA())),
+			setAnchor("subjects.0", trusttest.AuthorityCode(shanghai, 1)),
 		),
 		passes("T6-others-count", "An anchor counts beside one whose certificate cannot be read.", func(w *world) {
-			w.national(accepted)
-			w.list(secondAnchor("police-2"), set("anchors.1.certificate", []byte("no certificate")))
-			w.head(accepted)
-			w.wantCountingIf(accepted)
+			w.offerNational(accepted)
+			w.signList(secondAnchor("police-2"), set("anchors.1.certificate", []byte("no certificate")))
+			w.offerHead(accepted)
+			w.wantAnchorCode(accepted)
 		}),
-		anchor(
+		anchorCase(
 			malformed,
 			"T6-unreadable",
 			"An anchor's certificate cannot be read.",
-			usual,
-			inAnchor("certificate", []byte("no certificate")),
+			noEdit,
+			setAnchor("certificate", []byte("no certificate")),
 		),
-		anchor(
+		anchorCase(
 			contradiction,
 			"T6-subjects",
 			"An anchor with subjects is no CA.",
-			usual,
-			inAnchor("subjects.0", trusttest.AuthorityCode(shanghai, 1)),
+			noEdit,
+			setAnchor("subjects.0", trusttest.AuthorityCode(shanghai, 1)),
 		),
-		anchor(contradiction, "T6-role-ca", "An anchor with the role ca is no CA.", usual, onlyRole(list.RoleCA)),
+		anchorCase(contradiction, "T6-role-ca", "An anchor with the role ca is no CA.", noEdit, onlyRole(list.RoleCA)),
 
-		anchor(
+		anchorCase(
 			accepted,
 			"T7-types",
 			"One type matches a pattern exactly, and one by its beginning.",
 			types(credentialType, "A*"),
-			inAnchor("credentialTypes.1", "A"),
+			setAnchor("credentialTypes.1", "A"),
 		),
-		anchor(
-			over,
+		anchorCase(
+			overClaim,
 			"T7-type",
 			"A type begins with a pattern that has no star.",
 			types(credentialType, "A"),
-			inAnchor("credentialTypes.1", "AB"),
+			setAnchor("credentialTypes.1", "AB"),
 		),
-		anchor(
-			over,
+		anchorCase(
+			overClaim,
 			"T7-algorithm",
 			"An anchor's key is SM2, and the entry has only RS256.",
-			inEntry("algorithms.0", "RS256"),
+			setEntry("algorithms.0", "RS256"),
 		),
-		anchor(over, "T7-other-home", "An issuer's credit code has another home.", usual, authority(outside)),
-		anchor(
-			over,
+		anchorCase(overClaim, "T7-other-home", "An issuer's credit code has another home.", noEdit, authority(zhejiangCode)),
+		anchorCase(
+			overClaim,
 			"T7-other-home-region",
 			"An issuer's code is a region code of another province.",
-			usual,
+			noEdit,
 			authority("330102"),
 		),
-		anchor(
+		anchorCase(
 			accepted,
 			"T7-granted-authority",
 			"An issuer with another home matches the entry's authorities.",
-			inEntry("authorities", []string{outside[:8] + "*"}),
-			authority(outside),
+			setEntry("authorities", []string{zhejiangCode[:8] + "*"}),
+			authority(zhejiangCode),
 		),
-		anchor(
+		anchorCase(
 			accepted,
 			"T7-no-home",
 			"An issuer's region code begins with 16, so it has no home.",
-			usual,
+			noEdit,
 			authority("160102"),
 		),
-		anchor(
+		anchorCase(
 			accepted,
 			"T7-no-issuer",
 			"An anchor with another home is no issuer.",
-			usual,
-			authority(outside),
-			inAnchor("roles.0", "sealMaker"),
+			noEdit,
+			authority(zhejiangCode),
+			setAnchor("roles.0", "sealMaker"),
 		),
 		refused("T7-grant-ended", "The next national list no longer grants an anchor's type.", func(w *world) {
-			w.begin()
-			w.national(accepted, types())
-			w.wantCountingIf(over)
+			w.offerDefaults()
+			w.offerNational(accepted, types())
+			w.wantAnchorCode(overClaim)
 		}),
 	}
 }
@@ -403,53 +404,53 @@ func anchorPaths() []definition {
 	root := sm2Party("root")
 	ca := sm2Party("ca 1")
 	signer := sm2Party("signer")
-	rooted := set("roots.0", root.root())
+	withRoot := set("roots.0", root.rootCert())
 	return []definition{
-		anchor(
+		anchorCase(
 			accepted,
 			"T8-rejected-ca",
 			"The path uses the CA of an anchor that is withdrawn and rejected.",
-			all(rooted, inEntry("types.0", credentialType)),
-			withChain(root.certify(ca, isCA()), ca.certify(signer)),
-			inAnchor("status", "withdrawn"),
-			inAnchor("roles.0", "issuer"),
-			inAnchor("credentialTypes.0", "A"),
+			combine(withRoot, setEntry("types.0", credentialType)),
+			withChain(root.certify(ca, basicCA()), ca.certify(signer)),
+			setAnchor("status", "withdrawn"),
+			setAnchor("roles.0", "issuer"),
+			setAnchor("credentialTypes.0", "A"),
 		),
 		passes("T8-expired", "An anchor counts although its certificate and the root have expired.", func(w *world) {
 			w.clock += 3001 * day
-			w.national(accepted, rooted)
-			w.list(withChain(root.certify(signer)))
-			w.head(accepted)
-			w.wantCountingIf(accepted)
+			w.offerNational(accepted, withRoot)
+			w.signList(withChain(root.certify(signer)))
+			w.offerHead(accepted)
+			w.wantAnchorCode(accepted)
 		}),
-		anchor(
+		anchorCase(
 			notChained,
 			"T8-ca-missing",
 			"No anchor has the CA between the certificate and the root.",
-			rooted,
+			withRoot,
 			withChain(ca.certify(signer)),
 		),
 		refused(
 			"T8-ca-algorithm",
 			"The only path leads through an RSA CA, and the entry has only SM2.",
 			func(w *world) {
-				w.national(accepted, rooted)
-				w.list(withChain(root.certify(rsaSHA256(), isCA()), rsaSHA256().certify(signer)))
-				w.head(accepted)
-				w.wantCountingIf(notChained)
+				w.offerNational(accepted, withRoot)
+				w.signList(withChain(root.certify(rsaSHA256(), basicCA()), rsaSHA256().certify(signer)))
+				w.offerHead(accepted)
+				w.wantAnchorCode(notChained)
 			},
 		),
-		anchor(
+		anchorCase(
 			notChained,
 			"T8-anchor-counts-as-ca",
 			"The anchor is a CA below a root whose path length is 0.",
-			set("roots.0", root.certify(root, isCA(0))),
-			withChain(root.certify(ca, isCA())),
+			set("roots.0", root.certify(root, basicCA(0))),
+			withChain(root.certify(ca, basicCA())),
 		),
 		refused("T8-root-removed", "The next national list has another root.", func(w *world) {
-			w.begin()
-			w.national(accepted, rooted)
-			w.wantCountingIf(notChained)
+			w.offerDefaults()
+			w.offerNational(accepted, withRoot)
+			w.wantAnchorCode(notChained)
 		}),
 	}
 }

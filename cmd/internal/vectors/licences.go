@@ -1,0 +1,479 @@
+package main
+
+import (
+	"slices"
+
+	"github.com/hutong-project/hutong/trust"
+	"github.com/hutong-project/hutong/trust/registry/list"
+	"github.com/hutong-project/hutong/trust/status/statuslog"
+)
+
+// licenceVectors covers steps 7 to 9, as far as they concern the licence.
+func licenceVectors() []definition {
+	return slices.Concat(licenceDates(), licenceStatuses(), licenceIdentifiers(), absentEvents(), agedVerdicts())
+}
+
+func licenceDates() []definition {
+	expiresAt := func(expiry trust.Time) func(*scenario) { return func(s *scenario) { s.code.expiresAt = expiry } }
+	validFrom := func(notBefore trust.Time) func(*scenario) { return func(s *scenario) { s.code.notBefore = notBefore } }
+	presentationUntil := func(expiry trust.Time) func(*scenario) {
+		return func(s *scenario) {
+			s.code.kind = 1
+			s.code.issuedAt = expiry - day
+			s.code.expiresAt = expiry
+		}
+	}
+
+	const restOfDay10 = 8*hour - 1 // counted from onDay(10), which is 16:00 in China
+	untilDay10 := func(validAt trust.Time) func(*scenario) {
+		return func(s *scenario) {
+			s.addField("有效期至", "2027-01-10")
+			s.code.expiresAt = start + day
+			s.query.ValidAt = validAt
+		}
+	}
+
+	return []definition{
+		passes("V10-last-second", "Now is the credential's last second.", wantValid(expiresAt(start))),
+		passes(
+			"V10-valid-then",
+			"The credential has expired, but the requested time is its last second.",
+			wantValid(func(s *scenario) {
+				s.code.expiresAt = onDay(10)
+				s.query.ValidAt = onDay(10)
+			}),
+		),
+		passes(
+			"V10-within-skew",
+			"The time of issue and the start of validity are skew after now.",
+			wantValid(func(s *scenario) {
+				s.code.issuedAt = start + defaultSkew
+				s.code.notBefore = start + defaultSkew
+			}),
+		),
+		passes(
+			"V10-presentation",
+			"Now is the last second of a presentation code of 24 hours.",
+			wantValid(presentationUntil(start)),
+		),
+		passes(
+			"V10-face-last-second",
+			"The requested time is the last second, in China, of the day on which the face ends.",
+			wantValid(untilDay10(onDay(10)+restOfDay10)),
+		),
+		refused("V10-expired", "Now is a second after the credential's end.", wantInvalid("expired", expiresAt(start-1))),
+		refused("V10-expired-in-log", "The log gives the licence an end a second before now.",
+			wantInvalid("expired", func(s *scenario) { s.log(withExpiry(start-1, event(statusValid, timeOfIssue))) })),
+		refused(
+			"V10-face-expired",
+			"The requested time is a second after the day on which the face ends, and before exp.",
+			wantInvalid("expired", untilDay10(onDay(10)+restOfDay10+1)),
+		),
+		refused(
+			"V10-presentation-expired",
+			"Now is a second after the end of a presentation code.",
+			wantInvalid("presentation-expired", presentationUntil(start-1)),
+		),
+		refused(
+			"V10-not-yet-valid",
+			"The start of validity is a second more than skew after now.",
+			wantInvalid("not-yet-valid", validFrom(start+defaultSkew+1)),
+		),
+		refused("V10-face-not-yet-valid", "The face begins tomorrow.", wantInvalid("not-yet-valid", func(s *scenario) {
+			s.addField("有效期自", "2027-01-16")
+		})),
+		refused("V10-not-yet-issued", "The time of issue is a second more than skew after the requested time.",
+			wantInvalid("not-yet-valid", func(s *scenario) { s.query.ValidAt = timeOfIssue - defaultSkew - 1 })),
+		refused("V10-face-unreadable", "The end on the face is no date, and the code has no exp.",
+			wantUnknown("content-unconfirmed", func(s *scenario) { s.addField("有效期至", "见附页") })),
+	}
+}
+
+func licenceStatuses() []definition {
+	withStatus := func(status statuslog.Status) func(*scenario) { return func(s *scenario) { s.log(dayEvent(status, 8)) } }
+	suspendedFor := func(age trust.Time) func(*scenario) {
+		return func(s *scenario) {
+			withStatus(statusSuspended)(s)
+			s.publish()
+			s.clock += age
+		}
+	}
+
+	// The anchor is not granted the format, so the first reason comes from step 5 unless step 8
+	// fails. Otherwise, either of two reasons from step 8 could come first.
+	silentFor := func(seconds trust.Time) func(*scenario) {
+		return func(s *scenario) {
+			withStatus(statusSuspended)(s)
+			s.setHeartbeats(60, onDay(1), start-seconds)
+			s.anchor().Formats = []string{"OFD"}
+		}
+	}
+
+	// transferred transfers the licence, and has Zhejiang log the successor as valid.
+	transfer := func(s *scenario) {
+		z := s.admitProvince(zhejiang)
+		transferEvent := dayEvent(statuslog.StatusTransferred, 8)
+		transferEvent.Successor = &statuslog.Link{Province: zhejiang, Subject: anotherSubject}
+		s.log(transferEvent)
+		z.log(eventAbout(statuslog.KindCredential, anotherSubject, statusValid, onDay(9)))
+		s.publish()
+		z.offerHead(accepted)
+	}
+
+	return []definition{
+		passes("V11-lifted", "A suspension was lifted.", wantValid(func(s *scenario) {
+			s.log(dayEvent(statusSuspended, 8), dayEvent(statusValid, 9))
+		})),
+		passes(
+			"V11-before-revocation",
+			"The requested time is a second before the revocation.",
+			wantValid(func(s *scenario) {
+				withStatus(statusRevoked)(s)
+				s.query.ValidAt = onDay(8) - 1
+			}),
+		),
+		passes("V11-other-authority", "Another authority has revoked the subject.", wantValid(func(s *scenario) {
+			s.logBy(s.addSecondAuthority(), dayEvent(statusRevoked, 8))
+		})),
+		refused("V11-revoked", "The licence is revoked.", wantInvalid("credential-revoked", withStatus(statusRevoked))),
+		refused(
+			"V11-rescinded",
+			"The licence is rescinded.",
+			wantInvalid("credential-terminated", withStatus(statuslog.StatusRescinded)),
+		),
+		refused("V11-cancelled", "The licence is cancelled.", wantInvalid("credential-terminated", withStatus(statusCancelled))),
+		refused(
+			"V11-lapsed",
+			"The licence has lapsed.",
+			wantInvalid("credential-terminated", withStatus(statuslog.StatusLapsed)),
+		),
+		refused(
+			"V11-superseded",
+			"The licence is superseded.",
+			wantInvalid("credential-superseded", withStatus(statuslog.StatusSuperseded)),
+		),
+		refused(
+			"V11-not-active",
+			"The licence is not active.",
+			wantInvalid("credential-not-active", withStatus(statuslog.StatusNotActive)),
+		),
+		refused(
+			"V11-suspended",
+			"The licence is suspended, in the last second of the data's grace.",
+			wantInvalid("credential-suspended", suspendedFor(defaultMaxHeadAge+defaultGrace)),
+		),
+		refused(
+			"V11-suspended-past-grace",
+			"The licence is suspended, and the data has expired.",
+			wantUnknown("data-past-grace", suspendedFor(defaultMaxHeadAge+defaultGrace+1)),
+		),
+		refused(
+			"V11-suspended-overdue",
+			"The licence is suspended, and now is latest + interval + grace of its overdue authority. The anchor also lacks the format.",
+			wantInvalid("credential-suspended", silentFor(60+defaultGrace)),
+		),
+		refused(
+			"V11-suspended-long-overdue",
+			"The licence is suspended, and now is a second after latest + interval + grace. Step 8 does not fail, so the first reason is that the anchor lacks the format.",
+			wantUnknown("enrolment-incomplete", silentFor(60+defaultGrace+1)),
+		),
+		refused(
+			"V11-transfer-with-successor",
+			"The licence is transferred, and its successor is valid in the other province.",
+			wantUnknown("transfer-pending", transfer),
+		),
+		refused(
+			"V11-transfer-without-successor",
+			"The licence is transferred without a successor.",
+			wantUnknown("transfer-pending", withStatus(statuslog.StatusTransferred)),
+		),
+		refused(
+			"V11-other",
+			"The licence has the status other.",
+			wantUnknown("status-unknown", withStatus(statuslog.StatusOther)),
+		),
+		refused("V11-in-doubt", "A revocation of the licence is void.",
+			wantUnknown("status-unknown", func(s *scenario) {
+				s.logWithKey(key("stranger"), nil, dayEvent(statusRevoked, 8))
+			})),
+	}
+}
+
+// showVersion shows the given version of the default licence. statuses holds the statuses of
+// versions 1, 2 and so on.
+func showVersion(version int, statuses ...statuslog.Status) func(*scenario) {
+	return func(s *scenario) {
+		s.shareSubjectKey()
+		s.addIdentifier(versionedID(defaultAuthority, version))
+		for i, status := range statuses {
+			s.log(identifierEvent(newSubjectKey, versionedID(defaultAuthority, i+1), status, onDay(8)))
+		}
+	}
+}
+
+func licenceIdentifiers() []definition {
+	return []definition{
+		refused(
+			"V11-lower-suspended",
+			"Version 2 has no event, and version 1 is suspended.",
+			wantUnknown("status-unknown", showVersion(2, statuslog.StatusSuspended)),
+		),
+		refused(
+			"V11-lower-rescinded",
+			"Version 2 has no event, and version 1 is rescinded.",
+			wantUnknown("status-unknown", showVersion(2, statuslog.StatusRescinded)),
+		),
+		passes(
+			"V11-lower-lapsed",
+			"Version 2 has no event, and version 1 has lapsed.",
+			wantValid(showVersion(2, statuslog.StatusLapsed)),
+		),
+		passes(
+			"V11-version-stated",
+			"Version 2 is valid, and version 1 is revoked.",
+			wantValid(showVersion(2, statusRevoked, statusValid)),
+		),
+		passes(
+			"V11-nearest-lower",
+			"Version 3 has no event, version 2 is valid, and version 1 is revoked.",
+			wantValid(showVersion(3, statusRevoked, statusValid)),
+		),
+		refused(
+			"V11-eight-lower",
+			"Version 9 is shown. Only version 1 has an event, a revocation.",
+			wantUnknown("status-unknown", showVersion(9, statusRevoked)),
+		),
+		passes(
+			"V11-nine-lower",
+			"Version 10 is shown. Only version 1 has an event, a revocation.",
+			wantValid(showVersion(10, statusRevoked)),
+		),
+		refused("V11-lower-in-doubt", "Version 2 has no event, and a revocation of version 1 is void.",
+			wantUnknown("status-unknown", func(s *scenario) {
+				showVersion(2)(s)
+				s.logWithKey(key("stranger"), nil, identifierEvent(newSubjectKey, defaultIdentifier, statusRevoked, onDay(8)))
+			})),
+		passes(
+			"V11-printed-number",
+			"The code's printed number is revoked as the identifier of some credential.",
+			wantValid(func(s *scenario) {
+				s.shareSubjectKey()
+				s.addField("证照编号", printedNumber)
+				s.log(identifierEvent(newSubjectKey, printedNumber, statusRevoked, onDay(8)))
+			}),
+		),
+		refused(
+			"V11-odd-identifier",
+			"The code's identifier is no 证照标识, and is revoked.",
+			wantInvalid("credential-revoked", func(s *scenario) {
+				s.shareSubjectKey()
+				s.addField("证照标识", printedNumber)
+				s.log(identifierEvent(newSubjectKey, printedNumber, statusRevoked, onDay(8)))
+			}),
+		),
+		refused(
+			"V11-earlier-subject-key",
+			"The identifier is revoked under another subject key than that of the code's handle.",
+			wantInvalid("credential-revoked", func(s *scenario) {
+				s.listEdits = []edit{withSubjectKeys(newSubjectKey, oldSubjectKey)}
+				s.vector.SubjectKeys = [][]byte{oldSubjectKey, newSubjectKey}
+				s.addIdentifier(defaultIdentifier)
+				s.log(identifierEvent(oldSubjectKey, defaultIdentifier, statusRevoked, onDay(8)))
+			}),
+		),
+	}
+}
+
+func absentEvents() []definition {
+	const (
+		notReady = "verifier-not-ready"
+		unknown  = "status-unknown"
+	)
+	validAt := func(t trust.Time) func(*scenario) { return func(s *scenario) { s.query.ValidAt = t } }
+	firstHeartbeat := func(firstAt trust.Time) func(*scenario) {
+		return func(s *scenario) {
+			s.setHeartbeats(60, firstAt, start)
+			s.query.ValidAt = onDay(10)
+		}
+	}
+
+	coveredFrom := func(since trust.Time) func(*scenario) {
+		return func(s *scenario) { s.anchor().StatusCoverage.Since = since }
+	}
+
+	noCoverage := func(s *scenario) { s.anchor().StatusCoverage = list.Coverage{Kind: list.CoverageNone} }
+	return []definition{
+		passes(
+			"V12-identifier",
+			"The handle belongs to the identifier, and the reader has the subject key.",
+			wantValid(func(s *scenario) {
+				s.shareSubjectKey()
+				s.addIdentifier(defaultIdentifier)
+			}),
+		),
+		passes(
+			"V12-only-a-handle",
+			"The reader lacks the subject key, and the code has neither an identifier nor a number.",
+			wantValid(func(s *scenario) { s.listEdits = []edit{withSubjectKeys(newSubjectKey)} }),
+		),
+		passes(
+			"V12-at-first-heartbeat",
+			"The requested time is that of the first heartbeat.",
+			wantValid(firstHeartbeat(onDay(10))),
+		),
+		passes("V12-within-skew", "The requested time is skew after now.", wantValid(validAt(start+defaultSkew))),
+		passes("V12-coverage-begins", "The coverage begins now.", wantValid(coveredFrom(start))),
+		passes(
+			"V12-state-before-coverage",
+			"The coverage has not begun, but the licence has the state valid.",
+			wantValid(func(s *scenario) {
+				coveredFrom(start + 1)(s)
+				s.log(dayEvent(statusValid, 8))
+			}),
+		),
+		passes(
+			"V12-no-coverage",
+			"The coverage is none, and the licence has no state.",
+			wantNote("status-not-published", noCoverage),
+		),
+		refused(
+			"V12-revoked-without-coverage",
+			"The coverage is none, but the log has a revocation.",
+			wantInvalid("credential-revoked", func(s *scenario) {
+				noCoverage(s)
+				s.log(dayEvent(statusRevoked, 8))
+			}),
+		),
+		refused(
+			"V12-unavailable",
+			"The national list has begun an epoch of which the reader has no head.",
+			wantUnknown(notReady, func(s *scenario) {
+				s.publish()
+				s.restartLog()
+			}),
+		),
+		refused(
+			"V12-identifier-without-key",
+			"The code has an identifier, and the reader lacks the subject key.",
+			wantUnknown(notReady, func(s *scenario) {
+				s.listEdits = []edit{withSubjectKeys(newSubjectKey)}
+				s.addIdentifier(defaultIdentifier)
+			}),
+		),
+		refused("V12-no-key-named", "The code has an identifier, and the trust list names no subject key.",
+			wantUnknown(notReady, func(s *scenario) { s.addIdentifier(defaultIdentifier) })),
+		refused(
+			"V12-overdue",
+			"The licence has the state valid, but its authority is overdue.",
+			wantUnknown("status-not-reported", func(s *scenario) {
+				s.log(dayEvent(statusValid, 8))
+				s.setHeartbeats(60, onDay(1), start-hour)
+			}),
+		),
+		refused(
+			"V12-before-first-heartbeat",
+			"The requested time is a second before the first heartbeat.",
+			wantUnknown(unknown, firstHeartbeat(onDay(10)+1)),
+		),
+		refused(
+			"V12-future",
+			"The requested time is a second more than skew after now.",
+			wantUnknown("valid-at-in-future", validAt(start+defaultSkew+1)),
+		),
+		refused(
+			"V12-stray-handle",
+			"The handle does not belong to the identifier.",
+			wantUnknown(unknown, func(s *scenario) {
+				s.shareSubjectKey()
+				s.addField("证照标识", defaultIdentifier)
+			}),
+		),
+		refused(
+			"V12-before-coverage",
+			"The coverage begins a second after now, and the licence has no state.",
+			wantUnknown(unknown, coveredFrom(start+1)),
+		),
+	}
+}
+
+func agedVerdicts() []definition {
+	// advance publishes the data, runs extraStep unless it is nil, and then advances the clock.
+	advance := func(seconds trust.Time, extraStep func(*scenario)) func(*scenario) {
+		return func(s *scenario) {
+			s.publish()
+			if extraStep != nil {
+				extraStep(s)
+			}
+
+			s.clock += seconds
+		}
+	}
+
+	acceptStale := func(steps func(*scenario)) func(*scenario) {
+		return func(s *scenario) {
+			s.query.AcceptStale = true
+			steps(s)
+		}
+	}
+
+	const staleAge = defaultMaxHeadAge + 1
+	contest := func(s *scenario) { s.contestNational() }
+	equivocate := func(s *scenario) { s.contradictHead() }
+	dueSoon := []edit{set("nextUpdate", start+100)}
+	return []definition{
+		passes("V15-fresh", "The head is exactly maxHeadAge old.", wantValid(advance(defaultMaxHeadAge, nil))),
+		passes("V15-stale-accepted", "The request accepts stale data, in the last second of its grace.",
+			wantNote("stale-accepted", acceptStale(advance(defaultMaxHeadAge+defaultGrace, nil)))),
+		passes(
+			"V15-clock-within-skew",
+			"The clock is skew behind the time at which the reader accepted the head.",
+			wantValid(advance(-defaultSkew, nil)),
+		),
+		refused(
+			"V15-expired",
+			"The request accepts stale data, but the data has expired.",
+			wantUnknown("data-past-grace", acceptStale(advance(staleAge+defaultGrace, nil))),
+		),
+		refused(
+			"V15-national-list",
+			"The national list is past its nextUpdate, and the head is stale too.",
+			wantUnknown("verifier-not-ready", func(s *scenario) {
+				s.nationalEdits = dueSoon
+				advance(staleAge, nil)(s)
+			}),
+		),
+		refused(
+			"V15-contested",
+			"The national list is contested, and the head is stale too.",
+			wantUnknown("equivocation", advance(staleAge, contest)),
+		),
+		refused(
+			"V15-trust-list",
+			"The trust list is past its nextUpdate.",
+			wantUnknown("stale-data", func(s *scenario) {
+				s.listEdits = dueSoon
+				advance(101, nil)(s)
+			}),
+		),
+		refused(
+			"V15-head",
+			"The head is stale, and the province has equivocated too.",
+			wantUnknown("stale-data", advance(staleAge, equivocate)),
+		),
+		refused(
+			"V15-equivocated",
+			"The province has equivocated.",
+			wantUnknown("equivocation", advance(0, equivocate)),
+		),
+		refused("V15-higher-list", "The head names a higher national list.",
+			wantUnknown("verifier-not-ready", advance(0, func(s *scenario) { s.offerHead(accepted, withHigherList("a")) }))),
+		refused(
+			"V15-clock-behind",
+			"The clock is a second more than skew behind, so the credential's end is not judged.",
+			wantUnknown("clock-in-doubt", func(s *scenario) {
+				s.code.expiresAt = onDay(10)
+				advance(-defaultSkew-1, nil)(s)
+			}),
+		),
+	}
+}
