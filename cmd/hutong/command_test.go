@@ -42,7 +42,7 @@ func TestStoppedNodeWantsItsUser(t *testing.T) {
 	} {
 		var errs strings.Builder
 		code := cli.Run(
-			rootCommand(),
+			newRootCommand(),
 			append(strings.Fields(args), "--config", file),
 			strings.NewReader(""),
 			io.Discard,

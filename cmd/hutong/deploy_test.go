@@ -161,7 +161,7 @@ func TestUnitStarts(t *testing.T) {
 func mustRun(t *testing.T, args []string) {
 	t.Helper()
 	var out, errs strings.Builder
-	if code := cli.Run(rootCommand(), args, strings.NewReader(""), &out, &errs); code != 0 {
+	if code := cli.Run(newRootCommand(), args, strings.NewReader(""), &out, &errs); code != 0 {
 		t.Errorf("hutong %s = %d, want 0: %s", strings.Join(args, " "), code, errs.String())
 	}
 }

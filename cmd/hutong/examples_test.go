@@ -42,7 +42,7 @@ func isGroup(c *cobra.Command) bool { return c.HasSubCommands() && c.Use == c.Na
 // if the command has several.
 func examplesByName() map[string]string {
 	named := map[string]string{}
-	for _, c := range allCommands(rootCommand()) {
+	for _, c := range allCommands(newRootCommand()) {
 		for i, line := range strings.Split(c.Example, "\n") {
 			name := strings.TrimPrefix(c.CommandPath(), "hutong ")
 			if strings.Contains(c.Example, "\n") {
@@ -59,7 +59,7 @@ func examplesByName() map[string]string {
 }
 
 func TestEveryCommandHasAnExample(t *testing.T) {
-	for _, c := range allCommands(rootCommand()) {
+	for _, c := range allCommands(newRootCommand()) {
 		if !isGroup(c) && c.Example == "" {
 			t.Errorf("%s has no line in examples.txt", c.CommandPath())
 		} else if isGroup(c) && c.Example != "" {

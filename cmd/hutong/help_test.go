@@ -27,7 +27,7 @@ func TestHelp(t *testing.T) {
 		}
 	}
 
-	walk(rootCommand())
+	walk(newRootCommand())
 }
 
 // Each line of each help has Chinese, unless it is a command line.
@@ -36,7 +36,7 @@ func TestHelpInChinese(t *testing.T) {
 	var walk func(c *cobra.Command)
 	walk = func(c *cobra.Command) {
 		var out strings.Builder
-		root := rootCommand()
+		root := newRootCommand()
 		root.SetOut(&out)
 		root.SetArgs(append(strings.Fields(c.CommandPath())[1:], "--lang", "zh", "--help"))
 		if err := root.Execute(); err != nil || out.Len() == 0 {
@@ -55,7 +55,7 @@ func TestHelpInChinese(t *testing.T) {
 		}
 	}
 
-	walk(rootCommand())
+	walk(newRootCommand())
 }
 
 func TestHelpListsOnlyEffectiveFlags(t *testing.T) {
@@ -70,7 +70,7 @@ func TestHelpListsOnlyEffectiveFlags(t *testing.T) {
 	} {
 		t.Run(command, func(t *testing.T) {
 			var help strings.Builder
-			root := rootCommand()
+			root := newRootCommand()
 			root.SetOut(&help)
 			root.SetArgs(strings.Fields(command + " --lang en --help"))
 			if err := root.Execute(); err != nil {

@@ -1,4 +1,4 @@
-// Command hutong runs a province's node or mirror, and has the commands of all roles: clerk,
+// Command hutong runs a province's node or mirror, and provides the commands for all roles: clerk,
 // issuing authority, operator and national coordinator. It is one program so that a release is one
 // file to check and install.
 //
@@ -27,9 +27,9 @@ import (
 //go:embed examples.txt
 var examples string
 
-func main() { os.Exit(cli.Run(rootCommand(), os.Args[1:], os.Stdin, os.Stdout, os.Stderr)) }
+func main() { os.Exit(cli.Run(newRootCommand(), os.Args[1:], os.Stdin, os.Stdout, os.Stderr)) }
 
-func rootCommand() *cobra.Command {
+func newRootCommand() *cobra.Command {
 	root := cli.Root(slices.Concat(
 		cli.Section("To try it:", trial.DemoCommand()),
 		cli.Section(

@@ -110,7 +110,7 @@ func scriptCommands() map[string]func(*testscript.TestScript, bool, []string) {
 			ts.Setenv(args[0]+"_API3", fmt.Sprintf("http://127.0.0.1:%d", base+1003))
 		},
 		"proxy": proxyCommand,
-		// need TOOL: see tier.Need.
+		// need TOOL: see tier.RequireTool.
 		"need": func(ts *testscript.TestScript, _ bool, args []string) {
 			tier.RequireTool(ts.Value(testKey{}).(testing.TB), args[0])
 		},

@@ -82,7 +82,7 @@ var (
 func readNames(t *testing.T) (known names, pages map[string]string) {
 	known = names{words: map[string]bool{}}
 	pages = map[string]string{}
-	for _, c := range allCommands(rootCommand()) {
+	for _, c := range allCommands(newRootCommand()) {
 		c.InitDefaultHelpFlag()
 		c.LocalFlags().VisitAll(func(f *pflag.Flag) { known.words["--"+f.Name] = true })
 	}

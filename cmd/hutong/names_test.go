@@ -14,7 +14,7 @@ import (
 )
 
 func TestFewCommands(t *testing.T) {
-	if n := len(slices.DeleteFunc(allCommands(rootCommand()), isGroup)); n > 100 {
+	if n := len(slices.DeleteFunc(allCommands(newRootCommand()), isGroup)); n > 100 {
 		t.Errorf("hutong has %d commands, want at most 100; extend an existing command instead of adding one", n)
 	}
 }
@@ -22,7 +22,7 @@ func TestFewCommands(t *testing.T) {
 // Every command line that a user can read names a command and flags that exist. Records of the past
 // are exempt, and so are tests.
 func TestTextsNameWhatExists(t *testing.T) {
-	root := rootCommand()
+	root := newRootCommand()
 	repository := os.DirFS("../..")
 	mentions := 0
 	err := fs.WalkDir(repository, ".", func(path string, entry fs.DirEntry, err error) error {
@@ -178,7 +178,7 @@ func TestWrongNamesAreFound(t *testing.T) {
 		"ExecStart=/usr/bin/hutong node run --mend x":    "1: hutong node run has no flag --mend",
 	} {
 		got := ""
-		eachWrongName(rootCommand(), text, func(line int, fault string) { got += fmt.Sprint(line, ": ", fault) })
+		eachWrongName(newRootCommand(), text, func(line int, fault string) { got += fmt.Sprint(line, ": ", fault) })
 		if got != want {
 			t.Errorf("in %q: found %q, want %q", text, got, want)
 		}

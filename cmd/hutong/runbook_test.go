@@ -64,7 +64,7 @@ func TestRunbookCommandsParse(t *testing.T) {
 }
 
 func parseCommandLine(line string) error {
-	c, rest, err := rootCommand().Find(strings.Fields(line))
+	c, rest, err := newRootCommand().Find(strings.Fields(line))
 	if err != nil {
 		return err
 	}
