@@ -10,7 +10,7 @@ import (
 	"github.com/hutong-project/hutong/cmd/hutong-bench/internal/bench"
 )
 
-func ageCommand() *cobra.Command {
+func newAgeCommand() *cobra.Command {
 	c := &cobra.Command{
 		Use:   "age",
 		Short: "CPU time of routine work with a long status log, and with a tenth of it",
@@ -39,26 +39,26 @@ Steps:
   hutong-bench age --large --dir /srv/age
   hutong-bench age --large --dir /srv/age --steps publish,restart`,
 	}
-	o := bench.AgeOptions{Progress: progress}
-	c.Flags().BoolVar(&o.Large, "large", false, "one long log, within limits of memory")
-	c.Flags().IntVar(&o.Events, "events", 0, "events in the longer log (default 1,000,000, or see --large)")
-	c.Flags().IntVar(&o.Singles, "singles", 0, "those of them that are a batch each (default a tenth, or see --large)")
-	c.Flags().IntVar(&o.Authorities, "authorities", 0, "authorities that fill a log (default 100; with --large 2,000)")
-	c.Flags().IntVar(&o.Rounds, "rounds", 0, "measurements for each median (default 5; with --large 1)")
-	c.Flags().StringVar(&o.Dir, "dir", "", "keep the logs here; a run of the same size continues with them")
-	c.Flags().StringSliceVar(&o.Steps, "steps", nil, "steps to run, in this order (default: all that suit the run)")
+	opts := bench.AgeOptions{Progress: printProgress}
+	c.Flags().BoolVar(&opts.Large, "large", false, "one long log, within limits of memory")
+	c.Flags().IntVar(&opts.Events, "events", 0, "events in the longer log (default 1,000,000, or see --large)")
+	c.Flags().IntVar(&opts.Singles, "singles", 0, "those of them that are a batch each (default a tenth, or see --large)")
+	c.Flags().IntVar(&opts.Authorities, "authorities", 0, "authorities that fill a log (default 100; with --large 2,000)")
+	c.Flags().IntVar(&opts.Rounds, "rounds", 0, "measurements for each median (default 5; with --large 1)")
+	c.Flags().StringVar(&opts.Dir, "dir", "", "keep the logs here; a run of the same size continues with them")
+	c.Flags().StringSliceVar(&opts.Steps, "steps", nil, "steps to run, in this order (default: all that suit the run)")
 	program := c.Flags().String("hutong", "", "the hutong program to measure (default: this build)")
-	return measuring(c, func(ctx context.Context) (report, error) {
-		self, err := os.Executable()
+	return withMeasurement(c, func(ctx context.Context) (report, error) {
+		executable, err := os.Executable()
 		if err != nil {
 			return nil, fmt.Errorf("finding this program: %w", err)
 		}
 
-		o.Hutong = []string{self, asHutong}
+		opts.Hutong = []string{executable, hutongModeArg}
 		if *program != "" {
-			o.Hutong = []string{*program}
+			opts.Hutong = []string{*program}
 		}
 
-		return bench.Age(ctx, o)
+		return bench.Age(ctx, opts)
 	})
 }

@@ -15,7 +15,7 @@ import (
 	"github.com/hutong-project/hutong/node/config"
 )
 
-func verify() *cobra.Command {
+func newVerifyCommand() *cobra.Command {
 	c := &cobra.Command{
 		Use:   "verify",
 		Short: "Verdicts per second, in process and over HTTP, compared with raw SM2 verifications",
@@ -25,25 +25,25 @@ With --issuers or --events, it instead measures how the cost of a verdict grows 
 100,000,000 generated events need about 7 GB in the temporary directory (TMPDIR).`,
 		Example: "  hutong-bench verify --issuers 1,8,64,256,1000 --events 10000,1000000,100000000",
 	}
-	o := bench.GrowthOptions{Progress: progress}
-	c.Flags().DurationVar(&o.Duration, "duration", 3*time.Second, "how long to measure each workload")
+	opts := bench.GrowthOptions{Progress: printProgress}
+	c.Flags().DurationVar(&opts.Duration, "duration", 3*time.Second, "how long to measure each workload")
 	format := c.Flags().String("format", "", "measure only by format: qr, ofd, pdf or all")
-	c.Flags().IntSliceVar(&o.Issuers, "issuers", nil, "numbers of issuers to measure, up to 1000")
-	c.Flags().IntSliceVar(&o.Events, "events", nil, "numbers of status events to measure, 1000 to 1000000000")
-	return measuring(c, func(ctx context.Context) (report, error) {
-		if o.Duration < 100*time.Millisecond || o.Duration > time.Hour {
-			return nil, fmt.Errorf("--duration %s, want 100ms to 1h", o.Duration)
+	c.Flags().IntSliceVar(&opts.Issuers, "issuers", nil, "numbers of issuers to measure, up to 1000")
+	c.Flags().IntSliceVar(&opts.Events, "events", nil, "numbers of status events to measure, 1000 to 1000000000")
+	return withMeasurement(c, func(ctx context.Context) (report, error) {
+		if opts.Duration < 100*time.Millisecond || opts.Duration > time.Hour {
+			return nil, fmt.Errorf("--duration %s, want 100ms to 1h", opts.Duration)
 		}
 
-		if len(o.Issuers)+len(o.Events) > 0 {
-			return bench.Growth(ctx, o)
+		if len(opts.Issuers)+len(opts.Events) > 0 {
+			return bench.Growth(ctx, opts)
 		}
 
-		return bench.Verify(ctx, o.Duration, *format)
+		return bench.Verify(ctx, opts.Duration, *format)
 	})
 }
 
-func registry() *cobra.Command {
+func newRegistryCommand() *cobra.Command {
 	c := &cobra.Command{
 		Use:   "registry",
 		Short: "Writes, look-ups, memory, disk and restart of a cluster of three processes",
@@ -51,18 +51,18 @@ func registry() *cobra.Command {
 As a baseline, it times a 4 KiB append with fsync on the same disk. Progress goes to standard error.
 1,000,000 events need about 0.6 GB in the temporary directory (TMPDIR). The files are removed at the end.`,
 	}
-	o := bench.RegistryOptions{Progress: progress}
-	c.Flags().IntVar(&o.Events, "events", 10_000, "number of events to write in bulk batches")
-	return measuring(c, func(ctx context.Context) (_ report, err error) {
-		if o.Binary, err = os.Executable(); err != nil {
+	opts := bench.RegistryOptions{Progress: printProgress}
+	c.Flags().IntVar(&opts.Events, "events", 10_000, "number of events to write in bulk batches")
+	return withMeasurement(c, func(ctx context.Context) (_ report, err error) {
+		if opts.Binary, err = os.Executable(); err != nil {
 			return nil, fmt.Errorf("finding this program: %w", err)
 		}
 
-		return bench.Registry(ctx, o)
+		return bench.Registry(ctx, opts)
 	})
 }
 
-func federation() *cobra.Command {
+func newFederationCommand() *cobra.Command {
 	c := &cobra.Command{
 		Use:   "federation",
 		Short: "Propagation of revocations, bytes on the wire, catch-up and memory",
@@ -72,38 +72,38 @@ per event. It then compares a province's catch-up rate with its own write rate.
 1,000,000 events need about 2 GB in the temporary directory (TMPDIR). The files are removed at the end.`,
 		Example: "  hutong-bench federation --provinces 4,8,16,34 --events 1000000,5000000",
 	}
-	o := bench.FederationOptions{Progress: progress}
-	c.Flags().IntSliceVar(&o.Provinces, "provinces", []int{8}, "numbers of provinces to measure, up to 34")
-	c.Flags().IntVar(&o.Samples, "samples", 40, "number of revocations to time, idle and again under load")
-	c.Flags().IntSliceVar(&o.Events, "events", []int{100_000}, "numbers of events to catch up with")
-	c.Flags().IntVar(&o.Singles, "singles", 2_000, "number of single events to catch up with")
+	opts := bench.FederationOptions{Progress: printProgress}
+	c.Flags().IntSliceVar(&opts.Provinces, "provinces", []int{8}, "numbers of provinces to measure, up to 34")
+	c.Flags().IntVar(&opts.Samples, "samples", 40, "number of revocations to time, idle and again under load")
+	c.Flags().IntSliceVar(&opts.Events, "events", []int{100_000}, "numbers of events to catch up with")
+	c.Flags().IntVar(&opts.Singles, "singles", 2_000, "number of single events to catch up with")
 	c.Flags().IntVar(
-		&o.CacheMiB,
+		&opts.CacheMiB,
 		"cache-mib",
 		0,
 		"disk.cacheMiB during the catch-up; a small cache exposes other memory growth (default: the node's)",
 	)
-	overload := c.Flags().Duration(
+	overloadDuration := c.Flags().Duration(
 		"overload",
 		0,
 		"instead offer twice the measured capacity for this long, and time revocations and the recovery",
 	)
-	batch := c.Flags().Int("batch", 32, "with --overload: events in each batch of the load")
-	return measuring(c, func(ctx context.Context) (report, error) {
-		if *overload != 0 {
+	batchSize := c.Flags().Int("batch", 32, "with --overload: events in each batch of the load")
+	return withMeasurement(c, func(ctx context.Context) (report, error) {
+		if *overloadDuration != 0 {
 			return bench.Overloaded(ctx, bench.OverloadOptions{
-				Provinces: o.Provinces,
-				Duration:  *overload,
-				Batch:     *batch,
-				Progress:  progress,
+				Provinces: opts.Provinces,
+				Duration:  *overloadDuration,
+				Batch:     *batchSize,
+				Progress:  printProgress,
 			})
 		}
 
-		return bench.Federation(ctx, o)
+		return bench.Federation(ctx, opts)
 	})
 }
 
-func hostile() *cobra.Command {
+func newHostileCommand() *cobra.Command {
 	c := &cobra.Command{
 		Use:   "hostile",
 		Short: "CPU time of the most expensive inputs, and the delay that they cause",
@@ -111,17 +111,17 @@ func hostile() *cobra.Command {
 can build. It prints the CPU time of one input, and the longest latency of a revocation and of a verification while
 two inputs are in flight. It runs for at most three minutes.`,
 	}
-	return measuring(c, func(ctx context.Context) (report, error) {
+	return withMeasurement(c, func(ctx context.Context) (report, error) {
 		binary, err := os.Executable()
 		if err != nil {
 			return nil, fmt.Errorf("finding this program: %w", err)
 		}
 
-		return bench.Hostile(ctx, binary, progress)
+		return bench.Hostile(ctx, binary, printProgress)
 	})
 }
 
-func compare() *cobra.Command {
+func newCompareCommand() *cobra.Command {
 	c := &cobra.Command{
 		Use:   "compare --with PROGRAM",
 		Short: "Every figure of this build over that of another, with the spread",
@@ -129,19 +129,19 @@ func compare() *cobra.Command {
 figure. PROGRAM is another hutong-bench, or etcd. etcd runs only the writes of registry.`,
 		Example: "  hutong-bench compare --with old/hutong-bench --bench 'registry --events 5000000'",
 	}
-	o := bench.CompareOptions{Progress: progress}
-	c.Flags().StringVar(&o.Other, "with", "", "the other program")
-	c.Flags().IntVar(&o.Rounds, "rounds", 3, "number of runs of each benchmark with each program")
+	opts := bench.CompareOptions{Progress: printProgress}
+	c.Flags().StringVar(&opts.Other, "with", "", "the other program")
+	c.Flags().IntVar(&opts.Rounds, "rounds", 3, "number of runs of each benchmark with each program")
 	c.Flags().StringArrayVar(
-		&o.Benches,
+		&opts.Benches,
 		"bench",
 		[]string{"verify --duration 1s", "registry --events 1000000", "federation --samples 20 --events 500000"},
 		"a benchmark with its flags; may be repeated",
 	)
 	_ = c.MarkFlagRequired("with") // the flag exists
-	return measuring(c, func(ctx context.Context) (_ report, err error) {
-		for _, line := range o.Benches { // before the first one runs for minutes
-			command, flags, err := root().Find(strings.Fields(line))
+	return withMeasurement(c, func(ctx context.Context) (_ report, err error) {
+		for _, line := range opts.Benches { // Validate all benchmarks up front, because each runs for minutes.
+			command, flags, err := newRootCommand().Find(strings.Fields(line))
 			if err == nil {
 				err = command.ParseFlags(flags)
 			}
@@ -151,20 +151,21 @@ figure. PROGRAM is another hutong-bench, or etcd. etcd runs only the writes of r
 			}
 		}
 
-		if o.This, err = os.Executable(); err != nil {
+		if opts.This, err = os.Executable(); err != nil {
 			return nil, fmt.Errorf("finding this program: %w", err)
 		}
 
-		return bench.Compare(ctx, o)
+		return bench.Compare(ctx, opts)
 	})
 }
 
-// node runs a child process of registry or hostile, like `hutong node run`.
-func node() *cobra.Command {
+// newNodeCommand returns the command with which the registry and hostile benchmarks start their
+// child processes. It works like `hutong node run`.
+func newNodeCommand() *cobra.Command {
 	c := &cobra.Command{Use: "node run", Hidden: true, Args: cobra.ExactArgs(1)}
-	file := c.Flags().String("config", "", "the node's configuration (YAML)")
+	configFile := c.Flags().String("config", "", "the node's configuration (YAML)")
 	c.RunE = func(c *cobra.Command, _ []string) error {
-		cfg, err := config.Load(*file)
+		cfg, err := config.Load(*configFile)
 		if err != nil {
 			return err
 		}

@@ -1,7 +1,7 @@
 // Command hutong-bench measures whole nodes on this machine, and runs them under injected faults.
 // docs/evidence/speed.md explains the figures. It is separate from hutong because it also builds
-// hostile input, which a province's machines should not carry. A measurement of one package is an
-// ordinary benchmark beside that package.
+// hostile input, which a province's machines should not carry. Individual packages are measured by
+// ordinary Go benchmarks in those packages.
 package main
 
 import (
@@ -19,12 +19,12 @@ import (
 )
 
 func main() {
-	if len(os.Args) > 1 && os.Args[1] == asHutong {
+	if len(os.Args) > 1 && os.Args[1] == hutongModeArg {
 		os.Exit(runHutong(os.Args[2:]))
 	}
 
 	ctx, _ := signal.NotifyContext(context.Background(), os.Interrupt, syscall.SIGTERM)
-	err := root().ExecuteContext(ctx)
+	err := newRootCommand().ExecuteContext(ctx)
 	switch {
 	case err == nil:
 		return
@@ -36,7 +36,7 @@ func main() {
 	os.Exit(3) // hutong's exit code for a command that could not run
 }
 
-func root() *cobra.Command {
+func newRootCommand() *cobra.Command {
 	c := &cobra.Command{Use: "hutong-bench", Short: "Measure this machine", SilenceErrors: true, SilenceUsage: true}
 	c.PersistentFlags().StringP("output", "o", "table", "table or json (one object on standard output)")
 	c.PersistentFlags().Bool("json", false, "same as -o json")
@@ -49,8 +49,8 @@ func root() *cobra.Command {
 	}
 
 	c.AddCommand(
-		verify(), registry(), federation(), mirrorCommand(), hostile(), recordsCommand(), syncCommand(),
-		ageCommand(), compare(), soakCommand(), node(), soakNode(), issuerProcess(),
+		newVerifyCommand(), newRegistryCommand(), newFederationCommand(), newMirrorCommand(), newHostileCommand(), newRecordsCommand(), newSyncCommand(),
+		newAgeCommand(), newCompareCommand(), newSoakCommand(), newNodeCommand(), newSoakNodeCommand(), newIssuerCommand(),
 	)
 	return c
 }
@@ -58,8 +58,8 @@ func root() *cobra.Command {
 // A report is the result of a measurement.
 type report interface{ Print(w io.Writer) }
 
-// measuring makes c call measure and print the report in the form that the flags select.
-func measuring(c *cobra.Command, measure func(context.Context) (report, error)) *cobra.Command {
+// withMeasurement makes c call measure and print the report in the form that the flags select.
+func withMeasurement(c *cobra.Command, measure func(context.Context) (report, error)) *cobra.Command {
 	c.Args = cobra.NoArgs
 	c.RunE = func(c *cobra.Command, _ []string) error {
 		r, err := measure(c.Context())
@@ -84,4 +84,4 @@ func measuring(c *cobra.Command, measure func(context.Context) (report, error)) 
 	return c
 }
 
-func progress(stage string) { fmt.Fprintln(os.Stderr, "measuring:", stage) }
+func printProgress(stage string) { fmt.Fprintln(os.Stderr, "measuring:", stage) }

@@ -14,7 +14,7 @@ import (
 	verifying "github.com/hutong-project/hutong/cmd/internal/cli/verify"
 )
 
-func mirrorCommand() *cobra.Command {
+func newMirrorCommand() *cobra.Command {
 	c := &cobra.Command{
 		Use:   "mirror",
 		Short: "Memory, first verdict, rate and delay of a mirror and its upstream",
@@ -23,32 +23,32 @@ The mirror runs in a memory cgroup, which needs root or a delegated cgroup. With
 10,000,000 events need about 3 GB in the temporary directory (TMPDIR). The files are removed at the end.`,
 		Example: "  hutong-bench mirror --events 10000000",
 	}
-	o := bench.MirrorOptions{Progress: progress}
-	c.Flags().IntVar(&o.Lists, "lists", 31, "number of trust lists, one per province")
-	c.Flags().IntVar(&o.Anchors, "anchors", 2000, "number of anchors per list")
-	c.Flags().IntVar(&o.Events, "events", 500_000, "number of revocations in all provinces")
-	c.Flags().IntVar(&o.Followers, "followers", 100, "number of idle followers")
-	c.Flags().IntVar(&o.LimitMB, "limit-mb", 512, "memory of the mirror's cgroup, in millions of bytes")
-	c.Flags().DurationVar(&o.Duration, "duration", 4*time.Second, "how long to measure each rate")
+	opts := bench.MirrorOptions{Progress: printProgress}
+	c.Flags().IntVar(&opts.Lists, "lists", 31, "number of trust lists, one per province")
+	c.Flags().IntVar(&opts.Anchors, "anchors", 2000, "number of anchors per list")
+	c.Flags().IntVar(&opts.Events, "events", 500_000, "number of revocations in all provinces")
+	c.Flags().IntVar(&opts.Followers, "followers", 100, "number of idle followers")
+	c.Flags().IntVar(&opts.LimitMB, "limit-mb", 512, "memory of the mirror's cgroup, in millions of bytes")
+	c.Flags().DurationVar(&opts.Duration, "duration", 4*time.Second, "how long to measure each rate")
 	c.Flags().IntVar(
-		&o.HeadInterval,
+		&opts.HeadInterval,
 		"head-interval",
 		30,
 		"seconds between the heads of a province; idle costs are measured over one interval",
 	)
-	return measuring(c, func(ctx context.Context) (report, error) {
-		self, err := os.Executable()
+	return withMeasurement(c, func(ctx context.Context) (report, error) {
+		executable, err := os.Executable()
 		if err != nil {
 			return nil, fmt.Errorf("finding this program: %w", err)
 		}
 
-		o.Hutong = []string{self, asHutong}
-		return bench.Mirror(ctx, o)
+		opts.Hutong = []string{executable, hutongModeArg}
+		return bench.Mirror(ctx, opts)
 	})
 }
 
-// asHutong is the first argument of the child processes of mirror and age.
-const asHutong = "hutong"
+// hutongModeArg is the first argument of the child processes of the mirror and age benchmarks.
+const hutongModeArg = "hutong"
 
 // runHutong runs hutong's own commands, so that the benchmark needs no second program. It returns
 // the exit code.

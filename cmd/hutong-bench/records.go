@@ -8,7 +8,7 @@ import (
 	"github.com/hutong-project/hutong/cmd/hutong-bench/internal/records"
 )
 
-func recordsCommand() *cobra.Command {
+func newRecordsCommand() *cobra.Command {
 	c := &cobra.Command{
 		Use:   "records",
 		Short: "The cost of what a node keeps of each check",
@@ -16,7 +16,7 @@ func recordsCommand() *cobra.Command {
 Stores and queries 180 days of records of use, and loads a cluster with verdicts. Writes to PostgreSQL, in turns with psql.`,
 		Example: "  hutong-bench records --json",
 	}
-	o := records.Options{Progress: progress}
-	c.Flags().IntVar(&o.Rounds, "rounds", 3, "turns of the verdicts and of PostgreSQL; the median counts")
-	return measuring(c, func(ctx context.Context) (report, error) { return records.Measure(ctx, o) })
+	opts := records.Options{Progress: printProgress}
+	c.Flags().IntVar(&opts.Rounds, "rounds", 3, "turns of the verdicts and of PostgreSQL; the median counts")
+	return withMeasurement(c, func(ctx context.Context) (report, error) { return records.Measure(ctx, opts) })
 }

@@ -11,7 +11,7 @@ import (
 	"github.com/hutong-project/hutong/cmd/hutong-bench/internal/soak"
 )
 
-func soakCommand() *cobra.Command {
+func newSoakCommand() *cobra.Command {
 	c := &cobra.Command{
 		Use:   "soak",
 		Short: "A year of dates under load, with faults, upgrades and renewals",
@@ -19,47 +19,49 @@ func soakCommand() *cobra.Command {
 verdict, on an expiry, and on a resource that grows too much. A failed run leaves its logs and profiles in the
 temporary directory (TMPDIR). See docs/evidence/faults.md.`,
 	}
-	o := soak.Options{Progress: progress}
-	c.Flags().IntVar(&o.Provinces, "provinces", 5, "number of provinces, 3 to 5")
-	c.Flags().IntVar(&o.Days, "days", 365, "number of days, 40 to 700")
-	c.Flags().DurationVar(&o.Day, "day", time.Second, "least real time for a day")
-	c.Flags().IntVar(&o.Rate, "rate", 100, "verifications per real second")
-	c.Flags().IntVar(&o.Events, "events", 100, "revocations in each province on a working day")
-	keep := c.Flags().Bool("keep", false, "also keep the files of a successful run")
-	return measuring(c, func(ctx context.Context) (_ report, err error) {
-		if o.Binary, err = os.Executable(); err != nil {
+	opts := soak.Options{Progress: printProgress}
+	c.Flags().IntVar(&opts.Provinces, "provinces", 5, "number of provinces, 3 to 5")
+	c.Flags().IntVar(&opts.Days, "days", 365, "number of days, 40 to 700")
+	c.Flags().DurationVar(&opts.Day, "day", time.Second, "least real time for a day")
+	c.Flags().IntVar(&opts.Rate, "rate", 100, "verifications per real second")
+	c.Flags().IntVar(&opts.Events, "events", 100, "revocations in each province on a working day")
+	keepFiles := c.Flags().Bool("keep", false, "also keep the files of a successful run")
+	return withMeasurement(c, func(ctx context.Context) (_ report, err error) {
+		if opts.Binary, err = os.Executable(); err != nil {
 			return nil, fmt.Errorf("finding this program: %w", err)
 		}
 
-		if o.Dir, err = os.MkdirTemp("", "hutong-soak-"); err != nil {
+		if opts.Dir, err = os.MkdirTemp("", "hutong-soak-"); err != nil {
 			return nil, err
 		}
 
-		r, err := soak.Run(ctx, o)
+		r, err := soak.Run(ctx, opts)
 		if err == nil {
 			if err = r.Err(); err != nil {
 				r.Print(os.Stderr)
 			}
 		}
 
-		if err == nil && !*keep {
-			return r, os.RemoveAll(o.Dir)
+		if err == nil && !*keepFiles {
+			return r, os.RemoveAll(opts.Dir)
 		}
 
-		if os.Remove(o.Dir) != nil { // it is not empty
-			fmt.Fprintln(os.Stderr, "logs and profiles are in", o.Dir)
+		if os.Remove(opts.Dir) != nil { // the directory is not empty
+			fmt.Fprintln(os.Stderr, "logs and profiles are in", opts.Dir)
 		}
 
 		return r, err
 	})
 }
 
-// soakNode runs a child process of soak.
-func soakNode() *cobra.Command {
+// newSoakNodeCommand returns the command with which the soak test starts its child processes.
+func newSoakNodeCommand() *cobra.Command {
 	c := &cobra.Command{Use: "soak-node", Hidden: true, Args: cobra.NoArgs}
-	file := c.Flags().String("config", "", "the node's configuration (YAML)")
-	profiles := c.Flags().String("profiles", "", "address at which to serve profiles")
-	old := c.Flags().Bool("old", false, "imitate an older build")
-	c.RunE = func(c *cobra.Command, _ []string) error { return soak.Serve(c.Context(), *file, *profiles, *old) }
+	configFile := c.Flags().String("config", "", "the node's configuration (YAML)")
+	profilerAddress := c.Flags().String("profiles", "", "address at which to serve profiles")
+	isOldBuild := c.Flags().Bool("old", false, "imitate an older build")
+	c.RunE = func(c *cobra.Command, _ []string) error {
+		return soak.Serve(c.Context(), *configFile, *profilerAddress, *isOldBuild)
+	}
 	return c
 }

@@ -12,7 +12,7 @@ import (
 	"github.com/hutong-project/hutong/cmd/internal/cli/issuer"
 )
 
-func syncCommand() *cobra.Command {
+func newSyncCommand() *cobra.Command {
 	c := &cobra.Command{
 		Use:   "sync",
 		Short: "The first load from PostgreSQL, the way of one change to another province, the memory of a comparison, and a load of PDFs",
@@ -20,22 +20,23 @@ func syncCommand() *cobra.Command {
 "hutong issuer sync" runs as a process of its own. Every row of the first load is adverse, so each needs an event.
 10,000,000 rows need about 6 GB in the temporary directory (TMPDIR). The files are removed at the end.`,
 	}
-	o := bench.SyncOptions{Progress: progress}
-	c.Flags().IntVar(&o.Rows, "rows", 1_000_000, "number of rows of the first load")
-	c.Flags().IntVar(&o.CompareRows, "compare-rows", 10_000_000, "number of rows of the comparison")
-	c.Flags().IntVar(&o.Samples, "samples", 10, "number of changes to time")
-	c.Flags().IntVar(&o.Files, "files", 400, "number of sealed PDFs of 1.3 MB to load")
-	return measuring(c, func(ctx context.Context) (_ report, err error) {
-		if o.Binary, err = os.Executable(); err != nil {
+	opts := bench.SyncOptions{Progress: printProgress}
+	c.Flags().IntVar(&opts.Rows, "rows", 1_000_000, "number of rows of the first load")
+	c.Flags().IntVar(&opts.CompareRows, "compare-rows", 10_000_000, "number of rows of the comparison")
+	c.Flags().IntVar(&opts.Samples, "samples", 10, "number of changes to time")
+	c.Flags().IntVar(&opts.Files, "files", 400, "number of sealed PDFs of 1.3 MB to load")
+	return withMeasurement(c, func(ctx context.Context) (_ report, err error) {
+		if opts.Binary, err = os.Executable(); err != nil {
 			return nil, fmt.Errorf("finding this program: %w", err)
 		}
 
-		return bench.Sync(ctx, o)
+		return bench.Sync(ctx, opts)
 	})
 }
 
-// issuerProcess runs a child process of sync. It is `hutong issuer`.
-func issuerProcess() *cobra.Command {
+// newIssuerCommand returns the command with which the sync benchmark starts its child processes. It
+// runs `hutong issuer`.
+func newIssuerCommand() *cobra.Command {
 	return &cobra.Command{
 		Use:                "issuer",
 		Hidden:             true,
