@@ -42,7 +42,7 @@ Steps:
 	opts := bench.AgeOptions{Progress: printProgress}
 	c.Flags().BoolVar(&opts.Large, "large", false, "one long log, within limits of memory")
 	c.Flags().IntVar(&opts.Events, "events", 0, "events in the longer log (default 1,000,000, or see --large)")
-	c.Flags().IntVar(&opts.Singles, "singles", 0, "those of them that are a batch each (default a tenth, or see --large)")
+	c.Flags().IntVar(&opts.SingleEvents, "singles", 0, "those of them that are a batch each (default a tenth, or see --large)")
 	c.Flags().IntVar(&opts.Authorities, "authorities", 0, "authorities that fill a log (default 100; with --large 2,000)")
 	c.Flags().IntVar(&opts.Rounds, "rounds", 0, "measurements for each median (default 5; with --large 1)")
 	c.Flags().StringVar(&opts.Dir, "dir", "", "keep the logs here; a run of the same size continues with them")
@@ -54,11 +54,11 @@ Steps:
 			return nil, fmt.Errorf("finding this program: %w", err)
 		}
 
-		opts.Hutong = []string{executable, hutongModeArg}
+		opts.HutongCommand = []string{executable, hutongModeArg}
 		if *program != "" {
-			opts.Hutong = []string{*program}
+			opts.HutongCommand = []string{*program}
 		}
 
-		return bench.Age(ctx, opts)
+		return bench.MeasureAge(ctx, opts)
 	})
 }

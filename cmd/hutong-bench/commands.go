@@ -28,18 +28,18 @@ With --issuers or --events, it instead measures how the cost of a verdict grows 
 	opts := bench.GrowthOptions{Progress: printProgress}
 	c.Flags().DurationVar(&opts.Duration, "duration", 3*time.Second, "how long to measure each workload")
 	format := c.Flags().String("format", "", "measure only by format: qr, ofd, pdf or all")
-	c.Flags().IntSliceVar(&opts.Issuers, "issuers", nil, "numbers of issuers to measure, up to 1000")
-	c.Flags().IntSliceVar(&opts.Events, "events", nil, "numbers of status events to measure, 1000 to 1000000000")
+	c.Flags().IntSliceVar(&opts.IssuerCounts, "issuers", nil, "numbers of issuers to measure, up to 1000")
+	c.Flags().IntSliceVar(&opts.EventCounts, "events", nil, "numbers of status events to measure, 1000 to 1000000000")
 	return withMeasurement(c, func(ctx context.Context) (report, error) {
 		if opts.Duration < 100*time.Millisecond || opts.Duration > time.Hour {
 			return nil, fmt.Errorf("--duration %s, want 100ms to 1h", opts.Duration)
 		}
 
-		if len(opts.Issuers)+len(opts.Events) > 0 {
-			return bench.Growth(ctx, opts)
+		if len(opts.IssuerCounts)+len(opts.EventCounts) > 0 {
+			return bench.MeasureGrowth(ctx, opts)
 		}
 
-		return bench.Verify(ctx, opts.Duration, *format)
+		return bench.MeasureVerification(ctx, opts.Duration, *format)
 	})
 }
 
@@ -58,7 +58,7 @@ As a baseline, it times a 4 KiB append with fsync on the same disk. Progress goe
 			return nil, fmt.Errorf("finding this program: %w", err)
 		}
 
-		return bench.Registry(ctx, opts)
+		return bench.MeasureRegistry(ctx, opts)
 	})
 }
 
@@ -73,10 +73,10 @@ per event. It then compares a province's catch-up rate with its own write rate.
 		Example: "  hutong-bench federation --provinces 4,8,16,34 --events 1000000,5000000",
 	}
 	opts := bench.FederationOptions{Progress: printProgress}
-	c.Flags().IntSliceVar(&opts.Provinces, "provinces", []int{8}, "numbers of provinces to measure, up to 34")
+	c.Flags().IntSliceVar(&opts.ProvinceCounts, "provinces", []int{8}, "numbers of provinces to measure, up to 34")
 	c.Flags().IntVar(&opts.Samples, "samples", 40, "number of revocations to time, idle and again under load")
-	c.Flags().IntSliceVar(&opts.Events, "events", []int{100_000}, "numbers of events to catch up with")
-	c.Flags().IntVar(&opts.Singles, "singles", 2_000, "number of single events to catch up with")
+	c.Flags().IntSliceVar(&opts.EventCounts, "events", []int{100_000}, "numbers of events to catch up with")
+	c.Flags().IntVar(&opts.SingleEvents, "singles", 2_000, "number of single events to catch up with")
 	c.Flags().IntVar(
 		&opts.CacheMiB,
 		"cache-mib",
@@ -91,15 +91,15 @@ per event. It then compares a province's catch-up rate with its own write rate.
 	batchSize := c.Flags().Int("batch", 32, "with --overload: events in each batch of the load")
 	return withMeasurement(c, func(ctx context.Context) (report, error) {
 		if *overloadDuration != 0 {
-			return bench.Overloaded(ctx, bench.OverloadOptions{
-				Provinces: opts.Provinces,
-				Duration:  *overloadDuration,
-				Batch:     *batchSize,
-				Progress:  printProgress,
+			return bench.MeasureOverload(ctx, bench.OverloadOptions{
+				ProvinceCounts: opts.ProvinceCounts,
+				Duration:       *overloadDuration,
+				BatchSize:      *batchSize,
+				Progress:       printProgress,
 			})
 		}
 
-		return bench.Federation(ctx, opts)
+		return bench.MeasureFederation(ctx, opts)
 	})
 }
 
@@ -117,7 +117,7 @@ two inputs are in flight. It runs for at most three minutes.`,
 			return nil, fmt.Errorf("finding this program: %w", err)
 		}
 
-		return bench.Hostile(ctx, binary, printProgress)
+		return bench.MeasureHostile(ctx, binary, printProgress)
 	})
 }
 
@@ -130,17 +130,17 @@ figure. PROGRAM is another hutong-bench, or etcd. etcd runs only the writes of r
 		Example: "  hutong-bench compare --with old/hutong-bench --bench 'registry --events 5000000'",
 	}
 	opts := bench.CompareOptions{Progress: printProgress}
-	c.Flags().StringVar(&opts.Other, "with", "", "the other program")
+	c.Flags().StringVar(&opts.OtherProgram, "with", "", "the other program")
 	c.Flags().IntVar(&opts.Rounds, "rounds", 3, "number of runs of each benchmark with each program")
 	c.Flags().StringArrayVar(
-		&opts.Benches,
+		&opts.Benchmarks,
 		"bench",
 		[]string{"verify --duration 1s", "registry --events 1000000", "federation --samples 20 --events 500000"},
 		"a benchmark with its flags; may be repeated",
 	)
 	_ = c.MarkFlagRequired("with") // the flag exists
 	return withMeasurement(c, func(ctx context.Context) (_ report, err error) {
-		for _, line := range opts.Benches { // Validate all benchmarks up front, because each runs for minutes.
+		for _, line := range opts.Benchmarks { // Validate all benchmarks up front, because each runs for minutes.
 			command, flags, err := newRootCommand().Find(strings.Fields(line))
 			if err == nil {
 				err = command.ParseFlags(flags)
@@ -151,7 +151,7 @@ figure. PROGRAM is another hutong-bench, or etcd. etcd runs only the writes of r
 			}
 		}
 
-		if opts.This, err = os.Executable(); err != nil {
+		if opts.ThisProgram, err = os.Executable(); err != nil {
 			return nil, fmt.Errorf("finding this program: %w", err)
 		}
 

@@ -28,7 +28,7 @@ The mirror runs in a memory cgroup, which needs root or a delegated cgroup. With
 	c.Flags().IntVar(&opts.Anchors, "anchors", 2000, "number of anchors per list")
 	c.Flags().IntVar(&opts.Events, "events", 500_000, "number of revocations in all provinces")
 	c.Flags().IntVar(&opts.Followers, "followers", 100, "number of idle followers")
-	c.Flags().IntVar(&opts.LimitMB, "limit-mb", 512, "memory of the mirror's cgroup, in millions of bytes")
+	c.Flags().IntVar(&opts.MemoryLimitMB, "limit-mb", 512, "memory of the mirror's cgroup, in millions of bytes")
 	c.Flags().DurationVar(&opts.Duration, "duration", 4*time.Second, "how long to measure each rate")
 	c.Flags().IntVar(
 		&opts.HeadInterval,
@@ -42,8 +42,8 @@ The mirror runs in a memory cgroup, which needs root or a delegated cgroup. With
 			return nil, fmt.Errorf("finding this program: %w", err)
 		}
 
-		opts.Hutong = []string{executable, hutongModeArg}
-		return bench.Mirror(ctx, opts)
+		opts.HutongCommand = []string{executable, hutongModeArg}
+		return bench.MeasureMirror(ctx, opts)
 	})
 }
 

@@ -30,7 +30,7 @@ func newSyncCommand() *cobra.Command {
 			return nil, fmt.Errorf("finding this program: %w", err)
 		}
 
-		return bench.Sync(ctx, opts)
+		return bench.MeasureSync(ctx, opts)
 	})
 }
 

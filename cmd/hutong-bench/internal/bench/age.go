@@ -16,23 +16,24 @@ import (
 	"github.com/hutong-project/hutong/trust/registry/national"
 )
 
-// AgeOptions configure Age. Numbers that are zero, and empty Steps, get defaults that depend on Large.
+// AgeOptions configure MeasureAge. Numbers that are zero, and empty Steps, get defaults that depend
+// on Large.
 type AgeOptions struct {
-	Large       bool     // one size, in memory cgroups, with all background work
-	Events      int      // in the longer log
-	Singles     int      // of Events; each is a batch of its own
-	Authorities int      // that fill a new log
-	Rounds      int      // measurements for each median
-	Dir         string   // keeps a directory for each size; empty means a temporary one
-	Steps       []string // in the order in which they run
-	Hutong      []string // a command line that stands for hutong
-	Progress    func(string)
+	Large         bool     // Large selects a single log size, with memory cgroups and all background work.
+	Events        int      // number of events in the longer log
+	SingleEvents  int      // how many of Events are in batches of one
+	Authorities   int      // number of authorities that fill a new log
+	Rounds        int      // measurements for each median
+	Dir           string   // Dir holds a subdirectory for each log size. If it is empty, a temporary directory is used.
+	Steps         []string // in the order in which they run
+	HutongCommand []string // command line that runs hutong
+	Progress      func(string)
 }
 
 const (
-	ageFactor = 10 // between the two sizes
+	logSizeRatio = 10 // size of the longer log divided by that of the shorter
 
-	// bytes, as in the sizing table of docs/operate/install.md
+	// Memory limits in bytes, as in the sizing table of docs/operate/install.md.
 	agedNodeMemory   = 8e9
 	agedMirrorMemory = 2e9
 
@@ -41,42 +42,42 @@ const (
 )
 
 var ageSteps = map[string]struct {
-	run  func(*ageRun, context.Context) error
-	once bool // it reads the whole log by design, so rounds would only take time
+	run      func(*ageRun, context.Context) error
+	runsOnce bool // The step reads the whole log by design, so additional rounds would only waste time.
 }{
-	"mirror":    {run: (*ageRun).startMirror, once: true},
-	"publish":   {run: (*ageRun).renewList},
+	"mirror":    {run: (*ageRun).startMirror, runsOnce: true},
+	"publish":   {run: (*ageRun).renewTrustList},
 	"theft":     {run: func(r *ageRun, ctx context.Context) error { return r.withdrawKey(ctx, false) }},
-	"old-theft": {run: func(r *ageRun, ctx context.Context) error { return r.withdrawKey(ctx, true) }, once: true},
-	"national":  {run: (*ageRun).renewNational},
-	"revoke":    {run: (*ageRun).revokeOne},
-	"verdicts":  {run: (*ageRun).askAllSamples},
+	"old-theft": {run: func(r *ageRun, ctx context.Context) error { return r.withdrawKey(ctx, true) }, runsOnce: true},
+	"national":  {run: (*ageRun).renewNationalList},
+	"revoke":    {run: (*ageRun).measureRevocation},
+	"verdicts":  {run: (*ageRun).measureAllSamples},
 	"pack":      {run: (*ageRun).updatePack},
-	"compare":   {run: (*ageRun).readOwnBatches},
+	"compare":   {run: (*ageRun).readAuthorityBatches},
 	"console":   {run: (*ageRun).readConsole},
 	"doctor":    {run: (*ageRun).runDoctor},
 	"restart":   {run: (*ageRun).restartAll},
-	"restore":   {run: (*ageRun).backUpAndRestore, once: true},
-	"replace":   {run: (*ageRun).replaceNode, once: true},
+	"restore":   {run: (*ageRun).backUpAndRestore, runsOnce: true},
+	"replace":   {run: (*ageRun).replaceNode, runsOnce: true},
 }
 
-// complete fills in the defaults, and checks the options.
-func (o *AgeOptions) complete() error {
-	steps := routineSteps
+// setDefaultsAndValidate fills in the defaults, and checks the options.
+func (o *AgeOptions) setDefaultsAndValidate() error {
+	defaultSteps := routineSteps
 	if o.Large {
-		steps = largeSteps
+		defaultSteps = largeSteps
 		o.Events = cmp.Or(o.Events, 100_000_000)
-		o.Singles = cmp.Or(o.Singles, o.Events/20)
+		o.SingleEvents = cmp.Or(o.SingleEvents, o.Events/20)
 		o.Authorities = cmp.Or(o.Authorities, 2000)
 		o.Rounds = cmp.Or(o.Rounds, 1)
 	}
 
 	o.Events = cmp.Or(o.Events, 1_000_000)
-	o.Singles = cmp.Or(o.Singles, o.Events/10)
+	o.SingleEvents = cmp.Or(o.SingleEvents, o.Events/10)
 	o.Authorities = cmp.Or(o.Authorities, 100)
 	o.Rounds = cmp.Or(o.Rounds, 5)
 	if len(o.Steps) == 0 {
-		o.Steps = strings.Fields(steps)
+		o.Steps = strings.Fields(defaultSteps)
 	}
 
 	for _, name := range o.Steps {
@@ -86,31 +87,31 @@ func (o *AgeOptions) complete() error {
 	}
 
 	return errors.Join(
-		inRange("events", 2*agedSamples*ageFactor, 2e9, o.Events),
-		inRange("singles", ageFactor, o.Events, o.Singles),
-		inRange("authorities", 1, 5000, o.Authorities),
-		inRange("rounds", 1, 25, o.Rounds),
+		validateRange("events", 2*agedSampleCount*logSizeRatio, 2e9, o.Events),
+		validateRange("singles", logSizeRatio, o.Events, o.SingleEvents),
+		validateRange("authorities", 1, 5000, o.Authorities),
+		validateRange("rounds", 1, 25, o.Rounds),
 	)
 }
 
-// Age measures what the length of a status log does to routine work. It fails if an operation fails
-// or a verdict is wrong, but never because of a figure.
-func Age(ctx context.Context, o AgeOptions) (*AgeReport, error) {
-	if err := o.complete(); err != nil {
+// MeasureAge measures how the length of a status log affects routine work. It fails if an operation
+// fails or a verdict is wrong, but never because of a figure.
+func MeasureAge(ctx context.Context, opts AgeOptions) (*AgeReport, error) {
+	if err := opts.setDefaultsAndValidate(); err != nil {
 		return nil, err
 	}
 
-	divisors := []int{ageFactor, 1}
-	if o.Large {
+	divisors := []int{logSizeRatio, 1}
+	if opts.Large {
 		divisors = []int{1}
 	}
 
 	report := new(AgeReport)
 	measure := func(dir string) error {
-		for _, d := range divisors {
-			r := &ageRun{options: o, costs: map[string][]AgeCost{}}
-			log := AgedLog{Events: o.Events / d, Singles: o.Singles / d, Authorities: o.Authorities}
-			if err := r.open(ctx, dir, log); err != nil {
+		for _, divisor := range divisors {
+			r := &ageRun{options: opts, costsByOperation: map[string][]AgeCost{}}
+			log := AgedLog{Events: opts.Events / divisor, Singles: opts.SingleEvents / divisor, Authorities: opts.Authorities}
+			if err := r.openLog(ctx, dir, log); err != nil {
 				return err
 			}
 
@@ -118,66 +119,66 @@ func Age(ctx context.Context, o AgeOptions) (*AgeReport, error) {
 				return err
 			}
 
-			report.add(r)
+			report.addRun(r)
 		}
 
 		return nil
 	}
 
-	if o.Dir == "" {
+	if opts.Dir == "" {
 		return report, withTempDir(measure)
 	}
 
-	if err := os.MkdirAll(o.Dir, 0o700); err != nil {
+	if err := os.MkdirAll(opts.Dir, 0o700); err != nil {
 		return nil, err
 	}
 
-	return report, measure(must(filepath.Abs(o.Dir)))
+	return report, measure(must(filepath.Abs(opts.Dir)))
 }
 
 // An ageRun takes one log through the steps.
 type ageRun struct {
 	*agedProvince
-	options AgeOptions
-	cgroups []cgroup       // to remove at the end
-	mirror  *localnet.Node // nil while there is none
-	parts   pack.Parts     // what the phone has; nil before its first pack
+	options   AgeOptions
+	cgroups   []cgroup       // to remove at the end
+	mirror    *localnet.Node // nil while there is none
+	packParts pack.Parts     // the simulated phone's offline pack; nil before the first download
 
-	operations []string             // in the order of their first measurement
-	costs      map[string][]AgeCost // by operation
+	operations       []string // in the order of their first measurement
+	costsByOperation map[string][]AgeCost
 }
 
-// open finds or makes a log of that size below parent.
-func (r *ageRun) open(ctx context.Context, parent string, log AgedLog) error {
-	dir := filepath.Join(parent, fmt.Sprint(log.Events, "-", log.Singles))
-	_, err := os.Stat(filepath.Join(dir, agedFile))
+// openLog opens the log of the given size below parentDir, and creates it first if necessary.
+func (r *ageRun) openLog(ctx context.Context, parentDir string, log AgedLog) error {
+	dir := filepath.Join(parentDir, fmt.Sprint(log.Events, "-", log.Singles))
+	_, err := os.Stat(filepath.Join(dir, agedRecordFile))
 	if errors.Is(err, fs.ErrNotExist) {
-		err = foundAged(ctx, dir, log, r.options.Progress)
+		err = createAgedProvince(ctx, dir, log, r.options.Progress)
 	}
 
 	if err != nil {
 		return err
 	}
 
-	r.agedProvince, err = openAged(dir)
+	r.agedProvince, err = openAgedProvince(dir)
 	return err
 }
 
 func (r *ageRun) run(ctx context.Context) (err error) {
 	r.options.Progress(r.Log.describe())
 	defer func() {
-		err = errors.Join(err, r.clearCopies(), r.node.Stop())
+		err = errors.Join(err, r.clearCopyDir(), r.node.Stop())
 		for _, group := range r.cgroups {
 			err = errors.Join(err, os.Remove(string(group)))
 		}
 	}()
 
-	if err := r.begin(ctx); err != nil {
+	if err := r.startNode(ctx); err != nil {
 		return err
 	}
 
 	for _, name := range r.options.Steps {
-		if err := r.step(ctx, name); err != nil {
+		if err := r.runStep(ctx, name); err != nil {
 			return fmt.Errorf("step %s: %w", name, errors.Join(err, r.node.CheckAlive()))
 		}
 	}
@@ -185,13 +186,14 @@ func (r *ageRun) run(ctx context.Context) (err error) {
 	return nil
 }
 
-// begin starts the node, and continues the lists that it has.
-func (r *ageRun) begin(ctx context.Context) error {
-	if err := r.prepare(r.node, agedNodeMemory); err != nil {
+// startNode starts the node and records its current national list and trust list, so that later
+// lists follow on from them.
+func (r *ageRun) startNode(ctx context.Context) error {
+	if err := r.prepareNode(r.node, agedNodeMemory); err != nil {
 		return err
 	}
 
-	if err := r.start(ctx, "first start", r.node); err != nil {
+	if err := r.measureStart(ctx, "first start", r.node); err != nil {
 		return err
 	}
 
@@ -200,82 +202,84 @@ func (r *ageRun) begin(ctx context.Context) error {
 		return err
 	}
 
-	trustList, err := r.node.Client.Raw(ctx, "/v1/trust-lists/"+string(r.own.Code))
+	trustList, err := r.node.Client.Raw(ctx, "/v1/trust-lists/"+string(r.localProvince.Code))
 	if err != nil {
 		return err
 	}
 
 	r.world.RecordNational(must(national.Read(nationalList)))
-	r.own.RecordList(trustList)
+	r.localProvince.RecordList(trustList)
 	return nil
 }
 
-// awaitExamined waits until the node has counted the revocations of each batch for the coordinator.
-// It does that once, in the background, and has missed the fill.
-func (r *ageRun) awaitExamined(ctx context.Context) error {
+// awaitLogExamined waits until the node has counted the revocations of each batch for the
+// coordinator. The node does that once per batch, in the background, and was not running while the
+// log was filled.
+func (r *ageRun) awaitLogExamined(ctx context.Context) error {
 	return r.await(ctx, "the node to examine the log", r.node, func() error {
 		changes, err := r.node.Client.CountryChanges(ctx, "")
 		return errors.Join(err, require(len(changes.Behind) == 0, "it is behind"))
 	})
 }
 
-// prepare gives n its program. A large run limits its memory to that many bytes.
-func (r *ageRun) prepare(n *localnet.Node, memory int) error {
+// prepareNode sets the program that n runs. A large run limits the memory of n to memoryLimit
+// bytes.
+func (r *ageRun) prepareNode(n *localnet.Node, memoryLimit int) error {
 	if !r.options.Large {
 		n.Config.Disk.AuditCPUShare = 1e-6 // the audit pauses after its first piece of work
 	}
 
-	hutong, err := r.hutong(memory)
+	hutongCommand, err := r.newHutongCommandLine(memoryLimit)
 	if err != nil {
 		return err
 	}
 
-	runWith(n, hutong...)
+	setNodeCommand(n, hutongCommand...)
 	return nil
 }
 
-// hutong returns a command line that stands for hutong. In a large run it enters a new cgroup of
-// that many bytes.
-func (r *ageRun) hutong(memory int) ([]string, error) {
+// newHutongCommandLine returns a command line that runs hutong. In a large run, the command enters
+// a new cgroup that is limited to memoryLimit bytes.
+func (r *ageRun) newHutongCommandLine(memoryLimit int) ([]string, error) {
 	if !r.options.Large {
-		return r.options.Hutong, nil
+		return r.options.HutongCommand, nil
 	}
 
-	group, err := newCgroup(memory)
+	group, err := newCgroup(memoryLimit)
 	if err != nil {
 		return nil, fmt.Errorf("limiting the memory: %w", err)
 	}
 
 	r.cgroups = append(r.cgroups, group)
-	return slices.Concat(group.enter(), r.options.Hutong), nil
+	return slices.Concat(group.commandPrefix(), r.options.HutongCommand), nil
 }
 
-// step runs the rounds of a step, and then checks some verdicts.
-func (r *ageRun) step(ctx context.Context, name string) error {
+// runStep runs the rounds of a step, and then checks some verdicts.
+func (r *ageRun) runStep(ctx context.Context, name string) error {
 	r.options.Progress(name)
 	step := ageSteps[name]
-	if !r.options.Large && !step.once {
-		if err := r.awaitExamined(ctx); err != nil {
+	if !r.options.Large && !step.runsOnce {
+		if err := r.awaitLogExamined(ctx); err != nil {
 			return err
 		}
 	}
 
 	for range r.options.Rounds {
-		r.settle(ctx)
+		r.awaitIdle(ctx)
 		if err := step.run(r, ctx); err != nil {
 			return err
 		}
 
-		if step.once {
+		if step.runsOnce {
 			break
 		}
 	}
 
-	return localnet.Parallel(r.verifiers(), func(n *localnet.Node) error { return r.checkSamples(ctx, n, 20) })
+	return localnet.Parallel(r.servers(), func(n *localnet.Node) error { return r.checkSamples(ctx, n, 20) })
 }
 
-// verifiers returns the node, and the mirror if there is one.
-func (r *ageRun) verifiers() []*localnet.Node {
+// servers returns the node, and the mirror if there is one.
+func (r *ageRun) servers() []*localnet.Node {
 	if r.mirror == nil {
 		return []*localnet.Node{r.node}
 	}

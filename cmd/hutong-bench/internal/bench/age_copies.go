@@ -18,43 +18,44 @@ import (
 	"github.com/hutong-project/hutong/node/testbed/nodetest"
 )
 
-// copies returns the directory for a mirror, a backup or a new node. It has one of them at a time.
-func (r *ageRun) copies() string { return filepath.Join(r.dir, "copy") }
+// copyDir returns the directory for a mirror, a backup or a new node. It holds only one of these at
+// a time.
+func (r *ageRun) copyDir() string { return filepath.Join(r.dir, "copy") }
 
-// clearCopies stops the mirror, and leaves the directory of copies empty.
-func (r *ageRun) clearCopies() (err error) {
+// clearCopyDir stops the mirror and empties the copy directory.
+func (r *ageRun) clearCopyDir() (err error) {
 	if r.mirror != nil {
 		err = r.mirror.Stop()
 		r.mirror = nil
 	}
 
-	return errors.Join(err, os.RemoveAll(r.copies()), os.Mkdir(r.copies(), 0o700))
+	return errors.Join(err, os.RemoveAll(r.copyDir()), os.Mkdir(r.copyDir(), 0o700))
 }
 
-func (r *ageRun) reportCopy() error {
-	size, err := diskBytes(r.copies())
+func (r *ageRun) reportCopySize() error {
+	size, err := diskBytes(r.copyDir())
 	r.options.Progress(fmt.Sprintf("  the copy has %.0f MiB on disk", mib(size)))
 	return err
 }
 
-// start measures a stopped node or mirror until it is ready and has all data.
-func (r *ageRun) start(ctx context.Context, operation string, n *localnet.Node) error {
+// measureStart starts a stopped node or mirror, and measures it until it is ready and has all data.
+func (r *ageRun) measureStart(ctx context.Context, operation string, n *localnet.Node) error {
 	if err := n.Start(); err != nil {
 		return err
 	}
 
 	return r.measure(operation, n, func() error {
 		if n != r.node {
-			return r.awaitCopy(ctx, n)
+			return r.awaitCatchUp(ctx, n)
 		}
 
 		return r.await(ctx, "the node to be ready", n, func() error { return n.CheckReady(ctx) })
 	})
 }
 
-// awaitCopy waits until n is ready, and has the newest lists and the node's log.
-func (r *ageRun) awaitCopy(ctx context.Context, n *localnet.Node) error {
-	want, _, err := r.node.ProvinceState(ctx, r.own.Code)
+// awaitCatchUp waits until n is ready, and has the newest lists and the node's log.
+func (r *ageRun) awaitCatchUp(ctx context.Context, n *localnet.Node) error {
+	want, _, err := r.node.ProvinceState(ctx, r.localProvince.Code)
 	if err != nil {
 		return err
 	}
@@ -68,7 +69,7 @@ func (r *ageRun) awaitCopy(ctx context.Context, n *localnet.Node) error {
 			return errors.New("it lacks the national list")
 		case got.Provinces[0].Log != want.Log:
 			return fmt.Errorf("its log is %+v, want %+v", got.Provinces[0].Log, want.Log)
-		case got.Provinces[0].TrustListDigest != r.own.Lists[len(r.own.Lists)-1].Digest:
+		case got.Provinces[0].TrustListDigest != r.localProvince.Lists[len(r.localProvince.Lists)-1].Digest:
 			return errors.New("it lacks the trust list")
 		}
 
@@ -76,24 +77,25 @@ func (r *ageRun) awaitCopy(ctx context.Context, n *localnet.Node) error {
 	})
 }
 
-// restartAll keeps the mirror stopped while the node is, so that it does not wait to reconnect.
+// restartAll restarts the node and the mirror. The mirror stays stopped while the node is down, so
+// that it does not have to wait to reconnect.
 func (r *ageRun) restartAll(ctx context.Context) error {
-	if err := localnet.Parallel(r.verifiers(), (*localnet.Node).Stop); err != nil {
+	if err := localnet.Parallel(r.servers(), (*localnet.Node).Stop); err != nil {
 		return err
 	}
 
-	for _, n := range r.verifiers() {
-		if err := r.start(ctx, "restart", n); err != nil {
+	for _, n := range r.servers() {
+		if err := r.measureStart(ctx, "restart", n); err != nil {
 			return err
 		}
 	}
 
-	r.parts = nil // the node's next pack is a first one again
+	r.packParts = nil // after a restart, the next pack counts as a first pack again
 	return nil
 }
 
 func (r *ageRun) startMirror(ctx context.Context) error {
-	if err := r.clearCopies(); err != nil {
+	if err := r.clearCopyDir(); err != nil {
 		return err
 	}
 
@@ -102,9 +104,9 @@ func (r *ageRun) startMirror(ctx context.Context) error {
 		return err
 	}
 
-	listen := fmt.Sprint("127.0.0.1:", ports[0])
-	r.mirror = localnet.NewMirror(r.copies(), "mirror", listen, r.node.Config.NationalPinDigest(), r.node.URL())
-	if err := r.prepare(r.mirror, agedMirrorMemory); err != nil {
+	listenAddress := fmt.Sprint("127.0.0.1:", ports[0])
+	r.mirror = localnet.NewMirror(r.copyDir(), "mirror", listenAddress, r.node.Config.NationalPinDigest(), r.node.URL())
+	if err := r.prepareNode(r.mirror, agedMirrorMemory); err != nil {
 		return err
 	}
 
@@ -113,72 +115,74 @@ func (r *ageRun) startMirror(ctx context.Context) error {
 	}
 
 	const operation = "new mirror (linear)"
-	if err := r.measure(operation, r.node, func() error { return r.start(ctx, operation, r.mirror) }); err != nil {
+	if err := r.measure(operation, r.node, func() error { return r.measureStart(ctx, operation, r.mirror) }); err != nil {
 		return err
 	}
 
-	return r.reportCopy()
+	return r.reportCopySize()
 }
 
-// backUpAndRestore deletes the node's former data only when the restored node has passed the checks.
+// backUpAndRestore backs up the node and restores it. It deletes the node's former data only after
+// the restored node has passed the checks.
 func (r *ageRun) backUpAndRestore(ctx context.Context) error {
-	if err := r.clearCopies(); err != nil {
+	if err := r.clearCopyDir(); err != nil {
 		return err
 	}
 
-	last, err := r.revoke(ctx, r.own.Authorities[0])
+	lastRevocation, err := r.revokeNewCode(ctx, r.localProvince.Authorities[0])
 	if err != nil {
 		return err
 	}
 
-	file := filepath.Join(r.copies(), "state.backup")
+	backupFile := filepath.Join(r.copyDir(), "state.backup")
 	err = r.measure("backup (linear)", r.node, func() error {
-		return r.command(ctx, "backup (linear)", "backup", "save", file, "--node", r.node.URL())
+		return r.measureCommand(ctx, "backup (linear)", "backup", "save", backupFile, "--node", r.node.URL())
 	})
-	err = errors.Join(err, r.reportCopy(), r.node.Stop())
+	err = errors.Join(err, r.reportCopySize(), r.node.Stop())
 	if err != nil {
 		return err
 	}
 
 	// The node has signed heads since the backup began, hence --force.
-	err = r.command(ctx, "restore (linear)",
-		"backup", "restore", file, "--config", r.node.ConfigFile, "--no-other-province", "--force")
+	err = r.measureCommand(ctx, "restore (linear)",
+		"backup", "restore", backupFile, "--config", r.node.ConfigFile, "--no-other-province", "--force")
 	if err != nil {
 		return err
 	}
 
-	r.parts = nil
-	if err := r.start(ctx, "start after the restore", r.node); err != nil {
+	r.packParts = nil
+	if err := r.measureStart(ctx, "start after the restore", r.node); err != nil {
 		return err
 	}
 
-	err = errors.Join(checkVerdict(ctx, r.node, last.code, expectRevoked), r.checkSamples(ctx, r.node, agedSamples))
+	err = errors.Join(checkVerdict(ctx, r.node, lastRevocation.code, expectRevoked), r.checkSamples(ctx, r.node, agedSampleCount))
 	if err != nil {
 		return err
 	}
 
-	return errors.Join(r.clearCopies(), os.RemoveAll(r.node.DataDir()+datadir.BeforeRestoreSuffix))
+	return errors.Join(r.clearCopyDir(), os.RemoveAll(r.node.DataDir()+datadir.BeforeRestoreSuffix))
 }
 
 // replaceNode fills a new member from a snapshot, checks it, and removes it. The member gets no
 // vote, so that an interrupted run leaves a cluster that has a majority.
 func (r *ageRun) replaceNode(ctx context.Context) (err error) {
-	// Until a restore, Raft would send its log from the first entry, and that lacks the fill.
+	// Before a restore, Raft would send its log from the first entry, and the Raft log does not
+	// contain the events that logFiller wrote.
 	loss, err := r.node.Client.Loss(ctx, r.Operator)
 	if err != nil || loss.Finished.IsZero() {
 		return errors.Join(errors.New("the step restore must have run before"), err)
 	}
 
-	if err := r.clearCopies(); err != nil {
+	if err := r.clearCopyDir(); err != nil {
 		return err
 	}
 
-	n, err := r.configureMember()
+	newNode, err := r.configureMember()
 	if err != nil {
 		return err
 	}
 
-	if err := r.prepare(n, agedNodeMemory); err != nil {
+	if err := r.prepareNode(newNode, agedNodeMemory); err != nil {
 		return err
 	}
 
@@ -190,56 +194,57 @@ func (r *ageRun) replaceNode(ctx context.Context) (err error) {
 	_, err = r.node.Client.Join(
 		ctx,
 		token.Token,
-		api.Join{ID: n.Name, Address: n.Config.Self().Address, ReadOnly: true},
+		api.Join{ID: newNode.Name, Address: newNode.Config.Self().Address, ReadOnly: true},
 	)
 	if err != nil {
 		return err
 	}
 
 	defer func() {
-		member := api.MemberChange{ID: n.Name, Force: true, LoseRecords: true}
+		removal := api.MemberChange{ID: newNode.Name, Force: true, LoseRecords: true}
 		err = errors.Join(
 			err,
-			n.Stop(),
-			r.node.Client.ChangeMember(context.WithoutCancel(ctx), r.Operator, "remove", member),
+			newNode.Stop(),
+			r.node.Client.ChangeMember(context.WithoutCancel(ctx), r.Operator, "remove", removal),
 		)
 	}()
 
-	err = r.measure("snapshot (linear)", r.node, func() error { return r.start(ctx, "snapshot (linear): new node", n) })
+	err = r.measure("snapshot (linear)", r.node, func() error { return r.measureStart(ctx, "snapshot (linear): new node", newNode) })
 	if err != nil {
 		return err
 	}
 
-	return errors.Join(r.reportCopy(), r.checkSamples(ctx, n, agedSamples))
+	return errors.Join(r.reportCopySize(), r.checkSamples(ctx, newNode, agedSampleCount))
 }
 
-// configureMember writes the files of a second node. Its ID is new, since a removed one cannot return.
+// configureMember writes the files of a second node. The node gets a new ID, since the ID of a
+// removed member cannot be reused.
 func (r *ageRun) configureMember() (*localnet.Node, error) {
 	ports, err := freeports.Allocate(3)
 	if err != nil {
 		return nil, err
 	}
 
-	self := config.Member{ID: fmt.Sprint("node-", time.Now().UnixMilli()), Address: fmt.Sprint("127.0.0.1:", ports[0])}
-	c := r.node.Config
-	c.Node = self.ID
-	c.Dir = r.copies()
-	c.DataDir = "data"
-	c.Cluster.Bootstrap = false
-	c.Cluster.Listen = ""
-	c.Cluster.Members = append(slices.Clone(c.Cluster.Members), self)
-	c.API.Listen = fmt.Sprint("127.0.0.1:", ports[1])
-	c.Federation.Listen = fmt.Sprint("127.0.0.1:", ports[2])
-	c.Federation.IdentityFile = filepath.Join(c.Dir, config.PeerKeyFile)
-	if _, err := keyfile.NewIdentity(c.Federation.IdentityFile, c.Node, nodetest.Protector); err != nil {
+	member := config.Member{ID: fmt.Sprint("node-", time.Now().UnixMilli()), Address: fmt.Sprint("127.0.0.1:", ports[0])}
+	cfg := r.node.Config
+	cfg.Node = member.ID
+	cfg.Dir = r.copyDir()
+	cfg.DataDir = "data"
+	cfg.Cluster.Bootstrap = false
+	cfg.Cluster.Listen = ""
+	cfg.Cluster.Members = append(slices.Clone(cfg.Cluster.Members), member)
+	cfg.API.Listen = fmt.Sprint("127.0.0.1:", ports[1])
+	cfg.Federation.Listen = fmt.Sprint("127.0.0.1:", ports[2])
+	cfg.Federation.IdentityFile = filepath.Join(cfg.Dir, config.PeerKeyFile)
+	if _, err := keyfile.NewIdentity(cfg.Federation.IdentityFile, cfg.Node, nodetest.Protector); err != nil {
 		return nil, err
 	}
 
-	n := &localnet.Node{Name: self.ID, ConfigFile: filepath.Join(c.Dir, config.NodeFile), Config: c}
+	n := &localnet.Node{Name: member.ID, ConfigFile: filepath.Join(cfg.Dir, config.NodeFile), Config: cfg}
 	if err := n.Configure(); err != nil {
 		return nil, err
 	}
 
-	settings := filepath.Join(filepath.Dir(r.node.ConfigFile), config.SettingsFile)
-	return n, os.Link(settings, filepath.Join(c.Dir, config.SettingsFile))
+	settingsFile := filepath.Join(filepath.Dir(r.node.ConfigFile), config.SettingsFile)
+	return n, os.Link(settingsFile, filepath.Join(cfg.Dir, config.SettingsFile))
 }

@@ -13,29 +13,29 @@ import (
 	"github.com/hutong-project/hutong/trust/verdict"
 )
 
-func (r *ageRun) renewList(ctx context.Context) error {
-	p, _, err := r.node.ProvinceState(ctx, r.own.Code)
+func (r *ageRun) renewTrustList(ctx context.Context) error {
+	provinceState, _, err := r.node.ProvinceState(ctx, r.localProvince.Code)
 	if err != nil {
 		return err
 	}
 
 	operation := "renewed list"
-	if p.Log.IgnoredLeaves > 0 {
+	if provinceState.Log.IgnoredLeaves > 0 {
 		operation = "renewed list after a theft"
 	}
 
-	return r.publishList(ctx, operation, r.own.DraftList())
+	return r.publishTrustList(ctx, operation, r.localProvince.DraftList())
 }
 
-// publishList measures the node until it accepts a list, and from then until it has described the
-// list to the coordinator and is idle again.
-func (r *ageRun) publishList(ctx context.Context, operation string, draft *list.List) error {
-	signed := r.own.RecordList(must(draft.Sign(must(sm2sig.FromScalar(r.ListKey)))))
+// publishTrustList publishes a trust list and measures the node twice: until it accepts the list,
+// and from then until it has described the list to the coordinator and is idle again.
+func (r *ageRun) publishTrustList(ctx context.Context, operation string, draft *list.List) error {
+	signedList := r.localProvince.RecordList(must(draft.Sign(must(sm2sig.FromScalar(r.ListKey)))))
 	var recordChanges func()
-	err := r.spread(ctx, operation, func() error {
-		_, err := r.node.Client.PublishListUntilCounted(ctx, signed.Raw, func() {})
+	err := r.measurePublication(ctx, operation, func() error {
+		_, err := r.node.Client.PublishListUntilCounted(ctx, signedList.Raw, func() {})
 		return err
-	}, func() { recordChanges = r.meter(operation+": coordinator's changes", r.node) })
+	}, func() { recordChanges = r.startMeter(operation+": coordinator's changes", r.node) })
 	if err != nil {
 		return err
 	}
@@ -44,7 +44,7 @@ func (r *ageRun) publishList(ctx context.Context, operation string, draft *list.
 		changes, err := r.node.Client.CountryChanges(ctx, "")
 		found := slices.ContainsFunc(
 			changes.History,
-			func(e api.HistoryEntry) bool { return e.Digest == signed.Digest },
+			func(e api.HistoryEntry) bool { return e.Digest == signedList.Digest },
 		)
 		return errors.Join(err, require(found, "it is missing"))
 	})
@@ -52,37 +52,37 @@ func (r *ageRun) publishList(ctx context.Context, operation string, draft *list.
 		return err
 	}
 
-	r.settle(ctx)
+	r.awaitIdle(ctx)
 	recordChanges()
 	return nil
 }
 
-func (r *ageRun) renewNational(ctx context.Context) error {
-	signed := r.world.NextNational(nil)
-	return r.spread(ctx, "national list", func() error {
-		_, err := r.node.Client.PublishNational(ctx, signed.Raw)
+func (r *ageRun) renewNationalList(ctx context.Context) error {
+	signedList := r.world.NextNational(nil)
+	return r.measurePublication(ctx, "national list", func() error {
+		_, err := r.node.Client.PublishNational(ctx, signedList.Raw)
 		return err
 	}, func() {})
 }
 
-// spread measures the node during send, and the mirror until it has the same data. It calls sent
-// between the two.
-func (r *ageRun) spread(ctx context.Context, operation string, send func() error, sent func()) error {
+// measurePublication measures the node during send, and the mirror until it has the same data. It
+// calls afterSend before it waits for the mirror.
+func (r *ageRun) measurePublication(ctx context.Context, operation string, send func() error, afterSend func()) error {
 	var recordMirror func()
 	if r.mirror != nil {
-		recordMirror = r.meter(operation, r.mirror)
+		recordMirror = r.startMeter(operation, r.mirror)
 	}
 
 	if err := r.measure(operation, r.node, send); err != nil {
 		return err
 	}
 
-	sent()
+	afterSend()
 	if r.mirror == nil {
 		return nil
 	}
 
-	if err := r.awaitCopy(ctx, r.mirror); err != nil {
+	if err := r.awaitCatchUp(ctx, r.mirror); err != nil {
 		return err
 	}
 
@@ -90,38 +90,39 @@ func (r *ageRun) spread(ctx context.Context, operation string, send func() error
 	return nil
 }
 
-// withdrawKey lets a thief revoke a code, and publishes a list that ends the stolen key before that
-// batch, or with farBack at the start of the log.
-func (r *ageRun) withdrawKey(ctx context.Context, farBack bool) error {
-	draft := r.own.DraftList()
+// withdrawKey lets an attacker revoke a code with a stolen key, and publishes a trust list that
+// withdraws the key just before that batch. If backdate is set, the key is withdrawn from the start
+// of the log.
+func (r *ageRun) withdrawKey(ctx context.Context, backdate bool) error {
+	draft := r.localProvince.DraftList()
 	victim, anchor := r.nextVictim(draft)
 	if victim == nil {
 		return errors.New("all keys of this log have been stolen; use a new --dir")
 	}
 
-	forged, err := r.revoke(ctx, victim)
+	forgedRevocation, err := r.revokeNewCode(ctx, victim)
 	if err != nil {
 		return err
 	}
 
 	operation := "theft"
-	until := forged.position
-	if farBack {
+	untilPosition := forgedRevocation.batchPosition
+	if backdate {
 		operation = "theft dated far back (linear)"
-		until = 1
+		untilPosition = 1
 	}
 
 	anchor.StatusKeys = []list.StatusKey{
-		{Key: victim.StatusKey.Public(), Until: &until},
-		{Key: trusttest.NewKey().Public(), From: forged.position + 1},
+		{Key: victim.StatusKey.Public(), Until: &untilPosition},
+		{Key: trusttest.NewKey().Public(), From: forgedRevocation.batchPosition + 1},
 	}
-	r.settle(ctx)
-	if err := r.publishList(ctx, operation, draft); err != nil {
+	r.awaitIdle(ctx)
+	if err := r.publishTrustList(ctx, operation, draft); err != nil {
 		return err
 	}
 
-	return localnet.Parallel(r.verifiers(), func(n *localnet.Node) error {
-		return checkVerdict(ctx, n, forged.code, func(v *verdict.Verdict) error {
+	return localnet.Parallel(r.servers(), func(n *localnet.Node) error {
+		return checkVerdict(ctx, n, forgedRevocation.code, func(v *verdict.Verdict) error {
 			return require(v.Result == verdict.Indeterminate, "a code that a thief revoked is not in doubt")
 		})
 	})
@@ -129,7 +130,7 @@ func (r *ageRun) withdrawKey(ctx context.Context, farBack bool) error {
 
 // nextVictim returns an authority that still has its first status key, and its anchor in draft, or nil.
 func (r *ageRun) nextVictim(draft *list.List) (*trusttest.Authority, *list.Anchor) {
-	for _, a := range r.own.Authorities[1:liveAuthorities] {
+	for _, a := range r.localProvince.Authorities[1:liveAuthorityCount] {
 		i := slices.IndexFunc(draft.Anchors, func(anchor list.Anchor) bool { return anchor.ID == a.ID })
 		if len(draft.Anchors[i].StatusKeys) == 1 {
 			return a, &draft.Anchors[i]

@@ -14,36 +14,37 @@ import (
 	"github.com/hutong-project/hutong/node/testbed/localnet"
 )
 
-func (r *ageRun) record(operation string, wall, cpu time.Duration, peak int64) {
-	if r.costs[operation] == nil {
+func (r *ageRun) recordCost(operation string, wall, cpu time.Duration, peakMemory int64) {
+	if r.costsByOperation[operation] == nil {
 		r.operations = append(r.operations, operation)
 	}
 
-	cost := AgeCost{Wall: milliseconds(wall), CPU: milliseconds(cpu), Peak: mib(peak)}
-	r.costs[operation] = append(r.costs[operation], cost)
-	if r.options.Large { // a later step may fail, an hour from now
+	cost := AgeCost{Wall: milliseconds(wall), CPU: milliseconds(cpu), Peak: mib(peakMemory)}
+	r.costsByOperation[operation] = append(r.costsByOperation[operation], cost)
+	if r.options.Large { // Report the cost now, because a later step may fail an hour from now.
 		r.options.Progress(fmt.Sprintf("  %-54s %s", operation, cost.describe()))
 	}
 }
 
-// meter starts to measure a running process. Calling the result records the cost so far.
-func (r *ageRun) meter(operation string, n *localnet.Node) (record func()) {
+// startMeter starts to measure a running process. Calling the returned function records the cost so
+// far.
+func (r *ageRun) startMeter(operation string, n *localnet.Node) (record func()) {
 	if n == r.mirror {
 		operation += ": mirror"
 	}
 
-	// This resets the peak of resident memory. If it fails, the peak is that since the start.
+	// Reset the peak resident memory. If this fails, the peak covers the whole life of the process.
 	pid := n.Process().Pid
 	_ = os.WriteFile(fmt.Sprintf("/proc/%d/clear_refs", pid), []byte("5"), 0)
 
-	began := time.Now()
-	used := processorTimeSince([]int{pid})
-	return func() { r.record(operation, time.Since(began), used(), memoryOf(pid).peak) }
+	startedAt := time.Now()
+	cpuUsed := startCPUTimer([]int{pid})
+	return func() { r.recordCost(operation, time.Since(startedAt), cpuUsed(), memoryOf(pid).peak) }
 }
 
-// measure records what work costs n, unless it fails.
+// measure calls work and, if it succeeds, records the resources that n used in the meantime.
 func (r *ageRun) measure(operation string, n *localnet.Node, work func() error) error {
-	record := r.meter(operation, n)
+	record := r.startMeter(operation, n)
 	if err := work(); err != nil {
 		return fmt.Errorf("%s: %w", operation, err)
 	}
@@ -52,34 +53,34 @@ func (r *ageRun) measure(operation string, n *localnet.Node, work func() error) 
 	return nil
 }
 
-// command measures a command of hutong within the node's memory.
-func (r *ageRun) command(ctx context.Context, operation string, args ...string) error {
-	hutong, err := r.hutong(agedNodeMemory)
+// measureCommand runs and measures a hutong command under the same memory limit as the node.
+func (r *ageRun) measureCommand(ctx context.Context, operation string, args ...string) error {
+	hutongCommand, err := r.newHutongCommandLine(agedNodeMemory)
 	if err != nil {
 		return err
 	}
 
 	var out bytes.Buffer
-	cmd := exec.CommandContext(ctx, hutong[0], slices.Concat(hutong[1:], args)...)
+	cmd := exec.CommandContext(ctx, hutongCommand[0], slices.Concat(hutongCommand[1:], args)...)
 	cmd.Env = append(os.Environ(), "HUTONG_TOKEN="+r.Operator, "HUTONG_LANG=en")
 	cmd.Stdout = &out
 	cmd.Stderr = &out
-	began := time.Now()
+	startedAt := time.Now()
 	if err := cmd.Start(); err != nil {
 		return err
 	}
 
-	ended := make(chan error)
-	go func() { ended <- cmd.Wait() }()
+	exitCh := make(chan error)
+	go func() { exitCh <- cmd.Wait() }()
 
-	var peak int64 // polled, because the peak in a child's resource usage starts at its parent's
+	var peakMemory int64 // The peak is polled, because the peak in a child's resource usage starts at the parent's value.
 	for tick := time.Tick(10 * time.Millisecond); ; {
 		select {
 		case <-tick:
-			peak = max(peak, memoryOf(cmd.Process.Pid).peak)
-		case err := <-ended:
+			peakMemory = max(peakMemory, memoryOf(cmd.Process.Pid).peak)
+		case err := <-exitCh:
 			cpu := cmd.ProcessState.UserTime() + cmd.ProcessState.SystemTime()
-			r.record(operation+": command", time.Since(began), cpu, peak)
+			r.recordCost(operation+": command", time.Since(startedAt), cpu, peakMemory)
 			if err != nil {
 				return fmt.Errorf("%w: %s", err, &out)
 			}
@@ -89,23 +90,24 @@ func (r *ageRun) command(ctx context.Context, operation string, args ...string) 
 	}
 }
 
-// settle waits for at most a minute until the processes are idle, so that compactions and the rest of
-// one operation do not count for the next. A large run keeps its background work, and does not wait.
-func (r *ageRun) settle(ctx context.Context) {
+// awaitIdle waits for at most a minute until the processes are idle, so that compactions and the
+// remaining work of one operation do not count towards the next. A large run keeps its background
+// work, and does not wait.
+func (r *ageRun) awaitIdle(ctx context.Context) {
 	if r.options.Large {
 		return
 	}
 
 	var pids []int
-	for _, n := range r.verifiers() {
+	for _, n := range r.servers() {
 		pids = append(pids, n.Process().Pid)
 	}
 
 	const window = 100 * time.Millisecond
 	for range time.Minute / window {
-		used := processorTimeSince(pids)
+		cpuUsed := startCPUTimer(pids)
 		err := delay.Sleep(ctx, window)
-		if err != nil || used() < window/25 {
+		if err != nil || cpuUsed() < window/25 {
 			return
 		}
 	}
@@ -113,22 +115,22 @@ func (r *ageRun) settle(ctx context.Context) {
 
 // await repeats check until it passes or n exits. The pauses grow, because each attempt adds to the
 // CPU time that is being measured. A long wait reports its reason each minute.
-func (r *ageRun) await(ctx context.Context, what string, n *localnet.Node, check func() error) error {
-	began := time.Now()
-	reported := began
-	within := syncWithin + time.Duration(r.Log.Events)*100*time.Microsecond
-	within += time.Duration(r.Log.Singles) * time.Millisecond // the node examines batches at a small share of a core
-	return localnet.Retry(ctx, what, within, func(ctx context.Context) error {
+func (r *ageRun) await(ctx context.Context, description string, n *localnet.Node, check func() error) error {
+	startedAt := time.Now()
+	reportedAt := startedAt
+	timeout := syncTimeout + time.Duration(r.Log.Events)*100*time.Microsecond
+	timeout += time.Duration(r.Log.Singles) * time.Millisecond // The node uses only a small share of a core to examine batches.
+	return localnet.Retry(ctx, description, timeout, func(ctx context.Context) error {
 		err := check()
 		if err == nil {
 			return nil
 		}
 
-		if time.Since(reported) > time.Minute {
-			r.options.Progress(fmt.Sprintf("  waiting for %s: %v", what, err))
-			reported = time.Now()
+		if time.Since(reportedAt) > time.Minute {
+			r.options.Progress(fmt.Sprintf("  waiting for %s: %v", description, err))
+			reportedAt = time.Now()
 		}
 
-		return errors.Join(err, delay.Sleep(ctx, min(20*time.Millisecond+time.Since(began)/4, time.Second)))
+		return errors.Join(err, delay.Sleep(ctx, min(20*time.Millisecond+time.Since(startedAt)/4, time.Second)))
 	}, n, r.node)
 }

@@ -19,12 +19,13 @@ import (
 )
 
 const (
-	agedFile   = "age.json" // the agedRecord; it exists once the log is complete
-	agedPrefix = "issuer-"
+	agedRecordFile   = "age.json" // exists once the log is complete
+	agedIssuerPrefix = "issuer-"
 
-	// The first authorities have access tokens and take no part in the fill. The very first revokes
-	// credentials, and each of the others can have its key stolen once.
-	liveAuthorities = 32
+	// liveAuthorityCount is the number of authorities, at the start of the list, that have access
+	// tokens and do not help to fill the log. The first of them revokes credentials, and each of
+	// the others can have its key stolen once.
+	liveAuthorityCount = 32
 )
 
 // An agedRecord is what a later run needs besides the node's own files. Keys are SM2 scalars in
@@ -42,29 +43,31 @@ type agedAuthority struct {
 	Token          string
 }
 
-// An agedProvince is a cluster of one node with a long status log, and those who sign for it.
+// An agedProvince is a cluster of one node with a long status log, together with the signers of its
+// lists and batches.
 type agedProvince struct {
 	agedRecord
-	dir   string
-	node  *localnet.Node
-	world *trusttest.World
-	own   *trusttest.Province
+	dir           string
+	node          *localnet.Node
+	world         *trusttest.World
+	localProvince *trusttest.Province
 }
 
-// foundAged makes a province in dir, which must not exist, and fills its log. The node is left stopped.
-func foundAged(ctx context.Context, dir string, log AgedLog, progress func(string)) error {
+// createAgedProvince creates a province in dir, which must not exist, and fills its log. The node
+// is left stopped.
+func createAgedProvince(ctx context.Context, dir string, log AgedLog, progress func(string)) error {
 	if err := os.Mkdir(dir, 0o700); err != nil {
 		return fmt.Errorf("starting a new log (remove an unfinished one first): %w", err)
 	}
 
-	all := grants(agedPrefix, liveAuthorities+log.Authorities)
-	f, err := nodetest.Start(ctx, nodetest.Plan{
+	grants := newGrants(agedIssuerPrefix, liveAuthorityCount+log.Authorities)
+	federation, err := nodetest.Start(ctx, nodetest.Plan{
 		Dir:        dir,
 		UseSockets: true,
 		Policy:     national.DefaultPolicy(),
 		Clusters: []nodetest.ClusterPlan{{
 			Province:      sample.Code,
-			Authorities:   all[:liveAuthorities],
+			Authorities:   grants[:liveAuthorityCount],
 			HasSubjectKey: true,
 			// No node can join a cluster that has no ID.
 			Configure: func(c *config.Config) { c.Cluster.ID = trust.Digest{1}.String() },
@@ -74,66 +77,67 @@ func foundAged(ctx context.Context, dir string, log AgedLog, progress func(strin
 		return err
 	}
 
-	own := f.Provinces[sample.Code]
-	for _, g := range all[liveAuthorities:] {
-		own.AddAuthority(g)
+	province := federation.Provinces[sample.Code]
+	for _, g := range grants[liveAuthorityCount:] {
+		province.AddAuthority(g)
 	}
 
-	err = errors.Join(f.PublishAll(ctx), f.Close())
+	err = errors.Join(federation.PublishAll(ctx), federation.Close())
 	if err != nil {
 		return err
 	}
 
-	// A stopped node gets the token in its bundle, which a new member copies.
-	node := f.Nodes()[0]
-	operator, err := node.AddOperator("bench")
+	// Because the node is stopped, the token is written to its bundle, from which a new member
+	// copies it.
+	node := federation.Nodes()[0]
+	operatorToken, err := node.AddOperator("bench")
 	if err != nil {
 		return err
 	}
 
-	filler := logFiller{AgedLog: &log, own: own, subjects: f.SubjectKeys[sample.Code], progress: progress}
+	filler := logFiller{AgedLog: &log, province: province, subjectKey: federation.SubjectKeys[sample.Code], progress: progress}
 	if err := filler.fill(ctx, filepath.Join(node.DataDir(), "state")); err != nil {
 		return fmt.Errorf("filling the log: %w", err)
 	}
 
-	record := agedRecord{Log: log, Operator: operator, ListKey: must(own.ListKey().Scalar())}
-	for _, key := range f.NationalKeys {
+	record := agedRecord{Log: log, Operator: operatorToken, ListKey: must(province.ListKey().Scalar())}
+	for _, key := range federation.NationalKeys {
 		record.NationalKeys = append(record.NationalKeys, must(key.Scalar()))
 	}
 
-	for _, a := range own.Authorities {
-		kept := agedAuthority{Key: must(a.Key.Scalar()), StatusKey: must(a.StatusKey.Scalar()), Token: a.Token}
-		record.Authorities = append(record.Authorities, kept)
+	for _, a := range province.Authorities {
+		authorityRecord := agedAuthority{Key: must(a.Key.Scalar()), StatusKey: must(a.StatusKey.Scalar()), Token: a.Token}
+		record.Authorities = append(record.Authorities, authorityRecord)
 	}
 
-	return os.WriteFile(filepath.Join(dir, agedFile), must(json.Marshal(record)), 0o600)
+	return os.WriteFile(filepath.Join(dir, agedRecordFile), must(json.Marshal(record)), 0o600)
 }
 
-// openAged reads what foundAged has left in dir. The world has no lists yet: only the node knows
-// which ones an earlier run got accepted.
-func openAged(dir string) (*agedProvince, error) {
-	text, err := os.ReadFile(filepath.Join(dir, agedFile))
+// openAgedProvince reads what createAgedProvince has left in dir. The world has no lists yet: only
+// the node knows which ones an earlier run got accepted.
+func openAgedProvince(dir string) (*agedProvince, error) {
+	text, err := os.ReadFile(filepath.Join(dir, agedRecordFile))
 	if err != nil {
 		return nil, err
 	}
 
-	p := &agedProvince{dir: dir, world: trusttest.NewWorld(trusttest.Config{})}
-	if err := json.Unmarshal(text, &p.agedRecord); err != nil {
-		return nil, fmt.Errorf("reading %s: %w", agedFile, err)
+	province := &agedProvince{dir: dir, world: trusttest.NewWorld(trusttest.Config{})}
+	if err := json.Unmarshal(text, &province.agedRecord); err != nil {
+		return nil, fmt.Errorf("reading %s: %w", agedRecordFile, err)
 	}
 
-	for i, scalar := range p.NationalKeys {
-		p.world.NationalKeys[i] = must(sm2sig.FromScalar(scalar))
+	for i, scalar := range province.NationalKeys {
+		province.world.NationalKeys[i] = must(sm2sig.FromScalar(scalar))
 	}
 
-	p.own = p.world.Admit(sample.Code)
-	for i, g := range grants(agedPrefix, len(p.Authorities)) {
-		a := p.own.AddAuthority(g)
-		a.Key = must(sm2sig.FromScalar(p.Authorities[i].Key))
-		a.StatusKey = must(sm2sig.FromScalar(p.Authorities[i].StatusKey))
-		a.Token = p.Authorities[i].Token
+	province.localProvince = province.world.Admit(sample.Code)
+	for i, g := range newGrants(agedIssuerPrefix, len(province.Authorities)) {
+		a := province.localProvince.AddAuthority(g)
+		a.Key = must(sm2sig.FromScalar(province.Authorities[i].Key))
+		a.StatusKey = must(sm2sig.FromScalar(province.Authorities[i].StatusKey))
+		a.Token = province.Authorities[i].Token
 	}
 
-	p.node = &localnet.Node{ConfigFile: filepath.Join(dir, string(sample.Code), "node-1", config.NodeFile)}
-	return p, p.node.Load()
+	province.node = &localnet.Node{ConfigFile: filepath.Join(dir, string(sample.Code), "node-1", config.NodeFile)}
+	return province, province.node.Load()
 }

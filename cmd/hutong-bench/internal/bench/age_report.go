@@ -6,7 +6,7 @@ import (
 	"slices"
 )
 
-// An AgeReport is the result of Age.
+// An AgeReport is the result of MeasureAge.
 type AgeReport struct {
 	Logs       []AgedLog      `json:"logs"` // the shorter one first
 	Operations []AgeOperation `json:"operations"`
@@ -16,7 +16,7 @@ type AgeReport struct {
 type AgeOperation struct {
 	Name  string    `json:"name"`
 	Costs []AgeCost `json:"costs"`          // one for each log
-	Ratio float64   `json:"ratio,omitzero"` // CPU time with the longer log over that with the shorter
+	Ratio float64   `json:"ratio,omitzero"` // CPU time with the longer log divided by that with the shorter log
 }
 
 // An AgeCost has the median times of the rounds, and the highest resident memory in any of them.
@@ -47,10 +47,10 @@ func summarizeRounds(rounds []AgeCost) AgeCost {
 	return AgeCost{Wall: median(wall), CPU: median(cpu), Peak: peak}
 }
 
-func (r *AgeReport) add(run *ageRun) {
+func (r *AgeReport) addRun(run *ageRun) {
 	r.Logs = append(r.Logs, run.Log)
 	for _, name := range run.operations {
-		cost := summarizeRounds(run.costs[name])
+		cost := summarizeRounds(run.costsByOperation[name])
 		i := slices.IndexFunc(r.Operations, func(o AgeOperation) bool { return o.Name == name })
 		if i < 0 {
 			r.Operations = append(r.Operations, AgeOperation{Name: name, Costs: []AgeCost{cost}})

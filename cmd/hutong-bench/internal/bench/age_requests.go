@@ -29,12 +29,12 @@ func checkVerdict(ctx context.Context, n *localnet.Node, code string, check func
 	return check(v)
 }
 
-// checkSamples asks n about count samples, from the first one of the log to the last.
+// checkSamples checks count samples at n, spread from the first sample of the log to the last.
 func (r *ageRun) checkSamples(ctx context.Context, n *localnet.Node, count int) error {
 	for i := range count {
-		event := i * (agedSamples - 1) / (count - 1) * r.Log.spacing()
-		if err := r.checkSample(ctx, n, event); err != nil {
-			return fmt.Errorf("asking %s about event %d: %w", n.Name, event, err)
+		eventIndex := i * (agedSampleCount - 1) / (count - 1) * r.Log.sampleSpacing()
+		if err := r.checkSample(ctx, n, eventIndex); err != nil {
+			return fmt.Errorf("asking %s about event %d: %w", n.Name, eventIndex, err)
 		}
 	}
 
@@ -42,42 +42,43 @@ func (r *ageRun) checkSamples(ctx context.Context, n *localnet.Node, count int) 
 }
 
 // sampleCode returns a code that the first event of a sample has revoked.
-func (r *ageRun) sampleCode(event int) string {
-	a := r.own.Authorities[r.Log.signer(event)]
+func (r *ageRun) sampleCode(eventIndex int) string {
+	a := r.localProvince.Authorities[r.Log.signerIndex(eventIndex)]
 	claims := a.Claims()
-	claims.Handle = sampleHandle(event)
+	claims.Handle = sampleHandle(eventIndex)
 	return a.Encode(claims)
 }
 
-// checkSample expects that the sample's code is revoked, another code valid, and the file affirmed.
-func (r *ageRun) checkSample(ctx context.Context, n *localnet.Node, event int) error {
-	good, _ := r.own.Authorities[r.Log.signer(event)].Issue()
+// checkSample checks that the sample's code is revoked, that a new code is valid, and that the
+// sample's file is affirmed.
+func (r *ageRun) checkSample(ctx context.Context, n *localnet.Node, eventIndex int) error {
+	validCode, _ := r.localProvince.Authorities[r.Log.signerIndex(eventIndex)].Issue()
 	err := errors.Join(
-		checkVerdict(ctx, n, r.sampleCode(event), expectRevoked),
-		checkVerdict(ctx, n, good, func(v *verdict.Verdict) error { return expectValid(v, "") }),
+		checkVerdict(ctx, n, r.sampleCode(eventIndex), expectRevoked),
+		checkVerdict(ctx, n, validCode, func(v *verdict.Verdict) error { return expectValid(v, "") }),
 	)
 	if err != nil || n == r.mirror { // the mirror has no subject key, so it cannot look up a file
 		return err
 	}
 
-	file := api.StatusRequest{Province: r.own.Code, File: sampleFile(event + 1)}
-	status, err := n.Client.LookupStatus(ctx, r.Operator, file)
+	request := api.StatusRequest{Province: r.localProvince.Code, File: sampleFileDigest(eventIndex + 1)}
+	status, err := n.Client.LookupStatus(ctx, r.Operator, request)
 	if err != nil {
 		return err
 	}
 
-	affirmed := len(status.Affirmations) == 1 && status.Affirmations[0].Status == statuslog.StatusValid
-	return require(affirmed, "the file is not affirmed")
+	isAffirmed := len(status.Affirmations) == 1 && status.Affirmations[0].Status == statuslog.StatusValid
+	return require(isAffirmed, "the file is not affirmed")
 }
 
-func (r *ageRun) askAllSamples(ctx context.Context) error {
-	for _, n := range r.verifiers() {
-		operation := fmt.Sprint(2*agedSamples, " verdicts")
+func (r *ageRun) measureAllSamples(ctx context.Context) error {
+	for _, n := range r.servers() {
+		operation := fmt.Sprint(2*agedSampleCount, " verdicts")
 		if n == r.node {
-			operation += fmt.Sprint(" and ", agedSamples, " look-ups of files")
+			operation += fmt.Sprint(" and ", agedSampleCount, " look-ups of files")
 		}
 
-		if err := r.measure(operation, n, func() error { return r.checkSamples(ctx, n, agedSamples) }); err != nil {
+		if err := r.measure(operation, n, func() error { return r.checkSamples(ctx, n, agedSampleCount) }); err != nil {
 			return err
 		}
 	}
@@ -86,40 +87,41 @@ func (r *ageRun) askAllSamples(ctx context.Context) error {
 }
 
 type revokedCode struct {
-	code     string
-	position uint64 // of the batch
+	code          string
+	batchPosition uint64
 }
 
-// revoke issues a code, revokes it, and waits until all verifiers say so.
-func (r *ageRun) revoke(ctx context.Context, a *trusttest.Authority) (revokedCode, error) {
-	profile, err := r.node.Client.Profile(ctx, a.Token)
+// revokeNewCode issues a code, revokes it, and waits until all servers report it as revoked.
+func (r *ageRun) revokeNewCode(ctx context.Context, authority *trusttest.Authority) (revokedCode, error) {
+	profile, err := r.node.Client.Profile(ctx, authority.Token)
 	if err != nil {
 		return revokedCode{}, err
 	}
 
-	code, handle := a.Issue()
-	batch := a.SignBatch(profile.LastBatch+1, trusttest.Event(handle, statuslog.StatusRevoked))
-	receipt, err := r.node.Client.PushBatch(ctx, a.Token, batch)
+	code, handle := authority.Issue()
+	batch := authority.SignBatch(profile.LastBatch+1, trusttest.Event(handle, statuslog.StatusRevoked))
+	receipt, err := r.node.Client.PushBatch(ctx, authority.Token, batch)
 	if err != nil {
 		return revokedCode{}, err
 	}
 
-	err = localnet.Parallel(r.verifiers(), func(n *localnet.Node) error {
+	err = localnet.Parallel(r.servers(), func(n *localnet.Node) error {
 		return awaitVerdict(ctx, n, code, expectRevoked)
 	})
 	return revokedCode{code, receipt.Position}, err
 }
 
-func (r *ageRun) revokeOne(ctx context.Context) error {
+func (r *ageRun) measureRevocation(ctx context.Context) error {
 	return r.measure("revocation", r.node, func() error {
-		_, err := r.revoke(ctx, r.own.Authorities[0])
+		_, err := r.revokeNewCode(ctx, r.localProvince.Authorities[0])
 		return err
 	})
 }
 
-// updatePack measures a revocation too, since a node may start on the pack as soon as the log changes.
+// updatePack measures an update of the offline pack. The measurement includes the revocation, since
+// a node may start to build the pack as soon as the log changes.
 func (r *ageRun) updatePack(ctx context.Context) error {
-	if r.parts == nil {
+	if r.packParts == nil {
 		err := r.measure("first pack (linear)", r.node, func() error {
 			return r.awaitPack(ctx, r.sampleCode(0))
 		})
@@ -127,38 +129,39 @@ func (r *ageRun) updatePack(ctx context.Context) error {
 			return err
 		}
 
-		r.settle(ctx)
+		r.awaitIdle(ctx)
 	}
 
 	return r.measure("revocation and updated pack", r.node, func() error {
-		revoked, err := r.revoke(ctx, r.own.Authorities[0])
+		revocation, err := r.revokeNewCode(ctx, r.localProvince.Authorities[0])
 		if err != nil {
 			return err
 		}
 
-		return r.awaitPack(ctx, revoked.code)
+		return r.awaitPack(ctx, revocation.code)
 	})
 }
 
-// awaitPack downloads packs, as a phone does, until one doubts a revoked code and accepts another.
-// A pack never calls the code invalid, because its sets have false hits.
-func (r *ageRun) awaitPack(ctx context.Context, revoked string) error {
-	good, _ := r.own.Authorities[0].Issue()
-	ask := func(have []trust.Digest) ([]byte, error) {
-		body := must(json.Marshal(api.PackRequest{Provinces: []api.PackChoice{{Province: r.own.Code}}, Have: have}))
-		return r.request(ctx, http.MethodPost, "/v1/offline-pack", bytes.NewReader(body))
+// awaitPack downloads packs, as a phone does, until a pack judges the revoked code indeterminate
+// and a new code valid. A pack never judges the revoked code invalid, because its sets have false
+// positives.
+func (r *ageRun) awaitPack(ctx context.Context, revokedText string) error {
+	validText, _ := r.localProvince.Authorities[0].Issue()
+	fetch := func(knownParts []trust.Digest) ([]byte, error) {
+		body := must(json.Marshal(api.PackRequest{Provinces: []api.PackChoice{{Province: r.localProvince.Code}}, Have: knownParts}))
+		return r.callAsOperator(ctx, http.MethodPost, "/v1/offline-pack", bytes.NewReader(body))
 	}
 
 	return r.await(ctx, "a pack", r.node, func() error {
-		verified, parts, err := packtest.Download(r.parts, ask)
+		verifiedPack, parts, err := packtest.Download(r.packParts, fetch)
 		if err != nil {
 			return err
 		}
 
-		r.parts = parts
-		at := now()
-		for code, want := range map[string]verdict.Result{revoked: verdict.Indeterminate, good: verdict.Valid} {
-			v, err := verified.Judge(verdict.Request{Credential: code}, pack.Clock{Now: at, ReceivedAt: at, HighWaterMark: at})
+		r.packParts = parts
+		judgedAt := now()
+		for code, want := range map[string]verdict.Result{revokedText: verdict.Indeterminate, validText: verdict.Valid} {
+			v, err := verifiedPack.Judge(verdict.Request{Credential: code}, pack.Clock{Now: judgedAt, ReceivedAt: judgedAt, HighWaterMark: judgedAt})
 			if err != nil {
 				return err
 			}
@@ -172,8 +175,8 @@ func (r *ageRun) awaitPack(ctx context.Context, revoked string) error {
 	})
 }
 
-// request calls the node as its operator, for endpoints that only browsers use.
-func (r *ageRun) request(ctx context.Context, method, path string, body io.Reader) ([]byte, error) {
+// callAsOperator calls the node as its operator, for endpoints that only browsers use.
+func (r *ageRun) callAsOperator(ctx context.Context, method, path string, body io.Reader) ([]byte, error) {
 	request := must(http.NewRequestWithContext(ctx, method, r.node.URL()+path, body))
 	request.Header.Set("Content-Type", "application/json")
 	request.Header.Set("Authorization", "Bearer "+r.Operator)
@@ -183,63 +186,64 @@ func (r *ageRun) request(ctx context.Context, method, path string, body io.Reade
 	}
 	defer response.Body.Close()
 
-	answer, err := io.ReadAll(response.Body)
+	responseBody, err := io.ReadAll(response.Body)
 	if response.StatusCode != http.StatusOK {
-		return nil, fmt.Errorf("%s %s: %s: %.400s", method, path, response.Status, answer)
+		return nil, fmt.Errorf("%s %s: %s: %.400s", method, path, response.Status, responseBody)
 	}
 
-	return answer, err
+	return responseBody, err
 }
 
-// readOwnBatches reads the batches of an authority that has equally few in logs of all sizes.
-func (r *ageRun) readOwnBatches(ctx context.Context) error {
-	a := r.own.Authorities[0]
-	last, err := r.revoke(ctx, a)
+// readAuthorityBatches reads the batches of an authority that has the same small number of batches
+// whatever the size of the log.
+func (r *ageRun) readAuthorityBatches(ctx context.Context) error {
+	authority := r.localProvince.Authorities[0]
+	lastRevocation, err := r.revokeNewCode(ctx, authority)
 	if err != nil {
 		return err
 	}
 
-	r.settle(ctx)
+	r.awaitIdle(ctx)
 	return r.measure("connector's comparison", r.node, func() error {
-		var all []api.OwnBatch
+		var batches []api.OwnBatch
 		for page := (api.OwnBatches{More: true}); page.More; {
-			page, err = r.node.Client.OwnBatches(ctx, a.Token, page.Next)
+			page, err = r.node.Client.OwnBatches(ctx, authority.Token, page.Next)
 			if err != nil {
 				return err
 			}
 
-			all = append(all, page.Batches...)
+			batches = append(batches, page.Batches...)
 		}
 
-		return require(len(all) > 0 && all[len(all)-1].Position == last.position, "the last batch is missing")
+		return require(len(batches) > 0 && batches[len(batches)-1].Position == lastRevocation.batchPosition, "the last batch is missing")
 	})
 }
 
 func (r *ageRun) readConsole(ctx context.Context) error {
-	own := string(r.own.Code)
+	province := string(r.localProvince.Code)
 	paths := []string{
 		"node", "federation", "cluster/members", "cluster/reports", "crls", "credential-types",
-		"trust-lists", "trust-lists/" + own + "/history", "country", "country/members/" + own, "country/changes",
+		"trust-lists", "trust-lists/" + province + "/history", "country", "country/members/" + province, "country/changes",
 	}
 	return r.measure("pages of the console", r.node, func() error {
 		for _, path := range paths {
-			if _, err := r.request(ctx, http.MethodGet, "/v1/"+path, nil); err != nil {
+			if _, err := r.callAsOperator(ctx, http.MethodGet, "/v1/"+path, nil); err != nil {
 				return err
 			}
 		}
 
-		token := r.own.Authorities[0].Token
+		token := r.localProvince.Authorities[0].Token
 		_, profileErr := r.node.Client.Profile(ctx, token)
-		_, err := r.node.Client.History(ctx, token, api.HistoryRequest{Subject: new(anySubject())})
+		_, err := r.node.Client.History(ctx, token, api.HistoryRequest{Subject: new(randomSubject())})
 		return errors.Join(profileErr, err)
 	})
 }
 
 func (r *ageRun) runDoctor(ctx context.Context) error {
 	return r.measure("doctor", r.node, func() error {
-		err := r.command(ctx, "doctor", "doctor", "--config", r.node.ConfigFile)
-		exit, ok := errors.AsType[*exec.ExitError](err)
-		if ok && exit.ExitCode() == 1 { // it has run, and has found a problem, such as an earlier restore
+		err := r.measureCommand(ctx, "doctor", "doctor", "--config", r.node.ConfigFile)
+		exitErr, ok := errors.AsType[*exec.ExitError](err)
+		if ok && exitErr.ExitCode() == 1 { // The doctor ran and found a problem, such as an earlier restore.
 			return nil
 		}
 

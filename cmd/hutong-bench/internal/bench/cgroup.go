@@ -11,26 +11,26 @@ import (
 // A cgroup is the directory of a memory cgroup. The caller removes it after its processes have ended.
 type cgroup string
 
-// newCgroup creates a cgroup with a limit in bytes and without swap. In version 1 it lies below
-// that of this process. In version 2 it lies beside it, because a cgroup with processes cannot
-// limit its children.
+// newCgroup creates a cgroup with a memory limit in bytes and without swap. With cgroup v1, it is a
+// child of this process's cgroup. With v2, it is a sibling, because a cgroup that contains
+// processes cannot limit its children.
 func newCgroup(limit int) (cgroup, error) {
 	text, err := os.ReadFile("/proc/self/cgroup")
 	if err != nil {
 		return "", err
 	}
 
-	own := map[string]string{} // by controller
+	pathsByController := map[string]string{}
 	for line := range strings.Lines(string(text)) {
 		if fields := strings.SplitN(strings.TrimSpace(line), ":", 3); len(fields) == 3 {
-			own[fields[1]] = fields[2]
+			pathsByController[fields[1]] = fields[2]
 		}
 	}
 
-	parent := filepath.Dir(own[""])
+	parent := filepath.Dir(pathsByController[""])
 	limitFile := "memory.max"
 	swapFile := "memory.swap.max"
-	if path, ok := own["memory"]; ok {
+	if path, ok := pathsByController["memory"]; ok {
 		parent = "memory" + path
 		limitFile = "memory.limit_in_bytes"
 		swapFile = "memory.swappiness"
@@ -59,7 +59,8 @@ func newCgroup(limit int) (cgroup, error) {
 	return cgroup(dir), nil
 }
 
-// enter returns the start of a command line that runs the rest in the cgroup, with the same process ID.
-func (c cgroup) enter() []string {
+// commandPrefix returns the start of a command line that runs the rest in the cgroup, with the same
+// process ID.
+func (c cgroup) commandPrefix() []string {
 	return []string{"/bin/sh", "-c", `echo $$ > "$0" && exec "$@"`, filepath.Join(string(c), "cgroup.procs")}
 }

@@ -21,19 +21,19 @@ import (
 )
 
 const (
-	clusterNodes = 3
-	titleType    = "11100000MB03271699001" // 不动产权证, the credential type of all authorities
+	clusterSize       = 3
+	propertyTitleType = "11100000MB03271699001" // 不动产权证, the credential type of all authorities
 )
 
 func now() trust.Time { return trust.TimeOf(time.Now()) }
 
 func must[T any](v T, err error) T { return trusttest.Must(v, err) }
 
-// inRange checks the values of a command-line flag.
-func inRange(flag string, least, most int, values ...int) error {
+// validateRange checks that the values of a command-line flag are between minValue and maxValue.
+func validateRange(flag string, minValue, maxValue int, values ...int) error {
 	for _, n := range values {
-		if n < least || n > most {
-			return fmt.Errorf("--%s %d, want %d to %d", flag, n, least, most)
+		if n < minValue || n > maxValue {
+			return fmt.Errorf("--%s %d, want %d to %d", flag, n, minValue, maxValue)
 		}
 	}
 
@@ -77,39 +77,39 @@ func withFederation(ctx context.Context, plan nodetest.Plan, use func(*nodetest.
 	})
 }
 
-// grants describes n authorities that sign their own batches.
-func grants(prefix string, n int) (all []trusttest.AuthorityConfig) {
+// newGrants describes n authorities that sign their own batches.
+func newGrants(prefix string, n int) (grants []trusttest.AuthorityConfig) {
 	for i := range n {
-		all = append(all, trusttest.AuthorityConfig{ID: fmt.Sprint(prefix, i+1), Types: []string{titleType}})
+		grants = append(grants, trusttest.AuthorityConfig{ID: fmt.Sprint(prefix, i+1), Types: []string{propertyTitleType}})
 	}
 
-	return all
+	return grants
 }
 
 // A cluster is one province of three nodes with production settings.
 type cluster struct {
 	*nodetest.Federation
-	own      *localnet.Cluster
-	signers  []*trusttest.Authority // sign their own batches
-	operated *trusttest.Authority   // the operator key signs its batches
-	writer   writer
+	localCluster      *localnet.Cluster
+	signers           []*trusttest.Authority // sign their own batches
+	operatedAuthority *trusttest.Authority   // the operator key signs its batches
+	writer            writer
 }
 
 // withCluster calls use with a ready cluster whose nodes are processes of binary.
 func withCluster(
 	ctx context.Context,
 	binary string,
-	signers int,
+	signerCount int,
 	use func(*cluster) error,
 	configure ...func(*config.Config),
 ) error {
 	plan := nodetest.ClusterPlan{
 		Province:    sample.Code,
-		NodeCount:   clusterNodes,
+		NodeCount:   clusterSize,
 		TLS:         true,
-		Authorities: grants("issuer-", signers+1),
+		Authorities: newGrants("issuer-", signerCount+1),
 	}
-	plan.Authorities[signers].Operated = true
+	plan.Authorities[signerCount].Operated = true
 	plan.Configure = func(cfg *config.Config) {
 		cfg.Cluster.RaftHeartbeat = config.Duration(time.Second)
 		cfg.Federation.ExchangeInterval = config.Duration(10 * time.Second)
@@ -124,8 +124,8 @@ func withCluster(
 		ctx,
 		nodetest.Plan{Binary: binary, Clusters: []nodetest.ClusterPlan{plan}},
 		func(f *nodetest.Federation) error {
-			all := f.Provinces[sample.Code].Authorities
-			c := &cluster{Federation: f, own: f.Clusters[0], signers: all[:signers], operated: all[signers]}
+			authorities := f.Provinces[sample.Code].Authorities
+			c := &cluster{Federation: f, localCluster: f.Clusters[0], signers: authorities[:signerCount], operatedAuthority: authorities[signerCount]}
 			if err := c.waitReplicated(ctx); err != nil {
 				return err
 			}
@@ -138,14 +138,14 @@ func withCluster(
 // waitReplicated waits until every node is ready and has accepted the trust list and exactly the
 // acknowledged leaves.
 func (c *cluster) waitReplicated(ctx context.Context) error {
-	leaves := c.writer.leaves()
+	leafCount := c.writer.leafCount()
 	return c.Await(
 		ctx,
-		fmt.Sprintf("to be ready with %d leaves", leaves),
+		fmt.Sprintf("to be ready with %d leaves", leafCount),
 		localnet.Timeout,
 		func(n *localnet.Node, ctx context.Context) error {
 			p, _, err := n.ProvinceState(ctx, sample.Code)
-			if err == nil && (p.Log.Size != leaves || p.Log.IgnoredLeaves > 0 || p.TrustList == 0 || len(p.RefusedAnchors) > 0) {
+			if err == nil && (p.Log.Size != leafCount || p.Log.IgnoredLeaves > 0 || p.TrustList == 0 || len(p.RefusedAnchors) > 0) {
 				err = fmt.Errorf("its state is %+v", p)
 			}
 
@@ -163,7 +163,7 @@ func readMetrics(ctx context.Context, nodes []*localnet.Node, names ...string) (
 		}
 
 		for _, name := range names {
-			value, err := metric(string(text), name)
+			value, err := parseMetric(string(text), name)
 			if err != nil {
 				return nil, err
 			}
@@ -175,8 +175,8 @@ func readMetrics(ctx context.Context, nodes []*localnet.Node, names ...string) (
 	return values, nil
 }
 
-// metric finds one value in the Prometheus text format.
-func metric(text, name string) (float64, error) {
+// parseMetric finds one value in the Prometheus text format.
+func parseMetric(text, name string) (float64, error) {
 	for line := range strings.Lines(text) {
 		if rest, ok := strings.CutPrefix(line, name+" "); ok {
 			return strconv.ParseFloat(strings.TrimSpace(rest), 64)

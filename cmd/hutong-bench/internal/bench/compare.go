@@ -11,10 +11,10 @@ import (
 
 // CompareOptions configures Compare.
 type CompareOptions struct {
-	This, Other string   // programs: hutong-bench or etcd
-	Benches     []string // each a benchmark with its flags, separated by spaces
-	Rounds      int      // 1 to 100
-	Progress    func(stage string)
+	ThisProgram, OtherProgram string   // hutong-bench or etcd
+	Benchmarks                []string // each is a benchmark with its flags, separated by spaces
+	Rounds                    int      // 1 to 100
+	Progress                  func(stage string)
 }
 
 // A CompareReport is the output of `hutong-bench compare`.
@@ -25,22 +25,22 @@ type CompareReport struct {
 	Comparisons []Comparison `json:"comparisons"`
 }
 
-// A Comparison has every figure of one benchmark, by its path in the benchmark's JSON output
-// without "figures.".
+// A Comparison holds every figure of one benchmark, keyed by its path in the benchmark's JSON
+// output without "figures.".
 type Comparison struct {
-	Command string           `json:"command"`
-	Figures map[string]*Pair `json:"figures"`
+	Command string                 `json:"command"`
+	Figures map[string]*FigurePair `json:"figures"`
 }
 
-// A Pair is one figure of both programs, round by round.
-type Pair struct {
-	This  []float64 `json:"this,omitempty"`
-	Other []float64 `json:"other,omitempty"`
-	Ratio *Ratio    `json:"ratio,omitempty"` // nil if a value is missing or a divisor is 0
+// A FigurePair holds the values of one figure for both programs, round by round.
+type FigurePair struct {
+	This  []float64     `json:"this,omitempty"`
+	Other []float64     `json:"other,omitempty"`
+	Ratio *RatioSummary `json:"ratio,omitempty"` // nil if a value is missing or a divisor is 0
 }
 
-// A Ratio summarizes the quotients of this program's figure over the other's, one for each round.
-type Ratio struct {
+// A RatioSummary summarises the per-round ratios of this program's figure to the other program's.
+type RatioSummary struct {
 	Median  float64 `json:"median"`
 	Lowest  float64 `json:"lowest"`
 	Highest float64 `json:"highest"`
@@ -48,30 +48,30 @@ type Ratio struct {
 
 type figures map[string]float64
 
-// A contender runs a benchmark once.
-type contender func(ctx context.Context, args []string) (figures, error)
+// A benchmarkRunner runs a benchmark once.
+type benchmarkRunner func(ctx context.Context, args []string) (figures, error)
 
-// Compare runs benchmarks with two programs in turns. It fails if a run fails, and never because of
-// a figure.
-func Compare(ctx context.Context, o CompareOptions) (*CompareReport, error) {
-	if err := inRange("rounds", 1, 100, o.Rounds); err != nil {
+// Compare runs benchmarks alternately with two programs. It fails if a run fails, and never because
+// of a figure.
+func Compare(ctx context.Context, opts CompareOptions) (*CompareReport, error) {
+	if err := validateRange("rounds", 1, 100, opts.Rounds); err != nil {
 		return nil, err
 	}
 
-	for _, command := range o.Benches {
+	for _, command := range opts.Benchmarks {
 		if strings.TrimSpace(command) == "" {
 			return nil, fmt.Errorf("--bench %q, want a benchmark and its flags", command)
 		}
 	}
 
-	name, other, err := identify(ctx, o.Other)
+	otherName, runOther, err := identifyProgram(ctx, opts.OtherProgram)
 	if err != nil {
 		return nil, err
 	}
 
-	r := &CompareReport{Bench: "compare", Other: name, Rounds: o.Rounds}
-	for _, command := range o.Benches {
-		pairs, err := runRounds(ctx, command, [2]contender{other, program(o.This).run}, o)
+	r := &CompareReport{Bench: "compare", Other: otherName, Rounds: opts.Rounds}
+	for _, command := range opts.Benchmarks {
+		pairs, err := runRounds(ctx, command, [2]benchmarkRunner{runOther, benchProgram(opts.ThisProgram).run}, opts)
 		if err != nil {
 			return nil, err
 		}
@@ -82,23 +82,23 @@ func Compare(ctx context.Context, o CompareOptions) (*CompareReport, error) {
 	return r, nil
 }
 
-// runRounds runs the other program and this one. Their order changes each round, so that a drift of
-// the machine favors neither.
-func runRounds(ctx context.Context, command string, sides [2]contender, o CompareOptions) (map[string]*Pair, error) {
-	pairs := map[string]*Pair{}
-	for turn := range 2 * o.Rounds {
+// runRounds runs the other program and this one. Their order changes each round, so that a drift in
+// the machine's speed favours neither.
+func runRounds(ctx context.Context, command string, runners [2]benchmarkRunner, opts CompareOptions) (map[string]*FigurePair, error) {
+	pairs := map[string]*FigurePair{}
+	for turn := range 2 * opts.Rounds {
 		side := (turn + turn/2) % 2
 		stage := fmt.Sprintf("%s, round %d of %d, %s program",
-			command, turn/2+1, o.Rounds, [2]string{"the other", "this"}[side])
-		o.Progress(stage)
-		all, err := sides[side](ctx, strings.Fields(command))
+			command, turn/2+1, opts.Rounds, [2]string{"the other", "this"}[side])
+		opts.Progress(stage)
+		results, err := runners[side](ctx, strings.Fields(command))
 		if err != nil {
 			return nil, fmt.Errorf("measuring %s: %w", stage, err)
 		}
 
-		for name, value := range all {
+		for name, value := range results {
 			if pairs[name] == nil {
-				pairs[name] = new(Pair)
+				pairs[name] = new(FigurePair)
 			}
 
 			values := [2]*[]float64{&pairs[name].Other, &pairs[name].This}[side]
@@ -107,13 +107,13 @@ func runRounds(ctx context.Context, command string, sides [2]contender, o Compar
 	}
 
 	for _, p := range pairs {
-		p.divide(o.Rounds)
+		p.computeRatio(opts.Rounds)
 	}
 
 	return pairs, nil
 }
 
-func (p *Pair) divide(rounds int) {
+func (p *FigurePair) computeRatio(rounds int) {
 	if len(p.This) != rounds || len(p.Other) != rounds || slices.Contains(p.Other, 0) {
 		return
 	}
@@ -123,13 +123,13 @@ func (p *Pair) divide(rounds int) {
 		ratios[i] = p.This[i] / p.Other[i]
 	}
 
-	p.Ratio = &Ratio{round(median(ratios), 3), round(slices.Min(ratios), 3), round(slices.Max(ratios), 3)}
+	p.Ratio = &RatioSummary{round(median(ratios), 3), round(slices.Min(ratios), 3), round(slices.Max(ratios), 3)}
 }
 
 // Print writes a table for each benchmark.
 func (r *CompareReport) Print(w io.Writer) {
 	fmt.Fprintf(w, "This build over %s. Medians; rounds: %d.\n", r.Other, r.Rounds)
-	text := func(values []float64) string {
+	formatMedian := func(values []float64) string {
 		if len(values) == 0 {
 			return "-"
 		}
@@ -142,9 +142,9 @@ func (r *CompareReport) Print(w io.Writer) {
 			c.Command, "", "this", "other", "ratio", "lowest", "highest")
 		for _, name := range slices.Sorted(maps.Keys(c.Figures)) {
 			p := c.Figures[name]
-			fmt.Fprintf(w, "%-44s %12s %12s", name, text(p.This), text(p.Other))
-			if q := p.Ratio; q != nil {
-				fmt.Fprintf(w, " %8.3f %8.3f %8.3f", q.Median, q.Lowest, q.Highest)
+			fmt.Fprintf(w, "%-44s %12s %12s", name, formatMedian(p.This), formatMedian(p.Other))
+			if summary := p.Ratio; summary != nil {
+				fmt.Fprintf(w, " %8.3f %8.3f %8.3f", summary.Median, summary.Lowest, summary.Highest)
 			}
 
 			fmt.Fprintln(w)

@@ -29,10 +29,10 @@ import (
 // processes, with fsync and without TLS.
 type etcdProgram string
 
-// etcdValue is the size of an encoded event without its subject, which is the key.
-const etcdValue = 21
+// etcdValueSize is the size of an encoded event without its subject, which is the key.
+const etcdValueSize = 21
 
-func (p etcdProgram) run(ctx context.Context, args []string) (f figures, err error) {
+func (p etcdProgram) run(ctx context.Context, args []string) (results figures, err error) {
 	flags := flag.NewFlagSet("", flag.ContinueOnError)
 	flags.SetOutput(io.Discard)
 	events := flags.Int("events", 0, "")
@@ -41,7 +41,7 @@ func (p etcdProgram) run(ctx context.Context, args []string) (f figures, err err
 	}
 
 	err = withTempDir(func(dir string) error {
-		ports, err := freeports.Allocate(2 * clusterNodes)
+		ports, err := freeports.Allocate(2 * clusterSize)
 		if err != nil {
 			return err
 		}
@@ -51,8 +51,8 @@ func (p etcdProgram) run(ctx context.Context, args []string) (f figures, err err
 			addresses = append(addresses, fmt.Sprint("127.0.0.1:", port))
 		}
 
-		for i := range clusterNodes {
-			cmd := exec.Command(string(p), etcdFlags(dir, i, addresses[i], addresses[clusterNodes:])...)
+		for i := range clusterSize {
+			cmd := exec.Command(string(p), etcdFlags(dir, i, addresses[i], addresses[clusterSize:])...)
 			if err := cmd.Start(); err != nil {
 				return err
 			}
@@ -66,27 +66,27 @@ func (p etcdProgram) run(ctx context.Context, args []string) (f figures, err err
 		var h2c http.Protocols
 		h2c.SetUnencryptedHTTP2(true)
 		c := &etcdClient{grpc: &http.Client{Transport: &http.Transport{Protocols: &h2c}, Timeout: localnet.Timeout}}
-		if err = c.findLeader(ctx, addresses[:clusterNodes]); err == nil {
-			f, err = c.measure(ctx, *events)
+		if err = c.findLeader(ctx, addresses[:clusterSize]); err == nil {
+			results, err = c.measure(ctx, *events)
 		}
 
 		return err
 	})
 
-	return f, err
+	return results, err
 }
 
-func etcdFlags(dir string, i int, api string, peers []string) []string {
+func etcdFlags(dir string, memberIndex int, clientAddress string, peerAddresses []string) []string {
 	var members []string
-	for name, address := range peers {
+	for name, address := range peerAddresses {
 		members = append(members, fmt.Sprintf("%d=http://%s", name, address))
 	}
 
 	return []string{
-		"--name", strconv.Itoa(i), "--data-dir", filepath.Join(dir, strconv.Itoa(i)),
-		"--initial-cluster", strings.Join(members, ","), "--listen-client-urls", "http://" + api,
-		"--advertise-client-urls", "http://" + api, "--listen-peer-urls", "http://" + peers[i],
-		"--initial-advertise-peer-urls", "http://" + peers[i],
+		"--name", strconv.Itoa(memberIndex), "--data-dir", filepath.Join(dir, strconv.Itoa(memberIndex)),
+		"--initial-cluster", strings.Join(members, ","), "--listen-client-urls", "http://" + clientAddress,
+		"--advertise-client-urls", "http://" + clientAddress, "--listen-peer-urls", "http://" + peerAddresses[memberIndex],
+		"--initial-advertise-peer-urls", "http://" + peerAddresses[memberIndex],
 		"--max-txn-ops", strconv.Itoa(statuslog.MaxEvents), "--quota-backend-bytes", "8589934592",
 		"--log-level", "error",
 	}
@@ -95,15 +95,15 @@ func etcdFlags(dir string, i int, api string, peers []string) []string {
 // An etcdClient writes to the leader over gRPC. Two messages do not justify etcd's client and its
 // dependencies.
 type etcdClient struct {
-	grpc    *http.Client
-	leader  string
-	written uint64
+	grpc          *http.Client
+	leaderAddress string
+	keyCount      uint64
 }
 
 // query calls the JSON gateway, which is too slow for the timed writes.
 func (c *etcdClient) query(ctx context.Context, path, request string, response any) error {
 	r, err := http.DefaultClient.Do(
-		must(http.NewRequestWithContext(ctx, "POST", "http://"+c.leader+path, strings.NewReader(request))),
+		must(http.NewRequestWithContext(ctx, "POST", "http://"+c.leaderAddress+path, strings.NewReader(request))),
 	)
 	if err != nil {
 		return err
@@ -115,7 +115,7 @@ func (c *etcdClient) query(ctx context.Context, path, request string, response a
 
 func (c *etcdClient) findLeader(ctx context.Context, addresses []string) error {
 	return localnet.Retry(ctx, "the leader of etcd", localnet.Timeout, func(ctx context.Context) (err error) {
-		for _, c.leader = range addresses {
+		for _, c.leaderAddress = range addresses {
 			var status struct {
 				Header map[string]string
 				Leader string
@@ -135,16 +135,16 @@ func (c *etcdClient) findLeader(ctx context.Context, addresses []string) error {
 }
 
 func (c *etcdClient) measure(ctx context.Context, events int) (figures, error) {
-	f := figures{}
+	results := figures{}
 	for _, w := range []struct {
-		figure               string
-		senders, total, size int
+		figure                         string
+		senders, eventCount, batchSize int
 	}{
 		{"bulk_events_per_s", bulkSenders, events - events/2, statuslog.MaxEvents},
-		{"bulk_1000_events_per_s", bulkSenders, events / 2, smallBatch},
-		{"single_events_per_s", manyWriters, manyWriters * min(100, events/200), 1},
+		{"bulk_1000_events_per_s", bulkSenders, events / 2, smallBatchSize},
+		{"single_events_per_s", concurrentWriters, concurrentWriters * min(100, events/200), 1},
 	} {
-		requests := c.plan(w.total, w.size)
+		requests := c.encodeRequests(w.eventCount, w.batchSize)
 		group, ctx := errgroup.WithContext(ctx)
 		group.SetLimit(w.senders)
 		start := time.Now()
@@ -156,24 +156,24 @@ func (c *etcdClient) measure(ctx context.Context, events int) (figures, error) {
 			return nil, err
 		}
 
-		f[w.figure] = round(float64(w.total)/time.Since(start).Seconds(), 0)
+		results[w.figure] = round(float64(w.eventCount)/time.Since(start).Seconds(), 0)
 	}
 
-	var alone latencies
-	for _, request := range c.plan(min(300, events/30), 1) {
-		if err := alone.time(func() error { return c.send(ctx, request) }); err != nil {
+	var commitLatencies latencies
+	for _, request := range c.encodeRequests(min(300, events/30), 1) {
+		if err := commitLatencies.measure(func() error { return c.send(ctx, request) }); err != nil {
 			return nil, err
 		}
 	}
 
-	f["commit_p50_us"], f["commit_p99_us"] = alone.percentiles(time.Microsecond, 0)
-	var all struct{ Count string }
-	err := c.query(ctx, "/v3/kv/range", `{"key":"AA==","range_end":"AA==","count_only":true}`, &all)
-	if err == nil && all.Count != fmt.Sprint(c.written) {
-		err = fmt.Errorf("%w: etcd has %q keys, want %d", errWrongResult, all.Count, c.written)
+	results["commit_p50_us"], results["commit_p99_us"] = commitLatencies.percentiles(time.Microsecond, 0)
+	var rangeResponse struct{ Count string }
+	err := c.query(ctx, "/v3/kv/range", `{"key":"AA==","range_end":"AA==","count_only":true}`, &rangeResponse)
+	if err == nil && rangeResponse.Count != fmt.Sprint(c.keyCount) {
+		err = fmt.Errorf("%w: etcd has %q keys, want %d", errWrongResult, rangeResponse.Count, c.keyCount)
 	}
 
-	return f, err
+	return results, err
 }
 
 type etcdRequest struct {
@@ -181,49 +181,49 @@ type etcdRequest struct {
 	message []byte
 }
 
-// plan encodes total events as PutRequests, or as TxnRequests of size events
+// encodeRequests encodes eventCount events as PutRequests, or as TxnRequests of batchSize events
 // (etcdserverpb/rpc.proto). It is not timed.
-func (c *etcdClient) plan(total, size int) (all []etcdRequest) {
-	field := func(number byte, value []byte) []byte {
+func (c *etcdClient) encodeRequests(eventCount, batchSize int) (requests []etcdRequest) {
+	encodeField := func(number byte, value []byte) []byte {
 		return append(binary.AppendUvarint([]byte{number<<3 | 2}, uint64(len(value))), value...)
 	}
 
-	for left := total; left > 0; left -= size {
+	for remaining := eventCount; remaining > 0; remaining -= batchSize {
 		r := etcdRequest{method: "Txn"}
-		for _, e := range revocations(c.written, min(left, size)) {
-			c.written++
-			put := slices.Concat(field(1, e.Subject[:]), field(2, make([]byte, etcdValue)))
-			if size == 1 {
+		for _, e := range newRevocations(c.keyCount, min(remaining, batchSize)) {
+			c.keyCount++
+			put := slices.Concat(encodeField(1, e.Subject[:]), encodeField(2, make([]byte, etcdValueSize)))
+			if batchSize == 1 {
 				r = etcdRequest{"Put", put}
 			} else {
-				r.message = append(r.message, field(2, field(2, put))...) // success, request_put
+				r.message = append(r.message, encodeField(2, encodeField(2, put))...) // success, request_put
 			}
 		}
 
-		all = append(all, r)
+		requests = append(requests, r)
 	}
 
-	return all
+	return requests
 }
 
-func (c *etcdClient) send(ctx context.Context, q etcdRequest) error {
-	frame := append(binary.BigEndian.AppendUint32([]byte{0}, uint32(len(q.message))), q.message...)
+func (c *etcdClient) send(ctx context.Context, call etcdRequest) error {
+	frame := append(binary.BigEndian.AppendUint32([]byte{0}, uint32(len(call.message))), call.message...)
 	request := must(http.NewRequestWithContext(
 		ctx,
 		"POST",
-		"http://"+c.leader+"/etcdserverpb.KV/"+q.method,
+		"http://"+c.leaderAddress+"/etcdserverpb.KV/"+call.method,
 		bytes.NewReader(frame),
 	))
 	request.Header.Set("Content-Type", "application/grpc")
-	r, err := c.grpc.Do(request)
+	response, err := c.grpc.Do(request)
 	if err != nil {
 		return err
 	}
-	defer r.Body.Close()
+	defer response.Body.Close()
 
-	if _, err = io.Copy(io.Discard, r.Body); err == nil && r.Trailer.Get("Grpc-Status") != "0" {
+	if _, err = io.Copy(io.Discard, response.Body); err == nil && response.Trailer.Get("Grpc-Status") != "0" {
 		err = fmt.Errorf("writing to etcd: %s",
-			cmp.Or(r.Trailer.Get("Grpc-Message"), r.Header.Get("Grpc-Message"), r.Status))
+			cmp.Or(response.Trailer.Get("Grpc-Message"), response.Header.Get("Grpc-Message"), response.Status))
 	}
 
 	return err

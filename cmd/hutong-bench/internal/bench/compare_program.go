@@ -15,8 +15,8 @@ import (
 	"time"
 )
 
-// identify finds out how a program runs benchmarks, and returns its name for the report.
-func identify(ctx context.Context, path string) (string, contender, error) {
+// identifyProgram finds out how a program runs benchmarks, and returns its name for the report.
+func identifyProgram(ctx context.Context, path string) (string, benchmarkRunner, error) {
 	if _, err := exec.LookPath(path); err != nil {
 		return "", nil, fmt.Errorf("finding the program of --with: %w", err)
 	}
@@ -25,7 +25,7 @@ func identify(ctx context.Context, path string) (string, contender, error) {
 	defer cancel()
 
 	output := func(args ...string) string {
-		text, _ := exec.CommandContext(ctx, path, args...).Output() // an unknown flag is an answer too
+		text, _ := exec.CommandContext(ctx, path, args...).Output() // the program may not know the flag
 		return string(text)
 	}
 
@@ -35,18 +35,18 @@ func identify(ctx context.Context, path string) (string, contender, error) {
 	}
 
 	if strings.Contains(output("registry", "--help"), "hutong-bench registry") {
-		return path, program(path).run, nil
+		return path, benchProgram(path).run, nil
 	}
 
 	return "", nil, fmt.Errorf("--with %s has no benchmarks, want hutong-bench or etcd", path)
 }
 
-// A program is the path of a hutong-bench.
-type program string
+// A benchProgram is the path of a hutong-bench executable.
+type benchProgram string
 
-func (p program) run(ctx context.Context, args []string) (figures, error) {
+func (p benchProgram) run(ctx context.Context, args []string) (figures, error) {
 	cmd := exec.CommandContext(ctx, string(p), slices.Concat(args, []string{"--json"})...)
-	cmd.Cancel = func() error { return cmd.Process.Signal(os.Interrupt) } // it stops its nodes and removes its files
+	cmd.Cancel = func() error { return cmd.Process.Signal(os.Interrupt) } // On an interrupt, the program stops its nodes and removes its files.
 	var out bytes.Buffer
 	cmd.Stdout = &out
 	cmd.WaitDelay = time.Minute
@@ -59,8 +59,8 @@ func (p program) run(ctx context.Context, args []string) (figures, error) {
 		return nil, err
 	}
 
-	meter := bulkMeter{start: func() func() time.Duration { return processorTimeSince(childrenOf(cmd.Process.Pid)) }}
-	messages := meter.follow(stderr)
+	meter := bulkMeter{startCPUTimer: func() func() time.Duration { return startCPUTimer(childPIDs(cmd.Process.Pid)) }}
+	messages := meter.readProgress(stderr)
 	if err := cmd.Wait(); err != nil {
 		if ctxErr := ctx.Err(); ctxErr != nil {
 			return nil, ctxErr
@@ -69,12 +69,12 @@ func (p program) run(ctx context.Context, args []string) (figures, error) {
 		return nil, fmt.Errorf("%w: %s", err, messages)
 	}
 
-	all, err := parseFigures(out.Bytes())
+	results, err := parseFigures(out.Bytes())
 	if err == nil {
-		meter.addTo(all)
+		meter.addTo(results)
 	}
 
-	return all, err
+	return results, err
 }
 
 // parseFigures returns all numbers of a report.
@@ -84,19 +84,19 @@ func parseFigures(text []byte) (figures, error) {
 		return nil, fmt.Errorf("reading the report: %w", err)
 	}
 
-	all := figures{}
+	results := figures{}
 	for name, value := range report {
-		// its figures repeat a single row
+		// Skip a federation table with a single row, because the report's figures repeat that row.
 		if rows, _ := value.([]any); len(rows) != 1 || report["bench"] != "federation" {
-			all.add(name, value)
+			results.add(name, value)
 		}
 	}
 
-	if len(all) == 0 {
+	if len(results) == 0 {
 		return nil, errors.New("the report has no figures")
 	}
 
-	return all, nil
+	return results, nil
 }
 
 func (f figures) add(path string, value any) {
@@ -114,22 +114,24 @@ func (f figures) add(path string, value any) {
 	}
 }
 
-// A bulkMeter measures the CPU time that the nodes of the registry benchmark use for the bulk and its
-// compactions. It works from outside, by the progress lines, so that one method covers all builds.
+// A bulkMeter measures the CPU time that the nodes of the registry benchmark use for the bulk
+// writes and their compactions. It works from outside, by reading the progress lines, so that one
+// method covers all builds.
 type bulkMeter struct {
-	start func() (used func() time.Duration)
+	startCPUTimer func() (cpuUsed func() time.Duration)
 
-	events  int
-	ended   time.Time // of the bulk
-	samples []cpuSample
+	eventCount  int
+	bulkEndedAt time.Time
+	samples     []cpuSample
 }
 
-// A cpuSample has the seconds since the end of the bulk, and the CPU seconds since its start.
-type cpuSample struct{ after, used float64 }
+// A cpuSample holds the seconds since the bulk writes ended, and the CPU seconds used since they
+// started.
+type cpuSample struct{ secondsAfterBulk, cpuSeconds float64 }
 
-// follow reads a benchmark's standard error to its end, and returns the last lines that are not
-// progress.
-func (m *bulkMeter) follow(stderr io.Reader) (messages string) {
+// readProgress reads a benchmark's standard error to its end, and returns the last lines that are
+// not progress.
+func (m *bulkMeter) readProgress(stderr io.Reader) (messages string) {
 	lines := make(chan string)
 	go func() {
 		defer close(lines)
@@ -137,40 +139,40 @@ func (m *bulkMeter) follow(stderr io.Reader) (messages string) {
 			lines <- s.Text()
 		}
 
-		_, _ = io.Copy(io.Discard, stderr) // after an overlong line
+		_, _ = io.Copy(io.Discard, stderr) // drain the rest after an overlong line
 	}()
 
-	var used func() time.Duration
+	var cpuUsed func() time.Duration
 	var tick <-chan time.Time
 	for {
 		select {
 		case <-tick:
-			m.samples = append(m.samples, cpuSample{time.Since(m.ended).Seconds(), used().Seconds()})
-		case line, open := <-lines:
-			switch stage, ok := strings.CutPrefix(line, "measuring: "); {
-			case !open:
+			m.samples = append(m.samples, cpuSample{time.Since(m.bulkEndedAt).Seconds(), cpuUsed().Seconds()})
+		case line, isOpen := <-lines:
+			switch stage, isProgress := strings.CutPrefix(line, "measuring: "); {
+			case !isOpen:
 				return strings.TrimSpace(messages)
-			case !ok:
+			case !isProgress:
 				messages = messages[max(0, len(messages)-4096):] + line + "\n"
 			case stage == "bulk":
-				used = m.start()
-			case used == nil:
-				_, _ = fmt.Sscanf(stage, "%d nodes, %d events", new(int), &m.events)
+				cpuUsed = m.startCPUTimer()
+			case cpuUsed == nil:
+				_, _ = fmt.Sscanf(stage, "%d nodes, %d events", new(int), &m.eventCount)
 			case tick == nil && !strings.HasPrefix(stage, "bulk"):
-				m.ended = time.Now()
+				m.bulkEndedAt = time.Now()
 				tick = time.Tick(200 * time.Millisecond)
 			}
 		}
 	}
 }
 
-// addTo adds the figure, if the benchmark waited for compactions. It uses the last sample that is
-// safely within the quiet period.
+// addTo adds the CPU time per event to f, if the benchmark waited for compactions. It uses the last
+// sample that is safely within the quiet period.
 func (m *bulkMeter) addTo(f figures) {
-	until := f["calm_s"] + (quietFor - time.Second).Seconds()
+	cutoffSeconds := f["calm_s"] + (compactionQuietPeriod - time.Second).Seconds()
 	for _, s := range m.samples {
-		if m.events >= compactsFrom && s.after <= until && s.used > 0 {
-			f["bulk_cpu_us_per_event"] = round(1e6*s.used/float64(m.events), 2)
+		if m.eventCount >= minEventsToCompact && s.secondsAfterBulk <= cutoffSeconds && s.cpuSeconds > 0 {
+			f["bulk_cpu_us_per_event"] = round(1e6*s.cpuSeconds/float64(m.eventCount), 2)
 		}
 	}
 }

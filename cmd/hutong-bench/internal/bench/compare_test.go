@@ -14,7 +14,7 @@ import (
 
 func TestRunRounds(t *testing.T) {
 	var order string
-	side := func(name string, rounds ...figures) contender {
+	side := func(name string, rounds ...figures) benchmarkRunner {
 		return func(context.Context, []string) (f figures, _ error) {
 			order = order + name
 			f = rounds[0]
@@ -23,7 +23,7 @@ func TestRunRounds(t *testing.T) {
 		}
 	}
 
-	pairs, err := runRounds(t.Context(), "verify", [2]contender{
+	pairs, err := runRounds(t.Context(), "verify", [2]benchmarkRunner{
 		side(
 			"o",
 			figures{"a": 10, "zero": 1, "rare": 1},
@@ -37,7 +37,7 @@ func TestRunRounds(t *testing.T) {
 	}
 
 	got := *pairs["a"].Ratio
-	want := (Ratio{2, 0.5, 3})
+	want := (RatioSummary{2, 0.5, 3})
 	if got != want || pairs["zero"].Ratio != nil || pairs["rare"].Ratio != nil {
 		t.Errorf("ratios = %v, %v, %v, want %v, nil, nil", got, pairs["zero"].Ratio, pairs["rare"].Ratio, want)
 	}
@@ -77,12 +77,12 @@ func TestBulkMeter(t *testing.T) {
 			fmt.Fprintln(w, "an error")
 		}()
 
-		m := bulkMeter{start: func() func() time.Duration {
+		m := bulkMeter{startCPUTimer: func() func() time.Duration {
 			start := time.Now()
 			return func() time.Duration { return time.Since(start) }
 		}}
 
-		messages := m.follow(r)
+		messages := m.readProgress(r)
 		f := figures{"calm_s": 2}
 		m.addTo(f)
 		if f["bulk_cpu_us_per_event"] != 20+2+4 || messages != "an error" {

@@ -18,62 +18,62 @@ import (
 
 // FederationOptions configures Federation.
 type FederationOptions struct {
-	Provinces []int              // federation sizes to measure, 2 to MaxProvinces
-	Samples   int                // revocations timed per size, idle and again under load
-	Events    []int              // catch-up sizes to measure
-	Singles   int                // single-event batches in each catch-up
-	CacheMiB  int                // per node during the catch-up; 0 means the default
-	Progress  func(stage string) // also receives intermediate figures, in case a long run is interrupted
+	ProvinceCounts []int              // federation sizes to measure, 2 to MaxProvinces
+	Samples        int                // revocations timed per size, idle and again under load
+	EventCounts    []int              // catch-up sizes to measure
+	SingleEvents   int                // single-event batches in each catch-up
+	CacheMiB       int                // per node during the catch-up; 0 means the default
+	Progress       func(stage string) // also receives intermediate figures, in case a long run is interrupted
 }
 
-func (o FederationOptions) check() error {
-	if len(o.Provinces) == 0 || len(o.Events) == 0 {
+func (o FederationOptions) validate() error {
+	if len(o.ProvinceCounts) == 0 || len(o.EventCounts) == 0 {
 		return errors.New("--provinces and --events each need at least one number")
 	}
 
-	if err := inRange("provinces", 2, MaxProvinces, o.Provinces...); err != nil {
+	if err := validateRange("provinces", 2, MaxProvinces, o.ProvinceCounts...); err != nil {
 		return err
 	}
 
-	if err := inRange("events", smallBatch, MaxEvents, o.Events...); err != nil {
+	if err := validateRange("events", smallBatchSize, MaxEvents, o.EventCounts...); err != nil {
 		return err
 	}
 
-	if err := inRange("samples", 1, 10_000, o.Samples); err != nil {
+	if err := validateRange("samples", 1, 10_000, o.Samples); err != nil {
 		return err
 	}
 
-	if err := inRange("singles", 1, MaxEvents, o.Singles); err != nil {
+	if err := validateRange("singles", 1, MaxEvents, o.SingleEvents); err != nil {
 		return err
 	}
 
-	return inRange("cache-mib", 8, 1<<16, cmp.Or(o.CacheMiB, 8))
+	return validateRange("cache-mib", 8, 1<<16, cmp.Or(o.CacheMiB, 8))
 }
 
 // MaxProvinces is the number of provinces in GB/T 2260.
 const MaxProvinces = 34
 
 const (
-	auditShare    = 0.03 // of a core, for all nodes together
-	loadPerSecond = 1000 // events nationwide
-	loadBatch     = 32
-	syncWithin    = 5 * time.Minute
+	auditShare          = 0.03 // of a core, for all nodes together
+	loadEventsPerSecond = 1000 // nationwide
+	loadBatchSize       = 32
+	syncTimeout         = 5 * time.Minute
 )
 
 // A FederationReport is the output of `hutong-bench federation`. Figures and Ratios repeat the last
-// Spread and the last CatchUp.
+// PropagationResult and the last CatchUp.
 type FederationReport struct {
-	Bench    string            `json:"bench"`
-	Figures  FederationFigures `json:"figures"`
-	Ratios   FederationRatios  `json:"ratios"`
-	Spreads  []*Spread         `json:"spreads"`
-	CatchUps []*CatchUp        `json:"catchups"`
+	Bench    string               `json:"bench"`
+	Figures  FederationFigures    `json:"figures"`
+	Ratios   FederationRatios     `json:"ratios"`
+	Spreads  []*PropagationResult `json:"spreads"`
+	CatchUps []*CatchUpResult     `json:"catchups"`
 }
 
 // FederationFigures are absolute results. All nodes and their HTTP clients share one process.
 type FederationFigures struct {
-	Spread
-	CatchUp
+	PropagationResult
+	CatchUpResult
 	Cores int `json:"cores"`
 }
 
@@ -84,62 +84,62 @@ type FederationRatios struct {
 	CatchUpSingles float64 `json:"catchup_singles_over_local"`
 }
 
-// Federation measures single-node provinces that run in this process, with real disks and TCP on
-// loopback.
-func Federation(ctx context.Context, o FederationOptions) (*FederationReport, error) {
-	if err := o.check(); err != nil {
+// MeasureFederation measures single-node provinces that run in this process, with real disks and
+// TCP on loopback.
+func MeasureFederation(ctx context.Context, opts FederationOptions) (*FederationReport, error) {
+	if err := opts.validate(); err != nil {
 		return nil, err
 	}
 
-	r := &FederationReport{Bench: "federation"}
-	r.Figures.Cores = cores()
-	for _, n := range o.Provinces {
-		s, err := measureSpread(ctx, n, o)
+	report := &FederationReport{Bench: "federation"}
+	report.Figures.Cores = coreCount()
+	for _, n := range opts.ProvinceCounts {
+		propagation, err := measurePropagation(ctx, n, opts)
 		if err != nil {
 			return nil, fmt.Errorf("measuring propagation over %d provinces: %w", n, err)
 		}
 
-		o.Progress(fmt.Sprintf(
+		opts.Progress(fmt.Sprintf(
 			"%d provinces: everywhere after %.0f ms (p99 %.0f) idle, %.0f ms (p99 %.0f) with %.0f events per second; wire × %.2f; "+
 				"a national list after %.0f ms",
-			s.Provinces,
-			s.IdleP50,
-			s.IdleP99,
-			s.LoadedP50,
-			s.LoadedP99,
-			s.Loaded,
-			s.wire(),
-			s.National,
+			propagation.Provinces,
+			propagation.IdleP50,
+			propagation.IdleP99,
+			propagation.LoadedP50,
+			propagation.LoadedP99,
+			propagation.Loaded,
+			propagation.wireRatio(),
+			propagation.National,
 		))
-		r.Spreads = append(r.Spreads, s)
-		r.Figures.Spread = *s
-		r.Ratios.Wire = s.wire()
+		report.Spreads = append(report.Spreads, propagation)
+		report.Figures.PropagationResult = *propagation
+		report.Ratios.Wire = propagation.wireRatio()
 	}
 
-	for _, n := range o.Events {
-		c, err := measureCatchUp(ctx, n, o)
+	for _, n := range opts.EventCounts {
+		catchUp, err := measureCatchUp(ctx, n, opts)
 		if err != nil {
 			return nil, fmt.Errorf("measuring the catch-up with %d events: %w", n, err)
 		}
 
-		o.Progress(fmt.Sprintf("%d events: %.0f per second written locally, %.0f during catch-up",
-			c.Events, c.LocalBulk, c.Bulk))
-		r.CatchUps = append(r.CatchUps, c)
-		r.Figures.CatchUp = *c
-		r.Ratios.CatchUp = c.overLocal()
-		r.Ratios.CatchUpSingles = c.singlesOverLocal()
+		opts.Progress(fmt.Sprintf("%d events: %.0f per second written locally, %.0f during catch-up",
+			catchUp.Events, catchUp.LocalBulk, catchUp.Bulk))
+		report.CatchUps = append(report.CatchUps, catchUp)
+		report.Figures.CatchUpResult = *catchUp
+		report.Ratios.CatchUp = catchUp.ratioToLocal()
+		report.Ratios.CatchUpSingles = catchUp.singlesRatioToLocal()
 	}
 
-	return r, nil
+	return report, nil
 }
 
 // withProvinces calls use with the first n provinces, once every node is connected to all others
 // and has all lists. cacheMiB is per node; 0 means the default.
-func withProvinces(ctx context.Context, n, authorities, cacheMiB int, use func(*nodetest.Federation) error) error {
-	return withConnected(ctx, planProvinces(n, authorities, cacheMiB), use)
+func withProvinces(ctx context.Context, n, authorityCount, cacheMiB int, use func(*nodetest.Federation) error) error {
+	return withConnectedFederation(ctx, planProvinces(n, authorityCount, cacheMiB), use)
 }
 
-func planProvinces(n, authorities, cacheMiB int) nodetest.Plan {
+func planProvinces(n, authorityCount, cacheMiB int) nodetest.Plan {
 	configure := func(cfg *config.Config) {
 		// The nodes split one node's audit budget. Otherwise 34 audits would use a whole core.
 		cfg.Federation.ExchangeInterval = config.Duration(10 * time.Second)
@@ -148,10 +148,10 @@ func planProvinces(n, authorities, cacheMiB int) nodetest.Plan {
 	}
 
 	var plan nodetest.Plan
-	for _, code := range provincesExcept("100000")[:n] {
+	for _, province := range provincesExcept("100000")[:n] {
 		plan.Clusters = append(plan.Clusters, nodetest.ClusterPlan{
-			Province:    code,
-			Authorities: grants("issuer-", authorities),
+			Province:    province,
+			Authorities: newGrants("issuer-", authorityCount),
 			Configure:   configure,
 		})
 	}
@@ -159,13 +159,13 @@ func planProvinces(n, authorities, cacheMiB int) nodetest.Plan {
 	return plan
 }
 
-func withConnected(ctx context.Context, plan nodetest.Plan, use func(*nodetest.Federation) error) error {
+func withConnectedFederation(ctx context.Context, plan nodetest.Plan, use func(*nodetest.Federation) error) error {
 	return withFederation(ctx, plan, func(f *nodetest.Federation) error {
-		ctx, cancel := context.WithTimeout(ctx, syncWithin)
+		ctx, cancel := context.WithTimeout(ctx, syncTimeout)
 		defer cancel()
 
 		for _, node := range f.Nodes() {
-			connected := func() (bool, error) {
+			isConnected := func() (bool, error) {
 				state, err := node.Client.Node(ctx)
 				return state.Connected == len(plan.Clusters)-1, err
 			}
@@ -174,7 +174,7 @@ func withConnected(ctx context.Context, plan nodetest.Plan, use func(*nodetest.F
 				return err
 			}
 
-			if err := nodetest.WaitUntil(ctx, node.Name+" is connected to all peers", connected); err != nil {
+			if err := nodetest.WaitUntil(ctx, node.Name+" is connected to all peers", isConnected); err != nil {
 				return err
 			}
 		}
@@ -183,13 +183,13 @@ func withConnected(ctx context.Context, plan nodetest.Plan, use func(*nodetest.F
 	})
 }
 
-func provincesExcept(code trust.Province) []trust.Province {
-	return slices.DeleteFunc(identifier.Provinces(), func(p trust.Province) bool { return p == code })
+func provincesExcept(excluded trust.Province) []trust.Province {
+	return slices.DeleteFunc(identifier.Provinces(), func(p trust.Province) bool { return p == excluded })
 }
 
-// waitLog waits until the nodes have accepted the current log of home. observe is called after each
-// poll.
-func waitLog(ctx context.Context, home *localnet.Cluster, nodes []*localnet.Node, observe func()) error {
+// waitForLog waits until the nodes have accepted the current log of home. observe is called after
+// each poll.
+func waitForLog(ctx context.Context, home *localnet.Cluster, nodes []*localnet.Node, observe func()) error {
 	want, _, err := home.Nodes[0].ProvinceState(ctx, home.Province)
 	for i := 0; i < len(nodes) && err == nil; i++ {
 		err = nodetest.WaitUntil(ctx, nodes[i].Name+" has the log of "+string(home.Province), func() (bool, error) {
@@ -211,53 +211,53 @@ func (r *FederationReport) Print(w io.Writer) {
 	}
 
 	fmt.Fprintln(w)
-	line := func(what, format string, of func(*Spread) float64) {
-		fmt.Fprintf(w, "%-58s", what)
+	printRow := func(label, format string, valueOf func(*PropagationResult) float64) {
+		fmt.Fprintf(w, "%-58s", label)
 		for _, s := range r.Spreads {
-			fmt.Fprintf(w, " %9s", fmt.Sprintf(format, of(s)))
+			fmt.Fprintf(w, " %9s", fmt.Sprintf(format, valueOf(s)))
 		}
 
 		fmt.Fprintln(w)
 	}
 
-	line("from the start until all are in sync, s", "%.1f", func(s *Spread) float64 { return s.InSync })
-	line("from the receipt until invalid everywhere, idle, p50, ms", "%.0f", func(s *Spread) float64 {
+	printRow("from the start until all are in sync, s", "%.1f", func(s *PropagationResult) float64 { return s.InSync })
+	printRow("from the receipt until invalid everywhere, idle, p50, ms", "%.0f", func(s *PropagationResult) float64 {
 		return s.IdleP50
 	})
 
-	line("  p99", "%.0f", func(s *Spread) float64 { return s.IdleP99 })
-	line(fmt.Sprintf("  at %d events per second nationwide, p50, ms", loadPerSecond), "%.0f", func(s *Spread) float64 {
+	printRow("  p99", "%.0f", func(s *PropagationResult) float64 { return s.IdleP99 })
+	printRow(fmt.Sprintf("  at %d events per second nationwide, p50, ms", loadEventsPerSecond), "%.0f", func(s *PropagationResult) float64 {
 		return s.LoadedP50
 	})
 
-	line("  p99", "%.0f", func(s *Spread) float64 { return s.LoadedP99 })
-	line("a national list, last signature to all, slowest of 3, ms", "%.0f", func(s *Spread) float64 {
+	printRow("  p99", "%.0f", func(s *PropagationResult) float64 { return s.LoadedP99 })
+	printRow("a national list, last signature to all, slowest of 3, ms", "%.0f", func(s *PropagationResult) float64 {
 		return s.National
 	})
 
-	line("events per second accepted under load", "%.0f", func(s *Spread) float64 { return s.Loaded })
-	line("bytes on the wire per event and receiver", "%.1f", func(s *Spread) float64 { return s.WirePerEvent })
-	line("  relative to the encoded event", "%.2f", (*Spread).wire)
-	line("CPU per event, all provinces, µs", "%.0f", func(s *Spread) float64 { return s.CPUPerEvent })
-	line("  per province, µs", "%.1f", func(s *Spread) float64 { return s.CPUPerProvince })
-	line("memory per node, MiB", "%.1f", func(s *Spread) float64 { return s.RSS })
-	line("goroutines per node", "%.0f", func(s *Spread) float64 { return s.Goroutines })
+	printRow("events per second accepted under load", "%.0f", func(s *PropagationResult) float64 { return s.Loaded })
+	printRow("bytes on the wire per event and receiver", "%.1f", func(s *PropagationResult) float64 { return s.WirePerEvent })
+	printRow("  relative to the encoded event", "%.2f", (*PropagationResult).wireRatio)
+	printRow("CPU per event, all provinces, µs", "%.0f", func(s *PropagationResult) float64 { return s.CPUPerEvent })
+	printRow("  per province, µs", "%.1f", func(s *PropagationResult) float64 { return s.CPUPerProvince })
+	printRow("memory per node, MiB", "%.1f", func(s *PropagationResult) float64 { return s.RSS })
+	printRow("goroutines per node", "%.0f", func(s *PropagationResult) float64 { return s.Goroutines })
 
 	fmt.Fprintf(w, "\n%-34s %10s %10s %6s %11s %9s %9s\n",
 		"events per second", "own", "catch-up", "×", "before, MiB", "highest", "mapped")
-	for _, c := range r.CatchUps {
+	for _, catchUp := range r.CatchUps {
 		fmt.Fprintf(
 			w,
 			"%-34s %10.0f %10.0f %6.2f %11.0f %9.0f %9.0f\n",
-			fmt.Sprintf("%d in batches of %d", c.Events, smallBatch),
-			c.LocalBulk,
-			c.Bulk,
-			c.overLocal(),
-			c.MemoryBefore,
-			c.MemoryPeak,
-			c.MappedPeak,
+			fmt.Sprintf("%d in batches of %d", catchUp.Events, smallBatchSize),
+			catchUp.LocalBulk,
+			catchUp.Bulk,
+			catchUp.ratioToLocal(),
+			catchUp.MemoryBefore,
+			catchUp.MemoryPeak,
+			catchUp.MappedPeak,
 		)
 		fmt.Fprintf(w, "%-34s %10.0f %10.0f %6.2f\n",
-			fmt.Sprintf("%d single events", c.Singles), c.LocalSingles, c.BulkSingles, c.singlesOverLocal())
+			fmt.Sprintf("%d single events", catchUp.Singles), catchUp.LocalSingles, catchUp.BulkSingles, catchUp.singlesRatioToLocal())
 	}
 }

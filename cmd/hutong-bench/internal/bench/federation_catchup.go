@@ -10,8 +10,8 @@ import (
 	"github.com/hutong-project/hutong/node/testbed/nodetest"
 )
 
-// A CatchUp is the result of one catch-up.
-type CatchUp struct {
+// A CatchUpResult is the result of one catch-up.
+type CatchUpResult struct {
 	Events       int     `json:"catchup_events"`
 	Singles      int     `json:"catchup_singles"`
 	LocalBulk    float64 `json:"local_bulk_events_per_s"` // written by the receiver itself, in batches of 1,000
@@ -25,55 +25,56 @@ type CatchUp struct {
 	MappedPeak   float64 `json:"catchup_mapped_mib_highest"` // mapped files: the Raft logs and the program
 }
 
-func (c *CatchUp) overLocal() float64        { return round(c.Bulk/c.LocalBulk, 2) }
-func (c *CatchUp) singlesOverLocal() float64 { return round(c.BulkSingles/c.LocalSingles, 2) }
+func (c *CatchUpResult) ratioToLocal() float64        { return round(c.Bulk/c.LocalBulk, 2) }
+func (c *CatchUpResult) singlesRatioToLocal() float64 { return round(c.BulkSingles/c.LocalSingles, 2) }
 
 // measureCatchUp compares the rate at which a receiver writes its own events with the rate at which
 // it accepts those of another province.
-func measureCatchUp(ctx context.Context, events int, o FederationOptions) (*CatchUp, error) {
-	c := &CatchUp{Events: events / smallBatch * smallBatch, Singles: o.Singles}
-	o.Progress("two provinces for the catch-up")
-	return c, withProvinces(ctx, 2, bulkSenders, o.CacheMiB, func(f *nodetest.Federation) (err error) {
+func measureCatchUp(ctx context.Context, eventCount int, opts FederationOptions) (*CatchUpResult, error) {
+	result := &CatchUpResult{Events: eventCount / smallBatchSize * smallBatchSize, Singles: opts.SingleEvents}
+	opts.Progress("two provinces for the catch-up")
+	return result, withProvinces(ctx, 2, bulkSenders, opts.CacheMiB, func(f *nodetest.Federation) (err error) {
 		w := new(writer)
 		receiver := f.Clusters[1]
 		senders := f.Provinces[receiver.Province].Authorities
-		o.Progress(fmt.Sprintf("%d local events in batches of %d", c.Events, smallBatch))
-		if c.LocalBulk, err = w.throughput(ctx, receiver, senders, c.Events, smallBatch); err != nil {
+		opts.Progress(fmt.Sprintf("%d local events in batches of %d", result.Events, smallBatchSize))
+		if result.LocalBulk, err = w.measureThroughput(ctx, receiver, senders, result.Events, smallBatchSize); err != nil {
 			return err
 		}
 
-		o.Progress(fmt.Sprintf("%d single events", c.Singles))
-		if c.LocalSingles, err = w.throughput(ctx, receiver, senders, c.Singles, 1); err != nil {
+		opts.Progress(fmt.Sprintf("%d single events", result.Singles))
+		if result.LocalSingles, err = w.measureThroughput(ctx, receiver, senders, result.Singles, 1); err != nil {
 			return err
 		}
 
-		o.Progress("catching up")
-		if err := c.catchUp(ctx, f, w, smallBatch); err != nil {
+		opts.Progress("catching up")
+		if err := result.measure(ctx, f, w, smallBatchSize); err != nil {
 			return err
 		}
 
-		o.Progress("catching up with single events")
-		singles := &CatchUp{Events: c.Singles}
-		err = singles.catchUp(ctx, f, w, 1)
-		c.BulkSingles = singles.Bulk
+		opts.Progress("catching up with single events")
+		singles := &CatchUpResult{Events: result.Singles}
+		err = singles.measure(ctx, f, w, 1)
+		result.BulkSingles = singles.Bulk
 		return err
 	})
 }
 
-// catchUp writes c.Events at the source while the receiver is stopped, and then starts the receiver. It
-// measures Bulk and the memory from the receiver's election until it has accepted all events.
-func (c *CatchUp) catchUp(ctx context.Context, f *nodetest.Federation, w *writer, batchSize int) error {
+// measure writes c.Events at the source while the receiver is stopped, and then starts the
+// receiver. It measures Bulk and the memory from the receiver's election until it has accepted all
+// events.
+func (c *CatchUpResult) measure(ctx context.Context, f *nodetest.Federation, w *writer, batchSize int) error {
 	source := f.Clusters[0]
 	receiver := f.Clusters[1]
 	if err := receiver.Nodes[0].Stop(); err != nil {
 		return err
 	}
 
-	if _, err := w.throughput(ctx, source, f.Provinces[source.Province].Authorities, c.Events, batchSize); err != nil {
+	if _, err := w.measureThroughput(ctx, source, f.Provinces[source.Province].Authorities, c.Events, batchSize); err != nil {
 		return err
 	}
 
-	w.pushes = nil
+	w.ackedPushes = nil
 	debug.FreeOSMemory() // exclude the garbage of the writes
 	if err := receiver.Nodes[0].Start(); err != nil {
 		return err
@@ -83,12 +84,12 @@ func (c *CatchUp) catchUp(ctx context.Context, f *nodetest.Federation, w *writer
 		return err
 	}
 
-	c.MemoryBefore = mib(ownMemory().anonymous)
+	c.MemoryBefore = mib(selfMemory().anonymous)
 	start := time.Now()
-	err := waitLog(ctx, source, receiver.Nodes, func() {
-		usage := ownMemory()
+	err := waitForLog(ctx, source, receiver.Nodes, func() {
+		usage := selfMemory()
 		c.MemoryPeak = max(c.MemoryPeak, mib(usage.anonymous))
-		c.MappedPeak = max(c.MappedPeak, mib(usage.mapped))
+		c.MappedPeak = max(c.MappedPeak, mib(usage.mappedFiles))
 	})
 
 	c.Bulk = math.Round(float64(c.Events) / time.Since(start).Seconds())

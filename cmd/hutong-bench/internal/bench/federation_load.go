@@ -14,24 +14,24 @@ import (
 	"github.com/hutong-project/hutong/trust/trusttest"
 )
 
-// A load pushes loadPerSecond events nationwide, spread evenly over time and provinces.
-type load struct {
-	writer  writer
-	encoded atomic.Int64 // bytes of the acknowledged leaves
+// A steadyLoad pushes loadEventsPerSecond events nationwide, spread evenly over time and provinces.
+type steadyLoad struct {
+	writer       writer
+	encodedBytes atomic.Int64 // total size of the acknowledged leaves
 }
 
-// during applies the load while fn runs. A failed push cancels fn's context.
-func (l *load) during(ctx context.Context, f *nodetest.Federation, fn func(context.Context) error) error {
-	const gap = time.Second * loadBatch / loadPerSecond // between two batches nationwide
+// runDuring applies the load while fn runs. A failed push cancels fn's context.
+func (l *steadyLoad) runDuring(ctx context.Context, f *nodetest.Federation, fn func(context.Context) error) error {
+	const gap = time.Second * loadBatchSize / loadEventsPerSecond // between two batches nationwide
 	ctx, cancel := context.WithCancel(ctx)
 	group, ctx := errgroup.WithContext(ctx)
 	for i, c := range f.Clusters {
 		group.Go(func() error {
-			_ = delay.Sleep(ctx, gap*time.Duration(i)) // push checks ctx
-			return l.push(
+			_ = delay.Sleep(ctx, gap*time.Duration(i)) // pushBatches checks ctx
+			return l.pushBatches(
 				ctx,
 				c.Nodes[0],
-				f.Provinces[c.Province].Authorities[loadingIssuer],
+				f.Provinces[c.Province].Authorities[loadIssuerIndex],
 				gap*time.Duration(len(f.Clusters)),
 			)
 		})
@@ -46,11 +46,11 @@ func (l *load) during(ctx context.Context, f *nodetest.Federation, fn func(conte
 	return err
 }
 
-// push sends one batch per interval until ctx is done.
-func (l *load) push(ctx context.Context, n *localnet.Node, a *trusttest.Authority, interval time.Duration) error {
+// pushBatches sends one batch per interval until ctx is done.
+func (l *steadyLoad) pushBatches(ctx context.Context, n *localnet.Node, authority *trusttest.Authority, interval time.Duration) error {
 	for tick := time.Tick(interval); ; {
-		signed := a.NextBatch(revocations(l.writer.reserve(loadBatch), loadBatch)...)
-		r, err := pushBatch(ctx, n.Client, a, signed)
+		signedBatch := authority.NextBatch(newRevocations(l.writer.reserveHandles(loadBatchSize), loadBatchSize)...)
+		receipt, err := pushBatch(ctx, n.Client, authority, signedBatch)
 		if ctx.Err() != nil {
 			return nil
 		}
@@ -59,8 +59,8 @@ func (l *load) push(ctx context.Context, n *localnet.Node, a *trusttest.Authorit
 			return err
 		}
 
-		l.writer.events.Add(loadBatch)
-		l.encoded.Add(int64(len(statuslog.Leaf{Position: r.Position, Recorded: r.Recorded, RawBatch: signed}.Marshal())))
+		l.writer.ackedEvents.Add(loadBatchSize)
+		l.encodedBytes.Add(int64(len(statuslog.Leaf{Position: receipt.Position, Recorded: receipt.Recorded, RawBatch: signedBatch}.Marshal())))
 		select {
 		case <-tick:
 		case <-ctx.Done():
@@ -69,4 +69,4 @@ func (l *load) push(ctx context.Context, n *localnet.Node, a *trusttest.Authorit
 	}
 }
 
-func (l *load) events() float64 { return float64(l.writer.events.Load()) }
+func (l *steadyLoad) eventCount() float64 { return float64(l.writer.ackedEvents.Load()) }

@@ -9,11 +9,11 @@ import (
 
 func TestMetric(t *testing.T) {
 	text := "# TYPE a counter\na{direction=\"sent\"} 1.5e+06\na{direction=\"received\"} 2\n"
-	if got, err := metric(text, `a{direction="sent"}`); got != 1.5e6 || err != nil {
+	if got, err := parseMetric(text, `a{direction="sent"}`); got != 1.5e6 || err != nil {
 		t.Errorf("metric(sent) = %v, %v; want 1.5e6", got, err)
 	}
 
-	if _, err := metric(text, "a"); err == nil {
+	if _, err := parseMetric(text, "a"); err == nil {
 		t.Error("metric(a name without its labels) = nil, want an error")
 	}
 }

@@ -13,7 +13,8 @@ import (
 	"github.com/hutong-project/hutong/trust/verdict"
 )
 
-// Formats lists the measured formats in report order. pdf-z is a PDF in the patent office's shape.
+// Formats lists the measured formats in report order. pdf-z is a PDF sealed in the way that the
+// patent office seals its files.
 var Formats = []string{"qr", "ofd", "pdf", "pdf-z"}
 
 // FormatFigures is the result for one format.
@@ -31,7 +32,7 @@ type FormatFigures struct {
 func (r *VerifyReport) printFormats(w io.Writer) {
 	fmt.Fprintf(w, "\n%-24s %9s %9s %8s %9s %9s\n",
 		"verdicts by format", "raw /s", "verdict/s", "ratio", "p50 µs", "p99 µs")
-	row := func(name string, f FormatFigures, ratio float64) {
+	printRow := func(name string, f FormatFigures, ratio float64) {
 		if f.Bytes > 0 {
 			fmt.Fprintf(w, "%-24s %9.0f %9.0f %8.3f %9.0f %9.0f\n", name, f.Raw, f.Verdict, ratio, f.P50, f.P99)
 		}
@@ -39,11 +40,11 @@ func (r *VerifyReport) printFormats(w io.Writer) {
 
 	for _, format := range Formats {
 		f := r.Figures.Formats[format]
-		row(fmt.Sprintf("%s, %d bytes", format, f.Bytes), f, r.Ratios.VerdictOverRaw[format])
+		printRow(fmt.Sprintf("%s, %d bytes", format, f.Bytes), f, r.Ratios.VerdictOverRaw[format])
 	}
 
-	for _, mix := range mixes {
-		row("ofd licences, "+string(mix), r.Figures.Licences[mix], *r.Ratios.of(mix))
+	for _, mix := range licenceMixes {
+		printRow("ofd licences, "+string(mix), r.Figures.Licences[mix], *r.Ratios.forMix(mix))
 	}
 
 	fmt.Fprintln(w, "raw: the document's own SM2 verification, SM3 and decompression.")
@@ -54,16 +55,16 @@ func (r *VerifyReport) printFormats(w io.Writer) {
 
 // allocationRatio returns the median ratio of the bytes allocated for parsing a document to its
 // uncompressed size. The allocated bytes are an upper bound of the peak usage.
-func allocationRatio(all []*document) float64 {
+func allocationRatio(documents []*document) float64 {
 	defer runtime.GOMAXPROCS(runtime.GOMAXPROCS(1))
 
 	var ratios []float64
-	for _, d := range all {
+	for _, d := range documents {
 		var before, after runtime.MemStats
 		runtime.ReadMemStats(&before)
 		d.parse()
 		runtime.ReadMemStats(&after)
-		ratios = append(ratios, float64(after.TotalAlloc-before.TotalAlloc)/float64(d.uncompressed))
+		ratios = append(ratios, float64(after.TotalAlloc-before.TotalAlloc)/float64(d.uncompressedSize))
 	}
 
 	return round(median(ratios), 3)
@@ -71,15 +72,15 @@ func allocationRatio(all []*document) float64 {
 
 func (r *VerifyReport) measureFormats(
 	ctx context.Context,
-	s *fixture,
+	fix *fixture,
 	documents map[string][]*document,
-	d time.Duration,
+	duration time.Duration,
 ) (err error) {
 	r.Figures.Formats = map[string]FormatFigures{}
 	r.Ratios.VerdictOverRaw = map[string]float64{}
 	for _, format := range Formats {
-		if all := documents[format]; all != nil {
-			r.Figures.Formats[format], r.Ratios.VerdictOverRaw[format], err = s.measureDocuments(ctx, all, d)
+		if formatDocuments := documents[format]; formatDocuments != nil {
+			r.Figures.Formats[format], r.Ratios.VerdictOverRaw[format], err = fix.measureDocuments(ctx, formatDocuments, duration)
 			if err != nil {
 				return fmt.Errorf("measuring %s: %w", format, err)
 			}
@@ -92,58 +93,58 @@ func (r *VerifyReport) measureFormats(
 
 // measureDocuments measures verdicts on documents, and the ratio of their rate to that of the raw
 // operations.
-func (s *fixture) measureDocuments(
+func (f *fixture) measureDocuments(
 	ctx context.Context,
 	documents []*document,
-	d time.Duration,
-) (f FormatFigures, ratio float64, err error) {
-	first := documents[0]
-	forged := first.parse()
-	forged.Signature = flipped(forged.Signature)
-	if err := expectInvalid(s.judge(forged), verdict.SignatureInvalid); err != nil {
-		return f, 0, fmt.Errorf("testing the checks: %w", err)
+	duration time.Duration,
+) (result FormatFigures, ratio float64, err error) {
+	firstDoc := documents[0]
+	forgery := firstDoc.parse()
+	forgery.Signature = withFlippedBit(forgery.Signature)
+	if err := expectInvalid(f.judge(forgery), verdict.SignatureInvalid); err != nil {
+		return result, 0, fmt.Errorf("testing the checks: %w", err)
 	}
 
-	raw := rawOperations(documents)
-	verdicts := onAllCores(documents, s.verifyDocument)
-	if err := alternate(ctx, d, raw, verdicts); err != nil {
-		return f, 0, err
+	raw := newRawWorkload(documents)
+	verdicts := newPerCoreWorkload(documents, f.verifyDocument)
+	if err := runAlternately(ctx, duration, raw, verdicts); err != nil {
+		return result, 0, err
 	}
 
-	f = FormatFigures{
+	result = FormatFigures{
 		Raw:          raw.rate(),
 		Verdict:      verdicts.rate(),
-		Bytes:        len(first.text),
-		Uncompressed: first.uncompressed,
+		Bytes:        len(firstDoc.text),
+		Uncompressed: firstDoc.uncompressedSize,
 	}
-	f.Hashed = len(first.hashed)
-	for _, part := range first.deflated {
-		f.Hashed += part.hashed
+	result.Hashed = len(firstDoc.hashedData)
+	for _, part := range firstDoc.deflatedParts {
+		result.Hashed += part.hashedSize
 	}
 
-	f.P50, f.P99 = verdicts.latencies().percentiles(time.Microsecond, 0)
-	return f, verdicts.over(raw), nil
+	result.P50, result.P99 = verdicts.latencies().percentiles(time.Microsecond, 0)
+	return result, verdicts.ratioTo(raw), nil
 }
 
-// rawOperations performs only the operations that no verdict can avoid: decompression, SM3 over
-// referenced data, and the document's own SM2 verification. It calls the libraries directly and
-// reuses buffers. Certificate chains and seal makers are excluded, because all documents of an
-// issuer share them.
-func rawOperations(documents []*document) *workload {
-	return newWorkload(cores(), 1, func(worker int) func() error {
+// newRawWorkload returns a workload that performs only the operations that no verdict can avoid:
+// decompression, SM3 over referenced data, and the document's own SM2 verification. It calls the
+// libraries directly and reuses buffers. Certificate chains and seal makers are excluded, because
+// all documents of an issuer share them.
+func newRawWorkload(documents []*document) *workload {
+	return newWorkload(coreCount(), 1, func(worker int) func() error {
 		var source strings.Reader
 		inflater := flate.NewReader(&source)
 		buffer := make([]byte, 64<<10)
-		return cycle(documents, worker*stride, func(d *document) error {
-			for _, part := range d.deflated {
+		return cycle(documents, worker*workerStride, func(doc *document) error {
+			for _, part := range doc.deflatedParts {
 				source.Reset(part.data)
-				h := sm3.New()
+				hash := sm3.New()
 				err := inflater.(flate.Resetter).Reset(&source, nil)
 				for err == nil {
 					var n int
 					n, err = inflater.Read(buffer)
-					if part.hashed > 0 {
-						h.Write(buffer[:n])
+					if part.hashedSize > 0 {
+						hash.Write(buffer[:n])
 					}
 				}
 
@@ -151,16 +152,16 @@ func rawOperations(documents []*document) *workload {
 					return err
 				}
 
-				if part.hashed > 0 {
-					h.Sum(buffer[:0])
+				if part.hashedSize > 0 {
+					hash.Sum(buffer[:0])
 				}
 			}
 
-			if d.hashed != nil {
-				buffer[0] ^= sm3.Sum(d.hashed)[0]
+			if doc.hashedData != nil {
+				buffer[0] ^= sm3.Sum(doc.hashedData)[0]
 			}
 
-			return d.signature.reference()
+			return doc.signature.verifyWithLibrary()
 		})
 	})
 }

@@ -12,18 +12,18 @@ import (
 	"github.com/hutong-project/hutong/trust/crypto/sm2sig"
 )
 
-// GrowthOptions configures Growth.
+// GrowthOptions configures MeasureGrowth.
 type GrowthOptions struct {
-	Issuers  []int         // numbers of issuers, measured with few events; 1 to MaxIssuers
-	Events   []int         // numbers of status events, measured with 8 issuers; whole thousands up to MaxGrowth
-	Duration time.Duration // for each number
-	Progress func(stage string)
+	IssuerCounts []int         // each is measured with few events; 1 to MaxIssuers
+	EventCounts  []int         // each is measured with 8 issuers; whole thousands up to MaxGrowthEvents
+	Duration     time.Duration // for each count
+	Progress     func(stage string)
 }
 
 // Limits of GrowthOptions.
 const (
-	MaxIssuers = 1000
-	MaxGrowth  = 1_000_000_000
+	MaxIssuers      = 1000
+	MaxGrowthEvents = 1_000_000_000
 )
 
 // A GrowthReport is the output of `hutong-bench verify` with --issuers or --events.
@@ -41,8 +41,8 @@ type GrowthFigures struct {
 	Seconds float64       `json:"seconds"` // for each row
 }
 
-// A Cost is the time of an in-process verdict.
-type Cost struct {
+// A VerdictCost is the time of an in-process verdict.
+type VerdictCost struct {
 	Microseconds float64 `json:"verdict_us"`      // of one core
 	OverRaw      float64 `json:"verdict_per_raw"` // relative to one verification by the SM2 library in the same rounds
 	P50          float64 `json:"p50_us"`
@@ -52,22 +52,22 @@ type Cost struct {
 // An IssuersRow is the cost for one number of issuers, which are used in turn.
 type IssuersRow struct {
 	Issuers int `json:"issuers"`
-	Cost
-	Tables    int   `json:"tables"` // keys with a table, within the default budget
-	AllTables *Cost `json:"all_tables,omitzero"`
+	VerdictCost
+	Tables    int          `json:"tables"` // keys with a table, within the default budget
+	AllTables *VerdictCost `json:"all_tables,omitzero"`
 }
 
 // An EventsRow is the cost for one size of the status log.
 type EventsRow struct {
 	Events int `json:"events"`
-	Cost
+	VerdictCost
 	FillSeconds float64 `json:"fill_s"`
 	Disk        int64   `json:"disk_mib"`
 	Memory      int64   `json:"memory_mib"` // growth of the process
 
-	PresentP50 float64 `json:"present_p50_us"` // look-up of a random subject with an event
+	PresentP50 float64 `json:"present_p50_us"` // lookup of a random subject with an event
 	PresentP99 float64 `json:"present_p99_us"`
-	Peak       int64   `json:"peak_mib"` // of the whole process, until the look-ups in this log
+	Peak       int64   `json:"peak_mib"` // peak memory of the whole process, up to the lookups in this log
 }
 
 // GrowthRatios divide the last row's OverRaw by the first row's. They are zero with fewer than two
@@ -77,74 +77,75 @@ type GrowthRatios struct {
 	Events  float64 `json:"events_last_over_first,omitzero"`
 }
 
-// Growth measures how the cost of a verdict grows with the number of issuers and with the number of
-// status events.
-func Growth(ctx context.Context, o GrowthOptions) (*GrowthReport, error) {
-	if err := inRange("issuers", 1, MaxIssuers, o.Issuers...); err != nil {
+// MeasureGrowth measures how the cost of a verdict grows with the number of issuers and with the
+// number of status events.
+func MeasureGrowth(ctx context.Context, opts GrowthOptions) (*GrowthReport, error) {
+	if err := validateRange("issuers", 1, MaxIssuers, opts.IssuerCounts...); err != nil {
 		return nil, err
 	}
 
-	if err := inRange("events", 1000, MaxGrowth, o.Events...); err != nil {
+	if err := validateRange("events", 1000, MaxGrowthEvents, opts.EventCounts...); err != nil {
 		return nil, err
 	}
 
-	r := &GrowthReport{Bench: "verify-growth", Figures: GrowthFigures{Cores: cores(), Seconds: o.Duration.Seconds()}}
-	for _, n := range o.Issuers {
-		o.Progress(fmt.Sprintf("%d issuers", n))
-		err := withFixture(ctx, n, func(s *fixture) error { return r.measureIssuers(ctx, s, o.Duration) })
+	report := &GrowthReport{Bench: "verify-growth", Figures: GrowthFigures{Cores: coreCount(), Seconds: opts.Duration.Seconds()}}
+	for _, n := range opts.IssuerCounts {
+		opts.Progress(fmt.Sprintf("%d issuers", n))
+		err := withFixture(ctx, n, func(fix *fixture) error { return report.measureIssuers(ctx, fix, opts.Duration) })
 		if err != nil {
 			return nil, fmt.Errorf("measuring %d issuers: %w", n, err)
 		}
 	}
 
-	if len(o.Events) > 0 {
-		if err := withFixture(ctx, issuers, func(s *fixture) error { return r.measureEvents(ctx, s, o) }); err != nil {
+	if len(opts.EventCounts) > 0 {
+		if err := withFixture(ctx, fixtureIssuers, func(fix *fixture) error { return report.measureEvents(ctx, fix, opts) }); err != nil {
 			return nil, fmt.Errorf("measuring status events: %w", err)
 		}
 	}
 
-	if rows := r.Figures.Issuers; len(rows) > 1 {
-		r.Ratios.Issuers = round(rows[len(rows)-1].OverRaw/rows[0].OverRaw, 3)
+	if rows := report.Figures.Issuers; len(rows) > 1 {
+		report.Ratios.Issuers = round(rows[len(rows)-1].OverRaw/rows[0].OverRaw, 3)
 	}
 
-	if rows := r.Figures.Events; len(rows) > 1 {
-		r.Ratios.Events = round(rows[len(rows)-1].OverRaw/rows[0].OverRaw, 3)
+	if rows := report.Figures.Events; len(rows) > 1 {
+		report.Ratios.Events = round(rows[len(rows)-1].OverRaw/rows[0].OverRaw, 3)
 	}
 
-	return r, nil
+	return report, nil
 }
 
-// costs measures verdict workloads against raw verifications.
-func (s *fixture) costs(ctx context.Context, d time.Duration, verdicts ...*workload) ([]Cost, error) {
-	raw := onAllCores(s.signatures(), (*signature).reference)
-	if err := s.waitTables(ctx); err != nil {
+// measureCosts measures verdict workloads against raw verifications.
+func (f *fixture) measureCosts(ctx context.Context, duration time.Duration, verdicts ...*workload) ([]VerdictCost, error) {
+	raw := newPerCoreWorkload(f.signatures(), (*signature).verifyWithLibrary)
+	if err := f.warmUpKeyTables(ctx); err != nil {
 		return nil, err
 	}
 
-	if err := alternate(ctx, d, append([]*workload{raw}, verdicts...)...); err != nil {
+	if err := runAlternately(ctx, duration, append([]*workload{raw}, verdicts...)...); err != nil {
 		return nil, err
 	}
 
-	out := make([]Cost, len(verdicts))
-	for i, l := range verdicts {
-		out[i] = Cost{Microseconds: round(float64(cores())*1e6/median(l.rates), 3), OverRaw: raw.over(l)}
-		out[i].P50, out[i].P99 = l.latencies().percentiles(time.Microsecond, 0)
+	costs := make([]VerdictCost, len(verdicts))
+	for i, w := range verdicts {
+		costs[i] = VerdictCost{Microseconds: round(float64(coreCount())*1e6/median(w.rates), 3), OverRaw: raw.ratioTo(w)}
+		costs[i].P50, costs[i].P99 = w.latencies().percentiles(time.Microsecond, 0)
 	}
 
-	return out, nil
+	return costs, nil
 }
 
-// waitTables verifies codes until their issuers have as many key tables as fit into the budget.
-func (s *fixture) waitTables(ctx context.Context) error {
+// warmUpKeyTables verifies codes until their issuers have as many key tables as fit into the
+// budget.
+func (f *fixture) warmUpKeyTables(ctx context.Context) error {
 	next := 0
 	return nodetest.WaitUntil(ctx, "the key tables are built", func() (bool, error) {
-		k := s.KnownKeys.Stats()
-		if int64(k.Tables) >= min(int64(len(s.Issuers)), k.Budget/sm2sig.TableSize) {
+		stats := f.KnownKeys.Stats()
+		if int64(stats.Tables) >= min(int64(len(f.Issuers)), stats.Budget/sm2sig.TableSize) {
 			return true, nil
 		}
 
-		for range 16 * len(s.Issuers) {
-			if err := s.verifyCode(s.good[next%len(s.good)]); err != nil {
+		for range 16 * len(f.Issuers) {
+			if err := f.verifyCode(f.validCodes[next%len(f.validCodes)]); err != nil {
 				return false, err
 			}
 
@@ -157,17 +158,17 @@ func (s *fixture) waitTables(ctx context.Context) error {
 
 // measureIssuers adds a row for the default table budget. If that does not cover all keys, it
 // measures again with a table for each key.
-func (r *GrowthReport) measureIssuers(ctx context.Context, s *fixture, d time.Duration) error {
-	cost, err := s.costs(ctx, d, onAllCores(s.good, s.verifyCode))
+func (r *GrowthReport) measureIssuers(ctx context.Context, fix *fixture, duration time.Duration) error {
+	cost, err := fix.measureCosts(ctx, duration, newPerCoreWorkload(fix.validCodes, fix.verifyCode))
 	if err != nil {
 		return err
 	}
 
-	row := &IssuersRow{Issuers: len(s.Issuers), Cost: cost[0], Tables: s.KnownKeys.Stats().Tables}
+	row := &IssuersRow{Issuers: len(fix.Issuers), VerdictCost: cost[0], Tables: fix.KnownKeys.Stats().Tables}
 	r.Figures.Issuers = append(r.Figures.Issuers, row)
 	if row.Tables < row.Issuers {
-		s.KnownKeys.SetBudget(int64(s.KnownKeys.Stats().KnownKeys) * sm2sig.TableSize)
-		if cost, err = s.costs(ctx, d, onAllCores(s.good, s.verifyCode)); err == nil {
+		fix.KnownKeys.SetBudget(int64(fix.KnownKeys.Stats().KnownKeys) * sm2sig.TableSize)
+		if cost, err = fix.measureCosts(ctx, duration, newPerCoreWorkload(fix.validCodes, fix.verifyCode)); err == nil {
 			row.AllTables = &cost[0]
 		}
 	}
@@ -176,47 +177,47 @@ func (r *GrowthReport) measureIssuers(ctx context.Context, s *fixture, d time.Du
 }
 
 // measureEvents builds a synthetic log of each size and then measures all of them in alternating turns.
-func (r *GrowthReport) measureEvents(ctx context.Context, s *fixture, o GrowthOptions) (err error) {
-	if err := s.waitTables(ctx); err != nil { // keeps the tables out of the memory figures
+func (r *GrowthReport) measureEvents(ctx context.Context, fix *fixture, opts GrowthOptions) (err error) {
+	if err := fix.warmUpKeyTables(ctx); err != nil { // keeps the tables out of the memory figures
 		return err
 	}
 
 	var verdicts []*workload
 	var logs []*syntheticLog
-	for i, n := range o.Events {
-		o.Progress(fmt.Sprintf("writing %d status events", n))
-		dir := filepath.Join(s.dir, fmt.Sprint("synthetic-", i))
+	for i, n := range opts.EventCounts {
+		opts.Progress(fmt.Sprintf("writing %d status events", n))
+		dir := filepath.Join(fix.dir, fmt.Sprint("synthetic-", i))
 		start := time.Now()
-		before := ownMemory().resident
-		var g *syntheticLog
-		if g, err = newSyntheticLog(ctx, s, dir, n); err != nil {
+		rssBefore := selfMemory().resident
+		var log *syntheticLog
+		if log, err = newSyntheticLog(ctx, fix, dir, n); err != nil {
 			return err
 		}
 
-		defer func() { err = errors.Join(err, g.view.Close(), g.store.Close()) }()
+		defer func() { err = errors.Join(err, log.view.Close(), log.store.Close()) }()
 
-		logs = append(logs, g)
-		row := &EventsRow{Events: int(g.leaves * leafEvents), FillSeconds: round(time.Since(start).Seconds(), 3)}
+		logs = append(logs, log)
+		row := &EventsRow{Events: int(log.leafCount * eventsPerLeaf), FillSeconds: round(time.Since(start).Seconds(), 3)}
 		if row.Disk, err = diskBytes(dir); err != nil {
 			return err
 		}
 
-		for _, d := range s.good { // warms the caches, as in a serving node
-			if err := g.verify(d); err != nil {
+		for _, d := range fix.validCodes { // warms the caches, as in a serving node
+			if err := log.verify(d); err != nil {
 				return err
 			}
 		}
 
 		row.Disk = row.Disk >> 20
-		row.Memory = max(0, ownMemory().resident-before) >> 20
+		row.Memory = max(0, selfMemory().resident-rssBefore) >> 20
 		r.Figures.Events = append(r.Figures.Events, row)
-		verdicts = append(verdicts, onAllCores(s.good, g.verify))
+		verdicts = append(verdicts, newPerCoreWorkload(fix.validCodes, log.verify))
 	}
 
-	o.Progress("verdicts")
-	costs, err := s.costs(ctx, o.Duration, verdicts...)
+	opts.Progress("verdicts")
+	costs, err := fix.measureCosts(ctx, opts.Duration, verdicts...)
 	for i, cost := range costs {
-		r.Figures.Events[i].Cost = cost
+		r.Figures.Events[i].VerdictCost = cost
 	}
 
 	for i := 0; i < len(logs) && err == nil; i++ {
@@ -226,15 +227,15 @@ func (r *GrowthReport) measureEvents(ctx context.Context, s *fixture, o GrowthOp
 	return err
 }
 
-// measureLookups times look-ups, which also fill the cache.
-func (row *EventsRow) measureLookups(g *syntheticLog) error {
-	took, err := g.ask()
+// measureLookups times lookups, which also fill the cache.
+func (row *EventsRow) measureLookups(log *syntheticLog) error {
+	durations, err := log.timeLookups()
 	if err != nil {
 		return err
 	}
 
-	row.PresentP50, row.PresentP99 = took.percentiles(time.Microsecond, 0)
-	row.Peak = ownMemory().peak >> 20
+	row.PresentP50, row.PresentP99 = durations.percentiles(time.Microsecond, 0)
+	row.Peak = selfMemory().peak >> 20
 	return nil
 }
 

@@ -13,11 +13,11 @@ import (
 // TestGrowth runs a small measurement. It does not check speed.
 func TestGrowth(t *testing.T) {
 	var stages []string
-	r, err := Growth(t.Context(), GrowthOptions{
-		Issuers:  []int{1, 3},
-		Events:   []int{1000, 10_000},
-		Duration: 60 * time.Millisecond,
-		Progress: func(s string) { stages = append(stages, s) },
+	r, err := MeasureGrowth(t.Context(), GrowthOptions{
+		IssuerCounts: []int{1, 3},
+		EventCounts:  []int{1000, 10_000},
+		Duration:     60 * time.Millisecond,
+		Progress:     func(s string) { stages = append(stages, s) },
 	})
 	if err != nil {
 		t.Fatal(err)

@@ -20,22 +20,22 @@ import (
 )
 
 const (
-	hostileTogether = 2               // concurrent attacks while latencies are measured
-	hostileIdle     = 3 * time.Second // how long the idle cluster is measured
-	hostileWithin   = 3 * time.Minute // for the whole benchmark
+	concurrentAttacks   = 2               // while latencies are measured
+	hostileIdleDuration = 3 * time.Second // how long the idle cluster is measured
+	hostileTimeout      = 3 * time.Minute // for the whole benchmark
 )
 
 // A HostileReport is the output of `hutong-bench hostile`.
 type HostileReport struct {
-	Bench string       `json:"bench"`
-	Idle  HostileWaits `json:"calm"` // without attacks
-	Rows  []HostileRow `json:"things"`
-	Nodes int          `json:"nodes"`
-	Cores int          `json:"cores"` // GOMAXPROCS; shared with the clients
+	Bench string           `json:"bench"`
+	Idle  HostileLatencies `json:"calm"` // without attacks
+	Rows  []HostileRow     `json:"things"`
+	Nodes int              `json:"nodes"`
+	Cores int              `json:"cores"` // GOMAXPROCS; shared with the clients
 }
 
-// HostileWaits are the longest latencies of ordinary requests.
-type HostileWaits struct {
+// HostileLatencies are the longest latencies of ordinary requests.
+type HostileLatencies struct {
 	Revocation float64 `json:"revocation_ms"` // until the receipt of a local event
 	Code       float64 `json:"code_ms"`       // until the verdict on a code, at the attacked node
 }
@@ -46,50 +46,50 @@ type HostileRow struct {
 	Bytes   int     `json:"bytes"`
 	CPU     float64 `json:"cpu_s"`  // of all nodes, for one attack
 	Outcome string  `json:"answer"` // summary of the response
-	HostileWaits
+	HostileLatencies
 }
 
 type hostileRun struct {
 	*cluster
-	leader   *client.Client
-	inbox    string  // the directory that the first node follows
-	idle     float64 // cores that the idle cluster uses
-	attacker *attacker
-	flooded  map[trust.Subject]bool
-	ctx      context.Context // for building attacks
+	leader          *client.Client
+	inboxDir        string  // the directory that the first node follows
+	idleCores       float64 // cores that the idle cluster uses
+	attacker        *attacker
+	floodedSubjects map[trust.Subject]bool
+	ctx             context.Context // for building attacks
 }
 
-// Hostile sends a cluster of three processes the most expensive inputs that an untrusted client, an
-// authority, an operator or another province can send. It measures their CPU time and how long they
-// delay other requests.
-func Hostile(ctx context.Context, binary string, progress func(stage string)) (*HostileReport, error) {
-	ctx, cancel := context.WithTimeout(ctx, hostileWithin)
+// MeasureHostile sends a cluster of three processes the most expensive inputs that an untrusted
+// client, an authority, an operator or another province can send. It measures their CPU time and
+// how long they delay other requests.
+func MeasureHostile(ctx context.Context, binary string, progress func(stage string)) (*HostileReport, error) {
+	ctx, cancel := context.WithTimeout(ctx, hostileTimeout)
 	defer cancel()
 
-	report := &HostileReport{Bench: "hostile", Nodes: clusterNodes, Cores: cores()}
-	progress(fmt.Sprintf("starting %d nodes", clusterNodes))
+	report := &HostileReport{Bench: "hostile", Nodes: clusterSize, Cores: coreCount()}
+	progress(fmt.Sprintf("starting %d nodes", clusterSize))
 	return report, withCluster(ctx, binary, 1, func(c *cluster) error {
-		progress(fmt.Sprintf("building a province with %d authorities", hostileForeign))
-		h, err := newHostileRun(ctx, c, hostileForeign)
+		progress(fmt.Sprintf("building a province with %d authorities", attackerAnchors))
+		run, err := newHostileRun(ctx, c, attackerAnchors)
 		if err != nil {
 			return err
 		}
 
 		progress("idle")
-		rest := func() error { return delay.Sleep(ctx, hostileIdle) }
-		cpu, err := h.cpuDuring(rest)
+		stayIdle := func() error { return delay.Sleep(ctx, hostileIdleDuration) }
+		cpu, err := run.measureCPU(stayIdle)
 		if err != nil {
 			return err
 		}
 
-		h.idle = cpu / hostileIdle.Seconds()
-		if report.Idle, err = h.waitsDuring(ctx, rest); err != nil {
+		run.idleCores = cpu / hostileIdleDuration.Seconds()
+		if report.Idle, err = run.measureLatencies(ctx, stayIdle); err != nil {
 			return fmt.Errorf("measuring the idle cluster: %w", err)
 		}
 
-		for _, kind := range hostileKinds {
+		for _, kind := range attackKinds {
 			progress(kind.name)
-			row, err := h.measure(ctx, kind)
+			row, err := run.measure(ctx, kind)
 			if errors.Is(ctx.Err(), context.DeadlineExceeded) { // on a busy machine, still report the earlier rows
 				row = HostileRow{Name: kind.name, Outcome: "not measured: timed out"}
 			} else if err != nil {
@@ -107,26 +107,26 @@ func Hostile(ctx context.Context, binary string, progress func(stage string)) (*
 func followInbox(cfg *config.Config) { cfg.Federation.Directory = "inbox-" + cfg.Node }
 
 // newHostileRun admits an attacking province with the given number of anchors.
-func newHostileRun(ctx context.Context, c *cluster, anchors int) (*hostileRun, error) {
-	h := &hostileRun{cluster: c, attacker: newAttacker(c.World, anchors), flooded: map[trust.Subject]bool{}, ctx: ctx}
-	leader, err := c.own.WaitForLeader(ctx)
+func newHostileRun(ctx context.Context, c *cluster, anchorCount int) (*hostileRun, error) {
+	h := &hostileRun{cluster: c, attacker: newAttacker(c.World, anchorCount), floodedSubjects: map[trust.Subject]bool{}, ctx: ctx}
+	leader, err := c.localCluster.WaitForLeader(ctx)
 	if err != nil {
 		return nil, err
 	}
 
 	h.leader = leader.Client
-	first := c.own.Nodes[0]
-	h.inbox = filepath.Join(filepath.Dir(first.ConfigFile), first.Config.Federation.Directory)
+	firstNode := c.localCluster.Nodes[0]
+	h.inboxDir = filepath.Join(filepath.Dir(firstNode.ConfigFile), firstNode.Config.Federation.Directory)
 	return h, c.PublishNational(ctx)
 }
 
 // measure sends one input to measure its CPU time, and then several concurrently to measure the
 // delay of other requests.
-func (h *hostileRun) measure(ctx context.Context, kind hostileKind) (row HostileRow, err error) {
-	first := kind.build(h)
-	row = HostileRow{Name: kind.name, Bytes: first.size}
-	row.CPU, err = h.cpuDuring(func() (err error) {
-		if row.Outcome, err = first.outcome(ctx); err == nil && kind.replicated {
+func (h *hostileRun) measure(ctx context.Context, kind attackKind) (row HostileRow, err error) {
+	firstAttack := kind.build(h)
+	row = HostileRow{Name: kind.name, Bytes: firstAttack.size}
+	row.CPU, err = h.measureCPU(func() (err error) {
+		if row.Outcome, err = firstAttack.run(ctx); err == nil && kind.isReplicated {
 			err = h.waitApplied(ctx)
 		}
 
@@ -136,14 +136,14 @@ func (h *hostileRun) measure(ctx context.Context, kind hostileKind) (row Hostile
 		return row, err
 	}
 
-	var all []attack
-	for range hostileTogether {
-		all = append(all, kind.build(h))
+	var attacks []attack
+	for range concurrentAttacks {
+		attacks = append(attacks, kind.build(h))
 	}
 
-	row.HostileWaits, err = h.waitsDuring(ctx, func() error {
-		return localnet.Parallel(all, func(a attack) error {
-			_, err := a.outcome(ctx)
+	row.HostileLatencies, err = h.measureLatencies(ctx, func() error {
+		return localnet.Parallel(attacks, func(a attack) error {
+			_, err := a.run(ctx)
 			return err
 		})
 	})
@@ -168,17 +168,17 @@ func (h *hostileRun) waitApplied(ctx context.Context) error {
 	})
 }
 
-// waitsDuring sends revocations and verification requests repeatedly while work runs, and returns
-// their longest latencies.
-func (h *hostileRun) waitsDuring(ctx context.Context, work func() error) (waits HostileWaits, err error) {
+// measureLatencies sends revocations and verification requests repeatedly while work runs, and
+// returns their longest latencies.
+func (h *hostileRun) measureLatencies(ctx context.Context, work func() error) (maxLatencies HostileLatencies, err error) {
 	var group errgroup.Group
 	var done atomic.Bool
-	probe := func(longest *float64, request func() error) {
+	probe := func(maxLatency *float64, request func() error) {
 		group.Go(func() error {
 			for ; ; time.Sleep(time.Millisecond) {
 				start := time.Now()
 				err := request()
-				*longest = max(*longest, round(milliseconds(time.Since(start)), 1))
+				*maxLatency = max(*maxLatency, round(milliseconds(time.Since(start)), 1))
 				if err != nil || done.Load() {
 					return err
 				}
@@ -187,11 +187,11 @@ func (h *hostileRun) waitsDuring(ctx context.Context, work func() error) (waits 
 	}
 
 	code := codeWithFields(10)
-	probe(&waits.Revocation, func() error {
-		return h.writer.send(ctx, h.leader, &push{by: h.operated, first: h.writer.reserve(1), events: 1})
+	probe(&maxLatencies.Revocation, func() error {
+		return h.writer.send(ctx, h.leader, &push{authority: h.operatedAuthority, firstHandle: h.writer.reserveHandles(1), eventCount: 1})
 	})
 
-	probe(&waits.Code, func() error {
+	probe(&maxLatencies.Code, func() error {
 		v, err := h.leader.Verify(ctx, verdict.Request{Credential: string(code)})
 		if err != nil {
 			return err
@@ -203,44 +203,44 @@ func (h *hostileRun) waitsDuring(ctx context.Context, work func() error) (waits 
 	err = work()
 	done.Store(true)
 	err = errors.Join(err, group.Wait())
-	return waits, err
+	return maxLatencies, err
 }
 
-// cpuDuring returns the CPU seconds that all nodes use while work runs, minus their idle usage.
-func (h *hostileRun) cpuDuring(work func() error) (float64, error) {
+// measureCPU returns the CPU seconds that all nodes use while work runs, minus their idle usage.
+func (h *hostileRun) measureCPU(work func() error) (float64, error) {
 	total := func() (sum time.Duration) {
-		for _, n := range h.own.Nodes {
-			sum += processorTime(n.Process().Pid)
+		for _, n := range h.localCluster.Nodes {
+			sum += cpuTimeOf(n.Process().Pid)
 		}
 
 		return sum
 	}
 
 	start := time.Now()
-	before := total()
+	cpuBefore := total()
 	err := work()
-	return round(max(0, (total()-before).Seconds()-h.idle*time.Since(start).Seconds()), 3), err
+	return round(max(0, (total()-cpuBefore).Seconds()-h.idleCores*time.Since(start).Seconds()), 3), err
 }
 
 // Print writes the report as a table.
 func (r *HostileReport) Print(w io.Writer) {
 	fmt.Fprintf(w, "%-28s %10s %7s %12s %9s  %s\n", "", "bytes", "CPU s", "revocation", "code", "outcome")
-	row := func(name string, size int, cpu float64, waits HostileWaits, answer string) {
+	printRow := func(name string, size int, cpu float64, maxLatencies HostileLatencies, outcome string) {
 		fmt.Fprintf(w, "%-28s %10d %7.2f %9.1f ms %6.1f ms  %s\n",
-			name, size, cpu, waits.Revocation, waits.Code, answer)
+			name, size, cpu, maxLatencies.Revocation, maxLatencies.Code, outcome)
 	}
 
-	row("idle", 0, 0, r.Idle, "")
+	printRow("idle", 0, 0, r.Idle, "")
 	for i := range r.Rows {
-		t := &r.Rows[i]
-		row(t.Name, t.Bytes, t.CPU, t.HostileWaits, t.Outcome)
+		row := &r.Rows[i]
+		printRow(row.Name, row.Bytes, row.CPU, row.HostileLatencies, row.Outcome)
 	}
 
 	fmt.Fprintf(
 		w,
 		"\nCPU of all %d nodes for one input; longest latencies with %d inputs in flight; %d cores, shared with the clients.\n",
 		r.Nodes,
-		hostileTogether,
+		concurrentAttacks,
 		r.Cores,
 	)
 }

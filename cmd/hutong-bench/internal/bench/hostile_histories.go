@@ -11,59 +11,59 @@ import (
 )
 
 const (
-	hostileVerdicts = 2000    // enough for the resolution of CPU times
-	hostileFlood    = 1 << 16 // final events about one subject
+	hostileVerdicts    = 2000    // enough for the resolution of CPU times
+	hostileFloodEvents = 1 << 16 // final events about one subject
 )
 
-// about returns n events about one subject, each with its own effective time.
-func about(kind string, subject trust.Subject, status string, n int) api.Events {
+// eventsAbout returns n events about one subject, each with its own effective time.
+func eventsAbout(kind string, subject trust.Subject, status string, n int) api.Events {
 	events := make([]api.Event, n)
-	first := now() - trusttest.Day
+	firstEffectiveAt := now() - trusttest.Day
 	for i := range events {
-		events[i] = api.Event{Kind: kind, Subject: &subject, Status: status, Effective: new(first + trust.Time(i))}
+		events[i] = api.Event{Kind: kind, Subject: &subject, Status: status, Effective: new(firstEffectiveAt + trust.Time(i))}
 	}
 
 	return api.Events{Events: events}
 }
 
-func (h *hostileRun) push(ctx context.Context, events api.Events) error {
-	events.Authority = h.operated.Code
-	_, err := h.leader.PushEvents(ctx, h.operated.Token, events)
+func (h *hostileRun) pushEvents(ctx context.Context, events api.Events) error {
+	events.Authority = h.operatedAuthority.Code
+	_, err := h.leader.PushEvents(ctx, h.operatedAuthority.Token, events)
 	return err
 }
 
-// flood logs the history that is dearest to read: the longest one that is folded, with a leaf for
-// each event, and then final events.
-func (h *hostileRun) flood(kind string, subject trust.Subject) {
-	if h.flooded[subject] {
+// floodSubject gives subject the history that is most expensive to read: the longest history that
+// is still folded, with a leaf for each event, followed by final events.
+func (h *hostileRun) floodSubject(kind string, subject trust.Subject) {
+	if h.floodedSubjects[subject] {
 		return
 	}
 
-	h.flooded[subject] = true
+	h.floodedSubjects[subject] = true
 	for range statuslog.MaxHistory {
-		must(0, h.push(h.ctx, about(kind, subject, "valid", 1)))
+		must(0, h.pushEvents(h.ctx, eventsAbout(kind, subject, "valid", 1)))
 	}
 
-	for range hostileFlood / statuslog.MaxEvents {
-		must(0, h.push(h.ctx, about(kind, subject, "cancelled", statuslog.MaxEvents)))
+	for range hostileFloodEvents / statuslog.MaxEvents {
+		must(0, h.pushEvents(h.ctx, eventsAbout(kind, subject, "cancelled", statuslog.MaxEvents)))
 	}
 
 	must(0, h.waitApplied(h.ctx))
 }
 
-// verdicts builds attacks that verify one code many times. With flooded, the authority has flooded
-// the code and its own certificate.
-func verdicts(flooded bool) func(*hostileRun) attack {
+// repeatedVerdictAttacks builds attacks that verify one code many times. If afterFlood is set, the
+// authority first floods the histories of the code and of its own certificate.
+func repeatedVerdictAttacks(afterFlood bool) func(*hostileRun) attack {
 	return func(h *hostileRun) attack {
-		claims := h.operated.Claims()
+		claims := h.operatedAuthority.Claims()
 		claims.Handle = [16]byte{2}
-		if flooded {
-			c := h.operated.Certificate
-			h.flood("credential", statuslog.HandleSubject(claims.Handle[:]))
-			h.flood("certificate", statuslog.CertificateSubject(c.Issuer(), c.SerialDER))
+		if afterFlood {
+			c := h.operatedAuthority.Certificate
+			h.floodSubject("credential", statuslog.HandleSubject(claims.Handle[:]))
+			h.floodSubject("certificate", statuslog.CertificateSubject(c.Issuer(), c.SerialDER))
 		}
 
-		text := h.operated.Encode(claims)
+		text := h.operatedAuthority.Encode(claims)
 		return attack{len(text), func(ctx context.Context) (_ string, err error) {
 			var v *verdict.Verdict
 			for range hostileVerdicts {
@@ -77,16 +77,16 @@ func verdicts(flooded bool) func(*hostileRun) attack {
 	}
 }
 
-// oneSubject is a full batch about one subject, with as many events that are not final as the
-// cluster accepts.
-func oneSubject(h *hostileRun) attack {
-	handle := handleAt(h.writer.reserve(1))
-	in := about("credential", statuslog.HandleSubject(handle[:]), "cancelled", statuslog.MaxEvents)
+// newSingleSubjectAttack returns an attack that sends a full batch about one subject, with as many
+// non-final events as the cluster accepts.
+func newSingleSubjectAttack(h *hostileRun) attack {
+	handle := handleAt(h.writer.reserveHandles(1))
+	request := eventsAbout("credential", statuslog.HandleSubject(handle[:]), "cancelled", statuslog.MaxEvents)
 	for i := range statuslog.MaxHistory {
-		in.Events[i].Status = "valid"
+		request.Events[i].Status = "valid"
 	}
 
-	return attack{len(in.Events) * len(trust.Subject{}), func(ctx context.Context) (string, error) {
-		return "accepted", h.push(ctx, in)
+	return attack{len(request.Events) * len(trust.Subject{}), func(ctx context.Context) (string, error) {
+		return "accepted", h.pushEvents(ctx, request)
 	}}
 }

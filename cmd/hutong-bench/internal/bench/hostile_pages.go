@@ -12,47 +12,48 @@ import (
 	"github.com/hutong-project/hutong/trust/verdict"
 )
 
-// The largest page that fits into a request's budget, about.
+// These sizes give roughly the largest page that fits into a request's budget.
 const (
-	hostilePaths = 22      // thousands
-	hostileImage = 4 << 20 // bytes
+	hostilePathThousands = 22
+	hostileImageBytes    = 4 << 20
 )
 
-// costlyPage builds documents whose page has a large image and so many thousands of paths.
+// costlyPage builds documents whose page has a large image and the given number of paths, in
+// thousands.
 func costlyPage(thousands int) func() ofdtest.Files {
-	return func() ofdtest.Files { return costly.Page(panicOnFatal{}, thousands, hostileImage) }
+	return func() ofdtest.Files { return costly.Page(panicOnFatal{}, thousands, hostileImageBytes) }
 }
 
-// showing builds attacks that ask for the first page and the fields of a document. A listed issuer
-// signs the document, because a node shows no other.
-func showing(document func() ofdtest.Files) func(*hostileRun) attack {
+// showPageAttacks builds attacks that ask for the first page and the fields of a document. A listed
+// issuer signs the document, because a node shows only the documents of listed issuers.
+func showPageAttacks(buildDocument func() ofdtest.Files) func(*hostileRun) attack {
 	return func(h *hostileRun) attack {
-		p := h.Provinces[sample.Code]
-		a := p.AddAuthority(trusttest.AuthorityConfig{
-			ID:       fmt.Sprint("drawn-", len(p.Lists)),
-			Types:    []string{titleType},
+		province := h.Provinces[sample.Code]
+		issuer := province.AddAuthority(trusttest.AuthorityConfig{
+			ID:       fmt.Sprint("drawn-", len(province.Lists)),
+			Types:    []string{propertyTitleType},
 			Operated: true,
 		})
-		p.NewAnchors[len(p.NewAnchors)-1].Formats = []string{ofd.Format}
-		must(h.leader.PublishList(h.ctx, p.NextList(nil).Raw))
-		by := ofdtest.Value{
+		province.NewAnchors[len(province.NewAnchors)-1].Formats = []string{ofd.Format}
+		must(h.leader.PublishList(h.ctx, province.NextList(nil).Raw))
+		signatureValue := ofdtest.Value{
 			Form:   ofdtest.FormMessage,
-			Signer: ofdtest.Identity{Certificate: a.Certificate, Key: a.Key},
+			Signer: ofdtest.Identity{Certificate: issuer.Certificate, Key: issuer.Key},
 			Time:   now(),
 		}
-		file := document().Sign(panicOnFatal{}, ofdtest.SignOptions{Value: by}).Zip(panicOnFatal{})
+		file := buildDocument().Sign(panicOnFatal{}, ofdtest.SignOptions{Value: signatureValue}).Zip(panicOnFatal{})
 		return attack{len(file), func(ctx context.Context) (string, error) {
-			shown, err := h.leader.ShowPage(ctx, "", verdict.Request{Credential: string(file)}, 1)
+			response, err := h.leader.ShowPage(ctx, "", verdict.Request{Credential: string(file)}, 1)
 			switch {
 			case err != nil:
 				return "", err
-			case len(shown.Pages) == 0:
-				return "", fmt.Errorf("the page was withheld: %v", shown.Verdict.Reasons)
-			case shown.Pages[0].SVG == "":
-				return shown.Pages[0].Omitted[0].Code, nil
+			case len(response.Pages) == 0:
+				return "", fmt.Errorf("the page was withheld: %v", response.Verdict.Reasons)
+			case response.Pages[0].SVG == "":
+				return response.Pages[0].Omitted[0].Code, nil
 			}
 
-			return fmt.Sprintf("drawn, %d MB", len(shown.Pages[0].SVG)/1e6), nil
+			return fmt.Sprintf("drawn, %d MB", len(response.Pages[0].SVG)/1e6), nil
 		}}
 	}
 }

@@ -16,7 +16,7 @@ import (
 
 const (
 	hostileProvince = trust.Province("320000")
-	hostileForeign  = 2000 // anchors in its trust list
+	attackerAnchors = 2000 // anchors in the attacker's trust list
 	hostileBatches  = 4000 // new batches per head
 )
 
@@ -24,26 +24,26 @@ const (
 // directory, and are checked like updates from peers.
 type attacker struct {
 	*trusttest.Province
-	national *national.Document
-	clock    trust.Time // starts days in the past, because each head is a second later than the last
+	nationalList *national.Document
+	clock        trust.Time // starts days in the past, because each head is a second later than the last
 }
 
 // newAttacker admits the province and signs the next national list.
-func newAttacker(w *trusttest.World, anchors int) *attacker {
+func newAttacker(w *trusttest.World, anchorCount int) *attacker {
 	a := &attacker{Province: w.Admit(hostileProvince), clock: now() - 10*trusttest.Day}
 	a.CA = w.Root.NewSubordinate("attacker")
-	for i, g := range grants("anchor-", anchors) {
+	for i, g := range newGrants("anchor-", anchorCount) {
 		a.AddAuthority(g)
 		a.NewAnchors[i].StatusCoverage = list.Coverage{Kind: list.CoverageNone}
 	}
 
 	w.NextNational(nil)
-	a.national = w.National()
+	a.nationalList = w.National()
 	return a
 }
 
-// publish signs the next trust list, which makes the receiver evaluate all certificates again.
-func (a *attacker) publish() {
+// signNextList signs the next trust list, which makes the receiver evaluate all certificates again.
+func (a *attacker) signNextList() {
 	a.NextList(func(l *list.List) {
 		l.Issued = a.clock
 		l.NextUpdate = now() + trusttest.Day
@@ -52,45 +52,45 @@ func (a *attacker) publish() {
 
 // appendBatches appends n batches of one event each.
 func (a *attacker) appendBatches(n int) {
-	by := a.Authorities[0]
+	authority := a.Authorities[0]
 	for range n {
-		by.Number++
-		b := by.DraftBatch(by.Number, revocation(by.Number))
+		authority.Number++
+		b := authority.DraftBatch(authority.Number, newRevocation(authority.Number))
 		b.Time = a.clock
 		b.Events[0].Effective = a.clock
-		leaf := statuslog.Leaf{Position: by.Number - 1, Recorded: a.clock, RawBatch: must(b.Sign(by.StatusKey))}.Marshal()
+		leaf := statuslog.Leaf{Position: authority.Number - 1, Recorded: a.clock, RawBatch: must(b.Sign(authority.StatusKey))}.Marshal()
 		a.Leaves = append(a.Leaves, leaf)
 		a.Tree.Append(leaf)
 	}
 }
 
-// next signs a head and returns it with all that it pins.
-func (a *attacker) next() filestest.Province {
+// signUpdate signs a head and returns it with all that it pins.
+func (a *attacker) signUpdate() filestest.Province {
 	a.clock++
 	return filestest.Province{
-		National: a.national,
+		National: a.nationalList,
 		Head:     a.NextHead(a.clock, nil),
 		List:     a.Lists[len(a.Lists)-1].Raw,
 		Leaves:   a.Leaves,
 	}
 }
 
-// foreign builds attacks that apply change to the attacker's province and put the result into the
-// directory that one node follows.
-func foreign(change func(*attacker)) func(*hostileRun) attack {
+// remoteProvinceAttacks builds attacks that apply change to the attacker's province and put the
+// result into the directory that one node follows.
+func remoteProvinceAttacks(change func(*attacker)) func(*hostileRun) attack {
 	return func(h *hostileRun) attack {
 		change(h.attacker)
-		p := h.attacker.next()
-		base := filestest.NewBase(p)
+		update := h.attacker.signUpdate()
+		base := filestest.NewBase(update)
 		return attack{base.Size(), func(ctx context.Context) (string, error) {
-			if err := base.Write(h.inbox); err != nil {
+			if err := base.Write(h.inboxDir); err != nil {
 				return "", err
 			}
 
 			return "accepted", localnet.Retry(ctx, "the attacker's head", time.Minute, func(ctx context.Context) error {
-				held, _, err := h.own.Nodes[0].ProvinceState(ctx, hostileProvince)
-				if err == nil && held.Sequence < p.Head.Sequence {
-					err = fmt.Errorf("the node has head %d, want %d", held.Sequence, p.Head.Sequence)
+				provinceState, _, err := h.localCluster.Nodes[0].ProvinceState(ctx, hostileProvince)
+				if err == nil && provinceState.Sequence < update.Head.Sequence {
+					err = fmt.Errorf("the node has head %d, want %d", provinceState.Sequence, update.Head.Sequence)
 				}
 
 				return err

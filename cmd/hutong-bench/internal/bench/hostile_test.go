@@ -14,9 +14,9 @@ import (
 func TestAttackerSignsWhatIsAccepted(t *testing.T) {
 	a := newAttacker(trusttest.NewWorld(trusttest.Config{}), 12)
 	for round := range 2 {
-		a.publish()
+		a.signNextList()
 		a.appendBatches(8)
-		u := a.next()
+		u := a.signUpdate()
 		if size := u.Head.Log.Size; size < 8 || size != uint64(len(u.Leaves)) {
 			t.Errorf("round %d: the head covers %d batches, want %d", round, size, len(u.Leaves))
 		}

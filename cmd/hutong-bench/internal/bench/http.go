@@ -28,82 +28,82 @@ import (
 
 // A server is the complete HTTP API on a loopback port, with its clients.
 type server struct {
-	address string
-	clients []*plainClient
-	batch   *http.Client
+	address     string
+	clients     []*plainClient
+	batchClient *http.Client
 }
 
 // withServer serves the fixture while use runs.
-func (s *fixture) withServer(use func(*server) error) (err error) {
-	l, err := net.Listen("tcp", "127.0.0.1:0")
+func (f *fixture) withServer(use func(*server) error) (err error) {
+	listener, err := net.Listen("tcp", "127.0.0.1:0")
 	if err != nil {
 		return err
 	}
 
 	log := slog.New(slog.DiscardHandler)
-	uses := records.Open(records.Config{
-		Dir:              filepath.Join(s.dir, "records"),
+	usageRecords := records.Open(records.Config{
+		Dir:              filepath.Join(f.dir, "records"),
 		LocalProvince:    sample.Code,
 		VerdictRetention: 24 * time.Hour,
 		MaxBytes:         1 << 30,
 		SendInterval:     time.Hour,
-		Registry:         s.Registry,
+		Registry:         f.Registry,
 		Logger:           log,
 	})
 
 	// All credentials are the province's own, so no record is forwarded.
-	stopRecords := sample.RunInBackground(func(ctx context.Context) error { return uses.Run(ctx, nil) }, uses.Close)
-	shared := route.NewShared(route.Config{
+	stopRecords := sample.RunInBackground(func(ctx context.Context) error { return usageRecords.Run(ctx, nil) }, usageRecords.Close)
+	routeDeps := route.NewShared(route.Config{
 		Node:          "bench",
 		Province:      sample.Code,
-		Reader:        s.Registry,
+		Reader:        f.Registry,
 		AddressFilter: must(access.NewAddressFilter([]string{"127.0.0.0/8"}, 0, 0)),
 		Clock:         time.Now,
 	})
-	front := httpapi.New(httpapi.Config{
-		Shared: shared,
-		Routes: verify.New(shared, verify.Config{UsageRecorder: uses}).Routes(),
+	httpServer := httpapi.New(httpapi.Config{
+		Shared: routeDeps,
+		Routes: verify.New(routeDeps, verify.Config{UsageRecorder: usageRecords}).Routes(),
 		Tokens: access.NewTokens(nil),
 		Logger: log,
 	})
-	wait := sample.RunInBackground(func(context.Context) error { return front.Serve(l) }, stopRecords)
+	wait := sample.RunInBackground(func(context.Context) error { return httpServer.Serve(listener) }, stopRecords)
 	defer func() {
 		ctx, cancel := context.WithTimeout(context.Background(), 5*time.Second)
 		defer cancel()
-		err = errors.Join(err, front.Shutdown(ctx), wait())
+		err = errors.Join(err, httpServer.Shutdown(ctx), wait())
 	}()
 
-	h := &server{
-		address: l.Addr().String(),
-		batch:   &http.Client{Transport: &http.Transport{MaxIdleConnsPerHost: cores()}},
+	srv := &server{
+		address:     listener.Addr().String(),
+		batchClient: &http.Client{Transport: &http.Transport{MaxIdleConnsPerHost: coreCount()}},
 	}
-	defer h.batch.CloseIdleConnections()
+	defer srv.batchClient.CloseIdleConnections()
 
-	return h.withClients(use)
+	return srv.withClients(use)
 }
 
 // withClients connects the clients, calls use and disconnects them.
-func (h *server) withClients(use func(*server) error) error {
-	for range clients {
-		conn, err := net.Dial("tcp", h.address)
+func (s *server) withClients(use func(*server) error) error {
+	for range clientCount {
+		conn, err := net.Dial("tcp", s.address)
 		if err != nil {
 			return err
 		}
 		defer conn.Close()
 
-		h.clients = append(h.clients, &plainClient{conn: conn, reader: bufio.NewReader(conn)})
+		s.clients = append(s.clients, &plainClient{conn: conn, reader: bufio.NewReader(conn)})
 	}
 
-	return use(h)
+	return use(s)
 }
 
 // selfTest checks that the clients notice a revoked credential, and parses one response completely.
-func (h *server) selfTest(s *fixture) error {
-	if err := h.clients[0].expectValid(s.revoked); !errors.Is(err, errWrongResult) {
+func (s *server) selfTest(fix *fixture) error {
+	if err := s.clients[0].expectValid(fix.revokedCode); !errors.Is(err, errWrongResult) {
 		return fmt.Errorf("%w: a revoked credential passes as valid over HTTP (%v)", errWrongResult, err)
 	}
 
-	body, err := h.clients[0].verify(s.good[0].text)
+	body, err := s.clients[0].verify(fix.validCodes[0].text)
 	if err != nil {
 		return err
 	}
@@ -114,29 +114,30 @@ func (h *server) selfTest(s *fixture) error {
 	}
 
 	return require(
-		v.Result == verdict.Valid && v.Credential != nil && v.Credential.Digest.String() == string(s.good[0].digest),
+		v.Result == verdict.Valid && v.Credential != nil && v.Credential.Digest.String() == string(fix.validCodes[0].digest),
 		string(body),
 	)
 }
 
-// singles verifies one code per request, on one keep-alive connection per worker.
-func (h *server) singles(codes []*document) *workload {
-	return newWorkload(clients, 1, func(worker int) func() error {
-		return cycle(codes, worker*stride, h.clients[worker].expectValid)
+// newSingleWorkload returns a workload that verifies one code per request, on one keep-alive
+// connection per worker.
+func (s *server) newSingleWorkload(codes []*document) *workload {
+	return newWorkload(clientCount, 1, func(worker int) func() error {
+		return cycle(codes, worker*workerStride, s.clients[worker].expectValid)
 	})
 }
 
 // A plainClient is a minimal HTTP client. It shares the cores with the server and should use as
 // little of them as possible.
 type plainClient struct {
-	conn   net.Conn
-	reader *bufio.Reader
-	send   []byte
-	body   []byte
+	conn       net.Conn
+	reader     *bufio.Reader
+	requestBuf []byte
+	bodyBuf    []byte
 }
 
-// startsValid is the prefix of a valid verdict without reasons.
-var startsValid = []byte(`{"result":"valid","reasons":[],`)
+// validVerdictPrefix is the prefix of a valid verdict without reasons.
+var validVerdictPrefix = []byte(`{"result":"valid","reasons":[],`)
 
 func (c *plainClient) expectValid(d *document) error {
 	body, err := c.verify(d.text)
@@ -144,7 +145,7 @@ func (c *plainClient) expectValid(d *document) error {
 		return err
 	}
 
-	return checkResponse(body, startsValid, d)
+	return checkResponse(body, validVerdictPrefix, d)
 }
 
 // checkResponse checks that a response has the prefix and is about d.
@@ -158,30 +159,30 @@ func checkResponse(body, prefix []byte, d *document) error {
 
 // verify posts a credential and returns the response body, which is valid until the next call.
 func (c *plainClient) verify(text string) ([]byte, error) {
-	c.send = fmt.Appendf(
-		c.send[:0],
+	c.requestBuf = fmt.Appendf(
+		c.requestBuf[:0],
 		"POST /v1/verify HTTP/1.1\r\nHost: bench\r\nContent-Type: text/plain\r\nContent-Length: %d\r\n\r\n%s",
 		len(text), text,
 	)
-	if _, err := c.conn.Write(c.send); err != nil {
+	if _, err := c.conn.Write(c.requestBuf); err != nil {
 		return nil, err
 	}
 
-	size, err := c.readHead()
+	size, err := c.readHeader()
 	if err != nil {
 		return nil, err
 	}
 
-	c.body = slices.Grow(c.body[:0], size)[:size]
-	_, err = io.ReadFull(c.reader, c.body)
-	return c.body, err
+	c.bodyBuf = slices.Grow(c.bodyBuf[:0], size)[:size]
+	_, err = io.ReadFull(c.reader, c.bodyBuf)
+	return c.bodyBuf, err
 }
 
-const maxResponse = 1 << 20
+const maxResponseBytes = 1 << 20
 
-// readHead reads the response header and returns the body length. It requires status 200 and a
+// readHeader reads the response header and returns the body length. It requires status 200 and a
 // Content-Length.
-func (c *plainClient) readHead() (size int, err error) {
+func (c *plainClient) readHeader() (size int, err error) {
 	status, err := c.reader.ReadSlice('\n')
 	if err != nil {
 		return 0, err
@@ -210,33 +211,33 @@ func (c *plainClient) readHead() (size int, err error) {
 		}
 	}
 
-	if size < 0 || size > maxResponse {
-		return 0, fmt.Errorf("%w: no Content-Length up to %d", errWrongResult, maxResponse)
+	if size < 0 || size > maxResponseBytes {
+		return 0, fmt.Errorf("%w: no Content-Length up to %d", errWrongResult, maxResponseBytes)
 	}
 
 	return size, nil
 }
 
-// httpBatch is the number of credentials in a batch request.
-const httpBatch = 1024
+// httpBatchSize is the number of credentials in a batch request.
+const httpBatchSize = 1024
 
-// batches verifies httpBatch codes per request. It uses the standard HTTP client, whose cost is
-// spread over the lines.
-func (h *server) batches(codes []*document) *workload {
-	return newWorkload(cores(), httpBatch, func(worker int) func() error {
-		sent := make([]*document, httpBatch)
+// newBatchWorkload returns a workload that verifies httpBatchSize codes per request. It uses the
+// standard HTTP client, whose cost is spread over the lines.
+func (s *server) newBatchWorkload(codes []*document) *workload {
+	return newWorkload(coreCount(), httpBatchSize, func(worker int) func() error {
+		batchCodes := make([]*document, httpBatchSize)
 		var body []byte
-		for i := range sent {
-			sent[i] = codes[(worker*stride+i)%len(codes)]
-			body = fmt.Appendf(body, `{"id":%d,"credential":"%s"}`+"\n", i+1, sent[i].text)
+		for i := range batchCodes {
+			batchCodes[i] = codes[(worker*workerStride+i)%len(codes)]
+			body = fmt.Appendf(body, `{"id":%d,"credential":"%s"}`+"\n", i+1, batchCodes[i].text)
 		}
 
-		return func() error { return h.postBatch(body, sent) }
+		return func() error { return s.postBatch(body, batchCodes) }
 	})
 }
 
-func (h *server) postBatch(body []byte, sent []*document) error {
-	resp, err := h.batch.Post("http://"+h.address+"/v1/verify/batch", api.NDJSONMediaType, bytes.NewReader(body))
+func (s *server) postBatch(body []byte, batchCodes []*document) error {
+	resp, err := s.batchClient.Post("http://"+s.address+"/v1/verify/batch", api.NDJSONMediaType, bytes.NewReader(body))
 	if err != nil {
 		return err
 	}
@@ -247,14 +248,14 @@ func (h *server) postBatch(body []byte, sent []*document) error {
 	}
 
 	lines := bufio.NewScanner(resp.Body)
-	lines.Buffer(make([]byte, 64<<10), maxResponse)
+	lines.Buffer(make([]byte, 64<<10), maxResponseBytes)
 	var prefix []byte
-	for i, d := range sent {
+	for i, d := range batchCodes {
 		if !lines.Scan() {
-			return fmt.Errorf("%w: %d responses to %d lines (%v)", errWrongResult, i, len(sent), lines.Err())
+			return fmt.Errorf("%w: %d responses to %d lines (%v)", errWrongResult, i, len(batchCodes), lines.Err())
 		}
 
-		prefix = fmt.Appendf(prefix[:0], `{"line":%d,"id":%d,"verdict":%s`, i+1, i+1, startsValid)
+		prefix = fmt.Appendf(prefix[:0], `{"line":%d,"id":%d,"verdict":%s`, i+1, i+1, validVerdictPrefix)
 		if err := checkResponse(lines.Bytes(), prefix, d); err != nil {
 			return err
 		}

@@ -17,32 +17,32 @@ import (
 )
 
 const (
-	lookupSample = 1 << 16                 // subjects of each kind
-	lookupTime   = 1500 * time.Millisecond // for each kind
-	quiet        = time.Hour               // Raft timeout that keeps a read-only registry from starting an election
+	lookupSampleSize  = 1 << 16                 // subjects of each kind
+	lookupDuration    = 1500 * time.Millisecond // for each kind
+	noElectionTimeout = time.Hour               // Raft timeout that keeps a read-only registry from starting an election
 )
 
-// lookUp opens a stopped node's registry and checks the first event of every acknowledged write. It
-// then measures look-ups of a sample of the events and of subjects without events.
-func (m *registryRun) lookUp(ctx context.Context) (err error) {
-	r, err := openStopped(m.own.Nodes[0].ConfigFile)
+// measureLookups opens a stopped node's registry and checks the first event of every acknowledged
+// write. It then measures lookups of a sample of the events and of subjects without events.
+func (r *registryRun) measureLookups(ctx context.Context) (err error) {
+	registry, err := openStoppedRegistry(r.localCluster.Nodes[0].ConfigFile)
 	if err != nil {
 		return err
 	}
 
-	defer func() { err = errors.Join(err, r.Close()) }()
+	defer func() { err = errors.Join(err, registry.Close()) }()
 
-	check := func(want expectation) error { return expect(r, want) }
-	for _, p := range m.writer.pushes {
+	check := func(want expectation) error { return checkLookup(registry, want) }
+	for _, p := range r.writer.ackedPushes {
 		if err := check(p.expectation(0)); err != nil {
 			return err
 		}
 	}
 
-	present := m.writer.sample()
-	absent := make([]expectation, lookupSample)
+	present := r.writer.sampleExpectations()
+	absent := make([]expectation, lookupSampleSize)
 	for i := range absent {
-		absent[i].subject = revocation(m.writer.reserve(1)).Subject
+		absent[i].subject = newRevocation(r.writer.reserveHandles(1)).Subject
 
 		// warms the caches, as in a serving node
 		if err := errors.Join(check(present[i]), check(absent[i])); err != nil {
@@ -50,24 +50,24 @@ func (m *registryRun) lookUp(ctx context.Context) (err error) {
 		}
 	}
 
-	moved := present[0]
-	missing := absent[0]
-	unexpected := present[0]
-	moved.ref.Position++
-	missing.authority = moved.authority
-	unexpected.authority = ""
-	if check(moved) == nil || check(missing) == nil || check(unexpected) == nil {
+	movedEvent := present[0]
+	missingEvent := absent[0]
+	unexpectedEvent := present[0]
+	movedEvent.ref.Position++
+	missingEvent.authority = movedEvent.authority
+	unexpectedEvent.authority = ""
+	if check(movedEvent) == nil || check(missingEvent) == nil || check(unexpectedEvent) == nil {
 		return fmt.Errorf("%w: the look-up check accepts a moved, missing or unexpected event", errWrongResult)
 	}
 
-	lookups := func(all []expectation) *workload {
-		return newWorkload(cores(), 1, func(worker int) func() error { return cycle(all, worker*7919, check) })
+	newLookupWorkload := func(expectations []expectation) *workload {
+		return newWorkload(coreCount(), 1, func(worker int) func() error { return cycle(expectations, worker*7919, check) })
 	}
 
-	f := m.figures
-	hits := lookups(present)
-	misses := lookups(absent)
-	err = alternate(ctx, lookupTime, hits, misses)
+	f := r.figures
+	hits := newLookupWorkload(present)
+	misses := newLookupWorkload(absent)
+	err = runAlternately(ctx, lookupDuration, hits, misses)
 	f.PresentRate = hits.rate()
 	f.AbsentRate = misses.rate()
 	f.PresentP50, f.PresentP99 = hits.latencies().percentiles(time.Microsecond, 1)
@@ -75,23 +75,23 @@ func (m *registryRun) lookUp(ctx context.Context) (err error) {
 	return err
 }
 
-// An expectation is the expected result of a look-up. An empty authority means that the subject has
+// An expectation is the expected result of a lookup. An empty authority means that the subject has
 // no event.
 type expectation struct {
-	subject   trust.Subject
-	ref       statuslog.EventRef // for operated events, only the position is known
-	authority string
-	operator  bool
+	subject          trust.Subject
+	ref              statuslog.EventRef // for operated events, only the position is known
+	authority        string
+	isOperatorSigned bool
 }
 
-// openStopped opens the registry of a stopped node in this process.
-func openStopped(file string) (*consensus.Registry, error) {
-	cfg, err := config.Load(file)
+// openStoppedRegistry opens the registry of a stopped node in this process.
+func openStoppedRegistry(configFile string) (*consensus.Registry, error) {
+	cfg, err := config.Load(configFile)
 	if err != nil {
 		return nil, err
 	}
 
-	c := consensus.Config{
+	registryCfg := consensus.Config{
 		Dir:              cfg.DataDir,
 		NodeID:           cfg.Node,
 		Bind:             cfg.Self().Address,
@@ -99,18 +99,18 @@ func openStopped(file string) (*consensus.Registry, error) {
 		Pin:              cfg.NationalPinDigest(),
 		ClusterNonce:     cfg.ClusterID(),
 		Logger:           slog.New(slog.DiscardHandler),
-		HeartbeatTimeout: quiet,
-		ElectionTimeout:  quiet,
+		HeartbeatTimeout: noElectionTimeout,
+		ElectionTimeout:  noElectionTimeout,
 	}
 	for _, m := range cfg.Cluster.Members {
-		c.Members = append(c.Members, consensus.Member{ID: m.ID, Address: m.Address})
+		registryCfg.Members = append(registryCfg.Members, consensus.Member{ID: m.ID, Address: m.Address})
 	}
 
-	return consensus.Open(c)
+	return consensus.Open(registryCfg)
 }
 
-// expect looks up a subject as a verdict does, and checks the result.
-func expect(r *consensus.Registry, want expectation) error {
+// checkLookup looks up a subject as a verdict does, and checks the result.
+func checkLookup(r *consensus.Registry, want expectation) error {
 	tx := r.ReadTx()
 	defer tx.Close()
 
@@ -134,7 +134,7 @@ func expect(r *consensus.Registry, want expectation) error {
 
 	if e.Ref != want.ref ||
 		e.Authority != want.authority ||
-		e.Operator != want.operator ||
+		e.Operator != want.isOperatorSigned ||
 		e.Status != statuslog.StatusRevoked {
 		return fmt.Errorf("%w: found an event at %+v by %s, want %+v by %s",
 			errWrongResult, e.Ref, e.Authority, want.ref, want.authority)
@@ -145,32 +145,32 @@ func expect(r *consensus.Registry, want expectation) error {
 
 func (p *push) expectation(index uint64) expectation {
 	return expectation{
-		subject:   revocation(p.first + index).Subject,
-		authority: p.by.Code,
-		operator:  p.by.Operated,
-		ref:       statuslog.EventRef{Position: p.position, Index: uint32(index)},
+		subject:          newRevocation(p.firstHandle + index).Subject,
+		authority:        p.authority.Code,
+		isOperatorSigned: p.authority.Operated,
+		ref:              statuslog.EventRef{Position: p.position, Index: uint32(index)},
 	}
 }
 
-// sample returns a uniform sample of the events that authorities signed.
-func (w *writer) sample() []expectation {
-	ends := make([]uint64, len(w.pushes))
+// sampleExpectations returns a uniform sample of the events that authorities signed.
+func (w *writer) sampleExpectations() []expectation {
+	cumulativeCounts := make([]uint64, len(w.ackedPushes))
 	total := uint64(0)
-	for i, p := range w.pushes {
-		if !p.by.Operated {
-			total += uint64(p.events)
+	for i, p := range w.ackedPushes {
+		if !p.authority.Operated {
+			total += uint64(p.eventCount)
 		}
 
-		ends[i] = total
+		cumulativeCounts[i] = total
 	}
 
-	out := make([]expectation, lookupSample)
-	for i := range out {
+	expectations := make([]expectation, lookupSampleSize)
+	for i := range expectations {
 		n := rand.Uint64N(total)
-		at, _ := slices.BinarySearch(ends, n+1)
-		p := w.pushes[at]
-		out[i] = p.expectation(n - (ends[at] - uint64(p.events)))
+		pushIndex, _ := slices.BinarySearch(cumulativeCounts, n+1)
+		p := w.ackedPushes[pushIndex]
+		expectations[i] = p.expectation(n - (cumulativeCounts[pushIndex] - uint64(p.eventCount)))
 	}
 
-	return out
+	return expectations
 }

@@ -21,11 +21,11 @@ const maxAnchors = 8000
 
 // MirrorOptions configures Mirror.
 type MirrorOptions struct {
-	Hutong         []string      // command line that stands for hutong
-	Lists, Anchors int           // provinces, and the anchors of each
-	Events         int           // of the other provinces
-	Followers      int           // idle ones
-	LimitMB        int           // of the mirror's cgroup, in millions of bytes
+	HutongCommand  []string      // command line that runs hutong
+	Lists, Anchors int           // number of provinces, and of anchors in each
+	Events         int           // number of events in the other provinces
+	Followers      int           // number of idle followers
+	MemoryLimitMB  int           // of the mirror's cgroup, in millions of bytes
 	HeadInterval   int           // seconds
 	Duration       time.Duration // for each rate
 	Progress       func(stage string)
@@ -34,69 +34,69 @@ type MirrorOptions struct {
 type mirrorRun struct {
 	*country
 	*MirrorReport
-	options   MirrorOptions
-	interval  time.Duration // between heads
-	hutong    []string      // for the mirror, in its cgroup
-	mirror    *localnet.Node
-	wire      *meter // between the mirror and the node
-	stopHeads func() error
+	options       MirrorOptions
+	headInterval  time.Duration
+	mirrorCommand []string // runs hutong in the mirror's cgroup
+	mirror        *localnet.Node
+	proxy         *countingProxy // between the mirror and the node
+	stopHeads     func() error
 }
 
-// Mirror measures a node and its mirror, which are child processes.
-func Mirror(ctx context.Context, o MirrorOptions) (*MirrorReport, error) {
-	if err := inRange("lists", 2, MaxProvinces, o.Lists); err != nil {
+// MeasureMirror measures a node and its mirror, which are child processes.
+func MeasureMirror(ctx context.Context, opts MirrorOptions) (*MirrorReport, error) {
+	if err := validateRange("lists", 2, MaxProvinces, opts.Lists); err != nil {
 		return nil, err
 	}
 
-	if err := inRange("anchors", 1, maxAnchors, o.Anchors); err != nil {
+	if err := validateRange("anchors", 1, maxAnchors, opts.Anchors); err != nil {
 		return nil, err
 	}
 
-	if err := inRange("events", 1000, MaxEvents, o.Events); err != nil {
+	if err := validateRange("events", 1000, MaxEvents, opts.Events); err != nil {
 		return nil, err
 	}
 
-	if err := inRange("followers", 1, 1000, o.Followers); err != nil {
+	if err := validateRange("followers", 1, 1000, opts.Followers); err != nil {
 		return nil, err
 	}
 
-	if err := inRange("limit-mb", 64, 1<<20, o.LimitMB); err != nil {
+	if err := validateRange("limit-mb", 64, 1<<20, opts.MemoryLimitMB); err != nil {
 		return nil, err
 	}
 
-	if err := inRange("head-interval", 1, 120, o.HeadInterval); err != nil {
+	if err := validateRange("head-interval", 1, 120, opts.HeadInterval); err != nil {
 		return nil, err
 	}
 
-	if o.Duration < 100*time.Millisecond || o.Duration > time.Hour {
-		return nil, fmt.Errorf("--duration %s, want 100ms to 1h", o.Duration)
+	if opts.Duration < 100*time.Millisecond || opts.Duration > time.Hour {
+		return nil, fmt.Errorf("--duration %s, want 100ms to 1h", opts.Duration)
 	}
 
-	r := &MirrorReport{
+	report := &MirrorReport{
 		Bench:     "mirror",
-		Lists:     o.Lists,
-		Anchors:   o.Anchors,
-		Events:    o.Events,
-		Followers: o.Followers,
-		Cores:     cores(),
+		Lists:     opts.Lists,
+		Anchors:   opts.Anchors,
+		Events:    opts.Events,
+		Followers: opts.Followers,
+		Cores:     coreCount(),
 	}
-	m := &mirrorRun{
-		MirrorReport: r,
-		options:      o,
-		interval:     time.Duration(o.HeadInterval) * time.Second,
-		hutong:       o.Hutong,
+	run := &mirrorRun{
+		MirrorReport:  report,
+		options:       opts,
+		headInterval:  time.Duration(opts.HeadInterval) * time.Second,
+		mirrorCommand: opts.HutongCommand,
 	}
-	m.stopHeads = func() error { return nil }
-	if group, err := newCgroup(o.LimitMB * 1e6); err != nil {
-		r.Notes = []string{fmt.Sprintf("without the cgroup (%v)", err)}
-		o.Progress(r.Notes[0])
+	run.stopHeads = func() error { return nil }
+	if group, err := newCgroup(opts.MemoryLimitMB * 1e6); err != nil {
+		report.Notes = []string{fmt.Sprintf("without the cgroup (%v)", err)}
+		opts.Progress(report.Notes[0])
 	} else {
 		defer os.Remove(string(group))
-		m.hutong = slices.Concat(group.enter(), o.Hutong)
-		r.CgroupMB = o.LimitMB
+		run.mirrorCommand = slices.Concat(group.commandPrefix(), opts.HutongCommand)
+		report.CgroupMB = opts.MemoryLimitMB
 	}
 
-	return r, withTempDir(func(dir string) error { return m.run(ctx, dir) })
+	return report, withTempDir(func(dir string) error { return run.run(ctx, dir) })
 }
 
 func (m *mirrorRun) run(ctx context.Context, dir string) (err error) {
@@ -105,8 +105,8 @@ func (m *mirrorRun) run(ctx context.Context, dir string) (err error) {
 		return err
 	}
 
-	m.wire = newMeter(m.node.APIAddress())
-	defer m.wire.Close()
+	m.proxy = newCountingProxy(m.node.APIAddress())
+	defer m.proxy.Close()
 	defer func() {
 		if m.mirror != nil {
 			err = errors.Join(err, m.mirror.Stop())
@@ -120,8 +120,8 @@ func (m *mirrorRun) run(ctx context.Context, dir string) (err error) {
 		run  func(context.Context) error
 	}{
 		{"an idle node", m.startNode}, {"the download of the lists", m.fetchLists},
-		{"writing the events", m.writeEvents}, {"the download of the events", m.fetchEvents}, {"verdicts", m.load},
-		{"first verdicts", m.firstVerdicts}, {"revocations", m.revoke}, {"idle followers", m.idle},
+		{"writing the events", m.writeEvents}, {"the download of the events", m.fetchEvents}, {"verdicts", m.measureVerdicts},
+		{"first verdicts", m.measureFirstVerdicts}, {"revocations", m.measureRevocations}, {"idle followers", m.measureIdle},
 	} {
 		m.options.Progress(stage.name)
 		if err := stage.run(ctx); err != nil {
@@ -129,27 +129,27 @@ func (m *mirrorRun) run(ctx context.Context, dir string) (err error) {
 		}
 	}
 
-	m.judge()
+	m.evaluateAims()
 	return nil
 }
 
 func (m *mirrorRun) startNode(ctx context.Context) (err error) {
-	runWith(m.node, m.options.Hutong...)
-	for i := range m.others {
-		if err := m.send(i, 0, 0); err != nil {
+	setNodeCommand(m.node, m.options.HutongCommand...)
+	for i := range m.otherProvinces {
+		if err := m.publishProvince(i, 0, 0); err != nil {
 			return err
 		}
 	}
 
 	m.stopHeads = sample.RunInBackground(
-		func(ctx context.Context) error { return m.signHeads(ctx, m.interval) },
+		func(ctx context.Context) error { return m.signHeads(ctx, m.headInterval) },
 		func() error { return nil },
 	)
-	if m.NodeRSS, err = m.idleNode(ctx, m.interval); err != nil {
+	if m.NodeRSS, err = m.measureIdleNode(ctx, m.headInterval); err != nil {
 		return err
 	}
 
-	m.node.Config.Records.Off = true // the mirror has no home and keeps none, so both do the same work for a verdict
+	m.node.Config.Records.Off = true // The mirror has no home province and keeps no usage records. Turn them off so that both do the same work for a verdict.
 	if err := m.node.Stop(); err != nil {
 		return err
 	}
@@ -165,58 +165,58 @@ func (m *mirrorRun) startNode(ctx context.Context) (err error) {
 	return nodetest.WaitReady(ctx, m.node)
 }
 
-// download waits until the new process of the mirror has the node's logs and has calmed down. It
+// measureDownload waits until the new process of the mirror has the node's logs and is idle. It
 // returns the costs since start.
-func (m *mirrorRun) download(ctx context.Context, start time.Time) (d Download, err error) {
+func (m *mirrorRun) measureDownload(ctx context.Context, start time.Time) (cost DownloadCost, err error) {
 	if err := m.awaitData(ctx, m.mirror); err != nil {
-		return d, err
+		return cost, err
 	}
 
-	d.Seconds = round(time.Since(start).Seconds(), 1)
-	d.Wire = m.wire.bytes.Swap(0)
-	if err := calm(ctx, m.mirror); err != nil {
-		return d, err
+	cost.Seconds = round(time.Since(start).Seconds(), 1)
+	cost.Wire = m.proxy.byteCount.Swap(0)
+	if err := waitUntilIdle(ctx, m.mirror); err != nil {
+		return cost, err
 	}
 
 	pid := m.mirror.Process().Pid
-	d.CPU = processorTime(pid).Seconds()
-	d.PeakRSS = mib(memoryOf(pid).peak)
-	d.Disk, err = diskBytes(m.mirror.DataDir())
-	return d, err
+	cost.CPU = cpuTimeOf(pid).Seconds()
+	cost.PeakRSS = mib(memoryOf(pid).peak)
+	cost.Disk, err = diskBytes(m.mirror.DataDir())
+	return cost, err
 }
 
-// calm waits for a second in which n uses little CPU time, as after its compactions.
-func calm(ctx context.Context, n *localnet.Node) error {
-	return localnet.Retry(ctx, n.Name+" to calm down", syncWithin, func(ctx context.Context) error {
-		used := processorTimeSince([]int{n.Process().Pid})
+// waitUntilIdle waits for a second in which n uses little CPU time, as after its compactions.
+func waitUntilIdle(ctx context.Context, n *localnet.Node) error {
+	return localnet.Retry(ctx, n.Name+" to calm down", syncTimeout, func(ctx context.Context) error {
+		cpuUsed := startCPUTimer([]int{n.Process().Pid})
 		if err := delay.Sleep(ctx, time.Second); err != nil {
 			return err
 		}
 
-		return require(used() < 100*time.Millisecond, "it is busy")
+		return require(cpuUsed() < 100*time.Millisecond, "it is busy")
 	}, n)
 }
 
 func (m *mirrorRun) fetchLists(ctx context.Context) (err error) {
 	start := time.Now()
-	m.mirror, err = m.StartMirror("mirror", func(n *localnet.Node) { runWith(n, m.hutong...) }, m.wire.URL)
+	m.mirror, err = m.StartMirror("mirror", func(n *localnet.Node) { setNodeCommand(n, m.mirrorCommand...) }, m.proxy.URL)
 	if err != nil {
 		return err
 	}
 
-	m.ListsDownload, err = m.download(ctx, start)
+	m.ListsDownload, err = m.measureDownload(ctx, start)
 	return errors.Join(err, m.mirror.Stop())
 }
 
 func (m *mirrorRun) writeEvents(ctx context.Context) error {
-	for i := range m.others {
-		from := i * m.Events / len(m.others)
-		to := (i + 1) * m.Events / len(m.others)
+	for i := range m.otherProvinces {
+		from := i * m.Events / len(m.otherProvinces)
+		to := (i + 1) * m.Events / len(m.otherProvinces)
 		if err := ctx.Err(); err != nil {
 			return err
 		}
 
-		if err := m.send(i, uint64(from), to-from); err != nil {
+		if err := m.publishProvince(i, uint64(from), to-from); err != nil {
 			return err
 		}
 	}
@@ -226,7 +226,7 @@ func (m *mirrorRun) writeEvents(ctx context.Context) error {
 		return err
 	}
 
-	return calm(ctx, m.node)
+	return waitUntilIdle(ctx, m.node)
 }
 
 func (m *mirrorRun) fetchEvents(ctx context.Context) (err error) {
@@ -235,31 +235,31 @@ func (m *mirrorRun) fetchEvents(ctx context.Context) (err error) {
 		return err
 	}
 
-	d := &m.EventsDownload
-	if *d, err = m.download(ctx, start); err != nil {
+	cost := &m.EventsDownload
+	if *cost, err = m.measureDownload(ctx, start); err != nil {
 		return err
 	}
 
 	events := float64(m.Events)
-	m.WirePerEvent = round(float64(d.Wire)/events, 1)
-	m.DiskPerEvent = round(float64(d.Disk-m.ListsDownload.Disk)/events, 1)
-	m.EventsPerCPU = round(ratio(events, d.CPU), 0)
-	a := m.others[0].Authorities[0] // of the first event
-	claims := a.Claims()
+	m.WirePerEvent = round(float64(cost.Wire)/events, 1)
+	m.DiskPerEvent = round(float64(cost.Disk-m.ListsDownload.Disk)/events, 1)
+	m.EventsPerCPU = round(ratio(events, cost.CPU), 0)
+	authority := m.otherProvinces[0].Authorities[0] // signed the first event
+	claims := authority.Claims()
 	claims.Handle = handleAt(0)
-	return awaitVerdict(ctx, m.mirror, a.Encode(claims), expectRevoked)
+	return awaitVerdict(ctx, m.mirror, authority.Encode(claims), expectRevoked)
 }
 
 func expectRevoked(v *verdict.Verdict) error { return expectInvalid(v, verdict.CredentialRevoked) }
 
-// load asks the node and the mirror about a code of each anchor, and then about the codes of the
-// busy issuers.
-func (m *mirrorRun) load(ctx context.Context) error {
+// measureVerdicts asks the node and the mirror about a code of each anchor, and then about the
+// codes of the busy issuers.
+func (m *mirrorRun) measureVerdicts(ctx context.Context) error {
 	err := (&server{address: m.node.APIAddress()}).withClients(func(node *server) error {
 		return (&server{address: m.mirror.APIAddress()}).withClients(func(mirror *server) (err error) {
 			servers := [2]*server{node, mirror}
-			if m.Cold, err = m.rates(ctx, servers, m.all, 0); err == nil {
-				m.Busy, err = m.rates(ctx, servers, m.busy, m.options.Duration)
+			if m.Cold, err = m.measureRates(ctx, servers, m.anchorCodes, 0); err == nil {
+				m.Busy, err = m.measureRates(ctx, servers, m.busyCodes, m.options.Duration)
 			}
 
 			return err
@@ -272,26 +272,26 @@ func (m *mirrorRun) load(ctx context.Context) error {
 	return errors.Join(err, m.mirror.CheckAlive())
 }
 
-// rates lets the node and the mirror take turns. After a warm-up each is asked for d. If d is 0,
-// each is asked once about every code.
-func (m *mirrorRun) rates(ctx context.Context, servers [2]*server, codes []*document, d time.Duration) (Rates, error) {
-	var asked [2]atomic.Int64
-	var loads [2]*workload
+// measureRates measures the node and the mirror alternately. After a warm-up, each receives
+// requests for the given duration. If duration is 0, each verifies every code once.
+func (m *mirrorRun) measureRates(ctx context.Context, servers [2]*server, codes []*document, duration time.Duration) (VerdictRates, error) {
+	var requestCounts [2]atomic.Int64
+	var workloads [2]*workload
 	for i, s := range servers {
-		loads[i] = newWorkload(clients, 1, func(worker int) func() error {
-			return func() error { return s.clients[worker].expectValid(codes[int(asked[i].Add(1))%len(codes)]) }
+		workloads[i] = newWorkload(clientCount, 1, func(worker int) func() error {
+			return func() error { return s.clients[worker].expectValid(codes[int(requestCounts[i].Add(1))%len(codes)]) }
 		})
 	}
 
-	// until takes short turns, so that no connection is closed as idle.
-	until := func(verdicts int) (err error) {
-		for err == nil && min(asked[0].Load(), asked[1].Load()) < int64(verdicts) {
-			behind := loads[0]
-			if asked[1].Load() < asked[0].Load() {
-				behind = loads[1]
+	// runUntil takes short turns, so that no connection is closed as idle.
+	runUntil := func(verdictCount int) (err error) {
+		for err == nil && min(requestCounts[0].Load(), requestCounts[1].Load()) < int64(verdictCount) {
+			slowerWorkload := workloads[0]
+			if requestCounts[1].Load() < requestCounts[0].Load() {
+				slowerWorkload = workloads[1]
 			}
 
-			err = behind.turn(200 * time.Millisecond)
+			err = slowerWorkload.runTurn(200 * time.Millisecond)
 			if err == nil {
 				err = ctx.Err()
 			}
@@ -300,34 +300,34 @@ func (m *mirrorRun) rates(ctx context.Context, servers [2]*server, codes []*docu
 		return err
 	}
 
-	measure := func() error { return until(len(codes)) }
-	if d > 0 {
+	measure := func() error { return runUntil(len(codes)) }
+	if duration > 0 {
 		const passes = 3 // a key gets its table after 64 verifications
-		if err := until(passes * len(codes)); err != nil {
-			return Rates{}, err
+		if err := runUntil(passes * len(codes)); err != nil {
+			return VerdictRates{}, err
 		}
 
-		measure = func() error { return alternate(ctx, d, loads[:]...) }
+		measure = func() error { return runAlternately(ctx, duration, workloads[:]...) }
 	}
 
-	perCPU := func(n *localnet.Node, asked *atomic.Int64) func() float64 {
-		used := processorTimeSince([]int{n.Process().Pid})
-		before := asked.Load()
-		return func() float64 { return round(ratio(float64(asked.Load()-before), used().Seconds()), 0) }
+	startRateMeter := func(n *localnet.Node, requestCount *atomic.Int64) func() float64 {
+		cpuUsed := startCPUTimer([]int{n.Process().Pid})
+		initialCount := requestCount.Load()
+		return func() float64 { return round(ratio(float64(requestCount.Load()-initialCount), cpuUsed().Seconds()), 0) }
 	}
 
-	node := perCPU(m.node, &asked[0])
-	mirror := perCPU(m.mirror, &asked[1])
+	nodeRate := startRateMeter(m.node, &requestCounts[0])
+	mirrorRate := startRateMeter(m.mirror, &requestCounts[1])
 	err := measure()
-	return Rates{Node: loads[0].rate(), Mirror: loads[1].rate(), NodePerCPU: node(), MirrorPerCPU: mirror()}, err
+	return VerdictRates{Node: workloads[0].rate(), Mirror: workloads[1].rate(), NodePerCPU: nodeRate(), MirrorPerCPU: mirrorRate()}, err
 }
 
-// firstVerdicts times restarts of the mirror, and `verify --registry` on the folder of the running
-// mirror.
-func (m *mirrorRun) firstVerdicts(ctx context.Context) (err error) {
-	middle := func(measure func() (Start, error)) (Start, error) {
+// measureFirstVerdicts times restarts of the mirror, and `verify --registry` on the data directory
+// of the running mirror.
+func (m *mirrorRun) measureFirstVerdicts(ctx context.Context) (err error) {
+	measureMedian := func(measure func() (StartupCost, error)) (StartupCost, error) {
 		var wall, cpu []float64
-		for range restarts {
+		for range restartCount {
 			s, err := measure()
 			if err != nil {
 				return s, err
@@ -337,15 +337,15 @@ func (m *mirrorRun) firstVerdicts(ctx context.Context) (err error) {
 			cpu = append(cpu, s.CPU)
 		}
 
-		return Start{median(wall), median(cpu)}, nil
+		return StartupCost{median(wall), median(cpu)}, nil
 	}
 
-	if m.Restart, err = middle(func() (Start, error) { return restart(ctx, m.mirror, m.busy[0]) }); err != nil {
+	if m.Restart, err = measureMedian(func() (StartupCost, error) { return measureRestart(ctx, m.mirror, m.busyCodes[0]) }); err != nil {
 		return err
 	}
 
-	m.Verify, err = middle(func() (Start, error) {
-		return m.verifyOffline(ctx, m.mirror.DataDir(), m.options.Hutong...)
+	m.Verify, err = measureMedian(func() (StartupCost, error) {
+		return m.measureOfflineVerify(ctx, m.mirror.DataDir(), m.options.HutongCommand...)
 	})
 
 	m.FirstVerdict = max(m.Restart.Seconds, m.Verify.Seconds)

@@ -23,42 +23,42 @@ import (
 )
 
 const (
-	busyIssuers = 8  // of each province
-	busyCodes   = 32 // of each busy issuer
+	busyIssuersPerProvince = 8
+	codesPerBusyIssuer     = 32
 )
 
-// A country is one province with a node. This process plays the other provinces, through a
-// directory that the node follows.
+// A country is a federation in which only one province has a node. This process simulates the other
+// provinces, through a directory that the node follows.
 type country struct {
 	*nodetest.Federation
-	node   *localnet.Node
-	own    *trusttest.Province
-	others []*trusttest.Province // by ascending code
-	inbox  string
-	busy   []*document // codes of the busy issuers
-	all    []*document // one code of each anchor
+	node           *localnet.Node
+	localProvince  *trusttest.Province
+	otherProvinces []*trusttest.Province // by ascending code
+	inboxDir       string
+	busyCodes      []*document // codes of the busy issuers
+	anchorCodes    []*document // one code of each anchor
 
-	mu   sync.Mutex     // also guards the heads and logs of others
-	base delta.Manifest // the last one in the inbox
+	mu   sync.Mutex     // also guards the heads and logs of otherProvinces
+	base delta.Manifest // the latest base in the inbox
 }
 
 // newCountry writes the node's files, and makes the lists. Every anchor has its own keys and
 // certificate.
-func newCountry(dir string, o MirrorOptions) (*country, error) {
-	inbox := filepath.Join(dir, "inbox")
+func newCountry(dir string, opts MirrorOptions) (*country, error) {
+	inboxDir := filepath.Join(dir, "inbox")
 	policy := national.DefaultPolicy()
-	policy.Clocks.HeadInterval = o.HeadInterval
-	f, err := nodetest.New(nodetest.Plan{
+	policy.Clocks.HeadInterval = opts.HeadInterval
+	federation, err := nodetest.New(nodetest.Plan{
 		UseSockets: true,
 		Dir:        dir,
 		Policy:     policy,
 		Clusters: []nodetest.ClusterPlan{{
 			Province:    sample.Code,
-			Authorities: grants("issuer-", 1),
+			Authorities: newGrants("issuer-", 1),
 			Configure: func(cfg *config.Config) {
 				cfg.Cluster.RaftHeartbeat = config.Duration(time.Second)
 				cfg.Federation.ExchangeInterval = config.Duration(10 * time.Second)
-				cfg.Federation.Directory = inbox
+				cfg.Federation.Directory = inboxDir
 			},
 		}},
 	})
@@ -66,29 +66,29 @@ func newCountry(dir string, o MirrorOptions) (*country, error) {
 		return nil, err
 	}
 
-	c := &country{Federation: f, node: f.Nodes()[0], own: f.Provinces[sample.Code], inbox: inbox}
-	c.addList(c.own, o.Anchors)
-	for _, code := range provincesExcept(sample.Code)[:o.Lists-1] {
-		p := f.Admit(code)
-		p.CA = f.Root.NewSubordinate("省级认证中心 " + string(code))
+	c := &country{Federation: federation, node: federation.Nodes()[0], localProvince: federation.Provinces[sample.Code], inboxDir: inboxDir}
+	c.addList(c.localProvince, opts.Anchors)
+	for _, code := range provincesExcept(sample.Code)[:opts.Lists-1] {
+		p := federation.Admit(code)
+		p.CA = federation.Root.NewSubordinate("省级认证中心 " + string(code))
 		p.NewAnchors = append(p.NewAnchors, trusttest.BareAnchor("ca", p.CA.Certificate.Raw))
-		c.addList(p, o.Anchors)
-		c.others = append(c.others, p)
+		c.addList(p, opts.Anchors)
+		c.otherProvinces = append(c.otherProvinces, p)
 	}
 
-	for _, codes := range [][]*document{c.all, c.busy} {
+	for _, codes := range [][]*document{c.anchorCodes, c.busyCodes} {
 		rand.Shuffle(len(codes), func(i, j int) { codes[i], codes[j] = codes[j], codes[i] })
 	}
 
-	f.NextNational(nil)
-	return c, os.Mkdir(inbox, 0o700)
+	federation.NextNational(nil)
+	return c, os.Mkdir(inboxDir, 0o700)
 }
 
-// addList signs the trust list of p and issues its codes. To save memory, it keeps only the busy
-// issuers and the list's envelope.
-func (c *country) addList(p *trusttest.Province, anchors int) {
-	for i := len(p.Authorities); i < anchors; i++ {
-		p.AddAuthority(trusttest.AuthorityConfig{ID: fmt.Sprintf("%s-%05d", p.Code, i), Types: []string{titleType}})
+// addList signs the trust list of province and issues its codes. To save memory, it keeps only the
+// busy issuers and the list's envelope.
+func (c *country) addList(province *trusttest.Province, anchorCount int) {
+	for i := len(province.Authorities); i < anchorCount; i++ {
+		province.AddAuthority(trusttest.AuthorityConfig{ID: fmt.Sprintf("%s-%05d", province.Code, i), Types: []string{propertyTitleType}})
 	}
 
 	issue := func(a *trusttest.Authority) *document {
@@ -96,48 +96,50 @@ func (c *country) addList(p *trusttest.Province, anchors int) {
 		return &document{text: d.text, digest: d.digest}
 	}
 
-	for _, a := range p.Authorities {
-		c.all = append(c.all, issue(a))
+	for _, a := range province.Authorities {
+		c.anchorCodes = append(c.anchorCodes, issue(a))
 	}
 
-	p.Authorities = slices.Clone(p.Authorities[:min(anchors, busyIssuers)])
-	for _, a := range slices.Repeat(p.Authorities, busyCodes) {
-		c.busy = append(c.busy, issue(a))
+	province.Authorities = slices.Clone(province.Authorities[:min(anchorCount, busyIssuersPerProvince)])
+	for _, a := range slices.Repeat(province.Authorities, codesPerBusyIssuer) {
+		c.busyCodes = append(c.busyCodes, issue(a))
 	}
 
-	p.NextList(nil).Anchors = nil
+	province.NextList(nil).Anchors = nil
 }
 
-// send gives the i-th other province a log of revocations, with handles from first on, and writes
-// all its data to the inbox. The log must have been empty. The first calls must be in order.
-func (c *country) send(i int, first uint64, events int) error {
+// publishProvince gives the i-th other province a log of revocations, with handles starting at
+// firstHandle, and writes all its data to the inbox. The log must be empty beforehand. The first
+// call for each province must be made in order of i.
+func (c *country) publishProvince(i int, firstHandle uint64, eventCount int) error {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 
-	p := c.others[i]
-	for done := 0; done < events; done += smallBatch {
-		a := p.Authorities[len(p.Leaves)%len(p.Authorities)]
-		p.Append(now(), a.NextBatch(revocations(first+uint64(done), min(smallBatch, events-done))...))
+	province := c.otherProvinces[i]
+	for offset := 0; offset < eventCount; offset += smallBatchSize {
+		a := province.Authorities[len(province.Leaves)%len(province.Authorities)]
+		province.Append(now(), a.NextBatch(newRevocations(firstHandle+uint64(offset), min(smallBatchSize, eventCount-offset))...))
 	}
 
-	b := filestest.NewBase(filestest.Province{
+	base := filestest.NewBase(filestest.Province{
 		National: c.National(),
-		Head:     p.NextHead(now(), nil),
-		List:     p.Lists[0].Raw,
-		Leaves:   p.Leaves,
+		Head:     province.NextHead(now(), nil),
+		List:     province.Lists[0].Raw,
+		Leaves:   province.Leaves,
 	})
-	entries := slices.Replace(c.base.Provinces, i, min(i+1, len(c.base.Provinces)), b.Manifest.Provinces...)
-	b.Manifest.Number = c.base.Number + 1
-	b.Manifest.Provinces = entries
-	c.base = b.Manifest
-	p.Leaves = nil
-	return b.Write(c.inbox)
+	entries := slices.Replace(c.base.Provinces, i, min(i+1, len(c.base.Provinces)), base.Manifest.Provinces...)
+	base.Manifest.Number = c.base.Number + 1
+	base.Manifest.Provinces = entries
+	c.base = base.Manifest
+	province.Leaves = nil
+	return base.Write(c.inboxDir)
 }
 
-// signHeads makes the other provinces sign a head in each interval, evenly spread, until ctx ends.
+// signHeads makes the other provinces sign a head in each interval, evenly spread, until ctx is
+// done.
 func (c *country) signHeads(ctx context.Context, interval time.Duration) (err error) {
-	for i := 0; err == nil && delay.Sleep(ctx, interval/time.Duration(len(c.others))) == nil; i++ {
-		err = c.signHead(i % len(c.others))
+	for i := 0; err == nil && delay.Sleep(ctx, interval/time.Duration(len(c.otherProvinces))) == nil; i++ {
+		err = c.signHead(i % len(c.otherProvinces))
 	}
 
 	return err
@@ -149,41 +151,41 @@ func (c *country) signHead(i int) error {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 
-	c.base.Provinces[i].Head = c.others[i].NextHead(now(), nil).MarshalCompact()
+	c.base.Provinces[i].Head = c.otherProvinces[i].NextHead(now(), nil).MarshalCompact()
 	c.base.Number = c.base.Number + 1
 	c.base.WrittenAt = now()
-	change := c.base
+	deltaManifest := c.base
 	entry := c.base.Provinces[i]
-	entry.FirstNewLeaf = c.others[i].Tree.Size()
-	change.IsBase = false
-	change.National = nil
-	change.Provinces = []delta.Province{entry}
+	entry.FirstNewLeaf = c.otherProvinces[i].Tree.Size()
+	deltaManifest.IsBase = false
+	deltaManifest.National = nil
+	deltaManifest.Provinces = []delta.Province{entry}
 	write := func(m *delta.Manifest) error {
-		return os.WriteFile(filepath.Join(c.inbox, m.Name()), m.Marshal(), 0o600)
+		return os.WriteFile(filepath.Join(c.inboxDir, m.Name()), m.Marshal(), 0o600)
 	}
 
-	if err := write(&change); err != nil {
+	if err := write(&deltaManifest); err != nil {
 		return err
 	}
 
 	return write(&c.base)
 }
 
-// awaitData waits until n is ready and has the list and the log of every province. No call of send
-// may be running.
+// awaitData waits until n is ready and has the list and the log of every province. It must not run
+// concurrently with publishProvince.
 func (c *country) awaitData(ctx context.Context, n *localnet.Node) error {
 	return localnet.Retry(ctx, n.Name+" to catch up", time.Hour, func(ctx context.Context) error {
-		_ = delay.Sleep(ctx, 250*time.Millisecond) // frequent requests would add to its CPU time
+		_ = delay.Sleep(ctx, 250*time.Millisecond) // frequent requests would add to the node's CPU time
 		state, err := n.Client.Node(ctx)
 		if err != nil {
 			return err
 		}
 
 		for _, p := range c.Provinces {
-			current := func(s api.ProvinceState) bool {
+			isCurrent := func(s api.ProvinceState) bool {
 				return s.TrustListDigest == p.Lists[0].Digest && s.Sequence > 0 && s.Log.Size == p.Tree.Size()
 			}
-			if !slices.ContainsFunc(state.Provinces, current) {
+			if !slices.ContainsFunc(state.Provinces, isCurrent) {
 				return fmt.Errorf("it lacks data of %s", p.Code)
 			}
 		}

@@ -24,73 +24,74 @@ import (
 	"github.com/hutong-project/hutong/trust/verdict"
 )
 
-// A meter is a proxy that counts the bytes of HTTP, with headers and in both directions.
-type meter struct {
+// A countingProxy is a proxy that counts HTTP bytes in both directions, including headers.
+type countingProxy struct {
 	*httptest.Server
-	bytes atomic.Int64
+	byteCount atomic.Int64
 }
 
-func newMeter(address string) *meter {
-	m := new(meter)
-	m.Server = httptest.NewServer(&httputil.ReverseProxy{
+func newCountingProxy(address string) *countingProxy {
+	proxy := new(countingProxy)
+	proxy.Server = httptest.NewServer(&httputil.ReverseProxy{
 		Rewrite:      func(r *httputil.ProxyRequest) { r.SetURL(&url.URL{Scheme: "http", Host: address}) },
 		ErrorHandler: func(w http.ResponseWriter, _ *http.Request, _ error) { w.WriteHeader(http.StatusBadGateway) },
 		ErrorLog:     log.New(io.Discard, "", 0),
 		Transport: &http.Transport{
-			MaxIdleConnsPerHost: clients,
+			MaxIdleConnsPerHost: clientCount,
 			DialContext: func(ctx context.Context, network, address string) (net.Conn, error) {
 				conn, err := new(net.Dialer).DialContext(ctx, network, address)
-				return meteredConn{conn, &m.bytes}, err
+				return countingConn{conn, &proxy.byteCount}, err
 			},
 		},
 	})
 
-	return m
+	return proxy
 }
 
-type meteredConn struct {
+type countingConn struct {
 	net.Conn
-	bytes *atomic.Int64
+	byteCount *atomic.Int64
 }
 
-func (c meteredConn) Read(b []byte) (int, error)  { return c.count(c.Conn.Read(b)) }
-func (c meteredConn) Write(b []byte) (int, error) { return c.count(c.Conn.Write(b)) }
+func (c countingConn) Read(b []byte) (int, error)  { return c.count(c.Conn.Read(b)) }
+func (c countingConn) Write(b []byte) (int, error) { return c.count(c.Conn.Write(b)) }
 
-func (c meteredConn) count(n int, err error) (int, error) {
-	c.bytes.Add(int64(n))
+func (c countingConn) count(n int, err error) (int, error) {
+	c.byteCount.Add(int64(n))
 	return n, err
 }
 
-// revoke times revocations in the node's own province, from its receipt until the mirror's verdict.
-// They first come with pauses. Then each follows the head of the last at once, so that it waits
-// longest for its own.
-func (m *mirrorRun) revoke(ctx context.Context) error {
+// measureRevocations times revocations in the node's own province, from the node's receipt until
+// the mirror's verdict. The first revocations are separated by pauses. The rest each follow
+// immediately after the head of the previous revocation, which maximises the wait for the next
+// head.
+func (m *mirrorRun) measureRevocations(ctx context.Context) error {
 	const samples = 9
-	var quiet, busy latencies
+	var idleLatencies, busyLatencies latencies
 	for range samples {
 		if err := delay.Sleep(ctx, 500*time.Millisecond); err != nil {
 			return err
 		}
 
-		if err := m.revokeOne(ctx, &quiet); err != nil {
+		if err := m.timeRevocation(ctx, &idleLatencies); err != nil {
 			return err
 		}
 	}
 
 	for range samples {
-		if err := m.revokeOne(ctx, &busy); err != nil {
+		if err := m.timeRevocation(ctx, &busyLatencies); err != nil {
 			return err
 		}
 	}
 
-	m.Revocation, _ = quiet.percentiles(time.Millisecond, 1)
-	m.RevocationBusy, _ = busy.percentiles(time.Millisecond, 1)
-	m.RevocationMax = round(milliseconds(max(slices.Max(quiet), slices.Max(busy))), 1)
+	m.Revocation, _ = idleLatencies.percentiles(time.Millisecond, 1)
+	m.RevocationBusy, _ = busyLatencies.percentiles(time.Millisecond, 1)
+	m.RevocationMax = round(milliseconds(max(slices.Max(idleLatencies), slices.Max(busyLatencies))), 1)
 	return nil
 }
 
-func (m *mirrorRun) revokeOne(ctx context.Context, took *latencies) error {
-	a := m.own.Authorities[0]
+func (m *mirrorRun) timeRevocation(ctx context.Context, durations *latencies) error {
+	a := m.localProvince.Authorities[0]
 	text, handle := a.Issue()
 	err := awaitVerdict(ctx, m.mirror, text, func(v *verdict.Verdict) error { return expectValid(v, "") })
 	if err != nil {
@@ -102,37 +103,37 @@ func (m *mirrorRun) revokeOne(ctx context.Context, took *latencies) error {
 		return err
 	}
 
-	return took.time(func() error { return awaitVerdict(ctx, m.mirror, text, expectRevoked) })
+	return durations.measure(func() error { return awaitVerdict(ctx, m.mirror, text, expectRevoked) })
 }
 
-// idle measures the node's CPU time for an interval with the mirror alone, and for another with all
-// followers.
-func (m *mirrorRun) idle(ctx context.Context) (err error) {
-	percent := func(ctx context.Context) (float64, error) {
-		used := processorTimeSince([]int{m.node.Process().Pid})
+// measureIdle measures the node's CPU time for an interval with the mirror alone, and for another
+// with all followers.
+func (m *mirrorRun) measureIdle(ctx context.Context) (err error) {
+	measureCPUPercent := func(ctx context.Context) (float64, error) {
+		cpuUsed := startCPUTimer([]int{m.node.Process().Pid})
 		start := time.Now()
-		err := delay.Sleep(ctx, m.interval)
-		return round(100*used().Seconds()/time.Since(start).Seconds(), 2), err
+		err := delay.Sleep(ctx, m.headInterval)
+		return round(100*cpuUsed().Seconds()/time.Since(start).Seconds(), 2), err
 	}
 
-	m.wire.bytes.Store(0)
-	if m.IdleAlone, err = percent(ctx); err != nil {
+	m.proxy.byteCount.Store(0)
+	if m.IdleAlone, err = measureCPUPercent(ctx); err != nil {
 		return err
 	}
 
-	m.IdleBytes = round(float64(m.wire.bytes.Load())/m.interval.Seconds(), 0)
+	m.IdleBytes = round(float64(m.proxy.byteCount.Load())/m.headInterval.Seconds(), 0)
 	ctx, stop := context.WithCancel(ctx)
 	defer stop()
 
 	group, ctx := errgroup.WithContext(ctx)
-	var deltas atomic.Int64
+	var deltaCount atomic.Int64
 	for range m.Followers {
-		group.Go(func() error { return follow(ctx, m.node.URL(), &deltas) })
+		group.Go(func() error { return simulateFollower(ctx, m.node.URL(), &deltaCount) })
 	}
 
-	m.IdleFollowed, err = percent(ctx)
+	m.IdleFollowed, err = measureCPUPercent(ctx)
 	stop()
-	m.IdleDeltas = round(float64(deltas.Load())/float64(m.Followers), 1)
+	m.IdleDeltas = round(float64(deltaCount.Load())/float64(m.Followers), 1)
 	if groupErr := group.Wait(); groupErr != nil {
 		return groupErr
 	}
@@ -140,23 +141,24 @@ func (m *mirrorRun) idle(ctx context.Context) (err error) {
 	return err
 }
 
-// follow makes the requests of an idle mirror on a connection of its own, until ctx ends. It
-// verifies nothing, which costs the upstream the same and leaves it the machine.
-func follow(ctx context.Context, upstream string, deltas *atomic.Int64) error {
+// simulateFollower makes the requests of an idle mirror on a separate connection until ctx is done.
+// It verifies nothing, which makes no difference to the upstream's work and leaves the machine's
+// CPU to the upstream.
+func simulateFollower(ctx context.Context, upstream string, deltaCount *atomic.Int64) error {
 	client := &http.Client{Transport: new(http.Transport)}
 	defer client.CloseIdleConnections()
 
 	source := files.NewHTTPSource(upstream, client, "")
-	var at *delta.Pointer
+	var pointer *delta.Pointer
 	raw, err := source.Fetch(ctx, delta.PointerName)
 	if err == nil {
-		at, err = delta.ReadPointer(raw)
+		pointer, err = delta.ReadPointer(raw)
 	}
 
-	for err == nil || (errors.Is(err, files.ErrMissing) && at != nil) {
-		if _, err = source.Fetch(ctx, delta.DeltaName(at.Series, at.BaseNumber+1)); err == nil {
-			at.BaseNumber++
-			deltas.Add(1)
+	for err == nil || (errors.Is(err, files.ErrMissing) && pointer != nil) {
+		if _, err = source.Fetch(ctx, delta.DeltaName(pointer.Series, pointer.BaseNumber+1)); err == nil {
+			pointer.BaseNumber++
+			deltaCount.Add(1)
 		}
 	}
 

@@ -14,16 +14,16 @@ import (
 	"github.com/hutong-project/hutong/trust/verdict"
 )
 
-// runWith makes n run with a command line that stands for hutong.
-func runWith(n *localnet.Node, hutong ...string) {
-	n.Binary = hutong[0]
-	n.Args = slices.Concat(hutong[1:], []string{"node", "run", "--config", n.ConfigFile})
+// setNodeCommand makes n use hutongCommand as the command line that runs hutong.
+func setNodeCommand(n *localnet.Node, hutongCommand ...string) {
+	n.Binary = hutongCommand[0]
+	n.Args = slices.Concat(hutongCommand[1:], []string{"node", "run", "--config", n.ConfigFile})
 }
 
-// idleNode starts a new node and gives it its own list. It waits for the other lists, restarts the
-// node and leaves it running. It returns the node's memory in MiB, a third of an interval after it
-// has verified one code.
-func (c *country) idleNode(ctx context.Context, interval time.Duration) (float64, error) {
+// measureIdleNode starts a new node and gives it its own list. It waits for the other lists,
+// restarts the node and leaves it running. It returns the node's memory in MiB, a third of an
+// interval after it has verified one code.
+func (c *country) measureIdleNode(ctx context.Context, interval time.Duration) (float64, error) {
 	if err := c.node.Start(); err != nil {
 		return 0, err
 	}
@@ -47,7 +47,7 @@ func (c *country) idleNode(ctx context.Context, interval time.Duration) (float64
 		return 0, err
 	}
 
-	if _, err := c.node.Client.PublishList(ctx, c.own.Lists[0].Raw); err != nil {
+	if _, err := c.node.Client.PublishList(ctx, c.localProvince.Lists[0].Raw); err != nil {
 		return 0, err
 	}
 
@@ -55,11 +55,11 @@ func (c *country) idleNode(ctx context.Context, interval time.Duration) (float64
 		return 0, err
 	}
 
-	if _, err := restart(ctx, c.node, c.busy[0]); err != nil {
+	if _, err := measureRestart(ctx, c.node, c.busyCodes[0]); err != nil {
 		return 0, err
 	}
 
-	err = localnet.Retry(ctx, "the node to be ready", syncWithin, c.node.CheckReady, c.node)
+	err = localnet.Retry(ctx, "the node to be ready", syncTimeout, c.node.CheckReady, c.node)
 	if err == nil {
 		err = delay.Sleep(ctx, interval/3)
 	}
@@ -67,43 +67,43 @@ func (c *country) idleNode(ctx context.Context, interval time.Duration) (float64
 	return mib(memoryOf(c.node.Process().Pid).resident), err
 }
 
-// A Start is the time from the start of a process until its first verdict.
-type Start struct {
+// A StartupCost is the time from the start of a process until its first verdict.
+type StartupCost struct {
 	Seconds float64 `json:"s"`
 	CPU     float64 `json:"cpu_s"`
 }
 
-func startOf(wall, cpu time.Duration) Start {
-	return Start{round(wall.Seconds(), 3), round(cpu.Seconds(), 3)}
+func newStartupCost(wall, cpu time.Duration) StartupCost {
+	return StartupCost{round(wall.Seconds(), 3), round(cpu.Seconds(), 3)}
 }
 
-// restart stops n if it runs, starts it, and waits until it calls d valid.
-func restart(ctx context.Context, n *localnet.Node, d *document) (Start, error) {
+// measureRestart stops n if it is running, starts it, and waits until it judges doc valid.
+func measureRestart(ctx context.Context, n *localnet.Node, doc *document) (StartupCost, error) {
 	if err := n.Stop(); err != nil {
-		return Start{}, err
+		return StartupCost{}, err
 	}
 
 	start := time.Now()
 	if err := n.Start(); err != nil {
-		return Start{}, err
+		return StartupCost{}, err
 	}
 
-	err := localnet.Retry(ctx, "a verdict of "+n.Name, syncWithin, func(context.Context) error {
+	err := localnet.Retry(ctx, "a verdict of "+n.Name, syncTimeout, func(context.Context) error {
 		conn, err := net.Dial("tcp", n.APIAddress())
 		if err != nil {
 			return err
 		}
 		defer conn.Close()
 
-		return (&plainClient{conn: conn, reader: bufio.NewReader(conn)}).expectValid(d)
+		return (&plainClient{conn: conn, reader: bufio.NewReader(conn)}).expectValid(doc)
 	}, n)
 
-	return startOf(time.Since(start), processorTime(n.Process().Pid)), err
+	return newStartupCost(time.Since(start), cpuTimeOf(n.Process().Pid)), err
 }
 
 // awaitVerdict asks n about a code until the verdict passes check.
 func awaitVerdict(ctx context.Context, n *localnet.Node, text string, check func(*verdict.Verdict) error) error {
-	return localnet.Retry(ctx, "a verdict of "+n.Name, syncWithin, func(ctx context.Context) error {
+	return localnet.Retry(ctx, "a verdict of "+n.Name, syncTimeout, func(ctx context.Context) error {
 		v, err := n.Client.Verify(ctx, verdict.Request{Credential: text})
 		if err != nil {
 			return err
@@ -113,18 +113,19 @@ func awaitVerdict(ctx context.Context, n *localnet.Node, text string, check func
 	}, n)
 }
 
-// verifyOffline times `hutong verify --registry`, whose exit code is 0 only for a valid code.
-func (c *country) verifyOffline(ctx context.Context, registry string, hutong ...string) (Start, error) {
-	args := []string{"verify", c.busy[0].text, "--registry", registry, "--national", c.node.Config.NationalPin}
-	cmd := exec.CommandContext(ctx, hutong[0], slices.Concat(hutong[1:], args)...)
+// measureOfflineVerify times `hutong verify --registry`, whose exit code is 0 only for a valid
+// code.
+func (c *country) measureOfflineVerify(ctx context.Context, registryDir string, hutongCommand ...string) (StartupCost, error) {
+	args := []string{"verify", c.busyCodes[0].text, "--registry", registryDir, "--national", c.node.Config.NationalPin}
+	cmd := exec.CommandContext(ctx, hutongCommand[0], slices.Concat(hutongCommand[1:], args)...)
 	start := time.Now()
 	if out, err := cmd.CombinedOutput(); err != nil {
 		if ctxErr := ctx.Err(); ctxErr != nil {
-			return Start{}, ctxErr
+			return StartupCost{}, ctxErr
 		}
 
-		return Start{}, fmt.Errorf("%w: %.400s", err, out)
+		return StartupCost{}, fmt.Errorf("%w: %.400s", err, out)
 	}
 
-	return startOf(time.Since(start), cmd.ProcessState.UserTime()+cmd.ProcessState.SystemTime()), nil
+	return newStartupCost(time.Since(start), cmd.ProcessState.UserTime()+cmd.ProcessState.SystemTime()), nil
 }

@@ -17,20 +17,20 @@ import (
 )
 
 const (
-	manyWriters = 64 // commit single events concurrently
-	restarts    = 3
+	concurrentWriters = 64 // each commits single events
+	restartCount      = 3
 
-	// Compactions count as finished when their metrics have not changed for quietFor. Fewer than
-	// compactsFrom events stay in memory.
-	quietFor     = 5 * time.Second
-	quietWithin  = 3 * time.Minute
-	compactsFrom = 100_000
+	// Compactions count as finished when their metrics have not changed for compactionQuietPeriod.
+	// Fewer than minEventsToCompact events stay in memory.
+	compactionQuietPeriod = 5 * time.Second
+	compactionTimeout     = 3 * time.Minute
+	minEventsToCompact    = 100_000
 )
 
 // MaxEvents bounds the events of `hutong-bench registry`.
 const MaxEvents = 20_000_000
 
-// RegistryOptions configures Registry.
+// RegistryOptions configures MeasureRegistry.
 type RegistryOptions struct {
 	Binary   string // program that runs the nodes
 	Events   int    // in bulk batches, 1,000 to MaxEvents; single events are additional
@@ -44,7 +44,7 @@ type RegistryReport struct {
 	Ratios  RegistryRatios  `json:"ratios"`
 }
 
-// RegistryFigures are absolute results. Writes use HTTP to the leader. Look-ups run in this process
+// RegistryFigures are absolute results. Writes use HTTP to the leader. Lookups run in this process
 // on a stopped node's data directory.
 type RegistryFigures struct {
 	FsyncP50 float64 `json:"fsync_p50_us"` // a 4 KiB append with fsync in the leader's data directory
@@ -68,10 +68,10 @@ type RegistryFigures struct {
 	AbsentP99   float64 `json:"lookup_absent_p99_us"`
 
 	RSS           float64 `json:"rss_mib"`               // of the largest node after the writes; 0 if unavailable
-	PeakRSS       float64 `json:"rss_peak_mib"`          // its peak
+	PeakRSS       float64 `json:"rss_peak_mib"`          // that node's peak
 	BytesPerEvent float64 `json:"bytes_per_event"`       // a node's whole data directory after the bulk batches
 	StateBytes    float64 `json:"state_bytes_per_event"` // without the Raft log and its snapshots
-	Compactions   float64 `json:"calm_s"`                // from the end of the bulk until compactions finished
+	Compactions   float64 `json:"calm_s"`                // from the end of the bulk writes until compactions finished
 	Restart       float64 `json:"restart_s"`             // from the start of the process until it is ready, median of 3
 
 	SnapshotFigures
@@ -93,32 +93,32 @@ type RegistryRatios struct {
 	AuthorityCommitP99 float64 `json:"authority_commit_p99_over_fsync"`
 }
 
-// Registry measures a cluster of three processes.
-func Registry(ctx context.Context, o RegistryOptions) (*RegistryReport, error) {
-	if err := inRange("events", 1000, MaxEvents, o.Events); err != nil {
+// MeasureRegistry measures a cluster of three processes.
+func MeasureRegistry(ctx context.Context, opts RegistryOptions) (*RegistryReport, error) {
+	if err := validateRange("events", 1000, MaxEvents, opts.Events); err != nil {
 		return nil, err
 	}
 
-	o.Progress(fmt.Sprintf(
+	opts.Progress(fmt.Sprintf(
 		"%d nodes, %d events in batches of %d and %d by %d authorities, then single events by %d writers, on %d cores",
-		clusterNodes, o.Events, statuslog.MaxEvents, smallBatch, bulkSenders, manyWriters, cores(),
+		clusterSize, opts.Events, statuslog.MaxEvents, smallBatchSize, bulkSenders, concurrentWriters, coreCount(),
 	))
-	f := RegistryFigures{Nodes: clusterNodes, Cores: cores(), Writers: manyWriters, BulkSenders: bulkSenders}
-	err := withCluster(ctx, o.Binary, manyWriters, func(c *cluster) error {
-		m := &registryRun{cluster: c, options: o, figures: &f}
+	results := RegistryFigures{Nodes: clusterSize, Cores: coreCount(), Writers: concurrentWriters, BulkSenders: bulkSenders}
+	err := withCluster(ctx, opts.Binary, concurrentWriters, func(c *cluster) error {
+		run := &registryRun{cluster: c, options: opts, figures: &results}
 		for _, stage := range []struct {
 			name string
 			run  func(context.Context) error
 		}{
-			{"bulk", m.writeBulk},
-			{"compactions", m.waitCompactions},
-			{"one writer", m.writeAlone},
-			{"single events", m.writeSingles},
-			{"memory and restart", m.restart},
-			{"look-ups", m.lookUp},
-			{"snapshot", m.snapshot},
+			{"bulk", run.writeBulk},
+			{"compactions", run.waitCompactions},
+			{"one writer", run.writeSequentially},
+			{"single events", run.writeSingles},
+			{"memory and restart", run.measureRestart},
+			{"look-ups", run.measureLookups},
+			{"snapshot", run.measureSnapshot},
 		} {
-			o.Progress(stage.name)
+			opts.Progress(stage.name)
 			if err := stage.run(ctx); err != nil {
 				return fmt.Errorf("measuring %s: %w", stage.name, err)
 			}
@@ -129,12 +129,12 @@ func Registry(ctx context.Context, o RegistryOptions) (*RegistryReport, error) {
 
 	return &RegistryReport{
 		Bench:   "registry",
-		Figures: f,
+		Figures: results,
 		Ratios: RegistryRatios{
-			CommitP50:          round(f.CommitP50/f.FsyncP50, 1),
-			CommitP99:          round(f.CommitP99/f.FsyncP99, 1),
-			AuthorityCommitP50: round(f.AuthorityCommitP50/f.FsyncP50, 1),
-			AuthorityCommitP99: round(f.AuthorityCommitP99/f.FsyncP99, 1),
+			CommitP50:          round(results.CommitP50/results.FsyncP50, 1),
+			CommitP99:          round(results.CommitP99/results.FsyncP99, 1),
+			AuthorityCommitP50: round(results.AuthorityCommitP50/results.FsyncP50, 1),
+			AuthorityCommitP99: round(results.AuthorityCommitP99/results.FsyncP99, 1),
 		},
 	}, err
 }
@@ -145,85 +145,85 @@ type registryRun struct {
 	figures *RegistryFigures
 }
 
-// throughput measures one kind of write and waits until all nodes have applied it.
-func (m *registryRun) throughput(
+// measureThroughput measures one kind of write and waits until all nodes have applied it.
+func (r *registryRun) measureThroughput(
 	ctx context.Context,
 	senders []*trusttest.Authority,
-	total, size int,
+	eventCount, batchSize int,
 ) (float64, error) {
-	rate, err := m.writer.throughput(ctx, m.own, senders, total, size)
+	rate, err := r.writer.measureThroughput(ctx, r.localCluster, senders, eventCount, batchSize)
 	if err != nil {
 		return 0, err
 	}
 
-	return rate, m.waitReplicated(ctx)
+	return rate, r.waitReplicated(ctx)
 }
 
 // writeBulk writes half of the events in large batches and half in small ones, and then measures a
 // running node's disk usage.
-func (m *registryRun) writeBulk(ctx context.Context) (err error) {
-	f := m.figures
-	n := m.options.Events
+func (r *registryRun) writeBulk(ctx context.Context) (err error) {
+	f := r.figures
+	eventCount := r.options.Events
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
 
 	go func() {
 		for delay.Sleep(ctx, 5*time.Second) == nil {
-			m.options.Progress(fmt.Sprintf("bulk, %d of %d events written", m.writer.events.Load(), n))
+			r.options.Progress(fmt.Sprintf("bulk, %d of %d events written", r.writer.ackedEvents.Load(), eventCount))
 		}
 	}()
 
-	if f.Bulk, err = m.throughput(ctx, m.signers[:bulkSenders], n-n/2, statuslog.MaxEvents); err != nil {
+	if f.Bulk, err = r.measureThroughput(ctx, r.signers[:bulkSenders], eventCount-eventCount/2, statuslog.MaxEvents); err != nil {
 		return err
 	}
 
-	if f.SmallBulk, err = m.throughput(ctx, m.signers[:bulkSenders], n/2, smallBatch); err != nil {
+	if f.SmallBulk, err = r.measureThroughput(ctx, r.signers[:bulkSenders], eventCount/2, smallBatchSize); err != nil {
 		return err
 	}
 
-	dir := m.own.Nodes[0].DataDir()
-	all, err := diskBytes(dir)
-	state, stateErr := diskBytes(filepath.Join(dir, "state"))
-	f.BytesPerEvent = round(float64(all)/float64(n), 1)
-	f.StateBytes = round(float64(state)/float64(n), 1)
+	dir := r.localCluster.Nodes[0].DataDir()
+	totalBytes, err := diskBytes(dir)
+	stateBytes, stateErr := diskBytes(filepath.Join(dir, "state"))
+	f.BytesPerEvent = round(float64(totalBytes)/float64(eventCount), 1)
+	f.StateBytes = round(float64(stateBytes)/float64(eventCount), 1)
 	return errors.Join(err, stateErr)
 }
 
-// waitCompactions waits until the compactions caused by the bulk have finished, so that they do not
-// affect the single events.
-func (m *registryRun) waitCompactions(ctx context.Context) error {
-	if m.options.Events < compactsFrom {
+// waitCompactions waits until the compactions caused by the bulk writes have finished, so that they
+// do not affect the single events.
+func (r *registryRun) waitCompactions(ctx context.Context) error {
+	if r.options.Events < minEventsToCompact {
 		return nil
 	}
 
-	ctx, cancel := context.WithTimeout(ctx, quietWithin)
+	ctx, cancel := context.WithTimeout(ctx, compactionTimeout)
 	defer cancel()
 
 	start := time.Now()
-	changed := start
-	var last []float64
-	for time.Since(changed) < quietFor {
+	changedAt := start
+	var previousDebt []float64
+	for time.Since(changedAt) < compactionQuietPeriod {
 		time.Sleep(200 * time.Millisecond)
-		debt, err := readMetrics(ctx, m.own.Nodes, "hutong_state_compaction_debt_bytes", "hutong_state_l0_files")
+		debt, err := readMetrics(ctx, r.localCluster.Nodes, "hutong_state_compaction_debt_bytes", "hutong_state_l0_files")
 		if err != nil {
 			return err
 		}
 
-		if !slices.Equal(debt, last) {
-			last = debt
-			changed = time.Now()
+		if !slices.Equal(debt, previousDebt) {
+			previousDebt = debt
+			changedAt = time.Now()
 		}
 	}
 
-	m.figures.Compactions = round(changed.Sub(start).Seconds(), 1)
+	r.figures.Compactions = round(changedAt.Sub(start).Seconds(), 1)
 	return nil
 }
 
-// writeAlone commits up to 300 pairs of single events sequentially, one signed by the operator and
-// one by an authority. Before each pair it appends 4 KiB to a file in the leader's data directory
-// and syncs it, as a baseline.
-func (m *registryRun) writeAlone(ctx context.Context) error {
-	leader, err := m.own.WaitForLeader(ctx)
+// writeSequentially commits up to 300 pairs of single events sequentially, one signed by the
+// operator and one by an authority. Before each pair it appends 4 KiB to a file in the leader's
+// data directory and syncs it, as a baseline.
+func (r *registryRun) writeSequentially(ctx context.Context) error {
+	leader, err := r.localCluster.WaitForLeader(ctx)
 	if err != nil {
 		return err
 	}
@@ -236,24 +236,24 @@ func (m *registryRun) writeAlone(ctx context.Context) error {
 	defer file.Close()
 
 	block := make([]byte, 4096)
-	pairs := min(300, m.options.Events/30)
-	operated := m.writer.plan([]*trusttest.Authority{m.operated}, pairs, 1)
+	pairCount := min(300, r.options.Events/30)
+	operatorPushes := r.writer.preparePushes([]*trusttest.Authority{r.operatedAuthority}, pairCount, 1)
 	var fsync, byOperator, byAuthority latencies
-	for i, signed := range m.writer.plan(m.signers[:1], pairs, 1) {
+	for i, authorityPush := range r.writer.preparePushes(r.signers[:1], pairCount, 1) {
 		err := errors.Join(
-			fsync.time(func() error {
+			fsync.measure(func() error {
 				_, err := file.Write(block)
 				return errors.Join(err, file.Sync())
 			}),
-			byOperator.time(func() error { return m.writer.send(ctx, leader.Client, operated[i]) }),
-			byAuthority.time(func() error { return m.writer.send(ctx, leader.Client, signed) }),
+			byOperator.measure(func() error { return r.writer.send(ctx, leader.Client, operatorPushes[i]) }),
+			byAuthority.measure(func() error { return r.writer.send(ctx, leader.Client, authorityPush) }),
 		)
 		if err != nil {
 			return err
 		}
 	}
 
-	f := m.figures
+	f := r.figures
 	f.FsyncP50, f.FsyncP99 = fsync.percentiles(time.Microsecond, 0)
 	f.CommitP50, f.CommitP99 = byOperator.percentiles(time.Microsecond, 0)
 	f.AuthorityCommitP50, f.AuthorityCommitP99 = byAuthority.percentiles(time.Microsecond, 0)
@@ -262,112 +262,112 @@ func (m *registryRun) writeAlone(ctx context.Context) error {
 
 // writeSingles makes many writers commit up to 100 single events each, signed first by the operator
 // and then by the writers themselves.
-func (m *registryRun) writeSingles(ctx context.Context) (err error) {
-	f := m.figures
-	total := manyWriters * min(100, m.options.Events/200)
-	f.Singles, err = m.throughput(ctx, slices.Repeat([]*trusttest.Authority{m.operated}, manyWriters), total, 1)
+func (r *registryRun) writeSingles(ctx context.Context) (err error) {
+	f := r.figures
+	total := concurrentWriters * min(100, r.options.Events/200)
+	f.Singles, err = r.measureThroughput(ctx, slices.Repeat([]*trusttest.Authority{r.operatedAuthority}, concurrentWriters), total, 1)
 	if err != nil {
 		return err
 	}
 
-	f.AuthoritySingles, err = m.throughput(ctx, m.signers, total, 1)
-	f.Events = int(m.writer.events.Load())
-	f.Leaves = int(m.writer.leaves())
+	f.AuthoritySingles, err = r.measureThroughput(ctx, r.signers, total, 1)
+	f.Events = int(r.writer.ackedEvents.Load())
+	f.Leaves = int(r.writer.leafCount())
 	return err
 }
 
-// restart records the nodes' memory, and then times a follower from the start of its process until
-// it is ready. It leaves all nodes stopped.
-func (m *registryRun) restart(ctx context.Context) error {
-	f := m.figures
-	for _, n := range m.own.Nodes {
+// measureRestart records the nodes' memory, and then times a follower from the start of its process
+// until it is ready. It leaves all nodes stopped.
+func (r *registryRun) measureRestart(ctx context.Context) error {
+	f := r.figures
+	for _, n := range r.localCluster.Nodes {
 		usage := memoryOf(n.Process().Pid)
 		f.RSS = max(f.RSS, mib(usage.resident))
 		f.PeakRSS = max(f.PeakRSS, mib(usage.peak))
 	}
 
-	leader, err := m.own.WaitForLeader(ctx)
+	leader, err := r.localCluster.WaitForLeader(ctx)
 	if err != nil {
 		return err
 	}
 
-	n := m.own.Nodes[(slices.Index(m.own.Nodes, leader)+1)%clusterNodes]
-	var took latencies
-	for range restarts {
-		if err := n.Stop(); err != nil {
+	follower := r.localCluster.Nodes[(slices.Index(r.localCluster.Nodes, leader)+1)%clusterSize]
+	var durations latencies
+	for range restartCount {
+		if err := follower.Stop(); err != nil {
 			return err
 		}
 
 		start := time.Now()
-		if err := n.Start(); err != nil {
+		if err := follower.Start(); err != nil {
 			return err
 		}
 
-		if err := localnet.Retry(ctx, "the restarted node", localnet.Timeout, n.CheckReady, m.own.Nodes...); err != nil {
+		if err := localnet.Retry(ctx, "the restarted node", localnet.Timeout, follower.CheckReady, r.localCluster.Nodes...); err != nil {
 			return err
 		}
 
-		took = append(took, time.Since(start))
+		durations = append(durations, time.Since(start))
 	}
 
-	f.Restart, _ = took.percentiles(time.Second, 3)
-	return m.Close()
+	f.Restart, _ = durations.percentiles(time.Second, 3)
+	return r.Close()
 }
 
-// snapshot measures a snapshot of a stopped node's state.
-func (m *registryRun) snapshot(context.Context) (err error) {
-	s, err := openStore(filepath.Join(m.own.Nodes[0].DataDir(), "state"))
+// measureSnapshot measures a snapshot of a stopped node's state.
+func (r *registryRun) measureSnapshot(context.Context) (err error) {
+	stateStore, err := openStore(filepath.Join(r.localCluster.Nodes[0].DataDir(), "state"))
 	if err != nil {
 		return err
 	}
 
-	defer func() { err = errors.Join(err, s.Close()) }()
+	defer func() { err = errors.Join(err, stateStore.Close()) }()
 
-	f := &m.figures.SnapshotFigures
-	before := ownMemory().resident
+	f := &r.figures.SnapshotFigures
+	rssBefore := selfMemory().resident
 	start := time.Now()
-	if err := s.Sync(); err != nil {
+	if err := stateStore.Sync(); err != nil {
 		return err
 	}
 
 	f.Take = time.Since(start).Seconds()
 	start = time.Now()
-	c, err := s.Checkpoint()
+	checkpoint, err := stateStore.Checkpoint()
 	if err != nil {
 		return err
 	}
 
-	_, err = c.WriteTo(io.Discard)
+	_, err = checkpoint.WriteTo(io.Discard)
 	f.Send = time.Since(start).Seconds()
-	f.SentBytes = c.Header().Size
-	f.RSS = mib(max(0, ownMemory().resident-before))
-	return errors.Join(err, c.Remove())
+	f.SentBytes = checkpoint.Header().Size
+	f.RSS = mib(max(0, selfMemory().resident-rssBefore))
+	return errors.Join(err, checkpoint.Remove())
 }
 
 // Print writes the report as a table of at most 80 columns.
 func (r *RegistryReport) Print(w io.Writer) {
 	f := r.Figures
-	q := r.Ratios
+	ratios := r.Ratios
 	fmt.Fprintf(w, "%-43s %9s %9s %7s %8s\n", "", "p50 µs", "p99 µs", "p50/×", "p99/×")
-	latency := func(what string, p50, p99, over50, over99 float64) {
-		fmt.Fprintf(w, "%-43s %9.0f %9.0f %7.1f %8.1f\n", what, p50, p99, over50, over99)
+	printLatency := func(label string, p50, p99, p50Ratio, p99Ratio float64) {
+		fmt.Fprintf(w, "%-43s %9.0f %9.0f %7.1f %8.1f\n", label, p50, p99, p50Ratio, p99Ratio)
 	}
 
-	latency("fsync of a 4 KiB append (baseline, ×)", f.FsyncP50, f.FsyncP99, 1, 1)
-	latency("one event, one writer, operator signs", f.CommitP50, f.CommitP99, q.CommitP50, q.CommitP99)
-	latency(
+	printLatency("fsync of a 4 KiB append (baseline, ×)", f.FsyncP50, f.FsyncP99, 1, 1)
+	printLatency("one event, one writer, operator signs", f.CommitP50, f.CommitP99, ratios.CommitP50, ratios.CommitP99)
+	printLatency(
 		"one event, one writer, authority signs",
 		f.AuthorityCommitP50,
 		f.AuthorityCommitP99,
-		q.AuthorityCommitP50,
-		q.AuthorityCommitP99,
+		ratios.AuthorityCommitP50,
+		ratios.AuthorityCommitP99,
 	)
 	fmt.Fprintf(w, "\n%-43s %9s %9s %7s\n", "", "rate /s", "p50 µs", "p99 µs")
-	rate := func(what string, perSecond float64) { fmt.Fprintf(w, "%-43s %9.0f\n", what, perSecond) }
-	rate(fmt.Sprintf("single events, %d writers, operator signs", f.Writers), f.Singles)
-	rate(fmt.Sprintf("single events, %d writers, authorities sign", f.Writers), f.AuthoritySingles)
-	rate(fmt.Sprintf("events in batches of %d, %d authorities", statuslog.MaxEvents, f.BulkSenders), f.Bulk)
-	rate(fmt.Sprintf("events in batches of %d, %d authorities", smallBatch, f.BulkSenders), f.SmallBulk)
+	printRate := func(label string, perSecond float64) { fmt.Fprintf(w, "%-43s %9.0f\n", label, perSecond) }
+	printRate(fmt.Sprintf("single events, %d writers, operator signs", f.Writers), f.Singles)
+	printRate(fmt.Sprintf("single events, %d writers, authorities sign", f.Writers), f.AuthoritySingles)
+	printRate(fmt.Sprintf("events in batches of %d, %d authorities", statuslog.MaxEvents, f.BulkSenders), f.Bulk)
+	printRate(fmt.Sprintf("events in batches of %d, %d authorities", smallBatchSize, f.BulkSenders), f.SmallBulk)
 	fmt.Fprintf(w, "%-43s %9.0f %9.1f %7.1f\n",
 		"look-ups of a subject with an event", f.PresentRate, f.PresentP50, f.PresentP99)
 	fmt.Fprintf(w, "%-43s %9.0f %9.1f %7.1f\n",

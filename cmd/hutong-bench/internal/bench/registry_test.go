@@ -21,7 +21,7 @@ import (
 
 func signers(n int) []*trusttest.Authority {
 	p := trusttest.NewWorld(trusttest.Config{}).Admit(sample.Code)
-	for _, g := range grants("issuer-", n) {
+	for _, g := range newGrants("issuer-", n) {
 		p.AddAuthority(g)
 	}
 
@@ -32,7 +32,7 @@ func TestPlanNumbersEachSignersBatches(t *testing.T) {
 	for _, c := range []struct{ signers, total, size, batches, last int }{
 		{1, 10, 4, 3, 2}, {3, 10, 4, 3, 2}, {2, 8, 4, 2, 4}, {2, 1, 1000, 1, 1}, {2, 0, 4, 0, 0},
 	} {
-		all := new(writer).plan(signers(c.signers), c.total, c.size)
+		all := new(writer).preparePushes(signers(c.signers), c.total, c.size)
 		if len(all) != c.batches {
 			t.Errorf("plan(%+v) made %d batches, want %d", c, len(all), c.batches)
 			continue
@@ -41,15 +41,15 @@ func TestPlanNumbersEachSignersBatches(t *testing.T) {
 		numbers := map[*trusttest.Authority]uint64{}
 		next := uint64(0)
 		for _, p := range all {
-			numbers[p.by]++
-			if p.number != numbers[p.by] || p.first != next {
-				t.Errorf("plan(%+v): batch %d begins at %d, want %d and %d", c, p.number, p.first, numbers[p.by], next)
+			numbers[p.authority]++
+			if p.batchNumber != numbers[p.authority] || p.firstHandle != next {
+				t.Errorf("plan(%+v): batch %d begins at %d, want %d and %d", c, p.batchNumber, p.firstHandle, numbers[p.authority], next)
 			}
 
-			next += uint64(p.events)
+			next += uint64(p.eventCount)
 		}
 
-		if next != uint64(c.total) || (c.batches > 0 && all[c.batches-1].events != c.last) {
+		if next != uint64(c.total) || (c.batches > 0 && all[c.batches-1].eventCount != c.last) {
 			t.Errorf("plan(%+v) holds %d events", c, next)
 		}
 	}
@@ -57,25 +57,25 @@ func TestPlanNumbersEachSignersBatches(t *testing.T) {
 
 func TestSignedPushesAreReadableBatches(t *testing.T) {
 	by := signers(1)
-	all := new(writer).plan(by, 5, 3)
+	all := new(writer).preparePushes(by, 5, 3)
 	seen := map[trust.Subject]bool{}
 	for _, p := range all {
-		s, err := statuslog.ReadBatch(p.signed)
+		s, err := statuslog.ReadBatch(p.signedBatch)
 		if err != nil {
 			t.Fatal(err)
 		}
 
 		if !s.Verify(by[0].StatusKey.Public()) ||
-			s.Number != p.number ||
+			s.Number != p.batchNumber ||
 			s.Digest != p.digest ||
-			len(s.Events) != p.events {
-			t.Errorf("batch %d reads as %+v", p.number, s.Batch)
+			len(s.Events) != p.eventCount {
+			t.Errorf("batch %d reads as %+v", p.batchNumber, s.Batch)
 		}
 
 		for i, e := range s.Events {
 			if seen[e.Subject] || e.Subject != p.expectation(uint64(i)).subject {
 				t.Errorf("event %d of batch %d has a subject that is duplicated or is not the expected one",
-					i, p.number)
+					i, p.batchNumber)
 			}
 
 			seen[e.Subject] = true
@@ -86,9 +86,9 @@ func TestSignedPushesAreReadableBatches(t *testing.T) {
 // A receipt for a different batch is an error.
 func TestReceiptsAreChecked(t *testing.T) {
 	p := &push{
-		by:     &trusttest.Authority{Province: sample.Code, AuthorityConfig: trusttest.AuthorityConfig{Code: "A"}},
-		number: 7,
-		digest: trust.Digest{1},
+		authority:   &trusttest.Authority{Province: sample.Code, AuthorityConfig: trusttest.AuthorityConfig{Code: "A"}},
+		batchNumber: 7,
+		digest:      trust.Digest{1},
 	}
 	good := api.Receipt{
 		Province:  sample.Code,
@@ -98,7 +98,7 @@ func TestReceiptsAreChecked(t *testing.T) {
 		Index:     9,
 		Digest:    trust.Digest{1},
 	}
-	if err := p.check(good); err != nil {
+	if err := p.checkReceipt(good); err != nil {
 		t.Errorf("check(the batch's receipt) = %v, want nil", err)
 	}
 
@@ -111,7 +111,7 @@ func TestReceiptsAreChecked(t *testing.T) {
 	} {
 		bad := good
 		change(&bad)
-		if err := p.check(bad); !errors.Is(err, errWrongResult) {
+		if err := p.checkReceipt(bad); !errors.Is(err, errWrongResult) {
 			t.Errorf("check(a receipt with another %s) = %v, want %v", name, err, errWrongResult)
 		}
 	}
@@ -119,12 +119,12 @@ func TestReceiptsAreChecked(t *testing.T) {
 
 func TestRetryable(t *testing.T) {
 	for status, want := range map[int]bool{503: true, 409: false, 500: false, 422: false} {
-		if got := retryable(&client.ProblemError{Problem: api.Problem{Status: status}}); got != want {
+		if got := isRetryable(&client.ProblemError{Problem: api.Problem{Status: status}}); got != want {
 			t.Errorf("retryable(status %d) = %v, want %v", status, got, want)
 		}
 	}
 
-	if retryable(nil) || retryable(os.ErrClosed) {
+	if isRetryable(nil) || isRetryable(os.ErrClosed) {
 		t.Error("an error that is not a problem response is retryable")
 	}
 }
@@ -132,31 +132,31 @@ func TestRetryable(t *testing.T) {
 func TestSamplePositions(t *testing.T) {
 	var w writer
 	where := map[trust.Subject]statuslog.EventRef{}
-	for i, p := range w.plan(signers(2), 10, 4) {
+	for i, p := range w.preparePushes(signers(2), 10, 4) {
 		p.position = uint64(100 + i)
-		w.record(p)
-		w.record(&push{
-			by:       &trusttest.Authority{AuthorityConfig: trusttest.AuthorityConfig{Operated: true}},
-			events:   1,
-			position: uint64(200 + i/2),
+		w.recordPush(p)
+		w.recordPush(&push{
+			authority:  &trusttest.Authority{AuthorityConfig: trusttest.AuthorityConfig{Operated: true}},
+			eventCount: 1,
+			position:   uint64(200 + i/2),
 		})
-		for j, e := range revocations(p.first, p.events) {
+		for j, e := range newRevocations(p.firstHandle, p.eventCount) {
 			where[e.Subject] = statuslog.EventRef{Position: p.position, Index: uint32(j)}
 		}
 	}
 
-	for _, e := range w.sample() {
+	for _, e := range w.sampleExpectations() {
 		want, known := where[e.subject]
 		if !known || e.ref != want {
 			t.Fatalf("the sample has %+v, want %+v", e.ref, want)
 		}
 	}
 
-	if got := w.leaves(); got != 5 {
+	if got := w.leafCount(); got != 5 {
 		t.Errorf("leaves = %d, want 5: two single events share one", got)
 	}
 
-	if got := w.events.Load(); got != 13 {
+	if got := w.ackedEvents.Load(); got != 13 {
 		t.Errorf("events = %d, want 13", got)
 	}
 }
@@ -185,7 +185,7 @@ func TestDiskBytes(t *testing.T) {
 
 func TestRegistryRejectsEvents(t *testing.T) {
 	for _, n := range []int{-1, 0, MaxEvents + 1} {
-		if _, err := Registry(t.Context(), RegistryOptions{Events: n}); err == nil {
+		if _, err := MeasureRegistry(t.Context(), RegistryOptions{Events: n}); err == nil {
 			t.Errorf("Registry with %d events = nil error", n)
 		}
 	}

@@ -30,7 +30,7 @@ import (
 	"github.com/hutong-project/hutong/trust/verdict"
 )
 
-// SyncOptions configures Sync.
+// SyncOptions configures MeasureSync.
 type SyncOptions struct {
 	Binary                            string // runs `node` and `issuer sync`
 	Rows, CompareRows, Samples, Files int
@@ -51,7 +51,7 @@ type SyncFigures struct {
 	Everywhere        float64 `json:"change_everywhere_ms"`
 	Slowest           float64 `json:"change_everywhere_max_ms"`
 	CompareRows       int     `json:"compare_rows"`
-	CompareTime       float64 `json:"compare_s"`       // of a table that the connector knows
+	CompareTime       float64 `json:"compare_s"`       // for a table that the connector has already seen
 	CompareBytes      float64 `json:"compare_rss_mib"` // the higher peak of the first comparison and the second
 	FilesPerSecond    float64 `json:"files_per_s"`     // of a first load of sealed PDFs
 	FileCPU           float64 `json:"file_cpu_ms"`
@@ -60,7 +60,7 @@ type SyncFigures struct {
 	Cores             int     `json:"cores"`
 }
 
-// Print implements the report.
+// Print writes the report as text.
 func (r *SyncReport) Print(w io.Writer) {
 	f := r.Figures
 	fmt.Fprintf(w, "PostgreSQL, four nodes and the connector, on %d cores\n\n", f.Cores)
@@ -78,26 +78,26 @@ func (r *SyncReport) Print(w io.Writer) {
 type syncRun struct {
 	SyncOptions
 	*nodetest.Federation
-	office *trusttest.Authority
-	db     *servers.Database
-	f      *SyncFigures
+	authority *trusttest.Authority
+	db        *servers.Database
+	figures   *SyncFigures
 }
 
-// Sync measures `hutong issuer sync` against PostgreSQL.
-func Sync(ctx context.Context, o SyncOptions) (_ *SyncReport, err error) {
-	if err := inRange("files", 1, 100_000, o.Files); err != nil {
+// MeasureSync measures `hutong issuer sync` against PostgreSQL.
+func MeasureSync(ctx context.Context, opts SyncOptions) (_ *SyncReport, err error) {
+	if err := validateRange("files", 1, 100_000, opts.Files); err != nil {
 		return nil, err
 	}
 
-	if err := inRange("rows", 100, MaxEvents, o.Rows); err != nil {
+	if err := validateRange("rows", 100, MaxEvents, opts.Rows); err != nil {
 		return nil, err
 	}
 
-	if err := inRange("samples", 1, 100, o.Samples); err != nil {
+	if err := validateRange("samples", 1, 100, opts.Samples); err != nil {
 		return nil, err
 	}
 
-	if err := inRange("compare-rows", o.Rows, MaxEvents, o.CompareRows); err != nil {
+	if err := validateRange("compare-rows", opts.Rows, MaxEvents, opts.CompareRows); err != nil {
 		return nil, err
 	}
 
@@ -116,29 +116,29 @@ func Sync(ctx context.Context, o SyncOptions) (_ *SyncReport, err error) {
 		cfg.API.Rate = config.Rate{PerSecond: 200, Burst: 400}
 	}
 
-	home := nodetest.ClusterPlan{
+	homePlan := nodetest.ClusterPlan{
 		Province:      sample.Code,
-		NodeCount:     clusterNodes,
+		NodeCount:     clusterSize,
 		TLS:           true,
 		HasSubjectKey: true,
-		Authorities:   grants("office-", 2),
+		Authorities:   newGrants("office-", 2),
 		Configure:     configure,
 	}
-	home.Authorities[0].Operated = true
-	home.Authorities[1].Operated = true
-	r := &SyncReport{Bench: "sync", Figures: SyncFigures{Rows: o.Rows, Cores: cores()}}
+	homePlan.Authorities[0].Operated = true
+	homePlan.Authorities[1].Operated = true
+	r := &SyncReport{Bench: "sync", Figures: SyncFigures{Rows: opts.Rows, Cores: coreCount()}}
 	plan := nodetest.Plan{
-		Binary:   o.Binary,
-		Clusters: []nodetest.ClusterPlan{home, {Province: "330000", Configure: configure}},
+		Binary:   opts.Binary,
+		Clusters: []nodetest.ClusterPlan{homePlan, {Province: "330000", Configure: configure}},
 	}
 	return r, withFederation(ctx, plan, func(f *nodetest.Federation) error {
-		s := &syncRun{o, f, f.Provinces[sample.Code].Authorities[0], db, &r.Figures}
+		s := &syncRun{opts, f, f.Provinces[sample.Code].Authorities[0], db, &r.Figures}
 		for _, step := range []func(context.Context) error{
 			s.requireHeartbeats,
-			s.firstLoad,
-			s.follow,
-			s.compare,
-			s.files,
+			s.measureFirstLoad,
+			s.measureChanges,
+			s.measureComparison,
+			s.measureFileLoad,
 		} {
 			if err := step(ctx); err != nil {
 				return err
@@ -149,30 +149,30 @@ func Sync(ctx context.Context, o SyncOptions) (_ *SyncReport, err error) {
 	})
 }
 
-// requireHeartbeats lists a heartbeat interval for the office, without which the connector does not
-// run, and lets it issue PDFs.
+// requireHeartbeats publishes a trust list that gives the authority a heartbeat interval, without
+// which the connector does not run, and lets the authority issue PDFs.
 func (s *syncRun) requireHeartbeats(ctx context.Context) error {
-	l := s.Provinces[sample.Code].DraftList()
-	a := &l.Anchors[slices.IndexFunc(l.Anchors, func(a list.Anchor) bool { return a.ID == s.office.ID })]
+	draft := s.Provinces[sample.Code].DraftList()
+	a := &draft.Anchors[slices.IndexFunc(draft.Anchors, func(a list.Anchor) bool { return a.ID == s.authority.ID })]
 	a.StatusCoverage.Interval = 3600
 	a.Formats = append(slices.Clip(a.Formats), pdf.Format)
-	return s.Publish(ctx, l)
+	return s.Publish(ctx, draft)
 }
 
-func (s *syncRun) id(n int) string {
-	return must(identifier.NewLicence(titleType, s.office.Code, fmt.Sprintf("%012d", n), 1)).Text()
+func (s *syncRun) licenceID(n int) string {
+	return must(identifier.NewLicence(propertyTitleType, s.authority.Code, fmt.Sprintf("%012d", n), 1)).Text()
 }
 
-// insert adds the licences [from, to) with a status.
-func (s *syncRun) insert(ctx context.Context, from, to int, word string) error {
+// insertLicences adds the licences [from, to) with a status.
+func (s *syncRun) insertLicences(ctx context.Context, from, to int, status string) error {
 	const statement = `INSERT INTO licences SELECT unnest(string_to_array($1, ',')), $2, now() - interval '1 day' - random() * interval '1000 days'`
 	for from < to {
 		var ids []string
 		for ; from < to && len(ids) < 20_000; from++ {
-			ids = append(ids, s.id(from))
+			ids = append(ids, s.licenceID(from))
 		}
 
-		if _, err := s.db.DB.ExecContext(ctx, statement, strings.Join(ids, ","), word); err != nil {
+		if _, err := s.db.DB.ExecContext(ctx, statement, strings.Join(ids, ","), status); err != nil {
 			return err
 		}
 	}
@@ -180,38 +180,38 @@ func (s *syncRun) insert(ctx context.Context, from, to int, word string) error {
 	return nil
 }
 
-// command returns the connector for the table. --limit stands for the confirmation that a first
-// load of only adverse rows needs.
-func (s *syncRun) command(ctx context.Context, args ...string) *exec.Cmd {
-	return s.connector(
+// tableSyncCommand returns the connector command for the table. --limit replaces the confirmation
+// that is required when a first load has only adverse rows.
+func (s *syncRun) tableSyncCommand(ctx context.Context, args ...string) *exec.Cmd {
+	return s.syncCommand(
 		ctx,
 		"sync",
 		append(args, "--query", "SELECT identifier, status, changed FROM licences", "--limit", strconv.Itoa(s.Rows))...,
 	)
 }
 
-// connector returns `hutong issuer sync` with a state directory of some name.
-func (s *syncRun) connector(ctx context.Context, state string, args ...string) *exec.Cmd {
+// syncCommand returns a `hutong issuer sync` command whose state directory is named stateName.
+func (s *syncRun) syncCommand(ctx context.Context, stateName string, args ...string) *exec.Cmd {
 	cmd := exec.CommandContext(ctx, s.Binary, append([]string{
 		"issuer", "sync", "--node", s.Nodes()[0].Client.BaseURL(),
-		"--state", filepath.Join(s.Clusters[0].Dir, state), "--lang", "en",
+		"--state", filepath.Join(s.Clusters[0].Dir, stateName), "--lang", "en",
 	}, args...)...)
-	cmd.Env = append(os.Environ(), "HUTONG_TOKEN="+s.office.Token, "HUTONG_DATABASE="+s.db.Address)
+	cmd.Env = append(os.Environ(), "HUTONG_TOKEN="+s.authority.Token, "HUTONG_DATABASE="+s.db.Address)
 	return cmd
 }
 
-func (s *syncRun) firstLoad(ctx context.Context) error {
+func (s *syncRun) measureFirstLoad(ctx context.Context) error {
 	s.Progress(fmt.Sprintf("filling a table with %d rows", s.Rows))
 	err := s.db.Exec(ctx, "CREATE UNLOGGED TABLE licences (identifier text, status text, changed timestamptz)")
 	if err != nil {
 		return err
 	}
 
-	if err := s.insert(ctx, 0, s.Rows/2, "注销"); err != nil {
+	if err := s.insertLicences(ctx, 0, s.Rows/2, "注销"); err != nil {
 		return err
 	}
 
-	if err := s.insert(ctx, s.Rows/2, s.Rows, "暂扣"); err != nil {
+	if err := s.insertLicences(ctx, s.Rows/2, s.Rows, "暂扣"); err != nil {
 		return err
 	}
 
@@ -233,65 +233,65 @@ func (s *syncRun) firstLoad(ctx context.Context) error {
 
 	s.Progress("the first load")
 	start := time.Now()
-	if output, err := s.command(ctx, "--once").CombinedOutput(); err != nil {
+	if output, err := s.tableSyncCommand(ctx, "--once").CombinedOutput(); err != nil {
 		return fmt.Errorf("the first load: %w\n%s", err, output)
 	}
 
-	took := time.Since(start)
+	elapsed := time.Since(start)
 	for page := (api.OwnBatches{More: true}); page.More; {
-		after := page.Next
+		cursor := page.Next
 		page, err = client.WhileBusy(ctx, func() (api.OwnBatches, error) {
-			return s.Nodes()[0].Client.OwnBatches(ctx, s.office.Token, after)
+			return s.Nodes()[0].Client.OwnBatches(ctx, s.authority.Token, cursor)
 		})
 		if err != nil {
 			return err
 		}
 
 		for i := range page.Batches {
-			s.f.Statuses += len(must(page.Batches[i].Entries()))
+			s.figures.Statuses += len(must(page.Batches[i].Entries()))
 		}
 	}
 
-	s.f.PerSecond = float64(s.f.Statuses) / took.Seconds()
-	s.Progress(fmt.Sprintf("%d statuses in %.1f s", s.f.Statuses, took.Seconds()))
-	return require(s.f.Statuses == s.Rows, fmt.Sprintf("the log has %d events, want %d", s.f.Statuses, s.Rows))
+	s.figures.PerSecond = float64(s.figures.Statuses) / elapsed.Seconds()
+	s.Progress(fmt.Sprintf("%d statuses in %.1f s", s.figures.Statuses, elapsed.Seconds()))
+	return require(s.figures.Statuses == s.Rows, fmt.Sprintf("the log has %d events, want %d", s.figures.Statuses, s.Rows))
 }
 
-// serve starts the connector, waits until it has compared the whole table and has sent all, calls
-// use with its process id, and stops it.
-func (s *syncRun) serve(ctx context.Context, use func(pid int) error) error {
-	cmd := s.command(ctx)
+// withConnector starts the connector, waits until it has compared the whole table and sent all
+// changes, calls use with its process ID, and stops it.
+func (s *syncRun) withConnector(ctx context.Context, use func(pid int) error) error {
+	cmd := s.tableSyncCommand(ctx)
 	stderr := must(cmd.StderrPipe())
 	if err := cmd.Start(); err != nil {
 		return err
 	}
 
 	lines := bufio.NewScanner(stderr)
-	last := ""
-	ready := false
-	for !ready && lines.Scan() {
-		last = lines.Text()
-		ready = strings.Contains(last, "following the source")
+	lastLine := ""
+	isReady := false
+	for !isReady && lines.Scan() {
+		lastLine = lines.Text()
+		isReady = strings.Contains(lastLine, "following the source")
 	}
 
-	err := require(ready, "the connector has ended: "+last)
-	if ready {
+	err := require(isReady, "the connector has ended: "+lastLine)
+	if isReady {
 		err = use(cmd.Process.Pid)
 	}
 
-	_ = cmd.Process.Signal(syscall.SIGTERM) // it may have ended
+	_ = cmd.Process.Signal(syscall.SIGTERM) // the connector may already have exited
 	_, _ = io.Copy(io.Discard, stderr)
 	return errors.Join(err, cmd.Wait())
 }
 
-func (s *syncRun) follow(ctx context.Context) error {
+func (s *syncRun) measureChanges(ctx context.Context) error {
 	s.Progress("single changes")
-	if err := s.insert(ctx, s.Rows, s.Rows+s.Samples, "正常"); err != nil {
+	if err := s.insertLicences(ctx, s.Rows, s.Rows+s.Samples, "正常"); err != nil {
 		return err
 	}
 
 	await := func(code string, want verdict.Result) error {
-		ctx, cancel := context.WithTimeout(ctx, syncWithin)
+		ctx, cancel := context.WithTimeout(ctx, syncTimeout)
 		defer cancel()
 		return nodetest.WaitUntil(ctx, "the other province says "+string(want), func() (bool, error) {
 			v, err := s.Clusters[1].Nodes[0].Client.Verify(ctx, verdict.Request{Credential: code})
@@ -299,18 +299,18 @@ func (s *syncRun) follow(ctx context.Context) error {
 		})
 	}
 
-	return s.serve(ctx, func(int) error {
+	return s.withConnector(ctx, func(int) error {
 		var times []float64
 		for n := s.Rows; n < s.Rows+s.Samples; n++ {
-			claims := s.office.Claims()
-			claims.Handle = s.SubjectKeys[sample.Code].Handle(s.id(n))
-			code := s.office.Encode(claims)
+			claims := s.authority.Claims()
+			claims.Handle = s.SubjectKeys[sample.Code].Handle(s.licenceID(n))
+			code := s.authority.Encode(claims)
 
 			if err := await(code, verdict.Valid); err != nil {
 				return err
 			}
 
-			// at any time between two polls
+			// Make the change at a random time between two polls.
 			if err := delay.Sleep(ctx, rand.N(time.Second)); err != nil {
 				return err
 			}
@@ -318,7 +318,7 @@ func (s *syncRun) follow(ctx context.Context) error {
 			start := time.Now()
 			err := s.db.Exec(
 				ctx,
-				"UPDATE licences SET status = '吊销', changed = now() WHERE identifier = '"+s.id(n)+"'",
+				"UPDATE licences SET status = '吊销', changed = now() WHERE identifier = '"+s.licenceID(n)+"'",
 			)
 			if err != nil {
 				return err
@@ -331,30 +331,30 @@ func (s *syncRun) follow(ctx context.Context) error {
 			times = append(times, milliseconds(time.Since(start)))
 		}
 
-		s.f.Everywhere = median(times)
-		s.f.Slowest = slices.Max(times)
+		s.figures.Everywhere = median(times)
+		s.figures.Slowest = slices.Max(times)
 		return nil
 	})
 }
 
-func (s *syncRun) compare(ctx context.Context) error {
-	s.f.CompareRows = max(s.CompareRows, s.Rows+s.Samples)
-	s.Progress(fmt.Sprintf("filling the table to %d rows", s.f.CompareRows))
+func (s *syncRun) measureComparison(ctx context.Context) error {
+	s.figures.CompareRows = max(s.CompareRows, s.Rows+s.Samples)
+	s.Progress(fmt.Sprintf("filling the table to %d rows", s.figures.CompareRows))
 	if err := s.db.Exec(ctx, "DROP INDEX by_identifier, by_time"); err != nil {
 		return err
 	}
 
-	if err := s.insert(ctx, s.Rows+s.Samples, s.f.CompareRows, "正常"); err != nil {
+	if err := s.insertLicences(ctx, s.Rows+s.Samples, s.figures.CompareRows, "正常"); err != nil {
 		return err
 	}
 
 	for _, stage := range []string{"a comparison with new rows", "a comparison without"} {
 		s.Progress(stage)
 		start := time.Now()
-		err := s.serve(ctx, func(pid int) error {
-			s.f.CompareTime = time.Since(start).Seconds()
-			s.f.CompareBytes = max(s.f.CompareBytes, float64(memoryOf(pid).peak)/(1<<20))
-			s.Progress(fmt.Sprintf("%.1f s, and at most %.0f MiB so far", s.f.CompareTime, s.f.CompareBytes))
+		err := s.withConnector(ctx, func(pid int) error {
+			s.figures.CompareTime = time.Since(start).Seconds()
+			s.figures.CompareBytes = max(s.figures.CompareBytes, float64(memoryOf(pid).peak)/(1<<20))
+			s.Progress(fmt.Sprintf("%.1f s, and at most %.0f MiB so far", s.figures.CompareTime, s.figures.CompareBytes))
 			return nil
 		})
 		if err != nil {

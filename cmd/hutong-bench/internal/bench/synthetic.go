@@ -26,71 +26,71 @@ const revokedEvery = 16 // every 16th code of the fixture is revoked in a synthe
 // functions. Lists, heads and certificate events still come from the registry.
 type syntheticLog struct {
 	*fixture
-	store   *store.Store
-	view    *store.View
-	revoked map[*document]bool
+	store        *store.Store
+	view         *store.View
+	revokedCodes map[*document]bool
 
-	province  registry.Province // the fixture's, with the extent of this log
-	leaves    uint64            // generated ones
-	positions []uint32          // see place
+	province  registry.Province // the fixture's province, with the extent of this log
+	leafCount uint64            // number of generated leaves
+	positions []uint32          // see eventRef
 }
 
 func openStore(dir string) (*store.Store, error) {
 	return store.Open(store.Config{Dir: dir, Logger: slog.New(slog.DiscardHandler)})
 }
 
-func newSyntheticLog(ctx context.Context, s *fixture, dir string, events int) (g *syntheticLog, err error) {
-	g = &syntheticLog{fixture: s, revoked: map[*document]bool{}, leaves: uint64(events / leafEvents)}
-	g.province = *s.Registry.View().Provinces[sample.Code]
+func newSyntheticLog(ctx context.Context, fix *fixture, dir string, eventCount int) (log *syntheticLog, err error) {
+	log = &syntheticLog{fixture: fix, revokedCodes: map[*document]bool{}, leafCount: uint64(eventCount / eventsPerLeaf)}
+	log.province = *fix.Registry.View().Provinces[sample.Code]
 	if err := os.MkdirAll(dir, 0o700); err != nil {
 		return nil, err
 	}
 
-	if g.store, err = openStore(dir); err != nil {
+	if log.store, err = openStore(dir); err != nil {
 		return nil, err
 	}
 
-	if err := errors.Join(g.generate(ctx), g.store.Close()); err != nil {
+	if err := errors.Join(log.generate(ctx), log.store.Close()); err != nil {
 		return nil, err
 	}
 
-	if g.store, err = openStore(dir); err != nil { // reopen, because the store sizes its cache when it opens
+	if log.store, err = openStore(dir); err != nil { // reopen, because the store sizes its cache when it opens
 		return nil, err
 	}
 
-	g.view, err = g.store.View()
-	return g, err
+	log.view, err = log.store.View()
+	return log, err
 }
 
-// ask looks up random generated subjects, few of which are cached, and checks the results.
-func (g *syntheticLog) ask() (took latencies, err error) {
-	for range min(lookupSample, g.leaves*leafEvents/10) {
-		rank := rand.Uint64N(g.leaves * leafEvents)
+// timeLookups looks up random generated subjects, few of which are cached, and checks the results.
+func (l *syntheticLog) timeLookups() (durations latencies, err error) {
+	for range min(lookupSampleSize, l.leafCount*eventsPerLeaf/10) {
+		rank := rand.Uint64N(l.leafCount * eventsPerLeaf)
 		var entries []statuslog.Entry
-		err := took.time(func() (err error) {
-			entries, err = state.Events(g.view, &g.province, "", statuslog.KindCredential, g.subject(rank))
+		err := durations.measure(func() (err error) {
+			entries, err = state.Events(l.view, &l.province, "", statuslog.KindCredential, l.subject(rank))
 			return err
 		})
 		if err != nil {
 			return nil, err
 		}
 
-		if at := g.place(rank); len(entries) != 1 || entries[0].Ref != at {
-			return nil, fmt.Errorf("%w: %d events, want one at %+v", errWrongResult, len(entries), at)
+		if ref := l.eventRef(rank); len(entries) != 1 || entries[0].Ref != ref {
+			return nil, fmt.Errorf("%w: %d events, want one at %+v", errWrongResult, len(entries), ref)
 		}
 	}
 
-	return took, nil
+	return durations, nil
 }
 
 // verify judges a code and checks the verdict against the synthetic log.
-func (g *syntheticLog) verify(d *document) error {
-	tx := g.Registry.ReadTx()
+func (l *syntheticLog) verify(d *document) error {
+	tx := l.Registry.ReadTx()
 	defer tx.Close()
 
-	v := verdict.Judge(tx.View, syntheticTx{tx, g}, must(qrcode.Decode(d.text)), verdict.Input{Now: now()})
-	if revoked := g.revoked[d]; v.HasFinding(verdict.CredentialRevoked) != revoked || (v.Result == verdict.Valid) == revoked {
-		return fmt.Errorf("%w: %s %v, want revoked = %v", errWrongResult, v.Result, v.Reasons, revoked)
+	v := verdict.Judge(tx.View, syntheticTx{tx, l}, must(qrcode.Decode(d.text)), verdict.Input{Now: now()})
+	if isRevoked := l.revokedCodes[d]; v.HasFinding(verdict.CredentialRevoked) != isRevoked || (v.Result == verdict.Valid) == isRevoked {
+		return fmt.Errorf("%w: %s %v, want revoked = %v", errWrongResult, v.Result, v.Reasons, isRevoked)
 	}
 
 	return nil
@@ -103,15 +103,15 @@ type syntheticTx struct {
 }
 
 // Events implements registry.StatusReader.
-func (r syntheticTx) Events(
-	p trust.Province,
+func (t syntheticTx) Events(
+	province trust.Province,
 	authority string,
 	kind statuslog.Kind,
-	s trust.Subject,
+	subject trust.Subject,
 ) ([]statuslog.Entry, error) {
 	if kind != statuslog.KindCredential && kind != statuslog.KindDispute {
-		return r.ReadTx.Events(p, authority, kind, s)
+		return t.ReadTx.Events(province, authority, kind, subject)
 	}
 
-	return state.Events(r.log.view, &r.log.province, authority, kind, s)
+	return state.Events(t.log.view, &t.log.province, authority, kind, subject)
 }

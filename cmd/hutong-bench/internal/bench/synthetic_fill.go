@@ -18,34 +18,34 @@ import (
 )
 
 const (
-	leafEvents  = 1000
-	tableLeaves = 2000        // one ingestion has the parts or the keys of this many leaves
-	selfSigners = issuers - 1 // the last issuer is operated
-	scatter     = 1_000_003   // a prime above any number of leaves
+	eventsPerLeaf   = 1000
+	leavesPerTable  = 2000               // one ingestion has the parts or the keys of this many leaves
+	selfSignerCount = fixtureIssuers - 1 // the last issuer is operated
+	scatterPrime    = 1_000_003          // larger than any number of leaves
 )
 
-// place returns the place of the event whose subject is the rank-th smallest. Neighbours are in
-// different leaves.
-func (g *syntheticLog) place(rank uint64) statuslog.EventRef {
+// eventRef returns the location of the event whose subject is the rank-th smallest. Events with
+// adjacent ranks are in different leaves.
+func (l *syntheticLog) eventRef(rank uint64) statuslog.EventRef {
 	return statuslog.EventRef{
-		Position: uint64(g.positions[rank%g.leaves]),
-		Index:    uint32(rank / g.leaves * 143 % leafEvents),
+		Position: uint64(l.positions[rank%l.leafCount]),
+		Index:    uint32(rank / l.leafCount * 143 % eventsPerLeaf),
 	}
 }
 
-// rank is the inverse of place: 7 × 143 = 1 modulo leafEvents.
-func (g *syntheticLog) rank(position uint64, index int) uint64 {
-	return uint64(index*7%leafEvents)*g.leaves + position*scatter%g.leaves
+// rank is the inverse of eventRef, because 7 × 143 = 1 modulo eventsPerLeaf.
+func (l *syntheticLog) rank(position uint64, index int) uint64 {
+	return uint64(index*7%eventsPerLeaf)*l.leafCount + position*scatterPrime%l.leafCount
 }
 
 // subject returns the rank-th smallest subject.
-func (g *syntheticLog) subject(rank uint64) (s trust.Subject) {
+func (l *syntheticLog) subject(rank uint64) (s trust.Subject) {
 	var random rand.PCG
 	random.Seed(rank, rank)
-	spacing := math.MaxUint64 / (g.leaves * leafEvents)
+	spacing := math.MaxUint64 / (l.leafCount * eventsPerLeaf)
 	binary.BigEndian.PutUint64(s[:], rank*spacing+random.Uint64()%(spacing/2))
-	for at := 8; at < len(s); at += 8 {
-		binary.BigEndian.PutUint64(s[at:], random.Uint64())
+	for offset := 8; offset < len(s); offset += 8 {
+		binary.BigEndian.PutUint64(s[offset:], random.Uint64())
 	}
 
 	return s
@@ -53,22 +53,22 @@ func (g *syntheticLog) subject(rank uint64) (s trust.Subject) {
 
 // generate writes the leaves and the keys of their events as tables of the last level, and then the
 // revocations of the fixture's codes.
-func (g *syntheticLog) generate(ctx context.Context) error {
-	g.positions = make([]uint32, g.leaves)
-	for position := range g.leaves {
-		g.positions[g.rank(position, 0)] = uint32(position)
+func (l *syntheticLog) generate(ctx context.Context) error {
+	l.positions = make([]uint32, l.leafCount)
+	for position := range l.leafCount {
+		l.positions[l.rank(position, 0)] = uint32(position)
 	}
 
 	var group errgroup.Group
-	tables := func(name string, fill func(from, to uint64, put func(key, value []byte))) {
+	writeTables := func(name string, fill func(from, to uint64, put func(key, value []byte))) {
 		group.Go(func() (err error) {
-			for from := uint64(0); from < g.leaves && err == nil; from += tableLeaves {
+			for from := uint64(0); from < l.leafCount && err == nil; from += leavesPerTable {
 				if err := ctx.Err(); err != nil {
 					return err
 				}
 
-				err = g.store.Fill(fmt.Sprint(name, from), func(put func(key, value []byte)) {
-					fill(from, min(from+tableLeaves, g.leaves), put)
+				err = l.store.Fill(fmt.Sprint(name, from), func(put func(key, value []byte)) {
+					fill(from, min(from+leavesPerTable, l.leafCount), put)
 				})
 			}
 
@@ -77,96 +77,97 @@ func (g *syntheticLog) generate(ctx context.Context) error {
 	}
 
 	tree := statuslog.NewTree()
-	b := g.store.NewBulkBatch()
-	add := func(s *statuslog.SignedBatch, put func(key, value []byte)) {
+	storeBatch := l.store.NewBulkBatch()
+	addLeaf := func(s *statuslog.SignedBatch, put func(key, value []byte)) {
 		leaf := statuslog.Leaf{Position: tree.Size(), Recorded: s.Time, RawBatch: s.Raw}
 		raw := leaf.Marshal()
 		s.Number = leaf.Position + 1
 		state.StoreLeaf(sample.Code, leaf, raw, s, put)
-		b.Set(store.LeafMetadataKey(sample.Code, leaf.Position), state.EncodeLeafMetadata(s, leaf.Position, true))
+		storeBatch.Set(store.LeafMetadataKey(sample.Code, leaf.Position), state.EncodeLeafMetadata(s, leaf.Position, true))
 		tree.Append(raw)
 	}
 
-	batch := g.batches()
-	tables("leaves-", func(from, to uint64, put func(key, value []byte)) {
+	batchAt := l.newBatchGenerator()
+	writeTables("leaves-", func(from, to uint64, put func(key, value []byte)) {
 		for position := from; position < to; position++ {
-			add(batch(position), put)
+			addLeaf(batchAt(position), put)
 		}
 	})
 
-	tables("events-", g.putKeys)
+	writeTables("events-", l.putEventKeys)
 	if err := group.Wait(); err != nil {
-		b.Discard()
+		storeBatch.Discard()
 		return err
 	}
 
 	var events []statuslog.Event
-	for i := 0; i < len(g.good); i += revokedEvery { // all are of the first issuer
+	for i := 0; i < len(l.validCodes); i += revokedEvery { // all these codes are from the first issuer
 		e := statuslog.Event{Kind: statuslog.KindCredential, Status: statuslog.StatusRevoked, Effective: now()}
-		e.Subject = statuslog.HandleSubject(g.good[i].handle[:])
-		g.revoked[g.good[i]] = true
-		b.Set(
-			store.EventKey(sample.Code, uint8(e.Kind), e.Subject, g.Issuers[0].Code, g.leaves, uint32(len(events))),
+		e.Subject = statuslog.HandleSubject(l.validCodes[i].handle[:])
+		l.revokedCodes[l.validCodes[i]] = true
+		storeBatch.Set(
+			store.EventKey(sample.Code, uint8(e.Kind), e.Subject, l.Issuers[0].Code, l.leafCount, uint32(len(events))),
 			nil,
 		)
 		events = append(events, e)
 	}
 
-	add(g.sign(0, events), b.Set)
-	g.province.Log = registry.LogInfo{Size: tree.Size(), NextPosition: tree.Size(), Root: tree.Root()}
-	return b.Commit()
+	addLeaf(l.signBatch(0, events), storeBatch.Set)
+	l.province.Log = registry.LogInfo{Size: tree.Size(), NextPosition: tree.Size(), Root: tree.Root()}
+	return storeBatch.Commit()
 }
 
-func (g *syntheticLog) putKeys(from, to uint64, put func(key, value []byte)) {
-	for rank := from * leafEvents; rank < to*leafEvents; rank++ {
-		at := g.place(rank)
+func (l *syntheticLog) putEventKeys(from, to uint64, put func(key, value []byte)) {
+	for rank := from * eventsPerLeaf; rank < to*eventsPerLeaf; rank++ {
+		ref := l.eventRef(rank)
 		put(
 			store.EventKey(
 				sample.Code,
 				uint8(statuslog.KindCredential),
-				g.subject(rank),
-				g.Issuers[at.Position%selfSigners].Code,
-				at.Position,
-				at.Index,
+				l.subject(rank),
+				l.Issuers[ref.Position%selfSignerCount].Code,
+				ref.Position,
+				ref.Index,
 			),
 			nil,
 		)
 	}
 }
 
-// batches returns a function that makes the batch of a position, which is valid until the next
-// call. Signing would take most of the time, so it overwrites the subjects in a signed pattern.
-func (g *syntheticLog) batches() func(position uint64) *statuslog.SignedBatch {
-	events := make([]statuslog.Event, leafEvents)
+// newBatchGenerator returns a function that makes the batch of a position, which is valid until the
+// next call. Signing would take most of the time, so the function overwrites the subjects in a
+// signed template.
+func (l *syntheticLog) newBatchGenerator() func(position uint64) *statuslog.SignedBatch {
+	events := make([]statuslog.Event, eventsPerLeaf)
 	for i := range events {
 		events[i] = statuslog.Event{
 			Kind:      statuslog.KindCredential,
-			Subject:   g.subject(uint64(i)),
+			Subject:   l.subject(uint64(i)),
 			Status:    statuslog.StatusRevoked,
 			Effective: now(),
 		}
 	}
 
-	var patterns [selfSigners]*statuslog.SignedBatch
-	for i := range patterns {
-		patterns[i] = g.sign(i, events)
+	var templates [selfSignerCount]*statuslog.SignedBatch
+	for i := range templates {
+		templates[i] = l.signBatch(i, events)
 	}
 
 	return func(position uint64) *statuslog.SignedBatch {
-		s := patterns[position%selfSigners]
+		s := templates[position%selfSignerCount]
 		for i := range s.Events {
-			const subjectAt = 6 // after the map's header, the kind with its key, the subject's key and its length
-			from, _ := s.EventSpan(i)
-			subject := g.subject(g.rank(position, i))
-			copy(s.Raw[from+subjectAt:], subject[:])
+			const subjectOffset = 6 // after the map's header, the kind with its key, the subject's key and its length
+			eventOffset, _ := s.EventSpan(i)
+			subject := l.subject(l.rank(position, i))
+			copy(s.Raw[eventOffset+subjectOffset:], subject[:])
 		}
 
 		return s
 	}
 }
 
-func (g *syntheticLog) sign(issuer int, events []statuslog.Event) *statuslog.SignedBatch {
-	a := g.Issuers[issuer]
+func (l *syntheticLog) signBatch(issuerIndex int, events []statuslog.Event) *statuslog.SignedBatch {
+	a := l.Issuers[issuerIndex]
 	b := a.DraftBatch(1, events...)
 	b.Time = events[0].Effective
 	return must(statuslog.ReadBatch(must(b.Sign(a.StatusKey))))

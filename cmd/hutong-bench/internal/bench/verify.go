@@ -12,8 +12,8 @@ import (
 	"github.com/hutong-project/hutong/trust/verdict"
 )
 
-// clients is the number of keep-alive HTTP connections.
-const clients = 16
+// clientCount is the number of keep-alive HTTP connections.
+const clientCount = 16
 
 // A VerifyReport is the output of `hutong-bench verify`.
 type VerifyReport struct {
@@ -48,8 +48,8 @@ type VerifyFigures struct {
 	StatusEvents int     `json:"status_events,omitzero"`
 	MessageBytes int     `json:"message_bytes,omitzero"` // signed bytes of the first credential
 
-	Formats  map[string]FormatFigures `json:"formats,omitzero"`
-	Licences map[Mix]FormatFigures    `json:"ofd_licences,omitzero"`
+	Formats  map[string]FormatFigures     `json:"formats,omitzero"`
+	Licences map[LicenceMix]FormatFigures `json:"ofd_licences,omitzero"`
 	// bytes allocated for parsing, per uncompressed byte
 	OFDMemory float64 `json:"ofd_memory_over_unpacked,omitzero"`
 }
@@ -65,101 +65,102 @@ type VerifyRatios struct {
 	KnownKeys64 float64 `json:"known_keys_64_over_gmsm,omitzero"`
 	Batch       float64 `json:"batch_over_gmsm,omitzero"`
 
-	OFDShared   float64 `json:"ofd_shared_over_raw,omitzero"` // see Mix
+	OFDShared   float64 `json:"ofd_shared_over_raw,omitzero"` // see LicenceMix
 	OFDOwnFont  float64 `json:"ofd_own_font_over_raw,omitzero"`
 	OFDUnshared float64 `json:"ofd_unshared_over_raw,omitzero"`
 
 	VerdictOverRaw map[string]float64 `json:"verdict_over_raw,omitzero"` // by format
 }
 
-// Verify measures verification on all cores, for d per workload. An empty format measures HT1 codes
-// in detail and then each of Formats, which takes about 19 times d. "all" or one of Formats
-// measures only by format, and includes the licence mixes with "ofd", and both shapes with "pdf".
-func Verify(ctx context.Context, d time.Duration, format string) (*VerifyReport, error) {
-	names := Formats
+// MeasureVerification measures verification on all cores, running each workload for duration. If
+// format is empty, it measures HT1 codes in detail and then each of Formats, which takes about 19
+// times duration. If format is "all" or one of Formats, it measures only by format; "ofd" includes
+// the licence mixes, and "pdf" includes both kinds of PDF.
+func MeasureVerification(ctx context.Context, duration time.Duration, format string) (*VerifyReport, error) {
+	formatNames := Formats
 	if format == "pdf" {
-		names = []string{"pdf", "pdf-z"}
+		formatNames = []string{"pdf", "pdf-z"}
 	} else if slices.Contains(Formats, format) {
-		names = []string{format}
+		formatNames = []string{format}
 	} else if format != "" && format != "all" {
 		return nil, fmt.Errorf("--format %q, want %s or all", format, strings.Join(Formats, ", "))
 	}
 
-	r := &VerifyReport{Bench: "verify", Figures: VerifyFigures{Cores: cores(), Seconds: d.Seconds()}}
-	return r, withFixture(ctx, issuers, func(s *fixture) error {
+	r := &VerifyReport{Bench: "verify", Figures: VerifyFigures{Cores: coreCount(), Seconds: duration.Seconds()}}
+	return r, withFixture(ctx, fixtureIssuers, func(fix *fixture) error {
 		if format == "" {
-			if err := s.withServer(func(h *server) error { return r.measureCodes(ctx, s, h, d) }); err != nil {
+			if err := fix.withServer(func(srv *server) error { return r.measureCodes(ctx, fix, srv, duration) }); err != nil {
 				return fmt.Errorf("measuring codes: %w", err)
 			}
 		}
 
-		seals, err := s.grantFormats(ctx)
+		seals, err := fix.grantFormats(ctx)
 		if err != nil {
 			return err
 		}
 
-		err = r.measureFormats(ctx, s, seals.documents(names), d)
-		if err != nil || format == "" || !slices.Contains(names, "ofd") {
+		err = r.measureFormats(ctx, fix, seals.makeDocuments(formatNames), duration)
+		if err != nil || format == "" || !slices.Contains(formatNames, "ofd") {
 			return err
 		}
 
-		return r.measureLicences(ctx, s, seals, d)
+		return r.measureLicences(ctx, fix, seals, duration)
 	})
 }
 
-func (r *VerifyReport) measureCodes(ctx context.Context, s *fixture, h *server, d time.Duration) error {
-	signatures := s.signatures()
-	k := newKnownKeys(signatures)
-	revoked := s.judge(s.revoked.parse())
+func (r *VerifyReport) measureCodes(ctx context.Context, fix *fixture, srv *server, duration time.Duration) error {
+	signatures := fix.signatures()
+	knownKeys := newKnownKeySignatures(signatures)
+	revokedVerdict := fix.judge(fix.revokedCode.parse())
 	err := errors.Join(
 		signatures[0].selfTest(),
-		k.one[0].selfTest(),
-		expectInvalid(revoked, verdict.CredentialRevoked),
-		h.selfTest(s),
+		knownKeys.singleIssuer[0].selfTest(),
+		expectInvalid(revokedVerdict, verdict.CredentialRevoked),
+		srv.selfTest(fix),
 	)
 	if err != nil {
 		return fmt.Errorf("testing the checks: %w", err)
 	}
 
 	var (
-		raw       = onAllCores(signatures, (*signature).reference)
-		verified  = onAllCores(signatures, (*signature).verify)
-		inProcess = onAllCores(s.good, s.verifyCode)
-		overHTTP  = h.singles(s.good)
-		oneKey    = onAllCores(k.one, (*signature).verify)
-		manyKeys  = onAllCores(k.many, (*signature).verify)
-		batch     = k.batches()
-		batchHTTP = h.batches(s.good)
+		raw           = newPerCoreWorkload(signatures, (*signature).verifyWithLibrary)
+		signatureOnly = newPerCoreWorkload(signatures, (*signature).verify)
+		inProcess     = newPerCoreWorkload(fix.validCodes, fix.verifyCode)
+		overHTTP      = srv.newSingleWorkload(fix.validCodes)
+		oneKey        = newPerCoreWorkload(knownKeys.singleIssuer, (*signature).verify)
+		manyKeys      = newPerCoreWorkload(knownKeys.manyIssuers, (*signature).verify)
+		batch         = knownKeys.newBatchWorkload()
+		batchHTTP     = srv.newBatchWorkload(fix.validCodes)
 	)
-	if err := alternate(ctx, d, raw, verified, inProcess, overHTTP, oneKey, manyKeys, batch, batchHTTP); err != nil {
+	if err := runAlternately(ctx, duration, raw, signatureOnly, inProcess, overHTTP, oneKey, manyKeys, batch, batchHTTP); err != nil {
 		return err
 	}
 
 	f := &r.Figures
-	q := &r.Ratios
+	ratios := &r.Ratios
 	f.Raw = raw.rate()
-	f.Signature = verified.rate()
-	q.Signature = verified.over(raw)
+	f.Signature = signatureOnly.rate()
+	ratios.Signature = signatureOnly.ratioTo(raw)
 	f.InProcess = inProcess.rate()
-	q.InProcess = inProcess.over(raw)
+	ratios.InProcess = inProcess.ratioTo(raw)
 	f.HTTP = overHTTP.rate()
-	q.HTTP = overHTTP.over(raw)
+	ratios.HTTP = overHTTP.ratioTo(raw)
 	f.HTTPBatch = batchHTTP.rate()
-	q.HTTPBatch = batchHTTP.over(raw)
+	ratios.HTTPBatch = batchHTTP.ratioTo(raw)
 	f.KnownKey = oneKey.rate()
-	q.KnownKey = oneKey.over(raw)
+	ratios.KnownKey = oneKey.ratioTo(raw)
 	f.KnownKeys64 = manyKeys.rate()
-	q.KnownKeys64 = manyKeys.over(raw)
+	ratios.KnownKeys64 = manyKeys.ratioTo(raw)
 	f.Batch = batch.rate()
-	q.Batch = batch.over(raw)
+	ratios.Batch = batch.ratioTo(raw)
 	f.InProcessP50, f.InProcessP99 = inProcess.latencies().percentiles(time.Microsecond, 0)
 	f.HTTPP50, f.HTTPP99 = overHTTP.latencies().percentiles(time.Microsecond, 0)
-	f.Clients = clients
-	f.Issuers = issuers
-	f.Credentials = credentials
-	f.StatusEvents = statusEvents + 2*credentials/reinstatedEvery + 1
+	f.Clients = clientCount
+	f.Issuers = fixtureIssuers
+	f.Credentials = fixtureCredentials
+	f.StatusEvents = fixtureStatusEvents + 2*fixtureCredentials/reinstatedEvery + 1
 	f.MessageBytes = len(signatures[0].Message)
-	return k.checkTables()
+	return knownKeys.checkTables()
 }
 
 // Print writes the report as a table of at most 80 columns.
@@ -173,8 +174,8 @@ func (r *VerifyReport) Print(w io.Writer) {
 
 func (r *VerifyReport) printCodes(w io.Writer) {
 	f := r.Figures
-	line := func(what string, perSecond, ratio, p50, p99 float64) {
-		fmt.Fprintf(w, "%-38s %9.0f %8.3f", what, perSecond, ratio)
+	printRow := func(label string, perSecond, ratio, p50, p99 float64) {
+		fmt.Fprintf(w, "%-38s %9.0f %8.3f", label, perSecond, ratio)
 		if p50 > 0 {
 			fmt.Fprintf(w, " %9.0f %9.0f", p50, p99)
 		}
@@ -183,15 +184,15 @@ func (r *VerifyReport) printCodes(w io.Writer) {
 	}
 
 	fmt.Fprintf(w, "%-38s %9s %8s %9s %9s\n", "", "rate /s", "ratio", "p50 µs", "p99 µs")
-	line(fmt.Sprintf("SM2 of the library, %d bytes", f.MessageBytes), f.Raw, 1, 0, 0)
-	line("SM2, one known key", f.KnownKey, r.Ratios.KnownKey, 0, 0)
-	line("SM2, 64 known keys in turn", f.KnownKeys64, r.Ratios.KnownKeys64, 0, 0)
-	line("SM2, one known key, batches of 64", f.Batch, r.Ratios.Batch, 0, 0)
-	line("SM2 as in a verdict", f.Signature, r.Ratios.Signature, 0, 0)
-	line("verdicts in process", f.InProcess, r.Ratios.InProcess, f.InProcessP50, f.InProcessP99)
-	line(fmt.Sprintf("verdicts over HTTP, %d clients", f.Clients), f.HTTP, r.Ratios.HTTP, f.HTTPP50, f.HTTPP99)
-	line(fmt.Sprintf("verdicts over HTTP, %d per request", httpBatch), f.HTTPBatch, r.Ratios.HTTPBatch, 0, 0)
+	printRow(fmt.Sprintf("SM2 of the library, %d bytes", f.MessageBytes), f.Raw, 1, 0, 0)
+	printRow("SM2, one known key", f.KnownKey, r.Ratios.KnownKey, 0, 0)
+	printRow("SM2, 64 known keys in turn", f.KnownKeys64, r.Ratios.KnownKeys64, 0, 0)
+	printRow("SM2, one known key, batches of 64", f.Batch, r.Ratios.Batch, 0, 0)
+	printRow("SM2 as in a verdict", f.Signature, r.Ratios.Signature, 0, 0)
+	printRow("verdicts in process", f.InProcess, r.Ratios.InProcess, f.InProcessP50, f.InProcessP99)
+	printRow(fmt.Sprintf("verdicts over HTTP, %d clients", f.Clients), f.HTTP, r.Ratios.HTTP, f.HTTPP50, f.HTTPP99)
+	printRow(fmt.Sprintf("verdicts over HTTP, %d per request", httpBatchSize), f.HTTPBatch, r.Ratios.HTTPBatch, 0, 0)
 	fmt.Fprintf(w, "\n%d cores, including clients; %d credentials, %d issuers, %d status events.\n",
 		f.Cores, f.Credentials, f.Issuers, f.StatusEvents)
-	fmt.Fprintf(w, "%g s each, in %d alternating turns; medians; every result was checked.\n", f.Seconds, turnsEach)
+	fmt.Fprintf(w, "%g s each, in %d alternating turns; medians; every result was checked.\n", f.Seconds, turnsPerWorkload)
 }

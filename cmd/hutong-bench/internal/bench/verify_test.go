@@ -20,14 +20,14 @@ func TestMedian(t *testing.T) {
 
 	a := &workload{rates: []float64{1, 20, 30}}
 	b := &workload{rates: []float64{2, 10, 10}}
-	if got := a.over(b); got != 2 {
+	if got := a.ratioTo(b); got != 2 {
 		t.Errorf("ratio = %v, want 2: the median of 0.5, 2 and 3", got)
 	}
 }
 
 // profiled provides the fixture of the benchmarks below, which exist for profiling.
 func profiled(b *testing.B, use func(*fixture)) {
-	err := withFixture(b.Context(), issuers, func(s *fixture) error {
+	err := withFixture(b.Context(), fixtureIssuers, func(s *fixture) error {
 		use(s)
 		return nil
 	})
@@ -49,10 +49,10 @@ func repeat(b *testing.B, name string, l *workload) {
 
 func BenchmarkFormats(b *testing.B) {
 	profiled(b, func(s *fixture) {
-		all := must(s.grantFormats(b.Context())).documents(Formats)
+		all := must(s.grantFormats(b.Context())).makeDocuments(Formats)
 		for _, format := range Formats {
-			repeat(b, format+"/raw", rawOperations(all[format]))
-			repeat(b, format+"/verdict", onAllCores(all[format], s.verifyDocument))
+			repeat(b, format+"/raw", newRawWorkload(all[format]))
+			repeat(b, format+"/verdict", newPerCoreWorkload(all[format], s.verifyDocument))
 		}
 	})
 }
@@ -60,21 +60,21 @@ func BenchmarkFormats(b *testing.B) {
 func BenchmarkLicences(b *testing.B) {
 	profiled(b, func(s *fixture) {
 		seals := must(s.grantFormats(b.Context()))
-		for _, mix := range mixes {
-			all := seals.licences(mix)
-			repeat(b, string(mix)+"/raw", rawOperations(all))
-			repeat(b, string(mix)+"/verdict", onAllCores(all, s.verifyDocument))
+		for _, mix := range licenceMixes {
+			all := seals.makeLicences(mix)
+			repeat(b, string(mix)+"/raw", newRawWorkload(all))
+			repeat(b, string(mix)+"/verdict", newPerCoreWorkload(all, s.verifyDocument))
 		}
 	})
 }
 
 func BenchmarkVerdict(b *testing.B) {
 	profiled(b, func(s *fixture) {
-		repeat(b, "raw", onAllCores(s.signatures(), (*signature).reference))
-		repeat(b, "signature", onAllCores(s.signatures(), (*signature).verify))
-		repeat(b, "process", onAllCores(s.good, s.verifyCode))
+		repeat(b, "raw", newPerCoreWorkload(s.signatures(), (*signature).verifyWithLibrary))
+		repeat(b, "signature", newPerCoreWorkload(s.signatures(), (*signature).verify))
+		repeat(b, "process", newPerCoreWorkload(s.validCodes, s.verifyCode))
 		err := s.withServer(func(h *server) error {
-			repeat(b, "http", h.singles(s.good))
+			repeat(b, "http", h.newSingleWorkload(s.validCodes))
 			return nil
 		})
 		if err != nil {

@@ -24,31 +24,31 @@ import (
 )
 
 const (
-	bulkSenders = 8                        // authorities that push bulk batches concurrently
-	smallBatch  = 1000                     // events
-	bulkPiece   = 64 * statuslog.MaxEvents // events signed ahead of sending; bounds the benchmark's own memory
+	bulkSenders    = 8                        // authorities that push bulk batches concurrently
+	smallBatchSize = 1000                     // in events
+	bulkChunkSize  = 64 * statuslog.MaxEvents // events signed ahead of sending; bounds the benchmark's own memory
 )
 
 // A writer revokes credentials with consecutive handles and records the acknowledged writes. The
 // zero value is ready for use.
 type writer struct {
-	handles atomic.Uint64 // handles used so far
-	events  atomic.Int64  // acknowledged
+	handleCount atomic.Uint64 // handles used so far
+	ackedEvents atomic.Int64
 
-	mu     sync.Mutex
-	pushes []*push // acknowledged
+	mu          sync.Mutex
+	ackedPushes []*push
 }
 
 // A push is one write request. The cluster signs the push of an operated authority and may merge it
 // with others into one batch.
 type push struct {
-	by     *trusttest.Authority
-	first  uint64 // handle number of the first event
-	events int
+	authority   *trusttest.Authority
+	firstHandle uint64 // handle number of the first event
+	eventCount  int
 
-	number uint64 // number, signed and digest are unset if the authority is operated
-	signed []byte // released once acknowledged
-	digest trust.Digest
+	batchNumber uint64 // batchNumber, signedBatch and digest are unset if the authority is operated.
+	signedBatch []byte // released once acknowledged
+	digest      trust.Digest
 
 	position uint64 // from the receipt
 }
@@ -58,86 +58,86 @@ func handleAt(i uint64) (h trusttest.Handle) {
 	return h
 }
 
-func revocation(i uint64) statuslog.Event {
+func newRevocation(i uint64) statuslog.Event {
 	return trusttest.Event(handleAt(i), statuslog.StatusRevoked)
 }
 
-func revocations(first uint64, n int) []statuslog.Event {
+func newRevocations(firstHandle uint64, n int) []statuslog.Event {
 	events := make([]statuslog.Event, n)
 	for i := range events {
-		events[i] = revocation(first + uint64(i))
+		events[i] = newRevocation(firstHandle + uint64(i))
 	}
 
 	return events
 }
 
-// reserve returns the number of the first of n unused handles.
-func (w *writer) reserve(n int) uint64 { return w.handles.Add(uint64(n)) - uint64(n) }
+// reserveHandles returns the number of the first of n unused handles.
+func (w *writer) reserveHandles(n int) uint64 { return w.handleCount.Add(uint64(n)) - uint64(n) }
 
-// plan splits total events into pushes of at most size events, assigns them to the senders in turn,
-// and signs them on all cores. Pushes of operated authorities must have size 1.
-func (w *writer) plan(senders []*trusttest.Authority, total, size int) (all []*push) {
-	var signing errgroup.Group
-	signing.SetLimit(cores())
-	for left := total; left > 0; left -= size {
-		n := min(size, left)
-		p := &push{by: senders[len(all)%len(senders)], first: w.reserve(n), events: n}
-		all = append(all, p)
-		if p.by.Operated {
+// preparePushes splits eventCount events into pushes of at most batchSize events, assigns them to
+// the senders in turn, and signs them on all cores. For operated authorities, batchSize must be 1.
+func (w *writer) preparePushes(senders []*trusttest.Authority, eventCount, batchSize int) (pushes []*push) {
+	var group errgroup.Group
+	group.SetLimit(coreCount())
+	for remaining := eventCount; remaining > 0; remaining -= batchSize {
+		n := min(batchSize, remaining)
+		p := &push{authority: senders[len(pushes)%len(senders)], firstHandle: w.reserveHandles(n), eventCount: n}
+		pushes = append(pushes, p)
+		if p.authority.Operated {
 			continue
 		}
 
-		p.by.Number++
-		p.number = p.by.Number
-		signing.Go(func() error {
-			p.signed = p.by.SignBatch(p.number, revocations(p.first, n)...)
-			p.digest = sm3.Sum(p.signed)
+		p.authority.Number++
+		p.batchNumber = p.authority.Number
+		group.Go(func() error {
+			p.signedBatch = p.authority.SignBatch(p.batchNumber, newRevocations(p.firstHandle, n)...)
+			p.digest = sm3.Sum(p.signedBatch)
 			return nil
 		})
 	}
 
-	_ = signing.Wait() // never fails
-	return all
+	_ = group.Wait() // never fails
+	return pushes
 }
 
 // send sends a push, checks the receipt and records the write.
 func (w *writer) send(ctx context.Context, c *client.Client, p *push) (err error) {
-	var r api.Receipt
-	if p.by.Operated {
-		h := handleAt(p.first)
+	var receipt api.Receipt
+	if p.authority.Operated {
+		h := handleAt(p.firstHandle)
 		events := []api.Event{{Handle: hex.EncodeToString(h[:]), Status: statuslog.StatusRevoked.String()}}
-		r, err = c.PushEvents(ctx, p.by.Token, api.Events{Authority: p.by.Code, Events: events})
+		receipt, err = c.PushEvents(ctx, p.authority.Token, api.Events{Authority: p.authority.Code, Events: events})
 	} else {
-		r, err = pushBatch(ctx, c, p.by, p.signed)
+		receipt, err = pushBatch(ctx, c, p.authority, p.signedBatch)
 	}
 
 	if err != nil {
-		return fmt.Errorf("pushing events of %s: %w", p.by.Code, err)
+		return fmt.Errorf("pushing events of %s: %w", p.authority.Code, err)
 	}
 
-	p.position = r.Position
-	p.signed = nil
-	w.record(p)
-	return p.check(r)
+	p.position = receipt.Position
+	p.signedBatch = nil
+	w.recordPush(p)
+	return p.checkReceipt(receipt)
 }
 
-func (w *writer) record(p *push) {
+func (w *writer) recordPush(p *push) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
 
-	w.pushes = append(w.pushes, p)
-	w.events.Add(int64(p.events))
+	w.ackedPushes = append(w.ackedPushes, p)
+	w.ackedEvents.Add(int64(p.eventCount))
 }
 
-// check compares a receipt with the push.
-func (p *push) check(r api.Receipt) error {
-	complete := r.Province == p.by.Province &&
-		r.Authority == p.by.Code &&
+// checkReceipt compares a receipt with the push.
+func (p *push) checkReceipt(r api.Receipt) error {
+	isComplete := r.Province == p.authority.Province &&
+		r.Authority == p.authority.Code &&
 		r.Number > 0 &&
 		r.Index > 0 &&
 		!r.Digest.IsZero()
-	if !complete || (!p.by.Operated && (r.Number != p.number || r.Digest != p.digest)) {
-		return fmt.Errorf("%w: the receipt of batch %d of %s is %+v", errWrongResult, p.number, p.by.Code, r)
+	if !isComplete || (!p.authority.Operated && (r.Number != p.batchNumber || r.Digest != p.digest)) {
+		return fmt.Errorf("%w: the receipt of batch %d of %s is %+v", errWrongResult, p.batchNumber, p.authority.Code, r)
 	}
 
 	return nil
@@ -145,30 +145,30 @@ func (p *push) check(r api.Receipt) error {
 
 // pushBatch sends a signed batch and retries while the node is unavailable. A repeated batch never
 // counts twice.
-func pushBatch(ctx context.Context, c *client.Client, a *trusttest.Authority, signed []byte) (api.Receipt, error) {
+func pushBatch(ctx context.Context, c *client.Client, a *trusttest.Authority, signedBatch []byte) (api.Receipt, error) {
 	for {
-		if r, err := c.PushBatch(ctx, a.Token, signed); !retryable(err) || ctx.Err() != nil {
+		if r, err := c.PushBatch(ctx, a.Token, signedBatch); !isRetryable(err) || ctx.Err() != nil {
 			return r, err
 		}
 	}
 }
 
-func retryable(err error) bool {
+func isRetryable(err error) bool {
 	p, ok := errors.AsType[*client.ProblemError](err)
 	return (ok && p.Status == 503) || errors.Is(err, io.EOF) // a node closes a spare connection that stays unused
 }
 
-// throughput writes total events to the leader and returns the acknowledged events per second. The
-// senders run concurrently, each with one request in flight. Signing is not timed.
-func (w *writer) throughput(
+// measureThroughput writes eventCount events to the leader and returns the acknowledged events per
+// second. The senders run concurrently, each with one request in flight. Signing is not timed.
+func (w *writer) measureThroughput(
 	ctx context.Context,
 	c *localnet.Cluster,
 	senders []*trusttest.Authority,
-	total, size int,
+	eventCount, batchSize int,
 ) (float64, error) {
-	var took time.Duration
-	for left := total; left > 0; left -= bulkPiece {
-		all := w.plan(senders, min(left, bulkPiece), size)
+	var elapsed time.Duration
+	for remaining := eventCount; remaining > 0; remaining -= bulkChunkSize {
+		pushes := w.preparePushes(senders, min(remaining, bulkChunkSize), batchSize)
 		leader, err := c.WaitForLeader(ctx)
 		if err != nil {
 			return 0, err
@@ -178,8 +178,8 @@ func (w *writer) throughput(
 		start := time.Now()
 		for sender := range senders {
 			group.Go(func() (err error) {
-				for i := sender; i < len(all) && err == nil; i += len(senders) {
-					err = w.send(ctx, leader.Client, all[i])
+				for i := sender; i < len(pushes) && err == nil; i += len(senders) {
+					err = w.send(ctx, leader.Client, pushes[i])
 				}
 
 				return err
@@ -190,22 +190,22 @@ func (w *writer) throughput(
 			return 0, err
 		}
 
-		took += time.Since(start)
+		elapsed += time.Since(start)
 	}
 
-	return math.Round(float64(total) / took.Seconds()), nil
+	return math.Round(float64(eventCount) / elapsed.Seconds()), nil
 }
 
-// leaves returns the number of leaves that the log must have.
-func (w *writer) leaves() (n uint64) {
-	shared := map[uint64]bool{}
-	for _, p := range w.pushes {
-		if p.by.Operated {
-			shared[p.position] = true
+// leafCount returns the number of leaves that the log must have.
+func (w *writer) leafCount() (n uint64) {
+	sharedPositions := map[uint64]bool{}
+	for _, p := range w.ackedPushes {
+		if p.authority.Operated {
+			sharedPositions[p.position] = true
 		} else {
 			n++
 		}
 	}
 
-	return n + uint64(len(shared))
+	return n + uint64(len(sharedPositions))
 }

@@ -13,8 +13,8 @@ import (
 	"github.com/hutong-project/hutong/node/testbed/localnet"
 )
 
-// turnsEach is the number of turns into which each workload's time is divided.
-const turnsEach = 12
+// turnsPerWorkload is the number of turns into which each workload's time is divided.
+const turnsPerWorkload = 12
 
 // errWrongResult aborts a measurement, because the speed of a wrong result is meaningless.
 var errWrongResult = errors.New("wrong result")
@@ -28,31 +28,31 @@ func require(ok bool, message string) error {
 	return nil
 }
 
-func cores() int { return runtime.GOMAXPROCS(0) }
+func coreCount() int { return runtime.GOMAXPROCS(0) }
 
 // A workload is one thing to measure. Each of its workers repeats a call in its own goroutine.
 type workload struct {
-	workers []*worker
-	pieces  int       // operations per call
-	rates   []float64 // operations per second, by turn
+	workers    []*worker
+	opsPerCall int
+	rates      []float64 // operations per second, by turn
 }
 
 type worker struct {
-	call func() error // an error aborts the measurement
-	took latencies
+	call      func() error // an error aborts the measurement
+	durations latencies
 }
 
-func newWorkload(workers, pieces int, newCall func(worker int) func() error) *workload {
-	l := &workload{pieces: pieces}
-	for i := range workers {
+func newWorkload(workerCount, opsPerCall int, newCall func(worker int) func() error) *workload {
+	l := &workload{opsPerCall: opsPerCall}
+	for i := range workerCount {
 		l.workers = append(l.workers, &worker{call: newCall(i)})
 	}
 
 	return l
 }
 
-// stride separates the items at which workers start.
-const stride = 131
+// workerStride is the distance between the items at which consecutive workers start.
+const workerStride = 131
 
 // cycle returns a function that calls fn with the next item each time. It starts at index start and
 // wraps around.
@@ -64,40 +64,41 @@ func cycle[T any](items []T, start int, fn func(T) error) func() error {
 	}
 }
 
-// onAllCores returns a workload in which one worker per core cycles through items.
-func onAllCores[T any](items []T, fn func(T) error) *workload {
-	return newWorkload(cores(), 1, func(worker int) func() error { return cycle(items, worker*stride, fn) })
+// newPerCoreWorkload returns a workload in which one worker per core cycles through items.
+func newPerCoreWorkload[T any](items []T, fn func(T) error) *workload {
+	return newWorkload(coreCount(), 1, func(worker int) func() error { return cycle(items, worker*workerStride, fn) })
 }
 
-// turn runs all workers for d and records the rate. Calls in progress are finished and counted.
-func (l *workload) turn(d time.Duration) error {
+// runTurn runs all workers for duration and records the rate. Calls in progress are finished and
+// counted.
+func (l *workload) runTurn(duration time.Duration) error {
 	var calls atomic.Int64
 	start := time.Now()
 	err := localnet.Parallel(l.workers, func(w *worker) error {
-		before := len(w.took)
-		for last := time.Since(start); last < d; {
+		initialCount := len(w.durations)
+		for callStart := time.Since(start); callStart < duration; {
 			if err := w.call(); err != nil {
 				return err
 			}
 
-			now := time.Since(start)
-			w.took = append(w.took, now-last)
-			last = now
+			callEnd := time.Since(start)
+			w.durations = append(w.durations, callEnd-callStart)
+			callStart = callEnd
 		}
 
-		calls.Add(int64(len(w.took) - before))
+		calls.Add(int64(len(w.durations) - initialCount))
 		return nil
 	})
 
-	l.rates = append(l.rates, float64(calls.Load())*float64(l.pieces)/time.Since(start).Seconds())
+	l.rates = append(l.rates, float64(calls.Load())*float64(l.opsPerCall)/time.Since(start).Seconds())
 	return err
 }
 
-// alternate warms the workloads up and then measures each for d, in alternating turns. Each round
-// starts with a different workload.
-func alternate(ctx context.Context, d time.Duration, all ...*workload) error {
-	for _, l := range all {
-		if err := l.turn(d / turnsEach); err != nil {
+// runAlternately warms the workloads up and then measures each for duration, in alternating turns.
+// Each round starts with a different workload.
+func runAlternately(ctx context.Context, duration time.Duration, workloads ...*workload) error {
+	for _, load := range workloads {
+		if err := load.runTurn(duration / turnsPerWorkload); err != nil {
 			return err
 		}
 
@@ -105,15 +106,15 @@ func alternate(ctx context.Context, d time.Duration, all ...*workload) error {
 			return err
 		}
 
-		l.rates = nil
-		for _, w := range l.workers {
-			w.took = w.took[:0]
+		load.rates = nil
+		for _, w := range load.workers {
+			w.durations = w.durations[:0]
 		}
 	}
 
-	for round := range turnsEach {
-		for i := range all {
-			if err := all[(round+i)%len(all)].turn(d / turnsEach); err != nil {
+	for round := range turnsPerWorkload {
+		for i := range workloads {
+			if err := workloads[(round+i)%len(workloads)].runTurn(duration / turnsPerWorkload); err != nil {
 				return err
 			}
 
@@ -129,8 +130,8 @@ func alternate(ctx context.Context, d time.Duration, all ...*workload) error {
 // rate returns the median rate per second.
 func (l *workload) rate() float64 { return math.Round(median(l.rates)) }
 
-// over returns the median of the per-round ratios of l's rate to base's rate.
-func (l *workload) over(base *workload) float64 {
+// ratioTo returns the median of the per-round ratios of l's rate to base's rate.
+func (l *workload) ratioTo(base *workload) float64 {
 	ratios := make([]float64, len(l.rates))
 	for i := range ratios {
 		ratios[i] = l.rates[i] / base.rates[i]
@@ -140,18 +141,18 @@ func (l *workload) over(base *workload) float64 {
 }
 
 // latencies returns the durations of all measured calls.
-func (l *workload) latencies() (all latencies) {
+func (l *workload) latencies() (durations latencies) {
 	for _, w := range l.workers {
-		all = append(all, w.took...)
+		durations = append(durations, w.durations...)
 	}
 
-	return all
+	return durations
 }
 
 type latencies []time.Duration
 
-// time calls fn and records its duration.
-func (l *latencies) time(fn func() error) error {
+// measure calls fn and records its duration.
+func (l *latencies) measure(fn func() error) error {
 	start := time.Now()
 	err := fn()
 	*l = append(*l, time.Since(start))
@@ -166,8 +167,8 @@ func (l latencies) percentiles(unit time.Duration, decimals int) (p50, p99 float
 	}
 
 	slices.Sort(l)
-	at := func(i int) float64 { return round(float64(l[i])/float64(unit), decimals) }
-	return at((len(l) - 1) / 2), at((99*len(l)+99)/100 - 1)
+	valueAt := func(i int) float64 { return round(float64(l[i])/float64(unit), decimals) }
+	return valueAt((len(l) - 1) / 2), valueAt((99*len(l)+99)/100 - 1)
 }
 
 func median(values []float64) float64 {
