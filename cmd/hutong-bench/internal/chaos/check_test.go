@@ -23,147 +23,147 @@ const (
 func sample() (*history, finalLog) {
 	h := newHistory()
 	r := func(number, position, index uint64) receipt {
-		return receipt{number: number, position: position, index: index, digest: trust.Digest{1, byte(position)}}
+		return receipt{number: number, position: position, raftIndex: index, digest: trust.Digest{1, byte(position)}}
 	}
 
 	h.writes = []write{
 		{
-			client:    0,
-			node:      0,
-			boot:      1,
-			call:      1,
-			ret:       2,
-			authority: self,
-			handle:    handle{1},
-			number:    1,
-			outcome:   done,
-			receipt:   r(1, 0, 10),
+			client:      0,
+			node:        0,
+			boot:        1,
+			calledAt:    1,
+			returnedAt:  2,
+			authority:   self,
+			handle:      handle{1},
+			batchNumber: 1,
+			outcome:     outcomeDone,
+			receipt:     r(1, 0, 10),
 		},
 		{
-			client:    1,
-			node:      1,
-			boot:      1,
-			call:      3,
-			ret:       4,
-			authority: operated,
-			handle:    handle{2},
-			outcome:   done,
-			receipt:   r(1, 1, 11),
+			client:     1,
+			node:       1,
+			boot:       1,
+			calledAt:   3,
+			returnedAt: 4,
+			authority:  operated,
+			handle:     handle{2},
+			outcome:    outcomeDone,
+			receipt:    r(1, 1, 11),
 		},
-		{client: 0, node: 0, boot: 1, call: 5, ret: 6, authority: self, handle: handle{3}, number: 2},
-		{client: 1, node: 0, boot: 1, call: 7, ret: 8, authority: operated, handle: handle{4}},
+		{client: 0, node: 0, boot: 1, calledAt: 5, returnedAt: 6, authority: self, handle: handle{3}, batchNumber: 2},
+		{client: 1, node: 0, boot: 1, calledAt: 7, returnedAt: 8, authority: operated, handle: handle{4}},
 		{
-			client:    2,
-			node:      0,
-			boot:      1,
-			call:      9,
-			ret:       10,
-			authority: self,
-			handle:    handle{5},
-			number:    1,
-			outcome:   wrongNumber,
-			expected:  3,
-		},
-		{
-			client:    2,
-			node:      0,
-			boot:      1,
-			call:      11,
-			ret:       12,
-			authority: self,
-			handle:    handle{6},
-			number:    3,
-			outcome:   nothing,
+			client:         2,
+			node:           0,
+			boot:           1,
+			calledAt:       9,
+			returnedAt:     10,
+			authority:      self,
+			handle:         handle{5},
+			batchNumber:    1,
+			outcome:        outcomeWrongNumber,
+			expectedNumber: 3,
 		},
 		{
-			client:    0,
-			node:      2,
-			boot:      1,
-			call:      13,
-			ret:       14,
-			authority: self,
-			handle:    handle{1},
-			number:    1,
-			outcome:   done,
-			receipt:   r(1, 0, 13),
+			client:      2,
+			node:        0,
+			boot:        1,
+			calledAt:    11,
+			returnedAt:  12,
+			authority:   self,
+			handle:      handle{6},
+			batchNumber: 3,
+			outcome:     outcomeNoEffect,
 		},
 		{
-			client:    3,
-			node:      1,
-			boot:      1,
-			call:      3,
-			ret:       5,
-			authority: operated,
-			handle:    handle{7},
-			more:      []handle{{7, 1}},
-			outcome:   done,
-			receipt:   r(1, 1, 11),
+			client:      0,
+			node:        2,
+			boot:        1,
+			calledAt:    13,
+			returnedAt:  14,
+			authority:   self,
+			handle:      handle{1},
+			batchNumber: 1,
+			outcome:     outcomeDone,
+			receipt:     r(1, 0, 13),
 		},
 		{
-			client:    3,
-			node:      1,
-			boot:      1,
-			call:      17,
-			ret:       18,
-			authority: operated,
-			handle:    handle{8},
-			more:      []handle{{8, 1}},
-			outcome:   done,
-			receipt:   r(2, 3, 14),
+			client:            3,
+			node:              1,
+			boot:              1,
+			calledAt:          3,
+			returnedAt:        5,
+			authority:         operated,
+			handle:            handle{7},
+			additionalHandles: []handle{{7, 1}},
+			outcome:           outcomeDone,
+			receipt:           r(1, 1, 11),
+		},
+		{
+			client:            3,
+			node:              1,
+			boot:              1,
+			calledAt:          17,
+			returnedAt:        18,
+			authority:         operated,
+			handle:            handle{8},
+			additionalHandles: []handle{{8, 1}},
+			outcome:           outcomeDone,
+			receipt:           r(2, 3, 14),
 		},
 	}
 	h.reads = []read{
 		{
-			node:    0,
-			boot:    1,
-			call:    3,
-			ret:     4,
-			handle:  handle{1},
-			applied: 10,
-			size:    1,
-			root:    root(1),
-			present: true,
-			times:   1,
+			node:         0,
+			boot:         1,
+			calledAt:     3,
+			returnedAt:   4,
+			handle:       handle{1},
+			appliedIndex: 10,
+			logSize:      1,
+			root:         root(1),
+			isPresent:    true,
+			eventCount:   1,
 		},
 		{
-			node:     1,
-			boot:     1,
-			call:     5,
-			ret:      6,
-			handle:   handle{2},
-			applied:  11,
-			size:     2,
-			root:     root(2),
-			present:  true,
-			position: 1,
-			times:    1,
+			node:         1,
+			boot:         1,
+			calledAt:     5,
+			returnedAt:   6,
+			handle:       handle{2},
+			appliedIndex: 11,
+			logSize:      2,
+			root:         root(2),
+			isPresent:    true,
+			position:     1,
+			eventCount:   1,
 		},
-		{node: 2, boot: 1, call: 5, ret: 6, handle: handle{2}, applied: 10, size: 1, root: root(1)},
-		{node: 2, boot: 1, call: 15, ret: 16, handle: handle{4}, applied: 13, size: 3, root: root(3)},
+		{node: 2, boot: 1, calledAt: 5, returnedAt: 6, handle: handle{2}, appliedIndex: 10, logSize: 1, root: root(1)},
+		{node: 2, boot: 1, calledAt: 15, returnedAt: 16, handle: handle{4}, appliedIndex: 13, logSize: 3, root: root(3)},
 		{
-			node:    2,
-			boot:    1,
-			call:    15,
-			ret:     17,
-			handle:  handle{1},
-			linear:  true,
-			size:    3,
-			root:    root(3),
-			present: true,
-			times:   1,
+			node:           2,
+			boot:           1,
+			calledAt:       15,
+			returnedAt:     17,
+			handle:         handle{1},
+			isLinearizable: true,
+			logSize:        3,
+			root:           root(3),
+			isPresent:      true,
+			eventCount:     1,
 		},
 		{
-			node:     0,
-			boot:     1,
-			call:     19,
-			ret:      20,
-			handle:   handle{8, 1},
-			linear:   true,
-			size:     4,
-			root:     root(4),
-			present:  true,
-			position: 3,
-			times:    1,
+			node:           0,
+			boot:           1,
+			calledAt:       19,
+			returnedAt:     20,
+			handle:         handle{8, 1},
+			isLinearizable: true,
+			logSize:        4,
+			root:           root(4),
+			isPresent:      true,
+			position:       3,
+			eventCount:     1,
 		},
 	}
 	e := finalLog{
@@ -171,14 +171,14 @@ func sample() (*history, finalLog) {
 		batches: []batch{
 			{authority: self, number: 1, digest: r(1, 0, 0).digest, handles: []handle{{1}}},
 			{
-				authority: operated,
-				number:    1,
-				operator:  true,
-				digest:    r(1, 1, 0).digest,
-				handles:   []handle{{7}, {7, 1}, {2}},
+				authority:        operated,
+				number:           1,
+				isOperatorSigned: true,
+				digest:           r(1, 1, 0).digest,
+				handles:          []handle{{7}, {7, 1}, {2}},
 			},
 			{authority: self, number: 2, digest: r(2, 2, 0).digest, handles: []handle{{3}}},
-			{authority: operated, number: 2, operator: true, digest: r(2, 3, 0).digest, handles: []handle{{8}, {8, 1}}},
+			{authority: operated, number: 2, isOperatorSigned: true, digest: r(2, 3, 0).digest, handles: []handle{{8}, {8, 1}}},
 		},
 	}
 	return h, e
@@ -188,14 +188,14 @@ func root(n byte) trust.Digest { return trust.Digest{0xa0 + n} }
 
 // findings runs the checks as Run does.
 func findings(h *history, e finalLog) []error {
-	e.locate()
+	e.indexHandles()
 	return h.check(e)
 }
 
 // grow appends a batch to the log.
-func (e *finalLog) grow(b batch) {
-	e.batches = append(e.batches, b)
-	e.roots = append(e.roots, root(byte(len(e.roots))))
+func (l *finalLog) grow(b batch) {
+	l.batches = append(l.batches, b)
+	l.roots = append(l.roots, root(byte(len(l.roots))))
 }
 
 func TestCheckPasses(t *testing.T) {
@@ -227,7 +227,7 @@ func TestCheckFinds(t *testing.T) {
 			func(h *history, e *finalLog) { e.batches[0].digest[9]++ },
 			"its receipt says",
 		},
-		{"a receipt has another time", func(h *history, e *finalLog) { e.batches[0].recorded++ }, "its receipt says"},
+		{"a receipt has another time", func(h *history, e *finalLog) { e.batches[0].recordedAt++ }, "its receipt says"},
 		{
 			"a number is another one",
 			func(h *history, e *finalLog) { e.batches[2].number++ },
@@ -256,7 +256,7 @@ func TestCheckFinds(t *testing.T) {
 			"is lost",
 		},
 		{"a write of unknown outcome is there in part", func(h *history, e *finalLog) {
-			h.writes[8].outcome = unknown
+			h.writes[8].outcome = outcomeUnknown
 			h.writes[8].receipt = receipt{}
 			e.batches[3].handles = e.batches[3].handles[:1]
 			h.reads = h.reads[:5]
@@ -272,17 +272,17 @@ func TestCheckFinds(t *testing.T) {
 			"which no client sent",
 		},
 		{"an authority's batches are merged", func(h *history, e *finalLog) {
-			h.writes[2].number = 1
+			h.writes[2].batchNumber = 1
 			e.batches[0].handles = append(e.batches[0].handles, handle{3})
 			e.batches = append(e.batches[:2:2], e.batches[3:]...)
 		}, "in a batch that an authority signed"},
 		{"a write joins a batch that was answered before it began", func(h *history, e *finalLog) {
-			h.writes[7].call = 15
-			h.writes[7].ret = 16
+			h.writes[7].calledAt = 15
+			h.writes[7].returnedAt = 16
 		}, "after another one in its batch returned"},
 		{"a batch that an authority signed is shared", func(h *history, e *finalLog) {
-			h.writes[8].number = 1
-			h.writes[7].number = 1
+			h.writes[8].batchNumber = 1
+			h.writes[7].batchNumber = 1
 		}, "the digest 01010000"},
 		{"the number of the cluster's batches has a gap", func(h *history, e *finalLog) {
 			h.writes[8].receipt.number = 3
@@ -290,7 +290,7 @@ func TestCheckFinds(t *testing.T) {
 		}, "not linearizable"},
 		{
 			"a repetition gets another receipt",
-			func(h *history, e *finalLog) { h.writes[6].receipt.recorded++ },
+			func(h *history, e *finalLog) { h.writes[6].receipt.recordedAt++ },
 			"write 01000000 belongs to",
 		},
 		{
@@ -311,15 +311,15 @@ func TestCheckFinds(t *testing.T) {
 			h.writes = append(h.writes, w)
 		}, "number {"},
 		{"the wrong expected number", func(h *history, e *finalLog) {
-			h.writes[4].expected = 2
-			h.writes[4].call = 15
-			h.writes[4].ret = 16
-			h.writes[2].outcome = done
-			h.writes[2].receipt = receipt{number: 2, position: 2, index: 12, digest: e.batches[2].digest}
+			h.writes[4].expectedNumber = 2
+			h.writes[4].calledAt = 15
+			h.writes[4].returnedAt = 16
+			h.writes[2].outcome = outcomeDone
+			h.writes[2].receipt = receipt{number: 2, position: 2, raftIndex: 12, digest: e.batches[2].digest}
 		}, "not linearizable"},
 		{"a later write is ordered before an earlier one", func(h *history, e *finalLog) {
-			h.writes[0].call = 20
-			h.writes[0].ret = 21
+			h.writes[0].calledAt = 20
+			h.writes[0].returnedAt = 21
 			h.writes[6] = h.writes[7]
 			h.reads = h.reads[:4]
 		}, "not linearizable"},
@@ -330,55 +330,55 @@ func TestCheckFinds(t *testing.T) {
 		},
 		{
 			"a node shows more than there is",
-			func(h *history, e *finalLog) { h.reads[3].size = 5 },
+			func(h *history, e *finalLog) { h.reads[3].logSize = 5 },
 			"in the end there are 4",
 		},
 		{"a linearizable read is older than an acknowledged write", func(h *history, e *finalLog) {
-			h.reads[4].call = 19
-			h.reads[4].ret = 20
+			h.reads[4].calledAt = 19
+			h.reads[4].returnedAt = 20
 		}, "linearizable read"},
 		{"a linearizable read is older than another node's answer", func(h *history, e *finalLog) {
-			h.reads[4].size = 2
+			h.reads[4].logSize = 2
 			h.reads[4].root = root(2)
-			h.writes[2].outcome = unknown
-			h.reads[3].ret = 14
-			h.reads[3].call = 13
+			h.writes[2].outcome = outcomeUnknown
+			h.reads[3].returnedAt = 14
+			h.reads[3].calledAt = 13
 		}, "linearizable read"},
 		{
 			"a node hides what its log holds",
-			func(h *history, e *finalLog) { h.reads[0].present = false },
+			func(h *history, e *finalLog) { h.reads[0].isPresent = false },
 			"present false",
 		},
 		{"a node shows what its log does not hold", func(h *history, e *finalLog) {
-			h.reads[3].present = true
-			h.reads[3].times = 1
+			h.reads[3].isPresent = true
+			h.reads[3].eventCount = 1
 		}, "present true"},
-		{"a node shows an event twice", func(h *history, e *finalLog) { h.reads[0].times = 2 }, "2 times"},
+		{"a node shows an event twice", func(h *history, e *finalLog) { h.reads[0].eventCount = 2 }, "2 times"},
 		{
 			"a node has applied an index and lacks its write",
-			func(h *history, e *finalLog) { h.reads[2].applied = 11 },
+			func(h *history, e *finalLog) { h.reads[2].appliedIndex = 11 },
 			"has applied 11",
 		},
 		{"a node goes back", func(h *history, e *finalLog) {
 			h.reads = append(h.reads, read{
-				node:    1,
-				boot:    1,
-				call:    7,
-				ret:     8,
-				handle:  handle{4},
-				applied: 10,
-				size:    1,
-				root:    root(1),
+				node:         1,
+				boot:         1,
+				calledAt:     7,
+				returnedAt:   8,
+				handle:       handle{4},
+				appliedIndex: 10,
+				logSize:      1,
+				root:         root(1),
 			})
 			h.writes[1].node = 0
 			h.writes[7].node = 0
 		}, "without a restart"},
 		{"a node forgets what it acknowledged", func(h *history, e *finalLog) {
-			h.reads = append(h.reads, read{node: 0, boot: 1, call: 3, ret: 5, handle: handle{4}, root: root(0)})
+			h.reads = append(h.reads, read{node: 0, boot: 1, calledAt: 3, returnedAt: 5, handle: handle{4}, root: root(0)})
 		}, "acknowledged position 0"},
 		{
 			"an unexpected response",
-			func(h *history, e *finalLog) { h.noteError(client.ErrResponse) },
+			func(h *history, e *finalLog) { h.recordIfUnexpected(client.ErrResponse) },
 			"no node should give",
 		},
 	} {
@@ -396,14 +396,14 @@ func TestCheckFinds(t *testing.T) {
 func TestRestartedNodeMayShowLess(t *testing.T) {
 	h, e := sample()
 	h.reads = append(h.reads, read{
-		node:    1,
-		boot:    2,
-		call:    7,
-		ret:     8,
-		handle:  handle{4},
-		applied: 10,
-		size:    1,
-		root:    root(1),
+		node:         1,
+		boot:         2,
+		calledAt:     7,
+		returnedAt:   8,
+		handle:       handle{4},
+		appliedIndex: 10,
+		logSize:      1,
+		root:         root(1),
 	})
 	if wrong := findings(h, e); len(wrong) > 0 {
 		t.Errorf("check = %v, want nothing", wrong)
@@ -414,47 +414,47 @@ func TestRestartedNodeMayShowLess(t *testing.T) {
 func TestUnknownOutcomeMayTakeEffectLate(t *testing.T) {
 	h, e := sample()
 	for i, at := range map[int]time.Duration{1: 30, 7: 30, 8: 60} {
-		h.writes[i].call = at
-		h.writes[i].ret = at + 1
+		h.writes[i].calledAt = at
+		h.writes[i].returnedAt = at + 1
 	}
 
-	h.writes[2].ret = 6
-	h.writes[6].outcome = nothing
+	h.writes[2].returnedAt = 6
+	h.writes[6].outcome = outcomeNoEffect
 	h.reads = nil
-	h.writes[4].call = 40
-	h.writes[4].ret = 41
+	h.writes[4].calledAt = 40
+	h.writes[4].returnedAt = 41
 	if wrong := findings(h, e); len(wrong) > 0 {
 		t.Errorf("check(effect after the call) = %v, want nothing", wrong)
 	}
 
-	h.writes[2].call = 50
-	h.writes[2].ret = 51
+	h.writes[2].calledAt = 50
+	h.writes[2].returnedAt = 51
 	if wrong := findings(h, e); len(wrong) == 0 {
 		t.Error("check(effect before the call) = nothing, want a finding: a refusal had counted it")
 	}
 }
 
 func TestCheckCoverage(t *testing.T) {
-	good := Report{Faults: map[string]int{"kill": 8}, OnLeader: 1, Reads: least, Linear: least}
+	good := Report{FaultsByKind: map[string]int{"kill": 8}, LeaderFaults: 1, Reads: minOperations, LinearizableReads: minOperations}
 	for _, c := range []struct {
 		name   string
 		change func(r *Report)
 		want   bool
 	}{
 		{"all there", func(*Report) {}, true},
-		{"too few faults", func(r *Report) { r.Faults = map[string]int{"kill": 7} }, false},
-		{"no fault on the leader", func(r *Report) { r.OnLeader = 0 }, false},
+		{"too few faults", func(r *Report) { r.FaultsByKind = map[string]int{"kill": 7} }, false},
+		{"no fault on the leader", func(r *Report) { r.LeaderFaults = 0 }, false},
 		{"no reads", func(r *Report) { r.Reads = 0 }, false},
-		{"no linearizable reads", func(r *Report) { r.Linear = 0 }, false},
+		{"no linearizable reads", func(r *Report) { r.LinearizableReads = 0 }, false},
 	} {
 		r := good
 		c.change(&r)
-		if err := r.checkCoverage(Options{Faults: 8, For: time.Second}); (err == nil) != c.want {
+		if err := r.checkCoverage(Options{MinFaults: 8, Duration: time.Second}); (err == nil) != c.want {
 			t.Errorf("%s: proves = %v, want void %v", c.name, err, !c.want)
 		}
 	}
 
-	for _, o := range []Options{{Cuts: true}, {FullDisk: true}, {Liar: true}, {Clocks: "node"}} {
+	for _, o := range []Options{{NetworkFaults: true}, {FullDisk: true}, {Liar: true}, {ClockJumpBinary: "node"}} {
 		if err := good.checkCoverage(o); err == nil {
 			t.Errorf("proves(%+v) of a run without such a fault = nil, want void", o)
 		}
@@ -463,7 +463,7 @@ func TestCheckCoverage(t *testing.T) {
 	for _, c := range []struct {
 		before, after int
 		want          bool
-	}{{least, least, true}, {least - 1, least, false}, {least, least - 1, false}} {
+	}{{minOperations, minOperations, true}, {minOperations - 1, minOperations, false}, {minOperations, minOperations - 1, false}} {
 		if err := checkLoad(c.before, c.after); (err == nil) != c.want {
 			t.Errorf("loaded(%d, %d) = %v, want void %v", c.before, c.after, err, !c.want)
 		}
@@ -473,14 +473,14 @@ func TestCheckCoverage(t *testing.T) {
 // After a restore, the writes in the backup must be unchanged, and later writes must not reappear.
 func TestAfterARestore(t *testing.T) {
 	h, e := sample()
-	e.locate()
-	next := h.after(e, savedBackup{size: 2})
+	e.indexHandles()
+	next := h.afterRestore(e, savedBackup{logSize: 2})
 	left := finalLog{batches: e.batches[:2], roots: e.roots[:3]}
 	if wrong := findings(next, left); len(wrong) > 0 {
 		t.Errorf("check(what the backup holds) = %v, want nothing", wrong)
 	}
 
-	if n := next.acknowledged(next.now()); n != 0 {
+	if n := next.countAcknowledged(next.now()); n != 0 {
 		t.Errorf("acknowledged() = %d, want none yet", n)
 	}
 
@@ -488,7 +488,7 @@ func TestAfterARestore(t *testing.T) {
 		t.Error("check(a batch that came after the backup) = nothing, want a finding")
 	}
 
-	left.batches[1].recorded++
+	left.batches[1].recordedAt++
 	if wrong := findings(next, left); len(wrong) == 0 {
 		t.Error("check(another time than before the restore) = nothing, want a finding")
 	}

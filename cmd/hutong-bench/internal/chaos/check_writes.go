@@ -10,43 +10,43 @@ import (
 // checkReceipts checks that receipts are unique. Apart from the Raft index, each write and each
 // digest has one receipt. Each position and each batch number of an authority has one digest. Only
 // operated writes share a batch.
-func (h *history) checkReceipts() (wrong []error) {
-	type place struct {
+func (h *history) checkReceipts() (violations []error) {
+	type batchID struct {
 		authority string
 		number    uint64
 	}
 	byHandle := map[handle]receipt{}
 	byDigest := map[trust.Digest]receipt{}
 	byPosition := map[uint64]trust.Digest{}
-	byPlace := map[place]trust.Digest{}
-	signer := map[trust.Digest]handle{}
+	byBatchID := map[batchID]trust.Digest{}
+	ownersByDigest := map[trust.Digest]handle{}
 	for _, w := range h.writes {
-		if w.outcome != done {
+		if w.outcome != outcomeDone {
 			continue
 		}
 
 		r := w.receipt
-		r.index = 0
-		wrong = append(wrong, oneOwner("write", byHandle, w.handle, r)...)
-		wrong = append(wrong, oneOwner("batch", byDigest, r.digest, r)...)
-		wrong = append(wrong, oneOwner("position", byPosition, r.position, r.digest)...)
-		wrong = append(wrong, oneOwner("number", byPlace, place{w.authority, r.number}, r.digest)...)
+		r.raftIndex = 0
+		violations = append(violations, recordUniqueOwner("write", byHandle, w.handle, r)...)
+		violations = append(violations, recordUniqueOwner("batch", byDigest, r.digest, r)...)
+		violations = append(violations, recordUniqueOwner("position", byPosition, r.position, r.digest)...)
+		violations = append(violations, recordUniqueOwner("number", byBatchID, batchID{w.authority, r.number}, r.digest)...)
 		owner := w.handle
-		if w.operated() {
+		if w.isOperated() {
 			owner = handle{}
 		}
 
-		wrong = append(wrong, oneOwner("the digest", signer, r.digest, owner)...)
+		violations = append(violations, recordUniqueOwner("the digest", ownersByDigest, r.digest, owner)...)
 	}
 
-	return wrong
+	return violations
 }
 
-func oneOwner[K, V comparable](what string, owners map[K]V, key K, owner V) []error {
-	was, seen := owners[key]
+func recordUniqueOwner[K, V comparable](keyKind string, owners map[K]V, key K, owner V) []error {
+	previousOwner, seen := owners[key]
 	owners[key] = owner
-	if seen && was != owner {
-		return []error{fmt.Errorf("%s %v belongs to %+v and to %+v", what, key, was, owner)}
+	if seen && previousOwner != owner {
+		return []error{fmt.Errorf("%s %v belongs to %+v and to %+v", keyKind, key, previousOwner, owner)}
 	}
 
 	return nil
@@ -54,103 +54,103 @@ func oneOwner[K, V comparable](what string, owners map[K]V, key K, owner V) []er
 
 // checkFinalLog checks that every acknowledged write is complete and in the batch that its receipt
 // describes. The log must not contain rejected writes, duplicate events, or events that no client sent.
-func (h *history) checkFinalLog(e finalLog) (wrong []error) {
-	possible := map[handle]write{} // the last write of each handle that may be in the log
+func (h *history) checkFinalLog(final finalLog) (violations []error) {
+	possibleWrites := map[handle]write{} // the last write of each handle that may be in the log
 	for _, w := range h.writes {
-		if w.outcome == done || w.outcome == unknown {
-			for _, one := range w.handles() {
-				possible[one] = w
+		if w.outcome == outcomeDone || w.outcome == outcomeUnknown {
+			for _, eventHandle := range w.handles() {
+				possibleWrites[eventHandle] = w
 			}
 		}
 	}
 
 	for _, w := range h.writes {
-		wrong = append(wrong, e.checkWrite(&w, possible)...)
+		violations = append(violations, final.checkWrite(&w, possibleWrites)...)
 	}
 
-	seen := map[handle]int{}
-	for position, b := range e.batches {
+	positionsByHandle := map[handle]int{}
+	for position, b := range final.batches {
 		writes := map[handle]bool{}
-		for _, one := range b.handles {
-			if was, twice := seen[one]; twice && one != (handle{}) {
-				wrong = append(
-					wrong,
-					fmt.Errorf("event %x counted twice: at positions %d and %d", one[:4], was, position),
+		for _, eventHandle := range b.handles {
+			if earlierPosition, isDuplicate := positionsByHandle[eventHandle]; isDuplicate && eventHandle != (handle{}) {
+				violations = append(
+					violations,
+					fmt.Errorf("event %x counted twice: at positions %d and %d", eventHandle[:4], earlierPosition, position),
 				)
 			}
 
-			seen[one] = position
-			w, sent := possible[one]
-			if !sent {
-				wrong = append(
-					wrong,
-					fmt.Errorf("position %d contains event %x, which no client sent", position, one[:4]),
+			positionsByHandle[eventHandle] = position
+			w, wasSent := possibleWrites[eventHandle]
+			if !wasSent {
+				violations = append(
+					violations,
+					fmt.Errorf("position %d contains event %x, which no client sent", position, eventHandle[:4]),
 				)
 				continue
 			}
 
 			writes[w.handle] = true
-			if b.authority != w.authority || b.operator != w.operated() || (!w.operated() && b.number != w.number) {
-				wrong = append(
-					wrong,
+			if b.authority != w.authority || b.isOperatorSigned != w.isOperated() || (!w.isOperated() && b.number != w.batchNumber) {
+				violations = append(
+					violations,
 					fmt.Errorf("position %d contains number %d of %s, operator %v; write %x in it has number %d of %s",
-						position, b.number, b.authority, b.operator, w.handle[:4], w.number, w.authority),
+						position, b.number, b.authority, b.isOperatorSigned, w.handle[:4], w.batchNumber, w.authority),
 				)
 			}
 
-			for _, other := range w.handles() {
-				if !slices.Contains(b.handles, other) {
-					wrong = append(
-						wrong,
+			for _, otherHandle := range w.handles() {
+				if !slices.Contains(b.handles, otherHandle) {
+					violations = append(
+						violations,
 						fmt.Errorf("position %d contains event %x and not event %x of the same write",
-							position, one[:4], other[:4]),
+							position, eventHandle[:4], otherHandle[:4]),
 					)
 				}
 			}
 		}
 
-		if !b.operator && len(writes) > 1 {
-			wrong = append(
-				wrong,
+		if !b.isOperatorSigned && len(writes) > 1 {
+			violations = append(
+				violations,
 				fmt.Errorf("position %d contains %d writes in a batch that an authority signed", position, len(writes)),
 			)
 		}
 	}
 
-	return wrong
+	return violations
 }
 
 // checkWrite compares the outcome of one write with the log.
-func (e *finalLog) checkWrite(w *write, possible map[handle]write) (wrong []error) {
-	for _, one := range w.handles() {
-		final, found := e.positions[one]
-		final.index = w.receipt.index
-		_, may := possible[one]
+func (l *finalLog) checkWrite(w *write, possibleWrites map[handle]write) (violations []error) {
+	for _, eventHandle := range w.handles() {
+		finalReceipt, found := l.receiptsByHandle[eventHandle]
+		finalReceipt.raftIndex = w.receipt.raftIndex
+		_, isPossible := possibleWrites[eventHandle]
 		switch {
-		case w.outcome == done && !found:
-			wrong = append(
-				wrong,
-				fmt.Errorf("event %x was acknowledged at position %d and is lost", one[:4], w.receipt.position),
+		case w.outcome == outcomeDone && !found:
+			violations = append(
+				violations,
+				fmt.Errorf("event %x was acknowledged at position %d and is lost", eventHandle[:4], w.receipt.position),
 			)
-		case w.outcome == done && final.position != w.receipt.position:
-			wrong = append(
-				wrong,
+		case w.outcome == outcomeDone && finalReceipt.position != w.receipt.position:
+			violations = append(
+				violations,
 				fmt.Errorf("event %x was acknowledged at position %d but is at %d",
-					one[:4], w.receipt.position, final.position),
+					eventHandle[:4], w.receipt.position, finalReceipt.position),
 			)
-		case w.outcome == done && final != w.receipt:
-			wrong = append(
-				wrong,
-				fmt.Errorf("event %x is in batch %+v, its receipt says %+v", one[:4], final, w.receipt),
+		case w.outcome == outcomeDone && finalReceipt != w.receipt:
+			violations = append(
+				violations,
+				fmt.Errorf("event %x is in batch %+v, its receipt says %+v", eventHandle[:4], finalReceipt, w.receipt),
 			)
-		case !may && found:
-			wrong = append(
-				wrong,
+		case !isPossible && found:
+			violations = append(
+				violations,
 				fmt.Errorf("event %x is at position %d although the outcome was %s (%s)",
-					one[:4], final.position, w.outcome, w.why),
+					eventHandle[:4], finalReceipt.position, w.outcome, w.errText),
 			)
 		}
 	}
 
-	return wrong
+	return violations
 }

@@ -17,24 +17,24 @@ import (
 )
 
 const (
-	callWithin = 2 * time.Second // client timeout
-	attempts   = 4               // to send a batch whose outcome is unknown
-	recentMax  = 256
+	callTimeout     = 2 * time.Second // client timeout
+	maxSendAttempts = 4               // for a batch whose outcome is unknown
+	maxRecentValues = 256
 )
 
-// recent keeps the last recentMax values. It is safe for concurrent use.
-type recent[T any] struct {
+// recentValues keeps the last maxRecentValues values. It is safe for concurrent use.
+type recentValues[T any] struct {
 	mu     sync.Mutex
 	values []T
 }
 
-func (r *recent[T]) add(v T) {
+func (r *recentValues[T]) add(v T) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	r.values = append(r.values[max(0, len(r.values)+1-recentMax):], v)
+	r.values = append(r.values[max(0, len(r.values)+1-maxRecentValues):], v)
 }
 
-func (r *recent[T]) pick(rng *rand.Rand) (v T, ok bool) {
+func (r *recentValues[T]) pickRandom(rng *rand.Rand) (v T, ok bool) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 
@@ -47,25 +47,25 @@ func (r *recent[T]) pick(rng *rand.Rand) (v T, ok bool) {
 
 // A workload is the state that all callers share.
 type workload struct {
-	cluster *cluster
-	history *history
-	handles recent[handle]      // written; readers look them up
-	batches recent[signedBatch] // acknowledged; writers repeat them
-	index   maximum             // Raft index of the receipts
+	cluster         *cluster
+	history         *history
+	writtenHandles  recentValues[handle]      // readers look these up
+	ackedBatches    recentValues[signedBatch] // writers repeat these
+	maxReceiptIndex atomicMax                 // highest Raft index in any receipt
 }
 
 type signedBatch struct {
 	handle handle
 	number uint64
-	signed []byte
+	raw    []byte
 }
 
 // A caller is a client with one request in flight.
 type caller struct {
 	*workload
-	number int
-	rng    *rand.Rand
-	guess  uint64 // batch number that the log probably expects next
+	id              int
+	rng             *rand.Rand
+	nextBatchNumber uint64 // a guess at the number that the log expects next
 }
 
 func newHandle() (h handle) {
@@ -73,33 +73,33 @@ func newHandle() (h handle) {
 	return h
 }
 
-func revocation(h handle) statuslog.Event { return trusttest.Event(h, statuslog.StatusRevoked) }
+func newRevocation(h handle) statuslog.Event { return trusttest.Event(h, statuslog.StatusRevoked) }
 
-func (c *caller) anyNode() *node { return c.cluster.nodes[c.rng.IntN(nodes)] }
+func (c *caller) randomNode() *node { return c.cluster.nodes[c.rng.IntN(clusterSize)] }
 
 // backoff keeps a caller from flooding an unavailable cluster. It reports whether ctx is still active.
-func (c *caller) backoff(ctx context.Context) bool { return sleep(ctx, c.rng, 5, 45) }
+func (c *caller) backoff(ctx context.Context) bool { return sleepRandom(ctx, c.rng, 5, 45) }
 
 // writeSigned pushes a batch that the authority signs, and retries it on any node if the outcome is
 // unknown. One call in ten repeats an acknowledged batch instead. Several callers compete for the
 // authority's batch numbers.
 func (c *caller) writeSigned(ctx context.Context) {
-	if old, ok := c.batches.pick(c.rng); ok && c.rng.IntN(10) == 0 {
-		c.push(ctx, old)
+	if ackedBatch, ok := c.ackedBatches.pickRandom(c.rng); ok && c.rng.IntN(10) == 0 {
+		c.pushBatch(ctx, ackedBatch)
 		return
 	}
 
-	b := signedBatch{handle: newHandle(), number: max(c.guess, 1)}
-	b.signed = c.cluster.signer.SignBatch(b.number, revocation(b.handle))
-	c.handles.add(b.handle)
-	for range attempts {
-		switch w := c.push(ctx, b); {
-		case w.outcome == done:
-			c.guess = b.number + 1
-			c.batches.add(b)
+	b := signedBatch{handle: newHandle(), number: max(c.nextBatchNumber, 1)}
+	b.raw = c.cluster.signingAuthority.SignBatch(b.number, newRevocation(b.handle))
+	c.writtenHandles.add(b.handle)
+	for range maxSendAttempts {
+		switch w := c.pushBatch(ctx, b); {
+		case w.outcome == outcomeDone:
+			c.nextBatchNumber = b.number + 1
+			c.ackedBatches.add(b)
 			return
-		case w.outcome == wrongNumber:
-			c.guess = w.expected
+		case w.outcome == outcomeWrongNumber:
+			c.nextBatchNumber = w.expectedNumber
 			return
 		case !c.backoff(ctx):
 			return
@@ -107,13 +107,13 @@ func (c *caller) writeSigned(ctx context.Context) {
 	}
 }
 
-func (c *caller) push(ctx context.Context, b signedBatch) write {
-	a := c.cluster.signer
-	return c.call(
+func (c *caller) pushBatch(ctx context.Context, b signedBatch) write {
+	a := c.cluster.signingAuthority
+	return c.sendWrite(
 		ctx,
-		write{authority: a.Code, handle: b.handle, number: b.number},
-		func(ctx context.Context, to *client.Client) (api.Receipt, error) {
-			return to.PushBatch(ctx, a.Token, b.signed)
+		write{authority: a.Code, handle: b.handle, batchNumber: b.number},
+		func(ctx context.Context, nodeClient *client.Client) (api.Receipt, error) {
+			return nodeClient.PushBatch(ctx, a.Token, b.raw)
 		},
 	)
 }
@@ -121,111 +121,111 @@ func (c *caller) push(ctx context.Context, b signedBatch) write {
 // writeOperated sends one to three events for the cluster to sign. It never retries, because a
 // retry would create another batch.
 func (c *caller) writeOperated(ctx context.Context) {
-	a := c.cluster.operated
-	w := write{authority: a.Code, handle: newHandle()}
+	authority := c.cluster.operatedAuthority
+	w := write{authority: authority.Code, handle: newHandle()}
 	for range c.rng.IntN(3) {
-		w.more = append(w.more, newHandle())
+		w.additionalHandles = append(w.additionalHandles, newHandle())
 	}
 
-	in := api.Events{Authority: a.Code}
+	request := api.Events{Authority: authority.Code}
 	for _, h := range w.handles() {
-		c.handles.add(h)
-		in.Events = append(in.Events, api.Event{Handle: hex.EncodeToString(h[:]), Status: "revoked"})
+		c.writtenHandles.add(h)
+		request.Events = append(request.Events, api.Event{Handle: hex.EncodeToString(h[:]), Status: "revoked"})
 	}
 
-	w = c.call(ctx, w, func(ctx context.Context, to *client.Client) (api.Receipt, error) {
-		return to.PushEvents(ctx, a.Token, in)
+	w = c.sendWrite(ctx, w, func(ctx context.Context, nodeClient *client.Client) (api.Receipt, error) {
+		return nodeClient.PushEvents(ctx, authority.Token, request)
 	})
-	if w.outcome != done {
+	if w.outcome != outcomeDone {
 		c.backoff(ctx)
 	}
 }
 
-// call sends a write to a random node and records it.
-func (c *caller) call(
+// sendWrite sends a write to a random node and records it.
+func (c *caller) sendWrite(
 	ctx context.Context,
 	w write,
 	post func(context.Context, *client.Client) (api.Receipt, error),
 ) write {
-	ctx, cancel := context.WithTimeout(ctx, callWithin)
+	ctx, cancel := context.WithTimeout(ctx, callTimeout)
 	defer cancel()
 
-	n := c.anyNode()
-	w.client = c.number
-	w.node = n.number
-	w.boot = n.boot()
-	w.call = c.history.now()
+	n := c.randomNode()
+	w.client = c.id
+	w.node = n.index
+	w.boot = n.bootID()
+	w.calledAt = c.history.now()
 	r, err := post(ctx, n.Client)
-	w.ret = c.history.now()
+	w.returnedAt = c.history.now()
 	if err != nil {
-		w.outcome, w.expected = outcomeOf(err)
-		w.why = err.Error()
-		c.history.noteError(err)
+		w.outcome, w.expectedNumber = outcomeOf(err)
+		w.errText = err.Error()
+		c.history.recordIfUnexpected(err)
 	} else {
-		w.outcome = done
+		w.outcome = outcomeDone
 		w.receipt = receipt{
-			number:   r.Number,
-			position: r.Position,
-			recorded: r.Recorded,
-			index:    r.Index,
-			digest:   r.Digest,
+			number:     r.Number,
+			position:   r.Position,
+			recordedAt: r.Recorded,
+			raftIndex:  r.Index,
+			digest:     r.Digest,
 		}
-		if w.boot == n.boot() {
-			n.shown.raise(r.Position + 1)
+		if w.boot == n.bootID() {
+			n.maxShownSize.raise(r.Position + 1)
 		}
 
-		c.index.raise(r.Index)
+		c.maxReceiptIndex.raise(r.Index)
 	}
 
 	c.history.addWrite(w)
 	return w
 }
 
-// outcomeOf returns what docs/formats/http.md lets a client conclude from an error. expected is set
-// with wrongNumber.
-func outcomeOf(err error) (o outcome, expected uint64) {
+// outcomeOf returns what docs/formats/http.md lets a client conclude from an error. expectedNumber
+// is set with outcomeWrongNumber.
+func outcomeOf(err error) (o outcome, expectedNumber uint64) {
 	if p, ok := errors.AsType[*client.ProblemError](err); ok {
 		switch p.Code {
 		case "no-leader", "busy", "not-ready", "too-many-requests", "from-future":
 			// from-future: the node's clock was set back
-			return nothing, 0
+			return outcomeNoEffect, 0
 		case "wrong-number":
-			return wrongNumber, p.Expected
+			return outcomeWrongNumber, p.Expected
 		}
 	} else if op, ok := errors.AsType[*net.OpError](err); ok && op.Op == "dial" {
-		return nothing, 0
+		return outcomeNoEffect, 0
 	}
 
-	return unknown, 0
+	return outcomeUnknown, 0
 }
 
 // read looks up a recent handle at a random node. The read is linearizable, or at the index of the
 // newest receipt, or local after a request for the node's applied index.
 func (c *caller) read(ctx context.Context) {
-	h, ok := c.handles.pick(c.rng)
+	h, ok := c.writtenHandles.pickRandom(c.rng)
 	if !ok {
 		c.backoff(ctx)
 		return
 	}
 
-	ctx, cancel := context.WithTimeout(ctx, callWithin)
+	ctx, cancel := context.WithTimeout(ctx, callTimeout)
 	defer cancel()
 
-	n := c.anyNode()
+	n := c.randomNode()
 	r := c.history.beginRead(n, h)
 	freshness := client.Local()
-	var p api.ProvinceState
+	var provinceState api.ProvinceState
 	var err error
 	switch c.rng.IntN(4) {
 	case 0, 1:
-		r.linear = true
+		r.isLinearizable = true
 		freshness = client.Linearizable()
 	case 2:
-		if r.applied = c.index.Load(); r.applied > 0 {
-			freshness = client.AtIndex(r.applied)
+		if r.appliedIndex = c.maxReceiptIndex.Load(); r.appliedIndex > 0 {
+			freshness = client.AtIndex(r.appliedIndex)
 		}
 	default:
-		p, r.applied, err = n.ProvinceState(ctx, code)
+		provinceState, r.appliedIndex, err = n.ProvinceState(ctx, localProvince)
 	}
 
 	if err == nil {
@@ -233,11 +233,11 @@ func (c *caller) read(ctx context.Context) {
 	}
 
 	if err != nil {
-		c.history.missed.Add(1)
-		c.history.noteError(err)
+		c.history.failedReadCount.Add(1)
+		c.history.recordIfUnexpected(err)
 		c.backoff(ctx)
 		return
 	}
 
-	n.shown.raise(max(r.size, p.Log.Size))
+	n.maxShownSize.raise(max(r.logSize, provinceState.Log.Size))
 }

@@ -25,44 +25,44 @@ import (
 )
 
 const (
-	code          = trust.Province("310000")
-	nodes         = 3
+	localProvince = trust.Province("310000")
+	clusterSize   = 3
 	raftHeartbeat = 300 * time.Millisecond // short, so that a run of seconds has many elections
 )
 
 // A cluster is the province under test.
 type cluster struct {
 	*nodetest.Federation
-	options  Options
-	nodes    []*node
-	signer   *trusttest.Authority // signs its own batches
-	operated *trusttest.Authority // the cluster signs its batches
-	operator string               // access token
-	lab      *netlab.Lab          // nil if the nodes run on loopback
-	liar     *liar                // may be nil
-	unmount  func() error         // removes the small disk
-	saved    savedBackup
+	options           Options
+	nodes             []*node
+	signingAuthority  *trusttest.Authority // signs its own batches
+	operatedAuthority *trusttest.Authority // the cluster signs its batches
+	operatorToken     string
+	lab               *netlab.Lab  // nil if the nodes run on loopback
+	liar              *liar        // may be nil
+	unmount           func() error // removes the small disk
+	backup            savedBackup
 }
 
 // A node is a member of the cluster, across restarts.
 type node struct {
 	*localnet.Node
-	number int
-	host   *netlab.Host
-	starts atomic.Int64
-	shown  maximum    // largest log size that it has shown or acknowledged
-	busy   sync.Mutex // held while a fault controls the process
+	index        int
+	host         *netlab.Host
+	startCount   atomic.Int64
+	maxShownSize atomicMax  // largest log size that the node has shown or acknowledged
+	faultMu      sync.Mutex // held while a fault controls the process
 }
 
 // start creates the province, starts its nodes and publishes the lists. The caller must call close,
 // even if start fails.
 func (c *cluster) start(ctx context.Context) (err error) {
-	// 居民身份证
-	o := c.options
+	// Both authorities issue resident identity cards (居民身份证).
+	opts := c.options
 	types := []string{"11100000000013127D001"}
 	plan := nodetest.ClusterPlan{
-		Province:    code,
-		NodeCount:   nodes,
+		Province:    localProvince,
+		NodeCount:   clusterSize,
 		TLS:         true,
 		Authorities: []trusttest.AuthorityConfig{{ID: "issuer-1", Types: types}, {ID: "issuer-2", Types: types, Operated: true}},
 		Configure: func(cfg *config.Config) {
@@ -72,8 +72,8 @@ func (c *cluster) start(ctx context.Context) (err error) {
 		},
 	}
 
-	if o.Cuts {
-		if c.lab, err = netlab.New(2 * nodes); err != nil { // the second half is for a restore
+	if opts.NetworkFaults {
+		if c.lab, err = netlab.New(2 * clusterSize); err != nil { // the second half is for a restore
 			return err
 		}
 
@@ -81,8 +81,8 @@ func (c *cluster) start(ctx context.Context) (err error) {
 	}
 
 	c.Federation, err = nodetest.New(nodetest.Plan{
-		Dir:      o.Dir,
-		Binary:   cmp.Or(o.Clocks, o.Binary),
+		Dir:      opts.Dir,
+		Binary:   cmp.Or(opts.ClockJumpBinary, opts.Binary),
 		Policy:   national.DefaultPolicy(),
 		Clusters: []nodetest.ClusterPlan{plan},
 	})
@@ -90,28 +90,28 @@ func (c *cluster) start(ctx context.Context) (err error) {
 		return err
 	}
 
-	c.signer = c.Provinces[code].Authorities[0]
-	c.operated = c.Provinces[code].Authorities[1]
+	c.signingAuthority = c.Provinces[localProvince].Authorities[0]
+	c.operatedAuthority = c.Provinces[localProvince].Authorities[1]
 	for i, n := range c.Nodes() {
-		c.nodes = append(c.nodes, &node{Node: n, number: i})
-		if o.Cuts {
+		c.nodes = append(c.nodes, &node{Node: n, index: i})
+		if opts.NetworkFaults {
 			c.nodes[i].host = c.lab.Host(i + 1)
 		}
 	}
 
-	if c.operator, err = c.nodes[0].AddOperator("operator"); err != nil {
+	if c.operatorToken, err = c.nodes[0].AddOperator("operator"); err != nil {
 		return err
 	}
 
-	if o.Liar {
-		if c.liar, err = newLiar(c, c.nodes[(o.Seed+1)%nodes]); err != nil {
+	if opts.Liar {
+		if c.liar, err = newLiar(c, c.nodes[(opts.Seed+1)%clusterSize]); err != nil {
 			return err
 		}
 	}
 
-	if o.FullDisk {
-		c.smallDisk().Config.DataDir = filepath.Join("disk", "data") // a node refuses a mount point
-		if c.unmount, err = netlab.MountSmall(filepath.Dir(c.smallDisk().DataDir()), smallDiskBytes); err != nil {
+	if opts.FullDisk {
+		c.smallDiskNode().Config.DataDir = filepath.Join("disk", "data") // a node refuses a mount point
+		if c.unmount, err = netlab.MountSmall(filepath.Dir(c.smallDiskNode().DataDir()), smallDiskBytes); err != nil {
 			return err
 		}
 	}
@@ -152,15 +152,15 @@ func (c *cluster) close() (err error) {
 	return err
 }
 
-// smallDisk returns the node whose disk can be filled.
-func (c *cluster) smallDisk() *node { return c.nodes[c.options.Seed%nodes] }
+// smallDiskNode returns the node whose disk can be filled.
+func (c *cluster) smallDiskNode() *node { return c.nodes[c.options.Seed%clusterSize] }
 
 func (c *cluster) waitReady(ctx context.Context) error {
 	return c.Await(ctx, "to be ready", localnet.Timeout, (*localnet.Node).CheckReady)
 }
 
-// command runs hutong with the configuration of n.
-func (c *cluster) command(n *node, args ...string) error {
+// runCommand runs hutong with the configuration of n.
+func (c *cluster) runCommand(n *node, args ...string) error {
 	out, err := exec.Command(c.options.Binary, append(args, "--config", n.ConfigFile)...).CombinedOutput()
 	if err != nil {
 		return fmt.Errorf("running hutong %s for node %s: %w: %s", strings.Join(args, " "), n.Name, err, out)
@@ -169,8 +169,8 @@ func (c *cluster) command(n *node, args ...string) error {
 	return nil
 }
 
-// leader returns the leader, or nil if no node claims to be the leader within 200 ms.
-func (c *cluster) leader(ctx context.Context) *node {
+// findLeader returns the leader, or nil if no node claims to be the leader within 200 ms.
+func (c *cluster) findLeader(ctx context.Context) *node {
 	ctx, cancel := context.WithTimeout(ctx, 200*time.Millisecond)
 	defer cancel()
 
@@ -181,35 +181,35 @@ func (c *cluster) leader(ctx context.Context) *node {
 	return nil
 }
 
-// An agreement is the state that all nodes share.
-type agreement struct {
-	applied  uint64
-	sequence uint64 // of the head
-	log      api.LogState
-	digest   trust.Digest // of the trust list
+// An agreedState is the state that all nodes share.
+type agreedState struct {
+	appliedIndex    uint64
+	headSequence    uint64
+	log             api.LogState
+	trustListDigest trust.Digest
 }
 
-// agree waits until all nodes are ready and have the same state.
-func (c *cluster) agree(ctx context.Context) (a agreement, err error) {
-	err = localnet.Retry(ctx, "all nodes to have the same state", healWithin, func(ctx context.Context) error {
+// waitForAgreement waits until all nodes are ready and have the same state.
+func (c *cluster) waitForAgreement(ctx context.Context) (agreed agreedState, err error) {
+	err = localnet.Retry(ctx, "all nodes to have the same state", recoveryTimeout, func(ctx context.Context) error {
 		for i, n := range c.nodes {
-			p, applied, err := n.ProvinceState(ctx, code)
+			p, appliedIndex, err := n.ProvinceState(ctx, localProvince)
 			if err := errors.Join(err, n.CheckReady(ctx)); err != nil {
 				return err
 			}
 
-			found := agreement{applied, p.Sequence, p.Log, p.TrustListDigest}
-			if i > 0 && found != a {
-				return fmt.Errorf("nodes differ: %+v and %+v", a, found)
+			nodeState := agreedState{appliedIndex, p.Sequence, p.Log, p.TrustListDigest}
+			if i > 0 && nodeState != agreed {
+				return fmt.Errorf("nodes differ: %+v and %+v", agreed, nodeState)
 			}
 
-			a = found
+			agreed = nodeState
 		}
 
 		return nil
 	}, c.Nodes()...)
 
-	return a, err
+	return agreed, err
 }
 
 // configure writes the configuration. Clients connect over the host's loopback device, so network
@@ -224,15 +224,15 @@ func (n *node) configure() error {
 }
 
 func (n *node) start() error {
-	n.starts.Add(1)
+	n.startCount.Add(1)
 	return n.host.Do(n.Start)
 }
 
-func (n *node) boot() boot { return boot(n.starts.Load()) }
+func (n *node) bootID() bootID { return bootID(n.startCount.Load()) }
 
 // member returns the node's ID and the address that the other nodes dial. All configurations share
 // this value.
-func (n *node) member() *config.Member { return &n.Config.Cluster.Members[n.number] }
+func (n *node) member() *config.Member { return &n.Config.Cluster.Members[n.index] }
 
 // waitServing waits until the node responds over HTTP or ctx is done.
 func (n *node) waitServing(ctx context.Context) error {
@@ -248,10 +248,10 @@ func (n *node) waitServing(ctx context.Context) error {
 	return err
 }
 
-// A maximum is the largest value passed to raise. It is safe for concurrent use.
-type maximum struct{ atomic.Uint64 }
+// An atomicMax holds the largest value passed to raise. It is safe for concurrent use.
+type atomicMax struct{ atomic.Uint64 }
 
-func (m *maximum) raise(v uint64) {
+func (m *atomicMax) raise(v uint64) {
 	for old := m.Load(); v > old && !m.CompareAndSwap(old, v); {
 		old = m.Load()
 	}

@@ -17,63 +17,64 @@ import (
 	"github.com/hutong-project/hutong/node/testbed/localnet"
 )
 
-// A fault is a kind of failure. Every injected fault is also reverted.
-type fault string
+// A faultKind is a kind of failure. Every injected fault is also reverted.
+type faultKind string
 
 const (
-	kill     fault = "kill"     // SIGKILL and restart
-	stop     fault = "stop"     // SIGTERM and restart
-	freeze   fault = "freeze"   // SIGSTOP and SIGCONT
-	blackout fault = "blackout" // SIGKILL and restart of all nodes
+	faultKill     faultKind = "kill"     // SIGKILL and restart
+	faultStop     faultKind = "stop"     // SIGTERM and restart
+	faultFreeze   faultKind = "freeze"   // SIGSTOP and SIGCONT
+	faultBlackout faultKind = "blackout" // SIGKILL and restart of all nodes
 
-	cut    fault = "cut"     // one node is isolated
-	split  fault = "split"   // two nodes cannot reach each other; the third reaches both
-	oneWay fault = "one-way" // a node's links are cut in one direction
-	slow   fault = "slow"    // a node's links delay packets by 200 ms
-	lossy  fault = "lossy"   // all links drop 5% of the packets
-	narrow fault = "narrow"  // a node's links are limited to 10 Mbit/s
+	faultCut        faultKind = "cut"     // one node is isolated
+	faultSplit      faultKind = "split"   // two nodes cannot reach each other; the third reaches both
+	faultOneWay     faultKind = "one-way" // a node's links are cut in one direction
+	faultSlowLink   faultKind = "slow"    // a node's links delay packets by 200 ms
+	faultLossyLink  faultKind = "lossy"   // all links drop 5% of the packets
+	faultNarrowLink faultKind = "narrow"  // a node's links are limited to 10 Mbit/s
 
-	jump fault = "jump" // a node's clock is wrong by minutes or hours
-	lie  fault = "lie"  // an attacker with a node's certificate sends false handshakes, requests and responses
-	loss fault = "loss" // all nodes lose their data and are restored from a backup at other addresses
-	full fault = "full" // a node's disk fills up, so the node exits; it restarts after space is freed
+	faultClockJump faultKind = "jump" // a node's clock is wrong by minutes or hours
+	faultLie       faultKind = "lie"  // an attacker with a node's certificate sends false handshakes, requests and responses
+	faultDataLoss  faultKind = "loss" // all nodes lose their data and are restored from a backup at other addresses
+	faultFullDisk  faultKind = "full" // a node's disk fills up, so the node exits; it restarts after space is freed
 
-	slowSync fault = "slow-disk" // each sync of a node is delayed
+	faultSlowDisk faultKind = "slow-disk" // each sync of a node is delayed
 )
 
 const (
-	progressWait = 10 * raftHeartbeat // longest wait for an acknowledged write between two faults
-	frozenReads  = 4                  // queued at a frozen node
+	progressTimeout = 10 * raftHeartbeat // longest wait for an acknowledged write between two faults
+	frozenReadCount = 4                  // reads queued at a frozen node
 )
 
 // faultStats records the injected faults and how the nodes recovered.
 type faultStats struct {
-	pending sync.WaitGroup // reads at frozen nodes, and observers of restarted nodes
-	first   atomic.Int64   // time of the first fault; math.MaxInt64 before it
+	backgroundTasks sync.WaitGroup // reads at frozen nodes, and observers of restarted nodes
+	firstFaultAt    atomic.Int64   // math.MaxInt64 until the first fault
 
-	mu     sync.Mutex
-	report *Report
-	stale  []error // restarted nodes that were ready with less than they had shown
+	mu               sync.Mutex
+	report           *Report
+	staleRestartErrs []error // restarted nodes that were ready with fewer batches than they had shown
 }
 
 // An injector injects one family of faults, one at a time. Its methods fail if a fault did not take
 // effect or a node mishandled it.
 type injector struct {
 	*cluster
-	history     *history
-	faultStats  *faultStats
-	rng         *rand.Rand
-	pause, last int // longest pause between faults and longest duration of a fault, in milliseconds
+	history                        *history
+	faultStats                     *faultStats
+	rng                            *rand.Rand
+	maxPauseMillis, maxFaultMillis int // longest pause between faults and longest duration of a fault
 }
 
-// repeat calls inject until ctx is done. Before each call, it pauses for least to most milliseconds
-// and waits for an acknowledged write. Without that, a cluster on a busy machine would never accept
-// one. The wait is bounded, because another injector may block progress.
-func (t *injector) repeat(ctx context.Context, least, most int, inject func(*injector, context.Context) error) error {
-	var receipts int64
-	for sleep(ctx, t.rng, least, most) {
-		poll(ctx, 10*time.Millisecond, progressWait, func() bool { return t.history.receipts.Load() > receipts })
-		receipts = t.history.receipts.Load()
+// injectRepeatedly calls inject until ctx is done. Before each call, it pauses for minMillis to
+// maxMillis milliseconds and waits for an acknowledged write. Without that wait, a cluster on a
+// busy machine would never accept a write. The wait is bounded, because another injector may block
+// progress.
+func (t *injector) injectRepeatedly(ctx context.Context, minMillis, maxMillis int, inject func(*injector, context.Context) error) error {
+	var receiptCount int64
+	for sleepRandom(ctx, t.rng, minMillis, maxMillis) {
+		poll(ctx, 10*time.Millisecond, progressTimeout, func() bool { return t.history.receiptCount.Load() > receiptCount })
+		receiptCount = t.history.receiptCount.Load()
 		if ctx.Err() != nil {
 			break
 		}
@@ -86,47 +87,48 @@ func (t *injector) repeat(ctx context.Context, least, most int, inject func(*inj
 	return nil
 }
 
-// victim returns the leader half of the time, if there is one, and otherwise a random node.
-func (t *injector) victim(ctx context.Context) (n *node, leads bool) {
-	leader := t.leader(ctx)
+// pickVictim returns the leader half of the time, if there is one, and otherwise a random node.
+func (t *injector) pickVictim(ctx context.Context) (n *node, isLeader bool) {
+	leader := t.findLeader(ctx)
 	if leader != nil && t.rng.IntN(2) == 0 {
 		return leader, true
 	}
 
-	n = t.nodes[t.rng.IntN(nodes)]
+	n = t.nodes[t.rng.IntN(clusterSize)]
 	return n, n == leader
 }
 
-func (t *injector) count(kind fault, onLeader bool) {
-	t.faultStats.first.CompareAndSwap(math.MaxInt64, int64(t.history.now()))
+func (t *injector) recordFault(kind faultKind, onLeader bool) {
+	t.faultStats.firstFaultAt.CompareAndSwap(math.MaxInt64, int64(t.history.now()))
 	t.faultStats.mu.Lock()
 	defer t.faultStats.mu.Unlock()
 
-	t.faultStats.report.Faults[string(kind)]++
+	t.faultStats.report.FaultsByKind[string(kind)]++
 	if onLeader {
-		t.faultStats.report.OnLeader++
+		t.faultStats.report.LeaderFaults++
 	}
 }
 
-// signal kills, stops or freezes a process. It reverts the fault even if ctx is done in between.
-func (t *injector) signal(ctx context.Context) error {
+// signalNode kills, stops or freezes a process. It reverts the fault even if ctx is done in
+// between.
+func (t *injector) signalNode(ctx context.Context) error {
 	if t.rng.IntN(25) == 0 {
 		return t.blackOut(ctx)
 	}
 
-	n, leads := t.victim(ctx)
-	if !n.busy.TryLock() {
+	n, isLeader := t.pickVictim(ctx)
+	if !n.faultMu.TryLock() {
 		return nil
 	}
 
-	defer n.busy.Unlock()
+	defer n.faultMu.Unlock()
 
-	kind := []fault{kill, kill, freeze, freeze, freeze, stop}[t.rng.IntN(6)]
+	kind := []faultKind{faultKill, faultKill, faultFreeze, faultFreeze, faultFreeze, faultStop}[t.rng.IntN(6)]
 	terminate := n.Kill
 	switch kind {
-	case freeze:
-		return t.freeze(ctx, n, leads)
-	case stop:
+	case faultFreeze:
+		return t.freezeNode(ctx, n, isLeader)
+	case faultStop:
 		// A process that is not serving yet may not handle SIGTERM yet.
 		if err := n.waitServing(ctx); err != nil || ctx.Err() != nil {
 			return err
@@ -139,24 +141,24 @@ func (t *injector) signal(ctx context.Context) error {
 		return fmt.Errorf("injecting a %s: %w", kind, err)
 	}
 
-	t.count(kind, leads)
-	sleep(ctx, t.rng, 0, t.last/2)
-	return t.restart(ctx, n)
+	t.recordFault(kind, isLeader)
+	sleepRandom(ctx, t.rng, 0, t.maxFaultMillis/2)
+	return t.restartNode(ctx, n)
 }
 
-// freeze suspends a process for a while. It queues linearizable reads just before the process
+// freezeNode suspends a process for a while. It queues linearizable reads just before the process
 // resumes. The node then finds them together with old responses from its peers, and may still
 // consider itself the leader.
-func (t *injector) freeze(ctx context.Context, n *node, leads bool) error {
+func (t *injector) freezeNode(ctx context.Context, n *node, isLeader bool) error {
 	p := n.Process()
 	err := p.Signal(syscall.SIGSTOP)
 	defer p.Signal(syscall.SIGCONT)
 
-	suspended := func() bool {
+	isSuspended := func() bool {
 		stat, _ := os.ReadFile(fmt.Sprintf("/proc/%d/stat", p.Pid))
 		return bytes.Contains(stat, []byte(") T"))
 	}
-	if !poll(context.Background(), time.Millisecond, time.Second, suspended) {
+	if !poll(context.Background(), time.Millisecond, time.Second, isSuspended) {
 		if exitErr := n.CheckAlive(); exitErr != nil {
 			return exitErr
 		}
@@ -165,19 +167,19 @@ func (t *injector) freeze(ctx context.Context, n *node, leads bool) error {
 			return err
 		}
 
-		return fmt.Errorf("%w: node %s did not freeze", ErrVoid, n.Name)
+		return fmt.Errorf("%w: node %s did not freeze", ErrInconclusive, n.Name)
 	}
 
-	t.count(freeze, leads)
-	sleep(ctx, t.rng, 50, t.last)
-	for range frozenReads {
+	t.recordFault(faultFreeze, isLeader)
+	sleepRandom(ctx, t.rng, 50, t.maxFaultMillis)
+	for range frozenReadCount {
 		r := t.history.beginRead(n, newHandle())
-		r.linear = true
-		t.faultStats.pending.Go(func() {
-			ctx, cancel := context.WithTimeout(context.Background(), callWithin)
+		r.isLinearizable = true
+		t.faultStats.backgroundTasks.Go(func() {
+			ctx, cancel := context.WithTimeout(context.Background(), callTimeout)
 			defer cancel()
 			if t.history.finishRead(ctx, n, &r, client.Linearizable()) != nil {
-				t.history.missed.Add(1)
+				t.history.failedReadCount.Add(1)
 			}
 		})
 	}
@@ -189,62 +191,63 @@ func (t *injector) freeze(ctx context.Context, n *node, leads bool) error {
 // blackOut waits for the other process faults to finish, and then kills and restarts all nodes.
 func (t *injector) blackOut(ctx context.Context) error {
 	for _, n := range t.nodes {
-		n.busy.Lock()
-		defer n.busy.Unlock()
+		n.faultMu.Lock()
+		defer n.faultMu.Unlock()
 	}
 
 	if err := localnet.Parallel(t.nodes, (*node).Kill); err != nil {
 		return err
 	}
 
-	t.count(blackout, false)
-	return localnet.Parallel(t.nodes, func(n *node) error { return t.restart(ctx, n) })
+	t.recordFault(faultBlackout, false)
+	return localnet.Parallel(t.nodes, func(n *node) error { return t.restartNode(ctx, n) })
 }
 
-// restart starts a node. In the background, it checks that the node has everything that it showed
-// before by the time it is ready.
-func (t *injector) restart(ctx context.Context, n *node) error {
-	shown := n.shown.Load()
+// restartNode starts a node. In the background, it checks that the node has everything that it
+// showed before by the time it is ready.
+func (t *injector) restartNode(ctx context.Context, n *node) error {
+	shownSize := n.maxShownSize.Load()
 	if err := n.start(); err != nil {
 		return err
 	}
 
-	boot := n.boot()
+	boot := n.bootID()
 	start := time.Now()
-	t.faultStats.pending.Go(func() {
-		poll(ctx, 2*time.Millisecond, math.MaxInt64, func() bool { return n.boot() != boot || n.CheckReady(ctx) == nil })
-		took := time.Since(start)
-		p, _, err := n.ProvinceState(ctx, code)
-		if err != nil || n.boot() != boot {
+	t.faultStats.backgroundTasks.Go(func() {
+		poll(ctx, 2*time.Millisecond, math.MaxInt64, func() bool { return n.bootID() != boot || n.CheckReady(ctx) == nil })
+		elapsed := time.Since(start)
+		provinceState, _, err := n.ProvinceState(ctx, localProvince)
+		if err != nil || n.bootID() != boot {
 			return
 		}
 
 		t.faultStats.mu.Lock()
 		defer t.faultStats.mu.Unlock()
 
-		if p.Log.Size < shown {
-			t.faultStats.stale = append(
-				t.faultStats.stale,
+		if provinceState.Log.Size < shownSize {
+			t.faultStats.staleRestartErrs = append(
+				t.faultStats.staleRestartErrs,
 				fmt.Errorf("node %s, start %d, was ready with %d batches; it had shown %d",
-					n.Name, boot, p.Log.Size, shown),
+					n.Name, boot, provinceState.Log.Size, shownSize),
 			)
 		}
 
-		t.faultStats.report.Recovered = max(t.faultStats.report.Recovered, took)
+		t.faultStats.report.SlowestRestart = max(t.faultStats.report.SlowestRestart, elapsed)
 	})
 
 	return nil
 }
 
-// sleep waits for least to most milliseconds and reports whether ctx is still active.
-func sleep(ctx context.Context, rng *rand.Rand, least, most int) bool {
-	return delay.Sleep(ctx, time.Duration(least+rng.IntN(most-least))*time.Millisecond) == nil
+// sleepRandom waits for minMillis to maxMillis milliseconds and reports whether ctx is still
+// active.
+func sleepRandom(ctx context.Context, rng *rand.Rand, minMillis, maxMillis int) bool {
+	return delay.Sleep(ctx, time.Duration(minMillis+rng.IntN(maxMillis-minMillis))*time.Millisecond) == nil
 }
 
-// poll reports whether condition becomes true before within has passed and before ctx is done.
-func poll(ctx context.Context, interval, within time.Duration, condition func() bool) bool {
+// poll reports whether condition becomes true before timeout has passed and before ctx is done.
+func poll(ctx context.Context, interval, timeout time.Duration, condition func() bool) bool {
 	for start := time.Now(); !condition(); {
-		if time.Since(start) > within || delay.Sleep(ctx, interval) != nil {
+		if time.Since(start) > timeout || delay.Sleep(ctx, interval) != nil {
 			return false
 		}
 	}

@@ -15,34 +15,34 @@ import (
 
 // A finalLog is the log on the nodes' disks after a run.
 type finalLog struct {
-	batches   []batch        // by position
-	roots     []trust.Digest // roots[n] is the root of the first n batches
-	positions map[handle]receipt
+	batches          []batch        // by position
+	roots            []trust.Digest // roots[n] is the root of the first n batches
+	receiptsByHandle map[handle]receipt
 }
 
 // A batch is one entry of the log.
 type batch struct {
-	authority string
-	number    uint64
-	operator  bool // signed by the cluster
-	recorded  trust.Time
-	digest    trust.Digest
-	handles   []handle // one per event; zero if no client sent the event
+	authority        string
+	number           uint64
+	isOperatorSigned bool // signed by the cluster
+	recordedAt       trust.Time
+	digest           trust.Digest
+	handles          []handle // one per event; zero if no client sent the event
 }
 
-func (e *finalLog) size() uint64 { return uint64(len(e.batches)) }
+func (l *finalLog) size() uint64 { return uint64(len(l.batches)) }
 
-// locate fills positions with the first occurrence of each handle.
-func (e *finalLog) locate() {
-	e.positions = map[handle]receipt{}
-	for position, b := range e.batches {
-		for _, one := range b.handles {
-			if _, twice := e.positions[one]; !twice {
-				e.positions[one] = receipt{
-					number:   b.number,
-					position: uint64(position),
-					recorded: b.recorded,
-					digest:   b.digest,
+// indexHandles fills receiptsByHandle with the first occurrence of each handle.
+func (l *finalLog) indexHandles() {
+	l.receiptsByHandle = map[handle]receipt{}
+	for position, b := range l.batches {
+		for _, eventHandle := range b.handles {
+			if _, isDuplicate := l.receiptsByHandle[eventHandle]; !isDuplicate {
+				l.receiptsByHandle[eventHandle] = receipt{
+					number:     b.number,
+					position:   uint64(position),
+					recordedAt: b.recordedAt,
+					digest:     b.digest,
 				}
 			}
 		}
@@ -52,8 +52,8 @@ func (e *finalLog) locate() {
 // readFinalLog reads the log from the disks of the stopped nodes. A write with an unknown outcome
 // can take effect after the nodes agreed, so the lengths may differ. Each log must be a prefix of
 // the longest one and at least as long as agreed.
-func (c *cluster) readFinalLog(h *history, a agreement) (finalLog, error) {
-	var longest [][]byte
+func (c *cluster) readFinalLog(h *history, agreed agreedState) (finalLog, error) {
+	var longestLog [][]byte
 	logs := make([][][]byte, len(c.nodes))
 	for i, n := range c.nodes {
 		leaves, err := readLeaves(filepath.Join(n.DataDir(), "state"))
@@ -62,99 +62,99 @@ func (c *cluster) readFinalLog(h *history, a agreement) (finalLog, error) {
 		}
 
 		logs[i] = leaves
-		if len(leaves) > len(longest) {
-			longest = leaves
+		if len(leaves) > len(longestLog) {
+			longestLog = leaves
 		}
 	}
 
-	var wrong []error
+	var violations []error
 	for i, leaves := range logs {
-		if uint64(len(leaves)) < a.log.Size {
-			wrong = append(
-				wrong,
+		if uint64(len(leaves)) < agreed.log.Size {
+			violations = append(
+				violations,
 				fmt.Errorf("node %d has %d batches on disk, but all nodes had agreed on %d",
-					i+1, len(leaves), a.log.Size),
+					i+1, len(leaves), agreed.log.Size),
 			)
 		}
 
 		for position, leaf := range leaves {
-			if !bytes.Equal(leaf, longest[position]) {
-				wrong = append(wrong, fmt.Errorf("node %d has a different leaf at position %d", i+1, position))
+			if !bytes.Equal(leaf, longestLog[position]) {
+				violations = append(violations, fmt.Errorf("node %d has a different leaf at position %d", i+1, position))
 				break
 			}
 		}
 	}
 
-	if len(wrong) > 0 {
-		return finalLog{}, fmt.Errorf("%w: %w", ErrWrong, errors.Join(wrong...))
+	if len(violations) > 0 {
+		return finalLog{}, fmt.Errorf("%w: %w", ErrViolation, errors.Join(violations...))
 	}
 
-	e, err := parseFinalLog(longest, h)
-	if err == nil && e.roots[a.log.Size] != a.log.Root {
+	final, err := parseFinalLog(longestLog, h)
+	if err == nil && final.roots[agreed.log.Size] != agreed.log.Root {
 		err = fmt.Errorf("%w: the root of %d batches is %s, but all nodes had reported %s",
-			ErrWrong, a.log.Size, e.roots[a.log.Size], a.log.Root)
+			ErrViolation, agreed.log.Size, final.roots[agreed.log.Size], agreed.log.Root)
 	}
 
-	return e, err
+	return final, err
 }
 
-func parseFinalLog(leaves [][]byte, h *history) (e finalLog, err error) {
-	known := h.handles()
+func parseFinalLog(leaves [][]byte, h *history) (final finalLog, err error) {
+	handlesBySubject := h.handlesBySubject()
 	tree := statuslog.NewTree()
-	e.roots = append(e.roots, tree.Root())
+	final.roots = append(final.roots, tree.Root())
 	for _, raw := range leaves {
 		tree.Append(raw)
-		e.roots = append(e.roots, tree.Root())
+		final.roots = append(final.roots, tree.Root())
 		leaf, err := statuslog.ReadLeaf(raw)
 		if err != nil {
-			return e, err
+			return final, err
 		}
 
-		signed, err := statuslog.ReadBatch(leaf.RawBatch)
+		parsedBatch, err := statuslog.ReadBatch(leaf.RawBatch)
 		if err != nil {
-			return e, err
+			return final, err
 		}
 
 		b := batch{
-			authority: signed.Authority,
-			number:    signed.Number,
-			operator:  signed.Operator,
-			recorded:  leaf.Recorded,
-			digest:    signed.Digest,
+			authority:        parsedBatch.Authority,
+			number:           parsedBatch.Number,
+			isOperatorSigned: parsedBatch.Operator,
+			recordedAt:       leaf.Recorded,
+			digest:           parsedBatch.Digest,
 		}
-		for _, event := range signed.Events {
-			b.handles = append(b.handles, known[event.Subject])
+		for _, event := range parsedBatch.Events {
+			b.handles = append(b.handles, handlesBySubject[event.Subject])
 		}
 
-		e.batches = append(e.batches, b)
+		final.batches = append(final.batches, b)
 	}
 
-	e.locate()
-	return e, nil
+	final.indexHandles()
+	return final, nil
 }
 
 // readLeaves returns the leaves of the province's log in the database in dir.
 func readLeaves(dir string) (leaves [][]byte, err error) {
-	s, err := store.Open(store.Config{Dir: dir, Logger: slog.New(slog.DiscardHandler)})
+	stateStore, err := store.Open(store.Config{Dir: dir, Logger: slog.New(slog.DiscardHandler)})
 	if err != nil {
 		return nil, err
 	}
 
-	defer func() { err = errors.Join(err, s.Close()) }()
+	defer func() { err = errors.Join(err, stateStore.Close()) }()
 
-	v, err := s.View()
+	view, err := stateStore.View()
 	if err != nil {
 		return nil, err
 	}
-	defer v.Close()
+	defer view.Close()
 
-	l, found, err := state.LoadLog(v, code)
+	statusLog, found, err := state.LoadLog(view, localProvince)
 	if err != nil || !found {
-		return nil, fmt.Errorf("reading the log of %s (found: %v): %w", code, found, err)
+		return nil, fmt.Errorf("reading the log of %s (found: %v): %w", localProvince, found, err)
 	}
 
-	size := l.Tree.Size()
-	err = state.EachLeaf(v, code, 0, size, func(raw []byte) error {
+	size := statusLog.Tree.Size()
+	err = state.EachLeaf(view, localProvince, 0, size, func(raw []byte) error {
 		leaves = append(leaves, bytes.Clone(raw))
 		return nil
 	})

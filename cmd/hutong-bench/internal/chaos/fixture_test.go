@@ -56,7 +56,7 @@ func runNode(file string) int {
 	cfg, err := config.Load(file)
 	if err == nil {
 		var n *hutong.Node
-		clock := func() time.Time { return time.Now().Add(ClockOf(file)) }
+		clock := func() time.Time { return time.Now().Add(ClockOffset(file)) }
 		n, err = hutong.OpenIn(
 			hutong.Environment{Clock: clock},
 			cfg,
@@ -87,14 +87,14 @@ func runSeeds(t *testing.T, shortRuns int) (total int, allKinds bool) {
 		t.Fatal(err)
 	}
 
-	o := Options{Binary: tier.HutongBinary(t), Seed: *seed, For: shortRun, Faults: shortFaults, Dense: true}
+	o := Options{Binary: tier.HutongBinary(t), Seed: *seed, Duration: shortRun, MinFaults: shortFaults, DenseFaults: true}
 	if *long > 0 {
-		o.For = longRun
-		o.Faults = longFaults
-		o.Dense = false
+		o.Duration = longRun
+		o.MinFaults = longFaults
+		o.DenseFaults = false
 	}
 
-	o.Cuts = may(t, "CUT THE NETWORK", tryLab)
+	o.NetworkFaults = may(t, "CUT THE NETWORK", tryLab)
 	o.FullDisk = may(t, "FILL A DISK", tryMount)
 	slowDisks := may(t, "SLOW A DISK", tryTrace)
 	start := time.Now()
@@ -106,20 +106,20 @@ func runSeeds(t *testing.T, shortRuns int) (total int, allKinds bool) {
 
 		o.Dir = dir
 		if *long > 0 {
-			o.Dense = o.Seed/4%2 == 1
+			o.DenseFaults = o.Seed/4%2 == 1
 		}
 
-		o.Clocks = ""
+		o.ClockJumpBinary = ""
 		o.Liar = o.Seed%4 == 2
 		o.Restore = o.Seed%4 == 3
 		o.SlowDisk = slowDisks && o.Seed%2 == 0
 		if o.Seed%4 == 1 {
-			o.Clocks = self
+			o.ClockJumpBinary = self
 		}
 
 		report, err := Run(t.Context(), o)
 		t.Log(report)
-		total += report.Total()
+		total += report.TotalFaults()
 		if err != nil {
 			t.Errorf("seed %d (files and logs remain in %s): %v", o.Seed, dir, err)
 		} else if err := os.RemoveAll(dir); err != nil {
@@ -130,7 +130,7 @@ func runSeeds(t *testing.T, shortRuns int) (total int, allKinds bool) {
 	}
 
 	t.Logf("%d faults in %s", total, time.Since(start).Round(time.Second))
-	return total, o.Cuts && o.FullDisk && slowDisks
+	return total, o.NetworkFaults && o.FullDisk && slowDisks
 }
 
 // may reports whether this machine supports a kind of fault, and logs the reason if it does not.

@@ -17,34 +17,34 @@ import (
 const (
 	smallDiskBytes = 256 << 20
 	reserveMiB     = 64               // the default; opening the state can need 40 MiB
-	exitWithin     = 15 * time.Second // on a full disk; a node probes its disk every second
+	exitTimeout    = 15 * time.Second // on a full disk; a node probes its disk every second
 )
 
 // fillDisk fills the small disk until its node exits, frees the reserve as an operator would, and
 // restarts the node. It releases the remaining space only when the node is serving again.
 func (t *injector) fillDisk(ctx context.Context) error {
-	n := t.smallDisk()
-	n.busy.Lock()
-	defer n.busy.Unlock()
+	n := t.smallDiskNode()
+	n.faultMu.Lock()
+	defer n.faultMu.Unlock()
 
 	if err := n.CheckAlive(); err != nil {
 		return err
 	}
 
-	leads := t.leader(ctx) == n
-	filler := filepath.Join(n.DataDir(), "filler")
-	defer os.Remove(filler)
+	isLeader := t.findLeader(ctx) == n
+	fillerPath := filepath.Join(n.DataDir(), "filler")
+	defer os.Remove(fillerPath)
 
-	if err := fillUntilExit(n, filler); err != nil {
+	if err := fillUntilExit(n, fillerPath); err != nil {
 		return fmt.Errorf("filling the disk of node %s: %w", n.Name, err)
 	}
 
-	t.count(full, leads)
-	if err := t.freeReserve(n, filler); err != nil {
+	t.recordFault(faultFullDisk, isLeader)
+	if err := t.freeReserve(n, fillerPath); err != nil {
 		return err
 	}
 
-	if err := t.restart(ctx, n); err != nil {
+	if err := t.restartNode(ctx, n); err != nil {
 		return err
 	}
 
@@ -53,27 +53,27 @@ func (t *injector) fillDisk(ctx context.Context) error {
 
 // fillUntilExit keeps the disk full, because the node frees space when it removes old files. It
 // checks the node's exit code.
-func fillUntilExit(n *node, filler string) error {
-	f, err := os.Create(filler)
+func fillUntilExit(n *node, fillerPath string) error {
+	f, err := os.Create(fillerPath)
 	if err != nil {
 		return err
 	}
 	defer f.Close()
 
-	exited := poll(context.Background(), 20*time.Millisecond, exitWithin, func() bool {
-		err = fill(f)
+	hasExited := poll(context.Background(), 20*time.Millisecond, exitTimeout, func() bool {
+		err = writeUntilFull(f)
 		return err != nil || n.CheckAlive() != nil
 	})
 	if err != nil {
 		return err
 	}
 
-	if !exited {
-		return fmt.Errorf("it is still running after %s", exitWithin)
+	if !hasExited {
+		return fmt.Errorf("it is still running after %s", exitTimeout)
 	}
 
 	err = n.Stop()
-	if exit, ok := errors.AsType[*exec.ExitError](err); !ok || exit.ExitCode() != consensus.ExitDiskFull {
+	if exitErr, ok := errors.AsType[*exec.ExitError](err); !ok || exitErr.ExitCode() != consensus.ExitDiskFull {
 		return fmt.Errorf("want exit code %d, got: %v", consensus.ExitDiskFull, err)
 	}
 
@@ -83,15 +83,15 @@ func fillUntilExit(n *node, filler string) error {
 // freeReserve frees the node's disk reserve. The reserve may be missing, because a node needs twice
 // the space to create it, or partial, because the node exited while creating it. In both cases, the
 // filler is removed instead.
-func (t *injector) freeReserve(n *node, filler string) error {
+func (t *injector) freeReserve(n *node, fillerPath string) error {
 	reserve, err := os.Stat(filepath.Join(n.DataDir(), disk.ReserveFile))
-	whole := err == nil && reserve.Size() == reserveMiB<<20
-	if err := t.command(n, "node", "compact", "--free-reserve"); err != nil {
+	isComplete := err == nil && reserve.Size() == reserveMiB<<20
+	if err := t.runCommand(n, "node", "compact", "--free-reserve"); err != nil {
 		return err
 	}
 
-	if !whole {
-		return os.Remove(filler)
+	if !isComplete {
+		return os.Remove(fillerPath)
 	}
 
 	var fs syscall.Statfs_t
@@ -99,15 +99,15 @@ func (t *injector) freeReserve(n *node, filler string) error {
 		return err
 	}
 
-	if free := fs.Bavail * uint64(fs.Bsize); free < reserveMiB<<20 {
-		return fmt.Errorf("hutong node compact --free-reserve left %d bytes free, want %d", free, reserveMiB<<20)
+	if freeBytes := fs.Bavail * uint64(fs.Bsize); freeBytes < reserveMiB<<20 {
+		return fmt.Errorf("hutong node compact --free-reserve left %d bytes free, want %d", freeBytes, reserveMiB<<20)
 	}
 
 	return nil
 }
 
-// fill writes to f until less than a page is free.
-func fill(f *os.File) error {
+// writeUntilFull writes to f until less than a page is free.
+func writeUntilFull(f *os.File) error {
 	for block := make([]byte, 1<<20); len(block) >= 4096; {
 		_, err := f.Write(block)
 		switch {

@@ -18,10 +18,10 @@ import (
 type outcome uint8
 
 const (
-	unknown     outcome = iota // it may have taken effect, or may do so later
-	done                       // acknowledged with a receipt
-	nothing                    // the node was unreachable or reported that nothing happened
-	wrongNumber                // rejected because the log expects another batch number
+	outcomeUnknown     outcome = iota // the write may have taken effect, or may do so later
+	outcomeDone                       // acknowledged with a receipt
+	outcomeNoEffect                   // the node was unreachable or reported that nothing happened
+	outcomeWrongNumber                // rejected because the log expects another batch number
 )
 
 func (o outcome) String() string {
@@ -38,95 +38,95 @@ func (h handle) String() string { return fmt.Sprintf("%x", h[:4]) }
 // A write is one POST of a signed batch, or of events for the cluster to sign. A retry is another
 // write with the same handles.
 type write struct {
-	client    int
-	node      int
-	call      time.Duration // since the start of the history
-	ret       time.Duration
-	authority string
-	handle    handle   // of its first event
-	more      []handle // of its other events
-	number    uint64   // batch number; 0 if the cluster signs the write
-	boot      boot     // of the node at the call
+	client            int
+	node              int
+	calledAt          time.Duration // since the start of the history
+	returnedAt        time.Duration
+	authority         string
+	handle            handle   // handle of the first event
+	additionalHandles []handle // handles of the other events
+	batchNumber       uint64   // 0 if the cluster signs the write
+	boot              bootID   // the node's boot at the time of the call
 
-	outcome  outcome
-	why      string // error text
-	expected uint64 // with wrongNumber
-	receipt  receipt
+	outcome        outcome
+	errText        string
+	expectedNumber uint64 // set with outcomeWrongNumber
+	receipt        receipt
 }
 
 // handles returns the handles of all events.
-func (w *write) handles() []handle { return append([]handle{w.handle}, w.more...) }
+func (w *write) handles() []handle { return append([]handle{w.handle}, w.additionalHandles...) }
 
-// operated reports whether the cluster signs the write.
-func (w *write) operated() bool { return w.number == 0 }
+// isOperated reports whether the cluster signs the write.
+func (w *write) isOperated() bool { return w.batchNumber == 0 }
 
-// restored reports whether the write is from the backup with which the history started.
-func (w *write) restored() bool { return w.call < 0 }
+// isRestored reports whether the write is from the backup with which the history started.
+func (w *write) isRestored() bool { return w.calledAt < 0 }
 
 type receipt struct {
-	number   uint64
-	position uint64
-	recorded trust.Time
-	index    uint64 // of the Raft log
-	digest   trust.Digest
+	number     uint64
+	position   uint64
+	recordedAt trust.Time
+	raftIndex  uint64
+	digest     trust.Digest
 }
 
-// A boot counts a node's starts. If it is the same at call and return, a single process served the
-// request.
-type boot int
+// A bootID counts a node's starts. If it is the same at call and return, a single process served
+// the request.
+type bootID int
 
 // A read is one GET /v1/credentials/status.
 type read struct {
-	node    int
-	call    time.Duration
-	ret     time.Duration
-	boot    boot
-	handle  handle
-	linear  bool   // sent with consistency=linearizable
-	applied uint64 // Raft index that the node reported before the read, or that index= requested; otherwise 0
+	node           int
+	calledAt       time.Duration
+	returnedAt     time.Duration
+	boot           bootID
+	handle         handle
+	isLinearizable bool   // sent with consistency=linearizable
+	appliedIndex   uint64 // Raft index that the node reported before the read, or that index= requested; otherwise 0
 
-	size     uint64 // of the log in the response
-	root     trust.Digest
-	present  bool
-	position uint64
-	times    int // events shown for the handle
+	logSize    uint64 // as stated in the response
+	root       trust.Digest
+	isPresent  bool
+	position   uint64
+	eventCount int // events shown for the handle
 }
 
 // A history records the operations of all clients. Its recording methods are safe for concurrent use.
 type history struct {
-	start    time.Time
-	missed   atomic.Int64 // reads without a usable response
-	receipts atomic.Int64 // acknowledged writes
+	startedAt       time.Time
+	failedReadCount atomic.Int64 // reads without a usable response
+	receiptCount    atomic.Int64 // acknowledged writes
 
-	mu         sync.Mutex
-	writes     []write
-	reads      []read
-	unexpected map[string]int // counts unexpected responses by text
+	mu                  sync.Mutex
+	writes              []write
+	reads               []read
+	unexpectedResponses map[string]int // counts by response text
 }
 
-func (h *history) beginRead(n *node, of handle) read {
-	return read{node: n.number, handle: of, boot: n.boot(), call: h.now()}
+func (h *history) beginRead(n *node, eventHandle handle) read {
+	return read{node: n.index, handle: eventHandle, boot: n.bootID(), calledAt: h.now()}
 }
 
 // finishRead sends a read and records the response. A read that spans a restart proves nothing and
 // fails.
 func (h *history) finishRead(ctx context.Context, n *node, r *read, freshness client.Freshness) error {
-	s, err := n.Client.StatusAt(ctx, code, hex.EncodeToString(r.handle[:]), freshness)
+	response, err := n.Client.StatusAt(ctx, localProvince, hex.EncodeToString(r.handle[:]), freshness)
 	if err != nil {
 		return err
 	}
 
-	if r.boot != n.boot() {
+	if r.boot != n.bootID() {
 		return errors.New("the node restarted during the read")
 	}
 
-	r.ret = h.now()
-	r.size = s.Log.Size
-	r.root = s.Log.Root
-	r.times = len(s.Statuses)
-	if r.times > 0 {
-		r.present = true
-		r.position = s.Statuses[0].Position.Position
+	r.returnedAt = h.now()
+	r.logSize = response.Log.Size
+	r.root = response.Log.Root
+	r.eventCount = len(response.Statuses)
+	if r.eventCount > 0 {
+		r.isPresent = true
+		r.position = response.Statuses[0].Position.Position
 	}
 
 	h.mu.Lock()
@@ -136,40 +136,42 @@ func (h *history) finishRead(ctx context.Context, n *node, r *read, freshness cl
 	return nil
 }
 
-// noteError records err if it is a response that no fault justifies.
-func (h *history) noteError(err error) {
+// recordIfUnexpected records err if it is a response that no fault justifies.
+func (h *history) recordIfUnexpected(err error) {
 	p, ok := errors.AsType[*client.ProblemError](err)
 	if errors.Is(err, client.ErrResponse) ||
 		(ok && p.Status != 503 && p.Code != "wrong-number" && p.Code != "from-future") {
 		h.mu.Lock()
 		defer h.mu.Unlock()
-		h.unexpected[err.Error()]++
+		h.unexpectedResponses[err.Error()]++
 	}
 }
 
-func newHistory() *history { return &history{start: time.Now(), unexpected: map[string]int{}} }
+func newHistory() *history {
+	return &history{startedAt: time.Now(), unexpectedResponses: map[string]int{}}
+}
 
 // now returns the monotonic time since the start of the history.
-func (h *history) now() time.Duration { return time.Since(h.start) }
+func (h *history) now() time.Duration { return time.Since(h.startedAt) }
 
 func (h *history) addWrite(w write) {
 	h.mu.Lock()
 	defer h.mu.Unlock()
 
 	h.writes = append(h.writes, w)
-	if w.outcome == done {
-		h.receipts.Add(1)
+	if w.outcome == outcomeDone {
+		h.receiptCount.Add(1)
 	}
 }
 
-// acknowledged counts the writes acknowledged before the given time.
-func (h *history) acknowledged(before time.Duration) int {
+// countAcknowledged counts the writes acknowledged before the given time.
+func (h *history) countAcknowledged(cutoff time.Duration) int {
 	h.mu.Lock()
 	defer h.mu.Unlock()
 
 	n := 0
 	for _, w := range h.writes {
-		if w.outcome == done && !w.restored() && w.ret < before {
+		if w.outcome == outcomeDone && !w.isRestored() && w.returnedAt < cutoff {
 			n++
 		}
 	}
@@ -177,12 +179,12 @@ func (h *history) acknowledged(before time.Duration) int {
 	return n
 }
 
-// shared counts the writes that share a batch with another write. Only operated writes can, and
-// they are never repeated.
-func (h *history) shared() (n int) {
+// countSharedWrites counts the writes that share a batch with another write. Only operated writes
+// can, and they are never repeated.
+func (h *history) countSharedWrites() (n int) {
 	byPosition := map[uint64]int{}
 	for _, w := range h.writes {
-		if w.outcome == done && w.operated() && !w.restored() {
+		if w.outcome == outcomeDone && w.isOperated() && !w.isRestored() {
 			byPosition[w.receipt.position]++
 		}
 	}
@@ -196,14 +198,14 @@ func (h *history) shared() (n int) {
 	return n
 }
 
-// handles returns all written handles by subject.
-func (h *history) handles() map[trust.Subject]handle {
-	all := map[trust.Subject]handle{}
+// handlesBySubject returns all written handles by subject.
+func (h *history) handlesBySubject() map[trust.Subject]handle {
+	handles := map[trust.Subject]handle{}
 	for _, w := range h.writes {
-		for _, one := range w.handles() {
-			all[statuslog.HandleSubject(one[:])] = one
+		for _, eventHandle := range w.handles() {
+			handles[statuslog.HandleSubject(eventHandle[:])] = eventHandle
 		}
 	}
 
-	return all
+	return handles
 }

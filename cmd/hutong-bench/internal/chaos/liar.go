@@ -36,28 +36,28 @@ type liar struct {
 	node         *node
 	listener     net.Listener
 	certificates map[string]*tls.Certificate // by node ID
-	lying        atomic.Bool
-	told         atomic.Int64 // lies delivered
+	isLying      atomic.Bool
+	lieCount     atomic.Int64 // lies delivered
 
-	open sync.WaitGroup
+	goroutines sync.WaitGroup
 }
 
 const (
-	behindHost = "127.0.0.3" // the real node listens here
-	// dialWithin bounds connecting to a node.
-	dialWithin = 2 * time.Second
+	backendIP = "127.0.0.3" // the real node listens here
+	// dialTimeout bounds connecting to a node.
+	dialTimeout = 2 * time.Second
 )
 
 // Connection purposes and handshake results, as in consensus/internal/members/handshake.go.
 const (
-	forCheck = 2
-	forCall  = 3
-	welcome  = 0
-	stranger = 2
-	// all results in this range are fatal
-	removed   = 3
-	wiped     = 4
-	elsewhere = 6
+	purposeCheck   = 2
+	purposeCall    = 3
+	resultWelcome  = 0
+	resultStranger = 2
+	// All results in this range are fatal.
+	resultRemoved   = 3
+	resultWiped     = 4
+	resultElsewhere = 6
 )
 
 // newLiar takes over the address of a node that has not been started, and moves the node's listener.
@@ -67,7 +67,7 @@ func newLiar(c *cluster, n *node) (*liar, error) {
 		id := member.Config.Node
 		paths := member.Config.Cluster.TLS
 		files, err := clustertls.Open(clustertls.Config{
-			Province:        code,
+			Province:        localProvince,
 			NodeID:          id,
 			CertificateFile: paths.CertificateFile,
 			KeyFile:         paths.KeyFile,
@@ -84,7 +84,7 @@ func newLiar(c *cluster, n *node) (*liar, error) {
 		}
 	}
 
-	n.Config.Cluster.Listen = withIP(n.member().Address, behindHost)
+	n.Config.Cluster.Listen = withIP(n.member().Address, backendIP)
 	err := n.host.Do(func() (err error) {
 		l.listener, err = net.Listen("tcp", n.member().Address)
 		return err
@@ -93,25 +93,25 @@ func newLiar(c *cluster, n *node) (*liar, error) {
 		return nil, err
 	}
 
-	l.open.Go(l.accept)
+	l.goroutines.Go(l.acceptConnections)
 	return l, nil
 }
 
 // close stops the liar. The nodes must have exited, so that all connections are closed.
 func (l *liar) close() error {
 	err := l.listener.Close()
-	l.open.Wait()
+	l.goroutines.Wait()
 	return err
 }
 
-func (l *liar) accept() {
+func (l *liar) acceptConnections() {
 	for {
 		conn, err := l.listener.Accept()
 		if err != nil {
 			return
 		}
 
-		l.open.Go(func() {
+		l.goroutines.Go(func() {
 			defer conn.Close()
 			_ = l.relay(conn) // the peer reconnects
 		})
@@ -119,9 +119,9 @@ func (l *liar) accept() {
 }
 
 // relay proxies one connection until either side closes it.
-func (l *liar) relay(raw net.Conn) error {
-	raw.SetDeadline(time.Now().Add(dialWithin))
-	peer := tls.Server(raw, &tls.Config{
+func (l *liar) relay(conn net.Conn) error {
+	conn.SetDeadline(time.Now().Add(dialTimeout))
+	peer := tls.Server(conn, &tls.Config{
 		MinVersion:             tls.VersionTLS13,
 		Certificates:           []tls.Certificate{*l.certificates[l.node.Config.Node]},
 		ClientAuth:             tls.RequireAnyClientCert,
@@ -131,33 +131,33 @@ func (l *liar) relay(raw net.Conn) error {
 		return err
 	}
 
-	name := filepath.Base(peer.ConnectionState().PeerCertificates[0].URIs[0].Path)
-	backend, err := l.dial(l.node.Config.Cluster.Listen, name)
+	peerID := filepath.Base(peer.ConnectionState().PeerCertificates[0].URIs[0].Path)
+	backend, err := l.dial(l.node.Config.Cluster.Listen, peerID)
 	if err != nil {
 		return err
 	}
 	defer backend.Close()
 
 	purpose, result, err := l.relayHandshake(peer, backend)
-	if err != nil || result != welcome {
+	if err != nil || result != resultWelcome {
 		return err
 	}
 
-	raw.SetDeadline(time.Time{})
+	conn.SetDeadline(time.Time{})
 	backend.SetDeadline(time.Time{})
-	if purpose == forCall {
+	if purpose == purposeCall {
 		return l.relayCalls(peer, backend)
 	}
 
-	ended := make(chan struct{}, 2)
-	for _, way := range [][2]net.Conn{{peer, backend}, {backend, peer}} {
-		l.open.Go(func() {
-			_, _ = io.Copy(way[0], way[1])
-			ended <- struct{}{}
+	copyDone := make(chan struct{}, 2)
+	for _, direction := range [][2]net.Conn{{peer, backend}, {backend, peer}} {
+		l.goroutines.Go(func() {
+			_, _ = io.Copy(direction[0], direction[1])
+			copyDone <- struct{}{}
 		})
 	}
 
-	<-ended
+	<-copyDone
 	return nil
 }
 
@@ -175,9 +175,9 @@ func (l *liar) relayCalls(peer, backend net.Conn) error {
 			return err
 		}
 
-		next := make(chan struct{}) // closed when the caller sends its next request or disconnects
-		l.open.Go(func() {
-			defer close(next)
+		nextRequest := make(chan struct{}) // closed when the caller sends its next request or disconnects
+		l.goroutines.Go(func() {
+			defer close(nextRequest)
 			if _, err := requests.Peek(1); err != nil {
 				backend.Close()
 			}
@@ -193,7 +193,7 @@ func (l *liar) relayCalls(peer, backend net.Conn) error {
 			return err
 		}
 
-		if l.lying.Load() && resp.StatusCode == http.StatusOK {
+		if l.isLying.Load() && resp.StatusCode == http.StatusOK {
 			body = l.falsify(req.URL.Path, body)
 		}
 
@@ -203,33 +203,33 @@ func (l *liar) relayCalls(peer, backend net.Conn) error {
 			return err
 		}
 
-		<-next
+		<-nextRequest
 	}
 }
 
 // falsify modifies clock readings and decision digests. It returns other responses unchanged.
-func (l *liar) falsify(kind string, body []byte) []byte {
+func (l *liar) falsify(path string, body []byte) []byte {
 	var clock [1]int64
-	var decided state.EntryDigest
+	var decision state.EntryDigest
 	var lie any
 	switch {
-	case kind == "/clock" && cbor.Unmarshal(body, &clock) == nil:
+	case path == "/clock" && cbor.Unmarshal(body, &clock) == nil:
 		clock[0] += (rand.Int64N(16) - 8) * time.Hour.Milliseconds()
 		lie = clock
-	case kind == "/decided" && cbor.Unmarshal(body, &decided) == nil && decided.Index > 0:
-		decided.Digest[0]++
-		lie = decided
+	case path == "/decided" && cbor.Unmarshal(body, &decision) == nil && decision.Index > 0:
+		decision.Digest[0]++
+		lie = decision
 	default:
 		return body
 	}
 
-	l.told.Add(1)
+	l.lieCount.Add(1)
 	return trusttest.Must(cbor.Marshal(lie))
 }
 
 // dial connects to a cluster port with the certificate of the named node.
-func (l *liar) dial(address, name string) (*tls.Conn, error) {
-	ctx, cancel := context.WithTimeout(context.Background(), dialWithin)
+func (l *liar) dial(address, nodeID string) (*tls.Conn, error) {
+	ctx, cancel := context.WithTimeout(context.Background(), dialTimeout)
 	defer cancel()
 
 	conn, err := l.node.host.Dial(ctx, "tcp", address)
@@ -237,10 +237,10 @@ func (l *liar) dial(address, name string) (*tls.Conn, error) {
 		return nil, err
 	}
 
-	conn.SetDeadline(time.Now().Add(dialWithin))
+	conn.SetDeadline(time.Now().Add(dialTimeout))
 	return tls.Client(conn, &tls.Config{
 		MinVersion:         tls.VersionTLS13,
-		Certificates:       []tls.Certificate{*l.certificates[name]},
+		Certificates:       []tls.Certificate{*l.certificates[nodeID]},
 		InsecureSkipVerify: true,
 	}), nil
 }
@@ -248,26 +248,26 @@ func (l *liar) dial(address, name string) (*tls.Conn, error) {
 // relayHandshake relays the four messages of a handshake and returns the node's real result. While
 // lying, it falsifies the result of a membership check.
 func (l *liar) relayHandshake(peer, backend net.Conn) (purpose, result uint64, err error) {
-	var f frames
-	var first hello
+	var codec frameCodec
+	var peerHello hello
 	var opaque cbor.RawMessage
-	var last handshakeResult
-	f.read(peer, &first)
-	f.write(backend, first)
-	f.read(backend, &opaque)
-	f.write(peer, opaque)
-	f.read(peer, &opaque)
-	f.write(backend, opaque)
-	f.read(backend, &last)
-	result = last.Code
-	if f.err == nil && first.Purpose == forCheck && l.lying.Load() {
-		last.Code = removed + rand.Uint64N(elsewhere-removed+1)
-		last.Text = "a lie"
-		l.told.Add(1)
+	var reply handshakeResult
+	codec.read(peer, &peerHello)
+	codec.write(backend, peerHello)
+	codec.read(backend, &opaque)
+	codec.write(peer, opaque)
+	codec.read(peer, &opaque)
+	codec.write(backend, opaque)
+	codec.read(backend, &reply)
+	result = reply.Code
+	if codec.err == nil && peerHello.Purpose == purposeCheck && l.isLying.Load() {
+		reply.Code = resultRemoved + rand.Uint64N(resultElsewhere-resultRemoved+1)
+		reply.Text = "a lie"
+		l.lieCount.Add(1)
 	}
 
-	f.write(peer, last)
-	return first.Purpose, result, f.err
+	codec.write(peer, reply)
+	return peerHello.Purpose, result, codec.err
 }
 
 type handshakeResult struct {
@@ -276,11 +276,11 @@ type handshakeResult struct {
 	Text string
 }
 
-// frames reads and writes CBOR messages with a two-byte length prefix. After the first error, it
-// does nothing.
-type frames struct{ err error }
+// frameCodec reads and writes CBOR messages with a two-byte length prefix. After the first error,
+// it does nothing.
+type frameCodec struct{ err error }
 
-func (f *frames) read(r io.Reader, v any) {
+func (f *frameCodec) read(r io.Reader, v any) {
 	var length uint16
 	if f.err == nil {
 		f.err = binary.Read(r, binary.BigEndian, &length)
@@ -291,7 +291,7 @@ func (f *frames) read(r io.Reader, v any) {
 	}
 }
 
-func (f *frames) write(w io.Writer, v any) {
+func (f *frameCodec) write(w io.Writer, v any) {
 	if f.err == nil {
 		body := trusttest.Must(cbor.Marshal(v))
 		_, f.err = w.Write(append(binary.BigEndian.AppendUint16(nil, uint16(len(body))), body...))

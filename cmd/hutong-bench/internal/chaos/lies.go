@@ -21,17 +21,17 @@ import (
 	"github.com/hutong-project/hutong/trust/trusttest"
 )
 
-// The liar has its own copy of the cluster protocol, as an attacker would. The control in
-// liar_control.go fails when the copy is outdated.
+// The liar has its own copy of the cluster protocol, as an attacker would. The self-test in
+// liar_selftest.go fails when the copy is outdated.
 const protocolVersion = 2
 
 // Numbers of forwarded requests; see consensus/requests.go.
 const (
-	askBatch       = 3
-	askEvents      = 20
-	askRemove      = 43
-	askRegister    = 60
-	askCommitIndex = 61
+	requestBatch       = 3
+	requestEvents      = 20
+	requestRemove      = 43
+	requestRegister    = 60
+	requestCommitIndex = 61
 )
 
 // A hello is the first message of a handshake, as in consensus/internal/members/handshake.go.
@@ -44,8 +44,8 @@ type hello struct {
 	Address     string
 	Incarnation state.Incarnation
 	Process     [16]byte
-	Founding    bool
-	Admitted    bool
+	IsFounding  bool
+	IsAdmitted  bool
 	Nonce       [16]byte
 	Agreed      uint64
 	Origin      trust.Digest
@@ -53,164 +53,164 @@ type hello struct {
 
 // An envelope carries a request to the leader.
 type envelope struct {
-	_      struct{} `cbor:",toarray"`
-	Number uint8
-	Body   []byte
-	Access string
+	_           struct{} `cbor:",toarray"`
+	Number      uint8
+	Body        []byte
+	AccessToken string
 }
 
-// An attempt is a lie and the response to it.
-type attempt struct {
-	what string
-	got  error // nil if the lie was accepted
-	seen bool  // it was rejected for what is false in it
+// A lieAttempt is a lie and the response to it.
+type lieAttempt struct {
+	description string
+	responseErr error // nil if the lie was accepted
+	wasDetected bool  // the lie was rejected for the expected reason
 }
 
-// tellAll sends false handshakes and unauthorized requests to the other nodes. It returns an error
+// sendLies sends false handshakes and unauthorized requests to the other nodes. It returns an error
 // for each one that is accepted.
-func (l *liar) tellAll() (err error) {
-	honest, err := l.hello()
+func (l *liar) sendLies() (err error) {
+	honestHello, err := l.honestHello()
 	if err != nil {
 		return err
 	}
 
 	for _, n := range l.nodes {
 		if n != l.node {
-			err = errors.Join(err, l.judge(n, l.falseHandshakes(n, honest)), l.judge(n, l.falseRequests(n, honest)))
+			err = errors.Join(err, l.judgeAttempts(n, l.sendFalseHandshakes(n, honestHello)), l.judgeAttempts(n, l.sendFalseRequests(n, honestHello)))
 		}
 	}
 
 	return err
 }
 
-// lie makes the liar lie for a while. The fault counts only if a lie reached another node.
-func (t *injector) lie(ctx context.Context) error {
-	before := t.liar.told.Load()
-	t.liar.lying.Store(true)
-	defer t.liar.lying.Store(false)
+// injectLies makes the liar lie for a while. The fault counts only if a lie reached another node.
+func (t *injector) injectLies(ctx context.Context) error {
+	initialCount := t.liar.lieCount.Load()
+	t.liar.isLying.Store(true)
+	defer t.liar.isLying.Store(false)
 
-	if err := t.liar.tellAll(); err != nil {
-		return fmt.Errorf("%w: %w", ErrWrong, err)
+	if err := t.liar.sendLies(); err != nil {
+		return fmt.Errorf("%w: %w", ErrViolation, err)
 	}
 
-	sleep(ctx, t.rng, t.last, 4*t.last)
-	if t.liar.told.Load() > before {
-		t.count(lie, false)
+	sleepRandom(ctx, t.rng, t.maxFaultMillis, 4*t.maxFaultMillis)
+	if t.liar.lieCount.Load() > initialCount {
+		t.recordFault(faultLie, false)
 	}
 
 	return nil
 }
 
-// judge counts the lies that n saw through, and returns an error for each one that it accepted.
-// Under faults, the others prove nothing.
-func (l *liar) judge(n *node, attempts []attempt) (wrong error) {
+// judgeAttempts counts the lies that n detected, and returns an error for each lie that n accepted.
+// Under faults, the remaining attempts prove nothing.
+func (l *liar) judgeAttempts(n *node, attempts []lieAttempt) (err error) {
 	for _, a := range attempts {
-		if a.got == nil {
-			wrong = errors.Join(wrong, fmt.Errorf("node %s accepted %s from the liar", n.Name, a.what))
-		} else if a.seen {
-			l.told.Add(1)
+		if a.responseErr == nil {
+			err = errors.Join(err, fmt.Errorf("node %s accepted %s from the liar", n.Name, a.description))
+		} else if a.wasDetected {
+			l.lieCount.Add(1)
 		}
 	}
 
-	return wrong
+	return err
 }
 
-// falseHandshakes sends handshakes that differ from the honest one in one field.
-func (l *liar) falseHandshakes(n *node, honest hello) (attempts []attempt) {
-	for _, h := range []struct {
-		what    string
-		falsify func(*hello)
-		want    error
+// sendFalseHandshakes sends handshakes that differ from the honest one in one field.
+func (l *liar) sendFalseHandshakes(n *node, honestHello hello) (attempts []lieAttempt) {
+	for _, variant := range []struct {
+		description string
+		falsify     func(*hello)
+		wantErr     error
 	}{
-		{"another data directory", func(g *hello) { g.Incarnation = state.Incarnation(newHandle()) }, rejection(wiped)},
-		{"another cluster", func(g *hello) { g.Cluster[0]++ }, rejection(stranger)},
-		// contradicts the certificate, and gets no reply
-		{"another node", func(g *hello) { g.ID = n.Config.Node }, io.EOF},
-		{"another address", func(g *hello) { g.Address = "192.0.2.1:7000" }, rejection(elsewhere)},
+		{"another data directory", func(msg *hello) { msg.Incarnation = state.Incarnation(newHandle()) }, handshakeRejection(resultWiped)},
+		{"another cluster", func(msg *hello) { msg.Cluster[0]++ }, handshakeRejection(resultStranger)},
+		// This ID contradicts the certificate, so the handshake gets no reply.
+		{"another node", func(msg *hello) { msg.ID = n.Config.Node }, io.EOF},
+		{"another address", func(msg *hello) { msg.Address = "192.0.2.1:7000" }, handshakeRejection(resultElsewhere)},
 	} {
-		g := honest
-		h.falsify(&g)
-		conn, err := l.connect(n, g)
+		falseHello := honestHello
+		variant.falsify(&falseHello)
+		conn, err := l.connect(n, falseHello)
 		if err == nil {
 			conn.Close()
 		}
 
-		attempts = append(attempts, attempt{"a handshake with " + h.what, err, errors.Is(err, h.want)})
+		attempts = append(attempts, lieAttempt{"a handshake with " + variant.description, err, errors.Is(err, variant.wantErr)})
 	}
 
 	return attempts
 }
 
-// falseRequests sends requests that neither a leader nor a follower may accept.
-func (l *liar) falseRequests(n *node, honest hello) (attempts []attempt) {
-	forged := l.signer.SignBatch(1, revocation(newHandle()))
-	forged[len(forged)-1]++ // in the signature
-	for _, q := range []struct {
-		what   string
-		number uint8
-		body   []any
-		want   trust.RefusalCode
+// sendFalseRequests sends requests that neither a leader nor a follower may accept.
+func (l *liar) sendFalseRequests(n *node, honestHello hello) (attempts []lieAttempt) {
+	forgedBatch := l.signingAuthority.SignBatch(1, newRevocation(newHandle()))
+	forgedBatch[len(forgedBatch)-1]++ // corrupt the signature
+	for _, request := range []struct {
+		description string
+		number      uint8
+		body        []any
+		wantCode    trust.RefusalCode
 	}{
 		{
 			"events with another authority's token",
-			askEvents,
-			[]any{l.operated.Code, "", []statuslog.Event{revocation(newHandle())}, 0},
+			requestEvents,
+			[]any{l.operatedAuthority.Code, "", []statuslog.Event{newRevocation(newHandle())}, 0},
 			trust.BadToken,
 		},
-		{"a forged batch", askBatch, []any{forged}, trust.BadSignature},
-		{"the removal of a node", askRemove, []any{n.Config.Node, true}, trust.BadToken},
+		{"a forged batch", requestBatch, []any{forgedBatch}, trust.BadSignature},
+		{"the removal of a node", requestRemove, []any{n.Config.Node, true}, trust.BadToken},
 		{
 			"another data directory of a node",
-			askRegister,
+			requestRegister,
 			[]any{n.Config.Node, state.Incarnation(newHandle())},
 			trust.Contradiction,
 		},
 	} {
-		err := l.forward(n, honest, q.number, q.body)
-		refusal, refused := trust.AsRefusal(err)
-		attempts = append(attempts, attempt{q.what, err, refused && refusal.Code == q.want})
+		err := l.forward(n, honestHello, request.number, request.body)
+		refusal, isRefusal := trust.AsRefusal(err)
+		attempts = append(attempts, lieAttempt{request.description, err, isRefusal && refusal.Code == request.wantCode})
 	}
 
 	return attempts
 }
 
-// A rejection is the result of a handshake that was not accepted.
-type rejection uint64
+// A handshakeRejection is the result of a handshake that was not accepted.
+type handshakeRejection uint64
 
 // Error implements error.
-func (r rejection) Error() string { return fmt.Sprintf("handshake result %d", uint64(r)) }
+func (r handshakeRejection) Error() string { return fmt.Sprintf("handshake result %d", uint64(r)) }
 
 // connect performs a handshake with n. It claims to be a new process each time.
-func (l *liar) connect(n *node, g hello) (net.Conn, error) {
-	g.Process = newHandle()
-	g.Nonce = newHandle()
+func (l *liar) connect(n *node, helloMsg hello) (net.Conn, error) {
+	helloMsg.Process = newHandle()
+	helloMsg.Nonce = newHandle()
 	conn, err := l.dial(n.member().Address, l.node.Config.Node)
 	if err != nil {
 		return nil, err
 	}
 
-	var f frames
-	var theirs [5]cbor.RawMessage // the last element is the nonce to echo
+	var codec frameCodec
+	var peerHello [5]cbor.RawMessage // the last element is the nonce to echo
 	var result handshakeResult
-	f.write(conn, g)
-	f.read(conn, &theirs)
-	f.write(conn, theirs[4:])
-	f.read(conn, &result)
-	if f.err != nil || result.Code != welcome {
+	codec.write(conn, helloMsg)
+	codec.read(conn, &peerHello)
+	codec.write(conn, peerHello[4:])
+	codec.read(conn, &result)
+	if codec.err != nil || result.Code != resultWelcome {
 		conn.Close()
-		if f.err != nil {
-			return nil, f.err
+		if codec.err != nil {
+			return nil, codec.err
 		}
 
-		return nil, fmt.Errorf("%w: %s", rejection(result.Code), result.Text)
+		return nil, fmt.Errorf("%w: %s", handshakeRejection(result.Code), result.Text)
 	}
 
 	return conn, nil
 }
 
 // call makes a call on a new connection. A rejection by n is a *trust.Refusal.
-func (l *liar) call(n *node, g hello, path string, request any) ([]byte, error) {
-	dial := func(context.Context, string, string) (net.Conn, error) { return l.connect(n, g) }
+func (l *liar) call(n *node, helloMsg hello, path string, request any) ([]byte, error) {
+	dial := func(context.Context, string, string) (net.Conn, error) { return l.connect(n, helloMsg) }
 	c := http.Client{Transport: &http.Transport{DialContext: dial, DisableKeepAlives: true}}
 	resp, err := c.Post("http://node"+path, "application/cbor", bytes.NewReader(trusttest.Must(cbor.Marshal(request))))
 	if err != nil {
@@ -230,28 +230,28 @@ func (l *liar) call(n *node, g hello, path string, request any) ([]byte, error) 
 }
 
 // forward sends a request with the signing authority's access token. It returns nil if n accepted it.
-func (l *liar) forward(n *node, g hello, number uint8, body []any) error {
-	raw, err := l.call(n, g, "/forward", envelope{
-		Number: number,
-		Body:   trusttest.Must(cbor.Marshal(body)),
-		Access: l.signer.Token,
+func (l *liar) forward(n *node, helloMsg hello, requestNumber uint8, body []any) error {
+	raw, err := l.call(n, helloMsg, "/forward", envelope{
+		Number:      requestNumber,
+		Body:        trusttest.Must(cbor.Marshal(body)),
+		AccessToken: l.signingAuthority.Token,
 	})
 	if err != nil {
 		return err
 	}
 
 	var response struct {
-		_     struct{} `cbor:",toarray"`
-		Fault uint8
-		Text  string
-		Reply []byte
+		_         struct{} `cbor:",toarray"`
+		ErrorCode uint8
+		Text      string
+		Reply     []byte
 	}
 	if err := cbor.Unmarshal(raw, &response); err != nil {
 		return err
 	}
 
-	if response.Fault != 0 {
-		return fmt.Errorf("fault %d: %s", response.Fault, response.Text)
+	if response.ErrorCode != 0 {
+		return fmt.Errorf("fault %d: %s", response.ErrorCode, response.Text)
 	}
 
 	reply, err := state.DecodeReply(response.Reply)
@@ -262,11 +262,11 @@ func (l *liar) forward(n *node, g hello, number uint8, body []any) error {
 	return reply.Err()
 }
 
-// hello returns the message that the liar's own node would send.
-func (l *liar) hello() (g hello, err error) {
+// honestHello returns the message that the liar's own node would send.
+func (l *liar) honestHello() (msg hello, err error) {
 	raw, err := os.ReadFile(filepath.Join(l.node.DataDir(), "identity.json"))
 	if err != nil {
-		return g, err
+		return msg, err
 	}
 
 	var id struct {
@@ -274,17 +274,17 @@ func (l *liar) hello() (g hello, err error) {
 		Incarnation string       `json:"incarnation"`
 	}
 	if err := json.Unmarshal(raw, &id); err != nil {
-		return g, err
+		return msg, err
 	}
 
-	g = hello{
-		Version:  protocolVersion,
-		Purpose:  forCall,
-		Cluster:  id.Cluster,
-		ID:       l.node.Config.Node,
-		Address:  l.node.member().Address,
-		Admitted: true,
+	msg = hello{
+		Version:    protocolVersion,
+		Purpose:    purposeCall,
+		Cluster:    id.Cluster,
+		ID:         l.node.Config.Node,
+		Address:    l.node.member().Address,
+		IsAdmitted: true,
 	}
-	_, err = hex.Decode(g.Incarnation[:], []byte(id.Incarnation))
-	return g, err
+	_, err = hex.Decode(msg.Incarnation[:], []byte(id.Incarnation))
+	return msg, err
 }

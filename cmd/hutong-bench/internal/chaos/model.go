@@ -9,39 +9,39 @@ import (
 	"github.com/anishathalye/porcupine"
 )
 
-// A log is the state of the model: an immutable linked list of batches, newest first.
-type log struct {
-	before    *log
-	size      uint64
-	handle    handle
-	authority string
-	number    uint64
-	counts    map[string]uint64 // batches per authority
-	sum       uint64            // a hash of all handles and their order
+// A modelLog is the state of the model: an immutable linked list of batches, newest first.
+type modelLog struct {
+	prev        *modelLog
+	size        uint64
+	handle      handle
+	authority   string
+	number      uint64
+	batchCounts map[string]uint64 // by authority
+	hash        uint64            // covers all handles and their order
 }
 
-func (l *log) append(authority string, h handle) *log {
-	next := &log{
-		before:    l,
-		size:      l.size + 1,
-		handle:    h,
-		authority: authority,
-		number:    l.counts[authority] + 1,
-		counts:    maps.Clone(l.counts),
-		sum:       l.sum,
+func (l *modelLog) append(authority string, h handle) *modelLog {
+	next := &modelLog{
+		prev:        l,
+		size:        l.size + 1,
+		handle:      h,
+		authority:   authority,
+		number:      l.batchCounts[authority] + 1,
+		batchCounts: maps.Clone(l.batchCounts),
+		hash:        l.hash,
 	}
-	next.counts[authority] = next.number
+	next.batchCounts[authority] = next.number
 	for _, b := range h {
-		next.sum = (next.sum ^ uint64(b)) * 1099511628211 // FNV prime
+		next.hash = (next.hash ^ uint64(b)) * 1099511628211 // FNV prime
 	}
 
 	return next
 }
 
-// at returns the entry at a position, or nil.
-func (l *log) at(position uint64) *log {
+// entryAt returns the entry at a position, or nil.
+func (l *modelLog) entryAt(position uint64) *modelLog {
 	for l.size > position+1 {
-		l = l.before
+		l = l.prev
 	}
 
 	if l.size != position+1 {
@@ -51,95 +51,95 @@ func (l *log) at(position uint64) *log {
 	return l
 }
 
-// model specifies the log for sequential writes. A batch with the expected number gets the next
+// newModel specifies the log for sequential writes. A batch with the expected number gets the next
 // position. A repeated batch gets the same position again. Any other number is rejected with the
 // expected one. The cluster numbers the batches that it signs. An operation's output is a write,
 // and it has no input.
-func model() porcupine.Model {
+func newModel() porcupine.Model {
 	return porcupine.Model{
-		Init: func() any { return &log{counts: map[string]uint64{}} },
+		Init: func() any { return &modelLog{batchCounts: map[string]uint64{}} },
 		Step: func(state, _, output any) (bool, any) {
-			l := state.(*log)
+			l := state.(*modelLog)
 			w := output.(write)
 			switch w.outcome {
-			case done, unknown: // an unknown write has its receipt from the final log
-				return step(l, w)
-			case wrongNumber:
-				want := l.counts[w.authority] + 1
-				return w.number != want && w.expected == want, l
+			case outcomeDone, outcomeUnknown: // an unknown write has its receipt from the final log
+				return applyWrite(l, w)
+			case outcomeWrongNumber:
+				want := l.batchCounts[w.authority] + 1
+				return w.batchNumber != want && w.expectedNumber == want, l
 			}
 
 			return true, l
 		},
 		Equal: func(a, b any) bool {
-			x, y := a.(*log), b.(*log)
-			return x.size == y.size && x.sum == y.sum
+			x, y := a.(*modelLog), b.(*modelLog)
+			return x.size == y.size && x.hash == y.hash
 		},
 		DescribeOperation: func(_, output any) string {
 			w := output.(write)
 			return fmt.Sprintf("%x number %d of %s: %s, position %d",
-				w.handle[:4], w.number, w.authority, w.outcome, w.receipt.position)
+				w.handle[:4], w.batchNumber, w.authority, w.outcome, w.receipt.position)
 		},
 	}
 }
 
-func step(l *log, w write) (bool, *log) {
+func applyWrite(l *modelLog, w write) (bool, *modelLog) {
 	r := w.receipt
-	if held := l.at(r.position); held != nil {
-		again := held.handle == w.handle && held.authority == w.authority && held.number == r.number
-		return again && w.number != 0, l // an operated write cannot be repeated
+	if entry := l.entryAt(r.position); entry != nil {
+		isRepeat := entry.handle == w.handle && entry.authority == w.authority && entry.number == r.number
+		return isRepeat && w.batchNumber != 0, l // an operated write cannot be repeated
 	}
 
 	next := l.append(w.authority, w.handle)
-	if next.size != r.position+1 || next.number != r.number || (w.number != 0 && w.number != r.number) {
+	if next.size != r.position+1 || next.number != r.number || (w.batchNumber != 0 && w.batchNumber != r.number) {
 		return false, l
 	}
 
 	return true, next
 }
 
-// operations converts writes for the checker. positions is the final log. A write with an unknown
-// outcome is omitted if it is not in that log, and otherwise may have taken effect at any time
-// after its call. Writes that share a batch took effect together, so they become one operation from
-// the latest call to the earliest return.
-func operations(writes []write, positions map[handle]receipt) []porcupine.Operation {
-	var all []porcupine.Operation
-	shared := map[uint64]int{} // index in all of each operated batch, by position
+// toOperations converts writes for the checker. finalReceipts describes the final log. A write with
+// an unknown outcome is omitted if it is not in that log, and otherwise may have taken effect at
+// any time after its call. Writes that share a batch took effect together, so they become one
+// operation from the latest call to the earliest return.
+func toOperations(writes []write, finalReceipts map[handle]receipt) []porcupine.Operation {
+	var operations []porcupine.Operation
+	indexByPosition := map[uint64]int{} // index in operations of each operated batch
 	for _, w := range writes {
-		ret := w.ret
+		returnedAt := w.returnedAt
 		switch w.outcome {
-		case nothing:
+		case outcomeNoEffect:
 			continue // checkFinalLog covers it
-		case unknown:
-			final, found := positions[w.handle]
+		case outcomeUnknown:
+			finalReceipt, found := finalReceipts[w.handle]
 			if !found {
 				continue
 			}
 
-			w.receipt = final
-			ret = math.MaxInt64
+			w.receipt = finalReceipt
+			returnedAt = math.MaxInt64
 		}
 
-		if w.operated() {
-			if i, seen := shared[w.receipt.position]; seen {
-				all[i].Call = max(all[i].Call, int64(w.call))
-				all[i].Return = min(all[i].Return, int64(ret))
+		if w.isOperated() {
+			if i, seen := indexByPosition[w.receipt.position]; seen {
+				operations[i].Call = max(operations[i].Call, int64(w.calledAt))
+				operations[i].Return = min(operations[i].Return, int64(returnedAt))
 				continue
 			}
 
-			shared[w.receipt.position] = len(all)
+			indexByPosition[w.receipt.position] = len(operations)
 		}
 
-		all = append(all, porcupine.Operation{ClientId: w.client, Call: int64(w.call), Output: w, Return: int64(ret)})
+		operations = append(operations, porcupine.Operation{ClientId: w.client, Call: int64(w.calledAt), Output: w, Return: int64(returnedAt)})
 	}
 
-	return all
+	return operations
 }
 
-// linearizable checks the writes. It returns ErrVoid if the check times out.
-func linearizable(writes []write, positions map[handle]receipt, within time.Duration) error {
-	all := operations(writes, positions)
-	for _, o := range all {
+// checkLinearizable checks the writes. It returns ErrInconclusive if the check times out.
+func checkLinearizable(writes []write, finalReceipts map[handle]receipt, timeout time.Duration) error {
+	operations := toOperations(writes, finalReceipts)
+	for _, o := range operations {
 		if o.Call > o.Return {
 			return fmt.Errorf(
 				"the writes are not linearizable: a write at position %d was called after another one in its batch returned",
@@ -148,11 +148,11 @@ func linearizable(writes []write, positions map[handle]receipt, within time.Dura
 		}
 	}
 
-	switch porcupine.CheckOperationsTimeout(model(), all, within) {
+	switch porcupine.CheckOperationsTimeout(newModel(), operations, timeout) {
 	case porcupine.Ok:
 		return nil
 	case porcupine.Unknown:
-		return fmt.Errorf("checking the writes: no result within %s: %w", within, ErrVoid)
+		return fmt.Errorf("checking the writes: no result within %s: %w", timeout, ErrInconclusive)
 	}
 
 	return fmt.Errorf("the writes are not linearizable")

@@ -8,45 +8,45 @@ import (
 	"github.com/hutong-project/hutong/cmd/hutong-bench/internal/netlab"
 )
 
-// disrupt degrades or cuts links for a while. The fault counts only if it affected a packet.
-func (t *injector) disrupt(ctx context.Context) error {
-	kind := []fault{cut, cut, split, oneWay, oneWay, slow, lossy, narrow}[t.rng.IntN(8)]
-	n, leads := t.victim(ctx)
+// disruptNetwork degrades or cuts links for a while. The fault counts only if it affected a packet.
+func (t *injector) disruptNetwork(ctx context.Context) error {
+	kind := []faultKind{faultCut, faultCut, faultSplit, faultOneWay, faultOneWay, faultSlowLink, faultLossyLink, faultNarrowLink}[t.rng.IntN(8)]
+	n, isLeader := t.pickVictim(ctx)
 	type direction struct{ from, to *node }
-	var in, out []direction
-	for _, other := range t.nodes {
-		if other != n {
-			in = append(in, direction{other, n})
-			out = append(out, direction{n, other})
+	var inbound, outbound []direction
+	for _, peer := range t.nodes {
+		if peer != n {
+			inbound = append(inbound, direction{peer, n})
+			outbound = append(outbound, direction{n, peer})
 		}
 	}
 
 	link := netlab.Link{Cut: true}
-	affected := slices.Concat(in, out)
+	affectedLinks := slices.Concat(inbound, outbound)
 	switch kind {
-	case split:
-		i := t.rng.IntN(len(in))
-		affected = []direction{in[i], out[i]}
-	case oneWay:
-		affected = [][]direction{in, out, in[:1], out[1:]}[t.rng.IntN(4)]
-	case slow:
+	case faultSplit:
+		i := t.rng.IntN(len(inbound))
+		affectedLinks = []direction{inbound[i], outbound[i]}
+	case faultOneWay:
+		affectedLinks = [][]direction{inbound, outbound, inbound[:1], outbound[1:]}[t.rng.IntN(4)]
+	case faultSlowLink:
 		link = netlab.Link{Delay: 200 * time.Millisecond}
-	case narrow:
+	case faultNarrowLink:
 		link = netlab.Link{Rate: 10_000_000}
-	case lossy:
-		// it does not target a node
-		affected = nil
-		leads = false
+	case faultLossyLink:
+		// This fault does not target a particular node.
+		affectedLinks = nil
+		isLeader = false
 		t.lab.SetAll(netlab.Link{Loss: 0.05})
 	}
 
-	for _, d := range affected {
+	for _, d := range affectedLinks {
 		t.lab.Set(d.from.host.Number, d.to.host.Number, link)
 	}
 
-	sleep(ctx, t.rng, t.last/6, t.last)
+	sleepRandom(ctx, t.rng, t.maxFaultMillis/6, t.maxFaultMillis)
 	if t.lab.SetAll(netlab.Link{}) > 0 {
-		t.count(kind, leads)
+		t.recordFault(kind, isLeader)
 	}
 
 	return nil

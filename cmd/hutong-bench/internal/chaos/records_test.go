@@ -55,8 +55,8 @@ func TestRecords(t *testing.T) {
 			t.Parallel()
 			var database *servers.Database
 			plan := nodetest.ClusterPlan{
-				Province:    code,
-				NodeCount:   nodes,
+				Province:    localProvince,
+				NodeCount:   clusterSize,
 				Authorities: []trusttest.AuthorityConfig{{ID: "issuer-1", Types: []string{"11100000000013127D001"}}},
 			}
 			address := ""
@@ -95,7 +95,7 @@ func TestRecords(t *testing.T) {
 func (r *recordsTrial) play() {
 	ctx := r.t.Context()
 	database := r.database
-	for i := range nodes {
+	for i := range clusterSize {
 		r.replace(i)
 	}
 
@@ -103,7 +103,7 @@ func (r *recordsTrial) play() {
 	if database != nil {
 		database.Stop()
 		for start := time.Now(); time.Since(start) < *outage; {
-			r.verify(r.Nodes()[len(r.checks)%nodes], false)
+			r.verify(r.Nodes()[len(r.checks)%clusterSize], false)
 			r.must(delay.Sleep(ctx, time.Second)) // the pace of the load
 		}
 
@@ -159,7 +159,7 @@ func (r *recordsTrial) moved(ctx context.Context) error {
 }
 
 func (r *recordsTrial) verify(n *localnet.Node, risky bool) {
-	issuer := r.Provinces[code].Authorities[0]
+	issuer := r.Provinces[localProvince].Authorities[0]
 	r.retry("a ready node", n.CheckReady)
 	for range 5 {
 		claims := issuer.Claims()
@@ -176,7 +176,7 @@ func (r *recordsTrial) verify(n *localnet.Node, risky bool) {
 // replace adds a node with an empty disk, and removes node i right after its last verdicts.
 func (r *recordsTrial) replace(i int) {
 	old := r.Nodes()[i]
-	other := r.Nodes()[(i+1)%nodes]
+	other := r.Nodes()[(i+1)%clusterSize]
 	ports, err := freeports.Allocate(3)
 	r.must(err)
 	dir := r.t.TempDir()
@@ -240,9 +240,9 @@ func (r *recordsTrial) compare(gapsAllowed bool) {
 	for i, c := range r.checks {
 		var uses api.Uses
 		r.retry("the record "+c.handle, func(ctx context.Context) (err error) {
-			uses, err = r.Nodes()[i%nodes].Client.Uses(
+			uses, err = r.Nodes()[i%clusterSize].Client.Uses(
 				ctx,
-				r.Provinces[code].Authorities[0].Token,
+				r.Provinces[localProvince].Authorities[0].Token,
 				api.UsesRequest{Handle: c.handle},
 			)
 			if err == nil && (len(uses.Missing) > 0 || (len(uses.Uses) == 0 && !c.risky)) {

@@ -20,48 +20,49 @@ import (
 
 // A savedBackup is a backup that was taken under load and faults.
 type savedBackup struct {
-	file  string // empty until a backup has succeeded
-	least uint64 // batches that the node had shown before the request
-	index uint64 // Raft index
-	size  uint64 // batches
-	root  trust.Digest
+	file       string // empty until a backup has succeeded
+	minLogSize uint64 // batches that the node had shown before the request
+	raftIndex  uint64
+	logSize    uint64 // in batches
+	root       trust.Digest
 }
 
-// save waits for the given time, and then requests backups from random nodes until one succeeds.
-func (t *injector) save(ctx context.Context, after time.Duration) {
-	_ = delay.Sleep(ctx, after) // the loop checks ctx
-	for attempt := 0; t.saved.file == "" && sleep(ctx, t.rng, 5, 50); attempt++ {
-		n := t.nodes[t.rng.IntN(nodes)]
+// saveBackup waits for the given time, and then requests backups from random nodes until one
+// succeeds.
+func (t *injector) saveBackup(ctx context.Context, initialDelay time.Duration) {
+	_ = delay.Sleep(ctx, initialDelay) // the loop checks ctx
+	for attempt := 0; t.backup.file == "" && sleepRandom(ctx, t.rng, 5, 50); attempt++ {
+		n := t.nodes[t.rng.IntN(clusterSize)]
 		file := filepath.Join(t.options.Dir, fmt.Sprint(attempt, ".backup"))
-		p, _, err := n.ProvinceState(ctx, code)
+		p, _, err := n.ProvinceState(ctx, localProvince)
 		if err != nil {
 			continue
 		}
 
 		label, _, err := backup.Save(store.DiskFS, file, func(w io.Writer) (int64, error) {
-			return n.Client.Snapshot(ctx, t.operator, w)
+			return n.Client.Snapshot(ctx, t.operatorToken, w)
 		}, nil)
 		if err == nil {
-			t.saved = savedBackup{file: file, least: p.Log.Size, index: label.Index}
+			t.backup = savedBackup{file: file, minLogSize: p.Log.Size, raftIndex: label.Index}
 		}
 	}
 }
 
-// restore checks the backup against the final log e, deletes the data of the stopped nodes, and
+// restore checks the backup against the final log, deletes the data of the stopped nodes, and
 // restores them at new addresses.
-func (c *cluster) restore(ctx context.Context, e finalLog) error {
-	b := &c.saved
-	if b.file == "" {
-		return fmt.Errorf("%w: no node saved a backup", ErrVoid)
+func (c *cluster) restore(ctx context.Context, final finalLog) error {
+	savedCopy := &c.backup
+	if savedCopy.file == "" {
+		return fmt.Errorf("%w: no node saved a backup", ErrInconclusive)
 	}
 
-	if err := b.inspect(); err != nil {
+	if err := savedCopy.loadLogState(); err != nil {
 		return err
 	}
 
-	if b.size < b.least || b.size > e.size() || b.root != e.roots[b.size] {
+	if savedCopy.logSize < savedCopy.minLogSize || savedCopy.logSize > final.size() || savedCopy.root != final.roots[savedCopy.logSize] {
 		return fmt.Errorf("%w: the backup has %d batches with root %s; its node had shown %d, and the final log has %d",
-			ErrWrong, b.size, b.root, b.least, e.size())
+			ErrViolation, savedCopy.logSize, savedCopy.root, savedCopy.minLogSize, final.size())
 	}
 
 	if c.unmount != nil {
@@ -75,7 +76,7 @@ func (c *cluster) restore(ctx context.Context, e finalLog) error {
 		ip := "127.0.0.2"
 		m := n.member()
 		if c.lab != nil {
-			n.host = c.lab.Host(n.host.Number + nodes)
+			n.host = c.lab.Host(n.host.Number + clusterSize)
 			ip = netlab.IP(n.host.Number)
 		}
 
@@ -90,12 +91,12 @@ func (c *cluster) restore(ctx context.Context, e finalLog) error {
 			return err
 		}
 
-		err := c.command(n, "backup", "restore", "--no-other-province", "--members", strings.Join(members, ","), b.file)
+		err := c.runCommand(n, "backup", "restore", "--no-other-province", "--members", strings.Join(members, ","), savedCopy.file)
 		if err != nil {
-			return fmt.Errorf("%w: %w", ErrWrong, err)
+			return fmt.Errorf("%w: %w", ErrViolation, err)
 		}
 
-		n.shown.Store(b.size)
+		n.maxShownSize.Store(savedCopy.logSize)
 	}
 
 	if err := localnet.Parallel(c.nodes, (*node).start); err != nil {
@@ -103,7 +104,7 @@ func (c *cluster) restore(ctx context.Context, e finalLog) error {
 	}
 
 	if err := c.waitReady(ctx); err != nil {
-		return fmt.Errorf("%w: %w", ErrWrong, err)
+		return fmt.Errorf("%w: %w", ErrViolation, err)
 	}
 
 	return nil
@@ -112,8 +113,8 @@ func (c *cluster) restore(ctx context.Context, e finalLog) error {
 // withIP replaces the host of an IPv4 address with a port.
 func withIP(address, ip string) string { return ip + address[strings.IndexByte(address, ':'):] }
 
-// inspect reads size and root from the file.
-func (b *savedBackup) inspect() error {
+// loadLogState reads logSize and root from the backup file.
+func (b *savedBackup) loadLogState() error {
 	f, err := os.Open(b.file)
 	if err != nil {
 		return err
@@ -127,38 +128,38 @@ func (b *savedBackup) inspect() error {
 
 	_, view, err := backup.Inspect(f, store.DiskFS, dir, nil)
 	if err = errors.Join(err, os.RemoveAll(dir)); err != nil {
-		return fmt.Errorf("%w: %w", ErrWrong, err)
+		return fmt.Errorf("%w: %w", ErrViolation, err)
 	}
 
-	if p := view.Provinces[code]; p != nil {
-		b.size = p.Log.Size
+	if p := view.Provinces[localProvince]; p != nil {
+		b.logSize = p.Log.Size
 		b.root = p.Log.Root
 	}
 
 	return nil
 }
 
-// after returns a new history that starts with the writes in the backup. They must keep their
-// positions, times and digests. Later writes must not reappear.
-func (h *history) after(e finalLog, b savedBackup) *history {
-	next := newHistory()
-	taken := map[handle]bool{}
+// afterRestore returns a new history that starts with the writes in the backup. They must keep
+// their positions, times and digests. Later writes must not reappear.
+func (h *history) afterRestore(final finalLog, b savedBackup) *history {
+	restoredHistory := newHistory()
+	copiedHandles := map[handle]bool{}
 	for _, w := range h.writes {
-		r, found := e.positions[w.handle]
-		if !found || r.position >= b.size || taken[w.handle] {
+		r, found := final.receiptsByHandle[w.handle]
+		if !found || r.position >= b.logSize || copiedHandles[w.handle] {
 			continue
 		}
 
-		taken[w.handle] = true
-		r.index = b.index
-		w.outcome = done
+		copiedHandles[w.handle] = true
+		r.raftIndex = b.raftIndex
+		w.outcome = outcomeDone
 		w.receipt = r
-		w.why = ""
+		w.errText = ""
 		w.boot = 0
-		w.call = 2 * (time.Duration(r.position) - time.Duration(b.size)) // sequential, before time 0
-		w.ret = w.call + 1
-		next.writes = append(next.writes, w)
+		w.calledAt = 2 * (time.Duration(r.position) - time.Duration(b.logSize)) // sequential, before time 0
+		w.returnedAt = w.calledAt + 1
+		restoredHistory.writes = append(restoredHistory.writes, w)
 	}
 
-	return next
+	return restoredHistory
 }

@@ -10,16 +10,16 @@ import (
 	"time"
 )
 
-// slowDisk delays each sync of a node for a while, by up to twice the Raft heartbeat timeout.
+// slowDownDisk delays each sync of a node for a while, by up to twice the Raft heartbeat timeout.
 // strace holds the system calls back, which works on every file system. The fault counts only if a
 // sync was delayed.
-func (t *injector) slowDisk(ctx context.Context) error {
-	n, leads := t.victim(ctx)
-	if !n.busy.TryLock() {
+func (t *injector) slowDownDisk(ctx context.Context) error {
+	n, isLeader := t.pickVictim(ctx)
+	if !n.faultMu.TryLock() {
 		return nil
 	}
 
-	defer n.busy.Unlock()
+	defer n.faultMu.Unlock()
 
 	if err := n.CheckAlive(); err != nil {
 		return err
@@ -33,19 +33,19 @@ func (t *injector) slowDisk(ctx context.Context) error {
 		"-e", fmt.Sprint("inject=fsync,fdatasync:delay_enter=", delay.Microseconds()),
 	)
 
-	// At its start strace forks a child that probes the kernel. An early signal must end that too,
-	// or Wait never sees the end of the trace.
+	// On start-up, strace forks a child that probes the kernel. An early signal must terminate that
+	// child too, or Wait never sees the end of the trace.
 	strace.Stderr = &trace
 	strace.SysProcAttr = &syscall.SysProcAttr{Setpgid: true}
 	if err := strace.Start(); err != nil {
 		return fmt.Errorf("slowing the disk of node %s: %w", n.Name, err)
 	}
 
-	sleep(ctx, t.rng, t.last, 2*t.last)
-	_ = syscall.Kill(-strace.Process.Pid, syscall.SIGTERM) // it detaches; an error shows as a trace without delays
+	sleepRandom(ctx, t.rng, t.maxFaultMillis, 2*t.maxFaultMillis)
+	_ = syscall.Kill(-strace.Process.Pid, syscall.SIGTERM) // The signal makes strace detach. An error shows up as a trace without delays.
 	_ = strace.Wait()
 	if bytes.Contains(trace.Bytes(), []byte("(DELAYED)")) {
-		t.count(slowSync, leads)
+		t.recordFault(faultSlowDisk, isLeader)
 	}
 
 	return nil
