@@ -111,7 +111,7 @@ func (c *cluster) start(ctx context.Context) (err error) {
 
 	if opts.FullDisk {
 		c.smallDiskNode().Config.DataDir = filepath.Join("disk", "data") // a node refuses a mount point
-		if c.unmount, err = netlab.MountSmall(filepath.Dir(c.smallDiskNode().DataDir()), smallDiskBytes); err != nil {
+		if c.unmount, err = netlab.MountSmallDisk(filepath.Dir(c.smallDiskNode().DataDir()), smallDiskBytes); err != nil {
 			return err
 		}
 	}

@@ -158,7 +158,7 @@ func tryLab(*testing.T) error {
 }
 
 func tryMount(t *testing.T) error {
-	unmount, err := netlab.MountSmall(t.TempDir(), smallDiskBytes)
+	unmount, err := netlab.MountSmallDisk(t.TempDir(), smallDiskBytes)
 	if err != nil {
 		return err
 	}

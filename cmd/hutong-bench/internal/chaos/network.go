@@ -32,20 +32,20 @@ func (t *injector) disruptNetwork(ctx context.Context) error {
 	case faultSlowLink:
 		link = netlab.Link{Delay: 200 * time.Millisecond}
 	case faultNarrowLink:
-		link = netlab.Link{Rate: 10_000_000}
+		link = netlab.Link{BitsPerSecond: 10_000_000}
 	case faultLossyLink:
 		// This fault does not target a particular node.
 		affectedLinks = nil
 		isLeader = false
-		t.lab.SetAll(netlab.Link{Loss: 0.05})
+		t.lab.SetAllLinks(netlab.Link{Loss: 0.05})
 	}
 
 	for _, d := range affectedLinks {
-		t.lab.Set(d.from.host.Number, d.to.host.Number, link)
+		t.lab.SetLink(d.from.host.Number, d.to.host.Number, link)
 	}
 
 	sleepRandom(ctx, t.rng, t.maxFaultMillis/6, t.maxFaultMillis)
-	if t.lab.SetAll(netlab.Link{}) > 0 {
+	if t.lab.SetAllLinks(netlab.Link{}) > 0 {
 		t.recordFault(kind, isLeader)
 	}
 

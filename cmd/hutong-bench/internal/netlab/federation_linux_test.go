@@ -182,32 +182,32 @@ func TestFederationOnBadNetworks(t *testing.T) {
 	f.eventEverywhere()
 	f.converge("on a good network")
 
-	f.lab.SetBoth(1, 2, Link{Cut: true})
+	f.lab.SetBothDirections(1, 2, Link{Cut: true})
 	a.event()
 	b.event()
 	f.within("A and B, cut from each other, have each other's events", func() bool {
 		return f.has(a, b) && f.has(b, a)
 	})
 
-	f.lab.SetBoth(1, 2, Link{})
+	f.lab.SetBothDirections(1, 2, Link{})
 	f.converge("after the cut between A and B")
 
-	f.lab.SetAll(Link{Delay: 100 * time.Millisecond, Loss: 0.05}) // 200 ms round trip
+	f.lab.SetAllLinks(Link{Delay: 100 * time.Millisecond, Loss: 0.05}) // 200 ms round trip
 	f.eventEverywhere()
 	f.converge("with 200 ms round trip and 5 % of packets lost")
 
-	f.lab.SetAll(Link{})
+	f.lab.SetAllLinks(Link{})
 	for i := 2; i <= len(f.sites); i++ {
-		f.lab.Set(1, i, Link{Delay: 300 * time.Millisecond, Loss: 0.1}) // affects only A's outgoing packets
+		f.lab.SetLink(1, i, Link{Delay: 300 * time.Millisecond, Loss: 0.1}) // affects only A's outgoing packets
 	}
 
-	f.lab.Set(2, 4, Link{Cut: true}) // B cannot send to D, D can send to B
+	f.lab.SetLink(2, 4, Link{Cut: true}) // B cannot send to D, D can send to B
 	f.eventEverywhere()
 	f.converge("with one-sided links")
 
-	f.lab.SetAll(Link{})
+	f.lab.SetAllLinks(Link{})
 	for i := 1; i <= 3; i++ {
-		f.lab.SetBoth(i, 4, Link{Cut: true})
+		f.lab.SetBothDirections(i, 4, Link{Cut: true})
 	}
 
 	f.eventEverywhere()
@@ -217,7 +217,7 @@ func TestFederationOnBadNetworks(t *testing.T) {
 		t.Error("D, away from everybody, holds A's last event: the cut does not cut")
 	}
 
-	f.lab.SetAll(Link{})
+	f.lab.SetAllLinks(Link{})
 	f.converge("after D came back")
 }
 

@@ -39,9 +39,9 @@ func (h *Host) Do(fn func() error) error {
 	return inNamespace(func() error { return unix.Setns(int(h.namespace.Fd()), unix.CLONE_NEWNET) }, fn)
 }
 
-// MountSmall creates dir and mounts a file system of size bytes on it. unmount is idempotent, and
-// open files stay usable after it.
-func MountSmall(dir string, size int64) (unmount func() error, err error) {
+// MountSmallDisk creates dir and mounts a file system of size bytes on it. unmount is idempotent,
+// and open files stay usable after it.
+func MountSmallDisk(dir string, size int64) (unmount func() error, err error) {
 	if err := os.MkdirAll(dir, 0o700); err != nil {
 		return nil, err
 	}
@@ -60,19 +60,19 @@ func inNamespace(enter, f func() error) error {
 	runtime.LockOSThread()
 	defer runtime.UnlockOSThread()
 
-	home, err := os.Open(threadNamespace)
+	originalNamespace, err := os.Open(threadNamespace)
 	if err != nil {
 		return err
 	}
-	defer home.Close()
+	defer originalNamespace.Close()
 
 	if err := enter(); err != nil {
 		return err
 	}
 
 	err = f()
-	if back := unix.Setns(int(home.Fd()), unix.CLONE_NEWNET); back != nil {
-		panic(fmt.Sprintf("returning from a network namespace: %v", back)) // the thread must not run other goroutines
+	if restoreErr := unix.Setns(int(originalNamespace.Fd()), unix.CLONE_NEWNET); restoreErr != nil {
+		panic(fmt.Sprintf("returning from a network namespace: %v", restoreErr)) // the thread must not run other goroutines
 	}
 
 	return err
@@ -92,7 +92,7 @@ func openTUN(address net.IP) (_ *os.File, err error) {
 	}
 
 	if err == nil {
-		err = errors.Join(configure("lo", nil), configure("lab", address))
+		err = errors.Join(configureDevice("lo", nil), configureDevice("lab", address))
 	}
 
 	if err != nil {
@@ -102,22 +102,22 @@ func openTUN(address net.IP) (_ *os.File, err error) {
 	return os.NewFile(uintptr(fd), "lab"), nil // after TUNSETIFF, so that the poller can wait for it
 }
 
-// configure brings a device up. If address is not nil, it first assigns it as a /24.
-func configure(name string, address net.IP) error {
-	s, err := unix.Socket(unix.AF_INET, unix.SOCK_DGRAM|unix.SOCK_CLOEXEC, 0)
+// configureDevice brings a device up. If address is not nil, it first assigns it as a /24.
+func configureDevice(name string, address net.IP) error {
+	socket, err := unix.Socket(unix.AF_INET, unix.SOCK_DGRAM|unix.SOCK_CLOEXEC, 0)
 	if err != nil {
 		return err
 	}
-	defer unix.Close(s)
+	defer unix.Close(socket)
 
-	set := func(request uint, fill func(*unix.Ifreq) error) error {
+	ioctl := func(request uint, fill func(*unix.Ifreq) error) error {
 		r, err := unix.NewIfreq(name)
 		if err == nil {
 			err = fill(r)
 		}
 
 		if err == nil {
-			err = unix.IoctlIfreq(s, request, r)
+			err = unix.IoctlIfreq(socket, request, r)
 		}
 
 		return err
@@ -125,21 +125,21 @@ func configure(name string, address net.IP) error {
 
 	if address != nil {
 		err = errors.Join(
-			set(unix.SIOCSIFADDR, func(r *unix.Ifreq) error { return r.SetInet4Addr(address) }),
-			set(unix.SIOCSIFNETMASK, func(r *unix.Ifreq) error { return r.SetInet4Addr([]byte{255, 255, 255, 0}) }),
-			set(unix.SIOCSIFMTU, func(r *unix.Ifreq) error {
+			ioctl(unix.SIOCSIFADDR, func(r *unix.Ifreq) error { return r.SetInet4Addr(address) }),
+			ioctl(unix.SIOCSIFNETMASK, func(r *unix.Ifreq) error { return r.SetInet4Addr([]byte{255, 255, 255, 0}) }),
+			ioctl(unix.SIOCSIFMTU, func(r *unix.Ifreq) error {
 				r.SetUint32(mtu)
 				return nil
 			}),
 		)
 	}
 
-	up := func(r *unix.Ifreq) error {
+	setUpFlags := func(r *unix.Ifreq) error {
 		r.SetUint16(unix.IFF_UP | unix.IFF_RUNNING)
 		return nil
 	}
 
-	if err = errors.Join(err, set(unix.SIOCSIFFLAGS, up)); err != nil {
+	if err = errors.Join(err, ioctl(unix.SIOCSIFFLAGS, setUpFlags)); err != nil {
 		return fmt.Errorf("configuring %s: %w", name, err)
 	}
 

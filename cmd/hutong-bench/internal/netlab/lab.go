@@ -52,7 +52,7 @@ func New(n int) (*Lab, error) {
 	}
 
 	for _, h := range l.hosts {
-		l.readers.Go(func() { l.forward(h) })
+		l.readers.Go(func() { l.forwardPackets(h) })
 	}
 
 	return l, nil
@@ -61,41 +61,44 @@ func New(n int) (*Lab, error) {
 // Host returns the host with the given number.
 func (l *Lab) Host(number int) *Host { return l.hosts[number-1] }
 
-// forward passes the IPv4 packets that h sends to other hosts to the wire, until the device is closed.
-func (l *Lab) forward(h *Host) {
-	p := make([]byte, mtu)
+// forwardPackets passes the IPv4 packets that h sends to other hosts to the wire, until the device
+// is closed.
+func (l *Lab) forwardPackets(h *Host) {
+	buf := make([]byte, mtu)
 	for {
-		n, err := h.tun.Read(p)
+		n, err := h.tun.Read(buf)
 		if err != nil {
 			return
 		}
 
-		if to := int(p[19]); n >= 20 && p[0]>>4 == 4 && to >= 1 && to <= len(l.hosts) && to != h.Number {
-			l.wire.send(h.Number, to, p[:n])
+		if to := int(buf[19]); n >= 20 && buf[0]>>4 == 4 && to >= 1 && to <= len(l.hosts) && to != h.Number {
+			l.wire.send(h.Number, to, buf[:n])
 		}
 	}
 }
 
-// Set changes one direction of a link. It returns the number of packets that the previous setting
-// dropped or delayed.
-func (l *Lab) Set(from, to int, link Link) (affected int) { return l.wire.set(from, to, link) }
-
-// SetBoth changes both directions between two hosts.
-func (l *Lab) SetBoth(a, b int, link Link) {
-	l.Set(a, b, link)
-	l.Set(b, a, link)
+// SetLink changes one direction of a link. It returns the number of packets that the previous
+// setting dropped or delayed.
+func (l *Lab) SetLink(from, to int, link Link) (affectedPackets int) {
+	return l.wire.setLink(from, to, link)
 }
 
-// SetAll changes every link and returns the number of packets that the previous settings dropped or
-// delayed.
-func (l *Lab) SetAll(link Link) (affected int) {
+// SetBothDirections changes both directions between two hosts.
+func (l *Lab) SetBothDirections(a, b int, link Link) {
+	l.SetLink(a, b, link)
+	l.SetLink(b, a, link)
+}
+
+// SetAllLinks changes every link and returns the number of packets that the previous settings
+// dropped or delayed.
+func (l *Lab) SetAllLinks(link Link) (affectedPackets int) {
 	for a := range l.hosts {
 		for b := range a {
-			affected += l.Set(a+1, b+1, link) + l.Set(b+1, a+1, link)
+			affectedPackets += l.SetLink(a+1, b+1, link) + l.SetLink(b+1, a+1, link)
 		}
 	}
 
-	return affected
+	return affectedPackets
 }
 
 // Close releases the devices and namespaces. Stop the processes in them first.

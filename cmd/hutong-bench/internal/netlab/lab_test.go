@@ -66,12 +66,12 @@ func TestLab(t *testing.T) {
 		t.Fatalf("sending over a whole link = %v", err)
 	}
 
-	m.Set(1, 2, Link{Cut: true})
+	m.SetLink(1, 2, Link{Cut: true})
 	if err := send(c, s, 300*time.Millisecond); err == nil {
 		t.Error("sending over a cut link = nil, want no answer in time")
 	}
 
-	if hit := m.Set(1, 2, Link{Delay: 100 * time.Millisecond}); hit == 0 {
+	if hit := m.SetLink(1, 2, Link{Delay: 100 * time.Millisecond}); hit == 0 {
 		t.Error("the cut hit 0 packets, want some")
 	}
 
@@ -80,7 +80,7 @@ func TestLab(t *testing.T) {
 		t.Errorf("reading after the link was healed = %v, want what was sent before", err)
 	}
 
-	if hit := m.Set(1, 2, Link{}); hit == 0 {
+	if hit := m.SetLink(1, 2, Link{}); hit == 0 {
 		t.Error("the delay hit 0 packets, want some")
 	}
 }

@@ -52,13 +52,13 @@ func TestSixteenMirrors(t *testing.T) {
 
 	d.phase("the nearest mirrors swallow all packets", func() {
 		for _, near := range []*machine{m[0], m[3], m[6]} {
-			c.lab.SetBoth(clientHost, near.host, Link{Cut: true})
+			c.lab.SetBothDirections(clientHost, near.host, Link{Cut: true})
 		}
 
 		d.revoke()
 	})
 
-	c.lab.SetAll(Link{})
+	c.lab.SetAllLinks(Link{})
 	d.settle()
 
 	last := m[9]

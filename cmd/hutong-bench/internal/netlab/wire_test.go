@@ -28,9 +28,9 @@ func TestWire(t *testing.T) {
 			return string(arrived[end])
 		}
 
-		w.set(1, 2, Link{Delay: 200 * time.Millisecond})
-		w.set(2, 1, Link{Cut: true})
-		w.set(1, 3, Link{Loss: 1})
+		w.setLink(1, 2, Link{Delay: 200 * time.Millisecond})
+		w.setLink(2, 1, Link{Cut: true})
+		w.setLink(1, 3, Link{Loss: 1})
 		for i := range byte(5) {
 			w.send(1, 2, []byte{i})
 			w.send(2, 1, []byte{i})
