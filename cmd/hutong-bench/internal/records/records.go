@@ -1,6 +1,6 @@
-// Package records is `hutong-bench records`. A node writes a record of use, and possibly an audit
-// entry, for each check of a credential. This package measures what that costs in time and in disk
-// space, so that an operator can size a machine.
+// Package records implements `hutong-bench records`. A node writes a usage record, and possibly an
+// audit entry, for each check of a credential. This package measures what that costs in time and in
+// disk space, so that an operator can size a machine.
 package records
 
 import (
@@ -14,22 +14,25 @@ import (
 
 // Options are the settings of Measure.
 type Options struct {
-	Rounds   int                // of the verdicts and of PostgreSQL; at least 1
+	Rounds   int                // runs of the verdict and PostgreSQL measurements; at least 1
 	Progress func(stage string) // required
 }
 
 // A Report is the output of `hutong-bench records`. The figures of PostgreSQL are zero if it is not
 // installed.
 type Report struct {
-	// the median of one node, for 180 days and 31 provinces
+	// QueryCPU is the median CPU time of a query on one node, over 180 days and 31 provinces.
 	QueryCPU float64 `json:"query_cpu_ms"`
-	// of all files, for each record
+	// RecordBytes is the size of all files divided by the number of records.
 	RecordBytes float64 `json:"record_bytes"`
-	// the inverse of the rate of three nodes with records and audit logs
+	// Verdict is the inverse of the verdict rate of three nodes that keep usage records and audit
+	// logs.
 	Verdict float64 `json:"verdict_us"`
-	// of a verdict's audit entry that names a subject, at 200 a second
+	// AuditBytes is the size of a verdict's audit entry that names a subject, at 200 entries per
+	// second.
 	AuditBytes float64 `json:"audit_bytes"`
-	// the same if the credential also states its identifier
+	// AuditIdentifierBytes is the size of such an entry if the credential also states its
+	// identifier.
 	AuditIdentifierBytes float64 `json:"audit_identifier_bytes"`
 
 	PostgresRate     float64 `json:"postgres_per_s,omitzero"`
@@ -38,10 +41,10 @@ type Report struct {
 	PostgresBytes    float64 `json:"postgres_bytes,omitzero"` // of a row and its index
 }
 
-// Measure runs the measurements in turn, each in an empty directory that it removes afterwards. A
-// missed aim is no error.
-func Measure(ctx context.Context, o Options) (*Report, error) {
-	if o.Rounds < 1 {
+// Measure runs the measurements in turn, each in an empty directory that it removes afterwards.
+// Missing an aim is not an error.
+func Measure(ctx context.Context, opts Options) (*Report, error) {
+	if opts.Rounds < 1 {
 		return nil, errors.New("--rounds: want at least 1")
 	}
 
@@ -57,7 +60,7 @@ func Measure(ctx context.Context, o Options) (*Report, error) {
 			return nil, err
 		}
 
-		if err := errors.Join(measure(ctx, o, dir), os.RemoveAll(dir)); err != nil {
+		if err := errors.Join(measure(ctx, opts, dir), os.RemoveAll(dir)); err != nil {
 			return nil, err
 		}
 	}
@@ -65,16 +68,16 @@ func Measure(ctx context.Context, o Options) (*Report, error) {
 	return r, nil
 }
 
-func median(all []float64) float64 { return slices.Sorted(slices.Values(all))[len(all)/2] }
+func median(values []float64) float64 { return slices.Sorted(slices.Values(values))[len(values)/2] }
 
 // Print writes a line for each figure.
 func (r *Report) Print(w io.Writer) {
-	row := func(name string, value float64) { fmt.Fprintf(w, "%-42s %7.1f\n", name, value) }
-	row("bytes of an audit entry at 200 a second", r.AuditBytes)
-	row("the same with an identifier", r.AuditIdentifierBytes)
-	row("bytes of a record", r.RecordBytes)
-	row("CPU of a query over 180 days, ms", r.QueryCPU)
-	row("a verdict with records and audit log, µs", r.Verdict)
+	printRow := func(name string, value float64) { fmt.Fprintf(w, "%-42s %7.1f\n", name, value) }
+	printRow("bytes of an audit entry at 200 a second", r.AuditBytes)
+	printRow("the same with an identifier", r.AuditIdentifierBytes)
+	printRow("bytes of a record", r.RecordBytes)
+	printRow("CPU of a query over 180 days, ms", r.QueryCPU)
+	printRow("a verdict with records and audit log, µs", r.Verdict)
 	if r.CopyRate > 0 {
 		fmt.Fprintf(w, "PostgreSQL: %.0f records a second, of %.0f bytes; psql: %.0f; ratio %.2f (aim: at least 0.5)\n",
 			r.PostgresRate, r.PostgresBytes, r.CopyRate, r.PostgresOverCopy)

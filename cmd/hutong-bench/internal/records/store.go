@@ -23,83 +23,83 @@ import (
 )
 
 const (
-	days    = 180
-	perDay  = 8000
-	offices = 2000
+	dayCount      = 180
+	recordsPerDay = 8000
+	officeCount   = 2000
 
-	home trust.Province = "310000"
+	homeProvince trust.Province = "310000"
 )
 
-// randomUses returns n records of the day that starts at first. A fifth come from 31 provinces, and
-// all name a requester.
-func randomUses(first trust.Time, n int) []wire.UsageRecord {
-	uses := make([]wire.UsageRecord, n)
+// randomUsageRecords returns n records of the day that starts at dayStart. A fifth come from 31
+// provinces, and all name a requester.
+func randomUsageRecords(dayStart trust.Time, n int) []wire.UsageRecord {
+	usageRecords := make([]wire.UsageRecord, n)
 	provinces := identifier.Provinces()[:31]
-	office := func() string { return trusttest.AuthorityCode(home, rand.IntN(offices)) }
-	for i := range uses {
-		u := wire.UsageRecord{
-			Time:             first + rand.N[trust.Time](86400),
-			VerifierProvince: home,
-			Requester:        office(),
-			HomeProvince:     home,
-			Authority:        office(),
+	randomOffice := func() string { return trusttest.AuthorityCode(homeProvince, rand.IntN(officeCount)) }
+	for i := range usageRecords {
+		record := wire.UsageRecord{
+			Time:             dayStart + rand.N[trust.Time](86400),
+			VerifierProvince: homeProvince,
+			Requester:        randomOffice(),
+			HomeProvince:     homeProvince,
+			Authority:        randomOffice(),
 			Result:           wire.UsageValid,
 		}
 		if i%5 == 0 {
-			u.VerifierProvince = provinces[rand.IntN(len(provinces))]
+			record.VerifierProvince = provinces[rand.IntN(len(provinces))]
 		}
 
-		_, _ = crand.Read(u.ID[:])
-		_, _ = crand.Read(u.Subject[:])
-		uses[i] = u
+		_, _ = crand.Read(record.ID[:])
+		_, _ = crand.Read(record.Subject[:])
+		usageRecords[i] = record
 	}
 
-	return uses
+	return usageRecords
 }
 
-type noLists struct{}
+type emptyRegistry struct{}
 
-func (noLists) View() *registry.View { return new(registry.View) }
+func (emptyRegistry) View() *registry.View { return new(registry.View) }
 
 // measureStore fills and queries one node's encrypted store.
-func (r *Report) measureStore(ctx context.Context, o Options, dir string) error {
-	o.Progress("180 days of records")
+func (r *Report) measureStore(ctx context.Context, opts Options, dir string) error {
+	opts.Progress("180 days of records")
 	cfg := records.Config{
 		Dir:              dir,
-		LocalProvince:    home,
-		VerdictRetention: (days + 2) * 24 * time.Hour,
+		LocalProvince:    homeProvince,
+		VerdictRetention: (dayCount + 2) * 24 * time.Hour,
 		QueryRetention:   1096 * 24 * time.Hour,
 		MaxBytes:         1 << 40,
-		Registry:         noLists{},
+		Registry:         emptyRegistry{},
 		Logger:           slog.Default(),
 		StorageKeys:      trusttest.Must(atrest.NewKeys(trusttest.NewKey())),
 	}
-	wanted, err := fill(ctx, records.Open(cfg))
+	subjects, err := fillStore(ctx, records.Open(cfg))
 	if err != nil {
 		return err
 	}
 
-	k := records.Open(cfg) // empties Pebble's write-ahead log
-	defer k.Close()
+	manager := records.Open(cfg) // reopening empties Pebble's write-ahead log
+	defer manager.Close()
 
-	for busy := true; busy; { // compactions
-		before := cpu()
+	for isBusy := true; isBusy; { // wait for compactions to finish
+		cpuBefore := selfCPUTime()
 		time.Sleep(time.Second)
-		busy = cpu()-before > 20*time.Millisecond
+		isBusy = selfCPUTime()-cpuBefore > 20*time.Millisecond
 	}
 
 	var times []time.Duration
-	for _, subject := range wanted {
-		start := cpu()
-		found, err := k.Find(ctx, wire.UsageQuery{
-			HomeProvince: home,
+	for _, subject := range subjects {
+		start := selfCPUTime()
+		result, err := manager.Find(ctx, wire.UsageQuery{
+			HomeProvince: homeProvince,
 			Subjects:     []trust.Subject{subject},
 			Limit:        100,
 			EndPosition:  wire.UsagePositionAfter(trust.TimeOf(time.Now())),
 		})
-		times = append(times, cpu()-start)
-		if err != nil || len(found.Records) != 1 {
-			return fmt.Errorf("a query found %d records, want 1: %v", len(found.Records), err)
+		times = append(times, selfCPUTime()-start)
+		if err != nil || len(result.Records) != 1 {
+			return fmt.Errorf("a query found %d records, want 1: %v", len(result.Records), err)
 		}
 	}
 
@@ -107,29 +107,29 @@ func (r *Report) measureStore(ctx context.Context, o Options, dir string) error 
 	r.QueryCPU = times[len(times)/2].Seconds() * 1000
 	return filepath.Walk(dir, func(_ string, info fs.FileInfo, err error) error {
 		if err == nil && !info.IsDir() {
-			r.RecordBytes += float64(info.Size()) / (days * perDay)
+			r.RecordBytes += float64(info.Size()) / (dayCount * recordsPerDay)
 		}
 
 		return err
 	})
 }
 
-// fill closes k and returns some of the subjects.
-func fill(ctx context.Context, k *records.Manager) (wanted []trust.Subject, err error) {
-	for day := 0; day < days && err == nil; day++ {
-		uses := randomUses(trust.TimeOf(time.Now().Truncate(24*time.Hour))-trust.Time(days-day)*86400, perDay)
+// fillStore stores the records of all days, closes manager and returns some of the subjects.
+func fillStore(ctx context.Context, manager *records.Manager) (subjects []trust.Subject, err error) {
+	for day := 0; day < dayCount && err == nil; day++ {
+		usageRecords := randomUsageRecords(trust.TimeOf(time.Now().Truncate(24*time.Hour))-trust.Time(dayCount-day)*86400, recordsPerDay)
 		if day%12 == 0 {
-			wanted = append(wanted, uses[0].Subject)
+			subjects = append(subjects, usageRecords[0].Subject)
 		}
 
-		_, err = k.Receive(ctx, uses)
-		err = errors.Join(err, ctx.Err(), k.Cleanup(ctx))
+		_, err = manager.Receive(ctx, usageRecords)
+		err = errors.Join(err, ctx.Err(), manager.Cleanup(ctx))
 	}
 
-	return wanted, errors.Join(err, k.Close())
+	return subjects, errors.Join(err, manager.Close())
 }
 
-func cpu() time.Duration {
+func selfCPUTime() time.Duration {
 	var u syscall.Rusage
 	_ = syscall.Getrusage(syscall.RUSAGE_SELF, &u)
 	return time.Duration(u.Utime.Nano() + u.Stime.Nano())

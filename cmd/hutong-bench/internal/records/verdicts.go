@@ -22,36 +22,37 @@ import (
 )
 
 const (
-	clients     = 16
-	each        = 5000
-	credentials = 4000
+	clientCount       = 16
+	requestsPerClient = 5000
+	credentialCount   = 4000
 )
 
-func (r *Report) measureVerdicts(ctx context.Context, o Options, dir string) (err error) {
-	rounds := make([]float64, o.Rounds)
-	for i := 0; i < o.Rounds && err == nil; i++ {
-		o.Progress(fmt.Sprintf("verdicts, round %d of %d", i+1, o.Rounds))
-		rounds[i], err = verdictMicroseconds(ctx, dir)
+func (r *Report) measureVerdicts(ctx context.Context, opts Options, dir string) (err error) {
+	rounds := make([]float64, opts.Rounds)
+	for i := 0; i < opts.Rounds && err == nil; i++ {
+		opts.Progress(fmt.Sprintf("verdicts, round %d of %d", i+1, opts.Rounds))
+		rounds[i], err = measureVerdictTime(ctx, dir)
 	}
 
 	r.Verdict = median(rounds)
 	return err
 }
 
-// verdictMicroseconds returns the microseconds for each verdict, while three nodes and their HTTP
-// clients share this process. They keep records of use and audit logs in a new directory below parent.
-func verdictMicroseconds(ctx context.Context, parent string) (float64, error) {
+// measureVerdictTime returns the microseconds for each verdict, while three nodes and their HTTP
+// clients share this process. The nodes keep usage records and audit logs in a new directory below
+// parent.
+func measureVerdictTime(ctx context.Context, parent string) (float64, error) {
 	dir, err := os.MkdirTemp(parent, "")
 	if err != nil {
 		return 0, err
 	}
 
-	key := filepath.Join(dir, "audit.pem")
-	if err := keyfile.SaveSM2(key, keyclient.RoleAudit, trusttest.NewKey(), nodetest.Protector); err != nil {
+	keyFile := filepath.Join(dir, "audit.pem")
+	if err := keyfile.SaveSM2(keyFile, keyclient.RoleAudit, trusttest.NewKey(), nodetest.Protector); err != nil {
 		return 0, err
 	}
 
-	f, err := nodetest.Start(ctx, nodetest.Plan{
+	federation, err := nodetest.Start(ctx, nodetest.Plan{
 		UseSockets: true,
 		Dir:        dir,
 		Clusters: []nodetest.ClusterPlan{{
@@ -59,7 +60,7 @@ func verdictMicroseconds(ctx context.Context, parent string) (float64, error) {
 			NodeCount:   3,
 			Authorities: []trusttest.AuthorityConfig{{ID: "issuer", Types: []string{"11100000000013127D001"}}},
 			Configure: func(c *config.Config) {
-				c.Keys.AuditFile = key
+				c.Keys.AuditFile = keyFile
 				c.Audit.Readers = []string{string(trusttest.Must(trusttest.NewKey().Public().MarshalText()))}
 			},
 		}},
@@ -67,45 +68,46 @@ func verdictMicroseconds(ctx context.Context, parent string) (float64, error) {
 	if err != nil {
 		return 0, err
 	}
-	defer f.Close()
+	defer federation.Close()
 
-	err = f.PublishAll(ctx)
-	for _, n := range f.Nodes() {
-		err = errors.Join(err, f.WaitForLists(ctx, n))
+	err = federation.PublishAll(ctx)
+	for _, n := range federation.Nodes() {
+		err = errors.Join(err, federation.WaitForLists(ctx, n))
 	}
 
 	if err != nil {
 		return 0, err
 	}
 
-	issuer := f.Provinces["310000"].Authorities[0]
-	texts := make([]string, credentials)
+	issuer := federation.Provinces["310000"].Authorities[0]
+	texts := make([]string, credentialCount)
 	for i := range texts {
 		texts[i] = issuer.Encode(issuer.Claims())
 	}
 
 	var group errgroup.Group
 	start := time.Now()
-	for c := range clients {
+	for clientIndex := range clientCount {
 		group.Go(func() (err error) {
-			// A shared transport dials spare connections. The node closes one that stays unused,
-			// and a POST that meets this is not repeated.
-			link := &http.Transport{MaxConnsPerHost: 1}
-			defer link.CloseIdleConnections()
+			// Each client has its own transport, because a shared transport dials spare
+			// connections. The node closes a connection that stays unused, and a POST that hits a
+			// closed connection is not retried.
+			transport := &http.Transport{MaxConnsPerHost: 1}
+			defer transport.CloseIdleConnections()
 
-			url := "http://" + f.Nodes()[c%3].APIAddress() + "/v1/verify"
-			for i := 0; i < each && err == nil; i++ {
+			url := "http://" + federation.Nodes()[clientIndex%3].APIAddress() + "/v1/verify"
+			for i := 0; i < requestsPerClient && err == nil; i++ {
 				request := trusttest.Must(http.NewRequestWithContext(
 					ctx,
 					http.MethodPost,
 					url,
-					strings.NewReader(texts[(c*each+i)%credentials]),
+					strings.NewReader(texts[(clientIndex*requestsPerClient+i)%credentialCount]),
 				))
 				request.Header = http.Header{
 					"Authorization": {"Bearer " + issuer.Token},
 					"Content-Type":  {"text/plain"},
 				}
-				err = wantValid(link.RoundTrip(request))
+				err = checkValidResponse(transport.RoundTrip(request))
 			}
 
 			return err
@@ -113,10 +115,10 @@ func verdictMicroseconds(ctx context.Context, parent string) (float64, error) {
 	}
 
 	err = group.Wait()
-	return float64(time.Since(start).Microseconds()) / (clients * each), err
+	return float64(time.Since(start).Microseconds()) / (clientCount * requestsPerClient), err
 }
 
-func wantValid(response *http.Response, err error) error {
+func checkValidResponse(response *http.Response, err error) error {
 	if err != nil {
 		return err
 	}
