@@ -22,9 +22,9 @@ temporary directory (TMPDIR). See docs/evidence/faults.md.`,
 	opts := soak.Options{Progress: printProgress}
 	c.Flags().IntVar(&opts.Provinces, "provinces", 5, "number of provinces, 3 to 5")
 	c.Flags().IntVar(&opts.Days, "days", 365, "number of days, 40 to 700")
-	c.Flags().DurationVar(&opts.Day, "day", time.Second, "least real time for a day")
-	c.Flags().IntVar(&opts.Rate, "rate", 100, "verifications per real second")
-	c.Flags().IntVar(&opts.Events, "events", 100, "revocations in each province on a working day")
+	c.Flags().DurationVar(&opts.MinDayDuration, "day", time.Second, "least real time for a day")
+	c.Flags().IntVar(&opts.VerifyRate, "rate", 100, "verifications per real second")
+	c.Flags().IntVar(&opts.EventsPerDay, "events", 100, "revocations in each province on a working day")
 	keepFiles := c.Flags().Bool("keep", false, "also keep the files of a successful run")
 	return withMeasurement(c, func(ctx context.Context) (_ report, err error) {
 		if opts.Binary, err = os.Executable(); err != nil {

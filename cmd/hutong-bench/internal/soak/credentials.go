@@ -17,71 +17,73 @@ import (
 	"github.com/hutong-project/hutong/trust/verdict"
 )
 
-// A held is a credential and the truth about it.
-type held struct {
-	from    *member
-	text    string
-	subject trust.Subject
-	expires trust.Time
-	forged  bool
-	// Guarded by world.mu. They differ while a change spreads, and either is then right.
-	status, next statuslog.Status
+// A trackedCredential is a credential together with its true state.
+type trackedCredential struct {
+	home      *member
+	text      string
+	subject   trust.Subject
+	expiresAt trust.Time
+	isForged  bool
+	// status and nextStatus are guarded by world.mu. They differ while a change propagates, and
+	// either is then correct.
+	status, nextStatus statuslog.Status
 }
 
-// results returns the right results for c at the time now of the given day.
-func (c *held) results(today int, now trust.Time) (right []verdict.Result) {
-	lost := c.from.lostOn > 0 && today-c.from.lostOn >= maxHeadDays
-	if lost || c.from.recovering {
-		right = append(right, verdict.Indeterminate)
+// allowedResults returns the results that are correct for the credential at time now on the given
+// day.
+func (c *trackedCredential) allowedResults(today int, now trust.Time) (results []verdict.Result) {
+	isHeadStale := c.home.lostOnDay > 0 && today-c.home.lostOnDay >= maxHeadAgeDays
+	if isHeadStale || c.home.isRecovering {
+		results = append(results, verdict.Indeterminate)
 	}
 
-	for _, status := range []statuslog.Status{c.status, c.next} {
+	for _, status := range []statuslog.Status{c.status, c.nextStatus} {
 		switch {
-		case c.forged || now > c.expires || status != statuslog.StatusValid:
-			right = append(right, verdict.Invalid)
-		case !lost || c.from.recovering || today-c.from.lostOn == maxHeadDays: // the head turns stale during that day
-			right = append(right, verdict.Valid)
+		case c.isForged || now > c.expiresAt || status != statuslog.StatusValid:
+			results = append(results, verdict.Invalid)
+		case !isHeadStale || c.home.isRecovering || today-c.home.lostOnDay == maxHeadAgeDays: // the head turns stale during that day
+			results = append(results, verdict.Valid)
 		}
 	}
 
-	return right
+	return results
 }
 
-// verify shows c to a random serving node of a province, if it has one. Any error of that node
-// fails the run.
-func (w *world) verify(ctx context.Context, c *held, at *member) error {
+// verify presents credential to a random serving node of verifier, if there is one. Any error from
+// that node fails the run.
+func (w *world) verify(ctx context.Context, credential *trackedCredential, verifier *member) error {
 	w.mu.RLock()
 	defer w.mu.RUnlock()
 
-	serving := slices.DeleteFunc(slices.Clone(at.servers), func(s *server) bool { return !s.serving })
-	if len(serving) == 0 {
+	candidates := slices.DeleteFunc(slices.Clone(verifier.servers), func(s *server) bool { return !s.isServing })
+	if len(candidates) == 0 {
 		return nil
 	}
 
-	s := pick(serving)
-	v, err := s.Client.Verify(ctx, verdict.Request{Credential: c.text})
+	s := pickRandom(candidates)
+	v, err := s.Client.Verify(ctx, verdict.Request{Credential: credential.text})
 	if err != nil {
 		return fmt.Errorf("verifying at %s: %w", s.Name, err)
 	}
 
-	if right := c.results(w.today, w.now()); !slices.Contains(right, v.Result) {
+	if allowedResults := credential.allowedResults(w.today, w.now()); !slices.Contains(allowedResults, v.Result) {
 		return fmt.Errorf("node %s calls a credential of %s %s, want one of %v: %+v",
-			s.Name, c.from.Code, v.Result, right, v.Reasons)
+			s.Name, credential.home.Code, v.Result, allowedResults, v.Reasons)
 	}
 
-	w.report.count(w.report.Verdicts, string(v.Result), 1)
+	w.report.addCount(w.report.Verdicts, string(v.Result), 1)
 	return nil
 }
 
-func pick[T any](from []T) T { return from[rand.IntN(len(from))] }
+func pickRandom[T any](items []T) T { return items[rand.IntN(len(items))] }
 
-// load verifies random credentials of any age until ctx ends or a verdict is wrong.
-func (w *world) load(ctx context.Context) error {
-	for tick := time.Tick(time.Second / time.Duration(w.Rate)); ctx.Err() == nil; <-tick {
+// runLoad verifies random credentials of any age until ctx is done or a verdict is wrong.
+func (w *world) runLoad(ctx context.Context) error {
+	for tick := time.Tick(time.Second / time.Duration(w.VerifyRate)); ctx.Err() == nil; <-tick {
 		w.mu.RLock()
-		c := pick(w.pool)
+		c := pickRandom(w.credentials)
 		w.mu.RUnlock()
-		if err := w.verify(ctx, c, pick(w.members)); err != nil {
+		if err := w.verify(ctx, c, pickRandom(w.members)); err != nil {
 			return err
 		}
 	}
@@ -89,10 +91,10 @@ func (w *world) load(ctx context.Context) error {
 	return nil
 }
 
-func (w *world) verifyEverywhere(ctx context.Context, all []*held) error {
-	return localnet.Parallel(w.members, func(at *member) error {
-		for _, c := range all {
-			if err := w.verify(ctx, c, at); err != nil {
+func (w *world) verifyEverywhere(ctx context.Context, credentials []*trackedCredential) error {
+	return localnet.Parallel(w.members, func(verifier *member) error {
+		for _, c := range credentials {
+			if err := w.verify(ctx, c, verifier); err != nil {
 				return err
 			}
 		}
@@ -101,112 +103,112 @@ func (w *world) verifyEverywhere(ctx context.Context, all []*held) error {
 	})
 }
 
-func (w *world) verifyAll(ctx context.Context) error { return w.verifyEverywhere(ctx, w.pool) }
+func (w *world) verifyAll(ctx context.Context) error { return w.verifyEverywhere(ctx, w.credentials) }
 
 // changeStatuses does the authorities' work of a day and verifies each changed credential in each
 // province. On days off only the first province writes, so the others must sign heads without a change.
 func (w *world) changeStatuses(ctx context.Context) error {
-	writers := w.up()
-	if !working(w.today) {
+	writers := w.liveMembers()
+	if !isWorkingDay(w.today) {
 		writers = writers[:1]
 	}
 
-	if err := localnet.Parallel(writers, func(m *member) error { return w.work(ctx, m) }); err != nil {
+	if err := localnet.Parallel(writers, func(m *member) error { return w.issueAndPush(ctx, m) }); err != nil {
 		return err
 	}
 
-	if err := w.settle(ctx); err != nil {
+	if err := w.waitForAgreement(ctx); err != nil {
 		return err
 	}
 
-	var changed []*held
-	w.change(func() {
-		for _, c := range w.pool {
-			if c.status != c.next {
-				c.status = c.next
-				changed = append(changed, c)
+	var changedCredentials []*trackedCredential
+	w.withLock(func() {
+		for _, c := range w.credentials {
+			if c.status != c.nextStatus {
+				c.status = c.nextStatus
+				changedCredentials = append(changedCredentials, c)
 			}
 		}
 	})
 
-	return w.verifyEverywhere(ctx, changed)
+	return w.verifyEverywhere(ctx, changedCredentials)
 }
 
-// work issues credentials and sends a batch.
-func (w *world) work(ctx context.Context, m *member) error {
-	// days
+// issueAndPush issues credentials and sends a batch.
+func (w *world) issueAndPush(ctx context.Context, m *member) error {
+	// Lifetimes of credentials.
 	const (
-		short = 3
-		long  = 3650
+		shortDays = 3
+		longDays  = 3650
 	)
-	var fresh []*held
+	var newCredentials []*trackedCredential
 	var events []statuslog.Event
-	event := func(c *held) statuslog.Event {
+	newEvent := func(c *trackedCredential) statuslog.Event {
 		return statuslog.Event{
 			Kind:      statuslog.KindCredential,
 			Subject:   c.subject,
-			Status:    c.next,
+			Status:    c.nextStatus,
 			Effective: w.now(),
-			Expires:   c.expires,
+			Expires:   c.expiresAt,
 		}
 	}
 
 	for _, kind := range []struct {
-		by     *authority.Authority
+		issuer *authority.Authority
 		days   time.Duration
 		status statuslog.Status
 	}{
-		{m.authority, long, statuslog.StatusValid},
+		{m.authority, longDays, statuslog.StatusValid},
 		{m.authority, 1 + rand.N[time.Duration](60), statuslog.StatusValid},
-		{m.forger, long, statuslog.StatusValid},
-		{m.authority, long, statuslog.StatusRevoked},
-		{m.authority, short, statuslog.StatusRevoked},
-		{m.authority, long, statuslog.StatusSuspended},
+		{m.forger, longDays, statuslog.StatusValid},
+		{m.authority, longDays, statuslog.StatusRevoked},
+		{m.authority, shortDays, statuslog.StatusRevoked},
+		{m.authority, longDays, statuslog.StatusSuspended},
 	} {
 		// The extra half day puts the expiry inside a step of the clock, where no verification runs.
-		c := &held{
-			from:    m,
-			expires: w.now().Add(kind.days*day + day/2),
-			forged:  kind.by == m.forger,
-			status:  statuslog.StatusValid,
-			next:    kind.status,
+		credential := &trackedCredential{
+			home:       m,
+			expiresAt:  w.now().Add(kind.days*day + day/2),
+			isForged:   kind.issuer == m.forger,
+			status:     statuslog.StatusValid,
+			nextStatus: kind.status,
 		}
-		text, handle, err := kind.by.Issue(authority.Claims{Type: credentialType, IssuedAt: w.now(), ExpiresAt: c.expires})
+		text, handle, err := kind.issuer.Issue(authority.Claims{Type: credentialType, IssuedAt: w.now(), ExpiresAt: credential.expiresAt})
 		if err != nil {
 			return err
 		}
 
-		c.text = text
-		c.subject = statuslog.HandleSubject(handle[:])
-		fresh = append(fresh, c)
+		credential.text = text
+		credential.subject = statuslog.HandleSubject(handle[:])
+		newCredentials = append(newCredentials, credential)
 		if kind.status != statuslog.StatusValid {
-			events = append(events, event(c))
+			events = append(events, newEvent(credential))
 		}
 	}
 
-	for range w.Events {
+	for range w.EventsPerDay {
 		handle := authority.NewHandle()
-		events = append(events, event(&held{
-			subject: statuslog.HandleSubject(handle[:]),
-			next:    statuslog.StatusRevoked,
-			expires: w.now().Add(short * day),
+		events = append(events, newEvent(&trackedCredential{
+			subject:    statuslog.HandleSubject(handle[:]),
+			nextStatus: statuslog.StatusRevoked,
+			expiresAt:  w.now().Add(shortDays * day),
 		}))
 	}
 
-	w.change(func() {
-		w.pool = append(w.pool, fresh...)
-		if m.suspended = append(m.suspended, fresh[len(fresh)-1]); len(m.suspended) > short {
-			m.suspended[0].next = statuslog.StatusValid
-			events = append(events, event(m.suspended[0]))
-			m.suspended = m.suspended[1:]
+	w.withLock(func() {
+		w.credentials = append(w.credentials, newCredentials...)
+		if m.suspendedCredentials = append(m.suspendedCredentials, newCredentials[len(newCredentials)-1]); len(m.suspendedCredentials) > shortDays {
+			m.suspendedCredentials[0].nextStatus = statuslog.StatusValid
+			events = append(events, newEvent(m.suspendedCredentials[0]))
+			m.suspendedCredentials = m.suspendedCredentials[1:]
 		}
 	})
 
-	return w.push(ctx, m, events)
+	return w.pushBatch(ctx, m, events)
 }
 
-// push sends a batch to any node, and repeats it while the cluster is unavailable.
-func (w *world) push(ctx context.Context, m *member, events []statuslog.Event) error {
+// pushBatch sends a batch to a random node, and retries while the cluster is unavailable.
+func (w *world) pushBatch(ctx context.Context, m *member, events []statuslog.Event) error {
 	err := w.retry(ctx, "a leader in "+string(m.Code), func(ctx context.Context) error {
 		_, err := m.cluster().Leader(ctx)
 		return err
@@ -215,19 +217,19 @@ func (w *world) push(ctx context.Context, m *member, events []statuslog.Event) e
 		return err
 	}
 
-	_, err = m.authority.Push(events, w.now(), func(signed []byte) error {
+	_, err = m.authority.Push(events, w.now(), func(signedBatch []byte) error {
 		return authority.ToSendError(w.retry(ctx, "a receipt of "+string(m.Code), func(ctx context.Context) error {
-			receipt, err := pick(m.awake()).Client.PushBatch(ctx, m.token, signed)
-			p, ok := errors.AsType[*client.ProblemError](err)
-			if ok && p.Status < http.StatusInternalServerError && !client.IsBusy(err) {
+			receipt, err := pickRandom(m.liveServers()).Client.PushBatch(ctx, m.authorityToken, signedBatch)
+			problem, ok := errors.AsType[*client.ProblemError](err)
+			if ok && problem.Status < http.StatusInternalServerError && !client.IsBusy(err) {
 				return localnet.Permanent(err)
 			}
 
-			m.written = receipt.Index
+			m.lastReceiptIndex = receipt.Index
 			return err
 		}))
 	})
 
-	w.report.count(w.report.Done, doneEvents, len(events))
+	w.report.addCount(w.report.Done, statusEventsRow, len(events))
 	return err
 }

@@ -13,43 +13,43 @@ import (
 	"github.com/hutong-project/hutong/node/api/client"
 )
 
-const sampleEvery = 4 // days
+const sampleIntervalDays = 4
 
 const (
 	stateDir = "state"
-	// eventBytes bounds the disk space of a status event. Every node stores the events of all
+	// maxEventBytes bounds the disk space of a status event. Every node stores the events of all
 	// provinces, and never deletes one.
-	eventBytes = 128
-	// doneEvents is the row of Report.Done that counts those events.
-	doneEvents = "status events"
+	maxEventBytes = 128
+	// statusEventsRow is the row of Report.Done that counts those events.
+	statusEventsRow = "status events"
 )
 
 // A gauge is a resource of a node. Resources that grow by design have gauges of their own, so that
 // they hide no leak in the others.
 type gauge struct {
-	name    string
-	source  string // a metric, a line of serveUsage, a subdirectory of the data directory, "other" or "log"
-	unit    float64
-	allowed int // growth from the second quarter of a run to the last
-	limit   int // replaces allowed for a resource that starts empty and fills up
+	name          string
+	source        string // a metric, a line of handleUsage, a subdirectory of the data directory, "other" or "log"
+	unit          float64
+	allowedGrowth int // from the second quarter of a run to the last
+	limit         int // replaces allowedGrowth for a resource that starts empty and fills up
 }
 
 var gauges = []gauge{
 	{"goroutines", "go_goroutines", 1, 25, 0},
-	// the records merge at 16 files, and the state at 4 for each of three key ranges
-	{"open files: Pebble's", openTables, 1, 0, 64},
+	// The record store merges at 16 files, and the state at 4 files for each of three key ranges.
+	{"open files: Pebble's", openSSTables, 1, 0, 64},
 	// calls inside the cluster leave connections open for a minute
 	{"open files: other", openOthers, 1, 15, 0},
 	// two databases, each with two memtables of 16 MiB and a cache of 8 MiB
 	{"heap: Pebble's, KiB", heapPebble, 1024, 0, 80 << 10},
 	// five new authorities with two keys each, and a margin for sampling
-	{"heap: key tables, KiB", heapTables, 1024, 11 * 256, 0},
+	{"heap: key tables, KiB", heapKeyTables, 1024, 11 * 256, 0},
 	// three connections to and from each of two members, with 256 KiB each
 	{"heap: Raft's, KiB", heapRaft, 1024, 0, 4 << 10},
 	{"heap: other, KiB", heapOthers, 1024, 1 << 10, 0},
 	// four memtables of 16 MiB, and as much garbage
 	{"resident memory, KiB", "process_resident_memory_bytes", 1024, 128 << 10, 0},
-	{"disk: state, KiB", stateDir, 1024, 32 << 10, 0}, // plus eventBytes for each event
+	{"disk: state, KiB", stateDir, 1024, 32 << 10, 0}, // plus maxEventBytes for each event
 	{"disk: Raft, KiB", "raft", 1024, 64 << 10, 0},
 	{"disk: records, KiB", "records", 1024, 32 << 10, 0},
 	{"disk: changes, KiB", "changes", 1024, 0, 5 * 256}, // a bounded history of each member's trust list
@@ -57,28 +57,28 @@ var gauges = []gauge{
 	{"log, KiB", "log", 1024, 1 << 10, 0},
 }
 
-// sample measures the nodes that never restart, and records their mean.
-func (w *world) sample(ctx context.Context) error {
+// sampleResources measures the nodes that never restart, and records their mean.
+func (w *world) sampleResources(ctx context.Context) error {
 	nodes := w.members[0].servers
-	if w.today%sampleEvery != 0 || len(w.members[0].awake()) < len(nodes) {
+	if w.today%sampleIntervalDays != 0 || len(w.members[0].liveServers()) < len(nodes) {
 		return nil
 	}
 
 	quarter := (w.today - 1) * 4 / w.Days
-	sum := map[string]float64{}
+	totals := map[string]float64{}
 	for _, s := range nodes {
-		if err := errors.Join(s.measureProcess(ctx, sum, quarter), s.measureFiles(sum)); err != nil {
+		if err := errors.Join(s.measureProcess(ctx, totals, quarter), s.measureFiles(totals)); err != nil {
 			return fmt.Errorf("measuring node %s: %w", s.Name, err)
 		}
 	}
 
 	var values []int
 	for _, g := range gauges {
-		if sum[g.source] == 0 && g.source != openTables {
+		if totals[g.source] == 0 && g.source != openSSTables {
 			return fmt.Errorf("measuring %s: no value", g.name)
 		}
 
-		values = append(values, int(sum[g.source]/g.unit)/len(nodes))
+		values = append(values, int(totals[g.source]/g.unit)/len(nodes))
 	}
 
 	w.report.samples[quarter] = append(w.report.samples[quarter], values)
@@ -87,9 +87,9 @@ func (w *world) sample(ctx context.Context) error {
 }
 
 // measureProcess collects the garbage, saves the quarter's profiles beside the node's log, and adds
-// its metrics to sum.
-func (s *server) measureProcess(ctx context.Context, sum map[string]float64, quarter int) error {
-	profiler, err := client.New("http://"+s.profiles, client.Config{})
+// its metrics to totals.
+func (s *server) measureProcess(ctx context.Context, totals map[string]float64, quarter int) error {
+	profiler, err := client.New("http://"+s.profilerAddress, client.Config{})
 	if err != nil {
 		return err
 	}
@@ -115,21 +115,21 @@ func (s *server) measureProcess(ctx context.Context, sum map[string]float64, qua
 	for line := range strings.SplitSeq(string(usage)+string(metrics), "\n") {
 		name, text, _ := strings.Cut(line, " ")
 		if value, err := strconv.ParseFloat(text, 64); err == nil {
-			sum[name] += value
+			totals[name] += value
 		}
 	}
 
 	return err
 }
 
-// measureFiles adds the sizes of the node's files to sum.
-func (s *server) measureFiles(sum map[string]float64) error {
-	log, err := os.Stat(s.ConfigFile + ".log")
+// measureFiles adds the sizes of the node's files to totals.
+func (s *server) measureFiles(totals map[string]float64) error {
+	logInfo, err := os.Stat(s.ConfigFile + ".log")
 	if err != nil {
 		return err
 	}
 
-	sum["log"] += float64(log.Size())
+	totals["log"] += float64(logInfo.Size())
 	return fs.WalkDir(os.DirFS(s.DataDir()), ".", func(path string, entry fs.DirEntry, err error) error {
 		var info fs.FileInfo
 		if err == nil {
@@ -137,13 +137,13 @@ func (s *server) measureFiles(sum map[string]float64) error {
 		}
 
 		if errors.Is(err, fs.ErrNotExist) {
-			return nil // the node has just removed it
+			return nil // the node has just removed the file
 		} else if err != nil {
 			return err
 		}
 
 		part, _, _ := strings.Cut(path, "/")
-		if part == "batch-index" { // it grows with the log, as the state does
+		if part == "batch-index" { // the index grows with the log, as the state does
 			part = stateDir
 		}
 
@@ -151,7 +151,7 @@ func (s *server) measureFiles(sum map[string]float64) error {
 			part = "other"
 		}
 
-		sum[part] += float64(info.Size())
+		totals[part] += float64(info.Size())
 		return nil
 	})
 }

@@ -23,18 +23,18 @@ import (
 
 const day = 24 * time.Hour
 
-// A clock is the system's clock, set back by whole days. Their number is the size of a file, so all
-// processes see a step at once.
-type clock struct{ *os.File }
+// A simulatedClock is the system's clock, set back by whole days. The number of days is stored as
+// the size of a file, so all processes see a step at once.
+type simulatedClock struct{ *os.File }
 
-func openClock(dir string) (clock, error) {
+func openClock(dir string) (simulatedClock, error) {
 	f, err := os.OpenFile(filepath.Join(dir, "clock"), os.O_CREATE|os.O_RDWR, 0o600)
-	return clock{f}, err
+	return simulatedClock{f}, err
 }
 
-func (c clock) setBack(days int) error { return c.Truncate(int64(days)) }
+func (c simulatedClock) setBack(days int) error { return c.Truncate(int64(days)) }
 
-func (c clock) now() time.Time {
+func (c simulatedClock) now() time.Time {
 	info, err := c.Stat()
 	if err != nil {
 		panic(err) // the file is open
@@ -43,24 +43,24 @@ func (c clock) now() time.Time {
 	return time.Now().Add(-time.Duration(info.Size()) * day)
 }
 
-// Serve runs a node on the clock of the soak until ctx ends. Unless old is set, the node claims to
-// read the next version of the signed formats. It serves its profiles at the address profiles.
-func Serve(ctx context.Context, file, profiles string, old bool) error {
-	cfg, err := config.Load(file)
+// Serve runs a node on the simulated clock until ctx is done. Unless isOldBuild is set, the node
+// claims to read the next version of the signed formats. It serves its profiles at profilerAddress.
+func Serve(ctx context.Context, configFile, profilerAddress string, isOldBuild bool) error {
+	cfg, err := config.Load(configFile)
 	if err != nil {
 		return err
 	}
 
-	if !old {
+	if !isOldBuild {
 		cfg.MaxFormatVersion = nextFormat
 	}
 
-	c, err := openClock(filepath.Join(filepath.Dir(file), "../../..")) // file is PROVINCE/machines/NODE/node.yaml
+	clock, err := openClock(filepath.Join(filepath.Dir(configFile), "../../..")) // configFile is PROVINCE/machines/NODE/node.yaml
 	if err != nil {
 		return err
 	}
 
-	listener, err := net.Listen("tcp", profiles)
+	listener, err := net.Listen("tcp", profilerAddress)
 	if err != nil {
 		return err
 	}
@@ -69,10 +69,10 @@ func Serve(ctx context.Context, file, profiles string, old bool) error {
 	runtime.MemProfileRate = 16 << 10
 	mux := http.NewServeMux()
 	mux.HandleFunc("/debug/pprof/", pprof.Index)
-	mux.HandleFunc("/usage", serveUsage)
+	mux.HandleFunc("/usage", handleUsage)
 	go http.Serve(listener, mux)
 	n, err := node.OpenIn(
-		node.Environment{Clock: c.now},
+		node.Environment{Clock: clock.now},
 		cfg,
 		slog.New(loglimit.New(slog.NewJSONHandler(os.Stderr, nil))),
 	)
@@ -86,36 +86,36 @@ func Serve(ctx context.Context, file, profiles string, old bool) error {
 // A server is a node as the soak sees it.
 type server struct {
 	*localnet.Node
-	profiles string // host and port
-	old      bool   // see Serve
-	frozen   bool
-	serving  bool          // it has caught up and receives load; guarded by world.mu
-	state    api.NodeState // as of the last world.settle
+	profilerAddress string // host and port
+	isOldBuild      bool   // see Serve
+	isFrozen        bool
+	isServing       bool          // the node has caught up and receives load; guarded by world.mu
+	state           api.NodeState // as of the last world.waitForAgreement
 }
 
 func (s *server) start() error {
-	s.Args = []string{"soak-node", "--config", s.ConfigFile, "--profiles", s.profiles, fmt.Sprint("--old=", s.old)}
+	s.Args = []string{"soak-node", "--config", s.ConfigFile, "--profiles", s.profilerAddress, fmt.Sprint("--old=", s.isOldBuild)}
 	return s.Start()
 }
 
 func (s *server) freeze() error {
-	s.frozen = true
+	s.isFrozen = true
 	return s.Process().Signal(syscall.SIGSTOP)
 }
 
-func (s *server) thaw() error {
-	if !s.frozen {
+func (s *server) unfreeze() error {
+	if !s.isFrozen {
 		return nil
 	}
 
-	s.frozen = false
+	s.isFrozen = false
 	return s.Process().Signal(syscall.SIGCONT)
 }
 
-// province returns what the node had of a province at the last world.settle.
-func (s *server) province(code trust.Province) api.ProvinceState {
+// provinceState returns the node's state for a province as of the last world.waitForAgreement.
+func (s *server) provinceState(province trust.Province) api.ProvinceState {
 	for _, p := range s.state.Provinces {
-		if p.Province == code {
+		if p.Province == province {
 			return p
 		}
 	}

@@ -1,4 +1,4 @@
-// Package soak finds faults that appear only with time: an expiry that nobody was warned of, or
+// Package soak finds problems that appear only with time: an expiry that nobody was warned of, or
 // memory and disk that grow without bound. It runs a federation of real processes under load and
 // advances their clocks day by day, with faults, upgrades and renewals on the way. It checks every
 // verdict, every warning and the nodes' use of resources. docs/evidence/faults.md has the results.
@@ -17,31 +17,32 @@ import (
 
 // Options configure a run.
 type Options struct {
-	// a program whose command soak-node calls Serve
+	// Binary is a program whose soak-node command calls Serve.
 	Binary string
-	// receives keys, data, logs and profiles
+	// Dir receives keys, data, logs and profiles.
 	Dir string
-	// 3 to 5, of three nodes each
+	// Provinces is the number of provinces, from 3 to 5. Each has three nodes.
 	Provinces int
-	// 40 to 700
+	// Days is the number of simulated days, from 40 to 700.
 	Days int
-	// least real time for a day
-	Day time.Duration
-	// verifications per real second
-	Rate int
-	// further revocations in a province each day; their credentials expire soon and are never shown
-	Events   int
-	Progress func(string)
+	// MinDayDuration is the minimum real time that a simulated day takes.
+	MinDayDuration time.Duration
+	// VerifyRate is the number of verifications per real second.
+	VerifyRate int
+	// EventsPerDay is the number of additional revocations in a province each day. Their
+	// credentials expire soon and are never presented.
+	EventsPerDay int
+	Progress     func(string)
 }
 
-func (o Options) check() error {
-	if o.Provinces < 3 || o.Provinces > len(codes) || o.Days < 40 || o.Days > 700 || o.Rate < 1 || o.Rate > 10_000 {
+func (o Options) validate() error {
+	if o.Provinces < 3 || o.Provinces > len(provinceCodes) || o.Days < 40 || o.Days > 700 || o.VerifyRate < 1 || o.VerifyRate > 10_000 {
 		return fmt.Errorf("--provinces %d, --days %d and --rate %d, want 3 to 5, 40 to 700 and 1 to 10000",
-			o.Provinces, o.Days, o.Rate)
+			o.Provinces, o.Days, o.VerifyRate)
 	}
 
-	if o.Events < 0 || o.Events > 4000 {
-		return fmt.Errorf("--events %d, want 0 to 4000", o.Events)
+	if o.EventsPerDay < 0 || o.EventsPerDay > 4000 {
+		return fmt.Errorf("--events %d, want 0 to 4000", o.EventsPerDay)
 	}
 
 	return nil
@@ -49,33 +50,33 @@ func (o Options) check() error {
 
 // Run runs the soak. It returns an error at the first wrong verdict, missed deadline or failed
 // operation. Report.Err judges the growth.
-func Run(ctx context.Context, o Options) (_ *Report, err error) {
-	if err := o.check(); err != nil {
+func Run(ctx context.Context, opts Options) (_ *Report, err error) {
+	if err := opts.validate(); err != nil {
 		return nil, err
 	}
 
-	started := time.Now()
-	w := &world{Options: o, due: map[item]int{}, report: newReport(o)}
-	if w.clock, err = openClock(o.Dir); err != nil {
+	startedAt := time.Now()
+	w := &world{Options: opts, daysDue: map[expiringItem]int{}, report: newReport(opts)}
+	if w.clock, err = openClock(opts.Dir); err != nil {
 		return nil, err
 	}
 
 	defer w.clock.Close()
 	defer func() { err = errors.Join(err, w.close()) }()
 
-	if err := w.found(ctx); err != nil {
+	if err := w.createFederation(ctx); err != nil {
 		return nil, fmt.Errorf("founding the federation: %w", err)
 	}
 
 	ctx, stop := context.WithCancelCause(ctx)
-	var load sync.WaitGroup
-	defer load.Wait()
+	var loadGroup sync.WaitGroup
+	defer loadGroup.Wait()
 	defer stop(nil)
 
-	load.Go(func() { stop(w.load(ctx)) })
-	w.plan = w.projects()
-	for today := 1; today <= o.Days; today++ {
-		if err := w.live(ctx, today); err != nil {
+	loadGroup.Go(func() { stop(w.runLoad(ctx)) })
+	w.plannedEvents = w.planEvents()
+	for today := 1; today <= opts.Days; today++ {
+		if err := w.runDay(ctx, today); err != nil {
 			if cause := context.Cause(ctx); cause != nil {
 				err = cause
 			}
@@ -84,11 +85,11 @@ func Run(ctx context.Context, o Options) (_ *Report, err error) {
 		}
 	}
 
-	if len(w.plan) > 0 {
-		return nil, fmt.Errorf("no working day was left for %s", w.plan[0].name)
+	if len(w.plannedEvents) > 0 {
+		return nil, fmt.Errorf("no working day was left for %s", w.plannedEvents[0].name)
 	}
 
-	for _, kind := range []expiry.Kind{expiry.Anchor, expiry.ClusterCertificate} { // the founding has dated them back
+	for _, kind := range []expiry.Kind{expiry.Anchor, expiry.ClusterCertificate} { // createFederation has backdated these items.
 		if w.report.Done["renewal: "+string(kind)] == 0 {
 			return nil, fmt.Errorf("no %s became due, so its renewal was not tried", kind)
 		}
@@ -102,15 +103,15 @@ func Run(ctx context.Context, o Options) (_ *Report, err error) {
 		return nil, fmt.Errorf("after the last day: %w", err)
 	}
 
-	w.report.finish(time.Since(started))
+	w.report.finish(time.Since(startedAt))
 	return w.report, nil
 }
 
-// live runs one day. The day lasts until all running nodes agree, so a slow machine makes the run
+// runDay runs one day. The day lasts until all running nodes agree, so a slow machine makes the run
 // longer and changes no result.
-func (w *world) live(ctx context.Context, today int) (err error) {
-	evening := time.Now().Add(w.Day)
-	w.change(func() {
+func (w *world) runDay(ctx context.Context, today int) (err error) {
+	dayEndsAt := time.Now().Add(w.MinDayDuration)
+	w.withLock(func() {
 		w.today = today
 		err = w.clock.setBack(w.Days - today)
 	})
@@ -118,16 +119,16 @@ func (w *world) live(ctx context.Context, today int) (err error) {
 		return err
 	}
 
-	err = each(ctx, w.injectFault, w.changeStatuses, w.watchDeadlines, w.runProject, w.nightJobs, w.sample)
+	err = runSteps(ctx, w.injectFault, w.changeStatuses, w.renewDueItems, w.runPlannedEvent, w.runNightlyJobs, w.sampleResources)
 	if err != nil {
 		return err
 	}
 
-	return delay.Sleep(ctx, time.Until(evening))
+	return delay.Sleep(ctx, time.Until(dayEndsAt))
 }
 
-// each runs the steps in order until one fails.
-func each(ctx context.Context, steps ...func(context.Context) error) error {
+// runSteps runs the steps in order until one fails.
+func runSteps(ctx context.Context, steps ...func(context.Context) error) error {
 	for _, step := range steps {
 		if err := step(ctx); err != nil {
 			return err

@@ -20,25 +20,25 @@ func TestResults(t *testing.T) {
 		revoked = statuslog.StatusRevoked
 	)
 	for name, c := range map[string]struct {
-		held
+		trackedCredential
 		from member
 		want string
 	}{
-		"valid":      {held{expires: 9, status: good, next: good}, member{}, "[valid]"},
-		"expired":    {held{expires: 4, status: good, next: good}, member{}, "[invalid]"},
-		"forged":     {held{expires: 9, status: good, next: good, forged: true}, member{}, "[invalid]"},
-		"spreading":  {held{expires: 9, status: good, next: revoked}, member{}, "[valid invalid]"},
-		"revoked":    {held{expires: 9, status: revoked, next: revoked}, member{}, "[invalid]"},
-		"six days":   {held{expires: 9, status: good, next: good}, member{lostOn: 14}, "[valid]"},
-		"eight days": {held{expires: 9, status: good, next: good}, member{lostOn: 12}, "[indeterminate]"},
+		"valid":      {trackedCredential{expiresAt: 9, status: good, nextStatus: good}, member{}, "[valid]"},
+		"expired":    {trackedCredential{expiresAt: 4, status: good, nextStatus: good}, member{}, "[invalid]"},
+		"forged":     {trackedCredential{expiresAt: 9, status: good, nextStatus: good, isForged: true}, member{}, "[invalid]"},
+		"spreading":  {trackedCredential{expiresAt: 9, status: good, nextStatus: revoked}, member{}, "[valid invalid]"},
+		"revoked":    {trackedCredential{expiresAt: 9, status: revoked, nextStatus: revoked}, member{}, "[invalid]"},
+		"six days":   {trackedCredential{expiresAt: 9, status: good, nextStatus: good}, member{lostOnDay: 14}, "[valid]"},
+		"eight days": {trackedCredential{expiresAt: 9, status: good, nextStatus: good}, member{lostOnDay: 12}, "[indeterminate]"},
 		"recovering": {
-			held{expires: 9, status: revoked, next: revoked},
-			member{recovering: true},
+			trackedCredential{expiresAt: 9, status: revoked, nextStatus: revoked},
+			member{isRecovering: true},
 			"[indeterminate invalid]",
 		},
 	} {
-		c.held.from = &c.from
-		if got := fmt.Sprint(slices.Compact(c.results(20, 5))); got != c.want {
+		c.trackedCredential.home = &c.from
+		if got := fmt.Sprint(slices.Compact(c.allowedResults(20, 5))); got != c.want {
 			t.Errorf("results(%s) = %s, want %s", name, got, c.want)
 		}
 	}
@@ -46,7 +46,7 @@ func TestResults(t *testing.T) {
 
 func TestWorking(t *testing.T) {
 	for today, mark := range "www..wwwww..wwwww..wwwww.........wwwww..w" {
-		if got := working(today); got != (mark == 'w') {
+		if got := isWorkingDay(today); got != (mark == 'w') {
 			t.Errorf("working(%d) = %t", today, got)
 		}
 	}
@@ -81,10 +81,10 @@ func TestGrowthByPart(t *testing.T) {
 		last  map[string]int // the fourth quarter; the others are zero
 		fails bool
 	}{
-		"new authorities": {map[string]int{heapTables: 2560}, false},
-		"full memtables":  {map[string]int{heapPebble: 64 << 10, openTables: 20}, false},
+		"new authorities": {map[string]int{heapKeyTables: 2560}, false},
+		"full memtables":  {map[string]int{heapPebble: 64 << 10, openSSTables: 20}, false},
 		"leaked objects":  {map[string]int{heapOthers: 1200}, true},
-		"leaked tables":   {map[string]int{heapTables: 3072}, true},
+		"leaked tables":   {map[string]int{heapKeyTables: 3072}, true},
 		"leaked sockets":  {map[string]int{openOthers: 16}, true},
 		"pinned memtable": {map[string]int{heapPebble: 96 << 10}, true},
 	} {
@@ -107,7 +107,7 @@ func TestGrowthByPart(t *testing.T) {
 // The status logs only grow, so the state may grow with the number of events, and by no more.
 func TestStateGrowsWithTheEvents(t *testing.T) {
 	for events, fails := range map[int]bool{100_000: true, 2_000_000: false} {
-		r := &Report{Done: map[string]int{doneEvents: events}}
+		r := &Report{Done: map[string]int{statusEventsRow: events}}
 		for i := range r.samples {
 			r.samples[i] = [][]int{make([]int, len(gauges))}
 		}
@@ -138,7 +138,7 @@ func TestUsageSeesALeak(t *testing.T) {
 		t.Fatal(err)
 	}
 
-	if got := openFiles(); files[openTables] != 1 || got[openTables] != 0 || got[openOthers] != files[openOthers]+1 {
+	if got := openFiles(); files[openSSTables] != 1 || got[openSSTables] != 0 || got[openOthers] != files[openOthers]+1 {
 		t.Errorf("openFiles() = %v, and %v after deleting the table; want it to count among the others", files, got)
 	}
 

@@ -12,16 +12,16 @@ import (
 
 // The parts of a process's open files and of its live heap.
 const (
-	openTables = "open_tables" // Pebble's sstables
-	openOthers = "open_others"
-	heapPebble = "heap_pebble" // memtables and block caches
-	heapTables = "heap_tables" // for verifying under known keys
-	heapRaft   = "heap_raft"   // buffers of connections
-	heapOthers = "heap_others"
+	openSSTables  = "open_tables" // Pebble's sstables
+	openOthers    = "open_others"
+	heapPebble    = "heap_pebble" // memtables and block caches
+	heapKeyTables = "heap_tables" // for verifying under known keys
+	heapRaft      = "heap_raft"   // buffers of connections
+	heapOthers    = "heap_others"
 )
 
-// serveUsage writes a line with the name and the size of each part.
-func serveUsage(w http.ResponseWriter, _ *http.Request) {
+// handleUsage writes a line with the name and the size of each part.
+func handleUsage(w http.ResponseWriter, _ *http.Request) {
 	for _, parts := range []map[string]float64{openFiles(), liveHeap()} {
 		for name, size := range parts {
 			fmt.Fprintln(w, name, size)
@@ -36,7 +36,7 @@ func openFiles() map[string]float64 {
 	links, _ := filepath.Glob("/proc/self/fd/*") // the pattern is valid
 	for _, link := range links {
 		if target, _ := os.Readlink(link); strings.HasSuffix(target, ".sst") {
-			parts[openTables]++
+			parts[openSSTables]++
 		} else {
 			parts[openOthers]++
 		}
@@ -51,18 +51,18 @@ func liveHeap() map[string]float64 {
 	runtime.GC() // the second empties each sync.Pool
 	var records []runtime.MemProfileRecord
 	n := 0
-	complete := false
-	for !complete {
+	isComplete := false
+	for !isComplete {
 		records = make([]runtime.MemProfileRecord, n+100)
-		n, complete = runtime.MemProfile(records, false)
+		n, isComplete = runtime.MemProfile(records, false)
 	}
 
 	parts := map[string]float64{}
 	for _, r := range records[:n] {
-		if used := float64(r.InUseBytes()); used > 0 {
-			// the chance for each object
-			sampled := -math.Expm1(-used / float64(r.InUseObjects()) / float64(runtime.MemProfileRate))
-			parts[heapPart(r.Stack())] += used / sampled
+		if usedBytes := float64(r.InUseBytes()); usedBytes > 0 {
+			// This is the probability that each object was sampled.
+			probability := -math.Expm1(-usedBytes / float64(r.InUseObjects()) / float64(runtime.MemProfileRate))
+			parts[heapPart(r.Stack())] += usedBytes / probability
 		}
 	}
 
@@ -79,7 +79,7 @@ func heapPart(stack []uintptr) string {
 			strings.Contains(f.Function, "pebble/v2/internal/cache."):
 			return heapPebble
 		case strings.Contains(f.Function, "sm2sig/fixedbase.newTable"):
-			return heapTables
+			return heapKeyTables
 		case strings.Contains(f.Function, "raft.(*NetworkTransport)") && strings.HasPrefix(callee, "bufio.New"):
 			return heapRaft
 		}
