@@ -24,41 +24,41 @@ import (
 func init() { runtime.LockOSThread() }
 
 func main() {
-	short := flag.Bool("short-decrypt", false, "SDF_InternalDecrypt_ECC has no argument uiAlgID")
+	useShortDecrypt := flag.Bool("short-decrypt", false, "SDF_InternalDecrypt_ECC has no argument uiAlgID")
 	flag.Parse()
 	if flag.NArg() != 1 {
 		fmt.Fprintln(os.Stderr, "hutong-sdf is started by `hutong keys serve`. 本程序由 `hutong keys serve` 启动。")
 		os.Exit(3)
 	}
 
-	signal.Ignore(os.Interrupt, syscall.SIGTERM)     // the key server closes the pipe, so the session ends in order
+	signal.Ignore(os.Interrupt, syscall.SIGTERM)     // the key server closes the pipe, so the session ends cleanly
 	_ = unix.Prctl(unix.PR_SET_DUMPABLE, 0, 0, 0, 0) // a core dump would contain the PIN; these arguments cannot fail
 	requests := os.NewFile(3, "requests")
 	responses := os.NewFile(4, "responses")
-	first, err := frame.Read(requests)
-	if err != nil || first.Code != sdf.OpOpen {
+	openRequest, err := frame.Read(requests)
+	if err != nil || openRequest.Code != sdf.OpOpen {
 		os.Exit(3)
 	}
 
-	s, err := open(flag.Arg(0), first.Data, *short)
+	deviceSession, err := openSession(flag.Arg(0), openRequest.Data, *useShortDecrypt)
 	if err != nil {
-		_ = frame.Write(responses, failure(frame.Failed, err))
+		_ = frame.Write(responses, failureFrame(frame.Failed, err))
 		os.Exit(3)
 	}
-	defer s.close()
+	defer deviceSession.close()
 
-	for response := success(nil); frame.Write(responses, response) == nil; {
+	for response := successFrame(nil); frame.Write(responses, response) == nil; {
 		request, err := frame.Read(requests)
 		if err != nil {
 			return
 		}
 
-		response = s.respond(request)
+		response = deviceSession.handleRequest(request)
 	}
 }
 
-func success(data []byte) frame.Frame { return frame.Frame{Code: frame.OK, Data: data} }
+func successFrame(data []byte) frame.Frame { return frame.Frame{Code: frame.OK, Data: data} }
 
-func failure(code frame.Code, err error) frame.Frame {
+func failureFrame(code frame.Code, err error) frame.Frame {
 	return frame.Frame{Code: code, Data: []byte(err.Error())}
 }
