@@ -9,15 +9,15 @@ import (
 	"github.com/hutong-project/hutong/trust/offline/pack"
 )
 
-// A store is the pack.Store of the page. The global object hutongStore must have get(name) and
-// put(name, bytes), which return promises. Names are hexadecimal, and get resolves to undefined for
-// an unknown one. Other calls of the engine run while one waits for the store.
-type store struct{}
+// A browserStore is the pack.Store of the page. The global object hutongStore must have get(name)
+// and put(name, bytes), which return promises. Names are hexadecimal, and get resolves to undefined
+// for an unknown name. Other engine calls can run while a call waits for the store.
+type browserStore struct{}
 
 var errStorage = errors.New("the browser's storage failed")
 
-func (store) Get(name trust.Digest) ([]byte, error) {
-	content, err := askStore("get", name.String())
+func (browserStore) Get(name trust.Digest) ([]byte, error) {
+	content, err := callStore("get", name.String())
 	if err != nil || !content.Truthy() {
 		return nil, err
 	}
@@ -25,30 +25,30 @@ func (store) Get(name trust.Digest) ([]byte, error) {
 	return goBytes(content), nil
 }
 
-func (store) Put(name trust.Digest, content []byte) error {
-	_, err := askStore("put", name.String(), jsBytes(content))
+func (browserStore) Put(name trust.Digest, content []byte) error {
+	_, err := callStore("put", name.String(), jsBytes(content))
 	return err
 }
 
-func askStore(method string, args ...any) (value js.Value, err error) {
-	settled := make(chan struct{})
-	resolved := js.FuncOf(func(_ js.Value, args []js.Value) any {
+func callStore(method string, args ...any) (value js.Value, err error) {
+	done := make(chan struct{})
+	onResolve := js.FuncOf(func(_ js.Value, args []js.Value) any {
 		value = args[0]
-		close(settled)
+		close(done)
 		return nil
 	})
 
-	rejected := js.FuncOf(func(js.Value, []js.Value) any {
+	onReject := js.FuncOf(func(js.Value, []js.Value) any {
 		err = errStorage
-		close(settled)
+		close(done)
 		return nil
 	})
 
-	defer resolved.Release()
-	defer rejected.Release()
+	defer onResolve.Release()
+	defer onReject.Release()
 
-	js.Global().Get("hutongStore").Call(method, args...).Call("then", resolved, rejected)
-	<-settled
+	js.Global().Get("hutongStore").Call(method, args...).Call("then", onResolve, onReject)
+	<-done
 	return value, err
 }
 
@@ -64,37 +64,37 @@ func jsBytes(b []byte) js.Value {
 	return array
 }
 
-type answer struct {
+type response struct {
 	Value  any          `json:"value,omitzero"`
-	Code   string       `json:"code,omitzero"` // of a refusal, or storage, damaged or failed
+	Code   string       `json:"code,omitzero"` // a refusal code, or "storage", "damaged" or "failed"
 	Detail string       `json:"detail,omitzero"`
-	Part   trust.Digest `json:"part,omitzero"` // with damaged: the page must fetch it again
+	Part   trust.Digest `json:"part,omitzero"` // with "damaged", the part that the page must fetch again
 }
 
-func answerOf(value any, err error) answer {
+func newResponse(value any, err error) response {
 	if err == nil {
-		return answer{Value: value}
+		return response{Value: value}
 	}
 
-	a := answer{Code: "failed", Detail: err.Error()}
+	resp := response{Code: "failed", Detail: err.Error()}
 	if errors.Is(err, errStorage) {
-		a.Code = "storage"
-	} else if bad, ok := errors.AsType[*pack.PartError](err); ok {
-		a.Code = "damaged"
-		a.Part = bad.Digest
+		resp.Code = "storage"
+	} else if partErr, ok := errors.AsType[*pack.PartError](err); ok {
+		resp.Code = "damaged"
+		resp.Part = partErr.Digest
 	} else if refusal, ok := trust.AsRefusal(err); ok {
-		a.Code = string(refusal.Code)
+		resp.Code = string(refusal.Code)
 	}
 
-	return a
+	return resp
 }
 
-// export returns a function that takes an object and a callback. The callback gets the JSON text of
-// an answer.
-func export(f func(js.Value) (any, error)) js.Func {
+// exportFunc returns a function that takes an object and a callback. The callback gets the JSON
+// text of a response.
+func exportFunc(f func(js.Value) (any, error)) js.Func {
 	return js.FuncOf(func(_ js.Value, args []js.Value) any {
-		go func() { // only a goroutine of its own may wait for the store
-			text, err := json.Marshal(answerOf(f(args[0])))
+		go func() { // only a separate goroutine may wait for the store
+			text, err := json.Marshal(newResponse(f(args[0])))
 			if err != nil {
 				text = []byte(`{"code":"failed"}`)
 			}
