@@ -1,6 +1,6 @@
 // Command generate compiles hutong-wasm and writes it, with Go's JavaScript support file, into the
-// console's directory, from where the build tag "verifier" embeds both. The same source and release
-// of Go give the same bytes on every machine, so a release stays reproducible.
+// console's directory, from where the build tag "verifier" embeds both. The same source and Go
+// release produce the same bytes on every machine, so a release stays reproducible.
 package main
 
 import (
@@ -20,9 +20,9 @@ import (
 
 const module = "github.com/hutong-project/hutong"
 
-// inlined lists the packages with the inner loops of signatures and photos. All others are compiled
-// without inlining, which shrinks the download.
-var inlined = []string{
+// inlinedPackages lists the packages that contain the inner loops of signature and photo
+// processing. All other packages are compiled without inlining, which shrinks the download.
+var inlinedPackages = []string{
 	"math",
 	"math/bits",
 	"encoding/binary",
@@ -50,12 +50,12 @@ func run(dir string, fast bool) error {
 	}
 
 	goroot, gomod, _ := strings.Cut(strings.TrimSpace(env), "\n")
-	support, err := os.ReadFile(filepath.Join(goroot, "lib/wasm/wasm_exec.js"))
+	supportJS, err := os.ReadFile(filepath.Join(goroot, "lib/wasm/wasm_exec.js"))
 	if err != nil {
 		return err
 	}
 
-	program, err := build()
+	program, err := buildWasm()
 	if err != nil {
 		return err
 	}
@@ -65,21 +65,21 @@ func run(dir string, fast bool) error {
 		options.Quality = 4
 	}
 
-	var packed bytes.Buffer
-	w := brotli.NewWriterOptions(&packed, options)
+	var compressed bytes.Buffer
+	w := brotli.NewWriterOptions(&compressed, options)
 	_, err = w.Write(program)
 	if err := errors.Join(err, w.Close()); err != nil {
 		return err
 	}
 
-	log.Printf("verdict.wasm: %d bytes, %d compressed", len(program), packed.Len())
+	log.Printf("verdict.wasm: %d bytes, %d compressed", len(program), compressed.Len())
 	dir = cmp.Or(dir, filepath.Join(filepath.Dir(gomod), "node/server/console/built"))
 	return errors.Join(os.MkdirAll(dir, 0o755),
-		os.WriteFile(filepath.Join(dir, "verdict.wasm.br"), packed.Bytes(), 0o644),
-		os.WriteFile(filepath.Join(dir, "wasm_exec.js"), support, 0o644))
+		os.WriteFile(filepath.Join(dir, "verdict.wasm.br"), compressed.Bytes(), 0o644),
+		os.WriteFile(filepath.Join(dir, "wasm_exec.js"), supportJS, 0o644))
 }
 
-func build() ([]byte, error) {
+func buildWasm() ([]byte, error) {
 	dir, err := os.MkdirTemp("", "hutong-wasm")
 	if err != nil {
 		return nil, err
@@ -88,7 +88,7 @@ func build() ([]byte, error) {
 
 	out := filepath.Join(dir, "verdict.wasm")
 	args := []string{"build", "-trimpath", "-buildvcs=false", "-ldflags=-s -w -buildid=", "-o", out, "-gcflags=all=-l"}
-	for _, pattern := range inlined {
+	for _, pattern := range inlinedPackages {
 		args = append(args, "-gcflags="+pattern+"=")
 	}
 
