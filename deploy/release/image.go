@@ -12,30 +12,30 @@ import (
 	"os"
 )
 
-const imageUser = 65532
+const imageUID = 65532
 
-// An entry is a file, or a directory if its name ends with a slash.
-type entry struct {
+// A tarEntry is a file, or a directory if its name ends with a slash.
+type tarEntry struct {
 	name  string
 	mode  int64
 	owner int
 	data  []byte
 }
 
-// image writes the image that deploy/Dockerfile describes, with the notices added, in the format of
-// `docker save`. An engine would add the time of the build.
-func (b build) image(w io.Writer) error {
+// writeImage writes the image that deploy/Dockerfile describes, with the notices added, in the
+// format of `docker save`. A container engine would add the time of the build.
+func (b build) writeImage(w io.Writer) error {
 	program, err := os.ReadFile(b.binary)
 	if err != nil {
 		return err
 	}
 
 	var layer bytes.Buffer
-	err = b.archive(&layer, []entry{
+	err = b.writeTar(&layer, []tarEntry{
 		{"hutong", 0o755, 0, program},
 		{"var/", 0o755, 0, nil},
 		{"var/lib/", 0o755, 0, nil},
-		{"var/lib/hutong/", 0o700, imageUser, nil},
+		{"var/lib/hutong/", 0o700, imageUID, nil},
 		{"usr/", 0o755, 0, nil},
 		{"usr/share/", 0o755, 0, nil},
 		{"usr/share/doc/", 0o755, 0, nil},
@@ -50,9 +50,9 @@ func (b build) image(w io.Writer) error {
 	config, err := json.Marshal(object{
 		"os":           "linux",
 		"architecture": b.arch,
-		"created":      b.time,
+		"created":      b.commitTime,
 		"config": object{
-			"User":       fmt.Sprintf("%d:%[1]d", imageUser),
+			"User":       fmt.Sprintf("%d:%[1]d", imageUID),
 			"Entrypoint": []string{"/hutong"},
 			"Cmd":        []string{"help"},
 		},
@@ -74,16 +74,16 @@ func (b build) image(w io.Writer) error {
 		return err
 	}
 
-	compressed := gzip.NewWriter(w)
-	err = b.archive(compressed, []entry{
+	gzipWriter := gzip.NewWriter(w)
+	err = b.writeTar(gzipWriter, []tarEntry{
 		{"manifest.json", 0o644, 0, manifest},
 		{"config.json", 0o644, 0, config},
 		{"layer.tar", 0o644, 0, layer.Bytes()},
 	})
-	return errors.Join(err, compressed.Close())
+	return errors.Join(err, gzipWriter.Close())
 }
 
-func (b build) archive(w io.Writer, entries []entry) error {
+func (b build) writeTar(w io.Writer, entries []tarEntry) error {
 	archive := tar.NewWriter(w)
 	for _, e := range entries {
 		header := &tar.Header{
@@ -92,7 +92,7 @@ func (b build) archive(w io.Writer, entries []entry) error {
 			Uid:     e.owner,
 			Gid:     e.owner,
 			Size:    int64(len(e.data)),
-			ModTime: b.time,
+			ModTime: b.commitTime,
 		}
 		if err := archive.WriteHeader(header); err != nil {
 			return err

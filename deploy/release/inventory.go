@@ -16,14 +16,14 @@ import (
 // standardLibrary is the name that Go's vulnerability database gives to the standard library.
 const standardLibrary = "stdlib"
 
-// A part is a module of which a shipped program contains code, or the standard library.
-type part struct {
+// A component is a module whose code is linked into a shipped program, or the standard library.
+type component struct {
 	path, version string
 	sum           string          // as in go.sum; empty for Hutong and the standard library
 	dir           string          // of its source on this machine; no output contains it
 	packages      map[string]bool // the directories of its linked packages, relative to dir
-	imports       map[string]bool // the paths of the other parts that those packages import
-	terms
+	imports       map[string]bool // the paths of the other components that those packages import
+	licenceTerms
 }
 
 // A goPackage is what `go list -json` says about a package. Module is nil in the standard library.
@@ -37,11 +37,12 @@ type goPackage struct {
 	}
 }
 
-// inventory returns the parts of hutong, of the WebAssembly verifier inside it, and of hutong-sdf:
-// Hutong first, the others by path. It fails if a binary was built from other modules than the
-// source tree has, or if the licence of a part is not allowed.
-func (b build) inventory() ([]*part, error) {
-	env, err := goCommand(nil, "env", "GOROOT", "GOVERSION")
+// listComponents returns the components of hutong, of the WebAssembly verifier inside it, and of
+// hutong-sdf. Hutong comes first, and the others are sorted by path. It fails if a binary was built
+// from modules that differ from those of the source tree, or if the licence of a component is not
+// allowed.
+func (b build) listComponents() ([]*component, error) {
+	env, err := runGo(nil, "env", "GOROOT", "GOVERSION")
 	if err != nil {
 		return nil, err
 	}
@@ -55,29 +56,29 @@ func (b build) inventory() ([]*part, error) {
 	}
 
 	for _, binary := range []string{b.binary, b.binary + "-sdf"} {
-		linked, err := linkedPackages(binary, goVersion)
+		binaryPackages, err := linkedPackages(binary, goVersion)
 		if err != nil {
 			return nil, fmt.Errorf("listing the packages of %s: %w", binary, err)
 		}
 
-		packages = append(packages, linked...)
+		packages = append(packages, binaryPackages...)
 	}
 
-	program := packages[len(packages)-1].Module // a program is listed after its imports
-	parts, err := group(
+	mainModule := packages[len(packages)-1].Module // a program is listed after its imports
+	components, err := groupPackages(
 		packages,
-		newPart(program.Path, "v"+b.version, "", program.Dir),
-		newPart(standardLibrary, strings.TrimPrefix(goVersion, "go"), "", goroot),
+		newComponent(mainModule.Path, "v"+b.version, "", mainModule.Dir),
+		newComponent(standardLibrary, strings.TrimPrefix(goVersion, "go"), "", goroot),
 	)
 	if err != nil {
 		return nil, err
 	}
 
-	return parts, readAllTerms(parts)
+	return components, readAllTerms(components)
 }
 
-func newPart(path, version, sum, dir string) *part {
-	return &part{
+func newComponent(path, version, sum, dir string) *component {
+	return &component{
 		path:     path,
 		version:  version,
 		sum:      sum,
@@ -87,41 +88,43 @@ func newPart(path, version, sum, dir string) *part {
 	}
 }
 
-// group assigns each package to its part. A package must come after those that it imports.
-func group(packages []goPackage, own, standard *part) ([]*part, error) {
-	others := map[string]*part{standard.path: standard}
-	owners := map[string]*part{} // by import path
-	for _, p := range packages {
-		owner := own
-		switch m := p.Module; {
+// groupPackages assigns each package to its component. A package must come after those that it
+// imports.
+func groupPackages(packages []goPackage, mainComponent, stdlib *component) ([]*component, error) {
+	dependencies := map[string]*component{stdlib.path: stdlib}
+	owners := map[string]*component{} // by import path
+	for _, pkg := range packages {
+		owner := mainComponent
+		switch m := pkg.Module; {
 		case m == nil:
 			// Only the licence at Go's root applies. The vendored packages repeat it, and that of
 			// crypto/internal/boring is for a GOEXPERIMENT that build.sh refuses.
-			owners[p.ImportPath] = standard
+			owners[pkg.ImportPath] = stdlib
 			continue
 		case m.Replace != nil && !strings.HasPrefix(m.Replace.Path, "./"):
 			return nil, fmt.Errorf("%s is replaced by %s, which is outside the source tree", m.Path, m.Replace.Path)
 		case !m.Main && m.Replace == nil:
-			owner = cmp.Or(others[m.Path], newPart(m.Path, m.Version, m.Sum, m.Dir))
-			others[m.Path] = owner
+			owner = cmp.Or(dependencies[m.Path], newComponent(m.Path, m.Version, m.Sum, m.Dir))
+			dependencies[m.Path] = owner
 		}
 
-		owners[p.ImportPath] = owner
-		owner.packages["."+strings.TrimPrefix(p.Dir, owner.dir)] = true
-		for _, name := range p.Imports {
+		owners[pkg.ImportPath] = owner
+		owner.packages["."+strings.TrimPrefix(pkg.Dir, owner.dir)] = true
+		for _, name := range pkg.Imports {
 			if imported := owners[name]; imported != nil && imported != owner {
 				owner.imports[imported.path] = true
 			}
 		}
 	}
 
-	return append([]*part{own}, slices.SortedFunc(maps.Values(others), func(a, b *part) int {
+	return append([]*component{mainComponent}, slices.SortedFunc(maps.Values(dependencies), func(a, b *component) int {
 		return cmp.Compare(a.path, b.path)
 	})...), nil
 }
 
-// linkedPackages returns the packages of a binary. The linker records only modules, so it asks the
-// go command with the recorded settings, and requires that both name the same modules.
+// linkedPackages returns the packages of a binary. The linker records only modules, so
+// linkedPackages asks the go command with the recorded settings, and requires that both name the
+// same modules.
 func linkedPackages(binary, goVersion string) ([]goPackage, error) {
 	info, err := buildinfo.ReadFile(binary)
 	if err != nil {
@@ -143,31 +146,32 @@ func linkedPackages(binary, goVersion string) ([]goPackage, error) {
 		return nil, err
 	}
 
-	recorded := map[string]string{standardLibrary: info.GoVersion}
-	listed := map[string]string{standardLibrary: goVersion}
+	binaryVersions := map[string]string{standardLibrary: info.GoVersion}
+	sourceVersions := map[string]string{standardLibrary: goVersion}
 	for _, m := range info.Deps {
-		recorded[m.Path] = m.Version
+		binaryVersions[m.Path] = m.Version
 	}
 
 	for _, p := range packages {
 		if m := p.Module; m != nil && !m.Main {
-			listed[m.Path] = m.Version
+			sourceVersions[m.Path] = m.Version
 		}
 	}
 
-	for _, path := range slices.AppendSeq(slices.Collect(maps.Keys(recorded)), maps.Keys(listed)) {
-		if recorded[path] != listed[path] {
+	for _, path := range slices.AppendSeq(slices.Collect(maps.Keys(binaryVersions)), maps.Keys(sourceVersions)) {
+		if binaryVersions[path] != sourceVersions[path] {
 			return nil, fmt.Errorf("the binary has version %q of %s, and the source tree %q",
-				recorded[path], path, listed[path])
+				binaryVersions[path], path, sourceVersions[path])
 		}
 	}
 
 	return packages, nil
 }
 
-// listPackages returns a package after all that it imports, directly or not.
+// listPackages returns a package and its direct and indirect imports. Each package comes after
+// those that it imports.
 func listPackages(env []string, args ...string) (packages []goPackage, err error) {
-	out, err := goCommand(env, append([]string{"list", "-deps", "-json=ImportPath,Dir,Imports,Module"}, args...)...)
+	out, err := runGo(env, append([]string{"list", "-deps", "-json=ImportPath,Dir,Imports,Module"}, args...)...)
 	if err != nil {
 		return nil, err
 	}
@@ -184,7 +188,7 @@ func listPackages(env []string, args ...string) (packages []goPackage, err error
 	return packages, nil
 }
 
-func goCommand(env []string, args ...string) ([]byte, error) {
+func runGo(env []string, args ...string) ([]byte, error) {
 	cmd := exec.Command("go", args...)
 	cmd.Env = append(os.Environ(), env...)
 	cmd.Stderr = os.Stderr

@@ -14,122 +14,126 @@ import (
 	"github.com/google/licensecheck"
 )
 
-// allowed lists the SPDX identifiers of the licences whose conditions the notices meet. Read a
-// licence before adding it.
-var allowed = []string{
+// allowedLicences lists the SPDX identifiers of the licences whose conditions the notices meet.
+// Read a licence before adding it.
+var allowedLicences = []string{
 	"Apache-2.0", "BSD-2-Clause", "BSD-3-Clause", "ISC", "MIT", "MPL-2.0", "Unicode-DFS-2016", "Unlicense",
 }
 
-// minRecognized is the share of a licence file's words, in percent, that must belong to known
-// licences. The rest is for copyright lines and introductions; more could be further conditions.
-// pkg.go.dev has the same threshold.
-const minRecognized = 75
+// minRecognizedPercent is the share of a licence file's words, in percent, that must belong to
+// known licences. The rest is for copyright lines and introductions; more unrecognized text could
+// contain additional conditions. pkg.go.dev has the same threshold.
+const minRecognizedPercent = 75
 
-// misplaced names the licence files that their name and directory do not reveal, by the import path
-// of the package that they cover. Each path is relative to the module's root.
-var misplaced = map[string]string{
+// extraLicenceFiles lists the licence files that cannot be recognized by their name and directory,
+// keyed by the import path of the package that they cover. Each path is relative to the module's
+// root.
+var extraLicenceFiles = map[string]string{
 	"golang.org/x/image/font/gofont/goregular": "font/gofont/ttfs/README",
 }
 
 var (
-	licenceName = regexp.MustCompile(`(?i)^((un)?licen[cs]e|copying)\b`)
-	noticeName  = regexp.MustCompile(`(?i)^(notices?|patents|copyright)\b`)
-	// choiceLine is how a licence file offers a choice, often with links in place of the texts.
-	choiceLine = regexp.MustCompile(`SPDX-License-Identifier: ([\w.-]+(?: OR [\w.-]+)+)`)
+	licenceFilePattern = regexp.MustCompile(`(?i)^((un)?licen[cs]e|copying)\b`)
+	noticeFilePattern  = regexp.MustCompile(`(?i)^(notices?|patents|copyright)\b`)
+	// licenceChoicePattern matches the line with which a licence file offers a choice, often with
+	// links in place of the texts.
+	licenceChoicePattern = regexp.MustCompile(`SPDX-License-Identifier: ([\w.-]+(?: OR [\w.-]+)+)`)
 )
 
-// terms are the conditions under which a part may be distributed.
-type terms struct {
-	// SPDX expressions that all apply, sorted; each is an identifier, or several joined by OR
+// licenceTerms are the conditions under which a component may be distributed.
+type licenceTerms struct {
+	// licences are the sorted SPDX expressions that all apply. Each is an identifier, or several
+	// identifiers joined by OR.
 	licences []string
-	// the licence and notice files, by their path in the part
+	// texts holds the licence and notice files, keyed by their path in the component.
 	texts map[string]string
 }
 
-// conjunction returns the SPDX expression which says that all licences apply.
-func conjunction(licences []string) string {
-	all := slices.Compact(slices.Sorted(slices.Values(licences)))
-	for i, licence := range all {
-		if len(all) > 1 && strings.Contains(licence, " OR ") {
-			all[i] = "(" + licence + ")"
+// joinLicences returns the SPDX expression which says that all licences apply.
+func joinLicences(licences []string) string {
+	expressions := slices.Compact(slices.Sorted(slices.Values(licences)))
+	for i, licence := range expressions {
+		if len(expressions) > 1 && strings.Contains(licence, " OR ") {
+			expressions[i] = "(" + licence + ")"
 		}
 	}
 
-	return strings.Join(all, " AND ")
+	return strings.Join(expressions, " AND ")
 }
 
-// readAllTerms fills in the terms of each part. Its error names every part whose terms readTerms
-// refuses.
-func readAllTerms(parts []*part) error {
-	var refusals []error
-	for _, p := range parts {
+// readAllTerms fills in the terms of each component. Its error names every component whose terms
+// readTerms refuses.
+func readAllTerms(components []*component) error {
+	var errs []error
+	for _, c := range components {
 		var err error
-		if p.terms, err = readTerms(os.DirFS(p.dir), p.path, slices.Collect(maps.Keys(p.packages))); err != nil {
-			refusals = append(refusals, fmt.Errorf("reading the licence of %s %s: %w", p.path, p.version, err))
+		if c.licenceTerms, err = readTerms(os.DirFS(c.dir), c.path, slices.Collect(maps.Keys(c.packages))); err != nil {
+			errs = append(errs, fmt.Errorf("reading the licence of %s %s: %w", c.path, c.version, err))
 		}
 	}
 
-	return errors.Join(refusals...)
+	return errors.Join(errs...)
 }
 
 // readTerms reads the licence and notice files in the directories of a module's linked packages and
 // above them. It fails if the root has no licence, or if a licence is unknown or not allowed.
-func readTerms(source fs.FS, module string, packages []string) (terms, error) {
-	names, err := termFiles(source, module, packages)
+func readTerms(source fs.FS, module string, packages []string) (licenceTerms, error) {
+	names, err := findTermsFiles(source, module, packages)
 	if err != nil {
-		return terms{}, err
+		return licenceTerms{}, err
 	}
 
 	if !slices.ContainsFunc(names, func(name string) bool {
-		return path.Dir(name) == "." && licenceName.MatchString(name)
+		return path.Dir(name) == "." && licenceFilePattern.MatchString(name)
 	}) {
-		return terms{}, errors.New("its root has no licence file")
+		return licenceTerms{}, errors.New("its root has no licence file")
 	}
 
-	t := terms{texts: map[string]string{}}
-	found := map[string][]string{} // by directory
+	terms := licenceTerms{texts: map[string]string{}}
+	licencesByDir := map[string][]string{}
 	for _, name := range names {
 		text, err := fs.ReadFile(source, name)
 		if err != nil {
-			return terms{}, err
+			return licenceTerms{}, err
 		}
 
-		t.texts[name] = string(text)
-		if noticeName.MatchString(path.Base(name)) {
+		terms.texts[name] = string(text)
+		if noticeFilePattern.MatchString(path.Base(name)) {
 			continue
 		}
 
-		licences, err := classify(text)
+		licences, err := detectLicences(text)
 		if err != nil {
-			return terms{}, fmt.Errorf("%s: %w", name, err)
+			return licenceTerms{}, fmt.Errorf("%s: %w", name, err)
 		}
 
-		found[path.Dir(name)] = append(found[path.Dir(name)], licences...)
+		licencesByDir[path.Dir(name)] = append(licencesByDir[path.Dir(name)], licences...)
 	}
 
-	for _, licences := range found {
+	for _, licences := range licencesByDir {
 		for _, licence := range licences {
-			// The texts that stand beside a choice are its alternatives, and no further conditions.
-			offers := func(choice string) bool {
+			// Licence texts that accompany a choice are its alternatives, not additional
+			// conditions.
+			offersLicence := func(choice string) bool {
 				return choice != licence && slices.Contains(strings.Split(choice, " OR "), licence)
 			}
-			if !slices.ContainsFunc(licences, offers) {
-				t.licences = append(t.licences, licence)
+			if !slices.ContainsFunc(licences, offersLicence) {
+				terms.licences = append(terms.licences, licence)
 			}
 		}
 	}
 
-	slices.Sort(t.licences)
-	t.licences = slices.Compact(t.licences)
-	return t, nil
+	slices.Sort(terms.licences)
+	terms.licences = slices.Compact(terms.licences)
+	return terms, nil
 }
 
-// termFiles returns the sorted paths of the files that readTerms reads.
-func termFiles(source fs.FS, module string, packages []string) ([]string, error) {
+// findTermsFiles returns the sorted paths of the files that readTerms reads.
+func findTermsFiles(source fs.FS, module string, packages []string) ([]string, error) {
 	dirs := map[string]bool{".": true}
 	names := map[string]bool{}
 	for _, dir := range packages {
-		if name, ok := misplaced[path.Join(module, dir)]; ok {
+		if name, ok := extraLicenceFiles[path.Join(module, dir)]; ok {
 			names[name] = true
 		}
 
@@ -147,7 +151,7 @@ func termFiles(source fs.FS, module string, packages []string) ([]string, error)
 		for _, e := range entries {
 			if name := e.Name(); !e.IsDir() &&
 				path.Ext(name) != ".go" &&
-				(licenceName.MatchString(name) || noticeName.MatchString(name)) {
+				(licenceFilePattern.MatchString(name) || noticeFilePattern.MatchString(name)) {
 				names[path.Join(dir, name)] = true
 			}
 		}
@@ -156,24 +160,25 @@ func termFiles(source fs.FS, module string, packages []string) ([]string, error)
 	return slices.Sorted(maps.Keys(names)), nil
 }
 
-// classify returns the licences in one file, as terms.licences has them but unsorted.
-func classify(text []byte) (licences []string, err error) {
+// detectLicences returns the licences in one file, in the form of licenceTerms.licences but
+// unsorted.
+func detectLicences(text []byte) (licences []string, err error) {
 	coverage := licensecheck.Scan(text)
 	for _, match := range coverage.Match {
 		licences = append(licences, match.ID)
 	}
 
-	if choice := choiceLine.FindSubmatch(text); choice != nil {
+	if choice := licenceChoicePattern.FindSubmatch(text); choice != nil {
 		licences = append(licences, string(choice[1]))
-	} else if coverage.Percent < minRecognized {
+	} else if coverage.Percent < minRecognizedPercent {
 		return nil, fmt.Errorf("%.0f%% of the text belongs to known licences, want at least %d%%",
-			coverage.Percent, minRecognized)
+			coverage.Percent, minRecognizedPercent)
 	}
 
 	for _, licence := range licences {
 		for id := range strings.SplitSeq(licence, " OR ") {
-			if !slices.Contains(allowed, id) {
-				return nil, fmt.Errorf("the licence %s is not one of %v", id, allowed)
+			if !slices.Contains(allowedLicences, id) {
+				return nil, fmt.Errorf("the licence %s is not one of %v", id, allowedLicences)
 			}
 		}
 	}

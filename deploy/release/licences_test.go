@@ -35,7 +35,7 @@ MERCHANTABILITY or FITNESS FOR A PARTICULAR PURPOSE. See the GNU General Public 
 type tree = map[string]string
 
 // termsOf reads a module of which only the package a/b is linked.
-func termsOf(files tree) (terms, error) {
+func termsOf(files tree) (licenceTerms, error) {
 	source := fstest.MapFS{"a/b/licence.go": {}}
 	for name, text := range files {
 		source[name] = &fstest.MapFile{Data: []byte(text)}
@@ -64,7 +64,7 @@ func TestAcceptedTerms(t *testing.T) {
 	} {
 		got, err := termsOf(c.files)
 		texts := strings.Join(slices.Sorted(maps.Keys(got.texts)), " ")
-		if licence := conjunction(got.licences); err != nil || licence != c.licence || texts != c.texts {
+		if licence := joinLicences(got.licences); err != nil || licence != c.licence || texts != c.texts {
 			t.Errorf("readTerms(%s) = %q in %q, %v, want %q in %q", name, licence, texts, err, c.licence, c.texts)
 		}
 	}

@@ -17,9 +17,9 @@ import (
 // A build is a binary and the facts that its packages state.
 type build struct {
 	binary, version string
-	arch            string    // as in GOARCH
-	time            time.Time // of the commit; no output contains another time
-	parts           []*part   // see inventory
+	arch            string       // as in GOARCH
+	commitTime      time.Time    // the only time that appears in any output
+	components      []*component // see listComponents
 }
 
 func main() {
@@ -29,14 +29,14 @@ func main() {
 	flag.StringVar(&b.arch, "arch", "", "its GOARCH")
 	seconds := flag.Int64("time", 0, "Unix time of its commit")
 	flag.Parse()
-	b.time = time.Unix(*seconds, 0).UTC()
+	b.commitTime = time.Unix(*seconds, 0).UTC()
 	if err := b.run(); err != nil {
 		log.Fatal(err)
 	}
 }
 
 func (b build) run() (err error) {
-	if b.parts, err = b.inventory(); err != nil {
+	if b.components, err = b.listComponents(); err != nil {
 		return err
 	}
 
@@ -44,14 +44,14 @@ func (b build) run() (err error) {
 		return err
 	}
 
-	return errors.Join(write(b.binary+".cdx.json", b.sbom), write(b.binary+".image.tar.gz", b.image), b.packages())
+	return errors.Join(writeFile(b.binary+".cdx.json", b.writeSBOM), writeFile(b.binary+".image.tar.gz", b.writeImage), b.writePackages())
 }
 
 func (b build) noticesFile() string { return b.binary + ".notices.txt" }
 
-func write(path string, content func(io.Writer) error) error {
+func writeFile(path string, writeContent func(io.Writer) error) error {
 	var data bytes.Buffer
-	if err := content(&data); err != nil {
+	if err := writeContent(&data); err != nil {
 		return err
 	}
 

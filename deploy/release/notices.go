@@ -28,23 +28,23 @@ const sourceNotice = `Source code, which Hutong uses unchanged 源代码（互�
   go mod download %[1]s@%[2]s
 `
 
-// notices returns a list of the parts, followed by the texts of each.
+// notices returns a list of the components, followed by the texts of each.
 func (b build) notices() []byte {
 	var w bytes.Buffer
 	fmt.Fprintf(&w, noticesIntroduction, b.version, b.arch)
-	for _, p := range b.parts {
-		fmt.Fprintf(&w, "%s %s: %s\n", p.path, p.version, conjunction(p.licences))
+	for _, c := range b.components {
+		fmt.Fprintf(&w, "%s %s: %s\n", c.path, c.version, joinLicences(c.licences))
 	}
 
-	for _, p := range b.parts {
-		licence := conjunction(p.licences)
-		fmt.Fprintf(&w, "\n%s\n%s %s\nLicence 许可证: %s\n", strings.Repeat("=", 100), p.path, p.version, licence)
+	for _, c := range b.components {
+		licence := joinLicences(c.licences)
+		fmt.Fprintf(&w, "\n%s\n%s %s\nLicence 许可证: %s\n", strings.Repeat("=", 100), c.path, c.version, licence)
 		if strings.Contains(licence, "MPL-") {
-			fmt.Fprintf(&w, sourceNotice, p.path, p.version)
+			fmt.Fprintf(&w, sourceNotice, c.path, c.version)
 		}
 
-		for _, name := range slices.Sorted(maps.Keys(p.texts)) {
-			fmt.Fprintf(&w, "\n----- %s -----\n\n%s\n", name, strings.Trim(p.texts[name], "\r\n"))
+		for _, name := range slices.Sorted(maps.Keys(c.texts)) {
+			fmt.Fprintf(&w, "\n----- %s -----\n\n%s\n", name, strings.Trim(c.texts[name], "\r\n"))
 		}
 	}
 

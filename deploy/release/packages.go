@@ -10,24 +10,24 @@ import (
 	"github.com/goreleaser/nfpm/v2/rpm"
 )
 
-func (b build) packages() error {
+func (b build) writePackages() error {
 	// The scripts need useradd, the unit needs kill, and hutong-passphrase needs openssl.
-	if err := b.pack(deb.Default, "/lib/systemd/system", "systemd", "passwd", "procps", "openssl"); err != nil {
+	if err := b.writePackage(deb.Default, "/lib/systemd/system", "systemd", "passwd", "procps", "openssl"); err != nil {
 		return err
 	}
 
 	// The RPM distributions disagree on the name of useradd's package.
-	return b.pack(rpm.DefaultRPM, "/usr/lib/systemd/system", "systemd", "/usr/sbin/useradd", "util-linux", "openssl")
+	return b.writePackage(rpm.DefaultRPM, "/usr/lib/systemd/system", "systemd", "/usr/sbin/useradd", "util-linux", "openssl")
 }
 
-func (b build) pack(format nfpm.Packager, units string, depends ...string) error {
+func (b build) writePackage(format nfpm.Packager, unitDir string, depends ...string) error {
 	const (
-		scripts = "deploy/release/scripts/"
-		doc     = "/usr/share/doc/hutong/"
+		scriptDir = "deploy/release/scripts/"
+		docDir    = "/usr/share/doc/hutong/"
 	)
 	var licences []string
-	for _, p := range b.parts {
-		licences = append(licences, p.licences...)
+	for _, c := range b.components {
+		licences = append(licences, c.licences...)
 	}
 
 	info := &nfpm.Info{
@@ -35,9 +35,9 @@ func (b build) pack(format nfpm.Packager, units string, depends ...string) error
 		Version:     b.version,
 		Release:     "1",
 		Arch:        b.arch,
-		MTime:       b.time,
+		MTime:       b.commitTime,
 		Section:     "net",
-		License:     conjunction(licences),
+		License:     joinLicences(licences),
 		Maintainer:  "The Hutong project",
 		Homepage:    "https://github.com/hutong-project/hutong",
 		Description: "互通：电子证照跨省核验节点 (verifies electronic credentials across provinces)",
@@ -45,33 +45,33 @@ func (b build) pack(format nfpm.Packager, units string, depends ...string) error
 	info.Depends = depends
 	info.RPM.BuildHost = "hutong"
 
-	// every rpm and dpkg reads it
+	// Every version of rpm and dpkg can read gzip.
 	info.RPM.Compression = "gzip"
 	info.Deb.Compression = "gzip"
 	info.Scripts = nfpm.Scripts{
-		PreInstall:  scripts + "preinstall",
-		PostInstall: scripts + "postinstall",
-		PreRemove:   scripts + "preremove",
-		PostRemove:  scripts + "postremove",
+		PreInstall:  scriptDir + "preinstall",
+		PostInstall: scriptDir + "postinstall",
+		PreRemove:   scriptDir + "preremove",
+		PostRemove:  scriptDir + "postremove",
 	}
 	info.Contents = files.Contents{
 		{Source: b.binary, Destination: "/usr/bin/hutong"},
 		{Source: "deploy/hutong-passphrase", Destination: "/usr/sbin/hutong-passphrase"},
-		{Source: "deploy/hutong.service", Destination: units + "/hutong.service"},
-		{Source: "deploy/hutong-keys.service", Destination: units + "/hutong-keys.service"},
-		{Source: "deploy/hutong-passphrase.service", Destination: units + "/hutong-passphrase.service"},
+		{Source: "deploy/hutong.service", Destination: unitDir + "/hutong.service"},
+		{Source: "deploy/hutong-keys.service", Destination: unitDir + "/hutong-keys.service"},
+		{Source: "deploy/hutong-passphrase.service", Destination: unitDir + "/hutong-passphrase.service"},
 		{Destination: "/usr/share/hutong", Type: files.TypeDir},
 		{Source: "deploy/prometheus/rules.yml", Destination: "/usr/share/hutong/rules.yml"},
 		{Source: "deploy/grafana/hutong.json", Destination: "/usr/share/hutong/grafana.json"},
 		{Source: "deploy/nginx/hutong.conf", Destination: "/usr/share/hutong/nginx.conf"},
 		{Source: "deploy/hutong-verify.conf", Destination: "/usr/share/hutong/hutong-verify.conf"},
-		{Destination: doc, Type: files.TypeDir},
+		{Destination: docDir, Type: files.TypeDir},
 		{Source: b.noticesFile(), Destination: noticesPath},
-		{Source: "*.md", Destination: doc},
-		{Source: "docs", Destination: doc + "docs", Type: files.TypeTree},
-		{Source: "configs", Destination: doc + "configs", Type: files.TypeTree},
+		{Source: "*.md", Destination: docDir},
+		{Source: "docs", Destination: docDir + "docs", Type: files.TypeTree},
+		{Source: "configs", Destination: docDir + "configs", Type: files.TypeTree},
 	}
 	info = nfpm.WithDefaults(info) // turns 1.0.0-rc.1 into 1.0.0~rc.1, which dpkg and rpm sort before 1.0.0
 	path := filepath.Join(filepath.Dir(b.binary), format.ConventionalFileName(info))
-	return write(path, func(w io.Writer) error { return format.Package(info, w) })
+	return writeFile(path, func(w io.Writer) error { return format.Package(info, w) })
 }

@@ -10,49 +10,49 @@ import (
 	cdx "github.com/CycloneDX/cyclonedx-go"
 )
 
-// sbom writes the parts as a software bill of materials in CycloneDX. One part depends on another
-// if a linked package imports it.
-func (b build) sbom(w io.Writer) error {
+// writeSBOM writes the components as a software bill of materials in CycloneDX format. One
+// component depends on another if one of its linked packages imports the other.
+func (b build) writeSBOM(w io.Writer) error {
 	urls := map[string]string{}
-	for _, p := range b.parts {
-		urls[p.path] = "pkg:golang/" + p.path + "@" + strings.ReplaceAll(p.version, "+", "%2B")
+	for _, c := range b.components {
+		urls[c.path] = "pkg:golang/" + c.path + "@" + strings.ReplaceAll(c.version, "+", "%2B")
 	}
 
 	var components []cdx.Component
 	var dependencies []cdx.Dependency
-	for _, p := range b.parts {
-		licence := cdx.LicenseChoice{Expression: conjunction(p.licences)}
+	for _, c := range b.components {
+		licence := cdx.LicenseChoice{Expression: joinLicences(c.licences)}
 		if !strings.Contains(licence.Expression, " ") {
 			licence = cdx.LicenseChoice{License: &cdx.License{ID: licence.Expression}}
 		}
 
 		component := cdx.Component{
-			BOMRef:     urls[p.path],
+			BOMRef:     urls[c.path],
 			Type:       cdx.ComponentTypeLibrary,
-			Name:       p.path,
-			Version:    p.version,
-			PackageURL: urls[p.path],
+			Name:       c.path,
+			Version:    c.version,
+			PackageURL: urls[c.path],
 			Licenses:   &cdx.Licenses{licence},
 		}
-		if p.sum != "" {
-			component.Properties = &[]cdx.Property{{Name: "go.sum", Value: p.sum}}
+		if c.sum != "" {
+			component.Properties = &[]cdx.Property{{Name: "go.sum", Value: c.sum}}
 		}
 
-		imported := []string{}
-		for _, path := range slices.Sorted(maps.Keys(p.imports)) {
-			imported = append(imported, urls[path])
+		dependencyURLs := []string{}
+		for _, path := range slices.Sorted(maps.Keys(c.imports)) {
+			dependencyURLs = append(dependencyURLs, urls[path])
 		}
 
 		components = append(components, component)
-		dependencies = append(dependencies, cdx.Dependency{Ref: component.BOMRef, Dependencies: &imported})
+		dependencies = append(dependencies, cdx.Dependency{Ref: component.BOMRef, Dependencies: &dependencyURLs})
 	}
 
 	program := components[0]
 	libraries := components[1:]
 	program.Type = cdx.ComponentTypeApplication
-	list := cdx.NewBOM()
-	list.Metadata = &cdx.Metadata{Timestamp: b.time.Format(time.RFC3339), Component: &program}
-	list.Components = &libraries
-	list.Dependencies = &dependencies
-	return cdx.NewBOMEncoder(w, cdx.BOMFileFormatJSON).SetPretty(true).Encode(list)
+	bom := cdx.NewBOM()
+	bom.Metadata = &cdx.Metadata{Timestamp: b.commitTime.Format(time.RFC3339), Component: &program}
+	bom.Components = &libraries
+	bom.Dependencies = &dependencies
+	return cdx.NewBOMEncoder(w, cdx.BOMFileFormatJSON).SetPretty(true).Encode(bom)
 }
