@@ -18,12 +18,12 @@ import (
 )
 
 const (
-	module = "github.com/hutong-project/hutong/"
-	image  = "../images/groups.svg"
-	page   = "../architecture.md"
+	modulePrefix     = "github.com/hutong-project/hutong/"
+	imagePath        = "../images/groups.svg"
+	architecturePage = "../architecture.md"
 )
 
-var colours = map[string]string{
+var layerColours = map[string]string{
 	"cmd":        "#f3f3f3",
 	"node":       "#e3eefb",
 	"consensus":  "#fdeedc",
@@ -33,74 +33,75 @@ var colours = map[string]string{
 
 // A layer is a top-level directory.
 type layer struct {
-	// its subdirectories that have packages below them; for node, all directories from top to bottom
+	// groups lists the subdirectories that have packages below them. For node, it lists all
+	// directories from top to bottom.
 	groups []string
-	// other layers
+	// imports is the set of other layers that this layer imports.
 	imports map[string]bool
 }
 
-// A graph has the layers by name.
+// A graph maps the name of each layer to the layer.
 type graph map[string]layer
 
 func main() {
-	g, err := load()
+	g, err := loadGraph()
 	if err != nil {
 		log.Fatal(err)
 	}
 
-	dot := exec.Command("dot", "-Tsvg", "-o", image)
-	dot.Stdin = strings.NewReader(g.dot())
+	dot := exec.Command("dot", "-Tsvg", "-o", imagePath)
+	dot.Stdin = strings.NewReader(g.toDOT())
 	dot.Stderr = os.Stderr
 	if err := dot.Run(); err != nil {
 		log.Fatalf("running Graphviz: %v", err)
 	}
 }
 
-// load returns the program's layers. It omits an import that follows from two others.
-func load() (graph, error) {
+// loadGraph returns the program's layers. It omits any import that is implied by two others.
+func loadGraph() (graph, error) {
 	out, err := exec.Command(
-		"go", "list", "-deps", "-f", `{{.ImportPath}} {{join .Imports " "}}`, module+"cmd/hutong",
+		"go", "list", "-deps", "-f", `{{.ImportPath}} {{join .Imports " "}}`, modulePrefix+"cmd/hutong",
 	).Output()
 	if err != nil {
 		return nil, fmt.Errorf("listing imports: %w", err)
 	}
 
-	g := graph{}
+	layers := graph{}
 	for line := range strings.Lines(string(out)) {
 		paths := strings.Fields(line)
-		dir, own := strings.CutPrefix(paths[0], module)
-		if !own {
+		dir, inModule := strings.CutPrefix(paths[0], modulePrefix)
+		if !inModule {
 			continue
 		}
 
 		parts := strings.Split(dir, "/")
-		from := parts[0]
-		if _, known := g[from]; !known {
-			g[from] = layer{imports: map[string]bool{}}
+		layerName := parts[0]
+		if _, ok := layers[layerName]; !ok {
+			layers[layerName] = layer{imports: map[string]bool{}}
 		}
 
-		if l := g[from]; len(parts) > 2 && !slices.Contains(l.groups, parts[1]) {
+		if l := layers[layerName]; len(parts) > 2 && !slices.Contains(l.groups, parts[1]) {
 			l.groups = slices.Sorted(slices.Values(append(l.groups, parts[1])))
-			g[from] = l
+			layers[layerName] = l
 		}
 
 		for _, path := range paths[1:] {
-			dir, own := strings.CutPrefix(path, module)
-			if to, _, _ := strings.Cut(dir, "/"); own && to != from {
-				g[from].imports[to] = true
+			dir, inModule := strings.CutPrefix(path, modulePrefix)
+			if importedLayer, _, _ := strings.Cut(dir, "/"); inModule && importedLayer != layerName {
+				layers[layerName].imports[importedLayer] = true
 			}
 		}
 	}
 
-	order, err := nodeOrder()
-	g["node"] = layer{groups: order, imports: g["node"].imports}
-	return g.reduced(), err
+	order, err := readNodeOrder()
+	layers["node"] = layer{groups: order, imports: layers["node"].imports}
+	return layers.withoutImpliedImports(), err
 }
 
-// nodeOrder returns the directories of node as the page lists them. The tests of cmd/internal/lint
-// compare that list with the imports.
-func nodeOrder() (order []string, err error) {
-	text, err := os.ReadFile(page)
+// readNodeOrder returns the directories of node in the order in which the architecture page lists
+// them. The tests of cmd/internal/lint compare that list with the imports.
+func readNodeOrder() (order []string, err error) {
+	text, err := os.ReadFile(architecturePage)
 	for _, row := range regexp.MustCompile(`(?m)^\| \[node/?(\w*)\]`).FindAllStringSubmatch(string(text), -1) {
 		order = append(order, cmp.Or(row[1], "*.go"))
 	}
@@ -108,12 +109,12 @@ func nodeOrder() (order []string, err error) {
 	return order, err
 }
 
-func (g graph) reduced() graph {
+func (g graph) withoutImpliedImports() graph {
 	result := graph{}
 	for name, l := range g {
 		direct := maps.Clone(l.imports)
-		for between := range l.imports {
-			maps.DeleteFunc(direct, func(to string, _ bool) bool { return g[between].imports[to] })
+		for intermediate := range l.imports {
+			maps.DeleteFunc(direct, func(target string, _ bool) bool { return g[intermediate].imports[target] })
 		}
 
 		result[name] = layer{groups: l.groups, imports: direct}
@@ -122,9 +123,9 @@ func (g graph) reduced() graph {
 	return result
 }
 
-// dot returns the graph in the DOT language. A layer is a table with its name above its groups.
-// Those of node stand in a column.
-func (g graph) dot() string {
+// toDOT returns the graph in the DOT language. Each layer is drawn as a table with its name above
+// its groups. The groups of node are stacked in a column.
+func (g graph) toDOT() string {
 	var b strings.Builder
 	b.WriteString(
 		"digraph groups { ranksep=0.25; nodesep=0.4; edge [arrowsize=0.7]\nnode [shape=plain, fontname=Helvetica, fontsize=11]\n",
@@ -132,10 +133,10 @@ func (g graph) dot() string {
 	for _, name := range slices.Sorted(maps.Keys(g)) {
 		const cell = `<td bgcolor="white">`
 		groups := g[name].groups
-		between := "</td>" + cell
+		separator := "</td>" + cell
 		columns := max(len(g[name].groups), 1)
 		if name == "node" {
-			between = "</td></tr><tr>" + cell
+			separator = "</td></tr><tr>" + cell
 			columns = 1
 		}
 
@@ -143,17 +144,17 @@ func (g graph) dot() string {
 			&b,
 			`%q [label=<<table bgcolor=%q color="#999999" cellborder="0" cellspacing="3" cellpadding="3"><tr><td colspan="%d"><b>%s</b></td></tr>`,
 			name,
-			colours[name],
+			layerColours[name],
 			columns,
 			name,
 		)
 		if len(groups) > 0 {
-			b.WriteString("<tr>" + cell + strings.Join(groups, between) + "</td></tr>")
+			b.WriteString("<tr>" + cell + strings.Join(groups, separator) + "</td></tr>")
 		}
 
 		b.WriteString("</table>>]\n")
-		for _, to := range slices.Sorted(maps.Keys(g[name].imports)) {
-			fmt.Fprintf(&b, "%q -> %q\n", name, to)
+		for _, target := range slices.Sorted(maps.Keys(g[name].imports)) {
+			fmt.Fprintf(&b, "%q -> %q\n", name, target)
 		}
 	}
 

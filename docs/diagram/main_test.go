@@ -13,12 +13,12 @@ import (
 // Graphviz gives each box and arrow a title. The test compares titles and texts, because the layout
 // depends on the version of Graphviz.
 func TestImageShowsTheImports(t *testing.T) {
-	g, err := load()
+	g, err := loadGraph()
 	if err != nil {
 		t.Fatal(err)
 	}
 
-	data, err := os.ReadFile(image)
+	data, err := os.ReadFile(imagePath)
 	if err != nil {
 		t.Fatal(err)
 	}
