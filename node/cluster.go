@@ -113,10 +113,10 @@ func newPermitFunc(authenticator access.Authenticator) func(token, authority str
 		case err != nil:
 			return err
 		case authority == "" && !principal.IsOperator():
-			return errors.New("it is not an operator's token")
+			return errors.New("the token does not belong to an operator")
 		case authority == statuslog.CRLAuthority && principal.Authority != "": // the forwarding node has verified the CRL
 		case authority != principal.Authority:
-			return errors.New("it belongs to another authority")
+			return errors.New("the token belongs to a different authority")
 		}
 
 		return nil

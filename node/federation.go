@@ -73,7 +73,7 @@ func (a *federationAdapter) unlistedWarning(view *registry.View) string {
 		return ""
 	}
 
-	return "no restored list names this node, so other provinces may refuse it and the recovery waits; " +
+	return "this node is not in any restored list, so other provinces may refuse it and the recovery cannot proceed; " +
 		"send request.json to the coordinator, who must publish the new national list in another province"
 }
 

@@ -66,7 +66,7 @@ func openKeys(cfg *config.Config, protector keyfile.Protector) (keys feature.Key
 		return k.Public().Equal(keys.ClusterSecret.Public())
 	}) {
 		return keys, peerKey, errors.New(
-			"the newest secret-N.pem is also a head key; run `hutong province key rotate secret`",
+			"the newest secret-N.pem must not also be a head key; run `hutong province key rotate secret`",
 		)
 	}
 

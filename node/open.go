@@ -12,7 +12,7 @@ import (
 )
 
 // ErrMirrorConfig is returned if the configuration is for a mirror rather than a node.
-var ErrMirrorConfig = errors.New("this is the configuration of a mirror: use `hutong node run --config`")
+var ErrMirrorConfig = errors.New("the configuration is for a mirror, not a node; use `hutong node run --config`")
 
 // Open starts a node. An error names the step that failed.
 func Open(cfg *config.Config, log *slog.Logger) (*Node, error) {

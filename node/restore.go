@@ -59,14 +59,14 @@ func Restore(
 	if err := store.MoveDir(store.DiskFS, oldRecordsDir, recordsCfg.Dir); err != nil && !errors.Is(err, fs.ErrNotExist) {
 		// The error is only logged: the cluster is restored, and a second restore would delete the
 		// records.
-		log.Warn("cannot move the records of use into the restored data directory; move them before starting the node",
+		log.Warn("cannot move the usage records into the restored data directory; move them before starting the node",
 			"records", oldRecordsDir, "error", err)
 		return label, nil
 	}
 
 	if err := restoreRecords(recordsCfg, backupFile); err != nil {
 		return label, fmt.Errorf(
-			"the state is restored, but not the backup's records of use; restore again before you start the node: %w",
+			"the state was restored, but the backup's usage records were not; restore again before you start the node: %w",
 			err,
 		)
 	}
@@ -117,8 +117,8 @@ func CheckListed(cfg *config.Config, backupView *registry.View, newerList *natio
 
 	if !admission.DeriveSet(view, backupView.LocalProvince, localID).IsLocalNodeListed {
 		return fmt.Errorf(
-			"no list names the new node %s, so other provinces would refuse it; keep the old ids (`hutong province node move`), "+
-				"or have the coordinator admit request.json and give the new list with --national",
+			"the new node %s is not in any list, so other provinces would refuse it; keep the old IDs (`hutong province node move`), "+
+				"or have the coordinator admit request.json and then pass the new list with --national",
 			cfg.Node,
 		)
 	}
