@@ -29,17 +29,17 @@ func (e Extensions) Check() error {
 	}
 
 	if len(e) < 1 || len(e) > MaxExtensions {
-		return BadField("extensions", "%d, want 1 to %d", len(e), MaxExtensions)
+		return BadField("extensions", "has %d members, must have 1 to %d", len(e), MaxExtensions)
 	}
 
 	for _, name := range slices.Sorted(maps.Keys(e)) { // sorted so that all replicas report the same error
 		if !characters.ConsistsOf(name, characters.Lower+characters.Digits+".-", MaxExtensionNameBytes) {
-			return BadField("extensions", "name %.70q, want 1 to %d of a-z, 0-9, '.' and '-'",
+			return BadField("extensions", "invalid name %.70q: must be 1 to %d characters from a-z, 0-9, '.' and '-'",
 				name, MaxExtensionNameBytes)
 		}
 
 		if n := len(e[name]); n < 1 || n > MaxExtensionBytes {
-			return BadField("extensions."+name, "%d bytes, want 1 to %d", n, MaxExtensionBytes)
+			return BadField("extensions."+name, "size is %d bytes, must be 1 to %d", n, MaxExtensionBytes)
 		}
 	}
 

@@ -76,7 +76,7 @@ func (s *Subject) UnmarshalText(text []byte) error {
 
 func decodeHexHash(dst *[HashSize]byte, text []byte, kind string) error {
 	if len(text) != 2*HashSize {
-		return fmt.Errorf("reading a %s: %d characters, want %d", kind, len(text), 2*HashSize)
+		return fmt.Errorf("reading a %s: length is %d characters, must be %d", kind, len(text), 2*HashSize)
 	}
 
 	for _, c := range text {

@@ -13,7 +13,7 @@ type Province string
 func ParseProvince(s string) (Province, error) {
 	p := Province(s)
 	if !p.Valid() {
-		return "", fmt.Errorf("reading a province code: %.20q is not six digits ending in 0000", s)
+		return "", fmt.Errorf("invalid province code %.20q: must be six digits ending in 0000", s)
 	}
 
 	return p, nil

@@ -12,7 +12,7 @@ func CheckVersion[N ~int | ~uint8 | ~uint32 | ~uint64](kind string, version, sup
 	case version > supportedVersion:
 		return Refuse(
 			UnsupportedVersion,
-			"%s: format version %d, but this program reads only version %d; install a newer release",
+			"%s: format version is %d, but this program reads only version %d; install a newer release",
 			kind, version, supportedVersion,
 		)
 	case version == 1 && supportedVersion > 1:
@@ -21,13 +21,13 @@ func CheckVersion[N ~int | ~uint8 | ~uint32 | ~uint64](kind string, version, sup
 		// up.
 		return Refuse(
 			UnsupportedVersion,
-			"%s: format version %d of 1.0.0-rc.1, but this program reads only version %d, and would miss revocations in it; keep it for that release, or found the federation anew in empty directories and have the authorities send their statuses again",
+			"%s: format version %d is from 1.0.0-rc.1, but this program reads only version %d and would miss revocations in the data; keep the data for that release, or set up the federation again in empty directories and have the authorities resend their statuses",
 			kind,
 			version,
 			supportedVersion,
 		)
 	case version < supportedVersion:
-		return Refuse(Malformed, "%s: format version %d, want %d", kind, version, supportedVersion)
+		return Refuse(Malformed, "%s: invalid format version %d, expected %d", kind, version, supportedVersion)
 	}
 
 	return nil
