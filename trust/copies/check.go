@@ -17,9 +17,9 @@ import (
 // Errors of Check and Make. None contains personal data, even when wrapped.
 var (
 	ErrFormat          = errors.New("the file is not a sealed document of the requested format")
-	ErrLicenceMismatch = errors.New("the file belongs to another credential or province")
+	ErrLicenceMismatch = errors.New("the file belongs to a different credential or province")
 	ErrNotAnnotated    = errors.New("the file is not marked as a copy")
-	ErrCauseMismatch   = errors.New("the copy was made for another query")
+	ErrCauseMismatch   = errors.New("the copy was made for a different query")
 	ErrCopyOfCopy      = errors.New("a copy of a copy is not allowed")
 	ErrExpiry          = errors.New("a copy must expire in the future, within 90 days and no later than requested")
 	ErrInvalid         = errors.New("the copy is invalid")

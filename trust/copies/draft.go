@@ -25,7 +25,7 @@ const (
 // copyFieldPattern matches the names of the copy's fields in GB/T 36903, 5.4.
 var copyFieldPattern = regexp.MustCompile(`(?i)^(加注件|certificate[ _-]?copy|jzj(zzsj|zzz|zzsy|yxqjzsj)$)`)
 
-var errStructure = errors.New("want one document in one version, with readable pages and resources")
+var errStructure = errors.New("the file must contain one document in one version, with readable pages and resources")
 
 // A draft is a copy before sealing.
 type draft struct {

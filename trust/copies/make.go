@@ -52,7 +52,7 @@ const maxSkew = time.Minute
 // Errors of Make.
 var (
 	ErrInvalidOriginal = errors.New("the original cannot be copied")
-	ErrInvalidSealer   = errors.New("the key, certificate and seal cannot seal a copy now")
+	ErrInvalidSealer   = errors.New("the key, certificate and seal cannot currently be used to seal a copy")
 )
 
 // Options describes the copy to make.
@@ -96,7 +96,7 @@ func Make(original []byte, opts Options, sealer Sealer) ([]byte, error) {
 
 	cred, err := ofd.Read(original, budget.New(verdict.MaxWork, nil))
 	if err != nil || cred.IssuedAt <= 0 || cred.IssuedAt > opts.Now.Add(maxSkew) {
-		return nil, fmt.Errorf("%w: want consistent metadata and a signature with a time in the past", ErrInvalidOriginal)
+		return nil, fmt.Errorf("%w: it must have consistent metadata and a signing time in the past", ErrInvalidOriginal)
 	}
 
 	lockingSig, err := sealer.verifyOriginal(report, cred.Signer)
@@ -106,7 +106,7 @@ func Make(original []byte, opts Options, sealer Sealer) ([]byte, error) {
 
 	if !earlierSignersMatch(report, lockingSig) {
 		return nil, fmt.Errorf(
-			"%w: an earlier signature has another key or seal, whose revocation would not reach the copy",
+			"%w: an earlier signature uses a different key or seal, whose revocation would not apply to the copy",
 			ErrInvalidOriginal,
 		)
 	}
@@ -166,7 +166,7 @@ func withTaggedDates(items []ofd.Item, original *credential.Credential) []ofd.It
 
 func (o Options) validate() error {
 	if o.Format != "" && o.Format != OFD && o.Format != PDF {
-		return trust.BadField("format", "want ofd or pdf")
+		return trust.BadField("format", "must be ofd or pdf")
 	}
 
 	isControl := func(r rune) bool { return unicode.IsControl(r) || unicode.Is(unicode.Bidi_Control, r) }
@@ -174,7 +174,7 @@ func (o Options) validate() error {
 		!utf8.ValidString(o.Cause) ||
 		utf8.RuneCountInString(o.Cause) > MaxCauseLength ||
 		strings.ContainsFunc(o.Cause, isControl) {
-		return trust.BadField("cause", "want 1 to %d characters without control characters", MaxCauseLength)
+		return trust.BadField("cause", "must be 1 to %d characters without control characters", MaxCauseLength)
 	}
 
 	return checkLifetime(o.ExpiresAt, o.Now)
@@ -200,11 +200,11 @@ func (s Sealer) verifyOriginal(report *ofd.Report, issuer *certs.Certificate) (l
 	metadata := report.Metadata
 	switch {
 	case metadata == nil || metadata.Identifier == "":
-		return nil, fmt.Errorf("%w: it has no identifier, so a revocation would not reach the copy", ErrInvalidOriginal)
+		return nil, fmt.Errorf("%w: it has no identifier, so a revocation would not apply to the copy", ErrInvalidOriginal)
 	case !metadata.CopyExpiresAt.IsZero() || len(metadata.CopyCauses) > 0:
 		return nil, ErrCopyOfCopy
 	case report.UnsupportedFeature != "":
-		return nil, fmt.Errorf("%w: it uses GM/T 0099", ErrInvalidOriginal)
+		return nil, fmt.Errorf("%w: it uses GM/T 0099, which is not supported", ErrInvalidOriginal)
 	}
 
 	for i := range report.Signatures {
@@ -214,7 +214,7 @@ func (s Sealer) verifyOriginal(report *ofd.Report, issuer *certs.Certificate) (l
 		}
 
 		if !s.isKnownSigner(signature.Signer) {
-			return nil, fmt.Errorf("%w: another key signed it", ErrInvalidOriginal)
+			return nil, fmt.Errorf("%w: it was signed with an unknown key", ErrInvalidOriginal)
 		}
 
 		if lockingSig == nil &&
@@ -226,7 +226,7 @@ func (s Sealer) verifyOriginal(report *ofd.Report, issuer *certs.Certificate) (l
 	}
 
 	if lockingSig == nil {
-		return nil, fmt.Errorf("%w: the issuer's signature does not cover all of it", ErrInvalidOriginal)
+		return nil, fmt.Errorf("%w: the issuer's signature does not cover the whole file", ErrInvalidOriginal)
 	}
 
 	return lockingSig, nil

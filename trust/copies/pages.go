@@ -21,7 +21,7 @@ var (
 		ZH:   "自本页起的照面未能绘出。",
 		EN:   "This page and any later ones could not be drawn.",
 	}
-	pictureOmission = draw.Omission{Code: "picture", ZH: "有图像无法解码或过大。", EN: "An image is damaged or too large."}
+	pictureOmission = draw.Omission{Code: "picture", ZH: "有图像无法解码或过大。", EN: "An image is corrupt or too large."}
 )
 
 // drawPages adds the original's pages with the watermark across each. A page that cannot be drawn

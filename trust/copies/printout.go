@@ -33,7 +33,7 @@ func claimsOf(items []ofd.Item, now trust.Time, sealer Sealer) (*credential.Cred
 
 	cred := &credential.Credential{IssuedAt: now, Signer: signer, Seals: []credential.Seal{copySeal}}
 	if err := ofd.NewMetadata(items).SetClaims(cred); err != nil || cred.Identifier == "" || len(cred.CopyCauses) != 1 {
-		return nil, fmt.Errorf("%w: want consistent metadata with an identifier, and a cause that is no placeholder",
+		return nil, fmt.Errorf("%w: the metadata must be consistent and have an identifier, and the cause must not be a placeholder",
 			ErrInvalidOriginal)
 	}
 
