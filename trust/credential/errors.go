@@ -11,10 +11,10 @@ import (
 type NotCredentialError string
 
 // ErrNumber is returned for a number, such as the one that is printed on a licence.
-const ErrNumber = NotCredentialError("a number; give the QR code or the sealed file (号码，请提供二维码或带签章的文件)")
+const ErrNumber = NotCredentialError("a number; provide the QR code or the sealed file (号码，请提供二维码或带签章的文件)")
 
 // Error implements error.
-func (e NotCredentialError) Error() string { return "this is no credential: " + string(e) }
+func (e NotCredentialError) Error() string { return "this is not a credential: " + string(e) }
 
 // Is reports whether target is ErrUnknownFormat.
 func (e NotCredentialError) Is(target error) bool { return target == ErrUnknownFormat }
@@ -52,21 +52,21 @@ const ErrBareRSA = UnacceptedFormError("a bare RSA signature (adbe.x509.rsa_sha1
 // Errors for a readable image that does not show exactly one code. They imply nothing about the
 // credential.
 var (
-	ErrNoCode        = errors.New("no QR code can be read in the image; retake it closer, in focus and in even light")
+	ErrNoCode        = errors.New("cannot read a QR code in the image; retake it closer, in focus and in even light")
 	ErrMultipleCodes = errors.New("the image shows more than one QR code; show only one")
 )
 
 // Errors for input that does not contain exactly one signed credential.
 var (
 	ErrUnsigned            = errors.New("the file has no signature")
-	ErrUnknownFormat       = errors.New("not an OFD or PDF file, or the text or image of a QR code")
+	ErrUnknownFormat       = errors.New("the input is not an OFD file, a PDF file, or the text or image of a QR code")
 	ErrMultipleCredentials = errors.New("the input contains more than one credential")
 )
 
 // Errors for a PDF whose signature cannot be checked. They imply nothing about its content.
 var (
-	ErrRewritten = errors.New("the PDF was saved anew, so its signature no longer fits it")
-	ErrEncrypted = errors.New("the PDF is encrypted, and no signature can be read in it")
+	ErrRewritten = errors.New("the PDF was saved again after signing, so its signature no longer matches")
+	ErrEncrypted = errors.New("the PDF is encrypted and has no readable signature")
 )
 
 // ForeignCodeError is the error for scanned text that is not in any of Hutong's formats. The text
