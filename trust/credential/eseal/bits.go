@@ -22,7 +22,7 @@ const maxDroppedBytes = 4
 func (r *reader) readBitString(field string) []byte {
 	content := r.enter(asn1.BIT_STRING, field).rest
 	if len(content) == 0 {
-		r.failMalformed("%s, want a BIT STRING", field)
+		r.failMalformed("%s: expected a BIT STRING", field)
 		return nil
 	}
 
@@ -35,7 +35,7 @@ func (r *reader) readBitString(field string) []byte {
 	case unusedBits >= 8 && unusedBits == len(bits):
 		r.addDefect(BitsCounted)
 	default:
-		r.failMalformed("%s, want a BIT STRING of whole bytes", field)
+		r.failMalformed("%s: expected a BIT STRING of whole bytes", field)
 		return nil
 	}
 

@@ -55,7 +55,7 @@ func ParseMessage(der []byte) (*Message, error) {
 
 func readMessage(r reader) *Message {
 	if kind := r.readOID("contentType"); kind != oidSignedData && kind != oidSignedDataPKCS7 {
-		r.failMalformed("contentType %.40s, want signedData", kind)
+		r.failMalformed("contentType %.40s: expected signedData", kind)
 	}
 
 	wrapped := r.enter(contextTag(0), "content of the signed message")
@@ -64,7 +64,7 @@ func readMessage(r reader) *Message {
 
 	// Timestamps use versions 3 and 4.
 	if version := data.readInteger("SignedData version"); version != 1 && version != 3 && version != 4 {
-		r.failMalformed("SignedData version, want 1, 3 or 4")
+		r.failMalformed("SignedData version: must be 1, 3 or 4")
 	}
 
 	declaredDigests := data.enter(asn1.SET, "digestAlgorithms").withNewState()
@@ -76,7 +76,7 @@ func readMessage(r reader) *Message {
 	if n := signers.countElements(); n > 1 {
 		r.fail(credential.UnacceptedFormError("a signed message with several signers"))
 	} else if n != 1 {
-		r.failMalformed("signerInfos: %d signers, want 1", n)
+		r.failMalformed("signerInfos: found %d signers, expected 1", n)
 	}
 
 	m.readSigner(signers.readSequence("SignerInfo"))
@@ -99,7 +99,7 @@ func readContent(r reader) (content []byte) {
 	case oidZero:
 		r.addDefect(ContentTypeZero)
 	default:
-		r.failMalformed("contentInfo type %.40s, want data", kind)
+		r.failMalformed("contentInfo type %.40s: expected data", kind)
 	}
 
 	wrapper := r.enterOptional(contextTag(0), "contentInfo content")
@@ -144,7 +144,7 @@ func (m *Message) readSigner(r reader) {
 	case 3:
 		m.keyID = r.enter(asn1.Tag(0).ContextSpecific(), "subjectKeyIdentifier").rest
 	default:
-		r.failMalformed("SignerInfo version, want 1 or 3")
+		r.failMalformed("SignerInfo version: must be 1 or 3")
 	}
 
 	m.digestAlgorithm = r.readDigestAlgorithm("digestAlgorithm")
@@ -175,7 +175,7 @@ func (m *Message) readTimestamp(r reader) {
 // re-encoding would change the signed bytes.
 func (m *Message) readAttributes(r reader, raw []byte) {
 	if len(raw) > maxSignedAttributes {
-		r.failTooLarge("attributes of %d bytes, want at most %d", len(raw), maxSignedAttributes)
+		r.failTooLarge("size of the attributes is %d bytes, must be at most %d", len(raw), maxSignedAttributes)
 	}
 
 	if r.err != nil {
@@ -209,7 +209,7 @@ func (m *Message) readAttributes(r reader, raw []byte) {
 	}
 
 	if m.digest == nil {
-		r.failMalformed("authenticatedAttributes: no messageDigest")
+		r.failMalformed("authenticatedAttributes: missing messageDigest")
 	}
 }
 

@@ -62,9 +62,9 @@ func (s *parseState) addDefect(d Defect) {
 func (s *parseState) openDER(der cryptobyte.String, field string) reader {
 	r := reader{parseState: s}
 	if !der.ReadASN1(&r.rest, asn1.SEQUENCE) {
-		s.failMalformed("%s: no SEQUENCE of definite length", field)
+		s.failMalformed("%s: expected a SEQUENCE of definite length", field)
 	} else if !der.Empty() {
-		s.failMalformed("%s: %d bytes after its end", field, len(der))
+		s.failMalformed("%s: followed by %d bytes of extra data", field, len(der))
 	}
 
 	return r
@@ -75,7 +75,7 @@ func (s *parseState) openBER(data cryptobyte.String, field string) reader {
 	outer := reader{rest: data, parseState: s, allowBER: true}
 	r := outer.readSequence(field)
 	if outer.hasMore() {
-		s.failMalformed("%s: %d bytes after its end", field, len(outer.rest))
+		s.failMalformed("%s: followed by %d bytes of extra data", field, len(outer.rest))
 	}
 
 	return r
@@ -86,7 +86,7 @@ func (s *parseState) openBER(data cryptobyte.String, field string) reader {
 func newParseState(der []byte, limit int, field string) *parseState {
 	state := new(parseState)
 	if len(der) > limit {
-		state.failTooLarge("%s of %d bytes, want at most %d", field, len(der), limit)
+		state.failTooLarge("size of %s is %d bytes, must be at most %d", field, len(der), limit)
 	}
 
 	return state
@@ -143,7 +143,7 @@ func (r *reader) enter(t asn1.Tag, field string) reader {
 
 	e, ok := readBER(r.rest)
 	if !ok || !r.peek(t) || (e.hasLooseLength && !r.allowBER) {
-		r.failMalformed("%s, want an element with tag %#02x", field, uint8(t))
+		r.failMalformed("%s: expected an element with tag %#02x", field, uint8(t))
 		return inner
 	}
 
@@ -178,7 +178,7 @@ func (r *reader) readOctets(field string) []byte { return r.enter(asn1.OCTET_STR
 
 func (r *reader) readInteger(field string) (n int) {
 	if r.err == nil && !r.rest.ReadASN1Integer(&n) {
-		r.failMalformed("%s, want a small INTEGER", field)
+		r.failMalformed("%s: expected a small INTEGER", field)
 	}
 
 	return n
@@ -203,7 +203,7 @@ func (r *reader) readText(field string) string {
 
 		text := r.enter(t, field).rest
 		if len(text) > maxTextBytes {
-			r.failTooLarge("%s of %d bytes, want at most %d", field, len(text), maxTextBytes)
+			r.failTooLarge("size of %s is %d bytes, must be at most %d", field, len(text), maxTextBytes)
 			return ""
 		}
 
@@ -214,7 +214,7 @@ func (r *reader) readText(field string) string {
 		return string(text)
 	}
 
-	r.failMalformed("%s, want a string", field)
+	r.failMalformed("%s: expected a string", field)
 	return ""
 }
 
@@ -228,7 +228,7 @@ func (r *reader) readOID(field string) string {
 
 	var oid stdasn1.ObjectIdentifier
 	if r.err == nil && !r.rest.ReadASN1ObjectIdentifier(&oid) {
-		r.failMalformed("%s, want an OBJECT IDENTIFIER", field)
+		r.failMalformed("%s: expected an OBJECT IDENTIFIER", field)
 	}
 
 	return oid.String()

@@ -66,7 +66,7 @@ func ParseSeal(data []byte) (*Seal, error) {
 	case 4, 5:
 		seal.Version = V4
 	default:
-		r.failMalformed("seal of %d elements, want 2, 4 or 5", elementCount)
+		r.failMalformed("seal: found %d elements, expected 2, 4 or 5", elementCount)
 	}
 
 	info, rawInfo := r.readElement(asn1.SEQUENCE, "eSealInfo")
@@ -105,7 +105,7 @@ func (s *Seal) readHeader(r reader) {
 	case s.HeaderVersion == V5:
 		s.Version = V5
 	case s.HeaderVersion > V5 || s.HeaderVersion < 0:
-		r.failMalformed("header version %d, want at most %d", s.HeaderVersion, V5)
+		r.failMalformed("header version %d: must be at most %d", s.HeaderVersion, V5)
 	}
 }
 

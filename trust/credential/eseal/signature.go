@@ -31,7 +31,7 @@ func (s *Signature) Value() []byte { return s.signedData.value }
 func readSignature(r reader) *Signature {
 	elementCount := r.countElements()
 	if elementCount != 2 && elementCount != 4 && elementCount != 5 {
-		r.failMalformed("signature of %d elements, want 2, 4 or 5", elementCount)
+		r.failMalformed("signature: found %d elements, expected 2, 4 or 5", elementCount)
 	}
 
 	toSign, message := r.readElement(asn1.SEQUENCE, "toSign")

@@ -66,7 +66,7 @@ func (r *reader) readTime(want asn1.Tag, field string) trust.Time {
 	text := r.enter(kind, field).rest
 	digitCount := len(text) - len(bytes.TrimLeft(text, "0123456789"))
 	if digitCount != 12 && digitCount != 14 {
-		r.failMalformed("%s, want a time to the second", field)
+		r.failMalformed("%s: expected a time with seconds", field)
 	}
 
 	t := r.parseTime(text, field)
@@ -85,7 +85,7 @@ func (s *parseState) parseTime(text []byte, field string) trust.Time {
 
 	t, hasZone, ok := ParseTimeText(string(text))
 	if !ok {
-		s.failMalformed("%s, want a time to the second", field)
+		s.failMalformed("%s: expected a time with seconds", field)
 	} else if !hasZone {
 		s.addDefect(TimeWithoutZone)
 	}

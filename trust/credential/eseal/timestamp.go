@@ -27,13 +27,13 @@ func ParseTimestamp(der []byte) (*Timestamp, error) {
 	case r.err != nil:
 		return nil, r.err
 	case m.attributes == nil || m.contentType != oidTSTInfo:
-		r.failMalformed("time stamp: the signed content type is not TSTInfo")
+		r.failMalformed("timestamp: the signed content type is not TSTInfo")
 	case !m.digestAlgorithm.IsAccepted():
 		r.fail(ErrAlgorithm)
 	case !NewContent(nil, m.Content).hasDigest(m.digestAlgorithm, m.digest, nil):
-		r.failMalformed("time stamp: messageDigest does not match the content")
+		r.failMalformed("timestamp: messageDigest does not match the content")
 	case len(r.defects) != 0:
-		r.failMalformed("genTime, want a GeneralizedTime with a zone")
+		r.failMalformed("genTime: expected a GeneralizedTime with a zone")
 	}
 
 	stamp.imprintAlgorithm = imprint.readDigestAlgorithm("messageImprint algorithm")
@@ -42,7 +42,7 @@ func ParseTimestamp(der []byte) (*Timestamp, error) {
 	if !stamp.imprintAlgorithm.IsAccepted() {
 		r.fail(ErrAlgorithm)
 	} else if len(stamp.imprint) != stamp.imprintAlgorithm.Size() {
-		r.failMalformed("messageImprint of %d bytes, want %d", len(stamp.imprint), stamp.imprintAlgorithm.Size())
+		r.failMalformed("messageImprint: size is %d bytes, expected %d", len(stamp.imprint), stamp.imprintAlgorithm.Size())
 	}
 
 	// Skip accuracy, ordering, nonce, tsa and extensions.
@@ -58,11 +58,11 @@ func ParseTimestamp(der []byte) (*Timestamp, error) {
 // for messageImprint and for the rest of TSTInfo. Their parseState contains any error, and the
 // defects of genTime.
 func readToken(der []byte) (stamp *Timestamp, imprint, rest reader) {
-	r := new(parseState).openBER(der, "time stamp")
+	r := new(parseState).openBER(der, "timestamp")
 	if r.peek(asn1.SEQUENCE) {
 		status := r.readSequence("PKIStatusInfo")
 		if code := status.readInteger("PKIStatus"); code != 0 && code != 1 {
-			r.failMalformed("PKIStatus, want granted")
+			r.failMalformed("PKIStatus: expected granted")
 		}
 
 		der = r.rest
@@ -80,7 +80,7 @@ func readToken(der []byte) (stamp *Timestamp, imprint, rest reader) {
 
 	r = new(parseState).openDER(token.Content, "TSTInfo")
 	if r.readInteger("TSTInfo version") != 1 {
-		r.failMalformed("TSTInfo version, want 1")
+		r.failMalformed("TSTInfo version: must be 1")
 	}
 
 	r.readOID("TSTInfo policy")
