@@ -16,7 +16,7 @@ import (
 )
 
 // errArchiveIsOFD is returned by extractFromArchive when the archive is itself an OFD file.
-var errArchiveIsOFD = errors.New("it is an OFD file itself")
+var errArchiveIsOFD = errors.New("the archive is itself an OFD file")
 
 // extractFromArchive returns the one OFD file in a zip archive.
 func extractFromArchive(file string, b *budget.Budget) (string, error) {
@@ -25,7 +25,7 @@ func extractFromArchive(file string, b *budget.Budget) (string, error) {
 	}
 
 	if strings.Count(file, "PK\x01\x02") > ofd.MaxEntries {
-		return "", trust.Refuse(trust.TooLarge, "an archive of more than %d files", ofd.MaxEntries)
+		return "", trust.Refuse(trust.TooLarge, "the archive has more than %d files", ofd.MaxEntries)
 	}
 
 	archive, err := zip.NewReader(strings.NewReader(file), int64(len(file)))
@@ -82,7 +82,7 @@ func containsEntryFileName(s string) bool {
 // as a document, and a genuine file inside must not vouch for that.
 func extractEntry(file string, entry *zip.File, b *budget.Budget) (string, error) {
 	if entry.UncompressedSize64 > ofd.MaxPackageBytes {
-		return "", trust.Refuse(trust.TooLarge, "the OFD file in the archive has %d bytes, want at most %d",
+		return "", trust.Refuse(trust.TooLarge, "size of the OFD file in the archive is %d bytes, must be at most %d",
 			entry.UncompressedSize64, ofd.MaxPackageBytes)
 	}
 
@@ -90,7 +90,7 @@ func extractEntry(file string, entry *zip.File, b *budget.Budget) (string, error
 		return "", err
 	}
 
-	corruptErr := trust.Refuse(trust.Malformed, "the archive around the OFD file is damaged or encrypted")
+	corruptErr := trust.Refuse(trust.Malformed, "the archive that contains the OFD file is corrupt or encrypted")
 	start, err := entry.DataOffset()
 	if err != nil || start < 0 || start > int64(len(file)) || entry.CompressedSize64 > uint64(int64(len(file))-start) {
 		return "", corruptErr

@@ -47,7 +47,7 @@ func (r reader) checkKind(text string) error {
 	switch {
 	case !matches && !isBase64(trimmed):
 		return credential.NotCredentialError(
-			"a web page, or another kind of file than its name or media type says (网页，或与名称、媒体类型不符的文件)",
+			"a web page, or a file that does not match its name or media type (网页，或与名称、媒体类型不符的文件)",
 		)
 	case r.declaredKind != AsZip &&
 		!r.isInWrapper &&
@@ -63,7 +63,7 @@ func (r reader) checkKind(text string) error {
 // unwrap parses the credential that open extracts from a wrapper of the given kind.
 func (r reader) unwrap(kind string, open func() (string, error)) (*credential.Credential, error) {
 	if r.declaredKind != kind && !r.isInWrapper {
-		return nil, credential.NotCredentialError(fmt.Sprintf("%s; send the credential in it, or declare as=%s",
+		return nil, credential.NotCredentialError(fmt.Sprintf("%s; send the credential that it contains, or specify as=%s",
 			wrapperDescriptions[kind], kind))
 	}
 

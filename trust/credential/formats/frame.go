@@ -23,12 +23,12 @@ type Detection struct {
 // having no code. Refusals: TooLarge, Malformed.
 func Detect(frame []byte, b *budget.Budget) (Detection, error) {
 	if len(frame) > MaxFrameBytes {
-		return Detection{}, trust.Refuse(trust.TooLarge, "the frame has %d bytes, want at most %d",
+		return Detection{}, trust.Refuse(trust.TooLarge, "frame size is %d bytes, must be at most %d",
 			len(frame), MaxFrameBytes)
 	}
 
 	if photo.MediaType(frame) != photo.JPEG {
-		return Detection{}, trust.Refuse(trust.Malformed, "the frame is not JPEG")
+		return Detection{}, trust.Refuse(trust.Malformed, "the frame must be a JPEG image")
 	}
 
 	switch _, err := readImage(frame, b); {

@@ -37,7 +37,7 @@ func extractFromMail(text string, b *budget.Budget) (string, error) {
 
 	message, err := mail.ReadMessage(strings.NewReader(text))
 	if err != nil {
-		return "", trust.Refuse(trust.Malformed, "the e-mail cannot be read")
+		return "", trust.Refuse(trust.Malformed, "cannot read the e-mail")
 	}
 
 	var ofdFiles []string

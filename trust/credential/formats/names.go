@@ -21,5 +21,5 @@ func ParseName(name string) (string, error) {
 		}
 	}
 
-	return "", fmt.Errorf("format %.40q is not known, want %s", name, strings.Join(Names, ", "))
+	return "", fmt.Errorf("unknown format %.40q; valid formats: %s", name, strings.Join(Names, ", "))
 }

@@ -115,7 +115,7 @@ func extractFromJSON(text string, b *budget.Budget) (string, error) {
 	if errors.Is(err, budget.ErrExhausted) {
 		return "", err
 	} else if err != nil {
-		return "", trust.Refuse(trust.Malformed, "the enclosing JSON is damaged or truncated")
+		return "", trust.Refuse(trust.Malformed, "the enclosing JSON is corrupt or truncated")
 	}
 
 	if len(candidates) == 0 {
@@ -234,7 +234,7 @@ func decodeBase64(text string) (string, error) {
 	text = strings.TrimRight(strings.Map(toStandardBase64, trimDataURL(text)), "=")
 	data, err := base64.RawStdEncoding.DecodeString(text)
 	if err != nil {
-		return "", trust.Refuse(trust.Malformed, "the enclosing base64 is damaged or truncated: %v", err)
+		return "", trust.Refuse(trust.Malformed, "the enclosing base64 is corrupt or truncated: %v", err)
 	}
 
 	return string(data), nil
