@@ -123,5 +123,5 @@ func (c CitizenNumber) LogValue() slog.Value { return slog.StringValue(maskedCit
 
 // MarshalText always fails, to prevent accidental disclosure.
 func (c CitizenNumber) MarshalText() ([]byte, error) {
-	return nil, errors.New("writing a citizen number as text: call Number explicitly")
+	return nil, errors.New("cannot marshal a citizen number as text; call Number explicitly")
 }

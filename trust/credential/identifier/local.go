@@ -64,7 +64,7 @@ func ParseName(text string) (Name, error) {
 
 var errInvalidLocalName = trust.Refuse(
 	trust.Malformed,
-	"identifier: want LOCAL:TYPE:ISSUER:NUMBER with a type code, the issuer's credit code, and 1 to 64 letters, digits or -_/",
+	"identifier: must be LOCAL:TYPE:ISSUER:NUMBER with a type code, the issuer's credit code, and 1 to 64 letters, digits or -_/",
 )
 
 // Text returns the name. It may identify a person.
