@@ -72,7 +72,7 @@ func Read(file []byte, b *budget.Budget) (*credential.Credential, error) {
 // SetClaims sets the claims of cred. It refuses contradictory metadata as trust.Malformed.
 func (m *Metadata) SetClaims(cred *credential.Credential) error {
 	if m.HasFatalDefect() {
-		return malformedError("the metadata contradicts itself, or has a date that cannot be read")
+		return malformedError("the metadata is contradictory or has an unreadable date")
 	}
 
 	for _, d := range m.Defects {
@@ -97,7 +97,7 @@ func (m *Metadata) SetClaims(cred *credential.Credential) error {
 
 		isRepeated := cred.Original != nil
 		if cred.Original = parseOriginal(item.Value); cred.Original == nil || isRepeated || !cred.IsCopy() {
-			return malformedError("%s is unreadable, repeated or not in a copy", OriginalField)
+			return malformedError("%s is unreadable, is repeated, or appears in a file that is not a copy", OriginalField)
 		}
 	}
 

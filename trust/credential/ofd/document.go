@@ -110,7 +110,7 @@ func (p *Package) readEntryFile() (documents []document, items []Item, err error
 
 			file, found := p.Resolve(entryFile, root)
 			if !found {
-				return malformedError("OFD.xml names a root of the document that is not in the package")
+				return malformedError("OFD.xml names a document root that is missing from the package")
 			}
 
 			d := &documents[len(documents)-1]
@@ -118,7 +118,7 @@ func (p *Package) readEntryFile() (documents []document, items []Item, err error
 		case body + "/Versions/Version":
 			file, found := p.Resolve(entryFile, e.attr("BaseLoc"))
 			if !found {
-				return malformedError("OFD.xml names a version of the document that is not in the package")
+				return malformedError("OFD.xml names a document version that is missing from the package")
 			}
 
 			d := &documents[len(documents)-1]
@@ -131,7 +131,7 @@ func (p *Package) readEntryFile() (documents []document, items []Item, err error
 
 			file, found := p.Resolve(entryFile, e.text)
 			if !found {
-				return malformedError("OFD.xml names a list of signatures that is not in the package")
+				return malformedError("OFD.xml names a list of signatures that is missing from the package")
 			}
 
 			if d.signatureList != "" {

@@ -43,7 +43,7 @@ type Package struct {
 // bytes outside the entries, and local headers that contradict the directory.
 func Open(file []byte, b *budget.Budget) (*Package, error) {
 	if len(file) > MaxPackageBytes {
-		return nil, trust.Refuse(trust.TooLarge, "file of %d bytes, want at most %d", len(file), MaxPackageBytes)
+		return nil, trust.Refuse(trust.TooLarge, "file size is %d bytes, must be at most %d", len(file), MaxPackageBytes)
 	}
 
 	if err := b.Charge(len(file), budget.Byte); err != nil {
@@ -106,12 +106,12 @@ func Open(file []byte, b *budget.Budget) (*Package, error) {
 
 	for key, name := range namesByFoldedName {
 		if dirs[key] {
-			return nil, malformedError("%q is a file and a directory", name)
+			return nil, malformedError("%q is both a file and a directory", name)
 		}
 	}
 
 	if _, ok := pkg.indexByPath["/OFD.xml"]; !ok {
-		return nil, malformedError("no OFD.xml at the root of the package")
+		return nil, malformedError("OFD.xml is missing from the root of the package")
 	}
 
 	// Decompress only after all paths and sizes have passed.
@@ -160,9 +160,9 @@ func (p *Package) File(path string) ([]byte, bool) {
 func parseEntryName(name string) (cleanPath string, isDir bool, err error) {
 	switch {
 	case name == "" || len(name) > maxNameBytes:
-		return "", false, malformedError("a path of %d bytes, want 1 to %d", len(name), maxNameBytes)
+		return "", false, malformedError("path length is %d bytes, must be 1 to %d", len(name), maxNameBytes)
 	case !utf8.ValidString(name):
-		return "", false, malformedError("a path that is neither UTF-8 nor GB 18030")
+		return "", false, malformedError("a path is neither valid UTF-8 nor valid GB 18030")
 	case strings.ContainsFunc(name, func(r rune) bool { return !unicode.IsGraphic(r) }):
 		return "", false, malformedError("the path %q has unprintable characters", name)
 	case strings.ContainsRune(name, '\\'):
@@ -173,12 +173,12 @@ func parseEntryName(name string) (cleanPath string, isDir bool, err error) {
 
 	trimmed := strings.TrimSuffix(name, "/")
 	if strings.Count(trimmed, "/") > maxPathDepth {
-		return "", false, malformedError("a path of more than %d levels", maxPathDepth)
+		return "", false, malformedError("a path has more than %d levels", maxPathDepth)
 	}
 
 	for _, part := range strings.Split(trimmed, "/") {
 		if part == "" || part == "." || part == ".." {
-			return "", false, malformedError("the path %q has an empty part, . or ..", name)
+			return "", false, malformedError("the path %q has a segment that is empty, . or ..", name)
 		}
 	}
 

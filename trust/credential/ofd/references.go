@@ -35,7 +35,7 @@ func (v *verification) setReferences() {
 			sealcheck.StepReferences,
 			sealcheck.Unknown,
 			sealcheck.CodeCheckMethod,
-			"check method "+quote(v.xml.info.checkMethod)+", want SM3",
+			"check method "+quote(v.xml.info.checkMethod)+", expected SM3",
 		)
 		return
 	}
@@ -72,7 +72,7 @@ func (v *verification) checkReferences(later *laterSignatures, signatureLists ma
 			sealcheck.StepReferences,
 			sealcheck.Failed,
 			sealcheck.CodeNoReferences,
-			"the signature references nothing",
+			"the signature does not reference any files",
 		)
 	case v.MissingCount > 0:
 		v.Record(
@@ -89,14 +89,14 @@ func (v *verification) checkReferences(later *laterSignatures, signatureLists ma
 			sealcheck.StepReferences,
 			sealcheck.Unknown,
 			sealcheck.CodeAppended,
-			"a later signature changed the list of signatures or the entry file, which this one covers",
+			"a later signature changed the list of signatures or the entry file, which this signature covers",
 		)
 	default:
 		v.Record(
 			sealcheck.StepReferences,
 			sealcheck.Failed,
 			sealcheck.CodeAltered,
-			fmt.Sprintf("%d of %d files differ from the signed ones", len(v.AlteredFiles), referenceCount),
+			fmt.Sprintf("%d of %d files differ from their signed versions", len(v.AlteredFiles), referenceCount),
 		)
 	}
 }

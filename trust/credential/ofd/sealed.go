@@ -121,7 +121,7 @@ func (d *sealedDocument) CheckSeals(sealTrust credential.SealTrust) (findings []
 	// Anybody can edit the signature list to drop a revoked co-signer.
 	for file := range pkgContents.signatures[issuerIndex].xml.references.covered {
 		if !pkgContents.structuralFiles[file] && strings.EqualFold(path.Base(file), "Signature.xml") {
-			addFinding(credential.OtherSignatureOpen, "the list lacks a signature that the issuer's covers")
+			addFinding(credential.OtherSignatureOpen, "the list of signatures is missing a signature that the issuer's signature covers")
 			break
 		}
 	}

@@ -43,12 +43,12 @@ func (p *Package) readSignatureList(file string) (entries []listEntry, err error
 			seenIDs[entry.id] = true
 			var found bool
 			if entry.file, found = p.Resolve(file, e.attr("BaseLoc")); !found {
-				return malformedError("%s names a signature that is not in the package", description)
+				return malformedError("%s names a signature that is missing from the package", description)
 			}
 
 			for i := range entries {
 				if entries[i].file == entry.file {
-					return malformedError("%s names one signature twice", description)
+					return malformedError("%s names the same signature twice", description)
 				}
 			}
 
@@ -139,7 +139,7 @@ func parseSignatureXML(data []byte, b *budget.Budget) (*signedInfo, error) {
 	}
 
 	if info.valueRef == "" {
-		return nil, malformedError("%s names no SignedValue", description)
+		return nil, malformedError("%s is missing its SignedValue", description)
 	}
 
 	info.signingTime, _, _ = eseal.ParseTimeText(info.timeText)

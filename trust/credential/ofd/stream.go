@@ -43,7 +43,7 @@ func (h *header) readLocalHeader(body []byte, b *budget.Budget) error {
 	case !bytes.Equal(local[localHeaderSize:localHeaderSize+nameLength], h.rawName) || u16(local[8:]) != h.method:
 		return malformedError("the entry %.64q does not match its local header", h.name)
 	case hasConflictingPath(extraFields, h.name):
-		return malformedError("the entry %.64q has another path in its extra fields", h.name)
+		return malformedError("the entry %.64q has a different path in its extra fields", h.name)
 	case flags&(flagEncrypted|flagStrong|flagMasked) != 0:
 		return errEncrypted
 	}
@@ -60,7 +60,7 @@ func (h *header) readLocalHeader(body []byte, b *budget.Budget) error {
 		return declared == size || declared == 0 || (declared == zip64Sentinel && h.hasDescriptor)
 	}
 	if !sizesReadable || !isConsistent(compressedSize, h.compressedSize) || !isConsistent(uncompressedSize, h.uncompressedSize) {
-		return malformedError("the entry %.64q has other sizes in its local header", h.name)
+		return malformedError("the entry %.64q has different sizes in its local header", h.name)
 	}
 
 	// Sizes may be missing, and readers ignore them if a descriptor follows. A deflated entry with
@@ -116,7 +116,7 @@ func checkExtents(body []byte, headers []header) error {
 	nextOffset := len(body)
 	for _, h := range slices.Backward(byOffset) {
 		if h.dataEnd > nextOffset {
-			return malformedError("entries share bytes at offset %d", nextOffset)
+			return malformedError("entries overlap at offset %d", nextOffset)
 		}
 
 		if gap := body[h.dataEnd:nextOffset]; (len(gap) > 0 || h.hasDescriptor) && !h.isDescriptor(gap) {
@@ -129,7 +129,7 @@ func checkExtents(body []byte, headers []header) error {
 	}
 
 	if nextOffset != 0 {
-		return malformedError("%d bytes before the first entry", nextOffset)
+		return malformedError("the archive has %d bytes of extra data before the first entry", nextOffset)
 	}
 
 	return nil

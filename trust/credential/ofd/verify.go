@@ -92,7 +92,7 @@ func (v *verification) parse(parsedFiles *signatureFiles) {
 			sealcheck.StepStructure,
 			sealcheck.Failed,
 			sealcheck.CodeMalformed,
-			"the SignedValue is not in the package",
+			"the SignedValue is missing from the package",
 		)
 		return
 	}
@@ -131,7 +131,7 @@ func (v *verification) readSealFile() {
 			sealcheck.StepSealFile,
 			sealcheck.Passed,
 			sealcheck.CodeSealMissing,
-			"the seal file is not in the package; the embedded seal is used",
+			"the seal file is missing from the package; the embedded seal is used",
 		)
 		return
 	}
@@ -182,7 +182,7 @@ func checkBaseSignatures(verifications []*verification) {
 			sealcheck.StepBase,
 			outcome,
 			sealcheck.CodeBaseNotGood,
-			"the signature that this one builds on did not pass",
+			"the signature that this signature builds on did not pass its checks",
 		)
 	}
 }

@@ -70,7 +70,7 @@ func ScanPage(data []byte, b *budget.Budget, begin func(name string, attrs []xml
 // scanXMLWithTextLimit is like scanXML, but limits the text of each element to textLimit bytes.
 func scanXMLWithTextLimit(data []byte, b *budget.Budget, description string, textLimit int, begin, end func(*element) error) error {
 	if len(data) > maxXMLBytes {
-		return trust.Refuse(trust.TooLarge, "%s has %d bytes, want at most %d", description, len(data), maxXMLBytes)
+		return trust.Refuse(trust.TooLarge, "size of %s is %d bytes, must be at most %d", description, len(data), maxXMLBytes)
 	}
 
 	if err := b.Charge(len(data), budget.Byte); err != nil {
@@ -110,13 +110,13 @@ func scanXMLWithTextLimit(data []byte, b *budget.Budget, description string, tex
 
 			e := &openElements[len(openElements)-1]
 			if len(e.raw)+len(t) > textLimit {
-				return trust.Refuse(trust.TooLarge, "%s has a text of more than %d bytes", description, textLimit)
+				return trust.Refuse(trust.TooLarge, "%s has an element whose text exceeds %d bytes", description, textLimit)
 			}
 
 			e.raw = append(e.raw, t...)
 		case xml.StartElement:
 			if len(openElements) == 0 && elementCount > 0 {
-				return malformedError("%s has two roots", description)
+				return malformedError("%s has more than one root element", description)
 			}
 
 			elementCount++
@@ -179,7 +179,7 @@ func checkAttributes(attrs []xml.Attr, description string) error {
 
 		for j := range attrs[:i] {
 			if attrs[j].Name.Local == attrs[i].Name.Local && attrs[j].Name.Space != "xmlns" {
-				return malformedError("%s has an attribute twice", description)
+				return malformedError("%s has a duplicate attribute", description)
 			}
 		}
 	}

@@ -83,7 +83,7 @@ func readDirectory(file []byte, b *budget.Budget) ([]header, error) {
 
 	switch {
 	case entryCount > MaxEntries:
-		return nil, trust.Refuse(trust.TooLarge, "%d entries, want at most %d", entryCount, MaxEntries)
+		return nil, trust.Refuse(trust.TooLarge, "the zip file has %d entries, must have at most %d", entryCount, MaxEntries)
 	case dirStart > uint64(endOffset) || dirSize != uint64(endOffset)-dirStart:
 		return nil, malformedError("the central directory does not end where its end record begins")
 	}
@@ -105,7 +105,7 @@ func readDirectory(file []byte, b *budget.Budget) ([]header, error) {
 	}
 
 	if len(rest) != 0 {
-		return nil, malformedError("%d bytes after the %d entries of the central directory", len(rest), entryCount)
+		return nil, malformedError("%d bytes of extra data follow the %d entries of the central directory", len(rest), entryCount)
 	}
 
 	if err := checkExtents(file[:dirStart], headers); err != nil {
@@ -129,7 +129,7 @@ func readZip64End(data []byte, count, size, start uint64) (endOffset int, count6
 	offset := binary.LittleEndian.Uint64(locator[8:])
 	locatorOffset := uint64(len(data) - locatorSize)
 	if locatorOffset < zip64EndSize || offset > locatorOffset-zip64EndSize || u32(locator[4:]) != 0 {
-		return 0, 0, 0, 0, malformedError("damaged zip64 end record")
+		return 0, 0, 0, 0, malformedError("corrupt zip64 end record")
 	}
 
 	endOffset = int(offset)
@@ -141,7 +141,7 @@ func readZip64End(data []byte, count, size, start uint64) (endOffset int, count6
 	if !bytes.HasPrefix(endRecord, []byte("PK\x06\x06")) || binary.LittleEndian.Uint64(endRecord[4:]) != uint64(len(endRecord)-12) ||
 		u32(endRecord[16:]) != 0 || u32(endRecord[20:]) != 0 || binary.LittleEndian.Uint64(endRecord[24:]) != count64 ||
 		!agree(count, 0xffff, count64) || !agree(size, zip64Sentinel, size64) || !agree(start, zip64Sentinel, start64) {
-		return 0, 0, 0, 0, malformedError("damaged zip64 end record, or one that contradicts the end record")
+		return 0, 0, 0, 0, malformedError("the zip64 end record is corrupt or contradicts the end record")
 	}
 
 	return endOffset, count64, size64, start64, nil
@@ -215,7 +215,7 @@ func findEndRecord(file []byte) (int, error) {
 	minOffset := max(0, len(file)-endRecordSize-maxCommentBytes)
 	offset := minOffset + bytes.LastIndex(file[minOffset:], []byte("PK\x05\x06"))
 	if offset < minOffset || offset+endRecordSize > len(file) || offset+endRecordSize+u16(file[offset+20:]) != len(file) {
-		return 0, malformedError("not a zip file, or truncated: no end of the central directory")
+		return 0, malformedError("not a zip file, or truncated: the end record of the central directory is missing")
 	}
 
 	return offset, nil
@@ -223,14 +223,14 @@ func findEndRecord(file []byte) (int, error) {
 
 func readDirectoryEntry(rest []byte) (h header, length int, err error) {
 	if len(rest) < directoryEntrySize || !bytes.HasPrefix(rest, []byte("PK\x01\x02")) {
-		return h, 0, malformedError("damaged central directory")
+		return h, 0, malformedError("corrupt central directory")
 	}
 
 	nameLength := u16(rest[28:])
 	extraLength := u16(rest[30:])
 	commentLength := u16(rest[32:])
 	if length = directoryEntrySize + nameLength + extraLength + commentLength; length > len(rest) {
-		return h, 0, malformedError("damaged central directory")
+		return h, 0, malformedError("corrupt central directory")
 	}
 
 	h = header{
@@ -252,17 +252,17 @@ func readDirectoryEntry(rest []byte) (h header, length int, err error) {
 	h.headerOffset = int(offset)
 	switch {
 	case hasConflictingPath(rest[directoryEntrySize+nameLength:directoryEntrySize+nameLength+extraLength], h.name):
-		return h, 0, malformedError("the entry %.64q has another path in its extra fields", h.name)
+		return h, 0, malformedError("the entry %.64q has a different path in its extra fields", h.name)
 	case !sizesReadable:
-		return h, 0, malformedError("a damaged zip64 entry, or one above 4 GiB")
+		return h, 0, malformedError("a zip64 entry is corrupt or exceeds 4 GiB")
 	case u16(rest[8:])&(flagEncrypted|flagStrong|flagMasked) != 0:
 		return h, 0, errEncrypted
 	case h.method != methodStored && h.method != methodDeflated:
 		return h, 0, ErrCompressionMethod
 	case h.method == methodStored && h.compressedSize != h.uncompressedSize:
-		return h, 0, malformedError("a stored entry with two sizes")
+		return h, 0, malformedError("a stored entry has different compressed and uncompressed sizes")
 	case u16(rest[34:]) != 0:
-		return h, 0, malformedError("an entry on another disk")
+		return h, 0, malformedError("a zip entry is on a different disk")
 	}
 
 	return h, length, nil
@@ -279,7 +279,7 @@ func (h *header) decompress(file []byte) (data []byte, err error) {
 	data = compressed
 	if h.method == methodDeflated {
 		if uint64(h.uncompressedSize) > maxDeflateRatio*uint64(len(compressed)) {
-			return nil, malformedError("the entry %.64q claims a size that its data cannot have", h.name)
+			return nil, malformedError("the entry %.64q declares a size that is impossible for its compressed data", h.name)
 		}
 
 		source := bytes.NewReader(compressed)
@@ -287,12 +287,12 @@ func (h *header) decompress(file []byte) (data []byte, err error) {
 		defer inflaterPool.Put(r)
 
 		if err := r.(flate.Resetter).Reset(source, nil); err != nil {
-			return nil, malformedError("the entry %.64q is damaged", h.name)
+			return nil, malformedError("the entry %.64q is corrupt", h.name)
 		}
 
 		data = make([]byte, h.uncompressedSize)
 		if _, err := io.ReadFull(r, data); err != nil {
-			return nil, malformedError("the entry %.64q is damaged", h.name)
+			return nil, malformedError("the entry %.64q is corrupt", h.name)
 		}
 
 		var extraByte [1]byte
@@ -304,7 +304,7 @@ func (h *header) decompress(file []byte) (data []byte, err error) {
 	}
 
 	if crc32.ChecksumIEEE(data) != h.crc {
-		return nil, malformedError("the entry %.64q is damaged: CRC mismatch", h.name)
+		return nil, malformedError("the entry %.64q is corrupt: CRC mismatch", h.name)
 	}
 
 	return data, nil
