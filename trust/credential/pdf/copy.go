@@ -38,7 +38,7 @@ func CopyEntry(items []ofd.Item) string {
 func (r *reader) readCopy(cred *credential.Credential, issuerSig signature) error {
 	if appendedBytes := r.file[issuerSig.end:]; len(appendedBytes) > 0 {
 		if len(bytes.TrimLeft(appendedBytes, whitespace)) == 0 {
-			return trust.Refuse(trust.Malformed, "the PDF was damaged in transport: white space follows its end")
+			return trust.Refuse(trust.Malformed, "the PDF was corrupted in transit: white space was appended to it")
 		}
 
 		// An update can supply another dictionary around the same value.
@@ -59,7 +59,7 @@ func (r *reader) readCopy(cred *credential.Credential, issuerSig signature) erro
 	}
 
 	if cred.Identifier == "" || cred.CopyExpiresAt.IsZero() || cred.Original == nil {
-		return trust.Refuse(trust.Malformed, "the PDF copy lacks its identifier, its expiry or its original's signer")
+		return trust.Refuse(trust.Malformed, "the PDF copy is missing its identifier, its expiry or its original's signer")
 	}
 
 	return nil

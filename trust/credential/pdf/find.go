@@ -134,7 +134,7 @@ func (w *walker) visitField(f field) {
 	}
 
 	if sigDict.HasRepeatedKey() {
-		w.fatalErr = trust.Refuse(trust.Malformed, "a signature dictionary of the PDF repeats a key")
+		w.fatalErr = trust.Refuse(trust.Malformed, "a signature dictionary in the PDF has a duplicate key")
 	}
 
 	var numbers [4]int64

@@ -37,7 +37,7 @@ type reader struct {
 // file.
 func Read(file []byte, b *budget.Budget) (*credential.Credential, error) {
 	if len(file) > MaxFile {
-		return nil, trust.Refuse(trust.TooLarge, "file of %d bytes, want at most %d", len(file), MaxFile)
+		return nil, trust.Refuse(trust.TooLarge, "file size is %d bytes, must be at most %d", len(file), MaxFile)
 	}
 
 	r := &reader{file: file, budget: b, digestsBySpan: map[span]trust.Digest{}}
@@ -152,7 +152,7 @@ func (r *reader) noSignatureError(w *walker, declarations []declaration) error {
 	case w.isEncrypted():
 		return credential.ErrEncrypted
 	case !endsWithEOFMarker(r.file) && slices.ContainsFunc(declarations, exceedsFile), slices.ContainsFunc(declarations, isMissingLineEnd):
-		return trust.Refuse(trust.Malformed, "the PDF is cut short: its signature covers more bytes than it has")
+		return trust.Refuse(trust.Malformed, "the PDF is truncated: its signature covers more bytes than the file contains")
 	case w.badRangeCount > 0, w.corruptionErr != nil && slices.ContainsFunc(declarations, isDisplaced):
 		return credential.ErrRewritten
 	case w.corruptionErr != nil:
@@ -178,7 +178,7 @@ func (r *reader) buildCredential(signatures []signature) (*credential.Credential
 		case i == 0 && errors.As(err, new(credential.UnacceptedFormError)):
 			return nil, err
 		case err != nil && i == 0:
-			return nil, trust.Refuse(trust.Malformed, "the signature of the PDF: %v", err)
+			return nil, trust.Refuse(trust.Malformed, "cannot read the signature of the PDF: %v", err)
 		case err != nil:
 			parsedSig = new(sealcheck.Signature)
 			parsedSig.Record(sealcheck.StepStructure, sealcheck.Unknown, sealcheck.CodeMalformed, err.Error())
