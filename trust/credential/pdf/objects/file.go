@@ -55,7 +55,7 @@ func Open(data []byte, b *budget.Budget) (*File, error) {
 	}
 
 	if keywordOffset < 0 {
-		return nil, malformedError("the PDF has no startxref; it may be cut short")
+		return nil, malformedError("the PDF has no startxref; it may be truncated")
 	}
 
 	var xrefOffset int
@@ -104,7 +104,7 @@ func (f *File) Resolve(o Object) (Object, error) {
 		}
 	}
 
-	return nil, malformedError("references of the PDF form a circle")
+	return nil, malformedError("references in the PDF form a cycle")
 }
 
 // lookupPrice is the price of one lookup or one cross-reference entry.

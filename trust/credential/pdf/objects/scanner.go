@@ -39,10 +39,10 @@ var charClasses = func() (c [256]byte) {
 
 func (s *scanner) syntaxError(expected string) error {
 	if s.inObjectStream {
-		return malformedError("an object stream of the PDF is damaged: want %s", expected)
+		return malformedError("an object stream of the PDF is corrupt: expected %s", expected)
 	}
 
-	return malformedError("the PDF is damaged near offset %d: want %s", s.pos, expected)
+	return malformedError("the PDF is corrupt near offset %d: expected %s", s.pos, expected)
 }
 
 // skipSpace advances past white space and comments.

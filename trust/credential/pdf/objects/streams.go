@@ -102,7 +102,7 @@ func (f *File) decodeStream(stream Stream, resolve func(Object) (Object, error))
 
 	length, ok := asCount(values[0])
 	if !ok || length > len(f.data)-stream.dataOffset {
-		return nil, malformedError("the stream at offset %d of the PDF has a wrong length", stream.dataOffset)
+		return nil, malformedError("the stream at offset %d of the PDF has an invalid length", stream.dataOffset)
 	}
 
 	data := f.data[stream.dataOffset : stream.dataOffset+length]
@@ -121,7 +121,7 @@ func (f *File) decodeStream(stream Stream, resolve func(Object) (Object, error))
 
 	parameters, _ := values[2].(Dict)
 	if data, ok = undoPredictor(data, parameters); !ok {
-		return nil, malformedError("the stream at offset %d of the PDF does not fit its predictor", stream.dataOffset)
+		return nil, malformedError("the stream at offset %d of the PDF does not match its predictor", stream.dataOffset)
 	}
 
 	return data, nil
@@ -157,7 +157,7 @@ func (f *File) inflate(data []byte, offset int) ([]byte, error) {
 		case errors.Is(err, io.EOF):
 			return out.Bytes(), nil
 		case err != nil:
-			return nil, malformedError("the stream at offset %d of the PDF is damaged", offset)
+			return nil, malformedError("the stream at offset %d of the PDF is corrupt", offset)
 		}
 	}
 }

@@ -19,7 +19,7 @@ const (
 func (f *File) readSections(offset int) error {
 	for {
 		if f.sections[offset] {
-			return malformedError("the cross-references of the PDF form a circle")
+			return malformedError("the cross-references of the PDF form a cycle")
 		}
 
 		if len(f.sections) == MaxSections {
@@ -53,7 +53,7 @@ func (f *File) readSections(offset int) error {
 
 		var ok bool
 		if offset, ok = asCount(prev); !ok {
-			return malformedError("a /Prev of the PDF is not an offset")
+			return malformedError("a /Prev entry in the PDF is not a valid offset")
 		}
 	}
 }
