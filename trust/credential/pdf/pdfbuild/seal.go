@@ -91,7 +91,7 @@ func (f File) Sign(objects Objects, sigObject int, sig Signature) (File, error) 
 	}
 
 	if len(signature) > reservedBytes {
-		return File{}, fmt.Errorf("the signature has %d bytes, want at most %d", len(signature), reservedBytes)
+		return File{}, fmt.Errorf("signature size is %d bytes, must be at most %d", len(signature), reservedBytes)
 	}
 
 	hex.Encode(f.Data[valueStart+1:], signature)
