@@ -28,7 +28,7 @@ func (f imageFile) pixelCount() int { return f.width * f.height }
 // inspectImage reads an image's header and checks its size.
 func inspectImage(data []byte) (imageFile, error) {
 	if len(data) > MaxBytes {
-		return imageFile{}, trust.Refuse(trust.TooLarge, "the image has %d bytes, must have at most %d; scale it down",
+		return imageFile{}, trust.Refuse(trust.TooLarge, "image size is %d bytes, must be at most %d; scale it down",
 			len(data), MaxBytes)
 	}
 
