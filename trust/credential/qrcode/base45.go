@@ -22,7 +22,7 @@ var base45Values = func() (values [256]byte) {
 // single trailing character and out-of-range groups, so each byte string has exactly one encoding.
 func appendBase45Decoded(dst []byte, s string) ([]byte, error) {
 	if len(s)%3 == 1 {
-		return dst, stageErrorf(StageBase45, "%d characters: one is left over", len(s))
+		return dst, stageErrorf(StageBase45, "invalid length of %d characters: one is left over", len(s))
 	}
 
 	i := 0
@@ -36,7 +36,7 @@ func appendBase45Decoded(dst []byte, s string) ([]byte, error) {
 
 		value := uint(a) + 45*uint(b) + 45*45*uint(c)
 		if value > 0xFFFF {
-			return dst, stageErrorf(StageBase45, "the group at character %d decodes to %d, above 65535", i, value)
+			return dst, stageErrorf(StageBase45, "the group at character %d decodes to %d, which exceeds 65535", i, value)
 		}
 
 		dst = append(dst, byte(value>>8), byte(value))
@@ -51,7 +51,7 @@ func appendBase45Decoded(dst []byte, s string) ([]byte, error) {
 
 		value := uint(a) + 45*uint(b)
 		if value > 0xFF {
-			return dst, stageErrorf(StageBase45, "the last group decodes to %d, above 255", value)
+			return dst, stageErrorf(StageBase45, "the last group decodes to %d, which exceeds 255", value)
 		}
 
 		dst = append(dst, byte(value))

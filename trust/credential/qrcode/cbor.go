@@ -49,7 +49,7 @@ func (r *cborReader) readHead(major byte, itemName string) uint64 {
 
 	initialByte := r.data[r.pos]
 	if initialByte>>5 != major {
-		r.failf("%s has CBOR major type %d, want %d", itemName, initialByte>>5, major)
+		r.failf("%s has CBOR major type %d, expected %d", itemName, initialByte>>5, major)
 		return 0
 	}
 
@@ -60,7 +60,7 @@ func (r *cborReader) readHead(major byte, itemName string) uint64 {
 	}
 
 	if info > 27 {
-		r.failf("%s has additional information %d: reserved or of indefinite length", itemName, info)
+		r.failf("%s has invalid additional information %d (reserved, or indefinite length)", itemName, info)
 		return 0
 	}
 
@@ -94,7 +94,7 @@ func (r *cborReader) nextIs(major byte) bool {
 func (r *cborReader) readCount(major byte, minCount, maxCount int, itemName string) int {
 	n := r.readHead(major, itemName)
 	if r.problem == "" && (n < uint64(minCount) || n > uint64(maxCount)) {
-		r.failf("%s has %d entries, want %d to %d", itemName, n, minCount, maxCount)
+		r.failf("%s has %d entries, must have %d to %d", itemName, n, minCount, maxCount)
 		return 0
 	}
 
@@ -104,7 +104,7 @@ func (r *cborReader) readCount(major byte, minCount, maxCount int, itemName stri
 // expectHead reads a head whose argument must be want, such as a tag, a key or a version.
 func (r *cborReader) expectHead(major byte, want uint64, itemName string) {
 	if got := r.readHead(major, itemName); r.problem == "" && got != want {
-		r.failf("%s is %d, want %d", itemName, got, want)
+		r.failf("%s is %d, expected %d", itemName, got, want)
 	}
 }
 
@@ -112,7 +112,7 @@ func (r *cborReader) expectHead(major byte, want uint64, itemName string) {
 func (r *cborReader) readPositiveInt(maxValue int64, itemName string) int64 {
 	n := r.readHead(majorUint, itemName)
 	if r.problem == "" && (n == 0 || n > uint64(maxValue)) {
-		r.failf("%s is outside 1 to %d", itemName, maxValue)
+		r.failf("%s must be between 1 and %d", itemName, maxValue)
 		return 0
 	}
 
@@ -132,7 +132,7 @@ func (r *cborReader) readSpan(major byte, minLen, maxLen int, itemName string) (
 	}
 
 	if int(n) < minLen || int(n) > maxLen {
-		r.failf("%s has %d bytes, want %d to %d", itemName, n, minLen, maxLen)
+		r.failf("%s has %d bytes, must have %d to %d", itemName, n, minLen, maxLen)
 		return 0, 0
 	}
 
@@ -152,7 +152,7 @@ func (r *cborReader) readString(minLen, maxLen int, itemName string) string {
 	start, end := r.readSpan(majorText, minLen, maxLen, itemName)
 	s := r.text[start:end]
 	if !utf8.ValidString(s) {
-		r.failf("%s is not UTF-8", itemName)
+		r.failf("%s is not valid UTF-8", itemName)
 		return ""
 	}
 
@@ -162,7 +162,7 @@ func (r *cborReader) readString(minLen, maxLen int, itemName string) string {
 // expectEnd fails if any input is left.
 func (r *cborReader) expectEnd(itemName string) {
 	if r.problem == "" && r.pos < len(r.data) {
-		r.failf("%d bytes after %s", len(r.data)-r.pos, itemName)
+		r.failf("unexpected data: %d bytes after %s", len(r.data)-r.pos, itemName)
 	}
 }
 

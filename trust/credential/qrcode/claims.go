@@ -56,15 +56,15 @@ func (c *Claims) findProblem() string {
 	case !c.Province.Valid():
 		return "iss is not a province code"
 	case !isAnchorID(c.Anchor):
-		return fmt.Sprintf("the anchor id is not 1 to %d of [a-z0-9.-]", MaxAnchorLen)
+		return fmt.Sprintf("the anchor ID must be 1 to %d characters from [a-z0-9.-]", MaxAnchorLen)
 	case !isVisibleASCII(c.Type, MaxTypeLen):
-		return fmt.Sprintf("the credential type is not 1 to %d visible ASCII characters", MaxTypeLen)
+		return fmt.Sprintf("the credential type must be 1 to %d visible ASCII characters", MaxTypeLen)
 	case !isVisibleASCII(c.Authority, MaxAuthorityLen):
-		return fmt.Sprintf("the authority is not 1 to %d visible ASCII characters", MaxAuthorityLen)
+		return fmt.Sprintf("the authority must be 1 to %d visible ASCII characters", MaxAuthorityLen)
 	case c.Handle == [HandleSize]byte{}:
-		return "the handle is all zero, not random"
+		return "the handle is all zeros, must be random"
 	case len(c.Fields) > MaxFields:
-		return fmt.Sprintf("%d face claims, at most %d", len(c.Fields), MaxFields)
+		return fmt.Sprintf("the code has %d fields, must have at most %d", len(c.Fields), MaxFields)
 	}
 
 	if problem := c.findTimeProblem(); problem != "" {
@@ -73,16 +73,16 @@ func (c *Claims) findProblem() string {
 
 	for i, claim := range c.Fields {
 		if !isFieldText(claim.Name, MaxFieldNameLen) {
-			return fmt.Sprintf("the name of face claim %d is not 1 to %d bytes of plain text", i, MaxFieldNameLen)
+			return fmt.Sprintf("the name of field %d must be 1 to %d bytes of plain text", i, MaxFieldNameLen)
 		}
 
 		if !isFieldText(claim.Value, MaxFieldValueLen) {
-			return fmt.Sprintf("the value of face claim %d is not 1 to %d bytes of plain text", i, MaxFieldValueLen)
+			return fmt.Sprintf("the value of field %d must be 1 to %d bytes of plain text", i, MaxFieldValueLen)
 		}
 
 		for _, earlierClaim := range c.Fields[:i] {
 			if earlierClaim.Name == claim.Name {
-				return fmt.Sprintf("face claim %d has the name of an earlier one", i)
+				return fmt.Sprintf("field %d has the same name as an earlier field", i)
 			}
 		}
 	}
@@ -101,13 +101,13 @@ func (c *Claims) findTimeProblem() string {
 	case c.IssuedAt.IsZero():
 		return "iat is missing"
 	case !c.ExpiresAt.IsZero() && c.ExpiresAt <= c.IssuedAt:
-		return "exp is not after iat"
+		return "exp must be after iat"
 	case !c.ExpiresAt.IsZero() && c.ExpiresAt <= c.NotBefore:
-		return "exp is not after nbf"
+		return "exp must be after nbf"
 	case c.IsPresentation && c.ExpiresAt.IsZero():
-		return "a presentation code has no exp"
+		return "a presentation code must have exp"
 	case c.IsPresentation && c.ExpiresAt.Sub(c.IssuedAt) > MaxPresentationLifetime:
-		return fmt.Sprintf("a presentation code is valid for longer than %v", MaxPresentationLifetime)
+		return fmt.Sprintf("a presentation code must not be valid for longer than %v", MaxPresentationLifetime)
 	}
 
 	return ""

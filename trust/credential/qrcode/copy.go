@@ -117,18 +117,18 @@ func readCopyClaims(cred *credential.Credential, payload []byte) string {
 	cred.CopyExpiresAt = trust.Time(r.readPositiveInt(maxTime, "exp"))
 	r.expectHead(majorUint, claimIssuedAt, "the second claim key")
 	cred.IssuedAt = trust.Time(r.readPositiveInt(maxTime, "iat"))
-	r.expectHead(majorNegInt, negIntArgument(claimCopy), "the last claim key's negative number")
-	r.expectHead(majorArray, copyClaimCount, "the count of a copy's claims")
+	r.expectHead(majorNegInt, negIntArgument(claimCopy), "the CBOR argument of the last claim key")
+	r.expectHead(majorArray, copyClaimCount, "the number of claims in a copy")
 	cred.Type = r.readString(0, MaxTypeLen, "the credential type")
 	cred.Authority = r.readString(0, MaxAuthorityLen, "the authority")
 	cred.Identifier = r.readString(1, maxIdentifierLen, "the identifier")
-	cred.NotBefore = readOptionalTime(&r, "the licence's start")
+	cred.NotBefore = readOptionalTime(&r, "the licence's start of validity")
 	cred.ExpiresAt = readOptionalTime(&r, "the licence's expiry")
 	cred.CopyCauses = []string{r.readString(1, maxCauseLen, "the cause")}
 	cred.Fields = readFields(&r)
 	cred.Seals = readSeal(&r, cred.IssuedAt)
 	original := &credential.Original{IssuedAt: trust.Time(r.readPositiveInt(maxTime, "the original's time"))}
-	original.StampedAt = readOptionalTime(&r, "the original's time stamp")
+	original.StampedAt = readOptionalTime(&r, "the original's timestamp")
 	copy(original.Issuance[:], r.readBytes(len(original.Issuance), len(original.Issuance), "the original's issuance"))
 	signerDER := r.readBytes(1, MaxCertificateSize, "the original's certificate")
 	original.Seals = readSeal(&r, original.IssuedAt)
@@ -166,7 +166,7 @@ func findCopyProblem(c *credential.Credential) string {
 	case !isFieldText(c.Type+c.Authority+c.CopyCauses[0], MaxTypeLen+MaxAuthorityLen+maxCauseLen):
 		return "the type, the authority or the cause is not plain text"
 	case slices.ContainsFunc(c.Fields, func(f credential.Claim) bool { return !isValidCopyField(f) }):
-		return "a face claim is not plain text, or is a second identifier"
+		return "a field is not plain text, or is a second identifier"
 	}
 
 	return ""
@@ -189,7 +189,7 @@ func readSeal(r *cborReader, sealedAt trust.Time) []credential.Seal {
 		return nil
 	case 3:
 	default:
-		r.failf("a seal has %d elements, want 0 or 3", n)
+		r.failf("a seal has %d elements, expected 0 or 3", n)
 		return nil
 	}
 

@@ -113,7 +113,7 @@ func signAndEncode(claims any, key *sm2sig.PrivateKey, chain [][]byte, appendZli
 func encodeText(format string, compressed []byte) (string, error) {
 	text := appendBase45([]byte(format+":"), compressed)
 	if len(text) > MaxPrintableLen {
-		return "", fmt.Errorf("%d characters, a QR code holds at most %d", len(text), MaxPrintableLen)
+		return "", fmt.Errorf("the text has %d characters, but a QR code holds at most %d", len(text), MaxPrintableLen)
 	}
 
 	return string(text), nil
@@ -121,17 +121,17 @@ func encodeText(format string, compressed []byte) (string, error) {
 
 func encodeProtectedHeader(key *sm2sig.PrivateKey, chain [][]byte) ([]byte, error) {
 	if len(chain) > MaxChainLen {
-		return nil, fmt.Errorf("%d certificates, at most %d", len(chain), MaxChainLen)
+		return nil, fmt.Errorf("the chain has %d certificates, must have at most %d", len(chain), MaxChainLen)
 	}
 
 	for i, der := range chain {
 		if len(der) == 0 || len(der) > MaxCertificateSize {
-			return nil, fmt.Errorf("certificate %d has %d bytes, want 1 to %d", i, len(der), MaxCertificateSize)
+			return nil, fmt.Errorf("certificate %d has %d bytes, must have 1 to %d", i, len(der), MaxCertificateSize)
 		}
 	}
 
 	if key == nil {
-		return nil, errors.New("no key")
+		return nil, errors.New("missing signing key")
 	}
 
 	id := key.Public().ID()

@@ -49,9 +49,9 @@ func negIntArgument(n int64) uint64 { return uint64(-1 - n) }
 func readHT1(cose []byte) (*credential.Credential, error) {
 	r := cborReader{data: cose}
 	r.expectHead(majorTag, tagSign1, "the tag")
-	r.expectHead(majorArray, 4, "the count of COSE_Sign1's elements")
+	r.expectHead(majorArray, 4, "the number of COSE_Sign1 elements")
 	protected := r.readBytes(1, MaxInflatedSize, "the protected header")
-	r.expectHead(majorMap, 0, "the count of unprotected labels")
+	r.expectHead(majorMap, 0, "the number of unprotected labels")
 	payload := r.readBytes(1, MaxInflatedSize, "the payload")
 	signature := r.readBytes(signatureSize, signatureSize, "the signature")
 	r.expectEnd("the COSE_Sign1")
@@ -108,12 +108,12 @@ func readProtectedHeader(cred *credential.Credential, header []byte) string {
 	r := cborReader{data: header}
 	labelCount := r.readCount(majorMap, 3, 4, "the protected header")
 	r.expectHead(majorUint, labelAlgorithm, "the first protected label")
-	r.expectHead(majorNegInt, negIntArgument(AlgorithmSM2), "the algorithm's negative number")
+	r.expectHead(majorNegInt, negIntArgument(AlgorithmSM2), "the CBOR argument of the algorithm")
 	r.expectHead(majorUint, labelKID, "the second protected label")
 	cred.KID = r.readBytes(KIDSize, KIDSize, "the kid")
 	r.expectHead(majorUint, labelType, "the third protected label")
 	if start, end := r.readSpan(majorText, 0, MaxInflatedSize, "typ"); r.problem == "" && string(header[start:end]) != TypeHT1 {
-		r.failf("wrong typ, want %s", TypeHT1)
+		r.failf("wrong typ, expected %s", TypeHT1)
 	}
 
 	if labelCount == 4 {
@@ -172,9 +172,9 @@ func readClaims(cred *credential.Credential, payload []byte) string {
 	}
 
 	claims.IssuedAt = trust.Time(r.readPositiveInt(maxTime, "iat"))
-	r.expectHead(majorNegInt, negIntArgument(claimHutong), "the last claim key's negative number")
+	r.expectHead(majorNegInt, negIntArgument(claimHutong), "the CBOR argument of the last claim key")
 
-	r.expectHead(majorArray, privateClaimCount, "the count of HT1's own claims")
+	r.expectHead(majorArray, privateClaimCount, "the number of HT1 private claims")
 	r.expectHead(majorUint, HT1Version, "the version")
 	switch kind := r.readHead(majorUint, "the kind"); {
 	case r.problem == "" && kind > kindPresentation:
@@ -183,7 +183,7 @@ func readClaims(cred *credential.Credential, payload []byte) string {
 		claims.IsPresentation = kind == kindPresentation
 	}
 
-	claims.Anchor = r.readString(1, MaxAnchorLen, "the anchor id")
+	claims.Anchor = r.readString(1, MaxAnchorLen, "the anchor ID")
 	claims.Type = r.readString(1, MaxTypeLen, "the credential type")
 	claims.Authority = r.readString(1, MaxAuthorityLen, "the authority")
 	handle := r.readBytes(HandleSize, HandleSize, "the handle")
@@ -217,16 +217,16 @@ func readClaims(cred *credential.Credential, payload []byte) string {
 }
 
 func readFields(r *cborReader) []credential.Claim {
-	n := r.readCount(majorArray, 0, MaxFields, "the face claims")
+	n := r.readCount(majorArray, 0, MaxFields, "the list of fields")
 	if n == 0 {
 		return nil
 	}
 
 	claims := make([]credential.Claim, n)
 	for i := range claims {
-		r.expectHead(majorArray, 2, "the count of a face claim's parts")
-		claims[i].Name = r.readString(1, MaxFieldNameLen, "a face claim's name")
-		claims[i].Value = r.readString(1, MaxFieldValueLen, "a face claim's value")
+		r.expectHead(majorArray, 2, "the number of elements in a field")
+		claims[i].Name = r.readString(1, MaxFieldNameLen, "a field's name")
+		claims[i].Value = r.readString(1, MaxFieldValueLen, "a field's value")
 	}
 
 	return claims

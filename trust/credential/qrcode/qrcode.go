@@ -36,7 +36,7 @@ const FormatHT1 = "HT1"
 // within one result share memory and are read-only.
 func Decode(text string) (*credential.Credential, error) {
 	if len(text) > MaxTextSize {
-		return nil, stageErrorf(StageSize, "%d bytes of text, want at most %d", len(text), MaxTextSize)
+		return nil, stageErrorf(StageSize, "text size is %d bytes, must be at most %d", len(text), MaxTextSize)
 	}
 
 	if !hasFormatPrefix(text) {
@@ -44,7 +44,7 @@ func Decode(text string) (*credential.Credential, error) {
 	}
 
 	if text[:3] != FormatHT1 {
-		return nil, stageErrorf(StagePrefix, "prefix %q, want %s:", text[:4], FormatHT1)
+		return nil, stageErrorf(StagePrefix, "unsupported prefix %q, expected %s:", text[:4], FormatHT1)
 	}
 
 	buf := inflaterPool.Get().(*inflater)

@@ -68,7 +68,7 @@ func (r *inflater) inflate() ([]byte, error) {
 	}
 
 	if trailingBytes := r.source.Len(); trailingBytes > 0 {
-		return nil, stageErrorf(StageCompression, "%d bytes after the zlib stream", trailingBytes)
+		return nil, stageErrorf(StageCompression, "unexpected data: %d bytes after the zlib stream", trailingBytes)
 	}
 
 	return out, nil
@@ -112,18 +112,18 @@ func readStoredBlock(compressed []byte) (data []byte, ok bool, err error) {
 
 	header := binary.BigEndian.Uint16(compressed)
 	if compressed[0] != deflate32K || header%31 != 0 {
-		return nil, false, stageErrorf(StageCompression, "zlib header %#04x", header)
+		return nil, false, stageErrorf(StageCompression, "invalid zlib header %#04x", header)
 	}
 
 	size := int(binary.LittleEndian.Uint16(compressed[3:]))
 	data = compressed[zlibHeaderSize+storedHeadSize : len(compressed)-zlibTrailerSize]
 	switch {
 	case compressed[2] != storedFinal:
-		return nil, false, stageErrorf(StageCompression, "padding %#02x of a stored block, want zero", compressed[2]>>3)
+		return nil, false, stageErrorf(StageCompression, "a stored block has padding %#02x, expected zero", compressed[2]>>3)
 	case binary.LittleEndian.Uint16(compressed[5:]) != ^uint16(size):
 		return nil, false, stageErrorf(StageCompression, "a stored block's length and its complement disagree")
 	case size != len(data):
-		return nil, false, stageErrorf(StageCompression, "a stored block of %d bytes, want %d", size, len(data))
+		return nil, false, stageErrorf(StageCompression, "a stored block declares %d bytes, but has %d", size, len(data))
 	case size > MaxInflatedSize:
 		return nil, false, stageErrorf(StageSize, "the code decompresses to more than %d bytes", MaxInflatedSize)
 	case binary.BigEndian.Uint32(compressed[len(compressed)-zlibTrailerSize:]) != adler32.Checksum(data):
