@@ -43,7 +43,7 @@ func FromBase45(text string) ([]byte, error) {
 		for j := len(group) - 1; j >= 0; j-- {
 			digit := strings.IndexByte(alphabet, group[j])
 			if digit < 0 {
-				return nil, fmt.Errorf("reading base45: character %q", group[j])
+				return nil, fmt.Errorf("reading base45: invalid character %q", group[j])
 			}
 
 			value = value*45 + digit
@@ -72,7 +72,7 @@ func Pack(cose []byte) string {
 func Unpack(text string) ([]byte, error) {
 	_, rest, ok := strings.Cut(text, ":")
 	if !ok {
-		return nil, fmt.Errorf("unpacking a code: no prefix")
+		return nil, fmt.Errorf("unpacking a code: missing prefix")
 	}
 
 	compressed, err := FromBase45(rest)
