@@ -28,7 +28,7 @@ func (s *Signature) checkTimestamp(opts *TrustOptions) {
 	}
 
 	if s.SigningTime > stampedAt+opts.Skew+signingTimeTolerance {
-		s.RecordDefect("the claimed signing time is after the time stamp")
+		s.RecordDefect("the claimed signing time is after the timestamp")
 	}
 
 	s.Record(StepTimestamp, Passed, code, detail)
@@ -49,15 +49,15 @@ func (t *TrustOptions) verifyTimestamp(token, stampedData []byte) (stampedAt tru
 	case err != nil:
 		return 0, CodeStampNotCounted, err.Error()
 	case stamp.Time > t.Now+t.Skew:
-		return 0, CodeStampNotCounted, fmt.Sprintf("the time stamp is in the future: stamped %s, now %s",
+		return 0, CodeStampNotCounted, fmt.Sprintf("the timestamp is in the future: stamped %s, now %s",
 			stamp.Time, t.Now)
 	case t.FindTimestamper == nil:
-		return 0, CodeStampNotCounted, "no time-stamping authority is given"
+		return 0, CodeStampNotCounted, "no timestamping authority was provided"
 	}
 
 	authority := t.FindTimestamper(stamp.Time, stamp.IsSigner)
 	if authority == nil {
-		return 0, CodeStampNotCounted, fmt.Sprintf("its signer was not a trusted time-stamping authority at %s",
+		return 0, CodeStampNotCounted, fmt.Sprintf("the timestamp's signer was not a trusted timestamping authority at %s",
 			stamp.Time)
 	}
 
@@ -67,7 +67,7 @@ func (t *TrustOptions) verifyTimestamp(token, stampedData []byte) (stampedAt tru
 	case err != nil:
 		return 0, CodeStampInvalid, err.Error()
 	case !stamp.Covers(stampedData):
-		return 0, CodeStampInvalid, "the time stamp covers a different signature"
+		return 0, CodeStampInvalid, "the timestamp covers a different signature"
 	}
 
 	return stamp.Time, CodeStamped, fmt.Sprintf("stamped %s", stamp.Time)

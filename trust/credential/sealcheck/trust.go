@@ -45,7 +45,7 @@ func (t *TrustOptions) checkSigner(s *Signature) {
 		s.Record(StepTime, Unknown, CodeTimeAbsent, "neither the signature nor the document states a time")
 		return
 	case s.SigningTime > t.Now+t.Skew:
-		s.Record(StepTime, Failed, CodeTimeFuture, fmt.Sprintf("signed %s, now %s", s.SigningTime, t.Now))
+		s.Record(StepTime, Failed, CodeTimeFuture, fmt.Sprintf("the signing time is in the future: signed %s, now %s", s.SigningTime, t.Now))
 	default:
 		s.RecordPass(StepTime)
 	}
@@ -65,7 +65,7 @@ var checksByKeyStatus = [...]Check{
 // checkKey records the status of a signer's or a maker's key.
 func (t *TrustOptions) checkKey(s *Signature, step Step, use credential.KeyUse) {
 	status := credential.KeyUndecided
-	detail := "no trust list is given"
+	detail := "no trust list was provided"
 	use.StampedAt = s.StampedAt
 	if t.KeyStatus != nil {
 		status, detail = t.KeyStatus(use)

@@ -93,7 +93,7 @@ func (s *Signature) findSigner(opts *TrustOptions) {
 		StepSigner,
 		Unknown,
 		CodeSignerUnknown,
-		"the signature has no certificate, and no given certificate matches",
+		"the signature has no certificate, and none of the provided certificates matches",
 	)
 }
 
@@ -144,14 +144,14 @@ func (s *Signature) checkSeal(opts *TrustOptions) {
 			StepSealTime,
 			outcome,
 			code,
-			fmt.Sprintf("the seal is valid from %s to %s, signed %s", s.Seal.NotBefore, s.Seal.NotAfter, signedAt),
+			fmt.Sprintf("the seal is valid from %s to %s, but was used at %s", s.Seal.NotBefore, s.Seal.NotAfter, signedAt),
 		)
 	case opts.Now > s.Seal.NotAfter:
 		s.Record(
 			StepSealTime,
 			Passed,
 			CodeSealExpiredSince,
-			fmt.Sprintf("the seal expired %s, signed %s", s.Seal.NotAfter, signedAt),
+			fmt.Sprintf("the seal expired at %s, after it was used at %s", s.Seal.NotAfter, signedAt),
 		)
 	default:
 		s.RecordPass(StepSealTime)
