@@ -21,7 +21,7 @@ var signedDataTypes = []string{
 	"\x06\x0a\x2a\x81\x1c\xcf\x55\x06\x01\x04\x02\x02",
 }
 
-var errInvalidBundle = errors.New("parsing a PKCS #7 bundle: it is malformed or has no certificate")
+var errInvalidBundle = errors.New("parsing a PKCS #7 bundle: the bundle is malformed or has no certificate")
 
 // findBundle returns the PKCS #7 message in content, as in a .p7b file, or nil if there is none.
 func findBundle(content []byte, form fileForm) []byte {

@@ -75,7 +75,7 @@ func (c *CRL) ContentDigest() trust.Digest { return c.contentDigest }
 // per entry.
 func ParseCRL(der []byte) (*CRL, error) {
 	if len(der) > MaxCRLSize {
-		return nil, trust.Refuse(trust.TooLarge, "CRL of %d bytes, want at most %d", len(der), MaxCRLSize)
+		return nil, trust.Refuse(trust.TooLarge, "CRL size is %d bytes, must be at most %d", len(der), MaxCRLSize)
 	}
 
 	c, err := parseCRL(der)
@@ -103,7 +103,7 @@ func parseCRL(der []byte) (*CRL, error) {
 // checkLength gives specific errors for truncated CRLAddresses and for trailing bytes.
 func checkLength(der []byte) error {
 	if len(der) < 2 || der[0] != 0x30 {
-		return errors.New("no SEQUENCE at the start")
+		return errors.New("expected a SEQUENCE at the start")
 	}
 
 	headerLen := 2
@@ -111,7 +111,7 @@ func checkLength(der []byte) error {
 	if length >= 0x80 {
 		octets := length - 0x80
 		if octets == 0 || octets > 4 || len(der) < 2+octets {
-			return errors.New("no SEQUENCE of known length at the start")
+			return errors.New("expected a SEQUENCE of definite length at the start")
 		}
 
 		headerLen = 2 + octets
@@ -125,7 +125,7 @@ func checkLength(der []byte) error {
 	case actualLen < length:
 		return fmt.Errorf("truncated: the header declares %d bytes, got %d", length, actualLen)
 	case actualLen > length:
-		return fmt.Errorf("%d bytes after its end", actualLen-length)
+		return fmt.Errorf("unexpected data: %d bytes after the end", actualLen-length)
 	}
 
 	return nil
@@ -144,7 +144,7 @@ func (c *CRL) parseTBS(tbs cryptobyte.String) (alg cryptobyte.String, err error)
 
 	switch {
 	case !isV1 && (!tbs.ReadASN1Integer(&version) || version != 1):
-		return nil, errors.New("malformed version, want 1 or 2")
+		return nil, errors.New("malformed version, expected 1 or 2")
 	case !tbs.ReadASN1(&alg, asn1.SEQUENCE):
 		return nil, errors.New("malformed signature algorithm")
 	case !tbs.ReadASN1Element((*cryptobyte.String)(&c.RawIssuer), asn1.SEQUENCE):
@@ -171,7 +171,7 @@ func (c *CRL) parseTBS(tbs cryptobyte.String) (alg cryptobyte.String, err error)
 
 	// Read the extensions before the entries, so that an indirect CRL is reported as such.
 	if isV1 && !tbs.Empty() {
-		return nil, errors.New("extensions in a list of version 1")
+		return nil, errors.New("a version 1 CRL cannot have extensions")
 	}
 
 	if err := c.readExtensions(tbs); err != nil {
@@ -191,7 +191,7 @@ func (c *CRL) readTimes(tbs *cryptobyte.String) (err error) {
 	}
 
 	if !tbs.PeekASN1Tag(asn1.UTCTime) && !tbs.PeekASN1Tag(asn1.GeneralizedTime) {
-		return errors.New("no nextUpdate")
+		return errors.New("missing nextUpdate")
 	}
 
 	if c.NextUpdate, err = readTime(tbs); err != nil {
@@ -224,7 +224,7 @@ func (c *CRL) CheckSignatureFrom(ca *Certificate) error {
 	}
 
 	if ca.KeyUsagePresent && ca.KeyUsage&CRLSign == 0 {
-		return fmt.Errorf("%w: its key usage lacks cRLSign", ErrNotCRLSigner)
+		return fmt.Errorf("%w: its key usage does not include cRLSign", ErrNotCRLSigner)
 	}
 
 	if err := ca.checkCriticalExtensions(); err != nil {

@@ -164,7 +164,7 @@ func (r *Reason) UnmarshalText(text []byte) error {
 		}
 	}
 
-	return fmt.Errorf("%.30q is not a reason of RFC 5280", text)
+	return fmt.Errorf("%.30q is not a revocation reason defined in RFC 5280", text)
 }
 
 // MayBeCompromise reports whether the reason is final and does not rule out a compromised key.
@@ -189,7 +189,7 @@ func (c *CRL) mergeDuplicates(seed maphash.Seed, serialHashes []uint64) error {
 	case len(collidingHashes) == 0:
 		return nil
 	case len(collidingHashes) > maxDuplicateSerials:
-		return fmt.Errorf("%d serial numbers appear twice, want at most %d", len(collidingHashes), maxDuplicateSerials)
+		return fmt.Errorf("%d serial numbers appear twice, which exceeds the limit of %d", len(collidingHashes), maxDuplicateSerials)
 	}
 
 	entriesBySerial := map[string]*RevokedEntry{}
@@ -298,10 +298,10 @@ func (e *RevokedEntry) readExtension(id string, critical bool, value cryptobyte.
 			return errors.New("malformed invalidityDate")
 		}
 	case oidCertificateIssuer:
-		return errors.New("certificateIssuer, which only an indirect CRL has")
+		return errors.New("unexpected certificateIssuer, which only an indirect CRL has")
 	default:
 		if critical {
-			return fmt.Errorf("critical extension %s is not understood", id)
+			return fmt.Errorf("unsupported critical extension %s", id)
 		}
 	}
 
@@ -314,7 +314,7 @@ func readEntrySerial(element cryptobyte.String) (der []byte, defects entryDefect
 	original := []byte(element)
 	var serial cryptobyte.String
 	if !element.ReadASN1(&serial, asn1.INTEGER) || len(serial) == 0 || len(serial) > maxSerialSize {
-		return nil, 0, fmt.Errorf("serial number of %d bytes, want 1 to %d", len(serial), maxSerialSize)
+		return nil, 0, fmt.Errorf("serial number has %d bytes, must have 1 to %d", len(serial), maxSerialSize)
 	}
 
 	shortest := shortestInteger(serial)

@@ -57,7 +57,7 @@ func (c *CRL) readExtensions(tbs cryptobyte.String) error {
 func readCRLNumber(value cryptobyte.String, digits *string) error {
 	number := new(big.Int)
 	if !value.ReadASN1Integer(number) || !value.Empty() || number.Sign() < 0 || len(number.Bytes()) > maxCRLNumberSize {
-		return fmt.Errorf("malformed CRL number, want 0 or more in at most %d bytes", maxCRLNumberSize)
+		return fmt.Errorf("malformed CRL number: must be non-negative and at most %d bytes long", maxCRLNumberSize)
 	}
 
 	*digits = number.String()
@@ -88,7 +88,7 @@ func (c *CRL) readExtension(id string, critical bool, value cryptobyte.String) e
 	case oidIssuerAltName:
 	default:
 		if critical {
-			return fmt.Errorf("critical extension %s is not understood", id)
+			return fmt.Errorf("unsupported critical extension %s", id)
 		}
 	}
 
@@ -130,9 +130,9 @@ func (c *CRL) readIssuingDistributionPoint(value cryptobyte.String) error {
 		case present && tag == 3:
 			c.Scope.OnlySomeReasons = true
 		case isTrue && tag == 4:
-			return errors.New("an indirect CRL (indirectCRL), want one of the CA's own certificates")
+			return errors.New("indirect CRLs (indirectCRL) are not supported; the CRL must list the CA's own certificates")
 		case isTrue && tag == 5:
-			return errors.New("a CRL of attribute certificates (onlyContainsAttributeCerts)")
+			return errors.New("CRLs of attribute certificates (onlyContainsAttributeCerts) are not supported")
 		}
 	}
 

@@ -78,7 +78,7 @@ func forEachExtension(
 		}
 
 		if seenOIDs = append(seenOIDs, id); len(seenOIDs) > limit {
-			return fmt.Errorf("more than %d extensions", limit)
+			return fmt.Errorf("too many extensions: the limit is %d", limit)
 		}
 
 		if err := read(id, critical, value); err != nil {
@@ -135,7 +135,7 @@ func (c *Certificate) readExtension(id string, critical bool, value cryptobyte.S
 func (c *Certificate) readBasicConstraints(value cryptobyte.String) error {
 	var sequence cryptobyte.String
 	if !value.ReadASN1(&sequence, asn1.SEQUENCE) || !value.Empty() {
-		return errors.New("not one SEQUENCE")
+		return errors.New("expected a single SEQUENCE")
 	}
 
 	if sequence.PeekASN1Tag(asn1.BOOLEAN) && !sequence.ReadASN1Boolean(&c.IsCA) {
@@ -150,7 +150,7 @@ func (c *Certificate) readBasicConstraints(value cryptobyte.String) error {
 	}
 
 	if !sequence.Empty() {
-		return errors.New("bytes after pathLenConstraint")
+		return errors.New("unexpected bytes after pathLenConstraint")
 	}
 
 	return nil
@@ -159,7 +159,7 @@ func (c *Certificate) readBasicConstraints(value cryptobyte.String) error {
 func (c *Certificate) readKeyUsage(value cryptobyte.String) error {
 	var bits stdasn1.BitString
 	if !value.ReadASN1BitString(&bits) || !value.Empty() {
-		return errors.New("not one BIT STRING")
+		return errors.New("expected a single BIT STRING")
 	}
 
 	for i := range 9 {

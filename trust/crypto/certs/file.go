@@ -42,13 +42,13 @@ func detectFileForm(data []byte) ([]byte, fileForm) {
 // as DER or its base64.
 func ParseFile(data []byte) ([]*Certificate, error) {
 	if len(data) > MaxPEMSize {
-		return nil, fmt.Errorf("parsing a file with certificates: %d bytes, want at most %d", len(data), MaxPEMSize)
+		return nil, fmt.Errorf("parsing a certificate file: size is %d bytes, must be at most %d", len(data), MaxPEMSize)
 	}
 
 	content, form := detectFileForm(data)
 	switch bundle := findBundle(content, form); {
 	case form == formUnknown:
-		return nil, errors.New("parsing a file with certificates: it is neither PEM, DER nor base64 of DER")
+		return nil, errors.New("parsing a certificate file: unknown format, expected PEM, DER or base64-encoded DER")
 	case bundle != nil:
 		return parseBundle(bundle)
 	case form == formPEM:
@@ -76,9 +76,9 @@ func CRLFromFile(data []byte) ([]byte, error) {
 	case block == nil:
 		return nil, trust.Refuse(trust.Malformed, "CRL: the PEM block is incomplete")
 	case block.Type != "X509 CRL":
-		return nil, trust.Refuse(trust.Malformed, "CRL: the PEM block has another type, want X509 CRL")
+		return nil, trust.Refuse(trust.Malformed, "CRL: wrong PEM block type, expected X509 CRL")
 	case bytes.Contains(rest, []byte("-----BEGIN ")):
-		return nil, trust.Refuse(trust.Malformed, "CRL: a second PEM block after the first, want one CRL per file")
+		return nil, trust.Refuse(trust.Malformed, "CRL: unexpected second PEM block; a file must contain only one CRL")
 	case bytes.Count(content, []byte("-----BEGIN ")) > 1:
 		return nil, trust.Refuse(trust.Malformed, "CRL: an earlier PEM block is incomplete")
 	}

@@ -48,11 +48,11 @@ func (c *Certificate) checkCanIssue(casBelow int, opts PathOptions) error {
 	}
 
 	if c.KeyUsagePresent && c.KeyUsage&KeyCertSign == 0 {
-		return fmt.Errorf("%w: its key usage lacks keyCertSign", ErrNotCA)
+		return fmt.Errorf("%w: its key usage does not include keyCertSign", ErrNotCA)
 	}
 
 	if c.PathLen >= 0 && casBelow > c.PathLen {
-		return fmt.Errorf("%w: want at most %d CAs below it, got %d", ErrPathLength, c.PathLen, casBelow)
+		return fmt.Errorf("%w: the issuer allows at most %d CAs below it, but the path has %d", ErrPathLength, c.PathLen, casBelow)
 	}
 
 	return c.checkPathRules(opts)

@@ -92,7 +92,7 @@ func Issue(
 	case !issuer.IsCA || (issuer.KeyUsagePresent && issuer.KeyUsage&KeyCertSign == 0):
 		err = ErrNotCA
 	case issuer.key.sm2 == nil || issuer.key.sm2.ID() != issuerKey.Public().ID():
-		err = errors.New("the signing key is not the one in the CA's certificate")
+		err = errors.New("the signing key does not match the CA's certificate")
 	case t.IsCA && issuer.PathLen == 0:
 		err = fmt.Errorf("%w for a CA: its path length is 0", ErrNotCA)
 	}
@@ -131,7 +131,7 @@ func (t Template) toX509(rand io.Reader, publicKey *sm2sig.PublicKey) (*smx509.C
 	}
 
 	if t.NotAfter <= t.NotBefore {
-		return nil, fmt.Errorf("the validity ends at %v, which is not after its start %v", t.NotAfter, t.NotBefore)
+		return nil, fmt.Errorf("the expiry time %v must be after the start of validity %v", t.NotAfter, t.NotBefore)
 	}
 
 	serial, err := t.serialNumber(rand)
@@ -197,7 +197,7 @@ func (t Template) toX509(rand io.Reader, publicKey *sm2sig.PublicKey) (*smx509.C
 
 	if t.OrganizationCode != "" {
 		if _, ok := parseOrganizationCode([]byte(t.OrganizationCode)); !ok {
-			return nil, errors.New("the organization code has characters other than letters, digits and hyphens")
+			return nil, errors.New("the organization code must contain only letters, digits and hyphens")
 		}
 
 		value, err := stdasn1.MarshalWithParams(t.OrganizationCode, "printable")
@@ -225,7 +225,7 @@ func (t Template) serialNumber(rand io.Reader) (*big.Int, error) {
 
 	serial := new(big.Int).SetBytes(raw)
 	if serial.Sign() == 0 || len(raw) > 20 {
-		return nil, fmt.Errorf("serial number of %d bytes, want a positive number of at most 20", len(raw))
+		return nil, fmt.Errorf("invalid serial number of %d bytes: must be positive and at most 20 bytes long", len(raw))
 	}
 
 	return serial, nil

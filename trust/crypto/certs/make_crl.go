@@ -26,7 +26,7 @@ type CRLTemplate struct {
 // CRLAddresses that ParseCRL rejects.
 func MakeCRL(t CRLTemplate, issuer *Certificate, key *sm2sig.PrivateKey) ([]byte, error) {
 	if issuer.key.sm2 == nil || !issuer.key.sm2.Equal(key.Public()) {
-		return nil, errors.New("making a CRL: the signing key is not the one in the CA's certificate")
+		return nil, errors.New("making a CRL: the signing key does not match the CA's certificate")
 	}
 
 	extensions := [][]byte{

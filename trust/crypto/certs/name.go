@@ -67,14 +67,14 @@ func nameParts(raw []byte) ([]string, error) {
 	var list cryptobyte.String
 	input := cryptobyte.String(raw)
 	if !input.ReadASN1(&list, asn1.SEQUENCE) {
-		return nil, errors.New("not a SEQUENCE")
+		return nil, errors.New("expected a SEQUENCE")
 	}
 
 	var parts []string
 	for !list.Empty() {
 		var set cryptobyte.String
 		if !list.ReadASN1(&set, asn1.SET) {
-			return nil, errors.New("a part is not a SET")
+			return nil, errors.New("a part of the name is not a SET")
 		}
 
 		var values []string

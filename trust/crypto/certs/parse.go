@@ -31,7 +31,7 @@ const maxSerialSize = 64
 // extensions, mismatched algorithm identifiers and trailing bytes.
 func Parse(der []byte) (*Certificate, error) {
 	if len(der) > MaxSize {
-		return nil, fmt.Errorf("parsing a certificate: %d bytes, want at most %d", len(der), MaxSize)
+		return nil, fmt.Errorf("parsing a certificate: size is %d bytes, must be at most %d", len(der), MaxSize)
 	}
 
 	c, err := parseCertificate(bytes.Clone(der))
@@ -47,7 +47,7 @@ func Parse(der []byte) (*Certificate, error) {
 // corrupt block or a block of another type is an error, so that no certificate is silently dropped.
 func ParsePEM(data []byte) ([]*Certificate, error) {
 	if len(data) > MaxPEMSize {
-		return nil, fmt.Errorf("parsing a PEM file: %d bytes, want at most %d", len(data), MaxPEMSize)
+		return nil, fmt.Errorf("parsing a PEM file: size is %d bytes, must be at most %d", len(data), MaxPEMSize)
 	}
 
 	blockCount := bytes.Count(data, []byte("-----BEGIN "))
@@ -59,7 +59,7 @@ func ParsePEM(data []byte) ([]*Certificate, error) {
 		}
 
 		if block.Type != "CERTIFICATE" {
-			return nil, fmt.Errorf("parsing a PEM file: block %d is %.40q, want CERTIFICATE", len(certs)+1, block.Type)
+			return nil, fmt.Errorf("parsing a PEM file: block %d has type %.40q, expected CERTIFICATE", len(certs)+1, block.Type)
 		}
 
 		c, err := Parse(block.Bytes)
@@ -71,11 +71,11 @@ func ParsePEM(data []byte) ([]*Certificate, error) {
 	}
 
 	if len(certs) == 0 {
-		return nil, errors.New("parsing a PEM file: it has no certificate")
+		return nil, errors.New("parsing a PEM file: no certificate found")
 	}
 
 	if len(certs) != blockCount {
-		return nil, fmt.Errorf("parsing a PEM file: %d blocks begin, but only %d are complete", blockCount, len(certs))
+		return nil, fmt.Errorf("parsing a PEM file: found %d blocks, but only %d are complete", blockCount, len(certs))
 	}
 
 	return certs, nil
@@ -116,7 +116,7 @@ func (c *Certificate) parseTBS(tbs cryptobyte.String) (alg cryptobyte.String, er
 		return nil, errors.New("malformed tbsCertificate")
 	case !tbs.ReadOptionalASN1Integer(&version, asn1.Tag(0).Constructed().ContextSpecific(), 0),
 		version < 0, version > 2:
-		return nil, errors.New("malformed version, want v1 to v3")
+		return nil, errors.New("malformed version, expected v1 to v3")
 	case !tbs.ReadASN1(&serial, asn1.INTEGER):
 		return nil, errors.New("malformed serial number")
 	case !tbs.ReadASN1(&alg, asn1.SEQUENCE):
@@ -134,7 +134,7 @@ func (c *Certificate) parseTBS(tbs cryptobyte.String) (alg cryptobyte.String, er
 	case !tbs.ReadOptionalASN1(&extensions, &hasExtensions, asn1.Tag(3).Constructed().ContextSpecific()), !tbs.Empty():
 		return nil, errors.New("malformed extensions, or bytes after them")
 	case hasExtensions && version != 2:
-		return nil, fmt.Errorf("extensions in a v%d certificate", version+1)
+		return nil, fmt.Errorf("a v%d certificate cannot have extensions", version+1)
 	}
 
 	if err := c.readSerial(serial); err != nil {
@@ -165,7 +165,7 @@ func (c *Certificate) parseTBS(tbs cryptobyte.String) (alg cryptobyte.String, er
 
 func (c *Certificate) readSerial(serial []byte) error {
 	if len(serial) == 0 || len(serial) > maxSerialSize {
-		return fmt.Errorf("serial number of %d bytes, want 1 to %d", len(serial), maxSerialSize)
+		return fmt.Errorf("serial number has %d bytes, must have 1 to %d", len(serial), maxSerialSize)
 	}
 
 	shortest := shortestInteger(serial)
@@ -196,7 +196,7 @@ func (c *Certificate) readValidity(validity cryptobyte.String) (err error) {
 	}
 
 	if !validity.Empty() {
-		return errors.New("bytes after the validity")
+		return errors.New("unexpected bytes after the validity")
 	}
 
 	return nil

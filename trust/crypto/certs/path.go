@@ -173,13 +173,13 @@ func (s *pathSearch) extendPath(child *pathStep, issuer *issuer) (parents []*pat
 	return parents, nil
 }
 
-var errNoRoot = errors.New("its chain of certificate issuers does not reach a root")
+var errNoRoot = errors.New("the chain of certificate issuers does not reach a root")
 
 // CheckPath checks the constraints of a path that was assembled from verified segments. It does not
 // verify signatures.
 func CheckPath(path []*Certificate, opts PathOptions) error {
 	if len(path) > MaxPathLength {
-		return fmt.Errorf("%w: %d certificates, at most %d", ErrNoPath, len(path), MaxPathLength)
+		return fmt.Errorf("%w: the path has %d certificates, must have at most %d", ErrNoPath, len(path), MaxPathLength)
 	}
 
 	caCount := 0

@@ -36,9 +36,9 @@ func (e *envelope) parse(
 	var body, outerAlg cryptobyte.String
 	switch {
 	case !input.ReadASN1(&body, asn1.SEQUENCE):
-		return errors.New("no SEQUENCE of known length at the start")
+		return errors.New("expected a SEQUENCE of definite length at the start")
 	case !input.Empty():
-		return fmt.Errorf("%d bytes after its end", len(input))
+		return fmt.Errorf("unexpected data: %d bytes after the end", len(input))
 	case !body.ReadASN1Element((*cryptobyte.String)(&e.rawTBS), asn1.SEQUENCE):
 		return errors.New("malformed " + tbsName)
 	case !body.ReadASN1(&outerAlg, asn1.SEQUENCE):
@@ -53,7 +53,7 @@ func (e *envelope) parse(
 	}
 
 	if !sameAlgorithm(innerAlg, outerAlg) {
-		return errors.New("the signed and the unsigned signature algorithm differ")
+		return errors.New("the signed and unsigned signature algorithms do not match")
 	}
 
 	e.signatureAlg = parseScheme(innerAlg)

@@ -109,11 +109,11 @@ func readRSA(der cryptobyte.String) (_ *rsa.PublicKey, bits int, _ error) {
 	bits = n.BitLen()
 	switch {
 	case bits < minRSABits || bits > maxRSABits:
-		return nil, bits, fmt.Errorf("RSA of %d bits, want %d to %d", bits, minRSABits, maxRSABits)
+		return nil, bits, fmt.Errorf("RSA key has %d bits, must have %d to %d", bits, minRSABits, maxRSABits)
 	case bits%2 == 1 || n.Sign() < 0 || n.Bit(0) == 0:
-		return nil, bits, errors.New("RSA with a modulus that is negative, even, or of an odd number of bits")
+		return nil, bits, errors.New("invalid RSA modulus: it is negative, is even, or has an odd number of bits")
 	case e < minRSAExponent || e > maxRSAExponent || e%2 == 0:
-		return nil, bits, fmt.Errorf("RSA with exponent %d, want an odd one from %d to %d",
+		return nil, bits, fmt.Errorf("RSA exponent is %d, must be an odd number from %d to %d",
 			e, minRSAExponent, maxRSAExponent)
 	}
 

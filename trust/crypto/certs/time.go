@@ -11,7 +11,7 @@ import (
 	"github.com/hutong-project/hutong/trust"
 )
 
-var errInvalidTime = errors.New("neither a UTCTime nor a GeneralizedTime with whole seconds")
+var errInvalidTime = errors.New("expected a UTCTime or a GeneralizedTime with whole seconds")
 
 // readTime reads a UTCTime or GeneralizedTime (RFC 5280, section 4.1.2.5). It also accepts UTC
 // offsets and a UTCTime without seconds, which older CAs write.
@@ -53,7 +53,7 @@ func readTime(s *cryptobyte.String) (trust.Time, error) {
 
 	t = t.Add(-offset)
 	if year := t.Year(); year < 1 || year > 9999 {
-		return 0, fmt.Errorf("year %d", year)
+		return 0, fmt.Errorf("year %d is out of range", year)
 	}
 
 	return trust.TimeOf(t), nil

@@ -26,7 +26,7 @@ var (
 	// ErrKeyAlgorithm is returned when no supported algorithm can use the key.
 	ErrKeyAlgorithm = errors.New("public key is not usable for SM2 or RS256 (RSA of 2048 bits or more)")
 	// ErrCriticalExtension is returned when a critical extension is not understood.
-	ErrCriticalExtension = errors.New("critical extension is not understood")
+	ErrCriticalExtension = errors.New("unsupported critical extension")
 )
 
 // Extended key usage OIDs from RFC 5280.
