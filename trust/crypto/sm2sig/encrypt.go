@@ -23,12 +23,12 @@ const CiphertextOverhead = pointSize + 32
 
 // ErrDecryption is returned when a ciphertext is malformed, altered or encrypted for a different
 // key.
-var ErrDecryption = errors.New("the SM2 ciphertext is malformed, altered or for another key")
+var ErrDecryption = errors.New("the SM2 ciphertext is malformed, altered or encrypted for a different key")
 
 // Encrypt encrypts a non-empty message to k (GB/T 32918.4). It does not authenticate the sender.
 func (k *PublicKey) Encrypt(message []byte, order CiphertextOrder) ([]byte, error) {
 	if k == nil || k.point == nil || len(message) == 0 {
-		return nil, errors.New("encrypting with SM2: want a key and a non-empty message")
+		return nil, errors.New("encrypting with SM2: a key and a non-empty message are required")
 	}
 
 	layout := sm2.C1C3C2

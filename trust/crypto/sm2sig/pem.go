@@ -15,10 +15,10 @@ import (
 
 // ErrPassphrase is returned when decryption fails. CBC is unauthenticated, so a wrong passphrase
 // looks the same as a corrupt file.
-var ErrPassphrase = errors.New("wrong passphrase or damaged file")
+var ErrPassphrase = errors.New("wrong passphrase or corrupt file")
 
 // ErrNotEncrypted is returned for an unencrypted private key.
-var ErrNotEncrypted = errors.New("private key is not encrypted; `openssl pkcs8 -topk8 -iter 100000` encrypts it")
+var ErrNotEncrypted = errors.New("private key is not encrypted; encrypt it with `openssl pkcs8 -topk8 -iter 100000`")
 
 const (
 	encryptedPEMType = "ENCRYPTED PRIVATE KEY"
@@ -113,12 +113,12 @@ func (k *PrivateKey) checkExport(passphrase []byte) error {
 // ErrPassphrase if decryption fails or the passphrase is empty.
 func DecryptPEM(data, passphrase []byte) (*PrivateKey, error) {
 	if len(data) > maxPEMSize {
-		return nil, fmt.Errorf("reading a private key: %d bytes, want at most %d", len(data), maxPEMSize)
+		return nil, fmt.Errorf("reading a private key: size is %d bytes, must be at most %d", len(data), maxPEMSize)
 	}
 
 	block, rest := pem.Decode(data)
 	if block == nil {
-		return nil, errors.New("reading a private key: no PEM block")
+		return nil, errors.New("reading a private key: no PEM block found")
 	}
 
 	switch block.Type {
@@ -126,11 +126,11 @@ func DecryptPEM(data, passphrase []byte) (*PrivateKey, error) {
 	case "PRIVATE KEY", "EC PRIVATE KEY", "SM2 PRIVATE KEY":
 		return nil, fmt.Errorf("reading a private key: %w", ErrNotEncrypted)
 	default:
-		return nil, fmt.Errorf("reading a private key: PEM block of type %.40q, want %q", block.Type, encryptedPEMType)
+		return nil, fmt.Errorf("reading a private key: PEM block has type %.40q, expected %q", block.Type, encryptedPEMType)
 	}
 
 	if len(block.Headers) != 0 || len(bytes.TrimSpace(rest)) != 0 {
-		return nil, errors.New("reading a private key: want one PEM block without headers and nothing after it")
+		return nil, errors.New("reading a private key: expected a single PEM block with no headers and no trailing data")
 	}
 
 	if err := checkEncryption(block.Bytes); err != nil {
@@ -162,7 +162,7 @@ func checkEncryption(der []byte) error {
 
 	var scheme pkcs.PBES2Params
 	if !info.Algorithm.Algorithm.Equal(oidPBES2) {
-		return fmt.Errorf("encryption %s, want PBES2 (%s)", info.Algorithm.Algorithm, oidPBES2)
+		return fmt.Errorf("unsupported encryption scheme %s, expected PBES2 (%s)", info.Algorithm.Algorithm, oidPBES2)
 	}
 
 	if _, err := asn1.Unmarshal(info.Algorithm.Parameters.FullBytes, &scheme); err != nil {
@@ -170,7 +170,7 @@ func checkEncryption(der []byte) error {
 	}
 
 	if !scheme.KeyDerivationFunc.Algorithm.Equal(oidPBKDF2) {
-		return fmt.Errorf("key derivation %s, want PBKDF2 (%s)", scheme.KeyDerivationFunc.Algorithm, oidPBKDF2)
+		return fmt.Errorf("unsupported key derivation function %s, expected PBKDF2 (%s)", scheme.KeyDerivationFunc.Algorithm, oidPBKDF2)
 	}
 
 	var derivation pbkdf2Params
@@ -179,7 +179,7 @@ func checkEncryption(der []byte) error {
 	}
 
 	if derivation.Rounds < 1 || derivation.Rounds > maxRounds {
-		return fmt.Errorf("%d rounds of PBKDF2, want 1 to %d", derivation.Rounds, maxRounds)
+		return fmt.Errorf("PBKDF2 round count is %d, must be 1 to %d", derivation.Rounds, maxRounds)
 	}
 
 	// Without these checks, an unknown algorithm would be reported as a wrong passphrase.

@@ -92,7 +92,7 @@ func (s cryptoSigner) Public() crypto.PublicKey { return s.public.point }
 
 func (s cryptoSigner) Sign(_ io.Reader, message []byte, opts crypto.SignerOpts) ([]byte, error) {
 	if opts != nil && opts.HashFunc() != 0 {
-		return nil, fmt.Errorf("signing with key %s: asked to sign a %s digest, want the message",
+		return nil, fmt.Errorf("signing with key %s: cannot sign a %s digest; pass the full message",
 			s.public.ID().Short(), opts.HashFunc())
 	}
 

@@ -76,7 +76,7 @@ func ParsePublicKey(spki []byte) (*PublicKey, error) {
 func (k *PublicKey) parse(spki []byte) error {
 	if len(spki) != SPKISize {
 		return fmt.Errorf(
-			"reading an SM2 public key: %d bytes, want the %d of a SubjectPublicKeyInfo with an uncompressed point",
+			"reading an SM2 public key: size is %d bytes, expected %d for a SubjectPublicKeyInfo with an uncompressed point",
 			len(spki), SPKISize,
 		)
 	}
@@ -86,7 +86,7 @@ func (k *PublicKey) parse(spki []byte) error {
 	}
 
 	if form := spki[len(spkiPrefix)]; form != 4 {
-		return fmt.Errorf("reading an SM2 public key: point form %#02x, want 0x04 (uncompressed)", form)
+		return fmt.Errorf("reading an SM2 public key: unsupported point form %#02x, expected 0x04 (uncompressed)", form)
 	}
 
 	point, err := sm2.NewPublicKey(spki[len(spkiPrefix):])
@@ -146,11 +146,11 @@ func (k *PublicKey) UnmarshalText(text []byte) error {
 	}
 
 	if want := base64.StdEncoding.EncodedLen(SPKISize); len(text) != want {
-		return fmt.Errorf("reading an SM2 public key: %d characters, want %d of standard base64", len(text), want)
+		return fmt.Errorf("reading an SM2 public key: length is %d characters, expected %d in standard base64", len(text), want)
 	}
 
 	if bytes.ContainsAny(text, "\r\n") { // the decoder would silently skip these
-		return errors.New("reading an SM2 public key: line break inside base64")
+		return errors.New("reading an SM2 public key: unexpected line break inside base64")
 	}
 
 	spki, err := base64.StdEncoding.Strict().AppendDecode(nil, text)

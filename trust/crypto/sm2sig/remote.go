@@ -37,7 +37,7 @@ func (k *PrivateKey) Remote() Remote { return k.remote }
 func (k *PrivateKey) signRemote(message []byte) ([]byte, error) {
 	rs, err := k.remote.Sign(message)
 	if err == nil && !k.public.VerifyRaw(message, rs) {
-		err = fmt.Errorf("%w: its signature is invalid", ErrUnavailable)
+		err = fmt.Errorf("%w: it returned an invalid signature", ErrUnavailable)
 	}
 
 	if err != nil {
@@ -57,7 +57,7 @@ func (k *PrivateKey) decryptRemote(ciphertext []byte, order CiphertextOrder) ([]
 
 	message, err := k.remote.Decrypt(ciphertext)
 	if err == nil && len(message) != size {
-		return nil, fmt.Errorf("%w: it decrypted %d bytes, want %d", ErrUnavailable, len(message), size)
+		return nil, fmt.Errorf("%w: it returned %d bytes of plaintext, expected %d", ErrUnavailable, len(message), size)
 	}
 
 	return message, err
@@ -67,7 +67,7 @@ func (k *PrivateKey) decryptRemote(ciphertext []byte, order CiphertextOrder) ([]
 // a remote key.
 func (k *PrivateKey) Scalar() ([]byte, error) {
 	if k == nil || k.key == nil {
-		return nil, errors.New("exporting a private key: it is not in this process")
+		return nil, errors.New("exporting a private key: the key is not held by this process")
 	}
 
 	return k.key.D.FillBytes(make([]byte, 32)), nil

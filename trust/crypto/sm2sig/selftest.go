@@ -47,7 +47,7 @@ func selfTest(newTable func(point []byte, window int) (*fixedbase.Table, error))
 
 	sig, ok := fixedbase.ParseRaw(mustDecodeHex(sampleSignature))
 	if !ok {
-		return fmt.Errorf("running the self-test: %w: the sample does not parse", ErrSelfTest)
+		return fmt.Errorf("running the self-test: %w: cannot parse the sample", ErrSelfTest)
 	}
 
 	e := [32]byte(mustDecodeHex(sampleDigest))
@@ -78,7 +78,7 @@ func selfTest(newTable func(point []byte, window int) (*fixedbase.Table, error))
 		}
 
 		if sig, ok = fixedbase.ParseDER(der); !ok {
-			return fmt.Errorf("running the self-test: %w: a valid signature does not parse", ErrSelfTest)
+			return fmt.Errorf("running the self-test: %w: cannot parse a valid signature", ErrSelfTest)
 		}
 
 		addChecks(table, e, sig)
@@ -89,7 +89,7 @@ func selfTest(newTable func(point []byte, window int) (*fixedbase.Table, error))
 	for i := range checks {
 		got := checks[i].Table.Verify(&checks[i].Digest, &checks[i].Signature)
 		if got != want[i] || outcomes[i] != want[i] {
-			return fmt.Errorf("running the self-test: %w: signature %d gave %d alone and %d in a batch, want %d",
+			return fmt.Errorf("running the self-test: %w: signature %d gave %d alone and %d in a batch, expected %d",
 				ErrSelfTest, i, got, outcomes[i], want[i])
 		}
 	}
