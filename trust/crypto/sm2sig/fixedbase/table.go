@@ -27,19 +27,19 @@ type Table struct {
 // ms at KeyWindow. It fails if the point is not on the curve.
 func NewTable(point []byte, window int) (*Table, error) {
 	if window < minWindow || window > maxWindow {
-		return nil, fmt.Errorf("making a table of a key: windows of %d bits, want %d to %d",
+		return nil, fmt.Errorf("building a key's table: window width is %d bits, must be %d to %d",
 			window, minWindow, maxWindow)
 	}
 
 	if len(point) != PointSize {
-		return nil, fmt.Errorf("making a table of a key: a point of %d bytes, want %d", len(point), PointSize)
+		return nil, fmt.Errorf("building a key's table: point size is %d bytes, must be %d", len(point), PointSize)
 	}
 
 	x, okX := fromBytes(point[:32])
 	y, okY := fromBytes(point[32:])
 	p := affine{x, y}
 	if !okX || !okY || !p.isOnCurve() {
-		return nil, errors.New("making a table of a key: the point is not on the curve")
+		return nil, errors.New("building a key's table: the point is not on the curve")
 	}
 
 	return newTable(&p, window), nil
