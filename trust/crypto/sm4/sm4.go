@@ -22,7 +22,7 @@ const (
 
 // ErrDecryption is returned when a ciphertext is truncated or altered, or was encrypted with a
 // different key or context.
-var ErrDecryption = errors.New("the SM4-GCM ciphertext is altered or for another key")
+var ErrDecryption = errors.New("the SM4-GCM ciphertext is altered or was encrypted with a different key")
 
 // A Cipher encrypts under one key. It is safe for concurrent use. Nonces are random, so a key may
 // encrypt at most 2^32 messages.
