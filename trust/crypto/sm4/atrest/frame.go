@@ -30,7 +30,7 @@ func hasValidCRC(b []byte) bool {
 }
 
 func alteredError(offset int64) error {
-	return fmt.Errorf("%w: changed or cut off after byte %d", ErrAltered, offset)
+	return fmt.Errorf("%w: changed or truncated after byte %d", ErrAltered, offset)
 }
 
 // frameNonce returns the nonce of a frame, which is its offset in the file. Files only grow, and

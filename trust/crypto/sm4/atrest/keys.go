@@ -66,9 +66,9 @@ var (
 	// purpose.
 	ErrAltered = errors.New("the encrypted data is altered")
 	// ErrMissingKey is returned when the key of the data is missing. The data may be intact.
-	ErrMissingKey = errors.New("no storage key opens the encrypted data")
+	ErrMissingKey = errors.New("no storage key can decrypt the data")
 	// ErrNotEncrypted is returned when data should be encrypted and is not.
-	ErrNotEncrypted = errors.New("the data is not encrypted although there is a storage key")
+	ErrNotEncrypted = errors.New("the data is not encrypted although a storage key is configured")
 )
 
 // A header is magic ‖ key id ‖ check value ‖ salt ‖ tag ‖ CRC.
@@ -171,7 +171,7 @@ func (k *Keys) findSecret(header []byte) (*secret, error) {
 		if s := &k.secrets[i]; bytes.HasPrefix(header, s.headerPrefix) {
 			return s, nil
 		} else if bytes.HasPrefix(header, s.headerPrefix[:checkValueOffset]) {
-			return nil, fmt.Errorf("%w: storage key %s now yields another secret; check its key server", ErrMissingKey, id)
+			return nil, fmt.Errorf("%w: storage key %s now yields a different secret; check its key server", ErrMissingKey, id)
 		}
 	}
 
@@ -211,7 +211,7 @@ func (k *Keys) openHeader(data []byte, purpose string) (fileKey, error) {
 
 	key := s.deriveFileKey(data[saltOffset:tagOffset], purpose)
 	if _, err := key.gcm.Open(nil, frameNonce(0), data[tagOffset:tagOffset+tagSize], data[:tagOffset]); err != nil {
-		return fileKey{}, fmt.Errorf("%w: it is forged or belongs elsewhere", ErrAltered)
+		return fileKey{}, fmt.Errorf("%w: its header is forged or was written for a different purpose", ErrAltered)
 	}
 
 	return key, nil
