@@ -33,14 +33,14 @@ var (
 	omissionFont = Omission{
 		"font",
 		"内嵌字体无法读取或缺字，有文字改用其他字体显示，可能与原件不同。",
-		"An embedded font is unreadable or lacks a glyph. Some text is in another font and may differ from the original.",
+		"An embedded font is unreadable or incomplete. Some text uses a substitute font and may differ from the original.",
 	}
 	omissionPrivateChar = Omission{"private-character", "有字符没有通用字形，以方框和编码表示。",
-		"A character has no agreed shape. A box with its code stands for it."}
+		"A character has no standard glyph. It is shown as a box containing its code."}
 	omissionMisplaced = Omission{
 		"misplaced",
 		"有文字或图像超出页面或自身边界，或没有大小，显示可能与原件不同。",
-		"Some text or image lies outside the page or its own boundary, or has no size. It may differ from the original.",
+		"Text or an image lies outside the page or its own boundary, or has no size. It may differ from the original.",
 	}
 	omissionColor = Omission{
 		"color",
@@ -48,7 +48,7 @@ var (
 		"A gradient, pattern or colour is simplified or left out.",
 	}
 	omissionBrokenPath    = Omission{"path", "有线条无法完整读取。", "A part of a line or shape cannot be read."}
-	omissionTextClip      = Omission{"clip", "有以文字为形状的裁剪未予应用。", "A clip in the shape of text is not applied."}
+	omissionTextClip      = Omission{"clip", "有以文字为形状的裁剪未予应用。", "A text-shaped clipping path is not applied."}
 	omissionUnknownObject = Omission{
 		"object",
 		"本页有未知类型的对象，未予显示。",

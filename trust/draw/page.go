@@ -68,7 +68,7 @@ func (r *pageRenderer) chargeSegments(n int) bool {
 // if its file is missing, unsigned or unreadable.
 func (d *Document) RenderPage(n int) (*Page, error) {
 	if n < 1 || n > len(d.pages) {
-		return nil, trust.Refuse(trust.Malformed, "page %d, want 1 to %d", n, len(d.pages))
+		return nil, trust.Refuse(trust.Malformed, "invalid page number %d, must be 1 to %d", n, len(d.pages))
 	}
 
 	renderer := &pageRenderer{d, &pageTotals{omissions: map[Omission]bool{}, seenImages: map[*Image]bool{}}, resources{}}
@@ -91,7 +91,7 @@ func (d *Document) RenderPage(n int) (*Page, error) {
 	if renderer.isTooLarge() {
 		return nil, trust.Refuse(
 			trust.TooLarge,
-			"page %d has more than %d elements, %d segments, %d pixels, %d bytes of images or %d levels",
+			"page %d has more than %d elements, %d segments, %d pixels, %d bytes of images or %d levels of nesting",
 			n, maxElements, maxSegments, MaxPixels, maxImageBytes, maxNesting,
 		)
 	}
@@ -119,7 +119,7 @@ func (r *pageRenderer) loadPage(entry *node) (content *node, area box, err error
 	}
 
 	if min(area[2], area[3]) < 1 || max(area[2], area[3]) > maxSide {
-		return nil, area, trust.Refuse(trust.Malformed, "the page has no size between 1 and %d mm", maxSide)
+		return nil, area, trust.Refuse(trust.Malformed, "the page's width and height must be between 1 and %d mm", maxSide)
 	}
 
 	return content, area, nil
