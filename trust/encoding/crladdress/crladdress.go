@@ -36,7 +36,7 @@ var defaultPorts = map[string]string{"ldap": "389", "http": "80", "https": "443"
 // LDAP URL, because the entry alone identifies the CRL.
 func Parse(s string) (Address, error) {
 	if len(s) > MaxBytes {
-		return Address{}, fmt.Errorf("an address of %d bytes, want at most %d", len(s), MaxBytes)
+		return Address{}, fmt.Errorf("the address has %d bytes, must have at most %d", len(s), MaxBytes)
 	}
 
 	if _, found := characters.FindUnprintable(s); found || !utf8.ValidString(s) {
@@ -45,14 +45,14 @@ func Parse(s string) (Address, error) {
 
 	scheme, rest, _ := strings.Cut(strings.Trim(s, " "), "://")
 	if scheme = toLowerASCII(scheme); defaultPorts[scheme] == "" {
-		return Address{}, errors.New("want an address that starts with ldap://, http:// or https://")
+		return Address{}, errors.New("the address must start with ldap://, http:// or https://")
 	}
 
 	end := strings.IndexAny(rest+"/", "/?")
 	host := toLowerASCII(rest[:end])
 	rest = strings.TrimPrefix(rest[end:], "/")
 	if !characters.IsHTTPSURL("https://" + host) {
-		return Address{}, errors.New("want a host name or an IP address, with an optional port and without a user")
+		return Address{}, errors.New("the address must have a host name or an IP address, an optional port and no user name")
 	}
 
 	addr := Address{Host: host}
@@ -69,7 +69,7 @@ func Parse(s string) (Address, error) {
 		addr.URL = scheme + "://" + host + "/" + escape(rest)
 		isDN = isDN && scheme == "http" && len(rdns) > 1
 	} else if !isDN && path != "" {
-		return Address{}, errors.New("want the name of an LDAP entry after the host, such as cn=crl1,o=CA,c=CN")
+		return Address{}, errors.New("expected the name of an LDAP entry after the host, such as cn=crl1,o=CA,c=CN")
 	}
 
 	if addr.LDAP = isDN || scheme == "ldap"; addr.LDAP {
