@@ -54,7 +54,7 @@ func New(payloadType string, payload []byte) *Envelope {
 // Parse reads an envelope of at most maxBytes bytes. No signature is verified.
 func Parse(data []byte, maxBytes int) (*Envelope, error) {
 	if len(data) > maxBytes {
-		return nil, fmt.Errorf("reading an envelope: %d bytes, want at most %d", len(data), maxBytes)
+		return nil, fmt.Errorf("reading an envelope: size is %d bytes, must be at most %d", len(data), maxBytes)
 	}
 
 	e := new(Envelope)
@@ -81,11 +81,11 @@ func (e *Envelope) Marshal() ([]byte, error) {
 func (e *Envelope) validate() error {
 	switch {
 	case e.PayloadType == "" || len(e.PayloadType) > maxPayloadType:
-		return fmt.Errorf("payloadType: %d bytes, want 1 to %d", len(e.PayloadType), maxPayloadType)
+		return fmt.Errorf("payloadType: size is %d bytes, must be 1 to %d", len(e.PayloadType), maxPayloadType)
 	case len(e.Payload) == 0:
-		return fmt.Errorf("payload: is empty")
+		return fmt.Errorf("payload: must not be empty")
 	case len(e.Signatures) > MaxSignatures:
-		return fmt.Errorf("signatures: %d, want at most %d", len(e.Signatures), MaxSignatures)
+		return fmt.Errorf("signatures: count is %d, must be at most %d", len(e.Signatures), MaxSignatures)
 	}
 
 	return nil
@@ -110,7 +110,7 @@ func (e *Envelope) Sign(k *sm2sig.PrivateKey) error {
 	id := k.Public().ID().String()
 	otherSigs := slices.DeleteFunc(slices.Clone(e.Signatures), func(s Signature) bool { return s.KeyID == id })
 	if len(otherSigs) >= MaxSignatures {
-		return fmt.Errorf("signing an envelope: it has %d signatures of other keys, want fewer than %d",
+		return fmt.Errorf("signing an envelope: it already has %d signatures by other keys, must have fewer than %d",
 			len(otherSigs), MaxSignatures)
 	}
 
@@ -129,7 +129,7 @@ type Format struct {
 // Refusals: TooLarge, Malformed.
 func (f Format) Parse(raw []byte) (*Envelope, error) {
 	if len(raw) > f.MaxBytes {
-		return nil, trust.Refuse(trust.TooLarge, "%s: %d bytes, want at most %d", f.Name, len(raw), f.MaxBytes)
+		return nil, trust.Refuse(trust.TooLarge, "%s: size is %d bytes, must be at most %d", f.Name, len(raw), f.MaxBytes)
 	}
 
 	e, err := Parse(raw, f.MaxBytes)
@@ -138,7 +138,7 @@ func (f Format) Parse(raw []byte) (*Envelope, error) {
 	}
 
 	if e.PayloadType != f.PayloadType {
-		return nil, trust.BadField(f.Name, "payloadType %.100q, want %q", e.PayloadType, f.PayloadType)
+		return nil, trust.BadField(f.Name, "payloadType is %.100q, expected %q", e.PayloadType, f.PayloadType)
 	}
 
 	return e, nil

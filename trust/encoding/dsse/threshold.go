@@ -21,7 +21,7 @@ type ThresholdError struct {
 
 // Error reports both numbers.
 func (e *ThresholdError) Error() string {
-	return fmt.Sprintf("%d valid signatures of distinct listed keys, want %d", e.Got, e.Want)
+	return fmt.Sprintf("found %d valid signatures by distinct listed keys, but the threshold is %d", e.Got, e.Want)
 }
 
 // Verify checks that at least threshold of the keys signed the envelope, and returns the signers in
@@ -37,12 +37,12 @@ func (e *Envelope) Verify(
 	threshold int,
 ) (signers []trust.KeyID, err error) {
 	if e.PayloadType != payloadType {
-		return nil, fmt.Errorf("verifying an envelope: %w: got %.100q, want %q",
+		return nil, fmt.Errorf("verifying an envelope: %w: got %.100q, expected %q",
 			ErrPayloadType, e.PayloadType, payloadType)
 	}
 
 	if len(e.Signatures) > MaxSignatures {
-		return nil, fmt.Errorf("verifying an envelope: %d signatures, want at most %d",
+		return nil, fmt.Errorf("verifying an envelope: it has %d signatures, must have at most %d",
 			len(e.Signatures), MaxSignatures)
 	}
 
@@ -56,7 +56,7 @@ func (e *Envelope) Verify(
 	}
 
 	if threshold < 1 || threshold > len(keysByID) {
-		return nil, fmt.Errorf("verifying an envelope: threshold %d with %d distinct keys, want 1 to %d",
+		return nil, fmt.Errorf("verifying an envelope: invalid threshold %d for %d distinct keys, must be 1 to %d",
 			threshold, len(keysByID), len(keysByID))
 	}
 
