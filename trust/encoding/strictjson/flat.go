@@ -5,7 +5,7 @@ import (
 	"strings"
 )
 
-var errNotObject = errors.New("reading JSON: not an object")
+var errNotObject = errors.New("reading JSON: expected an object")
 
 // ReadFlat parses an object like ReadValue and appends its fields to dst. It is ten times faster
 // for objects that contain only unescaped strings, integers and booleans. Other input falls back to

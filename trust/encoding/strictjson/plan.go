@@ -49,7 +49,7 @@ func (s shape) String() string {
 	case s == shapeBytes:
 		return "a base64 string"
 	case shapeKinds[s] == 0:
-		return "another value"
+		return "a different kind of value"
 	}
 
 	return shapeKinds[s].String()

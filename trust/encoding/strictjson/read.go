@@ -28,7 +28,7 @@ func (s *scanner) decodeValue(p *typePlan, v reflect.Value) error {
 	}
 
 	if kind == Null {
-		return s.errorf("is null")
+		return s.errorf("must not be null")
 	}
 
 	if p.shape == shapeRaw {
@@ -36,7 +36,7 @@ func (s *scanner) decodeValue(p *typePlan, v reflect.Value) error {
 	}
 
 	if shapeKinds[p.shape] != kind {
-		return s.errorf("is %s, want %s", kind, p.shape)
+		return s.errorf("got %s, expected %s", kind, p.shape)
 	}
 
 	switch p.shape {
@@ -69,7 +69,7 @@ func (s *scanner) readString(targetShape shape, v reflect.Value) error {
 	case shapeText:
 		unmarshaler, ok := v.Addr().Interface().(encoding.TextUnmarshaler)
 		if !ok {
-			return s.errorf("%s can only be written", v.Type())
+			return s.errorf("type %s can only be encoded, not decoded", v.Type())
 		}
 
 		if t, isTime := unmarshaler.(*trust.Time); isTime && s.isRequest {
@@ -102,11 +102,11 @@ func (s *scanner) readRequestTime(content []byte, t *trust.Time) (err error) {
 // checkCoreForm rejects the times and digests that the core formats exclude.
 func (s *scanner) checkCoreForm(value any) error {
 	if t, ok := value.(*trust.Time); ok && *t <= 0 {
-		return s.errorf("%s, want a time after 1970", t)
+		return s.errorf("time %s must be after 1970", t)
 	}
 
 	if d, ok := value.(*trust.Digest); ok && d.IsZero() {
-		return s.errorf("is all zero")
+		return s.errorf("must not be all zeros")
 	}
 
 	return nil
@@ -119,7 +119,7 @@ func isEmpty(v reflect.Value) bool {
 // readBytes accepts only canonical base64. Other decoders skip line breaks or ignore the unused bits.
 func (s *scanner) readBytes(content []byte, v reflect.Value) error {
 	if bytes.ContainsAny(content, "\r\n") {
-		return s.errorf("line break inside base64")
+		return s.errorf("unexpected line break inside base64")
 	}
 
 	b, err := base64.StdEncoding.Strict().AppendDecode(
@@ -127,7 +127,7 @@ func (s *scanner) readBytes(content []byte, v reflect.Value) error {
 		content,
 	)
 	if err != nil {
-		return s.errorf("is not canonical standard base64 with padding: %w", err)
+		return s.errorf("must be canonical standard base64 with padding: %w", err)
 	}
 
 	if v.Kind() == reflect.Slice {
@@ -136,7 +136,7 @@ func (s *scanner) readBytes(content []byte, v reflect.Value) error {
 	}
 
 	if len(b) != v.Len() {
-		return s.errorf("%d bytes, want %d", len(b), v.Len())
+		return s.errorf("size is %d bytes, must be %d", len(b), v.Len())
 	}
 
 	reflect.Copy(v, reflect.ValueOf(b))
@@ -153,7 +153,7 @@ func (s *scanner) scanInteger() (uint64, error) {
 
 	n, err := strconv.ParseUint(text, 10, 64)
 	if err != nil || n > MaxInteger {
-		return 0, s.errorf("want a whole number from 0 to %d in digits alone", uint64(MaxInteger))
+		return 0, s.errorf("must be an integer from 0 to %d, written in digits only", uint64(MaxInteger))
 	}
 
 	return n, nil
@@ -173,7 +173,7 @@ func (s *scanner) readNumber(targetShape shape, v reflect.Value) error {
 	case targetShape == shapeUint && !v.OverflowUint(n):
 		v.SetUint(n)
 	default:
-		return s.errorf("is too large")
+		return s.errorf("the number is too large")
 	}
 
 	return nil
@@ -206,7 +206,7 @@ func (s *scanner) readObject(p *typePlan, v reflect.Value) error {
 		field := v.FieldByIndex(m.index)
 		err := s.decodeValue(m.plan, field)
 		if err == nil && s.isCoreFormat && (m.omitZero || m.omitEmpty) && isEmpty(field) {
-			return s.errorf("is empty; omit the field instead")
+			return s.errorf("must not be empty; omit the field instead")
 		}
 
 		return err
@@ -256,7 +256,7 @@ func (s *scanner) readList(p *typePlan, v reflect.Value) error {
 	err := s.forEachItem(func(i int) error {
 		n = i + 1
 		if p.shape == shapeArray && n > v.Len() {
-			return s.errorf("is one too many, want %d", v.Len())
+			return s.errorf("too many items, expected %d", v.Len())
 		}
 
 		if p.shape == shapeList {
@@ -274,7 +274,7 @@ func (s *scanner) readList(p *typePlan, v reflect.Value) error {
 	case err != nil:
 		return err
 	case p.shape == shapeArray && n < v.Len():
-		return s.errorf("%d items, want %d", n, v.Len())
+		return s.errorf("got %d items, expected %d", n, v.Len())
 	case p.shape == shapeList && n == 0:
 		v.Set(reflect.MakeSlice(v.Type(), 0, 0))
 	}
@@ -291,7 +291,7 @@ func (s *scanner) readRaw(v reflect.Value) error {
 
 	unmarshaler, ok := v.Addr().Interface().(jsonUnmarshaler)
 	if !ok {
-		return s.errorf("%s can only be written", v.Type())
+		return s.errorf("type %s can only be encoded, not decoded", v.Type())
 	}
 
 	if err := unmarshaler.UnmarshalJSON(s.text[start:s.pos]); err != nil {
@@ -312,7 +312,7 @@ func (s *scanner) skipValue() error {
 	switch kind {
 	case Null:
 		if !s.isResponse {
-			return s.errorf("is null")
+			return s.errorf("must not be null")
 		}
 
 		_, err = s.scanLiteral()

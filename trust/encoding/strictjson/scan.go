@@ -64,7 +64,7 @@ func (s *scanner) consume(c byte) bool {
 func (s *scanner) expectEnd() error {
 	s.peek()
 	if s.pos < len(s.text) {
-		return errors.New("text after the end of the value")
+		return errors.New("unexpected text after the end of the value")
 	}
 
 	return nil
@@ -91,7 +91,7 @@ func (s *scanner) peekKind() (Kind, error) {
 		}
 	}
 
-	return 0, s.syntaxErrorf("want a value")
+	return 0, s.syntaxErrorf("expected a value")
 }
 
 // scanLiteral consumes true, false or null.
@@ -103,7 +103,7 @@ func (s *scanner) scanLiteral() (string, error) {
 		}
 	}
 
-	return "", s.syntaxErrorf("want a value")
+	return "", s.syntaxErrorf("expected a value")
 }
 
 // scanNumber consumes a number and returns its literal text.
@@ -138,7 +138,7 @@ func (s *scanner) scanNumber() (string, error) {
 	}
 
 	if !ok {
-		return "", s.syntaxErrorf("want a digit")
+		return "", s.syntaxErrorf("expected a digit")
 	}
 
 	return string(s.text[start:s.pos]), nil
@@ -157,7 +157,7 @@ func (s *scanner) scanString() ([]byte, error) {
 			}
 
 			if !utf8.Valid(content) {
-				return nil, s.syntaxErrorf("bad UTF-8")
+				return nil, s.syntaxErrorf("invalid UTF-8")
 			}
 
 			s.pos++
@@ -172,13 +172,13 @@ func (s *scanner) scanString() ([]byte, error) {
 			decoded = utf8.AppendRune(decoded, r)
 			start = s.pos
 		case c < ' ':
-			return nil, s.syntaxErrorf("control character in a string")
+			return nil, s.syntaxErrorf("unescaped control character in a string")
 		default:
 			s.pos++
 		}
 	}
 
-	return nil, s.syntaxErrorf("the text ends inside a string")
+	return nil, s.syntaxErrorf("unterminated string")
 }
 
 const (
@@ -197,7 +197,7 @@ func (s *scanner) scanEscape() (rune, error) {
 
 	r, ok := s.scanUnicodeEscape()
 	if !ok {
-		return 0, s.syntaxErrorf("unknown escape")
+		return 0, s.syntaxErrorf("invalid escape sequence")
 	}
 
 	if !utf16.IsSurrogate(r) {
@@ -206,7 +206,7 @@ func (s *scanner) scanEscape() (rune, error) {
 
 	low, ok := s.scanUnicodeEscape()
 	if r = utf16.DecodeRune(r, low); !ok || r == utf8.RuneError {
-		return 0, s.syntaxErrorf("half a surrogate pair")
+		return 0, s.syntaxErrorf("incomplete surrogate pair")
 	}
 
 	return r, nil
@@ -235,11 +235,11 @@ func (s *scanner) forEachMember(read func(name []byte) error) error {
 
 	for first := true; !s.consume('}'); first = false {
 		if !first && !s.consume(',') {
-			return s.syntaxErrorf("want a comma or the end of the object")
+			return s.syntaxErrorf("expected a comma or the end of the object")
 		}
 
 		if s.peek() != '"' {
-			return s.syntaxErrorf("want a field name")
+			return s.syntaxErrorf("expected a field name")
 		}
 
 		name, err := s.scanString()
@@ -249,7 +249,7 @@ func (s *scanner) forEachMember(read func(name []byte) error) error {
 
 		s.path = append(s.path, pathStep{name, -1})
 		if !s.consume(':') {
-			return s.syntaxErrorf("want a colon")
+			return s.syntaxErrorf("expected a colon")
 		}
 
 		if err := read(name); err != nil {
@@ -271,7 +271,7 @@ func (s *scanner) forEachItem(read func(i int) error) error {
 
 	for i := 0; !s.consume(']'); i++ {
 		if i > 0 && !s.consume(',') {
-			return s.syntaxErrorf("want a comma or the end of the list")
+			return s.syntaxErrorf("expected a comma or the end of the list")
 		}
 
 		s.path = append(s.path, pathStep{nil, i})
@@ -291,7 +291,7 @@ func (s *scanner) openContainer() error {
 	s.pos++
 	s.depth++
 	if s.depth > MaxDepth {
-		return s.errorf("more than %d levels", MaxDepth)
+		return s.errorf("nesting exceeds %d levels", MaxDepth)
 	}
 
 	return nil

@@ -49,7 +49,7 @@ func UnmarshalResponse(data []byte, v any) error {
 func unmarshal(s scanner, v any) error {
 	target := reflect.ValueOf(v)
 	if target.Kind() != reflect.Pointer || target.IsNil() {
-		return fmt.Errorf("reading JSON into %T: want a non-nil pointer", v)
+		return fmt.Errorf("reading JSON into %T: the target must be a non-nil pointer", v)
 	}
 
 	value := reflect.New(target.Type().Elem()).Elem()
@@ -74,7 +74,7 @@ type Span struct{ Start, End int }
 func ItemSpans(data []byte, member string) (spans []Span, _ error) {
 	s := scanner{text: data}
 	if s.peek() != '{' {
-		return nil, s.syntaxErrorf("want an object")
+		return nil, s.syntaxErrorf("expected an object")
 	}
 
 	err := s.forEachMember(func(name []byte) error {

@@ -48,7 +48,7 @@ var errVersionFound = errors.New("found")
 func readFormatVersion(data []byte) (version uint64, err error) {
 	s := scanner{text: data}
 	if s.peek() != '{' {
-		return 0, s.syntaxErrorf("want an object")
+		return 0, s.syntaxErrorf("expected an object")
 	}
 
 	err = s.forEachMember(func(name []byte) (err error) {

@@ -14,7 +14,7 @@ import (
 	"unicode/utf8"
 )
 
-var errInvalidUTF8 = errors.New("a text is not UTF-8")
+var errInvalidUTF8 = errors.New("a string is not valid UTF-8")
 
 // appendValue appends v, whose plan is p.
 func appendValue(dst []byte, p *typePlan, v reflect.Value) ([]byte, error) {
@@ -88,7 +88,7 @@ func bytesOf(v reflect.Value) []byte {
 func appendRaw(dst []byte, v reflect.Value) ([]byte, error) {
 	marshaler, ok := pointerTo(v).(jsonMarshaler)
 	if !ok {
-		return dst, fmt.Errorf("%s can only be read", v.Type())
+		return dst, fmt.Errorf("type %s can only be decoded, not encoded", v.Type())
 	}
 
 	text, err := marshaler.MarshalJSON()
