@@ -43,7 +43,7 @@ func decode(raw []byte, v any) error {
 	}
 
 	if !bytes.Equal(must(encMode.Marshal(v)), raw) {
-		return trust.Refuse(trust.Malformed, "not in deterministic encoding")
+		return trust.Refuse(trust.Malformed, "the CBOR encoding is not deterministic")
 	}
 
 	return nil
@@ -59,12 +59,12 @@ func encodeWithChecksum(v any) []byte {
 // decodeWithChecksum reads what encodeWithChecksum wrote. v begins with the format version.
 func decodeWithChecksum(fileKind string, raw []byte, maxBytes int, v any) error {
 	if len(raw) > maxBytes {
-		return trust.Refuse(trust.TooLarge, "%d bytes, want at most %d", len(raw), maxBytes)
+		return trust.Refuse(trust.TooLarge, "size is %d bytes, must be at most %d", len(raw), maxBytes)
 	}
 
 	end := len(raw) - trust.HashSize
 	if end < 0 || sm3.Sum(raw[:end]) != trust.Digest(raw[end:]) {
-		return trust.Refuse(trust.DigestMismatch, "wrong checksum: the file is truncated or damaged")
+		return trust.Refuse(trust.DigestMismatch, "checksum mismatch: the file is truncated or corrupt")
 	}
 
 	if err := cborversion.Check(fileKind, raw[:end], FormatVersion); err != nil {
@@ -95,7 +95,7 @@ func (d *Digests) UnmarshalCBOR(item []byte) error {
 	}
 
 	if len(raw)%trust.HashSize != 0 {
-		return fmt.Errorf("digests of %d bytes", len(raw))
+		return fmt.Errorf("invalid digest list: %d bytes is not a multiple of the digest size", len(raw))
 	}
 
 	for digest := range slices.Chunk(raw.Bytes(), trust.HashSize) {
@@ -120,7 +120,7 @@ func (l *Leaves) UnmarshalCBOR(item []byte) error {
 
 	for _, leaf := range *l {
 		if len(leaf) < minLeafBytes || len(leaf) > statuslog.MaxLeafBytes {
-			return fmt.Errorf("a leaf of %d bytes", len(leaf))
+			return fmt.Errorf("invalid leaf size: %d bytes", len(leaf))
 		}
 	}
 

@@ -53,7 +53,7 @@ func ReadPointer(raw []byte) (*Pointer, error) {
 	}
 
 	if f.BaseNumber > statuslog.MaxNumber {
-		return nil, trust.Refuse(trust.Malformed, "pointer to base %d, want at most %d",
+		return nil, trust.Refuse(trust.Malformed, "the pointer's base number is %d, must be at most %d",
 			f.BaseNumber, uint64(statuslog.MaxNumber))
 	}
 
@@ -132,7 +132,7 @@ func ReadManifest(raw []byte) (*Manifest, error) {
 func ReadNamedManifest(name string, raw []byte) (*Manifest, error) {
 	m, err := ReadManifest(raw)
 	if err == nil && m.Name() != name {
-		return nil, trust.Refuse(trust.DigestMismatch, "the file has the content of %s", m.Name())
+		return nil, trust.Refuse(trust.DigestMismatch, "file name mismatch: the content belongs to %s", m.Name())
 	}
 
 	return m, err
@@ -141,13 +141,13 @@ func ReadNamedManifest(name string, raw []byte) (*Manifest, error) {
 func (m *Manifest) validate() error {
 	switch chain := m.National; {
 	case m.Number >= statuslog.MaxNumber || len(m.Provinces) > national.MaxProvinces:
-		return trust.Refuse(trust.Malformed, "number %d with %d provinces", m.Number, len(m.Provinces))
+		return trust.Refuse(trust.Malformed, "the manifest's number (%d) or province count (%d) exceeds its limit", m.Number, len(m.Provinces))
 	case chain == nil && m.IsBase:
-		return trust.Refuse(trust.Malformed, "a base without national lists")
+		return trust.Refuse(trust.Malformed, "the base is missing the national lists")
 	case chain != nil &&
 		(chain.FirstSequence == 0 || chain.FirstSequence > statuslog.MaxNumber || len(chain.Lists) == 0 || len(chain.Lists) > MaxNationalLists ||
 			len(chain.PayloadDigests) != len(chain.Lists) || len(chain.ConflictingLists) > MaxConflictingLists):
-		return trust.Refuse(trust.Malformed, "%d national lists from %d with %d payloads and %d rivals",
+		return trust.Refuse(trust.Malformed, "invalid chain: %d national lists starting at sequence %d, with %d payloads and %d forks",
 			len(chain.Lists), chain.FirstSequence, len(chain.PayloadDigests), len(chain.ConflictingLists))
 	}
 
@@ -159,14 +159,14 @@ func (m *Manifest) validate() error {
 		}
 
 		if i > 0 && m.Provinces[i-1].Code >= p.Code {
-			return trust.Refuse(trust.Malformed, "%s after %s", p.Code, m.Provinces[i-1].Code)
+			return trust.Refuse(trust.Malformed, "provinces are out of order: %s follows %s", p.Code, m.Provinces[i-1].Code)
 		}
 
 		inlineBytes += p.Leaves.TotalBytes()
 	}
 
 	if inlineBytes > MaxInlineBytes {
-		return trust.Refuse(trust.TooLarge, "leaves of %d bytes, want at most %d", inlineBytes, MaxInlineBytes)
+		return trust.Refuse(trust.TooLarge, "inline leaves total %d bytes, must be at most %d", inlineBytes, MaxInlineBytes)
 	}
 
 	return nil
@@ -174,12 +174,12 @@ func (m *Manifest) validate() error {
 
 func (p *Province) validate(isBase bool) error {
 	if _, err := trust.ParseProvince(string(p.Code)); err != nil {
-		return trust.Refuse(trust.Malformed, "%.20q is not a province", p.Code)
+		return trust.Refuse(trust.Malformed, "invalid province code %.20q", p.Code)
 	}
 
 	switch {
 	case isBase && (p.FirstNewLeaf > 0 || len(p.Leaves) > 0):
-		return trust.Refuse(trust.Malformed, "a base with new leaves of %s", p.Code)
+		return trust.Refuse(trust.Malformed, "a base must not contain new leaves, but the entry of %s does", p.Code)
 	case len(p.Head) > head.MaxBytes ||
 		len(p.Edge) > statuslog.MaxPathLength ||
 		len(p.EquivocationProof) > 1 ||
@@ -209,7 +209,7 @@ func (p *Province) ParseHead() (headDoc *head.Document, edge []statuslog.Node, e
 		len(edge) != len(p.Edge) ||
 		p.FirstNewLeaf > size ||
 		(len(p.Leaves) > 0 && p.FirstNewLeaf+uint64(len(p.Leaves)) != size) {
-		return nil, nil, trust.Refuse(trust.Malformed, "the entry of %s does not fit its head", p.Code)
+		return nil, nil, trust.Refuse(trust.Malformed, "the entry of %s does not match its head", p.Code)
 	}
 
 	root := statuslog.EmptyRoot()
@@ -223,7 +223,7 @@ func (p *Province) ParseHead() (headDoc *head.Document, edge []statuslog.Node, e
 	}
 
 	if root != headDoc.Log.Root {
-		return nil, nil, trust.Refuse(trust.RootMismatch, "the subtrees of %s give root %s, its head pins %s",
+		return nil, nil, trust.Refuse(trust.RootMismatch, "root mismatch: the subtrees of %s hash to %s, but its head pins %s",
 			p.Code, root.Short(), headDoc.Log.Root.Short())
 	}
 

@@ -135,7 +135,7 @@ func ParseName(name string) (Name, error) {
 	}
 
 	if parsedName.String() != name {
-		return Name{}, trust.Refuse(trust.Malformed, "%.40q is not the name of a file", name)
+		return Name{}, trust.Refuse(trust.Malformed, "invalid file name %.40q", name)
 	}
 
 	return parsedName, nil

@@ -39,11 +39,11 @@ func ReadDocument(digest trust.Digest, raw []byte) (document []byte, err error) 
 
 	switch {
 	case err != nil:
-		return nil, trust.Refuse(trust.DigestMismatch, "the file is truncated or damaged: %v", err)
+		return nil, trust.Refuse(trust.DigestMismatch, "the file is truncated or corrupt: %v", err)
 	case len(document) > MaxDocumentBytes:
-		return nil, trust.Refuse(trust.TooLarge, "a document of more than %d bytes", MaxDocumentBytes)
+		return nil, trust.Refuse(trust.TooLarge, "the document exceeds %d bytes", MaxDocumentBytes)
 	case sm3.Sum(document) != digest:
-		return nil, trust.Refuse(trust.DigestMismatch, "the file has another document")
+		return nil, trust.Refuse(trust.DigestMismatch, "document digest mismatch")
 	}
 
 	return document, nil
@@ -63,7 +63,7 @@ func (s *Subtree) Marshal() []byte { return must(encMode.Marshal(s)) }
 // Malformed, DigestMismatch.
 func ReadSubtree(node statuslog.Node, raw []byte) (*Subtree, error) {
 	if limit := (Name{Kind: KindSubtree}).MaxBytes(); len(raw) > limit {
-		return nil, trust.Refuse(trust.TooLarge, "%d bytes, want at most %d", len(raw), limit)
+		return nil, trust.Refuse(trust.TooLarge, "size is %d bytes, must be at most %d", len(raw), limit)
 	}
 
 	subtree := new(Subtree)
@@ -74,12 +74,12 @@ func ReadSubtree(node statuslog.Node, raw []byte) (*Subtree, error) {
 	switch rootCount := uint64(len(subtree.Roots)); {
 	case rootCount == 0 && uint64(len(subtree.Leaves)) == 1<<node.Level:
 	case len(subtree.Leaves) > 0 || rootCount < 2 || rootCount > 1<<min(MaxStride, node.Level) || bits.OnesCount64(rootCount) != 1:
-		return nil, trust.Refuse(trust.Malformed, "a subtree of level %d with %d leaves and %d roots",
+		return nil, trust.Refuse(trust.Malformed, "invalid subtree: level %d cannot have %d leaves and %d roots",
 			node.Level, len(subtree.Leaves), rootCount)
 	}
 
 	if subtree.Root(node, node.Level, node.Index) != node.Hash {
-		return nil, trust.Refuse(trust.DigestMismatch, "the file has another subtree")
+		return nil, trust.Refuse(trust.DigestMismatch, "subtree root mismatch")
 	}
 
 	return subtree, nil
@@ -169,7 +169,7 @@ func ReadTruncatedEvents(document []byte) (events []statuslog.Entry, err error) 
 
 	for _, record := range records {
 		if len(record.Authority) > statuslog.MaxAuthorityBytes {
-			return nil, trust.Refuse(trust.Malformed, "a truncated event whose authority has %d bytes",
+			return nil, trust.Refuse(trust.Malformed, "the authority of a truncated event is too long: %d bytes",
 				len(record.Authority))
 		}
 
