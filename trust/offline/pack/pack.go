@@ -92,7 +92,7 @@ func (m *Manifest) Sign(key *sm2sig.PrivateKey) ([]byte, error) {
 		slices.ContainsFunc(m.Parts(), func(r Ref) bool { return r.Size > MaxPartBytes }) {
 		return nil, trust.Refuse(
 			trust.TooLarge,
-			"offline pack: its manifest or a part is too large; choose fewer provinces or authorities",
+			"offline pack: the manifest or a part is too large; choose fewer provinces or authorities",
 		)
 	}
 
@@ -114,7 +114,7 @@ func readManifest(signedManifest []byte) (envelope *dsse.Envelope, manifest Mani
 	}
 
 	if len(manifest.NationalLists) == 0 {
-		return envelope, manifest, trust.Refuse(trust.Malformed, "offline pack: it names no national list")
+		return envelope, manifest, trust.Refuse(trust.Malformed, "offline pack: the manifest must name at least one national list")
 	}
 
 	return envelope, manifest, nil
@@ -122,7 +122,7 @@ func readManifest(signedManifest []byte) (envelope *dsse.Envelope, manifest Mani
 
 func checkSize(raw []byte, limit int) error {
 	if len(raw) > limit {
-		return trust.Refuse(trust.TooLarge, "offline pack: %d bytes, want at most %d", len(raw), limit)
+		return trust.Refuse(trust.TooLarge, "offline pack: size is %d bytes, must be at most %d", len(raw), limit)
 	}
 
 	return nil

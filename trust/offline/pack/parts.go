@@ -58,7 +58,7 @@ func loadPart[T any](store Store, ref Ref, parse func([]byte) (T, error)) (conte
 	case raw == nil:
 		err = trust.Refuse(trust.Incomplete, "offline pack: a part is missing")
 	case RefOf(raw).Digest != ref.Digest:
-		err = trust.Refuse(trust.DigestMismatch, "offline pack: a part is not the one that the manifest pins")
+		err = trust.Refuse(trust.DigestMismatch, "offline pack: a part's digest does not match the manifest")
 	case len(raw) > MaxPartBytes || uint64(len(raw)) != ref.Size:
 		return content, trust.Refuse(
 			trust.DigestMismatch,
@@ -122,7 +122,7 @@ func ReadResponse(raw []byte) (signedManifest []byte, refs []Ref, parts Parts, _
 	if parts = receivedParts.subset(digestsOf(refs)); len(parts) != len(resp.Parts) {
 		return nil, nil, nil, trust.Refuse(
 			trust.DigestMismatch,
-			"offline pack: a part is not the one that the manifest pins",
+			"offline pack: a part's digest does not match the manifest",
 		)
 	}
 

@@ -44,7 +44,7 @@ func readLayer(raw []byte) (parsedLayer, error) {
 		if !addedOK || !removedOK {
 			return parsedLayer{}, trust.Refuse(
 				trust.Malformed,
-				"offline pack: the changes of a set are cut short or out of order",
+				"offline pack: the changes of a set are truncated or out of order",
 			)
 		}
 

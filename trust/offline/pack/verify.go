@@ -70,7 +70,7 @@ func open(signedManifest []byte, store Store, readNational func([]byte) (*nation
 
 	signer, isListed := pack.nationalList.Province(manifest.Signer)
 	if !isListed || national.CheckThreshold(envelope, MediaType, signer.HeadKeys, 1, string(manifest.Signer)) != nil {
-		return nil, trust.Refuse(trust.BadSignature, "offline pack: no head key of %.20q signed it", manifest.Signer)
+		return nil, trust.Refuse(trust.BadSignature, "offline pack: the manifest is not signed by a head key of %.20q", manifest.Signer)
 	}
 
 	if signer.InCompromisedEpoch() {
@@ -125,7 +125,7 @@ func (p *Pack) addProvince(province *Province, entry *national.Province) error {
 	}
 
 	if index.Summary.Digest != headDoc.TrustList.Digest {
-		return trust.Refuse(trust.DigestMismatch, "trust list %s, but the head pins %s",
+		return trust.Refuse(trust.DigestMismatch, "trust list digest mismatch: got %s, but the head pins %s",
 			index.Summary.Digest.Short(), headDoc.TrustList.Digest.Short())
 	}
 
@@ -199,12 +199,12 @@ func (p *Pack) CheckFollows(prev *Pack) error {
 	manifest := &p.manifest
 	prevManifest := &prev.manifest
 	if manifest.Signer != prevManifest.Signer || !p.HasNationalList(prev.nationalList) {
-		return trust.Refuse(trust.NotPinned, "offline pack: want one from %s that continues national list %d",
+		return trust.Refuse(trust.NotPinned, "offline pack: expected a pack from %s that continues national list %d",
 			prevManifest.Signer, prev.nationalList.Sequence)
 	}
 
 	if manifest.IssuedAt < prevManifest.IssuedAt {
-		return trust.Refuse(trust.Rollback, "offline pack of %s after one of %s", manifest.IssuedAt, prevManifest.IssuedAt)
+		return trust.Refuse(trust.Rollback, "offline pack issued at %s is older than the current pack, issued at %s", manifest.IssuedAt, prevManifest.IssuedAt)
 	}
 
 	for province, state := range p.provinces {
@@ -216,7 +216,7 @@ func (p *Pack) CheckFollows(prev *Pack) error {
 		newHead := state.head
 		prevHead := prev.provinces[province].head
 		if newHead.Epoch == prevHead.Epoch && newHead.Sequence < prevHead.Sequence {
-			return trust.Refuse(trust.Rollback, "offline pack: head %d of %s after head %d",
+			return trust.Refuse(trust.Rollback, "offline pack: head %d of %s is older than the current head %d",
 				newHead.Sequence, province, prevHead.Sequence)
 		}
 	}
