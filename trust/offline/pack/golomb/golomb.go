@@ -87,7 +87,7 @@ func Decode(count uint32, code []byte) (Set, error) {
 	}
 
 	if paddingBits := totalBits - r.bitOffset; paddingBits >= 8 || r.read(int(paddingBits)) != 0 {
-		return Set{}, trust.Refuse(trust.Malformed, "set: data after the last subject")
+		return Set{}, trust.Refuse(trust.Malformed, "set: unexpected data after the last subject")
 	}
 
 	return Set{values}, nil
