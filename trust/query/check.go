@@ -49,7 +49,7 @@ func (q *Query) Check() error {
 	}
 
 	operations := []Operation{Search, Info, Compare, Copy, Status, Identity, Consent, Objection, Code}
-	if err := checkField(slices.Contains(operations, q.Operation), "operation", "a known one"); err != nil {
+	if err := checkField(slices.Contains(operations, q.Operation), "operation", "a known value"); err != nil {
 		return err
 	}
 
@@ -143,16 +143,16 @@ func (a *Answer) Check() error {
 	}
 
 	outcomes := []Outcome{Answered, NotFound, NotAllowed, NotProvided, Malformed, Limited, TryLater}
-	if err := checkField(slices.Contains(outcomes, a.Outcome), "outcome", "a known one"); err != nil {
+	if err := checkField(slices.Contains(outcomes, a.Outcome), "outcome", "a known value"); err != nil {
 		return err
 	}
 
 	matches := []Match{"", Same, Different, NoRecord, CannotTell}
-	if err := checkField(slices.Contains(matches, a.Match), "match", "a known one"); err != nil {
+	if err := checkField(slices.Contains(matches, a.Match), "match", "a known value"); err != nil {
 		return err
 	}
 
-	if err := checkField(isCode(a.Reason) && isCode(a.Status), "reason, status", "at most 64 of [a-z0-9-]"); err != nil {
+	if err := checkField(isCode(a.Reason) && isCode(a.Status), "reason, status", "at most 64 characters from [a-z0-9-]"); err != nil {
 		return err
 	}
 
@@ -167,7 +167,7 @@ func (a *Answer) Check() error {
 	return checkField(
 		a.Outcome == Answered || len(a.File)+len(a.Fields)+len(a.Found) == 0,
 		"file, fields, found",
-		"none unless the outcome is answered",
+		"no content unless the outcome is answered",
 	)
 }
 
@@ -176,7 +176,7 @@ func checkField(ok bool, field, expectation string) error {
 		return nil
 	}
 
-	return trust.BadField(field, "want %s", expectation)
+	return trust.BadField(field, "expected %s", expectation)
 }
 
 func checkFormat(format string) error {
@@ -188,7 +188,7 @@ func checkText(field string, maxChars int, texts ...string) error {
 	isControl := func(r rune) bool { return unicode.IsControl(r) || unicode.Is(unicode.Bidi_Control, r) }
 	for _, s := range texts {
 		if !utf8.ValidString(s) || utf8.RuneCountInString(s) > maxChars || strings.ContainsFunc(s, isControl) {
-			return trust.BadField(field, "want at most %d characters of UTF-8 without control characters", maxChars)
+			return trust.BadField(field, "must be at most %d characters of UTF-8 without control characters", maxChars)
 		}
 	}
 

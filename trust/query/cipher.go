@@ -106,7 +106,7 @@ func (c *Cipher) OpenAnswer(m, request *Message, homeList *list.List) (a Answer,
 
 func (q *Query) checkForProvinces(requester, home trust.Province) error {
 	if q.From != requester || q.Home != home {
-		return trust.Refuse(trust.ForeignProvince, "want a query from %s to %s", requester, home)
+		return trust.Refuse(trust.ForeignProvince, "province mismatch: expected a query from %s to %s", requester, home)
 	}
 
 	return q.Check()
@@ -114,13 +114,13 @@ func (q *Query) checkForProvinces(requester, home trust.Province) error {
 
 func (c *Cipher) encryptAndSign(content any, queryDigest trust.Digest, recipientList *list.List) (*Message, error) {
 	if c.signingKey == nil || recipientList.EncryptionKey == nil {
-		return nil, trust.Refuse(trust.UnknownKey, "want an operator key of %s and an encryption key of %s",
+		return nil, trust.Refuse(trust.UnknownKey, "missing key: encryption requires an operator key of %s and an encryption key of %s",
 			c.localProvince, recipientList.Province)
 	}
 
 	plaintext, err := strictjson.Marshal(content)
 	if err != nil {
-		return nil, trust.Refuse(trust.Malformed, "the content has no JSON form") // err may quote the content
+		return nil, trust.Refuse(trust.Malformed, "cannot encode the content as JSON") // err may quote the content
 	}
 
 	plaintext = append(plaintext, bytes.Repeat([]byte{' '}, paddingBlock-len(plaintext)%paddingBlock)...)
@@ -150,11 +150,11 @@ func (c *Cipher) encryptAndSign(content any, queryDigest trust.Digest, recipient
 
 func (c *Cipher) verifyAndDecrypt(msg *Message, queryDigest trust.Digest, senderList *list.List, content any) error {
 	if msg.Recipient != c.localProvince {
-		return trust.Refuse(trust.ForeignProvince, "message to %s, want to %s", msg.Recipient, c.localProvince)
+		return trust.Refuse(trust.ForeignProvince, "the message is addressed to %s, expected %s", msg.Recipient, c.localProvince)
 	}
 
 	if msg.header.QueryDigest != queryDigest {
-		return trust.Refuse(trust.DigestMismatch, "the message belongs to another exchange")
+		return trust.Refuse(trust.DigestMismatch, "the message belongs to a different exchange")
 	}
 
 	if err := msg.checkSigned(senderList); err != nil {

@@ -84,14 +84,14 @@ func (a *Answer) ShownLicences() ([]Shown, error) {
 
 	var body CodeAnswer
 	if strictjson.Unmarshal(a.Body, &body) != nil {
-		return nil, trust.BadField("body", "want the licences of a code")
+		return nil, trust.BadField("body", "expected the licences that the code stands for")
 	}
 
 	n := len(body.Licences)
 	err := checkField(
 		n <= MaxShownLicences && (n > 0) == (a.Match == "" || a.Match == Same),
 		"licences",
-		"1 to 32, or none without a match",
+		"1 to 32 entries, or none if the holder does not match",
 	)
 	if err != nil {
 		return nil, err
@@ -123,12 +123,12 @@ func (s *Shown) validate() error {
 	}
 
 	isStatus := characters.ConsistsOf(s.Status, characters.Lower+"-", maxCodeBytes)
-	if err := checkField(isStatus, "status", "at most 64 of [a-z-]"); err != nil {
+	if err := checkField(isStatus, "status", "at most 64 characters from [a-z-]"); err != nil {
 		return err
 	}
 
 	isReason := s.Reason == "" || characters.ConsistsOf(s.Reason, characters.Lower+"-", maxCodeBytes)
-	if err := checkField(isReason, "reason", "at most 64 of [a-z-]"); err != nil {
+	if err := checkField(isReason, "reason", "at most 64 characters from [a-z-]"); err != nil {
 		return err
 	}
 

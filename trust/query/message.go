@@ -52,7 +52,7 @@ func ReadMessage(raw []byte) (*Message, error) {
 	msg := &Message{Raw: raw}
 	paddedSize := len(raw) - headerSize - sm4.Overhead - signatureSize
 	if paddedSize <= 0 || paddedSize%paddingBlock != 0 {
-		return nil, trust.Refuse(trust.Malformed, "an encrypted message cannot have %d bytes", len(raw))
+		return nil, trust.Refuse(trust.Malformed, "invalid size for an encrypted message: %d bytes", len(raw))
 	}
 
 	if _, err := binary.Decode(raw, binary.BigEndian, &msg.header); err != nil || string(msg.header.Magic[:]) != magic {
@@ -65,13 +65,13 @@ func ReadMessage(raw []byte) (*Message, error) {
 	}
 
 	if len(raw) > limit {
-		return nil, trust.Refuse(trust.TooLarge, "encrypted message of %d bytes, want at most %d", len(raw), limit)
+		return nil, trust.Refuse(trust.TooLarge, "encrypted message size is %d bytes, must be at most %d", len(raw), limit)
 	}
 
 	msg.Sender = trust.Province(msg.header.From[:])
 	msg.Recipient = trust.Province(msg.header.To[:])
 	if !msg.Sender.Valid() || !msg.Recipient.Valid() {
-		return nil, trust.Refuse(trust.Malformed, "encrypted message from %q to %q, want province codes", msg.Sender, msg.Recipient)
+		return nil, trust.Refuse(trust.Malformed, "invalid province code in an encrypted message from %q to %q", msg.Sender, msg.Recipient)
 	}
 
 	return msg, nil
@@ -81,7 +81,7 @@ func ReadMessage(raw []byte) (*Message, error) {
 // ForeignProvince, UnknownKey, BadSignature.
 func (m *Message) checkSigned(senderList *list.List) error {
 	if m.Sender != senderList.Province {
-		return trust.Refuse(trust.ForeignProvince, "message from %s, want from %s", m.Sender, senderList.Province)
+		return trust.Refuse(trust.ForeignProvince, "the message is from %s, expected %s", m.Sender, senderList.Province)
 	}
 
 	key := findOperatorKey(senderList, m.header.SignerKeyID)
@@ -90,7 +90,7 @@ func (m *Message) checkSigned(senderList *list.List) error {
 	}
 
 	if !key.VerifyRaw(m.signedBytes(), m.Raw[len(m.signedBytes()):]) {
-		return trust.Refuse(trust.BadSignature, "message from %s", m.Sender)
+		return trust.Refuse(trust.BadSignature, "invalid signature on the message from %s", m.Sender)
 	}
 
 	return nil
