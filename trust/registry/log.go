@@ -58,7 +58,7 @@ func (v *View) CheckLogComplete(province trust.Province, now trust.Time) error {
 	}
 
 	if part != PartNone {
-		return trust.Refuse(trust.NotReady, "this node has no complete status log of %s: %s", province, part)
+		return trust.Refuse(trust.NotReady, "this node does not have the complete status log of %s: %s", province, part)
 	}
 
 	return nil
