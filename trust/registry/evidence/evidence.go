@@ -59,7 +59,7 @@ type Proof struct {
 // UnsupportedVersion, Malformed.
 func Read(raw []byte) (*File, error) {
 	if len(raw) > MaxBytes {
-		return nil, trust.Refuse(trust.TooLarge, "evidence: %d bytes, want at most %d", len(raw), MaxBytes)
+		return nil, trust.Refuse(trust.TooLarge, "evidence: size is %d bytes, must be at most %d", len(raw), MaxBytes)
 	}
 
 	f := new(File)
@@ -68,7 +68,7 @@ func Read(raw []byte) (*File, error) {
 	}
 
 	if len(f.Proofs) > MaxProofs {
-		return nil, trust.Refuse(trust.TooLarge, "evidence: %d proofs, want at most %d", len(f.Proofs), MaxProofs)
+		return nil, trust.Refuse(trust.TooLarge, "evidence: the file has %d proofs, must have at most %d", len(f.Proofs), MaxProofs)
 	}
 
 	for i, p := range f.Proofs {
@@ -87,11 +87,11 @@ func (p *Proof) checkForm() error {
 	switch p.Kind {
 	case KindHeads, KindLeaves, KindNationalLists:
 	default:
-		return trust.Refuse(trust.Malformed, "kind %.20q, want %s, %s or %s", p.Kind, KindHeads, KindLeaves, KindNationalLists)
+		return trust.Refuse(trust.Malformed, "unknown kind %.20q, expected %s, %s or %s", p.Kind, KindHeads, KindLeaves, KindNationalLists)
 	}
 
 	if (p.Kind == KindNationalLists) != (p.Province == "") {
-		return trust.Refuse(trust.Malformed, "a proof of kind %s with province %q", p.Kind, p.Province)
+		return trust.Refuse(trust.Malformed, "a proof of kind %s cannot have province %q", p.Kind, p.Province)
 	}
 
 	if (p.Kind == KindLeaves) != (p.Fork != nil) {
@@ -99,7 +99,7 @@ func (p *Proof) checkForm() error {
 	}
 
 	if f := p.Fork; f != nil && (len(f.A.Path) > statuslog.MaxPathLength || len(f.B.Path) > statuslog.MaxPathLength) {
-		return trust.Refuse(trust.TooLarge, "a path of %d hashes, want at most %d",
+		return trust.Refuse(trust.TooLarge, "a Merkle path has %d hashes, must have at most %d",
 			max(len(f.A.Path), len(f.B.Path)), statuslog.MaxPathLength)
 	}
 
@@ -158,7 +158,7 @@ func DescribeContradiction(a, b *head.Document, fork *statuslog.Fork) (descripti
 	if a.Province != b.Province || a.Epoch != b.Epoch {
 		return "", trust.Refuse(
 			trust.Malformed,
-			"heads of epoch %d of %s and of epoch %d of %s prove nothing against each other",
+			"heads from epoch %d of %s and epoch %d of %s cannot contradict each other",
 			a.Epoch, a.Province, b.Epoch, b.Province,
 		)
 	}
