@@ -104,7 +104,7 @@ func ReadCompact(data []byte) (*Document, error) {
 	}
 
 	if len(data) > MaxBytes {
-		return nil, trust.Refuse(trust.TooLarge, "compact head: %d bytes, want at most %d", len(data), MaxBytes)
+		return nil, trust.Refuse(trust.TooLarge, "compact head: size is %d bytes, must be at most %d", len(data), MaxBytes)
 	}
 
 	var c compactHead
@@ -114,7 +114,7 @@ func ReadCompact(data []byte) (*Document, error) {
 
 	canonical, err := compactEncoding.Marshal(&c)
 	if err != nil || !bytes.Equal(canonical, data) {
-		return nil, trust.Refuse(trust.Malformed, "compact head is not in deterministic encoding")
+		return nil, trust.Refuse(trust.Malformed, "compact head is not deterministically encoded")
 	}
 
 	raw, err := c.marshalEnvelope()

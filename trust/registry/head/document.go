@@ -47,7 +47,7 @@ func Read(raw []byte) (*Document, error) {
 // before signing it.
 func ReadPayload(payload []byte) (*Head, error) {
 	if len(payload) > MaxBytes {
-		return nil, trust.Refuse(trust.TooLarge, "head: %d bytes, want at most %d", len(payload), MaxBytes)
+		return nil, trust.Refuse(trust.TooLarge, "head: size is %d bytes, must be at most %d", len(payload), MaxBytes)
 	}
 
 	probe.Record(probe.StepParse, payload)
@@ -85,15 +85,15 @@ func SignPayload(payload []byte, key *sm2sig.PrivateKey) ([]byte, error) {
 func (h *Head) validate() error {
 	switch {
 	case !h.Province.Valid():
-		return trust.BadField("province", "%.20q has no known form", h.Province)
+		return trust.BadField("province", "invalid value %.20q", h.Province)
 	case h.Epoch < 1:
-		return trust.BadField("epoch", "0, want at least 1")
+		return trust.BadField("epoch", "is 0, must be at least 1")
 	case h.Sequence < 1:
-		return trust.BadField("sequence", "0, want at least 1")
+		return trust.BadField("sequence", "is 0, must be at least 1")
 	case h.TrustList.Number < 1:
-		return trust.BadField("trustList", "version 0 names no list")
+		return trust.BadField("trustList", "version is 0, must be at least 1")
 	case h.NationalList.Sequence < 1:
-		return trust.BadField("nationalList", "sequence 0 names no list")
+		return trust.BadField("nationalList", "sequence is 0, must be at least 1")
 	}
 
 	if _, err := h.decodeHeartbeats(); err != nil {

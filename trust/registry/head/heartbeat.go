@@ -65,7 +65,7 @@ func (h *Head) decodeHeartbeats() (heartbeats []HeartbeatTimes, err error) {
 	if !ok || !bytes.Equal(EncodeHeartbeats(h.Issued, heartbeats), h.Heartbeats) {
 		return nil, trust.BadField(
 			"heartbeats",
-			"want the times of at most %d authorities, after 1970 and in the shortest encoding",
+			"must hold the times of at most %d authorities, all after 1970 and in the shortest encoding",
 			list.MaxHeartbeatIntervals,
 		)
 	}

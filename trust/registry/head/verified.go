@@ -40,7 +40,7 @@ func (v *Verified) Document() *Document { return v.doc }
 // Refusals: ForeignProvince, UnknownKey (no signature names a listed key), BadSignature.
 func (d *Document) Verify(entry *national.Province, prevResult *Verified) (*Verified, error) {
 	if d.Province != entry.Code {
-		return nil, trust.Refuse(trust.ForeignProvince, "head of %s, want of %s", d.Province, entry.Code)
+		return nil, trust.Refuse(trust.ForeignProvince, "the head belongs to %s, expected %s", d.Province, entry.Code)
 	}
 
 	if prevResult != nil &&
@@ -92,11 +92,11 @@ func (d *Document) signatureRefusal(entry *national.Province) error {
 	for _, s := range d.envelope.Signatures {
 		for _, k := range entry.HeadKeys {
 			if s.KeyID == k.Key.ID().String() {
-				return trust.Refuse(trust.BadSignature, "head %d of %s: the signature of key %s does not verify",
+				return trust.Refuse(trust.BadSignature, "head %d of %s: the signature of key %s is invalid",
 					d.Sequence, d.Province, k.Key.ID().Short())
 			}
 		}
 	}
 
-	return trust.Refuse(trust.UnknownKey, "head %d of %s has no signature by a listed head key", d.Sequence, d.Province)
+	return trust.Refuse(trust.UnknownKey, "head %d of %s is not signed by a listed head key", d.Sequence, d.Province)
 }
