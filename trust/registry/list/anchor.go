@@ -19,7 +19,7 @@ func (a *Anchor) fieldPath() string {
 // validate validates an anchor, except for its certificate and status keys.
 func (a *Anchor) validate() error {
 	if !isValidID(a.ID) {
-		return trust.BadField("anchors", "id %.70q, want 1 to %d of a-z, 0-9, dot and hyphen", a.ID, MaxIDBytes)
+		return trust.BadField("anchors", "invalid id %.70q: must be 1 to %d characters from a-z, 0-9, dot and hyphen", a.ID, MaxIDBytes)
 	}
 
 	path := a.fieldPath()
@@ -75,7 +75,7 @@ func checkRoles(path string, roles []Role) error {
 // checkSet checks that there are at most maxCount members, and that all are valid and distinct.
 func checkSet[T ~string](path string, members []T, maxCount int, isValid func(T) bool) error {
 	if len(members) > maxCount {
-		return trust.BadField(path, "%d entries, want at most %d", len(members), maxCount)
+		return trust.BadField(path, "has %d entries, must have at most %d", len(members), maxCount)
 	}
 
 	seen := make(map[T]bool, len(members))
@@ -96,16 +96,16 @@ func checkSet[T ~string](path string, members []T, maxCount int, isValid func(T)
 
 func (a *Anchor) checkStatus() error {
 	if len(a.History) > MaxHistory {
-		return trust.BadField(a.fieldPath()+".history", "%d periods, want at most %d", len(a.History), MaxHistory)
+		return trust.BadField(a.fieldPath()+".history", "has %d periods, must have at most %d", len(a.History), MaxHistory)
 	}
 
 	var prevStartTime trust.Time
 	for _, period := range a.statusPeriods() {
 		switch {
 		case period.Status != Granted && period.Status != Suspended && period.Status != Withdrawn:
-			return trust.BadField(a.fieldPath(), "status %.20q, want %s, %s or %s", period.Status, Granted, Suspended, Withdrawn)
+			return trust.BadField(a.fieldPath(), "unknown status %.20q, expected %s, %s or %s", period.Status, Granted, Suspended, Withdrawn)
 		case period.Since <= prevStartTime:
-			return trust.InconsistentField(a.fieldPath(), "%s since %s, want later than %s", period.Status, period.Since, prevStartTime)
+			return trust.InconsistentField(a.fieldPath(), "status %s starts at %s, must start after %s", period.Status, period.Since, prevStartTime)
 		}
 
 		if err := national.CheckReason(a.fieldPath()+".reason", period.Reason); err != nil {
@@ -118,9 +118,9 @@ func (a *Anchor) checkStatus() error {
 	isCompromised := !a.CompromisedSince.IsZero()
 	switch {
 	case isCompromised && a.LastTrustedIndex == nil:
-		return trust.InconsistentField(a.fieldPath(), "compromisedSince without lastTrustedIndex")
+		return trust.InconsistentField(a.fieldPath(), "compromisedSince requires lastTrustedIndex")
 	case !isCompromised && a.LastTrustedIndex != nil:
-		return trust.InconsistentField(a.fieldPath(), "lastTrustedIndex without compromisedSince")
+		return trust.InconsistentField(a.fieldPath(), "lastTrustedIndex requires compromisedSince")
 	}
 
 	return nil
@@ -128,21 +128,21 @@ func (a *Anchor) checkStatus() error {
 
 func (a *Anchor) checkStatusSigner() error {
 	if a.StatusSigner != SignerSelf && a.StatusSigner != SignerOperator {
-		return trust.BadField(a.fieldPath()+".statusSigner", "%.20q, want %s or %s",
+		return trust.BadField(a.fieldPath()+".statusSigner", "unknown value %.20q, expected %s or %s",
 			a.StatusSigner, SignerSelf, SignerOperator)
 	}
 
 	switch coverage := a.StatusCoverage; {
 	case coverage.Kind != CoverageLog && coverage.Kind != CoverageNone:
-		return trust.BadField(a.fieldPath()+".statusCoverage.kind", "%.20q, want %s or %s", coverage.Kind, CoverageLog, CoverageNone)
+		return trust.BadField(a.fieldPath()+".statusCoverage.kind", "unknown value %.20q, expected %s or %s", coverage.Kind, CoverageLog, CoverageNone)
 	case coverage.Kind == CoverageLog && coverage.Since.IsZero():
-		return trust.InconsistentField(a.fieldPath()+".statusCoverage", "log without a since")
+		return trust.InconsistentField(a.fieldPath()+".statusCoverage", "since is required when the kind is log")
 	case coverage.Kind == CoverageNone && !coverage.Since.IsZero():
-		return trust.InconsistentField(a.fieldPath()+".statusCoverage", "none with a since")
+		return trust.InconsistentField(a.fieldPath()+".statusCoverage", "since must not be set when the kind is none")
 	case coverage.Kind == CoverageNone && coverage.Interval != 0:
-		return trust.InconsistentField(a.fieldPath()+".statusCoverage", "none with an interval")
+		return trust.InconsistentField(a.fieldPath()+".statusCoverage", "interval must not be set when the kind is none")
 	case coverage.Interval != 0 && (coverage.Interval < MinHeartbeatSeconds || coverage.Interval > MaxHeartbeatSeconds):
-		return trust.BadField(a.fieldPath()+".statusCoverage.interval", "%d s, want %d to %d",
+		return trust.BadField(a.fieldPath()+".statusCoverage.interval", "is %d s, must be %d to %d",
 			coverage.Interval, MinHeartbeatSeconds, MaxHeartbeatSeconds)
 	}
 
@@ -150,7 +150,7 @@ func (a *Anchor) checkStatusSigner() error {
 		(len(a.StatusKeys) > 0 || a.StatusSigner != SignerSelf || a.StatusCoverage.Kind != CoverageNone) {
 		return trust.InconsistentField(
 			a.fieldPath(),
-			"a copyMaker states no status: want no status keys, the signer self and the coverage none",
+			"a copyMaker does not report statuses: it must have no status keys, statusSigner must be self, and statusCoverage must be none",
 		)
 	}
 

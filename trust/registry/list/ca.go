@@ -19,12 +19,12 @@ func (a *Anchor) checkCA() error {
 	case grantCount > 0 || a.StatusSigner != SignerSelf || a.StatusCoverage.Kind != CoverageNone:
 		return trust.InconsistentField(
 			a.fieldPath(),
-			"the role ca only links paths: want no subjects, types, formats or status keys, the signer self and the coverage none",
+			"the role ca only links certificate paths: it must have no subjects, types, formats or status keys, statusSigner must be self, and statusCoverage must be none",
 		)
 	case !a.CompromisedSince.IsZero():
 		return trust.InconsistentField(
 			a.fieldPath(),
-			"the role ca has no compromisedSince, which would stop nothing: mark the anchors below it, or import the CRL that revokes it",
+			"the role ca cannot have compromisedSince, because it would have no effect; mark the anchors below the CA, or import the CRL that revokes it",
 		)
 	}
 

@@ -64,7 +64,7 @@ func (l *List) validate() error {
 	}
 
 	if len(l.Anchors) > MaxAnchors {
-		return trust.BadField("anchors", "%d, want at most %d", len(l.Anchors), MaxAnchors)
+		return trust.BadField("anchors", "has %d entries, must have at most %d", len(l.Anchors), MaxAnchors)
 	}
 
 	keyPaths := make(map[trust.KeyID]string)
@@ -76,7 +76,7 @@ func (l *List) validate() error {
 	for i := range l.Anchors {
 		anchor := &l.Anchors[i]
 		if i > 0 && l.Anchors[i-1].ID >= anchor.ID {
-			return trust.BadField(anchor.fieldPath(), "follows %.64q, want unique ascending ids", l.Anchors[i-1].ID)
+			return trust.BadField(anchor.fieldPath(), "follows %.64q, but ids must be unique and in ascending order", l.Anchors[i-1].ID)
 		}
 
 		if err := anchor.validate(); err != nil {
@@ -102,17 +102,17 @@ func (l *List) validate() error {
 func (l *List) checkHeader() error {
 	switch {
 	case !l.Province.Valid():
-		return trust.BadField("province", "%.20q has no known form", l.Province)
+		return trust.BadField("province", "invalid value %.20q", l.Province)
 	case l.Epoch < 1:
-		return trust.BadField("epoch", "0, want at least 1")
+		return trust.BadField("epoch", "is 0, must be at least 1")
 	case l.Number < 1 || l.Number > strictjson.MaxInteger:
-		return trust.BadField("version", "%d, want 1 to %d", l.Number, uint64(strictjson.MaxInteger))
+		return trust.BadField("version", "is %d, must be 1 to %d", l.Number, uint64(strictjson.MaxInteger))
 	case l.Number == 1 && !l.Previous.IsZero():
-		return trust.InconsistentField("previous", "is set in list 1, the first of its epoch")
+		return trust.InconsistentField("previous", "must not be set in list 1, the first of its epoch")
 	case l.Number > 1 && l.Previous.IsZero():
 		return trust.InconsistentField("previous", "is missing in list %d", l.Number)
 	case l.NextUpdate <= l.Issued:
-		return trust.InconsistentField("nextUpdate", "%s is not after issued %s", l.NextUpdate, l.Issued)
+		return trust.InconsistentField("nextUpdate", "%s must be after the issue time %s", l.NextUpdate, l.Issued)
 	}
 
 	return nil
@@ -121,17 +121,17 @@ func (l *List) checkHeader() error {
 // checkSupplyPoints checks the syntax of the addresses. It does not resolve them.
 func checkSupplyPoints(points []string) error {
 	if len(points) > MaxSupplyPoints {
-		return trust.BadField("supplyPoints", "%d, want at most %d", len(points), MaxSupplyPoints)
+		return trust.BadField("supplyPoints", "has %d entries, must have at most %d", len(points), MaxSupplyPoints)
 	}
 
 	for i, point := range points {
 		path := fmt.Sprintf("supplyPoints[%d]", i)
 		if len(point) > MaxURLBytes {
-			return trust.BadField(path, "%d bytes, want at most %d", len(point), MaxURLBytes)
+			return trust.BadField(path, "size is %d bytes, must be at most %d", len(point), MaxURLBytes)
 		}
 
 		if !characters.IsHTTPSURL(point) {
-			return trust.BadField(path, "%.100q, want an https address without user and fragment", point)
+			return trust.BadField(path, "invalid address %.100q: must be an https URL without user information or a fragment", point)
 		}
 
 		if slices.Contains(points[:i], point) {
@@ -146,12 +146,12 @@ func checkSupplyPoints(points []string) error {
 // authorities.
 func checkStatusKeys(path string, keys []StatusKey, keyPaths map[trust.KeyID]string) error {
 	if len(keys) > MaxStatusKeys {
-		return trust.BadField(path, "%d keys, want at most %d", len(keys), MaxStatusKeys)
+		return trust.BadField(path, "has %d keys, must have at most %d", len(keys), MaxStatusKeys)
 	}
 
 	for i, k := range keys {
 		if k.Until != nil && k.From >= *k.Until {
-			return trust.InconsistentField(fmt.Sprintf("%s[%d]", path, i), "from %d is not below until %d", k.From, *k.Until)
+			return trust.InconsistentField(fmt.Sprintf("%s[%d]", path, i), "from (%d) must be less than until (%d)", k.From, *k.Until)
 		}
 
 		if otherPath, ok := keyPaths[k.Key.ID()]; ok {

@@ -42,7 +42,7 @@ func (l *List) CounterFieldsOf(credentialType string) []string {
 func (c CounterFields) Check() error {
 	path := fmt.Sprintf("counter[%.40q]", c.Type)
 	if !national.IsValidType(c.Type) || len(c.Fields) == 0 {
-		return trust.BadField(path, "want a credential type and at least one field")
+		return trust.BadField(path, "must have a credential type and at least one field")
 	}
 
 	lowerNames := make([]string, len(c.Fields))
@@ -80,12 +80,12 @@ func lowerASCII(s string) string {
 
 func checkCounterFields(entries []CounterFields) error {
 	if len(entries) > MaxCredentialTypes {
-		return trust.BadField("counter", "%d entries, want at most %d", len(entries), MaxCredentialTypes)
+		return trust.BadField("counter", "has %d entries, must have at most %d", len(entries), MaxCredentialTypes)
 	}
 
 	for i, c := range entries {
 		if i > 0 && entries[i-1].Type >= c.Type {
-			return trust.BadField("counter", "want unique ascending types")
+			return trust.BadField("counter", "types must be unique and in ascending order")
 		}
 
 		if err := c.Check(); err != nil {

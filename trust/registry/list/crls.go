@@ -20,7 +20,7 @@ const (
 // the earlier anchors.
 func (a *Anchor) checkCRLs(seenAddresses map[string]bool) error {
 	if len(a.CRLs) > MaxCRLs {
-		return trust.BadField(a.fieldPath()+".crls", "%d entries, want at most %d", len(a.CRLs), MaxCRLs)
+		return trust.BadField(a.fieldPath()+".crls", "has %d entries, must have at most %d", len(a.CRLs), MaxCRLs)
 	}
 
 	for i, address := range a.CRLs {
@@ -35,7 +35,7 @@ func (a *Anchor) checkCRLs(seenAddresses map[string]bool) error {
 
 		seenAddresses[address] = true
 		if len(seenAddresses) > MaxCRLAddresses {
-			return trust.BadField(path, "%d including those of earlier anchors, want at most %d",
+			return trust.BadField(path, "too many addresses: %d including those of earlier anchors, must be at most %d",
 				len(seenAddresses), MaxCRLAddresses)
 		}
 	}

@@ -114,7 +114,7 @@ func InputDigest(entry *national.Province, roots []*certs.Certificate) trust.Dig
 
 	inputsJSON, err := strictjson.Marshal(inputs)
 	if err != nil {
-		panic(fmt.Sprintf("list: encoding the grounds of a trust list: %v", err)) // no field can fail
+		panic(fmt.Sprintf("list: encoding the evaluation inputs of a trust list: %v", err)) // no field can fail
 	}
 
 	return sm3.Sum(inputsJSON)
@@ -140,9 +140,9 @@ func (f *Findings) CheckEqual(want *Findings) error {
 
 	switch {
 	case f.ListKeysRevoked != want.ListKeysRevoked:
-		return fmt.Errorf("listKeysRevoked is %v, want %v", f.ListKeysRevoked, want.ListKeysRevoked)
+		return fmt.Errorf("listKeysRevoked is %v, expected %v", f.ListKeysRevoked, want.ListKeysRevoked)
 	case !bytes.Equal(gotTable.encode(), wantTable.encode()):
-		return fmt.Errorf("the outcomes differ: %d anchors count and %d do not, want %d and %d",
+		return fmt.Errorf("outcome mismatch: %d anchors count and %d do not, expected %d and %d",
 			f.AcceptedCount, f.RefusedCount, want.AcceptedCount, want.RefusedCount)
 	case !bytes.Equal(f.rawIndex(), want.rawIndex()):
 		return errors.New("the index does not match the list")

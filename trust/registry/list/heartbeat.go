@@ -49,7 +49,7 @@ func (s *Summary) HeartbeatIndex(authority string) (index int, found bool) {
 
 func (l *List) checkHeartbeatIntervals() error {
 	if n := len(l.HeartbeatIntervals()); n > MaxHeartbeatIntervals {
-		return trust.BadField("anchors", "%d authorities have a heartbeat interval, want at most %d",
+		return trust.BadField("anchors", "%d authorities have a heartbeat interval, but the limit is %d",
 			n, MaxHeartbeatIntervals)
 	}
 

@@ -84,7 +84,7 @@ func appendIndex(b []byte, l *List, certificates []*certs.Certificate, spans []s
 // readIndex reads the index of a list with anchorCount anchors. The result shares b.
 func readIndex(b []byte, anchorCount int) (idx index, _ error) {
 	if anchorCount > MaxAnchors || len(b) < anchorCount*rowSize+4 {
-		return idx, fmt.Errorf("an index of %d bytes for %d anchors", len(b), anchorCount)
+		return idx, fmt.Errorf("invalid index size: %d bytes for %d anchors", len(b), anchorCount)
 	}
 
 	idx.rows = b[:anchorCount*rowSize]
@@ -92,7 +92,7 @@ func readIndex(b []byte, anchorCount int) (idx index, _ error) {
 	headerSize := uint64(byteOrder.Uint32(b))
 	b = b[4:]
 	if headerSize > uint64(len(b)) || (uint64(len(b))-headerSize)%termSize != 0 {
-		return idx, errors.New("the index is cut off")
+		return idx, errors.New("the index is truncated")
 	}
 
 	idx.headerJSON = b[:headerSize]

@@ -166,7 +166,7 @@ func (h *Indexed) restoreAll() *Evaluated {
 
 	doc, err := Read(h.ReadRaw())
 	if err == nil && (doc.Digest != h.Digest || len(doc.List.Anchors) != len(t.ByAnchor)) {
-		err = fmt.Errorf("it has digest %s and %d anchors, want %s and %d",
+		err = fmt.Errorf("the list has digest %s and %d anchors, expected %s and %d",
 			doc.Digest.Short(), len(doc.List.Anchors), h.Digest.Short(), len(t.ByAnchor))
 	}
 

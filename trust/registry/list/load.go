@@ -100,7 +100,7 @@ func (h *Indexed) loadPayload() (io.ReaderAt, error) {
 	}
 
 	if digest := envelope.Digest(); digest != h.Digest {
-		return nil, fmt.Errorf("it has digest %s, want %s", digest.Short(), h.Digest.Short())
+		return nil, fmt.Errorf("the list has digest %s, expected %s", digest.Short(), h.Digest.Short())
 	}
 
 	if h.source.StorePayload != nil {
@@ -261,7 +261,7 @@ func (h *Indexed) restoreAnchor(pos uint32, entry *Anchor) *parsedAnchor {
 	if !cert.IsCA {
 		chain = slices.Concat([]*certs.Certificate{cert}, chain)
 	} else if len(chain) == 0 || chain[0].Digest() != cert.Digest() {
-		h.recordLoadErr(errors.New("the findings do not fit anchor " + entry.ID))
+		h.recordLoadErr(errors.New("the findings do not match anchor " + entry.ID))
 		return new(parsedAnchor)
 	}
 

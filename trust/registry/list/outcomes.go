@@ -204,7 +204,7 @@ func (o *outcomes) validate() error {
 
 	isInvalidChain := func(n int32) bool { return n < 0 || int(n) >= len(o.Chains) || len(o.Chains[n].Certificates) == 0 }
 	if len(refusals) > 0 || slices.ContainsFunc(o.IssuingChains, isInvalidChain) {
-		return errors.New("the outcomes do not fit together")
+		return errors.New("the outcomes are inconsistent")
 	}
 
 	return nil

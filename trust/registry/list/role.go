@@ -20,7 +20,7 @@ func (a *Anchor) GrantedSince() trust.Time { return a.statusPeriods()[0].Since }
 func (a *AcceptedAnchor) CheckRoles() error {
 	for _, role := range a.Roles {
 		if err := a.checkRole(role); err != nil {
-			return fmt.Errorf("the certificate can never pass as %s: %w", role, err)
+			return fmt.Errorf("the certificate can never be accepted in the role %s: %w", role, err)
 		}
 	}
 
@@ -34,17 +34,17 @@ func (a *AcceptedAnchor) checkRole(role Role) error {
 	case role == RoleCA:
 		return nil
 	case role == RoleTimestamp && cert.IsCA:
-		return errors.New("it is a CA's")
+		return errors.New("it is a CA certificate")
 	case role == RoleTimestamp:
 		use = certs.SignTimestamps
 	case cert.IsCA && len(a.Subjects) > 0: // the CA does not sign credentials itself
 		return certs.CheckPath(a.Path, certs.PathOptions{Use: use})
 	case !a.Covers(cert):
-		return errors.New("it is a CA's, and the anchor names no subject")
+		return errors.New("it is a CA certificate, and the anchor names no subject")
 	}
 
 	if grantedAt := a.GrantedSince(); grantedAt > cert.NotAfter && role != RoleSealMaker {
-		return fmt.Errorf("it ended %s, before its grant starts %s", cert.NotAfter, grantedAt)
+		return fmt.Errorf("its expiry (%s) is before the start of its grant (%s)", cert.NotAfter, grantedAt)
 	}
 
 	needsSM2 := role != RoleIssuer && (role != RoleTimestamp || !cert.CanVerify(certs.RS256))
@@ -53,7 +53,7 @@ func (a *AcceptedAnchor) checkRole(role Role) error {
 	}
 
 	if needsSM2 && cert.SM2Key() == nil {
-		return errors.New("seals and the formats HT1 and OFD need an SM2 key, and time stamps one of SM2 or RSA")
+		return errors.New("seals and the formats HT1 and OFD require an SM2 key, and timestamps require an SM2 or RSA key")
 	}
 
 	if role == RoleSealMaker {

@@ -20,9 +20,9 @@ func (l *List) checkSubjectKeys() error {
 	const path = "earlierSubjectKeys"
 	switch {
 	case len(l.EarlierSubjectKeys) > MaxEarlierSubjectKeys:
-		return trust.BadField(path, "%d keys, want at most %d", len(l.EarlierSubjectKeys), MaxEarlierSubjectKeys)
+		return trust.BadField(path, "has %d keys, must have at most %d", len(l.EarlierSubjectKeys), MaxEarlierSubjectKeys)
 	case len(l.EarlierSubjectKeys) > 0 && l.SubjectKeyDigest.IsZero():
-		return trust.InconsistentField(path, "is set without subjectKeyDigest")
+		return trust.InconsistentField(path, "cannot be set without subjectKeyDigest")
 	}
 
 	for i, d := range l.EarlierSubjectKeys {

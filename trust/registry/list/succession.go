@@ -12,11 +12,11 @@ import (
 // Refusals: ForeignProvince, WrongEpoch, ThresholdMissed.
 func (d *Document) CheckSigned(entry *national.Province) error {
 	if d.Province != entry.Code {
-		return trust.Refuse(trust.ForeignProvince, "trust list of %s, want of %s", d.Province, entry.Code)
+		return trust.Refuse(trust.ForeignProvince, "the trust list belongs to %s, expected %s", d.Province, entry.Code)
 	}
 
 	if d.Epoch != entry.Epoch {
-		return trust.Refuse(trust.WrongEpoch, "trust list of %s in epoch %d, want %d", d.Province, d.Epoch, entry.Epoch)
+		return trust.Refuse(trust.WrongEpoch, "the trust list of %s is in epoch %d, expected epoch %d", d.Province, d.Epoch, entry.Epoch)
 	}
 
 	return d.CheckKeys(entry)
@@ -98,7 +98,7 @@ func (d *Document) CheckKeepsHistory(prev *Document) error {
 		if old.StatusSigner == SignerOperator && !operatorSignsFor[old.Authority] {
 			return trust.Refuse(
 				trust.WrongSuccession,
-				"%s: its authority has no anchor with statusSigner operator left; the operator's batches for it would stop counting",
+				"%s: its authority must keep an anchor with statusSigner operator, or the operator's batches for it would stop counting",
 				old.fieldPath(),
 			)
 		}
@@ -115,14 +115,14 @@ func (a *Anchor) validateUpdate(old *Anchor) error {
 	lastIndex := len(oldPeriods) - 1
 	switch {
 	case !bytes.Equal(a.Certificate, old.Certificate):
-		return trust.Refuse(trust.WrongSuccession, "%s: another certificate; a renewed one is a new anchor", a.fieldPath())
+		return trust.Refuse(trust.WrongSuccession, "%s: an anchor's certificate cannot change; add the renewed certificate as a new anchor", a.fieldPath())
 	case a.Authority != old.Authority:
-		return trust.Refuse(trust.WrongSuccession, "%s: another authority", a.fieldPath())
+		return trust.Refuse(trust.WrongSuccession, "%s: an anchor's authority cannot change", a.fieldPath())
 	case len(newPeriods) < len(oldPeriods) || !slices.Equal(newPeriods[:lastIndex], oldPeriods[:lastIndex]) || newPeriods[lastIndex].Status != oldPeriods[lastIndex].Status:
-		return trust.Refuse(trust.WrongSuccession, "%s: history does not continue %s since %s",
+		return trust.Refuse(trust.WrongSuccession, "%s: history must keep all earlier statuses, including %s since %s",
 			a.fieldPath(), old.Status, old.Since)
 	case !old.CompromisedSince.IsZero() && a.CompromisedSince.IsZero():
-		return trust.Refuse(trust.WrongSuccession, "%s: compromisedSince was removed", a.fieldPath())
+		return trust.Refuse(trust.WrongSuccession, "%s: compromisedSince cannot be removed", a.fieldPath())
 	}
 
 	return checkKeepsKeys(a.fieldPath()+".statusKeys", old.StatusKeys, a.StatusKeys)
@@ -131,7 +131,7 @@ func (a *Anchor) validateUpdate(old *Anchor) error {
 func checkKeepsKeys(path string, oldKeys, newKeys []StatusKey) error {
 	for _, k := range oldKeys {
 		if !slices.ContainsFunc(newKeys, func(n StatusKey) bool { return n.Key.Equal(k.Key) }) {
-			return trust.Refuse(trust.WrongSuccession, "%s: key %s was removed; set its until instead",
+			return trust.Refuse(trust.WrongSuccession, "%s: key %s was removed; set its until field instead",
 				path, k.Key.ID().Short())
 		}
 	}

@@ -64,23 +64,23 @@ func (s *Summary) CheckFollows(prev *Summary) error {
 	case prev == nil:
 		return nil
 	case s.Province != prev.Province:
-		return trust.Refuse(trust.ForeignProvince, "trust list of %s, want of %s", s.Province, prev.Province)
+		return trust.Refuse(trust.ForeignProvince, "the trust list belongs to %s, expected %s", s.Province, prev.Province)
 	case s.Epoch < prev.Epoch:
-		return trust.Refuse(trust.Rollback, "trust list of %s in epoch %d, below %d", s.Province, s.Epoch, prev.Epoch)
+		return trust.Refuse(trust.Rollback, "the trust list of %s is in epoch %d, earlier than the accepted epoch %d", s.Province, s.Epoch, prev.Epoch)
 	case s.Epoch > prev.Epoch:
 		return nil
 	case s.Number < prev.Number:
-		return trust.Refuse(trust.Rollback, "trust list %d of %s, below %d", s.Number, s.Province, prev.Number)
+		return trust.Refuse(trust.Rollback, "trust list %d of %s is older than the accepted list %d", s.Number, s.Province, prev.Number)
 	case s.Number == prev.Number && s.Digest == prev.Digest:
 		return nil
 	case s.Number == prev.Number:
-		return trust.Refuse(trust.Equivocation, "two trust lists %d of %s: %s and %s",
+		return trust.Refuse(trust.Equivocation, "conflicting trust lists with number %d from %s: %s and %s",
 			s.Number, s.Province, prev.Digest, s.Digest)
 	case s.Number == prev.Number+1 && s.Previous != prev.Digest:
-		return trust.Refuse(trust.WrongSuccession, "previous of trust list %d of %s is %s, want %s",
+		return trust.Refuse(trust.WrongSuccession, "trust list %d of %s names %s as its predecessor, expected %s",
 			s.Number, s.Province, s.Previous, prev.Digest)
 	case s.Issued < prev.Issued:
-		return trust.Refuse(trust.Rollback, "trust list %d of %s issued %s, before list %d (%s)",
+		return trust.Refuse(trust.Rollback, "trust list %d of %s was issued at %s, before the accepted list %d (%s)",
 			s.Number, s.Province, s.Issued, prev.Number, prev.Issued)
 	}
 
@@ -90,7 +90,7 @@ func (s *Summary) CheckFollows(prev *Summary) error {
 // CheckTime is equivalent to Document.CheckTime.
 func (s *Summary) CheckTime(now trust.Time, skew int) error {
 	if s.Issued > now+trust.Time(skew) {
-		return trust.Refuse(trust.FromFuture, "trust list %d of %s issued %s, more than %d s after %s",
+		return trust.Refuse(trust.FromFuture, "trust list %d of %s is dated in the future: %s is more than %d s after %s",
 			s.Number, s.Province, s.Issued, skew, now)
 	}
 
