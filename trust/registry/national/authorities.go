@@ -17,7 +17,7 @@ const minAuthorityPrefixLength = 8
 func (p *Province) checkAuthorities() error {
 	path := p.fieldPath() + ".authorities"
 	if len(p.Authorities) > MaxAuthorities {
-		return trust.BadField(path, "%d patterns, want at most %d", len(p.Authorities), MaxAuthorities)
+		return trust.BadField(path, "has %d patterns, must have at most %d", len(p.Authorities), MaxAuthorities)
 	}
 
 	seen := make(map[string]bool, len(p.Authorities))
@@ -33,7 +33,7 @@ func (p *Province) checkAuthorities() error {
 		case !hasHome || strings.Trim(prefix, characters.Digits+characters.Upper) != "":
 			return trust.BadField(
 				path,
-				"%.40q, want the code of an authority, or its first %d characters or more with * at the end",
+				"invalid pattern %.40q: must be an authority code, or at least its first %d characters followed by *",
 				pattern, minAuthorityPrefixLength,
 			)
 		case seen[pattern]:

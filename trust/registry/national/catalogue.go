@@ -54,13 +54,13 @@ func (t CredentialType) Check() error {
 	path := fmt.Sprintf("catalogue[%.40q]", t.Code)
 	switch {
 	case !IsValidType(t.Code) || strings.ContainsAny(t.Code, "<>"):
-		return trust.BadField(path+".code", "is not a credential type")
+		return trust.BadField(path+".code", "is not a valid credential type")
 	case t.NameZH == "":
 		return trust.BadField(path+".nameZh", "is empty")
 	case strings.ContainsAny(t.NameZH+t.NameEN+t.DefinedBy, "<>"):
-		return trust.BadField(path, "a name contains < or >")
+		return trust.BadField(path, "names must not contain < or >")
 	case t.Kind != "" && !slices.Contains(NationwideKinds[:], t.Kind):
-		return trust.BadField(path+".nationwide", "%.20q, want one of %s", t.Kind, strings.Join(NationwideKinds[:], " "))
+		return trust.BadField(path+".nationwide", "unknown value %.20q, expected one of %s", t.Kind, strings.Join(NationwideKinds[:], " "))
 	}
 
 	if err := checkText(path+".nameZh", t.NameZH, MaxTypeNameRunes); err != nil {
@@ -119,7 +119,7 @@ func (c Catalogue) Resolve(text string) (string, error) {
 	case len(exactMatches) == 1:
 		return code, nil
 	case len(exactMatches) > 1:
-		return "", fmt.Errorf("several credential types are named %.80q; give the code of one: %s",
+		return "", fmt.Errorf("several credential types are named %.80q; specify the code of one: %s",
 			text, strings.Join(exactMatches[:min(len(exactMatches), maxSuggestions)], ", "))
 	case len(partialMatches) > 0:
 		return "", fmt.Errorf("no credential type is named %.80q; did you mean %s?",
@@ -127,7 +127,7 @@ func (c Catalogue) Resolve(text string) (string, error) {
 	}
 
 	return "", fmt.Errorf(
-		"no credential type is named %.80q; give its code, or a name that `hutong national types` lists",
+		"no credential type is named %.80q; specify its code, or a name that `hutong national types` lists",
 		text,
 	)
 }
@@ -144,7 +144,7 @@ func (c Catalogue) Label(code string) string {
 
 func (c Catalogue) validate() error {
 	if len(c) > MaxCatalogueEntries {
-		return trust.BadField("catalogue", "%d entries, want at most %d", len(c), MaxCatalogueEntries)
+		return trust.BadField("catalogue", "has %d entries, must have at most %d", len(c), MaxCatalogueEntries)
 	}
 
 	textBytes := 0
@@ -154,14 +154,14 @@ func (c Catalogue) validate() error {
 		}
 
 		if i > 0 && c[i-1].Code >= t.Code {
-			return trust.BadField("catalogue", "%s follows %s, want unique ascending codes", t.Code, c[i-1].Code)
+			return trust.BadField("catalogue", "%s follows %s, but codes must be unique and in ascending order", t.Code, c[i-1].Code)
 		}
 
 		textBytes += len(t.Code) + len(t.NameZH) + len(t.NameEN) + len(t.DefinedBy)
 	}
 
 	if textBytes > MaxCatalogueBytes {
-		return trust.BadField("catalogue", "%d bytes of text, want at most %d", textBytes, MaxCatalogueBytes)
+		return trust.BadField("catalogue", "text size is %d bytes, must be at most %d", textBytes, MaxCatalogueBytes)
 	}
 
 	return nil
@@ -239,7 +239,7 @@ func (b *diffBuilder) diffCatalogue(old, new Catalogue) {
 	}
 
 	if addedCount > maxListedTypes {
-		b.add(phrase.New("+ %d more credential types; the catalogue then has %d", addedCount-maxListedTypes, len(new)))
+		b.add(phrase.New("+ %d more credential types; the catalogue will have %d", addedCount-maxListedTypes, len(new)))
 	}
 
 	for _, oldType := range old {
@@ -289,7 +289,7 @@ func catalogueDangers(old, new Catalogue) (lines []phrase.Text) {
 		lines = append(
 			lines,
 			phrase.New(
-				"DANGEROUS: these types become sensitive. Offices without the holder's consent or a right that names the type get no answer, unless its province opens it: %s",
+				"DANGEROUS: these types become sensitive. Offices without the holder's consent or a right that names the type get no answer, unless the home province opens the type: %s",
 				summariseNames(nowSensitive),
 			),
 		)
@@ -306,7 +306,7 @@ func catalogueDangers(old, new Catalogue) (lines []phrase.Text) {
 	if len(renamedTypes) > 0 {
 		lines = append(
 			lines,
-			phrase.New("DANGEROUS: every verdict will call these types by another name: %s", summariseNames(renamedTypes)),
+			phrase.New("DANGEROUS: these types are renamed in every verdict: %s", summariseNames(renamedTypes)),
 		)
 	}
 
@@ -314,7 +314,7 @@ func catalogueDangers(old, new Catalogue) (lines []phrase.Text) {
 		lines = append(
 			lines,
 			phrase.New(
-				"DANGEROUS: these types leave the catalogue. Their credentials stay valid, but verdicts may show only a code: %s",
+				"DANGEROUS: these types are removed from the catalogue. Their credentials stay valid, but verdicts may show only a code: %s",
 				summariseNames(removedTypes),
 			),
 		)

@@ -52,13 +52,13 @@ func (l *List) validate() ([]*certs.Certificate, error) {
 	}
 
 	if len(l.Provinces) > MaxProvinces {
-		return nil, trust.BadField("provinces", "%d entries, want at most %d", len(l.Provinces), MaxProvinces)
+		return nil, trust.BadField("provinces", "has %d entries, must have at most %d", len(l.Provinces), MaxProvinces)
 	}
 
 	for i := range l.Provinces {
 		p := &l.Provinces[i]
 		if i > 0 && l.Provinces[i-1].Code >= p.Code {
-			return nil, trust.BadField(p.fieldPath(), "follows %s, want unique ascending codes", l.Provinces[i-1].Code)
+			return nil, trust.BadField(p.fieldPath(), "follows %s, but codes must be unique and in ascending order", l.Provinces[i-1].Code)
 		}
 
 		if err := p.validate(l); err != nil {
@@ -97,13 +97,13 @@ func (l *List) validate() ([]*certs.Certificate, error) {
 func (l *List) checkHeader() error {
 	switch {
 	case l.Sequence < 1 || l.Sequence > strictjson.MaxInteger:
-		return trust.BadField("sequence", "%d, want 1 to %d", l.Sequence, uint64(strictjson.MaxInteger))
+		return trust.BadField("sequence", "is %d, must be 1 to %d", l.Sequence, uint64(strictjson.MaxInteger))
 	case l.Sequence == 1 && !l.Previous.IsZero():
-		return trust.InconsistentField("previous", "is set in list 1, which has no predecessor")
+		return trust.InconsistentField("previous", "must not be set in list 1, which has no predecessor")
 	case l.Sequence > 1 && l.Previous.IsZero():
 		return trust.InconsistentField("previous", "is missing in list %d", l.Sequence)
 	case l.NextUpdate <= l.Issued:
-		return trust.InconsistentField("nextUpdate", "%s is not after issued %s", l.NextUpdate, l.Issued)
+		return trust.InconsistentField("nextUpdate", "%s must be after the issue time %s", l.NextUpdate, l.Issued)
 	}
 
 	return CheckText("operator", l.Operator)
@@ -111,11 +111,11 @@ func (l *List) checkHeader() error {
 
 func (p Policy) validate() error {
 	if p.FormatVersion < 1 || p.FormatVersion > maxFormatVersion {
-		return trust.BadField("policy.formatVersion", "%d, want 1 to %d", p.FormatVersion, maxFormatVersion)
+		return trust.BadField("policy.formatVersion", "is %d, must be 1 to %d", p.FormatVersion, maxFormatVersion)
 	}
 
 	if p.Skew < 1 || p.Skew > maxSkew {
-		return trust.BadField("policy.skew", "%d s, want 1 to %d", p.Skew, maxSkew)
+		return trust.BadField("policy.skew", "is %d s, must be 1 to %d", p.Skew, maxSkew)
 	}
 
 	return p.Clocks.validate("policy.clocks")
@@ -124,13 +124,13 @@ func (p Policy) validate() error {
 func (c Clocks) validate(path string) error {
 	switch {
 	case c.HeadInterval < 1 || c.HeadInterval > maxHeadInterval:
-		return trust.BadField(path+".headInterval", "%d s, want 1 to %d", c.HeadInterval, maxHeadInterval)
+		return trust.BadField(path+".headInterval", "is %d s, must be 1 to %d", c.HeadInterval, maxHeadInterval)
 	case c.MaxHeadAge < 1 || c.MaxHeadAge > maxMaxHeadAge:
-		return trust.BadField(path+".maxHeadAge", "%d s, want 1 to %d", c.MaxHeadAge, maxMaxHeadAge)
+		return trust.BadField(path+".maxHeadAge", "is %d s, must be 1 to %d", c.MaxHeadAge, maxMaxHeadAge)
 	case c.MaxHeadAge <= c.HeadInterval:
-		return trust.InconsistentField(path, "maxHeadAge %d s is not above headInterval %d s", c.MaxHeadAge, c.HeadInterval)
+		return trust.InconsistentField(path, "maxHeadAge (%d s) must be greater than headInterval (%d s)", c.MaxHeadAge, c.HeadInterval)
 	case c.Grace < 0 || c.Grace > maxGrace:
-		return trust.BadField(path+".grace", "%d s, want 0 to %d", c.Grace, maxGrace)
+		return trust.BadField(path+".grace", "is %d s, must be 0 to %d", c.Grace, maxGrace)
 	}
 
 	return nil
@@ -155,7 +155,7 @@ func (l *List) checkPeersUnique() error {
 
 func (l *List) parseRoots() ([]*certs.Certificate, error) {
 	if len(l.Roots) > MaxRoots {
-		return nil, trust.BadField("roots", "%d certificates, want at most %d", len(l.Roots), MaxRoots)
+		return nil, trust.BadField("roots", "has %d certificates, must have at most %d", len(l.Roots), MaxRoots)
 	}
 
 	roots := make([]*certs.Certificate, len(l.Roots))
@@ -163,7 +163,7 @@ func (l *List) parseRoots() ([]*certs.Certificate, error) {
 		path := fmt.Sprintf("roots[%d]", i)
 		for j := range i {
 			if bytes.Equal(der, l.Roots[j]) {
-				return nil, trust.BadField(path, "the same certificate as roots[%d]", j)
+				return nil, trust.BadField(path, "is a duplicate of roots[%d]", j)
 			}
 		}
 
@@ -193,11 +193,11 @@ func (l *List) checkKeys() error {
 
 	err := l.forEachKeyGroup(func(path string, keys []Key, threshold int, _ Role, _ trust.Province) error {
 		if len(keys) < 1 || len(keys) > MaxKeys {
-			return trust.BadField(path, "%d keys, want 1 to %d", len(keys), MaxKeys)
+			return trust.BadField(path, "has %d keys, must have 1 to %d", len(keys), MaxKeys)
 		}
 
 		if threshold < 1 || threshold > len(keys) {
-			return trust.InconsistentField(path, "threshold %d with %d keys, want 1 to %d", threshold, len(keys), len(keys))
+			return trust.InconsistentField(path, "threshold is %d with %d keys, must be 1 to %d", threshold, len(keys), len(keys))
 		}
 
 		for i, k := range keys {
@@ -216,7 +216,7 @@ func (l *List) checkKeys() error {
 		retiredKeys := l.Provinces[i].RetiredHeadKeys
 		path := l.Provinces[i].fieldPath() + ".retiredHeadKeys"
 		if len(retiredKeys) > MaxRetiredKeys {
-			return trust.BadField(path, "%d keys, want 1 to %d", len(retiredKeys), MaxRetiredKeys)
+			return trust.BadField(path, "has %d keys, must have 1 to %d", len(retiredKeys), MaxRetiredKeys)
 		}
 
 		for j, k := range retiredKeys {
@@ -234,7 +234,7 @@ func (l *List) checkProofs() error {
 	return l.forEachKeyGroup(func(path string, keys []Key, _ int, role Role, province trust.Province) error {
 		for i, k := range keys {
 			if !k.HasValidProof(role, province) {
-				return trust.Refuse(trust.BadSignature, "%s[%d]: key %s is not proved for role %s of %q",
+				return trust.Refuse(trust.BadSignature, "%s[%d]: key %s has no valid proof for role %s of %q",
 					path, i, k.Key.ID().Short(), role, province)
 			}
 		}
@@ -271,12 +271,12 @@ var emptyRoot = sm3.Sum()
 func (s LogState) Check(path string) error {
 	switch {
 	case s.Root.IsZero():
-		return trust.BadField(path+".root", "is zero")
+		return trust.BadField(path+".root", "must not be zero")
 	case s.Size == 0 && s.Root != emptyRoot:
-		return trust.InconsistentField(path, "root %s with size 0, want %s, the SM3 of the empty string",
+		return trust.InconsistentField(path, "root is %s, but a log of size 0 must have root %s, the SM3 digest of the empty string",
 			s.Root.Short(), emptyRoot.Short())
 	case s.Size > 0 && s.Root == emptyRoot:
-		return trust.InconsistentField(path, "the root of an empty log with size %d", s.Size)
+		return trust.InconsistentField(path, "the root is that of an empty log, but the size is %d", s.Size)
 	}
 
 	return nil

@@ -34,7 +34,7 @@ func codeDangers(old, new *Document) (lines []phrase.Text) {
 		for _, otherMember := range new.OverlappingMembers(member, start) {
 			lines = append(
 				lines,
-				phrase.New("DANGEROUS: %s no longer claims %s, so %s may be sent them",
+				phrase.New("DANGEROUS: %s no longer claims %s, so %s may receive them",
 					member, pattern.DescribeStart(start), otherMember),
 			)
 		}
@@ -56,7 +56,7 @@ func codeDangers(old, new *Document) (lines []phrase.Text) {
 				lines = append(
 					lines,
 					phrase.New(
-						"DANGEROUS: %s will be sent %s from every counter. Whoever has a live code can pass for its holder",
+						"DANGEROUS: %s will receive %s from every counter. Anyone who has a live code can impersonate its holder",
 						entry.Code,
 						pattern.DescribeStart(grant.Start),
 					),
@@ -67,7 +67,7 @@ func codeDangers(old, new *Document) (lines []phrase.Text) {
 				lines = append(
 					lines,
 					phrase.New(
-						"DANGEROUS: %s competes with %s for %s. The longer start wins; between equal ones the clerk chooses",
+						"DANGEROUS: %s competes with %s for %s. The longer start wins; if the starts are equal, the clerk chooses",
 						entry.Code,
 						otherMember,
 						pattern.DescribeStart(grant.Start),

@@ -24,7 +24,7 @@ func DangerousChanges(old, new *Document) (lines []phrase.Text) {
 			if newEntry, ok := new.revocations[certs.CanonicalName(crl.Issuer)][oldEntry.Serial]; !ok || newEntry.Merge(oldEntry) != newEntry {
 				lines = append(
 					lines,
-					phrase.New("DANGEROUS: this revocation ends or becomes milder: %s",
+					phrase.New("DANGEROUS: this revocation is removed or becomes less strict: %s",
 						revocationLine(crl.Issuer, oldEntry)),
 				)
 			}
@@ -107,7 +107,7 @@ func (b *diffBuilder) diffRevocations(old, new []RootCRL) {
 		for _, crl := range rootCRLs {
 			crls = append(
 				crls,
-				phrase.New("%s, series %s, of %s", certs.NameText(crl.Issuer), crl.Series.Short(), crl.ThisUpdate),
+				phrase.New("%s, series %s, issued %s", certs.NameText(crl.Issuer), crl.Series.Short(), crl.ThisUpdate),
 			)
 			for _, r := range crl.Entries {
 				entries = append(entries, revocationLine(crl.Issuer, r))

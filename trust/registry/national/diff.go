@@ -145,9 +145,9 @@ func (b *diffBuilder) diffProvinces(old, new []Province) {
 func (b *diffBuilder) diffProvince(old, new *Province) {
 	b.diffValue("name", strings.TrimSpace(old.NameZH+" "+old.NameEN), strings.TrimSpace(new.NameZH+" "+new.NameEN))
 	b.diffValue("status", statusLine(old), statusLine(new))
-	b.add(phrase.DiffSets("ended status", pastStatusLines(old), pastStatusLines(new))...)
+	b.add(phrase.DiffSets("past status", pastStatusLines(old), pastStatusLines(new))...)
 	b.diffValue("last head", headLine(old.LastHead), headLine(new.LastHead))
-	b.diffValue("last that counts after a compromise", compromiseLine(old.Compromised), compromiseLine(new.Compromised))
+	b.diffValue("last trusted data after a compromise", compromiseLine(old.Compromised), compromiseLine(new.Compromised))
 	b.diffKeys("list key", old.ListKeys, new.ListKeys)
 	b.diffValue("list threshold", thresholdText(old.ListThreshold, old.ListKeys), thresholdText(new.ListThreshold, new.ListKeys))
 	b.diffKeys("head key", old.HeadKeys, new.HeadKeys)
@@ -160,7 +160,7 @@ func (b *diffBuilder) diffProvince(old, new *Province) {
 	b.add(phrase.DiffSets("HTTP API", old.API.diffLines(), new.API.diffLines())...)
 	b.diffValue("algorithms", strings.Join(old.Algorithms, " "), strings.Join(new.Algorithms, " "))
 	b.add(phrase.DiffSets("type", old.Types, new.Types)...)
-	b.add(phrase.DiffSets("authority from elsewhere", old.Authorities, new.Authorities)...)
+	b.add(phrase.DiffSets("external authority", old.Authorities, new.Authorities)...)
 	b.add(phrase.DiffSets("grant of", pattern.DescribeAll(old.CodeStarts), pattern.DescribeAll(new.CodeStarts))...)
 	b.diffClocks([...]string{"own head interval (s)", "own max head age (s)", "own grace (s)"}, old.Clocks, new.Clocks)
 }
@@ -248,7 +248,7 @@ func logLine(s *LogState) phrase.Text {
 func (b *diffBuilder) diffRoots(old, new [][]byte) {
 	lines := func(roots [][]byte) (lines []phrase.Text) {
 		for _, der := range roots {
-			var name any = phrase.New("(no certificate)")
+			var name any = phrase.New("(not a certificate)")
 			if root, err := certs.Parse(der); err == nil {
 				name = root.SubjectText
 			}

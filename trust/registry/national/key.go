@@ -23,7 +23,7 @@ func NewKey(privateKey *sm2sig.PrivateKey, role Role, province trust.Province) (
 	switch role {
 	case RoleNational:
 		if province != "" {
-			return Key{}, fmt.Errorf("proving a key: role %s belongs to no province, got %q", role, province)
+			return Key{}, fmt.Errorf("proving a key: role %s must not have a province code, got %q", role, province)
 		}
 	case RoleList, RoleHead:
 		if !province.Valid() {
@@ -63,7 +63,7 @@ func CheckThreshold(e *dsse.Envelope, payloadType string, keys []Key, threshold 
 	_, err := e.Verify(payloadType, PublicKeys(keys), threshold)
 	var thresholdErr *dsse.ThresholdError
 	if errors.As(err, &thresholdErr) {
-		return trust.Refuse(trust.ThresholdMissed, "%d valid signatures of %s, want %d", thresholdErr.Got, keysLabel, thresholdErr.Want)
+		return trust.Refuse(trust.ThresholdMissed, "threshold not met: %d valid signatures from %s, need %d", thresholdErr.Got, keysLabel, thresholdErr.Want)
 	}
 
 	return err

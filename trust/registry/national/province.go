@@ -15,7 +15,7 @@ func (p *Province) fieldPath() string { return "province " + string(p.Code) }
 // validate validates an entry, except for its keys, which depend on the whole list.
 func (p *Province) validate(nationalList *List) error {
 	if !p.Code.Valid() {
-		return trust.BadField("provinces", "code %.20q has no known form", p.Code)
+		return trust.BadField("provinces", "invalid province code %.20q", p.Code)
 	}
 
 	if err := CheckText(p.fieldPath()+".nameZh", p.NameZH); err != nil {
@@ -67,9 +67,9 @@ func (p *Province) checkCA() error {
 	switch n := len(p.CACertificate); {
 	case p.CACertificate == nil:
 	case n > maxCertificateBytes:
-		return trust.BadField(p.fieldPath()+".caCertificate", "%d bytes, want 1 to %d", n, maxCertificateBytes)
+		return trust.BadField(p.fieldPath()+".caCertificate", "size is %d bytes, must be 1 to %d", n, maxCertificateBytes)
 	case p.CAKey != nil:
-		return trust.InconsistentField(p.fieldPath(), "has both caKey and caCertificate")
+		return trust.InconsistentField(p.fieldPath(), "must not have both caKey and caCertificate")
 	}
 
 	return nil
@@ -77,7 +77,7 @@ func (p *Province) checkCA() error {
 
 func (p *Province) checkStatus(issuedAt trust.Time) error {
 	if len(p.History) > MaxHistory {
-		return trust.BadField(p.fieldPath()+".history", "%d periods, want at most %d", len(p.History), MaxHistory)
+		return trust.BadField(p.fieldPath()+".history", "has %d periods, must have at most %d", len(p.History), MaxHistory)
 	}
 
 	var prevStartTime trust.Time
@@ -85,12 +85,12 @@ func (p *Province) checkStatus(issuedAt trust.Time) error {
 	for i, period := range periods {
 		switch {
 		case period.Status != Admitted && period.Status != Suspended && period.Status != Withdrawn:
-			return trust.BadField(p.fieldPath(), "status %.20q, want %s, %s or %s",
+			return trust.BadField(p.fieldPath(), "unknown status %.20q, expected %s, %s or %s",
 				period.Status, Admitted, Suspended, Withdrawn)
 		case period.Status == Withdrawn && i < len(periods)-1:
 			return trust.InconsistentField(p.fieldPath()+".history", "contains a withdrawal, but a withdrawal is permanent")
 		case period.Since <= prevStartTime:
-			return trust.InconsistentField(p.fieldPath(), "%s since %s, want later than %s", period.Status, period.Since, prevStartTime)
+			return trust.InconsistentField(p.fieldPath(), "status %s starts at %s, must start after %s", period.Status, period.Since, prevStartTime)
 		}
 
 		if err := CheckReason(p.fieldPath()+".reason", period.Reason); err != nil {
@@ -102,13 +102,13 @@ func (p *Province) checkStatus(issuedAt trust.Time) error {
 
 	switch isWithdrawn := p.Status == Withdrawn; {
 	case isWithdrawn && p.LastHead == nil:
-		return trust.InconsistentField(p.fieldPath(), "is withdrawn and lacks lastHead")
+		return trust.InconsistentField(p.fieldPath(), "is withdrawn, but lastHead is missing")
 	case !isWithdrawn && p.LastHead != nil:
-		return trust.InconsistentField(p.fieldPath(), "has lastHead and is %s", p.Status)
+		return trust.InconsistentField(p.fieldPath(), "must not have lastHead while it is %s", p.Status)
 	case isWithdrawn && p.Since > issuedAt:
 		return trust.InconsistentField(
 			p.fieldPath(),
-			"withdrawn since %s, after the list was issued (%s): its last head cannot be known",
+			"the withdrawal (%s) must not be later than the list's issue time (%s), because the last head cannot be known in advance",
 			p.Since, issuedAt,
 		)
 	}
@@ -118,22 +118,22 @@ func (p *Province) checkStatus(issuedAt trust.Time) error {
 
 func (p *Province) checkEpoch() error {
 	if p.Epoch < 1 {
-		return trust.BadField(p.fieldPath()+".epoch", "0, want at least 1")
+		return trust.BadField(p.fieldPath()+".epoch", "is 0, must be at least 1")
 	}
 
 	if h := p.LastHead; h != nil {
 		if h.Epoch != p.Epoch {
-			return trust.InconsistentField(p.fieldPath()+".lastHead", "epoch %d, want the entry's %d", h.Epoch, p.Epoch)
+			return trust.InconsistentField(p.fieldPath()+".lastHead", "epoch is %d, must match the entry's epoch %d", h.Epoch, p.Epoch)
 		}
 
 		if h.Sequence < 1 {
-			return trust.BadField(p.fieldPath()+".lastHead", "sequence 0 names no head")
+			return trust.BadField(p.fieldPath()+".lastHead", "head sequence is 0, must be at least 1")
 		}
 	}
 
 	if p.LogState == nil {
 		if p.Epoch > 1 {
-			return trust.InconsistentField(p.fieldPath(), "epoch %d lacks logState, the state of the log at its start", p.Epoch)
+			return trust.InconsistentField(p.fieldPath(), "epoch %d is missing logState, the state of the log at its start", p.Epoch)
 		}
 
 		return nil
@@ -145,7 +145,7 @@ func (p *Province) checkEpoch() error {
 // checkGrants validates the entry's permissions.
 func (p *Province) checkGrants(l *List) error {
 	if len(l.Roots) == 0 {
-		return trust.InconsistentField(p.fieldPath(), "is in a list without roots, to which its anchors must chain")
+		return trust.InconsistentField(p.fieldPath(), "its anchors must chain to a root, but the national list has no roots")
 	}
 
 	if len(p.Algorithms) == 0 {
@@ -154,7 +154,7 @@ func (p *Province) checkGrants(l *List) error {
 
 	for i, a := range p.Algorithms {
 		if a != string(certs.SM2) && a != string(certs.RS256) {
-			return trust.BadField(p.fieldPath()+".algorithms", "%.20q, want SM2 or RS256", a)
+			return trust.BadField(p.fieldPath()+".algorithms", "unknown algorithm %.20q, expected SM2 or RS256", a)
 		}
 
 		if slices.Contains(p.Algorithms[:i], a) {
@@ -172,7 +172,7 @@ func (p *Province) checkGrants(l *List) error {
 func (p *Province) checkTypes() error {
 	path := p.fieldPath() + ".types"
 	if len(p.Types) > MaxTypes {
-		return trust.BadField(path, "%d patterns, want at most %d", len(p.Types), MaxTypes)
+		return trust.BadField(path, "has %d patterns, must have at most %d", len(p.Types), MaxTypes)
 	}
 
 	seen := make(map[string]bool, len(p.Types))
@@ -180,9 +180,9 @@ func (p *Province) checkTypes() error {
 		prefix, _ := strings.CutSuffix(pattern, "*")
 		switch {
 		case prefix != "" && !IsValidType(prefix):
-			return trust.BadField(path, "%.40q, want a type, or a prefix followed by *", pattern)
+			return trust.BadField(path, "invalid pattern %.40q: must be a type, or a prefix followed by *", pattern)
 		case pattern == "":
-			return trust.BadField(path, "an empty pattern")
+			return trust.BadField(path, "a pattern must not be empty")
 		case seen[pattern]:
 			return trust.BadField(path, "%q appears twice", pattern)
 		}

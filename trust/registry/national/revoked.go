@@ -100,7 +100,7 @@ func (r Revocation) ReportsCompromise() bool {
 func (d *Document) CheckNotRevoked(path []*certs.Certificate, signedAt trust.Time) error {
 	for _, c := range path {
 		if r, isRevoked := d.Revocation(c); isRevoked && (r.Since <= signedAt || r.Reason.MayBeCompromise()) {
-			return trust.Refuse(trust.NotChained, "the national list revokes %q since %s: %s",
+			return trust.Refuse(trust.NotChained, "the national list marks %q as revoked since %s: %s",
 				c.SubjectText, r.Since, r.Reason)
 		}
 	}
@@ -110,7 +110,7 @@ func (d *Document) CheckNotRevoked(path []*certs.Certificate, signedAt trust.Tim
 
 func (l *List) checkRootCRLs() error {
 	if len(l.RevokedCertificates) > MaxRootCRLs {
-		return trust.BadField("revokedCertificates", "%d entries, want at most %d",
+		return trust.BadField("revokedCertificates", "has %d entries, must have at most %d",
 			len(l.RevokedCertificates), MaxRootCRLs)
 	}
 
@@ -121,9 +121,9 @@ func (l *List) checkRootCRLs() error {
 		entryCount += len(crl.Entries)
 		switch {
 		case entryCount > MaxRevocations:
-			return trust.BadField("revokedCertificates", "more than %d certificates", MaxRevocations)
+			return trust.BadField("revokedCertificates", "must not list more than %d certificates", MaxRevocations)
 		case len(crl.Issuer) == 0 || len(crl.Issuer) > maxIssuerBytes:
-			return trust.BadField(path+".issuer", "%d bytes, want 1 to %d", len(crl.Issuer), maxIssuerBytes)
+			return trust.BadField(path+".issuer", "size is %d bytes, must be 1 to %d", len(crl.Issuer), maxIssuerBytes)
 		case seenSeries[crl.Series]:
 			return trust.BadField(path+".series", "%q appears twice", crl.Series)
 		}
@@ -143,14 +143,14 @@ func (crl *RootCRL) checkEntries(path string) error {
 		case !isValidSerial(r.Serial):
 			return trust.BadField(
 				path,
-				"serial %.70q, want the shortest form of an INTEGER of at most %d bytes, in lower-case hexadecimal",
+				"invalid serial %.70q: must be the shortest form of an INTEGER of at most %d bytes, in lower-case hexadecimal",
 				r.Serial, maxSerialBytes,
 			)
 		case i > 0 && crl.Entries[i-1].Serial >= r.Serial:
-			return trust.BadField(path, "serial %s follows %s, want unique ascending serials",
+			return trust.BadField(path, "serial %s follows %s, but serials must be unique and in ascending order",
 				r.Serial, crl.Entries[i-1].Serial)
 		case r.Since > crl.ThisUpdate:
-			return trust.InconsistentField(path, "serial %s since %s, want not after thisUpdate", r.Serial, r.Since)
+			return trust.InconsistentField(path, "serial %s is revoked since %s, which must not be after thisUpdate", r.Serial, r.Since)
 		case r.Reason == certs.RemoveFromCRL:
 			return trust.BadField(path, "%.70q is not allowed", r.Reason)
 		}

@@ -12,7 +12,7 @@ import (
 // threshold of its own keys must have signed it. Refusals: NotPinned, ThresholdMissed.
 func (d *Document) CheckPinned(pin trust.Digest) error {
 	if d.Digest != pin {
-		return trust.Refuse(trust.NotPinned, "national list %d has digest %s, want %s", d.Sequence, d.Digest, pin)
+		return trust.Refuse(trust.NotPinned, "national list %d has digest %s, expected %s", d.Sequence, d.Digest, pin)
 	}
 
 	return CheckThreshold(d.envelope, PayloadType, d.Keys, d.Threshold, "the list's own keys")
@@ -78,9 +78,9 @@ func (d *Document) checkSequence(prev *Document) error {
 	case d.Digest == prev.Digest:
 		return trust.Refuse(trust.Rollback, "national list %d is already in force", d.Sequence)
 	case d.Sequence < prev.Sequence:
-		return trust.Refuse(trust.Rollback, "national list %d, below %d", d.Sequence, prev.Sequence)
+		return trust.Refuse(trust.Rollback, "national list %d is older than the accepted list %d", d.Sequence, prev.Sequence)
 	case d.Sequence > prev.Sequence+1:
-		return trust.Refuse(trust.Incomplete, "national list %d does not follow %d: the lists between are needed",
+		return trust.Refuse(trust.Incomplete, "national list %d cannot follow list %d: the lists in between are missing",
 			d.Sequence, prev.Sequence)
 	}
 
@@ -90,16 +90,16 @@ func (d *Document) checkSequence(prev *Document) error {
 func (d *Document) checkContent(prev *Document) error {
 	switch {
 	case d.Sequence == prev.Sequence:
-		return trust.Refuse(trust.Equivocation, "two national lists %d: %s and %s", d.Sequence, prev.Digest, d.Digest)
+		return trust.Refuse(trust.Equivocation, "conflicting national lists with number %d: %s and %s", d.Sequence, prev.Digest, d.Digest)
 	case d.Previous != prev.Digest:
-		return trust.Refuse(trust.WrongSuccession, "previous of national list %d is %s, want %s",
+		return trust.Refuse(trust.WrongSuccession, "national list %d names %s as its predecessor, expected %s",
 			d.Sequence, d.Previous, prev.Digest)
 	case d.Issued < prev.Issued:
-		return trust.Refuse(trust.Rollback, "national list %d issued %s, before list %d (%s)",
+		return trust.Refuse(trust.Rollback, "national list %d was issued at %s, before the accepted list %d (%s)",
 			d.Sequence, d.Issued, prev.Sequence, prev.Issued)
 	case d.Policy.FormatVersion < prev.Policy.FormatVersion:
 		// Data written under the newer rules may violate the older rules.
-		return trust.Refuse(trust.Rollback, "policy.formatVersion %d of national list %d, below %d",
+		return trust.Refuse(trust.Rollback, "policy.formatVersion is %d in national list %d, must be at least %d",
 			d.Policy.FormatVersion, d.Sequence, prev.Policy.FormatVersion)
 	}
 
@@ -128,17 +128,17 @@ func (p *Province) checkFollows(old *Province) error {
 	newPeriods := p.statusPeriods()
 	switch {
 	case old.Status == Withdrawn && p.Status != Withdrawn:
-		return trust.Refuse(trust.WrongSuccession, "%s was withdrawn and is %s; a withdrawal is permanent",
+		return trust.Refuse(trust.WrongSuccession, "%s was withdrawn and cannot become %s; a withdrawal is permanent",
 			p.fieldPath(), p.Status)
 	case len(newPeriods) < len(oldPeriods) || !slices.Equal(newPeriods[:len(oldPeriods)], oldPeriods):
-		return trust.Refuse(trust.WrongSuccession, "%s: history does not continue %s since %s",
+		return trust.Refuse(trust.WrongSuccession, "%s: history must keep all earlier statuses, including %s since %s",
 			p.fieldPath(), old.Status, old.Since)
 	case p.Epoch < old.Epoch:
-		return trust.Refuse(trust.Rollback, "%s: epoch %d, below %d", p.fieldPath(), p.Epoch, old.Epoch)
+		return trust.Refuse(trust.Rollback, "%s: epoch is %d, must be at least %d", p.fieldPath(), p.Epoch, old.Epoch)
 	case p.Epoch == old.Epoch && !equalOptional(p.LogState, old.LogState):
-		return trust.Refuse(trust.WrongSuccession, "%s: logState changed within epoch %d", p.fieldPath(), p.Epoch)
+		return trust.Refuse(trust.WrongSuccession, "%s: logState cannot change within epoch %d", p.fieldPath(), p.Epoch)
 	case old.LastHead != nil && !equalOptional(p.LastHead, old.LastHead):
-		return trust.Refuse(trust.WrongSuccession, "%s: lastHead changed after the withdrawal", p.fieldPath())
+		return trust.Refuse(trust.WrongSuccession, "%s: lastHead cannot change after the withdrawal", p.fieldPath())
 	}
 
 	return p.checkCompromiseFollows(old)
@@ -156,7 +156,7 @@ func equalOptional[T comparable](a, b *T) bool {
 // past its nextUpdate is stale but accepted.
 func (d *Document) CheckTime(now trust.Time, skew int) error {
 	if d.Issued > now+trust.Time(skew) {
-		return trust.Refuse(trust.FromFuture, "national list %d issued %s, more than %d s after %s",
+		return trust.Refuse(trust.FromFuture, "national list %d is dated in the future: %s is more than %d s after %s",
 			d.Sequence, d.Issued, skew, now)
 	}
 

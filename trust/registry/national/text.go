@@ -36,11 +36,11 @@ func CheckReason(path, s string) error { return checkText(path, s, MaxReasonRune
 
 func checkText(path, text string, maxRunes int) error {
 	if len(text) > maxRunes*utf8.UTFMax || utf8.RuneCountInString(text) > maxRunes {
-		return trust.BadField(path, "longer than %d characters", maxRunes)
+		return trust.BadField(path, "must be at most %d characters", maxRunes)
 	}
 
 	if !utf8.ValidString(text) {
-		return trust.BadField(path, "is not UTF-8")
+		return trust.BadField(path, "is not valid UTF-8")
 	}
 
 	if r, found := characters.FindUnprintable(text); found {
@@ -48,7 +48,7 @@ func checkText(path, text string, maxRunes int) error {
 	}
 
 	if characters.HasSurroundingSpace(text) {
-		return trust.BadField(path, "begins or ends with space")
+		return trust.BadField(path, "must not begin or end with a space")
 	}
 
 	return nil
@@ -65,14 +65,14 @@ func IsValidType(s string) bool {
 // dialled. The refusal is Malformed, and its detail starts with path.
 func CheckPeers(path string, peers []Peer) error {
 	if len(peers) > MaxPeers {
-		return trust.BadField(path, "%d peers, want at most %d", len(peers), MaxPeers)
+		return trust.BadField(path, "has %d peers, must have at most %d", len(peers), MaxPeers)
 	}
 
 	seenIDs := make(map[string]bool, len(peers))
 	for i, peer := range peers {
 		peerPath := fmt.Sprintf("%s[%d]", path, i)
 		if !characters.ConsistsOf(peer.ID, characters.Alphanumeric, MaxPeerIDBytes) {
-			return trust.BadField(peerPath+".id", "%.40q, want 1 to %d letters and digits", peer.ID, MaxPeerIDBytes)
+			return trust.BadField(peerPath+".id", "invalid value %.40q: must be 1 to %d letters and digits", peer.ID, MaxPeerIDBytes)
 		}
 
 		if seenIDs[peer.ID] {
@@ -81,14 +81,14 @@ func CheckPeers(path string, peers []Peer) error {
 
 		seenIDs[peer.ID] = true
 		if len(peer.Addrs) > MaxPeerAddrs {
-			return trust.BadField(peerPath+".addrs", "%d addresses, want at most %d", len(peer.Addrs), MaxPeerAddrs)
+			return trust.BadField(peerPath+".addrs", "has %d addresses, must have at most %d", len(peer.Addrs), MaxPeerAddrs)
 		}
 
 		for j, addr := range peer.Addrs {
 			if !isValidPeerAddress(addr) {
 				return trust.BadField(
 					fmt.Sprintf("%s.addrs[%d]", peerPath, j),
-					"%.60q, want a multiaddress of at most %d bytes",
+					"invalid address %.60q: must be a multiaddress of at most %d bytes",
 					addr, MaxAddressBytes,
 				)
 			}
