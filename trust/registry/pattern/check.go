@@ -33,7 +33,7 @@ func checkSortedList[T any](path string, items []T, key func(T) string, check fu
 	}
 
 	if len(items) > MaxPatterns {
-		return trust.BadField(path, "%d, want at most %d", len(items), MaxPatterns)
+		return trust.BadField(path, "has %d entries, must have at most %d", len(items), MaxPatterns)
 	}
 
 	for i, item := range items {
@@ -43,7 +43,7 @@ func checkSortedList[T any](path string, items []T, key func(T) string, check fu
 		}
 
 		if i > 0 && key(items[i-1]) >= key(item) {
-			return trust.BadField(itemPath, "%q follows %q, want each once, in ascending order", key(item), key(items[i-1]))
+			return trust.BadField(itemPath, "%q follows %q, but entries must be unique and in ascending order", key(item), key(items[i-1]))
 		}
 	}
 
@@ -53,7 +53,7 @@ func checkSortedList[T any](path string, items []T, key func(T) string, check fu
 // Check validates g. Refusals are those of CheckPatterns.
 func (g Grant) Check(path string) error {
 	if g.Kind != Live && g.Kind != Printed {
-		return trust.BadField(path+".kind", "%.20q, want %s or %s", g.Kind, Live, Printed)
+		return trust.BadField(path+".kind", "unknown value %.20q, expected %s or %s", g.Kind, Live, Printed)
 	}
 
 	return checkStart(path+".start", g.Start)
@@ -71,7 +71,7 @@ func (o OutsideCode) Check(path string) error {
 // Check validates p. Refusals are those of CheckPatterns.
 func (p Pattern) Check(path string) error {
 	if !characters.ConsistsOf(p.ID, characters.Digits+characters.Lower+".-", MaxIDBytes) {
-		return trust.BadField(path+".id", "%.40q, want 1 to %d of a-z, 0-9, . and -", p.ID, MaxIDBytes)
+		return trust.BadField(path+".id", "invalid value %.40q: must be 1 to %d characters from a-z, 0-9, dot and hyphen", p.ID, MaxIDBytes)
 	}
 
 	if err := checkName(path+".name", p.Name); err != nil {
@@ -90,15 +90,15 @@ func (p Pattern) Check(path string) error {
 
 	switch {
 	case !slices.Contains(Alphabets, p.Alphabet):
-		return trust.BadField(path+".alphabet", "%.20q, want one of %v", p.Alphabet, Alphabets)
+		return trust.BadField(path+".alphabet", "unknown value %.20q, expected one of %v", p.Alphabet, Alphabets)
 	case p.Alphabet == Bytes && !isDistinctive(p.Start):
-		return trust.InconsistentField(path+".alphabet", "%s needs a start that is not only digits", Bytes)
+		return trust.InconsistentField(path+".alphabet", "%s requires a start that contains a character other than a digit", Bytes)
 	case len(p.End) > MaxEndBytes || !ASCII.containsAll(p.End):
-		return trust.BadField(path+".end", "want at most %d visible ASCII characters", MaxEndBytes)
+		return trust.BadField(path+".end", "must be at most %d visible ASCII characters", MaxEndBytes)
 	case p.MinLength < minLength || p.MaxLength < p.MinLength || p.MaxLength > maxLength:
 		return trust.InconsistentField(
 			path,
-			"lengths %d to %d, want a range within %d to %d bytes, which count start and end too",
+			"invalid length range %d to %d: must be within %d to %d bytes, including the start and the end",
 			p.MinLength, p.MaxLength, minLength, maxLength,
 		)
 	}
@@ -108,7 +108,7 @@ func (p Pattern) Check(path string) error {
 
 func checkName(path, s string) error {
 	if s == "" || len(s) > MaxNameBytes || !Text.containsAll(s) || characters.HasSurroundingSpace(s) {
-		return trust.BadField(path, "want 1 to %d bytes of printable text without space at either end", MaxNameBytes)
+		return trust.BadField(path, "must be 1 to %d bytes of printable text without leading or trailing spaces", MaxNameBytes)
 	}
 
 	return nil
@@ -126,18 +126,18 @@ func checkStart(path, start string) error {
 	host, _, hasSlash := strings.Cut(rest, "/")
 	switch lower := foldKeyboardInput(start); {
 	case len(start) > MaxStartBytes || !ASCII.containsAll(start):
-		return trust.BadField(path, "want at most %d visible ASCII characters", MaxStartBytes)
+		return trust.BadField(path, "must be at most %d visible ASCII characters", MaxStartBytes)
 	case !isDistinctive(start):
 	case len(start) < minStartBytes:
-		return trust.BadField(path, "want only digits, or at least %d characters", minStartBytes)
+		return trust.BadField(path, "must consist only of digits or have at least %d characters", minStartBytes)
 	case strings.Contains(lower, "ht1:"), strings.ContainsAny(start[:1], `{["`):
-		return trust.BadField(path, "is that of a signed credential or of JSON, which are never read as such a code")
+		return trust.BadField(path, "must not look like the start of a signed credential or of JSON, because those are never read as this kind of code")
 	case !isAddress && (strings.HasPrefix("https://", lower) || strings.HasPrefix("http://", lower)),
 		isAddress && !(hasSlash && characters.ConsistsOf(scheme, characters.Lower, MaxStartBytes) &&
 			characters.ConsistsOf(host, characters.Digits+characters.Lower+".-:", MaxStartBytes)):
 		return trust.BadField(
 			path,
-			"want an address in lower case up to the / after its host at least, such as https://s.sh.gov.cn/",
+			"an address must be in lower case and extend at least to the / after its host, such as https://s.sh.gov.cn/",
 		)
 	}
 
