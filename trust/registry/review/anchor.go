@@ -127,7 +127,7 @@ func (d *Difference) compareStatuses(old, new *list.Anchor) {
 
 	if oldText, newText := compromiseText(old), compromiseText(new); oldText.String() != newText.String() {
 		if old.LastTrustedIndex != nil {
-			newText = phrase.New("%s; it was: %s", newText, oldText)
+			newText = phrase.New("%s; previously: %s", newText, oldText)
 		}
 
 		d.recordChange(riskCompromise, id, newText)
@@ -149,7 +149,7 @@ func (d *Difference) compareCoverage(id string, old, new list.Coverage) {
 
 	if old.Interval != new.Interval {
 		if isWeakerInterval(old, new) {
-			d.recordChange(riskCoverage, id, phrase.New("%s; it was: %s", describeIntervalChange(new.Interval), intervalText(old)))
+			d.recordChange(riskCoverage, id, phrase.New("%s; previously: %s", describeIntervalChange(new.Interval), intervalText(old)))
 		} else {
 			d.recordChange(riskNone, id, describeIntervalChange(new.Interval))
 		}

@@ -105,7 +105,7 @@ var roleNames = map[list.Role]phrase.Text{
 	list.RoleIssuer:    phrase.New("an issuer of credentials"),
 	list.RoleCopyMaker: phrase.New("a maker of copies"),
 	list.RoleSealMaker: phrase.New("a maker of seals"),
-	list.RoleTimestamp: phrase.New("a time stamper"),
+	list.RoleTimestamp: phrase.New("a timestamping authority"),
 }
 
 // toItems describes a new anchor for the row named rowName. isKnown says whether the earlier list

@@ -53,7 +53,7 @@ func (d *Difference) Summarize() (sections []Section) {
 	}
 
 	if len(dangerousAnchorLines) > 0 {
-		sections = append(sections, Section{Heading: phrase.New("The new anchors among these"), Lines: dangerousAnchorLines})
+		sections = append(sections, Section{Heading: phrase.New("New anchors affected by these changes"), Lines: dangerousAnchorLines})
 	}
 
 	if len(routineAdditions) > 0 {
@@ -197,7 +197,7 @@ func describeGroup(group []addedAnchor) []phrase.Text {
 		heading = phrase.New("%s (%d authorities, %d types)", heading, len(authorities), len(types))
 	}
 
-	lines := []phrase.Text{heading, phrase.New("  grants start %s; certificates end %s", formatDateRange(starts), formatDateRange(expiries))}
+	lines := []phrase.Text{heading, phrase.New("  grants start %s; certificates expire %s", formatDateRange(starts), formatDateRange(expiries))}
 	if len(types) == 0 {
 		return lines
 	}
@@ -222,7 +222,7 @@ func (a addedAnchor) traits() (traits []phrase.Text) {
 	if c := a.certificate; c != nil {
 		traits = append(traits, phrase.New("certified by %s", c.IssuerText))
 		if len(a.CRLs) == 0 && len(c.CRLAddresses()) > 0 {
-			traits = append(traits, phrase.New("the CRL that the certificate names is not fetched"))
+			traits = append(traits, phrase.New("the CRL named in the certificate is not fetched"))
 		}
 	}
 

@@ -14,7 +14,7 @@ import (
 func (d *Difference) compareCounterFields(old, new *list.List) {
 	for _, c := range new.Counter {
 		oldFields := old.CounterFieldsOf(c.Type)
-		line := phrase.New("a counter sees these fields of the type %s at once: %s",
+		line := phrase.New("counters immediately see these fields of type %s: %s",
 			c.Type, strings.Join(c.Fields, ", "))
 		if slices.ContainsFunc(c.Fields, func(name string) bool { return !slices.Contains(oldFields, name) }) {
 			d.recordChange(riskCounterFields, "", line)
@@ -25,7 +25,7 @@ func (d *Difference) compareCounterFields(old, new *list.List) {
 
 	for _, c := range old.Counter {
 		if new.CounterFieldsOf(c.Type) == nil {
-			d.recordChange(riskNone, "", phrase.New("a counter sees no field of the type %s at once", c.Type))
+			d.recordChange(riskNone, "", phrase.New("counters do not immediately see any fields of type %s", c.Type))
 		}
 	}
 }
@@ -79,7 +79,7 @@ func encryptionKeyIDs(l *list.List) []string {
 func describeIntervalChange(interval uint32) phrase.Text {
 	if interval == 0 {
 		return phrase.New(
-			"no longer has a heartbeat interval: its credentials can be valid although its authority has stopped reporting",
+			"no longer has a heartbeat interval: its credentials can be valid even if its authority has stopped reporting",
 		)
 	}
 
