@@ -41,7 +41,7 @@ func CheckDelivered(
 		case !crl.Scope.HasPointName && hasAuthority:
 			return nil, trust.Refuse(
 				trust.Contradiction,
-				"CRL: it names no distribution point, and the trust list has addresses for this authority's CRL; let the province fetch it",
+				"CRL: a CRL without a distribution point cannot be delivered, because the trust list has addresses for this authority's CRL; let the province fetch it",
 			)
 		case crl.Scope.HasPointName && isPreferred && partition.Covers(crl):
 			checkedCRL.partition = partition
@@ -73,7 +73,7 @@ func CheckFetched(
 	case !partition.Covers(crl):
 		return nil, trust.Refuse(
 			trust.Contradiction,
-			"CRL: its issuingDistributionPoint is that of another CRL partition than the certificate of anchor %s names",
+			"wrong CRL partition: the CRL's issuingDistributionPoint does not match the certificate of anchor %s",
 			partition.Anchors[0].ID,
 		)
 	}
@@ -145,7 +145,7 @@ func (in *CheckedCRL) checkRevokedStillListed(log Log) error {
 		if mustBeListed && !listsCertificate(in.CRL, cert) {
 			return trust.Refuse(
 				trust.Contradiction,
-				"CRL: it lacks the revoked certificate of anchor %s, so it is that of another CRL partition",
+				"wrong CRL partition: the CRL does not list the revoked certificate of anchor %s",
 				anchor.ID,
 			)
 		}
