@@ -53,7 +53,7 @@ func (r Range) HasHistory() bool { return r.FileState.Entry != nil || r.Affirmed
 // ErrUnknownRange is returned by CheckRangesKnown.
 var ErrUnknownRange = trust.Refuse(
 	trust.Contradiction,
-	"this authority has stated nothing about that digest. It must be the SM3 of a signed range, not of the whole file. Use the file itself, or if the digest is right, set neverAffirmed (--never-affirmed)",
+	"unknown digest: this authority has stated nothing about it. It must be the SM3 digest of a signed range, not of the whole file. Use the file itself or, if the digest is correct, set neverAffirmed (--never-affirmed)",
 )
 
 // CheckRangesKnown returns ErrUnknownRange unless at least one of a file's ranges has a history. It

@@ -148,7 +148,7 @@ func CheckCurrentVersion(stmt Statement, log Log) error {
 
 		return trust.Refuse(
 			trust.Contradiction,
-			"the file shows a superseded licence, so this would not reach the current one; give the file or the 证照标识 of the current version",
+			"the file shows a superseded licence, so the change would not affect the current version; specify the file or the 证照标识 of the current version",
 		)
 	}
 
@@ -163,7 +163,7 @@ func CheckCurrentVersion(stmt Statement, log Log) error {
 
 	return trust.Refuse(
 		trust.Contradiction,
-		"version %d has replaced this one and would keep its status; give the file or the 证照标识 of that version",
+		"version %d has replaced this version and would keep its status; specify the file or the 证照标识 of the newer version",
 		current.Version,
 	)
 }
