@@ -45,7 +45,7 @@ func signedPrefix(protected, payload []byte) []byte {
 // signature, so a retry must resend the same bytes.
 func (b *Batch) Sign(key *sm2sig.PrivateKey) ([]byte, error) {
 	if key == nil {
-		return nil, errors.New("signing a status batch: no key was set")
+		return nil, errors.New("signing a status batch: the signing key is missing")
 	}
 
 	if err := b.Check(); err != nil {
@@ -64,7 +64,7 @@ func (b *Batch) Sign(key *sm2sig.PrivateKey) ([]byte, error) {
 	if len(raw) > MaxBatchBytes {
 		return nil, fmt.Errorf("signing a status batch: %w", trust.Refuse(
 			trust.TooLarge,
-			"%d bytes, want at most %d: put fewer events or shorter reasons into one batch",
+			"size is %d bytes, must be at most %d; use fewer events or shorter reasons in each batch",
 			len(raw), MaxBatchBytes,
 		))
 	}
@@ -89,7 +89,7 @@ type SignedBatch struct {
 // are independent of it.
 func ReadBatch(raw []byte) (*SignedBatch, error) {
 	if len(raw) > MaxBatchBytes {
-		return nil, trust.Refuse(trust.TooLarge, "status batch of %d bytes, want at most %d",
+		return nil, trust.Refuse(trust.TooLarge, "status batch size is %d bytes, must be at most %d",
 			len(raw), MaxBatchBytes)
 	}
 
@@ -100,7 +100,7 @@ func ReadBatch(raw []byte) (*SignedBatch, error) {
 			return nil, err
 		}
 
-		return nil, trust.Refuse(trust.Malformed, "a status batch is not in the deterministic encoding")
+		return nil, trust.Refuse(trust.Malformed, "the status batch is not deterministically encoded")
 	}
 
 	if err := batch.Check(); err != nil {
@@ -126,14 +126,14 @@ func decodeSigned(raw []byte) (*SignedBatch, error) {
 
 	switch {
 	case headers.Algorithm != Algorithm:
-		return nil, trust.Refuse(trust.Malformed, "algorithm %d of a status batch, want %d", headers.Algorithm, Algorithm)
+		return nil, trust.Refuse(trust.Malformed, "unsupported status batch algorithm %d, expected %d", headers.Algorithm, Algorithm)
 	case headers.Type != PayloadType:
-		return nil, trust.Refuse(trust.Malformed, "type %.60q of a status batch, want %q", headers.Type, PayloadType)
+		return nil, trust.Refuse(trust.Malformed, "invalid status batch type %.60q, expected %q", headers.Type, PayloadType)
 	case len(headers.KeyID) != trust.HashSize:
-		return nil, trust.Refuse(trust.Malformed, "key id of a status batch has %d bytes, want %d",
+		return nil, trust.Refuse(trust.Malformed, "status batch key ID is %d bytes, must be %d",
 			len(headers.KeyID), trust.HashSize)
 	case len(message.Signature) != sm2sig.RawSize:
-		return nil, trust.Refuse(trust.Malformed, "signature of a status batch has %d bytes, want %d",
+		return nil, trust.Refuse(trust.Malformed, "status batch signature is %d bytes, must be %d",
 			len(message.Signature), sm2sig.RawSize)
 	}
 
@@ -205,7 +205,7 @@ func (s *SignedBatch) VerifyUnder(trustList *list.List) (VerifiedBatch, error) {
 	i := slices.IndexFunc(keys, func(k list.StatusKey) bool { return k.Key.ID() == s.KeyID })
 	switch {
 	case i < 0 && !isKnownAuthority:
-		return VerifiedBatch{}, trust.Refuse(trust.UnknownAuthority, "no anchor of %s has the authority %.40q",
+		return VerifiedBatch{}, trust.Refuse(trust.UnknownAuthority, "%s has no anchor for authority %.40q",
 			trustList.Province, s.Authority)
 	case i < 0:
 		return VerifiedBatch{}, trust.Refuse(trust.UnknownKey, "key %s is not a status key of the authority %.40q",

@@ -154,15 +154,15 @@ func (c *Counter) CheckSigner(leaf LeafMeta) error {
 	case NotIgnored:
 		return nil
 	case UnknownAuthority:
-		return trust.Refuse(trust.UnknownAuthority, "no anchor of %s has the authority %.40q", c.province, leaf.Authority)
+		return trust.Refuse(trust.UnknownAuthority, "%s has no anchor for authority %.40q", c.province, leaf.Authority)
 	case OperatorNotAllowed:
-		return trust.Refuse(trust.UnknownKey, "no anchor of the authority %.40q lets the operator of %s sign",
+		return trust.Refuse(trust.UnknownKey, "no anchor of authority %.40q allows the operator of %s to sign",
 			leaf.Authority, c.province)
 	case OutsideSpan:
 		return fmt.Errorf("%w: %w",
 			list.ErrOutsideSpan, trust.Refuse(trust.UnknownKey, "key %s at position %d", leaf.KeyID.Short(), leaf.Position))
 	case WrongProvince:
-		return trust.Refuse(trust.ForeignProvince, "status batch of %s, want of %s", leaf.Province, c.province)
+		return trust.Refuse(trust.ForeignProvince, "province mismatch: the status batch is from %s, expected %s", leaf.Province, c.province)
 	}
 
 	return trust.Refuse(trust.UnknownKey, "key %s is not a status key of the authority %.40q",

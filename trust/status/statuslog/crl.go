@@ -19,11 +19,11 @@ func (b *Batch) checkCRLAuthority(i int) error {
 	mayComeFromCRL := kind == KindCRL || kind == KindCertificate
 	switch {
 	case b.Authority != CRLAuthority && kind == KindCRL:
-		return trust.Refuse(trust.Malformed, "event %d has kind crl, which only the import of a CRL creates", i)
+		return trust.Refuse(trust.Malformed, "event %d has kind crl, which only a CRL import may create", i)
 	case b.Authority == CRLAuthority && (!b.Operator || !mayComeFromCRL):
 		return trust.Refuse(
 			trust.Malformed,
-			"kind %d of event %d: the operator signs the events from CRLs, and only those, as %q",
+			"invalid kind %d or signer for event %d: CRL events, and no others, must be signed by the operator as %q",
 			kind, i, CRLAuthority,
 		)
 	}
@@ -44,12 +44,12 @@ func CheckCRLFollows(prev, next *Event) error {
 
 	switch {
 	case order > 0:
-		return trust.Refuse(trust.Rollback, "CRL number %q after number %q was imported",
+		return trust.Refuse(trust.Rollback, "outdated CRL: its number is %q, but number %q was already imported",
 			next.SourceStatusCode, prev.SourceStatusCode)
 	case next.Effective < prev.Effective:
-		return trust.Refuse(trust.Rollback, "CRL of %s after one of %s was imported", next.Effective, prev.Effective)
+		return trust.Refuse(trust.Rollback, "outdated CRL: it is dated %s, but a CRL dated %s was already imported", next.Effective, prev.Effective)
 	case samePlaceInSeries && !sameCRL:
-		return trust.Refuse(trust.Equivocation, "another CRL with number %q of %s was imported before",
+		return trust.Refuse(trust.Equivocation, "conflicting CRL: a different CRL with number %q, dated %s, was already imported",
 			prev.SourceStatusCode, prev.Effective)
 	}
 

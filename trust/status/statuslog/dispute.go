@@ -51,11 +51,11 @@ func (b *Batch) checkDispute(i int) error {
 	case inDisputeBatch != isDispute, inDisputeBatch && !b.Operator:
 		return trust.Refuse(
 			trust.Malformed,
-			"kind %d of event %d: the operator signs disputes, and only disputes, as %q",
+			"invalid kind %d or signer for event %d: disputes, and no other events, must be signed by the operator as %q",
 			e.Kind, i, DisputeAuthority,
 		)
 	case isDispute && *e != Event{Kind: e.Kind, Subject: e.Subject, Status: e.Status, Effective: e.Effective}:
-		return trust.Refuse(trust.Malformed, "event %d of kind dispute has an optional field", i)
+		return trust.Refuse(trust.Malformed, "event %d of kind dispute must not have optional fields", i)
 	}
 
 	return nil

@@ -82,7 +82,7 @@ func FindFork(a, b LogSide) (*Fork, error) {
 // leaves, or paths that do not fit the sizes), RootMismatch (a leaf is not in its log).
 func (f *Fork) Check(a, b national.LogState) error {
 	if string(f.A.Leaf) == string(f.B.Leaf) {
-		return trust.Refuse(trust.Malformed, "the two leaves at index %d are the same", f.Index)
+		return trust.Refuse(trust.Malformed, "invalid fork: the two leaves at index %d are identical", f.Index)
 	}
 
 	for _, side := range []struct {

@@ -44,7 +44,7 @@ const (
 func CheckSourceName(name string) error {
 	const alphabet = "abcdefghijklmnopqrstuvwxyz0123456789-"
 	if name == "" || len(name) > maxSourceNameBytes || strings.Trim(name, alphabet) != "" {
-		return trust.BadField("source", "want a name of 1 to %d characters from a-z, 0-9 and -", maxSourceNameBytes)
+		return trust.BadField("source", "must be a name of 1 to %d characters from a-z, 0-9 and -", maxSourceNameBytes)
 	}
 
 	return nil
@@ -79,9 +79,9 @@ func (h *Heartbeat) Check() error {
 	case !h.Province.Valid():
 		return trust.BadField("province", "%.20q is not a province code", string(h.Province))
 	case h.Time <= 0 || h.Time > maxTime:
-		return trust.BadField("time", "want a time in the years 1970 to 9999")
+		return trust.BadField("time", "must be a time in the years 1970 to 9999")
 	case h.Action != "" && h.Action != AnnounceSource && h.Action != RetireSource:
-		return trust.BadField("action", "want announce, retire or no action")
+		return trust.BadField("action", "must be announce, retire or absent")
 	}
 
 	if err := CheckSourceName(h.Source); err != nil {
@@ -143,7 +143,7 @@ func (s *SignedHeartbeat) VerifyUnder(l *list.List) (trust.KeyID, error) {
 	if err != nil {
 		return trust.KeyID{}, trust.Refuse(
 			trust.BadSignature,
-			"no status key of the authority %.40q signed the issuer heartbeat",
+			"the issuer heartbeat is not signed with a status key of authority %.40q",
 			s.Authority,
 		)
 	}

@@ -22,7 +22,7 @@ func (l Leaf) Marshal() []byte {
 // error is a refusal.
 func ReadLeaf(b []byte) (Leaf, error) {
 	if len(b) > MaxLeafBytes {
-		return Leaf{}, trust.Refuse(trust.TooLarge, "leaf of %d bytes, want at most %d", len(b), MaxLeafBytes)
+		return Leaf{}, trust.Refuse(trust.TooLarge, "leaf size is %d bytes, must be at most %d", len(b), MaxLeafBytes)
 	}
 
 	c := cursor{input: b}
@@ -32,17 +32,17 @@ func ReadLeaf(b []byte) (Leaf, error) {
 	case !c.done():
 		return Leaf{}, trust.Refuse(
 			trust.Malformed,
-			"a leaf of a status log is not [position, recorded, batch] in the deterministic encoding",
+			"invalid status log leaf: expected [position, recorded, batch] in the deterministic encoding",
 		)
 	case wire.Position > MaxNumber:
-		return Leaf{}, trust.Refuse(trust.Malformed, "position %d of a leaf, want at most %d",
+		return Leaf{}, trust.Refuse(trust.Malformed, "leaf position is %d, must be at most %d",
 			wire.Position, uint64(MaxNumber))
 	case wire.Recorded <= 0 || wire.Recorded > int64(maxTime):
-		return Leaf{}, trust.Refuse(trust.Malformed, "recorded time %d of a leaf is outside 1970 to 9999", wire.Recorded)
+		return Leaf{}, trust.Refuse(trust.Malformed, "the leaf's recorded time %d must be in the years 1970 to 9999", wire.Recorded)
 	case len(wire.Signed) == 0:
 		return Leaf{}, trust.Refuse(trust.Malformed, "leaf at position %d has no batch", wire.Position)
 	case len(wire.Signed) > MaxBatchBytes:
-		return Leaf{}, trust.Refuse(trust.TooLarge, "leaf at position %d has a batch of %d bytes, want at most %d",
+		return Leaf{}, trust.Refuse(trust.TooLarge, "the batch in the leaf at position %d is %d bytes, must be at most %d",
 			wire.Position, len(wire.Signed), MaxBatchBytes)
 	}
 

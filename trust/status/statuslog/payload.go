@@ -92,7 +92,7 @@ func decode(b []byte, v any, description string) error {
 	}
 
 	if !bytes.Equal(encode(v), b) {
-		return trust.Refuse(trust.Malformed, "%s is not in the deterministic encoding, or a required field is missing",
+		return trust.Refuse(trust.Malformed, "invalid encoding of %s: it is not deterministic, or a required field is missing",
 			description)
 	}
 
@@ -165,7 +165,7 @@ func decodeBatch(payload []byte) (Batch, error) {
 
 func (w *wireEvent) decodeInto(e *Event, i int) error {
 	if len(w.Subject) != trust.HashSize {
-		return trust.Refuse(trust.Malformed, "subject of event %d has %d bytes, want %d",
+		return trust.Refuse(trust.Malformed, "the subject of event %d is %d bytes, must be %d",
 			i, len(w.Subject), trust.HashSize)
 	}
 
@@ -185,7 +185,7 @@ func (w *wireEvent) decodeInto(e *Event, i int) error {
 	if len(w.Licence) == trust.HashSize {
 		e.Licence = new(trust.Subject(w.Licence))
 	} else if w.Licence != nil {
-		return trust.Refuse(trust.Malformed, "licence of event %d has %d bytes, want %d",
+		return trust.Refuse(trust.Malformed, "the licence of event %d is %d bytes, must be %d",
 			i, len(w.Licence), trust.HashSize)
 	}
 
@@ -208,7 +208,7 @@ func (l *wireLink) toLink(i int) (*Link, error) {
 	}
 
 	if len(l.Subject) != trust.HashSize {
-		return nil, trust.Refuse(trust.Malformed, "link of event %d has a subject of %d bytes, want %d",
+		return nil, trust.Refuse(trust.Malformed, "the subject in the link of event %d is %d bytes, must be %d",
 			i, len(l.Subject), trust.HashSize)
 	}
 

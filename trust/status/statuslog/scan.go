@@ -153,7 +153,7 @@ func ReadEvent(b []byte) (e Event, size int, err error) {
 	if c.failed {
 		return Event{}, 0, trust.Refuse(
 			trust.Malformed,
-			"the bytes do not start with an event in the deterministic encoding",
+			"the data does not start with a deterministically encoded event",
 		)
 	}
 

@@ -50,7 +50,7 @@ func ParseSealSubject(id, name string) (trust.Subject, error) {
 	case !IsSealCode(id) && strings.TrimSpace(name) == "":
 		return trust.Subject{}, trust.Refuse(
 			trust.Malformed,
-			"the esID is not a seal code of 14 digits, so the seal's name is needed too",
+			"the seal's name is required, because the esID is not a 14-digit seal code",
 		)
 	}
 

@@ -63,7 +63,7 @@ func ParseKind(s string) (k Kind, err error) {
 	if k.UnmarshalText([]byte(s)) != nil || k == KindCRL || k == KindDispute {
 		return 0, trust.Refuse(
 			trust.Malformed,
-			"kind %.40q, want credential, certificate, seal, issuance, file or affirmation",
+			"invalid kind %.40q: must be credential, certificate, seal, issuance, file or affirmation",
 			s,
 		)
 	}
@@ -74,7 +74,7 @@ func ParseKind(s string) (k Kind, err error) {
 // MarshalText returns the kind's name. It fails for an unknown kind.
 func (k Kind) MarshalText() ([]byte, error) {
 	if !k.IsKnown() {
-		return nil, fmt.Errorf("writing a kind of event: %s is unknown", k)
+		return nil, fmt.Errorf("encoding an event kind: %s is unknown", k)
 	}
 
 	return []byte(k.String()), nil
@@ -89,7 +89,7 @@ func (k *Kind) UnmarshalText(text []byte) error {
 		}
 	}
 
-	return trust.Refuse(trust.Malformed, "kind %.40q is unknown", text)
+	return trust.Refuse(trust.Malformed, "unknown kind %.40q", text)
 }
 
 // Status is the status of a subject. The values are those of 住建部 certState, plus those needed
@@ -176,7 +176,7 @@ func ParseStatus(s string) (Status, error) {
 
 	return 0, trust.Refuse(
 		trust.Malformed,
-		"status %.40q, want a word such as revoked or 吊销, or a code of certState, 01 to 07 or 99",
+		"invalid status %.40q: expected a name such as revoked or 吊销, or a certState code (01 to 07, or 99)",
 		s,
 	)
 }
@@ -228,7 +228,7 @@ func (s Status) IsFinal() bool {
 // MarshalText returns the English name. It fails for an unknown status.
 func (s Status) MarshalText() ([]byte, error) {
 	if !s.IsKnown() && !s.isDerived() {
-		return nil, fmt.Errorf("writing a status: %s is unknown", s)
+		return nil, fmt.Errorf("encoding a status: %s is unknown", s)
 	}
 
 	return []byte(s.String()), nil

@@ -30,12 +30,12 @@ func NewSubjectKey(random io.Reader) (*SubjectKey, error) {
 // ReadSubjectKey returns the key with these bytes. A wrong length or an all-zero key is Malformed.
 func ReadSubjectKey(secret []byte) (*SubjectKey, error) {
 	if len(secret) != SubjectKeySize {
-		return nil, trust.Refuse(trust.Malformed, "subject key: %d bytes, want %d", len(secret), SubjectKeySize)
+		return nil, trust.Refuse(trust.Malformed, "subject key size is %d bytes, must be %d", len(secret), SubjectKeySize)
 	}
 
 	k := &SubjectKey{[SubjectKeySize]byte(secret)}
 	if k.secret == [SubjectKeySize]byte{} {
-		return nil, trust.Refuse(trust.Malformed, "subject key: all zero")
+		return nil, trust.Refuse(trust.Malformed, "the subject key must not be all zeros")
 	}
 
 	return k, nil

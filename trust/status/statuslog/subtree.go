@@ -44,12 +44,12 @@ func (s *Subtree) End() uint64 { return (s.Index + 1) << s.Level }
 // a wrong number of leaves or hashes) and RootMismatch.
 func (s *Subtree) Verify(size uint64, root trust.Digest) (prefixTree *Tree, err error) {
 	if !containsSubtree(size, s.Level, s.Index) {
-		return nil, trust.Refuse(trust.Malformed, "subtree %d of level %d in a log of %d leaves",
+		return nil, trust.Refuse(trust.Malformed, "subtree %d of level %d is out of range for a log of %d leaves",
 			s.Index, s.Level, size)
 	}
 
 	if want := uint64(1) << s.Level; uint64(len(s.Leaves)) != want {
-		return nil, trust.Refuse(trust.Malformed, "subtree of level %d with %d leaves, want %d",
+		return nil, trust.Refuse(trust.Malformed, "subtree of level %d has %d leaves, expected %d",
 			s.Level, len(s.Leaves), want)
 	}
 
@@ -57,7 +57,7 @@ func (s *Subtree) Verify(size uint64, root trust.Digest) (prefixTree *Tree, err 
 	if len(s.Path) != len(steps) {
 		return nil, trust.Refuse(
 			trust.Malformed,
-			"path of %d hashes from subtree %d of level %d in a log of %d leaves, want %d",
+			"inclusion path has %d hashes, but subtree %d of level %d in a log of %d leaves requires %d",
 			len(s.Path), s.Index, s.Level, size, len(steps),
 		)
 	}
@@ -75,7 +75,7 @@ func (s *Subtree) Verify(size uint64, root trust.Digest) (prefixTree *Tree, err 
 	}
 
 	if hash != root {
-		return nil, trust.Refuse(trust.RootMismatch, "leaves %d to %d of %d give root %s, want %s",
+		return nil, trust.Refuse(trust.RootMismatch, "leaves %d to %d of %d hash to root %s, expected %s",
 			s.Start(), s.End(), size, hash.Short(), root.Short())
 	}
 
@@ -97,7 +97,7 @@ type NodeLookup func(level uint, index uint64) (trust.Digest, error)
 // fails if nodes fails or the subtree is outside the tree.
 func SubtreePath(level uint, index, size uint64, nodes NodeLookup) ([]trust.Digest, error) {
 	if !containsSubtree(size, level, index) {
-		return nil, fmt.Errorf("making the path of subtree %d of level %d: the log has %d leaves", index, level, size)
+		return nil, fmt.Errorf("computing the path of subtree %d of level %d: the log has only %d leaves", index, level, size)
 	}
 
 	var path []trust.Digest

@@ -19,7 +19,7 @@ const (
 // Check validates a single batch, as Sign and ReadBatch do. It returns Malformed or Contradiction.
 func (b *Batch) Check() error {
 	if !b.Province.Valid() {
-		return trust.Refuse(trust.Malformed, "province %.20q of a status batch is not a province code",
+		return trust.Refuse(trust.Malformed, "invalid province code %.20q in the status batch",
 			string(b.Province))
 	}
 
@@ -28,15 +28,15 @@ func (b *Batch) Check() error {
 	}
 
 	if b.Number < 1 || b.Number > MaxNumber {
-		return trust.Refuse(trust.Malformed, "number %d of a status batch, want 1 to %d", b.Number, uint64(MaxNumber))
+		return trust.Refuse(trust.Malformed, "status batch number is %d, must be between 1 and %d", b.Number, uint64(MaxNumber))
 	}
 
 	if b.Time <= 0 || b.Time > maxTime {
-		return trust.Refuse(trust.Malformed, "time %d of a status batch is outside 1970 to 9999", int64(b.Time))
+		return trust.Refuse(trust.Malformed, "status batch time %d must be in the years 1970 to 9999", int64(b.Time))
 	}
 
 	if len(b.Events) < 1 || len(b.Events) > MaxEvents {
-		return trust.Refuse(trust.Malformed, "%d events in a status batch, want 1 to %d", len(b.Events), MaxEvents)
+		return trust.Refuse(trust.Malformed, "the status batch has %d events, must have between 1 and %d", len(b.Events), MaxEvents)
 	}
 
 	for i := range b.Events {
@@ -114,30 +114,30 @@ func hasDistinctSubjects(events []Event) bool {
 func (e *Event) validate(homeProvince trust.Province, i int) error {
 	switch {
 	case !e.Kind.IsKnown():
-		return trust.Refuse(trust.Malformed, "kind %d of event %d is unknown", e.Kind, i)
+		return trust.Refuse(trust.Malformed, "unknown kind %d in event %d", e.Kind, i)
 	case !e.Status.IsKnown():
-		return trust.Refuse(trust.Malformed, "status %d of event %d is unknown", e.Status, i)
+		return trust.Refuse(trust.Malformed, "unknown status %d in event %d", e.Status, i)
 	case e.Subject.IsZero():
-		return trust.Refuse(trust.Malformed, "subject of event %d is all zeros", i)
+		return trust.Refuse(trust.Malformed, "the subject of event %d must not be all zeros", i)
 	case e.Effective.IsZero() || e.Effective < minTime || e.Effective > maxTime:
 		return trust.Refuse(
 			trust.Malformed,
-			"effective %d of event %d, want a time in the years 1 to 9999 other than zero",
+			"invalid effective time %d in event %d: must be a non-zero time in the years 1 to 9999",
 			int64(e.Effective), i,
 		)
 	case e.Expires < minTime || e.Expires > maxTime:
-		return trust.Refuse(trust.Malformed, "expires %d of event %d is outside the years 1 to 9999",
+		return trust.Refuse(trust.Malformed, "invalid expires value %d in event %d: must be in the years 1 to 9999",
 			int64(e.Expires), i)
 	case e.Reason != "" && !isPlainText(e.Reason, MaxReasonBytes):
 		return trust.Refuse(
 			trust.Malformed,
-			"reason of event %d, want UTF-8 without control or direction characters, at most %d bytes",
+			"invalid reason in event %d: must be at most %d bytes of UTF-8 without control or direction characters",
 			i, MaxReasonBytes,
 		)
 	case e.SourceStatusCode != "" && !isPlainText(e.SourceStatusCode, MaxSourceStatusCodeBytes):
 		return trust.Refuse(
 			trust.Malformed,
-			"source status code of event %d, want UTF-8 without control or direction characters, at most %d bytes",
+			"invalid source status code in event %d: must be at most %d bytes of UTF-8 without control or direction characters",
 			i, MaxSourceStatusCodeBytes,
 		)
 	}
@@ -148,18 +148,18 @@ func (e *Event) validate(homeProvince trust.Province, i int) error {
 
 	onlyAffirms := e.Kind == KindIssuance || e.Kind == KindAffirmation
 	if onlyAffirms && (e.Status != StatusValid || e.Corrects != nil) {
-		return trust.Refuse(trust.Malformed, "event %d of kind %s, want status valid and no link or correction",
+		return trust.Refuse(trust.Malformed, "event %d of kind %s must have status valid and no link or correction",
 			i, e.Kind)
 	}
 
 	if e.Kind == KindFile && !e.Expires.IsZero() {
-		return trust.Refuse(trust.Malformed, "event %d of kind file has expires, which belongs in the affirmation", i)
+		return trust.Refuse(trust.Malformed, "event %d of kind file must not set expires; the expiry date belongs in the affirmation", i)
 	}
 
 	if e.Licence != nil && (e.Kind != KindAffirmation || e.Licence.IsZero()) {
 		return trust.Refuse(
 			trust.Malformed,
-			"event %d of kind %s names a licence, want an affirmation, and a subject other than zero",
+			"invalid licence in event %d of kind %s: only an affirmation may name a licence, and its subject must not be zero",
 			i,
 			e.Kind,
 		)
@@ -171,24 +171,24 @@ func (e *Event) validate(homeProvince trust.Province, i int) error {
 // checkLinks validates the event's successor and correction.
 func (e *Event) checkLinks(homeProvince trust.Province, i int) error {
 	if e.Successor != nil && e.Status != StatusTransferred && e.Status != StatusSuperseded {
-		return trust.Refuse(trust.Malformed, "event %d has a successor and status %s, want transferred or superseded",
+		return trust.Refuse(trust.Malformed, "event %d has status %s, but an event with a successor must have status transferred or superseded",
 			i, e.Status)
 	}
 
 	if link := e.Successor; link != nil {
 		switch {
 		case !link.Province.Valid():
-			return trust.Refuse(trust.Malformed, "link of event %d: %.20q is not a province code",
+			return trust.Refuse(trust.Malformed, "invalid link in event %d: %.20q is not a province code",
 				i, string(link.Province))
 		case link.Subject.IsZero():
-			return trust.Refuse(trust.Malformed, "link of event %d: the subject is all zeros", i)
+			return trust.Refuse(trust.Malformed, "invalid link in event %d: the subject is all zeros", i)
 		case link.Province == homeProvince && link.Subject == e.Subject:
-			return trust.Refuse(trust.Malformed, "link of event %d leads back to its own subject", i)
+			return trust.Refuse(trust.Malformed, "invalid link in event %d: it points to the event's own subject", i)
 		}
 	}
 
 	if c := e.Corrects; c != nil && (c.Position > MaxNumber || c.Index >= MaxEvents) {
-		return trust.Refuse(trust.Malformed, "event %d corrects position %d index %d, which no log can have",
+		return trust.Refuse(trust.Malformed, "event %d corrects position %d index %d, which is out of range for any log",
 			i, c.Position, c.Index)
 	}
 
@@ -199,17 +199,17 @@ func (e *Event) checkLinks(homeProvince trust.Province, i int) error {
 func (e *Event) checkCRL(i int) error {
 	switch {
 	case e.Status != StatusValid:
-		return trust.Refuse(trust.Malformed, "event %d of kind crl has status %s, want valid", i, e.Status)
+		return trust.Refuse(trust.Malformed, "event %d of kind crl has status %s, but must have status valid", i, e.Status)
 	case e.Expires.IsZero():
-		return trust.Refuse(trust.Malformed, "event %d of kind crl has no expires, want the CRL's next update", i)
+		return trust.Refuse(trust.Malformed, "event %d of kind crl must set expires to the time of the CRL's next update", i)
 	case e.Successor != nil || e.Licence != nil || e.Corrects != nil:
-		return trust.Refuse(trust.Malformed, "event %d of kind crl has a link or a correction", i)
+		return trust.Refuse(trust.Malformed, "event %d of kind crl must not have a link or a correction", i)
 	}
 
 	if strings.Trim(e.SourceStatusCode, "0123456789") != "" {
 		return trust.Refuse(
 			trust.Malformed,
-			"source status code of event %d of kind crl, want the CRL's number in decimal digits",
+			"invalid source status code in event %d of kind crl: must be the CRL's number in decimal digits",
 			i,
 		)
 	}
@@ -222,13 +222,13 @@ func (e *Event) checkCRL(i int) error {
 func (b *Batch) CheckTime(now trust.Time, skew time.Duration) error {
 	limit := now.Add(skew)
 	if b.Time > limit {
-		return trust.Refuse(trust.FromFuture, "time %s of the status batch is later than %s, want at most %s ahead",
+		return trust.Refuse(trust.FromFuture, "status batch time %s is later than %s, must be at most %s ahead",
 			b.Time, now, skew)
 	}
 
 	for i := range b.Events {
 		if t := b.Events[i].Effective; t > limit {
-			return trust.Refuse(trust.FromFuture, "effective %s of event %d is later than %s, want at most %s ahead",
+			return trust.Refuse(trust.FromFuture, "effective time %s of event %d is later than %s, must be at most %s ahead",
 				t, i, now, skew)
 		}
 	}
@@ -268,9 +268,9 @@ func (e *Event) rejectionReason() string {
 	datedByAuthority := e.Kind == KindCredential || e.Kind == KindSeal || e.Kind.HasFileSubject()
 	switch {
 	case !e.Expires.IsZero() && e.Expires <= e.Effective:
-		return "expires is not after effective; leave it out where there is no such date"
+		return "expires must be later than effective; omit expires if there is no such date"
 	case datedByAuthority && e.Effective < MinEffectiveTime:
-		return "effective is before 1970-01-02; leave it out where there is no such date"
+		return "effective must not be before 1970-01-02; omit it if there is no such date"
 	}
 
 	return ""
@@ -280,7 +280,7 @@ func (e *Event) rejectionReason() string {
 func (b *Batch) CheckPosition(position uint64) error {
 	for i := range b.Events {
 		if c := b.Events[i].Corrects; c != nil && c.Position >= position {
-			return trust.Refuse(trust.Malformed, "event %d corrects position %d, want one below %d",
+			return trust.Refuse(trust.Malformed, "event %d corrects position %d, but can only correct a position below %d",
 				i, c.Position, position)
 		}
 	}
@@ -294,7 +294,7 @@ func checkAuthority(s string) error {
 	if s == "" || !isPlainText(s, MaxAuthorityBytes) {
 		return trust.Refuse(
 			trust.Malformed,
-			"authority of %d bytes, want 1 to %d bytes of UTF-8 without control or direction characters",
+			"invalid authority of %d bytes: must be 1 to %d bytes of UTF-8 without control or direction characters",
 			len(s), MaxAuthorityBytes,
 		)
 	}
