@@ -123,13 +123,13 @@ func Read(data []byte) (*Vector, error) {
 func (v *Vector) validate() error {
 	switch {
 	case v.Version != FormatVersion:
-		return fmt.Errorf("formatVersion %d, want %d", v.Version, FormatVersion)
+		return fmt.Errorf("unsupported formatVersion %d, expected %d", v.Version, FormatVersion)
 	case !rulePattern.MatchString(v.Rule):
-		return fmt.Errorf("rule %q, want a letter and a number", v.Rule)
+		return fmt.Errorf("invalid rule %q: expected a letter and a number", v.Rule)
 	case v.Description == "" || v.Result == "":
-		return errors.New("the description or the result is empty")
+		return errors.New("description and result must not be empty")
 	case !v.Since.IsZero() && v.Query.Status == nil:
-		return errors.New("since belongs to a status")
+		return errors.New("since is allowed only with a status query")
 	}
 
 	for i := range v.Inputs {
@@ -144,11 +144,11 @@ func (v *Vector) validate() error {
 func (in *Input) validate() error {
 	switch isHead := in.Head != nil; {
 	case !exactlyOne(in.NationalList != nil, isHead, in.Evidence != nil):
-		return errors.New("want exactly one of nationalList, head and evidence")
+		return errors.New("exactly one of nationalList, head and evidence must be set")
 	case isHead != (in.Province != ""), !isHead && (in.TrustList != nil || in.Leaves != nil):
-		return errors.New("a head needs a province, and only a head has province, trustList or leaves")
+		return errors.New("a head must have a province, and only a head may have province, trustList or leaves")
 	case in.Expect == "":
-		return errors.New("expect is empty")
+		return errors.New("expect must not be empty")
 	}
 
 	return nil
@@ -159,15 +159,15 @@ func (q *Query) validate() error {
 	isCredential := q.Credential != nil
 	switch {
 	case !exactlyOne(status != nil, q.Anchor != nil, q.Receipt != nil, isCredential):
-		return errors.New("query: want exactly one of status, anchor, receipt and credential")
+		return errors.New("query: exactly one of status, anchor, receipt and credential must be set")
 	case isCredential && !slices.Contains([]string{"HT1", "OFD", "PDF"}, q.Format):
-		return fmt.Errorf("query: format %q, want HT1, OFD or PDF", q.Format)
+		return fmt.Errorf("query: invalid format %q, must be HT1, OFD or PDF", q.Format)
 	case !isCredential && (q.Format != "" || q.AcceptStale || (status == nil && !q.ValidAt.IsZero())):
-		return errors.New("query: format, acceptStale or validAt does not belong to this kind of query")
+		return errors.New("query: format, acceptStale or validAt is not allowed in this kind of query")
 	case status != nil && !exactlyOne(!status.Subject.IsZero(), status.Handle != "", status.Identifier != ""):
-		return errors.New("query.status: want exactly one of subject, handle and identifier")
+		return errors.New("query.status: exactly one of subject, handle and identifier must be set")
 	case status != nil && !handlePattern.MatchString(status.Handle):
-		return fmt.Errorf("query.status: handle %q, want 32 hexadecimal digits", status.Handle)
+		return fmt.Errorf("query.status: invalid handle %q, must be 32 hexadecimal digits", status.Handle)
 	}
 
 	return nil
@@ -225,14 +225,14 @@ func ReadAll(dir fs.FS) (map[string]*Vector, error) {
 
 		_, name, _ := strings.Cut(strings.TrimSuffix(entry.Name(), ".json"), "-")
 		if want := v.Path(name); file != want {
-			return fmt.Errorf("%s belongs at %s", file, want)
+			return fmt.Errorf("misplaced vector: %s must be at %s", file, want)
 		}
 
 		vectorsByPath[file] = v
 		return nil
 	})
 	if err == nil && len(vectorsByPath) == 0 {
-		err = errors.New("found no vector")
+		err = errors.New("no vectors found")
 	}
 
 	return vectorsByPath, err
