@@ -58,4 +58,4 @@ func (j *judgement) usesUngrantedRSA(provinces ...trust.Province) bool {
 		})
 }
 
-const rsaDetail = "RSA counts only where the national list grants it"
+const rsaDetail = "RSA is accepted only where the national list allows it"

@@ -18,15 +18,15 @@ var (
 		"The code is incomplete or damaged.",
 		Advice{
 			"请重新扫描，或重新发送完整内容，不要手工抄录。仍读不出时，请持证人刷新证照码，或出示带电子签章的证照文件。",
-			"Scan the code again, or send all of it again; do not copy it by hand. If it still cannot be read, ask for a fresh code or for the sealed file.",
+			"Scan the code again, or resend it in full; do not copy it by hand. If it still cannot be read, ask the holder to refresh the code or to show the electronically sealed file.",
 		},
 	)
-	BadBase45      = scanIncomplete.addFinding("bad-base45", StepStructure, "Base45 编码错误", "The text is not base45.")
+	BadBase45      = scanIncomplete.addFinding("bad-base45", StepStructure, "Base45 编码错误", "The text is not valid Base45.")
 	BadCompression = scanIncomplete.addFinding(
 		"bad-compression",
 		StepStructure,
 		"压缩数据错误",
-		"The compressed data is damaged.",
+		"The compressed data is corrupt.",
 	)
 
 	unreadableInput = defineCode(
@@ -36,48 +36,48 @@ var (
 		"The content is malformed, encrypted, or in a form that is not accepted.",
 		Advice{
 			"重读同一内容无用。请持证人刷新证照码，或重新下载签发时的原文件并完整发送，不要重新打包或加密。仍读不出时，请向签发机关核实。",
-			"Reading the same input again will not help. Ask for a fresh code, or for the whole file as it was issued, not repacked or encrypted. If that cannot be read either, ask the issuing authority.",
+			"Trying the same input again will not help. Ask the holder to refresh the code, or to send the complete original file without repacking or encrypting it. If it still cannot be read, check with the issuing authority.",
 		},
 	)
 	BadCOSE = unreadableInput.addFinding(
 		"bad-cose",
 		StepStructure,
 		"签名结构不符合格式",
-		"The signed structure breaks the rules of the format.",
+		"The signature structure is malformed.",
 	)
 	BadClaims = unreadableInput.addFinding(
 		"bad-claims",
 		StepStructure,
 		"证照声明不符合格式",
-		"The signed claims break the rules of the format.",
+		"The signed claims are malformed.",
 	)
 	Malformed = unreadableInput.addFinding(
 		"malformed",
 		StepStructure,
 		"内容不符合格式",
-		"The content breaks the rules of its format.",
+		"The content is malformed.",
 	)
 	FormNotAccepted = unreadableInput.addFinding(
 		"form-not-accepted",
 		StepStructure,
 		"文件采用了不被接受的形式；这不等于损坏或伪造",
-		"The file has a form that is not accepted. This does not mean that it is damaged or forged.",
+		"The file is in a form that is not accepted. This does not mean that it is damaged or forged.",
 	)
 	FileEncrypted = unreadableInput.addFinding(
 		"file-encrypted",
 		StepStructure,
 		"文件已加密，读不到其中的签名",
-		"The file is encrypted, and no signature can be read in it.",
+		"The file is encrypted, so its signature cannot be read.",
 	)
 
 	notACredential = defineCode(
 		"not-a-credential",
 		Unread,
 		"不是证照码，也不是带签章的证照文件",
-		"This is neither a credential's code nor a sealed file.",
+		"This is not a credential code or a sealed credential file.",
 		Advice{
 			"请持证人打开证照自己的二维码，或出示带电子签章的原始文件；没有签章的文件不能证明任何内容。如果是压缩包或邮件，请取出其中的证照文件单独核验。",
-			"Ask for the credential's own code, or for the original file with its electronic seal; a file without one proves nothing. Unpack an archive or an e-mail first.",
+			"Ask the holder for the credential's own QR code, or for the original file with its electronic seal; an unsealed file proves nothing. If this is an archive or an e-mail, extract the credential file and check it separately.",
 		},
 	)
 	NotACredential = notACredential.addFinding(
@@ -90,7 +90,7 @@ var (
 		"only-a-number",
 		StepStructure,
 		"仅凭号码无法核验；请提供证照的二维码，或带电子签章的 OFD、PDF 文件",
-		"A number alone cannot be verified. Give the credential's QR code, or its sealed OFD or PDF file.",
+		"A number alone cannot be verified. Provide the credential's QR code, or its sealed OFD or PDF file.",
 	)
 	NotAQRPayload = notACredential.addFinding(
 		"not-a-qr-payload",
@@ -102,7 +102,7 @@ var (
 		"wrong-prefix",
 		StepStructure,
 		"编码前缀不受支持",
-		"The prefix names a format that is not supported.",
+		"The code's prefix indicates an unsupported format.",
 	)
 	Unsigned = notACredential.addFinding(
 		"unsigned",
@@ -113,12 +113,12 @@ var (
 
 	IsAReceipt = defineCode("is-a-receipt", Unread, "这是回执，不是证照", "This is a receipt, not a credential.", Advice{
 		"回执不能代替证照，请持证人出示证照本身。要查回执的真伪，请联网在核验页单独提交它。",
-		"A receipt does not replace the credential, so ask for that. To learn whether the receipt is genuine, give it alone to the online check page.",
+		"A receipt is not a substitute for the credential; ask the holder for the credential itself. To find out whether the receipt is genuine, submit it separately on the online check page.",
 	}).addDefaultFinding(StepStructure)
 
-	NoQRCode = defineCode("no-qr-code", Unread, "图片中没有能识读的二维码", "No QR code can be read in the image.", Advice{
+	NoQRCode = defineCode("no-qr-code", Unread, "图片中没有能识读的二维码", "The image contains no readable QR code.", Advice{
 		"请重拍：二维码完整、清晰、光线均匀，并占画面三分之一以上。",
-		"Take the photo again: the whole code, sharp, evenly lit, and filling a third of the image.",
+		"Take the photo again. Make sure that the whole code is visible, in focus and evenly lit, and that it fills at least a third of the image.",
 	}).addDefaultFinding(StepStructure)
 
 	UnsupportedImage = defineCode(
@@ -128,7 +128,7 @@ var (
 		"This image format is not supported.",
 		Advice{
 			"请直接扫描二维码，或发送截图，或改存为 JPEG、PNG 后再试（苹果手机：设置 › 相机 › 格式 › 兼容性最佳）。",
-			"Scan the code itself, send a screenshot, or save the image as JPEG or PNG (iPhone: Settings › Camera › Formats › Most Compatible).",
+			"Scan the code directly, send a screenshot, or save the image as JPEG or PNG (iPhone: Settings › Camera › Formats › Most Compatible).",
 		},
 	).addDefaultFinding(StepStructure)
 
@@ -136,10 +136,10 @@ var (
 		"several-credentials",
 		Unread,
 		"内容中有多份证照或多个二维码",
-		"The input has more than one credential or QR code.",
+		"The input contains more than one credential or QR code.",
 		Advice{
 			"请一次只出示一份证照、一个二维码。",
-			"Show one credential, or one code, at a time.",
+			"Present only one credential or QR code at a time.",
 		},
 	)
 	SeveralCredentials = severalCredentials.addFinding(
@@ -173,17 +173,17 @@ var (
 		"signature-invalid",
 		Failed,
 		"签名、印章或时间戳验证失败，或内容已被改动",
-		"A signature, seal or time stamp does not verify, or signed content was altered.",
+		"A signature, seal or timestamp is invalid, or the signed content has been altered.",
 		Advice{
 			"不予接受。请持证人重新出示原始证照码或原始文件；结果仍相同时，按本单位关于涉嫌伪造的规定处理。",
-			"Do not accept it. Ask once more for the original code or file; if the answer is the same, follow your office's rules for suspected forgeries.",
+			"Do not accept the credential. Ask the holder to present the original code or file again. If the result is the same, follow your office's procedure for suspected forgeries.",
 		},
 	)
 	SignatureInvalid = signatureInvalid.addFinding(
 		"signature-invalid",
 		StepSignature,
 		"签名验证失败，内容可能被篡改",
-		"The signature does not verify; the content may have been altered.",
+		"The signature is invalid; the content may have been altered.",
 	)
 	ContentAltered = signatureInvalid.addFinding(
 		Finding(credential.ContentAltered),
@@ -195,35 +195,35 @@ var (
 		Finding(credential.SealInvalid),
 		StepFormat,
 		"电子印章无效",
-		"The maker's signature on the seal does not verify.",
+		"The seal maker's signature on the electronic seal is invalid.",
 	)
 	SealFileDiffers = signatureInvalid.addFinding(
 		Finding(credential.SealFileDiffers),
 		StepFormat,
 		"印章文件与签章中的印章不一致",
-		"The seal file differs from the seal in the signature.",
+		"The seal file does not match the seal in the signature.",
 	)
 	TimestampInvalid = signatureInvalid.addFinding(
 		Finding(credential.TimestampInvalid),
 		StepFormat,
 		"时间戳无效",
-		"The time stamp covers other data, or its signature does not verify.",
+		"The timestamp applies to different data, or its signature is invalid.",
 	)
 	OtherSignatureBad = signatureInvalid.addFinding(
 		Finding(credential.OtherSignatureBad),
 		StepFormat,
 		"文件中另一签名无效",
-		"Another signature of the file is invalid.",
+		"Another signature in the file is invalid.",
 	)
 
 	IssuerImpersonated = defineCode(
 		"issuer-impersonated",
 		Failed,
 		"自称由已登记的机关签发，所用密钥却不是该机关的",
-		"It claims to be from a listed authority, but the key is not that authority's.",
+		"The credential claims to come from a listed authority, but was not signed with that authority's key.",
 		Advice{
 			"不予接受。请通过官方渠道向证照所称的机关核实；该机关否认签发时，按本单位关于涉嫌伪造的规定处理。",
-			"Do not accept it. Ask the authority that it names, through its official channels; if that denies it, follow your office's rules for suspected forgeries.",
+			"Do not accept the credential. Contact the authority named on it through official channels. If the authority denies issuing it, follow your office's procedure for suspected forgeries.",
 		},
 	).addDefaultFinding(StepSignature)
 
@@ -231,23 +231,23 @@ var (
 		"improperly-issued",
 		Failed,
 		"签发不合规：签发者、算法或期限不符，或证书、印章当时不可用",
-		"It was issued against the rules: by the wrong authority, say, or with a certificate or seal that was not in force.",
+		"The credential was not issued properly, for example because it came from the wrong authority or its certificate or seal was not in force.",
 		Advice{
 			"不予接受。持证人有异议时，请其联系签发机关：只有签发机关能更正自己的登记或重新签发。",
-			"Do not accept it. If the holder objects, refer them to the issuing authority: only it can correct its entry or reissue the credential.",
+			"Do not accept the credential. If the holder objects, refer them to the issuing authority. Only that authority can correct its enrolment or reissue the credential.",
 		},
 	)
 	AlgorithmMismatch = improperlyIssued.addFinding(
 		"algorithm-mismatch",
 		StepSignature,
 		"签名算法与签发机构的密钥不符",
-		"The signature's algorithm is not that of the issuer's key.",
+		"The signature algorithm does not match the issuer's key.",
 	)
 	IssuerRuledOut = improperlyIssued.addFinding(
 		"issuer-ruled-out",
 		StepSignature,
 		"该省份已声明登记了此类证照的全部签发机构，其中没有该签发者",
-		"The province states that it has listed all issuers of this type, and this signer is not among them.",
+		"The province states that it has listed all issuers of this credential type, and this signer is not among them.",
 	)
 	CertificateNotInForce = improperlyIssued.addFinding(
 		"certificate-not-in-force",
@@ -259,13 +259,13 @@ var (
 		"authority-mismatch",
 		StepGrant,
 		"证照载明的颁发机构不是该签发机构",
-		"The credential names an authority other than the issuer.",
+		"The authority named on the credential is not the authority that signed it.",
 	)
 	PresentationUnbounded = improperlyIssued.addFinding(
 		"presentation-unbounded",
 		StepFormat,
 		"展示码没有期限或期限过长",
-		"The presentation code has no expiry or lives too long.",
+		"The presentation code has no expiry time, or its validity period is too long.",
 	)
 	SealNotInForce = improperlyIssued.addFinding(
 		Finding(credential.SealNotInForce),
@@ -277,36 +277,36 @@ var (
 		Finding(credential.SealOfOthers),
 		StepFormat,
 		"签章人证书不在印章的签章人列表中",
-		"The seal does not list the signer's certificate.",
+		"The signer's certificate is not on the seal's list of permitted signers.",
 	)
 
 	signerRevoked = defineCode(
 		"signer-revoked",
 		Failed,
 		"签发所用的授权、密钥、证书或印章已撤销、泄露、吊销或停用",
-		"A grant, key, certificate or seal that it relies on was withdrawn, compromised, revoked or suspended.",
+		"The authorisation, key, certificate or seal used to issue the credential was withdrawn, compromised, revoked or suspended.",
 		Advice{
 			"不予接受。问题在签发方，持证人未必知情。请持证人向现在的签发机关核实并申请重新签发。",
-			"Do not accept it. This is about the signer, and the holder may know nothing of it. The authority that is now responsible can reissue it.",
+			"Do not accept the credential. The problem lies with the issuer, and the holder may be unaware of it. Ask the holder to apply to the current issuing authority to have the credential reissued.",
 		},
 	)
 	AnchorWithdrawn = signerRevoked.addFinding(
 		"anchor-withdrawn",
 		StepStanding,
 		"签发时该机构的授权已撤销",
-		"The issuer had been withdrawn by the time of issue.",
+		"The issuer's authorisation had already been withdrawn when the credential was issued.",
 	)
 	KeyCompromised = signerRevoked.addFinding(
 		"key-compromised",
 		StepStanding,
 		"签发时间在密钥泄露之后",
-		"The credential was issued at or after the compromise of the key.",
+		"The signing key had already been compromised when the credential was issued.",
 	)
 	ProvinceWithdrawn = signerRevoked.addFinding(
 		"province-withdrawn",
 		StepStanding,
 		"签发时该省份或地区已退出",
-		"The province had been withdrawn by the time of issue.",
+		"The province had already left the federation when the credential was issued.",
 	)
 	CertificateRevoked = signerRevoked.addFinding(
 		"certificate-revoked",
@@ -324,41 +324,41 @@ var (
 		"seal-lost",
 		StepStatus,
 		"签章时该印章已挂失或被吊销",
-		"The seal had been reported lost or revoked by the time of sealing.",
+		"The seal had already been reported lost or revoked when it was used.",
 	)
 	SealEnded = signerRevoked.addFinding(
 		"seal-ended",
 		StepStatus,
 		"签章时该印章已注销或撤销",
-		"The seal had been taken out of use by the time of sealing.",
+		"The seal had already been cancelled or rescinded when it was used.",
 	)
 	SealSuspended = signerRevoked.addFinding(
 		"seal-suspended",
 		StepStatus,
 		"签章时该印章处于停用",
-		"The seal was suspended at the time of sealing.",
+		"The seal was used while it was suspended.",
 	)
 	SealMakerRevoked = signerRevoked.addFinding(
 		Finding(credential.SealMakerRevoked),
 		StepFormat,
 		"制章者的证书或其 CA 已被吊销，或其密钥已泄露、授权已撤销",
-		"The seal's maker could not sign: its certificate or CA was revoked, its key stolen, or its entry withdrawn.",
+		"The seal maker's certificate or CA was revoked, its key was compromised, or its authorisation was withdrawn.",
 	)
 	OtherSignatureRevoked = signerRevoked.addFinding(
 		Finding(credential.OtherSignatureRevoked),
 		StepFormat,
 		"文件中另一签名所用的证书已被吊销，或密钥已泄露、授权已撤销",
-		"Another signature of the file relies on a revoked certificate, a stolen key or a withdrawn entry.",
+		"Another signature in the file relies on a revoked certificate, a compromised key or a withdrawn authorisation.",
 	)
 
 	Expired = defineCode("expired", Failed, "证照已过有效期", "The credential has expired.", Advice{
 		"不予接受。请持证人出示有效的证照，或向签发机关办理延续。",
-		"Do not accept it. Ask for one that is in force; the authority that issued it can renew it.",
+		"Do not accept the credential. Ask the holder to present a valid credential, or to renew this one with the issuing authority.",
 	}).addDefaultFinding(StepDates)
 
 	NotYetValid = defineCode("not-yet-valid", Failed, "证照尚未生效", "The credential is not yet valid.", Advice{
 		"生效之后才能接受。日期有误时，请持证人联系签发机关。",
-		"It can be accepted from its first day on. If the date is wrong, the authority that issued it can correct it.",
+		"Do not accept the credential before its start date. If the date is wrong, refer the holder to the issuing authority.",
 	}).addDefaultFinding(StepDates)
 
 	presentationExpired = defineCode(
@@ -368,20 +368,20 @@ var (
 		"The presented code or copy has expired; the credential itself may still be valid.",
 		Advice{
 			"请持证人在自己的证照应用中刷新证照码，再扫一次；是加注件的，请其为本次用途重新出具。",
-			"Ask the holder to refresh the code in their own app, or for a new copy made for this purpose.",
+			"Ask the holder to refresh the code in their own app, then scan it again. For an annotated copy, ask for a new copy made for this purpose.",
 		},
 	)
 	CodeEnded = presentationExpired.addFinding(
 		"code-ended",
 		StepDates,
 		"证照码已过时，请刷新后再出示；证照本身是否有效，此码不能说明",
-		"This presentation code has expired; the credential itself may still be valid. Ask for a fresh code.",
+		"This presentation code has expired; the credential itself may still be valid. Ask the holder to refresh the code.",
 	)
 	CopyEnded = presentationExpired.addFinding(
 		"copy-ended",
 		StepDates,
 		"这份加注件已过有效期；证照本身没有到期",
-		"This single-purpose copy has expired; the credential itself has not.",
+		"This annotated copy has expired; the credential itself has not.",
 	)
 
 	CredentialRevoked = defineCode(
@@ -394,7 +394,7 @@ var (
 
 	CredentialSuspended = defineCode("credential-suspended", Failed, "证照已被暂扣", "The credential is suspended.", Advice{
 		"目前不予接受。请持证人联系签发机关；恢复之后可以再次核验。",
-		"Do not accept it now. The holder can ask the authority that issued it; once the suspension is lifted, check again.",
+		"Do not accept the credential for now. Refer the holder to the issuing authority. You can check the credential again once the suspension has been lifted.",
 	}).addDefaultFinding(StepStatus)
 
 	credentialTerminated = defineCode(
@@ -427,10 +427,10 @@ var (
 		"credential-superseded",
 		Failed,
 		"证照已变更、延续或转出，由新证照取代",
-		"The credential was changed, renewed or transferred, and a newer one replaces it.",
+		"The credential was amended, renewed or transferred, and has been replaced by a newer one.",
 		Advice{
 			"请持证人出示取代它的新证照。",
-			"Ask for the newer credential that replaced it.",
+			"Ask the holder for the new credential that replaces this one.",
 		},
 	)
 	CredentialSuperseded = credentialSuperseded.addFinding(
@@ -447,7 +447,7 @@ var (
 		"The credential has not been activated.",
 		Advice{
 			"请持证人先激活证照，再重新出示。",
-			"Ask the holder to activate the credential and to show it again.",
+			"Ask the holder to activate the credential and then present it again.",
 		},
 	).addDefaultFinding(StepStatus)
 )
@@ -462,7 +462,7 @@ var (
 		"The file was changed after it was sealed; the seal does not cover the change.",
 		Advice{
 			"不要采信文件现在显示的内容。请出示者提供下载时的原文件，或只核验并阅读签章时的版本。阅读软件保存文件也会造成这种改动。",
-			"Do not rely on what the file shows now. Ask for the file as it was downloaded, or check and read only its sealed version. Saving it in a viewer can cause this.",
+			"Do not rely on what the file shows now. Ask for the original file as it was downloaded, or check and read only the sealed version. Simply saving the file in a viewer can cause this kind of change.",
 		},
 	).addDefaultFinding(StepStructure)
 
@@ -470,10 +470,10 @@ var (
 		"file-rewritten",
 		Unknown,
 		"文件经软件另存，签章已无法核验",
-		"The file was saved anew by some program, so its seal can no longer be checked.",
+		"The file has been re-saved by other software, so its seal can no longer be verified.",
 		Advice{
 			"请出示者提供签发时的原文件：重新下载，不要另存、压缩、合并或打印成 PDF。这种情况很常见，不说明内容有假。",
-			"Ask for the file as it was issued: downloaded again, and not saved anew, compressed, merged or printed to PDF. This is common, and does not show that the content is false.",
+			"Ask for the original file. It must be downloaded again, and not re-saved, compressed, merged or printed to PDF. This is a common problem and does not mean that the content is false.",
 		},
 	).addDefaultFinding(StepStructure)
 
@@ -484,14 +484,14 @@ var (
 		"Reading or verification could not be completed.",
 		Advice{
 			"请再试一次，或请持证人改用证照码或另一份文件。仍不行时，请联系本节点的运维人员。",
-			"Try once more, or ask for the credential's code or another copy of the file. If that does not help, tell the operator of this node.",
+			"Try again, or ask the holder for the credential's code or another copy of the file. If that does not help, contact the operator of this node.",
 		},
 	)
 	TooCostly = verificationAborted.addFinding(
 		"too-costly",
 		StepStructure,
 		"核验所需计算量过大或时间过长，未能完成",
-		"Verification exceeded the work or time limit of one request; nothing was decided.",
+		"Verification could not be completed because it needed too much processing or took too long.",
 	)
 	ReadingFailed = verificationAborted.addFinding(
 		"reading-failed",
@@ -504,10 +504,10 @@ var (
 		"issuer-not-enrolled",
 		Unknown,
 		"签发者尚未登记，无人为其身份担保；这不等于伪造",
-		"The issuer is not enrolled, so nobody vouches for who it is. This does not mean that the credential is forged.",
+		"The issuer is not enrolled, so nobody vouches for its identity. This does not mean that the credential is forged.",
 		Advice{
 			"不要仅凭此结果接受或拒绝。请按原有办法核实：通过签发机关的官方网站或公开电话查询，不要使用证照上给出的联系方式。",
-			"Neither accept nor refuse it on this result alone. Check it as you did before: on the issuing authority's official site or public number, not through contact details on the credential.",
+			"Do not accept or refuse the credential on this result alone. Follow your existing procedure: check through the issuing authority's official website or published phone number. Do not use the contact details on the credential.",
 		},
 	)
 	IssuerNotEnrolled = issuerNotEnrolled.addDefaultFinding(StepSignature)
@@ -515,17 +515,17 @@ var (
 		"no-list-asked",
 		StepSignature,
 		"没有查询信任清单，签名者的名称未经任何人确认，也不知道是否已被吊销；这不等于伪造",
-		"No trust list was asked, so nobody has confirmed the signer's name, and a revocation would not be known. This does not mean that the credential is forged.",
+		"No trust list was consulted, so the signer's name is unconfirmed and it is not known whether anything has been revoked. This does not mean that the credential is forged.",
 	)
 
 	IssuerInDoubt = defineCode(
 		"issuer-in-doubt",
 		Unknown,
 		"签发者未登记，且其自述的身份有疑点",
-		"The signer is not enrolled, and there is cause to doubt who it claims to be.",
+		"The signer is not enrolled, and there is reason to doubt its claimed identity.",
 		Advice{
 			"签发机关确认之前不要接受。请通过其官方网站或公开电话核实，不要使用证照上给出的联系方式。持证人未必有过错。",
-			"Do not accept it until the issuing authority confirms it. Use its official site or public number, not contact details on the credential. The holder may not be at fault.",
+			"Do not accept the credential until the issuing authority confirms it. Use the authority's official website or published phone number, not the contact details on the credential. The holder is not necessarily at fault.",
 		},
 	).addDefaultFinding(StepSignature)
 
@@ -541,7 +541,7 @@ var (
 		"enrolment-incomplete",
 		Unknown,
 		"签发机构或制章者的登记、证书不涵盖这份证照",
-		"The entry or certificates of the issuer, or of its seal's maker, do not cover this credential.",
+		"The enrolment or certificates of the issuer or the seal maker do not cover this credential.",
 		adviceEnrolmentProblem,
 	)
 	AnchorRefused = enrolmentIncomplete.addFinding(
@@ -554,108 +554,108 @@ var (
 		"chain-unreadable",
 		StepSignature,
 		"随附证书无法解析",
-		"A certificate that the credential carries cannot be read.",
+		"A certificate included in the credential cannot be read.",
 	)
 	CertificateMayNotSign = enrolmentIncomplete.addFinding(
 		"certificate-may-not-sign",
 		StepChain,
 		"证书不得用于签发证照",
-		"The certificate does not allow its key to sign credentials.",
+		"The signing certificate is not permitted to issue credentials.",
 	)
 	AnchorNotYetGranted = enrolmentIncomplete.addFinding(
 		"anchor-not-yet-granted",
 		StepStanding,
 		"签发时该机构尚未获得授权",
-		"The issuer was not yet authorized at the time of issue.",
+		"The issuer was not yet authorised at the time of issue.",
 	)
 	RoleNotGranted = enrolmentIncomplete.addFinding(
 		"role-not-granted",
 		StepGrant,
 		"该登记项不得签发证照",
-		"The entry has no role as an issuer.",
+		"The signer's entry in the trust list does not permit it to issue credentials.",
 	)
 	TypeNotGranted = enrolmentIncomplete.addFinding(
 		"type-not-granted",
 		StepGrant,
 		"该机构未登记签发此类证照",
-		"The issuer is not listed for this type of credential.",
+		"The issuer is not enrolled to issue this type of credential.",
 	)
 	FormatNotGranted = enrolmentIncomplete.addFinding(
 		"format-not-granted",
 		StepGrant,
 		"该机构未登记以此格式签发证照",
-		"The issuer is not listed for this format.",
+		"The issuer is not enrolled to issue credentials in this format.",
 	)
 	SealMakerLapse = enrolmentIncomplete.addFinding(
 		Finding(credential.SealMakerLapse),
 		StepFormat,
 		"制章时制章者的证书不在有效期内，或用途不符",
-		"The certificate of the seal's maker was not in force, or is meant for another use.",
+		"The seal maker's certificate was not in force when the seal was made, or is intended for a different purpose.",
 	)
 	SealUndecided = enrolmentIncomplete.addFinding(
 		Finding(credential.SealUndecided),
 		StepFormat,
 		"印章制作者未登记或无法判定",
-		"The maker of the seal is not listed, or could not be judged.",
+		"The seal maker is not enrolled, or its status could not be determined.",
 	)
 
 	signerUnconfirmed = defineCode(
 		"signer-unconfirmed",
 		Unknown,
 		"无法确认签发者，或其授权、密钥、证书、印章在签发时是否可用",
-		"It is not certain who signed, or that their grant, key, certificate and seal were good at the time.",
+		"It is not possible to confirm who signed the credential, or that their authorisation, key, certificate and seal were valid at the time.",
 		Advice{
 			"问题在签发方的授权、证书或印章，不说明持证人有过错。请向签发机关核实后再办理。",
-			"This is about the signer and is no evidence against the holder. Ask the issuing authority before you proceed.",
+			"The problem lies with the issuer's authorisation, certificate or seal, and does not mean that the holder is at fault. Check with the issuing authority before you proceed.",
 		},
 	)
 	TooManyCandidates = signerUnconfirmed.addFinding(
 		"too-many-candidates",
 		StepSignature,
 		"可能的签发机构过多",
-		"Too many issuers match to try them all.",
+		"There are too many possible issuers to check them all.",
 	)
 	IssuersDisagree = signerUnconfirmed.addFinding(
 		"issuers-disagree",
 		StepSignature,
 		"多个登记项符合该签名而结论不一",
-		"Several entries match the signature and lead to different results.",
+		"Several trust list entries match the signature, and they give different results.",
 	)
 	CAReplaced = signerUnconfirmed.addFinding(
 		"ca-replaced",
 		StepStatus,
 		"CA 证书已被取代或未注明原因而吊销，发证省份尚未登记其新证书",
-		"A CA's certificate was superseded or revoked without a reason, and the province has not listed a new one.",
+		"A CA's certificate was superseded, or revoked with no stated reason, and the issuing province has not yet listed the CA's new certificate.",
 	)
 	AnchorSuspended = signerUnconfirmed.addFinding(
 		"anchor-suspended",
 		StepStanding,
 		"签发时该机构的授权处于暂停",
-		"The issuer was suspended at the time of issue.",
+		"The credential was issued while the issuer's authorisation was suspended.",
 	)
 	ProvinceSuspended = signerUnconfirmed.addFinding(
 		"province-suspended",
 		StepStanding,
 		"签发时该省份或地区处于暂停",
-		"The province was suspended at the time of issue.",
+		"The credential was issued while the province was suspended.",
 	)
 	KeyCompromisedUnproven = signerUnconfirmed.addFinding(
 		"key-compromised-unproven",
 		StepStanding,
 		"密钥已泄露，无法证明证照签发在先",
-		"The key was compromised and nothing proves that the credential is older.",
+		"The signing key was compromised, and there is no proof that the credential was issued before then.",
 	)
 	KeyInDoubt = signerUnconfirmed.addFinding(
 		"key-in-doubt",
 		StepStatus,
 		"同一密钥的另一证书被吊销或冻结，或登记了该密钥的另一机构或另一省如此声明；密钥可能已泄露",
-		"Another certificate of the signing key is revoked or suspended, or another authority or province that lists the key says so. The key may be stolen.",
+		"The signing key may be compromised. Another certificate for the same key is revoked or suspended, or another authority or province that lists the key has reported it as such.",
 	)
 	CertificateRevokedUnproven = signerUnconfirmed.addFinding(
 		"certificate-revoked-unproven",
 		StepStatus,
 		"签发所用证书其后被吊销，无法证明证照签发在先",
-		"A certificate in the signer's chain was revoked later, and nothing proves that the credential is older.",
+		"A certificate in the signer's chain was later revoked, and there is no proof that the credential was issued before then.",
 	)
 	CertificateSuspendedLater = signerUnconfirmed.addFinding(
 		"certificate-suspended-later",
@@ -667,25 +667,25 @@ var (
 		"certificate-status-other",
 		StepStatus,
 		"签发所用证书的状态无法判断",
-		"The status of a certificate in the signer's chain cannot be judged.",
+		"The status of a certificate in the signer's chain cannot be determined.",
 	)
 	SealLostUnproven = signerUnconfirmed.addFinding(
 		"seal-lost-unproven",
 		StepStatus,
 		"该印章其后挂失或被吊销，无法证明签章在先",
-		"The seal was reported lost or revoked later, and nothing proves that the sealing was earlier.",
+		"The seal was later reported lost or revoked, and there is no proof that the file was sealed before then.",
 	)
 	SealSuspendedUnproven = signerUnconfirmed.addFinding(
 		"seal-suspended-unproven",
 		StepStatus,
 		"该印章其后停用，无法证明签章在先",
-		"The seal was suspended later, and nothing proves that the sealing was earlier.",
+		"The seal was later suspended, and there is no proof that the file was sealed before then.",
 	)
 	SealStatusOther = signerUnconfirmed.addFinding(
 		"seal-status-other",
 		StepStatus,
 		"该印章的状态无法判断",
-		"The status of the seal cannot be judged.",
+		"The status of the seal cannot be determined.",
 	)
 
 	contentUnconfirmed = defineCode(
@@ -699,7 +699,7 @@ var (
 		Finding(credential.ContentAppended),
 		StepFormat,
 		"签章之后追加了内容",
-		"Something that the signature covers was changed by a later signature.",
+		"Content was added or changed under a later signature, after the file was sealed.",
 	)
 	ContentNotCovered = contentUnconfirmed.addFinding(
 		Finding(credential.ContentNotCovered),
@@ -717,20 +717,20 @@ var (
 		Finding(credential.OtherSignatureOpen),
 		StepFormat,
 		"文件中另一签名无法判定",
-		"Another signature of the file could not be judged.",
+		"The validity of another signature in the file could not be determined.",
 	)
 	DateUnreadable = contentUnconfirmed.addFinding(
 		"date-unreadable",
 		StepDates,
 		"证照载明的有效期无法识别",
-		"The period of validity that the credential states cannot be read.",
+		"The validity period stated on the credential cannot be read.",
 	)
 
 	TimeZoneUnclear = defineCode(
 		"time-zone-unclear",
 		Unknown,
 		"签章时间晚于查询时间，或在证书、印章有效期之外，相差不超过八小时；时区可能标错",
-		"The signing time is up to eight hours ahead, or outside the period of a certificate or seal. A time zone may be mislabelled.",
+		"The signing time is after the requested time, or outside the validity period of a certificate or seal, by no more than eight hours. The time zone may have been recorded incorrectly.",
 		adviceRetryLater,
 	).addDefaultFinding(StepDates)
 
@@ -745,19 +745,19 @@ var (
 		"credential-status-other",
 		StepStatus,
 		"证照状态为其他，无法判断",
-		"The credential's status is one that cannot be judged.",
+		"The credential's status is recorded as other, so its validity cannot be determined.",
 	)
 	StatusInDoubt = statusUnknown.addFinding(
 		"status-in-doubt",
 		StepStatus,
 		"曾有对该证照或其证书不利的状态记录，现已不被采信，颁发机构尚未重新确认",
-		"An event against the credential or its certificate no longer counts, and the issuer has not stated the status again.",
+		"An adverse status was once recorded for the credential or its certificate. That record is no longer trusted, and the issuing authority has not yet reconfirmed the status.",
 	)
 	VersionNotStated = statusUnknown.addFinding(
 		"version-not-stated",
 		StepStatus,
 		"该证照的较低版本已被暂扣、吊销或撤销，颁发机构尚未声明本版本的状态",
-		"A lower version of the credential is suspended, revoked or rescinded, and the issuer has stated nothing about this one.",
+		"An earlier version of the credential is suspended, revoked or rescinded, and the issuing authority has not yet stated the status of this version.",
 	)
 	StatusNotCovered = statusUnknown.addFinding(
 		"status-not-covered",
@@ -775,42 +775,42 @@ var (
 		"handle-mismatch",
 		StepStatus,
 		"证照的状态编号与其证照标识不符",
-		"The credential's status handle does not belong to the identifier that it states.",
+		"The credential's status handle does not match its identifier.",
 	)
 	HistoryNotHeld = statusUnknown.addFinding(
 		"history-not-held",
 		StepStatus,
 		"离线包不含其生成之前的状态记录",
-		"An offline pack has no statuses for a time before it was made.",
+		"The offline pack has no status history from before it was created.",
 	)
 	ProvinceSuspendedLater = statusUnknown.addFinding(
 		"province-suspended-later",
 		StepStatus,
 		"该省份或地区现已暂停：签名无误，证照状态不明",
-		"The province is suspended now. The signature is good, and the status is unknown.",
+		"The province is currently suspended. The signature is correct, but the credential's status is unknown.",
 	)
 	ProvinceWithdrawnLater = statusUnknown.addFinding(
 		"province-withdrawn-later",
 		StepStatus,
 		"该省份或地区已退出：签名无误，证照状态不明",
-		"The province has been withdrawn. The signature is good, and the status is unknown.",
+		"The province has left the federation. The signature is correct, but the credential's status is unknown.",
 	)
 
 	statusNotReported = defineCode(
 		"status-not-reported",
 		Unknown,
 		"签发机关心跳超时，或状态数据报送不全",
-		"The issuer's heartbeat is overdue, or its status data is incomplete.",
+		"The issuing authority's heartbeat is overdue, or its status data is incomplete.",
 		Advice{
 			"问题在签发机关的数据报送，不在证照，请勿因此拒绝持证人。请向签发机关核实，或稍后再试。",
-			"This is about the authority's data, not about the credential: do not turn the holder away for it. Ask the authority that issued it, or try again later.",
+			"The problem lies with the issuing authority's reporting, not with the credential, so do not turn the holder away because of it. Check with the issuing authority, or try again later.",
 		},
 	)
 	HeartbeatOverdue = statusNotReported.addFinding(
 		"heartbeat-overdue",
 		StepStatus,
 		"签发机关心跳超时，证照现状不明",
-		"The issuing authority's heartbeat is overdue; the current status is unknown.",
+		"The issuing authority's heartbeat is overdue, so the credential's current status is unknown.",
 	)
 	AuthorityNotLoaded = statusNotReported.addFinding(
 		"authority-not-loaded",
@@ -822,17 +822,17 @@ var (
 		"identifier-not-linked",
 		StepStatus,
 		"证照库只给出本省证照号码，无法查询按证照标识声明的状态",
-		"The licence store gave only a local number, so a status under the licence's identifier could not be looked up.",
+		"The licence store returned only a provincial licence number, so any status recorded under the national identifier could not be looked up.",
 	)
 
 	FileStatusNotStated = defineCode(
 		"file-status-not-stated",
 		Unknown,
 		"文件真实且未被改动，状态不明",
-		"The file is genuine and unchanged; its status is not known.",
+		"The file is genuine and unchanged, but its status is unknown.",
 		Advice{
 			"盖章机构没有声明这份文件是否仍然有效。请阅读文件内容；如需确认现状，请向该机构核实。",
-			"The authority that sealed it has not stated whether it is in force. Read what it says, and ask that authority if its status matters.",
+			"The authority that sealed this file has not stated whether it is still in force. Read the file, and check with that authority if you need to confirm its current status.",
 		},
 	).addDefaultFinding(StepStatus)
 
@@ -840,10 +840,10 @@ var (
 		"transfer-pending",
 		Unknown,
 		"证照正在办理转出，签发机关尚未声明结果",
-		"The credential is being transferred; its authority has not stated the outcome.",
+		"The credential is being transferred, and the issuing authority has not yet stated the outcome.",
 		Advice{
 			"请稍后再试，或向转出地和转入地的机关核实。",
-			"Try again later, or ask the authorities on both sides of the transfer.",
+			"Try again later, or check with both the transferring and the receiving authority.",
 		},
 	).addDefaultFinding(StepStatus)
 
@@ -864,14 +864,14 @@ var (
 		"crl-past-grace",
 		StepStatus,
 		"证书机构的吊销列表已超过宽限期，证书现状不明",
-		"The CA's last revocation list is past its grace period; the certificate's status is unknown.",
+		"The CA's latest revocation list is past its grace period, so the certificate's current status is unknown.",
 	)
 
 	StatusMayHaveChanged = defineCode(
 		"status-may-have-changed",
 		Unknown,
 		"证照状态可能有变，需要联网核验",
-		"The credential's status may have changed; ask online.",
+		"The credential's status may have changed and must be checked online.",
 		adviceCheckOnline,
 	).addDefaultFinding(StepStatus)
 
@@ -879,7 +879,7 @@ var (
 		"not-known-offline",
 		Unknown,
 		"离线时无法得知该证照的状态",
-		"The credential's status is not known offline.",
+		"The credential's status cannot be determined offline.",
 		adviceCheckOnline,
 	).addDefaultFinding(StepStatus)
 
@@ -890,7 +890,7 @@ var (
 		"The requested time is in the future.",
 		Advice{
 			"请查询现在或过去的时间。",
-			"Request the current time or a time in the past.",
+			"Specify the current time or a time in the past.",
 		},
 	).addDefaultFinding(StepStatus)
 
@@ -899,33 +899,33 @@ var (
 		"requirement-not-met",
 		Unknown,
 		"持证人、证照类型或发证省与所要求的不符",
-		"The holder, type or province is not the demanded one.",
+		"The holder, credential type or issuing province does not match what was required.",
 		Advice{
 			"请核对填写的姓名、号码、证照类型和省份，并请持证人出示本人的该类证照。这不说明证照有假。",
-			"Check the name, number, type and province that were entered, and ask for the holder's own credential of that type. This does not show that the credential is false.",
+			"Check the name, number, credential type and province that you entered, and ask the holder to present their own credential of that type. This does not mean that the credential is forged.",
 		},
 	)
 	RequirementNotMet = requirementNotMet.addFinding(
 		"requirement-not-met",
 		StepStatus,
 		"证照的持证人、类型或发证省与所要求的不符",
-		"The credential has another holder, type or province than the request demands.",
+		"The credential's holder, type or issuing province does not match the request.",
 	)
 	CodeOfAnother = requirementNotMet.addFinding(
 		"code-of-another",
 		StepStatus,
 		"此码不能证实所问的持证人或证照",
-		"The code does not confirm the holder or credential that was asked about.",
+		"The code does not confirm the holder or credential that you specified.",
 	)
 
 	RequirementNotChecked = defineCode(
 		"requirement-not-checked",
 		Unknown,
 		"无法用签名的内容核对所要求的持证人或类型",
-		"The signed content does not tell whether the credential has the demanded holder or type.",
+		"The required holder or credential type cannot be checked against the signed content.",
 		Advice{
 			"请去掉这项要求再核验一次，然后阅读证照内容，自行核对。请勿因此拒绝持证人。",
-			"Check it again without that demand, then read the credential and compare it yourself. Do not turn the holder away for it.",
+			"Verify the credential again without this requirement, then read it and compare the details yourself. Do not turn the holder away because of this result.",
 		},
 	).addDefaultFinding(StepStatus)
 
@@ -935,33 +935,33 @@ var (
 		"stale-data",
 		Unknown,
 		"该省份的数据或信任清单不够新",
-		"The province's head or trust list is not current.",
+		"The province's data or trust list is out of date.",
 		adviceRetryLater,
 	)
 	StaleHead = staleData.addFinding(
 		"stale-head",
 		StepFreshness,
 		"该省份的数据不够新",
-		"The province's latest head is too old.",
+		"The latest data from the province is out of date.",
 	)
 	StaleTrustList = staleData.addFinding(
 		"stale-trust-list",
 		StepFreshness,
 		"该省份的信任清单已过更新期限",
-		"The province's trust list is past its next update.",
+		"The province's trust list is overdue for an update.",
 	)
 	IssuerUnknownInOldList = staleData.addFinding(
 		"issuer-unknown-in-old-list",
 		StepSignature,
 		"信任清单不是最新，未见该签发机构",
-		"No entry matches the issuer, but the trust list is not current.",
+		"The issuer was not found, but the trust list is out of date.",
 	)
 
 	dataPastGrace = defineCode(
 		"data-past-grace",
 		Unknown,
 		"数据已超过宽限期，现状不明",
-		"The data is too old to be used, even with acceptStale.",
+		"The data is past its grace period, so the current status is unknown.",
 		adviceRetryLater,
 	)
 	PastGrace = dataPastGrace.addFinding(
@@ -974,26 +974,26 @@ var (
 		"credential-suspended-past-grace",
 		StepStatus,
 		"证照曾被暂扣，数据过旧，现状不明",
-		"The credential was suspended; the data is too old to tell whether it still is.",
+		"The credential was suspended, and the data is too old to show whether the suspension still applies.",
 	)
 	CertificateSuspendedPastGrace = dataPastGrace.addFinding(
 		"certificate-suspended-past-grace",
 		StepStatus,
 		"签发所用证书曾被冻结，数据过旧，现状不明",
-		"A certificate in the signer's chain was suspended; the data is too old to tell whether it still is.",
+		"A certificate in the signer's chain was suspended, and the data is too old to show whether the suspension still applies.",
 	)
 	SealSuspendedPastGrace = dataPastGrace.addFinding(
 		"seal-suspended-past-grace",
 		StepStatus,
 		"该印章曾被停用，数据过旧，现状不明",
-		"The seal was suspended; the data is too old to tell whether it still is.",
+		"The seal was suspended, and the data is too old to show whether the suspension still applies.",
 	)
 
 	TrustListUnavailable = defineCode(
 		"trust-list-unavailable",
 		Unknown,
 		"没有该省份有效的信任清单",
-		"No trust list of the province is in force.",
+		"No valid trust list is available for the province.",
 		adviceRetryLater,
 	).addDefaultFinding(StepSignature)
 
@@ -1001,30 +1001,30 @@ var (
 		"equivocation",
 		Unknown,
 		"该省份的数据或国家清单出现互相矛盾的版本",
-		"Contradicting heads of the province, or national lists, have been signed.",
+		"There are conflicting versions of the province's data or of the national list.",
 		Advice{
 			"问题不在证照，请勿因此拒绝持证人。请向签发机关核实后再办理，并告知本节点的运维人员。",
-			"Do not turn the holder away for this. Ask the issuing authority before you proceed, and tell the operator of this node.",
+			"The problem is not with the credential, so do not turn the holder away because of it. Check with the issuing authority before you proceed, and inform the operator of this node.",
 		},
 	)
 	ProvinceEquivocating = equivocation.addFinding(
 		"province-equivocating",
 		StepFreshness,
 		"该省份发布了互相矛盾的数据",
-		"The province has published contradicting heads.",
+		"The province has published conflicting data.",
 	)
 	NationalListContested = equivocation.addFinding(
 		"national-list-contested",
 		StepFreshness,
 		"出现同一编号的两份国家清单",
-		"Two national lists with one number have been seen.",
+		"Two different national lists have the same number.",
 	)
 
 	verifierNotReady = defineCode(
 		"verifier-not-ready",
 		Unknown,
 		"本节点缺少所需的数据或密钥，或需要运维处理",
-		"This node lacks data or keys, or needs its operator.",
+		"This node is missing data or keys, or needs attention from its operator.",
 		adviceAskOperator,
 	)
 	NotConfigured = verifierNotReady.addFinding(
@@ -1037,13 +1037,13 @@ var (
 		"cluster-disagrees",
 		StepSignature,
 		"本省各节点的数据不一致，待运维人员处理",
-		"The nodes of this cluster disagree; an operator has to choose.",
+		"This province's nodes have inconsistent data, which an operator must resolve.",
 	)
 	StatusNotConfigured = verifierNotReady.addFinding(
 		"status-not-configured",
 		StepStatus,
 		"本节点没有状态日志",
-		"This node has no status log to look in.",
+		"This node has no status log.",
 	)
 	StatusUnavailable = verifierNotReady.addFinding(
 		"status-unavailable",
@@ -1055,13 +1055,13 @@ var (
 		"subject-key-missing",
 		StepStatus,
 		"证照状态不明：本处没有查询所需的主体密钥",
-		"The status is unknown: it is found with the province's subject key, which is not available here.",
+		"The credential's status is unknown, because the subject key needed to look it up is not available here.",
 	)
 	StaleNationalList = verifierNotReady.addFinding(
 		"stale-national-list",
 		StepFreshness,
 		"国家清单已过更新期限",
-		"The national list is past its next update.",
+		"The national list is overdue for an update.",
 	)
 	NationalListBehind = verifierNotReady.addFinding(
 		"national-list-behind",
@@ -1073,20 +1073,20 @@ var (
 		"evidence-unavailable",
 		StepFreshness,
 		"没有可用的数据",
-		"There is no data to judge by.",
+		"No data is available to check the credential against.",
 	)
 	FormatNotRead = verifierNotReady.addFinding(
 		"format-not-read",
 		StepFreshness,
 		"本节点程序版本过旧，不识别现行格式版本",
-		"This node's program is too old for the format version in force.",
+		"This node's software is too old to read the current format version.",
 	)
 
 	ClockInDoubt = defineCode(
 		"clock-in-doubt",
 		Unknown,
 		"本节点时钟不可信",
-		"This node's clock is in doubt.",
+		"This node's clock is unreliable.",
 		adviceAskOperator,
 	).addDefaultFinding(StepDates)
 
@@ -1095,23 +1095,23 @@ var (
 		"code-needs-home",
 		Unknown,
 		"此码须登录并填写用途后，联网向发码方核验",
-		"This code must be checked online with its home, for a stated purpose.",
+		"This code must be checked online with the body that issued it. You need to sign in and state a purpose.",
 		Advice{
 			"请在联网的核验页上，以本单位的身份单独扫描此码；须有办理事项。请勿打开、拍照或转发此码：拿到它的人可以冒用持证人。",
-			"Scan this code by itself on the online check page, in your office's name and for a stated purpose. Do not open, photograph or forward it: whoever has it can pass for the holder.",
+			"Scan this code on its own on the online check page, signed in for your office, and state the purpose. Do not open, photograph or forward the code: anyone who has it can impersonate the holder.",
 		},
 	)
 	CodeNeedsHome = codeNeedsHome.addFinding(
 		"code-needs-home",
 		StepStatus,
 		"这是省份或部委自己的码，须联网向发码方核验",
-		"This is a province's or ministry's own code. It must be checked online with its home.",
+		"This is a province's or ministry's own code. It must be checked online with the body that issued it.",
 	)
 	CodeMayNeedHome = codeNeedsHome.addFinding(
 		"code-may-need-home",
 		StepStatus,
 		"如果这是某个省份自己的码，只有该省能够核验，须通过节点查询",
-		"If this is a province's own code, only that province can check it, and that needs a node.",
+		"If this is a province's own code, only that province can check it, and the request must go through a node.",
 	)
 	CodeNeedsPurpose = codeNeedsHome.addFinding(
 		"code-needs-purpose",
@@ -1124,10 +1124,10 @@ var (
 		"code-ambiguous",
 		Unknown,
 		"无法确定这是哪里的码，没有送往任何省份",
-		"It is not certain whose code this is, so it was sent nowhere.",
+		"The origin of this code could not be determined, so it was not sent to any province.",
 		Advice{
 			"请询问持证人用的是哪里的应用，在列出的候选中选定后再核验。请勿逐个尝试。",
-			"Ask the holder whose app shows the code, and choose that candidate. Do not try one after another.",
+			"Ask the holder which region's app they are using, select it from the list, and check again. Do not try each option in turn.",
 		},
 	).addDefaultFinding(StepStructure)
 
@@ -1135,10 +1135,10 @@ var (
 		"code-needs-app",
 		Unknown,
 		"发码的部委尚未接入，此码须用其官方应用核验",
-		"The ministry of this code has not joined. Only its official app can check the code.",
+		"The ministry that issued this code has not joined yet, so the code must be checked with the ministry's official app.",
 		Advice{
 			"请用这里列出的官方应用或网站核验，请勿因此拒绝持证人。",
-			"Check it with the official app or site that is named here. Do not turn the holder away for it.",
+			"Check the code with the official app or website listed here. Do not turn the holder away because of this result.",
 		},
 	).addDefaultFinding(StepStatus)
 
@@ -1146,10 +1146,10 @@ var (
 		"code-not-served",
 		Unknown,
 		"发码方目前不受理这种码的核验",
-		"The home of this code does not serve codes of this shape now.",
+		"The body that issued this code does not currently verify codes of this kind.",
 		Advice{
 			"请重新扫描一次。结果相同时，请持证人出示带电子签章的证照文件，或向签发机关核实。请勿因此拒绝持证人，也不要打开码中的网址。",
-			"Scan it once more. If the answer is the same, ask for the sealed file, or ask the issuing authority. Do not turn the holder away for it, and do not open the address in the code.",
+			"Scan the code again. If the result is the same, ask the holder for the electronically sealed file, or check with the issuing authority. Do not turn the holder away because of this result, and do not open the link in the code.",
 		},
 	).addDefaultFinding(StepStatus)
 
@@ -1157,10 +1157,10 @@ var (
 		"code-not-allowed",
 		Unknown,
 		"发证省未向本单位开放此码所示的证照",
-		"The home province has not opened this code's credentials to this office.",
+		"The home province has not given your office access to the credentials shown by this code.",
 		Advice{
 			"问题不在证照，请勿因此拒绝持证人。请改用其他办法核实；本单位可向发证省申请权限。",
-			"This is not about the credential: do not turn the holder away for it. Check by other means; your office can ask the home province for the right.",
+			"The problem is not with the credential, so do not turn the holder away because of it. Check the credential by other means. Your office can apply to the home province for access.",
 		},
 	).addDefaultFinding(StepStatus)
 
@@ -1168,10 +1168,10 @@ var (
 		"code-rate-limited",
 		Unknown,
 		"本单位查不到的码过多，发证省暂停答复",
-		"This office has sent too many unknown codes; the home province has paused its answers.",
+		"Your office has submitted too many unknown codes, so the home province has temporarily stopped responding.",
 		Advice{
 			"请在下一个整点后再试，并告知本节点的运维人员。其间用其他办法核实。",
-			"Try again after the full hour, and tell the operator of this node. Check by other means until then.",
+			"Try again after the start of the next hour, and inform the operator of this node. In the meantime, check credentials by other means.",
 		},
 	).addDefaultFinding(StepStatus)
 
@@ -1179,28 +1179,28 @@ var (
 		"code-needs-refresh",
 		Unknown,
 		"此码已经用过，或发证省查不到",
-		"This code has been used, or its home province does not know it.",
+		"This code has already been used, or its home province has no record of it.",
 		Advice{
 			"请持证人在自己的证照应用中刷新证照码，再扫一次。仍不行时，请向签发机关核实。",
-			"Ask the holder to refresh the code in their own app, and scan it again. If that fails too, ask the issuing authority.",
+			"Ask the holder to refresh the code in their own app, then scan it again. If that also fails, check with the issuing authority.",
 		},
 	)
 	CodeUnknown = codeNeedsRefresh.addFinding(
 		"code-unknown",
 		StepStatus,
 		"发证省查不到此码",
-		"The home province does not know this code.",
+		"The home province has no record of this code.",
 	)
-	CodeUsed = codeNeedsRefresh.addFinding("code-used", StepStatus, "此码已经用过", "This code has been used already.")
+	CodeUsed = codeNeedsRefresh.addFinding("code-used", StepStatus, "此码已经用过", "This code has already been used.")
 
 	HomeUnavailable = defineCode(
 		"home-unavailable",
 		Unknown,
 		"发证省没有给出可用的答复",
-		"The home province gave no usable answer.",
+		"The home province did not return a usable response.",
 		Advice{
 			"请持证人刷新后再扫一次，刚才的码可能已被用掉。仍不行时，请向签发机关核实。",
-			"Ask the holder for a fresh code, because this one may be spent. If that fails too, ask the authority that issued the credential.",
+			"Ask the holder to refresh the code, then scan it again; the previous code may have been used up. If that also fails, check with the issuing authority.",
 		},
 	).addDefaultFinding(StepStatus)
 
@@ -1208,10 +1208,10 @@ var (
 		"statuses-differ",
 		Unknown,
 		"此码所示的几份证照状态不一",
-		"The credentials that this code shows have different statuses.",
+		"The credentials shown by this code have different statuses.",
 		Advice{
 			"请看下面每份证照的状态，只采信有效的。",
-			"Read the status of each credential below, and rely only on those in force.",
+			"Read the status of each credential below, and rely only on those that are valid.",
 		},
 	).addDefaultFinding(StepStatus)
 
@@ -1219,10 +1219,10 @@ var (
 		"code-printed",
 		Unknown,
 		"这是印刷的码，没有签名，不能证明纸件真实",
-		"This is a printed code without a signature. It does not prove the paper.",
+		"This is a printed code with no signature. It does not prove that the paper document is genuine.",
 		Advice{
 			"请在联网的核验页上，以本单位的身份单独扫描此码，将登记簿与纸件逐项核对；或请持证人出示电子证照。请勿打开码中的网址。",
-			"Scan it by itself on the online check page, in your office's name, to compare the paper with the register, or ask for the electronic credential. Do not open the address in the code.",
+			"Scan this code on its own on the online check page, signed in for your office, and compare each field in the register with the paper document. Alternatively, ask the holder for the electronic credential. Do not open the link in the code.",
 		},
 	).addDefaultFinding(StepSignature)
 
@@ -1230,10 +1230,10 @@ var (
 		"register-has-record",
 		Unknown,
 		"登记簿中有这条记录；印刷的码人人可以复制，不能证明纸件真实",
-		"The register has this record. Anybody can copy a printed code, so it does not prove the paper.",
+		"The register contains this record. However, anyone can copy a printed code, so this does not prove that the paper document is genuine.",
 		Advice{
 			"请逐项核对纸件与这里列出的内容，并查验纸件本身。",
-			"Compare the paper with each field shown here, and inspect the paper itself.",
+			"Compare each field shown here with the paper document, and inspect the document itself.",
 		},
 	).addDefaultFinding(StepSignature)
 
@@ -1241,10 +1241,10 @@ var (
 		"register-shows-nothing",
 		Unknown,
 		"登记簿中没有这条记录，或未向本单位开放此类证照",
-		"The register has no such record, or does not show its type to this office.",
+		"The register has no such record, or your office does not have access to this type of credential.",
 		Advice{
 			"请向签发机关核实这份纸件。仅凭这一结果不能认定纸件是伪造的。",
-			"Ask the issuing authority about this paper. This result alone does not show that it is forged.",
+			"Check this paper document with the issuing authority. This result alone does not mean that the document is forged.",
 		},
 	).addDefaultFinding(StepStatus)
 )
@@ -1255,7 +1255,7 @@ var (
 		"part-judged",
 		Passed,
 		"仅核验了其中的证照码或证照文件，未核验其余内容",
-		"Only the code or file inside was judged, not the content around it.",
+		"Only the embedded code or credential file was checked, not the surrounding content.",
 		Advice{
 			"请以核验结果中的内容为准，不要采信图片、邮件或压缩包中的其他内容。",
 			"Rely on what this result shows, not on anything else in the image, e-mail or archive.",
@@ -1266,10 +1266,10 @@ var (
 		"later-signature",
 		Passed,
 		"文件中有其后另加的签章或签名，不能认定为签发机构所加，未予采信",
-		"The file has a later seal or signature that does not count as the issuer's.",
+		"The file has a seal or signature that was added later. It cannot be attributed to the issuer and was ignored.",
 		Advice{
 			"只采信签发机构签署的内容。另加的签章可能遮盖内容，请以本系统显示的内容为准。",
-			"Rely only on what the issuer signed. A later seal can hide content, so read the file as this system shows it.",
+			"Rely only on what the issuer signed. A seal that was added later can hide content, so read the file as it is displayed in this system.",
 		},
 	).addDefaultFinding(StepStructure)
 
@@ -1277,10 +1277,10 @@ var (
 		"type-name-mismatch",
 		Passed,
 		"证照上的名称属于全国目录中的另一类证照",
-		"The name on the credential belongs to another type in the national catalogue.",
+		"The name on the credential belongs to a different credential type in the national catalogue.",
 		Advice{
 			"请以核验结果中的证照类型为准，不要按证照上的名称采信。",
-			"Rely on the type that this result shows, not on the name on the credential.",
+			"Rely on the credential type shown in this result, not on the name on the credential.",
 		},
 	).addDefaultFinding(StepGrant)
 
@@ -1291,7 +1291,7 @@ var (
 		"No expiry date is known for this file.",
 		Advice{
 			"请核对文件上写明的日期。",
-			"Check the dates on the page.",
+			"Check the dates shown in the file.",
 		},
 	).addDefaultFinding(StepDates)
 
@@ -1299,10 +1299,10 @@ var (
 		"annotated-copy",
 		Passed,
 		"这是加注件，仅限所注明的接收方和用途",
-		"This is an annotated copy, only for the receiver and purpose marked on it.",
+		"This is an annotated copy. It may be used only by the recipient and for the purpose stated on it.",
 		Advice{
 			"请核对加注的接收方和用途是否与本次办理相符。",
-			"Check that the marked receiver and purpose match this matter.",
+			"Check that the recipient and purpose stated on the copy match the matter that you are handling.",
 		},
 	).addDefaultFinding(StepDates)
 
@@ -1310,10 +1310,10 @@ var (
 		"printed-copy",
 		Passed,
 		"仅核验了加注件上的核验码，未核验纸面内容",
-		"Only the code on the copy was judged, not what is printed around it.",
+		"Only the code on the annotated copy was checked, not the printed content.",
 		Advice{
 			"请核对码中的持证人、证照编号和接收方与纸面一致。其余内容须核验加注件的 PDF 文件。",
-			"Compare the holder, the number and the receiver in the code with the paper. For anything else, check the copy's PDF file.",
+			"Check that the holder, credential number and recipient in the code match the printout. To verify anything else, check the copy's PDF file.",
 		},
 	).addDefaultFinding(StepDates)
 
@@ -1324,7 +1324,7 @@ var (
 		"The issuer does not publish the status of its credentials.",
 		Advice{
 			"重要事项请向签发机关核实证照现状。",
-			"For important matters, ask the issuing authority whether it is still valid.",
+			"For important matters, ask the issuing authority whether the credential is still valid.",
 		},
 	).addDefaultFinding(StepStatus)
 
@@ -1332,7 +1332,7 @@ var (
 		"crl-not-checked",
 		Passed,
 		"签发所用证书载有吊销列表地址，发证省份未获取该列表",
-		"The signer's certificate names a revocation list that its province does not fetch.",
+		"The signer's certificate refers to a revocation list that the issuing province does not fetch.",
 		Advice{
 			"重要事项请向签发机关核实其证书未被吊销。",
 			"For important matters, ask the issuing authority whether its certificate has been revoked.",
@@ -1343,10 +1343,10 @@ var (
 		"stale-accepted",
 		Passed,
 		"数据不够新，按查询要求予以接受",
-		"The data is stale and was accepted as requested.",
+		"The data is out of date, but was accepted as requested.",
 		Advice{
 			"重要事项请在数据更新后再次核验。",
-			"For important matters, check again when the data is fresh.",
+			"For important matters, check again after the data has been updated.",
 		},
 	).addDefaultFinding(StepFreshness)
 
@@ -1354,7 +1354,7 @@ var (
 		"home-confirmed",
 		Passed,
 		"结论依据发证省的在线答复，而不是签名",
-		"The result rests on the home province's answer, not on a signature.",
+		"This result is based on an online response from the home province, not on a signature.",
 		adviceNoAction,
 	).addDefaultFinding(StepStatus)
 
@@ -1362,32 +1362,32 @@ var (
 		"signer-ended-later",
 		Passed,
 		"签发所用的授权、密钥、证书或印章其后失效或停用，签发在先",
-		"The signer's grant, key, certificate or seal ended or was suspended only after the signing.",
+		"The signer's authorisation, key, certificate or seal became invalid or was suspended, but only after the credential was issued.",
 		adviceNoAction,
 	)
 	AnchorSuspendedLater = signerEndedLater.addFinding(
 		"anchor-suspended-later",
 		StepStanding,
 		"该机构的授权在签发之后被暂停",
-		"The issuer was suspended after the time of issue.",
+		"The issuer's authorisation was suspended after the credential was issued.",
 	)
 	AnchorWithdrawnLater = signerEndedLater.addFinding(
 		"anchor-withdrawn-later",
 		StepStanding,
 		"该机构的授权在签发之后被撤销",
-		"The issuer was withdrawn after the time of issue.",
+		"The issuer's authorisation was withdrawn after the credential was issued.",
 	)
 	KeyCompromisedLater = signerEndedLater.addFinding(
 		"key-compromised-later",
 		StepStanding,
 		"密钥其后泄露，状态日志证明证照签发在先",
-		"The key was compromised later; the status log proves that the credential is older.",
+		"The signing key was later compromised, but the status log proves that the credential was issued before then.",
 	)
 	KeyCompromisedStamped = signerEndedLater.addFinding(
 		"key-compromised-stamped",
 		StepStanding,
 		"密钥其后泄露，时间戳证明签章在先",
-		"The key was compromised later; a time stamp proves that the signature is older.",
+		"The signing key was later compromised, but a timestamp proves that the file was signed before then.",
 	)
 	CertificateRevokedLater = signerEndedLater.addFinding(
 		"certificate-revoked-later",
@@ -1399,51 +1399,51 @@ var (
 		Finding(credential.SealEndedLater),
 		StepFormat,
 		"印章在签章之后到期",
-		"The seal expired after the signing.",
+		"The seal expired after the file was sealed.",
 	)
 	SealLostLater = signerEndedLater.addFinding(
 		"seal-lost-later",
 		StepStatus,
 		"该印章其后挂失或被吊销，已证明签章在先",
-		"The seal was reported lost or revoked later; the sealing is proven to be earlier.",
+		"The seal was later reported lost or revoked, but there is proof that the file was sealed before then.",
 	)
 	SealSuspendedLater = signerEndedLater.addFinding(
 		"seal-suspended-later",
 		StepStatus,
 		"该印章其后停用，已证明签章在先",
-		"The seal was suspended later; the sealing is proven to be earlier.",
+		"The seal was later suspended, but there is proof that the file was sealed before then.",
 	)
 	SealRetiredLater = signerEndedLater.addFinding(
 		"seal-retired-later",
 		StepStatus,
 		"该印章在签章之后注销或撤销",
-		"The seal was taken out of use after the sealing.",
+		"The seal was cancelled or rescinded after the file was sealed.",
 	)
 
 	plainNote = defineCode(
 		"note",
 		Passed,
 		"关于签发时间、时间戳、证书或登记项的附注，不影响结论",
-		"A remark on the time of issue, a time stamp, a certificate or an entry.",
+		"This is a note about the time of issue, a timestamp, a certificate or a trust list entry. It does not affect the result.",
 		adviceNoAction,
 	)
 	SeveralIssuers = plainNote.addFinding(
 		"several-issuers",
 		StepSignature,
 		"多个登记项符合该签名，结论一致",
-		"Several entries match the signature and lead to the same result.",
+		"Several trust list entries match the signature, and they all give the same result.",
 	)
 	CertificateUsageUnusual = plainNote.addFinding(
 		"certificate-usage-unusual",
 		StepChain,
 		"证书用途不含签名，而信任清单指定其用于签发",
-		"The certificate's key usage does not name signing; the trust list names it for that.",
+		"The certificate's key usage does not include signing, but the trust list designates it for issuing credentials.",
 	)
 	CACertifiedLater = plainNote.addFinding(
 		"ca-certified-later",
 		StepChain,
 		"CA 证书的有效期在签发之后才开始",
-		"A CA's certificate starts after the time of issue.",
+		"A CA's certificate only became valid after the credential was issued.",
 	)
 	SingleSignerCRL = plainNote.addFinding(
 		"single-signer-crl",
@@ -1455,43 +1455,43 @@ var (
 		"issue-time-absent",
 		StepChain,
 		"证照未载明签发时间，按查询时间判断",
-		"The credential states no time of issue; the requested time was used.",
+		"The credential does not state when it was issued, so the requested time was used instead.",
 	)
 	AuthorityNonStandard = plainNote.addFinding(
 		"authority-nonstandard",
 		StepGrant,
 		"证照载明的颁发机构代码不规范",
-		"The authority code that the credential names is not a standard one.",
+		"The authority code on the credential is not in the standard format.",
 	)
 	SealMakerUnusual = plainNote.addFinding(
 		Finding(credential.SealMakerUnusual),
 		StepFormat,
 		"制章者的证书已过期或用途不符，而信任清单指定其用于制章",
-		"The certificate of the seal's maker had expired or is meant for another use; the trust list names it as a maker's.",
+		"The seal maker's certificate had expired or is intended for a different purpose, but the trust list designates it for making seals.",
 	)
 	Timestamped = plainNote.addFinding(
 		Finding(credential.Timestamped),
 		StepFormat,
 		"签章带有可信时间戳，以其时间为准",
-		"A time stamp proves when the signature existed; that moment counts as the time of issue.",
+		"The signature has a trusted timestamp, which is used as the time of issue.",
 	)
 	TimestampIgnored = plainNote.addFinding(
 		Finding(credential.TimestampIgnored),
 		StepFormat,
 		"时间戳不可采信，以签章人自述时间为准",
-		"The time stamp is unreadable or untrusted; the time stated by the signer applies.",
+		"The timestamp is unreadable or untrusted, so the time stated by the signer is used instead.",
 	)
 	PhotoOmitted = plainNote.addFinding(
 		"photo-omitted",
 		StepStatus,
 		"持证人照片过大或无法读取，已略去",
-		"The holder's photo is too large or unreadable, and was left out.",
+		"The holder's photo was omitted because it is too large or unreadable.",
 	)
 	CRLStale = plainNote.addFinding(
 		"crl-stale",
 		StepStatus,
 		"证书机构的吊销列表已过更新时间，仍在宽限期内",
-		"The CA's last revocation list is past its next update, within grace.",
+		"The CA's latest revocation list is overdue for an update, but is still within its grace period.",
 	)
 )
 
@@ -1499,30 +1499,30 @@ var (
 var (
 	adviceDoNotAccept = Advice{
 		"不予接受。持证人有异议时，请其联系签发机关。",
-		"Do not accept it. If the holder objects, refer them to the issuing authority.",
+		"Do not accept the credential. If the holder objects, refer them to the issuing authority.",
 	}
 	adviceEnrolmentProblem = Advice{
 		"问题在签发机关的登记或证书，不说明持证人有过错。请向签发机关核实后再办理。",
-		"This is about the authority's entry or certificates and is no evidence against the holder. Ask the authority that issued the credential before you proceed.",
+		"The problem lies with the issuing authority's enrolment or certificates, and does not mean that the holder is at fault. Check with the issuing authority before you proceed.",
 	}
 	adviceAskIssuer = Advice{
 		"请向签发机关核实后再办理。",
-		"Ask the authority that issued the credential before you proceed.",
+		"Check with the issuing authority before you proceed.",
 	}
 	adviceRetryLater = Advice{
 		"请稍后再试。急需办理时，请向签发机关核实。",
-		"Try again later. If it is urgent, ask the authority that issued the credential.",
+		"Try again later. If the matter is urgent, check with the issuing authority.",
 	}
 	adviceCheckOnline = Advice{
 		"请联网核验，或请能联网的同事代查。不要仅凭这个结果认定证照无效。",
-		"Check it online, or ask a colleague who has a network. This result alone does not make it invalid.",
+		"Check the credential online, or ask a colleague with a network connection to check it for you. Do not treat it as invalid on this result alone.",
 	}
 	adviceAskOperator = Advice{
 		"问题在本节点，不在证照，请勿因此拒绝持证人。请联系本节点的运维人员，其间用其他办法核实。",
-		"This is about the node, not about the credential: do not turn the holder away for it. Tell the operator of this node, and check by other means until then.",
+		"The problem lies with this node, not with the credential, so do not turn the holder away because of it. Contact the operator of this node, and check the credential by other means in the meantime.",
 	}
 	adviceNoAction = Advice{
 		"无需处理。",
-		"Nothing needs to be done.",
+		"No action is needed.",
 	}
 )

@@ -21,9 +21,9 @@ func (j *judgement) judgeDates(v *Verdict) {
 	switch c := j.cred; {
 	case v.HasFinding(Expired): // the findings below would imply that the licence itself has not expired
 	case c.IsPresentation && !c.ExpiresAt.IsZero() && j.validAt > c.ExpiresAt:
-		v.report(CodeEnded, fmt.Sprintf("until %s, requested time %s", c.ExpiresAt, j.validAt))
+		v.report(CodeEnded, fmt.Sprintf("valid until %s, requested time %s", c.ExpiresAt, j.validAt))
 	case !c.CopyExpiresAt.IsZero() && j.validAt > c.CopyExpiresAt:
-		v.report(CopyEnded, fmt.Sprintf("until %s, requested time %s", c.CopyExpiresAt, j.validAt))
+		v.report(CopyEnded, fmt.Sprintf("valid until %s, requested time %s", c.CopyExpiresAt, j.validAt))
 	case c.IsCopy():
 		v.report(AnnotatedCopy, "")
 		if c.IsPrintout {

@@ -80,7 +80,7 @@ func (j *judgement) judgeLicence(v *Verdict, p *registry.Province, lic *licence)
 	}
 
 	if names.missingKeyCount > 0 && j.input.Offline {
-		v.report(NotKnownOffline, "the status is found with a subject key, and those stay on the nodes")
+		v.report(NotKnownOffline, "looking up the status requires a subject key, which only nodes have")
 	} else if names.missingKeyCount > 0 { // whatever the coverage, the log may have a revocation under that key
 		v.report(
 			SubjectKeyMissing,
@@ -113,19 +113,19 @@ func (j *judgement) judgePeriod(v *Verdict, lic *licence) {
 			t, ok := fields.ParseStart(claim.Value, trust.ChinaZone)
 			startsAt = max(startsAt, t)
 			if !ok && lic.startsAt.IsZero() {
-				v.report(DateUnreadable, "its start")
+				v.report(DateUnreadable, "the start date")
 			}
 		case fields.ExpiryDate:
 			t, ok := fields.ParseExpiry(claim.Value, trust.ChinaZone)
 			expiresAt = earliestNonZero(expiresAt, t)
 			if !ok && lic.expiresAt.IsZero() {
-				v.report(DateUnreadable, "its end")
+				v.report(DateUnreadable, "the expiry date")
 			}
 		}
 	}
 
 	if j.validAt+j.skew < startsAt && !j.clockInDoubt {
-		v.reportOnce(NotYetValid, fmt.Sprintf("from %s, requested time %s", startsAt, j.validAt))
+		v.reportOnce(NotYetValid, fmt.Sprintf("valid from %s, requested time %s", startsAt, j.validAt))
 	}
 
 	j.judgeExpiry(v, expiresAt)
@@ -138,7 +138,7 @@ func (j *judgement) judgeExpiry(v *Verdict, expiresAt trust.Time) {
 	}
 
 	if !expiresAt.IsZero() && j.validAt > expiresAt && !j.clockInDoubt {
-		v.reportOnce(Expired, fmt.Sprintf("until %s, requested time %s", expiresAt, j.validAt))
+		v.reportOnce(Expired, fmt.Sprintf("valid until %s, requested time %s", expiresAt, j.validAt))
 	}
 }
 
@@ -353,7 +353,7 @@ func (j *judgement) judgeCoverage(v *Verdict, p *registry.Province, lic *licence
 	case coverage.Kind != list.CoverageLog || j.validAt < coverage.Since:
 		v.report(StatusNotCovered, fmt.Sprintf("covered since %s, requested time %s", coverage.Since, j.validAt))
 	case lic.identifier != "" && len(p.List.SubjectKeyDigests()) == 0 && names.missingKeyCount == 0:
-		v.report(SubjectKeyMissing, fmt.Sprintf("the trust list of %s names none", p.Code))
+		v.report(SubjectKeyMissing, fmt.Sprintf("the trust list of %s names no subject key", p.Code))
 	case lic.identifier == "" && len(names.primarySubjects) == 0:
 		v.report(StatusSubjectMissing, "")
 	}

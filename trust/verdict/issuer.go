@@ -98,7 +98,7 @@ func (j *judgement) judgeProvinceStanding(v *Verdict, province *national.Provinc
 }
 
 func describeStatusChange(changedAt, issuedAt trust.Time) string {
-	return fmt.Sprintf("since %s, issue %s", changedAt, issuedAt)
+	return fmt.Sprintf("since %s, issued at %s", changedAt, issuedAt)
 }
 
 // judgeGrant is step 5: role, credential type, format, algorithm, and the authority that the
@@ -145,7 +145,7 @@ func (j *judgement) judgeGrant(v *Verdict, s *signer) {
 
 	hasBothNames := j.cred.Handle != nil && j.cred.Identifier != ""
 	if hasBothNames && s.province.NamesOtherAuthority(j.cred.Identifier, anchor.Authority) {
-		v.report(AuthorityMismatch, "its identifier names another authority") // that authority's revocations would miss the credential
+		v.report(AuthorityMismatch, "the credential's identifier names a different authority") // that authority's revocations would miss the credential
 	}
 }
 
@@ -165,7 +165,7 @@ func (j *judgement) statesAuthority(p *registry.Province) bool {
 	return err == nil || p.HasAuthority(j.cred.Authority)
 }
 
-const listedForOthersDetail = "its signer is listed only for other authorities"
+const listedForOthersDetail = "the signer is listed only for other authorities"
 
 // isListedForOthers reports whether s belongs to a different authority, and so says nothing about
 // the credential. A platform's certificate signs for many authorities, and some may be missing from
@@ -186,7 +186,7 @@ func (j *judgement) judgeIssueTime(v *Verdict) {
 		finding = TimeZoneUnclear
 	}
 
-	v.reportOnce(finding, fmt.Sprintf("from %s, requested time %s", j.cred.IssuedAt, j.validAt))
+	v.reportOnce(finding, fmt.Sprintf("valid from %s, requested time %s", j.cred.IssuedAt, j.validAt))
 }
 
 // hasZonedTimes reports whether the times of signing come from a sealed document, whose software

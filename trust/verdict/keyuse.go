@@ -172,7 +172,7 @@ func (j *judgement) judgeValidity(v *Verdict, use *keyUse, cert *certs.Certifica
 
 	v.reportOnce(
 		finding,
-		fmt.Sprintf("certificate %d of the path runs from %s to %s, used %s", i+1, cert.NotBefore, cert.NotAfter, use.signedAt),
+		fmt.Sprintf("certificate %d of the path is valid from %s to %s, but was used at %s", i+1, cert.NotBefore, cert.NotAfter, use.signedAt),
 	)
 }
 
@@ -203,7 +203,7 @@ func requireGrant(v *Verdict, anchor *list.Anchor, usedAt trust.Time) bool {
 	case list.Withdrawn:
 		v.report(AnchorWithdrawn, describeStatusChange(changedAt, usedAt))
 	default:
-		v.report(AnchorNotYetGranted, fmt.Sprintf("issue %s", usedAt))
+		v.report(AnchorNotYetGranted, fmt.Sprintf("issued at %s", usedAt))
 	}
 
 	return false
@@ -261,7 +261,7 @@ func (j *judgement) judgeCompromise(v *Verdict, use *keyUse, keys []registry.Lis
 		finding = KeyCompromisedLater
 	}
 
-	v.report(finding, fmt.Sprintf("%s, says anchor %s", describeStatusChange(compromisedAt, use.signedAt), earliestAnchor.ID))
+	v.report(finding, fmt.Sprintf("%s, according to anchor %s", describeStatusChange(compromisedAt, use.signedAt), earliestAnchor.ID))
 }
 
 // judgeCompromiseElsewhere applies compromises of the signer's key that other provinces report. One
@@ -348,7 +348,7 @@ func (j *judgement) judgeCRL(v *Verdict, use *keyUse, i int) {
 
 	switch neededAt := min(j.validAt, cert.NotAfter); {
 	case latestCRL == nil && partition != nil:
-		v.report(CRLNotLoaded, fmt.Sprintf("certificate %d of the path: no CRL of its CA has arrived", i+1))
+		v.report(CRLNotLoaded, fmt.Sprintf("certificate %d of the path: no CRL has been received from its CA", i+1))
 	case len(use.path) == 1 && !cert.IsCA:
 		// No operator can have this CRL fetched, so a warning would be permanent.
 		if cert.HasCRLPoints() {
@@ -371,7 +371,7 @@ func (j *judgement) judgeCRL(v *Verdict, use *keyUse, i int) {
 
 		v.report(
 			finding,
-			fmt.Sprintf("certificate %d of the path: the last CRL of its CA was valid until %s", i+1, latestCRL.Expires),
+			fmt.Sprintf("certificate %d of the path: the latest CRL from its CA was valid until %s", i+1, latestCRL.Expires),
 		)
 	default:
 		if missesDelta, err := use.log.IsMissingDeltaCRL(cert, latestCRL, neededAt); err != nil {
@@ -380,7 +380,7 @@ func (j *judgement) judgeCRL(v *Verdict, use *keyUse, i int) {
 			v.reportOnce(
 				CRLNotChecked,
 				fmt.Sprintf(
-					"certificate %d of the path: a delta CRL or a further distribution point is not read, so revocations since %s may be missing",
+					"certificate %d of the path: a delta CRL or an additional distribution point is not fetched, so revocations since %s may be missing",
 					i+1,
 					latestCRL.Effective,
 				),

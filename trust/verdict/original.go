@@ -81,7 +81,7 @@ func (j *judgement) judgeOriginal(v *Verdict, sealer *signer) {
 	if isCopyMaker && len(signers) > 0 {
 		signers = slices.DeleteFunc(signers, func(s signer) bool { return !s.sameAuthority(*sealer) })
 		finding = AuthorityMismatch
-		detail = "its issuer is not the copy maker's authority"
+		detail = "the issuer is not the copy maker's authority"
 	}
 
 	if len(signers) == 0 {

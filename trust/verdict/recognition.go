@@ -84,7 +84,7 @@ func judgeRecognizedCode(view *registry.View, err error, input Input) *Verdict {
 	if recognition.IsConcatenated {
 		v.report(
 			SeveralCredentials,
-			"two scans have run together, or the keyboard has changed one; clear the field and scan once",
+			"two scans were joined together, or keyboard input altered the scan; clear the field and scan once",
 		)
 		return v.conclude()
 	}

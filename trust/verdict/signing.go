@@ -104,7 +104,7 @@ func (j *judgement) judgeSigning(
 		case proven == unproven: // no proof would change the finding
 			v.report(unproven, detail)
 		case use.existedBefore(state.Since):
-			v.report(proven, detail+"; a time stamp proves that the signature is older")
+			v.report(proven, detail+"; a timestamp proves that the signature is older")
 		case j.hasLoggedIssuance(use, func(e statuslog.Entry) bool { return e.Recorded < state.Since }):
 			v.report(proven, detail+"; the log has an earlier issuance of this content")
 		case revocation.IsRevokedWithoutReason(entries) && j.hasLoggedIssuance(use, func(statuslog.Entry) bool { return true }):

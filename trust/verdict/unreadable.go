@@ -106,6 +106,6 @@ func judgeFormatSupport(view *registry.View, input Input) *Verdict {
 
 	v := newVerdict(input)
 	v.Evidence.NationalList = view.National.Sequence
-	v.report(FormatNotRead, fmt.Sprintf("national list %d asks for format version %d", view.National.Sequence, version))
+	v.report(FormatNotRead, fmt.Sprintf("national list %d requires format version %d", view.National.Sequence, version))
 	return v.conclude()
 }
