@@ -74,12 +74,12 @@ var (
 	omissionTooCostly  = draw.Omission{
 		Code: "too-costly",
 		ZH:   "本页过于复杂，未能显示。",
-		EN:   "The page is too complex to be drawn.",
+		EN:   "The page is too complex to display.",
 	}
 	omissionNotDrawn = draw.Omission{
 		Code: "not-drawn",
 		ZH:   "本页无法从已签名的内容中画出，未能显示。",
-		EN:   "The page cannot be drawn from what the issuer signed.",
+		EN:   "The page cannot be displayed, because it cannot be drawn from the signed content.",
 	}
 	omissionLaterChanges = draw.Omission{
 		Code: "later-changes",
