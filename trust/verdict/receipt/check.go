@@ -51,28 +51,28 @@ var (
 	findingConfirmed = Finding{
 		Outcome: Confirmed,
 		ZH:      "回执由该省签发，未被改动",
-		EN:      "The province signed this receipt, and it is unchanged.",
+		EN:      "The province signed this receipt, and it has not been altered.",
 	}
 	findingForged = Finding{
 		Outcome: Refused,
 		ZH:      "回执被改动过，或不是该省签发的",
 		EN:      "The receipt was altered, or the province did not sign it.",
 	}
-	findingUnreadable   = Finding{Outcome: NotRead, ZH: "没有读到完整的回执", EN: "No complete receipt was read."}
+	findingUnreadable   = Finding{Outcome: NotRead, ZH: "没有读到完整的回执", EN: "A complete receipt could not be read."}
 	findingNewerVersion = Finding{
 		Outcome: NotRead,
 		ZH:      "回执的格式版本高于本程序能读的版本；请升级，或到已升级的节点查验",
-		EN:      "The receipt has a later format version than this program reads. Upgrade the program, or ask a node that is upgraded.",
+		EN:      "The receipt uses a newer format version than this program supports. Upgrade the program, or check the receipt on an upgraded node.",
 	}
 	findingUnlistedKey = Finding{
 		Outcome: Indeterminate,
 		ZH:      "国家清单中没有回执所用的密钥，无法验证签名，不能排除伪造",
-		EN:      "The national list lacks the receipt's key, so its signature cannot be checked. The receipt may be forged.",
+		EN:      "The receipt's key is not in the national list, so its signature cannot be checked. Forgery cannot be ruled out.",
 	}
 	findingKeyNotAccepted = Finding{
 		Outcome: Indeterminate,
 		ZH:      "签名相符，但国家清单不认可该密钥签发此回执，不能排除冒用",
-		EN:      "The signature is good, but the national list does not accept its key for this receipt. The key may have been stolen.",
+		EN:      "The signature is correct, but the national list does not accept the signing key for this receipt. Misuse of the key cannot be ruled out.",
 	}
 )
 

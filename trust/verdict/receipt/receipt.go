@@ -31,7 +31,7 @@ const PayloadType = "application/vnd.hutong.receipt+json"
 var receiptFormat = dsse.Format{Name: "receipt", PayloadType: PayloadType, MaxBytes: 4 << 10}
 
 // ErrNoHeadKey is returned by Sign when none of the keys may sign for the province.
-var ErrNoHeadKey = errors.New("the national list names none of the keys as a head key of an admitted province")
+var ErrNoHeadKey = errors.New("none of the keys is in the national list as a head key of an admitted province")
 
 // FormatVersion is the only payload version of both kinds of receipt that this package reads and
 // writes.
