@@ -44,13 +44,13 @@ func authorizeRegistration(r *Registry, _ string, req members.RegisterRequest) e
 
 func (r *Registry) checkToken(token, authority string) error {
 	if r.cfg.Authorize == nil {
-		return trust.Refuse(trust.BadToken, "%s accepts no forwarded requests that need an access token", r.cfg.NodeID)
+		return trust.Refuse(trust.BadToken, "%s does not accept forwarded requests that require an access token", r.cfg.NodeID)
 	}
 
 	if err := r.cfg.Authorize(token, authority); err != nil {
 		return trust.Refuse(
 			trust.BadToken,
-			"the leader %s does not accept the access token: %v; each node needs the same file of tokens",
+			"the leader %s does not accept the access token: %v; all nodes must have the same token file",
 			r.cfg.NodeID, err,
 		)
 	}
@@ -62,7 +62,7 @@ func (r *Registry) checkToken(token, authority string) error {
 // which Config.Authorize would interpret as an operator.
 func (r *Registry) checkAuthorityToken(token, authority string) error {
 	if authority == "" {
-		return trust.Refuse(trust.Malformed, "the request names no authority")
+		return trust.Refuse(trust.Malformed, "the request does not specify an authority")
 	}
 
 	return r.checkToken(token, authority)
@@ -78,7 +78,7 @@ func (r *Registry) checkOfficerToken(token, authority string, claimedOfficer sta
 	if r.cfg.OfficerOf == nil || !reflect.DeepEqual(r.cfg.OfficerOf(token), claimedOfficer) {
 		return trust.Refuse(
 			trust.BadToken,
-			"the leader %s knows another owner of the access token; each node needs the same file of tokens",
+			"the access token has a different owner on the leader %s; all nodes must have the same token file",
 			r.cfg.NodeID,
 		)
 	}

@@ -49,12 +49,12 @@ func (r *Registry) AppendEvents(ctx context.Context, authority string, events []
 func (r *Registry) AppendEventsOnce(ctx context.Context, authority, key string, events []statuslog.Event) (Receipt, error) {
 	switch {
 	case strings.ContainsFunc(key, func(c rune) bool { return c <= ' ' || c > '~' }):
-		return Receipt{}, trust.Refuse(trust.Malformed, "idempotency key: want only visible ASCII characters")
+		return Receipt{}, trust.Refuse(trust.Malformed, "idempotency key must contain only visible ASCII characters")
 	case len(key) > MaxIdempotencyKeyBytes:
-		return Receipt{}, trust.Refuse(trust.Malformed, "idempotency key: %d bytes, want at most %d",
+		return Receipt{}, trust.Refuse(trust.Malformed, "idempotency key is %d bytes, must be at most %d",
 			len(key), MaxIdempotencyKeyBytes)
 	case len(events) == 0:
-		return Receipt{}, trust.Refuse(trust.Malformed, "no events")
+		return Receipt{}, trust.Refuse(trust.Malformed, "the request must contain at least one event")
 	}
 
 	reply, err := r.submit(ctx, leader.EventsRequest{Authority: authority, IdempotencyKey: key, Events: events})

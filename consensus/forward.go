@@ -219,7 +219,7 @@ func (r *Registry) handleForward(ctx context.Context, _ string, env envelope) (f
 
 	req, err := spec.decode(env.Body)
 	if err != nil {
-		return forwardResponse{}, trust.Refuse(trust.Malformed, "a call %q: %v", callForward, err)
+		return forwardResponse{}, trust.Refuse(trust.Malformed, "invalid %q call: %v", callForward, err)
 	}
 
 	if err := spec.authorize(r, env.AccessToken, req); err != nil {

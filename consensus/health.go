@@ -20,8 +20,8 @@ const (
 	problemReportDuration = 30 * time.Second // how long a slow operation or a background error is reported
 )
 
-const remedyInvalidState = "this node must not serve: keep its directory for an investigation and replace it by a new node with an empty directory " +
-	"and a new id; if other nodes stop at the same entry, it was accepted unverified and the cluster must be restored from a backup"
+const remedyInvalidState = "this node must not serve requests: keep its directory for investigation and replace it with a new node that has an empty directory " +
+	"and a new id; if other nodes stop at the same entry, that entry was accepted without verification and the cluster must be restored from a backup"
 
 // Health is the condition of a node. An empty string means that there is no problem.
 type Health struct {
@@ -83,7 +83,7 @@ func startWatcher(r *Registry) *watcher {
 			if err := w.auditor.Run(supervisor.ContextUntilClosed()); err != nil {
 				return &StopError{
 					Code:   ExitCorruptState,
-					Err:    fmt.Errorf("the state does not verify: %w", err),
+					Err:    fmt.Errorf("state verification failed: %w", err),
 					Remedy: remedyInvalidState,
 				}
 			}
@@ -101,7 +101,7 @@ func (w *watcher) maintainReserve() error {
 		size, err := disk.EnsureReserve(w.cfg.Dir, w.cfg.ReserveBytes)
 		w.reservedBytes.Store(size)
 		if size < w.cfg.ReserveBytes && !hasWarned {
-			w.cfg.Logger.Warn("the disk has no space for the reserve", "want", w.cfg.ReserveBytes, "error", err)
+			w.cfg.Logger.Warn("not enough disk space for the reserve", "want", w.cfg.ReserveBytes, "error", err)
 		}
 
 		hasWarned = size < w.cfg.ReserveBytes
@@ -125,7 +125,7 @@ func (w *watcher) health() Health {
 	switch {
 	case w.peers.IsParticipating():
 	case health.Objections != "":
-		health.IsolationReason = "other nodes exclude this one, and no majority of the cluster accepts it: " + health.Objections
+		health.IsolationReason = "other nodes exclude this node, and it is not accepted by a majority of the cluster: " + health.Objections
 	default:
 		health.IsolationReason = "this node has not been admitted to its cluster yet"
 		if unreachable := w.peers.UnreachableMembers(); len(unreachable) > 0 {
@@ -136,7 +136,7 @@ func (w *watcher) health() Health {
 	switch problems := health.StoreProblems; {
 	case health.DiskProblem != "":
 	case problems.Stalled:
-		health.DiskProblem = "writes of the state wait for flushes or compactions"
+		health.DiskProblem = "writes to the state are stalled, waiting for flushes or compactions"
 	case time.Since(problems.LastErrorAt) < problemReportDuration:
 		health.DiskProblem = "background work on the state failed: " + problems.LastError
 	case time.Since(problems.LastSlowAt) < problemReportDuration:

@@ -103,7 +103,7 @@ func specFor(req any) (*requestSpec, error) {
 		}
 	}
 
-	return nil, fmt.Errorf("%T has no row in the table of requests", req)
+	return nil, fmt.Errorf("unknown request type %T", req)
 }
 
 // specByNumber returns the spec with the given number, or a Malformed refusal.
@@ -114,7 +114,7 @@ func specByNumber(number uint8) (*requestSpec, error) {
 		}
 	}
 
-	return nil, trust.Refuse(trust.Malformed, "there is no request %d", number)
+	return nil, trust.Refuse(trust.Malformed, "unknown request number %d", number)
 }
 
 func idempotent[Q any](Q) bool                        { return true }
