@@ -68,7 +68,7 @@ const Version = 2
 const maxLabelBytes = 4 << 10
 
 // ErrInvalid is returned for a file that is not a backup, is corrupt, or has an unknown format.
-var ErrInvalid = errors.New("not a usable backup")
+var ErrInvalid = errors.New("invalid backup")
 
 // A Label identifies the state in a backup.
 type Label struct {
@@ -97,7 +97,7 @@ func Write(w io.Writer, db *store.Store, label Label, records *Records, log *slo
 
 	defer func() {
 		if err := checkpoint.Remove(); err != nil {
-			log.Warn("the files of a backup were not removed", "error", err)
+			log.Warn("cannot remove the temporary files of a backup", "error", err)
 		}
 	}()
 
@@ -167,7 +167,7 @@ func Open(r io.Reader, keys *atrest.Keys, allowPlain bool) (Label, io.Reader, er
 			err = fmt.Errorf("%w: %w", ErrInvalid, err)
 		}
 	case keys != nil && !allowPlain:
-		err = fmt.Errorf("%w: %w; if it predates the key and you trust its origin, restore it with --from-plain",
+		err = fmt.Errorf("%w: %w; if the backup predates the key and you trust its origin, restore it with --from-plain",
 			ErrInvalid, atrest.ErrNotEncrypted)
 	}
 
@@ -190,12 +190,12 @@ func (l Label) encode() ([]byte, error) {
 func ReadLabel(r io.Reader) (label Label, err error) {
 	header := make([]byte, len(backupMagic)+4)
 	if _, err := io.ReadFull(r, header); err != nil {
-		return label, fmt.Errorf("%w: reading its beginning: %v", ErrInvalid, err)
+		return label, fmt.Errorf("%w: reading the header: %v", ErrInvalid, err)
 	}
 
 	const versionOffset = len(backupMagic) - 4
 	if string(header[:versionOffset]) != backupMagic[:versionOffset] {
-		return label, fmt.Errorf("%w: it does not start with the magic bytes", ErrInvalid)
+		return label, fmt.Errorf("%w: the file does not start with the expected magic bytes", ErrInvalid)
 	}
 
 	version := binary.BigEndian.Uint32(header[versionOffset:])
@@ -205,20 +205,20 @@ func ReadLabel(r io.Reader) (label Label, err error) {
 
 	labelSize := binary.BigEndian.Uint32(header[len(backupMagic):])
 	if labelSize > maxLabelBytes {
-		return label, fmt.Errorf("%w: a label of %d bytes, want at most %d", ErrInvalid, labelSize, maxLabelBytes)
+		return label, fmt.Errorf("%w: label size is %d bytes, must be at most %d", ErrInvalid, labelSize, maxLabelBytes)
 	}
 
 	rest := make([]byte, int(labelSize)+trust.HashSize)
 	if _, err := io.ReadFull(r, rest); err != nil {
-		return label, fmt.Errorf("%w: reading its label: %v", ErrInvalid, err)
+		return label, fmt.Errorf("%w: reading the label: %v", ErrInvalid, err)
 	}
 
 	if sum := sm3.Sum(header, rest[:labelSize]); string(sum[:]) != string(rest[labelSize:]) {
-		return label, fmt.Errorf("%w: the digest of its label does not match", ErrInvalid)
+		return label, fmt.Errorf("%w: label digest mismatch", ErrInvalid)
 	}
 
 	if err := strictjson.Unmarshal(rest[:labelSize], &label); err != nil {
-		return label, fmt.Errorf("%w: reading its label: %v", ErrInvalid, err)
+		return label, fmt.Errorf("%w: reading the label: %v", ErrInvalid, err)
 	}
 
 	return label, nil
@@ -246,7 +246,7 @@ func Verify(r io.Reader) (Label, error) {
 
 	header, err := store.VerifyArchive(r)
 	if err == nil && (header.Cluster != label.Cluster || header.Index != label.Index || header.Term != label.Term) {
-		err = errors.New("label and archive do not belong together")
+		err = errors.New("the label does not match the archive")
 	}
 
 	if err != nil {
@@ -298,7 +298,7 @@ func Unpack(r io.Reader, label Label, cfg store.Config) (*store.Store, error) {
 	} else if index, term, appliedErr := db.LastApplied(); appliedErr != nil {
 		err = appliedErr
 	} else if index != label.Index || term != label.Term {
-		err = fmt.Errorf("%w: its label says entry %d of term %d, its archive %d of %d",
+		err = fmt.Errorf("%w: the label specifies entry %d of term %d, but the archive is at entry %d of term %d",
 			ErrInvalid, label.Index, label.Term, index, term)
 	}
 

@@ -99,7 +99,7 @@ func (c *chunkReader) nextChunk() error {
 	}
 
 	if !bytes.Equal(wantDigest, c.hasher.Sum(nil)) {
-		return errors.New("their digest does not match")
+		return errors.New("digest mismatch")
 	}
 
 	return io.EOF
@@ -121,7 +121,7 @@ func skipRecords(r io.Reader, l Label) error {
 	}
 
 	if _, err := io.Copy(io.Discard, &chunkReader{r: r, hasher: sm3.New()}); err != nil {
-		return fmt.Errorf("%w: reading its records of use: %v", ErrInvalid, err)
+		return fmt.Errorf("%w: reading the usage records: %v", ErrInvalid, err)
 	}
 
 	return nil

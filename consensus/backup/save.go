@@ -26,7 +26,7 @@ func Save(
 ) (label Label, size int64, err error) {
 	fail := func(err error) (Label, int64, error) { return label, size, fmt.Errorf("saving a backup: %w", err) }
 	if _, err := disk.Stat(path); err == nil {
-		return fail(fmt.Errorf("%w: %s; name a new file", fs.ErrExist, path))
+		return fail(fmt.Errorf("%w: %s; specify a new file", fs.ErrExist, path))
 	}
 
 	tempPath := path + "." + rand.Text()
