@@ -132,7 +132,7 @@ func checkUnused(disk vfs.FS, path string) error {
 
 	names = slices.DeleteFunc(names, func(n string) bool { return n == identityFile+".new" })
 	if len(names) > 0 {
-		return fmt.Errorf("%w: %s contains %s and %d more, but no %s; name an empty directory, or this node's",
+		return fmt.Errorf("%w: %s contains %s and %d more, but no %s; specify an empty directory or this node's data directory",
 			ErrWrongDir, path, names[0], len(names)-1, identityFile)
 	}
 
@@ -215,7 +215,7 @@ func checkNotInterrupted(dir string, disk vfs.FS) error {
 			return fmt.Errorf("checking for an interrupted %s %s: %w", op.description, dir, err)
 		}
 
-		return fmt.Errorf("%w: a %s %s was interrupted; run it again, or move %s back, if it exists, and remove %s",
+		return fmt.Errorf("%w: a %s %s was interrupted; run it again, or move %s back (if it exists) and remove %s",
 			ErrWrongDir, op.description, dir, dir+op.originalSuffix, dir+op.workSuffix)
 	}
 
@@ -223,19 +223,19 @@ func checkNotInterrupted(dir string, disk vfs.FS) error {
 }
 
 func (id Identity) checkMatches(want Identity, dir string) error {
-	const remedy = "correct the configuration, or name another directory"
+	const remedy = "correct the configuration or specify a different directory"
 	switch {
 	case id.Province != want.Province:
-		return fmt.Errorf("%w: %s belongs to province %s, want %s; %s",
+		return fmt.Errorf("%w: %s belongs to province %s, expected %s; %s",
 			ErrWrongDir, dir, id.Province, want.Province, remedy)
 	case id.Pin != want.Pin:
-		return fmt.Errorf("%w: %s started from national list %s, the configuration pins %s; %s",
+		return fmt.Errorf("%w: %s was initialised with national list %s, but the configuration pins %s; %s",
 			ErrWrongDir, dir, id.Pin.Short(), want.Pin.Short(), remedy)
 	case id.Node != want.Node:
-		return fmt.Errorf("%w: %s belongs to node %q, want %q; %s", ErrWrongDir, dir, id.Node, want.Node, remedy)
+		return fmt.Errorf("%w: %s belongs to node %q, expected %q; %s", ErrWrongDir, dir, id.Node, want.Node, remedy)
 	case id.Cluster != want.Cluster:
 		return fmt.Errorf(
-			"%w: %s belongs to cluster %s, the configuration to cluster %s (cluster.id or, without one, the ids of its members); %s",
+			"%w: %s belongs to cluster %s, but the configuration is for cluster %s (derived from cluster.id or, if that is not set, from the member ids); %s",
 			ErrWrongDir,
 			dir,
 			id.Cluster.Short(),

@@ -22,7 +22,7 @@ func CheckLocation(path string) error {
 	case info.Mode()&(fs.ModeSymlink|fs.ModeIrregular) != 0: // ModeIrregular indicates a junction
 		target, err := filepath.EvalSymlinks(path)
 		if err != nil {
-			return fmt.Errorf("%w: %s is a link to nothing; mount its disk, or remove the link", ErrWrongDir, path)
+			return fmt.Errorf("%w: %s is a broken link; mount the disk that it points to, or remove the link", ErrWrongDir, path)
 		}
 
 		if isMountPoint(target) {
@@ -30,7 +30,7 @@ func CheckLocation(path string) error {
 		}
 
 		return fmt.Errorf(
-			"%w: %s is a link, which a restore would replace; set `dataDir: %s`, and move all files whose names start with %s beside that",
+			"%w: %s is a link, which a restore would replace; set `dataDir: %s`, and move all files whose names start with %s next to that directory",
 			ErrWrongDir,
 			path,
 			target,
@@ -57,7 +57,7 @@ func CheckLocation(path string) error {
 		baseDir = path
 	}
 
-	return fmt.Errorf("%w: the audit log and a restore need room beside %s, but %s is not writable; %s",
+	return fmt.Errorf("%w: the audit log and restores need to create files next to %s, but %s is not writable; %s",
 		ErrWrongDir, path, parent, relocationAdvice(baseDir))
 }
 
