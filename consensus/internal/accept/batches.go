@@ -22,7 +22,7 @@ func (a *Verifier) AppendBatch(ctx context.Context, req BatchRequest) (_ state.R
 	if batch.Operator {
 		return state.Reply{}, trust.Refuse(
 			trust.UnknownKey,
-			"batch %d of %s claims the operator's signature: only the cluster creates such batches",
+			"batch %d of %s claims to be signed by the operator, but only the cluster may create such batches",
 			batch.Number, batch.Authority,
 		)
 	}

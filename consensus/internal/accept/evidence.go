@@ -30,7 +30,7 @@ func (a *Verifier) AcceptProof(ctx context.Context, proof evidence.Proof) (state
 func checkProof(nationalList *national.Document, entry *national.Province, province *registry.Province, proof *evidence.Proof) error {
 	switch {
 	case province.IsLocal:
-		return trust.Refuse(trust.ForeignProvince, "the heads of %s are signed here and not accepted from outside",
+		return trust.Refuse(trust.ForeignProvince, "the heads of %s are signed by this cluster and cannot be accepted from elsewhere",
 			entry.Code)
 	case province.Head == nil:
 		return trust.Refuse(trust.Incomplete, "no head of %s is stored", entry.Code)
@@ -46,7 +46,7 @@ func checkProof(nationalList *national.Document, entry *national.Province, provi
 	}
 
 	if firstHead.Epoch != entry.Epoch {
-		return trust.Refuse(trust.WrongEpoch, "heads of epoch %d of %s, which is in %d",
+		return trust.Refuse(trust.WrongEpoch, "the heads belong to epoch %d of %s, but the current epoch is %d",
 			firstHead.Epoch, entry.Code, entry.Epoch)
 	}
 

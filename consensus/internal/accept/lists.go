@@ -146,7 +146,7 @@ func (a *Verifier) PublishList(ctx context.Context, req ListRequest) (state.Repl
 		if !province.IsLocal {
 			return nil, trust.Refuse(
 				trust.ForeignProvince,
-				"the lists of %s come from its own cluster, this is the one of %s",
+				"the trust lists of %s must be published on its own cluster; this cluster belongs to %s",
 				doc.Province, a.cfg.LocalProvince,
 			)
 		}

@@ -156,7 +156,7 @@ func (a *Verifier) verifyPin(tx *state.ReadTx, update *parsedUpdate, size uint64
 		case province.MissingLog == nil || size > province.MissingLog.Size:
 			return nil, nil, trust.Refuse(
 				trust.Malformed,
-				"leaves of %s without a head, and the national list does not pin them as missing",
+				"the leaves of %s were sent without a head, and the national list does not pin them as missing",
 				update.Province,
 			)
 		case province.List == nil:
@@ -172,7 +172,7 @@ func (a *Verifier) verifyPin(tx *state.ReadTx, update *parsedUpdate, size uint64
 	}
 
 	if contradiction != nil {
-		return nil, nil, trust.Refuse(trust.Equivocation, "the head contradicts the accepted one")
+		return nil, nil, trust.Refuse(trust.Equivocation, "the head contradicts the accepted head")
 	}
 
 	trustList, err := a.verifyList(tx, province, update.head, update.list)

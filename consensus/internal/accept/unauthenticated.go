@@ -50,7 +50,7 @@ func (q *unauthenticatedQuota) charge(province trust.Province, bytes int64, now 
 	if usage.bytes+bytes > UnauthenticatedBurst {
 		return trust.Refuse(
 			trust.UnauthenticatedLeaves,
-			"the log of %s continues with unsigned or replayed batches: its head key may be stolen",
+			"the log of %s has been extended with unsigned or replayed batches: its head key may be compromised",
 			province,
 		)
 	}

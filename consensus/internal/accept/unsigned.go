@@ -72,7 +72,7 @@ func (a *Verifier) DecideProposal(ctx context.Context, c state.DecideProposal) (
 
 func checkProposal[C any](c C, authority string) error {
 	if authority == "" {
-		return trust.Refuse(trust.Malformed, "the request names no authority")
+		return trust.Refuse(trust.Malformed, "the request does not specify an authority")
 	}
 
 	return checkEncoding(c, math.MaxInt) // Propose bounds every command

@@ -193,7 +193,7 @@ func (a *Verifier) verifyHead(
 	if province.IsLocal && tx.View.Recovery == nil {
 		return nil, nil, trust.Refuse(
 			trust.ForeignProvince,
-			"the heads of %s are signed here and not accepted from outside",
+			"the heads of %s are signed by this cluster and cannot be accepted from elsewhere",
 			update.Province,
 		)
 	}
@@ -241,7 +241,7 @@ func (a *Verifier) verifyList(
 	}
 
 	if listDoc.Digest != headDoc.TrustList.Digest {
-		return nil, trust.Refuse(trust.DigestMismatch, "trust list of %s has digest %s, the head pins %s",
+		return nil, trust.Refuse(trust.DigestMismatch, "the trust list of %s has digest %s, but the head pins %s",
 			province.Code, listDoc.Digest.Short(), headDoc.TrustList.Digest.Short())
 	}
 
@@ -286,7 +286,7 @@ func newLogTail(tx *state.ReadTx, update registry.Update, headDoc *head.Document
 	}
 
 	if update.FirstLeafIndex > base.Size() {
-		return nil, trust.Refuse(trust.Incomplete, "leaves of %s from %d, the log is stored up to %d",
+		return nil, trust.Refuse(trust.Incomplete, "missing leaves: the update of %s starts at leaf %d, but the log is stored only up to %d",
 			update.Province, update.FirstLeafIndex, base.Size())
 	}
 
