@@ -14,7 +14,7 @@ func VerifyBatch(view *registry.View, batch *statuslog.SignedBatch, now trust.Ti
 	local := view.Provinces[view.LocalProvince]
 	switch {
 	case batch.Province != view.LocalProvince:
-		return zero, trust.Refuse(trust.ForeignProvince, "status batch of %s, this is the registry of %s",
+		return zero, trust.Refuse(trust.ForeignProvince, "the status batch belongs to %s, but this is the registry of %s",
 			batch.Province, view.LocalProvince)
 	case view.National == nil:
 		return zero, trust.Refuse(trust.NotReady, "no national list has been accepted")

@@ -82,7 +82,7 @@ func (c *Clocks) PeerSkewProblem(view *registry.View) string {
 		direction = "ahead of"
 	}
 
-	return fmt.Sprintf("this node's clock is %s %s the median of the other provinces'; it signs nothing",
+	return fmt.Sprintf("this node's clock is %s %s the median of the other provinces' clocks; the node will not sign anything",
 		offset.Abs().Round(time.Second), direction)
 }
 
@@ -121,25 +121,25 @@ func (c *Clocks) Check(ctx context.Context) error {
 	case comparison.hasPeerOffset && comparison.peerOffset < -comparison.tolerance:
 		return trust.Refuse(
 			trust.NotReady,
-			"the clocks of this cluster are %s ahead of the median of the other provinces'; a write made now could not be published before that time",
+			"this cluster's clocks are %s ahead of the median of the other provinces' clocks; a write made now could not be published until that much time has passed",
 			comparison.peerOffset.Abs().Round(time.Second),
 		)
 	case winner == c.cfg.NodeID && !comparison.hasPeerOffset && c.shouldAwaitPeers(view):
-		return fmt.Errorf("%w yet: after a long idle period this node first compares its clock with other provinces'",
+		return fmt.Errorf("%w yet: after a long idle period, this node must first compare its clock with those of other provinces",
 			state.ErrNoLeader)
 	case winner == c.cfg.NodeID:
 		return nil
 	case winner != "":
 		c.transferLeadership(ctx, winner, comparison.offsets[winner])
-		return fmt.Errorf("%w: the former leader's clock is %s off that of %s, with which most agree",
+		return fmt.Errorf("%w: the former leader's clock differs by %s from that of %s, which agrees with the majority",
 			state.ErrNoLeader, comparison.offsets[winner].Abs().Round(time.Second), winner)
 	case 2*len(comparison.offsets) <= comparison.voterCount:
-		return fmt.Errorf("%w: %d of %d nodes have reported their time", state.ErrNoLeader, len(comparison.offsets), comparison.voterCount)
+		return fmt.Errorf("%w: only %d of %d nodes have reported their time", state.ErrNoLeader, len(comparison.offsets), comparison.voterCount)
 	}
 
 	return trust.Refuse(
 		trust.NotReady,
-		"the clocks of this cluster differ by more than %s, and neither a majority of them nor the other provinces say which is right: %s",
+		"this cluster's clocks differ by more than %s, and neither a majority of them nor the other provinces can determine which is correct: %s",
 		comparison.tolerance,
 		comparison.formatOffsets(),
 	)
@@ -228,7 +228,7 @@ func (c *Clocks) transferLeadership(ctx context.Context, targetID string, offset
 
 	defer c.transferMu.Unlock()
 
-	c.cfg.Logger.Error("this node's clock is wrong: it transfers leadership",
+	c.cfg.Logger.Error("transferring leadership because this node's clock is wrong",
 		"to", targetID, "their_clock_ahead", offset.Round(time.Second))
 	if err := c.replica.TransferLeadership(ctx, targetID); err != nil {
 		c.cfg.Logger.Warn("leadership was not transferred", "to", targetID, "error", err)

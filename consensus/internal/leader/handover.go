@@ -28,7 +28,7 @@ func (l *loop) maybeHandOver(ctx context.Context, keyServerDowntime time.Duratio
 	for i := 1; i < len(voters); i++ {
 		candidate := voters[(selfIndex+i)%len(voters)]
 		if !l.members.IsElectable(ctx, candidate) {
-			l.cfg.Logger.Warn("leadership is not handed to a node that cannot connect to a majority", "to", candidate)
+			l.cfg.Logger.Warn("not handing over leadership to a node that cannot connect to a majority", "to", candidate)
 			continue
 		}
 

@@ -91,7 +91,7 @@ func (s *signer) finishAttempt(err error) {
 
 	if message := err.Error(); message != s.loggedFailure {
 		s.loggedFailure = message
-		s.cfg.Logger.Warn("a head was not signed", "province", s.cfg.LocalProvince, "error", err)
+		s.cfg.Logger.Warn("cannot sign a head", "province", s.cfg.LocalProvince, "error", err)
 	}
 }
 
@@ -140,7 +140,7 @@ func (s *signer) nextHeadDue(tx *state.ReadTx, province *registry.Province) (*sm
 	key := s.headKey(province.Entry)
 	obstacle := signingObstacle(province, key)
 	if obstacle != "" && obstacle != s.loggedObstacle {
-		s.cfg.Logger.Warn("no heads are signed for a province", "province", province.Code, "why", obstacle)
+		s.cfg.Logger.Warn("cannot sign heads for the province", "province", province.Code, "why", obstacle)
 	}
 
 	s.loggedObstacle = obstacle
@@ -195,13 +195,13 @@ func untilOverdueChanges(province *registry.Province, now time.Time) time.Durati
 func signingObstacle(p *registry.Province, key *sm2sig.PrivateKey) string {
 	switch {
 	case p.Entry.Status == national.Withdrawn:
-		return "it is withdrawn"
+		return "the province is withdrawn"
 	case p.Entry.InCompromisedEpoch():
-		return "its epoch is compromised"
+		return "the province's epoch is compromised"
 	case key == nil:
-		return "no head key of this node is in its national entry"
+		return "none of this node's head keys is in the province's entry in the national list"
 	case p.List == nil || p.List.Epoch != p.Entry.Epoch:
-		return "it has no trust list in the current epoch"
+		return "the province has no trust list in the current epoch"
 	}
 
 	return ""

@@ -82,7 +82,7 @@ func (l *loop) run(ctx context.Context) error {
 					break
 				}
 
-				l.cfg.Logger.Warn("leading ended early", "error", err)
+				l.cfg.Logger.Warn("the leader loop ended early", "error", err)
 			}
 		case <-ctx.Done():
 			return nil
@@ -108,7 +108,7 @@ func (l *loop) lead(ctx context.Context) error {
 
 	for l.replica.IsLeader() && ctx.Err() == nil && l.replica.Supervisor().CheckRunning() == nil {
 		if err := replica.CheckFormatSupported(l.replica.Source().View()); err != nil {
-			l.cfg.Logger.Error("this node leads its cluster and accepts no writes", "error", err)
+			l.cfg.Logger.Error("this node is the leader of its cluster but cannot accept writes", "error", err)
 			for l.replica.IsLeaderAfter(ctx, 10*l.cfg.ElectionTimeout) { // wait first, because the other nodes may be outdated too
 				l.replica.StepDown()
 			}
@@ -162,7 +162,7 @@ func (l *loop) step(ctx context.Context, signer *signer) time.Duration {
 
 	clockProblem := l.Clocks.PeerSkewProblem(tx.View)
 	if clockProblem != "" && !l.isClockInDoubt {
-		l.cfg.Logger.Error("no heads are signed", "why", clockProblem)
+		l.cfg.Logger.Error("cannot sign heads", "why", clockProblem)
 	}
 
 	if l.isClockInDoubt = clockProblem != ""; l.isClockInDoubt {

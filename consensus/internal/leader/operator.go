@@ -70,7 +70,7 @@ func (o *Operator) Append(ctx context.Context, req EventsRequest) (state.Reply, 
 	key := req.IdempotencyKey
 	events := req.Events
 	if len(events) == 0 {
-		return state.ReplyFromRefusal(trust.Refuse(trust.Malformed, "no events"))
+		return state.ReplyFromRefusal(trust.Refuse(trust.Malformed, "the request must contain at least one event"))
 	}
 
 	if o.cfg.OperatorKey == nil {
@@ -113,7 +113,7 @@ type batchPart struct {
 var keyReusedReply = state.Reply{
 	Outcome: state.Refused,
 	Code:    trust.KeyReused,
-	Detail:  "the idempotency key was used for other events",
+	Detail:  "the idempotency key was already used for different events",
 }
 
 // groupIntoParts returns one part for each write. Writes with the same key share a part, or are
@@ -188,7 +188,7 @@ func (o *Operator) flush(authority string, parts []*batchPart) {
 	failParts(
 		parts,
 		state.Reply{},
-		fmt.Errorf("%w: the number of %s changed %d times", state.ErrBusy, authority, maxAttempts),
+		fmt.Errorf("%w: the batch number of %s changed %d times", state.ErrBusy, authority, maxAttempts),
 	)
 }
 

@@ -179,7 +179,7 @@ func (p *Proposer) Commit(ctx context.Context, command any) (state.Reply, error)
 	}
 
 	if reply.Outcome == state.Stale {
-		return reply, errors.New("the national list changed meanwhile")
+		return reply, errors.New("the national list changed during the write")
 	}
 
 	return reply, reply.Err()

@@ -86,10 +86,10 @@ func (r *Recoverer) RecoverIfLost(ctx context.Context, headDoc *head.Document) e
 
 	_, err := r.proposer.Commit(ctx, &state.StartRecovery{Now: r.cfg.Now(), Basis: state.BasisOf(tx.View), Head: headDoc.Raw})
 	if err != nil {
-		return fmt.Errorf("a peer has head %d of %s, which this cluster lacks: %w", headDoc.Sequence, headDoc.Province, err)
+		return fmt.Errorf("a peer has head %d of %s, which this cluster is missing: %w", headDoc.Sequence, headDoc.Province, err)
 	}
 
-	r.cfg.Logger.Error("this cluster is recovering: a peer has a head that it signed and lacks", "province", headDoc.Province,
+	r.cfg.Logger.Error("this cluster is recovering: a peer has a head that this cluster signed but no longer has", "province", headDoc.Province,
 		"epoch", headDoc.Epoch, "sequence", headDoc.Sequence)
 	return nil
 }
@@ -204,7 +204,7 @@ type RecoveryFindings struct {
 func (r *Recoverer) Evaluate(view *registry.View, responses []replica.HeadReport) (findings RecoveryFindings) {
 	if number := NewerNationalSequence(view, responses); number > 0 {
 		findings.Problem = fmt.Sprintf(
-			"heads name national list %d, this cluster has %d: it is being fetched, as it may have begun a new epoch; if no peer has it, an operator must publish it",
+			"heads refer to national list %d, but this cluster has list %d: the newer list is being fetched because it may have started a new epoch; if no peer has it, an operator must publish it",
 			number,
 			view.National.Sequence,
 		)
@@ -224,14 +224,14 @@ func (r *Recoverer) Evaluate(view *registry.View, responses []replica.HeadReport
 			}
 
 			if reason, hasConflict := r.findConflict(view, headDoc, highestHeads[headDoc.Province]); hasConflict {
-				findings.Problem = "two own heads conflict, so only a new epoch of the national list helps: " + reason
+				findings.Problem = "two heads of the local province conflict, which only a new epoch in the national list can resolve: " + reason
 				findings.Stuck = true
 				return findings
 			}
 
 			if mayUseDroppedKey(view, headDoc) && !slices.Contains(view.Recovery.SkippedProvinces, report.Province) {
 				droppedKeyProblem = fmt.Sprintf(
-					"%s has head %d of %s under a key that is no longer listed; unless the coordinator lists that key until the recovery ends, only a new epoch from the log of that province helps",
+					"%s has head %d of %s, signed with a key that is no longer listed; unless the coordinator lists that key until the recovery ends, the only remedy is a new epoch that starts from the log held by that province",
 					report.Province,
 					headDoc.Sequence,
 					headDoc.Province,
@@ -241,7 +241,7 @@ func (r *Recoverer) Evaluate(view *registry.View, responses []replica.HeadReport
 			if pinsTruncatedLeaves(view, headDoc) && !slices.Contains(view.Recovery.SkippedProvinces, view.LocalProvince) {
 				truncationProblem = fmt.Sprintf(
 					"a new epoch has truncated published leaves that this cluster has lost. Their revocations are unknown here; `hutong issuer show --doubts` "+
-						"at a node of %s lists them. `hutong cluster give-up %s` accepts that they are valid here until the authorities send them again",
+						"lists them when run at a node of %s. Run `hutong cluster give-up %s` to accept that the affected credentials are valid here until the authorities resend the revocations",
 					report.Province,
 					view.LocalProvince,
 				)
@@ -250,7 +250,7 @@ func (r *Recoverer) Evaluate(view *registry.View, responses []replica.HeadReport
 			err = r.checkFollows(view, headDoc)
 			refusal, _ := trust.AsRefusal(err)
 			if refusal != nil && refusal.Code == trust.FromFuture && headDoc.Province == view.LocalProvince {
-				findings.Problem = "an own head cannot be recovered until this node's clock is right: " + refusal.Detail
+				findings.Problem = "a head of the local province cannot be recovered until this node's clock is correct: " + refusal.Detail
 				return findings
 			}
 
@@ -269,7 +269,7 @@ func (r *Recoverer) Evaluate(view *registry.View, responses []replica.HeadReport
 		findings.HighestHeads = append(findings.HighestHeads, headDoc.Raw)
 		if province == view.LocalProvince {
 			findings.Problem = fmt.Sprintf(
-				"head %d of %s and its %d leaves are being fetched; if neither a peer nor a file exported by another site has them, only a new epoch of the national list helps",
+				"head %d of %s and its %d leaves are being fetched; if neither a peer nor a file exported by another site has them, the only remedy is a new epoch in the national list",
 				headDoc.Sequence,
 				province,
 				headDoc.Log.Size,
@@ -283,8 +283,8 @@ func (r *Recoverer) Evaluate(view *registry.View, responses []replica.HeadReport
 
 	if local := view.Provinces[view.LocalProvince]; findings.Problem == "" && local != nil && local.MissingLog != nil {
 		findings.Problem = fmt.Sprintf(
-			"the %d leaves that the national list pins are being fetched; if they do not continue the %d of this cluster, "+
-				"replace the mirrors' tokens and restore again; only if nobody has them must the coordinator start an epoch from a shorter log",
+			"the %d leaves that the national list pins are being fetched; if they do not extend the %d that this cluster has, "+
+				"replace the mirrors' tokens and restore again; the coordinator needs to start an epoch from a shorter log only if nobody has them",
 			local.MissingLog.Size,
 			local.Log.Size,
 		)

@@ -51,20 +51,20 @@ func (r *Recoverer) describeAwaitedProvinces(
 	switch {
 	case missingProvinces != nil && lastHeadTime == "":
 		return fmt.Sprintf(
-			"waiting for %s: any published change may exist only there. If a province cannot answer, "+
-				"`hutong cluster give-up CODE` accepts the loss",
+			"waiting for %s: any published change may exist only there. If a province cannot respond, "+
+				"run `hutong cluster give-up CODE` to accept the loss",
 			strings.Join(missingProvinces, ", "),
 		)
 	case missingProvinces != nil:
 		return fmt.Sprintf(
-			"waiting for %s: changes that were published since %s may exist only there. If a province cannot answer, "+
-				"`hutong cluster give-up CODE` accepts their loss",
+			"waiting for %s: changes that were published since %s may exist only there. If a province cannot respond, "+
+				"run `hutong cluster give-up CODE` to accept their loss",
 			strings.Join(missingProvinces, ", "),
 			lastHeadTime,
 		)
 	case view.OtherProvinceCount() == 0 &&
 		!slices.ContainsFunc(view.Recovery.SkippedProvinces, func(code trust.Province) bool { return code != view.LocalProvince }):
-		return "the national list names no other admitted province; restore with --no-other-province to state that there is none"
+		return "the national list contains no other admitted province; restore with --no-other-province to confirm that there is none"
 	}
 
 	return ""
@@ -106,7 +106,7 @@ func (r *Recoverer) awaitedMirrors(view *registry.View) (names []string, waitRea
 	}
 
 	if names = r.cfg.AwaitedMirrors(view); len(names) > 0 && time.Since(r.progressAt) < mirrorTimeout {
-		waitReason = fmt.Sprintf("waiting up to %s for the mirrors %s, which may have the last changes",
+		waitReason = fmt.Sprintf("waiting up to %s for the mirrors %s, which may have the latest changes",
 			mirrorTimeout, strings.Join(names, ", "))
 	}
 
