@@ -59,7 +59,7 @@ func (a *addressBook) load(dir *datadir.Dir, log *slog.Logger) {
 	}
 
 	if err != nil {
-		log.Warn("the member addresses of the last start cannot be read; using those that the cluster committed",
+		log.Warn("cannot read the member addresses saved at the last start; using those that the cluster committed",
 			"error", err)
 		return
 	}
@@ -109,7 +109,7 @@ func (a *addressBook) detectMoves(dir *datadir.Dir, configServers, raftServers [
 func (a storedAddresses) write(dir *datadir.Dir) error {
 	raw, err := strictjson.Marshal(a)
 	if err == nil && len(raw) > maxAddressesBytes {
-		err = fmt.Errorf("%d bytes, want at most %d", len(raw), maxAddressesBytes)
+		err = fmt.Errorf("size is %d bytes, must be at most %d", len(raw), maxAddressesBytes)
 	}
 
 	if err == nil {

@@ -62,35 +62,35 @@ func (p *Peers) evaluateHello(remote hello, startSighting uint64) handshakeResul
 	case remote.Version != protocolVersion:
 		return resultf(
 			statusUnknown,
-			"%.64q uses cluster protocol %d, %s uses %d: install the same version of hutong on all nodes",
+			"%.64q uses cluster protocol %d, but %s uses %d: install the same version of hutong on all nodes",
 			remote.ID, remote.Version, local.Node, protocolVersion,
 		)
 	case remote.Cluster != local.Cluster:
-		return resultf(statusUnknown, "it belongs to cluster %s, %s to cluster %s",
+		return resultf(statusUnknown, "the connecting node belongs to cluster %s, but %s belongs to cluster %s",
 			remote.Cluster.Short(), local.Node, local.Cluster.Short())
 	case p.records.IsRemoved(remote.ID):
 		return resultf(statusRemoved, "%s was removed from the cluster", remote.ID)
 	case !slices.Contains(replica.ServerIDs(p.Servers()), remote.ID):
 		return resultf(statusUnknown, "%.100q is not a member of the cluster", remote.ID)
 	case err == nil && !p.addresses.mayBeAt(server, addr) && remote.ConfigIndex <= p.raftConfigIndex():
-		return resultf(statusWrongAddress, "the cluster knows %s at %s, this process claims to be at %.100q",
+		return resultf(statusWrongAddress, "the cluster expects %s at %s, but this process claims to be at %.100q",
 			remote.ID, p.addresses.resolve(server), addr)
 	case remote.IsFounding && local.Founding && !remote.IsAdmitted && knownIncarnation.IsZero() && remote.Origin != local.Origin:
 		return resultf(
 			statusUnknown,
-			"%s and %s were not restored from the same backup with the same options; restore one file on all nodes",
+			"%s and %s were not restored from the same backup with the same options; restore the same file on all nodes",
 			remote.ID, local.Node,
 		)
 	case !knownIncarnation.IsZero() && knownIncarnation != remote.Incarnation:
-		return resultf(statusWiped, "%s knows %s with another data directory", local.Node, remote.ID)
+		return resultf(statusWiped, "%s has a different data directory on record for %s", local.Node, remote.ID)
 	case p.processes.observe(remote.ID, remote.Process, startSighting):
-		return resultf(statusDuplicate, "two processes run as %s", remote.ID)
+		return resultf(statusDuplicate, "two processes are running as %s", remote.ID)
 	}
 
 	p.addresses.recordSeen(remote.ID, addr)
 	switch {
 	case remote.Purpose != purposeCheck && (!p.IsParticipating() || p.replica.Supervisor().CheckRunning() != nil):
-		return resultf(statusRetryLater, "%s does not participate yet", local.Node)
+		return resultf(statusRetryLater, "%s is not participating in the cluster yet", local.Node)
 	case remote.Purpose == purposeCall && p.replica.Raft() == nil: // the port opens before Raft starts
 		return resultf(statusRetryLater, "%s is still starting", local.Node)
 	case remote.Purpose == purposeCall && knownIncarnation.IsZero(): // a join token alone does not permit calls
@@ -148,7 +148,7 @@ func (p *Peers) recordFounder(id string, incarnation state.Incarnation) error {
 	}
 
 	if p.cfg.DataDir.Identity().Met[id] != incarnation {
-		return trust.Refuse(trust.MemberExists, "%s knows %s with another data directory", p.cfg.NodeID, id)
+		return trust.Refuse(trust.MemberExists, "%s has a different data directory on record for %s", p.cfg.NodeID, id)
 	}
 
 	return nil
@@ -172,7 +172,7 @@ func (p *Peers) ConfirmIncarnation(id string, incarnation state.Incarnation) err
 	}
 
 	if remote.Incarnation != incarnation {
-		return trust.Refuse(trust.Contradiction, "%s reports another data directory", id)
+		return trust.Refuse(trust.Contradiction, "%s reports a different data directory", id)
 	}
 
 	return nil

@@ -152,7 +152,7 @@ type promoteOnlyRaft struct {
 	promote func(id string) error
 }
 
-var errPromoteOnly = errors.New("autopilot may only promote")
+var errPromoteOnly = errors.New("autopilot may only promote nodes")
 
 // AddVoter promotes a node.
 func (p promoteOnlyRaft) AddVoter(id raft.ServerID, _ raft.ServerAddress, _ uint64, _ time.Duration) raft.IndexFuture {

@@ -35,7 +35,7 @@ func (p *Peers) Run(ctx context.Context) error {
 		p.cfg.Logger.Warn(
 			"the configuration names nodes that were removed from the cluster; they are ignored",
 			"members", strings.Join(removedIDs, ", "),
-			"remedy", "`hutong province pack` writes a bundle with the current members; install it",
+			"remedy", "run `hutong province pack` to write a bundle with the current members, and install it",
 		)
 	}
 
@@ -49,7 +49,7 @@ func (p *Peers) Run(ctx context.Context) error {
 		}
 
 		if err := p.addresses.flush(p.cfg.DataDir); err != nil {
-			p.cfg.Logger.Warn("a member's earlier address is still on the disk", "error", err)
+			p.cfg.Logger.Warn("cannot remove a member's previous address from the disk", "error", err)
 		}
 
 		if text := strings.Join(pendingFounders, ", "); text != loggedFounders && !p.cfg.DataDir.Identity().Admitted {
@@ -143,7 +143,7 @@ func (p *Peers) registerFounders(ctx context.Context, identity datadir.Identity)
 
 		err := p.cfg.Register(ctx, RegisterRequest{ID: id, Incarnation: incarnation})
 		if err != nil && p.replica.Supervisor().CheckRunning() == nil {
-			p.cfg.Logger.Warn("the data directory of a node was not registered", "member", id, "error", err)
+			p.cfg.Logger.Warn("cannot register the data directory of a node", "member", id, "error", err)
 		}
 	}
 }

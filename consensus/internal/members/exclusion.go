@@ -25,13 +25,13 @@ var exitCodes = map[handshakeStatus]int{
 }
 
 var remedies = map[int]string{
-	replica.ExitWiped: "a node that lost its data has forgotten its vote and must not return under its id: remove it " +
+	replica.ExitWiped: "a node that lost its data has forgotten its vote and must not rejoin under its old id: remove it " +
 		"(`hutong province node remove`) and add a new node (`hutong province node add`); after a restore, stop every " +
 		"node that still has its old data",
-	replica.ExitRemoved: "check `hutong status members` on a running node; an id is never reused: to have a node here again, add a new one " +
+	replica.ExitRemoved: "check `hutong status members` on a running node; an id is never reused: to run a node here again, add a new one " +
 		"with `hutong province node add`. Keep this node's data until you are sure that nobody needs it",
-	replica.ExitDuplicate: "a data directory was copied, or its configuration names another address: run only one process, at the address " +
-		"that `hutong status members` shows; if the node has moved, run `hutong province node move`; if both processes ran for long, remove " +
+	replica.ExitDuplicate: "a data directory was copied, or its configuration specifies a different address: run only one process, at the address " +
+		"that `hutong status members` shows; if the node has moved, run `hutong province node move`; if both processes ran for a long time, remove " +
 		"the node and add a new one under a new id",
 }
 
@@ -40,7 +40,7 @@ func newExclusionError(exitCode int, format string, args ...any) error {
 }
 
 // errIsolated is returned for the traffic of a node that is isolated.
-var errIsolated = errors.New("this node does not participate in its cluster")
+var errIsolated = errors.New("this node is not participating in its cluster")
 
 // countVotes evaluates the results of a membership check. It returns the exit code on which a
 // majority of the voters agrees, or else whether the node is isolated. Members that are unreachable
@@ -96,14 +96,14 @@ func (p *Peers) checkExclusion(results map[string]handshakeResult) error {
 	case *p.objections.Swap(&current) == current:
 	case isIsolated:
 		p.cfg.Logger.Error(
-			"this node does not participate in its cluster: others exclude it, and no majority accepts it",
+			"this node is not participating in its cluster: other nodes exclude it, and no majority accepts it",
 			"objections", text,
 		)
 	case text != "":
-		p.cfg.Logger.Warn("another node excludes this one although a majority accepts it; check that node",
+		p.cfg.Logger.Warn("another node excludes this node although a majority accepts it; check the other node",
 			"objections", text)
 	default:
-		p.cfg.Logger.Info("no other node excludes this one any more")
+		p.cfg.Logger.Info("this node is no longer excluded by any other node")
 	}
 
 	return nil

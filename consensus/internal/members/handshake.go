@@ -121,7 +121,7 @@ func readFrame(r io.Reader, v any) error {
 	}
 
 	if size > maxFrameBytes {
-		return fmt.Errorf("%w: a handshake frame of %d bytes, want at most %d", transport.ErrWrongPeer, size, maxFrameBytes)
+		return fmt.Errorf("%w: handshake frame is %d bytes, must be at most %d", transport.ErrWrongPeer, size, maxFrameBytes)
 	}
 
 	body := make([]byte, size)
@@ -229,9 +229,9 @@ func (p *Peers) dial(
 	switch knownIncarnation := p.incarnationOf(wantID); {
 	case err != nil:
 	case remote.ID != wantID || remote.Echo != local.Nonce:
-		err = fmt.Errorf("%w: %.100q is at %s", transport.ErrWrongPeer, remote.ID, addr)
+		err = fmt.Errorf("%w: found %.100q at %s", transport.ErrWrongPeer, remote.ID, addr)
 	case !knownIncarnation.IsZero() && knownIncarnation != remote.Incarnation:
-		err = fmt.Errorf("%w: its data directory is not the one that the cluster knows", transport.ErrWrongPeer)
+		err = fmt.Errorf("%w: the peer's data directory is not the one that the cluster has on record", transport.ErrWrongPeer)
 	default:
 		err = roundTrip(conn, confirmation{Echo: remote.Nonce}, &res)
 	}
@@ -274,7 +274,7 @@ func (p *Peers) accept(conn net.Conn) (hello, error) {
 	}
 
 	if c.Echo != local.Nonce {
-		return remote, fmt.Errorf("%w: it does not echo the nonce", transport.ErrWrongPeer)
+		return remote, fmt.Errorf("%w: the peer did not echo the nonce", transport.ErrWrongPeer)
 	}
 
 	res := p.evaluateHello(remote, startSighting)

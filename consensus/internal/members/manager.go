@@ -94,7 +94,7 @@ func (m *Manager) AddToken(ctx context.Context, req AddTokenRequest) error {
 	return m.runChange(ctx, func() error {
 		now := m.cfg.Now()
 		if req.ExpiresAt <= now || req.ExpiresAt > now.Add(MaxTokenLifetime) {
-			return trust.Refuse(trust.Malformed, "the join token expires at %s, want at most %s from now",
+			return trust.Refuse(trust.Malformed, "invalid join token expiry %s: must be at most %s from now",
 				req.ExpiresAt, MaxTokenLifetime)
 		}
 
@@ -132,7 +132,7 @@ func (m *Manager) commit(ctx context.Context, command any) error {
 // because anybody can send one. The state machine decides whether a known token is still valid.
 func (m *Manager) checkJoin(ctx context.Context, req JoinRequest) error {
 	if !nodeIDPattern.MatchString(req.Member.ID) {
-		return trust.Refuse(trust.Malformed, "the id: want up to 64 letters, digits, dots, dashes")
+		return trust.Refuse(trust.Malformed, "invalid node id: must consist of at most 64 letters, digits, dots and dashes")
 	}
 
 	if err := m.checkAddress(req.Member.Address); err != nil {
@@ -158,7 +158,7 @@ func (m *Manager) checkJoin(ctx context.Context, req JoinRequest) error {
 
 	raw, err := db.Load(store.TokenKey(req.Token))
 	if err == nil && raw == nil {
-		err = trust.Refuse(trust.BadToken, "this cluster issued no such join token")
+		err = trust.Refuse(trust.BadToken, "unknown join token: it was not issued by this cluster")
 	}
 
 	return err
@@ -169,7 +169,7 @@ func (m *Manager) checkAddress(address string) error {
 	portNumber, portErr := strconv.ParseUint(port, 10, 16)
 	switch {
 	case err != nil || host == "" || portErr != nil || portNumber == 0 || len(address) > 255:
-		return trust.Refuse(trust.Malformed, "the Raft address: want host:port with a fixed port")
+		return trust.Refuse(trust.Malformed, "invalid Raft address: must be host:port with a fixed port")
 	case m.cfg.TLS == nil && m.cfg.TLCP == nil && m.cfg.Transport == nil && !transport.IsLoopback(address):
 		return trust.Refuse(trust.Malformed, "a cluster without TLS cannot have a node on another machine; %s",
 			replica.RemedyNoTLS)
@@ -187,14 +187,14 @@ func (m *Manager) join(ctx context.Context, token trust.Digest, member NewMember
 		if (other.ID == server.ID || other.Address == server.Address) && !isRetry {
 			return trust.Refuse(
 				trust.MemberExists,
-				"the id or the address belongs to %s at %s; a node that lost its data must join under a new id",
+				"the id or the address is already used by %s at %s; a node that lost its data must join under a new id",
 				other.ID, other.Address,
 			)
 		}
 	}
 
 	if len(servers) >= maxServers {
-		return trust.Refuse(trust.MemberExists, "the cluster has %d nodes, the limit is %d", len(servers), maxServers)
+		return trust.Refuse(trust.MemberExists, "the cluster already has %d nodes, and the limit is %d", len(servers), maxServers)
 	}
 
 	err := m.commit(ctx, &state.Enroll{Now: m.cfg.Now(), TokenDigest: token, Member: record, IsReader: member.ReadOnly})
@@ -218,7 +218,7 @@ func (m *Manager) move(ctx context.Context, id, address string) error {
 	server.Address = raft.ServerAddress(address)
 	for _, other := range m.replica.Servers() {
 		if other.ID != server.ID && other.Address == server.Address {
-			return trust.Refuse(trust.MemberExists, "%s is the address of %s", address, other.ID)
+			return trust.Refuse(trust.MemberExists, "address %s is already used by %s", address, other.ID)
 		}
 	}
 
@@ -239,11 +239,11 @@ func (m *Manager) promote(ctx context.Context, id string, force bool) error {
 		localIndex := m.replica.Source().View().AppliedIndex
 		remote, isReachable := m.monitor.fetchReports(ctx, []string{id})[id]
 		if !isReachable {
-			return trust.Refuse(trust.Behind, "%s does not respond: is it running?", id)
+			return trust.Refuse(trust.Behind, "%s is not responding: is it running?", id)
 		}
 
 		if remote.AppliedIndex+replica.MaxPromotionLag < localIndex {
-			return trust.Refuse(trust.Behind, "%s has applied %d of %d entries; try again later",
+			return trust.Refuse(trust.Behind, "%s has applied only %d of %d entries; try again later",
 				id, remote.AppliedIndex, localIndex)
 		}
 	}
@@ -332,7 +332,7 @@ func (m *Manager) releaseVoter(ctx context.Context, id string, force bool) error
 	case len(otherVoters) == 0:
 		return trust.Refuse(trust.NoQuorum, "%s is the last voter", id)
 	case reachableCount < quorum && !force:
-		return trust.Refuse(trust.NoQuorum, "without %s, %d of %d voters respond, want %d",
+		return trust.Refuse(trust.NoQuorum, "without %s, only %d of %d voters respond, but the quorum is %d",
 			id, reachableCount, len(otherVoters), quorum)
 	case id == m.cfg.NodeID:
 		if err := m.replica.TransferLeadership(ctx, ""); err != nil {

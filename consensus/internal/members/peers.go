@@ -183,7 +183,7 @@ func loadByID[T any](r Records, load func(store.Reader) ([]T, error), idOf func(
 
 	records, err := load(db)
 	if err != nil {
-		r.log.Error("the records of the members cannot be read", "error", err)
+		r.log.Error("cannot read the member records", "error", err)
 	}
 
 	recordsByID := map[string]T{}

@@ -28,16 +28,16 @@ const (
 const (
 	RemedyDown = "start them, and check that no firewall blocks them; if they have new addresses, run `hutong province node move` for each, " +
 		"and install all bundles"
-	remedyExpired = "a certificate of the cluster has expired, or a clock is wrong: issue new ones with `hutong province key rotate certificates` and install " +
+	remedyExpired = "a certificate of the cluster has expired, or a clock is wrong: issue new certificates with `hutong province key rotate certificates` and install " +
 		"each node's bundle; no restart is needed"
-	remedyKeyServer      = "run `hutong doctor` on each node and start the key server that fails; do not restart the nodes"
-	remedyMixedProtocols = "restart the remaining nodes with cluster in tlcp.connections"
-	remedyRefused        = "they are running and reject this node: check whether `hutong status members --node URL` of one of them lists it. A node that was left out of a restore " +
-		"cannot return: add a new one with `hutong province node add`"
+	remedyKeyServer      = "run `hutong doctor` on each node and start whichever key server is down; do not restart the nodes"
+	remedyMixedProtocols = "restart the remaining nodes with cluster listed in tlcp.connections"
+	remedyRefused        = "they are running but reject this node: run `hutong status members --node URL` against one of them and check whether this node is listed. A node that was left out of a restore " +
+		"cannot rejoin: add a new one with `hutong province node add`"
 )
 
 // errRefused is recorded for a node that responds but does not recognize this node as a member.
-var errRefused = errors.New("it rejects this node")
+var errRefused = errors.New("the member rejects this node")
 
 // handshakeErrors stores the error of the last handshake with each address.
 type handshakeErrors struct {

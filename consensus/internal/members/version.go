@@ -39,9 +39,9 @@ func (v Versions) Target() (version uint64, err error) {
 
 	switch {
 	case oldestNode.Newest == 0:
-		err = trust.Refuse(trust.Behind, "%s does not respond; start it or remove it from the cluster", oldestNode.ID)
+		err = trust.Refuse(trust.Behind, "%s is not responding; start it or remove it from the cluster", oldestNode.ID)
 	case oldestNode.Newest < version:
-		err = trust.Refuse(trust.Behind, "%s supports cluster version %d, other nodes support %d; upgrade it first",
+		err = trust.Refuse(trust.Behind, "%s supports cluster version %d, but other nodes support %d; upgrade it first",
 			oldestNode.ID, oldestNode.Newest, version)
 	}
 
