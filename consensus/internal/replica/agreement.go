@@ -61,7 +61,7 @@ func (a *Agreement) setSplitReason(reason string) {
 	switch {
 	case oldReason == "" && reason != "":
 		a.replica.cfg.Logger.Error(
-			"the nodes of this cluster disagree: it accepts no writes, signs nothing and judges nothing",
+			"the nodes of this cluster disagree: the cluster will not accept writes, sign anything or judge credentials",
 			"split", reason,
 		)
 	case oldReason != "" && reason == "":

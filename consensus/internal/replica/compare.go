@@ -126,7 +126,7 @@ func (a *Agreement) PollDigests(ctx context.Context, voters []string, local stat
 			switch {
 			case err != nil:
 			case remote.Index == 0 || remote.Index > local.Index:
-				err = fmt.Errorf("it has no digest of entry %d", local.Index)
+				err = fmt.Errorf("the member has no digest for entry %d", local.Index)
 			case remote.Index < local.Index:
 				expected, err = a.DigestAt(remote.Index)
 			}
@@ -231,5 +231,5 @@ func (a *Agreement) describeFirstDifference(ctx context.Context, id string, mism
 		return fmt.Sprintf("at or before entry %d", mismatch.Index)
 	}
 
-	return fmt.Sprintf("first about entry %d, a command %s", mismatch.Index, mismatch.Kind)
+	return fmt.Sprintf("starting at entry %d (command %s)", mismatch.Index, mismatch.Kind)
 }

@@ -153,13 +153,13 @@ func (c *Config) CheckAndSetDefaults() error {
 		}
 	}
 
-	require(c.Dir != "", "Dir: is empty")
-	require(c.LocalProvince.Valid(), "Own: %q is not a province code", c.LocalProvince)
+	require(c.Dir != "", "Dir: must not be empty")
+	require(c.LocalProvince.Valid(), "LocalProvince: %q is not a province code", c.LocalProvince)
 	require(!c.Pin.IsZero(), "Pin: the digest of the first national list is missing")
-	require(c.Logger != nil, "Logger: is missing")
+	require(c.Logger != nil, "Logger: must be set")
 	seen := map[string]bool{}
 	for _, m := range c.Members {
-		require(m.ID != "" && m.Address != "", "Members: %q at %q, want an id and an address", m.ID, m.Address)
+		require(m.ID != "" && m.Address != "", "Members: %q at %q must have both an id and an address", m.ID, m.Address)
 		require(!seen[m.ID] && !seen[m.Address], "Members: %q at %q is listed twice", m.ID, m.Address)
 		seen[m.ID] = true
 		seen[m.Address] = true
@@ -169,7 +169,7 @@ func (c *Config) CheckAndSetDefaults() error {
 		c.NodeID, len(c.Members))
 	require(
 		c.HeartbeatTimeout >= 10*time.Millisecond && c.ElectionTimeout >= c.HeartbeatTimeout,
-		"HeartbeatTimeout %s, ElectionTimeout %s: want at least 10 ms, and the second not below the first",
+		"HeartbeatTimeout %s, ElectionTimeout %s: both must be at least 10 ms, and ElectionTimeout must not be less than HeartbeatTimeout",
 		c.HeartbeatTimeout, c.ElectionTimeout,
 	)
 	if err := errors.Join(problems...); err != nil {
@@ -195,7 +195,7 @@ func (c Config) CheckNetwork() error {
 		if c.TLS == nil && c.TLCP == nil && m.Address != "" && !transport.IsLoopback(m.Address) {
 			problems = append(
 				problems,
-				fmt.Errorf("TLS: is missing, and member %s at %s is on another machine; %s",
+				fmt.Errorf("TLS: must be configured because member %s at %s is on another machine; %s",
 					m.ID, m.Address, RemedyNoTLS),
 			)
 		}

@@ -86,7 +86,7 @@ func (f *FSM) publish() {
 	f.view = f.machine.View()
 	f.view.MaxFormatVersion = f.replica.cfg.MaxFormatVersion
 	if err := f.replica.publisher.Publish(f.view, v); err != nil {
-		f.replica.cfg.Logger.Error("an old view of the state was not closed", "error", err)
+		f.replica.cfg.Logger.Error("cannot close an old view of the state", "error", err)
 	}
 }
 

@@ -145,7 +145,7 @@ func (l *Log) checkAgainstState(db *store.Store, hasRun bool, guardedStore *guar
 	case term < appliedTerm:
 		return disk.NewCorruptionError(
 			LogFile(l.cfg.Dir),
-			fmt.Errorf("its term is %d, the state has an entry of term %d", term, appliedTerm),
+			fmt.Errorf("the Raft log is at term %d, but the state has an entry of term %d", term, appliedTerm),
 		)
 	}
 
@@ -157,7 +157,7 @@ func (l *Log) checkAgainstState(db *store.Store, hasRun bool, guardedStore *guar
 		if err := l.GetLog(index, new(raft.Log)); err != nil {
 			return disk.NewCorruptionError(
 				l.cfg.Dir,
-				fmt.Errorf("the state is at entry %d and the Raft log has %d to %d: reading entry %d: %w",
+				fmt.Errorf("the state is at entry %d and the Raft log has entries %d to %d: reading entry %d: %w",
 					appliedIndex, firstIndex, lastIndex, index, err),
 			)
 		}
@@ -192,7 +192,7 @@ func (l *Log) dropUnconfirmed(appliedIndex, term, lastIndex uint64) (uint64, err
 		}
 	}
 
-	l.cfg.Logger.Warn("removing entries of the Raft log that do not lead to the state",
+	l.cfg.Logger.Warn("removing Raft log entries that are inconsistent with the state",
 		"applied", appliedIndex, "last", lastIndex)
 	return 0, l.DeleteRange(1, lastIndex)
 }

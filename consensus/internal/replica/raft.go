@@ -122,7 +122,7 @@ func (r *Replica) Apply(ctx context.Context, entry []byte) (state.Reply, error) 
 		return state.Reply{}, fmt.Errorf("%w: %w", state.ErrUnknownOutcome, response)
 	}
 
-	return state.Reply{}, fmt.Errorf("%w: Raft returned a %T", state.ErrUnknownOutcome, future.Response())
+	return state.Reply{}, fmt.Errorf("%w: unexpected response type %T from Raft", state.ErrUnknownOutcome, future.Response())
 }
 
 // acquireSlot waits until another write may be in flight. It fails immediately if too many writes
@@ -215,7 +215,7 @@ func (r *Replica) TransferLeadership(ctx context.Context, id string) error {
 	}
 
 	if s.Suffrage != raft.Voter {
-		return trust.Refuse(trust.NoQuorum, "%s has no vote and cannot lead", id)
+		return trust.Refuse(trust.NoQuorum, "%s is not a voter and cannot become the leader", id)
 	}
 
 	return r.Await(ctx, func(*raft.Raft) raft.Future {

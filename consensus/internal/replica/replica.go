@@ -158,7 +158,7 @@ func (r *Replica) newGuardedLog() *guardedLog {
 func (r *Replica) Start(raftTransport raft.Transport) error {
 	trans, ok := raftTransport.(fullTransport)
 	if !ok {
-		return fmt.Errorf("starting Raft: %T lacks RequestPreVote or Close", raftTransport)
+		return fmt.Errorf("starting Raft: %T does not implement RequestPreVote or Close", raftTransport)
 	}
 
 	log := r.newGuardedLog()
@@ -230,7 +230,7 @@ func CheckFormatSupported(v *registry.View) error {
 	if version := v.UnsupportedFormatVersion(); version != 0 {
 		return trust.Refuse(
 			trust.NotReady,
-			"national list %d requires format version %d, which this node does not read: install the version of hutong that the other provinces run",
+			"national list %d requires format version %d, which this node cannot read: install the version of hutong that the other provinces run",
 			v.National.Sequence,
 			version,
 		)

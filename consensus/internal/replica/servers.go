@@ -9,7 +9,7 @@ import (
 )
 
 // RemedyNoTLS tells the operator what a cluster on several machines needs.
-const RemedyNoTLS = "give the node cluster.pem, which the bundle from `hutong province pack` has"
+const RemedyNoTLS = "provide the node with cluster.pem, which is in the bundle from `hutong province pack`"
 
 // A Member is a node of the cluster as the configuration names it.
 type Member struct {

@@ -44,13 +44,13 @@ func SetMembers(b *store.Batch, index uint64, configuration []byte) {
 // newSnapshotMeta describes the state as a snapshot. members is the value that SetMembers stored.
 func newSnapshotMeta(index, term, size uint64, members []byte) (_ *raft.SnapshotMeta, err error) {
 	if len(members) <= 8 {
-		return nil, fmt.Errorf("reading the members of the cluster in the state: %d bytes, want more than 8",
+		return nil, fmt.Errorf("reading the cluster members from the state: record is %d bytes, must be more than 8",
 			len(members))
 	}
 
 	defer func() {
 		if p := recover(); p != nil { // raft.DecodeConfiguration panics on malformed input
-			err = fmt.Errorf("reading the members of the cluster in the state: %v", p)
+			err = fmt.Errorf("reading the cluster members from the state: %v", p)
 		}
 	}()
 	return &raft.SnapshotMeta{
@@ -142,7 +142,7 @@ func (s *Snapshots) Create(
 	_ raft.Transport,
 ) (raft.SnapshotSink, error) {
 	if version != raft.SnapshotVersionMax {
-		return nil, fmt.Errorf("beginning a snapshot: version %d, want %d", version, raft.SnapshotVersionMax)
+		return nil, fmt.Errorf("creating a snapshot: unsupported version %d, expected %d", version, raft.SnapshotVersionMax)
 	}
 
 	meta := raft.SnapshotMeta{

@@ -85,7 +85,7 @@ func (s *snapshotSink) Write(b []byte) (int, error) {
 		s.startedAt = time.Now()
 		s.loggedAt = time.Now()
 		s.snapshots.replacePending(s.withPhase("receiving"))
-		s.snapshots.log.Info("receiving a snapshot: the leader's log no longer has the entries that this node lacks",
+		s.snapshots.log.Info("receiving a snapshot: the leader's log no longer has the entries that this node is missing",
 			"entry", s.meta.Index)
 	}
 
@@ -109,7 +109,7 @@ func (s *snapshotSink) Close() error {
 	header, err := s.archive.Finish()
 	if err == nil && (header.Index != s.meta.Index || header.Term != s.meta.Term) {
 		s.archive.Discard()
-		err = fmt.Errorf("the leader announced entry %d of term %d, its archive has %d of %d",
+		err = fmt.Errorf("the leader announced entry %d of term %d, but its archive is at entry %d of term %d",
 			s.meta.Index, s.meta.Term, header.Index, header.Term)
 	}
 

@@ -24,14 +24,14 @@ const (
 
 // Remedies for disk failures. They are logged when the node stops and printed when it cannot start.
 const (
-	remedyDiskFull = "free space on the disk of the data directory (as a last resort delete DATADIR/records, the records of use, which no " +
+	remedyDiskFull = "free up space on the disk that holds the data directory (as a last resort delete DATADIR/records, the usage records, which no " +
 		"verdict needs), or release the reserve with `hutong node compact --free-reserve --config FILE` " +
 		"(or rm DATADIR/reserve), then restart the node; no acknowledged write is lost"
 	remedyDiskHung = "check the disk and its controller (dmesg, smartctl, iostat -x), move the data directory if necessary, and restart " +
 		"the node; no acknowledged write is lost"
-	remedyStorage = "check the disk (dmesg, smartctl) and restart the node; if it then reports a damaged file, replace it by a new node " +
-		"with an empty directory and a new id"
-	remedyFileLimit = "the disk is not at fault: restart the node (systemd does so) and raise the limit of open files: LimitNOFILE in the " +
+	remedyStorage = "check the disk (dmesg, smartctl) and restart the node; if it then reports a corrupt file, replace it with a new node " +
+		"that has an empty directory and a new id"
+	remedyFileLimit = "the disk is not at fault: restart the node (systemd does so automatically) and raise the open file limit: LimitNOFILE in the " +
 		"unit, `ulimit -n` elsewhere, or fs.file-max if the error says \"in system\"; no acknowledged write is lost"
 	remedyCorrupt = "check the disk (dmesg, smartctl), wipe this node and join it under a new id (docs/operate/nodes.md, \"Replacing a node after data loss\"); " +
 		"nothing is lost while a majority of the nodes have their data"

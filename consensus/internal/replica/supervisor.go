@@ -139,14 +139,14 @@ func (s *Supervisor) fail(err error) {
 	s.replica.publisher.Stop(state.ErrStopped)
 	if errors.Is(err, state.ErrUnknownCommand) {
 		s.replica.cfg.Logger.Error(
-			"the node stops: it does not know a command that the cluster applied; install the version that the other nodes run",
+			"stopping the node: the cluster applied a command that this node does not recognise; install the version that the other nodes run",
 			"error",
 			err,
 		)
 		return
 	}
 
-	s.replica.cfg.Logger.Error("the node stops", "error", err)
+	s.replica.cfg.Logger.Error("stopping the node", "error", err)
 }
 
 // Failure returns the error given to fail, or nil.
