@@ -50,7 +50,7 @@ func inspect(cfg replica.Config, f func([]raft.Server) error) (Inspection, error
 	}
 
 	if id := dir.Identity(); !id.Begun || !id.Admitted {
-		return inspection, fmt.Errorf("%w: the node of %s has never participated in its cluster", ErrRecoverRefused, cfg.Dir)
+		return inspection, fmt.Errorf("%w: the node in %s has never participated in its cluster", ErrRecoverRefused, cfg.Dir)
 	}
 
 	var logs *raftlog.Log
@@ -60,7 +60,7 @@ func inspect(cfg replica.Config, f func([]raft.Server) error) (Inspection, error
 	}
 
 	if isInUse(err) {
-		return inspection, fmt.Errorf("%w: the node of %s is running; stop it first", ErrRecoverRefused, cfg.Dir)
+		return inspection, fmt.Errorf("%w: the node in %s is running; stop it first", ErrRecoverRefused, cfg.Dir)
 	}
 
 	if err != nil {

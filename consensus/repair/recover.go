@@ -66,7 +66,7 @@ func Recover(ctx context.Context, cfg replica.Config, opts RecoverOptions) (Insp
 		originalDir := cfg.Dir + datadir.BeforeRecoverSuffix
 		copyCfg := cfg
 		if _, err := fsys.Stat(originalDir); err == nil {
-			return fmt.Errorf("%w: %s is left from an earlier recovery; move it away first", ErrRecoverRefused, originalDir)
+			return fmt.Errorf("%w: %s is left over from an earlier recovery; move it away first", ErrRecoverRefused, originalDir)
 		}
 
 		copyCfg.Dir += datadir.RecoveringSuffix
@@ -122,13 +122,13 @@ func (o RecoverOptions) checkLostIDs(selfID string, ids []string) error {
 		return fmt.Errorf("%w: %s is not in the latest configuration of its own log; it was removed or never admitted",
 			ErrRecoverRefused, selfID)
 	case slices.Contains(o.LostIDs, selfID):
-		return fmt.Errorf("%w: %s cannot be declared lost, it is the surviving node", ErrRecoverRefused, selfID)
+		return fmt.Errorf("%w: %s cannot be declared lost because it is the surviving node", ErrRecoverRefused, selfID)
 	case len(unknownIDs) > 0:
-		return fmt.Errorf("%w: the cluster has no node %.100q; the others are %s",
+		return fmt.Errorf("%w: the cluster has no node %.100q; the other nodes are %s",
 			ErrRecoverRefused, unknownIDs[0], strings.Join(otherIDs, ","))
 	case len(undeclaredIDs) > 0:
 		return fmt.Errorf(
-			"%w: %s is not declared lost; only this node survives, the others (%s) join again under new ids",
+			"%w: %s must also be declared lost; only this node survives, and the others (%s) must rejoin under new ids",
 			ErrRecoverRefused, undeclaredIDs[0], strings.Join(otherIDs, ","),
 		)
 	}
@@ -155,7 +155,7 @@ func checkOthersStopped(ctx context.Context, selfID string, servers []raft.Serve
 			if conn, err := new(net.Dialer).DialContext(ctx, "tcp", string(server.Address)); err == nil {
 				_ = conn.Close()
 				errs[i] = fmt.Errorf(
-					"%w: something still listens at %s, the address of %s; stop that node first, or use it if its cluster works",
+					"%w: something is still listening at %s, the address of %s; stop that node first, or use it if its cluster works",
 					refusalErr,
 					server.Address,
 					server.ID,
@@ -209,7 +209,7 @@ func recoverCopy(ctx context.Context, srcDir string, cfg replica.Config, opts Re
 		const unlimitedRate = 1 << 30
 		auditor := audit.New(audit.Config{OpenView: rep.Store().View, Pin: cfg.Pin, SignatureRate: unlimitedRate})
 		if err := auditor.Check(ctx, cfg.LocalProvince, opts.Progress); err != nil {
-			return fmt.Errorf("the state does not verify: %w", err)
+			return fmt.Errorf("state verification failed: %w", err)
 		}
 
 		return nil

@@ -30,11 +30,11 @@ var (
 	// ErrRunning is returned by CompactLog and WhileStopped when the node is running.
 	ErrRunning = errors.New("the node is running; stop it first")
 	// ErrRestoreRefused is returned when an intact backup is rejected.
-	ErrRestoreRefused = errors.New("the backup is not restored")
+	ErrRestoreRefused = errors.New("cannot restore the backup")
 	// ErrRecoverRefused is returned when a recovery is rejected. The data directory is unchanged.
-	ErrRecoverRefused = errors.New("the node is not recovered")
+	ErrRecoverRefused = errors.New("cannot recover the node")
 	// ErrResyncRefused is returned when a resync is rejected.
-	ErrResyncRefused = errors.New("the node keeps its state")
+	ErrResyncRefused = errors.New("the node's state was not replaced")
 )
 
 // isInUse reports whether err means that a running node has locked the state or the log.
@@ -49,7 +49,7 @@ func isInUse(err error) bool {
 func loadDir(cfg replica.Config) (*datadir.Dir, error) {
 	dir, err := datadir.Load(cfg.Disk(), cfg.Dir, cfg.Identity())
 	if errors.Is(err, fs.ErrNotExist) {
-		return nil, fmt.Errorf("%w: %s contains no node", ErrRecoverRefused, cfg.Dir)
+		return nil, fmt.Errorf("%w: %s does not contain a node's data", ErrRecoverRefused, cfg.Dir)
 	}
 
 	return dir, err

@@ -122,13 +122,13 @@ func lockForRestore(fsys vfs.FS, dir string) (unlock func(), _ error) {
 func (o RestoreOptions) checkLabel(cfg replica.Config, label backup.Label) error {
 	switch {
 	case label.Province != cfg.LocalProvince:
-		return fmt.Errorf("%w: it belongs to province %s, the configuration to %s", ErrRestoreRefused, label.Province, cfg.LocalProvince)
+		return fmt.Errorf("%w: the backup belongs to province %s, but the configuration is for %s", ErrRestoreRefused, label.Province, cfg.LocalProvince)
 	case label.Pin != cfg.Pin:
-		return fmt.Errorf("%w: its cluster started from national list %s, the configuration pins %s",
+		return fmt.Errorf("%w: the backup's cluster was initialised with national list %s, but the configuration pins %s",
 			ErrRestoreRefused, label.Pin.Short(), cfg.Pin.Short())
 	case label.Cluster != cfg.ClusterID() && !o.Force:
 		return fmt.Errorf(
-			"%w: it belongs to cluster %s, the configured members form cluster %s; use --force if the members are new on purpose",
+			"%w: the backup belongs to cluster %s, but the configured members form cluster %s; use --force if the members were changed on purpose",
 			ErrRestoreRefused,
 			label.Cluster.Short(),
 			cfg.ClusterID().Short(),
@@ -210,7 +210,7 @@ func (o RestoreOptions) markRecovering(cfg replica.Config, db *store.Store, labe
 			return err
 		}
 
-		return fmt.Errorf("%w: it contains no entry", backup.ErrInvalid)
+		return fmt.Errorf("%w: the backup contains no Raft entries", backup.ErrInvalid)
 	}
 
 	view, err := backup.LoadView(db, cfg.LocalProvince)
@@ -277,18 +277,18 @@ func (o RestoreOptions) markRecovering(cfg replica.Config, db *store.Store, labe
 
 // checkSelf requires this node to be among servers, at its configured address.
 func (o RestoreOptions) checkSelf(cfg replica.Config, servers []raft.Server) error {
-	const remedy = "name all nodes of the restored cluster, the same on each of them: --members ID=HOST:PORT,…"
+	const remedy = "specify all nodes of the restored cluster, using the same list on each node: --members ID=HOST:PORT,…"
 	self, err := replica.FindServer(servers, cfg.NodeID)
 	configuredAddress := cfg.Address(cfg.NodeID)
 	switch {
 	case err != nil:
-		return fmt.Errorf("%w: its cluster has the nodes %s, and %s is not among them; %s",
+		return fmt.Errorf("%w: the restored cluster has the nodes %s, and %s is not among them; %s",
 			ErrRestoreRefused, strings.Join(replica.ServerIDs(servers), ", "), cfg.NodeID, remedy)
 	case string(self.Address) == configuredAddress:
 		return nil
 	case len(o.Members) > 0:
 		return fmt.Errorf(
-			"%w: --members has %s at %s, its configuration at %s; both must match (`hutong province node move` changes configurations)",
+			"%w: --members lists %s at %s, but its configuration has %s; the addresses must match (use `hutong province node move` to change the configuration)",
 			ErrRestoreRefused,
 			self.ID,
 			self.Address,
@@ -296,7 +296,7 @@ func (o RestoreOptions) checkSelf(cfg replica.Config, servers []raft.Server) err
 		)
 	}
 
-	return fmt.Errorf("%w: it has %s at %s, the configuration at %s; if nodes have moved, %s",
+	return fmt.Errorf("%w: the backup lists %s at %s, but the configuration has %s; if nodes have moved, %s",
 		ErrRestoreRefused, self.ID, self.Address, configuredAddress, remedy)
 }
 
@@ -338,7 +338,7 @@ func replaceMembers(
 		}
 
 		if server.Address == "" {
-			return newConfig, nil, fmt.Errorf("%w: it does not know %s; give its address: %s=HOST:PORT",
+			return newConfig, nil, fmt.Errorf("%w: the backup does not list %s; specify its address: %s=HOST:PORT",
 				ErrRestoreRefused, m.ID, m.ID)
 		}
 
@@ -353,7 +353,7 @@ func replaceMembers(
 	}
 
 	if len(replica.Voters(newConfig.Servers)) == 0 {
-		return newConfig, nil, fmt.Errorf("%w: none of the members has a vote", ErrRestoreRefused)
+		return newConfig, nil, fmt.Errorf("%w: at least one member must be a voter", ErrRestoreRefused)
 	}
 
 	return newConfig, replica.Without(replica.ServerIDs(oldConfig.Servers), replica.ServerIDs(newConfig.Servers)...), nil
@@ -364,7 +364,7 @@ func checkNotRemoved(v store.Reader, ids []string) error {
 	members, err := state.Members(v)
 	for _, m := range members {
 		if m.Removed && slices.Contains(ids, m.ID) {
-			return fmt.Errorf("%w: %s had been removed from the cluster, and its id cannot be reused", ErrRestoreRefused, m.ID)
+			return fmt.Errorf("%w: %s was removed from the cluster, and its id cannot be reused", ErrRestoreRefused, m.ID)
 		}
 	}
 
@@ -384,7 +384,7 @@ func (o RestoreOptions) checkExistingDir(cfg, newCfg replica.Config, names []str
 	if err == nil && !dir.Identity().Origin.IsZero() && !dir.Identity().Admitted {
 		originalDir := cfg.Dir + datadir.BeforeRestoreSuffix // holds the last data that this node really had
 		if _, err := cfg.Disk().Stat(originalDir); err == nil {
-			return fmt.Errorf("%w: %s was restored already, and another restore would delete %s; move that away first",
+			return fmt.Errorf("%w: %s has already been restored, and another restore would delete %s; move that directory away first",
 				ErrRestoreRefused, cfg.Dir, originalDir)
 		}
 	}
@@ -397,11 +397,11 @@ func (o RestoreOptions) checkExistingDir(cfg, newCfg replica.Config, names []str
 	currentView, err := readState(cfg, loadView)
 	switch {
 	case isInUse(err):
-		return fmt.Errorf("%w: the node of %s is running; stop it first", ErrRestoreRefused, cfg.Dir)
+		return fmt.Errorf("%w: the node in %s is running; stop it first", ErrRestoreRefused, cfg.Dir)
 	case err != nil && o.Force:
 		return nil
 	case err != nil:
-		return fmt.Errorf("%w: the state in %s cannot be read; --force moves it away: %w", ErrRestoreRefused, cfg.Dir, err)
+		return fmt.Errorf("%w: the state in %s cannot be read; use --force to move it aside: %w", ErrRestoreRefused, cfg.Dir, err)
 	}
 
 	restoredView, err := readState(newCfg, loadView)
@@ -410,7 +410,7 @@ func (o RestoreOptions) checkExistingDir(cfg, newCfg replica.Config, names []str
 	}
 
 	if rollback := describeRollback(currentView, restoredView); rollback != "" && !o.Force {
-		return fmt.Errorf("%w: %s; --force restores it anyway", ErrRestoreRefused, rollback)
+		return fmt.Errorf("%w: %s; use --force to restore it anyway", ErrRestoreRefused, rollback)
 	}
 
 	return nil
@@ -419,7 +419,7 @@ func (o RestoreOptions) checkExistingDir(cfg, newCfg replica.Config, names []str
 // describeRollback names a number that would decrease if next replaced current, or returns "".
 func describeRollback(current, next *registry.View) string {
 	if current.National != nil && (next.National == nil || next.National.Sequence < current.National.Sequence) {
-		return fmt.Sprintf("it would lower the national list below %d", current.National.Sequence)
+		return fmt.Sprintf("the backup would roll the national list back to before number %d", current.National.Sequence)
 	}
 
 	for _, code := range current.ProvinceCodes() {
@@ -430,12 +430,12 @@ func describeRollback(current, next *registry.View) string {
 			(newState.Head == nil ||
 				newState.Head.Epoch < oldState.Head.Epoch ||
 				(newState.Head.Epoch == oldState.Head.Epoch && newState.Head.Sequence < oldState.Head.Sequence)):
-			return fmt.Sprintf("it would lower the head of %s below %d of epoch %d",
+			return fmt.Sprintf("the backup would roll the head of %s back to before number %d of epoch %d",
 				code, oldState.Head.Sequence, oldState.Head.Epoch)
 		case oldState.List != nil && (newState.List == nil || (newState.List.Epoch == oldState.List.Epoch && newState.List.Number < oldState.List.Number)):
-			return fmt.Sprintf("it would lower the trust list of %s below version %d", code, oldState.List.Number)
+			return fmt.Sprintf("the backup would roll the trust list of %s back to before version %d", code, oldState.List.Number)
 		case oldState.IsLocal && newState.Log.Size < oldState.Log.Size:
-			return fmt.Sprintf("it would drop leaves of the log of %s from %d on", code, newState.Log.Size)
+			return fmt.Sprintf("the backup would drop leaves from the log of %s, starting at leaf %d", code, newState.Log.Size)
 		}
 	}
 

@@ -78,7 +78,7 @@ func Resync(ctx context.Context, cfg replica.Config, sourceID string, progress f
 				return err
 			}
 		} else if sourceID == cfg.NodeID || !slices.Contains(replica.ServerIDs(peers.Servers()), sourceID) {
-			return fmt.Errorf("%w: %.100q is not another node of its cluster", ErrResyncRefused, sourceID)
+			return fmt.Errorf("%w: %.100q is not one of the other nodes in the cluster", ErrResyncRefused, sourceID)
 		}
 
 		if result.From != "" {
@@ -142,7 +142,7 @@ func findMajority(ctx context.Context, agreement *replica.Agreement, selfID stri
 	}
 
 	return "", fmt.Errorf(
-		"%w: %d of %d voters respond, and no majority agrees; choose the node whose state is right with --from",
+		"%w: %d of %d voters responded, and no majority agrees; use --from to choose the node whose state is correct",
 		ErrResyncRefused, len(responses), len(voters),
 	)
 }
@@ -176,7 +176,7 @@ func fetchState(ctx context.Context, rep *replica.Replica, sourceID string, prog
 
 	firstIndex, err := rep.Log().FirstIndex()
 	if err == nil && firstIndex > header.Index+1 {
-		err = fmt.Errorf("%w: that node is at entry %d, and the local Raft log begins with %d",
+		err = fmt.Errorf("%w: the source node is only at entry %d, but the local Raft log begins at entry %d",
 			ErrResyncRefused, header.Index, firstIndex)
 	}
 
@@ -236,7 +236,7 @@ func (s *stateSender) handleStateRequest(_ context.Context, callerID string, req
 	}
 
 	if s.archive == nil || s.receiverID != callerID || s.offset != req.Offset {
-		return stateResponse{}, trust.Refuse(trust.Incomplete, "no transfer to %s is at byte %d; start again",
+		return stateResponse{}, trust.Refuse(trust.Incomplete, "no transfer to %s is in progress at offset %d; start again",
 			callerID, req.Offset)
 	}
 
