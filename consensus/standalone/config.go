@@ -81,9 +81,9 @@ func (c Config) checkNotNodeDir() error {
 	case err != nil:
 		return err
 	case identity.Node == "":
-		return fmt.Errorf("%w: %s is a part of a mirror's folder; name the folder above it", datadir.ErrWrongDir, c.Dir)
+		return fmt.Errorf("%w: %s is inside a mirror's folder; specify its parent folder", datadir.ErrWrongDir, c.Dir)
 	}
 
-	return fmt.Errorf("%w: %s belongs to node %q of %s, want the folder of a mirror",
+	return fmt.Errorf("%w: %s belongs to node %q of %s, expected a mirror's folder",
 		datadir.ErrWrongDir, c.Dir, identity.Node, identity.Province)
 }

@@ -33,10 +33,10 @@ const checksumInterval = time.Minute
 // remedies says what the operator of a mirror should do, by exit code. A mirror has nothing that it
 // cannot fetch again.
 var remedies = map[int]string{
-	replica.ExitDiskFull:        "free space on the disk and restart the mirror; until there is room it answers from the data that it has",
-	replica.ExitCorruptState:    "check the disk (dmesg, smartctl), delete the directory `registry` in the mirror's folder and restart the mirror; it fetches everything again",
+	replica.ExitDiskFull:        "free up disk space and restart the mirror; until there is enough space, it answers from the data that it already has",
+	replica.ExitCorruptState:    "check the disk (dmesg, smartctl), delete the directory `registry` in the mirror's folder and restart the mirror; it will fetch everything again",
 	replica.ExitStorage:         "check the disk (dmesg, smartctl) and restart the mirror",
-	replica.ExitFileLimit:       "raise the limit of open files (LimitNOFILE in the unit, `ulimit -n` elsewhere) and restart the mirror",
+	replica.ExitFileLimit:       "raise the open file limit (LimitNOFILE in the unit, `ulimit -n` elsewhere) and restart the mirror",
 	replica.ExitUpgradeRequired: "install the newer release again, or delete the directory `registry` in the mirror's folder",
 }
 
@@ -51,7 +51,7 @@ type Health struct {
 func (r *Registry) Health() Health {
 	h := Health{StoreProblems: r.store.Load().Problems(), Size: r.store.Load().Usage()}
 	if r.isDiskFull.Load() {
-		h.DiskProblem = "the disk is nearly full, so the mirror stores no new data"
+		h.DiskProblem = "the disk is nearly full, so the mirror is not storing new data"
 	}
 
 	return h
@@ -100,7 +100,7 @@ func (r *Registry) runAudit(ctx context.Context) {
 		Logger:        r.cfg.Logger,
 	})
 	if err := auditor.Run(ctx); err != nil {
-		r.stop(disk.NewCorruptionError(r.cfg.dataDir(), fmt.Errorf("the state does not verify: %w", err)))
+		r.stop(disk.NewCorruptionError(r.cfg.dataDir(), fmt.Errorf("state verification failed: %w", err)))
 	}
 }
 
@@ -139,18 +139,18 @@ func (r *Registry) checkFreeSpace() error {
 
 	if freeBytes >= requiredBytes {
 		if r.isDiskFull.Swap(false) {
-			r.cfg.Logger.Info("the disk has room again")
+			r.cfg.Logger.Info("the disk has enough free space again")
 		}
 
 		return nil
 	}
 
 	if !r.isDiskFull.Swap(true) {
-		r.cfg.Logger.Error("the disk is nearly full: the mirror stores no new data, and its answers become stale",
+		r.cfg.Logger.Error("the disk is nearly full: the mirror is not storing new data, and its responses will become stale",
 			"free", freeBytes, "want", requiredBytes)
 	}
 
-	return fmt.Errorf("%w: %d MiB are free, want %d", ErrDiskFull, freeBytes>>20, requiredBytes>>20)
+	return fmt.Errorf("%w: free space is %d MiB, must be at least %d", ErrDiskFull, freeBytes>>20, requiredBytes>>20)
 }
 
 // withRemedy is replica.WithRemedy with the advice for a mirror.
@@ -185,7 +185,7 @@ func (r *Registry) stop(err error) error {
 func (r *Registry) exitOnDiskFailure(err error) {
 	stopErr := toStopError(err)
 	r.stop(err)
-	r.cfg.Logger.Error("the mirror stops", "error", stopErr)
+	r.cfg.Logger.Error("stopping the mirror", "error", stopErr)
 	r.cfg.Exit(stopErr.Code)
 }
 

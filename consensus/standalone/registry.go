@@ -223,7 +223,7 @@ func (r *Registry) publish() error {
 	view.MaxFormatVersion = r.cfg.MaxFormatVersion
 	view.LatestCommandTime = min(view.LatestCommandTime, newestHeadTime(view))
 	if err := r.publisher.Publish(view, db); err != nil {
-		r.cfg.Logger.Error("an old view of the state was not closed", "error", err)
+		r.cfg.Logger.Error("cannot close an old view of the state", "error", err)
 	}
 
 	return nil
