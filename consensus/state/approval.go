@@ -143,7 +143,7 @@ func (p *province) checkUnapproved(
 	if count.EventCount > limit {
 		return nil, trust.Refuse(
 			ApprovalRequired,
-			"more than %d changes a day need a second officer, and %d were made; propose the change in the console",
+			"more than %d changes a day require a second officer's approval, and today's count is already %d; propose the change in the console",
 			limit, previousCount,
 		)
 	}
@@ -169,13 +169,13 @@ func (p *province) checkNoneNeedsApproval(b *store.Batch, authority string, even
 		if slices.ContainsFunc(history, isVoidFinal) {
 			return trust.Refuse(
 				ApprovalRequired,
-				"a final status of the credential was taken back, so its changes need a second officer; propose the change in the console",
+				"changes to this credential require a second officer's approval because one of its final statuses was voided; propose the change in the console",
 			)
 		}
 
 		return trust.Refuse(
 			ApprovalRequired,
-			"a final status, a correction, an expiry date, another licence for a file, a certificate or a seal needs a second officer; propose the change in the console",
+			"a second officer must approve a final status, a correction, an expiry date, a change of a file's licence, or a change to a certificate or seal; propose the change in the console",
 		)
 	}
 
@@ -240,7 +240,7 @@ func (p *province) checkApproved(
 		return bytes.Equal(canonicalBuf(nil).event(&proposed), canonicalBuf(nil).event(&signed))
 	}
 	if !slices.EqualFunc(events, signedBatch.Events, sameEvent) { // If the leader merged several requests, it now retries each one separately.
-		return trust.Refuse(trust.KeyReused, "the idempotency key belongs to a proposal with other events")
+		return trust.Refuse(trust.KeyReused, "the idempotency key belongs to a proposal with different events")
 	}
 
 	historyDigest, err := p.historyDigest(b, signedBatch.Authority, events)
@@ -251,7 +251,7 @@ func (p *province) checkApproved(
 	proposal.setStatus(b, signedBatch.Authority, ProposalOutdated)
 	return trust.Refuse(
 		Conflict,
-		"a credential has changed while the proposal waited; read its history and propose again",
+		"a credential changed while the proposal was waiting; review the credential's history and propose the change again",
 	)
 }
 

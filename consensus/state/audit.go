@@ -48,16 +48,16 @@ func CheckStoredLeaf(r store.Reader, province trust.Province, index uint64, raw 
 	}
 
 	if leaf.Position < index {
-		return nil, false, fmt.Errorf("the leaf says position %d, want at least %d", leaf.Position, index)
+		return nil, false, fmt.Errorf("leaf position is %d, must be at least %d", leaf.Position, index)
 	}
 
 	var metadata leafMetadata
 	if err := loadRequired(r, store.LeafMetadataKey(province, index), &metadata); err != nil {
-		return nil, false, fmt.Errorf("reading its metadata: %w", err)
+		return nil, false, fmt.Errorf("reading the leaf metadata: %w", err)
 	}
 
 	if metadata != newLeafMetadata(signedBatch, leaf.Position, metadata.Verified) {
-		return nil, false, fmt.Errorf("its metadata says batch %d of %s, the leaf has %d of %s",
+		return nil, false, fmt.Errorf("metadata mismatch: the metadata names batch %d of %s, but the leaf contains batch %d of %s",
 			metadata.Number, metadata.Authority, signedBatch.Number, signedBatch.Authority)
 	}
 
@@ -71,7 +71,7 @@ func CheckStoredLeaf(r store.Reader, province trust.Province, index uint64, raw 
 		}
 
 		if err == nil && !matches {
-			err = fmt.Errorf("%s %d is stored differently from the leaf", label, n)
+			err = fmt.Errorf("stored %s %d does not match the leaf", label, n)
 		}
 	}
 
@@ -89,7 +89,7 @@ func CheckStoredNode(v store.Reader, province trust.Province, want statuslog.Nod
 
 	storedHash, err := logStore{province}.nodeReader(v)(want.Level, want.Index)
 	if err == nil && storedHash != want.Hash {
-		err = fmt.Errorf("it is stored as %s, its leaves hash to %s", storedHash.Short(), want.Hash.Short())
+		err = fmt.Errorf("hash mismatch: the stored hash is %s, but the leaves hash to %s", storedHash.Short(), want.Hash.Short())
 	}
 
 	return err

@@ -47,7 +47,7 @@ func (m *Machine) appendableProvince() (*province, error) {
 	if p.log.diverged {
 		return nil, trust.Refuse(
 			trust.NotReady,
-			"the log of %s is not the one that the national list names for epoch %d",
+			"the log of %s does not match the log that the national list specifies for epoch %d",
 			m.localProvince, p.epoch,
 		)
 	}
@@ -87,7 +87,7 @@ func (p *province) appendBatch(
 func (p *province) checkBatch(signedBatch *statuslog.SignedBatch, now trust.Time, skew time.Duration) error {
 	position := p.log.nextPosition()
 	if signedBatch.Province != p.code {
-		return trust.Refuse(trust.ForeignProvince, "status batch of %s, this is the registry of %s", signedBatch.Province, p.code)
+		return trust.Refuse(trust.ForeignProvince, "the status batch belongs to %s, but this is the registry of %s", signedBatch.Province, p.code)
 	}
 
 	counter, err := p.log.leafCount.ensureCounter()

@@ -52,7 +52,7 @@ func Encode(body any) ([]byte, error) {
 
 	b := encode([]any{CommandVersion, def.kind, body}) // the encoding of a commandEnvelope, without a second copy of the body
 	if len(b) > MaxCommandBytes {
-		return nil, trust.Refuse(trust.TooLarge, "a command of %d bytes, want at most %d", len(b), MaxCommandBytes)
+		return nil, trust.Refuse(trust.TooLarge, "command size is %d bytes, must be at most %d", len(b), MaxCommandBytes)
 	}
 
 	return b, nil
@@ -62,7 +62,7 @@ func Encode(body any) ([]byte, error) {
 // version or kind.
 func Decode(b []byte) (any, error) {
 	if len(b) > MaxCommandBytes {
-		return nil, fmt.Errorf("reading a command: %d bytes, want at most %d", len(b), MaxCommandBytes)
+		return nil, fmt.Errorf("reading a command: size is %d bytes, must be at most %d", len(b), MaxCommandBytes)
 	}
 
 	var envelope commandEnvelope
@@ -76,7 +76,7 @@ func Decode(b []byte) (any, error) {
 	}
 
 	if envelope.Version != CommandVersion {
-		return nil, fmt.Errorf("reading a command of version %d, want %d: %w", envelope.Version, CommandVersion, ErrUnknownCommand)
+		return nil, fmt.Errorf("reading a command of version %d, expected version %d: %w", envelope.Version, CommandVersion, ErrUnknownCommand)
 	}
 
 	def := envelope.Kind.definition()

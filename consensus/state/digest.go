@@ -113,7 +113,7 @@ func (c *digestChain) load(v *store.View, appliedIndex uint64) error {
 		}
 
 		if !ok || d.Index != appliedIndex {
-			return fmt.Errorf("the database lacks the digest of entry %d", appliedIndex)
+			return fmt.Errorf("the digest of entry %d is missing from the database", appliedIndex)
 		}
 
 		c.lastDigest = d.Digest

@@ -92,9 +92,9 @@ func (p *province) storeProof(b *store.Batch, proof *proofRecord) error {
 	case err != nil:
 		return err
 	case equivocation.A.Province != p.code:
-		return trust.Refuse(trust.Malformed, "two heads that do not prove that %s contradicted itself", p.code)
+		return trust.Refuse(trust.Malformed, "the two heads do not prove that %s contradicted itself", p.code)
 	case equivocation.A.Epoch != p.entry.Epoch:
-		return trust.Refuse(trust.WrongEpoch, "heads of epoch %d of %s, which is in %d",
+		return trust.Refuse(trust.WrongEpoch, "the heads belong to epoch %d of %s, but the current epoch is %d",
 			equivocation.A.Epoch, p.code, p.entry.Epoch)
 	}
 

@@ -88,11 +88,11 @@ func LoadListFacts(r store.Reader, province trust.Province) (*ListFacts, error) 
 func CheckListFacts(stored, recomputed *ListFacts) error {
 	if string(encode(stored.Summary)) != string(encode(recomputed.Summary)) ||
 		string(stored.Signers) != string(recomputed.Signers) {
-		return fmt.Errorf("the stored facts do not match the list")
+		return fmt.Errorf("the stored facts do not match the trust list")
 	}
 
 	if stored.Findings.InputDigest != recomputed.Findings.InputDigest {
-		return fmt.Errorf("it was evaluated under another national list")
+		return fmt.Errorf("the trust list was evaluated under a different national list")
 	}
 
 	return stored.Findings.CheckEqual(&recomputed.Findings)

@@ -38,7 +38,7 @@ func FindFork(r store.Reader, inForce, candidate *national.Document) (fork *regi
 
 // ForkRefusal returns the Equivocation refusal for the rival of a fork.
 func ForkRefusal(f *registry.Fork) error {
-	return trust.Refuse(trust.Equivocation, "the national list has forked: %s contradicts list %d; the proof is kept",
+	return trust.Refuse(trust.Equivocation, "the national list has forked: %s contradicts list %d; the proof has been stored",
 		f.Rival, f.Sequence)
 }
 

@@ -59,10 +59,10 @@ func (p *province) checkCanPrepareHead() error {
 	case p.list.Epoch != p.entry.Epoch:
 		return trust.Refuse(trust.NotReady, "%s has not published a trust list in epoch %d", p.code, p.entry.Epoch)
 	case p.log.diverged:
-		return trust.Refuse(trust.NotReady, "the log of %s is not the one that the national list names for epoch %d",
+		return trust.Refuse(trust.NotReady, "the log of %s does not match the log that the national list specifies for epoch %d",
 			p.code, p.epoch)
 	case p.pendingHead != nil:
-		return trust.Refuse(trust.NotReady, "a head of %s waits for its signature", p.code)
+		return trust.Refuse(trust.NotReady, "a head of %s is still waiting to be signed", p.code)
 	}
 
 	return nil
@@ -84,11 +84,11 @@ func (m *Machine) signHead(b *store.Batch, cmd *SignHead) error {
 	}
 
 	if p.pendingHead == nil {
-		return trust.Refuse(trust.NotReady, "no head of %s waits for a signature", p.code)
+		return trust.Refuse(trust.NotReady, "no head of %s is waiting to be signed", p.code)
 	}
 
 	if want := sm3.Sum(p.pendingHead); signedHead.Digest != want {
-		return trust.Refuse(trust.DigestMismatch, "the signed head of %s has digest %s, want %s, which was agreed",
+		return trust.Refuse(trust.DigestMismatch, "the signed head of %s has digest %s, expected the agreed digest %s",
 			p.code, signedHead.Digest.Short(), want.Short())
 	}
 

@@ -142,7 +142,7 @@ func (m *Machine) recordHeartbeat(b *store.Batch, cmd *RecordHeartbeat) error {
 	}
 
 	if heartbeat.Time > cmd.Now.Add(m.national.maxSkew()) {
-		return trust.Refuse(trust.FromFuture, "time %s of the issuer heartbeat is later than %s, want at most %s ahead",
+		return trust.Refuse(trust.FromFuture, "the issuer heartbeat's time %s is too far ahead of %s, must be at most %s ahead",
 			heartbeat.Time, cmd.Now, m.national.maxSkew())
 	}
 
@@ -194,7 +194,7 @@ func (h *RecordHeartbeat) applyTo(r store.Reader, sources []registry.HeartbeatSo
 	}
 
 	if heartbeat.Instance < sources[i].Instance { // The old instance's heartbeats would hide that its replacement has stopped.
-		return nil, trust.Refuse(Conflict, "a sender with a higher instance has taken over the source %s", heartbeat.Source)
+		return nil, trust.Refuse(Conflict, "a sender with a higher instance number has taken over the source %s", heartbeat.Source)
 	}
 
 	return sources, h.advanceSource(r, &sources[i])
@@ -235,7 +235,7 @@ func (h *RecordHeartbeat) advanceSource(r store.Reader, source *registry.Heartbe
 func (p *province) checkHeartbeat(cmd *RecordHeartbeat) (int, error) {
 	heartbeat := &cmd.Heartbeat
 	if heartbeat.Province != p.code {
-		return 0, trust.Refuse(trust.ForeignProvince, "issuer heartbeat of %s, this is the registry of %s",
+		return 0, trust.Refuse(trust.ForeignProvince, "the issuer heartbeat belongs to %s, but this is the registry of %s",
 			heartbeat.Province, p.code)
 	}
 
@@ -254,7 +254,7 @@ func (p *province) checkHeartbeat(cmd *RecordHeartbeat) (int, error) {
 	} else if !counter.CanOperatorSign(heartbeat.Authority) {
 		err = trust.Refuse(
 			trust.UnknownKey,
-			"the operator does not sign for the authority %.40q, so its status key must sign an issuer heartbeat",
+			"the operator does not sign for the authority %.40q, so issuer heartbeats must be signed with the authority's status key",
 			heartbeat.Authority,
 		)
 	}
@@ -267,16 +267,16 @@ func (p *province) checkHeartbeat(cmd *RecordHeartbeat) (int, error) {
 	lastBatch := counter.NextNumber(heartbeat.Authority) - 1
 	switch {
 	case !hasInterval:
-		return 0, trust.Refuse(Conflict, "the trust list has no interval for the authority %.40q", heartbeat.Authority)
+		return 0, trust.Refuse(Conflict, "the trust list has no heartbeat interval for the authority %.40q", heartbeat.Authority)
 	case heartbeat.Generation != p.heartbeats.authorities[i].Generation:
 		return 0, trust.Refuse(
 			Conflict,
-			"the log may have lost changes of the authority; read the profile again, and compare the whole source with the log",
+			"the log may have lost some of the authority's changes; read the profile again and compare the entire source with the log",
 		)
 	case heartbeat.Batch > lastBatch:
 		return 0, trust.Refuse(
 			Conflict,
-			"the issuer heartbeat names batch %d, and the authority's last in the log is %d",
+			"the issuer heartbeat refers to batch %d, but the authority's last batch in the log is %d",
 			heartbeat.Batch, lastBatch,
 		)
 	}

@@ -152,7 +152,7 @@ func checkParts(b *store.Batch, log *statusLog, signedBatch *statuslog.SignedBat
 	seenKeys := map[string]bool{}
 	for _, part := range parts {
 		if part.EventCount == 0 {
-			return trust.Refuse(trust.Malformed, "a request without events")
+			return trust.Refuse(trust.Malformed, "a request must contain at least one event")
 		}
 
 		totalEvents += uint64(part.EventCount)
@@ -161,7 +161,7 @@ func checkParts(b *store.Batch, log *statusLog, signedBatch *statuslog.SignedBat
 		}
 
 		if seenKeys[part.IdempotencyKey] {
-			return trust.Refuse(trust.Malformed, "an idempotency key occurs twice in a batch")
+			return trust.Refuse(trust.Malformed, "duplicate idempotency key in a batch")
 		}
 
 		seenKeys[part.IdempotencyKey] = true
@@ -176,7 +176,7 @@ func checkParts(b *store.Batch, log *statusLog, signedBatch *statuslog.SignedBat
 	}
 
 	if totalEvents != uint64(len(signedBatch.Events)) {
-		return trust.Refuse(trust.Malformed, "the requests have %d events together, want the batch's %d",
+		return trust.Refuse(trust.Malformed, "the requests contain %d events in total, but the batch contains %d",
 			totalEvents, len(signedBatch.Events))
 	}
 

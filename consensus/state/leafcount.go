@@ -247,7 +247,7 @@ func (c *LeafCountRecord) decodeIgnoredLeaves() (registry.IgnoredLeaves, error) 
 	for rest := c.IgnoredLeaves; len(rest) > 0; {
 		n, size := binary.Uvarint(rest)
 		if size <= 0 || n&15 >= uint64(len(c.Reasons)) {
-			return nil, fmt.Errorf("reading which leaves do not count: byte %d of %d", len(c.IgnoredLeaves)-len(rest), len(c.IgnoredLeaves))
+			return nil, fmt.Errorf("decoding the ignored leaves: invalid data at byte %d of %d", len(c.IgnoredLeaves)-len(rest), len(c.IgnoredLeaves))
 		}
 
 		position += n >> 4

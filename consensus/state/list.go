@@ -18,7 +18,7 @@ func (m *Machine) publishList(b *store.Batch, cmd *PublishList) error {
 	}
 
 	if summary.Epoch != p.entry.Epoch {
-		return trust.Refuse(trust.WrongEpoch, "trust list of %s in epoch %d, want %d",
+		return trust.Refuse(trust.WrongEpoch, "the trust list of %s belongs to epoch %d, expected epoch %d",
 			summary.Province, summary.Epoch, p.entry.Epoch)
 	}
 

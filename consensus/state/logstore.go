@@ -114,7 +114,7 @@ func (s logStore) eachMetadata(r store.Reader, from, to uint64, f func(index uin
 		return f(index-1, k)
 	})
 	if err == nil && index != to {
-		err = fmt.Errorf("the database has leaf metadata of %s up to %d, want %d", s.province, index, to)
+		err = fmt.Errorf("the leaf metadata of %s in the database ends at index %d, expected %d", s.province, index, to)
 	}
 
 	return err
@@ -237,7 +237,7 @@ func (s logStore) checkLeavesMatch(r store.Reader, from uint64, rawLeaves [][]by
 		}
 
 		if !bytes.Equal(storedLeaf, raw) {
-			return trust.Refuse(trust.RootMismatch, "leaf %d of %s is not the one that is staged",
+			return trust.Refuse(trust.RootMismatch, "leaf %d of %s does not match the staged leaf",
 				from+uint64(i), s.province)
 		}
 	}

@@ -110,9 +110,9 @@ func (r *recoveryState) setLoss(b *store.Batch, l registry.Loss) {
 func acknowledgeLoss(m *Machine, b *store.Batch, cmd *AcknowledgeLoss) error {
 	switch loss := m.recovery.loss; {
 	case cmd.AcknowledgedBy == "" || len(cmd.AcknowledgedBy) > 256:
-		return trust.Refuse(trust.Malformed, "an acknowledgement needs a name of at most 256 bytes")
+		return trust.Refuse(trust.Malformed, "an acknowledgement must include a name of at most 256 bytes")
 	case loss == nil || loss.Finished != cmd.FinishedAt:
-		return trust.Refuse(Conflict, "that is not the report of the latest recovery; read it again")
+		return trust.Refuse(Conflict, "this report is not from the latest recovery; read the current report")
 	case loss.Acknowledged.IsZero():
 		updatedLoss := *loss
 		updatedLoss.Acknowledged = cmd.Now

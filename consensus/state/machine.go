@@ -123,7 +123,7 @@ func (m *Machine) AppliedIndex() uint64 { return m.appliedIndex }
 // diverge or cannot read its disk. The node must then stop, and the machine must not be used again.
 func (m *Machine) Apply(b *store.Batch, index, term uint64, data []byte) (Reply, error) {
 	if index <= m.appliedIndex {
-		return Reply{}, fmt.Errorf("applying entry %d after %d", index, m.appliedIndex)
+		return Reply{}, fmt.Errorf("cannot apply entry %d after entry %d", index, m.appliedIndex)
 	}
 
 	body, err := Decode(data)
@@ -135,7 +135,7 @@ func (m *Machine) Apply(b *store.Batch, index, term uint64, data []byte) (Reply,
 	m.receipts = nil
 	reply, err := replyFromError(m.apply(b, body))
 	if err != nil {
-		return Reply{}, fmt.Errorf("applying entry %d, a %T: %w", index, body, err)
+		return Reply{}, fmt.Errorf("applying entry %d (%T): %w", index, body, err)
 	}
 
 	reply.Receipts = m.receipts
@@ -248,7 +248,7 @@ func (m *Machine) requireLocal(code trust.Province) (*province, error) {
 	if err == nil && !p.isLocal {
 		err = trust.Refuse(
 			trust.ForeignProvince,
-			"the heads of %s are signed by its own cluster, this is the one of %s",
+			"the heads of %s are signed by that province's cluster, but this is the cluster of %s",
 			code, m.localProvince,
 		)
 	}
@@ -260,7 +260,7 @@ func (m *Machine) requireLocal(code trust.Province) (*province, error) {
 func (m *Machine) requireForeign(code trust.Province) (*province, error) {
 	p, err := m.listedProvince(code)
 	if err == nil && p.isLocal {
-		err = trust.Refuse(trust.ForeignProvince, "the heads of %s are signed here and not accepted from outside", code)
+		err = trust.Refuse(trust.ForeignProvince, "the heads of %s are signed by this cluster and cannot be accepted from elsewhere", code)
 	}
 
 	return p, err

@@ -99,7 +99,7 @@ func (r roster) addToken(cmd *AddToken) error {
 	}
 
 	if usableCount >= maxJoinTokens {
-		return trust.Refuse(trust.BadToken, "%d join tokens are unused, the limit is %d", usableCount, maxJoinTokens)
+		return trust.Refuse(trust.BadToken, "too many unused join tokens: %d, the limit is %d", usableCount, maxJoinTokens)
 	}
 
 	r.batch.Set(store.TokenKey(cmd.TokenDigest), encode(joinToken{ExpiresAt: cmd.ExpiresAt}))
@@ -136,7 +136,7 @@ func (r roster) enroll(cmd *Enroll) error {
 	}
 
 	if !found {
-		return trust.Refuse(trust.BadToken, "this cluster made no such join token")
+		return trust.Refuse(trust.BadToken, "the join token was not issued by this cluster")
 	}
 
 	members, err := Members(r.batch)
@@ -149,11 +149,11 @@ func (r roster) enroll(cmd *Enroll) error {
 			return nil // a retry by the same node
 		}
 
-		return trust.Refuse(trust.BadToken, "the join token was used by %s; each admits one node", token.UsedBy.ID)
+		return trust.Refuse(trust.BadToken, "the join token was already used by %s; each token admits only one node", token.UsedBy.ID)
 	}
 
 	if token.ExpiresAt < r.now {
-		return trust.Refuse(trust.BadToken, "the join token expired %s", token.ExpiresAt)
+		return trust.Refuse(trust.BadToken, "the join token expired at %s", token.ExpiresAt)
 	}
 
 	for _, member := range members {
@@ -161,11 +161,11 @@ func (r roster) enroll(cmd *Enroll) error {
 		case member.ID == cmd.Member.ID:
 			return trust.Refuse(
 				trust.MemberExists,
-				"%s is the id of a node that is or was in the cluster; a node that lost its data must join under a new id",
+				"the id %s belongs to a current or former node of the cluster; a node that lost its data must join under a new id",
 				member.ID,
 			)
 		case !member.Removed && member.conflictsWith(cmd.Member):
-			return trust.Refuse(trust.MemberExists, "peer or address are those of %s", member.ID)
+			return trust.Refuse(trust.MemberExists, "the peer identity or address is already used by %s", member.ID)
 		}
 	}
 

@@ -31,7 +31,7 @@ func (n *nationalChain) load(v *store.View) (err error) {
 	}
 
 	if n.list == nil {
-		return fmt.Errorf("the database lacks national list %d", sequence)
+		return fmt.Errorf("national list %d is missing from the database", sequence)
 	}
 
 	_, err = loadOptional(v, forksKey, &n.forks)
@@ -150,7 +150,7 @@ func checkNationalList(prev, next *national.Document, cmd *AcceptNational) error
 			return err
 		}
 	case next.Digest != cmd.Pin:
-		return trust.Refuse(trust.NotPinned, "national list %d has digest %s, want %s", next.Sequence, next.Digest, cmd.Pin)
+		return trust.Refuse(trust.NotPinned, "national list %d has digest %s, expected %s", next.Sequence, next.Digest, cmd.Pin)
 	}
 
 	return next.CheckTime(cmd.Now, next.Policy.Skew)

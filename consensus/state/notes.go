@@ -71,7 +71,7 @@ func claimNote(m *Machine, b *store.Batch, cmd *ClaimNote) error {
 	shortLived := cmd.Key.ExpiresAt <= m.latestTime+maxNoteLifetime
 	valueFits := len(cmd.Value) > 0 && len(cmd.Value) <= MaxNoteBytes
 	if !claimable || !shortLived || !valueFits {
-		return trust.Refuse(trust.Malformed, "a note needs a known space, a lifetime of at most %d s and 1 to %d bytes",
+		return trust.Refuse(trust.Malformed, "a note must have a known space, a lifetime of at most %d s and a size of 1 to %d bytes",
 			maxNoteLifetime, MaxNoteBytes)
 	}
 
@@ -83,7 +83,7 @@ func claimNote(m *Machine, b *store.Batch, cmd *ClaimNote) error {
 	expired := cmd.Key.ExpiresAt < m.latestTime
 	hasOtherValue := storedValue != nil && !bytes.Equal(storedValue, cmd.Value)
 	if expired || hasOtherValue || cmd.Key.MayBeLost(m.recovery.loss) {
-		return trust.Refuse(Conflict, "the note has expired or has another value")
+		return trust.Refuse(Conflict, "the note has expired or already has a different value")
 	}
 
 	b.Set(cmd.Key.storeKey(), cmd.Value)
@@ -94,7 +94,7 @@ func countNotes(m *Machine, b *store.Batch, cmd *CountNotes) error {
 	for i, key := range cmd.Keys {
 		expiryFits := key.ExpiresAt >= 0 && key.ExpiresAt <= m.latestTime+maxNoteLifetime
 		if i == maxCounters || key.Space != SpaceCounters || !expiryFits {
-			return trust.Refuse(trust.Malformed, "want at most %d counters with a lifetime of at most %d s",
+			return trust.Refuse(trust.Malformed, "a command must have at most %d counters, each with a lifetime of at most %d s",
 				maxCounters, maxNoteLifetime)
 		}
 	}

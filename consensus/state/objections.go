@@ -55,7 +55,7 @@ func putObjection(_ *Machine, b *store.Batch, cmd *PutObjection) error {
 	changesFiler := current.Revision > 0 && (objection.FilerProvince != current.FilerProvince || objection.Filer != current.Filer)
 	switch {
 	case !hasFiler || len(objection.Value) > MaxObjectionBytes:
-		return trust.Refuse(trust.Malformed, "an objection needs a province, a filer and at most %d bytes",
+		return trust.Refuse(trust.Malformed, "an objection must have a province, a filer and a size of at most %d bytes",
 			MaxObjectionBytes)
 	case bytes.Equal(current.Value, objection.Value):
 		return nil
@@ -90,7 +90,7 @@ func updateObjectionCounts(b *store.Batch, cmd *PutObjection, delta int) error {
 
 		counts[i] += delta
 		if delta > 0 && counts[i] > limit {
-			return trust.Refuse(QuotaUsed, "the filer or its province has %d stored objections; see objections.quota",
+			return trust.Refuse(QuotaUsed, "quota reached: the filer or its province already has %d stored objections; see objections.quota",
 				limit)
 		}
 	}

@@ -25,7 +25,7 @@ const (
 	partFlagLast     = 1 << 1
 )
 
-var errMalformedPart = errors.New("a part of a leaf is malformed")
+var errMalformedPart = errors.New("malformed leaf part")
 
 func partCount(s *statuslog.SignedBatch) int {
 	return (len(s.Events) + eventsPerPart - 1) / eventsPerPart
@@ -144,7 +144,7 @@ func readEvent(
 	}
 
 	if !store.EventKeyMatches(key, uint8(entry.Kind), entry.Subject) {
-		return entry, false, fmt.Errorf("the database lacks event %d at position %d of %s", index, position, province)
+		return entry, false, fmt.Errorf("event %d at position %d of %s is missing from the database", index, position, province)
 	}
 
 	return entry, true, nil
@@ -160,7 +160,7 @@ func joinParts(r store.Reader, province trust.Province, from, to uint64, f func(
 	var raw []byte
 	nextPart := uint8(0)
 	missingPartErr := func() error {
-		return fmt.Errorf("the database lacks part %d of the leaf at position %d of %s", nextPart, from, province)
+		return fmt.Errorf("part %d of the leaf at position %d of %s is missing from the database", nextPart, from, province)
 	}
 
 	err := r.Scan(store.LeafPartKey(province, from, 0), store.LeafPartKey(province, to, 0), func(key, value []byte) error {
@@ -217,7 +217,7 @@ func EachLeaf(r store.Reader, province trust.Province, from, to uint64, f func(r
 	index := from
 	addToRun := func(key []byte, leaf *leafMetadata) error {
 		if string(key) != string(store.LeafMetadataKey(province, index)) {
-			return fmt.Errorf("the database lacks the metadata of leaf %d of %s", index, province)
+			return fmt.Errorf("the metadata of leaf %d of %s is missing from the database", index, province)
 		}
 
 		startsRun := leaf.Position != runEnd || runEnd-runStart == metadataReadAhead

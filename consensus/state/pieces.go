@@ -78,7 +78,7 @@ func addPiece(b *store.Batch, piece *Piece) (any, error) {
 	}
 
 	if _, nested := body.(*Piece); nested {
-		return nil, fmt.Errorf("a piece that is made of pieces: %w", ErrUnknownCommand)
+		return nil, fmt.Errorf("command pieces cannot be nested: %w", ErrUnknownCommand)
 	}
 
 	return body, nil

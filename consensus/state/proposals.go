@@ -140,7 +140,7 @@ func openProposal(m *Machine, b *store.Batch, cmd *OpenProposal) error {
 
 func storeProposal(b *store.Batch, cmd *OpenProposal, historyDigest trust.Digest) error {
 	if n := len(cmd.Events); n < 1 || n > statuslog.MaxEvents || cmd.Officer.Name == "" {
-		return trust.Refuse(trust.Malformed, "a proposal needs an officer and 1 to %d events", statuslog.MaxEvents)
+		return trust.Refuse(trust.Malformed, "a proposal must have an officer and 1 to %d events", statuslog.MaxEvents)
 	}
 
 	proposals, err := Proposals(b, cmd.Authority)
@@ -166,14 +166,14 @@ func storeProposal(b *store.Batch, cmd *OpenProposal, historyDigest trust.Digest
 		return p.isOpen(cmd.Now) && p.EventCount == 1 && p.FirstEvent.Subject == proposal.FirstEvent.Subject
 	}
 	if proposal.EventCount == 1 && slices.ContainsFunc(proposals, conflicts) {
-		return trust.Refuse(Conflict, "another proposal about this credential is open")
+		return trust.Refuse(Conflict, "another proposal for this credential is already open")
 	}
 
 	authorityDigest := sm3.Sum([]byte(cmd.Authority))
 	if existingIndex < 0 && len(proposals) >= MaxProposals {
 		evictIndex := slices.IndexFunc(proposals, func(p Proposal) bool { return !p.isOpen(cmd.Now) })
 		if evictIndex < 0 {
-			return trust.Refuse(trust.TooLarge, "%d proposals are open; decide some first", len(proposals))
+			return trust.Refuse(trust.TooLarge, "too many open proposals (%d); approve or reject some first", len(proposals))
 		}
 
 		b.Delete(store.ProposalKey(authorityDigest, proposals[evictIndex].ID))
@@ -206,7 +206,7 @@ func decideProposal(_ *Machine, b *store.Batch, cmd *DecideProposal) error {
 	case oldStatus != ProposalPending || !isDecision:
 		return trust.Refuse(Conflict, "the proposal is %s", oldStatus)
 	case newStatus == ProposalApproved && !cmd.Officer.mayApprove(&proposal):
-		return trust.Refuse(SameOfficer, "an officer other than the proposer must approve")
+		return trust.Refuse(SameOfficer, "the proposal must be approved by an officer other than the proposer")
 	}
 
 	proposal.Decider = cmd.Officer.Name

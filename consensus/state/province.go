@@ -74,12 +74,12 @@ func newProvince(code trust.Province) *province {
 // province may write: other provinces fetch its changes after the readmission.
 func (p *province) checkWritable() error {
 	if p.entry.Status == national.Withdrawn {
-		return trust.Refuse(trust.WrongSuccession, "%s is withdrawn, so a change would count in no other province",
+		return trust.Refuse(trust.WrongSuccession, "%s is withdrawn, so no other province would accept a change",
 			p.code)
 	}
 
 	if p.entry.InCompromisedEpoch() {
-		return trust.Refuse(trust.NotReady, "epoch %d of %s is compromised; changes count again in its next epoch",
+		return trust.Refuse(trust.NotReady, "epoch %d of %s is compromised; changes cannot be made until the next epoch",
 			p.epoch, p.code)
 	}
 
@@ -161,7 +161,7 @@ func (p *province) loadList(v *store.View, digest trust.Digest, nationalList *na
 
 	hasFacts := facts != nil && facts.Summary.Digest == digest
 	if raw == nil || !hasFacts || nationalList == nil {
-		return fmt.Errorf("the database lacks trust list %s or its facts", digest.Short())
+		return fmt.Errorf("trust list %s or its facts are missing from the database", digest.Short())
 	}
 
 	p.list = newStoredList(raw, facts, nationalList.Roots)

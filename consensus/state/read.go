@@ -26,7 +26,7 @@ func loadOptional(r store.Reader, key []byte, v any) (bool, error) {
 func loadRequired(r store.Reader, key []byte, v any) error {
 	found, err := loadOptional(r, key, v)
 	if err == nil && !found {
-		err = fmt.Errorf("the database lacks key %q", key)
+		err = fmt.Errorf("key %q is missing from the database", key)
 	}
 
 	return err

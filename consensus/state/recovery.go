@@ -163,7 +163,7 @@ func (p *province) checkMinHead(h *head.Document) error {
 	}
 
 	if h.Sequence < p.minHead.Sequence {
-		return trust.Refuse(trust.Rollback, "head %d of %s, below %d, which was seen before",
+		return trust.Refuse(trust.Rollback, "head %d of %s is older than head %d, which was seen earlier",
 			h.Sequence, p.code, p.minHead.Sequence)
 	}
 
@@ -217,7 +217,7 @@ func (m *Machine) recoverIfHeadLost(b *store.Batch, cmd *StartRecovery) error {
 	}
 
 	if peerHead.Epoch != p.entry.Epoch {
-		return trust.Refuse(trust.WrongEpoch, "head of %s in epoch %d, want %d", peerHead.Province, peerHead.Epoch, p.entry.Epoch)
+		return trust.Refuse(trust.WrongEpoch, "the head of %s belongs to epoch %d, expected epoch %d", peerHead.Province, peerHead.Epoch, p.entry.Epoch)
 	}
 
 	if hasReached(p.head, peerHead) {

@@ -21,7 +21,7 @@ func (i Incarnation) MarshalText() ([]byte, error) { return []byte(hex.EncodeToS
 func (i *Incarnation) UnmarshalText(text []byte) error {
 	b, err := hex.DecodeString(string(text))
 	if err != nil || len(b) != len(i) || hex.EncodeToString(b) != string(text) {
-		return fmt.Errorf("reading an incarnation: %.40q, want %d lower-case hexadecimal digits", text, 2*len(i))
+		return fmt.Errorf("invalid incarnation %.40q, must be %d lower-case hexadecimal digits", text, 2*len(i))
 	}
 
 	copy(i[:], b)
@@ -74,7 +74,7 @@ func (r roster) register(c *Register) error {
 	}
 
 	if !registration.Incarnation.IsZero() && registration.Incarnation != c.Incarnation {
-		return trust.Refuse(trust.MemberExists, "%s took part with another data directory", c.ID)
+		return trust.Refuse(trust.MemberExists, "%s is already registered with a different data directory", c.ID)
 	}
 
 	registration.Incarnation = c.Incarnation

@@ -52,13 +52,13 @@ type BatchNumberError struct {
 
 // Error names both numbers.
 func (e *BatchNumberError) Error() string {
-	return fmt.Sprintf("%s: batch number %d of authority %s, want %d",
+	return fmt.Sprintf("%s: got batch number %d for authority %s, expected %d",
 		trust.WrongNumber, e.Got, e.Authority, e.Expected)
 }
 
 // Unwrap makes a BatchNumberError a refusal too.
 func (e *BatchNumberError) Unwrap() error {
-	return &trust.Refusal{Code: trust.WrongNumber, Detail: fmt.Sprintf("number %d, want %d", e.Got, e.Expected)}
+	return &trust.Refusal{Code: trust.WrongNumber, Detail: fmt.Sprintf("batch number is %d, expected %d", e.Got, e.Expected)}
 }
 
 // Encode returns the wire form of a reply within a cluster.
@@ -110,7 +110,7 @@ func ReplyFromRefusal(err error) (Reply, error) {
 // Receipt returns the reply's only receipt.
 func (r Reply) Receipt() (Receipt, error) {
 	if len(r.Receipts) != 1 {
-		return Receipt{}, fmt.Errorf("appending a batch: the cluster's response has %d receipts", len(r.Receipts))
+		return Receipt{}, fmt.Errorf("appending a batch: the cluster's response has %d receipts, expected one", len(r.Receipts))
 	}
 
 	return r.Receipts[0], nil

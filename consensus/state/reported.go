@@ -43,7 +43,7 @@ type TruncationReport struct {
 // report exceeds a limit, and a Malformed refusal for an event that cannot be void.
 func NewTruncationReport(province trust.Province, events []statuslog.Entry) (*TruncationReport, error) {
 	if len(events) > MaxReportedEvents {
-		return nil, trust.Refuse(trust.TooLarge, "%d truncated events, want at most %d", len(events), MaxReportedEvents)
+		return nil, trust.Refuse(trust.TooLarge, "too many truncated events: %d, must be at most %d", len(events), MaxReportedEvents)
 	}
 
 	report := &TruncationReport{province: province, events: events}
@@ -54,14 +54,14 @@ func NewTruncationReport(province trust.Province, events []statuslog.Entry) (*Tr
 		if len(value) > maxReportedRowBytes || !isValidTruncatedRow(province, value) {
 			return nil, trust.Refuse(
 				trust.Malformed,
-				"truncated event %d is not an adverse event, an end or a link that a log could have had",
+				"truncated event %d is invalid: it must be an adverse event, an expiry date or a link that a log could have contained",
 				i,
 			)
 		}
 
 		size += len(value)
 		if size > maxReportBytes {
-			return nil, trust.Refuse(trust.TooLarge, "the truncated events have more than %d bytes", maxReportBytes)
+			return nil, trust.Refuse(trust.TooLarge, "the truncated events exceed %d bytes", maxReportBytes)
 		}
 
 		hash.Write(value)
@@ -188,7 +188,7 @@ func (tx *ReadTx) TruncatedEvents(code trust.Province, logSize uint64) (events [
 
 		events = append(events, entry)
 		if len(events) > MaxReportedEvents {
-			return trust.Refuse(trust.TooLarge, "%d truncated events, want at most %d",
+			return trust.Refuse(trust.TooLarge, "too many truncated events: %d, must be at most %d",
 				province.TruncatedEventCount, MaxReportedEvents)
 		}
 

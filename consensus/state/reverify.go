@@ -157,13 +157,13 @@ func (m *Machine) markLeaves(b *store.Batch, cmd *MarkLeaves) error {
 // checkIndexes rejects more than MaxVerifiedLeaves indexes, and indexes beyond the log.
 func checkIndexes(indexes []uint64, size uint64) error {
 	if len(indexes) > MaxVerifiedLeaves {
-		return trust.Refuse(trust.Malformed, "%d leaves verified with one command, want at most %d",
+		return trust.Refuse(trust.Malformed, "the command marks %d leaves as verified, must be at most %d",
 			len(indexes), MaxVerifiedLeaves)
 	}
 
 	for _, index := range indexes {
 		if index >= size {
-			return trust.Refuse(trust.Malformed, "leaf %d verified of a log of %d", index, size)
+			return trust.Refuse(trust.Malformed, "cannot mark leaf %d as verified: the log size is %d", index, size)
 		}
 	}
 

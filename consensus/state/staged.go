@@ -45,7 +45,7 @@ func (l *statusLog) stage(b *store.Batch, cmd *StageLeaves, notBefore, notAfter 
 
 	base, end := l.stagedTree()
 	if cmd.FirstIndex > base.Size() {
-		return trust.Refuse(trust.Incomplete, "leaves of %s from %d, the log is stored up to %d",
+		return trust.Refuse(trust.Incomplete, "the leaves of %s start at index %d, but the stored log ends at %d",
 			l.province, cmd.FirstIndex, base.Size())
 	}
 
@@ -109,7 +109,7 @@ func (l *statusLog) extensionWithinStaged(b *store.Batch, h *head.Document) (*lo
 	}
 
 	if end.RecordedAt > h.Issued {
-		return nil, trust.Refuse(trust.FromFuture, "leaf %d of %s recorded %s, after its head (%s)",
+		return nil, trust.Refuse(trust.FromFuture, "leaf %d of %s was recorded at %s, after its head was issued (%s)",
 			h.Log.Size-1, l.province, end.RecordedAt, h.Issued)
 	}
 

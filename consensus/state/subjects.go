@@ -137,7 +137,7 @@ func EachBatchFrom(v store.Reader, p *registry.Province, index uint64, f func(*s
 		return f(signedBatch)
 	})
 	if err == nil && index != p.Log.Size {
-		return fmt.Errorf("the database has %d leaves of %s, want %d", index, p.Code, p.Log.Size)
+		return fmt.Errorf("the database has %d leaves of %s, expected %d", index, p.Code, p.Log.Size)
 	}
 
 	return err

@@ -40,7 +40,7 @@ func (s logStore) nodeReader(r store.Reader) statuslog.NodeLookup {
 				return nil
 			})
 			if err == nil && tree.Size() != 1<<level {
-				err = fmt.Errorf("the database has %d leaves of %s from %d on, want %d",
+				err = fmt.Errorf("the database has %d leaves of %s starting at index %d, expected %d",
 					tree.Size(), s.province, index<<level, 1<<level)
 			}
 
@@ -49,7 +49,7 @@ func (s logStore) nodeReader(r store.Reader) statuslog.NodeLookup {
 
 		raw, err := r.Load(store.TreeNodeKey(s.province, level, index))
 		if err == nil && len(raw) != trust.HashSize {
-			err = fmt.Errorf("the database lacks root %d of level %d of %s", index, level, s.province)
+			err = fmt.Errorf("subtree root %d at level %d of %s is missing from the database", index, level, s.province)
 		}
 
 		if err != nil {

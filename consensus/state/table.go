@@ -91,7 +91,7 @@ func checkNotRecovering(m *Machine, _ store.Reader, _ any) error { return m.reco
 
 func checkBatchCount(_ *Machine, _ store.Reader, body any) error {
 	if n := len(body.(*AppendBatches).Batches); n > MaxBatches {
-		return trust.Refuse(trust.TooLarge, "%d batches in a command, want at most %d", n, MaxBatches)
+		return trust.Refuse(trust.TooLarge, "the command has %d batches, must have at most %d", n, MaxBatches)
 	}
 
 	return nil

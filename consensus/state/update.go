@@ -140,16 +140,16 @@ func (p *province) resolvePinnedList(attachedList *list.Summary, h *head.Documen
 		return nil, trust.Refuse(trust.Incomplete, "the head of %s pins trust list %d, which is not stored",
 			p.code, h.TrustList.Number)
 	case attachedList == nil && summary.Digest != h.TrustList.Digest:
-		return nil, trust.Refuse(trust.Incomplete, "the head of %s pins trust list %d (%s), the stored one is %d",
+		return nil, trust.Refuse(trust.Incomplete, "the head of %s pins trust list %d (%s), but the stored trust list is %d",
 			p.code, h.TrustList.Number, h.TrustList.Digest.Short(), summary.Number)
 	case summary.Province != p.code || summary.Epoch != h.Epoch: // This also applies to a stored list, which a new reader would have to refuse.
-		return nil, trust.Refuse(trust.WrongEpoch, "trust list of %s in epoch %d, want of %s in %d",
+		return nil, trust.Refuse(trust.WrongEpoch, "the trust list belongs to %s in epoch %d, expected %s in epoch %d",
 			summary.Province, summary.Epoch, p.code, h.Epoch)
 	case summary.Digest != h.TrustList.Digest:
-		return nil, trust.Refuse(trust.DigestMismatch, "trust list of %s has digest %s, the head pins %s",
+		return nil, trust.Refuse(trust.DigestMismatch, "the trust list of %s has digest %s, but the head pins %s",
 			p.code, summary.Digest.Short(), h.TrustList.Digest.Short())
 	case summary.Number != h.TrustList.Number:
-		return nil, trust.Refuse(trust.DigestMismatch, "trust list %s of %s is version %d, the head says %d",
+		return nil, trust.Refuse(trust.DigestMismatch, "trust list %s of %s is version %d, but the head specifies %d",
 			summary.Digest.Short(), p.code, summary.Number, h.TrustList.Number)
 	}
 
@@ -193,7 +193,7 @@ func (l *statusLog) prepareExtension(
 	}
 
 	if cmd.FirstIndex > base.Size() {
-		return nil, trust.Refuse(trust.Incomplete, "leaves of %s from %d, the log is stored up to %d",
+		return nil, trust.Refuse(trust.Incomplete, "the leaves of %s start at index %d, but the stored log ends at %d",
 			l.province, cmd.FirstIndex, base.Size())
 	}
 
@@ -247,13 +247,13 @@ func (l *statusLog) parseLeaves(
 		index := firstIndex + uint64(i)
 		switch {
 		case leaf.Position < end.Position:
-			return nil, end, trust.Refuse(trust.Malformed, "leaf %d of %s says position %d, want at least %d",
+			return nil, end, trust.Refuse(trust.Malformed, "leaf %d of %s has position %d, must be at least %d",
 				index, l.province, leaf.Position, end.Position)
 		case leaf.Recorded < end.RecordedAt:
-			return nil, end, trust.Refuse(trust.Rollback, "leaf %d of %s recorded %s, want not before %s",
+			return nil, end, trust.Refuse(trust.Rollback, "leaf %d of %s was recorded at %s, must not be earlier than %s",
 				index, l.province, leaf.Recorded, end.RecordedAt)
 		case leaf.Recorded > notAfter:
-			return nil, end, trust.Refuse(trust.FromFuture, "leaf %d of %s recorded %s, after its head (%s)",
+			return nil, end, trust.Refuse(trust.FromFuture, "leaf %d of %s was recorded at %s, after its head was issued (%s)",
 				index, l.province, leaf.Recorded, notAfter)
 		}
 
