@@ -109,7 +109,7 @@ func (a *Auditor) Run(ctx context.Context) error {
 		}
 
 		a.passCount.Add(1)
-		a.cfg.Logger.Info("the state was audited", "signatures", a.SignatureCount())
+		a.cfg.Logger.Info("state audit completed", "signatures", a.SignatureCount())
 		a.progress = progress{}
 		a.saveProgress()
 		pause.Reset(a.cfg.Interval)
@@ -260,7 +260,7 @@ func (a *Auditor) auditNationalChain(
 		}
 
 		if err == nil && string(key) != string(store.NationalKey(doc.Sequence)) {
-			err = errors.New("it is stored under another number")
+			err = errors.New("the list is stored under the wrong number")
 		}
 
 		if err != nil {

@@ -17,7 +17,7 @@ import (
 // checkAgainstAny returns nil if check accepts any entry, and otherwise the error for the newest
 // one.
 func checkAgainstAny(entries []*national.Province, check func(*national.Province) error) error {
-	firstErr := errors.New("no national list names the province")
+	firstErr := errors.New("the province is not in any national list")
 	for i, e := range entries {
 		err := check(e)
 		if err == nil {
@@ -55,7 +55,7 @@ func eachList(v *store.View, province trust.Province, f func(*list.Document) err
 		}
 
 		if string(key) != string(store.ListKey(province, doc.Digest)) || doc.Province != province {
-			callbackErr = newVerificationError(errors.New("it is stored under another digest or province"), "trust list %d of %s (%s)",
+			callbackErr = newVerificationError(errors.New("the list is stored under the wrong digest or province"), "trust list %d of %s (%s)",
 				doc.Number, province, doc.Digest.Short())
 			return callbackErr
 		}
@@ -143,7 +143,7 @@ func (a *Auditor) auditFindings(ctx context.Context, v *store.View, province tru
 	}
 
 	if raw == nil {
-		return wrapErr(errors.New("the list is missing"))
+		return wrapErr(errors.New("the trust list is missing"))
 	}
 
 	startedAt := time.Now()

@@ -118,7 +118,7 @@ func (a *Auditor) auditLeaf(
 
 		switch {
 		case key == nil:
-			return newVerificationError(fmt.Errorf("no trust list of %s ever named its key %s", province, signedBatch.KeyID.Short()), "%s", entry)
+			return newVerificationError(fmt.Errorf("no trust list of %s has ever listed the signing key %s", province, signedBatch.KeyID.Short()), "%s", entry)
 		case !signedBatch.Verify(key):
 			return newVerificationError(fmt.Errorf("the signature of key %s does not verify", signedBatch.KeyID.Short()), "%s", entry)
 		}
@@ -147,7 +147,7 @@ func (a *Auditor) appendLeaf(v *store.View, province trust.Province, raw []byte)
 		}
 
 		if err != nil {
-			return newVerificationError(err, "root %d of level %d of the log of %s", n.Index, n.Level, province)
+			return newVerificationError(err, "subtree root %d at level %d of the log of %s", n.Index, n.Level, province)
 		}
 	}
 
@@ -162,7 +162,7 @@ func buildTree(v *store.View, province trust.Province, from, to uint64) (*status
 		return nil
 	})
 	if err == nil && tree.Size() != to-from {
-		err = fmt.Errorf("the database has %d leaves from %d on, want %d", tree.Size(), from, to-from)
+		err = fmt.Errorf("the database has %d leaves starting at index %d, expected %d", tree.Size(), from, to-from)
 	}
 
 	return tree, err
@@ -178,7 +178,7 @@ func (a *Auditor) checkRoot(v *store.View, province trust.Province, log state.St
 
 	rebuiltTree, err := buildTree(v, province, 0, log.Tree.Size())
 	if err == nil && rebuiltTree.Root() != log.Tree.Root() {
-		err = fmt.Errorf("%d leaves have root %s, want %s", rebuiltTree.Size(), rebuiltTree.Root().Short(), log.Tree.Root().Short())
+		err = fmt.Errorf("the root of %d leaves is %s, expected %s", rebuiltTree.Size(), rebuiltTree.Root().Short(), log.Tree.Root().Short())
 	}
 
 	if err != nil {

@@ -60,7 +60,7 @@ func (a *Auditor) loadProgress() progress {
 	}
 
 	if err != nil {
-		a.cfg.Logger.Warn("the audit starts over: its progress cannot be read", "error", err)
+		a.cfg.Logger.Warn("cannot read the audit progress; restarting the audit", "error", err)
 		return progress{}
 	}
 
@@ -97,6 +97,6 @@ func (a *Auditor) saveProgress() {
 	}
 
 	if err != nil {
-		a.cfg.Logger.Warn("the audit's progress was not saved", "error", err)
+		a.cfg.Logger.Warn("cannot save the audit progress", "error", err)
 	}
 }
