@@ -21,7 +21,7 @@ func ExplainError(path string, err error) error {
 		return fmt.Errorf("reading %s: %w; restore the key and keep the data", path, err)
 	case errors.Is(err, atrest.ErrNotEncrypted):
 		return fmt.Errorf(
-			"reading %s: %w; if you have just set it, run `hutong node encrypt --from-plain`; otherwise somebody replaced the file",
+			"reading %s: %w; if you have just configured the storage key, run `hutong node encrypt --from-plain`; otherwise somebody replaced the file",
 			path,
 			err,
 		)
