@@ -18,12 +18,12 @@ var (
 	// ErrFull is returned when the disk has no space for the canary file.
 	ErrFull = errors.New("the disk is full")
 	// ErrHung is returned when a write or its sync exceeds the timeout.
-	ErrHung = errors.New("the disk does not respond")
+	ErrHung = errors.New("the disk is not responding")
 	// ErrFailing is returned when writes have failed for the entire timeout.
-	ErrFailing = errors.New("the disk fails")
+	ErrFailing = errors.New("the disk is failing")
 	// ErrOutOfFiles is returned when no file could be opened for the entire timeout. It says
 	// nothing about the disk.
-	ErrOutOfFiles = errors.New("there is no file descriptor left")
+	ErrOutOfFiles = errors.New("no file descriptors are available")
 )
 
 // IsFull reports whether err means a full disk or an exceeded quota.
@@ -177,9 +177,9 @@ func (c *Canary) Warning() string {
 
 	switch {
 	case c.lastErr != nil:
-		return "its last test write failed: " + c.lastErr.Error()
+		return "the last test write failed: " + c.lastErr.Error()
 	case !c.writeStartedAt.IsZero() && time.Since(c.writeStartedAt) > c.cfg.Timeout/2:
-		return fmt.Sprintf("a test write has been under way for %s", time.Since(c.writeStartedAt).Round(time.Millisecond))
+		return fmt.Sprintf("a test write has been in progress for %s", time.Since(c.writeStartedAt).Round(time.Millisecond))
 	}
 
 	return ""

@@ -21,7 +21,7 @@ func NewCorruptionError(path string, err error) error {
 }
 
 // Error names the file.
-func (e *CorruptionError) Error() string { return fmt.Sprintf("%s is damaged: %v", e.Path, e.Err) }
+func (e *CorruptionError) Error() string { return fmt.Sprintf("%s is corrupt: %v", e.Path, e.Err) }
 
 // Unwrap returns the cause.
 func (e *CorruptionError) Unwrap() error { return e.Err }

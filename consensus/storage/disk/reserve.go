@@ -46,7 +46,7 @@ func EnsureReserve(dir string, size int64) (int64, error) {
 	}
 
 	if err := createReserve(path, size); err != nil {
-		return 0, errors.Join(fmt.Errorf("making the reserve of %d bytes: %w", size, err), os.Remove(path))
+		return 0, errors.Join(fmt.Errorf("creating the reserve of %d bytes: %w", size, err), os.Remove(path))
 	}
 
 	return size, nil
