@@ -15,7 +15,7 @@ import (
 )
 
 // ErrExposed is returned when other users have access to a file or directory.
-var ErrExposed = errors.New("others can read it")
+var ErrExposed = errors.New("other users can read it")
 
 // CreateTemp creates a private file in dir. Its name is prefix followed by a random string.
 func CreateTemp(dir, prefix string) (*os.File, error) {
