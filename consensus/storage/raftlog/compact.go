@@ -52,7 +52,7 @@ func Compact(path string) (result CompactResult, err error) {
 
 	copySummary, err := l.copyTo(compactionPath(path))
 	if err == nil && copySummary != result.Summary {
-		err = fmt.Errorf("the copy has %d records from %d to %d with digest %s, want %d from %d to %d with %s",
+		err = fmt.Errorf("the copy has %d records from %d to %d with digest %s, expected %d from %d to %d with digest %s",
 			copySummary.RecordCount, copySummary.FirstIndex, copySummary.LastIndex,
 			copySummary.Digest.Short(), result.Summary.RecordCount, result.Summary.FirstIndex, result.Summary.LastIndex, result.Summary.Digest.Short())
 	}
@@ -114,7 +114,7 @@ func (l *Log) verify() (summary Summary, err error) {
 	if summary.FirstIndex != firstIndex || summary.LastIndex != lastIndex {
 		return summary, disk.NewCorruptionError(
 			l.path,
-			fmt.Errorf("it contains entries %d to %d, want %d to %d", summary.FirstIndex, summary.LastIndex, firstIndex, lastIndex),
+			fmt.Errorf("the log contains entries %d to %d, expected %d to %d", summary.FirstIndex, summary.LastIndex, firstIndex, lastIndex),
 		)
 	}
 

@@ -38,7 +38,7 @@ const formatVersion = 1 // of keys, checksums and records
 const lockTimeout = 2 * time.Second
 
 // ErrInUse is returned when another process has the file open.
-var ErrInUse = errors.New("another process is using it")
+var ErrInUse = errors.New("in use by another process")
 
 // Open opens or creates the log and removes leftovers of a crash. The caller must hold the node's
 // lock, which excludes other processes.
@@ -117,7 +117,7 @@ func (l *Log) load() error {
 		return disk.NewCorruptionError(
 			l.path,
 			errors.New(
-				"it has no record of its last entry or of its term: it is truncated or was written by another program",
+				"the record of the last entry or of the term is missing; the file is truncated or was written by another program",
 			),
 		)
 	}
@@ -130,20 +130,20 @@ func (l *Log) load() error {
 func (l *Log) loadEndRecord() error {
 	var record, entry raft.Log
 	if err := l.readEntry(endKey, &record); errors.Is(err, raft.ErrLogNotFound) { // the last key merely starts with endKey
-		return disk.NewCorruptionError(l.path, errors.New("the record of its last entry is missing"))
+		return disk.NewCorruptionError(l.path, errors.New("the record of the last entry is missing"))
 	} else if err != nil {
 		return err
 	}
 
 	if len(record.Data) != 12 {
-		return disk.NewCorruptionError(l.path, fmt.Errorf("the record of its last entry has %d bytes, want 12", len(record.Data)))
+		return disk.NewCorruptionError(l.path, fmt.Errorf("the record of the last entry has %d bytes, expected 12", len(record.Data)))
 	}
 
 	lastIndex := binary.BigEndian.Uint64(record.Data)
 	expectedSum := binary.BigEndian.Uint32(record.Data[8:])
 	if lastIndex > 0 {
 		if err := l.readEntry(lastIndex, &entry); errors.Is(err, raft.ErrLogNotFound) {
-			return disk.NewCorruptionError(l.path, fmt.Errorf("its last entry, %d, is missing", lastIndex))
+			return disk.NewCorruptionError(l.path, fmt.Errorf("the last entry (%d) is missing", lastIndex))
 		} else if err != nil {
 			return err
 		}
@@ -151,7 +151,7 @@ func (l *Log) loadEndRecord() error {
 		if actualSum := checksum(&entry); actualSum != expectedSum {
 			return disk.NewCorruptionError(
 				l.path,
-				fmt.Errorf("its last entry, %d, has the checksum %08x, want %08x", lastIndex, actualSum, expectedSum),
+				fmt.Errorf("checksum mismatch in the last entry (%d): got %08x, expected %08x", lastIndex, actualSum, expectedSum),
 			)
 		}
 	}
@@ -206,13 +206,13 @@ func (l *Log) readEntry(index uint64, entry *raft.Log) error {
 	entry.Index = index
 	switch sum := entry.Extensions; {
 	case key != keyOf(index):
-		return disk.NewCorruptionError(l.path, fmt.Errorf("key %d contains the record of key %d", keyOf(index), key))
+		return disk.NewCorruptionError(l.path, fmt.Errorf("key mismatch: key %d contains the record for key %d", keyOf(index), key))
 	case len(sum) != 5 || sum[0] != formatVersion:
 		return disk.NewCorruptionError(l.path, fmt.Errorf("entry %d has no checksum of format %d", index, formatVersion))
 	case binary.BigEndian.Uint32(sum[1:]) != checksum(entry):
 		return disk.NewCorruptionError(
 			l.path,
-			fmt.Errorf("entry %d has the checksum %08x, want %08x", index, checksum(entry), sum[1:]),
+			fmt.Errorf("checksum mismatch in entry %d: got %08x, expected %08x", index, checksum(entry), sum[1:]),
 		)
 	}
 
@@ -233,7 +233,7 @@ func (l *Log) StoreLogs(entries []*raft.Log) error {
 	for _, e := range entries {
 		if e.Index == 0 || e.Index > min(lastIndex, maxIndex) || len(e.Extensions) > 0 {
 			return fmt.Errorf(
-				"storing entry %d before %d with %d bytes of extensions: want ascending entries without extensions",
+				"storing entry %d before %d with %d bytes of extensions: entries must be in ascending order and have no extensions",
 				e.Index, lastIndex, len(e.Extensions),
 			)
 		}

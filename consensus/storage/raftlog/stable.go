@@ -40,7 +40,7 @@ func (l *Log) loadStable() (found bool, err error) {
 	if trust.IsUnsupportedVersion(err) {
 		return false, fmt.Errorf("%s: %v", l.path, err)
 	} else if err != nil {
-		return false, disk.NewCorruptionError(l.path, fmt.Errorf("reading its term and vote: %w", err))
+		return false, disk.NewCorruptionError(l.path, fmt.Errorf("reading the term and vote: %w", err))
 	}
 
 	l.values = values
@@ -80,7 +80,7 @@ func (l *Log) storeStable(values map[string][]byte) error {
 	raw := []byte{formatVersion}
 	for _, key := range slices.Sorted(maps.Keys(values)) {
 		if len(key) > 255 || len(values[key]) > 1<<16-1 {
-			return fmt.Errorf("storing %q: %d bytes are too many", key, len(values[key]))
+			return fmt.Errorf("storing %q: size of %d bytes exceeds the limit", key, len(values[key]))
 		}
 
 		raw = append(append(raw, byte(len(key))), key...)
@@ -136,7 +136,7 @@ func (l *Log) GetUint64(key []byte) (uint64, error) {
 	}
 
 	if len(value) != 8 {
-		return 0, fmt.Errorf("reading %s: %d bytes, want 8", key, len(value))
+		return 0, fmt.Errorf("reading %s: size is %d bytes, expected 8", key, len(value))
 	}
 
 	return binary.BigEndian.Uint64(value), nil

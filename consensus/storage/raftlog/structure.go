@@ -65,7 +65,7 @@ func checkStructure(path string) error {
 
 	// raft-boltdb would create missing buckets again, and the node would forget its vote.
 	if err == nil && checker.bucketCount == 0 && checker.meta.txID > 1 {
-		err = fmt.Errorf("it has no buckets after %d transactions", checker.meta.txID)
+		err = fmt.Errorf("the file has no buckets after %d transactions", checker.meta.txID)
 	}
 
 	if err != nil {
@@ -77,7 +77,7 @@ func checkStructure(path string) error {
 
 func (s *structureChecker) readAt(offset uint64, n uint64) ([]byte, error) {
 	if offset > s.fileSize || n > s.fileSize-offset {
-		return nil, fmt.Errorf("it is truncated: it has %d bytes, and %d are expected at %d", s.fileSize, n, offset)
+		return nil, fmt.Errorf("the file is truncated: it has %d bytes, but %d bytes are expected at offset %d", s.fileSize, n, offset)
 	}
 
 	b := make([]byte, n)
@@ -94,7 +94,7 @@ func (s *structureChecker) loadHeaders() error {
 	}
 
 	if size := first.pageSize; size < 512 || size > 1<<16 || size&(size-1) != 0 {
-		return fmt.Errorf("its first header says pages of %d bytes", size)
+		return fmt.Errorf("invalid page size in the first header: %d bytes", size)
 	}
 
 	second, err := s.readHeader(first.pageSize, 1)
@@ -108,12 +108,12 @@ func (s *structureChecker) loadHeaders() error {
 	}
 
 	if d := first.txID - second.txID; (d != 1 && -d != 1) || first.pageSize != second.pageSize {
-		return fmt.Errorf("its headers are of transactions %d and %d, want two that follow each other",
+		return fmt.Errorf("the headers belong to transactions %d and %d, expected consecutive transactions",
 			first.txID, second.txID)
 	}
 
 	if s.fileSize/s.meta.pageSize < s.meta.pageCount {
-		return fmt.Errorf("it is truncated: it has %d bytes, want %d pages of %d",
+		return fmt.Errorf("the file is truncated: it has %d bytes, expected %d pages of %d bytes",
 			s.fileSize, s.meta.pageCount, s.meta.pageSize)
 	}
 
@@ -128,7 +128,7 @@ func (s *structureChecker) readHeader(offset, id uint64) (m meta, err error) {
 
 	le := binary.LittleEndian
 	if le.Uint64(b) != id || le.Uint16(b[8:]) != metaPage {
-		return m, fmt.Errorf("page %d says that it is page %d of kind %d, want a header",
+		return m, fmt.Errorf("page %d is marked as page %d of kind %d, expected a header",
 			id, le.Uint64(b), le.Uint16(b[8:]))
 	}
 
@@ -136,7 +136,7 @@ func (s *structureChecker) readHeader(offset, id uint64) (m meta, err error) {
 	h := fnv.New64a()
 	h.Write(b[:metaSize-8])
 	if le.Uint32(b) != metaMagic || le.Uint32(b[4:]) != metaVersion || le.Uint64(b[metaSize-8:]) != h.Sum64() {
-		return m, fmt.Errorf("header %d has a wrong checksum", id)
+		return m, fmt.Errorf("checksum mismatch in header %d", id)
 	}
 
 	return meta{
@@ -163,7 +163,7 @@ func (s *structureChecker) checkPage(id uint64, low, high []byte, depth int) err
 	le := binary.LittleEndian
 	overflowPages := uint64(le.Uint32(b[12:]))
 	if le.Uint64(b) != id || overflowPages >= s.meta.pageCount-id {
-		return fmt.Errorf("page %d says that it is page %d and %d further ones", id, le.Uint64(b), overflowPages)
+		return fmt.Errorf("page %d has an invalid header: id %d, overflow count %d", id, le.Uint64(b), overflowPages)
 	}
 
 	for p := id; p <= id+overflowPages; p++ {
@@ -178,7 +178,7 @@ func (s *structureChecker) checkPage(id uint64, low, high []byte, depth int) err
 	readRange := func(offset, n uint64) ([]byte, error) {
 		switch {
 		case offset > totalSize || n > totalSize-offset:
-			return nil, fmt.Errorf("page %d has an element outside of it", id)
+			return nil, fmt.Errorf("page %d has an element that is out of bounds", id)
 		case offset+n <= uint64(len(b)):
 			return b[offset : offset+n], nil
 		}
@@ -205,7 +205,7 @@ func (s *structureChecker) checkElements(
 	kind := le.Uint16(header[8:])
 	count := uint64(le.Uint16(header[10:]))
 	if (kind != branchPage && kind != leafPage) || (kind == branchPage && count == 0) {
-		return fmt.Errorf("%s is of kind %d with %d elements", name, kind, count)
+		return fmt.Errorf("%s is invalid: kind %d with %d elements", name, kind, count)
 	}
 
 	table, err := readRange(pageHeaderSize, count*elementSize)
@@ -236,7 +236,7 @@ func (s *structureChecker) checkElements(
 
 		if length == 0 || bytes.Compare(keys[i], low) < 0 || (high != nil && bytes.Compare(keys[i], high) >= 0) ||
 			(i > 0 && bytes.Compare(keys[i], keys[i-1]) <= 0) {
-			return fmt.Errorf("%s has its keys out of order", name)
+			return fmt.Errorf("the keys of %s are out of order", name)
 		}
 	}
 
@@ -277,7 +277,7 @@ func (s *structureChecker) checkValue(
 	}
 
 	if flags != bucketEntry || n < 16 || depth > maxDepth {
-		return fmt.Errorf("%s has an element of kind %d with %d bytes", name, flags, n)
+		return fmt.Errorf("%s has an invalid element of kind %d with %d bytes", name, flags, n)
 	}
 
 	s.bucketCount++
@@ -293,7 +293,7 @@ func (s *structureChecker) checkValue(
 	inline := v[16:]
 	return s.checkElements(name+"'s bucket", func(offset, n uint64) ([]byte, error) {
 		if offset > uint64(len(inline)) || n > uint64(len(inline))-offset {
-			return nil, errors.New("a bucket has an element outside of it")
+			return nil, errors.New("a bucket has an element that is out of bounds")
 		}
 
 		return inline[offset : offset+n], nil
