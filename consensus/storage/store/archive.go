@@ -74,7 +74,7 @@ func ReadArchiveHeader(r io.Reader) (header ArchiveHeader, err error) {
 	}
 
 	if header.usesCRC = string(b[:len(archiveMagic)]) == crcMagic; !header.usesCRC && string(b[:len(archiveMagic)]) != archiveMagic {
-		return header, fmt.Errorf("reading the header of an archive: it starts with %q, want %q", b[:len(archiveMagic)], archiveMagic)
+		return header, fmt.Errorf("reading the header of an archive: invalid magic %q, expected %q", b[:len(archiveMagic)], archiveMagic)
 	}
 
 	rest := b[len(archiveMagic):]
@@ -167,7 +167,7 @@ func (d *digestReader) eachFile(f func(name string, content io.Reader) error) er
 		name := string(entry[:nameLen])
 		size := binary.BigEndian.Uint64(entry[nameLen:])
 		if size > math.MaxInt64 {
-			return fmt.Errorf("a file of %d bytes", size)
+			return fmt.Errorf("invalid file size: %d bytes", size)
 		}
 
 		content := &io.LimitedReader{R: d, N: int64(size)}
@@ -181,7 +181,7 @@ func (d *digestReader) eachFile(f func(name string, content io.Reader) error) er
 		}
 	}
 
-	return fmt.Errorf("more than %d files", maxArchiveFiles)
+	return fmt.Errorf("the archive contains more than %d files", maxArchiveFiles)
 }
 
 // checkTrailer verifies the archive's final digest and rejects trailing data.
@@ -193,7 +193,7 @@ func (d *digestReader) checkTrailer() error {
 	}
 
 	if computedDigest != storedDigest {
-		return fmt.Errorf("the archive's digest is %s, its content gives %s", storedDigest.Short(), computedDigest.Short())
+		return fmt.Errorf("digest mismatch: the archive states %s, but its content hashes to %s", storedDigest.Short(), computedDigest.Short())
 	}
 
 	if n, _ := d.r.Read(make([]byte, 1)); n != 0 {

@@ -157,7 +157,7 @@ func loadApplied(r pebble.Reader) (index, term uint64, err error) {
 	}
 
 	if len(value) != 16 {
-		return 0, 0, fmt.Errorf("reading the applied index: %d bytes, want 16", len(value))
+		return 0, 0, fmt.Errorf("reading the applied index: size is %d bytes, expected 16", len(value))
 	}
 
 	return binary.BigEndian.Uint64(value[:8]), binary.BigEndian.Uint64(value[8:]), nil

@@ -43,7 +43,7 @@ func (s *Store) Checkpoint(keys ...[]byte) (*Checkpoint, error) {
 		values: map[string][]byte{},
 	}
 	if err := s.cfg.FS.RemoveAll(dir); err != nil {
-		return nil, fmt.Errorf("making a checkpoint: %w", err)
+		return nil, fmt.Errorf("creating a checkpoint: %w", err)
 	}
 
 	if err = dbOf(view.handle).Checkpoint(dir, pebble.WithFlushedWAL()); err == nil {
@@ -52,7 +52,7 @@ func (s *Store) Checkpoint(keys ...[]byte) (*Checkpoint, error) {
 
 	if err != nil {
 		checkpoint.Remove()
-		return nil, fmt.Errorf("making a checkpoint: %w", err)
+		return nil, fmt.Errorf("creating a checkpoint: %w", err)
 	}
 
 	return checkpoint, nil
@@ -135,7 +135,7 @@ func (c *Checkpoint) WriteTo(w io.Writer) (int64, error) {
 	out.hasher.Sum(sum[:0])
 	out.Write(sum[:])
 	if out.err == nil && out.bytesWritten != int64(c.header.Size) {
-		out.err = fmt.Errorf("%d bytes, want %d", out.bytesWritten, c.header.Size)
+		out.err = fmt.Errorf("size is %d bytes, expected %d", out.bytesWritten, c.header.Size)
 	}
 
 	if out.err == nil {
@@ -167,7 +167,7 @@ func (c *Checkpoint) writeFile(out *digestWriter, name string) error {
 	out.Write(binary.BigEndian.AppendUint64(fileHeader, uint64(info.Size())))
 	n, err := io.Copy(out, f)
 	if err == nil && n != info.Size() {
-		err = fmt.Errorf("%d bytes, want %d", n, info.Size())
+		err = fmt.Errorf("size is %d bytes, expected %d", n, info.Size())
 	}
 
 	return err

@@ -128,7 +128,7 @@ func checksum(r io.Reader, size int64) (uint32, error) {
 	h := crc32.New(castagnoli)
 	n, err := io.Copy(h, io.LimitReader(r, size))
 	if err == nil && n != size {
-		err = fmt.Errorf("%d bytes, want %d", n, size)
+		err = fmt.Errorf("size is %d bytes, expected %d", n, size)
 	}
 
 	return h.Sum32(), err
@@ -208,12 +208,12 @@ func verifyFileChecksum(fs vfs.FS, path string, want fileChecksum, closed bool) 
 	}
 
 	if size := info.Size(); size < want.Size || (closed && size != want.Size) {
-		return fmt.Errorf("it has %d bytes, want %d", size, want.Size)
+		return fmt.Errorf("file size is %d bytes, expected %d", size, want.Size)
 	}
 
 	sum, err := checksum(f, want.Size)
 	if err == nil && sum != want.Sum {
-		err = fmt.Errorf("its first %d bytes have the checksum %08x, want %08x", want.Size, sum, want.Sum)
+		err = fmt.Errorf("checksum mismatch in the first %d bytes: got %08x, expected %08x", want.Size, sum, want.Sum)
 	}
 
 	return err

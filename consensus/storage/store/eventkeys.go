@@ -103,7 +103,7 @@ func EventRange(p trust.Province, kind uint8, start trust.Subject) (lower, upper
 func EventPosition(key []byte) (position uint64, index uint32, err error) {
 	const lengthOffset = eventPrefixLen + authoritySize
 	if len(key) <= lengthOffset || key[0] != tableEvent || key[lengthOffset] > 8 || len(key) != lengthOffset+1+int(key[lengthOffset])+2 {
-		return 0, 0, fmt.Errorf("a key of %d bytes in table %q is not that of an event",
+		return 0, 0, fmt.Errorf("invalid event key: %d bytes in table %q",
 			len(key), key[:min(1, len(key))])
 	}
 

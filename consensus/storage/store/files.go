@@ -99,7 +99,7 @@ func ReadFile(fs vfs.FS, name string, limit int64) ([]byte, error) {
 
 	b, err := io.ReadAll(io.LimitReader(f, limit+1))
 	if err == nil && int64(len(b)) > limit {
-		err = fmt.Errorf("reading %s: more than %d bytes", name, limit)
+		err = fmt.Errorf("reading %s: the file exceeds %d bytes", name, limit)
 	}
 
 	return b, err
@@ -183,13 +183,13 @@ func ReadChecksummed(fs vfs.FS, path string, limit int64) ([]byte, error) {
 
 	n := len(b) - checksumLineSize
 	if n < 0 || b[n] != '\n' || b[len(b)-1] != '\n' {
-		return nil, disk.NewCorruptionError(path, errors.New("it does not end with its checksum"))
+		return nil, disk.NewCorruptionError(path, errors.New("the checksum at the end of the file is missing"))
 	}
 
 	content := b[:n]
 	storedSum := string(b[n+1 : len(b)-1])
 	if computedSum := fmt.Sprintf("%08x", crc32.Checksum(content, castagnoli)); storedSum != computedSum {
-		return nil, disk.NewCorruptionError(path, fmt.Errorf("its content has the checksum %s, want %q", computedSum, storedSum))
+		return nil, disk.NewCorruptionError(path, fmt.Errorf("checksum mismatch: got %s, expected %q", computedSum, storedSum))
 	}
 
 	return content, nil

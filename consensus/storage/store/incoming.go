@@ -51,7 +51,7 @@ func (s *Store) ReceiveArchive() *IncomingArchive {
 	return incoming
 }
 
-var errTrailingData = errors.New("the archive has data after its digest")
+var errTrailingData = errors.New("the archive has unexpected data after its digest")
 
 // Write consumes the next bytes of the archive. An error concerns the archive or the disk.
 func (in *IncomingArchive) Write(b []byte) (int, error) {
@@ -72,7 +72,7 @@ func (in *IncomingArchive) Finish() (ArchiveHeader, error) {
 	<-in.done
 	err := in.err
 	if err == nil && in.receivedBytes.Load() != in.header.Size {
-		err = fmt.Errorf("%d bytes, the archive says %d", in.receivedBytes.Load(), in.header.Size)
+		err = fmt.Errorf("received %d bytes, but the archive header states %d", in.receivedBytes.Load(), in.header.Size)
 	}
 
 	if err == nil {
@@ -169,7 +169,7 @@ func (s *Store) RestoreCount() int {
 func checkRestored(db *pebble.DB, header ArchiveHeader) error {
 	index, term, err := loadApplied(db)
 	if err == nil && (index != header.Index || term != header.Term) {
-		err = fmt.Errorf("the archive says entry %d of term %d, its database %d of %d",
+		err = fmt.Errorf("the archive header states entry %d of term %d, but its database is at entry %d of term %d",
 			header.Index, header.Term, index, term)
 	}
 
@@ -188,11 +188,11 @@ func (in *IncomingArchive) unpack(r io.Reader) error {
 	in.header = header
 	in.totalBytes.Store(header.Size)
 	if localCluster := in.store.cfg.Cluster; header.Cluster != localCluster {
-		return fmt.Errorf("the archive is of cluster %s, this is cluster %s", header.Cluster.Short(), localCluster.Short())
+		return fmt.Errorf("the archive belongs to cluster %s, but this is cluster %s", header.Cluster.Short(), localCluster.Short())
 	}
 
 	if usage, err := fs.GetDiskUsage(in.store.cfg.Dir); err == nil && usage.AvailBytes < header.Size {
-		return fmt.Errorf("the archive has %d bytes, but only %d are free: %w",
+		return fmt.Errorf("the archive needs %d bytes, but only %d are free: %w",
 			header.Size, usage.AvailBytes, syscall.ENOSPC)
 	}
 

@@ -265,7 +265,7 @@ func provinceKey(table byte, p trust.Province) []byte {
 func padProvince(p trust.Province) []byte {
 	var code [provinceSize]byte
 	if copy(code[:], p) != len(p) {
-		panic("store: a province code of more than six bytes: " + string(p))
+		panic("store: province code exceeds six bytes: " + string(p))
 	}
 
 	return code[:]

@@ -63,14 +63,14 @@ func newEventListener(s *Store) *pebble.EventListener {
 				p.LastErrorAt = time.Now()
 			})
 
-			s.cfg.Logger.Error("the state's background work failed", "error", err)
+			s.cfg.Logger.Error("a background operation of the state database failed", "error", err)
 			if s.cfg.OnBackgroundError != nil {
 				s.cfg.OnBackgroundError(err)
 			}
 		},
 		DataCorruption: func(info pebble.DataCorruptionInfo) {
 			err := disk.NewCorruptionError(info.Path, info.Details)
-			s.cfg.Logger.Error("a file of the state is damaged", "error", err)
+			s.cfg.Logger.Error("a state database file is corrupt", "error", err)
 			if s.cfg.OnCorruption != nil {
 				s.cfg.OnCorruption(err)
 			}
@@ -85,7 +85,7 @@ func newEventListener(s *Store) *pebble.EventListener {
 				p.Stalled = true
 			})
 
-			s.cfg.Logger.Warn("writes of the state are stalled", "reason", info.Reason)
+			s.cfg.Logger.Warn("writes to the state database are stalled", "reason", info.Reason)
 		},
 		WriteStallEnd: func() { s.problems.update(func(p *Problems) { p.Stalled = false }) },
 	}

@@ -82,7 +82,7 @@ const (
 )
 
 // errFilesChanging is returned if the files changed during every attempt to freeze them.
-var errFilesChanging = errors.New("its files change too fast; try again")
+var errFilesChanging = errors.New("the database files are changing too quickly; try again")
 
 func newFrozenFS(baseFS vfs.FS, dir string) (*frozenFS, error) {
 	if _, err := baseFS.Stat(dir); err != nil {

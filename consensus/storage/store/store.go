@@ -168,7 +168,7 @@ func (s *Store) finishOpen(isNew bool) error {
 		if index != 0 {
 			return disk.NewCorruptionError(
 				s.cfg.FS.PathJoin(s.cfg.Dir, currentFile),
-				fmt.Errorf("it is missing, but a database at entry %d exists", index),
+				fmt.Errorf("the file is missing, but a database at entry %d exists", index),
 			)
 		}
 	}
@@ -206,7 +206,7 @@ func (s *Store) createFirstDB() error {
 		if err == nil && number != firstDBNumber {
 			return disk.NewCorruptionError(
 				s.cfg.FS.PathJoin(s.cfg.Dir, currentFile),
-				fmt.Errorf("it is missing, but database %s exists", name),
+				fmt.Errorf("the file is missing, but database %s exists", name),
 			)
 		}
 
@@ -326,7 +326,7 @@ func openDB(s *Store, dbNumber uint64, verify bool) (_ *dbHandle, err error) {
 	path := s.dbPath(dbNumber)
 	defer func() {
 		if p := recover(); p != nil { // Pebble panics on some corrupt files
-			err = disk.NewCorruptionError(path, fmt.Errorf("opening it: %v", p))
+			err = disk.NewCorruptionError(path, fmt.Errorf("opening the database: %v", p))
 		}
 	}()
 
@@ -461,7 +461,7 @@ func Lock(fs vfs.FS, dir string) (io.Closer, error) {
 	}
 
 	if number == 0 {
-		return nil, fmt.Errorf("locking the state in %s: there is none", dir)
+		return nil, fmt.Errorf("locking the state in %s: no database exists", dir)
 	}
 
 	l, err := pebble.LockDirectory(s.dbPath(number), fs)

@@ -13,7 +13,7 @@ import (
 )
 
 // ErrClosed is returned by View after the Store is closed.
-var ErrClosed = errors.New("the state is closed")
+var ErrClosed = errors.New("the state database is closed")
 
 // A dbHandle is a reference-counted database. Each View has a reference, and so does the Store
 // while the database is current.
