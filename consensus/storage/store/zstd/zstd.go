@@ -57,7 +57,7 @@ func (c *context) DecompressInto(dst, src []byte) (_ int, err error) {
 
 	out, err := c.decoder.DecodeAll(src, dst[:0:len(dst)])
 	if err == nil && len(out) > len(dst) {
-		err = fmt.Errorf("%d bytes decompressed, want at most %d", len(out), len(dst))
+		err = fmt.Errorf("decompressed size is %d bytes, must be at most %d", len(out), len(dst))
 	}
 
 	return len(out), err
