@@ -114,7 +114,7 @@ func (p *CallPort) Close(timeout time.Duration) {
 func (p *CallPort) Call(ctx context.Context, memberID, kind string, request []byte) ([]byte, error) {
 	client := p.clients[kind]
 	if client == nil {
-		return nil, fmt.Errorf("%w: there is no call %q", ErrNotReached, kind)
+		return nil, fmt.Errorf("%w: unknown call %q", ErrNotReached, kind)
 	}
 
 	ctx, cancel := context.WithTimeout(ctx, callTimeout+time.Duration(len(request)/minBandwidth)*time.Second)
@@ -141,14 +141,14 @@ func (p *CallPort) Call(ctx context.Context, memberID, kind string, request []by
 	case err != nil:
 		return nil, err
 	case len(response) > maxResponseBytes:
-		return nil, fmt.Errorf("a response of more than %d bytes", maxResponseBytes)
+		return nil, fmt.Errorf("the response exceeds %d bytes", maxResponseBytes)
 	case resp.StatusCode == http.StatusOK:
 		return response, nil
 	case resp.StatusCode == http.StatusUnprocessableEntity:
 		return nil, &trust.Refusal{Code: trust.RefusalCode(resp.Header.Get(refusalHeader)), Detail: string(response)}
 	}
 
-	return nil, fmt.Errorf("%s says: %.1000s", memberID, response)
+	return nil, fmt.Errorf("%s returned an error: %.1000s", memberID, response)
 }
 
 // refusalHeader carries the code of a refusal; the detail is the body.
@@ -198,7 +198,7 @@ func (p *CallPort) ServeConn(conn net.Conn, callerID string) error {
 	p.mu.Unlock()
 	if !quota.conns.TryAcquire(1) {
 		conn.Close()
-		return fmt.Errorf("%s has %d connections for calls already", callerID, maxCallerConns)
+		return fmt.Errorf("%s has reached the limit of %d connections for calls", callerID, maxCallerConns)
 	}
 
 	c := &callerConn{Conn: conn, callerID: callerID, quota: quota, releaseQuota: sync.OnceFunc(func() { quota.conns.Release(1) })}
@@ -263,7 +263,7 @@ func (p *CallPort) serveCall(controller *http.ResponseController, r *http.Reques
 	}
 
 	if r.ContentLength < 0 || r.ContentLength > MaxRequestBytes {
-		return nil, trust.Refuse(trust.TooLarge, "a call of %d bytes, want at most %d", r.ContentLength, MaxRequestBytes)
+		return nil, trust.Refuse(trust.TooLarge, "call size is %d bytes, must be at most %d", r.ContentLength, MaxRequestBytes)
 	}
 
 	if err := caller.quota.bytes.Acquire(r.Context(), r.ContentLength); err != nil {

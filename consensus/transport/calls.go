@@ -19,7 +19,7 @@ const (
 )
 
 // ErrNotReached is returned when a call did not reach the member: it had no effect.
-var ErrNotReached = errors.New("the member was not reached")
+var ErrNotReached = errors.New("the member could not be reached")
 
 // A Link carries calls from one node to the others. It must be safe for concurrent use.
 type Link interface {
@@ -58,7 +58,7 @@ func Handle[Req, Resp any](t *HandlerTable, kind string, handle func(ctx context
 	t.handlers[kind] = func(ctx context.Context, callerID string, request []byte) ([]byte, error) {
 		var req Req
 		if err := Unmarshal(request, &req); err != nil {
-			return nil, trust.Refuse(trust.Malformed, "a call %q: %v", kind, err)
+			return nil, trust.Refuse(trust.Malformed, "invalid request for call %q: %v", kind, err)
 		}
 
 		resp, err := handle(ctx, callerID, req)
@@ -74,7 +74,7 @@ func Handle[Req, Resp any](t *HandlerTable, kind string, handle func(ctx context
 func Invoke[Resp any](ctx context.Context, link Link, memberID, kind string, req any) (resp Resp, err error) {
 	request, err := Marshal(req)
 	if err != nil {
-		return resp, fmt.Errorf("%w: encoding a call %q: %v", ErrNotReached, kind, err)
+		return resp, fmt.Errorf("%w: encoding call %q: %v", ErrNotReached, kind, err)
 	}
 
 	response, err := link.Call(ctx, memberID, kind, request)
@@ -83,7 +83,7 @@ func Invoke[Resp any](ctx context.Context, link Link, memberID, kind string, req
 	}
 
 	if err := Unmarshal(response, &resp); err != nil {
-		return resp, fmt.Errorf("reading the response of %.100q to a call %q: %v", memberID, kind, err)
+		return resp, fmt.Errorf("reading the response from %.100q to call %q: %v", memberID, kind, err)
 	}
 
 	return resp, nil
@@ -97,17 +97,17 @@ func (t *HandlerTable) Serve(ctx context.Context, callerID, kind string, request
 
 	handle := t.handlers[kind]
 	if handle == nil {
-		return nil, trust.Refuse(trust.Malformed, "there is no call %.100q", kind)
+		return nil, trust.Refuse(trust.Malformed, "unknown call %.100q", kind)
 	}
 
 	if len(request) > MaxRequestBytes {
-		return nil, trust.Refuse(trust.TooLarge, "a call %q of %d bytes, want at most %d",
+		return nil, trust.Refuse(trust.TooLarge, "the request for call %q is %d bytes, must be at most %d",
 			kind, len(request), MaxRequestBytes)
 	}
 
 	response, err := handle(ctx, callerID, request)
 	if err == nil && len(response) > maxResponseBytes {
-		return nil, fmt.Errorf("the response to a call %q has %d bytes, want at most %d",
+		return nil, fmt.Errorf("the response to call %q is %d bytes, must be at most %d",
 			kind, len(response), maxResponseBytes)
 	}
 

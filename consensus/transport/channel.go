@@ -27,11 +27,11 @@ type Channel interface {
 // Errors that a Channel's handshake wraps, so that the operator gets the right remedy.
 var (
 	// ErrProtocolMismatch is returned when the peer does not speak the Channel's protocol.
-	ErrProtocolMismatch = errors.New("either all nodes have cluster in tlcp.connections or none")
+	ErrProtocolMismatch = errors.New("tlcp.connections must include cluster either on all nodes or on none")
 	// ErrExpired is returned when the peer's certificate is not in force.
 	ErrExpired = errors.New("the peer's certificate is not in force")
 	// ErrNoKeys is returned when either side cannot use its keys.
 	ErrNoKeys = errors.New("one of the two nodes cannot use its keys")
 	// ErrRejected is returned when the peer aborts the handshake.
-	ErrRejected = errors.New("the peer rejects the handshake")
+	ErrRejected = errors.New("the peer rejected the handshake")
 )

@@ -68,7 +68,7 @@ func (m *mutualTLSLayer) Dial(ctx context.Context, addr raft.ServerAddress) (net
 
 	conn, err := m.wrapClient(raw, func(id string) error {
 		if id != expectedID {
-			return fmt.Errorf("%w: %s is at %s, want %s", ErrWrongPeer, id, addr, expectedID)
+			return fmt.Errorf("%w: found %s at %s, expected %s", ErrWrongPeer, id, addr, expectedID)
 		}
 
 		return nil
@@ -138,7 +138,7 @@ func (m *mutualTLSLayer) wrapServer(raw net.Conn, checkPeer func(id string) erro
 func (m *mutualTLSLayer) withProvinceCheck(checkPeer func(id string) error) func(trust.Province, string) error {
 	return func(p trust.Province, id string) error {
 		if p != m.localProvince {
-			return fmt.Errorf("%w: its certificate is for %.100q, want %s",
+			return fmt.Errorf("%w: its certificate is for %.100q, expected %s",
 				ErrWrongPeer, NodeURI(p, id), NodeURI(m.localProvince, "…"))
 		}
 
@@ -151,7 +151,7 @@ func (m *mutualTLSLayer) withProvinceCheck(checkPeer func(id string) error) func
 func (m *mutualTLSLayer) tlsConfig(usage x509.ExtKeyUsage, checkPeer func(id string) error) (*tls.Config, error) {
 	certificate, roots, err := m.credentials.Current()
 	if err != nil {
-		return nil, fmt.Errorf("opening the certificate of the cluster: %w", err)
+		return nil, fmt.Errorf("loading the cluster certificate: %w", err)
 	}
 
 	return &tls.Config{
@@ -174,7 +174,7 @@ func (m *mutualTLSLayer) tlsConfig(usage x509.ExtKeyUsage, checkPeer func(id str
 // verifyChain verifies a certificate chain and returns its node id.
 func (m *mutualTLSLayer) verifyChain(chain []*x509.Certificate, roots *x509.CertPool, usage x509.ExtKeyUsage) (string, error) {
 	if len(chain) == 0 {
-		return "", fmt.Errorf("%w: it presents no certificate", ErrWrongPeer)
+		return "", fmt.Errorf("%w: no certificate was presented", ErrWrongPeer)
 	}
 
 	intermediates := x509.NewCertPool()
@@ -198,13 +198,13 @@ func (m *mutualTLSLayer) verifyChain(chain []*x509.Certificate, roots *x509.Cert
 // province.
 func nodeIDFromCert(cert *x509.Certificate, province trust.Province) (string, error) {
 	if len(cert.URIs) != 1 {
-		return "", fmt.Errorf("%w: its certificate has %d names, want 1", ErrWrongPeer, len(cert.URIs))
+		return "", fmt.Errorf("%w: its certificate has %d names, expected 1", ErrWrongPeer, len(cert.URIs))
 	}
 
 	u := cert.URIs[0]
 	id := strings.TrimPrefix(u.Path, "/")
 	if id == "" || *u != *NodeURI(province, id) {
-		return "", fmt.Errorf("%w: its certificate is for %.100q, want %s", ErrWrongPeer, u, NodeURI(province, "…"))
+		return "", fmt.Errorf("%w: its certificate is for %.100q, expected %s", ErrWrongPeer, u, NodeURI(province, "…"))
 	}
 
 	return id, nil

@@ -82,7 +82,7 @@ func (m MembersFunc) IDByAddress(address raft.ServerAddress) (string, error) {
 		}
 	}
 
-	return "", fmt.Errorf("%w: no member is at %s", ErrWrongPeer, address)
+	return "", fmt.Errorf("%w: no member has the address %s", ErrWrongPeer, address)
 }
 
 // ServerAddr implements raft.ServerAddressProvider.
