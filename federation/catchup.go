@@ -56,7 +56,7 @@ type catchUpJob struct {
 
 // errLogDiverged is returned when the stored and staged leaves are not a prefix of the log that a
 // head pins.
-var errLogDiverged = errors.New("the held leaves belong to another log")
+var errLogDiverged = errors.New("the stored leaves belong to a different log")
 
 // run fetches from the sources in order and returns the update with the last leaves. If no source
 // has the missing leaves, it stages the contiguous ones and returns a *fetchError.
@@ -166,7 +166,7 @@ func (c *catchUpJob) fetchFromSource(ctx context.Context, source peer.ID) {
 		if err == nil {
 			failures = 0
 			if isShort && !c.isLastWorker() {
-				err := fmt.Errorf("asking %s for leaves from %d on: the response is too small: %w",
+				err := fmt.Errorf("asking %s for leaves starting at %d: the response is too small: %w",
 					source, t.start, ErrNotHeld)
 				c.fetcher.reporter.blameSource(source, c.update.Province, err)
 				c.recordDroppedSource(err)
@@ -226,9 +226,9 @@ func (c *catchUpJob) fetchSubtree(ctx context.Context, source peer.ID, t *fetchT
 	c.fetcher.reporter.countFetchedBytes("log", byteCount)
 	switch {
 	case len(response.Leaves) == 0:
-		return false, fmt.Errorf("asking %s for leaves from %d on: %w", source, t.start, ErrNotHeld)
+		return false, fmt.Errorf("asking %s for leaves starting at %d: %w", source, t.start, ErrNotHeld)
 	case response.Level > uint64(t.level):
-		return false, trust.Refuse(trust.Malformed, "subtree of level %d, want at most %d", response.Level, t.level)
+		return false, trust.Refuse(trust.Malformed, "subtree level is %d, must be at most %d", response.Level, t.level)
 	}
 
 	subtree := &statuslog.Subtree{

@@ -73,15 +73,15 @@ func (c Config) withDefaults() (Config, error) {
 	addProblem := func(format string, args ...any) { problems = append(problems, fmt.Errorf(format, args...)) }
 
 	if c.Identity == nil || c.Identity.Type() != crypto.Ed25519 {
-		addProblem("identity: want an Ed25519 key")
+		addProblem("identity: must be an Ed25519 key")
 	}
 
 	if _, _, err := net.SplitHostPort(c.Listen); err != nil {
-		addProblem("listen: %q, want host:port", c.Listen)
+		addProblem("listen: invalid address %q, expected host:port", c.Listen)
 	}
 
 	if !c.LocalProvince.Valid() {
-		addProblem("own: %q is not a province code", string(c.LocalProvince))
+		addProblem("local province: %q is not a province code", string(c.LocalProvince))
 	}
 
 	if c.Registry == nil {
@@ -93,7 +93,7 @@ func (c Config) withDefaults() (Config, error) {
 	}
 
 	if c.ExchangeInterval < 0 {
-		addProblem("exchange: %v, want a positive time", c.ExchangeInterval)
+		addProblem("exchange: interval is %v, must be positive", c.ExchangeInterval)
 	}
 
 	if c.Logger == nil {

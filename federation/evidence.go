@@ -84,7 +84,7 @@ func parseSingleProof(raw []byte, province trust.Province) (evidence.Proof, erro
 	}
 
 	if len(file.Proofs) != 1 || file.Proofs[0].Province != province {
-		return evidence.Proof{}, trust.Refuse(trust.Malformed, "evidence of %d proofs, want one about %s",
+		return evidence.Proof{}, trust.Refuse(trust.Malformed, "evidence contains %d proofs, expected exactly one about %s",
 			len(file.Proofs), province)
 	}
 
@@ -98,7 +98,7 @@ func (f *fetcher) acceptProof(ctx context.Context, proof evidence.Proof) error {
 		return err
 	}
 
-	err := trust.Refuse(trust.Equivocation, "%s contradicted itself, as a proof of kind %s shows",
+	err := trust.Refuse(trust.Equivocation, "%s contradicted itself, as shown by a proof of kind %s",
 		proof.Province, proof.Kind)
 	f.log.Error("a province contradicted itself", "province", proof.Province, "kind", string(proof.Kind))
 	f.reporter.recordError(proof.Province, err)
@@ -118,7 +118,7 @@ func isRootMismatch(err error) bool {
 func (f *fetcher) proveFork(ctx context.Context, cand *candidate) error {
 	entry, state := lookupProvince(f.registry, cand.doc.Province)
 	if entry == nil || state == nil || state.Head == nil || state.Equivocation != nil || state.Head.Epoch != cand.doc.Epoch {
-		return errors.New("there is no held log to compare with")
+		return errors.New("there is no stored log to compare with")
 	}
 
 	var lastErr error

@@ -333,6 +333,6 @@ func (e *exchanger) tryExchange(ctx context.Context, province trust.Province, id
 	if err == nil {
 		e.processExchange(ctx, id, &response.Summary, response.Heads)
 	} else if ctx.Err() == nil {
-		e.log.Debug("exchanging", "province", province, "error", err)
+		e.log.Debug("exchanging heads with a peer", "province", province, "error", err)
 	}
 }

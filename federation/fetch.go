@@ -64,7 +64,7 @@ func (f *fetcher) fetchAndAccept(ctx context.Context, cand *candidate) headResul
 
 	entry, state := lookupProvince(f.registry, cand.doc.Province)
 	if entry == nil {
-		return resultOf(trust.Refuse(trust.UnknownProvince, "%s left the national list", cand.doc.Province))
+		return resultOf(trust.Refuse(trust.UnknownProvince, "%s is no longer in the national list", cand.doc.Province))
 	}
 
 	update := registry.Update{Province: entry.Code, Head: cand.doc.Raw, VerifiedHead: cand.verifiedHead}
@@ -220,7 +220,7 @@ func checkList(raw []byte, expectedDigest trust.Digest, entry *national.Province
 	}
 
 	if doc.Digest != expectedDigest {
-		return trust.Refuse(trust.DigestMismatch, "trust list %s of %s, want %s",
+		return trust.Refuse(trust.DigestMismatch, "digest mismatch: received trust list %s of %s, expected %s",
 			doc.Digest.Short(), entry.Code, expectedDigest.Short())
 	}
 
@@ -242,7 +242,7 @@ func (e *fetchError) Error() string {
 		return fmt.Sprintf("fetching the %s of %s: no peer to ask", e.dataKind, e.province)
 	}
 
-	return fmt.Sprintf("fetching the %s of %s: %d sources tried, the last: %v", e.dataKind, e.province, e.sourceCount, e.lastErr)
+	return fmt.Sprintf("fetching the %s of %s: tried %d sources, last error: %v", e.dataKind, e.province, e.sourceCount, e.lastErr)
 }
 
 // fetchLeaves completes the update with the leaves from index start onwards and has the registry
@@ -267,7 +267,7 @@ func (f *fetcher) fetchLeaves(ctx context.Context, cand *candidate, update regis
 
 	entry, state := lookupProvince(f.registry, update.Province)
 	if entry == nil {
-		return trust.Refuse(trust.UnknownProvince, "%s left the national list", update.Province)
+		return trust.Refuse(trust.UnknownProvince, "%s is no longer in the national list", update.Province)
 	}
 
 	baseLog := logToExtend(state, start)

@@ -57,7 +57,7 @@ var (
 	)
 	headLagDesc = prometheus.NewDesc(
 		"hutong_federation_head_lag",
-		"Heads between the accepted one and the highest validly signed one seen.",
+		"Number of heads between the accepted head and the highest validly signed head seen.",
 		[]string{"province"},
 		nil,
 	)
@@ -69,7 +69,7 @@ var (
 	)
 	unconfirmedDesc = prometheus.NewDesc(
 		"hutong_federation_unconfirmed_leaves",
-		"On the leader: own leaves that the province has not confirmed.",
+		"Local leaves that the province has not confirmed. Reported only by the leader.",
 		[]string{"province"},
 		nil,
 	)
@@ -81,7 +81,7 @@ var (
 	)
 	catchUpTotalDesc = prometheus.NewDesc(
 		"hutong_federation_catchup_of_leaves",
-		"Leaves that the head being accepted pins.",
+		"Leaves pinned by the head that is being accepted.",
 		[]string{"province"},
 		nil,
 	)

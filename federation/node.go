@@ -17,7 +17,7 @@ import (
 )
 
 // ErrNotHeld is returned when a peer responds that it does not have the requested data.
-var ErrNotHeld = errors.New("peer does not hold it")
+var ErrNotHeld = errors.New("the peer does not have the requested data")
 
 // A Node is the federation endpoint of one cluster member. It is safe for concurrent use.
 type Node struct {

@@ -117,7 +117,7 @@ func (o *offerer) sendOffer(stream network.Stream, list *national.Document) erro
 		}
 
 		if peerState.Sequence < lastSentSequence {
-			return fmt.Errorf("the peer holds national list %d after it received list %d", peerState.Sequence, lastSentSequence)
+			return fmt.Errorf("the peer is still at national list %d after receiving list %d", peerState.Sequence, lastSentSequence)
 		}
 
 		var lists [][]byte

@@ -25,7 +25,7 @@ func (n *Node) ServeQueries(handler func(context.Context, *query.Message) (*quer
 			}
 
 			if !n.net.AdmittedSet().IsPeerOf(caller.ID, request.Sender) {
-				return nil, trust.Refuse(trust.ForeignProvince, "query from %s, which does not list the peer",
+				return nil, trust.Refuse(trust.ForeignProvince, "the query claims to be from %s, which does not list the sending peer",
 					request.Sender)
 			}
 

@@ -124,7 +124,7 @@ func (r *receiver) receivePush(ctx context.Context, caller transport.Caller, pus
 	// delay a province by pushing its heads and stalling the fetches.
 	province := doc.Province
 	if entry, _ := lookupProvince(r.registry, province); entry != nil && !r.net.AdmittedSet().IsPeerOf(caller.ID, province) {
-		err := trust.Refuse(trust.ForeignProvince, "head of %s pushed by a peer of %s", province, caller.Province)
+		err := trust.Refuse(trust.ForeignProvince, "a head of %s cannot be pushed by a peer of %s", province, caller.Province)
 		r.reporter.recordError(caller.Province, err)
 		return resultOf(err)
 	}
@@ -285,7 +285,7 @@ func (r *receiver) checkLocalHead(cand *candidate, prev *head.Document) (isNew b
 		}
 	}
 
-	r.log.Warn("a peer holds one of this cluster's heads that the cluster lacks", "province", cand.doc.Province,
+	r.log.Warn("a peer holds one of this cluster's heads that the cluster itself does not have", "province", cand.doc.Province,
 		"epoch", cand.doc.Epoch, "sequence", cand.doc.Sequence, "peer", cand.source)
 	cand.isEvidence = true
 	return true, nil

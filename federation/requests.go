@@ -61,7 +61,7 @@ func (n *Node) fetchSubjectKeyFrom(
 
 	key, err := statuslog.ReadSubjectKey(response.Key)
 	if err != nil || key.Digest() != digest {
-		err = trust.Refuse(trust.Contradiction, "the key from peer %s does not match SM3 %s in the trust list",
+		err = trust.Refuse(trust.Contradiction, "the subject key from peer %s does not match the SM3 digest %s in the trust list",
 			id, digest.Short())
 		n.reporter.countRefusal(province, err)
 		return nil, err
@@ -74,7 +74,7 @@ func (n *Node) fetchSubjectKeyFrom(
 // returns how many that node stored durably. After an error it is safe to send all of them again.
 func (n *Node) SendUsageRecords(ctx context.Context, homeProvince trust.Province, records []wire.UsageRecord) (storedCount int, err error) {
 	if entry, _ := lookupProvince(n.cfg.Registry, homeProvince); entry == nil {
-		return 0, fmt.Errorf("sending records of use: the national list has no province %s", homeProvince)
+		return 0, fmt.Errorf("sending usage records: the national list has no province %s", homeProvince)
 	}
 
 	err = fmt.Errorf("%s has no admitted peer", homeProvince)
@@ -89,5 +89,5 @@ func (n *Node) SendUsageRecords(ctx context.Context, homeProvince trust.Province
 		}
 	}
 
-	return 0, fmt.Errorf("sending records of use to %s: %w", homeProvince, err)
+	return 0, fmt.Errorf("sending usage records to %s: %w", homeProvince, err)
 }

@@ -90,12 +90,12 @@ func (s *server) handleSubjectKey(_ context.Context, _ transport.Caller, req *wi
 func (s *server) handleUsageRecords(ctx context.Context, caller transport.Caller, req *wire.UsageRequest) (wire.Message, error) {
 	for _, record := range req.Records {
 		if record.VerifierProvince == s.localProvince || !s.net.AdmittedSet().IsPeerOf(caller.ID, record.VerifierProvince) {
-			return nil, trust.Refuse(trust.ForeignProvince, "record of use from %s, which does not list the peer",
+			return nil, trust.Refuse(trust.ForeignProvince, "the usage record claims to be from %s, which does not list the sending peer",
 				record.VerifierProvince)
 		}
 
 		if record.HomeProvince != s.localProvince {
-			return nil, trust.Refuse(trust.ForeignProvince, "record of use for %s, which this cluster does not serve",
+			return nil, trust.Refuse(trust.ForeignProvince, "the usage record is for %s, which this cluster does not serve",
 				record.HomeProvince)
 		}
 	}
