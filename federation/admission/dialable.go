@@ -14,7 +14,7 @@ import (
 func CheckDialable(location string, peers []national.Peer) error {
 	for _, p := range peers {
 		if _, err := peer.Decode(p.ID); err != nil {
-			return trust.Refuse(trust.Malformed, "%s: %.80q is not a peer id: %v", location, p.ID, err)
+			return trust.Refuse(trust.Malformed, "%s: invalid peer ID %.80q: %v", location, p.ID, err)
 		}
 
 		if len(p.Addrs) == 0 {
@@ -23,7 +23,7 @@ func CheckDialable(location string, peers []national.Peer) error {
 
 		for _, addr := range p.Addrs {
 			if problem := addressProblem(addr); problem != "" {
-				return trust.Refuse(trust.Malformed, "%s: peer %s: address %.120q: %s", location, p.ID, addr, problem)
+				return trust.Refuse(trust.Malformed, "%s: peer %s: invalid address %.120q: %s", location, p.ID, addr, problem)
 			}
 		}
 	}
@@ -40,13 +40,13 @@ func addressProblem(text string) (problem string) {
 
 	protocols := addr.Protocols()
 	if len(protocols) != 2 || protocols[1].Code != multiaddr.P_TCP {
-		return "want one such as /dns4/node.example/tcp/7201"
+		return "expected a TCP address such as /dns4/node.example/tcp/7201"
 	}
 
 	switch protocols[0].Code {
 	case multiaddr.P_IP4, multiaddr.P_IP6, multiaddr.P_DNS, multiaddr.P_DNS4, multiaddr.P_DNS6:
 	default:
-		return "want an IP address or a DNS name"
+		return "the host must be an IP address or a DNS name"
 	}
 
 	if port, err := addr.ValueForProtocol(multiaddr.P_TCP); err != nil || port == "0" {

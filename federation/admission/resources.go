@@ -62,7 +62,7 @@ func NewResources(limitLoopback bool, gateways GatewayMap, onReject func(reason 
 		rcmgr.WithConnRateLimiters(new(rate.Limiter)), // no limit
 	)
 	if err != nil {
-		return nil, fmt.Errorf("setting the limits of libp2p: %w", err)
+		return nil, fmt.Errorf("setting libp2p resource limits: %w", err)
 	}
 
 	return &Resources{
@@ -139,7 +139,7 @@ func (r *Resources) Resize(set *Set) error {
 		return func(scope network.ResourceScope) error {
 			scopeLimiter, ok := scope.(rcmgr.ResourceScopeLimiter)
 			if !ok {
-				return fmt.Errorf("setting the limits of libp2p: scope %T has no adjustable limit", scope)
+				return fmt.Errorf("setting libp2p resource limits: scope %T has no adjustable limit", scope)
 			}
 
 			scopeLimiter.SetLimit(limit)
@@ -162,7 +162,7 @@ func (r *Resources) OpenConnection(
 
 	addr, ok := ipAddrOf(endpoint)
 	if !ok {
-		return nil, fmt.Errorf("connection from %s: it has no IP address", endpoint)
+		return nil, fmt.Errorf("connection from %s: the endpoint has no IP address", endpoint)
 	}
 
 	var conn *inboundConn
