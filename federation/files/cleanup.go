@@ -46,7 +46,7 @@ func (d *Directory) RunCleanup(ctx context.Context, log *slog.Logger) error {
 		children = neededSet.parts
 		err := dirSweeper.sweep(ctx, neededSet.contains, fileRetention)
 		if err != nil && !wasFailing && ctx.Err() == nil {
-			log.Warn("old files stay in the directory", "directory", d.path, "error", err)
+			log.Warn("cannot delete old files from the directory", "directory", d.path, "error", err)
 		}
 
 		wasFailing = err != nil

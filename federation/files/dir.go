@@ -125,7 +125,7 @@ func (d *Directory) readIntact(fileName, contentName string) ([]byte, error) {
 	// A file with a different format version counts as intact. Its parser will report both versions
 	// and the remedy.
 	if err := delta.CheckFile(contentName, raw); err != nil && !trust.IsUnsupportedVersion(err) {
-		return nil, fmt.Errorf("%w: it is incomplete or damaged", ErrMissing)
+		return nil, fmt.Errorf("%w: the file is incomplete or corrupt", ErrMissing)
 	}
 
 	return raw, nil
@@ -140,7 +140,7 @@ func readRegularFile(path string, limit int) ([]byte, error) {
 	}
 
 	if !info.Mode().IsRegular() || info.Size() > int64(limit) {
-		return nil, fmt.Errorf("%w: want a regular file of at most %d bytes", ErrMissing, limit)
+		return nil, fmt.Errorf("%w: expected a regular file of at most %d bytes", ErrMissing, limit)
 	}
 
 	f, err := os.OpenFile(path, os.O_RDONLY|syscall.O_NONBLOCK, 0)

@@ -37,7 +37,7 @@ const (
 	rateLimitDelay      = 250 * time.Millisecond
 )
 
-var errStalled = errors.New("the upstream answers too slowly")
+var errStalled = errors.New("the upstream is responding too slowly")
 
 type httpSource struct {
 	baseURL, token string
@@ -86,7 +86,7 @@ func (s *httpSource) Fetch(ctx context.Context, name string) ([]byte, error) {
 			return nil, ErrMissing
 		case status == http.StatusUnauthorized || status == http.StatusForbidden:
 			return nil, fmt.Errorf(
-				"status %d: the upstream must list this address in api.allow, and also in api.followers unless it gets a token",
+				"status %d: the upstream must list this address in api.allow, and also in api.followers unless a token is sent",
 				status,
 			)
 		case status != http.StatusTooManyRequests || attempt == maxRateLimitRetries || delay.Sleep(ctx, rateLimitDelay) != nil:
@@ -143,7 +143,7 @@ func (s *httpSource) get(ctx context.Context, name delta.Name) (raw []byte, stat
 		stallTimer.Reset(stallTimeout)
 	}
 
-	return nil, 0, fmt.Errorf("%w: more than %d bytes", errCorrupt, name.MaxBytes())
+	return nil, 0, fmt.Errorf("%w: size exceeds %d bytes", errCorrupt, name.MaxBytes())
 }
 
 // ServeHTTP serves the file that the last element of the path names, to anybody.

@@ -204,7 +204,7 @@ func (j *job) fetchProof(ctx context.Context, storedState *registry.Province) (*
 	}
 
 	if len(file.Proofs) != 1 || file.Proofs[0].Province != j.province {
-		return nil, trust.Refuse(trust.Malformed, "evidence of %d proofs, want one about %s", len(file.Proofs), j.province)
+		return nil, trust.Refuse(trust.Malformed, "evidence contains %d proofs, expected exactly one about %s", len(file.Proofs), j.province)
 	}
 
 	return &file.Proofs[0], nil

@@ -60,7 +60,7 @@ func (j *job) extendLog(ctx context.Context, remote *remoteLog, prefix registry.
 		}
 
 		if prefixTree.Root() != prefix.Root {
-			return trust.Refuse(trust.RootMismatch, "the log that head %d pins does not start with the %d held leaves",
+			return trust.Refuse(trust.RootMismatch, "the log that head %d pins does not start with the %d stored leaves",
 				j.head.Sequence, prefix.Size)
 		}
 	}
@@ -184,7 +184,7 @@ func (j *job) proveFork(ctx context.Context, remote *remoteLog, storedState *reg
 		return err
 	}
 
-	return trust.Refuse(trust.Equivocation, "two logs differ in leaf %d", fork.Index)
+	return trust.Refuse(trust.Equivocation, "the two logs differ at leaf %d", fork.Index)
 }
 
 // A remoteLog reads the log that a head pins from the subtrees of a source. Everything it returns

@@ -28,7 +28,7 @@ const (
 )
 
 // errSourceSlow ends the turn of a source.
-var errSourceSlow = errors.New("another upstream gets its turn")
+var errSourceSlow = errors.New("the upstream is too slow; trying another upstream")
 
 // A step is the entry of a province in one manifest, or in several that follow each other. It is
 // immutable.
@@ -223,7 +223,7 @@ func (p *provinceSync) tryOffer(ctx context.Context, o *offer, hasAlternative bo
 		return
 	case o.recordFailure(fmt.Errorf("%s: %w", p.province, err), j.startedAt, p.cfg.Clock()) && j.storedState() != nil:
 		// Log only for known provinces, because a source can invent others.
-		p.cfg.Logger.Warn("the data of a province is not accepted",
+		p.cfg.Logger.Warn("cannot accept the data of a province",
 			"upstream", o.upstream.source.String(), "province", p.province, "error", err)
 	}
 

@@ -254,7 +254,7 @@ func (p *Publisher) setScanErr(err error) {
 	defer p.mu.Unlock()
 
 	if err != nil && p.scanErr == nil {
-		p.cfg.Logger.Warn("no new files are published", "error", err)
+		p.cfg.Logger.Warn("cannot publish new files", "error", err)
 	}
 
 	p.scanErr = err

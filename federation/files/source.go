@@ -54,7 +54,7 @@ var ErrMissing = errors.New("the file is missing")
 
 // errCorrupt is returned when a file's content does not match its name. It is not a refusal,
 // because it says nothing about a province.
-var errCorrupt = errors.New("the file is damaged")
+var errCorrupt = errors.New("the file is corrupt")
 
 // fetchAndParse fetches a file and parses it with parse.
 func fetchAndParse[T any](ctx context.Context, source Source, name string, parse func([]byte) (T, error)) (result T, err error) {

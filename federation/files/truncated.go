@@ -71,7 +71,7 @@ func (j *job) importTruncated(ctx context.Context, storedState *registry.Provinc
 	case !ok || (isUnchanged && (isBehind || lastReport.prevDocuments == nil)):
 		return nil
 	case len(j.TruncatedDocuments) > 0 && storedState.Entry.Epoch == 1 && !storedState.Entry.InCompromisedEpoch():
-		return trust.Refuse(trust.Malformed, "truncated events in the first epoch")
+		return trust.Refuse(trust.Malformed, "a province cannot have truncated events in its first epoch")
 	}
 
 	if j.truncationReports == nil {
@@ -114,7 +114,7 @@ func (j *job) importTruncated(ctx context.Context, storedState *registry.Provinc
 
 		report.documents = append(report.documents, document)
 		if otherReportBytes+totalBytes(report.documents) > maxTruncatedBytes {
-			return trust.Refuse(trust.TooLarge, "the upstream reports truncated events of more than %d bytes",
+			return trust.Refuse(trust.TooLarge, "the truncated events that the upstream reports exceed %d bytes",
 				maxTruncatedBytes)
 		}
 	}

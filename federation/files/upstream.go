@@ -193,7 +193,7 @@ func (u *upstream) addOffers(manifest *delta.Manifest) error {
 		o := u.offers[entry.Code]
 		if o == nil {
 			if len(u.offers) == national.MaxProvinces {
-				return fmt.Errorf("reading %s: more than %d provinces", manifest.Name(), national.MaxProvinces)
+				return fmt.Errorf("reading %s: the source offers more than %d provinces", manifest.Name(), national.MaxProvinces)
 			}
 
 			o = &offer{upstream: u, provinceSync: u.provinceSyncFor(entry.Code)}
@@ -233,7 +233,7 @@ func (u *upstream) recordReadResult(hasAdvanced bool, err error) {
 
 	if err != nil {
 		if u.readRetry.recordFailure(err, time.Now(), now) {
-			u.cfg.Logger.Warn("an upstream cannot be read", "upstream", u.source.String(), "error", err)
+			u.cfg.Logger.Warn("cannot read from an upstream", "upstream", u.source.String(), "error", err)
 		}
 
 		u.updateSyncStatus()
@@ -263,7 +263,7 @@ func (u *upstream) tryAcceptNational(ctx context.Context) {
 		u.pendingNational = nil
 		u.nationalRetry = retryState{}
 	} else if ctx.Err() == nil && u.nationalRetry.recordFailure(err, startedAt, u.cfg.Clock()) {
-		u.cfg.Logger.Warn("the national lists of an upstream are not accepted",
+		u.cfg.Logger.Warn("cannot accept the national lists of an upstream",
 			"upstream", u.source.String(), "error", err)
 	}
 }
@@ -310,7 +310,7 @@ func (u *upstream) firstMissingList(chain *delta.NationalChain) (int, error) {
 
 		return 0, trust.Refuse(
 			trust.NotPinned,
-			"none of the upstream's national lists %d to %d has digest %s: it belongs to another federation, "+
+			"none of the upstream's national lists %d to %d has digest %s: the upstream belongs to a different federation, "+
 				"or it started after that list",
 			chain.FirstSequence,
 			chain.FirstSequence+uint64(len(chain.Lists))-1,

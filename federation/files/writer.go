@@ -114,9 +114,9 @@ func (w *Writer) Run(ctx context.Context) error {
 		}
 
 		if err != nil && !wasFailing {
-			w.cfg.Logger.Warn("the directory gets no new files", "directory", w.cfg.Dir, "error", err)
+			w.cfg.Logger.Warn("cannot write new files to the directory", "directory", w.cfg.Dir, "error", err)
 		} else if err == nil && wasFailing {
-			w.cfg.Logger.Info("the directory gets new files again", "directory", w.cfg.Dir)
+			w.cfg.Logger.Info("new files are being written to the directory again", "directory", w.cfg.Dir)
 		}
 
 		wasFailing = err != nil
