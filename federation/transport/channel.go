@@ -17,7 +17,7 @@ import (
 	"github.com/hutong-project/hutong/trust"
 )
 
-const tlcpMismatchRemedy = "either both nodes have federation in tlcp.connections (or a gateway) or neither; see docs/operate/assessment.md"
+const tlcpMismatchRemedy = "either both nodes or neither must have federation in tlcp.connections (or use a gateway); see docs/operate/assessment.md"
 
 // A channelUpgrader puts the Channel between TCP and libp2p's upgrader, and thus outside Noise.
 type channelUpgrader struct {
@@ -145,7 +145,7 @@ func (g channelGater) InterceptSecured(dir network.Direction, id peer.ID, conn n
 		c.province = "" // no list ties the peer to the certificates
 	} else if !admittedSet.DialSetFor(id).IsInCluster(id, c.province) {
 		g.cfg.OnReject(admission.ReasonTLCP)
-		g.cfg.Logger.Warn("a peer showed the TLCP certificates of another province",
+		g.cfg.Logger.Warn("a peer presented the TLCP certificates of a different province",
 			"peer", id, "certified", string(c.province))
 		return false
 	}
@@ -172,7 +172,7 @@ func (c *bareConn) Read(b []byte) (int, error) {
 	if missing := len(alert) - len(c.firstBytes); missing > 0 {
 		c.firstBytes = append(c.firstBytes, b[:min(n, missing)]...)
 		if s := string(c.firstBytes); s == alert || s == handshake {
-			c.log.Warn("a peer speaks TLCP, but tlcp.connections of this node lacks federation",
+			c.log.Warn("a peer uses TLCP, but this node's tlcp.connections does not include federation",
 				"address", c.RemoteAddr().String(), "remedy", tlcpMismatchRemedy)
 		}
 	}

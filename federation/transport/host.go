@@ -35,7 +35,7 @@ const DialTimeout = 5 * time.Second
 // yamux and TCP.
 var wireBytesDesc = prometheus.NewDesc(
 	"hutong_federation_wire_bytes_total",
-	"Bytes that streams with peers carried, by direction.",
+	"Bytes transferred on streams with peers, by direction.",
 	[]string{"direction"},
 	nil,
 )

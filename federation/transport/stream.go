@@ -21,11 +21,11 @@ import (
 // ErrHandshakeFailed is returned when a peer accepts a TCP connection but the security handshake
 // fails.
 var ErrHandshakeFailed = errors.New(
-	"the peer listens but the handshake fails: only one side may speak TLCP, or it rejects this node",
+	"the peer is listening but the handshake failed: either only one side uses TLCP, or the peer rejects this node",
 )
 
 // ErrNoStream is returned when a stream cannot be opened. The peer has then received nothing.
-var ErrNoStream = errors.New("no stream")
+var ErrNoStream = errors.New("cannot open a stream")
 
 // handshakeFailureText is libp2p's error message for a failed handshake, for which libp2p has no
 // sentinel error.
