@@ -73,7 +73,7 @@ func (r *LogRequest) validate() error {
 	if r.Level > MaxLevel || r.Index >= r.Size>>r.Level {
 		return trust.Refuse(
 			trust.Malformed,
-			"subtree %d of level %d in a log of %d leaves, want one within, of level %d at most",
+			"invalid subtree %d of level %d in a log of %d leaves: must lie within the log and have a level of at most %d",
 			r.Index, r.Level, r.Size, MaxLevel,
 		)
 	}
@@ -97,7 +97,7 @@ func (*LogResponse) maxSize() int {
 func (r *LogResponse) validate() error {
 	if len(r.Leaves) == 0 {
 		if r.Level != 0 || len(r.Path) != 0 {
-			return trust.Refuse(trust.Malformed, "response without leaves has level %d and a path of %d hashes",
+			return trust.Refuse(trust.Malformed, "a response without leaves must be empty, but has level %d and a path of %d hashes",
 				r.Level, len(r.Path))
 		}
 
@@ -105,11 +105,11 @@ func (r *LogResponse) validate() error {
 	}
 
 	if r.Level > MaxLevel || len(r.Leaves) != 1<<r.Level {
-		return trust.Refuse(trust.Malformed, "%d leaves in a subtree of level %d", len(r.Leaves), r.Level)
+		return trust.Refuse(trust.Malformed, "leaf count %d does not match subtree level %d", len(r.Leaves), r.Level)
 	}
 
 	if len(r.Path) > maxPathLen {
-		return trust.Refuse(trust.Malformed, "path of %d hashes, want at most %d", len(r.Path), maxPathLen)
+		return trust.Refuse(trust.Malformed, "inclusion path has %d hashes, must have at most %d", len(r.Path), maxPathLen)
 	}
 
 	return checkItemSizes("leaf", r.Leaves, maxLeafBytes)
@@ -157,7 +157,7 @@ func (*SubjectKeyRequest) maxSize() int { return 64 }
 
 func (r *SubjectKeyRequest) validate() error {
 	if r.Digest.IsZero() {
-		return trust.Refuse(trust.Malformed, "digest of a subject key is all zero")
+		return trust.Refuse(trust.Malformed, "subject key digest must not be all zeros")
 	}
 
 	return checkProvince(r.Province)
@@ -174,7 +174,7 @@ func (*SubjectKeyResponse) maxSize() int { return 64 }
 
 func (r *SubjectKeyResponse) validate() error {
 	if n := len(r.Key); n != 0 && n != statuslog.SubjectKeySize {
-		return trust.Refuse(trust.Malformed, "subject key of %d bytes, want %d", n, statuslog.SubjectKeySize)
+		return trust.Refuse(trust.Malformed, "subject key is %d bytes, must be %d", n, statuslog.SubjectKeySize)
 	}
 
 	return nil

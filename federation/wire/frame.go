@@ -75,7 +75,7 @@ func encode(msg Message) ([]byte, error) {
 	}
 
 	if len(body) > msg.maxSize() {
-		return nil, trust.Refuse(trust.TooLarge, "message of %d bytes, want at most %d", len(body), msg.maxSize())
+		return nil, trust.Refuse(trust.TooLarge, "message is %d bytes, must be at most %d", len(body), msg.maxSize())
 	}
 
 	return body, nil
@@ -84,7 +84,7 @@ func encode(msg Message) ([]byte, error) {
 // decode decodes body into the zero message msg. It accepts only the deterministic encoding.
 func decode(body []byte, msg Message) error {
 	if len(body) > msg.maxSize() {
-		return trust.Refuse(trust.TooLarge, "message of %d bytes, want at most %d", len(body), msg.maxSize())
+		return trust.Refuse(trust.TooLarge, "message is %d bytes, must be at most %d", len(body), msg.maxSize())
 	}
 
 	if err := decMode.Unmarshal(body, msg); err != nil {
@@ -151,7 +151,7 @@ func Read(r io.Reader, scope Scope, msg Message) error {
 
 	size := int64(binary.BigEndian.Uint32(prefix[:]))
 	if size == 0 || size > int64(msg.maxSize()) {
-		return trust.Refuse(trust.TooLarge, "frame of %d bytes, want 1 to %d", size, msg.maxSize())
+		return trust.Refuse(trust.TooLarge, "frame is %d bytes, must be between 1 and %d", size, msg.maxSize())
 	}
 
 	if err := ReserveMemory(scope, frameCopies*int(size)); err != nil {

@@ -34,7 +34,7 @@ func (*Push) maxSize() int { return head.MaxBytes + MaxAttachedBytes + MaxElemen
 
 func (p *Push) validate() error {
 	if len(p.Head) == 0 || len(p.Head) > head.MaxBytes {
-		return trust.Refuse(trust.TooLarge, "pushed head of %d bytes, want 1 to %d", len(p.Head), head.MaxBytes)
+		return trust.Refuse(trust.TooLarge, "pushed head is %d bytes, must be between 1 and %d", len(p.Head), head.MaxBytes)
 	}
 
 	attachedBytes := len(p.List)
@@ -47,7 +47,7 @@ func (p *Push) validate() error {
 	}
 
 	if attachedBytes > MaxAttachedBytes {
-		return trust.Refuse(trust.TooLarge, "pushed list and leaves of %d bytes, want at most %d", attachedBytes, MaxAttachedBytes)
+		return trust.Refuse(trust.TooLarge, "pushed trust list and leaves total %d bytes, must be at most %d", attachedBytes, MaxAttachedBytes)
 	}
 
 	return checkIntegers(p.From)
@@ -65,7 +65,7 @@ func (*PushResponse) maxSize() int { return cborOverhead }
 
 func (r *PushResponse) validate() error {
 	if r.Outcome < OutcomeAccepted || r.Outcome > OutcomeRetry {
-		return trust.Refuse(trust.Malformed, "push outcome %d, want 1 to 4", r.Outcome)
+		return trust.Refuse(trust.Malformed, "invalid push outcome %d, must be between 1 and 4", r.Outcome)
 	}
 
 	return checkReason(r.Code, r.Detail)
@@ -99,11 +99,11 @@ func (*Summary) maxSize() int { return MaxProvinces*128 + cborOverhead }
 
 func (s *Summary) validate() error {
 	if len(s.Rivals) > MaxRivals {
-		return trust.Refuse(trust.TooLarge, "summary of %d forks, want at most %d", len(s.Rivals), MaxRivals)
+		return trust.Refuse(trust.TooLarge, "summary has %d forks, must have at most %d", len(s.Rivals), MaxRivals)
 	}
 
 	if len(s.Provinces) > MaxProvinces {
-		return trust.Refuse(trust.TooLarge, "summary of %d provinces, want at most %d", len(s.Provinces), MaxProvinces)
+		return trust.Refuse(trust.TooLarge, "summary has %d provinces, must have at most %d", len(s.Provinces), MaxProvinces)
 	}
 
 	for i, p := range s.Provinces {
@@ -166,13 +166,13 @@ func (r *ExchangeRest) validate() error { return checkHeads(r.Heads) }
 
 func checkReason(code, detail string) error {
 	if len(code) > maxCodeBytes || len(detail) > MaxDetailBytes {
-		return trust.Refuse(trust.TooLarge, "reason of %d and %d bytes, want at most %d and %d",
+		return trust.Refuse(trust.TooLarge, "refusal code and detail are %d and %d bytes, must be at most %d and %d",
 			len(code), len(detail), maxCodeBytes, MaxDetailBytes)
 	}
 
 	for _, c := range []byte(code) {
 		if c != '-' && (c < 'a' || c > 'z') {
-			return trust.Refuse(trust.Malformed, "code %.40q, want lowercase letters and hyphens", code)
+			return trust.Refuse(trust.Malformed, "invalid refusal code %.40q: must contain only lowercase letters and hyphens", code)
 		}
 	}
 
@@ -181,7 +181,7 @@ func checkReason(code, detail string) error {
 
 func checkHeads(heads [][]byte) error {
 	if len(heads) > MaxProvinces {
-		return trust.Refuse(trust.TooLarge, "%d heads, want at most %d", len(heads), MaxProvinces)
+		return trust.Refuse(trust.TooLarge, "message has %d heads, must have at most %d", len(heads), MaxProvinces)
 	}
 
 	return checkItemSizes("head", heads, head.MaxBytes)

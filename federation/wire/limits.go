@@ -29,7 +29,7 @@ const (
 
 func checkIntegers(numbers ...uint64) error {
 	if largest := slices.Max(numbers); largest > maxInteger {
-		return trust.Refuse(trust.Malformed, "number %d, want at most 2^53 − 1", largest)
+		return trust.Refuse(trust.Malformed, "number %d is too large, must be at most 2^53 − 1", largest)
 	}
 
 	return nil
@@ -46,7 +46,7 @@ func checkProvince(province trust.Province) error {
 func checkItemSizes(itemName string, items [][]byte, maxBytes int) error {
 	for _, item := range items {
 		if len(item) == 0 || len(item) > maxBytes {
-			return trust.Refuse(trust.TooLarge, "%s of %d bytes, want 1 to %d", itemName, len(item), maxBytes)
+			return trust.Refuse(trust.TooLarge, "%s is %d bytes, must be between 1 and %d", itemName, len(item), maxBytes)
 		}
 	}
 

@@ -51,12 +51,12 @@ func (p Protocol) CheckPeerVersion(peerProtocols []protocol.ID) error {
 	switch {
 	case peerVersion > localVersion:
 		return fmt.Errorf(
-			"the peer serves only version %d of this protocol, and this node version %d; install a newer release",
+			"the peer serves only version %d of this protocol, but this node uses version %d; install a newer release",
 			peerVersion, localVersion,
 		)
 	case peerVersion > 0 && peerVersion < localVersion:
 		return fmt.Errorf(
-			"the peer serves only version %d of this protocol, and this node version %d; it runs 1.0.0-rc.1, whose revocations this release would miss; found the federation anew with one release",
+			"the peer serves only version %d of this protocol, but this node uses version %d; the peer runs 1.0.0-rc.1, whose revocations this release would miss; set up the federation again with a single release",
 			peerVersion,
 			localVersion,
 		)

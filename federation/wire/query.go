@@ -33,7 +33,7 @@ func (r *QueryResponse) validate() error {
 	}
 
 	if len(r.Answer) > 0 || !characters.ConsistsOf(string(r.Refusal), characters.Lower+"-", maxCodeBytes) {
-		return trust.Refuse(trust.Malformed, "want either an answer or the code of a refusal")
+		return trust.Refuse(trust.Malformed, "a query response must contain either an answer or a valid refusal code")
 	}
 
 	return nil

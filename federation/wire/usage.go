@@ -77,32 +77,32 @@ func (p UsagePosition) Compare(q UsagePosition) int { return bytes.Compare(p[:],
 // Validate returns a refusal if u is malformed.
 func (u *UsageRecord) Validate() error {
 	if u.Time <= 0 || u.Time > maxInteger {
-		return trust.Refuse(trust.Malformed, "record of use at time %d", int64(u.Time))
+		return trust.Refuse(trust.Malformed, "usage record has an invalid time %d", int64(u.Time))
 	}
 
 	if u.Result < UsageValid || u.Result > UsageIndeterminate {
-		return trust.Refuse(trust.Malformed, "result %d of a record of use, want 1 to 3", u.Result)
+		return trust.Refuse(trust.Malformed, "usage record has an invalid result %d, must be between 1 and 3", u.Result)
 	}
 
 	if u.Authority == "" || len(u.Authority) > maxAuthorityBytes || len(u.Requester) > maxAuthorityBytes || u.Subject.IsZero() {
 		return trust.Refuse(
 			trust.Malformed,
-			"record of use without an authority or a subject, or with codes of over %d bytes",
+			"usage record is missing its authority or subject, or has an authority code that exceeds %d bytes",
 			maxAuthorityBytes,
 		)
 	}
 
 	if len(u.Reasons) > MaxUsageReasons {
-		return trust.Refuse(trust.TooLarge, "record of use with %d reasons, want at most %d",
+		return trust.Refuse(trust.TooLarge, "usage record has %d reasons, must have at most %d",
 			len(u.Reasons), MaxUsageReasons)
 	}
 
 	if len(u.Matter) > MaxUsageTextBytes || len(u.Case) > MaxUsageTextBytes {
-		return trust.Refuse(trust.TooLarge, "record of use with a matter or case of over %d bytes", MaxUsageTextBytes)
+		return trust.Refuse(trust.TooLarge, "the matter or case of a usage record exceeds %d bytes", MaxUsageTextBytes)
 	}
 
 	if len(u.Purpose) > maxPurposeBytes {
-		return trust.Refuse(trust.TooLarge, "record of use with a purpose of over %d bytes", maxPurposeBytes)
+		return trust.Refuse(trust.TooLarge, "the purpose of a usage record exceeds %d bytes", maxPurposeBytes)
 	}
 
 	for _, code := range u.Reasons {
@@ -127,7 +127,7 @@ func checkUsageReason(code string) error {
 	if !ok {
 		return trust.Refuse(
 			trust.Malformed,
-			"reason of a record of use: want 1 to %d lowercase letters, digits and hyphens",
+			"invalid reason in a usage record: must be 1 to %d lowercase letters, digits and hyphens",
 			maxCodeBytes,
 		)
 	}
@@ -138,7 +138,7 @@ func checkUsageReason(code string) error {
 // ValidateUsageRecords returns an error if there are too many records or one is malformed.
 func ValidateUsageRecords(records []UsageRecord) error {
 	if len(records) > MaxUsageRecords {
-		return trust.Refuse(trust.TooLarge, "%d records of use, want at most %d", len(records), MaxUsageRecords)
+		return trust.Refuse(trust.TooLarge, "too many usage records: got %d, must be at most %d", len(records), MaxUsageRecords)
 	}
 
 	for i := range records {
@@ -164,15 +164,15 @@ type UsageQuery struct {
 // Validate returns an error if q is malformed or exceeds a limit.
 func (q *UsageQuery) Validate() error {
 	if n := len(q.Subjects); n == 0 || n > maxSubjects {
-		return trust.Refuse(trust.Malformed, "query for %d subjects, want 1 to %d", n, maxSubjects)
+		return trust.Refuse(trust.Malformed, "usage query has %d subjects, must have between 1 and %d", n, maxSubjects)
 	}
 
 	if q.Limit == 0 || q.Limit > MaxUsageRecords {
-		return trust.Refuse(trust.Malformed, "query for %d records of use, want 1 to %d", q.Limit, MaxUsageRecords)
+		return trust.Refuse(trust.Malformed, "usage query limit is %d, must be between 1 and %d", q.Limit, MaxUsageRecords)
 	}
 
 	if q.StartTime < 0 || q.StartTime > maxInteger || len(q.Authority) > maxAuthorityBytes {
-		return trust.Refuse(trust.Malformed, "query for records of use from time %d, with an authority of %d bytes",
+		return trust.Refuse(trust.Malformed, "usage query has an invalid start time (%d) or authority length (%d bytes)",
 			int64(q.StartTime), len(q.Authority))
 	}
 
@@ -189,7 +189,7 @@ func (*UsageRequest) maxSize() int { return MaxUsageRecords*maxUsageRecordBytes 
 
 func (r *UsageRequest) validate() error {
 	if len(r.Records) == 0 {
-		return trust.Refuse(trust.Malformed, "no records of use")
+		return trust.Refuse(trust.Malformed, "request contains no usage records")
 	}
 
 	return ValidateUsageRecords(r.Records)
@@ -205,7 +205,7 @@ func (*UsageResponse) maxSize() int { return 64 }
 
 func (r *UsageResponse) validate() error {
 	if r.StoredCount > MaxUsageRecords {
-		return trust.Refuse(trust.Malformed, "%d records kept, want at most %d", r.StoredCount, MaxUsageRecords)
+		return trust.Refuse(trust.Malformed, "stored record count is %d, must be at most %d", r.StoredCount, MaxUsageRecords)
 	}
 
 	return nil
