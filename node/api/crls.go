@@ -48,7 +48,7 @@ func (c *CRLPartition) CoverageGap() (symptom, remedy phrase.Text, ok bool) {
 		return symptom, remedy, false
 	case slices.ContainsFunc(c.Addresses, func(a CRLAddress) bool { return a.Error != "" }):
 		remedy = phrase.New(
-			"Mend the address that fails, then run `hutong cluster fetch-crls`. Another address does not replace it (docs/operate/enrol.md).",
+			"Fix the failing address, then run `hutong cluster fetch-crls`. A different address is not a substitute for it (docs/operate/enrol.md).",
 		)
 	case len(c.Unlisted) > 0:
 		remedy = phrase.New(
@@ -62,7 +62,7 @@ func (c *CRLPartition) CoverageGap() (symptom, remedy phrase.Text, ok bool) {
 	}
 
 	return phrase.New(
-		"a delta CRL or a further distribution point of anchor %s is not read, so revocations since %s may be missing",
+		"a delta CRL or an additional distribution point of anchor %s is not being read, so revocations since %s may be missing",
 		c.Anchors[0], c.ThisUpdate,
 	), remedy, true
 }

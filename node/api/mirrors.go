@@ -92,13 +92,13 @@ func (m AdmittedMirror) Problem() string {
 	case m.Health == MirrorSilent:
 		return fmt.Sprintf("mirror %s has been silent since %s", m.Name, m.LastContact)
 	case m.Lacking > 0:
-		return fmt.Sprintf("mirror %s has no data of %d provinces", m.Name, m.Lacking)
+		return fmt.Sprintf("mirror %s has no data for %d provinces", m.Name, m.Lacking)
 	case m.Health == MirrorBehind:
 		return fmt.Sprintf("mirror %s lags by %d seconds", m.Name, m.LagSeconds)
 	case m.WaitingSeconds > maxWaitingSeconds:
-		return fmt.Sprintf("records of use have waited at mirror %s for %d seconds", m.Name, m.WaitingSeconds)
+		return fmt.Sprintf("usage records have been waiting at mirror %s for %d seconds", m.Name, m.WaitingSeconds)
 	case m.RecordsLost > 0:
-		return fmt.Sprintf("mirror %s has lost %d records of use since it started", m.Name, m.RecordsLost)
+		return fmt.Sprintf("mirror %s has lost %d usage records since it started", m.Name, m.RecordsLost)
 	}
 
 	return ""

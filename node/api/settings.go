@@ -58,7 +58,7 @@ type SettingsState struct {
 // RestoredAccessWarning returns the warning for a restore in which no copy of the province settings
 // survived.
 func RestoredAccessWarning(backupTime trust.Time) string {
-	return fmt.Sprintf("access is that of the backup of %s, so tokens that were removed later may work again", backupTime)
+	return fmt.Sprintf("access entries were restored from the backup of %s, so tokens that were removed later may work again", backupTime)
 }
 
 // MismatchWarnings describes the peers whose settings are known to differ from those of the node.
@@ -69,13 +69,13 @@ func (s *SettingsState) MismatchWarnings() (warnings []string) {
 		case peer.Has.Number != s.InForce.Number:
 			warnings = append(
 				warnings,
-				fmt.Sprintf("%s has province settings %d, and this node has %d",
+				fmt.Sprintf("%s has province settings %d, but this node has %d",
 					peer.Name, peer.Has.Number, s.InForce.Number),
 			)
 		default:
 			warnings = append(
 				warnings,
-				fmt.Sprintf("%s and this node have different access or settings under number %d", peer.Name, peer.Has.Number),
+				fmt.Sprintf("%s and this node have different access entries or settings under the same number %d", peer.Name, peer.Has.Number),
 			)
 		}
 	}

@@ -150,7 +150,7 @@ func ParseSignature(r *http.Request) (*Signature, error) {
 	if match == nil || match[1] != componentList(r) {
 		return nil, trust.BadField(
 			SignatureInputHeader,
-			"want the components and parameters of docs/formats/signed-request.md, in that order",
+			"must list the components and parameters specified in docs/formats/signed-request.md, in that order",
 		)
 	}
 
@@ -160,7 +160,7 @@ func ParseSignature(r *http.Request) (*Signature, error) {
 	text := strings.Join(r.Header.Values(SignatureHeader), ",")
 	s.Value, _ = base64.StdEncoding.DecodeString(strings.Trim(strings.TrimPrefix(text, signatureLabel), ":"))
 	if len(s.Value) != 64 || text != signatureLabel+encodeByteSequence(s.Value) {
-		return nil, trust.BadField(SignatureHeader, "want r and s in 64 bytes")
+		return nil, trust.BadField(SignatureHeader, "must contain r and s in 64 bytes")
 	}
 
 	return s, nil

@@ -12,12 +12,12 @@ func (p *ProvinceState) IsAdmitted() bool { return p.Status == string(national.A
 // SuspensionText says since when and why a province is suspended or withdrawn. Call it only if the
 // province is not admitted.
 func (p *ProvinceState) SuspensionText() phrase.Text {
-	text := phrase.New("%s is suspended since %s", p.Province, p.StatusSince)
+	text := phrase.New("%s has been suspended since %s", p.Province, p.StatusSince)
 	switch {
 	case p.Status == string(national.Withdrawn):
-		text = phrase.New("%s is withdrawn since %s", p.Province, p.StatusSince)
+		text = phrase.New("%s has been withdrawn since %s", p.Province, p.StatusSince)
 	case p.Compromised:
-		text = phrase.New("%s is suspended since %s because its keys were stolen", p.Province, p.StatusSince)
+		text = phrase.New("%s has been suspended since %s because its keys were stolen", p.Province, p.StatusSince)
 	}
 
 	if p.StatusReason == "" {
