@@ -34,12 +34,12 @@ func parseAddresses(text string) (endpoints []*endpoint, _ error) {
 		baseURL, isMirror := strings.CutPrefix(strings.TrimSpace(part), MirrorPrefix)
 		u, err := url.Parse(baseURL)
 		if err != nil || u.Host == "" || (u.Scheme != "http" && u.Scheme != "https") {
-			return nil, fmt.Errorf("reading a node's address: %.80q, want https://host:port or http://host:port", part)
+			return nil, fmt.Errorf("invalid node address %.80q: expected https://host:port or http://host:port", part)
 		}
 
 		ep := &endpoint{baseURL: strings.TrimRight(baseURL, "/"), scheme: u.Scheme, configured: true, untrusted: isMirror}
 		if len(endpoints) > 0 && ep.scheme != endpoints[0].scheme {
-			return nil, fmt.Errorf("reading a node's address: %.80q, want https in all addresses or in none", part)
+			return nil, fmt.Errorf("invalid node address %.80q: either all addresses or none must use https", part)
 		}
 
 		if duplicate := findEndpoint(endpoints, ep.baseURL); duplicate != nil {
@@ -81,7 +81,7 @@ func parseAllowlist(entries []string) (list allowlist, _ error) {
 		} else if name := strings.ToLower(entry); domainNamePattern.MatchString(name) {
 			list.domains = append(list.domains, name)
 		} else {
-			return list, fmt.Errorf("reading where to discover addresses: %.80q, want a domain, an IP address or a range",
+			return list, fmt.Errorf("invalid discovery entry %.80q: expected a domain, an IP address or an IP range",
 				entry)
 		}
 	}

@@ -47,7 +47,7 @@ func (c *Client) FileHistory(ctx context.Context, token string, file []byte) (ap
 // wrong-number. A retry therefore never logs the changes twice.
 func (c *Client) PushNumbered(ctx context.Context, token string, events api.Events) (api.Receipt, error) {
 	if events.Number == 0 {
-		return api.Receipt{}, errors.New("pushing events: the batch number is 0")
+		return api.Receipt{}, errors.New("pushing events: the batch number must not be 0")
 	}
 
 	return call[api.Receipt](ctx, c, request{path: "/v1/status-batches", token: token, jsonBody: events, retry: retryIdempotent})

@@ -113,7 +113,7 @@ func New(addresses string, cfg Config) (*Client, error) {
 	}
 
 	if cfg.Region != "" && !regionCodePattern.MatchString(cfg.Region) {
-		return nil, fmt.Errorf("reading the region: %.20q, want six digits such as 330100", cfg.Region)
+		return nil, fmt.Errorf("invalid region %.20q: must be six digits, such as 330100", cfg.Region)
 	}
 
 	if cfg.HTTP == nil {
@@ -213,7 +213,7 @@ func callVerify[T any](
 	qualityOf func(*T) quality,
 ) (*T, error) {
 	if len(verifyReq.Credential) > api.MaxFileBytes {
-		return new(T), trust.Refuse(trust.TooLarge, "the file has %d bytes, and a node takes at most %d",
+		return new(T), trust.Refuse(trust.TooLarge, "the file is %d bytes, but a node accepts at most %d",
 			len(verifyReq.Credential), api.MaxFileBytes)
 	}
 

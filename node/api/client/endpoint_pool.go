@@ -14,7 +14,7 @@ import (
 )
 
 // ErrNoNode is returned when a call needs a node and all addresses are mirrors. Nothing was sent.
-var ErrNoNode = errors.New("this call needs a node, and found only mirrors")
+var ErrNoNode = errors.New("this call requires a node, but only mirrors were found")
 
 // The timings of an endpointPool, as multiples of Config.ProbeTimeout.
 const (

@@ -44,12 +44,12 @@ func retryPolicyForKey(key string) retryPolicy {
 var (
 	// errMissingData is returned by an attempt that has a response, but one that an address with
 	// better data might improve.
-	errMissingData = errors.New("the address lacks data")
+	errMissingData = errors.New("the server is missing data")
 	// errNotFresh is errMissingData for a response that decides the question, but from an address
 	// that may have missed a change.
-	errNotFresh     = fmt.Errorf("%w: it is not fresh", errMissingData)
+	errNotFresh     = fmt.Errorf("%w: its data is not fresh", errMissingData)
 	errUnresponsive = errors.New("no response, not even to a probe")
-	errSlow         = errors.New("no response within half of the call's time")
+	errSlow         = errors.New("no response within half of the call's timeout")
 )
 
 // noEffectCodes lists the problem codes that mean that the request had no effect, and that another

@@ -92,7 +92,7 @@ func addAuthHeaders(c *Client, ep *endpoint, req *http.Request, r request) error
 // once, within api.SignatureWindowSeconds seconds. It needs a signer.
 func ConsoleCode(ctx context.Context, c *Client) (string, error) {
 	if c.signerFor(ctx) == nil {
-		return "", errors.New("a sign-in code needs a log-in certificate; pass --login")
+		return "", errors.New("a sign-in code requires a login certificate; pass --login")
 	}
 
 	ep := c.pool.primary()

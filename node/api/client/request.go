@@ -204,7 +204,7 @@ func openOnce(ctx context.Context, c *Client, ep *endpoint, r request) (io.ReadC
 	var problem api.Problem
 	if err := strictjson.UnmarshalResponse(body, &problem); err != nil {
 		if resp.StatusCode >= http.StatusBadGateway && resp.StatusCode <= http.StatusGatewayTimeout {
-			return nil, fmt.Errorf("calling %s: a proxy responds, but cannot reach the node: status %d",
+			return nil, fmt.Errorf("calling %s: a proxy responded but cannot reach the node: status %d",
 				ep.baseURL, resp.StatusCode)
 		}
 
@@ -215,7 +215,7 @@ func openOnce(ctx context.Context, c *Client, ep *endpoint, r request) (io.ReadC
 		// This is how Go and nginx respond to plain HTTP on an HTTPS port.
 		if resp.StatusCode == http.StatusBadRequest && ep.scheme == "http" && bytes.Contains(body, []byte("HTTPS")) {
 			return nil, statusError{
-				fmt.Errorf("calling %s: %w: it speaks HTTPS; write https:// in its address", ep.baseURL, ErrResponse),
+				fmt.Errorf("calling %s: %w: the server expects HTTPS; use https:// in its address", ep.baseURL, ErrResponse),
 				resp.StatusCode,
 			}
 		}
