@@ -59,7 +59,7 @@ func (d *Deadline) Text(now trust.Time) string {
 		return fmt.Sprintf("%s expires at %s, in %s; %s", d.Name, d.ExpiresAt, formatRemaining(d.ExpiresAt-now), d.Remedy)
 	}
 
-	return fmt.Sprintf("%s until %s", d.Name, d.ExpiresAt)
+	return fmt.Sprintf("%s is valid until %s", d.Name, d.ExpiresAt)
 }
 
 func formatRemaining(seconds trust.Time) string {
@@ -84,7 +84,7 @@ func Deadlines(view *registry.View, now trust.Time) []Deadline {
 		Name:      fmt.Sprintf("national list %d", nationalList.Sequence),
 		NotBefore: nationalList.Issued,
 		ExpiresAt: nationalList.NextUpdate,
-		Remedy:    "the coordinator signs the next one (`hutong national sign`)",
+		Remedy:    "the coordinator must sign the next one (`hutong national sign`)",
 	}}
 	province := view.Provinces[view.LocalProvince]
 	if province == nil || province.Entry == nil || province.Entry.Status != national.Admitted {
@@ -99,7 +99,7 @@ func Deadlines(view *registry.View, now trust.Time) []Deadline {
 			Name:      fmt.Sprintf("head %d of %s", h.Head.Sequence, province.Code),
 			NotBefore: h.Head.Issued,
 			ExpiresAt: h.Head.Issued + maxAge,
-			Remedy:    "the cluster signs none: see `/readyz?verbose` and the leader's log",
+			Remedy:    "the cluster is not signing new heads; see `/readyz?verbose` and the leader's log",
 		})
 	}
 
@@ -110,7 +110,7 @@ func Deadlines(view *registry.View, now trust.Time) []Deadline {
 			Name:      fmt.Sprintf("trust list %d of %s", l.Number, province.Code),
 			NotBefore: l.Issued,
 			ExpiresAt: l.NextUpdate,
-			Remedy:    "without a new one every credential of the province becomes indeterminate everywhere: `hutong province publish`",
+			Remedy:    "without a new trust list, every credential of the province becomes indeterminate everywhere; run `hutong province publish`",
 		})
 		if anchorDeadline := earliestAnchorDeadline(l, now); anchorDeadline != nil {
 			deadlines = append(deadlines, *anchorDeadline)
@@ -170,7 +170,7 @@ func deadlineOfAnchor(a *list.AcceptedAnchor) *Deadline {
 		Name:      fmt.Sprintf("certificate of anchor %s of %s", a.ID, a.Province),
 		NotBefore: firstToExpire.NotBefore,
 		ExpiresAt: firstToExpire.NotAfter,
-		Remedy:    "list the renewed certificate (`hutong province anchor import --renews`), or the authority asks for a new anchor (`hutong issuer init`, `hutong province anchor import`)",
+		Remedy:    "list the renewed certificate (`hutong province anchor import --renews`), or have the authority request a new anchor (`hutong issuer init`, `hutong province anchor import`)",
 	}
 }
 
