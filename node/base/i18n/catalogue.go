@@ -93,7 +93,7 @@ func parseFile(name, text string) (entries []Entry, errs []error) {
 		} else {
 			errs = append(
 				errs,
-				fmt.Errorf("%s: want a line that starts with en, then one that starts with zh and has the same verbs",
+				fmt.Errorf("%s: malformed entry: expected a line that starts with en, followed by a line that starts with zh and has the same format verbs",
 					e.Location),
 			)
 		}
