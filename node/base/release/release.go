@@ -45,7 +45,7 @@ var sumLinePattern = regexp.MustCompile(`^([0-9a-f]{64}) \*(\w[\w.~+-]*)\n$`)
 func ParseKey(data []byte) (*sm2sig.PublicKey, error) {
 	block, _ := pem.Decode(data)
 	if block == nil || block.Type != "PUBLIC KEY" {
-		return nil, errors.New("not a public key in PEM")
+		return nil, errors.New("not a PEM-encoded public key")
 	}
 
 	return sm2sig.ParsePublicKey(block.Bytes)
@@ -64,7 +64,7 @@ func Verify(dir fs.FS, key *sm2sig.PublicKey) (names []string, err error) {
 		if !e.Type().IsRegular() { // Check this before opening any file, because opening a pipe would block.
 			return nil, trust.Refuse(
 				trust.Malformed,
-				"%q is not a plain file; keep the release in a directory of its own",
+				"%q is not a regular file; keep the release in a directory of its own",
 				e.Name(),
 			)
 		}
@@ -80,7 +80,7 @@ func Verify(dir fs.FS, key *sm2sig.PublicKey) (names []string, err error) {
 	}
 
 	if len(names) == 0 {
-		return nil, trust.Refuse(trust.Incomplete, "the directory has the checksums but no file to check")
+		return nil, trust.Refuse(trust.Incomplete, "the directory contains the checksums but no files to verify")
 	}
 
 	for _, name := range names {
@@ -95,7 +95,7 @@ func Verify(dir fs.FS, key *sm2sig.PublicKey) (names []string, err error) {
 		}
 
 		if got != want {
-			return nil, trust.Refuse(trust.DigestMismatch, "%s was changed or is damaged; do not install it", name)
+			return nil, trust.Refuse(trust.DigestMismatch, "%s has been modified or is corrupt; do not install it", name)
 		}
 	}
 
@@ -134,7 +134,7 @@ func readSignedSums(dir fs.FS, key *sm2sig.PublicKey) (map[string]string, error)
 	if !key.Verify(sums, signature) {
 		return nil, trust.Refuse(
 			trust.BadSignature,
-			"this key did not sign these checksums; install nothing from the directory",
+			"the checksums were not signed by this key; do not install anything from the directory",
 		)
 	}
 
@@ -166,7 +166,7 @@ func readSmallFile(dir fs.FS, name string) ([]byte, error) {
 
 	data, err := io.ReadAll(io.LimitReader(f, maxSumsBytes+1))
 	if len(data) > maxSumsBytes {
-		return nil, trust.Refuse(trust.TooLarge, "%s is over %d bytes", name, maxSumsBytes)
+		return nil, trust.Refuse(trust.TooLarge, "%s exceeds %d bytes", name, maxSumsBytes)
 	}
 
 	return data, err
