@@ -127,7 +127,7 @@ func (s *Service) isAlive(ctx context.Context, timeout time.Duration, checkAlive
 
 	err := checkAlive(checkCtx)
 	if err != nil && ctx.Err() == nil {
-		s.log.Warn("the liveness check failed; the service manager is not notified", "error", err)
+		s.log.Warn("the liveness check failed; not notifying the service manager", "error", err)
 	}
 
 	return err == nil && ctx.Err() == nil
