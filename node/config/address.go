@@ -17,9 +17,9 @@ func HostProblem(host string) (problem string) {
 	if ip, err := netip.ParseAddr(host); err == nil {
 		switch {
 		case ip.IsUnspecified():
-			return "it is a wildcard address and nobody can dial it; name one address"
+			return "a wildcard address cannot be dialled; specify a single address"
 		case ip.IsMulticast():
-			return "it is a multicast address"
+			return "the host must not be a multicast address"
 		case ip.Zone() != "":
 			return "an address with a zone is valid on one machine only"
 		}
@@ -28,15 +28,15 @@ func HostProblem(host string) (problem string) {
 	}
 
 	if strings.ContainsAny(host, "[]") {
-		return "write an IPv6 address without brackets"
+		return "an IPv6 address must be written without brackets"
 	}
 
 	if strings.Contains(host, ":") {
-		return "name the host alone, without a port"
+		return "the host must not include a port"
 	}
 
 	if !dnsNamePattern.MatchString(host) || len(host) > 253 {
-		return "it is neither an IP address nor a DNS name"
+		return "the host must be an IP address or a DNS name"
 	}
 
 	return ""
@@ -51,7 +51,7 @@ var dnsNamePattern = regexp.MustCompile(
 // CheckAddress returns an error unless address is a host:port that other machines can dial.
 func CheckAddress(address string) error {
 	if problem := dialAddressProblem(address); problem != "" {
-		return fmt.Errorf("%.100q, want host:port with a fixed port: %s", address, problem)
+		return fmt.Errorf("invalid address %.100q, must be host:port with a fixed port: %s", address, problem)
 	}
 
 	return nil
@@ -88,7 +88,7 @@ func listenAddressProblem(address string) (problem string) {
 
 func portProblem(port string) (problem string) {
 	if n, err := strconv.ParseUint(port, 10, 16); err != nil || n == 0 {
-		return fmt.Sprintf("port %.20q, want 1 to 65535", port)
+		return fmt.Sprintf("invalid port %.20q, must be 1 to 65535", port)
 	}
 
 	return ""
@@ -101,11 +101,11 @@ func (a API) checkAdvertisedSettings(errs *problems) {
 	if a.URL != "" && !api.PlainURLPattern.MatchString(a.URL) { // The error omits the URL, which may contain a password.
 		errs.add(
 			"api.url",
-			"want an address in lower case such as https://node.example:8101, without a user, a query or a final slash",
+			"must be a lower-case URL such as https://node.example:8101, without a user, a query or a trailing slash",
 		)
 	}
 
 	if a.Region != "" && !regionCodePattern.MatchString(a.Region) {
-		errs.add("api.region", "%.20q, want a GB/T 2260 code in quotes, such as \"330100\"", a.Region)
+		errs.add("api.region", "invalid value %.20q, must be a GB/T 2260 code in quotes, such as \"330100\"", a.Region)
 	}
 }

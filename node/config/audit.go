@@ -51,7 +51,7 @@ func (c *Config) AuditSettings() Audit {
 func (c *Config) checkAuditReaders(errs *problems) {
 	a := c.AuditSettings()
 	if n := len(a.Readers); n > 8 || len(a.ReaderKeys()) != n {
-		errs.add("audit.readers", "want 1 to 8 SM2 public keys in base64")
+		errs.add("audit.readers", "must list 1 to 8 SM2 public keys in base64")
 	}
 
 	checkBounds(errs, "audit.keepDays", a.KeepDays, 180, 3650, "180 to 3650")
@@ -66,7 +66,7 @@ func (c *Config) CheckAudit() error {
 		errs.add("audit.readers", "%s has no audit key; write a new bundle with `hutong province pack`, and install it",
 			c.Dir)
 	case c.Keys.AuditFile != "" && n == 0:
-		errs.add("audit.readers", "want 1 to 8 SM2 public keys in base64")
+		errs.add("audit.readers", "must list 1 to 8 SM2 public keys in base64")
 	}
 
 	return errs.err()

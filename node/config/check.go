@@ -15,14 +15,14 @@ import (
 
 func (c *Config) checkNode(errs *problems) {
 	if _, err := trust.ParseProvince(c.Province); err != nil {
-		errs.add("province", "%.20q, want the cluster's code in quotes, such as \"310000\"", c.Province)
+		errs.add("province", "invalid value %.20q, must be the cluster's code in quotes, such as \"310000\"", c.Province)
 	}
 
 	c.checkCommon(errs)
 	c.checkCluster(errs)
 	c.checkGateways(errs)
 	if problem := listenAddressProblem(c.Federation.Listen); problem != "" {
-		errs.add("federation.listen", "%.60q, want host:port, such as 10.0.0.1:7201: %s", c.Federation.Listen, problem)
+		errs.add("federation.listen", "invalid address %.60q, must be host:port, such as 10.0.0.1:7201: %s", c.Federation.Listen, problem)
 	}
 }
 
@@ -31,7 +31,7 @@ func (c *Config) checkCommon(errs *problems) {
 	if _, err := trust.ParseDigest(c.NationalPin); err != nil {
 		errs.add(
 			"nationalPin",
-			"%v; `hutong national sign` prints it. This is the last setting: if it is missing, the file may be truncated",
+			"%v; `hutong national sign` prints the pin. This is the last setting in the file, so if it is missing, the file may be truncated",
 			err,
 		)
 	}
@@ -41,27 +41,27 @@ func (c *Config) checkCommon(errs *problems) {
 	}
 
 	if m := c.Disk.CacheMiB; m != 0 && (m < 8 || m > 1<<16) {
-		errs.add("disk.cacheMiB", "%d, want 8 to 65536, or 0: a share of the memory", m)
+		errs.add("disk.cacheMiB", "invalid value %d, must be 8 to 65536, or 0 to use a share of the memory", m)
 	}
 
 	audit := c.AuditSettings()
 	if relPath, err := filepath.Rel(audit.Dir, audit.Checkpoint); err == nil && filepath.IsLocal(relPath) {
-		errs.add("audit.checkpoint", "want a file outside audit.dir")
+		errs.add("audit.checkpoint", "must be a file outside audit.dir")
 	}
 
 	if c.Records.MaxMiB != 0 {
-		checkBounds(errs, "records.maxMiB", c.Records.MaxMiB, 64, 1<<20, "64 to 1048576; records.off: true keeps none")
+		checkBounds(errs, "records.maxMiB", c.Records.MaxMiB, 64, 1<<20, "64 to 1048576; to keep no records, set records.off: true")
 	}
 
 	if problem := listenAddressProblem(c.API.Listen); problem != "" {
-		errs.add("api.listen", "%.60q, want host:port: %s", c.API.Listen, problem)
+		errs.add("api.listen", "invalid address %.60q, must be host:port: %s", c.API.Listen, problem)
 	}
 
 	c.API.checkAdvertisedSettings(errs)
 	c.API.checkListeners(errs)
 	checkBounds(errs, "api.drain", time.Duration(c.API.Drain), 0, 30*time.Second, "0s to 30s")
 	if !slices.Contains([]string{"debug", "info", "warn", "error"}, c.Log.Level) {
-		errs.add("log.level", "%.20q, want debug, info, warn or error", c.Log.Level)
+		errs.add("log.level", "invalid value %.20q, must be debug, info, warn or error", c.Log.Level)
 	}
 
 	c.checkShared(errs)
@@ -95,9 +95,9 @@ func (c *Config) checkShared(errs *problems) {
 	)
 	u, err := url.Parse(c.Records.Postgres)
 	if c.Records.Postgres != "" && (err != nil || (u.Scheme != "postgres" && u.Scheme != "postgresql")) {
-		errs.add("records.postgres", "want an address such as postgres://hutong@db.example/records?sslmode=verify-full")
+		errs.add("records.postgres", "must be a URL such as postgres://hutong@db.example/records?sslmode=verify-full")
 	} else if c.Records.Postgres != "" && c.Mirror != nil {
-		errs.add("records.postgres", "a mirror sends its records to a node, and has no database")
+		errs.add("records.postgres", "a mirror cannot have a database, because it sends its records to a node")
 	}
 }
 
@@ -106,19 +106,19 @@ const maxMembers = 32
 
 func (c *Config) checkCluster(errs *problems) {
 	if c.Node == "" {
-		errs.add("node", "missing: name one of cluster.members[].id")
+		errs.add("node", "missing; specify one of cluster.members[].id")
 	} else if !slices.ContainsFunc(c.Cluster.Members, func(m Member) bool { return m.ID == c.Node }) {
 		errs.add("node", "%.40q is not among cluster.members[].id", c.Node)
 	}
 
 	if n := len(c.Cluster.Members); n < 1 || n > maxMembers {
-		errs.add("cluster.members", "%d members, want 1 to %d (3 or 5 voters survive a loss)", n, maxMembers)
+		errs.add("cluster.members", "lists %d members, must list 1 to %d (3 or 5 voters survive the loss of a node)", n, maxMembers)
 	}
 
 	if _, err := netip.ParseAddrPort(c.Cluster.Listen); c.Cluster.Listen != "" && err != nil {
 		errs.add(
 			"cluster.listen",
-			"%.60q, want an address of this machine and a port, such as 10.0.0.1:7101 or 0.0.0.0:7101",
+			"invalid address %.60q, must be an address of this machine with a port, such as 10.0.0.1:7101 or 0.0.0.0:7101",
 			c.Cluster.Listen,
 		)
 	}
@@ -131,7 +131,7 @@ func (c *Config) checkCluster(errs *problems) {
 		}
 
 		if problem := dialAddressProblem(m.Address); problem != "" {
-			errs.add(key+".address", "%.60q, want host:port with a fixed port: %s", m.Address, problem)
+			errs.add(key+".address", "invalid address %.60q, must be host:port with a fixed port: %s", m.Address, problem)
 		}
 
 		for _, v := range []string{m.ID, m.Address} {
@@ -153,7 +153,7 @@ func (c *Config) checkAPI(errs *problems) {
 	c.API.checkSignIn(errs)
 	c.API.Sharing.check(errs)
 	if r := c.API.Rate; r.PerSecond < 0 || r.Burst < 0 || (r.PerSecond > 0 && r.Burst == 0) {
-		errs.add("api.rate", "perSecond %v with burst %d, want both positive, or perSecond 0 for no limit",
+		errs.add("api.rate", "perSecond is %v and burst is %d; both must be positive, or perSecond must be 0 for no limit",
 			r.PerSecond, r.Burst)
 	}
 }
@@ -169,7 +169,7 @@ func (p problems) err() error { return errors.Join(p...) }
 func (p *problems) checkAddressRanges(key string, texts []string) {
 	for i, text := range texts {
 		if _, err := netip.ParsePrefix(text); err != nil {
-			p.add(fmt.Sprintf("%s[%d]", key, i), "%.60q, want an address range such as 10.0.0.0/8", text)
+			p.add(fmt.Sprintf("%s[%d]", key, i), "invalid value %.60q, must be an address range such as 10.0.0.0/8", text)
 		}
 	}
 }
@@ -177,6 +177,6 @@ func (p *problems) checkAddressRanges(key string, texts []string) {
 // checkBounds records a problem if value is outside [low, high] or is NaN.
 func checkBounds[T cmp.Ordered](errs *problems, key string, value, low, high T, boundsText string) {
 	if !(value >= low && value <= high) {
-		errs.add(key, "%v, want %s", value, boundsText)
+		errs.add(key, "invalid value %v, must be %s", value, boundsText)
 	}
 }

@@ -43,7 +43,7 @@ func (c *Config) HolidayDeadlines(now trust.Time) []expiry.Deadline {
 			Name:      "the holiday calendar",
 			NotBefore: expiresAt - 3*holidayNoticeSeconds,
 			ExpiresAt: expiresAt,
-			Remedy:    "deadlines of objections then count holidays as working days: add the next year to objections.holidays",
+			Remedy:    "once it expires, objection deadlines count holidays as working days; add the next year to objections.holidays",
 		},
 	}
 }

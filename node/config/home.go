@@ -25,13 +25,13 @@ func (m *Mirror) checkHome(errs *problems) {
 		if !IsValidHomeURL(address) { // The error omits the URL, which may contain a password.
 			errs.add(
 				fmt.Sprintf("mirror.home[%d]", i),
-				"want an address such as https://node.example:8101; queries and tokens travel there, so http is allowed only on this machine",
+				"must be a URL such as https://node.example:8101; queries and tokens are sent to it, so http is allowed only on this machine",
 			)
 		}
 	}
 
 	if m.TokenFile != "" && len(m.Home) == 0 {
-		errs.add("mirror.home", "missing: name the nodes that the mirror's token is for")
+		errs.add("mirror.home", "missing; list the nodes that the mirror's token is for")
 	}
 }
 

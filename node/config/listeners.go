@@ -42,7 +42,7 @@ func (c *Config) HTTPOverTLCP() []TLCPSetting {
 
 func (a API) checkListeners(errs *problems) {
 	if addrPort, _ := netip.ParseAddrPort(a.Monitor); a.Monitor != "" && !addrPort.Addr().IsLoopback() {
-		errs.add("api.monitor", "%.60q, want a loopback address and a port, such as 127.0.0.1:8102", a.Monitor)
+		errs.add("api.monitor", "invalid address %.60q, must be a loopback address with a port, such as 127.0.0.1:8102", a.Monitor)
 	}
 
 	console := a.Console
@@ -51,12 +51,12 @@ func (a API) checkListeners(errs *problems) {
 	}
 
 	if problem := listenAddressProblem(console.Listen); problem != "" {
-		errs.add("tlcp.console", "%.60q, want host:port: %s", console.Listen, problem)
+		errs.add("tlcp.console", "invalid address %.60q, must be host:port: %s", console.Listen, problem)
 	} else if console.Listen == a.Listen && !strings.HasSuffix(console.Listen, ":0") {
 		errs.add("tlcp.console", "%.60q also appears in %s", console.Listen, "api.listen")
 	}
 
 	if a.TLCP == nil {
-		errs.add("tlcp.console", "needs api in tlcp.connections")
+		errs.add("tlcp.console", "requires api in tlcp.connections")
 	}
 }

@@ -19,7 +19,7 @@ import (
 func Load(path string) (*Config, error) {
 	dir := filepath.Dir(path)
 	if _, err := os.Lstat(filepath.Join(dir, IncompleteFile)); err == nil {
-		return nil, fmt.Errorf("an installation into %s has not finished; repeat `hutong node install`", dir)
+		return nil, fmt.Errorf("an installation into %s has not finished; run `hutong node install` again", dir)
 	}
 
 	return LoadForDir(path, dir)
@@ -31,7 +31,7 @@ func LoadForDir(path, targetDir string) (*Config, error) {
 	f, err := os.Open(path)
 	if err != nil {
 		if errors.Is(err, fs.ErrNotExist) {
-			err = fmt.Errorf("%w; name it with --config, or install a bundle with `hutong node install`", err)
+			err = fmt.Errorf("%w; specify the file with --config, or install a bundle with `hutong node install`", err)
 		}
 
 		return nil, fmt.Errorf("opening the configuration: %w", err)
@@ -96,7 +96,7 @@ func (c *Config) localDataDir(dir string) (string, error) {
 
 	home := strings.TrimSpace(string(text))
 	if err == nil && !filepath.IsAbs(home) {
-		err = fmt.Errorf("%s names no directory; repeat `hutong node install` with --data-dir", c.Path(DataHomeFile))
+		err = fmt.Errorf("%s does not name a directory; run `hutong node install` again with --data-dir", c.Path(DataHomeFile))
 	}
 
 	return filepath.Join(home, "data"), err

@@ -67,31 +67,31 @@ var privateRanges = []string{"127.0.0.0/8", "::1/128", "10.0.0.0/8", "172.16.0.0
 
 func (c *Config) checkMirror(errs *problems) {
 	if _, err := trust.ParseProvince(c.Province); c.Province != "" && err != nil {
-		errs.add("province", "%.20q, want the cluster's code in quotes, such as \"310000\"", c.Province)
+		errs.add("province", "invalid value %.20q, must be the cluster's code in quotes, such as \"310000\"", c.Province)
 	}
 
 	c.checkCommon(errs)
 	c.Mirror.checkHome(errs)
 	if n := len(c.Mirror.Upstreams); n < 1 || n > maxUpstreams {
-		errs.add("mirror.upstreams", "want 1 to %d addresses or directories", maxUpstreams)
+		errs.add("mirror.upstreams", "must list 1 to %d addresses or directories", maxUpstreams)
 	}
 
 	for i, upstream := range c.Mirror.Upstreams {
 		if !isValidUpstream(upstream) { // The error omits the URL, which may contain a password.
 			errs.add(
 				fmt.Sprintf("mirror.upstreams[%d]", i),
-				"want a directory, or an address such as https://node.example:8101 without a user or a query",
+				"must be a directory, or a URL such as https://node.example:8101 without a user or a query",
 			)
 		} else if c.Mirror.UpstreamTokenFile != "" && isCleartextUpstream(upstream) {
 			errs.add(
 				fmt.Sprintf("mirror.upstreams[%d]", i),
-				"want https, because the token must not cross the network in clear",
+				"must use https, because the token must not cross the network unencrypted",
 			)
 		}
 	}
 
 	if c.Mirror.PublishRateKiB < 0 || c.Mirror.PublishRateKiB > maxPublishRateKiB {
-		errs.add("mirror.publishRateKiB", "%d, want 1 to %d", c.Mirror.PublishRateKiB, maxPublishRateKiB)
+		errs.add("mirror.publishRateKiB", "invalid value %d, must be 1 to %d", c.Mirror.PublishRateKiB, maxPublishRateKiB)
 	}
 
 	publishDir := c.Mirror.Publish
@@ -99,7 +99,7 @@ func (c *Config) checkMirror(errs *problems) {
 		slices.ContainsFunc(c.Mirror.Upstreams, func(upstream string) bool {
 			return filepath.Clean(upstream) == filepath.Clean(publishDir)
 		}) {
-		errs.add("mirror.publish", "it is also an upstream; want a directory of its own")
+		errs.add("mirror.publish", "the directory is also an upstream; use a separate directory")
 	}
 }
 
@@ -161,7 +161,7 @@ func (c *Config) refuseNodeSettings(errs *problems) {
 		{"api.sharing", c.API.Sharing},
 	} {
 		if !reflect.ValueOf(section.value).IsZero() {
-			errs.add(section.key, "only a node has this setting; remove it from a mirror")
+			errs.add(section.key, "this setting applies only to nodes; remove it from the mirror's configuration")
 		}
 	}
 
@@ -173,7 +173,7 @@ func (c *Config) refuseNodeSettings(errs *problems) {
 		[]string{keys.OperatorFile, keys.SecretFile},
 	) {
 		if file != "" {
-			errs.add(file, "only a node has this key; give the mirror a directory of its own")
+			errs.add(file, "only a node may have this key; give the mirror a directory of its own")
 		}
 	}
 }

@@ -41,7 +41,7 @@ func (o *Objections) check(errs *problems) {
 func checkDates(errs *problems, key string, days []string) {
 	for _, day := range days {
 		if _, err := time.Parse(time.DateOnly, day); err != nil {
-			errs.add(key, "%.20q, want a date such as \"2027-01-01\"", day)
+			errs.add(key, "invalid value %.20q, must be a date such as \"2027-01-01\"", day)
 		}
 	}
 }

@@ -57,21 +57,21 @@ func (s *Services) checkCodes(errs *problems) {
 		key := fmt.Sprintf("services.codes[%d]", i)
 		if release.Pattern == "" ||
 			slices.ContainsFunc(s.Codes[:i], func(other CodeRelease) bool { return other.Pattern == release.Pattern }) {
-			errs.add(key+".pattern", "%.40q, want the id of a pattern that no other entry has", release.Pattern)
+			errs.add(key+".pattern", "invalid value %.40q, must be the ID of a pattern that no other entry uses", release.Pattern)
 		}
 
 		for _, t := range release.Types {
 			if len(t) != 21 {
-				errs.add(key+".types", "%.40q, want a type code of 21 characters", t)
+				errs.add(key+".types", "invalid value %.40q, must be a type code of 21 characters", t)
 			}
 		}
 
 		if slices.ContainsFunc(release.HolderCode, func(op string) bool { return op != "info" && op != "copy" }) {
-			errs.add(key+".holderCode", "%.20q, want info, copy or both", release.HolderCode)
+			errs.add(key+".holderCode", "invalid value %.20q, must be info, copy or both", release.HolderCode)
 		}
 
 		if release.MatchOnly && len(release.Fields)+len(release.HolderCode) > 0 {
-			errs.add(key+".matchOnly", "excludes fields and holderCode")
+			errs.add(key+".matchOnly", "cannot be combined with fields or holderCode")
 		}
 	}
 }
@@ -95,7 +95,7 @@ func (s *Services) check(errs *problems) {
 	s.checkCodes(errs)
 	for _, code := range slices.Sorted(maps.Keys(s.Offices)) {
 		if _, err := identifier.ParseUSCC(code); err != nil || !query.IsValidAuthorityName(s.Offices[code]) {
-			errs.add("services.offices", "%.40q, want a 统一社会信用代码 with a name of 1 to %d characters",
+			errs.add("services.offices", "invalid entry %.40q, must be a 统一社会信用代码 with a name of 1 to %d characters",
 				code, query.MaxAuthorityNameChars)
 		}
 	}
@@ -103,35 +103,35 @@ func (s *Services) check(errs *problems) {
 	checkBounds(errs, "services.missesPerPerson", s.MissesPerPerson, 0, 1_000_000, "1 to 1000000")
 	checkBounds(errs, "services.missesPerRequester", s.MissesPerRequester, 0, 1_000_000, "1 to 1000000")
 	if n := len(s.IdentityType); n != 0 && n != 21 {
-		errs.add("services.identityType", "%.40q, want a type code of 21 characters", s.IdentityType)
+		errs.add("services.identityType", "invalid value %.40q, must be a type code of 21 characters", s.IdentityType)
 	}
 
 	for i, t := range s.OpenTypes {
 		if len(t) != 21 {
-			errs.add(fmt.Sprintf("services.openTypes[%d]", i), "%.40q, want a type code of 21 characters", t)
+			errs.add(fmt.Sprintf("services.openTypes[%d]", i), "invalid value %.40q, must be a type code of 21 characters", t)
 		}
 	}
 
 	for i, right := range s.Rights {
 		key := fmt.Sprintf("services.rights[%d]", i)
 		if _, err := trust.ParseProvince(right.Province); err != nil && (right.Province != "*" || right.Authority != "*") {
-			errs.add(key+".province", "%.20q, want a code in quotes, such as \"310000\"", right.Province)
+			errs.add(key+".province", "invalid value %.20q, must be a code in quotes, such as \"310000\"", right.Province)
 		}
 
 		if _, err := identifier.ParseUSCC(right.Authority); err != nil && right.Authority != "*" {
-			errs.add(key+".authority", "%.40q, want a 统一社会信用代码 or \"*\"", right.Authority)
+			errs.add(key+".authority", "invalid value %.40q, must be a 统一社会信用代码 or \"*\"", right.Authority)
 		}
 
 		isUnknown := func(op string) bool {
 			return !slices.Contains([]string{"status", "compare", "identity", "search", "info", "copy"}, op)
 		}
 		if len(right.Operations) == 0 || slices.ContainsFunc(right.Operations, isUnknown) {
-			errs.add(key+".operations", "%.20q, want some of status, compare, identity, search, info and copy",
+			errs.add(key+".operations", "invalid value %.20q, must be one or more of status, compare, identity, search, info and copy",
 				right.Operations)
 		}
 
 		if right.Law == "" {
-			errs.add(key+".law", "missing: name the law that allows this without the holder's consent")
+			errs.add(key+".law", "missing; specify the law that allows this without the holder's consent")
 		}
 	}
 }

@@ -77,7 +77,7 @@ func ParseShared(text []byte) (*SharedSettings, error) {
 	errs := new(problems)
 	for s := range allSettings(&f) {
 		if !s.isShared && !s.value.IsZero() {
-			errs.add(s.path, "each node has its own value; in settings.yaml, put it under `nodes:` and the node's id")
+			errs.add(s.path, "this setting is specific to each node; in settings.yaml, put it under `nodes:` and the node's ID")
 		}
 	}
 
@@ -85,7 +85,7 @@ func ParseShared(text []byte) (*SharedSettings, error) {
 		if _, hasPassword := u.User.Password(); hasPassword || u.Query().Has("password") || u.Query().Has("sslpassword") {
 			errs.add(
 				"records.postgres",
-				"published settings are not secret; remove the password, and add passfile=FILE for a file on each node",
+				"published settings are not secret; remove the password, and add passfile=FILE to read it from a file on each node",
 			)
 		}
 	}
@@ -186,7 +186,7 @@ func (c *Config) refuseSharedSettings() error {
 		if s.isShared && !s.value.IsZero() && c.Mirror == nil {
 			errs.add(
 				s.path,
-				"all nodes have the same value; move it to settings.yaml in the key directory, and run `hutong province publish`",
+				"this setting is shared by all nodes; move it to settings.yaml in the key directory, and run `hutong province publish`",
 			)
 		}
 	}

@@ -55,25 +55,25 @@ func (s *Sharing) check(errs *problems) {
 		(s.Prefix[0] != '/' ||
 			path.Clean(s.Prefix) != s.Prefix ||
 			strings.HasSuffix(strings.ToLower(s.Prefix), "/certshare")) {
-		errs.add("api.sharing.prefix", "%.60q, want a path such as /license/national; /CertShare is always served",
+		errs.add("api.sharing.prefix", "invalid value %.60q, must be a path such as /license/national; /CertShare is always served",
 			s.Prefix)
 	}
 
 	if s.Errors != "" && s.Errors != "status" && s.Errors != "message" {
-		errs.add("api.sharing.errors", "%.20q, want status or message", s.Errors)
+		errs.add("api.sharing.errors", "invalid value %.20q, must be status or message", s.Errors)
 	}
 
 	if s.Query != "" && s.Query != "list" && s.Query != "object" {
-		errs.add("api.sharing.query", "%.20q, want list or object", s.Query)
+		errs.add("api.sharing.query", "invalid value %.20q, must be list or object", s.Query)
 	}
 
 	if s.PublicURL != "" && ParseBaseURL(s.PublicURL) == nil {
-		errs.add("api.sharing.publicURL", "want an http or https address without user or query")
+		errs.add("api.sharing.publicURL", "must be an http or https URL without a user or a query")
 	}
 
 	checkKey := func(name string, key RecipientKey) {
 		if _, err := key.Parse(); err != nil && key != "" {
-			errs.add("api.sharing."+name, "want an SM2 public key as 130 hexadecimal digits that start with 04")
+			errs.add("api.sharing."+name, "must be an SM2 public key written as 130 hexadecimal digits starting with 04")
 		}
 	}
 
@@ -89,7 +89,7 @@ func (s *Sharing) check(errs *problems) {
 
 func checkCharset(errs *problems, key, label string) {
 	if _, ok := charset.Lookup(label); !ok {
-		errs.add(key, "%.20q, want utf-8, gb18030 or gbk", label)
+		errs.add(key, "invalid value %.20q, must be utf-8, gb18030 or gbk", label)
 	}
 }
 

@@ -64,12 +64,12 @@ func (c *Config) checkBundleComplete() error {
 
 	var manifest struct{ Files []struct{ Name string } }
 	if envelope, err := dsse.Parse(raw, len(raw)); err != nil || json.Unmarshal(envelope.Payload, &manifest) != nil {
-		return fmt.Errorf("%s is damaged; delete it, and run `hutong node install BUNDLE` again", c.Path(ManifestFile))
+		return fmt.Errorf("%s is corrupt; delete it, and run `hutong node install BUNDLE` again", c.Path(ManifestFile))
 	}
 
 	for _, f := range manifest.Files {
 		if !c.HasFile(f.Name) {
-			return fmt.Errorf("%s of the installed bundle is missing; run `hutong node install BUNDLE` again",
+			return fmt.Errorf("%s is missing from the installed bundle; run `hutong node install BUNDLE` again",
 				c.Path(f.Name))
 		}
 	}

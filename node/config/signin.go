@@ -52,7 +52,7 @@ func (a API) checkSignIn(errs *problems) {
 func (o *OIDC) check(errs *problems) {
 	const callbackPath = "/v1/session/oidc/callback"
 	if u, err := url.Parse(o.Issuer); err != nil || u.Scheme != "https" || u.Host == "" {
-		errs.add("api.oidc.issuer", "%.60q, want an https address", o.Issuer)
+		errs.add("api.oidc.issuer", "invalid value %.60q, must be an https URL", o.Issuer)
 	}
 
 	if o.ClientID == "" {
@@ -64,11 +64,11 @@ func (o *OIDC) check(errs *problems) {
 		u.Host == "" ||
 		!strings.HasSuffix(u.Path, callbackPath) ||
 		(u.Scheme != "https" && (u.Scheme != "http" || u.Hostname() != "localhost")) {
-		errs.add("api.oidc.redirectURL", "%.60q, want https://HOST%s", o.RedirectURL, callbackPath)
+		errs.add("api.oidc.redirectURL", "invalid value %.60q, must be https://HOST%s", o.RedirectURL, callbackPath)
 	}
 
 	if len(o.Roles) == 0 {
-		errs.add("api.oidc.roles", "missing: nobody could sign in")
+		errs.add("api.oidc.roles", "missing; without roles nobody can sign in")
 	}
 
 	seenGroups := map[string]bool{}
@@ -76,7 +76,7 @@ func (o *OIDC) check(errs *problems) {
 		if !grant.Valid() || seenGroups[grant.Group] {
 			errs.add(
 				"api.oidc.roles",
-				"group %.60q: want each group once, with role operator, or with role authority and an authority",
+				"invalid entry for group %.60q: each group must appear once, either with role operator or with role authority and an authority",
 				grant.Group,
 			)
 		}

@@ -95,7 +95,7 @@ func (c *Config) checkStores(errs *problems) {
 		store.checkConnection(errs, key)
 		store.checkRouting(errs, key)
 		if !storeNamePattern.MatchString(store.Name) {
-			errs.add(key+".name", "%.40q, want ASCII letters, digits and hyphens, because it names the store's files",
+			errs.add(key+".name", "invalid value %.40q, must consist of ASCII letters, digits and hyphens, because it is used in the store's file names",
 				store.Name)
 		}
 
@@ -105,12 +105,12 @@ func (c *Config) checkStores(errs *problems) {
 			}
 
 			if earlierStore.coversStore(&store) && len(store.Patterns) == 0 {
-				errs.add(key, "never asked, because %s keeps all its licences; put the narrower store first",
+				errs.add(key, "this store would never be queried, because %s covers all its licences; put the more specific store first",
 					StoreSettingName(j))
 			}
 
 			if slices.ContainsFunc(store.Patterns, func(id string) bool { return slices.Contains(earlierStore.Patterns, id) }) {
-				errs.add(key+".patterns", "%s has one of them too; a code goes to one store", StoreSettingName(j))
+				errs.add(key+".patterns", "one of these patterns also appears in %s; a code can be sent to only one store", StoreSettingName(j))
 			}
 		}
 	}
@@ -121,28 +121,28 @@ func (s *Store) checkRouting(errs *problems, key string) {
 	checkBounds(errs, key+".maxCalls", s.MaxCalls, 0, 4096, "1 to 4096")
 	for _, t := range s.Types {
 		if len(t) != 21 || !characters.ConsistsOf(t, alphabet, 21) {
-			errs.add(key+".types", "%.40q, want a type code of 21 characters", t)
+			errs.add(key+".types", "invalid value %.40q, must be a type code of 21 characters", t)
 		}
 	}
 
 	for _, a := range s.Authorities {
 		if !characters.ConsistsOf(a, alphabet, 32) {
-			errs.add(key+".authorities", "%.40q, want the issuer's code as its identifiers have it", a)
+			errs.add(key+".authorities", "invalid value %.40q, must be the issuer's code as it appears in its identifiers", a)
 		}
 	}
 
 	if s.Dialect != AdapterDialect && (len(s.Patterns) > 0 || s.LocalNumbers || s.AllIdentifiers) {
-		errs.add(key+".dialect", "patterns, localNumbers and allIdentifiers need the dialect adapter")
+		errs.add(key+".dialect", "must be adapter if patterns, localNumbers or allIdentifiers is set")
 	}
 
 	if s.Dialect == AdapterDialect && (s.AccessID != "" || s.KeyFile != "" || s.Charset != "" || len(s.Fields) > 0) {
-		errs.add(key+".dialect", "an adapter takes no accessId, key, charset or fields")
+		errs.add(key+".dialect", "the adapter dialect does not support accessId, key, charset or fields")
 	}
 }
 
 func (s *Store) checkConnection(errs *problems, key string) {
 	if !slices.Contains([]string{AdapterDialect, "gbt36906", "certshare"}, s.Dialect) {
-		errs.add(key+".dialect", "%.20q, want adapter, gbt36906 or certshare", s.Dialect)
+		errs.add(key+".dialect", "invalid value %.20q, must be adapter, gbt36906 or certshare", s.Dialect)
 	}
 
 	if s.Charset != "" {
@@ -154,11 +154,11 @@ func (s *Store) checkConnection(errs *problems, key string) {
 	}
 
 	if ParseBaseURL(s.Address) == nil {
-		errs.add(key+".address", "want an http or https address without user or query")
+		errs.add(key+".address", "must be an http or https URL without a user or a query")
 	} else if IsCleartextURL(s.Address) && !s.PlainHTTP {
 		errs.add(
 			key+".address",
-			"http would send personal data in clear; use https, or set plainHTTP on a protected network",
+			"http would send personal data unencrypted; use https, or set plainHTTP on a protected network",
 		)
 	}
 }

@@ -22,7 +22,7 @@ const MaxFileBytes = 1 << 20
 // byte order mark, CRLF, UTF-16 and GB 18030.
 func DecodeText(data []byte) ([]byte, error) {
 	if len(data) > MaxFileBytes {
-		return nil, fmt.Errorf("the file is over %d bytes", MaxFileBytes)
+		return nil, fmt.Errorf("the file exceeds %d bytes", MaxFileBytes)
 	}
 
 	var text string
@@ -37,7 +37,7 @@ func DecodeText(data []byte) ([]byte, error) {
 	}
 
 	if !ok || strings.ContainsRune(text, 0) {
-		return nil, errors.New("the file is not text in UTF-8, UTF-16 or GBK; save it as UTF-8")
+		return nil, errors.New("the file is not UTF-8, UTF-16 or GBK text; save it as UTF-8")
 	}
 
 	return []byte(strings.ReplaceAll(strings.TrimPrefix(text, "\ufeff"), "\r\n", "\n")), nil
@@ -65,7 +65,7 @@ func Decode(data []byte, v any) error {
 
 	// A second document after "---" would be silently ignored.
 	if err := dec.Decode(new(any)); !errors.Is(err, io.EOF) {
-		return errors.New("the file holds more than one YAML document; remove the line ---")
+		return errors.New("the file contains more than one YAML document; remove the --- line")
 	}
 
 	return nil
@@ -96,14 +96,14 @@ func explainYAMLError(err error, text []byte) error {
 	case strings.Contains(key, "："):
 		return fmt.Errorf("line %d has a full-width colon; write an ASCII colon and a space after the name", lineNumber)
 	case isUnknownField:
-		return fmt.Errorf("line %d: there is no setting %.40q here; check its spelling and indentation, or remove it",
+		return fmt.Errorf("line %d: unknown setting %.40q; check its spelling and indentation, or remove it",
 			lineNumber, yamlErr.GetToken().Value)
 	case strings.Contains(yamlErr.GetMessage(), "already defined"), strings.Contains(yamlErr.GetMessage(), "duplicate key"):
-		return fmt.Errorf("line %d: %.40q appears twice; keep one", lineNumber, yamlErr.GetToken().Value)
+		return fmt.Errorf("line %d: %.40q appears twice; remove one of them", lineNumber, yamlErr.GetToken().Value)
 	case typeErr != nil && typeErr.DstType.Kind() == reflect.Bool:
-		return fmt.Errorf("line %d: write true or false", lineNumber)
+		return fmt.Errorf("line %d: the value must be true or false", lineNumber)
 	case isOverflow, typeErr != nil && reflect.Zero(typeErr.DstType).CanConvert(reflect.TypeFor[float64]()):
-		return fmt.Errorf("line %d: write a number of the usual size, without a unit", lineNumber)
+		return fmt.Errorf("line %d: the value must be a number of reasonable size, without a unit", lineNumber)
 	case typeErr != nil, isWrongNodeType:
 		return fmt.Errorf(
 			"line %d: the value has the wrong form; write a list as [a, b], a section as {name: value}, and a space after each colon",

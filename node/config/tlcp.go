@@ -96,7 +96,7 @@ func (f *configFile) toConfig() (*Config, error) {
 	errs := new(problems)
 	checkSubset := func(key string, list []Connection, allowed ...Connection) {
 		if slices.ContainsFunc(list, func(c Connection) bool { return !slices.Contains(allowed, c) }) {
-			errs.add(key, "%.20q, want some of %q", list, allowed)
+			errs.add(key, "invalid value %.20q, must be a subset of %q", list, allowed)
 		}
 	}
 
@@ -126,7 +126,7 @@ func (f *configFile) toConfig() (*Config, error) {
 
 	cfg.API.RequireClientCertificate = slices.Contains(section.RequireClientCertificate, APIConnection)
 	if len(section.RequireClientCertificate) > 0 && cfg.API.TLCP == nil {
-		errs.add("tlcp.requireClientCertificate", "needs api in tlcp.connections")
+		errs.add("tlcp.requireClientCertificate", "requires api in tlcp.connections")
 	}
 
 	var consoleTLCP *TLCP

@@ -76,7 +76,7 @@ func (c *Config) Tune(text string) error {
 	for pair := range strings.FieldsSeq(text) {
 		name, value, _ := strings.Cut(pair, "=")
 		if strings.HasPrefix(value, "-") || !parseTunable(value, fieldsByName[name]) {
-			return fmt.Errorf("%s has %.40q, want NAME=VALUE with one of %s",
+			return fmt.Errorf("%s has an invalid entry %.40q, expected NAME=VALUE where NAME is one of %s",
 				TuningVariable, pair, strings.Join(slices.Sorted(maps.Keys(fieldsByName)), ", "))
 		}
 	}
