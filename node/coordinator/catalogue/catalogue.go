@@ -106,7 +106,7 @@ func (h *handler) handleCredentialTypes(c *route.Call) error {
 		return h.withoutIssuers.write(c, view.National.Digest.String(), func() api.CredentialTypes { return buildCatalogue(view.National) })
 	case "", "true":
 	default:
-		return trust.Refuse(trust.Malformed, "issuers: want true or false")
+		return trust.Refuse(trust.Malformed, "issuers must be true or false")
 	}
 
 	listVersions := map[trust.Province]listVersion{}
