@@ -57,13 +57,13 @@ func findRetroactiveChanges(old, next *list.List, publishedAt trust.Time) (findi
 
 		if t, ok := firstNewGrant(oldAnchor, anchor, cutoff); ok {
 			findings = append(findings, finding{api.WarnBackdated,
-				phrase.New("anchor %s (%s) is granted from %s on, %d days before the list appeared",
+				phrase.New("anchor %s (%s) is granted as of %s, %d days before the list was published",
 					anchor.ID, anchor.Name, t, int64((publishedAt-t)/day))})
 		}
 
 		if t, ok := firstNewGrant(anchor, oldAnchor, cutoff); ok {
 			findings = append(findings, finding{api.WarnClosedKey,
-				phrase.New("anchor %s (%s) loses its grant from %s on, %d days before the list appeared",
+				phrase.New("anchor %s (%s) loses its grant as of %s, %d days before the list was published",
 					anchor.ID, anchor.Name, t, int64((publishedAt-t)/day))})
 		}
 	}
@@ -72,7 +72,7 @@ func findRetroactiveChanges(old, next *list.List, publishedAt trust.Time) (findi
 		if unmatchedAnchors[a.ID] != nil {
 			findings = append(findings, finding{
 				api.WarnClosedKey,
-				phrase.New("anchor %s (%s) is removed or replaced, so all that it has signed fails", a.ID, a.Name),
+				phrase.New("anchor %s (%s) was removed or replaced, so everything it has signed fails verification", a.ID, a.Name),
 			})
 		}
 	}
@@ -91,13 +91,13 @@ func findCompromiseChange(old, next *list.Anchor) []finding {
 	case oldCompromisedAt.IsZero() || (!newCompromisedAt.IsZero() && newCompromisedAt < oldCompromisedAt):
 		return []finding{{
 			api.WarnClosedKey,
-			phrase.New("the key of anchor %s (%s) is declared stolen since %s", next.ID, next.Name, newCompromisedAt),
+			phrase.New("the key of anchor %s (%s) is declared compromised as of %s", next.ID, next.Name, newCompromisedAt),
 		}}
 	}
 
 	return []finding{{
 		api.WarnBackdated,
-		phrase.New("the key of anchor %s (%s) counts again at %s, when it was declared stolen",
+		phrase.New("the key of anchor %s (%s) is trusted again for %s, a time at which it had been declared compromised",
 			next.ID, next.Name, old.CompromisedSince),
 	}}
 }

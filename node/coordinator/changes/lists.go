@@ -156,7 +156,7 @@ func (e *examination) inspectList(ctx context.Context, old, next *list.List, pub
 	closedCount, firstLeaf, err := e.countClosedLeaves(ctx, newKeyChange(old.Signers(), next.Signers()))
 	if closedCount > 0 {
 		findings = slices.Insert(findings, 0, finding{api.WarnClosedKey, phrase.New(
-			"status key %s of %s is closed from log position %d on; logged batches that no longer count: %d",
+			"status key %s of %s is closed from log position %d onwards; logged batches that no longer count: %d",
 			firstLeaf.KeyID.Short(), firstLeaf.Authority, firstLeaf.Position, closedCount,
 		)})
 	}
@@ -208,14 +208,14 @@ func (e *examination) raiseWarnings(findings []finding, entry api.HistoryEntry) 
 func entryTitle(entry api.HistoryEntry, oldList *list.List) phrase.Text {
 	switch {
 	case oldList.Number == 0 && entry.Skipped > 0:
-		return phrase.New("trust list %d, the first that this cluster had", entry.List)
+		return phrase.New("trust list %d, the first that this cluster received", entry.List)
 	case oldList.Number == 0:
 		return phrase.New("trust list %d, the first", entry.List)
 	case oldList.Epoch != entry.Epoch:
 		return phrase.New("trust list %d of the new epoch %d, compared with list %d of epoch %d",
 			entry.List, entry.Epoch, oldList.Number, oldList.Epoch)
 	case entry.Skipped > 0:
-		return phrase.New("trust list %d, compared with list %d; this cluster never had those between",
+		return phrase.New("trust list %d, compared with list %d; this cluster never received the lists in between",
 			entry.List, oldList.Number)
 	}
 

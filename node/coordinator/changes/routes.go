@@ -32,7 +32,7 @@ func (w *Watcher) routes(*route.Shared) []route.Route {
 		Class:     route.OtherEndpoint,
 		Handle:    w.handleChanges,
 		SummaryZH: "各成员信任清单的变更及可疑之处",
-		SummaryEN: "What the members have changed in their trust lists, and what looks wrong",
+		SummaryEN: "Changes to the members' trust lists, with warnings about suspicious ones",
 		URLQuery:  "province",
 		Header:    "If-None-Match",
 		Response:  api.CountryChanges{},
@@ -113,9 +113,9 @@ func (w *Watcher) buildReport(view *registry.View, provinceFilter trust.Province
 	case recentCount > 0:
 		out.Summary = toSentence(phrase.New("Warnings in the last seven days: %d.", recentCount))
 	case len(out.Behind) > 0 || view.IsCatchingUp:
-		out.Summary = toSentence(phrase.New("No warning so far, but this node has not examined everything yet."))
+		out.Summary = toSentence(phrase.New("No warnings so far, but this node has not examined everything yet."))
 	default:
-		out.Summary = toSentence(phrase.New("No warning in the last seven days."))
+		out.Summary = toSentence(phrase.New("No warnings in the last seven days."))
 	}
 
 	return out

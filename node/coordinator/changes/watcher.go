@@ -110,7 +110,7 @@ func (w *Watcher) loadRecord(province trust.Province) {
 	}
 
 	if err != nil {
-		w.log.Warn("the history of a member is unreadable, and is made again", "province", province, "error", err)
+		w.log.Warn("the history of a member is unreadable and will be rebuilt", "province", province, "error", err)
 		return
 	}
 
@@ -217,7 +217,7 @@ func (e *examination) trackBacklog(pace *pacer) {
 		pace.behindSince = e.now + day
 		e.raiseWarning(
 			api.ChangeWarning{Kind: api.WarnUnexamined},
-			phrase.New("it publishes faster than this node examines it, so other warnings come late"),
+			phrase.New("the member publishes faster than this node can examine its data, so other warnings are delayed"),
 		)
 	}
 }
