@@ -161,7 +161,7 @@ func (m *Manager) Post(ctx context.Context, raw []byte) error {
 
 	hasKnownSigner, err := m.addSignatures(snap, envelope, digest)
 	if err == nil && !hasKnownSigner {
-		err = trust.Refuse(trust.UnknownKey, "no key of the coordinator has signed the draft")
+		err = trust.Refuse(trust.UnknownKey, "the draft is not signed by any of the coordinator's keys")
 	}
 
 	if err == nil {

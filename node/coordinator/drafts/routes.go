@@ -41,7 +41,7 @@ func (m *Manager) Routes(s *route.Shared) []route.Route {
 			Class:     route.OtherEndpoint,
 			Handle:    h.handleListDrafts,
 			SummaryZH: "等待签名的国家清单",
-			SummaryEN: "The national lists that wait for signatures",
+			SummaryEN: "The national lists that are waiting for signatures",
 			Response:  api.NationalDrafts{},
 		},
 		{
@@ -51,7 +51,7 @@ func (m *Manager) Routes(s *route.Shared) []route.Route {
 			Class:         route.OtherEndpoint,
 			Handle:        h.handleGetDraft,
 			SummaryZH:     "读取一份等待签名的国家清单",
-			SummaryEN:     "Read a national list that waits for signatures",
+			SummaryEN:     "Read a national list that is waiting for signatures",
 			ResponseMedia: "application/json",
 		},
 		{
@@ -78,7 +78,7 @@ func (h handler) handleListDrafts(c *route.Call) error { return c.WriteJSON(h.ma
 func (h handler) handleGetDraft(c *route.Call) error {
 	digest, err := trust.ParseDigest(c.R.PathValue("digest"))
 	if err != nil {
-		return trust.Refuse(trust.Malformed, "digest: want the digest of a national list")
+		return trust.Refuse(trust.Malformed, "digest must be the digest of a national list")
 	}
 
 	d := h.manager.currentSnapshot().findDraft(digest)
