@@ -55,7 +55,7 @@ func (c Config) Country(view *registry.View, now trust.Time) api.Country {
 
 	if isUnreliable {
 		out.Summary = i18n.Sentence(
-			"So it does not judge the other members, and its figures may be old. Ask another node.",
+			"This node therefore does not judge the other members, and its figures may be out of date. Ask another node.",
 		)
 	}
 
@@ -150,22 +150,22 @@ func (c Config) findLocalProblem(view *registry.View, now trust.Time) (item api.
 		item.Who = toSentence(partyCoordinator)
 		item.Command = "hutong national sign FILE --node URL"
 		item.Title = i18n.Sentence("This node has no national list yet")
-		item.Text = i18n.Sentence("It gives no verdicts until it has one.")
+		item.Text = i18n.Sentence("The node cannot give verdicts until it has a national list.")
 	case localProvince != nil && localProvince.Entry != nil && localProvince.Entry.Status != national.Admitted:
 		item.Kind = "not-admitted"
 		item.Who = toSentence(partyCoordinator)
 		item.Command = ""
 		item.Since = localProvince.Entry.Since
-		item.Title = i18n.Sentence("This node's member receives no data of the others")
+		item.Title = i18n.Sentence("This node's member does not receive data from the other members")
 		item.Text = exclusionEvidence(localProvince.Entry).Text
 	case view.NewerNationalSequence(headsOf(view)) > 0:
-		item.Title = i18n.Sentence("This node lacks the newest national list")
+		item.Title = i18n.Sentence("This node does not have the newest national list")
 		item.Text = i18n.Sentence("Many members hold national list %d.", view.NewerNationalSequence(headsOf(view)))
 	case isDisconnected(view, now):
 		item.Kind = "disconnected"
 		item.Command = "hutong status federation --node URL"
-		item.Title = i18n.Sentence("This node hears no other member")
-		item.Text = i18n.Sentence("The fault is probably in its own network or clock.")
+		item.Title = i18n.Sentence("This node has lost contact with all other members")
+		item.Text = i18n.Sentence("The problem is probably in this node's own network or clock.")
 	default:
 		return api.Due{}, false
 	}

@@ -103,7 +103,7 @@ func nationalListDueItems(nationalList *api.CountryList, now trust.Time) (items 
 			Until:   nationalList.NextUpdate,
 			Title:   i18n.Sentence("National list %d expires soon", nationalList.Sequence),
 			Text: i18n.Sentence(
-				"After its expiry, all credentials are indeterminate. Sign the next list, even without a change.",
+				"Once the list expires, all credentials are indeterminate. Sign the next list, even if nothing has changed.",
 			),
 		}
 		if now > nationalList.NextUpdate {
@@ -125,7 +125,7 @@ func nationalListDueItems(nationalList *api.CountryList, now trust.Time) (items 
 					EN: strconv.Quote(root.Name),
 				}),
 				Text: i18n.Sentence(
-					"The authorities below it cannot issue afterwards. List its successor before that.",
+					"Once the root expires, the authorities under it cannot issue credentials. List its successor before then.",
 				),
 			})
 		}
@@ -155,7 +155,7 @@ func rootCRLDueItems(n *national.Document, now trust.Time) []api.Due {
 		Since:   dueAt,
 		Title:   i18n.Sentence("The roots' CRLs in the national list are over a month old"),
 		Text: i18n.Sentence(
-			"A CA that a root has revoked since may still be trusted. Import each root's newest CRL, and sign the next list.",
+			"A CA that a root has revoked in the meantime may still be trusted. Import each root's newest CRL, and sign the next list.",
 		),
 	}}
 }
@@ -185,8 +185,8 @@ func (c Config) draftDueItems() (items []api.Due) {
 			Who:     toSentence(partySigners),
 			Command: "hutong national sign --node URL",
 			Since:   draft.Issued,
-			Title:   i18n.Sentence("National list %d waits for %d signatures", draft.Number, draft.Missing),
-			Text:    i18n.Sentence("It changes nothing."),
+			Title:   i18n.Sentence("National list %d is waiting for %d signatures", draft.Number, draft.Missing),
+			Text:    i18n.Sentence("The draft contains no changes."),
 		}
 		if draft.Emergency {
 			item.Kind = "emergency"
@@ -254,7 +254,7 @@ func (c Config) warningDueItems(members []*member) []api.Due {
 		return nil
 	}
 
-	item.Title = i18n.Sentence("%s: a recent change looks wrong", namesOf(affectedMembers))
+	item.Title = i18n.Sentence("%s: a recent change looks suspicious", namesOf(affectedMembers))
 	item.Text = withMoreCount(item.Text, total-1)
 	return []api.Due{item}
 }

@@ -159,14 +159,14 @@ func exclusionEvidence(entry *national.Province) api.MemberEvidence {
 	out := api.MemberEvidence{
 		Kind:  string(entry.Status),
 		Since: entry.Since,
-		Text:  i18n.Sentence("The coordinator has suspended it."),
+		Text:  i18n.Sentence("The coordinator has suspended this member."),
 	}
 	switch {
 	case entry.Status == national.Withdrawn:
-		out.Text = i18n.Sentence("It is withdrawn for good.")
+		out.Text = i18n.Sentence("This member has been permanently withdrawn.")
 	case entry.InCompromisedEpoch():
 		out.Kind = problemCompromised.kind
-		out.Text = i18n.Sentence("Its keys were stolen, and nothing after its head %d counts.",
+		out.Text = i18n.Sentence("The member's keys were stolen, and nothing after its head %d counts.",
 			entry.Compromised.Head.Sequence)
 	}
 
@@ -190,7 +190,7 @@ func evidenceOf(province *registry.Province, listComparison registry.ListCompari
 	if e := province.Equivocation; e != nil {
 		add(
 			problemEquivocation.kind,
-			i18n.Sentence("It signed two heads that contradict each other: %s", phrase.Message(e.Reason)),
+			i18n.Sentence("The member signed two heads that contradict each other: %s", phrase.Message(e.Reason)),
 		)
 	}
 
@@ -198,23 +198,23 @@ func evidenceOf(province *registry.Province, listComparison registry.ListCompari
 		ref := province.Head.NationalList
 		add(
 			problemRivalList.kind,
-			i18n.Sentence("Its head names another national list %d, with digest %s.", ref.Sequence, ref.Digest.Short()),
+			i18n.Sentence("The member's head names a different national list %d, with digest %s.", ref.Sequence, ref.Digest.Short()),
 		)
 	}
 
 	if province.HasDiverged {
 		add(
 			problemDiverged.kind,
-			i18n.Sentence("Its status log at this node differs from the one that the national list names."),
+			i18n.Sentence("The member's status log at this node differs from the one that the national list names."),
 		)
 	}
 
 	if province.DroppedEntries != "" {
-		add(problemListShrunk.kind, i18n.Sentence("Its trust list dropped earlier content: %s", phrase.Message(province.DroppedEntries)))
+		add(problemListShrunk.kind, i18n.Sentence("The member's trust list dropped earlier content: %s", phrase.Message(province.DroppedEntries)))
 	}
 
 	if province.List != nil && province.List.RefusedCount > 0 { // nothing is due, because no list can remove an anchor
-		add("refused-anchors", i18n.Sentence("In its trust list, %d anchors are rejected.", province.List.RefusedCount))
+		add("refused-anchors", i18n.Sentence("In the member's trust list, %d anchors are rejected.", province.List.RefusedCount))
 	}
 
 	return evidence

@@ -46,7 +46,7 @@ var problemEquivocation = &problem{
 	label:            phrase.New("conflict"),
 	title:            phrase.New("contradictory heads were signed"),
 	text: phrase.New(
-		"Its credentials are indeterminate. Save the proof, find out whether keys were stolen or an old backup was restored, and start a new epoch.",
+		"The member's credentials are indeterminate. Save the proof, find out whether keys were stolen or an old backup was restored, and start a new epoch.",
 	),
 }
 
@@ -56,7 +56,7 @@ var problemRivalList = &problem{
 	responsibleParty: partyCoordinator,
 	command:          showMemberCommand,
 	label:            phrase.New("rival list"),
-	title:            phrase.New("another national list with the same number is in force there"),
+	title:            phrase.New("a different national list with the same number is in force there"),
 	text: phrase.New(
 		"Either the national list has forked, or the member's head is false. Ask the member for that list.",
 	),
@@ -69,7 +69,7 @@ var problemDiverged = &problem{
 	command:          doctorCommand,
 	label:            withTranslation(api.Sentence{ZH: "日志分叉", EN: "diverged"}),
 	title:            phrase.New("the status log is not the one that the national list names"),
-	text:             phrase.New("Its credentials are indeterminate. It must restore a backup from before the fork."),
+	text:             phrase.New("The member's credentials are indeterminate. It must restore a backup from before the fork."),
 }
 
 var problemCompromised = &problem{
@@ -79,7 +79,7 @@ var problemCompromised = &problem{
 	command:          "hutong national admit --dir DIR --replace-keys REQUEST.json",
 	label:            phrase.New("compromised"),
 	title:            phrase.New("suspended because keys were stolen"),
-	text:             phrase.New("None of its credentials is valid. Admit its new keys, start a new epoch and readmit it."),
+	text:             phrase.New("None of the member's credentials is valid. Admit its new keys, start a new epoch and readmit it."),
 }
 
 var problemSuspended = &problem{
@@ -89,14 +89,14 @@ var problemSuspended = &problem{
 	command:          "hutong national member CODE readmit",
 	label:            phrase.New("suspended"),
 	title:            phrase.New("suspended"),
-	text:             phrase.New("None of its credentials is valid. Readmit it when the cause is removed."),
+	text:             phrase.New("None of the member's credentials is valid. Readmit it once the cause has been resolved."),
 }
 
 var problemUnfitBuild = &problem{
 	kind:             "unfit-build",
 	level:            api.LevelUrgent,
 	responsibleParty: partyMemberOperator,
-	label:            phrase.New("unfit build"),
+	label:            phrase.New("build too old"),
 	title:            phrase.New("a node or mirror cannot read the format version in force"),
 	text:             phrase.New("Such a server gives no verdicts until it is upgraded."),
 }
@@ -107,7 +107,7 @@ var problemOldBuild = &problem{
 	responsibleParty: partyMemberOperator,
 	label:            phrase.New("older build"),
 	title:            phrase.New("a node or mirror cannot read the newest format version"),
-	text:             phrase.New("Upgrade it before the national list puts that version in force."),
+	text:             phrase.New("Upgrade the server before the national list puts that version in force."),
 }
 
 var problemStale = &problem{
@@ -116,9 +116,9 @@ var problemStale = &problem{
 	responsibleParty: partyMemberOperator,
 	command:          doctorCommand,
 	label:            phrase.New("stale"),
-	title:            phrase.New("no new data arrives"),
+	title:            phrase.New("no new data is arriving"),
 	text: phrase.New(
-		"Its credentials are indeterminate, and its new revocations are unknown. Its cluster has stopped, or the link to this node is broken.",
+		"The member's credentials are indeterminate, and its new revocations are unknown. Its cluster has stopped, or the link to this node is broken.",
 	),
 }
 
@@ -130,7 +130,7 @@ var problemNoData = &problem{
 	label:            phrase.New("no data"),
 	title:            phrase.New("no usable trust list and status log have arrived"),
 	text: phrase.New(
-		"Its credentials are indeterminate. It must start its nodes, and publish a trust list under its present keys.",
+		"The member's credentials are indeterminate. It must start its nodes and publish a trust list under its current keys.",
 	),
 }
 
@@ -142,7 +142,7 @@ var problemOlderList = &problem{
 	label:            phrase.New("behind"),
 	title:            phrase.New("the newest national list has not arrived"),
 	text: phrase.New(
-		"It does not know the latest suspensions, and may accept what the others refuse. A list normally arrives within seconds; otherwise call the member.",
+		"The member does not know about the latest suspensions, and may accept credentials that the others refuse. A list normally arrives within seconds; if it does not, contact the member.",
 	),
 }
 
@@ -152,9 +152,9 @@ var problemNewerList = &problem{
 	responsibleParty: partyCoordinator,
 	command:          showMemberCommand,
 	label:            phrase.New("ahead"),
-	title:            phrase.New("a head names a national list that this node lacks"),
+	title:            phrase.New("a head names a national list that this node does not have"),
 	text: phrase.New(
-		"Its credentials are indeterminate here. If the coordinator has signed no such list, the head is false or the coordinator's keys were stolen.",
+		"The member's credentials are indeterminate at this node. If the coordinator has not signed such a list, either the head is false or the coordinator's keys were stolen.",
 	),
 }
 
@@ -163,9 +163,9 @@ var problemListExpiring = &problem{
 	kind:             "trust-list",
 	responsibleParty: partyMemberOperator,
 	command:          publishCommand,
-	label:            phrase.New("list ends"),
+	label:            phrase.New("list expiring"),
 	title:            phrase.New("the trust list expires soon"),
-	text:             phrase.New("Without a new one, its credentials become indeterminate everywhere."),
+	text:             phrase.New("Without a new trust list, the member's credentials become indeterminate everywhere."),
 }
 
 var problemListExpired = &problem{
@@ -174,7 +174,7 @@ var problemListExpired = &problem{
 	command:          publishCommand,
 	label:            phrase.New("list expired"),
 	title:            phrase.New("the trust list has expired"),
-	text:             phrase.New("Its credentials are indeterminate everywhere until it publishes a new one."),
+	text:             phrase.New("The member's credentials are indeterminate everywhere until it publishes a new trust list."),
 }
 
 var problemOverdue = &problem{
@@ -184,7 +184,7 @@ var problemOverdue = &problem{
 	command:          showMemberCommand,
 	label:            withTranslation(api.Sentence{ZH: "机关心跳超时", EN: "overdue"}),
 	title:            phrase.New("issuer heartbeats are overdue"),
-	text:             phrase.New("Their credentials are indeterminate, because their revocations may be missing."),
+	text:             phrase.New("These authorities' credentials are indeterminate, because their revocations may be missing."),
 }
 
 var problemCertificatesExpiring = &problem{
