@@ -39,7 +39,7 @@ type PublicationWaiter interface {
 func (h *Handler) handlePush(c *route.Call) error {
 	shouldWait := c.R.URL.RawQuery != ""
 	if shouldWait && c.R.URL.Query().Encode() != "wait=published" {
-		return trust.Refuse(trust.Malformed, "the only allowed query is wait=published")
+		return trust.Refuse(trust.Malformed, "the only URL query allowed is wait=published")
 	}
 
 	receipt, change, err := h.appendBatch(c)
@@ -135,7 +135,7 @@ func notPublishedError(receipt api.Receipt) error {
 	p := route.NewProblem(
 		http.StatusGatewayTimeout,
 		"not-published",
-		"Durable in the cluster; no other province has confirmed it in time",
+		"The batch is durable in the cluster, but no other province confirmed it in time",
 		fmt.Sprintf("the batch is at position %d; send it again to keep waiting", receipt.Position),
 	)
 	p.Receipt = &receipt
@@ -161,7 +161,7 @@ func (h *Handler) signReceipt(log *slog.Logger, r consensus.Receipt) api.Receipt
 
 	// A node without a listed key cannot sign heads either, and that has its own alarm.
 	if err != nil && err != receipt.ErrNoHeadKey {
-		log.Warn("the receipt of a batch is unsigned", "position", r.Position, "error", err)
+		log.Warn("cannot sign the receipt of a batch", "position", r.Position, "error", err)
 	}
 
 	return api.Receipt{

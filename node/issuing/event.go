@@ -15,7 +15,7 @@ import (
 // convertEvents converts the events to their form in the log.
 func convertEvents(req *api.Events, resolver route.SubjectResolver) ([]statuslog.Event, error) {
 	if len(req.Events) == 0 || len(req.Events) > statuslog.MaxEvents {
-		return nil, trust.Refuse(trust.Malformed, "events: %d, want 1 to %d", len(req.Events), statuslog.MaxEvents)
+		return nil, trust.Refuse(trust.Malformed, "the request has %d events, must have 1 to %d", len(req.Events), statuslog.MaxEvents)
 	}
 
 	events := make([]statuslog.Event, len(req.Events))
@@ -84,7 +84,7 @@ func convertEvent(requestEvent *api.Event, resolver route.SubjectResolver) (even
 		// reorder the event.
 		event.Effective = *requestEvent.Effective
 		if event.Effective.IsZero() {
-			return event, errors.New("effective is before 1970-01-02; leave it out where there is no such date")
+			return event, errors.New("effective is before 1970-01-02; omit it if there is no effective date")
 		}
 	}
 

@@ -94,7 +94,7 @@ func checkHistoryLengths(log *registry.Log, authority string, events []statuslog
 	}
 
 	p := route.NewProblem(http.StatusConflict, CodeTooManyEvents, "A credential has too many events; nothing was appended",
-		fmt.Sprintf("event %d: its subject has %d events, so only a final status is accepted",
+		fmt.Sprintf("event %d: the subject already has %d events, so only a final status is accepted",
 			refusedIndexes[0], statuslog.MaxHistory))
 	p.Events = refusedIndexes
 	return p
@@ -118,7 +118,7 @@ func checkCorrections(log *registry.Log, authority string, events []statuslog.Ev
 		if e.DropsExpiry(entries) {
 			return trust.Refuse(
 				trust.Malformed,
-				"event %d corrects an event that states an end, so it must state the right one in expires",
+				"event %d corrects an event that has an expiry date, so it must state the correct date in expires",
 				i,
 			)
 		}

@@ -45,7 +45,7 @@ type ProvinceProgress struct {
 func (h *Handler) handleProgress(c *route.Call) error {
 	position, err := strconv.ParseUint(c.R.PathValue("position"), 10, 53)
 	if err != nil {
-		return trust.Refuse(trust.Malformed, "position: want the position of a receipt")
+		return trust.Refuse(trust.Malformed, "position must be the position from a receipt")
 	}
 
 	tx := h.Source.ReadTx()

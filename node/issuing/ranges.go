@@ -40,7 +40,7 @@ func (h *Handler) handleLookupRanges(c *route.Call) error {
 
 func checkRangeCount(ranges []trust.Digest) error {
 	if len(ranges) == 0 || len(ranges) > api.MaxRanges {
-		return trust.Refuse(trust.Malformed, "ranges: %d, want 1 to %d", len(ranges), api.MaxRanges)
+		return trust.Refuse(trust.Malformed, "the request has %d ranges, must have 1 to %d", len(ranges), api.MaxRanges)
 	}
 
 	return nil

@@ -21,7 +21,7 @@ func (h *Handler) resultingStatus(c *route.Call, raftIndex uint64, event statusl
 
 	status, err := h.statusAfter(c.R.Context(), raftIndex, c.Principal.Authority, event, requestEvent)
 	if err != nil {
-		c.Log.Warn("the response to a change lacks the resulting state", "error", err)
+		c.Log.Warn("cannot include the resulting state in the response to a change", "error", err)
 		return nil
 	}
 

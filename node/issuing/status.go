@@ -17,7 +17,7 @@ import (
 // errOtherProvince leaves other provinces' credentials to package queries, which checks rights,
 // limits guesses and keeps usage records.
 var errOtherProvince = route.Forbidden(
-	"An authority looks up only its own credentials by identifier; send others to POST /v1/queries",
+	"An authority can look up only its own credentials by identifier; use POST /v1/queries for others",
 )
 
 func (h *Handler) handleStatusByQuery(c *route.Call) (err error) {
@@ -46,7 +46,7 @@ func (h *Handler) handleStatusByBody(c *route.Call) error {
 	namesLicence := hasHandle || hasIdentifier
 	namesFile := req.File != trust.Digest{}
 	if namesLicence == namesFile || (hasHandle && hasIdentifier) {
-		return trust.Refuse(trust.Malformed, "give exactly one of handle, identifier and file")
+		return trust.Refuse(trust.Malformed, "specify exactly one of handle, identifier and file")
 	}
 
 	// Without a token any client could enumerate identifiers or files, which subject keys exist to
