@@ -26,7 +26,7 @@ const (
 	sequenceTag    = 0x30
 )
 
-var errMalformed = errors.New("the response is not LDAP, or has too many parts")
+var errMalformed = errors.New("the response is not valid LDAP, or has too many elements")
 
 // A boundedConn passes on only complete LDAP messages that are cheap to decode. A byte limit alone
 // is not enough: go-ldap's decoder copies the content at every level of nesting, and needs a few
@@ -87,7 +87,7 @@ func (c *boundedConn) readMessage() error {
 	case err != nil:
 		return err
 	case length > int64(maxResponseBytes-c.byteCount):
-		c.refusal = trust.Refuse(trust.TooLarge, "the response has more than %d bytes", maxResponseBytes)
+		c.refusal = trust.Refuse(trust.TooLarge, "the response exceeds %d bytes", maxResponseBytes)
 	}
 
 	if c.refusal != nil {

@@ -32,10 +32,10 @@ var errNotPublic = errors.New("the address is not public")
 // These errors replace library errors, which quote the server, because anyone may read the error of
 // a download.
 var (
-	errUnresolvedName = errors.New("the name of the server cannot be resolved")
-	errRedirect       = errors.New("the server redirects too often, or to another server")
-	errCertificate    = errors.New("the TLS certificate of the server is not trusted, has expired or has another name")
-	errBadResponse    = errors.New("the server's response is cut off, or is not in the protocol of the address")
+	errUnresolvedName = errors.New("cannot resolve the server's name")
+	errRedirect       = errors.New("the server redirects too many times, or to a different server")
+	errCertificate    = errors.New("the server's TLS certificate is not trusted, has expired or is for a different name")
+	errBadResponse    = errors.New("the server's response is truncated, or does not use the protocol that the address specifies")
 )
 
 // A dialError says why there is no connection. It omits the addresses of the server and of the name
@@ -165,7 +165,7 @@ func download(ctx context.Context, client *http.Client, address, accept string, 
 	defer resp.Body.Close()
 
 	if resp.StatusCode != http.StatusOK {
-		return nil, fmt.Errorf("fetching %s: status %d, want 200", address, resp.StatusCode)
+		return nil, fmt.Errorf("fetching %s: unexpected HTTP status %d, expected 200", address, resp.StatusCode)
 	}
 
 	raw, err := io.ReadAll(io.LimitReader(resp.Body, int64(limit)+1))
@@ -174,7 +174,7 @@ func download(ctx context.Context, client *http.Client, address, accept string, 
 	}
 
 	if len(raw) > limit {
-		return nil, trust.Refuse(trust.TooLarge, "%s has more than %d bytes", address, limit)
+		return nil, trust.Refuse(trust.TooLarge, "%s exceeds %d bytes", address, limit)
 	}
 
 	return raw, nil

@@ -66,7 +66,7 @@ func (f *fetcher) fetchWithTimeout(
 
 	crls, err := fetch(ctx, address)
 	if err != nil && errors.Is(ctx.Err(), context.DeadlineExceeded) {
-		return nil, fmt.Errorf("the server sent no complete response within %s", f.timeout)
+		return nil, fmt.Errorf("the server did not send a complete response within %s", f.timeout)
 	}
 
 	return crls, err
@@ -103,7 +103,7 @@ func (c *crlCollector) add(f fetchedCRL, raw []byte) {
 	}
 }
 
-var errNoCRL = errors.New("the entry has no CRL")
+var errNoCRL = errors.New("the LDAP entry has no CRL")
 
 func (c *crlCollector) result() ([]fetchedCRL, error) {
 	switch {

@@ -18,12 +18,12 @@ import (
 const maxEventsPerStep = 64 * statuslog.MaxEvents
 
 var (
-	errOnlyCAs   = errors.New("the entry has only a CRL of CAs (authorityRevocationList)")
+	errOnlyCAs   = errors.New("the LDAP entry has only a CRL of CAs (authorityRevocationList)")
 	errAmbiguous = errors.New(
-		"several entries below the address have a CRL of the CA; list the address of the right entry",
+		"several LDAP entries below the address have a CRL from this CA; list the address of the correct entry",
 	)
 	errWrongPartition = errors.New(
-		"the address is that of another CRL partition than the certificate names, and the CRL has no name",
+		"the address belongs to a different CRL partition from the one that the certificate names, and the CRL does not name its partition",
 	)
 )
 
@@ -144,7 +144,7 @@ func (s *scheduler) importCRL(ctx context.Context, use addressUse, crl *certs.CR
 
 			complete = plan.Complete
 			if len(plan.Events) > 0 {
-				s.host.Log.Info("a fetched CRL was imported",
+				s.host.Log.Info("imported a fetched CRL",
 					"issuer", crl.IssuerText, "number", crl.Number, "events", len(plan.Events), "complete", complete)
 			}
 

@@ -26,7 +26,7 @@ var crlAttributes = []string{
 }
 
 var (
-	errReferral = errors.New("the server refers to another one; list that server's address if it is the CA's")
+	errReferral = errors.New("the server returned a referral to another server; list that server's address if it belongs to the CA")
 	errNoEntry  = errors.New("the server has no such entry")
 )
 

@@ -200,19 +200,19 @@ const maxAddressLabels = 20
 var (
 	partitionsMetric = prometheus.NewDesc(
 		"hutong_crl_partitions",
-		"CRLs that the trust list names, by health. Only the leader reports.",
+		"Number of CRLs that the trust list names, by health. Reported only by the leader.",
 		[]string{"health"},
 		nil,
 	)
 	lastSuccessMetric = prometheus.NewDesc(
 		"hutong_crl_last_success_timestamp_seconds",
-		"Last success at an address of a CRL with a problem, or 0. At most 20 addresses.",
+		"Time of the last successful fetch from an address whose CRL has a problem, or 0. At most 20 addresses.",
 		[]string{"address"},
 		nil,
 	)
 	nextUpdateMetric = prometheus.NewDesc(
 		"hutong_crl_next_update_timestamp_seconds",
-		"Next update of the CRL at such an address, or 0.",
+		"Time of the next update of a CRL that has a problem, by address, or 0.",
 		[]string{"address"},
 		nil,
 	)

@@ -285,7 +285,7 @@ func (s *scheduler) recordAttempt(use addressUse, round int, result importedCRLs
 	s.attempts[use.target] = attempt
 	s.mu.Unlock()
 	if attempt.consecutiveFailures == 1 {
-		s.host.Log.Warn("a CRL cannot be fetched", "address", use.address, "error", attempt.errorText)
+		s.host.Log.Warn("cannot fetch a CRL", "address", use.address, "error", attempt.errorText)
 	}
 }
 
