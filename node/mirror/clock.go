@@ -101,7 +101,7 @@ func (w *clockWatch) findEvidence(now time.Time, view *registry.View, status fil
 	latestSignedAt := max(view.LatestCommandTime, w.majorityFutureTime(trust.TimeOf(now), view, maxHeadAge))
 	if latestSignedAt.Std().Sub(wallTime) > skew || latestSignedAt > view.LatestCommandTime {
 		return fmt.Sprintf(
-			"this mirror's clock is behind: it shows %s, and provinces have signed heads at %s",
+			"this mirror's clock is behind: it shows %s, but provinces have signed heads at %s",
 			trust.TimeOf(now), latestSignedAt,
 		), ""
 	}
@@ -115,7 +115,7 @@ func (w *clockWatch) findEvidence(now time.Time, view *registry.View, status fil
 			return "", ""
 		default:
 			contradiction = fmt.Sprintf(
-				"this mirror's clock shows %s, and that of its upstream %s: correct the wrong one",
+				"this mirror's clock shows %s, but its upstream's clock shows %s; correct whichever is wrong",
 				trust.TimeOf(now), trust.TimeOf(upstreamTime),
 			)
 		}
@@ -127,7 +127,7 @@ func (w *clockWatch) findEvidence(now time.Time, view *registry.View, status fil
 
 	if time.Since(w.lastArrivedAt) < maxHeadAge && wallTime.Sub(view.LatestCommandTime.Std()) > max(maxHeadDelay, maxHeadAge) {
 		return "", fmt.Sprintf(
-			"this mirror's clock shows %s, and the head that has just arrived is from %s: the clock is ahead, or the files are late",
+			"this mirror's clock shows %s, but the head that has just arrived is from %s: either the clock is ahead or the files were delayed",
 			trust.TimeOf(now),
 			view.LatestCommandTime,
 		)

@@ -164,11 +164,11 @@ func (m *Mirror) watchCatchUp(ctx context.Context) error {
 
 		if !m.registry.View().LatestCommandTime.IsZero() && (!status.SyncedAt.IsZero() || time.Since(lastBusyAt) > failedProvinceTimeout) {
 			if err := m.markCaughtUp(); err != nil {
-				log.Warn("marking the folder as complete: after a restart the mirror needs an upstream to become ready",
+				log.Warn("cannot mark the folder as complete; after a restart the mirror will need an upstream to become ready",
 					"error", err)
 			}
 
-			log.Info("the mirror has its first data and gives verdicts", "upstream", status.BestSource)
+			log.Info("the mirror has fetched its initial data and now gives verdicts", "upstream", status.BestSource)
 		} else if time.Since(lastLoggedAt) >= progressLogInterval {
 			lastLoggedAt = time.Now()
 			logProgress(log, status)
@@ -203,6 +203,6 @@ func logProgress(log *slog.Logger, status files.Status) {
 		totalLeaves = totalLeaves + p.TotalLeaves
 	}
 
-	log.Info("the mirror is fetching its first data and is not ready",
+	log.Info("the mirror is fetching its initial data and is not ready",
 		"upstream", status.BestSource, "leaves", fetchedLeaves, "of", totalLeaves, "error", status.Error)
 }

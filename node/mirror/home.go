@@ -71,7 +71,7 @@ func (m *Mirror) loadHomeConfig() (cfg home.Config, err error) {
 	if err == nil &&
 		file != "" &&
 		(!strings.HasPrefix(cfg.Token, access.TokenPrefix) || strings.ContainsAny(cfg.Token, " \r\n")) {
-		err = fmt.Errorf("%s does not hold an access token", file)
+		err = fmt.Errorf("%s does not contain an access token", file)
 	}
 
 	return cfg, err

@@ -34,7 +34,7 @@ import (
 )
 
 // ErrNotMirror is returned for the configuration of a node.
-var ErrNotMirror = errors.New("this configuration has no section mirror: use `hutong node run --config`")
+var ErrNotMirror = errors.New("this configuration has no mirror section; use `hutong node run --config`")
 
 // Config holds the settings and dependencies of a Mirror.
 type Config struct {
@@ -135,7 +135,7 @@ func SyncOnce(ctx context.Context, cfg Config) (state api.MirrorState, err error
 	defer func() { err = errors.Join(err, m.Close()) }()
 
 	if err = m.follower.SyncOnce(ctx); err == nil && m.registry.View().LatestCommandTime.IsZero() {
-		err = errors.New("the upstream has no head of any province yet")
+		err = errors.New("the upstream does not have a head from any province yet")
 	} else if err == nil {
 		err = m.markCaughtUp()
 	}

@@ -106,7 +106,7 @@ func nodeOnlyFeature() feature.Feature {
 			},
 			Handle:    func(*route.Call) error { return ErrNodeOnly },
 			SummaryZH: "只有节点才能办理的请求",
-			SummaryEN: "What only a node can do",
+			SummaryEN: "Requests that only a node can serve",
 		}}
 	}}
 }

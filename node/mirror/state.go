@@ -57,7 +57,7 @@ func (m *Mirror) Warnings() (warnings []string) {
 	}
 
 	for _, province := range slices.Sorted(maps.Keys(status.ProvinceErrors)) {
-		warnings = append(warnings, fmt.Sprintf("this mirror has refused data of %s: %s", province, status.ProvinceErrors[province]))
+		warnings = append(warnings, fmt.Sprintf("this mirror has refused data from %s: %s", province, status.ProvinceErrors[province]))
 	}
 
 	return warnings
@@ -66,7 +66,7 @@ func (m *Mirror) Warnings() (warnings []string) {
 var (
 	headAgeMetric = prometheus.NewDesc(
 		"hutong_mirror_head_age_seconds",
-		"Age of the mirror's head of a province.",
+		"Age of the latest head that the mirror has from a province.",
 		[]string{"province"},
 		nil,
 	)
