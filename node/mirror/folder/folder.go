@@ -47,7 +47,7 @@ func Open(dir string, cfg Config) (*Registry, error) {
 		return nil, err
 	} else if !info.IsDir() {
 		return nil, fmt.Errorf(
-			"%s is a file, want the folder of a mirror; make one with `hutong node run --once --upstream URL --national DIGEST --dir DIR`",
+			"%s is a file, expected the folder of a mirror; create one with `hutong node run --once --upstream URL --national DIGEST --dir DIR`",
 			dir,
 		)
 	}
@@ -74,14 +74,14 @@ func Open(dir string, cfg Config) (*Registry, error) {
 func notMirrorError(dir string) error {
 	if bases, _ := fs.Glob(os.DirFS(filepath.Clean(dir)), "*.base"); len(bases) > 0 { // the pattern is well-formed
 		return fmt.Errorf(
-			"%s has unverified bases and deltas; read them into a folder with `hutong node run --once --upstream %s --national DIGEST --dir DIR`",
+			"%s contains unverified bases and deltas; read them into a folder with `hutong node run --once --upstream %s --national DIGEST --dir DIR`",
 			dir,
 			dir,
 		)
 	}
 
 	return fmt.Errorf(
-		"%s is not the folder of a mirror; make one with `hutong node run --once --upstream URL --national DIGEST --dir DIR`",
+		"%s is not the folder of a mirror; create one with `hutong node run --once --upstream URL --national DIGEST --dir DIR`",
 		dir,
 	)
 }
