@@ -140,7 +140,7 @@ func (l *Link) runReportLoop(ctx context.Context) error {
 		}
 
 		if err := l.sendRecoveryCopies(ctx, grant.Recovered); err != nil && ctx.Err() == nil {
-			l.cfg.Logger.Warn("the recovering cluster does not take the mirror's copy", "error", err)
+			l.cfg.Logger.Warn("the recovering cluster did not accept the mirror's copy", "error", err)
 		}
 
 		if delay.Sleep(ctx, l.cfg.ReportInterval) != nil {
@@ -169,9 +169,9 @@ func (l *Link) sendReport(ctx context.Context) (grant api.MirrorGrant, err error
 	switch {
 	case ctx.Err() != nil:
 	case err == nil && l.reportWarning.Swap(nil) != nil:
-		l.cfg.Logger.Info("a home node answers again")
+		l.cfg.Logger.Info("a home node is responding again")
 	case err != nil && l.reportWarning.Swap(new(warningFor(err))) == nil:
-		l.cfg.Logger.Warn("no home node takes the mirror's report", "error", err)
+		l.cfg.Logger.Warn("no home node accepted the mirror's report", "error", err)
 	}
 
 	return grant, err
@@ -179,10 +179,10 @@ func (l *Link) sendReport(ctx context.Context) (grant api.MirrorGrant, err error
 
 func warningFor(err error) string {
 	if errors.Is(err, errNotAdmitted) {
-		return "the home nodes do not know this mirror's token: records of use wait, and subject keys are deleted"
+		return "the home nodes do not recognise this mirror's token: usage records are queued, and subject keys are deleted"
 	}
 
-	return "no home node answers: queries and live codes fail, and records of use wait"
+	return "no home node is responding: queries and live codes fail, and usage records are queued"
 }
 
 // Warnings describes problems with the link, for the mirror's operator.
@@ -215,7 +215,7 @@ func (s homeSource) SendUsageRecords(ctx context.Context, _ trust.Province, usag
 	}
 
 	if out.Kept < 0 || out.Kept > len(usageRecords) {
-		return 0, fmt.Errorf("%d of %d records kept", out.Kept, len(usageRecords))
+		return 0, fmt.Errorf("invalid response: the node reports storing %d of %d records", out.Kept, len(usageRecords))
 	}
 
 	return out.Kept, nil

@@ -30,7 +30,7 @@ var (
 	// errUnsent is returned when no byte of a request has left the mirror.
 	errUnsent = errors.New("no connection")
 	// errNotAdmitted is returned when a node does not accept the token as a mirror's token.
-	errNotAdmitted = errors.New("the node does not know this mirror's token")
+	errNotAdmitted = errors.New("the node does not recognise this mirror's token")
 )
 
 // A Node is one node of the mirror's province.
@@ -139,7 +139,7 @@ func (n Node) call(ctx context.Context, r request) ([]byte, error) {
 		return nil, errNotAdmitted
 	}
 
-	return nil, fmt.Errorf("the node answers with status %d %.40s", resp.StatusCode, p.Code)
+	return nil, fmt.Errorf("the node responded with status %d %.40s", resp.StatusCode, p.Code)
 }
 
 // callJSON is like call, with JSON in both directions.

@@ -37,19 +37,19 @@ var (
 	errClientCertificate = route.NewProblem(
 		http.StatusMisdirectedRequest,
 		api.CodeNodeOnly,
-		"A TLCP client certificate does not pass a mirror; sign the request, or ask a node",
+		"A mirror cannot forward a TLCP client certificate; sign the request, or ask a node",
 		"",
 	)
 	errSecondHop = route.NewProblem(
 		http.StatusMisdirectedRequest,
 		api.CodeNodeOnly,
-		"The home of a mirror must be a node, but this one is another mirror",
+		"The home of a mirror must be a node, not another mirror",
 		"",
 	)
 	errCannotSignReceipt = route.NewProblem(
 		http.StatusMisdirectedRequest,
 		api.CodeNodeOnly,
-		"A mirror signs no receipts; ask a node of the province",
+		"A mirror cannot sign receipts; ask a node of the province",
 		"",
 	)
 	errUnreachable = route.Unavailable(
@@ -59,7 +59,7 @@ var (
 	errUnanswered = route.NewProblem(
 		http.StatusGatewayTimeout,
 		api.CodeHomeUnanswered,
-		"The node of the province did not answer; the request may have taken effect",
+		"The province's node did not respond; the request may have taken effect",
 		"",
 	)
 )

@@ -30,7 +30,7 @@ func (l *Link) syncSettings(ctx context.Context, nodeStamp api.SettingsStamp) (c
 	}
 
 	if err != nil && ctx.Err() == nil {
-		l.cfg.Logger.Warn("taking the province settings of a home node", "error", err)
+		l.cfg.Logger.Warn("cannot update the province settings from a home node", "error", err)
 	}
 
 	return store.Current() != oldSettings
