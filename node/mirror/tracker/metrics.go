@@ -13,20 +13,20 @@ func newMirrorDesc(name, help string) *prometheus.Desc {
 var (
 	contactDesc = newMirrorDesc(
 		"hutong_mirrors_last_contact_timestamp_seconds",
-		"When the cluster last had a report of a mirror; 0 if never.",
+		"Time of the last report that the cluster received from a mirror; 0 if there has been none.",
 	)
 	lagDesc              = newMirrorDesc("hutong_mirrors_lag_seconds", "How far a mirror was behind at its last report.")
 	missingProvincesDesc = newMirrorDesc(
 		"hutong_mirrors_lacking_provinces",
-		"Provinces of which a mirror had no head at its last report.",
+		"Number of provinces for which a mirror had no head at its last report.",
 	)
 	recordsWaitingDesc = newMirrorDesc(
 		"hutong_mirrors_records_waiting_seconds",
-		"Age of the oldest record of use that waited at a mirror.",
+		"Age of the oldest usage record that was queued at a mirror.",
 	)
 	recordsLostDesc = newMirrorDesc(
 		"hutong_mirrors_records_lost_total",
-		"Records of use that a mirror has lost since it started.",
+		"Number of usage records that a mirror has lost since it started.",
 	)
 )
 

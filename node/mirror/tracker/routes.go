@@ -51,7 +51,7 @@ func (t *Tracker) routes(shared *route.Shared, cfg FeatureConfig) []route.Route 
 			Class:         route.OtherEndpoint,
 			Handle:        h.handleReport,
 			SummaryZH:     "镜像节点报告数据进度",
-			SummaryEN:     "Report how current a mirror is",
+			SummaryEN:     "Report how up to date a mirror is",
 			RequiredToken: "mirror",
 			Request:       api.MirrorReport{},
 			Response:      api.MirrorGrant{},
@@ -63,7 +63,7 @@ func (t *Tracker) routes(shared *route.Shared, cfg FeatureConfig) []route.Route 
 			Class:         route.OtherEndpoint,
 			Handle:        h.handleUsageRecords,
 			SummaryZH:     "镜像节点提交用证记录",
-			SummaryEN:     "Deliver a mirror's records of use",
+			SummaryEN:     "Deliver a mirror's usage records",
 			RequiredToken: "mirror",
 			RequestMedia:  BinaryMediaType,
 			Response:      api.StoredUses{},
@@ -108,7 +108,7 @@ func (h handler) handleReport(c *route.Call) error {
 
 	if report.FormatVersion < 1 ||
 		!characters.ConsistsOf(report.Release, characters.Lower+characters.Upper+characters.Digits+".+-~", maxReleaseBytes) {
-		return trust.Refuse(trust.Malformed, "want the mirror's release and format version")
+		return trust.Refuse(trust.Malformed, "the report must include a valid release and format version")
 	}
 
 	h.tracker.RecordReport(c.Principal.Name, &report)
@@ -135,7 +135,7 @@ func (h handler) handleUsageRecords(c *route.Call) error {
 	if err := wire.Read(reader, claimScope{c.Reservation}, &req); errors.Is(err, wire.ErrBusy) {
 		return consensus.ErrBusy
 	} else if err != nil || reader.Len() > 0 {
-		return trust.Refuse(trust.Malformed, "want one frame with records of use")
+		return trust.Refuse(trust.Malformed, "the body must be exactly one frame of usage records")
 	}
 
 	storedCount := len(req.Records) // With records.off, acknowledge all records, because the mirror must not keep them either.
