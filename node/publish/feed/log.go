@@ -75,7 +75,7 @@ func (s storedLog) leaf(index uint64) (*statuslog.Leaf, error) {
 	}
 
 	if len(raw) == 0 {
-		return nil, fmt.Errorf("reading leaf %d of %s: it is missing", index, s.province.Code)
+		return nil, fmt.Errorf("reading leaf %d of %s: the leaf is missing", index, s.province.Code)
 	}
 
 	leaf, err := statuslog.ReadLeaf(raw[0])

@@ -101,17 +101,17 @@ func (h *handler) handlePage(c *route.Call) error {
 	query := c.R.URL.Query()
 	pageSize, err := strconv.Atoi(cmp.Or(query.Get("limit"), strconv.Itoa(MaxPageSize)))
 	if err != nil || pageSize < 1 || pageSize > MaxPageSize {
-		return trust.Refuse(trust.Malformed, "limit: want 1 to %d", MaxPageSize)
+		return trust.Refuse(trust.Malformed, "limit must be 1 to %d", MaxPageSize)
 	}
 
 	seconds, err := strconv.ParseUint(cmp.Or(query.Get("wait"), "0"), 10, 8)
 	wait := time.Duration(seconds) * time.Second
 	if err != nil || wait > api.MaxFeedWait {
-		return trust.Refuse(trust.Malformed, "wait: want 0 to %.0f seconds", api.MaxFeedWait.Seconds())
+		return trust.Refuse(trust.Malformed, "wait must be 0 to %.0f seconds", api.MaxFeedWait.Seconds())
 	}
 
 	if only := query.Get("only"); only != "" && only != "doubts" {
-		return trust.Refuse(trust.Malformed, "only: want doubts")
+		return trust.Refuse(trust.Malformed, "invalid value for only, must be doubts")
 	}
 
 	err = route.IgnoreNotSupported(http.NewResponseController(c.W).SetWriteDeadline(time.Now().Add(wait + route.WriteTimeout)))
