@@ -33,7 +33,7 @@ func (h *Handler) handleGetNationalList(c *route.Call) error {
 
 	sequence, err := strconv.ParseUint(sequenceText, 10, 53)
 	if err != nil {
-		return trust.Refuse(trust.Malformed, "sequence: want a number")
+		return trust.Refuse(trust.Malformed, "sequence must be a number")
 	}
 
 	chain, err := h.Source.NationalChain(sequence, national.MaxBytes)
@@ -60,7 +60,7 @@ func (h *Handler) handleGetTrustList(c *route.Call) error {
 
 	member := h.Source.View().Provinces[province]
 	if member == nil || member.List == nil {
-		return route.NotFound("This node has no trust list of that province")
+		return route.NotFound("This node has no trust list for that province")
 	}
 
 	if c.CheckNotModified(member.List.Digest.String()) {
@@ -79,7 +79,7 @@ func (h *Handler) handleGetTrustList(c *route.Call) error {
 	}
 
 	if raw == nil { // The result was shared with a request by digest that began before the list arrived.
-		return route.NotFound("This node has no trust list of that province")
+		return route.NotFound("This node has no trust list for that province")
 	}
 
 	return c.Write(route.JSONType, raw)
@@ -89,7 +89,7 @@ func (h *Handler) handleGetTrustList(c *route.Call) error {
 func (h *Handler) writeTrustListByDigest(c *route.Call, province trust.Province, digestText string) error {
 	digest, err := trust.ParseDigest(digestText)
 	if err != nil {
-		return trust.Refuse(trust.Malformed, "digest: want the digest of a trust list")
+		return trust.Refuse(trust.Malformed, "digest must be the digest of a trust list")
 	}
 
 	raw, release, err := h.listCopies.acquire(province, digest, func() ([]byte, error) {
@@ -122,7 +122,7 @@ func (h *Handler) handleHistory(c *route.Call) error {
 
 	skip, err := strconv.ParseUint(cmp.Or(c.R.URL.Query().Get("skip"), "0"), 10, 31)
 	if err != nil {
-		return trust.Refuse(trust.Malformed, "skip: want a number")
+		return trust.Refuse(trust.Malformed, "skip must be a number")
 	}
 
 	tx := h.Source.ReadTx()
