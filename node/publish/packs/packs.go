@@ -148,7 +148,7 @@ func (m *Maker) buildManifest(tx *state.ReadTx, req *api.PackRequest) (*pack.Man
 	}
 
 	if err := m.addStolenKeys(tx.View, out.Provinces); err != nil {
-		return nil, fmt.Errorf("packing the thefts that other provinces state: %w", err)
+		return nil, fmt.Errorf("packing the stolen keys that other provinces have declared: %w", err)
 	}
 
 	out.IssuedAt = m.now(tx.View) // after the scans, because the phone compares its clock with it
@@ -194,7 +194,7 @@ func (m *Maker) signingKey(view *registry.View) (*sm2sig.PrivateKey, error) {
 		}
 	}
 
-	return nil, trust.Refuse(trust.NotReady, "this node has no head key that the national list names")
+	return nil, trust.Refuse(trust.NotReady, "none of this node's head keys is in the national list")
 }
 
 // maxChainBytes limits the total size of the national lists in one pack.

@@ -91,11 +91,11 @@ func (h *handler) handleDownload(c *route.Call) error {
 	}
 
 	if len(provinces) == 0 || len(provinces) != len(req.Provinces) {
-		return trust.Refuse(trust.Malformed, "provinces: want at least one, and each once")
+		return trust.Refuse(trust.Malformed, "provinces must list at least one province, without duplicates")
 	}
 
 	if authorityCount > maxAuthorities {
-		return trust.Refuse(trust.TooLarge, "authorities: %d, want at most %d; name none to get all",
+		return trust.Refuse(trust.TooLarge, "the request names %d authorities, must name at most %d; name none to get all",
 			authorityCount, maxAuthorities)
 	}
 

@@ -65,7 +65,7 @@ func (m *Maker) prepareSets(tx *state.ReadTx, publishedState *registry.Province,
 	case isReusable && isBudgetSpent && m.cfg.Clock().Before(cachedSets.reuseUntil.Add(maxReuse)):
 		return cachedSets, nil // Otherwise a pack of many changing provinces might never fit into one request.
 	case isBudgetSpent:
-		return nil, fmt.Errorf("%w: the log is long; ask again to continue", state.ErrBusy)
+		return nil, fmt.Errorf("%w: the status log is long; repeat the request to continue", state.ErrBusy)
 	default:
 		encoded, err := scan.encode(now, lifetime)
 		if err != nil {
