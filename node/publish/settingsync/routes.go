@@ -19,10 +19,10 @@ var (
 	operatorsAndMirrors = route.RequireToken(func(p access.Principal) bool { return p.IsOperator() || p.IsMirror() },
 		route.Forbidden("This requires the access token of an operator or a mirror"))
 
-	errNoEntry  = route.NotFound("No access entry has this name or digest; `hutong province access list` shows them")
+	errNoEntry  = route.NotFound("No access entry has this name or digest; `hutong province access list` shows all entries")
 	errNotSaved = route.Unavailable(
 		"not-ready",
-		"The change is in force at this node, but is not stored; check its disk and send it again",
+		"The change is in force at this node but could not be stored; check the node's disk and send the change again",
 	)
 )
 
@@ -58,7 +58,7 @@ func (s *Service) routes(shared *route.Shared) []route.Route {
 			Class:         route.OtherEndpoint,
 			Handle:        h.handleRemove,
 			SummaryZH:     "立即撤销令牌或登录证书",
-			SummaryEN:     "Remove tokens or log-in certificates at once",
+			SummaryEN:     "Remove tokens or login certificates immediately",
 			RequiredToken: "operator",
 			Request:       api.RemovalRequest{},
 			Response:      api.Removed{},

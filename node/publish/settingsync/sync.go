@@ -102,7 +102,7 @@ func (s *Service) Feature(mirrorSettings func() []api.SettingsPeer) feature.Feat
 // nothing about them. A refusal is normal while the settings key is being replaced.
 func (s *Service) mergeSettings(envelope []byte, removals []state.Removal) {
 	if err := s.localStore.Merge(envelope, removals); err != nil {
-		s.log.Warn("taking the province settings of the cluster", "error", err)
+		s.log.Warn("cannot update the province settings from the cluster", "error", err)
 	}
 }
 
@@ -209,7 +209,7 @@ func (s *Service) proposeMissing(ctx context.Context) error {
 func (s *Service) runProposeLoop(ctx context.Context) error {
 	return feature.Poll(ctx, time.Second, func(ctx context.Context) bool {
 		if err := s.localStore.Save(); err != nil {
-			s.log.Error("a restart would lose province settings", "error", err)
+			s.log.Error("cannot save the province settings; a restart would lose them", "error", err)
 		}
 
 		return s.host.Source.CaughtUp() && s.proposeMissing(ctx) == nil
