@@ -41,7 +41,7 @@ type Adapter interface {
 var (
 	ErrNotOffered  = errors.New("the adapter does not offer this call")
 	ErrRefused     = errors.New("the store refused the request")
-	ErrBadResponse = errors.New("the answer breaks the contract")
+	ErrBadResponse = errors.New("the response violates the adapter contract")
 )
 
 // A Usage says who is making a request, and why. It is part of every request.

@@ -47,7 +47,7 @@ func (l *Licence) LocalName() string {
 }
 
 func contractError(member, expected string) error {
-	return fmt.Errorf("%w: %s: want %s", ErrBadResponse, member, expected)
+	return fmt.Errorf("%w: %s: expected %s", ErrBadResponse, member, expected)
 }
 
 // Check returns ErrBadResponse if l violates the contract. The error names the offending member but
@@ -72,7 +72,7 @@ func (l *Licence) Check() error {
 	case len(l.Holders) == 0 ||
 		len(l.Holders) > MaxHolders ||
 		slices.ContainsFunc(l.Holders, func(h query.Holder) bool { return h.Name+h.Number == "" || h.Check() != nil }):
-		return contractError("holders", "1 to 64, each with a name or a number")
+		return contractError("holders", "1 to 64 holders, each with a name or a number")
 	case len(l.Fields) > query.MaxFields:
 		return contractError("fields", "at most 256")
 	}
@@ -93,7 +93,7 @@ func checkLicences(licences []Licence) error {
 
 		for _, name := range l.Names() {
 			if seen[name] {
-				return contractError("licences", "each number once")
+				return contractError("licences", "each number to appear only once")
 			}
 
 			seen[name] = true
@@ -110,7 +110,7 @@ func (r *Resolution) Check() error {
 	}
 
 	if (r.State == CodeGood) != (len(r.Licences) > 0) {
-		return contractError("licences", "some if the state is good, and otherwise none")
+		return contractError("licences", "at least one if the state is good, and none otherwise")
 	}
 
 	holdsAll := func(h query.Holder) bool {
@@ -126,7 +126,7 @@ func (r *Resolution) Check() error {
 		return err
 	}
 
-	return contractError("holders", "one person who holds all licences of the code")
+	return contractError("holders", "one person who holds all the licences that the code shows")
 }
 
 // Check is like Licence.Check, and also refuses a licence that r did not ask for.
@@ -145,10 +145,10 @@ func (f *FindResponse) Check(r *FindRequest) error {
 		case l.Type != r.Type ||
 			l.Authority != cmp.Or(r.Authority, l.Authority) ||
 			(requestedName != "" && !slices.Contains(l.Names(), requestedName)):
-			return contractError("licences", "only those with the type, authority and number of the request")
+			return contractError("licences", "only licences that match the requested type, authority and number")
 		case requestedName == "" &&
 			l.HeldBy(query.Holder{Number: r.Holder.Number, NumberType: r.Holder.NumberType}) != query.Same:
-			return contractError("holders", "the whole number of the request, with its type")
+			return contractError("holders", "the requested holder number in full, with its type")
 		}
 	}
 
@@ -160,7 +160,7 @@ func (f *FindResponse) Check(r *FindRequest) error {
 // incomplete.
 func CheckLocalNumbers(licences []Licence, required bool) error {
 	if required && slices.ContainsFunc(licences, func(l Licence) bool { return l.LocalNumber == "" }) {
-		return contractError("localNumber", "one in every licence of a store with local numbers")
+		return contractError("localNumber", "a value in every licence, because the store uses local numbers")
 	}
 
 	return nil

@@ -34,7 +34,7 @@ func (p Probe) Run(ctx context.Context) []Finding {
 	_, err := p.WrongTokenAdapter.Find(ctx, sampleRequest)
 	findings := []Finding{{
 		"token",
-		errorUnless(errors.Is(err, ErrRefused), errors.New("a wrong token must get HTTP status 401")),
+		errorUnless(errors.Is(err, ErrRefused), errors.New("a request with a wrong token must be rejected with HTTP status 401")),
 	}}
 	sample, err := p.findOne(ctx, sampleRequest)
 	findings = append(findings, Finding{"find", requireOffered(err)})
@@ -78,7 +78,7 @@ func errorUnless(ok bool, err error) error {
 
 func requireOffered(err error) error {
 	if errors.Is(err, ErrNotOffered) {
-		return errors.New("HTTP status 501, but this call is needed")
+		return errors.New("the adapter returned HTTP status 501, but this call is required")
 	}
 
 	return err
@@ -109,7 +109,7 @@ func (p Probe) findOne(ctx context.Context, r FindRequest) (Licence, error) {
 	}
 
 	if len(licences) != 1 {
-		return Licence{}, fmt.Errorf("%d licences have the sample's number, want 1", len(licences))
+		return Licence{}, fmt.Errorf("found %d licences with the sample's number, expected 1", len(licences))
 	}
 
 	return licences[0], nil
@@ -121,7 +121,7 @@ func checkContainsSample(sample Licence, licences ...Licence) error {
 	matchesSample := func(l Licence) bool { return slices.Equal(l.Names(), sample.Names()) && l.Status == sample.Status }
 	return errorUnless(
 		slices.ContainsFunc(licences, matchesSample),
-		errors.New("the answer lacks the sample, or gives it other numbers or another status"),
+		errors.New("the sample is missing from the response, or has different numbers or a different status"),
 	)
 }
 
@@ -181,7 +181,7 @@ func (p Probe) resolve(ctx context.Context, code []byte, want ...CodeState) ([]L
 		return nil, err
 	}
 
-	return r.Licences, errorUnless(slices.Contains(want, r.State), fmt.Errorf("the state is %s, want %s", r.State, want[0]))
+	return r.Licences, errorUnless(slices.Contains(want, r.State), fmt.Errorf("the state is %s, expected %s", r.State, want[0]))
 }
 
 func (p Probe) checkCodeState(ctx context.Context, code []byte, want ...CodeState) error {
