@@ -53,7 +53,7 @@ func parseProgress(body []byte) (p progress, ok bool) {
 func (s *Service) newRecord(filingProvince trust.Province, filer string, f filing) (*record, error) {
 	if filer != HolderPlatformFiler &&
 		(filer == "" || !characters.ConsistsOf(filer, characters.Digits+characters.Upper, statuslog.MaxAuthorityBytes)) {
-		return nil, trust.BadField("authority", "want the code of an authority")
+		return nil, trust.BadField("authority", "must be the code of an authority")
 	}
 
 	issuer, err := checkComplaint(f.Claim)

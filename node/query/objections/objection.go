@@ -56,12 +56,12 @@ var states = map[api.ObjectionState]struct {
 	},
 	api.ObjectionChecking: {
 		"情况复杂，延期核查",
-		"Being checked as a hard case",
+		"Complex case under extended review",
 		[]api.ObjectionState{api.ObjectionCorrected, api.ObjectionUpheld, api.ObjectionUnsettled},
 	},
 	api.ObjectionRefused:   {"不予受理", "Refused", nil},
 	api.ObjectionCorrected: {"已更正", "Corrected by a new credential", nil},
-	api.ObjectionUpheld:    {"经核查无误，维持原证照", "The credential is right as it is", nil},
+	api.ObjectionUpheld:    {"经核查无误，维持原证照", "The credential is correct as issued", nil},
 	api.ObjectionUnsettled: {"经核查无法确认", "Closed without a finding", nil},
 }
 
@@ -91,7 +91,7 @@ type Caller struct {
 func checkComplaint(c api.Complaint) (issuer string, _ error) {
 	licence, _, err := identifier.ParseLicence(c.Identifier)
 	if err != nil {
-		return "", trust.BadField("identifier", "want an identifier of GB/T 36904")
+		return "", trust.BadField("identifier", "must be a GB/T 36904 identifier")
 	}
 
 	if err := checkText("item", c.Item, maxItemChars); err != nil {
@@ -103,7 +103,7 @@ func checkComplaint(c api.Complaint) (issuer string, _ error) {
 
 func checkDecision(d api.Decision) error {
 	if _, known := states[d.State]; !known {
-		return trust.BadField("state", "want accepted, refused, checking, corrected, upheld or unsettled")
+		return trust.BadField("state", "must be accepted, refused, checking, corrected, upheld or unsettled")
 	}
 
 	_, _, err := identifier.ParseLicence(d.Successor)
@@ -111,7 +111,7 @@ func checkDecision(d api.Decision) error {
 		(d.State != api.ObjectionCorrected && (d.Successor != "" || d.Supersede)) {
 		return trust.BadField(
 			"successor",
-			"want an identifier of GB/T 36904 with the state corrected, and none otherwise",
+			"must be a GB/T 36904 identifier if the state is corrected, and empty otherwise",
 		)
 	}
 
@@ -131,7 +131,7 @@ func checkText(member, s string, limit int) error {
 		!utf8.ValidString(s) ||
 		utf8.RuneCountInString(s) > limit ||
 		strings.ContainsFunc(s, isControl) {
-		return trust.BadField(member, "want one line of 1 to %d characters", limit)
+		return trust.BadField(member, "must be a single line of 1 to %d characters", limit)
 	}
 
 	return nil

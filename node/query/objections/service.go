@@ -27,7 +27,7 @@ import (
 )
 
 // ErrNotFound is returned when an objection does not exist or is hidden from the caller.
-var ErrNotFound = route.NotFound("This caller has no such objection")
+var ErrNotFound = route.NotFound("No such objection exists for this caller")
 
 // A RaftState is the replicated storage. After Linearize, ReadNotes sees every acknowledged write.
 type RaftState interface {
@@ -104,11 +104,11 @@ func (s *Service) File(ctx context.Context, caller Caller, idempotencyKey string
 	}
 
 	if r.Home, err = queries.HomeOf(s.cfg.Registry.View(), claim.Identifier); queries.IsTemporary(err) {
-		return zero, trust.Refuse(trust.NotReady, "the trust list of the credential's province is unusable now")
+		return zero, trust.Refuse(trust.NotReady, "the trust list of the credential's province is currently unusable")
 	} else if err != nil {
 		return zero, trust.Refuse(
 			trust.UnknownAuthority,
-			"the usable trust lists name no single province for the credential's issuer",
+			"cannot determine a unique province for the credential's issuer from the usable trust lists",
 		)
 	}
 
@@ -117,7 +117,7 @@ func (s *Service) File(ctx context.Context, caller Caller, idempotencyKey string
 	}
 
 	if r.Filing.Claim != claim {
-		return zero, trust.Refuse(trust.KeyReused, "the idempotency key belongs to another objection")
+		return zero, trust.Refuse(trust.KeyReused, "the idempotency key was already used for a different objection")
 	}
 
 	return s.refresh(ctx, caller, r)
@@ -234,7 +234,7 @@ func (s *Service) decideOnce(
 	}):
 		return s.toAPI(caller, r), nil
 	case decision.State == api.ObjectionFiled || !canTransition(r.state(), decision.State):
-		return zero, trust.Refuse(state.Conflict, "the objection is %s and cannot become %s", r.state(), decision.State)
+		return zero, trust.Refuse(state.Conflict, "the objection's state cannot change from %s to %s", r.state(), decision.State)
 	case decision.State == api.ObjectionCorrected:
 		if err := s.ensureSuperseded(ctx, r, decision); err != nil {
 			return zero, err

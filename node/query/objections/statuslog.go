@@ -19,7 +19,7 @@ import (
 // was ahead.
 const endOfTime trust.Time = math.MaxInt64
 
-var errNoSubjectKey = trust.Refuse(trust.NotReady, "the trust list names no subject key, or this node lacks one")
+var errNoSubjectKey = trust.Refuse(trust.NotReady, "the trust list has no subject key, or this node is missing one of the subject keys")
 
 // subjects returns the subjects of a credential, starting with the subject to use for its first
 // event.
@@ -103,7 +103,7 @@ func (s *Service) missingFlagEvents(id string, isDisputed bool) (events []status
 func (s *Service) ensureSuperseded(ctx context.Context, r *record, d api.Decision) error {
 	id := r.Filing.Claim.Identifier
 	if d.Successor == id {
-		return trust.BadField("successor", "want another credential")
+		return trust.BadField("successor", "must be a different credential")
 	}
 
 	oldSubjects, entries, err := s.history(r.Issuer, id)
@@ -125,11 +125,11 @@ func (s *Service) ensureSuperseded(ctx context.Context, r *record, d api.Decisio
 		slices.Contains(statement.LowerVersions(d.Successor), identifier.Canonical(id)):
 		return nil // a statement about the successor has already superseded the credential
 	case currentState.Final:
-		return trust.Refuse(state.Conflict, "the credential is already %s, without this successor", currentState.Status)
+		return trust.Refuse(state.Conflict, "the credential is already %s and does not have this successor", currentState.Status)
 	case !d.Supersede:
 		return trust.Refuse(
 			state.Conflict,
-			"set supersede, or first log the status superseded with the successor's subject %s",
+			"the credential is not superseded yet; set supersede, or first log the status superseded with the successor's subject %s",
 			successorSubjects[0],
 		)
 	}

@@ -15,7 +15,7 @@ import (
 	"github.com/hutong-project/hutong/trust/encoding/strictjson"
 )
 
-var errUnreadable = trust.Refuse(trust.NotReady, "no cluster secret of this node decrypts the objection")
+var errUnreadable = trust.Refuse(trust.NotReady, "none of this node's cluster secrets can decrypt the objection")
 
 // A record is a stored objection. Its content is empty until storage.decrypt has been called.
 type record struct {
