@@ -116,7 +116,7 @@ func permissionFor(p *api.PendingConsent, d *api.ConsentDecision) *Permission {
 func (h *Home) PendingConsents(ctx context.Context, afterID string) ([]api.PendingConsent, error) {
 	startKey, ok := parseConsentID(state.SpaceConsentRequests, afterID)
 	if !ok && afterID != "" {
-		return nil, trust.BadField("after", "want the id of a request")
+		return nil, trust.BadField("after", "must be the ID of a consent request")
 	}
 
 	if now := h.cfg.Now(); startKey.ExpiresAt < now {
@@ -173,7 +173,7 @@ func (h *Home) DecideConsent(ctx context.Context, id string, decision api.Consen
 	case storedDecision == nil:
 		return h.saveEncrypted(ctx, key, decision)
 	case *storedDecision != decision:
-		return trust.Refuse(state.Conflict, "the holder has decided otherwise")
+		return trust.Refuse(state.Conflict, "the holder has already made a different decision")
 	}
 
 	return nil

@@ -21,26 +21,26 @@ var messages = map[string]message{
 	string(query.Answered):    {"已答复", "Answered"},
 	string(query.NotFound):    {"发证省未检索到记录", "The home province has no such record"},
 	string(query.NotAllowed):  {"未获得授权", "Not allowed"},
-	string(query.NotProvided): {"发证省未提供此服务", "The home province does not provide this"},
+	string(query.NotProvided): {"发证省未提供此服务", "The home province does not provide this service"},
 	string(query.Malformed):   {"请求格式有误", "The query is malformed"},
-	string(query.Limited):     {"请求过多，请稍后再试", "Too many queries; try later"},
-	string(query.TryLater):    {"发证省暂时无法答复，请稍后再试", "The home province cannot answer now; try later"},
-	string(query.Same):        {"信息一致", "The data is the same"},
-	string(query.Different):   {"信息不一致", "The data differs"},
+	string(query.Limited):     {"请求过多，请稍后再试", "Too many queries; try again later"},
+	string(query.TryLater):    {"发证省暂时无法答复，请稍后再试", "The home province cannot answer now; try again later"},
+	string(query.Same):        {"信息一致", "The data matches"},
+	string(query.Different):   {"信息不一致", "The data does not match"},
 	string(query.CannotTell):  {"无法判断", "The home province cannot tell"},
 
 	// Reasons from package relay that need a more specific message than that of their outcome.
 	"no-encryption-key": {
 		"本省尚未配置加密密钥，无法跨省调用",
-		"This province has no encryption key, so it cannot ask others",
+		"This province has no encryption key, so it cannot query other provinces",
 	},
 	"home-has-no-encryption-key": {"发证省尚未开通跨省调用", "The home province has not published an encryption key"},
 	"trust-list-unusable": {
 		"信任清单当前不可用，请联系运维人员",
 		"A trust list is unusable; contact the operator",
 	},
-	"home-unreachable": {"暂时无法连接发证省，请稍后再试", "The home province is unreachable; try later"},
-	"answer-unusable":  {"发证省的答复未通过校验", "The home province's answer failed its checks"},
+	"home-unreachable": {"暂时无法连接发证省，请稍后再试", "The home province is unreachable; try again later"},
+	"answer-unusable":  {"发证省的答复未通过校验", "The home province's answer failed validation"},
 }
 
 func defineRefusal(outcome query.Outcome, reason, zh, en string) *refusal {
@@ -53,19 +53,19 @@ var (
 		query.Malformed,
 		"bad-form",
 		"请求中有字段过长或格式有误",
-		"A member of the query is too long or malformed",
+		"A field of the query is too long or malformed",
 	)
 	errStrayCode = defineRefusal(
 		query.Malformed,
 		"stray-code",
 		"有字段中扫入了动态码，请删去后重试",
-		"A live code was scanned into a member of the query; remove it",
+		"A live code was scanned into a field of the query; remove it",
 	)
 	errIncomplete = defineRefusal(
 		query.Malformed,
 		"incomplete",
 		"请求缺少此操作所需的字段",
-		"The query lacks a member that the operation needs",
+		"The query is missing a field that the operation requires",
 	)
 	errConflictingValues = defineRefusal(
 		query.Malformed,
@@ -77,21 +77,21 @@ var (
 		query.Malformed,
 		"bad-identifier",
 		"证照标识有误：应以 1.2.156.3005.2 开头、以校验位结尾，不是证照编号；本省证照号码须同时给出证照类型代码",
-		"The identifier is malformed: want a 证照标识 from 1.2.156.3005.2 to its check character, not the printed number; a local number needs the type code",
+		"The identifier is malformed: expected a 证照标识 that starts with 1.2.156.3005.2 and ends with a check character, not the printed number; a local number also requires the type code",
 	)
 	errBadNumber = defineRefusal(
 		query.Malformed,
 		"bad-number",
 		"公民身份号码的位数、出生日期或校验码有误，请核对",
-		"The identity number has a wrong length, date of birth or check character; check it",
+		"The identity number has an invalid length, date of birth or check character; check the number",
 	)
 	errNameUnclear = defineRefusal(
 		query.Malformed,
 		"name-unclear",
 		"姓名中有丢失的字或自造字，未能检索到；请重新输入该字",
-		"The name has a lost or private character, and nothing was found; type that character again",
+		"Nothing was found, and the name has a missing or private-use character; type that character again",
 	)
-	errPurposeNeeded = defineRefusal(query.Malformed, "purpose-needed", "请填写用途", "State the purpose")
+	errPurposeNeeded = defineRefusal(query.Malformed, "purpose-needed", "请填写用途", "A purpose is required")
 	errExpiryPassed  = defineRefusal(
 		query.Malformed,
 		"expiry-passed",
@@ -102,7 +102,7 @@ var (
 		query.NotProvided,
 		"home-unknown",
 		"无法确定发证省，请指定省份",
-		"The trust lists name no single home for this issuer; name the province",
+		"Cannot determine this issuer's home province from the trust lists; specify the province",
 	)
 	errWrongHome = defineRefusal(
 		query.NotProvided,
@@ -120,13 +120,13 @@ var (
 		query.NotProvided,
 		"bad-store-answer",
 		"发证省证照库的答复与请求不符",
-		"The licence store's answer does not fit the query",
+		"The licence store's response does not match the query",
 	)
 	errStatusUnclear = defineRefusal(
 		query.NotProvided,
 		"status-unclear",
 		"证照可能已失效或已迁出，请联系签发机关",
-		"The credential may have ended or moved; contact its issuer",
+		"The credential may no longer be in force or may have been transferred; contact its issuer",
 	)
 	errBadCopy = defineRefusal(
 		query.NotProvided,
@@ -138,14 +138,14 @@ var (
 		query.NotAllowed,
 		"right-needed",
 		"发证省未授予本机关对此类证照的这项查询权限",
-		"The home province has not allowed this authority to ask this about the type",
+		"The home province does not allow this authority to make this query for this credential type",
 	)
-	errHolderCodeNeeded = defineRefusal(query.NotAllowed, "code-needed", "需要持证人的授权码", "This needs the holder's code")
+	errHolderCodeNeeded = defineRefusal(query.NotAllowed, "code-needed", "需要持证人的授权码", "This query requires the holder's code")
 	errHolderCodeWrong  = defineRefusal(
 		query.NotAllowed,
 		"code-wrong",
 		"授权码与证照、机关、用途或操作不符",
-		"The code does not fit the credential, requester, purpose or operation",
+		"The code does not match the credential, requester, purpose or operation",
 	)
 	errHolderCodeExpired = defineRefusal(
 		query.NotAllowed,
@@ -157,19 +157,19 @@ var (
 		query.NotAllowed,
 		"code-used",
 		"授权码已使用，请持证人重新授权",
-		"The code has been used; ask the holder for a new one",
+		"The code has already been used; ask the holder for a new one",
 	)
 	errConsentUnknown = defineRefusal(
 		query.NotAllowed,
 		"consent-unknown",
 		"本机关没有这项授权请求",
-		"This requester has no such request for consent",
+		"No such consent request exists for this requester",
 	)
 	errNotInForce = defineRefusal(
 		query.NotAllowed,
 		"not-in-force",
 		"证照当前无效，不提供加注件",
-		"The credential is not in force, so it gets no copy",
+		"The credential is not in force, so a copy cannot be provided",
 	)
 	errScannedCodeExpired = defineRefusal(
 		query.NotAllowed,
@@ -181,37 +181,37 @@ var (
 		query.NotAllowed,
 		query.ReasonCodeSpent,
 		"二维码已使用，请持证人刷新",
-		"The scanned code has been used; ask for a fresh one",
+		"The scanned code has already been used; ask for a fresh one",
 	)
 	errPatternMismatch = defineRefusal(
 		query.NotProvided,
 		"not-its-code",
 		"此码不符合该省登记的码型",
-		"The code does not fit that pattern of the province",
+		"The code does not match the pattern that the province has registered",
 	)
 	errTooManyLicences = defineRefusal(
 		query.NotProvided,
 		"too-many-licences",
 		"此码所示的证照过多，请指定类型",
-		"The code shows too many licences; name a type",
+		"The code shows too many licences; specify a type",
 	)
 	errHomeOverreaches = defineRefusal(
 		query.NotProvided,
 		"home-overreaches",
 		"发证省的答复格式有误，或涉及其无权作答的证照",
-		"The home's answer is malformed, or about licences that it may not speak for",
+		"The home province's answer is malformed or covers licences outside its authority",
 	)
 	errTooManyGuesses = defineRefusal(
 		query.Limited,
 		"too-many-guesses",
 		"尝试次数过多，请下一个整点后再试",
-		"Too many attempts; try again after the full hour",
+		"Too many attempts; try again at the start of the next hour",
 	)
 	errUnavailable = defineRefusal(
 		query.TryLater,
 		"unavailable",
 		"服务暂时不可用，请稍后再试",
-		"The service is unavailable; try later",
+		"The service is unavailable; try again later",
 	)
 	errNotFound = &refusal{outcome: query.NotFound}
 )
@@ -222,49 +222,49 @@ var (
 		query.TryLater,
 		"store-unavailable",
 		"发证省证照库暂时无法访问，请稍后再试",
-		"The licence store is unavailable; try later",
+		"The licence store is unavailable; try again later",
 	)
 	errStoreBusy = defineRefusal(
 		query.TryLater,
 		"store-busy",
 		"发证省证照库繁忙，请稍后再试",
-		"The licence store is busy; try later",
+		"The licence store is busy; try again later",
 	)
 	errStoreRefused = defineRefusal(
 		query.NotProvided,
 		"store-refused",
 		"发证省证照库拒绝了请求；请填写事项编码、事项名称和办件编号后重试",
-		"The licence store refused the request; state the matter and the case, and ask again",
+		"The licence store refused the request; specify the matter and the case, and try again",
 	)
 	errNoStore = defineRefusal(
 		query.NotProvided,
 		"no-store",
 		"发证省未接入存放此类证照的证照库；请核验证照文件，或联系签发机关",
-		"The home province has connected no store for such licences; verify the licence's file, or contact its issuer",
+		"The home province has not connected a store for such licences; verify the licence's file, or contact its issuer",
 	)
 	errNoResolver = defineRefusal(
 		query.NotProvided,
 		"no-resolver",
 		"发证省尚未接入此种码的验码服务；请持证人出示证照文件",
-		"The home province has connected no resolver for this kind of code; ask the holder for the licence's file",
+		"The home province has not connected a resolver for this kind of code; ask the holder for the licence's file",
 	)
 	errUnsupportedByStore = defineRefusal(
 		query.NotProvided,
 		"store-cannot",
 		"发证省证照库不提供这项查询；请改用其他查询方式，或请持证人出示证照文件",
-		"The licence store does not offer this kind of query; ask in another way, or ask the holder for the licence's file",
+		"The licence store does not offer this kind of query; try a different kind, or ask the holder for the licence's file",
 	)
 	errNoLocalNumbers = defineRefusal(
 		query.NotProvided,
 		"no-local-numbers",
 		"发证省不支持按本省证照号码查询此类证照；请使用证照标识，或按持证人检索",
-		"The home province does not find such licences by a local number; use the 证照标识, or search by holder",
+		"The home province cannot look up such licences by local number; use the 证照标识, or search by holder",
 	)
 	errIssuerNeeded = defineRefusal(
 		query.Malformed,
 		"issuer-needed",
 		"仅凭此号码无法确定证照，请填写颁发机构代码",
-		"The number alone names no single licence; state the issuer's credit code",
+		"The number alone does not identify a unique licence; specify the issuer's credit code",
 	)
 	errNoSubjectKey = defineRefusal(
 		query.NotProvided,

@@ -56,7 +56,7 @@ func (s *Sender) sendCode(ctx context.Context, q query.Query) (query.Answer, err
 	licences, err := answer.ShownLicences()
 	if err != nil ||
 		slices.ContainsFunc(licences, func(l query.Shown) bool { return !isAuthoritative(v, q.Home, l.Type, l.Authority) }) {
-		s.cfg.Logger.Warn("refused the answer about a code", "home", q.Home)
+		s.cfg.Logger.Warn("refused the home province's answer to a code query", "home", q.Home)
 		return query.Answer{}, errHomeOverreaches
 	}
 

@@ -26,7 +26,7 @@ func Routes(s *route.Shared, sender Answerer, home *Home) []route.Route {
 			Class:         route.StatusEndpoint,
 			Handle:        h.handleQuery,
 			SummaryZH:     "向发证省调用证照",
-			SummaryEN:     "Ask a credential's home province",
+			SummaryEN:     "Query a credential's home province",
 			RequiredToken: "authority or requester",
 			Request:       api.Query{},
 			Response:      api.Answer{},
@@ -38,7 +38,7 @@ func Routes(s *route.Shared, sender Answerer, home *Home) []route.Route {
 			Class:         route.StatusEndpoint,
 			Handle:        h.handleIdentityCheck,
 			SummaryZH:     "身份核验",
-			SummaryEN:     "Check that a name and a number belong together",
+			SummaryEN:     "Check that a name matches an identity number",
 			RequiredToken: "authority or requester",
 			Request:       api.IdentityCheck{},
 			Response:      api.Answer{},
@@ -62,7 +62,7 @@ func Routes(s *route.Shared, sender Answerer, home *Home) []route.Route {
 			Class:         route.OtherEndpoint,
 			Handle:        h.handleListConsents,
 			SummaryZH:     "待持证人确认的请求",
-			SummaryEN:     "List the requests that wait for a holder",
+			SummaryEN:     "List the consent requests that await a holder's decision",
 			RequiredToken: "holder platform",
 			URLQuery:      "after",
 			Response:      api.Consents{},
@@ -144,7 +144,7 @@ func (h *handler) handleQuery(c *route.Call) (err error) {
 	}
 	if req.LocalNumber != "" {
 		if req.Identifier != "" || req.Type == "" {
-			return trust.BadField("localNumber", "want type with it, and no identifier")
+			return trust.BadField("localNumber", "requires type and cannot be combined with identifier")
 		}
 
 		q.Identifier = identifier.LocalName(req.Type, req.Issuer, req.LocalNumber)
@@ -182,7 +182,7 @@ func parseHolder(prefix string, h api.Holder) (query.Holder, error) {
 func checkMembers(req *api.Query) error {
 	isOp := func(operations ...query.Operation) bool { return slices.Contains(operations, req.Operation) }
 	if !isOp(query.Status, query.Compare, query.Search, query.Info, query.Copy, query.Consent) {
-		return trust.BadField("operation", "want status, compare, search, info, copy or consent")
+		return trust.BadField("operation", "must be status, compare, search, info, copy or consent")
 	}
 
 	parsedName, _ := identifier.ParseName(identifier.Canonical(req.Identifier)) // the answer reports any error
@@ -200,7 +200,7 @@ func checkMembers(req *api.Query) error {
 		{"consent", req.Consent != query.ConsentRequest{} && !isOp(query.Consent)},
 	} {
 		if member.isIgnored {
-			return trust.BadField(member.name, "does not fit the operation or the identifier")
+			return trust.BadField(member.name, "cannot be used with this operation or identifier")
 		}
 	}
 
