@@ -33,7 +33,7 @@ func (r *Relay) Receive(ctx context.Context, request *query.Message) (*query.Mes
 
 func (r *Relay) answer(ctx context.Context, view *registry.View, request *query.Message) (*query.Message, error) {
 	if request.Recipient != r.cfg.LocalProvince {
-		return nil, trust.Refuse(trust.ForeignProvince, "query for %s at a node of %s", request.Recipient, r.cfg.LocalProvince)
+		return nil, trust.Refuse(trust.ForeignProvince, "the query is addressed to %s, but this node belongs to %s", request.Recipient, r.cfg.LocalProvince)
 	}
 
 	requesterList, localList, err := r.trustLists(view, request.Sender, request.Recipient)
@@ -59,7 +59,7 @@ func (r *Relay) answer(ctx context.Context, view *registry.View, request *query.
 	a.ID = q.ID
 	reply, err := r.cfg.Cipher.EncryptAnswer(&a, request, requesterList)
 	if err != nil {
-		r.cfg.Logger.Warn("an answer cannot be sent", "error", err)
+		r.cfg.Logger.Warn("cannot send an answer", "error", err)
 		return r.cfg.Cipher.EncryptAnswer(
 			&query.Answer{ID: q.ID, Outcome: query.NotProvided, Reason: ReasonUnusableAnswer},
 			request,

@@ -182,7 +182,7 @@ func (r *Relay) roundTrip(
 
 var errKeysNotListed = trust.Refuse(
 	trust.NotReady,
-	"the node lacks the encryption key or the operator key of the own trust list; install its newest bundle",
+	"this node does not have the encryption key or the operator key named in the local trust list; install the node's latest bundle",
 )
 
 // trustLists returns the trust lists of both ends of a query. Expired data is refused, because it
@@ -197,7 +197,7 @@ func (r *Relay) trustLists(view *registry.View, from, to trust.Province) (reques
 
 		age := view.Age(province, trust.TimeOf(r.cfg.Clock()))
 		if entry.Status != national.Admitted || age.Freshness > registry.Stale {
-			return nil, nil, trust.Refuse(trust.NotReady, "%s is %s and its data is %s",
+			return nil, nil, trust.Refuse(trust.NotReady, "the trust list is unusable: %s is %s and its data is %s",
 				province, entry.Status, age.Freshness)
 		}
 

@@ -29,11 +29,11 @@ type replayCache struct {
 // FromFuture, KeyReused and TooCostly.
 func (c *replayCache) add(q *query.Query, now trust.Time, skewSeconds int) error {
 	if q.Time < now-maxAgeSeconds {
-		return trust.Refuse(trust.Expired, "query of %s, now is %s", q.Time, now)
+		return trust.Refuse(trust.Expired, "the query has expired: its time is %s, the current time is %s", q.Time, now)
 	}
 
 	if q.Time > now+trust.Time(skewSeconds) {
-		return trust.Refuse(trust.FromFuture, "query of %s, now is %s", q.Time, now)
+		return trust.Refuse(trust.FromFuture, "the query is dated in the future: its time is %s, the current time is %s", q.Time, now)
 	}
 
 	var id [16]byte
@@ -56,7 +56,7 @@ func (c *replayCache) add(q *query.Query, now trust.Time, skewSeconds int) error
 	total := 0
 	for minute, ids := range idsByMinute {
 		if _, seen := ids[id]; seen {
-			return trust.Refuse(trust.KeyReused, "the query's id was used before")
+			return trust.Refuse(trust.KeyReused, "the query's ID has already been used")
 		}
 
 		if minute < (now-maxAgeSeconds)/60 {
@@ -67,7 +67,7 @@ func (c *replayCache) add(q *query.Query, now trust.Time, skewSeconds int) error
 	}
 
 	if total >= maxSeenIDs {
-		return trust.Refuse(trust.TooCostly, "%d recent queries from %s", total, q.From)
+		return trust.Refuse(trust.TooCostly, "rate limit reached: %d recent queries from %s", total, q.From)
 	}
 
 	if idsByMinute[q.Time/60] == nil {
