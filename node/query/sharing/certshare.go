@@ -164,7 +164,7 @@ func handleVerifyContent(x *exchange) (any, error) {
 			return nil, err
 		}
 
-		return nil, refuse(query.Malformed, "contentType: want base64")
+		return nil, refuse(query.Malformed, "contentType: must be base64")
 	}
 
 	return verifyFile(x, "content")

@@ -102,7 +102,7 @@ func (e *exchange) parse(body []byte) dialect.Object {
 			!strings.HasPrefix(strings.ToLower(e.request.Header.Get("Content-Type")), "application/json"),
 		)
 		if e.request.Method != http.MethodPost {
-			e.reader.Err = errors.New("want POST")
+			e.reader.Err = errors.New("the method must be POST")
 		}
 
 		head, data := e.reader.Message(body)
@@ -117,7 +117,7 @@ func (e *exchange) parse(body []byte) dialect.Object {
 	for name, values := range query {
 		e.data[name] = e.reader.Decode([]byte(values[0]))
 		if err != nil || len(values) > 1 {
-			e.reader.Err = errors.New("the query is malformed or repeats a parameter")
+			e.reader.Err = errors.New("the URL query is malformed or repeats a parameter")
 		}
 	}
 

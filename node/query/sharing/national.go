@@ -88,7 +88,7 @@ func readCopyQuery(x *exchange, expiryMember string) query.Query {
 	q.Until = x.reader.Expiry(x.take(expiryMember))
 	q.Format = cmp.Or(strings.ToLower(x.takeText("fileType")), "ofd")
 	if q.Format != "ofd" && q.Format != "pdf" {
-		x.reader.Err = errors.New("fileType: want ofd or pdf; a picture has no seal")
+		x.reader.Err = errors.New("fileType: must be ofd or pdf, because an image has no seal")
 	}
 
 	return q

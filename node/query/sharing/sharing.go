@@ -105,7 +105,7 @@ func New(cfg Config) *Handler {
 		linkCipher: sm4.New(cfg.LinkKey),
 		requestCounter: prometheus.NewCounterVec(prometheus.CounterOpts{
 			Name: "hutong_sharing_requests_total",
-			Help: "Requests in GB/T 36906 and CertShare, by the status in the answer's head.",
+			Help: "GB/T 36906 and CertShare requests, by the status in the response's head.",
 		}, []string{"client", "operation", "status"}),
 		oddityCounter: prometheus.NewCounterVec(prometheus.CounterOpts{
 			Name: "hutong_sharing_oddities_total",
