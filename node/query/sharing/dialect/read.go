@@ -31,7 +31,7 @@ const (
 	maxDepth            = 16
 )
 
-var errJSON = errors.New("malformed or too complex JSON")
+var errJSON = errors.New("the JSON is malformed or too complex")
 
 // An Object is a JSON object. Numbers are json.Number.
 type Object = map[string]any
@@ -153,7 +153,7 @@ func (r *Reader) Text(v any) string {
 		r.NoteOddity("number-for-text", true)
 		return v.String()
 	default:
-		r.fail(errors.New("a member must be text"))
+		r.fail(errors.New("a member has the wrong type: expected a string"))
 	}
 
 	return ""
@@ -177,7 +177,7 @@ func (r *Reader) Object(v any) Object {
 	v = r.parseNestedJSON(v)
 	object, ok := v.(Object)
 	if !ok && v != nil {
-		r.fail(errors.New("a member must be an object"))
+		r.fail(errors.New("a member has the wrong type: expected an object"))
 	}
 
 	return object
@@ -206,7 +206,7 @@ func (r *Reader) Texts(v any) (texts []string) {
 func (r *Reader) File(v any) []byte {
 	file, err := base64.StdEncoding.DecodeString(r.Text(v))
 	if err != nil {
-		r.fail(errors.New("the file is not base64"))
+		r.fail(errors.New("the file is not valid base64"))
 		return nil
 	}
 
@@ -228,7 +228,7 @@ func (r *Reader) Expiry(v any) trust.Time {
 	}
 
 	if t <= 0 {
-		r.fail(errors.New("want a date such as 2027-01-31"))
+		r.fail(errors.New("invalid expiry: expected a date such as 2027-01-31"))
 		return 0
 	}
 
