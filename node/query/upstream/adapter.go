@@ -69,7 +69,7 @@ func (s *Store) callAdapter(ctx context.Context, operation string, request, resp
 	case status != http.StatusOK:
 		return fmt.Errorf("%w: HTTP status %d", adapter.ErrRefused, status)
 	case len(body) > limit || strictjson.Unmarshal(body, response) != nil:
-		return fmt.Errorf("%w: want at most %d bytes of JSON with only the contract's members",
+		return fmt.Errorf("%w: expected at most %d bytes of JSON with only the members that the contract defines",
 			adapter.ErrBadResponse, limit)
 	}
 

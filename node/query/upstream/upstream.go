@@ -205,7 +205,7 @@ func sanitizeError(err error) error {
 		return err
 	}
 
-	return errors.New("the response is incomplete, or not in the protocol of the store's address")
+	return errors.New("the response is incomplete or does not use the protocol given in the store's address")
 }
 
 // A storeResponse is a store's HTTP response.
