@@ -48,7 +48,7 @@ func (m *Manager) Backup(ctx context.Context) *backup.Records {
 	}
 
 	if len(missingNodes) > 0 {
-		m.cfg.Logger.Warn("a backup lacks the records of queries of some nodes", "nodes", missingNodes)
+		m.cfg.Logger.Warn("the backup is missing the query records of some nodes", "nodes", missingNodes)
 	}
 
 	return &backup.Records{
@@ -56,7 +56,7 @@ func (m *Manager) Backup(ctx context.Context) *backup.Records {
 		Write: func(w io.Writer) error {
 			for _, id := range ids {
 				if err := m.exportQueryRecords(ctx, id, cbor.NewEncoder(w)); err != nil {
-					return fmt.Errorf("copying the records of queries of %s: %w", id, err)
+					return fmt.Errorf("copying the query records of %s: %w", id, err)
 				}
 			}
 

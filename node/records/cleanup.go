@@ -27,7 +27,7 @@ func (m *Manager) runMaintenance(ctx context.Context) {
 
 		if time.Since(lastCleanupAt) >= cleanupInterval {
 			if err := m.Cleanup(ctx); err != nil && ctx.Err() == nil {
-				m.cfg.Logger.Warn("cannot remove old records of use", "error", err)
+				m.cfg.Logger.Warn("cannot remove old usage records", "error", err)
 			}
 
 			lastCleanupAt = time.Now()
@@ -135,7 +135,7 @@ func (m *Manager) evictToFit(ctx context.Context, kind row.Kind) error {
 		}
 
 		m.metrics.addLost(lostSize, int(stats[victim].Rows))
-		m.cfg.Logger.Warn("removed records of use early because they exceed records.maxMiB", "sender", victim.Sender)
+		m.cfg.Logger.Warn("removed usage records early because they exceed records.maxMiB", "sender", victim.Sender)
 	}
 }
 

@@ -46,7 +46,7 @@ func (m *Manager) moveAndRecordResult(ctx context.Context) {
 
 	if err != nil && m.dbState.err == nil && ctx.Err() == nil {
 		m.dbState.failingSince = time.Now()
-		m.cfg.Logger.Warn("PostgreSQL fails; the records of use wait on the nodes", "error", err)
+		m.cfg.Logger.Warn("PostgreSQL is failing; the usage records remain on the nodes for now", "error", err)
 	}
 
 	m.summaryDirty = m.summaryDirty || (err == nil && !m.dbState.hasSucceeded) // the flush updates State
@@ -101,7 +101,7 @@ func (m *Manager) checkDatabase(ctx context.Context) error {
 		return err
 	}
 
-	m.cfg.Logger.Error("PostgreSQL has lost records of use; answers name their days as gaps",
+	m.cfg.Logger.Error("PostgreSQL has lost usage records; lookups report the affected days as gaps",
 		"writes", m.moveHistory.WriteCount-dbWriteCount)
 	var gaps []wire.UsageRecord
 	for day, lastWrite := range m.moveHistory.LastWriteByDay {

@@ -27,7 +27,7 @@ type FeatureConfig struct {
 // the feature deletes the old records instead, and m must not be used.
 func (m *Manager) Feature(cfg FeatureConfig) feature.Feature {
 	return feature.Feature{
-		Step:   "opening the records of use",
+		Step:   "opening the usage records",
 		Open:   m.openAtNode,
 		Routes: func(s *route.Shared) []route.Route { return Routes(s, m) },
 		Calls: Calls(func() *Manager {

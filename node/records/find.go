@@ -127,7 +127,7 @@ func (m *Manager) findInDatabase(ctx context.Context, search *row.Search) bool {
 
 	err := m.cfg.Database.Find(ctx, search)
 	if err != nil {
-		m.cfg.Logger.Debug("querying records of use", "store", DatabaseName, "error", err)
+		m.cfg.Logger.Debug("querying usage records", "store", DatabaseName, "error", err)
 	}
 
 	return err == nil

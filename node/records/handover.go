@@ -42,20 +42,20 @@ func (m *Manager) HandOver(ctx context.Context, id string, acceptLoss bool, remo
 	case err != nil:
 		err = trust.Refuse(
 			trust.HoldsRecords,
-			"%s does not say whether it has records of use that exist nowhere else; start it, or accept their loss with --lose-records",
+			"cannot determine whether %s has usage records that exist nowhere else; start that node, or accept their loss with --lose-records",
 			id,
 		)
 	case memberSummary.OldestByHome[m.cfg.LocalProvince] != 0 && !memberSummary.UsesDatabase:
 		err = trust.Refuse(
 			trust.HoldsRecords,
-			"only %s has some records of use, the oldest of %s; move them to PostgreSQL first (docs/operate/routine.md), or accept their loss with --lose-records",
+			"%s has usage records that exist nowhere else, dating back to %s; move them to PostgreSQL first (docs/operate/routine.md), or accept their loss with --lose-records",
 			id,
 			memberSummary.OldestByHome[m.cfg.LocalProvince],
 		)
 	default:
 		err = trust.Refuse(
 			trust.HoldsRecords,
-			"%s has records of use that still wait for PostgreSQL or for another province; try again later, or accept their loss with --lose-records",
+			"%s has usage records that have not yet been sent to PostgreSQL or to another province; try again later, or accept their loss with --lose-records",
 			id,
 		)
 	}

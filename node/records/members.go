@@ -211,7 +211,7 @@ func (m *Manager) markStoreLost(s *summary) {
 		if p := (period{s.earliestRecordTime(home), m.now()}); p.start <= p.end {
 			m.pendingLosses[lossKey{home, gapLost}] = m.pendingLosses[lossKey{home, gapLost}].extend(p)
 			if home == m.cfg.LocalProvince {
-				m.cfg.Logger.Warn("a node's records of use are gone; answers name their period as a gap",
+				m.cfg.Logger.Warn("a node's usage records were lost; lookups report the affected period as a gap",
 					"node", s.NodeID, "from", p.start)
 			}
 		}
@@ -273,7 +273,7 @@ func (m *Manager) exchangeWithMembers(
 		}
 
 		if err != nil {
-			m.cfg.Logger.Debug("querying records of use", "store", id, "error", err)
+			m.cfg.Logger.Debug("querying usage records", "store", id, "error", err)
 			missingIDs = append(missingIDs, id)
 			continue
 		}

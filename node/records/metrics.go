@@ -38,13 +38,13 @@ type metrics struct {
 func newMetrics() *metrics {
 	m := &metrics{
 		events: prometheus.NewCounterVec(
-			prometheus.CounterOpts{Name: "hutong_use_records_total", Help: "Records of use, by event."},
+			prometheus.CounterOpts{Name: "hutong_use_records_total", Help: "Usage records, by event."},
 			[]string{"event"},
 		),
 		lostByReason: prometheus.NewCounterVec(
 			prometheus.CounterOpts{
 				Name: "hutong_use_records_lost_total",
-				Help: "Records of use that were lost, by reason.",
+				Help: "Usage records that were lost, by reason.",
 			},
 			[]string{"reason"},
 		),
@@ -66,7 +66,7 @@ func (m *metrics) addLost(reason string, n int) {
 
 var waitingDesc = prometheus.NewDesc(
 	"hutong_use_records_waiting_seconds",
-	"Age of the oldest undelivered record of use, by province.",
+	"Age of the oldest undelivered usage record, by province.",
 	[]string{"province"},
 	nil,
 )
@@ -80,19 +80,19 @@ func newGaugeDesc(name, help string) *prometheus.Desc {
 var gauges = map[*prometheus.Desc]func(*api.RecordsState) int64{
 	newGaugeDesc(
 		"hutong_use_records_bytes",
-		"Size of the records of use before compression.",
+		"Size of the usage records before compression.",
 	): func(s *api.RecordsState) int64 { return s.Bytes },
 	newGaugeDesc(
 		"hutong_use_records_keep_days",
-		"The setting records.keep.",
+		"Value of the records.keep setting.",
 	): func(s *api.RecordsState) int64 { return s.KeepDays },
 	newGaugeDesc(
 		"hutong_use_records_capacity_days",
-		"Days that fit at the present rate, or 0.",
+		"Number of days of records that fit at the current rate, or 0.",
 	): func(s *api.RecordsState) int64 { return s.CapacityDays },
 	newGaugeDesc(
 		"hutong_use_records_database_failing_seconds",
-		"How long PostgreSQL has failed.",
+		"How long PostgreSQL has been failing.",
 	): func(s *api.RecordsState) int64 { return s.FailingSeconds },
 }
 

@@ -63,7 +63,7 @@ const (
 	maxSkew = 10 * time.Minute
 )
 
-var errClosed = errors.New("the records of use are closed")
+var errClosed = errors.New("the usage record store is closed")
 
 // A Registry provides the cluster's state.
 type Registry interface {
@@ -341,6 +341,6 @@ func (m *Manager) Close() error {
 	case clean := <-flushResult:
 		return m.store.Close(clean)
 	case <-timeout.C:
-		return errors.New("closing the records of use: they are still being written")
+		return errors.New("closing the usage record store: records are still being written")
 	}
 }

@@ -42,7 +42,7 @@ func Routes(s *route.Shared, finder Finder) []route.Route {
 			Class:         route.OtherEndpoint,
 			Handle:        func(c *route.Call) error { return c.WriteJSON(finder.State()) },
 			SummaryZH:     "用证记录的存储状况",
-			SummaryEN:     "The state of the records of use",
+			SummaryEN:     "Show the state of the usage record store",
 			RequiredToken: "operator",
 			Response:      api.RecordsState{},
 		},
@@ -82,7 +82,7 @@ func (h *handler) handleFind(c *route.Call) error {
 	}
 
 	// The log names the token, but not the credential.
-	c.Log.Info("looking up records of use", "token", c.Principal.Name)
+	c.Log.Info("looking up usage records", "token", c.Principal.Name)
 	result, err := h.finder.Find(c.R.Context(), q)
 	if err != nil {
 		return err
@@ -156,13 +156,13 @@ func (h *handler) buildQuery(req *api.UsesRequest, issuer string) (q wire.UsageQ
 	if q.HomeProvince != h.Province {
 		return q, trust.Refuse(
 			trust.ForeignProvince,
-			"the credential's home province stores its records of use: ask a node there",
+			"usage records are stored in the credential's home province; send the request to a node there",
 		)
 	}
 
 	// Subjects are public in the status log, so they do not prove possession of the credential.
 	if issuer == "" && !req.Subject.IsZero() {
-		return q, trust.Refuse(trust.Malformed, "subject: only an authority may use it; give handle or identifier")
+		return q, trust.Refuse(trust.Malformed, "subject: only an authority may look up by subject; specify handle or identifier")
 	}
 
 	q.Subjects, err = h.requestedSubjects(req)
@@ -172,7 +172,7 @@ func (h *handler) buildQuery(req *api.UsesRequest, issuer string) (q wire.UsageQ
 // parsePagination returns the position before which the page starts, and its maximum size.
 func parsePagination(req *api.UsesRequest, now trust.Time) (cursor wire.UsagePosition, limit uint64, err error) {
 	if limit = cmp.Or(req.Limit, defaultPageSize); limit > wire.MaxUsageRecords {
-		return cursor, 0, trust.Refuse(trust.Malformed, "limit: want 1 to %d", wire.MaxUsageRecords)
+		return cursor, 0, trust.Refuse(trust.Malformed, "limit: must be between 1 and %d", wire.MaxUsageRecords)
 	}
 
 	cursor = wire.UsagePositionAfter(max(cmp.Or(req.Until, now), 0))
@@ -182,7 +182,7 @@ func parsePagination(req *api.UsesRequest, now trust.Time) (cursor wire.UsagePos
 
 	next, err := hex.DecodeString(req.Before)
 	if err != nil || len(next) != len(cursor) {
-		return cursor, 0, trust.Refuse(trust.Malformed, "before: want the value of next in the previous page")
+		return cursor, 0, trust.Refuse(trust.Malformed, "before: must be the value of next from the previous page")
 	}
 
 	if position := wire.UsagePosition(next); position.Compare(cursor) < 0 {
@@ -203,7 +203,7 @@ func (h *handler) requestedSubjects(req *api.UsesRequest) ([]trust.Subject, erro
 
 	switch {
 	case setCount != 1:
-		return nil, trust.Refuse(trust.Malformed, "give exactly one of handle, identifier and subject")
+		return nil, trust.Refuse(trust.Malformed, "exactly one of handle, identifier and subject must be specified")
 	case req.Identifier != "":
 		return h.SubjectKeys.Subjects(h.Source.View(), h.Province, req.Identifier)
 	case req.Handle != "":

@@ -36,7 +36,7 @@ func (m *Manager) runDelivery(ctx context.Context, deliverer Deliverer) {
 			wg.Go(func() {
 				defer activeQueues.Delete(q)
 				if err := m.deliverQueue(ctx, q, deliverer); err != nil {
-					m.cfg.Logger.Debug("sending records of use", "province", q.Home, "error", err)
+					m.cfg.Logger.Debug("sending usage records", "province", q.Home, "error", err)
 				}
 			})
 		}

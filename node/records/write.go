@@ -140,7 +140,7 @@ func (m *Manager) flush(evenIfIdle bool) bool {
 	if err == nil && len(validRecords) > 0 {
 		m.metrics.events.WithLabelValues(eventWritten).Add(float64(len(validRecords)))
 	} else if len(validRecords) > 0 {
-		m.cfg.Logger.Warn("records of use are lost; no verdict is affected", "records", len(validRecords), "error", err)
+		m.cfg.Logger.Warn("usage records were lost; verdicts are not affected", "records", len(validRecords), "error", err)
 	}
 
 	m.mu.Lock()
@@ -246,7 +246,7 @@ func (m *Manager) ingest(ctx context.Context, records []wire.UsageRecord, kind r
 	}
 
 	if !quota.admit(records, m.cfg.senderOf, m.cfg.MaxBytes/quotaDivisor) {
-		return 0, fmt.Errorf("%w: the province has exceeded its quota of records of use", wire.ErrBusy)
+		return 0, fmt.Errorf("%w: the province has exceeded its quota of usage records", wire.ErrBusy)
 	}
 
 	accepted, gaps := m.filterByTime(records)
