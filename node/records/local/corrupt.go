@@ -21,11 +21,11 @@ func Remove(disk vfs.FS, dir string, log *slog.Logger) {
 		}
 
 		if err := disk.RemoveAll(path); err != nil {
-			log.Error("cannot remove the records of use although records.off is set", "path", path, "error", err)
+			log.Error("cannot remove the usage records although records.off is set", "path", path, "error", err)
 			continue
 		}
 
-		log.Info("records of use were removed: records.off is set", "path", path)
+		log.Info("removed the usage records because records.off is set", "path", path)
 	}
 }
 

@@ -32,7 +32,7 @@ const (
 
 var (
 	// ErrNoSpace is returned when only the space for the registry is left.
-	ErrNoSpace     = errors.New("too little disk space for records")
+	ErrNoSpace     = errors.New("not enough disk space for usage records")
 	errStoreFailed = errors.New("the record store failed")
 )
 
@@ -65,14 +65,14 @@ func openDatabase(files cryptfs.Database, dir string, log *slog.Logger) *databas
 		}
 
 		corruptDir := dir + CorruptDirSuffix
-		log.Error("the record store is damaged; moving it aside and starting a new one",
+		log.Error("the record store is corrupt; moving it aside and starting a new one",
 			"moved_to", fs.PathBase(corruptDir), "error", err)
 		s.fatalErr.Store(nil)
 		err = errors.Join(fs.RemoveAll(corruptDir), fs.Rename(dir, corruptDir), fs.MkdirAll(dir, 0o700), s.open())
 	}
 
 	if err != nil {
-		log.Error("cannot open the record store; no records of use are kept until a restart", "error", err)
+		log.Error("cannot open the record store; no usage records will be stored until a restart", "error", err)
 		s.fatalErr.Store(&err)
 	}
 
@@ -94,7 +94,7 @@ func (d *database) open() (err error) {
 		defer close(done)
 		defer func() {
 			if p := recover(); p != nil { // Pebble panics on some corrupt files
-				err = fmt.Errorf("opening it: %v", p)
+				err = fmt.Errorf("opening the record store: %v", p)
 			}
 		}()
 		d.db, err = pebbledb.Open(d.dir, &pebble.Options{
@@ -127,7 +127,7 @@ func (d *database) handleCorruption(info pebble.DataCorruptionInfo) {
 	}
 
 	if d.fatalErr.CompareAndSwap(nil, &errStoreFailed) {
-		d.log.Error("no more records of use are kept until a restart", "error", info.Details)
+		d.log.Error("no more usage records will be stored until a restart", "error", info.Details)
 	}
 }
 
@@ -245,7 +245,7 @@ func (l logger) Fatalf(format string, args ...any) {
 	}
 
 	if l.db.fatalErr.CompareAndSwap(nil, &err) {
-		l.db.log.Error("no more records of use are kept until a restart", "error", err)
+		l.db.log.Error("no more usage records will be stored until a restart", "error", err)
 	}
 
 	runtime.Goexit() // Pebble relies on Fatalf not returning

@@ -63,7 +63,7 @@ func Open(files cryptfs.Database, dir string, log *slog.Logger) *Store {
 	// This also works on a full disk, so that a run without a store counts as a crash.
 	s.wasClosedCleanly = s.fs.Remove(s.fs.PathJoin(dir, cleanMarkerFile)) == nil && store.SyncDir(s.fs, dir) == nil
 	if err := s.loadStats(); err != nil && s.Err() == nil {
-		log.Error("cannot read the record store; no records of use are kept until a restart",
+		log.Error("cannot read the record store; no usage records will be stored until a restart",
 			"error", errors.Join(err, s.db.Close()))
 		s.fatalErr.Store(&err)
 	}
