@@ -54,13 +54,13 @@ var (
 	// ErrInvalidAddress is returned for a malformed address. It does not quote the address, which
 	// may contain a password.
 	ErrInvalidAddress = errors.New(
-		"want an address such as postgres://hutong@db.example/records?sslmode=verify-full, and readable files where it names any",
+		"invalid address: expected a URL such as postgres://hutong@db.example/records?sslmode=verify-full, and any files that it names must be readable",
 	)
 	// ErrSchemaVersion is returned when the tables have a different schema version.
-	ErrSchemaVersion = errors.New("the database has another version of the schema")
+	ErrSchemaVersion = errors.New("database schema version mismatch")
 	// ErrNoMatchingSecret is returned when the database belongs to another cluster, or its secret
 	// is no longer listed.
-	ErrNoMatchingSecret = errors.New("no secret-N.pem of this node opens the key of the database")
+	ErrNoMatchingSecret = errors.New("none of this node's secret-N.pem files can decrypt the database's key")
 )
 
 // A Store is safe for concurrent use, also by several nodes. It keeps no state, so the database may

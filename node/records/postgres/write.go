@@ -17,7 +17,7 @@ const uniqueViolation = "23505"
 
 // ErrWritesLost is returned when the database has fewer writes from a writer than it has confirmed,
 // which means that it was restored from a backup.
-var ErrWritesLost = errors.New("the database has lost records that it had")
+var ErrWritesLost = errors.New("the database has lost previously stored records")
 
 // A Writer is the store of one node.
 type Writer struct {
