@@ -20,7 +20,7 @@ const (
 )
 
 // ErrCorrupt is returned when stored records cannot be read.
-var ErrCorrupt = errors.New("stored records of use are damaged")
+var ErrCorrupt = errors.New("stored usage records are corrupt")
 
 // GapSubject is the subject of every record that describes a loss. No credential has it.
 var GapSubject = trust.Subject([]byte("hutong/v1/gap-in-records-of-use."))
