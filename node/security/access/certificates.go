@@ -40,9 +40,9 @@ func (p *Principal) parseCertificate() error {
 	case err != nil:
 		return err
 	case c.Digest().String() != p.Digest:
-		return errors.New("digest is not the SM3 of the certificate")
+		return errors.New("digest does not match the SM3 hash of the certificate")
 	case c.SM2Key() == nil || c.IsCA || (c.KeyUsagePresent && c.KeyUsage&certs.DigitalSignature == 0):
-		return errors.New("want an SM2 certificate for signing that is not a CA's")
+		return errors.New("the certificate must be an SM2 signing certificate and must not be a CA certificate")
 	}
 
 	p.enrolledCert = c
@@ -96,7 +96,7 @@ func Enrol(path string, principal Principal, cert *certs.Certificate) error {
 			return fmt.Errorf("this certificate or its key is already enrolled as %q", p.Name)
 		case p.Name == principal.Name &&
 			(cmp.Or(p.Role, RoleAuthority) != cmp.Or(principal.Role, RoleAuthority) || p.Requester() != principal.Requester()):
-			return fmt.Errorf("%q has another role or authority; choose another name", p.Name)
+			return fmt.Errorf("%q already exists with a different role or authority; choose another name", p.Name)
 		}
 	}
 

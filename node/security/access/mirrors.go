@@ -27,7 +27,7 @@ func (p Principal) IsMirror() bool { return p.Role == RoleMirror }
 func (p Principal) CheckMirror() error {
 	if !p.IsMirror() {
 		if p.Region != "" || p.Address != "" || p.SubjectKeys {
-			return errors.New("only the role mirror has region, address and subjectKeys")
+			return errors.New("region, address and subjectKeys are allowed only with the role mirror")
 		}
 
 		return nil
@@ -35,13 +35,13 @@ func (p Principal) CheckMirror() error {
 
 	switch {
 	case !mirrorNameRegexp.MatchString(p.Name):
-		return fmt.Errorf("the mirror's name is %.40q, want 1 to 32 lowercase letters, digits and hyphens", p.Name)
+		return fmt.Errorf("invalid mirror name %.40q: must be 1 to 32 lowercase letters, digits and hyphens", p.Name)
 	case !regionCodeRegexp.MatchString(p.Region):
-		return fmt.Errorf("the mirror's region is %.40q, want a GB/T 2260 code such as 320500", p.Region)
+		return fmt.Errorf("invalid mirror region %.40q: must be a GB/T 2260 code such as 320500", p.Region)
 	case p.Address != "" && !isValidMirrorURL(p.Address):
-		return fmt.Errorf("the mirror's address is %.80q, want https://host:port", p.Address)
+		return fmt.Errorf("invalid mirror address %.80q: expected https://host:port", p.Address)
 	case !p.Machine || p.Certificate != "":
-		return errors.New("a mirror needs machine: true and a token")
+		return errors.New("a mirror must have machine: true and use a token")
 	}
 
 	return nil

@@ -57,7 +57,7 @@ func readTokens(path string) (*tokenFile, error) {
 	data = bytes.ReplaceAll(bytes.TrimPrefix(data, []byte("\ufeff")), []byte("\r\n"), []byte("\n")) // saved on Windows
 	if text := bytes.TrimSpace(data); !bytes.HasSuffix(text, []byte(endMarker)) && string(text) != emptyTokenFile {
 		return nil, fmt.Errorf(
-			"reading the access tokens in %s: the last line is not `...`, so the file was cut off; restore it, or add that line",
+			"reading the access tokens in %s: the last line is not `...`, so the file was truncated; restore it, or add that line",
 			path,
 		)
 	}
@@ -119,7 +119,7 @@ func AddAll(path string, principals []Principal, deliver func(principal Principa
 
 	for _, principal := range principals {
 		if slices.ContainsFunc(file.Tokens, func(p Principal) bool { return p.Name == principal.Name }) {
-			return fmt.Errorf("adding a token: there is one named %q; choose another name", principal.Name)
+			return fmt.Errorf("adding a token: the name %q is already in use; choose another name", principal.Name)
 		}
 	}
 

@@ -130,13 +130,13 @@ func CheckPrincipals(principals []Principal) error {
 	for i, p := range principals {
 		if !p.hasRequiredFields() || len(p.Enrolment) > maxEnrolmentBytes {
 			return fmt.Errorf(
-				"[%d] needs name, the digest of a token, and either an authority or role: operator, holders or mirror, or role: requester with an office",
+				"[%d] must have a name, the digest of a token, and one of the following: an authority; role: operator, holders or mirror; or role: requester with an office",
 				i,
 			)
 		}
 
 		if seenDigests[p.Digest] {
-			return fmt.Errorf("[%d] has the digest of an earlier entry; delete one of them", i)
+			return fmt.Errorf("[%d] has the same digest as an earlier entry; delete one of them", i)
 		}
 
 		seenDigests[p.Digest] = true
