@@ -26,7 +26,7 @@ func KeyFile(certPath string) string {
 // It never overwrites a file.
 func Create(path, name string, days int, protector keyfile.Protector) (*certs.Certificate, error) {
 	if days < 1 || days > 3660 {
-		return nil, fmt.Errorf("a validity of %d days, want 1 to 3660", days)
+		return nil, fmt.Errorf("validity is %d days, must be between 1 and 3660", days)
 	}
 
 	key, err := keydir.NewKey(KeyFile(path), keyclient.RoleLogin, protector)
@@ -77,7 +77,7 @@ func LoadSigner(path string, audience trust.Province, protector keyfile.Protecto
 	}
 
 	if certificate.CanonicalKeyID() != key.Public().ID() {
-		return nil, fmt.Errorf("%s is not the key of %s", KeyFile(path), path)
+		return nil, fmt.Errorf("the key in %s does not match the certificate in %s", KeyFile(path), path)
 	}
 
 	return &api.Signer{Certificate: certificate, Key: key, Audience: audience}, nil

@@ -19,7 +19,7 @@ const (
 )
 
 // ErrStaleChallenge is the refusal with the code StaleChallenge.
-var ErrStaleChallenge = trust.Refuse(api.StaleChallenge, "fetch a new challenge and sign again")
+var ErrStaleChallenge = trust.Refuse(api.StaleChallenge, "the challenge is no longer valid; fetch a new challenge and sign again")
 
 // A Nonce identifies one signed request.
 type Nonce struct {

@@ -66,7 +66,7 @@ func (v *Verifier) Verify(r *http.Request, client netip.Prefix) (certificate tru
 	case err != nil:
 		return certificate, err
 	case sig.audience != v.cfg.Audience:
-		return certificate, trust.Refuse(api.WrongAudience, "the request is signed for %s, and this node belongs to %s",
+		return certificate, trust.Refuse(api.WrongAudience, "the request is signed for %s, but this node belongs to %s",
 			sig.audience, v.cfg.Audience)
 	case !sig.isWithinWindow(now):
 		return certificate, wrongTimeError(now)
@@ -109,7 +109,7 @@ func (v *Verifier) checkSignature(r *http.Request, client netip.Prefix, key *sm2
 		v.addFailures(client, 1)
 		return trust.Refuse(
 			api.WrongSignature,
-			"the request's signature does not verify; sign with the SM2 user id 1234567812345678, which many libraries do not use by default",
+			"the request's signature is invalid; sign with the SM2 user ID 1234567812345678, which many libraries do not use by default",
 		)
 	}
 
