@@ -66,7 +66,7 @@ func (c *Client) ExplainNoRole(id session.Identity, err error) error {
 	}
 
 	return CauseNoGroups.Wrap(fmt.Errorf(
-		"the ID token names no group in the claim %q; have the provider put the groups into the ID token, and check api.oidc.scopes and api.oidc.groupsClaim",
+		"the ID token has no groups in the claim %q; configure the provider to include the groups in the ID token, and check api.oidc.scopes and api.oidc.groupsClaim",
 		c.cfg.GroupsClaim,
 	))
 }

@@ -30,7 +30,7 @@ func (c *Client) verifyClaims(
 	}
 
 	if _, ok := claims["sub"].(string); !ok {
-		return id, CauseMalformed.Wrap(errors.New(`the claim "sub" of the ID token is not a text`))
+		return id, CauseMalformed.Wrap(errors.New(`the claim "sub" of the ID token must be a string`))
 	}
 
 	token, err := c.parseAndCheckTimes(ctx, rawToken, payload)
@@ -38,17 +38,17 @@ func (c *Client) verifyClaims(
 	case err != nil:
 		return id, err
 	case token.Issuer != c.cfg.Issuer:
-		return id, CauseOtherIssuer.Wrap(fmt.Errorf("the issuer of the ID token is %.100q, want api.oidc.issuer",
+		return id, CauseOtherIssuer.Wrap(fmt.Errorf("the ID token's issuer %.100q does not match api.oidc.issuer",
 			token.Issuer))
 	case !slices.Contains(token.Audience, c.cfg.ClientID),
 		(hasAuthorizedParty || len(token.Audience) > 1) && authorizedParty != c.cfg.ClientID:
-		return id, CauseOtherClient.Wrap(errors.New("the ID token was issued to another client"))
+		return id, CauseOtherClient.Wrap(errors.New("the ID token was issued to a different client"))
 	case token.Nonce != nonce:
-		return id, CauseOtherAttempt.Wrap(errors.New("the ID token belongs to another attempt"))
+		return id, CauseOtherAttempt.Wrap(errors.New("the ID token belongs to a different sign-in attempt"))
 	}
 
 	if id.Name, _ = claims[c.cfg.NameClaim].(string); id.Name == "" || len(id.Name) > maxNameBytes {
-		return session.Identity{}, CauseNoName.Wrap(fmt.Errorf("the claim %q of the ID token is not a text of 1 to %d bytes",
+		return session.Identity{}, CauseNoName.Wrap(fmt.Errorf("the claim %q of the ID token must be a string of 1 to %d bytes",
 			c.cfg.NameClaim, maxNameBytes))
 	}
 

@@ -25,7 +25,7 @@ func (c *Client) verifySignature(ctx context.Context, provider *oidc.Provider, r
 	token, err := jose.ParseSignedCompact(rawToken, allowedAlgorithms)
 	if algErr, ok := errors.AsType[*jose.ErrUnexpectedSignatureAlgorithm](err); ok {
 		return nil, CauseAlgorithm.Wrap(fmt.Errorf(
-			"the ID token is signed with %.20q; set this client to RS256, PS256, ES256 or EdDSA at the provider",
+			"the ID token is signed with the unsupported algorithm %.20q; set this client to RS256, PS256, ES256 or EdDSA at the provider",
 			algErr.Got,
 		))
 	}
@@ -49,7 +49,7 @@ func (c *Client) verifySignature(ctx context.Context, provider *oidc.Provider, r
 		}
 	}
 
-	return nil, CauseSignature.Wrap(fmt.Errorf("no key of the provider verifies the ID token; usable keys: %d of %d",
+	return nil, CauseSignature.Wrap(fmt.Errorf("none of the provider's keys verifies the ID token; usable keys: %d of %d",
 		usableCount, len(publishedKeys)))
 }
 
@@ -74,7 +74,7 @@ func (c *Client) fetchKeys(ctx context.Context, provider *oidc.Provider) ([]json
 		Keys []json.RawMessage `json:"keys"`
 	}
 	if response.StatusCode != http.StatusOK || json.NewDecoder(response.Body).Decode(&set) != nil || set.Keys == nil {
-		return nil, CauseKeySet.Wrap(fmt.Errorf("the provider's jwks_uri has no JWK Set: status %d", response.StatusCode))
+		return nil, CauseKeySet.Wrap(fmt.Errorf("the provider's jwks_uri did not return a JWK Set: status %d", response.StatusCode))
 	}
 
 	return set.Keys, nil

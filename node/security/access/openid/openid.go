@@ -107,10 +107,10 @@ func (c *Client) Finish(
 	case !c.cfg.CookieKey.Decrypt(encryptedAttempt, &signIn) ||
 		subtle.ConstantTimeCompare([]byte(signIn.State), []byte(query.Get("state"))) != 1:
 		return id, "", CauseOtherBrowser.Wrap(
-			errors.New("the browser did not begin this attempt, or not at the host of api.oidc.redirectURL"),
+			errors.New("this sign-in attempt was not started by this browser, or not at the host in api.oidc.redirectURL"),
 		)
 	case c.cfg.Clock().After(signIn.Expires):
-		return id, "", CauseLate.Wrap(errors.New("the attempt has expired"))
+		return id, "", CauseLate.Wrap(errors.New("the sign-in attempt has expired"))
 	case query.Get("code") == "":
 		return id, "", CauseDenied.Wrap(fmt.Errorf("the provider sent no code: error %q", sanitizeErrorCode(query.Get("error"))))
 	}
@@ -164,7 +164,7 @@ func (c *Client) redeemCode(ctx context.Context, provider *oidc.Provider, code, 
 	if rawToken == "" {
 		return "", CauseNoIDToken.Wrap(
 			errors.New(
-				"the provider's response lacks an ID token or cannot be read; register the client for OpenID Connect",
+				"the provider's response has no ID token or cannot be read; register the client for OpenID Connect",
 			),
 		)
 	}
