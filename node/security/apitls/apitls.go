@@ -103,7 +103,7 @@ func (r *Reloader) load() error {
 	old := r.keyPair.Load()
 	leaf := pair.Leaf
 	if old != nil && isValidNow(old.Leaf) && !isValidNow(leaf) {
-		return fmt.Errorf("reading %s: it is valid only from %s to %s",
+		return fmt.Errorf("reading %s: the certificate is valid only from %s to %s",
 			r.cfg.CertFile, leaf.NotBefore, leaf.NotAfter)
 	}
 
