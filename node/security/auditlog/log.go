@@ -82,7 +82,7 @@ type omittedKey struct{ action, principal string }
 // key: it records and reports them.
 func Open(cfg Config) (*Log, error) {
 	if cfg.Retention < MinRetention || len(cfg.ReaderKeys) == 0 {
-		return nil, errors.New("an audit log needs a reader and a retention of at least 180 days")
+		return nil, errors.New("an audit log requires at least one reader and a retention of at least 180 days")
 	}
 
 	if cfg.syncFile == nil {

@@ -28,16 +28,16 @@ const (
 )
 
 var explanations = map[Code]string{
-	LineRemoved:        "a line of the audit log was taken out",
+	LineRemoved:        "a line was removed from the audit log",
 	LineChanged:        "a line of the audit log was changed or inserted",
 	LinesReordered:     "lines of the audit log were reordered or repeated",
 	SegmentRemoved:     "a segment of the audit log was removed",
-	StartTruncated:     "the audit log lacks earlier lines that cannot have expired",
+	StartTruncated:     "the audit log is missing earlier lines that cannot have expired",
 	EndTruncated:       "the end of the audit log was truncated",
 	Rewritten:          "the audit log differs from what its witness saw",
-	UntrustedSignature: "a segment signature of the audit log is not by a trusted key",
-	RetiredKey:         "a replaced key signed the audit log after its successor",
-	ExpiredEarly:       "segments of the audit log were deleted within 180 days",
+	UntrustedSignature: "a segment of the audit log is not signed by a trusted key",
+	RetiredKey:         "the audit log was signed by a retired key after that key's successor had signed it",
+	ExpiredEarly:       "segments of the audit log were deleted before they were 180 days old",
 	WitnessMissing:     "the node started without a witness of its audit log",
 	OtherLog:           "a segment belongs to the audit log of another node",
 	OtherCheckpoint:    "a checkpoint belongs to the audit log of another node",

@@ -42,7 +42,7 @@ func (s State) problems() []problem {
 		{s.Unsigned, "unsigned", "the audit log cannot be signed; it continues unsigned"},
 		{s.Unwitnessed, "unwitnessed", "the checkpoint of the audit log cannot be saved"},
 		{s.Tampered, "tampered", "the audit log was tampered with"},
-		{s.LowSpace, "low-space", "the disk of the audit log is nearly full; some look-ups are only counted"},
+		{s.LowSpace, "low-space", "the audit log's disk is nearly full; some lookups are counted but not recorded"},
 	}
 }
 
@@ -72,7 +72,7 @@ var (
 	)
 	omittedMetric = prometheus.NewDesc(
 		"hutong_auditlog_omitted_total",
-		"Entries that the audit log only counted.",
+		"Entries that the audit log counted but did not record.",
 		[]string{"client"},
 		nil,
 	)

@@ -30,12 +30,12 @@ func Verify(cfg VerifyConfig) (*Report, error) { return verify(cfg, nil) }
 
 func verify(cfg VerifyConfig, out *exporter) (*Report, error) {
 	if len(cfg.Keys) == 0 {
-		return nil, errors.New("verifying an audit log needs a trusted key")
+		return nil, errors.New("verifying an audit log requires a trusted key")
 	}
 
 	for _, w := range cfg.Witnesses {
 		if w.checkpoint != nil && signerIndex(w.checkpoint, cfg.Keys) < 0 {
-			return nil, trust.Refuse(trust.RefusalCode(UntrustedSignature), "no trusted key signed the checkpoint")
+			return nil, trust.Refuse(trust.RefusalCode(UntrustedSignature), "the checkpoint is not signed by a trusted key")
 		}
 	}
 
