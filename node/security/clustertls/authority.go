@@ -132,7 +132,7 @@ func encodePEM(der []byte) []byte {
 }
 
 var errNoCertificates = errors.New(
-	"want one or more PEM blocks CERTIFICATE and nothing else; restore the file from a backup, or reissue a node's certificate with `hutong province key rotate certificates`",
+	"expected one or more CERTIFICATE PEM blocks and nothing else; restore the file from a backup, or reissue a node's certificate with `hutong province key rotate certificates`",
 )
 
 // ParseCertificates reads certificates in PEM.

@@ -88,7 +88,7 @@ func (f *Files) checkValidity() error {
 	}
 
 	return fmt.Errorf(
-		"the certificate in %s is valid from %s to %s, and now it is %s; `hutong province key rotate certificates` issues a new one",
+		"the certificate in %s is valid from %s to %s, but the current time is %s; `hutong province key rotate certificates` issues a new one",
 		f.cfg.CertificateFile,
 		leaf.NotBefore.UTC().Format(time.RFC3339),
 		leaf.NotAfter.UTC().Format(time.RFC3339),
@@ -170,11 +170,11 @@ func (f *Files) reloadIfChanged() {
 
 	if err != nil {
 		if changed {
-			f.cfg.Logger.Error("the new certificate of the cluster cannot be used; the old one stays in use",
+			f.cfg.Logger.Error("cannot use the new cluster certificate; the old one stays in use",
 				"error", err)
 		}
 	} else {
-		f.cfg.Logger.Info("the certificate of the cluster was renewed", "until", f.certificate.Leaf.NotAfter)
+		f.cfg.Logger.Info("the cluster certificate was renewed", "until", f.certificate.Leaf.NotAfter)
 	}
 
 	f.retryAt = time.Time{}
@@ -202,12 +202,12 @@ func (f *Files) load() error {
 
 	leaf := chain[0]
 	if publicKey, ok := leaf.PublicKey.(*ecdsa.PublicKey); !ok || !publicKey.Equal(key.Public()) {
-		return fmt.Errorf("the certificate in %s is for another key than the one in %s", f.cfg.CertificateFile, f.cfg.KeyFile)
+		return fmt.Errorf("the certificate in %s does not match the key in %s", f.cfg.CertificateFile, f.cfg.KeyFile)
 	}
 
 	wantURI := transport.NodeURI(f.cfg.Province, f.cfg.NodeID)
 	if len(leaf.URIs) != 1 || *leaf.URIs[0] != *wantURI {
-		return fmt.Errorf("the certificate in %s is for %v, want %s", f.cfg.CertificateFile, leaf.URIs, wantURI)
+		return fmt.Errorf("node mismatch: the certificate in %s is for %v, expected %s", f.cfg.CertificateFile, leaf.URIs, wantURI)
 	}
 
 	roots := x509.NewCertPool()
@@ -221,7 +221,7 @@ func (f *Files) load() error {
 	}
 
 	if f.certificate != nil && f.checkValidity() == nil && !nearestValidTime(leaf, now).Equal(now) {
-		return fmt.Errorf("the certificate in %s is valid from %s to %s only",
+		return fmt.Errorf("the certificate in %s is not currently valid: its validity period is %s to %s",
 			f.cfg.CertificateFile, leaf.NotBefore, leaf.NotAfter)
 	}
 
@@ -264,7 +264,7 @@ func readCertificates(path string, fileVerifier *signedfile.Verifier) ([]*x509.C
 	}
 
 	if len(data) > maxFileBytes {
-		return nil, fmt.Errorf("reading %s: over %d bytes", path, maxFileBytes)
+		return nil, fmt.Errorf("reading %s: file size exceeds %d bytes", path, maxFileBytes)
 	}
 
 	if err := fileVerifier.CheckCovered(path, data); err != nil {
