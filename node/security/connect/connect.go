@@ -158,7 +158,7 @@ func (cfg Config) tlcpConfigFor(u *url.URL) (*tlcp.Config, error) {
 		slices.ContainsFunc(trustedCAs.Roots, func(c *certs.Certificate) bool { return c.SM2Key() == nil }) {
 		if cfg.CertificateFile != "" {
 			return nil, errors.New(
-				"a TLCP client certificate needs a readable file with only SM2 CAs in --cacert or HUTONG_CACERT",
+				"a TLCP client certificate requires --cacert or HUTONG_CACERT to name a readable file that contains only SM2 CAs",
 			)
 		}
 
