@@ -30,7 +30,7 @@ import (
 
 // ErrRefused is returned when the key server works but its rules forbid the request. Repeating the
 // request does not help.
-var ErrRefused = errors.New("the key server refuses")
+var ErrRefused = errors.New("the key server refused the request")
 
 // ErrDoubleSign is returned when a HighWaterMark forbids a signature. It wraps ErrRefused.
 var ErrDoubleSign = fmt.Errorf("%w", ErrRefused)
@@ -118,7 +118,7 @@ func (c *Client) call(role Role, request frame.Frame, isValid func(response []by
 		return nil, sm2sig.ErrDecryption
 	}
 
-	return nil, fmt.Errorf("%w: its answer is wrong", sm2sig.ErrUnavailable)
+	return nil, fmt.Errorf("%w: invalid response", sm2sig.ErrUnavailable)
 }
 
 func sanitiseReason(reason []byte) string {

@@ -24,7 +24,7 @@ const (
 	fileVersion = 1
 )
 
-var errCorruptFile = errors.New("the file of a wrapped key is damaged")
+var errCorruptFile = errors.New("the wrapped key file is corrupt")
 
 // A File holds a wrapped key or secret. It is useless without a key server that has the master key.
 type File struct {

@@ -105,7 +105,7 @@ func (c *Client) Open(file []byte) (*sm2sig.PrivateKey, error) {
 	}
 
 	if f.PublicKey == nil {
-		return nil, errors.New("the file contains a wrapped secret, want an SM2 key")
+		return nil, errors.New("the file contains a wrapped secret, expected an SM2 key")
 	}
 
 	return sm2sig.NewRemote(f.PublicKey, &remoteKey{client: c, file: f, rawFile: f.Marshal()}), nil

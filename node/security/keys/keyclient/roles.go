@@ -61,7 +61,7 @@ func ParseRoles(text string) (roles []Role, _ error) {
 		case slices.Contains(AllRoles, Role(name)):
 			roles = append(roles, Role(name))
 		default:
-			return nil, fmt.Errorf("unknown role %.20q, want node, all or some of %v", name, AllRoles)
+			return nil, fmt.Errorf("unknown role %.20q; expected node, all or any of %v", name, AllRoles)
 		}
 	}
 
