@@ -88,7 +88,7 @@ func PlanImport(path string, role keyclient.Role) (items []ImportItem, err error
 		case err != nil:
 			return err
 		case entry.IsDir() && role != "":
-			return errors.New("--role applies to one file, not to a directory")
+			return errors.New("--role can only be used with a single file, not with a directory")
 		case entry.IsDir(), file != path && filepath.Ext(file) != ".pem" && !strings.HasSuffix(file, "token"):
 			return nil
 		case entry.Name() != MirrorPassphraseFile && Exists(filepath.Join(filepath.Dir(file), MirrorPassphraseFile)):
@@ -109,7 +109,7 @@ func PlanImport(path string, role keyclient.Role) (items []ImportItem, err error
 			return fmt.Errorf("%s is not an encrypted key; if it is a token or a similar secret, pass --role secret",
 				file)
 		case item.Role == "":
-			return fmt.Errorf("the name of %s does not tell its role; import it first, with --role", file)
+			return fmt.Errorf("cannot infer the role of %s from its name; first import that file individually, with --role", file)
 		}
 
 		item.File, err = filepath.EvalSymlinks(file) // replacing a link would leave the key behind

@@ -33,7 +33,7 @@ import (
 const MaxFileBytes = 32 << 20
 
 // ErrNotEmpty is returned when the directory to create already has files.
-var ErrNotEmpty = errors.New("it already has files; choose a new directory")
+var ErrNotEmpty = errors.New("the directory is not empty; choose a new directory")
 
 // Create creates dir and its subdirectories with mode 0700. It returns ErrNotEmpty if dir has files.
 func Create(dir string, subdirs ...string) error {
@@ -75,7 +75,7 @@ func Read(path string) ([]byte, error) {
 	}
 
 	if len(data) > MaxFileBytes {
-		return nil, fmt.Errorf("reading %s: over %d bytes", path, MaxFileBytes)
+		return nil, fmt.Errorf("reading %s: file size exceeds %d bytes", path, MaxFileBytes)
 	}
 
 	return data, nil

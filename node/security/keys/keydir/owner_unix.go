@@ -37,7 +37,7 @@ func CheckUser(dir string) error {
 		}
 	}
 
-	return fmt.Errorf("%s belongs to %s, who could not read files that root creates there; run `runuser -u %s -- %s`",
+	return fmt.Errorf("%s belongs to %s, who would be unable to read files that root creates there; run `runuser -u %s -- %s`",
 		dir, username, username, strings.Join(quotedArgs, " "))
 }
 

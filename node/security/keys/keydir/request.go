@@ -36,7 +36,7 @@ func SignRequest(payloadType string, request any, keys ...*sm2sig.PrivateKey) ([
 
 	raw, err := envelope.Marshal()
 	if err == nil && len(raw) > MaxRequestBytes {
-		err = trust.Refuse(trust.TooLarge, "request: %d bytes, want at most %d", len(raw), MaxRequestBytes)
+		err = trust.Refuse(trust.TooLarge, "request: size is %d bytes, must be at most %d", len(raw), MaxRequestBytes)
 	}
 
 	return raw, err
@@ -47,7 +47,7 @@ func SignRequest(payloadType string, request any, keys ...*sm2sig.PrivateKey) ([
 // BadSignature.
 func ReadRequest(raw []byte, payloadType string, request any, keys func() []*sm2sig.PublicKey) (trust.Digest, error) {
 	if len(raw) > MaxRequestBytes {
-		return trust.Digest{}, trust.Refuse(trust.TooLarge, "request: %d bytes, want at most %d",
+		return trust.Digest{}, trust.Refuse(trust.TooLarge, "request: size is %d bytes, must be at most %d",
 			len(raw), MaxRequestBytes)
 	}
 
@@ -57,7 +57,7 @@ func ReadRequest(raw []byte, payloadType string, request any, keys func() []*sm2
 	}
 
 	if envelope.PayloadType != payloadType {
-		return trust.Digest{}, trust.Refuse(trust.Malformed, "request: payloadType %.100q, want %q",
+		return trust.Digest{}, trust.Refuse(trust.Malformed, "request: payloadType is %.100q, expected %q",
 			envelope.PayloadType, payloadType)
 	}
 
@@ -84,7 +84,7 @@ func ReadRequest(raw []byte, payloadType string, request any, keys func() []*sm2
 	if errors.As(err, &thresholdErr) {
 		return trust.Digest{}, trust.Refuse(
 			trust.BadSignature,
-			"request: only %d of its %d keys signed this content; it was changed after signing, so ask for it again",
+			"request: only %d of its %d keys signed this content; the request was changed after signing, so ask for it again",
 			thresholdErr.Got, thresholdErr.Want,
 		)
 	}
