@@ -95,7 +95,7 @@ func Convert(path string, role keyclient.Role, source, target Protector) ([]byte
 // passphrase. It refuses a key in a key server.
 func CopyForGmSSL(path, outPath string, passphrase []byte) error {
 	if file, err := Read(path); err == nil && keyclient.IsFile(file) {
-		return fmt.Errorf("%s is in a key server, which hands out no key", path)
+		return fmt.Errorf("cannot export %s: the key is in a key server, which never releases keys", path)
 	}
 
 	key, err := LoadSM2(path, Protector{Passphrase: passphrase})

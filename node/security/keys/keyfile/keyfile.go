@@ -33,7 +33,7 @@ const maxFileBytes = 64 << 10
 var ErrExposed = osfile.ErrExposed
 
 // ErrNoPassphrase is returned when neither a passphrase file nor the environment variable is given.
-var ErrNoPassphrase = errors.New("no passphrase: set " + PassphraseVariable + " or name a passphrase file")
+var ErrNoPassphrase = errors.New("missing passphrase: set " + PassphraseVariable + " or name a passphrase file")
 
 // ReadPassphrase returns the first line of file, or, when file is empty, of the environment
 // variable.
@@ -88,7 +88,7 @@ func ReadUpTo(path string, limit int64) ([]byte, error) {
 	}
 
 	if int64(len(data)) > limit {
-		return nil, fmt.Errorf("reading key file %s: over %d bytes", path, limit)
+		return nil, fmt.Errorf("reading key file %s: file size exceeds %d bytes", path, limit)
 	}
 
 	return data, nil
@@ -102,7 +102,7 @@ func load[K any](path string, protector Protector, decrypt func(data []byte) (K,
 	}
 
 	if !bytes.Contains(data, []byte("-----END ")) {
-		return key, fmt.Errorf("opening key file %s: it is truncated or not a key; restore it from a backup", path)
+		return key, fmt.Errorf("opening key file %s: the file is truncated or is not a key; restore it from a backup", path)
 	}
 
 	if err = protector.checkCanOpen(data); err == nil {

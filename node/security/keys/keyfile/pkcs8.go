@@ -60,7 +60,7 @@ func openPKCS8[K any](protector Protector, algorithm string, data []byte) (zero 
 	} else {
 		block, rest := pem.Decode(data)
 		if block == nil || block.Type != pkcs8PEMType || len(rest) != 0 {
-			return zero, fmt.Errorf("want one PEM block %q", pkcs8PEMType)
+			return zero, fmt.Errorf("expected exactly one %q PEM block", pkcs8PEMType)
 		}
 
 		parsedKey, _, err = pkcs8.ParsePrivateKey(block.Bytes, protector.Passphrase)
@@ -70,5 +70,5 @@ func openPKCS8[K any](protector Protector, algorithm string, data []byte) (zero 
 		return key, nil
 	}
 
-	return zero, fmt.Errorf("wrong passphrase, damaged file, or not an %s key", algorithm)
+	return zero, fmt.Errorf("wrong passphrase, corrupt file, or not an %s key", algorithm)
 }

@@ -13,7 +13,7 @@ import (
 const KeyServerVariable = "HUTONG_KEY_SERVER"
 
 // ErrNoKeyServer is returned when a file needs a key server and the protector has none.
-var ErrNoKeyServer = errors.New("it needs its key server: pass --key-server, or set keys.server for a node")
+var ErrNoKeyServer = errors.New("the key requires its key server; pass --key-server, or set keys.server for a node")
 
 // A Protector protects key files with a passphrase or a key server. New files use the key server if
 // there is one. An existing file says which of the two it needs. The zero Protector cannot open any

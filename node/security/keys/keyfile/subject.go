@@ -14,7 +14,7 @@ import (
 // as a private key.
 const subjectKeyPEMType = "ENCRYPTED HUTONG SUBJECT KEY"
 
-var errInvalidSubjectKey = errors.New("wrong passphrase, damaged file, or not a subject key")
+var errInvalidSubjectKey = errors.New("wrong passphrase, corrupt file, or not a subject key")
 
 // NewSubjectKey generates a province's subject key and stores it encrypted in a new file.
 func NewSubjectKey(path string, protector Protector) (*statuslog.SubjectKey, error) {
@@ -65,7 +65,7 @@ func (p Protector) openSubjectKey(data []byte) (*statuslog.SubjectKey, error) {
 func decryptSubjectKey(data, passphrase []byte) (*statuslog.SubjectKey, error) {
 	block, rest := pem.Decode(data)
 	if block == nil || block.Type != subjectKeyPEMType || len(rest) != 0 {
-		return nil, fmt.Errorf("want one PEM block %q", subjectKeyPEMType)
+		return nil, fmt.Errorf("expected exactly one %q PEM block", subjectKeyPEMType)
 	}
 
 	secret, ok := decrypt(block, passphrase)
