@@ -83,10 +83,10 @@ func readPayload(payload []byte) (*Document, error) {
 	case err != nil:
 		return nil, err
 	case len(doc.Access) > MaxEntries:
-		return nil, trust.Refuse(trust.TooLarge, "the province settings have %d access entries, want at most %d",
+		return nil, trust.Refuse(trust.TooLarge, "the province settings have %d access entries, must have at most %d",
 			len(doc.Access), MaxEntries)
 	case !doc.Province.Valid() || doc.Number == 0:
-		return nil, trust.BadField(format.Name, "want a province and a number from 1")
+		return nil, trust.BadField(format.Name, "the province must be valid and the number must be at least 1")
 	}
 
 	if err := access.CheckPrincipals(doc.Access); err != nil {
@@ -117,7 +117,7 @@ func Verify(raw []byte, pin Pin) (*Signed, error) {
 		return nil, trust.Refuse(
 			trust.BadSignature,
 			"the province settings are not signed by the key that settingsKey names; "+
-				"publish from this cluster's key directory, or install the bundles of `hutong province pack`",
+				"publish from this cluster's key directory, or install the bundles created by `hutong province pack`",
 		)
 	}
 
