@@ -157,7 +157,7 @@ func readFile(path string) ([]byte, error) {
 
 	content, err := io.ReadAll(io.LimitReader(f, maxFileBytes+1))
 	if len(content) > maxFileBytes {
-		return nil, fmt.Errorf("reading %s: over %d bytes", path, maxFileBytes)
+		return nil, fmt.Errorf("reading %s: file size exceeds %d bytes", path, maxFileBytes)
 	}
 
 	return content, err

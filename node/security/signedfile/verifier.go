@@ -101,7 +101,7 @@ func (v *Verifier) Enforce(log *slog.Logger) error {
 	if v.cfg.Pin == "" {
 		return trust.Refuse(
 			trust.NotPinned,
-			"%s is signed, so the service needs %s; `hutong province pack` prints its value",
+			"%s is signed, so the service requires %s; `hutong province pack` prints its value",
 			v.cfg.Path, PinVariable,
 		)
 	}
@@ -170,7 +170,7 @@ func (v *Verifier) check(path, subject string, text []byte) (*Statement, error) 
 	case err != nil:
 		return nil, err
 	case statement.Key.ID() != v.KeyID():
-		return nil, trust.Refuse(trust.UnknownKey, "%s is signed by key %s, want %s",
+		return nil, trust.Refuse(trust.UnknownKey, "%s is signed by the wrong key: %s, expected %s",
 			path, statement.Key.ID().Short(), v.KeyID().Short())
 	case statement.Subject != subject:
 		return nil, subjectMismatchError(path, statement.Subject, subject)
@@ -197,7 +197,7 @@ func (v *Verifier) check(path, subject string, text []byte) (*Statement, error) 
 }
 
 func subjectMismatchError(path, got, want string) error {
-	return trust.Refuse(trust.NotPinned, "%s is the file of %.100q, want that of %.100q", path, got, want)
+	return trust.Refuse(trust.NotPinned, "%s is signed for %.100q, expected %.100q", path, got, want)
 }
 
 func (v *Verifier) advanceSerial(path string, next fileSerial) error {
@@ -212,7 +212,7 @@ func (v *Verifier) advanceSerial(path string, next fileSerial) error {
 	}
 
 	if minSerial := max(files[i].Serial, v.pin.MinSerial); next.Serial < minSerial {
-		return trust.Refuse(trust.Rollback, "%s is an older version: it has serial %d, want at least %d",
+		return trust.Refuse(trust.Rollback, "%s is an older version: its serial is %d, must be at least %d",
 			path, next.Serial, minSerial)
 	}
 
