@@ -71,7 +71,7 @@ func (p *Peer) VerifyHostname(host string) error {
 	return cert.VerifyHostname(host)
 }
 
-var errIncompletePair = errors.New("TLCP needs a signing and an encryption certificate")
+var errIncompletePair = errors.New("TLCP requires both a signing certificate and an encryption certificate")
 
 func checkPair(signCert, encryptCert *certs.Certificate) error {
 	switch {
@@ -84,7 +84,7 @@ func checkPair(signCert, encryptCert *certs.Certificate) error {
 	case encryptCert.KeyUsage&(certs.KeyEncipherment|certs.DataEncipherment|certs.KeyAgreement) == 0:
 		return errors.New("the second TLCP certificate is not for encryption")
 	case signCert.SM2Key().Equal(encryptCert.SM2Key()):
-		return errors.New("the two TLCP certificates have the same key")
+		return errors.New("the two TLCP certificates must not have the same key")
 	case !haveSameOwner(signCert, encryptCert):
 		return ErrOwnerMismatch
 	}
