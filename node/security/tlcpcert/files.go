@@ -133,7 +133,7 @@ func (f *Files) CheckValidity() error { return f.checkValidity(f.currentContent(
 func (f *Files) checkValidity(id *tlcp.Identity) error {
 	for _, c := range certificatesOf(id) {
 		if !c.InForce(trust.TimeOf(time.Now())) {
-			return fmt.Errorf("the certificate in %s is valid from %s to %s only",
+			return fmt.Errorf("the certificate in %s is not currently valid: its validity period is %s to %s",
 				f.cfg.Certificate, c.NotBefore, c.NotAfter)
 		}
 	}
@@ -205,7 +205,7 @@ func (f *Files) refresh() {
 			f.retryAt = time.Now().Add(time.Minute)
 		}
 
-		f.cfg.Logger.Error("the new TLCP certificates cannot be used; the old ones stay in use", "error", err)
+		f.cfg.Logger.Error("cannot use the new TLCP certificates; the old ones stay in use", "error", err)
 	} else {
 		f.cfg.Logger.Info("loaded new TLCP certificates")
 	}
@@ -293,7 +293,7 @@ func ReadPair(path string) (*tlcp.Peer, error) {
 	}
 
 	if len(certificates) < 2 {
-		return nil, fmt.Errorf("reading %s: want the signing certificate and then the encryption certificate", path)
+		return nil, fmt.Errorf("reading %s: expected the signing certificate followed by the encryption certificate", path)
 	}
 
 	return &tlcp.Peer{SignCert: certificates[0], EncryptCert: certificates[1], Chain: certificates[2:]}, nil

@@ -45,7 +45,7 @@ func ParseRequest(text []byte) (r Request, err error) {
 		keyBlock == nil ||
 		keyBlock.Type != publicKeyPEMType ||
 		len(bytes.TrimSpace(rest)) > 0 {
-		return r, errors.New("want a certificate request and a public key, as `hutong keys request` writes them")
+		return r, errors.New("expected a certificate request and a public key, as written by `hutong keys request`")
 	}
 
 	if r.SignKey, err = certs.KeyFromRequest(requestBlock.Bytes); err != nil {
@@ -57,7 +57,7 @@ func ParseRequest(text []byte) (r Request, err error) {
 	}
 
 	if r.SignKey.Equal(r.EncryptKey) {
-		return Request{}, errors.New("the request has the same key twice")
+		return Request{}, errors.New("the request must not contain the same key twice")
 	}
 
 	return r, nil

@@ -61,7 +61,7 @@ func Revoke(text []byte, keys []trust.KeyID) ([]byte, error) {
 // ParseTrustStore is ReadTrustStore for the content of a file.
 func ParseTrustStore(text []byte) (store TrustStore, err error) {
 	if len(text) > maxFileBytes {
-		return store, fmt.Errorf("over %d bytes", maxFileBytes)
+		return store, fmt.Errorf("file size exceeds %d bytes", maxFileBytes)
 	}
 
 	for _, match := range revokedBlockPattern.FindAllSubmatch(text, -1) {
