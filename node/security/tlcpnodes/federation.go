@@ -78,7 +78,7 @@ func (f *Federation) CheckIssuer() error {
 	}
 
 	return fmt.Errorf(
-		"the issuer of the pair in tlcp-federation.pem is neither in its file nor in tlcp-federation-ca.pem: %w",
+		"the issuer of the certificate pair in tlcp-federation.pem is neither in that file nor in tlcp-federation-ca.pem: %w",
 		err,
 	)
 }
@@ -91,7 +91,7 @@ func (f *Federation) Warnings() []string {
 	}
 
 	if _, err := f.verifyPeer(pairOf(f.Identity()), true, time.Now()); err != nil {
-		return []string{fmt.Sprintf("other provinces reject the pair in tlcp-federation.pem: %v", err)}
+		return []string{fmt.Sprintf("other provinces reject the certificate pair in tlcp-federation.pem: %v", err)}
 	}
 
 	return nil
@@ -157,7 +157,7 @@ func (f *Federation) verifyPeer(peer *tlcp.Peer, isServer bool, now time.Time) (
 	}
 
 	if err != nil {
-		return "", fmt.Errorf("checking the pair against the CA of %s and tlcp-federation-ca.pem: %w", province, err)
+		return "", fmt.Errorf("checking the certificate pair against the CA of %s and tlcp-federation-ca.pem: %w", province, err)
 	}
 
 	return province, nil

@@ -36,7 +36,7 @@ func Subject(province trust.Province, nodeID string) tlcpcert.Subject {
 
 var (
 	errInvalidPurpose = errors.New(
-		"a node's TLCP certificates must have the purposes serverAuth and clientAuth, and none that signs credentials",
+		"a node's TLCP certificates must have the purposes serverAuth and clientAuth, and must not have a purpose that allows signing credentials",
 	)
 	errInvalidCommonName = errors.New("a node's TLCP certificates must have the common name hutong-node://PROVINCE/ID")
 )
@@ -74,7 +74,7 @@ func CommonNameOf(c *certs.Certificate) string { return nameAttribute(c.RawSubje
 func checkNodeName(pair *tlcp.Peer, province trust.Province, nodeID string) error {
 	gotProvince, gotID, err := nodeOf(pair)
 	if err == nil && (gotProvince != province || gotID != nodeID) {
-		return fmt.Errorf("the pair is for %.100q, want %s", Subject(gotProvince, gotID).Name, Subject(province, nodeID).Name)
+		return fmt.Errorf("node mismatch: the certificate pair is for %.100q, expected %s", Subject(gotProvince, gotID).Name, Subject(province, nodeID).Name)
 	}
 
 	return err
