@@ -41,7 +41,7 @@ func newKeyServerMonitor(log *slog.Logger, metrics prometheus.Registerer) *keySe
 	}
 	metrics.MustRegister(monitor.callDuration, prometheus.NewGaugeFunc(prometheus.GaugeOpts{
 		Name: "hutong_key_server_failing",
-		Help: "1 while the key server is absent, too slow, answers wrongly or refuses a number.",
+		Help: "1 while the key server is unreachable, is too slow, gives invalid responses or refuses to sign a number.",
 	}, func() float64 {
 		if monitor.isFailing.Load() {
 			return 1
@@ -87,7 +87,7 @@ func (m *keyServerMonitor) recordFailure(err error) {
 	m.wasDoubleSign.Store(errors.Is(err, keyclient.ErrDoubleSign))
 	m.failureCount.Add(1)
 	if !m.isFailing.Swap(true) {
-		m.log.Error("the key server does not work", "error", err)
+		m.log.Error("the key server is not working", "error", err)
 	}
 }
 
@@ -101,7 +101,7 @@ func (m *keyServerMonitor) run(ctx context.Context) error {
 		if err := m.probe(); err != nil {
 			m.recordFailure(err)
 		} else if m.failureCount.Load() == failuresBefore && m.isFailing.Swap(false) {
-			m.log.Info("the key server works again")
+			m.log.Info("the key server is working again")
 		}
 	}
 }

@@ -78,7 +78,7 @@ func (s *Server) Run(ctx context.Context) error {
 			return nil
 		})
 		if err != nil {
-			s.Log.Warn("stopping as the leader", "error", err)
+			s.Log.Warn("stopping while still the leader", "error", err)
 		}
 	}
 

@@ -31,7 +31,7 @@ func (s *Server) NationalListFeature(accept func(ctx context.Context, chain [][]
 			}
 
 			if pinnedList, err = readPinnedList(s.Config); err != nil { // other provinces can still supply the list
-				s.Log.Warn("the national list in the directory is not used", "error", err)
+				s.Log.Warn("ignoring the national list in the directory", "error", err)
 				return feature.ErrDisabled
 			}
 
@@ -43,7 +43,7 @@ func (s *Server) NationalListFeature(accept func(ctx context.Context, chain [][]
 					s.Log.Info("accepted the pinned national list", "file", s.Config.Path(config.NationalFile))
 					break
 				} else if attempt == warnAfterAttempts {
-					s.Log.Warn("the pinned national list is not accepted yet", "error", err)
+					s.Log.Warn("the pinned national list has not been accepted yet", "error", err)
 				}
 
 				_ = delay.Sleep(ctx, acceptRetryInterval) // the loop checks ctx
@@ -51,7 +51,7 @@ func (s *Server) NationalListFeature(accept func(ctx context.Context, chain [][]
 
 			err := s.acceptLaterLists(ctx, pinnedList, accept)
 			if err != nil && ctx.Err() == nil { // other provinces can still supply the list
-				s.Log.Warn("the national list in the directory is not used", "error", err)
+				s.Log.Warn("ignoring the national list in the directory", "error", err)
 			}
 
 			<-ctx.Done()
@@ -94,7 +94,7 @@ func readPinnedList(cfg *config.Config) (*national.Document, error) {
 	}
 
 	if err != nil {
-		return nil, fmt.Errorf("%s is not the list that nationalPin names; install the bundle again: %w", path, err)
+		return nil, fmt.Errorf("%s is not the national list that nationalPin names; install the bundle again: %w", path, err)
 	}
 
 	return list, nil

@@ -88,7 +88,7 @@ func New(env Environment, cfg *config.Config, log *slog.Logger, hooks Hooks) *Se
 		Metrics: prometheus.NewRegistry(),
 	}
 	if tuning := os.Getenv(config.TuningVariable); tuning != "" && !cfg.OnLoopback() {
-		log.Warn("constants are replaced, which is meant for tests only",
+		log.Warn("built-in constants are overridden; this is meant for tests only",
 			"variable", config.TuningVariable, "value", tuning)
 	}
 

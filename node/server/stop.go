@@ -53,7 +53,7 @@ func (c *stopClock) runStep(description string, deadline time.Duration, step fun
 	case err := <-result:
 		return err
 	case <-time.After(c.timeUntil(deadline)):
-		return fmt.Errorf("%s: not finished %s after the stop began", description, deadline)
+		return fmt.Errorf("%s: timed out %s after shutdown began", description, deadline)
 	}
 }
 
