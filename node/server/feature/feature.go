@@ -39,7 +39,7 @@ type Feature struct {
 
 // ErrDisabled is returned by Open when the configuration disables the feature. The node then uses
 // only its Calls, so that other nodes get a response. Clients get 404.
-var ErrDisabled = errors.New("the feature is off")
+var ErrDisabled = errors.New("the feature is disabled")
 
 // Step returns a feature that only opens something. name is the prefix for its error.
 func Step(name string, open func() error) Feature {
