@@ -11,7 +11,7 @@ var errAddressForbidden = route.NewProblem(
 	http.StatusForbidden,
 	"forbidden",
 	"This address is not allowed",
-	"the province's operator adds it to api.allow in settings.yaml, and runs `hutong province publish`. An operator who is locked out too runs `hutong province publish --settings-only --out FILE` and `hutong province pack`, installs one node's bundle and restarts that node",
+	"the province's operator must add the address to api.allow in settings.yaml and run `hutong province publish`. An operator who is also locked out must run `hutong province publish --settings-only --out FILE` and `hutong province pack`, install one node's bundle and restart that node",
 )
 
 // consolePath is where a Server mounts its Console.

@@ -18,7 +18,7 @@ var (
 		"The connection has no TLCP client certificate",
 		"",
 	)
-	errMultipleLogins = trust.Refuse(trust.Malformed, "send either a token, a session or a certificate")
+	errMultipleLogins = trust.Refuse(trust.Malformed, "send only one of a token, a session or a certificate")
 )
 
 func (h *sessionHandler) handleChallenge(c *route.Call) error {

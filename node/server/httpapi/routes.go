@@ -98,7 +98,7 @@ func builtinRoutes(h *sessionHandler) []route.Route {
 			Class:         route.OtherEndpoint,
 			Handle:        handleOpenAPI,
 			SummaryZH:     "本接口文档",
-			SummaryEN:     "This description",
+			SummaryEN:     "This API description",
 			ResponseMedia: "application/json",
 		},
 	}

@@ -20,12 +20,12 @@ var (
 		http.StatusForbidden,
 		"insecure",
 		"Signing in requires HTTPS",
-		"the node needs https.pem in its directory, or api.trustedProxies behind a front end",
+		"the node needs https.pem in its directory, or api.trustedProxies if it is behind a reverse proxy",
 	)
 	errCrossOrigin = route.NewProblem(
 		http.StatusForbidden,
 		"cross-origin",
-		"Pages of other origins cannot use a session",
+		"Pages from other origins cannot use a session",
 		"",
 	)
 )
