@@ -105,7 +105,7 @@ func (m *Manager) openTables() *sm2sig.Tables {
 	tables, err := m.newTables(budget)
 	if err != nil {
 		m.log.Error(
-			"known keys are verified without tables, several times slower: the self-test failed, so test the machine's memory and processor",
+			"the self-test failed, so signatures by known keys are verified without tables, which is several times slower; test the machine's memory and processor",
 			"error",
 			err,
 		)
@@ -218,7 +218,7 @@ func (m *Manager) RegisterMetrics(r prometheus.Registerer) error {
 		registerGauge("hutong_known_key_tables", "Keys that have a table.", func(s sm2sig.TablesStats) float64 {
 			return float64(s.Tables)
 		}),
-		registerGauge("hutong_known_key_table_bytes", "Bytes of the tables.", func(s sm2sig.TablesStats) float64 {
+		registerGauge("hutong_known_key_table_bytes", "Memory used by the tables in bytes.", func(s sm2sig.TablesStats) float64 {
 			return float64(s.Bytes)
 		}),
 		registerGauge(
@@ -228,7 +228,7 @@ func (m *Manager) RegisterMetrics(r prometheus.Registerer) error {
 		),
 		r.Register(prometheus.NewCounterFunc(prometheus.CounterOpts{
 			Name: "hutong_known_key_misses_total",
-			Help: "Verifications under known keys without a table.",
+			Help: "Signature verifications with known keys that have no table.",
 		}, func() float64 { return float64(m.Stats().Misses) })),
 	)
 }
