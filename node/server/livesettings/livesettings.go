@@ -95,7 +95,7 @@ func (s *Store) verify(raw []byte) (*settings.Signed, error) {
 	if s.pin.Key == nil {
 		return nil, trust.Refuse(
 			trust.UnknownKey,
-			"node.yaml has no settingsKey; install a bundle of `hutong province pack`",
+			"node.yaml has no settingsKey; install a bundle from `hutong province pack`",
 		)
 	}
 
@@ -158,13 +158,13 @@ func (s *Store) Accept(raw []byte, request *http.Request) (*settings.Signed, err
 	case doc.Number < currentDoc.Number:
 		return nil, trust.Refuse(
 			trust.Rollback,
-			"province settings %d are older than %d, which are in force",
+			"province settings %d are older than settings %d, which are in force",
 			doc.Number, currentDoc.Number,
 		)
 	case doc.Number == currentDoc.Number:
 		return nil, trust.Refuse(
 			trust.Equivocation,
-			"another document with number %d is in force",
+			"a different settings document with number %d is already in force",
 			doc.Number,
 		)
 	}
@@ -190,7 +190,7 @@ func (s *Store) checkSenderNotLockedOut(request *http.Request, newAPI config.API
 	if !filter.Allows(sender) {
 		return trust.Refuse(
 			api.LocksOut,
-			"api.allow would lock out %s, from which these settings come; correct settings.yaml and run `hutong province publish`. If you mean it, run `hutong province publish --out FILE`, and then `hutong province publish FILE` from an address that stays allowed",
+			"api.allow would lock out %s, the address that sent these settings; correct settings.yaml and run `hutong province publish`. If this is intended, run `hutong province publish --out FILE`, and then `hutong province publish FILE` from an address that stays allowed",
 			sender,
 		)
 	}
@@ -199,7 +199,7 @@ func (s *Store) checkSenderNotLockedOut(request *http.Request, newAPI config.API
 	if !filter.Allows(senderAfterRestart) {
 		return trust.Refuse(
 			api.LocksOut,
-			"after a restart, api.trustedProxies would make these settings come from %s, which api.allow locks out; correct settings.yaml and run `hutong province publish`. If you mean it, publish without the proxy, with a node's own address in --node",
+			"after a restart, api.trustedProxies would make these settings appear to come from %s, which api.allow locks out; correct settings.yaml and run `hutong province publish`. If this is intended, bypass the proxy by publishing with a node's own address in --node",
 			senderAfterRestart,
 		)
 	}

@@ -62,7 +62,7 @@ func Open(cfg *config.Config, clock func() time.Time, log *slog.Logger) (s *Stor
 	}
 
 	if s.startupConfig, err = s.configFor(snapshot.Document); err != nil {
-		return nil, fmt.Errorf("%w, then install a bundle of `hutong province pack` here", err)
+		return nil, fmt.Errorf("%w, then install a bundle from `hutong province pack` here", err)
 	}
 
 	if s.AddressFilter, err = access.NewAddressFilter(s.startupConfig.API.Allow, 0, 0); err != nil {
@@ -88,7 +88,7 @@ func EffectiveConfig(cfg *config.Config) (*config.Config, error) {
 func (s *Store) load(snapshot *Snapshot) error {
 	s.pin = settings.Pin{Key: new(sm2sig.PublicKey), Province: s.baseConfig.ProvinceCode(), ClusterID: s.baseConfig.Cluster.ID}
 	if s.pin.Key.UnmarshalText([]byte(s.baseConfig.SettingsKey)) != nil {
-		return errors.New("settingsKey is not an SM2 public key in base64; install a bundle of `hutong province pack`")
+		return errors.New("settingsKey is not an SM2 public key in base64; install a bundle from `hutong province pack`")
 	}
 
 	storedCopy, err := readLocalCopy(LocalCopyPath(s.baseConfig))
@@ -119,7 +119,7 @@ func (s *Store) load(snapshot *Snapshot) error {
 	}
 
 	if err != nil {
-		return fmt.Errorf("reading %s: %w; install a bundle of `hutong province pack`", path, err)
+		return fmt.Errorf("reading %s: %w; install a bundle from `hutong province pack`", path, err)
 	}
 
 	if bundledDoc.Number > snapshot.Document.Number {
@@ -135,9 +135,9 @@ func readLocalCopy(path string) (f localCopy, _ error) {
 	switch {
 	case errors.Is(err, fs.ErrNotExist):
 	case err != nil:
-		return f, fmt.Errorf("reading the copy of the province settings: %w; run this as the node's user", err)
+		return f, fmt.Errorf("reading the local copy of the province settings: %w; run this as the node's user", err)
 	case strictjson.Unmarshal(raw, &f) != nil:
-		return f, fmt.Errorf("%s is damaged; delete it, and the other nodes will supply the province settings again",
+		return f, fmt.Errorf("%s is corrupt; delete it, and the other nodes will supply the province settings again",
 			path)
 	}
 
