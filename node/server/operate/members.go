@@ -135,7 +135,7 @@ func (h *Handler) handleChangeMember(c *route.Call) (err error) {
 	defer cancel()
 
 	change := path.Base(c.R.Pattern)
-	c.Log.Info("changing the members", "change", change, "member", request.ID, "force", request.Force)
+	c.Log.Info("changing the cluster membership", "change", change, "member", request.ID, "force", request.Force)
 	switch change {
 	case "promote":
 		err = h.cfg.Members.Promote(ctx, request.ID, request.Force)
@@ -165,7 +165,7 @@ func (h *Handler) handleCreateJoinToken(c *route.Call) error {
 	}
 
 	if limit := int64(consensus.MaxTokenLifetime / time.Second); request.Seconds < 1 || request.Seconds > limit {
-		return trust.Refuse(trust.Malformed, "seconds: want 1 to %d", limit)
+		return trust.Refuse(trust.Malformed, "seconds: must be between 1 and %d", limit)
 	}
 
 	ctx, cancel := c.ProposalContext()

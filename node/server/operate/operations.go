@@ -65,7 +65,7 @@ func (h *Handler) handleFollowBackupLink(c *route.Call) error {
 	}
 
 	if !h.cfg.Operations.RedeemTicket(c.R.Context(), c.R.PathValue("ticket")) {
-		return route.NotFound("The link is unknown, used or expired")
+		return route.NotFound("The link is unknown, has already been used or has expired")
 	}
 
 	c.W.Header().Set("Content-Disposition", "attachment")

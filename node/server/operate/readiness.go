@@ -125,7 +125,7 @@ func (h *Handler) writeDetails(ctx context.Context, w io.Writer, view *registry.
 
 	if h.cfg.Health != nil {
 		if health := h.cfg.Health.Health(); health.Objections != "" && health.IsolationReason == "" {
-			fmt.Fprintf(w, "[i] excluded by another node, against a majority: %s\n", health.Objections)
+			fmt.Fprintf(w, "[i] excluded by another node, but a majority disagrees: %s\n", health.Objections)
 		}
 	}
 
@@ -272,7 +272,7 @@ func (h *Handler) standingWarnings(view *registry.View) []string {
 	if h.isMissingNewestHeadKey(view) {
 		warnings = append(
 			warnings,
-			"this node lacks the newest head key of the national list; install its newest bundle, or heads stop when the older keys are dropped",
+			"this node is missing the newest head key in the national list; install the node's newest bundle, or it will stop signing heads when the older keys are dropped",
 		)
 	}
 
@@ -315,14 +315,14 @@ func nationalListCheck(v *registry.View, now trust.Time) readinessCheck {
 	switch age := v.NationalAge(now); {
 	case v.UnsupportedFormatVersion() > 0:
 		check.failure = fmt.Sprintf(
-			"list %d asks for format version %d, which this node does not read: install the version of hutong that the other provinces run",
+			"national list %d requires format version %d, which this node cannot read; install the version of hutong that the other provinces run",
 			v.National.Sequence,
 			v.UnsupportedFormatVersion(),
 		)
 	case age.Freshness == registry.Unavailable:
 		check.failure = "none accepted yet"
 	case age.Freshness == registry.Expired:
-		check.failure = "past grace: " + age.Part.String()
+		check.failure = "past the grace period: " + age.Part.String()
 	}
 
 	return check

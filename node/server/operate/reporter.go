@@ -86,13 +86,13 @@ func (r *Reporter) open(host *feature.Host) error {
 		Buckets: prometheus.ExponentialBuckets(0.025, 2, 13),
 	})
 	factory.NewGaugeFunc(
-		prometheus.GaugeOpts{Name: "hutong_disk_size_bytes", Help: "Size of the disk of the data directory."},
+		prometheus.GaugeOpts{Name: "hutong_disk_size_bytes", Help: "Size of the disk that holds the data directory."},
 		func() float64 { return float64(r.diskSize()) },
 	)
 	factory.NewGaugeFunc(
 		prometheus.GaugeOpts{
 			Name: "hutong_backup_due_timestamp_seconds",
-			Help: "Two days after the cluster's last backup that this node knows of.",
+			Help: "When the next backup is due: two days after the cluster's last backup that this node knows of.",
 		},
 		func() float64 { return float64(r.backupWriter.State().Last.Add(backupInterval)) },
 	)

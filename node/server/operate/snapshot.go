@@ -39,7 +39,7 @@ func (h *Handler) handleSnapshot(c *route.Call) error {
 			return err
 		}
 
-		c.Log.Warn("a snapshot may lack the newest writes", "error", err)
+		c.Log.Warn("the snapshot may be missing the newest writes", "error", err)
 	}
 
 	c.W.Header().Set("Content-Type", SnapshotType)
