@@ -169,7 +169,7 @@ func IdempotencyKey(r *http.Request) (string, error) {
 	}
 
 	if len(values) > 1 || values[0] == "" || len(values[0]) > consensus.MaxIdempotencyKeyBytes {
-		return "", trust.Refuse(trust.Malformed, "%s: want one value of 1 to %d visible ASCII characters",
+		return "", trust.Refuse(trust.Malformed, "%s: must be a single value of 1 to %d visible ASCII characters",
 			api.IdempotencyKeyHeader, consensus.MaxIdempotencyKeyBytes)
 	}
 

@@ -40,7 +40,7 @@ var (
 	ErrNoSubjectKey = NewProblem(
 		http.StatusConflict,
 		"no-subject-key",
-		"The province keeps no statuses by identifier: its trust list names no subject key",
+		"The province does not keep statuses by identifier, because its trust list names no subject key",
 		"",
 	)
 	ErrSubjectKeyMissing = Unavailable("subject-key-missing", "This node does not have the province's subject keys yet")
@@ -104,8 +104,8 @@ var errorTable = []struct {
 }{
 	{consensus.ErrUnknownOutcome, errUnknownOutcome},
 	{consensus.ErrNoLeader, Unavailable("no-leader", "The cluster has no leader; try again")},
-	{consensus.ErrBusy, Unavailable("busy", "Too much is in flight; try again")},
-	{consensus.ErrCounting, Unavailable("counting", "The status log is being counted; send the list again")},
+	{consensus.ErrBusy, Unavailable("busy", "Too many requests are in progress; try again")},
+	{consensus.ErrCounting, Unavailable("counting", "The status log is being counted; send the trust list again")},
 	{consensus.ErrClosed, Unavailable("stopping", "The node is stopping")},
 	{consensus.ErrStopped, Unavailable("stopping", "The node has stopped itself")},
 	{sm2sig.ErrUnavailable, Unavailable("not-ready", "The key server is unavailable; try again")},
@@ -154,7 +154,7 @@ func ProblemOf(err error) (p api.Problem, unexpected bool) {
 	}
 
 	if tooLargeErr, ok := errors.AsType[*http.MaxBytesError](err); ok {
-		detail := fmt.Sprintf("at most %d bytes", tooLargeErr.Limit)
+		detail := fmt.Sprintf("must be at most %d bytes", tooLargeErr.Limit)
 		return NewProblem(
 			http.StatusRequestEntityTooLarge,
 			string(trust.TooLarge),

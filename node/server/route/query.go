@@ -19,15 +19,15 @@ func (rt *Route) checkURLQuery(rawQuery string) error {
 
 	query, err := url.ParseQuery(rawQuery)
 	if err != nil {
-		return trust.Refuse(trust.Malformed, "the query cannot be read")
+		return trust.Refuse(trust.Malformed, "cannot parse the URL query")
 	}
 
 	knownParams := strings.Fields(rt.URLQuery)
 	for name, values := range query {
 		if !slices.Contains(knownParams, name) {
-			return trust.Refuse(trust.Malformed, "unknown parameter; want one of %v", knownParams)
+			return trust.Refuse(trust.Malformed, "unknown parameter; expected one of %v", knownParams)
 		} else if len(values) > 1 {
-			return trust.Refuse(trust.Malformed, "a parameter appears twice")
+			return trust.Refuse(trust.Malformed, "a parameter appears more than once")
 		}
 	}
 

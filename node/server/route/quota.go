@@ -105,7 +105,7 @@ func (c *Reservation) Add(n int) error {
 	defer quota.mu.Unlock()
 
 	if quota.bytesByAddress[c.address]+n > quota.limitPerAddress {
-		return fmt.Errorf("%w: other bodies from this address fill its %d bytes", consensus.ErrBusy, quota.limitPerAddress)
+		return fmt.Errorf("%w: other requests from this address have used up its quota of %d bytes", consensus.ErrBusy, quota.limitPerAddress)
 	}
 
 	if err := c.addToTotal(n); err != nil {
@@ -146,7 +146,7 @@ func (c *Reservation) addToTotal(n int) error {
 
 	victims, ok := quota.selectVictims(c.address, n)
 	if !ok {
-		return fmt.Errorf("%w: the bodies of other requests fill %d bytes", consensus.ErrBusy, quota.limit)
+		return fmt.Errorf("%w: the bodies of other requests have used up the quota of %d bytes", consensus.ErrBusy, quota.limit)
 	}
 
 	for _, victim := range victims {

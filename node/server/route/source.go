@@ -48,7 +48,7 @@ const CatchUpTimeout = 5 * time.Second
 // CheckConsistency validates the consistency parameter: local, linearizable or empty.
 func CheckConsistency(level string) error {
 	if level != "" && level != "local" && level != Linearizable {
-		return trust.Refuse(trust.Malformed, "consistency: want local or linearizable")
+		return trust.Refuse(trust.Malformed, "consistency: must be local or linearizable")
 	}
 
 	return nil
@@ -58,7 +58,7 @@ func CheckConsistency(level string) error {
 func ParseIndex(text string) (uint64, error) {
 	index, err := strconv.ParseUint(cmp.Or(text, "0"), 10, 53)
 	if err != nil {
-		return 0, trust.Refuse(trust.Malformed, "index: want the index of a receipt")
+		return 0, trust.Refuse(trust.Malformed, "index: must be the index from a receipt")
 	}
 
 	return index, nil

@@ -102,7 +102,7 @@ func SubjectInUse(
 // ErrForeignIdentifier refuses an event that would get a receipt and change nothing.
 var ErrForeignIdentifier = trust.Refuse(
 	trust.UnknownAuthority,
-	"the identifier names another authority, which alone can state its status; after a merger, use that authority's profile",
+	"the identifier belongs to another authority, and only that authority can state its status; after a merger, use that authority's profile",
 )
 
 // A SubjectResolver converts identifiers and files, the two kinds of name that need a subject key,
@@ -162,17 +162,17 @@ func EventSubject(event *api.Event, kind statuslog.Kind, resolver SubjectResolve
 		return resolver.ResolveFile(kind, event.File)
 	case hasFile, kind.HasFileSubject() && (event.Subject == nil || hasOtherName):
 		return subject, errors.New(
-			"file: only an event of kind file or affirmation has one, and it has exactly one of file and subject",
+			"file: allowed only in an event of kind file or affirmation, which must have exactly one of file and subject",
 		)
 	case event.Seal != nil && kind == statuslog.KindSeal && event.Subject == nil && event.Handle == "" && event.Identifier == "":
 		return statuslog.ParseSealSubject(event.Seal.ID, event.Seal.Name)
 	case event.Seal != nil, kind == statuslog.KindSeal && event.Subject == nil:
-		return subject, errors.New("seal: only an event of kind seal has one, and it has exactly one of seal and subject")
+		return subject, errors.New("seal: allowed only in an event of kind seal, which must have exactly one of seal and subject")
 	case event.Subject != nil && event.Handle == "" && event.Identifier == "":
 		return *event.Subject, nil
 	case event.Subject == nil && event.Handle == "" && event.Identifier != "":
 		if kind != statuslog.KindCredential {
-			return subject, errors.New("identifier: only a credential has one")
+			return subject, errors.New("identifier: allowed only for a credential")
 		}
 
 		return resolver.ResolveIdentifier(event.Identifier)
@@ -180,7 +180,7 @@ func EventSubject(event *api.Event, kind statuslog.Kind, resolver SubjectResolve
 		return SubjectFromHandle(event.Handle)
 	}
 
-	return subject, errors.New("subject: give exactly one of handle, identifier and subject")
+	return subject, errors.New("subject: specify exactly one of handle, identifier and subject")
 }
 
 // SubjectFromHandle returns the subject for a credential's status handle in hexadecimal. The error
@@ -188,7 +188,7 @@ func EventSubject(event *api.Event, kind statuslog.Kind, resolver SubjectResolve
 func SubjectFromHandle(text string) (trust.Subject, error) {
 	handle, err := hex.DecodeString(text)
 	if err != nil || len(handle) != statuslog.HandleSize {
-		return trust.Subject{}, trust.Refuse(trust.Malformed, "handle: want 32 hexadecimal digits")
+		return trust.Subject{}, trust.Refuse(trust.Malformed, "handle: must be 32 hexadecimal digits")
 	}
 
 	return statuslog.HandleSubject(handle), nil
