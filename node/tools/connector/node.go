@@ -101,7 +101,7 @@ func (c *Connector) storePage(page *api.OwnBatches) error {
 	batchNumber := c.store.Number
 	if page.Reset != "" {
 		if page.Reset != api.ResetStart {
-			c.cfg.Log.Warn("the status log has changed its past, and is read again", "cause", page.Reset)
+			c.cfg.Log.Warn("the history of the status log has changed; reading the log again", "cause", page.Reset)
 		}
 
 		w.clearTable(tableLog)
@@ -204,11 +204,11 @@ func (c *Connector) loadAuthority(ctx context.Context, province trust.Province, 
 func (c *Connector) checkAuthority(a *authority) error {
 	switch name := string(a.province) + " " + a.Authority; {
 	case c.store.Authority != "" && c.store.Authority != name:
-		return fmt.Errorf("%s belongs to the authority %s, and the token to %s", c.cfg.Dir, c.store.Authority, name)
+		return fmt.Errorf("%s belongs to the authority %s, but the token belongs to %s", c.cfg.Dir, c.store.Authority, name)
 	case !a.listedAuthorities[a.Authority]:
-		return fmt.Errorf("the trust list has no anchor of the authority %s", a.Authority)
+		return fmt.Errorf("the trust list has no anchor for the authority %s", a.Authority)
 	case c.cfg.Signer == nil && !a.Operated:
-		return fmt.Errorf("the authority %s signs for itself; name its key directory with --dir", a.Authority)
+		return fmt.Errorf("the authority %s signs its own batches; specify its key directory with --dir", a.Authority)
 	}
 
 	return nil

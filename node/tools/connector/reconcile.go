@@ -261,11 +261,11 @@ func (c *Connector) reconcile(ctx context.Context, sourceHold *Hold) (err error)
 	}
 
 	if o.sentCount > 0 {
-		c.cfg.Log.Info("statuses are in the log", "sent", o.sentCount, "batch", o.lastBatchNumber)
+		c.cfg.Log.Info("appended status events to the log", "sent", o.sentCount, "batch", o.lastBatchNumber)
 	}
 
 	if outcome.Reported != c.outcome.Reported && outcome.Reported > 0 {
-		c.cfg.Log.Warn("the report lists rows that need a person", "rows", outcome.Reported, "file", c.ReportPath())
+		c.cfg.Log.Warn("the report lists rows that need attention", "rows", outcome.Reported, "file", c.ReportPath())
 	}
 
 	if outcome.Urgent > 0 && c.outcome.Urgent == 0 && c.authority.Interval != 0 {
