@@ -59,7 +59,7 @@ func mysqlTLSConfig(u *url.URL) (*tls.Config, error) {
 	options.Del("sslrootcert")
 	switch {
 	case len(options) > 0 || (mode != "disable" && mode != "verify-full"):
-		return nil, errors.New("the database address: MySQL takes only sslmode=verify-full or disable, and sslrootcert")
+		return nil, errors.New("invalid database address: MySQL supports only sslmode=verify-full or disable, and sslrootcert")
 	case mode == "disable":
 		return nil, nil
 	case caFile == "":
@@ -73,7 +73,7 @@ func mysqlTLSConfig(u *url.URL) (*tls.Config, error) {
 
 	roots := x509.NewCertPool()
 	if !roots.AppendCertsFromPEM(text) {
-		return nil, fmt.Errorf("%s has no certificate in PEM", caFile)
+		return nil, fmt.Errorf("%s does not contain a PEM certificate", caFile)
 	}
 
 	return &tls.Config{ServerName: u.Hostname(), RootCAs: roots}, nil

@@ -8,7 +8,7 @@ import (
 )
 
 // ErrInvalidTime is returned when a text matches none of the layouts of ParseTime.
-var ErrInvalidTime = errors.New("not a time")
+var ErrInvalidTime = errors.New("invalid time")
 
 // The layouts of times, as databases and spreadsheets write them. time.Parse also accepts a
 // fraction after the seconds.
@@ -64,7 +64,7 @@ func ParseZone(text string) (*time.Location, error) {
 
 	zone, err := time.LoadLocation(text)
 	if err != nil {
-		return nil, errors.New("want a zone such as Asia/Shanghai or +08:00")
+		return nil, errors.New("expected a time zone such as Asia/Shanghai or +08:00")
 	}
 
 	return zone, nil
