@@ -10,7 +10,7 @@ import (
 
 var adviceRenewLogins = advice{
 	whoOperator,
-	"Find them with `hutong province access list`. Enrol new certificates, then remove the old entries.",
+	"Find the affected entries with `hutong province access list`. Enrol new certificates, then remove the old entries.",
 }
 
 // checkAccess reports how many tokens api.machineTokensOnly refuses. It does not print their names.
@@ -39,8 +39,8 @@ func (r *Report) checkSettings(node string, settings *api.SettingsState, isMirro
 			LevelProblem,
 			"settings",
 			text,
-			advice{whoOperator, "Removed tokens may still work there. Read its log, check its link to the nodes, " +
-				"and run `hutong province publish`. After a change of the settings key, install its new bundle."},
+			advice{whoOperator, "Removed tokens may still work on that server. Read its log, check its connection to the nodes, " +
+				"and run `hutong province publish`. If the settings key has changed, install the server's new bundle."},
 		)
 	}
 
@@ -48,8 +48,8 @@ func (r *Report) checkSettings(node string, settings *api.SettingsState, isMirro
 		r.addFinding(
 			LevelProblem,
 			"settings",
-			fmt.Sprintf("province settings %d are in force at this node, but are not replicated", settings.InForce.Number),
-			advice{whoOperator, "Start a majority of the nodes. If this stays, run `hutong province publish`."},
+			fmt.Sprintf("province settings %d are in force on this node, but have not been replicated", settings.InForce.Number),
+			advice{whoOperator, "Start a majority of the nodes. If the problem persists, run `hutong province publish`."},
 		)
 	}
 
@@ -57,11 +57,11 @@ func (r *Report) checkSettings(node string, settings *api.SettingsState, isMirro
 		r.addFinding(LevelProblem, "access", api.RestoredAccessWarning(settings.Restored),
 			advice{
 				whoOperator,
-				"Check `hutong province access list`, remove what must not work, and run `hutong province publish`.",
+				"Check `hutong province access list`, remove the entries that should no longer have access, and run `hutong province publish`.",
 			})
 	}
 
 	for _, text := range settings.RestartWarnings(node) {
-		r.addFinding(LevelProblem, "restart", text, advice{whoOperator, "Run `systemctl restart hutong` there, one node at a time."})
+		r.addFinding(LevelProblem, "restart", text, advice{whoOperator, "Run `systemctl restart hutong` on each affected node, one node at a time."})
 	}
 }

@@ -42,7 +42,7 @@ func (r *Report) checkCRLs(crls api.CRLs) {
 	}
 
 	if findingCount > maxCRLFindings {
-		r.addFinding(LevelWarning, "crl", fmt.Sprintf("%d more addresses of CRLs fail", findingCount-maxCRLFindings), advice{
+		r.addFinding(LevelWarning, "crl", fmt.Sprintf("%d more addresses of CRLs are failing", findingCount-maxCRLFindings), advice{
 			whoOperator,
 			"`hutong status crls` lists them all.",
 		})
@@ -52,7 +52,7 @@ func (r *Report) checkCRLs(crls api.CRLs) {
 func crlSymptom(partition *api.CRLPartition, address *api.CRLAddress) string {
 	cause := cmp.Or(address.Error, "the CRL is overdue")
 	if partition.ThisUpdate.IsZero() {
-		return fmt.Sprintf("no CRL has arrived from %s, so credentials that depend on it are indeterminate: %s",
+		return fmt.Sprintf("no CRL has been fetched from %s, so credentials that depend on it are indeterminate: %s",
 			address.Address, cause)
 	}
 
@@ -61,6 +61,6 @@ func crlSymptom(partition *api.CRLPartition, address *api.CRLAddress) string {
 		lastSuccess = address.LastSuccess.String()
 	}
 
-	return fmt.Sprintf("the CRL at %s (last success %s, next update %s, grace until %s): %s",
+	return fmt.Sprintf("problem with the CRL at %s (last success %s, next update %s, grace period until %s): %s",
 		address.Address, lastSuccess, partition.NextUpdate, partition.GraceEnds, cause)
 }

@@ -25,7 +25,7 @@ import (
 
 var adviceResetHighWaterMark = advice{
 	whoAdministrator,
-	"After a restore, follow `hutong keys repair --help` on every node. Otherwise treat the node's keys as stolen.",
+	"After a restore, follow `hutong keys repair --help` on every node. Otherwise treat the node's keys as compromised.",
 }
 
 var adviceStartKeyServer = advice{
@@ -35,7 +35,7 @@ var adviceStartKeyServer = advice{
 
 var adviceRestorePassphrase = advice{
 	whoOperator,
-	"As root, run `systemctl start hutong-passphrase`. If the file is still missing, repeat `hutong node install`, which encrypts the passphrase.",
+	"As root, run `systemctl start hutong-passphrase`. If the file is still missing, run `hutong node install` again, which encrypts the passphrase.",
 }
 
 // checkConfiguration checks the configuration and the files that it names. It returns nil if the
@@ -46,13 +46,13 @@ func (r *Report) checkConfiguration(opts Options) *config.Config {
 	if err != nil {
 		r.addFinding(LevelProblem, "configuration", err.Error(), advice{
 			whoOperator,
-			"Install the node's bundle again with `hutong node install`. Do not restart a running node before that.",
+			"Install the node's bundle again with `hutong node install`. Do not restart a running node until this is fixed.",
 		})
 		return nil
 	}
 
 	if keydir.CheckUser(cfg.DataDir) != nil {
-		r.addFinding(LevelWarning, "user", "root can read files that the node's user cannot, so this run misses wrong owners",
+		r.addFinding(LevelWarning, "user", "root can read files that the node's user cannot, so this run cannot detect incorrect file ownership",
 			advice{whoOperator, "Run `runuser -u hutong -- hutong doctor`."})
 	}
 
@@ -68,14 +68,14 @@ func (r *Report) checkConfiguration(opts Options) *config.Config {
 
 			r.addFinding(LevelProblem, "files", line, advice{
 				whoOperator,
-				"Check the passphrase, or repeat `hutong node install`. Keys need the node's user as owner and mode 0600. Do not restart a running node before that.",
+				"Check the passphrase, or run `hutong node install` again. Key files must be owned by the node's user and have mode 0600. Do not restart a running node until this is fixed.",
 			})
 		}
 	} else if !keysDecrypted {
-		r.addFinding(LevelWarning, "passphrase", "there is no passphrase, so the keys were not opened",
+		r.addFinding(LevelWarning, "passphrase", "no passphrase is available, so the keys were not decrypted",
 			advice{
 				whoOperator,
-				"Pass --passphrase-file. In /etc/hutong, `hutong node install` encrypts the passphrase, so that the node can restart unattended.",
+				"Pass --passphrase-file. When installing into /etc/hutong, `hutong node install` encrypts the passphrase, so that the node can restart unattended.",
 			})
 	}
 
@@ -90,12 +90,12 @@ func (r *Report) checkConfiguration(opts Options) *config.Config {
 		r.addFinding(LevelProblem, "release", err.Error(),
 			advice{
 				whoOperator,
-				"Install the release that the other nodes run. Do not restart a running node before that.",
+				"Install the release that the other nodes run. Do not restart a running node until this is fixed.",
 			})
 	} else if errors.Is(err, datadir.ErrWrongDir) {
 		r.addFinding(LevelProblem, "data", err.Error(), advice{
 			whoOperator,
-			"Do as the symptom says. Do not restart a running node before that.",
+			"Follow the instructions in the message. Do not restart a running node until this is fixed.",
 		})
 	}
 
@@ -158,17 +158,17 @@ func (r *Report) checkMachine(ctx context.Context, cfg *config.Config) {
 			r.addFinding(LevelProblem, "address", fmt.Sprintf("this machine cannot listen on %s", address),
 				advice{
 					whoOperator,
-					"Check that this is the right machine. Behind a gateway, set cluster.listen for this node in settings.yaml to an address that `ip address` shows; pack and install.",
+					"Check that this is the right machine. Behind a gateway, set cluster.listen for this node in settings.yaml to an address that `ip address` shows, then pack and install the bundle.",
 				})
 			continue
 		}
 
 		l.Close()
 		if canConnect(ctx, address) {
-			r.addFinding(LevelWarning, "port", fmt.Sprintf("a process already listens on %s", address),
+			r.addFinding(LevelWarning, "port", fmt.Sprintf("a process is already listening on %s", address),
 				advice{
 					whoAdministrator,
-					"Find it with `ss -ltnp`. Unless it is this node, stop it or move it to another port.",
+					"Find the process with `ss -ltnp`. Unless it is this node, stop it or move it to another port.",
 				})
 		}
 	}
@@ -178,10 +178,10 @@ func (r *Report) checkMachine(ctx context.Context, cfg *config.Config) {
 func (r *Report) checkClusterPorts(ctx context.Context, cfg *config.Config) {
 	for _, m := range cfg.Cluster.Members {
 		if m.ID != cfg.Node && !canConnect(ctx, m.Address) {
-			r.addFinding(LevelProblem, "cluster-port", fmt.Sprintf("node %s accepts no connection on %s", m.ID, m.Address),
+			r.addFinding(LevelProblem, "cluster-port", fmt.Sprintf("node %s is not accepting connections on %s", m.ID, m.Address),
 				advice{
 					whoAdministrator,
-					"Start that node with `systemctl start hutong`. If it runs, open the port in the firewall.",
+					"Start that node with `systemctl start hutong`. If it is already running, open the port in the firewall.",
 				})
 		}
 	}
@@ -206,7 +206,7 @@ func (r *Report) checkDiskSpace(freeBytes, totalBytes float64) {
 			fmt.Sprintf("only %d of %d MiB are free on the data disk", int64(freeBytes)>>20, int64(totalBytes)>>20),
 			advice{
 				whoAdministrator,
-				"Enlarge the disk or delete files outside dataDir. If the node stopped with 75, run `hutong node compact --free-reserve` and start it.",
+				"Enlarge the disk or delete files outside dataDir. If the node stopped with exit code 75, run `hutong node compact --free-reserve` and start it.",
 			},
 		)
 	}

@@ -13,7 +13,7 @@ var (
 	}
 	adviceFixUpstream = advice{
 		whoOperator,
-		"The mirror gets no data. Check its upstream, the link to it, and the national digest.",
+		"The mirror is not receiving data. Check its upstream, the connection to the upstream, and the national digest.",
 	}
 )
 
@@ -41,10 +41,10 @@ func (r *Report) checkMirrorSubjectKeys(m *api.MirrorState) {
 	r.addFinding(
 		LevelWarning,
 		"subject-keys",
-		"this mirror gets no subject keys, so it cannot judge the status of OFD and PDF files or of other credentials with an identifier",
+		"this mirror does not receive subject keys, so it cannot judge the status of OFD and PDF files or of other credentials with an identifier",
 		advice{
 			whoOperator,
-			"If it must judge them and is well guarded, run `hutong province node add NAME --mirror --subject-keys` and `hutong province publish`. A mirror without a bundle also needs one (docs/operate/mirrors.md).",
+			"If the mirror must judge these credentials and is well protected, run `hutong province node add NAME --mirror --subject-keys` and `hutong province publish`. If the mirror has no bundle, it also needs a bundle (docs/operate/mirrors.md).",
 		},
 	)
 }

@@ -33,14 +33,14 @@ func (r *Report) checkProtections(cfg *config.Config) {
 		{
 			config.EncryptionKey,
 			len(cfg.Keys.EncryptionFiles) > 0,
-			"this node has no encryption key, so it can neither ask nor answer other provinces",
+			"this node has no encryption key, so it cannot query other provinces or respond to their queries",
 		},
 	} {
 		if !key.present {
 			r.addFinding(LevelWarning, string(key.kind)+"-key", key.symptom, advice{
 				whoOperator,
 				fmt.Sprintf(
-					"Repeat `hutong node install`. If the bundle has no such key, first run `hutong province key rotate %s`.",
+					"Run `hutong node install` again. If the bundle has no such key, first run `hutong province key rotate %s`.",
 					key.kind,
 				),
 			})

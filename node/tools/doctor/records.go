@@ -44,7 +44,7 @@ func (r *Report) checkUsageRecords(samples map[string]float64) {
 		r.addFinding(
 			LevelWarning,
 			"records-room",
-			fmt.Sprintf("records of use are to be kept for %d days, but only %d fit", retentionDays, r.RecordDays),
+			fmt.Sprintf("usage records must be kept for %d days, but there is only room for %d", retentionDays, r.RecordDays),
 			advice{
 				whoOperator,
 				"Raise records.maxMiB, enlarge the disk or set records.postgres (docs/operate/routine.md).",
@@ -56,10 +56,10 @@ func (r *Report) checkUsageRecords(samples map[string]float64) {
 		r.addFinding(
 			LevelWarning,
 			"records-no-database",
-			"each record of use is on one node only, and is lost with that node's disk",
+			"each usage record is stored on only one node, and is lost if that node's disk fails",
 			advice{
 				whoOperator,
-				"Set records.postgres in settings.yaml and publish it (docs/operate/routine.md). Until then, save a backup daily: it has the records of queries.",
+				"Set records.postgres in settings.yaml and publish it (docs/operate/routine.md). Until then, save a backup daily: backups include the records of queries.",
 			},
 		)
 	}
@@ -68,7 +68,7 @@ func (r *Report) checkUsageRecords(samples map[string]float64) {
 		r.addFinding(
 			problemIf(seconds > 300),
 			"records-database",
-			fmt.Sprintf("PostgreSQL has failed for %d s; the records of use wait on the nodes", seconds),
+			fmt.Sprintf("PostgreSQL has been failing for %d s; usage records are queued on the nodes", seconds),
 			advice{whoAdministrator, "`hutong status records` shows the database's error (docs/operate/routine.md)."},
 		)
 	}

@@ -19,10 +19,10 @@ func (r *Report) checkTrialRoot(ctx context.Context, nodeClient *client.Client) 
 		r.addFinding(
 			LevelWarning,
 			"trial-root",
-			"the national list has a root of the coordinator's own, which is for trials only: 电子签名法 demands a licensed CA",
+			"the national list contains a root that the coordinator created itself, which is for trials only: 电子签名法 requires a licensed CA",
 			advice{
 				whoCoordinator,
-				"Before production, add the state's roots with `hutong national root add`, and remove this one with `hutong national root remove`.",
+				"Before production, add the state's roots with `hutong national root add`, and remove the trial root with `hutong national root remove`.",
 			},
 		)
 	}

@@ -43,9 +43,9 @@ func (r *Report) checkRunningNode(ctx context.Context, cfg *config.Config, opts 
 		r.addFinding(
 			LevelProblem,
 			"identity",
-			fmt.Sprintf("node %s of %s responds, but the configuration is for node %s of %s",
+			fmt.Sprintf("node %s of %s responded, but the configuration is for node %s of %s",
 				state.Node, state.Province, cfg.Node, cfg.Province),
-			advice{whoOperator, "Check --node and api.listen, and that this machine has its own node's configuration."},
+			advice{whoOperator, "Check --node and api.listen, and make sure that this machine has the configuration of the right node."},
 		)
 	}
 
@@ -159,17 +159,17 @@ func (r *Report) addRequestFailure(err error) (responds bool) {
 	case errors.As(err, &certErr):
 		r.addFinding(LevelProblem, "https", err.Error(), advice{
 			whoOperator,
-			"Use the province's profile, or name the node's CA in --cacert, and use a name in its certificate. If that has expired, run `hutong province key rotate certificates` and install the bundles.",
+			"Use the province's profile or specify the node's CA with --cacert, and connect with a host name that is in the node's certificate. If the certificate has expired, run `hutong province key rotate certificates` and install the bundles.",
 		})
 	case errors.Is(err, tlcp.ErrHandshake):
 		r.addFinding(LevelProblem, "https", err.Error(), advice{
 			whoOperator,
-			"Check api.allow, the key server, --cacert and --tlcp-cert. With api.monitor, this command needs no TLCP.",
+			"Check api.allow, the key server, --cacert and --tlcp-cert. If api.monitor is set, this command does not need TLCP.",
 		})
 	case errors.As(err, &problem) && problem.Status == http.StatusForbidden:
 		r.addFinding(LevelProblem, "access", err.Error(), advice{
 			whoOperator,
-			"Add this machine's address to api.allow in settings.yaml, and run `hutong province publish` from an address that is allowed. If you have none, run `hutong province publish --settings-only --out FILE` and `hutong province pack`, install one node's bundle and restart that node.",
+			"Add this machine's address to api.allow in settings.yaml, and run `hutong province publish` from an address that is allowed. If you have no such address, run `hutong province publish --settings-only --out FILE` and `hutong province pack`, install one node's bundle and restart that node.",
 		})
 	case problem != nil, errors.Is(err, client.ErrResponse), errors.Is(err, http.ErrSchemeMismatch):
 		r.addFinding(LevelProblem, "response", err.Error(), advice{
@@ -210,12 +210,12 @@ func (r *Report) checkMetrics(samples map[string]float64, now trust.Time) {
 	openFiles := samples["process_open_fds"]
 	maxFiles := samples["process_max_fds"]
 	if maxFiles > 0 && openFiles > 0.8*maxFiles {
-		r.addFinding(LevelWarning, "open-files", fmt.Sprintf("the node has %d of at most %d files open", int64(openFiles), int64(maxFiles)),
+		r.addFinding(LevelWarning, "open-files", fmt.Sprintf("the node has %d files open, and the limit is %d", int64(openFiles), int64(maxFiles)),
 			advice{whoAdministrator, "Raise LimitNOFILE with `systemctl edit hutong` and restart the node."})
 	}
 
 	if dueAt, ok := samples["hutong_backup_due_timestamp_seconds"]; ok && dueAt < float64(now) {
-		r.addFinding(LevelWarning, "backup", "this node knows of no backup of the cluster within the last two days",
+		r.addFinding(LevelWarning, "backup", "this node has no record of a cluster backup in the last two days",
 			advice{whoOperator, "Run `hutong backup save` daily."})
 	}
 }
@@ -227,5 +227,5 @@ func firstCertificate(text []byte) (*x509.Certificate, error) {
 		}
 	}
 
-	return nil, errors.New("the file has no certificate")
+	return nil, errors.New("the file does not contain a certificate")
 }

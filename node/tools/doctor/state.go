@@ -15,23 +15,23 @@ import (
 )
 
 var (
-	adviceReadLog = advice{whoOperator, "Follow the message. `journalctl -u hutong -n 50` has the details."}
+	adviceReadLog = advice{whoOperator, "Follow the instructions in the message. `journalctl -u hutong -n 50` has the details."}
 	adviceWait    = advice{
 		whoOperator,
-		"Wait, and do not restart the node. `hutong status --ready --wait 10m` returns when it is ready.",
+		"Wait, and do not restart the node. `hutong status --ready --wait 10m` returns when the node is ready.",
 	}
 	advicePublishNationalList = advice{
 		whoCoordinator,
-		"Send the newest national list with `hutong national sign FILE`. If it is due, first sign the next one with `hutong national sign`.",
+		"Send the newest national list with `hutong national sign FILE`. If the list is due for renewal, first sign the next list with `hutong national sign`.",
 	}
 	advicePublishTrustList = advice{whoListSigners, "Run `hutong province publish`."}
 	adviceSignHeads        = advice{
 		whoOperator,
-		"The cluster needs a leader, correct clocks, and a head key that the national list names. Read the leader's log.",
+		"The cluster needs a leader, correct clocks, and a head key that is in the national list. Read the leader's log.",
 	}
 	adviceNewEpoch = advice{
 		whoCoordinator,
-		"Save any proof with `hutong status evidence`. Once the cause is removed, run `hutong national new-epoch`, sign and publish.",
+		"Save any proof with `hutong status evidence`. Once the cause is fixed, run `hutong national new-epoch`, then sign and publish.",
 	}
 	advicePublishOrRestore = advice{
 		whoOperator,
@@ -43,7 +43,7 @@ var (
 	}
 	adviceReadmit = advice{
 		whoCoordinator,
-		"Once the cause is removed, run `hutong national member CODE readmit`, sign and publish.",
+		"Once the cause is fixed, run `hutong national member CODE readmit`, then sign and publish.",
 	}
 	adviceUpgrade = advice{
 		whoOperator,
@@ -55,13 +55,13 @@ var (
 var adviceByCheck = map[string]advice{
 	"leader": {
 		whoOperator,
-		"Start the other nodes and check the network between them. A majority must run. Delete no data directory.",
+		"Start the other nodes and check the network between them. A majority must be running. Do not delete any data directory.",
 	},
 	"tlcp":      adviceStartKeyServer,
 	"caught-up": adviceWait,
 	"recovery": {
 		whoOperator,
-		"The cluster fetches its data from other provinces. Check with `hutong status federation` that it reaches all of them. If it does and makes no progress, its log may have forked (docs/operate/backup.md). Other provinces refuse nodes with new keys until the coordinator sends them the national list: `hutong national sign FILE --node URL`.",
+		"The cluster is fetching its data from other provinces. Use `hutong status federation` to check that it can reach all of them. If it can but makes no progress, its log may have forked (docs/operate/backup.md). Other provinces refuse nodes with new keys until the coordinator sends them the national list: `hutong national sign FILE --node URL`.",
 	},
 	"clock": {
 		whoAdministrator,
@@ -69,17 +69,17 @@ var adviceByCheck = map[string]advice{
 	},
 	"agreement": {
 		whoOperator,
-		"Compare `hutong version` on all nodes. Stop the wrong node and run `hutong cluster resync` there (docs/operate/nodes.md).",
+		"Compare `hutong version` on all nodes. Stop the faulty node and run `hutong cluster resync` there (docs/operate/nodes.md).",
 	},
 	"national-list": advicePublishNationalList,
 	"federation": {
 		whoAdministrator,
-		"Check the link to other provinces and the firewall. `hutong status federation` shows the last errors.",
+		"Check the connection to other provinces and the firewall. `hutong status federation` shows the last errors.",
 	},
 	"disk": {whoAdministrator, "Check the data disk with `df -h` and `dmesg`."},
 	"membership": {
 		whoOperator,
-		"Run `hutong status members` against another node. Replace a removed node under a new id (docs/operate/nodes.md).",
+		"Run `hutong status members` against another node. If this node was removed, replace it with a node that has a new ID (docs/operate/nodes.md).",
 	},
 }
 
@@ -89,7 +89,7 @@ var adviceByDeadline = map[expiry.Kind]advice{
 	expiry.Head:         adviceSignHeads,
 	expiry.Anchor: {
 		whoAuthority,
-		"Run `hutong issuer init`. The province lists the new key with `hutong province anchor import`, signs and publishes.",
+		"Run `hutong issuer init`. The province then adds the new key with `hutong province anchor import`, and signs and publishes the trust list.",
 	},
 	expiry.ClusterCertificate: {
 		whoOperator,
@@ -98,7 +98,7 @@ var adviceByDeadline = map[expiry.Kind]advice{
 	expiry.ClusterCA: {whoOperator, "Replace the cluster's CA as docs/operate/nodes.md describes."},
 	expiry.APICertificate: {
 		whoOperator,
-		"Run `hutong province key rotate certificates` and install the bundles. Renew a certificate of your own in nodes/NAME of the key directory.",
+		"Run `hutong province key rotate certificates` and install the bundles. If you supplied your own certificate, renew it in nodes/NAME in the key directory.",
 	},
 	expiry.LoginCertificate: adviceRenewLogins,
 	expiry.TLCPCertificate: {
@@ -124,11 +124,11 @@ func (r *Report) addReadinessFailures(text string) {
 	}
 
 	if len(r.Findings) == prevCount {
-		r.addFinding(LevelProblem, "ready", "the node is not ready and gives no reason", adviceReadLog)
+		r.addFinding(LevelProblem, "ready", "the node is not ready and did not give a reason", adviceReadLog)
 	}
 }
 
-const remedyFollowMessage = "Do what the symptom says."
+const remedyFollowMessage = "Follow the instructions in the message."
 
 // adviceByWarning holds the check name and the advice for each known warning of a node, keyed by
 // the warning's format string.
@@ -166,7 +166,7 @@ func (r *Report) checkNodeState(state *api.NodeState, now trust.Time) {
 	for _, m := range state.Missing {
 		r.addFinding(LevelProblem, "member", m.String(), advice{
 			whoOperator,
-			"Run `hutong doctor` on that node. Restart no other node until it is back.",
+			"Run `hutong doctor` on that node. Do not restart any other node until that node is back.",
 		})
 	}
 
@@ -204,7 +204,7 @@ func (r *Report) checkNodeState(state *api.NodeState, now trust.Time) {
 		if localProvince.Status == string(national.Withdrawn) {
 			a = advice{
 				whoOperator,
-				"A withdrawal is permanent. Send the counters elsewhere, and stop the nodes when nobody needs their records.",
+				"A withdrawal is permanent. Redirect the service counters to other nodes, and stop these nodes once nobody needs their records.",
 			}
 		}
 
@@ -226,7 +226,7 @@ func (r *Report) checkProvince(p *api.ProvinceState) {
 
 		return
 	case p.Equivocation != "":
-		r.addFinding(LevelProblem, "equivocation", fmt.Sprintf("%s contradicts itself: %s", p.Province, p.Equivocation), adviceNewEpoch)
+		r.addFinding(LevelProblem, "equivocation", fmt.Sprintf("%s has signed contradictory statements: %s", p.Province, p.Equivocation), adviceNewEpoch)
 	case p.Local && r.hasFinding("heads-missing", "diverged", "epoch"):
 		// That finding explains the missing or old data, and publishing at once could do harm.
 	case p.TrustList == 0 && p.Local:
@@ -295,11 +295,11 @@ func (r *Report) addOverdueAuthorities(authorities []api.OverdueAuthority) {
 	r.addFinding(
 		LevelProblem,
 		"heartbeat",
-		fmt.Sprintf("authorities whose heartbeat is overdue: %d, among them %s; their credentials are indeterminate",
+		fmt.Sprintf("authorities with an overdue heartbeat: %d, including %s; their credentials are indeterminate",
 			len(authorities), strings.Join(names, ", ")),
 		advice{
 			whoAuthority,
-			"Start the connector or the other program that reports the statuses. If it runs, read its log: a change may wait for `hutong issuer confirm`. `hutong status -o json` lists all of them.",
+			"Start the connector, or whichever program reports the statuses. If it is already running, read its log: a change may be waiting for `hutong issuer confirm`. `hutong status -o json` lists all overdue authorities.",
 		},
 	)
 }
@@ -325,13 +325,13 @@ func (r *Report) addStaleData(p *api.ProvinceState) {
 	case !p.Local:
 		remedy = advice{
 			fmt.Sprintf("the operator of province %s", p.Province),
-			"Run `hutong doctor` in that province. If it finds nothing, check the link with `hutong status federation` on both sides.",
+			"Run `hutong doctor` in that province. If it finds nothing, check the connection with `hutong status federation` on both sides.",
 		}
 	case oldestIs(registry.PartTrustList), oldestIs(registry.PartListKeys):
 		remedy = advicePublishTrustList
 	}
 
-	symptom := fmt.Sprintf("the data of %s is old or missing: %s", p.Province, p.Oldest)
+	symptom := fmt.Sprintf("the data of %s is stale or missing: %s", p.Province, p.Oldest)
 	if p.LastError != "" {
 		symptom += "; " + p.LastError
 	}
