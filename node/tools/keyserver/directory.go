@@ -122,7 +122,7 @@ func (m masterKeys) wrap(passphrase []byte, settings *sdf.Settings) (*masterFile
 func readMasterFile(path string) (*masterFile, error) {
 	file, err := os.Open(path)
 	if err != nil {
-		return nil, fmt.Errorf("%w; `hutong keys init` creates a key server", err)
+		return nil, fmt.Errorf("%w; run `hutong keys init` to create a key server", err)
 	}
 	defer file.Close()
 
@@ -137,7 +137,7 @@ func readMasterFile(path string) (*masterFile, error) {
 	}
 
 	if f.Device == nil && (f.Rounds < 1 || f.Rounds > maxKDFRounds) {
-		return nil, fmt.Errorf("reading %s: want 1 to %d rounds", path, maxKDFRounds)
+		return nil, fmt.Errorf("reading %s: the number of rounds must be between 1 and %d", path, maxKDFRounds)
 	}
 
 	return f, nil
@@ -172,7 +172,7 @@ func (f *masterFile) initDir(dir string) error {
 	}
 
 	if len(entries) > 0 {
-		return fmt.Errorf("creating a key server: %s already has files", dir)
+		return fmt.Errorf("creating a key server: %s is not empty", dir)
 	}
 
 	if err := os.Chmod(dir, 0o700); err != nil {

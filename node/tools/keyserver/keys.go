@@ -72,11 +72,11 @@ func (k deviceKey) DeriveKey(purpose string) ([32]byte, error) {
 
 func refuse(err error) error { return keylog.Refusal{Err: err} }
 
-var errForeignKeyFile = refuse(errors.New("the key file is changed, or a key server with another master key made it"))
+var errForeignKeyFile = refuse(errors.New("the key file has been modified, or was created by a key server with a different master key"))
 
 func (s *Server) checkRole(role keyclient.Role) error {
 	if !slices.Contains(s.cfg.Roles, role) {
-		return refuse(fmt.Errorf("it does not serve the role %.20q", role))
+		return refuse(fmt.Errorf("the role %.20q is not enabled on this key server", role))
 	}
 
 	return nil
@@ -200,7 +200,7 @@ func (s *Server) setKeyMaterial(request frame.Frame, f *keyclient.File, content 
 	switch {
 	case request.Code == frame.Wrap:
 		if len(request.Data) == 0 || len(request.Data) > keyclient.MaxSecretBytes {
-			return refuse(fmt.Errorf("a secret of %d bytes, want 1 to %d", len(request.Data), keyclient.MaxSecretBytes))
+			return refuse(fmt.Errorf("secret size is %d bytes, must be between 1 and %d", len(request.Data), keyclient.MaxSecretBytes))
 		}
 
 		content.Secret = append(randomBytes(keyclient.SaltSize), request.Data...)
@@ -249,6 +249,6 @@ func (s *Server) findUnusedDeviceKey(role keyclient.Role) (uint32, *sm2sig.Publi
 	}
 
 	return 0, nil, refuse(
-		errors.New("the device has no unused key; make key pairs with the vendor's tool and name them with --indexes"),
+		errors.New("the device has no unused key; create key pairs with the vendor's tool and specify them with --indexes"),
 	)
 }

@@ -96,11 +96,11 @@ func (s *Server) open(passphrase []byte) error {
 	case err != nil:
 		return err
 	case s.cfg.UsageLogMiB < 2*usageLogFileMiB:
-		return fmt.Errorf("a usage log of %d MiB, want at least %d", s.cfg.UsageLogMiB, 2*usageLogFileMiB)
+		return fmt.Errorf("usage log size is %d MiB, must be at least %d", s.cfg.UsageLogMiB, 2*usageLogFileMiB)
 	case f.Offline == nil && slices.ContainsFunc(s.cfg.Roles, keyclient.Role.IsOffline):
-		return errors.New("it is a node's key server and has no master key for offline roles")
+		return errors.New("cannot serve offline roles: a node's key server has no master key for them")
 	case f.Device == nil && len(s.cfg.DeviceIndexes) > 0:
-		return errors.New("it has no device, so it has no indexes")
+		return errors.New("cannot use key indexes: this key server has no device")
 	}
 
 	if s.dirLock, err = lockDir(s.cfg.Dir); err != nil {
@@ -177,7 +177,7 @@ func (s *Server) Destroy(id, reason string) (keyclient.Key, error) {
 	})
 	if len(keys) != 1 {
 		return keyclient.Key{}, fmt.Errorf(
-			"%.64q names %d keys of the key inventory, want one; see `hutong keys report`",
+			"%.64q matches %d keys in the key inventory, expected exactly one; see `hutong keys report`",
 			id, len(keys),
 		)
 	}
@@ -198,13 +198,13 @@ func (s *Server) ResetHighWaterMark(series, reason string) (keyclient.HighWaterM
 		return m, s.usageLog.Append(keylog.Entry{Op: keylog.OpReset, By: currentUserName(), HighWaterMark: &m, Reason: reason})
 	}
 
-	return keyclient.HighWaterMark{}, fmt.Errorf("there is no high-water mark %.40q; see `hutong keys report`", series)
+	return keyclient.HighWaterMark{}, fmt.Errorf("unknown high-water mark %.40q; see `hutong keys report`", series)
 }
 
 // ChangePassphrase wraps the master keys of a software key server again. Key files stay valid.
 func (s *Server) ChangePassphrase(passphrase []byte) error {
 	if s.device != nil {
-		return errors.New("change a device's PIN with the vendor's tool")
+		return errors.New("cannot change a device's PIN; use the vendor's tool")
 	}
 
 	f, err := s.masterKeys.wrap(passphrase, nil)

@@ -71,7 +71,7 @@ func (s *Server) execute(request frame.Frame, caller string) (result []byte, err
 	case frame.Sign, frame.Decrypt, frame.Derive, frame.Unwrap:
 		result, err = s.useKey(request, &entry)
 	default:
-		return nil, refuse(fmt.Errorf("it knows no operation %d", request.Code))
+		return nil, refuse(fmt.Errorf("unknown operation %d", request.Code))
 	}
 
 	recordEntry := s.usageLog.Append
@@ -164,7 +164,7 @@ func (s *Server) checkKeyAvailable(f *keyclient.File, k *loadedKey) error {
 
 	public, err := s.device.PublicKey(k.Origin.Index, policy.IsEncryptionRole(f.Role))
 	if err == nil && !public.Equal(f.PublicKey) {
-		return fmt.Errorf("index %d of the device has another key", k.Origin.Index)
+		return fmt.Errorf("key mismatch: index %d of the device holds a different key", k.Origin.Index)
 	}
 
 	return err

@@ -30,7 +30,7 @@ const (
 // key server that has died.
 func Listen(socket string) (net.Listener, error) {
 	if socket == "" || socket[0] == '@' || len(socket) > maxSocketPath { // an abstract socket has no permissions
-		return nil, fmt.Errorf("socket %q, want a path of at most %d bytes", socket, maxSocketPath)
+		return nil, fmt.Errorf("invalid socket %q: must be a file path of at most %d bytes", socket, maxSocketPath)
 	}
 
 	if info, err := os.Lstat(socket); err == nil && info.Mode().Type() == fs.ModeSocket {

@@ -23,7 +23,7 @@ func lockDir(dir string) (*os.File, error) {
 
 	if err := unix.Flock(int(f.Fd()), unix.LOCK_EX|unix.LOCK_NB); err != nil {
 		f.Close()
-		return nil, fmt.Errorf("another key server uses %s; stop it first: %w", dir, err)
+		return nil, fmt.Errorf("another key server is using %s; stop it first: %w", dir, err)
 	}
 
 	return f, nil

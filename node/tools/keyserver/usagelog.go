@@ -35,7 +35,7 @@ func (s *Server) openUsageLog() error {
 	_, err := os.Stat(path)
 	switch {
 	case err == nil && reason != "":
-		return fmt.Errorf("%s exists; move it aside as evidence first", path)
+		return fmt.Errorf("%s already exists; move it aside first and keep it as evidence", path)
 	case errors.Is(err, fs.ErrNotExist) && reason == "" && !s.masterFile.Unused:
 		return fmt.Errorf("%w: %s is missing; put it back, or see `hutong keys repair --help`", keylog.ErrCorrupt, path)
 	}
