@@ -17,7 +17,7 @@ import (
 )
 
 // ErrCorrupt is returned when a line or a file of the usage log was changed or removed.
-var ErrCorrupt = errors.New("the key usage log is damaged")
+var ErrCorrupt = errors.New("the key usage log is corrupt")
 
 const (
 	extentFile   = "extent"
@@ -96,7 +96,7 @@ func (c *Config) readLines(name string, requiredExtent *extent) ([]logLine, erro
 		}
 	}
 
-	return nil, fmt.Errorf("%w: line %d of %s is changed or missing", ErrCorrupt, len(lines)+1, f.Name())
+	return nil, fmt.Errorf("%w: line %d of %s has been modified or is missing", ErrCorrupt, len(lines)+1, f.Name())
 }
 
 // createFile durably creates or replaces a file, with a single line as its content.

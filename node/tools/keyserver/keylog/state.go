@@ -66,7 +66,7 @@ func (r Refusal) Error() string { return r.Err.Error() }
 // Unwrap returns Err.
 func (r Refusal) Unwrap() error { return r.Err }
 
-var errInventoryFull = errors.New("its key inventory is full")
+var errInventoryFull = errors.New("the key inventory is full")
 
 // state is the result of all entries.
 type state struct {
