@@ -90,17 +90,17 @@ type ConflictError struct{ error }
 func CheckSequence(last, next keyclient.HighWaterMark) (err error) {
 	switch order := cmp.Or(cmp.Compare(next.Epoch, last.Epoch), cmp.Compare(next.Number, last.Number)); {
 	case order < 0:
-		err = fmt.Errorf("%s: (%d, %d) is below (%d, %d), which it has signed",
+		err = fmt.Errorf("%s: (%d, %d) is below the high-water mark (%d, %d), which the key server has already signed",
 			next.Series, next.Epoch, next.Number, last.Epoch, last.Number)
 	case order == 0 && next.Payload != last.Payload:
-		err = fmt.Errorf("%s: it has signed another payload as (%d, %d)", next.Series, next.Epoch, next.Number)
+		err = fmt.Errorf("%s: the key server has already signed a different payload as (%d, %d)", next.Series, next.Epoch, next.Number)
 	default:
 		return nil
 	}
 
 	return ConflictError{
 		fmt.Errorf(
-			"%w; if nobody has that statement, stop the key server and run `hutong keys repair --reset-high-water-mark %s --dir DIR --reason TEXT`",
+			"%w; if nobody holds the statement that was already signed, stop the key server and run `hutong keys repair --reset-high-water-mark %s --dir DIR --reason TEXT`",
 			err,
 			next.Series,
 		),

@@ -47,7 +47,7 @@ func CheckSign(role keyclient.Role, message []byte) (statement Statement, err er
 	kind, payload := classifyMessage(message)
 	statement.Kind = kind
 	if !slices.Contains(kindsByRole[role], kind) {
-		return statement, fmt.Errorf("a key of role %s signs no statement of kind %s", role, kind)
+		return statement, fmt.Errorf("a key with the role %s cannot sign a statement of kind %s", role, kind)
 	}
 
 	if statement.HighWaterMark, err = highWaterMarkOf(kind, payload); err != nil {
@@ -70,7 +70,7 @@ const preMasterSize = 48
 func CheckDecrypt(role keyclient.Role, ciphertext []byte) error {
 	if !IsEncryptionRole(role) ||
 		(role == keyclient.RoleTLCPEncrypt && len(ciphertext) != sm2sig.CiphertextOverhead+preMasterSize) {
-		return fmt.Errorf("a key of role %s does not decrypt this", role)
+		return fmt.Errorf("a key with the role %s is not allowed to decrypt this ciphertext", role)
 	}
 
 	return nil
@@ -81,7 +81,7 @@ func CheckDerive(role keyclient.Role, purpose []byte) error {
 	if (role != keyclient.RoleClusterSecret && role != keyclient.RoleStorage) ||
 		!bytes.HasPrefix(purpose, []byte("hutong/v1/")) ||
 		len(purpose) > 256 {
-		return fmt.Errorf("a key of role %s derives no key for this purpose", role)
+		return fmt.Errorf("a key with the role %s cannot derive a key for this purpose", role)
 	}
 
 	return nil
