@@ -52,14 +52,14 @@ func (s Settings) validate() error {
 	if !filepath.IsAbs(s.Program) || !filepath.IsAbs(s.Library) || s.MasterIndex == 0 ||
 		s.Sessions < 1 || s.Sessions > 64 || s.TimeoutSeconds < 1 || s.TimeoutSeconds > 60 {
 		return errors.New(
-			"a device needs absolute paths, a master index from 1, 1 to 64 sessions and a timeout of 1 to 60 seconds",
+			"invalid device settings: paths must be absolute, the master index at least 1, the number of sessions 1 to 64, and the timeout 1 to 60 seconds",
 		)
 	}
 
 	return nil
 }
 
-var errKeyMismatch = errors.New("the device's answer does not match the key")
+var errKeyMismatch = errors.New("the device's response does not match the key")
 
 func newRequest(op frame.Code, index uint32, data []byte) frame.Frame {
 	return frame.Frame{Code: op, Key: binary.BigEndian.AppendUint32(nil, index), Data: data}
@@ -128,7 +128,7 @@ func (d *Device) Decrypt(index uint32, public *sm2sig.PublicKey, ciphertext []by
 	}
 
 	if size > MaxPlaintextBytes {
-		return nil, fmt.Errorf("a key in a device decrypts at most %d bytes", MaxPlaintextBytes)
+		return nil, fmt.Errorf("the message is too long: a key in a device can decrypt at most %d bytes", MaxPlaintextBytes)
 	}
 
 	err = d.withSession(index, func(s *session) (err error) {

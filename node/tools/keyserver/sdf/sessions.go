@@ -22,7 +22,7 @@ var (
 	// ErrPINRefused is returned when the device refuses the PIN. More attempts could lock the
 	// device.
 	ErrPINRefused    = errors.New("the device refused the PIN; restart the key server to try again")
-	errDeviceDecrypt = errors.New("the device could not decrypt")
+	errDeviceDecrypt = errors.New("the device could not decrypt the ciphertext")
 )
 
 // A Device is safe for concurrent use.
@@ -200,7 +200,7 @@ func (s *session) call(request frame.Frame) ([]byte, error) {
 
 	switch {
 	case err != nil:
-		return nil, fmt.Errorf("the device's library hangs or has crashed: %w", err)
+		return nil, fmt.Errorf("the device's library is not responding or has crashed: %w", err)
 	case response.Code == frame.OK:
 		return response.Data, nil
 	case response.Code == frame.Refused:
