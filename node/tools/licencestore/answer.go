@@ -116,7 +116,7 @@ func (h queryHandler) makeCopy(l *Licence, q *query.Query) (query.Answer, error)
 		return len(l.Signer) == len(trust.KeyID{}) && sealer.CanCopy(trust.KeyID(l.Signer))
 	})
 	if i < 0 {
-		h.log.Warn("cannot make a copy: no --issuer copies the originals of this signer",
+		h.log.Warn("cannot make a copy: no --issuer can copy the originals of this signer",
 			"type", l.Fields[dialect.FieldTypeCode])
 		return query.Answer{Outcome: query.NotProvided}, nil
 	}
@@ -128,7 +128,7 @@ func (h queryHandler) makeCopy(l *Licence, q *query.Query) (query.Answer, error)
 
 	order := copies.Options{Cause: q.Purpose, Format: cmp.Or(q.Format, "ofd"), Now: now(), ExpiresAt: q.Until}
 	order.Warn = func(g copies.Gaps) {
-		h.log.Warn("a PDF copy lacks something, and says so",
+		h.log.Warn("a PDF copy is incomplete, and is marked as such",
 			"type", l.Fields[dialect.FieldTypeCode], "standIns", g.MissingGlyphCount, "omitted", g.OmissionCodes, "noCode", g.NoQRCode)
 	}
 

@@ -65,7 +65,7 @@ type liveCode struct {
 // that have no holder in common.
 func (s *Store) NewCode(r CodeRequest) (Code, error) {
 	if len(r.Identifiers) == 0 || len(r.Identifiers) > maxLicencesPerCode || len(r.Start) > query.MaxTextChars {
-		return Code{}, trust.Refuse(trust.Malformed, "want 1 to %d identifiers, and a start of at most %d bytes",
+		return Code{}, trust.Refuse(trust.Malformed, "invalid request: must have 1 to %d identifiers, and a start of at most %d bytes",
 			maxLicencesPerCode, query.MaxTextChars)
 	}
 
@@ -73,14 +73,14 @@ func (s *Store) NewCode(r CodeRequest) (Code, error) {
 	if errors.Is(err, ErrNotFound) {
 		return Code{}, trust.Refuse(
 			trust.Malformed,
-			"the store has no licence with this identifier; `hutong store list` prints those that it has",
+			"the store has no licence with this identifier; run `hutong store list` to see its licences",
 		)
 	} else if err != nil {
 		return Code{}, err
 	}
 
 	if resolution.Check() != nil {
-		return Code{}, trust.Refuse(trust.Malformed, "a code shows different licences that all name the same holder")
+		return Code{}, trust.Refuse(trust.Malformed, "the licences of a code must be distinct and must all have the same holder")
 	}
 
 	var secret [CodeDigits / 2]byte
@@ -123,7 +123,7 @@ func (c *liveCodes) add(key string, code liveCode) error {
 	}
 
 	if len(c.byDigest) >= maxCodes {
-		return trust.Refuse(trust.TooCostly, "the store has made too many codes within an hour")
+		return trust.Refuse(trust.TooCostly, "the store has issued too many codes in the last hour")
 	}
 
 	if c.byDigest == nil {
@@ -206,7 +206,7 @@ func RequestCode(ctx context.Context, url, token string, r CodeRequest) (code Co
 	request.Header.Set("Authorization", "Bearer "+strings.TrimSpace(token))
 	response, err := outbound.NewTransport(outbound.Config{}).RoundTrip(request) // no proxy or redirect gets the token
 	if err != nil {
-		return code, fmt.Errorf("no store answers at %s; start `hutong store run`, and give its address with --url: %w",
+		return code, fmt.Errorf("cannot reach a store at %s; start `hutong store run`, and specify its address with --url: %w",
 			url, err)
 	}
 	defer response.Body.Close()
@@ -214,11 +214,11 @@ func RequestCode(ctx context.Context, url, token string, r CodeRequest) (code Co
 	body, err = io.ReadAll(io.LimitReader(response.Body, 1<<10))
 	switch {
 	case response.StatusCode == http.StatusUnauthorized:
-		return code, fmt.Errorf("the store at %s has another admin.token; --dir must be its directory", url)
+		return code, fmt.Errorf("the store at %s has a different admin.token; --dir must be that store's directory", url)
 	case response.StatusCode == http.StatusUnprocessableEntity:
 		return code, trust.Refuse(trust.Malformed, "%s", bytes.TrimSpace(body))
 	case response.StatusCode != http.StatusOK || err != nil || strictjson.UnmarshalResponse(body, &code) != nil:
-		return code, fmt.Errorf("%s gave HTTP status %d and no code; is it the address of `hutong store run`?",
+		return code, fmt.Errorf("%s returned HTTP status %d instead of a code; check that it is the address of `hutong store run`",
 			url, response.StatusCode)
 	}
 

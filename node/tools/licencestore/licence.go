@@ -50,7 +50,7 @@ func (l *Licence) status() string {
 
 func readLicence(file []byte) (*Licence, error) {
 	if len(file) > MaxFileBytes {
-		return nil, trust.Refuse(trust.TooLarge, "the file has more than %d bytes", MaxFileBytes)
+		return nil, trust.Refuse(trust.TooLarge, "the file exceeds %d bytes", MaxFileBytes)
 	}
 
 	cred, err := ofd.Read(file, budget.New(verdict.MaxWork, nil))
@@ -59,7 +59,7 @@ func readLicence(file []byte) (*Licence, error) {
 	}
 
 	if !hasIntactSeals(file) {
-		return nil, trust.Refuse(trust.Malformed, "a seal of the file is broken")
+		return nil, trust.Refuse(trust.Malformed, "the file has an invalid seal")
 	}
 
 	id, _, err := identifier.ParseLicence(cred.Identifier)
@@ -77,7 +77,7 @@ func readLicence(file []byte) (*Licence, error) {
 		}
 
 		if prevValue, isDuplicate := l.Fields[name]; isDuplicate && prevValue != value {
-			return nil, trust.Refuse(trust.Malformed, "the metadata has two values for one field")
+			return nil, trust.Refuse(trust.Malformed, "the metadata has conflicting values for the same field")
 		}
 
 		l.Fields[name] = value
