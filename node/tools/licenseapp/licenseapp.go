@@ -52,13 +52,13 @@ type Adapter struct {
 func New(cfg Config) (*Adapter, error) {
 	switch {
 	case config.ParseBaseURL(cfg.Address) == nil:
-		return nil, errors.New("address: want an http or https address without user or query")
+		return nil, errors.New("address: must be an http or https URL without a user or query")
 	case config.IsCleartextURL(cfg.Address) && !cfg.PlainHTTP:
 		return nil, errors.New(
-			"http would send personal data in clear; use https, or set plainHTTP on a protected network",
+			"http would send personal data unencrypted; use https, or set plainHTTP on a protected network",
 		)
 	case len(cfg.Login) == 0 || len(cfg.Operator) == 0 || len(cfg.Types) == 0:
-		return nil, errors.New("want login, operator and types")
+		return nil, errors.New("login, operator and types are required")
 	}
 
 	transport := outbound.NewTransport(outbound.Config{IdleTimeout: idleTimeout})
@@ -74,7 +74,7 @@ func (a *Adapter) Find(ctx context.Context, req adapter.FindRequest) (adapter.Fi
 	}
 
 	if req.Matter.Code == "" || req.Matter.Name == "" {
-		return result, fmt.Errorf("%w: the query states no matter", adapter.ErrRefused)
+		return result, fmt.Errorf("%w: the query does not specify a matter", adapter.ErrRefused)
 	}
 
 	records, err := a.fetchRecords(ctx, &req)

@@ -44,7 +44,7 @@ type envelope struct {
 }
 
 func invalidFieldError(field string) error {
-	return fmt.Errorf("%w: the library's %s is unusable", adapter.ErrBadResponse, field)
+	return fmt.Errorf("%w: the licence store returned an invalid %s", adapter.ErrBadResponse, field)
 }
 
 func (e *envelope) succeeded() bool { return e.Ack == "SUCCESS" && len(e.Errors) == 0 }
@@ -99,7 +99,7 @@ func (a *Adapter) acquireToken(ctx context.Context, staleToken string) (string, 
 
 	resp, err := a.send(context.WithoutCancel(ctx), "security/login", nil, a.cfg.Login)
 	if err == nil && (!resp.succeeded() || resp.Token == "") {
-		err = errors.New("the library refused the login")
+		err = errors.New("the licence store refused the login")
 	}
 
 	s.token = resp.Token
@@ -128,7 +128,7 @@ func (a *Adapter) call(ctx context.Context, path string, query url.Values, body 
 		}
 	}
 
-	return resp, errors.New("the library refused a new token")
+	return resp, errors.New("the licence store refused a new token")
 }
 
 // send makes a POST request with body, or a GET request if body is nil.
@@ -165,7 +165,7 @@ func (a *Adapter) send(ctx context.Context, path string, query url.Values, body 
 	case isNetworkErr:
 		return result, err
 	case err != nil: // err may quote the response
-		return result, errors.New("the library's certificate or response is unusable")
+		return result, errors.New("the licence store's certificate or response is invalid")
 	case response.StatusCode == http.StatusUnauthorized:
 		return envelope{unauthorized: true}, nil
 	case response.StatusCode >= 500 || response.StatusCode == http.StatusTooManyRequests:
