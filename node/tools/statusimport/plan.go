@@ -68,7 +68,7 @@ func (p *Planner) previewRows(ctx context.Context, rows []*Row) error {
 		}
 
 		if len(previews) != len(request.Events) {
-			return fmt.Errorf("the node previewed %d of %d events", len(previews), len(request.Events))
+			return fmt.Errorf("the node returned %d previews for %d events", len(previews), len(request.Events))
 		}
 
 		for i, preview := range previews {
@@ -114,7 +114,7 @@ func (p *Planner) selectChanges(ctx context.Context, rows []*Row) (changes []*Ro
 			selectedByKey[key] = row
 			changes = append(changes, row)
 		case !reflect.DeepEqual(earlierRow.Event, row.Event):
-			row.Err = fmt.Errorf("row %d is about the same licence; import this row separately", earlierRow.Number)
+			row.Err = fmt.Errorf("row %d refers to the same licence; import this row separately", earlierRow.Number)
 		}
 	}
 
@@ -146,7 +146,7 @@ func (p *Planner) isLogged(ctx context.Context, row *Row) (bool, error) {
 var ErrChangesExpiry = errors.New("a bulk action cannot change an expiry date; leave expires empty")
 
 var errNotInDoubt = errors.New(
-	"the subject is not in doubt, so its status stays as it is; if the spreadsheet came from another province's node, specify --doubts-node",
+	"the subject is not in doubt, so its status is left unchanged; if the spreadsheet came from another province's node, specify --doubts-node",
 )
 
 // validate returns an error if a previewed row must not be sent.
@@ -166,7 +166,7 @@ func (r *Row) validate(doubt api.Change, inDoubt bool) error {
 	case r.Preview.Status != r.Event.Status:
 		return fmt.Errorf("the row would have no effect, because the status stays %s", r.Preview.Status)
 	case r.Preview.Logged && !r.Event.Effective.IsZero() && previousStatus == statuslog.StatusValid && !inDoubt:
-		return errors.New("this change was sent before, and has been lifted since; to repeat it, leave effective empty")
+		return errors.New("this change was already sent and has since been lifted; to repeat it, leave effective empty")
 	}
 
 	return nil
