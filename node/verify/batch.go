@@ -17,7 +17,7 @@ import (
 )
 
 var errFileInBatch = route.UnsupportedMediaType(
-	"A batch has one credential per line, as text; send a file or image to POST /v1/verify",
+	"A batch must be text with one credential per line; send a file or image to POST /v1/verify",
 )
 
 // maxBatches limits concurrent batches, each of which uses up to 2 MB. One address may have a

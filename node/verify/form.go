@@ -37,7 +37,7 @@ const (
 // readForm parses a form. Errors do not repeat the names of parts, which are untrusted input.
 func readForm(body []byte, boundary string) (req verdict.Request, err error) {
 	if boundary == "" {
-		return req, trust.Refuse(trust.Malformed, "the form has no boundary")
+		return req, trust.Refuse(trust.Malformed, "the form is missing its multipart boundary")
 	}
 
 	form := multipart.NewReader(bytes.NewReader(body), boundary)
@@ -51,7 +51,7 @@ func readForm(body []byte, boundary string) (req verdict.Request, err error) {
 
 		switch {
 		case err != nil:
-			return verdict.Request{}, trust.Refuse(trust.Malformed, "the form cannot be read")
+			return verdict.Request{}, trust.Refuse(trust.Malformed, "cannot read the form")
 		case partCount == maxFormParts:
 			return verdict.Request{}, trust.Refuse(trust.Malformed, "the form has more than %d parts", maxFormParts)
 		case hasCredential && part.FormName() == "credential":
@@ -61,13 +61,13 @@ func readForm(body []byte, boundary string) (req verdict.Request, err error) {
 			// maxFormValueBytes.
 			return verdict.Request{}, trust.Refuse(
 				trust.Malformed,
-				"the form has an unknown part; the file or code must be named credential, and a parameter one of %v",
+				"the form has an unknown part; the file or code must be named credential, and a parameter must be one of %v",
 				allParameters,
 			)
 		case !isIdentityEncoding(part.Header.Get("Content-Transfer-Encoding")):
 			return verdict.Request{}, trust.Refuse(
 				trust.Malformed,
-				"a part of the form has a transfer encoding; send parts unencoded",
+				"a part of the form uses an unsupported transfer encoding; send parts unencoded",
 			)
 		}
 
@@ -102,9 +102,9 @@ func readParameterPart(part io.Reader) (string, error) {
 	value, err := io.ReadAll(io.LimitReader(part, maxFormValueBytes+1))
 	switch {
 	case err != nil:
-		return "", trust.Refuse(trust.Malformed, "the form cannot be read")
+		return "", trust.Refuse(trust.Malformed, "cannot read the form")
 	case len(value) > maxFormValueBytes:
-		return "", trust.Refuse(trust.TooLarge, "a part of the form has more than %d bytes", maxFormValueBytes)
+		return "", trust.Refuse(trust.TooLarge, "a part of the form exceeds %d bytes", maxFormValueBytes)
 	}
 
 	return string(value), nil
@@ -117,7 +117,7 @@ func readCredentialPart(part io.Reader, bodySize int) (string, error) {
 	size, err := io.Copy(&value, io.LimitReader(part, api.MaxFileBytes+1))
 	switch {
 	case err != nil:
-		return "", trust.Refuse(trust.Malformed, "the form cannot be read")
+		return "", trust.Refuse(trust.Malformed, "cannot read the form")
 	case size > api.MaxFileBytes:
 		return "", &http.MaxBytesError{Limit: api.MaxFileBytes} // results in a verdict; see newVerification
 	}

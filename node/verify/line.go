@@ -63,7 +63,7 @@ func parseLine(text []byte, defaults verdict.Request) (req verdict.Request, id s
 
 func checkID(v *strictjson.Value) error {
 	if (v.Kind != strictjson.String && v.Kind != strictjson.Number) || len(v.Text) > maxIDBytes {
-		return trust.Refuse(trust.Malformed, "id: want a string or a number of at most %d bytes", maxIDBytes)
+		return trust.Refuse(trust.Malformed, "id: must be a string or a number of at most %d bytes", maxIDBytes)
 	}
 
 	return nil
@@ -102,7 +102,7 @@ func withField(req verdict.Request, member *strictjson.Member) (verdict.Request,
 // a file. A batch cannot contain files, because each file needs its own memory quota and slot.
 func acceptUnlessFile(req verdict.Request, id strictjson.Value) (verdict.Request, strictjson.Value, error) {
 	if formats.IsFile(req.Credential) {
-		return verdict.Request{}, id, trust.Refuse(trust.Malformed, "credential: send files to POST /v1/verify")
+		return verdict.Request{}, id, trust.Refuse(trust.Malformed, "credential: a batch cannot contain files; send them to POST /v1/verify")
 	}
 
 	return req, id, nil

@@ -108,7 +108,7 @@ func (h *lineHandler) Handle(ctx context.Context, lines []ndjson.Line, out []byt
 func (h *lineHandler) runWithRecover(f func()) {
 	defer func() {
 		if v := recover(); v != nil {
-			h.log.Error("judging a line: panic", "panic", v, "stack", string(debug.Stack()))
+			h.log.Error("panic while judging a line", "panic", v, "stack", string(debug.Stack()))
 		}
 	}()
 	f()
@@ -125,7 +125,7 @@ func (l *parsedLine) parse(line *ndjson.Line, defaults verdict.Request) (cred *c
 	l.input.Budget = budget.New(verdict.MaxWork, nil) // text is cheap, so Handle stops only between lines
 	if line.TooLong {
 		l.input.Request = defaults
-		l.parseErr = trust.Refuse(trust.TooLarge, "the line has more than %d bytes", ndjson.MaxLineBytes)
+		l.parseErr = trust.Refuse(trust.TooLarge, "the line exceeds %d bytes", ndjson.MaxLineBytes)
 		return nil, nil
 	}
 

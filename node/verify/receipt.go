@@ -105,7 +105,7 @@ func (h *Handler) handleCheckReceipt(c *route.Call) error {
 	}
 
 	if req != (verdict.Request{Credential: req.Credential, As: req.As}) {
-		return trust.Refuse(trust.Malformed, "the check of a receipt has no parameters")
+		return trust.Refuse(trust.Malformed, "a request to check a receipt must not have parameters")
 	}
 
 	finding, err := h.verifyReceipt(c.R, req.Credential)

@@ -18,7 +18,7 @@ type Relay interface {
 
 // errNeedsRelay is returned at a mirror if a request for a province's own code carries
 // authentication.
-var errNeedsRelay = errors.New("the request is for a home node")
+var errNeedsRelay = errors.New("the request must be relayed to a node")
 
 // A retainedBody is a request body that has been read. Its exact bytes are retained because a
 // signature covers them.

@@ -50,7 +50,7 @@ func (ps parameters) find(name string) (parameter, error) {
 		return ps[i], nil
 	}
 
-	return parameter{}, trust.Refuse(trust.Malformed, "unknown parameter; want one of %v", ps)
+	return parameter{}, trust.Refuse(trust.Malformed, "unknown parameter; expected one of %v", ps)
 }
 
 func (p parameter) String() string { return p.name }
@@ -78,7 +78,7 @@ func (p parameter) set(req verdict.Request, value string) (_ verdict.Request, er
 
 func parseBool(name, value string) (bool, error) {
 	if value != "true" && value != "false" {
-		return false, trust.Refuse(trust.Malformed, "%s: want true or false", name)
+		return false, trust.Refuse(trust.Malformed, "%s: must be true or false", name)
 	}
 
 	return value == "true", nil
@@ -152,7 +152,7 @@ func withQuery(req verdict.Request, rawQuery string) (verdict.Request, error) {
 
 	query, err := url.ParseQuery(rawQuery)
 	if err != nil {
-		return verdict.Request{}, trust.Refuse(trust.Malformed, "the query cannot be read")
+		return verdict.Request{}, trust.Refuse(trust.Malformed, "cannot parse the URL query")
 	}
 
 	for i, value := range query["validAt"] {
@@ -166,7 +166,7 @@ func withQuery(req verdict.Request, rawQuery string) (verdict.Request, error) {
 func withParameters(req verdict.Request, params url.Values) (verdict.Request, error) {
 	for name, values := range params {
 		if len(values) != 1 {
-			return verdict.Request{}, trust.Refuse(trust.Malformed, "a parameter appears twice")
+			return verdict.Request{}, trust.Refuse(trust.Malformed, "a parameter appears more than once")
 		}
 
 		p, err := allParameters.find(name)
@@ -193,7 +193,7 @@ func checkParameters(req verdict.Request) error {
 	}
 
 	if req.NumberType != "" && req.HolderNumber == nil {
-		return trust.BadField("numberType", "want holderNumber with it")
+		return trust.BadField("numberType", "must be used together with holderNumber")
 	}
 
 	return route.CheckConsistency(req.Consistency)
