@@ -23,7 +23,7 @@ const (
 )
 
 // ErrUnterminatedLine is returned for a line that does not end within MaxSkippedBytes bytes.
-var ErrUnterminatedLine = errors.New("a line does not end")
+var ErrUnterminatedLine = errors.New("unterminated line")
 
 // A Line is one line without its terminator.
 type Line struct {
