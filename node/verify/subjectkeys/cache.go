@@ -129,7 +129,7 @@ func (c *Cache) load(digest trust.Digest) error {
 	if errors.Is(err, sm2sig.ErrUnavailable) {
 		return err
 	} else if err != nil {
-		c.cfg.Logger.Warn("a stored subject key cannot be read and is fetched again",
+		c.cfg.Logger.Warn("cannot read a stored subject key; it will be fetched again",
 			"file", filepath.Base(c.keyPath(digest)), "error", err)
 		key = nil
 	}
@@ -245,7 +245,7 @@ func (c *Cache) fetchAll(ctx context.Context, source Source, province trust.Prov
 			}
 
 			if err != nil && ctx.Err() == nil {
-				c.cfg.Logger.Debug("a subject key cannot be fetched yet",
+				c.cfg.Logger.Debug("cannot fetch a subject key yet",
 					"province", province, "digest", digest.Short(), "error", err)
 			}
 
@@ -263,7 +263,7 @@ func (c *Cache) fetchAll(ctx context.Context, source Source, province trust.Prov
 // store saves a fetched key. If the write fails, the key stays in memory until the node stops.
 func (c *Cache) store(digest trust.Digest, key *statuslog.SubjectKey) error {
 	if key.Digest() != digest {
-		return trust.Refuse(trust.Contradiction, "a subject key does not have the requested SM3")
+		return trust.Refuse(trust.Contradiction, "the subject key does not match the requested SM3 digest")
 	}
 
 	c.filesMu.Lock()
@@ -319,7 +319,7 @@ func (c *Cache) keepOnly(provincesByKey map[trust.Digest][]trust.Province) {
 	c.mu.Unlock()
 	for _, digest := range removedDigests {
 		if err := c.removeKeyFile(digest); err != nil {
-			c.cfg.Logger.Warn("an unlisted subject key cannot be removed", "digest", digest.Short(), "error", err)
+			c.cfg.Logger.Warn("cannot remove an unlisted subject key", "digest", digest.Short(), "error", err)
 		}
 	}
 }
