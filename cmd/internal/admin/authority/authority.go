@@ -143,7 +143,7 @@ func newKeyLoader(path string, protector keyfile.Protector, want *sm2sig.PublicK
 		}
 
 		if !key.Public().Equal(want) {
-			return nil, fmt.Errorf("opening %s: it contains key %s, want %s, which %s names", path,
+			return nil, fmt.Errorf("opening %s: key mismatch: found key %s, expected %s as listed in %s", path,
 				key.Public().ID().Short(), want.ID().Short(), RequestFile)
 		}
 
@@ -187,7 +187,7 @@ func (a *Authority) Issue(claims Claims) (text string, handle [qrcode.HandleSize
 
 	if handle = claims.Handle; handle == [qrcode.HandleSize]byte{} {
 		if id, _ := credential.FieldValue(claims.Fields, fields.Identifier); id != "" {
-			return "", handle, errors.New("a licence with an identifier needs the handle that a node derives from it")
+			return "", handle, errors.New("missing handle: a licence with an identifier must use the handle that a node derives from the identifier")
 		}
 
 		handle = NewHandle()

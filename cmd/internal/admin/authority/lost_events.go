@@ -93,7 +93,7 @@ func (a *Authority) ResendEvents(log EventLog) (sentCount int, skippedErr error)
 		if isRejected(err) && !isSenderError(err) {
 			skippedErr = errors.Join(
 				skippedErr,
-				fmt.Errorf("%s was not resent; submit its changes again, and delete it: %w", path, err),
+				fmt.Errorf("%s was not resent; submit its changes again, then delete the file: %w", path, err),
 			)
 		} else if err != nil {
 			return sentCount, errors.Join(skippedErr, err)
@@ -123,7 +123,7 @@ func (a *Authority) resendRequestIfLost(path string, loggedBatches LoggedBatches
 	case loggedBatches[request.Batch]:
 		return 0, nil
 	case slices.ContainsFunc(request.Events, func(e storedEvent) bool { return e.Corrects != nil }):
-		return 0, trust.Refuse(trust.Contradiction, "it corrects a position of the log that another event may have now")
+		return 0, trust.Refuse(trust.Contradiction, "the request corrects a log position that may now belong to a different event")
 	}
 
 	events := toAPIEvents(request.Events)

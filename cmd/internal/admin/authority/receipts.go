@@ -43,7 +43,7 @@ func (a *Authority) SaveReceipt(response *api.Receipt, signedBatch []byte, natio
 	}
 
 	if !reflect.DeepEqual(doc.Batch, want) {
-		return trust.Refuse(trust.DigestMismatch, "the signed receipt is about another batch")
+		return trust.Refuse(trust.DigestMismatch, "the signed receipt is for a different batch")
 	}
 
 	if err := doc.Verify(nationalList); err != nil {

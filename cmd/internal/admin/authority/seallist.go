@@ -34,12 +34,12 @@ func (s *EndedSeal) IsReasonMissing() bool { return s.Err == nil && s.Event.Sour
 // GB 18030. It ignores unknown members and columns. An error concerns the whole file.
 func ReadSealList(data []byte) ([]EndedSeal, error) {
 	if len(data) > MaxSealListBytes {
-		return nil, trust.Refuse(trust.TooLarge, "the list has more than %d MiB; split it", MaxSealListBytes>>20)
+		return nil, trust.Refuse(trust.TooLarge, "the seal list exceeds %d MiB; split it", MaxSealListBytes>>20)
 	}
 
 	text, ok := charset.Guess(data).Decode(data)
 	if !ok {
-		return nil, trust.Refuse(trust.Malformed, "the list is neither UTF-8 nor GB 18030")
+		return nil, trust.Refuse(trust.Malformed, "the seal list must be encoded in UTF-8 or GB 18030")
 	}
 
 	parseRows := parseCSVSealRows
@@ -49,7 +49,7 @@ func ReadSealList(data []byte) ([]EndedSeal, error) {
 
 	rows, err := parseRows(text)
 	if err != nil {
-		return nil, trust.Refuse(trust.Malformed, "reading the list: %v", err)
+		return nil, trust.Refuse(trust.Malformed, "reading the seal list: %v", err)
 	}
 
 	seals := make([]EndedSeal, len(rows))
@@ -88,12 +88,12 @@ func parseJSONSealRows(text string) (rows []sealRow, err error) {
 func parseCSVSealRows(text string) (rows []sealRow, _ error) {
 	lines, err := csv.NewReader(strings.NewReader(text)).ReadAll()
 	if parseErr, ok := errors.AsType[*csv.ParseError](err); ok && parseErr.StartLine > 1 {
-		return nil, fmt.Errorf("line %d has a stray quote, or not as many cells as the first; export the list again",
+		return nil, fmt.Errorf("line %d has a stray quote or a different number of cells from the first line; export the list again",
 			parseErr.StartLine)
 	}
 
 	if len(lines) == 0 || !slices.Contains(lines[0], "sealCode") || !slices.Contains(lines[0], "revocationTime") {
-		return nil, errors.New("want a JSON array, or CSV with the columns sealCode and revocationTime")
+		return nil, errors.New("expected a JSON array, or CSV with the columns sealCode and revocationTime")
 	}
 
 	for _, line := range lines[1:] {
@@ -130,7 +130,7 @@ func (r sealRow) toEvent() (zero statuslog.Event, err error) {
 	case "1", "撤销":
 		event.Status = statuslog.StatusRescinded
 	default:
-		return zero, fmt.Errorf("invalidType %.20q, want 0, 1, 2 or none", event.SourceStatusCode)
+		return zero, fmt.Errorf("unknown invalidType %.20q, must be 0, 1, 2 or empty", event.SourceStatusCode)
 	}
 
 	for _, layout := range []string{time.DateTime, time.RFC3339, "2006/1/2 15:04:05", "2006/1/2 15:04", time.DateOnly} {
@@ -141,5 +141,5 @@ func (r sealRow) toEvent() (zero statuslog.Event, err error) {
 		}
 	}
 
-	return zero, fmt.Errorf("revocationTime %.40q, want a time such as 2026-11-22 16:00:00", string(r.Time))
+	return zero, fmt.Errorf("invalid revocationTime %.40q, expected a time such as 2026-11-22 16:00:00", string(r.Time))
 }

@@ -15,7 +15,7 @@ type BatchNumberError struct{ Expected uint64 }
 
 // Error returns a message that includes the expected number.
 func (e *BatchNumberError) Error() string {
-	return fmt.Sprintf("the cluster expects number %d", e.Expected)
+	return fmt.Sprintf("the cluster expects batch number %d", e.Expected)
 }
 
 // ToSendError converts a client error into the form that Push expects from its send function.

@@ -45,7 +45,7 @@ func (a *Authority) BindSubjectKeys(listedDigests []trust.Digest) error {
 		return trust.Refuse(
 			trust.UnknownKey,
 			"the key directory %s was used with subject key %s, which this province does not list; nothing was sent. "+
-				"If the province was founded anew, run `hutong issuer init` in a new directory, and send all statuses again from your own records",
+				"If the province was founded again, run `hutong issuer init` in a new directory, and send all statuses again from your own records",
 			a.dir,
 			record.SubjectKeyDigest.Short(),
 		)
