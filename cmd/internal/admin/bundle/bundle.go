@@ -86,7 +86,7 @@ var fileNamePattern = regexp.MustCompile(`^[A-Za-z0-9][A-Za-z0-9._-]{0,99}$`)
 func newCorruptError(format string, args ...any) error {
 	return trust.Refuse(
 		trust.Malformed,
-		"the bundle is damaged or incomplete (%s); copy it again, or write it anew with `hutong province pack`",
+		"the bundle is corrupt or incomplete (%s); copy it again, or recreate it with `hutong province pack`",
 		fmt.Sprintf(format, args...),
 	)
 }

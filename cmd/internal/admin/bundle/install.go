@@ -81,7 +81,7 @@ func (b *Bundle) Install(target Target) (result InstallResult, err error) {
 
 	if keydir.Exists(filepath.Join(target.Dir, "keys")) {
 		return result, errors.New(
-			"--dir names a key directory, from which nothing runs; name a directory of the node's own",
+			"--dir is a key directory, from which nodes cannot run; specify a separate directory for the node",
 		)
 	}
 
@@ -122,7 +122,7 @@ func (in *installation) path(names ...string) string {
 func (in *installation) readFile(name string) ([]byte, error) {
 	if info, err := in.root.Lstat(name); err == nil && (!info.Mode().IsRegular() || info.Size() > keydir.MaxFileBytes) {
 		return nil, fmt.Errorf(
-			"%s is a link or no file of a node; find out who put it there, delete it, and repeat the command",
+			"%s is a link or is not a valid node file; find out who put it there, delete it, and run the command again",
 			in.path(name),
 		)
 	}

@@ -29,7 +29,7 @@ func (in *installation) checkManifest() error {
 	if err != nil {
 		return trust.Refuse(
 			trust.Malformed,
-			"%s is damaged; make sure that this is the right bundle, delete that file, and repeat the command",
+			"%s is corrupt; make sure that this is the right bundle, delete the corrupt file, and run the command again",
 			in.path(ManifestFile),
 		)
 	}
@@ -37,7 +37,7 @@ func (in *installation) checkManifest() error {
 	in.oldManifest = oldManifest
 	withReplaceAdvice := func(err error) error {
 		return fmt.Errorf(
-			"%w; install the right bundle, or stop the node, move its data away and repeat with --replace",
+			"%w; install the right bundle, or stop the node, move its data elsewhere and retry with --replace",
 			err,
 		)
 	}
@@ -46,13 +46,13 @@ func (in *installation) checkManifest() error {
 	case in.AllowReplace && in.replacesOtherNode():
 		return nil // checkDataDir checks that the data is gone
 	case in.Province != oldManifest.Province:
-		return withReplaceAdvice(trust.Refuse(trust.ForeignProvince, "the bundle is for province %s, but %s has a node of %s",
+		return withReplaceAdvice(trust.Refuse(trust.ForeignProvince, "the bundle is for province %s, but %s contains a node of %s",
 			in.Province, in.Target.Dir, oldManifest.Province))
 	case in.Cluster != oldManifest.Cluster:
-		return withReplaceAdvice(trust.Refuse(trust.NotPinned, "the bundle is for cluster %s, but %s has a node of cluster %s",
+		return withReplaceAdvice(trust.Refuse(trust.NotPinned, "the bundle is for cluster %s, but %s contains a node of cluster %s",
 			in.Cluster.Short(), in.Target.Dir, oldManifest.Cluster.Short()))
 	case in.replacesOtherNode():
-		return withReplaceAdvice(trust.Refuse(trust.NotPinned, "the bundle is for %s, but %s has %s",
+		return withReplaceAdvice(trust.Refuse(trust.NotPinned, "the bundle is for %s, but %s contains %s",
 			in.Name, in.Target.Dir, oldManifest.Name))
 	case !oldManifest.IsSignedBy(in.Keys[0].ID()):
 		// Numbering starts afresh with a new key, because an attacker with the old key could have
@@ -60,13 +60,13 @@ func (in *installation) checkManifest() error {
 	case in.NationalList < oldManifest.NationalList:
 		return trust.Refuse(
 			trust.Rollback,
-			"the bundle has national list %d, but list %d is installed; write a new one with `hutong province pack`",
+			"the bundle has national list %d, but list %d is installed; create a new bundle with `hutong province pack`",
 			in.NationalList, oldManifest.NationalList,
 		)
 	case in.Serial < oldManifest.Serial:
 		return trust.Refuse(
 			trust.Rollback,
-			"the bundle has serial %d and is older than the installed one, %d; write a new one with `hutong province pack`",
+			"the bundle's serial %d is lower than the installed serial %d; create a new bundle with `hutong province pack`",
 			in.Serial,
 			oldManifest.Serial,
 		)
@@ -89,14 +89,14 @@ func (in *installation) checkConfigKey(installedKeyID trust.KeyID) error {
 	case in.IsSignedBy(installedKeyID):
 		return trust.Refuse(
 			trust.UnknownKey,
-			"the bundle replaces the config key %s by %s; if the province has rotated that key, repeat with --new-key",
+			"the bundle replaces config key %s with %s; if the province has rotated that key, retry with --new-key",
 			installedKeyID.Short(), bundleKeyID.Short(),
 		)
 	default:
 		return trust.Refuse(
 			trust.UnknownKey,
 			"the bundle is signed by key %s, but the installed config key is %s; "+
-				"repeat with --new-key only if `hutong province key list` shows the new key",
+				"retry with --new-key only if `hutong province key list` shows the new key",
 			bundleKeyID.Short(),
 			installedKeyID.Short(),
 		)
@@ -121,7 +121,7 @@ func (in *installation) checkDataDir() error {
 			if isOccupied(path) {
 				return trust.Refuse(
 					trust.NotReady,
-					"%s still has data of %s; stop the node, move it away, and repeat the command",
+					"%s still contains data of %s; stop the node, move the data elsewhere, and run the command again",
 					path, in.oldManifest.Name,
 				)
 			}
@@ -131,7 +131,7 @@ func (in *installation) checkDataDir() error {
 	if oldCfg.DataDir != in.DataDir && isOccupied(oldCfg.DataDir) {
 		return trust.Refuse(
 			trust.NotReady,
-			"the node's data is in %s; stop the node, move %s* into %s, and repeat the command",
+			"the node's data is in %s; stop the node, move %s* into %s, and run the command again",
 			oldCfg.DataDir, oldCfg.DataDir, filepath.Dir(in.DataDir),
 		)
 	}
@@ -142,7 +142,7 @@ func (in *installation) checkDataDir() error {
 		(in.Mirror != (identity.Node == "") || (!in.Mirror && (identity.Node != in.Node || identity.Province != in.Province))) {
 		return trust.Refuse(
 			trust.NotPinned,
-			"the bundle is for %s, but %s has the data of another node; install the right bundle, or move the data away",
+			"the bundle is for %s, but %s contains the data of a different node; install the right bundle, or move the data elsewhere",
 			in.Name,
 			in.DataDir,
 		)
@@ -160,7 +160,7 @@ func (in *installation) checkDataHome() error {
 
 	if filepath.Dir(in.DataDir) != in.DataHome {
 		return fmt.Errorf(
-			"the bundle sets dataDir to %s; leave out --data-dir, or remove dataDir from settings.yaml and pack again",
+			"the bundle sets dataDir to %s; omit --data-dir, or remove dataDir from settings.yaml and pack again",
 			in.DataDir,
 		)
 	}
@@ -172,7 +172,7 @@ func (in *installation) checkDataHome() error {
 			name != "data" &&
 			!strings.HasPrefix(name, "data.") &&
 			!strings.HasPrefix(name, "data-") {
-			return fmt.Errorf("%s has other files, such as %s; use --data-dir %s",
+			return fmt.Errorf("%s contains unrelated files, such as %s; use --data-dir %s",
 				in.DataHome, name, filepath.Join(in.DataHome, "hutong"))
 		}
 	}

@@ -81,7 +81,7 @@ type Deployment struct {
 // StatefulSet has three or five replicas.
 func ReadDeployment(text []byte) (*Deployment, error) {
 	if len(text) > config.MaxFileBytes {
-		return nil, fmt.Errorf("the file is over %d bytes", config.MaxFileBytes)
+		return nil, fmt.Errorf("the file exceeds %d bytes", config.MaxFileBytes)
 	}
 
 	objectsByKind := map[string][]kubeObject{}
@@ -97,7 +97,7 @@ func ReadDeployment(text []byte) (*Deployment, error) {
 	}
 
 	if n := len(objectsByKind["StatefulSet"]); n != 1 {
-		return nil, trust.Refuse(trust.Malformed, "%d StatefulSets, want one", n)
+		return nil, trust.Refuse(trust.Malformed, "found %d StatefulSets, expected exactly one", n)
 	}
 
 	deployment := &Deployment{statefulSet: objectsByKind["StatefulSet"][0], services: objectsByKind["Service"]}
@@ -105,7 +105,7 @@ func ReadDeployment(text []byte) (*Deployment, error) {
 	if n := deployment.statefulSet.Spec.Replicas; n != 3 && n != 5 {
 		return nil, trust.Refuse(
 			trust.NoQuorum,
-			"%d replicas, want 3 or 5: two nodes survive no failure, and four no more than three do",
+			"the StatefulSet has %d replicas, must have 3 or 5: two nodes tolerate no failures, and four tolerate no more than three nodes do",
 			n,
 		)
 	}

@@ -117,7 +117,7 @@ func (e *Encrypter) Bind(key *sm2sig.PublicKey) (string, error) {
 // into a bundle of their own. It returns the errors of keyfile.Secret.Open, or a refusal.
 func (b *Bundle) CheckBinding(protector keyfile.Protector) error {
 	forgedErr := trust.Refuse(trust.UnknownKey, "the bundle was not signed by the key directory that its keys come from; "+
-		"report that to the province's operator, and get a new one from `hutong province pack`")
+		"report this to the province's operator, and get a new bundle from `hutong province pack`")
 	bindingProtection := keyfile.ProtectionOf([]byte(b.Binding))
 	if bindingProtection == keyfile.Unencrypted {
 		return forgedErr

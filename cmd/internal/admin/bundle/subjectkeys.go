@@ -11,7 +11,7 @@ import (
 func NewMissingSubjectKeyError(digest trust.Digest) error {
 	return trust.Refuse(
 		trust.UnknownKey,
-		"the key directory lacks subject key %s, without which revocations cannot be found; copy the directory of a node that has it, run `hutong province discard --restore --old-node DIR`, and install the new bundles",
+		"the key directory is missing subject key %s, without which revocations cannot be found; copy the directory of a node that has it, run `hutong province discard --restore --old-node DIR`, and install the new bundles",
 		digest.Short(),
 	)
 }
