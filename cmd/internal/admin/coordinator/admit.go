@@ -123,7 +123,7 @@ func (c *Coordinator) NeedsNewEpoch(request *province.Request) bool {
 // current entry, or nil.
 func validateAdmission(request *province.Request, oldEntry *national.Province, terms AdmissionTerms) error {
 	if _, _, known := identifier.ProvinceName(request.Code); !known {
-		return trust.Refuse(trust.UnknownProvince, "%s is not a province of GB/T 2260", request.Code)
+		return trust.Refuse(trust.UnknownProvince, "%s is not a province code in GB/T 2260", request.Code)
 	}
 
 	if err := admission.CheckDialable("the request of "+string(request.Code), request.Peers); err != nil {

@@ -110,7 +110,7 @@ func mergeField[T any](conflicts *mergeConflicts, name string, local *T, base, i
 	if !equalJSON(*local, base) && !equalJSON(*local, incoming) {
 		conflicts.droppedChanges = append(
 			conflicts.droppedChanges,
-			phrase.New("national list %d has changed %s; the draft's own change of it is dropped", conflicts.listNumber, name),
+			phrase.New("national list %d has changed %s; the conflicting change in the draft has been dropped", conflicts.listNumber, name),
 		)
 	}
 

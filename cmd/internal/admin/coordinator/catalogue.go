@@ -94,7 +94,7 @@ func ReadTypes(file []byte, catalogue national.Catalogue) (entries []national.Cr
 
 		credType, err := parseTypeRow(row, catalogue)
 		if err == nil && rowsByCode[credType.Code] != 0 {
-			err = fmt.Errorf("row %d has the same code", rowsByCode[credType.Code])
+			err = fmt.Errorf("duplicate code, already used in row %d", rowsByCode[credType.Code])
 		}
 
 		if err == nil {
@@ -132,13 +132,13 @@ func parseTypeRow(row sheet.Row, catalogue national.Catalogue) (national.Credent
 	if cell := row.Text("sensitive"); cell != "" {
 		var ok bool
 		if credType.Sensitive, ok = boolsByWord[strings.ToLower(cell)]; !ok {
-			return credType, fmt.Errorf("column sensitive: %.20q, want yes, no or nothing", cell)
+			return credType, fmt.Errorf("column sensitive: invalid value %.20q, must be yes, no or empty", cell)
 		}
 	}
 
 	if strings.Contains(credType.NameZH+credType.DefinedBy, "??") {
 		return credType, fmt.Errorf(
-			"column name: the spreadsheet program has changed it to %.40q; type it again and save as CSV UTF-8",
+			"column name: the spreadsheet program has changed the name to %.40q; type it again and save as CSV UTF-8",
 			credType.NameZH,
 		)
 	}

@@ -26,14 +26,14 @@ func (c *Coordinator) ChangeStatus(province trust.Province, change StatusChange,
 	case err != nil:
 		return nil, err
 	case oldEntry.Status == change.Status:
-		return nil, fmt.Errorf("changing %s: it is already %s, since %s", province, oldEntry.Status, oldEntry.Since)
+		return nil, fmt.Errorf("changing %s: the province has already been %s since %s", province, oldEntry.Status, oldEntry.Since)
 	case change.Status == national.Withdrawn && change.LastHead == nil:
 		return nil, errors.New("withdrawing a province: its last head is required")
 	case change.Status == national.Withdrawn &&
 		(c.publishedEntry(province) == nil || c.publishedEntry(province).Status != national.Suspended):
 		return nil, trust.Refuse(
 			trust.NotReady,
-			"%s is still signing heads: suspend it and publish that list, then withdraw it",
+			"cannot withdraw %s while it is still signing heads; suspend it and publish that national list first",
 			province,
 		)
 	}
@@ -91,7 +91,7 @@ func (c *Coordinator) RaiseFormatVersion(version int, laggingProvinces []trust.P
 	}
 
 	if c.LastPublished() != nil && version <= c.LastPublished().Policy.FormatVersion {
-		return trust.Refuse(trust.Rollback, "format version %d, the published list has %d",
+		return trust.Refuse(trust.Rollback, "format version %d must be higher than that of the published national list, which is %d",
 			version, c.LastPublished().Policy.FormatVersion)
 	}
 
@@ -110,7 +110,7 @@ func (c *Coordinator) editableEntry(province trust.Province) (*national.Province
 	entry := c.draftEntry(province)
 	switch {
 	case entry == nil:
-		return nil, trust.Refuse(trust.UnknownProvince, "%s is not in the list; admit it first", province)
+		return nil, trust.Refuse(trust.UnknownProvince, "%s is not in the national list; admit it first", province)
 	case entry.Status == national.Withdrawn:
 		return nil, trust.Refuse(trust.WrongSuccession, "%s was withdrawn at %s, and a withdrawal is permanent",
 			province, entry.Since)

@@ -27,7 +27,7 @@ func (c *Coordinator) GrantCodePrefix(province trust.Province, grant pattern.Gra
 	if conflicts := draftList.OverlappingMembers(province, grant.Start); len(conflicts) > 0 && grant.Start != "" && !allowOverlap {
 		return trust.Refuse(
 			trust.OverClaim,
-			"the start overlaps one of %s, whose codes %s could be sent; if both really use it, add --shared",
+			"the prefix overlaps a prefix of %s, whose codes could then be sent to %s; if both really use it, add --shared",
 			conflicts[0], province,
 		)
 	}

@@ -58,7 +58,7 @@ func (s EmergencySuspension) applyTo(entry national.Province, now trust.Time) na
 func (s EmergencySuspension) NextList(prev *national.Document, now trust.Time, days int) (*national.Document, error) {
 	oldEntry, isListed := prev.Province(s.Province)
 	if !isListed {
-		return nil, trust.Refuse(trust.UnknownProvince, "%s is not in the list; admit it first", s.Province)
+		return nil, trust.Refuse(trust.UnknownProvince, "%s is not in the national list; admit it first", s.Province)
 	}
 
 	entry := s.applyTo(*oldEntry, now)
@@ -100,7 +100,7 @@ func (c *Coordinator) PublishedList(number uint64) (*national.Document, error) {
 // and those of head.Document.CheckSigned.
 func CheckPastHead(pastHead *head.Document, newestList *national.Document, lookupList ListLookup) error {
 	if newestList == nil {
-		return trust.Refuse(trust.UnknownProvince, "%s is not in the list; admit it first", pastHead.Province)
+		return trust.Refuse(trust.UnknownProvince, "%s is not in the national list; admit it first", pastHead.Province)
 	}
 
 	nationalList, err := lookupList(min(pastHead.NationalList.Sequence, newestList.Sequence))

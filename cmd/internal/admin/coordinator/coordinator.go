@@ -99,7 +99,7 @@ func Create(dir string, protector keyfile.Protector, opts Options, now trust.Tim
 
 	if keyCount := opts.KeyCount + len(opts.SignerKeys); opts.KeyCount < 0 || opts.Threshold < 1 || opts.Threshold > keyCount || keyCount > 9 {
 		return nil, fmt.Errorf(
-			"creating a coordinator: threshold %d of %d keys, want at most 9 keys and a threshold they can reach",
+			"creating a coordinator: invalid threshold %d of %d keys; there must be at most 9 keys and a threshold that they can reach",
 			opts.Threshold, keyCount,
 		)
 	}
@@ -135,7 +135,7 @@ func createKeyDir(dir string, willCreateRoot bool) error {
 	}
 
 	if willCreateRoot && hasFile(rootCertFile) && !hasFile(rootKeyFile) {
-		return fmt.Errorf("%s exists; to found the federation on it, name it with --root",
+		return fmt.Errorf("%s already exists; to found the federation on that root, pass it with --root",
 			filepath.Join(dir, rootCertFile))
 	}
 

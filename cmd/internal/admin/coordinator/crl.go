@@ -43,7 +43,7 @@ func (c *Coordinator) ImportCRL(crl *certs.CRL, now trust.Time) (*CRLImport, err
 	case crl.ThisUpdate > now+trust.Time(draftList.Policy.Skew):
 		return nil, trust.Refuse(trust.FromFuture, "the CRL's thisUpdate %s is later than %s", crl.ThisUpdate, now)
 	case crl.EntryCount > national.MaxRevocations:
-		return nil, trust.Refuse(trust.TooLarge, "the CRL has %d entries; the national list holds at most %d",
+		return nil, trust.Refuse(trust.TooLarge, "the CRL has %d entries; the national list can hold at most %d",
 			crl.EntryCount, national.MaxRevocations)
 	}
 
@@ -63,7 +63,7 @@ func (c *Coordinator) ImportCRL(crl *certs.CRL, now trust.Time) (*CRLImport, err
 
 	storedCRL := &draft.RevokedCertificates[index]
 	if crl.ThisUpdate < storedCRL.ThisUpdate {
-		return nil, trust.Refuse(trust.Rollback, "the CRL is of %s, and the draft has a newer one of %s",
+		return nil, trust.Refuse(trust.Rollback, "the CRL is dated %s, but the draft already has a newer one dated %s",
 			crl.ThisUpdate, storedCRL.ThisUpdate)
 	}
 
@@ -74,7 +74,7 @@ func (c *Coordinator) ImportCRL(crl *certs.CRL, now trust.Time) (*CRLImport, err
 func findCRLIssuer(crl *certs.CRL, roots []*certs.Certificate) (*certs.Certificate, error) {
 	refusalErr := error(trust.Refuse(
 		trust.UnknownKey,
-		"the CRL's issuer %q is not a root of the draft; the CRLs of other CAs are for the provinces",
+		"the CRL's issuer %q is not a root in the draft; the provinces handle the CRLs of other CAs",
 		crl.IssuerText,
 	))
 	for _, root := range roots {
@@ -87,7 +87,7 @@ func findCRLIssuer(crl *certs.CRL, roots []*certs.Certificate) (*certs.Certifica
 			return root, nil
 		}
 
-		refusalErr = trust.Refuse(trust.BadSignature, "CRL: under the certificate of its CA: %v", err)
+		refusalErr = trust.Refuse(trust.BadSignature, "CRL: verifying against the CA's certificate: %v", err)
 	}
 
 	return nil, refusalErr

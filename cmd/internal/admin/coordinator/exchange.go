@@ -162,7 +162,7 @@ func (c *Coordinator) ImportCopy(doc *national.Document) (droppedChanges []phras
 
 	return nil, trust.Refuse(
 		trust.Contradiction,
-		"the copy is another list, with digest %s, or the draft has changed since; have the signers sign %s",
+		"the copy is a different list (digest %s), or the draft has changed since the copy was made; have the signers sign %s",
 		doc.Digest.Short(), c.ExchangeFile(),
 	)
 }
@@ -222,7 +222,7 @@ func (c *Coordinator) ImportExchangeFile() (notes []phrase.Text, _ error) {
 
 	newPath := filepath.Join(c.dir, keydir.UnusedName(c.dir, "refused-%d.json", 1))
 	return []phrase.Text{
-			phrase.New("%s was not the list that this directory expects, and is renamed to %s",
+			phrase.New("%s is not the list that this directory expects, and has been renamed to %s",
 				c.ExchangeFile(), newPath),
 		},
 		os.Rename(c.ExchangeFile(), newPath)

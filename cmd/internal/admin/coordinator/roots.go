@@ -27,7 +27,7 @@ func ReadRoots(file []byte) ([]*certs.Certificate, error) {
 		if !cert.IsCA {
 			return nil, trust.Refuse(
 				trust.Malformed,
-				"%q is not a CA certificate; `hutong national root add --single` admits one signer",
+				"%q is not a CA certificate; to admit a single signer, use `hutong national root add --single`",
 				cert.SubjectText,
 			)
 		}
@@ -56,9 +56,9 @@ func ReadSingleSigner(file []byte) ([]*certs.Certificate, error) {
 	case err != nil:
 		return nil, err
 	case len(certificates) != 1 || certificates[0].IsCA:
-		return nil, trust.Refuse(trust.Malformed, "--single wants a file with one certificate, which is not a CA's")
+		return nil, trust.Refuse(trust.Malformed, "--single requires a file with exactly one certificate, which must not be a CA certificate")
 	case !certificates[0].CanVerify(certs.SM2) && !certificates[0].CanVerify(certs.RS256):
-		return nil, trust.Refuse(trust.Malformed, "%q has the key %s, want SM2, or RSA of 2048 bits or more",
+		return nil, trust.Refuse(trust.Malformed, "%q has an unsupported key (%s), must be SM2, or RSA with at least 2048 bits",
 			certificates[0].SubjectText, certificates[0].KeyType())
 	}
 
@@ -116,7 +116,7 @@ func FindRoot(nationalList *national.Document, fingerprint string) (*certs.Certi
 	}
 
 	return nil, fmt.Errorf(
-		"the draft has no root %.100q; give its file, or at least %d digits of a fingerprint from `hutong national root`",
+		"the draft has no root %.100q; specify its file, or at least %d digits of a fingerprint from `hutong national root`",
 		fingerprint,
 		minFingerprintDigits,
 	)
@@ -134,7 +134,7 @@ func (c *Coordinator) RemoveRoot(root *certs.Certificate, now trust.Time) error 
 		return bytes.Equal(der, root.Raw)
 	})
 	if len(draft.Roots) == 0 {
-		return trust.Refuse(trust.Contradiction, "%q is the only root; add another one first", root.SubjectText)
+		return trust.Refuse(trust.Contradiction, "cannot remove %q, which is the only root; add another root first", root.SubjectText)
 	}
 
 	return c.saveDraft(draft, now)

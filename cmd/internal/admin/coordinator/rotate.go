@@ -65,7 +65,7 @@ func (c *Coordinator) Rotate(rotation Rotation, protector keyfile.Protector, now
 	if keyCount := len(draft.Keys) + rotation.NewKeyCount; rotation.NewKeyCount < 0 || keyCount > 9 || draft.Threshold < 1 || draft.Threshold > keyCount {
 		return nil, trust.Refuse(
 			trust.Contradiction,
-			"threshold %d of %d keys, want at most 9 keys and a threshold that they can reach",
+			"invalid threshold %d of %d keys; there must be at most 9 keys and a threshold that they can reach",
 			draft.Threshold, keyCount,
 		)
 	}

@@ -106,7 +106,7 @@ func buildPreview(prev, doc *national.Document, laggingProvinces []trust.Provinc
 	}
 	preview.Warnings = national.DangerousChanges(prev, doc)
 	if prev != nil && doc.NextUpdate < prev.NextUpdate {
-		preview.Warnings = append(preview.Warnings, phrase.New("It expires sooner than the list before it."))
+		preview.Warnings = append(preview.Warnings, phrase.New("This list expires sooner than the previous one."))
 	}
 
 	if version := doc.Policy.FormatVersion; prevList != nil && version > prevList.Policy.FormatVersion {
@@ -114,7 +114,7 @@ func buildPreview(prev, doc *national.Document, laggingProvinces []trust.Provinc
 			preview.Changes = append(
 				preview.Changes,
 				phrase.New(
-					"%s: NOT ALL OF ITS NODES AND MIRRORS READ format version %d: its credentials are indeterminate until they are upgraded",
+					"%s: NOT ALL OF ITS NODES AND MIRRORS CAN READ format version %d: its credentials are indeterminate until they are upgraded",
 					province,
 					version,
 				),

@@ -30,7 +30,7 @@ type Signer struct {
 func CreateSigner(dir string, protector keyfile.Protector) (*Signer, error) {
 	signer := &Signer{Key: filepath.Join(dir, signerKeyFile), Request: filepath.Join(dir, signerRequestFile)}
 	if keydir.Exists(signer.Request) {
-		return nil, fmt.Errorf("%s exists already; for another key, choose a new directory with --dir", signer.Request)
+		return nil, fmt.Errorf("%s already exists; to create another key, specify a new directory with --dir", signer.Request)
 	}
 
 	if err := os.MkdirAll(dir, 0o700); err != nil {
