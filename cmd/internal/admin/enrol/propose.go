@@ -65,7 +65,7 @@ func (s *Survey) ProposeRows(keyDir *province.Province, now trust.Time) ([]*Row,
 	}
 
 	for _, r := range renewals {
-		r.addRemark("an additional certificate for the key of a CA in use; verdicts choose the one that fits")
+		r.addRemark("this is an additional certificate for the key of a CA in use; verdicts choose the one that fits")
 	}
 
 	for key, row := range rowsByKey {
@@ -78,7 +78,7 @@ func (s *Survey) ProposeRows(keyDir *province.Province, now trust.Time) ([]*Row,
 		}
 
 		if s.statsBySigner[key].madeSealAfterExpiry {
-			row.addRemark("it made a seal after its certificate had expired; if it is listed, verdicts only note this")
+			row.addRemark("this seal maker made a seal after its certificate had expired; if it is listed, verdicts only mention this in a note")
 		}
 	}
 
@@ -173,14 +173,14 @@ func (p *proposal) addSignerRow(key signerID, stats *signerStats) *Row {
 
 	if key.role == list.RoleIssuer && !stats.isFirstSigner && !row.IsListed {
 		row.addRemark(
-			"it only signed beside another signer, and may be a holder; if it is an authority's second key, give it that authority's name and code",
+			"this signer only co-signed files, and may be a holder; if this is an authority's second key, enter that authority's name and code",
 		)
 	} else if key.role == list.RoleIssuer && row.IssuesOnlyBareFiles() && !row.IsListed {
-		row.addRemark("companies and persons sign files too; check that this signer is an issuing authority")
+		row.addRemark("companies and individuals sign files too; check that this signer is an issuing authority")
 	}
 
 	if key.role == list.RoleTimestamp && !row.IsListed {
-		row.addRemark("anybody can add a time stamp to a file; check that the province trusts this service")
+		row.addRemark("anybody can add a timestamp to a file; check that the province trusts this service")
 	}
 
 	return row
@@ -219,7 +219,7 @@ func (p *proposal) addRow(row *Row, anyAuthority bool) []*certs.Certificate {
 	path, err := p.findPath(row.Certificate)
 	if row.ChainsToRoot = err == nil; !row.ChainsToRoot {
 		row.addRemark(
-			"cannot be imported: no chain leads to a national root; if the authority confirms it, add the certificate of its CA %s, or ask the coordinator for `hutong national root add`, with --single for this certificate alone",
+			"cannot be imported: no chain leads to a national root; if the authority confirms the certificate, add the certificate of its CA %s, or ask the coordinator to run `hutong national root add` (with --single to admit only this certificate)",
 			row.Certificate.IssuerText,
 		)
 	}

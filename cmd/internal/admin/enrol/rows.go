@@ -23,7 +23,7 @@ import (
 // maxRows is roughly the number of anchors that fit into a trust list.
 const maxRows = 12_000
 
-var errTooManyRows = fmt.Errorf("more than %d rows; a trust list cannot hold so many anchors", maxRows)
+var errTooManyRows = fmt.Errorf("too many rows (more than %d); a trust list cannot hold that many anchors", maxRows)
 
 // A Row is one certificate in one role for one authority.
 type Row struct {
@@ -158,7 +158,7 @@ func ReadSheet(file []byte) (rows []*Row, declinedCount int, err error) {
 		consent, ok := consentByWord[strings.ToLower(record.Text("consent"))]
 		switch {
 		case !ok:
-			row.Err = fmt.Errorf("column consent: %.20q, want yes, no or nothing", record.Text("consent"))
+			row.Err = fmt.Errorf("column consent: invalid value %.20q, must be yes, no or empty", record.Text("consent"))
 		case consent:
 			row.HasConsent = true
 			row.Err = row.readAnchor(record)
@@ -184,12 +184,12 @@ func (r *Row) readAnchor(record sheet.Row) error {
 
 	r.Certificate = certificates[0]
 	if !strings.EqualFold(record.Text("fingerprint"), fingerprint(r.Certificate)) {
-		return errors.New("the fingerprint is not that of the certificate; was only a part of the columns sorted?")
+		return errors.New("the fingerprint does not match the certificate; were only some of the columns sorted?")
 	}
 
 	if strings.Contains(r.Name, "??") || r.Name == "#NAME?" {
 		return fmt.Errorf(
-			"column name: the spreadsheet program has changed it to %.40q; type it again and save as CSV UTF-8",
+			"column name: the spreadsheet program has changed the name to %.40q; type it again and save as CSV UTF-8",
 			r.Name,
 		)
 	}
@@ -238,7 +238,7 @@ func (r *Row) readStatusTerms(record sheet.Row) error {
 
 	interval, err := time.ParseDuration(cmp.Or(record.Text("interval"), formatInterval(province.DefaultHeartbeatInterval)))
 	if r.HeartbeatInterval = uint32(interval / time.Second); err != nil || interval != time.Duration(r.HeartbeatInterval)*time.Second {
-		return fmt.Errorf("column interval: %.20q, want a duration such as 15m or 2h, or 0 for none",
+		return fmt.Errorf("column interval: invalid value %.20q, expected a duration such as 15m or 2h, or 0 for none",
 			record.Text("interval"))
 	}
 
@@ -274,7 +274,7 @@ func parseSince(text string) (trust.Time, error) {
 	}
 
 	return 0, fmt.Errorf(
-		"column since: %.30q, want a time such as 2025-03-01 08:00, or nothing for the start of the certificate",
+		"column since: invalid value %.30q, expected a time such as 2025-03-01 08:00, or an empty cell for the certificate's start date",
 		text,
 	)
 }

@@ -170,7 +170,7 @@ func readSample(path string, knownCerts []*certs.Certificate, workBudget *budget
 	}
 
 	if errors.Is(err, credential.ErrRewritten) {
-		return nil, phrase.New("a PDF that was saved anew; use the file as it was issued")
+		return nil, phrase.New("the PDF was re-saved; use the file as it was issued")
 	} else if errors.As(err, new(credential.UnacceptedFormError)) {
 		return nil, phrase.New("signed or packed in a form that is not accepted")
 	} else if err != nil {
