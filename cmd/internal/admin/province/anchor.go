@@ -157,7 +157,7 @@ func (l *TrustList) validateNewAnchor(request *authority.Request, grant AnchorGr
 	case l.enrollment.caCert == nil:
 		return errNoCA
 	case slices.Contains(grant.Roles, list.RoleCA):
-		return errors.New("adding an anchor: a CA has its certificate already; import that file instead of the request")
+		return errors.New("adding an anchor: a CA already has a certificate; import the certificate file instead of the request")
 	case request.Province != l.enrollment.Request.Code:
 		return trust.Refuse(
 			trust.ForeignProvince,
@@ -166,16 +166,16 @@ func (l *TrustList) validateNewAnchor(request *authority.Request, grant AnchorGr
 		)
 	case l.Draft.findAnchor(request.ID) != nil:
 		return fmt.Errorf(
-			"adding an anchor: id %s is in use; a renewed certificate is a new anchor, so request another id",
+			"adding an anchor: id %s is already in use; a renewed certificate is a new anchor, so request a different id",
 			request.ID,
 		)
 	case len(grant.Types) == 0 && grant.needsTypes():
-		return errors.New("adding an anchor: no credential type; name at least one with --type")
+		return errors.New("adding an anchor: missing credential type; specify at least one with --type")
 	case grant.StatusSigner != "" && grant.StatusSigner != list.SignerSelf && grant.StatusSigner != list.SignerOperator:
-		return fmt.Errorf("adding an anchor: signer %.20q, want %s or %s",
+		return fmt.Errorf("adding an anchor: invalid signer %.20q, must be %s or %s",
 			grant.StatusSigner, list.SignerSelf, list.SignerOperator)
 	case grant.StatusCoverage != "" && grant.StatusCoverage != list.CoverageLog && grant.StatusCoverage != list.CoverageNone:
-		return fmt.Errorf("adding an anchor: coverage %.20q, want %s or %s",
+		return fmt.Errorf("adding an anchor: invalid coverage %.20q, must be %s or %s",
 			grant.StatusCoverage, list.CoverageLog, list.CoverageNone)
 	}
 
@@ -224,10 +224,10 @@ func (l *TrustList) ChangeAnchorStatus(id string, change AnchorStatusChange, now
 	anchor := draft.findAnchor(id)
 	switch {
 	case anchor == nil:
-		return nil, fmt.Errorf("changing an anchor: unknown id %.70q; the draft has %s",
+		return nil, fmt.Errorf("changing an anchor: unknown id %.70q; ids in the draft: %s",
 			id, strings.Join(draft.anchorIDs(), " "))
 	case anchor.Status == change.Status && change.CompromisedSince.IsZero():
-		return nil, fmt.Errorf("changing anchor %s: it is already %s, since %s", id, anchor.Status, anchor.Since)
+		return nil, fmt.Errorf("changing anchor %s: the anchor has already been %s since %s", id, anchor.Status, anchor.Since)
 	}
 
 	if anchor.HasRole(list.RoleCA) && change.Status != list.Granted {
@@ -239,7 +239,7 @@ func (l *TrustList) ChangeAnchorStatus(id string, change AnchorStatusChange, now
 	if anchor.Status != change.Status {
 		effectiveAt := cmp.Or(change.EffectiveAt, max(now, anchor.Since+1)) // there may be two changes within one second
 		if effectiveAt <= anchor.Since {
-			return nil, fmt.Errorf("changing anchor %s: %s is not after %s, when it became %s",
+			return nil, fmt.Errorf("changing anchor %s: the time %s must be after %s, when the anchor became %s",
 				id, effectiveAt, anchor.Since, anchor.Status)
 		}
 

@@ -128,7 +128,7 @@ func (p *Province) collectBundleContents(m machine, draft *settingsDraft, docume
 
 	for i, store := range draft.shared.Stores {
 		if name := store.FileName(i, ".token"); m.mirror == nil && contents.Files[name] == nil {
-			return nil, fmt.Errorf("%s names a licence store; put its token into %s", SettingsFile, p.path(name))
+			return nil, fmt.Errorf("%s configures a licence store whose token is missing; put the token in %s", SettingsFile, p.path(name))
 		}
 	}
 

@@ -18,8 +18,8 @@ import (
 )
 
 // errNoCA is returned when the province should issue a certificate but has no CA under a national root.
-var errNoCA = errors.New("the province has no CA certificate under a national root, so it certifies no authority; " +
-	"the authority asks a licensed CA with `hutong issuer init`, and you list the result with `hutong province anchor import CERT.pem --request issuer.json`")
+var errNoCA = errors.New("the province has no CA certificate under a national root, so it cannot certify authorities; " +
+	"have the authority request a certificate from a licensed CA with `hutong issuer init`, then list that certificate with `hutong province anchor import CERT.pem --request issuer.json`")
 
 // loadCA takes the CA certificate from the province's entry. It ignores a certificate whose root
 // the coordinator has removed.
@@ -36,7 +36,7 @@ func (e *Enrollment) loadCA() error {
 	}
 
 	if !bytes.Equal(ca.RawSPKI, e.Request.CAKey.Bytes()) {
-		return fmt.Errorf("the CA certificate is for key %s, want %s of %s",
+		return fmt.Errorf("CA key mismatch: the certificate is for key %s, expected key %s from %s",
 			ca.KeyID().Short(), e.Request.CAKey.ID().Short(), caKeyFile)
 	}
 
@@ -105,7 +105,7 @@ func (l *TrustList) checkNoDependentAnchors(caAnchor *list.Anchor, now trust.Tim
 
 	if len(dependentIDs) > 0 {
 		return fmt.Errorf(
-			"%s only links paths, so its status would stop nothing; first suspend or withdraw the anchors below it: %s",
+			"%s is only an intermediate CA, so changing its status would have no effect; first suspend or withdraw the anchors below it: %s",
 			caAnchor.ID, strings.Join(dependentIDs, " "),
 		)
 	}

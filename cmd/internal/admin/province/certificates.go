@@ -70,7 +70,7 @@ func (c *certIssuer) createCAs() error {
 		*openCA = func() (*clustertls.Authority, error) { return ca, nil }
 		err = keyfile.SaveECDSA(c.province.path("keys/"+file), keyclient.RoleOfflineSecret, ca.Key, c.protector)
 		if err != nil {
-			return fmt.Errorf("%s is missing; bring it back, or remove keys/%[1]s too for a new CA: %w", file, err)
+			return fmt.Errorf("%s is missing; restore it, or also remove keys/%[1]s to create a new CA: %w", file, err)
 		}
 
 		return keydir.Write(c.province.path(file), ca.PEM())
@@ -105,7 +105,7 @@ func (p *Province) openCA(file string, protector keyfile.Protector) (*clustertls
 		}
 	}
 
-	return nil, fmt.Errorf("opening the CA of the cluster: no certificate in %s is for the key in %s",
+	return nil, fmt.Errorf("opening the CA of the cluster: no certificate in %s matches the key in %s",
 		file, "keys/"+file)
 }
 

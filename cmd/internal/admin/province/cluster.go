@@ -58,7 +58,7 @@ func (p *Province) FindAddedNode(hostOrID string, basePort int) (_ Node, ok bool
 		return node, false, nil
 	case slices.Index(p.Nodes, node) < p.Founding:
 		return node, false, fmt.Errorf(
-			"%s is at %s already; to replace it, first run `hutong province node remove %[1]s`; for a second node there, pass --base-port",
+			"%s is already at %s; to replace it, first run `hutong province node remove %[1]s`; for a second node there, pass --base-port",
 			node.ID,
 			node.Host,
 		)
@@ -172,7 +172,7 @@ func (p *Province) RemoveNode(id string, protector keyfile.Protector) (requestDi
 
 	node := p.Nodes[i]
 	if !node.Gone && len(p.URLs()) == 1 {
-		return requestDigest, fmt.Errorf("removing %s: it is the only node that is left", id)
+		return requestDigest, fmt.Errorf("cannot remove %s: it is the only remaining node", id)
 	}
 
 	node.Gone = true
@@ -200,7 +200,7 @@ func (p *Province) MoveNode(
 	}
 
 	if node = p.Nodes[i]; node.Gone {
-		return node, requestDigest, fmt.Errorf("moving %s: it was removed", id)
+		return node, requestDigest, fmt.Errorf("cannot move %s: the node has been removed", id)
 	}
 
 	if newAddresses.Raft == 0 {
@@ -236,5 +236,5 @@ func (s *State) nodeIndex(id string) (int, error) {
 		}
 	}
 
-	return 0, fmt.Errorf("the key directory has no node %.80q; its nodes are named like %s", id, s.Nodes[0].ID)
+	return 0, fmt.Errorf("the key directory has no node %.80q; node ids look like %s", id, s.Nodes[0].ID)
 }

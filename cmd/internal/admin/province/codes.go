@@ -23,7 +23,7 @@ func (l *TrustList) AddCode(codePattern pattern.Pattern, now trust.Time) error {
 
 	if err := l.CheckCode(codePattern); err != nil {
 		return fmt.Errorf(
-			"%w; ask the coordinator for `hutong national set code`, then import the new list with `hutong province join`",
+			"%w; ask the coordinator to run `hutong national set code`, then import the new list with `hutong province join`",
 			err,
 		)
 	}

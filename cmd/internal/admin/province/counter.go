@@ -28,7 +28,7 @@ func (l *TrustList) SetCounterFields(counterFields list.CounterFields, now trust
 	case len(counterFields.Fields) == 0:
 		return l.saveDraft(draft, now)
 	case review.CountIssuers(draft.Anchors, counterFields.Type) == 0:
-		return fmt.Errorf("no anchor of the draft issues the type %.40q", counterFields.Type)
+		return fmt.Errorf("no anchor in the draft issues the type %.40q", counterFields.Type)
 	}
 
 	if err := counterFields.Check(); err != nil {

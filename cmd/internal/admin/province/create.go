@@ -64,7 +64,7 @@ func Create(dir string, protector keyfile.Protector, opts Options) (*Province, e
 	opts.ListThreshold = max(opts.ListThreshold, 1)
 	if opts.ListThreshold > opts.ListKeyCount || opts.ListKeyCount > 9 {
 		return nil, fmt.Errorf(
-			"creating a province: list threshold %d of %d keys, want at most 9 keys and a threshold they can reach",
+			"creating a province: invalid list threshold %d of %d keys; there must be at most 9 keys and a threshold that they can reach",
 			opts.ListThreshold, opts.ListKeyCount,
 		)
 	}
@@ -95,7 +95,7 @@ func Create(dir string, protector keyfile.Protector, opts Options) (*Province, e
 func (p *Province) prepareKeyDir() error {
 	if keydir.Exists(p.path(stateFile)) {
 		return fmt.Errorf(
-			"%s is a province's key directory already; continue with `hutong province join`, or choose another --dir",
+			"%s is already a province's key directory; continue with `hutong province join`, or choose another --dir",
 			p.dir,
 		)
 	}
@@ -103,7 +103,7 @@ func (p *Province) prepareKeyDir() error {
 	wasInterrupted := keydir.Exists(p.path(pendingStateFile))
 	for _, name := range initialFiles {
 		if _, err := os.Lstat(p.path(name)); err == nil && !wasInterrupted {
-			return fmt.Errorf("%s is in the way; move it, or choose another --dir", p.path(name))
+			return fmt.Errorf("%s already exists; move it, or choose another --dir", p.path(name))
 		}
 
 		if err := os.RemoveAll(p.path(name)); err != nil {
@@ -122,7 +122,7 @@ func (p *Province) prepareKeyDir() error {
 func (o Options) initialState() (*State, error) {
 	nameZH, nameEN, ok := identifier.ProvinceName(o.Code)
 	if !ok {
-		return nil, trust.Refuse(trust.UnknownProvince, "%.20q is not a province of GB/T 2260; codes look like 310000",
+		return nil, trust.Refuse(trust.UnknownProvince, "%.20q is not a province code in GB/T 2260; codes look like 310000",
 			o.Code)
 	}
 
@@ -140,7 +140,7 @@ func (o Options) initialState() (*State, error) {
 	}
 	for _, addrRange := range o.AllowedRanges {
 		if _, err := netip.ParsePrefix(addrRange); err != nil {
-			return nil, fmt.Errorf("--allow %.60q: want an address range such as 10.31.0.0/16", addrRange)
+			return nil, fmt.Errorf("invalid --allow value %.60q, expected an address range such as 10.31.0.0/16", addrRange)
 		}
 	}
 
@@ -155,7 +155,7 @@ func (o Options) initialState() (*State, error) {
 	}
 
 	if n := len(o.Nodes); n > 9 || n < 1 {
-		return nil, fmt.Errorf("creating a province: %d nodes, want 1 to 9 (3 or 5 survive a loss)", n)
+		return nil, fmt.Errorf("creating a province: node count is %d, must be 1 to 9 (3 or 5 nodes tolerate the loss of a node)", n)
 	}
 
 	for i, a := range o.Nodes {

@@ -47,7 +47,7 @@ func (e *Enrollment) loadRequest(province trust.Province) error {
 	}
 
 	if request.Code != province {
-		return fmt.Errorf("%s belongs to %s, but %s to %s", RequestFile, request.Code, stateFile, province)
+		return fmt.Errorf("province mismatch: %s belongs to %s, but %s belongs to %s", RequestFile, request.Code, stateFile, province)
 	}
 
 	e.Request = *request
@@ -79,7 +79,7 @@ func (e *Enrollment) readNationalList(raw []byte) (*national.Document, error) {
 
 	if err := doc.CheckPinned(doc.Digest); err != nil { // checks only the list's own threshold
 		return nil, fmt.Errorf(
-			"%w; the coordinator has it fully signed with `hutong national sign`, and sends it again",
+			"%w; ask the coordinator to collect all signatures with `hutong national sign` and send the national list again",
 			err,
 		)
 	}
@@ -87,7 +87,7 @@ func (e *Enrollment) readNationalList(raw []byte) (*national.Document, error) {
 	if _, ok := doc.Province(e.Request.Code); !ok {
 		return nil, trust.Refuse(
 			trust.UnknownProvince,
-			"national list %d has no province %s; the coordinator admits it with `hutong national admit`",
+			"national list %d does not include province %s; ask the coordinator to admit it with `hutong national admit`",
 			doc.Sequence, e.Request.Code,
 		)
 	}
@@ -129,7 +129,7 @@ func (e *Enrollment) checkKeys(doc *national.Document) error {
 	if !SharesKey(entry.ListKeys, listKeys) || !SharesKey(entry.HeadKeys, headKeys) {
 		return trust.Refuse(
 			trust.UnknownKey,
-			"national list %d has other keys for %s than %s; was another request admitted?",
+			"the keys in national list %d for %s do not match those in %s; was a different request admitted?",
 			doc.Sequence, e.Request.Code, RequestFile,
 		)
 	}
@@ -164,7 +164,7 @@ func (e *Enrollment) checkTypes(types []string, force bool) error {
 		if entry := e.NationalEntry(); !entry.MayGrantType(credType) {
 			return trust.Refuse(
 				trust.OverClaim,
-				"national list %d grants %s the types %q, not %q: every node would reject the anchor; the coordinator widens the grant with `hutong national admit --type`",
+				"national list %d grants %s the types %q, not %q: every node would reject the anchor; ask the coordinator to extend the grant with `hutong national admit --type`",
 				e.NationalList.Sequence,
 				e.Request.Code,
 				strings.Join(entry.Types, " "),
@@ -176,7 +176,7 @@ func (e *Enrollment) checkTypes(types []string, force bool) error {
 			if _, err := identifier.ParseUSCC(credType[:authorityCodeLen]); err != nil {
 				return trust.Refuse(
 					trust.Malformed,
-					"credential type %s looks misspelt: %v; if it is right, add --force",
+					"credential type %s looks misspelt: %v; if it is correct, add --force",
 					credType, err,
 				)
 			}
@@ -187,7 +187,7 @@ func (e *Enrollment) checkTypes(types []string, force bool) error {
 }
 
 // errKeyOffline is returned when a key of the request is not in the key directory.
-var errKeyOffline = errors.New("bring it back for this command")
+var errKeyOffline = errors.New("put the key file back to run this command")
 
 // signRequest signs request with all its keys, and writes it. If a key is missing, it changes
 // nothing and returns errKeyOffline.
@@ -212,7 +212,7 @@ func (e *Enrollment) signRequest(request Request, protector keyfile.Protector) e
 	var signers []*sm2sig.PrivateKey
 	for _, publicKey := range request.publicKeys() {
 		if keysByID[publicKey.ID()] == nil {
-			return fmt.Errorf("signing the request: the file of key %s is not in %s; %w",
+			return fmt.Errorf("signing the request: the file of key %s is missing from %s; %w",
 				publicKey.ID().Short(), filepath.Join(e.dir, "keys"), errKeyOffline)
 		}
 

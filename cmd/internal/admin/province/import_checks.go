@@ -35,16 +35,16 @@ func (l *TrustList) reviewCertificate(result *ImportResult, anchor *list.Accepte
 			owner.Code, anchor.Authority))
 	case !canIssue:
 	case owner.Code == "":
-		warn("the certificate names no authority code; check that %s is the authority's own", anchor.Certificate.SubjectText)
+		warn("the certificate has no authority code; check that %s belongs to the authority", anchor.Certificate.SubjectText)
 	case !owner.IsCertified:
-		warn("the code is only in the certificate's name; check that %s is the authority's own",
+		warn("the authority code appears only in the certificate's name; check that %s belongs to the authority",
 			anchor.Certificate.SubjectText)
 	case !strings.HasPrefix(anchor.Authority, "11"): // GB 32100: registered by the 机构编制 department, as a 机关
 		warn("%s is not the code of a state organ; check that this body may issue licences", anchor.Authority)
 	}
 
 	if canIssue && !anchor.MayIssueAny() {
-		warn("it has no type, so it counts only as a further signer of others' credentials")
+		warn("the anchor has no credential type, so it counts only as an additional signer of other issuers' credentials")
 	}
 }
 
@@ -69,13 +69,13 @@ func (l *TrustList) reviewCRLAddresses(result *ImportResult, cert *certs.Certifi
 		result.Warnings = append(
 			result.Warnings,
 			phrase.New(
-				"it has no usable CRL address, so nodes will not learn that its CA revokes it; ask the CA for one",
+				"the certificate has no usable CRL address, so nodes will not find out if its CA revokes it; ask the CA for an address",
 			),
 		)
 	}
 }
 
 func newCompromisedKeyError(anchor *list.Anchor) error {
-	return trust.Refuse(trust.Contradiction, "the key is that of anchor %s, which is compromised since %s",
+	return trust.Refuse(trust.Contradiction, "the key belongs to anchor %s, which has been compromised since %s",
 		anchor.ID, anchor.CompromisedSince)
 }

@@ -181,7 +181,7 @@ func (p *Province) RotateKey(kind KeyKind, mirror string, protector keyfile.Prot
 	draft := p.TrustList.Draft.clone()
 	switch {
 	case mirror != "" && p.newestKey(kind, mirror).File == "":
-		return key, fmt.Errorf("no mirror %.40q has a key of this kind; `hutong province key list` shows all keys",
+		return key, fmt.Errorf("no mirror named %.40q has a key of this kind; `hutong province key list` shows all keys",
 			mirror)
 	case kind == SubjectKey && len(draft.EarlierSubjectKeys) == list.MaxEarlierSubjectKeys:
 		return key, trust.Refuse(trust.TooLarge, "the trust list already has the maximum of %d earlier subject keys",

@@ -74,7 +74,7 @@ func (p *Province) ChangeKeys(change KeyChange, protector keyfile.Protector) (*K
 		len(request.HeadKeys) > 9 {
 		return nil, trust.Refuse(
 			trust.Contradiction,
-			"threshold %d of %d list keys and %d head keys, want a threshold that they can reach, at least one of each and at most 9",
+			"invalid threshold or key count: threshold %d with %d list keys and %d head keys; there must be 1 to 9 keys of each kind, and a threshold that the list keys can reach",
 			request.ListThreshold,
 			listKeyCount,
 			len(request.HeadKeys),
@@ -152,7 +152,7 @@ func FindKeyByPrefix(keys []national.Key, prefix, source string) (int, error) {
 
 func findKeyIDByPrefix(ids []trust.KeyID, prefix, source string) (int, error) {
 	if len(prefix) < minKeyPrefixLen {
-		return 0, fmt.Errorf("selecting a key: %q, want at least %d digits of its id", prefix, minKeyPrefixLen)
+		return 0, fmt.Errorf("selecting a key: id prefix %q is too short, must be at least %d digits", prefix, minKeyPrefixLen)
 	}
 
 	matchIndex := -1
@@ -162,7 +162,7 @@ func findKeyIDByPrefix(ids []trust.KeyID, prefix, source string) (int, error) {
 		}
 
 		if matchIndex >= 0 {
-			return 0, fmt.Errorf("selecting a key: two keys begin with %s", prefix)
+			return 0, fmt.Errorf("selecting a key: more than one key id begins with %s", prefix)
 		}
 
 		matchIndex = i
@@ -174,7 +174,7 @@ func findKeyIDByPrefix(ids []trust.KeyID, prefix, source string) (int, error) {
 			shortIDs[i] = id.Short()
 		}
 
-		return 0, trust.Refuse(trust.UnknownKey, "no key of the %s has an id that begins with %.70s; the ids are %s",
+		return 0, trust.Refuse(trust.UnknownKey, "no key of the %s has an id that begins with %.70s; valid ids: %s",
 			source, prefix, strings.Join(shortIDs, ", "))
 	}
 
@@ -193,7 +193,7 @@ func (p *Province) DroppableKind(prefix string) (KeyKind, error) {
 		} else if len(prefix) >= minKeyPrefixLen && strings.HasPrefix(k.ID.String(), strings.ToLower(prefix)) &&
 			slices.Contains([]KeyKind{StorageKey, SecretKey, EncryptionKey}, k.Kind) {
 			return "", fmt.Errorf(
-				"once a newer key has replaced it and no data needs it, move %s out of the key directory and run `hutong province pack`",
+				"this key cannot be dropped with a command; once a newer key has replaced it and no data needs it, move %s out of the key directory and run `hutong province pack`",
 				p.path(k.File),
 			)
 		}

@@ -147,7 +147,7 @@ func (l *TrustList) SetTypesComplete(types []string, isComplete bool, now trust.
 		case !isComplete && !slices.Contains(draft.CompleteTypes, t):
 			return fmt.Errorf("the draft does not state that the type %.40q is complete", t)
 		case isComplete && review.CountIssuers(draft.Anchors, t) == 0:
-			return fmt.Errorf("no anchor of the draft issues the type %.40q", t)
+			return fmt.Errorf("no anchor in the draft issues the type %.40q", t)
 		case isComplete:
 			completeTypes = append(completeTypes, t)
 		}

@@ -160,7 +160,7 @@ func (p *Province) renderConfig(m machine, draft *settingsDraft) ([]byte, error)
 	}
 
 	if err != nil {
-		return nil, fmt.Errorf("the configuration of %s is unusable; correct it in %s, section nodes.%[1]s: %[3]w",
+		return nil, fmt.Errorf("the configuration of %s is invalid; correct it in %s, section nodes.%[1]s: %[3]w",
 			m.id, p.path(SettingsFile), err)
 	}
 

@@ -55,12 +55,12 @@ const minPort = 1024
 func LayOutNodes(hosts []string, basePort, nodeCount int) ([]Addresses, error) {
 	alwaysOffsetPorts := nodeCount > 0 && len(hosts) == 1
 	if nodeCount = cmp.Or(nodeCount, len(hosts)); nodeCount < 1 || (len(hosts) != 1 && len(hosts) != nodeCount) {
-		return nil, fmt.Errorf("laying out nodes: %d hosts for %d nodes, want one for all or one for each",
+		return nil, fmt.Errorf("laying out nodes: got %d hosts for %d nodes, expected a single host or one per node",
 			len(hosts), nodeCount)
 	}
 
 	if basePort < minPort || basePort+1000+nodeCount > 65535 {
-		return nil, fmt.Errorf("laying out nodes: base port %d, want %d to %d", basePort, minPort, 65535-1000-nodeCount)
+		return nil, fmt.Errorf("laying out nodes: base port is %d, must be between %d and %d", basePort, minPort, 65535-1000-nodeCount)
 	}
 
 	nodes := make([]Addresses, 0, nodeCount)
@@ -89,7 +89,7 @@ func LayOutNodes(hosts []string, basePort, nodeCount int) ([]Addresses, error) {
 // all nodes, or has one entry per node.
 func SetListenAddresses(nodes []Addresses, listenIPs []string) error {
 	if len(listenIPs) > 1 && len(listenIPs) != len(nodes) {
-		return fmt.Errorf("laying out nodes: %d addresses to listen on for %d nodes, want one for all or one for each",
+		return fmt.Errorf("laying out nodes: got %d addresses to listen on for %d nodes, expected a single address or one per node",
 			len(listenIPs), len(nodes))
 	}
 
@@ -113,11 +113,11 @@ func SetListenAddresses(nodes []Addresses, listenIPs []string) error {
 // validateHostAndListen rejects an undialable host and a malformed listen address.
 func validateHostAndListen(host, listen string) error {
 	if problem := config.HostProblem(host); problem != "" {
-		return fmt.Errorf("laying out nodes: host %.100q: %s", host, problem)
+		return fmt.Errorf("laying out nodes: invalid host %.100q: %s", host, problem)
 	}
 
 	if ip := net.ParseIP(listen); listen != "" && (ip == nil || ip.IsMulticast()) {
-		return fmt.Errorf("laying out nodes: listen address %.100q: want an IP address of the machine, without a port",
+		return fmt.Errorf("laying out nodes: invalid listen address %.100q, expected an IP address of the machine, without a port",
 			listen)
 	}
 

@@ -19,9 +19,9 @@ func (l *TrustList) SetTypeOpened(credentialType string, isOpened bool, now trus
 
 	switch {
 	case !isOpened && len(draft.OpenedTypes) == len(l.Draft.OpenedTypes):
-		return fmt.Errorf("the draft does not open the type %.40q", credentialType)
+		return fmt.Errorf("the type %.40q is not opened in the draft", credentialType)
 	case isOpened && review.CountIssuers(draft.Anchors, credentialType) == 0:
-		return fmt.Errorf("no anchor of the draft issues the type %.40q", credentialType)
+		return fmt.Errorf("no anchor in the draft issues the type %.40q", credentialType)
 	case isOpened:
 		draft.OpenedTypes = append(draft.OpenedTypes, credentialType)
 	}

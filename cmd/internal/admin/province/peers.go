@@ -31,13 +31,13 @@ func (p *Province) StartPeerRotation(nodeID string, protector keyfile.Protector)
 
 	node := p.Nodes[i]
 	if node.Gone {
-		return nil, fmt.Errorf("rotating the peer key of %s: it was removed", nodeID)
+		return nil, fmt.Errorf("rotating the peer key of %s: the node has been removed", nodeID)
 	}
 
 	keyFile := peerKeyFile(i, node.PeerKeys+1)
 	if node.NextPeer != "" {
 		return nil, fmt.Errorf(
-			"rotating the peer key of %s: %s is already replacing %s; once a published list names it, run `hutong province key drop %s`",
+			"rotating the peer key of %s: %s is already replacing %s; once a published list names the new key, run `hutong province key drop %s`",
 			nodeID,
 			keyFile,
 			node.Peer,
@@ -67,7 +67,7 @@ func (p *Province) FinishPeerRotation(nodeID string, protector keyfile.Protector
 
 	node := p.Nodes[i]
 	if node.NextPeer == "" {
-		return nil, fmt.Errorf("finishing the rotation of %s: none was started", nodeID)
+		return nil, fmt.Errorf("finishing the rotation of %s: no rotation is in progress", nodeID)
 	}
 
 	if p.TrustList.LastPublished() == nil ||

@@ -36,7 +36,7 @@ func (p *Province) importNationalList(raw []byte, allowRepin bool) (*national.Do
 	if needsNewPin && !allowRepin {
 		return nil, trust.Refuse(
 			trust.NotPinned,
-			"national list %d has digest %s, but the bundles pin %s, a conflicting list; if the coordinator dropped that list before any node had it, repeat with --repin",
+			"national list %d has digest %s, but the bundles pin %s, a conflicting list; if the coordinator dropped that list before any node had it, retry with --repin",
 			doc.Sequence,
 			doc.Digest.Short(),
 			p.Pin.Short(),
@@ -73,7 +73,7 @@ func (p *Province) readPinnedList() (*national.Document, error) {
 	d, err := keydir.ParseFile(p.path(pinnedListFile), national.Read)
 	if err != nil || d.Digest != p.Pin {
 		return nil, fmt.Errorf(
-			"%s is not the national list %s that the cluster starts from; repeat `hutong province join` with that list, or restore the file",
+			"%s is not the national list %s that the cluster starts from; run `hutong province join` again with that list, or restore the file",
 			p.path(pinnedListFile),
 			p.Pin.Short(),
 		)

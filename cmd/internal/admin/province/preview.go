@@ -55,14 +55,14 @@ func PreviewList(prev, doc *list.Document, nationalList *national.Document, now 
 
 	for _, c := range doc.Counter {
 		if t, _ := types.Find(c.Type); t.Sensitive && !slices.Contains(doc.OpenedTypes, c.Type) {
-			warn("%s is sensitive, so no counter sees its fields at once; `hutong province set open` changes that",
+			warn("%s is sensitive, so counters do not see its fields immediately; change this with `hutong province set open`",
 				types.Label(c.Type))
 		}
 	}
 
 	for _, p := range doc.Codes {
 		if p.CheckGranted(entry.CodeStarts) != nil {
-			warn("every node will ignore the code %s: over-claim: it is not granted", p.ID)
+			warn("every node will ignore the code %s: over-claim: the code is not granted", p.ID)
 		}
 	}
 
@@ -72,7 +72,7 @@ func PreviewList(prev, doc *list.Document, nationalList *national.Document, now 
 		case r.CAReplaced:
 			warn("anchor %s needs the new certificate of its CA: %s", r.ID, phrase.Message(r.Detail))
 		default:
-			warn("anchor %s can sign nothing new: %s", r.ID, phrase.Message(r.Detail))
+			warn("anchor %s cannot sign anything new: %s", r.ID, phrase.Message(r.Detail))
 		}
 	}
 
@@ -95,7 +95,7 @@ func PreviewList(prev, doc *list.Document, nationalList *national.Document, now 
 			break
 		}
 
-		warn("expires soon, so list a renewed certificate with `hutong province anchor import --renews`: %s until %s",
+		warn("a certificate expires soon, so list a renewed one with `hutong province anchor import --renews`: %s is valid until %s",
 			a.ID, a.Certificate.NotAfter)
 	}
 

@@ -124,7 +124,7 @@ func Load(dir string) (*Province, error) {
 	}
 
 	if err := p.loadNationalList(); err != nil {
-		return nil, fmt.Errorf("loading %s: %v; delete %s and import the list again: `hutong province join FILE`",
+		return nil, fmt.Errorf("loading %s: %v; delete %s and import the national list again: `hutong province join FILE`",
 			dir, err, NationalListFile)
 	}
 

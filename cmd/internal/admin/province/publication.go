@@ -99,7 +99,7 @@ func ReadPublication(path string) (*Publication, error) {
 	if err != nil || !ok {
 		return nil, trust.Refuse(
 			trust.Malformed,
-			"%s is damaged or not a publication; write one with `hutong province publish --out FILE`",
+			"%s is corrupt or is not a publication; write one with `hutong province publish --out FILE`",
 			path,
 		)
 	}
@@ -143,7 +143,7 @@ func (p *Publication) Quorum() signing.Quorum {
 	return signing.Quorum{
 		Keys:      entry.ListKeys,
 		Threshold: entry.ListThreshold,
-		Description: fmt.Sprintf("a list key of %s in national list %d; name another with --key",
+		Description: fmt.Sprintf("a list key of %s in national list %d; specify a different key with --key",
 			entry.Code, p.NationalList.Sequence),
 	}
 }

@@ -20,7 +20,7 @@ import (
 // province has a status log from an earlier epoch.
 var ErrMissingLastList = trust.Refuse(
 	trust.WrongSuccession,
-	"this key directory lacks the province's last trust list, without which its revocations do not count; run `hutong province discard --restore --node URL` with a node of another province",
+	"this key directory is missing the province's last trust list, without which its revocations do not count; run `hutong province discard --restore --node URL` with a node of another province",
 )
 
 // IsRebuilt reports whether the province has had an earlier epoch, while this directory has no

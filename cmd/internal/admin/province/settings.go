@@ -84,7 +84,7 @@ func (p *Province) SignSettings(
 	if numberInForce >= strictjson.MaxInteger {
 		return nil, trust.Refuse(
 			trust.TooLarge,
-			"the province settings have the highest number, so the config key was stolen; run `hutong province key rotate config`",
+			"the province settings have reached the highest possible number, which means that the config key was stolen; run `hutong province key rotate config`",
 		)
 	}
 
@@ -207,13 +207,13 @@ func SettingsChanges(prev *settings.Signed, doc settings.Document) (changes []ph
 	newEntries := indexByEntry(doc.Access)
 	for _, e := range oldSettings.Access {
 		if !e.Equal(newEntries[e.EntryID()]) {
-			changes = append(changes, phrase.New("- access of %s", DescribeAccess(e)))
+			changes = append(changes, phrase.New("- access for %s", DescribeAccess(e)))
 		}
 	}
 
 	for _, e := range doc.Access {
 		if !e.Equal(oldEntries[e.EntryID()]) {
-			changes = append(changes, phrase.New("+ access of %s", DescribeAccess(e)))
+			changes = append(changes, phrase.New("+ access for %s", DescribeAccess(e)))
 		}
 	}
 

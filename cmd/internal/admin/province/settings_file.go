@@ -39,13 +39,13 @@ func initialSettings(nodeID string, allowedRanges []string) []byte {
 	return []byte(`# The settings of all nodes. After a change: hutong province publish
 # 所有节点的设置。修改后运行：hutong province publish
 
-# The clients' networks, beside the nodes and mirrors themselves. 客户端网段（节点和镜像自身除外）。
+# The clients' networks, in addition to the nodes and mirrors themselves. 客户端网段（节点和镜像自身除外）。
 ` + apiSection + `
-# Production needs PostgreSQL for the records of use. 生产环境须用 PostgreSQL 保存用证记录。
+# Production needs PostgreSQL for usage records. 生产环境须用 PostgreSQL 保存用证记录。
 # records:
 #   postgres: postgres://hutong@db.example/hutong?passfile=/etc/hutong/pgpass
 
-# The settings of single nodes or mirrors. After a change: hutong province pack, then hutong node install
+# The settings of individual nodes or mirrors. After a change: hutong province pack, then hutong node install
 # 单个节点或镜像的设置。修改后运行：hutong province pack，然后 hutong node install
 # nodes:
 #   all: {log: {level: info}}
@@ -88,7 +88,7 @@ func parseSettings(data []byte) (*settingsDraft, error) {
 	}
 
 	if draft.shared.Audit.Readers != nil {
-		return nil, errors.New("audit.readers: remove it, and run `hutong province key rotate audit --readers FILE`")
+		return nil, errors.New("audit.readers cannot be set here; remove it, and run `hutong province key rotate audit --readers FILE`")
 	}
 
 	var sections struct{ Nodes map[string]map[string]any }

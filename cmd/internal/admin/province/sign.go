@@ -15,7 +15,7 @@ import (
 
 // ErrNoListKey is returned when a list must be signed and the directory has no list key.
 var ErrNoListKey = errors.New(
-	"no list key is in the key directory; name one with --key, or write the list for another machine with --out FILE",
+	"the key directory has no list key; specify one with --key, or use --out FILE to write the trust list for signing on another machine",
 )
 
 // PendingList returns the pending list and its signing progress, or nil.

@@ -34,7 +34,7 @@ func (d *Draft) StatusKeys() (keys []StatusKey) {
 }
 
 var errNoStatusKey = errors.New(
-	"coverage log requires a status key, or the operator as signer. List the anchor with the signer operator, add the authority's issuer.json with `hutong province anchor import`, and only then change the signer to self",
+	"coverage log requires either a status key or the operator as signer. First list the anchor with the signer set to operator, then add the authority's issuer.json with `hutong province anchor import`, and only then change the signer to self",
 )
 
 func (d *Draft) hasStatusKey(authority string) bool {
@@ -74,7 +74,7 @@ func (l *TrustList) AddStatusKey(rawRequest []byte, confirmedDigest string, now 
 	}
 
 	if confirmedDigest != "" && confirmedDigest != digest.String() {
-		return nil, trust.Refuse(trust.UnknownKey, "the request has another digest; ask the authority to send it again")
+		return nil, trust.Refuse(trust.UnknownKey, "request digest mismatch; ask the authority to send the request again")
 	}
 
 	draft := l.Draft.clone()
@@ -82,7 +82,7 @@ func (l *TrustList) AddStatusKey(rawRequest []byte, confirmedDigest string, now 
 	if anchor == nil {
 		return nil, trust.Refuse(
 			trust.UnknownAuthority,
-			"the draft has no anchor %s; `hutong province anchor import` with --type lists one, with its status key; name a certificate from a licensed CA as CERT.pem --request issuer.json",
+			"the draft has no anchor %s; to list it together with its status key, run `hutong province anchor import` with --type; for a certificate from a licensed CA, pass CERT.pem --request issuer.json",
 			request.ID,
 		)
 	}
@@ -93,7 +93,7 @@ func (l *TrustList) AddStatusKey(rawRequest []byte, confirmedDigest string, now 
 	}
 
 	if anchor.Authority != request.Authority {
-		return nil, trust.Refuse(trust.UnknownKey, "the request is from authority %s, want %s",
+		return nil, trust.Refuse(trust.UnknownKey, "the request is from authority %s, expected %s",
 			request.Authority, anchor.Authority)
 	}
 

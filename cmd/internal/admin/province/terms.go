@@ -37,7 +37,7 @@ func (l *TrustList) ChangeTerms(id string, terms AnchorTerms, now trust.Time) (*
 	draft := l.Draft.clone()
 	anchor := draft.findAnchor(id)
 	if anchor == nil {
-		return nil, nil, fmt.Errorf("changing an anchor: unknown id %.70q; the draft has %s",
+		return nil, nil, fmt.Errorf("changing an anchor: unknown id %.70q; ids in the draft: %s",
 			id, strings.Join(draft.anchorIDs(), " "))
 	}
 
@@ -95,7 +95,7 @@ func (l *TrustList) ChangeTerms(id string, terms AnchorTerms, now trust.Time) (*
 
 	changes := append(review.AnchorChanges(&oldAnchor, anchor), siblingChanges...)
 	if len(changes) == 0 {
-		return nil, nil, fmt.Errorf("changing anchor %s: nothing changes", id)
+		return nil, nil, fmt.Errorf("changing anchor %s: there is nothing to change", id)
 	}
 
 	nextList, err := l.buildList(draft, now, signing.DefaultLifetimeDays)
@@ -122,7 +122,7 @@ func applySetChanges(noun string, values, toAdd, toDrop []string) ([]string, err
 	for _, value := range toDrop {
 		index := slices.Index(values, value)
 		if index < 0 {
-			return nil, fmt.Errorf("there is no %s %.70q to drop; there are %s", noun, value, strings.Join(values, " "))
+			return nil, fmt.Errorf("there is no %s %.70q to drop; current values: %s", noun, value, strings.Join(values, " "))
 		}
 
 		values = slices.Delete(values, index, index+1)
@@ -168,7 +168,7 @@ func (l *TrustList) DiscardAnchors(id string, now trust.Time) error {
 	draft := l.Draft.clone()
 	draft.Anchors = slices.DeleteFunc(draft.Anchors, func(a list.Anchor) bool { return id == "" || a.ID == id })
 	if id != "" && len(draft.Anchors) == len(l.Draft.Anchors) {
-		return fmt.Errorf("there is no anchor with id %.70q; there are %s", id, strings.Join(draft.anchorIDs(), " "))
+		return fmt.Errorf("unknown anchor id %.70q; valid ids: %s", id, strings.Join(draft.anchorIDs(), " "))
 	}
 
 	if l.LastPublished() != nil {

@@ -96,7 +96,7 @@ func sortedUnion[T cmp.Ordered](a, b []T) []T {
 
 func validateConnections(connections []Connection) error {
 	if slices.ContainsFunc(connections, func(c Connection) bool { return !slices.Contains(Connections(), c) }) {
-		return fmt.Errorf("connections %.20q, want one or more of %q", connections, Connections())
+		return fmt.Errorf("invalid connections %.20q, expected one or more of %q", connections, Connections())
 	}
 
 	return nil

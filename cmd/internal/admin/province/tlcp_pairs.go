@@ -39,7 +39,7 @@ type CertPairSpec struct {
 func (t TLCPManager) IssuePair(spec CertPairSpec, protector keyfile.Protector, now time.Time) (tlcpcert.Paths, error) {
 	paths := tlcpcert.PathsFor(spec.File, filepath.Join(t.province.dir, TLCPCAFile))
 	if spec.Name == "" || spec.File == "" || strings.HasPrefix(spec.Name, tlcpnodes.CommonNamePrefix) {
-		return paths, errors.New("a pair needs a file and a name, and the name must not be that of a node")
+		return paths, errors.New("a certificate pair requires a file and a name, and the name must not be a node's name")
 	}
 
 	if keydir.Exists(spec.File) {
@@ -79,7 +79,7 @@ func (t TLCPManager) checkKeyOwner(name string, request tlcpcert.Request) error 
 	knownCerts, err := t.knownCertificates()
 	for _, c := range knownCerts {
 		if owner := tlcpnodes.CommonNameOf(c); owner != name && (request.SignKey.Equal(c.SM2Key()) || request.EncryptKey.Equal(c.SM2Key())) {
-			return fmt.Errorf("a key of the request belongs to the pair of %q", owner)
+			return fmt.Errorf("a key in the request already belongs to the certificate pair of %q", owner)
 		}
 	}
 
@@ -90,7 +90,7 @@ func (t TLCPManager) checkKeyOwner(name string, request tlcpcert.Request) error 
 // path. It creates the keys beside the pair unless they exist. It needs no key directory.
 func WritePairRequest(file, name string, protector keyfile.Protector) (path string, request tlcpcert.Request, err error) {
 	if name == "" || file == "" {
-		return "", request, errors.New("a request needs a file and a name")
+		return "", request, errors.New("a request requires a file and a name")
 	}
 
 	signKey, encryptKey, err := loadOrCreatePairKeys(file, protector)
@@ -141,7 +141,7 @@ func (t TLCPManager) openPrivateCA(protector keyfile.Protector, now time.Time) (
 		}
 	}
 
-	return nil, fmt.Errorf("opening the CA of the cluster: no certificate in %s is for the key in %s",
+	return nil, fmt.Errorf("opening the CA of the cluster: no certificate in %s matches the key in %s",
 		TLCPCAFile, tlcpCAKeyFile)
 }
 

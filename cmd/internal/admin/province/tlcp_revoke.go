@@ -105,7 +105,7 @@ func (t TLCPManager) IssuedPairs(name string) ([]*tlcp.Peer, error) {
 		return !slices.Contains(names, tlcpnodes.CommonNameOf(p.SignCert))
 	})
 	if err == nil && len(pairs) == 0 {
-		err = fmt.Errorf("%s has no pair with the name %.100q", filepath.Join(t.province.dir, issuedPairsDir), name)
+		err = fmt.Errorf("%s has no certificate pair named %.100q", filepath.Join(t.province.dir, issuedPairsDir), name)
 	}
 
 	return pairs, err
@@ -192,7 +192,7 @@ func checkNotRevoked(dir, owner string, keys ...trust.KeyID) error {
 	}
 
 	if slices.ContainsFunc(keys, func(k trust.KeyID) bool { return slices.Contains(caFile.RevokedKeys, k) }) {
-		return fmt.Errorf("a key for %s is revoked; its owner must delete both key files, so that new keys are made",
+		return fmt.Errorf("a key for %s is revoked; its owner must delete both key files so that new keys are generated",
 			owner)
 	}
 
