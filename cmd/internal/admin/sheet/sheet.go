@@ -27,7 +27,7 @@ const TextPrefix = "'"
 // These errors are returned by Read.
 var (
 	ErrTooManyRows   = errors.New("the spreadsheet has too many rows")
-	ErrInvalidHeader = errors.New("the first row must name each column once")
+	ErrInvalidHeader = errors.New("the first row must name each column exactly once")
 )
 
 // roundedNumberPattern matches a long code that a spreadsheet program has rounded because it had no
@@ -85,7 +85,7 @@ func isWorkbook(file []byte) bool {
 // decode returns the text of a file in UTF-8, UTF-16 or GB 18030.
 func decode(file []byte) (string, error) {
 	if isWorkbook(file) {
-		return "", errors.New("this is a workbook; in the spreadsheet program, choose Save As and the type CSV")
+		return "", errors.New("the file is a workbook, not CSV; in the spreadsheet program, choose Save As and select the type CSV")
 	}
 
 	text, ok := charset.Guess(file).Decode(file)
@@ -96,7 +96,7 @@ func decode(file []byte) (string, error) {
 	}
 
 	if !ok {
-		return "", errors.New("the spreadsheet is neither UTF-8 nor GB 18030; save it as CSV UTF-8")
+		return "", errors.New("the spreadsheet is not encoded in UTF-8 or GB 18030; save it as CSV UTF-8")
 	}
 
 	return strings.TrimPrefix(text, ByteOrderMark), nil
@@ -118,7 +118,7 @@ func readHeader(file []byte) ([]string, *csv.Reader, error) {
 
 	header, err := r.Read()
 	if err != nil {
-		return nil, nil, fmt.Errorf("reading the names of the columns: %w", err)
+		return nil, nil, fmt.Errorf("reading the column names: %w", err)
 	}
 
 	return header, r, nil
