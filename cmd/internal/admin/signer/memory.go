@@ -68,7 +68,7 @@ func openMemory(keyFile string) (*keyMemory, error) {
 	}
 
 	if err := os.MkdirAll(memory.dir, 0o700); err != nil {
-		return nil, fmt.Errorf("a key remembers what it signs, beside its file: %w", err)
+		return nil, fmt.Errorf("creating the directory next to the key file that records what the key has signed: %w", err)
 	}
 
 	if memory.unlock, err = keydir.Lock(memory.dir); err != nil {
@@ -141,7 +141,7 @@ func (f DiscardedFunc) includes(digest trust.Digest) bool { return f != nil && f
 func newConflictingFileError(e signedEntry) error {
 	return trust.Refuse(
 		trust.Equivocation,
-		"this key has signed another national list %d as a file, with digest %s; if the coordinator has discarded that list, add --discarded",
+		"this key has already signed a different national list %d as a file, with digest %s; if the coordinator has discarded that list, add --discarded",
 		e.Sequence,
 		e.Digest.Short(),
 	)
@@ -186,13 +186,13 @@ func RecordFileSignature(keyFile string, signedList []byte, isDiscarded Discarde
 	if listInForce := memory.listInForce; listInForce != nil && (doc.Sequence <= listInForce.Sequence || doc.Contradicts(listInForce)) {
 		return trust.Refuse(
 			trust.Equivocation,
-			"this key has seen national list %d in force, which this list does not follow; the coordinator must run `hutong national show` with a node",
+			"this list does not follow national list %d, which this key has seen in force; the coordinator must run `hutong national show` with a node",
 			listInForce.Sequence,
 		)
 	}
 
 	if doc.Sequence < memory.highestSignedNumber {
-		return trust.Refuse(trust.Rollback, "this key has signed national list %d, so list %d is old",
+		return trust.Refuse(trust.Rollback, "this key has already signed national list %d, so list %d is outdated",
 			memory.highestSignedNumber, doc.Sequence)
 	}
 
@@ -206,7 +206,7 @@ func RecordFileSignature(keyFile string, signedList []byte, isDiscarded Discarde
 		default:
 			return trust.Refuse(
 				trust.Equivocation,
-				"this key has signed another national list %d through a node; go on with --node",
+				"this key has already signed a different national list %d through a node; continue with --node",
 				doc.Sequence,
 			)
 		}

@@ -16,10 +16,10 @@ import (
 
 var (
 	// ErrNoListWaiting is returned when there is no list to sign.
-	ErrNoListWaiting = errors.New("no national list waits for a signature at this node")
+	ErrNoListWaiting = errors.New("no national list is waiting for a signature at this node")
 	// ErrSeveralListsWaiting is returned when the signer must choose among lists.
 	ErrSeveralListsWaiting = errors.New(
-		"several national lists wait; ask the other signers which one is right, and name it with --digest",
+		"several national lists are waiting for signatures; ask the other signers which one is correct, and select it with --digest",
 	)
 )
 
@@ -44,7 +44,7 @@ func FollowChain(node Node, prev *national.Document, visit func(*national.Docume
 	if newestList.Sequence < prev.Sequence {
 		return nil, trust.Refuse(
 			trust.Rollback,
-			"the node has national list %d, and list %d is in force; ask another node",
+			"the node has national list %d, but list %d is in force; ask another node",
 			newestList.Sequence, prev.Sequence,
 		)
 	}
@@ -140,7 +140,7 @@ func (s *Session) readNodeState(node Node) (err error) {
 	}
 
 	if highestNumber := s.memory.highestSignedNumber; s.ListInForce.Sequence+1 < highestNumber {
-		return trust.Refuse(trust.Rollback, "the node has national list %d, and list %d is in force; ask another node",
+		return trust.Refuse(trust.Rollback, "the node has national list %d, but list %d is in force; ask another node",
 			s.ListInForce.Sequence, highestNumber-1)
 	}
 
@@ -331,14 +331,14 @@ func (s *Session) checkMaySign(prev, doc *national.Document) error {
 	case !draft.QuorumsOverlap(&prev.List):
 		return trust.Refuse(
 			trust.Contradiction,
-			"%d of %d keys are no majority, so two groups could sign two lists; sign with files",
+			"a threshold of %d of %d keys is not a majority, so two groups could sign conflicting lists; sign using files instead",
 			prev.Threshold, len(prev.Keys),
 		)
 	case !isKeyIn(prev) && !isKeyIn(doc):
 		return trust.Refuse(trust.UnknownKey, "key %s is not a key of national list %d",
 			s.key.Public().ID().Short(), doc.Sequence)
 	case !isKeyIn(prev) && s.FindWaiting(doc.Digest) == nil:
-		return trust.Refuse(trust.UnknownKey, "a key of the list in force must sign first")
+		return trust.Refuse(trust.UnknownKey, "a key of the national list in force must sign first")
 	}
 
 	entries := slices.Clone(s.memory.entries)
@@ -355,7 +355,7 @@ func (s *Session) checkMaySign(prev, doc *national.Document) error {
 			if !s.AllowAbandon { // a stolen key could appear to give up that list, and then complete it anyway
 				return trust.Refuse(
 					trust.Equivocation,
-					"this key has signed another national list %d, with digest %s, which the other keys have given up; if their owners confirm that by telephone, add --abandon",
+					"this key has already signed a different national list %d, with digest %s, which the other keys have abandoned; if their owners confirm this by telephone, add --abandon",
 					entry.Sequence,
 					entry.Digest.Short(),
 				)
@@ -363,7 +363,7 @@ func (s *Session) checkMaySign(prev, doc *national.Document) error {
 		case entry.sentToNode:
 			return trust.Refuse(
 				trust.Equivocation,
-				"this key has signed another national list %d, with digest %s; signing this one too could fork the country, so other signers must sign it",
+				"this key has already signed a different national list %d, with digest %s; signing this one too could fork the federation, so other signers must sign it",
 				entry.Sequence,
 				entry.Digest.Short(),
 			)
@@ -410,7 +410,7 @@ func (s *Session) Sign(plan []Step) (signedLists []*draft.Draft, _ error) {
 	for _, step := range plan {
 		d := s.FindWaiting(step.List.Digest)
 		if d == nil {
-			return nil, fmt.Errorf("national list %d is no valid draft", step.List.Sequence)
+			return nil, fmt.Errorf("national list %d is not a valid draft", step.List.Sequence)
 		}
 
 		signedLists = append(signedLists, d)
