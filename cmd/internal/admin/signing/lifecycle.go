@@ -40,7 +40,7 @@ var (
 	ErrNothingPending = errors.New("no list is being signed")
 	// ErrFullySigned is returned when a fully signed list is discarded. A node may already have it.
 	ErrFullySigned = errors.New(
-		"the list has all its signatures and may have reached a node; two lists with the same number are equivocation",
+		"the list is fully signed and may have reached a node; a second list with the same number would be equivocation",
 	)
 )
 
@@ -169,7 +169,7 @@ func (l *Lifecycle[D]) CheckEditable() error {
 // ValidateLifetime checks the lifetime of a list. See Rules for name.
 func ValidateLifetime(name string, days int) error {
 	if days < 1 || days > 365 {
-		return fmt.Errorf("signing a %s: valid for %d days, want 1 to 365", name, days)
+		return fmt.Errorf("signing a %s: lifetime is %d days, must be between 1 and 365", name, days)
 	}
 
 	return nil
@@ -236,7 +236,7 @@ func (l *Lifecycle[D]) Sign(keyFile string, protector keyfile.Protector, now tru
 // machine. A copy of a different list is rejected with Contradiction.
 func (l *Lifecycle[D]) MergeSignatures(signedCopy []byte) (*Progress, error) {
 	if l.pending == nil {
-		return nil, fmt.Errorf("%w here, so this copy is old; start again with `prepare`", ErrNothingPending)
+		return nil, fmt.Errorf("%w here, so this copy is outdated; start again with `prepare`", ErrNothingPending)
 	}
 
 	if _, err := l.rules.Read(signedCopy); err != nil {

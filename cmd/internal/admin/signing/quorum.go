@@ -44,11 +44,11 @@ func (p *Progress) checkComplete(name, command string) error {
 
 	countText := fmt.Sprintf("%d of %d signatures", p.Signatures, p.Threshold)
 	if p.Signatures >= p.Threshold {
-		countText = fmt.Sprintf("%d of %d signatures of the previous list's keys, which must approve the new keys",
+		countText = fmt.Sprintf("%d of %d signatures from the previous list's keys, which must approve the new keys",
 			p.Before, p.BeforeThreshold)
 	}
 
-	return trust.Refuse(trust.ThresholdMissed, "%s %d has %s; collect the others with `%s sign`",
+	return trust.Refuse(trust.ThresholdMissed, "%s %d has only %s; collect the rest with `%s sign`",
 		name, p.Number, countText, command)
 }
 
@@ -131,7 +131,7 @@ func mergeSignatures(raw, rawCopy []byte, keys []national.Key) ([]byte, error) {
 	if copyEnvelope.Digest() != pendingEnvelope.Digest() {
 		return nil, trust.Refuse(
 			trust.Contradiction,
-			"the copy is another list, with digest %s; the pending list has %s",
+			"digest mismatch: the copy is a different list with digest %s, but the pending list has digest %s",
 			copyEnvelope.Digest(), pendingEnvelope.Digest(),
 		)
 	}
