@@ -45,7 +45,7 @@ const (
 
 var (
 	errInvalidOutput    = errors.New("the output of tshark is malformed or has too many connections")
-	errTruncatedPackets = errors.New("packets are shortened; capture again with tcpdump -s 0")
+	errTruncatedPackets = errors.New("the capture contains truncated packets; capture again with tcpdump -s 0")
 )
 
 // A Kind is what the connections of a Group have in common.
