@@ -100,7 +100,7 @@ func FetchTrustList(ctx context.Context, node string, province trust.Province, d
 
 	doc, err := list.Read(raw)
 	if err == nil && doc.Digest != digest {
-		return nil, trust.Refuse(trust.DigestMismatch, "trust list of %s has digest %s, the head pins %s",
+		return nil, trust.Refuse(trust.DigestMismatch, "trust list of %s has digest %s, but the head pins %s",
 			province, doc.Digest.Short(), digest.Short())
 	}
 

@@ -78,17 +78,17 @@ func addConnectionFlags(c *cobra.Command) {
 	f.String(
 		"tlcp-cert",
 		"",
-		"PEM file with this client's TLCP certificate pair; its keys lie beside it (default: $HUTONG_TLCP_CERT, or the profile)",
+		"PEM file with this client's TLCP certificate pair; the keys must be in the same directory (default: $HUTONG_TLCP_CERT, or the profile)",
 	)
 	f.String(
 		"region",
 		"",
-		"among several --node addresses, prefer those in this region, such as 330100 (default: $HUTONG_REGION, or the profile)",
+		"prefer the --node addresses that are in this region, such as 330100 (default: $HUTONG_REGION, or the profile)",
 	)
 	f.String(
 		"discover",
 		"",
-		"also use the province's other nodes and mirrors in these domains or IP ranges, with commas (default: $HUTONG_DISCOVER, or the profile)",
+		"also use the province's other nodes and mirrors in these comma-separated domains or IP ranges (default: $HUTONG_DISCOVER, or the profile)",
 	)
 }
 
@@ -146,8 +146,8 @@ func (in *invocation) checkNodesTrusted() error {
 		return nil
 	}
 
-	return errors.New("only hutong.profile in this directory names the nodes, so they get no other token or log-in; " +
-		"if you trust it, run `hutong use hutong.profile`, or else pass --node URL")
+	return errors.New("refusing to send a token or login from elsewhere to nodes that are named only by hutong.profile in this directory; " +
+		"if you trust that file, run `hutong use hutong.profile`; otherwise pass --node URL")
 }
 
 var currentInvocation atomic.Pointer[invocation]
@@ -201,7 +201,7 @@ func isRequired(f *pflag.Flag) bool { return f.Annotations[cobra.BashCompOneRequ
 
 // ErrNoNode is returned when a command needs a node, and no flag, variable or profile names one.
 var ErrNoNode = errors.New(
-	"no node is known; run `hutong use FILE` with a profile from the province's operator, or `hutong use URL`, or pass --node URL",
+	"no node is configured; run `hutong use FILE` with a profile from the province's operator, run `hutong use URL`, or pass --node URL",
 )
 
 // Profile returns the profile in effect for the running command and its file, or nil if there is

@@ -70,13 +70,13 @@ func TimeFlag(c *cobra.Command, p *trust.Time, name, usage string) {
 		t, ok := enrol.ParseTime(text)
 		if !ok {
 			return 0, errors.New(
-				"want a time such as 2026-11-22T08:00:00Z or 2026-11-22T16:00:00+08:00, or 2026-11-22 or 2026-11-22 16:00 in China",
+				"expected a time such as 2026-11-22T08:00:00Z or 2026-11-22T16:00:00+08:00, or, in China Standard Time, 2026-11-22 or 2026-11-22 16:00",
 			)
 		}
 
 		// A zero time would look as if the flag had been omitted.
 		if trust.TimeOf(t).IsZero() || t.Format(time.DateTime) == "1970-01-01 00:00:00" {
-			return 0, errors.New("this is a null date; give the real time or omit the flag")
+			return 0, errors.New("a null date is not allowed; specify the real time or omit the flag")
 		}
 
 		return trust.TimeOf(t), nil
@@ -87,7 +87,7 @@ func TimeFlag(c *cobra.Command, p *trust.Time, name, usage string) {
 func OneOf[T ~string](words ...T) func(string) (T, error) {
 	return func(text string) (T, error) {
 		if !slices.Contains(words, T(text)) {
-			return "", fmt.Errorf("want one of %v", words)
+			return "", fmt.Errorf("must be one of %v", words)
 		}
 
 		return T(text), nil

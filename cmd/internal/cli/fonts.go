@@ -12,7 +12,7 @@ func FontFlag(c *cobra.Command) *[]string {
 	return c.Flags().StringArray(
 		"font",
 		nil,
-		"a .ttf, .otf or .ttc file for PDF copies; may be repeated (default: a well-known Chinese font of this machine)",
+		"a .ttf, .otf or .ttc font file for PDF copies; may be repeated (default: a common Chinese font installed on this machine)",
 	)
 }
 
@@ -21,7 +21,7 @@ func LoadFonts(c *cobra.Command, paths []string) (*fonts.Set, error) {
 	set, err := fontfiles.Load(paths...)
 	if err == nil && !fontfiles.HasChinese(set) {
 		Stderr(c).Printf(
-			"warning: no font has Chinese characters, so PDF copies show boxes; install Noto Serif CJK or name a font with --font\n",
+			"warning: no font has Chinese characters, so PDF copies will show boxes instead; install Noto Serif CJK or specify a font with --font\n",
 		)
 	}
 

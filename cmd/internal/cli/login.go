@@ -87,7 +87,7 @@ func ReadToken(file string) (string, error) {
 			return text, err
 		}
 
-		return "", fmt.Errorf("%s is empty; name a file with an access token", file)
+		return "", fmt.Errorf("%s is empty; specify a file that contains an access token", file)
 	}
 
 	switch id := inv.identity(); {
@@ -97,7 +97,7 @@ func ReadToken(file string) (string, error) {
 	case id.loginCertFile != "" || id.hasTLCPCert:
 		return client.ByCertificate, nil
 	case inv.optionalProfile() != nil && inv.optionalProfile().Token != "":
-		return "", fmt.Errorf("%w: that of the profile %s goes only to its own nodes; pass --token-file",
+		return "", fmt.Errorf("%w: the token of profile %s is sent only to that profile's nodes; pass --token-file",
 			ErrNoToken, inv.optionalProfile().Name)
 	}
 
@@ -142,7 +142,7 @@ func LoginFlags(c *cobra.Command) {
 
 		audience, err := trust.ParseProvince(id.audience)
 		if err != nil {
-			return errors.New("--login needs the code of the node's province in --login-province")
+			return errors.New("--login requires --login-province with the code of the node's province")
 		}
 
 		protector, err := ReadProtector(c)

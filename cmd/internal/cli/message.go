@@ -73,16 +73,16 @@ func rewordLibraryError(err error) (libraryErr, replacement error) {
 	}
 
 	if e, ok := errors.AsType[*json.SyntaxError](err); ok {
-		return e, fmt.Errorf("not valid JSON at byte %d; check that it is the right file", e.Offset)
+		return e, fmt.Errorf("invalid JSON at byte %d; check that it is the right file", e.Offset)
 	}
 
 	switch {
 	case errors.Is(err, tar.ErrHeader):
 		return tar.ErrHeader, errors.New("not a tar archive; check that it is the right file")
 	case errors.Is(err, io.ErrUnexpectedEOF):
-		return io.ErrUnexpectedEOF, errors.New("the data ends too early")
+		return io.ErrUnexpectedEOF, errors.New("unexpected end of data")
 	case errors.Is(err, context.DeadlineExceeded):
-		return context.DeadlineExceeded, errors.New("no answer in time")
+		return context.DeadlineExceeded, errors.New("timed out waiting for a response")
 	}
 
 	return nil, nil
@@ -96,7 +96,7 @@ func explainConnectionError(urlErr *url.Error) error {
 			names = append(names[:len(names):len(names)], ip.String())
 		}
 
-		return fmt.Errorf("its certificate is for %.200q, not for this host; use one of those in the address",
+		return fmt.Errorf("the server's certificate is for %.200q, not for this host; use one of those names in the address",
 			strings.Join(names, " "))
 	}
 
@@ -106,26 +106,26 @@ func explainConnectionError(urlErr *url.Error) error {
 		return urlErr.Err
 	case isCertErr && certErr.Reason == x509.Expired:
 		return errors.New(
-			"its certificate has expired or is not yet valid; check this machine's clock, or ask the operator to renew it",
+			"the server's certificate has expired or is not yet valid; check this machine's clock, or ask the operator to renew it",
 		)
 	case errors.As(urlErr, new(*tls.CertificateVerificationError)), errors.As(urlErr, new(x509.UnknownAuthorityError)):
 		return errors.New(
-			"its certificate is not from a trusted CA; run `hutong use FILE` with a profile for this node, or name the CA in --cacert or HUTONG_CACERT",
+			"the server's certificate is not from a trusted CA; run `hutong use FILE` with a profile for this node, or specify the CA with --cacert or HUTONG_CACERT",
 		)
 	case errors.Is(urlErr, http.ErrSchemeMismatch):
-		return errors.New("it speaks plain HTTP; write http:// in its address")
+		return errors.New("the server uses plain HTTP; start its address with http://")
 	case strings.Contains(text, "tls: protocol version not supported"),
 		strings.Contains(text, `malformed HTTP response "\x15\x01\x01`):
-		return errors.New("a node with TLCP needs an https address and its SM2 CA in --cacert")
+		return errors.New("a node that uses TLCP requires an https address and its SM2 CA in --cacert")
 	case strings.Contains(text, "malformed HTTP"), errors.As(urlErr, new(tls.RecordHeaderError)):
 		return errors.New("this is not the HTTP port of a node; check the address")
 	case errors.As(urlErr, new(*net.DNSError)):
-		return errors.New("the host's name cannot be resolved; check the address")
+		return errors.New("cannot resolve the host name; check the address")
 	case urlErr.Timeout():
-		return errors.New("no answer in time")
+		return errors.New("timed out waiting for a response")
 	case errors.Is(urlErr, io.EOF), errors.Is(urlErr, io.ErrUnexpectedEOF):
 		return errors.New(
-			"the connection was closed without an answer; check the address, and whether the node is running",
+			"the connection was closed without a response; check the address and that the node is running",
 		)
 	case errors.As(urlErr, new(*os.SyscallError)):
 		return rootCause(urlErr)
@@ -155,26 +155,26 @@ func remedyFor(err error) error {
 	case isAlert && alert.IsInternalError():
 		return errors.New("the server cannot use its keys: try another node, and check its key server")
 	case errors.Is(err, tlcp.ErrOwnerMismatch):
-		return errors.New("docs/formats/tlcp.md says which certificates form a pair")
+		return errors.New("see docs/formats/tlcp.md for which certificates form a pair")
 	case errors.Is(err, tlcp.ErrHandshake):
 		return errors.New("check --cacert, --tlcp-cert and the node's api.allow")
 	case netErr != nil && netErr.Op == "dial" && netErr.Net != "unix" && !errors.As(err, new(*net.DNSError)):
 		return errors.New(
-			"is a node running there? `hutong use` shows the remembered addresses, and `hutong node run` starts a node",
+			"is a node running there? `hutong use` shows the saved addresses, and `hutong node run` starts a node",
 		)
 	case strings.Contains(text, "(401 ") && !strings.Contains(text, "(401 unauthorized)"):
 		return errors.New("see docs/operate/assessment.md")
 	case problem != nil && problem.Status == http.StatusUnauthorized,
 		refusal != nil && refusal.Code == "unauthorized": // the response to a batch: see authority.ToSendError
 		return errors.New(
-			"a new token works once the province's operator has run `hutong province publish`; a removed one never works again, so ask for another (`hutong province access add`)",
+			"a new token works only after the province's operator has run `hutong province publish`; a removed token never works again, so ask for a new one (`hutong province access add`)",
 		)
 	case isBarePathErr && errors.Is(pathErr, fs.ErrNotExist):
 		return errors.New("check the path")
 	case isBarePathErr && errors.Is(pathErr, fs.ErrExist):
-		return errors.New("choose another name, or remove it first")
+		return errors.New("choose a different name, or remove the existing file first")
 	case isBarePathErr && errors.Is(pathErr, fs.ErrPermission):
-		return errors.New("run the command as the user who owns it")
+		return errors.New("run the command as the file's owner")
 	}
 
 	return nil

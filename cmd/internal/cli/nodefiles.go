@@ -21,14 +21,14 @@ const InstalledConfigPath = "/etc/hutong/node.yaml"
 
 // ConfigFlag adds --config. Pass the result to ConfigFile.
 func ConfigFlag(c *cobra.Command) *string {
-	return c.Flags().String("config", "", "the node's configuration (default: ./node.yaml, or /etc/hutong/node.yaml)")
+	return c.Flags().String("config", "", "the node's configuration file (default: ./node.yaml, or /etc/hutong/node.yaml)")
 }
 
 // NodeDirFlags adds --config, and --dir with the same meaning as in `node install` and `node run`.
 // Pass the result of the returned function to ConfigFile.
 func NodeDirFlags(c *cobra.Command) func() string {
 	file := ConfigFlag(c)
-	dir := c.Flags().String("dir", "", "the node's directory, in place of --config")
+	dir := c.Flags().String("dir", "", "the node's directory, as an alternative to --config")
 	c.MarkFlagsMutuallyExclusive("config", "dir")
 
 	return func() string {
@@ -42,7 +42,7 @@ func NodeDirFlags(c *cobra.Command) func() string {
 
 // ErrNoConfig is returned when no configuration is specified and there is none in the usual places.
 var ErrNoConfig = errors.New(
-	"there is no node.yaml here or in /etc/hutong; name the node's configuration with --config, or run `hutong node install BUNDLE` first",
+	"cannot find node.yaml in this directory or in /etc/hutong; specify the node's configuration with --config, or run `hutong node install BUNDLE` first",
 )
 
 // ConfigFile returns flagValue if it is not empty. Otherwise it returns the first of ./node.yaml
@@ -103,7 +103,7 @@ func WithNodeData(
 
 		if cfg.Mirror != nil {
 			return errors.New(
-				"this command is not for a mirror, which can fetch its data again (docs/operate/mirrors.md)",
+				"this command does not apply to a mirror, which can simply fetch its data again (see docs/operate/mirrors.md)",
 			)
 		}
 
@@ -137,7 +137,7 @@ func WithNodeData(
 func StorageKeysFlags(c *cobra.Command) func() (*atrest.Keys, error) {
 	ShowKeyFlags(c)
 	configPath := ConfigFlag(c)
-	dir := DirFlag(c, "the province's key directory, for its storage keys")
+	dir := DirFlag(c, "the province's key directory, from which to read the storage keys")
 	c.MarkFlagsMutuallyExclusive("config", "dir")
 	return func() (*atrest.Keys, error) {
 		if keyFiles, _ := config.StorageKey.Find(filepath.Join(*dir, "keys")); *configPath == "" && keyFiles != nil {

@@ -13,8 +13,8 @@ import (
 // StartFlags adds --start and --no-start. The returned function returns the codes' prefix, which is
 // empty only if the user passed --no-start.
 func StartFlags(c *cobra.Command) func() (string, error) {
-	c.Flags().String("start", "", "what all these codes begin with; an address includes the / after its host")
-	c.Flags().Bool("no-start", false, "the codes have no fixed beginning, like bare numbers")
+	c.Flags().String("start", "", "prefix that all these codes share; for a URL, include the / after the host")
+	c.Flags().Bool("no-start", false, "the codes have no fixed prefix (for example, bare numbers)")
 	return func() (string, error) { return PatternStart(c) }
 }
 
@@ -25,11 +25,11 @@ func PatternStart(c *cobra.Command) (string, error) {
 	switch {
 	case noStart && c.Flags().Changed("start"):
 		return "", errors.New(
-			"--start and --no-start contradict each other; give --no-start only if the codes have no fixed beginning",
+			"--start and --no-start cannot be used together; pass --no-start only if the codes have no fixed prefix",
 		)
 	case !noStart && start == "":
 		return "", errors.New(
-			"give --start with what the codes begin with, or --no-start if they have no fixed beginning",
+			"specify the codes' prefix with --start, or pass --no-start if they have no fixed prefix",
 		)
 	}
 
@@ -43,7 +43,7 @@ func KindFlag(c *cobra.Command, kind *pattern.Kind) {
 		(*string)(kind),
 		"kind",
 		"",
-		"live if an app shows the code for a short time; printed if it is on paper or never changes",
+		"kind of code: live if an app shows it for a short time, printed if it is on paper or never changes",
 	)
 	RequireFlags(c, "kind")
 }
@@ -55,14 +55,14 @@ func PatternFlags(c *cobra.Command) func(id string) (pattern.Pattern, error) {
 	readStart := StartFlags(c)
 	KindFlag(c, &result.Kind)
 	c.Flags().StringVar(&result.Name, "name", "", "the code's name as its holders know it")
-	length := c.Flags().String("length", "", "bytes of the whole code, such as 63 or 100-400")
+	length := c.Flags().String("length", "", "length of the whole code in bytes, such as 63 or 100-400")
 	c.Flags().StringVar(
 		(*string)(&result.Alphabet),
 		"alphabet",
 		"",
-		"characters between start and end: digits, hex, alphanumeric, base64, ascii, text or bytes",
+		"characters allowed between the prefix and the suffix: digits, hex, alphanumeric, base64, ascii, text or bytes",
 	)
-	c.Flags().StringVar(&result.End, "end", "", "what all these codes end with")
+	c.Flags().StringVar(&result.End, "end", "", "suffix that all these codes share")
 	RequireFlags(c, "name", "length", "alphabet")
 	return func(id string) (_ pattern.Pattern, err error) {
 		minText, maxText, isRange := strings.Cut(*length, "-")
@@ -75,7 +75,7 @@ func PatternFlags(c *cobra.Command) func(id string) (pattern.Pattern, error) {
 		}
 
 		if err != nil {
-			return result, errors.New("--length: want a number such as 63, or a range such as 100-400")
+			return result, errors.New("--length must be a number such as 63, or a range such as 100-400")
 		}
 
 		result.ID = id

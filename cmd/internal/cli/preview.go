@@ -45,7 +45,7 @@ func PrintPreview(w i18n.Printer, preview *signing.Preview) {
 	}
 
 	if isShortened {
-		w.Printf("--all shows every change and every new certificate.\n")
+		w.Printf("Pass --all to see every change and every new certificate.\n")
 	}
 
 	if preview.Summary != nil {

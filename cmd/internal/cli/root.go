@@ -49,7 +49,7 @@ func Run(root *cobra.Command, args []string, stdin io.Reader, stdout, stderr io.
 // Root returns the top-level hutong command, with the flags that all commands share.
 func Root(commands ...*cobra.Command) *cobra.Command {
 	cobra.EnableCommandSorting = false // commands are listed in the order in which they are used
-	root := Group("hutong", "Verify electronic credentials of every province, and run a province's node", commands...)
+	root := Group("hutong", "Verify electronic credentials from any province, and run a province's node", commands...)
 	addConnectionFlags(root)
 	installHelp(root)
 	showHelp := root.HelpFunc()
@@ -62,20 +62,20 @@ func Root(commands ...*cobra.Command) *cobra.Command {
 	root.SilenceErrors = true
 	root.SilenceUsage = true
 	flags := root.PersistentFlags()
-	output := flags.StringP("output", "o", "table", "table or json (one object on standard output)")
+	output := flags.StringP("output", "o", "table", "output format: table, or json for a single object on standard output")
 	flags.String(
 		"passphrase-file",
 		"",
-		"file with the passphrase of the keys (default: $"+keyfile.PassphraseVariable+", or a prompt)",
+		"file with the passphrase for the keys (default: $"+keyfile.PassphraseVariable+", or a prompt)",
 	)
 	flags.Func(
 		"key-server",
-		"the `socket` of a key server that makes and uses the keys (default: $"+keyfile.KeyServerVariable+")",
+		"the `socket` of a key server that generates and uses the keys (default: $"+keyfile.KeyServerVariable+")",
 		func(socket string) error { return os.Setenv(keyfile.KeyServerVariable, socket) },
 	)
 	root.PersistentPreRunE = func(c *cobra.Command, _ []string) error {
 		if *output != "table" && *output != "json" {
-			return fmt.Errorf("-o %.20q, want table or json", *output)
+			return fmt.Errorf("invalid output format %.20q; -o must be table or json", *output)
 		}
 
 		return startInvocation(c)

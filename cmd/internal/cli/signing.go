@@ -21,7 +21,7 @@ type SignFlags struct {
 func AddSignFlags(c *cobra.Command, isList bool) *SignFlags {
 	f := new(SignFlags)
 	c.Flags().StringVar(&f.KeyFile, "key", "", "file with the signing key")
-	c.Flags().BoolVar(&f.assumeYes, "yes", false, "sign without asking")
+	c.Flags().BoolVar(&f.assumeYes, "yes", false, "sign without asking for confirmation")
 	if isList {
 		c.Flags().IntVar(&f.ValidityDays, "days", signing.DefaultLifetimeDays, "number of days for which the list is valid")
 	}
@@ -54,12 +54,12 @@ func (f *SignFlags) Confirm(c *cobra.Command) error { return Confirm(c, f.assume
 // PrintSigningProgress prints the count of signatures, and nextStep once there are enough.
 func PrintSigningProgress(w i18n.Printer, progress *signing.Progress, nextStep phrase.Text) {
 	if progress.Again {
-		w.Printf("this key has already signed and counts once\n")
+		w.Printf("this key has already signed; its signature counts only once\n")
 	}
 
 	w.Printf("%d of %d signatures\n", progress.Signatures, progress.Threshold)
 	if progress.BeforeThreshold > 0 {
-		w.Printf("%d of %d signatures of the previous list's keys\n", progress.Before, progress.BeforeThreshold)
+		w.Printf("%d of %d signatures from the previous list's keys\n", progress.Before, progress.BeforeThreshold)
 	}
 
 	w.Printf("digest %s\n", progress.Digest)

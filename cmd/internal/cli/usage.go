@@ -39,7 +39,7 @@ func rewordUsageError(c *cobra.Command, err error) error {
 	}
 
 	if e, ok := errors.AsType[*pflag.ValueRequiredError](err); ok {
-		return fmt.Errorf("--%s needs a value; see `%s`", e.GetFlag().Name, helpCommand)
+		return fmt.Errorf("--%s requires a value; see `%s`", e.GetFlag().Name, helpCommand)
 	}
 
 	if e, ok := errors.AsType[*pflag.InvalidValueError](err); ok {
@@ -47,32 +47,32 @@ func rewordUsageError(c *cobra.Command, err error) error {
 	}
 
 	if _, ok := errors.AsType[*pflag.InvalidSyntaxError](err); ok {
-		return fmt.Errorf("a flag is written --name VALUE; see `%s`", helpCommand)
+		return fmt.Errorf("invalid flag syntax, expected --name VALUE; see `%s`", helpCommand)
 	}
 
 	text := err.Error()
 	if m := unknownCommandPattern.FindStringSubmatch(text); m != nil {
-		return fmt.Errorf("%s has no command %.40q; type `%s`", c.CommandPath(), m[1], syntax)
+		return fmt.Errorf("%s has no command %.40q; usage: `%s`", c.CommandPath(), m[1], syntax)
 	}
 
 	if strings.HasPrefix(text, `unknown command "`) || argCountPattern.MatchString(text) {
-		return fmt.Errorf("wrong number of arguments (%d); type `%s`", c.Flags().NArg(), syntax)
+		return fmt.Errorf("wrong number of arguments (%d); usage: `%s`", c.Flags().NArg(), syntax)
 	}
 
 	if m := requiredFlagsPattern.FindStringSubmatch(text); m != nil {
-		return fmt.Errorf("this command needs %s; see `%s`", flagList(m[1]), helpCommand)
+		return fmt.Errorf("this command requires %s; see `%s`", flagList(m[1]), helpCommand)
 	}
 
 	if m := oneRequiredPattern.FindStringSubmatch(text); m != nil {
-		return fmt.Errorf("this command needs one of %s; see `%s`", flagList(m[1]), helpCommand)
+		return fmt.Errorf("this command requires one of %s; see `%s`", flagList(m[1]), helpCommand)
 	}
 
 	if m := requiredTogetherPattern.FindStringSubmatch(text); m != nil {
-		return fmt.Errorf("%s work only together; add %s", flagList(m[1]), flagList(m[2]))
+		return fmt.Errorf("%s must be used together; add %s", flagList(m[1]), flagList(m[2]))
 	}
 
 	if m := mutuallyExclusivePattern.FindStringSubmatch(text); m != nil {
-		return fmt.Errorf("%s exclude each other; give only one of them", flagList(m[1]))
+		return fmt.Errorf("%s cannot be used together; specify only one of them", flagList(m[1]))
 	}
 
 	return err
@@ -103,7 +103,7 @@ func unknownFlagError(c *cobra.Command, flagErr *pflag.NotExistError) error {
 		return fmt.Errorf("%s has no flag %.40s; did you mean %s?", c.CommandPath(), typedFlag, strings.Join(suggestions, ", "))
 	}
 
-	return fmt.Errorf("%s has no flag %.40s; --help lists them", c.CommandPath(), typedFlag)
+	return fmt.Errorf("%s has no flag %.40s; see --help for the available flags", c.CommandPath(), typedFlag)
 }
 
 // expectedValueError says which values a flag accepts. The errors of this program's own parsers
@@ -111,19 +111,19 @@ func unknownFlagError(c *cobra.Command, flagErr *pflag.NotExistError) error {
 func expectedValueError(valueErr *pflag.InvalidValueError) error {
 	switch kind := valueErr.GetFlag().Value.Type(); {
 	case kind == "bool":
-		return errors.New("give the flag without a value")
+		return errors.New("pass the flag without a value")
 	case kind == "duration":
-		return errors.New("want a duration such as 90s, 15m or 48h")
+		return errors.New("expected a duration such as 90s, 15m or 48h")
 	case kind == "stringToString":
-		return errors.New("want NAME=VALUE")
+		return errors.New("expected NAME=VALUE")
 	case kind == "stringSlice":
-		return errors.New("want values with commas between them, and no quotation marks")
+		return errors.New("expected comma-separated values without quotation marks")
 	case strings.HasPrefix(kind, "uint"):
-		return errors.New("want a whole number from 0")
+		return errors.New("expected a non-negative whole number")
 	case strings.HasPrefix(kind, "int"):
-		return errors.New("want a whole number")
+		return errors.New("expected a whole number")
 	case strings.HasPrefix(kind, "float"):
-		return errors.New("want a number such as 0.5")
+		return errors.New("expected a number such as 0.5")
 	}
 
 	return errors.New(ErrorMessage(valueErr.Unwrap())) // not wrapped: a refusal would change the exit code
