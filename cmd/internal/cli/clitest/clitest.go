@@ -35,7 +35,7 @@ func CheckWidth(t *testing.T, text string) {
 	t.Helper()
 	for line := range strings.Lines(text) {
 		if n := cli.DisplayWidth(strings.TrimSuffix(line, "\n")); n > cli.ScreenWidth {
-			t.Errorf("%d columns, want at most %d: %q", n, cli.ScreenWidth, line)
+			t.Errorf("line is %d columns wide, must be at most %d: %q", n, cli.ScreenWidth, line)
 		}
 	}
 }
