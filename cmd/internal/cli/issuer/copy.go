@@ -31,21 +31,21 @@ func newCopyCommand() *cobra.Command {
 	c := cli.Command(
 		"copy ORIGINAL --cause TEXT --out FILE",
 		cobra.ExactArgs(1),
-		"Make a marked and sealed copy (加注件) of an OFD file",
+		"Make an annotated and sealed copy (加注件) of an OFD file",
 	)
 	cli.ShowKeyFlags(c)
-	c.Flags().StringVar(&cause, "cause", "", "for whom and for what; a store passes certificateCopyCause unchanged")
+	c.Flags().StringVar(&cause, "cause", "", "recipient and purpose of the copy; a licence store passes certificateCopyCause unchanged")
 	c.Flags().StringVar(
 		&untilText,
 		"until",
 		"",
-		"the last day (2026-01-31) or second (2026-01-31 17:00:00) in China, within 90 days (default: in 30 days)",
+		"last valid day (2026-01-31) or second (2026-01-31 17:00:00) in China Standard Time, at most 90 days ahead (default: in 30 days)",
 	)
-	c.Flags().StringVar(&outFile, "out", "", "the new file, ending in .ofd or .pdf")
+	c.Flags().StringVar(&outFile, "out", "", "file to create; its name must end in .ofd or .pdf")
 	c.Flags().StringVar(&files.dir, "dir", "", keyDirUsage)
-	c.Flags().StringVar(&files.key, "key", "", "instead of --dir: an encrypted SM2 key file")
+	c.Flags().StringVar(&files.key, "key", "", "encrypted SM2 key file to use instead of --dir")
 	c.Flags().StringVar(&files.certificate, "certificate", "", "the key's certificate (default: the original's)")
-	c.Flags().StringVar(&files.seal, "seal", "", "the electronic seal, in DER (default: the original's)")
+	c.Flags().StringVar(&files.seal, "seal", "", "the electronic seal, in DER format (default: the original's)")
 	c.Flags().StringVar(
 		&files.originalSigners,
 		"original-signers",
@@ -61,7 +61,7 @@ func newCopyCommand() *cobra.Command {
 			Now:    cli.Now(),
 		}
 		if order.Format != copies.OFD && order.Format != copies.PDF {
-			return errors.New("--out: want a name that ends in .ofd or .pdf")
+			return errors.New("--out must end in .ofd or .pdf")
 		}
 
 		if order.ExpiresAt, err = parseCopyExpiry(untilText, order.Now); err != nil {
@@ -103,13 +103,13 @@ func newCopyCommand() *cobra.Command {
 func warnOfGaps(c *cobra.Command, gaps copies.Gaps) {
 	if gaps.MissingGlyphCount > 0 {
 		cli.Stderr(c).Printf(
-			"warning: characters that no font has: %d; the copy shows a box with the code point for each. Add a font with --font\n",
+			"warning: characters not found in any font: %d; the copy shows each as a box with its code point. Add a font with --font\n",
 			gaps.MissingGlyphCount,
 		)
 	}
 
 	if len(gaps.OmissionCodes) > 0 {
-		cli.Stderr(c).Printf("warning: the copy says that parts of the licence's pages are not drawn: %s\n",
+		cli.Stderr(c).Printf("warning: parts of the licence's pages are not drawn, as the copy itself states: %s\n",
 			strings.Join(gaps.OmissionCodes, ", "))
 	}
 
@@ -135,7 +135,7 @@ func parseCopyExpiry(text string, now trust.Time) (trust.Time, error) {
 	}
 
 	if err != nil {
-		return 0, errors.New("--until: want 2026-01-31 or 2026-01-31 17:00:00")
+		return 0, errors.New("--until must have the form 2026-01-31 or 2026-01-31 17:00:00")
 	}
 
 	return trust.TimeOf(t), nil
@@ -173,7 +173,7 @@ func (f sealerFiles) load(c *cobra.Command) (sealer copies.Sealer, err error) {
 
 func (f sealerFiles) loadKey(c *cobra.Command) (sealer copies.Sealer, _ error) {
 	if f.dir != "" && f.key != "" {
-		return sealer, errors.New("want either --dir or --key")
+		return sealer, errors.New("specify either --dir or --key, not both")
 	}
 
 	if f.key == "" {

@@ -46,7 +46,7 @@ func addCredentialFlags(c *cobra.Command, otherFlags ...string) *credentialFlags
 		}
 
 		if selectorCount != 1 {
-			return fmt.Errorf("name one credential: by its file, its code or its 证照标识, or with one of --%s",
+			return fmt.Errorf("specify exactly one credential: by its file, its code or its identifier (证照标识), or with one of --%s",
 				strings.Join(flags, ", --"))
 		}
 
@@ -147,7 +147,7 @@ func (s *sender) resolveOwnCredential(ctx context.Context, f *credentialFlags) e
 	if !hasOneIssuer || v.Issuer.Province != s.authority.Province || v.Issuer.Authority != s.authority.Authority {
 		return trust.Refuse(
 			trust.UnknownAuthority,
-			"the file states no authority, and its seal does not show that it is yours; if it is, give its 证照标识 after verbatim:",
+			"the file does not state its authority, and its seal does not show that it is yours; if it is yours, specify its identifier (证照标识) with the prefix verbatim:",
 		)
 	}
 
@@ -182,7 +182,7 @@ func checkIssuedBy(owner *authority.Authority, cred *credential.Credential) erro
 		((cred.Province != "" && cred.Province != owner.Province) || cred.Authority != owner.Authority) {
 		return trust.Refuse(
 			trust.UnknownAuthority,
-			"the credential belongs to authority %s in %s, but you act for %s in %s; only the issuer may change a status",
+			"the credential belongs to authority %s in %s, but you are acting for %s in %s; only the issuer may change a status",
 			cred.Authority,
 			cred.Province,
 			owner.Authority,

@@ -51,7 +51,7 @@ func (s *sender) lookupRanges(ctx context.Context, targets []*target) (map[trust
 		}
 
 		if len(statuses) != len(chunk) {
-			return nil, fmt.Errorf("the node looked up %d of %d signed ranges", len(statuses), len(chunk))
+			return nil, fmt.Errorf("the node returned results for %d of %d signed ranges", len(statuses), len(chunk))
 		}
 
 		for i, digest := range chunk {
@@ -142,7 +142,7 @@ func addFileFlags(c *cobra.Command, isAdverse bool) *fileFlags {
 	f := new(fileFlags)
 	c.Flags().Func(
 		"digest",
-		"SM3 of a signed range of a file, as affirm printed it; repeat it for each range",
+		"SM3 digest of a signed range of the file, as printed by affirm; repeat the flag for each range",
 		func(text string) error {
 			// JSON output shows digests without the prefix. checkKnown catches a checksum of the
 			// whole file.
@@ -166,7 +166,7 @@ func addFileFlags(c *cobra.Command, isAdverse bool) *fileFlags {
 			&f.allowNeverAffirmed,
 			"never-affirmed",
 			false,
-			"accept a --digest about which the log has nothing, although it cannot be checked",
+			"accept a --digest that does not appear in the log, even though it cannot be checked",
 		)
 	}
 
@@ -185,7 +185,7 @@ func (f *fileFlags) checkKnown(ranges []statement.Range, notices i18n.Printer) e
 	for i, digest := range f.digests {
 		if !ranges[i].HasHistory() {
 			notices.Printf(
-				"warning: the log had nothing about %s; if that digest is wrong, the statement about it reaches no file\n",
+				"warning: %s did not appear in the log; if that digest is wrong, the statement about it does not affect any file\n",
 				digest.Short(),
 			)
 		}

@@ -28,16 +28,16 @@ func newImportCommand() *cobra.Command {
 	c := cli.Command(
 		"import FILE…",
 		cobra.MinimumNArgs(1),
-		"Import a spreadsheet of statuses, CRLs of the authority's CA, or the national list of ended seals",
+		"Import a spreadsheet of statuses, CRLs from the authority's CA, or the national list of invalidated seals",
 	)
-	c.Long = `A spreadsheet of statuses is CSV with identifier or handle, status, and optionally reason, sourceStatusCode, effective and successor.
-It cannot reinstate: valid is accepted only in the output of hutong issuer show --doubts, for a subject that is still in doubt.
-A CRL is DER, PEM or base64. Its CA must be one of the authority's anchors or must have certified one.
-A list of seals is a JSON array or CSV with sealCode, sealName, revocationTime and optionally invalidType. A seal without invalidType counts as lost.
-The command logs what the status log lacks, so it may be repeated after an interruption or with a longer list.`
+	c.Long = `A spreadsheet of statuses is a CSV file with the columns identifier (or handle) and status, and optionally reason, sourceStatusCode, effective and successor.
+It cannot reinstate credentials: the status valid is accepted only in the output of hutong issuer show --doubts, and only for a subject that is still in doubt.
+A CRL may be in DER, PEM or base64 format. Its CA must be one of the authority's anchors, or must have certified one of them.
+A list of seals is a JSON array or a CSV file with the fields sealCode, sealName, revocationTime and optionally invalidType. A seal without an invalidType is treated as lost.
+The command adds only what is missing from the status log, so you can safely run it again after an interruption or with a longer list.`
 	flags := new(importFlags)
 	c.Flags().BoolVar(&flags.assumeYes, "yes", false, "do not ask for confirmation")
-	c.Flags().StringVar(&flags.doubtsNode, "doubts-node", "", "the other province's node that listed the doubts")
+	c.Flags().StringVar(&flags.doubtsNode, "doubts-node", "", "address of the other province's node that listed the statuses in doubt")
 	c.Flags().StringVar(&flags.doubtsTokenFile, "doubts-token-file", "", "file with an access token for --doubts-node")
 	addOperatorFlag(c)
 	return withAuthority(c, func(s *sender, files []string) error {
@@ -50,7 +50,7 @@ The command logs what the status log lacks, so it may be repeated after an inter
 			case content.crl != nil:
 				crls[i] = content.crl
 			case len(files) > 1:
-				return fmt.Errorf("%s is not a CRL; import it by itself", file)
+				return fmt.Errorf("%s is not a CRL, so it must be imported on its own", file)
 			case content.statuses != nil:
 				importer := statusImport{sender: s, c: c, flags: flags}
 				return importer.run(content.statuses)
@@ -99,7 +99,7 @@ func (s *sender) importCRLs(c *cobra.Command, files []string, crls []*certs.CRL)
 
 			if result.New+result.Changed > 0 && omitsReason(crls[i]) {
 				w.Printf(
-					"It revokes certificates without a reason. If one is an authority's, its earlier licences may be indeterminate until it affirms them; see docs/operate/authorities.md.\n",
+					"The CRL revokes certificates without giving a reason. If one of them belongs to an authority, that authority's earlier licences may be indeterminate until it affirms them; see docs/operate/authorities.md.\n",
 				)
 			}
 		}
@@ -196,7 +196,7 @@ func readImportFile(file string) (content importContent, _ error) {
 	}
 
 	if !sheet.HasColumn(data, statusColumn) {
-		return content, fmt.Errorf("it is not CSV with a column status, and neither a CRL nor a list of seals: %w", err)
+		return content, fmt.Errorf("the file is not a CSV file with a status column, a CRL or a list of seals: %w", err)
 	}
 
 	content.statuses, err = readStatusSheet(data)
@@ -213,7 +213,7 @@ func readBounded(file string, limit int64) ([]byte, error) {
 
 	data, err := io.ReadAll(io.LimitReader(f, limit+1))
 	if err == nil && int64(len(data)) > limit {
-		return nil, trust.Refuse(trust.TooLarge, "%s has more than %d bytes", file, limit)
+		return nil, trust.Refuse(trust.TooLarge, "%s exceeds %d bytes", file, limit)
 	}
 
 	return data, err

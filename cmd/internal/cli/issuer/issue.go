@@ -46,7 +46,7 @@ func newIssueCommand() *cobra.Command {
 	var claimArgs []string
 	var claims authority.Claims
 	c := cli.Command("issue TYPE", cobra.ExactArgs(1), "Sign a credential and print it as the text of a QR code")
-	c.Long = `TYPE is the name of a credential type, such as 机动车驾驶证, or its code. A node is asked only for a name, an identifier or --register.`
+	c.Long = `TYPE is the name of a credential type, such as 机动车驾驶证, or its code. The command contacts a node only if TYPE is a name, the credential has an identifier, or you pass --register.`
 	dir := cli.DirFlag(c, "the authority's key directory")
 	address := cli.OptionalNodeFlag(c)
 	tokenFile := cli.TokenFlag(c, authorityTokenUsage)
@@ -54,16 +54,16 @@ func newIssueCommand() *cobra.Command {
 		&id,
 		"identifier",
 		"",
-		"the licence's 证照标识, if it has one, so that all its forms share one status (default: the claim 证照标识)",
+		"the licence's identifier (证照标识), if it has one, so that all its forms share one status (default: the claim 证照标识)",
 	)
 	c.Flags().BoolVar(
 		&register,
 		"register",
 		false,
-		"log the content, so that the credential stays valid after a theft of the key",
+		"register the content in the log, so that the credential stays valid if the key is stolen",
 	)
 	addOperatorFlag(c)
-	c.Flags().StringVar(&pngFile, "png", "", "also write the image to this new file")
+	c.Flags().StringVar(&pngFile, "png", "", "also write the QR code as an image to this new file")
 	c.Flags().IntVar(&days, "days", 365, "days of validity; 0 means no expiry")
 	c.Flags().DurationVar(
 		&presentationLifetime,
@@ -75,9 +75,9 @@ func newIssueCommand() *cobra.Command {
 		&handle,
 		"handle",
 		"",
-		"32 hexadecimal digits: the status handle of the credential that is presented (default: a new one)",
+		"status handle of the credential being presented, as 32 hexadecimal digits (default: a new handle)",
 	)
-	c.Flags().StringArrayVar(&claimArgs, "claim", nil, "NAME=VALUE that the code shows; may be repeated")
+	c.Flags().StringArrayVar(&claimArgs, "claim", nil, "a field that the code shows, as NAME=VALUE; may be repeated")
 	c.MarkFlagsMutuallyExclusive("handle", "identifier")
 	return cli.SetAction(c, func(args []string) (err error) {
 		if claims.Fields, err = parseClaims(claimArgs); err != nil {
@@ -106,7 +106,7 @@ func newIssueCommand() *cobra.Command {
 
 		claimedID, _ := credential.FieldValue(claims.Fields, fields.Identifier)
 		if id = cmp.Or(id, claimedID); claimedID != "" && identifier.Canonical(id) != identifier.Canonical(claimedID) {
-			return errors.New("--identifier differs from the claim 证照标识")
+			return errors.New("--identifier does not match the claim 证照标识")
 		}
 
 		s := &sender{dir: *dir, authority: issuingAuthority, keysUnlocked: true, notices: cli.Stderr(c)}
@@ -114,7 +114,7 @@ func newIssueCommand() *cobra.Command {
 		shouldSupersede := statement.Version(id) > 1 && *address != ""
 		if shouldDeriveHandle || shouldSupersede || register {
 			if s.node, s.token, err = dial(*address, *tokenFile); err != nil {
-				return fmt.Errorf("an identifier and --register need a node: %w", err)
+				return fmt.Errorf("using an identifier or --register requires a node: %w", err)
 			}
 
 			defer s.node.Close()
@@ -195,7 +195,7 @@ func resolveTypeCode(ctx context.Context, addresses, text string) (string, error
 	}
 
 	if addresses == "" {
-		return "", fmt.Errorf("give the type's code, or a node that knows its name: %w", cli.ErrNoNode)
+		return "", fmt.Errorf("specify the type by its code, or specify a node that can look up its name: %w", cli.ErrNoNode)
 	}
 
 	return cli.CallNode(addresses, func(n *client.Client) (string, error) { return cli.ResolveTypeCode(ctx, n, text) })
@@ -214,7 +214,7 @@ func (s *sender) fetchHandle(ctx context.Context, id string) (handle [qrcode.Han
 
 	if status.Handle == "" {
 		return handle, errors.New(
-			"the node returned no handle: it needs your province's authority token, a grant of the identifier's type as HT1, and no events from before that grant under a later subject key",
+			"the node returned no handle: this requires an authority token for your province, a grant for the identifier's type in the HT1 format, and that no events under a later subject key predate that grant",
 		)
 	}
 
@@ -244,9 +244,9 @@ func writePrivate(file string, data []byte) error {
 func setLifetime(claims *authority.Claims, days int, presentation time.Duration) error {
 	switch {
 	case days < 0 || days > 100*366:
-		return fmt.Errorf("--days %d, want 0 (no expiry) to %d", days, 100*366)
+		return fmt.Errorf("--days is %d, must be between 0 (no expiry) and %d", days, 100*366)
 	case presentation < 0 || presentation > qrcode.MaxPresentationLifetime:
-		return fmt.Errorf("--presentation %v, want at most %v", presentation, qrcode.MaxPresentationLifetime)
+		return fmt.Errorf("--presentation is %v, must be at most %v", presentation, qrcode.MaxPresentationLifetime)
 	case presentation > 0:
 		claims.IsPresentation = true
 		claims.ExpiresAt = claims.IssuedAt.Add(max(presentation, time.Second))
@@ -262,7 +262,7 @@ func parseClaims(pairs []string) ([]credential.Claim, error) {
 	for i, pair := range pairs {
 		name, value, ok := strings.Cut(pair, "=")
 		if !ok || name == "" || value == "" {
-			return nil, fmt.Errorf("--claim number %d is not NAME=VALUE", i+1)
+			return nil, fmt.Errorf("--claim number %d must have the form NAME=VALUE", i+1)
 		}
 
 		claims = append(claims, credential.Claim{Name: name, Value: value})
@@ -275,7 +275,7 @@ func parseClaims(pairs []string) ([]credential.Claim, error) {
 func parseHandle(s string) (handle [qrcode.HandleSize]byte, err error) {
 	raw, err := hex.DecodeString(s)
 	if err != nil || len(raw) != len(handle) {
-		return handle, errors.New("--handle: want 32 hexadecimal digits")
+		return handle, errors.New("--handle must be 32 hexadecimal digits")
 	}
 
 	copy(handle[:], raw)

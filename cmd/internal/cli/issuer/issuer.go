@@ -21,15 +21,15 @@ import (
 
 // Command returns `hutong issuer`.
 func Command() *cobra.Command {
-	return cli.Group("issuer", "For an issuing authority: credentials and their statuses", slices.Concat(
-		cli.Section("To keep the authority's keys:", newInitCommand(), newRotateCommand()),
+	return cli.Group("issuer", "For an issuing authority: manage credentials and their statuses", slices.Concat(
+		cli.Section("To manage the authority's keys:", newInitCommand(), newRotateCommand()),
 		cli.Section("To issue credentials:", newIssueCommand(), newAffirmCommand(), newCopyCommand()),
 		cli.Section("To change statuses:",
 			newStatusChangeCommand(
 				"revoke",
-				"Revoke a credential permanently (吊销), or give it another --status",
+				"Revoke a credential permanently (吊销), or set a different status with --status",
 				statuslog.StatusRevoked,
-				"revoked (吊销), rescinded (撤销), cancelled (注销), lapsed (失效), superseded (已变更) or, until a transfer is settled, transferred (转出)",
+				"the new status: revoked (吊销), rescinded (撤销), cancelled (注销), lapsed (失效), superseded (已变更) or, until a transfer is settled, transferred (转出)",
 			),
 			newStatusChangeCommand(
 				"suspend",
@@ -39,7 +39,7 @@ func Command() *cobra.Command {
 			),
 			newStatusChangeCommand(
 				"reinstate",
-				"Lift a suspension or state a new version valid; with --corrects, reverse a final status",
+				"Lift a suspension, declare a new version valid, or reverse a final status with --corrects",
 				statuslog.StatusValid,
 				"",
 			),
@@ -61,19 +61,19 @@ func newInitCommand() *cobra.Command {
 	c := cli.Command(
 		"init",
 		cobra.NoArgs,
-		"Create an authority's keys, its request to be listed, and a request for a certificate",
+		"Create an authority's keys, its request to be listed, and a certificate request",
 	)
-	c.Long = `With a profile or a token of the authority, a node supplies its code, name and province.
-In a directory that has the keys already, the command keeps them and only writes the request for a certificate again.`
-	dir := cli.DirFlag(c, "the authority's key directory; it may have other files")
+	c.Long = `If you have the authority's profile or token, the command gets the authority's code, name and province from a node.
+If the directory already contains the keys, the command keeps them and only rewrites the certificate request.`
+	dir := cli.DirFlag(c, "the authority's key directory; it may contain other files")
 	c.Flags().StringVar(&request.Authority, "authority", "", "unified social credit code of the authority")
 	c.Flags().StringVar(&request.Name, "name", "", "display name of the authority")
-	c.Flags().StringVar((*string)(&request.Province), "province", "", "code of its province, such as 310000")
+	c.Flags().StringVar((*string)(&request.Province), "province", "", "code of the authority's province, such as 310000")
 	c.Flags().StringVar(
 		&request.ID,
 		"id",
 		"",
-		"requested id in the province's trust list: a-z, 0-9, dot and hyphen (default: the code in lower case)",
+		"id to request in the province's trust list, using a-z, 0-9, dots and hyphens (default: the authority's code in lower case)",
 	)
 	address := cli.OptionalNodeFlag(c)
 	tokenFile := cli.TokenFlag(c, authorityTokenUsage)
@@ -100,7 +100,7 @@ In a directory that has the keys already, the command keeps them and only writes
 			w.Printf("Send %s to the operator of province %s.\n",
 				filepath.Join(*dir, authority.RequestFile), issuingAuthority.Province)
 			w.Printf(
-				"If the province's roots are those of licensed CAs, first send %s to such a CA, and enclose its certificate.\n",
+				"If the province's roots belong to licensed CAs, first send %s to one of those CAs, and enclose the certificate that it issues.\n",
 				filepath.Join(*dir, authority.CSRFile),
 			)
 		})
@@ -117,7 +117,7 @@ func completeRequest(ctx context.Context, request *authority.Request, addresses,
 	n, token, err := dial(addresses, tokenFile)
 	if errors.Is(err, cli.ErrNoNode) || errors.Is(err, cli.ErrNoToken) {
 		return errors.New(
-			"give --authority, --name and --province, or first run `hutong use` with the authority's profile",
+			"specify --authority, --name and --province, or first run `hutong use` with the authority's profile",
 		)
 	} else if err != nil {
 		return err
@@ -128,14 +128,14 @@ func completeRequest(ctx context.Context, request *authority.Request, addresses,
 	profile, err := n.Profile(ctx, token)
 	switch {
 	case err != nil:
-		return fmt.Errorf("without --authority, --name and --province, a node must name the authority: %w", err)
+		return fmt.Errorf("without --authority, --name and --province, the authority's details must come from a node: %w", err)
 	case flagConflicts(request.Authority, profile.Authority) || flagConflicts(request.Province, profile.Province):
 		return fmt.Errorf(
-			"the token belongs to authority %s in %s; for another, give --authority, --name and --province",
+			"the token belongs to authority %s in %s; for a different authority, specify --authority, --name and --province",
 			profile.Authority, profile.Province,
 		)
 	case request.Name == "" && profile.Name == "":
-		return errors.New("the trust list does not have the authority's name yet; give it with --name")
+		return errors.New("the authority's name is not in the trust list yet; specify it with --name")
 	}
 
 	request.Authority = profile.Authority
@@ -173,16 +173,16 @@ func reopenKeyDir(c *cobra.Command, dir string, request authority.Request) (*aut
 		flagConflicts(request.Province, existing.Province) ||
 		flagConflicts(request.Name, existing.Name) ||
 		flagConflicts(request.ID, existing.ID) {
-		return nil, fmt.Errorf("%s already has the keys of %s (%s) with the id %s; choose a new directory with --dir",
+		return nil, fmt.Errorf("%s already contains the keys of %s (%s) with the id %s; choose a new directory with --dir",
 			dir, existing.Name, existing.Authority, existing.ID)
 	}
 
-	cli.Stderr(c).Printf("the keys exist already, and stay as they are\n")
+	cli.Stderr(c).Printf("the keys already exist and are left unchanged\n")
 	return existing, nil
 }
 
 func newRotateCommand() *cobra.Command {
-	c := cli.Command("rotate", cobra.NoArgs, "Generate a new status key and a request that names it")
+	c := cli.Command("rotate", cobra.NoArgs, "Generate a new status key and a request to have it listed")
 	cli.ShowKeyFlags(c)
 	dir := cli.DirFlag(c, "the authority's key directory")
 	return cli.SetAction(c, func([]string) error {
@@ -207,7 +207,7 @@ func newRotateCommand() *cobra.Command {
 			w.Printf("status key %s, request digest\n  %s\n", updatedAuthority.StatusKey.ID().Short(), out.Request)
 			w.Printf("Send %s to the operator of province %s, who lists it with `hutong province anchor import`.\n",
 				filepath.Join(*dir, authority.RequestFile), updatedAuthority.Province)
-			w.Printf("Status changes are rejected until that trust list is published.\n")
+			w.Printf("Status changes will be rejected until that trust list is published.\n")
 		})
 	})
 }

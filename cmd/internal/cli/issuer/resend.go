@@ -24,12 +24,12 @@ func newResendCommand() *cobra.Command {
 	c := cli.Command(
 		"resend",
 		cobra.NoArgs,
-		"Send the batches that the key directory has and the status log lacks, as after a restore",
+		"Resend the key directory's batches that are missing from the status log, such as after a restore",
 	)
 	return withSender(c, func(s *sender, _ []string) error {
 		if s.dir == "" {
 			return errors.New(
-				"only a key directory keeps what was sent; name it with --dir, or submit the changes again",
+				"cannot resend without the key directory, which records what was sent; specify it with --dir, or submit the changes again",
 			)
 		}
 
@@ -60,9 +60,9 @@ func (s *sender) resendBatches(c *cobra.Command, lastLoggedBatch uint64) error {
 	out := resendOutput{Before: lastLoggedBatch, Last: profile.LastBatch}
 	return cli.Emit(c, out, func(w i18n.Printer) {
 		if out.Last > out.Before {
-			w.Printf("the log lacked the batches %d to %d, and has them now\n", out.Before+1, out.Last)
+			w.Printf("batches %d to %d were missing from the log and have been added\n", out.Before+1, out.Last)
 		} else {
-			w.Printf("the log has all batches, up to %d\n", out.Last)
+			w.Printf("the log contains all batches up to %d\n", out.Last)
 		}
 	})
 }

@@ -116,11 +116,11 @@ func (out *pushResult) emit(c *cobra.Command, event statuslog.Event) error {
 		}
 
 		if out.Resent > 0 {
-			w.Printf("batch %d had no receipt and was sent again first\n", out.Resent)
+			w.Printf("batch %d had no receipt, so it was resent first\n", out.Resent)
 		}
 
 		if out.ResentEvents {
-			w.Printf("an earlier request had no receipt and was sent again first; it counts once\n")
+			w.Printf("an earlier request had no receipt, so it was resent first; it counts only once\n")
 		}
 
 		out.printResult(w, event)
@@ -129,7 +129,7 @@ func (out *pushResult) emit(c *cobra.Command, event statuslog.Event) error {
 		}
 
 		if out.Published {
-			w.Printf("replicated: another province has it\n")
+			w.Printf("replicated: another province has the change\n")
 		}
 	})
 }
@@ -149,7 +149,7 @@ func (out *pushResult) printResult(w i18n.Printer, event statuslog.Event) {
 
 	switch {
 	case out.Unchanged:
-		w.Printf("affirmed before; nothing changes\n")
+		w.Printf("already affirmed; nothing was changed\n")
 	case !out.hasStatusOf(event):
 		w.Printf(
 			"recorded: batch %d is at position %d of the status log of %s\n",
@@ -179,7 +179,7 @@ func printExpiry(w i18n.Printer, expiresAt trust.Time) {
 	case expiresAt <= cli.Now()+maxClockWait:
 		// A date that is changed to the past is logged as the next second, so the file may still
 		// have been valid when its state was read.
-		w.Printf("the expiry date that the authority has stated has passed\n")
+		w.Printf("the expiry date stated by the authority has passed\n")
 	default:
 		w.Printf("expiry date: %s\n", expiresAt.Std().In(trust.ChinaZone).Format(time.DateOnly))
 	}
@@ -189,25 +189,25 @@ func printExpiry(w i18n.Printer, expiresAt trust.Time) {
 func printPrevailingState(w i18n.Printer, event statuslog.Event, state *api.AuthorityStatus) {
 	if state.Status == statuslog.StatusUnknown {
 		w.Printf(
-			"the file has never been affirmed, so its status is not known; `hutong issuer affirm` makes it valid\n",
+			"the file has never been affirmed, so its status is not known; run `hutong issuer affirm` to make it valid\n",
 		)
 		return
 	}
 
-	w.Printf("still %s since %s, by the event at %d/%d\n",
+	w.Printf("still %s since %s, because of the event at %d/%d\n",
 		w.Pick(state.StatusZH, state.Status.String()), state.Since, state.Position.Position, state.Position.Index)
 	switch {
 	case state.Status == statuslog.StatusExpired:
-		w.Printf("the expiry date that the authority has stated has passed\n")
+		w.Printf("the expiry date stated by the authority has passed\n")
 	case state.Status == statuslog.StatusSuperseded:
 		w.Printf("a newer credential has replaced this one, and keeps its own status\n")
 	case state.Status.IsFinal():
-		w.Printf("that status is final, and only a correction reverses it\n")
+		w.Printf("that status is final, and only a correction can reverse it\n")
 	case state.Licence != nil:
 		w.Printf("the file has the status of its licence\n")
 	case !event.Effective.IsZero() && event.Effective < state.Since:
 		w.Printf(
-			"the change takes effect before that status began, so it does not replace it; repeat it without --effective\n",
+			"the change is dated before that status began, so it does not replace the status; run the command again without --effective\n",
 		)
 	}
 }

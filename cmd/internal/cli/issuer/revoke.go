@@ -33,9 +33,9 @@ func newStatusChangeCommand(verb, short string, status statuslog.Status, statusU
 	}
 
 	c.SetFlagErrorFunc(explainLocalNumberFlag)
-	c.Flags().StringVar(&event.Reason, "reason", "", "the reason, without personal data")
+	c.Flags().StringVar(&event.Reason, "reason", "", "reason for the change; do not include personal data")
 	c.Flags().StringVar(&event.SourceStatusCode, "source-status-code", "",
-		"the status code of the authority's own system, verbatim")
+		"the status code exactly as it appears in the authority's own system")
 	cli.TimeFlag(c, &event.Effective, "effective", "effective time, such as 2026-11-22T08:00:00Z (default: now)")
 	waitReplicated := c.Flags().Bool(
 		"wait-replicated",
@@ -52,12 +52,12 @@ func newStatusChangeCommand(verb, short string, status statuslog.Status, statusU
 		parseEventRef,
 		"corrects",
 		"",
-		"POSITION or POSITION/INDEX of the event whose final status is reversed",
+		"POSITION or POSITION/INDEX of the event whose final status you want to reverse",
 	)
 
 	return withSender(c, func(s *sender, args []string) error {
 		if slices.ContainsFunc(args, cli.IsFolder) {
-			return errors.New("only `hutong issuer affirm` takes a folder; name each file whose status changes")
+			return errors.New("only `hutong issuer affirm` accepts a folder; specify each file whose status should change")
 		}
 
 		if len(args) > 1 && event.Status == statuslog.StatusValid { // revoke --status valid
@@ -249,7 +249,7 @@ func parseEventRef(s string) (*statuslog.EventRef, error) {
 	}
 
 	if err != nil {
-		return nil, errors.New("want POSITION or POSITION/INDEX from the receipt")
+		return nil, errors.New("expected POSITION or POSITION/INDEX, as shown in the receipt")
 	}
 
 	return &ref, nil

@@ -32,11 +32,11 @@ func newSealCommand() *cobra.Command {
 		"seal (lost | suspend | reinstate | end) (--file FILE | --esid ID)",
 		func(_ *cobra.Command, args []string) error {
 			if len(args) != 1 || sealActions[args[0]] == 0 {
-				return errors.New("name one action: lost, suspend, reinstate or end")
+				return errors.New("specify one action: lost, suspend, reinstate or end")
 			}
 
 			if event.Status = sealActions[args[0]]; event.Corrects != nil && event.Status != statuslog.StatusValid {
-				return errors.New("--corrects needs the action reinstate")
+				return errors.New("--corrects can be used only with reinstate")
 			}
 
 			return nil
@@ -44,13 +44,13 @@ func newSealCommand() *cobra.Command {
 		"Change the status of an electronic seal",
 	)
 
-	c.Long = `lost (挂失): earlier sealings then need a proof of their age. Set --effective to the last time at which the seal was known to be safe.
-Whoever has the seal's key can also sign without the seal. With --file, lost therefore also revokes the certificates that may use the seal.
-suspend (停用) lasts until reinstate. end (注销) takes a seal out of use in good order; earlier sealings stay valid.`
-	c.Flags().StringVar(&selector.id, "esid", "", "the seal's esID; with --file, it chooses among several seals")
-	c.Flags().StringVar(&selector.name, "name", "", "the seal's name; needed unless the esID is a seal code of 14 digits")
+	c.Long = `Use lost (挂失) to report a lost seal. Files that were sealed earlier then need proof of their age. Set --effective to the last time the seal was known to be safe.
+Anyone who has the seal's key can also sign without the seal. If you pass --file, lost therefore also revokes the certificates that may use the seal.
+Use suspend (停用) to disable a seal until you reinstate it. Use end (注销) to take a seal out of use in the normal way; files that were sealed earlier stay valid.`
+	c.Flags().StringVar(&selector.id, "esid", "", "the seal's esID; with --file, selects one of several seals")
+	c.Flags().StringVar(&selector.name, "name", "", "the seal's name; required unless the esID is a 14-digit seal code")
 	c.Flags().StringVar(&selector.file, "file", "", "a licence that bears the seal, or the seal's own file")
-	c.Flags().StringVar(&event.Reason, "reason", "", "the reason, without personal data")
+	c.Flags().StringVar(&event.Reason, "reason", "", "reason for the change; do not include personal data")
 	cli.TimeFlag(c, &event.Effective, "effective", "effective time, such as 2026-11-22T08:00:00Z (default: now)")
 	cli.ParsedFlag(
 		c,
@@ -92,7 +92,7 @@ suspend (停用) lasts until reinstate. end (注销) takes a seal out of use in 
 			return trust.Refuse(trust.Malformed, "%s", p.Fault)
 		case p.Status.IsFinal() && !event.Status.IsFinal():
 			return fmt.Errorf(
-				"the seal is %s, which is final; nothing was sent. If that was a mistake: hutong issuer seal reinstate --corrects",
+				"the seal is %s, which is final; nothing was sent. If that status was a mistake, use hutong issuer seal reinstate --corrects",
 				p.Status,
 			)
 		}
@@ -135,7 +135,7 @@ func withCertificateRevocations(c *cobra.Command, lossEvent statuslog.Event, sig
 	}
 
 	cli.Stderr(c).Printf(
-		"A revocation affects all that these certificates have signed. It counts only from their own authority; otherwise ask their CA.\n",
+		"Revoking these certificates affects everything they have signed. The revocation counts only if it comes from their own authority; otherwise ask their CA.\n",
 	)
 	return events, cli.Confirm(c, assumeYes, "Revoke them together with the seal?")
 }
@@ -146,7 +146,7 @@ type sealFlags struct{ id, name, file string }
 // resolve returns the selected seal. Without a file, only its subject is set.
 func (f *sealFlags) resolve(c *cobra.Command) (seal credential.Seal, err error) {
 	if f.file == "" && f.id == "" {
-		return seal, errors.New("name the seal with --file or --esid")
+		return seal, errors.New("specify the seal with --file or --esid")
 	}
 
 	if f.file == "" {
@@ -198,7 +198,7 @@ func sealsIn(text string) ([]credential.Seal, error) {
 	}
 
 	if cred.IsPrintout { // nobody could tell which seal is meant, and reporting a loss would not revoke the seal's certificates
-		return nil, errors.New("the code of a printout does not name its seal; give the licence's file")
+		return nil, errors.New("the code on a printout does not identify its seal; specify the licence's file")
 	}
 
 	var seals []credential.Seal

@@ -29,7 +29,7 @@ func (s *sender) importSeals(c *cobra.Command, rows []authority.EndedSeal, assum
 
 	if untypedCount > 0 {
 		cli.Stderr(c).Printf(
-			"%d seals have no invalidType. Their licences become indeterminate unless something proves their age.\n",
+			"%d seals have no invalidType. Their licences will become indeterminate unless there is proof of their age.\n",
 			untypedCount,
 		)
 		if err := cli.Confirm(c, assumeYes, "Import them as lost?"); err != nil {
@@ -47,7 +47,7 @@ func (s *sender) importSeals(c *cobra.Command, rows []authority.EndedSeal, assum
 	}
 
 	if len(out.BadRows) > 0 {
-		err = fmt.Errorf("%d rows were rejected; the rest was sent", len(out.BadRows))
+		err = fmt.Errorf("%d rows were rejected; the rest were sent", len(out.BadRows))
 	}
 
 	return errors.Join(err, out.emit(c))

@@ -110,7 +110,7 @@ func addOperatorFlag(c *cobra.Command) {
 	c.Flags().Bool(
 		"operator",
 		false,
-		"let the cluster sign although the trust list also has a status key of the authority",
+		"let the cluster sign even if the authority has its own status key in the trust list",
 	)
 }
 
@@ -143,8 +143,8 @@ func (s *sender) identifyAuthority(ctx context.Context) (err error) {
 	case dirAuthority.Province != profile.Province || dirAuthority.Authority != profile.Authority:
 		return trust.Refuse(
 			trust.UnknownAuthority,
-			"the key directory %s belongs to authority %s in %s, but the token to %s in %s; nothing was sent. "+
-				"Run `hutong use` with the right profile, or name the right key directory with --dir",
+			"the key directory %s belongs to authority %s in %s, but the token belongs to %s in %s; nothing was sent. "+
+				"Run `hutong use` with the right profile, or specify the right key directory with --dir",
 			s.dir,
 			dirAuthority.Authority,
 			dirAuthority.Province,
@@ -169,7 +169,7 @@ func (s *sender) identifyAuthority(ctx context.Context) (err error) {
 func (s *sender) chooseSigner(c *cobra.Command) error {
 	if s.dir == "" && !s.profile.Operated {
 		return fmt.Errorf(
-			"the cluster does not sign for authority %s; run the command in its key directory, or name that with --dir",
+			"the cluster does not sign for authority %s; run the command in its key directory, or specify that directory with --dir",
 			s.authority.Authority,
 		)
 	}
@@ -289,7 +289,7 @@ func (s *sender) storeReceipt(ctx context.Context, receipt *api.Receipt, signedB
 	}
 
 	if err != nil {
-		s.notices.Printf("batch %d was accepted, but there is no proof of that: %v\n", receipt.Number, err)
+		s.notices.Printf("batch %d was accepted, but there is no proof of its acceptance: %v\n", receipt.Number, err)
 	}
 }
 

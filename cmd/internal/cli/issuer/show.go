@@ -44,10 +44,10 @@ func newShowCommand() *cobra.Command {
 	c := cli.Command(
 		"show",
 		cobra.NoArgs,
-		"Show the authority, its key directory and its state at the node, or its statuses in doubt",
+		"Show the authority, its key directory and its state on the node, or list its statuses in doubt",
 	)
-	c.Long = `A status is in doubt after a trust list or a new epoch took back an event against it. Each row repeats that event. Keep the
-genuine rows, change the others to valid, and send the file. After a new epoch, also ask the nodes of other provinces.`
+	c.Long = `A status is in doubt when a trust list or a new epoch has voided an adverse event. Each row of --doubts repeats such an event. Keep the
+genuine rows, change the others to valid, and import the file. After a new epoch, also ask the nodes of other provinces.`
 	dir := keyDirFlag(c)
 	address := cli.OptionalNodeFlag(c)
 	tokenFile := cli.TokenFlag(c, "an access token for that node")
@@ -59,7 +59,7 @@ genuine rows, change the others to valid, and send the file. After a new epoch, 
 	disown := c.Flags().Bool(
 		"disown",
 		false,
-		"like --doubts, with valid in every row, if a thief wrote all these events",
+		"like --doubts, but with valid in every row; use it if an attacker wrote all these events",
 	)
 	return cli.SetAction(c, func([]string) (err error) {
 		s := &sender{dir: dir(), notices: cli.Stderr(c)}
@@ -132,18 +132,18 @@ func (out showOutput) print(w i18n.Printer) {
 		w.Printf("key directory %s: id %s, status key %s, last signed batch %d, request digest\n  %s\n",
 			k.Dir, k.ID, k.StatusKey, k.LastBatch, k.Request)
 		if k.Unsent || (out.Node != nil && out.Node.LastBatch < k.LastBatch) {
-			w.Printf("The log may lack changes of this directory; run `hutong issuer resend`.\n")
+			w.Printf("Changes made from this directory may be missing from the log; run `hutong issuer resend`.\n")
 		}
 	}
 
 	switch n := out.Node; {
 	case n == nil:
 	case n.Name == "":
-		w.Printf("The trust list does not have the authority yet; ask the province's operator.\n")
+		w.Printf("The authority is not in the trust list yet; ask the province's operator.\n")
 	case n.Operated:
-		w.Printf("The cluster may sign its statuses. Last batch in the log: %d.\n", n.LastBatch)
+		w.Printf("The cluster may sign the authority's statuses. Last batch in the log: %d.\n", n.LastBatch)
 	default:
-		w.Printf("It signs its statuses itself. Last batch in the log: %d.\n", n.LastBatch)
+		w.Printf("The authority signs its own statuses. Last batch in the log: %d.\n", n.LastBatch)
 	}
 
 	if out.Node != nil {
@@ -152,7 +152,7 @@ func (out showOutput) print(w i18n.Printer) {
 
 	if out.Waiting > 0 {
 		w.Printf(
-			"Proposals that wait for a second officer: %d. Those of a connector may hold back its heartbeats until they are approved in the console.\n",
+			"Proposals waiting for a second officer: %d. A connector's proposals may hold back its heartbeats until they are approved in the console.\n",
 			out.Waiting,
 		)
 	}

@@ -18,7 +18,7 @@ func newRetireCommand() *cobra.Command {
 		cobra.ExactArgs(1),
 		"Stop waiting for the heartbeats of a source that is no longer used",
 	)
-	c.Long = `Stop its connector first, because its next heartbeat brings the source back. Its licences keep the statuses that the log has.`
+	c.Long = `Stop the source's connector first, because its next heartbeat would reactivate the source. The source's licences keep the statuses that are in the log.`
 	assumeYes := c.Flags().Bool("yes", false, "do not ask for confirmation")
 	return withSender(c, func(s *sender, args []string) error {
 		if s.profileErr != nil {
@@ -30,7 +30,7 @@ func newRetireCommand() *cobra.Command {
 			return fmt.Errorf("the authority has no source %.40q; `hutong issuer show` lists its sources", name)
 		}
 
-		err := cli.Confirm(c, *assumeYes, "A licence that is revoked only in this source will count as valid. Retire it?")
+		err := cli.Confirm(c, *assumeYes, "A licence that is revoked only in this source will count as valid. Retire the source?")
 		if err != nil {
 			return err
 		}
@@ -69,7 +69,7 @@ func printSources(w i18n.Printer, profile *api.AuthorityProfile) {
 	switch {
 	case profile.Overdue && len(profile.Sources) > 1:
 		w.Printf(
-			"No licence of this authority is valid while a source is overdue; start its `hutong issuer sync`, or run `hutong issuer retire` if it is no longer used.\n",
+			"No licence of this authority is valid while a source is overdue; start `hutong issuer sync` for that source, or run `hutong issuer retire` if it is no longer used.\n",
 		)
 	case profile.Overdue:
 		w.Printf(

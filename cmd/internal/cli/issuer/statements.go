@@ -52,7 +52,7 @@ func (s *sender) expandStatements(ctx context.Context, statements ...statement.S
 	}
 
 	if impliedCount := len(events) - len(statements); impliedCount > 0 && statements[0].Kind != statuslog.KindIssuance {
-		s.notices.Printf("further events for lower versions and linked licences: %d\n", impliedCount)
+		s.notices.Printf("additional events for lower versions and linked licences: %d\n", impliedCount)
 	}
 
 	return events, err
@@ -140,7 +140,7 @@ func (s *sender) supersedeLowerVersions(ctx context.Context, issuance statement.
 
 	if issuance.StartsAt > cli.Now() {
 		s.notices.Printf(
-			"WARNING: this version starts later, so the lower ones stay in force; once it has started, run `hutong issuer reinstate` with its identifier\n",
+			"WARNING: this version takes effect later, so the lower versions stay in force; once it has taken effect, run `hutong issuer reinstate` with its identifier\n",
 		)
 	}
 
@@ -157,7 +157,7 @@ func (s *sender) supersedeLowerVersions(ctx context.Context, issuance statement.
 	out, err := s.pushOrPropose(ctx, events[1:], previews)
 	if out != nil && out.Proposal != nil {
 		s.notices.Printf(
-			"the lower versions keep their status, and one against them leaves this version in doubt, until a second officer approves proposal %s in the console\n",
+			"until a second officer approves proposal %s in the console, the lower versions keep their status, and an adverse status on them leaves this version in doubt\n",
 			out.Proposal.Short(),
 		)
 	} else if out != nil {

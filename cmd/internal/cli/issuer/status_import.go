@@ -77,7 +77,7 @@ func (im *statusImport) loadDoubts(ctx context.Context) (err error) {
 	node, token := im.node, im.token
 	if im.flags.doubtsNode != "" {
 		if im.flags.doubtsTokenFile == "" { // dial would send the authority's own token there
-			return errors.New("--doubts-node needs --doubts-token-file")
+			return errors.New("--doubts-node requires --doubts-token-file")
 		}
 
 		if node, token, err = dial(im.flags.doubtsNode, im.flags.doubtsTokenFile); err != nil {

@@ -127,7 +127,7 @@ func (r *statusRow) parseDates(record sheet.Row) (err error) {
 		effectiveAt, ok := enrol.ParseTime(text)
 		r.Event.Effective = trust.TimeOf(effectiveAt)
 		if !ok || r.Event.Effective < statuslog.MinEffectiveTime {
-			return errors.New("invalid effective time; write it like 2026-11-22 16:00, or leave it empty for now")
+			return errors.New("invalid effective time; use the form 2026-11-22 16:00, or leave it empty to use the current time")
 		}
 	}
 

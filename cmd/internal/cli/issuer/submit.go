@@ -19,7 +19,7 @@ import (
 func (s *sender) warnUnlessSealMaker() {
 	if s.profileErr == nil && !s.profile.SealMaker {
 		s.notices.Printf(
-			"warning: this authority has no anchor with the role sealMaker, so its word reaches only the seals that it has used itself\n",
+			"warning: this authority has no anchor with the role sealMaker, so its statements apply only to the seals that it has used itself\n",
 		)
 	}
 }

@@ -93,11 +93,11 @@ func targetsInFolder(folder string, notices i18n.Printer) (targets []*target) {
 	// With the separator, the folder may be a link. visit returns no error.
 	_ = filepath.WalkDir(folder+string(filepath.Separator), visit)
 	if skippedCount > 0 {
-		notices.Printf("skipped in %s, because they are neither PDF nor OFD files: %d\n", folder, skippedCount)
+		notices.Printf("files skipped in %s because they are neither PDF nor OFD: %d\n", folder, skippedCount)
 	}
 
 	if len(targets) == 0 {
-		return []*target{{argument: folder, err: errors.New("the folder has no PDF or OFD file")}}
+		return []*target{{argument: folder, err: errors.New("the folder contains no PDF or OFD files")}}
 	}
 
 	return targets
@@ -228,7 +228,7 @@ type failedOutput struct {
 	Unconfirmed bool   `json:"unconfirmed,omitzero"` // the change may be in the log
 }
 
-var errUnconfirmed = errors.New("NOT CONFIRMED: the change may or may not be in the log; repeat it")
+var errUnconfirmed = errors.New("NOT CONFIRMED: the change may or may not be in the log; submit it again")
 
 // printResult prints the result of a target. number is the target's position, starting at 1.
 func (j *job) printResult(t *target, number int) error {
@@ -270,9 +270,9 @@ func (j *job) printResult(t *target, number int) error {
 
 func (j *job) printSummary(notStartedCount int) {
 	w := cli.Stderr(j.c)
-	w.Printf("done: %d; waiting for a second officer: %d; recorded with another result: %d; failed: %d\n",
+	w.Printf("done: %d; waiting for a second officer: %d; recorded with a different result: %d; failed: %d\n",
 		j.doneCount, j.proposedCount, j.ineffectiveCount, j.failedCount)
 	if j.unconfirmedCount+notStartedCount > 0 {
-		w.Printf("not confirmed: %d; not begun: %d\n", j.unconfirmedCount, notStartedCount)
+		w.Printf("not confirmed: %d; not started: %d\n", j.unconfirmedCount, notStartedCount)
 	}
 }

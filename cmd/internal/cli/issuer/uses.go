@@ -16,12 +16,12 @@ import (
 func newUsesCommand() *cobra.Command {
 	var request api.UsesRequest
 	c := cli.Command("uses (FILE | CODE | IDENTIFIER)", nil,
-		"Show the issuer or holder where and when a credential was verified; ask a node of its province")
+		"Show where and when a credential was verified (for its issuer or holder; use a node of its home province)")
 	credFlags := addCredentialFlags(c)
 	cli.TimeFlag(c, &request.From, "from", "earliest time, such as 2026-11-22T08:00:00Z (default: the oldest record)")
 	cli.TimeFlag(c, &request.Until, "until", "latest time (default: now)")
-	c.Flags().Uint64Var(&request.Limit, "limit", 100, "maximum number of records, newest first: 1 to 1024")
-	c.Flags().StringVar(&request.Before, "before", "", "continue from the cursor that an earlier call printed")
+	c.Flags().Uint64Var(&request.Limit, "limit", 100, "maximum number of records to show, newest first (1 to 1024)")
+	c.Flags().StringVar(&request.Before, "before", "", "continue from the cursor that an earlier run printed")
 	return cli.WithNode(c, "the access token", func(n *client.Client, token string, args []string) (err error) {
 		if err := credFlags.parseArgument(c, args); err != nil {
 			return err
@@ -49,7 +49,7 @@ var gapCauses = map[string]string{
 	"misdated":      "they were dated in the future",
 	"evicted":       "they were removed for lack of space",
 	"lost":          "a node or the database lost them",
-	"unavailable":   "no responding store has them",
+	"unavailable":   "none of the stores that responded has them",
 }
 
 func printUsageRecords(w i18n.Printer, uses api.Uses) {
@@ -85,7 +85,7 @@ func printUsageRecords(w i18n.Printer, uses api.Uses) {
 
 	table.Print(w)
 	if len(uses.Uses)+len(uses.Gaps) == 0 {
-		w.Printf("no uses since %s\n", uses.Since)
+		w.Printf("no usage records since %s\n", uses.Since)
 	}
 
 	for _, g := range uses.Gaps {
@@ -103,6 +103,6 @@ func printUsageRecords(w i18n.Printer, uses api.Uses) {
 	}
 
 	if uses.Next != "" {
-		w.Printf("there may be more: --before %s\n", uses.Next)
+		w.Printf("there may be more records; continue with --before %s\n", uses.Next)
 	}
 }
