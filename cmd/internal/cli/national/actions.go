@@ -35,7 +35,7 @@ func dispatch(c *cobra.Command, args []string, actions ...action) error {
 }
 
 func invalidArgumentsError(c *cobra.Command) error {
-	return fmt.Errorf("these arguments do not fit; type `%s %s`", c.Parent().CommandPath(), c.Use)
+	return fmt.Errorf("invalid arguments; usage: `%s %s`", c.Parent().CommandPath(), c.Use)
 }
 
 // validateAndRun runs the action, unless the number of arguments is wrong or a flag belongs to a
@@ -47,7 +47,7 @@ func (a action) validateAndRun(c *cobra.Command, args []string) (err error) {
 
 	c.LocalFlags().VisitAll(func(f *pflag.Flag) {
 		if f.Changed && !slices.Contains(strings.Split(commonFlags+","+a.allowedFlags, ","), f.Name) {
-			err = fmt.Errorf("--%s has no effect here; leave it out, or see `%s --help`", f.Name, c.CommandPath())
+			err = fmt.Errorf("--%s has no effect here; omit it, or see `%s --help`", f.Name, c.CommandPath())
 		}
 	})
 	if err != nil {

@@ -33,7 +33,7 @@ type admitOutput struct {
 func newAdmitCommand() *cobra.Command {
 	var terms coordinator.AdmissionTerms
 	c := cli.Command("admit REQUEST.json", cobra.ExactArgs(1),
-		"Add a province to the draft or replace its keys; with a root of your own, also issue its CA certificate")
+		"Add a province to the draft or replace its keys; if you run your own root, also issue its CA certificate")
 	c.Flags().StringArrayVar(
 		&terms.Types,
 		"type",
@@ -49,19 +49,19 @@ func newAdmitCommand() *cobra.Command {
 	allowRSA := c.Flags().Bool(
 		"rsa",
 		false,
-		"let its sealed PDFs and time stamps use RSA of 2048 bits or more with SHA-2; --rsa=false ends that",
+		"allow RSA (2048 bits or more, with SHA-2) in the province's sealed PDFs and timestamps; --rsa=false disallows it",
 	)
 	c.Flags().BoolVar(
 		&terms.ReplaceAllKeys,
 		"replace-keys",
 		false,
-		"allow replacing all list keys or all head keys, after theft or loss; receipts of the replaced head keys can no longer be confirmed",
+		"allow replacing all list keys or all head keys, after theft or loss; receipts signed with the replaced head keys can no longer be confirmed",
 	)
 	c.Flags().StringArrayVar(
 		&terms.StolenKeyPrefixes,
 		"stolen",
 		nil,
-		"id of a replaced or retired head key that may be stolen; its receipts can no longer be confirmed; may be repeated",
+		"id of a replaced or retired head key that may have been stolen; its receipts can no longer be confirmed; may be repeated",
 	)
 	ws := addWorkspaceFlags(c)
 	admit := func(coord *coordinator.Coordinator, protector keyfile.Protector, request []byte) (err error) {
@@ -144,7 +144,7 @@ func (w *workspace) logToContinue(
 
 func epochRequiredError(provinceCode trust.Province, cause error) error {
 	return fmt.Errorf(
-		"a new key directory needs a new epoch, or revoked credentials become valid; first run `hutong national new-epoch %s`, which must settle this: %w",
+		"a new key directory requires a new epoch, or revoked credentials would become valid again; first run `hutong national new-epoch %s`, which must resolve this problem: %w",
 		provinceCode,
 		cause,
 	)
@@ -169,7 +169,7 @@ func printAdmitted(w i18n.Printer, out admitOutput) {
 		cli.PrintHangingIndent(
 			w,
 			0,
-			"Head key %s is retired, and its receipts can still be confirmed. If it may be stolen, repeat this command with --stolen and that id.",
+			"Head key %s is retired, and its receipts can still be confirmed. If the key may have been stolen, run this command again with --stolen and the key's id.",
 			id.Short(),
 		)
 	}
@@ -179,10 +179,10 @@ func printAdmitted(w i18n.Printer, out admitOutput) {
 		cli.PrintHangingIndent(
 			w,
 			0,
-			"The request comes from a new key directory, whose cluster needs this epoch to get its revocations back. The old nodes must have stopped; if they stop only now, run `hutong national new-epoch %s` before anyone signs. Signers must name a node of another province with --node.",
+			"The request comes from a new key directory, whose cluster needs this epoch to recover its revocations. The old nodes must already be stopped; if they are only being stopped now, run `hutong national new-epoch %s` before anyone signs. Signers must specify a node of another province with --node.",
 			out.Province,
 		)
 	}
 
-	w.Printf("Have the province read out its request's digest before anyone signs.\n")
+	w.Printf("Before anyone signs, ask the province to read out the digest of its request.\n")
 }

@@ -27,16 +27,16 @@ func addCentreFlags(c *cobra.Command) *centreOptions {
 		&opts.dir,
 		"centre",
 		"",
-		"also found and admit the centre (100000), which lists the ministries, in this key directory",
+		"also create the centre (100000), which lists the ministries, in this key directory, and admit it",
 	)
-	c.Flags().IntVar(&opts.nodeCount, "centre-nodes", 3, "number of the centre's nodes")
+	c.Flags().IntVar(&opts.nodeCount, "centre-nodes", 3, "number of nodes in the centre's cluster")
 	c.Flags().StringSliceVar(
 		&opts.hosts,
 		"centre-host",
 		[]string{"127.0.0.1"},
-		"as --host of hutong province init, for the centre",
+		"hosts of the centre's nodes; see --host in hutong province init",
 	)
-	c.Flags().IntVar(&opts.basePort, "centre-base-port", 7100, "as --base-port of hutong province init, for the centre")
+	c.Flags().IntVar(&opts.basePort, "centre-base-port", 7100, "base port of the centre's nodes; see --base-port in hutong province init")
 	return opts
 }
 

@@ -49,13 +49,13 @@ func printChanges(w i18n.Printer, changes api.CountryChanges, isSingleMember boo
 
 		cli.PrintHangingIndent(w, 2, "%s", displayText(w, warning.Text))
 		if warning.More > 0 {
-			w.Printf("  further warnings of this kind: %d\n", warning.More)
+			w.Printf("  additional warnings of this kind: %d\n", warning.More)
 		}
 
 		if b := warning.Before; b != nil {
-			w.Printf("  came with trust list %d; the head before it is %.32s\n", warning.List, b.Digest)
+			w.Printf("  introduced by trust list %d; the head before it is %.32s\n", warning.List, b.Digest)
 		} else if warning.List > 0 {
-			w.Printf("  came with trust list %d\n", warning.List)
+			w.Printf("  introduced by trust list %d\n", warning.List)
 		}
 	}
 
@@ -77,14 +77,14 @@ func printChanges(w i18n.Printer, changes api.CountryChanges, isSingleMember boo
 	}
 
 	if !isSingleMember && len(changes.History) > 0 {
-		w.Printf("\nAdd a member's code to see its whole history, with the changes.\n")
+		w.Printf("\nSpecify a member's code to see its whole history, including the changes.\n")
 	}
 }
 
 // printEntry prints the changes of one trust list, and counts the details.
 func printEntry(w i18n.Printer, entry api.HistoryEntry) {
 	if len(entry.Rows) == 0 {
-		cli.PrintHangingIndent(w, 2, "nothing changes but the dates of the list")
+		cli.PrintHangingIndent(w, 2, "only the dates of the list change")
 	}
 
 	detailCount := 0
@@ -96,7 +96,7 @@ func printEntry(w i18n.Printer, entry api.HistoryEntry) {
 	}
 
 	if detailCount > 0 {
-		cli.PrintHangingIndent(w, 2, "digests, keys, peers and other details, which -o json shows: %d", detailCount)
+		cli.PrintHangingIndent(w, 2, "digests, keys, peers and other details (shown with -o json): %d", detailCount)
 	}
 
 	if o := entry.Omitted; o != (api.OmittedChanges{}) {
@@ -135,6 +135,6 @@ func printChangeRow(w i18n.Printer, row api.ChangeRow) {
 	}
 
 	if row.MoreTypes > 0 {
-		cli.PrintHangingIndent(w, 4, "further types: %d", row.MoreTypes)
+		cli.PrintHangingIndent(w, 4, "additional types: %d", row.MoreTypes)
 	}
 }

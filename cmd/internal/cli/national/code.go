@@ -31,8 +31,8 @@ func newSetCodeAction(ws *workspace) action {
 	}
 
 	flags.app = c.Flags().String("app", "", "the official app or site that clerks are told to use")
-	flags.allowShared = c.Flags().Bool("shared", false, "grant the start although another member has it, or a part of it")
-	remove := c.Flags().Bool("remove", false, "end the province's grant of the start, or remove the ministry's code")
+	flags.allowShared = c.Flags().Bool("shared", false, "grant the prefix even if another member already has all or part of it")
+	remove := c.Flags().Bool("remove", false, "withdraw the province's grant of the prefix, or remove the ministry's code")
 	return action{
 		"code",
 		0,
@@ -85,7 +85,7 @@ func (f codeFlags) grantPrefix(coord *coordinator.Coordinator, args []string) er
 
 	if *f.allowShared && grant.Start == "" {
 		return errors.New(
-			"--shared is about a start, and --no-start says that there is none; leave out --shared, because codes without a start are always shared",
+			"--shared cannot be used with --no-start; omit --shared, because codes without a prefix are always shared",
 		)
 	}
 
@@ -153,7 +153,7 @@ func (f codeFlags) removeOutsideCode(coord *coordinator.Coordinator, args []stri
 	return cli.Emitf(
 		c,
 		map[string]string{"removed": args[0]},
-		"the code %s is removed from the draft; sign and publish it\n",
+		"removed the code %s from the draft; sign and publish the draft\n",
 		args[0],
 	)
 }

@@ -45,14 +45,14 @@ const minHeadPrefix = 16
 
 func newCompromisedCommand() *cobra.Command {
 	c := cli.Command("compromised CODE [--head DIGEST]", cobra.ExactArgs(1),
-		"After a theft of a province's keys: show its history, and pin the last trust list and head that count")
-	c.Long = `Shows the province's history at a node of another province. With --head, it pins the last head that counts: in the
-coordinator's draft or, with --key or in a signer's directory, in a list of its own that it signs at once.`
+		"Show the history of a province whose keys were stolen, and pin its last genuine trust list and head")
+	c.Long = `Shows the province's history as seen by a node of another province. With --head, pins the last genuine head in the coordinator's
+draft. With --key, or in a signer's directory, the command instead pins the head in a separate list and signs that list immediately.`
 	ls := addEmergencyFlags(c)
 	headPrefix := c.Flags().String(
 		"head",
 		"",
-		"digest of the last head that counts, or a prefix of at least 16 digits (default: only show the history)",
+		"digest of the last genuine head, or a prefix of at least 16 digits (default: only show the history)",
 	)
 	reason := c.Flags().String("reason", "密钥失窃", "the reason, as free text")
 	return cli.SetAction(c, func(args []string) error {
@@ -78,7 +78,7 @@ coordinator's draft or, with --key or in a signer's directory, in a list of its 
 			})
 			if i < 0 || len(*headPrefix) < minHeadPrefix {
 				return fmt.Errorf(
-					"--head %.70q: want at least %d digits of the digest in a line of the history that starts with head",
+					"invalid --head %.70q: expected at least %d digits of a digest from one of the history's head lines",
 					*headPrefix,
 					minHeadPrefix,
 				)
@@ -133,7 +133,7 @@ func markCompromised(c *cobra.Command, coord *coordinator.Coordinator, pinnedHea
 	return cli.Emitf(
 		c,
 		compromisedOutput{entry.Code, entry.Status, entry.Compromised},
-		"%s is compromised in the draft: nothing counts after head %d, with trust list %d and %d leaves; sign and publish it\n",
+		"%s is marked as compromised in the draft: nothing counts after head %d, with trust list %d and %d leaves; sign and publish the draft\n",
 		entry.Code,
 		pinnedHead.Sequence,
 		pinnedHead.TrustList.Number,
@@ -221,7 +221,7 @@ func showHistory(c *cobra.Command, types national.Catalogue, node string, heads 
 		}
 
 		w.Printf(
-			"Choose the last head that the province confirms as its own, and repeat the command with --head DIGEST.\n",
+			"Choose the last head that the province confirms as its own, and run the command again with --head DIGEST.\n",
 		)
 	})
 }

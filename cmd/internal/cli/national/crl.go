@@ -55,22 +55,22 @@ func newRootCRLAction(ws *workspace) action {
 		}
 
 		return cli.Emit(c, out, func(w i18n.Printer) {
-			w.Printf("CRL of %s, made %s, with %d entries\n", out.Issuer, out.ThisUpdate, out.Entries)
-			w.Printf("in the draft: %d new, %d made worse, %d holds lifted, %d kept against this CRL\n",
+			w.Printf("CRL of %s, issued %s, with %d entries\n", out.Issuer, out.ThisUpdate, out.Entries)
+			w.Printf("in the draft: %d new, %d made more severe, %d holds lifted, %d kept despite this CRL\n",
 				out.New, out.Changed, out.Lifted, out.Kept)
 			out.print(w)
 			if out.NextUpdate <= now {
 				w.Printf(
-					"Its next update was due %s. Its revocations count, but the root may have made more: get the newest CRL.\n",
+					"The CRL's next update was due %s. Its revocations count, but the root may have revoked more certificates since; get the newest CRL.\n",
 					out.NextUpdate,
 				)
 			}
 
 			if crl.HasFreshestCRL {
-				w.Printf("It names a delta CRL, which may have further revocations: import that too.\n")
+				w.Printf("The CRL refers to a delta CRL, which may contain additional revocations; import that too.\n")
 			}
 
-			w.Printf("Sign the list and publish it to put this into force.\n")
+			w.Printf("Sign and publish the list to put this change into force.\n")
 		})
 	})}
 }

@@ -17,22 +17,22 @@ func newDiscardCommand() *cobra.Command {
 	c := cli.Command(
 		"discard [--draft [CODE]]",
 		cobra.MaximumNArgs(1),
-		"Drop the list that is being signed, or revert changes to the draft",
+		"Discard the list that is being signed, or revert changes to the draft",
 	)
 	ws := addWorkspaceFlags(c)
 	neverPublished := c.Flags().Bool(
 		"never-published",
 		false,
-		"also drop a fully signed list; no node may ever have received it",
+		"discard the list even if it is fully signed; use this only if no node has ever received it",
 	)
-	revert := c.Flags().Bool("draft", false, "reset one entry of the draft, or all, to the last published list")
+	revert := c.Flags().Bool("draft", false, "reset one entry of the draft, or the whole draft, to the last published list")
 	c.MarkFlagsMutuallyExclusive("draft", "never-published")
 	return cli.SetAction(c, func(args []string) error {
 		switch {
 		case *revert:
 			return ws.editDraft(func(f *coordinator.Coordinator) error { return revertDraft(c, f, args) })
 		case len(args) > 0:
-			return fmt.Errorf("discard: %s requires --draft; a list that is being signed is dropped whole", "CODE")
+			return fmt.Errorf("discard: %s requires --draft; a list that is being signed can only be discarded as a whole", "CODE")
 		}
 
 		return ws.withCoordinator(func(coord *coordinator.Coordinator) error {
@@ -47,11 +47,11 @@ func newDiscardCommand() *cobra.Command {
 				cli.PrintHangingIndent(
 					cli.Stderr(c),
 					0,
-					"WARNING: if a signer has sent this list to a node, it still waits there and can take effect. Tell all signers not to sign it.",
+					"WARNING: if a signer has sent this list to a node, it is still waiting there and can take effect. Tell all signers not to sign it.",
 				)
 			}
 
-			return cli.Emitf(c, struct{}{}, "%s\n", phrase.New("dropped; the draft is unchanged"))
+			return cli.Emitf(c, struct{}{}, "%s\n", phrase.New("list discarded; the draft is unchanged"))
 		})
 	})
 }
@@ -66,7 +66,7 @@ func revertDraft(c *cobra.Command, coord *coordinator.Coordinator, args []string
 	}
 
 	if len(args) == 0 {
-		return report(phrase.New("every change in the draft is reverted"), coord.DiscardDraft(cli.Now()))
+		return report(phrase.New("reverted all changes to the draft"), coord.DiscardDraft(cli.Now()))
 	}
 
 	province, err := trust.ParseProvince(args[0])

@@ -34,14 +34,14 @@ func newNewEpochCommand() *cobra.Command {
 	var excludedProvinces []string
 	var targetLog national.LogState
 	c := cli.Command("new-epoch CODE [--size N --root DIGEST]", cobra.ExactArgs(1),
-		"Start a new epoch of a province from an agreed status log, after equivocation or a stolen head key")
+		"Start a new epoch for a province from an agreed status log, after equivocation or the theft of a head key")
 	ws := addWorkspaceFlags(c)
-	c.Flag("node").Usage = "address of a node; repeat it for every other province (default: the first node of each). Without --size, all must have the same log"
+	c.Flag("node").Usage = "address of a node; repeat it for each of the other provinces (default: the first node of each). Without --size, all must have the same log"
 	c.Flags().StringSliceVar(
 		&excludedProvinces,
 		"without",
 		nil,
-		"comma-separated provinces that cannot be asked; revocations that only they have are truncated",
+		"comma-separated provinces that cannot be reached; revocations that only they have are dropped from the log",
 	)
 	c.Flags().Uint64Var(&targetLog.Size, "size", 0, "number of leaves in the agreed log")
 	c.Flags().StringVar(&root, "root", "", "root hash of the agreed log")
@@ -83,7 +83,7 @@ func newNewEpochCommand() *cobra.Command {
 		return cli.Emit(c, out, func(w i18n.Printer) {
 			out.printStart(w)
 			for _, h := range out.Differing {
-				w.Printf("%s has another log, with %d leaves. It will truncate the leaves that the agreed log lacks.\n",
+				w.Printf("%s has a different log, with %d leaves. It will truncate the leaves that are not in the agreed log.\n",
 					h.Node, h.Log.Size)
 			}
 
@@ -94,7 +94,7 @@ func newNewEpochCommand() *cobra.Command {
 			}
 
 			w.Printf(
-				"Sign and publish it. `hutong doctor` then tells the province whether to restore before it publishes.\n",
+				"Sign and publish the draft. `hutong doctor` then tells the province whether to restore before it publishes.\n",
 			)
 		})
 	}
@@ -143,7 +143,7 @@ func fetchNodeLogs(
 	for _, node := range nodes {
 		state, err := cli.FetchNodeState(ctx, node)
 		if err != nil {
-			return nil, fmt.Errorf("%w; name another node with --node, or leave its province out with --without", err)
+			return nil, fmt.Errorf("%w; specify another node with --node, or exclude its province with --without", err)
 		}
 
 		coveredProvinces = append(coveredProvinces, string(state.Province))
@@ -174,7 +174,7 @@ func fetchNodeLogs(
 		return nil, trust.Refuse(
 			trust.Incomplete,
 			"no node of %s was asked. Revocations that only they have would be truncated from the log of %s; "+
-				"add a --node of each, or accept that with --without",
+				"add a --node for each province, or accept the loss with --without",
 			strings.Join(missingProvinces, ", "),
 			province,
 		)

@@ -191,7 +191,7 @@ func (s listSource) chainUpTo(newestList *national.Document) coordinator.ListLoo
 // warnIfBehind prints a warning if syncFromNode has failed.
 func (w *workspace) warnIfBehind() {
 	if w.nodeErr != nil {
-		cli.PrintHangingIndent(cli.Stderr(w.c), 0, "WARNING: this directory may lack a newer list, because %s failed: %s",
+		cli.PrintHangingIndent(cli.Stderr(w.c), 0, "WARNING: this directory may be missing a newer list, because %s failed: %s",
 			w.firstNode(), phrase.Message(cli.ErrorMessage(w.nodeErr)))
 	}
 }

@@ -25,12 +25,12 @@ func newSetFormatAction(ws *workspace) action {
 		&leaveBehind,
 		"leave-behind",
 		nil,
-		"province that cannot read the version yet and is indeterminate until it can; may be repeated",
+		"province that cannot read the version yet, and will be indeterminate until it can; may be repeated",
 	)
 	return action{"format", 1, 1, "leave-behind", ws.editFunc(func(coord *coordinator.Coordinator, args []string) error {
 		version, err := strconv.Atoi(args[0])
 		if err != nil {
-			return fmt.Errorf("format: %.20q is not a version", args[0])
+			return fmt.Errorf("format: invalid version %.20q", args[0])
 		}
 
 		if err := ws.checkHasNode(); err != nil {
@@ -54,7 +54,7 @@ func newSetFormatAction(ws *workspace) action {
 		}
 
 		return cli.Emitf(c, formatOutput{version, append([]trust.Province{}, laggingProvinces...)},
-			"format version %d is in the draft; sign and publish it\n", version)
+			"format version %d is in the draft; sign and publish the draft\n", version)
 	})}
 }
 
@@ -82,7 +82,7 @@ func provincesBehindFormat(state *api.FederationState, version uint64, leaveBehi
 	if len(blockers) > 0 {
 		return nil, trust.Refuse(
 			trust.NotReady,
-			"not all nodes and mirrors read format version %d: %v; upgrade them first, or name them with --leave-behind",
+			"not all nodes and mirrors can read format version %d: %v; upgrade them first, or specify their provinces with --leave-behind",
 			version,
 			blockers,
 		)

@@ -39,9 +39,9 @@ func addListSignerFlags(c *cobra.Command) *listSigner {
 		&ls.assumeDiscarded,
 		"discarded",
 		false,
-		"the coordinator has discarded the list that this key last signed as a file",
+		"confirm that the coordinator has discarded the list that this key last signed as a file",
 	)
-	c.Flags().BoolVar(&ls.allowRival, "rival", false, "start this list although it voids another one that waits")
+	c.Flags().BoolVar(&ls.allowRival, "rival", false, "start this list even though it voids another list that is waiting for signatures")
 	return ls
 }
 
@@ -52,7 +52,7 @@ func addEmergencyFlags(c *cobra.Command) *listSigner {
 		&ls.afterDigest,
 		"after",
 		"",
-		"also sign the waiting list whose digest starts like this, and build on it",
+		"also sign the waiting list whose digest starts with this prefix, and build on that list",
 	)
 	c.MarkFlagsMutuallyExclusive("after", "rival")
 	return ls
@@ -112,7 +112,7 @@ func (ls *listSigner) signWaiting(prefix string) error {
 		doc, err := session.ChooseList(prefix)
 		if errors.Is(err, signer.ErrNoListWaiting) {
 			return fmt.Errorf(
-				"%w, and list %d is in force; name the same node as the first signer; if that node is lost, whoever has signed must sign again at this one",
+				"%w, and list %d is in force; use the same node as the first signer; if that node is lost, everyone who has signed must sign again at this node",
 				err,
 				session.ListInForce.Sequence,
 			)
@@ -140,7 +140,7 @@ func (ls *listSigner) signNewList(session *signer.Session, doc *national.Documen
 		ls.printWaitingLists(rivals)
 		return trust.Refuse(
 			trust.Contradiction,
-			"this list would void another one that waits; complete that first, with --digest and no FILE, or add --rival",
+			"this list would void another list that is waiting for signatures; complete that list first (pass --digest and no FILE), or add --rival",
 		)
 	}
 
@@ -175,7 +175,7 @@ func (ls *listSigner) signEmergency(session *signer.Session, change coordinator.
 	case err != nil:
 		return err
 	case doc == nil && base == session.ListInForce:
-		return fmt.Errorf("national list %d has this change of %s already", base.Sequence, change.Province)
+		return fmt.Errorf("national list %d already contains this change to %s", base.Sequence, change.Province)
 	case doc == nil:
 		return ls.signAndPost(session, base, nil)
 	}
@@ -184,8 +184,8 @@ func (ls *listSigner) signEmergency(session *signer.Session, change coordinator.
 		ls.printWaitingLists(rivals)
 		return trust.Refuse(
 			trust.Contradiction,
-			"another list waits. With --after DIGEST you sign it too, and any signer can complete both. "+
-				"With --rival you void it, and need signers who have not signed it",
+			"another list is waiting for signatures. Pass --after DIGEST to sign it too, so that any signer can complete both. "+
+				"Or pass --rival to void it; you then need signers who have not signed it",
 		)
 	}
 
@@ -240,7 +240,7 @@ func (ls *listSigner) signAndPost(session *signer.Session, doc *national.Documen
 		})
 		if err != nil {
 			return fmt.Errorf(
-				"sending national list %d: %w; the signature is kept, so run `hutong national sign --node URL` with this node, or with another that all signers then name",
+				"sending national list %d: %w; the signature has been saved, so run `hutong national sign --node URL` with this node, or with another node that all signers must then use",
 				signedList.Sequence,
 				err,
 			)
@@ -252,12 +252,12 @@ func (ls *listSigner) signAndPost(session *signer.Session, doc *national.Documen
 			if inForce = err == nil && nodeList.Digest == signedList.Digest; !inForce {
 				return errors.Join(
 					err,
-					fmt.Errorf("another national list %d took effect first; repeat the change", signedList.Sequence),
+					fmt.Errorf("a different national list %d took effect first; make the change again", signedList.Sequence),
 				)
 			}
 
 			if err := nodeList.CheckFollows(signedList.Predecessor); err != nil {
-				return fmt.Errorf("the node calls national list %d in force, but: %w; use another node",
+				return fmt.Errorf("the node reports national list %d as in force, but that list is invalid: %w; use another node",
 					signedList.Sequence, err)
 			}
 
@@ -285,7 +285,7 @@ func (ls *listSigner) signAndPost(session *signer.Session, doc *national.Documen
 	err = cli.Emit(ls.c, out, func(w i18n.Printer) {
 		printPostedLists(w, out, ls.firstNode())
 		if file != "" {
-			w.Printf("%s has it, for a province that is new or has new keys\n", file)
+			w.Printf("the list is saved in %s, for any province that is new or has new keys\n", file)
 		}
 	})
 	if err != nil || ls.c.Name() != "sign" { // an emergency list deliberately omits the draft's changes

@@ -33,13 +33,13 @@ func newMemberCommand() *cobra.Command {
 		cobra.ExactArgs(2),
 		"Suspend, readmit or withdraw a province",
 	)
-	c.Long = `suspend: makes none of the province's credentials valid until it is readmitted. With --key, or in a signer's
-directory, it signs a list with only this change at once, and needs only a node.
+	c.Long = `suspend: suspends the province, so that none of its credentials is valid until it is readmitted. With --key, or in a signer's
+directory, the command immediately signs a list that contains only this change, and needs nothing else but a node.
 
 readmit: ends the suspension.
 
 withdraw: permanently withdraws a suspended province; the status of its credentials stays unknown. Each --node
-must belong to another province, and all must report the same last head.`
+must belong to another province, and all the nodes must report the same last head.`
 	reason := cli.RequiredFlag(c, "reason", "the reason, as free text")
 	ls := addEmergencyFlags(c)
 	return cli.SetAction(c, func(args []string) error {
@@ -88,7 +88,7 @@ func changeStatus(c *cobra.Command, coord *coordinator.Coordinator, province tru
 	}
 
 	out := changeOutput{e.Code, e.Status, e.Since, e.Reason, e.LastHead}
-	return cli.Emitf(c, out, "%s is %s since %s in the draft; sign and publish it\n",
+	return cli.Emitf(c, out, "%s is %s as of %s in the draft; sign and publish the draft\n",
 		out.Province, phrase.Word(out.Status), out.Since)
 }
 
@@ -113,7 +113,7 @@ func fetchLastHead(
 		if lastHead != nil && ref != *lastHead {
 			return nil, trust.Refuse(
 				trust.Contradiction,
-				"%s ended with head %d of epoch %d at %s, and with head %d of epoch %d at %s; try again when the nodes have synchronized",
+				"the last head of %s is head %d of epoch %d at %s, but head %d of epoch %d at %s; try again when the nodes have synchronized",
 				province,
 				lastHead.Sequence,
 				lastHead.Epoch,
@@ -151,7 +151,7 @@ func checkSuspended(ctx context.Context, node string, province trust.Province) e
 		if p.Province == province && p.Status != string(national.Suspended) {
 			return trust.Refuse(
 				trust.NotReady,
-				"%s has %s as %s and still accepts its heads; first publish the list that suspends it to that node",
+				"%s lists %s as %s and still accepts its heads; first send that node the national list that suspends the province",
 				node, province, p.Status,
 			)
 		}

@@ -18,8 +18,8 @@ import (
 
 // Command returns `hutong national`.
 func Command() *cobra.Command {
-	return cli.Group("national", "For the national coordinator: the member provinces and their keys", slices.Concat(
-		cli.Section("To found the federation:", newSignerCommand(), newInitCommand(), newAdmitCommand()),
+	return cli.Group("national", "For the national coordinator: manage the member provinces and their keys", slices.Concat(
+		cli.Section("To set up the federation:", newSignerCommand(), newInitCommand(), newAdmitCommand()),
 		cli.Section(
 			"To change the draft:",
 			newMemberCommand(),
@@ -31,7 +31,7 @@ func Command() *cobra.Command {
 			newSetCommand(),
 		),
 		cli.Section("To sign and publish:", newShowCommand(), newSignCommand(), newDiscardCommand()),
-		cli.Section("To watch the members:", newStatusCommand()),
+		cli.Section("To monitor the members:", newStatusCommand()),
 	)...)
 }
 
@@ -52,7 +52,7 @@ type initOutput struct {
 func newInitCommand() *cobra.Command {
 	var opts coordinator.Options
 	c := cli.Command("init NAME [--root FILE] [SIGNER.json...]", cobra.MinimumNArgs(1),
-		"Create the coordinator's key directory, on existing roots or, for a trial, with a root of its own")
+		"Create the coordinator's key directory, using existing roots or, for a trial, a root of its own")
 	cli.ShowKeyFlags(c)
 	rootFiles := c.Flags().StringArray(
 		"root",
@@ -65,7 +65,7 @@ func newInitCommand() *cobra.Command {
 	centre := addCentreFlags(c)
 	return cli.SetAction(c, func(args []string) (err error) {
 		if opts.Operator = args[0]; strings.HasSuffix(opts.Operator, ".json") {
-			return fmt.Errorf("%s looks like a signer's file; give the coordinator's name first", opts.Operator)
+			return fmt.Errorf("%s looks like a signer's file; specify the coordinator's name first", opts.Operator)
 		}
 
 		for _, file := range args[1:] {
@@ -79,7 +79,7 @@ func newInitCommand() *cobra.Command {
 
 		if len(opts.SignerKeys) > 0 {
 			if c.Flags().Changed("keys") {
-				return errors.New("--keys generates keys here, and these signers keep their own; leave out --keys")
+				return errors.New("--keys cannot be used with signers' files, because those signers keep their own keys; omit --keys")
 			}
 
 			opts.KeyCount = 0
@@ -110,7 +110,7 @@ func newInitCommand() *cobra.Command {
 			cli.PrintHangingIndent(
 				cli.Stderr(c),
 				0,
-				"WARNING: a root of the coordinator's own is for trials only. 电子签名法 demands a licensed CA: for production, name the state's roots with --root.",
+				"WARNING: the coordinator's own root is for trials only. The Electronic Signature Law (电子签名法) requires a licensed CA; for production, specify the state's roots with --root.",
 			)
 		}
 
@@ -128,7 +128,7 @@ func newInitCommand() *cobra.Command {
 
 		return cli.Emit(c, out, func(w i18n.Printer) {
 			printRoots(w, out.Roots)
-			w.Printf("national coordinator %s: %d of %d keys sign a list\n", opts.Operator, out.Threshold, len(out.Keys))
+			w.Printf("national coordinator %s: %d of %d keys must sign each list\n", opts.Operator, out.Threshold, len(out.Keys))
 			if out.Centre != "" {
 				w.Printf("the centre (100000) is admitted in the draft; its key directory is %s\n", out.Centre)
 			}
@@ -160,7 +160,7 @@ func newRotateCommand() *cobra.Command {
 		nil,
 		"id of a key to drop, or a prefix of at least 8 digits; may be repeated",
 	)
-	c.Flags().IntVar(&rotation.Threshold, "threshold", 0, "number of keys that must sign from then on (default: unchanged)")
+	c.Flags().IntVar(&rotation.Threshold, "threshold", 0, "number of keys that must sign future lists (default: unchanged)")
 	addSignerFlag(c, &rotation.SignerKeys)
 	ws := addWorkspaceFlags(c)
 	rotate := func(coord *coordinator.Coordinator, protector keyfile.Protector) error {
@@ -170,7 +170,7 @@ func newRotateCommand() *cobra.Command {
 		}
 
 		return cli.Emit(c, out, func(w i18n.Printer) {
-			w.Printf("%d of %d keys sign national lists from the next one on\n", out.Threshold, len(out.Keys))
+			w.Printf("%d of %d keys must sign each national list, starting with the next one\n", out.Threshold, len(out.Keys))
 			var t cli.Table
 			for _, file := range out.Added {
 				t.AddField("  new", file)
@@ -182,7 +182,7 @@ func newRotateCommand() *cobra.Command {
 
 			t.Print(w)
 			printSigners(w, rotation.SignerKeys)
-			w.Printf("The next list must meet both the old and the new threshold. Only the signers need to know.\n")
+			w.Printf("The next list must meet both the old and the new threshold. Only the signers need to be told.\n")
 		})
 	}
 

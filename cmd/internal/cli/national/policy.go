@@ -19,7 +19,7 @@ func newSetPolicyAction(ws *workspace) action {
 		c.Flags().Func(name, usage, func(text string) error {
 			d, err := time.ParseDuration(text)
 			if err != nil || d%time.Second != 0 {
-				return errors.New("want whole seconds, such as 30s, 5m or 24h")
+				return errors.New("expected a duration in whole seconds, such as 30s, 5m or 24h")
 			}
 
 			secondsByFlag[name] = int(d / time.Second)
@@ -27,11 +27,11 @@ func newSetPolicyAction(ws *workspace) action {
 		})
 	}
 
-	addSecondsFlag("head-interval", "a member signs a head at least this often, such as 30s")
-	addSecondsFlag("max-head-age", "a member whose newest head is older is stale")
-	addSecondsFlag("grace", "a verifier may choose to accept stale data for this long")
-	addSecondsFlag("skew", "signed times may be this far ahead; only for all members")
-	reset := c.Flags().Bool("reset", false, "let the member follow the common policy again")
+	addSecondsFlag("head-interval", "maximum interval between the heads that a member signs, such as 30s")
+	addSecondsFlag("max-head-age", "maximum age of a member's newest head before its data counts as stale")
+	addSecondsFlag("grace", "how long a verifier may choose to keep accepting stale data")
+	addSecondsFlag("skew", "how far in the future a signed time may be; can be set only for all members")
+	reset := c.Flags().Bool("reset", false, "return the member to the common policy")
 	show := func(coord *coordinator.Coordinator) error {
 		out := policyOf(coord.Draft.Policy, coord.Draft.Provinces)
 		return cli.Emit(c, out, out.print)
@@ -70,7 +70,7 @@ func changePolicy(coord *coordinator.Coordinator, args []string, secondsByFlag m
 	_, hasSkew := secondsByFlag["skew"]
 	switch {
 	case reset && (len(args) == 0 || len(secondsByFlag) > 0):
-		return errors.New("--reset needs a member's code, and no other change")
+		return errors.New("--reset requires a member's code and cannot be combined with other changes")
 	case len(args) == 0:
 		applyFlag("skew", &policy.Skew)
 		return coord.SetPolicy(applyClockFlags(policy.Clocks), policy.Skew, cli.Now())

@@ -25,7 +25,7 @@ func (ls *listSigner) printWaitingLists(waiting []*draft.Draft) {
 
 func summarizeDraft(d *draft.Draft) phrase.Text {
 	if stoppedProvinces := d.EmergencyProvinces(); stoppedProvinces != nil {
-		return phrase.New("national list %d, digest %s: an emergency about %s, signed by %s",
+		return phrase.New("national list %d, digest %s: an emergency list for %s, signed by %s",
 			d.Sequence, d.Digest.Short(), joinCodes(stoppedProvinces), joinKeys(d.SignedBy))
 	}
 
@@ -67,7 +67,7 @@ func (ls *listSigner) buildPreviews(session *signer.Session, plan []signer.Step,
 		}
 
 		if d := session.FindWaiting(step.List.Digest); d != nil && session.HasSigned(d) {
-			preview.Warnings = append(preview.Warnings, phrase.New("You have signed this list already, and your key counts once."))
+			preview.Warnings = append(preview.Warnings, phrase.New("You have already signed this list; your key counts only once."))
 		}
 
 		preview.Warnings = append(preview.Warnings, ls.pinWarnings(step)...)
@@ -120,14 +120,14 @@ func printPostedLists(w i18n.Printer, out []postedList, node string) {
 			w.Printf("national list %d is in force at the node, which passes it on\n", l.Number)
 			l.Spread.print(w)
 		case l.Missing > 0:
-			w.Printf("national list %d waits at the node; missing signatures: %d\n", l.Number, l.Missing)
+			w.Printf("national list %d is waiting at the node; missing signatures: %d\n", l.Number, l.Missing)
 		default:
 			w.Printf("national list %d has all signatures, but is not in force at the node yet\n", l.Number)
 		}
 	}
 
 	if out[len(out)-1].Missing > 0 {
-		w.Printf("The next signer must name the same node: `hutong national sign --node %s`.\n", node)
-		w.Printf("Tell all signers: a list that they complete at another node voids this one.\n")
+		w.Printf("The next signer must use the same node: `hutong national sign --node %s`.\n", node)
+		w.Printf("Tell all signers: if they complete a list at another node, it voids this one.\n")
 	}
 }

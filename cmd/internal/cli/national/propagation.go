@@ -53,7 +53,7 @@ func (p propagation) print(w i18n.Printer) {
 		w.Printf("%s has it too\n", p.AlsoAt)
 	} else if p.OnlyHere {
 		w.Printf(
-			"! No other province has confirmed it, so a restore of this cluster would lose it. Repeat this command with a node of another province.\n",
+			"! No other province has confirmed the list, so restoring this cluster would lose it. Run this command again with a node of another province.\n",
 		)
 	}
 }

@@ -110,7 +110,7 @@ func (w *workspace) checkIncludesDraft(d *national.Document) error {
 
 	return trust.Refuse(
 		trust.Incomplete,
-		"national list %d lacks changes of the draft; sign those with `hutong national sign`",
+		"national list %d is missing some of the draft's changes; sign them with `hutong national sign`",
 		d.Sequence,
 	)
 }
@@ -147,7 +147,7 @@ func (w *workspace) sendChain(n *client.Client, newestList *national.Document) (
 	if firstSequence > newestList.Sequence {
 		return false, trust.Refuse(
 			trust.Rollback,
-			"%s already has national list %d, so list %d is old; `hutong national show` fetches the newest",
+			"%s already has national list %d, so list %d is outdated; run `hutong national show` to fetch the newest",
 			n.BaseURL(), firstSequence-1, newestList.Sequence,
 		)
 	}

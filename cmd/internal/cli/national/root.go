@@ -24,15 +24,15 @@ func newRootCommand() *cobra.Command {
 		cobra.ArbitraryArgs,
 		"Show or change the root certificates that all provinces trust",
 	)
-	c.Long = `Without arguments, shows the roots of the draft and their imported CRLs.
+	c.Long = `Without arguments, shows the roots in the draft and the CRLs imported for them.
 
-add FILE...: adds self-signed CA certificates, in PEM or DER.
+add FILE...: adds self-signed CA certificates in PEM or DER format.
 
-crl FILE: imports a root's CRL; a CA that it revokes ends in every province.
+crl FILE: imports a root's CRL. A CA that the CRL revokes is no longer trusted in any province.
 
-remove ROOT: removes the root with that file or fingerprint, unless anchors depend on it.
+remove ROOT: removes a root, specified by its file or fingerprint, unless anchors depend on it.
 
-replace: gives your own root a new key, after a loss or a theft; the old root stays until you remove it.`
+replace: generates a new key for your own root after the key is lost or stolen. The old root stays until you remove it.`
 	ws := addWorkspaceFlags(c)
 	actions := []action{newRootListAction(ws), newRootAddAction(ws), newRootCRLAction(ws), newRootRemoveAction(ws), newRootReplaceAction(ws)}
 	return cli.SetAction(c, func(args []string) error { return dispatch(c, args, actions...) })
@@ -75,9 +75,9 @@ func printRoots(w i18n.Printer, roots []rootOutput) {
 			r.Subject, r.Fingerprint, r.NotBefore, r.NotAfter)
 		switch {
 		case r.Single:
-			w.Printf("  a single signer, which certifies nobody\n")
+			w.Printf("  a single signer, which cannot certify others\n")
 		case r.CRL.IsZero():
-			w.Printf("  no CRL is imported\n")
+			w.Printf("  no CRL has been imported\n")
 		default:
 			w.Printf("  CRL of %s, revoked certificates: %d\n", r.CRL, r.Revoked)
 		}
@@ -102,7 +102,7 @@ func newRootAddAction(ws *workspace) action {
 	single := c.Flags().Bool(
 		"single",
 		false,
-		"each file is one signer's certificate, or a spreadsheet of anchors whose rows with consent count; their CAs stay untrusted",
+		"trust individual signers but not their CAs; each file is one signer's certificate, or a spreadsheet of anchors (only rows with consent are used)",
 	)
 	return action{"add", 1, -1, "single", ws.editFunc(func(coord *coordinator.Coordinator, files []string) error {
 		var roots []*certs.Certificate
@@ -185,7 +185,7 @@ type rootRemoveOutput struct {
 
 func newRootRemoveAction(ws *workspace) action {
 	c := ws.c
-	force := c.Flags().Bool("force", false, "remove it even if anchors lose their path, or if that is unknown")
+	force := c.Flags().Bool("force", false, "remove the root even if anchors would lose their certification path, or if the effect is unknown")
 	return action{"remove", 1, 1, "force", ws.editFunc(func(coord *coordinator.Coordinator, args []string) error {
 		draftList, err := coord.DraftList(cli.Now())
 		if err != nil {
@@ -211,13 +211,13 @@ func newRootRemoveAction(ws *workspace) action {
 		case len(out.Anchors) > 0:
 			return trust.Refuse(
 				trust.NotChained,
-				"%d anchors would lose their path, and none of their credentials would stay valid; to accept that, add --force",
+				"%d anchors would lose their certification path, and none of their credentials would stay valid; to accept that, add --force",
 				len(out.Anchors),
 			)
 		case len(out.Unknown) > 0:
 			return trust.Refuse(
 				trust.Incomplete,
-				"it is unknown whether anchors depend on the root; give a --node that has all trust lists, or add --force",
+				"cannot tell whether anchors depend on the root; specify a --node that has all trust lists, or add --force",
 			)
 		}
 
@@ -225,7 +225,7 @@ func newRootRemoveAction(ws *workspace) action {
 			return err
 		}
 
-		return cli.Emitf(c, out, "the root %s is removed from the draft; sign and publish it\n", root.SubjectText)
+		return cli.Emitf(c, out, "removed the root %s from the draft; sign and publish the draft\n", root.SubjectText)
 	})}
 }
 
@@ -241,7 +241,7 @@ func findRoot(nationalList *national.Document, name string) (*certs.Certificate,
 	}
 
 	if len(certificates) > 1 {
-		return nil, fmt.Errorf("%s has %d certificates; remove one root at a time", name, len(certificates))
+		return nil, fmt.Errorf("%s contains %d certificates; remove one root at a time", name, len(certificates))
 	}
 
 	return coordinator.FindRoot(nationalList, certificates[0].Digest().String())

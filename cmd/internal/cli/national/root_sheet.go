@@ -23,7 +23,7 @@ func singleSignersInSheet(file []byte, coord *coordinator.Coordinator, notices i
 	}
 
 	if len(rows) == 0 {
-		return nil, errors.New("no row has consent; write yes into the column consent of each row to import")
+		return nil, errors.New("no row has consent; enter yes in the consent column of each row that you want to import")
 	}
 
 	var cas []*certs.Certificate
@@ -52,7 +52,7 @@ func singleSignersInSheet(file []byte, coord *coordinator.Coordinator, notices i
 
 		if r.Certificate.IsCA {
 			return nil, fmt.Errorf(
-				"row %d %.40q is a CA, and --single admits only signers; remove its consent",
+				"row %d %.40q is a CA, but --single admits only signers; remove its consent",
 				r.Number,
 				r.Name,
 			)
@@ -66,7 +66,7 @@ func singleSignersInSheet(file []byte, coord *coordinator.Coordinator, notices i
 	}
 
 	if chainedCount := len(rows) - len(signers); chainedCount > 0 {
-		notices.Printf("rows that have a chain to a root already, and are left out: %d\n", chainedCount)
+		notices.Printf("rows skipped because they already chain to a root: %d\n", chainedCount)
 	}
 
 	return signers, nil

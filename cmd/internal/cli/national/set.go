@@ -8,16 +8,16 @@ import (
 
 func newSetCommand() *cobra.Command {
 	c := cli.Command("set (policy [CODE] | format VERSION | code [CODE | ID])", cobra.ArbitraryArgs,
-		"Show or change the clocks, the format version, and whose own codes go where")
-	c.Long = `policy [CODE]: shows or changes how old data may be, for all members or for one.
+		"Show or change the timing policy, the format version, and the routing of provincial and ministry codes")
+	c.Long = `policy [CODE]: shows or changes how old data is allowed to be, for all members or for a single member.
 
-format VERSION: requires a format version from the next list on, once all provinces can read it.
+format VERSION: requires this format version starting with the next list. All provinces must be able to read it first.
 
-code: shows the granted starts and the ministries' codes of the draft.
+code: shows the code prefixes granted to provinces and the ministries' codes in the draft.
 
-code CODE: lets a province receive the codes with a start, such as those of 随申码.
+code CODE: lets the province CODE receive the codes that start with a given prefix, such as those of 随申码.
 
-code ID: names the code of a ministry that has not joined, and the app that checks it.`
+code ID: registers the code of a ministry that has not joined the federation, and the app that checks that code.`
 	ws := addWorkspaceFlags(c)
 	actions := []action{newSetPolicyAction(ws), newSetFormatAction(ws), newSetCodeAction(ws)}
 	return cli.SetAction(c, func(args []string) error { return dispatch(c, args, actions...) })

@@ -43,14 +43,14 @@ func newShowCommand() *cobra.Command {
 		cobra.MaximumNArgs(2),
 		"Show a national list and the drafts that follow it, or the members' changes",
 	)
-	c.Long = `Shows the coordinator's newest list and draft, after fetching newer lists. With only --node, or outside that directory,
-it shows the node's list, and the drafts that were signed through that node.
+	c.Long = `Fetches any newer lists, then shows the coordinator's newest list and its draft. With --node alone, or outside the coordinator's
+directory, the command shows the node's list instead, with the drafts that were signed through that node.
 
 FILE: shows the list in that file.
 
-changes [CODE]: shows what looks wrong in the members' trust lists, and the history of their changes.`
+changes [CODE]: shows anything suspicious in the members' trust lists, and the history of changes to those lists.`
 	ws := addWorkspaceFlags(c)
-	number := c.Flags().Uint64("number", 0, "show this earlier list instead of the newest")
+	number := c.Flags().Uint64("number", 0, "show the list with this number instead of the newest")
 	showAll := c.Flags().Bool("all", false, "show every field of the list")
 	return cli.SetAction(c, func(args []string) (err error) {
 		out := showOutput{Drafts: []shownDraft{}}
@@ -58,7 +58,7 @@ changes [CODE]: shows what looks wrong in the members' trust lists, and the hist
 		case len(args) == 2, len(args) == 1 && args[0] == "changes":
 			return dispatch(c, args, newShowChangesAction(ws))
 		case len(args) == 1 && *number > 0:
-			return errors.New("a file has one list; leave out --number")
+			return errors.New("--number cannot be used with a file, which contains only one list; omit --number")
 		case len(args) == 1:
 			out.document, err = keydir.ParseFile(args[0], national.Read)
 		default:
@@ -82,7 +82,7 @@ changes [CODE]: shows what looks wrong in the members' trust lists, and the hist
 func (o *showOutput) load(ws *workspace, number uint64) error {
 	switch {
 	case ws.coord == nil && ws.nodeAddresses == "":
-		return errors.New("no node is known, and this is not the coordinator's directory; give --node, --dir or a file")
+		return errors.New("no node is configured, and this is not the coordinator's directory; specify --node, --dir or a file")
 	case ws.coord == nil, ws.isFlagSet("node") && !ws.isFlagSet("dir"):
 		return o.loadFromNode(ws.listSource(), number)
 	case ws.isFlagSet("node") && ws.nodeErr != nil:

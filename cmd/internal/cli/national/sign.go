@@ -26,44 +26,44 @@ func newSignCommand() *cobra.Command {
 	)
 	c.Long = `Shows the changes to the national list and signs it with the key in this directory.
 
-The first signer names FILE, the coordinator's national.json, or works in the coordinator's directory. The list then
-waits at a node, where the next signer finds it, and takes effect with its last signature.
+The first signer specifies FILE (the coordinator's national.json) or works in the coordinator's directory. The list then
+waits at a node, where the next signer finds it. It takes effect as soon as it has its last signature.
 
-All signers must use the same node, because no other node gets the list. If it is lost, agree on another. Whoever
-has signed then signs again there, with only --node.
+All signers must use the same node, because no other node receives the list. If that node is lost, agree on another one.
+Everyone who has already signed must then sign again at the new node, passing only --node.
 
-The first list, and any list while the node is unreachable or with --offline, is signed in FILE. Pass that on.
+For the first list, with --offline, or while the node is unreachable, the signature is added to FILE. Pass the file to the next signer.
 
-A FILE with all its signatures is only sent to the node. In the coordinator's directory, FILE is also taken back.
-Without a key there, the command writes the next list to national.json, even if only its dates change.`
+If FILE is fully signed, the command only sends it to the node. In the coordinator's directory, it also merges FILE back in.
+If that directory has no signing key, the command writes the next list to national.json, even if only its dates change.`
 	ls := addListSignerFlags(c)
 	digest := c.Flags().String(
 		"digest",
 		"",
-		"sign the waiting list whose digest starts like this (default: the most urgent one)",
+		"sign the waiting list whose digest starts with this prefix (default: the most urgent list)",
 	)
 	c.Flags().BoolVar(
 		&ls.abandonPrevious,
 		"abandon",
 		false,
-		"give up the list that you signed before; the other signers must have given it up first",
+		"abandon the list that you signed earlier; the other signers must have abandoned it first",
 	)
 	c.Flags().StringArrayVar(
 		&ls.lostKeyIDs,
 		"lost",
 		nil,
-		"with --abandon: id of a key that is destroyed and can never sign that list; may be repeated",
+		"with --abandon: id of a key that has been destroyed and can never sign that list; may be repeated",
 	)
 	previousFile := c.Flags().String(
 		"before",
 		"",
-		"with FILE: the previous list, to show only the changes (default: the one that the key remembers)",
+		"with FILE: file with the previous list, so that only the changes are shown (default: the list stored with the key)",
 	)
 	return cli.SetAction(c, func(args []string) (err error) {
 		var file string
 		if len(args) == 1 {
 			if *digest != "" {
-				return errors.New("--digest chooses a list at the node; leave out FILE or --digest")
+				return errors.New("--digest selects a list at the node and cannot be used with FILE; omit one of them")
 			}
 
 			file = args[0]

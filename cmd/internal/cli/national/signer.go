@@ -53,6 +53,6 @@ func printSigners(w i18n.Printer, keys []national.Key) {
 	}
 
 	if len(keys) > 0 {
-		w.Printf("Compare each id with its signer by telephone.\n")
+		w.Printf("Confirm each id with its signer by telephone.\n")
 	}
 }

@@ -26,7 +26,7 @@ func newStatusCommand() *cobra.Command {
 	c := cli.Command(
 		"status [CODE]",
 		cobra.MaximumNArgs(1),
-		"Show the state of all members and what is due, or one member with its authorities",
+		"Show the state of all members and any actions due, or show one member and its authorities",
 	)
 	ws := addWorkspaceFlags(c)
 	return cli.SetAction(c, ws.queryFunc(func(args []string) error {
@@ -189,7 +189,7 @@ func printMember(w i18n.Printer, detail api.MemberDetail) {
 
 	w.Printf("\n")
 	t = cli.Table{}
-	t.AddHeader("authority", "revocations", "ends", "name")
+	t.AddHeader("authority", "revocations", "expires", "name")
 	for _, a := range detail.Authorities {
 		coverage := coverageWords[a.Coverage]
 		if a.Overdue {

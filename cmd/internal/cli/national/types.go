@@ -22,14 +22,14 @@ func newTypesCommand() *cobra.Command {
 	c := cli.Command(
 		"types [add CODE | import FILE.csv | remove CODE]",
 		cobra.ArbitraryArgs,
-		"Show or change the catalogue that names the credential types",
+		"Show or change the catalogue of credential types",
 	)
-	c.Long = `Without arguments, shows the credential types of the draft. With --node, or outside the coordinator's directory, it
-shows those in force and who issues them.
+	c.Long = `Without arguments, shows the credential types in the draft. With --node, or outside the coordinator's directory, it
+shows the types in force and the provinces that issue them.
 
-add CODE: adds a type, with --name and --defined-by, or changes the given fields of one.
+add CODE: adds a type (--name and --defined-by are required), or changes the specified fields of an existing type.
 
-import FILE.csv: adds the types of a spreadsheet; types that it lacks stay.
+import FILE.csv: adds the types in a spreadsheet. Existing types that are not in the spreadsheet are kept.
 
 remove CODE: removes a type, unless it is in use or sensitive.`
 	ws := addWorkspaceFlags(c)
@@ -47,13 +47,13 @@ func newTypeAddAction(ws *workspace) action {
 		&flagValues.Sensitive,
 		"sensitive",
 		false,
-		"close the type in every province that does not open it; --sensitive=false removes the mark",
+		"mark the type as sensitive, which closes it in every province that does not explicitly open it; --sensitive=false removes the mark",
 	)
 	c.Flags().StringVar(
 		&flagValues.Kind,
 		"nationwide",
 		"",
-		"which of the ten nationally recognized kinds it is, such as 驾驶证",
+		"which of the ten nationally recognized kinds the type belongs to, such as 驾驶证",
 	)
 	return action{
 		"add",
@@ -76,14 +76,14 @@ func newTypeAddAction(ws *workspace) action {
 			}
 
 			if entry.NameZH == "" || entry.DefinedBy == "" {
-				return trust.Refuse(trust.Malformed, "a credential type needs --name and --defined-by")
+				return trust.Refuse(trust.Malformed, "a credential type requires --name and --defined-by")
 			}
 
 			if err := coord.PutTypes([]national.CredentialType{entry}, cli.Now()); err != nil {
 				return err
 			}
 
-			return cli.Emitf(c, entry, "the type %s is in the draft; sign and publish it\n",
+			return cli.Emitf(c, entry, "the type %s is in the draft; sign and publish the draft\n",
 				coord.Draft.Catalogue.Label(entry.Code))
 		}),
 	}
@@ -125,7 +125,7 @@ func newTypeImportAction(ws *workspace) action {
 		return cli.Emitf(
 			c,
 			out,
-			"credential types in the draft: %d new, %d changed, %d unchanged; sign and publish it\n",
+			"credential types in the draft: %d new, %d changed, %d unchanged; sign and publish the draft\n",
 			out.Added, out.Changed, out.Unchanged,
 		)
 	})}
@@ -133,7 +133,7 @@ func newTypeImportAction(ws *workspace) action {
 
 func newTypeRemoveAction(ws *workspace) action {
 	c := ws.c
-	force := c.Flags().Bool("force", false, "remove it even if it is sensitive or in use, or if that is unknown")
+	force := c.Flags().Bool("force", false, "remove the type even if it is sensitive, is in use, or may be in use")
 	return action{"remove", 1, 1, "force", ws.editFunc(func(coord *coordinator.Coordinator, args []string) error {
 		t, listed := coord.Draft.Catalogue.Find(args[0])
 		if !listed {
@@ -150,7 +150,7 @@ func newTypeRemoveAction(ws *workspace) action {
 			return err
 		}
 
-		return cli.Emitf(c, t, "the type %s is removed from the draft; its credentials stay valid\n", t.NameZH)
+		return cli.Emitf(c, t, "removed the type %s from the draft; its credentials stay valid\n", t.NameZH)
 	})}
 }
 
@@ -167,7 +167,7 @@ func checkUnused(ctx context.Context, node string, t national.CredentialType) er
 
 	unknownUseErr := trust.Refuse(
 		trust.Incomplete,
-		"it is unknown whether %s is in use; give a --node that has all trust lists, or add --force",
+		"cannot tell whether %s is in use; specify a --node that has all trust lists, or add --force",
 		t.NameZH,
 	)
 	if node == "" {
@@ -183,7 +183,7 @@ func checkUnused(ctx context.Context, node string, t national.CredentialType) er
 		if nodeType.Code == t.Code && len(nodeType.IssuedIn) > 0 {
 			return trust.Refuse(
 				trust.Contradiction,
-				"%s is issued in %s, whose verdicts would lose the name; to accept that, add --force",
+				"%s is issued in %s, whose verdicts would no longer show the type's name; to accept that, add --force",
 				t.NameZH, joinCodes(nodeType.IssuedIn),
 			)
 		}
@@ -282,12 +282,12 @@ func printIssuedTypes(w i18n.Printer, nodeTypes api.CredentialTypes) {
 	w.Printf("\n")
 	types.Print(w)
 	if nodeTypes.MoreUncatalogued > 0 {
-		w.Printf("further types that the catalogue lacks: %d\n", nodeTypes.MoreUncatalogued)
+		w.Printf("additional types that are not in the catalogue: %d\n", nodeTypes.MoreUncatalogued)
 	}
 
 	for _, m := range nodeTypes.Members {
 		if !m.Known {
-			w.Printf("%s: the node has no trust list that counts, so its types are unknown\n", m.Code)
+			w.Printf("%s: the node has no usable trust list for this member, so its types are unknown\n", m.Code)
 		}
 	}
 }

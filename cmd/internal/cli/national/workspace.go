@@ -60,7 +60,7 @@ func addWorkspaceFlags(c *cobra.Command) *workspace {
 		&w.nodeAddresses,
 		"address of a node; may be repeated (default: $HUTONG_NODE, the profile, or the first node of the oldest member)",
 	)
-	c.Flags().BoolVar(&w.offline, "offline", false, "call no node")
+	c.Flags().BoolVar(&w.offline, "offline", false, "do not contact any node")
 	c.MarkFlagsMutuallyExclusive("node", "offline")
 	return w
 }
@@ -78,7 +78,7 @@ func (w *workspace) firstNode() string {
 func (w *workspace) listSource() listSource { return listSource{w.c.Context(), w.firstNode()} }
 
 var errNoNode = errors.New(
-	"no node is known; copy the newest national.json into this directory, or name a node with --node",
+	"no node is configured; copy the newest national.json into this directory, or specify a node with --node",
 )
 
 // checkHasNode fails if no node is known.
@@ -135,7 +135,7 @@ func (w *workspace) open(action func() error) error {
 func (w *workspace) withCoordinator(action func(*coordinator.Coordinator) error) error {
 	if !coordinator.IsKeyDir(*w.dir) {
 		return fmt.Errorf(
-			"%s is not the coordinator's key directory; name that with --dir, or create it with `hutong national init`",
+			"%s is not the coordinator's key directory; specify that directory with --dir, or create it with `hutong national init`",
 			*w.dir,
 		)
 	}
@@ -161,7 +161,7 @@ func (w *workspace) editDraft(action func(*coordinator.Coordinator) error) error
 
 		d, err := coord.UpdateExchangeFile(cli.Now())
 		if err == nil && d != nil && coord.IsExpected(d.Digest) {
-			cli.PrintHangingIndent(cli.PreviewWriter(w.c), 0, "%s has national list %d, ready for `hutong national sign`",
+			cli.PrintHangingIndent(cli.PreviewWriter(w.c), 0, "%s contains national list %d, ready for `hutong national sign`",
 				coord.ExchangeFile(), d.Sequence)
 		}
 
@@ -194,7 +194,7 @@ func (w *workspace) printWarnings(notes []phrase.Text) {
 }
 
 var errNoKey = errors.New(
-	"this directory has no signer's key; name one with --key, or make one with `hutong national signer`",
+	"this directory contains no signer's key; specify one with --key, or generate one with `hutong national signer`",
 )
 
 // keyFile returns the value of --key, or else the only key in the directory.
@@ -209,7 +209,7 @@ func (w *workspace) keyFile() (string, error) {
 	case 1:
 		return files[0], nil
 	default:
-		return "", fmt.Errorf("this directory has several keys; name one with --key: %s", strings.Join(files, " "))
+		return "", fmt.Errorf("this directory contains several keys; specify one with --key: %s", strings.Join(files, " "))
 	}
 }
 
