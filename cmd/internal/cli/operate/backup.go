@@ -44,7 +44,7 @@ func newBackupSaveCommand() *cobra.Command {
 	c := cli.Command(
 		"save FILE",
 		cobra.ExactArgs(1),
-		"Save the whole state of a node into a new file; an operator's token is needed",
+		"Save a node's entire state to a new file (requires an operator's token)",
 	)
 	return cli.WithNode(c, cli.OperatorToken, func(node *client.Client, token string, args []string) error {
 		progress := cli.NewProgress(c)
@@ -66,10 +66,10 @@ func newBackupSaveCommand() *cobra.Command {
 			return err
 		}
 
-		cli.Stderr(c).Printf("incomplete: the backup lacks the records of queries of %s, which did not respond\n",
+		cli.Stderr(c).Printf("incomplete: the backup is missing the query records of %s, which did not respond\n",
 			label.RecordsMissing)
 		cli.Stderr(c).Printf(
-			"It can be restored. Keep it, and save another when `hutong status members` shows all nodes.\n",
+			"The backup can still be restored. Keep it, and save another one when `hutong status members` shows all nodes.\n",
 		)
 		return cli.ResultError(cli.ExitIndeterminate)
 	})
@@ -94,7 +94,7 @@ type inspectedProvince struct {
 
 func newBackupInspectCommand() *cobra.Command {
 	c := cli.Command("inspect FILE", cobra.ExactArgs(1),
-		"Verify and summarize a backup offline; needs its size in temporary disk space")
+		"Verify and summarize a backup offline (needs temporary disk space equal to its size)")
 	openStorageKeys := cli.StorageKeysFlags(c)
 	return cli.SetAction(c, func(args []string) error {
 		keys, err := openStorageKeys()
@@ -107,7 +107,7 @@ func newBackupInspectCommand() *cobra.Command {
 		progress.Stop()
 		if errors.Is(err, atrest.ErrMissingKey) {
 			return fmt.Errorf(
-				"%w; run this in the province's key directory, or name a node that has the key with --config",
+				"%w; run this in the province's key directory, or specify a node that has the key with --config",
 				err,
 			)
 		}
@@ -117,18 +117,18 @@ func newBackupInspectCommand() *cobra.Command {
 		}
 
 		return cli.Emit(c, out, func(w i18n.Printer) {
-			w.Printf("%s: format %d, undamaged\n", out.File, out.FormatVersion)
+			w.Printf("%s: format %d, intact\n", out.File, out.FormatVersion)
 			if out.StorageKey != "" {
 				w.Printf("encrypted with SM4-GCM under storage key %s, authentic\n", out.StorageKey)
 			}
 
-			w.Printf("cluster %s of province %s, by node %s at %s\n", out.Cluster, out.Province, out.Node, out.Made)
+			w.Printf("cluster %s of province %s, saved by node %s at %s\n", out.Cluster, out.Province, out.Node, out.Made)
 			w.Printf("applied entry %d of term %d, national list %d\n", out.Index, out.Term, out.National)
 			if out.RecordsMissing != "" {
-				w.Printf("incomplete: the backup lacks the records of queries of %s, which did not respond\n",
+				w.Printf("incomplete: the backup is missing the query records of %s, which did not respond\n",
 					out.RecordsMissing)
 			} else if out.Records {
-				w.Printf("it has the records of queries of all nodes\n")
+				w.Printf("the backup contains the query records of all nodes\n")
 			}
 
 			var t cli.Table
@@ -202,29 +202,29 @@ func newBackupRestoreCommand() *cobra.Command {
 	c := cli.Command("restore FILE", cobra.ExactArgs(1),
 		"Restore a stopped node's data directory from a backup; repeat for every node of the lost cluster")
 	c.Long = `Restores a stopped node's data directory from a backup; see docs/operate/backup.md. After the loss of a whole cluster, restore
-every node in the backup from the same file, then start the nodes. If some nodes are gone or have new addresses, list all
-nodes of the restored cluster with --members, identically on each node. The cluster starts in recovery: it accepts no events
+every node that the backup lists from the same file, then start the nodes. If some nodes are gone or have new addresses, list all
+nodes of the restored cluster with --members, using the same value on each node. The cluster starts in recovery: it accepts no events
 and signs nothing until it has fetched its published data from the other provinces.`
 	c.Flags().StringSliceVar(
 		&members,
 		"members",
 		nil,
-		"comma-separated nodes of the restored cluster, each ID=HOST:PORT, or ID to keep the address in the backup",
+		"comma-separated nodes of the restored cluster, each as ID=HOST:PORT, or just ID to keep the address in the backup",
 	)
 	c.Flags().BoolVar(
 		&opts.Force,
 		"force",
 		false,
-		"accept a backup of another cluster of the same province, one that is older than the existing state, or members that are no majority of its voters",
+		"accept a backup from a different cluster of the same province, a backup older than the existing state, or members that are not a majority of its voters",
 	)
 	c.Flags().BoolVar(
 		&opts.NoOtherProvince,
 		"no-other-province",
 		false,
-		"declare that no other province has data of this one, and do not ask them",
+		"declare that no other province has this province's data, and do not ask them for it",
 	)
 	c.Flags().BoolVar(&opts.FromPlain, "from-plain", false, "accept unencrypted data, whose origin cannot be verified")
-	listFile := c.Flags().String("national", "", "for a node with a new id: the signed national list that names it")
+	listFile := c.Flags().String("national", "", "file with the signed national list that names this node, if the node has a new id")
 
 	// The files are opened first, because root may then become the node's user.
 	var nationalList *national.Document
@@ -260,14 +260,14 @@ and signs nothing until it has fetched its published data from the other provinc
 		storedSettings, err := livesettings.Open(cfg, nil, nil)
 		out.OldAccess = err != nil || !storedSettings.HasCopyOlderThan(out.Made)
 		return cli.Emit(c, out, func(w i18n.Printer) {
-			w.Printf("%s has the state of %s as of %s, at entry %d; %s\n",
+			w.Printf("%s now has the state of %s as of %s, at entry %d; %s\n",
 				out.DataDir, out.Province, out.Made, out.Index, recoveryNote(opts.NoOtherProvince))
 			if out.OldAccess {
 				w.Printf(
-					"WARNING: unless another node has kept its settings, access is that of %s, and tokens that were removed later work again.\n",
+					"WARNING: unless another node has kept its settings, access rights revert to those of %s, and tokens that were removed since then work again.\n",
 					out.Made,
 				)
-				w.Printf("Once the nodes run, check `hutong province access list` and run `hutong province publish`.\n")
+				w.Printf("Once the nodes are running, check `hutong province access list` and run `hutong province publish`.\n")
 			}
 		})
 	})
@@ -278,7 +278,7 @@ func parseMembers(texts []string) (members []consensus.Member, err error) {
 	for _, text := range texts {
 		id, address, hasAddress := strings.Cut(text, "=")
 		if id == "" || (hasAddress && address == "") {
-			return nil, fmt.Errorf("--members %.100q, want ID=HOST:PORT or ID", text)
+			return nil, fmt.Errorf("invalid --members %.100q: expected ID=HOST:PORT or ID", text)
 		}
 
 		if hasAddress {
@@ -298,7 +298,7 @@ func parseMembers(texts []string) (members []consensus.Member, err error) {
 func openBackup(path string) (*os.File, error) {
 	if info, err := os.Stat(path); path == "-" || (err == nil && !info.Mode().IsRegular()) {
 		return nil, fmt.Errorf(
-			"a restore reads the backup twice, so %s must be a file and no pipe; save the backup into a file and name that",
+			"%s must be a regular file, not a pipe, because a restore reads the backup twice; save the backup to a file and specify that file",
 			path,
 		)
 	}

@@ -14,7 +14,7 @@ import (
 
 // ClusterCommand returns `hutong cluster`.
 func ClusterCommand() *cobra.Command {
-	return cli.Group("cluster", "Steer and repair a cluster", slices.Concat(
+	return cli.Group("cluster", "Manage and repair a cluster", slices.Concat(
 		cli.Section(
 			"To run the cluster:",
 			newClusterTransferLeaderCommand(),
@@ -57,18 +57,18 @@ func newClusterRoleCommand() *cobra.Command {
 	c := cli.Command(
 		"role ID voter|non-voter",
 		cobra.ExactArgs(2),
-		"Give a node a vote, or remove it; a non-voter continues to replicate and verify",
+		"Make a node a voter or a non-voter; a non-voter continues to replicate and verify",
 	)
 	force := c.Flags().Bool(
 		"force",
 		false,
-		"even if the node is unreachable or behind, or if no majority is reachable afterwards",
+		"change the role even if the node is unreachable or behind, or if no majority would be reachable afterwards",
 	)
 	return cli.WithNode(cli.MarkMutating(c), cli.OperatorToken, func(n *client.Client, token string, args []string) error {
 		id := args[0]
 		change := roleChanges[args[1]]
 		if change == "" {
-			return fmt.Errorf("the role is %.20q, want voter or non-voter", args[1])
+			return fmt.Errorf("invalid role %.20q: must be voter or non-voter", args[1])
 		}
 
 		return changeMember(c, n, token, change, api.MemberChange{ID: id, Force: *force})

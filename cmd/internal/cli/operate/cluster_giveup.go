@@ -13,12 +13,12 @@ func newClusterGiveUpCommand() *cobra.Command {
 	c := cli.Command(
 		"give-up CODE",
 		cobra.ExactArgs(1),
-		"Let a recovery finish without a province that cannot answer, at the risk of losing revocations",
+		"Let a recovery finish without a province that cannot respond, at the risk of losing revocations",
 	)
 	acceptLoss := c.Flags().Bool(
 		"accept-loss",
 		false,
-		"accept the loss of the published changes that only this province has",
+		"accept the loss of any published changes that only that province has",
 	)
 	return cli.WithNode(cli.MarkMutating(c), cli.OperatorToken, func(n *client.Client, token string, args []string) error {
 		province, err := trust.ParseProvince(args[0])
@@ -30,7 +30,7 @@ func newClusterGiveUpCommand() *cobra.Command {
 			return trust.Refuse(
 				trust.NotReady,
 				"published revocations that only %s has would be lost, and their credentials would be valid again. "+
-					"If it returns with them, this province needs a new epoch. Follow a directory from one of its mirrors if there is one, or repeat with --accept-loss",
+					"If that province comes back with them, this province will need a new epoch. Follow a directory from one of its mirrors if there is one, or run the command again with --accept-loss",
 				province,
 			)
 		}
@@ -43,7 +43,7 @@ func newClusterGiveUpCommand() *cobra.Command {
 		return cli.Emitf(
 			c,
 			out,
-			"the recovery no longer waits for %s; have every authority send its recent changes again\n",
+			"the recovery no longer waits for %s; ask every authority to resend its recent changes\n",
 			province,
 		)
 	})

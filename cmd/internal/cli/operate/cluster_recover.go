@@ -25,21 +25,21 @@ func newClusterRecoverCommand() *cobra.Command {
 	var inspect bool
 	var opts repair.RecoverOptions
 	c := cli.Command("recover (--inspect | --lost ID,ID…)", cobra.NoArgs,
-		"After the permanent loss of a majority: inspect a stopped node, or continue with it alone")
+		"Recover from the permanent loss of a majority: inspect a stopped node, or continue with that node alone")
 	c.Long = `Recovers a cluster that has permanently lost most of its nodes; see docs/operate/nodes.md. The node must be stopped.
 
 --inspect shows the end of the node's log. Choose the node with the highest term and, among those, the highest index.
 
---lost names every other node and turns this node into a cluster of one. It works on a verified copy of the data directory and
-keeps the original. The lost ids cannot be reused, so add new nodes. The cluster starts in recovery: it accepts no events and
+--lost lists all the other nodes and turns this node into a single-node cluster. It works on a verified copy of the data directory and
+keeps the original. The lost ids cannot be reused, so add nodes with new ids. The cluster starts in recovery: it accepts no events and
 signs nothing until it has asked the other provinces what it had published.`
 	c.Flags().BoolVar(&inspect, "inspect", false, "only show the end of the node's log and the members of its cluster")
-	c.Flags().StringSliceVar(&opts.LostIDs, "lost", nil, "ids of all other nodes; none of them may return")
+	c.Flags().StringSliceVar(&opts.LostIDs, "lost", nil, "ids of all the other nodes, which must never come back")
 	c.Flags().BoolVar(
 		&opts.NoOtherProvince,
 		"no-other-province",
 		false,
-		"declare that no other province has data of this one, and do not ask them",
+		"declare that no other province has this province's data, and do not ask them for it",
 	)
 	cli.RequireExactlyOne(c, "inspect", "lost")
 	return cli.WithStoppedNode(c, func(cfg *config.Config, _ []string) (err error) {
@@ -68,7 +68,7 @@ signs nothing until it has asked the other provinces what it had published.`
 			w.Printf("%s continues alone from entry %d of term %d; %s\n",
 				out.Node, out.LastIndex, out.LastTerm, recoveryNote(opts.NoOtherProvince))
 			w.Printf(
-				"start it with `hutong node run --config %s`, then add nodes under new ids; the original data directory is %s\n",
+				"start it with `hutong node run --config %s`, then add nodes with new ids; the original data directory is %s\n",
 				configPath(c, cfg),
 				out.Kept,
 			)
@@ -84,10 +84,10 @@ func configPath(c *cobra.Command, cfg *config.Config) string {
 // recoveryNote says what a restored or recovered cluster does before it signs again.
 func recoveryNote(noOtherProvince bool) phrase.Text {
 	if noOtherProvince {
-		return phrase.New("it does not wait for other provinces; once it runs, read `hutong status loss`")
+		return phrase.New("the cluster will not wait for other provinces; once it is running, check `hutong status loss`")
 	}
 
-	return phrase.New("it is recovering until it has asked the other provinces")
+	return phrase.New("the cluster stays in recovery until it has asked the other provinces")
 }
 
 func printInspection(w i18n.Printer, inspection repair.Inspection) {
@@ -110,9 +110,9 @@ func newClusterResyncCommand() *cobra.Command {
 		"Replace a stopped node's state with the majority's; the node keeps its vote",
 	)
 	c.Long = `Repairs a node that stopped with exit code 81 because its state diverged from the majority, or a cluster whose nodes
-disagree without a majority; see docs/operate/nodes.md. This node must be stopped and the others must be running. First install the
-version of hutong that they run. The command copies the state on which a majority of all voters agrees, or the state of the
-node named by --from. The node keeps its Raft log, its vote and its id.`
+disagree with no majority; see docs/operate/nodes.md. This node must be stopped and the others must be running. First install the
+same version of hutong as on the other nodes. The command copies the state that a majority of all voters agree on, or the state of the
+node that you specify with --from. This node keeps its Raft log, its vote and its id.`
 	c.Flags().StringVar(&sourceNodeID, "from", "", "id of the node with the correct state, if no majority agrees")
 	return cli.WithNodeData(cli.MarkMutating(c), cli.ReadNodePassphrase, func(cfg *config.Config, _ []string) error {
 		progress := cli.NewProgress(c)
@@ -126,13 +126,13 @@ node named by --from. The node keeps its Raft log, its vote and its id.`
 		return cli.Emit(c, result, func(w i18n.Printer) {
 			if result.From == "" {
 				w.Printf(
-					"%s agrees with the majority, nothing was replaced; start it with `hutong node run --config %s`\n",
+					"%s agrees with the majority, so nothing was replaced; start it with `hutong node run --config %s`\n",
 					result.Node, configPath(c, cfg),
 				)
 				return
 			}
 
-			w.Printf("%s has the state of %s, at entry %d; start it with `hutong node run --config %s`\n",
+			w.Printf("%s now has the state of %s, at entry %d; start it with `hutong node run --config %s`\n",
 				result.Node, result.From, result.Entry, configPath(c, cfg))
 		})
 	})

@@ -13,8 +13,8 @@ import (
 func newClusterUpgradeCommand() *cobra.Command {
 	var finalize bool
 	c := cli.Command("upgrade", cobra.NoArgs, "Show the progress of an upgrade, or finalize it")
-	c.Long = `Shows the cluster version in force and the newest one that each node supports. A new release keeps the old rules and data
-formats, so you can go back, until you run this command with --finalize. Take a backup first. See docs/operate/nodes.md.`
+	c.Long = `Shows the cluster version in force and the newest version that each node supports. Until you run this command with --finalize, a new
+release keeps the old rules and data formats, so you can still roll back. Take a backup before you finalize. See docs/operate/nodes.md.`
 	c.Flags().BoolVar(
 		&finalize,
 		"finalize",
@@ -46,7 +46,7 @@ func printVersions(w i18n.Printer, v api.Versions) {
 	if target, err := upgradeTarget(v); err != nil {
 		w.Printf("%s\n", err)
 	} else if target > v.InForce {
-		w.Printf("all nodes support cluster version %d; take a backup, then repeat this command with --finalize\n",
+		w.Printf("all nodes support cluster version %d; take a backup, then run this command again with --finalize\n",
 			target)
 	}
 }

@@ -30,7 +30,7 @@ func newClusterFetchCRLsCommand() *cobra.Command {
 	c := cli.Command(
 		"fetch-crls",
 		cobra.NoArgs,
-		"Fetch all CRLs now and wait for the results; fail if a CRL arrives from none of its addresses",
+		"Fetch all CRLs now and wait for the results; fail if a CRL cannot be fetched from any of its addresses",
 	)
 	return cli.WithNode(cli.MarkMutating(c), cli.OperatorToken, func(n *client.Client, token string, _ []string) error {
 		state, err := n.FetchCRLs(c.Context(), token)
@@ -81,9 +81,9 @@ func checkCRLsFetched(state api.CRLs) error {
 
 	switch {
 	case failingCount > 0:
-		return fmt.Errorf("%d of %d CRLs are not current or not complete", failingCount, len(state.Partitions))
+		return fmt.Errorf("%d of %d CRLs are out of date or incomplete", failingCount, len(state.Partitions))
 	case state.Leader == "":
-		return errors.New("the leader no longer responds; run the command again")
+		return errors.New("the leader has stopped responding; run the command again")
 	}
 
 	return nil
@@ -91,12 +91,12 @@ func checkCRLsFetched(state api.CRLs) error {
 
 func printCRLs(w i18n.Printer, state api.CRLs) {
 	if len(state.Partitions) == 0 {
-		w.Printf("The trust list names no address of a CRL.\n")
+		w.Printf("The trust list contains no CRL addresses.\n")
 		return
 	}
 
 	if state.Leader == "" {
-		w.Printf("The leader does not respond, so the results of the fetches are unknown.\n")
+		w.Printf("The leader is not responding, so the results of the fetches are unknown.\n")
 	}
 
 	t := cli.Table{NoWrap: true}
@@ -129,7 +129,7 @@ func printCRLs(w i18n.Printer, state api.CRLs) {
 	}
 
 	if slices.ContainsFunc(state.Partitions, func(p api.CRLPartition) bool { return p.ThisUpdate.IsZero() }) {
-		w.Printf("Credentials are indeterminate until their CRL has arrived once (docs/operate/enrol.md).\n")
+		w.Printf("Credentials are indeterminate until their CRL has been fetched at least once (see docs/operate/enrol.md).\n")
 	}
 }
 

@@ -18,13 +18,13 @@ import (
 
 // DoctorCommand returns `hutong doctor`.
 func DoctorCommand() *cobra.Command {
-	c := cli.Command("doctor", cobra.NoArgs, "Examine a node and say what is wrong, who can fix it, and how")
+	c := cli.Command("doctor", cobra.NoArgs, "Examine a node and report what is wrong, who can fix it, and how")
 	c.Long = `Examines a node's configuration, its files and the running node. It changes nothing and needs no token.
 
-Without flags it examines $HUTONG_NODE, or else the node that is installed here, or else all nodes of the profile. The exit code is 1
-if it finds a problem, and 0 for warnings.`
+Without flags, it examines $HUTONG_NODE if that is set, otherwise the node installed on this machine, and otherwise all nodes in the
+profile. The exit code is 1 if it finds a problem, and 0 if it finds only warnings.`
 	configFile := cli.NodeDirFlags(c)
-	nodeclient.AddNodeFlag(c.Flags(), new(string), "address of a node; may be repeated (default: that of the configuration)")
+	nodeclient.AddNodeFlag(c.Flags(), new(string), "address of a node; may be repeated (default: the address in the configuration)")
 	return cli.SetAction(c, func([]string) error {
 		targets, err := doctorTargets(c, configFile())
 		if err != nil {
@@ -51,7 +51,7 @@ func printFindings(w i18n.Printer, r *doctor.Report) {
 	}
 
 	if r.RecordDays > 0 {
-		w.Printf("at the present rate there is room for %d days of records of use\n", r.RecordDays)
+		w.Printf("at the current rate, there is room for %d days of usage records\n", r.RecordDays)
 	}
 
 	for _, f := range r.Findings {
@@ -91,7 +91,7 @@ func doctorTargets(c *cobra.Command, configFile string) (targets []doctor.Option
 				"no node is installed here, and there is no profile; run this in the key directory, or pass --config or --node",
 			)
 		} else if configFile != "" && len(nodes) > 1 {
-			return nil, errors.New("--config describes one node; pass one --node with it")
+			return nil, errors.New("--config describes a single node; pass only one --node with it")
 		}
 	}
 

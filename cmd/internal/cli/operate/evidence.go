@@ -87,13 +87,13 @@ type verifiedEvidence struct {
 func EvidenceCommand() *cobra.Command {
 	var listFile, pin string
 	c := cli.Command("evidence FILE --national-list LIST.json", cobra.ExactArgs(1),
-		"Verify proofs of contradiction offline with the keys in a national list")
-	c.Flags().StringVar(&listFile, "national-list", "", "a national list that names the signing keys")
+		"Verify proofs of equivocation offline, using the keys in a national list")
+	c.Flags().StringVar(&listFile, "national-list", "", "file with a national list that names the signing keys")
 	c.Flags().StringVar(
 		&pin,
 		"pin",
 		"",
-		"digest that this list must have (default: the digest is printed, for you to compare)",
+		"expected digest of the national list (default: print the digest for you to compare)",
 	)
 	cli.RequireFlags(c, "national-list")
 	return cli.SetAction(c, func(args []string) error {
@@ -155,7 +155,7 @@ func readPinnedList(file, pin string) (*national.Document, error) {
 }
 
 func printProofs(w i18n.Printer, out *verifiedEvidence) {
-	w.Printf("under national list %d, digest\n  %s\n", out.NationalList, out.Digest)
+	w.Printf("checked against national list %d, digest\n  %s\n", out.NationalList, out.Digest)
 	for i, p := range out.Proofs {
 		var signerName any = p.Province
 		if p.Province == "" {
@@ -178,6 +178,6 @@ func printProofs(w i18n.Printer, out *verifiedEvidence) {
 	}
 
 	if len(out.Proofs) == 0 {
-		w.Printf("the file contains no proof\n")
+		w.Printf("the file contains no proofs\n")
 	}
 }

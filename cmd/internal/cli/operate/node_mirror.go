@@ -46,7 +46,7 @@ func addMirrorFlags(c *cobra.Command) mirrorFlagSet {
 		&cfg.Mirror.Upstreams,
 		"upstream",
 		nil,
-		"address of a node or a mirror, or a directory with their files; repeat it for fallbacks",
+		"address of a node or mirror to fetch from, or a directory with their files; repeat the flag to add fallbacks",
 	)
 	flags.StringVar(
 		&cfg.Mirror.UpstreamTokenFile,
@@ -58,26 +58,26 @@ func addMirrorFlags(c *cobra.Command) mirrorFlagSet {
 		&cfg.Mirror.Home,
 		"home",
 		nil,
-		"address of a node of the province, for queries, live codes and records of use; repeat it for each node",
+		"address of one of the province's nodes, for queries, live codes and usage records; repeat the flag for each node",
 	)
 	flags.StringVar(
 		&cfg.Mirror.TokenFile,
 		"token-file",
 		"",
-		"file with the token from hutong province node add --mirror; it goes only to --home",
+		"file with the token from hutong province node add --mirror; it is sent only to --home",
 	)
 	flags.StringVar(
 		&cfg.NationalPin,
 		"national",
 		"",
-		"digest of the national list to start from, from a separate, trusted source (64 hexadecimal digits)",
+		"digest of the national list to start from (64 hexadecimal digits); get it from a separate, trusted source",
 	)
-	flags.StringVar(&cfg.API.Listen, "listen", config.DefaultMirrorListen, "host and port on which the mirror serves")
+	flags.StringVar(&cfg.API.Listen, "listen", config.DefaultMirrorListen, "host and port that the mirror listens on")
 	flags.StringArrayVar(
 		&cfg.API.Allow,
 		"allow",
 		nil,
-		"address range of clients, such as 10.0.0.0/8; may be repeated (default: loopback and private addresses)",
+		"address range of allowed clients, such as 10.0.0.0/8; may be repeated (default: loopback and private addresses)",
 	)
 	flags.Func(
 		"followers",
@@ -89,18 +89,18 @@ func addMirrorFlags(c *cobra.Command) mirrorFlagSet {
 	)
 
 	flags.StringVar(&cfg.Province, "province", "", "code of the province that the mirror belongs to")
-	flags.StringVar(&cfg.API.Region, "region", "", "GB/T 2260 code of the mirror's city, by which clients find the nearest")
+	flags.StringVar(&cfg.API.Region, "region", "", "GB/T 2260 code of the mirror's city, which clients use to find the nearest mirror")
 	flags.StringVar(
 		&cfg.Mirror.Publish,
 		"publish",
 		"",
-		"directory to keep filled with signed data, for a one-way gate or a memory stick",
+		"directory to keep up to date with signed data, for a one-way gate or a USB drive",
 	)
 	flags.IntVar(
 		&cfg.Mirror.PublishRateKiB,
 		"publish-rate",
 		files.DefaultCopyRate>>10,
-		"with --publish: KiB a second for the copies that repair lost files",
+		"with --publish: rate in KiB per second for the copies that make up for lost files",
 	)
 	c.Flags().AddFlagSet(flags)
 	flags.VisitAll(func(flag *pflag.Flag) { c.MarkFlagsMutuallyExclusive("config", flag.Name) })
@@ -119,10 +119,10 @@ func (m mirrorFlagSet) buildConfig(dir string) (*config.Config, error) {
 	switch _, pinErr := trust.ParseDigest(m.cfg.NationalPin); {
 	case !m.flags.Changed("upstream"):
 		return nil, errors.New(
-			"these flags are for a mirror without a bundle; add --upstream and --national, or leave them out",
+			"these flags apply only to a mirror without a bundle; add --upstream and --national, or omit the flags",
 		)
 	case os.Getenv(signedfile.PinVariable) != "":
-		return nil, fmt.Errorf("%s demands a signed configuration: use --config", signedfile.PinVariable)
+		return nil, fmt.Errorf("%s requires a signed configuration; use --config", signedfile.PinVariable)
 	case pinErr != nil:
 		return nil, fmt.Errorf("--national: %w", pinErr)
 	}
@@ -137,7 +137,7 @@ func checkMirror(c *cobra.Command, cfg *config.Config) error {
 	}
 
 	return cli.Emitf(c, mirrorCheckOutput{cfg.Source.Path, cfg.DataDir, cfg.Mirror.Upstreams},
-		"the settings can be used: a mirror of %s in %s\n", strings.Join(cfg.Mirror.Upstreams, ", "), cfg.DataDir)
+		"the settings are valid: a mirror of %s in %s\n", strings.Join(cfg.Mirror.Upstreams, ", "), cfg.DataDir)
 }
 
 func syncMirrorOnce(c *cobra.Command, cfg mirror.Config) error {
@@ -148,5 +148,5 @@ func syncMirrorOnce(c *cobra.Command, cfg mirror.Config) error {
 	}
 
 	return cli.Emitf(c, mirrorOnceOutput{dir, state.Upstream, state.AsOf, state.AgeSeconds},
-		"%s has all data of %s; the newest head is from %s\n", dir, state.Upstream, state.AsOf)
+		"%s has all the data from %s; the newest head is from %s\n", dir, state.Upstream, state.AsOf)
 }

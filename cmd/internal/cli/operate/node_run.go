@@ -39,22 +39,22 @@ type nodeCheckOutput struct {
 func newNodeRunCommand() *cobra.Command {
 	var checkOnly, syncOnce bool
 	c := cli.Command("run [--dir DIR | --upstream ADDRESS --national DIGEST]", cobra.NoArgs, "Run a node or a mirror")
-	c.Long = `Runs the node or the mirror that hutong node install has put into a directory, until SIGINT or SIGTERM. It logs to standard
-error, one JSON object per line. On SIGHUP it rereads log.level. Other changes of its files need a restart.
+	c.Long = `Runs the node or mirror that "hutong node install" has installed in a directory, until it receives SIGINT or SIGTERM. Logs go to
+standard error, one JSON object per line. SIGHUP reloads log.level. Other changes to the node's files require a restart.
 
-With --upstream it runs a mirror that has no bundle: a verifier that fetches the signed data of all provinces, and gives the same
-verdicts as a node. When it is cut off, it answers from its own data and says how old that is. HTTPS, TLCP, limits, an audit log
-and encryption need a configuration, which replaces the other flags.`
+With --upstream, the command runs a mirror without a bundle. A mirror fetches the signed data of all provinces and gives the same
+verdicts as a node. If it loses its connection, it responds from its local data and reports the age of that data. To use HTTPS, TLCP,
+limits, an audit log or encryption, use a configuration file instead of the other flags.`
 	cli.ShowKeyFlags(c)
 	cli.ShowGlobalFlags(c, "cacert", "tlcp-cert")
 	configFile := cli.ConfigFlag(c)
 	dir := c.Flags().String(
 		"dir",
 		"",
-		"the node's directory, in place of --config; with --upstream, the mirror's folder (default: hutong-mirror)",
+		"the node's directory, instead of --config; with --upstream, the mirror's folder (default: hutong-mirror)",
 	)
 	flags := addMirrorFlags(c)
-	c.Flags().BoolVar(&checkOnly, "check", false, "check the configuration and the files that it names, then exit")
+	c.Flags().BoolVar(&checkOnly, "check", false, "check the configuration and the files that it refers to, then exit")
 	c.Flags().BoolVar(
 		&syncOnce,
 		"once",
@@ -80,7 +80,7 @@ and encryption need a configuration, which replaces the other flags.`
 			mirrorCfg.CAFile = cmp.Or(mirrorCfg.CAFile, clientCfg.CAFile)
 			mirrorCfg.TLCPCertificateFile = cmp.Or(mirrorCfg.TLCPCertificateFile, clientCfg.CertificateFile)
 		} else if syncOnce {
-			return errors.New("--once is for a mirror; run a node without it")
+			return errors.New("--once applies only to a mirror; omit it to run a node")
 		}
 
 		var level slog.LevelVar
@@ -119,7 +119,7 @@ func loadRunConfig(file, dir string, flags mirrorFlagSet) (*config.Config, error
 
 	cfg, err := cli.LoadConfig(file)
 	if errors.Is(err, cli.ErrNoConfig) {
-		return nil, fmt.Errorf("%w; --dir names the directory of a node that is installed elsewhere", err)
+		return nil, fmt.Errorf("%w; if the node is installed elsewhere, specify its directory with --dir", err)
 	}
 
 	return cfg, err
@@ -168,12 +168,12 @@ func checkNode(c *cobra.Command, cfg *config.Config) error {
 	file := cfg.Source.Path
 	keysOpened, err := node.Check(cfg)
 	if err != nil {
-		return fmt.Errorf("checking the files that %s names: %w", file, err)
+		return fmt.Errorf("checking the files that %s refers to: %w", file, err)
 	}
 
 	warnings := server.SecretWarnings(cfg)
 	return cli.Emit(c, nodeCheckOutput{file, cfg.Node, cfg.ProvinceCode(), keysOpened, warnings}, func(w i18n.Printer) {
-		w.Printf("%s can be used: node %s of %s\n", file, cfg.Node, cfg.Province)
+		w.Printf("%s is valid: node %s of %s\n", file, cfg.Node, cfg.Province)
 		for _, warning := range warnings {
 			w.Printf("warning: %s\n", phrase.Message(warning))
 		}
@@ -185,7 +185,7 @@ func checkNode(c *cobra.Command, cfg *config.Config) error {
 
 		if !keysOpened {
 			w.Printf(
-				"the content of the key files was not checked, because neither keys.passphraseFile nor %s gives a passphrase\n",
+				"the contents of the key files were not checked, because neither keys.passphraseFile nor %s provides a passphrase\n",
 				keyfile.PassphraseVariable,
 			)
 		}

@@ -64,19 +64,19 @@ var (
 func (s *systemdService) prepareTarget(target *bundle.Target) error {
 	if os.Geteuid() != 0 {
 		return errors.New(
-			"only root can install into /etc/hutong; put sudo before the command, or name another directory with --dir",
+			"only root can install into /etc/hutong; run the command with sudo, or specify a different directory with --dir",
 		)
 	}
 
 	account, err := user.Lookup(serviceUser)
 	if err != nil || !keydir.Exists(passphraseTool) {
 		return errors.New(
-			"the package hutong, with its user and its service, is not installed; install its deb or rpm file, or name another directory with --dir",
+			"the hutong package, which provides the user and the service, is not installed; install its deb or rpm file, or specify a different directory with --dir",
 		)
 	}
 
 	if target.Owner != nil {
-		return errors.New("/etc/hutong belongs to the user hutong; leave out --owner")
+		return errors.New("/etc/hutong must be owned by the hutong user; omit --owner")
 	}
 
 	if target.Owner, err = parseOwner(account.Uid + ":" + account.Gid); err != nil {

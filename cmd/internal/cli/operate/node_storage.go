@@ -20,25 +20,25 @@ func newNodeEncryptCommand() *cobra.Command {
 	c := cli.Command(
 		"encrypt [--verify]",
 		cobra.NoArgs,
-		"Rewrite a stopped node's data under its newest storage key, or verify it",
+		"Re-encrypt a stopped node's data with its newest storage key, or verify the data",
 	)
-	c.Long = `Rewrites the data of a cleanly stopped node under its newest storage key. If it is interrupted, repeat it. After --from-plain, also
-delete the old copies that it lists and all unencrypted backups; deleted plaintext remains on the disk until it is overwritten.
+	c.Long = `Re-encrypts a cleanly stopped node's data with its newest storage key. If the command is interrupted, run it again. After using --from-plain,
+also delete the old copies that the command lists and all unencrypted backups. Deleted plaintext stays on the disk until it is overwritten.
 
 How each kind of data is protected at rest:
-  records of use, proposals, officers' names: storage key
-  objections, requests for consent: cluster secret, then storage key
+  usage records, proposals, officers' names: storage key
+  objections, consent requests: cluster secret, then storage key
   lists, heads, status logs: not secret; SM2 signatures and storage key
   subject keys: passphrase or key server
   licences: only in the licence store, under its own key
-  credentials, queries, answers: only in memory; turn off swap and core dumps
+  credentials, queries, responses: only in memory; turn off swap and core dumps
   names in the node's log: pseudonyms
-  names of tokens in the province settings: not encrypted, so use staff numbers
-  recent sign-outs: not encrypted; digests of names
+  token names in the province settings: not encrypted, so use staff numbers
+  recent sign-outs: not encrypted; names are stored as digests
   drafts of the national list, history of trust lists: not encrypted; no personal data
-  names, sizes and times of files, Raft term and vote: not encrypted`
+  file names, sizes and times, Raft term and vote: not encrypted`
 	fromPlain := c.Flags().Bool("from-plain", false, "accept unencrypted data, whose origin cannot be verified")
-	verifyOnly := c.Flags().Bool("verify", false, "only authenticate the state, the Raft log and the records of use")
+	verifyOnly := c.Flags().Bool("verify", false, "only authenticate the state, the Raft log and the usage records")
 	c.MarkFlagsMutuallyExclusive("from-plain", "verify")
 	encryptOrVerify := func(cfg *config.Config) (node.StorageReport, error) {
 		if *verifyOnly {
@@ -56,7 +56,7 @@ How each kind of data is protected at rest:
 		}
 
 		return cli.Emit(c, out, func(w i18n.Printer) {
-			w.Printf("%s is encrypted with SM4-GCM and authentic\n", cfg.DataDir)
+			w.Printf("%s is encrypted with SM4-GCM and has been authenticated\n", cfg.DataDir)
 			usedKeys := cryptfs.KeyCounts{}
 			for _, part := range []cryptfs.KeyCounts{out.State, out.RaftLog, out.Records} {
 				maps.Copy(usedKeys, part)
@@ -87,11 +87,11 @@ type compactLogOutput struct {
 
 func newNodeCompactCommand() *cobra.Command {
 	c := cli.Command("compact [--free-reserve]", cobra.NoArgs, "Reclaim free space in the Raft log of a stopped node")
-	c.Long = `Copies the Raft log of a stopped node (raft/log.db, which never shrinks by itself) to a file without free pages, compares
-both entry by entry, and replaces the old file. It needs disk space for a second copy of the entries. An interruption leaves
-either the old or the new log intact.
+	c.Long = `Compacts the Raft log of a stopped node (raft/log.db), which never shrinks by itself. The command copies the log to a file without
+free pages, compares the two files entry by entry, and then replaces the old one. It needs enough disk space for a second copy of
+the entries. If it is interrupted, either the old or the new log remains intact.
 
---free-reserve only removes the reserve file of a node that stopped on a full disk. The node recreates the file once there is space.`
+--free-reserve only removes the reserve file of a node that stopped because its disk was full. The node recreates it once there is space.`
 	freeReserveOnly := c.Flags().Bool("free-reserve", false, "remove the reserve file to free space on a full disk, then exit")
 	return cli.WithNodeData(cli.MarkMutating(c), nil, func(cfg *config.Config, _ []string) (err error) {
 		if *freeReserveOnly {
@@ -133,7 +133,7 @@ func freeReserve(c *cobra.Command, cfg *config.Config) error {
 
 	return cli.Emit(c, freeReserveOutput{cfg.DataDir, freedBytes}, func(w i18n.Printer) {
 		if freedBytes == 0 {
-			w.Printf("%s has no reserve; free disk space in another way\n", cfg.DataDir)
+			w.Printf("%s has no reserve file; free up disk space some other way\n", cfg.DataDir)
 			return
 		}
 

@@ -64,7 +64,7 @@ func printNode(w i18n.Printer, n nodeStatus) {
 	case m.CatchingUp:
 		w.Printf("%s: a mirror of %s, fetching its first data\n", n.Address, m.Upstream)
 	default:
-		w.Printf("%s: a mirror of %s, with data of %s\n", n.Address, m.Upstream, m.AsOf)
+		w.Printf("%s: a mirror of %s, with data as of %s\n", n.Address, m.Upstream, m.AsOf)
 	}
 
 	if localProvince := state.SuspendedProvince(); localProvince != nil {
@@ -72,7 +72,7 @@ func printNode(w i18n.Printer, n nodeStatus) {
 		cli.PrintHangingIndent(
 			w,
 			2,
-			"None of its credentials is valid. It receives no data of other provinces, so their credentials become indeterminate here.",
+			"None of this province's credentials is valid. It receives no data from other provinces, so their credentials become indeterminate here.",
 		)
 	}
 
@@ -93,7 +93,7 @@ func printNode(w i18n.Printer, n nodeStatus) {
 	}
 
 	if state.Recovering != "" {
-		cli.PrintHangingIndent(w, 2, "RECOVERING, it accepts no events and signs nothing: %s", phrase.Message(state.Recovering))
+		cli.PrintHangingIndent(w, 2, "RECOVERING (the node accepts no events and signs nothing): %s", phrase.Message(state.Recovering))
 	}
 
 	if state.Loss != nil {
@@ -101,7 +101,7 @@ func printNode(w i18n.Printer, n nodeStatus) {
 	}
 
 	if state.Split != "" {
-		cli.PrintHangingIndent(w, 2, "SPLIT, it accepts no writes, signs nothing and verifies nothing: %s",
+		cli.PrintHangingIndent(w, 2, "SPLIT (the node accepts no writes, signs nothing and verifies nothing): %s",
 			phrase.Message(state.Split))
 	}
 
@@ -141,7 +141,7 @@ func printNode(w i18n.Printer, n nodeStatus) {
 		}
 
 		if p.Holds == registry.ListOlder && p.IsAdmitted() {
-			cli.PrintHangingIndent(w, 2, "%s: %s", p.Province, phrase.New("it still has national list %d", p.NationalList))
+			cli.PrintHangingIndent(w, 2, "%s: %s", p.Province, phrase.New("still uses national list %d", p.NationalList))
 		}
 
 		if p.Equivocation != "" {
@@ -168,7 +168,7 @@ func printMirrors(w i18n.Printer, mirrors []api.AdmittedMirror) {
 		if problem := m.Problem(); problem != "" {
 			cli.PrintHangingIndent(w, 2, "%s", phrase.Message(problem))
 		} else {
-			w.Printf("  mirror %s is current, lag %d s\n", m.Name, m.LagSeconds)
+			w.Printf("  mirror %s is up to date, lag %d s\n", m.Name, m.LagSeconds)
 		}
 
 		if m.Release != "" {
@@ -191,7 +191,7 @@ func provinceStateText(p *api.ProvinceState) string {
 func sourceText(isLocal bool, source string) phrase.Text {
 	switch {
 	case isLocal:
-		return phrase.New("own")
+		return phrase.New("local")
 	case source == "":
 		return phrase.New("-")
 	}

@@ -105,7 +105,7 @@ func provinceProblems(p *api.FederationProvince, newestFormat uint64) (lines []p
 		lines = append(
 			lines,
 			phrase.New(
-				"not all of its nodes and mirrors read format version %d, only up to %d; upgrade them before the national list requires it",
+				"some of its nodes or mirrors cannot read format version %d, only versions up to %d; upgrade them before the national list requires the newer version",
 				newestFormat,
 				p.FormatVersion,
 			),
@@ -113,7 +113,7 @@ func provinceProblems(p *api.FederationProvince, newestFormat uint64) (lines []p
 	}
 
 	if p.Holds == registry.ListOlder && p.Status == string(national.Admitted) {
-		lines = append(lines, phrase.New("it still has national list %d", p.NationalList))
+		lines = append(lines, phrase.New("still uses national list %d", p.NationalList))
 	}
 
 	if p.Equivocation != "" {

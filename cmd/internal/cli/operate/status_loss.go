@@ -39,7 +39,7 @@ func (q *statusQuery) showLoss(n *client.Client) error {
 	}
 
 	if state.Province != p.Code {
-		return trust.Refuse(trust.ForeignProvince, "the node belongs to %s, the key directory to %s",
+		return trust.Refuse(trust.ForeignProvince, "province mismatch: the node belongs to %s, but the key directory belongs to %s",
 			state.Province, p.Code)
 	}
 
@@ -53,7 +53,7 @@ func (q *statusQuery) showLoss(n *client.Client) error {
 	}
 
 	if q.acknowledge && out.LostList > 0 {
-		return trust.Refuse(trust.Incomplete, "the cluster lacks trust list %d; first run `hutong province publish`",
+		return trust.Refuse(trust.Incomplete, "the cluster is missing trust list %d; run `hutong province publish` first",
 			out.LostList)
 	}
 
@@ -83,7 +83,7 @@ func (o lossOutput) print(w i18n.Printer) {
 	cli.PrintIndented(w, 0, "The recovery ended at %s: %s", o.Finished, phrase.Message(o.Why))
 	w.Printf("\n")
 	var t cli.Table
-	t.AddHeader("", "restored", "came back up to")
+	t.AddHeader("", "restored", "recovered up to")
 	t.AddRow(phrase.New("head"), headText(o.From.Epoch, o.From.Head), headText(o.To.Epoch, o.To.Head))
 	t.AddRow(phrase.New("trust list"), o.From.TrustList, o.To.TrustList)
 	for _, b := range o.To.Batches {
@@ -108,13 +108,13 @@ func (o lossOutput) print(w i18n.Printer) {
 	cli.PrintHangingIndent(
 		w,
 		0,
-		"MAY BE LOST: status changes and trust lists since %s. Each authority runs `hutong issuer resend`, or submits its changes again.",
+		"MAY BE LOST: status changes and trust lists since %s. Each authority must run `hutong issuer resend` or submit its changes again.",
 		o.UnpublishedSince,
 	)
 	cli.PrintHangingIndent(
 		w,
 		0,
-		"MAY BE LOST: a national list after number %d, if it was completed at this cluster. Ask the coordinator; its last signer repeats `hutong national sign`.",
+		"MAY BE LOST: a national list after number %d, if it was completed at this cluster. Ask the coordinator; the list's last signer must run `hutong national sign` again.",
 		o.NationalList,
 	)
 
@@ -141,19 +141,19 @@ func (o lossOutput) print(w i18n.Printer) {
 		cli.PrintHangingIndent(
 			w,
 			0,
-			"No head came back, so the loss may have begun before these times. Authorities must check their earlier changes too.",
+			"No head was recovered, so the loss may have begun before these times. Authorities must check their earlier changes too.",
 		)
 	}
 
 	for _, code := range o.Without {
-		cli.PrintHangingIndent(w, 0, "%s was given up, and may have changes that are missing here.", code)
+		cli.PrintHangingIndent(w, 0, "The recovery stopped waiting for %s, which may have changes that are missing here.", code)
 	}
 
 	for _, name := range o.Mirrors {
 		cli.PrintHangingIndent(
 			w,
 			0,
-			"The mirror %s may have changes that are missing here. If it says that this province contradicts itself, stop it, delete the directory `registry` in its folder, and start it.",
+			"Mirror %s may have changes that are missing here. If it reports that this province contradicts itself, stop the mirror, delete the `registry` directory in its folder, and start it again.",
 			name,
 		)
 	}
@@ -162,11 +162,11 @@ func (o lossOutput) print(w i18n.Printer) {
 		cli.PrintHangingIndent(
 			w,
 			0,
-			"LOST: trust list %d of the key directory. Run `hutong province publish` now: it may close a stolen key.",
+			"LOST: trust list %d from the key directory. Run `hutong province publish` now, because that list may close a stolen key.",
 			o.LostList,
 		)
 	} else {
-		w.Printf("The cluster has the newest published trust list of the key directory.\n")
+		w.Printf("The cluster has the newest trust list that was published from the key directory.\n")
 	}
 
 	if o.Acknowledged.IsZero() {

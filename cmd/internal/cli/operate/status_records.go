@@ -41,10 +41,10 @@ func (q *statusQuery) showRecords(n *client.Client) error {
 				return err
 			}
 
-			return errors.New("the records are still moving; repeat the command with a longer --wait")
+			return errors.New("the records are still being moved; run the command again with a longer --wait")
 		case state.DaysToMove != shownDays:
 			shownDays = state.DaysToMove
-			cli.Stderr(q.cmd).Printf("days that PostgreSQL lacks: %d\n", shownDays)
+			cli.Stderr(q.cmd).Printf("days not yet moved to PostgreSQL: %d\n", shownDays)
 		}
 
 		if err := delay.Sleep(q.cmd.Context(), time.Second); err != nil {
@@ -54,15 +54,15 @@ func (q *statusQuery) showRecords(n *client.Client) error {
 }
 
 func printRecords(w i18n.Printer, s api.RecordsState) {
-	w.Printf("records of use on this node: %d of %d MiB, kept for %d days, those of queries for %d\n",
+	w.Printf("usage records on this node: %d of %d MiB, kept for %d days (query records for %d)\n",
 		s.Bytes>>20, s.MaxBytes>>20, s.KeepDays, s.KeepQueriesDays)
 	if s.CapacityDays > 0 {
-		w.Printf("at the present rate there is room for %d days of records of use\n", s.CapacityDays)
+		w.Printf("at the current rate there is room for %d days of usage records\n", s.CapacityDays)
 	}
 
 	if s.DatabaseError != "" {
-		w.Printf("PostgreSQL fails: %s\n", phrase.Message(s.DatabaseError))
+		w.Printf("PostgreSQL error: %s\n", phrase.Message(s.DatabaseError))
 	} else if s.Database {
-		w.Printf("days that PostgreSQL lacks: %d\n", s.DaysToMove)
+		w.Printf("days not yet moved to PostgreSQL: %d\n", s.DaysToMove)
 	}
 }

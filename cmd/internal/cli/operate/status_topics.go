@@ -48,9 +48,9 @@ func StatusCommand() *cobra.Command {
 	c := cli.Command(
 		"status [TOPIC]",
 		cobra.MaximumNArgs(1),
-		"Show each node's view of the provinces and how fresh it is, or one topic",
+		"Show each node's view of the provinces and its freshness, or details on one topic",
 	)
-	c.Long = `Without a topic, it shows each node's view of the provinces and how fresh it is. The topics are:
+	c.Long = `Without a topic, the command shows each node's view of the provinces and how fresh that view is. The topics are:
 
 members: the nodes of the cluster, their progress, and their health as the leader sees it.
 
@@ -58,11 +58,11 @@ federation: each province's standing, age, lag, errors and rejected anchors; wit
 
 crls: the last success, the last error and the next update of each CRL address.
 
-records: how one node keeps the records of use, and the progress of their move to PostgreSQL.
+records: how one node stores its usage records, and the progress of moving them to PostgreSQL.
 
-loss: after a restore, what came back and what may be lost. Run it in the key directory.
+loss: what was recovered after a restore, and what may have been lost. Run this in the key directory.
 
-evidence: the proofs that a province, or the coordinator, contradicted itself.`
+evidence: any proof that a province or the coordinator has contradicted itself.`
 	for _, t := range statusTopics {
 		c.ValidArgs = append(c.ValidArgs, t.name)
 	}
@@ -75,14 +75,14 @@ evidence: the proofs that a province, or the coordinator, contradicted itself.`
 		&q.wait,
 		"wait",
 		0,
-		"maximum time to wait until each node knows its leader or, with --ready, is ready; for records, until PostgreSQL has them",
+		"how long to wait for each node to know its leader (with --ready: to be ready; for records: to move them to PostgreSQL)",
 	)
-	f.BoolVar(&q.readinessOnly, "ready", false, "show only the readiness checks; exit with 3 unless all nodes are ready")
+	f.BoolVar(&q.readinessOnly, "ready", false, "show only the readiness checks; exit with code 3 unless all nodes are ready")
 	f.BoolVar(
 		&q.acknowledge,
 		"acknowledge",
 		false,
-		"for loss: record that you have read the report, and have told the authorities",
+		"for loss: record that you have read the report and informed the authorities",
 	)
 	q.dir = cli.DirFlag(c, cli.ProvinceDir.FlagUsage)
 	f.StringVar(&q.outFile, "out", "", "for evidence: file to write (default: standard output)")
@@ -97,7 +97,7 @@ evidence: the proofs that a province, or the coordinator, contradicted itself.`
 
 		i := slices.Index(c.ValidArgs, args[0])
 		if i < 0 {
-			return fmt.Errorf("hutong status has no topic %.40q; there are %s",
+			return fmt.Errorf("unknown topic %.40q for hutong status; valid topics: %s",
 				args[0], strings.Join(c.ValidArgs, ", "))
 		}
 
@@ -119,7 +119,7 @@ evidence: the proofs that a province, or the coordinator, contradicted itself.`
 func (q *statusQuery) checkTopicFlags(allowed ...string) error {
 	for _, name := range topicFlags {
 		if q.cmd.Flags().Changed(name) && !slices.Contains(allowed, name) {
-			return fmt.Errorf("--%s belongs to another topic; see `hutong status --help`", name)
+			return fmt.Errorf("--%s applies only to a different topic; see `hutong status --help`", name)
 		}
 	}
 
@@ -146,14 +146,14 @@ func printMembers(w i18n.Printer, nodes []api.ClusterNode) {
 	var t cli.Table
 	t.AddHeader("node", "role", "applied", "health", "address")
 	for _, n := range nodes {
-		role := "no vote"
+		role := "non-voter"
 		switch {
 		case n.Leader:
 			role = "leader"
 		case n.Voter:
-			role = "vote"
+			role = "voter"
 		case n.ReadOnly:
-			role = "reads only"
+			role = "read-only"
 		}
 
 		var appliedIndex any = phrase.New("unreachable")
