@@ -32,31 +32,31 @@ func addPrincipalFlags(c *cobra.Command) func() (access.Principal, error) {
 		&isOperator,
 		"operator",
 		false,
-		"for a cluster operator, who may take snapshots but not push status changes",
+		"grant access to a cluster operator, who may take snapshots but not push status changes",
 	)
 	c.Flags().StringVar(
 		&principal.Person,
 		"person",
 		"",
-		"the name of the same person's other token, certificate or account; that person cannot approve this entry's proposals",
+		"name of another token, certificate or account of the same person, who then cannot approve this entry's proposals",
 	)
 	c.Flags().BoolVar(
 		&isHolderPlatform,
 		"holders",
 		false,
-		"for the holders' platform, which looks up the uses of credentials and issues holders' codes",
+		"grant access to the holders' platform, which looks up usage records and issues holders' codes",
 	)
 	c.Flags().BoolVar(
 		&isRequester,
 		"requester",
 		false,
-		"with --authority: for an office that only sends queries and issues nothing",
+		"with --authority: grant access to an office that only sends queries and does not issue credentials",
 	)
 	c.Flags().BoolVar(
 		&principal.Machine,
 		"machine",
 		false,
-		"for a program, which cannot use the console or approve; api.machineTokensOnly accepts only such tokens",
+		"grant access to a program, which cannot use the console or approve proposals; api.machineTokensOnly accepts only such tokens",
 	)
 	c.MarkFlagsMutuallyExclusive("requester", "operator", "holders")
 	cli.RequireExactlyOne(c, "authority", "operator", "holders")
@@ -67,7 +67,7 @@ func addPrincipalFlags(c *cobra.Command) func() (access.Principal, error) {
 		case isOperator:
 			principal.Role = access.RoleOperator
 		case err != nil:
-			return principal, fmt.Errorf("--authority %.40q is not a 统一社会信用代码: %w", principal.Authority, err)
+			return principal, fmt.Errorf("--authority %.40q is not a valid 统一社会信用代码: %w", principal.Authority, err)
 		case isRequester:
 			principal.Role = access.RoleRequester
 			principal.Office = principal.Authority
@@ -90,13 +90,13 @@ func newAccessAddCommand() *cobra.Command {
 	c := cli.Command(
 		"add NAME (--authority USCC [--requester] | --operator | --holders) [--certificate FILE]",
 		cobra.ExactArgs(1),
-		"Give a person or a program access in the draft, and write their profile",
+		"Grant access to a person or program in the draft, and write their profile",
 	)
 	readPrincipal := addPrincipalFlags(c)
 	certFile := c.Flags().String(
 		"certificate",
 		"",
-		"SM2 certificate with which the person signs in, by TLCP or by signed requests, instead of a token",
+		"SM2 certificate to sign in with instead of a token, using TLCP or signed requests",
 	)
 	outFile := c.Flags().String("out", "", "profile to write, or - to print only the token (default: NAME.profile)")
 	return cli.ProvinceDir.WithLock(cli.MarkMutating(c), func(p *province.Province, args []string) error {
@@ -108,7 +108,7 @@ func newAccessAddCommand() *cobra.Command {
 		principal.Name = args[0]
 		out := accessAddOutput{Name: principal.Name, Authority: principal.Requester(), Profile: cmp.Or(*outFile, principal.Name+".profile")}
 		if *outFile == "" && filepath.Base(out.Profile) != out.Profile {
-			return errors.New("this name is no file name; name the profile with --out")
+			return errors.New("the name cannot be used as a file name; specify the profile's file with --out")
 		}
 
 		deliver := func(_ access.Principal, token string) error {
@@ -119,7 +119,7 @@ func newAccessAddCommand() *cobra.Command {
 				out.Token = token
 				return nil
 			case nameTaken:
-				return fmt.Errorf("%s exists; name another file with --out", out.Profile)
+				return fmt.Errorf("%s already exists; specify a different file with --out", out.Profile)
 			}
 
 			return p.WriteProfile(out.Profile, principal.Name, token)
@@ -146,17 +146,17 @@ func newAccessAddCommand() *cobra.Command {
 			}
 
 			if out.Digest != "" {
-				w.Printf("enrolled certificate %s in the draft; its owner signs in with --login or --tlcp-cert\n",
+				w.Printf("enrolled certificate %s in the draft; its owner can sign in with --login or --tlcp-cert\n",
 					out.Digest)
 			}
 
 			if out.Profile != "" {
-				w.Printf("wrote %s; its owner runs `hutong use %s`\n", out.Profile, filepath.Base(out.Profile))
+				w.Printf("wrote %s; its owner should run `hutong use %s`\n", out.Profile, filepath.Base(out.Profile))
 			}
 
 			if out.Profile != "" && *certFile == "" {
 				w.Printf(
-					"The profile has its token in clear. Unless it is your own, hand it over and delete it here.\n",
+					"The profile contains its token in plaintext. Unless it is your own profile, give it to its owner and delete this copy.\n",
 				)
 			}
 
@@ -216,9 +216,9 @@ const (
 var accessStateLabels = map[string]phrase.Text{
 	stateInForce:     phrase.New("in force"),
 	stateUnpublished: phrase.New("not published yet"),
-	stateSigned:      phrase.New("signed; the nodes have not confirmed it"),
-	stateDropped:     phrase.New("still in force, although the draft lacks it"),
-	stateRemoved:     phrase.New("removed at the nodes"),
+	stateSigned:      phrase.New("signed, but not confirmed by the nodes"),
+	stateDropped:     phrase.New("still in force, but not in the draft"),
+	stateRemoved:     phrase.New("removed on the nodes"),
 }
 
 type accessEntry struct {

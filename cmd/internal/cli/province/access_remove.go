@@ -34,7 +34,7 @@ func newAccessRemoveCommand() *cobra.Command {
 	c := cli.Command(
 		"remove NAME|DIGEST",
 		cobra.ExactArgs(1),
-		"Take away all tokens and certificates of a name, or one by its digest, at once at all nodes; needs no key and no key directory",
+		"Immediately remove all tokens and certificates with a name, or one by its digest, on all nodes; needs no key or key directory",
 	)
 	withDirOrProfile(c, func(p *province.Province, flags *nodeFlags, args []string) error {
 		r := &accessRemoval{cmd: c, nameOrDigest: args[0]}
@@ -51,7 +51,7 @@ func newAccessRemoveCommand() *cobra.Command {
 				if err := r.removeOnNodes(p, flags); err != nil {
 					r.report.addProblem(
 						cli.ExitCode(err),
-						"%s; `hutong province publish` also takes it away, and needs no token",
+						"%s; `hutong province publish` also removes the entry, and does not need a token",
 						errorText(err),
 					)
 				}
@@ -62,7 +62,7 @@ func newAccessRemoveCommand() *cobra.Command {
 		}
 
 		if r.Removed == 0 && len(r.report.Problems) == 0 {
-			return errors.New("no entry has this name or digest; `hutong province access list` shows them")
+			return errors.New("no entry has this name or digest; `hutong province access list` shows the entries")
 		}
 
 		return r.finish()
@@ -101,7 +101,7 @@ func (r *accessRemoval) removeFromDraft(p *province.Province) error {
 	if unknownToNodes && lastSettings != nil && slices.ContainsFunc(lastSettings.Access, r.matches) {
 		r.report.addProblem(
 			exitPending,
-			"province settings %d list it, and are signed but not yet at the nodes; replace them with `hutong province publish`",
+			"the entry is in province settings %d, which are signed but have not reached the nodes yet; replace them with `hutong province publish`",
 			lastSettings.Number,
 		)
 	}
@@ -200,7 +200,7 @@ func (r *accessRemoval) reportNodes(nodes *targetSet, hasKeyDir bool) {
 		switch {
 		case n.Taken:
 		case peer.Mirror:
-			n.summary = phrase.New("is a mirror, and learns of it with its next report")
+			n.summary = phrase.New("is a mirror, and will learn of the removal with its next report")
 		default:
 			n.summary = unconfirmedText
 			r.report.addProblem(cli.ExitCouldNotRun, "%s: %s; %s", peer.Name, unconfirmedText, retryAdvice)
@@ -218,7 +218,7 @@ func (r *accessRemoval) finish() error {
 			cli.PrintIndented(
 				w,
 				0,
-				"That was an operator's access that you need. In the key directory, run `hutong province access add NAME --operator --out hutong.profile` and `hutong province publish`; neither needs a token.",
+				"You have removed operator access that you still need. In the key directory, run `hutong province access add NAME --operator --out hutong.profile` and `hutong province publish`; neither needs a token.",
 			)
 		}
 	})

@@ -53,9 +53,9 @@ func emitAnchor(c *cobra.Command, p *province.Province, anchor *list.Anchor) err
 
 	return cli.Emit(c, out, func(w i18n.Printer) {
 		if out.Status == list.Withdrawn { // Chinese uses different words for a withdrawn anchor and a withdrawn province.
-			w.Printf("%s %s (%s) is withdrawn since %s in the draft\n", out.ID, out.Name, out.Authority, out.Since)
+			w.Printf("%s %s (%s) is withdrawn as of %s in the draft\n", out.ID, out.Name, out.Authority, out.Since)
 		} else {
-			w.Printf("%s %s (%s) is %s since %s in the draft\n",
+			w.Printf("%s %s (%s) is %s as of %s in the draft\n",
 				out.ID, out.Name, out.Authority, phrase.Word(out.Status), out.Since)
 		}
 
@@ -69,7 +69,7 @@ func emitAnchor(c *cobra.Command, p *province.Province, anchor *list.Anchor) err
 		}
 
 		for _, id := range out.SameKey {
-			w.Printf("  the theft also applies to anchor %s, which has the same key\n", id)
+			w.Printf("  the compromise also applies to anchor %s, which has the same key\n", id)
 		}
 
 		for _, id := range out.StatusKeys {
@@ -97,40 +97,40 @@ func newAnchorChangeCommand() *cobra.Command {
 		&terms.DropTypes,
 		"drop-type",
 		nil,
-		"credential type that was listed by mistake; may be repeated",
+		"credential type to remove because it was listed by mistake; may be repeated",
 	)
 	c.Flags().StringArrayVar(&terms.AddFormats, "add-format", nil, "format to grant: HT1, OFD or PDF; may be repeated")
-	c.Flags().StringArrayVar(&terms.DropFormats, "drop-format", nil, "format that was listed by mistake; may be repeated")
+	c.Flags().StringArrayVar(&terms.DropFormats, "drop-format", nil, "format to remove because it was listed by mistake; may be repeated")
 	c.Flags().StringVar(&terms.Name, "name", "", "display name")
-	cli.ParsedFlag(c, &terms.StatusSigner, parseSigner, "signer", "", "operator: the cluster may sign its status changes, too")
+	cli.ParsedFlag(c, &terms.StatusSigner, parseSigner, "signer", "", "set to operator to let the cluster also sign the authority's status changes")
 	cli.ParsedFlag(
 		c,
 		&terms.StatusCoverage,
 		parseCoverage,
 		"coverage",
 		"",
-		"log: from now on all its status changes reach the status log; none: they do not",
+		"whether all of the authority's status changes reach the status log from now on: log (yes) or none (no)",
 	)
 	addIntervalFlag(c, &terms.HeartbeatInterval)
-	c.Flags().BoolVar(&terms.Force, "force", false, "add types that nodes will reject or that look misspelt")
+	c.Flags().BoolVar(&terms.Force, "force", false, "add types even if nodes will reject them or they look misspelt")
 	c.Flags().StringArrayVar(
 		&terms.AddCRLs,
 		"add-crl",
 		nil,
-		"ldap or http address of the CRL that covers its certificate; may be repeated for other addresses of the same CRL",
+		"LDAP or HTTP address of the CRL that covers the anchor's certificate; may be repeated for other addresses of the same CRL",
 	)
 	c.Flags().StringArrayVar(
 		&terms.DropCRLs,
 		"drop-crl",
 		nil,
-		"address from which the CRL is no longer fetched; may be repeated",
+		"address to stop fetching the CRL from; may be repeated",
 	)
 	termFlags := flagNames(c)
 	cli.TimeFlag(
 		c,
 		&terms.StatusSince,
 		"since",
-		"start of the new status (default: now); alone: corrected start of the current status",
+		"start time of the new status (default: now); on its own, corrects the start time of the current status",
 	)
 	readStatusChange := addAnchorStatusFlags(c)
 	return cli.ProvinceDir.WithLock(cli.MarkMutating(c), func(p *province.Province, args []string) error {
@@ -141,7 +141,7 @@ func newAnchorChangeCommand() *cobra.Command {
 
 		switch termFlag := firstSetFlag(c, termFlags); {
 		case change.Status != "" && termFlag != "":
-			return fmt.Errorf("--%s changes the terms; change the status in a command of its own", termFlag)
+			return fmt.Errorf("--%s changes the terms and cannot be combined with a status change; use separate commands", termFlag)
 		case change.Status != "":
 			change.EffectiveAt = terms.StatusSince
 			anchor, err := p.TrustList.ChangeAnchorStatus(args[0], change, cli.Now())
@@ -151,7 +151,7 @@ func newAnchorChangeCommand() *cobra.Command {
 
 			return emitAnchor(c, p, anchor)
 		case termFlag == "" && terms.StatusSince.IsZero():
-			return errors.New("say what changes, such as --withdraw or --add-type; --help lists all")
+			return errors.New("no change specified; pass a flag such as --withdraw or --add-type, or see --help for the full list")
 		}
 
 		if err := resolveTypes(p, terms.AddTypes); err != nil {
@@ -179,15 +179,15 @@ func addAnchorStatusFlags(c *cobra.Command) func() (province.AnchorStatusChange,
 	withdraw := c.Flags().Bool(
 		"withdraw",
 		false,
-		"withdraw the anchor; earlier credentials keep their verdicts while their statuses are reported, so a successor must keep using this authority's profile",
+		"withdraw the anchor; earlier credentials keep their verdicts as long as their statuses are reported, so a successor must keep using this authority's profile",
 	)
 	suspend := c.Flags().Bool(
 		"suspend",
 		false,
 		"suspend the anchor; credentials that it issues from then on are indeterminate",
 	)
-	grant := c.Flags().Bool("grant", false, "end its suspension or withdrawal")
-	c.Flags().StringVar(&change.Reason, "reason", "", "why its status changes, as free text")
+	grant := c.Flags().Bool("grant", false, "end the anchor's suspension or withdrawal")
+	c.Flags().StringVar(&change.Reason, "reason", "", "reason for the status change, as free text")
 	cli.TimeFlag(c, &change.CompromisedSince, "compromised-since", "with --withdraw: time at which the key was stolen")
 	c.Flags().Uint64Var(
 		&change.LastTrustedIndex,
@@ -209,14 +209,14 @@ func addAnchorStatusFlags(c *cobra.Command) func() (province.AnchorStatusChange,
 		switch isCompromised := !change.CompromisedSince.IsZero(); {
 		case isCompromised != c.Flags().Changed("last-trusted"):
 			return change, errors.New(
-				"--compromised-since and --last-trusted must be used together: a thief can forge dates, so the log position decides",
+				"--compromised-since and --last-trusted must be used together: an attacker can forge dates, so the log position is what counts",
 			)
 		case isCompromised && !*withdraw:
-			return change, errors.New("a stolen key ends its anchor; add --withdraw")
+			return change, errors.New("an anchor with a stolen key must be withdrawn; add --withdraw")
 		case (*withdraw || *suspend) && change.Reason == "":
-			return change, errors.New("say why, with --reason")
+			return change, errors.New("missing reason; specify one with --reason")
 		case change.Status == "" && change.Reason != "":
-			return change, errors.New("--reason belongs to a change of status; add --withdraw, --suspend or --grant")
+			return change, errors.New("--reason requires a status change; add --withdraw, --suspend or --grant")
 		}
 
 		return change, nil
@@ -231,7 +231,7 @@ var (
 func addRoleFlag(c *cobra.Command, roles *[]list.Role) {
 	c.Flags().Func(
 		"role",
-		"role of the authority: issuer (default), sealMaker (of electronic seals) or timeStamp, which may be combined; or copyMaker (seals only copies, in OFD); or ca (an intermediate CA, which only links paths)",
+		"role of the authority: any combination of issuer (default), sealMaker (makes electronic seals) and timeStamp; or copyMaker (only seals OFD copies); or ca (an intermediate CA that only links certificate paths)",
 		func(text string) error {
 			role, err := cli.OneOf(
 				list.RoleIssuer,
@@ -260,13 +260,13 @@ func addIntervalFlag(c *cobra.Command, seconds **uint32) {
 			d, err := time.ParseDuration(text)
 			inRange := d == 0 || (minInterval <= d && d <= maxInterval)
 			if err != nil || d%time.Second != 0 || !inRange {
-				return nil, fmt.Errorf("want 0, or whole seconds from %s to %s, such as 15m", minInterval, maxInterval)
+				return nil, fmt.Errorf("must be 0, or a whole number of seconds from %s to %s, such as 15m", minInterval, maxInterval)
 			}
 
 			return new(uint32(d / time.Second)), nil
 		},
 		"interval",
 		"",
-		"with coverage log: how old the authority's latest heartbeat may be, such as 15m; 0 requires no heartbeats",
+		"with --coverage log: maximum age of the authority's latest heartbeat, such as 15m; 0 means that heartbeats are not required",
 	)
 }

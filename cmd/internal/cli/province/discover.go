@@ -37,7 +37,7 @@ func newAnchorDiscoverCommand() *cobra.Command {
 	c := cli.Command("discover PATH...", cobra.MinimumNArgs(1),
 		"Read existing licences and CA certificates, and write a spreadsheet of the anchors that they need")
 	dir := cli.DirFlag(c, cli.ProvinceDir.FlagUsage)
-	outFile := c.Flags().String("out", "anchors.csv", "spreadsheet to write; an earlier one is kept under another name")
+	outFile := c.Flags().String("out", "anchors.csv", "spreadsheet to write; an existing file is kept under a different name")
 	return cli.SetAction(c, func(paths []string) error {
 		p, err := province.Load(*dir) // Do not lock the directory: the scan may take hours and does not change it.
 		if err != nil {
@@ -94,7 +94,7 @@ func newAnchorDiscoverCommand() *cobra.Command {
 // printNationalList identifies the key directory's national list, which may be older than the
 // coordinator's.
 func printNationalList(w i18n.Printer, n dryrun.NationalListRef) {
-	cli.PrintHangingIndent(w, 0, "It uses national list %d of %s; `hutong province join` imports a newer one.",
+	cli.PrintHangingIndent(w, 0, "This is based on national list %d, issued %s; run `hutong province join` to import a newer one.",
 		n.Sequence, n.Issued)
 }
 
@@ -113,7 +113,7 @@ func writeWithBackup(path string, content []byte) (backupPath string, err error)
 }
 
 func (out discoverOutput) print(w i18n.Printer) {
-	w.Printf("files: %d, of which licences that verify: %d\n", out.Files, out.Licences)
+	w.Printf("files: %d, licences among them that verify: %d\n", out.Files, out.Licences)
 	for _, s := range out.Skipped {
 		cli.PrintHangingIndent(w, 2, "%d skipped, such as %q: %s", s.Files, s.Example, s.Reason)
 	}
@@ -124,7 +124,7 @@ func (out discoverOutput) print(w i18n.Printer) {
 	w.Printf("  %d without a chain to a national root\n", out.Unchained)
 	printNationalList(w, out.National)
 	if out.Earlier != "" {
-		w.Printf("the earlier spreadsheet is now %s\n", out.Earlier)
+		w.Printf("the previous spreadsheet was renamed to %s\n", out.Earlier)
 	}
 
 	w.Printf("Check every row, then run `hutong province anchor import %s`.\n", out.File)
@@ -134,7 +134,7 @@ func newAnchorListCommand() *cobra.Command {
 	c := cli.Command(
 		"list",
 		cobra.NoArgs,
-		"List the anchors of the draft, with their expiry and whether they are published",
+		"List the anchors in the draft, with their expiry dates and whether they are published",
 	)
 	return cli.ProvinceDir.WithLock(c, func(p *province.Province, _ []string) error {
 		now := cli.Now()

@@ -26,7 +26,7 @@ func printPublishReminder(w i18n.Printer, p *province.Province) {
 		cli.PrintIndented(
 			w,
 			0,
-			"Trust list %d, which is being signed, lacks this change. Publishing replaces it, and its signers sign again.",
+			"Trust list %d, which is being signed, does not include this change. Publishing will replace that list, and its signers must sign again.",
 			pendingList.Number,
 		)
 	}
@@ -71,22 +71,22 @@ func newDiscardCommand() *cobra.Command {
 	c := cli.Command(
 		"discard [--draft [ANCHOR] | --restore]",
 		cobra.MaximumNArgs(1),
-		"Drop the trust list that is being signed, or revert changes to the draft",
+		"Discard the trust list that is being signed, or revert changes to the draft",
 	)
 	neverPublished := c.Flags().Bool(
 		"never-published",
 		false,
-		"also drop a fully signed list, or the last one written to a file; no node may ever have received it",
+		"also discard a fully signed list, or the last list written to a file; use only if no node has ever received it",
 	)
 	resetDraft := c.Flags().Bool(
 		"draft",
 		false,
-		"reset one anchor of the draft, or all anchors, rules and codes, to the last published list",
+		"reset one anchor in the draft, or all anchors, rules and codes, to the last published list",
 	)
 	restore := c.Flags().Bool(
 		"restore",
 		false,
-		"reset the draft to what the nodes have in force, or after a compromise to the last trust list that counts",
+		"reset the draft to what is in force on the nodes or, after a compromise, to the last trust list that still counts",
 	)
 	c.MarkFlagsMutuallyExclusive("draft", "never-published", "restore")
 	flags := addNodeFlags(c)
@@ -94,7 +94,7 @@ func newDiscardCommand() *cobra.Command {
 	return cli.ProvinceDir.WithLock(cli.MarkMutating(c), func(p *province.Province, args []string) error {
 		switch id := strings.Join(args, ""); {
 		case id != "" && !*resetDraft:
-			return fmt.Errorf("discard: %s requires --draft; a list that is being signed is dropped whole", "ANCHOR")
+			return fmt.Errorf("discard: %s requires --draft; a trust list that is being signed can only be discarded as a whole", "ANCHOR")
 		case *restore:
 			return restoreDraft(c, p, flags, oldNode)
 		case *oldNode != (oldNodeFlags{}):
@@ -116,7 +116,7 @@ func newDiscardCommand() *cobra.Command {
 			return err
 		}
 
-		return cli.Emitf(c, struct{}{}, "%s\n", phrase.New("dropped; the draft is unchanged"))
+		return cli.Emitf(c, struct{}{}, "%s\n", phrase.New("discarded the trust list; the draft is unchanged"))
 	})
 }
 
@@ -140,7 +140,7 @@ func checkNeverPublished(c *cobra.Command, p *province.Province, flags *nodeFlag
 	if nodesResponded && nodes.newestListDigest() == trustList.Digest {
 		return trust.Refuse(
 			trust.Rollback,
-			"trust list %d is in force at the nodes; correct the draft, and run `hutong province publish`",
+			"trust list %d is in force on the nodes; correct the draft, and run `hutong province publish`",
 			trustList.Number,
 		)
 	}
@@ -158,14 +158,14 @@ func revertDraft(c *cobra.Command, p *province.Province, id string) error {
 	}
 
 	if id != "" {
-		return cli.Emitf(c, struct{}{}, "%s is reset to the last published list\n", id)
+		return cli.Emitf(c, struct{}{}, "%s has been reset to the last published list\n", id)
 	}
 
 	if err := p.TrustList.DiscardRules(cli.Now()); err != nil {
 		return err
 	}
 
-	return cli.Emitf(c, struct{}{}, "every anchor, rule and code is reset to the last published list\n")
+	return cli.Emitf(c, struct{}{}, "all anchors, rules and codes have been reset to the last published list\n")
 }
 
 type restoreOutput struct {
@@ -213,7 +213,7 @@ func restoreDraft(c *cobra.Command, p *province.Province, flags *nodeFlags, oldN
 
 	if listRestored {
 		out = restoreOutput{Number: trustList.Number, Digest: trustList.Digest, Anchors: len(trustList.Anchors)}
-		cli.PreviewWriter(c).Printf("the draft is trust list %d again, with %d anchors\n", out.Number, out.Anchors)
+		cli.PreviewWriter(c).Printf("the draft has been reset to trust list %d, with %d anchors\n", out.Number, out.Anchors)
 	}
 
 	lastSettings, err := p.LastSettings()
@@ -234,7 +234,7 @@ func restoreDraft(c *cobra.Command, p *province.Province, flags *nodeFlags, oldN
 		}
 
 		out.Settings = s.Number
-		cli.PreviewWriter(c).Printf("access.yaml is that of province settings %d; settings.yaml is unchanged\n",
+		cli.PreviewWriter(c).Printf("access.yaml has been restored from province settings %d; settings.yaml is unchanged\n",
 			s.Number)
 	}
 
@@ -253,13 +253,13 @@ func restoreDraft(c *cobra.Command, p *province.Province, flags *nodeFlags, oldN
 	}
 
 	if out == (restoreOutput{}) && subjectKeys == nil {
-		return cli.Emitf(c, out, "the key directory is not behind the nodes; nothing changes\n")
+		return cli.Emitf(c, out, "the key directory is not behind the nodes; nothing was changed\n")
 	}
 
 	return cli.Emitf(
 		c,
 		out,
-		"Repeat your own later changes, check `hutong province show`, and run `hutong province publish`.\n",
+		"Redo any later changes of your own, check `hutong province show`, and run `hutong province publish`.\n",
 	)
 }
 
@@ -270,7 +270,7 @@ func restoreSettings(c *cobra.Command, p *province.Province, nodes *targetSet, n
 	})
 	if err != nil {
 		return nil, fmt.Errorf(
-			"reading the province settings: %w; retry with --token-file and any surviving operator token, such as a colleague's or the backup job's. Only if none is left, run `hutong province publish --overwrite-settings`, which removes all tokens, mirrors and settings that were added after this copy was made",
+			"reading the province settings: %w; retry with --token-file and any remaining operator token, such as a colleague's or the backup job's. As a last resort, if no token is left, run `hutong province publish --overwrite-settings`, which removes all tokens, mirrors and settings that were added after this copy of the key directory was made",
 			err,
 		)
 	}

@@ -37,7 +37,7 @@ func (i *anchorImport) importSheet(c *cobra.Command, p *province.Province, conte
 	}
 
 	if len(rows) == 0 {
-		return errors.New("no row has consent; write yes into the column consent of each row to import")
+		return errors.New("no row has consent; enter yes in the consent column of each row that you want to import")
 	}
 
 	for _, r := range rows {
@@ -74,10 +74,10 @@ func (i *anchorImport) importSheet(c *cobra.Command, p *province.Province, conte
 
 	printPlan(cli.PreviewWriter(c), p.NationalList.TypeCatalogue(), plan, &out)
 	if out.Unchanged == len(rows) && len(out.Tokens) == 0 {
-		return cli.Emitf(c, out, "nothing changes\n")
+		return cli.Emitf(c, out, "nothing to change\n")
 	}
 
-	if err := cli.Confirm(c, i.skipConfirm, "Import this?"); err != nil {
+	if err := cli.Confirm(c, i.skipConfirm, "Import these changes?"); err != nil {
 		return err
 	}
 
@@ -92,11 +92,11 @@ func (i *anchorImport) importSheet(c *cobra.Command, p *province.Province, conte
 	return cli.Emit(c, out, func(w i18n.Printer) {
 		if len(out.Tokens) > 0 {
 			w.Printf(
-				"Give each authority its profile in %s, and delete it here: its token is in clear.\n",
+				"Give each authority its profile from %s, then delete your copy, because it contains the token in plaintext.\n",
 				i.profileDir,
 			)
 			w.Printf(
-				"These are for programs. To sign in to the console, each officer needs a token from `hutong province access add`.\n",
+				"These profiles are for programs. To sign in to the console, each officer needs a token from `hutong province access add`.\n",
 			)
 		}
 
@@ -117,7 +117,7 @@ func reportBadRows(w i18n.Printer, rows []*enrol.Row) error {
 	if badRowCount > 0 {
 		return trust.Refuse(
 			trust.Malformed,
-			"rows with faults: %d of %d; nothing was imported; correct them, or remove their consent",
+			"invalid rows: %d of %d; nothing was imported; correct these rows, or remove their consent",
 			badRowCount, len(rows),
 		)
 	}
@@ -175,7 +175,7 @@ func printPlan(w i18n.Printer, catalogue national.Catalogue, plan *province.Impo
 		cli.PrintHangingIndent(
 			w,
 			0,
-			"warning: new issuers without a heartbeat interval: %d; their licences are valid even if no revocation has arrived",
+			"warning: new issuers without a heartbeat interval: %d; their licences count as valid even if their revocations do not arrive",
 			noIntervalCount,
 		)
 	}

@@ -28,30 +28,30 @@ func newInitCommand() *cobra.Command {
 	c := cli.Command(
 		"init CODE --host A,B,C --allow RANGE",
 		cobra.ExactArgs(1),
-		"Create a province's key directory, its nodes and its request to be admitted",
+		"Create a province's key directory, nodes and admission request",
 	)
-	c.Long = `Creates all keys, the nodes' certificates, settings.yaml, the operator's profile and the request to the coordinator.
+	c.Long = `Creates all keys, the nodes' certificates, settings.yaml, the operator's profile and the admission request for the coordinator.
 CODE is the province's GB/T 2260 code, such as 310000. The nodes serve HTTPS, encrypt their data and keep an audit log.
-Without --host, three nodes run on this machine.`
+If you omit --host, three nodes are configured to run on this machine.`
 	cli.ShowKeyFlags(c)
 	dir := cli.DirFlag(c, cli.ProvinceDir.FlagUsage)
 	f := c.Flags()
-	f.StringSliceVar(&hosts, "host", nil, "advertised IP address or name of each node: 3 or 5 survive a failure")
-	f.StringSliceVar(&opts.AllowedRanges, "allow", nil, "address ranges of the clients, such as 10.31.0.0/16")
-	f.IntVar(&nodeCount, "nodes", 0, "number of nodes, if all run on one machine")
+	f.StringSliceVar(&hosts, "host", nil, "advertised IP address or host name of each node; use 3 or 5 nodes to tolerate a failure")
+	f.StringSliceVar(&opts.AllowedRanges, "allow", nil, "address ranges from which clients may connect, such as 10.31.0.0/16")
+	f.IntVar(&nodeCount, "nodes", 0, "number of nodes, if they all run on one machine")
 	f.StringSliceVar(
 		&listenAddrs,
 		"listen",
 		nil,
-		"IP address to listen on if it differs from --host, as behind a gateway; one for all nodes or a comma-separated list",
+		"IP address to listen on if it differs from --host, such as behind a gateway; one address for all nodes, or a comma-separated list",
 	)
 	f.IntVar(
 		&basePort,
 		"base-port",
 		province.BasePort,
-		"a node listens on this (cluster), + 100 (federation) and + 1000 (HTTP); on a shared machine, node i adds i",
+		"cluster port; federation uses this port + 100 and HTTP this port + 1000; on a shared machine, node i adds i to each",
 	)
-	f.IntVar(&opts.ListKeyCount, "list-keys", 1, "number of keys for trust lists")
+	f.IntVar(&opts.ListKeyCount, "list-keys", 1, "number of keys for signing trust lists")
 	f.IntVar(&opts.ListThreshold, "list-threshold", 1, "number of keys that must sign a trust list")
 	f.StringVar(
 		&opts.Authority,
@@ -59,7 +59,7 @@ Without --host, three nodes run on this machine.`
 		"",
 		"the operator's unified social credit code, under which its CA is listed (default: the province's code)",
 	)
-	f.StringSliceVar(&tlcpConnections, "tlcp", nil, "speak only TLCP (GB/T 38636) on these connections")
+	f.StringSliceVar(&tlcpConnections, "tlcp", nil, "use only TLCP (GB/T 38636) on these connections")
 	c.Flag("tlcp").NoOptDefVal = "cluster,federation,api"
 	f.BoolVar(
 		&opts.SignedConfiguration,
@@ -67,7 +67,7 @@ Without --host, three nodes run on this machine.`
 		false,
 		"sign each node.yaml; a node then needs its pin to start",
 	)
-	f.BoolVar(&opts.PlainHTTP, "plain-http", false, "serve HTTP in clear, behind a front end or for a trial")
+	f.BoolVar(&opts.PlainHTTP, "plain-http", false, "serve unencrypted HTTP, for use behind a reverse proxy or in a trial")
 	oldNode := addOldNodeFlags(c)
 	return cli.SetAction(c, func(args []string) (err error) {
 		if len(hosts) == 0 {
@@ -115,7 +115,7 @@ Without --host, three nodes run on this machine.`
 	})
 }
 
-var errInvalidNodeCount = errors.New("--nodes: want 1 to 9 (3 or 5 survive a loss)")
+var errInvalidNodeCount = errors.New("--nodes must be from 1 to 9 (use 3 or 5 to tolerate a failure)")
 
 func printProvince(w i18n.Printer, p *province.Province) {
 	pathOf := func(name string) string { return filepath.Join(p.Dir(), name) }
@@ -125,13 +125,13 @@ func printProvince(w i18n.Printer, p *province.Province) {
 	}
 
 	w.Printf(
-		"%s has the operator's token. Back this directory up without the profiles: only its keys open the nodes' data, backups and audit logs.\n",
+		"%s contains the operator's token. Back up this directory, excluding the profiles: only its keys can decrypt the nodes' data, backups and audit logs.\n",
 		pathOf(profile.FileName),
 	)
-	w.Printf("Production needs PostgreSQL for the records of use: set records.postgres in %s.\n",
+	w.Printf("In production, usage records require PostgreSQL: set records.postgres in %s.\n",
 		pathOf(province.SettingsFile))
 	w.Printf(
-		"Send %s to the national coordinator. With the file that comes back, run `hutong province join national.json`.\n",
+		"Send %s to the national coordinator. When you receive the national list, run `hutong province join national.json`.\n",
 		pathOf(province.RequestFile),
 	)
 }

@@ -63,8 +63,8 @@ func (r *publishRun) checkKeysInstalled(trustList *list.Document) error {
 
 	return trust.Refuse(
 		trust.NotReady,
-		"%s lacks the new subject or encryption key; install the bundles first, with `hutong node install`, and publish again; "+
-			"if the list cannot wait, as after a theft, repeat the command with --before-install",
+		"%s does not have the new subject or encryption key; install the bundles with `hutong node install`, then publish again; "+
+			"if the trust list cannot wait, such as after a key theft, run the command again with --before-install",
 		node,
 	)
 }
@@ -80,7 +80,7 @@ func (r *publishRun) installWarnings(lastList, nextList *list.Document) (warning
 		warnings = append(
 			warnings,
 			phrase.New(
-				"the subject or encryption key is new; a node without its bundle cannot judge by identifier, or answer other provinces",
+				"the subject or encryption key is new; until its bundle is installed, a node cannot judge credentials by identifier or respond to other provinces",
 			),
 		)
 	}
@@ -92,7 +92,7 @@ func (r *publishRun) installWarnings(lastList, nextList *list.Document) (warning
 			warnings = append(
 				warnings,
 				phrase.New(
-					"the operator key is new; install the bundles right after this, because the cluster cannot sign for authorities once the old key is closed",
+					"the operator key is new; install the bundles immediately afterwards, because the cluster cannot sign for authorities once the old key is closed",
 				),
 			)
 		}

@@ -26,14 +26,14 @@ func newJoinCommand() *cobra.Command {
 	c := cli.Command(
 		"join [FILE]",
 		cobra.MaximumNArgs(1),
-		"Import the national list, and write the bundles of the nodes",
+		"Import the national list and write the nodes' bundles",
 	)
-	c.Long = `Imports the national list in FILE, or else the newest that the province's nodes have. It then writes the bundles that are
-missing or out of date. With both FILE and --node, it also sends the list to that node.`
+	c.Long = `Imports the national list from FILE or, if you omit FILE, the newest list that the province's nodes have. The command then writes
+any bundles that are missing or out of date. If you specify both FILE and --node, it also sends the list to that node.`
 	repin := c.Flags().Bool(
 		"repin",
 		false,
-		"pin this list, because the coordinator dropped the pinned one before any node had it",
+		"pin this list instead; use this if the coordinator discarded the pinned list before any node had it",
 	)
 	node := cli.OptionalNodeFlag(c)
 	return cli.ProvinceDir.WithKeys(
@@ -71,17 +71,17 @@ missing or out of date. With both FILE and --node, it also sends the list to tha
 				newBundles.print(w)
 				if !previousPin.IsZero() && previousPin != p.Pin {
 					w.Printf(
-						"The bundles pin this list now. A node that has started from the dropped list must first lose its data directory.\n",
+						"The bundles now pin this list. If a node has already started from the discarded list, delete its data directory first.\n",
 					)
 				}
 
 				if p.TrustList.IsRebuilt() {
 					w.Printf(
-						"The province had an earlier key directory. Before you install, copy an old node's /etc/hutong and /run/hutong/passphrase, and run `hutong province discard --restore --node URL` with a node of another province.\n",
+						"The province had an earlier key directory. Before you install the bundles, copy an old node's /etc/hutong and /run/hutong/passphrase, and run `hutong province discard --restore --node URL` with a node of another province.\n",
 					)
 				} else if previousPin.IsZero() {
 					w.Printf(
-						"When the nodes run, list the authorities with `hutong province anchor import`, and run `hutong province publish`.\n",
+						"Once the nodes are running, list the authorities with `hutong province anchor import`, and run `hutong province publish`.\n",
 					)
 				}
 			})
@@ -94,7 +94,7 @@ func loadNationalList(c *cobra.Command, p *province.Province, files []string, no
 	case len(files) > 0:
 		return keydir.Read(files[0])
 	case p.NationalList == nil || node == "":
-		return nil, errors.New("name the file from the coordinator: hutong province join national.json")
+		return nil, errors.New("missing national list; specify the file from the coordinator: hutong province join national.json")
 	}
 
 	return cli.CallNode(node, func(n *client.Client) ([]byte, error) { return n.Raw(c.Context(), "/v1/national-list") })

@@ -42,28 +42,28 @@ const (
 // stepsAfterRotation holds the steps that the operator must take after rotating each kind of key.
 var stepsAfterRotation = map[province.KeyKind]phrase.Text{
 	province.ListKey: phrase.New(
-		"When the national list names the key, run `hutong province join`, sign a trust list with the new key, and drop the old one with `hutong province key drop`.",
+		"Once the national list includes the key, run `hutong province join`, sign a trust list with the new key, and drop the old one with `hutong province key drop`.",
 	),
 	province.HeadKey: phrase.New(
-		"Install the bundles before the national list names the key. Then run `hutong province join`, and drop the old key with `hutong province key drop`.",
+		"Install the bundles before the national list includes the key. Then run `hutong province join`, and drop the old key with `hutong province key drop`.",
 	),
 	province.OperatorKey: phrase.New(
-		"Run `hutong province publish` before you install the bundles. Close the old key with `hutong province key drop` once it is unused, or immediately after a theft.",
+		"Run `hutong province publish` before you install the bundles. Close the old key with `hutong province key drop` once it is no longer in use, or immediately if it was stolen.",
 	),
 	province.SubjectKey:    phrase.New("Install the bundles first; then run `hutong province publish`."),
 	province.EncryptionKey: phrase.New("Install the bundles first; then run `hutong province publish`."),
 	province.StorageKey: phrase.New(
-		"Keep a copy of the key apart from the backups: they cannot be restored without it.",
+		"Keep a copy of the key separately from the backups, which cannot be restored without it.",
 	),
 	province.AuditKey: phrase.New("If the readers have changed, run `hutong province publish`."),
 	province.SecretKey: phrase.New(
-		"Installing the bundles ends all console sessions, holders' codes and download links.",
+		"Installing the bundles invalidates all console sessions, holders' codes and download links.",
 	),
 	province.ConfigKey: phrase.New(
 		"Install the bundles on all nodes and mirrors with `hutong node install --new-key BUNDLE`; then run `hutong province publish`, and destroy the old key's file.",
 	),
 	peerKind: phrase.New(
-		"Run `hutong province publish`; the trust list then names both peers. When the other provinces have it, run `hutong province key drop NODE`.",
+		"Run `hutong province publish`; the trust list then includes both peers. Once the other provinces have that list, run `hutong province key drop NODE`.",
 	),
 	certificateKind: phrase.New("The nodes load new certificates without a restart."),
 }
@@ -92,13 +92,13 @@ func newKeyRotateCommand() *cobra.Command {
 	c := cli.Command(
 		"rotate KIND [NAME]",
 		cobra.RangeArgs(1, 2),
-		"Generate the next key of a kind, or renew the certificates; write the bundles",
+		"Generate a new key of the given kind or renew the certificates, then write the bundles",
 	)
 	c.Long = `KIND is one of:
   list, head     sign trust lists and heads; the coordinator must admit the new request
-  operator       signs status changes for authorities that cannot
+  operator       signs status changes for authorities that cannot sign their own
   subject        derives subjects from identifiers
-  encryption     decrypts queries and answers of other provinces
+  encryption     decrypts queries and responses from other provinces
   storage        encrypts the data and the backups of the nodes, or of the mirror NAME
   audit          signs the audit logs of the nodes, or of the mirror NAME
   secret         protects sessions, holders' codes, links and objections
@@ -109,7 +109,7 @@ func newKeyRotateCommand() *cobra.Command {
 		&r.listThreshold,
 		"list-threshold",
 		0,
-		"number of list keys that must sign from then on (default: unchanged)",
+		"number of list keys that must sign after this change (default: unchanged)",
 	)
 	cli.ParsedFlag(
 		c,
@@ -117,13 +117,13 @@ func newKeyRotateCommand() *cobra.Command {
 		auditlog.ReadKeys,
 		"readers",
 		"",
-		"PEM file with the auditors' SM2 public keys, for audit (default: unchanged)",
+		"for audit: PEM file with the auditors' SM2 public keys (default: unchanged)",
 	)
 	c.Flags().StringSliceVar(
 		&r.hosts,
 		"host",
 		nil,
-		"further name or IP address of the HTTP interface, such as a load balancer's",
+		"additional host name or IP address of the HTTP interface, such as that of a load balancer",
 	)
 	return cli.ProvinceDir.WithKeys(
 		cli.MarkMutating(c),
@@ -187,11 +187,11 @@ func printKeyRequest(w i18n.Printer, p *province.Province) {
 // printEndpointChange explains who must be told that the nodes have new addresses or a new CA.
 func printEndpointChange(w i18n.Printer, p *province.Province, request trust.Digest) {
 	w.Printf(
-		"Clients then need the addresses and the CA that %s now has; `hutong province access add` writes such profiles.\n",
+		"Clients will need the addresses and the CA that are now in %s; `hutong province access add` writes profiles that contain them.\n",
 		profile.FileName,
 	)
 	if request.IsZero() {
-		w.Printf("The request still names the old ones; repeat this command when its keys are here.\n")
+		w.Printf("The request still contains the old addresses and CA; run this command again when the keys that sign it are available.\n")
 	} else {
 		printKeyRequest(w, p)
 	}
@@ -201,15 +201,15 @@ func (r *keyRotation) validate() error {
 	isKind := func(kinds ...province.KeyKind) bool { return slices.Contains(kinds, r.kind) }
 	switch _, ok := stepsAfterRotation[r.kind]; {
 	case !ok:
-		return fmt.Errorf("there is no kind of key %.20q; choose one of: %s", r.kind, validKindsText)
+		return fmt.Errorf("unknown kind of key %.20q; valid kinds: %s", r.kind, validKindsText)
 	case isKind(peerKind) && r.owner == "":
-		return errors.New("name the node: hutong province key rotate peer NODE")
+		return errors.New("missing node; usage: hutong province key rotate peer NODE")
 	case r.owner != "" && !isKind(peerKind, province.StorageKey, province.AuditKey):
-		return errors.New("only peer, storage and audit take a name; leave it out")
+		return errors.New("unexpected name: only peer, storage and audit take one")
 	case r.listThreshold != 0 && !isKind(province.ListKey, province.HeadKey),
 		r.auditReaders != nil && !isKind(province.AuditKey),
 		r.hosts != nil && !isKind(certificateKind):
-		return errors.New("--list-threshold goes with list, --readers with audit, and --host with certificates")
+		return errors.New("--list-threshold applies only to list, --readers to audit, and --host to certificates")
 	}
 
 	return nil

@@ -25,31 +25,31 @@ func newKeyDropCommand() *cobra.Command {
 		cobra.MaximumNArgs(1),
 		"Stop trusting a replaced or stolen key; its file is kept",
 	)
-	c.Long = `KEYID is at least 8 digits of an id from hutong province key list. A list or head key leaves the request. A status key of the
-operator or of an authority is closed in the draft, from the log position --until on. NODE finishes the rotation of that node's
-peer key. --name and --pair revoke the TLCP keys of a stolen client or server, or of a removed node.`
+	c.Long = `KEYID is at least 8 digits of an id shown by "hutong province key list". A list key or head key is removed from the province's request.
+A status key of the operator or an authority is closed in the draft, starting at the log position in --until. Specify NODE to finish
+rotating that node's peer key. Use --name or --pair to revoke the TLCP keys of a compromised client or server, or of a removed node.`
 	f := c.Flags()
 	f.IntVar(
 		&change.ListThreshold,
 		"list-threshold",
 		0,
-		"number of list keys that must sign from then on (default: unchanged)",
+		"number of list keys that must sign after this change (default: unchanged)",
 	)
-	f.BoolVar(&change.IsStolen, "stolen", false, "drop the key even though that invalidates the published trust list")
+	f.BoolVar(&change.IsStolen, "stolen", false, "drop the key even if this invalidates the published trust list")
 	untilPosition := f.String(
 		"until",
 		"",
-		"the first log position at which a status key is invalid, such as that of the thief's first batch; now asks a node",
+		"first log position at which a status key is invalid, such as that of the attacker's first batch, or \"now\" to ask a node",
 	)
-	name := f.String("name", "", "revoke all pairs that were issued under this name or node id")
-	pairFile := f.String("pair", "", "revoke the pair in this file")
+	name := f.String("name", "", "revoke all certificate pairs issued under this name or node id")
+	pairFile := f.String("pair", "", "revoke the certificate pair in this file")
 	node := cli.OptionalNodeFlag(c)
 	c.MarkFlagsMutuallyExclusive("name", "pair")
 	return cli.ProvinceDir.WithLock(cli.MarkMutating(c), func(p *province.Province, args []string) error {
 		hasKeyOrNode := len(args) > 0
 		hasPairFlag := *name != "" || *pairFile != ""
 		if hasKeyOrNode == hasPairFlag {
-			return errors.New("name one key id, node, --name or --pair; `hutong province key list` shows the keys")
+			return errors.New("specify exactly one of a key id, a node, --name or --pair; `hutong province key list` shows the keys")
 		}
 
 		if hasPairFlag {
@@ -90,13 +90,13 @@ func dropFromRequest(c *cobra.Command, p *province.Province, change province.Key
 		c,
 		keyOutput{Kind: province.KeyKind(change.Role), ID: result.KeyID.String(), Request: result.RequestDigest, Bundles: bundles{}},
 		func(w i18n.Printer) {
-			w.Printf("%s key %s is dropped from the request\n", phrase.Word(change.Role), result.KeyID.Short())
+			w.Printf("%s key %s has been dropped from the request\n", phrase.Word(change.Role), result.KeyID.Short())
 			printKeyRequest(w, p)
 			if change.Role == national.RoleHead {
 				cli.PrintHangingIndent(
 					w,
 					0,
-					"The request cannot report a theft. If this key or an earlier head key may be stolen, tell the coordinator its id for `hutong national admit --stolen`; otherwise it still confirms receipts.",
+					"The request cannot report a theft. If this key or an earlier head key may have been stolen, give the coordinator its id for `hutong national admit --stolen`; otherwise receipts signed with it will still be confirmed.",
 				)
 			}
 
@@ -125,7 +125,7 @@ func finishPeerRotation(c *cobra.Command, p *province.Province, node string) err
 		w.Printf("node %s is peer\n  %s\n", result.Node.ID, result.Node.Peer)
 		newBundles.print(w)
 		w.Printf(
-			"When the node runs with its new bundle, run `hutong province publish`; the old peer is then rejected.\n",
+			"Once the node is running with its new bundle, run `hutong province publish`; the old peer is then rejected.\n",
 		)
 		printPeerRequest(w, result.RequestDigest)
 	})
@@ -164,7 +164,7 @@ func revokePairs(c *cobra.Command, p *province.Province, name, file string) erro
 		}
 
 		for _, name := range revocation.Removed {
-			w.Printf("removed the log-in of %q from access.yaml; run `hutong province publish`\n", name)
+			w.Printf("removed the login of %q from access.yaml; run `hutong province publish`\n", name)
 		}
 
 		newBundles.print(w)
@@ -183,7 +183,7 @@ func closeStatusKey(c *cobra.Command, p *province.Province, id, position, node s
 		}
 	case err != nil:
 		return errors.New(
-			"a status key is closed from a log position on; pass --until now for a replaced key, or the position of the thief's first batch",
+			"closing a status key requires a log position; pass --until now for a replaced key, or the position of the attacker's first batch",
 		)
 	}
 
@@ -194,13 +194,13 @@ func closeStatusKey(c *cobra.Command, p *province.Province, id, position, node s
 
 	out := statusKeyEntry(*k)
 	return cli.Emit(c, out, func(w i18n.Printer) {
-		w.Printf("status key %s of %s counts only below position %d of the status log, in the draft\n",
+		w.Printf("in the draft, status key %s of %s is valid only before position %d of the status log\n",
 			k.Key.ID().Short(), statusKeyOwner(*k), untilPosition)
 		w.Printf(
 			"Run `hutong province publish` to put this into force. That reverts all changes that the key signed from that position on.\n",
 		)
 		w.Printf(
-			"Credentials that they revoked or suspended are then in doubt. Their authority settles them with `hutong issuer show` and another key.\n",
+			"Credentials that those changes revoked or suspended will then be in doubt. Their authority must resolve them using `hutong issuer show` and a different key.\n",
 		)
 	})
 }
@@ -226,6 +226,6 @@ func fetchNextLogPosition(ctx context.Context, node string, provinceCode trust.P
 		}
 	}
 
-	return 0, fmt.Errorf("asking %s for the log's next position: it is a node of %s and does not keep the log of %s",
+	return 0, fmt.Errorf("asking %s for the log's next position: the node belongs to %s and does not keep the log of %s",
 		node, state.Province, provinceCode)
 }

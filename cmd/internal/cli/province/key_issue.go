@@ -19,15 +19,15 @@ func newKeyIssueCommand() *cobra.Command {
 		cobra.NoArgs,
 		"Issue or renew the TLCP certificate pair of a client, or of a server such as the licence store",
 	)
-	name := c.Flags().String("name", "", "common name of the pair")
-	hosts := c.Flags().StringSlice("host", nil, "name or IP address of a server; without it the pair is for a client")
-	outFile := c.Flags().String("out", "", "file of the pair; its two keys are stored beside it")
+	name := c.Flags().String("name", "", "common name of the certificate pair")
+	hosts := c.Flags().StringSlice("host", nil, "host name or IP address of the server; omit it to issue a client pair")
+	outFile := c.Flags().String("out", "", "file to write the certificate pair to; its two keys are stored next to it")
 	ownerPassphraseFile := c.Flags().String(
 		"owner-passphrase-file",
 		"",
 		"file with the passphrase for the pair's keys (default: protect them like the province's keys)",
 	)
-	requestFile := c.Flags().String("request", "", "certify the keys in this request, and create none")
+	requestFile := c.Flags().String("request", "", "certify the keys in this request instead of creating new keys")
 	cli.RequireFlags(c, "name", "out")
 	c.MarkFlagsMutuallyExclusive("request", "owner-passphrase-file")
 	return cli.ProvinceDir.WithKeys(
@@ -60,7 +60,7 @@ func newKeyIssueCommand() *cobra.Command {
 				c,
 				map[string][]string{"written": {pair.Certificate, pair.SignKey, pair.EncryptKey}},
 				func(w i18n.Printer) {
-					w.Printf("the pair in %s has the keys %s and %s, and the CA %s\n",
+					w.Printf("the certificate pair in %s uses the keys %s and %s, and the CA %s\n",
 						pair.Certificate, pair.SignKey, pair.EncryptKey, pair.CA)
 				},
 			)

@@ -23,10 +23,10 @@ type keyEntry struct {
 var keyStateLabels = map[string]phrase.Text{
 	"current":   phrase.New("in use"),
 	"earlier":   phrase.New("for earlier data"),
-	"requested": phrase.New("awaits the national list"),
-	"dropped":   phrase.New("leaves with the next national list"),
+	"requested": phrase.New("awaiting the national list"),
+	"dropped":   phrase.New("dropped by the next national list"),
 	"retired":   phrase.New("no longer used"),
-	"next":      phrase.New("comes next"),
+	"next":      phrase.New("to be used next"),
 	"open":      phrase.New("open"),
 }
 

@@ -28,7 +28,7 @@ type mirrorOptions struct {
 
 func addMirrorFlags(c *cobra.Command) *mirrorOptions {
 	opts := new(mirrorOptions)
-	c.Flags().BoolVar(&opts.enabled, "mirror", false, "admit or change a mirror, which holds no key of the province")
+	c.Flags().BoolVar(&opts.enabled, "mirror", false, "admit or change a mirror, which holds none of the province's keys")
 	c.Flags().StringVar(
 		&opts.region,
 		"region",
@@ -39,7 +39,7 @@ func addMirrorFlags(c *cobra.Command) *mirrorOptions {
 		&opts.allowSubjectKeys,
 		"subject-keys",
 		false,
-		"let it hold the subject keys of all provinces, which OFD and PDF files need; a thief could then test identifiers against the status logs",
+		"give the mirror all provinces' subject keys, needed for OFD and PDF files; anyone who steals them could test identifiers against the status logs",
 	)
 	return opts
 }
@@ -57,7 +57,7 @@ func (o *mirrorOptions) addOrUpdate(c *cobra.Command, p *province.Province, prot
 		mirror.SubjectKeys = o.allowSubjectKeys
 	} else if stdin, ok := c.InOrStdin().(*os.File); ok && isNew && term.IsTerminal(int(stdin.Fd())) {
 		cli.Stderr(c).Printf(
-			"To judge OFD and PDF files, a mirror needs the subject keys of all provinces. Its thief could then test identifiers against the status logs.\n",
+			"To judge OFD and PDF files, a mirror needs the subject keys of all provinces. An attacker who compromises the mirror could then test identifiers against the status logs.\n",
 		)
 		mirror.SubjectKeys = cli.Confirm(c, false, "Give the mirror the subject keys?") == nil
 	}
@@ -85,10 +85,10 @@ func (o *mirrorOptions) addOrUpdate(c *cobra.Command, p *province.Province, prot
 	}
 
 	return cli.Emit(c, mirrorOutput{mirror.Name, mirror.Region, mirror.Address, mirror.SubjectKeys, newBundles}, func(w i18n.Printer) {
-		w.Printf("mirror %s is in the draft; the nodes admit it after `hutong province publish`\n", mirror.Name)
+		w.Printf("mirror %s is in the draft; the nodes will admit it after you run `hutong province publish`\n", mirror.Name)
 		if !mirror.SubjectKeys {
 			w.Printf(
-				"It gets no subject keys, which OFD and PDF files need; to change that, repeat the command with --subject-keys.\n",
+				"The mirror will not receive the subject keys, which are needed for OFD and PDF files; to change this, run the command again with --subject-keys.\n",
 			)
 		}
 
@@ -108,8 +108,8 @@ func removeMirror(c *cobra.Command, p *province.Province, name string, callClust
 	}
 
 	return out.emit(c, func(w i18n.Printer) {
-		w.Printf("mirror %s is removed\n", name)
+		w.Printf("mirror %s has been removed\n", name)
 		out.printRemainingStep(w, "hutong province access remove "+name)
-		w.Printf("Run `hutong province publish`, so that the signed settings no longer name it.\n")
+		w.Printf("Run `hutong province publish` to remove it from the signed settings.\n")
 	})
 }

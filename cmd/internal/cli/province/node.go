@@ -59,7 +59,7 @@ func withOptionalKeyDir(
 		return cli.Emitf(
 			c,
 			out,
-			"The cluster has the change of %s. There is no key directory here; if you have not yet, run this command there too.\n",
+			"The cluster has applied the change to %s. This is not the key directory; run the command there too, unless you already have.\n",
 			out.Node,
 		)
 	})
@@ -88,7 +88,7 @@ func (out *nodeOutput) emit(c *cobra.Command, print func(i18n.Printer)) error {
 func (out *nodeOutput) printRemainingStep(w i18n.Printer, command string) {
 	if !out.Cluster {
 		w.Printf(
-			"Only the key directory has changed: no leader of the cluster answers. When one does, run this here or with the operator's profile:\n  %s\n",
+			"Only the key directory has changed, because no cluster leader responded. Once there is a leader, run this command here or with the operator's profile:\n  %s\n",
 			command,
 		)
 	}
@@ -102,7 +102,7 @@ func addAddressFlags(c *cobra.Command, addresses *province.Addresses) (basePort 
 		"",
 		"the node's host in the cluster's private network, if it differs from HOST",
 	)
-	return c.Flags().Int("base-port", 0, "as for hutong province init (default: the present ports)")
+	return c.Flags().Int("base-port", 0, "base port, as in \"hutong province init\" (default: the current ports)")
 }
 
 func newNodeAddCommand() *cobra.Command {
@@ -110,13 +110,13 @@ func newNodeAddCommand() *cobra.Command {
 	c := cli.Command(
 		"add HOST | NAME [URL] --mirror",
 		cobra.RangeArgs(1, 2),
-		"Add a node to the running cluster, or admit a mirror; write its bundle",
+		"Add a node to the running cluster or admit a mirror, then write its bundle",
 	)
-	c.Long = `Creates the keys and the bundle of a node, and adds it to the running cluster as a non-voter. Install it afterwards. The cluster
-promotes it once it has caught up. Away from the key directory, hutong province node add ID HOST:PORT does the cluster's part.
+	c.Long = `Creates a node's keys and bundle, and adds the node to the running cluster as a non-voter. Install the bundle afterwards. The cluster promotes
+the node once it has caught up. Outside the key directory, "hutong province node add ID HOST:PORT" updates only the running cluster.
 
-Every node holds the key that signs for the province. To verify in a city without it, add a mirror. URL is the address at which
-clients reach the mirror; without one it serves only its own machine. Repeat the command to change a mirror.`
+Every node holds the province's signing key. To verify credentials in a city without placing that key there, add a mirror. URL is the address
+at which clients reach the mirror. Without a URL, the mirror serves only its own machine. To change a mirror, run the command again.`
 	basePort := addAddressFlags(c, &requestedAddrs)
 	mirrorOpts := addMirrorFlags(c)
 	readOnly := c.Flags().Bool(
@@ -167,13 +167,13 @@ clients reach the mirror; without one it serves only its own machine. Repeat the
 			out.Bundles.print(w)
 			out.printRemainingStep(w, clusterCommand)
 			w.Printf(
-				"Run `hutong province publish`; other provinces admit the node once a published trust list names it.\n",
+				"Run `hutong province publish`; other provinces admit the node once a published trust list includes it.\n",
 			)
 		})
 	}, func(args []string) (nodeOutput, error) {
 		if mirrorOpts.enabled || len(args) != 2 || config.CheckAddress(args[1]) != nil {
 			return nodeOutput{}, errors.New(
-				"there is no key directory here; change to it or pass --dir, or give the cluster's part as `hutong province node add ID HOST:PORT`",
+				"this is not a key directory; change to the key directory or pass --dir, or update only the cluster with `hutong province node add ID HOST:PORT`",
 			)
 		}
 
@@ -199,7 +199,7 @@ func addNode(
 	hasStrayArgument := len(args) == 2 && (!alreadyAdded || args[1] != node.MemberAddress())
 	hasMirrorFlag := c.Flags().Changed("region") || c.Flags().Changed("subject-keys")
 	if hasStrayArgument || hasMirrorFlag {
-		return node, errors.New("a node needs only its host; for a mirror, add --mirror")
+		return node, errors.New("unexpected arguments: a node takes only its host; to add a mirror, pass --mirror")
 	}
 
 	if err != nil || alreadyAdded {
@@ -207,7 +207,7 @@ func addNode(
 	}
 
 	if _, err := p.Node(args[0]); err == nil {
-		return node, fmt.Errorf("%s was removed, and an id is never used again; name the new node's host", args[0])
+		return node, fmt.Errorf("%s was removed, and node ids cannot be reused; specify the new node's host", args[0])
 	}
 
 	addresses, err := p.NextAddresses(args[0], basePort)
@@ -225,11 +225,11 @@ func newNodeMoveCommand() *cobra.Command {
 	c := cli.Command(
 		"move NODE HOST",
 		cobra.ExactArgs(2),
-		"Give a node another address, in the cluster, the bundles and the next lists",
+		"Change a node's address in the cluster, the bundles and future lists",
 	)
 	c.Long = `Stop the node, run this command, and install the node's bundle at the new address. If so many nodes have moved that there is
-no leader, run it for each and install all bundles; the cluster then records the addresses automatically.
-Away from the key directory it does the cluster's part, and HOST may have a port.`
+no leader, run the command for each of them and install all the bundles. The cluster then records the new addresses automatically.
+Outside the key directory, the command updates only the running cluster, and HOST may include a port.`
 	basePort := addAddressFlags(c, &newAddrs)
 	callCluster := addClusterFlags(c)
 	return withOptionalKeyDir(c, func(p *province.Province, protector keyfile.Protector, args []string) error {
@@ -320,16 +320,16 @@ func newNodeRemoveCommand() *cobra.Command {
 	c := cli.Command(
 		"remove NAME",
 		cobra.ExactArgs(1),
-		"Remove a node permanently from the cluster and the next lists, or remove a mirror",
+		"Permanently remove a node from the cluster and future lists, or remove a mirror",
 	)
-	c.Long = `Removes a node from the running cluster, the bundles and the next lists. Its id cannot be used again. Away from the key directory
-it does the cluster's part. A mirror loses its token at once, and deletes its subject keys.`
-	c.Flags().BoolVar(&req.Force, "force", false, "even if no majority is reachable afterwards")
+	c.Long = `Removes a node from the running cluster, the bundles and future lists. The node's id cannot be reused. Outside the key directory,
+the command updates only the running cluster. A removed mirror loses its token immediately and deletes its subject keys.`
+	c.Flags().BoolVar(&req.Force, "force", false, "remove the node even if no majority is reachable afterwards")
 	c.Flags().BoolVar(
 		&req.LoseRecords,
 		"lose-records",
 		false,
-		"even if the node has records of use that exist nowhere else, or does not respond",
+		"remove the node even if it does not respond or has usage records that exist nowhere else",
 	)
 	callCluster := addClusterFlags(c)
 	return withOptionalKeyDir(c, func(p *province.Province, protector keyfile.Protector, args []string) error {
@@ -361,7 +361,7 @@ it does the cluster's part. A mirror loses its token at once, and deletes its su
 
 		return out.emit(c, func(w i18n.Printer) {
 			w.Printf(
-				"node %s is removed; run `hutong province publish`, so that the trust list no longer names its peer\n",
+				"node %s has been removed; run `hutong province publish` to remove its peer from the trust list\n",
 				node.ID,
 			)
 			out.Bundles.print(w)
@@ -382,7 +382,7 @@ func warnOfOldAddress(w i18n.Printer, p *province.Province, oldURL string) {
 	}
 
 	w.Printf(
-		"Profiles that you handed out may still name %s. Tell their owners to set \"nodes\" in them to these addresses, and to repeat `hutong use FILE`:\n",
+		"Profiles that you handed out may still contain %s. Ask their owners to set \"nodes\" to the following addresses and run `hutong use FILE` again:\n",
 		oldURL,
 	)
 	w.Printf("  %s\n", strings.Join(p.URLs(), " "))
@@ -392,13 +392,13 @@ func warnOfOldAddress(w i18n.Printer, p *province.Province, oldURL string) {
 func printPeerRequest(w i18n.Printer, request trust.Digest) {
 	if request.IsZero() {
 		w.Printf(
-			"The national list names the old peer until a new request is admitted; the keys to sign one are not here.\n",
+			"The national list keeps the old peer until a new request is admitted, but the keys needed to sign a request are not available here.\n",
 		)
 		return
 	}
 
 	w.Printf(
-		"A new request, digest\n  %s\nnames the current peers; ask the coordinator to admit it with the next national list.\n",
+		"A new request with the digest\n  %s\nlists the current peers; ask the coordinator to admit it with the next national list.\n",
 		request,
 	)
 }

@@ -12,13 +12,13 @@ import (
 func Command() *cobra.Command {
 	return cli.Group(
 		"province",
-		"For a province's operator: its nodes, its trust list, its access tokens",
+		"Manage a province's nodes, trust list and access tokens (for its operator)",
 		slices.Concat(
-			cli.Section("To found a province:", newInitCommand(), newJoinCommand(), newPackCommand()),
+			cli.Section("To set up a province:", newInitCommand(), newJoinCommand(), newPackCommand()),
 			cli.Section("To change the draft:",
 				cli.Group(
 					"anchor",
-					"The listed authorities and their grants",
+					"Manage the listed authorities and their grants",
 					newAnchorDiscoverCommand(),
 					newAnchorImportCommand(),
 					newAnchorChangeCommand(),
@@ -26,7 +26,7 @@ func Command() *cobra.Command {
 				),
 				cli.Group(
 					"access",
-					"Who may use the HTTP interface",
+					"Manage who may use the HTTP interface",
 					newAccessAddCommand(),
 					newAccessListCommand(),
 					newAccessRemoveCommand(),

@@ -29,7 +29,7 @@ func addOldNodeFlags(c *cobra.Command) *oldNodeFlags {
 		&flags.dir,
 		"old-node",
 		"",
-		"after the key directory was lost: take the subject keys from this copy of a node's /etc/hutong",
+		"if the key directory was lost: import the subject keys from this copy of a node's /etc/hutong",
 	)
 	f.StringVar(
 		&flags.passphraseFile,
@@ -41,7 +41,7 @@ func addOldNodeFlags(c *cobra.Command) *oldNodeFlags {
 		&flags.keyServer,
 		"old-key-server",
 		"",
-		"with --old-node: socket of a key server that opens that node's files",
+		"with --old-node: socket of a key server that can decrypt that node's files",
 	)
 	return flags
 }
@@ -59,7 +59,7 @@ func (o *oldNodeFlags) loadSubjectKeys() (keys []*statuslog.SubjectKey, _ error)
 	}
 
 	if len(paths) == 0 {
-		return nil, errors.New("--old-node must name a copy of a node's /etc/hutong, which has the files subject-N.pem")
+		return nil, errors.New("--old-node must be a copy of a node's /etc/hutong that contains the subject-N.pem files")
 	}
 
 	protector, err := o.openProtector()
@@ -81,7 +81,7 @@ func (o *oldNodeFlags) loadSubjectKeys() (keys []*statuslog.SubjectKey, _ error)
 }
 
 var errOldProtectorRequired = errors.New(
-	"name a copy of the old node's /run/hutong/passphrase with --old-passphrase-file, or its key server with --old-key-server",
+	"specify a copy of the old node's /run/hutong/passphrase with --old-passphrase-file, or its key server with --old-key-server",
 )
 
 func (o *oldNodeFlags) openProtector() (protector keyfile.Protector, err error) {
@@ -172,7 +172,7 @@ func (s *targetSet) lastEntryInEpoch(epoch uint64, nationalList *national.Docume
 	}
 }
 
-var errNoEarlierLists = errors.New("this node lacks the earlier national lists; name another with --node")
+var errNoEarlierLists = errors.New("this node does not have the earlier national lists; specify a different node with --node")
 
 // checkFileNotOutdated refuses a file whose trust list does not continue listInForce, which may be
 // nil. Such a file may come from an old copy of the key directory. Its settings do not refer to a
@@ -195,7 +195,7 @@ func checkFileNotOutdated(fileList, listInForce *list.Document) error {
 
 func outdatedFileError(cause error) error {
 	return fmt.Errorf(
-		"%w; the file or its key directory is older than what the nodes have; use the newest, or take the directory to a machine that reaches the nodes and run `hutong province discard --restore`",
+		"%w; the file or its key directory is older than what the nodes have; use the newest one, or take the directory to a machine that can reach the nodes and run `hutong province discard --restore`",
 		cause,
 	)
 }

@@ -169,7 +169,7 @@ func (r *report) compareNode(nodes *targetSet, t *target, docs expectedDocs) {
 	case !entry.Taken:
 		r.addProblem(
 			cli.ExitRefused,
-			"%s lacks the newest documents; run `hutong province publish`, and `hutong doctor` if that does not help",
+			"%s does not have the newest documents; run `hutong province publish`, then `hutong doctor` if that does not help",
 			t.address,
 		)
 	case docs.settings != nil && !t.settings().Replicated:
@@ -178,7 +178,7 @@ func (r *report) compareNode(nodes *targetSet, t *target, docs expectedDocs) {
 	case !t.settings().Restored.IsZero():
 		r.addProblem(
 			exitPending,
-			"%s: %s; run `hutong province publish` in the key directory, with --settings-only if it has no network",
+			"%s: %s; run `hutong province publish` in the key directory, with --settings-only if that machine is offline",
 			t.address, phrase.Message(api.RestoredAccessWarning(t.settings().Restored)),
 		)
 	}
@@ -207,12 +207,12 @@ func (r *report) comparePeer(peer api.SettingsPeer, docs expectedDocs) {
 	case peer.LastContact.IsZero():
 		entry.summary = phrase.New("is a mirror that has not reported yet")
 	case peer.Following:
-		entry.summary = phrase.New("is a mirror with province settings %d; it fetches newer ones with its next report",
+		entry.summary = phrase.New("is a mirror with province settings %d; it will fetch newer ones with its next report",
 			entry.Settings)
 	default:
 		r.addProblem(
 			exitPending,
-			"the mirror %s keeps earlier access; start it, install its newest bundle, or remove it with `hutong province node remove`",
+			"mirror %s still has outdated access entries; start it, install its newest bundle, or remove it with `hutong province node remove`",
 			peer.Name,
 		)
 	}
@@ -225,7 +225,7 @@ func (r *report) addNode(n nodeReport, stamp api.SettingsStamp) {
 	if n.Error == "" && len(stamp.Restart) > 0 {
 		r.addProblem(
 			exitPending,
-			"%s needs a restart to apply %s; run `systemctl restart hutong` on one machine after the other",
+			"%s needs a restart to apply %s; run `systemctl restart hutong` on one machine at a time",
 			n.Node, strings.Join(stamp.Restart, ", "),
 		)
 	}
@@ -240,7 +240,7 @@ func (r *report) checkRemovals(nodes *targetSet, docs expectedDocs) {
 	if listsRemoved {
 		r.addProblem(
 			exitPending,
-			"the settings list entries that were removed at the nodes, and that stay removed; in the key directory, run `hutong province publish` with an operator's profile, or `hutong province access remove NAME` if it has no network",
+			"the settings contain entries that were removed on the nodes and will stay removed; in the key directory, run `hutong province publish` with an operator's profile, or `hutong province access remove NAME` if that machine is offline",
 		)
 	}
 }

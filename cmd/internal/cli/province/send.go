@@ -149,7 +149,7 @@ func (r *publishRun) writeFile(f *province.Publication) error {
 	if f.PendingList != nil {
 		r.reportMissingSignatures(f, r.outFile)
 	} else {
-		r.addProblem(exitPending, "on a machine that reaches the nodes, run `hutong province publish %s`", r.outFile)
+		r.addProblem(exitPending, "on a machine that can reach the nodes, run `hutong province publish %s`", r.outFile)
 	}
 
 	return r.finish(r.cmd, expectedDocs{f.TrustList, f.Settings})
@@ -158,7 +158,7 @@ func (r *publishRun) writeFile(f *province.Publication) error {
 func (r *publishRun) reportMissingSignatures(f *province.Publication, path string) {
 	r.addProblem(
 		exitPending,
-		"trust list %d lacks signatures; the next officer runs `hutong province publish %s --key KEY --out %[2]s`, or signs in the key directory",
+		"trust list %d needs more signatures; the next officer must run `hutong province publish %s --key KEY --out %[2]s`, or sign in the key directory",
 		f.PendingList.Number,
 		path,
 	)
@@ -238,7 +238,7 @@ func (r *publishRun) publishFromFile(path, dir string, flags *nodeFlags) error {
 	if file.IsPartial {
 		r.addProblem(
 			exitPending,
-			"the file has only a part of the draft; run `hutong province publish --out FILE` in the key directory again",
+			"the file contains only part of the draft; run `hutong province publish --out FILE` in the key directory again",
 		)
 	}
 
@@ -285,7 +285,7 @@ func (r *publishRun) compareWithDraft(f *province.Publication, p *province.Provi
 	if err == nil && !f.IsPartial {
 		settingsChanged := len(province.SettingsChanges(f.Settings, draft)) > 0
 		if settingsChanged || !p.TrustList.MatchesDraft(cmp.Or(f.PendingList, f.TrustList)) {
-			r.addProblem(exitPending, "the draft has changes that the file lacks; run `hutong province publish`")
+			r.addProblem(exitPending, "the draft has changes that are not in the file; run `hutong province publish`")
 		}
 	}
 
@@ -308,7 +308,7 @@ func (r *publishRun) signFile(f *province.Publication) error {
 
 	preview := province.PreviewList(f.TrustList, f.PendingList, f.NationalList, cli.Now())
 	if f.TrustList != nil {
-		cli.PrintIndented(cli.PreviewWriter(r.cmd), 0, "Compared with trust list %d of %s (%s):",
+		cli.PrintIndented(cli.PreviewWriter(r.cmd), 0, "Compared with trust list %d, issued %s (%s):",
 			f.TrustList.Number, f.TrustList.Issued, f.TrustList.Digest.Short())
 
 		// Signing again changes nothing if the list has this key's signature.

@@ -63,41 +63,41 @@ func newSetCommand() *cobra.Command {
 	c := cli.Command(
 		"set WHAT [ID] [--off]",
 		cobra.RangeArgs(1, 2),
-		"Set a rule or a code in the draft, or a protection of the nodes",
+		"Set a rule or a code in the draft, or a security option of the nodes",
 	)
-	c.Long = `Rules of the trust list, which take effect with hutong province publish:
+	c.Long = `These rules are part of the trust list, and take effect when you run "hutong province publish":
 
-second-officer [--above N]: status changes that the cluster signs need a second officer.
+second-officer [--above N]: require a second officer for status changes that the cluster signs.
 
-complete --type TYPE: all of the province's issuers of the type are listed, so an unlisted one is invalid.
+complete --type TYPE: declare that all of the province's issuers of this type are listed, so that an unlisted issuer is invalid.
 
-counter --type TYPE --field NAME: the fields that a counter sees at once.
+counter --type TYPE --field NAME: choose the fields that are shown immediately at a service counter.
 
-open --type TYPE: the province's own settings apply to a type that the national catalogue marks as sensitive.
+open --type TYPE: apply the province's own settings to a type that the national catalogue marks as sensitive.
 
-code ID --name NAME (--start TEXT | --no-start) --length N --alphabet A --kind live|printed: the shape of one of the province's own codes.
+code ID --name NAME (--start TEXT | --no-start) --length N --alphabet A --kind live|printed: define the format of one of the province's own codes.
 
-Protections of the nodes, which take effect with new bundles:
+These security options take effect when the nodes install new bundles:
 
-tlcp [--connections LIST] [--host NAME]: these connections, and no others, use TLCP.
+tlcp [--connections LIST] [--host NAME]: use TLCP on these connections and no others.
 
-signed-configuration: a node starts only with a signed node.yaml.
+signed-configuration: allow a node to start only if its node.yaml is signed.
 
-plain-http: the nodes serve HTTP without TLS, behind a front end or for a trial.`
+plain-http: serve HTTP without TLS, for use behind a reverse proxy or in a trial.`
 	cli.ShowKeyFlags(c)
 	s := &setter{cmd: c}
 	c.Flags().Uint32Var(
 		&s.approvalAbove,
 		"above",
 		100,
-		"number of reversible changes a day that an authority may make without a second officer",
+		"number of reversible changes per day that an authority may make without a second officer",
 	)
-	c.Flags().StringSliceVar(&s.types, "type", nil, "code or name of a credential type; may be repeated for complete")
+	c.Flags().StringSliceVar(&s.types, "type", nil, "code or name of a credential type; may be repeated with \"complete\"")
 	c.Flags().StringArrayVar(
 		&s.fields,
 		"field",
 		nil,
-		"name of a field as the credential spells it; may be repeated, and replaces the earlier choice",
+		"field name, as spelt in the credential; may be repeated; replaces the previous selection",
 	)
 	s.readPattern = cli.PatternFlags(c)
 	c.Flags().StringSliceVar(
@@ -110,14 +110,14 @@ plain-http: the nodes serve HTTP without TLS, behind a front end or for a trial.
 		&s.hosts,
 		"host",
 		nil,
-		"further names or addresses under which clients reach the nodes by TLCP",
+		"additional host names or addresses at which clients reach the nodes over TLCP",
 	)
 	topicFlags := flagNames(c)
 	for _, name := range topicFlags { // each topic has its own required flags
 		delete(c.Flag(name).Annotations, cobra.BashCompOneRequiredFlag)
 	}
 
-	c.Flags().BoolVar(&s.turnOff, "off", false, "take the rule, the code or the protection back")
+	c.Flags().BoolVar(&s.turnOff, "off", false, "remove the rule or code, or turn off the security option")
 	for _, t := range topics {
 		c.ValidArgs = append(c.ValidArgs, t.name)
 	}
@@ -125,7 +125,7 @@ plain-http: the nodes serve HTTP without TLS, behind a front end or for a trial.
 	return cli.ProvinceDir.WithLock(cli.MarkMutating(c), func(p *province.Province, args []string) error {
 		i := slices.Index(c.ValidArgs, args[0])
 		if i < 0 {
-			return fmt.Errorf("there is no %.40q to set; there are %s", args[0], strings.Join(c.ValidArgs, ", "))
+			return fmt.Errorf("unknown setting %.40q; valid settings: %s", args[0], strings.Join(c.ValidArgs, ", "))
 		}
 
 		s.province = p
@@ -155,21 +155,21 @@ func (s *setter) validateArgs(t topic, topicFlags []string) error {
 
 		switch {
 		case isSet && !isAllowed:
-			return fmt.Errorf("--%s does not belong to %s; --help lists what does", name, t.name)
+			return fmt.Errorf("--%s does not apply to %s; see --help for the flags that do", name, t.name)
 		case isSet && s.turnOff && name != "type":
-			return fmt.Errorf("--%s and --off contradict each other; omit one", name)
+			return fmt.Errorf("--%s and --off cannot be used together; omit one", name)
 		case !isSet && isRequired:
-			return fmt.Errorf("%s needs --%s; --help shows an example", t.name, name)
+			return fmt.Errorf("%s requires --%s; see --help for an example", t.name, name)
 		}
 	}
 
 	switch {
 	case t.name == "code" && s.codeID == "":
-		return errors.New("name the code: `hutong province set code ID`")
+		return errors.New("missing code ID; usage: `hutong province set code ID`")
 	case t.name != "code" && s.codeID != "":
-		return fmt.Errorf("%s takes flags, not %.40q; --help lists them", t.name, s.codeID)
+		return fmt.Errorf("%s takes only flags, not the argument %.40q; see --help", t.name, s.codeID)
 	case t.name != "complete" && len(s.types) > 1:
-		return fmt.Errorf("%s takes one --type; repeat the command for each", t.name)
+		return fmt.Errorf("%s takes only one --type; run the command once for each type", t.name)
 	}
 
 	return nil
@@ -190,7 +190,7 @@ func (s *setter) setSecondOfficer() error {
 	if s.turnOff {
 		s.approvalAbove = 0
 	} else if s.approvalAbove == 0 {
-		return errors.New("--above: want at least 1")
+		return errors.New("--above must be at least 1")
 	}
 
 	if err := s.province.TrustList.SetApprovalAbove(s.approvalAbove, cli.Now()); err != nil {
@@ -238,10 +238,10 @@ func (s *setter) setCounterFields() error {
 
 func describeCounterRule(p *province.Province, selection list.CounterFields) phrase.Text {
 	if len(selection.Fields) == 0 {
-		return phrase.New("%s: a verdict carries no field unless it is asked to", p.NationalList.TypeCatalogue().Label(selection.Type))
+		return phrase.New("%s: a verdict includes no fields unless they are requested", p.NationalList.TypeCatalogue().Label(selection.Type))
 	}
 
-	return phrase.New("%s: a verdict carries %s, unless it is invalid",
+	return phrase.New("%s: a verdict includes %s, unless it is invalid",
 		p.NationalList.TypeCatalogue().Label(selection.Type), strings.Join(selection.Fields, ", "))
 }
 
@@ -261,7 +261,7 @@ func describeOpenRule(p *province.Province, typeCode string, enabled bool) phras
 		return phrase.New("%s: closed while the catalogue marks it as sensitive", p.NationalList.TypeCatalogue().Label(typeCode))
 	}
 
-	return phrase.New("%s: this province's own settings apply, even if it is sensitive", p.NationalList.TypeCatalogue().Label(typeCode))
+	return phrase.New("%s: this province's own settings apply, even if the type is sensitive", p.NationalList.TypeCatalogue().Label(typeCode))
 }
 
 func (s *setter) setCode() error {
@@ -272,7 +272,7 @@ func (s *setter) setCode() error {
 
 		return s.emitRules(
 			map[string]string{"removed": s.codeID},
-			phrase.New("the code %s is removed from the draft", s.codeID),
+			phrase.New("code %s has been removed from the draft", s.codeID),
 		)
 	}
 

@@ -46,10 +46,10 @@ func newShowCommand() *cobra.Command {
 	c := cli.Command(
 		"show",
 		cobra.NoArgs,
-		"Show the key directory, its draft, what the nodes have in force, and what is not published",
+		"Show the key directory, its draft, what is in force on the nodes, and any unpublished changes",
 	)
-	showAll := c.Flags().Bool("all", false, "show every change, with each new certificate, instead of a summary")
-	offline := c.Flags().Bool("offline", false, "do not ask the nodes")
+	showAll := c.Flags().Bool("all", false, "show every change, including each new certificate, instead of a summary")
+	offline := c.Flags().Bool("offline", false, "do not contact the nodes")
 	flags := addNodeFlags(c)
 	return cli.ProvinceDir.WithLock(c, func(p *province.Province, _ []string) error {
 		draft := p.TrustList.Draft
@@ -73,7 +73,7 @@ func newShowCommand() *cobra.Command {
 			out.addError(province.ErrNoNationalList)
 		case *offline:
 			out.compareDraft(p)
-			out.addProblem(exitPending, "the nodes were not asked")
+			out.addProblem(exitPending, "the nodes were not contacted")
 		default:
 			out.addError(out.compareDraftAndNodes(c, p, flags))
 		}
@@ -167,7 +167,7 @@ func (o *showOutput) print(w i18n.Printer, p *province.Province) {
 	t.AddField("national list", o.NationalList)
 	if d := o.docs.list; d != nil {
 		t.AddField("trust list", phrase.New("%d, valid until %s", d.Number, d.NextUpdate))
-		t.AddField("its digest", d.Digest.String())
+		t.AddField("list digest", d.Digest.String())
 	}
 
 	if s := o.Signing; s != nil {
@@ -186,11 +186,11 @@ func (o *showOutput) print(w i18n.Printer, p *province.Province) {
 	}
 
 	if len(o.settingsChanges) > 0 {
-		cli.PrintChanges(w, phrase.New("Not published, in the province settings:"), o.settingsChanges)
+		cli.PrintChanges(w, phrase.New("Unpublished changes to the province settings:"), o.settingsChanges)
 	}
 
 	if o.preview != nil {
-		w.Printf("Not published:\n")
+		w.Printf("Unpublished changes:\n")
 		cli.PrintPreview(w, o.preview)
 	}
 
@@ -212,7 +212,7 @@ func (o *showOutput) printProfiles(w i18n.Printer) {
 		return
 	}
 
-	w.Printf("These profiles have tokens in clear. Hand them over, and delete them here:\n")
+	w.Printf("These profiles contain tokens in plaintext. Give them to their owners, then delete these copies:\n")
 	for _, name := range o.Profiles[:min(len(o.Profiles), maxShown)] {
 		w.Printf("  %s\n", name)
 	}
@@ -223,7 +223,7 @@ func (o *showOutput) printProfiles(w i18n.Printer) {
 }
 
 func (o *showOutput) printRules(w i18n.Printer, p *province.Province) {
-	w.Printf("Rules of the draft:\n")
+	w.Printf("Rules in the draft:\n")
 	rules := []phrase.Text{review.ApprovalRule(o.ApprovalAbove)}
 	for _, t := range o.CompleteTypes {
 		rules = append(rules, describeCompleteRule(p, t, true))
@@ -240,7 +240,7 @@ func (o *showOutput) printRules(w i18n.Printer, p *province.Province) {
 	for _, code := range o.Codes {
 		rules = append(rules, code.Pattern.Describe())
 		if !code.Granted {
-			rules = append(rules, phrase.New("over-claim: this is not granted, so every node ignores it"))
+			rules = append(rules, phrase.New("over-claim: this code is not granted, so every node ignores it"))
 		}
 	}
 

@@ -175,12 +175,12 @@ func (s *targetSet) refreshState(t *target) {
 	t.state, t.err = t.Node(ctx)
 	switch {
 	case errors.Is(t.err, context.DeadlineExceeded):
-		t.err = fmt.Errorf("no answer within %s; check the machine and the network", stateTimeout)
+		t.err = fmt.Errorf("no response within %s; check the machine and the network", stateTimeout)
 	case t.err != nil || s.allowAnyProvince:
 	case t.state.Kind != api.KindNode:
-		t.err = errors.New("it is a mirror; name a node with --node")
+		t.err = errors.New("this server is a mirror; specify a node with --node")
 	case s.province != "" && t.state.Province != s.province:
-		t.err = trust.Refuse(trust.ForeignProvince, "it is a node of %s; name a node of %s with --node",
+		t.err = trust.Refuse(trust.ForeignProvince, "this node belongs to %s; specify a node of %s with --node",
 			t.state.Province, s.province)
 	}
 }
@@ -304,7 +304,7 @@ func (s *targetSet) importNationalLists(p *province.Province) error {
 		next, err := t.importNextNationalList(s.cmd.Context(), p, currentList)
 		if err != nil {
 			return fmt.Errorf(
-				"importing national list %d from %s: %w; get the newest from the coordinator, and run `hutong province join FILE`",
+				"importing national list %d from %s: %w; get the newest list from the coordinator, and run `hutong province join FILE`",
 				currentList.Sequence+1,
 				t.address,
 				err,

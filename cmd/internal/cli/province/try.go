@@ -27,14 +27,14 @@ func newTryCommand() *cobra.Command {
 	c := cli.Command(
 		"try PATH...",
 		cobra.MinimumNArgs(1),
-		"Show what the draft would change for sample credentials; exit code 0 all pass, 1 it does harm, 2 some still do not pass, 4 none was judged",
+		"Show how the draft would affect sample credentials (exit code: 0 all pass, 1 the draft does harm, 2 some still do not pass, 4 none judged)",
 	)
 	dir := cli.DirFlag(c, cli.ProvinceDir.FlagUsage)
 	node := new(string)
 	nodeclient.AddNodeFlag(
 		c.Flags(),
 		node,
-		"address of a node, which must confirm that the key directory has the lists in force",
+		"address of a node that must confirm that the key directory's lists are the ones in force",
 	)
 	showAll := c.Flags().Bool("all", false, "show every authority and anchor")
 	return cli.SetAction(c, func(paths []string) error {
@@ -76,14 +76,14 @@ func newTryCommand() *cobra.Command {
 
 		if cfg.Now > cfg.NationalList.NextUpdate {
 			cli.Stderr(c).Printf(
-				"hutong: national list %d in the key directory has expired; import the newest with `hutong province join`\n",
+				"hutong: national list %d in the key directory has expired; import the newest list with `hutong province join`\n",
 				cfg.NationalList.Sequence,
 			)
 		}
 
 		if cfg.ListInForce != nil && report.InForce == nil {
 			cli.Stderr(c).Printf(
-				"hutong: published list %d lacks the signatures of the current list keys, so it does not count\n",
+				"hutong: published trust list %d is not signed by the current list keys, so it does not count\n",
 				cfg.ListInForce.Number,
 			)
 		}
@@ -126,7 +126,7 @@ func checkListsInForce(ctx context.Context, node string, cfg dryrun.Config) erro
 
 	if remoteState.TrustListDigest != localList.Digest {
 		return fmt.Errorf(
-			"the node has trust list %d (%s), but the key directory last published %d (%s); send that with `hutong province publish`, or use the directory that published the node's",
+			"the node has trust list %d (%s), but the key directory last published %d (%s); send that list with `hutong province publish`, or use the directory that published the node's list",
 			remoteState.TrustList,
 			remoteState.TrustListDigest.Short(),
 			localList.Number,
@@ -136,7 +136,7 @@ func checkListsInForce(ctx context.Context, node string, cfg dryrun.Config) erro
 
 	if state.National != nil && state.National.Digest != cfg.NationalList.Digest {
 		return fmt.Errorf(
-			"the node has national list %d, but the key directory has %d; import the node's with `hutong province join`",
+			"the node has national list %d, but the key directory has %d; import the node's list with `hutong province join`",
 			state.National.Sequence,
 			cfg.NationalList.Sequence,
 		)
@@ -157,7 +157,7 @@ var (
 		dryrun.Passes:        phrase.New("passes"),
 		dryrun.Fails:         phrase.New("fails"),
 		dryrun.Indeterminate: phrase.New("indeterminate"),
-		dryrun.OtherProvince: phrase.New("of another province"),
+		dryrun.OtherProvince: phrase.New("from another province"),
 		dryrun.Unread:        phrase.New("not a credential"),
 	}
 )
@@ -207,7 +207,7 @@ func printDryRun(w i18n.Printer, report *dryrun.Report, showAll bool) {
 	cli.PrintIndented(
 		w,
 		0,
-		"These are no verdicts: no status, CRL or issuer heartbeat was read. A sample that passes may be revoked. Only a node can tell.",
+		"These results are not verdicts: no status, CRL or issuer heartbeat was read. A sample that passes may have been revoked, which only a node can tell.",
 	)
 }
 
@@ -226,7 +226,7 @@ func printSimilarGroups(w i18n.Printer, groups []dryrun.Group, showAll bool) {
 	w.Printf("  %s\n", outcome)
 	for _, r := range firstGroup.Reasons {
 		if firstGroup.Change == dryrun.StartsPassing {
-			cli.PrintHangingIndent(w, 2, "until now %s: %s", r.Code, w.Pick(r.ZH, r.EN))
+			cli.PrintHangingIndent(w, 2, "previously %s: %s", r.Code, w.Pick(r.ZH, r.EN))
 		} else {
 			cli.PrintHangingIndent(w, 2, "%s: %s", r.Code, w.Pick(r.ZH, r.EN))
 		}
@@ -250,7 +250,7 @@ func printSimilarGroups(w i18n.Printer, groups []dryrun.Group, showAll bool) {
 
 		name := strconv.Quote(group.Example) // the file name is untrusted
 		if owner := strings.TrimSpace(group.Authority + " " + group.Anchor); owner != "" {
-			cli.PrintHangingIndent(w, 4, "%d of %s, such as %s", group.Count, owner, name)
+			cli.PrintHangingIndent(w, 4, "%d from %s, such as %s", group.Count, owner, name)
 		} else {
 			cli.PrintHangingIndent(w, 4, "%d, such as %s", group.Count, name)
 		}
