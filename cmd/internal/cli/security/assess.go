@@ -27,13 +27,13 @@ func AssessCommand() *cobra.Command {
 	)
 	c.Long = `Checks a running node and writes report.html and report.json, in Chinese. Run it on the node's machine, as the node's user.
 
-The exit code is 1 if it finds a gap, and otherwise 2 if a check could not run. Even 0 does not mean that the assessment is passed.`
+The exit code is 1 if a gap is found, or otherwise 2 if a check could not run. Exit code 0 does not mean that you have passed the assessment.`
 	cli.ShowKeyFlags(c)
 	outDir := cli.RequiredFlag(c, "out", "directory to create")
 	configFile := cli.NodeDirFlags(c)
-	c.Flags().StringVar(&opts.CaptureFile, "capture", "", "pcap or pcapng file of the node's traffic; needs tshark")
+	c.Flags().StringVar(&opts.CaptureFile, "capture", "", "pcap or pcapng file of the node's traffic; requires tshark")
 	auditKeysFile := c.Flags().String("audit-trust", "", "the auditor's copy of audit-keys.pem")
-	checkpointFile := c.Flags().String("audit-checkpoint", "", "a checkpoint of the audit log that the auditor has kept")
+	checkpointFile := c.Flags().String("audit-checkpoint", "", "audit log checkpoint that the auditor has kept")
 	c.Flags().StringVar(&opts.ReleaseDir, "release", "", "directory with the signed checksums of this program's release")
 	releaseKeyFile := c.Flags().String(
 		"release-key",

@@ -45,21 +45,21 @@ func withAuditLog(c *cobra.Command, action func(auditlog.VerifyConfig) error) *c
 	auditKeysFile := c.Flags().String(
 		"trust",
 		"",
-		"the province's audit-keys.pem; do not take it from the node (default: that of the key directory)",
+		"the province's audit-keys.pem; do not use the node's copy (default: the file in the key directory)",
 	)
 	cli.DirFlag(c, cli.ProvinceDir.FlagUsage)
 	configFile := cli.ConfigFlag(c) // its checkpoint file and key server are the witnesses
-	logDir := c.Flags().String("log", "", "directory with a copy of the audit log, in place of --config")
+	logDir := c.Flags().String("log", "", "directory with a copy of the audit log, instead of --config")
 	checkpointFiles := c.Flags().StringArray(
 		"checkpoint",
 		nil,
-		"file with a checkpoint that the log must reach; repeatable",
+		"file with a checkpoint that the log must reach; may be repeated",
 	)
 	c.MarkFlagsMutuallyExclusive("config", "log")
 	return cli.SetAction(c, func([]string) error {
 		if *auditKeysFile = cmp.Or(*auditKeysFile, auditorFile(c, province.AuditKeysFile)); *auditKeysFile == "" {
 			return errors.New(
-				"run this in the province's key directory, or name a copy of its audit-keys.pem with --trust",
+				"missing audit keys; run this in the province's key directory, or specify a copy of its audit-keys.pem with --trust",
 			)
 		}
 
@@ -73,7 +73,7 @@ func withAuditLog(c *cobra.Command, action func(auditlog.VerifyConfig) error) *c
 			cfg, err := cli.LoadConfig(*configFile)
 			if errors.Is(err, cli.ErrNoConfig) {
 				return errors.New(
-					"no node is installed here; name a copy of its audit log with --log, or its configuration with --config",
+					"no node is installed here; specify a copy of the node's audit log with --log, or its configuration with --config",
 				)
 			}
 
@@ -112,15 +112,15 @@ func auditorFile(c *cobra.Command, name string) string {
 
 func newAuditVerifyCommand() *cobra.Command {
 	c := cli.Command("verify [--log DIR]", cobra.NoArgs, "Check that an audit log is complete and unchanged")
-	c.Long = `Checks the hash chain and the segment signatures of an audit log, and compares its end with witnesses of how long it was.
+	c.Long = `Checks an audit log's hash chain and segment signatures, and compares the end of the log with witnesses, which record how long it was.
 
-The witnesses on the node are the file audit.checkpoint and the key server's high-water mark, and an administrator can defeat both. So
-fetch a checkpoint from each node daily, before you copy its log, and keep it elsewhere. The log must contain the line of each
-checkpoint for 180 days.
+The node has two witnesses: the audit.checkpoint file and the key server's high-water mark. An administrator can defeat both, so
+fetch a checkpoint from each node every day, before you copy its log, and store the checkpoint elsewhere. The line that a checkpoint
+refers to must remain in the log for 180 days.
 
-The exit code is 1 if the log was changed or truncated; a replaced disk looks the same. It is 2 if nothing contradicts the log, but
-lines are unsigned or no witness confirms it; if the node runs, try again. In an export, rely only on entries that are marked as
-signed.`
+The exit code is 1 if the log was changed or truncated; replacing the disk has the same effect. The exit code is 2 if nothing
+contradicts the log, but some lines are unsigned or no witness confirms it. In that case, try again if the node is running.
+In an export, rely only on entries that are marked as signed.`
 	cli.ShowGlobalFlags(c, "key-server")
 	return withAuditLog(c, func(check auditlog.VerifyConfig) error {
 		r, err := auditlog.Verify(check)
@@ -152,7 +152,7 @@ func printAuditReport(w i18n.Printer, r *auditlog.Report) {
 	}
 
 	for _, crash := range r.Crashes {
-		w.Printf("crash: the node did not stop in order before line %d\n", crash.Line)
+		w.Printf("crash: the node did not shut down cleanly before line %d\n", crash.Line)
 	}
 
 	for _, span := range r.Unsigned {
@@ -168,9 +168,9 @@ func printAuditReport(w i18n.Printer, r *auditlog.Report) {
 	}
 
 	if r.Witnessed == 0 {
-		w.Printf("no witness: a missing end would go unnoticed; give a recent --checkpoint\n")
+		w.Printf("no witness: truncation of the log would go unnoticed; pass a recent --checkpoint\n")
 	} else if r.IsProven() {
-		w.Printf("intact; a witness confirms it up to line %d\n", r.Witnessed)
+		w.Printf("intact; a witness confirms the log up to line %d\n", r.Witnessed)
 	}
 }
 
@@ -191,7 +191,7 @@ func (f *auditFilter) resolveItems(protector keyfile.Protector) error {
 	if f.handle != "" {
 		handle, err := hex.DecodeString(f.handle)
 		if err != nil || len(handle) != statuslog.HandleSize {
-			return errors.New("handle: want 32 hexadecimal digits")
+			return errors.New("invalid handle: must be 32 hexadecimal digits")
 		}
 
 		addSubject(statuslog.HandleSubject(handle))
@@ -221,31 +221,31 @@ func (f *auditFilter) matches(e *auditlog.Entry) bool {
 
 func newAuditExportCommand() *cobra.Command {
 	var filter auditFilter
-	c := cli.Command("export [--log DIR]", cobra.NoArgs, "Verify an audit log and print its entries as lines of JSON")
+	c := cli.Command("export [--log DIR]", cobra.NoArgs, "Verify an audit log and print its entries as JSON, one per line")
 	cli.ShowKeyFlags(c)
 	keyFiles := c.Flags().StringArray(
 		"key",
 		nil,
-		"the auditor's key; repeatable (default: keys/auditor.pem of the key directory)",
+		"the auditor's key file; may be repeated (default: keys/auditor.pem in the key directory)",
 	)
-	c.Flags().StringVar(&filter.principal, "who", "", "only the entries of this principal")
-	c.Flags().StringVar(&filter.identifier, "identifier", "", "only the entries about the credential with this identifier")
+	c.Flags().StringVar(&filter.principal, "who", "", "print only the entries of this principal")
+	c.Flags().StringVar(&filter.identifier, "identifier", "", "print only the entries about the credential with this identifier")
 	c.Flags().StringArrayVar(
 		&filter.subjectKeyFiles,
 		"subject-key",
 		nil,
-		"subject key file, so that --identifier also finds status changes; repeatable",
+		"subject key file, so that --identifier also finds status changes; may be repeated",
 	)
-	c.Flags().StringVar(&filter.handle, "handle", "", "only the entries about the credential with this handle")
+	c.Flags().StringVar(&filter.handle, "handle", "", "print only the entries about the credential with this handle")
 	c.Flags().StringArrayVar(
 		&filter.items,
 		"about",
 		nil,
-		"only the entries with this item, such as holder:NUMBER; repeatable",
+		"print only the entries about this item, such as holder:NUMBER; may be repeated",
 	)
 	return withAuditLog(c, func(check auditlog.VerifyConfig) error {
 		if defaultKeyFile := auditorFile(c, province.AuditorKeyFile); len(*keyFiles) == 0 && defaultKeyFile == "" {
-			return errors.New("run this in the province's key directory, or name the auditor's key with --key")
+			return errors.New("missing auditor's key; run this in the province's key directory, or specify the key with --key")
 		} else if len(*keyFiles) == 0 {
 			*keyFiles = []string{defaultKeyFile}
 		}
@@ -295,11 +295,11 @@ func exportAudit(c *cobra.Command, check auditlog.VerifyConfig, readerKeys []*sm
 
 	printAuditReport(cli.Stderr(c), report)
 	if summaryCount > 0 {
-		cli.Stderr(c).Printf("some requests were only counted: see the %d entries with the action omitted\n", summaryCount)
+		cli.Stderr(c).Printf("some requests were only counted: see the %d entries with the action \"omitted\"\n", summaryCount)
 	}
 
 	if unreadableCount > 0 && report.Err() == nil {
-		return fmt.Errorf("no --key decrypts %d of the entries", unreadableCount)
+		return fmt.Errorf("cannot decrypt %d of the entries with any --key", unreadableCount)
 	}
 
 	if unreadableCount > 0 {
@@ -313,7 +313,7 @@ func newAuditCheckpointCommand() *cobra.Command {
 	c := cli.Command(
 		"checkpoint",
 		cobra.NoArgs,
-		"Print the latest segment signature of a running node, to keep on another machine",
+		"Print a running node's latest segment signature, to be stored on another machine",
 	)
 	return cli.WithNode(c, cli.OperatorToken, func(n *client.Client, token string, _ []string) error {
 		checkpoint, err := client.AuditCheckpoint(c.Context(), n, token)
@@ -333,7 +333,7 @@ func newAuditPseudonymCommand() *cobra.Command {
 	c := cli.Command(
 		"pseudonym NAME",
 		cobra.ExactArgs(1),
-		"Print the pseudonym of a token's or an officer's name in a node's log",
+		"Print the pseudonym that a node's log uses for a token or an officer",
 	)
 	loadStorageKeys := cli.StorageKeysFlags(c)
 	return cli.SetAction(c, func(args []string) error {

@@ -54,24 +54,24 @@ type keysDirOutput struct {
 func newKeysInitCommand() *cobra.Command {
 	var device sdf.Settings
 	c := cli.Command("init --dir DIR [--from DIR | --library FILE]", cobra.NoArgs, "Create a key server")
-	c.Long = `Creates keyserver.json, with one master key for the nodes' keys and one for the offline keys. A key server made with --from gets only
-the first. Back the file up: all its keys are lost without it. To replace a master key, create a new key server and rotate the keys.
+	c.Long = `Creates keyserver.json, with one master key for node keys and another for offline keys. A key server created with --from gets only the first.
+Back up this file: without it, all of the key server's keys are lost. To replace a master key, create a new key server and rotate the keys.
 
-For a device, install the release's file that ends in -sdf as /usr/local/bin/hutong-sdf; the packages do not contain it. Make signing
-and encryption key pairs with the vendor's tool, all with one access password, which becomes the key server's PIN. Pass --library here,
-and the unused pairs as --indexes when you run the key server. Give each index to one key server only.
+To use a device, install the release file whose name ends in -sdf as /usr/local/bin/hutong-sdf; the packages do not include it. Create
+signing and encryption key pairs with the vendor's tool, all with the same access password, which becomes the key server's PIN. Pass
+--library to this command, and pass the unused pairs as --indexes when you run the key server. Assign each index to only one key server.
 
-The nodes' devices need the master index and the node keys at the same indexes. Keep offline keys out of them, because the PIN opens
-every index. Under systemd, open the sandbox of hutong-keys.service for the device.
+The nodes' devices must have the master key and the node keys at the same indexes. Do not store offline keys in these devices, because
+the PIN unlocks every index. Under systemd, allow access to the device in the sandbox of hutong-keys.service.
 
-Imported and derived keys are used in software. The library needs the extension SDF_InternalDecrypt_ECC. A key in a device decrypts at
-most 128 bytes, so import a key for CertShare. No real device has been tested.`
+Imported and derived keys are used in software. The library must provide the SDF_InternalDecrypt_ECC extension. A key in a device
+can decrypt at most 128 bytes, so use an imported key for CertShare. No real device has been tested.`
 	dir := cli.RequiredFlag(c, "dir", keyServerDirUsage)
 	f := c.Flags()
 	sourceDir := f.String(
 		"from",
 		"",
-		"create a node's key server that opens the node keys of this key server, with the same passphrase or device",
+		"create a key server for a node from the one in this directory, sharing its node keys and its passphrase or device",
 	)
 	f.StringVar(
 		&device.Library,
@@ -80,14 +80,14 @@ most 128 bytes, so import a key for CertShare. No real device has been tested.`
 		"absolute path of a device's GM/T 0018 library (default: keys in software)",
 	)
 	f.StringVar(&device.Program, "program", "/usr/local/bin/hutong-sdf", "the program that loads the library")
-	f.Uint32Var(&device.MasterIndex, "master-index", 1, "the device's encryption key that wraps secrets")
-	f.IntVar(&device.Sessions, "sessions", 4, "concurrent calls to the device")
-	f.IntVar(&device.TimeoutSeconds, "device-timeout", 5, "seconds for one call to the device")
+	f.Uint32Var(&device.MasterIndex, "master-index", 1, "index of the device's encryption key that wraps secrets")
+	f.IntVar(&device.Sessions, "sessions", 4, "number of concurrent calls to the device")
+	f.IntVar(&device.TimeoutSeconds, "device-timeout", 5, "timeout for each call to the device, in seconds")
 	f.BoolVar(
 		&device.ShortDecrypt,
 		"short-decrypt",
 		false,
-		"the library's SDF_InternalDecrypt_ECC has no argument uiAlgID",
+		"set this if the library's SDF_InternalDecrypt_ECC has no uiAlgID argument",
 	)
 	c.MarkFlagsMutuallyExclusive("from", "library")
 	create := func() error {
@@ -95,7 +95,7 @@ most 128 bytes, so import a key for CertShare. No real device has been tested.`
 		if device.Library != "" {
 			settings = &device
 		} else if slices.ContainsFunc(deviceFlags, f.Changed) {
-			return errors.New("the settings of a device need --library")
+			return errors.New("the device flags require --library")
 		}
 
 		if *sourceDir != "" {
@@ -124,7 +124,7 @@ most 128 bytes, so import a key for CertShare. No real device has been tested.`
 		return cli.Emitf(
 			c,
 			keysDirOutput{*dir},
-			"Created a key server in %s. Back up keyserver.json: its keys are lost without it.\n",
+			"Created a key server in %s. Back up keyserver.json: without it, the key server's keys are lost.\n",
 			*dir,
 		)
 	})
@@ -133,19 +133,19 @@ most 128 bytes, so import a key for CertShare. No real device has been tested.`
 func newKeysServeCommand() *cobra.Command {
 	var cfg keyserver.Config
 	c := cli.Command("serve --dir DIR --socket PATH", cobra.NoArgs, "Run a key server")
-	c.Long = `Runs a key server until SIGINT or SIGTERM. It reads its passphrase, or the device's PIN, from the systemd credential
-keyserver-passphrase, from a prompt, or from standard input. Its own user and group may use the socket.
+	c.Long = `Runs a key server until it receives SIGINT or SIGTERM. The server reads its passphrase, or the device's PIN, from the systemd credential
+keyserver-passphrase, from a prompt, or from standard input. The socket is accessible to the server's own user and group.
 
-A key's role determines what it may do. The key server checks the kind of a statement, not its truth. The roles of a node:
+A key's role determines what it may do. The key server checks what kind of statement it signs, not whether it is true. The node roles are:
   head                           signs heads, receipts, offline packs and the province's request
-  operator                       signs status batches, queries and answers
+  operator                       signs status batches, queries and responses
   audit                          signs segments of the audit log
-  encryption                     decrypts queries and answers
+  encryption                     decrypts queries and responses
   storage, cluster-secret        derive keys
   tlcp-sign, tlcp-encrypt        sign and decrypt in a handshake
-  secret                         wraps a secret that is no SM2 key; the node gets it in clear
+  secret                         wraps a secret other than an SM2 key; the node receives the secret in plaintext
 
-The offline roles:
+The offline roles are:
   national, list                 sign national lists and trust lists
   root, ca                       sign certificates and CRLs
   credential                     signs codes, seals and sealed files
@@ -154,18 +154,18 @@ The offline roles:
   config                         signs province settings, bundles and configurations
   audit-reader, offline-secret   decrypt audit logs; wrap secrets
 
-The key usage log has a line for each use or refusal, and the key server refuses to sign while it cannot write there. An intruder can
-displace old lines by a flood of requests, and an older copy of the whole log goes unnoticed, so keep its files and the reports
-elsewhere.`
+The key usage log has a line for each use or refusal, and the key server refuses to sign while it cannot write to this log.
+An attacker can push out old lines with a flood of requests, and replacing the whole log with an older copy goes unnoticed,
+so keep copies of the log files and the reports elsewhere.`
 	dir := cli.RequiredFlag(c, "dir", keyServerDirUsage)
-	socket := cli.RequiredFlag(c, "socket", "the key server's unix socket")
-	roles := c.Flags().String("roles", "node", "roles that clients may use: node, all, or names with commas")
-	indexes := c.Flags().String("indexes", "", "unused key pairs of the device for new keys, such as 2-40")
+	socket := cli.RequiredFlag(c, "socket", "the key server's Unix socket")
+	roles := c.Flags().String("roles", "node", "roles that clients may use: node, all, or a comma-separated list of roles")
+	indexes := c.Flags().String("indexes", "", "indexes of the device's unused key pairs, to be used for new keys, such as 2-40")
 	c.Flags().IntVar(
 		&cfg.UsageLogMiB,
 		"usage-log-mib",
 		keyserver.DefaultUsageLogMiB,
-		"size of the key usage log; the oldest lines are deleted",
+		"maximum size of the key usage log in MiB; the oldest lines are deleted",
 	)
 	return cli.SetAction(c, func([]string) (err error) {
 		cfg.Dir = *dir
@@ -218,7 +218,7 @@ func parseIndexes(text string) (indexes []uint32, _ error) {
 	first, firstErr := strconv.ParseUint(firstText, 10, 16)
 	last, lastErr := strconv.ParseUint(lastText, 10, 16)
 	if firstErr != nil || lastErr != nil || first == 0 || first > last {
-		return nil, fmt.Errorf("--indexes %.20q, want a range such as 2-40", text)
+		return nil, fmt.Errorf("invalid --indexes %.20q: expected a range such as 2-40", text)
 	}
 
 	for i := first; i <= last; i++ {
@@ -275,7 +275,7 @@ func readKeyServerPassphrase(c *cobra.Command, isNew bool) ([]byte, error) {
 }
 
 var errKeyServerPassphrase = errors.New(
-	"want the key server's passphrase, of 1 to 1024 bytes, from a prompt, standard input or the systemd credential keyserver-passphrase",
+	"the key server's passphrase must be 1 to 1024 bytes long and come from a prompt, standard input or the systemd credential keyserver-passphrase",
 )
 
 func promptKeyServerPassphrase(c *cobra.Command, isNew bool) ([]byte, error) {
@@ -285,10 +285,10 @@ func promptKeyServerPassphrase(c *cobra.Command, isNew bool) ([]byte, error) {
 	}
 
 	if isNew {
-		return cli.PromptPassphrase(c, terminal, "New passphrase of the key server: ", true, errKeyServerPassphrase)
+		return cli.PromptPassphrase(c, terminal, "New passphrase for the key server: ", true, errKeyServerPassphrase)
 	}
 
-	return cli.PromptPassphrase(c, terminal, "Passphrase or PIN of the key server: ", false, errKeyServerPassphrase)
+	return cli.PromptPassphrase(c, terminal, "Passphrase or PIN for the key server: ", false, errKeyServerPassphrase)
 }
 
 // readPassphraseLine reads byte by byte, so that the next line stays in r.

@@ -14,11 +14,11 @@ type keysExportOutput struct {
 }
 
 func newKeysExportCommand() *cobra.Command {
-	c := cli.Command("export FILE --out FILE", cobra.ExactArgs(1), "Copy an SM2 key into the form that GmSSL reads")
-	c.Long = `OpenSSL and BouncyCastle read Hutong's key files as they are. GmSSL needs another encryption. The copy has the same passphrase, and
-Hutong reads it too. A key in a key server cannot be copied.`
+	c := cli.Command("export FILE --out FILE", cobra.ExactArgs(1), "Export an SM2 key in the format that GmSSL reads")
+	c.Long = `OpenSSL and BouncyCastle can read Hutong's key files directly, but GmSSL needs a different encryption scheme. The exported copy has
+the same passphrase, and Hutong can read it too. A key that is held in a key server cannot be exported.`
 	cli.ShowGlobalFlags(c, "passphrase-file")
-	outFile := cli.RequiredFlag(c, "out", "the new key file")
+	outFile := cli.RequiredFlag(c, "out", "key file to create")
 	return cli.SetAction(c, func(args []string) error {
 		passphrase, err := cli.AskPassphrase(c, false)
 		if err != nil {
@@ -41,13 +41,13 @@ func newKeysRequestCommand() *cobra.Command {
 	certFile := c.Flags().String(
 		"out",
 		"",
-		"for signing in: the certificate's file, such as me.pem; the key is written beside it",
+		"for signing in: certificate file to write, such as me.pem; the key is written next to it",
 	)
-	days := c.Flags().Int("days", 365, "days until the log-in certificate expires")
+	days := c.Flags().Int("days", 365, "number of days until the login certificate expires")
 	pairFile := c.Flags().String(
 		"pair",
 		"",
-		"for TLCP: where the pair will be; its keys and the request are written beside it",
+		"for TLCP: path where the certificate pair will be stored; its keys and the request are written next to it",
 	)
 	cli.RequireExactlyOne(c, "out", "pair")
 	c.MarkFlagsMutuallyExclusive("days", "pair")
@@ -57,7 +57,7 @@ func newKeysRequestCommand() *cobra.Command {
 			return err
 		}
 
-		const sendAdvice = "Send %s to the province's operator, and confirm its digest by another channel:\n  %s\n"
+		const sendAdvice = "Send %s to the province's operator, and confirm its digest over a separate channel:\n  %s\n"
 		if *pairFile != "" {
 			path, request, err := province.WritePairRequest(*pairFile, *name, protector)
 			if err != nil {

@@ -19,19 +19,19 @@ type keysImportOutput struct {
 
 func newKeysImportCommand() *cobra.Command {
 	c := cli.Command("import DIR|FILE --key-server SOCKET", cobra.ExactArgs(1), "Move existing keys into a key server")
-	c.Long = `Replaces each key file by one that only the key server can use. The public keys stay the same. There is no way back, so back up
-the key server first. Older copies of the files still open with the passphrase: destroy them, or rotate the keys.`
+	c.Long = `Replaces each key file with one that only the key server can use. The public keys stay the same. This cannot be undone, so back up
+the key server first. Older copies of the files can still be decrypted with the passphrase, so destroy them or rotate the keys.`
 	cli.ShowKeyFlags(c)
 	role := c.Flags().String(
 		"role",
 		"",
-		"the role of FILE, if its name does not tell; secret for a token or another file in clear",
+		"role of FILE, if it cannot be inferred from the file name; use \"secret\" for a token or other plaintext file",
 	)
 	skipConfirm := c.Flags().Bool("yes", false, "do not ask for confirmation")
 	return cli.SetAction(c, func(args []string) error {
 		protector := cli.KeyServerProtector()
 		if protector.KeyServer == nil {
-			return errors.New("no key server: pass --key-server")
+			return errors.New("no key server specified; pass --key-server")
 		}
 
 		moves, err := keydir.PlanImport(args[0], keyclient.Role(*role))
@@ -49,7 +49,7 @@ the key server first. Older copies of the files still open with the passphrase: 
 			}
 		}
 
-		err = cli.Confirm(c, *skipConfirm || len(moves) == 0, "Move these files into the key server for good?")
+		err = cli.Confirm(c, *skipConfirm || len(moves) == 0, "Permanently move these files into the key server?")
 		if err != nil {
 			return err
 		}

@@ -26,7 +26,7 @@ func newKeysReportCommand() *cobra.Command {
 		"List a key server's keys and high-water marks, and verify its key usage log",
 	)
 	cli.ShowGlobalFlags(c, "key-server")
-	socket := c.Flags().String("socket", "", "the key server's unix socket")
+	socket := c.Flags().String("socket", "", "the key server's Unix socket")
 	dir := c.Flags().String("dir", "", "the directory of a stopped key server")
 	c.MarkFlagsMutuallyExclusive("socket", "dir")
 	show := func(r *keyclient.Report) error {
@@ -45,7 +45,7 @@ func newKeysReportCommand() *cobra.Command {
 
 		path := cmp.Or(*socket, os.Getenv(keyfile.KeyServerVariable))
 		if path == "" {
-			return errors.New("name the key server with --socket or --dir")
+			return errors.New("specify the key server with --socket or --dir")
 		}
 
 		client := keyclient.New(keyclient.Config{Socket: path})
@@ -96,7 +96,7 @@ func printKeyReport(w i18n.Printer, r *keyclient.Report) {
 		return
 	}
 
-	w.Printf("The usage log began at %s. Its %d lines are intact and end with:\n%s\n",
+	w.Printf("The key usage log began at %s. Its %d lines are intact and end with:\n%s\n",
 		r.UsageLog.Since, r.UsageLog.Lines, r.UsageLog.Last)
 }
 
@@ -107,11 +107,11 @@ func withReason(
 	run func(cfg keyserver.Config, args []string, reason string) error,
 ) *cobra.Command {
 	dir := cli.RequiredFlag(c, "dir", "the directory of a stopped key server")
-	reason := cli.RequiredFlag(c, "reason", "why; it enters the key usage log")
+	reason := cli.RequiredFlag(c, "reason", "reason for the change, which is recorded in the key usage log")
 	skipConfirm := c.Flags().Bool("yes", false, "do not ask for confirmation")
 	return cli.SetAction(c, func(args []string) error {
 		if strings.TrimSpace(*reason) == "" || len(*reason) > 500 {
-			return errors.New("--reason needs 1 to 500 bytes")
+			return errors.New("--reason must be 1 to 500 bytes long")
 		}
 
 		if err := cli.Confirm(c, *skipConfirm, question()); err != nil {
@@ -130,25 +130,25 @@ func stoppedKeyServerConfig(dir string) keyserver.Config {
 
 func newKeysRepairCommand() *cobra.Command {
 	c := cli.Command("repair (--reset-high-water-mark SERIES | --new-usage-log) --reason TEXT", cobra.NoArgs,
-		"Let a stopped key server sign a number again, or replace its lost key usage log")
-	c.Long = `--reset-high-water-mark forgets the highest number that the key server has signed in a series, such as head/310000, list/310000 or national.
-Use it after you discard a signed draft, after a restore that lost signed heads, or after an intruder had a huge number signed.
+		"Allow a stopped key server to reuse a number that it has signed, or replace its lost key usage log")
+	c.Long = `--reset-high-water-mark makes the key server forget the highest number it has signed in a series, such as head/310000, list/310000 or national.
+Use it after you discard a signed draft, after a restore that lost signed heads, or after an attacker got a very large number signed.
 
-First make sure that no other province has the signed statement. Two statements with one number prove equivocation.
+First make sure that no other province has the signed statement. Two statements with the same number are proof of equivocation.
 If in doubt, ask the coordinator for a new epoch.
 
---new-usage-log lets a key server start whose log is missing or damaged. Move the remains aside first, as evidence. The new log knows
-no high-water marks, destroyed keys or used indexes. With a new or restored log, remove all used key pairs from --indexes, or the key
-server hands them out again as new keys.`
-	series := c.Flags().String("reset-high-water-mark", "", "forget the highest signed number of this series")
-	newUsageLog := c.Flags().Bool("new-usage-log", false, "replace a lost key usage log by an empty one")
+--new-usage-log allows a key server to start when its log is missing or corrupt. First move what remains of the log aside, as evidence.
+The new log has no record of high-water marks, destroyed keys or used indexes. After replacing or restoring the log, remove all used
+key pairs from --indexes. Otherwise the key server will hand them out again as new keys.`
+	series := c.Flags().String("reset-high-water-mark", "", "forget the highest signed number in this series")
+	newUsageLog := c.Flags().Bool("new-usage-log", false, "replace a lost key usage log with an empty one")
 	cli.RequireExactlyOne(c, "reset-high-water-mark", "new-usage-log")
 	question := func() string {
 		if *newUsageLog {
 			return "Forget all high-water marks, destroyed keys and used indexes?"
 		}
 
-		return "Allow a second statement under a signed number?"
+		return "Allow a second statement with a number that has already been signed?"
 	}
 
 	return withReason(c, question, func(cfg keyserver.Config, _ []string, reason string) error {
@@ -162,7 +162,7 @@ server hands them out again as new keys.`
 				return err
 			}
 
-			return cli.Emitf(c, mark, "Forgot the high-water mark %s at epoch %d, number %d.\n",
+			return cli.Emitf(c, mark, "Reset the high-water mark %s, which was at epoch %d, number %d.\n",
 				mark.Series, mark.Epoch, mark.Number)
 		})
 	})
@@ -177,7 +177,7 @@ func startNewUsageLog(c *cobra.Command, cfg keyserver.Config, reason string) err
 	return cli.Emitf(
 		c,
 		keysDirOutput{cfg.Dir},
-		"Began a new usage log. Repeat each `hutong keys destroy`. With a device, remove all used key pairs from --indexes.\n",
+		"Started a new key usage log. Run `hutong keys destroy` again for each destroyed key. If you use a device, remove all used key pairs from --indexes.\n",
 	)
 }
 
@@ -190,7 +190,7 @@ func newKeysDestroyCommand() *cobra.Command {
 	c := cli.Command(
 		"destroy ID|FILE --dir DIR --reason TEXT",
 		cobra.ExactArgs(1),
-		"Make a stopped key server refuse a key for ever",
+		"Make a stopped key server permanently refuse to use a key",
 	)
 	destroy := func(s *keyserver.Server, id, reason string) (err error) {
 		if keydir.Exists(id) {
@@ -206,7 +206,7 @@ func newKeysDestroyCommand() *cobra.Command {
 
 		return cli.Emit(c, keysDestroyOutput{k.ID, k.Origin.Index}, func(w i18n.Printer) {
 			w.Printf(
-				"This key server now refuses key %s. Repeat this at the other key servers, and delete all copies of the key file.\n",
+				"This key server now refuses key %s. Repeat this on the other key servers, and delete all copies of the key file.\n",
 				k.ID.Short(),
 			)
 			if k.Origin.Index != 0 {
@@ -215,7 +215,7 @@ func newKeysDestroyCommand() *cobra.Command {
 		})
 	}
 
-	question := func() string { return "Destroy the key? Data that it encrypts becomes unreadable." }
+	question := func() string { return "Destroy the key? Data encrypted with it will become unreadable." }
 	return withReason(c, question, func(cfg keyserver.Config, args []string, reason string) error {
 		return withKeyServer(c, cfg, func(s *keyserver.Server) error { return destroy(s, args[0], reason) })
 	})
@@ -246,7 +246,7 @@ func newKeysPassphraseCommand() *cobra.Command {
 			return cli.Emitf(
 				c,
 				keysDirOutput{*dir},
-				"Changed the passphrase of %s. Older copies of keyserver.json keep the old one.\n",
+				"Changed the passphrase of %s. Older copies of keyserver.json still use the old passphrase.\n",
 				*dir,
 			)
 		})

@@ -46,7 +46,7 @@ func VerifyReleaseCommand() *cobra.Command {
 		}
 
 		return cli.Emit(c, releaseOutput{key.ID(), files}, func(w i18n.Printer) {
-			w.Printf("these files are as key %s signed them\n", key.ID())
+			w.Printf("these files match what key %s signed\n", key.ID())
 			for _, name := range files {
 				w.Printf("  %s\n", name)
 			}
