@@ -29,7 +29,7 @@ import (
 func AdapterCommand() *cobra.Command {
 	return cli.Group(
 		"adapter",
-		"Connect a licence store that has an interface of its own",
+		"Connect a licence store that has its own interface",
 		newAdapterCheckCommand(),
 		newAdapterLicenseAppCommand(),
 	)
@@ -39,18 +39,18 @@ func newAdapterCheckCommand() *cobra.Command {
 	c := cli.Command(
 		"check --url URL --token-file FILE IDENTIFIER",
 		cobra.ExactArgs(1),
-		"Check an adapter against the contract, with a licence that its store has",
+		"Check that an adapter follows the contract, using a licence from its store",
 	)
-	c.Long = `Asks for the licence by each of its numbers and holders, and for licences that do not exist. IDENTIFIER is a 证照标识 or
-LOCAL:TYPE:ISSUER:NUMBER. It prints no personal data. The exit status is 1 if a rule is broken.`
+	c.Long = `Looks up the licence by each of its numbers and holders, and also requests licences that do not exist. IDENTIFIER is a 证照标识 or
+LOCAL:TYPE:ISSUER:NUMBER. The command does not print personal data. The exit code is 1 if the adapter breaks a rule.`
 	cli.ShowGlobalFlags(c, "key-server")
-	url := cli.RequiredFlag(c, "url", "the adapter's address, as in the node's stores")
-	tokenFile := cli.RequiredFlag(c, "token-file", "the token with which the nodes call the adapter")
-	caFile := c.Flags().String("ca", "", "PEM file of the adapter's CAs (default: the system's)")
+	url := cli.RequiredFlag(c, "url", "the adapter's address, as in the node's \"stores\" setting")
+	tokenFile := cli.RequiredFlag(c, "token-file", "file with the token that the nodes use to call the adapter")
+	caFile := c.Flags().String("ca", "", "PEM file with the adapter's CAs (default: the system's CAs)")
 	codeFile := c.Flags().String(
 		"code-file",
 		"",
-		"file with an unused live code that shows the licence; the check spends it",
+		"file with an unused live code for the licence; the check uses up the code",
 	)
 	probe := adapter.Probe{Use: adapter.Usage{Purpose: "接口检查"}}
 	c.Flags().StringVar(&probe.Pattern, "pattern", "", "id of a pattern whose codes the adapter resolves")
@@ -58,9 +58,9 @@ LOCAL:TYPE:ISSUER:NUMBER. It prints no personal data. The exit status is 1 if a 
 		&probe.Use.Matter.Code,
 		"matter-code",
 		"",
-		"the code of the matter (事项编码); some stores demand it",
+		"code of the service matter (事项编码); some stores require it",
 	)
-	c.Flags().StringVar(&probe.Use.Matter.Name, "matter-name", "", "the name of the matter")
+	c.Flags().StringVar(&probe.Use.Matter.Name, "matter-name", "", "name of the service matter")
 	return cli.SetAction(c, func(args []string) (err error) {
 		if err := identifier.Check(args[0]); err != nil {
 			return err
@@ -76,7 +76,7 @@ LOCAL:TYPE:ISSUER:NUMBER. It prints no personal data. The exit status is 1 if a 
 		probe.Use.Requester = adapter.Requester{Province: cmp.Or(homeProvince, "100000"), Authority: probe.Sample.Issuer}
 		if *codeFile != "" {
 			if probe.Pattern == "" {
-				return errors.New("--code-file needs --pattern")
+				return errors.New("--code-file requires --pattern")
 			}
 
 			if probe.Code, err = keydir.Read(*codeFile); err != nil {
@@ -100,7 +100,7 @@ LOCAL:TYPE:ISSUER:NUMBER. It prints no personal data. The exit status is 1 if a 
 
 func openAdapter(url, tokenFile, caFile string) (*upstream.Store, error) {
 	if config.ParseBaseURL(url) == nil || config.IsCleartextURL(url) {
-		return nil, errors.New("--url: want an https address, or an http address on this machine")
+		return nil, errors.New("--url must be an https address, or an http address on this machine")
 	}
 
 	store, err := upstream.Open(
@@ -114,7 +114,7 @@ func openAdapter(url, tokenFile, caFile string) (*upstream.Store, error) {
 	text, err := keydir.Read(caFile)
 	roots := x509.NewCertPool()
 	if err == nil && !roots.AppendCertsFromPEM(text) {
-		err = errors.New("--ca: the file has no certificate")
+		err = errors.New("--ca: the file does not contain a certificate")
 	}
 
 	store.UseRoots(roots)
@@ -146,11 +146,11 @@ func emitFindings(c *cobra.Command, findings []adapter.Finding) error {
 		for i, r := range rules {
 			switch r.Result {
 			case "kept":
-				w.Printf("rule %s: kept\n", r.Rule)
+				w.Printf("rule %s: passed\n", r.Rule)
 			case "broken":
-				w.Printf("rule %s: BROKEN: %v\n", r.Rule, findings[i].Err)
+				w.Printf("rule %s: FAILED: %v\n", r.Rule, findings[i].Err)
 			default:
-				w.Printf("rule %s: the adapter does not offer this look-up\n", r.Rule)
+				w.Printf("rule %s: the adapter does not offer this lookup\n", r.Rule)
 			}
 		}
 	})
@@ -165,14 +165,14 @@ func newAdapterLicenseAppCommand() *cobra.Command {
 	c := cli.Command(
 		"license-app --settings FILE --token-file FILE",
 		cobra.NoArgs,
-		"Run the adapter for the license-app interface of 广东",
+		"Run the adapter for Guangdong's license-app interface",
 	)
-	c.Long = `Serves the province's nodes until SIGINT or SIGTERM. It logs in to the library and renews its token.
-It has been tested only against a stand-in, never against a real library.`
+	c.Long = `Serves the province's nodes until it receives SIGINT or SIGTERM. The adapter logs in to the licence store and renews its token.
+It has been tested only against a simulator, never against a real licence store.`
 	cli.ShowKeyFlags(c)
-	settingsFile := cli.RequiredFlag(c, "settings", "JSON file with the library's address, account and types; mode 0600")
-	tokenFile := cli.RequiredFlag(c, "token-file", "the token with which the nodes call the adapter")
-	listenAddr := c.Flags().String("listen", "127.0.0.1:8210", "host:port; any address but loopback needs TLS")
+	settingsFile := cli.RequiredFlag(c, "settings", "JSON file with the licence store's address, account and types; must have mode 0600")
+	tokenFile := cli.RequiredFlag(c, "token-file", "file with the token that the nodes use to call the adapter")
+	listenAddr := c.Flags().String("listen", "127.0.0.1:8210", "host:port to listen on; any address other than loopback requires TLS")
 	certFile := c.Flags().String("tls-certificate", "", "PEM file with the server's certificate chain")
 	keyFile := c.Flags().String("tls-key", "", "PEM file with the server's key")
 	c.MarkFlagsRequiredTogether("tls-certificate", "tls-key")
@@ -184,7 +184,7 @@ It has been tested only against a stand-in, never against a real library.`
 		}
 
 		if token = bytes.TrimSpace(token); len(token) < minTokenLength {
-			return trust.Refuse(trust.Malformed, "--token-file: want at least %d random characters", minTokenLength)
+			return trust.Refuse(trust.Malformed, "--token-file must contain at least %d random characters", minTokenLength)
 		}
 
 		var cfg licenseapp.Config

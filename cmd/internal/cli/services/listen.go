@@ -23,12 +23,12 @@ func addTLCPServerFlags(
 	pairFile := c.Flags().String(
 		"tlcp-server-cert",
 		"",
-		"serve only TLCP, with the certificate pair in this PEM file; its keys lie beside it",
+		"serve only TLCP, with the certificate pair in this PEM file; its keys must be stored next to it",
 	)
 	caFile := c.Flags().String("tlcp-client-ca", "", "require TLCP client certificates from the CAs in this PEM file")
 	return func(address string, protector keyfile.Protector) (net.Listener, error) {
 		if *pairFile == "" && *caFile != "" {
-			return nil, errors.New("--tlcp-client-ca needs --tlcp-server-cert")
+			return nil, errors.New("--tlcp-client-ca requires --tlcp-server-cert")
 		}
 
 		if *pairFile == "" {

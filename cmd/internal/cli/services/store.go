@@ -25,7 +25,7 @@ import (
 
 // StoreCommand returns `hutong store`.
 func StoreCommand() *cobra.Command {
-	return cli.Group("store", "A small licence store, for trials and for provinces that have none",
+	return cli.Group("store", "Run a small licence store, for trials and for provinces that do not have one",
 		newStoreInitCommand(), newStoreRunCommand(), newStoreAddCommand(), newStoreListCommand(), newStoreRemoveCommand(), newStoreCodeCommand())
 }
 
@@ -33,13 +33,13 @@ const storeDirUsage = "the store's directory"
 
 func newStoreRunCommand() *cobra.Command {
 	c := cli.Command("run", cobra.NoArgs, "Serve the store's licences to the province's nodes")
-	c.Long = `Serves sealed OFD files to the province's nodes as an adapter, in GB/T 36906 and in CertShare, until SIGINT or SIGTERM.
-add, list and remove need a stopped store. A running store accepts new files at POST /licences.`
-	listenAddr := c.Flags().String("listen", "127.0.0.1:8200", "host:port; any address but loopback needs TLS")
+	c.Long = `Serves sealed OFD files to the province's nodes over the adapter, GB/T 36906 and CertShare interfaces, until it receives SIGINT or SIGTERM.
+Stop the store before you use the add, list or remove commands. A running store accepts new files at POST /licences.`
+	listenAddr := c.Flags().String("listen", "127.0.0.1:8200", "host:port to listen on; any address other than loopback requires TLS")
 	issuerDirs := c.Flags().StringArray(
 		"issuer",
 		nil,
-		"key directory of an authority, to seal copies of its licences; may be repeated",
+		"key directory of an authority, used to seal copies of its licences; may be repeated",
 	)
 	fontPaths := cli.FontFlag(c)
 	certFile := c.Flags().String("tls-certificate", "", "PEM file with the server's certificate chain")
@@ -91,7 +91,7 @@ func listenTLSOrLoopback(address, certFile, keyFile string) (net.Listener, error
 
 	if !tcpAddr.IP.IsLoopback() {
 		return nil, errors.New(
-			"--listen: the answers are personal data; use a loopback address, or add --tls-certificate and --tls-key",
+			"--listen: responses contain personal data and must not cross the network unencrypted; use a loopback address, or add --tls-certificate and --tls-key",
 		)
 	}
 
@@ -171,7 +171,7 @@ func newStoreInitCommand() *cobra.Command {
 		return cli.Emitf(
 			c,
 			map[string]string{"dir": *dir, "tokenFile": tokenFile},
-			"created a store in %s; copy %s into the province's key directory as store-NAME.token, with the store's name in settings.yaml\n",
+			"created a store in %s; copy %s into the province's key directory as store-NAME.token, where NAME is the store's name in settings.yaml\n",
 			*dir,
 			tokenFile,
 		)
@@ -195,7 +195,7 @@ func newStoreAddCommand() *cobra.Command {
 			}
 
 			if err != nil {
-				return fmt.Errorf("adding %s, after %d added files: %w", name, len(addedLicences), err)
+				return fmt.Errorf("adding %s (%d files already added): %w", name, len(addedLicences), err)
 			}
 
 			addedLicences = append(addedLicences, licence.Summary())
@@ -234,16 +234,16 @@ func newStoreCodeCommand() *cobra.Command {
 	c := cli.Command(
 		"code --start TEXT IDENTIFIER...",
 		cobra.MinimumNArgs(1),
-		"Make a live code for one holder's licences, as the province's app would",
+		"Create a live code for one holder's licences, as the province's app would",
 	)
-	c.Long = `Asks the running store for a code: the start and 32 hexadecimal digits. It works once, within 5 minutes, for whoever has it.`
+	c.Long = `Requests a code from the running store: the --start text followed by 32 hexadecimal digits. Anyone who has it can use it once, within 5 minutes.`
 	cli.ShowGlobalFlags(c, "key-server")
 	dir := c.Flags().String("dir", ".", storeDirUsage)
-	prefix := cli.RequiredFlag(c, "start", "the start of the province's pattern for these codes")
+	prefix := cli.RequiredFlag(c, "start", "prefix of the code, as defined in the province's pattern")
 	url := c.Flags().String("url", "http://127.0.0.1:8200", "address of the running store")
 	return cli.SetAction(c, func(identifiers []string) error {
 		if config.ParseBaseURL(*url) == nil || config.IsCleartextURL(*url) {
-			return errors.New("--url: want an https address, or an http address on this machine")
+			return errors.New("--url must be an https address, or an http address on this machine")
 		}
 
 		token, err := keyfile.LoadSecret(filepath.Join(*dir, licencestore.AdminTokenFile), cli.KeyServerProtector())
