@@ -19,27 +19,27 @@ func DemoCommand() *cobra.Command {
 	c := cli.Command(
 		"demo [FILE | FOLDER]…",
 		cobra.ArbitraryArgs,
-		"Run three provinces of three nodes each, and issue, verify and revoke credentials",
+		"Run three provinces with three nodes each, and issue, verify and revoke credentials",
 	)
 	c.Long = `Starts a national coordinator (2 of 3 keys) and three provinces: Shanghai 310000, Zhejiang 330000 and Guangdong 440000.
 Each province is a cluster of three processes with separate data directories, connected by TCP on loopback.
 Guangdong also runs a licence store, for a citizen who needs a copy at a counter in Shanghai.
-It tells a short story. The exit code is 1 if a verdict is unexpected.
-The licences are specimens, and a page on loopback plays the holder's phone.
+The demo runs through a short scenario. The exit code is 1 if any verdict is unexpected.
+The licences are specimens, and a web page on loopback simulates the holder's phone.
 All files are in one temporary directory, which is removed at the end.
-Given your own sealed files, it instead enrols their signers in Guangdong, affirms the intact files, and verifies each in Zhejiang.
-It then trusts whoever signed them, so "valid" proves nothing about them. The files are not changed, kept or sent beyond this machine.`
+If you pass your own sealed files, the demo instead enrols their signers in Guangdong, affirms the intact files, and verifies each in Zhejiang.
+It trusts whoever signed them, so a "valid" verdict proves nothing about them. Your files are not changed or kept, and never leave this machine.`
 	c.Flags().BoolVar(
 		&serve,
 		"serve",
 		false,
-		"keep the provinces up until Ctrl-C to try the console (default on a terminal)",
+		"keep the provinces running until Ctrl-C, so that you can try the console (default on a terminal)",
 	)
 	c.Flags().StringVar(
 		&documentsDir,
 		"documents",
 		"",
-		"directory in which to save valid, revoked and forged credentials to try",
+		"directory in which to save valid, revoked and forged sample credentials",
 	)
 	c.Flags().BoolVar(
 		&asTable,
