@@ -12,7 +12,7 @@ func LoginCommand() *cobra.Command {
 	c := cli.Command(
 		"login [--login FILE]",
 		cobra.NoArgs,
-		"Print a code that signs in to the console once, within two minutes",
+		"Print a single-use code for signing in to the console, valid for two minutes",
 	)
 	node := cli.NodeFlag(c)
 	cli.LoginOnlyFlags(c)

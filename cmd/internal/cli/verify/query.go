@@ -58,15 +58,15 @@ func checkOperation(c *cobra.Command, args []string) error {
 	switch {
 	case len(args) == 1+op.argCount:
 	case op.argCount == 0:
-		return fmt.Errorf("%s takes no identifier; name the person with --name and --number", op.name)
+		return fmt.Errorf("%s does not take an identifier; specify the person with --name and --number", op.name)
 	default:
-		return fmt.Errorf("wrong number of arguments (%d); type `%s`",
+		return fmt.Errorf("wrong number of arguments (%d); usage: `%s`",
 			len(args), c.CommandPath()+" "+args[0]+" IDENTIFIER")
 	}
 
 	for _, name := range operationFlags {
 		if c.Flags().Changed(name) && !slices.Contains(slices.Concat(op.requiredFlags, op.optionalFlags), name) {
-			return fmt.Errorf("%s takes no --%s; leave it out", op.name, name)
+			return fmt.Errorf("%s does not accept --%s; omit that flag", op.name, name)
 		}
 	}
 
@@ -82,13 +82,13 @@ func QueryCommand() *cobra.Command {
 		checkOperation,
 		"Ask a credential's home province for its status, fields or a copy, or check an identity",
 	)
-	c.Long = `Asks a credential's home province. The operations are:
-  status IDENTIFIER: the status of a credential
-  compare IDENTIFIER --field NAME=VALUE: whether fields are those of a credential
-  info IDENTIFIER: the fields of a credential
-  copy IDENTIFIER --purpose TEXT --out FILE: an annotated copy (加注件)
-  search --province CODE --type TYPE --name NAME --number NUMBER: a person's credentials of one type; this needs the right search
-  identity --province CODE --name NAME --number NUMBER --purpose TEXT: whether a name and a number belong together`
+	c.Long = `Sends a query to a credential's home province. The operations are:
+  status IDENTIFIER: get the status of a credential
+  compare IDENTIFIER --field NAME=VALUE: check whether the given fields match a credential
+  info IDENTIFIER: get the fields of a credential
+  copy IDENTIFIER --purpose TEXT --out FILE: get an annotated copy (加注件)
+  search --province CODE --type TYPE --name NAME --number NUMBER: find a person's credentials of one type; requires the "search" right
+  identity --province CODE --name NAME --number NUMBER --purpose TEXT: check whether a name and a number belong to the same person`
 	for _, op := range operations {
 		c.ValidArgs = append(c.ValidArgs, string(op.name))
 	}
@@ -102,25 +102,25 @@ func QueryCommand() *cobra.Command {
 		"",
 		"home province (default: the one that lists the issuer)",
 	)
-	f.StringVar(&req.Purpose, "purpose", "", "the matter for which you ask")
-	f.StringVar(&req.Matter.Code, "matter-code", "", "the code of the matter (事项编码); some stores demand it")
-	f.StringVar(&req.Matter.Name, "matter-name", "", "the name of the matter")
-	f.StringVar(&req.Case, "case", "", "your number of the case (办件编号)")
-	f.StringVar(&req.HolderCode, "holder-code", "", "the holder's code; not needed with a right by law")
+	f.StringVar(&req.Purpose, "purpose", "", "purpose of the query")
+	f.StringVar(&req.Matter.Code, "matter-code", "", "code of the service matter (事项编码); some stores require it")
+	f.StringVar(&req.Matter.Name, "matter-name", "", "name of the service matter")
+	f.StringVar(&req.Case, "case", "", "your case number (办件编号)")
+	f.StringVar(&req.HolderCode, "holder-code", "", "the holder's code; not needed if you have a statutory right of access")
 	f.StringVar(
 		&req.Type,
 		"type",
 		"",
-		"name or code of the credential type; IDENTIFIER is then the home province's own number of the licence",
+		"name or code of the credential type; IDENTIFIER is then the home province's own licence number",
 	)
-	f.StringVar(&req.Issuer, "issuer", "", "with --type: the issuer's credit code; needed with a holder's code")
-	f.StringToStringVar(&req.Fields, "field", nil, "NAME=VALUE, with a long name of GB/T 36903; repeatable")
-	f.StringSliceVar(&req.Wanted, "wanted", nil, "long names of GB/T 36903 (default: all)")
+	f.StringVar(&req.Issuer, "issuer", "", "with --type: the issuer's credit code; required with a holder's code")
+	f.StringToStringVar(&req.Fields, "field", nil, "field to compare, as NAME=VALUE, where NAME is a long name from GB/T 36903; may be repeated")
+	f.StringSliceVar(&req.Wanted, "wanted", nil, "fields to return, by their long names from GB/T 36903 (default: all)")
 	f.Func("name", "the person's name", holderFlagParser(&req.Holder.Name))
 	f.Func("number", "the citizen's identity number", holderFlagParser(&req.Holder.Number))
-	outFile := f.String("out", "", "file to create; it must not exist")
-	cli.ParsedFlag(c, &req.Format, cli.OneOf("ofd", "pdf"), "format", "ofd", "ofd for archives, pdf for people")
-	cli.TimeFlag(c, &req.Until, "until", "expiry of the copy (default: in 30 days)")
+	outFile := f.String("out", "", "file to create; it must not already exist")
+	cli.ParsedFlag(c, &req.Format, cli.OneOf("ofd", "pdf"), "format", "ofd", "format of the copy: ofd for archiving, or pdf for reading")
+	cli.TimeFlag(c, &req.Until, "until", "expiry time of the copy (default: in 30 days)")
 	return cli.WithNode(c, requesterTokenUsage, func(n *client.Client, token string, args []string) (err error) {
 		req.Operation = query.Operation(args[0])
 		if req.Type, err = cli.ResolveTypeCode(c.Context(), n, req.Type); err != nil {
@@ -147,7 +147,7 @@ func QueryCommand() *cobra.Command {
 func holderFlagParser(target **string) func(string) error {
 	return func(value string) error {
 		if names.IsBlank(value) {
-			return errors.New("is blank, so the holder cannot be compared")
+			return errors.New("must not be blank, or the holder cannot be compared")
 		}
 
 		*target = &value

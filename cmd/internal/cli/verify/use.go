@@ -28,31 +28,31 @@ func UseCommand() *cobra.Command {
 	c := cli.Command(
 		"use [FILE | URL…]",
 		cobra.ArbitraryArgs,
-		"Remember the nodes, CA and token for later commands, or show what is remembered",
+		"Save the nodes, CA and token for later commands, or show the saved profile",
 	)
-	c.Long = `With FILE, a profile from the province's operator, it keeps a copy that only you can read. With URL, it makes a profile.
-Either way it also remembers --cacert, --token-file, --tlcp-cert, --login, --login-province, --region and --discover. It calls no node.
-A command takes its flags first, then the environment, and then this profile.
-An operator's commands also find hutong.profile in a province's key directory.
+	c.Long = `With FILE, a profile from the province's operator, the command saves a copy that only you can read. With URL, it creates a new profile.
+In both cases it also saves --cacert, --token-file, --tlcp-cert, --login, --login-province, --region and --discover. No node is contacted.
+In later commands, flags take precedence over environment variables, which take precedence over this profile.
+Operator commands also look for hutong.profile in a province's key directory.
 A profile's token and CA are used only for the profile's own nodes.`
 	cli.ShowGlobalFlags(c, "cacert", "tlcp-cert", "region", "discover")
-	forget := c.Flags().Bool("forget", false, "delete the remembered profile")
+	forget := c.Flags().Bool("forget", false, "delete the saved profile")
 	c.Flags().String(
 		"name",
 		"",
-		"the name under which commands show the profile (default: that in FILE, or the host of URL)",
+		"display name of the profile (default: the name in FILE, or the host of URL)",
 	)
-	c.Flags().String("token-file", "", "file with the access token to remember")
-	c.Flags().String("login", "", "the certificate with which to sign requests; its key lies beside it")
-	c.Flags().String("login-province", "", "code of the nodes' province, which signed requests name")
+	c.Flags().String("token-file", "", "file with the access token to save")
+	c.Flags().String("login", "", "certificate to sign requests with; its key must be stored next to it")
+	c.Flags().String("login-province", "", "code of the nodes' province, which is included in signed requests")
 	return cli.SetAction(c, func(args []string) error {
 		switch {
 		case *forget && len(args) > 0:
-			return errors.New("--forget takes no argument; type `hutong use --forget`")
+			return errors.New("--forget does not take an argument; usage: `hutong use --forget`")
 		case len(args) == 0 &&
 			slices.ContainsFunc(profileFlags, func(f profileFlag) bool { return c.Flags().Changed(f.name) }):
 			return errors.New(
-				"name the profile or the node that these flags are for: `hutong use FILE` or `hutong use URL`",
+				"these flags require a profile or a node address; usage: `hutong use FILE` or `hutong use URL`",
 			)
 		case *forget:
 			return forgetProfile(c)
@@ -97,7 +97,7 @@ var profileFlags = []profileFlag{
 		text, err := os.ReadFile(file)
 		// An empty value would select the system's CAs.
 		if p.CA = strings.TrimPrefix(string(text), "\ufeff"); err == nil && p.CA == "" {
-			return fmt.Errorf("%s is empty; name a file with a certificate", file)
+			return fmt.Errorf("%s is empty; specify a file that contains a certificate", file)
 		}
 
 		return err
@@ -120,7 +120,7 @@ var profileFlags = []profileFlag{
 	{"token-file", func(p *profile.Profile, file string) error {
 		text, err := keyfile.Read(file) // a token that a key server has wrapped stays wrapped
 		if p.Token = strings.TrimSpace(strings.TrimPrefix(string(text), "\ufeff")); err == nil && p.Token == "" {
-			return fmt.Errorf("%s is empty; name a file with an access token", file)
+			return fmt.Errorf("%s is empty; specify a file that contains an access token", file)
 		}
 
 		return err
@@ -167,12 +167,12 @@ func profileFromArgs(c *cobra.Command, args []string) (*profile.Profile, error) 
 
 	info, err := os.Stat(args[0])
 	if len(args) > 1 || errors.Is(err, os.ErrNotExist) { // do not echo the argument, which may be a token
-		return nil, errors.New("want the name of one existing profile, or addresses such as https://10.31.0.1:8100")
+		return nil, errors.New("expected the name of one existing profile file, or addresses such as https://10.31.0.1:8100")
 	}
 
 	p, err := profile.Read(args[0])
 	if err == nil && info != nil && p.Token != "" && profile.OthersCanRead(info) {
-		cli.Stderr(c).Printf("warning: other users can read the token in %s; delete that file or give it mode 600\n",
+		cli.Stderr(c).Printf("warning: other users can read the token in %s; delete that file or set its mode to 600\n",
 			args[0])
 	}
 
@@ -187,7 +187,7 @@ func forgetProfile(c *cobra.Command) error {
 
 	out := map[string]bool{"forgotten": wasDeleted}
 	if !wasDeleted {
-		return cli.Emitf(c, out, "no profile was remembered\n")
+		return cli.Emitf(c, out, "there is no saved profile\n")
 	}
 
 	path, _ := profile.DefaultPath() // Forget has already checked the path
@@ -215,13 +215,13 @@ func showProfile(c *cobra.Command, p *profile.Profile, path string) error {
 
 	return cli.Emit(c, out, func(w i18n.Printer) {
 		if p == nil {
-			w.Printf("no profile is in effect; `hutong use FILE` or `hutong use URL` remembers one\n")
+			w.Printf("no profile is in effect; save one with `hutong use FILE` or `hutong use URL`\n")
 		} else {
 			printProfile(w, out)
 		}
 
 		if len(out.OverriddenBy) > 0 {
-			w.Printf("these variables are set and take precedence: %s\n", strings.Join(out.OverriddenBy, " "))
+			w.Printf("these environment variables are set and take precedence: %s\n", strings.Join(out.OverriddenBy, " "))
 		}
 	})
 }
@@ -250,7 +250,7 @@ func printProfile(w i18n.Printer, out useOutput) {
 	}
 
 	addField(phrase.New("TLCP certificate"), p.TLCPCertificate)
-	addField(phrase.New("log-in certificate"), p.Login)
+	addField(phrase.New("login certificate"), p.Login)
 	addField(phrase.New("region"), p.Region)
 	addField(phrase.New("discovery"), p.Discover...)
 	t.Print(w)

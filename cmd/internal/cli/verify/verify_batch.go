@@ -110,7 +110,7 @@ func verifyBatch(c *cobra.Command, file string, flags *verifyFlags) (err error) 
 
 	if abortErr != nil { // print no summary, which would suggest that the batch was complete
 		// Do not wrap the error with %w, because it is not a verdict.
-		return fmt.Errorf("the batch was cut off; line %d and all later lines were not verified: %v",
+		return fmt.Errorf("the batch was interrupted; line %d and all later lines were not verified: %v",
 			summary.Lines+1, abortErr)
 	}
 

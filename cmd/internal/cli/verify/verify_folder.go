@@ -32,7 +32,7 @@ func (flags *verifyFlags) addSourceFlags(c *cobra.Command) {
 		&flags.registryDir,
 		"registry",
 		"",
-		"verify offline with the data directory of a mirror, instead of a node",
+		"verify offline using this mirror data directory instead of a node",
 	)
 	c.Flags().StringVar(
 		&flags.nationalPin,
@@ -50,12 +50,12 @@ func (flags *verifyFlags) chooseSource(c *cobra.Command) error {
 	}
 
 	if c.Flags().Changed("registry") { // an empty variable in a script must not send the credential to a node
-		return errors.New("--registry is empty; name the data directory of a mirror")
+		return errors.New("--registry is empty; specify the data directory of a mirror")
 	}
 
 	for _, name := range []string{"national", "record", "subject-key"} {
 		if c.Flags().Changed(name) {
-			return fmt.Errorf("--%s works only with --registry; add that, or leave it out", name)
+			return fmt.Errorf("--%s requires --registry; add --registry or omit the flag", name)
 		}
 	}
 
@@ -65,7 +65,7 @@ func (flags *verifyFlags) chooseSource(c *cobra.Command) error {
 
 	nodes, err := cli.Nodes(c)
 	if flags.node = strings.Join(nodes, ","); err == nil && flags.node == "" {
-		return fmt.Errorf("%w; offline, pass --registry DIR", cli.ErrNoNode)
+		return fmt.Errorf("%w; to verify offline, pass --registry DIR", cli.ErrNoNode)
 	}
 
 	return err
@@ -78,7 +78,7 @@ func (flags *verifyFlags) openFolder(c *cobra.Command) (_ *folder.Registry, _ *s
 	if c.Flags().Changed("national") { // an empty variable in a script must not switch the check off
 		if pin, err = trust.ParseDigest(flags.nationalPin); err != nil || pin.IsZero() {
 			return nil, nil, fmt.Errorf(
-				"--national: want the digest of a national list, 64 hexadecimal digits; `hutong national sign` prints it",
+				"--national must be the digest of a national list (64 hexadecimal digits), as printed by `hutong national sign`",
 			)
 		}
 	}
@@ -95,7 +95,7 @@ func (flags *verifyFlags) openFolder(c *cobra.Command) (_ *folder.Registry, _ *s
 
 	if oldestSignedAt, newestSignedAt := mirrorData.HeadTimes(); oldestSignedAt != 0 {
 		age := func(t trust.Time) string { return (time.Duration(cli.Now()-t) * time.Second).String() }
-		cli.Stderr(c).Printf("hutong: age of the data: %s for the newest province, %s for the oldest\n",
+		cli.Stderr(c).Printf("hutong: age of the data: %s for the most recently updated province, %s for the least recently updated\n",
 			age(newestSignedAt), age(oldestSignedAt))
 	}
 
@@ -154,7 +154,7 @@ func (k *subjectKeyring) explainMissingKey(c *cobra.Command) {
 	}
 
 	cli.Stderr(c).Printf(
-		"hutong: the mirror has no subject key of this province; pass it with --subject-key, or ask a node\n",
+		"hutong: the mirror has no subject key for this province; pass it with --subject-key, or ask a node\n",
 	)
 }
 

@@ -28,7 +28,7 @@ func removePhoto(v *verdict.Verdict) {
 func addHomeRows(w i18n.Printer, table *cli.Table, home *verdict.HomeAnswer) {
 	table.AddField(
 		"basis",
-		phrase.New("the answer of %s to query %s",
+		phrase.New("response from %s to query %s",
 			w.Pick(home.ProvinceZH, cmp.Or(home.ProvinceEN, string(home.Province))), home.Query),
 	)
 	if home.Match != "" {

@@ -35,7 +35,7 @@ func newVerifyReceiptCommand() *cobra.Command {
 	c := cli.Command(
 		"receipt FILE|-",
 		cobra.ExactArgs(1),
-		"Check a receipt, as a file or a photo of its code; exit code 0 confirmed, 1 refused, 2 indeterminate, 4 not read",
+		"Check a receipt from a file or a photo of its code (exit code: 0 confirmed, 1 refused, 2 indeterminate, 4 not read)",
 	)
 	flags.addSourceFlags(c)
 	return cli.SetAction(c, func(args []string) error {
@@ -129,7 +129,7 @@ func printReceipt(w i18n.Printer, types national.Catalogue, finding receipt.Find
 	}
 
 	var table cli.Table
-	table.AddField("it says", cli.ResultWord(r.Result))
+	table.AddField("stated result", cli.ResultWord(r.Result))
 	for _, reason := range finding.Reasons {
 		table.AddField("  reason", phrase.New("%s: %s", reason.Code, w.Pick(reason.ZH, reason.EN)))
 	}
@@ -148,7 +148,7 @@ func printReceipt(w i18n.Printer, types national.Catalogue, finding receipt.Find
 	}
 
 	if h := r.Home; h != nil {
-		table.AddField("basis", phrase.New("the answer of %s to query %s", r.IssuedIn, h.Query))
+		table.AddField("basis", phrase.New("response from %s to query %s", r.IssuedIn, h.Query))
 		if h.Match != "" {
 			table.AddField("  match", string(h.Match)+": "+strings.Join(h.Compared, ", "))
 		}

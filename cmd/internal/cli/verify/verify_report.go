@@ -42,7 +42,7 @@ func printVerdict(w i18n.Printer, v *verdict.Verdict) {
 		cli.PrintIndented(
 			w,
 			2,
-			"The address that answered is not fresh, and may have missed a recent revocation. Ask another address too.",
+			"The server that responded does not have fresh data and may have missed a recent revocation. Check with another server too.",
 		)
 	}
 
@@ -93,7 +93,7 @@ func printVerdict(w i18n.Printer, v *verdict.Verdict) {
 		table.AddField("successor", phrase.New("in %s, subject %s", s.Province, s.Subject))
 	}
 
-	table.AddField("asked for", v.ValidAt)
+	table.AddField("as of", v.ValidAt)
 	table.AddField("evidence", evidenceText(v))
 	table.Print(w)
 	var steps cli.Table
@@ -144,11 +144,11 @@ func addClaimedIssuerRows(table *cli.Table, v *verdict.Verdict) {
 	case claim.ChainsToRoot:
 		table.AddField("  certificate", phrase.New("from %q; it chains to a national root", claim.CertifiedBy))
 	case claim.Name != "":
-		table.AddField("  certificate", phrase.New("from %q; it chains to no national root", claim.CertifiedBy))
+		table.AddField("  certificate", phrase.New("from %q; it does not chain to a national root", claim.CertifiedBy))
 	}
 
 	if claim.LastSigner != "" {
-		table.AddField("  signed last by", phrase.New("%q", claim.LastSigner))
+		table.AddField("  last signed by", phrase.New("%q", claim.LastSigner))
 	}
 
 	switch {
@@ -157,7 +157,7 @@ func addClaimedIssuerRows(table *cli.Table, v *verdict.Verdict) {
 	case claim.Signed:
 		table.AddField(
 			"  signature",
-			phrase.New("made under that certificate, but it does not confirm the present content"),
+			phrase.New("made under that certificate, but it does not confirm the current content"),
 		)
 	default:
 		table.AddField("  signature", phrase.New("could not be checked"))
@@ -266,7 +266,7 @@ func evidenceText(v *verdict.Verdict) phrase.Text {
 	}
 
 	if evidence.Log != nil {
-		parts = append(parts, phrase.New("log of %d", evidence.Log.Size))
+		parts = append(parts, phrase.New("log size %d", evidence.Log.Size))
 		if evidence.Log.Position != nil {
 			parts = append(parts, phrase.New("position %d", *evidence.Log.Position))
 		}

@@ -37,9 +37,9 @@ func (flags *verifyFlags) chooseSourceOrNone(c *cobra.Command) error {
 		switch {
 		case !c.Flags().Changed(name):
 		case c.Flags().Changed("roots"):
-			return fmt.Errorf("--%s needs a node, so it cannot be combined with --roots", name)
+			return fmt.Errorf("--%s requires a node, so it cannot be combined with --roots", name)
 		default:
-			return fmt.Errorf("--%s needs a node: %w", name, cli.ErrNoNode)
+			return fmt.Errorf("--%s requires a node: %w", name, cli.ErrNoNode)
 		}
 	}
 
