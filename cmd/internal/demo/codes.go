@@ -42,7 +42,7 @@ func (w *world) patternsOf(m *member) []pattern.Pattern {
 
 // playLiveCodes follows the citizen's live codes from the counter in 上海 to 广东.
 func (s *story) playLiveCodes(ctx context.Context) error {
-	s.printHeading("The holder shows the code of Guangdong's own app")
+	s.printHeading("The holder shows a code from Guangdong's own app")
 	v := &s.visit
 	t := visitStory{stepRunner: stepRunner{story: s}}
 	request := t.showCode(ctx, appPattern, v.validDeedID)
@@ -51,13 +51,13 @@ func (s *story) playLiveCodes(ctx context.Context) error {
 	t.scanCode(ctx, phrase.New("scanned again"), v.clerk.token, request, outcome{"indeterminate", "code-needs-refresh"})
 	t.scanCode(
 		ctx,
-		phrase.New("code of the revoked title"),
+		phrase.New("code of the revoked deed"),
 		v.clerk.token,
 		t.showCode(ctx, appPattern, v.revokedDeedID),
 		outcome{"invalid", "credential-revoked"},
 	)
 	request = t.showCode(ctx, barePattern, v.validDeedID)
-	t.scanCode(ctx, phrase.New("a bare number: whose?"), v.clerk.token, request, outcome{"indeterminate", "code-ambiguous"})
+	t.scanCode(ctx, phrase.New("bare number, province unknown"), v.clerk.token, request, outcome{"indeterminate", "code-ambiguous"})
 	request.Province = string(v.home.Code)
 	t.scanCode(ctx, phrase.New("the clerk picks Guangdong"), v.clerk.token, request, outcome{"valid", "home-confirmed"})
 	return t.err

@@ -76,7 +76,7 @@ func (s *story) printSharingRequest(tokenDir string) error {
 	}
 
 	s.out.Printf(`
-Ask Shanghai in GB/T 36906 about %s %s from Guangdong:
+Send Shanghai a GB/T 36906 query about %s %s from Guangdong:
   curl -s %s/license/national/queryinfo \
     -H "Authorization: Bearer $(cat %s/officer.token)" \
     -d '{"data":{"certificateIdentifier":"%s"}}'
@@ -115,7 +115,7 @@ func (s *story) printConsoleGuide(m *member, tokenDir, phoneURL string) error {
 	}
 
 	s.out.Printf(`
-Now try it, in a minute. Ctrl-C stops the demo.
+Now try it yourself; it takes a minute. Ctrl-C stops the demo.
   1. Open the holder's phone: %s
   2. Copy the token there, and sign in at the counter: %s
   3. Drop this file on the counter: %s

@@ -48,7 +48,7 @@ type Options struct {
 // error if a step fails. It stops all nodes and removes the temporary directory before it returns.
 func Run(ctx context.Context, opts Options) error {
 	if opts.GM && runtime.GOOS != "linux" {
-		return errors.New("--gm needs Linux, because the key server runs only there")
+		return errors.New("--gm requires Linux, because the key server runs only on Linux")
 	}
 
 	dir, err := osfile.MkdirTemp("hutong-demo-")
@@ -194,9 +194,9 @@ A change reached the other provinces in %.0f ms (median).
 	}
 
 	_, err := io.WriteString(s.out.Out, s.out.Sprintf(`
-From the acknowledgement to the verdict in another province:
+Time from the acknowledgement to the verdict in another province:
   p50 %.0f ms, worst %.0f ms, %d changes
-%d lines, %d differ from the expected, %.1f s
+%d lines, %d not as expected, %.1f s
 `, summary.P50, summary.Worst, len(s.delaysMS), summary.Lines, summary.Wrong, elapsed.Seconds()))
 	return err
 }

@@ -74,7 +74,7 @@ func (e *enrolment) addFile(f *userFile) (err error) {
 	}
 
 	if !e.tryAdmit(requiredSigners...) {
-		f.obstacle = phrase.New("one demo enrols at most %d certificates; run it again with fewer files", maxSigners)
+		f.obstacle = phrase.New("the demo can enrol at most %d certificates; run it again with fewer files", maxSigners)
 		return nil
 	}
 

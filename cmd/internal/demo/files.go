@@ -156,7 +156,7 @@ func (d *filesDemo) forEachFile(ctx context.Context, step phrase.Text, process f
 func (d *filesDemo) readSigners(ctx context.Context) error {
 	for _, path := range d.options.Paths {
 		if _, err := os.Lstat(path); errors.Is(err, os.ErrNotExist) {
-			return fmt.Errorf("there is no file or folder %q", path)
+			return fmt.Errorf("file or folder %q does not exist", path)
 		}
 	}
 
@@ -248,7 +248,7 @@ func (d *filesDemo) awaitSync(ctx context.Context) error {
 
 			isBehind := i == filesHomeIndex && state.Log.Size < d.logSize()
 			if isBehind || state.Freshness != "fresh" || state.TrustList == 0 {
-				return fmt.Errorf("missing: %s %s %s", state.Province, state.Freshness, state.LastError)
+				return fmt.Errorf("province is not in sync: %s %s %s", state.Province, state.Freshness, state.LastError)
 			}
 		}
 

@@ -48,7 +48,7 @@ func (s *story) playFounding(ctx context.Context) (err error) {
 	}
 
 	runStep(phrase.New("national list, 2 of 3 keys"), "", s.signNationalList)
-	runStep(phrase.New("the nodes run"), "", func() error { return s.startNodes(ctx) })
+	runStep(phrase.New("the nodes are running"), "", func() error { return s.startNodes(ctx) })
 	runStep(phrase.New("national list accepted"), "", func() error { return s.AwaitNational(ctx, 1) })
 	for _, m := range s.members {
 		runStep(phrase.New("%s signs its trust list", m.displayName), m.Code, func() error { return s.publishFirstList(ctx, m) })
@@ -230,7 +230,7 @@ func checkInSync(n *localnet.Node, ctx context.Context) error {
 		case err != nil:
 			return err
 		case p.Freshness != "fresh" || p.TrustList == 0:
-			return fmt.Errorf("missing: %s %s %s", p.Province, p.Freshness, p.LastError)
+			return fmt.Errorf("province is not in sync: %s %s %s", p.Province, p.Freshness, p.LastError)
 		case len(p.RefusedAnchors) > 0:
 			return localnet.Permanent(fmt.Errorf("an anchor of %s is rejected: %s", p.Province, p.RefusedAnchors[0].Detail))
 		}

@@ -20,7 +20,7 @@ var samples = []phone.Sample{
 	{File: drivingFile, Valid: true, ZH: "广东的驾驶证", EN: "a driving licence from Guangdong"},
 	{File: "copy.pdf", Valid: true, ZH: "不动产权证的加注件", EN: "an annotated copy of a title deed"},
 	{File: "photo.jpg", Valid: true, ZH: "亮证码的照片", EN: "a photo of a code"},
-	{File: "altered.ofd", ZH: "签章后被改了姓名", EN: "its name was changed after sealing"},
+	{File: "altered.ofd", ZH: "签章后被改了姓名", EN: "the name was changed after sealing"},
 	{File: "revoked.jpg", ZH: "已在浙江被吊销", EN: "revoked in Zhejiang"},
 	{File: "sealed.pdf", ZH: "文件真实，但已被吊销", EN: "genuine, but revoked"},
 }

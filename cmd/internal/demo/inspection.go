@@ -47,7 +47,7 @@ func (s *story) playInspection(ctx context.Context) error {
 	}
 
 	s.printHeading(
-		"Signing in with SM2 certificates over TLCP\n  The access list is signed but not secret, so it has staff numbers",
+		"Signing in with SM2 certificates over TLCP\n  The access list is signed but not secret, so it uses staff numbers",
 	)
 	t.signIn(ctx)
 	if t.err != nil {
@@ -62,7 +62,7 @@ func (s *story) playInspection(ctx context.Context) error {
 	t.tamperWithSettings(ctx)
 	t.tamperWithAuditLog(ctx)
 	t.tamperWithData(ctx)
-	t.runStep(phrase.New("restored, it starts"), m, outcomeAccepted, func() (outcome, error) {
+	t.runStep(phrase.New("files restored, node starts"), m, outcomeAccepted, func() (outcome, error) {
 		if err := t.node.Start(); err != nil {
 			return outcome{}, err
 		}
@@ -127,7 +127,7 @@ func (t *inspection) tamperWithAuditLog(ctx context.Context) {
 	t.expectAccepted(ctx, phrase.New("audit log, untouched"), verifyArgs...)
 	t.expectRefused(ctx, verifyArgs,
 		tamperCase{
-			phrase.New("  a line taken out"),
+			phrase.New("  a line removed"),
 			"line-removed",
 			segment,
 			editLines(func(l [][]byte) [][]byte { return slices.Delete(l, 1, 2) }),

@@ -83,7 +83,7 @@ func (s *story) playSealedPDF(ctx context.Context) error {
 			outcome{"indeterminate", "changed-after-sealing"},
 		},
 		{
-			phrase.New("PDF, saved anew"),
+			phrase.New("PDF, saved again"),
 			slices.Concat(file.Data[:headerLen], []byte("%another writer\n"), file.Data[headerLen:]),
 			outcome{"indeterminate", "file-rewritten"},
 		},

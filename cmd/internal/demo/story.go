@@ -82,7 +82,7 @@ func (s *story) judgeRequest(
 	start := time.Now()
 	v, err := counter.Verify(ctx, request)
 	if err != nil {
-		return fmt.Errorf("judging at %s: %w", verifier.Code, err)
+		return fmt.Errorf("verifying at %s: %w", verifier.Code, err)
 	}
 
 	line := Line{
@@ -108,7 +108,7 @@ func (l *Line) setVerdict(v *verdict.Verdict) {
 
 // playCrossProvince shows that each province's credential is valid in the other provinces.
 func (s *story) playCrossProvince(ctx context.Context) error {
-	s.printHeading("Every credential judged in every other province")
+	s.printHeading("Every credential is verified in every other province")
 	for _, m := range s.members {
 		cred, err := s.issueCredential(m, authority.Claims{})
 		if err != nil {
@@ -160,7 +160,7 @@ func (s *story) playRejections(ctx context.Context) error {
 		expected outcome
 	}{
 		{phrase.New("type not granted"), wrongType, shanghai, outcome{"indeterminate", "enrolment-incomplete"}},
-		{phrase.New("past its date"), expired, shanghai, outcome{"invalid", "expired"}},
+		{phrase.New("past its expiry date"), expired, shanghai, outcome{"invalid", "expired"}},
 		{phrase.New("tampered with"), forged, guangdong, outcome{"invalid", "signature-invalid"}},
 	} {
 		if err := s.judge(ctx, c.step, c.cred, c.verifier, c.expected); err != nil {

@@ -21,7 +21,7 @@ func (s *story) playUsageRecords(ctx context.Context) error {
 	cred := s.validCredentials[home]
 	verdictsByProvince := map[string]string{}
 	start := time.Now()
-	err := s.retry(ctx, "the records of use at "+string(home.Code), usageRecordTimeout, func(ctx context.Context) error {
+	err := s.retry(ctx, "the usage records at "+string(home.Code), usageRecordTimeout, func(ctx context.Context) error {
 		response, err := home.counterClient(ctx).Uses(home.authority.withSigner(ctx), home.authority.token, api.UsesRequest{
 			Handle: hex.EncodeToString(cred.handle),
 		})
@@ -31,7 +31,7 @@ func (s *story) playUsageRecords(ctx context.Context) error {
 
 		for _, verifier := range s.members[1:] {
 			if err == nil && verdictsByProvince[string(verifier.Code)] == "" {
-				err = fmt.Errorf("no record from %s", verifier.displayName)
+				err = fmt.Errorf("no usage record from %s", verifier.displayName)
 			}
 		}
 

@@ -42,7 +42,7 @@ func (s *story) playVisit(ctx context.Context) error {
 	})
 
 	t.checkIdentity(ctx, phrase.New("identity check"), holderName, query.Same)
-	t.checkIdentity(ctx, phrase.New("with another name"), impostorName, query.Different)
+	t.checkIdentity(ctx, phrase.New("with a different name"), impostorName, query.Different)
 
 	q := api.Query{Operation: query.Copy, Identifier: v.revokedDeedID, Purpose: visitPurpose}
 	t.sendQuery(ctx, phrase.New("copy without consent"), q, outcome{"not-allowed", "code-needed"})
@@ -69,11 +69,11 @@ func (s *story) playVisit(ctx context.Context) error {
 		t.do(func() error { return s.saveCopy(ctx, format) })
 	}
 
-	t.runStep(phrase.New("holder sees the uses"), v.home, outcome{"complete", ""}, func() (outcome, error) {
-		return outcome{"complete", ""}, s.retry(ctx, "the holder's records of use", usageRecordTimeout, t.checkUsageRecords)
+	t.runStep(phrase.New("holder sees usage records"), v.home, outcome{"complete", ""}, func() (outcome, error) {
+		return outcome{"complete", ""}, s.retry(ctx, "the holder's usage records", usageRecordTimeout, t.checkUsageRecords)
 	})
 
-	t.runStep(phrase.New("Guangdong revokes the title"), v.home, outcome{}, func() (outcome, error) {
+	t.runStep(phrase.New("Guangdong revokes the deed"), v.home, outcome{}, func() (outcome, error) {
 		sealer := v.home.sealer
 		events := api.Events{
 			Authority: sealer.Request.Authority,
@@ -181,7 +181,7 @@ func (s *visitStory) obtainConsent(ctx context.Context) (code string) {
 				}
 
 				if answer.Consent == nil || len(answer.Consent.Grants) == 0 {
-					return fmt.Errorf("the answer is %v", got)
+					return fmt.Errorf("unexpected response: %v", got)
 				}
 
 				code = answer.Consent.Grants[0].HolderCode
@@ -208,13 +208,13 @@ func (s *visitStory) checkUsageRecords(ctx context.Context) error {
 		if !slices.ContainsFunc(response.Uses, func(u api.Use) bool {
 			return u.Query == id && u.Requester == string(v.hallCode)
 		}) {
-			return fmt.Errorf("no record of query %s", id)
+			return fmt.Errorf("no usage record for query %s", id)
 		}
 	}
 
 	zhejiang := s.members[1]
 	if !slices.ContainsFunc(response.Uses, func(u api.Use) bool { return u.Province == zhejiang.Code }) {
-		return fmt.Errorf("no record from %s", zhejiang.displayName)
+		return fmt.Errorf("no usage record from %s", zhejiang.displayName)
 	}
 
 	return nil
@@ -231,7 +231,7 @@ func (s *story) saveCopy(ctx context.Context, format string) error {
 	}
 
 	if answer.Outcome != query.Answered {
-		return fmt.Errorf("asking for a copy by law: %s", answer.EN)
+		return fmt.Errorf("requesting a copy under a statutory right: %s", answer.EN)
 	}
 
 	return s.saveDocument("copy."+format, string(answer.File))
