@@ -42,11 +42,11 @@ func (g *Group) correctionFor(f verdict.Finding) phrase.Text {
 	case verdict.AnchorSuspended, verdict.AnchorWithdrawn, verdict.KeyCompromised:
 		return phrase.New("check the date from which the anchor is suspended, withdrawn or compromised")
 	case verdict.KeyCompromisedUnproven:
-		return phrase.New("only a node can tell whether the status log proves an earlier issue")
+		return phrase.New("only a node can tell whether the status log proves that the credential was issued earlier")
 	case verdict.TypeNotGranted:
 		if len(g.credentialTypes) == 0 {
 			return phrase.New(
-				"the samples state an identifier but no type, which no list can grant; the authority must add the type code to its files",
+				"the samples state an identifier but no type, so no trust list can grant them; the authority must add the type code to its files",
 			)
 		}
 
@@ -66,19 +66,19 @@ func (g *Group) correctionFor(f verdict.Finding) phrase.Text {
 	case verdict.CAReplaced:
 		return phrase.New("ask the CA for its new certificate, and list it with `hutong province anchor discover`")
 	case verdict.SealUndecided, verdict.SealMakerLapse:
-		return phrase.New("check that the seal's maker is listed, from before the sealing")
+		return phrase.New("check that the seal's maker is listed from a date before the file was sealed")
 	case verdict.OtherSignatureOpen, verdict.LaterSignature:
 		return phrase.New("check that the other signers of the file are listed")
 	case verdict.FileRewritten, verdict.ChangedAfterSealing:
 		if !slices.Contains(g.Reasons, verdict.LaterSignature.Reason()) {
-			return phrase.New("a PDF that was saved anew; use the file as it was issued")
+			return phrase.New("the PDF was saved again; use the file as it was issued")
 		}
 	case verdict.SubjectKeyMissing:
 		return phrase.New("add a subject key with `hutong province key rotate subject`")
 	case verdict.StatusNotCovered:
 		return phrase.New("the anchor's status coverage has not started yet")
 	case verdict.SignatureInvalid, verdict.SealInvalid, verdict.OtherSignatureBad, verdict.ContentAltered:
-		return phrase.New("do not change the list for this: the sample may be forged")
+		return phrase.New("do not change the trust list for this: the sample may be forged")
 	}
 
 	return phrase.Text{}
