@@ -18,7 +18,7 @@ func DefaultPath() (string, error) {
 		var err error
 		if dir, err = os.UserConfigDir(); err != nil {
 			return "", errors.New(
-				"this user has no directory for settings; set HOME, or XDG_CONFIG_HOME to an absolute path",
+				"cannot determine the user's configuration directory; set HOME, or set XDG_CONFIG_HOME to an absolute path",
 			)
 		}
 	}
@@ -81,8 +81,8 @@ func Find(dirs ...string) (*Profile, string, error) {
 		p, err := read(path, func(info os.FileInfo) error {
 			if othersCanWrite(info) {
 				return fmt.Errorf(
-					"%s belongs to another user or others can write to it, so it is not used; "+
-						"if you trust it, make it yours with mode 600, or run `hutong use` on it and work in another directory",
+					"%s belongs to another user or is writable by others, so it is not used; "+
+						"if you trust it, take ownership and set its mode to 600, or run `hutong use` on it and work in another directory",
 					path,
 				)
 			}

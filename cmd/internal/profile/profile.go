@@ -92,14 +92,14 @@ func (p *Profile) Validate() error {
 	case p.Name == "" || utf8.RuneCountInString(p.Name) > maxNameRunes || strings.ContainsFunc(p.Name, isUnprintable):
 		return fmt.Errorf("the name must have 1 to %d printable characters", maxNameRunes)
 	case len(p.Nodes) == 0 || slices.ContainsFunc(p.Nodes, func(a string) bool { return strings.Contains(a, ",") }):
-		return errors.New("nodes must list one address in each entry, and at least one")
+		return errors.New("nodes must have at least one entry, with exactly one address in each")
 	case p.CA != "" && (block == nil || strings.Contains(p.CA, "PRIVATE KEY")):
-		return errors.New("the CA must be PEM certificates, without a key")
+		return errors.New("the CA must consist of PEM certificates and must not contain a private key")
 	case strings.ContainsFunc(p.Token, func(r rune) bool { return r <= ' ' || r > '~' }) &&
 		!keyclient.IsFile([]byte(p.Token)):
-		return errors.New("the token has characters that no token has")
+		return errors.New("the token contains invalid characters")
 	case strings.ContainsFunc(p.TLCPCertificate+p.Login+strings.Join(p.Nodes, ""), isUnprintable):
-		return errors.New("an address or a path has unprintable characters")
+		return errors.New("an address or a path contains unprintable characters")
 	}
 
 	c, err := client.New(strings.Join(p.Nodes, ","), client.Config{Region: p.Region, Discover: p.Discover})
