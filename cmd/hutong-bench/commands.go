@@ -27,12 +27,12 @@ With --issuers or --events, it instead measures how the cost of a verdict grows 
 	}
 	opts := bench.GrowthOptions{Progress: printProgress}
 	c.Flags().DurationVar(&opts.Duration, "duration", 3*time.Second, "how long to measure each workload")
-	format := c.Flags().String("format", "", "measure only by format: qr, ofd, pdf or all")
+	format := c.Flags().String("format", "", "run only the per-format measurements: qr, ofd, pdf or all")
 	c.Flags().IntSliceVar(&opts.IssuerCounts, "issuers", nil, "numbers of issuers to measure, up to 1000")
 	c.Flags().IntSliceVar(&opts.EventCounts, "events", nil, "numbers of status events to measure, 1000 to 1000000000")
 	return withMeasurement(c, func(ctx context.Context) (report, error) {
 		if opts.Duration < 100*time.Millisecond || opts.Duration > time.Hour {
-			return nil, fmt.Errorf("--duration %s, want 100ms to 1h", opts.Duration)
+			return nil, fmt.Errorf("--duration is %s, must be between 100ms and 1h", opts.Duration)
 		}
 
 		if len(opts.IssuerCounts)+len(opts.EventCounts) > 0 {
@@ -46,7 +46,7 @@ With --issuers or --events, it instead measures how the cost of a verdict grows 
 func newRegistryCommand() *cobra.Command {
 	c := &cobra.Command{
 		Use:   "registry",
-		Short: "Writes, look-ups, memory, disk and restart of a cluster of three processes",
+		Short: "Writes, lookups, memory, disk usage and restart time of a cluster of three processes",
 		Long: `Starts three nodes of a province as child processes with TCP on loopback, and writes events over HTTP.
 As a baseline, it times a 4 KiB append with fsync on the same disk. Progress goes to standard error.
 1,000,000 events need about 0.6 GB in the temporary directory (TMPDIR). The files are removed at the end.`,
@@ -86,9 +86,9 @@ per event. It then compares a province's catch-up rate with its own write rate.
 	overloadDuration := c.Flags().Duration(
 		"overload",
 		0,
-		"instead offer twice the measured capacity for this long, and time revocations and the recovery",
+		"run an overload test instead: offer twice the measured capacity for this long, and time revocations and recovery",
 	)
-	batchSize := c.Flags().Int("batch", 32, "with --overload: events in each batch of the load")
+	batchSize := c.Flags().Int("batch", 32, "with --overload: number of events in each batch of the load")
 	return withMeasurement(c, func(ctx context.Context) (report, error) {
 		if *overloadDuration != 0 {
 			return bench.MeasureOverload(ctx, bench.OverloadOptions{
@@ -124,13 +124,13 @@ two inputs are in flight. It runs for at most three minutes.`,
 func newCompareCommand() *cobra.Command {
 	c := &cobra.Command{
 		Use:   "compare --with PROGRAM",
-		Short: "Every figure of this build over that of another, with the spread",
-		Long: `Runs benchmarks with this program and another in turns, and prints the median, lowest and highest ratio of each
-figure. PROGRAM is another hutong-bench, or etcd. etcd runs only the writes of registry.`,
+		Short: "Ratios of this build's results to those of another program, with their spread",
+		Long: `Runs benchmarks alternately with this program and another, and prints the median, lowest and highest ratio of each
+figure. PROGRAM is another hutong-bench, or etcd. With etcd, only the writes of the registry benchmark are run.`,
 		Example: "  hutong-bench compare --with old/hutong-bench --bench 'registry --events 5000000'",
 	}
 	opts := bench.CompareOptions{Progress: printProgress}
-	c.Flags().StringVar(&opts.OtherProgram, "with", "", "the other program")
+	c.Flags().StringVar(&opts.OtherProgram, "with", "", "the program to compare with")
 	c.Flags().IntVar(&opts.Rounds, "rounds", 3, "number of runs of each benchmark with each program")
 	c.Flags().StringArrayVar(
 		&opts.Benchmarks,

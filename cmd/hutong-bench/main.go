@@ -37,12 +37,12 @@ func main() {
 }
 
 func newRootCommand() *cobra.Command {
-	c := &cobra.Command{Use: "hutong-bench", Short: "Measure this machine", SilenceErrors: true, SilenceUsage: true}
+	c := &cobra.Command{Use: "hutong-bench", Short: "Measure Hutong's performance on this machine", SilenceErrors: true, SilenceUsage: true}
 	c.PersistentFlags().StringP("output", "o", "table", "table or json (one object on standard output)")
 	c.PersistentFlags().Bool("json", false, "same as -o json")
 	c.PersistentPreRunE = func(c *cobra.Command, _ []string) error {
 		if o := c.Flag("output").Value.String(); o != "table" && o != "json" {
-			return fmt.Errorf("-o %.20q, want table or json", o)
+			return fmt.Errorf("invalid -o value %.20q: must be table or json", o)
 		}
 
 		return nil

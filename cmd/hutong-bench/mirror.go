@@ -17,7 +17,7 @@ import (
 func newMirrorCommand() *cobra.Command {
 	c := &cobra.Command{
 		Use:   "mirror",
-		Short: "Memory, first verdict, rate and delay of a mirror and its upstream",
+		Short: "Memory, time to first verdict, throughput and delay of a mirror and its upstream",
 		Long: `Starts a node with the trust lists and revocations of many provinces, and a mirror of it, as child processes.
 The mirror runs in a memory cgroup, which needs root or a delegated cgroup. Without either, the report says so.
 10,000,000 events need about 3 GB in the temporary directory (TMPDIR). The files are removed at the end.`,
@@ -28,7 +28,7 @@ The mirror runs in a memory cgroup, which needs root or a delegated cgroup. With
 	c.Flags().IntVar(&opts.Anchors, "anchors", 2000, "number of anchors per list")
 	c.Flags().IntVar(&opts.Events, "events", 500_000, "number of revocations in all provinces")
 	c.Flags().IntVar(&opts.Followers, "followers", 100, "number of idle followers")
-	c.Flags().IntVar(&opts.MemoryLimitMB, "limit-mb", 512, "memory of the mirror's cgroup, in millions of bytes")
+	c.Flags().IntVar(&opts.MemoryLimitMB, "limit-mb", 512, "memory limit of the mirror's cgroup, in millions of bytes")
 	c.Flags().DurationVar(&opts.Duration, "duration", 4*time.Second, "how long to measure each rate")
 	c.Flags().IntVar(
 		&opts.HeadInterval,

@@ -14,15 +14,15 @@ import (
 func newSoakCommand() *cobra.Command {
 	c := &cobra.Command{
 		Use:   "soak",
-		Short: "A year of dates under load, with faults, upgrades and renewals",
-		Long: `Starts provinces of three nodes as child processes and moves their clock a day at a time. It fails on a wrong
+		Short: "A simulated year under load, with faults, upgrades and renewals",
+		Long: `Starts provinces of three nodes as child processes and advances their clocks a day at a time. It fails on a wrong
 verdict, on an expiry, and on a resource that grows too much. A failed run leaves its logs and profiles in the
 temporary directory (TMPDIR). See docs/evidence/faults.md.`,
 	}
 	opts := soak.Options{Progress: printProgress}
 	c.Flags().IntVar(&opts.Provinces, "provinces", 5, "number of provinces, 3 to 5")
 	c.Flags().IntVar(&opts.Days, "days", 365, "number of days, 40 to 700")
-	c.Flags().DurationVar(&opts.MinDayDuration, "day", time.Second, "least real time for a day")
+	c.Flags().DurationVar(&opts.MinDayDuration, "day", time.Second, "minimum real time per simulated day")
 	c.Flags().IntVar(&opts.VerifyRate, "rate", 100, "verifications per real second")
 	c.Flags().IntVar(&opts.EventsPerDay, "events", 100, "revocations in each province on a working day")
 	keepFiles := c.Flags().Bool("keep", false, "also keep the files of a successful run")

@@ -15,14 +15,14 @@ import (
 func newSyncCommand() *cobra.Command {
 	c := &cobra.Command{
 		Use:   "sync",
-		Short: "The first load from PostgreSQL, the way of one change to another province, the memory of a comparison, and a load of PDFs",
+		Short: "Connector performance: first load from PostgreSQL, propagation of a change, memory of a comparison, and loading PDFs",
 		Long: `Starts PostgreSQL, a province of three nodes with the rate limit of configs/node.yaml, and a second province.
-"hutong issuer sync" runs as a process of its own. Every row of the first load is adverse, so each needs an event.
+"hutong issuer sync" runs as a separate process. Every row of the first load has an adverse status, so each needs an event.
 10,000,000 rows need about 6 GB in the temporary directory (TMPDIR). The files are removed at the end.`,
 	}
 	opts := bench.SyncOptions{Progress: printProgress}
-	c.Flags().IntVar(&opts.Rows, "rows", 1_000_000, "number of rows of the first load")
-	c.Flags().IntVar(&opts.CompareRows, "compare-rows", 10_000_000, "number of rows of the comparison")
+	c.Flags().IntVar(&opts.Rows, "rows", 1_000_000, "number of rows in the first load")
+	c.Flags().IntVar(&opts.CompareRows, "compare-rows", 10_000_000, "number of rows in the comparison")
 	c.Flags().IntVar(&opts.Samples, "samples", 10, "number of changes to time")
 	c.Flags().IntVar(&opts.Files, "files", 400, "number of sealed PDFs of 1.3 MB to load")
 	return withMeasurement(c, func(ctx context.Context) (_ report, err error) {
