@@ -82,7 +82,7 @@ func (o *AgeOptions) setDefaultsAndValidate() error {
 
 	for _, name := range o.Steps {
 		if ageSteps[name].run == nil {
-			return fmt.Errorf("--steps has %.20q, want one of the steps in --help", name)
+			return fmt.Errorf("unknown step %.20q in --steps; see --help for the valid steps", name)
 		}
 	}
 
@@ -218,7 +218,7 @@ func (r *ageRun) startNode(ctx context.Context) error {
 func (r *ageRun) awaitLogExamined(ctx context.Context) error {
 	return r.await(ctx, "the node to examine the log", r.node, func() error {
 		changes, err := r.node.Client.CountryChanges(ctx, "")
-		return errors.Join(err, require(len(changes.Behind) == 0, "it is behind"))
+		return errors.Join(err, require(len(changes.Behind) == 0, "the node is behind"))
 	})
 }
 

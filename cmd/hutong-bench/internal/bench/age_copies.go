@@ -34,7 +34,7 @@ func (r *ageRun) clearCopyDir() (err error) {
 
 func (r *ageRun) reportCopySize() error {
 	size, err := diskBytes(r.copyDir())
-	r.options.Progress(fmt.Sprintf("  the copy has %.0f MiB on disk", mib(size)))
+	r.options.Progress(fmt.Sprintf("  the copy takes up %.0f MiB on disk", mib(size)))
 	return err
 }
 
@@ -66,11 +66,11 @@ func (r *ageRun) awaitCatchUp(ctx context.Context, n *localnet.Node) error {
 		case err != nil:
 			return err
 		case got.National == nil || got.National.Sequence != r.world.National().Sequence || len(got.Provinces) == 0:
-			return errors.New("it lacks the national list")
+			return errors.New("the latest national list is missing")
 		case got.Provinces[0].Log != want.Log:
-			return fmt.Errorf("its log is %+v, want %+v", got.Provinces[0].Log, want.Log)
+			return fmt.Errorf("the status log is %+v, expected %+v", got.Provinces[0].Log, want.Log)
 		case got.Provinces[0].TrustListDigest != r.localProvince.Lists[len(r.localProvince.Lists)-1].Digest:
-			return errors.New("it lacks the trust list")
+			return errors.New("the latest trust list is missing")
 		}
 
 		return n.CheckReady(ctx)
@@ -170,7 +170,7 @@ func (r *ageRun) replaceNode(ctx context.Context) (err error) {
 	// contain the events that logFiller wrote.
 	loss, err := r.node.Client.Loss(ctx, r.Operator)
 	if err != nil || loss.Finished.IsZero() {
-		return errors.Join(errors.New("the step restore must have run before"), err)
+		return errors.Join(errors.New("the restore step must run before this step"), err)
 	}
 
 	if err := r.clearCopyDir(); err != nil {

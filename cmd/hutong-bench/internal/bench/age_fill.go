@@ -127,7 +127,7 @@ func (f *logFiller) signBatches(ctx context.Context, from, to int, commands chan
 	events := make([]statuslog.Event, 0, batchSize)
 	for next := from; next < to; {
 		if time.Since(reportedAt) > 30*time.Second {
-			f.progress(fmt.Sprintf("the fill, at %d of %d events", next, f.Events))
+			f.progress(fmt.Sprintf("filling the log, %d of %d events", next, f.Events))
 			reportedAt = time.Now()
 		}
 

@@ -46,7 +46,7 @@ func (r *ageRun) publishTrustList(ctx context.Context, operation string, draft *
 			changes.History,
 			func(e api.HistoryEntry) bool { return e.Digest == signedList.Digest },
 		)
-		return errors.Join(err, require(found, "it is missing"))
+		return errors.Join(err, require(found, "the trust list is missing from the history"))
 	})
 	if err != nil {
 		return err
@@ -97,7 +97,7 @@ func (r *ageRun) withdrawKey(ctx context.Context, backdate bool) error {
 	draft := r.localProvince.DraftList()
 	victim, anchor := r.nextVictim(draft)
 	if victim == nil {
-		return errors.New("all keys of this log have been stolen; use a new --dir")
+		return errors.New("every key in this log has already been used for a theft; specify a new --dir")
 	}
 
 	forgedRevocation, err := r.revokeNewCode(ctx, victim)
@@ -123,7 +123,7 @@ func (r *ageRun) withdrawKey(ctx context.Context, backdate bool) error {
 
 	return localnet.Parallel(r.servers(), func(n *localnet.Node) error {
 		return checkVerdict(ctx, n, forgedRevocation.code, func(v *verdict.Verdict) error {
-			return require(v.Result == verdict.Indeterminate, "a code that a thief revoked is not in doubt")
+			return require(v.Result == verdict.Indeterminate, "a code that an attacker revoked must be in doubt, but is not")
 		})
 	})
 }

@@ -57,7 +57,7 @@ type agedProvince struct {
 // is left stopped.
 func createAgedProvince(ctx context.Context, dir string, log AgedLog, progress func(string)) error {
 	if err := os.Mkdir(dir, 0o700); err != nil {
-		return fmt.Errorf("starting a new log (remove an unfinished one first): %w", err)
+		return fmt.Errorf("starting a new log (remove any unfinished log first): %w", err)
 	}
 
 	grants := newGrants(agedIssuerPrefix, liveAuthorityCount+log.Authorities)

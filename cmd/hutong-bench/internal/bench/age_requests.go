@@ -34,7 +34,7 @@ func (r *ageRun) checkSamples(ctx context.Context, n *localnet.Node, count int) 
 	for i := range count {
 		eventIndex := i * (agedSampleCount - 1) / (count - 1) * r.Log.sampleSpacing()
 		if err := r.checkSample(ctx, n, eventIndex); err != nil {
-			return fmt.Errorf("asking %s about event %d: %w", n.Name, eventIndex, err)
+			return fmt.Errorf("querying %s about event %d: %w", n.Name, eventIndex, err)
 		}
 	}
 
@@ -167,7 +167,7 @@ func (r *ageRun) awaitPack(ctx context.Context, revokedText string) error {
 			}
 
 			if v.Result != want {
-				return fmt.Errorf("the pack says %s %v, want %s", v.Result, v.Reasons, want)
+				return fmt.Errorf("the pack's verdict is %s %v, expected %s", v.Result, v.Reasons, want)
 			}
 		}
 

@@ -33,7 +33,7 @@ func must[T any](v T, err error) T { return trusttest.Must(v, err) }
 func validateRange(flag string, minValue, maxValue int, values ...int) error {
 	for _, n := range values {
 		if n < minValue || n > maxValue {
-			return fmt.Errorf("--%s %d, want %d to %d", flag, n, minValue, maxValue)
+			return fmt.Errorf("--%s is %d, must be between %d and %d", flag, n, minValue, maxValue)
 		}
 	}
 
@@ -146,7 +146,7 @@ func (c *cluster) waitReplicated(ctx context.Context) error {
 		func(n *localnet.Node, ctx context.Context) error {
 			p, _, err := n.ProvinceState(ctx, sample.Code)
 			if err == nil && (p.Log.Size != leafCount || p.Log.IgnoredLeaves > 0 || p.TrustList == 0 || len(p.RefusedAnchors) > 0) {
-				err = fmt.Errorf("its state is %+v", p)
+				err = fmt.Errorf("the province's state is %+v", p)
 			}
 
 			return errors.Join(err, n.CheckReady(ctx))

@@ -60,7 +60,7 @@ func Compare(ctx context.Context, opts CompareOptions) (*CompareReport, error) {
 
 	for _, command := range opts.Benchmarks {
 		if strings.TrimSpace(command) == "" {
-			return nil, fmt.Errorf("--bench %q, want a benchmark and its flags", command)
+			return nil, fmt.Errorf("invalid --bench %q: expected a benchmark name and its flags", command)
 		}
 	}
 
@@ -128,7 +128,7 @@ func (p *FigurePair) computeRatio(rounds int) {
 
 // Print writes a table for each benchmark.
 func (r *CompareReport) Print(w io.Writer) {
-	fmt.Fprintf(w, "This build over %s. Medians; rounds: %d.\n", r.Other, r.Rounds)
+	fmt.Fprintf(w, "This build relative to %s. Values are medians; rounds: %d.\n", r.Other, r.Rounds)
 	formatMedian := func(values []float64) string {
 		if len(values) == 0 {
 			return "-"

@@ -37,7 +37,7 @@ func (p etcdProgram) run(ctx context.Context, args []string) (results figures, e
 	flags.SetOutput(io.Discard)
 	events := flags.Int("events", 0, "")
 	if args[0] != "registry" || flags.Parse(args[1:]) != nil || *events < 1000 || *events > MaxEvents {
-		return nil, fmt.Errorf("etcd needs --bench 'registry --events N' with 1000 to %d events", MaxEvents)
+		return nil, fmt.Errorf("etcd supports only --bench 'registry --events N', with 1000 to %d events", MaxEvents)
 	}
 
 	err = withTempDir(func(dir string) error {
@@ -130,7 +130,7 @@ func (c *etcdClient) findLeader(ctx context.Context, addresses []string) error {
 			return err
 		}
 
-		return errors.New("no node leads")
+		return errors.New("no etcd node is the leader")
 	})
 }
 
@@ -170,7 +170,7 @@ func (c *etcdClient) measure(ctx context.Context, events int) (figures, error) {
 	var rangeResponse struct{ Count string }
 	err := c.query(ctx, "/v3/kv/range", `{"key":"AA==","range_end":"AA==","count_only":true}`, &rangeResponse)
 	if err == nil && rangeResponse.Count != fmt.Sprint(c.keyCount) {
-		err = fmt.Errorf("%w: etcd has %q keys, want %d", errWrongResult, rangeResponse.Count, c.keyCount)
+		err = fmt.Errorf("%w: etcd has %q keys, expected %d", errWrongResult, rangeResponse.Count, c.keyCount)
 	}
 
 	return results, err

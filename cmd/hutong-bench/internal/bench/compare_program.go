@@ -18,7 +18,7 @@ import (
 // identifyProgram finds out how a program runs benchmarks, and returns its name for the report.
 func identifyProgram(ctx context.Context, path string) (string, benchmarkRunner, error) {
 	if _, err := exec.LookPath(path); err != nil {
-		return "", nil, fmt.Errorf("finding the program of --with: %w", err)
+		return "", nil, fmt.Errorf("finding the --with program: %w", err)
 	}
 
 	ctx, cancel := context.WithTimeout(ctx, time.Minute)
@@ -38,7 +38,7 @@ func identifyProgram(ctx context.Context, path string) (string, benchmarkRunner,
 		return path, benchProgram(path).run, nil
 	}
 
-	return "", nil, fmt.Errorf("--with %s has no benchmarks, want hutong-bench or etcd", path)
+	return "", nil, fmt.Errorf("--with %s is not a supported program: expected hutong-bench or etcd", path)
 }
 
 // A benchProgram is the path of a hutong-bench executable.

@@ -97,7 +97,7 @@ func MeasureOverload(ctx context.Context, opts OverloadOptions) (*OverloadReport
 	}
 
 	if opts.Duration < time.Second || opts.Duration > 10*time.Minute {
-		return nil, fmt.Errorf("--overload %s, want 1s to 10m", opts.Duration)
+		return nil, fmt.Errorf("--overload is %s, must be between 1s and 10m", opts.Duration)
 	}
 
 	r := &OverloadReport{Bench: "federation-overload"}

@@ -136,7 +136,7 @@ func timeRevocations(ctx context.Context, f *nodetest.Federation, count int) (du
 		}
 
 		if err != nil {
-			return nil, fmt.Errorf("following a revocation of %s: %w", c.Province, err)
+			return nil, fmt.Errorf("timing a revocation in %s: %w", c.Province, err)
 		}
 
 		durations = append(durations, d)
@@ -156,7 +156,7 @@ func timeRevocation(ctx context.Context, f *nodetest.Federation, home *localnet.
 	expect := func(n *localnet.Node, want verdict.Result) error {
 		v, err := n.Client.Verify(ctx, verdict.Request{Credential: text})
 		if err == nil && v.Result != want {
-			err = fmt.Errorf("%w: %s %v at %s, want %s", errWrongResult, v.Result, v.Reasons, n.Name, want)
+			err = fmt.Errorf("%w: %s %v at %s, expected %s", errWrongResult, v.Result, v.Reasons, n.Name, want)
 		}
 
 		return err

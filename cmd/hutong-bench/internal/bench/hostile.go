@@ -161,7 +161,7 @@ func (h *hostileRun) waitApplied(ctx context.Context) error {
 	return h.Await(ctx, "to catch up", localnet.Timeout, func(n *localnet.Node, ctx context.Context) error {
 		state, err := n.Client.Node(ctx)
 		if err == nil && state.Applied < leader.Applied {
-			err = errors.New("it is behind")
+			err = errors.New("the node is behind the leader")
 		}
 
 		return err
@@ -197,7 +197,7 @@ func (h *hostileRun) measureLatencies(ctx context.Context, work func() error) (m
 			return err
 		}
 
-		return require(!v.HasFinding(verdict.TooCostly), "a small code is rejected as too costly")
+		return require(!v.HasFinding(verdict.TooCostly), "a small code was rejected as too costly")
 	})
 
 	err = work()

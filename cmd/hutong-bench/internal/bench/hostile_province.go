@@ -90,7 +90,7 @@ func remoteProvinceAttacks(change func(*attacker)) func(*hostileRun) attack {
 			return "accepted", localnet.Retry(ctx, "the attacker's head", time.Minute, func(ctx context.Context) error {
 				provinceState, _, err := h.localCluster.Nodes[0].ProvinceState(ctx, hostileProvince)
 				if err == nil && provinceState.Sequence < update.Head.Sequence {
-					err = fmt.Errorf("the node has head %d, want %d", provinceState.Sequence, update.Head.Sequence)
+					err = fmt.Errorf("the node has head %d, expected %d", provinceState.Sequence, update.Head.Sequence)
 				}
 
 				return err

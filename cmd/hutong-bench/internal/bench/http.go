@@ -100,7 +100,7 @@ func (s *server) withClients(use func(*server) error) error {
 // selfTest checks that the clients notice a revoked credential, and parses one response completely.
 func (s *server) selfTest(fix *fixture) error {
 	if err := s.clients[0].expectValid(fix.revokedCode); !errors.Is(err, errWrongResult) {
-		return fmt.Errorf("%w: a revoked credential passes as valid over HTTP (%v)", errWrongResult, err)
+		return fmt.Errorf("%w: a revoked credential was accepted as valid over HTTP (%v)", errWrongResult, err)
 	}
 
 	body, err := s.clients[0].verify(fix.validCodes[0].text)
@@ -189,7 +189,7 @@ func (c *plainClient) readHeader() (size int, err error) {
 	}
 
 	if !bytes.HasPrefix(status, []byte("HTTP/1.1 200 ")) {
-		return 0, fmt.Errorf("%w: %.40q", errWrongResult, status)
+		return 0, fmt.Errorf("%w: unexpected status line %.40q", errWrongResult, status)
 	}
 
 	size = -1
@@ -206,13 +206,13 @@ func (c *plainClient) readHeader() (size int, err error) {
 
 		if value, ok := bytes.CutPrefix(line, []byte("Content-Length: ")); ok {
 			if size, err = strconv.Atoi(string(value)); err != nil {
-				return 0, fmt.Errorf("%w: Content-Length %.20q", errWrongResult, value)
+				return 0, fmt.Errorf("%w: invalid Content-Length %.20q", errWrongResult, value)
 			}
 		}
 	}
 
 	if size < 0 || size > maxResponseBytes {
-		return 0, fmt.Errorf("%w: no Content-Length up to %d", errWrongResult, maxResponseBytes)
+		return 0, fmt.Errorf("%w: Content-Length is missing or exceeds %d", errWrongResult, maxResponseBytes)
 	}
 
 	return size, nil
@@ -244,7 +244,7 @@ func (s *server) postBatch(body []byte, batchCodes []*document) error {
 	defer resp.Body.Close()
 
 	if resp.StatusCode != http.StatusOK {
-		return fmt.Errorf("%w: status %s", errWrongResult, resp.Status)
+		return fmt.Errorf("%w: unexpected status %s", errWrongResult, resp.Status)
 	}
 
 	lines := bufio.NewScanner(resp.Body)
@@ -252,7 +252,7 @@ func (s *server) postBatch(body []byte, batchCodes []*document) error {
 	var prefix []byte
 	for i, d := range batchCodes {
 		if !lines.Scan() {
-			return fmt.Errorf("%w: %d responses to %d lines (%v)", errWrongResult, i, len(batchCodes), lines.Err())
+			return fmt.Errorf("%w: received only %d responses to %d lines (%v)", errWrongResult, i, len(batchCodes), lines.Err())
 		}
 
 		prefix = fmt.Appendf(prefix[:0], `{"line":%d,"id":%d,"verdict":%s`, i+1, i+1, validVerdictPrefix)
@@ -261,5 +261,5 @@ func (s *server) postBatch(body []byte, batchCodes []*document) error {
 		}
 	}
 
-	return errors.Join(require(!lines.Scan(), "more responses than lines"), lines.Err())
+	return errors.Join(require(!lines.Scan(), "received more responses than lines were sent"), lines.Err())
 }

@@ -60,7 +60,7 @@ func (k *knownKeySignatures) newBatchWorkload() *workload {
 		return cycle(batches, worker*workerStride, func(batch []sm2sig.SignedMessage) error {
 			clear(isValid)
 			sm2sig.VerifyBatch(batch, isValid)
-			return require(!slices.Contains(isValid, false), "a good signature is rejected in a batch")
+			return require(!slices.Contains(isValid, false), "a valid signature was rejected in a batch")
 		})
 	})
 }
@@ -69,7 +69,7 @@ func (k *knownKeySignatures) newBatchWorkload() *workload {
 // measurement.
 func (k *knownKeySignatures) checkTables() error {
 	if s := k.tables.Stats(); s.Misses > 0 || s.Tables != knownIssuers+1 {
-		return fmt.Errorf("measuring known keys: %d of %d keys have tables, %d verifications had none",
+		return fmt.Errorf("measuring known keys: %d of %d keys have tables, and %d verifications ran without a table",
 			s.Tables, s.KnownKeys, s.Misses)
 	}
 

@@ -57,7 +57,7 @@ func (r *registryRun) measureLookups(ctx context.Context) (err error) {
 	missingEvent.authority = movedEvent.authority
 	unexpectedEvent.authority = ""
 	if check(movedEvent) == nil || check(missingEvent) == nil || check(unexpectedEvent) == nil {
-		return fmt.Errorf("%w: the look-up check accepts a moved, missing or unexpected event", errWrongResult)
+		return fmt.Errorf("%w: the lookup check accepted a moved, missing or unexpected event", errWrongResult)
 	}
 
 	newLookupWorkload := func(expectations []expectation) *workload {
@@ -124,7 +124,7 @@ func checkLookup(r *consensus.Registry, want expectation) error {
 	}
 
 	if want.authority == "" || len(entries) != 1 {
-		return fmt.Errorf("%w: %d events about a subject of authority %q", errWrongResult, len(entries), want.authority)
+		return fmt.Errorf("%w: unexpected number of events (%d) about a subject of authority %q", errWrongResult, len(entries), want.authority)
 	}
 
 	e := entries[0]
@@ -136,7 +136,7 @@ func checkLookup(r *consensus.Registry, want expectation) error {
 		e.Authority != want.authority ||
 		e.Operator != want.isOperatorSigned ||
 		e.Status != statuslog.StatusRevoked {
-		return fmt.Errorf("%w: found an event at %+v by %s, want %+v by %s",
+		return fmt.Errorf("%w: found an event at %+v by %s, expected %+v by %s",
 			errWrongResult, e.Ref, e.Authority, want.ref, want.authority)
 	}
 

@@ -69,7 +69,7 @@ func MeasureMirror(ctx context.Context, opts MirrorOptions) (*MirrorReport, erro
 	}
 
 	if opts.Duration < 100*time.Millisecond || opts.Duration > time.Hour {
-		return nil, fmt.Errorf("--duration %s, want 100ms to 1h", opts.Duration)
+		return nil, fmt.Errorf("--duration is %s, must be between 100ms and 1h", opts.Duration)
 	}
 
 	report := &MirrorReport{
@@ -100,7 +100,7 @@ func MeasureMirror(ctx context.Context, opts MirrorOptions) (*MirrorReport, erro
 }
 
 func (m *mirrorRun) run(ctx context.Context, dir string) (err error) {
-	m.options.Progress(fmt.Sprintf("making %d trust lists of %d anchors", m.Lists, m.Anchors))
+	m.options.Progress(fmt.Sprintf("creating %d trust lists of %d anchors", m.Lists, m.Anchors))
 	if m.country, err = newCountry(dir, m.options); err != nil {
 		return err
 	}
@@ -187,13 +187,13 @@ func (m *mirrorRun) measureDownload(ctx context.Context, start time.Time) (cost 
 
 // waitUntilIdle waits for a second in which n uses little CPU time, as after its compactions.
 func waitUntilIdle(ctx context.Context, n *localnet.Node) error {
-	return localnet.Retry(ctx, n.Name+" to calm down", syncTimeout, func(ctx context.Context) error {
+	return localnet.Retry(ctx, n.Name+" to become idle", syncTimeout, func(ctx context.Context) error {
 		cpuUsed := startCPUTimer([]int{n.Process().Pid})
 		if err := delay.Sleep(ctx, time.Second); err != nil {
 			return err
 		}
 
-		return require(cpuUsed() < 100*time.Millisecond, "it is busy")
+		return require(cpuUsed() < 100*time.Millisecond, "the process is still busy")
 	}, n)
 }
 
@@ -221,7 +221,7 @@ func (m *mirrorRun) writeEvents(ctx context.Context) error {
 		}
 	}
 
-	m.options.Progress("the node accepts them")
+	m.options.Progress("waiting for the node to accept the events")
 	if err := m.awaitData(ctx, m.node); err != nil {
 		return err
 	}

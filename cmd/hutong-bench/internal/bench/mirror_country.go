@@ -186,7 +186,7 @@ func (c *country) awaitData(ctx context.Context, n *localnet.Node) error {
 				return s.TrustListDigest == p.Lists[0].Digest && s.Sequence > 0 && s.Log.Size == p.Tree.Size()
 			}
 			if !slices.ContainsFunc(state.Provinces, isCurrent) {
-				return fmt.Errorf("it lacks data of %s", p.Code)
+				return fmt.Errorf("the latest data of %s is missing", p.Code)
 			}
 		}
 

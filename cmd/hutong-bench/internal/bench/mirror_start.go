@@ -30,7 +30,7 @@ func (c *country) measureIdleNode(ctx context.Context, interval time.Duration) (
 
 	err := localnet.Retry(
 		ctx,
-		"the node to take the national lists",
+		"the node to accept the national lists",
 		localnet.Timeout,
 		func(ctx context.Context) error {
 			for _, raw := range c.RawNationalLists() {
@@ -88,7 +88,7 @@ func measureRestart(ctx context.Context, n *localnet.Node, doc *document) (Start
 		return StartupCost{}, err
 	}
 
-	err := localnet.Retry(ctx, "a verdict of "+n.Name, syncTimeout, func(context.Context) error {
+	err := localnet.Retry(ctx, "a verdict from "+n.Name, syncTimeout, func(context.Context) error {
 		conn, err := net.Dial("tcp", n.APIAddress())
 		if err != nil {
 			return err
@@ -103,7 +103,7 @@ func measureRestart(ctx context.Context, n *localnet.Node, doc *document) (Start
 
 // awaitVerdict asks n about a code until the verdict passes check.
 func awaitVerdict(ctx context.Context, n *localnet.Node, text string, check func(*verdict.Verdict) error) error {
-	return localnet.Retry(ctx, "a verdict of "+n.Name, syncTimeout, func(ctx context.Context) error {
+	return localnet.Retry(ctx, "a verdict from "+n.Name, syncTimeout, func(ctx context.Context) error {
 		v, err := n.Client.Verify(ctx, verdict.Request{Credential: text})
 		if err != nil {
 			return err

@@ -234,7 +234,7 @@ func (s *syncRun) measureFirstLoad(ctx context.Context) error {
 	s.Progress("the first load")
 	start := time.Now()
 	if output, err := s.tableSyncCommand(ctx, "--once").CombinedOutput(); err != nil {
-		return fmt.Errorf("the first load: %w\n%s", err, output)
+		return fmt.Errorf("running the first load: %w\n%s", err, output)
 	}
 
 	elapsed := time.Since(start)
@@ -254,7 +254,7 @@ func (s *syncRun) measureFirstLoad(ctx context.Context) error {
 
 	s.figures.PerSecond = float64(s.figures.Statuses) / elapsed.Seconds()
 	s.Progress(fmt.Sprintf("%d statuses in %.1f s", s.figures.Statuses, elapsed.Seconds()))
-	return require(s.figures.Statuses == s.Rows, fmt.Sprintf("the log has %d events, want %d", s.figures.Statuses, s.Rows))
+	return require(s.figures.Statuses == s.Rows, fmt.Sprintf("the log has %d events, expected %d", s.figures.Statuses, s.Rows))
 }
 
 // withConnector starts the connector, waits until it has compared the whole table and sent all
@@ -274,7 +274,7 @@ func (s *syncRun) withConnector(ctx context.Context, use func(pid int) error) er
 		isReady = strings.Contains(lastLine, "following the source")
 	}
 
-	err := require(isReady, "the connector has ended: "+lastLine)
+	err := require(isReady, "the connector exited before it was ready: "+lastLine)
 	if isReady {
 		err = use(cmd.Process.Pid)
 	}
@@ -348,7 +348,7 @@ func (s *syncRun) measureComparison(ctx context.Context) error {
 		return err
 	}
 
-	for _, stage := range []string{"a comparison with new rows", "a comparison without"} {
+	for _, stage := range []string{"a comparison with new rows", "a comparison without new rows"} {
 		s.Progress(stage)
 		start := time.Now()
 		err := s.withConnector(ctx, func(pid int) error {

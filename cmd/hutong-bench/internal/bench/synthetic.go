@@ -76,7 +76,7 @@ func (l *syntheticLog) timeLookups() (durations latencies, err error) {
 		}
 
 		if ref := l.eventRef(rank); len(entries) != 1 || entries[0].Ref != ref {
-			return nil, fmt.Errorf("%w: %d events, want one at %+v", errWrongResult, len(entries), ref)
+			return nil, fmt.Errorf("%w: found %d events, expected one at %+v", errWrongResult, len(entries), ref)
 		}
 	}
 
@@ -90,7 +90,7 @@ func (l *syntheticLog) verify(d *document) error {
 
 	v := verdict.Judge(tx.View, syntheticTx{tx, l}, must(qrcode.Decode(d.text)), verdict.Input{Now: now()})
 	if isRevoked := l.revokedCodes[d]; v.HasFinding(verdict.CredentialRevoked) != isRevoked || (v.Result == verdict.Valid) == isRevoked {
-		return fmt.Errorf("%w: %s %v, want revoked = %v", errWrongResult, v.Result, v.Reasons, isRevoked)
+		return fmt.Errorf("%w: verdict is %s %v, expected revoked = %v", errWrongResult, v.Result, v.Reasons, isRevoked)
 	}
 
 	return nil

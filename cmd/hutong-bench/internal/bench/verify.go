@@ -83,7 +83,7 @@ func MeasureVerification(ctx context.Context, duration time.Duration, format str
 	} else if slices.Contains(Formats, format) {
 		formatNames = []string{format}
 	} else if format != "" && format != "all" {
-		return nil, fmt.Errorf("--format %q, want %s or all", format, strings.Join(Formats, ", "))
+		return nil, fmt.Errorf("invalid --format %q: must be %s or all", format, strings.Join(Formats, ", "))
 	}
 
 	r := &VerifyReport{Bench: "verify", Figures: VerifyFigures{Cores: coreCount(), Seconds: duration.Seconds()}}
