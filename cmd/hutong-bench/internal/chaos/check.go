@@ -13,7 +13,7 @@ import (
 func (h *history) check(final finalLog) []error {
 	violations := slices.Concat(h.checkReceipts(), h.checkFinalLog(final), h.checkReads(final), h.checkFreshness())
 	for text, n := range h.unexpectedResponses {
-		violations = append(violations, fmt.Errorf("a response that no node should give, %d times: %s", n, text))
+		violations = append(violations, fmt.Errorf("unexpected response, received %d times: %s", n, text))
 	}
 
 	if len(violations) == 0 {
@@ -39,7 +39,7 @@ func (h *history) checkReads(final finalLog) (violations []error) {
 		if r.logSize > final.size() {
 			violations = append(
 				violations,
-				fmt.Errorf("node %d showed %d batches, in the end there are %d", r.node+1, r.logSize, final.size()),
+				fmt.Errorf("node %d showed %d batches, but the final log has only %d", r.node+1, r.logSize, final.size()),
 			)
 			continue
 		}
@@ -47,7 +47,7 @@ func (h *history) checkReads(final finalLog) (violations []error) {
 		if root := final.roots[r.logSize]; root != r.root {
 			violations = append(
 				violations,
-				fmt.Errorf("node %d: root %s of %d batches, those of the log have %s", r.node+1, r.root, r.logSize, root),
+				fmt.Errorf("node %d showed root %s for %d batches, but their root in the final log is %s", r.node+1, r.root, r.logSize, root),
 			)
 		}
 
@@ -57,7 +57,7 @@ func (h *history) checkReads(final finalLog) (violations []error) {
 			violations = append(
 				violations,
 				fmt.Errorf(
-					"node %d with %d batches: event %s present %v, position %d, %d times; in the end present %v, position %d",
+					"node %d with %d batches contradicts the final log: event %s present %v, position %d, %d times; in the final log present %v, position %d",
 					r.node+1,
 					r.logSize,
 					r.handle,
@@ -124,7 +124,7 @@ func (h *history) checkFreshness() (violations []error) {
 		if want := sizesByIndex.maxBefore(int64(r.appliedIndex) + 1); r.logSize < want {
 			violations = append(
 				violations,
-				fmt.Errorf("node %d has applied %d and shows %d batches, want %d", r.node+1, r.appliedIndex, r.logSize, want),
+				fmt.Errorf("node %d has applied index %d but shows %d batches, expected at least %d", r.node+1, r.appliedIndex, r.logSize, want),
 			)
 		}
 

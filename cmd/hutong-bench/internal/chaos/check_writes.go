@@ -46,7 +46,7 @@ func recordUniqueOwner[K, V comparable](keyKind string, owners map[K]V, key K, o
 	previousOwner, seen := owners[key]
 	owners[key] = owner
 	if seen && previousOwner != owner {
-		return []error{fmt.Errorf("%s %v belongs to %+v and to %+v", keyKind, key, previousOwner, owner)}
+		return []error{fmt.Errorf("%s %v belongs to both %+v and %+v", keyKind, key, previousOwner, owner)}
 	}
 
 	return nil
@@ -102,7 +102,7 @@ func (h *history) checkFinalLog(final finalLog) (violations []error) {
 				if !slices.Contains(b.handles, otherHandle) {
 					violations = append(
 						violations,
-						fmt.Errorf("position %d contains event %x and not event %x of the same write",
+						fmt.Errorf("position %d contains event %x but not event %x of the same write",
 							position, eventHandle[:4], otherHandle[:4]),
 					)
 				}
@@ -130,7 +130,7 @@ func (l *finalLog) checkWrite(w *write, possibleWrites map[handle]write) (violat
 		case w.outcome == outcomeDone && !found:
 			violations = append(
 				violations,
-				fmt.Errorf("event %x was acknowledged at position %d and is lost", eventHandle[:4], w.receipt.position),
+				fmt.Errorf("event %x was acknowledged at position %d but is lost", eventHandle[:4], w.receipt.position),
 			)
 		case w.outcome == outcomeDone && finalReceipt.position != w.receipt.position:
 			violations = append(
@@ -141,7 +141,7 @@ func (l *finalLog) checkWrite(w *write, possibleWrites map[handle]write) (violat
 		case w.outcome == outcomeDone && finalReceipt != w.receipt:
 			violations = append(
 				violations,
-				fmt.Errorf("event %x is in batch %+v, its receipt says %+v", eventHandle[:4], finalReceipt, w.receipt),
+				fmt.Errorf("event %x is in batch %+v, but its receipt says %+v", eventHandle[:4], finalReceipt, w.receipt),
 			)
 		case !isPossible && found:
 			violations = append(

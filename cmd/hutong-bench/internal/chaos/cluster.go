@@ -200,7 +200,7 @@ func (c *cluster) waitForAgreement(ctx context.Context) (agreed agreedState, err
 
 			nodeState := agreedState{appliedIndex, p.Sequence, p.Log, p.TrustListDigest}
 			if i > 0 && nodeState != agreed {
-				return fmt.Errorf("nodes differ: %+v and %+v", agreed, nodeState)
+				return fmt.Errorf("the nodes' states differ: %+v and %+v", agreed, nodeState)
 			}
 
 			agreed = nodeState
@@ -236,7 +236,7 @@ func (n *node) member() *config.Member { return &n.Config.Cluster.Members[n.inde
 
 // waitServing waits until the node responds over HTTP or ctx is done.
 func (n *node) waitServing(ctx context.Context) error {
-	err := localnet.Retry(ctx, "it to serve", localnet.Timeout, func(ctx context.Context) error {
+	err := localnet.Retry(ctx, "the node to serve requests", localnet.Timeout, func(ctx context.Context) error {
 		_, err := n.Client.Node(ctx)
 		return err
 	}, n.Node)

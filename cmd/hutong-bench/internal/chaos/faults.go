@@ -227,7 +227,7 @@ func (t *injector) restartNode(ctx context.Context, n *node) error {
 		if provinceState.Log.Size < shownSize {
 			t.faultStats.staleRestartErrs = append(
 				t.faultStats.staleRestartErrs,
-				fmt.Errorf("node %s, start %d, was ready with %d batches; it had shown %d",
+				fmt.Errorf("node %s (start %d) was ready with %d batches, but had previously shown %d",
 					n.Name, boot, provinceState.Log.Size, shownSize),
 			)
 		}

@@ -159,7 +159,7 @@ func readLeaves(dir string) (leaves [][]byte, err error) {
 		return nil
 	})
 	if err == nil && uint64(len(leaves)) != size {
-		err = fmt.Errorf("the database has %d leaves, want %d", len(leaves), size)
+		err = fmt.Errorf("the database has %d leaves, expected %d", len(leaves), size)
 	}
 
 	return leaves, err

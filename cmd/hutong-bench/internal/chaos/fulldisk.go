@@ -69,12 +69,12 @@ func fillUntilExit(n *node, fillerPath string) error {
 	}
 
 	if !hasExited {
-		return fmt.Errorf("it is still running after %s", exitTimeout)
+		return fmt.Errorf("the node is still running after %s", exitTimeout)
 	}
 
 	err = n.Stop()
 	if exitErr, ok := errors.AsType[*exec.ExitError](err); !ok || exitErr.ExitCode() != consensus.ExitDiskFull {
-		return fmt.Errorf("want exit code %d, got: %v", consensus.ExitDiskFull, err)
+		return fmt.Errorf("expected exit code %d, got: %v", consensus.ExitDiskFull, err)
 	}
 
 	return nil
@@ -100,7 +100,7 @@ func (t *injector) freeReserve(n *node, fillerPath string) error {
 	}
 
 	if freeBytes := fs.Bavail * uint64(fs.Bsize); freeBytes < reserveMiB<<20 {
-		return fmt.Errorf("hutong node compact --free-reserve left %d bytes free, want %d", freeBytes, reserveMiB<<20)
+		return fmt.Errorf("hutong node compact --free-reserve left %d bytes free, expected at least %d", freeBytes, reserveMiB<<20)
 	}
 
 	return nil

@@ -48,7 +48,7 @@ func (l *liar) selfTest(ctx context.Context) error {
 // responses that it can falsify.
 func (l *liar) checkHonestCalls(leader *node, honestHello hello) error {
 	if err := l.forward(leader, honestHello, requestCommitIndex, []any{}); err != nil {
-		return fmt.Errorf("requesting node %s for its commit index: %w", leader.Name, err)
+		return fmt.Errorf("asking node %s for its commit index: %w", leader.Name, err)
 	}
 
 	for path, request := range map[string][]any{"/clock": {}, "/decided": {uint64(math.MaxInt64), state.Digest{}}} {

@@ -122,11 +122,11 @@ func (l *liar) sendFalseHandshakes(n *node, honestHello hello) (attempts []lieAt
 		falsify     func(*hello)
 		wantErr     error
 	}{
-		{"another data directory", func(msg *hello) { msg.Incarnation = state.Incarnation(newHandle()) }, handshakeRejection(resultWiped)},
-		{"another cluster", func(msg *hello) { msg.Cluster[0]++ }, handshakeRejection(resultStranger)},
+		{"a different data directory", func(msg *hello) { msg.Incarnation = state.Incarnation(newHandle()) }, handshakeRejection(resultWiped)},
+		{"a different cluster", func(msg *hello) { msg.Cluster[0]++ }, handshakeRejection(resultStranger)},
 		// This ID contradicts the certificate, so the handshake gets no reply.
-		{"another node", func(msg *hello) { msg.ID = n.Config.Node }, io.EOF},
-		{"another address", func(msg *hello) { msg.Address = "192.0.2.1:7000" }, handshakeRejection(resultElsewhere)},
+		{"a different node ID", func(msg *hello) { msg.ID = n.Config.Node }, io.EOF},
+		{"a different address", func(msg *hello) { msg.Address = "192.0.2.1:7000" }, handshakeRejection(resultElsewhere)},
 	} {
 		falseHello := honestHello
 		variant.falsify(&falseHello)
@@ -160,7 +160,7 @@ func (l *liar) sendFalseRequests(n *node, honestHello hello) (attempts []lieAtte
 		{"a forged batch", requestBatch, []any{forgedBatch}, trust.BadSignature},
 		{"the removal of a node", requestRemove, []any{n.Config.Node, true}, trust.BadToken},
 		{
-			"another data directory of a node",
+			"a different data directory for a node",
 			requestRegister,
 			[]any{n.Config.Node, state.Incarnation(newHandle())},
 			trust.Contradiction,
@@ -251,7 +251,7 @@ func (l *liar) forward(n *node, helloMsg hello, requestNumber uint8, body []any)
 	}
 
 	if response.ErrorCode != 0 {
-		return fmt.Errorf("fault %d: %s", response.ErrorCode, response.Text)
+		return fmt.Errorf("error code %d: %s", response.ErrorCode, response.Text)
 	}
 
 	reply, err := state.DecodeReply(response.Reply)

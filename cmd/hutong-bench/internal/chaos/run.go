@@ -20,9 +20,9 @@ import (
 
 var (
 	// ErrInconclusive is returned for a run that proves nothing.
-	ErrInconclusive = errors.New("the run is void")
+	ErrInconclusive = errors.New("the run is inconclusive")
 	// ErrViolation is returned when a node gave a wrong response or lost data.
-	ErrViolation = errors.New("the history cannot be explained")
+	ErrViolation = errors.New("correctness violation")
 )
 
 // Options configures a run.
@@ -202,7 +202,7 @@ func (s *faultStats) countAcknowledged(h *history) (countBefore, countAfter int)
 // fault.
 func checkLoad(countBefore, countAfter int) error {
 	if countBefore < minOperations || countAfter < minOperations {
-		return fmt.Errorf("%w: %d writes were acknowledged before the first fault and %d after it, want %d each",
+		return fmt.Errorf("%w: %d writes were acknowledged before the first fault and %d after it, expected at least %d each",
 			ErrInconclusive, countBefore, countAfter, minOperations)
 	}
 
@@ -308,7 +308,7 @@ func (c *cluster) awaitRecovery(ctx context.Context, h *history, report *Report)
 	start := time.Now()
 	agreed, err := c.waitForAgreement(ctx)
 	if err != nil {
-		return agreed, fmt.Errorf("healing: %w: %w", err, ErrViolation)
+		return agreed, fmt.Errorf("waiting for recovery: %w: %w", err, ErrViolation)
 	}
 
 	report.TimeToAgree = max(report.TimeToAgree, time.Since(start))
@@ -353,13 +353,13 @@ func (r *Report) addHistory(h *history) {
 func (r Report) checkCoverage(opts Options) error {
 	switch {
 	case r.TotalFaults() < max(opts.MinFaults, 1):
-		return fmt.Errorf("%w: %d faults, want %d", ErrInconclusive, r.TotalFaults(), max(opts.MinFaults, 1))
+		return fmt.Errorf("%w: injected %d faults, expected at least %d", ErrInconclusive, r.TotalFaults(), max(opts.MinFaults, 1))
 	case r.LeaderFaults == 0:
 		return fmt.Errorf("%w: no fault hit the leader", ErrInconclusive)
 	case r.Reads < minOperations:
-		return fmt.Errorf("%w: %d reads, want %d", ErrInconclusive, r.Reads, minOperations)
+		return fmt.Errorf("%w: completed %d reads, expected at least %d", ErrInconclusive, r.Reads, minOperations)
 	case r.LinearizableReads < minOperations:
-		return fmt.Errorf("%w: %d linearizable reads, want %d", ErrInconclusive, r.LinearizableReads, minOperations)
+		return fmt.Errorf("%w: completed %d linearizable reads, expected at least %d", ErrInconclusive, r.LinearizableReads, minOperations)
 	case opts.NetworkFaults && r.networkFaults() == 0:
 		return fmt.Errorf("%w: no packet was lost", ErrInconclusive)
 	case opts.FullDisk && r.FaultsByKind[string(faultFullDisk)] == 0:
