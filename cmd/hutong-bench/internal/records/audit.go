@@ -78,7 +78,7 @@ func measureAuditEntryBytes(ctx context.Context, dir string, withIdentifiers boo
 	}
 
 	if result.Entries != auditEntryCount || result.Findings != nil {
-		return 0, fmt.Errorf("the log has %d entries and the findings %v, want %d and none",
+		return 0, fmt.Errorf("the audit log has %d entries and the findings %v, expected %d and no findings",
 			result.Entries, result.Findings, auditEntryCount)
 	}
 

@@ -27,7 +27,7 @@ func (r *Report) measurePostgres(ctx context.Context, opts Options, dir string) 
 	opts.Progress("PostgreSQL")
 	server, err := servers.StartPostgreSQL(ctx)
 	if errors.Is(err, servers.ErrNotInstalled) {
-		opts.Progress("PostgreSQL is not installed, and is left out")
+		opts.Progress("PostgreSQL is not installed, so its measurement is skipped")
 		return nil
 	} else if err != nil {
 		return err

@@ -45,7 +45,7 @@ type Report struct {
 // Missing an aim is not an error.
 func Measure(ctx context.Context, opts Options) (*Report, error) {
 	if opts.Rounds < 1 {
-		return nil, errors.New("--rounds: want at least 1")
+		return nil, errors.New("--rounds must be at least 1")
 	}
 
 	r := new(Report)

@@ -99,7 +99,7 @@ func (r *Report) measureStore(ctx context.Context, opts Options, dir string) err
 		})
 		times = append(times, selfCPUTime()-start)
 		if err != nil || len(result.Records) != 1 {
-			return fmt.Errorf("a query found %d records, want 1: %v", len(result.Records), err)
+			return fmt.Errorf("a query found %d records, expected 1: %v", len(result.Records), err)
 		}
 	}
 

@@ -126,7 +126,7 @@ func checkValidResponse(response *http.Response, err error) error {
 	defer response.Body.Close()
 
 	if body, err := io.ReadAll(response.Body); err != nil || !bytes.Contains(body, []byte(`"result":"valid"`)) {
-		return fmt.Errorf("the verdict is %.300s, %v, want valid", body, err)
+		return fmt.Errorf("expected a valid verdict, got %.300s (read error: %v)", body, err)
 	}
 
 	return nil
