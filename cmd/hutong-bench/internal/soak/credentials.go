@@ -67,7 +67,7 @@ func (w *world) verify(ctx context.Context, credential *trackedCredential, verif
 	}
 
 	if allowedResults := credential.allowedResults(w.today, w.now()); !slices.Contains(allowedResults, v.Result) {
-		return fmt.Errorf("node %s calls a credential of %s %s, want one of %v: %+v",
+		return fmt.Errorf("node %s judged a credential of %s as %s, expected one of %v: %+v",
 			s.Name, credential.home.Code, v.Result, allowedResults, v.Reasons)
 	}
 
@@ -218,7 +218,7 @@ func (w *world) pushBatch(ctx context.Context, m *member, events []statuslog.Eve
 	}
 
 	_, err = m.authority.Push(events, w.now(), func(signedBatch []byte) error {
-		return authority.ToSendError(w.retry(ctx, "a receipt of "+string(m.Code), func(ctx context.Context) error {
+		return authority.ToSendError(w.retry(ctx, "a receipt from "+string(m.Code), func(ctx context.Context) error {
 			receipt, err := pickRandom(m.liveServers()).Client.PushBatch(ctx, m.authorityToken, signedBatch)
 			problem, ok := errors.AsType[*client.ProblemError](err)
 			if ok && problem.Status < http.StatusInternalServerError && !client.IsBusy(err) {

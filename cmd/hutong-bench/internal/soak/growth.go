@@ -75,7 +75,7 @@ func (w *world) sampleResources(ctx context.Context) error {
 	var values []int
 	for _, g := range gauges {
 		if totals[g.source] == 0 && g.source != openSSTables {
-			return fmt.Errorf("measuring %s: no value", g.name)
+			return fmt.Errorf("measuring %s: no value was reported", g.name)
 		}
 
 		values = append(values, int(totals[g.source]/g.unit)/len(nodes))

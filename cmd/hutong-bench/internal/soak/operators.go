@@ -71,7 +71,7 @@ func (w *world) renewDueItems(ctx context.Context) error {
 		w.daysDue[item]++
 		switch {
 		case w.daysDue[item] > reactionDays:
-			return fmt.Errorf("a node of %s still uses the %s that was renewed", m.Code, item.kind)
+			return fmt.Errorf("a node of %s still uses the old %s after its renewal", m.Code, item.kind)
 		case w.daysDue[item] == reactionDays:
 			if err := w.renew(ctx, item.kind, m); err != nil {
 				return fmt.Errorf("renewing the %s in %s: %w", item.kind, m.Code, err)
@@ -104,7 +104,7 @@ func (w *world) renew(ctx context.Context, kind expiry.Kind, m *member) error {
 		return errors.Join(m.RenewCertificates(w.protector, w.clock.now()), m.installBundles())
 	}
 
-	return errors.New("it should not be due")
+	return errors.New("this kind of item is not expected to become due")
 }
 
 // runNightlyJobs backs up each province and signs in to its console, every second day.
@@ -143,7 +143,7 @@ func (m *member) checkSignIn(ctx context.Context) error {
 	oldSessionWorks, _, oldSessionErr := m.callSessionEndpoint(ctx, http.MethodGet, oldCookies)
 	newSessionWorks, _, err := m.callSessionEndpoint(ctx, http.MethodGet, cookies)
 	if err = errors.Join(err, oldSessionErr); err == nil && (oldSessionWorks || !newSessionWorks) {
-		err = fmt.Errorf("console of %s: signed in with the old session: %t, with the new one: %t", m.Code, oldSessionWorks, newSessionWorks)
+		err = fmt.Errorf("console of %s: only the new session must be signed in (old session: %t, new session: %t)", m.Code, oldSessionWorks, newSessionWorks)
 	}
 
 	return err

@@ -79,9 +79,9 @@ func (r *Report) Err() (err error) {
 		peak := slices.Max(g.Quarters)
 		switch {
 		case g.Limit > 0 && peak > g.Limit:
-			err = errors.Join(err, fmt.Errorf("%s reached %d, want at most %d", g.Name, peak, g.Limit))
+			err = errors.Join(err, fmt.Errorf("%s reached %d, must be at most %d", g.Name, peak, g.Limit))
 		case g.Limit == 0 && increase > g.Allowed:
-			err = errors.Join(err, fmt.Errorf("%s grew by %d, want at most %d", g.Name, increase, g.Allowed))
+			err = errors.Join(err, fmt.Errorf("%s grew by %d, but at most %d is allowed", g.Name, increase, g.Allowed))
 		}
 	}
 

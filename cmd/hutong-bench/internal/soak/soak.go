@@ -37,12 +37,12 @@ type Options struct {
 
 func (o Options) validate() error {
 	if o.Provinces < 3 || o.Provinces > len(provinceCodes) || o.Days < 40 || o.Days > 700 || o.VerifyRate < 1 || o.VerifyRate > 10_000 {
-		return fmt.Errorf("--provinces %d, --days %d and --rate %d, want 3 to 5, 40 to 700 and 1 to 10000",
+		return fmt.Errorf("option out of range: --provinces is %d (must be 3 to 5), --days is %d (40 to 700), --rate is %d (1 to 10000)",
 			o.Provinces, o.Days, o.VerifyRate)
 	}
 
 	if o.EventsPerDay < 0 || o.EventsPerDay > 4000 {
-		return fmt.Errorf("--events %d, want 0 to 4000", o.EventsPerDay)
+		return fmt.Errorf("--events is %d, must be between 0 and 4000", o.EventsPerDay)
 	}
 
 	return nil
@@ -91,7 +91,7 @@ func Run(ctx context.Context, opts Options) (_ *Report, err error) {
 
 	for _, kind := range []expiry.Kind{expiry.Anchor, expiry.ClusterCertificate} { // createFederation has backdated these items.
 		if w.report.Done["renewal: "+string(kind)] == 0 {
-			return nil, fmt.Errorf("no %s became due, so its renewal was not tried", kind)
+			return nil, fmt.Errorf("no %s became due, so its renewal was not tested", kind)
 		}
 	}
 

@@ -159,7 +159,7 @@ func (w *world) waitForAgreement(ctx context.Context) error {
 // reference.
 func (w *world) checkUpToDate(s, reference *server) error {
 	if n := s.state.National; n == nil || n.Digest != w.coordinator.LastPublished().Digest {
-		return errors.New("it lacks the national list")
+		return errors.New("the latest national list is missing")
 	}
 
 	for _, m := range w.liveMembers() {
@@ -169,7 +169,7 @@ func (w *world) checkUpToDate(s, reference *server) error {
 			p.Issued < w.now().Add(-day/2) ||
 			p.Freshness != "fresh" ||
 			p.Log.Root != reference.provinceState(m.Code).Log.Root {
-			return fmt.Errorf("it is behind, or %s is: %+v", reference.Name, p)
+			return fmt.Errorf("either this node or %s is behind: %+v", reference.Name, p)
 		}
 	}
 
