@@ -24,7 +24,7 @@ import (
 func init() { runtime.LockOSThread() }
 
 func main() {
-	useShortDecrypt := flag.Bool("short-decrypt", false, "SDF_InternalDecrypt_ECC has no argument uiAlgID")
+	useShortDecrypt := flag.Bool("short-decrypt", false, "call SDF_InternalDecrypt_ECC without the uiAlgID argument")
 	flag.Parse()
 	if flag.NArg() != 1 {
 		fmt.Fprintln(os.Stderr, "hutong-sdf is started by `hutong keys serve`. 本程序由 `hutong keys serve` 启动。")
