@@ -34,7 +34,7 @@ var inlinedPackages = []string{
 }
 
 func main() {
-	dir := flag.String("o", "", "directory for the files (default: node/server/console/built)")
+	dir := flag.String("o", "", "output directory (default: node/server/console/built)")
 	fast := flag.Bool("fast", false, "compress less, for use on this machine")
 	flag.Parse()
 	log.SetFlags(0)
