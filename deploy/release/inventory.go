@@ -160,7 +160,7 @@ func linkedPackages(binary, goVersion string) ([]goPackage, error) {
 
 	for _, path := range slices.AppendSeq(slices.Collect(maps.Keys(binaryVersions)), maps.Keys(sourceVersions)) {
 		if binaryVersions[path] != sourceVersions[path] {
-			return nil, fmt.Errorf("the binary has version %q of %s, and the source tree %q",
+			return nil, fmt.Errorf("the binary has version %q of %s, but the source tree has %q",
 				binaryVersions[path], path, sourceVersions[path])
 		}
 	}

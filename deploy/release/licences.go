@@ -86,7 +86,7 @@ func readTerms(source fs.FS, module string, packages []string) (licenceTerms, er
 	if !slices.ContainsFunc(names, func(name string) bool {
 		return path.Dir(name) == "." && licenceFilePattern.MatchString(name)
 	}) {
-		return licenceTerms{}, errors.New("its root has no licence file")
+		return licenceTerms{}, errors.New("the module root has no licence file")
 	}
 
 	terms := licenceTerms{texts: map[string]string{}}
@@ -171,14 +171,14 @@ func detectLicences(text []byte) (licences []string, err error) {
 	if choice := licenceChoicePattern.FindSubmatch(text); choice != nil {
 		licences = append(licences, string(choice[1]))
 	} else if coverage.Percent < minRecognizedPercent {
-		return nil, fmt.Errorf("%.0f%% of the text belongs to known licences, want at least %d%%",
+		return nil, fmt.Errorf("only %.0f%% of the text matches known licences, must be at least %d%%",
 			coverage.Percent, minRecognizedPercent)
 	}
 
 	for _, licence := range licences {
 		for id := range strings.SplitSeq(licence, " OR ") {
 			if !slices.Contains(allowedLicences, id) {
-				return nil, fmt.Errorf("the licence %s is not one of %v", id, allowedLicences)
+				return nil, fmt.Errorf("the licence %s is not allowed; allowed licences: %v", id, allowedLicences)
 			}
 		}
 	}

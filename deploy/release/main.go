@@ -24,10 +24,10 @@ type build struct {
 
 func main() {
 	var b build
-	flag.StringVar(&b.binary, "binary", "", "the program; hutong-sdf has the same name, followed by -sdf")
-	flag.StringVar(&b.version, "version", "", "its version")
-	flag.StringVar(&b.arch, "arch", "", "its GOARCH")
-	seconds := flag.Int64("time", 0, "Unix time of its commit")
+	flag.StringVar(&b.binary, "binary", "", "path of the hutong binary; hutong-sdf must have the same path, followed by -sdf")
+	flag.StringVar(&b.version, "version", "", "version of the binary")
+	flag.StringVar(&b.arch, "arch", "", "architecture of the binary, as in GOARCH")
+	seconds := flag.Int64("time", 0, "Unix time of the commit that the binary was built from")
 	flag.Parse()
 	b.commitTime = time.Unix(*seconds, 0).UTC()
 	if err := b.run(); err != nil {
