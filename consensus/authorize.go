@@ -44,7 +44,11 @@ func authorizeRegistration(r *Registry, _ string, req members.RegisterRequest) e
 
 func (r *Registry) checkToken(token, authority string) error {
 	if r.cfg.Authorize == nil {
-		return trust.Refuse(trust.BadToken, "%s does not accept forwarded requests that require an access token", r.cfg.NodeID)
+		return trust.Refuse(
+			trust.BadToken,
+			"%s does not accept forwarded requests that require an access token",
+			r.cfg.NodeID,
+		)
 	}
 
 	if err := r.cfg.Authorize(token, authority); err != nil {

@@ -87,7 +87,12 @@ func decided(t *rapid.T, log []*raft.Log) (entries []consensustest.RecordedEntry
 
 	for _, l := range log {
 		r.apply([]*raft.Log{l})
-		e := consensustest.RecordedEntry{Index: l.Index, Term: l.Term, IsCommand: l.Type == raft.LogCommand, Data: l.Data}
+		e := consensustest.RecordedEntry{
+			Index:     l.Index,
+			Term:      l.Term,
+			IsCommand: l.Type == raft.LogCommand,
+			Data:      l.Data,
+		}
 		digest := consensustest.Must(r.core.Agreement().DigestAt(l.Index)).Digest
 		copy(e.Digest[:], digest[:])
 		entries = append(entries, e)

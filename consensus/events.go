@@ -46,7 +46,11 @@ func (r *Registry) AppendEvents(ctx context.Context, authority string, events []
 // scoped to the authority. For at least a day the same key and events return the same receipt, and
 // different events under the same key are rejected as KeyReused. A rejected write does not consume
 // its key. The receipt identifies the caller's events within the batch.
-func (r *Registry) AppendEventsOnce(ctx context.Context, authority, key string, events []statuslog.Event) (Receipt, error) {
+func (r *Registry) AppendEventsOnce(
+	ctx context.Context,
+	authority, key string,
+	events []statuslog.Event,
+) (Receipt, error) {
 	switch {
 	case strings.ContainsFunc(key, func(c rune) bool { return c <= ' ' || c > '~' }):
 		return Receipt{}, trust.Refuse(trust.Malformed, "idempotency key must contain only visible ASCII characters")

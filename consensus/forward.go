@@ -105,7 +105,8 @@ func (r *Registry) write(ctx context.Context, req any) error {
 // isConclusive reports whether a reply gives the outcome of a write whose earlier attempt failed
 // with lastErr. A leader that is not ready has not checked whether that attempt took effect.
 func isConclusive(reply state.Reply, lastErr error) bool {
-	return reply.Outcome != state.Refused || reply.Code != trust.NotReady || !errors.Is(lastErr, state.ErrUnknownOutcome)
+	return reply.Outcome != state.Refused || reply.Code != trust.NotReady ||
+		!errors.Is(lastErr, state.ErrUnknownOutcome)
 }
 
 // awaitApplied waits until this node has applied the entry at index. A timeout is only logged,
@@ -174,7 +175,13 @@ func (r *Registry) catchUp(ctx context.Context) bool {
 }
 
 // forwardToLeader sends req to the leader once, with the access token from ctx.
-func forwardToLeader(ctx context.Context, link transport.Link, leaderID string, spec *requestSpec, req any) (state.Reply, error) {
+func forwardToLeader(
+	ctx context.Context,
+	link transport.Link,
+	leaderID string,
+	spec *requestSpec,
+	req any,
+) (state.Reply, error) {
 	body, err := transport.Marshal(req)
 	if err != nil {
 		return state.Reply{}, err

@@ -54,7 +54,9 @@ func startWatcher(r *Registry) *watcher {
 	cfg := r.cfg
 	rep := r.replica
 	w := &watcher{cfg: cfg, replica: rep, peers: r.peers, clocks: r.leader.Clocks}
-	w.canary = disk.NewCanary(disk.CanaryConfig{FS: cfg.Disk(), Dir: cfg.Dir, Interval: cfg.CanaryInterval, Timeout: cfg.DiskTimeout})
+	w.canary = disk.NewCanary(
+		disk.CanaryConfig{FS: cfg.Disk(), Dir: cfg.Dir, Interval: cfg.CanaryInterval, Timeout: cfg.DiskTimeout},
+	)
 	w.auditor = audit.New(audit.Config{
 		OpenView:      rep.Store().View,
 		Pin:           cfg.Pin,

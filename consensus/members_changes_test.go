@@ -312,7 +312,10 @@ func TestJoiningNodeMakesNoCluster(t *testing.T) {
 			}
 
 			ctx, cancel := context.WithTimeout(t.Context(), 5*time.Second)
-			if _, err := m.AppendBatch(ctx, c.world.Provinces[own].SignBatch(1, consensustest.Revocation("a"))); err == nil {
+			if _, err := m.AppendBatch(
+				ctx,
+				c.world.Provinces[own].SignBatch(1, consensustest.Revocation("a")),
+			); err == nil {
 				t.Error("a node that never joined took a batch")
 			}
 

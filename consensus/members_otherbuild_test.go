@@ -52,7 +52,8 @@ func TestForcedRestoreLeavesANewerDataDirectory(t *testing.T) {
 		cfg := c.config(m)
 		cfg.FS = vfs.NewMem()
 		cfg.LogStore = raft.NewInmemStore()
-		err := consensustest.Must(replica.ClaimDataDir(cfg)).UpdateIdentity(func(id *datadir.Identity) { id.Format = 3 })
+		err := consensustest.Must(replica.ClaimDataDir(cfg)).
+			UpdateIdentity(func(id *datadir.Identity) { id.Format = 3 })
 		if err != nil {
 			t.Fatal(err)
 		}

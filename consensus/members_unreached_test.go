@@ -37,7 +37,10 @@ func TestUnreachableMembersAreNamed(t *testing.T) {
 		select {
 		case <-tick.C:
 		case <-limit:
-			t.Fatalf("after a minute Unreached() = %+v, want n2 and n3 with address and reason", r.peers.UnreachableMembers())
+			t.Fatalf(
+				"after a minute Unreached() = %+v, want n2 and n3 with address and reason",
+				r.peers.UnreachableMembers(),
+			)
 		}
 
 		silent := r.peers.UnreachableMembers()

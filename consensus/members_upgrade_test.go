@@ -70,7 +70,10 @@ func TestUpgradeInterruptedForAWeek(t *testing.T) {
 				return c.leader() == m
 			})
 
-			_, err := m.AppendBatch(ctx, c.world.Provinces[own].SignBatch(day+1, consensustest.Revocation(fmt.Sprint(day))))
+			_, err := m.AppendBatch(
+				ctx,
+				c.world.Provinces[own].SignBatch(day+1, consensustest.Revocation(fmt.Sprint(day))),
+			)
 			if err != nil {
 				t.Fatalf("day %d: %v", day, err)
 			}
@@ -129,7 +132,10 @@ func TestOldBuildInANewerCluster(t *testing.T) {
 			old := c.follower()
 			leader := c.leader()
 			c.stop(old)
-			if _, err := leader.leader.Proposer.Commit(t.Context(), &state.RaiseVersion{Version: nextVersion}); err != nil {
+			if _, err := leader.leader.Proposer.Commit(
+				t.Context(),
+				&state.RaiseVersion{Version: nextVersion},
+			); err != nil {
 				t.Fatal(err)
 			}
 

@@ -33,7 +33,11 @@ var metrics = []struct{ name, label, help string }{
 	{"raft_log_file_bytes", "", "Size of the Raft log file, which never shrinks by itself."},
 	{"raft_log_free_bytes", "", "Free bytes in the Raft log file."},
 	{"cluster_healthy", "", "On the leader: 1 while all nodes of the cluster are healthy."},
-	{"cluster_failure_tolerance", "", "On the leader: number of healthy voters that can fail without losing the majority."},
+	{
+		"cluster_failure_tolerance",
+		"",
+		"On the leader: number of healthy voters that can fail without losing the majority.",
+	},
 	{"cluster_node_healthy", "node", "On the leader: 1 while the node is healthy."},
 	{"cluster_split", "", "1 while the nodes of the cluster disagree and no majority of them agrees."},
 	{"writes_in_flight", "", "Writes that are waiting for Raft on this node."},
@@ -48,7 +52,11 @@ var metrics = []struct{ name, label, help string }{
 	{"state_compaction_debt_bytes", "", "Bytes that compactions still have to rewrite."},
 	{"state_background_errors_total", "", "Failed flushes and compactions of the state."},
 	{"state_slow_disk_total", "", "Operations on the state's files that took more than five seconds."},
-	{"state_write_stalls_total", "", "Number of times that writes to the state had to wait for flushes or compactions."},
+	{
+		"state_write_stalls_total",
+		"",
+		"Number of times that writes to the state had to wait for flushes or compactions.",
+	},
 	{"state_write_stalled", "", "1 while writes to the state are stalled."},
 	{"disk_canary_seconds", "", "Duration of the latest synced test write, which may still be in progress."},
 	{"disk_free_bytes", "", "Free space on the disk of the data directory."},
@@ -154,8 +162,15 @@ func collectAdmissionStatus(emit emitFunc, view *registry.View, province *regist
 	}
 
 	emit("province_admitted", boolToFloat(entry.Status == national.Admitted), string(province.Code))
-	if headListSequence, _ := view.CompareNationalList(province); headListSequence > 0 && entry.Status == national.Admitted {
-		emit("national_list_lag", float64(view.National.Sequence-min(headListSequence, view.National.Sequence)), string(province.Code))
+	if headListSequence, _ := view.CompareNationalList(
+		province,
+	); headListSequence > 0 &&
+		entry.Status == national.Admitted {
+		emit(
+			"national_list_lag",
+			float64(view.National.Sequence-min(headListSequence, view.National.Sequence)),
+			string(province.Code),
+		)
 	}
 
 	if province.Code == view.LocalProvince && entry.Status != national.Admitted {
@@ -171,7 +186,11 @@ func collectHeartbeats(emit emitFunc, view *registry.View, province *registry.Pr
 	emit("authorities_heartbeat_overdue", float64(len(view.OverdueHeartbeats(province))), string(province.Code))
 	if province.Code == view.LocalProvince {
 		for _, interval := range province.List.HeartbeatIntervals {
-			emit("authority_heartbeat_overdue", boolToFloat(view.HeartbeatState(province, interval.Authority).Overdue), interval.Authority)
+			emit(
+				"authority_heartbeat_overdue",
+				boolToFloat(view.HeartbeatState(province, interval.Authority).Overdue),
+				interval.Authority,
+			)
 		}
 	}
 }

@@ -19,7 +19,8 @@ func TestCaughtUp(t *testing.T) {
 
 		m := c.follower()
 		c.stop(m)
-		receipt, err := c.leader().AppendBatch(t.Context(), c.world.Provinces[own].SignBatch(1, consensustest.Revocation("1")))
+		receipt, err := c.leader().
+			AppendBatch(t.Context(), c.world.Provinces[own].SignBatch(1, consensustest.Revocation("1")))
 		if err != nil {
 			t.Fatal(err)
 		}

@@ -122,7 +122,8 @@ func TestTimeOfAClockThatWasMoved(t *testing.T) {
 			}
 		}
 
-		if after := m.View(); after.AppliedIndex != before.AppliedIndex || after.LatestCommandTime != before.LatestCommandTime {
+		if after := m.View(); after.AppliedIndex != before.AppliedIndex ||
+			after.LatestCommandTime != before.LatestCommandTime {
 			t.Errorf("then entry %d says %s, want still entry %d with %s",
 				after.AppliedIndex, after.LatestCommandTime, before.AppliedIndex, before.LatestCommandTime)
 		}

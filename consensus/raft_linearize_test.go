@@ -157,7 +157,8 @@ func TestWaitApplied(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		c := startCluster(t, 3, nil)
 		c.begin()
-		receipt, err := c.leader().AppendBatch(t.Context(), c.world.Provinces[own].SignBatch(1, consensustest.Revocation("a")))
+		receipt, err := c.leader().
+			AppendBatch(t.Context(), c.world.Provinces[own].SignBatch(1, consensustest.Revocation("a")))
 		if err != nil {
 			t.Fatal(err)
 		}

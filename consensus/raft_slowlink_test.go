@@ -160,7 +160,7 @@ func (c *cluster) revoking() (stop func() (int, time.Duration)) {
 				return
 			}
 
-			n = n + 1
+			n++
 			longest = max(longest, time.Since(start))
 			time.Sleep(100 * time.Millisecond)
 		}

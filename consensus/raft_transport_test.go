@@ -82,7 +82,8 @@ func closeBesideMutePeer(cut, tls bool) func(*testing.T) {
 			t.Fatal(err)
 		}
 
-		err := consensustest.Must(replica.ClaimDataDir(cfg)).UpdateIdentity(func(id *datadir.Identity) { id.Admitted = true })
+		err := consensustest.Must(replica.ClaimDataDir(cfg)).
+			UpdateIdentity(func(id *datadir.Identity) { id.Admitted = true })
 		if err != nil {
 			t.Fatal(err)
 		}

@@ -20,7 +20,11 @@ import (
 
 // acceptNational proposes the next list, a known one, a rival, or one whose predecessor is missing.
 func (d *driver) acceptNational(t *rapid.T) {
-	c := &state.AcceptNational{Now: d.tick(t, 0), Pin: d.world.NationalLists[0].Digest, Envelopes: d.world.RawNationalLists()}
+	c := &state.AcceptNational{
+		Now:       d.tick(t, 0),
+		Pin:       d.world.NationalLists[0].Digest,
+		Envelopes: d.world.RawNationalLists(),
+	}
 	if d.view().National == nil {
 		if rapid.IntRange(0, 3).Draw(t, "pin") == 0 {
 			c.Pin = trust.Digest{1}
@@ -256,8 +260,8 @@ func (d *driver) appendBatches(t *rapid.T) {
 			positions = append(positions, next)
 			f.position[s.Digest] = next
 			f.last[s.Authority] = s.Number
-			size = size + 1
-			next = next + 1
+			size++
+			next++
 		}
 	}
 

@@ -224,7 +224,13 @@ func (d *driver) recordEquivocation(t *rapid.T) {
 
 	entry, _ := d.view().National.Province(foreign)
 	a := p.Heads[len(p.Heads)-1]
-	c := &state.RecordEquivocation{Now: d.tick(t, 0), Basis: d.basis(foreign), Province: foreign, HeadA: a.Raw, HeadB: a.Raw}
+	c := &state.RecordEquivocation{
+		Now:      d.tick(t, 0),
+		Basis:    d.basis(foreign),
+		Province: foreign,
+		HeadA:    a.Raw,
+		HeadB:    a.Raw,
+	}
 	want := refused
 	if rapid.IntRange(0, 3).Draw(t, "really") == 0 {
 		other := a.Head

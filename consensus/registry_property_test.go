@@ -392,7 +392,14 @@ func (d *driver) actions() map[string]func(*rapid.T) {
 
 // start prepares a state in which most commands have an effect.
 func (d *driver) start(t *rapid.T) {
-	d.propose(&state.AcceptNational{Now: d.tick(t, 0), Pin: d.world.NationalLists[0].Digest, Envelopes: d.world.RawNationalLists()}, applied)
+	d.propose(
+		&state.AcceptNational{
+			Now:       d.tick(t, 0),
+			Pin:       d.world.NationalLists[0].Digest,
+			Envelopes: d.world.RawNationalLists(),
+		},
+		applied,
+	)
 	d.propose(&state.PublishList{
 		Now:   d.tick(t, 0),
 		Basis: d.basis(own),

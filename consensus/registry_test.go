@@ -92,7 +92,8 @@ func TestWritesThroughAFollower(t *testing.T) {
 		}
 
 		again, err := c.leader().AppendBatch(t.Context(), signed)
-		if err != nil || again.Position != receipt.Position || again.RecordedAt != receipt.RecordedAt || again.Number != 1 {
+		if err != nil || again.Position != receipt.Position || again.RecordedAt != receipt.RecordedAt ||
+			again.Number != 1 {
 			t.Errorf("AppendBatch(same bytes) = %+v, %v, want the receipt %+v", again, err, receipt)
 		}
 

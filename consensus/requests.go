@@ -29,7 +29,12 @@ var requestSpecs = []requestSpec{
 	newSpec[accept.UpdateRequest](5, allowAnyMember, idempotent, onVerifier((*accept.Verifier).AcceptUpdate)),
 	newSpec[accept.StageRequest](6, allowAnyMember, idempotent, onVerifier((*accept.Verifier).StageLeaves)),
 	newSpec[evidence.Proof](8, allowAnyMember, idempotent, onVerifier((*accept.Verifier).AcceptProof)),
-	newSpec[accept.HeartbeatRequest](15, allowAnyMember, idempotent, onVerifier((*accept.Verifier).RecordSignedHeartbeat)),
+	newSpec[accept.HeartbeatRequest](
+		15,
+		allowAnyMember,
+		idempotent,
+		onVerifier((*accept.Verifier).RecordSignedHeartbeat),
+	),
 
 	// Unsigned requests on behalf of an authority.
 	newSpec[leader.EventsRequest](20, authorizeEvents, idempotentWithKey, signEvents),

@@ -78,7 +78,7 @@ func TestRecoveryNamesLeavesThatAnEpochTruncated(t *testing.T) {
 		v := *c.leader().View()
 		p := *v.Provinces[own]
 		entry := *p.Entry
-		entry.Epoch = entry.Epoch + 1
+		entry.Epoch++
 		entry.LogState = &national.LogState{Size: 1}
 		p.Entry = &entry
 		v.Provinces = maps.Clone(v.Provinces)

@@ -288,7 +288,10 @@ func TestNothingLost(t *testing.T) {
 		world := &others{}
 		world.hold(t, c.published())
 		c.push(2, "second")
-		signed := c.world.Provinces[consensustest.LocalProvince].SignBatch(3, consensustest.Revocation("in no head yet"))
+		signed := c.world.Provinces[consensustest.LocalProvince].SignBatch(
+			3,
+			consensustest.Revocation("in no head yet"),
+		)
 		receipt := consensustest.Must(c.leader().AppendBatch(t.Context(), signed))
 		saved := backupOf(t, c.nodes[0])
 		_, view, err := backup.Inspect(bytes.NewReader(saved), vfs.NewMem(), "inspected", nil)
@@ -386,7 +389,10 @@ func TestPeerShowsALostHead(t *testing.T) {
 
 		d.awaitRecovery()
 		m := d.leader()
-		err := m.AcceptUpdate(t.Context(), registry.Update{Province: consensustest.LocalProvince, Head: flipped(lost.Raw)})
+		err := m.AcceptUpdate(
+			t.Context(),
+			registry.Update{Province: consensustest.LocalProvince, Head: flipped(lost.Raw)},
+		)
 		if err == nil || m.View().Recovery != nil {
 			t.Errorf("AcceptUpdate(a forged own head) = %v, unsettled %+v; want a refusal and nothing else",
 				err, m.View().Recovery)

@@ -35,7 +35,12 @@ func BenchmarkAccept(b *testing.B) {
 			w.p.Append(start, w.p.SignBatch(w.p.Tree.Size()+1, events...))
 		}
 
-		u := registry.Update{Province: code, Head: w.p.NextHead(start, nil).Raw, FirstLeafIndex: from, Leaves: w.p.Leaves}
+		u := registry.Update{
+			Province:       code,
+			Head:           w.p.NextHead(start, nil).Raw,
+			FirstLeafIndex: from,
+			Leaves:         w.p.Leaves,
+		}
 		b.StartTimer()
 		w.check(r.AcceptUpdate(b.Context(), u))
 

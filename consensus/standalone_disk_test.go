@@ -133,7 +133,11 @@ func TestAFullDiskStopsOnlyTheWrites(t *testing.T) {
 	next := w.revoke("b")
 	wantFull := func() {
 		t.Helper()
-		if err := r.AcceptUpdate(t.Context(), next); !errors.Is(err, standalone.ErrDiskFull) || r.Health().DiskProblem == "" {
+		if err := r.AcceptUpdate(
+			t.Context(),
+			next,
+		); !errors.Is(err, standalone.ErrDiskFull) ||
+			r.Health().DiskProblem == "" {
 			t.Errorf("AcceptUpdate() = %v with health %q, want %v", err, r.Health().DiskProblem, standalone.ErrDiskFull)
 		}
 
@@ -193,7 +197,11 @@ func TestMistypedPinIsCorrected(t *testing.T) {
 	mistyped := w.cfg
 	mistyped.Pin[0] ^= 1
 	r := must(standalone.Open(mistyped))
-	w.wantRefusal("the national lists under a mistyped pin", r.AcceptNational(t.Context(), w.RawNationalLists()), trust.NotPinned)
+	w.wantRefusal(
+		"the national lists under a mistyped pin",
+		r.AcceptNational(t.Context(), w.RawNationalLists()),
+		trust.NotPinned,
+	)
 	if _, err := standalone.Open(w.cfg); !errors.Is(err, datadir.ErrWrongDir) {
 		t.Errorf("Open() beside the running mirror = %v, want %v", err, datadir.ErrWrongDir)
 	}

@@ -16,7 +16,10 @@ import (
 // both are stored as proof. A head that this cluster signed but does not have starts a recovery,
 // during which such heads are accepted like foreign ones.
 func (r *Registry) AcceptUpdate(ctx context.Context, u registry.Update) error {
-	err := accept.RetryWhileCounting(ctx, func() (state.Reply, error) { return r.submit(ctx, accept.NewUpdateRequest(u)) })
+	err := accept.RetryWhileCounting(
+		ctx,
+		func() (state.Reply, error) { return r.submit(ctx, accept.NewUpdateRequest(u)) },
+	)
 	if err != nil {
 		return fmt.Errorf("accepting an update of %s: %w", u.Province, err)
 	}

@@ -28,7 +28,7 @@ func (c *cluster) nextEntry(code trust.Province, change func(*national.Province)
 func setStatus(e *national.Province, status national.Status) {
 	e.History = append(slices.Clone(e.History), national.Period{Status: e.Status, Since: e.Since})
 	e.Status = status
-	e.Since = e.Since + 1
+	e.Since++
 }
 
 func (c *cluster) compromised(last *head.Document) *national.Document {
@@ -86,7 +86,12 @@ func checkStatus(t *testing.T, m *node, p trust.Province, handle string, want st
 	d := m.ReadTx()
 	defer d.Close()
 
-	entries, err := d.Events(p, consensustest.Police, statuslog.KindCredential, consensustest.Revocation(handle).Subject)
+	entries, err := d.Events(
+		p,
+		consensustest.Police,
+		statuslog.KindCredential,
+		consensustest.Revocation(handle).Subject,
+	)
 	if got := statuslog.Fold(entries, math.MaxInt64).Status; err != nil || got != want {
 		t.Errorf("status of %q = %s, %v, want %s", handle, got, err, want)
 	}

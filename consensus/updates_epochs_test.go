@@ -136,7 +136,12 @@ func TestNewEpochWithAnotherLogStops(t *testing.T) {
 			t.Fatal(err)
 		}
 
-		if _, err := m.AppendBatch(t.Context(), p.SignBatch(2, consensustest.Revocation("b"))); codeOf(err) != trust.NotReady {
+		if _, err := m.AppendBatch(
+			t.Context(),
+			p.SignBatch(2, consensustest.Revocation("b")),
+		); codeOf(
+			err,
+		) != trust.NotReady {
 			t.Errorf("AppendBatch() = %v, want %s", err, trust.NotReady)
 		}
 
@@ -168,7 +173,11 @@ func TestNewEpochWithAnotherLogStops(t *testing.T) {
 			t.Fatal(err)
 		}
 
-		if r, err := m.AppendBatch(t.Context(), p.SignBatch(2, consensustest.Revocation("b"))); err != nil || r.Position != 1 {
+		if r, err := m.AppendBatch(
+			t.Context(),
+			p.SignBatch(2, consensustest.Revocation("b")),
+		); err != nil ||
+			r.Position != 1 {
 			t.Errorf("AppendBatch() = %+v, %v, want position 1", r, err)
 		}
 

@@ -100,7 +100,7 @@ func newModel(t *testing.T) *model {
 
 	update("head 4", sign(second.Head, func(h *head.Head) {
 		h.Sequence = 4
-		h.Issued = h.Issued + 2
+		h.Issued += 2
 	}), two, 2, true)
 
 	// Attacks by a thief of the head key and by any peer.
@@ -120,7 +120,7 @@ func newModel(t *testing.T) *model {
 	update("a head far ahead", sign(second.Head, func(h *head.Head) { h.Sequence = 1 << 40 }), two, 2, false)
 	update("a head of the next year", sign(second.Head, func(h *head.Head) {
 		h.Sequence = 3
-		h.Issued = h.Issued + 31_536_000
+		h.Issued += 31_536_000
 	}), two, 2, false)
 
 	update("a head of an epoch to come", sign(second.Head, func(h *head.Head) { h.Epoch = 3 }), two, 2, false)
@@ -338,7 +338,13 @@ func summary(v *registry.View) string {
 		text += fmt.Sprintf(" list %d.%d %s", p.List.Epoch, p.List.Number, p.List.Digest.Short())
 	}
 
-	text += fmt.Sprintf(" log %d %s to %d shrunk %q", p.Log.Size, p.Log.Root.Short(), p.Log.NextPosition, p.DroppedEntries)
+	text += fmt.Sprintf(
+		" log %d %s to %d shrunk %q",
+		p.Log.Size,
+		p.Log.Root.Short(),
+		p.Log.NextPosition,
+		p.DroppedEntries,
+	)
 	if e := p.Equivocation; e != nil {
 		text += fmt.Sprintf(" proof %s %s", e.A.Digest.Short(), e.B.Digest.Short())
 	}

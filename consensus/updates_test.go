@@ -236,7 +236,11 @@ func TestAcceptUpdateRefuses(t *testing.T) {
 			"leaf changed",
 			trust.RootMismatch,
 			func(_ *cluster, p *consensustest.Province, u registry.Update) registry.Update {
-				leaf := statuslog.Leaf{Position: 1, Recorded: now(), RawBatch: p.SignBatch(2, consensustest.Revocation("other"))}
+				leaf := statuslog.Leaf{
+					Position: 1,
+					Recorded: now(),
+					RawBatch: p.SignBatch(2, consensustest.Revocation("other")),
+				}
 				u.Leaves = [][]byte{leaf.Marshal()}
 				return u
 			},
@@ -314,7 +318,11 @@ func TestAcceptUpdateRefuses(t *testing.T) {
 
 // withLeaf gives the update's one leaf another time, and the head that pins it.
 func withLeaf(p *consensustest.Province, u registry.Update, recorded trust.Time) registry.Update {
-	leaf := statuslog.Leaf{Position: 1, Recorded: recorded, RawBatch: p.SignBatch(2, consensustest.Revocation("b"))}.Marshal()
+	leaf := statuslog.Leaf{
+		Position: 1,
+		Recorded: recorded,
+		RawBatch: p.SignBatch(2, consensustest.Revocation("b")),
+	}.Marshal()
 	tree := statuslog.NewTree()
 	tree.Append(p.Leaves[0])
 	tree.Append(leaf)

@@ -33,7 +33,9 @@ func checkDoubts(t *testing.T, m *node, handles ...string) {
 	for _, handle := range handles {
 		note(
 			"Events",
-			consensustest.Must(d.Events(foreign, "", statuslog.KindCredential, consensustest.Revocation(handle).Subject)),
+			consensustest.Must(
+				d.Events(foreign, "", statuslog.KindCredential, consensustest.Revocation(handle).Subject),
+			),
 		)
 	}
 

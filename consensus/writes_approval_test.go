@@ -72,7 +72,12 @@ func (o office) append(key string, events []statuslog.Event) error {
 }
 
 func (o office) propose(events []statuslog.Event) trust.Digest {
-	q := &state.OpenProposal{Authority: consensustest.Labour, Officer: officers["li"], IdempotencyKey: "key", Events: events}
+	q := &state.OpenProposal{
+		Authority:      consensustest.Labour,
+		Officer:        officers["li"],
+		IdempotencyKey: "key",
+		Events:         events,
+	}
 	o.want("proposing", o.OpenProposal(WithAccessToken(o.Context(), "li"), q), "")
 	return q.ID()
 }

@@ -89,7 +89,12 @@ func TestLeaderTrustsNoForwardingNode(t *testing.T) {
 			},
 			{"an oversized note", state.ClaimNote{Value: make([]byte, 2*state.MaxNoteBytes)}, "", trust.Malformed},
 		} {
-			reply, err := forwardOnce(WithAccessToken(t.Context(), test.token), liar.replica.Endpoint(), target.id, test.q)
+			reply, err := forwardOnce(
+				WithAccessToken(t.Context(), test.token),
+				liar.replica.Endpoint(),
+				target.id,
+				test.q,
+			)
 			if err == nil {
 				err = reply.Err()
 			}

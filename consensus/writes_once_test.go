@@ -81,12 +81,24 @@ func TestAppendOnce(t *testing.T) {
 			t.Errorf("AppendOnce(a key of 65 bytes) = %v, want %s", err, trust.Malformed)
 		}
 
-		if _, err := f.AppendEventsOnce(t.Context(), consensustest.Labour, "empty", nil); codeOf(err) != trust.Malformed {
+		if _, err := f.AppendEventsOnce(
+			t.Context(),
+			consensustest.Labour,
+			"empty",
+			nil,
+		); codeOf(
+			err,
+		) != trust.Malformed {
 			t.Errorf("AppendOnce(no events) = %v, want %s", err, trust.Malformed)
 		}
 
 		key := strings.Repeat("k", 64)
-		if first, err = f.once(t, key, "a"); err != nil || first.FirstEvent != 0 || first.EventCount != 1 || first.Number != 1 {
+		if first, err = f.once(
+			t,
+			key,
+			"a",
+		); err != nil || first.FirstEvent != 0 || first.EventCount != 1 ||
+			first.Number != 1 {
 			t.Fatalf("AppendOnce() = %+v, %v, want event 0 of batch 1", first, err)
 		}
 
@@ -105,7 +117,14 @@ func TestAppendOnce(t *testing.T) {
 
 		late := revokedNow("b")
 		late[0].Effective = now() + 3600
-		if _, err := f.AppendEventsOnce(t.Context(), consensustest.Labour, "late", late); codeOf(err) != trust.FromFuture {
+		if _, err := f.AppendEventsOnce(
+			t.Context(),
+			consensustest.Labour,
+			"late",
+			late,
+		); codeOf(
+			err,
+		) != trust.FromFuture {
 			t.Errorf("AppendOnce(from the future) = %v, want %s", err, trust.FromFuture)
 		}
 
@@ -160,7 +179,12 @@ func TestOnceMerged(t *testing.T) {
 					events = revokedNow("other") // under the key of another's
 				}
 
-				r, err := c.nodes[i%3].AppendEventsOnce(t.Context(), consensustest.Labour, fmt.Sprint("key-", i/2), events)
+				r, err := c.nodes[i%3].AppendEventsOnce(
+					t.Context(),
+					consensustest.Labour,
+					fmt.Sprint("key-", i/2),
+					events,
+				)
 				mu.Lock()
 				defer mu.Unlock()
 
@@ -199,7 +223,8 @@ func TestOnceMerged(t *testing.T) {
 
 			for i, subject := range []string{name, name + " too"} {
 				e := c.nodes[0].told(t, subject)
-				if len(e) != 1 || e[0].Ref != (statuslog.EventRef{Position: r.Position, Index: r.FirstEvent + uint32(i)}) {
+				if len(e) != 1 ||
+					e[0].Ref != (statuslog.EventRef{Position: r.Position, Index: r.FirstEvent + uint32(i)}) {
 					t.Errorf("events of %s = %+v, want one at %d/%d", subject, e, r.Position, r.FirstEvent+uint32(i))
 				}
 			}

@@ -158,7 +158,14 @@ func TestEveryRequestHasARow(t *testing.T) {
 }
 
 func TestEveryRowChecksItsSender(t *testing.T) {
-	cfg := Config{Dir: "data", FS: vfs.NewMem(), NodeID: "n1", LocalProvince: own, Pin: trust.Digest{1}, Bind: "127.0.0.1:0"}
+	cfg := Config{
+		Dir:           "data",
+		FS:            vfs.NewMem(),
+		NodeID:        "n1",
+		LocalProvince: own,
+		Pin:           trust.Digest{1},
+		Bind:          "127.0.0.1:0",
+	}
 	withoutTokens := closedRegistry(cfg)
 	permitTestTokens(&cfg)
 	r := closedRegistry(cfg)

@@ -63,7 +63,9 @@ var errLogDiverged = errors.New("the stored leaves belong to a different log")
 func (c *catchUpJob) run(ctx context.Context, sources []peer.ID) (registry.Update, error) {
 	c.plan = newFetchPlan(c.storedLog.Size, c.pinnedLog.Size, c.fetcher.subtreeSlots)
 	c.secondWorkerRequested = make(map[peer.ID]bool)
-	c.tracker = &catchUpTracker{progress: CatchUpProgress{StoredLeaves: c.storedLog.Size, TotalLeaves: c.pinnedLog.Size, StartedAt: time.Now()}}
+	c.tracker = &catchUpTracker{
+		progress: CatchUpProgress{StoredLeaves: c.storedLog.Size, TotalLeaves: c.pinnedLog.Size, StartedAt: time.Now()},
+	}
 	c.fetcher.reporter.setCatchUp(c.update.Province, c.tracker)
 	defer c.fetcher.reporter.setCatchUp(c.update.Province, nil)
 
@@ -96,7 +98,12 @@ func (c *catchUpJob) run(ctx context.Context, sources []peer.ID) (registry.Updat
 	case c.hasDiverged.Load():
 		return update, errLogDiverged
 	case errors.Is(err, errLeavesMissing):
-		return update, &fetchError{dataKind: "status log", province: c.update.Province, lastErr: c.lastSourceErr, sourceCount: c.droppedSourceCount}
+		return update, &fetchError{
+			dataKind:    "status log",
+			province:    c.update.Province,
+			lastErr:     c.lastSourceErr,
+			sourceCount: c.droppedSourceCount,
+		}
 	}
 
 	return update, err
@@ -146,7 +153,7 @@ func (c *catchUpJob) recordDroppedSource(err error) {
 	defer c.mu.Unlock()
 
 	c.lastSourceErr = err
-	c.droppedSourceCount = c.droppedSourceCount + 1
+	c.droppedSourceCount++
 }
 
 // fetchFromSource fetches from one source until the plan is done or the source is dropped.
@@ -242,7 +249,8 @@ func (c *catchUpJob) fetchSubtree(ctx context.Context, source peer.ID, t *fetchT
 		return false, err
 	}
 
-	if subtree.Start() == c.storedLog.Size && subtree.Start() > 0 && !c.storedLog.Root.IsZero() && prefixTree.Root() != c.storedLog.Root {
+	if subtree.Start() == c.storedLog.Size && subtree.Start() > 0 && !c.storedLog.Root.IsZero() &&
+		prefixTree.Root() != c.storedLog.Root {
 		c.hasDiverged.Store(true)
 		c.plan.stop()
 		return false, nil

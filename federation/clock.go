@@ -40,7 +40,10 @@ func (n *Node) PeerClockOffsets() []ClockOffset {
 	var offsets []ClockOffset
 	for id := range admittedSet.Peers {
 		state := n.net.PeerState(id)
-		if province, ok := admittedSet.ProvinceOf(id); ok && !state.ClockSampledAt.IsZero() && time.Since(state.ClockSampledAt) < clockSampleLifetime {
+		if province, ok := admittedSet.ProvinceOf(
+			id,
+		); ok && !state.ClockSampledAt.IsZero() &&
+			time.Since(state.ClockSampledAt) < clockSampleLifetime {
 			offsets = append(offsets, ClockOffset{Peer: id, Province: province, Offset: state.ClockOffset})
 		}
 	}

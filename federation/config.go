@@ -51,9 +51,10 @@ type Config struct {
 	// DefaultExchangeInterval.
 	ExchangeInterval time.Duration
 
-	Logger     *slog.Logger          // defaults to slog.Default
-	Registerer prometheus.Registerer // Registerer must not be shared with another Node. If it is nil, metrics are discarded.
-	Clock      func() time.Time      // used to check signed times; defaults to time.Now
+	Logger *slog.Logger // defaults to slog.Default
+	// Registerer must not be shared with another Node. If it is nil, metrics are discarded.
+	Registerer prometheus.Registerer
+	Clock      func() time.Time // used to check signed times; defaults to time.Now
 
 	// Network replaces TCP, for tests. It may be nil.
 	Network transport.Network

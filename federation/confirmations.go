@@ -124,7 +124,10 @@ func (n *Node) unconfirmedLeafCounts() map[trust.Province]uint64 {
 	leafCounts := map[trust.Province]uint64{}
 	log := localState.Head.Log
 	for _, province := range n.net.AdmittedSet().TargetProvinces {
-		leafCounts[province] = log.Size - min(log.Size, n.pusher.targetFor(province).confirmedSize(localState.Head.Epoch))
+		leafCounts[province] = log.Size - min(
+			log.Size,
+			n.pusher.targetFor(province).confirmedSize(localState.Head.Epoch),
+		)
 	}
 
 	return leafCounts

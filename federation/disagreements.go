@@ -45,7 +45,10 @@ func (n *Node) DisagreeingProvinces() (refusedBy, provincesAhead []trust.Provinc
 // recordSummary records what the summary of another province says about the local head.
 func (p *pusher) recordSummary(province trust.Province, view *registry.View, peerSummary *wire.Summary) {
 	var reportedHead wire.ProvinceSummary
-	index := slices.IndexFunc(peerSummary.Provinces, func(s wire.ProvinceSummary) bool { return s.Province == view.LocalProvince })
+	index := slices.IndexFunc(
+		peerSummary.Provinces,
+		func(s wire.ProvinceSummary) bool { return s.Province == view.LocalProvince },
+	)
 	if index >= 0 {
 		reportedHead = peerSummary.Provinces[index]
 	}

@@ -84,8 +84,12 @@ func parseSingleProof(raw []byte, province trust.Province) (evidence.Proof, erro
 	}
 
 	if len(file.Proofs) != 1 || file.Proofs[0].Province != province {
-		return evidence.Proof{}, trust.Refuse(trust.Malformed, "evidence contains %d proofs, expected exactly one about %s",
-			len(file.Proofs), province)
+		return evidence.Proof{}, trust.Refuse(
+			trust.Malformed,
+			"evidence contains %d proofs, expected exactly one about %s",
+			len(file.Proofs),
+			province,
+		)
 	}
 
 	return file.Proofs[0], nil
@@ -109,7 +113,8 @@ func (f *fetcher) acceptProof(ctx context.Context, proof evidence.Proof) error {
 // because the stored log is not a prefix of the pinned log.
 func isRootMismatch(err error) bool {
 	var fetchErr *fetchError
-	return errors.Is(err, errLogDiverged) || (errors.As(err, &fetchErr) && refusalCode(fetchErr.lastErr) == trust.RootMismatch)
+	return errors.Is(err, errLogDiverged) ||
+		(errors.As(err, &fetchErr) && refusalCode(fetchErr.lastErr) == trust.RootMismatch)
 }
 
 // proveFork searches for the first leaf at which the log pinned by cand differs from the stored
@@ -117,7 +122,8 @@ func isRootMismatch(err error) bool {
 // result of acceptProof. It returns nil if one log is a prefix of the other.
 func (f *fetcher) proveFork(ctx context.Context, cand *candidate) error {
 	entry, state := lookupProvince(f.registry, cand.doc.Province)
-	if entry == nil || state == nil || state.Head == nil || state.Equivocation != nil || state.Head.Epoch != cand.doc.Epoch {
+	if entry == nil || state == nil || state.Head == nil || state.Equivocation != nil ||
+		state.Head.Epoch != cand.doc.Epoch {
 		return errors.New("there is no stored log to compare with")
 	}
 

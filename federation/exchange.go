@@ -61,7 +61,10 @@ func (e *exchanger) localSummary(view *registry.View) wire.Summary {
 }
 
 func summarizeView(view *registry.View) wire.Summary {
-	summary := wire.Summary{Reads: uint64(cmp.Or(view.MaxFormatVersion, national.NewestFormat)), Recovering: view.Recovery != nil}
+	summary := wire.Summary{
+		Reads:      uint64(cmp.Or(view.MaxFormatVersion, national.NewestFormat)),
+		Recovering: view.Recovery != nil,
+	}
 	if view.National != nil {
 		summary.NationalSequence = view.National.Sequence
 		summary.NationalDigest = view.National.Digest
@@ -106,7 +109,7 @@ func headsToSend(view *registry.View, peerSummary *wire.Summary) [][]byte {
 
 		if compact := doc.MarshalCompact(); size+len(compact) <= wire.MaxExchangeBytes {
 			heads = append(heads, compact)
-			size = size + len(compact)
+			size += len(compact)
 		}
 	}
 
@@ -154,7 +157,11 @@ func (e *exchanger) exchangeWith(ctx context.Context, id peer.ID) (*wire.Exchang
 			return err
 		}
 
-		if err := wire.Read(transport.ResponseReader(stream, wire.ExchangeProtocol), stream.Scope(), &response); err != nil {
+		if err := wire.Read(
+			transport.ResponseReader(stream, wire.ExchangeProtocol),
+			stream.Scope(),
+			&response,
+		); err != nil {
 			return err
 		}
 
@@ -165,7 +172,10 @@ func (e *exchanger) exchangeWith(ctx context.Context, id peer.ID) (*wire.Exchang
 			p.ClockSampledAt = time.Now()
 		})
 
-		if err := wire.Write(stream, &wire.ExchangeRest{Heads: headsToSend(e.registry.View(), &response.Summary)}); err != nil {
+		if err := wire.Write(
+			stream,
+			&wire.ExchangeRest{Heads: headsToSend(e.registry.View(), &response.Summary)},
+		); err != nil {
 			return err
 		}
 
@@ -296,7 +306,10 @@ func (e *exchanger) exchangeRandomly(ctx context.Context) {
 	for _, province := range targets[:min(len(targets), provincesPerExchange)] {
 		ids := admittedSet.PeerIDsByProvince[province]
 		id := ids[rand.IntN(len(ids))]
-		if i := slices.IndexFunc(ids, func(id peer.ID) bool { return e.net.PeerState(id).MaxFormatVersion == 0 }); i >= 0 {
+		if i := slices.IndexFunc(
+			ids,
+			func(id peer.ID) bool { return e.net.PeerState(id).MaxFormatVersion == 0 },
+		); i >= 0 {
 			id = ids[i] // prefer a peer whose format version is unknown
 		}
 

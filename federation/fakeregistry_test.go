@@ -521,7 +521,7 @@ func (r *fakeRegistry) setList(edit func(*list.List)) {
 	l := list.List{Version: 1, Province: r.own, Epoch: held.Entry.Epoch, Number: 1}
 	if held.List != nil {
 		l = held.List.LoadAll().List
-		l.Number = l.Number + 1
+		l.Number++
 		l.Previous = held.List.Digest
 	}
 

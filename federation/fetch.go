@@ -59,7 +59,12 @@ const copySearchTimeout = 10 * time.Second
 // is recorded as faulty, and the next is tried. Calls for one province must not overlap.
 func (f *fetcher) fetchAndAccept(ctx context.Context, cand *candidate) headResult {
 	if cand.isEvidence {
-		return resultOf(f.acceptUpdate(ctx, registry.Update{Province: cand.doc.Province, Head: cand.doc.Raw, VerifiedHead: cand.verifiedHead}))
+		return resultOf(
+			f.acceptUpdate(
+				ctx,
+				registry.Update{Province: cand.doc.Province, Head: cand.doc.Raw, VerifiedHead: cand.verifiedHead},
+			),
+		)
 	}
 
 	entry, state := lookupProvince(f.registry, cand.doc.Province)
@@ -167,7 +172,7 @@ func (f *fetcher) fetchList(ctx context.Context, cand *candidate, entry *nationa
 
 		f.reporter.blameSource(source, entry.Code, err)
 		fetchErr.lastErr = err
-		fetchErr.sourceCount = fetchErr.sourceCount + 1
+		fetchErr.sourceCount++
 		if ctx.Err() != nil {
 			break
 		}
@@ -183,7 +188,13 @@ func (f *fetcher) fetchListFrom(
 	digest trust.Digest,
 ) ([]byte, error) {
 	var response wire.ListResponse
-	err := f.net.Request(ctx, source, wire.ListProtocol, &wire.ListRequest{Province: entry.Code, Digest: digest}, &response)
+	err := f.net.Request(
+		ctx,
+		source,
+		wire.ListProtocol,
+		&wire.ListRequest{Province: entry.Code, Digest: digest},
+		&response,
+	)
 	if err != nil {
 		return nil, err
 	}
@@ -242,7 +253,13 @@ func (e *fetchError) Error() string {
 		return fmt.Sprintf("fetching the %s of %s: no peer to ask", e.dataKind, e.province)
 	}
 
-	return fmt.Sprintf("fetching the %s of %s: tried %d sources, last error: %v", e.dataKind, e.province, e.sourceCount, e.lastErr)
+	return fmt.Sprintf(
+		"fetching the %s of %s: tried %d sources, last error: %v",
+		e.dataKind,
+		e.province,
+		e.sourceCount,
+		e.lastErr,
+	)
 }
 
 // fetchLeaves completes the update with the leaves from index start onwards and has the registry

@@ -23,7 +23,7 @@ func forked(w *world) (honest, other [][]byte) {
 	l.Threshold = 1
 	other = [][]byte{honest[0], must(l.Sign(thief, w.NationalKeys[0], w.NationalKeys[1]))}
 	for range 4 {
-		l.Sequence = l.Sequence + 1
+		l.Sequence++
 		l.Previous = must(national.Read(other[len(other)-1])).Digest
 		other = append(other, must(l.Sign(thief)))
 	}

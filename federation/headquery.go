@@ -46,7 +46,10 @@ func (n *Node) QueryHeads(ctx context.Context, connectedOnly bool) (reports []He
 		mu.Lock()
 		defer mu.Unlock()
 
-		reports = append(reports, HeadReport{Province: province, Heads: toEnvelopes(response.Heads), IsLagging: !response.Current})
+		reports = append(
+			reports,
+			HeadReport{Province: province, Heads: toEnvelopes(response.Heads), IsLagging: !response.Current},
+		)
 		return response.Current
 	}
 

@@ -37,7 +37,10 @@ func TestStreamsAreBounded(t *testing.T) {
 		}
 
 		later(time.Second)
-		if got, want := w.at[sh].counted("rejected_total", "reason=busy"), 50-wire.HeadProtocol.MaxStreamsPerPeer; got != want {
+		if got, want := w.at[sh].counted(
+			"rejected_total",
+			"reason=busy",
+		), 50-wire.HeadProtocol.MaxStreamsPerPeer; got != want {
 			t.Errorf("streams rejected = %d, want %d", got, want)
 		}
 
@@ -52,7 +55,10 @@ func TestStreamsAreBounded(t *testing.T) {
 		}
 
 		later(time.Second)
-		if got, want := w.at[sh].counted("rejected_total", "reason=busy"), 50-wire.HeadProtocol.MaxStreamsPerPeer; got != want {
+		if got, want := w.at[sh].counted(
+			"rejected_total",
+			"reason=busy",
+		), 50-wire.HeadProtocol.MaxStreamsPerPeer; got != want {
 			t.Errorf("streams rejected after all slots were released = %d, want still %d", got, want)
 		}
 	})
@@ -143,7 +149,11 @@ func TestWrongAttachmentIsReplaced(t *testing.T) {
 			List:   []byte("[]"),
 			Leaves: [][]byte{leaf(0, 10), leaf(9, 10)},
 		}
-		r := w.at[zj].node.exchanger.receiver.receivePush(t.Context(), transport.Caller{ID: w.at[sh].id, Province: sh}, m)
+		r := w.at[zj].node.exchanger.receiver.receivePush(
+			t.Context(),
+			transport.Caller{ID: w.at[sh].id, Province: sh},
+			m,
+		)
 		if r.outcome != wire.OutcomeAccepted {
 			t.Errorf("push with a wrong gift = %d, %v; want accepted", r.outcome, r.err)
 		}
@@ -181,7 +191,10 @@ func TestSilentPeerIsHedged(t *testing.T) {
 		later(20 * time.Second)
 
 		// the one that answered last
-		w.at[sh].node.net.UpdatePeerState(silent.id, func(p *transport.PeerState) { p.LastSuccessAt = time.Now().Add(time.Second) })
+		w.at[sh].node.net.UpdatePeerState(
+			silent.id,
+			func(p *transport.PeerState) { p.LastSuccessAt = time.Now().Add(time.Second) },
+		)
 		w.at[sh].reg.signHead(leaf(0, 10))
 		later(pushHedgeDelay - time.Second)
 		w.holdsNone(zj, sh)
@@ -224,9 +237,13 @@ func TestHeadsThatPinNothingBackOff(t *testing.T) {
 
 		answerWith(hostile, wire.LogProtocol, hostile.reg.answerLog)
 		later(maxFetchBackoff)
-		w.at[sh].node.exchanger.receiver.receivePush(t.Context(), transport.Caller{ID: hostile.id, Province: gd}, wire.Push{
-			Head: hostile.reg.View().Provinces[gd].Head.Raw,
-		})
+		w.at[sh].node.exchanger.receiver.receivePush(
+			t.Context(),
+			transport.Caller{ID: hostile.id, Province: gd},
+			wire.Push{
+				Head: hostile.reg.View().Provinces[gd].Head.Raw,
+			},
+		)
 		w.holds(sh, gd)
 	})
 }

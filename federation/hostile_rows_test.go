@@ -142,7 +142,7 @@ func (x *hostile) next2() *head.Head {
 // forgedList sends a head that pins a trust list which sign made, together with it.
 func (x *hostile) forgedList(sign func(*list.List) []byte) {
 	l := x.c.reg.View().Provinces[gd].List.LoadAll().List
-	l.Number = l.Number + 1
+	l.Number++
 	l.Previous = x.c.reg.View().Provinces[gd].List.Digest
 	raw := sign(&l)
 	x.push(wire.Push{
@@ -275,7 +275,7 @@ func (x *hostile) nationalList(edit func(*national.List), signers ...string) []b
 	l := x.w.National().List
 	l.Provinces = slices.Clone(l.Provinces)
 	l.Previous = x.w.National().Digest
-	l.Sequence = l.Sequence + 1
+	l.Sequence++
 	l.Issued = trust.TimeOf(time.Now())
 	edit(&l)
 	e := dsse.New(national.PayloadType, must(l.Payload()))

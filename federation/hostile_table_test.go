@@ -184,7 +184,15 @@ func runHostileRow(t *testing.T, row hostileRow) {
 		}
 
 		for _, label := range w.at[sh].labels("refusals_total", "province") {
-			if known := []string{string(sh), string(zj), string(gd), otherProvinceLabel}; !slices.Contains(known, label) {
+			if known := []string{
+				string(sh),
+				string(zj),
+				string(gd),
+				otherProvinceLabel,
+			}; !slices.Contains(
+				known,
+				label,
+			) {
 				t.Errorf("refusals_total has province %q, which a peer made up", label)
 			}
 		}

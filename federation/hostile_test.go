@@ -196,7 +196,7 @@ func TestSuspendedProvinceIsDisconnected(t *testing.T) {
 func TestLyingSource(t *testing.T) {
 	other := func(r *fakeRegistry) []byte {
 		l := r.View().Provinces[sh].List.LoadAll().List
-		l.Number = l.Number + 1
+		l.Number++
 		l.Previous = trust.Digest{1}
 		return must(l.Sign(key(string(sh) + " list")))
 	}

@@ -28,7 +28,9 @@ type Node struct {
 	exchanger *exchanger
 	offerer   *offerer
 
-	listVersions map[trust.Province]listVersion // listVersions identifies the lists from which the admitted peers were derived. It is owned by Run.
+	// listVersions identifies the lists from which the admitted peers were derived. It is owned by
+	// Run.
+	listVersions map[trust.Province]listVersion
 }
 
 // New starts listening and serving. The node pushes and exchanges only during Run. New fails if the
@@ -81,12 +83,25 @@ func New(cfg Config) (*Node, error) {
 		log:                 log,
 		mirrorFormatVersion: cfg.MirrorFormatVersion,
 	}
-	server := &server{localProvince: cfg.LocalProvince, registry: reg, net: net, subjectKeys: cfg.SubjectKeys, usageRecords: cfg.UsageRecords}
+	server := &server{
+		localProvince: cfg.LocalProvince,
+		registry:      reg,
+		net:           net,
+		subjectKeys:   cfg.SubjectKeys,
+		usageRecords:  cfg.UsageRecords,
+	}
 
-	offerer := &offerer{localProvince: cfg.LocalProvince, pinnedDigest: cfg.PinnedDigest, registry: reg, net: net, fetcher: fetcher}
+	offerer := &offerer{
+		localProvince: cfg.LocalProvince,
+		pinnedDigest:  cfg.PinnedDigest,
+		registry:      reg,
+		net:           net,
+		fetcher:       fetcher,
+	}
 
 	n := &Node{cfg: cfg, offerer: offerer, net: net, reporter: reporter, pusher: pusher, exchanger: exchanger}
-	n.updateAdmittedPeers(reg.View()) // Admit peers before registering the handlers, which would otherwise reject a listed peer.
+	// Admit peers before registering the handlers, which would otherwise reject a listed peer.
+	n.updateAdmittedPeers(reg.View())
 
 	transport.Handle(net, wire.HeadProtocol, receiver.handlePush)
 	net.Serve(wire.ExchangeProtocol, exchanger.handleExchange)

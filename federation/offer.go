@@ -76,7 +76,12 @@ func (o *offerer) keepOffering(ctx context.Context, list *national.Document, rec
 	}
 
 	send := func(ctx context.Context, id peer.ID) error {
-		return o.net.WithStream(ctx, id, wire.OfferProtocol, func(s network.Stream) error { return o.sendOffer(s, list) })
+		return o.net.WithStream(
+			ctx,
+			id,
+			wire.OfferProtocol,
+			func(s network.Stream) error { return o.sendOffer(s, list) },
+		)
 	}
 
 	isSuccess := func(err error) bool {
@@ -90,7 +95,9 @@ func (o *offerer) keepOffering(ctx context.Context, list *national.Document, rec
 
 	for backoff := delay.NewBackoff(minOfferBackoff, maxDelay); ; {
 		wait := backoff.NextBackOff()
-		ids := append(o.net.PeersOf(recipient.Code), o.net.AdmittedSet().ExcludedSet().PeerIDsByProvince[recipient.Code]...)
+		ids := append(
+			o.net.PeersOf(recipient.Code),
+			o.net.AdmittedSet().ExcludedSet().PeerIDsByProvince[recipient.Code]...)
 		if tryPeersHedged(ctx, ids, offerHedgeDelay, send, isSuccess) {
 			wait = withJitter(offerRepeatInterval)
 			backoff.Reset()
@@ -117,7 +124,11 @@ func (o *offerer) sendOffer(stream network.Stream, list *national.Document) erro
 		}
 
 		if peerState.Sequence < lastSentSequence {
-			return fmt.Errorf("the peer is still at national list %d after receiving list %d", peerState.Sequence, lastSentSequence)
+			return fmt.Errorf(
+				"the peer is still at national list %d after receiving list %d",
+				peerState.Sequence,
+				lastSentSequence,
+			)
 		}
 
 		var lists [][]byte

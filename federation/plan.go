@@ -168,7 +168,11 @@ func (p *fetchPlan) removeTask(t *fetchTask) {
 
 // reopenSpan inserts a span into unassignedSpans. The caller holds mu.
 func (p *fetchPlan) reopenSpan(s leafSpan) {
-	i, _ := slices.BinarySearchFunc(p.unassignedSpans, s, func(a, b leafSpan) int { return cmp.Compare(a.start, b.start) })
+	i, _ := slices.BinarySearchFunc(
+		p.unassignedSpans,
+		s,
+		func(a, b leafSpan) int { return cmp.Compare(a.start, b.start) },
+	)
 	p.unassignedSpans = slices.Insert(p.unassignedSpans, i, s)
 }
 
@@ -241,9 +245,9 @@ func (r *leafRun) takePrefix(maxBytes int) leafRun {
 	}
 
 	prefix := leafRun{start: r.start, leaves: r.leaves[:n:n], byteCount: byteCount}
-	r.start = r.start + uint64(n)
+	r.start += uint64(n)
 	r.leaves = r.leaves[n:]
-	r.byteCount = r.byteCount - byteCount
+	r.byteCount -= byteCount
 	return prefix
 }
 

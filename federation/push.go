@@ -39,12 +39,16 @@ type pushTarget struct {
 	lastQueuedDigest trust.Digest
 	estimate         stateEstimate
 	confirmations    []confirmation // in ascending order of size
-	waitingSince     time.Time      // waitingSince is the time since which the target has neither confirmed nor worked on a queued head. It is zero if no confirmation is outstanding.
-	isPushing        bool
+	// waitingSince is the time since which the target has neither confirmed nor worked on a queued
+	// head. It is zero if no confirmation is outstanding.
+	waitingSince time.Time
+	isPushing    bool
 
-	reportedHead  wire.ProvinceSummary // the local head in the target's last summary, if any
-	refusedEpoch  uint64               // refusedEpoch is the epoch of the last head that the target refused. It is reset to 0 when the target confirms a head.
-	isUnreachable bool                 // the last push got no response, and no exchange has followed
+	reportedHead wire.ProvinceSummary // the local head in the target's last summary, if any
+	// refusedEpoch is the epoch of the last head that the target refused. It is reset to 0 when the
+	// target confirms a head.
+	refusedEpoch  uint64
+	isUnreachable bool // the last push got no response, and no exchange has followed
 }
 
 // A stateEstimate describes the log and the trust list that a target probably holds.
@@ -174,7 +178,13 @@ func (p *pusher) pushHead(t *pushTarget, doc *head.Document) (shouldRetry bool) 
 
 	ids := p.net.PeersOf(t.province)
 	return len(ids) > 0 &&
-		!tryPeersHedged(p.net.Context(), ids, pushHedgeDelay, send, func(a pushAttempt) bool { return p.recordAttempt(t, doc, a) })
+		!tryPeersHedged(
+			p.net.Context(),
+			ids,
+			pushHedgeDelay,
+			send,
+			func(a pushAttempt) bool { return p.recordAttempt(t, doc, a) },
+		)
 }
 
 // tryPeersHedged calls try for one peer after another, and reports whether a result was final. It
@@ -199,8 +209,8 @@ func tryPeersHedged[R any](
 		if startedCount < len(ids) {
 			id := ids[startedCount]
 			group.Go(func() { results <- try(ctx, id) })
-			startedCount = startedCount + 1
-			pendingCount = pendingCount + 1
+			startedCount++
+			pendingCount++
 			tryNext = time.After(hedgeDelay)
 		}
 
@@ -365,7 +375,12 @@ func (n *Node) AwaitPublished(ctx context.Context, size uint64) error {
 		select {
 		case <-changed:
 		case <-ctx.Done():
-			return fmt.Errorf("waiting until another province holds %d leaves of %s: %w", size, n.cfg.LocalProvince, ctx.Err())
+			return fmt.Errorf(
+				"waiting until another province holds %d leaves of %s: %w",
+				size,
+				n.cfg.LocalProvince,
+				ctx.Err(),
+			)
 		case <-n.net.Context().Done():
 			return transport.ErrClosed
 		}

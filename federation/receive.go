@@ -123,8 +123,17 @@ func (r *receiver) receivePush(ctx context.Context, caller transport.Caller, pus
 	// Only the signing cluster may push a head; others relay it by exchange. Otherwise a peer could
 	// delay a province by pushing its heads and stalling the fetches.
 	province := doc.Province
-	if entry, _ := lookupProvince(r.registry, province); entry != nil && !r.net.AdmittedSet().IsPeerOf(caller.ID, province) {
-		err := trust.Refuse(trust.ForeignProvince, "a head of %s cannot be pushed by a peer of %s", province, caller.Province)
+	if entry, _ := lookupProvince(
+		r.registry,
+		province,
+	); entry != nil &&
+		!r.net.AdmittedSet().IsPeerOf(caller.ID, province) {
+		err := trust.Refuse(
+			trust.ForeignProvince,
+			"a head of %s cannot be pushed by a peer of %s",
+			province,
+			caller.Province,
+		)
 		r.reporter.recordError(caller.Province, err)
 		return resultOf(err)
 	}
@@ -187,8 +196,19 @@ func (r *receiver) pull(ctx context.Context, cand *candidate) headResult {
 	r.queues.withValue(province, func(q *headQueue) { q.updateBackoff(res.err) })
 	r.reporter.recordHeadResult(cand, res)
 	if res.err != nil {
-		r.log.Info("head not accepted",
-			"province", province, "epoch", cand.doc.Epoch, "sequence", cand.doc.Sequence, "peer", cand.source, "error", res.err)
+		r.log.Info(
+			"head not accepted",
+			"province",
+			province,
+			"epoch",
+			cand.doc.Epoch,
+			"sequence",
+			cand.doc.Sequence,
+			"peer",
+			cand.source,
+			"error",
+			res.err,
+		)
 	}
 
 	if isRootMismatch(res.err) {
@@ -197,7 +217,15 @@ func (r *receiver) pull(ctx context.Context, cand *candidate) headResult {
 			return resultOf(err)
 		}
 
-		r.log.Info("comparing the status logs of two heads", "province", province, "sequence", cand.doc.Sequence, "error", err)
+		r.log.Info(
+			"comparing the status logs of two heads",
+			"province",
+			province,
+			"sequence",
+			cand.doc.Sequence,
+			"error",
+			err,
+		)
 	}
 
 	return res
@@ -280,13 +308,23 @@ func (r *receiver) checkLocalHead(cand *candidate, prev *head.Document) (isNew b
 	}
 
 	if view := r.registry.View(); view.Recovery != nil {
-		if entry, _ := lookupProvince(r.registry, cand.doc.Province); entry != nil { // recovery accepts it like a foreign head
+		// recovery accepts it like a foreign head
+		if entry, _ := lookupProvince(r.registry, cand.doc.Province); entry != nil {
 			return true, cand.checkFollows(prev, entry, trust.TimeOf(r.clock()), view.National.List.Policy)
 		}
 	}
 
-	r.log.Warn("a peer holds one of this cluster's heads that the cluster itself does not have", "province", cand.doc.Province,
-		"epoch", cand.doc.Epoch, "sequence", cand.doc.Sequence, "peer", cand.source)
+	r.log.Warn(
+		"a peer holds one of this cluster's heads that the cluster itself does not have",
+		"province",
+		cand.doc.Province,
+		"epoch",
+		cand.doc.Epoch,
+		"sequence",
+		cand.doc.Sequence,
+		"peer",
+		cand.source,
+	)
 	cand.isEvidence = true
 	return true, nil
 }

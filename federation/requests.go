@@ -61,8 +61,12 @@ func (n *Node) fetchSubjectKeyFrom(
 
 	key, err := statuslog.ReadSubjectKey(response.Key)
 	if err != nil || key.Digest() != digest {
-		err = trust.Refuse(trust.Contradiction, "the subject key from peer %s does not match the SM3 digest %s in the trust list",
-			id, digest.Short())
+		err = trust.Refuse(
+			trust.Contradiction,
+			"the subject key from peer %s does not match the SM3 digest %s in the trust list",
+			id,
+			digest.Short(),
+		)
 		n.reporter.countRefusal(province, err)
 		return nil, err
 	}
@@ -72,7 +76,11 @@ func (n *Node) fetchSubjectKeyFrom(
 
 // SendUsageRecords sends up to wire.MaxUsageRecords records to a node of their home province, and
 // returns how many that node stored durably. After an error it is safe to send all of them again.
-func (n *Node) SendUsageRecords(ctx context.Context, homeProvince trust.Province, records []wire.UsageRecord) (storedCount int, err error) {
+func (n *Node) SendUsageRecords(
+	ctx context.Context,
+	homeProvince trust.Province,
+	records []wire.UsageRecord,
+) (storedCount int, err error) {
 	if entry, _ := lookupProvince(n.cfg.Registry, homeProvince); entry == nil {
 		return 0, fmt.Errorf("sending usage records: the national list has no province %s", homeProvince)
 	}
@@ -80,7 +88,13 @@ func (n *Node) SendUsageRecords(ctx context.Context, homeProvince trust.Province
 	err = fmt.Errorf("%s has no admitted peer", homeProvince)
 	for _, id := range n.net.PeersOf(homeProvince) {
 		var response wire.UsageResponse
-		if err = n.net.Request(ctx, id, wire.UsageProtocol, &wire.UsageRequest{Records: records}, &response); err == nil {
+		if err = n.net.Request(
+			ctx,
+			id,
+			wire.UsageProtocol,
+			&wire.UsageRequest{Records: records},
+			&response,
+		); err == nil {
 			return int(response.StoredCount), nil
 		}
 

@@ -21,7 +21,11 @@ type server struct {
 	usageRecords  UsageRecordStore     // may be nil
 }
 
-func (s *server) handleNational(_ context.Context, _ transport.Caller, req *wire.NationalRequest) (wire.Message, error) {
+func (s *server) handleNational(
+	_ context.Context,
+	_ transport.Caller,
+	req *wire.NationalRequest,
+) (wire.Message, error) {
 	if !req.Rival.IsZero() {
 		raw, err := s.registry.RivalEnvelope(req.Rival)
 		if raw == nil {
@@ -57,7 +61,11 @@ func (s *server) handleLog(_ context.Context, caller transport.Caller, req *wire
 	return &wire.LogResponse{Level: uint64(subtree.Level), Leaves: subtree.Leaves, Path: subtree.Path}, nil
 }
 
-func (s *server) handleEvidence(_ context.Context, caller transport.Caller, req *wire.EvidenceRequest) (wire.Message, error) {
+func (s *server) handleEvidence(
+	_ context.Context,
+	caller transport.Caller,
+	req *wire.EvidenceRequest,
+) (wire.Message, error) {
 	state := s.registry.View().Provinces[req.Province]
 	if state == nil || state.Equivocation == nil || state.Equivocation.A.Epoch != req.Epoch {
 		return &wire.EvidenceResponse{}, nil
@@ -74,9 +82,14 @@ func (s *server) handleEvidence(_ context.Context, caller transport.Caller, req 
 
 // handleSubjectKey returns a key only if the province's accepted trust list names it. The stream is
 // encrypted and the peer is admitted.
-func (s *server) handleSubjectKey(_ context.Context, _ transport.Caller, req *wire.SubjectKeyRequest) (wire.Message, error) {
+func (s *server) handleSubjectKey(
+	_ context.Context,
+	_ transport.Caller,
+	req *wire.SubjectKeyRequest,
+) (wire.Message, error) {
 	state := s.registry.View().Provinces[req.Province]
-	if s.subjectKeys != nil && state != nil && state.List != nil && slices.Contains(state.List.SubjectKeyDigests(), req.Digest) {
+	if s.subjectKeys != nil && state != nil && state.List != nil &&
+		slices.Contains(state.List.SubjectKeyDigests(), req.Digest) {
 		if key := s.subjectKeys.SubjectKey(req.Digest); key != nil {
 			return &wire.SubjectKeyResponse{Key: key.Bytes()}, nil
 		}
@@ -87,16 +100,27 @@ func (s *server) handleSubjectKey(_ context.Context, _ transport.Caller, req *wi
 
 // handleUsageRecords accepts records of the caller's own verdicts on credentials of the local
 // province.
-func (s *server) handleUsageRecords(ctx context.Context, caller transport.Caller, req *wire.UsageRequest) (wire.Message, error) {
+func (s *server) handleUsageRecords(
+	ctx context.Context,
+	caller transport.Caller,
+	req *wire.UsageRequest,
+) (wire.Message, error) {
 	for _, record := range req.Records {
-		if record.VerifierProvince == s.localProvince || !s.net.AdmittedSet().IsPeerOf(caller.ID, record.VerifierProvince) {
-			return nil, trust.Refuse(trust.ForeignProvince, "the usage record claims to be from %s, which does not list the sending peer",
-				record.VerifierProvince)
+		if record.VerifierProvince == s.localProvince ||
+			!s.net.AdmittedSet().IsPeerOf(caller.ID, record.VerifierProvince) {
+			return nil, trust.Refuse(
+				trust.ForeignProvince,
+				"the usage record claims to be from %s, which does not list the sending peer",
+				record.VerifierProvince,
+			)
 		}
 
 		if record.HomeProvince != s.localProvince {
-			return nil, trust.Refuse(trust.ForeignProvince, "the usage record is for %s, which this cluster does not serve",
-				record.HomeProvince)
+			return nil, trust.Refuse(
+				trust.ForeignProvince,
+				"the usage record is for %s, which this cluster does not serve",
+				record.HomeProvince,
+			)
 		}
 	}
 

@@ -59,7 +59,12 @@ func TestUsesAreSent(t *testing.T) {
 			t.Errorf("SendUses to a full disk = %d, nil, want an error", kept)
 		}
 
-		if kept, err := w.at[zj].node.SendUsageRecords(t.Context(), sh, []wire.UsageRecord{sampleUse}); kept != 1 || err != nil {
+		if kept, err := w.at[zj].node.SendUsageRecords(
+			t.Context(),
+			sh,
+			[]wire.UsageRecord{sampleUse},
+		); kept != 1 ||
+			err != nil {
 			t.Errorf("SendUses = %d, %v, want 1", kept, err)
 		}
 
@@ -72,7 +77,12 @@ func TestUsesAreSent(t *testing.T) {
 			u.HomeProvince = zj
 		})
 
-		if kept, err := w.at[sh].node.SendUsageRecords(t.Context(), zj, []wire.UsageRecord{ofZhejiang}); kept != 0 || err != nil {
+		if kept, err := w.at[sh].node.SendUsageRecords(
+			t.Context(),
+			zj,
+			[]wire.UsageRecord{ofZhejiang},
+		); kept != 0 ||
+			err != nil {
 			t.Errorf("SendUses to a province that keeps none = %d, %v, want 0 and no error", kept, err)
 		}
 
@@ -96,7 +106,11 @@ func TestUsesOfOthersAreRefused(t *testing.T) {
 			"of another home":            func(u *wire.UsageRecord) { u.HomeProvince = gd },
 			"of no home":                 func(u *wire.UsageRecord) { u.HomeProvince = "650000" },
 		} {
-			kept, err := w.at[zj].node.SendUsageRecords(t.Context(), sh, []wire.UsageRecord{sampleUse, changedUse(change)})
+			kept, err := w.at[zj].node.SendUsageRecords(
+				t.Context(),
+				sh,
+				[]wire.UsageRecord{sampleUse, changedUse(change)},
+			)
 			if err == nil {
 				t.Errorf("a record %s: %d kept, want an error", name, kept)
 			}

@@ -30,7 +30,11 @@ func openClusterCertificate(
 ) (cert clusterCertificate, err error) {
 	cert.localProvince = cfg.ProvinceCode()
 	if tlcpConfig := cfg.Cluster.TLCP; tlcpConfig != nil {
-		cert.tlcp, err = tlcpnodes.OpenCluster(server.TLCPPairConfig(cfg, tlcpConfig, protector, log), cert.localProvince, cfg.Node)
+		cert.tlcp, err = tlcpnodes.OpenCluster(
+			server.TLCPPairConfig(cfg, tlcpConfig, protector, log),
+			cert.localProvince,
+			cfg.Node,
+		)
 	} else if tlsConfig := cfg.Cluster.TLS; tlsConfig != nil {
 		cert.tls, err = clustertls.Open(clustertls.Config{
 			Province:        cert.localProvince,

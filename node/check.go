@@ -106,7 +106,9 @@ func checkDataDir(cfg *config.Config) error {
 // checkFileAccess returns an error that lists all key and certificate files that are missing or
 // have the wrong owner or mode.
 func checkFileAccess(cfg *config.Config) error {
-	secretFiles := append([]string{cfg.Keys.OperatorFile, cfg.Keys.PassphraseFile, cfg.Federation.IdentityFile}, cfg.Keys.HeadFiles...)
+	secretFiles := append(
+		[]string{cfg.Keys.OperatorFile, cfg.Keys.PassphraseFile, cfg.Federation.IdentityFile},
+		cfg.Keys.HeadFiles...)
 	secretFiles = append(secretFiles, cfg.Keys.SubjectFiles...)
 	secretFiles = append(secretFiles, cfg.Keys.AuditFile, cfg.Keys.SecretFile)
 	secretFiles = append(secretFiles, cfg.Keys.EarlierSecretFiles...)
@@ -127,9 +129,11 @@ func checkFileAccess(cfg *config.Config) error {
 
 	for _, tlcpConfig := range cfg.HTTPOverTLCP() {
 		secretFiles = append(secretFiles, tlcpConfig.SignKey, tlcpConfig.EncryptKey)
-		publicFiles = append(publicFiles, slices.DeleteFunc([]string{tlcpConfig.Certificate, tlcpConfig.CA}, func(file string) bool {
-			return file == ""
-		})...)
+		publicFiles = append(
+			publicFiles,
+			slices.DeleteFunc([]string{tlcpConfig.Certificate, tlcpConfig.CA}, func(file string) bool {
+				return file == ""
+			})...)
 	}
 
 	var errs []error

@@ -26,7 +26,10 @@ const compactionDelay = time.Second
 // registryFeature returns the feature that opens and runs the registry. It has no Close, because
 // Node.Close closes the registry last. authenticator identifies the clients whose requests other
 // nodes forward.
-func (n *Node) registryFeature(authenticator access.Authenticator, awaitedMirrors func(*registry.View) []string) feature.Feature {
+func (n *Node) registryFeature(
+	authenticator access.Authenticator,
+	awaitedMirrors func(*registry.View) []string,
+) feature.Feature {
 	srv := n.server
 	step := feature.Step("opening the registry", func() error {
 		registryCfg := registryConfig(srv.Config, srv.Keys, &n.federation.federationRef, srv.Log)
@@ -84,7 +87,10 @@ func registryConfig(cfg *config.Config, keys feature.Keys, fedRef *federationRef
 		},
 	}
 	for _, m := range cfg.Cluster.Members {
-		registryCfg.Members = append(registryCfg.Members, consensus.Member{ID: m.ID, Address: m.Address, JoinedLater: m.Joined})
+		registryCfg.Members = append(
+			registryCfg.Members,
+			consensus.Member{ID: m.ID, Address: m.Address, JoinedLater: m.Joined},
+		)
 	}
 
 	return registryCfg
@@ -114,7 +120,8 @@ func newPermitFunc(authenticator access.Authenticator) func(token, authority str
 			return err
 		case authority == "" && !principal.IsOperator():
 			return errors.New("the token does not belong to an operator")
-		case authority == statuslog.CRLAuthority && principal.Authority != "": // the forwarding node has verified the CRL
+		case authority == statuslog.CRLAuthority && principal.Authority != "":
+			// The forwarding node has verified the CRL.
 		case authority != principal.Authority:
 			return errors.New("the token belongs to a different authority")
 		}

@@ -19,11 +19,19 @@ func sharedFolderFeature() feature.Feature {
 				return feature.ErrDisabled
 			}
 
-			follower = directoryFollower{host, files.NewDirectory(host.Config.Federation.Directory), host.Log.With("part", "directory")}
+			follower = directoryFollower{
+				host,
+				files.NewDirectory(host.Config.Federation.Directory),
+				host.Log.With("part", "directory"),
+			}
 			return nil
 		},
 		Run: func(ctx context.Context) error {
-			return feature.RunAll(ctx, follower.run, func(ctx context.Context) error { return follower.source.RunCleanup(ctx, follower.log) })
+			return feature.RunAll(
+				ctx,
+				follower.run,
+				func(ctx context.Context) error { return follower.source.RunCleanup(ctx, follower.log) },
+			)
 		},
 	}
 }

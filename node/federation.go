@@ -69,7 +69,8 @@ func (n *Node) federationFeature(
 // unlistedWarning returns a warning if no other province will talk to this recovering node, for
 // example after a restore onto new node IDs. Otherwise it returns "".
 func (a *federationAdapter) unlistedWarning(view *registry.View) string {
-	if view.Recovery.NoOtherProvince || view.National == nil || admission.DeriveSet(view, view.LocalProvince, a.ID()).IsLocalNodeListed {
+	if view.Recovery.NoOtherProvince || view.National == nil ||
+		admission.DeriveSet(view, view.LocalProvince, a.ID()).IsLocalNodeListed {
 		return ""
 	}
 

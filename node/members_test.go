@@ -13,7 +13,9 @@ import (
 )
 
 func TestCallsAreForMembersOnly(t *testing.T) {
-	p := trusttest.Must(sample.Open(t.Context(), sample.Config{Dir: filepath.Join(t.TempDir(), "data"), IssuerCount: 1}))
+	p := trusttest.Must(
+		sample.Open(t.Context(), sample.Config{Dir: filepath.Join(t.TempDir(), "data"), IssuerCount: 1}),
+	)
 	defer p.Close()
 
 	n := newNode(Environment{}, new(config.Config), nil)

@@ -133,7 +133,9 @@ func EncryptStorage(cfg *config.Config, allowPlaintext bool) (StorageReport, err
 			return err
 		}
 
-		return stateDB.Encrypt(stateDB.dir, allowPlaintext) // The state is encrypted last, so that the node refuses to start while anything is unencrypted.
+		// The state is encrypted last, so that the node refuses to start while anything is
+		// unencrypted.
+		return stateDB.Encrypt(stateDB.dir, allowPlaintext)
 	})
 }
 

@@ -75,7 +75,7 @@ func ParseTime(s string) (Time, error) {
 		switch c := s[i]; {
 		case timeTemplate[i] != '0':
 			ok = c == timeTemplate[i]
-			fieldIndex = fieldIndex + 1
+			fieldIndex++
 		case c < '0' || c > '9':
 			ok = false
 		default:

@@ -41,12 +41,17 @@ Steps:
 	}
 	opts := bench.AgeOptions{Progress: printProgress}
 	c.Flags().BoolVar(&opts.Large, "large", false, "measure a single very long log, with memory limits")
-	c.Flags().IntVar(&opts.Events, "events", 0, "number of events in the longer log (default 1,000,000; with --large 100,000,000)")
-	c.Flags().IntVar(&opts.SingleEvents, "singles", 0, "number of those events in batches of one (default a tenth; with --large a twentieth)")
-	c.Flags().IntVar(&opts.Authorities, "authorities", 0, "number of authorities that fill a log (default 100; with --large 2,000)")
+	c.Flags().
+		IntVar(&opts.Events, "events", 0, "number of events in the longer log (default 1,000,000; with --large 100,000,000)")
+	c.Flags().
+		IntVar(&opts.SingleEvents, "singles", 0, "number of those events in batches of one (default a tenth; with --large a twentieth)")
+	c.Flags().
+		IntVar(&opts.Authorities, "authorities", 0, "number of authorities that fill a log (default 100; with --large 2,000)")
 	c.Flags().IntVar(&opts.Rounds, "rounds", 0, "number of measurements for each median (default 5; with --large 1)")
-	c.Flags().StringVar(&opts.Dir, "dir", "", "directory in which to keep the logs; a later run of the same size reuses them")
-	c.Flags().StringSliceVar(&opts.Steps, "steps", nil, "steps to run, in this order (default: all that apply to the run)")
+	c.Flags().
+		StringVar(&opts.Dir, "dir", "", "directory in which to keep the logs; a later run of the same size reuses them")
+	c.Flags().
+		StringSliceVar(&opts.Steps, "steps", nil, "steps to run, in this order (default: all that apply to the run)")
 	program := c.Flags().String("hutong", "", "the hutong program to measure (default: this build)")
 	return withMeasurement(c, func(ctx context.Context) (report, error) {
 		executable, err := os.Executable()

@@ -37,7 +37,12 @@ func main() {
 }
 
 func newRootCommand() *cobra.Command {
-	c := &cobra.Command{Use: "hutong-bench", Short: "Measure Hutong's performance on this machine", SilenceErrors: true, SilenceUsage: true}
+	c := &cobra.Command{
+		Use:           "hutong-bench",
+		Short:         "Measure Hutong's performance on this machine",
+		SilenceErrors: true,
+		SilenceUsage:  true,
+	}
 	c.PersistentFlags().StringP("output", "o", "table", "table or json (one object on standard output)")
 	c.PersistentFlags().Bool("json", false, "same as -o json")
 	c.PersistentPreRunE = func(c *cobra.Command, _ []string) error {
@@ -49,8 +54,19 @@ func newRootCommand() *cobra.Command {
 	}
 
 	c.AddCommand(
-		newVerifyCommand(), newRegistryCommand(), newFederationCommand(), newMirrorCommand(), newHostileCommand(), newRecordsCommand(), newSyncCommand(),
-		newAgeCommand(), newCompareCommand(), newSoakCommand(), newNodeCommand(), newSoakNodeCommand(), newIssuerCommand(),
+		newVerifyCommand(),
+		newRegistryCommand(),
+		newFederationCommand(),
+		newMirrorCommand(),
+		newHostileCommand(),
+		newRecordsCommand(),
+		newSyncCommand(),
+		newAgeCommand(),
+		newCompareCommand(),
+		newSoakCommand(),
+		newNodeCommand(),
+		newSoakNodeCommand(),
+		newIssuerCommand(),
 	)
 	return c
 }

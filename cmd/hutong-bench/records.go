@@ -17,6 +17,7 @@ Stores and queries 180 days of usage records, and loads a cluster with verdicts.
 		Example: "  hutong-bench records --json",
 	}
 	opts := records.Options{Progress: printProgress}
-	c.Flags().IntVar(&opts.Rounds, "rounds", 3, "number of runs of the verdict and PostgreSQL measurements; the median is reported")
+	c.Flags().
+		IntVar(&opts.Rounds, "rounds", 3, "number of runs of the verdict and PostgreSQL measurements; the median is reported")
 	return withMeasurement(c, func(ctx context.Context) (report, error) { return records.Measure(ctx, opts) })
 }

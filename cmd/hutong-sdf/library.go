@@ -158,7 +158,10 @@ func (s *session) handleRequest(request frame.Frame) frame.Frame {
 	if keyIndex != 0 && !slices.Contains(s.unlockedKeys, keyIndex) {
 		// The zero byte is for libraries that ignore the length.
 		if result := s.lib.getAccessRight(s.handle, keyIndex, append(s.pin, 0), uint32(len(s.pin))); result != 0 {
-			return failureFrame(s.classifyAccessError(result), fmt.Errorf("SDF_GetPrivateKeyAccessRight(%d): %w", keyIndex, result))
+			return failureFrame(
+				s.classifyAccessError(result),
+				fmt.Errorf("SDF_GetPrivateKeyAccessRight(%d): %w", keyIndex, result),
+			)
 		}
 
 		s.unlockedKeys = append(s.unlockedKeys, keyIndex)
@@ -178,7 +181,8 @@ func (s *session) handleRequest(request frame.Frame) frame.Frame {
 // classifyAccessError returns the response code for a denied access. Vendors have their own codes
 // for a wrong PIN, so an unknown code from a working device is taken to mean a wrong PIN.
 func (s *session) classifyAccessError(result status) frame.Code {
-	if result == statusCommFail || result == statusHardFail || result == statusKeyNotExist || s.lib.getDeviceInfo(s.handle, new(deviceInfo)) != 0 {
+	if result == statusCommFail || result == statusHardFail || result == statusKeyNotExist ||
+		s.lib.getDeviceInfo(s.handle, new(deviceInfo)) != 0 {
 		return frame.Failed
 	}
 
@@ -190,7 +194,13 @@ func (s *session) execute(op frame.Code, keyIndex uint32, data []byte) ([]byte, 
 	case sdf.OpInfo:
 		var d deviceInfo
 		err := s.lib.getDeviceInfo(s.handle, &d).asError("SDF_GetDeviceInfo")
-		return fmt.Appendf(nil, "%s %s %s", trimCString(d.manufacturer[:]), trimCString(d.model[:]), trimCString(d.serial[:])), err
+		return fmt.Appendf(
+			nil,
+			"%s %s %s",
+			trimCString(d.manufacturer[:]),
+			trimCString(d.model[:]),
+			trimCString(d.serial[:]),
+		), err
 	case sdf.OpSigningKey:
 		var k publicKey
 		err := s.lib.exportSigningKey(s.handle, keyIndex, &k).asError("SDF_ExportSignPublicKey_ECC")
@@ -222,7 +232,8 @@ func (s *session) decrypt(keyIndex uint32, data []byte) ([]byte, error) {
 	copy(input.c2[:], data[sm2sig.CiphertextOverhead:])
 	plaintext := make([]byte, len(input.c2))
 	length := uint32(len(input.c2))
-	err := s.lib.decrypt(s.handle, keyIndex, algSM2Encryption, &input, plaintext, &length).asError("SDF_InternalDecrypt_ECC")
+	err := s.lib.decrypt(s.handle, keyIndex, algSM2Encryption, &input, plaintext, &length).
+		asError("SDF_InternalDecrypt_ECC")
 	return plaintext[:min(length, uint32(len(plaintext)))], err
 }
 

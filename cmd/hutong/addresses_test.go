@@ -19,7 +19,9 @@ func expire(ts *testscript.TestScript, _ bool, args []string) {
 	p, err := province.Load(ts.MkAbs(args[0]))
 	ts.Check(err)
 	protector := keyfile.WithPassphrase(ts.Getenv("HUTONG_PASSPHRASE"))
-	ts.Check(p.RenewCertificates(protector, time.Now().AddDate(0, 0, -clustertls.DefaultValidityDays).Add(-time.Minute)))
+	ts.Check(
+		p.RenewCertificates(protector, time.Now().AddDate(0, 0, -clustertls.DefaultValidityDays).Add(-time.Minute)),
+	)
 	_, err = p.Pack(protector, time.Now(), nil)
 	ts.Check(err)
 }

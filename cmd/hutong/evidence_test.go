@@ -33,7 +33,10 @@ func TestEvidenceIsVerifiedOffline(t *testing.T) {
 	}
 
 	file := func(b []byte) string {
-		f := &proof.File{Version: 1, Proofs: []proof.Proof{{Kind: proof.KindHeads, Province: p.Code, A: first.Raw, B: b}}}
+		f := &proof.File{
+			Version: 1,
+			Proofs:  []proof.Proof{{Kind: proof.KindHeads, Province: p.Code, A: first.Raw, B: b}},
+		}
 		return write("evidence.json", consensustest.Must(f.Marshal()))
 	}
 

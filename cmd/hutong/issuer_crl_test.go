@@ -43,7 +43,9 @@ func makeCRL(ts *testscript.TestScript, _ bool, args []string) {
 		case name == "delta":
 			t.BaseNumber = big.NewInt(1)
 		case name == "indirect":
-			t.ExtraExtensions = []pkix.Extension{{Id: []int{2, 5, 29, 28}, Critical: true, Value: []byte{0x30, 3, 0x84, 1, 0xff}}}
+			t.ExtraExtensions = []pkix.Extension{
+				{Id: []int{2, 5, 29, 28}, Critical: true, Value: []byte{0x30, 3, 0x84, 1, 0xff}},
+			}
 		case !given:
 			spoil = name
 		case name == "made" || name == "next":

@@ -225,7 +225,11 @@ func (j *journey) verifyAll() {
 
 // at returns the flags with which a clerk reaches a node or the mirror of Shanghai.
 func (j *journey) at(address string) string {
-	j.put("workstation", "trusted.pem", []byte(trusttest.Must(profile.Read(j.path("workstation", profile.FileName))).CA))
+	j.put(
+		"workstation",
+		"trusted.pem",
+		[]byte(trusttest.Must(profile.Read(j.path("workstation", profile.FileName))).CA),
+	)
 	return " --cacert trusted.pem --node " + j.addresses.Replace(address)
 }
 

@@ -50,7 +50,9 @@ func sealSpecimen(ts *testscript.TestScript, _ bool, args []string) {
 	t := fatal{ts}
 	files := ofdtest.Files(specimen.Document(metadata...)).WithSecondPage().Sign(t, signing)
 	ts.Check(os.WriteFile(ts.MkAbs(args[0]), files.Zip(t), 0o600))
-	ts.Check(os.WriteFile(ts.MkAbs("altered-"+args[0]), files.WithFile(ofdbuild.PageFile, []byte("<Page/>")).Zip(t), 0o600))
+	ts.Check(
+		os.WriteFile(ts.MkAbs("altered-"+args[0]), files.WithFile(ofdbuild.PageFile, []byte("<Page/>")).Zip(t), 0o600),
+	)
 }
 
 // sealingOf reads the arguments of seal.

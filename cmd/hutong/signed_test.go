@@ -19,7 +19,9 @@ func TestFilesThatChangeAfterTheFirstCheckAreRefused(t *testing.T) {
 	dir := filepath.Join(t.TempDir(), "store")
 	write := func(name, text string) error { return os.WriteFile(filepath.Join(dir, name), []byte(text), 0o600) }
 	trusttest.Must(0, licencestore.Create(dir, nodetest.Protector))
-	files := trusttest.Must(signedfile.HashFiles(dir, []string{licencestore.NodeTokenFile, licencestore.AdminTokenFile}))
+	files := trusttest.Must(
+		signedfile.HashFiles(dir, []string{licencestore.NodeTokenFile, licencestore.AdminTokenFile}),
+	)
 	text := trusttest.Must(signedfile.Sign(
 		nil,
 		signedfile.Statement{Subject: "store", Serial: 1, Files: files},

@@ -47,7 +47,12 @@ type upgrade struct {
 }
 
 func foundUpgrade(t *testing.T) *upgrade {
-	u := &upgrade{t: t, dir: t.TempDir(), nodeJS: tier.RequireTool(t, "node"), shanghai: &localnet.Cluster{Province: "310000"}}
+	u := &upgrade{
+		t:        t,
+		dir:      t.TempDir(),
+		nodeJS:   tier.RequireTool(t, "node"),
+		shanghai: &localnet.Cluster{Province: "310000"},
+	}
 	u.old, u.verifier = buildOld(t)
 	u.later = buildLater(t)
 	t.Cleanup(func() {

@@ -163,12 +163,19 @@ func Open(r io.Reader, keys *atrest.Keys, allowPlain bool) (Label, io.Reader, er
 	switch {
 	case err != nil:
 	case label.StorageKey != "":
-		if r, err = keys.NewReader(r, archivePurpose(rawLabel.Bytes())); err != nil && !errors.Is(err, atrest.ErrMissingKey) {
+		if r, err = keys.NewReader(
+			r,
+			archivePurpose(rawLabel.Bytes()),
+		); err != nil &&
+			!errors.Is(err, atrest.ErrMissingKey) {
 			err = fmt.Errorf("%w: %w", ErrInvalid, err)
 		}
 	case keys != nil && !allowPlain:
-		err = fmt.Errorf("%w: %w; if the backup predates the key and you trust its origin, restore it with --from-plain",
-			ErrInvalid, atrest.ErrNotEncrypted)
+		err = fmt.Errorf(
+			"%w: %w; if the backup predates the key and you trust its origin, restore it with --from-plain",
+			ErrInvalid,
+			atrest.ErrNotEncrypted,
+		)
 	}
 
 	return label, r, err

@@ -78,7 +78,7 @@ func (c *chunkReader) Read(b []byte) (n int, _ error) {
 		b = b[:min(uint64(len(b)), uint64(c.remainingBytes))]
 		if c.err = c.readFull(b); c.err == nil {
 			n = len(b)
-			c.remainingBytes = c.remainingBytes - uint32(len(b))
+			c.remainingBytes -= uint32(len(b))
 			c.hasher.Write(b)
 		}
 	}

@@ -30,8 +30,10 @@ import (
 )
 
 const (
-	identityFile     = "identity.json"
-	identityFormat   = 2 // format of the whole directory; a change within a major release raises Identity.Version instead
+	identityFile = "identity.json"
+	// format of the whole directory; a change within a major release raises Identity.Version
+	// instead
+	identityFormat   = 2
 	maxIdentityBytes = 4 << 10
 )
 
@@ -132,8 +134,14 @@ func checkUnused(disk vfs.FS, path string) error {
 
 	names = slices.DeleteFunc(names, func(n string) bool { return n == identityFile+".new" })
 	if len(names) > 0 {
-		return fmt.Errorf("%w: %s contains %s and %d more, but no %s; specify an empty directory or this node's data directory",
-			ErrWrongDir, path, names[0], len(names)-1, identityFile)
+		return fmt.Errorf(
+			"%w: %s contains %s and %d more, but no %s; specify an empty directory or this node's data directory",
+			ErrWrongDir,
+			path,
+			names[0],
+			len(names)-1,
+			identityFile,
+		)
 	}
 
 	return checkNotInterrupted(path, disk)

@@ -22,7 +22,11 @@ func CheckLocation(path string) error {
 	case info.Mode()&(fs.ModeSymlink|fs.ModeIrregular) != 0: // ModeIrregular indicates a junction
 		target, err := filepath.EvalSymlinks(path)
 		if err != nil {
-			return fmt.Errorf("%w: %s is a broken link; mount the disk that it points to, or remove the link", ErrWrongDir, path)
+			return fmt.Errorf(
+				"%w: %s is a broken link; mount the disk that it points to, or remove the link",
+				ErrWrongDir,
+				path,
+			)
 		}
 
 		if isMountPoint(target) {
@@ -39,7 +43,12 @@ func CheckLocation(path string) error {
 	case !info.IsDir():
 		return fmt.Errorf("%w: %s is a file; set dataDir to a directory", ErrWrongDir, path)
 	case isMountPoint(path):
-		return fmt.Errorf("%w: %s is a mount point, which a restore cannot rename; %s", ErrWrongDir, path, relocationAdvice(path))
+		return fmt.Errorf(
+			"%w: %s is a mount point, which a restore cannot rename; %s",
+			ErrWrongDir,
+			path,
+			relocationAdvice(path),
+		)
 	}
 
 	parent := filepath.Dir(path)

@@ -31,7 +31,8 @@ func isMountPoint(dir string) bool {
 	}
 
 	var dirStat, parentStat unix.Stat_t
-	return unix.Stat(dir, &dirStat) == nil && unix.Stat(filepath.Dir(dir), &parentStat) == nil && dirStat.Dev != parentStat.Dev
+	return unix.Stat(dir, &dirStat) == nil && unix.Stat(filepath.Dir(dir), &parentStat) == nil &&
+		dirStat.Dev != parentStat.Dev
 }
 
 func isWritable(dir string) bool { return unix.Access(dir, unix.W_OK|unix.X_OK) == nil }

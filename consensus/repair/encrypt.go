@@ -37,7 +37,10 @@ func EncryptLog(cfg replica.Config, allowPlain bool) error {
 		return err
 	}
 
-	if err = errors.Join(raftlog.EncryptedLog{Log: file, Keys: cfg.StorageKeys}.Encrypt(allowPlain), file.Close()); err == nil {
+	if err = errors.Join(
+		raftlog.EncryptedLog{Log: file, Keys: cfg.StorageKeys}.Encrypt(allowPlain),
+		file.Close(),
+	); err == nil {
 		_, err = raftlog.Compact(replica.LogFile(cfg.Dir))
 	}
 

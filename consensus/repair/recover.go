@@ -66,7 +66,11 @@ func Recover(ctx context.Context, cfg replica.Config, opts RecoverOptions) (Insp
 		originalDir := cfg.Dir + datadir.BeforeRecoverSuffix
 		copyCfg := cfg
 		if _, err := fsys.Stat(originalDir); err == nil {
-			return fmt.Errorf("%w: %s is left over from an earlier recovery; move it away first", ErrRecoverRefused, originalDir)
+			return fmt.Errorf(
+				"%w: %s is left over from an earlier recovery; move it away first",
+				ErrRecoverRefused,
+				originalDir,
+			)
 		}
 
 		copyCfg.Dir += datadir.RecoveringSuffix
@@ -195,7 +199,15 @@ func recoverCopy(ctx context.Context, srcDir string, cfg replica.Config, opts Re
 		}
 
 		fsm := recoveryFSM{rep.FSM(), func() error { return opts.markRecovering(cfg, rep, singleNodeConfig) }}
-		err := raft.RecoverCluster(cfg.RaftConfig(), fsm, rep.Log(), rep.Log(), rep.Snapshots(), offlineTransport, singleNodeConfig)
+		err := raft.RecoverCluster(
+			cfg.RaftConfig(),
+			fsm,
+			rep.Log(),
+			rep.Log(),
+			rep.Snapshots(),
+			offlineTransport,
+			singleNodeConfig,
+		)
 		if err == nil {
 			err = rep.Supervisor().Failure()
 		}
@@ -222,7 +234,11 @@ func recoverCopy(ctx context.Context, srcDir string, cfg replica.Config, opts Re
 }
 
 // markRecovering removes the lost members from the state and marks it as recovering.
-func (o RecoverOptions) markRecovering(cfg replica.Config, rep *replica.Replica, singleNodeConfig raft.Configuration) error {
+func (o RecoverOptions) markRecovering(
+	cfg replica.Config,
+	rep *replica.Replica,
+	singleNodeConfig raft.Configuration,
+) error {
 	batch := rep.Store().NewBatch()
 	replica.SetMembers(batch, rep.Source().View().AppliedIndex, raft.EncodeConfiguration(singleNodeConfig))
 	err := rep.Supervisor().Failure()

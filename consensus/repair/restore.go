@@ -122,10 +122,19 @@ func lockForRestore(fsys vfs.FS, dir string) (unlock func(), _ error) {
 func (o RestoreOptions) checkLabel(cfg replica.Config, label backup.Label) error {
 	switch {
 	case label.Province != cfg.LocalProvince:
-		return fmt.Errorf("%w: the backup belongs to province %s, but the configuration is for %s", ErrRestoreRefused, label.Province, cfg.LocalProvince)
+		return fmt.Errorf(
+			"%w: the backup belongs to province %s, but the configuration is for %s",
+			ErrRestoreRefused,
+			label.Province,
+			cfg.LocalProvince,
+		)
 	case label.Pin != cfg.Pin:
-		return fmt.Errorf("%w: the backup's cluster was initialised with national list %s, but the configuration pins %s",
-			ErrRestoreRefused, label.Pin.Short(), cfg.Pin.Short())
+		return fmt.Errorf(
+			"%w: the backup's cluster was initialised with national list %s, but the configuration pins %s",
+			ErrRestoreRefused,
+			label.Pin.Short(),
+			cfg.Pin.Short(),
+		)
 	case label.Cluster != cfg.ClusterID() && !o.Force:
 		return fmt.Errorf(
 			"%w: the backup belongs to cluster %s, but the configured members form cluster %s; use --force if the members were changed on purpose",
@@ -305,7 +314,10 @@ func (o RestoreOptions) checkSelf(cfg replica.Config, servers []raft.Server) err
 // its nodes have the same origin.
 func (o RestoreOptions) checkOmittedVoters(selfID string, oldServers, newServers []raft.Server) error {
 	voters := replica.Voters(oldServers)
-	if omittedIDs := replica.Without(voters, replica.ServerIDs(newServers)...); 2*len(omittedIDs) >= len(voters) && !o.Force {
+	if omittedIDs := replica.Without(
+		voters,
+		replica.ServerIDs(newServers)...); 2*len(omittedIDs) >= len(voters) &&
+		!o.Force {
 		return fmt.Errorf(
 			"%w: --members omits %s, which could form a second cluster; make sure that nobody restores or starts them, and use --force",
 			ErrRestoreRefused,
@@ -314,7 +326,10 @@ func (o RestoreOptions) checkOmittedVoters(selfID string, oldServers, newServers
 	}
 
 	omittedServers := slices.DeleteFunc(slices.Clone(oldServers), func(s raft.Server) bool {
-		return slices.ContainsFunc(newServers, func(n raft.Server) bool { return n.ID == s.ID || n.Address == s.Address })
+		return slices.ContainsFunc(
+			newServers,
+			func(n raft.Server) bool { return n.ID == s.ID || n.Address == s.Address },
+		)
 	})
 
 	return checkOthersStopped(context.Background(), selfID, omittedServers, ErrRestoreRefused)
@@ -356,7 +371,9 @@ func replaceMembers(
 		return newConfig, nil, fmt.Errorf("%w: at least one member must be a voter", ErrRestoreRefused)
 	}
 
-	return newConfig, replica.Without(replica.ServerIDs(oldConfig.Servers), replica.ServerIDs(newConfig.Servers)...), nil
+	return newConfig, replica.Without(
+		replica.ServerIDs(oldConfig.Servers),
+		replica.ServerIDs(newConfig.Servers)...), nil
 }
 
 // checkNotRemoved rejects ids that were retired before the backup.
@@ -364,7 +381,11 @@ func checkNotRemoved(v store.Reader, ids []string) error {
 	members, err := state.Members(v)
 	for _, m := range members {
 		if m.Removed && slices.Contains(ids, m.ID) {
-			return fmt.Errorf("%w: %s was removed from the cluster, and its id cannot be reused", ErrRestoreRefused, m.ID)
+			return fmt.Errorf(
+				"%w: %s was removed from the cluster, and its id cannot be reused",
+				ErrRestoreRefused,
+				m.ID,
+			)
 		}
 	}
 
@@ -384,8 +405,12 @@ func (o RestoreOptions) checkExistingDir(cfg, newCfg replica.Config, names []str
 	if err == nil && !dir.Identity().Origin.IsZero() && !dir.Identity().Admitted {
 		originalDir := cfg.Dir + datadir.BeforeRestoreSuffix // holds the last data that this node really had
 		if _, err := cfg.Disk().Stat(originalDir); err == nil {
-			return fmt.Errorf("%w: %s has already been restored, and another restore would delete %s; move that directory away first",
-				ErrRestoreRefused, cfg.Dir, originalDir)
+			return fmt.Errorf(
+				"%w: %s has already been restored, and another restore would delete %s; move that directory away first",
+				ErrRestoreRefused,
+				cfg.Dir,
+				originalDir,
+			)
 		}
 	}
 
@@ -401,7 +426,12 @@ func (o RestoreOptions) checkExistingDir(cfg, newCfg replica.Config, names []str
 	case err != nil && o.Force:
 		return nil
 	case err != nil:
-		return fmt.Errorf("%w: the state in %s cannot be read; use --force to move it aside: %w", ErrRestoreRefused, cfg.Dir, err)
+		return fmt.Errorf(
+			"%w: the state in %s cannot be read; use --force to move it aside: %w",
+			ErrRestoreRefused,
+			cfg.Dir,
+			err,
+		)
 	}
 
 	restoredView, err := readState(newCfg, loadView)
@@ -419,7 +449,10 @@ func (o RestoreOptions) checkExistingDir(cfg, newCfg replica.Config, names []str
 // describeRollback names a number that would decrease if next replaced current, or returns "".
 func describeRollback(current, next *registry.View) string {
 	if current.National != nil && (next.National == nil || next.National.Sequence < current.National.Sequence) {
-		return fmt.Sprintf("the backup would roll the national list back to before number %d", current.National.Sequence)
+		return fmt.Sprintf(
+			"the backup would roll the national list back to before number %d",
+			current.National.Sequence,
+		)
 	}
 
 	for _, code := range current.ProvinceCodes() {
@@ -433,9 +466,17 @@ func describeRollback(current, next *registry.View) string {
 			return fmt.Sprintf("the backup would roll the head of %s back to before number %d of epoch %d",
 				code, oldState.Head.Sequence, oldState.Head.Epoch)
 		case oldState.List != nil && (newState.List == nil || (newState.List.Epoch == oldState.List.Epoch && newState.List.Number < oldState.List.Number)):
-			return fmt.Sprintf("the backup would roll the trust list of %s back to before version %d", code, oldState.List.Number)
+			return fmt.Sprintf(
+				"the backup would roll the trust list of %s back to before version %d",
+				code,
+				oldState.List.Number,
+			)
 		case oldState.IsLocal && newState.Log.Size < oldState.Log.Size:
-			return fmt.Sprintf("the backup would drop leaves from the log of %s, starting at leaf %d", code, newState.Log.Size)
+			return fmt.Sprintf(
+				"the backup would drop leaves from the log of %s, starting at leaf %d",
+				code,
+				newState.Log.Size,
+			)
 		}
 	}
 

@@ -46,7 +46,12 @@ type ResyncResult struct {
 // empty, with that of a majority of the voters. The node keeps its Raft log, term and vote. The new
 // state is swapped in once it is complete. The error wraps ErrResyncRefused for a rejection. If
 // progress is not nil, it is called with the number of bytes received and their total.
-func Resync(ctx context.Context, cfg replica.Config, sourceID string, progress func(done, total uint64)) (ResyncResult, error) {
+func Resync(
+	ctx context.Context,
+	cfg replica.Config,
+	sourceID string,
+	progress func(done, total uint64),
+) (ResyncResult, error) {
 	result := ResyncResult{Node: cfg.NodeID, From: sourceID}
 	if err := cfg.CheckAndSetDefaults(); err != nil {
 		return result, err
@@ -152,7 +157,13 @@ func findMajority(ctx context.Context, agreement *replica.Agreement, selfID stri
 func fetchState(ctx context.Context, rep *replica.Replica, sourceID string, progress func(done, total uint64)) error {
 	archive := rep.Store().ReceiveArchive()
 	for offset, hasMore := uint64(0), true; hasMore; offset += statePieceBytes {
-		resp, err := transport.Invoke[stateResponse](ctx, rep.Endpoint(), sourceID, callState, stateRequest{Offset: offset})
+		resp, err := transport.Invoke[stateResponse](
+			ctx,
+			rep.Endpoint(),
+			sourceID,
+			callState,
+			stateRequest{Offset: offset},
+		)
 		if err == nil {
 			_, err = archive.Write(resp.Piece)
 		}
@@ -236,8 +247,12 @@ func (s *stateSender) handleStateRequest(_ context.Context, callerID string, req
 	}
 
 	if s.archive == nil || s.receiverID != callerID || s.offset != req.Offset {
-		return stateResponse{}, trust.Refuse(trust.Incomplete, "no transfer to %s is in progress at offset %d; start again",
-			callerID, req.Offset)
+		return stateResponse{}, trust.Refuse(
+			trust.Incomplete,
+			"no transfer to %s is in progress at offset %d; start again",
+			callerID,
+			req.Offset,
+		)
 	}
 
 	s.idleTimer.Reset(stateIdleTimeout)

@@ -144,7 +144,8 @@ func (p *province) checkUnapproved(
 		return nil, trust.Refuse(
 			ApprovalRequired,
 			"more than %d changes a day require a second officer's approval, and today's count is already %d; propose the change in the console",
-			limit, previousCount,
+			limit,
+			previousCount,
 		)
 	}
 
@@ -239,7 +240,8 @@ func (p *province) checkApproved(
 		proposed.Effective = cmp.Or(proposed.Effective, signedBatch.Time)
 		return bytes.Equal(canonicalBuf(nil).event(&proposed), canonicalBuf(nil).event(&signed))
 	}
-	if !slices.EqualFunc(events, signedBatch.Events, sameEvent) { // If the leader merged several requests, it now retries each one separately.
+	// If the leader merged several requests, it now retries each one separately.
+	if !slices.EqualFunc(events, signedBatch.Events, sameEvent) {
 		return trust.Refuse(trust.KeyReused, "the idempotency key belongs to a proposal with different events")
 	}
 

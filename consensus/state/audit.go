@@ -15,7 +15,8 @@ type StoredLog struct {
 	Epoch      uint64 // a different epoch may have different leaves at the same indexes
 	Tree       *statuslog.Tree
 	StagedTree *statuslog.Tree // Tree plus the staged leaves, or nil if none are staged
-	StagedList trust.Digest    // the trust list under which the staged leaves were verified, or zero if there were several
+	// The trust list under which the staged leaves were verified, or zero if there were several.
+	StagedList trust.Digest
 
 	db logStore
 }
@@ -41,7 +42,12 @@ func (l StoredLog) TreeAt(v store.Reader, size uint64) (*statuslog.Tree, error) 
 // CheckStoredLeaf compares a stored leaf with the metadata and the events derived from it. It
 // returns the batch and whether the metadata records a verified signature. It does not verify the
 // signature.
-func CheckStoredLeaf(r store.Reader, province trust.Province, index uint64, raw []byte) (*statuslog.SignedBatch, bool, error) {
+func CheckStoredLeaf(
+	r store.Reader,
+	province trust.Province,
+	index uint64,
+	raw []byte,
+) (*statuslog.SignedBatch, bool, error) {
 	leaf, signedBatch, err := parseLeaf(raw)
 	if err != nil {
 		return nil, false, asFatal(err)
@@ -57,8 +63,13 @@ func CheckStoredLeaf(r store.Reader, province trust.Province, index uint64, raw 
 	}
 
 	if metadata != newLeafMetadata(signedBatch, leaf.Position, metadata.Verified) {
-		return nil, false, fmt.Errorf("metadata mismatch: the metadata names batch %d of %s, but the leaf contains batch %d of %s",
-			metadata.Number, metadata.Authority, signedBatch.Number, signedBatch.Authority)
+		return nil, false, fmt.Errorf(
+			"metadata mismatch: the metadata names batch %d of %s, but the leaf contains batch %d of %s",
+			metadata.Number,
+			metadata.Authority,
+			signedBatch.Number,
+			signedBatch.Authority,
+		)
 	}
 
 	checkValue := func(label string, n int, key, want []byte) {
@@ -75,7 +86,13 @@ func CheckStoredLeaf(r store.Reader, province trust.Province, index uint64, raw 
 		}
 	}
 
-	StoreLeaf(province, leaf, raw, signedBatch, func(key, value []byte) { checkValue("part", int(key[len(key)-1]), key, value) })
+	StoreLeaf(
+		province,
+		leaf,
+		raw,
+		signedBatch,
+		func(key, value []byte) { checkValue("part", int(key[len(key)-1]), key, value) },
+	)
 	eachEventKey(province, leaf.Position, signedBatch, func(i int, key []byte) { checkValue("event", i, key, nil) })
 	return signedBatch, metadata.Verified, err
 }
@@ -89,7 +106,11 @@ func CheckStoredNode(v store.Reader, province trust.Province, want statuslog.Nod
 
 	storedHash, err := logStore{province}.nodeReader(v)(want.Level, want.Index)
 	if err == nil && storedHash != want.Hash {
-		err = fmt.Errorf("hash mismatch: the stored hash is %s, but the leaves hash to %s", storedHash.Short(), want.Hash.Short())
+		err = fmt.Errorf(
+			"hash mismatch: the stored hash is %s, but the leaves hash to %s",
+			storedHash.Short(),
+			want.Hash.Short(),
+		)
 	}
 
 	return err

@@ -87,7 +87,12 @@ func (p *province) appendBatch(
 func (p *province) checkBatch(signedBatch *statuslog.SignedBatch, now trust.Time, skew time.Duration) error {
 	position := p.log.nextPosition()
 	if signedBatch.Province != p.code {
-		return trust.Refuse(trust.ForeignProvince, "the status batch belongs to %s, but this is the registry of %s", signedBatch.Province, p.code)
+		return trust.Refuse(
+			trust.ForeignProvince,
+			"the status batch belongs to %s, but this is the registry of %s",
+			signedBatch.Province,
+			p.code,
+		)
 	}
 
 	counter, err := p.log.leafCount.ensureCounter()
@@ -180,7 +185,11 @@ func lastCRL(
 }
 
 // BatchPosition returns the position of a stored or staged batch.
-func BatchPosition(r store.Reader, province trust.Province, digest trust.Digest) (position uint64, found bool, err error) {
+func BatchPosition(
+	r store.Reader,
+	province trust.Province,
+	digest trust.Digest,
+) (position uint64, found bool, err error) {
 	found, err = loadOptional(r, store.BatchKey(province, digest), &position)
 	return position, found, err
 }

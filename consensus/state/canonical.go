@@ -52,7 +52,8 @@ func (c canonicalBuf) reply(r *Reply) canonicalBuf {
 	for i := range r.Receipts {
 		receipt := &r.Receipts[i]
 		c = c.text(receipt.Authority).number(receipt.Number).number(receipt.Position).time(receipt.RecordedAt).
-			digest(receipt.Digest).number(receipt.LeafIndex).number(uint64(receipt.FirstEvent)).number(uint64(receipt.EventCount))
+			digest(receipt.Digest).
+			number(receipt.LeafIndex).number(uint64(receipt.FirstEvent)).number(uint64(receipt.EventCount))
 	}
 
 	return c
@@ -74,7 +75,15 @@ func (c canonicalBuf) findings(l *storedList) canonicalBuf {
 func chainBatchDigest(prev Digest, signedBatch *statuslog.SignedBatch) (sum Digest) {
 	const chunkSize = 2048
 	h := sha256.New()
-	c := make(canonicalBuf, 0, 2*chunkSize).digest(prev).digest(signedBatch.Digest).text(signedBatch.Authority).number(signedBatch.Number).flag(signedBatch.Operator)
+	c := make(
+		canonicalBuf,
+		0,
+		2*chunkSize,
+	).digest(prev).
+		digest(signedBatch.Digest).
+		text(signedBatch.Authority).
+		number(signedBatch.Number).
+		flag(signedBatch.Operator)
 	for i := range signedBatch.Events {
 		c = c.event(&signedBatch.Events[i])
 		if len(c) >= chunkSize {

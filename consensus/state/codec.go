@@ -50,9 +50,15 @@ func Encode(body any) ([]byte, error) {
 		return nil, fmt.Errorf("encoding a command: %T is not a command", body)
 	}
 
-	b := encode([]any{CommandVersion, def.kind, body}) // the encoding of a commandEnvelope, without a second copy of the body
+	// The encoding of a commandEnvelope, without a second copy of the body.
+	b := encode([]any{CommandVersion, def.kind, body})
 	if len(b) > MaxCommandBytes {
-		return nil, trust.Refuse(trust.TooLarge, "command size is %d bytes, must be at most %d", len(b), MaxCommandBytes)
+		return nil, trust.Refuse(
+			trust.TooLarge,
+			"command size is %d bytes, must be at most %d",
+			len(b),
+			MaxCommandBytes,
+		)
 	}
 
 	return b, nil
@@ -76,7 +82,12 @@ func Decode(b []byte) (any, error) {
 	}
 
 	if envelope.Version != CommandVersion {
-		return nil, fmt.Errorf("reading a command of version %d, expected version %d: %w", envelope.Version, CommandVersion, ErrUnknownCommand)
+		return nil, fmt.Errorf(
+			"reading a command of version %d, expected version %d: %w",
+			envelope.Version,
+			CommandVersion,
+			ErrUnknownCommand,
+		)
 	}
 
 	def := envelope.Kind.definition()

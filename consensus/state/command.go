@@ -21,7 +21,9 @@ const (
 
 // ErrUnknownCommand is returned for a command of an unknown version or kind. The node must stop,
 // because skipping the command would make replicas diverge.
-var ErrUnknownCommand = errors.New("unknown command: this node runs an older version than the node that wrote the command")
+var ErrUnknownCommand = errors.New(
+	"unknown command: this node runs an older version than the node that wrote the command",
+)
 
 // AcceptNational extends the chain of national lists. A cluster's first list must have the digest Pin.
 type AcceptNational struct {
@@ -53,11 +55,12 @@ func BasisOf(v *registry.View) Basis { return Basis{NationalDigest: v.National.D
 
 // PublishList replaces the trust list of the local province.
 type PublishList struct {
-	_               struct{} `cbor:",toarray"`
-	Now             trust.Time
-	Basis           Basis
-	Raw             []byte        // the envelope; see CompressList
-	VerifiedIndexes []uint64      // indexes below Basis.LogSize whose signatures verify under keys that are new in the list
+	_     struct{} `cbor:",toarray"`
+	Now   trust.Time
+	Basis Basis
+	Raw   []byte // the envelope; see CompressList
+	// indexes below Basis.LogSize whose signatures verify under keys that are new in the list
+	VerifiedIndexes []uint64
 	Metadata        *ListMetadata // set by the leader
 }
 
@@ -156,7 +159,14 @@ type RecordProof struct {
 
 // NewRecordProof returns the command for a proof that was verified under basis.
 func NewRecordProof(now trust.Time, basis Basis, p *evidence.Proof) *RecordProof {
-	return &RecordProof{Now: now, Basis: basis, Province: p.Province, HeadA: p.A, HeadB: p.B, Fork: newForkRecord(p.Fork)}
+	return &RecordProof{
+		Now:      now,
+		Basis:    basis,
+		Province: p.Province,
+		HeadA:    p.A,
+		HeadB:    p.B,
+		Fork:     newForkRecord(p.Fork),
+	}
 }
 
 // StartRecovery reports that a peer has a head that this cluster signed and that may be missing

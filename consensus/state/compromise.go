@@ -27,7 +27,10 @@ func rememberHead(b *store.Batch, p *province, newHead *head.Document) {
 	case p.head == nil || p.head.TrustList != newHead.TrustList:
 		b.Set(store.PastHeadKey(p.code, newHead.Epoch, newHead.TrustList.Number, 0), newHead.Raw)
 	case p.head.Log != newHead.Log:
-		b.Set(store.PastHeadKey(p.code, newHead.Epoch, newHead.TrustList.Number, uint64(newHead.Issued/secondsPerHour)), newHead.Raw)
+		b.Set(
+			store.PastHeadKey(p.code, newHead.Epoch, newHead.TrustList.Number, uint64(newHead.Issued/secondsPerHour)),
+			newHead.Raw,
+		)
 	}
 }
 
@@ -60,7 +63,11 @@ func PastHeads(r store.Reader, province trust.Province, epoch uint64, skip, limi
 // NextListHead looks for the trust list that this cluster had after the list with the given epoch
 // and number. next is the first head with that later list, or nil. prev is the last remembered head
 // with the given list, or nil. Epoch 0 precedes all lists.
-func NextListHead(r store.Reader, province trust.Province, epoch, number uint64) (prev, next *head.Document, err error) {
+func NextListHead(
+	r store.Reader,
+	province trust.Province,
+	epoch, number uint64,
+) (prev, next *head.Document, err error) {
 	var prevRaw []byte
 	listEndKey := store.PastHeadKey(province, epoch, number, math.MaxUint64)
 	err = r.Scan(

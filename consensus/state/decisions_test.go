@@ -59,7 +59,11 @@ func TestApplyChecksCommands(t *testing.T) {
 		{"too many batches", &AppendBatches{Batches: make([][]byte, MaxBatches+1)}, trust.TooLarge},
 		{"empty request", divided(BatchPart{}, BatchPart{EventCount: 1}), trust.Malformed},
 		{"requests exceed the batch", divided(BatchPart{EventCount: 2}), trust.Malformed},
-		{"one key for two requests", divided(BatchPart{IdempotencyKey: "k", EventCount: 1}, BatchPart{IdempotencyKey: "k", EventCount: 1}), trust.Malformed},
+		{
+			"one key for two requests",
+			divided(BatchPart{IdempotencyKey: "k", EventCount: 1}, BatchPart{IdempotencyKey: "k", EventCount: 1}),
+			trust.Malformed,
+		},
 		{"list of another epoch", &PublishList{Basis: r.basis(), Metadata: otherEpoch}, trust.WrongEpoch},
 		{"own leaves from outside", &StageLeaves{Province: own.Code}, trust.ForeignProvince},
 		{"proof before any head", &RecordProof{Basis: r.basis(), Province: foreign.Code}, trust.Incomplete},
@@ -108,7 +112,9 @@ func TestFirstNationalListMustBePinned(t *testing.T) {
 		{"another list is pinned", trust.Digest{1}, trust.NotPinned},
 	} {
 		t.Run(c.name, func(t *testing.T) {
-			reply, err := ReplyFromRefusal(checkNationalList(nil, d, &AcceptNational{Now: consensustest.StartTime, Pin: c.pin}))
+			reply, err := ReplyFromRefusal(
+				checkNationalList(nil, d, &AcceptNational{Now: consensustest.StartTime, Pin: c.pin}),
+			)
 			if err != nil || reply.Code != c.want {
 				t.Errorf("checkNational(pin %s) = %q, %v, want %q", c.pin.Short(), reply.Code, err, c.want)
 			}

@@ -161,7 +161,9 @@ func TestDigestTellsDecisionsApart(t *testing.T) {
 	w := consensustest.NewWorld()
 	p := newPair(t)
 	basis := Basis{NationalDigest: w.NationalLists[0].Digest}
-	if !p.apply(&AcceptNational{Now: consensustest.StartTime, Pin: basis.NationalDigest, Envelopes: w.RawNationalLists()}) {
+	if !p.apply(
+		&AcceptNational{Now: consensustest.StartTime, Pin: basis.NationalDigest, Envelopes: w.RawNationalLists()},
+	) {
 		t.Fatal("two nodes decided alike and have different digests")
 	}
 

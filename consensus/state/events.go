@@ -27,7 +27,8 @@ func Events(
 	kind statuslog.Kind,
 	subject trust.Subject,
 ) ([]statuslog.Entry, error) {
-	if kind == statuslog.KindDispute || kind == statuslog.KindCRL { // Every verdict looks up these kinds, and many logs have no such events.
+	// Every verdict looks up these kinds, and many logs have no such events.
+	if kind == statuslog.KindDispute || kind == statuslog.KindCRL {
 		if hasEvents, err := v.HasEvents(p.Code, uint8(kind)); !hasEvents {
 			return nil, asFatal(err)
 		}
@@ -172,7 +173,9 @@ func (h *historyCollector) replaceWithOverflow() error {
 
 	h.entries = h.entries[:h.startIndex]
 	if firstEntry.Authority != "" {
-		h.entries = append(h.entries, statuslog.OverflowEntries(firstEntry.Authority, h.kind, h.subject, firstEntry.Ref, lastEntry)...)
+		h.entries = append(
+			h.entries,
+			statuslog.OverflowEntries(firstEntry.Authority, h.kind, h.subject, firstEntry.Ref, lastEntry)...)
 	}
 
 	return nil
@@ -197,7 +200,12 @@ func isLeafHidden(p *registry.Province, position uint64) bool {
 
 // eachEventKey calls f with the index and key of each event of a leaf. The keys are nearly sorted,
 // which makes the database much faster. f must not keep them.
-func eachEventKey(province trust.Province, position uint64, signedBatch *statuslog.SignedBatch, f func(index int, key []byte)) {
+func eachEventKey(
+	province trust.Province,
+	position uint64,
+	signedBatch *statuslog.SignedBatch,
+	f func(index int, key []byte),
+) {
 	// Each sort key consists of the first six bytes of a subject and the event's two-byte index.
 	sortKeys := make([]uint64, len(signedBatch.Events))
 	for i := range sortKeys {

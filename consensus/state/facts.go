@@ -31,10 +31,12 @@ func NewListFacts(d *list.Document, findings list.Findings) *ListFacts {
 
 // ListMetadata is the metadata that the leader proposes with a trust list.
 type ListMetadata struct {
-	_                   struct{} `cbor:",toarray"`
-	Facts               ListFacts
-	PreviousDigest      trust.Digest     // the list in force that the new list was compared with, or zero
-	OmittedFromPrevious string           // OmittedFromPrevious describes what the new list omits from the list in force, if anything. A local list must omit nothing.
+	_              struct{} `cbor:",toarray"`
+	Facts          ListFacts
+	PreviousDigest trust.Digest // the list in force that the new list was compared with, or zero
+	// OmittedFromPrevious describes what the new list omits from the list in force, if anything. A
+	// local list must omit nothing.
+	OmittedFromPrevious string
 	OmittedFromComplete string           // describes what the new list omits from LastCompleteList
 	LastCompleteList    trust.Digest     // the last list that omitted nothing; zero if Shrunk is empty
 	SubjectKeyDropped   bool             // the new list omits a subject key of LastCompleteList

@@ -75,7 +75,10 @@ func TestApplyingVerifiesNothing(t *testing.T) {
 	}
 
 	next := w.NextNational(func(l *national.List) { l.Operator = "another name" })
-	after := apply(&AcceptNational{Now: consensustest.StartTime, Envelopes: unsigned(next), PreviousDigest: first.Digest}, Applied)
+	after := apply(
+		&AcceptNational{Now: consensustest.StartTime, Envelopes: unsigned(next), PreviousDigest: first.Digest},
+		Applied,
+	)
 	if after.Provinces[own].List != held {
 		t.Error("a national list that changes nothing of what was found out about a trust list replaced it")
 	}
@@ -100,7 +103,8 @@ func TestApplyingVerifiesNothing(t *testing.T) {
 	change.Findings[0].ListDigest = doc.Digest
 	v := apply(change, Applied)
 	got := v.Provinces[own].List
-	if got.InputDigest != again.Findings.InputDigest || got.AcceptedCount != again.Findings.AcceptedCount || got.RefusedCount == 0 {
+	if got.InputDigest != again.Findings.InputDigest || got.AcceptedCount != again.Findings.AcceptedCount ||
+		got.RefusedCount == 0 {
 		t.Errorf("%d anchors count and %d do not, want %d and %d, as the leader found out anew",
 			got.AcceptedCount, got.RefusedCount, again.Findings.AcceptedCount, again.Findings.RefusedCount)
 	}

@@ -38,8 +38,12 @@ func FindFork(r store.Reader, inForce, candidate *national.Document) (fork *regi
 
 // ForkRefusal returns the Equivocation refusal for the rival of a fork.
 func ForkRefusal(f *registry.Fork) error {
-	return trust.Refuse(trust.Equivocation, "the national list has forked: %s contradicts list %d; the proof has been stored",
-		f.Rival, f.Sequence)
+	return trust.Refuse(
+		trust.Equivocation,
+		"the national list has forked: %s contradicts list %d; the proof has been stored",
+		f.Rival,
+		f.Sequence,
+	)
 }
 
 // recordFork permanently stores a fork and its rival list, and returns the refusal for the rival.

@@ -20,16 +20,20 @@ type RecordHeartbeat struct {
 	_         struct{} `cbor:",toarray"`
 	Now       trust.Time
 	Heartbeat statuslog.Heartbeat
-	KeyID     trust.KeyID // KeyID is the key under which the leader verified the heartbeat. It is zero if the heartbeat was authenticated only by the authority's access token.
+	// KeyID is the key under which the leader verified the heartbeat. It is zero if the heartbeat
+	// was authenticated only by the authority's access token.
+	KeyID trust.KeyID
 }
 
 // heartbeatState holds the issuer heartbeats of the local province's authorities. The digest of
 // decisions covers them through the heads.
 type heartbeatState struct {
-	facts              *ListFacts                 // of the trust list that authorities belongs to, or nil
-	ignoredDigest      Digest                     // leafCount.ignoredDigest under that list
-	authorities        []registry.LocalHeartbeats // authorities has one element for each heartbeat interval. Views share the slice, so it is never modified.
-	mayHaveLostBatches bool                       // the current entry may have removed batches from the log
+	facts         *ListFacts // of the trust list that authorities belongs to, or nil
+	ignoredDigest Digest     // leafCount.ignoredDigest under that list
+	// authorities has one element for each heartbeat interval. Views share the slice, so it is
+	// never modified.
+	authorities        []registry.LocalHeartbeats
+	mayHaveLostBatches bool // the current entry may have removed batches from the log
 }
 
 // heartbeatRecord is the stored form of registry.LocalHeartbeats.
@@ -55,7 +59,10 @@ func (r *heartbeatRecord) toHeartbeats() registry.LocalHeartbeats {
 	}
 	for _, s := range r.Sources {
 		times := head.HeartbeatTimes{FirstAt: s.FirstAt, LatestAt: s.LatestAt}
-		heartbeats.Sources = append(heartbeats.Sources, registry.HeartbeatSource{Name: s.Name, Instance: s.Instance, HeartbeatTimes: times})
+		heartbeats.Sources = append(
+			heartbeats.Sources,
+			registry.HeartbeatSource{Name: s.Name, Instance: s.Instance, HeartbeatTimes: times},
+		)
 	}
 
 	return heartbeats
@@ -64,7 +71,11 @@ func (r *heartbeatRecord) toHeartbeats() registry.LocalHeartbeats {
 func heartbeatKey(authority string) []byte { return store.MetaKey("heartbeat/" + authority) }
 
 func putHeartbeats(b *store.Batch, authority string, heartbeats registry.LocalHeartbeats) {
-	record := heartbeatRecord{FirstAt: heartbeats.FirstAt, LatestAt: heartbeats.LatestAt, Generation: heartbeats.Generation}
+	record := heartbeatRecord{
+		FirstAt:    heartbeats.FirstAt,
+		LatestAt:   heartbeats.LatestAt,
+		Generation: heartbeats.Generation,
+	}
 	for _, s := range heartbeats.Sources {
 		source := sourceRecord{Name: s.Name, Instance: s.Instance, FirstAt: s.FirstAt, LatestAt: s.LatestAt}
 		record.Sources = append(record.Sources, source)
@@ -142,8 +153,13 @@ func (m *Machine) recordHeartbeat(b *store.Batch, cmd *RecordHeartbeat) error {
 	}
 
 	if heartbeat.Time > cmd.Now.Add(m.national.maxSkew()) {
-		return trust.Refuse(trust.FromFuture, "the issuer heartbeat's time %s is too far ahead of %s, must be at most %s ahead",
-			heartbeat.Time, cmd.Now, m.national.maxSkew())
+		return trust.Refuse(
+			trust.FromFuture,
+			"the issuer heartbeat's time %s is too far ahead of %s, must be at most %s ahead",
+			heartbeat.Time,
+			cmd.Now,
+			m.national.maxSkew(),
+		)
 	}
 
 	heartbeats := p.heartbeats.authorities[i]
@@ -161,7 +177,10 @@ func (m *Machine) recordHeartbeat(b *store.Batch, cmd *RecordHeartbeat) error {
 }
 
 // applyTo returns the authority's sources after the heartbeat. It may modify its argument.
-func (h *RecordHeartbeat) applyTo(r store.Reader, sources []registry.HeartbeatSource) ([]registry.HeartbeatSource, error) {
+func (h *RecordHeartbeat) applyTo(
+	r store.Reader,
+	sources []registry.HeartbeatSource,
+) ([]registry.HeartbeatSource, error) {
 	heartbeat := &h.Heartbeat
 	i, isKnown := slices.BinarySearchFunc(sources, heartbeat.Source, func(s registry.HeartbeatSource, name string) int {
 		return strings.Compare(s.Name, name)
@@ -171,7 +190,8 @@ func (h *RecordHeartbeat) applyTo(r store.Reader, sources []registry.HeartbeatSo
 	switch {
 	case isRetirement && !isKnown: // a repeated request
 		return sources, nil
-	case isRetirement && heartbeat.Time < sources[i].LatestAt: // an old request must not retire a source that has returned
+	case isRetirement && heartbeat.Time < sources[i].LatestAt:
+		// An old request must not retire a source that has returned.
 		return nil, trust.Refuse(
 			Conflict,
 			"the source %s has sent a later heartbeat; stop its connector first",
@@ -193,8 +213,13 @@ func (h *RecordHeartbeat) applyTo(r store.Reader, sources []registry.HeartbeatSo
 		return sources, nil
 	}
 
-	if heartbeat.Instance < sources[i].Instance { // The old instance's heartbeats would hide that its replacement has stopped.
-		return nil, trust.Refuse(Conflict, "a sender with a higher instance number has taken over the source %s", heartbeat.Source)
+	// The old instance's heartbeats would hide that its replacement has stopped.
+	if heartbeat.Instance < sources[i].Instance {
+		return nil, trust.Refuse(
+			Conflict,
+			"a sender with a higher instance number has taken over the source %s",
+			heartbeat.Source,
+		)
 	}
 
 	return sources, h.advanceSource(r, &sources[i])
@@ -235,8 +260,12 @@ func (h *RecordHeartbeat) advanceSource(r store.Reader, source *registry.Heartbe
 func (p *province) checkHeartbeat(cmd *RecordHeartbeat) (int, error) {
 	heartbeat := &cmd.Heartbeat
 	if heartbeat.Province != p.code {
-		return 0, trust.Refuse(trust.ForeignProvince, "the issuer heartbeat belongs to %s, but this is the registry of %s",
-			heartbeat.Province, p.code)
+		return 0, trust.Refuse(
+			trust.ForeignProvince,
+			"the issuer heartbeat belongs to %s, but this is the registry of %s",
+			heartbeat.Province,
+			p.code,
+		)
 	}
 
 	counter, err := p.log.leafCount.ensureCounter()
@@ -267,7 +296,11 @@ func (p *province) checkHeartbeat(cmd *RecordHeartbeat) (int, error) {
 	lastBatch := counter.NextNumber(heartbeat.Authority) - 1
 	switch {
 	case !hasInterval:
-		return 0, trust.Refuse(Conflict, "the trust list has no heartbeat interval for the authority %.40q", heartbeat.Authority)
+		return 0, trust.Refuse(
+			Conflict,
+			"the trust list has no heartbeat interval for the authority %.40q",
+			heartbeat.Authority,
+		)
 	case heartbeat.Generation != p.heartbeats.authorities[i].Generation:
 		return 0, trust.Refuse(
 			Conflict,
@@ -289,7 +322,11 @@ func (p *province) checkHeartbeat(cmd *RecordHeartbeat) (int, error) {
 // new generation starts.
 func (p *province) reconcileHeartbeats(b *store.Batch, now trust.Time) error {
 	old := p.heartbeats
-	p.heartbeats = heartbeatState{facts: p.listFacts(), ignoredDigest: p.log.leafCount.ignoredDigest, authorities: old.authorities}
+	p.heartbeats = heartbeatState{
+		facts:         p.listFacts(),
+		ignoredDigest: p.log.leafCount.ignoredDigest,
+		authorities:   old.authorities,
+	}
 	if !old.mayHaveLostBatches && old.facts == p.heartbeats.facts {
 		return nil
 	}

@@ -165,7 +165,13 @@ func checkParts(b *store.Batch, log *statusLog, signedBatch *statuslog.SignedBat
 		}
 
 		seenKeys[part.IdempotencyKey] = true
-		priorResult, err := loadPriorResult(b, log.db(), log.leafCount.ignoredLeaves, signedBatch.Authority, part.IdempotencyKey)
+		priorResult, err := loadPriorResult(
+			b,
+			log.db(),
+			log.leafCount.ignoredLeaves,
+			signedBatch.Authority,
+			part.IdempotencyKey,
+		)
 		if err != nil {
 			return err
 		}
@@ -191,7 +197,11 @@ type keyRetention struct {
 
 // recordKeys stores the keys of an appended batch, expires old ones, and returns how many of the
 // authority's keys are still stored.
-func (k keyRetention) recordKeys(b *store.Batch, signedBatch *statuslog.SignedBatch, parts []BatchPart) (keyCount uint64, err error) {
+func (k keyRetention) recordKeys(
+	b *store.Batch,
+	signedBatch *statuslog.SignedBatch,
+	parts []BatchPart,
+) (keyCount uint64, err error) {
 	authorityDigest := sm3.Sum([]byte(signedBatch.Authority))
 	var queue keyQueue
 	if _, err := loadOptional(b, store.KeyQueueKey(authorityDigest), &queue); err != nil {

@@ -143,7 +143,8 @@ func TestRestartCountsFewLeaves(t *testing.T) {
 
 	change(func(b *store.Batch) {
 		b.Set(key, kept)
-		b.DeleteRange(store.LeafMetadataKey(code, 0), store.LeafMetadataKey(code, checkpointInterval)) // reading them now fails
+		// reading them now fails
+		b.DeleteRange(store.LeafMetadataKey(code, 0), store.LeafMetadataKey(code, checkpointInterval))
 	})
 
 	m.reload()

@@ -73,7 +73,10 @@ func (c *leafCount) add(metadata *leafMetadata) error {
 	}
 
 	if reason != statuslog.NotIgnored {
-		c.ignoredLeaves = append(c.ignoredLeaves, registry.IgnoredLeaf{Position: metadata.Position, Reason: string(reason)})
+		c.ignoredLeaves = append(
+			c.ignoredLeaves,
+			registry.IgnoredLeaf{Position: metadata.Position, Reason: string(reason)},
+		)
 		c.ignoredDigest = canonicalBuf(nil).digest(c.ignoredDigest).number(metadata.Position).text(string(reason)).sum()
 	}
 
@@ -138,12 +141,23 @@ type CountProgress struct {
 //
 // A list that closes a span far back needs more work than fits into a request. Count then returns
 // ErrCountInProgress, and the next call continues, even if the log has grown.
-func (c *CountProgress) Count(v store.Reader, p *registry.Province, facts *ListFacts, verifiedIndexes []uint64) (*LeafCountRecord, error) {
+func (c *CountProgress) Count(
+	v store.Reader,
+	p *registry.Province,
+	facts *ListFacts,
+	verifiedIndexes []uint64,
+) (*LeafCountRecord, error) {
 	if p.Log.Size == 0 {
 		return nil, nil
 	}
 
-	resumer := countResumer{reader: v, db: logStore{p.Code}, logSize: p.Log.Size, facts: facts, newlyVerified: map[uint64]bool{}}
+	resumer := countResumer{
+		reader:        v,
+		db:            logStore{p.Code},
+		logSize:       p.Log.Size,
+		facts:         facts,
+		newlyVerified: map[uint64]bool{},
+	}
 	for _, index := range verifiedIndexes {
 		resumer.newlyVerified[index] = true
 	}
@@ -183,7 +197,12 @@ func (c *CountProgress) Count(v store.Reader, p *registry.Province, facts *ListF
 
 // CountLeaves is like CountProgress.Count, for a caller without a time limit. It never returns
 // ErrCountInProgress.
-func CountLeaves(v store.Reader, p *registry.Province, facts *ListFacts, verifiedIndexes []uint64) (*LeafCountRecord, error) {
+func CountLeaves(
+	v store.Reader,
+	p *registry.Province,
+	facts *ListFacts,
+	verifiedIndexes []uint64,
+) (*LeafCountRecord, error) {
 	var progress CountProgress
 	for {
 		c, err := progress.Count(v, p, facts, verifiedIndexes)
@@ -211,10 +230,18 @@ func (c *leafCount) lastNumbers() map[string]uint64 {
 // toRecord serializes a leaf count that covers size leaves. It returns nil if too many leaves do
 // not count.
 func (c *leafCount) toRecord(size uint64, root trust.Digest) *LeafCountRecord {
-	record := &LeafCountRecord{Size: size, Root: root, IgnoredDigest: c.ignoredDigest, IgnoredCount: uint64(len(c.ignoredLeaves))}
+	record := &LeafCountRecord{
+		Size:          size,
+		Root:          root,
+		IgnoredDigest: c.ignoredDigest,
+		IgnoredCount:  uint64(len(c.ignoredLeaves)),
+	}
 	numbers := c.lastNumbers()
 	for _, authority := range slices.Sorted(maps.Keys(numbers)) {
-		record.LastNumbers = append(record.LastNumbers, lastBatchNumber{Authority: authority, Number: numbers[authority]})
+		record.LastNumbers = append(
+			record.LastNumbers,
+			lastBatchNumber{Authority: authority, Number: numbers[authority]},
+		)
 	}
 
 	prevPosition := uint64(0)
@@ -225,7 +252,10 @@ func (c *leafCount) toRecord(size uint64, root trust.Digest) *LeafCountRecord {
 			record.Reasons = append(record.Reasons, leaf.Reason)
 		}
 
-		record.IgnoredLeaves = binary.AppendUvarint(record.IgnoredLeaves, (leaf.Position-prevPosition)<<4|uint64(reasonIndex))
+		record.IgnoredLeaves = binary.AppendUvarint(
+			record.IgnoredLeaves,
+			(leaf.Position-prevPosition)<<4|uint64(reasonIndex),
+		)
 		prevPosition = leaf.Position
 	}
 
@@ -247,7 +277,11 @@ func (c *LeafCountRecord) decodeIgnoredLeaves() (registry.IgnoredLeaves, error) 
 	for rest := c.IgnoredLeaves; len(rest) > 0; {
 		n, size := binary.Uvarint(rest)
 		if size <= 0 || n&15 >= uint64(len(c.Reasons)) {
-			return nil, fmt.Errorf("decoding the ignored leaves: invalid data at byte %d of %d", len(c.IgnoredLeaves)-len(rest), len(c.IgnoredLeaves))
+			return nil, fmt.Errorf(
+				"decoding the ignored leaves: invalid data at byte %d of %d",
+				len(c.IgnoredLeaves)-len(rest),
+				len(c.IgnoredLeaves),
+			)
 		}
 
 		position += n >> 4
@@ -280,7 +314,12 @@ func (c *LeafCountRecord) toLeafCount(f *ListFacts) (leafCount, error) {
 	}
 
 	ignoredLeaves, err := c.decodeIgnoredLeaves()
-	return leafCount{facts: f, ignoredLeaves: ignoredLeaves, ignoredDigest: c.IgnoredDigest, initialNumbers: lastNumbers}, err
+	return leafCount{
+		facts:          f,
+		ignoredLeaves:  ignoredLeaves,
+		ignoredDigest:  c.IgnoredDigest,
+		initialNumbers: lastNumbers,
+	}, err
 }
 
 // restoreCount sets the leaf count from c, which may be nil, and counts the remaining leaves.

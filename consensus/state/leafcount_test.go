@@ -43,7 +43,12 @@ func TestNewListIsCountedBeforehand(t *testing.T) {
 		t.Errorf("a list that was counted under another log = %+v, want %v", reply, Stale)
 	}
 
-	r.apply(&AppendBatches{Now: later, Batches: [][]byte{p.SignBatch(held.Log.Size+1, consensustest.Revocation("meanwhile"))}})
+	r.apply(
+		&AppendBatches{
+			Now:     later,
+			Batches: [][]byte{p.SignBatch(held.Log.Size+1, consensustest.Revocation("meanwhile"))},
+		},
+	)
 	metadata := map[string][]byte{}
 	first := store.LeafMetadataKey(code, 0)
 	last := store.LeafMetadataKey(code, held.Log.Size)

@@ -64,7 +64,10 @@ func extentOf(p *registry.Province) (extent registry.Extent) {
 	}
 
 	for _, authority := range slices.Sorted(maps.Keys(p.LastBatchNumbers)) {
-		extent.Batches = append(extent.Batches, registry.LastBatch{Authority: authority, Number: p.LastBatchNumbers[authority]})
+		extent.Batches = append(
+			extent.Batches,
+			registry.LastBatch{Authority: authority, Number: p.LastBatchNumbers[authority]},
+		)
 	}
 
 	return extent

@@ -260,7 +260,11 @@ func (m *Machine) requireLocal(code trust.Province) (*province, error) {
 func (m *Machine) requireForeign(code trust.Province) (*province, error) {
 	p, err := m.listedProvince(code)
 	if err == nil && p.isLocal {
-		err = trust.Refuse(trust.ForeignProvince, "the heads of %s are signed by this cluster and cannot be accepted from elsewhere", code)
+		err = trust.Refuse(
+			trust.ForeignProvince,
+			"the heads of %s are signed by this cluster and cannot be accepted from elsewhere",
+			code,
+		)
 	}
 
 	return p, err

@@ -99,7 +99,12 @@ func (r roster) addToken(cmd *AddToken) error {
 	}
 
 	if usableCount >= maxJoinTokens {
-		return trust.Refuse(trust.BadToken, "too many unused join tokens: %d, the limit is %d", usableCount, maxJoinTokens)
+		return trust.Refuse(
+			trust.BadToken,
+			"too many unused join tokens: %d, the limit is %d",
+			usableCount,
+			maxJoinTokens,
+		)
 	}
 
 	r.batch.Set(store.TokenKey(cmd.TokenDigest), encode(joinToken{ExpiresAt: cmd.ExpiresAt}))
@@ -149,7 +154,11 @@ func (r roster) enroll(cmd *Enroll) error {
 			return nil // a retry by the same node
 		}
 
-		return trust.Refuse(trust.BadToken, "the join token was already used by %s; each token admits only one node", token.UsedBy.ID)
+		return trust.Refuse(
+			trust.BadToken,
+			"the join token was already used by %s; each token admits only one node",
+			token.UsedBy.ID,
+		)
 	}
 
 	if token.ExpiresAt < r.now {

@@ -150,7 +150,13 @@ func checkNationalList(prev, next *national.Document, cmd *AcceptNational) error
 			return err
 		}
 	case next.Digest != cmd.Pin:
-		return trust.Refuse(trust.NotPinned, "national list %d has digest %s, expected %s", next.Sequence, next.Digest, cmd.Pin)
+		return trust.Refuse(
+			trust.NotPinned,
+			"national list %d has digest %s, expected %s",
+			next.Sequence,
+			next.Digest,
+			cmd.Pin,
+		)
 	}
 
 	return next.CheckTime(cmd.Now, next.Policy.Skew)
@@ -173,7 +179,8 @@ func affectedTrustLists(
 			continue
 		}
 
-		revertsToPinned := entry.InCompromisedEpoch() && (trustList == nil || trustList.Digest != entry.Compromised.TrustList)
+		revertsToPinned := entry.InCompromisedEpoch() &&
+			(trustList == nil || trustList.Digest != entry.Compromised.TrustList)
 		if revertsToPinned {
 			var err error
 			if trustList, err = loadPinnedList(r, entry); err != nil {

@@ -71,8 +71,12 @@ func claimNote(m *Machine, b *store.Batch, cmd *ClaimNote) error {
 	shortLived := cmd.Key.ExpiresAt <= m.latestTime+maxNoteLifetime
 	valueFits := len(cmd.Value) > 0 && len(cmd.Value) <= MaxNoteBytes
 	if !claimable || !shortLived || !valueFits {
-		return trust.Refuse(trust.Malformed, "a note must have a known space, a lifetime of at most %d s and a size of 1 to %d bytes",
-			maxNoteLifetime, MaxNoteBytes)
+		return trust.Refuse(
+			trust.Malformed,
+			"a note must have a known space, a lifetime of at most %d s and a size of 1 to %d bytes",
+			maxNoteLifetime,
+			MaxNoteBytes,
+		)
 	}
 
 	storedValue, err := LoadNote(b, cmd.Key)
@@ -94,8 +98,12 @@ func countNotes(m *Machine, b *store.Batch, cmd *CountNotes) error {
 	for i, key := range cmd.Keys {
 		expiryFits := key.ExpiresAt >= 0 && key.ExpiresAt <= m.latestTime+maxNoteLifetime
 		if i == maxCounters || key.Space != SpaceCounters || !expiryFits {
-			return trust.Refuse(trust.Malformed, "a command must have at most %d counters, each with a lifetime of at most %d s",
-				maxCounters, maxNoteLifetime)
+			return trust.Refuse(
+				trust.Malformed,
+				"a command must have at most %d counters, each with a lifetime of at most %d s",
+				maxCounters,
+				maxNoteLifetime,
+			)
 		}
 	}
 

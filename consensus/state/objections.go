@@ -52,11 +52,15 @@ func putObjection(_ *Machine, b *store.Batch, cmd *PutObjection) error {
 	}
 
 	hasFiler := objection.FilerProvince.Valid() && objection.Filer != "" && len(objection.Filer) <= 64
-	changesFiler := current.Revision > 0 && (objection.FilerProvince != current.FilerProvince || objection.Filer != current.Filer)
+	changesFiler := current.Revision > 0 &&
+		(objection.FilerProvince != current.FilerProvince || objection.Filer != current.Filer)
 	switch {
 	case !hasFiler || len(objection.Value) > MaxObjectionBytes:
-		return trust.Refuse(trust.Malformed, "an objection must have a province, a filer and a size of at most %d bytes",
-			MaxObjectionBytes)
+		return trust.Refuse(
+			trust.Malformed,
+			"an objection must have a province, a filer and a size of at most %d bytes",
+			MaxObjectionBytes,
+		)
 	case bytes.Equal(current.Value, objection.Value):
 		return nil
 	case objection.Revision != current.Revision+1 || changesFiler:
@@ -90,8 +94,11 @@ func updateObjectionCounts(b *store.Batch, cmd *PutObjection, delta int) error {
 
 		counts[i] += delta
 		if delta > 0 && counts[i] > limit {
-			return trust.Refuse(QuotaUsed, "quota reached: the filer or its province already has %d stored objections; see objections.quota",
-				limit)
+			return trust.Refuse(
+				QuotaUsed,
+				"quota reached: the filer or its province already has %d stored objections; see objections.quota",
+				limit,
+			)
 		}
 	}
 

@@ -88,7 +88,12 @@ func parsePart(value []byte) (leafPart, error) {
 		return leafPart{}, errMalformedPart
 	}
 
-	return leafPart{value[:partHeaderSize], value[partHeaderSize:lengthsOffset], value[lengthsOffset:pieceOffset], value[pieceOffset:]}, nil
+	return leafPart{
+		value[:partHeaderSize],
+		value[partHeaderSize:lengthsOffset],
+		value[lengthsOffset:pieceOffset],
+		value[pieceOffset:],
+	}, nil
 }
 
 func (p *leafPart) isLast() bool { return p.header[0]&partFlagLast != 0 }
@@ -144,7 +149,12 @@ func readEvent(
 	}
 
 	if !store.EventKeyMatches(key, uint8(entry.Kind), entry.Subject) {
-		return entry, false, fmt.Errorf("event %d at position %d of %s is missing from the database", index, position, province)
+		return entry, false, fmt.Errorf(
+			"event %d at position %d of %s is missing from the database",
+			index,
+			position,
+			province,
+		)
 	}
 
 	return entry, true, nil
@@ -160,30 +170,39 @@ func joinParts(r store.Reader, province trust.Province, from, to uint64, f func(
 	var raw []byte
 	nextPart := uint8(0)
 	missingPartErr := func() error {
-		return fmt.Errorf("part %d of the leaf at position %d of %s is missing from the database", nextPart, from, province)
+		return fmt.Errorf(
+			"part %d of the leaf at position %d of %s is missing from the database",
+			nextPart,
+			from,
+			province,
+		)
 	}
 
-	err := r.Scan(store.LeafPartKey(province, from, 0), store.LeafPartKey(province, to, 0), func(key, value []byte) error {
-		if string(key) != string(store.LeafPartKey(province, from, nextPart)) {
-			return missingPartErr()
-		}
+	err := r.Scan(
+		store.LeafPartKey(province, from, 0),
+		store.LeafPartKey(province, to, 0),
+		func(key, value []byte) error {
+			if string(key) != string(store.LeafPartKey(province, from, nextPart)) {
+				return missingPartErr()
+			}
 
-		p, err := parsePart(value)
-		if err != nil {
+			p, err := parsePart(value)
+			if err != nil {
+				return err
+			}
+
+			raw = append(raw, p.piece...)
+			nextPart++
+			if p.isLast() {
+				err = f(raw)
+				raw = raw[:0]
+				nextPart = 0
+				from++
+			}
+
 			return err
-		}
-
-		raw = append(raw, p.piece...)
-		nextPart++
-		if p.isLast() {
-			err = f(raw)
-			raw = raw[:0]
-			nextPart = 0
-			from++
-		}
-
-		return err
-	})
+		},
+	)
 	if err == nil && from != to {
 		return missingPartErr()
 	}
@@ -234,7 +253,12 @@ func EachLeaf(r store.Reader, province trust.Province, from, to uint64, f func(r
 		return nil
 	}
 
-	if err := scanRecords(r, store.LeafMetadataKey(province, from), store.LeafMetadataKey(province, to), addToRun); err != nil {
+	if err := scanRecords(
+		r,
+		store.LeafMetadataKey(province, from),
+		store.LeafMetadataKey(province, to),
+		addToRun,
+	); err != nil {
 		return err
 	}
 

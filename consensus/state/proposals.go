@@ -52,7 +52,10 @@ type Officer struct {
 // Is reports whether o and other are the same person.
 func (o Officer) Is(other Officer) bool {
 	return o.Name == other.Name ||
-		slices.ContainsFunc(o.PersonDigests, func(d trust.Digest) bool { return slices.Contains(other.PersonDigests, d) })
+		slices.ContainsFunc(
+			o.PersonDigests,
+			func(d trust.Digest) bool { return slices.Contains(other.PersonDigests, d) },
+		)
 }
 
 // mayApprove reports whether o is a named person other than the proposer.
@@ -158,7 +161,8 @@ func storeProposal(b *store.Batch, cmd *OpenProposal, historyDigest trust.Digest
 		HistoryDigest: historyDigest,
 	}
 	existingIndex := slices.IndexFunc(proposals, func(p Proposal) bool { return p.ID == proposal.ID })
-	if existingIndex >= 0 && (proposals[existingIndex].isOpen(cmd.Now) || proposals[existingIndex].Status == ProposalRecorded) {
+	if existingIndex >= 0 &&
+		(proposals[existingIndex].isOpen(cmd.Now) || proposals[existingIndex].Status == ProposalRecorded) {
 		return nil // a repeated request
 	}
 
@@ -173,7 +177,11 @@ func storeProposal(b *store.Batch, cmd *OpenProposal, historyDigest trust.Digest
 	if existingIndex < 0 && len(proposals) >= MaxProposals {
 		evictIndex := slices.IndexFunc(proposals, func(p Proposal) bool { return !p.isOpen(cmd.Now) })
 		if evictIndex < 0 {
-			return trust.Refuse(trust.TooLarge, "too many open proposals (%d); approve or reject some first", len(proposals))
+			return trust.Refuse(
+				trust.TooLarge,
+				"too many open proposals (%d); approve or reject some first",
+				len(proposals),
+			)
 		}
 
 		b.Delete(store.ProposalKey(authorityDigest, proposals[evictIndex].ID))
@@ -235,7 +243,11 @@ func Proposals(r store.Reader, authority string) ([]Proposal, error) {
 
 // LoadProposal returns an authority's proposal, or nil. The events are nil once the proposal is
 // recorded, rejected or outdated.
-func LoadProposal(r store.Reader, authority string, id trust.Digest) (p *Proposal, events []statuslog.Event, err error) {
+func LoadProposal(
+	r store.Reader,
+	authority string,
+	id trust.Digest,
+) (p *Proposal, events []statuslog.Event, err error) {
 	p = new(Proposal)
 	if found, err := loadOptional(r, store.ProposalKey(sm3.Sum([]byte(authority)), id), p); err != nil || !found {
 		return nil, nil, err

@@ -102,7 +102,11 @@ func collectUpTo(maxBytes int, iterate func(f func(value []byte) error) error) (
 // maxBytes. The first one may exceed the limit.
 func readNationalChain(v store.Reader, fromSequence uint64, maxBytes int) ([][]byte, error) {
 	lists, err := collectUpTo(maxBytes, func(f func([]byte) error) error {
-		return v.Scan(store.NationalKey(fromSequence), store.NationalEndKey(), func(_, value []byte) error { return f(value) })
+		return v.Scan(
+			store.NationalKey(fromSequence),
+			store.NationalEndKey(),
+			func(_, value []byte) error { return f(value) },
+		)
 	})
 	if err != nil {
 		return nil, fmt.Errorf("reading the national lists from %d: %w", fromSequence, err)

@@ -217,7 +217,13 @@ func (m *Machine) recoverIfHeadLost(b *store.Batch, cmd *StartRecovery) error {
 	}
 
 	if peerHead.Epoch != p.entry.Epoch {
-		return trust.Refuse(trust.WrongEpoch, "the head of %s belongs to epoch %d, expected epoch %d", peerHead.Province, peerHead.Epoch, p.entry.Epoch)
+		return trust.Refuse(
+			trust.WrongEpoch,
+			"the head of %s belongs to epoch %d, expected epoch %d",
+			peerHead.Province,
+			peerHead.Epoch,
+			p.entry.Epoch,
+		)
 	}
 
 	if hasReached(p.head, peerHead) {
@@ -228,7 +234,11 @@ func (m *Machine) recoverIfHeadLost(b *store.Batch, cmd *StartRecovery) error {
 
 	return m.recovery.begin(b, registry.Recovery{
 		StartedAt: cmd.Now,
-		Reason:    fmt.Sprintf("a peer has head %d of %s, which this cluster signed and has lost", peerHead.Sequence, peerHead.Province),
+		Reason: fmt.Sprintf(
+			"a peer has head %d of %s, which this cluster signed and has lost",
+			peerHead.Sequence,
+			peerHead.Province,
+		),
 	}, m.localView())
 }
 

@@ -46,7 +46,14 @@ func TestRecoveryAppendsOnlyWhatTheLostHeadLacks(t *testing.T) {
 	lost := r.signHead(own.Code, 2, pinLeaves)
 	start := func(raw []byte) any { return &StartRecovery{Now: now, Basis: r.basis(), Head: raw} }
 	finish := func(raw []byte) any { return &FinishRecovery{Now: now, Basis: r.basis(), HighestHeads: [][]byte{raw}} }
-	accept := &AcceptUpdate{Now: now, Basis: r.basis(), Province: own.Code, Head: lost, FirstIndex: 1, Leaves: leaves[1:]}
+	accept := &AcceptUpdate{
+		Now:        now,
+		Basis:      r.basis(),
+		Province:   own.Code,
+		Head:       lost,
+		FirstIndex: 1,
+		Leaves:     leaves[1:],
+	}
 	accept.Basis.LogSize = 1
 
 	r.run([]commandStep{
@@ -128,7 +135,12 @@ func TestProofMustConcernTheProvinceAndItsEpoch(t *testing.T) {
 			})
 		}
 
-		return &RecordEquivocation{Basis: r.basis(), Province: consensustest.ForeignProvince, HeadA: sign(0), HeadB: sign(1)}
+		return &RecordEquivocation{
+			Basis:    r.basis(),
+			Province: consensustest.ForeignProvince,
+			HeadA:    sign(0),
+			HeadB:    sign(1),
+		}
 	}
 
 	r.run([]commandStep{

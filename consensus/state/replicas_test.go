@@ -67,7 +67,13 @@ func newReplicas(t *testing.T, n, batches int) *replicas {
 	}
 
 	p := r.world.Provinces[consensustest.LocalProvince]
-	r.apply(&AcceptNational{Now: consensustest.StartTime, Pin: r.basis().NationalDigest, Envelopes: r.world.RawNationalLists()})
+	r.apply(
+		&AcceptNational{
+			Now:       consensustest.StartTime,
+			Pin:       r.basis().NationalDigest,
+			Envelopes: r.world.RawNationalLists(),
+		},
+	)
 	r.publish(nil, consensustest.StartTime)
 	for i := range batches {
 		e := consensustest.Revocation(fmt.Sprint("lifted ", i/2))

@@ -58,7 +58,10 @@ func (e *BatchNumberError) Error() string {
 
 // Unwrap makes a BatchNumberError a refusal too.
 func (e *BatchNumberError) Unwrap() error {
-	return &trust.Refusal{Code: trust.WrongNumber, Detail: fmt.Sprintf("batch number is %d, expected %d", e.Got, e.Expected)}
+	return &trust.Refusal{
+		Code:   trust.WrongNumber,
+		Detail: fmt.Sprintf("batch number is %d, expected %d", e.Got, e.Expected),
+	}
 }
 
 // Encode returns the wire form of a reply within a cluster.
@@ -88,7 +91,12 @@ func (r Reply) Err() error {
 // replyFromError converts the result of apply into a reply. An error that it returns is fatal.
 func replyFromError(err error) (Reply, error) {
 	if numberErr, ok := err.(*BatchNumberError); ok {
-		return Reply{Outcome: WrongNumber, Detail: numberErr.Authority, GotNumber: numberErr.Got, ExpectedNumber: numberErr.Expected}, nil
+		return Reply{
+			Outcome:        WrongNumber,
+			Detail:         numberErr.Authority,
+			GotNumber:      numberErr.Got,
+			ExpectedNumber: numberErr.Expected,
+		}, nil
 	}
 
 	if err == errStale {
@@ -110,7 +118,10 @@ func ReplyFromRefusal(err error) (Reply, error) {
 // Receipt returns the reply's only receipt.
 func (r Reply) Receipt() (Receipt, error) {
 	if len(r.Receipts) != 1 {
-		return Receipt{}, fmt.Errorf("appending a batch: the cluster's response has %d receipts, expected one", len(r.Receipts))
+		return Receipt{}, fmt.Errorf(
+			"appending a batch: the cluster's response has %d receipts, expected one",
+			len(r.Receipts),
+		)
 	}
 
 	return r.Receipts[0], nil

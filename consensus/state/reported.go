@@ -43,7 +43,12 @@ type TruncationReport struct {
 // report exceeds a limit, and a Malformed refusal for an event that cannot be void.
 func NewTruncationReport(province trust.Province, events []statuslog.Entry) (*TruncationReport, error) {
 	if len(events) > MaxReportedEvents {
-		return nil, trust.Refuse(trust.TooLarge, "too many truncated events: %d, must be at most %d", len(events), MaxReportedEvents)
+		return nil, trust.Refuse(
+			trust.TooLarge,
+			"too many truncated events: %d, must be at most %d",
+			len(events),
+			MaxReportedEvents,
+		)
 	}
 
 	report := &TruncationReport{province: province, events: events}
@@ -83,7 +88,13 @@ func isValidTruncatedRow(province trust.Province, row []byte) bool {
 	}
 
 	e := record.toEntry().Event
-	b := statuslog.Batch{Province: province, Authority: "any", Number: 1, Time: record.RecordedAt, Events: []statuslog.Event{e}}
+	b := statuslog.Batch{
+		Province:  province,
+		Authority: "any",
+		Number:    1,
+		Time:      record.RecordedAt,
+		Events:    []statuslog.Event{e},
+	}
 	return e.CanBeVoid() && b.Check() == nil
 }
 
@@ -153,7 +164,8 @@ func (tx *ReadTx) TruncatedEvents(code trust.Province, logSize uint64) (events [
 	}
 
 	province := tx.View.Provinces[code]
-	omitRepeated := province != nil && province.TruncatedEventCount > MaxReportedEvents/2 // the other half is for the union of several reports
+	// The other half is for the union of several reports.
+	omitRepeated := province != nil && province.TruncatedEventCount > MaxReportedEvents/2
 
 	var endPosition uint64
 	if omitRepeated {

@@ -13,7 +13,12 @@ import (
 
 // NewlyVerifiableLeaves returns the indexes of p's leaves that were stored unverified and that
 // verify under the keys of trustList. It may omit leaves that stay outside the spans of their keys.
-func NewlyVerifiableLeaves(v store.Reader, p *registry.Province, trustList *list.List, badLeaves *BadLeafCache) (indexes []uint64, err error) {
+func NewlyVerifiableLeaves(
+	v store.Reader,
+	p *registry.Province,
+	trustList *list.List,
+	badLeaves *BadLeafCache,
+) (indexes []uint64, err error) {
 	db := logStore{p.Code}
 	positions, countedSize, err := db.possiblyUnverified(v, p, trustList)
 	if err != nil {
@@ -62,7 +67,12 @@ func (db logStore) possiblyUnverified(
 }
 
 // VerifiableStagedLeaves is like NewlyVerifiableLeaves, for the staged leaves below endIndex.
-func (l StoredLog) VerifiableStagedLeaves(v store.Reader, counter *statuslog.Counter, endIndex uint64, badLeaves *BadLeafCache) ([]uint64, error) {
+func (l StoredLog) VerifiableStagedLeaves(
+	v store.Reader,
+	counter *statuslog.Counter,
+	endIndex uint64,
+	badLeaves *BadLeafCache,
+) ([]uint64, error) {
 	return l.db.verifiableLeaves(v, counter, l.Tree.Size(), endIndex, badLeaves)
 }
 
@@ -97,7 +107,12 @@ type BadLeafCache struct {
 const maxBadLeaves = 1 << 19
 
 // verify reports whether a leaf that is marked as unverified verifies under the keys of counter.
-func (b *BadLeafCache) verify(v store.Reader, province trust.Province, metadata *leafMetadata, counter *statuslog.Counter) (bool, error) {
+func (b *BadLeafCache) verify(
+	v store.Reader,
+	province trust.Province,
+	metadata *leafMetadata,
+	counter *statuslog.Counter,
+) (bool, error) {
 	key := counter.SignerKey(metadata.toLeafMeta())
 	if metadata.Verified || key == nil {
 		return false, nil

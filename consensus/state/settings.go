@@ -54,10 +54,11 @@ type Removal struct {
 
 // Settings are the stored province settings.
 type Settings struct {
-	_                  struct{}           `cbor:",toarray"`
-	Documents          []SettingsDocument // the one that was written last comes first
-	Removals           []Removal          // see MergeRemovals
-	RestoredBackupTime trust.Time         // the date of a restored backup, until a node has supplied what the backup may lack
+	_         struct{}           `cbor:",toarray"`
+	Documents []SettingsDocument // the one that was written last comes first
+	Removals  []Removal          // see MergeRemovals
+	// The date of a restored backup, until a node has supplied what the backup may lack.
+	RestoredBackupTime trust.Time
 }
 
 // DocumentBy returns the document of a signer, or the zero value.

@@ -42,7 +42,12 @@ func TestPutSettings(t *testing.T) {
 	}
 
 	for signer := range byte(2 * maxSettingsSigners) {
-		if s := put(2+signer, 1, 3); s.DocumentBy(trust.Digest{2 + signer}).Number != 1 || len(s.Documents) > maxSettingsSigners {
+		if s := put(
+			2+signer,
+			1,
+			3,
+		); s.DocumentBy(trust.Digest{2 + signer}).Number != 1 ||
+			len(s.Documents) > maxSettingsSigners {
 			t.Errorf("after a new signer the state has %+v, want its document among at most %d",
 				s.Documents, maxSettingsSigners)
 		}

@@ -35,7 +35,12 @@ func NewSource(
 	localProvince trust.Province,
 	deriveViews func(applied *registry.View) (local, published *registry.View),
 ) (*Source, *Publisher) {
-	s := &Source{localProvince: localProvince, deriveViews: deriveViews, changed: make(chan struct{}), stopped: make(chan struct{})}
+	s := &Source{
+		localProvince: localProvince,
+		deriveViews:   deriveViews,
+		changed:       make(chan struct{}),
+		stopped:       make(chan struct{}),
+	}
 	return s, &Publisher{s}
 }
 

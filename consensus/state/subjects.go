@@ -93,7 +93,12 @@ func eachEventGroup(
 
 // readEventGroup calls f for each subject in a group, with the subject's counting and void events
 // from the log.
-func readEventGroup(v store.Reader, p *registry.Province, keys [][]byte, f func(entries []statuslog.Entry) error) error {
+func readEventGroup(
+	v store.Reader,
+	p *registry.Province,
+	keys [][]byte,
+	f func(entries []statuslog.Entry) error,
+) error {
 	var entries []statuslog.Entry
 	for _, key := range keys {
 		e, ok, err := visibleEvent(v, p, key)

@@ -88,8 +88,19 @@ func readSubtree(
 
 	fittingLevel := statuslog.LargestSubtreeLevel(start, start+uint64(len(leaves)), level)
 	subtree := &statuslog.Subtree{Level: fittingLevel, Index: start >> fittingLevel, Leaves: leaves[:1<<fittingLevel]}
-	if subtree.Path, err = statuslog.SubtreePath(subtree.Level, subtree.Index, size, logStore{province}.nodeReader(v)); err != nil {
-		return nil, fmt.Errorf("reading the path of leaves %d to %d of %s: %w", subtree.Start(), subtree.End(), province, err)
+	if subtree.Path, err = statuslog.SubtreePath(
+		subtree.Level,
+		subtree.Index,
+		size,
+		logStore{province}.nodeReader(v),
+	); err != nil {
+		return nil, fmt.Errorf(
+			"reading the path of leaves %d to %d of %s: %w",
+			subtree.Start(),
+			subtree.End(),
+			province,
+			err,
+		)
 	}
 
 	return subtree, nil

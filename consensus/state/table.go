@@ -19,7 +19,11 @@ var commands = []commandDefinition{
 	define[SignHead](5, preconditions{checkNotRecovering, checkBasis}, (*Machine).signHead),
 	define[AcceptUpdate](6, preconditions{checkBasis}, (*Machine).acceptUpdate),
 	define[StageLeaves](7, nil, (*Machine).stageLeaves),
-	define[RecordEquivocation](8, preconditions{checkBasis}, onProvince((*Machine).listedProvince, (*province).recordEquivocation)),
+	define[RecordEquivocation](
+		8,
+		preconditions{checkBasis},
+		onProvince((*Machine).listedProvince, (*province).recordEquivocation),
+	),
 	define[AppendEvents](9, preconditions{checkNotRecovering}, (*Machine).appendEvents),
 	define[RecordProof](10, preconditions{checkBasis}, onProvince((*Machine).requireForeign, (*province).recordProof)),
 	define[Piece](14, nil, nil), // Machine.apply assembles the command and applies that
@@ -121,7 +125,10 @@ func CommandTime(body any) trust.Time { return commandField[trust.Time](body, "N
 
 // definitionOf returns nil unless body points to a command.
 func definitionOf(body any) *commandDefinition {
-	if i := slices.IndexFunc(commands, func(d commandDefinition) bool { return d.bodyType == reflect.TypeOf(body) }); i >= 0 {
+	if i := slices.IndexFunc(
+		commands,
+		func(d commandDefinition) bool { return d.bodyType == reflect.TypeOf(body) },
+	); i >= 0 {
 		return &commands[i]
 	}
 

@@ -33,7 +33,10 @@ func (l *statusLog) saveUnpublished(b *store.Batch, fromIndex uint64) error {
 			return err
 		}
 
-		b.Set(store.UnpublishedKey(l.province, metadata.Position), encode(unpublishedLeaf{Raw: raw, Verified: metadata.Verified}))
+		b.Set(
+			store.UnpublishedKey(l.province, metadata.Position),
+			encode(unpublishedLeaf{Raw: raw, Verified: metadata.Verified}),
+		)
 	}
 
 	return l.truncate(b, fromIndex)

@@ -57,7 +57,11 @@ type callerQuota struct{ conns, bytes *semaphore.Weighted }
 
 // NewCallPort serves handlers on the connections given to ServeConn, and dials other members with
 // connect. The CallPort sends only the kinds of calls that have a handler.
-func NewCallPort(handlers *HandlerTable, connect func(id string, timeout time.Duration) (net.Conn, error), log *slog.Logger) *CallPort {
+func NewCallPort(
+	handlers *HandlerTable,
+	connect func(id string, timeout time.Duration) (net.Conn, error),
+	log *slog.Logger,
+) *CallPort {
 	p := &CallPort{
 		table:          handlers,
 		connect:        connect,
@@ -201,7 +205,12 @@ func (p *CallPort) ServeConn(conn net.Conn, callerID string) error {
 		return fmt.Errorf("%s has reached the limit of %d connections for calls", callerID, maxCallerConns)
 	}
 
-	c := &callerConn{Conn: conn, callerID: callerID, quota: quota, releaseQuota: sync.OnceFunc(func() { quota.conns.Release(1) })}
+	c := &callerConn{
+		Conn:         conn,
+		callerID:     callerID,
+		quota:        quota,
+		releaseQuota: sync.OnceFunc(func() { quota.conns.Release(1) }),
+	}
 	select {
 	case p.listener.conns <- c:
 		return nil
@@ -263,7 +272,12 @@ func (p *CallPort) serveCall(controller *http.ResponseController, r *http.Reques
 	}
 
 	if r.ContentLength < 0 || r.ContentLength > MaxRequestBytes {
-		return nil, trust.Refuse(trust.TooLarge, "call size is %d bytes, must be at most %d", r.ContentLength, MaxRequestBytes)
+		return nil, trust.Refuse(
+			trust.TooLarge,
+			"call size is %d bytes, must be at most %d",
+			r.ContentLength,
+			MaxRequestBytes,
+		)
 	}
 
 	if err := caller.quota.bytes.Acquire(r.Context(), r.ContentLength); err != nil {

@@ -50,7 +50,11 @@ type Empty struct {
 // Handle registers the handler for a kind of call. It must be called before NewCallPort. Requests
 // and responses are CBOR; Req and Resp should be structs that encode as arrays. The handler's
 // context is canceled when the caller gives up.
-func Handle[Req, Resp any](t *HandlerTable, kind string, handle func(ctx context.Context, callerID string, req Req) (Resp, error)) {
+func Handle[Req, Resp any](
+	t *HandlerTable,
+	kind string,
+	handle func(ctx context.Context, callerID string, req Req) (Resp, error),
+) {
 	if t.handlers == nil {
 		t.handlers = map[string]handler{}
 	}
@@ -146,7 +150,11 @@ const PollTimeout = 2 * time.Second
 
 // Poll calls query concurrently for all ids, with a context that expires after PollTimeout. It
 // returns the successful results by id.
-func Poll[Resp any](ctx context.Context, ids []string, query func(ctx context.Context, id string) (Resp, error)) map[string]Resp {
+func Poll[Resp any](
+	ctx context.Context,
+	ids []string,
+	query func(ctx context.Context, id string) (Resp, error),
+) map[string]Resp {
 	ctx, cancel := context.WithTimeout(ctx, PollTimeout)
 	defer cancel()
 

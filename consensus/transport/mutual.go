@@ -172,7 +172,11 @@ func (m *mutualTLSLayer) tlsConfig(usage x509.ExtKeyUsage, checkPeer func(id str
 }
 
 // verifyChain verifies a certificate chain and returns its node id.
-func (m *mutualTLSLayer) verifyChain(chain []*x509.Certificate, roots *x509.CertPool, usage x509.ExtKeyUsage) (string, error) {
+func (m *mutualTLSLayer) verifyChain(
+	chain []*x509.Certificate,
+	roots *x509.CertPool,
+	usage x509.ExtKeyUsage,
+) (string, error) {
 	if len(chain) == 0 {
 		return "", fmt.Errorf("%w: no certificate was presented", ErrWrongPeer)
 	}

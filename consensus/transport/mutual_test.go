@@ -32,7 +32,12 @@ func end(t testing.TB, c Credentials, members *[]raft.Server) *mutualTLSLayer {
 	}
 
 	t.Cleanup(func() { l.Close() })
-	return &mutualTLSLayer{Listener: l, localProvince: own, credentials: c, members: func() []raft.Server { return *members }}
+	return &mutualTLSLayer{
+		Listener:      l,
+		localProvince: own,
+		credentials:   c,
+		members:       func() []raft.Server { return *members },
+	}
 }
 
 // talk sends a byte and its echo, and returns the errors of both ends.

@@ -51,7 +51,10 @@ func (t RaftTransport) AppendEntries(
 }
 
 // sendInParts sends req in parts until one fails, and shortens req to the entries that it sent.
-func sendInParts(req *raft.AppendEntriesRequest, send func(*raft.AppendEntriesRequest) (accepted bool, err error)) error {
+func sendInParts(
+	req *raft.AppendEntriesRequest,
+	send func(*raft.AppendEntriesRequest) (accepted bool, err error),
+) error {
 	part := *req
 	sentCount := 0
 	start := time.Now()

@@ -62,9 +62,11 @@ type Config struct {
 	AdvertiseAddr string // host:port at which the other nodes reach this node
 	LocalProvince trust.Province
 	Credentials   Credentials // for TLS
-	Channel       Channel     // Channel replaces TLS. Without Channel and Credentials, the port uses plain TCP, which is for nodes on one machine.
-	Members       MembersFunc
-	Network       Network // nil selects TCP
+	// Channel replaces TLS. Without Channel and Credentials, the port uses plain TCP, which is for
+	// nodes on one machine.
+	Channel Channel
+	Members MembersFunc
+	Network Network // nil selects TCP
 	// IsRemoved reports whether a node was removed. Such a node may connect to learn of its
 	// removal.
 	IsRemoved func(id string) bool

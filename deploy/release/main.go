@@ -24,7 +24,12 @@ type build struct {
 
 func main() {
 	var b build
-	flag.StringVar(&b.binary, "binary", "", "path of the hutong binary; hutong-sdf must have the same path, followed by -sdf")
+	flag.StringVar(
+		&b.binary,
+		"binary",
+		"",
+		"path of the hutong binary; hutong-sdf must have the same path, followed by -sdf",
+	)
 	flag.StringVar(&b.version, "version", "", "version of the binary")
 	flag.StringVar(&b.arch, "arch", "", "architecture of the binary, as in GOARCH")
 	seconds := flag.Int64("time", 0, "Unix time of the commit that the binary was built from")
@@ -44,7 +49,11 @@ func (b build) run() (err error) {
 		return err
 	}
 
-	return errors.Join(writeFile(b.binary+".cdx.json", b.writeSBOM), writeFile(b.binary+".image.tar.gz", b.writeImage), b.writePackages())
+	return errors.Join(
+		writeFile(b.binary+".cdx.json", b.writeSBOM),
+		writeFile(b.binary+".image.tar.gz", b.writeImage),
+		b.writePackages(),
+	)
 }
 
 func (b build) noticesFile() string { return b.binary + ".notices.txt" }

@@ -17,7 +17,14 @@ func (b build) writePackages() error {
 	}
 
 	// The RPM distributions disagree on the name of useradd's package.
-	return b.writePackage(rpm.DefaultRPM, "/usr/lib/systemd/system", "systemd", "/usr/sbin/useradd", "util-linux", "openssl")
+	return b.writePackage(
+		rpm.DefaultRPM,
+		"/usr/lib/systemd/system",
+		"systemd",
+		"/usr/sbin/useradd",
+		"util-linux",
+		"openssl",
+	)
 }
 
 func (b build) writePackage(format nfpm.Packager, unitDir string, depends ...string) error {

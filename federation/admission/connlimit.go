@@ -67,7 +67,12 @@ func (l *connLimiter) addrLimits(peerCount int) (maxOpen, maxPending int, rate R
 		return 16 + 8*peerCount, 16 + 4*peerCount, Rate{8 + float64(peerCount), float64(32 + 8*peerCount)}
 	}
 
-	return 16 + 2*l.peerCount, maxTotalPending(l.peerCount) / 4, Rate{8 + float64(l.peerCount)/4, float64(32 + 2*l.peerCount)}
+	return 16 + 2*l.peerCount, maxTotalPending(
+			l.peerCount,
+		) / 4, Rate{
+			8 + float64(l.peerCount)/4,
+			float64(32 + 2*l.peerCount),
+		}
 }
 
 // acquire counts a connection from addr, or returns nil if the connection would exceed a limit.
@@ -100,7 +105,9 @@ func (l *connLimiter) acquire(addr netip.Addr, now time.Time) *inboundConn {
 	state.peerCount = peerCount
 	maxOpen, maxPending, rate := l.addrLimits(peerCount)
 	switch {
-	case state.openCount >= maxOpen, state.pendingCount >= maxPending, peerCount == 0 && l.unlistedPendingCount >= maxTotalPending(l.peerCount)/2:
+	case state.openCount >= maxOpen,
+		state.pendingCount >= maxPending,
+		peerCount == 0 && l.unlistedPendingCount >= maxTotalPending(l.peerCount)/2:
 		l.onReject(ReasonAddressBusy)
 		return nil
 	case !state.connBucket.tryCharge(rate, 1, now):
@@ -127,13 +134,21 @@ func (l *connLimiter) acquireForGateway(now time.Time) (conn *inboundConn, evict
 	defer l.mu.Unlock()
 
 	_, _, peerRate := l.addrLimits(1)
-	if n := float64(l.peerCount); !l.gatewayState.connBucket.tryCharge(Rate{n * peerRate.PerSecond, n * peerRate.Burst}, 1, now) {
+	if n := float64(
+		l.peerCount,
+	); !l.gatewayState.connBucket.tryCharge(
+		Rate{n * peerRate.PerSecond, n * peerRate.Burst},
+		1,
+		now,
+	) {
 		l.onReject(ReasonAddressRate)
 		return nil, nil
 	}
 
 	l.pendingGatewayConns = slices.DeleteFunc(l.pendingGatewayConns, func(c *inboundConn) bool { return !c.isPending })
-	if len(l.pendingGatewayConns) >= 16+l.peerCount { // This limit lets all peers connect at once, and is below the number of slots that unlisted addresses leave free.
+	// This limit lets all peers connect at once, and is below the number of slots that unlisted
+	// addresses leave free.
+	if len(l.pendingGatewayConns) >= 16+l.peerCount {
 		l.onReject(ReasonAddressBusy)
 		l.pendingGatewayConns[0].clearPending()
 		evictedConn = l.pendingGatewayConns[0].closer

@@ -289,7 +289,8 @@ func TestResourcesFollowTheLists(t *testing.T) {
 		t.Errorf("limit of connections after the list grew = %d, want %d", got, 4*600)
 	}
 
-	if w := r.limiter.statesByPrefix[ipgroup.PrefixOf(netip.MustParseAddr("198.51.100.7"))]; w.openCount != 0 || w.pendingCount != 0 {
+	if w := r.limiter.statesByPrefix[ipgroup.PrefixOf(netip.MustParseAddr("198.51.100.7"))]; w.openCount != 0 ||
+		w.pendingCount != 0 {
 		t.Errorf("address after all ended: %d open, %d pending, want none", w.openCount, w.pendingCount)
 	}
 

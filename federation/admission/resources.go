@@ -147,7 +147,10 @@ func (r *Resources) Resize(set *Set) error {
 		}
 	}
 
-	return errors.Join(r.ViewSystem(setLimit(limiter.GetSystemLimits())), r.ViewTransient(setLimit(limiter.GetTransientLimits())))
+	return errors.Join(
+		r.ViewSystem(setLimit(limiter.GetSystemLimits())),
+		r.ViewTransient(setLimit(limiter.GetTransientLimits())),
+	)
 }
 
 // OpenConnection counts a connection. It applies the per-address limits to inbound connections.

@@ -131,7 +131,9 @@ func DeriveSet(view *registry.View, localProvince trust.Province, localID peer.I
 		p.isEntryPeer = true
 	}
 
-	for _, province := range excludedProvinces { // Excluded provinces are handled only now, because they may name another province's entry peer with a different spelling of its ID.
+	// Excluded provinces are handled only now, because they may name another province's entry peer
+	// with a different spelling of its ID.
+	for _, province := range excludedProvinces {
 		set.excludedSet.addListedPeers(province.Peers, province.Code, deniedIDs)
 		denyPeers(province.Code, province.Peers)
 	}

@@ -57,13 +57,19 @@ func (d *Directory) RunCleanup(ctx context.Context, log *slog.Logger) error {
 
 // neededFiles is the set of files that a follower of a base may read.
 type neededFiles struct {
-	parts           map[string][]statuslog.Node // with the children of each subtree
-	missingSubtrees []delta.Name                // subtrees that have not arrived, so that any file within them may be needed
+	parts map[string][]statuslog.Node // with the children of each subtree
+	// subtrees that have not arrived, so that any file within them may be needed
+	missingSubtrees []delta.Name
 }
 
 // filesNeededBy returns the files that a base needs. base may be nil. It reads only the subtrees
 // that are missing from knownChildren.
-func filesNeededBy(ctx context.Context, src Source, base *delta.Manifest, knownChildren map[string][]statuslog.Node) *neededFiles {
+func filesNeededBy(
+	ctx context.Context,
+	src Source,
+	base *delta.Manifest,
+	knownChildren map[string][]statuslog.Node,
+) *neededFiles {
 	n := &neededFiles{parts: map[string][]statuslog.Node{}}
 	if base == nil {
 		return n
@@ -119,7 +125,8 @@ func (n *neededFiles) contains(name string) bool {
 
 	parsedName, _ := delta.ParseName(name) // only valid names are listed
 	return slices.ContainsFunc(n.missingSubtrees, func(gap delta.Name) bool {
-		return parsedName.Province == gap.Province && gap.Node.Start() <= parsedName.Node.Start() && subtreeEnd(parsedName.Node) <= subtreeEnd(gap.Node)
+		return parsedName.Province == gap.Province && gap.Node.Start() <= parsedName.Node.Start() &&
+			subtreeEnd(parsedName.Node) <= subtreeEnd(gap.Node)
 	})
 }
 

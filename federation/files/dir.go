@@ -217,7 +217,10 @@ func (d *Directory) scan(ctx context.Context) error {
 		}
 
 		delete(d.files, fileName)
-		d.copiesByContentName[f.contentName] = slices.DeleteFunc(d.copiesByContentName[f.contentName], func(c *listedFile) bool { return c == f })
+		d.copiesByContentName[f.contentName] = slices.DeleteFunc(
+			d.copiesByContentName[f.contentName],
+			func(c *listedFile) bool { return c == f },
+		)
 		if len(d.copiesByContentName[f.contentName]) == 0 {
 			delete(d.copiesByContentName, f.contentName)
 		}
@@ -238,7 +241,13 @@ func (d *Directory) recordFile(fileName string, now time.Time) {
 		return
 	}
 
-	f := &listedFile{fileName: fileName, contentName: n.String(), arrivedAt: now, lastSeenScan: d.scanCount, isPending: n.Kind == delta.KindBase}
+	f := &listedFile{
+		fileName:     fileName,
+		contentName:  n.String(),
+		arrivedAt:    now,
+		lastSeenScan: d.scanCount,
+		isPending:    n.Kind == delta.KindBase,
+	}
 	d.files[fileName] = f
 	d.copiesByContentName[f.contentName] = append(d.copiesByContentName[f.contentName], f)
 	if d.scanCount > 1 {
@@ -255,7 +264,8 @@ func (d *Directory) newestBase(ctx context.Context) (*delta.Manifest, error) {
 		return nil, err
 	}
 
-	if d.base != nil && d.copiesByContentName[d.base.Name()] == nil { // The base has gone, for example because the memory stick was swapped.
+	// The base has gone, for example because the memory stick was swapped.
+	if d.base != nil && d.copiesByContentName[d.base.Name()] == nil {
 		d.base = nil
 		for _, f := range d.files {
 			f.isPending = strings.HasSuffix(f.contentName, ".base")
@@ -306,7 +316,8 @@ func (d *Directory) newestBase(ctx context.Context) (*delta.Manifest, error) {
 // readBase reads a pending base, unless it was corrupt and has not changed since.
 func (d *Directory) readBase(f *listedFile) (*delta.Manifest, error) {
 	info, err := os.Lstat(filepath.Join(d.path, f.fileName))
-	if err != nil || (f.infoAtFailure != nil && info.Size() == f.infoAtFailure.Size() && info.ModTime().Equal(f.infoAtFailure.ModTime())) {
+	if err != nil ||
+		(f.infoAtFailure != nil && info.Size() == f.infoAtFailure.Size() && info.ModTime().Equal(f.infoAtFailure.ModTime())) {
 		return nil, ErrMissing
 	}
 

@@ -48,7 +48,9 @@ type FollowerConfig struct {
 type Follower struct {
 	cfg FollowerConfig
 
-	mu          sync.Mutex // mu also guards the fields of upstream, provinceSync and offer that are marked as guarded by it.
+	// mu also guards the fields of upstream, provinceSync and offer that are marked as guarded by
+	// it.
+	mu          sync.Mutex
 	upstreams   []*upstream
 	provinces   map[trust.Province]*provinceSync
 	isLoaded    bool

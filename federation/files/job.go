@@ -149,7 +149,8 @@ func (j *job) acceptStep(ctx context.Context) error {
 	switch {
 	case isStored || storedState.Equivocation != nil || precedes(newHead, storedState.Head):
 	case newHead.CheckFollows(storedState.Head, entry, trust.TimeOf(j.cfg.Clock()), view.National.Policy) != nil:
-		err = j.cfg.Registry.AcceptUpdate(ctx, j.update) // The registry reports the reason and records any contradiction.
+		// The registry reports the reason and records any contradiction.
+		err = j.cfg.Registry.AcceptUpdate(ctx, j.update)
 	default:
 		if err = j.acceptHead(ctx, storedState); err == nil {
 			j.resetTimeout()
@@ -157,7 +158,8 @@ func (j *job) acceptStep(ctx context.Context) error {
 		}
 	}
 
-	if currentHead := j.storedState().Head; proof != nil && currentHead != nil && currentHead.Epoch == newHead.Epoch { // no head is accepted after the proof
+	// No head is accepted after the proof.
+	if currentHead := j.storedState().Head; proof != nil && currentHead != nil && currentHead.Epoch == newHead.Epoch {
 		if proofErr := j.cfg.Registry.AcceptProof(ctx, *proof); proofErr != nil {
 			return proofErr
 		}
@@ -204,7 +206,12 @@ func (j *job) fetchProof(ctx context.Context, storedState *registry.Province) (*
 	}
 
 	if len(file.Proofs) != 1 || file.Proofs[0].Province != j.province {
-		return nil, trust.Refuse(trust.Malformed, "evidence contains %d proofs, expected exactly one about %s", len(file.Proofs), j.province)
+		return nil, trust.Refuse(
+			trust.Malformed,
+			"evidence contains %d proofs, expected exactly one about %s",
+			len(file.Proofs),
+			j.province,
+		)
 	}
 
 	return &file.Proofs[0], nil

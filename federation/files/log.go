@@ -18,7 +18,8 @@ const stageThresholdBytes = 4 << 20
 // acceptLog accepts the head with the leaves that the registry is missing.
 func (j *job) acceptLog(ctx context.Context) error {
 	storedState := j.storedState()
-	if storedSize := storedState.Log.Size; len(j.Leaves) > 0 && j.FirstNewLeaf <= storedSize && storedSize < j.head.Log.Size {
+	if storedSize := storedState.Log.Size; len(j.Leaves) > 0 && j.FirstNewLeaf <= storedSize &&
+		storedSize < j.head.Log.Size {
 		update := j.update
 		update.FirstLeafIndex = storedSize
 		update.Leaves = j.Leaves[storedSize-j.FirstNewLeaf:]
@@ -35,13 +36,15 @@ func (j *job) acceptLog(ctx context.Context) error {
 			return err
 		}
 
-		if err := j.cfg.Registry.StageLeaves(ctx, j.update); err != nil { // The staged leaves belong to a different log, so drop them.
+		// The staged leaves belong to a different log, so drop them.
+		if err := j.cfg.Registry.StageLeaves(ctx, j.update); err != nil {
 			return err
 		}
 	}
 
 	err := j.extendLog(ctx, remote, storedState.Log)
-	if refusalCode(err) == trust.RootMismatch && storedState.Head != nil && !storedState.IsLocal && storedState.Head.Epoch == j.head.Epoch {
+	if refusalCode(err) == trust.RootMismatch && storedState.Head != nil && !storedState.IsLocal &&
+		storedState.Head.Epoch == j.head.Epoch {
 		return errors.Join(j.proveFork(ctx, remote, storedState), err)
 	}
 
@@ -60,8 +63,12 @@ func (j *job) extendLog(ctx context.Context, remote *remoteLog, prefix registry.
 		}
 
 		if prefixTree.Root() != prefix.Root {
-			return trust.Refuse(trust.RootMismatch, "the log that head %d pins does not start with the %d stored leaves",
-				j.head.Sequence, prefix.Size)
+			return trust.Refuse(
+				trust.RootMismatch,
+				"the log that head %d pins does not start with the %d stored leaves",
+				j.head.Sequence,
+				prefix.Size,
+			)
 		}
 	}
 
@@ -79,12 +86,13 @@ func (j *job) downloadLeaves(ctx context.Context, remote *remoteLog, update *reg
 	for pendingBytes := 0; nextIndex < logSize; {
 		leaves, err := remote.leavesFrom(ctx, nextIndex)
 		if err != nil {
-			return errors.Join(err, j.stageLeaves(ctx, update)) // Stage the leaves so far, so that the next attempt need not fetch them.
+			// Stage the leaves so far, so that the next attempt need not fetch them.
+			return errors.Join(err, j.stageLeaves(ctx, update))
 		}
 
 		update.Leaves = append(update.Leaves, leaves...)
-		nextIndex = nextIndex + uint64(len(leaves))
-		pendingBytes = pendingBytes + leaves.TotalBytes()
+		nextIndex += uint64(len(leaves))
+		pendingBytes += leaves.TotalBytes()
 		j.mu.Lock()
 		j.progress = &Progress{Province: j.province, FetchedLeaves: nextIndex, TotalLeaves: logSize}
 		j.mu.Unlock()
@@ -107,7 +115,7 @@ func (j *job) stageLeaves(ctx context.Context, update *registry.Update) error {
 	}
 
 	err := j.cfg.Registry.StageLeaves(ctx, *update)
-	update.FirstLeafIndex = update.FirstLeafIndex + uint64(len(update.Leaves))
+	update.FirstLeafIndex += uint64(len(update.Leaves))
 	update.Leaves = nil
 	return err
 }
@@ -134,7 +142,11 @@ func (j *job) stagePinnedLog(ctx context.Context, storedState *registry.Province
 			return err
 		}
 
-		update := registry.Update{Province: j.province, FirstLeafIndex: nextIndex, Leaves: leaves[:min(uint64(len(leaves)), pinnedLog.Size-nextIndex)]}
+		update := registry.Update{
+			Province:       j.province,
+			FirstLeafIndex: nextIndex,
+			Leaves:         leaves[:min(uint64(len(leaves)), pinnedLog.Size-nextIndex)],
+		}
 		if err := j.cfg.Registry.StageLeaves(ctx, update); err != nil {
 			return err
 		}

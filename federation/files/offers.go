@@ -129,7 +129,11 @@ func (f *Follower) provinceSyncFor(province trust.Province) *provinceSync {
 }
 
 func (p *provinceSync) resetTimeout() {
-	p.timeoutBackoff = backoff.ExponentialBackOff{InitialInterval: minSourceTimeout, MaxInterval: maxSourceTimeout, Multiplier: 2}
+	p.timeoutBackoff = backoff.ExponentialBackOff{
+		InitialInterval: minSourceTimeout,
+		MaxInterval:     maxSourceTimeout,
+		Multiplier:      2,
+	}
 	p.timeout = p.timeoutBackoff.NextBackOff()
 }
 

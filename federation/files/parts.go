@@ -165,7 +165,7 @@ func (c *partCache) getOrBuild(ctx context.Context, name string, build func() ([
 	defer c.mu.Unlock()
 
 	c.parts = append(c.parts, cachedPart{name, raw})
-	c.totalBytes = c.totalBytes + len(raw)
+	c.totalBytes += len(raw)
 	for len(c.parts) > maxCachedParts || c.totalBytes > maxCachedBytes {
 		c.totalBytes -= len(c.parts[0].raw)
 		c.parts = slices.Delete(c.parts, 0, 1)

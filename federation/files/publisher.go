@@ -113,7 +113,12 @@ func NewPublisher(cfg PublisherConfig) *Publisher {
 	}
 
 	cfg.Logger = cmp.Or(cfg.Logger, slog.New(slog.DiscardHandler))
-	p := &Publisher{cfg: cfg, firstFetch: make(chan struct{}), stopped: make(chan struct{}), changed: make(chan struct{})}
+	p := &Publisher{
+		cfg:        cfg,
+		firstFetch: make(chan struct{}),
+		stopped:    make(chan struct{}),
+		changed:    make(chan struct{}),
+	}
 	p.signalFirstFetch = sync.OnceFunc(func() { close(p.firstFetch) })
 	p.partCache.buildLock = make(chan struct{}, 1)
 	p.nextScanDone = make(chan struct{})
@@ -329,7 +334,11 @@ func (p *Publisher) Fetch(ctx context.Context, name string) ([]byte, error) {
 	case parsedName.Kind == delta.KindPointer:
 		return p.buildPointer(ctx)
 	case !isManifest:
-		return p.partCache.getOrBuild(ctx, name, func() ([]byte, error) { return buildPart(p.cfg.Registry, editions, parsedName) })
+		return p.partCache.getOrBuild(
+			ctx,
+			name,
+			func() ([]byte, error) { return buildPart(p.cfg.Registry, editions, parsedName) },
+		)
 	case parsedName.Number < editions[0].number || (parsedName.Kind == delta.KindDelta && parsedName.Number == 0):
 		return nil, ErrMissing
 	}

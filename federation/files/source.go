@@ -57,7 +57,12 @@ var ErrMissing = errors.New("the file is missing")
 var errCorrupt = errors.New("the file is corrupt")
 
 // fetchAndParse fetches a file and parses it with parse.
-func fetchAndParse[T any](ctx context.Context, source Source, name string, parse func([]byte) (T, error)) (result T, err error) {
+func fetchAndParse[T any](
+	ctx context.Context,
+	source Source,
+	name string,
+	parse func([]byte) (T, error),
+) (result T, err error) {
 	raw, err := source.Fetch(ctx, name)
 	if err != nil {
 		return result, fmt.Errorf("fetching %s: %w", name, err)
@@ -76,7 +81,12 @@ func fetchAndParse[T any](ctx context.Context, source Source, name string, parse
 }
 
 func fetchManifest(ctx context.Context, s Source, name string) (*delta.Manifest, error) {
-	return fetchAndParse(ctx, s, name, func(raw []byte) (*delta.Manifest, error) { return delta.ReadNamedManifest(name, raw) })
+	return fetchAndParse(
+		ctx,
+		s,
+		name,
+		func(raw []byte) (*delta.Manifest, error) { return delta.ReadNamedManifest(name, raw) },
+	)
 }
 
 func fetchDocument(ctx context.Context, s Source, digest trust.Digest) ([]byte, error) {

@@ -103,9 +103,13 @@ func (s *registryState) entryFor(province trust.Province) *provinceEntry {
 // describeChain describes the national lists. It reads only those that are missing from prev, which
 // may be nil.
 func describeChain(store Store, view *registry.View, prev *nationalChain) (*nationalChain, error) {
-	chain := &nationalChain{forkCount: len(view.Forks), rivalForks: view.Forks[max(0, len(view.Forks)-delta.MaxConflictingLists):]}
+	chain := &nationalChain{
+		forkCount:  len(view.Forks),
+		rivalForks: view.Forks[max(0, len(view.Forks)-delta.MaxConflictingLists):],
+	}
 	if prev != nil {
-		if prev.forkCount == chain.forkCount && prev.PayloadDigests[len(prev.PayloadDigests)-1] == view.National.Digest {
+		if prev.forkCount == chain.forkCount &&
+			prev.PayloadDigests[len(prev.PayloadDigests)-1] == view.National.Digest {
 			return prev, nil
 		}
 
@@ -189,7 +193,8 @@ func describeProvince(store Store, current, prev *registry.Province, prevEntry *
 		}
 	}
 
-	if prevEntry != nil && entry.head.Digest == prevEntry.head.Digest && slices.Equal(entry.Documents(), prevEntry.Documents()) {
+	if prevEntry != nil && entry.head.Digest == prevEntry.head.Digest &&
+		slices.Equal(entry.Documents(), prevEntry.Documents()) {
 		return prevEntry, nil
 	}
 
@@ -292,7 +297,10 @@ func (s *registryState) changeKindSince(prev *registryState) (kind changeKind) {
 }
 
 // deltaSince returns the content of the delta from prev to s.
-func (s *registryState) deltaSince(store Store, prev *registryState) (lists *delta.NationalChain, provinces []delta.Province) {
+func (s *registryState) deltaSince(
+	store Store,
+	prev *registryState,
+) (lists *delta.NationalChain, provinces []delta.Province) {
 	if s.national != prev.national {
 		lists = &s.national.NationalChain
 	}
@@ -315,7 +323,7 @@ func (s *registryState) deltaSince(store Store, prev *registryState) (lists *del
 			leaves, _ := store.Leaves(entry.Code, deltaEntry.FirstNewLeaf, log.Size, remainingBytes)
 			if size := delta.Leaves(leaves).TotalBytes(); uint64(len(leaves)) == count && size <= remainingBytes {
 				deltaEntry.Leaves = leaves
-				remainingBytes = remainingBytes - size
+				remainingBytes -= size
 			}
 		}
 

@@ -42,10 +42,12 @@ type Status struct {
 
 // An UpstreamStatus is the condition of one source.
 type UpstreamStatus struct {
-	Name          string
-	LastContactAt time.Time // LastContactAt is the time of the source's last response or, for a directory, of its last new file. It is zero before the first contact.
-	Error         string    // empty once the cause has gone
-	IsStale       bool      // the registry has a much newer head
+	Name string
+	// LastContactAt is the time of the source's last response or, for a directory, of its last new
+	// file. It is zero before the first contact.
+	LastContactAt time.Time
+	Error         string // empty once the cause has gone
+	IsStale       bool   // the registry has a much newer head
 	// RemoteTime is the source's time, to about a second, observed at local time ObservedAt. Both
 	// are zero for a directory.
 	RemoteTime, ObservedAt time.Time
@@ -63,7 +65,12 @@ func (f *Follower) Status() Status {
 	f.mu.Lock()
 	defer f.mu.Unlock()
 
-	status := Status{IsLoaded: f.isLoaded, SyncedAt: f.syncedAt, ConfirmedAt: f.confirmedAt, ProvinceErrors: map[trust.Province]string{}}
+	status := Status{
+		IsLoaded:       f.isLoaded,
+		SyncedAt:       f.syncedAt,
+		ConfirmedAt:    f.confirmedAt,
+		ProvinceErrors: map[trust.Province]string{},
+	}
 	for _, u := range f.upstreams {
 		upstreamStatus := UpstreamStatus{
 			Name:          u.source.String(),
@@ -109,7 +116,8 @@ func (p *provinceSync) unresolvedErr() error {
 	for _, o := range p.offers {
 		if o.err != nil &&
 			!slices.ContainsFunc(p.offers, func(otherOffer *offer) bool {
-				return otherOffer.err == nil && otherOffer.wasAttempted && otherOffer.newestHeadIssuedAt >= o.newestHeadIssuedAt
+				return otherOffer.err == nil && otherOffer.wasAttempted &&
+					otherOffer.newestHeadIssuedAt >= o.newestHeadIssuedAt
 			}) {
 			return o.err
 		}
@@ -137,7 +145,8 @@ func (u *upstream) rank(view *registry.View) int {
 // isStale reports whether the registry has a much newer head than the source. The caller holds mu.
 func (u *upstream) isStale(view *registry.View) bool {
 	for province, o := range u.offers {
-		if p := view.Provinces[province]; p != nil && !p.IsLocal && p.Head != nil && p.Head.Issued > o.newestHeadIssuedAt+staleAfterSeconds {
+		if p := view.Provinces[province]; p != nil && !p.IsLocal && p.Head != nil &&
+			p.Head.Issued > o.newestHeadIssuedAt+staleAfterSeconds {
 			return true
 		}
 	}

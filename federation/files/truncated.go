@@ -66,7 +66,8 @@ func (j *job) importTruncated(ctx context.Context, storedState *registry.Provinc
 	lastReport := j.truncationReports[j.upstream]
 	report := truncationReport{isFromSource: true, digests: j.TruncatedDocuments}
 	isUnchanged := lastReport.isFromSource && slices.Equal(lastReport.digests, report.digests)
-	isBehind := storedState.Head != nil && storedState.Head.Epoch == j.head.Epoch && storedState.Head.Log.Size < j.head.Log.Size
+	isBehind := storedState.Head != nil && storedState.Head.Epoch == j.head.Epoch &&
+		storedState.Head.Log.Size < j.head.Log.Size
 	switch {
 	case !ok || (isUnchanged && (isBehind || lastReport.prevDocuments == nil)):
 		return nil
@@ -82,7 +83,10 @@ func (j *job) importTruncated(ctx context.Context, storedState *registry.Provinc
 			return err
 		}
 
-		initialReport := truncationReport{documents: delta.MarshalTruncatedEvents(storedEvents), size: estimateSize(storedEvents)}
+		initialReport := truncationReport{
+			documents: delta.MarshalTruncatedEvents(storedEvents),
+			size:      estimateSize(storedEvents),
+		}
 		j.truncationReports = map[*upstream]truncationReport{}
 		for _, u := range j.upstreams {
 			j.truncationReports[u] = initialReport

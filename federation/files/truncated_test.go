@@ -117,7 +117,14 @@ func TestALargeReportDoesNotKeepOutASmallOne(t *testing.T) {
 
 func TestLongEventsMakeALargeReport(t *testing.T) {
 	long := []statuslog.Entry{{Authority: strings.Repeat("A", statuslog.MaxAuthorityBytes)}}
-	if ordinary := slices.Repeat([]statuslog.Entry{{Authority: "police"}}, 3); estimateSize(long) <= estimateSize(ordinary) {
+	if ordinary := slices.Repeat(
+		[]statuslog.Entry{{Authority: "police"}},
+		3,
+	); estimateSize(
+		long,
+	) <= estimateSize(
+		ordinary,
+	) {
 		t.Errorf("sizeOf() = %d for one long event, want more than the %d of three ordinary ones",
 			estimateSize(long), estimateSize(ordinary))
 	}

@@ -168,7 +168,8 @@ func (u *upstream) shouldReadBase(pointer *delta.Pointer) bool {
 		return true
 	}
 
-	return pointer.BaseNumber > u.lastPointer.BaseNumber && u.isFailing() // a later base may name parts that have arrived
+	// A later base may name parts that have arrived.
+	return pointer.BaseNumber > u.lastPointer.BaseNumber && u.isFailing()
 }
 
 func (u *upstream) isFailing() bool {
@@ -182,7 +183,7 @@ func (u *upstream) addOffers(manifest *delta.Manifest) error {
 	if manifest.IsBase { // a base replaces all earlier offers
 		for _, o := range u.offers {
 			o.steps = nil
-			o.baseCount = o.baseCount + 1
+			o.baseCount++
 			if !slices.ContainsFunc(manifest.Provinces, func(p delta.Province) bool { return p.Code == o.province }) {
 				u.removeOffer(o)
 			}
@@ -193,7 +194,11 @@ func (u *upstream) addOffers(manifest *delta.Manifest) error {
 		o := u.offers[entry.Code]
 		if o == nil {
 			if len(u.offers) == national.MaxProvinces {
-				return fmt.Errorf("reading %s: the source offers more than %d provinces", manifest.Name(), national.MaxProvinces)
+				return fmt.Errorf(
+					"reading %s: the source offers more than %d provinces",
+					manifest.Name(),
+					national.MaxProvinces,
+				)
 			}
 
 			o = &offer{upstream: u, provinceSync: u.provinceSyncFor(entry.Code)}
@@ -281,7 +286,8 @@ func (u *upstream) acceptNational(ctx context.Context, chain *delta.NationalChai
 		}
 	}
 
-	for _, rival := range chain.ConflictingLists { // Rivals come last, because a registry that is behind would accept a rival as its next list.
+	// Rivals come last, because a registry that is behind would accept a rival as its next list.
+	for _, rival := range chain.ConflictingLists {
 		if err := u.acceptNationalList(ctx, rival); err != nil && refusalCode(err) != trust.Equivocation {
 			return fmt.Errorf("accepting the proof of a fork of the national list: %w", err)
 		}

@@ -60,7 +60,10 @@ func (w *Walker) WalkParts(
 		}
 
 		nameOf := func(n statuslog.Node) string { return delta.SubtreeName(p.Code, n) }
-		if err := (&subtreeWalk{w, src, nameOf, p.FirstNewLeaf + uint64(len(p.Leaves)), visit}).visitSubtrees(ctx, edge); err != nil {
+		if err := (&subtreeWalk{w, src, nameOf, p.FirstNewLeaf + uint64(len(p.Leaves)), visit}).visitSubtrees(
+			ctx,
+			edge,
+		); err != nil {
 			return err
 		}
 	}

@@ -257,10 +257,18 @@ func (w *Writer) writeCopies(ctx context.Context, now time.Time) error {
 	slices.SortFunc(allFiles, func(a, b *sentFile) int {
 		return cmp.Or(a.lastSentAt.Compare(b.lastSentAt), cmp.Compare(a.name, b.name))
 	})
-	recentFiles := slices.DeleteFunc(slices.Clone(allFiles), func(s *sentFile) bool { return now.Sub(s.firstSentAt) > maxCopyInterval })
+	recentFiles := slices.DeleteFunc(
+		slices.Clone(allFiles),
+		func(s *sentFile) bool { return now.Sub(s.firstSentAt) > maxCopyInterval },
+	)
 	slices.SortStableFunc(recentFiles, func(a, b *sentFile) int { return b.firstSentAt.Compare(a.firstSentAt) })
 	for i, file := range slices.Concat(recentFiles, allFiles) {
-		isDue := now.Sub(file.lastSentAt) >= min(max(file.lastSentAt.Sub(file.firstSentAt), baseInterval), maxCopyInterval)
+		isDue := now.Sub(
+			file.lastSentAt,
+		) >= min(
+			max(file.lastSentAt.Sub(file.firstSentAt), baseInterval),
+			maxCopyInterval,
+		)
 		if !isDue || w.copyBudget <= 0 || (i < len(recentFiles) && w.copyBudget <= bytesPerInterval/2) {
 			continue
 		}
@@ -277,7 +285,7 @@ func (w *Writer) writeCopies(ctx context.Context, now time.Time) error {
 		}
 
 		file.lastSentAt = now
-		w.copyBudget = w.copyBudget - int64(len(raw))
+		w.copyBudget -= int64(len(raw))
 
 		err = w.repairIfCorrupt(file, raw)
 		if err != nil {

@@ -143,7 +143,11 @@ func newSwarm(
 }
 
 // newTCPTransport returns TCP with Noise and yamux, wrapped in TLCP if that is configured.
-func newTCPTransport(cfg Config, gater *admission.Gater, resources *admission.Resources) (libtransport.Transport, error) {
+func newTCPTransport(
+	cfg Config,
+	gater *admission.Gater,
+	resources *admission.Resources,
+) (libtransport.Transport, error) {
 	muxers := []upgrader.StreamMuxer{{ID: yamux.ID, Muxer: yamux.DefaultTransport}}
 	noiseTransport, err := noise.New(noise.ID, cfg.Identity, muxers)
 	if err != nil {

@@ -30,7 +30,11 @@ func (t *networkTransport) CanDial(multiaddr.Multiaddr) bool { return true }
 func (t *networkTransport) Protocols() []int                 { return []int{multiaddr.P_TCP} }
 func (t *networkTransport) Proxy() bool                      { return false }
 
-func (t *networkTransport) Dial(ctx context.Context, remoteAddr multiaddr.Multiaddr, id peer.ID) (libtransport.CapableConn, error) {
+func (t *networkTransport) Dial(
+	ctx context.Context,
+	remoteAddr multiaddr.Multiaddr,
+	id peer.ID,
+) (libtransport.CapableConn, error) {
 	_, address, err := manet.DialArgs(remoteAddr)
 	if err != nil {
 		return nil, err

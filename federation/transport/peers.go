@@ -126,7 +126,10 @@ func (t *Transport) SourcesFor(province trust.Province, sender peer.ID) []peer.I
 	rand.Shuffle(len(allPeers), func(i, j int) { allPeers[i], allPeers[j] = allPeers[j], allPeers[i] })
 	connectedPeers, otherPeers := partitionPeers(allPeers, t.IsConnected)
 	ids := slices.Concat([]peer.ID{sender}, admittedSet.PeerIDsByProvince[province], connectedPeers, otherPeers)
-	blamedPeers, unblamedPeers := partitionPeers(ids, func(id peer.ID) bool { return time.Since(t.PeerState(id).BlamedAt) < ProbationPeriod })
+	blamedPeers, unblamedPeers := partitionPeers(
+		ids,
+		func(id peer.ID) bool { return time.Since(t.PeerState(id).BlamedAt) < ProbationPeriod },
+	)
 	return t.limitSources(append(unblamedPeers, blamedPeers...))
 }
 

@@ -163,7 +163,12 @@ func resetWhenDone(ctx context.Context, s network.Stream) (stop func() bool) {
 // WithStream opens a stream to id, calls fn with it, and records whether the peer responded. ctx
 // and proto.Timeout bound the stream. The peer must be admitted. An offer may also go to an
 // excluded peer, which is disconnected afterwards.
-func (t *Transport) WithStream(ctx context.Context, id peer.ID, proto wire.Protocol, fn func(network.Stream) error) error {
+func (t *Transport) WithStream(
+	ctx context.Context,
+	id peer.ID,
+	proto wire.Protocol,
+	fn func(network.Stream) error,
+) error {
 	if !t.beginWork() {
 		return ErrClosed
 	}
@@ -198,7 +203,12 @@ func (t *Transport) WithStream(ctx context.Context, id peer.ID, proto wire.Proto
 	return nil
 }
 
-func (t *Transport) runStream(ctx context.Context, id peer.ID, proto wire.Protocol, fn func(network.Stream) error) error {
+func (t *Transport) runStream(
+	ctx context.Context,
+	id peer.ID,
+	proto wire.Protocol,
+	fn func(network.Stream) error,
+) error {
 	// libp2p backs off for up to five minutes after a long network partition. Pushes and exchanges
 	// have their own pacing.
 	if net, ok := t.host.Network().(*swarm.Swarm); ok && !t.IsConnected(id) {

@@ -25,7 +25,10 @@ var samples = []struct {
 }{
 	{&Push{Head: []byte{1}, List: []byte{2, 3}, From: 500, Leaves: [][]byte{{6}}}, "8441014202031901f4814106"},
 	{&Push{Head: []byte{1}}, "844101400080"},
-	{&PushResponse{Outcome: OutcomeRefused, Code: "rollback", Detail: "head 3"}, "830368726f6c6c6261636b66686561642033"},
+	{
+		&PushResponse{Outcome: OutcomeRefused, Code: "rollback", Detail: "head 3"},
+		"830368726f6c6c6261636b66686561642033",
+	},
 	{
 		&Summary{
 			NationalSequence: 7,

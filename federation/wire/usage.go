@@ -84,7 +84,8 @@ func (u *UsageRecord) Validate() error {
 		return trust.Refuse(trust.Malformed, "usage record has an invalid result %d, must be between 1 and 3", u.Result)
 	}
 
-	if u.Authority == "" || len(u.Authority) > maxAuthorityBytes || len(u.Requester) > maxAuthorityBytes || u.Subject.IsZero() {
+	if u.Authority == "" || len(u.Authority) > maxAuthorityBytes || len(u.Requester) > maxAuthorityBytes ||
+		u.Subject.IsZero() {
 		return trust.Refuse(
 			trust.Malformed,
 			"usage record is missing its authority or subject, or has an authority code that exceeds %d bytes",
@@ -138,7 +139,12 @@ func checkUsageReason(code string) error {
 // ValidateUsageRecords returns an error if there are too many records or one is malformed.
 func ValidateUsageRecords(records []UsageRecord) error {
 	if len(records) > MaxUsageRecords {
-		return trust.Refuse(trust.TooLarge, "too many usage records: got %d, must be at most %d", len(records), MaxUsageRecords)
+		return trust.Refuse(
+			trust.TooLarge,
+			"too many usage records: got %d, must be at most %d",
+			len(records),
+			MaxUsageRecords,
+		)
 	}
 
 	for i := range records {
@@ -168,12 +174,21 @@ func (q *UsageQuery) Validate() error {
 	}
 
 	if q.Limit == 0 || q.Limit > MaxUsageRecords {
-		return trust.Refuse(trust.Malformed, "usage query limit is %d, must be between 1 and %d", q.Limit, MaxUsageRecords)
+		return trust.Refuse(
+			trust.Malformed,
+			"usage query limit is %d, must be between 1 and %d",
+			q.Limit,
+			MaxUsageRecords,
+		)
 	}
 
 	if q.StartTime < 0 || q.StartTime > maxInteger || len(q.Authority) > maxAuthorityBytes {
-		return trust.Refuse(trust.Malformed, "usage query has an invalid start time (%d) or authority length (%d bytes)",
-			int64(q.StartTime), len(q.Authority))
+		return trust.Refuse(
+			trust.Malformed,
+			"usage query has an invalid start time (%d) or authority length (%d bytes)",
+			int64(q.StartTime),
+			len(q.Authority),
+		)
 	}
 
 	return checkProvince(q.HomeProvince)
@@ -205,7 +220,12 @@ func (*UsageResponse) maxSize() int { return 64 }
 
 func (r *UsageResponse) validate() error {
 	if r.StoredCount > MaxUsageRecords {
-		return trust.Refuse(trust.Malformed, "stored record count is %d, must be at most %d", r.StoredCount, MaxUsageRecords)
+		return trust.Refuse(
+			trust.Malformed,
+			"stored record count is %d, must be at most %d",
+			r.StoredCount,
+			MaxUsageRecords,
+		)
 	}
 
 	return nil

@@ -63,7 +63,8 @@ func (c *CRLPartition) CoverageGap() (symptom, remedy phrase.Text, ok bool) {
 
 	return phrase.New(
 		"a delta CRL or an additional distribution point of anchor %s is not being read, so revocations since %s may be missing",
-		c.Anchors[0], c.ThisUpdate,
+		c.Anchors[0],
+		c.ThisUpdate,
 	), remedy, true
 }
 

@@ -58,7 +58,10 @@ type SettingsState struct {
 // RestoredAccessWarning returns the warning for a restore in which no copy of the province settings
 // survived.
 func RestoredAccessWarning(backupTime trust.Time) string {
-	return fmt.Sprintf("access entries were restored from the backup of %s, so tokens that were removed later may work again", backupTime)
+	return fmt.Sprintf(
+		"access entries were restored from the backup of %s, so tokens that were removed later may work again",
+		backupTime,
+	)
 }
 
 // MismatchWarnings describes the peers whose settings are known to differ from those of the node.
@@ -75,7 +78,11 @@ func (s *SettingsState) MismatchWarnings() (warnings []string) {
 		default:
 			warnings = append(
 				warnings,
-				fmt.Sprintf("%s and this node have different access entries or settings under the same number %d", peer.Name, peer.Has.Number),
+				fmt.Sprintf(
+					"%s and this node have different access entries or settings under the same number %d",
+					peer.Name,
+					peer.Has.Number,
+				),
 			)
 		}
 	}
@@ -88,7 +95,10 @@ func (s *SettingsState) MismatchWarnings() (warnings []string) {
 func (s *SettingsState) RestartWarnings(nodeName string) (warnings []string) {
 	for _, p := range append([]SettingsPeer{{Name: nodeName, Has: s.InForce}}, s.Peers...) {
 		if len(p.Has.Restart) > 0 {
-			warnings = append(warnings, fmt.Sprintf("%s needs a restart to apply %s", p.Name, strings.Join(p.Has.Restart, ", ")))
+			warnings = append(
+				warnings,
+				fmt.Sprintf("%s needs a restart to apply %s", p.Name, strings.Join(p.Has.Restart, ", ")),
+			)
 		}
 	}
 

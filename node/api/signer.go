@@ -114,7 +114,11 @@ func SignatureBase(r *http.Request) (base []byte) {
 		base = fmt.Appendf(base, "%q: %s\n", c[0], c[1])
 	}
 
-	return fmt.Appendf(base, `"@signature-params": %s`, strings.TrimPrefix(r.Header.Get(SignatureInputHeader), signatureLabel))
+	return fmt.Appendf(
+		base,
+		`"@signature-params": %s`,
+		strings.TrimPrefix(r.Header.Get(SignatureInputHeader), signatureLabel),
+	)
 }
 
 const challengePattern = `[\w-]{1,200}\.\w{16,64}`

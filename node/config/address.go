@@ -98,7 +98,8 @@ var regionCodePattern = regexp.MustCompile(`^[0-9]{6}$`)
 
 // checkAdvertisedSettings checks the settings that clients see in the address list.
 func (a API) checkAdvertisedSettings(errs *problems) {
-	if a.URL != "" && !api.PlainURLPattern.MatchString(a.URL) { // The error omits the URL, which may contain a password.
+	// The error omits the URL, which may contain a password.
+	if a.URL != "" && !api.PlainURLPattern.MatchString(a.URL) {
 		errs.add(
 			"api.url",
 			"must be a lower-case URL such as https://node.example:8101, without a user, a query or a trailing slash",

@@ -15,14 +15,23 @@ import (
 
 func (c *Config) checkNode(errs *problems) {
 	if _, err := trust.ParseProvince(c.Province); err != nil {
-		errs.add("province", "invalid value %.20q, must be the cluster's code in quotes, such as \"310000\"", c.Province)
+		errs.add(
+			"province",
+			"invalid value %.20q, must be the cluster's code in quotes, such as \"310000\"",
+			c.Province,
+		)
 	}
 
 	c.checkCommon(errs)
 	c.checkCluster(errs)
 	c.checkGateways(errs)
 	if problem := listenAddressProblem(c.Federation.Listen); problem != "" {
-		errs.add("federation.listen", "invalid address %.60q, must be host:port, such as 10.0.0.1:7201: %s", c.Federation.Listen, problem)
+		errs.add(
+			"federation.listen",
+			"invalid address %.60q, must be host:port, such as 10.0.0.1:7201: %s",
+			c.Federation.Listen,
+			problem,
+		)
 	}
 }
 
@@ -50,7 +59,14 @@ func (c *Config) checkCommon(errs *problems) {
 	}
 
 	if c.Records.MaxMiB != 0 {
-		checkBounds(errs, "records.maxMiB", c.Records.MaxMiB, 64, 1<<20, "64 to 1048576; to keep no records, set records.off: true")
+		checkBounds(
+			errs,
+			"records.maxMiB",
+			c.Records.MaxMiB,
+			64,
+			1<<20,
+			"64 to 1048576; to keep no records, set records.off: true",
+		)
 	}
 
 	if problem := listenAddressProblem(c.API.Listen); problem != "" {
@@ -112,7 +128,12 @@ func (c *Config) checkCluster(errs *problems) {
 	}
 
 	if n := len(c.Cluster.Members); n < 1 || n > maxMembers {
-		errs.add("cluster.members", "lists %d members, must list 1 to %d (3 or 5 voters survive the loss of a node)", n, maxMembers)
+		errs.add(
+			"cluster.members",
+			"lists %d members, must list 1 to %d (3 or 5 voters survive the loss of a node)",
+			n,
+			maxMembers,
+		)
 	}
 
 	if _, err := netip.ParseAddrPort(c.Cluster.Listen); c.Cluster.Listen != "" && err != nil {
@@ -131,7 +152,12 @@ func (c *Config) checkCluster(errs *problems) {
 		}
 
 		if problem := dialAddressProblem(m.Address); problem != "" {
-			errs.add(key+".address", "invalid address %.60q, must be host:port with a fixed port: %s", m.Address, problem)
+			errs.add(
+				key+".address",
+				"invalid address %.60q, must be host:port with a fixed port: %s",
+				m.Address,
+				problem,
+			)
 		}
 
 		for _, v := range []string{m.ID, m.Address} {
@@ -153,8 +179,12 @@ func (c *Config) checkAPI(errs *problems) {
 	c.API.checkSignIn(errs)
 	c.API.Sharing.check(errs)
 	if r := c.API.Rate; r.PerSecond < 0 || r.Burst < 0 || (r.PerSecond > 0 && r.Burst == 0) {
-		errs.add("api.rate", "perSecond is %v and burst is %d; both must be positive, or perSecond must be 0 for no limit",
-			r.PerSecond, r.Burst)
+		errs.add(
+			"api.rate",
+			"perSecond is %v and burst is %d; both must be positive, or perSecond must be 0 for no limit",
+			r.PerSecond,
+			r.Burst,
+		)
 	}
 }
 
@@ -169,7 +199,11 @@ func (p problems) err() error { return errors.Join(p...) }
 func (p *problems) checkAddressRanges(key string, texts []string) {
 	for i, text := range texts {
 		if _, err := netip.ParsePrefix(text); err != nil {
-			p.add(fmt.Sprintf("%s[%d]", key, i), "invalid value %.60q, must be an address range such as 10.0.0.0/8", text)
+			p.add(
+				fmt.Sprintf("%s[%d]", key, i),
+				"invalid value %.60q, must be an address range such as 10.0.0.0/8",
+				text,
+			)
 		}
 	}
 }

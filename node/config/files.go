@@ -47,7 +47,11 @@ func (c *Config) fileSlots() []fileSlot {
 	}
 
 	if t := c.API.TLS; t != nil {
-		slots = append(slots, requiredFile(&t.CertificateFile, HTTPSCertificateFile), requiredFile(&t.KeyFile, HTTPSKeyFile))
+		slots = append(
+			slots,
+			requiredFile(&t.CertificateFile, HTTPSCertificateFile),
+			requiredFile(&t.KeyFile, HTTPSKeyFile),
+		)
 	}
 
 	if o := c.API.OIDC; o != nil {
@@ -77,14 +81,23 @@ func (c *Config) fileSlots() []fileSlot {
 	}
 
 	if t := c.API.TLCP; t != nil {
-		addTLCPPair(t, true, fileSlot{&t.CA, []string{APIConnection.CAFile(), TLCPCAFile}, c.API.RequireClientCertificate}, APIConnection)
+		addTLCPPair(
+			t,
+			true,
+			fileSlot{&t.CA, []string{APIConnection.CAFile(), TLCPCAFile}, c.API.RequireClientCertificate},
+			APIConnection,
+		)
 	}
 
 	if console := c.API.Console; console != nil && console.TLCP != nil {
 		addTLCPPair(
 			console.TLCP,
 			true,
-			fileSlot{&console.TLCP.CA, []string{ConsoleConnection.CAFile(), TLCPCAFile}, console.RequireClientCertificate},
+			fileSlot{
+				&console.TLCP.CA,
+				[]string{ConsoleConnection.CAFile(), TLCPCAFile},
+				console.RequireClientCertificate,
+			},
 			ConsoleConnection,
 			APIConnection,
 		)
@@ -92,9 +105,19 @@ func (c *Config) fileSlots() []fileSlot {
 
 	for i := range c.Stores {
 		s := &c.Stores[i]
-		slots = append(slots, requiredFile(&s.TokenFile, s.FileName(i, ".token")), optionalFile(&s.KeyFile, s.FileName(i, "-key.pem")))
+		slots = append(
+			slots,
+			requiredFile(&s.TokenFile, s.FileName(i, ".token")),
+			optionalFile(&s.KeyFile, s.FileName(i, "-key.pem")),
+		)
 		if t := s.TLCP; t != nil {
-			addTLCPPair(t, false, requiredFile(&t.CA, s.FileName(i, "-ca.pem"), TLCPCAFile), StoresConnection, APIConnection)
+			addTLCPPair(
+				t,
+				false,
+				requiredFile(&t.CA, s.FileName(i, "-ca.pem"), TLCPCAFile),
+				StoresConnection,
+				APIConnection,
+			)
 		} else {
 			slots = append(slots, optionalFile(&s.CAFile, s.FileName(i, "-ca.pem")))
 		}
@@ -117,7 +140,8 @@ func (c *Config) fillFilePaths() {
 // discoverFiles enables the features whose files exist in the directory, and sets the paths of the
 // numbered keys.
 func (c *Config) discoverFiles() error {
-	if c.Mirror == nil && c.Cluster.TLCP == nil && (c.HasFile(ClusterCertificateFile) || c.HasFile(ClusterKeyFile) || !c.OnLoopback()) {
+	if c.Mirror == nil && c.Cluster.TLCP == nil &&
+		(c.HasFile(ClusterCertificateFile) || c.HasFile(ClusterKeyFile) || !c.OnLoopback()) {
 		c.Cluster.TLS = new(TLS)
 	}
 

@@ -28,8 +28,19 @@ func loadWith(t *testing.T, text string, names ...string) (*Config, error) {
 
 func TestLoadFindsFiles(t *testing.T) {
 	used := []string{
-		"head-2.pem", "head-10.pem", "secret-1.pem", "secret-2.pem", "storage-1.pem", "storage-3.pem",
-		"audit-2.pem", PeerKeyFile, ClusterCertificateFile, ClusterKeyFile, ClusterCAFile, HTTPSCertificateFile, HTTPSKeyFile,
+		"head-2.pem",
+		"head-10.pem",
+		"secret-1.pem",
+		"secret-2.pem",
+		"storage-1.pem",
+		"storage-3.pem",
+		"audit-2.pem",
+		PeerKeyFile,
+		ClusterCertificateFile,
+		ClusterKeyFile,
+		ClusterCAFile,
+		HTTPSCertificateFile,
+		HTTPSKeyFile,
 	}
 	c := trusttest.Must(loadWith(t, good(t), append(used, "audit-1.pem", "head-03.pem", "head-4.pem.old")...))
 	want := Keys{
@@ -85,7 +96,13 @@ func TestTLCPSection(t *testing.T) {
 		c.API.Console.TLCP.CA,
 		c.API.Console.TLCP.SignKey,
 	}
-	want := []string{c.Path(TLCPCAFile), "", c.Path(TLCPCAFile), c.Path("tlcp-console-ca.pem"), c.Path("tlcp-api-sign-key.pem")}
+	want := []string{
+		c.Path(TLCPCAFile),
+		"",
+		c.Path(TLCPCAFile),
+		c.Path("tlcp-console-ca.pem"),
+		c.Path("tlcp-api-sign-key.pem"),
+	}
 	if !slices.Equal(got, want) {
 		t.Errorf("files = %q, want %q", got, want)
 	}
@@ -156,7 +173,10 @@ func TestSavedOnWindows(t *testing.T) {
 		}
 	}
 
-	if _, err := DecodeText(wide(binary.LittleEndian)[2:]); err == nil || !strings.Contains(err.Error(), "save it as UTF-8") {
+	if _, err := DecodeText(
+		wide(binary.LittleEndian)[2:],
+	); err == nil ||
+		!strings.Contains(err.Error(), "save it as UTF-8") {
 		t.Errorf("Text(UTF-16 without its mark) = %v, want advice", err)
 	}
 }

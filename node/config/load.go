@@ -96,7 +96,10 @@ func (c *Config) localDataDir(dir string) (string, error) {
 
 	home := strings.TrimSpace(string(text))
 	if err == nil && !filepath.IsAbs(home) {
-		err = fmt.Errorf("%s does not name a directory; run `hutong node install` again with --data-dir", c.Path(DataHomeFile))
+		err = fmt.Errorf(
+			"%s does not name a directory; run `hutong node install` again with --data-dir",
+			c.Path(DataHomeFile),
+		)
 	}
 
 	return filepath.Join(home, "data"), err

@@ -67,7 +67,11 @@ var privateRanges = []string{"127.0.0.0/8", "::1/128", "10.0.0.0/8", "172.16.0.0
 
 func (c *Config) checkMirror(errs *problems) {
 	if _, err := trust.ParseProvince(c.Province); c.Province != "" && err != nil {
-		errs.add("province", "invalid value %.20q, must be the cluster's code in quotes, such as \"310000\"", c.Province)
+		errs.add(
+			"province",
+			"invalid value %.20q, must be the cluster's code in quotes, such as \"310000\"",
+			c.Province,
+		)
 	}
 
 	c.checkCommon(errs)
@@ -91,7 +95,12 @@ func (c *Config) checkMirror(errs *problems) {
 	}
 
 	if c.Mirror.PublishRateKiB < 0 || c.Mirror.PublishRateKiB > maxPublishRateKiB {
-		errs.add("mirror.publishRateKiB", "invalid value %d, must be 1 to %d", c.Mirror.PublishRateKiB, maxPublishRateKiB)
+		errs.add(
+			"mirror.publishRateKiB",
+			"invalid value %d, must be 1 to %d",
+			c.Mirror.PublishRateKiB,
+			maxPublishRateKiB,
+		)
 	}
 
 	publishDir := c.Mirror.Publish

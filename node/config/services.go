@@ -57,7 +57,11 @@ func (s *Services) checkCodes(errs *problems) {
 		key := fmt.Sprintf("services.codes[%d]", i)
 		if release.Pattern == "" ||
 			slices.ContainsFunc(s.Codes[:i], func(other CodeRelease) bool { return other.Pattern == release.Pattern }) {
-			errs.add(key+".pattern", "invalid value %.40q, must be the ID of a pattern that no other entry uses", release.Pattern)
+			errs.add(
+				key+".pattern",
+				"invalid value %.40q, must be the ID of a pattern that no other entry uses",
+				release.Pattern,
+			)
 		}
 
 		for _, t := range release.Types {
@@ -108,14 +112,25 @@ func (s *Services) check(errs *problems) {
 
 	for i, t := range s.OpenTypes {
 		if len(t) != 21 {
-			errs.add(fmt.Sprintf("services.openTypes[%d]", i), "invalid value %.40q, must be a type code of 21 characters", t)
+			errs.add(
+				fmt.Sprintf("services.openTypes[%d]", i),
+				"invalid value %.40q, must be a type code of 21 characters",
+				t,
+			)
 		}
 	}
 
 	for i, right := range s.Rights {
 		key := fmt.Sprintf("services.rights[%d]", i)
-		if _, err := trust.ParseProvince(right.Province); err != nil && (right.Province != "*" || right.Authority != "*") {
-			errs.add(key+".province", "invalid value %.20q, must be a code in quotes, such as \"310000\"", right.Province)
+		if _, err := trust.ParseProvince(
+			right.Province,
+		); err != nil &&
+			(right.Province != "*" || right.Authority != "*") {
+			errs.add(
+				key+".province",
+				"invalid value %.20q, must be a code in quotes, such as \"310000\"",
+				right.Province,
+			)
 		}
 
 		if _, err := identifier.ParseUSCC(right.Authority); err != nil && right.Authority != "*" {
@@ -126,8 +141,11 @@ func (s *Services) check(errs *problems) {
 			return !slices.Contains([]string{"status", "compare", "identity", "search", "info", "copy"}, op)
 		}
 		if len(right.Operations) == 0 || slices.ContainsFunc(right.Operations, isUnknown) {
-			errs.add(key+".operations", "invalid value %.20q, must be one or more of status, compare, identity, search, info and copy",
-				right.Operations)
+			errs.add(
+				key+".operations",
+				"invalid value %.20q, must be one or more of status, compare, identity, search, info and copy",
+				right.Operations,
+			)
 		}
 
 		if right.Law == "" {

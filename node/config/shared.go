@@ -77,12 +77,16 @@ func ParseShared(text []byte) (*SharedSettings, error) {
 	errs := new(problems)
 	for s := range allSettings(&f) {
 		if !s.isShared && !s.value.IsZero() {
-			errs.add(s.path, "this setting is specific to each node; in settings.yaml, put it under `nodes:` and the node's ID")
+			errs.add(
+				s.path,
+				"this setting is specific to each node; in settings.yaml, put it under `nodes:` and the node's ID",
+			)
 		}
 	}
 
 	if u, err := url.Parse(f.Records.Postgres); err == nil {
-		if _, hasPassword := u.User.Password(); hasPassword || u.Query().Has("password") || u.Query().Has("sslpassword") {
+		if _, hasPassword := u.User.Password(); hasPassword || u.Query().Has("password") ||
+			u.Query().Has("sslpassword") {
 			errs.add(
 				"records.postgres",
 				"published settings are not secret; remove the password, and add passfile=FILE to read it from a file on each node",

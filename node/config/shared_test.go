@@ -79,6 +79,10 @@ func TestShared(t *testing.T) {
 
 	err := cfg.Apply(trusttest.Must(ParseShared(nil)))
 	if err != nil || len(cfg.SharedSettings().Differences(own.SharedSettings())) > 0 {
-		t.Errorf("Apply(nothing) = %v and leaves %q, want the defaults", err, cfg.SharedSettings().Differences(own.SharedSettings()))
+		t.Errorf(
+			"Apply(nothing) = %v and leaves %q, want the defaults",
+			err,
+			cfg.SharedSettings().Differences(own.SharedSettings()),
+		)
 	}
 }

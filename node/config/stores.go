@@ -95,8 +95,11 @@ func (c *Config) checkStores(errs *problems) {
 		store.checkConnection(errs, key)
 		store.checkRouting(errs, key)
 		if !storeNamePattern.MatchString(store.Name) {
-			errs.add(key+".name", "invalid value %.40q, must consist of ASCII letters, digits and hyphens, because it is used in the store's file names",
-				store.Name)
+			errs.add(
+				key+".name",
+				"invalid value %.40q, must consist of ASCII letters, digits and hyphens, because it is used in the store's file names",
+				store.Name,
+			)
 		}
 
 		for j, earlierStore := range c.Stores[:i] {
@@ -105,12 +108,22 @@ func (c *Config) checkStores(errs *problems) {
 			}
 
 			if earlierStore.coversStore(&store) && len(store.Patterns) == 0 {
-				errs.add(key, "this store would never be queried, because %s covers all its licences; put the more specific store first",
-					StoreSettingName(j))
+				errs.add(
+					key,
+					"this store would never be queried, because %s covers all its licences; put the more specific store first",
+					StoreSettingName(j),
+				)
 			}
 
-			if slices.ContainsFunc(store.Patterns, func(id string) bool { return slices.Contains(earlierStore.Patterns, id) }) {
-				errs.add(key+".patterns", "one of these patterns also appears in %s; a code can be sent to only one store", StoreSettingName(j))
+			if slices.ContainsFunc(
+				store.Patterns,
+				func(id string) bool { return slices.Contains(earlierStore.Patterns, id) },
+			) {
+				errs.add(
+					key+".patterns",
+					"one of these patterns also appears in %s; a code can be sent to only one store",
+					StoreSettingName(j),
+				)
 			}
 		}
 	}
@@ -127,7 +140,11 @@ func (s *Store) checkRouting(errs *problems, key string) {
 
 	for _, a := range s.Authorities {
 		if !characters.ConsistsOf(a, alphabet, 32) {
-			errs.add(key+".authorities", "invalid value %.40q, must be the issuer's code as it appears in its identifiers", a)
+			errs.add(
+				key+".authorities",
+				"invalid value %.40q, must be the issuer's code as it appears in its identifiers",
+				a,
+			)
 		}
 	}
 

@@ -52,7 +52,8 @@ func Decode(data []byte, v any) error {
 		return err
 	}
 
-	if match := quotedWindowsPath.FindIndex(text); match != nil { // The YAML library would treat the path's backslashes as escapes.
+	// The YAML library would treat the path's backslashes as escapes.
+	if match := quotedWindowsPath.FindIndex(text); match != nil {
 		return invalidLineError(bytes.Count(text[:match[0]], []byte("\n")) + 1)
 	}
 
@@ -98,7 +99,8 @@ func explainYAMLError(err error, text []byte) error {
 	case isUnknownField:
 		return fmt.Errorf("line %d: unknown setting %.40q; check its spelling and indentation, or remove it",
 			lineNumber, yamlErr.GetToken().Value)
-	case strings.Contains(yamlErr.GetMessage(), "already defined"), strings.Contains(yamlErr.GetMessage(), "duplicate key"):
+	case strings.Contains(yamlErr.GetMessage(), "already defined"),
+		strings.Contains(yamlErr.GetMessage(), "duplicate key"):
 		return fmt.Errorf("line %d: %.40q appears twice; remove one of them", lineNumber, yamlErr.GetToken().Value)
 	case typeErr != nil && typeErr.DstType.Kind() == reflect.Bool:
 		return fmt.Errorf("line %d: the value must be true or false", lineNumber)

@@ -76,7 +76,8 @@ func (c *Config) toFile() *configFile {
 		}
 	}
 
-	if console := c.API.Console; console != nil && section.recordOptions(ConsoleConnection, console.TLCP, console.RequireClientCertificate) {
+	if console := c.API.Console; console != nil &&
+		section.recordOptions(ConsoleConnection, console.TLCP, console.RequireClientCertificate) {
 		section.Console = console.Listen
 	}
 
@@ -100,7 +101,13 @@ func (f *configFile) toConfig() (*Config, error) {
 		}
 	}
 
-	allConnections := []Connection{ClusterConnection, FederationConnection, APIConnection, ConsoleConnection, StoresConnection}
+	allConnections := []Connection{
+		ClusterConnection,
+		FederationConnection,
+		APIConnection,
+		ConsoleConnection,
+		StoresConnection,
+	}
 	checkSubset("tlcp.connections", section.Connections, allConnections[:3]...)
 	checkSubset("tlcp.requireClientCertificate", section.RequireClientCertificate, APIConnection, ConsoleConnection)
 	checkSubset("tlcp.oneClientCertificate", section.OneClientCertificate, allConnections...)
@@ -138,7 +145,11 @@ func (f *configFile) toConfig() (*Config, error) {
 	if section.Console != "" {
 		// The console serves the API too, so it requires a client certificate if either listener
 		// does.
-		cfg.API.Console = &Console{section.Console, mergeOptions(ConsoleConnection, consoleTLCP), len(section.RequireClientCertificate) > 0}
+		cfg.API.Console = &Console{
+			section.Console,
+			mergeOptions(ConsoleConnection, consoleTLCP),
+			len(section.RequireClientCertificate) > 0,
+		}
 	}
 
 	cfg.storeTLCPOptions = *section.optionsFor(StoresConnection)

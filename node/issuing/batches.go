@@ -26,7 +26,12 @@ type StatusLog interface {
 	AppendParsedBatch(ctx context.Context, batch *statuslog.SignedBatch) (consensus.Receipt, error)
 	// AppendEventsOnce takes an idempotency key, which is optional.
 	AppendEventsOnce(ctx context.Context, authority, key string, events []statuslog.Event) (consensus.Receipt, error)
-	AppendEventsNumbered(ctx context.Context, authority string, number uint64, events []statuslog.Event) (consensus.Receipt, error)
+	AppendEventsNumbered(
+		ctx context.Context,
+		authority string,
+		number uint64,
+		events []statuslog.Event,
+	) (consensus.Receipt, error)
 }
 
 // PublicationWaiter reports when a status batch would survive the loss of the whole cluster.
@@ -221,16 +226,32 @@ func (h *Handler) appendBatch(c *route.Call) (noReceipt consensus.Receipt, _ *st
 			return noReceipt, nil, err
 		}
 
-		if err := h.checkAppendable(ctx, c.Principal.Authority, change.expandedEvents, trust.Digest{}, change.idempotencyKey); err != nil {
+		if err := h.checkAppendable(
+			ctx,
+			c.Principal.Authority,
+			change.expandedEvents,
+			trust.Digest{},
+			change.idempotencyKey,
+		); err != nil {
 			return noReceipt, nil, err
 		}
 
 		if req.Number != 0 {
-			receipt, err := h.cfg.StatusLog.AppendEventsNumbered(ctx, c.Principal.Authority, req.Number, change.expandedEvents)
+			receipt, err := h.cfg.StatusLog.AppendEventsNumbered(
+				ctx,
+				c.Principal.Authority,
+				req.Number,
+				change.expandedEvents,
+			)
 			return receipt, change, err
 		}
 
-		receipt, err := h.cfg.StatusLog.AppendEventsOnce(ctx, c.Principal.Authority, change.idempotencyKey, change.expandedEvents)
+		receipt, err := h.cfg.StatusLog.AppendEventsOnce(
+			ctx,
+			c.Principal.Authority,
+			change.idempotencyKey,
+			change.expandedEvents,
+		)
 		return receipt, change, err
 	}
 

@@ -47,7 +47,10 @@ func TestImportCRL(t *testing.T) {
 
 	first := crlRequest(t, w, apitest.CRLsPath, w.OperatedIssuerToken, crl(5, now-100, entries...))
 	var a api.CRLImport
-	busy := w.NewServerWith(t, func(c *apitest.Config) { c.IssuingConfig.StatusLog = &busyLog{c.IssuingConfig.StatusLog, 1} })
+	busy := w.NewServerWith(
+		t,
+		func(c *apitest.Config) { c.IssuingConfig.StatusLog = &busyLog{c.IssuingConfig.StatusLog, 1} },
+	)
 	apitest.ReadJSON(t, busy.Send(first), &a)
 	if a.Complete || a.New != statuslog.MaxEvents || len(a.Receipts) != 1 {
 		t.Fatalf("busy after one batch: complete %v, %d new, %d receipts, want that batch",

@@ -104,7 +104,9 @@ func describeDraft(events []api.Event, err error) string {
 }
 
 func rangeWith(status statuslog.Status) statement.Range {
-	return statement.Range{FileState: statuslog.State{Status: status, Final: status.IsFinal(), Entry: new(statuslog.Entry)}}
+	return statement.Range{
+		FileState: statuslog.State{Status: status, Final: status.IsFinal(), Entry: new(statuslog.Entry)},
+	}
 }
 
 func (d drafting) testAffirmation(t *testing.T) {

@@ -15,7 +15,12 @@ import (
 // convertEvents converts the events to their form in the log.
 func convertEvents(req *api.Events, resolver route.SubjectResolver) ([]statuslog.Event, error) {
 	if len(req.Events) == 0 || len(req.Events) > statuslog.MaxEvents {
-		return nil, trust.Refuse(trust.Malformed, "the request has %d events, must have 1 to %d", len(req.Events), statuslog.MaxEvents)
+		return nil, trust.Refuse(
+			trust.Malformed,
+			"the request has %d events, must have 1 to %d",
+			len(req.Events),
+			statuslog.MaxEvents,
+		)
 	}
 
 	events := make([]statuslog.Event, len(req.Events))
@@ -52,7 +57,8 @@ func convertEvent(requestEvent *api.Event, resolver route.SubjectResolver) (even
 	}
 
 	subjectRef := *requestEvent
-	if event.Kind == statuslog.KindAffirmation && requestEvent.Licence == nil { // The identifier names the file's licence; see expandChange.
+	// The identifier names the file's licence; see expandChange.
+	if event.Kind == statuslog.KindAffirmation && requestEvent.Licence == nil {
 		subjectRef.Identifier = ""
 	}
 
@@ -90,7 +96,10 @@ func convertEvent(requestEvent *api.Event, resolver route.SubjectResolver) (even
 
 	event.Successor = convertLink(requestEvent.Successor)
 	if requestEvent.Corrects != nil {
-		event.Corrects = &statuslog.EventRef{Position: requestEvent.Corrects.Position, Index: requestEvent.Corrects.Index}
+		event.Corrects = &statuslog.EventRef{
+			Position: requestEvent.Corrects.Position,
+			Index:    requestEvent.Corrects.Index,
+		}
 	}
 
 	return event, nil

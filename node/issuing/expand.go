@@ -78,7 +78,10 @@ func (l authorityLog) foldState(kind statuslog.Kind, subjects ...trust.Subject) 
 // order.
 func (l authorityLog) readEntries(kind statuslog.Kind, subjects ...trust.Subject) ([]statuslog.Entry, error) {
 	entries, err := l.log.Events(l.authority, kind, subjects...)
-	if i := slices.IndexFunc(entries, func(e statuslog.Entry) bool { return e.Ref.Position >= l.cutoffPosition }); i >= 0 {
+	if i := slices.IndexFunc(
+		entries,
+		func(e statuslog.Entry) bool { return e.Ref.Position >= l.cutoffPosition },
+	); i >= 0 {
 		entries = entries[:i]
 	}
 
@@ -149,7 +152,10 @@ func (l authorityLog) checkCorrection(stmt statement.Statement) error {
 
 // resolveFile completes a statement whose request names a file by its digest, and returns the
 // history of that digest. It refuses a status for a digest that may be wrong.
-func (l authorityLog) resolveFile(requestEvent *api.Event, stmt *statement.Statement) (fileRange statement.Range, _ error) {
+func (l authorityLog) resolveFile(
+	requestEvent *api.Event,
+	stmt *statement.Statement,
+) (fileRange statement.Range, _ error) {
 	subjects, err := l.keys.FileSubjects(l.log.View, l.log.Province.Code, requestEvent.File)
 	if err != nil {
 		return fileRange, err
@@ -215,7 +221,11 @@ func (l authorityLog) expandProposal(change *statusChange) error {
 			continue // the request cannot have led to this proposal
 		}
 
-		candidate := state.OpenProposal{Authority: l.authority, IdempotencyKey: change.idempotencyKey, Events: change.expandedEvents}
+		candidate := state.OpenProposal{
+			Authority:      l.authority,
+			IdempotencyKey: change.idempotencyKey,
+			Events:         change.expandedEvents,
+		}
 		if candidate.ID() == proposal.ID {
 			return nil
 		}

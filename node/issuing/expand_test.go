@@ -28,7 +28,11 @@ func TestImpliedEvents(t *testing.T) {
 	})
 
 	id := func(serial string, version int) string {
-		return apitest.Must[identifier.Licence](t)(identifier.NewLicence(kind, k.OperatedIssuer.Code, serial, version)).Text()
+		return apitest.Must[identifier.Licence](
+			t,
+		)(
+			identifier.NewLicence(kind, k.OperatedIssuer.Code, serial, version),
+		).Text()
 	}
 
 	post := func(path, key string, body any) apitest.Request {
@@ -220,7 +224,11 @@ func TestImpliedEvents(t *testing.T) {
 		}
 
 		file := trust.Digest{9} // affirmed under the earlier key
-		spellings := []api.Event{{File: file}, {Subject: new(k.one.FileSubject(file))}, {Subject: new(k.two.FileSubject(file))}}
+		spellings := []api.Event{
+			{File: file},
+			{Subject: new(k.one.FileSubject(file))},
+			{Subject: new(k.two.FileSubject(file))},
+		}
 		for _, e := range spellings {
 			e.Kind = "affirmation"
 			e.Status = "valid"

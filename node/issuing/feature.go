@@ -136,7 +136,13 @@ func (r *confirmationRelay) ConfirmationTimes(ctx context.Context, prefix LogPre
 		return nil, consensus.ErrNoLeader
 	}
 
-	confirmationTimes, err := feature.Ask[map[trust.Province]int64](ctx, r.host.Members, leader, callConfirmations, prefix)
+	confirmationTimes, err := feature.Ask[map[trust.Province]int64](
+		ctx,
+		r.host.Members,
+		leader,
+		callConfirmations,
+		prefix,
+	)
 	if err != nil {
 		return nil, fmt.Errorf("%w: asking %s for confirmations: %v", consensus.ErrNoLeader, leader, err)
 	}

@@ -158,7 +158,10 @@ func (f *fetching) revoking(n int) certs.CRLTemplate {
 // named gives a CRL an issuingDistributionPoint.
 func named(template certs.CRLTemplate, uri string) certs.CRLTemplate {
 	point := der.Sequence(der.Tagged(0, der.Tagged(0, der.Element(0x86, []byte(uri)))))
-	template.ExtraExtensions = append(template.ExtraExtensions, pkix.Extension{Id: []int{2, 5, 29, 28}, Critical: true, Value: point})
+	template.ExtraExtensions = append(
+		template.ExtraExtensions,
+		pkix.Extension{Id: []int{2, 5, 29, 28}, Critical: true, Value: point},
+	)
 	return template
 }
 
@@ -204,7 +207,11 @@ func TestFetchImportsOnlyThePartitionsCRL(t *testing.T) {
 
 	forged := sign(wrong())
 	forged[len(forged)-1] ^= 1
-	otherCA := ldapEntry("cn=1,o=two-cas", completeAttribute, der.OctetString(f.world.CA.NewSubordinate("other").SignCRL(wrong())))
+	otherCA := ldapEntry(
+		"cn=1,o=two-cas",
+		completeAttribute,
+		der.OctetString(f.world.CA.NewSubordinate("other").SignCRL(wrong())),
+	)
 	nested := der.Sequence(der.Sequence(der.Sequence(der.Sequence(der.Sequence(der.Sequence(der.Int(1)))))))
 	otherPort := newWebServer(t).file("/crl", sign(wrong()))
 
@@ -286,9 +293,13 @@ func TestFetchImportsOnlyThePartitionsCRL(t *testing.T) {
 		{name: "deep nesting", address: ldap(nested) + "cn=deep", fault: "too many parts"},
 		{name: "an OID", address: ldap(der.Sequence(der.OID(2, 5))) + "cn=oid", fault: "not LDAP"},
 		{
-			name:    "many values",
-			address: serveEntries(t, "cn=values", ldapEntry("", deltaAttribute, bytes.Repeat(der.OctetString(nil), 5000))),
-			fault:   "too many parts",
+			name: "many values",
+			address: serveEntries(
+				t,
+				"cn=values",
+				ldapEntry("", deltaAttribute, bytes.Repeat(der.OctetString(nil), 5000)),
+			),
+			fault: "too many parts",
 		},
 		{
 			name:    "four redirects",
@@ -300,7 +311,11 @@ func TestFetchImportsOnlyThePartitionsCRL(t *testing.T) {
 		{name: "a shared address", address: "ldap://100.64.0.1/cn=shared", fault: "crls.allow"},
 	}
 	for i, test := range tests {
-		f.enrol(fmt.Sprint("a", i), certs.Template{CRLAddresses: []string{cmp.Or(test.point, test.address)}}, test.address)
+		f.enrol(
+			fmt.Sprint("a", i),
+			certs.Template{CRLAddresses: []string{cmp.Or(test.point, test.address)}},
+			test.address,
+		)
 	}
 
 	// For a CA, the CRL of CAs is preferred.

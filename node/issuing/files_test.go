@@ -16,7 +16,13 @@ import (
 
 // permanentAffirmation affirms a signed range, and links it to a licence unless identifier is empty.
 func permanentAffirmation(file trust.Digest, identifier string) api.Event {
-	return api.Event{Kind: "affirmation", File: file, Identifier: identifier, Status: "valid", Expires: statuslog.NoExpiry}
+	return api.Event{
+		Kind:       "affirmation",
+		File:       file,
+		Identifier: identifier,
+		Status:     "valid",
+		Expires:    statuslog.NoExpiry,
+	}
 }
 
 // TestStatusOfAFile states and looks up a status by a signed range, across a rotation of the
@@ -35,7 +41,11 @@ func TestStatusOfAFile(t *testing.T) {
 	}
 
 	says := func(events ...api.Event) apitest.Request {
-		return post(apitest.BatchesPath, k.OperatedIssuerToken, api.Events{Authority: k.OperatedIssuer.Code, Events: events})
+		return post(
+			apitest.BatchesPath,
+			k.OperatedIssuerToken,
+			api.Events{Authority: k.OperatedIssuer.Code, Events: events},
+		)
 	}
 
 	asks := func(token string) apitest.Request {

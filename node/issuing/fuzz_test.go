@@ -59,7 +59,8 @@ func FuzzEvents(f *testing.F) {
 		}
 
 		for i, e := range events {
-			if !e.Kind.IsKnown() || !e.Status.IsKnown() || e.Effective != *cmp.Or(in.Events[i].Effective, new(trust.Time)) {
+			if !e.Kind.IsKnown() || !e.Status.IsKnown() ||
+				e.Effective != *cmp.Or(in.Events[i].Effective, new(trust.Time)) {
 				t.Errorf("event %d is %+v, want a known kind and status and the time that was given", i, e)
 			}
 

@@ -77,7 +77,12 @@ func TestHeartbeats(t *testing.T) {
 	operated := sign(w.OperatedIssuerToken)
 	plain := trusttest.Must(strictjson.Marshal(own))
 	signed := trusttest.Must(own.Sign(w.SigningIssuer.StatusKey))
-	apitest.WantProblem(t, post(path, w.SigningIssuerToken, route.JSONType, plain).Result(), http.StatusForbidden, "unknown-key")
+	apitest.WantProblem(
+		t,
+		post(path, w.SigningIssuerToken, route.JSONType, plain).Result(),
+		http.StatusForbidden,
+		"unknown-key",
+	)
 	apitest.WantProblem(
 		t,
 		post(path, w.SigningIssuerToken, api.EnvelopeMediaType, trusttest.Must(own.Sign(w.SigningIssuer.Key))).Result(),
@@ -85,18 +90,29 @@ func TestHeartbeats(t *testing.T) {
 		"bad-signature",
 	)
 	for kind, body := range map[string][]byte{route.JSONType: plain, api.EnvelopeMediaType: signed} {
-		apitest.WantProblem(t, post(path, w.OperatedIssuerToken, kind, body).Result(), http.StatusForbidden, "forbidden")
+		apitest.WantProblem(
+			t,
+			post(path, w.OperatedIssuerToken, kind, body).Result(),
+			http.StatusForbidden,
+			"forbidden",
+		)
 	}
 
 	var profile api.AuthorityProfile
-	apitest.ReadJSON(t, post(path, w.OperatedIssuerToken, route.JSONType, trusttest.Must(strictjson.Marshal(operated))), &profile)
+	apitest.ReadJSON(
+		t,
+		post(path, w.OperatedIssuerToken, route.JSONType, trusttest.Must(strictjson.Marshal(operated))),
+		&profile,
+	)
 	if profile.Overdue || profile.AsOf != operated.Time {
 		t.Errorf("profile after a heartbeat = %+v", profile)
 	}
 
 	var state api.NodeState
 	apitest.ReadJSON(t, f.Send(apitest.Request{Path: "/v1/node"}), &state)
-	want := []api.OverdueAuthority{{Authority: w.SigningIssuer.Code, Name: state.Provinces[0].Overdue[0].Name, Interval: 3600}}
+	want := []api.OverdueAuthority{
+		{Authority: w.SigningIssuer.Code, Name: state.Provinces[0].Overdue[0].Name, Interval: 3600},
+	}
 	if v := judge(); !v.HasFinding(verdict.AuthorityNotLoaded) || !reflect.DeepEqual(state.Provinces[0].Overdue, want) {
 		t.Errorf("before the first heartbeat: %v, and the node names %+v", v.Reasons, state.Provinces[0].Overdue)
 	}

@@ -49,7 +49,13 @@ func (h *Handler) checkAppendable(
 		return err
 	}
 
-	if prior, err := state.LoadPriorResult(log.ReadTx.Store(), log.Province, authority, idempotencyKey); err != nil || prior != nil {
+	if prior, err := state.LoadPriorResult(
+		log.ReadTx.Store(),
+		log.Province,
+		authority,
+		idempotencyKey,
+	); err != nil ||
+		prior != nil {
 		return err
 	}
 
@@ -93,9 +99,13 @@ func checkHistoryLengths(log *registry.Log, authority string, events []statuslog
 		return nil
 	}
 
-	p := route.NewProblem(http.StatusConflict, CodeTooManyEvents, "A credential has too many events; nothing was appended",
+	p := route.NewProblem(
+		http.StatusConflict,
+		CodeTooManyEvents,
+		"A credential has too many events; nothing was appended",
 		fmt.Sprintf("event %d: the subject already has %d events, so only a final status is accepted",
-			refusedIndexes[0], statuslog.MaxHistory))
+			refusedIndexes[0], statuslog.MaxHistory),
+	)
 	p.Events = refusedIndexes
 	return p
 }

@@ -44,7 +44,9 @@ func TestAFullHistoryAcceptsOnlyAFinalStatus(t *testing.T) {
 			ContentType: route.JSONType,
 			Token:       w.OperatedIssuerToken,
 			Header:      http.Header{api.IdempotencyKeyHeader: {key}},
-			Body:        string(trusttest.Must(strictjson.Marshal(api.Events{Authority: w.OperatedIssuer.Code, Events: events}))),
+			Body: string(
+				trusttest.Must(strictjson.Marshal(api.Events{Authority: w.OperatedIssuer.Code, Events: events})),
+			),
 		})
 		_ = strictjson.Unmarshal(got.Body.Bytes(), &p) // fails for a receipt
 		return got.Code, p

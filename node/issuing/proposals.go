@@ -155,7 +155,8 @@ func (h *Handler) newDecisionHandler(stage state.ProposalStatus) func(*route.Cal
 
 		out := h.toAPIProposal(c, proposal, events)
 		if proposal.Status == state.ProposalRecorded && proposal.EventCount == 1 {
-			out.State = h.resultingStatus(c, 0, proposal.FirstEvent, api.Event{}) // loadProposal has waited for the batch
+			// loadProposal has waited for the batch
+			out.State = h.resultingStatus(c, 0, proposal.FirstEvent, api.Event{})
 		}
 
 		return c.WritePrivateJSON(out)

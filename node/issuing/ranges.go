@@ -46,7 +46,11 @@ func checkRangeCount(ranges []trust.Digest) error {
 	return nil
 }
 
-func (h *Handler) rangeStatus(log *route.LocalLog, authority string, digest trust.Digest) (out api.RangeStatus, _ error) {
+func (h *Handler) rangeStatus(
+	log *route.LocalLog,
+	authority string,
+	digest trust.Digest,
+) (out api.RangeStatus, _ error) {
 	history, err := h.readRangeLog(log, authority, digest)
 	if err != nil {
 		return out, err

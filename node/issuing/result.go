@@ -14,7 +14,12 @@ import (
 // It returns nil for any other kind of event.
 //
 // A failure is only logged: the event is durable, and the client must be told so.
-func (h *Handler) resultingStatus(c *route.Call, raftIndex uint64, event statuslog.Event, requestEvent api.Event) *api.AuthorityStatus {
+func (h *Handler) resultingStatus(
+	c *route.Call,
+	raftIndex uint64,
+	event statuslog.Event,
+	requestEvent api.Event,
+) *api.AuthorityStatus {
 	if event.Kind != statuslog.KindCredential && !event.Kind.HasFileSubject() {
 		return nil
 	}

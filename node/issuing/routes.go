@@ -144,7 +144,9 @@ func (h *Handler) Routes() []route.Route {
 			Request:       api.RangesRequest{},
 			Response:      []api.RangeStatus{},
 		},
-		{ // This is not AuditChange, because a heartbeat changes no status, and two durable audit entries per heartbeat would drown out all others.
+		{
+			// This is not AuditChange, because a heartbeat changes no status, and two durable audit
+			// entries per heartbeat would drown out all others.
 			Pattern:       "POST /v1/issuer-heartbeats",
 			Policy:        route.AuthorityOnly,
 			Audit:         route.AuditLookup,

@@ -152,7 +152,11 @@ func (h *Handler) lookupByIdentifierOrFile(c *route.Call, req api.StatusRequest,
 
 // beginLookup returns a ReadTx with the requested consistency, which the caller must close. It
 // returns unknownProvinceErr if the province is not in the national list.
-func (h *Handler) beginLookup(c *route.Call, req api.StatusRequest, unknownProvinceErr error) (*consensus.ReadTx, error) {
+func (h *Handler) beginLookup(
+	c *route.Call,
+	req api.StatusRequest,
+	unknownProvinceErr error,
+) (*consensus.ReadTx, error) {
 	if err := route.CheckConsistency(req.Consistency); err != nil {
 		return nil, err
 	}
@@ -236,7 +240,9 @@ func (h *Handler) inDoubtStatuses(
 		}
 
 		if lowerVersion.Version > 0 {
-			status := toAuthorityStatus(statuslog.State{Status: statuslog.StatusInDoubt, Since: lowerVersion.Since, Entry: lowerVersion.Entry})
+			status := toAuthorityStatus(
+				statuslog.State{Status: statuslog.StatusInDoubt, Since: lowerVersion.Since, Entry: lowerVersion.Entry},
+			)
 			status.LowerVersion = lowerVersion.Version
 			statuses = append(statuses, status)
 		}

@@ -11,7 +11,9 @@ import (
 	"github.com/hutong-project/hutong/trust/status/statuslog"
 )
 
-var errNotAffirmable = errors.New("the summary does not show that the file is unchanged since it was sealed; send the file itself")
+var errNotAffirmable = errors.New(
+	"the summary does not show that the file is unchanged since it was sealed; send the file itself",
+)
 
 // licenceSummary returns the summary of an examined credential with an identifier or a handle.
 func (p *presentedCredential) licenceSummary() *api.FileSummary {
@@ -51,7 +53,11 @@ func (h *Handler) withSummary(c *route.Call, f func(*route.LocalLog, *presentedC
 }
 
 // examineSummary reads the current history of a file that is known only by its summary.
-func (h *Handler) examineSummary(log *route.LocalLog, authority string, summary *api.FileSummary) (*presentedCredential, error) {
+func (h *Handler) examineSummary(
+	log *route.LocalLog,
+	authority string,
+	summary *api.FileSummary,
+) (*presentedCredential, error) {
 	subjectRef := api.Event{Identifier: summary.Identifier}
 	if !summary.Subject.IsZero() {
 		subjectRef.Subject = &summary.Subject
@@ -83,7 +89,12 @@ func (h *Handler) examineSummary(log *route.LocalLog, authority string, summary 
 }
 
 // examineRanges completes cred for the summary of a file without an identifier.
-func (h *Handler) examineRanges(log *route.LocalLog, authority string, summary *api.FileSummary, cred *presentedCredential) error {
+func (h *Handler) examineRanges(
+	log *route.LocalLog,
+	authority string,
+	summary *api.FileSummary,
+	cred *presentedCredential,
+) error {
 	if err := checkRangeCount(summary.Ranges); err != nil {
 		return err
 	}

@@ -34,9 +34,11 @@ type clockWatch struct {
 
 	cachedFinding atomic.Pointer[clockFinding] // nil if it must be recomputed; written under mu
 
-	mu              sync.Mutex
-	futureHeadTimes map[trust.Province]trust.Time // issue time of the last head that was validly signed but dated in the future
-	lastArrivedAt   time.Time                     // when the newest signed time last advanced, by the system's monotonic clock
+	mu sync.Mutex
+	// issue time of the last head that was validly signed but dated in the future
+	futureHeadTimes map[trust.Province]trust.Time
+	// when the newest signed time last advanced, by the system's monotonic clock
+	lastArrivedAt time.Time
 }
 
 // A clockFinding is the result of checking the clock. It is valid for one second.
@@ -46,7 +48,12 @@ type clockFinding struct {
 }
 
 func newClockWatch(now func() time.Time, view func() *registry.View, upstreamStatus func() files.Status) *clockWatch {
-	return &clockWatch{now: now, view: view, upstreamStatus: upstreamStatus, futureHeadTimes: map[trust.Province]trust.Time{}}
+	return &clockWatch{
+		now:             now,
+		view:            view,
+		upstreamStatus:  upstreamStatus,
+		futureHeadTimes: map[trust.Province]trust.Time{},
+	}
 }
 
 // ClockInDoubt implements verify.Health.
@@ -88,7 +95,11 @@ func (w *clockWatch) contradictionReason() string {
 // is enough. Both findings are a contradiction. If no upstream has a usable clock, as with a
 // directory, a head that has just arrived but looks very old is only a suspicion: the clock may be
 // ahead, or the files may have been delayed.
-func (w *clockWatch) findEvidence(now time.Time, view *registry.View, status files.Status) (contradiction, suspicion string) {
+func (w *clockWatch) findEvidence(
+	now time.Time,
+	view *registry.View,
+	status files.Status,
+) (contradiction, suspicion string) {
 	// These defaults apply until a national list is accepted.
 	skew := time.Minute
 	maxHeadAge := time.Duration(0)
@@ -110,8 +121,10 @@ func (w *clockWatch) findEvidence(now time.Time, view *registry.View, status fil
 		// now.Sub uses the monotonic clock, so a step of this machine's clock since the contact
 		// shows as a difference.
 		switch upstreamTime := u.RemoteTime.Add(now.Sub(u.ObservedAt)); {
-		case u.RemoteTime.IsZero() || view.LatestCommandTime.Std().Sub(upstreamTime) > skew: // unknown, or the heads refute it
-		case upstreamTime.Sub(wallTime).Abs() <= skew: // One upstream that agrees is enough; otherwise any upstream could stop the mirror.
+		case u.RemoteTime.IsZero() || view.LatestCommandTime.Std().Sub(upstreamTime) > skew:
+			// unknown, or the heads refute it
+		case upstreamTime.Sub(wallTime).Abs() <= skew:
+			// One upstream that agrees is enough; otherwise any upstream could stop the mirror.
 			return "", ""
 		default:
 			contradiction = fmt.Sprintf(
@@ -125,7 +138,8 @@ func (w *clockWatch) findEvidence(now time.Time, view *registry.View, status fil
 		return contradiction, ""
 	}
 
-	if time.Since(w.lastArrivedAt) < maxHeadAge && wallTime.Sub(view.LatestCommandTime.Std()) > max(maxHeadDelay, maxHeadAge) {
+	if time.Since(w.lastArrivedAt) < maxHeadAge &&
+		wallTime.Sub(view.LatestCommandTime.Std()) > max(maxHeadDelay, maxHeadAge) {
 		return "", fmt.Sprintf(
 			"this mirror's clock shows %s, but the head that has just arrived is from %s: either the clock is ahead or the files were delayed",
 			trust.TimeOf(now),
@@ -143,11 +157,15 @@ func (w *clockWatch) findEvidence(now time.Time, view *registry.View, status fil
 // votes for it. If the votes against are in the majority, the result is the latest refused time;
 // otherwise it is zero. A single province with a wrong clock thus cannot stop a mirror that follows
 // others, even after the mirror has lost its upstream. The caller holds mu.
-func (w *clockWatch) majorityFutureTime(now trust.Time, view *registry.View, maxHeadAge time.Duration) (latestIssuedAt trust.Time) {
+func (w *clockWatch) majorityFutureTime(
+	now trust.Time,
+	view *registry.View,
+	maxHeadAge time.Duration,
+) (latestIssuedAt trust.Time) {
 	netVotesAgainst := 0
 	for _, province := range view.ProvinceCodes() {
 		if w.futureHeadTimes[province] > now {
-			netVotesAgainst = netVotesAgainst + 1
+			netVotesAgainst++
 			latestIssuedAt = max(latestIssuedAt, w.futureHeadTimes[province])
 		} else if h := view.Provinces[province].Head; h != nil && min(now, view.LatestCommandTime) <= h.Issued.Add(maxHeadAge) {
 			netVotesAgainst--

@@ -65,7 +65,10 @@ func TestClockEvidence(t *testing.T) {
 		status := files.Status{}
 		status.Upstreams = []files.UpstreamStatus{{Name: "a directory", LastContactAt: now}}
 		for _, theirs := range c.upstream {
-			status.Upstreams = append(status.Upstreams, files.UpstreamStatus{RemoteTime: signed.Add(theirs), ObservedAt: now})
+			status.Upstreams = append(
+				status.Upstreams,
+				files.UpstreamStatus{RemoteTime: signed.Add(theirs), ObservedAt: now},
+			)
 		}
 
 		w := newClockWatch(func() time.Time { return now }, func() *registry.View { return view }, func() files.Status {

@@ -162,14 +162,20 @@ func (m *Mirror) watchCatchUp(ctx context.Context) error {
 			lastBusyAt = time.Now()
 		}
 
-		if !m.registry.View().LatestCommandTime.IsZero() && (!status.SyncedAt.IsZero() || time.Since(lastBusyAt) > failedProvinceTimeout) {
+		if !m.registry.View().LatestCommandTime.IsZero() &&
+			(!status.SyncedAt.IsZero() || time.Since(lastBusyAt) > failedProvinceTimeout) {
 			if err := m.markCaughtUp(); err != nil {
-				log.Warn("cannot mark the folder as complete; after a restart the mirror will need an upstream to become ready",
-					"error", err)
+				log.Warn(
+					"cannot mark the folder as complete; after a restart the mirror will need an upstream to become ready",
+					"error",
+					err,
+				)
 			}
 
 			log.Info("the mirror has fetched its initial data and now gives verdicts", "upstream", status.BestSource)
-		} else if time.Since(lastLoggedAt) >= progressLogInterval {
+		} else if time.Since(
+			lastLoggedAt,
+		) >= progressLogInterval {
 			lastLoggedAt = time.Now()
 			logProgress(log, status)
 		}
@@ -199,8 +205,8 @@ func (m *Mirror) watchClock(ctx context.Context) error {
 func logProgress(log *slog.Logger, status files.Status) {
 	var fetchedLeaves, totalLeaves uint64
 	for _, p := range status.Progress {
-		fetchedLeaves = fetchedLeaves + p.FetchedLeaves
-		totalLeaves = totalLeaves + p.TotalLeaves
+		fetchedLeaves += p.FetchedLeaves
+		totalLeaves += p.TotalLeaves
 	}
 
 	log.Info("the mirror is fetching its initial data and is not ready",

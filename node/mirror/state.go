@@ -15,7 +15,11 @@ import (
 // State reports where the data comes from and how old it is.
 func (m *Mirror) State() api.MirrorState {
 	status := m.follower.Status()
-	state := api.MirrorState{Upstream: status.BestSource, AsOf: m.registry.View().LatestCommandTime, CatchingUp: !m.caughtUp.Load()}
+	state := api.MirrorState{
+		Upstream:   status.BestSource,
+		AsOf:       m.registry.View().LatestCommandTime,
+		CatchingUp: !m.caughtUp.Load(),
+	}
 	state.Home = len(m.cfg.Mirror.Home) > 0
 	state.NoSubjectKeys = m.homeLink != nil && m.homeLink.SubjectKeysDenied() // SyncOnce does not open a link
 	if state.CatchingUp || isDisconnected(status) {
@@ -57,7 +61,10 @@ func (m *Mirror) Warnings() (warnings []string) {
 	}
 
 	for _, province := range slices.Sorted(maps.Keys(status.ProvinceErrors)) {
-		warnings = append(warnings, fmt.Sprintf("this mirror has refused data from %s: %s", province, status.ProvinceErrors[province]))
+		warnings = append(
+			warnings,
+			fmt.Sprintf("this mirror has refused data from %s: %s", province, status.ProvinceErrors[province]),
+		)
 	}
 
 	return warnings

@@ -23,7 +23,8 @@ func TestADownloadResumesFromAnotherSource(t *testing.T) {
 				runs++
 				if runs > 2 {
 					got := f.Status().Progress
-					if runs == 3 && !slices.Contains(got, files.Progress{Province: w.a.Code, FetchedLeaves: 8, TotalLeaves: 17}) {
+					if runs == 3 &&
+						!slices.Contains(got, files.Progress{Province: w.a.Code, FetchedLeaves: 8, TotalLeaves: 17}) {
 						t.Errorf("Progress = %v, want 8 of 17 leaves", got)
 					}
 
@@ -34,13 +35,17 @@ func TestADownloadResumesFromAnotherSource(t *testing.T) {
 			return raw, nil
 		})
 
-		if err := f.SyncOnce(t.Context()); err == nil || !m.has(w.b)() || m.View().Provinces[w.a.Code].StagedLog.Size != 8 {
+		if err := f.SyncOnce(
+			t.Context(),
+		); err == nil || !m.has(w.b)() ||
+			m.View().Provinces[w.a.Code].StagedLog.Size != 8 {
 			t.Fatalf("Once() = %v with %+v staged; want an error, 8 leaves, and the other province",
 				err, m.View().Provinces[w.a.Code].StagedLog)
 		}
 
 		s := f.Status()
-		if !s.IsLoaded || !s.SyncedAt.IsZero() || len(s.ProvinceErrors) != 1 || !strings.Contains(s.ProvinceErrors[w.a.Code], "damaged") {
+		if !s.IsLoaded || !s.SyncedAt.IsZero() || len(s.ProvinceErrors) != 1 ||
+			!strings.Contains(s.ProvinceErrors[w.a.Code], "damaged") {
 			t.Errorf("Status() = %+v, want one damaged province", s)
 		}
 

@@ -44,7 +44,9 @@ func newBorder(t *testing.T) *border {
 	b.inner = b.open()
 	b.check(b.outer.AcceptNational(t.Context(), b.world.RawNationalLists()))
 	b.revoke(21)
-	b.publisher = files.NewPublisher(files.PublisherConfig{Registry: mirrorfiles.NewStore(b.outer.Source), Clock: b.now})
+	b.publisher = files.NewPublisher(
+		files.PublisherConfig{Registry: mirrorfiles.NewStore(b.outer.Source), Clock: b.now},
+	)
 	b.start(b.publisher.Run)
 	return b
 }

@@ -54,7 +54,7 @@ func TestAChangedDeltaIsMadeUpFor(t *testing.T) {
 			}
 		}),
 		"no leaves, but it says all": forging(func(p *delta.Province) {
-			p.FirstNewLeaf = p.FirstNewLeaf + uint64(len(p.Leaves))
+			p.FirstNewLeaf += uint64(len(p.Leaves))
 			p.Leaves = nil
 		}),
 	} {
@@ -192,7 +192,8 @@ func TestOldDataChangesNothing(t *testing.T) {
 		pass(time.Second)
 		w.revoke(w.a, "b")
 		w.await("a revocation", time.Second, m.has(w.a))
-		if s := f.Status(); !s.Upstreams[0].IsStale || s.Upstreams[1].IsStale || s.BestSource != w.origin.publisher.String() {
+		if s := f.Status(); !s.Upstreams[0].IsStale || s.Upstreams[1].IsStale ||
+			s.BestSource != w.origin.publisher.String() {
 			t.Errorf("Status() = %+v, want the first upstream stale and the second in use", s)
 		}
 	})
@@ -271,7 +272,12 @@ func TestAForkOfTheNationalListIsProvedAndPassedOn(t *testing.T) {
 		behind := w.site()
 		w.nextEntry(w.a, func(*national.Province) {})
 		rival := w.ConflictingNational(func(l *national.List) { l.NextUpdate++ })
-		w.check(twin.AcceptNational(t.Context(), [][]byte{w.NationalLists[0].Raw, rival.Raw, w.SignSuccessor(rival, nil).Raw}))
+		w.check(
+			twin.AcceptNational(
+				t.Context(),
+				[][]byte{w.NationalLists[0].Raw, rival.Raw, w.SignSuccessor(rival, nil).Raw},
+			),
+		)
 		w.check(m.once(w.origin.publisher))
 		if err := m.once(twin.publisher); err == nil {
 			t.Error("Once() = nil for another chain")
@@ -291,7 +297,9 @@ func TestAForgedBaseDoesNotHoldTheFollower(t *testing.T) {
 		m := w.site()
 		dir.put(w, true)
 		pointer := must(delta.ReadPointer(must(dir.Fetch(t.Context(), delta.PointerName))))
-		base := must(delta.ReadManifest(must(dir.Fetch(t.Context(), delta.BaseName(pointer.Series, pointer.BaseNumber)))))
+		base := must(
+			delta.ReadManifest(must(dir.Fetch(t.Context(), delta.BaseName(pointer.Series, pointer.BaseNumber)))),
+		)
 		base.Number = 1 << 50
 		pointer.BaseNumber = 1 << 50
 		dir.files.Store(base.Name(), base.Marshal())

@@ -143,7 +143,8 @@ func TestAMirrorFollowsANodeOverHTTPS(t *testing.T) {
 		t.Fatal(err)
 	}
 
-	if p := m.View().Provinces[sample.Code]; p.Head == nil || !p.HasUsableList() || f.Status().Upstreams[0].RemoteTime.IsZero() {
+	if p := m.View().Provinces[sample.Code]; p.Head == nil || !p.HasUsableList() ||
+		f.Status().Upstreams[0].RemoteTime.IsZero() {
 		t.Errorf("head %v, Status() = %+v; want the node's head, list and clock", p.Head, f.Status())
 	}
 }

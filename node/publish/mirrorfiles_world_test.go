@@ -115,7 +115,7 @@ func pass(d time.Duration) {
 func (p *province) log(events ...statuslog.Event) {
 	leaf := statuslog.Leaf{Position: p.position, Recorded: p.w.now(), RawBatch: p.SignBatch(p.position+1, events...)}
 	raw := leaf.Marshal()
-	p.position = p.position + 1
+	p.position++
 	p.Leaves = append(p.Leaves, raw)
 	p.Tree.Append(raw)
 }

@@ -45,7 +45,10 @@ func (m *Manager) Cleanup(ctx context.Context) error {
 	}
 
 	m.mu.Lock()
-	maps.DeleteFunc(m.gapCounts, func(s gapSource, _ int) bool { return s.day.LastSecond() < m.retentionStart(row.Gaps) })
+	maps.DeleteFunc(
+		m.gapCounts,
+		func(s gapSource, _ int) bool { return s.day.LastSecond() < m.retentionStart(row.Gaps) },
+	)
 	m.mu.Unlock()
 	err := errors.Join(
 		m.store.ExpireCorruptCopy(m.retentionStart(row.Verdicts)),
@@ -68,7 +71,10 @@ func partitionsOf(stats map[local.Bucket]local.BucketStats) []row.Partition {
 		partitions[s.Kind.Partition(s.Day)] = true
 	}
 
-	return slices.SortedFunc(maps.Keys(partitions), func(a, b row.Partition) int { return cmp.Compare(a.LastDay(), b.LastDay()) })
+	return slices.SortedFunc(
+		maps.Keys(partitions),
+		func(a, b row.Partition) int { return cmp.Compare(a.LastDay(), b.LastDay()) },
+	)
 }
 
 func (m *Manager) removeRows(
@@ -78,13 +84,19 @@ func (m *Manager) removeRows(
 	beforeDelete func([]wire.UsageRecord) error,
 ) error {
 	defer m.markSummaryDirty()
-	return m.store.Remove(ctx, local.Removal{Partition: p, SenderOf: m.cfg.senderOf, Filter: filter, BeforeDelete: beforeDelete})
+	return m.store.Remove(
+		ctx,
+		local.Removal{Partition: p, SenderOf: m.cfg.senderOf, Filter: filter, BeforeDelete: beforeDelete},
+	)
 }
 
 func (m *Manager) removeExpired(ctx context.Context) (err error) {
 	stats := m.store.Stats()
 	lastExpiredDay := map[row.Kind]row.Day{}
-	maps.DeleteFunc(stats, func(s local.Bucket, _ local.BucketStats) bool { return s.Day.LastSecond() >= m.retentionStart(s.Kind) })
+	maps.DeleteFunc(
+		stats,
+		func(s local.Bucket, _ local.BucketStats) bool { return s.Day.LastSecond() >= m.retentionStart(s.Kind) },
+	)
 	for s := range stats {
 		lastExpiredDay[s.Kind] = max(lastExpiredDay[s.Kind], s.Day)
 	}
@@ -125,7 +137,9 @@ func (m *Manager) evictToFit(ctx context.Context, kind row.Kind) error {
 		}
 
 		verifier, _, _ := strings.Cut(victim.Sender, "/")
-		if err := m.persistGaps(m.newGapRecords(trust.Province(verifier), m.cfg.LocalProvince, wholeDay(victim.Day), gapEvicted)); err != nil {
+		if err := m.persistGaps(
+			m.newGapRecords(trust.Province(verifier), m.cfg.LocalProvince, wholeDay(victim.Day), gapEvicted),
+		); err != nil {
 			return err
 		}
 
@@ -155,7 +169,7 @@ func pickEvictionVictim(stats map[local.Bucket]local.BucketStats, kind row.Kind)
 		}
 
 		bytesBySender[bucket.Sender] = bytesBySender[bucket.Sender] + u.Bytes
-		totalBytes = totalBytes + u.Bytes
+		totalBytes += u.Bytes
 		if bytesBySender[bucket.Sender] > bytesBySender[largestSender] {
 			largestSender = bucket.Sender
 		}

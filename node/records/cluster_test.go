@@ -148,9 +148,12 @@ func (m member) Call(ctx context.Context, to, kind string, request []byte) ([]by
 		return nil, transport.ErrNotReached
 	}
 
-	table := feature.CallTable([]feature.Feature{{Calls: Calls(func() *Manager { return d.Manager })}}, func(string) error {
-		return nil
-	})
+	table := feature.CallTable(
+		[]feature.Feature{{Calls: Calls(func() *Manager { return d.Manager })}},
+		func(string) error {
+			return nil
+		},
+	)
 
 	return table.Serve(ctx, m.id, kind, request)
 }
@@ -161,7 +164,13 @@ func present() trust.Time { return trust.TimeOf(time.Now()) }
 func wantAll(t *testing.T, a FindResult, n int) {
 	t.Helper()
 	if len(a.Records) != n || len(a.Gaps)+len(a.MissingStores) != 0 {
-		t.Errorf("%d records, gaps %v, missing %v, want %d and nothing else", len(a.Records), a.Gaps, a.MissingStores, n)
+		t.Errorf(
+			"%d records, gaps %v, missing %v, want %d and nothing else",
+			len(a.Records),
+			a.Gaps,
+			a.MissingStores,
+			n,
+		)
 	}
 }
 

@@ -126,7 +126,12 @@ func (m *Manager) moveBatch(ctx context.Context, p row.Partition, records []wire
 	ctx, cancel := context.WithTimeout(ctx, dbWriteTimeout)
 	defer cancel()
 
-	writeCount, err := m.cfg.Database.Write(ctx, postgres.Writer{ID: m.currentSummary().StoreID, ConfirmedWrites: m.moveHistory.WriteCount}, p, records)
+	writeCount, err := m.cfg.Database.Write(
+		ctx,
+		postgres.Writer{ID: m.currentSummary().StoreID, ConfirmedWrites: m.moveHistory.WriteCount},
+		p,
+		records,
+	)
 	if err != nil {
 		return err
 	}

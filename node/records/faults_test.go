@@ -171,7 +171,10 @@ func TestDamagedStore(t *testing.T) {
 	bubble(t, func(t *testing.T) {
 		fs := vfs.NewMem()
 		d := open(t, sh, func(cfg *Config) { cfg.FS = fs })
-		if _, err := d.Receive(t.Context(), []wire.UsageRecord{told(zj, one, 1, trust.TimeOf(time.Now()))}); err != nil {
+		if _, err := d.Receive(
+			t.Context(),
+			[]wire.UsageRecord{told(zj, one, 1, trust.TimeOf(time.Now()))},
+		); err != nil {
 			t.Fatal(err)
 		}
 

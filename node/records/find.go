@@ -55,7 +55,14 @@ func (m *Manager) findLocal(ctx context.Context, q wire.UsageQuery) (row.Result,
 	err := m.store.Find(ctx, search)
 	search.Gaps = append(search.Gaps, m.gapRecordsFor(losses)...)
 	for kind, until := range expiredUntil {
-		search.Gaps = append(search.Gaps, m.newGapRecords(m.cfg.LocalProvince, m.cfg.LocalProvince, period{m.retentionStart(kind), until}, gapLost)...)
+		search.Gaps = append(
+			search.Gaps,
+			m.newGapRecords(
+				m.cfg.LocalProvince,
+				m.cfg.LocalProvince,
+				period{m.retentionStart(kind), until},
+				gapLost,
+			)...)
 	}
 
 	return search.Result, err
@@ -138,17 +145,24 @@ func (m *Manager) mergeResult(result *FindResult, storeResult row.Result) {
 	result.Records = append(result.Records, storeResult.Records...)
 	for _, u := range storeResult.Gaps {
 		p, cause := decodeGap(&u)
-		if u.VerifierProvince == m.cfg.LocalProvince && cause == gapLost { // a store in the home province holds records from all provinces
+		// A store in the home province holds records from all provinces.
+		if u.VerifierProvince == m.cfg.LocalProvince && cause == gapLost {
 			u.VerifierProvince = ""
 		} else if cause != gapEvicted { // the gap concerns only verdict records, and expires with them
 			p.start = max(p.start, result.VerdictsSince)
 		}
 
-		result.Gaps = append(result.Gaps, api.UseGap{From: p.start, Until: p.end, Province: u.VerifierProvince, Cause: cause})
+		result.Gaps = append(
+			result.Gaps,
+			api.UseGap{From: p.start, Until: p.end, Province: u.VerifierProvince, Cause: cause},
+		)
 	}
 
 	for _, p := range storeResult.IncompletePartitions {
-		result.Gaps = append(result.Gaps, api.UseGap{From: p.First.FirstSecond(), Until: p.LastDay().LastSecond(), Cause: gapUnavailable})
+		result.Gaps = append(
+			result.Gaps,
+			api.UseGap{From: p.First.FirstSecond(), Until: p.LastDay().LastSecond(), Cause: gapUnavailable},
+		)
 	}
 }
 
@@ -161,8 +175,17 @@ func (m *Manager) unrecordedGaps(missingStores []string) (gaps []api.UseGap) {
 
 	cause := gapLost
 	for _, id := range missingStores {
-		lastSummary := m.memberSummaries[id] // The summary is zero for the database and for a node that has never been heard from. Either may hold records of any time.
-		gaps = append(gaps, api.UseGap{From: lastSummary.earliestRecordTime(m.cfg.LocalProvince), Until: m.now(), Cause: gapUnavailable})
+		// The summary is zero for the database and for a node that has never been heard from.
+		// Either may hold records of any time.
+		lastSummary := m.memberSummaries[id]
+		gaps = append(
+			gaps,
+			api.UseGap{
+				From:  lastSummary.earliestRecordTime(m.cfg.LocalProvince),
+				Until: m.now(),
+				Cause: gapUnavailable,
+			},
+		)
 		cause = gapUnavailable
 	}
 

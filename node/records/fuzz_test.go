@@ -40,7 +40,8 @@ func FuzzUsesRequest(f *testing.F) {
 			return
 		}
 
-		if limit < 1 || limit > wire.MaxUsageRecords || before.Compare(wire.UsagePositionAfter(max(in.Until, 1_800_000_000))) > 0 {
+		if limit < 1 || limit > wire.MaxUsageRecords ||
+			before.Compare(wire.UsagePositionAfter(max(in.Until, 1_800_000_000))) > 0 {
 			t.Errorf("page = %x, %d, want a place up to now and 1 to %d records", before, limit, wire.MaxUsageRecords)
 		}
 	})

@@ -39,7 +39,13 @@ func TestDoubtedClockDeletesNothing(t *testing.T) {
 	d.cfg.Clock = func() time.Time { return time.Now().AddDate(1, 0, 0) }
 	d.cfg.ClockInDoubt = func() bool { return true }
 	d.cleanup()
-	if _, err := d.Receive(t.Context(), []wire.UsageRecord{told(zj, one, 2, present())}); !errors.Is(err, wire.ErrBusy) {
+	if _, err := d.Receive(
+		t.Context(),
+		[]wire.UsageRecord{told(zj, one, 2, present())},
+	); !errors.Is(
+		err,
+		wire.ErrBusy,
+	) {
 		t.Errorf("Receive = %v, want %v", err, wire.ErrBusy)
 	}
 

@@ -64,7 +64,8 @@ func (m *Manager) HandOver(ctx context.Context, id string, acceptLoss bool, remo
 		ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), 2*announceTimeout)
 		defer cancel()
 
-		memberSummary, _ = callMember(ctx, m, id, callLeave, (*Manager).serveLeave, false) // if this fails, the member resumes after leaveTimeout
+		// If this fails, the member resumes after leaveTimeout.
+		memberSummary, _ = callMember(ctx, m, id, callLeave, (*Manager).serveLeave, false)
 		m.observeSummary(memberSummary)
 	}
 

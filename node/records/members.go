@@ -109,11 +109,13 @@ func callMember[Req, Resp any](
 type summary struct {
 	_          struct{} `cbor:",toarray"`
 	NodeID     string
-	StoreID    int64      // chosen at random when the store is created
-	RunID      int64      // chosen at random when the store is opened
-	ResumedSeq uint64     // the Seq that this run found on disk
-	Seq        uint64     // Seq numbers the store's summaries; 0 means that there is none. Each summary is durable before it is sent.
-	CreatedAt  trust.Time // the store has the records of all earlier verdicts, or gaps for them
+	StoreID    int64  // chosen at random when the store is created
+	RunID      int64  // chosen at random when the store is opened
+	ResumedSeq uint64 // the Seq that this run found on disk
+	// Seq numbers the store's summaries; 0 means that there is none. Each summary is durable before
+	// it is sent.
+	Seq       uint64
+	CreatedAt trust.Time // the store has the records of all earlier verdicts, or gaps for them
 
 	// OldestByHome holds the time of the oldest row under the local province, and that of the
 	// oldest queued record under each other province. The map is never modified.
@@ -121,8 +123,10 @@ type summary struct {
 	// Records that arrive after this summary are no older than MinNewRecordTime.
 	MinNewRecordTime trust.Time
 
-	AccountedSince trust.Time // The cluster can account for its records only from this time on. Zero means since the cluster was founded.
-	UsesDatabase   bool       // some of the node's records may be in PostgreSQL
+	// The cluster can account for its records only from this time on. Zero means since the cluster
+	// was founded.
+	AccountedSince trust.Time
+	UsesDatabase   bool // some of the node's records may be in PostgreSQL
 }
 
 // earliestRecordTime returns the time of the oldest record for a province that may exist only in
@@ -169,7 +173,8 @@ func (m *Manager) observeSummary(s summary) {
 		m.markStoreLost(&prev)
 	}
 
-	m.summaryDirty = m.summaryDirty || prev.RunID != s.RunID || s.AccountedSince < m.accountedSince || s.earliestRecordTime(m.cfg.LocalProvince) < prev.earliestRecordTime(m.cfg.LocalProvince)
+	m.summaryDirty = m.summaryDirty || prev.RunID != s.RunID || s.AccountedSince < m.accountedSince ||
+		s.earliestRecordTime(m.cfg.LocalProvince) < prev.earliestRecordTime(m.cfg.LocalProvince)
 	m.memberSummaries[s.NodeID] = s
 	m.accountedSince = min(m.accountedSince, s.AccountedSince)
 }

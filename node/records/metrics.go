@@ -71,7 +71,10 @@ var waitingDesc = prometheus.NewDesc(
 	nil,
 )
 
-var databaseDesc = newGaugeDesc("hutong_use_records_database", "1 if records.postgres is set, else 0. Absent at a mirror.")
+var databaseDesc = newGaugeDesc(
+	"hutong_use_records_database",
+	"1 if records.postgres is set, else 0. Absent at a mirror.",
+)
 
 func newGaugeDesc(name, help string) *prometheus.Desc {
 	return prometheus.NewDesc(name, help, nil, nil)

@@ -39,7 +39,10 @@ func (m *Manager) ReceiveFromMirror(name string, records []wire.UsageRecord) (in
 	accepted := make([]wire.UsageRecord, 0, len(records))
 	for _, record := range records {
 		_, isListed := national.Province(record.HomeProvince)
-		if _, isQuery := queries.RecordedQueryOf(&record); isQuery || !isListed || record.Requester+record.Matter+record.Case+record.Purpose != "" {
+		if _, isQuery := queries.RecordedQueryOf(
+			&record,
+		); isQuery || !isListed ||
+			record.Requester+record.Matter+record.Case+record.Purpose != "" {
 			continue
 		}
 
@@ -47,7 +50,10 @@ func (m *Manager) ReceiveFromMirror(name string, records []wire.UsageRecord) (in
 		id := sm3.Sum(append(record.ID[:], name...))
 		record.ID = [16]byte(id[:])
 		record.VerifierProvince = m.cfg.LocalProvince
-		record.Reasons = slices.Concat([]string{mirrorTag, name}, record.Reasons[:min(len(record.Reasons), wire.MaxUsageReasons-2)])
+		record.Reasons = slices.Concat(
+			[]string{mirrorTag, name},
+			record.Reasons[:min(len(record.Reasons), wire.MaxUsageReasons-2)],
+		)
 		accepted = append(accepted, record)
 	}
 

@@ -166,7 +166,8 @@ func (h *history) check(delivered bool) (lacking int) {
 
 		lacking = 0
 		for _, u := range h.made {
-			if n := times[u.Requester]; n == 1 || (n == 0 && (u.VerifierProvince == "" || (u.VerifierProvince == zj && !delivered))) {
+			if n := times[u.Requester]; n == 1 ||
+				(n == 0 && (u.VerifierProvince == "" || (u.VerifierProvince == zj && !delivered))) {
 				continue
 			}
 

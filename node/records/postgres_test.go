@@ -161,7 +161,10 @@ var forPostgreSQL = map[string]func(*testing.T, suite){
 
 		s.receive(told(zj, one, 2, present()))
 		wake(s.moveNow)
-		if a := s.find(one); len(a.Records) != 1 || len(a.MissingStores) != 1 || !a.names(zj, present()-aDay, gapUnavailable) {
+		if a := s.find(
+			one,
+		); len(a.Records) != 1 || len(a.MissingStores) != 1 ||
+			!a.names(zj, present()-aDay, gapUnavailable) {
 			t.Errorf("the answer is %+v, want the spooled record, and the database missing", a)
 		}
 

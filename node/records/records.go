@@ -95,9 +95,11 @@ type Config struct {
 	Database     *postgres.Store // may be nil; the Manager closes it
 	Logger       *slog.Logger
 	Clock        func() time.Time // defaults to time.Now
-	ClockInDoubt func() bool      // While ClockInDoubt returns true, nothing expires and no deliveries are accepted. It may be nil.
-	FS           vfs.FS           // defaults to the operating system's file system
-	StorageKeys  *atrest.Keys     // if nil, the store is not encrypted
+	// While ClockInDoubt returns true, nothing expires and no deliveries are accepted. It may be
+	// nil.
+	ClockInDoubt func() bool
+	FS           vfs.FS       // defaults to the operating system's file system
+	StorageKeys  *atrest.Keys // if nil, the store is not encrypted
 }
 
 // Files describes how the records are stored.
@@ -113,9 +115,11 @@ type Manager struct {
 
 	sendNow, moveNow chan struct{} // wake runDelivery and runMaintenance early
 
-	closeCtx  context.Context // canceled under mu by Close
-	cancel    context.CancelFunc
-	activeOps sync.WaitGroup // activeOps counts the users of the store. It is incremented only under mu, before closeCtx is done.
+	closeCtx context.Context // canceled under mu by Close
+	cancel   context.CancelFunc
+	// activeOps counts the users of the store. It is incremented only under mu, before closeCtx is
+	// done.
+	activeOps sync.WaitGroup
 
 	flushMu     sync.Mutex         // serialises flushes; acquired before mu
 	spareBuf    []wire.UsageRecord // reused as pendingRecords by the next flush
@@ -209,12 +213,16 @@ func (m *Manager) loadState() {
 	m.memberSummaries = summaries.Members
 	if m.localSummary.Seq == 0 {
 		m.localSummary.StoreID = rand.Int64()
-		if m.cfg.JoinedExistingCluster || m.cfg.Registry.View().National != nil { // the cluster may have given verdicts before
+		// The cluster may have given verdicts before.
+		if m.cfg.JoinedExistingCluster || m.cfg.Registry.View().National != nil {
 			m.localSummary.AccountedSince = m.now()
 		}
 	} else if !m.store.WasClosedCleanly() {
 		for _, home := range m.homeProvinces() {
-			m.pendingLosses[lossKey{home, gapCrash}] = period{min(m.localSummary.CreatedAt, m.now()).Add(-maxVerdictDelay), m.now()}
+			m.pendingLosses[lossKey{home, gapCrash}] = period{
+				min(m.localSummary.CreatedAt, m.now()).Add(-maxVerdictDelay),
+				m.now(),
+			}
 		}
 	}
 

@@ -71,7 +71,13 @@ func TestStoppingLosesNothing(t *testing.T) {
 		d.run(&provinces{})
 		d.RecordVerdict(judged(sh, one, verdict.Valid), "")
 		d.close()
-		if _, err := d.Receive(t.Context(), []wire.UsageRecord{told(zj, one, 1, d.Since()+1)}); !errors.Is(err, errClosed) {
+		if _, err := d.Receive(
+			t.Context(),
+			[]wire.UsageRecord{told(zj, one, 1, d.Since()+1)},
+		); !errors.Is(
+			err,
+			errClosed,
+		) {
 			t.Errorf("Take after Close = %v, want %v", err, errClosed)
 		}
 

@@ -162,7 +162,10 @@ func (h *handler) buildQuery(req *api.UsesRequest, issuer string) (q wire.UsageQ
 
 	// Subjects are public in the status log, so they do not prove possession of the credential.
 	if issuer == "" && !req.Subject.IsZero() {
-		return q, trust.Refuse(trust.Malformed, "subject: only an authority may look up by subject; specify handle or identifier")
+		return q, trust.Refuse(
+			trust.Malformed,
+			"subject: only an authority may look up by subject; specify handle or identifier",
+		)
 	}
 
 	q.Subjects, err = h.requestedSubjects(req)

@@ -46,7 +46,12 @@ func (n *fakeRecords) Find(_ context.Context, q wire.UsageQuery) (records.FindRe
 	defer n.mu.Unlock()
 
 	n.asked = append(n.asked, q)
-	return records.FindResult{Records: n.found, MissingStores: n.missing, VerdictsSince: 1_800_000_000, QueriesSince: 1_700_000_000}, nil
+	return records.FindResult{
+		Records:       n.found,
+		MissingStores: n.missing,
+		VerdictsSince: 1_800_000_000,
+		QueriesSince:  1_700_000_000,
+	}, nil
 }
 
 func (*fakeRecords) State() api.RecordsState { return api.RecordsState{} }

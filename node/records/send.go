@@ -117,7 +117,10 @@ func (m *Manager) pruneQueues() error {
 // hasExpired reports whether a batch is too old to stay queued. Gaps stay queued longer, because
 // the home province may keep records for longer than this node does.
 func (m *Manager) hasExpired(records []wire.UsageRecord) bool {
-	return !slices.ContainsFunc(records, func(u wire.UsageRecord) bool { return u.Time >= m.retentionStart(row.Verdicts) }) &&
+	return !slices.ContainsFunc(
+		records,
+		func(u wire.UsageRecord) bool { return u.Time >= m.retentionStart(row.Verdicts) },
+	) &&
 		slices.ContainsFunc(records, func(u wire.UsageRecord) bool { return !isGap(u) || u.Time < m.retentionStart(row.Gaps) })
 }
 

@@ -118,7 +118,8 @@ var forBothStores = map[string]func(*testing.T, suite){
 		s.cfg.Clock = time.Now
 		s.settled().cleanup()
 		a := s.find(one)
-		if len(a.Records) != 1 || a.Records[0].VerifierProvince != zj || len(a.Gaps) != 0 || a.QueriesSince > now-1090*aDay {
+		if len(a.Records) != 1 || a.Records[0].VerifierProvince != zj || len(a.Gaps) != 0 ||
+			a.QueriesSince > now-1090*aDay {
 			t.Errorf("the answer is %+v, want only the query of less than three years ago", a)
 		}
 

@@ -37,7 +37,8 @@ func (m *Manager) RecordVerdict(v *verdict.Verdict, requester string) {
 		Subject:          v.Subject,
 		Result:           resultsToWire[v.Result],
 	}
-	if record.VerifierProvince == "" { // This is a mirror. Its home node sets the verifier and would not trust the requester.
+	// This is a mirror. Its home node sets the verifier and would not trust the requester.
+	if record.VerifierProvince == "" {
 		record.VerifierProvince = record.HomeProvince
 		record.Requester = ""
 	}
@@ -98,7 +99,8 @@ func (m *Manager) flush(evenIfIdle bool) bool {
 	defer m.flushMu.Unlock()
 
 	m.mu.Lock()
-	if len(m.pendingRecords)+len(m.pendingLosses) == 0 && !m.summaryDirty && !evenIfIdle && time.Since(m.lastFlushAt) < idleFlushInterval {
+	if len(m.pendingRecords)+len(m.pendingLosses) == 0 && !m.summaryDirty && !evenIfIdle &&
+		time.Since(m.lastFlushAt) < idleFlushInterval {
 		m.mu.Unlock()
 		return true
 	}
@@ -140,7 +142,13 @@ func (m *Manager) flush(evenIfIdle bool) bool {
 	if err == nil && len(validRecords) > 0 {
 		m.metrics.events.WithLabelValues(eventWritten).Add(float64(len(validRecords)))
 	} else if len(validRecords) > 0 {
-		m.cfg.Logger.Warn("usage records were lost; verdicts are not affected", "records", len(validRecords), "error", err)
+		m.cfg.Logger.Warn(
+			"usage records were lost; verdicts are not affected",
+			"records",
+			len(validRecords),
+			"error",
+			err,
+		)
 	}
 
 	m.mu.Lock()
@@ -162,7 +170,7 @@ func (m *Manager) flush(evenIfIdle bool) bool {
 // nextSummary returns the next summary, complete except for OldestByHome. The caller must hold mu.
 func (m *Manager) nextSummary() summary {
 	s := m.localSummary
-	s.Seq = s.Seq + 1
+	s.Seq++
 	s.CreatedAt = m.now()
 	s.AccountedSince = m.accountedSince
 	s.UsesDatabase = m.cfg.Database != nil || len(m.moveHistory.LastWriteByDay) > 0
@@ -233,7 +241,13 @@ func (m *Manager) StoreQuery(records []wire.UsageRecord) (int, error) {
 // Records outside the retention period are dropped. It fails with wire.ErrBusy, so that the sender
 // keeps its copies, if the sender has used up its quota of MaxBytes/quotaDivisor, if this node is
 // about to be removed, or if the store fails.
-func (m *Manager) ingest(ctx context.Context, records []wire.UsageRecord, kind row.Kind, quota *quotaTracker, quotaDivisor int64) (int, error) {
+func (m *Manager) ingest(
+	ctx context.Context,
+	records []wire.UsageRecord,
+	kind row.Kind,
+	quota *quotaTracker,
+	quotaDivisor int64,
+) (int, error) {
 	ctx, done, err := m.beginOp(ctx)
 	if err != nil {
 		return 0, err
@@ -256,7 +270,10 @@ func (m *Manager) ingest(ctx context.Context, records []wire.UsageRecord, kind r
 	}
 
 	// The sender now deletes its copies. If this store is lost next, the members' gap must cover them.
-	if localSummary := m.currentSummary(); slices.ContainsFunc(toWrite, func(u wire.UsageRecord) bool { return u.Time < localSummary.earliestRecordTime(u.HomeProvince) }) {
+	if localSummary := m.currentSummary(); slices.ContainsFunc(
+		toWrite,
+		func(u wire.UsageRecord) bool { return u.Time < localSummary.earliestRecordTime(u.HomeProvince) },
+	) {
 		m.announceSummary(ctx)
 	}
 
@@ -280,7 +297,12 @@ func (m *Manager) filterByTime(records []wire.UsageRecord) (accepted, gaps []wir
 			misdatedRoutes[route] = true
 			gaps = append(
 				gaps,
-				m.newGapRecords(u.VerifierProvince, u.HomeProvince, period{now.Add(-24 * time.Hour), now.Add(maxSkew)}, gapMisdated)...,
+				m.newGapRecords(
+					u.VerifierProvince,
+					u.HomeProvince,
+					period{now.Add(-24 * time.Hour), now.Add(maxSkew)},
+					gapMisdated,
+				)...,
 			)
 		}
 	}

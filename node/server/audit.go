@@ -101,7 +101,12 @@ func auditHighWaterMark(cfg *config.Config) (witness auditlog.Witness, err error
 // node may be running. trustedKeys must not come from the node.
 func AuditVerifyConfig(cfg *config.Config, trustedKeys []*sm2sig.PublicKey) (auditlog.VerifyConfig, error) {
 	settings := cfg.AuditSettings()
-	verifyCfg := auditlog.VerifyConfig{Dir: settings.Dir, LogName: auditLogName(cfg), Keys: trustedKeys, Now: trust.TimeOf(time.Now())}
+	verifyCfg := auditlog.VerifyConfig{
+		Dir:     settings.Dir,
+		LogName: auditLogName(cfg),
+		Keys:    trustedKeys,
+		Now:     trust.TimeOf(time.Now()),
+	}
 	if cfg.Keys.AuditFile == "" {
 		return verifyCfg, errors.New("the node has no audit log, because its directory has no audit-N.pem")
 	}

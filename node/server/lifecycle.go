@@ -90,7 +90,10 @@ func (s *Server) Run(ctx context.Context) error {
 		}
 	}
 
-	shutdownCtx, cancelShutdown := context.WithTimeout(context.WithoutCancel(ctx), s.stopClock.timeUntil(requestsDeadline))
+	shutdownCtx, cancelShutdown := context.WithTimeout(
+		context.WithoutCancel(ctx),
+		s.stopClock.timeUntil(requestsDeadline),
+	)
 	defer cancelShutdown()
 
 	if err := s.api.Shutdown(shutdownCtx); err != nil {
@@ -152,7 +155,11 @@ func Serve(ctx context.Context, log *slog.Logger, changes <-chan *config.Config,
 			case <-reloadCtx.Done():
 				return
 			case newCfg := <-changes:
-				err := s.Config.Source.Verifier.Check(newCfg.Source.Path, s.Config.SignatureSubject(), newCfg.Source.Text)
+				err := s.Config.Source.Verifier.Check(
+					newCfg.Source.Path,
+					s.Config.SignatureSubject(),
+					newCfg.Source.Text,
+				)
 				if err != nil { // a successful check also stores the serial
 					log.Error("reloading the configuration: keeping the current one", "error", err)
 					continue

@@ -18,7 +18,11 @@ import (
 	"github.com/hutong-project/hutong/trust/crypto/sm2sig"
 )
 
-func openTLCPPairs(cfg *config.Config, protector keyfile.Protector, log *slog.Logger) (map[string]*tlcpcert.Files, error) {
+func openTLCPPairs(
+	cfg *config.Config,
+	protector keyfile.Protector,
+	log *slog.Logger,
+) (map[string]*tlcpcert.Files, error) {
 	pairs := map[string]*tlcpcert.Files{}
 	for _, setting := range cfg.HTTPOverTLCP() {
 		pairCfg := TLCPPairConfig(cfg, setting.TLCP, protector, log)
@@ -35,7 +39,12 @@ func openTLCPPairs(cfg *config.Config, protector keyfile.Protector, log *slog.Lo
 }
 
 // TLCPPairConfig returns the configuration for opening the TLCP files that paths names.
-func TLCPPairConfig(cfg *config.Config, paths *config.TLCP, protector keyfile.Protector, log *slog.Logger) tlcpcert.Config {
+func TLCPPairConfig(
+	cfg *config.Config,
+	paths *config.TLCP,
+	protector keyfile.Protector,
+	log *slog.Logger,
+) tlcpcert.Config {
 	return tlcpcert.Config{
 		Paths:        *paths,
 		FileVerifier: cfg.Source.Verifier,
@@ -130,7 +139,10 @@ func (s *Server) OpenExtraListeners() (err error) {
 
 	if c := s.Config.API.Console; c != nil {
 		tlcpConfig := s.TLCPPairs[config.ConsoleTLCPName].ServerConfig(c.RequireClientCertificate)
-		err = listen(c.Listen, func(api *httpapi.Server, l net.Listener) error { return api.ServeConsole(l, tlcpConfig) })
+		err = listen(
+			c.Listen,
+			func(api *httpapi.Server, l net.Listener) error { return api.ServeConsole(l, tlcpConfig) },
+		)
 	}
 
 	if err == nil && s.Config.API.Monitor != "" {

@@ -94,7 +94,10 @@ func SecretFiles(cfg *config.Config) (files []SecretFile) {
 // server, about each secret that the key server does not protect.
 func SecretWarnings(cfg *config.Config) (warnings []string) {
 	if cfg.IsPassphraseNearKeys() {
-		warnings = append(warnings, fmt.Sprintf("the passphrase is stored unencrypted next to the keys, in %s", cfg.Keys.PassphraseFile))
+		warnings = append(
+			warnings,
+			fmt.Sprintf("the passphrase is stored unencrypted next to the keys, in %s", cfg.Keys.PassphraseFile),
+		)
 	}
 
 	for _, f := range SecretFiles(cfg) {

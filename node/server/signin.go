@@ -116,11 +116,17 @@ func (s *SignIn) ConfigureHTTP(cfg *httpapi.Config) {
 // and waits for at most the duration of one call.
 func (s *SignIn) exchangeSignOuts(ctx context.Context) {
 	// A failed call is ignored, because the next exchange tries again.
-	feature.AskAll(ctx, s.host.Members, callSignOut, s.SignOuts(), func(_ string, remoteSignOuts session.SignOuts, _ error) {
-		if err := s.RecordSignOuts(remoteSignOuts); err != nil {
-			s.host.Log.Warn("storing sign-outs", "error", err)
-		}
-	})
+	feature.AskAll(
+		ctx,
+		s.host.Members,
+		callSignOut,
+		s.SignOuts(),
+		func(_ string, remoteSignOuts session.SignOuts, _ error) {
+			if err := s.RecordSignOuts(remoteSignOuts); err != nil {
+				s.host.Log.Warn("storing sign-outs", "error", err)
+			}
+		},
+	)
 }
 
 func (s *SignIn) handleSignOut(_ context.Context, remoteSignOuts session.SignOuts) (session.SignOuts, error) {

@@ -35,7 +35,12 @@ const (
 // handleBatch verifies one credential per line and streams the responses in order.
 func (h *Handler) handleBatch(c *route.Call) error {
 	switch c.MediaType() {
-	case "", api.NDJSONMediaType, "application/jsonl", route.JSONType, formats.TextType, "application/x-www-form-urlencoded":
+	case "",
+		api.NDJSONMediaType,
+		"application/jsonl",
+		route.JSONType,
+		formats.TextType,
+		"application/x-www-form-urlencoded":
 		// The last type is curl's default.
 	default:
 		return errFileInBatch
@@ -95,7 +100,8 @@ func (h *Handler) newLineHandler(c *route.Call, defaults verdict.Request) *lineH
 		route:    c.R.Pattern,
 		admit:    func(ctx context.Context, lines int) error { return h.AddressFilter.Wait(ctx, c.R, lines) },
 		openVerifier: func(ctx context.Context) (Verifier, func(), error) {
-			err := h.awaitReady(ctx, defaults.Consistency, defaults.Index) // may take seconds, so it must not occupy a core
+			// may take seconds, so it must not occupy a core
+			err := h.awaitReady(ctx, defaults.Consistency, defaults.Index)
 			h.coreSlots <- struct{}{}
 			if err == nil && authority != "" { // a batch may stay open for days
 				err = recheckAccess()

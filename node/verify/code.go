@@ -72,7 +72,11 @@ func (h *Handler) queryHome(
 	}
 
 	answer := audit.RunQuery(&q, func() query.Answer { return h.sender.Ask(ctx, q) })
-	homeAnswer := verdict.HomeAnswer{Pattern: codePattern.ID, Name: codePattern.Name, Printed: codePattern.Kind != pattern.Live}
+	homeAnswer := verdict.HomeAnswer{
+		Pattern: codePattern.ID,
+		Name:    codePattern.Name,
+		Printed: codePattern.Kind != pattern.Live,
+	}
 	v := verdict.JudgeHomeAnswer(view, verdict.Input{Request: req, Now: h.Now()}, homeAnswer, &q, &answer)
 	h.Metrics.ObserveVerdict(v.Result, "code", time.Since(start))
 	return v, nil

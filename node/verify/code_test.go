@@ -87,7 +87,13 @@ func TestLiveCodeInAParameterIsNotSent(t *testing.T) {
 		sender.sent = 0
 		c.in.Province = string(sample.Code)
 		c.in.Purpose = "办理业务"
-		_, err := f.VerifyHandler.JudgeFor(httptest.NewRequest(http.MethodPost, "/", nil), nil, w.SigningIssuer.Code, c.in, nil)
+		_, err := f.VerifyHandler.JudgeFor(
+			httptest.NewRequest(http.MethodPost, "/", nil),
+			nil,
+			w.SigningIssuer.Code,
+			c.in,
+			nil,
+		)
 		asWanted := err == nil && sender.sent == 1
 		if c.refusal != "" {
 			asWanted = err != nil && strings.Contains(err.Error(), c.refusal) && sender.sent == 0

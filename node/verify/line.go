@@ -102,14 +102,23 @@ func withField(req verdict.Request, member *strictjson.Member) (verdict.Request,
 // a file. A batch cannot contain files, because each file needs its own memory quota and slot.
 func acceptUnlessFile(req verdict.Request, id strictjson.Value) (verdict.Request, strictjson.Value, error) {
 	if formats.IsFile(req.Credential) {
-		return verdict.Request{}, id, trust.Refuse(trust.Malformed, "credential: a batch cannot contain files; send them to POST /v1/verify")
+		return verdict.Request{}, id, trust.Refuse(
+			trust.Malformed,
+			"credential: a batch cannot contain files; send them to POST /v1/verify",
+		)
 	}
 
 	return req, id, nil
 }
 
 // appendResponse appends one response line with v, or with problem if v is nil.
-func appendResponse(dst []byte, lineNumber uint64, id *strictjson.Value, v *verdict.Verdict, problem api.Problem) []byte {
+func appendResponse(
+	dst []byte,
+	lineNumber uint64,
+	id *strictjson.Value,
+	v *verdict.Verdict,
+	problem api.Problem,
+) []byte {
 	start := len(dst)
 	dst = append(dst, `{"line":`...)
 	dst = strconv.AppendUint(dst, lineNumber, 10)

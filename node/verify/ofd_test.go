@@ -20,7 +20,12 @@ func TestVerifyOFD(t *testing.T) {
 	a := ofdtest.NewAuthority(t, "")
 	seal := ofdtest.Seal{Version: 4, Maker: a.Maker, Signers: [][]byte{a.Signer.Certificate.Raw}}.Make(t)
 	signing := ofdtest.SignOptions{Value: ofdtest.Value{Form: ofdtest.FormV4, Signer: a.Signer, Seal: seal}}
-	file := string(ofdtest.Document("ZZBH", "1").WithFile("large.bin", apitest.IncompressibleBytes(100<<10)).Sign(t, signing).Zip(t))
+	file := string(
+		ofdtest.Document("ZZBH", "1").
+			WithFile("large.bin", apitest.IncompressibleBytes(100<<10)).
+			Sign(t, signing).
+			Zip(t),
+	)
 	if len(file) <= route.MaxSmallBodyBytes {
 		t.Fatalf("the file has %d bytes, want more than %d", len(file), route.MaxSmallBodyBytes)
 	}

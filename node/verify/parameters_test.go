@@ -103,7 +103,8 @@ func TestDemandsOnEveryRoute(t *testing.T) {
 			Body:        good,
 		}).Body.Bytes()
 		err := json.Unmarshal(body, &got)
-		if err != nil || got.Verdict.Result != verdict.Indeterminate || !got.Verdict.HasFinding(verdict.RequirementNotMet) {
+		if err != nil || got.Verdict.Result != verdict.Indeterminate ||
+			!got.Verdict.HasFinding(verdict.RequirementNotMet) {
 			t.Errorf("%s = %s, %v, want indeterminate for requirement-not-met", path, body, err)
 		}
 	}
@@ -174,7 +175,9 @@ func TestABlankHolderIsRefused(t *testing.T) {
 		for _, in := range []verdict.Request{{HolderName: &blank}, {HolderName: new("张三"), HolderNumber: &blank}} {
 			for _, path := range []string{"", "/batch", "/pages/1", "/receipt"} {
 				path = apitest.VerifyPath + path + "?" + api.VerifyURLQuery(in)
-				got := f.Send(apitest.Request{Method: http.MethodPost, Path: path, ContentType: apitest.TextType, Body: good})
+				got := f.Send(
+					apitest.Request{Method: http.MethodPost, Path: path, ContentType: apitest.TextType, Body: good},
+				)
 				if got.Code != http.StatusBadRequest || !strings.Contains(got.Body.String(), "is blank") {
 					t.Errorf("%s = %d %s, want 400 for a blank value", path, got.Code, got.Body)
 				}

@@ -54,7 +54,11 @@ func TestAReceiptIsNoCredential(t *testing.T) {
 	*f.VerifyHandler.Parts().Keys = []*sm2sig.PrivateKey{w.HeadKey()}
 	post := func(path, kind, body string, out any) {
 		t.Helper()
-		apitest.ReadJSON(t, f.Send(apitest.Request{Method: http.MethodPost, Path: path, ContentType: kind, Body: body}), out)
+		apitest.ReadJSON(
+			t,
+			f.Send(apitest.Request{Method: http.MethodPost, Path: path, ContentType: kind, Body: body}),
+			out,
+		)
 	}
 
 	var signed api.SignedVerdict

@@ -31,7 +31,13 @@ var (
 //
 // It accepts an unknown status and stale evidence: delivery is not a verdict, and the receiver can
 // verify the file at any time.
-func Check(view *registry.View, statusReader registry.StatusReader, q *query.Query, file []byte, input verdict.Input) error {
+func Check(
+	view *registry.View,
+	statusReader registry.StatusReader,
+	q *query.Query,
+	file []byte,
+	input verdict.Input,
+) error {
 	read := ofd.Read // no unwrapping, because a wrapper could also contain the original
 	if q.Format == PDF {
 		read = pdf.Read
@@ -57,7 +63,8 @@ func Check(view *registry.View, statusReader registry.StatusReader, q *query.Que
 		}
 	}
 
-	if result.HasFinding(verdict.LaterSignature) { // the later signature's files are unsigned, and could contain the original
+	// The later signature's files are unsigned, and could contain the original.
+	if result.HasFinding(verdict.LaterSignature) {
 		return fmt.Errorf("%w: %s", ErrUnverifiable, verdict.LaterSignature)
 	}
 

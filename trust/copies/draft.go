@@ -121,7 +121,10 @@ func (d *draft) seal(items []ofd.Item, sealer Sealer, now trust.Time) ([]byte, e
 		files = append(files, ofdbuild.File{Name: path[1:], Data: data})
 	}
 
-	files = files.WithFile(ofdbuild.SignatureListFile, []byte(`<ofd:Signatures xmlns:ofd="`+namespace+`"></ofd:Signatures>`))
+	files = files.WithFile(
+		ofdbuild.SignatureListFile,
+		[]byte(`<ofd:Signatures xmlns:ofd="`+namespace+`"></ofd:Signatures>`),
+	)
 	files, err := files.Seal(sealer.Seal, sealer.Key, sealer.Certificate, now, d.stamps...)
 	if err != nil {
 		return nil, err
@@ -132,7 +135,11 @@ func (d *draft) seal(items []ofd.Item, sealer Sealer, now trust.Time) ([]byte, e
 		return nil, err
 	}
 
-	if _, r, err := openAndVerify(file, now); err != nil || len(r.Signatures) != 1 || !isLockingSignature(&r.Signatures[0]) {
+	if _, r, err := openAndVerify(
+		file,
+		now,
+	); err != nil || len(r.Signatures) != 1 ||
+		!isLockingSignature(&r.Signatures[0]) {
 		return nil, ErrInvalidSealer
 	}
 

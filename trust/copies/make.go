@@ -96,7 +96,10 @@ func Make(original []byte, opts Options, sealer Sealer) ([]byte, error) {
 
 	cred, err := ofd.Read(original, budget.New(verdict.MaxWork, nil))
 	if err != nil || cred.IssuedAt <= 0 || cred.IssuedAt > opts.Now.Add(maxSkew) {
-		return nil, fmt.Errorf("%w: it must have consistent metadata and a signing time in the past", ErrInvalidOriginal)
+		return nil, fmt.Errorf(
+			"%w: it must have consistent metadata and a signing time in the past",
+			ErrInvalidOriginal,
+		)
 	}
 
 	lockingSig, err := sealer.verifyOriginal(report, cred.Signer)
@@ -129,7 +132,10 @@ func Make(original []byte, opts Options, sealer Sealer) ([]byte, error) {
 	}
 
 	// An original may have these fields as placeholders.
-	items := slices.DeleteFunc(slices.Clone(metadata.Items), func(i ofd.Item) bool { return copyFieldPattern.MatchString(i.Name) })
+	items := slices.DeleteFunc(
+		slices.Clone(metadata.Items),
+		func(i ofd.Item) bool { return copyFieldPattern.MatchString(i.Name) },
+	)
 	items = append(withTaggedDates(items, cred), annotations...)
 	if opts.Format == PDF {
 		return makePDF(original, lockingSig, items, opts, sealer)
@@ -200,7 +206,10 @@ func (s Sealer) verifyOriginal(report *ofd.Report, issuer *certs.Certificate) (l
 	metadata := report.Metadata
 	switch {
 	case metadata == nil || metadata.Identifier == "":
-		return nil, fmt.Errorf("%w: it has no identifier, so a revocation would not apply to the copy", ErrInvalidOriginal)
+		return nil, fmt.Errorf(
+			"%w: it has no identifier, so a revocation would not apply to the copy",
+			ErrInvalidOriginal,
+		)
 	case !metadata.CopyExpiresAt.IsZero() || len(metadata.CopyCauses) > 0:
 		return nil, ErrCopyOfCopy
 	case report.UnsupportedFeature != "":
@@ -289,5 +298,6 @@ func passesSteps(sig *sealcheck.Signature, steps ...sealcheck.Step) bool {
 		return false
 	}
 
-	return sig.Outcome() != sealcheck.Failed && !sig.HasCode(sealcheck.CodeZoneUnclear) && sig.Signer.InForce(sig.SigningTime)
+	return sig.Outcome() != sealcheck.Failed && !sig.HasCode(sealcheck.CodeZoneUnclear) &&
+		sig.Signer.InForce(sig.SigningTime)
 }

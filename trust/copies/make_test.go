@@ -199,7 +199,10 @@ func FuzzPage(f *testing.F) {
 func TestCosignerCannotAddContent(t *testing.T) {
 	s := newSealer(t, 4)
 	a := ofdtest.NewAuthority(t, authority)
-	a.Signer = a.Issue(t, certs.Template{CommonName: "Cosigner", NotBefore: ofdtest.NotBefore, NotAfter: ofdtest.NotAfter})
+	a.Signer = a.Issue(
+		t,
+		certs.Template{CommonName: "Cosigner", NotBefore: ofdtest.NotBefore, NotAfter: ofdtest.NotAfter},
+	)
 	s.OriginalSigners = []*certs.Certificate{a.Signer.Certificate}
 	good := issue(s, document())
 	for want, files := range map[error]ofdbuild.Files{
@@ -220,7 +223,9 @@ func TestCopyHidesNothingOfItsOriginal(t *testing.T) {
 	s.OriginalSigners = []*certs.Certificate{a.Signer.Certificate}
 	signing := func(by ofdtest.Identity, until trust.Time, stamp *ofdtest.Stamp) ofdtest.SignOptions {
 		seal := ofdtest.Seal{Version: 4, Maker: a.Maker, Signers: [][]byte{by.Certificate.Raw}, NotAfter: until}
-		return ofdtest.SignOptions{Value: ofdtest.Value{Form: ofdtest.FormV4, Signer: by, Seal: seal.Make(t), Stamp: stamp}}
+		return ofdtest.SignOptions{
+			Value: ofdtest.Value{Form: ofdtest.FormV4, Signer: by, Seal: seal.Make(t), Stamp: stamp},
+		}
 	}
 
 	plain := ofdtest.Files(document())

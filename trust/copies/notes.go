@@ -205,7 +205,15 @@ func (n *notesWriter) writeCode() {
 			if n.code.Black(x-1, y) {
 				darkRects[len(darkRects)-1][2] += qrModuleSize
 			} else {
-				darkRects = append(darkRects, [4]float64{valueLeft + float64(x)*qrModuleSize, n.y + float64(y)*qrModuleSize, qrModuleSize, qrModuleSize})
+				darkRects = append(
+					darkRects,
+					[4]float64{
+						valueLeft + float64(x)*qrModuleSize,
+						n.y + float64(y)*qrModuleSize,
+						qrModuleSize,
+						qrModuleSize,
+					},
+				)
 			}
 		}
 	}

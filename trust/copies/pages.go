@@ -45,7 +45,9 @@ func drawPages(doc *pdfdraw.Document, original []byte, watermark []string) (omis
 		}
 
 		for _, o := range list.Omissions {
-			if o.Code != "private-character" { // The store's fonts may have the character, and the copy explains its own placeholder boxes.
+			// The store's fonts may have the character, and the copy explains its own placeholder
+			// boxes.
+			if o.Code != "private-character" {
 				omissions = append(omissions, omission{n, o})
 			}
 		}

@@ -17,14 +17,22 @@ import (
 
 // Gaps says what a PDF copy does not show. It has no personal data.
 type Gaps struct {
-	MissingGlyphCount int      // MissingGlyphCount is the number of distinct characters that no font has. Each is drawn as a box with its code point.
+	// MissingGlyphCount is the number of distinct characters that no font has. Each is drawn as a
+	// box with its code point.
+	MissingGlyphCount int
 	OmissionCodes     []string // what could not be drawn on the licence's pages
 	NoQRCode          bool     // the certificates and the cause are too long for a QR code
 }
 
 // makePDF returns the sealed PDF of the original's pages, followed by the annotations. items are
 // all of the copy's metadata.
-func makePDF(original []byte, lockingSig *ofd.Signature, items []ofd.Item, opts Options, sealer Sealer) ([]byte, error) {
+func makePDF(
+	original []byte,
+	lockingSig *ofd.Signature,
+	items []ofd.Item,
+	opts Options,
+	sealer Sealer,
+) ([]byte, error) {
 	signature := pdfbuild.Signature{
 		SubFilter:     "GM.sm2seal",
 		Time:          opts.Now,
@@ -83,7 +91,11 @@ func (s Sealer) signPDFBytes(signedBytes []byte, now trust.Time) ([]byte, error)
 	b := budget.New(verdict.MaxWork, nil)
 	signature, err := sealcheck.Read(value, eseal.NewContent(b, signedBytes), now, b)
 	if err != nil ||
-		!passesSteps(signature.Verify(sealcheck.TrustOptions{Now: now}, false), sealcheck.StepSignature, sealcheck.StepContent) {
+		!passesSteps(
+			signature.Verify(sealcheck.TrustOptions{Now: now}, false),
+			sealcheck.StepSignature,
+			sealcheck.StepContent,
+		) {
 		return nil, ErrInvalidSealer
 	}
 

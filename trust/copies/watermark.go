@@ -43,7 +43,12 @@ func (d *draft) watermarkPages(watermark []string) error {
 			}
 		}
 
-		d.drawWatermark(addChild(ensureChild(page, "Content"), "Layer", "ID", d.newID(), "Type", "Foreground"), area, fontID, watermark)
+		d.drawWatermark(
+			addChild(ensureChild(page, "Content"), "Layer", "ID", d.newID(), "Type", "Foreground"),
+			area,
+			fontID,
+			watermark,
+		)
 	}
 
 	maxID.SetText(strconv.FormatUint(d.lastID, 10))
@@ -92,8 +97,22 @@ func (d *draft) drawWatermark(layer *etree.Element, page box, fontID string, wat
 	matrix := page.watermarkMatrix()
 	lines := wrapText(widthInEms, watermarkWidth, watermark...)
 	for i, line := range lines {
-		text := addChild(layer, "TextObject", "ID", d.newID(), "Font", fontID, "Size", formatNumbers(size), "Alpha", "110",
-			"Boundary", formatNumbers(page.x, page.y, page.width, page.height), "CTM", formatNumbers(matrix[:]...))
+		text := addChild(
+			layer,
+			"TextObject",
+			"ID",
+			d.newID(),
+			"Font",
+			fontID,
+			"Size",
+			formatNumbers(size),
+			"Alpha",
+			"110",
+			"Boundary",
+			formatNumbers(page.x, page.y, page.width, page.height),
+			"CTM",
+			formatNumbers(matrix[:]...),
+		)
 		addChild(text, "FillColor", "Value", "200 30 30")
 		var advances []float64
 		for _, r := range line {
@@ -102,7 +121,14 @@ func (d *draft) drawWatermark(layer *etree.Element, page box, fontID string, wat
 
 		y := watermarkLeading * size * float64(i-len(lines)/2)
 		addChild(
-			text, "TextCode", "X", formatNumbers(-size*widthInEms(line)/2), "Y", formatNumbers(y), "DeltaX", formatNumbers(advances...),
+			text,
+			"TextCode",
+			"X",
+			formatNumbers(-size*widthInEms(line)/2),
+			"Y",
+			formatNumbers(y),
+			"DeltaX",
+			formatNumbers(advances...),
 		).SetText(line)
 	}
 }

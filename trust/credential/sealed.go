@@ -49,9 +49,11 @@ func (c *Credential) Extend(isIssuer func(next *Credential) bool) *Credential {
 
 // A Party is a certificate, other than the issuer's, that took part in a sealed document.
 type Party struct {
-	Role            Role
-	Certificate     *certs.Certificate
-	IsCovered       bool // IsCovered reports that the issuer's signature covers the party's contribution. Anybody can add uncovered contributions to a file.
+	Role        Role
+	Certificate *certs.Certificate
+	// IsCovered reports that the issuer's signature covers the party's contribution. Anybody can
+	// add uncovered contributions to a file.
+	IsCovered       bool
 	MadeAfterExpiry bool // it made the seal after its certificate had expired
 }
 
@@ -109,11 +111,13 @@ type KeyStatus int
 
 // The key statuses, from best to worst.
 const (
-	KeyGood      KeyStatus = iota
-	KeyUnusual             // the certificate had expired or is for a different use, but the list names this exact certificate
-	KeyUndecided           // no anchor covers it, or its status is unknown
-	KeyLapsed              // the certificate was not in force, or is for a different use
-	KeyBarred              // the certificate or a CA above it was revoked, the key stolen, or the anchor withdrawn
+	KeyGood KeyStatus = iota
+	// The certificate had expired or is for a different use, but the list names this exact
+	// certificate.
+	KeyUnusual
+	KeyUndecided // no anchor covers it, or its status is unknown
+	KeyLapsed    // the certificate was not in force, or is for a different use
+	KeyBarred    // the certificate or a CA above it was revoked, the key stolen, or the anchor withdrawn
 )
 
 // MakerFinding returns the finding for a seal's maker with this key status, or "".

@@ -42,7 +42,7 @@ func readCFFGlyphs(data []byte) (count int, glyphByCID map[int]int) {
 			}
 		case c >= 247:
 			operand = (c-247)*256 + readInt(pos+1, 1) + 108
-			pos = pos + 1
+			pos++
 		case c >= 32:
 			operand = c - 139
 		}

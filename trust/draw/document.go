@@ -121,7 +121,10 @@ func newDocument(files *ofd.View, b *budget.Budget) (*Document, error) {
 		images:          map[string]*Image{},
 	}
 	for _, s := range files.Stamps {
-		doc.stamps = append(doc.stamps, &stamp{Stamp: s, annotations: parseXML("", s.XML, b).findAll("SignedInfo", "StampAnnot")})
+		doc.stamps = append(
+			doc.stamps,
+			&stamp{Stamp: s, annotations: parseXML("", s.XML, b).findAll("SignedInfo", "StampAnnot")},
+		)
 	}
 
 	doc.root = doc.loadXML(&node{}, files.Root)

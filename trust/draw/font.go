@@ -171,7 +171,10 @@ func readFont(data []byte, b *budget.Budget) *font {
 	tables["hhea"] = newFontTable(36, map[int]int{34: 1})
 	tables["post"] = newFontTable(32, map[int]int{0: 3})
 	tables["hmtx"] = make([]byte, 2+2*int(bigEndian.Uint16(tables["maxp"][4:])))
-	emptyCmap := newFontTable(36, map[int]int{2: 1, 4: 3, 6: 1, 10: 12, 12: 4, 14: 24, 18: 2, 26: 0xffff, 30: 0xffff, 32: 1})
+	emptyCmap := newFontTable(
+		36,
+		map[int]int{2: 1, 4: 3, 6: 1, 10: 12, 12: 4, 14: 24, 18: 2, 26: 0xffff, 30: 0xffff, 32: 1},
+	)
 	for _, cmap := range [][]byte{tables["cmap"], emptyCmap} {
 		tables["cmap"] = cmap
 		var err error

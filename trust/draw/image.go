@@ -50,7 +50,8 @@ func readImage(data []byte, b *budget.Budget) *Image {
 			return &Image{imageType.name, data, config.Width, config.Height}
 		}
 
-		if b.Charge(len(data), budget.Byte) != nil || b.Charge(config.Width*config.Height, 5*budget.PixelDecode) != nil {
+		if b.Charge(len(data), budget.Byte) != nil ||
+			b.Charge(config.Width*config.Height, 5*budget.PixelDecode) != nil {
 			return nil
 		}
 
@@ -103,7 +104,7 @@ func (r *pageRenderer) drawPicture(img *Image, state drawState) []Element {
 	r.pixelCount += img.Width * img.Height
 	if !r.seenImages[img] {
 		r.seenImages[img] = true
-		r.imageBytes = r.imageBytes + len(img.Data)
+		r.imageBytes += len(img.Data)
 		if r.budget.Charge(len(img.Data), budget.Byte) != nil { // the cost of writing the image out
 			return nil
 		}

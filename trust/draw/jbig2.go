@@ -33,14 +33,31 @@ func readJBIG2(data []byte, b *budget.Budget) image.Image {
 		width > 4096 ||
 		height > 4096 ||
 		len(region) > int(size)+1+2*11 ||
-		b.Charge(int(width*height), 5*budget.PixelDecode) != nil { // only the end-of-page and end-of-file segments may follow
+		b.Charge(int(width*height), 5*budget.PixelDecode) != nil {
+		// Only the end-of-page and end-of-file segments may follow.
 		return nil
 	}
 
 	atPixel := func(i int) [2]int { return [2]int{int(int8(region[18+2*i])), int(int8(region[19+2*i]))} }
 	template := [16][2]int{
-		atPixel(3), {-1, -2}, {0, -2}, {1, -2}, atPixel(2), atPixel(1), {-2, -1}, {-1, -1}, {0, -1}, {1, -1}, {2, -1}, atPixel(0),
-		{-4, 0}, {-3, 0}, {-2, 0}, {-1, 0},
+		atPixel(
+			3,
+		),
+		{-1, -2},
+		{0, -2},
+		{1, -2},
+		atPixel(2),
+		atPixel(1),
+		{-2, -1},
+		{-1, -1},
+		{0, -1},
+		{1, -1},
+		{2, -1},
+		atPixel(0),
+		{-4, 0},
+		{-3, 0},
+		{-2, 0},
+		{-1, 0},
 	}
 	img := image.NewGray(image.Rect(0, 0, int(width), int(height)))
 	decoder := newMQDecoder(region[26:size])
@@ -98,7 +115,7 @@ func newMQDecoder(data []byte) *mqDecoder {
 	d.c = uint32(d.data[0]) << 16
 	d.readByte()
 	d.c = d.c << 7
-	d.bitsLeft = d.bitsLeft - 7
+	d.bitsLeft -= 7
 	return d
 }
 
@@ -109,7 +126,7 @@ func (d *mqDecoder) readByte() {
 		d.bitsLeft = 8
 		d.data = d.data[1:]
 	case d.data[1] > 0x8f:
-		d.c = d.c + 0xff00
+		d.c += 0xff00
 		d.bitsLeft = 8
 	default:
 		d.c = d.c + uint32(d.data[1])<<9

@@ -33,9 +33,9 @@ func parseXML(file string, data []byte, b *budget.Budget) *node {
 		n := stack[len(stack)-1]
 		parent := stack[len(stack)-2]
 		n.text = text
-		n.size = n.size + len(text)
+		n.size += len(text)
 		parent.children = append(parent.children, n)
-		parent.size = parent.size + n.size
+		parent.size += n.size
 		stack = stack[:len(stack)-1]
 	})
 	if err != nil {

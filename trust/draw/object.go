@@ -70,7 +70,10 @@ func (r *pageRenderer) drawObject(n *node, parentState drawState) (elements []El
 	case "TextObject":
 		elements = r.drawText(n, state)
 	case "ImageObject":
-		elements = r.drawImageObject(n, originState.withTransform(readMatrix(n.attr("CTM"), scaling(boundary[2], boundary[3]))))
+		elements = r.drawImageObject(
+			n,
+			originState.withTransform(readMatrix(n.attr("CTM"), scaling(boundary[2], boundary[3]))),
+		)
 	case "CompositeObject":
 		content := r.resource("CompositeGraphicUnit", n.attr("ResourceID")).find("Content")
 		if content == nil {
@@ -187,7 +190,9 @@ func (r *pageRenderer) drawShape(n *node, state drawState) (elements []Element) 
 		if elements = r.drawShading(fill, shape.Path.extent(identity), state); elements == nil {
 			shape.Paint.Fill = r.solidColor(fill, Color{}, state)
 		} else if r.chargeSegments(len(shape.Path)) {
-			elements = []Element{&Group{Clip: shape.Path.Transform(shape.Matrix), EvenOdd: shape.Paint.EvenOdd, Elements: elements}}
+			elements = []Element{
+				&Group{Clip: shape.Path.Transform(shape.Matrix), EvenOdd: shape.Paint.EvenOdd, Elements: elements},
+			}
 		}
 	}
 

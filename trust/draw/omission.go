@@ -59,7 +59,19 @@ var (
 // AllOmissions returns every omission that a page can have.
 func AllOmissions() []Omission {
 	return []Omission{
-		omissionUnsignedPart, omissionMissingPart, omissionSealNotPassed, omissionLaterSignature, omissionSealPicture, omissionImage, omissionImageEffect, omissionFont,
-		omissionPrivateChar, omissionMisplaced, omissionColor, omissionBrokenPath, omissionTextClip, omissionUnknownObject,
+		omissionUnsignedPart,
+		omissionMissingPart,
+		omissionSealNotPassed,
+		omissionLaterSignature,
+		omissionSealPicture,
+		omissionImage,
+		omissionImageEffect,
+		omissionFont,
+		omissionPrivateChar,
+		omissionMisplaced,
+		omissionColor,
+		omissionBrokenPath,
+		omissionTextClip,
+		omissionUnknownObject,
 	}
 }

@@ -71,7 +71,11 @@ func (d *Document) RenderPage(n int) (*Page, error) {
 		return nil, trust.Refuse(trust.Malformed, "invalid page number %d, must be 1 to %d", n, len(d.pages))
 	}
 
-	renderer := &pageRenderer{d, &pageTotals{omissions: map[Omission]bool{}, seenImages: map[*Image]bool{}}, resources{}}
+	renderer := &pageRenderer{
+		d,
+		&pageTotals{omissions: map[Omission]bool{}, seenImages: map[*Image]bool{}},
+		resources{},
+	}
 	entry := d.pages[n-1]
 	content, area, err := renderer.loadPage(entry)
 	if err != nil {
@@ -104,7 +108,10 @@ func (d *Document) RenderPage(n int) (*Page, error) {
 		renderer.recordOmission(omissionLaterSignature)
 	}
 
-	omissions := slices.SortedFunc(maps.Keys(renderer.omissions), func(a, b Omission) int { return cmp.Compare(a.Code, b.Code) })
+	omissions := slices.SortedFunc(
+		maps.Keys(renderer.omissions),
+		func(a, b Omission) int { return cmp.Compare(a.Code, b.Code) },
+	)
 	return &Page{Width: area[2], Height: area[3], Elements: elements, Omissions: omissions}, nil
 }
 
@@ -119,7 +126,11 @@ func (r *pageRenderer) loadPage(entry *node) (content *node, area box, err error
 	}
 
 	if min(area[2], area[3]) < 1 || max(area[2], area[3]) > maxSide {
-		return nil, area, trust.Refuse(trust.Malformed, "the page's width and height must be between 1 and %d mm", maxSide)
+		return nil, area, trust.Refuse(
+			trust.Malformed,
+			"the page's width and height must be between 1 and %d mm",
+			maxSide,
+		)
 	}
 
 	return content, area, nil
@@ -130,7 +141,11 @@ func (r *pageRenderer) drawPage(entry, content *node, state drawState) []Element
 		r.addResources(r.pageResources, ref)
 	}
 
-	elements := slices.Concat(r.drawTemplates(content, false, state), r.drawLayers(content, state), r.drawTemplates(content, true, state))
+	elements := slices.Concat(
+		r.drawTemplates(content, false, state),
+		r.drawLayers(content, state),
+		r.drawTemplates(content, true, state),
+	)
 	return slices.Concat(elements, r.drawAnnotations(entry.attr("ID"), state), r.drawSeals(entry.attr("ID"), state))
 }
 
@@ -193,7 +208,12 @@ func (r *pageRenderer) drawAnnotations(pageID string, state drawState) (elements
 
 		for _, a := range list.findAll("Annot") {
 			if appearance := a.find("Appearance"); appearance != nil && a.boolAttr("Visible", true) {
-				elements = append(elements, r.drawBlock(appearance, state.withTransform(readBox(appearance.attr("Boundary")).originMatrix()))...)
+				elements = append(
+					elements,
+					r.drawBlock(
+						appearance,
+						state.withTransform(readBox(appearance.attr("Boundary")).originMatrix()),
+					)...)
 			}
 		}
 	}

@@ -103,7 +103,12 @@ func (p Path) appendArc(v []float64) Path {
 		sweep -= 2 * math.Pi
 	}
 
-	fromUnitCircle := translation(cx, cy).Then(scaling(rx, ry)).Then(rotation(tilt)).Then(translation((x+v[5])/2, (y+v[6])/2))
+	fromUnitCircle := translation(
+		cx,
+		cy,
+	).Then(scaling(rx, ry)).
+		Then(rotation(tilt)).
+		Then(translation((x+v[5])/2, (y+v[6])/2))
 	t := 4. / 3 * math.Tan(sweep/16)
 	sin, cos := math.Sincos(sweep / 4)
 	quarter := Path{{Curve, []float64{1, t, cos + t*sin, sin - t*cos, cos, sin}}}

@@ -31,7 +31,11 @@ func (r *pageRenderer) drawSeals(pageID string, state drawState) (elements []Ele
 
 			boundary := readBox(annot.attr("Boundary"))
 			originMatrix := boundary.originMatrix().Then(state.matrix)
-			seal := &Group{IsSeal: true, Multiply: true, Elements: r.drawSealPicture(s, sealMatrix(annot, boundary).Then(originMatrix))}
+			seal := &Group{
+				IsSeal:   true,
+				Multiply: true,
+				Elements: r.drawSealPicture(s, sealMatrix(annot, boundary).Then(originMatrix)),
+			}
 			if clip := readBox(annot.attr("Clip")); !clip.isEmpty() { // a seal across the edges of several pages
 				seal.Clip = clip.path().Transform(originMatrix)
 			}
@@ -87,5 +91,7 @@ func (r *pageRenderer) drawSealPicture(s *stamp, m Matrix) []Element {
 	}
 
 	state := drawState{matrix: translation(-area[0], -area[1]).Then(scaling(1/area[2], 1/area[3])).Then(m), alpha: 1}
-	return []Element{&Group{Clip: area.path().Transform(state.matrix), Elements: sealRenderer.drawPage(entry, content, state)}}
+	return []Element{
+		&Group{Clip: area.path().Transform(state.matrix), Elements: sealRenderer.drawPage(entry, content, state)},
+	}
 }

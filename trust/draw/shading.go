@@ -23,7 +23,13 @@ func (r *pageRenderer) readColorStops(gradient *node) (stops colorStops) {
 	segments := gradient.findAll("Segment")
 	for i, s := range segments {
 		defaultPosition := float64(i) / float64(max(1, len(segments)-1))
-		stops = append(stops, colorStop{clampUnit(parseNumber(s.attr("Position"), defaultPosition)), r.readColor(s.find("Color"), Color{})})
+		stops = append(
+			stops,
+			colorStop{
+				clampUnit(parseNumber(s.attr("Position"), defaultPosition)),
+				r.readColor(s.find("Color"), Color{}),
+			},
+		)
 	}
 
 	return stops
@@ -81,12 +87,17 @@ func (r *pageRenderer) drawShading(colorNode *node, bounds extent, state drawSta
 		return nil
 	}
 
-	if mapping := gradient.attr("MapType"); (mapping != "" && mapping != "Direct") || parseNumber(gradient.attr("Eccentricity"), 0) != 0 {
+	if mapping := gradient.attr(
+		"MapType",
+	); (mapping != "" && mapping != "Direct") ||
+		parseNumber(gradient.attr("Eccentricity"), 0) != 0 {
 		r.recordOmission(omissionColor)
 	}
 
 	// A band is about half a millimetre wide.
-	bandCount := int(min(maxBands, max(4, 2*maxDistance(box{bounds.left, bounds.top}, bounds)*scaleFactor(state.matrix))))
+	bandCount := int(
+		min(maxBands, max(4, 2*maxDistance(box{bounds.left, bounds.top}, bounds)*scaleFactor(state.matrix))),
+	)
 	return r.drawBands(bandPath, colors, bandCount, int(parseNumber(gradient.attr("Extend"), 0)), state)
 }
 
@@ -185,7 +196,13 @@ func (r *pageRenderer) drawPattern(pattern *node, bounds extent, state drawState
 	cell := box{0, 0, parseNumber(pattern.attr("Width"), 0), parseNumber(pattern.attr("Height"), 0)}
 	stepX := max(cell[2], parseNumber(pattern.attr("XStep"), 0))
 	stepY := max(cell[3], parseNumber(pattern.attr("YStep"), 0))
-	area := box{bounds.left, bounds.top, bounds.right - bounds.left, bounds.bottom - bounds.top}.path().Transform(state.matrix)
+	area := box{
+		bounds.left,
+		bounds.top,
+		bounds.right - bounds.left,
+		bounds.bottom - bounds.top,
+	}.path().
+		Transform(state.matrix)
 	if pattern.attr("RelativeTo") == "Page" {
 		state.matrix = identity
 	}
@@ -212,7 +229,9 @@ func (r *pageRenderer) drawPattern(pattern *node, bounds extent, state drawState
 	state.params = nil
 	state.inPattern = true
 	for i := 0; i < int(columns*rows) && r.chargeElement(); i++ {
-		cellState := state.withTransform(translation((firstColumn+float64(i%int(columns)))*stepX, (firstRow+float64(i/int(columns)))*stepY))
+		cellState := state.withTransform(
+			translation((firstColumn+float64(i%int(columns)))*stepX, (firstRow+float64(i/int(columns)))*stepY),
+		)
 		elements = append(elements, &Group{
 			Clip:     cell.path().Transform(cellState.matrix),
 			Elements: r.drawBlock(r.chargeNode(pattern).find("CellContent"), cellState),

@@ -166,7 +166,7 @@ func (t *typesetter) readTextCodes(n *node) (codes []textCode) {
 		flush(0)
 		chars := []rune(ofd.DecodeText(child.text))
 		codes = append(codes, textCode{child, chars})
-		charCount = charCount + len(chars)
+		charCount += len(chars)
 	}
 
 	flush(0)
@@ -234,7 +234,7 @@ func (t *typesetter) splitIntoCells(chars []rune, position int) (cells []textCel
 		}
 
 		chars = chars[count:]
-		position = position + count
+		position += count
 	}
 
 	return cells
@@ -256,7 +256,10 @@ func (t *typesetter) addCell(cell textCell, matrix Matrix, hasDeltas bool) (widt
 		}
 
 		width = cmp.Or(t.font.advance(index), t.run.Family.charWidth(firstChar))
-		t.run.Glyphs = append(t.run.Glyphs, Glyph{Chars: string(cell.chars), Matrix: matrix, Outline: outline, Width: width})
+		t.run.Glyphs = append(
+			t.run.Glyphs,
+			Glyph{Chars: string(cell.chars), Matrix: matrix, Outline: outline, Width: width},
+		)
 		t.chargeSegments(len(outline))
 		return width
 	}

@@ -137,5 +137,6 @@ func mayBeSame(statedName, storedName []letter) bool {
 }
 
 func hasLostPrefix(name []letter, markCount int) bool {
-	return len(name) >= markCount && !slices.ContainsFunc(name[:markCount], func(l letter) bool { return l != lostLetter })
+	return len(name) >= markCount &&
+		!slices.ContainsFunc(name[:markCount], func(l letter) bool { return l != lostLetter })
 }

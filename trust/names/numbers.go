@@ -107,7 +107,8 @@ func HasInvalidNumber(holder query.Holder) bool {
 	}
 
 	number := NumberKey(holder.Number)
-	if !characters.ConsistsOf(strings.TrimSuffix(number, "X"), characters.Digits, len(number)) || isCitizenNumber(number) {
+	if !characters.ConsistsOf(strings.TrimSuffix(number, "X"), characters.Digits, len(number)) ||
+		isCitizenNumber(number) {
 		return false
 	}
 

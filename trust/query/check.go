@@ -152,7 +152,11 @@ func (a *Answer) Check() error {
 		return err
 	}
 
-	if err := checkField(isCode(a.Reason) && isCode(a.Status), "reason, status", "at most 64 characters from [a-z0-9-]"); err != nil {
+	if err := checkField(
+		isCode(a.Reason) && isCode(a.Status),
+		"reason, status",
+		"at most 64 characters from [a-z0-9-]",
+	); err != nil {
 		return err
 	}
 

@@ -48,7 +48,11 @@ type sendingKey struct {
 
 // NewCipher returns a Cipher that signs with an operator key and decrypts with any of the
 // encryption keys.
-func NewCipher(localProvince trust.Province, operatorKey *sm2sig.PrivateKey, encryptionKeys ...*sm2sig.PrivateKey) *Cipher {
+func NewCipher(
+	localProvince trust.Province,
+	operatorKey *sm2sig.PrivateKey,
+	encryptionKeys ...*sm2sig.PrivateKey,
+) *Cipher {
 	return &Cipher{
 		localProvince:  localProvince,
 		signingKey:     operatorKey,
@@ -114,8 +118,12 @@ func (q *Query) checkForProvinces(requester, home trust.Province) error {
 
 func (c *Cipher) encryptAndSign(content any, queryDigest trust.Digest, recipientList *list.List) (*Message, error) {
 	if c.signingKey == nil || recipientList.EncryptionKey == nil {
-		return nil, trust.Refuse(trust.UnknownKey, "missing key: encryption requires an operator key of %s and an encryption key of %s",
-			c.localProvince, recipientList.Province)
+		return nil, trust.Refuse(
+			trust.UnknownKey,
+			"missing key: encryption requires an operator key of %s and an encryption key of %s",
+			c.localProvince,
+			recipientList.Province,
+		)
 	}
 
 	plaintext, err := strictjson.Marshal(content)
@@ -129,11 +137,20 @@ func (c *Cipher) encryptAndSign(content any, queryDigest trust.Digest, recipient
 		return nil, err
 	}
 
-	h := header{QueryDigest: queryDigest, SignerKeyID: c.signingKey.Public().ID(), RecipientKeyID: key.recipientKeyID, EncryptedKey: key.encryptedKey}
+	h := header{
+		QueryDigest:    queryDigest,
+		SignerKeyID:    c.signingKey.Public().ID(),
+		RecipientKeyID: key.recipientKeyID,
+		EncryptedKey:   key.encryptedKey,
+	}
 	copy(h.Magic[:], magic)
 	copy(h.From[:], c.localProvince)
 	copy(h.To[:], recipientList.Province)
-	raw, err := binary.Append(make([]byte, 0, headerSize+len(plaintext)+sm4.Overhead+signatureSize), binary.BigEndian, &h)
+	raw, err := binary.Append(
+		make([]byte, 0, headerSize+len(plaintext)+sm4.Overhead+signatureSize),
+		binary.BigEndian,
+		&h,
+	)
 	if err != nil {
 		return nil, err
 	}
@@ -150,7 +167,12 @@ func (c *Cipher) encryptAndSign(content any, queryDigest trust.Digest, recipient
 
 func (c *Cipher) verifyAndDecrypt(msg *Message, queryDigest trust.Digest, senderList *list.List, content any) error {
 	if msg.Recipient != c.localProvince {
-		return trust.Refuse(trust.ForeignProvince, "the message is addressed to %s, expected %s", msg.Recipient, c.localProvince)
+		return trust.Refuse(
+			trust.ForeignProvince,
+			"the message is addressed to %s, expected %s",
+			msg.Recipient,
+			c.localProvince,
+		)
 	}
 
 	if msg.header.QueryDigest != queryDigest {
@@ -199,7 +221,11 @@ func (c *Cipher) nextSendingKey(recipientList *list.List) (*sendingKey, error) {
 			return nil, err
 		}
 
-		key = &sendingKey{recipientKeyID: recipientList.EncryptionKey.ID(), encryptedKey: wrappedKey(encryptedKey), cipher: sm4.New(secret)}
+		key = &sendingKey{
+			recipientKeyID: recipientList.EncryptionKey.ID(),
+			encryptedKey:   wrappedKey(encryptedKey),
+			cipher:         sm4.New(secret),
+		}
 		c.sendingKeys[recipientList.Province] = key
 	}
 
@@ -243,7 +269,10 @@ func (c *Cipher) unwrapKey(h *header) (*sm4.Cipher, error) {
 }
 
 func (c *Cipher) findDecryptionKey(id trust.KeyID) *sm2sig.PrivateKey {
-	if i := slices.IndexFunc(c.decryptionKeys, func(k *sm2sig.PrivateKey) bool { return k.Public().ID() == id }); i >= 0 {
+	if i := slices.IndexFunc(
+		c.decryptionKeys,
+		func(k *sm2sig.PrivateKey) bool { return k.Public().ID() == id },
+	); i >= 0 {
 		return c.decryptionKeys[i]
 	}
 

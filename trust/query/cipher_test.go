@@ -151,13 +151,22 @@ func TestRotation(t *testing.T) {
 	next.EncryptionKey = key.Public()
 	after := trusttest.Must(requester.EncryptQuery(sample(), &next))
 	for _, m := range []*Message{before, after} {
-		_, err := NewCipher(home.localProvince, home.signingKey, home.decryptionKeys[0], key).OpenQuery(m, requester.list)
+		_, err := NewCipher(
+			home.localProvince,
+			home.signingKey,
+			home.decryptionKeys[0],
+			key,
+		).OpenQuery(m, requester.list)
 		if err != nil {
 			t.Errorf("with both keys: %v", err)
 		}
 	}
 
-	if _, err := home.OpenQuery(after, requester.list); err == nil || after.header.EncryptedKey == before.header.EncryptedKey {
+	if _, err := home.OpenQuery(
+		after,
+		requester.list,
+	); err == nil ||
+		after.header.EncryptedKey == before.header.EncryptedKey {
 		t.Error("the old key opens a message that was encrypted under the new list")
 	}
 }

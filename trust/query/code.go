@@ -32,7 +32,8 @@ type CodeRequest struct {
 // ToQuery returns a copy of q with the operation Code and r as its body.
 func (r CodeRequest) ToQuery(q Query) Query {
 	q.Operation = Code
-	q.Body, _ = strictjson.Marshal(r) // fails only for a Pattern that is not UTF-8; the home province refuses an empty body
+	// fails only for a Pattern that is not UTF-8; the home province refuses an empty body
+	q.Body, _ = strictjson.Marshal(r)
 	return q
 }
 
@@ -110,7 +111,8 @@ func (a *Answer) ShownLicences() ([]Shown, error) {
 const typeCodeLength = 21
 
 func (s *Shown) validate() error {
-	isType := len(s.Type) == typeCodeLength && characters.ConsistsOf(s.Type, characters.Digits+characters.Upper, typeCodeLength)
+	isType := len(s.Type) == typeCodeLength &&
+		characters.ConsistsOf(s.Type, characters.Digits+characters.Upper, typeCodeLength)
 	if err := checkField(isType, "type", "a type code"); err != nil {
 		return err
 	}

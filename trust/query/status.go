@@ -12,5 +12,6 @@ const (
 
 // IsNotInForce reports whether a status says that the licence is not in force.
 func IsNotInForce(status string) bool {
-	return status == StatusNotYetValid || status == StatusSuspended || status == StatusExpired || status == StatusRevoked
+	return status == StatusNotYetValid || status == StatusSuspended || status == StatusExpired ||
+		status == StatusRevoked
 }

@@ -58,7 +58,8 @@ func (p *Province) Candidates(search AnchorSearch) iter.Seq[*list.AcceptedAnchor
 		}
 
 		for a := range p.selectCoveringCAs(search).Anchors() {
-			isIssuer := allowsAnchor(cred, a) && !MayHaveSigned(a, cred) && slices.Contains(search.IssuerNames, a.Certificate.Subject())
+			isIssuer := allowsAnchor(cred, a) && !MayHaveSigned(a, cred) &&
+				slices.Contains(search.IssuerNames, a.Certificate.Subject())
 			if isIssuer && !yield(a) {
 				return
 			}
@@ -195,7 +196,10 @@ func (p *Province) CoveringAnchors(cert *certs.Certificate, role list.Role) list
 
 // Anchor returns the anchor with this id, or nil if there is none or it was rejected.
 func (p *Province) Anchor(id string) *list.AcceptedAnchor {
-	return list.FindFirst(p.List.Select(list.ByID(id)).Anchors(), func(a *list.AcceptedAnchor) bool { return a.ID == id })
+	return list.FindFirst(
+		p.List.Select(list.ByID(id)).Anchors(),
+		func(a *list.AcceptedAnchor) bool { return a.ID == id },
+	)
 }
 
 // MayHaveSigned reports whether anchor may have signed c directly: the anchor covers its own
@@ -221,7 +225,10 @@ func (p *Province) HasAuthority(authority string) bool {
 
 // FindRefusedAnchor returns the first rejected anchor of p's list that cred refers to. If cred
 // names no anchor, the anchor's certificate must match cred's key hint and satisfy isSigner.
-func (p *Province) FindRefusedAnchor(cred *credential.Credential, isSigner func(*certs.Certificate) bool) (list.RefusedAnchor, bool) {
+func (p *Province) FindRefusedAnchor(
+	cred *credential.Credential,
+	isSigner func(*certs.Certificate) bool,
+) (list.RefusedAnchor, bool) {
 	if cred.Anchor == "" && len(cred.KID) == 0 {
 		return list.RefusedAnchor{}, false
 	}
@@ -236,7 +243,8 @@ func (p *Province) FindRefusedAnchor(cred *credential.Credential, isSigner func(
 			continue
 		}
 
-		if anchor.Certificate == nil || triedKeys[anchor.Certificate.KeyID()] || !MatchesKeyHint(cred, anchor.Certificate) {
+		if anchor.Certificate == nil || triedKeys[anchor.Certificate.KeyID()] ||
+			!MatchesKeyHint(cred, anchor.Certificate) {
 			continue
 		}
 

@@ -55,5 +55,6 @@ func isKnownAs(a *list.AcceptedAnchor, text string) bool {
 // ListsAllIssuersOf reports whether p may grant a credential type and states that its trust list
 // includes all its issuers of that type. p must have a usable trust list.
 func (p *Province) ListsAllIssuersOf(credentialType string) bool {
-	return slices.Contains(p.List.WithoutAnchors().CompleteTypes, credentialType) && p.Entry.MayGrantType(credentialType)
+	return slices.Contains(p.List.WithoutAnchors().CompleteTypes, credentialType) &&
+		p.Entry.MayGrantType(credentialType)
 }

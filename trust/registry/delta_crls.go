@@ -24,7 +24,11 @@ func (l *Log) LatestDeltaCRL(completeCRL *statuslog.Entry) (*statuslog.Entry, er
 // at the time of the complete CRL. Some CAs name their delta CRL as an additional distribution
 // point of cert, and only fetching it distinguishes it from a copy of the complete CRL. If there
 // are several points, each must therefore have served a complete CRL at least once.
-func (l *Log) IsMissingDeltaCRL(cert *certs.Certificate, completeCRL *statuslog.Entry, asOf trust.Time) (isMissing bool, err error) {
+func (l *Log) IsMissingDeltaCRL(
+	cert *certs.Certificate,
+	completeCRL *statuslog.Entry,
+	asOf trust.Time,
+) (isMissing bool, err error) {
 	latestEvent := func(s trust.Subject) *statuslog.Entry {
 		e, readErr := l.NewestCRL([]trust.Subject{s})
 		if err == nil {
@@ -52,6 +56,9 @@ func (l *Log) IsMissingDeltaCRL(cert *certs.Certificate, completeCRL *statuslog.
 
 	groups := cert.CRLAlternatives()
 	isMissing = len(groups) > 1 &&
-		slices.ContainsFunc(groups, func(group []string) bool { return !slices.ContainsFunc(group, hasServedCompleteCRL) })
+		slices.ContainsFunc(
+			groups,
+			func(group []string) bool { return !slices.ContainsFunc(group, hasServedCompleteCRL) },
+		)
 	return isMissing, err
 }

@@ -199,7 +199,8 @@ func (p *Province) isMissingLeaves() bool { return p.Log.Size < p.Head.Log.Size 
 // HasUsableList reports whether p's trust list is usable: a head pins it, its signers are still
 // listed, and it is not corrupt.
 func (p *Province) HasUsableList() bool {
-	return p != nil && p.Entry != nil && p.List != nil && p.Head != nil && !p.ListKeysRevoked && p.List.CorruptionErr() == nil
+	return p != nil && p.Entry != nil && p.List != nil && p.Head != nil && !p.ListKeysRevoked &&
+		p.List.CorruptionErr() == nil
 }
 
 // isAtLastHead reports whether p is withdrawn and its head is the last one that counts.
@@ -241,7 +242,8 @@ func seconds(n int) time.Duration { return time.Duration(n) * time.Second }
 // and 0 otherwise. The node must then give no verdicts, because outdated rules could accept a
 // forgery or reject a genuine credential.
 func (v *View) UnsupportedFormatVersion() int {
-	if v == nil || v.National == nil || v.National.Policy.FormatVersion <= cmp.Or(v.MaxFormatVersion, national.NewestFormat) {
+	if v == nil || v.National == nil ||
+		v.National.Policy.FormatVersion <= cmp.Or(v.MaxFormatVersion, national.NewestFormat) {
 		return 0
 	}
 

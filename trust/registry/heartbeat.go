@@ -24,7 +24,9 @@ type LocalHeartbeats struct {
 	// These are the times for the authority as a whole: the latest-heartbeat time is the oldest
 	// among its sources, and the first-heartbeat time is the newest that any source has had.
 	head.HeartbeatTimes
-	Generation uint64            // Generation increases whenever the log may have lost changes made by the authority. Each heartbeat must state it.
+	// Generation increases whenever the log may have lost changes made by the authority. Each
+	// heartbeat must state it.
+	Generation uint64
 	Sources    []HeartbeatSource // in ascending order of name
 }
 

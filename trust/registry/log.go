@@ -26,7 +26,12 @@ type Log struct {
 
 // OpenLog opens a province's status log in store, which must belong to v. Each read is charged to
 // workBudget, which may be nil. Refusals are those of CheckLogComplete.
-func (v *View) OpenLog(store StatusReader, province trust.Province, now trust.Time, workBudget *budget.Budget) (Log, error) {
+func (v *View) OpenLog(
+	store StatusReader,
+	province trust.Province,
+	now trust.Time,
+	workBudget *budget.Budget,
+) (Log, error) {
 	if err := v.CheckLogComplete(province, now); err != nil {
 		return Log{}, err
 	}

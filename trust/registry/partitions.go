@@ -35,7 +35,10 @@ func (c *CRLPartition) Covers(crl *certs.CRL) bool {
 	}
 
 	return crl.Issuer() == c.CA &&
-		!slices.ContainsFunc(c.Anchors, func(a *list.AcceptedAnchor) bool { return !crl.Scope.Covers(a.Certificate, points) })
+		!slices.ContainsFunc(
+			c.Anchors,
+			func(a *list.AcceptedAnchor) bool { return !crl.Scope.Covers(a.Certificate, points) },
+		)
 }
 
 // Certificate returns a certificate that represents all anchors of c. They name the same points,
@@ -94,7 +97,12 @@ func (l *listCache) buildPartitions() (set partitionSet) {
 		id := partitionIDOf(anchor)
 		partition := byID[id]
 		if partition == nil {
-			partition = &CRLPartition{CA: id.ca, Point: id.point, CRLSubjects: l.partitionByID(id).CRLSubjects, points: anchor.CRLPoints()}
+			partition = &CRLPartition{
+				CA:          id.ca,
+				Point:       id.point,
+				CRLSubjects: l.partitionByID(id).CRLSubjects,
+				points:      anchor.CRLPoints(),
+			}
 			set.partitions = append(set.partitions, partition)
 			byID[id] = partition
 			seenAddresses[partition] = map[string]bool{}
@@ -128,7 +136,8 @@ func markForeignAddresses(partitions []*CRLPartition) {
 	for _, p := range partitions {
 		for _, address := range p.Addresses {
 			point := crladdress.PointOf(address)
-			bothAreEntries := point.IsDirectoryEntry() && slices.ContainsFunc(p.points, crladdress.Point.IsDirectoryEntry)
+			bothAreEntries := point.IsDirectoryEntry() &&
+				slices.ContainsFunc(p.points, crladdress.Point.IsDirectoryEntry)
 			if !slices.Contains(p.points, point) && (bothAreEntries || claimedPoints[partitionID{p.CA, point}]) {
 				p.ForeignAddresses = append(p.ForeignAddresses, address)
 			}

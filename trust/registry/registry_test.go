@@ -510,7 +510,9 @@ func TestNextView(t *testing.T) {
 
 	third := next
 	third.List = evaluated(here, anchorOf("z", certificate(key, "z")))
-	v := registry.NewView(registry.View{National: doc(), Provinces: map[trust.Province]*registry.Province{here: &third}})
+	v := registry.NewView(
+		registry.View{National: doc(), Provinces: map[trust.Province]*registry.Province{here: &third}},
+	)
 	if got := ids(candidates(v, c)); !slices.Equal(got, []string{"310000/z"}) {
 		t.Errorf("Candidates after a new list = %v, want 310000/z", got)
 	}

@@ -24,7 +24,10 @@ func (p *Province) Subjects(keys SubjectKeys, id string) (subjects []trust.Subje
 
 // FileSubjects is like Subjects, but for the SM3 digest of a signed range of a sealed file. The
 // current key comes first.
-func (p *Province) FileSubjects(keys SubjectKeys, rangeDigest trust.Digest) (subjects []trust.Subject, missingKeyCount int) {
+func (p *Province) FileSubjects(
+	keys SubjectKeys,
+	rangeDigest trust.Digest,
+) (subjects []trust.Subject, missingKeyCount int) {
 	return p.deriveSubjects(keys, p.List.SubjectKeyDigests(), func(k *statuslog.SubjectKey) trust.Subject {
 		return k.FileSubject(rangeDigest)
 	})

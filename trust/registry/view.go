@@ -266,7 +266,12 @@ func (v *View) Member(province trust.Province) (*national.Province, *Province, e
 
 	p := v.Provinces[province]
 	if p == nil || p.Entry == nil {
-		return nil, nil, trust.Refuse(trust.UnknownProvince, "%s is not in national list %d", province, v.National.Sequence)
+		return nil, nil, trust.Refuse(
+			trust.UnknownProvince,
+			"%s is not in national list %d",
+			province,
+			v.National.Sequence,
+		)
 	}
 
 	return p.Entry, p, nil
@@ -297,5 +302,10 @@ type StatusReader interface {
 	// the View's head pins. An empty authority selects all authorities. A history that is too long
 	// is replaced by a statuslog.OverflowEntries. After an error the status is unknown. It is safe
 	// for concurrent use. For the kind crl, it returns only the last event.
-	Events(province trust.Province, authority string, kind statuslog.Kind, subject trust.Subject) ([]statuslog.Entry, error)
+	Events(
+		province trust.Province,
+		authority string,
+		kind statuslog.Kind,
+		subject trust.Subject,
+	) ([]statuslog.Entry, error)
 }

@@ -48,7 +48,10 @@ func (p *Province) AddAuthority(cfg AuthorityConfig) *Authority {
 		StatusKey:       p.key(cfg.ID),
 		world:           p.world,
 	}
-	authority.Certificate = p.CA.Certify(certs.Template{CommonName: cfg.ID, OrganizationCode: cfg.Code}, authority.Key.Public())
+	authority.Certificate = p.CA.Certify(
+		certs.Template{CommonName: cfg.ID, OrganizationCode: cfg.Code},
+		authority.Key.Public(),
+	)
 	anchor := Anchor(cfg.ID, cfg.Code, authority.Certificate)
 	anchor.CredentialTypes = cfg.Types
 	if cfg.Operated {

@@ -171,7 +171,8 @@ func TestAnotherAlgorithmHidesNothing(t *testing.T) {
 			w.sealed(plain)
 			w.c.Algorithm = "SM2/SHA-1"
 			change(w)
-			if v := w.judge(); v.Result != verdict.Invalid || !v.HasFinding(want) || !v.HasFinding(verdict.AlgorithmNotAccepted) {
+			if v := w.judge(); v.Result != verdict.Invalid || !v.HasFinding(want) ||
+				!v.HasFinding(verdict.AlgorithmNotAccepted) {
 				t.Errorf("verdict = %s %v, want invalid with %s", v.Result, findingsOf(v), want)
 			}
 		})

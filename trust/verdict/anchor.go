@@ -15,13 +15,25 @@ import (
 // returns false if the log cannot be read.
 //
 // anchor must come from a trust list of view. Of input, only Now and Budget are used.
-func CouldIssue(view *registry.View, statusReader registry.StatusReader, anchor *list.AcceptedAnchor, signedAt trust.Time, input Input) bool {
+func CouldIssue(
+	view *registry.View,
+	statusReader registry.StatusReader,
+	anchor *list.AcceptedAnchor,
+	signedAt trust.Time,
+	input Input,
+) bool {
 	log, err := view.OpenLog(statusReader, anchor.Province, input.Now, input.Budget)
 	if err != nil {
 		return false
 	}
 
-	j := &judgement{view: view, statusReader: statusReader, cred: new(credential.Credential), input: input, validAt: log.Now}
+	j := &judgement{
+		view:         view,
+		statusReader: statusReader,
+		cred:         new(credential.Credential),
+		input:        input,
+		validAt:      log.Now,
+	}
 	v := newVerdict(input)
 	j.judgeKeyUseUnder(v, anchor, &keyUse{
 		signingContext:  signingContext{province: log.Province, log: log, isLogOpen: true, signedAt: signedAt},

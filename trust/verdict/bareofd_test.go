@@ -26,7 +26,9 @@ func TestOFDWithoutAnIdentifier(t *testing.T) {
 		affirmed = statuslog.StatusValid
 		revoked  = statuslog.StatusRevoked
 	)
-	signing := ofdtest.SignOptions{Value: ofdtest.Value{Form: ofdtest.FormMessage, Signer: policeHolder(), Time: issued}}
+	signing := ofdtest.SignOptions{
+		Value: ofdtest.Value{Form: ofdtest.FormMessage, Signer: policeHolder(), Time: issued},
+	}
 	sign := func(metadata ...string) ofdtest.Files { return ofdtest.Document(metadata...).Sign(t, signing) }
 	withoutEntry := signing
 	withoutEntry.ShouldCover = func(name string) bool { return name != "OFD.xml" && name != ofdbuild.SignatureListFile }

@@ -201,7 +201,13 @@ func TestOfHome(t *testing.T) {
 	for name, r := range homeRows {
 		t.Run(name, func(t *testing.T) {
 			q := query.Query{Home: "440000", Holder: query.Holder{Name: r.name}}
-			v := verdict.JudgeHomeAnswer(nil, verdict.Input{Now: 1}, verdict.HomeAnswer{Printed: r.printed}, &q, &r.answer)
+			v := verdict.JudgeHomeAnswer(
+				nil,
+				verdict.Input{Now: 1},
+				verdict.HomeAnswer{Printed: r.printed},
+				&q,
+				&r.answer,
+			)
 			if v.Result != r.want || !slices.Equal(findingsOf(v), r.codes) || v.Basis != verdict.BasisHome {
 				t.Errorf("OfHome = %s %v by %s, want %s %v by the home",
 					v.Result, findingsOf(v), v.Basis, r.want, r.codes)

@@ -53,7 +53,8 @@ func TestSpentAnywhere(t *testing.T) {
 
 			for work := budget.Work(0); ; work += step {
 				v := judgeWithin(c.shown, c.text, work)
-				if v.HasFinding(verdict.NoQRCode) { // the reader of photos skips what it cannot pay for, until it has a code
+				// The reader of photos skips what it cannot pay for, until it has a code.
+				if v.HasFinding(verdict.NoQRCode) {
 					continue
 				}
 

@@ -111,7 +111,12 @@ func TestWhatAThiefMayHaveSignedIsNotShown(t *testing.T) {
 			change(w)
 			v := w.judge()
 			want := code == verdict.KeyCompromisedLater
-			got := []bool{v.Credential.Intact, v.HasDisclosure(), v.Credential.Fields != nil, v.Credential.CounterFields != nil}
+			got := []bool{
+				v.Credential.Intact,
+				v.HasDisclosure(),
+				v.Credential.Fields != nil,
+				v.Credential.CounterFields != nil,
+			}
 			if !v.HasFinding(code) || slices.Contains(got, !want) {
 				t.Errorf("%s (%v): intact, mark, face and counter = %v, want all %v", code, v.Result, got, want)
 			}
@@ -153,7 +158,9 @@ func TestAPageThatIsNotDrawnIsSaid(t *testing.T) {
 func TestFollowingPagesAreDrawnWhileTheyFit(t *testing.T) {
 	w := newWorld(t)
 	w.sealed(plain)
-	signing := ofdtest.SignOptions{Value: ofdtest.Value{Form: ofdtest.FormMessage, Signer: policeHolder(), Time: issued}}
+	signing := ofdtest.SignOptions{
+		Value: ofdtest.Value{Form: ofdtest.FormMessage, Signer: policeHolder(), Time: issued},
+	}
 	file := ofdtest.Files(specimen.Document("ZZBS", licenceID)).WithSecondPage().Sign(t, signing).Zip(t)
 
 	// show leaves so much work for drawing, unless that is 0, and returns how much was used.
@@ -276,7 +283,10 @@ func TestCounterFields(t *testing.T) {
 			)
 			r.change(w)
 			v := w.judge()
-			if got := fmt.Sprint(v.Credential.CounterFields); got != r.want || v.Credential.Fields != nil || v.HasDisclosure() {
+			if got := fmt.Sprint(
+				v.Credential.CounterFields,
+			); got != r.want || v.Credential.Fields != nil ||
+				v.HasDisclosure() {
 				t.Errorf("counter = %s, face = %v, want %s and no disclosure", got, v.Credential.Fields, r.want)
 			}
 

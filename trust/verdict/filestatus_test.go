@@ -246,7 +246,10 @@ var fileStatusRows = func() []row {
 		}), verdict.Indeterminate, codes{verdict.NotKnownOffline}},
 		{
 			"a range cannot be read",
-			asFile(affirmed, func(w *world) { w.breakLog(shanghai, statuslog.KindFile, fileKey.FileSubject(firstRange)) }),
+			asFile(
+				affirmed,
+				func(w *world) { w.breakLog(shanghai, statuslog.KindFile, fileKey.FileSubject(firstRange)) },
+			),
 			verdict.Indeterminate,
 			codes{verdict.StatusUnavailable},
 		},

@@ -17,8 +17,12 @@ func (j *judgement) judgeFormat(v *Verdict, s *signer) {
 
 		// Compare seconds, because a time.Duration could overflow.
 		lifetime := j.cred.ExpiresAt - j.cred.IssuedAt
-		if j.cred.ExpiresAt.IsZero() || j.cred.IssuedAt.IsZero() || lifetime > trust.Time(MaxPresentationLifetime/time.Second) {
-			v.report(PresentationUnbounded, fmt.Sprintf("the time from issue to expiry must be at most %v", MaxPresentationLifetime))
+		if j.cred.ExpiresAt.IsZero() || j.cred.IssuedAt.IsZero() ||
+			lifetime > trust.Time(MaxPresentationLifetime/time.Second) {
+			v.report(
+				PresentationUnbounded,
+				fmt.Sprintf("the time from issue to expiry must be at most %v", MaxPresentationLifetime),
+			)
 		}
 	}
 

@@ -14,7 +14,10 @@ import (
 // the home province's trust list could not be searched, the result is undecided, because no
 // province may change how another province's authority is judged. skippedProvinces lists the
 // provinces that had too many candidates.
-func (s *signerSearch) preferHome(signers []signer, skippedProvinces map[trust.Province]bool) ([]signer, Finding, string) {
+func (s *signerSearch) preferHome(
+	signers []signer,
+	skippedProvinces map[trust.Province]bool,
+) ([]signer, Finding, string) {
 	if s.cred.Province != "" {
 		return signers, "", ""
 	}
@@ -38,7 +41,9 @@ func (s *signerSearch) preferHome(signers []signer, skippedProvinces map[trust.P
 
 		for _, province := range homes {
 			if skippedProvinces[province] {
-				return nil, TooManyCandidates, "in the province of the authority " + quoteUntrusted(match.anchor.Authority)
+				return nil, TooManyCandidates, "in the province of the authority " + quoteUntrusted(
+					match.anchor.Authority,
+				)
 			}
 
 			if !listedProvince(s.view, province).HasUsableList() {

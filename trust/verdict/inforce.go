@@ -175,7 +175,12 @@ func (j *judgement) judgeHeartbeat(v *Verdict, log *registry.Log, heartbeat regi
 // folded separately, so a "valid" under one name cannot lift a revocation under another. hasStatus
 // is true if the log has an adverse status under any name, or any status under the licence's
 // primary name. Otherwise the caller must decide what the absence of events means.
-func (j *judgement) judgeStatuses(v *Verdict, log *registry.Log, lic *licence, names *licenceNames) (hasStatus bool, _ error) {
+func (j *judgement) judgeStatuses(
+	v *Verdict,
+	log *registry.Log,
+	lic *licence,
+	names *licenceNames,
+) (hasStatus bool, _ error) {
 	primaryName := logName{kind: names.kind, subjects: names.primarySubjects}
 	for i, name := range append([]logName{primaryName}, names.rangeNames...) {
 		state, err := j.stateOf(log, lic, name)
@@ -329,7 +334,8 @@ func (j *judgement) judgeState(v *Verdict, log *registry.Log, lic *licence, stat
 		v.reportOnce(StatusInDoubt, fmt.Sprintf("%s since %s", voidStatus, state.Since))
 		return
 	case finding == CredentialSuspended:
-		mayBeLifted := j.isPastGrace(log.Province) || j.isHeartbeatPastGrace(log.Province, log.HeartbeatState(lic.authority))
+		mayBeLifted := j.isPastGrace(log.Province) ||
+			j.isHeartbeatPastGrace(log.Province, log.HeartbeatState(lic.authority))
 		if mayBeLifted {
 			finding = CredentialSuspendedPastGrace
 		}
@@ -368,7 +374,8 @@ func (j *judgement) isPastGrace(p *registry.Province) bool {
 // have lifted a suspension since.
 func (j *judgement) isHeartbeatPastGrace(p *registry.Province, heartbeat registry.HeartbeatState) bool {
 	grace := trust.Time(p.Entry.EffectiveClocks(j.view.National.Policy).Grace)
-	return heartbeat.Overdue && !heartbeat.LatestAt.IsZero() && heartbeat.IsOverdueAt(heartbeat.Interval, j.input.Now-grace)
+	return heartbeat.Overdue && !heartbeat.LatestAt.IsZero() &&
+		heartbeat.IsOverdueAt(heartbeat.Interval, j.input.Now-grace)
 }
 
 // openLog opens the status log of a province for this request.

@@ -59,7 +59,10 @@ func (j *judgement) judgeSignerAtIssue(v *Verdict, s *signer) {
 
 	j.judgeKeyUseUnder(v, s.anchor, &use)
 	j.judgeProvinceStanding(v, s.province.Entry, j.issuedAt)
-	if status, _, _ := s.province.Entry.StatusAt(use.statedIssueTime); status == national.Suspended || status == national.Withdrawn {
+	if status, _, _ := s.province.Entry.StatusAt(
+		use.statedIssueTime,
+	); status == national.Suspended ||
+		status == national.Withdrawn {
 		j.judgeProvinceStanding(v, s.province.Entry, use.statedIssueTime)
 	}
 
@@ -115,7 +118,8 @@ func (j *judgement) judgeGrant(v *Verdict, s *signer) {
 
 	// The enrolment may just be incomplete, unless the authority's home has listed all issuers.
 	isGrantMissing := v.HasFinding(RoleNotGranted) || v.HasFinding(TypeNotGranted)
-	if isGrantMissing && j.hasListedAllIssuers(s.province) && slices.Contains(j.homesOf(anchor.Authority), anchor.Province) {
+	if isGrantMissing && j.hasListedAllIssuers(s.province) &&
+		slices.Contains(j.homesOf(anchor.Authority), anchor.Province) {
 		v.reportInStep(
 			StepGrant,
 			IssuerRuledOut,
@@ -145,7 +149,8 @@ func (j *judgement) judgeGrant(v *Verdict, s *signer) {
 
 	hasBothNames := j.cred.Handle != nil && j.cred.Identifier != ""
 	if hasBothNames && s.province.NamesOtherAuthority(j.cred.Identifier, anchor.Authority) {
-		v.report(AuthorityMismatch, "the credential's identifier names a different authority") // that authority's revocations would miss the credential
+		// That authority's revocations would miss the credential.
+		v.report(AuthorityMismatch, "the credential's identifier names a different authority")
 	}
 }
 

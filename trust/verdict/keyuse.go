@@ -23,7 +23,8 @@ type keyUse struct {
 	path         []*certs.Certificate // from the signing certificate to a national root, or as far as it is known
 	carriedCount int                  // the number of certificates in path below the anchor's certificate
 	startsAtCA   bool                 // the signer is unknown, so path starts at the CA that certifies it
-	authorities  []string             // the authorities whose events about the certificates count, in addition to the CRLs
+	// The authorities whose events about the certificates count, in addition to the CRLs.
+	authorities []string
 
 	grantRequiredAt trust.Time // when the anchor's grant must have been in force
 	statedIssueTime trust.Time // an earlier time at which the grant must also have been in force, or 0
@@ -112,7 +113,14 @@ func (j *judgement) judgeCertificate(v *Verdict, use *keyUse, c *certs.Certifica
 			findings.retiredBefore = CAReplaced
 		}
 
-		j.judgeSigning(v, &use.signingContext, &findings, fmt.Sprintf("certificate %d of the path", i+1), entries, state)
+		j.judgeSigning(
+			v,
+			&use.signingContext,
+			&findings,
+			fmt.Sprintf("certificate %d of the path", i+1),
+			entries,
+			state,
+		)
 	}
 }
 
@@ -172,7 +180,13 @@ func (j *judgement) judgeValidity(v *Verdict, use *keyUse, cert *certs.Certifica
 
 	v.reportOnce(
 		finding,
-		fmt.Sprintf("certificate %d of the path is valid from %s to %s, but was used at %s", i+1, cert.NotBefore, cert.NotAfter, use.signedAt),
+		fmt.Sprintf(
+			"certificate %d of the path is valid from %s to %s, but was used at %s",
+			i+1,
+			cert.NotBefore,
+			cert.NotAfter,
+			use.signedAt,
+		),
 	)
 }
 
@@ -261,7 +275,10 @@ func (j *judgement) judgeCompromise(v *Verdict, use *keyUse, keys []registry.Lis
 		finding = KeyCompromisedLater
 	}
 
-	v.report(finding, fmt.Sprintf("%s, according to anchor %s", describeStatusChange(compromisedAt, use.signedAt), earliestAnchor.ID))
+	v.report(
+		finding,
+		fmt.Sprintf("%s, according to anchor %s", describeStatusChange(compromisedAt, use.signedAt), earliestAnchor.ID),
+	)
 }
 
 // judgeCompromiseElsewhere applies compromises of the signer's key that other provinces report. One
@@ -271,7 +288,8 @@ func (j *judgement) judgeCompromise(v *Verdict, use *keyUse, keys []registry.Lis
 // instead.
 func (j *judgement) judgeCompromiseElsewhere(v *Verdict, use *keyUse) {
 	if j.input.Offline {
-		j.readCertificateState(v, use, trust.Subject(use.path[0].CanonicalKeyID()), CompromisedKeysAuthority) // reports a finding if the key is in the set
+		// reports a finding if the key is in the set
+		j.readCertificateState(v, use, trust.Subject(use.path[0].CanonicalKeyID()), CompromisedKeysAuthority)
 	}
 
 	for _, province := range j.view.ProvinceCodes() {
@@ -282,7 +300,14 @@ func (j *judgement) judgeCompromiseElsewhere(v *Verdict, use *keyUse) {
 
 		for _, a := range p.ListedKey(use.path[0]).CompromisedAnchors {
 			revokedState := statuslog.State{Status: statuslog.StatusRevoked, Since: a.CompromisedSince}
-			j.judgeSigning(v, &use.signingContext, &sameKeyFindings, "the key, according to "+string(province), nil, revokedState)
+			j.judgeSigning(
+				v,
+				&use.signingContext,
+				&sameKeyFindings,
+				"the key, according to "+string(province),
+				nil,
+				revokedState,
+			)
 		}
 	}
 }
@@ -304,7 +329,14 @@ func (j *judgement) judgeSameKey(v *Verdict, use *keyUse, key registry.ListedKey
 		if !isSigningCertificate {
 			for entries, state := range j.certificateStates(v, use, cert.Certificate) {
 				if suggestsCompromise(state.Status) {
-					j.judgeSigning(v, &use.signingContext, &sameKeyFindings, "another certificate of the key", entries, state)
+					j.judgeSigning(
+						v,
+						&use.signingContext,
+						&sameKeyFindings,
+						"another certificate of the key",
+						entries,
+						state,
+					)
 				}
 			}
 		}
@@ -315,7 +347,12 @@ func (j *judgement) judgeSameKey(v *Verdict, use *keyUse, key registry.ListedKey
 				findings = &certificateFindings
 			}
 
-			entries, state := j.readCertificateState(v, use, statuslog.CertificateSubject(cert.Issuer(), cert.SerialDER), authority)
+			entries, state := j.readCertificateState(
+				v,
+				use,
+				statuslog.CertificateSubject(cert.Issuer(), cert.SerialDER),
+				authority,
+			)
 			if suggestsCompromise(state.Status) {
 				j.judgeSigning(v, &use.signingContext, findings, "the key, according to "+authority, entries, state)
 			}
@@ -371,7 +408,11 @@ func (j *judgement) judgeCRL(v *Verdict, use *keyUse, i int) {
 
 		v.report(
 			finding,
-			fmt.Sprintf("certificate %d of the path: the latest CRL from its CA was valid until %s", i+1, latestCRL.Expires),
+			fmt.Sprintf(
+				"certificate %d of the path: the latest CRL from its CA was valid until %s",
+				i+1,
+				latestCRL.Expires,
+			),
 		)
 	default:
 		if missesDelta, err := use.log.IsMissingDeltaCRL(cert, latestCRL, neededAt); err != nil {

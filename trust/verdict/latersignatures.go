@@ -81,7 +81,10 @@ func judgeSignatures(
 		return true
 	})
 
-	lastVerdict.addFindings(rejudgeForRange(lastRevision, *cred, firstVerdict).Reasons, "the first signature: %s", coverageFindings...)
+	lastVerdict.addFindings(
+		rejudgeForRange(lastRevision, *cred, firstVerdict).Reasons,
+		"the first signature: %s",
+		coverageFindings...)
 	if ignoredCount > 0 {
 		detail := fmt.Sprintf("%d of %d later signatures", ignoredCount, len(cred.LaterSigners))
 		if len(problems) > 0 {
@@ -149,7 +152,10 @@ func (j *judgement) findListedSigners(c *credential.Credential, extraSigners []s
 func (j *judgement) shareAuthority(a, b *credential.Credential) bool {
 	signersOfB := j.findListedSigners(b, j.findListedSigners(a, nil))
 	signersOfA := j.findListedSigners(a, signersOfB)
-	return slices.ContainsFunc(signersOfA, func(s signer) bool { return slices.ContainsFunc(signersOfB, s.sameAuthority) })
+	return slices.ContainsFunc(
+		signersOfA,
+		func(s signer) bool { return slices.ContainsFunc(signersOfB, s.sameAuthority) },
+	)
 }
 
 // objectionsNotIn returns the reasons of v that did not pass and whose findings other does not

@@ -179,7 +179,8 @@ func TestLaterSignatures(t *testing.T) {
 
 			v := w.present(twice)
 			shown := disclosure.Show(v, 1, 0).Pages[0].PDF
-			if v.Result != want || v.HasFinding(verdict.ChangedAfterSealing) == row.counts || len(shown) != len(sealed) {
+			if v.Result != want || v.HasFinding(verdict.ChangedAfterSealing) == row.counts ||
+				len(shown) != len(sealed) {
 				t.Errorf("verdict = %s %v with %d bytes shown, want %s with %d",
 					v.Result, v.Reasons, len(shown), want, len(sealed))
 			}
@@ -192,7 +193,10 @@ func TestRevokedCosignerCannotBeDropped(t *testing.T) {
 	w := newWorld(t)
 	w.sealed(plain)
 	sign := func(by ofdtest.Identity, cover func(string) bool) ofdtest.SignOptions {
-		return ofdtest.SignOptions{Value: ofdtest.Value{Form: ofdtest.FormMessage, Signer: by, Time: issued}, ShouldCover: cover}
+		return ofdtest.SignOptions{
+			Value:       ofdtest.Value{Form: ofdtest.FormMessage, Signer: by, Time: issued},
+			ShouldCover: cover,
+		}
 	}
 
 	notList := func(name string) bool { return name != ofdbuild.SignatureListFile }
@@ -325,7 +329,8 @@ func TestLaterSignerTakesNothingOver(t *testing.T) {
 				row.change(x, ofdtest.SignOptions{Value: sealedValue(w, by.Certificate, by.Key, seal)})
 			})
 
-			if v := w.judge(); v.Result != row.want || v.Issuer.Authority != police || !v.HasFinding(verdict.LaterSignature) {
+			if v := w.judge(); v.Result != row.want || v.Issuer.Authority != police ||
+				!v.HasFinding(verdict.LaterSignature) {
 				t.Errorf("verdict = %s %v by %s, want %s by the police",
 					v.Result, v.Reasons, v.Issuer.Anchor, row.want)
 			}

@@ -58,9 +58,11 @@ type logName struct {
 
 // licenceNames are all names of a licence. Rule V11 of docs/spec.md lists them.
 type licenceNames struct {
-	kind            statuslog.Kind  // the kind of the events under primarySubjects
-	primarySubjects []trust.Subject // primarySubjects are the subjects of the licence's identifier and handle, or of the range that a bare file's affirmation names.
-	rangeNames      []logName       // the signed ranges of a bare file
+	kind statuslog.Kind // the kind of the events under primarySubjects
+	// primarySubjects are the subjects of the licence's identifier and handle, or of the range that
+	// a bare file's affirmation names.
+	primarySubjects []trust.Subject
+	rangeNames      []logName // the signed ranges of a bare file
 
 	missingKeyCount   int  // the province's subject keys that are needed but unavailable
 	hasHandleMismatch bool // the handle does not belong to the identifier, so an event under one name misses the other

@@ -164,7 +164,8 @@ func isOverriddenBy(s *signer, v *Verdict, otherSigner *signer, otherVerdict *Ve
 	cert := s.anchor.Certificate
 	otherCert := otherSigner.anchor.Certificate
 	bothListed := s.carriedCount == 0 && otherSigner.carriedCount == 0
-	isRenewal := bothListed && s.sameAuthority(*otherSigner) && cert.CanonicalKeyID() == otherCert.CanonicalKeyID() && cert.NotAfter != otherCert.NotAfter
+	isRenewal := bothListed && s.sameAuthority(*otherSigner) && cert.CanonicalKeyID() == otherCert.CanonicalKeyID() &&
+		cert.NotAfter != otherCert.NotAfter
 	if !isRenewal || s.anchor.Status == list.Suspended || !coversIssueTime(otherVerdict) {
 		return false
 	}

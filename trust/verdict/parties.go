@@ -22,7 +22,10 @@ import (
 // The anchor needs its grant at the time of issue, because a seal is often older than the list. The
 // issuer's signature covers the party's signature, and so proves that the latter existed at the
 // time of issue.
-func (j *judgement) partyStatus(issuer *signer, party credential.KeyUse) (bestStatus credential.KeyStatus, detail string) {
+func (j *judgement) partyStatus(
+	issuer *signer,
+	party credential.KeyUse,
+) (bestStatus credential.KeyStatus, detail string) {
 	cert := party.Certificate
 	role := list.RoleIssuer
 	use := j.issuerContext(issuer)
@@ -53,7 +56,14 @@ func (j *judgement) partyStatus(issuer *signer, party credential.KeyUse) (bestSt
 			partySigner.carriedCount = 1
 		}
 
-		if status, statusDetail := j.partyStatusUnder(partySigner, issuer, role, use, j.issuedAt); !isCovered || status < bestStatus {
+		if status, statusDetail := j.partyStatusUnder(
+			partySigner,
+			issuer,
+			role,
+			use,
+			j.issuedAt,
+		); !isCovered ||
+			status < bestStatus {
 			bestStatus = status
 			detail = statusDetail
 			isCovered = true
@@ -70,7 +80,11 @@ func (j *judgement) partyStatus(issuer *signer, party credential.KeyUse) (bestSt
 // findTimestamper returns the certificate of a timeStamp anchor that a timestamp names and that
 // could sign at stampedAt, or nil. Nothing proves the age of a timestamp, so no timestamp counts
 // once the key is compromised.
-func (j *judgement) findTimestamper(issuer *signer, stampedAt trust.Time, isNamed func(*certs.Certificate) bool) *certs.Certificate {
+func (j *judgement) findTimestamper(
+	issuer *signer,
+	stampedAt trust.Time,
+	isNamed func(*certs.Certificate) bool,
+) *certs.Certificate {
 	use := j.newSigningContext(issuer.province)
 	use.signedAt = stampedAt
 	use.isUndated = false
@@ -80,7 +94,13 @@ func (j *judgement) findTimestamper(issuer *signer, stampedAt trust.Time, isName
 		}
 
 		s := &signer{anchor: a, province: issuer.province, path: a.Path}
-		if status, _ := j.partyStatusUnder(s, issuer, list.RoleTimestamp, use, stampedAt); status == credential.KeyGood {
+		if status, _ := j.partyStatusUnder(
+			s,
+			issuer,
+			list.RoleTimestamp,
+			use,
+			stampedAt,
+		); status == credential.KeyGood {
 			return a.Certificate
 		}
 	}

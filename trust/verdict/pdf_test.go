@@ -35,7 +35,10 @@ func (w *world) pdfWorld() {
 }
 
 func messageBy(h ofdtest.Identity) pdftest.SignatureSpec {
-	return pdftest.SignatureSpec{Value: ofdtest.Value{Signer: h, Time: issued}, Placement: pdfbuild.Signature{ReservedBytes: 1000}}
+	return pdftest.SignatureSpec{
+		Value:     ofdtest.Value{Signer: h, Time: issued},
+		Placement: pdfbuild.Signature{ReservedBytes: 1000},
+	}
 }
 
 func byPolice() pdftest.SignatureSpec {

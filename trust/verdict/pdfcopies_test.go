@@ -52,7 +52,10 @@ func TestCopyWithLaterBytes(t *testing.T) {
 	w := newWorld(t)
 	w.pdfWorld()
 	attached := pdftest.Document().Update(pdfbuild.Objects{40: "<<>>stream\n" + string(c.copy) + "endstream"})
-	if v := w.shown().verdictOn(pdftest.Seal(t, attached, byPolice()).Data); !v.HasFinding(verdict.FileStatusNotStated) {
+	if v := w.shown().
+		verdictOn(pdftest.Seal(t, attached, byPolice()).Data); !v.HasFinding(
+		verdict.FileStatusNotStated,
+	) {
 		t.Errorf("a sealed PDF with the copy attached: verdict = %s %v, want it genuine", v.Result, findingsOf(v))
 	}
 }
@@ -222,7 +225,11 @@ func TestCopyMakersFormsShareOneVerdict(t *testing.T) {
 			c := first.forSubtest(t)
 			claims := must(pdf.Read(all[copies.PDF], nil))
 			forge(claims)
-			if v := c.verify([]byte(must(qrcode.EncodeCopy(claims, maker.Key)))); !v.HasFinding(verdict.RoleNotGranted) {
+			if v := c.verify(
+				[]byte(must(qrcode.EncodeCopy(claims, maker.Key))),
+			); !v.HasFinding(
+				verdict.RoleNotGranted,
+			) {
 				t.Errorf("a code with %s: verdict = %s %v, want role-not-granted", name, v.Result, v.Reasons)
 			}
 		})
@@ -249,7 +256,11 @@ func TestPrintoutMustAgreeWithItsIdentifier(t *testing.T) {
 	claims := must(pdf.Read(c.copy, nil))
 	claims.Identifier = must(identifier.NewLicence(residence, cityHall, "20260001", 1)).Text()
 	claims.Authority = ""
-	if v := c.verify([]byte(must(qrcode.EncodeCopy(claims, keys().policeKey)))); !v.HasFinding(verdict.IssuerNotEnrolled) {
+	if v := c.verify(
+		[]byte(must(qrcode.EncodeCopy(claims, keys().policeKey))),
+	); !v.HasFinding(
+		verdict.IssuerNotEnrolled,
+	) {
 		t.Errorf("another authority's identifier alone: verdict = %s %v, want issuer-not-enrolled",
 			v.Result, findingsOf(v))
 	}

@@ -54,7 +54,9 @@ func (j *judgement) chooseAuthorities(p *registry.Province, search registry.Anch
 	}
 
 	names := licenceOf(j.cred, new(list.Anchor)).logNames(p, j.input.SubjectKeys)
-	authors, err := j.authoritiesWithEvents(p, append(names.rangeNames, logName{kind: names.kind, subjects: names.primarySubjects})...)
+	authors, err := j.authoritiesWithEvents(
+		p,
+		append(names.rangeNames, logName{kind: names.kind, subjects: names.primarySubjects})...)
 	if err != nil {
 		return nil // any authority may have revoked it
 	}

@@ -42,7 +42,15 @@ func (d *codeDefinition) addFinding(f Finding, step Step, zh, en string) Finding
 		panic("verdict: finding " + f + " is defined twice")
 	}
 
-	reasonsByFinding[f] = Reason{Code: d.Code, Finding: f, Step: step, Outcome: d.Outcome, ZH: zh, EN: en, Advice: d.Advice}
+	reasonsByFinding[f] = Reason{
+		Code:    d.Code,
+		Finding: f,
+		Step:    step,
+		Outcome: d.Outcome,
+		ZH:      zh,
+		EN:      en,
+		Advice:  d.Advice,
+	}
 	return f
 }
 
@@ -70,7 +78,11 @@ func Message(code Code) (zh, en string, ok bool) {
 // then by finding.
 func AllReasons() []Reason {
 	return slices.SortedFunc(maps.Values(reasonsByFinding), func(a, b Reason) int {
-		return cmp.Or(b.Outcome.severity()-a.Outcome.severity(), cmp.Compare(a.Code, b.Code), cmp.Compare(a.Finding, b.Finding))
+		return cmp.Or(
+			b.Outcome.severity()-a.Outcome.severity(),
+			cmp.Compare(a.Code, b.Code),
+			cmp.Compare(a.Finding, b.Finding),
+		)
 	})
 }
 

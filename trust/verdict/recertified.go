@@ -19,7 +19,10 @@ import (
 // replaces the anchor's part of use.path with the best path for this use.
 func (j *judgement) judgeKeyUseUnder(v *Verdict, anchor *list.AcceptedAnchor, use *keyUse) {
 	use.anchor = &anchor.Anchor
-	bestPath := anchor.BestPath(use.isCA(use.carriedCount), func(ca *certs.Certificate) list.Rank { return j.rankCA(use, ca) })
+	bestPath := anchor.BestPath(
+		use.isCA(use.carriedCount),
+		func(ca *certs.Certificate) list.Rank { return j.rankCA(use, ca) },
+	)
 	if !slices.Equal(bestPath, use.path[use.carriedCount:]) {
 		use.path = slices.Concat(use.path[:use.carriedCount], bestPath)
 	}

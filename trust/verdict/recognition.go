@@ -48,7 +48,10 @@ func ExtractScannedCode(view *registry.View, err error, r Request) (ScannedCode,
 
 // recognizeCode returns the only code in err that a province or ministry claims. It ignores a
 // shop's code in the same image, and never chooses between two claimed codes.
-func recognizeCode(view *registry.View, err error) (claimedCode credential.ForeignCodeError, recognition pattern.Recognition) {
+func recognizeCode(
+	view *registry.View,
+	err error,
+) (claimedCode credential.ForeignCodeError, recognition pattern.Recognition) {
 	if code, ok := errors.AsType[credential.ForeignCodeError](err); ok {
 		return code, view.CodePatterns().Recognize(code.Text())
 	}

@@ -85,7 +85,8 @@ func licenceOfRecord(p *registry.Province, record StoreRecord) *licence {
 		authority:           record.Name.Issuer,
 		isAuthorityUnlisted: !p.HasAuthority(record.Name.Issuer),
 		identifier:          record.Name.Text(),
-		coverage:            list.Coverage{Kind: list.CoverageLog}, // the store is responsible for what the log does not cover
+		// The store is responsible for what the log does not cover.
+		coverage: list.Coverage{Kind: list.CoverageLog},
 	}
 	if record.Name.LocalNumber() != "" { // the log has no status under a local name
 		lic.identifier = ""
@@ -99,7 +100,8 @@ func licenceOfRecord(p *registry.Province, record StoreRecord) *licence {
 	// An unknown identifier can hide a status only if some authority can log one.
 	if record.Unlinked {
 		issuesType := func(a *list.AcceptedAnchor) bool { return a.IssuesType(lic.credentialType) }
-		lic.mayHaveUnknownID = !lic.isAuthorityUnlisted || list.FindFirst(p.List.Select(list.ByType(lic.credentialType)).Anchors(), issuesType) != nil
+		lic.mayHaveUnknownID = !lic.isAuthorityUnlisted ||
+			list.FindFirst(p.List.Select(list.ByType(lic.credentialType)).Anchors(), issuesType) != nil
 	}
 
 	return lic
@@ -122,7 +124,13 @@ func mostSevereStatus(v *Verdict, standing registry.Standing) RecordStatus {
 	}
 
 	severityOrder := []string{
-		"", query.StatusActive, query.StatusUnknown, query.StatusNotYetValid, query.StatusSuspended, query.StatusExpired, query.StatusRevoked,
+		"",
+		query.StatusActive,
+		query.StatusUnknown,
+		query.StatusNotYetValid,
+		query.StatusSuspended,
+		query.StatusExpired,
+		query.StatusRevoked,
 	}
 	for _, reason := range v.Reasons {
 		var status string

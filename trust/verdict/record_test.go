@@ -33,7 +33,9 @@ func TestOnlyTheSoleIssuerLiftsASuspension(t *testing.T) {
 				Effective: issued + 1,
 			})
 			view := w.view()
-			got := must(verdict.JudgeRecord(view, &w.log, view.Provinces[shanghai], record, w.q)).MergeStoreStatus(query.StatusActive)
+			got := must(
+				verdict.JudgeRecord(view, &w.log, view.Provinces[shanghai], record, w.q),
+			).MergeStoreStatus(query.StatusActive)
 			if got != want {
 				t.Errorf("after a valid event of %s, the status is %q, want %q", lifter, got, want)
 			}
@@ -78,7 +80,9 @@ func TestRecordOfUnlistedIssuerAboveRevokedVersion(t *testing.T) {
 			w.say(shanghai, police, 2, statuslog.Event{Subject: first, Status: later, Effective: issued + 1})
 
 			view := w.view()
-			got := must(verdict.JudgeRecord(view, &w.log, view.Provinces[shanghai], record, w.q)).MergeStoreStatus(query.StatusActive)
+			got := must(
+				verdict.JudgeRecord(view, &w.log, view.Provinces[shanghai], record, w.q),
+			).MergeStoreStatus(query.StatusActive)
 			if got != want {
 				t.Errorf("version 2 after version 1 was valid and then %s = %q, want %q", later, got, want)
 			}
@@ -121,7 +125,10 @@ func TestStatusOfARecord(t *testing.T) {
 			r.change(w)
 
 			view := w.view()
-			record := verdict.StoreRecord{Name: must(identifier.ParseName(identifierOf(r.issuer))), Unlinked: r.unlinked}
+			record := verdict.StoreRecord{
+				Name:     must(identifier.ParseName(identifierOf(r.issuer))),
+				Unlinked: r.unlinked,
+			}
 			got, err := verdict.JudgeRecord(view, &w.log, view.Provinces[shanghai], record, w.q)
 			if err != nil || got.Status != r.want {
 				t.Errorf("InForce = %+v, %v, want %q", got, err, r.want)

@@ -107,7 +107,11 @@ func otherAuthorities(use *keyUse, cert registry.ListedCertificate) (authorities
 		return nil
 	}
 
-	entries, err := use.log.Events("", statuslog.KindCertificate, statuslog.CertificateSubject(cert.Issuer(), cert.SerialDER))
+	entries, err := use.log.Events(
+		"",
+		statuslog.KindCertificate,
+		statuslog.CertificateSubject(cert.Issuer(), cert.SerialDER),
+	)
 	if err != nil {
 		authorities = slices.Clone(cert.Authorities) // any of them may have events
 	}

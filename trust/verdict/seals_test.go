@@ -334,7 +334,9 @@ var sealRows = []row{
 		w.sealed(func(x *sealing) { x.signing.SealFile = func(s []byte) []byte { return s[2:] } })
 	}, verdict.Invalid, codes{verdict.SealFileDiffers, verdict.StatusNotPublished}},
 	{"an older signature, not good", func(w *world) {
-		w.sealed(func(x *sealing) { x.before = func(s *ofdtest.SignOptions) { s.Value.Signer.Key = keys().harbourKey } })
+		w.sealed(
+			func(x *sealing) { x.before = func(s *ofdtest.SignOptions) { s.Value.Signer.Key = keys().harbourKey } },
+		)
 	},
 		verdict.Invalid, codes{verdict.OtherSignatureBad, verdict.StatusNotPublished}},
 	{

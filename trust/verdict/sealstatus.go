@@ -142,7 +142,11 @@ func (j *judgement) sealState(entries []statuslog.Entry, now, statedAt, stampedA
 	}
 
 	for _, usedAt := range [...]trust.Time{stampedAt, statedAt} {
-		if stateAtUse := statuslog.Fold(uncorrectedEntries, usedAt); stateAtUse.Final || stateAtUse.Status == statuslog.StatusSuspended {
+		if stateAtUse := statuslog.Fold(
+			uncorrectedEntries,
+			usedAt,
+		); stateAtUse.Final ||
+			stateAtUse.Status == statuslog.StatusSuspended {
 			return stateAtUse
 		}
 	}

@@ -296,7 +296,9 @@ func TestSharedFirstKeyCoversTooLittle(t *testing.T) {
 			w.lists[shanghai].SubjectKeyDigest = fileKey.Digest()
 			w.q.SubjectKeys = heldKeys{fileKey}
 			double(w, "shared", library).Formats = []string{ofd.Format}
-			first := ofdtest.SignOptions{Value: ofdtest.Value{Form: ofdtest.FormMessage, Signer: policeHolder(), Time: issued}}
+			first := ofdtest.SignOptions{
+				Value: ofdtest.Value{Form: ofdtest.FormMessage, Signer: policeHolder(), Time: issued},
+			}
 			second := first
 			first.ShouldCover = func(name string) bool {
 				return !strings.HasSuffix(name, "Content.xml") && name != ofdbuild.SignatureListFile
@@ -337,7 +339,9 @@ func TestSharedFirstKeyLiftsNothing(t *testing.T) {
 			w.pdfWorld()
 			w.police().Formats = []string{ofd.Format}
 			double(w, "shared", library).Formats = []string{ofd.Format}
-			s := ofdtest.SignOptions{Value: ofdtest.Value{Form: ofdtest.FormMessage, Signer: policeHolder(), Time: issued}}
+			s := ofdtest.SignOptions{
+				Value: ofdtest.Value{Form: ofdtest.FormMessage, Signer: policeHolder(), Time: issued},
+			}
 			s.ShouldCover = func(name string) bool { return name != ofdbuild.SignatureListFile }
 			once := ofdtest.Document().Sign(t, s)
 			if row.ownKey {

@@ -121,7 +121,8 @@ func TestTagsAreOnlyShown(t *testing.T) {
 
 	w := newOFDWorld(t)
 	v := w.present(file)
-	if c := v.Credential; !v.HasFinding(verdict.FileStatusNotStated) || c.HasIdentifier || c.Type != "" || len(c.Tags) != 3 {
+	if c := v.Credential; !v.HasFinding(verdict.FileStatusNotStated) || c.HasIdentifier || c.Type != "" ||
+		len(c.Tags) != 3 {
 		t.Errorf("verdict = %v on %+v, want a bare file with three tags", findingsOf(v), c)
 	}
 

@@ -51,7 +51,13 @@ func (v *Verdict) setTypeNameFromFields(nationalList *national.Document, claims 
 	if otherType, collides := nationalList.NameCollision(c.Type, name); collides && v.Outcome(StepGrant) == Passed {
 		v.report(
 			TypeNameMismatch,
-			"the credential has the name of "+typeLabel(nationalList, otherType.Code)+", and the type "+typeLabel(nationalList, c.Type),
+			"the credential has the name of "+typeLabel(
+				nationalList,
+				otherType.Code,
+			)+", and the type "+typeLabel(
+				nationalList,
+				c.Type,
+			),
 		)
 		return
 	}

@@ -26,7 +26,10 @@ func TestTypeName(t *testing.T) {
 			v.Credential = new(Credential)
 			v.Checks[StepChain-1].Outcome = row.chain
 			v.Checks[StepFormat-1].Outcome = row.format
-			v.setTypeNameFromFields(nil, []credential.Claim{{Name: "持证主体", Value: "张某某"}, {Name: row.claim, Value: row.value}})
+			v.setTypeNameFromFields(
+				nil,
+				[]credential.Claim{{Name: "持证主体", Value: "张某某"}, {Name: row.claim, Value: row.value}},
+			)
 			if got := v.Credential.TypeName; got != row.want {
 				t.Errorf("%v: TypeName = %q, want %q", row, got, row.want)
 			}

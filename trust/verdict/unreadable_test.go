@@ -26,7 +26,12 @@ var unreadableRows = []struct {
 	want verdict.Result
 	code verdict.Finding
 }{
-	{"too long a text", decodeError("HT1:" + strings.Repeat("0", qrcode.MaxTextSize)), verdict.NotRead, verdict.TooLarge},
+	{
+		"too long a text",
+		decodeError("HT1:" + strings.Repeat("0", qrcode.MaxTextSize)),
+		verdict.NotRead,
+		verdict.TooLarge,
+	},
 	{"no payload", decodeError("https://example.org/"), verdict.NotRead, verdict.NotAQRPayload},
 	{"another prefix", decodeError("XX1:NCF"), verdict.NotRead, verdict.WrongPrefix},
 	{"not base45", decodeError("HT1:~~~"), verdict.NotRead, verdict.BadBase45},
@@ -72,7 +77,12 @@ var unreadableRows = []struct {
 		verdict.NotRead,
 		verdict.NotACredential,
 	},
-	{"a picture that no reader reads", credential.UnsupportedImageError("HEIC"), verdict.NotRead, verdict.UnsupportedImage},
+	{
+		"a picture that no reader reads",
+		credential.UnsupportedImageError("HEIC"),
+		verdict.NotRead,
+		verdict.UnsupportedImage,
+	},
 	{"an archive of two credentials", credential.ErrMultipleCredentials, verdict.NotRead, verdict.SeveralCredentials},
 	{"too costly a file", fmt.Errorf("reading: %w", budget.ErrExhausted), verdict.Indeterminate, verdict.TooCostly},
 	{"nobody waits any more", budget.ErrCanceled, verdict.Indeterminate, verdict.TooCostly},

@@ -351,7 +351,12 @@ func (w *world) view() *registry.View {
 
 			d := must(list.Read(raw)) // held as in a browser, with room for one anchor
 			source := list.Source{Read: func() ([]byte, error) { return raw, nil }, Cache: list.NewCache(1)}
-			p.List = list.NewIndexed(source, d.Summary(), new(list.ComputeFindingsLazily(d, entry, doc.Roots)), doc.Roots)
+			p.List = list.NewIndexed(
+				source,
+				d.Summary(),
+				new(list.ComputeFindingsLazily(d, entry, doc.Roots)),
+				doc.Roots,
+			)
 		}
 
 		if h := w.heads[entry.Code]; h != nil {

@@ -15,7 +15,8 @@ func (c *collector) checkKnownAnswers() {
 		knownanswers.CheckSM2(),
 		"用原消息和改动的消息验证 OpenSSL 生成的签名",
 	)
-	c.newCheck("algorithms/sm3", "算法 SM3 的已知答案正确", remedy).recordObservation(knownanswers.CheckSM3(), "比对 GB/T 32905 的示例")
+	c.newCheck("algorithms/sm3", "算法 SM3 的已知答案正确", remedy).
+		recordObservation(knownanswers.CheckSM3(), "比对 GB/T 32905 的示例")
 	c.newCheck(
 		"algorithms/sm4",
 		"算法 SM4-GCM 的已知答案正确",

@@ -113,7 +113,10 @@ func (c *collector) checkAPI(ctx context.Context) {
 
 // checkNationalList checks that an unbroken chain of national lists leads from the pin to the list
 // in force. If so, it returns that list.
-func (c *collector) checkNationalList(check pendingCheck, get func(string) ([]byte, error)) (newest *national.Document) {
+func (c *collector) checkNationalList(
+	check pendingCheck,
+	get func(string) ([]byte, error),
+) (newest *national.Document) {
 	var successor *national.Document
 	for query := ""; successor == nil || successor.Digest != c.cfg.NationalPinDigest(); query = fmt.Sprint("?sequence=", successor.Sequence-1) {
 		raw, err := get("/v1/national-list" + query)
@@ -164,7 +167,11 @@ func (c *collector) checkTrustListAndHead(nationalList *national.Document, get f
 		err = json.Unmarshal(raw, &heads)
 	}
 
-	if i := slices.IndexFunc(heads, func(h api.HeadState) bool { return h.Province == localEntry.Code }); err != nil || i < 0 {
+	if i := slices.IndexFunc(
+		heads,
+		func(h api.HeadState) bool { return h.Province == localEntry.Code },
+	); err != nil ||
+		i < 0 {
 		check.skip("节点未返回本省的声明")
 	} else {
 		check.verifyEnvelope(heads[i].Envelope, head.PayloadType, localEntry.HeadKeys, 1)

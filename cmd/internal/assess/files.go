@@ -96,7 +96,11 @@ func (c *collector) checkSignedFiles() {
 		})
 	}
 
-	verify(c.newCheck("files/configuration", "配置及其 CA 文件的 SM2 签名有效", remedyIncident), source.Path, c.cfg.SignatureSubject())
+	verify(
+		c.newCheck("files/configuration", "配置及其 CA 文件的 SM2 签名有效", remedyIncident),
+		source.Path,
+		c.cfg.SignatureSubject(),
+	)
 }
 
 func (c *collector) checkAuditLog(opts Options) {
@@ -137,8 +141,19 @@ func (c *collector) checkAuditLog(opts Options) {
 		slices.ContainsFunc(report.Unsigned, func(s auditlog.Span) bool { return s.From <= report.Witnessed }):
 		check.skip("未发现篡改，但部分内容没有签名或见证，详见 hutong audit verify")
 	default:
-		check.recordObservation(true, "自 %s 起 %d 段、%d 条、%d 个签名。末行为第 %d 行，已证实到第 %d 行。另行保存的检查点 %d 个",
-			i18n.ZH.Time(report.Since), report.Segments, report.Entries, report.Signatures, report.Lines.To, report.Witnessed, len(opts.Checkpoints))
+		check.recordObservation(
+			true,
+			"自 %s 起 %d 段、%d 条、%d 个签名。末行为第 %d 行，已证实到第 %d 行。另行保存的检查点 %d 个",
+			i18n.ZH.Time(
+				report.Since,
+			),
+			report.Segments,
+			report.Entries,
+			report.Signatures,
+			report.Lines.To,
+			report.Witnessed,
+			len(opts.Checkpoints),
+		)
 		c.tamperWithLog(log)
 	}
 }
@@ -267,11 +282,16 @@ func (c *collector) tamperWithData(check pendingCheck, db cryptfs.Database, path
 		return
 	}
 
-	check.verifyAndTamper(fmt.Sprintf("文件 %s，%d 字节", filepath.Base(path), len(data)), data, tamperOffset, func(b []byte) error {
-		if err := os.WriteFile(filepath.Join(dir, filepath.Base(path)), b, 0o600); err != nil {
-			return err
-		}
+	check.verifyAndTamper(
+		fmt.Sprintf("文件 %s，%d 字节", filepath.Base(path), len(data)),
+		data,
+		tamperOffset,
+		func(b []byte) error {
+			if err := os.WriteFile(filepath.Join(dir, filepath.Base(path)), b, 0o600); err != nil {
+				return err
+			}
 
-		return db.Verify(dir)
-	})
+			return db.Verify(dir)
+		},
+	)
 }

@@ -41,7 +41,8 @@ func (c *collector) checkKeys() {
 
 	for _, path := range c.cfg.FilePathFields() { // SecretFiles omits a file that is missing or exposed
 		content, err := os.ReadFile(*path)
-		isSecret := keyfile.ProtectionOf(content) != keyfile.Unencrypted || slices.Contains(c.cfg.ExternalSecretFiles(), *path)
+		isSecret := keyfile.ProtectionOf(content) != keyfile.Unencrypted ||
+			slices.Contains(c.cfg.ExternalSecretFiles(), *path)
 		if err == nil && isSecret {
 			_, err = keyfile.Read(*path)
 		}
@@ -118,7 +119,11 @@ func judgeDevice(check pendingCheck, device string, keys []Key) {
 }
 
 func describeWithoutNames(place string, cert *certs.Certificate) Certificate {
-	use := ifElse(cert.IsCA, "CA", ifElse(cert.KeyUsagePresent && cert.KeyUsage&certs.DigitalSignature == 0, "加密", "签名"))
+	use := ifElse(
+		cert.IsCA,
+		"CA",
+		ifElse(cert.KeyUsagePresent && cert.KeyUsage&certs.DigitalSignature == 0, "加密", "签名"),
+	)
 	return Certificate{
 		Place:     place,
 		Algorithm: ifElse(cert.KeyType() == "?", "其他", cert.KeyType()),
@@ -165,7 +170,10 @@ func (c *collector) checkCertificates() {
 	for _, file := range slices.Compact(files) {
 		certificates, err := tlcpcert.ReadCertificates(file)
 		name := filepath.Base(file)
-		hasNonSM2Key := slices.ContainsFunc(certificates, func(cert *certs.Certificate) bool { return cert.SM2Key() == nil })
+		hasNonSM2Key := slices.ContainsFunc(
+			certificates,
+			func(cert *certs.Certificate) bool { return cert.SM2Key() == nil },
+		)
 		check := c.newCheck(
 			"certificates/"+name,
 			"证书 "+name+" 使用 SM2 且在有效期内",

@@ -50,7 +50,10 @@ func listenersOf(cfg *config.Config) []listener {
 		{"nodes/federation", "省际", federation.Listen, federation.TLCP, true, len(federation.Via) > 0},
 	}
 	if c := api.Console; c != nil {
-		listeners = append(listeners, listener{"http/console", "控制台", c.Listen, c.TLCP, c.RequireClientCertificate, false})
+		listeners = append(
+			listeners,
+			listener{"http/console", "控制台", c.Listen, c.TLCP, c.RequireClientCertificate, false},
+		)
 	}
 
 	return listeners
@@ -96,7 +99,8 @@ func (c *collector) clientConfigFor(l listener) (*tlcp.Config, error) {
 
 	clientConfig := &tlcp.Config{VerifyPeer: func(p *tlcp.Peer) error {
 		return ifElse(
-			p.SignCert.Digest() == listenerPair.SignCert.Digest() && p.EncryptCert.Digest() == listenerPair.EncryptCert.Digest(),
+			p.SignCert.Digest() == listenerPair.SignCert.Digest() &&
+				p.EncryptCert.Digest() == listenerPair.EncryptCert.Digest(),
 			nil,
 			errCertificateMismatch,
 		)
@@ -276,8 +280,8 @@ func (c *collector) judgeCapture(check pendingCheck, groups []capture.Group) {
 		case g.Protocol == capture.Unknown:
 			unknownCount += g.Connections
 		case g.Protocol == capture.TLCP && strings.HasSuffix(labels[g.Suite], "_SM3"):
-			tlcpCount = tlcpCount + g.Connections
-			nodeCertCount = nodeCertCount + g.Own
+			tlcpCount += g.Connections
+			nodeCertCount += g.Own
 		default:
 			noncompliantPorts = append(noncompliantPorts, g.Port)
 		}

@@ -139,7 +139,19 @@ func parseItems() (items []Item) {
 	for line := range strings.Lines(strings.ReplaceAll(itemTable, "`", "")) {
 		columns := strings.Split(strings.TrimSpace(line), " | ")
 		force, highRisk := strings.CutSuffix(columns[2], "!")
-		items = append(items, Item{columns[1], force, highRisk, columns[3], columns[4], columns[5], map[Result][]int{}, strings.Fields(columns[0])})
+		items = append(
+			items,
+			Item{
+				columns[1],
+				force,
+				highRisk,
+				columns[3],
+				columns[4],
+				columns[5],
+				map[Result][]int{},
+				strings.Fields(columns[0]),
+			},
+		)
 	}
 
 	return items

@@ -91,7 +91,12 @@ func ResolveTypeCode(ctx context.Context, n *client.Client, text string) (string
 }
 
 // FetchTrustList fetches the province's trust list with the given digest from a node.
-func FetchTrustList(ctx context.Context, node string, province trust.Province, digest trust.Digest) (*list.Document, error) {
+func FetchTrustList(
+	ctx context.Context,
+	node string,
+	province trust.Province,
+	digest trust.Digest,
+) (*list.Document, error) {
 	path := fmt.Sprintf("/v1/trust-lists/%s?digest=%s", province, digest)
 	raw, err := CallNode(node, func(n *client.Client) ([]byte, error) { return n.Raw(ctx, path) })
 	if err != nil {

@@ -73,7 +73,12 @@ func makeGroup(group *cobra.Command, commands []*cobra.Command) {
 				group.CommandPath(), name, strings.Join(otherPaths, ", "))
 		}
 
-		return fmt.Errorf("%s has no command %.40q; available commands: %s", group.CommandPath(), name, strings.Join(names, ", "))
+		return fmt.Errorf(
+			"%s has no command %.40q; available commands: %s",
+			group.CommandPath(),
+			name,
+			strings.Join(names, ", "),
+		)
 	}
 
 	group.RunE = func(c *cobra.Command, args []string) error {

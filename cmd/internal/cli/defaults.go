@@ -115,8 +115,13 @@ type foundProfile struct {
 func findProfile(c *cobra.Command) (result foundProfile, err error) {
 	_, subcommandPath, _ := strings.Cut(c.CommandPath(), " ")
 	group, _, _ := strings.Cut(subcommandPath, " ")
-	isOperatorCommand := slices.Contains([]string{"province", "status", "doctor", "assess", "backup", "cluster", "audit"}, group)
-	if dir := c.Flags().Lookup("dir"); isOperatorCommand && dir != nil && dir.Changed && province.Exists(dir.Value.String()) {
+	isOperatorCommand := slices.Contains(
+		[]string{"province", "status", "doctor", "assess", "backup", "cluster", "audit"},
+		group,
+	)
+	if dir := c.Flags().
+		Lookup("dir"); isOperatorCommand && dir != nil && dir.Changed &&
+		province.Exists(dir.Value.String()) {
 		result.Profile, result.path, err = profile.Find(dir.Value.String())
 		return result, err
 	}
@@ -146,8 +151,10 @@ func (in *invocation) checkNodesTrusted() error {
 		return nil
 	}
 
-	return errors.New("refusing to send a token or login from elsewhere to nodes that are named only by hutong.profile in this directory; " +
-		"if you trust that file, run `hutong use hutong.profile`; otherwise pass --node URL")
+	return errors.New(
+		"refusing to send a token or login from elsewhere to nodes that are named only by hutong.profile in this directory; " +
+			"if you trust that file, run `hutong use hutong.profile`; otherwise pass --node URL",
+	)
 }
 
 var currentInvocation atomic.Pointer[invocation]
@@ -179,7 +186,8 @@ func startInvocation(c *cobra.Command) error {
 	}, inv.optionalProfile)
 
 	nodeFlag := c.Flags().Lookup("node")
-	if nodeFlag == nil || nodeFlag.Changed || (!isRequired(nodeFlag) && nodeFlag.Annotations[takesDefaultAnnotation] == nil) {
+	if nodeFlag == nil || nodeFlag.Changed ||
+		(!isRequired(nodeFlag) && nodeFlag.Annotations[takesDefaultAnnotation] == nil) {
 		return nil
 	}
 

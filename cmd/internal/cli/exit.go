@@ -67,10 +67,15 @@ func ExitCode(err error) int {
 		}
 
 		return ExitRefused
-	case errors.Is(err, backup.ErrInvalid), errors.Is(err, repair.ErrRestoreRefused), errors.Is(err, repair.ErrRecoverRefused),
+	case errors.Is(err, backup.ErrInvalid),
+		errors.Is(err, repair.ErrRestoreRefused),
+		errors.Is(err, repair.ErrRecoverRefused),
 		errors.Is(err, repair.ErrResyncRefused),
-		errors.Is(err, atrest.ErrAltered), errors.Is(err, atrest.ErrNotEncrypted),
-		errors.Is(err, signing.ErrPending), errors.Is(err, signing.ErrFullySigned), errors.Is(err, keylog.ErrCorrupt),
+		errors.Is(err, atrest.ErrAltered),
+		errors.Is(err, atrest.ErrNotEncrypted),
+		errors.Is(err, signing.ErrPending),
+		errors.Is(err, signing.ErrFullySigned),
+		errors.Is(err, keylog.ErrCorrupt),
 		errors.Is(err, sdf.ErrPINRefused):
 		return ExitRefused
 	}

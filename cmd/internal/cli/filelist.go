@@ -100,7 +100,16 @@ func (l *FileList) Add(result phrase.Text, name string, details ...string) {
 		DisplayWidth(l.out.Sprintf("%s", ResultWord(verdict.Indeterminate))),
 		DisplayWidth(l.out.Sprintf("%s", ResultWord(verdict.NotRead))),
 	)
-	line := padRight(word, resultWidth) + "  " + padRight(name, l.nameWidth) + "  " + strings.Join(details, l.out.Pick("；", "; "))
+	line := padRight(
+		word,
+		resultWidth,
+	) + "  " + padRight(
+		name,
+		l.nameWidth,
+	) + "  " + strings.Join(
+		details,
+		l.out.Pick("；", "; "),
+	)
 	l.out.Printf("%s\n", i18n.Printable(strings.TrimRight(line, " ")))
 }
 

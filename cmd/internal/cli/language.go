@@ -54,7 +54,9 @@ func userValues(c *cobra.Command, args []string) (values []string) {
 // NewServiceLogger returns a JSON logger for a command that serves until it is stopped.
 func NewServiceLogger(c *cobra.Command, level slog.Leveler) *slog.Logger {
 	return slog.New(
-		loglimit.New(commandLanguage(c).LogHandler(slog.NewJSONHandler(c.ErrOrStderr(), &slog.HandlerOptions{Level: level}))),
+		loglimit.New(
+			commandLanguage(c).LogHandler(slog.NewJSONHandler(c.ErrOrStderr(), &slog.HandlerOptions{Level: level})),
+		),
 	)
 }
 

@@ -96,8 +96,10 @@ func explainConnectionError(urlErr *url.Error) error {
 			names = append(names[:len(names):len(names)], ip.String())
 		}
 
-		return fmt.Errorf("the server's certificate is for %.200q, not for this host; use one of those names in the address",
-			strings.Join(names, " "))
+		return fmt.Errorf(
+			"the server's certificate is for %.200q, not for this host; use one of those names in the address",
+			strings.Join(names, " "),
+		)
 	}
 
 	certErr, isCertErr := errors.AsType[x509.CertificateInvalidError](urlErr)
@@ -150,7 +152,8 @@ func remedyFor(err error) error {
 	refusal, _ := trust.AsRefusal(err)
 	pathErr, _ := errors.AsType[*fs.PathError](err)
 	text := err.Error()
-	isBarePathErr := pathErr != nil && strings.HasSuffix(text, pathErr.Error()) // otherwise the command has added a remedy
+	// Otherwise the command has added a remedy.
+	isBarePathErr := pathErr != nil && strings.HasSuffix(text, pathErr.Error())
 	switch {
 	case isAlert && alert.IsInternalError():
 		return errors.New("the server cannot use its keys: try another node, and check its key server")

@@ -21,7 +21,8 @@ const InstalledConfigPath = "/etc/hutong/node.yaml"
 
 // ConfigFlag adds --config. Pass the result to ConfigFile.
 func ConfigFlag(c *cobra.Command) *string {
-	return c.Flags().String("config", "", "the node's configuration file (default: ./node.yaml, or /etc/hutong/node.yaml)")
+	return c.Flags().
+		String("config", "", "the node's configuration file (default: ./node.yaml, or /etc/hutong/node.yaml)")
 }
 
 // NodeDirFlags adds --config, and --dir with the same meaning as in `node install` and `node run`.
@@ -56,7 +57,8 @@ func ConfigFile(flagValue string) (string, error) {
 		return "node.yaml", nil
 	}
 
-	if _, err := os.Lstat(InstalledConfigPath); !errors.Is(err, fs.ErrNotExist) { // loading will report a permission error
+	// loading will report a permission error
+	if _, err := os.Lstat(InstalledConfigPath); !errors.Is(err, fs.ErrNotExist) {
 		return InstalledConfigPath, nil
 	}
 

@@ -36,7 +36,7 @@ func PrintPreview(w i18n.Printer, preview *signing.Preview) {
 			PrintHangingIndent(w, 2, "%s", line)
 		}
 
-		dangerousCount = dangerousCount + section.DangerousCount
+		dangerousCount += section.DangerousCount
 		isShortened = isShortened || section.Shortened
 	}
 
@@ -78,7 +78,10 @@ func paginate(c *cobra.Command, w i18n.Printer, text string, height int) error {
 		w.Printf("%s", strings.Join(lines[:pageSize], ""))
 		lines = lines[pageSize:]
 		w.Printf("%d more lines; press Enter", len(lines))
-		if _, err := ReadInterruptibly(c.Context(), func() (string, error) { return stdin.ReadString('\n') }); err != nil {
+		if _, err := ReadInterruptibly(
+			c.Context(),
+			func() (string, error) { return stdin.ReadString('\n') },
+		); err != nil {
 			return err
 		}
 	}

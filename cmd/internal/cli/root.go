@@ -62,7 +62,12 @@ func Root(commands ...*cobra.Command) *cobra.Command {
 	root.SilenceErrors = true
 	root.SilenceUsage = true
 	flags := root.PersistentFlags()
-	output := flags.StringP("output", "o", "table", "output format: table, or json for a single object on standard output")
+	output := flags.StringP(
+		"output",
+		"o",
+		"table",
+		"output format: table, or json for a single object on standard output",
+	)
 	flags.String(
 		"passphrase-file",
 		"",

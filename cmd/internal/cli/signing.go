@@ -23,7 +23,8 @@ func AddSignFlags(c *cobra.Command, isList bool) *SignFlags {
 	c.Flags().StringVar(&f.KeyFile, "key", "", "file with the signing key")
 	c.Flags().BoolVar(&f.assumeYes, "yes", false, "sign without asking for confirmation")
 	if isList {
-		c.Flags().IntVar(&f.ValidityDays, "days", signing.DefaultLifetimeDays, "number of days for which the list is valid")
+		c.Flags().
+			IntVar(&f.ValidityDays, "days", signing.DefaultLifetimeDays, "number of days for which the list is valid")
 	}
 
 	return f

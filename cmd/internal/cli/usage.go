@@ -20,8 +20,10 @@ var (
 	requiredTogetherPattern = regexp.MustCompile(
 		`^if any flags in the group \[(.*)\] are set they must all be set; missing \[(.*)\]$`,
 	)
-	mutuallyExclusivePattern = regexp.MustCompile(`^if any flags in the group .* none of the others can be; \[(.*)\] were all set$`)
-	flagNamePattern          = regexp.MustCompile(`[a-z][a-z0-9-]*`)
+	mutuallyExclusivePattern = regexp.MustCompile(
+		`^if any flags in the group .* none of the others can be; \[(.*)\] were all set$`,
+	)
+	flagNamePattern = regexp.MustCompile(`[a-z][a-z0-9-]*`)
 )
 
 // rewordUsageError turns a cobra or pflag error about the command line of c into a sentence that
@@ -100,7 +102,12 @@ func unknownFlagError(c *cobra.Command, flagErr *pflag.NotExistError) error {
 	})
 
 	if len(suggestions) > 0 {
-		return fmt.Errorf("%s has no flag %.40s; did you mean %s?", c.CommandPath(), typedFlag, strings.Join(suggestions, ", "))
+		return fmt.Errorf(
+			"%s has no flag %.40s; did you mean %s?",
+			c.CommandPath(),
+			typedFlag,
+			strings.Join(suggestions, ", "),
+		)
 	}
 
 	return fmt.Errorf("%s has no flag %.40s; see --help for the available flags", c.CommandPath(), typedFlag)

@@ -69,7 +69,7 @@ func lineBreakOffset(s string, width int) int {
 			return i
 		}
 
-		usedWidth = usedWidth + w
+		usedWidth += w
 		prevIsWide = w == 2
 	}
 

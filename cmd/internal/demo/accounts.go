@@ -40,7 +40,11 @@ func (w *world) newVault(ctx context.Context, rootDir, name string) (vault, erro
 		return vault{}, err
 	}
 
-	return vault{protector: server.Protector, env: []string{keyfile.KeyServerVariable + "=" + server.Socket}, keyServerDir: dir}, nil
+	return vault{
+		protector:    server.Protector,
+		env:          []string{keyfile.KeyServerVariable + "=" + server.Socket},
+		keyServerDir: dir,
+	}, nil
 }
 
 const loginValidityDays = 365

@@ -22,11 +22,20 @@ func (s *story) chapters() []chapter {
 		{s.playRevocation, phrase.New("Each province revokes a credential. The other two reject it.")},
 		{s.playSuspension, phrase.New("Zhejiang suspends a credential and reinstates it. The others follow.")},
 		{s.playUsageRecords, phrase.New("Shanghai sees where its credential was used.")},
-		{s.playVisit, phrase.New("%s of Guangdong lets Shanghai take a copy. A revocation voids the copy.", holderName)},
+		{
+			s.playVisit,
+			phrase.New("%s of Guangdong lets Shanghai take a copy. A revocation voids the copy.", holderName),
+		},
 	}
-	if s.gm == nil { // The app's chapter needs a store that speaks plain HTTP, and the mirror has no TLCP certificate pair.
-		chapters = append(chapters,
-			chapter{s.playLiveCodes, phrase.New("The clerk scans the live code on the holder's phone. It works only once.")},
+	// The app's chapter needs a store that speaks plain HTTP, and the mirror has no TLCP
+	// certificate pair.
+	if s.gm == nil {
+		chapters = append(
+			chapters,
+			chapter{
+				s.playLiveCodes,
+				phrase.New("The clerk scans the live code on the holder's phone. It works only once."),
+			},
 			chapter{
 				s.playMirror,
 				phrase.New("A mirror in Pudong has no key, yet verifies like a node and sees revocations."),
@@ -34,9 +43,13 @@ func (s *story) chapters() []chapter {
 		)
 	}
 
-	chapters = append(chapters,
+	chapters = append(
+		chapters,
 		chapter{s.playSealedPDF, phrase.New("A sealed PDF is valid once its issuer affirms it, until it is revoked.")},
-		chapter{s.playLeaderFailure, phrase.New("Zhejiang's leader node is killed. The province's counters keep verifying.")},
+		chapter{
+			s.playLeaderFailure,
+			phrase.New("Zhejiang's leader node is killed. The province's counters keep verifying."),
+		},
 		chapter{
 			s.playIssuerWithdrawal,
 			phrase.New("Guangdong withdraws an issuer. Only what it issued earlier stays valid."),

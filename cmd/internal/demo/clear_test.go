@@ -80,8 +80,17 @@ func TestNothingInClear(t *testing.T) {
 		onDisk := slices.Concat(slices.Collect(maps.Values(r.secrets.InDir(t, r.dir)))...)
 		wantFound(t, "files", onDisk, licencestore.NodeTokenFile)
 		wantFound(
-			t, "traffic", r.inStreams(), holderName, holderNumber, visitPurpose, r.visit.revokedDeedID, "credential", "handle",
-			"machine token", licencestore.NodeTokenFile,
+			t,
+			"traffic",
+			r.inStreams(),
+			holderName,
+			holderNumber,
+			visitPurpose,
+			r.visit.revokedDeedID,
+			"credential",
+			"handle",
+			"machine token",
+			licencestore.NodeTokenFile,
 		)
 	})
 }
@@ -118,7 +127,15 @@ func record(t *testing.T, gm bool) *recording {
 	})
 
 	r.streams = readStreams(t, file)
-	r.secrets = search.ForTexts(holderName, impostorName, holderNumber, visitPurpose, r.visit.validDeedID, r.visit.revokedDeedID, r.passphrase)
+	r.secrets = search.ForTexts(
+		holderName,
+		impostorName,
+		holderNumber,
+		visitPurpose,
+		r.visit.validDeedID,
+		r.visit.revokedDeedID,
+		r.passphrase,
+	)
 	r.secrets.Add("machine token", []byte(r.visit.holdersToken))
 
 	// A subject in a status log is public. This credential's status never changes, so its subject

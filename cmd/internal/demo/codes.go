@@ -57,7 +57,13 @@ func (s *story) playLiveCodes(ctx context.Context) error {
 		outcome{"invalid", "credential-revoked"},
 	)
 	request = t.showCode(ctx, barePattern, v.validDeedID)
-	t.scanCode(ctx, phrase.New("bare number, province unknown"), v.clerk.token, request, outcome{"indeterminate", "code-ambiguous"})
+	t.scanCode(
+		ctx,
+		phrase.New("bare number, province unknown"),
+		v.clerk.token,
+		request,
+		outcome{"indeterminate", "code-ambiguous"},
+	)
 	request.Province = string(v.home.Code)
 	t.scanCode(ctx, phrase.New("the clerk picks Guangdong"), v.clerk.token, request, outcome{"valid", "home-confirmed"})
 	return t.err
@@ -74,7 +80,13 @@ func (s *visitStory) showCode(ctx context.Context, p pattern.Pattern, identifier
 	return request
 }
 
-func (s *visitStory) scanCode(ctx context.Context, step phrase.Text, token string, request verdict.Request, want outcome) {
+func (s *visitStory) scanCode(
+	ctx context.Context,
+	step phrase.Text,
+	token string,
+	request verdict.Request,
+	want outcome,
+) {
 	s.runStep(step, s.visit.destination, want, func() (outcome, error) {
 		result, err := s.visit.destination.counterClient(ctx).VerifyAs(ctx, token, request)
 		var line Line

@@ -110,7 +110,8 @@ func (s *story) printConsoleGuide(m *member, tokenDir, phoneURL string) error {
 		s.out.Printf("\nTokens to sign in with: %s\n  operator.token, officer.token, requester.token\n", tokenDir)
 	}
 
-	if fonts, err := fontfiles.Load(); err == nil && !fontfiles.HasChinese(fonts) { // the store looks in the same places
+	// The store looks in the same places.
+	if fonts, err := fontfiles.Load(); err == nil && !fontfiles.HasChinese(fonts) {
 		s.out.Printf("This machine has no well-known Chinese font, so PDF copies show boxes.\n")
 	}
 

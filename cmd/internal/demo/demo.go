@@ -65,7 +65,12 @@ func newStory(opts Options) *story {
 		w.gm = &gmSetup{binary: opts.Binary, passphrase: []byte(w.passphrase)}
 	}
 
-	return &story{world: w, report: &report{out: opts.Out, format: opts.Format}, validCredentials: map[*member]issuedCredential{}, saveDir: opts.SaveDir}
+	return &story{
+		world:            w,
+		report:           &report{out: opts.Out, format: opts.Format},
+		validCredentials: map[*member]issuedCredential{},
+		saveDir:          opts.SaveDir,
+	}
 }
 
 // run sets up the federation, plays the story and stops all processes. It leaves its files in dir.
@@ -92,7 +97,9 @@ func (s *story) run(ctx context.Context, dir string, opts Options) (err error) {
 	if err != nil {
 		return err
 	}
-	defer stopBuilder() // Stop the builder before the nodes, which would otherwise wait for any request that is blocked on the build.
+	// Stop the builder before the nodes, which would otherwise wait for any request that is blocked
+	// on the build.
+	defer stopBuilder()
 
 	host := s.members[0] // the story leaves its nodes and its authority intact
 	host.clusterSigns = true

@@ -277,7 +277,10 @@ func (d *filesDemo) affirmAll(ctx context.Context) error {
 			return
 		}
 
-		err := d.retryWhileUnavailable(ctx, func(ctx context.Context) error { return d.affirmFile(ctx, leader.Client, f) })
+		err := d.retryWhileUnavailable(
+			ctx,
+			func(ctx context.Context) error { return d.affirmFile(ctx, leader.Client, f) },
+		)
 		f.isAffirmed = err == nil
 		if err != nil && f.obstacle.Format == "" {
 			f.obstacle = phrase.New("%s", phrase.Message(cli.ErrorMessage(err)))

@@ -104,7 +104,8 @@ func (f *userFile) details(lang i18n.Language) []string {
 	v := f.verdict
 	if !f.isValid() {
 		// "The issuer is not enrolled" would leave the user wondering why.
-		followsFromObstacle := v.Claimed != nil || v.HasFinding(verdict.FileStatusNotStated) || v.HasFinding(verdict.SealUndecided)
+		followsFromObstacle := v.Claimed != nil || v.HasFinding(verdict.FileStatusNotStated) ||
+			v.HasFinding(verdict.SealUndecided)
 		if v.Result == verdict.Indeterminate && followsFromObstacle && f.obstacle.Format != "" {
 			return []string{lang.Sprintf("%s: %s", v.Reasons[0].Code, f.obstacle)}
 		}
@@ -144,7 +145,13 @@ func (d *filesDemo) serve(ctx context.Context) error {
 	counterURL := d.members[filesVerifierIndex].cluster.Nodes[0].Client.BaseURL()
 	desks := []phone.Desk{{Name: "counter", NodeURL: counterURL, GuideScript: phone.FilesGuide}}
 	for code, token := range d.officerTokens {
-		desk := phone.Desk{Name: code, NodeURL: homeURL, Page: "issue.html", Token: token, GuideScript: phone.FilesGuide}
+		desk := phone.Desk{
+			Name:        code,
+			NodeURL:     homeURL,
+			Page:        "issue.html",
+			Token:       token,
+			GuideScript: phone.FilesGuide,
+		}
 		desks = append(desks, desk)
 	}
 

@@ -101,14 +101,22 @@ func sampleFiles(t *testing.T, crlURL string) []sampleFile {
 
 	for i := range 20 {
 		name := fmt.Sprintf("issuer-%02d.pdf", i)
-		files = append(files, sampleFile{name, signedPDF(t, name, newSigner(name, ofdtest.NotAfter)), verdict.Valid, ""})
+		files = append(
+			files,
+			sampleFile{name, signedPDF(t, name, newSigner(name, ofdtest.NotAfter)), verdict.Valid, ""},
+		)
 	}
 
 	weak := signedPDF(t, "weak", ofdtest.NewRSA(t, "Weak", 1024))
 	tooLate := signedPDF(t, "late", newSigner("Late", ofdtest.NotBefore+1))
 	return append(files, []sampleFile{
 		{"altered.pdf", pdftest.Alter(letter), verdict.Invalid, "signature-invalid"},
-		{"altered.ofd", permit.WithFile(ofdbuild.PageFile, []byte("<a/>")).Zip(t), verdict.Invalid, "signature-invalid"},
+		{
+			"altered.ofd",
+			permit.WithFile(ofdbuild.PageFile, []byte("<a/>")).Zip(t),
+			verdict.Invalid,
+			"signature-invalid",
+		},
 		{"appended.pdf", slices.Concat(letter, []byte("more")), verdict.Indeterminate, "changed-after-sealing"},
 		{"expired.ofd", bureau.Specimen(t, "证照有效期截止日期", "20250601").Zip(t), verdict.Invalid, "expired"},
 		{"weak.pdf", weak, verdict.Indeterminate, "algorithm-not-accepted"},

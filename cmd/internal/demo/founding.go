@@ -51,7 +51,11 @@ func (s *story) playFounding(ctx context.Context) (err error) {
 	runStep(phrase.New("the nodes are running"), "", func() error { return s.startNodes(ctx) })
 	runStep(phrase.New("national list accepted"), "", func() error { return s.AwaitNational(ctx, 1) })
 	for _, m := range s.members {
-		runStep(phrase.New("%s signs its trust list", m.displayName), m.Code, func() error { return s.publishFirstList(ctx, m) })
+		runStep(
+			phrase.New("%s signs its trust list", m.displayName),
+			m.Code,
+			func() error { return s.publishFirstList(ctx, m) },
+		)
 	}
 
 	runStep(phrase.New("all nodes in sync"), "", func() error {
@@ -182,7 +186,10 @@ func (w *world) publishFirstList(ctx context.Context, m *member) error {
 
 	if m == w.visit.home {
 		grants[m.sealer] = province.AnchorGrant{Types: types, Formats: sealedFormats, StatusSigner: list.SignerOperator}
-		grants[w.visit.police] = province.AnchorGrant{Types: []string{typeIdentity, typeDriving}, Formats: sealedFormats}
+		grants[w.visit.police] = province.AnchorGrant{
+			Types:   []string{typeIdentity, typeDriving},
+			Formats: sealedFormats,
+		}
 		for _, a := range w.visit.issuers() {
 			grants[a.copyMaker] = province.AnchorGrant{Types: grants[a].Types, Roles: []list.Role{list.RoleCopyMaker}}
 		}
@@ -209,7 +216,10 @@ func (w *world) publishFirstList(ctx context.Context, m *member) error {
 	}
 
 	if m == w.visit.home {
-		err := m.TrustList.SetCounterFields(list.CounterFields{Type: typeDriving, Fields: []string{vehicleClass}}, now())
+		err := m.TrustList.SetCounterFields(
+			list.CounterFields{Type: typeDriving, Fields: []string{vehicleClass}},
+			now(),
+		)
 		if err != nil {
 			return err
 		}
@@ -232,7 +242,9 @@ func checkInSync(n *localnet.Node, ctx context.Context) error {
 		case p.Freshness != "fresh" || p.TrustList == 0:
 			return fmt.Errorf("province is not in sync: %s %s %s", p.Province, p.Freshness, p.LastError)
 		case len(p.RefusedAnchors) > 0:
-			return localnet.Permanent(fmt.Errorf("an anchor of %s is rejected: %s", p.Province, p.RefusedAnchors[0].Detail))
+			return localnet.Permanent(
+				fmt.Errorf("an anchor of %s is rejected: %s", p.Province, p.RefusedAnchors[0].Detail),
+			)
 		}
 	}
 

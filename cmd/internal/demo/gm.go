@@ -100,7 +100,11 @@ func (g *gmSetup) addKeys(m *member) error {
 		m.SetSignedConfiguration(true),
 	)
 	// A handshake sends the certificates in the clear, so they name posts rather than people.
-	if err := errors.Join(err, m.issueTLCPPair(counterPairFile, "counter"), m.issueTLCPPair(operatorPairFile, "operator")); err != nil {
+	if err := errors.Join(
+		err,
+		m.issueTLCPPair(counterPairFile, "counter"),
+		m.issueTLCPPair(operatorPairFile, "operator"),
+	); err != nil {
 		return err
 	}
 
@@ -146,7 +150,12 @@ func (m *member) importSecret(sourceFile, name string) error {
 
 // protectProvince enables the protections in the shared settings of m and in the settings of each
 // of its nodes.
-func (g *gmSetup) protectProvince(ctx context.Context, m *member, sharedConfig *config.Config, nodeSettings founding.Section) error {
+func (g *gmSetup) protectProvince(
+	ctx context.Context,
+	m *member,
+	sharedConfig *config.Config,
+	nodeSettings founding.Section,
+) error {
 	if err := g.addKeys(m); err != nil {
 		return err
 	}
@@ -209,15 +218,25 @@ func (g *gmSetup) protectStore(ctx context.Context, v *visit) error {
 		{File: filepath.Join(v.storeDir, licencestore.NodeTokenFile), Role: keyclient.RoleSecret},
 		{File: filepath.Join(v.storeDir, licencestore.AdminTokenFile), Role: keyclient.RoleSecret},
 	}
-	err := errors.Join(keydir.Import(tokenFiles, home.userVault.protector), home.issueTLCPPair(storePairFile, "store", "127.0.0.1"))
+	err := errors.Join(
+		keydir.Import(tokenFiles, home.userVault.protector),
+		home.issueTLCPPair(storePairFile, "store", "127.0.0.1"),
+	)
 	if err != nil {
 		return err
 	}
 
 	v.store.Args = append(
-		v.store.Args, "--tlcp-server-cert", home.path(storePairFile), "--tlcp-client-ca", home.path(province.TLCPCAFile),
+		v.store.Args,
+		"--tlcp-server-cert",
+		home.path(storePairFile),
+		"--tlcp-client-ca",
+		home.path(province.TLCPCAFile),
 	)
-	out, err := g.runCommand(ctx, home.provinceVault.env, append(slices.Clone(v.store.Args), "--sign-with", home.path("keys/config.pem"))...)
+	out, err := g.runCommand(
+		ctx,
+		home.provinceVault.env,
+		append(slices.Clone(v.store.Args), "--sign-with", home.path("keys/config.pem"))...)
 	_, v.store.ConfigPin, _ = strings.Cut(strings.TrimSpace(out), signedfile.PinVariable+"=")
 	return err
 }

@@ -68,7 +68,10 @@ func (s *story) openPhone(ctx context.Context) (*phone.Server, error) {
 func (v *visit) newLicence() ([]byte, error) {
 	serial := v.nextSerial()
 	address := fmt.Sprintf("示例市示例路%d号", serial)
-	files, err := v.home.sealLicence(licence{v.home.sealer, typeTitleDeed, v.home.typeName, []string{"坐落", address}}, serial)
+	files, err := v.home.sealLicence(
+		licence{v.home.sealer, typeTitleDeed, v.home.typeName, []string{"坐落", address}},
+		serial,
+	)
 	if err != nil {
 		return nil, err
 	}

@@ -74,7 +74,15 @@ func (s *story) playInspection(ctx context.Context) error {
 }
 
 func (t *inspection) signIn(ctx context.Context) {
-	t.expectAccepted(ctx, phrase.New("operator's backup"), "backup", "save", "--node", t.node.Client.BaseURL(), t.backupFile)
+	t.expectAccepted(
+		ctx,
+		phrase.New("operator's backup"),
+		"backup",
+		"save",
+		"--node",
+		t.node.Client.BaseURL(),
+		t.backupFile,
+	)
 	t.runStep(phrase.New("not enrolled"), t.member, outcome{"refused", "unknown-certificate"}, func() (outcome, error) {
 		_, err := t.node.Client.Snapshot(ctx, client.ByCertificate, io.Discard)
 		if p, ok := errors.AsType[*client.ProblemError](err); ok {
@@ -122,7 +130,14 @@ func (t *inspection) tamperWithSettings(ctx context.Context) {
 }
 
 func (t *inspection) tamperWithAuditLog(ctx context.Context) {
-	verifyArgs := []string{"audit", "verify", "--config", t.node.ConfigFile, "--trust", t.member.path(province.AuditKeysFile)}
+	verifyArgs := []string{
+		"audit",
+		"verify",
+		"--config",
+		t.node.ConfigFile,
+		"--trust",
+		t.member.path(province.AuditKeysFile),
+	}
 	segment := largestFile(t.node.DataDir() + "-audit/*.log")
 	t.expectAccepted(ctx, phrase.New("audit log, untouched"), verifyArgs...)
 	t.expectRefused(ctx, verifyArgs,
@@ -145,9 +160,21 @@ func (t *inspection) tamperWithAuditLog(ctx context.Context) {
 func (t *inspection) tamperWithData(ctx context.Context) {
 	verifyArgs := []string{"node", "encrypt", "--verify", "--config", t.node.ConfigFile}
 	t.expectAccepted(ctx, phrase.New("data, untouched"), verifyArgs...)
-	t.expectRefused(ctx, verifyArgs,
-		tamperCase{phrase.New("  records changed"), reasonAltered, largestFile(t.node.DataDir() + "/records/0*"), flipBit},
-		tamperCase{phrase.New("  state changed"), reasonAltered, largestFile(t.node.DataDir() + "/state/*/0*"), flipBit},
+	t.expectRefused(
+		ctx,
+		verifyArgs,
+		tamperCase{
+			phrase.New("  records changed"),
+			reasonAltered,
+			largestFile(t.node.DataDir() + "/records/0*"),
+			flipBit,
+		},
+		tamperCase{
+			phrase.New("  state changed"),
+			reasonAltered,
+			largestFile(t.node.DataDir() + "/state/*/0*"),
+			flipBit,
+		},
 	)
 	inspectArgs := []string{"backup", "inspect", "--config", t.node.ConfigFile, t.backupFile}
 	t.expectAccepted(ctx, phrase.New("backup, untouched"), inspectArgs...)

@@ -50,7 +50,10 @@ func (s *story) playMirror(ctx context.Context) error {
 		return err
 	}
 
-	if err := judge(phrase.New("%s %s → mirror", home.displayName, home.credentialLabel), outcome{"valid", ""}); err != nil {
+	if err := judge(
+		phrase.New("%s %s → mirror", home.displayName, home.credentialLabel),
+		outcome{"valid", ""},
+	); err != nil {
 		return err
 	}
 
@@ -75,7 +78,11 @@ func (w *world) startMirror(ctx context.Context, m *member) error {
 		return err
 	}
 
-	principal := access.Principal{Name: mirrorName, Region: mirrorRegion, Address: fmt.Sprint("http://127.0.0.1:", ports[0])}
+	principal := access.Principal{
+		Name:    mirrorName,
+		Region:  mirrorRegion,
+		Address: fmt.Sprint("http://127.0.0.1:", ports[0]),
+	}
 	if _, err := m.PutMirror(principal, m.provinceVault.protector); err != nil {
 		return err
 	}
@@ -85,7 +92,11 @@ func (w *world) startMirror(ctx context.Context, m *member) error {
 		return err
 	}
 
-	mirror := &localnet.Node{Binary: runningNode.Binary, Env: m.provinceVault.env, Logger: slog.New(slog.DiscardHandler)}
+	mirror := &localnet.Node{
+		Binary: runningNode.Binary,
+		Env:    m.provinceVault.env,
+		Logger: slog.New(slog.DiscardHandler),
+	}
 	if err := m.Install(map[string]*localnet.Node{mirrorName: mirror}); err != nil {
 		return err
 	}

@@ -41,7 +41,13 @@ func (s *story) playSealedPDF(ctx context.Context) error {
 		return err
 	}
 
-	err = s.judge(ctx, phrase.New("sealed PDF, no status"), cred, verifier, outcome{"indeterminate", "file-status-not-stated"})
+	err = s.judge(
+		ctx,
+		phrase.New("sealed PDF, no status"),
+		cred,
+		verifier,
+		outcome{"indeterminate", "file-status-not-stated"},
+	)
 	if err != nil {
 		return err
 	}
@@ -62,7 +68,12 @@ func (s *story) playSealedPDF(ctx context.Context) error {
 		})
 	}
 
-	if err := pushStatus(phrase.New("%s affirms it", home.displayName), "affirmation", "valid", outcome{"valid", ""}); err != nil {
+	if err := pushStatus(
+		phrase.New("%s affirms it", home.displayName),
+		"affirmation",
+		"valid",
+		outcome{"valid", ""},
+	); err != nil {
 		return err
 	}
 
@@ -88,12 +99,23 @@ func (s *story) playSealedPDF(ctx context.Context) error {
 			outcome{"indeterminate", "file-rewritten"},
 		},
 	} {
-		if err := s.judge(ctx, variant.step, issuedCredential{home: home, text: string(variant.file)}, verifier, variant.expected); err != nil {
+		if err := s.judge(
+			ctx,
+			variant.step,
+			issuedCredential{home: home, text: string(variant.file)},
+			verifier,
+			variant.expected,
+		); err != nil {
 			return err
 		}
 	}
 
-	return pushStatus(phrase.New("%s revokes", home.displayName), "file", "revoked", outcome{"invalid", "credential-revoked"})
+	return pushStatus(
+		phrase.New("%s revokes", home.displayName),
+		"file",
+		"revoked",
+		outcome{"invalid", "credential-revoked"},
+	)
 }
 
 // signPDF signs the signed byte range of a PDF with the key and the seal of m's sealer.

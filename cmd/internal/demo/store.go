@@ -68,7 +68,14 @@ func (w *world) createVisit() (err error) {
 		dir := filepath.Join(v.home.Dir(), id)
 		a.copyMaker = new(issuer)
 		issuerArgs = append(issuerArgs, "--issuer", dir)
-		a.copyMaker.Authority, err = authority.Create(dir, v.home.userVault.protector, v.home.Code, request.Authority, request.Name, id)
+		a.copyMaker.Authority, err = authority.Create(
+			dir,
+			v.home.userVault.protector,
+			v.home.Code,
+			request.Authority,
+			request.Name,
+			id,
+		)
 		if err != nil {
 			return err
 		}

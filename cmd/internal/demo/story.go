@@ -65,7 +65,13 @@ func (s *story) issueCredential(m *member, claims authority.Claims) (issuedCrede
 }
 
 // judge verifies a credential in a province and reports the verdict.
-func (s *story) judge(ctx context.Context, step phrase.Text, cred issuedCredential, verifier *member, expected outcome) error {
+func (s *story) judge(
+	ctx context.Context,
+	step phrase.Text,
+	cred issuedCredential,
+	verifier *member,
+	expected outcome,
+) error {
 	return s.judgeRequest(ctx, step, cred.home, verdict.Request{Credential: cred.text}, verifier, expected)
 }
 
@@ -117,7 +123,13 @@ func (s *story) playCrossProvince(ctx context.Context) error {
 
 		s.validCredentials[m] = cred
 		for _, verifier := range s.otherMembers(m) {
-			err := s.judge(ctx, phrase.New("%s %s → %s", m.displayName, m.credentialLabel, verifier.displayName), cred, verifier, outcome{"valid", ""})
+			err := s.judge(
+				ctx,
+				phrase.New("%s %s → %s", m.displayName, m.credentialLabel, verifier.displayName),
+				cred,
+				verifier,
+				outcome{"valid", ""},
+			)
 			if err != nil {
 				return err
 			}
@@ -203,14 +215,27 @@ func (s *story) changeStatus(
 }
 
 // pushAndAwait is like changeStatus, but the caller supplies the function that pushes the change.
-func (s *story) pushAndAwait(ctx context.Context, step phrase.Text, cred issuedCredential, expected outcome, push func() error) error {
+func (s *story) pushAndAwait(
+	ctx context.Context,
+	step phrase.Text,
+	cred issuedCredential,
+	expected outcome,
+	push func() error,
+) error {
 	start := time.Now()
 	if err := push(); err != nil {
 		return err
 	}
 
 	acknowledgedAt := time.Now()
-	s.addLine(Line{Step: step, From: string(cred.home.Code), At: string(cred.home.Code), MS: milliseconds(acknowledgedAt.Sub(start))})
+	s.addLine(
+		Line{
+			Step: step,
+			From: string(cred.home.Code),
+			At:   string(cred.home.Code),
+			MS:   milliseconds(acknowledgedAt.Sub(start)),
+		},
+	)
 
 	var reportMu sync.Mutex
 	return localnet.Parallel(s.otherMembers(cred.home), func(verifier *member) error {
@@ -229,13 +254,30 @@ func (s *story) pushAndAwait(ctx context.Context, step phrase.Text, cred issuedC
 
 // awaitVerdict polls a province until it returns the expected verdict. A timeout results in a
 // failed line, not in an error.
-func (s *story) awaitVerdict(ctx context.Context, cred issuedCredential, verifier *member, expected outcome) (Line, error) {
-	return s.pollVerdict(ctx, cred, verifier.counterClient(ctx), Line{Step: phrase.New("  → %s", verifier.displayName), At: string(verifier.Code)}, expected)
+func (s *story) awaitVerdict(
+	ctx context.Context,
+	cred issuedCredential,
+	verifier *member,
+	expected outcome,
+) (Line, error) {
+	return s.pollVerdict(
+		ctx,
+		cred,
+		verifier.counterClient(ctx),
+		Line{Step: phrase.New("  → %s", verifier.displayName), At: string(verifier.Code)},
+		expected,
+	)
 }
 
 // pollVerdict is like awaitVerdict, but works with any node or mirror. It fills in the remaining
 // fields of line.
-func (s *story) pollVerdict(ctx context.Context, cred issuedCredential, counter *client.Client, line Line, expected outcome) (Line, error) {
+func (s *story) pollVerdict(
+	ctx context.Context,
+	cred issuedCredential,
+	counter *client.Client,
+	line Line,
+	expected outcome,
+) (Line, error) {
 	line.From = string(cred.home.Code)
 	line.Expected = expected.verdict
 	line.ExpectedReason = expected.reason
@@ -316,15 +358,27 @@ func (s *story) issueAndRevoke(ctx context.Context, m *member) error {
 func (s *story) playSuspension(ctx context.Context) error {
 	s.printHeading("Suspended and reinstated")
 	cred := s.validCredentials[s.members[1]]
-	err := s.changeStatus(ctx, phrase.New("%s suspends", cred.home.displayName), cred, statuslog.StatusSuspended, outcome{
-		"invalid",
-		"credential-suspended",
-	})
+	err := s.changeStatus(
+		ctx,
+		phrase.New("%s suspends", cred.home.displayName),
+		cred,
+		statuslog.StatusSuspended,
+		outcome{
+			"invalid",
+			"credential-suspended",
+		},
+	)
 	if err != nil {
 		return err
 	}
 
-	return s.changeStatus(ctx, phrase.New("%s reinstates", cred.home.displayName), cred, statuslog.StatusValid, outcome{"valid", ""})
+	return s.changeStatus(
+		ctx,
+		phrase.New("%s reinstates", cred.home.displayName),
+		cred,
+		statuslog.StatusValid,
+		outcome{"valid", ""},
+	)
 }
 
 // playLeaderFailure kills a leader. Verification continues during the election, and a revocation
@@ -344,7 +398,13 @@ func (s *story) playLeaderFailure(ctx context.Context) error {
 
 	killedAt := time.Now()
 	s.addLine(Line{Step: phrase.New("kill -9 %s", leader.Name), At: string(m.Code)})
-	err = s.judge(ctx, phrase.New("%s still verifies", m.displayName), s.validCredentials[home], m, outcome{"valid", ""})
+	err = s.judge(
+		ctx,
+		phrase.New("%s still verifies", m.displayName),
+		s.validCredentials[home],
+		m,
+		outcome{"valid", ""},
+	)
 	if err != nil {
 		return err
 	}
@@ -356,7 +416,13 @@ func (s *story) playLeaderFailure(ctx context.Context) error {
 		return err
 	}
 
-	s.addLine(Line{Step: phrase.New("%s has a new leader", m.displayName), At: string(m.Code), MS: milliseconds(time.Since(killedAt))})
+	s.addLine(
+		Line{
+			Step: phrase.New("%s has a new leader", m.displayName),
+			At:   string(m.Code),
+			MS:   milliseconds(time.Since(killedAt)),
+		},
+	)
 	return s.issueAndRevoke(ctx, m)
 }
 

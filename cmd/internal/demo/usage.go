@@ -22,9 +22,10 @@ func (s *story) playUsageRecords(ctx context.Context) error {
 	verdictsByProvince := map[string]string{}
 	start := time.Now()
 	err := s.retry(ctx, "the usage records at "+string(home.Code), usageRecordTimeout, func(ctx context.Context) error {
-		response, err := home.counterClient(ctx).Uses(home.authority.withSigner(ctx), home.authority.token, api.UsesRequest{
-			Handle: hex.EncodeToString(cred.handle),
-		})
+		response, err := home.counterClient(ctx).
+			Uses(home.authority.withSigner(ctx), home.authority.token, api.UsesRequest{
+				Handle: hex.EncodeToString(cred.handle),
+			})
 		for _, u := range response.Uses {
 			verdictsByProvince[string(u.Province)] = string(u.Result)
 		}

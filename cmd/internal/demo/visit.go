@@ -70,7 +70,15 @@ func (s *story) playVisit(ctx context.Context) error {
 	}
 
 	t.runStep(phrase.New("holder sees usage records"), v.home, outcome{"complete", ""}, func() (outcome, error) {
-		return outcome{"complete", ""}, s.retry(ctx, "the holder's usage records", usageRecordTimeout, t.checkUsageRecords)
+		return outcome{
+				"complete",
+				"",
+			}, s.retry(
+				ctx,
+				"the holder's usage records",
+				usageRecordTimeout,
+				t.checkUsageRecords,
+			)
 	})
 
 	t.runStep(phrase.New("Guangdong revokes the deed"), v.home, outcome{}, func() (outcome, error) {
@@ -86,10 +94,15 @@ func (s *story) playVisit(ctx context.Context) error {
 	wantRevoked := outcome{"invalid", "credential-revoked"}
 	for _, verifier := range s.members {
 		for _, format := range formats {
-			t.runStep(phrase.New("  %s copy → %s", format, verifier.displayName), verifier, wantRevoked, func() (outcome, error) {
-				line, err := s.awaitVerdict(ctx, copiesByFormat[format], verifier, wantRevoked)
-				return outcome{line.Verdict, line.Reason}, err
-			})
+			t.runStep(
+				phrase.New("  %s copy → %s", format, verifier.displayName),
+				verifier,
+				wantRevoked,
+				func() (outcome, error) {
+					line, err := s.awaitVerdict(ctx, copiesByFormat[format], verifier, wantRevoked)
+					return outcome{line.Verdict, line.Reason}, err
+				},
+			)
 		}
 	}
 
@@ -225,7 +238,8 @@ func (s *visitStory) checkUsageRecords(ctx context.Context) error {
 func (s *story) saveCopy(ctx context.Context, format string) error {
 	v := &s.visit
 	q := api.Query{Operation: query.Copy, Identifier: v.validDeedID, Purpose: "办理居住登记", Format: format}
-	answer, err := v.destination.counterClient(ctx).Query(v.destination.authority.withSigner(ctx), v.destination.authority.token, q)
+	answer, err := v.destination.counterClient(ctx).
+		Query(v.destination.authority.withSigner(ctx), v.destination.authority.token, q)
 	if err != nil {
 		return err
 	}

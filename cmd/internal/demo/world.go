@@ -90,7 +90,12 @@ func (w *world) createProvinces(ctx context.Context, dir, binary string, nodeCou
 	}
 
 	options := coordinator.Options{Operator: "Hutong demo", KeyCount: 3, Threshold: 2}
-	w.coordinator, err = founding.CreateCoordinator(filepath.Join(dir, "national"), nationalVault.protector, options, now)
+	w.coordinator, err = founding.CreateCoordinator(
+		filepath.Join(dir, "national"),
+		nationalVault.protector,
+		options,
+		now,
+	)
 	if err != nil {
 		return err
 	}
@@ -118,7 +123,12 @@ func (w *world) createProvinces(ctx context.Context, dir, binary string, nodeCou
 			cluster.Nodes = append(cluster.Nodes, &localnet.Node{Binary: binary, Env: m.provinceVault.env})
 		}
 
-		if m.Province, err = w.coordinator.CreateProvince(cluster.Dir, m.provinceVault.protector, spec.code, nodeCount); err != nil {
+		if m.Province, err = w.coordinator.CreateProvince(
+			cluster.Dir,
+			m.provinceVault.protector,
+			spec.code,
+			nodeCount,
+		); err != nil {
 			return err
 		}
 	}
@@ -171,7 +181,12 @@ func (m *member) counterClient(ctx context.Context) *client.Client {
 }
 
 // retry calls localnet.Retry and has it watch all nodes.
-func (w *world) retry(ctx context.Context, description string, timeout time.Duration, attempt func(context.Context) error) error {
+func (w *world) retry(
+	ctx context.Context,
+	description string,
+	timeout time.Duration,
+	attempt func(context.Context) error,
+) error {
 	return localnet.Retry(ctx, description, timeout, attempt, w.Nodes()...)
 }
 

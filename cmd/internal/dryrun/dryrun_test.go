@@ -187,7 +187,8 @@ func TestRejectedAnchor(t *testing.T) {
 			w.anchor("stray", list.RoleSealMaker, ofdtest.NewAuthority(t, "").Maker.Certificate),
 		)
 	})
-	if len(r.RejectedAnchors) != 1 || r.RejectedAnchors[0].Code != trust.NotChained || !r.HasRegressions() || len(r.UntriedAnchors) > 0 {
+	if len(r.RejectedAnchors) != 1 || r.RejectedAnchors[0].Code != trust.NotChained || !r.HasRegressions() ||
+		len(r.UntriedAnchors) > 0 {
 		t.Errorf("Run() = %+v, want one rejected anchor", r)
 	}
 }

@@ -106,7 +106,8 @@ func (r *Report) Count(c Change) (n int) {
 // HasRegressions reports whether the draft stops a sample from passing, or has an anchor that nodes
 // would reject for the first time.
 func (r *Report) HasRegressions() bool {
-	return r.Count(StopsPassing) > 0 || slices.ContainsFunc(r.RejectedAnchors, func(a RejectedAnchor) bool { return !a.Already })
+	return r.Count(StopsPassing) > 0 ||
+		slices.ContainsFunc(r.RejectedAnchors, func(a RejectedAnchor) bool { return !a.Already })
 }
 
 // newReport summarises the judged samples. inForce is nil if no trust list is in force.
@@ -182,8 +183,12 @@ func groupSamples(samples []sample) []Group {
 	}
 
 	slices.SortStableFunc(groups, func(a, b Group) int {
-		return cmp.Or(slices.Index(Changes, a.Change)-slices.Index(Changes, b.Change),
-			countByOutcome[outcomeKey(b)]-countByOutcome[outcomeKey(a)], cmp.Compare(outcomeKey(a), outcomeKey(b)), b.Count-a.Count)
+		return cmp.Or(
+			slices.Index(Changes, a.Change)-slices.Index(Changes, b.Change),
+			countByOutcome[outcomeKey(b)]-countByOutcome[outcomeKey(a)],
+			cmp.Compare(outcomeKey(a), outcomeKey(b)),
+			b.Count-a.Count,
+		)
 	})
 
 	return groups

@@ -84,7 +84,10 @@ type sampleResult struct {
 }
 
 // noListResult is the result for every credential of a province that has no list in force.
-var noListResult = sampleResult{outcome: Indeterminate, reasons: []verdict.Reason{verdict.TrustListUnavailable.Reason()}}
+var noListResult = sampleResult{
+	outcome: Indeterminate,
+	reasons: []verdict.Reason{verdict.TrustListUnavailable.Reason()},
+}
 
 func unreadResult(err error) sampleResult {
 	return sampleResult{

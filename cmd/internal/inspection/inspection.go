@@ -64,7 +64,12 @@ func (r *Report) IsSigned() bool { return r.Integrity == Intact || r.Integrity =
 // Inspect returns the verdict of verdict.JudgeStandalone and a report. parsed and readErr are the
 // results of formats.ReadAs, and roots may be nil. The report is nil unless the input is a sealed
 // file with a readable signature. Inspect is safe for concurrent use.
-func Inspect(parsed *credential.Credential, readErr error, input verdict.Input, roots *Roots) (*verdict.Verdict, *Report) {
+func Inspect(
+	parsed *credential.Credential,
+	readErr error,
+	input verdict.Input,
+	roots *Roots,
+) (*verdict.Verdict, *Report) {
 	v := verdict.JudgeStandalone(parsed, readErr, input)
 	if v.Credential == nil || parsed.SealedDocument == nil {
 		return v, nil
@@ -153,7 +158,10 @@ func signatureVerifies(c *credential.Credential, v *verdict.Verdict) bool {
 // provided that one of their signatures covers the whole file. Anybody can put a name into a file,
 // so the name in a signature that does not verify is ignored. lastCred is the credential under the
 // signature that covers the file.
-func laterSigners(firstCred *credential.Credential, input verdict.Input) (names []string, lastCred *credential.Credential) {
+func laterSigners(
+	firstCred *credential.Credential,
+	input verdict.Input,
+) (names []string, lastCred *credential.Credential) {
 	isCovered := false
 	lastCred = firstCred.Extend(func(next *credential.Credential) bool {
 		singleSignature := *next

@@ -202,9 +202,14 @@ func certificateAlgorithms() []definition {
 				return [][]byte{root.rootCert(), root.certify(shortKeyParty)}
 			},
 		),
-		chainCase(trust.OverClaim, "C1-ecdsa-key", "The anchor's key is ECDSA, so it fits no algorithm.", func() [][]byte {
-			return [][]byte{root.rootCert(), root.certify(ecdsaParty())}
-		}),
+		chainCase(
+			trust.OverClaim,
+			"C1-ecdsa-key",
+			"The anchor's key is ECDSA, so it fits no algorithm.",
+			func() [][]byte {
+				return [][]byte{root.rootCert(), root.certify(ecdsaParty())}
+			},
+		),
 		chainCase(
 			notChained,
 			"C1-sha1",
@@ -216,9 +221,14 @@ func certificateAlgorithms() []definition {
 		chainCase(malformed, "C1-trailing-byte", "A byte follows the anchor's certificate.", func() [][]byte {
 			return [][]byte{root.rootCert(), append(root.certify(signer), 0)}
 		}),
-		chainCase(malformed, "C1-extension-twice", "The anchor's certificate has basicConstraints twice.", func() [][]byte {
-			return [][]byte{root.rootCert(), root.certify(signer, extension(19, true, der.Sequence()), basicCA())}
-		}),
+		chainCase(
+			malformed,
+			"C1-extension-twice",
+			"The anchor's certificate has basicConstraints twice.",
+			func() [][]byte {
+				return [][]byte{root.rootCert(), root.certify(signer, extension(19, true, der.Sequence()), basicCA())}
+			},
+		),
 	}
 }
 
@@ -269,7 +279,13 @@ func issuerNames() []definition {
 			cn("é"),
 			cn("É"),
 		),
-		nameCase(notChained, "C2-empty", "The issuer name and the root's name are empty.", der.Sequence(), der.Sequence()),
+		nameCase(
+			notChained,
+			"C2-empty",
+			"The issuer name and the root's name are empty.",
+			der.Sequence(),
+			der.Sequence(),
+		),
 	}
 }
 

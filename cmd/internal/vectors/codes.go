@@ -107,10 +107,14 @@ func codeLayers() []definition {
 		refused("V1-ht1-after-stream", "A byte follows the zlib stream.", corruptStream(func(b []byte) []byte {
 			return append(b, 0)
 		})),
-		refused("V1-ht1-padding-bits", "A padding bit of the stored block is set.", corruptStream(func(b []byte) []byte {
-			b[2] |= 0x80
-			return b
-		})),
+		refused(
+			"V1-ht1-padding-bits",
+			"A padding bit of the stored block is set.",
+			corruptStream(func(b []byte) []byte {
+				b[2] |= 0x80
+				return b
+			}),
+		),
 		refused("V1-ht1-no-tag", "The COSE_Sign1 lacks its tag.", notRead("unreadable", func(cose []byte) []byte {
 			return codeText(storedBlock(cose[1:]))
 		})),

@@ -38,7 +38,10 @@ func signDocument(payloadType string, content any, keys []*sm2sig.PrivateKey, ed
 	d.apply(edits)
 	envelope := dsse.New(d.payloadType, d.text)
 	for _, key := range d.keys {
-		envelope.Signatures = append(envelope.Signatures, signMessage(key, dsse.PAE(envelope.PayloadType, envelope.Payload)))
+		envelope.Signatures = append(
+			envelope.Signatures,
+			signMessage(key, dsse.PAE(envelope.PayloadType, envelope.Payload)),
+		)
 	}
 
 	return document{editedJSON(envelope, d.envelopeEdits...), sm3.Sum(d.text)}

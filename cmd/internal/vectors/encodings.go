@@ -13,7 +13,14 @@ import (
 const malformed = trust.Malformed
 
 func encodingVectors() []definition {
-	return slices.Concat(jsonSyntax(), jsonForms(), addressForms(), cborEncoding(), formatVersions(), documentExtensions())
+	return slices.Concat(
+		jsonSyntax(),
+		jsonForms(),
+		addressForms(),
+		cborEncoding(),
+		formatVersions(),
+		documentExtensions(),
+	)
 }
 
 func surround(prefix, suffix string) edit {
@@ -249,7 +256,12 @@ func addressForms() []definition {
 		firstList(malformed, "J5-http", "An address has the scheme http.", supplyPoints("http://example.cn")),
 		firstList(malformed, "J5-user", "An address has a user.", supplyPoints("https://user@example.cn")),
 		firstList(malformed, "J5-fragment", "An address has a fragment.", supplyPoints("https://example.cn/#a")),
-		firstList(malformed, "J5-numeric-label", "The last label of a host is numeric.", supplyPoints("https://192.0.2.256")),
+		firstList(
+			malformed,
+			"J5-numeric-label",
+			"The last label of a host is numeric.",
+			supplyPoints("https://192.0.2.256"),
+		),
 		firstList(malformed, "J5-port", "A port is 65,536.", supplyPoints("https://example.cn:65536")),
 		firstList(
 			malformed,
@@ -316,7 +328,12 @@ func cborEncoding() []definition {
 				return mustReplace(payload, "\x04\x01\x05", "\x06\xf4\x04\x01\x05")
 			}
 		}),
-		firstBatch(malformed, "J6-tag", "The time of a batch has the tag 1.", replaceBytes("\x04\x01\x05", "\x04\x01\x05\xc1")),
+		firstBatch(
+			malformed,
+			"J6-tag",
+			"The time of a batch has the tag 1.",
+			replaceBytes("\x04\x01\x05", "\x04\x01\x05\xc1"),
+		),
 		firstBatch(
 			malformed,
 			"J6-trailing-byte",
@@ -403,7 +420,12 @@ func documentExtensions() []definition {
 			"The extensions of a national list are empty.",
 			set("extensions", makeExtensions(0)),
 		),
-		firstNational(malformed, "J8-upper-case", "The name of an extension has an upper-case letter.", withExtension("A", 1)),
+		firstNational(
+			malformed,
+			"J8-upper-case",
+			"The name of an extension has an upper-case letter.",
+			withExtension("A", 1),
+		),
 		firstList(
 			malformed,
 			"J8-name-too-long",

@@ -28,13 +28,25 @@ func contradictingHeads() []definition {
 	}
 
 	conflictCase := func(name, description string, edits ...edit) definition {
-		return thirdHead(trust.Equivocation, name, description, "equivocating", func(*world) edit { return combine(edits...) })
+		return thirdHead(
+			trust.Equivocation,
+			name,
+			description,
+			"equivocating",
+			func(*world) edit { return combine(edits...) },
+		)
 	}
 
 	return []definition{
-		thirdHead(accepted, "E1-consistent", "The next head pins the same trust list and log.", "fresh", func(*world) edit {
-			return combine()
-		}),
+		thirdHead(
+			accepted,
+			"E1-consistent",
+			"The next head pins the same trust list and log.",
+			"fresh",
+			func(*world) edit {
+				return combine()
+			},
+		),
 		conflictCase(
 			"E1-same-sequence",
 			"Another head has the accepted sequence.",
@@ -258,7 +270,12 @@ func equivocationProofs() []definition {
 			w.wantStanding("fresh")
 		}),
 		listsCase(accepted, "E3-national-lists", "Two national lists 2 meet the thresholds.", otherOperator),
-		listsCase(malformed, "E3-same-national-list", "Two envelopes have the same national list.", signedByNational(1, 2)),
+		listsCase(
+			malformed,
+			"E3-same-national-list",
+			"Two envelopes have the same national list.",
+			signedByNational(1, 2),
+		),
 		listsCase(
 			trust.ThresholdMissed,
 			"E3-unsigned-national-list",

@@ -202,7 +202,9 @@ func leafSigners() []definition {
 	// authority.
 	underSecondAnchor := func(edit func(*list.Anchor)) func(*world) {
 		return countedLeaf(func(w *world) {
-			a := w.AddAuthority(trusttest.AuthorityConfig{ID: "police-2", Code: defaultAuthority, Types: []string{credentialType}})
+			a := w.AddAuthority(
+				trusttest.AuthorityConfig{ID: "police-2", Code: defaultAuthority, Types: []string{credentialType}},
+			)
 			edit(&w.NewAnchors[1])
 			w.logBy(a, validEvent)
 		})

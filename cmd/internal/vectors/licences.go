@@ -61,7 +61,11 @@ func licenceDates() []definition {
 			"The requested time is the last second, in China, of the day on which the face ends.",
 			wantValid(untilDay10(onDay(10)+restOfDay10)),
 		),
-		refused("V10-expired", "Now is a second after the credential's end.", wantInvalid("expired", expiresAt(start-1))),
+		refused(
+			"V10-expired",
+			"Now is a second after the credential's end.",
+			wantInvalid("expired", expiresAt(start-1)),
+		),
 		refused("V10-expired-in-log", "The log gives the licence an end a second before now.",
 			wantInvalid("expired", func(s *scenario) { s.log(withExpiry(start-1, event(statusValid, timeOfIssue))) })),
 		refused(
@@ -141,7 +145,11 @@ func licenceStatuses() []definition {
 			"The licence is rescinded.",
 			wantInvalid("credential-terminated", withStatus(statuslog.StatusRescinded)),
 		),
-		refused("V11-cancelled", "The licence is cancelled.", wantInvalid("credential-terminated", withStatus(statusCancelled))),
+		refused(
+			"V11-cancelled",
+			"The licence is cancelled.",
+			wantInvalid("credential-terminated", withStatus(statusCancelled)),
+		),
 		refused(
 			"V11-lapsed",
 			"The licence has lapsed.",
@@ -251,7 +259,11 @@ func licenceIdentifiers() []definition {
 		refused("V11-lower-in-doubt", "Version 2 has no event, and a revocation of version 1 is void.",
 			wantUnknown("status-unknown", func(s *scenario) {
 				showVersion(2)(s)
-				s.logWithKey(key("stranger"), nil, identifierEvent(newSubjectKey, defaultIdentifier, statusRevoked, onDay(8)))
+				s.logWithKey(
+					key("stranger"),
+					nil,
+					identifierEvent(newSubjectKey, defaultIdentifier, statusRevoked, onDay(8)),
+				)
 			})),
 		passes(
 			"V11-printed-number",
@@ -465,8 +477,14 @@ func agedVerdicts() []definition {
 			"The province has equivocated.",
 			wantUnknown("equivocation", advance(0, equivocate)),
 		),
-		refused("V15-higher-list", "The head names a higher national list.",
-			wantUnknown("verifier-not-ready", advance(0, func(s *scenario) { s.offerHead(accepted, withHigherList("a")) }))),
+		refused(
+			"V15-higher-list",
+			"The head names a higher national list.",
+			wantUnknown(
+				"verifier-not-ready",
+				advance(0, func(s *scenario) { s.offerHead(accepted, withHigherList("a")) }),
+			),
+		),
 		refused(
 			"V15-clock-behind",
 			"The clock is a second more than skew behind, so the credential's end is not judged.",

@@ -122,7 +122,12 @@ func nationalForms() []definition {
 			setEntry("logState", emptyLog),
 		),
 		firstNational(malformed, "N1-status", "The status of an entry is granted.", setEntry("status", "granted")),
-		firstNational(malformed, "N1-algorithm", "An entry has the algorithm ES256.", setEntry("algorithms.1", "ES256")),
+		firstNational(
+			malformed,
+			"N1-algorithm",
+			"An entry has the algorithm ES256.",
+			setEntry("algorithms.1", "ES256"),
+		),
 		firstNational(malformed, "N1-no-head-key", "An entry has no head key.", drop("provinces.0.headKeys.0")),
 		firstNational(
 			malformed,
@@ -526,7 +531,13 @@ func entrySuccession() []definition {
 			keyTheft,
 			setEntry("compromised.head.sequence", 6),
 		),
-		twoLists(wrongSuccession, "N9-theft-removed", "The next list omits compromised.", keyTheft, drop("provinces.0.compromised")),
+		twoLists(
+			wrongSuccession,
+			"N9-theft-removed",
+			"The next list omits compromised.",
+			keyTheft,
+			drop("provinces.0.compromised"),
+		),
 		twoLists(
 			accepted,
 			"N9-after-theft",

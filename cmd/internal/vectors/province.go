@@ -65,7 +65,10 @@ func (p *province) signList(edits ...edit) document {
 		l.Previous = trust.Digest{}
 	}
 
-	p.pendingList = &pendingList{signDocument(list.PayloadType, l, []*sm2sig.PrivateKey{p.ListKey()}, edits...), l.Number}
+	p.pendingList = &pendingList{
+		signDocument(list.PayloadType, l, []*sm2sig.PrivateKey{p.ListKey()}, edits...),
+		l.Number,
+	}
 	if parsed, err := list.Read(p.pendingList.raw); err == nil { // an edit may have changed the number
 		p.pendingList.number = parsed.Number
 	}

@@ -320,7 +320,12 @@ func crlAges() []definition {
 			for i, t := range times {
 				s.logFromCRLs(withExpiry(
 					t,
-					eventAbout(statuslog.KindCRL, subjectOfCRL(s.Root.Certificate), statusValid, onDay(1)+trust.Time(i)),
+					eventAbout(
+						statuslog.KindCRL,
+						subjectOfCRL(s.Root.Certificate),
+						statusValid,
+						onDay(1)+trust.Time(i),
+					),
 				))
 			}
 		}

@@ -213,7 +213,12 @@ func heartbeatEntry(firstAt, latestAt trust.Time) []byte {
 // issuanceEvent signs the code, and returns the event that records its issuance.
 func (s *scenario) issuanceEvent() statuslog.Event {
 	s.code.sign()
-	return eventAbout(statuslog.KindIssuance, subjectOfIssuance(s.code.signedBytes, s.code.signature), statusValid, timeOfIssue)
+	return eventAbout(
+		statuslog.KindIssuance,
+		subjectOfIssuance(s.code.signedBytes, s.code.signature),
+		statusValid,
+		timeOfIssue,
+	)
 }
 
 // sign returns the COSE_Sign1. Only the first call signs, so later changes to the draft have no

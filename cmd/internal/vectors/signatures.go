@@ -59,19 +59,37 @@ func keysAndSignatures() []definition {
 	const badSignature = trust.BadSignature
 	return []definition{
 		firstNational(accepted, "S1-key", "A key is the 91 bytes of a point on the curve.", setEntry("caKey", spki)),
-		firstNational(malformed, "S1-off-curve", "The point of a key is not on the curve.", setEntry("caKey", offCurve)),
-		firstNational(malformed, "S1-compressed", "The point of a key is compressed.", setEntry("caKey", compressedKey)),
+		firstNational(
+			malformed,
+			"S1-off-curve",
+			"The point of a key is not on the curve.",
+			setEntry("caKey", offCurve),
+		),
+		firstNational(
+			malformed,
+			"S1-compressed",
+			"The point of a key is compressed.",
+			setEntry("caKey", compressedKey),
+		),
 		firstNational(
 			malformed,
 			"S1-other-curve",
 			"A key names the curve P-256.",
-			setEntry("caKey", mustReplace(spki, "\x2a\x81\x1c\xcf\x55\x01\x82\x2d", "\x2a\x86\x48\xce\x3d\x03\x01\x07")),
+			setEntry(
+				"caKey",
+				mustReplace(spki, "\x2a\x81\x1c\xcf\x55\x01\x82\x2d", "\x2a\x86\x48\xce\x3d\x03\x01\x07"),
+			),
 		),
 
 		firstHead(accepted, "S2-der", "A head's signature is in DER.", reencode(derSignature)),
-		firstHead(badSignature, "S2-raw", "A head's signature is r and s in 64 bytes.", reencode(func(r, s *big.Int) []byte {
-			return append(r.FillBytes(make([]byte, 32)), s.FillBytes(make([]byte, 32))...)
-		})),
+		firstHead(
+			badSignature,
+			"S2-raw",
+			"A head's signature is r and s in 64 bytes.",
+			reencode(func(r, s *big.Int) []byte {
+				return append(r.FillBytes(make([]byte, 32)), s.FillBytes(make([]byte, 32))...)
+			}),
+		),
 		firstHead(
 			badSignature,
 			"S2-leading-zero",
@@ -80,9 +98,14 @@ func keysAndSignatures() []definition {
 				return der.Sequence(der.Element(asn1.TagInteger, []byte{0}, der.BigInt(r)[2:]), der.BigInt(s))
 			}),
 		),
-		firstHead(badSignature, "S2-trailing-byte", "A byte follows a head's signature.", reencode(func(r, s *big.Int) []byte {
-			return append(derSignature(r, s), 0)
-		})),
+		firstHead(
+			badSignature,
+			"S2-trailing-byte",
+			"A byte follows a head's signature.",
+			reencode(func(r, s *big.Int) []byte {
+				return append(derSignature(r, s), 0)
+			}),
+		),
 		firstHead(
 			badSignature,
 			"S2-out-of-range",
@@ -114,7 +137,12 @@ func envelopeRules() []definition {
 
 	return []definition{
 		sizeCase(accepted, "S3-largest-head", "The envelope of a head has 48 KiB.", 48<<10),
-		sizeCase(trust.TooLarge, "S3-head-too-large", "The envelope of a head has one byte more than 48 KiB.", 48<<10+1),
+		sizeCase(
+			trust.TooLarge,
+			"S3-head-too-large",
+			"The envelope of a head has one byte more than 48 KiB.",
+			48<<10+1,
+		),
 		passes("S3-largest-national-list", "The envelope of a national list has 2 MiB.", func(w *world) {
 			w.offerNational(accepted)
 			w.padTo(2 << 20)

@@ -38,7 +38,12 @@ func withExpiry(expiry trust.Time, e statuslog.Event) statuslog.Event {
 // wantSubject is like wantStatus, but for any subject. It expects fresh data.
 func (w *world) wantSubject(kind statuslog.Kind, subject trust.Subject, status string, since trust.Time) {
 	w.wantStatus(status, since, "fresh")
-	w.vector.Query.Status = &vector.Status{Province: shanghai, Authority: defaultAuthority, Kind: kind, Subject: subject}
+	w.vector.Query.Status = &vector.Status{
+		Province:  shanghai,
+		Authority: defaultAuthority,
+		Kind:      kind,
+		Subject:   subject,
+	}
 }
 
 // wantStateAt logs each event in a separate leaf, and expects the default licence to have the given
@@ -211,7 +216,14 @@ func replacedEvents() []definition {
 		passes(
 			"L8-lifted",
 			"A suspension is lifted.",
-			wantStateAt(onDay(8), "valid", onDay(8), dayEvent(statusValid, 1), dayEvent(statusSuspended, 5), dayEvent(statusValid, 8)),
+			wantStateAt(
+				onDay(8),
+				"valid",
+				onDay(8),
+				dayEvent(statusValid, 1),
+				dayEvent(statusSuspended, 5),
+				dayEvent(statusValid, 8),
+			),
 		),
 		passes("L8-same-time", "A valid event has the effective time of the suspension before it.",
 			wantStateAt(0, "valid", onDay(5), dayEvent(statusSuspended, 5), dayEvent(statusValid, 5))),
@@ -224,8 +236,17 @@ func replacedEvents() []definition {
 			wantStateAt(onDay(6), "suspended", onDay(5), dayEvent(statusSuspended, 5), dayEvent(statusValid, 1))),
 		refused("L8-late-suspension", "An earlier suspension replaces a valid event.",
 			wantStateAt(onDay(9), "suspended", onDay(5), dayEvent(statusValid, 8), dayEvent(statusSuspended, 5))),
-		refused("L8-earlier-adverse", "An earlier suspension does not replace the status not-active.",
-			wantStateAt(0, "not-active", onDay(8), dayEvent(statuslog.StatusNotActive, 8), dayEvent(statusSuspended, 5))),
+		refused(
+			"L8-earlier-adverse",
+			"An earlier suspension does not replace the status not-active.",
+			wantStateAt(
+				0,
+				"not-active",
+				onDay(8),
+				dayEvent(statuslog.StatusNotActive, 8),
+				dayEvent(statusSuspended, 5),
+			),
+		),
 	}
 }
 
@@ -356,8 +377,15 @@ func voidEvents() []definition {
 			"A new epoch removes an end together with its renewal.",
 			removeEvents(nil, vector.None, 0, expiryEvent, renewal),
 		),
-		passes("L10-end-affirmed-again", "A later affirmation without an end settles a void end.",
-			affirmedTwice("valid", onDay(8), eventAbout(statuslog.KindAffirmation, anotherSubject, statusValid, onDay(8)))),
+		passes(
+			"L10-end-affirmed-again",
+			"A later affirmation without an end settles a void end.",
+			affirmedTwice(
+				"valid",
+				onDay(8),
+				eventAbout(statuslog.KindAffirmation, anotherSubject, statusValid, onDay(8)),
+			),
+		),
 		refused(
 			"L10-end-span-closed",
 			"A later trust list closes the span before the leaf of an end that has passed.",
@@ -377,15 +405,32 @@ func voidEvents() []definition {
 			"A later valid event without expires does not settle a void end.",
 			voidExpiry(nil, oneEvent(statusValid, 8), 0, "in-doubt", expiry+1),
 		),
-		refused("L10-end-expired", "An end that counts has passed too.",
-			voidExpiry([]statuslog.Event{withExpiry(onDay(12), dayEvent(statusValid, 1))}, nil, 0, "expired", onDay(12)+1)),
+		refused(
+			"L10-end-expired",
+			"An end that counts has passed too.",
+			voidExpiry(
+				[]statuslog.Event{withExpiry(onDay(12), dayEvent(statusValid, 1))},
+				nil,
+				0,
+				"expired",
+				onDay(12)+1,
+			),
+		),
 		refused(
 			"L10-end-removed",
 			"A new epoch removes an end, and a later valid event without expires.",
 			removeEvents(nil, "in-doubt", expiry+1, expiryEvent, dayEvent(statusValid, 8)),
 		),
-		refused("L10-end-logged-again", "The new epoch has the batch with the removed end again.",
-			removeEvents(func(w *world) { w.logWithKey(w.StatusKey(), withNumber(1), expiryEvent) }, "expired", expiry+1, expiryEvent)),
+		refused(
+			"L10-end-logged-again",
+			"The new epoch has the batch with the removed end again.",
+			removeEvents(
+				func(w *world) { w.logWithKey(w.StatusKey(), withNumber(1), expiryEvent) },
+				"expired",
+				expiry+1,
+				expiryEvent,
+			),
+		),
 		refused("L10-end-left-out", "The new epoch has the removed batch again, but without its end.",
 			removeEvents(
 				func(w *world) { w.logWithKey(w.StatusKey(), withNumber(1), dayEvent(statusValid, 5)) },
@@ -471,7 +516,11 @@ func voidEvents() []definition {
 			"A void event does not change a state other than valid.",
 			voidRevocation(oneEvent(statusSuspended, 1), nil, 0, "suspended", onDay(1)),
 		),
-		refused("L10-removed", "A new epoch removes a revocation.", removeEvents(nil, "in-doubt", onDay(5), revocation)),
+		refused(
+			"L10-removed",
+			"A new epoch removes a revocation.",
+			removeEvents(nil, "in-doubt", onDay(5), revocation),
+		),
 		refused(
 			"L10-removed-final",
 			"A new epoch removes a revocation, and a later valid event that was no correction.",
@@ -522,9 +571,19 @@ func licenceSubjects() []definition {
 	}
 
 	return []definition{
-		passes("L11-identifier", "The subject is derived from a 证照标识.", revokeAndQuery(defaultIdentifier, defaultIdentifier)),
-		passes("L11-spelling", "The identifier is asked for in lower case and without its root.",
-			revokeAndQuery(defaultIdentifier, strings.ToLower(strings.TrimPrefix(defaultIdentifier, "1.2.156.3005.2.")))),
+		passes(
+			"L11-identifier",
+			"The subject is derived from a 证照标识.",
+			revokeAndQuery(defaultIdentifier, defaultIdentifier),
+		),
+		passes(
+			"L11-spelling",
+			"The identifier is asked for in lower case and without its root.",
+			revokeAndQuery(
+				defaultIdentifier,
+				strings.ToLower(strings.TrimPrefix(defaultIdentifier, "1.2.156.3005.2.")),
+			),
+		),
 		passes(
 			"L11-two-keys",
 			"An event under the earlier subject key lifts a suspension under the current one.",
@@ -570,8 +629,16 @@ func longHistories() []definition {
 
 	return []definition{
 		passes("L12-64-events", "The history has 64 events.", wantAfterMany(64, statusValid, 0, "valid", onDay(5))),
-		refused("L12-65-events", "The history has 65 valid events.", wantAfterMany(65, statusValid, 0, "other", overflowSince)),
-		refused("L12-last-final", "The last of 65 events is final.", wantAfterMany(65, statusRevoked, 0, "revoked", onDay(5))),
+		refused(
+			"L12-65-events",
+			"The history has 65 valid events.",
+			wantAfterMany(65, statusValid, 0, "other", overflowSince),
+		),
+		refused(
+			"L12-last-final",
+			"The last of 65 events is final.",
+			wantAfterMany(65, statusRevoked, 0, "revoked", onDay(5)),
+		),
 		refused("L12-last-not-effective", "The last of 65 events is final, and effective after the requested time.",
 			wantAfterMany(65, statusRevoked, onDay(4), "other", overflowSince)),
 		refused(

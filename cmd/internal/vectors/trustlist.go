@@ -84,7 +84,10 @@ func listForms() []definition {
 
 func listContradictions() []definition {
 	earlierPeriod := func(since trust.Time) edit {
-		return combine(setAnchor("since", start), setAnchor("history.0", list.Period{Status: list.Withdrawn, Since: since}))
+		return combine(
+			setAnchor("since", start),
+			setAnchor("history.0", list.Period{Status: list.Withdrawn, Since: since}),
+		)
 	}
 
 	return []definition{
@@ -110,16 +113,26 @@ func listContradictions() []definition {
 			"An anchor's status key is also the operator's.",
 			editValue(func(l *list.List) { l.OperatorStatusKeys = l.Anchors[0].StatusKeys }),
 		),
-		firstList(contradiction, "T2-encryption-key", "The encryption key is a status key.", editValue(func(l *list.List) {
-			l.EncryptionKey = l.OperatorStatusKeys[0].Key
-		})),
+		firstList(
+			contradiction,
+			"T2-encryption-key",
+			"The encryption key is a status key.",
+			editValue(func(l *list.List) {
+				l.EncryptionKey = l.OperatorStatusKeys[0].Key
+			}),
+		),
 		firstList(
 			contradiction,
 			"T2-earlier-subject-keys",
 			"A list has earlier subject keys and no current one.",
 			set("earlierSubjectKeys", []trust.Digest{someDigest}),
 		),
-		firstList(contradiction, "T2-periods", "Two periods of an anchor begin at the same time.", earlierPeriod(start)),
+		firstList(
+			contradiction,
+			"T2-periods",
+			"Two periods of an anchor begin at the same time.",
+			earlierPeriod(start),
+		),
 		firstList(
 			contradiction,
 			"T2-empty-span",
@@ -263,7 +276,12 @@ func listSuccession() []definition {
 			set("version", 3),
 			set("previous", someDigest),
 		),
-		nextList(trust.Rollback, "T4-issued", "Version 2 was issued one second before version 1.", set("issued", start-1)),
+		nextList(
+			trust.Rollback,
+			"T4-issued",
+			"Version 2 was issued one second before version 1.",
+			set("issued", start-1),
+		),
 		nextList(
 			trust.WrongSuccession,
 			"T4-other-previous",
@@ -362,7 +380,13 @@ func anchorClaims() []definition {
 			"An anchor's key is SM2, and the entry has only RS256.",
 			setEntry("algorithms.0", "RS256"),
 		),
-		anchorCase(overClaim, "T7-other-home", "An issuer's credit code has another home.", noEdit, authority(zhejiangCode)),
+		anchorCase(
+			overClaim,
+			"T7-other-home",
+			"An issuer's credit code has another home.",
+			noEdit,
+			authority(zhejiangCode),
+		),
 		anchorCase(
 			overClaim,
 			"T7-other-home-region",

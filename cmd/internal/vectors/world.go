@@ -57,7 +57,9 @@ type world struct {
 	*trusttest.World
 	*province // Shanghai
 
-	clock  trust.Time // clock is the reader's time at the next input or query, and the time at which documents are issued.
+	// clock is the reader's time at the next input or query, and the time at which documents are
+	// issued.
+	clock  trust.Time
 	vector vector.Vector
 }
 

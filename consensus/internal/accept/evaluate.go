@@ -94,12 +94,18 @@ func (a *Verifier) EvaluateNewList(
 	}
 
 	progress, _ := a.countProgress.LoadOrStore(province.Code, new(state.CountProgress))
-	newList.LeafCount, err = progress.(*state.CountProgress).Count(tx.Store(), province, &newList.Facts, verifiedIndexes)
+	newList.LeafCount, err = progress.(*state.CountProgress).Count(
+		tx.Store(),
+		province,
+		&newList.Facts,
+		verifiedIndexes,
+	)
 	if err != nil {
 		return nil, fmt.Errorf("counting the log of %s under trust list %d: %w", province.Code, doc.Number, err)
 	}
 
-	if newList.LeafCount == nil && province.Log.Size > 0 && !province.IsLocal { // counting the leaves in the state machine would block all writes
+	// counting the leaves in the state machine would block all writes
+	if newList.LeafCount == nil && province.Log.Size > 0 && !province.IsLocal {
 		return nil, trust.Refuse(
 			trust.TooCostly,
 			"too many leaves of the log of %s would not count under its trust list %d",
@@ -123,7 +129,12 @@ func RetryWhileCounting(ctx context.Context, attempt func() (state.Reply, error)
 
 // recordOmissions records in newList what doc omits from the list in force, and from the last list
 // that omitted nothing.
-func recordOmissions(tx *state.ReadTx, province *registry.Province, doc *list.Document, newList *state.ListMetadata) error {
+func recordOmissions(
+	tx *state.ReadTx,
+	province *registry.Province,
+	doc *list.Document,
+	newList *state.ListMetadata,
+) error {
 	storedList, err := list.Read(province.List.ReadRaw())
 	if err != nil {
 		if corruptionErr := province.List.CorruptionErr(); corruptionErr != nil {
@@ -150,7 +161,12 @@ func recordOmissions(tx *state.ReadTx, province *registry.Province, doc *list.Do
 	}
 
 	if refusal, hasShrunk := trust.AsRefusal(doc.CheckKeepsHistory(lastCompleteList)); hasShrunk {
-		newList.OmittedFromComplete = fmt.Sprintf("trust list %d against %d: %s", doc.Number, lastCompleteList.Number, refusal.Detail)
+		newList.OmittedFromComplete = fmt.Sprintf(
+			"trust list %d against %d: %s",
+			doc.Number,
+			lastCompleteList.Number,
+			refusal.Detail,
+		)
 		newList.LastCompleteList = lastCompleteList.Digest
 		newList.SubjectKeyDropped = doc.CheckKeepsSubjectKeys(&lastCompleteList.List) != nil
 	}
@@ -193,7 +209,8 @@ func (a *Verifier) reevaluateLists(
 			return nil, err
 		}
 
-		if storedList != nil && storedList.Digest == doc.Digest { // the indexes of all lists would not fit into a command
+		// The indexes of all lists would not fit into a command.
+		if storedList != nil && storedList.Digest == doc.Digest {
 			findings = findings.WithoutIndex()
 		}
 

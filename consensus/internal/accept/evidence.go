@@ -27,11 +27,19 @@ func (a *Verifier) AcceptProof(ctx context.Context, proof evidence.Proof) (state
 	})
 }
 
-func checkProof(nationalList *national.Document, entry *national.Province, province *registry.Province, proof *evidence.Proof) error {
+func checkProof(
+	nationalList *national.Document,
+	entry *national.Province,
+	province *registry.Province,
+	proof *evidence.Proof,
+) error {
 	switch {
 	case province.IsLocal:
-		return trust.Refuse(trust.ForeignProvince, "the heads of %s are signed by this cluster and cannot be accepted from elsewhere",
-			entry.Code)
+		return trust.Refuse(
+			trust.ForeignProvince,
+			"the heads of %s are signed by this cluster and cannot be accepted from elsewhere",
+			entry.Code,
+		)
 	case province.Head == nil:
 		return trust.Refuse(trust.Incomplete, "no head of %s is stored", entry.Code)
 	}

@@ -172,7 +172,11 @@ func (a *Verifier) PublishList(ctx context.Context, req ListRequest) (state.Repl
 
 // BasisOf returns the basis of a verification, and the indexes of stored leaves that newList makes
 // verifiable.
-func (a *Verifier) BasisOf(tx *state.ReadTx, province *registry.Province, newList *list.Document) (state.Basis, []uint64, error) {
+func (a *Verifier) BasisOf(
+	tx *state.ReadTx,
+	province *registry.Province,
+	newList *list.Document,
+) (state.Basis, []uint64, error) {
 	basis := state.Basis{NationalDigest: tx.View.National.Digest, LogSize: province.Log.Size}
 	if newList == nil || (province.List != nil && province.List.Digest == newList.Digest) {
 		return basis, nil, nil
@@ -184,7 +188,11 @@ func (a *Verifier) BasisOf(tx *state.ReadTx, province *registry.Province, newLis
 
 // markExcessLeaves proposes MarkLeaves commands until the remaining indexes fit into the command
 // that carries the list. It returns the remaining indexes.
-func (a *Verifier) markExcessLeaves(ctx context.Context, province *registry.Province, verifiedIndexes []uint64) ([]uint64, error) {
+func (a *Verifier) markExcessLeaves(
+	ctx context.Context,
+	province *registry.Province,
+	verifiedIndexes []uint64,
+) ([]uint64, error) {
 	for len(verifiedIndexes) > state.MaxVerifiedLeaves {
 		_, err := a.cfg.Proposer.Commit(ctx, &state.MarkLeaves{
 			Province:        province.Code,

@@ -122,7 +122,12 @@ func (a *Verifier) stageChunks(ctx context.Context, update *parsedUpdate, firstI
 	return nil
 }
 
-func (a *Verifier) verifyStage(tx *state.ReadTx, update *parsedUpdate, firstIndex uint64, leaves [][]byte) (any, error) {
+func (a *Verifier) verifyStage(
+	tx *state.ReadTx,
+	update *parsedUpdate,
+	firstIndex uint64,
+	leaves [][]byte,
+) (any, error) {
 	province, trustList, err := a.verifyPin(tx, update, firstIndex+uint64(len(leaves)))
 	if err != nil {
 		return nil, err
@@ -147,7 +152,11 @@ func (a *Verifier) verifyStage(tx *state.ReadTx, update *parsedUpdate, firstInde
 // is none, the national list. It returns the trust list under which to verify the leaves. Without a
 // head this is the stored trust list, if any; leaves that fail under it are later verified under
 // the first list of the epoch.
-func (a *Verifier) verifyPin(tx *state.ReadTx, update *parsedUpdate, size uint64) (*registry.Province, *pinnedList, error) {
+func (a *Verifier) verifyPin(
+	tx *state.ReadTx,
+	update *parsedUpdate,
+	size uint64,
+) (*registry.Province, *pinnedList, error) {
 	if update.head == nil {
 		_, province, err := tx.View.Member(update.Province)
 		switch {

@@ -66,7 +66,12 @@ func (q *unauthenticatedQuota) charge(province trust.Province, bytes int64, now 
 // checkQuota charges the quota for the unauthenticated leaves among those that headDoc pins. It
 // applies only if a head of the same epoch is already stored: earlier epochs may have had different
 // keys, and a joining cluster must accept the log as the other clusters have it.
-func (a *Verifier) checkQuota(tx *state.ReadTx, province *registry.Province, headDoc *head.Document, leaves []checkedLeaf) error {
+func (a *Verifier) checkQuota(
+	tx *state.ReadTx,
+	province *registry.Province,
+	headDoc *head.Document,
+	leaves []checkedLeaf,
+) error {
 	if province.IsLocal || province.Head == nil || province.Head.Epoch != headDoc.Epoch || len(leaves) == 0 {
 		return nil
 	}

@@ -255,7 +255,13 @@ func (a *Verifier) verifyList(
 		}
 	}
 
-	return &pinnedList{Digest: listDoc.Digest, receivedList: listDoc}, listDoc.CheckTime(a.cfg.Now(), tx.View.National.Policy.Skew)
+	return &pinnedList{
+			Digest:       listDoc.Digest,
+			receivedList: listDoc,
+		}, listDoc.CheckTime(
+			a.cfg.Now(),
+			tx.View.National.Policy.Skew,
+		)
 }
 
 // A logTail is the part of an update that is not stored yet.
@@ -286,8 +292,13 @@ func newLogTail(tx *state.ReadTx, update registry.Update, headDoc *head.Document
 	}
 
 	if update.FirstLeafIndex > base.Size() {
-		return nil, trust.Refuse(trust.Incomplete, "missing leaves: the update of %s starts at leaf %d, but the log is stored only up to %d",
-			update.Province, update.FirstLeafIndex, base.Size())
+		return nil, trust.Refuse(
+			trust.Incomplete,
+			"missing leaves: the update of %s starts at leaf %d, but the log is stored only up to %d",
+			update.Province,
+			update.FirstLeafIndex,
+			base.Size(),
+		)
 	}
 
 	tail := &logTail{log: log, firstIndex: base.Size(), leaves: leavesAfter(update, base)}
@@ -303,7 +314,11 @@ func newLogTail(tx *state.ReadTx, update registry.Update, headDoc *head.Document
 }
 
 // newlyVerifiable returns the indexes of staged leaves that verify only under the pinned list.
-func (t *logTail) newlyVerifiable(tx *state.ReadTx, trustList *pinnedList, badLeaves *state.BadLeafCache) ([]uint64, error) {
+func (t *logTail) newlyVerifiable(
+	tx *state.ReadTx,
+	trustList *pinnedList,
+	badLeaves *state.BadLeafCache,
+) ([]uint64, error) {
 	if t.log.StagedTree == nil || t.mustDropStaged || t.log.StagedList == trustList.Digest {
 		return nil, nil
 	}
@@ -325,7 +340,8 @@ func leavesAfter(u registry.Update, tree *statuslog.Tree) [][]byte {
 // different log and stages all but the last chunk of leaves.
 func (a *Verifier) stageExcessLeaves(ctx context.Context, update *parsedUpdate) error {
 	tx := a.cfg.Source.ReadTx()
-	if p := tx.View.Provinces[update.Province]; p != nil && p.StagedLog.Size == 0 && len(splitBySize(update.Leaves, maxStageBytes)) <= 1 {
+	if p := tx.View.Provinces[update.Province]; p != nil && p.StagedLog.Size == 0 &&
+		len(splitBySize(update.Leaves, maxStageBytes)) <= 1 {
 		tx.Close()
 		return nil
 	}

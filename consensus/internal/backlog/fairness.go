@@ -53,6 +53,10 @@ func (f *fairness) sort(writes []*pendingWrite) {
 	}
 
 	slices.SortStableFunc(writes, func(a, b *pendingWrite) int {
-		return cmp.Or(priority(a)-priority(b), cmp.Compare(f.lastAdmission[a.authority], f.lastAdmission[b.authority]), a.rank()-b.rank())
+		return cmp.Or(
+			priority(a)-priority(b),
+			cmp.Compare(f.lastAdmission[a.authority], f.lastAdmission[b.authority]),
+			a.rank()-b.rank(),
+		)
 	})
 }

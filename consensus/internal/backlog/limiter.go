@@ -45,10 +45,11 @@ var errBacklog = fmt.Errorf("%w: earlier status changes have not yet reached the
 type Limiter struct {
 	readProgress func() Progress
 
-	mu           sync.Mutex
-	window       window
-	fairness     fairness
-	queue        []*pendingWrite // writes that had to wait, in order of arrival; an admitted one remains until it is logged
+	mu       sync.Mutex
+	window   window
+	fairness fairness
+	// writes that had to wait, in order of arrival; an admitted one remains until it is logged
+	queue        []*pendingWrite
 	refusedCount uint64
 
 	polledAt           time.Time
@@ -71,7 +72,10 @@ func (w *pendingWrite) follows(other *pendingWrite) bool {
 
 // New returns a Limiter. progress must not block.
 func New(progress func() Progress) *Limiter {
-	return &Limiter{readProgress: progress, window: window{smallWriteCounts: map[string]int{}, unconfirmedPositions: map[logPosition]bool{}}}
+	return &Limiter{
+		readProgress: progress,
+		window:       window{smallWriteCounts: map[string]int{}, unconfirmedPositions: map[logPosition]bool{}},
+	}
 }
 
 // Do calls commit once w is admitted, and returns its results. If w is not admitted in time, Do
@@ -100,7 +104,10 @@ func (l *Limiter) Do(
 	select {
 	case <-pending.ready:
 		deadline, _ := ctx.Deadline()
-		ctx, cancel := context.WithDeadline(context.WithoutCancel(ctx), cmp.Or(deadline, time.Now().Add(unconfirmedTTL)))
+		ctx, cancel := context.WithDeadline(
+			context.WithoutCancel(ctx),
+			cmp.Or(deadline, time.Now().Add(unconfirmedTTL)),
+		)
 		defer cancel()
 
 		return commit(ctx)
@@ -125,8 +132,8 @@ func (l *Limiter) admitOrEnqueue(pending *pendingWrite) (queued bool) {
 	limitFactor := 2
 	for _, other := range l.queue {
 		if other.rank() == pending.rank() && other.admittedAt.IsZero() {
-			waitingCount = waitingCount + 1
-			waitingBytes = waitingBytes + other.bytes
+			waitingCount++
+			waitingBytes += other.bytes
 			if other.authority == pending.authority {
 				limitFactor = 1
 			}
@@ -168,7 +175,14 @@ func (l *Limiter) finishWrite(pending *pendingWrite, receipts []state.Receipt) {
 		l.fairness.recordRefusal(pending.Write)
 	} else {
 		win.committingBytes -= pending.bytes
-		if len(receipts) == 0 || !win.track(unconfirmedWrite{pending.Write, logPosition{receipts[0].LeafIndex, receipts[0].FirstEvent}, pending.admittedAt}) {
+		if len(receipts) == 0 ||
+			!win.track(
+				unconfirmedWrite{
+					pending.Write,
+					logPosition{receipts[0].LeafIndex, receipts[0].FirstEvent},
+					pending.admittedAt,
+				},
+			) {
 			win.adjustTotals(pending.Write, -1)
 		}
 	}
@@ -291,8 +305,8 @@ func (l *Limiter) Status() Status {
 	remainingBytes := win.bytes
 	for _, pending := range l.queue {
 		if pending.admittedAt.IsZero() {
-			status.WaitingCount = status.WaitingCount + 1
-			remainingBytes = remainingBytes + pending.bytes
+			status.WaitingCount++
+			remainingBytes += pending.bytes
 		}
 	}
 

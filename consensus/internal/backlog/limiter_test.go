@@ -31,7 +31,7 @@ func run(t *testing.T, test func(*testing.T, *fixture)) {
 		f.Limiter = New(func() (p Progress) {
 			f.locked(func() {
 				p = f.p
-				f.polls = f.polls + 1
+				f.polls++
 			})
 
 			return p

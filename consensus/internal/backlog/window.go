@@ -55,7 +55,8 @@ type window struct {
 	unconfirmedPositions map[logPosition]bool
 	deliveries           []delivery // deliveries within the last targetDelay
 	deliveredBytes       int        // total size of deliveries
-	isLate               bool       // the last delivery took longer than targetDelay, and the window has not been idle since
+	// The last delivery took longer than targetDelay, and the window has not been idle since.
+	isLate bool
 
 	bytes            int            // admitted and unconfirmed
 	committingBytes  int            // the part of bytes that is not yet logged
@@ -83,7 +84,8 @@ func (w *window) canAdmit(write Write) bool {
 		return true
 	}
 
-	return w.committingBytes < maxCommittingBytes && (w.progress.ProvinceCount == 0 || (w.bytes < w.limit() && w.oldestAge() < targetDelay))
+	return w.committingBytes < maxCommittingBytes &&
+		(w.progress.ProvinceCount == 0 || (w.bytes < w.limit() && w.oldestAge() < targetDelay))
 }
 
 // adjustTotals adds write to the totals if sign is 1, and subtracts it if sign is -1.
@@ -137,7 +139,7 @@ func (w *window) advance(progress Progress, now time.Time) {
 
 	if newDelivery.bytes > 0 {
 		w.deliveries = append(w.deliveries, newDelivery)
-		w.deliveredBytes = w.deliveredBytes + newDelivery.bytes
+		w.deliveredBytes += newDelivery.bytes
 		w.isLate = newDelivery.delay > targetDelay
 	}
 

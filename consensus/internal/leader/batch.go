@@ -10,12 +10,20 @@ import (
 
 // VerifyBatch checks a batch's province, times, content and signature, in this order. The state
 // machine checks what depends on the batch's position: the key span and the batch number.
-func VerifyBatch(view *registry.View, batch *statuslog.SignedBatch, now trust.Time) (zero statuslog.VerifiedBatch, err error) {
+func VerifyBatch(
+	view *registry.View,
+	batch *statuslog.SignedBatch,
+	now trust.Time,
+) (zero statuslog.VerifiedBatch, err error) {
 	local := view.Provinces[view.LocalProvince]
 	switch {
 	case batch.Province != view.LocalProvince:
-		return zero, trust.Refuse(trust.ForeignProvince, "the status batch belongs to %s, but this is the registry of %s",
-			batch.Province, view.LocalProvince)
+		return zero, trust.Refuse(
+			trust.ForeignProvince,
+			"the status batch belongs to %s, but this is the registry of %s",
+			batch.Province,
+			view.LocalProvince,
+		)
 	case view.National == nil:
 		return zero, trust.Refuse(trust.NotReady, "no national list has been accepted")
 	case local == nil || local.List == nil:
@@ -26,7 +34,8 @@ func VerifyBatch(view *registry.View, batch *statuslog.SignedBatch, now trust.Ti
 		return zero, err
 	}
 
-	if err := batch.CheckNew(); err != nil { // the state machine omits this check, because replicas running earlier builds would diverge
+	// The state machine omits this check, because replicas running earlier builds would diverge.
+	if err := batch.CheckNew(); err != nil {
 		return zero, err
 	}
 

@@ -43,7 +43,11 @@ func (s *clockSamples) record(id string, remoteTime, localTime, sentAt, received
 		s.readings = map[string]clockReading{}
 	}
 
-	s.readings[id] = clockReading{remoteTime: remoteTime, localTime: localTime, readAt: sentAt.Add(receivedAt.Sub(sentAt) / 2)}
+	s.readings[id] = clockReading{
+		remoteTime: remoteTime,
+		localTime:  localTime,
+		readAt:     sentAt.Add(receivedAt.Sub(sentAt) / 2),
+	}
 }
 
 // offsets returns how far the members' clocks are ahead of now, this node's time. It omits invalid
@@ -61,7 +65,10 @@ func (s *clockSamples) offsets(selfID string, members []string, now time.Time) m
 
 		reading, ok := s.readings[id]
 		elapsed := time.Since(reading.readAt)
-		if jump := now.Round(0).Sub(reading.localTime.Round(0)) - elapsed; ok && elapsed < ClockReadingLifetime && jump.Abs() < maxClockJump {
+		if jump := now.Round(0).
+			Sub(reading.localTime.Round(0)) -
+			elapsed; ok && elapsed < ClockReadingLifetime &&
+			jump.Abs() < maxClockJump {
 			offsets[id] = reading.remoteTime.Add(elapsed).Round(0).Sub(now.Round(0))
 		}
 	}

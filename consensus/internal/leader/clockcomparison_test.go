@@ -104,7 +104,8 @@ func TestOnSelf(t *testing.T) {
 		c.q.selfID = "a"
 		c.q.voterCount = 3
 		c.q.tolerance = 30 * time.Second
-		if confirmed, contradicted := c.q.judgeLocalClock(); confirmed != c.confirmed || contradicted != c.contradicted {
+		if confirmed, contradicted := c.q.judgeLocalClock(); confirmed != c.confirmed ||
+			contradicted != c.contradicted {
 			t.Errorf("%s: onSelf() = %v, %v, want %v, %v", name, confirmed, contradicted, c.confirmed, c.contradicted)
 		}
 	}

@@ -82,8 +82,11 @@ func (c *Clocks) PeerSkewProblem(view *registry.View) string {
 		direction = "ahead of"
 	}
 
-	return fmt.Sprintf("this node's clock is %s %s the median of the other provinces' clocks; the node will not sign anything",
-		offset.Abs().Round(time.Second), direction)
+	return fmt.Sprintf(
+		"this node's clock is %s %s the median of the other provinces' clocks; the node will not sign anything",
+		offset.Abs().Round(time.Second),
+		direction,
+	)
 }
 
 func (c *Clocks) peerOffset() (offset time.Duration, ok bool) {
@@ -125,8 +128,10 @@ func (c *Clocks) Check(ctx context.Context) error {
 			comparison.peerOffset.Abs().Round(time.Second),
 		)
 	case winner == c.cfg.NodeID && !comparison.hasPeerOffset && c.shouldAwaitPeers(view):
-		return fmt.Errorf("%w yet: after a long idle period, this node must first compare its clock with those of other provinces",
-			state.ErrNoLeader)
+		return fmt.Errorf(
+			"%w yet: after a long idle period, this node must first compare its clock with those of other provinces",
+			state.ErrNoLeader,
+		)
 	case winner == c.cfg.NodeID:
 		return nil
 	case winner != "":
@@ -134,7 +139,12 @@ func (c *Clocks) Check(ctx context.Context) error {
 		return fmt.Errorf("%w: the former leader's clock differs by %s from that of %s, which agrees with the majority",
 			state.ErrNoLeader, comparison.offsets[winner].Abs().Round(time.Second), winner)
 	case 2*len(comparison.offsets) <= comparison.voterCount:
-		return fmt.Errorf("%w: only %d of %d nodes have reported their time", state.ErrNoLeader, len(comparison.offsets), comparison.voterCount)
+		return fmt.Errorf(
+			"%w: only %d of %d nodes have reported their time",
+			state.ErrNoLeader,
+			len(comparison.offsets),
+			comparison.voterCount,
+		)
 	}
 
 	return trust.Refuse(
@@ -153,7 +163,11 @@ func (c *Clocks) checkTimestamp(command any) error {
 		return nil
 	}
 
-	if age := time.Duration(c.cfg.Now()-timestamp) * time.Second; age.Abs() > clockTolerance(c.replica.Source().View()) {
+	if age := time.Duration(
+		c.cfg.Now()-timestamp,
+	) * time.Second; age.Abs() > clockTolerance(
+		c.replica.Source().View(),
+	) {
 		return fmt.Errorf("%w: the leader's clock jumped by %s during the write", state.ErrNoLeader, age)
 	}
 
@@ -250,7 +264,8 @@ func (c *Clocks) isStateInFuture(ctx context.Context, view *registry.View) (isIn
 		c.futureDetectedAt = time.Now()
 	}
 
-	if c.cfg.PeerClockOffset != nil && view.OtherProvinceCount() >= minPeerProvinces && time.Since(c.futureDetectedAt) < peerClockWait {
+	if c.cfg.PeerClockOffset != nil && view.OtherProvinceCount() >= minPeerProvinces &&
+		time.Since(c.futureDetectedAt) < peerClockWait {
 		return true, false
 	}
 

@@ -75,7 +75,9 @@ func (c *clockComparison) judgeLocalClock() (isConfirmed, isContradicted bool) {
 		return true, false
 	}
 
-	if c.winner() == c.selfID { // decided by the other provinces, whose offsets may predate a jump, so trust them only after a poll
+	// decided by the other provinces, whose offsets may predate a jump, so trust them only after a
+	// poll
+	if c.winner() == c.selfID {
 		return 2*len(c.offsets) > c.voterCount, false
 	}
 

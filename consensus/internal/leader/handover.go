@@ -18,7 +18,8 @@ const (
 // the voters in round-robin order, because Raft's own choice could alternate between two nodes that
 // cannot sign.
 func (l *loop) maybeHandOver(ctx context.Context, keyServerDowntime time.Duration) {
-	if t := l.cfg.ElectionTimeout; keyServerDowntime < handoverDelay*t || time.Since(l.lastHandoverAt) < handoverInterval*t {
+	if t := l.cfg.ElectionTimeout; keyServerDowntime < handoverDelay*t ||
+		time.Since(l.lastHandoverAt) < handoverInterval*t {
 		return
 	}
 
@@ -28,12 +29,22 @@ func (l *loop) maybeHandOver(ctx context.Context, keyServerDowntime time.Duratio
 	for i := 1; i < len(voters); i++ {
 		candidate := voters[(selfIndex+i)%len(voters)]
 		if !l.members.IsElectable(ctx, candidate) {
-			l.cfg.Logger.Warn("not handing over leadership to a node that cannot connect to a majority", "to", candidate)
+			l.cfg.Logger.Warn(
+				"not handing over leadership to a node that cannot connect to a majority",
+				"to",
+				candidate,
+			)
 			continue
 		}
 
 		err := l.replica.TransferLeadership(ctx, candidate)
-		l.cfg.Logger.Warn("handing over leadership because the key server is unavailable", "to", candidate, "error", err)
+		l.cfg.Logger.Warn(
+			"handing over leadership because the key server is unavailable",
+			"to",
+			candidate,
+			"error",
+			err,
+		)
 		if err == nil || !l.replica.IsLeader() {
 			return
 		}

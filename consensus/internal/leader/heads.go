@@ -49,8 +49,17 @@ type signer struct {
 
 // newSigner returns a signer for one period of leadership.
 func newSigner(l *Leader) *signer {
-	spacingBackoff := &backoff.ExponentialBackOff{InitialInterval: minHeadSpacing, MaxInterval: MaxHeadSpacing, Multiplier: 2}
-	return &signer{Leader: l, attemptDone: make(chan struct{}, 1), spacing: minHeadSpacing, spacingBackoff: spacingBackoff}
+	spacingBackoff := &backoff.ExponentialBackOff{
+		InitialInterval: minHeadSpacing,
+		MaxInterval:     MaxHeadSpacing,
+		Multiplier:      2,
+	}
+	return &signer{
+		Leader:         l,
+		attemptDone:    make(chan struct{}, 1),
+		spacing:        minHeadSpacing,
+		spacingBackoff: spacingBackoff,
+	}
 }
 
 // attemptEnded returns a channel that is signalled when an attempt ends.
@@ -151,7 +160,8 @@ func (s *signer) nextHeadDue(tx *state.ReadTx, province *registry.Province) (*sm
 	// The spacing is also at least half the time that the other provinces recently took to confirm
 	// a write.
 	minWait := max(s.spacing, min(s.backlog.ConfirmationDelay()/2, overloadHeadSpacing)) - time.Since(s.lastAttemptAt)
-	if isHeadOutdated(tx.View, province) { // checked first, because the read below visits every earlier payload in the memtable
+	// checked first, because the read below visits every earlier payload in the memtable
+	if isHeadOutdated(tx.View, province) {
 		return key, minWait
 	}
 

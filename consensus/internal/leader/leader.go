@@ -109,7 +109,8 @@ func (l *loop) lead(ctx context.Context) error {
 	for l.replica.IsLeader() && ctx.Err() == nil && l.replica.Supervisor().CheckRunning() == nil {
 		if err := replica.CheckFormatSupported(l.replica.Source().View()); err != nil {
 			l.cfg.Logger.Error("this node is the leader of its cluster but cannot accept writes", "error", err)
-			for l.replica.IsLeaderAfter(ctx, 10*l.cfg.ElectionTimeout) { // wait first, because the other nodes may be outdated too
+			// wait first, because the other nodes may be outdated too
+			for l.replica.IsLeaderAfter(ctx, 10*l.cfg.ElectionTimeout) {
 				l.replica.StepDown()
 			}
 

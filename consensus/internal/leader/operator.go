@@ -28,8 +28,9 @@ type Operator struct {
 	proposer *Proposer
 	backlog  *backlog.Limiter
 
-	mu          sync.Mutex
-	lastNumbers map[string]uint64 // last batch number by authority; a miss costs one refusal, which names the right number
+	mu sync.Mutex
+	// last batch number by authority; a miss costs one refusal, which names the right number
+	lastNumbers map[string]uint64
 }
 
 // newOperator returns an Operator that waits for limiter and proposes its batches through proposer.
@@ -98,9 +99,13 @@ func (o *Operator) Append(ctx context.Context, req EventsRequest) (state.Reply, 
 		group.flush = func(writes []*queuedWrite) { o.flushNumbered(authority, groupIntoParts(writes), req.Number) }
 	}
 
-	return o.backlog.Do(ctx, backlog.NewUnsignedWrite(authority, events), func(ctx context.Context) (state.Reply, error) {
-		return o.proposer.queue.submit(ctx, group, w)
-	})
+	return o.backlog.Do(
+		ctx,
+		backlog.NewUnsignedWrite(authority, events),
+		func(ctx context.Context) (state.Reply, error) {
+			return o.proposer.queue.submit(ctx, group, w)
+		},
+	)
 }
 
 // A batchPart is the portion of a batch that falls under one idempotency key. All its writes have
@@ -239,7 +244,11 @@ func (o *Operator) finishIfDuplicate(authority string, part *batchPart) bool {
 		finishWrites(part.writes, keyReusedReply, nil)
 	default:
 		prior.Receipt.RaftIndex = tx.View.AppliedIndex
-		finishWrites(part.writes, state.Reply{Index: tx.View.AppliedIndex, Receipts: []state.Receipt{prior.Receipt}}, nil)
+		finishWrites(
+			part.writes,
+			state.Reply{Index: tx.View.AppliedIndex, Receipts: []state.Receipt{prior.Receipt}},
+			nil,
+		)
 	}
 
 	return true
@@ -248,7 +257,13 @@ func (o *Operator) finishIfDuplicate(authority string, part *batchPart) bool {
 // appendNumbered signs the parts as the authority's batch with the given number and proposes it.
 func (o *Operator) appendNumbered(authority string, parts []*batchPart, number uint64) (_ state.Reply, err error) {
 	command := &state.AppendEvents{Now: o.cfg.Now()}
-	batch := statuslog.Batch{Province: o.cfg.LocalProvince, Authority: authority, Number: number, Time: command.Now, Operator: true}
+	batch := statuslog.Batch{
+		Province:  o.cfg.LocalProvince,
+		Authority: authority,
+		Number:    number,
+		Time:      command.Now,
+		Operator:  true,
+	}
 	for _, p := range parts {
 		command.Parts = append(command.Parts, p.BatchPart)
 		for _, e := range p.writes[0].events {

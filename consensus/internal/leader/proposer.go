@@ -46,7 +46,11 @@ func newProposer(cfg replica.Config, rep *replica.Replica, clocks *Clocks) *Prop
 		clocks:        clocks,
 		timeout:       max(cfg.Timeout(), flushTimeout),
 		largeWriteSem: semaphore.NewWeighted(1),
-		queue:         mergeQueue{supervisor: rep.Supervisor(), maxQueued: cfg.MaxQueued, groups: map[string]*mergeGroup{}},
+		queue: mergeQueue{
+			supervisor: rep.Supervisor(),
+			maxQueued:  cfg.MaxQueued,
+			groups:     map[string]*mergeGroup{},
+		},
 	}
 }
 

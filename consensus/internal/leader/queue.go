@@ -86,8 +86,8 @@ func (q *mergeQueue) submit(ctx context.Context, spec mergeGroup, w *queuedWrite
 	}
 
 	group.waitingWrites = slices.Delete(group.waitingWrites, i, i+1)
-	q.queuedCount = q.queuedCount - 1
-	q.queuedBytes = q.queuedBytes - w.size
+	q.queuedCount--
+	q.queuedBytes -= w.size
 	return state.Reply{}, fmt.Errorf("%w: still queued behind other writes: %v", state.ErrBusy, ctx.Err())
 }
 
@@ -120,8 +120,8 @@ func (q *mergeQueue) enqueue(spec mergeGroup, w *queuedWrite) (*mergeGroup, erro
 
 	w.done = make(chan struct{})
 	group.waitingWrites = append(group.waitingWrites, w)
-	q.queuedCount = q.queuedCount + 1
-	q.queuedBytes = q.queuedBytes + w.size
+	q.queuedCount++
+	q.queuedBytes += w.size
 	return group, nil
 }
 
@@ -148,14 +148,14 @@ func (q *mergeQueue) dequeue(group *mergeGroup) []*queuedWrite {
 			break
 		}
 
-		n = n + 1
-		itemCount = itemCount + w.itemCount
-		size = size + w.size
+		n++
+		itemCount += w.itemCount
+		size += w.size
 	}
 
 	writes := group.waitingWrites[:n:n]
 	group.waitingWrites = group.waitingWrites[n:]
-	q.queuedCount = q.queuedCount - n
-	q.queuedBytes = q.queuedBytes - size
+	q.queuedCount -= n
+	q.queuedBytes -= size
 	return writes
 }

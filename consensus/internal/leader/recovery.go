@@ -84,13 +84,28 @@ func (r *Recoverer) RecoverIfLost(ctx context.Context, headDoc *head.Document) e
 	ctx, cancel := context.WithTimeout(ctx, r.cfg.Timeout())
 	defer cancel()
 
-	_, err := r.proposer.Commit(ctx, &state.StartRecovery{Now: r.cfg.Now(), Basis: state.BasisOf(tx.View), Head: headDoc.Raw})
+	_, err := r.proposer.Commit(
+		ctx,
+		&state.StartRecovery{Now: r.cfg.Now(), Basis: state.BasisOf(tx.View), Head: headDoc.Raw},
+	)
 	if err != nil {
-		return fmt.Errorf("a peer has head %d of %s, which this cluster is missing: %w", headDoc.Sequence, headDoc.Province, err)
+		return fmt.Errorf(
+			"a peer has head %d of %s, which this cluster is missing: %w",
+			headDoc.Sequence,
+			headDoc.Province,
+			err,
+		)
 	}
 
-	r.cfg.Logger.Error("this cluster is recovering: a peer has a head that this cluster signed but no longer has", "province", headDoc.Province,
-		"epoch", headDoc.Epoch, "sequence", headDoc.Sequence)
+	r.cfg.Logger.Error(
+		"this cluster is recovering: a peer has a head that this cluster signed but no longer has",
+		"province",
+		headDoc.Province,
+		"epoch",
+		headDoc.Epoch,
+		"sequence",
+		headDoc.Sequence,
+	)
 	return nil
 }
 
@@ -99,7 +114,8 @@ func (r *Recoverer) RecoverIfLost(ctx context.Context, headDoc *head.Document) e
 // heads, so their absence does not prove a loss.
 func (r *Recoverer) isLostHead(view *registry.View, headDoc *head.Document) bool {
 	entry, province, err := view.Member(headDoc.Province)
-	if err != nil || !province.IsLocal || headDoc.Epoch != entry.Epoch || entry.InCompromisedEpoch() || headDoc.CheckSigned(entry) != nil {
+	if err != nil || !province.IsLocal || headDoc.Epoch != entry.Epoch || entry.InCompromisedEpoch() ||
+		headDoc.CheckSigned(entry) != nil {
 		return false
 	}
 
@@ -152,8 +168,15 @@ func (r *Recoverer) step(ctx context.Context, tx *state.ReadTx) time.Duration {
 			Mirrors:      mirrors,
 		}
 		if _, err = r.proposer.Commit(ctx, finish); err == nil {
-			r.cfg.Logger.Info("this cluster has recovered",
-				"responses", len(responses), "highest_heads", len(findings.HighestHeads), "without", recovery.SkippedProvinces)
+			r.cfg.Logger.Info(
+				"this cluster has recovered",
+				"responses",
+				len(responses),
+				"highest_heads",
+				len(findings.HighestHeads),
+				"without",
+				recovery.SkippedProvinces,
+			)
 		}
 	case findings.Problem != recovery.Problem || findings.Stuck || hasUnpublishedLeaves(tx.View):
 		_, err = r.proposer.Commit(ctx, &state.StartRecovery{
@@ -162,7 +185,15 @@ func (r *Recoverer) step(ctx context.Context, tx *state.ReadTx) time.Duration {
 			Problem: findings.Problem,
 			Stuck:   findings.Stuck,
 		})
-		r.cfg.Logger.Warn("this cluster is recovering", "why", recovery.Reason, "waits_for", findings.Problem, "stuck", findings.Stuck)
+		r.cfg.Logger.Warn(
+			"this cluster is recovering",
+			"why",
+			recovery.Reason,
+			"waits_for",
+			findings.Problem,
+			"stuck",
+			findings.Stuck,
+		)
 	}
 
 	if err != nil {
@@ -238,7 +269,8 @@ func (r *Recoverer) Evaluate(view *registry.View, responses []replica.HeadReport
 				)
 			}
 
-			if pinsTruncatedLeaves(view, headDoc) && !slices.Contains(view.Recovery.SkippedProvinces, view.LocalProvince) {
+			if pinsTruncatedLeaves(view, headDoc) &&
+				!slices.Contains(view.Recovery.SkippedProvinces, view.LocalProvince) {
 				truncationProblem = fmt.Sprintf(
 					"a new epoch has truncated published leaves that this cluster has lost. Their revocations are unknown here; `hutong issuer show --doubts` "+
 						"lists them when run at a node of %s. Run `hutong cluster give-up %s` to accept that the affected credentials are valid here until the authorities resend the revocations",
@@ -254,7 +286,8 @@ func (r *Recoverer) Evaluate(view *registry.View, responses []replica.HeadReport
 				return findings
 			}
 
-			if err == nil && (highestHeads[headDoc.Province] == nil || highestHeads[headDoc.Province].Sequence < headDoc.Sequence) {
+			if err == nil &&
+				(highestHeads[headDoc.Province] == nil || highestHeads[headDoc.Province].Sequence < headDoc.Sequence) {
 				highestHeads[headDoc.Province] = headDoc
 			}
 		}
@@ -278,7 +311,11 @@ func (r *Recoverer) Evaluate(view *registry.View, responses []replica.HeadReport
 	}
 
 	if findings.Problem == "" && !view.Recovery.NoOtherProvince {
-		findings.Problem = cmp.Or(droppedKeyProblem, r.describeAwaitedProvinces(view, hasResponded, highestHeads), truncationProblem)
+		findings.Problem = cmp.Or(
+			droppedKeyProblem,
+			r.describeAwaitedProvinces(view, hasResponded, highestHeads),
+			truncationProblem,
+		)
 	}
 
 	if local := view.Provinces[view.LocalProvince]; findings.Problem == "" && local != nil && local.MissingLog != nil {

@@ -36,7 +36,8 @@ func (r *Recoverer) describeAwaitedProvinces(
 	var missingProvinces []string
 	for _, code := range view.ProvinceCodes() {
 		p := view.Provinces[code]
-		if p.IsLocal || p.Entry == nil || !wasAdmittedSince(p.Entry, listAtLastHead) || slices.Contains(view.Recovery.SkippedProvinces, code) {
+		if p.IsLocal || p.Entry == nil || !wasAdmittedSince(p.Entry, listAtLastHead) ||
+			slices.Contains(view.Recovery.SkippedProvinces, code) {
 			continue
 		}
 

@@ -69,7 +69,10 @@ func (a *addressBook) load(dir *datadir.Dir, log *slog.Logger) {
 
 // detectMoves compares the configuration with that of the last start and returns the new moves by
 // id.
-func (a *addressBook) detectMoves(dir *datadir.Dir, configServers, raftServers []raft.Server) (newMoves map[string]move, err error) {
+func (a *addressBook) detectMoves(
+	dir *datadir.Dir,
+	configServers, raftServers []raft.Server,
+) (newMoves map[string]move, err error) {
 	a.mu.Lock()
 	defer a.mu.Unlock()
 
@@ -215,7 +218,8 @@ func (p *Peers) ApplyConfiguredAddresses() error {
 func (p *Peers) commitMoves(ctx context.Context) {
 	for _, server := range p.raftServers() {
 		addr := p.addresses.resolve(server)
-		if addr == server.Address || (string(server.ID) != p.cfg.NodeID && !p.addresses.wasSeenAt(string(server.ID), addr)) {
+		if addr == server.Address ||
+			(string(server.ID) != p.cfg.NodeID && !p.addresses.wasSeenAt(string(server.ID), addr)) {
 			continue
 		}
 
@@ -226,6 +230,12 @@ func (p *Peers) commitMoves(ctx context.Context) {
 			return
 		}
 
-		p.cfg.Logger.Info("the cluster agreed on a member's new address", "member", string(server.ID), "address", string(addr))
+		p.cfg.Logger.Info(
+			"the cluster agreed on a member's new address",
+			"member",
+			string(server.ID),
+			"address",
+			string(addr),
+		)
 	}
 }

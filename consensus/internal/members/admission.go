@@ -79,7 +79,8 @@ func (p *Peers) evaluateHello(remote hello, startSighting uint64) handshakeResul
 		return resultf(
 			statusUnknown,
 			"%s and %s were not restored from the same backup with the same options; restore the same file on all nodes",
-			remote.ID, local.Node,
+			remote.ID,
+			local.Node,
 		)
 	case !knownIncarnation.IsZero() && knownIncarnation != remote.Incarnation:
 		return resultf(statusWiped, "%s has a different data directory on record for %s", local.Node, remote.ID)

@@ -21,7 +21,13 @@ import (
 func (m *Manager) RunAutopilot(ctx context.Context) {
 	pilot := autopilot.New(
 		promoteOnlyRaft{m.replica.Raft(), func(id string) error { return m.autoPromote(ctx, id) }},
-		&autopilotDelegate{cfg: m.cfg, replica: m.replica, monitor: m.monitor, ctx: ctx, lastReports: map[string]timedReport{}},
+		&autopilotDelegate{
+			cfg:         m.cfg,
+			replica:     m.replica,
+			monitor:     m.monitor,
+			ctx:         ctx,
+			lastReports: map[string]timedReport{},
+		},
 		autopilot.WithPromoter(&promoter{isDisabled: m.cfg.Autopilot.Disabled, registrations: m.records.Registrations}),
 		autopilot.WithReconcileInterval(min(autopilot.DefaultReconcileInterval, m.cfg.Autopilot.StabilizationTime)),
 		autopilot.WithLogger(transport.NewRaftLogger(m.cfg.Logger)),
@@ -138,7 +144,8 @@ type promoter struct {
 func (p *promoter) CalculatePromotionsAndDemotions(c *autopilot.Config, s *autopilot.State) autopilot.RaftChanges {
 	for _, id := range slices.Sorted(maps.Keys(s.Servers)) {
 		isStable := s.Servers[id].Health.IsStable(time.Now(), c.ServerStabilizationTime)
-		if !p.isDisabled && isStable && s.Servers[id].State == autopilot.RaftNonVoter && !p.registrations()[string(id)].IsReader {
+		if !p.isDisabled && isStable && s.Servers[id].State == autopilot.RaftNonVoter &&
+			!p.registrations()[string(id)].IsReader {
 			return autopilot.RaftChanges{Promotions: []raft.ServerID{id}}
 		}
 	}

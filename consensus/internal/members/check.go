@@ -31,7 +31,12 @@ func (p *Peers) Run(ctx context.Context) error {
 	}
 
 	otherIDs := replica.Without(replica.ServerIDs(p.cfg.Servers()), p.cfg.NodeID)
-	if removedIDs := slices.DeleteFunc(otherIDs, func(id string) bool { return !p.records.IsRemoved(id) }); len(removedIDs) > 0 {
+	if removedIDs := slices.DeleteFunc(
+		otherIDs,
+		func(id string) bool { return !p.records.IsRemoved(id) },
+	); len(
+		removedIDs,
+	) > 0 {
 		p.cfg.Logger.Warn(
 			"the configuration names nodes that were removed from the cluster; they are ignored",
 			"members", strings.Join(removedIDs, ", "),

@@ -72,7 +72,9 @@ type hello struct {
 	IsFounding  bool
 	IsAdmitted  bool
 	Nonce       [16]byte
-	ConfigIndex uint64       // index of the dialer's latest Raft configuration if it lists the dialer at Address, otherwise 0
+	// index of the dialer's latest Raft configuration if it lists the dialer at Address, otherwise
+	// 0
+	ConfigIndex uint64
 	Origin      trust.Digest // see datadir.Identity
 }
 
@@ -121,7 +123,12 @@ func readFrame(r io.Reader, v any) error {
 	}
 
 	if size > maxFrameBytes {
-		return fmt.Errorf("%w: handshake frame is %d bytes, must be at most %d", transport.ErrWrongPeer, size, maxFrameBytes)
+		return fmt.Errorf(
+			"%w: handshake frame is %d bytes, must be at most %d",
+			transport.ErrWrongPeer,
+			size,
+			maxFrameBytes,
+		)
 	}
 
 	body := make([]byte, size)
@@ -231,7 +238,10 @@ func (p *Peers) dial(
 	case remote.ID != wantID || remote.Echo != local.Nonce:
 		err = fmt.Errorf("%w: found %.100q at %s", transport.ErrWrongPeer, remote.ID, addr)
 	case !knownIncarnation.IsZero() && knownIncarnation != remote.Incarnation:
-		err = fmt.Errorf("%w: the peer's data directory is not the one that the cluster has on record", transport.ErrWrongPeer)
+		err = fmt.Errorf(
+			"%w: the peer's data directory is not the one that the cluster has on record",
+			transport.ErrWrongPeer,
+		)
 	default:
 		err = roundTrip(conn, confirmation{Echo: remote.Nonce}, &res)
 	}

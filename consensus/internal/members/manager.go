@@ -132,7 +132,10 @@ func (m *Manager) commit(ctx context.Context, command any) error {
 // because anybody can send one. The state machine decides whether a known token is still valid.
 func (m *Manager) checkJoin(ctx context.Context, req JoinRequest) error {
 	if !nodeIDPattern.MatchString(req.Member.ID) {
-		return trust.Refuse(trust.Malformed, "invalid node id: must consist of at most 64 letters, digits, dots and dashes")
+		return trust.Refuse(
+			trust.Malformed,
+			"invalid node id: must consist of at most 64 letters, digits, dots and dashes",
+		)
 	}
 
 	if err := m.checkAddress(req.Member.Address); err != nil {
@@ -181,7 +184,11 @@ func (m *Manager) checkAddress(address string) error {
 func (m *Manager) join(ctx context.Context, token trust.Digest, member NewMember) error {
 	record := state.Member{ID: member.ID, Address: member.Address}
 	isRetry := m.records.Members()[member.ID] == record // the state machine checks that the token is the same
-	server := raft.Server{ID: raft.ServerID(member.ID), Address: raft.ServerAddress(member.Address), Suffrage: raft.Nonvoter}
+	server := raft.Server{
+		ID:       raft.ServerID(member.ID),
+		Address:  raft.ServerAddress(member.Address),
+		Suffrage: raft.Nonvoter,
+	}
 	servers := m.replica.Servers()
 	for _, other := range servers {
 		if (other.ID == server.ID || other.Address == server.Address) && !isRetry {
@@ -194,7 +201,12 @@ func (m *Manager) join(ctx context.Context, token trust.Digest, member NewMember
 	}
 
 	if len(servers) >= maxServers {
-		return trust.Refuse(trust.MemberExists, "the cluster already has %d nodes, and the limit is %d", len(servers), maxServers)
+		return trust.Refuse(
+			trust.MemberExists,
+			"the cluster already has %d nodes, and the limit is %d",
+			len(servers),
+			maxServers,
+		)
 	}
 
 	err := m.commit(ctx, &state.Enroll{Now: m.cfg.Now(), TokenDigest: token, Member: record, IsReader: member.ReadOnly})
@@ -312,7 +324,10 @@ func (m *Manager) remove(ctx context.Context, id string, force bool) error {
 			}
 		}
 
-		err := m.replica.Await(ctx, func(r *raft.Raft) raft.Future { return r.RemoveServer(server.ID, 0, m.cfg.Timeout()) })
+		err := m.replica.Await(
+			ctx,
+			func(r *raft.Raft) raft.Future { return r.RemoveServer(server.ID, 0, m.cfg.Timeout()) },
+		)
 		if err != nil {
 			return err
 		}

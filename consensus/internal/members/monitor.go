@@ -85,7 +85,11 @@ func NewMonitor(cfg replica.Config, rep *replica.Replica, peers *Peers) *Monitor
 
 func (m *Monitor) localReport() progressReport {
 	node := m.replica.Raft()
-	report := progressReport{AppliedIndex: m.replica.Source().View().AppliedIndex, LastIndex: node.LastIndex(), LastContact: neverContacted}
+	report := progressReport{
+		AppliedIndex: m.replica.Source().View().AppliedIndex,
+		LastIndex:    node.LastIndex(),
+		LastContact:  neverContacted,
+	}
 	stats := node.Stats()
 
 	// Right after a snapshot is installed, the log has no entry that is newer than the snapshot.

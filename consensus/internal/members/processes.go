@@ -40,7 +40,10 @@ func (p *processTracker) observe(id string, process processID, startSighting uin
 	p.mu.Lock()
 	defer p.mu.Unlock()
 
-	if !slices.ContainsFunc(p.runs[id], func(o processRun) bool { return o.process != process && o.firstSighting > startSighting }) {
+	if !slices.ContainsFunc(
+		p.runs[id],
+		func(o processRun) bool { return o.process != process && o.firstSighting > startSighting },
+	) {
 		p.recordSighting(id, process)
 	}
 

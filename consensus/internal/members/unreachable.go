@@ -102,11 +102,13 @@ func remedyFor(err error, isCertExpired bool) string {
 	isRefused := errors.Is(err, errRefused) ||
 		errors.Is(err, transport.ErrRejected) ||
 		(errors.As(err, &opErr) && opErr.Op == "remote error")
-	const alertProtocolVersion = tls.AlertError(70) // TLCP's response to TLS; crypto/tls returns it in an unexported type
+	// TLCP's response to TLS; crypto/tls returns it in an unexported type.
+	const alertProtocolVersion = tls.AlertError(70)
 	switch {
 	case errors.Is(err, transport.ErrNoKeys):
 		return remedyKeyServer
-	case errors.Is(err, transport.ErrProtocolMismatch), opErr != nil && opErr.Err.Error() == alertProtocolVersion.Error():
+	case errors.Is(err, transport.ErrProtocolMismatch),
+		opErr != nil && opErr.Err.Error() == alertProtocolVersion.Error():
 		return remedyMixedProtocols
 	case errors.As(err, &certErr) && certErr.Reason == x509.Expired, errors.Is(err, transport.ErrExpired),
 		isRefused && isCertExpired:

@@ -62,7 +62,8 @@ func (a *Agreement) setSplitReason(reason string) {
 	case oldReason == "" && reason != "":
 		a.replica.cfg.Logger.Error(
 			"the nodes of this cluster disagree: the cluster will not accept writes, sign anything or judge credentials",
-			"split", reason,
+			"split",
+			reason,
 		)
 	case oldReason != "" && reason == "":
 		a.replica.cfg.Logger.Info("a majority of the nodes of this cluster agrees again")

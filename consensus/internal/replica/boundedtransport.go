@@ -35,7 +35,10 @@ func (t boundedTransport) AppendEntries(
 }
 
 // AppendEntriesPipeline implements raft.Transport.
-func (t boundedTransport) AppendEntriesPipeline(id raft.ServerID, target raft.ServerAddress) (raft.AppendPipeline, error) {
+func (t boundedTransport) AppendEntriesPipeline(
+	id raft.ServerID,
+	target raft.ServerAddress,
+) (raft.AppendPipeline, error) {
 	p, err := t.fullTransport.AppendEntriesPipeline(id, target)
 	return boundedPipeline{p}, err
 }

@@ -29,7 +29,11 @@ type digestRequest struct {
 	Digest state.Digest
 }
 
-func (a *Agreement) handleDigestRequest(ctx context.Context, callerID string, req digestRequest) (state.EntryDigest, error) {
+func (a *Agreement) handleDigestRequest(
+	ctx context.Context,
+	callerID string,
+	req digestRequest,
+) (state.EntryDigest, error) {
 	ctx, cancel := context.WithTimeout(ctx, applyWait)
 	defer cancel()
 
@@ -113,7 +117,11 @@ func (a *Agreement) Compare(ctx context.Context, index uint64) {
 
 // PollDigests returns the digests of the other voters at or before local.Index. It omits voters
 // that do not respond or have no such digest.
-func (a *Agreement) PollDigests(ctx context.Context, voters []string, local state.EntryDigest) map[string]state.EntryDigest {
+func (a *Agreement) PollDigests(
+	ctx context.Context,
+	voters []string,
+	local state.EntryDigest,
+) map[string]state.EntryDigest {
 	return transport.Poll(
 		ctx,
 		Without(voters, a.replica.cfg.NodeID),
@@ -182,11 +190,26 @@ func (a *Agreement) resolveMismatch(ctx context.Context, voters []string, index 
 		a.replica.cfg.Logger.Error("nodes diverged from the majority and must stop",
 			"sides", strings.Join(sides, " | "), "entry", index)
 	case len(largestGroup) >= Majority(voters):
-		a.replica.stopDiverged(fmt.Sprintf("%d of %d voters (%s) disagree with %s, %s",
-			len(largestGroup), len(voters), sides[0], a.replica.cfg.NodeID, a.describeFirstDifference(ctx, largestGroup[0], local)))
+		a.replica.stopDiverged(fmt.Sprintf(
+			"%d of %d voters (%s) disagree with %s, %s",
+			len(
+				largestGroup,
+			),
+			len(voters),
+			sides[0],
+			a.replica.cfg.NodeID,
+			a.describeFirstDifference(ctx, largestGroup[0], local),
+		))
 	case a.SplitReason() == "":
-		a.setSplitReason(fmt.Sprintf("no majority of the %d voters agrees (%s), %s; an operator must choose: %s",
-			len(voters), strings.Join(sides, " | "), a.describeFirstDifference(ctx, dissenterID, local), remedyDiverged))
+		a.setSplitReason(fmt.Sprintf(
+			"no majority of the %d voters agrees (%s), %s; an operator must choose: %s",
+			len(
+				voters,
+			),
+			strings.Join(sides, " | "),
+			a.describeFirstDifference(ctx, dissenterID, local),
+			remedyDiverged,
+		))
 	}
 }
 

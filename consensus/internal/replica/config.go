@@ -110,11 +110,12 @@ type Config struct {
 	Clock        func() time.Time // defaults to time.Now
 	Exit         func(code int)   // exits the process after a disk failure and must not return; defaults to os.Exit
 
-	HeartbeatTimeout        time.Duration // 1 s; how long a follower waits for the leader
-	ElectionTimeout         time.Duration // HeartbeatTimeout
-	SnapshotInterval        time.Duration // 2 min; how often Raft checks whether to take a snapshot
-	SnapshotThreshold       uint64        // 8192; entries between two snapshots
-	TrailingLogs            uint64        // 10240; entries kept after a snapshot for lagging followers, if they fit MaxLogBytes
+	HeartbeatTimeout  time.Duration // 1 s; how long a follower waits for the leader
+	ElectionTimeout   time.Duration // HeartbeatTimeout
+	SnapshotInterval  time.Duration // 2 min; how often Raft checks whether to take a snapshot
+	SnapshotThreshold uint64        // 8192; entries between two snapshots
+	// 10240; entries kept after a snapshot for lagging followers, if they fit MaxLogBytes
+	TrailingLogs            uint64
 	MaxLogBytes             int64         // 64 MiB; bytes of applied entries that the Raft log keeps
 	MaxQueued               int           // 4096; writes that may wait for Raft; additional writes fail with ErrBusy
 	CompareInterval         time.Duration // 5 s; how often the node compares its state digest with the others
@@ -128,7 +129,8 @@ type Config struct {
 
 	CompactionDelay time.Duration // delay between opening the state and starting its compactions; 0 for none
 
-	AuditRate     int           // 500; stored signatures verified per second in the background; negative disables the audit
+	// 500; stored signatures verified per second in the background; negative disables the audit
+	AuditRate     int
 	AuditInterval time.Duration // 6 h; pause between two complete audits
 	AuditCPUShare float64       // 0.03; share of one core for the audit, at which 10 million events take a few hours
 
@@ -170,7 +172,8 @@ func (c *Config) CheckAndSetDefaults() error {
 	require(
 		c.HeartbeatTimeout >= 10*time.Millisecond && c.ElectionTimeout >= c.HeartbeatTimeout,
 		"HeartbeatTimeout %s, ElectionTimeout %s: both must be at least 10 ms, and ElectionTimeout must not be less than HeartbeatTimeout",
-		c.HeartbeatTimeout, c.ElectionTimeout,
+		c.HeartbeatTimeout,
+		c.ElectionTimeout,
 	)
 	if err := errors.Join(problems...); err != nil {
 		return fmt.Errorf("checking the configuration of the registry: %w", err)

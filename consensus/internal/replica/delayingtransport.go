@@ -49,7 +49,10 @@ func (t delayingTransport) AppendEntries(
 // absent.
 func (t delayingTransport) shouldWait(id string, term uint64) bool {
 	node := t.replica.Raft()
-	if _, isAbsent := t.replica.absentMembers.Load(id); !isAbsent || node == nil || t.replica.transferTerm.Load() == term {
+	if _, isAbsent := t.replica.absentMembers.Load(
+		id,
+	); !isAbsent || node == nil ||
+		t.replica.transferTerm.Load() == term {
 		return false
 	}
 

@@ -73,7 +73,8 @@ func OpenLog(cfg Config) (*Log, error) {
 	}
 
 	encryptedLog := raftlog.EncryptedLog{Log: file, Keys: cfg.StorageKeys}
-	if _, err := encryptedLog.Verify(); err != nil { // verify now, because later a missing key would look like a disk failure
+	// verify now, because later a missing key would look like a disk failure
+	if _, err := encryptedLog.Verify(); err != nil {
 		return nil, errors.Join(err, file.Close())
 	}
 
@@ -165,7 +166,8 @@ func (l *Log) checkAgainstState(db *store.Store, hasRun bool, guardedStore *guar
 
 	// Raft counts entries towards a snapshot from its own start, so a node that restarts often
 	// would never truncate its log.
-	if keepCount := l.cfg.TrailingLogs; firstIndex > 0 && lastIndex > keepCount && lastIndex-firstIndex >= keepCount+l.cfg.SnapshotThreshold {
+	if keepCount := l.cfg.TrailingLogs; firstIndex > 0 && lastIndex > keepCount &&
+		lastIndex-firstIndex >= keepCount+l.cfg.SnapshotThreshold {
 		return guardedStore.DeleteRange(firstIndex, min(appliedIndex, lastIndex-keepCount))
 	}
 
@@ -200,7 +202,13 @@ func (l *Log) dropUnconfirmed(appliedIndex, term, lastIndex uint64) (uint64, err
 // bootstrap writes the first configuration unless there is a Raft state. Raft writes the term and
 // then the members, and rejects a store that has a term. After a crash between the two writes
 // bootstrap therefore resets the term, unless Raft has ever run (hasRun).
-func bootstrap(cfg Config, hasRun bool, logs LogStore, snapshots raft.SnapshotStore, raftTransport raft.Transport) error {
+func bootstrap(
+	cfg Config,
+	hasRun bool,
+	logs LogStore,
+	snapshots raft.SnapshotStore,
+	raftTransport raft.Transport,
+) error {
 	exists, err := raft.HasExistingState(logs, logs, snapshots)
 	if err == nil && exists && !hasRun {
 		if exists, err = hasMembers(logs, snapshots); err == nil && !exists {
@@ -254,7 +262,8 @@ type guardedLog struct {
 	durableIndex func() uint64 // the last index that is durable in the state
 	pins         *pinSet
 
-	snapshotEntry atomic.Pointer[raft.Log] // index and term of a snapshot that replaced the log; nil after the next write
+	// index and term of a snapshot that replaced the log; nil after the next write
+	snapshotEntry atomic.Pointer[raft.Log]
 }
 
 // onSnapshotInstalled removes the entries up to a durable snapshot, unless the log contains the

@@ -122,7 +122,11 @@ func (r *Replica) Apply(ctx context.Context, entry []byte) (state.Reply, error) 
 		return state.Reply{}, fmt.Errorf("%w: %w", state.ErrUnknownOutcome, response)
 	}
 
-	return state.Reply{}, fmt.Errorf("%w: unexpected response type %T from Raft", state.ErrUnknownOutcome, future.Response())
+	return state.Reply{}, fmt.Errorf(
+		"%w: unexpected response type %T from Raft",
+		state.ErrUnknownOutcome,
+		future.Response(),
+	)
 }
 
 // acquireSlot waits until another write may be in flight. It fails immediately if too many writes

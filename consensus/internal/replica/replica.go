@@ -56,7 +56,11 @@ type Replica struct {
 // New returns a replica that has not opened anything yet. The caller must have called
 // cfg.CheckAndSetDefaults.
 func New(cfg Config) *Replica {
-	r := &Replica{cfg: cfg, endpoint: transport.NewEndpoint(cfg.CallHandlers, cfg.Link), writeSlots: make(chan struct{}, MaxInFlight)}
+	r := &Replica{
+		cfg:        cfg,
+		endpoint:   transport.NewEndpoint(cfg.CallHandlers, cfg.Link),
+		writeSlots: make(chan struct{}, MaxInFlight),
+	}
 	r.supervisor = newSupervisor(r)
 	r.agreement = newAgreement(r)
 	r.source, r.publisher = state.NewSource(cfg.LocalProvince, r.agreement.deriveViews)

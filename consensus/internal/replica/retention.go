@@ -42,8 +42,8 @@ func (r *retention) recordApplied(logs []*raft.Log) error {
 	for _, l := range logs {
 		e := sizeOf(l)
 		r.entries = append(r.entries, e)
-		r.totalBytes = r.totalBytes + e.bytes
-		r.newBytes = r.newBytes + e.bytes
+		r.totalBytes += e.bytes
+		r.newBytes += e.bytes
 	}
 
 	step := r.maxBytes / retentionSteps
@@ -117,7 +117,8 @@ type pin struct {
 }
 
 const (
-	minPinBudget   = 1 << 30     // a larger snapshot gets its own size as the budget, because sending a new one costs as much
+	// A larger snapshot gets its own size as the budget, because sending a new one costs as much.
+	minPinBudget   = 1 << 30
 	pinIdleTimeout = time.Minute // how long a pin lasts without progress after the transfer
 	pinMargin      = 3 * 64      // entries that Raft may read again: its requests in flight have 64 each
 )
@@ -162,7 +163,7 @@ func (s *pinSet) advance(entry *raft.Log, log raft.LogStore) {
 		}
 
 		p.lastReadIndex = entry.Index
-		p.budget = p.budget + sizeOf(entry).bytes
+		p.budget += sizeOf(entry).bytes
 		if !p.caughtUp {
 			lastIndex, _ := log.LastIndex() // from memory
 			p.progressAt = time.Now()

@@ -66,7 +66,9 @@ func ServerIDs(servers []raft.Server) (ids []string) {
 
 // Voters returns the ids of the voters among servers.
 func Voters(servers []raft.Server) []string {
-	return ServerIDs(slices.DeleteFunc(slices.Clone(servers), func(s raft.Server) bool { return s.Suffrage != raft.Voter }))
+	return ServerIDs(
+		slices.DeleteFunc(slices.Clone(servers), func(s raft.Server) bool { return s.Suffrage != raft.Voter }),
+	)
 }
 
 // Without returns a copy of ids without the ids in omit.

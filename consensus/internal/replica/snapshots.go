@@ -142,7 +142,11 @@ func (s *Snapshots) Create(
 	_ raft.Transport,
 ) (raft.SnapshotSink, error) {
 	if version != raft.SnapshotVersionMax {
-		return nil, fmt.Errorf("creating a snapshot: unsupported version %d, expected %d", version, raft.SnapshotVersionMax)
+		return nil, fmt.Errorf(
+			"creating a snapshot: unsupported version %d, expected %d",
+			version,
+			raft.SnapshotVersionMax,
+		)
 	}
 
 	meta := raft.SnapshotMeta{

@@ -41,7 +41,13 @@ func (s *Snapshots) Progress() *SnapshotProgress {
 	}
 
 	received, expected := t.archive.Progress()
-	return &SnapshotProgress{Phase: t.phase, ReceivedBytes: received, ExpectedBytes: expected, Index: t.meta.Index, StartedAt: t.startedAt}
+	return &SnapshotProgress{
+		Phase:         t.phase,
+		ReceivedBytes: received,
+		ExpectedBytes: expected,
+		Index:         t.meta.Index,
+		StartedAt:     t.startedAt,
+	}
 }
 
 // replacePending makes t the pending transfer and discards any previous transfer that Raft never
@@ -85,8 +91,11 @@ func (s *snapshotSink) Write(b []byte) (int, error) {
 		s.startedAt = time.Now()
 		s.loggedAt = time.Now()
 		s.snapshots.replacePending(s.withPhase("receiving"))
-		s.snapshots.log.Info("receiving a snapshot: the leader's log no longer has the entries that this node is missing",
-			"entry", s.meta.Index)
+		s.snapshots.log.Info(
+			"receiving a snapshot: the leader's log no longer has the entries that this node is missing",
+			"entry",
+			s.meta.Index,
+		)
 	}
 
 	n, err := s.archive.Write(b)

@@ -23,7 +23,10 @@ func TestStopFor(t *testing.T) {
 		{syscall.EMFILE, ExitFileLimit, remedyFileLimit},
 		{disk.NewCorruptionError("log.db", syscall.ENFILE), ExitFileLimit, remedyFileLimit},
 	} {
-		if got := newDiskStopError(fmt.Errorf("opening: %w", test.err)); got.Code != test.code || got.Remedy != test.remedy {
+		if got := newDiskStopError(
+			fmt.Errorf("opening: %w", test.err),
+		); got.Code != test.code ||
+			got.Remedy != test.remedy {
 			t.Errorf("stopFor(%v) = %d, %q, want %d, %q", test.err, got.Code, got.Remedy, test.code, test.remedy)
 		}
 	}

@@ -72,7 +72,8 @@ func (r *Replica) hasQuorumSince(minStamp heartbeatStamp) bool {
 	votes := 0
 	for _, id := range voters {
 		value, _ := r.acceptedHeartbeats.Load(id)
-		if stamp, _ := value.(heartbeatStamp); id == r.cfg.NodeID || (stamp.term == minStamp.term && stamp.verifyCount >= minStamp.verifyCount) {
+		if stamp, _ := value.(heartbeatStamp); id == r.cfg.NodeID ||
+			(stamp.term == minStamp.term && stamp.verifyCount >= minStamp.verifyCount) {
 			votes++
 		}
 	}

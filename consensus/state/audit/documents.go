@@ -33,7 +33,12 @@ func checkAgainstAny(entries []*national.Province, check func(*national.Province
 }
 
 // auditTrustLists verifies every stored trust list of the province.
-func (a *Auditor) auditTrustLists(ctx context.Context, v *store.View, province trust.Province, entries []*national.Province) error {
+func (a *Auditor) auditTrustLists(
+	ctx context.Context,
+	v *store.View,
+	province trust.Province,
+	entries []*national.Province,
+) error {
 	return eachList(v, province, func(l *list.Document) error {
 		if err := checkAgainstAny(entries, l.CheckSigned); err != nil {
 			return newVerificationError(err, "trust list %d of %s (%s)", l.Number, province, l.Digest.Short())
@@ -55,8 +60,13 @@ func eachList(v *store.View, province trust.Province, f func(*list.Document) err
 		}
 
 		if string(key) != string(store.ListKey(province, doc.Digest)) || doc.Province != province {
-			callbackErr = newVerificationError(errors.New("the list is stored under the wrong digest or province"), "trust list %d of %s (%s)",
-				doc.Number, province, doc.Digest.Short())
+			callbackErr = newVerificationError(
+				errors.New("the list is stored under the wrong digest or province"),
+				"trust list %d of %s (%s)",
+				doc.Number,
+				province,
+				doc.Digest.Short(),
+			)
 			return callbackErr
 		}
 
@@ -72,7 +82,12 @@ func eachList(v *store.View, province trust.Province, f func(*list.Document) err
 
 // auditHeads verifies the province's head, and both heads of a proof that the province contradicted
 // itself.
-func (a *Auditor) auditHeads(ctx context.Context, v *store.View, province trust.Province, entries []*national.Province) error {
+func (a *Auditor) auditHeads(
+	ctx context.Context,
+	v *store.View,
+	province trust.Province,
+	entries []*national.Province,
+) error {
 	docs, err := state.EquivocationHeads(v, province)
 	if err != nil {
 		return newVerificationError(err, "the proof of a contradiction of %s", province)
@@ -121,7 +136,12 @@ func loadStatusKeys(v *store.View, province trust.Province) (map[trust.KeyID]*sm
 
 // auditFindings re-evaluates a province's trust list in force and compares the result with the
 // leader's stored findings. It verifies about one signature per anchor without pausing.
-func (a *Auditor) auditFindings(ctx context.Context, v *store.View, province trust.Province, nationalList *national.Document) error {
+func (a *Auditor) auditFindings(
+	ctx context.Context,
+	v *store.View,
+	province trust.Province,
+	nationalList *national.Document,
+) error {
 	storedFacts, err := state.LoadListFacts(v, province)
 	if err != nil || storedFacts == nil || nationalList == nil {
 		return err

@@ -118,9 +118,21 @@ func (a *Auditor) auditLeaf(
 
 		switch {
 		case key == nil:
-			return newVerificationError(fmt.Errorf("no trust list of %s has ever listed the signing key %s", province, signedBatch.KeyID.Short()), "%s", entry)
+			return newVerificationError(
+				fmt.Errorf(
+					"no trust list of %s has ever listed the signing key %s",
+					province,
+					signedBatch.KeyID.Short(),
+				),
+				"%s",
+				entry,
+			)
 		case !signedBatch.Verify(key):
-			return newVerificationError(fmt.Errorf("the signature of key %s does not verify", signedBatch.KeyID.Short()), "%s", entry)
+			return newVerificationError(
+				fmt.Errorf("the signature of key %s does not verify", signedBatch.KeyID.Short()),
+				"%s",
+				entry,
+			)
 		}
 
 		a.signatureCount.Add(1)
@@ -178,7 +190,12 @@ func (a *Auditor) checkRoot(v *store.View, province trust.Province, log state.St
 
 	rebuiltTree, err := buildTree(v, province, 0, log.Tree.Size())
 	if err == nil && rebuiltTree.Root() != log.Tree.Root() {
-		err = fmt.Errorf("the root of %d leaves is %s, expected %s", rebuiltTree.Size(), rebuiltTree.Root().Short(), log.Tree.Root().Short())
+		err = fmt.Errorf(
+			"the root of %d leaves is %s, expected %s",
+			rebuiltTree.Size(),
+			rebuiltTree.Root().Short(),
+			log.Tree.Root().Short(),
+		)
 	}
 
 	if err != nil {

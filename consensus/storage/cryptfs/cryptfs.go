@@ -25,7 +25,9 @@ import (
 type Database struct {
 	BaseFS vfs.FS
 	Keys   *atrest.Keys // nil disables encryption
-	Name   string       // Name identifies the database. Each file is bound to this name and to its file name, so it can be moved to another directory but not renamed.
+	// Name identifies the database. Each file is bound to this name and to its file name, so it can
+	// be moved to another directory but not renamed.
+	Name string
 }
 
 // FS returns the file system for Pebble. A table is durable only after Close; Pebble closes a table

@@ -33,7 +33,9 @@ const Format = pebble.FormatTableFormatV6
 func Open(dir string, opts *pebble.Options, delay time.Duration) (*pebble.DB, error) {
 	// This constructor makes Pebble's default scheduler, but omits a timer that notices a rising
 	// limit of concurrent compactions.
-	scheduler := &delayedScheduler{CompactionScheduler: pebble.NewConcurrencyLimitSchedulerWithNoPeriodicGrantingForTest()}
+	scheduler := &delayedScheduler{
+		CompactionScheduler: pebble.NewConcurrencyLimitSchedulerWithNoPeriodicGrantingForTest(),
+	}
 	opts = opts.Clone()
 	opts.Experimental.CompactionScheduler = scheduler
 	opts.EventListener = new(*cmp.Or(opts.EventListener, &pebble.EventListener{}))

@@ -44,7 +44,7 @@ func (c *entryCache) add(entries []*raft.Log) {
 		}
 
 		c.entries = append(c.entries, *e)
-		c.totalBytes = c.totalBytes + len(e.Data)
+		c.totalBytes += len(e.Data)
 		for len(c.entries) > maxCachedEntries || c.totalBytes > maxCachedBytes {
 			c.dropFirst()
 		}

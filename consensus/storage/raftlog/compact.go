@@ -52,9 +52,17 @@ func Compact(path string) (result CompactResult, err error) {
 
 	copySummary, err := l.copyTo(compactionPath(path))
 	if err == nil && copySummary != result.Summary {
-		err = fmt.Errorf("the copy has %d records from %d to %d with digest %s, expected %d from %d to %d with digest %s",
-			copySummary.RecordCount, copySummary.FirstIndex, copySummary.LastIndex,
-			copySummary.Digest.Short(), result.Summary.RecordCount, result.Summary.FirstIndex, result.Summary.LastIndex, result.Summary.Digest.Short())
+		err = fmt.Errorf(
+			"the copy has %d records from %d to %d with digest %s, expected %d from %d to %d with digest %s",
+			copySummary.RecordCount,
+			copySummary.FirstIndex,
+			copySummary.LastIndex,
+			copySummary.Digest.Short(),
+			result.Summary.RecordCount,
+			result.Summary.FirstIndex,
+			result.Summary.LastIndex,
+			result.Summary.Digest.Short(),
+		)
 	}
 
 	if err == nil {
@@ -114,7 +122,13 @@ func (l *Log) verify() (summary Summary, err error) {
 	if summary.FirstIndex != firstIndex || summary.LastIndex != lastIndex {
 		return summary, disk.NewCorruptionError(
 			l.path,
-			fmt.Errorf("the log contains entries %d to %d, expected %d to %d", summary.FirstIndex, summary.LastIndex, firstIndex, lastIndex),
+			fmt.Errorf(
+				"the log contains entries %d to %d, expected %d to %d",
+				summary.FirstIndex,
+				summary.LastIndex,
+				firstIndex,
+				lastIndex,
+			),
 		)
 	}
 

@@ -34,7 +34,10 @@ func TestLargeEntriesAreWrittenOnce(t *testing.T) {
 	}
 
 	// Compact compares the bounds with the file and verifies every entry.
-	if s, err := Compact(path); err != nil || s.Summary.FirstIndex != 4 || s.Summary.LastIndex != 7 || s.Summary.RecordCount != 5 {
+	if s, err := Compact(
+		path,
+	); err != nil || s.Summary.FirstIndex != 4 || s.Summary.LastIndex != 7 ||
+		s.Summary.RecordCount != 5 {
 		t.Errorf("Compact() = %+v, %v, want entries 4 to 7 and the end record", s, err)
 	}
 }

@@ -105,7 +105,8 @@ func (l *Log) load() error {
 		return err
 	}
 
-	if lastKey == 0 && len(l.values) == 0 { // A crash may have occurred between the two writes below. A log that has been used has a term.
+	// A crash may have occurred between the two writes below. A log that has been used has a term.
+	if lastKey == 0 && len(l.values) == 0 {
 		if err := l.storeStable(nil); err != nil {
 			return err
 		}
@@ -129,14 +130,18 @@ func (l *Log) load() error {
 // may leave.
 func (l *Log) loadEndRecord() error {
 	var record, entry raft.Log
-	if err := l.readEntry(endKey, &record); errors.Is(err, raft.ErrLogNotFound) { // the last key merely starts with endKey
+	// The last key merely starts with endKey.
+	if err := l.readEntry(endKey, &record); errors.Is(err, raft.ErrLogNotFound) {
 		return disk.NewCorruptionError(l.path, errors.New("the record of the last entry is missing"))
 	} else if err != nil {
 		return err
 	}
 
 	if len(record.Data) != 12 {
-		return disk.NewCorruptionError(l.path, fmt.Errorf("the record of the last entry has %d bytes, expected 12", len(record.Data)))
+		return disk.NewCorruptionError(
+			l.path,
+			fmt.Errorf("the record of the last entry has %d bytes, expected 12", len(record.Data)),
+		)
 	}
 
 	lastIndex := binary.BigEndian.Uint64(record.Data)
@@ -151,7 +156,12 @@ func (l *Log) loadEndRecord() error {
 		if actualSum := checksum(&entry); actualSum != expectedSum {
 			return disk.NewCorruptionError(
 				l.path,
-				fmt.Errorf("checksum mismatch in the last entry (%d): got %08x, expected %08x", lastIndex, actualSum, expectedSum),
+				fmt.Errorf(
+					"checksum mismatch in the last entry (%d): got %08x, expected %08x",
+					lastIndex,
+					actualSum,
+					expectedSum,
+				),
 			)
 		}
 	}
@@ -206,9 +216,15 @@ func (l *Log) readEntry(index uint64, entry *raft.Log) error {
 	entry.Index = index
 	switch sum := entry.Extensions; {
 	case key != keyOf(index):
-		return disk.NewCorruptionError(l.path, fmt.Errorf("key mismatch: key %d contains the record for key %d", keyOf(index), key))
+		return disk.NewCorruptionError(
+			l.path,
+			fmt.Errorf("key mismatch: key %d contains the record for key %d", keyOf(index), key),
+		)
 	case len(sum) != 5 || sum[0] != formatVersion:
-		return disk.NewCorruptionError(l.path, fmt.Errorf("entry %d has no checksum of format %d", index, formatVersion))
+		return disk.NewCorruptionError(
+			l.path,
+			fmt.Errorf("entry %d has no checksum of format %d", index, formatVersion),
+		)
 	case binary.BigEndian.Uint32(sum[1:]) != checksum(entry):
 		return disk.NewCorruptionError(
 			l.path,
@@ -234,7 +250,9 @@ func (l *Log) StoreLogs(entries []*raft.Log) error {
 		if e.Index == 0 || e.Index > min(lastIndex, maxIndex) || len(e.Extensions) > 0 {
 			return fmt.Errorf(
 				"storing entry %d before %d with %d bytes of extensions: entries must be in ascending order and have no extensions",
-				e.Index, lastIndex, len(e.Extensions),
+				e.Index,
+				lastIndex,
+				len(e.Extensions),
 			)
 		}
 	}
@@ -254,7 +272,7 @@ func (l *Log) writeEntries(entries []*raft.Log, lastIndex uint64) error {
 		record.Index = keyOf(e.Index)
 		record.Extensions = checksumExtension(sum)
 		records = append(records, &record)
-		size = size + len(e.Data)
+		size += len(e.Data)
 	}
 
 	if size > paddingThreshold {

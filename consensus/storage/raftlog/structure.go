@@ -77,7 +77,12 @@ func checkStructure(path string) error {
 
 func (s *structureChecker) readAt(offset uint64, n uint64) ([]byte, error) {
 	if offset > s.fileSize || n > s.fileSize-offset {
-		return nil, fmt.Errorf("the file is truncated: it has %d bytes, but %d bytes are expected at offset %d", s.fileSize, n, offset)
+		return nil, fmt.Errorf(
+			"the file is truncated: it has %d bytes, but %d bytes are expected at offset %d",
+			s.fileSize,
+			n,
+			offset,
+		)
 	}
 
 	b := make([]byte, n)
@@ -225,7 +230,14 @@ func (s *structureChecker) checkElements(
 		} else {
 			pos = uint64(le.Uint32(element[4:]))
 			length = uint64(le.Uint32(element[8:]))
-			if err := s.checkValue(name, readRange, le.Uint32(element), elementOffset+pos+length, uint64(le.Uint32(element[12:])), depth); err != nil {
+			if err := s.checkValue(
+				name,
+				readRange,
+				le.Uint32(element),
+				elementOffset+pos+length,
+				uint64(le.Uint32(element[12:])),
+				depth,
+			); err != nil {
 				return err
 			}
 		}

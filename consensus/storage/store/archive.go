@@ -67,14 +67,24 @@ func ReadArchiveHeader(r io.Reader) (header ArchiveHeader, err error) {
 		return header, fmt.Errorf("reading the header of an archive: %w", err)
 	}
 
-	if versionOffset := len(archiveMagic) - 1; string(b[:versionOffset]) == archiveMagic[:versionOffset] || string(b[:versionOffset]) == crcMagic[:versionOffset] {
+	if versionOffset := len(
+		archiveMagic,
+	) - 1; string(b[:versionOffset]) == archiveMagic[:versionOffset] ||
+		string(b[:versionOffset]) == crcMagic[:versionOffset] {
 		if err := trust.CheckVersion("archive", b[versionOffset], archiveMagic[versionOffset]); err != nil {
 			return header, errors.New(err.Error()) // not a refusal of a caller's input
 		}
 	}
 
-	if header.usesCRC = string(b[:len(archiveMagic)]) == crcMagic; !header.usesCRC && string(b[:len(archiveMagic)]) != archiveMagic {
-		return header, fmt.Errorf("reading the header of an archive: invalid magic %q, expected %q", b[:len(archiveMagic)], archiveMagic)
+	if header.usesCRC = string(
+		b[:len(archiveMagic)],
+	) == crcMagic; !header.usesCRC &&
+		string(b[:len(archiveMagic)]) != archiveMagic {
+		return header, fmt.Errorf(
+			"reading the header of an archive: invalid magic %q, expected %q",
+			b[:len(archiveMagic)],
+			archiveMagic,
+		)
 	}
 
 	rest := b[len(archiveMagic):]
@@ -193,7 +203,11 @@ func (d *digestReader) checkTrailer() error {
 	}
 
 	if computedDigest != storedDigest {
-		return fmt.Errorf("digest mismatch: the archive states %s, but its content hashes to %s", storedDigest.Short(), computedDigest.Short())
+		return fmt.Errorf(
+			"digest mismatch: the archive states %s, but its content hashes to %s",
+			storedDigest.Short(),
+			computedDigest.Short(),
+		)
 	}
 
 	if n, _ := d.r.Read(make([]byte, 1)); n != 0 {

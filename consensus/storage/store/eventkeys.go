@@ -71,7 +71,10 @@ func NewEventKeyBuilder(p trust.Province, authority string, position uint64) Eve
 
 // AppendKey appends the key of the event at an index below 65,536.
 func (b EventKeyBuilder) AppendKey(k []byte, kind uint8, s trust.Subject, index uint32) []byte {
-	return binary.BigEndian.AppendUint16(append(appendEventPrefix(k, b.province, kind, s), b.leafSuffix...), uint16(index))
+	return binary.BigEndian.AppendUint16(
+		append(appendEventPrefix(k, b.province, kind, s), b.leafSuffix...),
+		uint16(index),
+	)
 }
 
 // EventKey returns the key of one event.
@@ -102,7 +105,8 @@ func EventRange(p trust.Province, kind uint8, start trust.Subject) (lower, upper
 // EventPosition returns the position and index that an event's key ends with.
 func EventPosition(key []byte) (position uint64, index uint32, err error) {
 	const lengthOffset = eventPrefixLen + authoritySize
-	if len(key) <= lengthOffset || key[0] != tableEvent || key[lengthOffset] > 8 || len(key) != lengthOffset+1+int(key[lengthOffset])+2 {
+	if len(key) <= lengthOffset || key[0] != tableEvent || key[lengthOffset] > 8 ||
+		len(key) != lengthOffset+1+int(key[lengthOffset])+2 {
 		return 0, 0, fmt.Errorf("invalid event key: %d bytes in table %q",
 			len(key), key[:min(1, len(key))])
 	}
@@ -124,5 +128,6 @@ func EventGroup(key []byte) (s trust.Subject) {
 // EventKeyMatches reports whether a key that EventPosition accepts has the kind and the leading
 // bytes of a subject.
 func EventKeyMatches(key []byte, kind uint8, s trust.Subject) bool {
-	return key[kindPrefixLen-1] == kind && [orderedSubjectBytes]byte(key[kindPrefixLen:]) == [orderedSubjectBytes]byte(s[:])
+	return key[kindPrefixLen-1] == kind &&
+		[orderedSubjectBytes]byte(key[kindPrefixLen:]) == [orderedSubjectBytes]byte(s[:])
 }

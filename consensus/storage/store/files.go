@@ -189,7 +189,10 @@ func ReadChecksummed(fs vfs.FS, path string, limit int64) ([]byte, error) {
 	content := b[:n]
 	storedSum := string(b[n+1 : len(b)-1])
 	if computedSum := fmt.Sprintf("%08x", crc32.Checksum(content, castagnoli)); storedSum != computedSum {
-		return nil, disk.NewCorruptionError(path, fmt.Errorf("checksum mismatch: got %s, expected %q", computedSum, storedSum))
+		return nil, disk.NewCorruptionError(
+			path,
+			fmt.Errorf("checksum mismatch: got %s, expected %q", computedSum, storedSum),
+		)
 	}
 
 	return content, nil

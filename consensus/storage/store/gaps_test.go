@@ -33,7 +33,10 @@ func TestAnEncryptedStateSkipsNoEntry(t *testing.T) {
 		Keys:   trusttest.Must(atrest.NewKeys(trusttest.Must(sm2sig.Generate(nil)))),
 	}
 	s := trusttest.Must(Open(cfg))
-	manifest := fs.PathJoin(s.dbPath(firstDBNumber), slices.Max(coveredFiles(trusttest.Must(fs.List(s.dbPath(firstDBNumber))), false)))
+	manifest := fs.PathJoin(
+		s.dbPath(firstDBNumber),
+		slices.Max(coveredFiles(trusttest.Must(fs.List(s.dbPath(firstDBNumber))), false)),
+	)
 	short := trusttest.Must(ReadFile(fs, manifest, 1<<20))
 	write(t, s, 1, MetaKey("revocation"))
 	check(dbOf(s.db).Flush())

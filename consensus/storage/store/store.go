@@ -43,7 +43,9 @@ type Config struct {
 	// encrypted.
 	Keys *atrest.Keys
 
-	LowMemory bool // LowMemory halves the memtables and lowers the default cache of 192 MiB to 80 MiB, for a process that must fit into 512 MB.
+	// LowMemory halves the memtables and lowers the default cache of 192 MiB to 80 MiB, for a
+	// process that must fit into 512 MB.
+	LowMemory bool
 
 	CompactionDelay time.Duration // from opening a database until its compactions start
 
@@ -214,7 +216,8 @@ func (s *Store) createFirstDB() error {
 	}
 
 	if !exists {
-		tmpDir := s.cfg.FS.PathJoin(s.cfg.Dir, "creating") // Pebble cannot open a database that a crash left unfinished.
+		// Pebble cannot open a database that a crash left unfinished.
+		tmpDir := s.cfg.FS.PathJoin(s.cfg.Dir, "creating")
 		if err := s.cfg.FS.RemoveAll(tmpDir); err != nil {
 			return err
 		}
@@ -337,7 +340,10 @@ func openDB(s *Store, dbNumber uint64, verify bool) (_ *dbHandle, err error) {
 	}
 
 	opts := newPebbleOptions(s)
-	cacheSize := max(cmp.Or(s.cfg.CacheSize, defaultCacheSize(s.cfg.LowMemory)), pebbledb.MinCacheSize(opts.MemTableSize))
+	cacheSize := max(
+		cmp.Or(s.cfg.CacheSize, defaultCacheSize(s.cfg.LowMemory)),
+		pebbledb.MinCacheSize(opts.MemTableSize),
+	)
 	opts.Cache = pebble.NewCache(cacheSize)
 	defer opts.Cache.Unref() // the database has its own reference
 

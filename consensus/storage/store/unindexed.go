@@ -30,7 +30,10 @@ func (b *Batch) SetUnindexed(key []byte) {
 	}
 
 	b.writtenTables[key[0]] = true
-	pending.sortKeys = append(pending.sortKeys, binary.BigEndian.Uint64(key[kindPrefixLen:])>>offsetBits<<offsetBits|uint64(len(pending.data)))
+	pending.sortKeys = append(
+		pending.sortKeys,
+		binary.BigEndian.Uint64(key[kindPrefixLen:])>>offsetBits<<offsetBits|uint64(len(pending.data)),
+	)
 	pending.data = append(append(pending.data, byte(len(key))), key...)
 }
 

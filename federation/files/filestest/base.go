@@ -35,7 +35,11 @@ type Base struct {
 // NewBase returns a base with one province. Its number is the sequence of the head.
 func NewBase(province Province) *Base {
 	b := &Base{parts: map[string][]byte{}}
-	entry := delta.Province{Code: province.Head.Province, Head: province.Head.MarshalCompact(), TrustList: b.addDocument(province.List)}
+	entry := delta.Province{
+		Code:      province.Head.Province,
+		Head:      province.Head.MarshalCompact(),
+		TrustList: b.addDocument(province.List),
+	}
 	for _, n := range delta.EdgeOf(uint64(len(province.Leaves))) {
 		entry.Edge = append(entry.Edge, b.addSubtree(province, n))
 	}

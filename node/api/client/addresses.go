@@ -25,7 +25,11 @@ const maxDiscoveredEndpoints = 64
 // Addresses returns the address list of the first node, or of the only address. It is not filtered
 // by Config.Discover.
 func (c *Client) Addresses(ctx context.Context) (api.AddressList, error) {
-	return call[api.AddressList](ctx, c, request{path: "/v1/addresses", responseLimit: api.MaxAddressListBytes, target: firstNode})
+	return call[api.AddressList](
+		ctx,
+		c,
+		request{path: "/v1/addresses", responseLimit: api.MaxAddressListBytes, target: firstNode},
+	)
 }
 
 // parseAddresses reads the argument of New.
@@ -37,7 +41,12 @@ func parseAddresses(text string) (endpoints []*endpoint, _ error) {
 			return nil, fmt.Errorf("invalid node address %.80q: expected https://host:port or http://host:port", part)
 		}
 
-		ep := &endpoint{baseURL: strings.TrimRight(baseURL, "/"), scheme: u.Scheme, configured: true, untrusted: isMirror}
+		ep := &endpoint{
+			baseURL:    strings.TrimRight(baseURL, "/"),
+			scheme:     u.Scheme,
+			configured: true,
+			untrusted:  isMirror,
+		}
 		if len(endpoints) > 0 && ep.scheme != endpoints[0].scheme {
 			return nil, fmt.Errorf("invalid node address %.80q: either all addresses or none must use https", part)
 		}
@@ -134,7 +143,9 @@ func (p *endpointPool) applyAddressList(source *endpoint, list api.AddressList, 
 
 	newEndpoints := slices.Clone(p.configured)
 	for _, addr := range listedAddrs {
-		if len(newEndpoints) == len(p.configured)+maxDiscoveredEndpoints || !p.allowlist.allows(source.scheme, addr.URL) || findEndpoint(newEndpoints, addr.URL) != nil {
+		if len(newEndpoints) == len(p.configured)+maxDiscoveredEndpoints ||
+			!p.allowlist.allows(source.scheme, addr.URL) ||
+			findEndpoint(newEndpoints, addr.URL) != nil {
 			continue
 		}
 
@@ -145,8 +156,13 @@ func (p *endpointPool) applyAddressList(source *endpoint, list api.AddressList, 
 	}
 
 	// Known addresses keep their order, so that the client stays with the one that it uses.
-	knownEndpoints := slices.DeleteFunc(slices.Clone(p.endpoints), func(ep *endpoint) bool { return !slices.Contains(newEndpoints, ep) })
-	p.endpoints = append(knownEndpoints, slices.DeleteFunc(newEndpoints, func(ep *endpoint) bool { return slices.Contains(knownEndpoints, ep) })...)
+	knownEndpoints := slices.DeleteFunc(
+		slices.Clone(p.endpoints),
+		func(ep *endpoint) bool { return !slices.Contains(newEndpoints, ep) },
+	)
+	p.endpoints = append(
+		knownEndpoints,
+		slices.DeleteFunc(newEndpoints, func(ep *endpoint) bool { return slices.Contains(knownEndpoints, ep) })...)
 }
 
 // regionDistance ranks a region as seen from localRegion: first the same region, then the same

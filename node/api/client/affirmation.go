@@ -18,7 +18,12 @@ type Affirmation struct {
 // DraftAffirmation returns the events that affirm a file, for PushEvents. It changes nothing. The
 // error is a *ProblemError if the file is altered or belongs to a different authority.
 func (c *Client) DraftAffirmation(ctx context.Context, token string, affirmation Affirmation) (api.StatusDraft, error) {
-	query := url.Values{"kind": {"affirmation"}, "status": {"valid"}, "as": {affirmation.Extension}, "expires": {affirmation.Expires}}
+	query := url.Values{
+		"kind":    {"affirmation"},
+		"status":  {"valid"},
+		"as":      {affirmation.Extension},
+		"expires": {affirmation.Expires},
+	}
 	return call[api.StatusDraft](ctx, c, request{
 		path:        "/v1/status-drafts?" + query.Encode(),
 		token:       token,

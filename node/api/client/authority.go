@@ -28,7 +28,11 @@ func (c *Client) SubjectKeys(ctx context.Context, token string) (api.SubjectKeys
 
 // History returns the events of the token's authority about one credential.
 func (c *Client) History(ctx context.Context, token string, req api.HistoryRequest) (api.History, error) {
-	return call[api.History](ctx, c, request{path: "/v1/credentials/history", token: token, jsonBody: req, retry: retryReadOnly})
+	return call[api.History](
+		ctx,
+		c,
+		request{path: "/v1/credentials/history", token: token, jsonBody: req, retry: retryReadOnly},
+	)
 }
 
 // FileHistory is like History for a sealed file.
@@ -50,7 +54,11 @@ func (c *Client) PushNumbered(ctx context.Context, token string, events api.Even
 		return api.Receipt{}, errors.New("pushing events: the batch number must not be 0")
 	}
 
-	return call[api.Receipt](ctx, c, request{path: "/v1/status-batches", token: token, jsonBody: events, retry: retryIdempotent})
+	return call[api.Receipt](
+		ctx,
+		c,
+		request{path: "/v1/status-batches", token: token, jsonBody: events, retry: retryIdempotent},
+	)
 }
 
 // Propose stores changes until a second officer decides on them. The same key and changes give the

@@ -69,9 +69,11 @@ type batch struct {
 	path         string
 	target       target
 	out          io.Writer
-	writtenCount uint64       // number of responses written to out
-	pendingLines []*batchLine // pendingLines holds the lines of the current part, starting with the first whose response has not been written.
-	wasAccepted  bool         // the last address accepted the request, so its error has cut the batch off
+	writtenCount uint64 // number of responses written to out
+	// pendingLines holds the lines of the current part, starting with the first whose response has
+	// not been written.
+	pendingLines []*batchLine
+	wasAccepted  bool // the last address accepted the request, so its error has cut the batch off
 }
 
 // run repeatedly sends all complete lines that have arrived as one request, so that a slow producer
@@ -120,7 +122,13 @@ func (b *batch) sendPart(ctx context.Context, part []byte) error {
 		b.pendingLines = append(b.pendingLines, &batchLine{text: text})
 	}
 
-	r := request{path: b.path, contentType: api.NDJSONMediaType, timeout: noTimeout, target: b.target, retry: retryReadOnly}
+	r := request{
+		path:        b.path,
+		contentType: api.NDJSONMediaType,
+		timeout:     noTimeout,
+		target:      b.target,
+		retry:       retryReadOnly,
+	}
 	for start := time.Now(); ; {
 		err := b.client.do(ctx, r, func(ctx context.Context, ep *endpoint) error { return b.sendTo(ctx, ep, r) })
 		if err := b.flush(true); err != nil || len(b.pendingLines) == 0 {
@@ -159,7 +167,9 @@ func (b *batch) sendTo(ctx context.Context, ep *endpoint, r request) error {
 	defer body.Close()
 
 	reader := bufio.NewReaderSize(body, 64<<10)
-	var qualityErr error // qualityErr is errMissingData if data was missing for any line, or else errNotFresh if any response is not final.
+	// qualityErr is errMissingData if data was missing for any line, or else errNotFresh if any
+	// response is not final.
+	var qualityErr error
 	for i, line := range sentLines {
 		response, err := readResponse(reader)
 		if err != nil {
@@ -199,7 +209,8 @@ func (b *batch) sendTo(ctx context.Context, ep *endpoint, r request) error {
 // cutLineNumber returns the members of a response other than the line number, with the closing
 // brace and the newline. ok is false unless the response has the given line number.
 func cutLineNumber(response []byte, number int) (rest []byte, ok bool) {
-	if rest, ok = bytes.CutPrefix(response, fmt.Appendf(nil, `{"line":%d,`, number)); ok { // fast path for the form that this release writes
+	// fast path for the form that this release writes
+	if rest, ok = bytes.CutPrefix(response, fmt.Appendf(nil, `{"line":%d,`, number)); ok {
 		return rest, true
 	}
 

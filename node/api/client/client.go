@@ -413,7 +413,11 @@ func (c *Client) LookupStatus(ctx context.Context, token string, req api.StatusR
 // Uses returns usage records from the credential's home province. It needs the token of the issuing
 // authority or the holder platform.
 func (c *Client) Uses(ctx context.Context, token string, req api.UsesRequest) (api.Uses, error) {
-	return call[api.Uses](ctx, c, request{path: "/v1/credentials/uses", token: token, jsonBody: req, retry: retryReadOnly})
+	return call[api.Uses](
+		ctx,
+		c,
+		request{path: "/v1/credentials/uses", token: token, jsonBody: req, retry: retryReadOnly},
+	)
 }
 
 // Raw returns the response body of a GET request, such as a signed envelope. Any node serves signed

@@ -88,7 +88,11 @@ func TestClient(t *testing.T) {
 		t.Errorf("PushBatch = %+v, %v, want the receipt of batch 1", receipt, err)
 	}
 
-	if v, err = c.Verify(ctx, verdict.Request{Credential: good}); err != nil || !v.HasFinding(verdict.CredentialRevoked) {
+	if v, err = c.Verify(
+		ctx,
+		verdict.Request{Credential: good},
+	); err != nil ||
+		!v.HasFinding(verdict.CredentialRevoked) {
 		t.Errorf("Verify(revoked) = %+v, %v, want the reason", v, err)
 	}
 
@@ -299,7 +303,9 @@ func TestUnknownStatus(t *testing.T) {
 		})))
 	})
 
-	server := httptest.NewServer(apitest.SimulateLaterRelease(node, map[string]any{"status": "probation", "standing": "resting"}))
+	server := httptest.NewServer(
+		apitest.SimulateLaterRelease(node, map[string]any{"status": "probation", "standing": "resting"}),
+	)
 	t.Cleanup(server.Close)
 	got, err := connect(t, server.URL).Status(t.Context(), sample.Code, "")
 	if err != nil || got.Standing != "resting" || got.Statuses[0].Status != statuslog.StatusUnknown {

@@ -31,9 +31,10 @@ const rttGranularity = 5 * time.Millisecond
 type health int
 
 const (
-	healthFresh   health = iota // includes endpoints that have not been tried
-	healthStale                 // it responds, but is not ready or is cut off
-	healthProbing               // used only for ranking: the probe is late, or the endpoint was down and is being probed
+	healthFresh health = iota // includes endpoints that have not been tried
+	healthStale               // it responds, but is not ready or is cut off
+	// used only for ranking: the probe is late, or the endpoint was down and is being probed
+	healthProbing
 	healthDown
 )
 
@@ -137,7 +138,8 @@ func (p *endpointPool) startDueProbes(s *search, now time.Time) {
 	}
 
 	for _, ep := range p.endpoints {
-		if (!ep.nextProbeAt.IsZero() && !now.Before(ep.nextProbeAt)) || (ep.checkedAt.IsZero() && (p.prefersNearest() || s.target != anyEndpoint)) {
+		if (!ep.nextProbeAt.IsZero() && !now.Before(ep.nextProbeAt)) ||
+			(ep.checkedAt.IsZero() && (p.prefersNearest() || s.target != anyEndpoint)) {
 			p.startProbe(ep, now)
 		}
 	}
@@ -157,11 +159,13 @@ func (p *endpointPool) reprobeFailed(s *search, now time.Time) {
 
 // isCandidate reports whether ep may still serve s, as far as the pool knows.
 func (p *endpointPool) isCandidate(s *search, ep *endpoint) bool {
-	if s.onlyFresh && ep.health != healthFresh && time.Since(ep.probeStartedAt) >= s.probeTimeout { // no probe runs, or it is late
+	// No probe runs, or it is late.
+	if s.onlyFresh && ep.health != healthFresh && time.Since(ep.probeStartedAt) >= s.probeTimeout {
 		return false
 	}
 
-	return !slices.Contains(s.triedEndpoints, ep) && (s.target == anyEndpoint || !ep.isMirror()) && (s.target != firstNode || ep == p.primary())
+	return !slices.Contains(s.triedEndpoints, ep) && (s.target == anyEndpoint || !ep.isMirror()) &&
+		(s.target != firstNode || ep == p.primary())
 }
 
 // hasOneEndpoint reports whether there is a single endpoint and no others can be discovered.
@@ -186,7 +190,10 @@ func (p *endpointPool) compare(s *search, x, y *endpoint, now time.Time) int {
 	rank := p.rank(s, x, now)
 	return cmp.Or(
 		cmp.Compare(rank, p.rank(s, y, now)),
-		compareFalseFirst(rank == healthDown && x.checkedAt.After(s.startedAt), rank == healthDown && y.checkedAt.After(s.startedAt)),
+		compareFalseFirst(
+			rank == healthDown && x.checkedAt.After(s.startedAt),
+			rank == healthDown && y.checkedAt.After(s.startedAt),
+		),
 		compareFalseFirst(s.preferNodes && x.isMirror(), s.preferNodes && y.isMirror()),
 		cmp.Compare(regionDistance(p.region, x.region), regionDistance(p.region, y.region)),
 		cmp.Compare(cmp.Or(x.rtt, math.MaxInt64)/rttGranularity, cmp.Or(y.rtt, math.MaxInt64)/rttGranularity),
@@ -210,7 +217,10 @@ func (p *endpointPool) hasAlternative(s *search, ep *endpoint) bool {
 	defer p.mu.Unlock()
 
 	p.startDueProbes(s, time.Now())
-	return slices.ContainsFunc(p.endpoints, func(o *endpoint) bool { return o != ep && o.health != healthDown && p.isCandidate(s, o) })
+	return slices.ContainsFunc(
+		p.endpoints,
+		func(o *endpoint) bool { return o != ep && o.health != healthDown && p.isCandidate(s, o) },
+	)
 }
 
 // waitForProbe releases mu and waits until a probe ends, for at most timeout.

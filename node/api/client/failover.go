@@ -65,7 +65,8 @@ type attemptFunc func(context.Context, *endpoint) error
 // do runs attempts until one succeeds or r cannot be sent to any other endpoint. It returns nil if
 // an attempt returned errMissingData and no later one did better.
 func (c *Client) do(ctx context.Context, r request, attempt attemptFunc) error {
-	if r.token != "" && c.pool.hasOneEndpoint() && c.pool.primary().untrusted { // New sets untrusted, and no address list changes it.
+	// New sets untrusted, and no address list changes it.
+	if r.token != "" && c.pool.hasOneEndpoint() && c.pool.primary().untrusted {
 		return ErrNoNode
 	}
 
@@ -173,7 +174,8 @@ func (f *failover) finalErr(err error) error {
 
 // recordFailure records a failed attempt, and reports whether another address may get the request.
 func (f *failover) recordFailure(ep *endpoint, unsent bool, err error) bool {
-	if errors.Is(err, errUnresponsive) { // The endpoint may just be slow, so it gets another turn once its probe returns.
+	// The endpoint may just be slow, so it gets another turn once its probe returns.
+	if errors.Is(err, errUnresponsive) {
 		f.probeTimeout *= 2
 		f.pool.reprobeAll()
 	} else {
@@ -248,7 +250,8 @@ func (f *failover) tryWithWatchdog(ctx context.Context, ep *endpoint, attempt at
 		f.runWatchdog(ctx, ep, func(cause error) {
 			// An upload that saturates the network link delays the probes too, and would be no
 			// faster to another address.
-			if !upload.IsInTransit() && (f.request.retry != retryIfUnsent || isUnsent()) && f.pool.hasAlternative(&f.search, ep) {
+			if !upload.IsInTransit() && (f.request.retry != retryIfUnsent || isUnsent()) &&
+				f.pool.hasAlternative(&f.search, ep) {
 				abort(cause)
 			}
 		})
@@ -261,7 +264,8 @@ func (f *failover) tryWithWatchdog(ctx context.Context, ep *endpoint, attempt at
 	}
 
 	cause := context.Cause(ctx)
-	if err != nil && (errors.Is(cause, errUnresponsive) || errors.Is(cause, errSlow)) && !errors.Is(err, errMissingData) {
+	if err != nil && (errors.Is(cause, errUnresponsive) || errors.Is(cause, errSlow)) &&
+		!errors.Is(err, errMissingData) {
 		err = fmt.Errorf("calling %s: %w", ep.baseURL, cause)
 	}
 

@@ -18,7 +18,11 @@ func (c *Client) Profile(ctx context.Context, token string) (api.AuthorityProfil
 // A *ProblemError with the code conflict means that the heartbeat is inconsistent with the log.
 // Read the Profile again. If it still has an interval, compare the whole source with the log, and
 // send the next heartbeat with that profile's generation.
-func (c *Client) PushHeartbeat(ctx context.Context, token string, heartbeat api.IssuerHeartbeat) (api.AuthorityProfile, error) {
+func (c *Client) PushHeartbeat(
+	ctx context.Context,
+	token string,
+	heartbeat api.IssuerHeartbeat,
+) (api.AuthorityProfile, error) {
 	return call[api.AuthorityProfile](ctx, c, request{
 		path:     "/v1/issuer-heartbeats",
 		token:    token,

@@ -28,14 +28,22 @@ func (c *Client) NewJoinToken(ctx context.Context, token string, lifetime time.D
 
 // Join adds a node and returns all members. It needs a join token.
 func (c *Client) Join(ctx context.Context, token string, req api.Join) ([]api.ClusterNode, error) {
-	out, err := call[api.Cluster](ctx, c, request{path: "/v1/cluster/join", token: token, jsonBody: req, retry: retryIfUnsent})
+	out, err := call[api.Cluster](
+		ctx,
+		c,
+		request{path: "/v1/cluster/join", token: token, jsonBody: req, retry: retryIfUnsent},
+	)
 	return out.Nodes, err
 }
 
 // ChangeMember applies promote, demote, remove, move or transfer-leader with an api.MemberChange,
 // or give-up with an api.GiveUp. It needs an operator's token.
 func (c *Client) ChangeMember(ctx context.Context, token, action string, req any) error {
-	_, err := call[api.Done](ctx, c, request{path: "/v1/cluster/" + action, token: token, jsonBody: req, retry: retryIfUnsent})
+	_, err := call[api.Done](
+		ctx,
+		c,
+		request{path: "/v1/cluster/" + action, token: token, jsonBody: req, retry: retryIfUnsent},
+	)
 	return err
 }
 

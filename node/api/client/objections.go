@@ -41,6 +41,11 @@ func (o Objections) Find(ctx context.Context, id string) (api.Objection, error) 
 
 // Decide stores a step of the issuing authority. The call is idempotent.
 func (o Objections) Decide(ctx context.Context, id string, decision api.Decision) (api.Objection, error) {
-	r := request{path: "/v1/objections/" + url.PathEscape(id) + "/steps", token: o.Token, jsonBody: decision, retry: retryIdempotent}
+	r := request{
+		path:     "/v1/objections/" + url.PathEscape(id) + "/steps",
+		token:    o.Token,
+		jsonBody: decision,
+		retry:    retryIdempotent,
+	}
 	return call[api.Objection](ctx, o.Client, r)
 }

@@ -21,7 +21,12 @@ func (c *Client) fetchAddressList(ctx context.Context, ep *endpoint) (api.Addres
 	ctx = httptrace.WithClientTrace(ctx, &httptrace.ClientTrace{
 		GotConn: func(httptrace.GotConnInfo) { connectNanos.Store(int64(time.Since(start))) },
 	})
-	list, err := callEndpoint[api.AddressList](ctx, c, ep, request{path: "/v1/addresses", responseLimit: api.MaxAddressListBytes})
+	list, err := callEndpoint[api.AddressList](
+		ctx,
+		c,
+		ep,
+		request{path: "/v1/addresses", responseLimit: api.MaxAddressListBytes},
+	)
 	return list, max(time.Since(start)-time.Duration(connectNanos.Load()), 1), err
 }
 

@@ -21,8 +21,12 @@ type grade int
 const (
 	gradeMissingData grade = iota // an address with newer data or with subject keys might decide
 	gradeDecided
-	gradeForked  // gradeForked means that the endpoint has proof of a fork. A mirror that a recovery has missed has a proof that the nodes do not have, and is not fresh.
-	gradeAdverse // gradeAdverse is always final, because the next endpoint may report itself as fresh and still be missing a revocation from the last few seconds.
+	// gradeForked means that the endpoint has proof of a fork. A mirror that a recovery has missed
+	// has a proof that the nodes do not have, and is not fresh.
+	gradeForked
+	// gradeAdverse is always final, because the next endpoint may report itself as fresh and still
+	// be missing a revocation from the last few seconds.
+	gradeAdverse
 )
 
 func (q quality) isFinal() bool {

@@ -14,12 +14,20 @@ func (c *Client) Query(ctx context.Context, token string, query api.Query) (api.
 
 // CheckIdentity asks whether a name and a number belong together.
 func (c *Client) CheckIdentity(ctx context.Context, token string, check api.IdentityCheck) (api.Answer, error) {
-	return call[api.Answer](ctx, c, request{path: "/v1/identity-checks", token: token, jsonBody: check, retry: retryIfUnsent})
+	return call[api.Answer](
+		ctx,
+		c,
+		request{path: "/v1/identity-checks", token: token, jsonBody: check, retry: retryIfUnsent},
+	)
 }
 
 // HolderCode returns a holder's code. It needs the holder platform's token.
 func (c *Client) HolderCode(ctx context.Context, token string, req api.HolderCodeRequest) (api.HolderCode, error) {
-	return call[api.HolderCode](ctx, c, request{path: "/v1/holder-codes", token: token, jsonBody: req, retry: retryIfUnsent})
+	return call[api.HolderCode](
+		ctx,
+		c,
+		request{path: "/v1/holder-codes", token: token, jsonBody: req, retry: retryIfUnsent},
+	)
 }
 
 // Consents returns a page of undecided requests. cursor is empty, or the previous page's Next.
@@ -33,6 +41,9 @@ func (c *Client) Consents(ctx context.Context, token, cursor string) (api.Consen
 
 // DecideConsent stores the holder's decision about a request. The call is idempotent.
 func (c *Client) DecideConsent(ctx context.Context, token, id string, decision api.ConsentDecision) error {
-	_, err := c.read(ctx, request{path: "/v1/consents/" + url.PathEscape(id), token: token, jsonBody: decision, retry: retryIdempotent})
+	_, err := c.read(
+		ctx,
+		request{path: "/v1/consents/" + url.PathEscape(id), token: token, jsonBody: decision, retry: retryIdempotent},
+	)
 	return err
 }

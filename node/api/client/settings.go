@@ -23,7 +23,11 @@ func (c *Client) PublishSettings(ctx context.Context, envelope []byte) (api.Sett
 // problem has the status 404.
 func (c *Client) RemoveAccess(ctx context.Context, token, nameOrDigest string) (api.Removed, error) {
 	req := api.RemovalRequest{NameOrDigest: nameOrDigest}
-	return call[api.Removed](ctx, c, request{path: "/v1/settings/removals", token: token, jsonBody: req, retry: retryIdempotent})
+	return call[api.Removed](
+		ctx,
+		c,
+		request{path: "/v1/settings/removals", token: token, jsonBody: req, retry: retryIdempotent},
+	)
 }
 
 // Settings returns the province settings in force at a node. It needs an operator's token. Node

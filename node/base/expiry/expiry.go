@@ -56,7 +56,13 @@ func (d *Deadline) Text(now trust.Time) string {
 	case now >= d.ExpiresAt:
 		return fmt.Sprintf("%s expired at %s; %s", d.Name, d.ExpiresAt, d.Remedy)
 	case d.IsDue(now):
-		return fmt.Sprintf("%s expires at %s, in %s; %s", d.Name, d.ExpiresAt, formatRemaining(d.ExpiresAt-now), d.Remedy)
+		return fmt.Sprintf(
+			"%s expires at %s, in %s; %s",
+			d.Name,
+			d.ExpiresAt,
+			formatRemaining(d.ExpiresAt-now),
+			d.Remedy,
+		)
 	}
 
 	return fmt.Sprintf("%s is valid until %s", d.Name, d.ExpiresAt)
@@ -128,19 +134,24 @@ const reportExpiredSeconds = 30 * 24 * 60 * 60
 // first, or nil.
 func earliestAnchorDeadline(trustList *list.Indexed, now trust.Time) *Deadline {
 	signerRoles := list.RoleIssuer.Flag() | list.RoleCopyMaker.Flag()
-	earliest := list.FindFirst(trustList.SelectByFlags(signerRoles).ExpiringBetween(now-reportExpiredSeconds, math.MaxInt64), func(anchor *list.AcceptedAnchor) bool {
-		isSuccessor := func(next *list.AcceptedAnchor) bool { // a copy maker does not succeed an issuer
-			return canIssue(next) &&
-				next.Authority == anchor.Authority &&
-				next.HasRole(list.RoleCopyMaker) == anchor.HasRole(list.RoleCopyMaker)
-		}
+	earliest := list.FindFirst(
+		trustList.SelectByFlags(signerRoles).ExpiringBetween(now-reportExpiredSeconds, math.MaxInt64),
+		func(anchor *list.AcceptedAnchor) bool {
+			isSuccessor := func(next *list.AcceptedAnchor) bool { // a copy maker does not succeed an issuer
+				return canIssue(next) &&
+					next.Authority == anchor.Authority &&
+					next.HasRole(list.RoleCopyMaker) == anchor.HasRole(list.RoleCopyMaker)
+			}
 
-		return canIssue(anchor) &&
-			list.FindFirst(
-				trustList.Select(list.ByAuthority(anchor.Authority)).WithFlags(signerRoles).ExpiringBetween(anchor.ExpiresAt()+1, math.MaxInt64),
-				isSuccessor,
-			) == nil
-	})
+			return canIssue(anchor) &&
+				list.FindFirst(
+					trustList.Select(list.ByAuthority(anchor.Authority)).
+						WithFlags(signerRoles).
+						ExpiringBetween(anchor.ExpiresAt()+1, math.MaxInt64),
+					isSuccessor,
+				) == nil
+		},
+	)
 	if earliest == nil {
 		return nil
 	}
@@ -163,7 +174,10 @@ func AuthorityDeadline(trustList *list.Indexed, authority string) (latest *Deadl
 }
 
 func deadlineOfAnchor(a *list.AcceptedAnchor) *Deadline {
-	firstToExpire := slices.MinFunc(a.Path, func(a, b *certs.Certificate) int { return cmp.Compare(a.NotAfter, b.NotAfter) })
+	firstToExpire := slices.MinFunc(
+		a.Path,
+		func(a, b *certs.Certificate) int { return cmp.Compare(a.NotAfter, b.NotAfter) },
+	)
 	return &Deadline{
 		Kind:      Anchor,
 		Province:  a.Province,

@@ -133,7 +133,10 @@ func TestLog(t *testing.T) {
 			0,
 		)
 		r.Add("error", errors.New("the disk is slow"))
-		err := slog.New(language.LogHandler(slog.NewTextHandler(&out, nil))).With("node", "a").Handler().Handle(t.Context(), r)
+		err := slog.New(language.LogHandler(slog.NewTextHandler(&out, nil))).
+			With("node", "a").
+			Handler().
+			Handle(t.Context(), r)
 		want := `time=2027-02-06T03:00:00.000+08:00 level=ERROR msg="the node stops" node=a` + zh +
 			` error="the disk is slow" utc=2027-02-05T19:00:00.000Z` + "\n"
 		if err != nil || out.String() != want {

@@ -327,7 +327,8 @@ func (s *search) fillPattern(p *pattern, args []string) translation {
 				r = s.translatePart(args[n])
 			}
 
-			isUnknownProse := strings.Count(args[n], " ") > 1 && r.matchedLetters == 0 && countLetters(args[n]) > len(args[n])/2
+			isUnknownProse := strings.Count(args[n], " ") > 1 && r.matchedLetters == 0 &&
+				countLetters(args[n]) > len(args[n])/2
 			if isUnknownProse && p.letterCount < minDistinctiveLetters && !p.en.isClause(n) && !p.en.isObject(n) {
 				return translation{}
 			}

@@ -102,7 +102,8 @@ func (l Language) Pick(zh, en string) string {
 // with the number of its argument.
 func chineseFormat(chineseByKey map[string]string, english string) string {
 	var out strings.Builder
-	verbs := parseFormat(english).verbs // These verbs are numbered across all lines, whereas an entry counts from its own start.
+	// These verbs are numbered across all lines, whereas an entry counts from its own start.
+	verbs := parseFormat(english).verbs
 	for line := range strings.Lines(english) {
 		trimmedLine := strings.TrimSpace(line)
 		en, zh, ok := Entry{EN: trimmedLine, ZH: chineseByKey[Key(trimmedLine)]}.parseFormats()

@@ -95,7 +95,11 @@ func Verify(dir fs.FS, key *sm2sig.PublicKey) (names []string, err error) {
 		}
 
 		if got != want {
-			return nil, trust.Refuse(trust.DigestMismatch, "%s has been modified or is corrupt; do not install it", name)
+			return nil, trust.Refuse(
+				trust.DigestMismatch,
+				"%s has been modified or is corrupt; do not install it",
+				name,
+			)
 		}
 	}
 

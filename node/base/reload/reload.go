@@ -75,7 +75,8 @@ func (t *Throttle) Start() { t.lastCheckedAt.Store(new(time.Now())) }
 // Do calls check if the last check ended at least an Interval ago. Checks never overlap, so check
 // may use a Watch without a lock.
 func (t *Throttle) Do(check func()) {
-	if lastCheckedAt := t.lastCheckedAt.Load(); lastCheckedAt != nil && time.Since(*lastCheckedAt) >= Interval && t.lastCheckedAt.CompareAndSwap(lastCheckedAt, nil) {
+	if lastCheckedAt := t.lastCheckedAt.Load(); lastCheckedAt != nil && time.Since(*lastCheckedAt) >= Interval &&
+		t.lastCheckedAt.CompareAndSwap(lastCheckedAt, nil) {
 		defer t.Start()
 		check()
 	}

@@ -62,7 +62,8 @@ func Feature() feature.Feature {
 type handler struct {
 	*route.Shared
 	withoutIssuers, withIssuers cachedResponse
-	typesByListVersion          map[listVersion][]string // used for the last response in withIssuers, and guarded by its lock
+	// used for the last response in withIssuers, and guarded by its lock
+	typesByListVersion map[listVersion][]string
 }
 
 // A cachedResponse holds the most recent body for one form of the request.
@@ -103,7 +104,11 @@ func (h *handler) handleCredentialTypes(c *route.Call) error {
 
 	switch c.R.URL.Query().Get("issuers") {
 	case "false":
-		return h.withoutIssuers.write(c, view.National.Digest.String(), func() api.CredentialTypes { return buildCatalogue(view.National) })
+		return h.withoutIssuers.write(
+			c,
+			view.National.Digest.String(),
+			func() api.CredentialTypes { return buildCatalogue(view.National) },
+		)
 	case "", "true":
 	default:
 		return trust.Refuse(trust.Malformed, "issuers must be true or false")
@@ -124,7 +129,10 @@ func (h *handler) handleCredentialTypes(c *route.Call) error {
 
 // loadIssuedTypes returns the types that each member issues. It omits a member whose list has
 // become unreadable.
-func (h *handler) loadIssuedTypes(view *registry.View, listVersions map[trust.Province]listVersion) map[trust.Province][]string {
+func (h *handler) loadIssuedTypes(
+	view *registry.View,
+	listVersions map[trust.Province]listVersion,
+) map[trust.Province][]string {
 	typesByMember := map[trust.Province][]string{}
 	newCache := map[listVersion][]string{}
 	for province, version := range listVersions {
@@ -213,7 +221,10 @@ func buildCatalogueWithIssuers(view *registry.View, typesByMember map[trust.Prov
 	}
 
 	for i, name := range national.NationwideKinds {
-		out.Nationwide = append(out.Nationwide, buildNationwideKind(api.Sentence{ZH: name, EN: englishKindNames[i]}, out.Types))
+		out.Nationwide = append(
+			out.Nationwide,
+			buildNationwideKind(api.Sentence{ZH: name, EN: englishKindNames[i]}, out.Types),
+		)
 	}
 
 	return out

@@ -128,10 +128,17 @@ func TestSurvey(t *testing.T) {
 
 	h.typesByListVersion[editions["310000"]] = nil
 	for i := range maxUncatalogued + 5 {
-		h.typesByListVersion[editions["310000"]] = append(h.typesByListVersion[editions["310000"]], fmt.Sprint("invented", i))
+		h.typesByListVersion[editions["310000"]] = append(
+			h.typesByListVersion[editions["310000"]],
+			fmt.Sprint("invented", i),
+		)
 	}
 
-	if got := buildCatalogueWithIssuers(&v, h.loadIssuedTypes(&v, editions)); len(got.Uncatalogued) != maxUncatalogued || got.MoreUncatalogued != 5 {
+	if got := buildCatalogueWithIssuers(
+		&v,
+		h.loadIssuedTypes(&v, editions),
+	); len(got.Uncatalogued) != maxUncatalogued ||
+		got.MoreUncatalogued != 5 {
 		t.Errorf("a flood in the cached types gave %d and %d more, want %d and 5",
 			len(got.Uncatalogued), got.MoreUncatalogued, maxUncatalogued)
 	}

@@ -37,7 +37,8 @@ func findRetroactiveChanges(old, next *list.List, publishedAt trust.Time) (findi
 		anchor := &next.Anchors[i]
 		cutoff := publishedAt - signingGracePeriod
 		oldAnchor := unmatchedAnchors[anchor.ID]
-		if oldAnchor != nil && oldAnchor.Authority == anchor.Authority && bytes.Equal(oldAnchor.Certificate, anchor.Certificate) {
+		if oldAnchor != nil && oldAnchor.Authority == anchor.Authority &&
+			bytes.Equal(oldAnchor.Certificate, anchor.Certificate) {
 			delete(unmatchedAnchors, anchor.ID)
 			findings = append(findings, findCompromiseChange(oldAnchor, anchor)...)
 		} else {
@@ -72,7 +73,11 @@ func findRetroactiveChanges(old, next *list.List, publishedAt trust.Time) (findi
 		if unmatchedAnchors[a.ID] != nil {
 			findings = append(findings, finding{
 				api.WarnClosedKey,
-				phrase.New("anchor %s (%s) was removed or replaced, so everything it has signed fails verification", a.ID, a.Name),
+				phrase.New(
+					"anchor %s (%s) was removed or replaced, so everything it has signed fails verification",
+					a.ID,
+					a.Name,
+				),
 			})
 		}
 	}
@@ -89,17 +94,30 @@ func findCompromiseChange(old, next *list.Anchor) []finding {
 	case oldCompromisedAt == newCompromisedAt:
 		return nil
 	case oldCompromisedAt.IsZero() || (!newCompromisedAt.IsZero() && newCompromisedAt < oldCompromisedAt):
-		return []finding{{
-			api.WarnClosedKey,
-			phrase.New("the key of anchor %s (%s) is declared compromised as of %s", next.ID, next.Name, newCompromisedAt),
-		}}
+		return []finding{
+			{
+				api.WarnClosedKey,
+				phrase.New(
+					"the key of anchor %s (%s) is declared compromised as of %s",
+					next.ID,
+					next.Name,
+					newCompromisedAt,
+				),
+			},
+		}
 	}
 
-	return []finding{{
-		api.WarnBackdated,
-		phrase.New("the key of anchor %s (%s) is trusted again for %s, a time at which it had been declared compromised",
-			next.ID, next.Name, old.CompromisedSince),
-	}}
+	return []finding{
+		{
+			api.WarnBackdated,
+			phrase.New(
+				"the key of anchor %s (%s) is trusted again for %s, a time at which it had been declared compromised",
+				next.ID,
+				next.Name,
+				old.CompromisedSince,
+			),
+		},
+	}
 }
 
 // firstNewGrant returns the first time before cutoff at which b is granted and a is not.

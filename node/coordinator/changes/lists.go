@@ -145,7 +145,11 @@ func (e *examination) readList(digest trust.Digest) (*list.List, error) {
 
 // inspectList returns what looks wrong in a list published at the given time. A member's first list
 // covers licences issued in the past, so only its names are checked.
-func (e *examination) inspectList(ctx context.Context, old, next *list.List, publishedAt trust.Time) ([]finding, error) {
+func (e *examination) inspectList(
+	ctx context.Context,
+	old, next *list.List,
+	publishedAt trust.Time,
+) ([]finding, error) {
 	findings := findForeignNames(e.member.Entry, old, next)
 	if old.Number == 0 {
 		return findings, nil
@@ -166,12 +170,19 @@ func (e *examination) inspectList(ctx context.Context, old, next *list.List, pub
 
 // countClosedLeaves returns the number of verified leaves that a change closes, and the first of
 // them. It reads the log from the first position at which the lists differ.
-func (e *examination) countClosedLeaves(ctx context.Context, change keyChange) (n int, firstLeaf statuslog.LeafMeta, _ error) {
+func (e *examination) countClosedLeaves(
+	ctx context.Context,
+	change keyChange,
+) (n int, firstLeaf statuslog.LeafMeta, _ error) {
 	if change.firstChangedPosition == state.NoDifference {
 		return 0, firstLeaf, nil
 	}
 
-	startIndex, err := searchLog(e.db, e.member, func(l statuslog.Leaf) bool { return l.Position >= change.firstChangedPosition })
+	startIndex, err := searchLog(
+		e.db,
+		e.member,
+		func(l statuslog.Leaf) bool { return l.Position >= change.firstChangedPosition },
+	)
 	if err != nil {
 		return 0, firstLeaf, err
 	}

@@ -36,7 +36,11 @@ func findForeignNames(member *national.Province, old, next *list.List) []finding
 		case identifier.CentralBodies:
 			ministryFindings = append(ministryFindings, finding{
 				api.WarnForeignName,
-				phrase.New("anchor %s has %s, which belongs to a ministry or another central body", anchor.ID, nameOrCode),
+				phrase.New(
+					"anchor %s has %s, which belongs to a ministry or another central body",
+					anchor.ID,
+					nameOrCode,
+				),
 			})
 		default:
 			zh, _, _ := identifier.ProvinceName(owner)
@@ -92,7 +96,10 @@ func foreignOwner(member *national.Province, anchor *list.Anchor) (trust.Provinc
 	}
 
 	for _, code := range codes {
-		if owner, _ := identifier.HomeProvince(code); owner != "" && owner != member.Code && !member.HasAuthorityGrant(code) {
+		if owner, _ := identifier.HomeProvince(
+			code,
+		); owner != "" && owner != member.Code &&
+			!member.HasAuthorityGrant(code) {
 			return owner, phrase.New("the code %s", code)
 		}
 	}
@@ -131,7 +138,8 @@ var branchOfficePattern = regexp.MustCompile(
 func ownerOfName(name string, listingMember trust.Province) trust.Province {
 	originalName := name
 	name = strings.TrimPrefix(normaliseName(name), countryPrefix)
-	if listingMember == identifier.CentralBodies { // Central bodies are located all over the country; 北京大学 is an example.
+	// Central bodies are located all over the country; 北京大学 is an example.
+	if listingMember == identifier.CentralBodies {
 		return provinceByPrefix(name, false)
 	}
 

@@ -113,7 +113,11 @@ func (e *examination) examineNextLeaves() error {
 		}
 
 		counter.Index++
-		if limit, crossed := counter.add(leaf.Recorded, countAdverseEvents(leaf)); crossed && leaf.Recorded > counter.Began-recentPeriod {
+		if limit, crossed := counter.add(
+			leaf.Recorded,
+			countAdverseEvents(leaf),
+		); crossed &&
+			leaf.Recorded > counter.Began-recentPeriod {
 			e.raiseWarning(
 				api.ChangeWarning{Kind: api.WarnRevocations},
 				phrase.New("%d or more revocations on %s; up to %d a day would be usual",

@@ -105,7 +105,11 @@ func countOmitted(omitted *api.OmittedChanges, isDangerous, isDetail bool) {
 
 func newChangeRow(row review.Row, catalogue national.Catalogue) api.ChangeRow {
 	shownTypes, omittedTypes := splitAt(row.Types, maxTypesPerRow)
-	out := api.ChangeRow{Authority: sanitiseLine(row.Authority), Name: sanitiseLine(row.Name), MoreTypes: len(omittedTypes)}
+	out := api.ChangeRow{
+		Authority: sanitiseLine(row.Authority),
+		Name:      sanitiseLine(row.Name),
+		MoreTypes: len(omittedTypes),
+	}
 	for _, code := range shownTypes {
 		out.Types = append(out.Types, typeName(catalogue, code))
 	}

@@ -262,7 +262,9 @@ func TestFloodHidesNoWarning(t *testing.T) {
 	}
 
 	for range 20 {
-		r.addHistoryEntry(api.HistoryEntry{Province: shanghai, Title: api.Sentence{EN: strings.Repeat("x", maxHistoryBytes/8)}})
+		r.addHistoryEntry(
+			api.HistoryEntry{Province: shanghai, Title: api.Sentence{EN: strings.Repeat("x", maxHistoryBytes/8)}},
+		)
 	}
 
 	last := r.Warnings[len(r.Warnings)-1]

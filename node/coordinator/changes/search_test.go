@@ -65,7 +65,12 @@ func oldLog() (*examination, *countingStore, trust.KeyID) {
 	p := &registry.Province{Code: shanghai, Entry: &national.Province{Epoch: 1}}
 	p.Log.Size = oldLeaves
 
-	return &examination{memberRecord: new(memberRecord), db: db, member: p, now: (oldLeaves + 1) * day}, db, signed.KeyID
+	return &examination{
+		memberRecord: new(memberRecord),
+		db:           db,
+		member:       p,
+		now:          (oldLeaves + 1) * day,
+	}, db, signed.KeyID
 }
 
 func TestNewListReadsOnlyWhatItCloses(t *testing.T) {

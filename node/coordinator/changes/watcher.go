@@ -170,7 +170,8 @@ func (w *Watcher) examineNext(ctx context.Context, province trust.Province, pace
 	member := tx.View.Provinces[province]
 	oldRecord := w.recordOf(province)
 	start := time.Now()
-	if ctx.Err() != nil || tx.View.IsCatchingUp || member == nil || member.Entry == nil || start.Before(pace.nextStepAt) {
+	if ctx.Err() != nil || tx.View.IsCatchingUp || member == nil || member.Entry == nil ||
+		start.Before(pace.nextStepAt) {
 		return false
 	}
 
@@ -188,7 +189,8 @@ func (w *Watcher) examineNext(ctx context.Context, province trust.Province, pace
 	}
 
 	w.mu.Lock()
-	w.records[province] = exam.memberRecord // Keep the record even if the disk is full, because its warnings are still true.
+	// Keep the record even if the disk is full, because its warnings are still true.
+	w.records[province] = exam.memberRecord
 	w.mu.Unlock()
 
 	if earliest := start.Add(-burstWindow); pace.nextStepAt.Before(earliest) {
@@ -217,7 +219,9 @@ func (e *examination) trackBacklog(pace *pacer) {
 		pace.behindSince = e.now + day
 		e.raiseWarning(
 			api.ChangeWarning{Kind: api.WarnUnexamined},
-			phrase.New("the member publishes faster than this node can examine its data, so other warnings are delayed"),
+			phrase.New(
+				"the member publishes faster than this node can examine its data, so other warnings are delayed",
+			),
 		)
 	}
 }

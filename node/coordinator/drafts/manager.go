@@ -68,7 +68,10 @@ func (m *Manager) currentSnapshot() *snapshot {
 	m.mu.Lock()
 	defer m.mu.Unlock()
 
-	snap := &snapshot{listInForce: m.cfg.ListInForce(), pendingDrafts: api.NationalDrafts{Drafts: []api.NationalDraft{}}}
+	snap := &snapshot{
+		listInForce:   m.cfg.ListInForce(),
+		pendingDrafts: api.NationalDrafts{Drafts: []api.NationalDraft{}},
+	}
 	if snap.listInForce == nil {
 		return snap
 	}
@@ -165,12 +168,14 @@ func (m *Manager) Post(ctx context.Context, raw []byte) error {
 	}
 
 	if err == nil {
-		_, err = m.addSignatures(m.currentSnapshot(), envelope, digest) // Only now do the keys that this draft adds have slots.
+		// Only now do the keys that this draft adds have slots.
+		_, err = m.addSignatures(m.currentSnapshot(), envelope, digest)
 	}
 
 	// Run or another node may have published the list meanwhile, and even its successor. The list
 	// is then refused as old.
-	if listInForce := m.cfg.ListInForce(); err != nil && digest != listInForce.Digest && digest != listInForce.Previous {
+	if listInForce := m.cfg.ListInForce(); err != nil && digest != listInForce.Digest &&
+		digest != listInForce.Previous {
 		return err
 	}
 
@@ -179,7 +184,11 @@ func (m *Manager) Post(ctx context.Context, raw []byte) error {
 
 // addSignatures fills the slots of the keys that have signed envelope, and reports whether there
 // are any.
-func (m *Manager) addSignatures(snap *snapshot, envelope *dsse.Envelope, digest trust.Digest) (hasKnownSigner bool, _ error) {
+func (m *Manager) addSignatures(
+	snap *snapshot,
+	envelope *dsse.Envelope,
+	digest trust.Digest,
+) (hasKnownSigner bool, _ error) {
 	storedDraft := snap.findDraft(digest)
 	for _, key := range snap.signerKeys {
 		if _, signed := draft.SignatureOf(envelope, key.ID()); !signed {

@@ -42,7 +42,12 @@ func (st store) listSlots() (slots []slot, _ error) {
 	for _, f := range files {
 		numberText, keyText, _ := strings.Cut(f.Name(), "-")
 		var key trust.KeyID
-		if number, err := strconv.ParseUint(numberText, 10, 64); err == nil && key.UnmarshalText([]byte(keyText)) == nil {
+		if number, err := strconv.ParseUint(
+			numberText,
+			10,
+			64,
+		); err == nil &&
+			key.UnmarshalText([]byte(keyText)) == nil {
 			slots = append(slots, slot{number, key})
 		}
 	}

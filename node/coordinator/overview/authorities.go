@@ -31,7 +31,10 @@ func authoritiesOf(view *registry.View, province *registry.Province, now trust.T
 	authorities := make([]authority, 0, len(issuers))
 	for _, issuer := range issuers {
 		if issuer.ExpiresAt >= now-warningPeriod {
-			authorities = append(authorities, authority{issuer, overdue[issuer.Term], issuer.ExpiresAt < now+warningPeriod})
+			authorities = append(
+				authorities,
+				authority{issuer, overdue[issuer.Term], issuer.ExpiresAt < now+warningPeriod},
+			)
 		}
 	}
 
@@ -40,10 +43,10 @@ func authoritiesOf(view *registry.View, province *registry.Province, now trust.T
 
 func countAuthorities(authorities []authority) (counts api.AuthorityCounts) {
 	for _, a := range authorities {
-		counts.Total = counts.Total + 1
-		counts.Overdue = counts.Overdue + boolToInt(a.isOverdue)
-		counts.Ending = counts.Ending + boolToInt(a.isExpiring)
-		counts.None = counts.None + boolToInt(a.HasUncoveredAnchor)
+		counts.Total++
+		counts.Overdue += boolToInt(a.isOverdue)
+		counts.Ending += boolToInt(a.isExpiring)
+		counts.None += boolToInt(a.HasUncoveredAnchor)
 		counts.Log = counts.Log + boolToInt(!a.HasUncoveredAnchor)
 		counts.FirstEnd = earliestNonZero(counts.FirstEnd, a.ExpiresAt)
 	}
@@ -94,8 +97,13 @@ func (l *labelCache) fillDetail(detail *api.MemberDetail, view *registry.View, o
 
 	authorities := authoritiesOf(view, province, detail.Now)
 	slices.SortFunc(authorities, func(a, b authority) int {
-		return cmp.Or(boolToInt(b.isOverdue)-boolToInt(a.isOverdue), boolToInt(b.isExpiring)-boolToInt(a.isExpiring), boolToInt(b.HasUncoveredAnchor)-boolToInt(a.HasUncoveredAnchor),
-			cmp.Compare(a.ExpiresAt, b.ExpiresAt), cmp.Compare(a.Term, b.Term))
+		return cmp.Or(
+			boolToInt(b.isOverdue)-boolToInt(a.isOverdue),
+			boolToInt(b.isExpiring)-boolToInt(a.isExpiring),
+			boolToInt(b.HasUncoveredAnchor)-boolToInt(a.HasUncoveredAnchor),
+			cmp.Compare(a.ExpiresAt, b.ExpiresAt),
+			cmp.Compare(a.Term, b.Term),
+		)
 	})
 
 	page := authorities[min(offset, len(authorities)):]
@@ -122,7 +130,10 @@ func (l *labelCache) fillDetail(detail *api.MemberDetail, view *registry.View, o
 
 	refusals := province.List.Refusals()
 	for _, r := range refusals[:min(len(refusals), api.MaxAuthorities)] {
-		detail.RefusedAnchors = append(detail.RefusedAnchors, api.RefusedAnchor{ID: r.ID, Code: string(r.Code), Detail: r.Detail})
+		detail.RefusedAnchors = append(
+			detail.RefusedAnchors,
+			api.RefusedAnchor{ID: r.ID, Code: string(r.Code), Detail: r.Detail},
+		)
 	}
 }
 
@@ -137,7 +148,8 @@ func (l *labelCache) loadLabels(province *registry.Province, page []authority) (
 	}
 
 	cacheEntry := l.byProvince[province.Code]
-	if cacheEntry == nil || cacheEntry.listDigest != province.List.Digest || cacheEntry.inputDigest != province.List.InputDigest {
+	if cacheEntry == nil || cacheEntry.listDigest != province.List.Digest ||
+		cacheEntry.inputDigest != province.List.InputDigest {
 		cacheEntry = &listLabels{province.List.Digest, province.List.InputDigest, map[list.Term]label{}}
 		l.byProvince[province.Code] = cacheEntry
 	}

@@ -35,12 +35,20 @@ func (c Config) Country(view *registry.View, now trust.Time) api.Country {
 
 	out.Due = append(out.Due, forkDueItems(view)...)
 	if !isUnreliable {
-		out.Due = slices.Concat(out.Due, c.draftDueItems(), c.warningDueItems(members), nationalListDueItems(out.National, now))
+		out.Due = slices.Concat(
+			out.Due,
+			c.draftDueItems(),
+			c.warningDueItems(members),
+			nationalListDueItems(out.National, now),
+		)
 		out.Due = append(out.Due, rootCRLDueItems(view.National, now)...)
 	}
 
 	out.Due = append(out.Due, memberDueItems(members)...)
-	slices.SortStableFunc(out.Due, func(a, b api.Due) int { return cmp.Compare(levelRank(b.Level), levelRank(a.Level)) })
+	slices.SortStableFunc(
+		out.Due,
+		func(a, b api.Due) int { return cmp.Compare(levelRank(b.Level), levelRank(a.Level)) },
+	)
 	for _, m := range members {
 		out.Members = append(out.Members, m.toAPIMember(isUnreliable))
 	}
@@ -121,8 +129,8 @@ func summariseCountry(country *api.Country) api.Sentence {
 			continue
 		}
 
-		admittedCount = admittedCount + 1
-		authorityCount = authorityCount + m.Authorities.Total
+		admittedCount++
+		authorityCount += m.Authorities.Total
 		if m.Holds == registry.ListSame {
 			upToDateCount++
 		}
@@ -134,7 +142,12 @@ func summariseCountry(country *api.Country) api.Sentence {
 
 // findLocalProblem reports whether the node's own data is unreliable, and what to do about it.
 func (c Config) findLocalProblem(view *registry.View, now trust.Time) (item api.Due, isUnreliable bool) {
-	item = api.Due{Kind: "node", Level: api.LevelUnknown, Who: toSentence(partyLocalOperator), Command: "hutong doctor --config FILE"}
+	item = api.Due{
+		Kind:    "node",
+		Level:   api.LevelUnknown,
+		Who:     toSentence(partyLocalOperator),
+		Command: "hutong doctor --config FILE",
+	}
 	reason := c.Node.UnreliableReason(view)
 	if err := view.CheckState(); reason == "" && err != nil {
 		reason = err.Error()
@@ -201,7 +214,7 @@ func isDisconnected(view *registry.View, now trust.Time) bool {
 			return false
 		}
 
-		otherCount = otherCount + 1
+		otherCount++
 		hasStaleHead = hasStaleHead || age > clocks.MaxHeadAge
 	}
 

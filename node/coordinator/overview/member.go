@@ -51,7 +51,8 @@ func examineMember(view *registry.View, province *registry.Province, formatVersi
 	}
 
 	m.Evidence = evidenceOf(province, m.Holds)
-	if province.Entry.Status != national.Admitted { // the coordinator has acted, and the member's data no longer arrives
+	// The coordinator has acted, and the member's data no longer arrives.
+	if province.Entry.Status != national.Admitted {
 		m.Standing = registry.Standing(province.Entry.Status)
 		if t := provenProblemsByKind[m.Evidence[0].Kind]; t != nil {
 			m.addFinding(t, province.Entry.Since, 0)
@@ -198,7 +199,11 @@ func evidenceOf(province *registry.Province, listComparison registry.ListCompari
 		ref := province.Head.NationalList
 		add(
 			problemRivalList.kind,
-			i18n.Sentence("The member's head names a different national list %d, with digest %s.", ref.Sequence, ref.Digest.Short()),
+			i18n.Sentence(
+				"The member's head names a different national list %d, with digest %s.",
+				ref.Sequence,
+				ref.Digest.Short(),
+			),
 		)
 	}
 
@@ -210,11 +215,20 @@ func evidenceOf(province *registry.Province, listComparison registry.ListCompari
 	}
 
 	if province.DroppedEntries != "" {
-		add(problemListShrunk.kind, i18n.Sentence("The member's trust list dropped earlier content: %s", phrase.Message(province.DroppedEntries)))
+		add(
+			problemListShrunk.kind,
+			i18n.Sentence(
+				"The member's trust list dropped earlier content: %s",
+				phrase.Message(province.DroppedEntries),
+			),
+		)
 	}
 
 	if province.List != nil && province.List.RefusedCount > 0 { // nothing is due, because no list can remove an anchor
-		add("refused-anchors", i18n.Sentence("In the member's trust list, %d anchors are rejected.", province.List.RefusedCount))
+		add(
+			"refused-anchors",
+			i18n.Sentence("In the member's trust list, %d anchors are rejected.", province.List.RefusedCount),
+		)
 	}
 
 	return evidence

@@ -17,8 +17,22 @@ type problem struct {
 
 // allProblems lists every problem. Within a level, a response reports them in this order.
 var allProblems = []*problem{
-	problemEquivocation, problemRivalList, problemDiverged, problemCompromised, problemUnfitBuild, problemStale, problemListExpired, problemListShrunk, problemOlderList, problemNewerList,
-	problemNoData, problemListExpiring, problemOverdue, problemSuspended, problemCertificatesExpiring, problemOldBuild,
+	problemEquivocation,
+	problemRivalList,
+	problemDiverged,
+	problemCompromised,
+	problemUnfitBuild,
+	problemStale,
+	problemListExpired,
+	problemListShrunk,
+	problemOlderList,
+	problemNewerList,
+	problemNoData,
+	problemListExpiring,
+	problemOverdue,
+	problemSuspended,
+	problemCertificatesExpiring,
+	problemOldBuild,
 }
 
 // provenProblemsByKind maps each kind of evidence to the problem that it proves.
@@ -69,7 +83,9 @@ var problemDiverged = &problem{
 	command:          doctorCommand,
 	label:            withTranslation(api.Sentence{ZH: "日志分叉", EN: "diverged"}),
 	title:            phrase.New("the status log is not the one that the national list names"),
-	text:             phrase.New("The member's credentials are indeterminate. It must restore a backup from before the fork."),
+	text: phrase.New(
+		"The member's credentials are indeterminate. It must restore a backup from before the fork.",
+	),
 }
 
 var problemCompromised = &problem{
@@ -79,7 +95,9 @@ var problemCompromised = &problem{
 	command:          "hutong national admit --dir DIR --replace-keys REQUEST.json",
 	label:            phrase.New("compromised"),
 	title:            phrase.New("suspended because keys were stolen"),
-	text:             phrase.New("None of the member's credentials is valid. Admit its new keys, start a new epoch and readmit it."),
+	text: phrase.New(
+		"None of the member's credentials is valid. Admit its new keys, start a new epoch and readmit it.",
+	),
 }
 
 var problemSuspended = &problem{
@@ -89,7 +107,9 @@ var problemSuspended = &problem{
 	command:          "hutong national member CODE readmit",
 	label:            phrase.New("suspended"),
 	title:            phrase.New("suspended"),
-	text:             phrase.New("None of the member's credentials is valid. Readmit it once the cause has been resolved."),
+	text: phrase.New(
+		"None of the member's credentials is valid. Readmit it once the cause has been resolved.",
+	),
 }
 
 var problemUnfitBuild = &problem{
@@ -174,7 +194,9 @@ var problemListExpired = &problem{
 	command:          publishCommand,
 	label:            phrase.New("list expired"),
 	title:            phrase.New("the trust list has expired"),
-	text:             phrase.New("The member's credentials are indeterminate everywhere until it publishes a new trust list."),
+	text: phrase.New(
+		"The member's credentials are indeterminate everywhere until it publishes a new trust list.",
+	),
 }
 
 var problemOverdue = &problem{
@@ -184,7 +206,9 @@ var problemOverdue = &problem{
 	command:          showMemberCommand,
 	label:            withTranslation(api.Sentence{ZH: "机关心跳超时", EN: "overdue"}),
 	title:            phrase.New("issuer heartbeats are overdue"),
-	text:             phrase.New("These authorities' credentials are indeterminate, because their revocations may be missing."),
+	text: phrase.New(
+		"These authorities' credentials are indeterminate, because their revocations may be missing.",
+	),
 }
 
 var problemCertificatesExpiring = &problem{

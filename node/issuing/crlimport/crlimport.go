@@ -67,7 +67,11 @@ func (l *Log) VerifyDelivered(crl *certs.CRL, authority string) (*revocation.Che
 
 // VerifyFetched verifies a CRL fetched from one of a partition's addresses; see
 // revocation.CheckFetched and CheckedCRL.RecordServingAddress.
-func (l *Log) VerifyFetched(crl *certs.CRL, partition *registry.CRLPartition, address string) (*revocation.CheckedCRL, error) {
+func (l *Log) VerifyFetched(
+	crl *certs.CRL,
+	partition *registry.CRLPartition,
+	address string,
+) (*revocation.CheckedCRL, error) {
 	checkedCRL, err := revocation.CheckFetched(crl, l.tx.View.National, l.Province, partition, l, l.now, l.skew)
 	if err != nil {
 		return nil, err
@@ -101,7 +105,11 @@ func (l *Log) Import(
 
 // appendEvents appends events in order, in batches. Idempotency keys prevent duplicates after an
 // unknown outcome. On error it also returns the receipts of the earlier batches.
-func appendEvents(ctx context.Context, appender Appender, events []statuslog.Event) (receipts []consensus.Receipt, _ error) {
+func appendEvents(
+	ctx context.Context,
+	appender Appender,
+	events []statuslog.Event,
+) (receipts []consensus.Receipt, _ error) {
 	for batch := range slices.Chunk(events, statuslog.MaxEvents) {
 		ctx, cancel := context.WithTimeout(ctx, route.ProposeTimeout)
 		receipt, err := appender.AppendEventsOnce(ctx, statuslog.CRLAuthority, idempotencyKeyOf(batch), batch)

@@ -100,29 +100,35 @@ func (h *HoldCache) rebuild(l *Log) error {
 // addLeaves adds the events of the leaves from startIndex onwards.
 func (h *HoldCache) addLeaves(l *Log, startIndex uint64) error {
 	p := l.Province
-	return state.EachLeafMeta(l.tx.Store(), p, startIndex, p.Log.Size, func(i uint64, m statuslog.LeafMeta, _ bool) error {
-		if m.Authority != statuslog.CRLAuthority {
+	return state.EachLeafMeta(
+		l.tx.Store(),
+		p,
+		startIndex,
+		p.Log.Size,
+		func(i uint64, m statuslog.LeafMeta, _ bool) error {
+			if m.Authority != statuslog.CRLAuthority {
+				return nil
+			}
+
+			raw, err := state.RawLeaf(l.tx.Store(), p.Code, i)
+			if err != nil {
+				return err
+			}
+
+			leaf, err := statuslog.ReadLeaf(raw)
+			if err != nil {
+				return err
+			}
+
+			batch, err := statuslog.ReadBatch(leaf.RawBatch)
+			if err != nil {
+				return err
+			}
+
+			h.add(batch.Entries(leaf.Position, leaf.Recorded))
 			return nil
-		}
-
-		raw, err := state.RawLeaf(l.tx.Store(), p.Code, i)
-		if err != nil {
-			return err
-		}
-
-		leaf, err := statuslog.ReadLeaf(raw)
-		if err != nil {
-			return err
-		}
-
-		batch, err := statuslog.ReadBatch(leaf.RawBatch)
-		if err != nil {
-			return err
-		}
-
-		h.add(batch.Entries(leaf.Position, leaf.Recorded))
-		return nil
-	})
+		},
+	)
 }
 
 func (h *HoldCache) add(entries []statuslog.Entry) {

@@ -16,7 +16,9 @@ import (
 )
 
 func TestHoldsReadOnlyNewLeaves(t *testing.T) {
-	p := trusttest.Must(sample.Open(t.Context(), sample.Config{Dir: filepath.Join(t.TempDir(), "data"), IssuerCount: 2}))
+	p := trusttest.Must(
+		sample.Open(t.Context(), sample.Config{Dir: filepath.Join(t.TempDir(), "data"), IssuerCount: 2}),
+	)
 	defer p.Close()
 
 	now := trust.TimeOf(time.Now())

@@ -34,8 +34,12 @@ var errNotPublic = errors.New("the address is not public")
 var (
 	errUnresolvedName = errors.New("cannot resolve the server's name")
 	errRedirect       = errors.New("the server redirects too many times, or to a different server")
-	errCertificate    = errors.New("the server's TLS certificate is not trusted, has expired or is for a different name")
-	errBadResponse    = errors.New("the server's response is truncated, or does not use the protocol that the address specifies")
+	errCertificate    = errors.New(
+		"the server's TLS certificate is not trusted, has expired or is for a different name",
+	)
+	errBadResponse = errors.New(
+		"the server's response is truncated, or does not use the protocol that the address specifies",
+	)
 )
 
 // A dialError says why there is no connection. It omits the addresses of the server and of the name
@@ -85,7 +89,8 @@ func (d restrictedDialer) Dial(ctx context.Context, network, address string) (ne
 			}
 
 			a := addrPort.Addr().Unmap().WithZone("")
-			if !isPublic(a) && !slices.ContainsFunc(d.AllowedRanges, func(p netip.Prefix) bool { return p.Contains(a) }) {
+			if !isPublic(a) &&
+				!slices.ContainsFunc(d.AllowedRanges, func(p netip.Prefix) bool { return p.Contains(a) }) {
 				return fmt.Errorf("%w; add the range of %s to crls.allow", errNotPublic, a)
 			}
 

@@ -33,7 +33,12 @@ type fetcher struct {
 }
 
 func newFetcher(dialer restrictedDialer, timeout time.Duration) *fetcher {
-	return &fetcher{dialer: dialer, client: dialer.NewHTTPClient(), timeout: timeout, largeSemaphore: make(chan struct{}, 1)}
+	return &fetcher{
+		dialer:         dialer,
+		client:         dialer.NewHTTPClient(),
+		timeout:        timeout,
+		largeSemaphore: make(chan struct{}, 1),
+	}
 }
 
 // fetch returns at least one CRL, or an error. It tries an HTTP address in LDAP's syntax with both

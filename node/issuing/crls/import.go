@@ -30,7 +30,10 @@ var (
 // selectCRLs returns the candidates that belong to a partition. A CA with two keys may have two
 // CRLs. If none matches, it returns one candidate, whose import will explain why.
 func selectCRLs(partition *registry.CRLPartition, candidates []fetchedCRL) ([]fetchedCRL, error) {
-	hasEndEntity := slices.ContainsFunc(partition.Anchors, func(a *list.AcceptedAnchor) bool { return !a.Certificate.IsCA })
+	hasEndEntity := slices.ContainsFunc(
+		partition.Anchors,
+		func(a *list.AcceptedAnchor) bool { return !a.Certificate.IsCA },
+	)
 	if hasEndEntity {
 		candidates = slices.DeleteFunc(slices.Clone(candidates), func(f fetchedCRL) bool { return f.isAuthorityCRL })
 		if len(candidates) == 0 {
@@ -48,7 +51,8 @@ func selectCRLs(partition *registry.CRLPartition, candidates []fetchedCRL) ([]fe
 	candidates = preferMatching(candidates, func(f fetchedCRL) bool { return f.isAuthorityCRL })
 
 	// Without a name in the CRL, only its entry tells which partition it is for.
-	if !candidates[0].crl.Scope.HasPointName && slices.ContainsFunc(candidates, func(f fetchedCRL) bool { return f.entryDN != candidates[0].entryDN }) {
+	if !candidates[0].crl.Scope.HasPointName &&
+		slices.ContainsFunc(candidates, func(f fetchedCRL) bool { return f.entryDN != candidates[0].entryDN }) {
 		return nil, errAmbiguous
 	}
 
@@ -69,7 +73,11 @@ type importedCRLs struct{ complete, delta *certs.CRL }
 
 // importForPartition imports the partition's complete CRLs, and then its delta CRLs. It fails if
 // the address has CRLs of a kind and none of them was accepted. The result is valid in either case.
-func (s *scheduler) importForPartition(ctx context.Context, use addressUse, crls []fetchedCRL) (result importedCRLs, err error) {
+func (s *scheduler) importForPartition(
+	ctx context.Context,
+	use addressUse,
+	crls []fetchedCRL,
+) (result importedCRLs, err error) {
 	completeCRLs := slices.DeleteFunc(slices.Clone(crls), func(f fetchedCRL) bool { return f.crl.IsDelta })
 	deltas := slices.DeleteFunc(slices.Clone(crls), func(f fetchedCRL) bool { return !f.crl.IsDelta })
 	isForeignAddress := false // a delta CRL often has an entry of its own
@@ -100,7 +108,12 @@ func (s *scheduler) importForPartition(ctx context.Context, use addressUse, crls
 // importBestCRLs imports the candidates that belong to the partition, and returns the newest that
 // was accepted. It fails if none was. isForeignAddress means that the address appears to belong to
 // a different CRL partition.
-func (s *scheduler) importBestCRLs(ctx context.Context, use addressUse, candidates []fetchedCRL, isForeignAddress bool) (newestCRL *certs.CRL, _ error) {
+func (s *scheduler) importBestCRLs(
+	ctx context.Context,
+	use addressUse,
+	candidates []fetchedCRL,
+	isForeignAddress bool,
+) (newestCRL *certs.CRL, _ error) {
 	chosen, err := selectCRLs(use.partition, candidates)
 	if err != nil {
 		return nil, err

@@ -26,8 +26,10 @@ var crlAttributes = []string{
 }
 
 var (
-	errReferral = errors.New("the server returned a referral to another server; list that server's address if it belongs to the CA")
-	errNoEntry  = errors.New("the server has no such entry")
+	errReferral = errors.New(
+		"the server returned a referral to another server; list that server's address if it belongs to the CA",
+	)
+	errNoEntry = errors.New("the server has no such entry")
 )
 
 // fetchLDAP reads the CRLs of an entry anonymously. If the entry has none, it is only a base, and

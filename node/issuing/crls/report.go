@@ -158,7 +158,12 @@ func describeDelta(
 
 // partitionHealth applies the same rule as verdicts: a certificate needs a first CRL, but no newer
 // CRL once the certificate has expired.
-func partitionHealth(partition *registry.CRLPartition, state *api.CRLPartition, isDeltaMissing bool, now trust.Time) api.CRLHealth {
+func partitionHealth(
+	partition *registry.CRLPartition,
+	state *api.CRLPartition,
+	isDeltaMissing bool,
+	now trust.Time,
+) api.CRLHealth {
 	var neededUntil trust.Time
 	for _, a := range partition.Anchors {
 		neededUntil = max(neededUntil, min(now, a.Certificate.NotAfter))
@@ -242,7 +247,8 @@ func (c collector) Collect(out chan<- prometheus.Metric) {
 	for _, partition := range partitions {
 		countsByHealth[partition.Health]++
 		for _, address := range partition.Addresses {
-			if partition.Health.NeedsAttention() && !labelledAddresses[address.Address] && len(labelledAddresses) < maxAddressLabels {
+			if partition.Health.NeedsAttention() && !labelledAddresses[address.Address] &&
+				len(labelledAddresses) < maxAddressLabels {
 				labelledAddresses[address.Address] = true
 				out <- prometheus.MustNewConstMetric(
 					lastSuccessMetric,

@@ -27,7 +27,9 @@ func (g *keyGrant) setGranted(ctx context.Context, granted bool) {
 	}
 
 	if protector := g.link.cfg.Protector; len(protector.Passphrase) == 0 && protector.KeyServer == nil {
-		g.link.cfg.Logger.Warn("without a passphrase the subject keys are kept only in memory, and must be fetched from a home node after a restart")
+		g.link.cfg.Logger.Warn(
+			"without a passphrase the subject keys are kept only in memory, and must be fetched from a home node after a restart",
+		)
 	}
 
 	ctx, cancel := context.WithCancel(ctx)

@@ -198,7 +198,11 @@ func (l *Link) Warnings() []string {
 type homeSource struct{ link *Link }
 
 // SendUsageRecords implements records.Deliverer. The node finds the province in each record.
-func (s homeSource) SendUsageRecords(ctx context.Context, _ trust.Province, usageRecords []wire.UsageRecord) (int, error) {
+func (s homeSource) SendUsageRecords(
+	ctx context.Context,
+	_ trust.Province,
+	usageRecords []wire.UsageRecord,
+) (int, error) {
 	var frame bytes.Buffer
 	if err := wire.Write(&frame, &wire.UsageRequest{Records: usageRecords}); err != nil {
 		return 0, err

@@ -284,7 +284,10 @@ func (c *city) subjectKeys(t *testing.T) {
 
 	dir := filepath.Join(c.mirror.DataDir(), subjectkeys.DirName)
 	digest := trusttest.Must(trust.ParseDigest(strings.TrimSuffix(trusttest.Must(os.ReadDir(dir))[0].Name(), ".pem")))
-	wrong := subjectkeys.NewReader(dir, func() (keyfile.Protector, error) { return keyfile.WithPassphrase("wrong"), nil })
+	wrong := subjectkeys.NewReader(
+		dir,
+		func() (keyfile.Protector, error) { return keyfile.WithPassphrase("wrong"), nil },
+	)
 	right := subjectkeys.NewReader(dir, func() (keyfile.Protector, error) { return nodetest.Protector, nil })
 	if wrong.SubjectKey(digest) != nil || wrong.Err() == nil || right.SubjectKey(digest) == nil {
 		t.Errorf(
@@ -329,7 +332,11 @@ func (c *city) removed(t *testing.T) {
 func TestEveryNodeShowsAReport(t *testing.T) {
 	t.Parallel()
 	nodetest.RunInBubble(t, func(t *testing.T, ctx context.Context) {
-		f := nodetest.StartReady(t, ctx, nodetest.Plan{Clusters: []nodetest.ClusterPlan{{Province: province, NodeCount: 2}}})
+		f := nodetest.StartReady(
+			t,
+			ctx,
+			nodetest.Plan{Clusters: []nodetest.ClusterPlan{{Province: province, NodeCount: 2}}},
+		)
 		token := trusttest.Must(f.Nodes()[0].AddToken(access.Principal{
 			Role:   access.RoleMirror,
 			Name:   pudong,
@@ -352,11 +359,14 @@ func TestEveryNodeShowsAReport(t *testing.T) {
 			t.Fatalf("the report = %d %s, want 200", resp.StatusCode, trusttest.Must(io.ReadAll(resp.Body)))
 		}
 
-		check(t, nodetest.WaitUntil(ctx, "the other node shows the mirror without data as behind", func() (bool, error) {
-			state, err := f.Nodes()[1].Client.Node(ctx)
-			return len(state.Mirrors) == 1 &&
-				state.Mirrors[0].Health == api.MirrorBehind &&
-				state.Mirrors[0].Lacking == 1, err
-		}))
+		check(
+			t,
+			nodetest.WaitUntil(ctx, "the other node shows the mirror without data as behind", func() (bool, error) {
+				state, err := f.Nodes()[1].Client.Node(ctx)
+				return len(state.Mirrors) == 1 &&
+					state.Mirrors[0].Health == api.MirrorBehind &&
+					state.Mirrors[0].Lacking == 1, err
+			}),
+		)
 	})
 }

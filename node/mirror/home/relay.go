@@ -67,8 +67,15 @@ var (
 // Only these headers are relayed. None of them says anything about the mirror.
 var (
 	requestHeaders = []string{
-		"Authorization", api.SignatureInputHeader, api.SignatureHeader, api.DigestHeader, api.SessionHeader, api.IdempotencyKeyHeader,
-		"Content-Type", "Accept-Language", "Sec-Fetch-Site",
+		"Authorization",
+		api.SignatureInputHeader,
+		api.SignatureHeader,
+		api.DigestHeader,
+		api.SessionHeader,
+		api.IdempotencyKeyHeader,
+		"Content-Type",
+		"Accept-Language",
+		"Sec-Fetch-Site",
 	}
 	responseHeaders = []string{"Content-Type", "Content-Length", "Content-Language", "Retry-After", "Www-Authenticate"}
 )
@@ -163,7 +170,8 @@ func (l *Link) Forward(c *route.Call, body []byte) error {
 
 		c.W.Header().Set("Cache-Control", "no-store")
 		c.W.WriteHeader(resp.StatusCode)
-		_, _ = io.Copy(c.W, io.LimitReader(resp.Body, maxRelayedResponseBytes)) // the client will notice a truncated response
+		// The client will notice a truncated response.
+		_, _ = io.Copy(c.W, io.LimitReader(resp.Body, maxRelayedResponseBytes))
 		return nil
 	})
 }
@@ -189,7 +197,8 @@ func (l *Link) relay(c *route.Call, body []byte, handleResponse func(*http.Respo
 	r := request{c.R.Method, c.R.URL.RequestURI(), relayedHeader(c.R), body}
 	relayErr := errUnreachable
 	for node := range l.pool.inPreferredOrder {
-		if relayErr == errUnanswered { // Stop only now that the loop has advanced, so that the next request prefers this node.
+		// Stop only now that the loop has advanced, so that the next request prefers this node.
+		if relayErr == errUnanswered {
 			break
 		}
 
@@ -253,7 +262,8 @@ func (l *Link) handleSession(c *route.Call) error {
 	if sessionCookies(c.R) != "" && len(l.pool.nodes) > 0 {
 		err := l.relay(c, nil, func(resp *http.Response) error {
 			body, err := io.ReadAll(io.LimitReader(resp.Body, maxCallResponseBytes))
-			if err != nil || resp.StatusCode != http.StatusOK || strictjson.UnmarshalResponse(body, &nodeSession) != nil {
+			if err != nil || resp.StatusCode != http.StatusOK ||
+				strictjson.UnmarshalResponse(body, &nodeSession) != nil {
 				return errUnreachable
 			}
 

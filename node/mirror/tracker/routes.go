@@ -107,7 +107,11 @@ func (h handler) handleReport(c *route.Call) error {
 	}
 
 	if report.FormatVersion < 1 ||
-		!characters.ConsistsOf(report.Release, characters.Lower+characters.Upper+characters.Digits+".+-~", maxReleaseBytes) {
+		!characters.ConsistsOf(
+			report.Release,
+			characters.Lower+characters.Upper+characters.Digits+".+-~",
+			maxReleaseBytes,
+		) {
 		return trust.Refuse(trust.Malformed, "the report must include a valid release and format version")
 	}
 
@@ -138,7 +142,8 @@ func (h handler) handleUsageRecords(c *route.Call) error {
 		return trust.Refuse(trust.Malformed, "the body must be exactly one frame of usage records")
 	}
 
-	storedCount := len(req.Records) // With records.off, acknowledge all records, because the mirror must not keep them either.
+	// With records.off, acknowledge all records, because the mirror must not keep them either.
+	storedCount := len(req.Records)
 	if h.Records != nil {
 		if storedCount, err = h.Records.ReceiveFromMirror(c.Principal.Name, req.Records); err != nil {
 			return fmt.Errorf("%w: %w", consensus.ErrBusy, err)

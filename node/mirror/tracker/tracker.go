@@ -111,7 +111,10 @@ func (t *Tracker) RecordReport(name string, report *api.MirrorReport) {
 	if view.Recovery != nil {
 		entry.Recovery = view.Recovery.StartedAt
 		entry.NationalList = report.NationalList
-		if i := slices.IndexFunc(report.Heads, func(h api.MirrorHead) bool { return h.Province == view.LocalProvince }); i >= 0 {
+		if i := slices.IndexFunc(
+			report.Heads,
+			func(h api.MirrorHead) bool { return h.Province == view.LocalProvince },
+		); i >= 0 {
 			entry.Own = report.Heads[i]
 		}
 	}
@@ -158,7 +161,8 @@ func computeLag(nodeHeads, mirrorHeads []api.MirrorHead, now trust.Time) (lagSec
 		switch mirrorHead, ok := mirrorHeadsByProvince[nodeHead.Province]; {
 		case !ok:
 			missingCount++
-		case mirrorHead.Epoch > nodeHead.Epoch, mirrorHead.Epoch == nodeHead.Epoch && mirrorHead.Sequence >= nodeHead.Sequence:
+		case mirrorHead.Epoch > nodeHead.Epoch,
+			mirrorHead.Epoch == nodeHead.Epoch && mirrorHead.Sequence >= nodeHead.Sequence:
 		case mirrorHead.Epoch == nodeHead.Epoch && mirrorHead.Sequence+1 == nodeHead.Sequence:
 			lagSeconds = max(lagSeconds, int64(now-nodeHead.Issued))
 		default:

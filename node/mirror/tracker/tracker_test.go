@@ -41,7 +41,12 @@ func TestLag(t *testing.T) {
 		"an earlier epoch": {head(1, 50, 500), 500, 0},
 		"nothing":          {nil, 0, 1},
 	} {
-		if seconds, lacking := computeLag(head(2, 9, 998), c.theirs, now); seconds != c.seconds || lacking != c.lacking {
+		if seconds, lacking := computeLag(
+			head(2, 9, 998),
+			c.theirs,
+			now,
+		); seconds != c.seconds ||
+			lacking != c.lacking {
 			t.Errorf("%s: lag = %d s, %d lacking, want %d, %d", name, seconds, lacking, c.seconds, c.lacking)
 		}
 	}

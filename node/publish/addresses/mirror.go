@@ -65,7 +65,8 @@ func (m *mirrorService) path() string { return filepath.Join(m.host.Config.DataD
 // node would set, because such a list would displace all others.
 func (m *mirrorService) isCurrent(list *api.AddressList) bool {
 	now := m.host.Clock()
-	return list.Expires > trust.TimeOf(now) && list.Expires <= trust.TimeOf(now.Add(api.AddressListLifetime+expirySlack))
+	return list.Expires > trust.TimeOf(now) &&
+		list.Expires <= trust.TimeOf(now.Add(api.AddressListLifetime+expirySlack))
 }
 
 // refreshList adopts the newest list that the sources have, and reports whether there is one.
@@ -80,7 +81,8 @@ func (m *mirrorService) refreshList(ctx context.Context) bool {
 		cancel()
 	}
 
-	if currentList := m.currentList.Load(); newestList.Expires.IsZero() || (m.isCurrent(currentList) && newestList.Expires < currentList.Expires) {
+	if currentList := m.currentList.Load(); newestList.Expires.IsZero() ||
+		(m.isCurrent(currentList) && newestList.Expires < currentList.Expires) {
 		return len(m.sources) == 0
 	}
 

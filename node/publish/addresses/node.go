@@ -43,12 +43,18 @@ func NodeFeature(listenAddr func() string) feature.Feature {
 	return feature.Feature{
 		Open: func(host *feature.Host) error {
 			n.host = host
-			n.localAddress = memberAddress{advertisedURL(host.Config, listenAddr()), cmp.Or(host.Config.API.Region, host.Config.Province)}
+			n.localAddress = memberAddress{
+				advertisedURL(host.Config, listenAddr()),
+				cmp.Or(host.Config.API.Region, host.Config.Province),
+			}
 			return nil
 		},
 		Routes: func(s *route.Shared) []route.Route { return routes(s, n.addressList) },
 		Calls: []feature.Call{
-			feature.NewCall(callAddress, func(context.Context, struct{}) (memberAddress, error) { return n.localAddress, nil }),
+			feature.NewCall(
+				callAddress,
+				func(context.Context, struct{}) (memberAddress, error) { return n.localAddress, nil },
+			),
 		},
 		Run: func(ctx context.Context) error { return feature.Poll(ctx, refreshInterval, n.refreshAddresses) },
 	}

@@ -39,45 +39,55 @@ func (h *handler) handleActivity(c *route.Call) (err error) {
 }
 
 // activityOf summarizes the authority's newest leaves below endIndex.
-func (l *Log) activityOf(tx *state.ReadTx, leafIndex *authorityIndex, authority string, endIndex uint64) (*api.Activity, error) {
+func (l *Log) activityOf(
+	tx *state.ReadTx,
+	leafIndex *authorityIndex,
+	authority string,
+	endIndex uint64,
+) (*api.Activity, error) {
 	changes := []api.ActivityEntry{}
 	bytesRead := 0
-	next, err := leafIndex.searchBackward(storedLog{tx: tx, province: l.province}, authority, endIndex, func(index uint64) error {
-		if len(changes) >= maxActivityEntries || bytesRead >= maxBatchPageBytes {
-			return errPageFull
-		}
-
-		leaf, err := l.leaves.leaf(index)
-		if err != nil {
-			return err
-		}
-
-		batch, err := statuslog.ReadBatch(leaf.RawBatch)
-		if err != nil {
-			return err
-		}
-
-		bytesRead += len(leaf.RawBatch)
-		isVoid := l.province.IgnoredLeaves.Reason(leaf.Position) != statuslog.NotIgnored
-		for _, event := range batch.Entries(leaf.Position, leaf.Recorded) {
-			if statement.IsPin(&event) {
-				continue // a pin only prepares a link, and changes no status
+	next, err := leafIndex.searchBackward(
+		storedLog{tx: tx, province: l.province},
+		authority,
+		endIndex,
+		func(index uint64) error {
+			if len(changes) >= maxActivityEntries || bytesRead >= maxBatchPageBytes {
+				return errPageFull
 			}
 
-			changes = countEvent(changes, api.ActivityEntry{
-				Recorded:   leaf.Recorded,
-				Position:   leaf.Position,
-				Kind:       event.Kind.String(),
-				Status:     event.Status.String(),
-				Events:     1,
-				Correction: event.Corrects != nil,
-				Connector:  statement.IsFromConnector(event.SourceStatusCode),
-				Void:       isVoid,
-			})
-		}
+			leaf, err := l.leaves.leaf(index)
+			if err != nil {
+				return err
+			}
 
-		return nil
-	})
+			batch, err := statuslog.ReadBatch(leaf.RawBatch)
+			if err != nil {
+				return err
+			}
+
+			bytesRead += len(leaf.RawBatch)
+			isVoid := l.province.IgnoredLeaves.Reason(leaf.Position) != statuslog.NotIgnored
+			for _, event := range batch.Entries(leaf.Position, leaf.Recorded) {
+				if statement.IsPin(&event) {
+					continue // a pin only prepares a link, and changes no status
+				}
+
+				changes = countEvent(changes, api.ActivityEntry{
+					Recorded:   leaf.Recorded,
+					Position:   leaf.Position,
+					Kind:       event.Kind.String(),
+					Status:     event.Status.String(),
+					Events:     1,
+					Correction: event.Corrects != nil,
+					Connector:  statement.IsFromConnector(event.SourceStatusCode),
+					Void:       isVoid,
+				})
+			}
+
+			return nil
+		},
+	)
 
 	return &api.Activity{Changes: changes, Next: next}, err
 }

@@ -74,7 +74,12 @@ func (h *handler) withLocalLog(c *route.Call, read func(*state.ReadTx, *Log) err
 }
 
 // batchesOf returns the authority's batches after the cursor that count or are void.
-func (l *Log) batchesOf(tx *state.ReadTx, leafIndex *authorityIndex, authority string, cur cursor) (*api.OwnBatches, error) {
+func (l *Log) batchesOf(
+	tx *state.ReadTx,
+	leafIndex *authorityIndex,
+	authority string,
+	cur cursor,
+) (*api.OwnBatches, error) {
 	nextIndex, reset, err := l.resolveCursor(cur)
 	if err != nil {
 		return nil, err
@@ -99,28 +104,36 @@ func (l *Log) batchesOf(tx *state.ReadTx, leafIndex *authorityIndex, authority s
 		return page, nil
 	}
 
-	nextIndex, err = leafIndex.search(storedLog{tx: tx, province: province}, authority, nextIndex, func(index uint64) error {
-		if bytesRead >= maxBatchPageBytes {
-			return errPageFull
-		}
+	nextIndex, err = leafIndex.search(
+		storedLog{tx: tx, province: province},
+		authority,
+		nextIndex,
+		func(index uint64) error {
+			if bytesRead >= maxBatchPageBytes {
+				return errPageFull
+			}
 
-		leaf, err := l.leaves.leaf(index)
-		if err != nil {
-			return err
-		}
+			leaf, err := l.leaves.leaf(index)
+			if err != nil {
+				return err
+			}
 
-		if reason := province.IgnoredLeaves.Reason(leaf.Position); reason == statuslog.NotIgnored || reason.VoidsEntries() {
-			page.Batches = append(page.Batches, api.OwnBatch{
-				Position: leaf.Position,
-				Recorded: leaf.Recorded,
-				Void:     reason.VoidsEntries(),
-				Signed:   leaf.RawBatch,
-			})
-		}
+			if reason := province.IgnoredLeaves.Reason(
+				leaf.Position,
+			); reason == statuslog.NotIgnored ||
+				reason.VoidsEntries() {
+				page.Batches = append(page.Batches, api.OwnBatch{
+					Position: leaf.Position,
+					Recorded: leaf.Recorded,
+					Void:     reason.VoidsEntries(),
+					Signed:   leaf.RawBatch,
+				})
+			}
 
-		bytesRead += len(leaf.RawBatch)
-		return nil
-	})
+			bytesRead += len(leaf.RawBatch)
+			return nil
+		},
+	)
 	if err != nil {
 		return nil, err
 	}

@@ -16,10 +16,11 @@ import (
 type cursor struct {
 	epoch           uint64 // epoch is 0 only in the empty cursor
 	subjectKeyCount int
-	position        uint64 // Before the first leaf, position is the number of truncated events that the reader has passed.
-	eventsRead      int    // how many of the leaf's events the reader has, or wholeLeaf
-	checksum        uint64 // see cursorAt; 0 before the first leaf
-	truncationID    uint64 // see Log.truncationID
+	// Before the first leaf, position is the number of truncated events that the reader has passed.
+	position     uint64
+	eventsRead   int    // how many of the leaf's events the reader has, or wholeLeaf
+	checksum     uint64 // see cursorAt; 0 before the first leaf
+	truncationID uint64 // see Log.truncationID
 }
 
 const (

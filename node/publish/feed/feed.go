@@ -141,8 +141,8 @@ func (b *pageBuilder) readTruncated(skip uint64) (passedCount uint64, err error)
 			return errPageFull
 		}
 
-		passedCount = passedCount + 1
-		b.work = b.work + 1
+		passedCount++
+		b.work++
 		newState, err := b.stateAfter(e, statuslog.EventRef{Position: math.MaxUint64})
 		if doubtEntry := newState.DoubtEntry(); doubtEntry != nil && doubtEntry.Repeats(e) {
 			e.Ref = statuslog.EventRef{}
@@ -175,7 +175,8 @@ func (b *pageBuilder) readLeaf(leaf *statuslog.Leaf, skip int) (int, error) {
 	}
 
 	for i, entry := range batch.Entries(leaf.Position, leaf.Recorded) {
-		if i < skip || entry.Kind == statuslog.KindCRL || entry.Kind == statuslog.KindIssuance || (isVoid && !entry.CanBeVoid()) {
+		if i < skip || entry.Kind == statuslog.KindCRL || entry.Kind == statuslog.KindIssuance ||
+			(isVoid && !entry.CanBeVoid()) {
 			continue
 		}
 

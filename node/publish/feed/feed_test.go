@@ -235,7 +235,7 @@ func TestDoubtsReachTheTable(t *testing.T) {
 			Void:      true,
 			Event:     event,
 		})
-		m.TruncatedEventCount = m.TruncatedEventCount + 1
+		m.TruncatedEventCount++
 	}
 
 	for limit := 1; limit < 9; limit++ {

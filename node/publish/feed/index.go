@@ -155,7 +155,11 @@ func (a *authorityIndex) searchBackward(
 
 // candidateRanges returns the parts of r that may have the authority's leaves, and the cost of
 // finding them in the unit of maxSearchWork.
-func (a *authorityIndex) candidateRanges(log indexedLog, authority string, r leafRange) (_ []leafRange, work int, _ error) {
+func (a *authorityIndex) candidateRanges(
+	log indexedLog,
+	authority string,
+	r leafRange,
+) (_ []leafRange, work int, _ error) {
 	segment := r.start / segmentLeaves
 	if (segment+1)*segmentLeaves > log.size() { // an incomplete segment has no file
 		return []leafRange{r}, 0, nil
@@ -281,7 +285,13 @@ func (s storedLog) segmentRoot(segment uint64) (trust.Digest, error) {
 }
 
 func (s storedLog) eachAuthority(start, end uint64, f func(index uint64, authority string) error) error {
-	return state.EachLeafMeta(s.tx.Store(), s.province, start, end, func(index uint64, m statuslog.LeafMeta, _ bool) error {
-		return f(index, m.Authority)
-	})
+	return state.EachLeafMeta(
+		s.tx.Store(),
+		s.province,
+		start,
+		end,
+		func(index uint64, m statuslog.LeafMeta, _ bool) error {
+			return f(index, m.Authority)
+		},
+	)
 }

@@ -33,7 +33,8 @@ func (l *Log) truncationID() uint64 { return l.reportedDigest + l.province.Trunc
 
 type leafReader interface {
 	leaf(index uint64) (*statuslog.Leaf, error)
-	find(position uint64) (index uint64, _ *statuslog.Leaf, _ error) // The leaf is nil if the log does not have the position.
+	// The leaf is nil if the log does not have the position.
+	find(position uint64) (index uint64, _ *statuslog.Leaf, _ error)
 	events(historyKey) ([]statuslog.Entry, error)
 	eachTruncated(skip uint64, f func(*statuslog.Entry) error) error // see state.EachTruncatedEvent
 }

@@ -114,7 +114,9 @@ func (h *handler) handlePage(c *route.Call) error {
 		return trust.Refuse(trust.Malformed, "invalid value for only, must be doubts")
 	}
 
-	err = route.IgnoreNotSupported(http.NewResponseController(c.W).SetWriteDeadline(time.Now().Add(wait + route.WriteTimeout)))
+	err = route.IgnoreNotSupported(
+		http.NewResponseController(c.W).SetWriteDeadline(time.Now().Add(wait + route.WriteTimeout)),
+	)
 	if err != nil {
 		return err
 	}

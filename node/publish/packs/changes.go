@@ -112,7 +112,8 @@ func changesOf(id subjectID, entries []statuslog.Entry, now trust.Time) (changes
 	for i := range entries {
 		isInSet := entries[i].IsAdverse()
 		if i == len(entries)-1 {
-			isInSet = statuslog.HistoryLength(entries) > statuslog.MaxHistory || // a node would not read such a long history
+			// A node would not read such a long history.
+			isInSet = statuslog.HistoryLength(entries) > statuslog.MaxHistory ||
 				!staysValid(entries, now) || (entries[i].Kind == statuslog.KindSeal && wasEverOutOfUse(entries, now))
 		}
 
@@ -148,7 +149,10 @@ func staysValid(entries []statuslog.Entry, now trust.Time) bool {
 	}
 
 	return isValidAt(now) &&
-		!slices.ContainsFunc(entries, func(e statuslog.Entry) bool { return e.Effective > now && !isValidAt(e.Effective) })
+		!slices.ContainsFunc(
+			entries,
+			func(e statuslog.Entry) bool { return e.Effective > now && !isValidAt(e.Effective) },
+		)
 }
 
 // wasEverOutOfUse reports whether a seal has ever had an adverse status that was not corrected as a

@@ -28,7 +28,10 @@ type cachedList struct {
 func (m *Maker) listPart(province trust.Province, digest trust.Digest) (part, error) {
 	if m.listCache[province].listDigest != digest {
 		if m.budget.Err() != nil {
-			return part{}, fmt.Errorf("%w: many new trust lists must be processed; repeat the request to continue", state.ErrBusy)
+			return part{}, fmt.Errorf(
+				"%w: many new trust lists must be processed; repeat the request to continue",
+				state.ErrBusy,
+			)
 		}
 
 		if _, err := m.compressList(province, digest); err != nil {
@@ -61,9 +64,13 @@ func (m *Maker) compressList(province trust.Province, digest trust.Digest) ([]by
 		return nil, err
 	}
 
-	_ = m.budget.Charge(len(raw), compressByteCost) // Charge afterwards, which stops only the next list, so that every request makes progress.
+	// Charge afterwards, which stops only the next list, so that every request makes progress.
+	_ = m.budget.Charge(len(raw), compressByteCost)
 	m.listCache[province] = cachedList{digest, pack.RefOf(content)}
-	if err := errors.Join(os.MkdirAll(m.cfg.Dir, 0o700), os.WriteFile(m.cacheFile(province), content, 0o600)); err != nil {
+	if err := errors.Join(
+		os.MkdirAll(m.cfg.Dir, 0o700),
+		os.WriteFile(m.cacheFile(province), content, 0o600),
+	); err != nil {
 		m.cfg.Logger.Warn("cannot cache a compressed trust list for offline packs", "province", province, "error", err)
 	}
 

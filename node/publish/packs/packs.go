@@ -40,10 +40,11 @@ type Source interface {
 type Config struct {
 	LocalProvince trust.Province
 	Source        Source
-	HeadKeys      []*sm2sig.PrivateKey // Packs are signed with the first of these keys that the national list names for LocalProvince.
-	Clock         func() time.Time
-	Dir           string // for the compressed trust lists, which are public; created when needed
-	Logger        *slog.Logger
+	// Packs are signed with the first of these keys that the national list names for LocalProvince.
+	HeadKeys []*sm2sig.PrivateKey
+	Clock    func() time.Time
+	Dir      string // for the compressed trust lists, which are public; created when needed
+	Logger   *slog.Logger
 }
 
 // A Maker makes packs, one at a time. It is safe for concurrent use.
@@ -208,7 +209,8 @@ func (m *Maker) nationalChain(firstSequence, lastSequence uint64) ([][]byte, err
 	}
 
 	if uint64(len(chain)) <= lastSequence-firstSequence {
-		firstSequence = lastSequence // the client will see that the pack does not continue its list, and can start again
+		// The client will see that the pack does not continue its list, and can start again.
+		firstSequence = lastSequence
 		if chain, err = m.cfg.Source.NationalChain(lastSequence, 1); err != nil {
 			return nil, err
 		}

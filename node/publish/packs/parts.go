@@ -43,7 +43,7 @@ func (p *partCollector) offer(candidate part) pack.Ref {
 		var content []byte
 		content, p.err = candidate.content()
 		p.parts = append(p.parts, content)
-		p.size = p.size + len(content)
+		p.size += len(content)
 		p.knownDigests[candidate.ref.Digest] = true
 	}
 

@@ -155,7 +155,12 @@ func (w randomWorld) compare() {
 			for authority, entries := range byAuthority {
 				anchors := slices.Collect(p.List.Select(list.ByAuthority(authority)).Entries())
 				if kind != statuslog.KindCredential || anchors[0].Formats[0] == "HT1" {
-					want.recordChanges(&history, setKey{authority, kind}, changesOf(subjectIDOf(s), entries, present()), present())
+					want.recordChanges(
+						&history,
+						setKey{authority, kind},
+						changesOf(subjectIDOf(s), entries, present()),
+						present(),
+					)
 				}
 			}
 

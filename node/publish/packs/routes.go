@@ -95,8 +95,12 @@ func (h *handler) handleDownload(c *route.Call) error {
 	}
 
 	if authorityCount > maxAuthorities {
-		return trust.Refuse(trust.TooLarge, "the request names %d authorities, must name at most %d; name none to get all",
-			authorityCount, maxAuthorities)
+		return trust.Refuse(
+			trust.TooLarge,
+			"the request names %d authorities, must name at most %d; name none to get all",
+			authorityCount,
+			maxAuthorities,
+		)
 	}
 
 	raw, err := h.buildPack(c, &req)

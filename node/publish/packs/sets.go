@@ -55,7 +55,9 @@ func (m *Maker) prepareSets(tx *state.ReadTx, publishedState *registry.Province,
 	lifetime := trust.Time(clocks.MaxHeadAge+clocks.Grace) + trust.Time(maxReuse/time.Second)
 
 	cachedSets := scan.sets
-	isCurrent := cachedSets != nil && !isBehind && !scan.hasChanged && cachedSets.lifetime == lifetime && cachedSets.validFrom <= now && now < cachedSets.validUntil
+	isCurrent := cachedSets != nil && !isBehind && !scan.hasChanged && cachedSets.lifetime == lifetime &&
+		cachedSets.validFrom <= now &&
+		now < cachedSets.validUntil
 	isReusable := cachedSets != nil && cachedSets.listDigests == listDigests
 	isBudgetSpent := m.budget.Err() != nil
 	switch {

@@ -24,7 +24,8 @@ func (m *Maker) addStolenKeys(view *registry.View, packedProvinces []pack.Provin
 	var history pack.History
 	seenKeys := map[trust.KeyID]bool{}
 	for province, p := range view.Provinces {
-		if !p.HasUsableList() || slices.ContainsFunc(packedProvinces, func(entry pack.Province) bool { return entry.Code == province }) {
+		if !p.HasUsableList() ||
+			slices.ContainsFunc(packedProvinces, func(entry pack.Province) bool { return entry.Code == province }) {
 			continue
 		}
 

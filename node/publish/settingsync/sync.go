@@ -115,7 +115,10 @@ func (s *Service) reconcile() error {
 	var result comparison
 	prev := s.lastComparison.Load()
 	err := s.host.PublishedRegistry.ReadNotes(func(r store.Reader) (err error) {
-		if result.writeCount, err = state.SettingsWriteCount(r); err != nil || (prev != nil && result.writeCount == prev.writeCount) {
+		if result.writeCount, err = state.SettingsWriteCount(
+			r,
+		); err != nil ||
+			(prev != nil && result.writeCount == prev.writeCount) {
 			return err
 		}
 
@@ -185,7 +188,8 @@ func (s *Service) proposeMissing(ctx context.Context) error {
 
 	c := s.lastComparison.Load()
 	put := c.missingSettings
-	if restoredAt := c.clusterSettings.RestoredBackupTime; s.localStore.HasCopyOlderThan(restoredAt) || int64(restoredAt) == s.acknowledgedRestore.Load() {
+	if restoredAt := c.clusterSettings.RestoredBackupTime; s.localStore.HasCopyOlderThan(restoredAt) ||
+		int64(restoredAt) == s.acknowledgedRestore.Load() {
 		put.ReconciledBackupTime = restoredAt
 	}
 

@@ -18,13 +18,17 @@ type Probe struct {
 	Use               Usage
 	Sample            identifier.Name
 	Pattern           string // may be empty
-	Code              []byte // Code is an optional unused live code that matches Pattern and shows Sample. The probe uses it up.
+	// Code is an optional unused live code that matches Pattern and shows Sample. The probe uses it
+	// up.
+	Code []byte
 }
 
 // A Finding is the result of one rule. It contains no personal data.
 type Finding struct {
 	Rule string
-	Err  error // Err is nil if the rule is met, or ErrNotOffered if the rule concerns an optional call that the adapter does not offer.
+	// Err is nil if the rule is met, or ErrNotOffered if the rule concerns an optional call that
+	// the adapter does not offer.
+	Err error
 }
 
 // Run checks the rules in docs/formats/adapter.md and reports each under its name in that document.
@@ -32,10 +36,15 @@ type Finding struct {
 func (p Probe) Run(ctx context.Context) []Finding {
 	sampleRequest := p.newFindRequest(p.Sample)
 	_, err := p.WrongTokenAdapter.Find(ctx, sampleRequest)
-	findings := []Finding{{
-		"token",
-		errorUnless(errors.Is(err, ErrRefused), errors.New("a request with a wrong token must be rejected with HTTP status 401")),
-	}}
+	findings := []Finding{
+		{
+			"token",
+			errorUnless(
+				errors.Is(err, ErrRefused),
+				errors.New("a request with a wrong token must be rejected with HTTP status 401"),
+			),
+		},
+	}
 	sample, err := p.findOne(ctx, sampleRequest)
 	findings = append(findings, Finding{"find", requireOffered(err)})
 	if err != nil {
@@ -53,9 +62,16 @@ func (p Probe) Run(ctx context.Context) []Finding {
 		}
 	}
 
-	findings = append(findings, Finding{"holders", p.checkFindByHolder(ctx, sample)}, Finding{"absent", requireOffered(p.checkNonexistent(ctx, sample))})
+	findings = append(
+		findings,
+		Finding{"holders", p.checkFindByHolder(ctx, sample)},
+		Finding{"absent", requireOffered(p.checkNonexistent(ctx, sample))},
+	)
 	if p.Pattern != "" {
-		findings = append(findings, Finding{"unknown-code", requireOffered(p.checkCodeState(ctx, []byte(rand.Text()), CodeUnknown))})
+		findings = append(
+			findings,
+			Finding{"unknown-code", requireOffered(p.checkCodeState(ctx, []byte(rand.Text()), CodeUnknown))},
+		)
 	}
 
 	if p.Code != nil {
@@ -181,7 +197,10 @@ func (p Probe) resolve(ctx context.Context, code []byte, want ...CodeState) ([]L
 		return nil, err
 	}
 
-	return r.Licences, errorUnless(slices.Contains(want, r.State), fmt.Errorf("the state is %s, expected %s", r.State, want[0]))
+	return r.Licences, errorUnless(
+		slices.Contains(want, r.State),
+		fmt.Errorf("the state is %s, expected %s", r.State, want[0]),
+	)
 }
 
 func (p Probe) checkCodeState(ctx context.Context, code []byte, want ...CodeState) error {

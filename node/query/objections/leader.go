@@ -171,7 +171,8 @@ func (s *Service) maintain(ctx context.Context) error {
 		keepFirstErr(s.storage.save(ctx, r))
 	}
 
-	for _, records := range refusedByFiler { // No quota limits refused objections, so the oldest are deleted to make room.
+	// No quota limits refused objections, so the oldest are deleted to make room.
+	for _, records := range refusedByFiler {
 		slices.SortFunc(records, func(a, b *record) int { return cmp.Compare(b.ChangedAt, a.ChangedAt) })
 		toDelete = append(toDelete, records[min(len(records), s.storage.quota()/2):]...)
 	}

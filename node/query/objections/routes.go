@@ -10,8 +10,10 @@ import (
 	"github.com/hutong-project/hutong/trust/query"
 )
 
-var filersOnly = route.RequireToken(func(p access.Principal) bool { return p.Requester() != "" || p.IsHolderPlatform() },
-	route.Forbidden("This requires the access token of an authority, a requester or the holder platform"))
+var filersOnly = route.RequireToken(
+	func(p access.Principal) bool { return p.Requester() != "" || p.IsHolderPlatform() },
+	route.Forbidden("This requires the access token of an authority, a requester or the holder platform"),
+)
 
 // Routes returns the API routes for objections.
 func Routes(s *route.Shared, service *Service) []route.Route {

@@ -92,13 +92,24 @@ func (s *Service) Collector() prometheus.Collector { return s.countGauge }
 // File stores an objection and makes one attempt to deliver it; Run retries the delivery. Calls
 // with the same caller, non-empty idempotency key and claim return the same objection. The possible
 // refusals are Malformed, UnknownAuthority, KeyReused, NotReady and state.QuotaUsed.
-func (s *Service) File(ctx context.Context, caller Caller, idempotencyKey string, claim api.Complaint) (zero api.Objection, _ error) {
-	if s.cfg.Registry.View().CodePatterns().ContainsLiveCode(claim.Identifier + "\n" + claim.Item + "\n" + claim.Ground) {
+func (s *Service) File(
+	ctx context.Context,
+	caller Caller,
+	idempotencyKey string,
+	claim api.Complaint,
+) (zero api.Objection, _ error) {
+	if s.cfg.Registry.View().
+		CodePatterns().
+		ContainsLiveCode(claim.Identifier + "\n" + claim.Item + "\n" + claim.Ground) {
 		return zero, trust.Refuse(trust.Malformed, "the objection contains a live code; remove it")
 	}
 
 	claim.Identifier = identifier.Canonical(claim.Identifier)
-	r, err := s.newRecord(s.cfg.LocalProvince, caller.Filer, filing{Nonce: sm3.Sum([]byte(cmp.Or(idempotencyKey, rand.Text()))), Claim: claim})
+	r, err := s.newRecord(
+		s.cfg.LocalProvince,
+		caller.Filer,
+		filing{Nonce: sm3.Sum([]byte(cmp.Or(idempotencyKey, rand.Text()))), Claim: claim},
+	)
 	if err != nil {
 		return zero, err
 	}
@@ -234,7 +245,12 @@ func (s *Service) decideOnce(
 	}):
 		return s.toAPI(caller, r), nil
 	case decision.State == api.ObjectionFiled || !canTransition(r.state(), decision.State):
-		return zero, trust.Refuse(state.Conflict, "the objection's state cannot change from %s to %s", r.state(), decision.State)
+		return zero, trust.Refuse(
+			state.Conflict,
+			"the objection's state cannot change from %s to %s",
+			r.state(),
+			decision.State,
+		)
 	case decision.State == api.ObjectionCorrected:
 		if err := s.ensureSuperseded(ctx, r, decision); err != nil {
 			return zero, err
@@ -243,7 +259,10 @@ func (s *Service) decideOnce(
 
 	r.ChangedAt = s.cfg.Now()
 	r.FlagPending = r.FlagPending || isDisputing(r.state()) != isDisputing(decision.State)
-	r.Steps = append(r.Steps, api.ObjectionStep{State: decision.State, Time: r.ChangedAt, Note: decision.Note, Successor: decision.Successor})
+	r.Steps = append(
+		r.Steps,
+		api.ObjectionStep{State: decision.State, Time: r.ChangedAt, Note: decision.Note, Successor: decision.Successor},
+	)
 	if err := s.storage.save(ctx, r); err != nil {
 		return zero, err
 	}

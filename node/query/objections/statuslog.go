@@ -19,13 +19,21 @@ import (
 // was ahead.
 const endOfTime trust.Time = math.MaxInt64
 
-var errNoSubjectKey = trust.Refuse(trust.NotReady, "the trust list has no subject key, or this node is missing one of the subject keys")
+var errNoSubjectKey = trust.Refuse(
+	trust.NotReady,
+	"the trust list has no subject key, or this node is missing one of the subject keys",
+)
 
 // subjects returns the subjects of a credential, starting with the subject to use for its first
 // event.
 func (s *Service) subjects(id string) ([]trust.Subject, error) {
-	if localProvince := s.cfg.Registry.View().Provinces[s.cfg.LocalProvince]; localProvince != nil && localProvince.List != nil {
-		if subjects, missingKeys := localProvince.Subjects(s.cfg.SubjectKeys, id); missingKeys == 0 && len(subjects) > 0 {
+	if localProvince := s.cfg.Registry.View().Provinces[s.cfg.LocalProvince]; localProvince != nil &&
+		localProvince.List != nil {
+		if subjects, missingKeys := localProvince.Subjects(
+			s.cfg.SubjectKeys,
+			id,
+		); missingKeys == 0 &&
+			len(subjects) > 0 {
 			return subjects, nil
 		}
 	}
@@ -48,7 +56,8 @@ func (s *Service) syncDisputeFlag(ctx context.Context, records []*record) error 
 	isDisputingRecord := func(r *record) bool { return isDisputing(r.state()) }
 	isDisputed := slices.ContainsFunc(records, isDisputingRecord)
 	events, err := s.missingFlagEvents(records[0].Filing.Claim.Identifier, isDisputed)
-	if len(events) > 0 && (len(reliableRecords) == 0 || (isDisputed && !slices.ContainsFunc(reliableRecords, isDisputingRecord))) {
+	if len(events) > 0 &&
+		(len(reliableRecords) == 0 || (isDisputed && !slices.ContainsFunc(reliableRecords, isDisputingRecord))) {
 		return nil
 	}
 
@@ -125,7 +134,11 @@ func (s *Service) ensureSuperseded(ctx context.Context, r *record, d api.Decisio
 		slices.Contains(statement.LowerVersions(d.Successor), identifier.Canonical(id)):
 		return nil // a statement about the successor has already superseded the credential
 	case currentState.Final:
-		return trust.Refuse(state.Conflict, "the credential is already %s and does not have this successor", currentState.Status)
+		return trust.Refuse(
+			state.Conflict,
+			"the credential is already %s and does not have this successor",
+			currentState.Status,
+		)
 	case !d.Supersede:
 		return trust.Refuse(
 			state.Conflict,

@@ -61,7 +61,11 @@ func (h *Home) checkPermission(p *Permission) error {
 	}
 
 	if !needsCode(p.Operation) || p.CopyDays < 0 || p.CopyDays > maxCopyDays {
-		return trust.Refuse(trust.Malformed, "the operation must be info or copy, and a copy's lifetime must be at most %d days", maxCopyDays)
+		return trust.Refuse(
+			trust.Malformed,
+			"the operation must be info or copy, and a copy's lifetime must be at most %d days",
+			maxCopyDays,
+		)
 	}
 
 	return nil

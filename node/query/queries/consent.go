@@ -26,7 +26,11 @@ func parseConsentID(space state.NoteSpace, id string) (state.NoteKey, bool) {
 		return state.NoteKey{Space: space}, false
 	}
 
-	return state.NoteKey{Space: space, ExpiresAt: trust.Time(binary.BigEndian.Uint32(raw)), Name: [16]byte(raw[4:])}, true
+	return state.NoteKey{
+		Space:     space,
+		ExpiresAt: trust.Time(binary.BigEndian.Uint32(raw)),
+		Name:      [16]byte(raw[4:]),
+	}, true
 }
 
 func (h *Home) answerConsent(ctx context.Context, q *query.Query) (a query.Answer, _ error) {

@@ -59,7 +59,8 @@ func (q *codeQuery) disclose(cred loggedCredential) query.Shown {
 	disclosePaperFields := !q.isLive && !q.releasePolicy.MatchOnly
 	licence.Fields = maps.Clone(allFields)
 	maps.DeleteFunc(licence.Fields, func(name, _ string) bool {
-		return !discloseAll && !slices.Contains(q.releasePolicy.Fields, name) && (!disclosePaperFields || !slices.Contains(paperFields, name))
+		return !discloseAll && !slices.Contains(q.releasePolicy.Fields, name) &&
+			(!disclosePaperFields || !slices.Contains(paperFields, name))
 	})
 
 	number := cmp.Or(allFields[dialect.FieldNumber], cred.record.LocalNumber)
@@ -67,8 +68,14 @@ func (q *codeQuery) disclose(cred loggedCredential) query.Shown {
 		licence.Fields[dialect.FieldNumber] = maskedNumber(number)
 	}
 
-	if allowedOps := q.releasePolicy.HolderCode; q.isLive && len(allowedOps) > 0 { // A printed code does not involve any action by the holder.
-		p := Permission{Identifier: cred.Text(), Province: q.query.From, Authority: q.query.Authority, Purpose: q.query.Purpose}
+	// A printed code does not involve any action by the holder.
+	if allowedOps := q.releasePolicy.HolderCode; q.isLive && len(allowedOps) > 0 {
+		p := Permission{
+			Identifier: cred.Text(),
+			Province:   q.query.From,
+			Authority:  q.query.Authority,
+			Purpose:    q.query.Purpose,
+		}
 		if !slices.Contains(allowedOps, string(query.Info)) || !slices.Contains(allowedOps, string(query.Copy)) {
 			p.Operation = query.Operation(allowedOps[0])
 		}
@@ -104,7 +111,10 @@ func maskedNames(holders []query.Holder) string {
 	for _, h := range holders {
 		if name := []rune(strings.TrimSpace(h.Name)); len(name) > 0 && len(names) < maxNames {
 			visibleLen := min(1, len(name)-1)
-			names = append(names, string(name[:visibleLen])+strings.Repeat("*", min(len(name)-visibleLen, maxAsterisks)))
+			names = append(
+				names,
+				string(name[:visibleLen])+strings.Repeat("*", min(len(name)-visibleLen, maxAsterisks)),
+			)
 		}
 	}
 

@@ -133,7 +133,10 @@ func (in *inquiry) findInAdapter(
 		}
 
 		in.credentials = append(in.credentials, c)
-		results = append(results, query.Found{Identifier: c.Text(), LocalName: licence.LocalName(), Name: licence.Fields[dialect.FieldTitle]})
+		results = append(
+			results,
+			query.Found{Identifier: c.Text(), LocalName: licence.LocalName(), Name: licence.Fields[dialect.FieldTitle]},
+		)
 	}
 
 	return results, err

@@ -62,7 +62,11 @@ func (g *guessLimiter) quotas(
 ) (limits map[state.NoteKey]int, personKeys, failureKeys []state.NoteKey) {
 	name := names.Key(q.Holder.Name) // all spellings of a person share the counters
 	group := "misses"
-	targetsByKind := map[string]string{"name": name, "number": names.NumberKey(q.Holder.Number), "identifier": q.Identifier}
+	targetsByKind := map[string]string{
+		"name":       name,
+		"number":     names.NumberKey(q.Holder.Number),
+		"identifier": q.Identifier,
+	}
 	switch q.Operation {
 	case query.Consent:
 		group = "consents"
@@ -96,7 +100,10 @@ func (g *guessLimiter) quotas(
 		limits[counterKey("requester", requester)] = perRequester
 		limits[counterKey("province", "")] = perRequester * requestersPerProvince
 		if q.Operation == query.Code {
-			failureKeys = []state.NoteKey{counterKey("requester's failures", requester), counterKey("province's failures", "")}
+			failureKeys = []state.NoteKey{
+				counterKey("requester's failures", requester),
+				counterKey("province's failures", ""),
+			}
 			limits[failureKeys[0]] = perRequester * failuresPerMiss
 			limits[failureKeys[1]] = perRequester * failuresPerMiss * requestersPerProvince
 		}
@@ -107,7 +114,11 @@ func (g *guessLimiter) quotas(
 
 // run calls attempt unless a quota is used up. A miss is counted before the answer is returned.
 // Every consent request counts as a miss.
-func (g *guessLimiter) run(ctx context.Context, q *query.Query, attempt operationFunc) (answer query.Answer, err error) {
+func (g *guessLimiter) run(
+	ctx context.Context,
+	q *query.Query,
+	attempt operationFunc,
+) (answer query.Answer, err error) {
 	windowEnd := (g.cfg.Now()/guessWindowSeconds + 1) * guessWindowSeconds
 	quotas, personKeys, failureKeys := g.quotas(q, windowEnd)
 	keys := slices.Collect(maps.Keys(quotas))
@@ -117,7 +128,8 @@ func (g *guessLimiter) run(ctx context.Context, q *query.Query, attempt operatio
 
 	var missedKeys []state.NoteKey
 	switch r, isRefusal := errors.AsType[*refusal](err); {
-	case r == errNotFound, err == nil && (q.Operation == query.Consent || (answer.Match != "" && answer.Match != query.Same)):
+	case r == errNotFound,
+		err == nil && (q.Operation == query.Consent || (answer.Match != "" && answer.Match != query.Same)):
 		missedKeys = keys
 	case isRefusal && r.outcome == query.NotProvided && !slices.Contains(notConfiguredErrs, r):
 		// GB/T 36906 has no code for "different", so stores invent one. Only the per-person

@@ -103,7 +103,8 @@ type inquiry struct {
 
 func (in *inquiry) answer(ctx context.Context) (query.Answer, error) {
 	in.requestedName, _ = identifier.ParseName(in.query.Identifier) // already validated, or empty
-	if in.requestedName.Issuer != "" {                              // Without an issuer, the store determines which credential is meant.
+	// Without an issuer, the store determines which credential is meant.
+	if in.requestedName.Issuer != "" {
 		if err := in.addCredential(ctx, in.query.Identifier); err != nil {
 			return query.Answer{}, err
 		}

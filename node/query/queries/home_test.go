@@ -183,7 +183,7 @@ func TestStoreAnswersAreChecked(t *testing.T) {
 
 	// the head is stale
 	f.store = f.honest
-	f.now = f.now + trusttest.Day
+	f.now += trusttest.Day
 	f.want(f.query(query.Status), "answered unknown")
 }
 

@@ -67,8 +67,11 @@ func (in *inquiry) fetchFields(ctx context.Context, cred loggedCredential) (quer
 	}
 
 	status := cred.MergeStoreStatus(answer.Status)
-	if err == nil && status == query.StatusUnknown && (cred.Status == query.StatusUnknown || query.IsNotInForce(answer.Status)) {
-		err = errStatusUnclear // Existing clients do not see the status, and assume that a credential is in force if they get its fields.
+	if err == nil && status == query.StatusUnknown &&
+		(cred.Status == query.StatusUnknown || query.IsNotInForce(answer.Status)) {
+		// Existing clients do not see the status, and assume that a credential is in force if they
+		// get its fields.
+		err = errStatusUnclear
 	}
 
 	if err == nil && len(answer.Fields) == 0 && !query.IsNotInForce(status) {
@@ -115,7 +118,11 @@ func (in *inquiry) answerCopy(ctx context.Context) (answer query.Answer, err err
 
 	defer in.home.copySlots.Release(1)
 
-	if answer, err = in.askStore(ctx, cred, query.Query{Operation: query.Copy, Format: q.Format, Until: q.Until}); err != nil {
+	if answer, err = in.askStore(
+		ctx,
+		cred,
+		query.Query{Operation: query.Copy, Format: q.Format, Until: q.Until},
+	); err != nil {
 		return answer, err
 	}
 

@@ -140,8 +140,13 @@ var (
 		"发证省未授予本机关对此类证照的这项查询权限",
 		"The home province does not allow this authority to make this query for this credential type",
 	)
-	errHolderCodeNeeded = defineRefusal(query.NotAllowed, "code-needed", "需要持证人的授权码", "This query requires the holder's code")
-	errHolderCodeWrong  = defineRefusal(
+	errHolderCodeNeeded = defineRefusal(
+		query.NotAllowed,
+		"code-needed",
+		"需要持证人的授权码",
+		"This query requires the holder's code",
+	)
+	errHolderCodeWrong = defineRefusal(
 		query.NotAllowed,
 		"code-wrong",
 		"授权码与证照、机关、用途或操作不符",
@@ -276,7 +281,14 @@ var (
 
 // notConfiguredErrs lists the refusals that depend only on the home province's settings, and so
 // reveal nothing about a person.
-var notConfiguredErrs = []*refusal{errNotOffered, errNoStore, errNoResolver, errUnsupportedByStore, errNoLocalNumbers, errNoSubjectKey}
+var notConfiguredErrs = []*refusal{
+	errNotOffered,
+	errNoStore,
+	errNoResolver,
+	errUnsupportedByStore,
+	errNoLocalNumbers,
+	errNoSubjectKey,
+}
 
 // Explain returns a sentence about an answer, in Chinese and English.
 func Explain(a query.Answer) (zh, en string) {

@@ -55,7 +55,10 @@ func (s *Sender) sendCode(ctx context.Context, q query.Query) (query.Answer, err
 	answer := s.remote.Ask(ctx, q)
 	licences, err := answer.ShownLicences()
 	if err != nil ||
-		slices.ContainsFunc(licences, func(l query.Shown) bool { return !isAuthoritative(v, q.Home, l.Type, l.Authority) }) {
+		slices.ContainsFunc(
+			licences,
+			func(l query.Shown) bool { return !isAuthoritative(v, q.Home, l.Type, l.Authority) },
+		) {
 		s.cfg.Logger.Warn("refused the home province's answer to a code query", "home", q.Home)
 		return query.Answer{}, errHomeOverreaches
 	}
@@ -104,7 +107,9 @@ func (in *inquiry) answerCode(ctx context.Context) (query.Answer, error) {
 		limiterQuery.Holder.Number = string(in.query.Authority) + string(request.Code)
 	}
 
-	var typeMatch query.Match // A type mismatch is not a miss: most people do not hold most types, and the requester could have seen all the types anyway.
+	// A type mismatch is not a miss: most people do not hold most types, and the requester could
+	// have seen all the types anyway.
+	var typeMatch query.Match
 	a, err := in.home.guessLimiter.run(ctx, &limiterQuery, func(ctx context.Context) (query.Answer, error) {
 		a, err := cq.resolve(ctx)
 		if in.query.Holder.Name+in.query.Holder.Number == "" {
@@ -152,7 +157,10 @@ func (q *codeQuery) resolve(ctx context.Context) (answer query.Answer, err error
 		return answer, errBadStoreAnswer
 	}
 
-	visibleCreds := slices.DeleteFunc(slices.Clone(q.credentials), func(c loggedCredential) bool { return !q.canReveal(c.Type) })
+	visibleCreds := slices.DeleteFunc(
+		slices.Clone(q.credentials),
+		func(c loggedCredential) bool { return !q.canReveal(c.Type) },
+	)
 	// Anyone can compute a printed code, so any other answer would reveal who has such a licence.
 	if len(visibleCreds) == 0 && !q.isLive {
 		return answer, errNotFound

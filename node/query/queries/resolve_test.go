@@ -467,7 +467,11 @@ func TestTenThousandGuessedCodes(t *testing.T) {
 	}
 
 	if d.calls != defaultMissesPerRequester || bytes.Contains(d.commands, []byte("Secret")) {
-		t.Errorf("%d guesses reached the resolver, want %d, and none in the Raft state", d.calls, defaultMissesPerRequester)
+		t.Errorf(
+			"%d guesses reached the resolver, want %d, and none in the Raft state",
+			d.calls,
+			defaultMissesPerRequester,
+		)
 	}
 
 	d.show(d.card())

@@ -174,7 +174,11 @@ func parseHolder(prefix string, h api.Holder) (query.Holder, error) {
 		return query.Holder{}, err
 	}
 
-	return query.Holder{Name: names.CleanOptional(h.Name), Number: names.CleanOptional(h.Number), NumberType: h.NumberType}, nil
+	return query.Holder{
+		Name:       names.CleanOptional(h.Name),
+		Number:     names.CleanOptional(h.Number),
+		NumberType: h.NumberType,
+	}, nil
 }
 
 // checkMembers refuses a member that the operation would ignore. The requester would otherwise
@@ -213,7 +217,11 @@ func (h *handler) handleIdentityCheck(c *route.Call) error {
 		return err
 	}
 
-	apiHolder := api.Holder{Name: &req.Name, Number: &req.Number, NumberType: cmp.Or(req.NumberType, names.CitizenNumberType)}
+	apiHolder := api.Holder{
+		Name:       &req.Name,
+		Number:     &req.Number,
+		NumberType: cmp.Or(req.NumberType, names.CitizenNumberType),
+	}
 	holder, err := parseHolder("", apiHolder)
 	if err != nil {
 		return err

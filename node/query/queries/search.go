@@ -13,7 +13,11 @@ import (
 // because CertShare cannot carry a name and other stores compare names byte for byte.
 func (in *inquiry) answerSearch(ctx context.Context) (answer query.Answer, err error) {
 	holder := in.query.Holder
-	results, err := in.findByHolder(ctx, in.query.Type, query.Holder{Number: holder.Number, NumberType: holder.NumberType})
+	results, err := in.findByHolder(
+		ctx,
+		in.query.Type,
+		query.Holder{Number: holder.Number, NumberType: holder.NumberType},
+	)
 	r, ok := errors.AsType[*refusal](err)
 	if ok && holder.Name != "" && (r == errStoreRefused || r.outcome == query.Malformed) {
 		in.credentials = nil
@@ -58,9 +62,17 @@ func (in *inquiry) findByName(ctx context.Context) (results []query.Found, _ err
 // inquiry's credentials. The match is CannotTell if the name on a remaining credential could not be
 // compared, and is empty otherwise. The name amounts to a guess about the number, so the limits on
 // comparisons apply.
-func (in *inquiry) filterByName(ctx context.Context, candidates []query.Found) (results []query.Found, match query.Match, _ error) {
+func (in *inquiry) filterByName(
+	ctx context.Context,
+	candidates []query.Found,
+) (results []query.Found, match query.Match, _ error) {
 	var matchingCreds []loggedCredential
-	guess := query.Query{Operation: query.Compare, From: in.query.From, Authority: in.query.Authority, Holder: in.query.Holder}
+	guess := query.Query{
+		Operation: query.Compare,
+		From:      in.query.From,
+		Authority: in.query.Authority,
+		Holder:    in.query.Holder,
+	}
 	_, err := in.home.guessLimiter.run(ctx, &guess, func(ctx context.Context) (a query.Answer, _ error) {
 		for i, cred := range in.credentials {
 			holderMatch, err := in.compareHolder(ctx, cred, i < maxCompared)
@@ -68,7 +80,8 @@ func (in *inquiry) filterByName(ctx context.Context, candidates []query.Found) (
 				return a, err
 			}
 
-			if holderMatch != "" && a.Match != query.Same { // a withheld name tells the requester nothing, so it is not a miss
+			// A withheld name tells the requester nothing, so it is not a miss.
+			if holderMatch != "" && a.Match != query.Same {
 				a.Match = holderMatch
 			}
 

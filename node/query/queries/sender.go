@@ -152,7 +152,8 @@ func (s *Sender) Destination(id string) (trust.Province, error) {
 	}
 
 	region, _ := identifier.HomeProvince(licence.Issuer)
-	if view.Provinces[region].HasUsableList() && (len(licence.Issuer) != creditCodeLength || region == s.cfg.LocalProvince) {
+	if view.Provinces[region].HasUsableList() &&
+		(len(licence.Issuer) != creditCodeLength || region == s.cfg.LocalProvince) {
 		return region, nil
 	}
 

@@ -48,7 +48,11 @@ func (in *inquiry) lookupRecord(ctx context.Context, l *adapter.Licence) (logged
 
 // lookupStatus returns the status of the record with the given names. If the record has an
 // identifier, that is the first name.
-func (in *inquiry) lookupStatus(ctx context.Context, record verdict.StoreRecord, names ...string) (cred loggedCredential, err error) {
+func (in *inquiry) lookupStatus(
+	ctx context.Context,
+	record verdict.StoreRecord,
+	names ...string,
+) (cred loggedCredential, err error) {
 	if record.Name, err = identifier.ParseName(names[0]); err != nil {
 		return cred, errBadIdentifier
 	}

@@ -40,7 +40,9 @@ func newLimitedStores(stores []Store) (limitedStores []*limitedStore) {
 		maxCalls := s.Settings.CallLimit()
 		limitedStores = append(limitedStores, &limitedStore{
 			s,
-			slots.New(slots.Limits{SharedSlots: maxCalls, MaxSlots: maxCalls, MaxWaiters: maxWaiting, MaxWait: maxWait}),
+			slots.New(
+				slots.Limits{SharedSlots: maxCalls, MaxSlots: maxCalls, MaxWaiters: maxWaiting, MaxWait: maxWait},
+			),
 		})
 	}
 
@@ -231,7 +233,11 @@ func (in *inquiry) loadCredential(ctx context.Context) error {
 
 // askStore answers a query about one credential from its record, or else sends it to the
 // credential's store.
-func (in *inquiry) askStore(ctx context.Context, cred loggedCredential, q query.Query) (answer query.Answer, err error) {
+func (in *inquiry) askStore(
+	ctx context.Context,
+	cred loggedCredential,
+	q query.Query,
+) (answer query.Answer, err error) {
 	store := in.home.storeOf(cred.Type, cred.Issuer)
 	record := cred.record
 	q.Identifier = cred.Text()
@@ -287,7 +293,10 @@ func (in *inquiry) resolveCode(ctx context.Context, pattern string, code []byte)
 	store := in.home.stores[i]
 	var resolution adapter.Resolution
 	err := in.callStore(ctx, store, func() (err error) {
-		resolution, err = store.Adapter.Resolve(ctx, adapter.ResolveRequest{Usage: adapter.UseOf(&in.query), Pattern: pattern, Code: code})
+		resolution, err = store.Adapter.Resolve(
+			ctx,
+			adapter.ResolveRequest{Usage: adapter.UseOf(&in.query), Pattern: pattern, Code: code},
+		)
 		if err != nil {
 			return err
 		}
@@ -315,7 +324,11 @@ func (in *inquiry) resolveCode(ctx context.Context, pattern string, code []byte)
 
 // lookupResolvedLicence looks up a licence that a resolver returned. If the licence belongs to
 // another store, only that store knows its status and all its names.
-func (in *inquiry) lookupResolvedLicence(ctx context.Context, resolver *limitedStore, licence *adapter.Licence) (loggedCredential, error) {
+func (in *inquiry) lookupResolvedLicence(
+	ctx context.Context,
+	resolver *limitedStore,
+	licence *adapter.Licence,
+) (loggedCredential, error) {
 	switch ownerStore := in.home.storeOf(licence.Type, licence.Authority); {
 	case ownerStore == nil || ownerStore == resolver:
 	case ownerStore.Adapter == nil && licence.Identifier != "":
@@ -336,7 +349,8 @@ func (in *inquiry) lookupResolvedLicence(ctx context.Context, resolver *limitedS
 
 		isUnknownName := func(name string) bool { return !slices.Contains(ownerRecord.Names(), name) }
 		isPossibleHolder := func(h query.Holder) bool { return ownerRecord.HeldBy(h) != query.Different }
-		if ownerRecord == nil || slices.ContainsFunc(licence.Names(), isUnknownName) || !slices.ContainsFunc(licence.Holders, isPossibleHolder) {
+		if ownerRecord == nil || slices.ContainsFunc(licence.Names(), isUnknownName) ||
+			!slices.ContainsFunc(licence.Holders, isPossibleHolder) {
 			return loggedCredential{}, errBadStoreAnswer
 		}
 

@@ -51,7 +51,13 @@ func (in *inquiry) recordUsage(answer *query.Answer) error {
 			Purpose:          q.Purpose,
 			Matter:           truncateUsageText(cmp.Or(q.Matter.Code, q.Matter.Name)),
 			Case:             truncateUsageText(q.Case),
-			Reasons:          []string{queryTag, q.ID, string(q.Operation), outcomeOf(answer), cmp.Or(in.legalBasis, basisNone)},
+			Reasons: []string{
+				queryTag,
+				q.ID,
+				string(q.Operation),
+				outcomeOf(answer),
+				cmp.Or(in.legalBasis, basisNone),
+			},
 		}
 		for _, record.Subject = range cred.subjects { // so that the holder can find the record under either name
 			record.ID = randomID() // If the query's ID were used here, a requester could overwrite an earlier record.

@@ -20,7 +20,13 @@ const (
 	maxWait = askTimeout - answerTimeout
 )
 
-var homeLimits = slots.Limits{ReservedSlots: reservedSlotsPerHome, SharedSlots: sharedSlots, MaxSlots: maxSlotsPerHome, MaxWaiters: maxWaiting, MaxWait: maxWait}
+var homeLimits = slots.Limits{
+	ReservedSlots: reservedSlotsPerHome,
+	SharedSlots:   sharedSlots,
+	MaxSlots:      maxSlotsPerHome,
+	MaxWaiters:    maxWaiting,
+	MaxWait:       maxWait,
+}
 
 // turnCounter returns the counter that selects which node of a home province is tried first; see
 // Network.

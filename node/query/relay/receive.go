@@ -33,7 +33,12 @@ func (r *Relay) Receive(ctx context.Context, request *query.Message) (*query.Mes
 
 func (r *Relay) answer(ctx context.Context, view *registry.View, request *query.Message) (*query.Message, error) {
 	if request.Recipient != r.cfg.LocalProvince {
-		return nil, trust.Refuse(trust.ForeignProvince, "the query is addressed to %s, but this node belongs to %s", request.Recipient, r.cfg.LocalProvince)
+		return nil, trust.Refuse(
+			trust.ForeignProvince,
+			"the query is addressed to %s, but this node belongs to %s",
+			request.Recipient,
+			r.cfg.LocalProvince,
+		)
 	}
 
 	requesterList, localList, err := r.trustLists(view, request.Sender, request.Recipient)

@@ -210,7 +210,13 @@ func (r *Relay) trustLists(view *registry.View, from, to trust.Province) (reques
 const resultOK = "ok"
 
 // recordResult counts a query in the metrics and logs err if it is not nil.
-func (r *Relay) recordResult(view *registry.View, direction string, peerProvince trust.Province, result string, err error) {
+func (r *Relay) recordResult(
+	view *registry.View,
+	direction string,
+	peerProvince trust.Province,
+	result string,
+	err error,
+) {
 	if view.Provinces[peerProvince] == nil {
 		peerProvince = "unknown" // bounds the label's cardinality
 	}

@@ -33,7 +33,12 @@ func (c *replayCache) add(q *query.Query, now trust.Time, skewSeconds int) error
 	}
 
 	if q.Time > now+trust.Time(skewSeconds) {
-		return trust.Refuse(trust.FromFuture, "the query is dated in the future: its time is %s, the current time is %s", q.Time, now)
+		return trust.Refuse(
+			trust.FromFuture,
+			"the query is dated in the future: its time is %s, the current time is %s",
+			q.Time,
+			now,
+		)
 	}
 
 	var id [16]byte

@@ -27,7 +27,9 @@ var certShareOperations = map[string]operationEntry{
 	"/certshare/downloadfile":              {otherEndpoint, handleDownloadFile},
 	"/certshare/verifycertinfo": {
 		statusEndpoint,
-		withEncryption(func(x *exchange) (any, error) { return compareFields(x, "certData", x.takeRequired("certTypeCode")) }),
+		withEncryption(
+			func(x *exchange) (any, error) { return compareFields(x, "certData", x.takeRequired("certTypeCode")) },
+		),
 	},
 	"/certshare/verifyfile":         {statusEndpoint, withEncryption(handleVerifyContent)},
 	"/certshare/getcertremarkinfo":  {otherEndpoint, withEncryption(handleDictionary)},
@@ -138,7 +140,8 @@ func listByHolder(x *exchange, q query.Query, newItem func(id string, a query.An
 			return nil, err
 		}
 
-		if _, notInForce := dialect.NotInForceCodes[answer.Status]; notInForce || (number != "" && answer.Fields[dialect.FieldNumber] != number) {
+		if _, notInForce := dialect.NotInForceCodes[answer.Status]; notInForce ||
+			(number != "" && answer.Fields[dialect.FieldNumber] != number) {
 			continue
 		}
 

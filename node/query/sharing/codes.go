@@ -43,7 +43,10 @@ var codeRefusals = map[verdict.Finding]*refusal{
 // resolveCode asks a code's home province to judge the code, and returns the licences that are in
 // force. If there are none, it returns an error together with the verdict, if any. q holds the
 // members that all operations accept.
-func (e *exchange) resolveCode(q query.Query, code string) (v *verdict.Verdict, activeLicences []query.Shown, err error) {
+func (e *exchange) resolveCode(
+	q query.Query,
+	code string,
+) (v *verdict.Verdict, activeLicences []query.Shown, err error) {
 	request := e.withRequirements(verdict.Request{
 		Credential: code,
 		Disclose:   true,

@@ -59,7 +59,10 @@ func exchangeLiveCode(x *exchange, q query.Query, code string, types []string) (
 	}
 	for _, l := range activeLicences {
 		if l.HolderCode != "" && slices.Contains(types, l.Type) {
-			consentState.Grants = append(consentState.Grants, query.ConsentGrant{Identifier: l.Identifier, HolderCode: l.HolderCode})
+			consentState.Grants = append(
+				consentState.Grants,
+				query.ConsentGrant{Identifier: l.Identifier, HolderCode: l.HolderCode},
+			)
 		}
 	}
 
@@ -72,7 +75,9 @@ func exchangeLiveCode(x *exchange, q query.Query, code string, types []string) (
 
 	plaintext, err := json.Marshal(consentState)
 	return dialect.Object{
-		"trxId": liveCodeTrxPrefix + "-" + base64.RawURLEncoding.EncodeToString(x.linkCipher.Encrypt(plaintext, []byte(liveCodeTrxPrefix))),
+		"trxId": liveCodeTrxPrefix + "-" + base64.RawURLEncoding.EncodeToString(
+			x.linkCipher.Encrypt(plaintext, []byte(liveCodeTrxPrefix)),
+		),
 	}, err
 }
 
@@ -126,7 +131,10 @@ func handleConsentStatus(x *exchange) (any, error) {
 	_, s, err := pollConsent(x)
 	const statusRefused = 3
 	return dialect.Object{
-		"verifyStatus": cmp.Or(map[string]int{query.ConsentPending: 1, query.ConsentGranted: 2}[s.State], statusRefused),
+		"verifyStatus": cmp.Or(
+			map[string]int{query.ConsentPending: 1, query.ConsentGranted: 2}[s.State],
+			statusRefused,
+		),
 	}, err
 }
 

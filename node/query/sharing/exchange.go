@@ -66,7 +66,8 @@ func (e *exchange) readRequest(hasFile bool) error {
 	}
 
 	isAuthenticated := e.parseAndAuthenticate(body, dialect.CharsetOf(e.request.Header))
-	if clientCharset := e.cfg.Settings.ClientCharsets[e.client.Name]; clientCharset != "" && !strings.EqualFold(clientCharset, e.reader.Charset) {
+	if clientCharset := e.cfg.Settings.ClientCharsets[e.client.Name]; clientCharset != "" &&
+		!strings.EqualFold(clientCharset, e.reader.Charset) {
 		isAuthenticated = e.parseAndAuthenticate(body, clientCharset)
 	}
 
@@ -270,7 +271,10 @@ func (e *exchange) ask(q query.Query) (query.Answer, error) {
 	}
 
 	q.Authority = identifier.USCC(e.client.Authority)
-	answer := e.resources.Auditor.RecordQuery(&q, func() query.Answer { return e.cfg.Sender.Ask(e.request.Context(), q) })
+	answer := e.resources.Auditor.RecordQuery(
+		&q,
+		func() query.Answer { return e.cfg.Sender.Ask(e.request.Context(), q) },
+	)
 	switch {
 	case answer.Outcome == query.Answered:
 		return answer, nil

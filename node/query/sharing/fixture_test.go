@@ -52,7 +52,11 @@ func (f *fixture) Ask(_ context.Context, q query.Query) query.Answer {
 		Match:   query.Same,
 		File:    []byte("copy"),
 		Found:   []query.Found{{Identifier: testID, Name: "示例证"}},
-		Fields:  map[string]string{dialect.FieldIdentifier: testID, dialect.FieldTitle: "示例证", dialect.FieldNumber: "1"},
+		Fields: map[string]string{
+			dialect.FieldIdentifier: testID,
+			dialect.FieldTitle:      "示例证",
+			dialect.FieldNumber:     "1",
+		},
 		Body: []byte(
 			`{"id":"c1","state":"granted","purpose":"已确认","grants":[{"identifier":"` + testID +
 				`","holderCode":"K"}]}`,

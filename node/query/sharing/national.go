@@ -16,8 +16,11 @@ var nationalOperations = map[string]operationEntry{
 	"queryinfo":      {otherEndpoint, handleQueryInfo},
 	"downloadfile":   {otherEndpoint, handleDownloadFile},
 	"getdownloadurl": {otherEndpoint, handleGetDownloadURL},
-	"verifyinfo":     {statusEndpoint, func(x *exchange) (any, error) { return compareFields(x, "certificateData", "") }},
-	"verifyfile":     {statusEndpoint, func(x *exchange) (any, error) { return verifyFile(x, "certificate") }},
+	"verifyinfo": {
+		statusEndpoint,
+		func(x *exchange) (any, error) { return compareFields(x, "certificateData", "") },
+	},
+	"verifyfile": {statusEndpoint, func(x *exchange) (any, error) { return verifyFile(x, "certificate") }},
 }
 
 func handleSearch(x *exchange) (any, error) {

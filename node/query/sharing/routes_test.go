@@ -135,7 +135,9 @@ func TestFileOfTwoFormatsIsNeverPlainlyValid(t *testing.T) {
 			"text/plain text/html image/png message/rfc822 application/json application/ofd application/pdf application/zip application/octet-stream",
 		) {
 			var v verdict.Verdict
-			answer := f.Send(apitest.Request{Method: http.MethodPost, Path: apitest.VerifyPath, ContentType: kind, Body: file})
+			answer := f.Send(
+				apitest.Request{Method: http.MethodPost, Path: apitest.VerifyPath, ContentType: kind, Body: file},
+			)
 			if answer.Code != http.StatusBadRequest {
 				apitest.ReadJSON(t, answer, &v)
 			}

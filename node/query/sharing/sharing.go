@@ -199,7 +199,8 @@ func (h *Handler) Serve(w http.ResponseWriter, r *http.Request, resources Resour
 		err = x.readRequest(path.Base(name) == "verifyfile")
 	}
 
-	ctx, cancel := context.WithTimeout(r.Context(), responseTimeout) // The timeout starts only now, because a file may take minutes to upload.
+	// The timeout starts only now, because a file may take minutes to upload.
+	ctx, cancel := context.WithTimeout(r.Context(), responseTimeout)
 	defer cancel()
 
 	x.request = r.WithContext(ctx)
@@ -241,7 +242,13 @@ func (h *Handler) Throttle(w http.ResponseWriter, r *http.Request) bool {
 }
 
 // writeResponse sends one line of JSON.
-func (h *Handler) writeResponse(w http.ResponseWriter, d dialect.Dialect, operation string, code dialect.Code, data any) {
+func (h *Handler) writeResponse(
+	w http.ResponseWriter,
+	d dialect.Dialect,
+	operation string,
+	code dialect.Code,
+	data any,
+) {
 	var resp struct {
 		Head struct {
 			Status  any    `json:"status"`

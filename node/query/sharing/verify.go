@@ -108,7 +108,8 @@ func formatRemarks(v *verdict.Verdict) (text string) {
 		}
 
 		if c.Copy.Cause != "" {
-			text += "；" + strings.NewReplacer("[", "［", "]", "］").Replace(c.Copy.Cause) // ASCII brackets are reserved for the result
+			// ASCII brackets are reserved for the result.
+			text += "；" + strings.NewReplacer("[", "［", "]", "］").Replace(c.Copy.Cause)
 		}
 	}
 

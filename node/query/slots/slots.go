@@ -118,7 +118,8 @@ func (p *Pool) cancelWait(state *provinceState, grantCh chan struct{}) bool {
 }
 
 func (p *Pool) canTakeSlot(state *provinceState) bool {
-	return state.slotsInUse < p.limits.ReservedSlots || (state.slotsInUse < p.limits.MaxSlots && state.slotsInUse-p.limits.ReservedSlots < maxBorrowedPerFree*p.freeSharedSlots)
+	return state.slotsInUse < p.limits.ReservedSlots ||
+		(state.slotsInUse < p.limits.MaxSlots && state.slotsInUse-p.limits.ReservedSlots < maxBorrowedPerFree*p.freeSharedSlots)
 }
 
 func (p *Pool) takeSlot(state *provinceState) {

@@ -116,7 +116,8 @@ func (s *Store) compare(ctx context.Context, q *query.Query) (answer query.Answe
 			answer.Fields = info.Fields
 			answer.Status = cmp.Or(info.Status, answer.Status)
 			if info.Outcome == query.TryLater {
-				answer.Status = query.StatusUnknown // the match stands: a failure would reveal it without counting the guess
+				// The match stands: a failure would reveal it without counting the guess.
+				answer.Status = query.StatusUnknown
 			}
 		}
 	} else if answer = s.fetchInfo(ctx, q); answer.Fields != nil {
@@ -141,7 +142,8 @@ func (s *Store) verifyInfo(ctx context.Context, q *query.Query, claimedFields ma
 	}
 
 	answer := call()
-	if answer.Match == query.Different && claimedFields[dialect.FieldHolderName]+claimedFields[dialect.FieldHolderNumber] != "" {
+	if answer.Match == query.Different &&
+		claimedFields[dialect.FieldHolderName]+claimedFields[dialect.FieldHolderNumber] != "" {
 		info := s.queryInfo(ctx, q.Identifier)
 		if info.Outcome == query.TryLater {
 			// Returning a failure would reveal the miss without counting it.
@@ -173,7 +175,9 @@ func useStoredSpelling(claimedFields, storedFields map[string]string) query.Matc
 	match := query.Same
 	changed := false
 	for _, field := range []string{dialect.FieldHolderName, dialect.FieldHolderNumber} {
-		if storedValue := storedFields[field]; claimedFields[field] != "" && storedValue != "" && storedValue != claimedFields[field] && !names.IsMasked(storedValue) {
+		if storedValue := storedFields[field]; claimedFields[field] != "" && storedValue != "" &&
+			storedValue != claimedFields[field] &&
+			!names.IsMasked(storedValue) {
 			match = match.And(dialect.Compare(field, claimedFields[field], storedValue))
 			changed = true
 			claimedFields[field] = storedValue
@@ -181,7 +185,8 @@ func useStoredSpelling(claimedFields, storedFields map[string]string) query.Matc
 	}
 
 	// If the store has no number type, any claimed type matches.
-	if len(storedFields) > 0 && storedFields[dialect.FieldHolderType] == "" && claimedFields[dialect.FieldHolderType] != "" {
+	if len(storedFields) > 0 && storedFields[dialect.FieldHolderType] == "" &&
+		claimedFields[dialect.FieldHolderType] != "" {
 		delete(claimedFields, dialect.FieldHolderType)
 		changed = true
 	}

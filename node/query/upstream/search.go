@@ -55,14 +55,21 @@ func (s *Store) decodeSearchResults(r *dialect.Reader, data any, holder query.Ho
 
 	for _, item := range list {
 		fields := s.readFields(r, item)
-		if !mayIncludeNumber(fields[dialect.FieldHolderNumber], holder.Number) || fields[dialect.FieldIdentifier] == "" {
+		if !mayIncludeNumber(fields[dialect.FieldHolderNumber], holder.Number) ||
+			fields[dialect.FieldIdentifier] == "" {
 			return answerBadResponse
 		}
 
 		storedName := fields[dialect.FieldHolderName]
 		if storedName == "" ||
-			names.IsSearchHit(holder.Name, names.MatchHolder(query.Holder{Name: holder.Name}, []query.Holder{{Name: storedName}})) {
-			answer.Found = append(answer.Found, query.Found{Identifier: fields[dialect.FieldIdentifier], Name: fields[dialect.FieldTitle]})
+			names.IsSearchHit(
+				holder.Name,
+				names.MatchHolder(query.Holder{Name: holder.Name}, []query.Holder{{Name: storedName}}),
+			) {
+			answer.Found = append(
+				answer.Found,
+				query.Found{Identifier: fields[dialect.FieldIdentifier], Name: fields[dialect.FieldTitle]},
+			)
 		}
 	}
 
@@ -85,5 +92,6 @@ func mayIncludeNumber(holderNumbers, number string) bool {
 		return " " + strings.Join(words, " ") + " "
 	}
 
-	return names.CompareNumbers(number, holderNumbers) != query.Different || strings.Contains(normalize(holderNumbers), normalize(number))
+	return names.CompareNumbers(number, holderNumbers) != query.Different ||
+		strings.Contains(normalize(holderNumbers), normalize(number))
 }

@@ -59,7 +59,11 @@ type Store struct {
 // Open reads the files that cfg names. It does not contact the store. protector opens cfg.Key.
 func Open(cfg config.Store, protector keyfile.Protector) (_ *Store, err error) {
 	s := &Store{Log: slog.New(slog.DiscardHandler), cfg: cfg}
-	s.transportCfg = outbound.Config{MaxConns: cfg.CallLimit(), ConnectTimeout: callTimeout, IdleTimeout: 15 * time.Second}
+	s.transportCfg = outbound.Config{
+		MaxConns:       cfg.CallLimit(),
+		ConnectTimeout: callTimeout,
+		IdleTimeout:    15 * time.Second,
+	}
 	s.transport = outbound.NewTransport(s.transportCfg)
 	if cfg.Dialect == "certshare" {
 		s.dialect = dialect.CertShare
@@ -161,7 +165,8 @@ func (s *Store) call(
 	body := resp.body
 	var code dialect.Code
 	defer func() {
-		if (answer.Outcome == query.TryLater || answer.Outcome == query.NotProvided) && !errors.Is(err, context.Canceled) {
+		if (answer.Outcome == query.TryLater || answer.Outcome == query.NotProvided) &&
+			!errors.Is(err, context.Canceled) {
 			s.Log.Warn("a call to the licence store failed", "operation", operation, "reason", answer.Reason,
 				"http", status, "status", code.Number, "error", sanitizeError(err))
 		}
@@ -226,7 +231,13 @@ func (s *Store) post(ctx context.Context, operation string, data map[string]stri
 // net/http retry if the store has closed an idle connection.
 const retryableHeader = "Idempotency-Key"
 
-func (s *Store) send(ctx context.Context, operation string, header http.Header, body []byte, limit int) (storeResponse, error) {
+func (s *Store) send(
+	ctx context.Context,
+	operation string,
+	header http.Header,
+	body []byte,
+	limit int,
+) (storeResponse, error) {
 	request, err := http.NewRequestWithContext(
 		ctx,
 		http.MethodPost,

@@ -110,7 +110,9 @@ func (s *Store) Write(kind row.Kind, records []wire.UsageRecord, senderOf func(*
 			key := rowKey(kind, u.Subject, u.Position())
 			bucket := Bucket{kind, row.DayOf(u.Time), senderOf(u)}
 			value = row.AppendValue(value[:0], u)
-			addedStats[bucket] = addedStats[bucket].add(BucketStats{Rows: 1, Bytes: int64(row.KeySize + len(value)), OldestAt: u.Time})
+			addedStats[bucket] = addedStats[bucket].add(
+				BucketStats{Rows: 1, Bytes: int64(row.KeySize + len(value)), OldestAt: u.Time},
+			)
 			if err := b.Set(key, value, nil); err != nil {
 				return err
 			}
@@ -288,7 +290,11 @@ func (s *Store) removeChunk(ctx context.Context, r *Removal, startKey []byte) (n
 			}
 
 			var u wire.UsageRecord
-			if u, parseErr = parseRow(key, value); parseErr == nil && r.Filter(Bucket{kind, row.DayOf(u.Time), r.SenderOf(&u)}) {
+			if u, parseErr = parseRow(
+				key,
+				value,
+			); parseErr == nil &&
+				r.Filter(Bucket{kind, row.DayOf(u.Time), r.SenderOf(&u)}) {
 				chunk = append(chunk, u)
 			}
 

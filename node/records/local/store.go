@@ -58,7 +58,11 @@ type Store struct {
 // Open opens or creates the store in dir. A corrupt store is moved aside. Any other error is
 // logged, and the returned store is marked as failed.
 func Open(files cryptfs.Database, dir string, log *slog.Logger) *Store {
-	s := &Store{database: openDatabase(files, dir, log), partitionsToPurge: map[row.Partition]bool{}, stats: map[Bucket]BucketStats{}}
+	s := &Store{
+		database:          openDatabase(files, dir, log),
+		partitionsToPurge: map[row.Partition]bool{},
+		stats:             map[Bucket]BucketStats{},
+	}
 
 	// This also works on a full disk, so that a run without a store counts as a crash.
 	s.wasClosedCleanly = s.fs.Remove(s.fs.PathJoin(dir, cleanMarkerFile)) == nil && store.SyncDir(s.fs, dir) == nil

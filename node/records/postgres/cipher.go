@@ -26,7 +26,11 @@ type rowCipher struct {
 
 func newRowCipher(key []byte, p row.Partition) *rowCipher {
 	keys := sm3.HMAC(key, []byte(partitionName(p)))
-	return &rowCipher{partitionName: partitionName(p), cipher: sm4.New([16]byte(keys[:16])), mac: hmac.New(sm3.New, keys[16:])}
+	return &rowCipher{
+		partitionName: partitionName(p),
+		cipher:        sm4.New([16]byte(keys[:16])),
+		mac:           hmac.New(sm3.New, keys[16:]),
+	}
 }
 
 func (c *rowCipher) computeMAC(b []byte) []byte {

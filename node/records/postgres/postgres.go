@@ -75,7 +75,8 @@ type Store struct {
 // ErrInvalidAddress.
 func New(address string, secrets [][sm4.KeySize]byte) (*Store, error) {
 	cfg, err := pgxpool.ParseConfig(address)
-	if err != nil || strings.Contains(cfg.ConnConfig.Database, "@") { // an @ here is the remainder of an unescaped password
+	// An @ here is the remainder of an unescaped password.
+	if err != nil || strings.Contains(cfg.ConnConfig.Database, "@") {
 		return nil, ErrInvalidAddress
 	}
 
@@ -170,7 +171,10 @@ func (s *Store) Prepare(ctx context.Context) error {
 }
 
 // loadMasterKey returns the rows' master key, and the secrets that cannot decrypt it.
-func (s *Store) loadMasterKey(ctx context.Context, tx pgx.Tx) (masterKey []byte, missingSecrets []*sm4.Cipher, _ error) {
+func (s *Store) loadMasterKey(
+	ctx context.Context,
+	tx pgx.Tx,
+) (masterKey []byte, missingSecrets []*sm4.Cipher, _ error) {
 	var version int
 	var wrappedKeys [][]byte
 	err := tx.QueryRow(ctx, `SELECT version, keys FROM hutong_records_schema`).Scan(&version, &wrappedKeys)
@@ -255,7 +259,10 @@ func (s *Store) Expire(
 		for p := range partitions {
 			if err == nil && p.LastDay().LastSecond() < min(now, trust.TimeOf(dbNow)).Add(-retention(p.Kind)) {
 				// The lock timeout is short, because queries queue up behind the DROP.
-				_, err = tx.Exec(ctx, `SET LOCAL lock_timeout = '200ms'; DROP TABLE IF EXISTS `+tablePrefix+partitionName(p))
+				_, err = tx.Exec(
+					ctx,
+					`SET LOCAL lock_timeout = '200ms'; DROP TABLE IF EXISTS `+tablePrefix+partitionName(p),
+				)
 				dropped = append(dropped, p)
 			}
 		}

@@ -37,7 +37,12 @@ func (s *Store) WriteCount(ctx context.Context, writerID int64) (count int64, _ 
 
 // Write adds records of one partition and counts the write, in one transaction. It returns the new
 // count. Duplicate records are ignored.
-func (s *Store) Write(ctx context.Context, w Writer, partition row.Partition, records []wire.UsageRecord) (writeCount int64, _ error) {
+func (s *Store) Write(
+	ctx context.Context,
+	w Writer,
+	partition row.Partition,
+	records []wire.UsageRecord,
+) (writeCount int64, _ error) {
 	write := func(insert func(context.Context, pgx.Tx, string, pgx.CopyFromSource) error) error {
 		return s.withTx(ctx, func(tx pgx.Tx, key []byte) error {
 			err := tx.QueryRow(
@@ -57,9 +62,14 @@ func (s *Store) Write(ctx context.Context, w Writer, partition row.Partition, re
 			// subject.
 			cipher := newRowCipher(key, partition)
 			order := rand.Perm(len(records))
-			return insert(ctx, tx, tablePrefix+partitionName(partition), pgx.CopyFromSlice(len(records), func(i int) ([]any, error) {
-				return cipher.encryptRow(&records[order[i]]), nil
-			}))
+			return insert(
+				ctx,
+				tx,
+				tablePrefix+partitionName(partition),
+				pgx.CopyFromSlice(len(records), func(i int) ([]any, error) {
+					return cipher.encryptRow(&records[order[i]]), nil
+				}),
+			)
 		})
 	}
 

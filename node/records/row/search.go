@@ -14,8 +14,10 @@ const MaxScannedRows = 1 << 16
 
 // A Search holds a query against one store and the results found so far.
 type Search struct {
-	Query         wire.UsageQuery // Query.From must be within the retention period of query records, and Query.Before must be at most a few minutes in the future.
-	VerdictsSince trust.Time      // older records of verdicts have expired
+	// Query.From must be within the retention period of query records, and Query.Before must be at
+	// most a few minutes in the future.
+	Query         wire.UsageQuery
+	VerdictsSince trust.Time // older records of verdicts have expired
 	Result
 }
 
@@ -93,7 +95,7 @@ func (s *Search) Collect(r Range, rows iter.Seq2[wire.UsageRecord, error]) {
 			(q.Authority == "" || record.Authority == q.Authority) &&
 			record.Position().Compare(q.EndPosition) < 0 {
 			s.Records = append(s.Records, record)
-			matchCount = matchCount + 1
+			matchCount++
 		}
 	}
 

@@ -122,7 +122,10 @@ func Remove(path, nameOrDigest string) (int, error) {
 		return 0, err
 	}
 
-	remaining := slices.DeleteFunc(principals, func(p Principal) bool { return p.Name == nameOrDigest || p.Digest == nameOrDigest })
+	remaining := slices.DeleteFunc(
+		principals,
+		func(p Principal) bool { return p.Name == nameOrDigest || p.Digest == nameOrDigest },
+	)
 	if len(remaining) == len(principals) {
 		return 0, fmt.Errorf("%s has no entry with this name or digest", path)
 	}

@@ -24,7 +24,10 @@ func (g Grant) Valid() bool {
 // ChooseGrant picks one of the grants that apply to groups: the first that has preferredRole, or
 // otherwise the first. It returns ErrNoGrant if none applies.
 func ChooseGrant(grants []Grant, groups []string, preferredRole string) (Grant, error) {
-	candidates := slices.DeleteFunc(slices.Clone(grants), func(g Grant) bool { return !slices.Contains(groups, g.Group) })
+	candidates := slices.DeleteFunc(
+		slices.Clone(grants),
+		func(g Grant) bool { return !slices.Contains(groups, g.Group) },
+	)
 	if len(candidates) == 0 {
 		return Grant{}, ErrNoGrant
 	}

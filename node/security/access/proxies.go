@@ -53,7 +53,9 @@ func (p Proxies) Resolve(r *http.Request) *http.Request {
 		}
 	}
 
-	r = r.WithContext(context.WithValue(r.Context(), forwardedInfo{}, forwardedInfo{isHTTPS, hasEarlierHops, r.RemoteAddr}))
+	r = r.WithContext(
+		context.WithValue(r.Context(), forwardedInfo{}, forwardedInfo{isHTTPS, hasEarlierHops, r.RemoteAddr}),
+	)
 	r.RemoteAddr = client
 	return r
 }

@@ -104,7 +104,9 @@ func (e *Entry) NoteAnswer(a *query.Answer) {
 func (e *Entry) redactSecrets(isSecret func(kind, value string) bool) {
 	for i, item := range e.About {
 		kind, value, _ := strings.Cut(item, ":")
-		if kind == "name" { // Item converted the dots to the middle dots used in names, but the value may be a code that a scanner typed.
+		// Item converted the dots to the middle dots used in names, but the value may be a code
+		// that a scanner typed.
+		if kind == "name" {
 			value = strings.ReplaceAll(value, "·", ".")
 		}
 

@@ -19,7 +19,11 @@ type Record struct {
 // Export is like Verify, and also passes each entry to emit, in order. It stops at emit's first
 // error. unreadable counts the entries that none of the readers' keys decrypts, or that follow a
 // corrupt block in its run. The entries between two signatures stay in memory.
-func Export(c VerifyConfig, readers []*sm2sig.PrivateKey, emit func(*Record) error) (r *Report, unreadable int, err error) {
+func Export(
+	c VerifyConfig,
+	readers []*sm2sig.PrivateKey,
+	emit func(*Record) error,
+) (r *Report, unreadable int, err error) {
 	x := &exporter{readerKeys: readers, emit: emit}
 	r, err = verify(c, x)
 	return r, x.unreadableCount, err

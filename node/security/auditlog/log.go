@@ -54,8 +54,10 @@ type Config struct {
 
 // A Log writes a node's audit log. It is safe for concurrent use.
 type Log struct {
-	cfg                       Config
-	lookupQuota, refusalQuota *rate.Limiter // These limit the bytes of anonymous entries. They are separate, so that a busy service counter cannot hide a failed sign-in.
+	cfg Config
+	// These limit the bytes of anonymous entries. They are separate, so that a busy service counter
+	// cannot hide a failed sign-in.
+	lookupQuota, refusalQuota *rate.Limiter
 	wake, done                chan struct{}
 	stop                      context.CancelFunc
 
@@ -212,7 +214,8 @@ func (l *Log) admit(e *Entry, size int) bool {
 			quota = l.refusalQuota
 		}
 
-		ok = l.pendingBatch.bytes < maxQueuedBytes/2 && l.freeBytes >= 2*l.cfg.MinFreeBytes && quota.AllowN(time.Now(), size)
+		ok = l.pendingBatch.bytes < maxQueuedBytes/2 && l.freeBytes >= 2*l.cfg.MinFreeBytes &&
+			quota.AllowN(time.Now(), size)
 	}
 
 	if !ok {

@@ -46,8 +46,8 @@ func (p *packer) pack(line uint64, entries []Entry) (block []byte, n int) {
 	}
 
 	p.lastLine = line
-	p.blockCount = p.blockCount + 1
-	p.byteCount = p.byteCount + len(block)
+	p.blockCount++
+	p.byteCount += len(block)
 	return block, n
 }
 

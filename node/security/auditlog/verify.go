@@ -35,7 +35,10 @@ func verify(cfg VerifyConfig, out *exporter) (*Report, error) {
 
 	for _, w := range cfg.Witnesses {
 		if w.checkpoint != nil && signerIndex(w.checkpoint, cfg.Keys) < 0 {
-			return nil, trust.Refuse(trust.RefusalCode(UntrustedSignature), "the checkpoint is not signed by a trusted key")
+			return nil, trust.Refuse(
+				trust.RefusalCode(UntrustedSignature),
+				"the checkpoint is not signed by a trusted key",
+			)
 		}
 	}
 

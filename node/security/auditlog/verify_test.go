@@ -81,7 +81,10 @@ func TestKeyRotation(t *testing.T) {
 func FuzzSegment(f *testing.F) {
 	key := must(sm2sig.Generate(nil))
 	w := writer{cfg: &Config{SigningKey: key}}
-	w.addLine(kindSegment, mustMarshal(header{Segment: 1, Time: 1800000000, Keys: []wrappedKey{{key.Public().ID(), []byte{4}}}}))
+	w.addLine(
+		kindSegment,
+		mustMarshal(header{Segment: 1, Time: 1800000000, Keys: []wrappedKey{{key.Public().ID(), []byte{4}}}}),
+	)
 	w.addLine(kindEntries, []byte("1 AAAA"))
 	w.addLine(kindExpire, mustMarshal(expiry{2}))
 	must(w.sign())

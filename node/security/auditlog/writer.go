@@ -242,7 +242,7 @@ func (w *writer) flush() (err error) {
 		}
 	}
 
-	w.durableBytes = w.durableBytes + int64(len(w.pending))
+	w.durableBytes += int64(len(w.pending))
 	w.pending = w.pending[:0]
 	return nil
 }

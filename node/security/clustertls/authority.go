@@ -78,7 +78,12 @@ func newAuthority(name string, now time.Time) (*Authority, error) {
 }
 
 // Issue returns a PEM certificate for the public key of node id.
-func (a *Authority) Issue(province trust.Province, id string, publicKey *ecdsa.PublicKey, now, notAfter time.Time) ([]byte, error) {
+func (a *Authority) Issue(
+	province trust.Province,
+	id string,
+	publicKey *ecdsa.PublicKey,
+	now, notAfter time.Time,
+) ([]byte, error) {
 	template := newTemplate(id, now, notAfter)
 	template.URIs = []*url.URL{transport.NodeURI(province, id)}
 	template.KeyUsage = x509.KeyUsageDigitalSignature
@@ -124,7 +129,11 @@ func (a *Authority) PEM() []byte { return encodePEM(a.Certificate.Raw) }
 // newTemplate returns a certificate template without a serial number, so that package x509
 // generates a random one.
 func newTemplate(name string, now, notAfter time.Time) *x509.Certificate {
-	return &x509.Certificate{Subject: pkix.Name{CommonName: name}, NotBefore: now.Add(-clockSkewAllowance), NotAfter: notAfter}
+	return &x509.Certificate{
+		Subject:   pkix.Name{CommonName: name},
+		NotBefore: now.Add(-clockSkewAllowance),
+		NotAfter:  notAfter,
+	}
 }
 
 func encodePEM(der []byte) []byte {

@@ -139,10 +139,18 @@ func (f *Files) Deadlines() []expiry.Deadline {
 	}
 
 	// Only the CA that expires last matters: the others are being replaced.
-	longestLivedCA := slices.MaxFunc(f.authorities, func(a, b *x509.Certificate) int { return a.NotAfter.Compare(b.NotAfter) })
+	longestLivedCA := slices.MaxFunc(
+		f.authorities,
+		func(a, b *x509.Certificate) int { return a.NotAfter.Compare(b.NotAfter) },
+	)
 	return append(
 		deadlines,
-		f.newDeadline(expiry.ClusterCA, longestLivedCA, "CA of the cluster", "docs/operate/nodes.md describes how to replace it"),
+		f.newDeadline(
+			expiry.ClusterCA,
+			longestLivedCA,
+			"CA of the cluster",
+			"docs/operate/nodes.md describes how to replace it",
+		),
 	)
 }
 
@@ -207,7 +215,12 @@ func (f *Files) load() error {
 
 	wantURI := transport.NodeURI(f.cfg.Province, f.cfg.NodeID)
 	if len(leaf.URIs) != 1 || *leaf.URIs[0] != *wantURI {
-		return fmt.Errorf("node mismatch: the certificate in %s is for %v, expected %s", f.cfg.CertificateFile, leaf.URIs, wantURI)
+		return fmt.Errorf(
+			"node mismatch: the certificate in %s is for %v, expected %s",
+			f.cfg.CertificateFile,
+			leaf.URIs,
+			wantURI,
+		)
 	}
 
 	roots := x509.NewCertPool()
@@ -217,7 +230,12 @@ func (f *Files) load() error {
 
 	now := time.Now()
 	if err := checkChain(chain, roots, nearestValidTime(leaf, now)); err != nil {
-		return fmt.Errorf("the certificate in %s does not chain to the CA in %s: %w", f.cfg.CertificateFile, f.cfg.CAFile, err)
+		return fmt.Errorf(
+			"the certificate in %s does not chain to the CA in %s: %w",
+			f.cfg.CertificateFile,
+			f.cfg.CAFile,
+			err,
+		)
 	}
 
 	if f.certificate != nil && f.checkValidity() == nil && !nearestValidTime(leaf, now).Equal(now) {

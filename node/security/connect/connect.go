@@ -117,7 +117,8 @@ func NewTLCPClient(baseURL string, config *tlcp.Config) (*client.Client, error) 
 
 func useTLCP(t *http.Transport, config *tlcp.Config) {
 	tlcp.ConfigureTransport(t, config)
-	t.IdleConnTimeout = api.TLCPIdleTimeout - time.Minute // so that no request races with the node closing the connection
+	// So that no request races with the node closing the connection.
+	t.IdleConnTimeout = api.TLCPIdleTimeout - time.Minute
 }
 
 func (cfg Config) tlsConfig() (*tls.Config, error) {

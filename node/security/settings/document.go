@@ -148,5 +148,8 @@ func RemainingEntries(entries []access.Principal, removals []api.Removal) []acce
 		removedEntries[r.Entry] = true
 	}
 
-	return slices.DeleteFunc(slices.Clone(entries), func(p access.Principal) bool { return removedEntries[p.EntryID()] })
+	return slices.DeleteFunc(
+		slices.Clone(entries),
+		func(p access.Principal) bool { return removedEntries[p.EntryID()] },
+	)
 }

@@ -77,7 +77,11 @@ func Sign(text []byte, s Statement, key *sm2sig.PrivateKey) ([]byte, error) {
 }
 
 func signatureLine(payload, signature []byte) string {
-	return signaturePrefix + base64.StdEncoding.EncodeToString(payload) + "." + base64.StdEncoding.EncodeToString(signature)
+	return signaturePrefix + base64.StdEncoding.EncodeToString(
+		payload,
+	) + "." + base64.StdEncoding.EncodeToString(
+		signature,
+	)
 }
 
 // IsSigned reports whether text starts with a signature line, valid or not.
@@ -106,11 +110,13 @@ func Parse(name string, text []byte) (*Statement, error) {
 	}
 
 	encodedPayload, encodedSignature, _ := strings.Cut(string(firstLine[len(signaturePrefix):]), ".")
-	payload, _ := base64.StdEncoding.DecodeString(encodedPayload) // the comparison with signatureLine below catches all decoding errors
+	// The comparison with signatureLine below catches all decoding errors.
+	payload, _ := base64.StdEncoding.DecodeString(encodedPayload)
 	signature, _ := base64.StdEncoding.DecodeString(encodedSignature)
 	var s Statement
 	if signatureLine(payload, signature) != string(firstLine) || strictjson.Unmarshal(payload, &s) != nil || s.Key == nil ||
-		!s.Key.VerifyRaw(dsse.PAE(PayloadType, payload), signature) || s.Digest != sm3.Sum(body) {
+		!s.Key.VerifyRaw(dsse.PAE(PayloadType, payload), signature) ||
+		s.Digest != sm3.Sum(body) {
 		return nil, fileChangedError(name)
 	}
 

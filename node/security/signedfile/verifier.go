@@ -230,7 +230,10 @@ func (v *Verifier) advanceSerial(path string, next fileSerial) error {
 // storeSerials writes the serials file. It skips the write if nothing has changed, so that a
 // service can start even on a full disk. The caller holds mu.
 func (v *Verifier) storeSerials(files []fileSerial) error {
-	if old, err := readSerials(v.cfg.SerialsFile); err == nil && old.Key == v.KeyID() && slices.Equal(old.Files, files) {
+	if old, err := readSerials(
+		v.cfg.SerialsFile,
+	); err == nil && old.Key == v.KeyID() &&
+		slices.Equal(old.Files, files) {
 		return nil
 	}
 

@@ -69,12 +69,18 @@ var ErrNotTLCP error = localError{alertProtocolVersion, errors.New("the peer doe
 var ErrRevoked error = localError{alertCertificateRevoked, errors.New("a TLCP certificate's key is revoked")}
 
 var (
-	errUnexpectedMessage   = localError{alertUnexpectedMessage, errors.New("unexpected TLCP message")}
-	errMalformed           = localError{alertDecodeError, errors.New("malformed TLCP message")}
-	errTooLarge            = localError{alertRecordOverflow, errors.New("the TLCP message is too large")}
-	errBadRecordMAC        = localError{alertBadRecordMAC, errors.New("the TLCP record was altered or was encrypted with a different key")}
+	errUnexpectedMessage = localError{alertUnexpectedMessage, errors.New("unexpected TLCP message")}
+	errMalformed         = localError{alertDecodeError, errors.New("malformed TLCP message")}
+	errTooLarge          = localError{alertRecordOverflow, errors.New("the TLCP message is too large")}
+	errBadRecordMAC      = localError{
+		alertBadRecordMAC,
+		errors.New("the TLCP record was altered or was encrypted with a different key"),
+	}
 	errNoCommonSuite       = localError{alertHandshakeFailure, errors.New("no common TLCP cipher suite")}
 	errNoClientCertificate = localError{alertBadCertificate, errors.New("the TLCP client sent no certificate")}
-	errInvalidSignature    = localError{alertDecryptError, errors.New("the peer's signature of the TLCP handshake is invalid")}
-	errFinishedMismatch    = localError{alertDecryptError, errors.New("the TLCP handshake was altered")}
+	errInvalidSignature    = localError{
+		alertDecryptError,
+		errors.New("the peer's signature of the TLCP handshake is invalid"),
+	}
+	errFinishedMismatch = localError{alertDecryptError, errors.New("the TLCP handshake was altered")}
 )

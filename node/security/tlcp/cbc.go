@@ -96,7 +96,13 @@ func (c *cbc) open(header *macHeader, body []byte) ([]byte, bool) {
 	padding := body[len(body)-1]
 	paddingOK := subtle.ConstantTimeLessOrEq(int(padding), maxLen)
 	for i := 1; i <= maxLen-minLen; i++ {
-		paddingOK &= subtle.ConstantTimeByteEq(body[len(body)-1-i], padding) | subtle.ConstantTimeLessOrEq(int(padding)+1, i)
+		paddingOK &= subtle.ConstantTimeByteEq(
+			body[len(body)-1-i],
+			padding,
+		) | subtle.ConstantTimeLessOrEq(
+			int(padding)+1,
+			i,
+		)
 	}
 
 	plaintextLen := maxLen - subtle.ConstantTimeSelect(paddingOK, int(padding), 0)
@@ -108,7 +114,10 @@ func (c *cbc) open(header *macHeader, body []byte) ([]byte, bool) {
 
 	c.startHash(c.innerKey[:], header.withLength(plaintextLen), body[:minLen])
 	innerDigest := c.finishHash(hashBlockSize+len(header)+minLen, body[minLen:maxLen], plaintextLen-minLen)
-	if paddingOK&subtle.ConstantTimeCompare(receivedMAC[:], c.startHash(c.outerKey[:], innerDigest).Sum(c.sum[:0])) != 1 {
+	if paddingOK&subtle.ConstantTimeCompare(
+		receivedMAC[:],
+		c.startHash(c.outerKey[:], innerDigest).Sum(c.sum[:0]),
+	) != 1 {
 		return nil, false
 	}
 

@@ -113,7 +113,8 @@ func NewAuthorities(roots []*certs.Certificate, revokedKeys ...trust.KeyID) *Aut
 
 // IsRevoked reports whether a key of p is revoked. a may be nil.
 func (a *Authorities) IsRevoked(p *Peer) bool {
-	return a != nil && (a.revokedKeys[p.SignCert.CanonicalKeyID()] || (p.EncryptCert != nil && a.revokedKeys[p.EncryptCert.CanonicalKeyID()]))
+	return a != nil &&
+		(a.revokedKeys[p.SignCert.CanonicalKeyID()] || (p.EncryptCert != nil && a.revokedKeys[p.EncryptCert.CanonicalKeyID()]))
 }
 
 var errNoAuthority = errors.New("no CA is configured for TLCP peers")
@@ -175,7 +176,8 @@ func parsePeer(rawCerts [][]byte, allowSingle bool) (*Peer, error) {
 	}
 
 	if !slices.ContainsFunc(certificates[1:], func(c *certs.Certificate) bool { return !c.IsCA }) {
-		if signCert := certificates[0]; !allowSingle || signCert.IsCA || signCert.SM2Key() == nil || signCert.KeyUsage&certs.DigitalSignature == 0 {
+		if signCert := certificates[0]; !allowSingle || signCert.IsCA || signCert.SM2Key() == nil ||
+			signCert.KeyUsage&certs.DigitalSignature == 0 {
 			return nil, errIncompletePair
 		}
 
@@ -188,7 +190,14 @@ func parsePeer(rawCerts [][]byte, allowSingle bool) (*Peer, error) {
 		certificates[1], certificates[last] = certificates[last], certificates[1]
 	}
 
-	return &Peer{SignCert: certificates[0], EncryptCert: certificates[1], Chain: certificates[2:]}, checkPair(certificates[0], certificates[1])
+	return &Peer{
+			SignCert:    certificates[0],
+			EncryptCert: certificates[1],
+			Chain:       certificates[2:],
+		}, checkPair(
+			certificates[0],
+			certificates[1],
+		)
 }
 
 // verifyPeer parses and checks the certificates of a Certificate message.

@@ -62,7 +62,11 @@ type Subject struct {
 // includes the CA's certificate, unless the CA is a root and IncludeRoot is false.
 func (a *Authority) Issue(subject Subject, signKey, encryptKey *sm2sig.PublicKey, now time.Time) ([]byte, error) {
 	if len(subject.Name) > certs.MaxNameLen { // the name identifies the owner, so it must not be shortened
-		return nil, fmt.Errorf("the name of a TLCP certificate pair is %d bytes, must be at most %d", len(subject.Name), certs.MaxNameLen)
+		return nil, fmt.Errorf(
+			"the name of a TLCP certificate pair is %d bytes, must be at most %d",
+			len(subject.Name),
+			certs.MaxNameLen,
+		)
 	}
 
 	template := certs.Template{

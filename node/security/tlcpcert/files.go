@@ -237,7 +237,13 @@ func (f *Files) load() (err error) {
 	// keep an attacker connected.
 	if oldContent != nil && len(newContent.RevokedKeys) > 0 {
 		interimStore := TrustStore{oldContent.Roots, slices.Concat(oldContent.RevokedKeys, newContent.RevokedKeys)}
-		f.content.Store(&fileContent{interimStore, oldContent.identity, tlcp.NewAuthorities(interimStore.Roots, interimStore.RevokedKeys...)})
+		f.content.Store(
+			&fileContent{
+				interimStore,
+				oldContent.identity,
+				tlcp.NewAuthorities(interimStore.Roots, interimStore.RevokedKeys...),
+			},
+		)
 	}
 
 	if f.cfg.Certificate != "" {
@@ -293,7 +299,10 @@ func ReadPair(path string) (*tlcp.Peer, error) {
 	}
 
 	if len(certificates) < 2 {
-		return nil, fmt.Errorf("reading %s: expected the signing certificate followed by the encryption certificate", path)
+		return nil, fmt.Errorf(
+			"reading %s: expected the signing certificate followed by the encryption certificate",
+			path,
+		)
 	}
 
 	return &tlcp.Peer{SignCert: certificates[0], EncryptCert: certificates[1], Chain: certificates[2:]}, nil

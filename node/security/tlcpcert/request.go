@@ -30,10 +30,13 @@ func MakeRequest(name string, signKey *sm2sig.PrivateKey, encryptKey *sm2sig.Pub
 		return nil, err
 	}
 
-	return slices.Concat(pem.EncodeToMemory(&pem.Block{Type: requestPEMType, Bytes: der}), pem.EncodeToMemory(&pem.Block{
-		Type:  publicKeyPEMType,
-		Bytes: encryptKey.Bytes(),
-	})), nil
+	return slices.Concat(
+		pem.EncodeToMemory(&pem.Block{Type: requestPEMType, Bytes: der}),
+		pem.EncodeToMemory(&pem.Block{
+			Type:  publicKeyPEMType,
+			Bytes: encryptKey.Bytes(),
+		}),
+	), nil
 }
 
 // ParseRequest parses the result of MakeRequest and verifies its signature.

@@ -93,7 +93,10 @@ func FuzzRevoke(f *testing.F) {
 		}
 
 		mustWrite(t, ca.File, text)
-		if got, err := tlcpcert.ReadTrustStore(ca.File); err != nil || !slices.Contains(got.RevokedKeys, trust.KeyID{2}) {
+		if got, err := tlcpcert.ReadTrustStore(
+			ca.File,
+		); err != nil ||
+			!slices.Contains(got.RevokedKeys, trust.KeyID{2}) {
 			t.Errorf("ReadTrusted(%q) = %v, %v, want the added key", text, got.RevokedKeys, err)
 		}
 	})

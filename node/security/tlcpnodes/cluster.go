@@ -22,7 +22,10 @@ type Cluster struct{ *tlcpcert.Files }
 func OpenCluster(cfg tlcpcert.Config, localProvince trust.Province, nodeID string) (*Cluster, error) {
 	cfg.SettingName = "tlcp-cluster"
 	cfg.CheckPair = func(id *tlcp.Identity, ca *tlcp.Authorities) error {
-		return errors.Join(checkNodeName(pairOf(id), localProvince, nodeID), ca.Verify(pairOf(id), true, nearestValidTime(id)))
+		return errors.Join(
+			checkNodeName(pairOf(id), localProvince, nodeID),
+			ca.Verify(pairOf(id), true, nearestValidTime(id)),
+		)
 	}
 
 	files, err := tlcpcert.Open(cfg)
@@ -47,7 +50,11 @@ func nearestValidTime(id *tlcp.Identity) time.Time {
 func (c *Cluster) ExpiresAt() time.Time { return c.Deadlines("")[0].ExpiresAt.Std() }
 
 // Secure implements transport.Channel.
-func (c *Cluster) Secure(rawConn net.Conn, isServer bool, checkPeer func(trust.Province, string) error) transport.SecureConn {
+func (c *Cluster) Secure(
+	rawConn net.Conn,
+	isServer bool,
+	checkPeer func(trust.Province, string) error,
+) transport.SecureConn {
 	cfg := c.ClientConfig()
 	cfg.VerifyPeer = func(p *tlcp.Peer) error {
 		province, nodeID, err := nodeOf(p)

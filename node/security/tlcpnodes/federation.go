@@ -134,7 +134,9 @@ func (f *Federation) verifyPeer(peer *tlcp.Peer, isServer bool, now time.Time) (
 		pinnedCAs := slices.DeleteFunc(slices.Clone(peer.Chain), func(ca *certs.Certificate) bool {
 			return ca.CanonicalKeyID() != entry.CAKey.ID()
 		})
-		if tlcp.NewAuthorities(pinnedCAs).Verify(&tlcp.Peer{SignCert: peer.SignCert, EncryptCert: peer.EncryptCert}, isServer, now) == nil {
+		if tlcp.NewAuthorities(pinnedCAs).
+			Verify(&tlcp.Peer{SignCert: peer.SignCert, EncryptCert: peer.EncryptCert}, isServer, now) ==
+			nil {
 			return province, nil
 		}
 	}
@@ -152,12 +154,17 @@ func (f *Federation) verifyPeer(peer *tlcp.Peer, isServer bool, now time.Time) (
 	})
 
 	err = f.rootsOf(list).Verify(&filteredPeer, isServer, now)
-	if externalCAs := f.Authorities(); externalCAs != nil && err != nil && externalCAs.Verify(peer, isServer, now) == nil {
+	if externalCAs := f.Authorities(); externalCAs != nil && err != nil &&
+		externalCAs.Verify(peer, isServer, now) == nil {
 		return province, nil
 	}
 
 	if err != nil {
-		return "", fmt.Errorf("checking the certificate pair against the CA of %s and tlcp-federation-ca.pem: %w", province, err)
+		return "", fmt.Errorf(
+			"checking the certificate pair against the CA of %s and tlcp-federation-ca.pem: %w",
+			province,
+			err,
+		)
 	}
 
 	return province, nil

@@ -53,7 +53,8 @@ func nodeOf(peer *tlcp.Peer) (trust.Province, string, error) {
 			return "", "", errInvalidPurpose
 		}
 
-		if c.Subject() != peer.SignCert.Subject() { // nodes are known by their names, so shared hosts do not make a pair
+		// nodes are known by their names, so shared hosts do not make a pair
+		if c.Subject() != peer.SignCert.Subject() {
 			return "", "", errInvalidCommonName
 		}
 	}
@@ -74,7 +75,11 @@ func CommonNameOf(c *certs.Certificate) string { return nameAttribute(c.RawSubje
 func checkNodeName(pair *tlcp.Peer, province trust.Province, nodeID string) error {
 	gotProvince, gotID, err := nodeOf(pair)
 	if err == nil && (gotProvince != province || gotID != nodeID) {
-		return fmt.Errorf("node mismatch: the certificate pair is for %.100q, expected %s", Subject(gotProvince, gotID).Name, Subject(province, nodeID).Name)
+		return fmt.Errorf(
+			"node mismatch: the certificate pair is for %.100q, expected %s",
+			Subject(gotProvince, gotID).Name,
+			Subject(province, nodeID).Name,
+		)
 	}
 
 	return err

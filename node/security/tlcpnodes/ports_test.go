@@ -234,9 +234,11 @@ func TestFederation(t *testing.T) {
 		own := f.Nodes()[1].Config
 		files := tlcpcert.Config{Paths: *own.Federation.TLCP, LoadKey: tlcpcerttest.LoadKey}
 		b, _ := open(t, 1, func(c *transport.Config) {
-			c.TLCP = trusttest.Must(tlcpnodes.OpenFederation(files, own.ProvinceCode(), own.Node, func() *national.Document {
-				return nil
-			}))
+			c.TLCP = trusttest.Must(
+				tlcpnodes.OpenFederation(files, own.ProvinceCode(), own.Node, func() *national.Document {
+					return nil
+				}),
+			)
 		})
 
 		listed := b.AdmittedSet()
@@ -257,9 +259,11 @@ func TestFederation(t *testing.T) {
 		own := f.Nodes()[0].Config
 		files := tlcpcert.Config{Paths: *own.Federation.TLCP, LoadKey: tlcpcerttest.LoadKey}
 		a, _ := open(t, 0, func(c *transport.Config) {
-			c.TLCP = trusttest.Must(tlcpnodes.OpenFederation(files, own.ProvinceCode(), own.Node, func() *national.Document {
-				return list
-			}))
+			c.TLCP = trusttest.Must(
+				tlcpnodes.OpenFederation(files, own.ProvinceCode(), own.Node, func() *national.Document {
+					return list
+				}),
+			)
 		})
 
 		a.Admit(admission.DeriveSet(&registry.View{National: list}, own.ProvinceCode(), a.Host().ID()))

@@ -82,7 +82,11 @@ func TestVerdictArrivesBeforePages(t *testing.T) {
 	t.Run("node", func(t *testing.T) { check(t, "http", g.node.APIAddress(), true) })
 	t.Run("nginx", func(t *testing.T) {
 		port := trusttest.Must(freeports.Allocate(1))[0]
-		site := servers.NginxSite{ConfigFile: "../../../deploy/nginx/hutong.conf", Nodes: []string{g.node.APIAddress()}, Port: port}
+		site := servers.NginxSite{
+			ConfigFile: "../../../deploy/nginx/hutong.conf",
+			Nodes:      []string{g.node.APIAddress()},
+			Port:       port,
+		}
 		servers.StartForTest(t, site.Start)
 		check(t, "https", fmt.Sprint("127.0.0.1:", port), true)
 	})

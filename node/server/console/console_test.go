@@ -26,7 +26,9 @@ func TestHandler(t *testing.T) {
 		r := httptest.NewRequest(http.MethodGet, console.Path+path, nil)
 		r.Header.Set(header, value)
 		h.ServeHTTP(w, r)
-		if policy := w.Header().Get("Content-Security-Policy"); w.Code != want || policy != console.ContentSecurityPolicy {
+		if policy := w.Header().
+			Get("Content-Security-Policy"); w.Code != want ||
+			policy != console.ContentSecurityPolicy {
 			t.Fatalf("GET %s = %d with policy %q, want %d with the console's", path, w.Code, policy, want)
 		}
 

@@ -31,7 +31,10 @@ func TestFollowUps(t *testing.T) {
 	f := browsertest.Start(t, nodetest.Plan{
 		EnableQueries: true,
 		Clusters: []nodetest.ClusterPlan{
-			{Province: "310000", Authorities: []trusttest.AuthorityConfig{{ID: "police", Types: []string{"licence", localType}}}},
+			{
+				Province:    "310000",
+				Authorities: []trusttest.AuthorityConfig{{ID: "police", Types: []string{"licence", localType}}},
+			},
 			// CertShare searches without the name
 			{Province: "440000", StoreDialect: "certshare", LiveCodes: true, Configure: open},
 			{

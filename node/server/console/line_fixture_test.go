@@ -123,7 +123,7 @@ func (l *line) carry(direction int, from, to net.Conn) {
 
 		l.mu.Lock()
 		if bytes.HasPrefix(buffer[:n], []byte("POST /v1/verify")) {
-			l.requests = l.requests + 1
+			l.requests++
 			carried = 0
 		}
 

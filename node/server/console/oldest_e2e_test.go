@@ -40,7 +40,11 @@ func TestTooOld(t *testing.T) {
 func TestWithoutWebAssembly(t *testing.T) {
 	server := httptest.NewServer(console.New())
 	t.Cleanup(server.Close)
-	p := browsertest.Open(t, server.URL+console.Path+"patrol.html", browsertest.PreloadScript("delete window.WebAssembly;"))
+	p := browsertest.Open(
+		t,
+		server.URL+console.Path+"patrol.html",
+		browsertest.PreloadScript("delete window.WebAssembly;"),
+	)
 	p.WaitText("#result", "没有 WebAssembly")
 	p.Audit("patrol-no-webassembly")
 }

@@ -43,7 +43,8 @@ type Host struct {
 	// Audit is nil if there is no audit key.
 	Audit *auditlog.Log
 
-	Source            *state.Source       // reads the registry; a feature that needs nothing else can also run in a mirror
+	// reads the registry; a feature that needs nothing else can also run in a mirror
+	Source            *state.Source
 	Registry          *consensus.Registry // nil in a mirror, where the next two fields are unusable
 	PublishedRegistry PublishedRegistry
 	Members           Members

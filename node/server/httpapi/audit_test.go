@@ -214,7 +214,11 @@ func TestAuditNamesWhatARequestNames(t *testing.T) {
 
 	id := strings.ToLower(apitest.LicenceID)
 	credential := "identifier:" + apitest.LicenceID
-	events := fmt.Sprintf(`{"authority":%q,"events":[{"identifier":%q,"status":"suspended"}]}`, w.OperatedIssuer.Code, id)
+	events := fmt.Sprintf(
+		`{"authority":%q,"events":[{"identifier":%q,"status":"suspended"}]}`,
+		w.OperatedIssuer.Code,
+		id,
+	)
 	fields := fmt.Sprintf(
 		`{"operation":"compare","fields":{"ZZBS":%q,"CZZT":"示例 甲","certificateHolderCode":"99000019900101001x"}}`,
 		id,
@@ -267,7 +271,10 @@ func BenchmarkAuditedVerdict(b *testing.B) {
 			for b.Loop() {
 				r := httptest.NewRequest(http.MethodPost, apitest.VerifyPath, strings.NewReader(text))
 				out := httptest.NewRecorder()
-				r.Header = http.Header{"Content-Type": {"text/plain"}, "Authorization": {"Bearer " + w.SigningIssuerToken}}
+				r.Header = http.Header{
+					"Content-Type":  {"text/plain"},
+					"Authorization": {"Bearer " + w.SigningIssuerToken},
+				}
 				f.ServeHTTP(out, r)
 				if out.Code != http.StatusOK {
 					b.Fatal(out.Body)

@@ -51,14 +51,17 @@ func TestUnreadable(t *testing.T) {
 				body = string(apitest.Must[[]byte](t)(strictjson.Marshal(verdict.Request{Credential: c.body})))
 			}
 
-			answer := f.Send(apitest.Request{Method: http.MethodPost, Path: apitest.VerifyPath, ContentType: form, Body: body})
+			answer := f.Send(
+				apitest.Request{Method: http.MethodPost, Path: apitest.VerifyPath, ContentType: form, Body: body},
+			)
 			if strings.Contains(answer.Body.String(), apitest.PersonalData) {
 				t.Errorf("%s as %s: the answer repeats the input: %s", c.name, form, answer.Body)
 			}
 
 			var v verdict.Verdict
 			apitest.ReadJSON(t, answer, &v)
-			if v.Result != verdict.NotRead || !v.HasFinding(c.want) || v.Outcome(verdict.StepStructure) != verdict.Unread {
+			if v.Result != verdict.NotRead || !v.HasFinding(c.want) ||
+				v.Outcome(verdict.StepStructure) != verdict.Unread {
 				t.Errorf("%s as %s: %s %v, want not-read for %s", c.name, form, v.Result, v.Reasons, c.want)
 			}
 		}
@@ -104,7 +107,13 @@ func TestBadInput(t *testing.T) {
 	}
 
 	pushed := func(token, kind, body string) apitest.Request {
-		return apitest.Request{Method: http.MethodPost, Path: apitest.BatchesPath, ContentType: kind, Token: token, Body: body}
+		return apitest.Request{
+			Method:      http.MethodPost,
+			Path:        apitest.BatchesPath,
+			ContentType: kind,
+			Token:       token,
+			Body:        body,
+		}
 	}
 
 	handlePath := func(province, handle string) apitest.Request {

@@ -84,7 +84,10 @@ func (c *connLimiter) admit(conn net.Conn) bool {
 	}
 
 	if len(c.openConns) >= c.limit &&
-		!c.evict(c.idle, func(tc *trackedConn) bool { return c.countByAddress[tc.address]+1 >= c.countByAddress[address] }) {
+		!c.evict(
+			c.idle,
+			func(tc *trackedConn) bool { return c.countByAddress[tc.address]+1 >= c.countByAddress[address] },
+		) {
 		busiestAddress, ok := limit.AboveFairShare(address, c.countByAddress)
 		if !ok || !c.evict(c.busy, func(tc *trackedConn) bool { return tc.address == busiestAddress }) {
 			return false

@@ -56,7 +56,12 @@ func TestConsistency(t *testing.T) {
 	}
 
 	asText := func(query string) apitest.Request {
-		return apitest.Request{Method: http.MethodPost, Path: "/v1/verify" + query, ContentType: "text/plain", Body: text}
+		return apitest.Request{
+			Method:      http.MethodPost,
+			Path:        "/v1/verify" + query,
+			ContentType: "text/plain",
+			Body:        text,
+		}
 	}
 
 	for _, test := range []struct {
@@ -97,7 +102,10 @@ func TestConsistency(t *testing.T) {
 		}
 
 		if test.linearize > 0 || test.index > 0 {
-			f = w.NewServerWith(t, func(cfg *apitest.Config) { cfg.Consistency = &consistencySpy{err: consensus.ErrBusy} })
+			f = w.NewServerWith(
+				t,
+				func(cfg *apitest.Config) { cfg.Consistency = &consistencySpy{err: consensus.ErrBusy} },
+			)
 			apitest.WantProblem(t, f.Send(test.request).Result(), http.StatusServiceUnavailable, "busy")
 		}
 	}

@@ -217,7 +217,12 @@ func openAPI(t *testing.T, shown exchanges) []byte {
 		method, path, _ := strings.Cut(r.Pattern, " ")
 		id := strings.ToLower(method) +
 			strings.NewReplacer("/v1", "", "/", "-", ".", "-", "{", "", "}", "").Replace(path)
-		operation := object{"operationId": id, "summary": r.SummaryEN, "x-summary-zh": r.SummaryZH, "tags": []string{tagOf(path)}}
+		operation := object{
+			"operationId":  id,
+			"summary":      r.SummaryEN,
+			"x-summary-zh": r.SummaryZH,
+			"tags":         []string{tagOf(path)},
+		}
 		parameters := queryParameters(t, r, verifyRequest)
 		for _, m := range regexp.MustCompile(`\{(\w+)\}`).FindAllStringSubmatch(path, -1) {
 			parameters = append(parameters, object{

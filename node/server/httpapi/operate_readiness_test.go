@@ -155,7 +155,12 @@ func TestSuspendedNodeSaysSo(t *testing.T) {
 func healthyView(now trust.Time) registry.View {
 	n := &national.Document{}
 	n.List = national.List{Sequence: 1, NextUpdate: now + 86400, Policy: national.DefaultPolicy()}
-	v := registry.View{LocalProvince: "310000", National: n, LatestCommandTime: now, Provinces: map[trust.Province]*registry.Province{}}
+	v := registry.View{
+		LocalProvince:     "310000",
+		National:          n,
+		LatestCommandTime: now,
+		Provinces:         map[trust.Province]*registry.Province{},
+	}
 	for _, code := range []trust.Province{"310000", "330000", "440000"} {
 		h := &head.Document{}
 		h.Head = head.Head{Province: code, Sequence: 1, Issued: now, NationalList: head.NationalRef{Sequence: 1}}

@@ -72,7 +72,11 @@ func TestFloodOfBodies(t *testing.T) {
 		size int
 		in   *route.BodyQuota
 	}{
-		{apitest.Request{Path: apitest.VerifyPath, ContentType: formats.OFDType}, api.MaxFileBytes, f.Shared.VerifyBodyQuota},
+		{
+			apitest.Request{Path: apitest.VerifyPath, ContentType: formats.OFDType},
+			api.MaxFileBytes,
+			f.Shared.VerifyBodyQuota,
+		},
 		{apitest.Request{Path: "/v1/trust-lists", ContentType: route.JSONType}, list.MaxBytes, f.Shared.ListBodyQuota},
 		{
 			apitest.Request{Path: apitest.BatchesPath, ContentType: api.BatchMediaType, Token: w.SigningIssuerToken},
@@ -97,7 +101,11 @@ func TestFloodOfBodies(t *testing.T) {
 			Body:        string(next),
 		}), &accepted)
 		_, handle := apitest.Issue(t, w.OperatedIssuer)
-		events := fmt.Sprintf(`{"authority":%q,"events":[{"handle":"%x","status":"revoked"}]}`, w.OperatedIssuer.Code, handle)
+		events := fmt.Sprintf(
+			`{"authority":%q,"events":[{"handle":"%x","status":"revoked"}]}`,
+			w.OperatedIssuer.Code,
+			handle,
+		)
 		var receipt api.Receipt
 		apitest.ReadJSON(t, f.Send(apitest.Request{
 			Method:      http.MethodPost,

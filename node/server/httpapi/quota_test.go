@@ -37,7 +37,11 @@ func TestOverload(t *testing.T) {
 
 	_, handle := apitest.Issue(t, w.SigningIssuer)
 	signed := string(w.SigningIssuer.SignBatch(1, apitest.RevocationEvents(handle)...))
-	events := fmt.Sprintf(`{"authority":%q,"events":[{"handle":"%x","status":"revoked"}]}`, w.OperatedIssuer.Code, handle)
+	events := fmt.Sprintf(
+		`{"authority":%q,"events":[{"handle":"%x","status":"revoked"}]}`,
+		w.OperatedIssuer.Code,
+		handle,
+	)
 	national := string(w.NextNational())
 	list := string(w.TrustList(currentList(w).List.Number+1, currentList(w).Digest, nil))
 	for _, c := range []struct {
@@ -129,7 +133,7 @@ func fill(t *testing.T, quota *route.BodyQuota, n int) (release func()) {
 		}
 
 		claims = append(claims, claim)
-		n = n - share
+		n -= share
 	}
 
 	return func() {

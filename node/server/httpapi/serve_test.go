@@ -259,7 +259,11 @@ func TestEvents(t *testing.T) {
 	status := func() api.CredentialStatus {
 		t.Helper()
 		var s api.CredentialStatus
-		apitest.ReadJSON(t, f.Send(apitest.Request{Path: "/v1/credentials/status?province=310000&handle=" + hexHandle}), &s)
+		apitest.ReadJSON(
+			t,
+			f.Send(apitest.Request{Path: "/v1/credentials/status?province=310000&handle=" + hexHandle}),
+			&s,
+		)
 		return s
 	}
 
@@ -323,7 +327,8 @@ func TestLists(t *testing.T) {
 		ContentType: route.JSONType,
 		Body:        string(next),
 	}), &accepted)
-	if accepted.Number != number+1 || accepted.Index == 0 || accepted.Digest.String() != w.RegistryState().NationalDigest {
+	if accepted.Number != number+1 || accepted.Index == 0 ||
+		accepted.Digest.String() != w.RegistryState().NationalDigest {
 		t.Errorf("accepted %+v, want the next number and the digest in force", accepted)
 	}
 
@@ -344,7 +349,8 @@ func TestLists(t *testing.T) {
 		ContentType: route.JSONType,
 		Body:        string(raw),
 	}), &accepted)
-	if accepted.Number != list+1 || accepted.Index == 0 || accepted.Digest.String() != w.RegistryState().TrustListDigest {
+	if accepted.Number != list+1 || accepted.Index == 0 ||
+		accepted.Digest.String() != w.RegistryState().TrustListDigest {
 		t.Errorf("accepted %+v, want the next number and the digest in force", accepted)
 	}
 

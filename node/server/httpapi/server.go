@@ -79,7 +79,10 @@ func New(cfg Config) *Server {
 	}
 
 	s := &Server{
-		connLimiter:    newConnLimiter(cmp.Or(cfg.MaxConns, defaultMaxConns), cmp.Or(cfg.MaxConnsPerAddress, defaultMaxConnsPerAddress)),
+		connLimiter: newConnLimiter(
+			cmp.Or(cfg.MaxConns, defaultMaxConns),
+			cmp.Or(cfg.MaxConnsPerAddress, defaultMaxConnsPerAddress),
+		),
 		shared:         cfg.Shared,
 		proxies:        cfg.Proxies,
 		tlsConfig:      cfg.TLS,

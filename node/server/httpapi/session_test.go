@@ -98,7 +98,9 @@ func TestSessionCookie(t *testing.T) {
 			api.SessionHeader: {c.user},
 			"Sec-Fetch-Site":  {c.site},
 		}
-		got := f.Send(apitest.Request{Method: c.method, Path: base + c.path, ContentType: route.JSONType, Header: header})
+		got := f.Send(
+			apitest.Request{Method: c.method, Path: base + c.path, ContentType: route.JSONType, Header: header},
+		)
 		if got.Code != c.want {
 			t.Errorf("%s: status %d %s, want %d", c.name, got.Code, got.Body, c.want)
 		}

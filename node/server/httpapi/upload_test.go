@@ -215,7 +215,13 @@ func TestSlowSendersYield(t *testing.T) {
 		statuses := make(chan int, senders)
 		for host := range byte(senders) {
 			all.Go(func() {
-				status, _ := s.post(s.dial(host), "/v1/verify", size, size-20*api.UploadChunkBytes, api.UploadChunkBytes)
+				status, _ := s.post(
+					s.dial(host),
+					"/v1/verify",
+					size,
+					size-20*api.UploadChunkBytes,
+					api.UploadChunkBytes,
+				)
 				statuses <- status
 			})
 

@@ -58,7 +58,13 @@ func New(r Registry, budget int64, log *slog.Logger) *Manager {
 }
 
 func newManager(r Registry, budget int64, log *slog.Logger, newTables func(int64) (*sm2sig.Tables, error)) *Manager {
-	m := &Manager{registry: r, log: log, newTables: newTables, budgetChanged: make(chan struct{}, 1), keysLoaded: make(chan struct{}, 1)}
+	m := &Manager{
+		registry:      r,
+		log:           log,
+		newTables:     newTables,
+		budgetChanged: make(chan struct{}, 1),
+		keysLoaded:    make(chan struct{}, 1),
+	}
 	m.SetBudget(budget)
 	return m
 }
@@ -218,9 +224,13 @@ func (m *Manager) RegisterMetrics(r prometheus.Registerer) error {
 		registerGauge("hutong_known_key_tables", "Keys that have a table.", func(s sm2sig.TablesStats) float64 {
 			return float64(s.Tables)
 		}),
-		registerGauge("hutong_known_key_table_bytes", "Memory used by the tables in bytes.", func(s sm2sig.TablesStats) float64 {
-			return float64(s.Bytes)
-		}),
+		registerGauge(
+			"hutong_known_key_table_bytes",
+			"Memory used by the tables in bytes.",
+			func(s sm2sig.TablesStats) float64 {
+				return float64(s.Bytes)
+			},
+		),
 		registerGauge(
 			"hutong_known_key_table_budget_bytes",
 			"Memory limit of the tables in bytes.",

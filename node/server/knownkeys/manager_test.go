@@ -67,7 +67,10 @@ func (f *fake) set(v *registry.View) {
 }
 
 func view(lists map[trust.Province]*list.Indexed) *registry.View {
-	v := registry.View{LocalProvince: here, Provinces: map[trust.Province]*registry.Province{"440000": {Code: "440000"}}}
+	v := registry.View{
+		LocalProvince: here,
+		Provinces:     map[trust.Province]*registry.Province{"440000": {Code: "440000"}},
+	}
 	for code, l := range lists {
 		v.Provinces[code] = &registry.Province{Code: code, List: l}
 	}

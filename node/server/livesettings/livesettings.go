@@ -308,8 +308,12 @@ func (s *Store) apply(next *Snapshot) {
 	next.Stamp.Removals = digestOfRemoved(doc.Access, next.Access)
 	next.ChangedAt = s.now()
 	next.Replaced = make(chan struct{})
-	s.Tokens.Set(access.Source{Number: doc.Number, Digest: doc.Digest, MachineTokensOnly: apiConfig.MachineTokensOnly}, next.Access)
-	_ = s.AddressFilter.Set(apiConfig.Allow, apiConfig.Rate.PerSecond, apiConfig.Rate.Burst) // package config has checked the ranges
+	s.Tokens.Set(
+		access.Source{Number: doc.Number, Digest: doc.Digest, MachineTokensOnly: apiConfig.MachineTokensOnly},
+		next.Access,
+	)
+	// package config has checked the ranges
+	_ = s.AddressFilter.Set(apiConfig.Allow, apiConfig.Rate.PerSecond, apiConfig.Rate.Burst)
 	close(s.current.Swap(next).Replaced)
 }
 
@@ -344,7 +348,15 @@ func APIRemovals(removals []state.Removal) []api.Removal {
 // StateRemovals is the inverse of APIRemovals.
 func StateRemovals(removals []api.Removal) (converted []state.Removal) {
 	for _, r := range removals {
-		converted = append(converted, state.Removal{Entry: truncateRemovalText(r.Entry), Name: truncateRemovalText(r.Name), RemovedBy: truncateRemovalText(r.By), RemovedAt: r.At})
+		converted = append(
+			converted,
+			state.Removal{
+				Entry:     truncateRemovalText(r.Entry),
+				Name:      truncateRemovalText(r.Name),
+				RemovedBy: truncateRemovalText(r.By),
+				RemovedAt: r.At,
+			},
+		)
 	}
 
 	return converted

@@ -86,9 +86,15 @@ func EffectiveConfig(cfg *config.Config) (*config.Config, error) {
 
 // load reads the document and the removals from disk into snapshot.
 func (s *Store) load(snapshot *Snapshot) error {
-	s.pin = settings.Pin{Key: new(sm2sig.PublicKey), Province: s.baseConfig.ProvinceCode(), ClusterID: s.baseConfig.Cluster.ID}
+	s.pin = settings.Pin{
+		Key:       new(sm2sig.PublicKey),
+		Province:  s.baseConfig.ProvinceCode(),
+		ClusterID: s.baseConfig.Cluster.ID,
+	}
 	if s.pin.Key.UnmarshalText([]byte(s.baseConfig.SettingsKey)) != nil {
-		return errors.New("settingsKey is not an SM2 public key in base64; install a bundle from `hutong province pack`")
+		return errors.New(
+			"settingsKey is not an SM2 public key in base64; install a bundle from `hutong province pack`",
+		)
 	}
 
 	storedCopy, err := readLocalCopy(LocalCopyPath(s.baseConfig))

@@ -69,7 +69,8 @@ func (h *Handler) handleReadyz(c *route.Call) error {
 // suspendedLocalProvince returns the local province if it is suspended or withdrawn, and otherwise
 // nil.
 func suspendedLocalProvince(v *registry.View) *registry.Province {
-	if local := v.Provinces[v.LocalProvince]; local != nil && local.Entry != nil && local.Entry.Status != national.Admitted {
+	if local := v.Provinces[v.LocalProvince]; local != nil && local.Entry != nil &&
+		local.Entry.Status != national.Admitted {
 		return local
 	}
 
@@ -167,8 +168,13 @@ func (h *Handler) nodeChecks(view *registry.View) []readinessCheck {
 
 	clock := readinessCheck{name: "clock", failure: h.clockDoubt(view)}
 	checks := []readinessCheck{
-		leader, caughtUp, {name: "recovery", failure: recoveryReason(view)}, clock, {name: "agreement", failure: view.SplitReason},
-		nationalListCheck(view, now), federationCheck(view, now),
+		leader,
+		caughtUp,
+		{name: "recovery", failure: recoveryReason(view)},
+		clock,
+		{name: "agreement", failure: view.SplitReason},
+		nationalListCheck(view, now),
+		federationCheck(view, now),
 	}
 	if h.cfg.Health != nil {
 		health := h.cfg.Health.Health()
@@ -177,7 +183,11 @@ func (h *Handler) nodeChecks(view *registry.View) []readinessCheck {
 				i.Phase, i.ReceivedBytes, i.ExpectedBytes)
 		}
 
-		checks = append(checks, readinessCheck{name: "disk", failure: health.DiskProblem}, readinessCheck{name: "membership", failure: health.IsolationReason})
+		checks = append(
+			checks,
+			readinessCheck{name: "disk", failure: health.DiskProblem},
+			readinessCheck{name: "membership", failure: health.IsolationReason},
+		)
 	}
 
 	return checks

@@ -78,7 +78,12 @@ func (r *Reporter) open(host *feature.Host) error {
 	factory := promauto.With(host.Metrics)
 	r.host = host
 	r.history = newMetricsHistory(host.Metrics, host.Clock)
-	r.backupWriter = newBackupWriter(filepath.Join(host.Config.DataDir, "last-backup.json"), r.writeBackup, host.Now, host.Log)
+	r.backupWriter = newBackupWriter(
+		filepath.Join(host.Config.DataDir, "last-backup.json"),
+		r.writeBackup,
+		host.Now,
+		host.Log,
+	)
 	r.doubtMonitor = newDoubtMonitor(host.Source, factory, host.Log)
 	r.publicationDuration = factory.NewHistogram(prometheus.HistogramOpts{
 		Name:    "hutong_publication_seconds",

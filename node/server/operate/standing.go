@@ -44,7 +44,8 @@ type peerClaims struct {
 // historyWarnings returns those of the warnings above that apply now.
 func (h *Handler) historyWarnings(view *registry.View) (warnings []string) {
 	localProvince := view.Provinces[view.LocalProvince]
-	if h.cfg.Mirror != nil || localProvince == nil || localProvince.Entry == nil || localProvince.Entry.Status != national.Admitted {
+	if h.cfg.Mirror != nil || localProvince == nil || localProvince.Entry == nil ||
+		localProvince.Entry.Status != national.Admitted {
 		return nil
 	}
 

@@ -96,7 +96,8 @@ func (a *AuditEntry) finish(status int) {
 	case a.class == AuditNone && status != http.StatusUnauthorized && status != http.StatusForbidden:
 	case a.class == AuditVerdicts && succeeded && a.hasVerdictEntries.Load():
 	case a.class == AuditSignIn && succeeded && entry.Who != "":
-		_ = a.guard.audit.Commit(entry) // the log reports its own failure, and an operator may need the console to repair the log
+		// The log reports its own failure, and an operator may need the console to repair the log.
+		_ = a.guard.audit.Commit(entry)
 	case a.class == AuditChange && entry.Request != "" && (succeeded || entry.Who != ""):
 		if a.guard.commitAuditEntry(entry) != nil && !entry.Refused {
 			a.isResponseWithheld = true

@@ -37,12 +37,13 @@ const JSONType = "application/json"
 
 // A Call is one HTTP request and its response, as a handler sees them.
 type Call struct {
-	W           http.ResponseWriter
-	R           *http.Request
-	Log         *slog.Logger
-	Principal   access.Principal // zero unless a policy has checked a token
-	Reservation *Reservation     // memory reserved for the body, released when the handler returns; nil if there is none
-	Audit       *AuditEntry      // nil without an audit log
+	W         http.ResponseWriter
+	R         *http.Request
+	Log       *slog.Logger
+	Principal access.Principal // zero unless a policy has checked a token
+	// memory reserved for the body, released when the handler returns; nil if there is none
+	Reservation *Reservation
+	Audit       *AuditEntry // nil without an audit log
 
 	authenticator access.Authenticator
 	note          func(*Call, any) // see Route.Note
@@ -66,7 +67,8 @@ func (c *Call) ReadBody(quota *BodyQuota, limit int64) ([]byte, error) {
 
 	c.Reservation = quota.NewReservation(c.R)
 	body, err := c.Reservation.readBody(c.W, c.R, limit)
-	if err == nil && len(body) >= api.UploadChunkBytes { // the caller may have lost its access since the policy was checked
+	// The caller may have lost its access since the policy was checked.
+	if err == nil && len(body) >= api.UploadChunkBytes {
 		err = c.AccessCheck()()
 	}
 
@@ -100,7 +102,10 @@ func (c *Call) noteBody(v any) {
 
 // BodyReadError reports an error from reading a body as the client's fault. It returns nil for nil.
 func BodyReadError(err error) error {
-	if _, tooLarge := errors.AsType[*http.MaxBytesError](err); tooLarge || err == nil || errors.Is(err, login.ErrBodyMismatch) {
+	if _, tooLarge := errors.AsType[*http.MaxBytesError](
+		err,
+	); tooLarge || err == nil ||
+		errors.Is(err, login.ErrBodyMismatch) {
 		return err
 	}
 

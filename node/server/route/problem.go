@@ -29,9 +29,16 @@ var (
 	errNotOperator                  = Forbidden("This requires an operator's access token")
 	ErrWrongAuthority               = Forbidden("The access token belongs to another authority")
 	errNotAuthorityOrOperator       = Forbidden("This requires the access token of an authority or an operator")
-	errNotAuthorityOrHolderPlatform = Forbidden("This requires the access token of an authority or of the holder platform")
-	ErrMethodNotAllowed             = NewProblem(http.StatusMethodNotAllowed, "method-not-allowed", "Method not allowed", "")
-	ErrUploadStalled                = NewProblem(
+	errNotAuthorityOrHolderPlatform = Forbidden(
+		"This requires the access token of an authority or of the holder platform",
+	)
+	ErrMethodNotAllowed = NewProblem(
+		http.StatusMethodNotAllowed,
+		"method-not-allowed",
+		"Method not allowed",
+		"",
+	)
+	ErrUploadStalled = NewProblem(
 		http.StatusRequestTimeout,
 		api.CodeUploadStalled,
 		"The upload has stalled; check the network and try again",

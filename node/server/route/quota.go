@@ -46,7 +46,8 @@ type BodyQuota struct {
 	mu             sync.Mutex
 	usedBytes      int
 	bytesByAddress map[netip.Prefix]int
-	transfers      map[*Reservation]transfer // the bodies whose deadline has been extended and that are still in transit
+	// The bodies whose deadline has been extended and that are still in transit.
+	transfers map[*Reservation]transfer
 }
 
 type transfer struct {
@@ -105,7 +106,11 @@ func (c *Reservation) Add(n int) error {
 	defer quota.mu.Unlock()
 
 	if quota.bytesByAddress[c.address]+n > quota.limitPerAddress {
-		return fmt.Errorf("%w: other requests from this address have used up its quota of %d bytes", consensus.ErrBusy, quota.limitPerAddress)
+		return fmt.Errorf(
+			"%w: other requests from this address have used up its quota of %d bytes",
+			consensus.ErrBusy,
+			quota.limitPerAddress,
+		)
 	}
 
 	if err := c.addToTotal(n); err != nil {
@@ -146,7 +151,11 @@ func (c *Reservation) addToTotal(n int) error {
 
 	victims, ok := quota.selectVictims(c.address, n)
 	if !ok {
-		return fmt.Errorf("%w: the bodies of other requests have used up the quota of %d bytes", consensus.ErrBusy, quota.limit)
+		return fmt.Errorf(
+			"%w: the bodies of other requests have used up the quota of %d bytes",
+			consensus.ErrBusy,
+			quota.limit,
+		)
 	}
 
 	for _, victim := range victims {
@@ -179,7 +188,8 @@ func (b *BodyQuota) selectVictims(address netip.Prefix, n int) (victims []*Reser
 	}) {
 		share := b.bytesByAddress[candidate.address]
 		isSlow := time.Since(b.transfers[candidate].startedAt) > ReadTimeout
-		if candidate.address != address && (share > b.bytesByAddress[address]+n || (isSlow && share > ordinaryShareBytes)) {
+		if candidate.address != address &&
+			(share > b.bytesByAddress[address]+n || (isSlow && share > ordinaryShareBytes)) {
 			victims = append(victims, candidate)
 			if shortfall -= candidate.usedBytes; shortfall <= 0 {
 				return victims, true

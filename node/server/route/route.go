@@ -39,9 +39,11 @@ type Route struct {
 	SummaryZH, SummaryEN string
 	RequiredToken        string // whose access token the route needs; empty if it needs none
 	Header               string // an optional request header
-	Request, Response    any    // Request and Response are values of the types of the JSON bodies. A route with neither Response nor ResponseMedia redirects.
-	RequestMedia         string // space-separated media types, other than the JSON of Request
-	ResponseMedia        string // space-separated media types; defaults to JSON if Response is set
+	// Request and Response are values of the types of the JSON bodies. A route with neither
+	// Response nor ResponseMedia redirects.
+	Request, Response any
+	RequestMedia      string // space-separated media types, other than the JSON of Request
+	ResponseMedia     string // space-separated media types; defaults to JSON if Response is set
 }
 
 // An AuditClass says how the audit log records the requests of a route. Refusals for lack of rights
@@ -84,7 +86,10 @@ func (rt *Route) Validate() error {
 		rt.Class == 0 ||
 		rt.SummaryZH == "" ||
 		rt.SummaryEN == "":
-		return fmt.Errorf("route %q: Pattern, Policy, Audit, Class, Handle, SummaryZH and SummaryEN must all be set", rt.Pattern)
+		return fmt.Errorf(
+			"route %q: Pattern, Policy, Audit, Class, Handle, SummaryZH and SummaryEN must all be set",
+			rt.Pattern,
+		)
 	case rt.Audit == AuditNone && strings.HasPrefix(rt.Pattern, http.MethodPost):
 		return fmt.Errorf("route %q: the audit log must record a POST", rt.Pattern)
 	}

@@ -28,7 +28,9 @@ func (d *DownloadWriter) Write(b []byte) (int, error) {
 		return 0, err
 	}
 
-	if err := IgnoreNotSupported(http.NewResponseController(d.w).SetWriteDeadline(time.Now().Add(WriteTimeout))); err != nil {
+	if err := IgnoreNotSupported(
+		http.NewResponseController(d.w).SetWriteDeadline(time.Now().Add(WriteTimeout)),
+	); err != nil {
 		return 0, err
 	}
 

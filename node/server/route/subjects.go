@@ -167,7 +167,9 @@ func EventSubject(event *api.Event, kind statuslog.Kind, resolver SubjectResolve
 	case event.Seal != nil && kind == statuslog.KindSeal && event.Subject == nil && event.Handle == "" && event.Identifier == "":
 		return statuslog.ParseSealSubject(event.Seal.ID, event.Seal.Name)
 	case event.Seal != nil, kind == statuslog.KindSeal && event.Subject == nil:
-		return subject, errors.New("seal: allowed only in an event of kind seal, which must have exactly one of seal and subject")
+		return subject, errors.New(
+			"seal: allowed only in an event of kind seal, which must have exactly one of seal and subject",
+		)
 	case event.Subject != nil && event.Handle == "" && event.Identifier == "":
 		return *event.Subject, nil
 	case event.Subject == nil && event.Handle == "" && event.Identifier != "":

@@ -30,8 +30,9 @@ import (
 // another.
 type World struct {
 	*sample.Province
-	Dir                           string
-	SigningIssuer, OperatedIssuer *trusttest.Authority // The first signs its own status batches; the operator signs for the second.
+	Dir string
+	// The first signs its own status batches; the operator signs for the second.
+	SigningIssuer, OperatedIssuer *trusttest.Authority
 	SigningIssuerToken            string
 	OperatedIssuerToken           string
 	Tokens                        *access.Tokens
@@ -151,7 +152,8 @@ func WantProblem(t testing.TB, resp *http.Response, status int, code string) api
 		t.Fatalf("%v in %s", err, body)
 	}
 
-	if problem.Code != code || problem.Status != status || problem.Type != "urn:hutong:problem:"+code || problem.Title == "" {
+	if problem.Code != code || problem.Status != status || problem.Type != "urn:hutong:problem:"+code ||
+		problem.Title == "" {
 		t.Errorf("problem %+v, want status %d, code %s, its type and a title", problem, status, code)
 	}
 
@@ -176,7 +178,11 @@ func (w *World) RegistryState() RegistryState {
 	defer tx.Close()
 
 	localProvince := tx.View.Provinces[sample.Code]
-	return RegistryState{NationalDigest: tx.View.National.Digest.String(), TrustListDigest: localProvince.List.Digest.String(), logSize: localProvince.Log.Size}
+	return RegistryState{
+		NationalDigest:  tx.View.National.Digest.String(),
+		TrustListDigest: localProvince.List.Digest.String(),
+		logSize:         localProvince.Log.Size,
+	}
 }
 
 // Must returns a function that fails the test on an error.

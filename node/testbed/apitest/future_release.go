@@ -17,7 +17,8 @@ func SimulateLaterRelease(node http.Handler, overrides map[string]any) http.Hand
 		recorder := httptest.NewRecorder()
 		node.ServeHTTP(recorder, r)
 		body := recorder.Body.Bytes()
-		if strings.Contains(recorder.Header().Get("Content-Type"), "json") && !bytes.HasPrefix(body, []byte(`{"payload`)) {
+		if strings.Contains(recorder.Header().Get("Content-Type"), "json") &&
+			!bytes.HasPrefix(body, []byte(`{"payload`)) {
 			decoder := json.NewDecoder(bytes.NewReader(body))
 			decoder.UseNumber()
 			body = nil

@@ -90,7 +90,10 @@ func (p *Page) saveScreenshot(name string, size Size) {
 	p.t.Helper()
 	var png []byte
 	p.Run(p.window.screenshot(size, &png))
-	err := errors.Join(os.MkdirAll(*screenshotDir, 0o755), os.WriteFile(filepath.Join(*screenshotDir, name), png, 0o644))
+	err := errors.Join(
+		os.MkdirAll(*screenshotDir, 0o755),
+		os.WriteFile(filepath.Join(*screenshotDir, name), png, 0o644),
+	)
 	if err != nil {
 		p.t.Fatal(err)
 	}

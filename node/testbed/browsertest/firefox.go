@@ -101,7 +101,11 @@ func openFirefox(t testing.TB, onError func(string)) (window, error) {
 		}
 	})
 
-	return w, runActions(t.Context(), w, PreloadScript(`window.reportViolation = (text) => console.error("policy: " + text);`))
+	return w, runActions(
+		t.Context(),
+		w,
+		PreloadScript(`window.reportViolation = (text) => console.error("policy: " + text);`),
+	)
 }
 
 func (*firefoxWindow) context() context.Context { return context.Background() }

@@ -96,7 +96,8 @@ func waitForFirstPage(root context.Context) (context.Context, error) {
 		}
 
 		if len(targets) > 0 && targets[0].URL == "about:blank" {
-			ctx, _ := chromedp.NewContext(root, chromedp.WithTargetID(targets[0].TargetID)) // cancelled together with root
+			// cancelled together with root
+			ctx, _ := chromedp.NewContext(root, chromedp.WithTargetID(targets[0].TargetID))
 			return ctx, nil
 		}
 	}

@@ -139,7 +139,8 @@ func (n *Node) newTransport() (*http.Transport, error) {
 	}
 
 	tlcp.ConfigureTransport(t, tlcpConfig)
-	t.IdleConnTimeout = api.TLCPIdleTimeout - time.Minute // so that no request races with the node closing the connection
+	// So that no request races with the node closing the connection.
+	t.IdleConnTimeout = api.TLCPIdleTimeout - time.Minute
 	return t, nil
 }
 

@@ -70,7 +70,7 @@ func (s *Settings) sign(n *Node, force bool) (_ []byte, err error) {
 		doc.Shared != s.lastDocument.Shared ||
 		doc.Cluster != s.lastDocument.Cluster ||
 		!slices.EqualFunc(doc.Access, s.lastDocument.Access, access.Principal.Equal) {
-		doc.Number = doc.Number + 1
+		doc.Number++
 		doc.Issued = trust.TimeOf(time.Now())
 		if n.Clock != nil {
 			doc.Issued = trust.TimeOf(n.Clock())

@@ -127,7 +127,12 @@ func (h *Host) Listen(address string) (net.Listener, error) {
 	defer n.mu.Unlock()
 
 	if n.listeners[addrPort] != nil {
-		return nil, &net.OpError{Op: "listen", Net: "tcp", Addr: net.TCPAddrFromAddrPort(addrPort), Err: syscall.EADDRINUSE}
+		return nil, &net.OpError{
+			Op:   "listen",
+			Net:  "tcp",
+			Addr: net.TCPAddrFromAddrPort(addrPort),
+			Err:  syscall.EADDRINUSE,
+		}
 	}
 
 	l := &listener{host: h, addrPort: addrPort, acceptQueue: make(chan net.Conn, backlog)}
@@ -145,14 +150,26 @@ func (h *Host) Dial(_ context.Context, address string) (net.Conn, error) {
 	addrPort, _ := netip.ParseAddrPort(address) // nobody listens at a malformed address
 	l := n.listeners[addrPort]
 	if l == nil || !h.canReach(l.host) || len(l.acceptQueue) == cap(l.acceptQueue) {
-		return nil, &net.OpError{Op: "dial", Net: "tcp", Addr: net.TCPAddrFromAddrPort(addrPort), Err: syscall.ECONNREFUSED}
+		return nil, &net.OpError{
+			Op:   "dial",
+			Net:  "tcp",
+			Addr: net.TCPAddrFromAddrPort(addrPort),
+			Err:  syscall.ECONNREFUSED,
+		}
 	}
 
 	n.dialCount++
 	local := &net.TCPAddr{IP: addrPort.Addr().AsSlice(), Port: 32768 + n.dialCount%32768}
 	toServer := &pipe{wake: make(chan struct{}, 1)}
 	toClient := &pipe{wake: make(chan struct{}, 1)}
-	c := &conn{localHost: h, remoteHost: l.host, readPipe: toClient, writePipe: toServer, localAddr: local, remoteAddr: l.Addr()}
+	c := &conn{
+		localHost:  h,
+		remoteHost: l.host,
+		readPipe:   toClient,
+		writePipe:  toServer,
+		localAddr:  local,
+		remoteAddr: l.Addr(),
+	}
 	n.conns[c] = true
 	l.acceptQueue <- &conn{localHost: l.host, remoteHost: h, readPipe: toServer, writePipe: toClient, localAddr: l.Addr(), remoteAddr: local}
 	return c, nil

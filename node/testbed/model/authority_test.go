@@ -186,7 +186,11 @@ func (w *world) correction() bool {
 
 // json returns the request for the operator to sign. The reason lets settle recognize the event.
 func (d *draft) json(reason string) object {
-	e := object{"status": cmp.Or(d.fact.RequestedStatus, d.fact.Status), "effective": trust.Time(d.fact.EffectiveAt), "reason": reason}
+	e := object{
+		"status":    cmp.Or(d.fact.RequestedStatus, d.fact.Status),
+		"effective": trust.Time(d.fact.EffectiveAt),
+		"reason":    reason,
+	}
 	for name, value := range d.name {
 		e[name] = value
 	}
@@ -494,7 +498,15 @@ func (w *world) crl() bool {
 	published.Entries = where(entries, func(e certs.RevokedEntry) bool { return e.Reason != certs.RemoveFromCRL })
 	if delta { // it has only this certificate, and its removeFromCRL states nothing
 		same := func(e certs.RevokedEntry) bool { return slices.Equal(e.SerialDER, a.certificate.SerialDER) }
-		published.BaseNumber, published.Entries, entries = big.NewInt(1), where(entries, same), where(published.Entries, same)
+		published.BaseNumber, published.Entries, entries = big.NewInt(
+			1,
+		), where(
+			entries,
+			same,
+		), where(
+			published.Entries,
+			same,
+		)
 	}
 
 	var stated []*model.Fact

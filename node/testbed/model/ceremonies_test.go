@@ -229,7 +229,7 @@ func (w *world) signEpoch(p *province, from national.LogState) {
 	p.oldEpoch = true
 	p.inCeremony = true
 	w.signNational(p, func(e *national.Province) {
-		e.Epoch = e.Epoch + 1
+		e.Epoch++
 		e.LogState = &from
 	})
 

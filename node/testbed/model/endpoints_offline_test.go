@@ -206,7 +206,8 @@ func askPack(v *visit) {
 	// Nor does it have dates, so it refers to a node for a licence that ends while the pack may be
 	// in use.
 	lastUse := int64(now()) + maxHeadAge + int64(v.National().Policy.Clocks.Grace) + hour
-	v.excused = v.excused || v.truth.HealedAnswers(v.node.truth, v.licence.truth, model.ScopeStatus, lastUse)&model.Invalid != 0
+	v.excused = v.excused ||
+		v.truth.HealedAnswers(v.node.truth, v.licence.truth, model.ScopeStatus, lastUse)&model.Invalid != 0
 	r := v.send(request{body: object{"provinces": []object{{"province": v.licence.home().Code}}}}, nil)
 	if !r.ok() {
 		return

@@ -151,7 +151,13 @@ var endpoints = []*endpoint{
 		neverInvalid: true,
 		ask:          askPack,
 	},
-	{name: "mirror's folder", routes: []string{folderRoute}, scope: model.ScopeVerdict, at: mirrorsOnly, ask: askFolder},
+	{
+		name:   "mirror's folder",
+		routes: []string{folderRoute},
+		scope:  model.ScopeVerdict,
+		at:     mirrorsOnly,
+		ask:    askFolder,
+	},
 }
 
 // cheapEndpoints need one signature check at most.
@@ -605,7 +611,7 @@ func askStatus(v *visit) {
 		}
 	}
 
-	v.detail = v.detail + out.Standing
+	v.detail += out.Standing
 	v.inDoubt = status == "in-doubt" && lowerVersion == 0
 	v.hearStatus(status, out.Standing == "fresh" && !slices.Contains(out.Overdue, l.authority().Code))
 }

@@ -76,7 +76,8 @@ func (w *World) CheckRestriction(c Credential, f Fact) error {
 		return nil
 	case previous == nil:
 		return errors.New("the earlier revision was never affirmed")
-	case Outlasts(f.Expires, previous.Expires) && f.Expires != f.EffectiveAt+1: // an event cannot expire before it begins
+	case Outlasts(f.Expires, previous.Expires) && f.Expires != f.EffectiveAt+1:
+		// An event cannot expire before it begins.
 		return errors.New("the earlier revision is renewed")
 	}
 

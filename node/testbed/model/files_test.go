@@ -113,7 +113,13 @@ func (w *world) hearsay() bool {
 func (w *world) speakOfPDF(by *authority, l *licence, kind model.Kind, status string) {
 	l.drafts++
 	name := l.name(false)
-	f := model.Fact{Kind: kind, Province: l.home().name(), Subject: l.truth.Licence, Status: status, EffectiveAt: int64(now())}
+	f := model.Fact{
+		Kind:        kind,
+		Province:    l.home().name(),
+		Subject:     l.truth.Licence,
+		Status:      status,
+		EffectiveAt: int64(now()),
+	}
 	if kind == model.Affirmation {
 		name["kind"] = "affirmation"
 	}

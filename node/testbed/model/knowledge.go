@@ -123,7 +123,9 @@ func (w *World) Agree(provinces []string, now int64) {
 func (w *World) Restore(province string, backup Knowledge) {
 	w.rewind(province)
 	for _, f := range w.facts {
-		if isLocal := f.Province == province && f.Kind.Record() != NationalList; !backup[f] && !(isLocal && f.isPublished) {
+		if isLocal := f.Province == province &&
+			f.Kind.Record() != NationalList; !backup[f] &&
+			!(isLocal && f.isPublished) {
 			delete(f.acknowledgedAt, province)
 		}
 	}
@@ -272,7 +274,8 @@ func possibleStates(facts, optional []*Fact) iter.Seq[[]*Fact] {
 			f := rest[0]
 			mustKnow := !slices.Contains(optional, f)
 			isOrdered := f.Kind.Record() != StatusLog || (!f.IsOpen() && !f.isRestated)
-			if (mustKnow || !isOrdered || !isCutOff[f.Kind.Record()]) && !walk(append(knownFacts, f), rest[1:], isCutOff) {
+			if (mustKnow || !isOrdered || !isCutOff[f.Kind.Record()]) &&
+				!walk(append(knownFacts, f), rest[1:], isCutOff) {
 				return false
 			}
 

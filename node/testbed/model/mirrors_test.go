@@ -147,7 +147,7 @@ func (w *world) healMirrors(admitted []*province, logs map[*province]api.LogStat
 	linked := w.admitted(w.mirrors[0].home)
 	for _, n := range w.mirrors {
 		if n.mirror.away > 0 && n.stop == nil {
-			n.mirror.away = n.mirror.away - 1
+			n.mirror.away--
 			linked = false
 		} else {
 			w.start(n)

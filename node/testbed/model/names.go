@@ -62,7 +62,8 @@ func (w *World) StaysSuperseded(wrongEvent *Fact, higherVersions []string) (stay
 		}
 	}
 
-	undoesReplacement := wrongEvent.Status == "superseded" && fold(eventsUnder(wrongEvent.Subject, w.facts)) == wrongEvent
+	undoesReplacement := wrongEvent.Status == "superseded" &&
+		fold(eventsUnder(wrongEvent.Subject, w.facts)) == wrongEvent
 	for _, name := range higherVersions {
 		e := fold(eventsUnder(name, w.facts))
 		if e == nil || e.Status == "not-active" {

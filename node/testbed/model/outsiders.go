@@ -42,7 +42,8 @@ func judgeUnanchored(c Credential, status Answer, factsByKind *[kindCount][]*Fac
 	hasFacts := func(k Kind) bool { return len(factsByKind[k]) > 0 }
 
 	// A rejected entry still counts as evidence against its signer.
-	isBarred := len(factsByKind[Standing]) > 0 && judgeAnchor(c, factsByKind[Standing], factsByKind[Compromise]) == Invalid
+	isBarred := len(factsByKind[Standing]) > 0 &&
+		judgeAnchor(c, factsByKind[Standing], factsByKind[Compromise]) == Invalid
 
 	// The other anchor of a shared certificate may count, and then rule V7 applies.
 	isBarred = isBarred || (c.SharesCertificate && judgeProvince(c, factsByKind[Membership]) == Invalid)

@@ -54,7 +54,9 @@ func (w *world) outsider() bool {
 	if kind == model.Stranger || kind == model.Unenrolled {
 		a.authority = &authority{
 			Authority: &trusttest.Authority{
-				AuthorityConfig: trusttest.AuthorityConfig{Code: string(must(identifier.MakeUSCC("11", region, "99999999")))},
+				AuthorityConfig: trusttest.AuthorityConfig{
+					Code: string(must(identifier.MakeUSCC("11", region, "99999999"))),
+				},
 			},
 			home: p,
 		}

@@ -7,7 +7,10 @@ func SealOf(anchor string) string { return "the seal of " + anchor }
 
 // judgeSeal follows "Statuses of seals" in docs/formats/signed-values.md for one authority's events.
 func judgeSeal(c Credential, events []*Fact) Answer {
-	eventsBeforeIssue := slices.DeleteFunc(slices.Clone(events), func(e *Fact) bool { return e.EffectiveAt > c.IssuedAt })
+	eventsBeforeIssue := slices.DeleteFunc(
+		slices.Clone(events),
+		func(e *Fact) bool { return e.EffectiveAt > c.IssuedAt },
+	)
 	if eventAtIssue := fold(eventsBeforeIssue); eventAtIssue != nil && eventAtIssue.Status != "valid" {
 		return Invalid // whatever followed
 	}

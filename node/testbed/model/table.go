@@ -66,5 +66,6 @@ func (w *World) CheckFromTable(f Fact, row Row, causes map[*Fact]int64) error {
 // connector's complete pass.
 func (w *World) Reflects(n *Node, c Credential, row Row, now int64) bool {
 	inForce := row.Status == "valid" && (row.Expires == 0 || row.Expires >= now)
-	return inForce || w.HealedAnswers(n, c, ScopeStatus, now+2) != Valid // an event cannot expire before it takes effect
+	// An event cannot expire before it takes effect.
+	return inForce || w.HealedAnswers(n, c, ScopeStatus, now+2) != Valid
 }

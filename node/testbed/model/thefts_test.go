@@ -152,7 +152,7 @@ func (w *world) pinHonestHead(p *province, stolen []*model.Fact) {
 func (w *world) replaceStolenKeys(p *province) {
 	headKeys := w.newHeadKey(p)
 	w.setMembership(p, national.Admitted, func(e *national.Province) {
-		e.Epoch = e.Epoch + 1
+		e.Epoch++
 		e.LogState = &e.Compromised.Log
 		e.ListKeys = p.newListKey()
 		e.HeadKeys = headKeys

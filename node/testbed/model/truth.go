@@ -228,7 +228,9 @@ func fold(events []*Fact) (decidingEvent *Fact) {
 			if IsFinal(e.Status) && e.EffectiveAt < decidingEvent.EffectiveAt {
 				decidingEvent = e
 			}
-		case IsFinal(e.Status), e.EffectiveAt >= decidingEvent.EffectiveAt, decidingEvent.Status == "valid" && e.Status != "valid":
+		case IsFinal(e.Status),
+			e.EffectiveAt >= decidingEvent.EffectiveAt,
+			decidingEvent.Status == "valid" && e.Status != "valid":
 			decidingEvent = e
 		}
 	}

@@ -297,7 +297,9 @@ func (w *world) entryOf(a *anchor, since trust.Time) list.Anchor {
 }
 
 func (w *world) state(p *province, kind model.Kind, about, status string, since trust.Time) *model.Fact {
-	return w.truth.StateFact(model.Fact{Kind: kind, Province: p.name(), Subject: about, Status: status, EffectiveAt: int64(since)})
+	return w.truth.StateFact(
+		model.Fact{Kind: kind, Province: p.name(), Subject: about, Status: status, EffectiveAt: int64(since)},
+	)
 }
 
 // addSubjectKey creates a subject key. The nodes read it at their next start.

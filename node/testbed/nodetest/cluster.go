@@ -41,7 +41,10 @@ var Protector = func() keyfile.Protector {
 
 // addCluster admits a province and writes the files of its nodes, except for the configurations.
 func (f *Federation) addCluster(plan Plan, clusterPlan ClusterPlan) error {
-	cluster := &localnet.Cluster{Province: clusterPlan.Province, Dir: filepath.Join(plan.Dir, string(clusterPlan.Province))}
+	cluster := &localnet.Cluster{
+		Province: clusterPlan.Province,
+		Dir:      filepath.Join(plan.Dir, string(clusterPlan.Province)),
+	}
 	f.Clusters = append(f.Clusters, cluster)
 	province := f.Admit(clusterPlan.Province)
 	if clusterPlan.Types != nil {
@@ -86,13 +89,19 @@ func (f *Federation) addCluster(plan Plan, clusterPlan ClusterPlan) error {
 		}
 
 		if clusterPlan.LiveCodes {
-			sharedConfig.Stores = append(sharedConfig.Stores, ResolvingStoreConfig(filepath.Join(cluster.Dir, "licences"), s.URL))
+			sharedConfig.Stores = append(
+				sharedConfig.Stores,
+				ResolvingStoreConfig(filepath.Join(cluster.Dir, "licences"), s.URL),
+			)
 		}
 	}
 
 	if clusterPlan.HasSubjectKey {
 		sharedConfig.Keys.SubjectFiles = []string{filepath.Join(cluster.Dir, "subject.pem")}
-		if f.SubjectKeys[province.Code], err = keyfile.NewSubjectKey(sharedConfig.Keys.SubjectFiles[0], Protector); err != nil {
+		if f.SubjectKeys[province.Code], err = keyfile.NewSubjectKey(
+			sharedConfig.Keys.SubjectFiles[0],
+			Protector,
+		); err != nil {
 			return err
 		}
 	}
@@ -107,7 +116,12 @@ func (f *Federation) addCluster(plan Plan, clusterPlan ClusterPlan) error {
 		f.Requesters[province.Code] = requester
 		sharedConfig.API.Sharing = &config.Sharing{}
 		sharedConfig.Keys.EncryptionFiles = []string{filepath.Join(cluster.Dir, "encryption.pem")}
-		err := keyfile.SaveSM2(sharedConfig.Keys.EncryptionFiles[0], keyclient.RoleEncryption, province.EncryptionKey(), Protector)
+		err := keyfile.SaveSM2(
+			sharedConfig.Keys.EncryptionFiles[0],
+			keyclient.RoleEncryption,
+			province.EncryptionKey(),
+			Protector,
+		)
 		if err != nil {
 			return err
 		}
@@ -151,9 +165,12 @@ func writeSecrets(dir, tokensFile string, province *trusttest.Province) (config.
 		DataDir:  "data",
 		Cluster:  config.Cluster{Bootstrap: true, RaftHeartbeat: config.Duration(DefaultRaftHeartbeat)},
 		// Many nodes share one disk, so a slow sync must not terminate the process.
-		Disk:       config.Disk{ReserveMiB: new(1), FailureTimeout: config.Duration(2 * time.Minute)},
-		Federation: config.Federation{IdentityFile: "peer.pem", ExchangeInterval: config.Duration(DefaultExchangeInterval)},
-		API:        config.API{Allow: []string{"127.0.0.0/8"}},
+		Disk: config.Disk{ReserveMiB: new(1), FailureTimeout: config.Duration(2 * time.Minute)},
+		Federation: config.Federation{
+			IdentityFile:     "peer.pem",
+			ExchangeInterval: config.Duration(DefaultExchangeInterval),
+		},
+		API: config.API{Allow: []string{"127.0.0.0/8"}},
 		Keys: config.Keys{
 			HeadFiles:      []string{filepath.Join(dir, "head-"+string(province.Code)+".pem")},
 			OperatorFile:   filepath.Join(dir, "operator.pem"),
@@ -221,7 +238,10 @@ func addNodes(
 			return nil, err
 		}
 
-		peers = append(peers, national.Peer{ID: id.String(), Addrs: []string{fmt.Sprintf("/ip4/%s/tcp/%d", ip, p2pPort)}})
+		peers = append(
+			peers,
+			national.Peer{ID: id.String(), Addrs: []string{fmt.Sprintf("/ip4/%s/tcp/%d", ip, p2pPort)}},
+		)
 		cluster.Nodes = append(cluster.Nodes, &Node{
 			Name:       cfg.Province + "/" + cfg.Node,
 			ConfigFile: filepath.Join(dir, "node.yaml"),

@@ -154,7 +154,8 @@ func (p *fakeProvinces) ListEnvelope(_ trust.Province, digest trust.Digest) ([]b
 // AcceptUpdate keeps the heads of the real clusters, so that they stop sending them.
 func (p *fakeProvinces) AcceptUpdate(_ context.Context, u registry.Update) error {
 	doc, err := head.Read(u.Head)
-	if err != nil || slices.ContainsFunc(p.configs, func(c federation.Config) bool { return c.LocalProvince == doc.Province }) {
+	if err != nil ||
+		slices.ContainsFunc(p.configs, func(c federation.Config) bool { return c.LocalProvince == doc.Province }) {
 		return err
 	}
 

@@ -39,7 +39,11 @@ func OpenClusterPort(n *Node, change func(*raftport.Config)) (p *ClusterPort, er
 		p.members.Add(m.ID, m.Address)
 	}
 
-	portConfig := raftport.Config{BindAddr: cfg.Self().Address, LocalProvince: cfg.ProvinceCode(), Members: p.members.All}
+	portConfig := raftport.Config{
+		BindAddr:      cfg.Self().Address,
+		LocalProvince: cfg.ProvinceCode(),
+		Members:       p.members.All,
+	}
 	if t := cfg.Cluster.TLS; t != nil {
 		portConfig.Credentials, err = clustertls.Open(clustertls.Config{
 			Province:        portConfig.LocalProvince,

@@ -83,8 +83,24 @@ func New(t ofdtest.T, dir string, opts Options) *PKI {
 	p.requireNoError(os.MkdirAll(dir, 0o700))
 	notBefore := p.now.AddDate(-10, 0, 0)
 	notAfter := p.now.AddDate(10, 0, 0)
-	p.Root = p.Issue(Profile{Name: "Test ROOTCA", NotBefore: notBefore, NotAfter: notAfter, Extensions: CAExtensions, selfSigned: true})
-	p.CA = p.Issue(Profile{Name: "Test Licensed CA", NotBefore: notBefore, NotAfter: notAfter, Extensions: CAExtensions, Issuer: p.Root})
+	p.Root = p.Issue(
+		Profile{
+			Name:       "Test ROOTCA",
+			NotBefore:  notBefore,
+			NotAfter:   notAfter,
+			Extensions: CAExtensions,
+			selfSigned: true,
+		},
+	)
+	p.CA = p.Issue(
+		Profile{
+			Name:       "Test Licensed CA",
+			NotBefore:  notBefore,
+			NotAfter:   notAfter,
+			Extensions: CAExtensions,
+			Issuer:     p.Root,
+		},
+	)
 	p.SealMaker = p.Issue(Profile{Name: "示例电子印章系统"})
 	for i := range opts.AuthorityCount {
 		p.Authorities = append(p.Authorities, p.Issue(Profile{
@@ -152,9 +168,26 @@ func (p *PKI) Issue(profile Profile) *Party {
 
 	p.runOpenSSL(append(
 		[]string{
-			"ca", "-config", config, "-batch", "-notext", "-preserveDN", "-extensions", "extensions",
-			"-sigopt", distID, "-vfyopt", distID, "-startdate", formatTime(profile.NotBefore), "-enddate", formatTime(profile.NotAfter),
-			"-in", "request", "-out", party.CertificateFile,
+			"ca",
+			"-config",
+			config,
+			"-batch",
+			"-notext",
+			"-preserveDN",
+			"-extensions",
+			"extensions",
+			"-sigopt",
+			distID,
+			"-vfyopt",
+			distID,
+			"-startdate",
+			formatTime(profile.NotBefore),
+			"-enddate",
+			formatTime(profile.NotAfter),
+			"-in",
+			"request",
+			"-out",
+			party.CertificateFile,
 		},
 		issuerArgs...,
 	)...)
@@ -171,8 +204,13 @@ func (p *PKI) CRL(partition int, revoked ...*Party) []byte {
 	p.t.Helper()
 	var index strings.Builder
 	for _, party := range revoked {
-		fmt.Fprintf(&index, "R\t%s\t%s,keyCompromise\t%s\tunknown\t/CN=%[3]s\n",
-			formatTime(party.NotAfter)[2:], formatTime(party.NotBefore)[2:], strings.ToUpper(party.Certificate.SerialText))
+		fmt.Fprintf(
+			&index,
+			"R\t%s\t%s,keyCompromise\t%s\tunknown\t/CN=%[3]s\n",
+			formatTime(party.NotAfter)[2:],
+			formatTime(party.NotBefore)[2:],
+			strings.ToUpper(party.Certificate.SerialText),
+		)
 	}
 
 	extensions := []string{"authorityKeyIdentifier=keyid"}
@@ -181,8 +219,22 @@ func (p *PKI) CRL(partition int, revoked ...*Party) []byte {
 	}
 
 	p.runOpenSSL(
-		"ca", "-config", p.writeCAConfig(extensions, partition, index.String()), "-gencrl", "-crldays", "1",
-		"-crlexts", "extensions", "-sigopt", distID, "-cert", p.CA.CertificateFile, "-keyfile", p.CA.KeyFile, "-out", "crl",
+		"ca",
+		"-config",
+		p.writeCAConfig(extensions, partition, index.String()),
+		"-gencrl",
+		"-crldays",
+		"1",
+		"-crlexts",
+		"extensions",
+		"-sigopt",
+		distID,
+		"-cert",
+		p.CA.CertificateFile,
+		"-keyfile",
+		p.CA.KeyFile,
+		"-out",
+		"crl",
 	)
 	return p.readPEM(filepath.Join(p.dir, "crl"))
 }

@@ -90,7 +90,10 @@ func newWorld(cfg Config) *trusttest.World {
 		})
 	}
 
-	localProvince.NewAnchors = append(localProvince.NewAnchors, trusttest.Anchor("ca", localProvince.Authorities[0].Code, localProvince.CA.Certificate))
+	localProvince.NewAnchors = append(
+		localProvince.NewAnchors,
+		trusttest.Anchor("ca", localProvince.Authorities[0].Code, localProvince.CA.Certificate),
+	)
 	for _, province := range cfg.Neighbours {
 		w.Admit(province)
 	}
@@ -143,7 +146,8 @@ func (p *Province) WaitForHead(ctx context.Context) error {
 		v := p.Registry.View()
 		localProvince := v.Provinces[Code]
 		if localProvince != nil && localProvince.List != nil && localProvince.Head != nil && localProvince.Head.TrustList.Digest == localProvince.List.Digest &&
-			localProvince.Head.Head.Log.Size == localProvince.Log.Size && localProvince.Head.NationalList.Digest == v.National.Digest {
+			localProvince.Head.Head.Log.Size == localProvince.Log.Size &&
+			localProvince.Head.NationalList.Digest == v.National.Digest {
 			return nil
 		}
 

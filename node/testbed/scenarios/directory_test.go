@@ -69,7 +69,8 @@ func recoverFromADirectory(t *testing.T, newEpoch bool) {
 		mirror := t.TempDir()
 		check(nodetest.WaitUntil(ctx, "the stick has the revocation", func() (bool, error) {
 			err := errors.Join(
-				files.NewWriter(files.WriterConfig{Dir: written, Source: files.NewHTTPSource(here.URL(), f.HTTP, "")}).WriteOnce(ctx),
+				files.NewWriter(files.WriterConfig{Dir: written, Source: files.NewHTTPSource(here.URL(), f.HTTP, "")}).
+					WriteOnce(ctx),
 				f.RunMirrorOnce(ctx, written, here.Config.NationalPinDigest(), mirror),
 			)
 			if err != nil {

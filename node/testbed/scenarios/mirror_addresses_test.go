@@ -98,7 +98,10 @@ func TestMirrorWhoseUpstreamHangs(t *testing.T) {
 		f := nodetest.StartReady(t, ctx, nodetest.Plan{
 			Policy: national.DefaultPolicy(),
 			Clusters: []nodetest.ClusterPlan{ // a head only every 30 s
-				{Province: "310000", Authorities: []trusttest.AuthorityConfig{{ID: "police", Types: []string{"licence"}}}},
+				{
+					Province:    "310000",
+					Authorities: []trusttest.AuthorityConfig{{ID: "police", Types: []string{"licence"}}},
+				},
 			},
 		})
 		w := &world{f, t, ctx, f.Nodes()[0], f.Provinces["310000"].Authorities[0]}
@@ -164,6 +167,8 @@ func TestMirrorWhoseUpstreamHangs(t *testing.T) {
 		w.must(near.Stop())
 		w.must(near.Start())
 		w.await(far, revoked, verdict.CredentialRevoked)
-		w.must(nodetest.WaitUntil(w.ctx, "the far mirror is fresh again", func() (bool, error) { return fresh(far), nil }))
+		w.must(
+			nodetest.WaitUntil(w.ctx, "the far mirror is fresh again", func() (bool, error) { return fresh(far), nil }),
+		)
 	})
 }

@@ -100,7 +100,8 @@ func TestUsesComeHome(t *testing.T) {
 		}
 
 		var uses api.Uses
-		err = nodetest.WaitUntil(ctx, "only node-3 is missing", func() (done bool, err error) { // a busy one may be late
+		err = nodetest.WaitUntil(ctx, "only node-3 is missing", func() (done bool, err error) {
+			// A busy one may be late.
 			uses, err = p.here.Client.Uses(ctx, p.police.Token, query)
 			return slices.Equal(uses.Missing, []string{"node-3"}), err
 		})

@@ -434,7 +434,7 @@ func testNationalListsRefused(t *testing.T, ctx context.Context, p *pair) {
 	publish := func(keys []*sm2sig.PrivateKey, change func(l *national.List)) func() error {
 		return func() error {
 			l := in.List
-			l.Sequence = l.Sequence + 1
+			l.Sequence++
 			l.Previous = in.Digest
 			if change != nil {
 				change(&l)

@@ -135,7 +135,9 @@ func TestStrayCodes(t *testing.T) {
 				text = string(trusttest.Must(json.Marshal(body)))
 			}
 
-			r := trusttest.Must(http.NewRequestWithContext(ctx, method, n.Client.BaseURL()+path, strings.NewReader(text)))
+			r := trusttest.Must(
+				http.NewRequestWithContext(ctx, method, n.Client.BaseURL()+path, strings.NewReader(text)),
+			)
 			r.Header.Set("Content-Type", map[bool]string{true: "application/x-ndjson", false: "application/json"}[ok])
 			r.Header.Set("Authorization", "Bearer "+f.Requesters[counter].Token)
 			response := trusttest.Must(n.HTTP.Do(r))
@@ -198,7 +200,8 @@ func TestStrayCodes(t *testing.T) {
 			post("/CertShare/queryCertInfoByQRcode", object{"data": object{"qrcode": text, "useCause": "办事"}}, "")
 		}
 
-		signed, _ := f.Provinces[home].AddAuthority(trusttest.AuthorityConfig{ID: "police", Types: []string{"licence"}}).Issue()
+		signed, _ := f.Provinces[home].AddAuthority(trusttest.AuthorityConfig{ID: "police", Types: []string{"licence"}}).
+			Issue()
 		post(
 			"/CertShare/queryCertInfoByQRcode",
 			object{"data": object{"qrcode": signed, "useCause": "办事"}},

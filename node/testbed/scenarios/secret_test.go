@@ -31,7 +31,12 @@ func TestOnlyTheClusterSecretMakesSessions(t *testing.T) {
 			s := trusttest.Must(
 				session.New(session.Config{TicketKey: key, Tokens: tokens, Clock: time.Now}).StartWithToken(token),
 			)
-			req, _ := http.NewRequestWithContext(ctx, http.MethodGet, nodes[0].Client.BaseURL()+"/v1/cluster/members", nil)
+			req, _ := http.NewRequestWithContext(
+				ctx,
+				http.MethodGet,
+				nodes[0].Client.BaseURL()+"/v1/cluster/members",
+				nil,
+			)
 			req.Header.Set("Authorization", "Bearer "+s.Ticket)
 			resp := trusttest.Must(nodes[0].HTTP.Do(req))
 			resp.Body.Close()

@@ -30,7 +30,10 @@ func TestServicesInACluster(t *testing.T) {
 
 		f := nodetest.StartForTest(t, ctx, nodetest.Plan{
 			EnableQueries: true,
-			Clusters:      []nodetest.ClusterPlan{{Province: home, NodeCount: 3, StoreDialect: "gbt36906"}, {Province: elsewhere}},
+			Clusters: []nodetest.ClusterPlan{
+				{Province: home, NodeCount: 3, StoreDialect: "gbt36906"},
+				{Province: elsewhere},
+			},
 		})
 		check(f.PublishAll(ctx))
 		nodes := f.Clusters[0].Nodes
@@ -88,7 +91,13 @@ func TestServicesInACluster(t *testing.T) {
 		for _, n := range nodes {
 			check(n.Stop())
 			check(n.Start())
-			check(nodetest.WaitUntil(ctx, "the node is ready", func() (bool, error) { return n.CheckReady(ctx) == nil, nil }))
+			check(
+				nodetest.WaitUntil(
+					ctx,
+					"the node is ready",
+					func() (bool, error) { return n.CheckReady(ctx) == nil, nil },
+				),
+			)
 			want(summary(n.Client.Query(ctx, hall, q)), "code-used")
 			want(summary(n.Client.CheckIdentity(ctx, hall, person)), "too-many-guesses")
 		}

@@ -58,7 +58,10 @@ func StartMariaDB(ctx context.Context) (*Database, error) {
 			"--init-file="+initFile,
 		)...,
 	)
-	err = errors.Join(os.WriteFile(initFile, []byte(mariaDBInitSQL), 0o644), dropRootPrivileges(dir, initCmd, serverCmd))
+	err = errors.Join(
+		os.WriteFile(initFile, []byte(mariaDBInitSQL), 0o644),
+		dropRootPrivileges(dir, initCmd, serverCmd),
+	)
 	if err == nil {
 		err = runInitCommand(initCmd)
 	}

@@ -44,7 +44,10 @@ func StartPostgreSQL(ctx context.Context) (*Database, error) {
 		"-p", strconv.Itoa(ports[0]), "-k", "", "-F", "-c", "TimeZone=Asia/Shanghai", "-c", "wal_level=minimal",
 		"-c", "max_wal_senders=0",
 	)
-	err = errors.Join(os.WriteFile(passwordFile, []byte(DatabasePassword), 0o644), dropRootPrivileges(dir, initCmd, serverCmd))
+	err = errors.Join(
+		os.WriteFile(passwordFile, []byte(DatabasePassword), 0o644),
+		dropRootPrivileges(dir, initCmd, serverCmd),
+	)
 	if err == nil {
 		err = runInitCommand(initCmd)
 	}

@@ -68,7 +68,8 @@ func StartLDAP(ctx context.Context) (*LDAP, error) {
 		return nil, errors.Join(err, os.RemoveAll(dir))
 	}
 
-	cmd := exec.Command(program, "-d", "0", "-f", configFile, "-h", "ldap://"+s.Address) // -d keeps it in the foreground
+	// -d keeps it in the foreground
+	cmd := exec.Command(program, "-d", "0", "-f", configFile, "-h", "ldap://"+s.Address)
 	s.process, err = startProcess(ctx, dir, cmd, syscall.SIGTERM, func(context.Context) error {
 		return s.putAttribute(ldapSuffix, "", nil)
 	})

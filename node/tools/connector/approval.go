@@ -27,7 +27,8 @@ func (o *outbox) leavesWronglyValid(item *outboxItem, now trust.Time) bool {
 	}
 
 	heartbeatOverdueAt := now + trust.Time(o.authority.Interval)
-	expiresSooner := hasExpired(e.Expires, heartbeatOverdueAt) && e.Expires < cmp.Or(current.Expires, statuslog.NoExpiry)
+	expiresSooner := hasExpired(e.Expires, heartbeatOverdueAt) &&
+		e.Expires < cmp.Or(current.Expires, statuslog.NoExpiry)
 	addsLink := e.Licence != nil // until then, the licence's status does not reach the file
 	return e.Status != statuslog.StatusValid || expiresSooner || addsLink
 }
@@ -51,7 +52,12 @@ func (o *outbox) sendInterimStatuses(ctx context.Context, items []outboxItem) er
 		}
 
 		h := o.view.historyOf(item.event.Kind, item.event.Subject)
-		e, problem := eventFor(&row{key: item.row.key, status: statuslog.StatusOther, sourceStatus: code}, h, h.state(), now)
+		e, problem := eventFor(
+			&row{key: item.row.key, status: statuslog.StatusOther, sourceStatus: code},
+			h,
+			h.state(),
+			now,
+		)
 		if problem != ProblemHistoryFull {
 			interimItems = append(interimItems, outboxItem{event: *e, row: item.row})
 			coveredItems = append(coveredItems, item)
@@ -71,7 +77,8 @@ func (o *outbox) sendInterimStatuses(ctx context.Context, items []outboxItem) er
 
 	for _, item := range coveredItems {
 		item.hasInterimStatus = true
-		item.row.lastAgreedBatch = o.lastBatchNumber // so that a corrected row may lift the status; see checkReplacement
+		// So that a corrected row may lift the status; see checkReplacement.
+		item.row.lastAgreedBatch = o.lastBatchNumber
 	}
 
 	return nil

@@ -22,12 +22,18 @@ import (
 
 // pdf returns a file that the office has sealed.
 func (o *office) pdf(serial int) pdfbuild.File {
-	return o.sealAgain(pdfbuild.New(pdfbuild.Page{Lines: []string{pdftest.DocumentText, fmt.Sprint(o.table, " ", serial)}}))
+	return o.sealAgain(
+		pdfbuild.New(pdfbuild.Page{Lines: []string{pdftest.DocumentText, fmt.Sprint(o.table, " ", serial)}}),
+	)
 }
 
 func (o *office) sealAgain(f pdfbuild.File) pdfbuild.File {
 	signer := ofdtest.Identity{Certificate: o.Certificate, Key: o.Key}
-	return pdftest.Seal(o.T, f, pdftest.SignatureSpec{Value: ofdtest.Value{Signer: signer, Time: trust.TimeOf(time.Now())}})
+	return pdftest.Seal(
+		o.T,
+		f,
+		pdftest.SignatureSpec{Value: ofdtest.Value{Signer: signer, Time: trust.TimeOf(time.Now())}},
+	)
 }
 
 // wantVerdict waits for the first reason, or "valid". A heartbeat counts only from the next head on.

@@ -152,7 +152,8 @@ func oddVersions(o *office) {
 		odd += "0"
 	}
 
-	o.load(0, "identifier,status", identifier.VerbatimPrefix+odd+",valid") // the only row, and still no mass of bad ones
+	// The only row, and still no mass of bad ones.
+	o.load(0, "identifier,status", identifier.VerbatimPrefix+odd+",valid")
 	o.wantReport("lower-versions")
 	o.loseState()
 	o.load(0, "identifier,status", odd+",valid", o.id(1)+",valid")

@@ -42,7 +42,8 @@ func callWithRetry[T any](ctx context.Context, c *Connector, send func() (T, err
 	for start, isFirstAttempt := time.Now(), true; ; isFirstAttempt = false {
 		response, err := send()
 		problem, refused := errors.AsType[*client.ProblemError](err)
-		busy := refused && (problem.Status == http.StatusTooManyRequests || problem.Status == http.StatusServiceUnavailable)
+		busy := refused &&
+			(problem.Status == http.StatusTooManyRequests || problem.Status == http.StatusServiceUnavailable)
 		if !busy || time.Since(start) > retryTimeout {
 			return response, err
 		}
@@ -147,7 +148,12 @@ func (c *Connector) storePage(page *api.OwnBatches) error {
 func (c *Connector) loadAuthority(ctx context.Context, province trust.Province, digest trust.Digest) (err error) {
 	node := c.cfg.Node
 	token := c.cfg.Token
-	a := &authority{province: province, trustListDigest: digest, listedAuthorities: map[string]bool{}, grantedTypes: map[string]bool{}}
+	a := &authority{
+		province:          province,
+		trustListDigest:   digest,
+		listedAuthorities: map[string]bool{},
+		grantedTypes:      map[string]bool{},
+	}
 	a.AuthorityProfile, err = c.fetchProfile(ctx)
 	if err != nil {
 		return err
@@ -204,7 +210,12 @@ func (c *Connector) loadAuthority(ctx context.Context, province trust.Province, 
 func (c *Connector) checkAuthority(a *authority) error {
 	switch name := string(a.province) + " " + a.Authority; {
 	case c.store.Authority != "" && c.store.Authority != name:
-		return fmt.Errorf("%s belongs to the authority %s, but the token belongs to %s", c.cfg.Dir, c.store.Authority, name)
+		return fmt.Errorf(
+			"%s belongs to the authority %s, but the token belongs to %s",
+			c.cfg.Dir,
+			c.store.Authority,
+			name,
+		)
 	case !a.listedAuthorities[a.Authority]:
 		return fmt.Errorf("the trust list has no anchor for the authority %s", a.Authority)
 	case c.cfg.Signer == nil && !a.Operated:
@@ -234,7 +245,8 @@ func (a *authority) checkHeartbeatInterval() error {
 // sendHeartbeat states that the log contains every change that the source had at asOf. The caller
 // must have held nothing back.
 func (c *Connector) sendHeartbeat(ctx context.Context, asOf time.Time) error {
-	heartbeat := c.lastComparison.authority.NewHeartbeat(c.cfg.SourceName, asOf) // its generation was read before the comparison
+	// its generation was read before the comparison
+	heartbeat := c.lastComparison.authority.NewHeartbeat(c.cfg.SourceName, asOf)
 	heartbeat.Batch = c.store.Number
 	heartbeat.Instance = c.store.Instance
 	profile, err := c.pushHeartbeat(ctx, heartbeat)
@@ -256,7 +268,11 @@ func (c *Connector) sendHeartbeat(ctx context.Context, asOf time.Time) error {
 // pushHeartbeat returns errLogChanged if the log may have lost changes, or another connector has
 // taken over the source.
 func (c *Connector) pushHeartbeat(ctx context.Context, heartbeat api.IssuerHeartbeat) (api.AuthorityProfile, error) {
-	profile, err := callWithRetry(ctx, c, func() (api.AuthorityProfile, error) { return c.cfg.PushHeartbeat(ctx, heartbeat) })
+	profile, err := callWithRetry(
+		ctx,
+		c,
+		func() (api.AuthorityProfile, error) { return c.cfg.PushHeartbeat(ctx, heartbeat) },
+	)
 	if hasProblemCode(err, "conflict") {
 		c.authority = nil
 		c.lastComparison = nil

@@ -165,7 +165,11 @@ func (c *Connector) limitChanges(ctx context.Context, v *view, now time.Time) (*
 		return nil, s.newWriteBatch().commit(true)
 	}
 
-	hold := &Hold{Code: c.passCode(max(counts.latestPass, s.Emptied, s.Cleared+1)), Rows: rowCount, ChangeCounts: counts.ChangeCounts}
+	hold := &Hold{
+		Code:         c.passCode(max(counts.latestPass, s.Emptied, s.Cleared+1)),
+		Rows:         rowCount,
+		ChangeCounts: counts.ChangeCounts,
+	}
 	if err := s.newWriteBatch().commit(true); err != nil {
 		return nil, err
 	}
@@ -360,7 +364,8 @@ func (c *Connector) sendPending(ctx context.Context, o *outbox, now trust.Time, 
 		advanceProgress()
 		h := v.rowHistory(r)
 		e, problem := v.decideEvent(r, h, now)
-		isCleared := r.firstSeenPass <= s.Cleared || (s.allowsAdverse(r.firstSeenPass) && v.effectOf(r, e, now).isAdverse)
+		isCleared := r.firstSeenPass <= s.Cleared ||
+			(s.allowsAdverse(r.firstSeenPass) && v.effectOf(r, e, now).isAdverse)
 		switch {
 		case v.err != nil:
 			return v.err

@@ -343,7 +343,11 @@ func TestEarlierProposals(t *testing.T) {
 	n := newNodeless(t)
 	n.recordedProposals = map[trust.Digest]bool{}
 	n.store.Pass = 1
-	e := statuslog.Event{Kind: statuslog.KindCredential, Subject: placeholderKey.subject(), Status: statuslog.StatusValid}
+	e := statuslog.Event{
+		Kind:    statuslog.KindCredential,
+		Subject: placeholderKey.subject(),
+		Status:  statuslog.StatusValid,
+	}
 	p := api.Proposal{ID: trust.Digest{1}, Events: []api.Event{api.EventFromLog(&e)}}
 	trusttest.Must(0, n.recordProposal(&p))
 

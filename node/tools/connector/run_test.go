@@ -96,7 +96,10 @@ func afterHold(o *office) {
 	change(1, 2, "吊销", 1, 60)
 	o.want("revoked revoked -")
 
-	findings := doctor.Examine(o.Context(), doctor.Options{NodeAddress: o.node.BaseURL(), Now: trust.TimeOf(time.Now())}).Findings
+	findings := doctor.Examine(
+		o.Context(),
+		doctor.Options{NodeAddress: o.node.BaseURL(), Now: trust.TimeOf(time.Now())},
+	).Findings
 	if !o.profile().Overdue ||
 		!slices.ContainsFunc(findings, func(f doctor.Finding) bool {
 			return f.Check == "heartbeat" && strings.Contains(f.Symptom, o.Code)

@@ -23,7 +23,12 @@ func (r *Report) checkAccess(cfg *config.Config, principals []access.Principal) 
 	}
 
 	if refusedCount > 0 {
-		r.addFinding(LevelWarning, "login", fmt.Sprintf("api.machineTokensOnly refuses %d tokens", refusedCount), adviceRenewLogins)
+		r.addFinding(
+			LevelWarning,
+			"login",
+			fmt.Sprintf("api.machineTokensOnly refuses %d tokens", refusedCount),
+			adviceRenewLogins,
+		)
 	}
 }
 
@@ -39,8 +44,11 @@ func (r *Report) checkSettings(node string, settings *api.SettingsState, isMirro
 			LevelProblem,
 			"settings",
 			text,
-			advice{whoOperator, "Removed tokens may still work on that server. Read its log, check its connection to the nodes, " +
-				"and run `hutong province publish`. If the settings key has changed, install the server's new bundle."},
+			advice{
+				whoOperator,
+				"Removed tokens may still work on that server. Read its log, check its connection to the nodes, " +
+					"and run `hutong province publish`. If the settings key has changed, install the server's new bundle.",
+			},
 		)
 	}
 
@@ -48,8 +56,14 @@ func (r *Report) checkSettings(node string, settings *api.SettingsState, isMirro
 		r.addFinding(
 			LevelProblem,
 			"settings",
-			fmt.Sprintf("province settings %d are in force on this node, but have not been replicated", settings.InForce.Number),
-			advice{whoOperator, "Start a majority of the nodes. If the problem persists, run `hutong province publish`."},
+			fmt.Sprintf(
+				"province settings %d are in force on this node, but have not been replicated",
+				settings.InForce.Number,
+			),
+			advice{
+				whoOperator,
+				"Start a majority of the nodes. If the problem persists, run `hutong province publish`.",
+			},
 		)
 	}
 
@@ -62,6 +76,11 @@ func (r *Report) checkSettings(node string, settings *api.SettingsState, isMirro
 	}
 
 	for _, text := range settings.RestartWarnings(node) {
-		r.addFinding(LevelProblem, "restart", text, advice{whoOperator, "Run `systemctl restart hutong` on each affected node, one node at a time."})
+		r.addFinding(
+			LevelProblem,
+			"restart",
+			text,
+			advice{whoOperator, "Run `systemctl restart hutong` on each affected node, one node at a time."},
+		)
 	}
 }

@@ -28,9 +28,11 @@ func (r *Report) checkCRLs(crls api.CRLs) {
 			}
 		}
 
-		overdue := partition.Health == api.CRLStale || partition.Health == api.CRLPastGrace || partition.Health == api.CRLNotLoaded
+		overdue := partition.Health == api.CRLStale || partition.Health == api.CRLPastGrace ||
+			partition.Health == api.CRLNotLoaded
 		for _, address := range partition.Addresses {
-			if (address.Error == "" && (!overdue || (address.Delta && !address.Complete))) || partition.Health == api.CRLUnneeded {
+			if (address.Error == "" && (!overdue || (address.Delta && !address.Complete))) ||
+				partition.Health == api.CRLUnneeded {
 				continue
 			}
 
@@ -42,10 +44,15 @@ func (r *Report) checkCRLs(crls api.CRLs) {
 	}
 
 	if findingCount > maxCRLFindings {
-		r.addFinding(LevelWarning, "crl", fmt.Sprintf("%d more addresses of CRLs are failing", findingCount-maxCRLFindings), advice{
-			whoOperator,
-			"`hutong status crls` lists them all.",
-		})
+		r.addFinding(
+			LevelWarning,
+			"crl",
+			fmt.Sprintf("%d more addresses of CRLs are failing", findingCount-maxCRLFindings),
+			advice{
+				whoOperator,
+				"`hutong status crls` lists them all.",
+			},
+		)
 	}
 }
 

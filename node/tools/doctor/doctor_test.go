@@ -34,7 +34,10 @@ func TestFindings(t *testing.T) {
 
 	deadline := func(what string, days trust.Time, due bool) func(*Report) {
 		return func(r *Report) {
-			r.checkNodeState(&api.NodeState{Deadlines: []api.DeadlineState{{What: what, Until: now + days*day, Due: due}}}, now)
+			r.checkNodeState(
+				&api.NodeState{Deadlines: []api.DeadlineState{{What: what, Until: now + days*day, Due: due}}},
+				now,
+			)
 		}
 	}
 

@@ -52,8 +52,12 @@ func (r *Report) checkConfiguration(opts Options) *config.Config {
 	}
 
 	if keydir.CheckUser(cfg.DataDir) != nil {
-		r.addFinding(LevelWarning, "user", "root can read files that the node's user cannot, so this run cannot detect incorrect file ownership",
-			advice{whoOperator, "Run `runuser -u hutong -- hutong doctor`."})
+		r.addFinding(
+			LevelWarning,
+			"user",
+			"root can read files that the node's user cannot, so this run cannot detect incorrect file ownership",
+			advice{whoOperator, "Run `runuser -u hutong -- hutong doctor`."},
+		)
 	}
 
 	cfg.Keys.PassphraseFile = cmp.Or(opts.PassphraseFile, cfg.Keys.PassphraseFile)
@@ -111,8 +115,12 @@ func (r *Report) checkConfiguration(opts Options) *config.Config {
 	}
 
 	if cfg.Mirror == nil && len(cfg.Cluster.Members) < 3 {
-		r.addFinding(LevelWarning, "cluster-size", "cluster.members has fewer than three nodes, so one failure stops the province",
-			advice{whoOperator, "Add nodes with `hutong province node add`."})
+		r.addFinding(
+			LevelWarning,
+			"cluster-size",
+			"cluster.members has fewer than three nodes, so one failure stops the province",
+			advice{whoOperator, "Add nodes with `hutong province node add`."},
+		)
 	}
 
 	r.checkProtections(cfg)
@@ -178,11 +186,15 @@ func (r *Report) checkMachine(ctx context.Context, cfg *config.Config) {
 func (r *Report) checkClusterPorts(ctx context.Context, cfg *config.Config) {
 	for _, m := range cfg.Cluster.Members {
 		if m.ID != cfg.Node && !canConnect(ctx, m.Address) {
-			r.addFinding(LevelProblem, "cluster-port", fmt.Sprintf("node %s is not accepting connections on %s", m.ID, m.Address),
+			r.addFinding(
+				LevelProblem,
+				"cluster-port",
+				fmt.Sprintf("node %s is not accepting connections on %s", m.ID, m.Address),
 				advice{
 					whoAdministrator,
 					"Start that node with `systemctl start hutong`. If it is already running, open the port in the firewall.",
-				})
+				},
+			)
 		}
 	}
 }

@@ -36,7 +36,10 @@ func TestMissingProtections(t *testing.T) {
 }
 
 func TestCommonFindingIsReportedOnce(t *testing.T) {
-	r := ExamineAll(t.Context(), []Options{{ConfigFile: "absent.yaml"}, {ConfigFile: "absent.yaml"}, {ConfigFile: "other.yaml"}})
+	r := ExamineAll(
+		t.Context(),
+		[]Options{{ConfigFile: "absent.yaml"}, {ConfigFile: "absent.yaml"}, {ConfigFile: "other.yaml"}},
+	)
 	if len(r.Findings) != 2 || len(r.Findings[0].At) != 2 || len(r.Findings[1].At) != 1 {
 		t.Errorf("findings = %+v, want one of two nodes and one of the third", r.Findings)
 	}

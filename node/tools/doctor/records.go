@@ -40,11 +40,18 @@ func (r *Report) checkDelivery(state *api.NodeState, samples map[string]float64)
 // checkUsageRecords checks the metrics about usage records.
 func (r *Report) checkUsageRecords(samples map[string]float64) {
 	r.RecordDays = int64(samples["hutong_use_records_capacity_days"])
-	if retentionDays := int64(samples["hutong_use_records_keep_days"]); r.RecordDays > 0 && r.RecordDays < retentionDays {
+	if retentionDays := int64(
+		samples["hutong_use_records_keep_days"],
+	); r.RecordDays > 0 &&
+		r.RecordDays < retentionDays {
 		r.addFinding(
 			LevelWarning,
 			"records-room",
-			fmt.Sprintf("usage records must be kept for %d days, but there is only room for %d", retentionDays, r.RecordDays),
+			fmt.Sprintf(
+				"usage records must be kept for %d days, but there is only room for %d",
+				retentionDays,
+				r.RecordDays,
+			),
 			advice{
 				whoOperator,
 				"Raise records.maxMiB, enlarge the disk or set records.postgres (docs/operate/routine.md).",

@@ -45,7 +45,10 @@ func (r *Report) checkRunningNode(ctx context.Context, cfg *config.Config, opts 
 			"identity",
 			fmt.Sprintf("node %s of %s responded, but the configuration is for node %s of %s",
 				state.Node, state.Province, cfg.Node, cfg.Province),
-			advice{whoOperator, "Check --node and api.listen, and make sure that this machine has the configuration of the right node."},
+			advice{
+				whoOperator,
+				"Check --node and api.listen, and make sure that this machine has the configuration of the right node.",
+			},
 		)
 	}
 
@@ -210,8 +213,12 @@ func (r *Report) checkMetrics(samples map[string]float64, now trust.Time) {
 	openFiles := samples["process_open_fds"]
 	maxFiles := samples["process_max_fds"]
 	if maxFiles > 0 && openFiles > 0.8*maxFiles {
-		r.addFinding(LevelWarning, "open-files", fmt.Sprintf("the node has %d files open, and the limit is %d", int64(openFiles), int64(maxFiles)),
-			advice{whoAdministrator, "Raise LimitNOFILE with `systemctl edit hutong` and restart the node."})
+		r.addFinding(
+			LevelWarning,
+			"open-files",
+			fmt.Sprintf("the node has %d files open, and the limit is %d", int64(openFiles), int64(maxFiles)),
+			advice{whoAdministrator, "Raise LimitNOFILE with `systemctl edit hutong` and restart the node."},
+		)
 	}
 
 	if dueAt, ok := samples["hutong_backup_due_timestamp_seconds"]; ok && dueAt < float64(now) {

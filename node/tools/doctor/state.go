@@ -15,8 +15,11 @@ import (
 )
 
 var (
-	adviceReadLog = advice{whoOperator, "Follow the instructions in the message. `journalctl -u hutong -n 50` has the details."}
-	adviceWait    = advice{
+	adviceReadLog = advice{
+		whoOperator,
+		"Follow the instructions in the message. `journalctl -u hutong -n 50` has the details.",
+	}
+	adviceWait = advice{
 		whoOperator,
 		"Wait, and do not restart the node. `hutong status --ready --wait 10m` returns when the node is ready.",
 	}
@@ -187,7 +190,12 @@ func (r *Report) checkNodeState(state *api.NodeState, now trust.Time) {
 			r.addHolidayWarning(d.Detail)
 		} else if d.Due {
 			const longWeekendSeconds = 3 * 24 * 60 * 60
-			r.addFinding(problemIf(d.Until < now+longWeekendSeconds), d.What, d.Detail, cmp.Or(adviceByDeadline[expiry.Kind(d.What)], adviceReadLog))
+			r.addFinding(
+				problemIf(d.Until < now+longWeekendSeconds),
+				d.What,
+				d.Detail,
+				cmp.Or(adviceByDeadline[expiry.Kind(d.What)], adviceReadLog),
+			)
 		}
 	}
 
@@ -199,7 +207,8 @@ func (r *Report) checkNodeState(state *api.NodeState, now trust.Time) {
 		}
 	}
 
-	if localProvince := state.SuspendedProvince(); localProvince != nil { // the suspension explains why all other provinces' data is old, and nothing can be published
+	// The suspension explains why all other provinces' data is old, and nothing can be published.
+	if localProvince := state.SuspendedProvince(); localProvince != nil {
 		a := adviceReadmit
 		if localProvince.Status == string(national.Withdrawn) {
 			a = advice{
@@ -226,11 +235,21 @@ func (r *Report) checkProvince(p *api.ProvinceState) {
 
 		return
 	case p.Equivocation != "":
-		r.addFinding(LevelProblem, "equivocation", fmt.Sprintf("%s has signed contradictory statements: %s", p.Province, p.Equivocation), adviceNewEpoch)
+		r.addFinding(
+			LevelProblem,
+			"equivocation",
+			fmt.Sprintf("%s has signed contradictory statements: %s", p.Province, p.Equivocation),
+			adviceNewEpoch,
+		)
 	case p.Local && r.hasFinding("heads-missing", "diverged", "epoch"):
 		// That finding explains the missing or old data, and publishing at once could do harm.
 	case p.TrustList == 0 && p.Local:
-		r.addFinding(LevelProblem, "trust-list", fmt.Sprintf("the cluster of %s has no trust list", p.Province), advicePublishOrRestore)
+		r.addFinding(
+			LevelProblem,
+			"trust-list",
+			fmt.Sprintf("the cluster of %s has no trust list", p.Province),
+			advicePublishOrRestore,
+		)
 	case p.Freshness != registry.Fresh.String():
 		r.addStaleData(p)
 	}

@@ -72,7 +72,9 @@ func (k deviceKey) DeriveKey(purpose string) ([32]byte, error) {
 
 func refuse(err error) error { return keylog.Refusal{Err: err} }
 
-var errForeignKeyFile = refuse(errors.New("the key file has been modified, or was created by a key server with a different master key"))
+var errForeignKeyFile = refuse(
+	errors.New("the key file has been modified, or was created by a key server with a different master key"),
+)
 
 func (s *Server) checkRole(role keyclient.Role) error {
 	if !slices.Contains(s.cfg.Roles, role) {
@@ -138,7 +140,9 @@ func (s *Server) loadKey(f *keyclient.File, caller string) (*loadedKey, error) {
 	}
 
 	if !s.usageLog.HasKey(f.ID) {
-		err := s.usageLog.Append(keylog.Entry{Op: keylog.OpEnrol, By: caller, Key: f.ID, Role: f.Role, Origin: &k.Origin})
+		err := s.usageLog.Append(
+			keylog.Entry{Op: keylog.OpEnrol, By: caller, Key: f.ID, Role: f.Role, Origin: &k.Origin},
+		)
 		if err != nil {
 			return nil, err
 		}
@@ -200,7 +204,13 @@ func (s *Server) setKeyMaterial(request frame.Frame, f *keyclient.File, content 
 	switch {
 	case request.Code == frame.Wrap:
 		if len(request.Data) == 0 || len(request.Data) > keyclient.MaxSecretBytes {
-			return refuse(fmt.Errorf("secret size is %d bytes, must be between 1 and %d", len(request.Data), keyclient.MaxSecretBytes))
+			return refuse(
+				fmt.Errorf(
+					"secret size is %d bytes, must be between 1 and %d",
+					len(request.Data),
+					keyclient.MaxSecretBytes,
+				),
+			)
 		}
 
 		content.Secret = append(randomBytes(keyclient.SaltSize), request.Data...)
@@ -249,6 +259,8 @@ func (s *Server) findUnusedDeviceKey(role keyclient.Role) (uint32, *sm2sig.Publi
 	}
 
 	return 0, nil, refuse(
-		errors.New("the device has no unused key; create key pairs with the vendor's tool and specify them with --indexes"),
+		errors.New(
+			"the device has no unused key; create key pairs with the vendor's tool and specify them with --indexes",
+		),
 	)
 }

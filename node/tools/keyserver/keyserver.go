@@ -195,7 +195,9 @@ func (s *Server) Destroy(id, reason string) (keyclient.Key, error) {
 // the series may have any number.
 func (s *Server) ResetHighWaterMark(series, reason string) (keyclient.HighWaterMark, error) {
 	if m, found := s.usageLog.HighWaterMark(series); found {
-		return m, s.usageLog.Append(keylog.Entry{Op: keylog.OpReset, By: currentUserName(), HighWaterMark: &m, Reason: reason})
+		return m, s.usageLog.Append(
+			keylog.Entry{Op: keylog.OpReset, By: currentUserName(), HighWaterMark: &m, Reason: reason},
+		)
 	}
 
 	return keyclient.HighWaterMark{}, fmt.Errorf("unknown high-water mark %.40q; see `hutong keys report`", series)

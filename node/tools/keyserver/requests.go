@@ -34,7 +34,15 @@ func (s *Server) handleRequest(request frame.Frame, caller string) frame.Frame {
 		return frame.Frame{Code: frame.Refused, Data: []byte(err.Error())}
 	}
 
-	s.cfg.Logger.Error("a request to the key server failed", "operation", request.Code.String(), "by", caller, "error", err)
+	s.cfg.Logger.Error(
+		"a request to the key server failed",
+		"operation",
+		request.Code.String(),
+		"by",
+		caller,
+		"error",
+		err,
+	)
 	return frame.Frame{Code: frame.Failed, Data: []byte(err.Error())}
 }
 

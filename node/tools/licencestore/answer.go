@@ -128,8 +128,17 @@ func (h queryHandler) makeCopy(l *Licence, q *query.Query) (query.Answer, error)
 
 	order := copies.Options{Cause: q.Purpose, Format: cmp.Or(q.Format, "ofd"), Now: now(), ExpiresAt: q.Until}
 	order.Warn = func(g copies.Gaps) {
-		h.log.Warn("a PDF copy is incomplete, and is marked as such",
-			"type", l.Fields[dialect.FieldTypeCode], "standIns", g.MissingGlyphCount, "omitted", g.OmissionCodes, "noCode", g.NoQRCode)
+		h.log.Warn(
+			"a PDF copy is incomplete, and is marked as such",
+			"type",
+			l.Fields[dialect.FieldTypeCode],
+			"standIns",
+			g.MissingGlyphCount,
+			"omitted",
+			g.OmissionCodes,
+			"noCode",
+			g.NoQRCode,
+		)
 	}
 
 	file, err := copies.Make(original, order, h.sealers[i])

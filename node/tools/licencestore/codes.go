@@ -65,8 +65,12 @@ type liveCode struct {
 // that have no holder in common.
 func (s *Store) NewCode(r CodeRequest) (Code, error) {
 	if len(r.Identifiers) == 0 || len(r.Identifiers) > maxLicencesPerCode || len(r.Start) > query.MaxTextChars {
-		return Code{}, trust.Refuse(trust.Malformed, "invalid request: must have 1 to %d identifiers, and a start of at most %d bytes",
-			maxLicencesPerCode, query.MaxTextChars)
+		return Code{}, trust.Refuse(
+			trust.Malformed,
+			"invalid request: must have 1 to %d identifiers, and a start of at most %d bytes",
+			maxLicencesPerCode,
+			query.MaxTextChars,
+		)
 	}
 
 	resolution, err := s.resolveLicences(r.Identifiers)
@@ -80,7 +84,10 @@ func (s *Store) NewCode(r CodeRequest) (Code, error) {
 	}
 
 	if resolution.Check() != nil {
-		return Code{}, trust.Refuse(trust.Malformed, "the licences of a code must be distinct and must all have the same holder")
+		return Code{}, trust.Refuse(
+			trust.Malformed,
+			"the licences of a code must be distinct and must all have the same holder",
+		)
 	}
 
 	var secret [CodeDigits / 2]byte
@@ -206,20 +213,29 @@ func RequestCode(ctx context.Context, url, token string, r CodeRequest) (code Co
 	request.Header.Set("Authorization", "Bearer "+strings.TrimSpace(token))
 	response, err := outbound.NewTransport(outbound.Config{}).RoundTrip(request) // no proxy or redirect gets the token
 	if err != nil {
-		return code, fmt.Errorf("cannot reach a store at %s; start `hutong store run`, and specify its address with --url: %w",
-			url, err)
+		return code, fmt.Errorf(
+			"cannot reach a store at %s; start `hutong store run`, and specify its address with --url: %w",
+			url,
+			err,
+		)
 	}
 	defer response.Body.Close()
 
 	body, err = io.ReadAll(io.LimitReader(response.Body, 1<<10))
 	switch {
 	case response.StatusCode == http.StatusUnauthorized:
-		return code, fmt.Errorf("the store at %s has a different admin.token; --dir must be that store's directory", url)
+		return code, fmt.Errorf(
+			"the store at %s has a different admin.token; --dir must be that store's directory",
+			url,
+		)
 	case response.StatusCode == http.StatusUnprocessableEntity:
 		return code, trust.Refuse(trust.Malformed, "%s", bytes.TrimSpace(body))
 	case response.StatusCode != http.StatusOK || err != nil || strictjson.UnmarshalResponse(body, &code) != nil:
-		return code, fmt.Errorf("%s returned HTTP status %d instead of a code; check that it is the address of `hutong store run`",
-			url, response.StatusCode)
+		return code, fmt.Errorf(
+			"%s returned HTTP status %d instead of a code; check that it is the address of `hutong store run`",
+			url,
+			response.StatusCode,
+		)
 	}
 
 	return code, nil

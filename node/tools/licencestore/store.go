@@ -164,7 +164,10 @@ func (s *Store) dbKeysOf(l *Licence) [][]byte {
 	licenceKey := s.dbKey(tableLicence, l.Identifier())
 	keys := [][]byte{s.dbKey(tableFile, l.Identifier()), licenceKey}
 	for _, h := range l.holders() {
-		keys = append(keys, append(s.dbKey(tableHolder, l.Fields[dialect.FieldTypeCode], names.NumberKey(h.Number)), licenceKey...))
+		keys = append(
+			keys,
+			append(s.dbKey(tableHolder, l.Fields[dialect.FieldTypeCode], names.NumberKey(h.Number)), licenceKey...),
+		)
 	}
 
 	return keys

@@ -32,8 +32,10 @@ const (
 
 var (
 	protector = keyfile.WithPassphrase("test")
-	issuer    = trusttest.NewWorld(trusttest.Config{}).Admit("440000").AddAuthority(trusttest.AuthorityConfig{ID: "police"})
-	discard   = slog.New(slog.DiscardHandler)
+	issuer    = trusttest.NewWorld(trusttest.Config{}).
+			Admit("440000").
+			AddAuthority(trusttest.AuthorityConfig{ID: "police"})
+	discard = slog.New(slog.DiscardHandler)
 )
 
 func id(serial int) string {
@@ -259,12 +261,19 @@ func TestChangesSurviveARestart(t *testing.T) {
 
 	s = must(Open(s.dir, protector))
 	for holder, want := range map[string]int{"before": 0, number: 2} {
-		if found := must(s.findLicences(&query.Query{Type: kind, Holder: query.Holder{Number: holder}})); len(found) != want {
+		if found := must(
+			s.findLicences(&query.Query{Type: kind, Holder: query.Holder{Number: holder}}),
+		); len(
+			found,
+		) != want {
 			t.Errorf("holder %s has %d licences, want %d", holder, len(found), want)
 		}
 	}
 
-	a := (queryHandler{s, discard}).Ask(t.Context(), query.Query{Operation: query.Copy, Identifier: id(1), Purpose: "事"})
+	a := (queryHandler{s, discard}).Ask(
+		t.Context(),
+		query.Query{Operation: query.Copy, Identifier: id(1), Purpose: "事"},
+	)
 	if a.Outcome != query.NotProvided {
 		t.Errorf("a copy without the issuer's key = %s, want not-provided", a.Outcome)
 	}

@@ -98,7 +98,9 @@ func (a *Adapter) Find(ctx context.Context, req adapter.FindRequest) (adapter.Fi
 		}
 
 		if (req.Authority == "" || req.Authority == licence.Authority) &&
-			licence.HeldBy(query.Holder{Number: req.Holder.Number, NumberType: req.Holder.NumberType}) != query.Different {
+			licence.HeldBy(
+				query.Holder{Number: req.Holder.Number, NumberType: req.Holder.NumberType},
+			) != query.Different {
 			result.Licences = append(result.Licences, licence)
 		}
 	}
@@ -135,7 +137,9 @@ func (a *Adapter) fetchRecords(ctx context.Context, r *adapter.FindRequest) (all
 
 		allRecords = append(allRecords, pageRecords...)
 		switch {
-		case resp.Total == nil, *resp.Total > 4*adapter.MaxLicences, len(pageRecords) == 0 && len(allRecords) < *resp.Total:
+		case resp.Total == nil,
+			*resp.Total > 4*adapter.MaxLicences,
+			len(pageRecords) == 0 && len(allRecords) < *resp.Total:
 			return nil, invalidFieldError("total_count")
 		case len(allRecords) >= *resp.Total:
 			return allRecords, nil

@@ -44,7 +44,8 @@ func (a *Adapter) toLicence(r record) (licence adapter.Licence, err error) {
 		return licence, invalidFieldError("license_code, license_item_code")
 	}
 
-	if _, err := identifier.ParseUSCC(licence.Authority); err != nil { // no status could be found under an invalid authority code
+	// No status could be found under an invalid authority code.
+	if _, err := identifier.ParseUSCC(licence.Authority); err != nil {
 		return licence, invalidFieldError("issue_org_code")
 	}
 

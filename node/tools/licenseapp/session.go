@@ -180,7 +180,9 @@ func (a *Adapter) send(ctx context.Context, path string, query url.Values, body 
 		return envelope{}, invalidFieldError("ack_code")
 	}
 
-	for i := range result.Errors { // A message may quote the code, and whoever sent the code must not be able to influence how the error is interpreted.
+	// A message may quote the code, and whoever sent the code must not be able to influence how the
+	// error is interpreted.
+	for i := range result.Errors {
 		result.Errors[i].Message = strings.ReplaceAll(result.Errors[i].Message, query.Get("auth_code"), "")
 	}
 

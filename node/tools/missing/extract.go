@@ -130,7 +130,8 @@ func (x *extractor) visitCall(call *ast.CallExpr) {
 		return
 	}
 
-	if flagFuncPattern.MatchString(name) { // Help is looked up as a whole, so concatenated texts are left to TestHelpInChinese.
+	// Help is looked up as a whole, so concatenated texts are left to TestHelpInChinese.
+	if flagFuncPattern.MatchString(name) {
 		args = slices.DeleteFunc(slices.Clone(args), func(arg ast.Expr) bool {
 			_, isConcat := arg.(*ast.BinaryExpr)
 			return isConcat
@@ -166,7 +167,8 @@ func (x *extractor) addMessages(n ast.Node, parts []string, isPrinted bool, note
 		}
 
 		plainText := formatVerbPattern.ReplaceAllString(key, " ")
-		if wordPattern.MatchString(plainText) && !nonProsePattern.MatchString(key) && !chinesePattern.MatchString(plainText) {
+		if wordPattern.MatchString(plainText) && !nonProsePattern.MatchString(key) &&
+			!chinesePattern.MatchString(plainText) {
 			pos := x.fileSet.Position(n.Pos())
 			x.messages = append(x.messages, message{key, fmt.Sprintf("%s:%d%s", pos.Filename, pos.Line, note)})
 		}

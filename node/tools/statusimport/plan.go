@@ -153,7 +153,8 @@ var errNotInDoubt = errors.New(
 func (r *Row) validate(doubt api.Change, inDoubt bool) error {
 	// The list of doubts may lag behind the log, so the preview takes precedence.
 	previousStatus := r.Preview.Previous
-	isAdverseNow := previousStatus != 0 && previousStatus != statuslog.StatusValid && previousStatus != statuslog.StatusInDoubt
+	isAdverseNow := previousStatus != 0 && previousStatus != statuslog.StatusValid &&
+		previousStatus != statuslog.StatusInDoubt
 	needsDoubt := r.HasStatusValid() || r.Event.Kind != statuslog.KindCredential
 	isDateInDoubt := !doubt.InDoubtAfter.IsZero()
 	switch {

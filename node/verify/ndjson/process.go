@@ -98,7 +98,12 @@ func readChunk(ctx context.Context, r *reader, c *chunk, handler Handler) error 
 
 // writeResponses writes the responses in order. After an error it calls cancel, which stops
 // reading, and drains the remaining chunks.
-func writeResponses(out io.Writer, filledChunks <-chan *chunk, freeChunks chan<- *chunk, cancel context.CancelCauseFunc) (err error) {
+func writeResponses(
+	out io.Writer,
+	filledChunks <-chan *chunk,
+	freeChunks chan<- *chunk,
+	cancel context.CancelCauseFunc,
+) (err error) {
 	for c := range filledChunks {
 		<-c.done
 		if err == nil && len(c.responses) > 0 {

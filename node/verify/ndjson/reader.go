@@ -65,7 +65,10 @@ func resetBuffer(b []byte) []byte {
 func (c *chunk) splitLines() {
 	start := 0
 	for i, end := range c.lineEnds {
-		c.lines = append(c.lines, Line{Number: c.firstLineNumber + uint64(i), Text: c.data[start:end:end], TooLong: c.tooLong[i]})
+		c.lines = append(
+			c.lines,
+			Line{Number: c.firstLineNumber + uint64(i), Text: c.data[start:end:end], TooLong: c.tooLong[i]},
+		)
 		start = end
 	}
 }

@@ -67,7 +67,9 @@ type Cache struct {
 	cfg          Config
 	localDigests map[trust.Digest]bool
 
-	filesMu sync.Mutex // filesMu serializes store and pruneUnlisted, so that a pruned key leaves no file behind. It is locked before mu.
+	// filesMu serializes store and pruneUnlisted, so that a pruned key leaves no file behind. It is
+	// locked before mu.
+	filesMu sync.Mutex
 
 	mu            sync.RWMutex
 	keys          map[trust.Digest]*statuslog.SubjectKey // nil for an unreadable file

@@ -157,7 +157,8 @@ func TestCache(t *testing.T) {
 		}
 		k, stop := running(t, cfg, s)
 		later(fetchBackoff - time.Second)
-		if k.SubjectKey(own.Digest()) != own || k.SubjectKey(one.Digest()) != nil || k.MissingCount() != 1 || s.asked != 1 {
+		if k.SubjectKey(own.Digest()) != own || k.SubjectKey(one.Digest()) != nil || k.MissingCount() != 1 ||
+			s.asked != 1 {
 			t.Errorf("without a source: %d missing after %d queries, want 1 after 1", k.MissingCount(), s.asked)
 		}
 
@@ -298,7 +299,9 @@ func TestWrongPassphraseCostsNoKey(t *testing.T) {
 	dir := t.TempDir()
 	open := func(passphrase string) *Cache {
 		t.Helper()
-		k, err := Open(Config{Dir: dir, Protector: keyfile.WithPassphrase(passphrase), Logger: slog.New(slog.DiscardHandler)})
+		k, err := Open(
+			Config{Dir: dir, Protector: keyfile.WithPassphrase(passphrase), Logger: slog.New(slog.DiscardHandler)},
+		)
 		if err != nil {
 			t.Fatal(err)
 		}

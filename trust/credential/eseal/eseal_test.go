@@ -175,7 +175,8 @@ func TestParseValueRejects(t *testing.T) {
 			}, content...),
 			"a constructed octet string": append([]byte{0x24, 0x80}, content...),
 		} {
-			ber := form == ofdtest.FormMessage && (name == "an indefinite length" || name == "a length not the shortest")
+			ber := form == ofdtest.FormMessage &&
+				(name == "an indefinite length" || name == "a length not the shortest")
 			v, err := eseal.ParseValue(der)
 			if (err == nil) != ber || (ber && !slices.Contains(v.Defects(), eseal.NotDER)) {
 				t.Errorf("ParseValue(a %s value with %s) = %v, want it accepted with a defect: %v",

@@ -226,7 +226,8 @@ func (m *Message) IsSigner(cert *certs.Certificate) bool {
 		messageSerial = messageSerial[1:]
 	}
 
-	return bytes.Equal(messageSerial, certSerial) && (bytes.Equal(m.Issuer, cert.RawIssuer) || certs.SameName(m.Issuer, cert.RawIssuer))
+	return bytes.Equal(messageSerial, certSerial) &&
+		(bytes.Equal(m.Issuer, cert.RawIssuer) || certs.SameName(m.Issuer, cert.RawIssuer))
 }
 
 // MatchesSignerExactly reports whether the issuer name and serial number in the message, if any,

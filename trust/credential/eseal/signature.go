@@ -45,7 +45,8 @@ func readSignature(r reader) *Signature {
 
 	sig := &Signature{Version: V1, Seal: seal, signedData: SignedData{Message: message}}
 	sig.SigningTime = toSign.readTimeInfo()
-	sig.DataHash = r.restoreTrailingZeros(toSign.readBitString("dataHash"), trust.HashSize) // a hash of any other length never matches
+	// A hash of any other length never matches.
+	sig.DataHash = r.restoreTrailingZeros(toSign.readBitString("dataHash"), trust.HashSize)
 	sig.Property = toSign.readText("propertyInfo")
 	signerReader := &toSign // V1 has the signer inside toSign, later versions after it
 	if elementCount > 2 {

@@ -75,7 +75,11 @@ func TestDates(t *testing.T) {
 		}
 
 		for _, text := range texts {
-			if got := show(ParseStart(text, trust.ChinaZone)) + " " + show(ParseExpiry(text, trust.ChinaZone)); got != want {
+			if got := show(
+				ParseStart(text, trust.ChinaZone),
+			) + " " + show(
+				ParseExpiry(text, trust.ChinaZone),
+			); got != want {
 				t.Errorf("Start and End of %q = %s, want %s", text, got, want)
 			}
 		}

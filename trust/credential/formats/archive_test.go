@@ -29,7 +29,10 @@ func TestArchiveCompressionMethod(t *testing.T) {
 			t.Fatal(err)
 		}
 
-		if _, err := extractFromArchive(file.String(), budget.New(1<<30, nil)); (err == nil) != (method == zip.Deflate) {
+		if _, err := extractFromArchive(
+			file.String(),
+			budget.New(1<<30, nil),
+		); (err == nil) != (method == zip.Deflate) {
 			t.Errorf("inArchive() with method %d = %v, want only Deflate accepted", method, err)
 		}
 	}

@@ -63,8 +63,10 @@ func (r reader) checkKind(text string) error {
 // unwrap parses the credential that open extracts from a wrapper of the given kind.
 func (r reader) unwrap(kind string, open func() (string, error)) (*credential.Credential, error) {
 	if r.declaredKind != kind && !r.isInWrapper {
-		return nil, credential.NotCredentialError(fmt.Sprintf("%s; send the credential that it contains, or specify as=%s",
-			wrapperDescriptions[kind], kind))
+		return nil, credential.NotCredentialError(
+			fmt.Sprintf("%s; send the credential that it contains, or specify as=%s",
+				wrapperDescriptions[kind], kind),
+		)
 	}
 
 	text, err := open()

@@ -32,7 +32,8 @@ func Detect(frame []byte, b *budget.Budget) (Detection, error) {
 	}
 
 	switch _, err := readImage(frame, b); {
-	case err == nil, errors.As(err, new(credential.MultipleForeignCodesError)): // It takes a verdict to distinguish a province's own code from, say, a shop's code.
+	case err == nil, errors.As(err, new(credential.MultipleForeignCodesError)):
+		// It takes a verdict to distinguish a province's own code from, say, a shop's code.
 		return Detection{"one"}, nil
 	case errors.Is(err, credential.ErrMultipleCodes):
 		return Detection{"several"}, nil

@@ -48,7 +48,13 @@ func extractFromMail(text string, b *budget.Budget) (string, error) {
 	return exactlyOne(ofdFiles, "an e-mail without an OFD file (没有 OFD 文件的邮件)")
 }
 
-func collectAttachments(header textproto.MIMEHeader, body io.Reader, b *budget.Budget, depth int, ofdFiles *[]string) error {
+func collectAttachments(
+	header textproto.MIMEHeader,
+	body io.Reader,
+	b *budget.Budget,
+	depth int,
+	ofdFiles *[]string,
+) error {
 	if err := b.Charge(1, budget.Element); err != nil {
 		return err
 	}
@@ -67,7 +73,8 @@ func collectAttachments(header textproto.MIMEHeader, body io.Reader, b *budget.B
 		}
 	}
 
-	if mediaType == "message/rfc822" && depth < maxWrapDepth { // forwarded as an attachment; never encoded (RFC 2046, 5.2.1)
+	// forwarded as an attachment; never encoded (RFC 2046, 5.2.1)
+	if mediaType == "message/rfc822" && depth < maxWrapDepth {
 		message, err := mail.ReadMessage(body)
 		if err != nil {
 			return nil

@@ -202,7 +202,9 @@ func TestFormEncoded(t *testing.T) {
 	_, file := samples(t)
 	signer := ofdtest.NewAuthority(t, "").Signer
 	sealed := string(
-		ofdtest.Document().Sign(t, ofdtest.SignOptions{Value: ofdtest.Value{Form: ofdtest.FormMessage, Signer: signer}}).Zip(t),
+		ofdtest.Document().
+			Sign(t, ofdtest.SignOptions{Value: ofdtest.Value{Form: ofdtest.FormMessage, Signer: signer}}).
+			Zip(t),
 	)
 	if !strings.Contains(in64(sealed), "+") || !strings.Contains(in64(file), "+") {
 		t.Fatal("the base64 of the credentials has no +")
@@ -351,7 +353,8 @@ func TestMailHeadersDrawFromTheBudget(t *testing.T) {
 func TestTwoFormatsAtOnce(t *testing.T) {
 	code, _ := samples(t)
 	a := ofdtest.NewAuthority(t, "")
-	signed := ofdtest.Document().Sign(t, ofdtest.SignOptions{Value: ofdtest.Value{Form: ofdtest.FormMessage, Signer: a.Signer}})
+	signed := ofdtest.Document().
+		Sign(t, ofdtest.SignOptions{Value: ofdtest.Value{Form: ofdtest.FormMessage, Signer: a.Signer}})
 	file := string(signed.Zip(t))
 	picture, err := qrcode.RenderPNG(code)
 	if err != nil {

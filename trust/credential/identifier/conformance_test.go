@@ -161,7 +161,12 @@ func TestConformanceCreditCodes(t *testing.T) {
 
 func TestConformanceCitizenNumbers(t *testing.T) {
 	for _, c := range readVectors(t).CitizenID.Vectors {
-		want := identifier.CitizenChecks{FormOK: c.FormatOK, ChecksumOK: c.CheckOK, DateOK: c.DateOK, ProvinceOK: c.ProvinceKnown}
+		want := identifier.CitizenChecks{
+			FormOK:     c.FormatOK,
+			ChecksumOK: c.CheckOK,
+			DateOK:     c.DateOK,
+			ProvinceOK: c.ProvinceKnown,
+		}
 		if got := identifier.CheckCitizen(c.Number); got != want {
 			t.Errorf("CheckCitizen = %+v, want %+v: %s", got, want, c.Why)
 		}

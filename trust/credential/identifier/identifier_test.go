@@ -170,7 +170,8 @@ func TestCitizenIsMasked(t *testing.T) {
 	type holder struct{ citizen identifier.CitizenNumber }
 	var log strings.Builder
 	slog.New(slog.NewTextHandler(&log, nil)).Info("read", "citizen", c, "holder", holder{c})
-	slog.New(slog.NewJSONHandler(&log, nil)).Info("read", "citizen", c, "holder", struct{ C identifier.CitizenNumber }{c})
+	slog.New(slog.NewJSONHandler(&log, nil)).
+		Info("read", "citizen", c, "holder", struct{ C identifier.CitizenNumber }{c})
 	asJSON, _ := json.Marshal(struct{ C identifier.CitizenNumber }{c})
 	for _, verb := range []string{"%v", "%+v", "%#v", "%s", "%q", "%x", "%d"} {
 		fmt.Fprintf(&log, verb+verb, c, holder{c})

@@ -83,7 +83,13 @@ func ParseLicence(s string) (Licence, []Defect, error) {
 	}
 
 	versionNumber := int(version[0]-'0')*100 + int(version[1]-'0')*10 + int(version[2]-'0')
-	return Licence{Type: typeCode, Issuer: issuer, Serial: serial, Version: versionNumber, CheckCharacter: wantCheckChar}, defects, nil
+	return Licence{
+		Type:           typeCode,
+		Issuer:         issuer,
+		Serial:         serial,
+		Version:        versionNumber,
+		CheckCharacter: wantCheckChar,
+	}, defects, nil
 }
 
 // NewLicence builds an identifier and computes its check character. It rejects the same identifiers
@@ -100,7 +106,15 @@ func NewLicence(typeCode, issuer, serial string, version int) (Licence, error) {
 
 // Text returns the identifier.
 func (l Licence) Text() string {
-	return fmt.Sprintf("%s.%s.%s.%s.%03d.%s", Root, l.Type, l.Issuer, l.Serial, l.Version, string(rune(l.CheckCharacter)))
+	return fmt.Sprintf(
+		"%s.%s.%s.%s.%03d.%s",
+		Root,
+		l.Type,
+		l.Issuer,
+		l.Serial,
+		l.Version,
+		string(rune(l.CheckCharacter)),
+	)
 }
 
 // IsStandard reports whether every part of l has the standard's form, including an 18-character

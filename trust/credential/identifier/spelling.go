@@ -36,7 +36,11 @@ func Check(text string) error {
 		if rest == "" ||
 			len(rest) > maxLicenceLength ||
 			strings.ContainsFunc(rest, func(r rune) bool { return r <= ' ' || r > '~' }) {
-			return trust.Refuse(trust.Malformed, "identifier: must be 1 to %d visible ASCII characters", maxLicenceLength)
+			return trust.Refuse(
+				trust.Malformed,
+				"identifier: must be 1 to %d visible ASCII characters",
+				maxLicenceLength,
+			)
 		}
 
 		return nil

@@ -105,7 +105,7 @@ func (c *cache) put(key fileKey, file *cachedFile) {
 	}
 
 	c.young[key] = file
-	c.youngBytes = c.youngBytes + size
+	c.youngBytes += size
 }
 
 // observeFile records that a valid document of holder contains e, which must be hashed.
@@ -187,7 +187,8 @@ func (e *entry) load(h *header, file []byte) error {
 	e.key = fileKey{h.uncompressedSize, h.crc}
 	compressed := file[h.dataStart:h.dataEnd]
 	cached := sharedCache.find(e.key, func(candidate *cachedFile) bool {
-		return h.method == methodDeflated && candidate.compressed != nil && bytes.Equal(candidate.compressed, compressed)
+		return h.method == methodDeflated && candidate.compressed != nil &&
+			bytes.Equal(candidate.compressed, compressed)
 	})
 	if cached == nil {
 		data, err := h.decompress(file)
@@ -196,7 +197,10 @@ func (e *entry) load(h *header, file []byte) error {
 		}
 
 		// Different compressors produce different bytes, so also look for the uncompressed data.
-		if cached = sharedCache.find(e.key, func(candidate *cachedFile) bool { return bytes.Equal(candidate.data, data) }); cached == nil {
+		if cached = sharedCache.find(
+			e.key,
+			func(candidate *cachedFile) bool { return bytes.Equal(candidate.data, data) },
+		); cached == nil {
 			e.data = data
 			if h.method == methodDeflated && !h.hasTail {
 				e.compressed = compressed

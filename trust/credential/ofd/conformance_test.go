@@ -155,7 +155,9 @@ func TestConformanceOFDFiles(t *testing.T) {
 			var r *ofd.Report
 			if err == nil {
 				checkStreamed(t, data, p)
-				r, err = p.Verify(sealcheck.TrustOptions{Now: longAfter, KeyStatus: ofdtest.AcceptWhileInForce, Signers: pinned})
+				r, err = p.Verify(
+					sealcheck.TrustOptions{Now: longAfter, KeyStatus: ofdtest.AcceptWhileInForce, Signers: pinned},
+				)
 			}
 
 			if err != nil && (f.Verdict == "unsigned" || f.Verdict == "tampered") {

@@ -69,7 +69,10 @@ func (p *Package) parseContents() (*contents, error) {
 		}
 	}
 
-	parsedFiles := &signatureFiles{xmlByPath: make(map[string]*signatureXML), valueByPath: make(map[string]*signedValue)}
+	parsedFiles := &signatureFiles{
+		xmlByPath:   make(map[string]*signatureXML),
+		valueByPath: make(map[string]*signedValue),
+	}
 	for _, sig := range result.signatures {
 		sig.parse(parsedFiles)
 		for _, file := range sig.files {

@@ -44,7 +44,11 @@ func Read(file []byte, b *budget.Budget) (*credential.Credential, error) {
 	}
 
 	doc := sealedDocument{pkg: pkg, holderID: metadata.holderID()}
-	cred := &credential.Credential{Format: Format, Digest: pkgContents.digest(pkg), Tags: pkg.tagsSignedBy(pkgContents.signatures[issuerIndex])}
+	cred := &credential.Credential{
+		Format: Format,
+		Digest: pkgContents.digest(pkg),
+		Tags:   pkg.tagsSignedBy(pkgContents.signatures[issuerIndex]),
+	}
 	for i, s := range pkgContents.signatures {
 		switch {
 		case i == issuerIndex:
@@ -60,7 +64,8 @@ func Read(file []byte, b *budget.Budget) (*credential.Credential, error) {
 		cred.Defects = append(cred.Defects, credential.Defect{Code: "ofd", Detail: d})
 	}
 
-	if metadata != nil && (metadata.describesLicence() || metadata.HasFatalDefect() || pkgContents.signatures[issuerIndex].xml.references.covered[metadata.File]) {
+	if metadata != nil &&
+		(metadata.describesLicence() || metadata.HasFatalDefect() || pkgContents.signatures[issuerIndex].xml.references.covered[metadata.File]) {
 		if err := metadata.SetClaims(cred); err != nil {
 			return nil, err
 		}
@@ -97,7 +102,10 @@ func (m *Metadata) SetClaims(cred *credential.Credential) error {
 
 		isRepeated := cred.Original != nil
 		if cred.Original = parseOriginal(item.Value); cred.Original == nil || isRepeated || !cred.IsCopy() {
-			return malformedError("%s is unreadable, is repeated, or appears in a file that is not a copy", OriginalField)
+			return malformedError(
+				"%s is unreadable, is repeated, or appears in a file that is not a copy",
+				OriginalField,
+			)
 		}
 	}
 

@@ -46,7 +46,8 @@ func TestEntryFileNotCovered(t *testing.T) {
 
 		s := &r.Signatures[0]
 		got, _ := s.StepOutcome(sealcheck.StepCoverage)
-		if got != c.want || r.Outcome() != c.want || (c.uncovered != "" && !slices.Contains(s.UncoveredFiles, c.uncovered)) {
+		if got != c.want || r.Outcome() != c.want ||
+			(c.uncovered != "" && !slices.Contains(s.UncoveredFiles, c.uncovered)) {
 			t.Errorf("%s: coverage %v, uncovered %v, outcome %v, want %v with %q",
 				c.name, got, s.UncoveredFiles, r.Outcome(), c.want, c.uncovered)
 		}

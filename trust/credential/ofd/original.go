@@ -54,7 +54,11 @@ func parseOriginal(value string) *credential.Original {
 
 	if len(fields) == 6 {
 		seal := credential.Seal{SealedAt: original.IssuedAt, CreatedAt: parseSeconds(fields[5])}
-		if seal.Subject, seal.Maker = parseSubjectAndCert(fields[3], fields[4]); seal.Maker == nil || seal.CreatedAt == 0 {
+		if seal.Subject, seal.Maker = parseSubjectAndCert(
+			fields[3],
+			fields[4],
+		); seal.Maker == nil ||
+			seal.CreatedAt == 0 {
 			return nil
 		}
 

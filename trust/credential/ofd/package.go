@@ -17,9 +17,11 @@ const (
 	MaxPackageBytes      = 32 << 20
 	MaxUncompressedBytes = 128 << 20 // all entries together
 	MaxEntries           = 4096
-	MaxCompressionRatio  = 200 // MaxCompressionRatio applies only if the uncompressed size exceeds MaxPackageBytes, to allow for blank scans.
-	maxNameBytes         = 512 // length of an entry's path
-	maxPathDepth         = 16  // levels of an entry's path
+	// MaxCompressionRatio applies only if the uncompressed size exceeds MaxPackageBytes, to allow
+	// for blank scans.
+	MaxCompressionRatio = 200
+	maxNameBytes        = 512 // length of an entry's path
+	maxPathDepth        = 16  // levels of an entry's path
 )
 
 // A Package is a decompressed OFD file. Its files are immutable, and it is safe for concurrent use.
@@ -43,7 +45,12 @@ type Package struct {
 // bytes outside the entries, and local headers that contradict the directory.
 func Open(file []byte, b *budget.Budget) (*Package, error) {
 	if len(file) > MaxPackageBytes {
-		return nil, trust.Refuse(trust.TooLarge, "file size is %d bytes, must be at most %d", len(file), MaxPackageBytes)
+		return nil, trust.Refuse(
+			trust.TooLarge,
+			"file size is %d bytes, must be at most %d",
+			len(file),
+			MaxPackageBytes,
+		)
 	}
 
 	if err := b.Charge(len(file), budget.Byte); err != nil {
@@ -89,7 +96,11 @@ func Open(file []byte, b *budget.Budget) (*Package, error) {
 		}
 
 		if totalBytes += uint64(h.uncompressedSize); totalBytes > MaxUncompressedBytes {
-			return nil, trust.Refuse(trust.TooLarge, "the entries decompress to more than %d bytes", MaxUncompressedBytes)
+			return nil, trust.Refuse(
+				trust.TooLarge,
+				"the entries decompress to more than %d bytes",
+				MaxUncompressedBytes,
+			)
 		}
 
 		if totalBytes > MaxPackageBytes && totalBytes > MaxCompressionRatio*uint64(len(file)) {
@@ -130,7 +141,7 @@ func Open(file []byte, b *budget.Budget) (*Package, error) {
 		e := new(entry) // check directories too: their compressed data could hide content
 		if !isDir {
 			e = &pkg.entries[entryIndex]
-			entryIndex = entryIndex + 1
+			entryIndex++
 		}
 
 		if err := e.load(h, file); err != nil {

@@ -96,7 +96,10 @@ func TestChecksums(t *testing.T) {
 		}
 	}
 
-	_, err = ofd.Open(files.WithFile("a", withSum(binary.BigEndian.Uint32([]byte("PK\x03\x04")))).ZipWithChecksums(t), nil)
+	_, err = ofd.Open(
+		files.WithFile("a", withSum(binary.BigEndian.Uint32([]byte("PK\x03\x04")))).ZipWithChecksums(t),
+		nil,
+	)
 	if err == nil {
 		t.Error("Open passed a checksum that begins an entry")
 	}
@@ -163,7 +166,10 @@ func TestQuirks(t *testing.T) {
 // signature.
 func TestSignedAgain(t *testing.T) {
 	a := ofdtest.NewAuthority(t, "")
-	other := a.Issue(t, certs.Template{CommonName: "Another Signer", NotBefore: ofdtest.NotBefore, NotAfter: ofdtest.NotAfter})
+	other := a.Issue(
+		t,
+		certs.Template{CommonName: "Another Signer", NotBefore: ofdtest.NotBefore, NotAfter: ofdtest.NotAfter},
+	)
 	signing := func(by ofdtest.Identity) ofdtest.SignOptions {
 		seal := ofdtest.Seal{Version: 4, Maker: a.Maker, Signers: [][]byte{by.Certificate.Raw}}
 		return ofdtest.SignOptions{Value: ofdtest.Value{Form: ofdtest.FormV4, Signer: by, Seal: seal.Make(t)}}

@@ -29,7 +29,8 @@ func (l *laterSignatures) add(sig *verification) {
 // setReferences copies the result of the reference check into the report.
 func (v *verification) setReferences() {
 	refs := &v.xml.references
-	signerUsesRSA := v.Signer != nil && v.Signer.CanVerify(certs.RS256) // SHA-2 is thus accepted only where RSA is granted
+	// SHA-2 is thus accepted only where RSA is granted.
+	signerUsesRSA := v.Signer != nil && v.Signer.CanVerify(certs.RS256)
 	if refs.method != digests.SM3 && !(refs.method.IsAccepted() && signerUsesRSA) {
 		v.Record(
 			sealcheck.StepReferences,

@@ -16,10 +16,12 @@ import (
 // sealedDocument implements credential.SealedDocument. It names signatures by their index.
 type sealedDocument struct {
 	pkg         *Package
-	issuerSigs  []int  // the issuer's signatures; verdict steps 2 to 4 check the last
-	coveredSigs []int  // the signatures that the issuer's first signature covers
-	laterSigs   []int  // laterSigs lists all signatures except coveredSigs and the issuer's first, as in credential.Credential.LaterSigners.
-	holderID    string // identifies the holder for the cache
+	issuerSigs  []int // the issuer's signatures; verdict steps 2 to 4 check the last
+	coveredSigs []int // the signatures that the issuer's first signature covers
+	// laterSigs lists all signatures except coveredSigs and the issuer's first, as in
+	// credential.Credential.LaterSigners.
+	laterSigs []int
+	holderID  string // identifies the holder for the cache
 }
 
 func (d *sealedDocument) issuerIndex() int { return d.issuerSigs[len(d.issuerSigs)-1] }
@@ -92,7 +94,11 @@ func (d *sealedDocument) StampedAt(getTrust func() credential.SealTrust) trust.T
 func (d *sealedDocument) CheckSeals(sealTrust credential.SealTrust) (findings []credential.SealFinding) {
 	checkTrust := sealcheck.NewTrustOptions(sealTrust)
 	issuerIndex := d.issuerIndex()
-	report, err := d.pkg.verify(checkTrust, issuerIndex, func(i int) bool { return i == issuerIndex || slices.Contains(d.coveredSigs, i) })
+	report, err := d.pkg.verify(
+		checkTrust,
+		issuerIndex,
+		func(i int) bool { return i == issuerIndex || slices.Contains(d.coveredSigs, i) },
+	)
 	if errors.Is(err, budget.ErrExhausted) {
 		return []credential.SealFinding{{Code: credential.ContentUndecided, Detail: err.Error()}}
 	}
@@ -112,7 +118,8 @@ func (d *sealedDocument) CheckSeals(sealTrust credential.SealTrust) (findings []
 	pkgContents := d.pkg.contents
 	for _, i := range d.coveredSigs {
 		s := &report.Signatures[i]
-		isExtendedByIssuer := s.wasOnlyAppendedTo() && pkgContents.signatures[issuerIndex].coversAll // the issuer signed the extended document
+		// The issuer signed the extended document.
+		isExtendedByIssuer := s.wasOnlyAppendedTo() && pkgContents.signatures[issuerIndex].coversAll
 		if code := s.AdditionalSignatureFinding(); code != "" && !isExtendedByIssuer {
 			addFinding(code, "signature "+quote(s.ID))
 		}
@@ -121,7 +128,10 @@ func (d *sealedDocument) CheckSeals(sealTrust credential.SealTrust) (findings []
 	// Anybody can edit the signature list to drop a revoked co-signer.
 	for file := range pkgContents.signatures[issuerIndex].xml.references.covered {
 		if !pkgContents.structuralFiles[file] && strings.EqualFold(path.Base(file), "Signature.xml") {
-			addFinding(credential.OtherSignatureOpen, "the list of signatures is missing a signature that the issuer's signature covers")
+			addFinding(
+				credential.OtherSignatureOpen,
+				"the list of signatures is missing a signature that the issuer's signature covers",
+			)
 			break
 		}
 	}

@@ -59,7 +59,8 @@ func (h *header) readLocalHeader(body []byte, b *budget.Budget) error {
 	isConsistent := func(declared, size uint32) bool {
 		return declared == size || declared == 0 || (declared == zip64Sentinel && h.hasDescriptor)
 	}
-	if !sizesReadable || !isConsistent(compressedSize, h.compressedSize) || !isConsistent(uncompressedSize, h.uncompressedSize) {
+	if !sizesReadable || !isConsistent(compressedSize, h.compressedSize) ||
+		!isConsistent(uncompressedSize, h.uncompressedSize) {
 		return malformedError("the entry %.64q has different sizes in its local header", h.name)
 	}
 
@@ -78,7 +79,10 @@ func (h *header) checkRecords(body []byte) error {
 
 	data := body[h.dataStart:min(h.dataEnd+3, len(body))]
 	if containsRecord(data) {
-		return malformedError("the entry %.64q contains a zip record, and its local header does not give its length", h.name)
+		return malformedError(
+			"the entry %.64q contains a zip record, and its local header does not give its length",
+			h.name,
+		)
 	}
 
 	return nil

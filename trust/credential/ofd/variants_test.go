@@ -214,7 +214,8 @@ func TestZipVariants(t *testing.T) {
 		}
 
 		r, err := p.Verify(trusting(a))
-		if err != nil || r.Outcome() != sealcheck.Passed || !slices.Contains(r.Signatures[0].CoveredFiles, "/"+attachment) {
+		if err != nil || r.Outcome() != sealcheck.Passed ||
+			!slices.Contains(r.Signatures[0].CoveredFiles, "/"+attachment) {
 			t.Errorf("%s: Verify = %+v, %v, want passed with %s covered", name, r, err, attachment)
 		}
 	}

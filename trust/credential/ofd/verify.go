@@ -20,7 +20,11 @@ func (p *Package) Verify(t sealcheck.TrustOptions) (*Report, error) {
 // verify is like Verify, but for a caller that has already verified the value of the signature at
 // verifiedIndex, and that checks its signer itself. It skips the value of each signature for which
 // shouldVerify is false. Such a signature covers nothing, and its report is incomplete.
-func (p *Package) verify(t sealcheck.TrustOptions, verifiedIndex int, shouldVerify func(index int) bool) (*Report, error) {
+func (p *Package) verify(
+	t sealcheck.TrustOptions,
+	verifiedIndex int,
+	shouldVerify func(index int) bool,
+) (*Report, error) {
 	pkgContents, err := p.loadContents()
 	if err != nil {
 		return nil, err
@@ -53,7 +57,8 @@ func (p *Package) verify(t sealcheck.TrustOptions, verifiedIndex int, shouldVeri
 	checkBaseSignatures(verifications)
 	for _, v := range verifications {
 		report.Signatures = append(report.Signatures, v.Signature)
-		if report.Metadata != nil && v.Outcome() == sealcheck.Passed && slices.Contains(v.CoveredFiles, report.Metadata.File) {
+		if report.Metadata != nil && v.Outcome() == sealcheck.Passed &&
+			slices.Contains(v.CoveredFiles, report.Metadata.File) {
 			report.MetadataCovered = true
 		}
 	}

@@ -670,7 +670,8 @@ func replace(old, with string) func([]byte) []byte {
 func TestSeveralSignatures(t *testing.T) {
 	a := ofdtest.NewAuthority(t, "")
 	s := ofdtest.SignOptions{Value: value(t, a, ofdtest.FormV4)}
-	all := ofdtest.SignOptions{Value: s.Value, ShouldCover: func(string) bool { return true }} // the list of signatures too
+	// The list of signatures too.
+	all := ofdtest.SignOptions{Value: s.Value, ShouldCover: func(string) bool { return true }}
 	outcomes := func(f ofdtest.Files) (r *ofd.Report, got []sealcheck.Outcome) {
 		r = verify(t, f.Zip(t), trusting(a))
 		for i := range r.Signatures {
@@ -778,7 +779,11 @@ func TestMetadata(t *testing.T) {
 		"2027-02-28T00:00:00.0":     "2027-02-28T15:59:59Z",
 		"2027-02-28T00:00:00+08:00": "2027-02-28T15:59:59Z",
 	} {
-		if m := read("certificate_expiring_date", text); m == nil || m.ExpiresAt.String() != want || len(m.Defects) > 0 {
+		if m := read(
+			"certificate_expiring_date",
+			text,
+		); m == nil || m.ExpiresAt.String() != want ||
+			len(m.Defects) > 0 {
 			t.Errorf("an expiry of %s = %+v, want %s", text, m, want)
 		}
 	}

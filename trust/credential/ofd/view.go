@@ -17,10 +17,12 @@ var ErrNotOFD = errors.New("the credential is not an OFD file")
 // A View is the part of a package that may be drawn. Other files cannot be reached through it, and
 // do not affect how references are resolved. It is immutable.
 type View struct {
-	Root               string  // path of the document's root
-	Stamps             []Stamp // in the order of the signatures
-	IsPartial          bool    // the package has more that a viewer would display
-	HasLaterSignatures bool    // HasLaterSignatures reports that the package has signatures that are neither the issuer's nor older. They are not included in Stamps.
+	Root      string  // path of the document's root
+	Stamps    []Stamp // in the order of the signatures
+	IsPartial bool    // the package has more that a viewer would display
+	// HasLaterSignatures reports that the package has signatures that are neither the issuer's nor
+	// older. They are not included in Stamps.
+	HasLaterSignatures bool
 
 	files            *Package // has only the files that may be drawn
 	pathsByLowerCase map[string]string
@@ -28,8 +30,10 @@ type View struct {
 
 // A Stamp is a signature that may put a seal on pages.
 type Stamp struct {
-	XML        []byte // its Signature.xml, which gives the seal's positions
-	Picture    []byte // Picture is the picture of the seal. It is nil if the signature has no seal, or does not verify under the certificates that it carries.
+	XML []byte // its Signature.xml, which gives the seal's positions
+	// Picture is the picture of the seal. It is nil if the signature has no seal, or does not
+	// verify under the certificates that it carries.
+	Picture    []byte
 	IsByIssuer bool
 }
 

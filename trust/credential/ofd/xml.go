@@ -68,9 +68,21 @@ func ScanPage(data []byte, b *budget.Budget, begin func(name string, attrs []xml
 }
 
 // scanXMLWithTextLimit is like scanXML, but limits the text of each element to textLimit bytes.
-func scanXMLWithTextLimit(data []byte, b *budget.Budget, description string, textLimit int, begin, end func(*element) error) error {
+func scanXMLWithTextLimit(
+	data []byte,
+	b *budget.Budget,
+	description string,
+	textLimit int,
+	begin, end func(*element) error,
+) error {
 	if len(data) > maxXMLBytes {
-		return trust.Refuse(trust.TooLarge, "size of %s is %d bytes, must be at most %d", description, len(data), maxXMLBytes)
+		return trust.Refuse(
+			trust.TooLarge,
+			"size of %s is %d bytes, must be at most %d",
+			description,
+			len(data),
+			maxXMLBytes,
+		)
 	}
 
 	if err := b.Charge(len(data), budget.Byte); err != nil {
@@ -110,7 +122,12 @@ func scanXMLWithTextLimit(data []byte, b *budget.Budget, description string, tex
 
 			e := &openElements[len(openElements)-1]
 			if len(e.raw)+len(t) > textLimit {
-				return trust.Refuse(trust.TooLarge, "%s has an element whose text exceeds %d bytes", description, textLimit)
+				return trust.Refuse(
+					trust.TooLarge,
+					"%s has an element whose text exceeds %d bytes",
+					description,
+					textLimit,
+				)
 			}
 
 			e.raw = append(e.raw, t...)

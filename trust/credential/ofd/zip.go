@@ -76,14 +76,24 @@ func readDirectory(file []byte, b *budget.Budget) ([]header, error) {
 	dirSize := uint64(u32(endRecord[12:]))
 	dirStart := uint64(u32(endRecord[16:]))
 	if locator := endOffset - locatorSize; locator >= 0 && bytes.HasPrefix(file[locator:], []byte("PK\x06\x07")) {
-		if endOffset, entryCount, dirSize, dirStart, err = readZip64End(file[:locator+locatorSize], entryCount, dirSize, dirStart); err != nil {
+		if endOffset, entryCount, dirSize, dirStart, err = readZip64End(
+			file[:locator+locatorSize],
+			entryCount,
+			dirSize,
+			dirStart,
+		); err != nil {
 			return nil, err
 		}
 	}
 
 	switch {
 	case entryCount > MaxEntries:
-		return nil, trust.Refuse(trust.TooLarge, "the zip file has %d entries, must have at most %d", entryCount, MaxEntries)
+		return nil, trust.Refuse(
+			trust.TooLarge,
+			"the zip file has %d entries, must have at most %d",
+			entryCount,
+			MaxEntries,
+		)
 	case dirStart > uint64(endOffset) || dirSize != uint64(endOffset)-dirStart:
 		return nil, malformedError("the central directory does not end where its end record begins")
 	}
@@ -105,7 +115,11 @@ func readDirectory(file []byte, b *budget.Budget) ([]header, error) {
 	}
 
 	if len(rest) != 0 {
-		return nil, malformedError("%d bytes of extra data follow the %d entries of the central directory", len(rest), entryCount)
+		return nil, malformedError(
+			"%d bytes of extra data follow the %d entries of the central directory",
+			len(rest),
+			entryCount,
+		)
 	}
 
 	if err := checkExtents(file[:dirStart], headers); err != nil {
@@ -140,7 +154,8 @@ func readZip64End(data []byte, count, size, start uint64) (endOffset int, count6
 	agree := func(narrow, sentinel, wide uint64) bool { return narrow == sentinel || narrow == wide }
 	if !bytes.HasPrefix(endRecord, []byte("PK\x06\x06")) || binary.LittleEndian.Uint64(endRecord[4:]) != uint64(len(endRecord)-12) ||
 		u32(endRecord[16:]) != 0 || u32(endRecord[20:]) != 0 || binary.LittleEndian.Uint64(endRecord[24:]) != count64 ||
-		!agree(count, 0xffff, count64) || !agree(size, zip64Sentinel, size64) || !agree(start, zip64Sentinel, start64) {
+		!agree(count, 0xffff, count64) || !agree(size, zip64Sentinel, size64) ||
+		!agree(start, zip64Sentinel, start64) {
 		return 0, 0, 0, 0, malformedError("the zip64 end record is corrupt or contradicts the end record")
 	}
 
@@ -198,7 +213,8 @@ func hasConflictingPath(extra []byte, path string) bool {
 			return false
 		}
 
-		if field := extra[4 : 4+size]; id == unicodePathExtraID && size >= prefixSize && string(field[prefixSize:]) != path {
+		if field := extra[4 : 4+size]; id == unicodePathExtraID && size >= prefixSize &&
+			string(field[prefixSize:]) != path {
 			return true
 		}
 
@@ -214,7 +230,8 @@ func hasConflictingPath(extra []byte, path string) bool {
 func findEndRecord(file []byte) (int, error) {
 	minOffset := max(0, len(file)-endRecordSize-maxCommentBytes)
 	offset := minOffset + bytes.LastIndex(file[minOffset:], []byte("PK\x05\x06"))
-	if offset < minOffset || offset+endRecordSize > len(file) || offset+endRecordSize+u16(file[offset+20:]) != len(file) {
+	if offset < minOffset || offset+endRecordSize > len(file) ||
+		offset+endRecordSize+u16(file[offset+20:]) != len(file) {
 		return 0, malformedError("not a zip file, or truncated: the end record of the central directory is missing")
 	}
 
@@ -248,7 +265,12 @@ func readDirectoryEntry(rest []byte) (h header, length int, err error) {
 	}
 
 	offset := u32(rest[42:])
-	sizesReadable := readZip64(rest[directoryEntrySize+nameLength:directoryEntrySize+nameLength+extraLength], &h.uncompressedSize, &h.compressedSize, &offset)
+	sizesReadable := readZip64(
+		rest[directoryEntrySize+nameLength:directoryEntrySize+nameLength+extraLength],
+		&h.uncompressedSize,
+		&h.compressedSize,
+		&offset,
+	)
 	h.headerOffset = int(offset)
 	switch {
 	case hasConflictingPath(rest[directoryEntrySize+nameLength:directoryEntrySize+nameLength+extraLength], h.name):
@@ -279,7 +301,10 @@ func (h *header) decompress(file []byte) (data []byte, err error) {
 	data = compressed
 	if h.method == methodDeflated {
 		if uint64(h.uncompressedSize) > maxDeflateRatio*uint64(len(compressed)) {
-			return nil, malformedError("the entry %.64q declares a size that is impossible for its compressed data", h.name)
+			return nil, malformedError(
+				"the entry %.64q declares a size that is impossible for its compressed data",
+				h.name,
+			)
 		}
 
 		source := bytes.NewReader(compressed)

@@ -59,7 +59,10 @@ func (r *reader) readCopy(cred *credential.Credential, issuerSig signature) erro
 	}
 
 	if cred.Identifier == "" || cred.CopyExpiresAt.IsZero() || cred.Original == nil {
-		return trust.Refuse(trust.Malformed, "the PDF copy is missing its identifier, its expiry or its original's signer")
+		return trust.Refuse(
+			trust.Malformed,
+			"the PDF copy is missing its identifier, its expiry or its original's signer",
+		)
 	}
 
 	return nil

@@ -22,9 +22,13 @@ type walker struct {
 	fileSize int
 	visited  map[visit]bool
 
-	signatures    []signature
-	badRangeCount int   // badRangeCount counts the signatures whose range does not leave out exactly their value, or does not end with a revision.
-	corruptionErr error // corruptionErr is the error from the first object that could not be read. The walk continues without that object.
+	signatures []signature
+	// badRangeCount counts the signatures whose range does not leave out exactly their value, or
+	// does not end with a revision.
+	badRangeCount int
+	// corruptionErr is the error from the first object that could not be read. The walk continues
+	// without that object.
+	corruptionErr error
 	fatalErr      error // why the file must not be judged
 }
 
@@ -129,7 +133,8 @@ func (w *walker) visitField(f field) {
 	}
 
 	sigDict := resolveAs[objects.Dict](w, f.value)
-	if (sigDict.Get("ByteRange") == nil && sigDict.Get("Contents") == nil) || resolveAs[objects.Name](w, sigDict.Get("Type")) == "DocTimeStamp" {
+	if (sigDict.Get("ByteRange") == nil && sigDict.Get("Contents") == nil) ||
+		resolveAs[objects.Name](w, sigDict.Get("Type")) == "DocTimeStamp" {
 		return // a field that has not been signed yet, or a third party's timestamp
 	}
 

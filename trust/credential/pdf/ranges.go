@@ -18,8 +18,12 @@ const (
 	maxHashedBytes = 48 << 20 // bytes of all ranges together: half the budget of a request
 )
 
-var errTooManyRanges = trust.Refuse(trust.TooLarge, "the PDF has more than %d byte ranges, or they total more than %d MiB",
-	maxRanges, maxHashedBytes>>20)
+var errTooManyRanges = trust.Refuse(
+	trust.TooLarge,
+	"the PDF has more than %d byte ranges, or they total more than %d MiB",
+	maxRanges,
+	maxHashedBytes>>20,
+)
 
 // A span is the byte range [0 gapStart gapEnd end−gapEnd]: all bytes before end, except for those
 // from gapStart to gapEnd.

@@ -151,8 +151,12 @@ func (r *reader) noSignatureError(w *walker, declarations []declaration) error {
 	switch {
 	case w.isEncrypted():
 		return credential.ErrEncrypted
-	case !endsWithEOFMarker(r.file) && slices.ContainsFunc(declarations, exceedsFile), slices.ContainsFunc(declarations, isMissingLineEnd):
-		return trust.Refuse(trust.Malformed, "the PDF is truncated: its signature covers more bytes than the file contains")
+	case !endsWithEOFMarker(r.file) && slices.ContainsFunc(declarations, exceedsFile),
+		slices.ContainsFunc(declarations, isMissingLineEnd):
+		return trust.Refuse(
+			trust.Malformed,
+			"the PDF is truncated: its signature covers more bytes than the file contains",
+		)
 	case w.badRangeCount > 0, w.corruptionErr != nil && slices.ContainsFunc(declarations, isDisplaced):
 		return credential.ErrRewritten
 	case w.corruptionErr != nil:
@@ -190,7 +194,10 @@ func (r *reader) buildCredential(signatures []signature) (*credential.Credential
 	}
 
 	issuerSig := signatures[0]
-	cred := doc.withIssuerSignature(&credential.Credential{Format: Format, File: new(credential.File), LaterSigners: signers[1:]}, 0)
+	cred := doc.withIssuerSignature(
+		&credential.Credential{Format: Format, File: new(credential.File), LaterSigners: signers[1:]},
+		0,
+	)
 	if value := doc.signatures[0].ParsedValue.SealSignature; value != nil && value.Property == CopyName {
 		// A copy needs no affirmation. If a later signature could extend it, so could anybody who
 		// submits a file for sealing.
@@ -207,6 +214,11 @@ func (r *reader) buildCredential(signatures []signature) (*credential.Credential
 	}
 
 	// The range's digest stands for its bytes, which saves a pass over the file.
-	cred.Digest = sm3.Sum(cred.File.IssuerRangeDigest[:], binary.BigEndian.AppendUint32(nil, uint32(len(value))), value, appendedBytes)
+	cred.Digest = sm3.Sum(
+		cred.File.IssuerRangeDigest[:],
+		binary.BigEndian.AppendUint32(nil, uint32(len(value))),
+		value,
+		appendedBytes,
+	)
 	return cred, nil
 }

@@ -278,7 +278,10 @@ func TestEncrypted(t *testing.T) {
 			t.Fatal(err)
 		}
 
-		if _, intact := c.SealedDocument.Parties(nil); !intact || c.IssuedAt != want || c.File.SealedSize != c.File.Size {
+		if _, intact := c.SealedDocument.Parties(
+			nil,
+		); !intact || c.IssuedAt != want ||
+			c.File.SealedSize != c.File.Size {
 			t.Errorf("intact %v, issued %s, %+v, want the whole file sealed at %s", intact, c.IssuedAt, c.File, want)
 		}
 	}
@@ -338,7 +341,11 @@ func TestUndatedSignatureInheritsNoTime(t *testing.T) {
 		t.Fatal(err)
 	}
 
-	if second := first.SealedDocument.WithLaterSignature(first, 0); first.IssuedAt != ofdtest.SignedAt || !second.IssuedAt.IsZero() {
+	if second := first.SealedDocument.WithLaterSignature(
+		first,
+		0,
+	); first.IssuedAt != ofdtest.SignedAt ||
+		!second.IssuedAt.IsZero() {
 		t.Errorf("times of issue = %s and %s, want %s and none", first.IssuedAt, second.IssuedAt, ofdtest.SignedAt)
 	}
 }

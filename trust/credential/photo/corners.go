@@ -109,7 +109,13 @@ func (t *thresholdedImage) findCorners(charge chargeFunc) {
 				continue
 			}
 
-			if c, ok := t.confirmCorner(x-r[4]-r[3]-(r[2]+1)/2, y, r.total(), charge); ok && charge(len(corners), compareCost) {
+			if c, ok := t.confirmCorner(
+				x-r[4]-r[3]-(r[2]+1)/2,
+				y,
+				r.total(),
+				charge,
+			); ok &&
+				charge(len(corners), compareCost) {
 				corners = mergeCorner(corners, c)
 			}
 		}

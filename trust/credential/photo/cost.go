@@ -9,11 +9,12 @@ const (
 	stepCost    = 2 * budget.PixelScan // per pixel on a line across a candidate corner
 	compareCost = 2 * budget.PixelScan // per comparison of two corners' positions
 	legCost     = 1_500                // per pair of corners: the pitches of both
-	joinCost    = 200                  // per three corners with similar legs: their angle, and their share of the sorting
-	rectifyCost = 200                  // per module: its 16 pixels, and their edges
-	driftCost   = 250                  // per module: the phases of both axes
-	sampleCost  = 50                   // per module: its shade, and the mean around it
-	decodeCost  = 50                   // per module: error correction and parsing
+	// per three corners with similar legs: their angle, and their share of the sorting
+	joinCost    = 200
+	rectifyCost = 200 // per module: its 16 pixels, and their edges
+	driftCost   = 250 // per module: the phases of both axes
+	sampleCost  = 50  // per module: its shade, and the mean around it
+	decodeCost  = 50  // per module: error correction and parsing
 )
 
 // maxSpareWork limits the work on frames that are probably not codes.

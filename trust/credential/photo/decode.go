@@ -161,7 +161,12 @@ func (s *segmentReader) readSegment(mode *decoder.Mode) (err error) {
 	case decoder.Mode_NUMERIC:
 		s.pendingBytes, err = decoder.DecodedBitStreamParser_decodeNumericSegment(s.bits, s.pendingBytes, count)
 	case decoder.Mode_ALPHANUMERIC:
-		s.pendingBytes, err = decoder.DecodedBitStreamParser_decodeAlphanumericSegment(s.bits, s.pendingBytes, count, s.hasFNC1)
+		s.pendingBytes, err = decoder.DecodedBitStreamParser_decodeAlphanumericSegment(
+			s.bits,
+			s.pendingBytes,
+			count,
+			s.hasFNC1,
+		)
 	case decoder.Mode_HANZI:
 		s.flush()
 		s.text, err = decoder.DecodedBitStreamParser_decodeHanziSegment(s.bits, s.text, count)

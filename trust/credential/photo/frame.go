@@ -80,7 +80,12 @@ func newFrame(corners [3]corner, rightLeg, downLeg leg) (frame, bool) {
 		penalty++
 	}
 
-	return frame{corners, [2]float64{rightLeg.weight, downLeg.weight}, (rightLeg.modules+downLeg.modules)/2 + 7, penalty}, true
+	return frame{
+		corners,
+		[2]float64{rightLeg.weight, downLeg.weight},
+		(rightLeg.modules+downLeg.modules)/2 + 7,
+		penalty,
+	}, true
 }
 
 // measureLegs returns the leg from each corner to every other corner.

@@ -76,12 +76,12 @@ func meanOfRows(table []float32, width, radius int) []float32 {
 		for x := -radius; x < width; x++ {
 			if x+radius < width {
 				sum = sum + row[x+radius]
-				count = count + 1
+				count++
 			}
 
 			if x-radius > 0 {
 				sum = sum - row[x-radius-1]
-				count = count - 1
+				count--
 			}
 
 			if x >= 0 {

@@ -68,7 +68,8 @@ func (g *grid) readModules(d drift, charge chargeFunc) string {
 
 	shades := g.sampleModules(d)
 	means := boxMean(shades, width, 4)
-	for _, sharpening := range []float32{0.6, 0, 2} { // Blur mixes a module with its four neighbours, and sharpening undoes that.
+	// Blur mixes a module with its four neighbours, and sharpening undoes that.
+	for _, sharpening := range []float32{0.6, 0, 2} {
 		isDark := func(x, y int) bool {
 			i := (y+1)*width + x + 1
 			return shades[i]+

@@ -11,8 +11,9 @@ import (
 
 // The limits of a search.
 const (
-	preferredSide      = 900 // in pixels; the view nearest to this size is scanned first
-	maxInvertedViews   = 2   // Light codes on a dark background come from screens, and need not be searched at every size.
+	preferredSide = 900 // in pixels; the view nearest to this size is scanned first
+	// Light codes on a dark background come from screens, and need not be searched at every size.
+	maxInvertedViews   = 2
 	maxJoinedCorners   = 40  // how many corners are joined into frames at a time
 	clearCornerScore   = 6   // the score of an unmistakable corner: two rows, with both diagonals
 	maxFailures        = 8   // consecutive frames without a code, in one view
@@ -32,7 +33,11 @@ type search struct {
 // newSearch returns a search for an image of pixelCount pixels. A camera's preview is small and
 // usually has no code, so it gets little spare work.
 func newSearch(pixelCount int, isWanted func(string) bool, b *budget.Budget) *search {
-	return &search{isWanted: isWanted, budget: b, spareWork: min(budget.Work(pixelCount)*4*budget.PixelDecode, maxSpareWork)}
+	return &search{
+		isWanted:  isWanted,
+		budget:    b,
+		spareWork: min(budget.Work(pixelCount)*4*budget.PixelDecode, maxSpareWork),
+	}
 }
 
 // A view is the image in two sizes. Corners are found in the coarse one, which has less noise.
@@ -98,11 +103,15 @@ func (s *search) scanSheet(v view, img *thresholdedImage) {
 			return
 		}
 
-		if isCovered[pivot] || s.isCornerUsed(pivot.scaled(v.imageScale)) || !s.chargerFor(0)(len(img.corners), joinCost) {
+		if isCovered[pivot] || s.isCornerUsed(pivot.scaled(v.imageScale)) ||
+			!s.chargerFor(0)(len(img.corners), joinCost) {
 			continue
 		}
 
-		neighbours := slices.DeleteFunc(s.unusedCorners(v, img.corners), func(c corner) bool { return 3*c.score < pivot.score })
+		neighbours := slices.DeleteFunc(
+			s.unusedCorners(v, img.corners),
+			func(c corner) bool { return 3*c.score < pivot.score },
+		)
 		slices.SortFunc(neighbours, func(a, b corner) int {
 			return cmp.Compare(a.distanceTo(pivot.centre), b.distanceTo(pivot.centre))
 		})
@@ -122,7 +131,10 @@ func (s *search) unusedCorners(v view, corners []corner) []corner {
 		return nil
 	}
 
-	return slices.DeleteFunc(slices.Clone(corners), func(c corner) bool { return s.isCornerUsed(c.scaled(v.imageScale)) })
+	return slices.DeleteFunc(
+		slices.Clone(corners),
+		func(c corner) bool { return s.isCornerUsed(c.scaled(v.imageScale)) },
+	)
 }
 
 // tryFrames tries to read a code from each frame, in order.

@@ -44,7 +44,9 @@ type Claims struct {
 
 	IssuedAt  trust.Time // required
 	NotBefore trust.Time // zero means valid from IssuedAt
-	ExpiresAt trust.Time // ExpiresAt is the last second of validity. Zero means no expiry (长期), which a presentation code may not use.
+	// ExpiresAt is the last second of validity. Zero means no expiry (长期), which a presentation
+	// code may not use.
+	ExpiresAt trust.Time
 
 	Fields []credential.Claim // displayed claims, in order; include as few as possible
 }

@@ -76,7 +76,12 @@ func EncodeCopy(c *credential.Credential, key *sm2sig.PrivateKey) (string, error
 		}
 	}
 
-	return signAndEncode(copyPayload{int64(c.CopyExpiresAt), int64(c.IssuedAt), claims}, key, [][]byte{c.Signer.Raw}, appendDeflated)
+	return signAndEncode(
+		copyPayload{int64(c.CopyExpiresAt), int64(c.IssuedAt), claims},
+		key,
+		[][]byte{c.Signer.Raw},
+		appendDeflated,
+	)
 }
 
 func isValidCopyField(c credential.Claim) bool {
@@ -148,7 +153,8 @@ func readCopyClaims(cred *credential.Credential, payload []byte) string {
 		{Name: "ZZBFJGDM", Value: cred.Authority},
 		{Name: "ZZBS", Value: cred.Identifier},
 	})
-	if metadata.HasFatalDefect() { // otherwise, revocations by the authority named in the identifier would not apply to the code
+	// otherwise, revocations by the authority named in the identifier would not apply to the code
+	if metadata.HasFatalDefect() {
 		return "the type or the authority contradicts the identifier"
 	}
 

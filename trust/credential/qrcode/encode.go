@@ -67,7 +67,12 @@ func Encode(c Claims, key *sm2sig.PrivateKey, chain [][]byte) (string, error) {
 
 // signAndEncode signs a payload and returns its QR text. appendZlib appends the zlib stream of its
 // second argument to the first.
-func signAndEncode(claims any, key *sm2sig.PrivateKey, chain [][]byte, appendZlib func(dst, cose []byte) []byte) (string, error) {
+func signAndEncode(
+	claims any,
+	key *sm2sig.PrivateKey,
+	chain [][]byte,
+	appendZlib func(dst, cose []byte) []byte,
+) (string, error) {
 	protected, err := encodeProtectedHeader(key, chain)
 	if err != nil {
 		return "", fmt.Errorf("encoding an HT1 code: %w", err)

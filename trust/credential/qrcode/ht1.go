@@ -112,7 +112,13 @@ func readProtectedHeader(cred *credential.Credential, header []byte) string {
 	r.expectHead(majorUint, labelKID, "the second protected label")
 	cred.KID = r.readBytes(KIDSize, KIDSize, "the kid")
 	r.expectHead(majorUint, labelType, "the third protected label")
-	if start, end := r.readSpan(majorText, 0, MaxInflatedSize, "typ"); r.problem == "" && string(header[start:end]) != TypeHT1 {
+	if start, end := r.readSpan(
+		majorText,
+		0,
+		MaxInflatedSize,
+		"typ",
+	); r.problem == "" &&
+		string(header[start:end]) != TypeHT1 {
 		r.failf("wrong typ, expected %s", TypeHT1)
 	}
 
@@ -158,13 +164,13 @@ func readClaims(cred *credential.Credential, payload []byte) string {
 	if remainingClaims > 0 && key == claimExpires {
 		claims.ExpiresAt = trust.Time(r.readPositiveInt(maxTime, "exp"))
 		key = r.readHead(majorUint, "a claim key")
-		remainingClaims = remainingClaims - 1
+		remainingClaims--
 	}
 
 	if remainingClaims > 0 && key == claimNotBefore {
 		claims.NotBefore = trust.Time(r.readPositiveInt(maxTime, "nbf"))
 		key = r.readHead(majorUint, "a claim key")
-		remainingClaims = remainingClaims - 1
+		remainingClaims--
 	}
 
 	if r.problem == "" && (remainingClaims != 0 || key != claimIssuedAt) {

@@ -70,7 +70,10 @@ func TestHT1RoundTrip(t *testing.T) {
 	full := licence()
 	full.Fields = nil
 	for i := range MaxFields {
-		full.Fields = append(full.Fields, credential.Claim{Name: strings.Repeat("n", i+1), Value: strings.Repeat("值", 30)})
+		full.Fields = append(
+			full.Fields,
+			credential.Claim{Name: strings.Repeat("n", i+1), Value: strings.Repeat("值", 30)},
+		)
 	}
 
 	certificate := bytes.Repeat([]byte{0x30}, 700)

@@ -21,7 +21,11 @@ func RenderPNG(text string) ([]byte, error) {
 // Symbol returns the modules that PNG draws, without the quiet zone.
 func Symbol(text string) (*qr.Code, error) {
 	if len(text) > MaxPrintableLen {
-		return nil, fmt.Errorf("drawing a QR code: the text has %d characters, must have at most %d", len(text), MaxPrintableLen)
+		return nil, fmt.Errorf(
+			"drawing a QR code: the text has %d characters, must have at most %d",
+			len(text),
+			MaxPrintableLen,
+		)
 	}
 
 	if !hasFormatPrefix(text) {

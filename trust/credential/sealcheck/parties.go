@@ -14,7 +14,11 @@ func EmptyTrustOptions() TrustOptions { return TrustOptions{Now: 253402214400, A
 
 // Parties implements credential.SealedDocument.Parties. signatures are the results of Verify with
 // EmptyTrustOptions, and issuerIndex is the index of the issuer's signature.
-func Parties(signatures []*Signature, issuerIndex int, knownCerts []*certs.Certificate) (parties []credential.Party, intact bool) {
+func Parties(
+	signatures []*Signature,
+	issuerIndex int,
+	knownCerts []*certs.Certificate,
+) (parties []credential.Party, intact bool) {
 	issuerSig := signatures[issuerIndex]
 	if !issuerSig.IsIntact() {
 		return nil, false

@@ -79,7 +79,8 @@ func Parse(data []byte, b *budget.Budget, lookupCached func(der []byte) *Certifi
 	switch {
 	case value.SealSignature != nil:
 		embeddedCerts = [][]byte{value.SealSignature.Signer}
-		value.Maker, _ = value.parseCertificate(value.SealSignature.Seal.Maker, lookupCached) // checkSeal reports a missing maker
+		// checkSeal reports a missing maker
+		value.Maker, _ = value.parseCertificate(value.SealSignature.Seal.Maker, lookupCached)
 	case value.Message != nil:
 		embeddedCerts = value.Message.Certificates
 	}

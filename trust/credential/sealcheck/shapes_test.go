@@ -130,7 +130,12 @@ func TestUnsignedContentType(t *testing.T) {
 func TestUnknownSignatureSchemeIsNamed(t *testing.T) {
 	a := ofdtest.NewAuthority(t, "")
 	seal := ofdtest.Seal{Version: 4, Maker: a.Maker}.Make(t)
-	value := ofdtest.Value{Form: ofdtest.FormV4, Signer: a.Signer, Seal: seal, Algorithm: []int{1, 2, 156, 10197, 1, 401}}
+	value := ofdtest.Value{
+		Form:      ofdtest.FormV4,
+		Signer:    a.Signer,
+		Seal:      seal,
+		Algorithm: []int{1, 2, 156, 10197, 1, 401},
+	}
 	const want = "SM2/SM3/1.2.156.10197.1.401"
 	if got := read(t, value.Make(t, document), document).Credential("OFD").Algorithm; got != want {
 		t.Errorf("algorithm = %q, want %q", got, want)

@@ -57,8 +57,10 @@ func (t *TrustOptions) verifyTimestamp(token, stampedData []byte) (stampedAt tru
 
 	authority := t.FindTimestamper(stamp.Time, stamp.IsSigner)
 	if authority == nil {
-		return 0, CodeStampNotCounted, fmt.Sprintf("the timestamp's signer was not a trusted timestamping authority at %s",
-			stamp.Time)
+		return 0, CodeStampNotCounted, fmt.Sprintf(
+			"the timestamp's signer was not a trusted timestamping authority at %s",
+			stamp.Time,
+		)
 	}
 
 	switch err := stamp.Verify(authority); {

@@ -45,12 +45,21 @@ func (t *TrustOptions) checkSigner(s *Signature) {
 		s.Record(StepTime, Unknown, CodeTimeAbsent, "neither the signature nor the document states a time")
 		return
 	case s.SigningTime > t.Now+t.Skew:
-		s.Record(StepTime, Failed, CodeTimeFuture, fmt.Sprintf("the signing time is in the future: signed %s, now %s", s.SigningTime, t.Now))
+		s.Record(
+			StepTime,
+			Failed,
+			CodeTimeFuture,
+			fmt.Sprintf("the signing time is in the future: signed %s, now %s", s.SigningTime, t.Now),
+		)
 	default:
 		s.RecordPass(StepTime)
 	}
 
-	t.checkKey(s, StepSigner, credential.KeyUse{Role: credential.RoleCosigner, Certificate: s.Signer, UsedAt: s.SigningTime})
+	t.checkKey(
+		s,
+		StepSigner,
+		credential.KeyUse{Role: credential.RoleCosigner, Certificate: s.Signer, UsedAt: s.SigningTime},
+	)
 }
 
 // checksByKeyStatus holds the check to record for each credential.KeyStatus.

@@ -144,7 +144,12 @@ func (s *Signature) checkSeal(opts *TrustOptions) {
 			StepSealTime,
 			outcome,
 			code,
-			fmt.Sprintf("the seal is valid from %s to %s, but was used at %s", s.Seal.NotBefore, s.Seal.NotAfter, signedAt),
+			fmt.Sprintf(
+				"the seal is valid from %s to %s, but was used at %s",
+				s.Seal.NotBefore,
+				s.Seal.NotAfter,
+				signedAt,
+			),
 		)
 	case opts.Now > s.Seal.NotAfter:
 		s.Record(

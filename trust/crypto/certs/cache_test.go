@@ -86,7 +86,8 @@ func TestPathWithCache(t *testing.T) {
 			t.Fatalf("Path = %d certificates, %v, want 3", len(path), err)
 		}
 
-		if _, err := k.NewPool(list(other), list(sub)).FindPath(leaf.Certificate, certs.PathOptions{}, nil); err == nil {
+		if _, err := k.NewPool(list(other), list(sub)).
+			FindPath(leaf.Certificate, certs.PathOptions{}, nil); err == nil {
 			t.Fatal("a path leads to another root of the same name")
 		}
 	}

@@ -154,7 +154,11 @@ func TestOpenSSLMakesCRLs(t *testing.T) {
 				t.Errorf("number %s, %s to %s, defects %q", crl.Number, crl.ThisUpdate, crl.NextUpdate, crl.Defects)
 			}
 
-			if part, err := makeCRL("-crlexts", "part"); err != nil || part.RawPartition == nil || part.EntryCount != len(want) {
+			if part, err := makeCRL(
+				"-crlexts",
+				"part",
+			); err != nil || part.RawPartition == nil ||
+				part.EntryCount != len(want) {
 				t.Errorf("a list for a part: ParseCRL = %v, want its part and %d entries", err, len(want))
 			}
 

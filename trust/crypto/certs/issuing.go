@@ -52,7 +52,12 @@ func (c *Certificate) checkCanIssue(casBelow int, opts PathOptions) error {
 	}
 
 	if c.PathLen >= 0 && casBelow > c.PathLen {
-		return fmt.Errorf("%w: the issuer allows at most %d CAs below it, but the path has %d", ErrPathLength, c.PathLen, casBelow)
+		return fmt.Errorf(
+			"%w: the issuer allows at most %d CAs below it, but the path has %d",
+			ErrPathLength,
+			c.PathLen,
+			casBelow,
+		)
 	}
 
 	return c.checkPathRules(opts)

@@ -30,7 +30,11 @@ func MakeCRL(t CRLTemplate, issuer *Certificate, key *sm2sig.PrivateKey) ([]byte
 	}
 
 	extensions := [][]byte{
-		encodeExtension(extensionOID(35), false, der.Sequence(der.Element(asn1.Tag(0).ContextSpecific(), issuer.SubjectKeyID))),
+		encodeExtension(
+			extensionOID(35),
+			false,
+			der.Sequence(der.Element(asn1.Tag(0).ContextSpecific(), issuer.SubjectKeyID)),
+		),
 	}
 	if t.Number != nil {
 		extensions = append(extensions, encodeExtension(extensionOID(20), false, der.BigInt(t.Number)))
@@ -67,7 +71,9 @@ func (e *RevokedEntry) encode() []byte {
 	}
 
 	if !e.InvalidityDate.IsZero() {
-		extensions = append(extensions, encodeExtension(extensionOID(24), false, der.GeneralizedTime(e.InvalidityDate))...)
+		extensions = append(
+			extensions,
+			encodeExtension(extensionOID(24), false, der.GeneralizedTime(e.InvalidityDate))...)
 	}
 
 	return der.Sequence(e.SerialDER, encodeTime(e.RevokedAt), der.If(extensions != nil, der.Sequence(extensions)))

@@ -115,7 +115,10 @@ var pssHashes = func() map[string]crypto.Hash {
 	hashesByParams := make(map[string]crypto.Hash)
 	for lastArc, hash := range map[int]crypto.Hash{1: crypto.SHA256, 2: crypto.SHA384, 3: crypto.SHA512} {
 		for _, hasNull := range []bool{true, false} {
-			identifier := der.Sequence(der.OID(2, 16, 840, 1, 101, 3, 4, 2, lastArc), der.If(hasNull, stdasn1.NullBytes))
+			identifier := der.Sequence(
+				der.OID(2, 16, 840, 1, 101, 3, 4, 2, lastArc),
+				der.If(hasNull, stdasn1.NullBytes),
+			)
 			mgf1 := der.Sequence(der.OID(1, 2, 840, 113549, 1, 1, 8), identifier)
 			hashesByParams[string(der.Sequence(
 				der.Tagged(0, identifier),

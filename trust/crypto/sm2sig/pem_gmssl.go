@@ -39,7 +39,10 @@ func (k *PrivateKey) encryptForGmSSL(passphrase []byte) ([]byte, error) {
 	}
 	defer clear(plaintext)
 
-	encrypter := pkcs.NewPBESEncrypter(pkcs.SM4CBC, gmsslKDFOpts{pkcs.NewPBKDF2Opts(pkcs.SM3, saltSize, DefaultPBKDF2Rounds)})
+	encrypter := pkcs.NewPBESEncrypter(
+		pkcs.SM4CBC,
+		gmsslKDFOpts{pkcs.NewPBKDF2Opts(pkcs.SM3, saltSize, DefaultPBKDF2Rounds)},
+	)
 	algorithm, ciphertext, err := encrypter.Encrypt(rand.Reader, passphrase, plaintext)
 	if err != nil {
 		return nil, err

@@ -59,7 +59,11 @@ func NewTables(budget int64) (*Tables, error) {
 		return nil, err
 	}
 
-	return &Tables{budgetBytes: max(budget, 0), keysByID: make(map[trust.KeyID]*knownKey), wake: make(chan struct{}, 1)}, nil
+	return &Tables{
+		budgetBytes: max(budget, 0),
+		keysByID:    make(map[trust.KeyID]*knownKey),
+		wake:        make(chan struct{}, 1),
+	}, nil
 }
 
 // SetKeys replaces the set of known keys. Keys that remain keep their tables, and the other tables
@@ -214,7 +218,10 @@ func (t *Tables) makeRoom(key *knownKey) bool {
 // leastRecentlyUsed returns the key whose table has been unused the longest. At least one key must
 // have a table.
 func (t *Tables) leastRecentlyUsed() *knownKey {
-	return slices.MinFunc(t.keysWithTable, func(a, b *knownKey) int { return int(a.lastUseTick.Load() - b.lastUseTick.Load()) })
+	return slices.MinFunc(
+		t.keysWithTable,
+		func(a, b *knownKey) int { return int(a.lastUseTick.Load() - b.lastUseTick.Load()) },
+	)
 }
 
 // dropTable drops key's table, if it has one.

@@ -28,7 +28,11 @@ var forbiddenRanges = [][2]rune{
 
 // IsPrintable reports whether display text may contain r.
 func IsPrintable(r rune) bool {
-	i, exact := slices.BinarySearchFunc(forbiddenRanges, r, func(span [2]rune, r rune) int { return int(span[0]) - int(r) })
+	i, exact := slices.BinarySearchFunc(
+		forbiddenRanges,
+		r,
+		func(span [2]rune, r rune) int { return int(span[0]) - int(r) },
+	)
 	return r >= 0 && r <= 0x10ffff && !exact && (i == 0 || r > forbiddenRanges[i-1][1])
 }
 

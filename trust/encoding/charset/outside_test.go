@@ -41,7 +41,7 @@ func TestEachCharacterHasOneCode(t *testing.T) {
 		}
 
 		seen[r] = true
-		n = n + 1
+		n++
 	}
 
 	if want := 0x110000 - 0x800 - 0x80; !ok || n != want { // without surrogates and ASCII

@@ -52,7 +52,9 @@ func Parse(s string) (Address, error) {
 	host := toLowerASCII(rest[:end])
 	rest = strings.TrimPrefix(rest[end:], "/")
 	if !characters.IsHTTPSURL("https://" + host) {
-		return Address{}, errors.New("the address must have a host name or an IP address, an optional port and no user name")
+		return Address{}, errors.New(
+			"the address must have a host name or an IP address, an optional port and no user name",
+		)
 	}
 
 	addr := Address{Host: host}
@@ -139,7 +141,11 @@ func splitDN(dn string) (rdns []string) {
 			i += quotedLength(dn[i+1:])
 		case i == len(dn) || dn[i] == ',':
 			attrType, value, ok := strings.Cut(dn[start:i], "=")
-			if attrType = strings.Trim(attrType, " "); !ok || !characters.ConsistsOf(attrType, characters.Alphanumeric+".-", MaxBytes) {
+			if attrType = strings.Trim(
+				attrType,
+				" ",
+			); !ok ||
+				!characters.ConsistsOf(attrType, characters.Alphanumeric+".-", MaxBytes) {
 				return nil
 			}
 
@@ -181,10 +187,10 @@ func unescape(s string, escapeChar byte) []byte {
 		if c == escapeChar && i+1 < len(s) {
 			if n, ok := parseHexByte(s[i+1:]); ok {
 				c = n
-				i = i + 2
+				i += 2
 			} else if escapeChar == '\\' {
 				c = s[i+1]
-				i = i + 1
+				i++
 			}
 		}
 

@@ -36,8 +36,15 @@ func manifest() *delta.Manifest {
 		Series:    series,
 		Number:    7,
 		WrittenAt: 1,
-		National:  &delta.NationalChain{FirstSequence: 1, Lists: delta.Digests{{1}}, PayloadDigests: delta.Digests{{2}}},
-		Provinces: []delta.Province{{Code: "310000", Head: []byte("head"), FirstNewLeaf: 2, Leaves: one}, {Code: "820000"}},
+		National: &delta.NationalChain{
+			FirstSequence:  1,
+			Lists:          delta.Digests{{1}},
+			PayloadDigests: delta.Digests{{2}},
+		},
+		Provinces: []delta.Province{
+			{Code: "310000", Head: []byte("head"), FirstNewLeaf: 2, Leaves: one},
+			{Code: "820000"},
+		},
 	}
 }
 

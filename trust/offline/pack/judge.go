@@ -98,7 +98,8 @@ func (p *Pack) judgeLocked(request verdict.Request, clock Clock) *verdict.Verdic
 	}
 
 	result := verdict.Judge(p.View(), statusReader{p}, credential, input)
-	if result.HasFinding(verdict.StaleAccepted) && result.Issuer != nil && !p.wasFreshWhenPacked(result.Issuer.Province) {
+	if result.HasFinding(verdict.StaleAccepted) && result.Issuer != nil &&
+		!p.wasFreshWhenPacked(result.Issuer.Province) {
 		request.AcceptStale = false
 		return p.judgeLocked(request, clock)
 	}

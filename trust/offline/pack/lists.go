@@ -126,7 +126,11 @@ func (p *Pack) loadOrBuildIndex(part Ref, entry *national.Province) (*listIndex,
 		return nil, err
 	}
 
-	index := &listIndex{Name: name, Summary: *trustList.Summary(), Findings: list.ComputeFindingsLazily(trustList, entry, p.nationalList.Roots)}
+	index := &listIndex{
+		Name:     name,
+		Summary:  *trustList.Summary(),
+		Findings: list.ComputeFindingsLazily(trustList, entry, p.nationalList.Roots),
+	}
 	if rawIndex, err = encode(index); err != nil {
 		return nil, err
 	}

@@ -114,7 +114,10 @@ func readManifest(signedManifest []byte) (envelope *dsse.Envelope, manifest Mani
 	}
 
 	if len(manifest.NationalLists) == 0 {
-		return envelope, manifest, trust.Refuse(trust.Malformed, "offline pack: the manifest must name at least one national list")
+		return envelope, manifest, trust.Refuse(
+			trust.Malformed,
+			"offline pack: the manifest must name at least one national list",
+		)
 	}
 
 	return envelope, manifest, nil

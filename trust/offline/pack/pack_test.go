@@ -314,7 +314,8 @@ func TestRecognizesCodes(t *testing.T) {
 	for _, name := range []string{app.Name, ""} { // without the province's list, the grant still names the home
 		v := judge(f.verified(), app.Start+"123abc", rightClock)
 		c := v.Candidates
-		if !v.HasFinding(verdict.CodeNeedsHome) || len(c) != 1 || c[0].Province != f.province.Code || c[0].Name != name {
+		if !v.HasFinding(verdict.CodeNeedsHome) || len(c) != 1 || c[0].Province != f.province.Code ||
+			c[0].Name != name {
 			t.Errorf("Judge() = %v with %v, want code-needs-home and %q of %s", v.Reasons, c, name, f.province.Code)
 		}
 

@@ -74,7 +74,13 @@ type membershipChange struct {
 // Record notes that a subject joined a set, or left it. For each subject, the calls must alternate
 // and start with a join. The last call decides whether the subject is a member. The times are used
 // only to assign the changes to layers.
-func (h *History) Record(authority string, kind statuslog.Kind, subject trust.Subject, isJoin bool, changedAt trust.Time) {
+func (h *History) Record(
+	authority string,
+	kind statuslog.Kind,
+	subject trust.Subject,
+	isJoin bool,
+	changedAt trust.Time,
+) {
 	if h.changes == nil {
 		h.changes = map[setKey][]membershipChange{}
 	}

@@ -31,7 +31,10 @@ func readLayer(raw []byte) (parsedLayer, error) {
 	for _, set := range layer.Sets {
 		key := setKey{set.Authority, set.Kind}
 		if sets[key] != nil || !slices.Contains(SetKinds, set.Kind) {
-			return parsedLayer{}, trust.Refuse(trust.Malformed, "offline pack: a set appears twice or has the wrong kind")
+			return parsedLayer{}, trust.Refuse(
+				trust.Malformed,
+				"offline pack: a set appears twice or has the wrong kind",
+			)
 		}
 
 		members, err := golomb.Decode(set.Count, set.Code)
@@ -71,7 +74,11 @@ func mayContain(layers []parsedLayer, key setKey, subject trust.Subject) bool {
 			continue
 		}
 
-		if _, added := slices.BinarySearch(s.addedPrefixes, golomb.Prefix(subject)); added || s.members.MayContain(subject) {
+		if _, added := slices.BinarySearch(
+			s.addedPrefixes,
+			golomb.Prefix(subject),
+		); added ||
+			s.members.MayContain(subject) {
 			return true
 		}
 

@@ -70,11 +70,19 @@ func open(signedManifest []byte, store Store, readNational func([]byte) (*nation
 
 	signer, isListed := pack.nationalList.Province(manifest.Signer)
 	if !isListed || national.CheckThreshold(envelope, MediaType, signer.HeadKeys, 1, string(manifest.Signer)) != nil {
-		return nil, trust.Refuse(trust.BadSignature, "offline pack: the manifest is not signed by a head key of %.20q", manifest.Signer)
+		return nil, trust.Refuse(
+			trust.BadSignature,
+			"offline pack: the manifest is not signed by a head key of %.20q",
+			manifest.Signer,
+		)
 	}
 
 	if signer.InCompromisedEpoch() {
-		return nil, trust.Refuse(trust.BadSignature, "offline pack: the head keys of %s are compromised", manifest.Signer)
+		return nil, trust.Refuse(
+			trust.BadSignature,
+			"offline pack: the head keys of %s are compromised",
+			manifest.Signer,
+		)
 	}
 
 	for i, p := range manifest.Provinces {
@@ -204,12 +212,20 @@ func (p *Pack) CheckFollows(prev *Pack) error {
 	}
 
 	if manifest.IssuedAt < prevManifest.IssuedAt {
-		return trust.Refuse(trust.Rollback, "offline pack issued at %s is older than the current pack, issued at %s", manifest.IssuedAt, prevManifest.IssuedAt)
+		return trust.Refuse(
+			trust.Rollback,
+			"offline pack issued at %s is older than the current pack, issued at %s",
+			manifest.IssuedAt,
+			prevManifest.IssuedAt,
+		)
 	}
 
 	for province, state := range p.provinces {
 		// In a compromised epoch, Verify accepts only the pinned head.
-		if entry, _ := p.nationalList.Province(province); prev.provinces[province] == nil || entry.InCompromisedEpoch() {
+		if entry, _ := p.nationalList.Province(
+			province,
+		); prev.provinces[province] == nil ||
+			entry.InCompromisedEpoch() {
 			continue
 		}
 

@@ -159,7 +159,15 @@ func countKeysIn(keys []national.Key, ids []trust.KeyID) (n int) {
 func (d *Draft) SignaturesNeeded() int {
 	oldKeysNeeded := max(d.Predecessor.Threshold-countKeysIn(d.Predecessor.Keys, d.SignedBy), 0)
 	newKeysNeeded := max(d.Threshold-countKeysIn(d.Keys, d.SignedBy), 0)
-	sharedKeyCount := countKeysIn(d.Predecessor.Keys, d.NotSignedBy) + countKeysIn(d.Keys, d.NotSignedBy) - len(d.NotSignedBy)
+	sharedKeyCount := countKeysIn(
+		d.Predecessor.Keys,
+		d.NotSignedBy,
+	) + countKeysIn(
+		d.Keys,
+		d.NotSignedBy,
+	) - len(
+		d.NotSignedBy,
+	)
 	return oldKeysNeeded + newKeysNeeded - min(oldKeysNeeded, newKeysNeeded, sharedKeyCount)
 }
 
@@ -200,7 +208,8 @@ func (d *Draft) EmergencyProvinces() (provinces []trust.Province) {
 			entry.RetiredHeadKeys = prevEntry.RetiredHeadKeys
 		}
 
-		if prevEntry.Status == national.Admitted && entry.Status == national.Suspended && len(entry.History) == len(prevEntry.History)+1 {
+		if prevEntry.Status == national.Admitted && entry.Status == national.Suspended &&
+			len(entry.History) == len(prevEntry.History)+1 {
 			entry.Status = prevEntry.Status
 			entry.Since = prevEntry.Since
 			entry.Reason = prevEntry.Reason

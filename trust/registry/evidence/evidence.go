@@ -68,7 +68,12 @@ func Read(raw []byte) (*File, error) {
 	}
 
 	if len(f.Proofs) > MaxProofs {
-		return nil, trust.Refuse(trust.TooLarge, "evidence: the file has %d proofs, must have at most %d", len(f.Proofs), MaxProofs)
+		return nil, trust.Refuse(
+			trust.TooLarge,
+			"evidence: the file has %d proofs, must have at most %d",
+			len(f.Proofs),
+			MaxProofs,
+		)
 	}
 
 	for i, p := range f.Proofs {
@@ -87,7 +92,14 @@ func (p *Proof) checkForm() error {
 	switch p.Kind {
 	case KindHeads, KindLeaves, KindNationalLists:
 	default:
-		return trust.Refuse(trust.Malformed, "unknown kind %.20q, expected %s, %s or %s", p.Kind, KindHeads, KindLeaves, KindNationalLists)
+		return trust.Refuse(
+			trust.Malformed,
+			"unknown kind %.20q, expected %s, %s or %s",
+			p.Kind,
+			KindHeads,
+			KindLeaves,
+			KindNationalLists,
+		)
 	}
 
 	if (p.Kind == KindNationalLists) != (p.Province == "") {
@@ -125,7 +137,12 @@ func (p *Proof) Verify(nationalList *national.Document) (description string, err
 
 	entry, ok := nationalList.Province(p.Province)
 	if !ok {
-		return "", trust.Refuse(trust.UnknownProvince, "%s is not in national list %d", p.Province, nationalList.Sequence)
+		return "", trust.Refuse(
+			trust.UnknownProvince,
+			"%s is not in national list %d",
+			p.Province,
+			nationalList.Sequence,
+		)
 	}
 
 	var heads [2]*head.Document

@@ -102,7 +102,10 @@ func (w *world) head(sequence uint64, leaves [][]byte, change func(*head.Head), 
 
 func leaves(n int, mark byte) (all [][]byte) {
 	for i := range n {
-		all = append(all, statuslog.Leaf{Position: uint64(i), Recorded: start, RawBatch: []byte{mark, byte(i)}}.Marshal())
+		all = append(
+			all,
+			statuslog.Leaf{Position: uint64(i), Recorded: start, RawBatch: []byte{mark, byte(i)}}.Marshal(),
+		)
 	}
 
 	return all

@@ -67,7 +67,8 @@ func FuzzHeartbeats(f *testing.F) {
 		}
 
 		for _, s := range must(head.Read(raw)).HeartbeatTimes {
-			if s != (head.HeartbeatTimes{}) && (min(s.FirstAt, s.LatestAt) <= 0 || max(s.FirstAt, s.LatestAt) > h.Issued) {
+			if s != (head.HeartbeatTimes{}) &&
+				(min(s.FirstAt, s.LatestAt) <= 0 || max(s.FirstAt, s.LatestAt) > h.Issued) {
 				t.Errorf("a head of %s has the heartbeats %+v", h.Issued, s)
 			}
 		}

@@ -46,7 +46,13 @@ func (d *Document) CheckFollows(
 	case d.Province != entry.Code:
 		return trust.Refuse(trust.ForeignProvince, "the head belongs to %s, expected %s", d.Province, entry.Code)
 	case d.Epoch != entry.Epoch:
-		return trust.Refuse(trust.WrongEpoch, "the head of %s is in epoch %d, expected epoch %d", d.Province, d.Epoch, entry.Epoch)
+		return trust.Refuse(
+			trust.WrongEpoch,
+			"the head of %s is in epoch %d, expected epoch %d",
+			d.Province,
+			d.Epoch,
+			entry.Epoch,
+		)
 	case d.Issued > now+trust.Time(policy.Skew):
 		return trust.Refuse(trust.FromFuture, "head %d of %s is dated in the future: %s is more than %d s after %s",
 			d.Sequence, d.Province, d.Issued, policy.Skew, now)
@@ -61,7 +67,13 @@ func (d *Document) CheckFollows(
 	}
 
 	if prev != nil && prev.Epoch > d.Epoch {
-		return trust.Refuse(trust.Rollback, "the head of %s is in epoch %d, earlier than the accepted epoch %d", d.Province, d.Epoch, prev.Epoch)
+		return trust.Refuse(
+			trust.Rollback,
+			"the head of %s is in epoch %d, earlier than the accepted epoch %d",
+			d.Province,
+			d.Epoch,
+			prev.Epoch,
+		)
 	}
 
 	if prev != nil && prev.Epoch == d.Epoch {
@@ -89,13 +101,25 @@ func (d *Document) checkFollowsInEpoch(prev *Document) error {
 
 	switch {
 	case d.Sequence < prev.Sequence:
-		return trust.Refuse(trust.Rollback, "head %d of %s is older than the accepted head %d", d.Sequence, d.Province, prev.Sequence)
+		return trust.Refuse(
+			trust.Rollback,
+			"head %d of %s is older than the accepted head %d",
+			d.Sequence,
+			d.Province,
+			prev.Sequence,
+		)
 	case d.Issued < prev.Issued:
 		return trust.Refuse(trust.Rollback, "head %d of %s was issued at %s, before the accepted head %d (%s)",
 			d.Sequence, d.Province, d.Issued, prev.Sequence, prev.Issued)
 	case d.NationalList.Sequence < prev.NationalList.Sequence:
-		return trust.Refuse(trust.Rollback, "head %d of %s names national list %d, but the accepted head already names list %d",
-			d.Sequence, d.Province, d.NationalList.Sequence, prev.NationalList.Sequence)
+		return trust.Refuse(
+			trust.Rollback,
+			"head %d of %s names national list %d, but the accepted head already names list %d",
+			d.Sequence,
+			d.Province,
+			d.NationalList.Sequence,
+			prev.NationalList.Sequence,
+		)
 	}
 
 	return d.checkSequenceRate(prev.Sequence, prev.Issued)
@@ -109,8 +133,16 @@ func (d *Document) checkFollowsInEpoch(prev *Document) error {
 func (d *Document) checkSequenceRate(prevSequence uint64, startTime trust.Time) error {
 	seconds := uint64(max(0, d.Issued-startTime)) + 1
 	if increase := d.Sequence - prevSequence; increase > MaxHeadsPerSecond*seconds {
-		return trust.Refuse(trust.FastForward, "the sequence increases too fast: head %d of %s is %d above %d, but the limit is %d in %d s",
-			d.Sequence, d.Province, increase, prevSequence, MaxHeadsPerSecond*seconds, seconds)
+		return trust.Refuse(
+			trust.FastForward,
+			"the sequence increases too fast: head %d of %s is %d above %d, but the limit is %d in %d s",
+			d.Sequence,
+			d.Province,
+			increase,
+			prevSequence,
+			MaxHeadsPerSecond*seconds,
+			seconds,
+		)
 	}
 
 	return nil
@@ -122,8 +154,14 @@ func (d *Document) checkLogState(start *national.LogState) error {
 	case start == nil:
 		return nil
 	case d.Log.Size < start.Size:
-		return trust.Refuse(trust.Rollback, "log of %s: size is %d, must be at least %d, its size at the start of epoch %d",
-			d.Province, d.Log.Size, start.Size, d.Epoch)
+		return trust.Refuse(
+			trust.Rollback,
+			"log of %s: size is %d, must be at least %d, its size at the start of epoch %d",
+			d.Province,
+			d.Log.Size,
+			start.Size,
+			d.Epoch,
+		)
 	case d.Log.Size == start.Size && d.Log.Root != start.Root:
 		return trust.Refuse(trust.RootMismatch, "log of %s: root is %s at the start of epoch %d, expected %s",
 			d.Province, d.Log.Root.Short(), d.Epoch, start.Root.Short())
@@ -149,15 +187,26 @@ func (d *Document) checkLastHead(entry *national.Province) error {
 	lastHead := entry.LastHead
 	switch compromise := entry.Compromised; {
 	case entry.InCompromisedEpoch() && d.CompromiseEntry() != *compromise:
-		return trust.Refuse(trust.WrongSuccession, "cannot accept head %d of %s: the province is compromised, so only head %d (%s) counts",
-			d.Sequence, d.Province, compromise.Head.Sequence, compromise.Head.Digest.Short())
+		return trust.Refuse(
+			trust.WrongSuccession,
+			"cannot accept head %d of %s: the province is compromised, so only head %d (%s) counts",
+			d.Sequence,
+			d.Province,
+			compromise.Head.Sequence,
+			compromise.Head.Digest.Short(),
+		)
 	case entry.InCompromisedEpoch():
 		return nil
 	case lastHead == nil || d.Sequence < lastHead.Sequence:
 		return nil
 	case d.Sequence > lastHead.Sequence:
-		return trust.Refuse(trust.WrongSuccession, "cannot accept head %d of %s: the province is withdrawn, and its last head is %d",
-			d.Sequence, d.Province, lastHead.Sequence)
+		return trust.Refuse(
+			trust.WrongSuccession,
+			"cannot accept head %d of %s: the province is withdrawn, and its last head is %d",
+			d.Sequence,
+			d.Province,
+			lastHead.Sequence,
+		)
 	case d.Digest != lastHead.Digest:
 		return trust.Refuse(trust.DigestMismatch, "last head %d of %s has digest %s, expected %s",
 			d.Sequence, d.Province, d.Digest, lastHead.Digest)

@@ -60,7 +60,9 @@ func newCrowd(t *testing.T, fill func(i int, a *list.Anchor)) *crowd {
 		return c
 	}
 
-	c.Province = &registry.Province{List: list.NewIndexed(source, d.Summary(), new(list.ComputeFindings(d, e, roots)), roots)}
+	c.Province = &registry.Province{
+		List: list.NewIndexed(source, d.Summary(), new(list.ComputeFindings(d, e, roots)), roots),
+	}
 	registry.NewView(registry.View{Provinces: map[trust.Province]*registry.Province{"": c.Province}})
 	if c.List.AcceptedCount != 10 {
 		t.Fatalf("refused: %v", c.List.Refusals())

@@ -35,7 +35,7 @@ func TestExpiring(t *testing.T) {
 		a := &l.Anchors[i]
 		a.History = append(a.History, list.Period{Status: a.Status, Since: a.Since})
 		a.Status = list.Withdrawn
-		a.Since = a.Since + 1
+		a.Since++
 	}
 
 	e = list.Evaluate(signed(t, l, 0, 1), entry(), []*certs.Certificate{root()})

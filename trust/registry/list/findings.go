@@ -66,13 +66,15 @@ func (e *Evaluated) buildFindings(entry *national.Province) Findings {
 		ListKeysRevoked: e.CheckKeys(entry) != nil,
 		AcceptedCount:   uint64(len(e.Anchors)),
 		RefusedCount:    uint64(len(e.RefusedAnchors)),
-		Outcomes:        bytes.Clone(appendIndex(o.encode(), &e.List, certificates, spans, headerJSON)), // without spare capacity
+		// Without spare capacity.
+		Outcomes: bytes.Clone(appendIndex(o.encode(), &e.List, certificates, spans, headerJSON)),
 	}
 }
 
 // rawIndex returns the tail of Outcomes that holds the index.
 func (f *Findings) rawIndex() []byte {
-	index, _ := decoder.UnmarshalFirst(f.Outcomes, new(cbor.RawMessage)) // nil after an error, which is reported on first use
+	// nil after an error, which is reported on first use
+	index, _ := decoder.UnmarshalFirst(f.Outcomes, new(cbor.RawMessage))
 	return index
 }
 

@@ -29,7 +29,10 @@ type HeartbeatInterval struct {
 func (l *List) HeartbeatIntervals() (intervals []HeartbeatInterval) {
 	for i := range l.Anchors {
 		if a := &l.Anchors[i]; a.StatusCoverage.Interval > 0 {
-			intervals = append(intervals, HeartbeatInterval{Authority: a.Authority, Interval: a.StatusCoverage.Interval})
+			intervals = append(
+				intervals,
+				HeartbeatInterval{Authority: a.Authority, Interval: a.StatusCoverage.Interval},
+			)
 		}
 	}
 

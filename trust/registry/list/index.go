@@ -56,7 +56,13 @@ func (x *index) rowAt(pos uint32) indexRow {
 
 // appendIndex appends the index of l to b. certificates holds the parsed certificate of each
 // anchor, or nil where parsing failed.
-func appendIndex(b []byte, l *List, certificates []*certs.Certificate, spans []strictjson.Span, headerJSON []byte) []byte {
+func appendIndex(
+	b []byte,
+	l *List,
+	certificates []*certs.Certificate,
+	spans []strictjson.Span,
+	headerJSON []byte,
+) []byte {
 	var terms []Term
 	seenCodeTypes := map[string]bool{}
 	for i, c := range certificates {

@@ -68,9 +68,18 @@ func NewIndexed(source Source, summary *Summary, findings *Findings, roots []*ce
 // ToIndexed returns e as an Indexed whose anchors all stay in memory.
 func (e *Evaluated) ToIndexed() *Indexed {
 	o, certificates := e.buildOutcomes()
-	findings := Findings{Version: FindingsVersion, AcceptedCount: uint64(len(e.Anchors)), RefusedCount: uint64(len(e.RefusedAnchors))}
+	findings := Findings{
+		Version:       FindingsVersion,
+		AcceptedCount: uint64(len(e.Anchors)),
+		RefusedCount:  uint64(len(e.RefusedAnchors)),
+	}
 	findings.Outcomes = appendIndex(o.encode(), &e.List, certificates, make([]strictjson.Span, len(certificates)), nil)
-	indexedList := NewIndexed(Source{Read: func() ([]byte, error) { return e.Raw, nil }}, e.Summary(), &findings, e.roots)
+	indexedList := NewIndexed(
+		Source{Read: func() ([]byte, error) { return e.Raw, nil }},
+		e.Summary(),
+		&findings,
+		e.roots,
+	)
 	indexedList.pinnedList = e
 	indexedList.headerOnce.Do(func() { indexedList.header.Store(&e.List) })
 	if t := indexedList.loadTable(); t != nil {
@@ -79,7 +88,10 @@ func (e *Evaluated) ToIndexed() *Indexed {
 		}
 
 		indexedList.casOnce.Do(func() {
-			cas, err := t.resolveCAs(e.roots, func(pos uint32) (*certs.Certificate, error) { return certificates[pos], nil })
+			cas, err := t.resolveCAs(
+				e.roots,
+				func(pos uint32) (*certs.Certificate, error) { return certificates[pos], nil },
+			)
 			indexedList.recordLoadErr(err)
 			indexedList.cas.Store(cas)
 		})

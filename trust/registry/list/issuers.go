@@ -31,7 +31,8 @@ func (h *Indexed) Issuers() []Issuer {
 		term := t.termAt(i) &^ positionMask
 		pos := uint32(t.termAt(i) & positionMask)
 		flags := t.flags[pos]
-		if term>>kindShift != kind || t.ByAnchor[pos] < 0 || flags&flagRoleIssuer == 0 || flags&FlagExpiryMonitored == 0 {
+		if term>>kindShift != kind || t.ByAnchor[pos] < 0 || flags&flagRoleIssuer == 0 ||
+			flags&FlagExpiryMonitored == 0 {
 			continue
 		}
 
@@ -40,7 +41,11 @@ func (h *Indexed) Issuers() []Issuer {
 		}
 
 		issuer := &issuers[len(issuers)-1]
-		if expiresAt := min(t.rowAt(pos).notAfter, t.Chains[t.ByAnchor[pos]].ExpiresAt); issuer.AnchorCount == 0 || expiresAt > issuer.ExpiresAt {
+		if expiresAt := min(
+			t.rowAt(pos).notAfter,
+			t.Chains[t.ByAnchor[pos]].ExpiresAt,
+		); issuer.AnchorCount == 0 ||
+			expiresAt > issuer.ExpiresAt {
 			issuer.ExpiresAt = expiresAt
 			issuer.lastExpiringPos = pos
 		}

@@ -140,11 +140,19 @@ func (c comparison) lists() {
 	}
 
 	c.same("CAs", digests(h.CAs()), digests(cas))
-	c.exactly("Direct", h.SelectByFlags(list.FlagDirectSigner), func(a *list.AcceptedAnchor) bool { return a.Covers(a.Certificate) })
-	c.exactly("seal makers", h.SelectByFlags(list.RoleSealMaker.Flag()).ListedAsOf(start-10*day), func(a *list.AcceptedAnchor) bool {
-		status, _, _ := a.StatusAt(start - 10*day)
-		return a.HasRole(list.RoleSealMaker) && status != ""
-	})
+	c.exactly(
+		"Direct",
+		h.SelectByFlags(list.FlagDirectSigner),
+		func(a *list.AcceptedAnchor) bool { return a.Covers(a.Certificate) },
+	)
+	c.exactly(
+		"seal makers",
+		h.SelectByFlags(list.RoleSealMaker.Flag()).ListedAsOf(start-10*day),
+		func(a *list.AcceptedAnchor) bool {
+			status, _, _ := a.StatusAt(start - 10*day)
+			return a.HasRole(list.RoleSealMaker) && status != ""
+		},
+	)
 
 	ending := func(a *list.AcceptedAnchor) bool {
 		return a.HasRole(list.RoleIssuer) && a.ExpiresAt() >= start && a.ExpiresAt() < start+30*day
@@ -205,10 +213,18 @@ func (c comparison) certificates() {
 	h := c.p.List
 	partitions := c.p.CRLPartitions()
 	for _, x := range c.sample.certificates {
-		c.finds("Covering", h.Select(list.CoveringTerms(x)...), func(a *list.AcceptedAnchor) bool { return a.Covers(x) })
-		c.finds("BySerial or Below", h.Select(list.BySerial(x)).Union(h.SelectUnderCA(x.SameSerial)), func(a *list.AcceptedAnchor) bool {
-			return slices.ContainsFunc(a.Path, x.SameSerial)
-		})
+		c.finds(
+			"Covering",
+			h.Select(list.CoveringTerms(x)...),
+			func(a *list.AcceptedAnchor) bool { return a.Covers(x) },
+		)
+		c.finds(
+			"BySerial or Below",
+			h.Select(list.BySerial(x)).Union(h.SelectUnderCA(x.SameSerial)),
+			func(a *list.AcceptedAnchor) bool {
+				return slices.ContainsFunc(a.Path, x.SameSerial)
+			},
+		)
 
 		c.same(
 			"CAs by name",

@@ -236,7 +236,10 @@ func (h *Indexed) restoreAnchor(pos uint32, entry *Anchor) *parsedAnchor {
 	cas := h.loadCAs()
 	cert, parseErr := certs.Parse(entry.Certificate)
 	refuse := func(code trust.RefusalCode, detail string) *parsedAnchor {
-		return &parsedAnchor{entry: entry, refusedAnchor: &RefusedAnchor{ID: entry.ID, Code: code, Detail: detail, Certificate: cert, Entry: entry}}
+		return &parsedAnchor{
+			entry:         entry,
+			refusedAnchor: &RefusedAnchor{ID: entry.ID, Code: code, Detail: detail, Certificate: cert, Entry: entry},
+		}
 	}
 
 	var chain []*certs.Certificate

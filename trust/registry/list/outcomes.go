@@ -92,7 +92,11 @@ func (e *Evaluated) buildOutcomes() (*outcomes, []*certs.Certificate) {
 		}
 	}
 
-	recorder := outcomeRecorder{certNumbers: map[trust.Digest]uint32{}, chainIndexes: map[string]int32{}, detailBytesLeft: maxTotalDetailBytes}
+	recorder := outcomeRecorder{
+		certNumbers:     map[trust.Digest]uint32{},
+		chainIndexes:    map[string]int32{},
+		detailBytesLeft: maxTotalDetailBytes,
+	}
 	for n, c := range slices.Concat(certificates, e.roots) {
 		if c != nil {
 			recorder.certNumbers[c.Digest()] = uint32(n)

@@ -110,7 +110,11 @@ func (a *AcceptedAnchor) BestPath(asIssuer bool, rank func(ca *certs.Certificate
 
 // PathAt returns the BestPath for a signature made at signedAt, as far as the certificates' dates
 // and the revocations in nationalList decide it.
-func (a *AcceptedAnchor) PathAt(nationalList *national.Document, signedAt trust.Time, asIssuer bool) []*certs.Certificate {
+func (a *AcceptedAnchor) PathAt(
+	nationalList *national.Document,
+	signedAt trust.Time,
+	asIssuer bool,
+) []*certs.Certificate {
 	return a.BestPath(asIssuer, func(ca *certs.Certificate) Rank {
 		switch r, isRevoked := nationalList.Revocation(ca); {
 		case signedAt > ca.NotAfter:
@@ -132,7 +136,11 @@ func (a *AcceptedAnchor) PathAt(nationalList *national.Document, signedAt trust.
 // CheckNotRevoked is nationalList.CheckNotRevoked for one of the anchor's paths. It also returns a
 // refusal if nationalList reports the key of a CA in the path as compromised under one of its
 // Renewals.
-func (a *AcceptedAnchor) CheckNotRevoked(nationalList *national.Document, path []*certs.Certificate, signedAt trust.Time) error {
+func (a *AcceptedAnchor) CheckNotRevoked(
+	nationalList *national.Document,
+	path []*certs.Certificate,
+	signedAt trust.Time,
+) error {
 	return nationalList.CheckNotRevoked(append(a.findCompromised(nationalList, path), path...), signedAt)
 }
 

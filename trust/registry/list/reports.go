@@ -74,22 +74,26 @@ func (h *Indexed) AnchorsToCorrect(nationalList *national.Document, now trust.Ti
 	}
 
 	hour := now / 3600
-	if cache := h.corrections.Load(); cache != nil && cache.nationalDigest == nationalList.Digest && cache.hour == hour {
+	if cache := h.corrections.Load(); cache != nil && cache.nationalDigest == nationalList.Digest &&
+		cache.hour == hour {
 		return cache.anchors
 	}
 
 	var anchors, revokedAnchors []RefusedAnchor
-	h.walkAnchors(func(outcome int32) bool { return outcome < 0 || len(nationalList.RevokedCertificates) > 0 }, func(item *parsedAnchor) {
-		switch {
-		case item.entry == nil || item.entry.Status == Withdrawn:
-		case item.refusedAnchor != nil:
-			anchors = append(anchors, item.refusedAnchor.summary())
-		case item.acceptedAnchor != nil:
-			if r := item.acceptedAnchor.revocationRefusal(nationalList, now); r != nil {
-				revokedAnchors = append(revokedAnchors, r.summary())
+	h.walkAnchors(
+		func(outcome int32) bool { return outcome < 0 || len(nationalList.RevokedCertificates) > 0 },
+		func(item *parsedAnchor) {
+			switch {
+			case item.entry == nil || item.entry.Status == Withdrawn:
+			case item.refusedAnchor != nil:
+				anchors = append(anchors, item.refusedAnchor.summary())
+			case item.acceptedAnchor != nil:
+				if r := item.acceptedAnchor.revocationRefusal(nationalList, now); r != nil {
+					revokedAnchors = append(revokedAnchors, r.summary())
+				}
 			}
-		}
-	})
+		},
+	)
 
 	anchors = append(anchors, revokedAnchors...)
 	h.corrections.Store(&correctionCache{nationalList.Digest, hour, anchors})
@@ -113,7 +117,9 @@ func (a *AcceptedAnchor) isExpiryMonitored(issuedAt trust.Time) bool {
 // expired ExpiryWarningPeriod before the list was issued.
 func (h *Indexed) ExpiringBefore(deadline trust.Time) (anchors []*AcceptedAnchor) {
 	for a := range h.SelectByFlags(FlagExpiryMonitored).ExpiringBetween(math.MinInt64, deadline) {
-		laterAnchors := h.Select(ByAuthority(a.Authority)).WithFlags(FlagExpiryMonitored).ExpiringBetween(deadline, math.MaxInt64)
+		laterAnchors := h.Select(ByAuthority(a.Authority)).
+			WithFlags(FlagExpiryMonitored).
+			ExpiringBetween(deadline, math.MaxInt64)
 		renewal := FindFirst(laterAnchors, func(next *AcceptedAnchor) bool {
 			return next.Authority == a.Authority && a.isRenewedBy(next)
 		})

@@ -145,12 +145,20 @@ func (s Selection) Count(limit int) int {
 
 // Anchors yields the anchors that count. The caller must not modify them.
 func (s Selection) Anchors() iter.Seq[*AcceptedAnchor] {
-	return iterateAnchors(s, func(n int32) bool { return n != outcomeRefused }, func(x *parsedAnchor) *AcceptedAnchor { return x.acceptedAnchor })
+	return iterateAnchors(
+		s,
+		func(n int32) bool { return n != outcomeRefused },
+		func(x *parsedAnchor) *AcceptedAnchor { return x.acceptedAnchor },
+	)
 }
 
 // RefusedAnchors yields the anchors that do not count. The caller must not modify them.
 func (s Selection) RefusedAnchors() iter.Seq[*RefusedAnchor] {
-	return iterateAnchors(s, func(n int32) bool { return n < 0 }, func(x *parsedAnchor) *RefusedAnchor { return x.refusedAnchor })
+	return iterateAnchors(
+		s,
+		func(n int32) bool { return n < 0 },
+		func(x *parsedAnchor) *RefusedAnchor { return x.refusedAnchor },
+	)
 }
 
 // Entries yields the anchors as they are listed, whether they count or not. The caller must not
@@ -161,7 +169,11 @@ func (s Selection) Entries() iter.Seq[*Anchor] {
 
 // iterateAnchors loads each anchor whose outcome satisfies mayMatch, and yields the result of
 // extract unless it is nil. It stops if the list is corrupt.
-func iterateAnchors[T any](s Selection, mayMatch func(outcome int32) bool, extract func(*parsedAnchor) *T) iter.Seq[*T] {
+func iterateAnchors[T any](
+	s Selection,
+	mayMatch func(outcome int32) bool,
+	extract func(*parsedAnchor) *T,
+) iter.Seq[*T] {
 	return func(yield func(*T) bool) {
 		for _, pos := range s.positions {
 			t := s.trustList.loadTable()
@@ -212,6 +224,9 @@ func (s Selection) ExpiringBetween(startTime, endTime trust.Time) iter.Seq[*Acce
 		return startTime <= expiryByPos[pos] && expiryByPos[pos] < endTime
 	})
 
-	slices.SortStableFunc(selection.positions, func(a, b uint32) int { return cmp.Compare(expiryByPos[a], expiryByPos[b]) })
+	slices.SortStableFunc(
+		selection.positions,
+		func(a, b uint32) int { return cmp.Compare(expiryByPos[a], expiryByPos[b]) },
+	)
 	return selection.Anchors()
 }

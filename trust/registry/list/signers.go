@@ -49,7 +49,8 @@ func (l *List) Signers() *Signers {
 			signers.Authorities = append(signers.Authorities, AuthoritySigners{Code: anchor.Authority})
 		}
 
-		signers.Authorities[n].OperatorMaySign = signers.Authorities[n].OperatorMaySign || anchor.StatusSigner == SignerOperator
+		signers.Authorities[n].OperatorMaySign = signers.Authorities[n].OperatorMaySign ||
+			anchor.StatusSigner == SignerOperator
 		signers.Authorities[n].Keys = appendKeySpans(signers.Authorities[n].Keys, anchor.StatusKeys)
 	}
 

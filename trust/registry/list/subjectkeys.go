@@ -20,7 +20,12 @@ func (l *List) checkSubjectKeys() error {
 	const path = "earlierSubjectKeys"
 	switch {
 	case len(l.EarlierSubjectKeys) > MaxEarlierSubjectKeys:
-		return trust.BadField(path, "has %d keys, must have at most %d", len(l.EarlierSubjectKeys), MaxEarlierSubjectKeys)
+		return trust.BadField(
+			path,
+			"has %d keys, must have at most %d",
+			len(l.EarlierSubjectKeys),
+			MaxEarlierSubjectKeys,
+		)
 	case len(l.EarlierSubjectKeys) > 0 && l.SubjectKeyDigest.IsZero():
 		return trust.InconsistentField(path, "cannot be set without subjectKeyDigest")
 	}

@@ -16,7 +16,13 @@ func (d *Document) CheckSigned(entry *national.Province) error {
 	}
 
 	if d.Epoch != entry.Epoch {
-		return trust.Refuse(trust.WrongEpoch, "the trust list of %s is in epoch %d, expected epoch %d", d.Province, d.Epoch, entry.Epoch)
+		return trust.Refuse(
+			trust.WrongEpoch,
+			"the trust list of %s is in epoch %d, expected epoch %d",
+			d.Province,
+			d.Epoch,
+			entry.Epoch,
+		)
 	}
 
 	return d.CheckKeys(entry)
@@ -115,7 +121,11 @@ func (a *Anchor) validateUpdate(old *Anchor) error {
 	lastIndex := len(oldPeriods) - 1
 	switch {
 	case !bytes.Equal(a.Certificate, old.Certificate):
-		return trust.Refuse(trust.WrongSuccession, "%s: an anchor's certificate cannot change; add the renewed certificate as a new anchor", a.fieldPath())
+		return trust.Refuse(
+			trust.WrongSuccession,
+			"%s: an anchor's certificate cannot change; add the renewed certificate as a new anchor",
+			a.fieldPath(),
+		)
 	case a.Authority != old.Authority:
 		return trust.Refuse(trust.WrongSuccession, "%s: an anchor's authority cannot change", a.fieldPath())
 	case len(newPeriods) < len(oldPeriods) || !slices.Equal(newPeriods[:lastIndex], oldPeriods[:lastIndex]) || newPeriods[lastIndex].Status != oldPeriods[lastIndex].Status:

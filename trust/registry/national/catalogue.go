@@ -60,7 +60,12 @@ func (t CredentialType) Check() error {
 	case strings.ContainsAny(t.NameZH+t.NameEN+t.DefinedBy, "<>"):
 		return trust.BadField(path, "names must not contain < or >")
 	case t.Kind != "" && !slices.Contains(NationwideKinds[:], t.Kind):
-		return trust.BadField(path+".nationwide", "unknown value %.20q, expected one of %s", t.Kind, strings.Join(NationwideKinds[:], " "))
+		return trust.BadField(
+			path+".nationwide",
+			"unknown value %.20q, expected one of %s",
+			t.Kind,
+			strings.Join(NationwideKinds[:], " "),
+		)
 	}
 
 	if err := checkText(path+".nameZh", t.NameZH, MaxTypeNameRunes); err != nil {
@@ -154,7 +159,12 @@ func (c Catalogue) validate() error {
 		}
 
 		if i > 0 && c[i-1].Code >= t.Code {
-			return trust.BadField("catalogue", "%s follows %s, but codes must be unique and in ascending order", t.Code, c[i-1].Code)
+			return trust.BadField(
+				"catalogue",
+				"%s follows %s, but codes must be unique and in ascending order",
+				t.Code,
+				c[i-1].Code,
+			)
 		}
 
 		textBytes += len(t.Code) + len(t.NameZH) + len(t.NameEN) + len(t.DefinedBy)

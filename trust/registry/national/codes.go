@@ -77,7 +77,10 @@ func codeDangers(old, new *Document) (lines []phrase.Text) {
 		}
 
 		for _, oldGrant := range oldGrants {
-			if !slices.ContainsFunc(entry.CodeStarts, func(newGrant pattern.Grant) bool { return newGrant.Start == oldGrant.Start }) {
+			if !slices.ContainsFunc(
+				entry.CodeStarts,
+				func(newGrant pattern.Grant) bool { return newGrant.Start == oldGrant.Start },
+			) {
 				reportDroppedClaim(entry.Code, oldGrant.Start)
 			}
 		}

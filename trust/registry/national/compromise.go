@@ -31,9 +31,18 @@ func (p *Province) checkCompromise() error {
 	case compromise.Head.Epoch < 1 || compromise.Head.Sequence < 1:
 		return trust.BadField(path, "must name a head")
 	case compromise.Head.Epoch > p.Epoch:
-		return trust.InconsistentField(path, "epoch is %d, must not exceed the entry's epoch %d", compromise.Head.Epoch, p.Epoch)
+		return trust.InconsistentField(
+			path,
+			"epoch is %d, must not exceed the entry's epoch %d",
+			compromise.Head.Epoch,
+			p.Epoch,
+		)
 	case p.InCompromisedEpoch() && p.Status == Admitted:
-		return trust.InconsistentField(p.fieldPath(), "cannot be admitted in its compromised epoch %d; begin a new epoch first", p.Epoch)
+		return trust.InconsistentField(
+			p.fieldPath(),
+			"cannot be admitted in its compromised epoch %d; begin a new epoch first",
+			p.Epoch,
+		)
 	}
 
 	return compromise.Log.Check(path + ".log")
@@ -59,7 +68,8 @@ func (p *Province) checkCompromiseFollows(old *Province) error {
 		return trust.Refuse(
 			trust.WrongSuccession,
 			"%s: the compromised field may only be changed to a head of epoch %d, and not together with a change of epoch",
-			p.fieldPath(), old.Epoch,
+			p.fieldPath(),
+			old.Epoch,
 		)
 	case !old.InCompromisedEpoch():
 		return nil

@@ -21,7 +21,8 @@ func DangerousChanges(old, new *Document) (lines []phrase.Text) {
 	lines = append(catalogueDangers(old.Catalogue, new.Catalogue), codeDangers(old, new)...)
 	for _, crl := range old.RevokedCertificates {
 		for _, oldEntry := range crl.Entries {
-			if newEntry, ok := new.revocations[certs.CanonicalName(crl.Issuer)][oldEntry.Serial]; !ok || newEntry.Merge(oldEntry) != newEntry {
+			if newEntry, ok := new.revocations[certs.CanonicalName(crl.Issuer)][oldEntry.Serial]; !ok ||
+				newEntry.Merge(oldEntry) != newEntry {
 				lines = append(
 					lines,
 					phrase.New("DANGEROUS: this revocation is removed or becomes less strict: %s",
@@ -34,7 +35,8 @@ func DangerousChanges(old, new *Document) (lines []phrase.Text) {
 	for _, crl := range new.RevokedCertificates {
 		stricterCount := 0
 		for _, newEntry := range crl.Entries {
-			if oldEntry, ok := old.revocations[certs.CanonicalName(crl.Issuer)][newEntry.Serial]; !ok || oldEntry.Merge(newEntry) != oldEntry {
+			if oldEntry, ok := old.revocations[certs.CanonicalName(crl.Issuer)][newEntry.Serial]; !ok ||
+				oldEntry.Merge(newEntry) != oldEntry {
 				stricterCount++
 			}
 		}
@@ -93,7 +95,10 @@ func DangerousChanges(old, new *Document) (lines []phrase.Text) {
 
 func subtractCerts(certificates, toRemove []*certs.Certificate) []*certs.Certificate {
 	return slices.DeleteFunc(slices.Clone(certificates), func(c *certs.Certificate) bool {
-		return slices.ContainsFunc(toRemove, func(other *certs.Certificate) bool { return bytes.Equal(c.Raw, other.Raw) })
+		return slices.ContainsFunc(
+			toRemove,
+			func(other *certs.Certificate) bool { return bytes.Equal(c.Raw, other.Raw) },
+		)
 	})
 }
 

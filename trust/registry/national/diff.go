@@ -36,7 +36,12 @@ func Diff(old, new *List) []phrase.Text {
 	)
 	diff.diffValue("policy skew (s)", old.Policy.Skew, new.Policy.Skew)
 	diff.diffValue("policy format version", old.Policy.FormatVersion, new.Policy.FormatVersion)
-	diff.add(phrase.DiffSets("code of a ministry", pattern.DescribeAll(old.OutsideCodes), pattern.DescribeAll(new.OutsideCodes))...)
+	diff.add(
+		phrase.DiffSets(
+			"code of a ministry",
+			pattern.DescribeAll(old.OutsideCodes),
+			pattern.DescribeAll(new.OutsideCodes),
+		)...)
 	diff.diffCatalogue(old.Catalogue, new.Catalogue)
 	diff.add(phrase.DiffSets("extension", old.Extensions.Lines(), new.Extensions.Lines())...)
 	diff.diffProvinces(old.Provinces, new.Provinces)
@@ -147,9 +152,17 @@ func (b *diffBuilder) diffProvince(old, new *Province) {
 	b.diffValue("status", statusLine(old), statusLine(new))
 	b.add(phrase.DiffSets("past status", pastStatusLines(old), pastStatusLines(new))...)
 	b.diffValue("last head", headLine(old.LastHead), headLine(new.LastHead))
-	b.diffValue("last trusted data after a compromise", compromiseLine(old.Compromised), compromiseLine(new.Compromised))
+	b.diffValue(
+		"last trusted data after a compromise",
+		compromiseLine(old.Compromised),
+		compromiseLine(new.Compromised),
+	)
 	b.diffKeys("list key", old.ListKeys, new.ListKeys)
-	b.diffValue("list threshold", thresholdText(old.ListThreshold, old.ListKeys), thresholdText(new.ListThreshold, new.ListKeys))
+	b.diffValue(
+		"list threshold",
+		thresholdText(old.ListThreshold, old.ListKeys),
+		thresholdText(new.ListThreshold, new.ListKeys),
+	)
 	b.diffKeys("head key", old.HeadKeys, new.HeadKeys)
 	b.add(phrase.DiffSets("retired head key", retiredKeyLines(old), retiredKeyLines(new))...)
 	b.diffKeys("CA key for its nodes", []Key{{Key: old.CAKey}}, []Key{{Key: new.CAKey}})

@@ -63,7 +63,13 @@ func CheckThreshold(e *dsse.Envelope, payloadType string, keys []Key, threshold 
 	_, err := e.Verify(payloadType, PublicKeys(keys), threshold)
 	var thresholdErr *dsse.ThresholdError
 	if errors.As(err, &thresholdErr) {
-		return trust.Refuse(trust.ThresholdMissed, "threshold not met: %d valid signatures from %s, need %d", thresholdErr.Got, keysLabel, thresholdErr.Want)
+		return trust.Refuse(
+			trust.ThresholdMissed,
+			"threshold not met: %d valid signatures from %s, need %d",
+			thresholdErr.Got,
+			keysLabel,
+			thresholdErr.Want,
+		)
 	}
 
 	return err

@@ -67,7 +67,12 @@ func (p *Province) checkCA() error {
 	switch n := len(p.CACertificate); {
 	case p.CACertificate == nil:
 	case n > maxCertificateBytes:
-		return trust.BadField(p.fieldPath()+".caCertificate", "size is %d bytes, must be 1 to %d", n, maxCertificateBytes)
+		return trust.BadField(
+			p.fieldPath()+".caCertificate",
+			"size is %d bytes, must be 1 to %d",
+			n,
+			maxCertificateBytes,
+		)
 	case p.CAKey != nil:
 		return trust.InconsistentField(p.fieldPath(), "must not have both caKey and caCertificate")
 	}
@@ -77,7 +82,12 @@ func (p *Province) checkCA() error {
 
 func (p *Province) checkStatus(issuedAt trust.Time) error {
 	if len(p.History) > MaxHistory {
-		return trust.BadField(p.fieldPath()+".history", "has %d periods, must have at most %d", len(p.History), MaxHistory)
+		return trust.BadField(
+			p.fieldPath()+".history",
+			"has %d periods, must have at most %d",
+			len(p.History),
+			MaxHistory,
+		)
 	}
 
 	var prevStartTime trust.Time
@@ -88,9 +98,18 @@ func (p *Province) checkStatus(issuedAt trust.Time) error {
 			return trust.BadField(p.fieldPath(), "unknown status %.20q, expected %s, %s or %s",
 				period.Status, Admitted, Suspended, Withdrawn)
 		case period.Status == Withdrawn && i < len(periods)-1:
-			return trust.InconsistentField(p.fieldPath()+".history", "contains a withdrawal, but a withdrawal is permanent")
+			return trust.InconsistentField(
+				p.fieldPath()+".history",
+				"contains a withdrawal, but a withdrawal is permanent",
+			)
 		case period.Since <= prevStartTime:
-			return trust.InconsistentField(p.fieldPath(), "status %s starts at %s, must start after %s", period.Status, period.Since, prevStartTime)
+			return trust.InconsistentField(
+				p.fieldPath(),
+				"status %s starts at %s, must start after %s",
+				period.Status,
+				period.Since,
+				prevStartTime,
+			)
 		}
 
 		if err := CheckReason(p.fieldPath()+".reason", period.Reason); err != nil {
@@ -109,7 +128,8 @@ func (p *Province) checkStatus(issuedAt trust.Time) error {
 		return trust.InconsistentField(
 			p.fieldPath(),
 			"the withdrawal (%s) must not be later than the list's issue time (%s), because the last head cannot be known in advance",
-			p.Since, issuedAt,
+			p.Since,
+			issuedAt,
 		)
 	}
 
@@ -123,7 +143,12 @@ func (p *Province) checkEpoch() error {
 
 	if h := p.LastHead; h != nil {
 		if h.Epoch != p.Epoch {
-			return trust.InconsistentField(p.fieldPath()+".lastHead", "epoch is %d, must match the entry's epoch %d", h.Epoch, p.Epoch)
+			return trust.InconsistentField(
+				p.fieldPath()+".lastHead",
+				"epoch is %d, must match the entry's epoch %d",
+				h.Epoch,
+				p.Epoch,
+			)
 		}
 
 		if h.Sequence < 1 {
@@ -133,7 +158,11 @@ func (p *Province) checkEpoch() error {
 
 	if p.LogState == nil {
 		if p.Epoch > 1 {
-			return trust.InconsistentField(p.fieldPath(), "epoch %d is missing logState, the state of the log at its start", p.Epoch)
+			return trust.InconsistentField(
+				p.fieldPath(),
+				"epoch %d is missing logState, the state of the log at its start",
+				p.Epoch,
+			)
 		}
 
 		return nil
@@ -145,7 +174,10 @@ func (p *Province) checkEpoch() error {
 // checkGrants validates the entry's permissions.
 func (p *Province) checkGrants(l *List) error {
 	if len(l.Roots) == 0 {
-		return trust.InconsistentField(p.fieldPath(), "its anchors must chain to a root, but the national list has no roots")
+		return trust.InconsistentField(
+			p.fieldPath(),
+			"its anchors must chain to a root, but the national list has no roots",
+		)
 	}
 
 	if len(p.Algorithms) == 0 {

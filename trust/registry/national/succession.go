@@ -78,10 +78,19 @@ func (d *Document) checkSequence(prev *Document) error {
 	case d.Digest == prev.Digest:
 		return trust.Refuse(trust.Rollback, "national list %d is already in force", d.Sequence)
 	case d.Sequence < prev.Sequence:
-		return trust.Refuse(trust.Rollback, "national list %d is older than the accepted list %d", d.Sequence, prev.Sequence)
+		return trust.Refuse(
+			trust.Rollback,
+			"national list %d is older than the accepted list %d",
+			d.Sequence,
+			prev.Sequence,
+		)
 	case d.Sequence > prev.Sequence+1:
-		return trust.Refuse(trust.Incomplete, "national list %d cannot follow list %d: the lists in between are missing",
-			d.Sequence, prev.Sequence)
+		return trust.Refuse(
+			trust.Incomplete,
+			"national list %d cannot follow list %d: the lists in between are missing",
+			d.Sequence,
+			prev.Sequence,
+		)
 	}
 
 	return nil
@@ -90,7 +99,13 @@ func (d *Document) checkSequence(prev *Document) error {
 func (d *Document) checkContent(prev *Document) error {
 	switch {
 	case d.Sequence == prev.Sequence:
-		return trust.Refuse(trust.Equivocation, "conflicting national lists with number %d: %s and %s", d.Sequence, prev.Digest, d.Digest)
+		return trust.Refuse(
+			trust.Equivocation,
+			"conflicting national lists with number %d: %s and %s",
+			d.Sequence,
+			prev.Digest,
+			d.Digest,
+		)
 	case d.Previous != prev.Digest:
 		return trust.Refuse(trust.WrongSuccession, "national list %d names %s as its predecessor, expected %s",
 			d.Sequence, d.Previous, prev.Digest)

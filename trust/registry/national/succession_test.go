@@ -268,7 +268,7 @@ func TestCompromise(t *testing.T) {
 	status := func(e *national.Province, s national.Status) {
 		e.History = append(e.History, national.Period{Status: e.Status, Since: e.Since})
 		e.Status = s
-		e.Since = e.Since + 1
+		e.Since++
 	}
 
 	nextEpoch := func(e *national.Province) {

@@ -72,7 +72,12 @@ func CheckPeers(path string, peers []Peer) error {
 	for i, peer := range peers {
 		peerPath := fmt.Sprintf("%s[%d]", path, i)
 		if !characters.ConsistsOf(peer.ID, characters.Alphanumeric, MaxPeerIDBytes) {
-			return trust.BadField(peerPath+".id", "invalid value %.40q: must be 1 to %d letters and digits", peer.ID, MaxPeerIDBytes)
+			return trust.BadField(
+				peerPath+".id",
+				"invalid value %.40q: must be 1 to %d letters and digits",
+				peer.ID,
+				MaxPeerIDBytes,
+			)
 		}
 
 		if seenIDs[peer.ID] {
@@ -81,7 +86,12 @@ func CheckPeers(path string, peers []Peer) error {
 
 		seenIDs[peer.ID] = true
 		if len(peer.Addrs) > MaxPeerAddrs {
-			return trust.BadField(peerPath+".addrs", "has %d addresses, must have at most %d", len(peer.Addrs), MaxPeerAddrs)
+			return trust.BadField(
+				peerPath+".addrs",
+				"has %d addresses, must have at most %d",
+				len(peer.Addrs),
+				MaxPeerAddrs,
+			)
 		}
 
 		for j, addr := range peer.Addrs {

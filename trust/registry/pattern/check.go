@@ -43,7 +43,12 @@ func checkSortedList[T any](path string, items []T, key func(T) string, check fu
 		}
 
 		if i > 0 && key(items[i-1]) >= key(item) {
-			return trust.BadField(itemPath, "%q follows %q, but entries must be unique and in ascending order", key(item), key(items[i-1]))
+			return trust.BadField(
+				itemPath,
+				"%q follows %q, but entries must be unique and in ascending order",
+				key(item),
+				key(items[i-1]),
+			)
 		}
 	}
 
@@ -71,7 +76,12 @@ func (o OutsideCode) Check(path string) error {
 // Check validates p. Refusals are those of CheckPatterns.
 func (p Pattern) Check(path string) error {
 	if !characters.ConsistsOf(p.ID, characters.Digits+characters.Lower+".-", MaxIDBytes) {
-		return trust.BadField(path+".id", "invalid value %.40q: must be 1 to %d characters from a-z, 0-9, dot and hyphen", p.ID, MaxIDBytes)
+		return trust.BadField(
+			path+".id",
+			"invalid value %.40q: must be 1 to %d characters from a-z, 0-9, dot and hyphen",
+			p.ID,
+			MaxIDBytes,
+		)
 	}
 
 	if err := checkName(path+".name", p.Name); err != nil {
@@ -92,7 +102,11 @@ func (p Pattern) Check(path string) error {
 	case !slices.Contains(Alphabets, p.Alphabet):
 		return trust.BadField(path+".alphabet", "unknown value %.20q, expected one of %v", p.Alphabet, Alphabets)
 	case p.Alphabet == Bytes && !isDistinctive(p.Start):
-		return trust.InconsistentField(path+".alphabet", "%s requires a start that contains a character other than a digit", Bytes)
+		return trust.InconsistentField(
+			path+".alphabet",
+			"%s requires a start that contains a character other than a digit",
+			Bytes,
+		)
 	case len(p.End) > MaxEndBytes || !ASCII.containsAll(p.End):
 		return trust.BadField(path+".end", "must be at most %d visible ASCII characters", MaxEndBytes)
 	case p.MinLength < minLength || p.MaxLength < p.MinLength || p.MaxLength > maxLength:
@@ -108,7 +122,11 @@ func (p Pattern) Check(path string) error {
 
 func checkName(path, s string) error {
 	if s == "" || len(s) > MaxNameBytes || !Text.containsAll(s) || characters.HasSurroundingSpace(s) {
-		return trust.BadField(path, "must be 1 to %d bytes of printable text without leading or trailing spaces", MaxNameBytes)
+		return trust.BadField(
+			path,
+			"must be 1 to %d bytes of printable text without leading or trailing spaces",
+			MaxNameBytes,
+		)
 	}
 
 	return nil
@@ -131,7 +149,10 @@ func checkStart(path, start string) error {
 	case len(start) < minStartBytes:
 		return trust.BadField(path, "must consist only of digits or have at least %d characters", minStartBytes)
 	case strings.Contains(lower, "ht1:"), strings.ContainsAny(start[:1], `{["`):
-		return trust.BadField(path, "must not look like the start of a signed credential or of JSON, because those are never read as this kind of code")
+		return trust.BadField(
+			path,
+			"must not look like the start of a signed credential or of JSON, because those are never read as this kind of code",
+		)
 	case !isAddress && (strings.HasPrefix("https://", lower) || strings.HasPrefix("http://", lower)),
 		isAddress && !(hasSlash && characters.ConsistsOf(scheme, characters.Lower, MaxStartBytes) &&
 			characters.ConsistsOf(host, characters.Digits+characters.Lower+".-:", MaxStartBytes)):

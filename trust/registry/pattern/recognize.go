@@ -118,8 +118,10 @@ func (s Set) Recognize(code string) Recognition {
 // A claim is a granted pattern, an OutsideCode or a grant.
 type claim struct {
 	Candidate
-	isPattern      bool
-	allowsAnyShape bool // allowsAnyShape is set for a grant whose member has no pattern for it or no usable list, so that a code of any shape may belong to the member.
+	isPattern bool
+	// allowsAnyShape is set for a grant whose member has no pattern for it or no usable list, so
+	// that a code of any shape may belong to the member.
+	allowsAnyShape bool
 }
 
 func (c *claim) matches(code string) bool { return c.isPattern && c.Pattern.Matches(code) }
@@ -141,7 +143,10 @@ func (s Set) claims() []claim {
 			}
 
 			claims = append(claims, claim{
-				Candidate:      Candidate{Province: member.Province, Pattern: Pattern{Start: grant.Start, Kind: grant.Kind}},
+				Candidate: Candidate{
+					Province: member.Province,
+					Pattern:  Pattern{Start: grant.Start, Kind: grant.Kind},
+				},
 				allowsAnyShape: len(claims) == prevCount,
 			})
 		}
@@ -275,7 +280,10 @@ func (s Set) ContainsLiveCode(text string) bool {
 		}
 	}
 
-	return slices.ContainsFunc(s.OutsideCodes, func(o OutsideCode) bool { return containsStart(o.Pattern.Start, o.Pattern.Kind) })
+	return slices.ContainsFunc(
+		s.OutsideCodes,
+		func(o OutsideCode) bool { return containsStart(o.Pattern.Start, o.Pattern.Kind) },
+	)
 }
 
 // IsLiveNumber reports whether all of text is a number that matches a live pattern. Use it only on

@@ -47,7 +47,8 @@ func indexAnchors(anchors []list.Anchor) anchorIndex {
 // itself, because it covers existing licences.
 func (d *Difference) addAnchor(anchor *list.Anchor, oldIndex anchorIndex) {
 	prevCount := len(d.changes)
-	cert, _ := certs.Parse(anchor.Certificate) // the review warns that nodes reject an anchor with an unreadable certificate
+	// The review warns that nodes reject an anchor with an unreadable certificate.
+	cert, _ := certs.Parse(anchor.Certificate)
 	if cert != nil {
 		// a CA is listed for the authority that relies on it
 		if owner := OwnerOf(cert); !cert.IsCA && owner.Code != "" && !owner.MatchesAuthority(anchor.Authority) {
@@ -80,7 +81,10 @@ func (d *Difference) addAnchor(anchor *list.Anchor, oldIndex anchorIndex) {
 // Statuses belong to the authority, so the status keys of any of its anchors count for the
 // credentials of all of them.
 func (d *Difference) compareSiblings(anchor *list.Anchor, siblings []*list.Anchor) {
-	d.recordChange(riskStatusSigner, anchor.ID, phrase.DiffSets("status key", nil, describeStatusKeys(anchor.StatusKeys))...)
+	d.recordChange(
+		riskStatusSigner,
+		anchor.ID,
+		phrase.DiffSets("status key", nil, describeStatusKeys(anchor.StatusKeys))...)
 	isOperatorSigned := func(a *list.Anchor) bool { return a.StatusSigner == list.SignerOperator }
 	if isOperatorSigned(anchor) && !slices.ContainsFunc(siblings, isOperatorSigned) {
 		d.recordChange(riskStatusSigner, anchor.ID, signerChange(list.SignerSelf, list.SignerOperator))
@@ -94,7 +98,8 @@ func (d *Difference) compareSiblings(anchor *list.Anchor, siblings []*list.Ancho
 	isWeakerThan := func(old *list.Anchor) bool {
 		oldCoverage := old.StatusCoverage
 		newCoverage := anchor.StatusCoverage
-		return (oldCoverage.Kind == list.CoverageLog && newCoverage.Kind != oldCoverage.Kind) || isWeakerInterval(oldCoverage, newCoverage)
+		return (oldCoverage.Kind == list.CoverageLog && newCoverage.Kind != oldCoverage.Kind) ||
+			isWeakerInterval(oldCoverage, newCoverage)
 	}
 
 	if i := slices.IndexFunc(siblings, isWeakerThan); i >= 0 && anchor.HasRole(list.RoleIssuer) {
@@ -140,7 +145,12 @@ func (a addedAnchor) certificateLines() (lines []phrase.Text) {
 	if c := a.certificate; c != nil {
 		lines = append(
 			lines,
-			phrase.New("  certificate of %s, from %s to %s", c.SubjectText, formatDate(c.NotBefore), formatDate(c.NotAfter)),
+			phrase.New(
+				"  certificate of %s, from %s to %s",
+				c.SubjectText,
+				formatDate(c.NotBefore),
+				formatDate(c.NotAfter),
+			),
 		)
 	}
 

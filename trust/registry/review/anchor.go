@@ -21,7 +21,11 @@ func AnchorChanges(old, new *list.Anchor) []phrase.Text {
 func (d *Difference) compareAnchor(old, new *list.Anchor) {
 	id := new.ID
 	if !bytes.Equal(old.Certificate, new.Certificate) {
-		d.recordChange(riskIdentity, id, phrase.New("certificate: %s → %s", sm3.Sum(old.Certificate), sm3.Sum(new.Certificate)))
+		d.recordChange(
+			riskIdentity,
+			id,
+			phrase.New("certificate: %s → %s", sm3.Sum(old.Certificate), sm3.Sum(new.Certificate)),
+		)
 	}
 
 	if old.Authority != new.Authority {
@@ -44,7 +48,10 @@ func (d *Difference) compareAnchor(old, new *list.Anchor) {
 		d.recordChange(riskStatusSigner, id, signerChange(old.StatusSigner, new.StatusSigner))
 	}
 
-	d.recordChange(riskStatusSigner, id, phrase.DiffSets("status key", describeStatusKeys(old.StatusKeys), describeStatusKeys(new.StatusKeys))...)
+	d.recordChange(
+		riskStatusSigner,
+		id,
+		phrase.DiffSets("status key", describeStatusKeys(old.StatusKeys), describeStatusKeys(new.StatusKeys))...)
 	d.compareCoverage(id, old.StatusCoverage, new.StatusCoverage)
 	d.recordChange(riskCRL, id, phrase.DiffSets("CRL address", subtract(old.CRLs, new.CRLs), nil)...)
 	if added := subtract(new.CRLs, old.CRLs); len(added) > 0 {
@@ -117,9 +124,17 @@ func (d *Difference) compareStatuses(old, new *list.Anchor) {
 				r = riskRegrant
 			}
 
-			d.recordChange(r, id, phrase.New("status: %s → %s", phrase.Word(newPeriods[i-1].Status), periodText(newPeriods[i])))
+			d.recordChange(
+				r,
+				id,
+				phrase.New("status: %s → %s", phrase.Word(newPeriods[i-1].Status), periodText(newPeriods[i])),
+			)
 		case oldPeriods[i].Status != newPeriods[i].Status || oldPeriods[i].Since != newPeriods[i].Since:
-			d.recordChange(riskDates, id, phrase.New("status: %s → %s", periodText(oldPeriods[i]), periodText(newPeriods[i])))
+			d.recordChange(
+				riskDates,
+				id,
+				phrase.New("status: %s → %s", periodText(oldPeriods[i]), periodText(newPeriods[i])),
+			)
 		case oldPeriods[i].Reason != newPeriods[i].Reason:
 			d.recordChange(riskNone, id, phrase.New("reason: %s → %s", oldPeriods[i].Reason, newPeriods[i].Reason))
 		}
@@ -144,12 +159,20 @@ func compromiseText(a *list.Anchor) phrase.Text {
 
 func (d *Difference) compareCoverage(id string, old, new list.Coverage) {
 	if old.Kind != new.Kind || old.Since != new.Since {
-		d.recordChange(riskCoverage, id, phrase.New("status coverage: %s → %s", explainCoverage(old), explainCoverage(new)))
+		d.recordChange(
+			riskCoverage,
+			id,
+			phrase.New("status coverage: %s → %s", explainCoverage(old), explainCoverage(new)),
+		)
 	}
 
 	if old.Interval != new.Interval {
 		if isWeakerInterval(old, new) {
-			d.recordChange(riskCoverage, id, phrase.New("%s; previously: %s", describeIntervalChange(new.Interval), intervalText(old)))
+			d.recordChange(
+				riskCoverage,
+				id,
+				phrase.New("%s; previously: %s", describeIntervalChange(new.Interval), intervalText(old)),
+			)
 		} else {
 			d.recordChange(riskNone, id, describeIntervalChange(new.Interval))
 		}
@@ -188,7 +211,11 @@ func intervalText(c list.Coverage) phrase.Text {
 }
 
 // recordForeignCRLs records and returns the addresses that c does not name. c may be nil.
-func (d *Difference) recordForeignCRLs(id string, c *certs.Certificate, addresses []string) (foreignAddresses []string) {
+func (d *Difference) recordForeignCRLs(
+	id string,
+	c *certs.Certificate,
+	addresses []string,
+) (foreignAddresses []string) {
 	foreignAddresses = addresses
 	if c != nil {
 		foreignAddresses = subtract(addresses, c.CRLAddresses())

@@ -50,13 +50,19 @@ var riskHeadings = [riskNone]phrase.Text{
 	riskFewerApprovals:        phrase.New("Fewer status changes need a second officer"),
 	riskAdditionalCertificate: phrase.New("An additional certificate signs for a listed authority"),
 	riskTimestamp:             phrase.New("A timestamping authority can attest to any time for every authority"),
-	riskLiveCode:              phrase.New("Showing such a code can make a credential valid, so it must never be printed"),
-	riskEpoch:                 phrase.New("A new epoch can introduce different list keys and drop logged statuses"),
-	riskKeys:                  phrase.New("A key of the province changes"),
-	riskCompleteTypes:         phrase.New("Genuine credentials from issuers that are missing from this list become invalid"),
-	riskCounterFields:         phrase.New("Everybody who checks such a credential sees these fields without asking"),
-	riskOpenedTypes:           phrase.New("Open types, rights to all types and counter fields apply to a sensitive type"),
-	riskInvalidation:          phrase.New("Credentials stop being valid"),
+	riskLiveCode: phrase.New(
+		"Showing such a code can make a credential valid, so it must never be printed",
+	),
+	riskEpoch: phrase.New("A new epoch can introduce different list keys and drop logged statuses"),
+	riskKeys:  phrase.New("A key of the province changes"),
+	riskCompleteTypes: phrase.New(
+		"Genuine credentials from issuers that are missing from this list become invalid",
+	),
+	riskCounterFields: phrase.New("Everybody who checks such a credential sees these fields without asking"),
+	riskOpenedTypes: phrase.New(
+		"Open types, rights to all types and counter fields apply to a sensitive type",
+	),
+	riskInvalidation: phrase.New("Credentials stop being valid"),
 }
 
 // A change is one difference between two trust lists.
@@ -155,7 +161,10 @@ func Compare(old, new *list.List) *Difference {
 
 	diff.recordTechnicalChange(riskNone, "", phrase.DiffSets("supply point", old.SupplyPoints, new.SupplyPoints)...)
 	diff.recordTechnicalChange(riskNone, "", phrase.DiffSets("peer", peerLines(old), peerLines(new))...)
-	diff.recordTechnicalChange(riskNone, "", phrase.DiffSets("extension", old.Extensions.Lines(), new.Extensions.Lines())...)
+	diff.recordTechnicalChange(
+		riskNone,
+		"",
+		phrase.DiffSets("extension", old.Extensions.Lines(), new.Extensions.Lines())...)
 	slices.SortStableFunc(diff.changes, func(a, b change) int { return cmp.Compare(a.risk, b.risk) })
 	return diff
 }
@@ -193,9 +202,16 @@ func (d *Difference) compareKeys(old, new *list.List) {
 	d.recordTechnicalChange(
 		operatorKeyRisk,
 		"",
-		phrase.DiffSets("operator status key", describeStatusKeys(old.OperatorStatusKeys), describeStatusKeys(new.OperatorStatusKeys))...,
+		phrase.DiffSets(
+			"operator status key",
+			describeStatusKeys(old.OperatorStatusKeys),
+			describeStatusKeys(new.OperatorStatusKeys),
+		)...,
 	)
-	d.recordTechnicalChange(otherKeyRisk, "", phrase.DiffSets("encryption key", encryptionKeyIDs(old), encryptionKeyIDs(new))...)
+	d.recordTechnicalChange(
+		otherKeyRisk,
+		"",
+		phrase.DiffSets("encryption key", encryptionKeyIDs(old), encryptionKeyIDs(new))...)
 	shortDigests := func(l *list.List) (digests []string) {
 		for _, d := range l.SubjectKeyDigests() {
 			digests = append(digests, d.Short())

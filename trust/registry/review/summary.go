@@ -53,7 +53,10 @@ func (d *Difference) Summarize() (sections []Section) {
 	}
 
 	if len(dangerousAnchorLines) > 0 {
-		sections = append(sections, Section{Heading: phrase.New("New anchors affected by these changes"), Lines: dangerousAnchorLines})
+		sections = append(
+			sections,
+			Section{Heading: phrase.New("New anchors affected by these changes"), Lines: dangerousAnchorLines},
+		)
 	}
 
 	if len(routineAdditions) > 0 {
@@ -102,7 +105,10 @@ func mergeChanges(changes []change, maxNames int) (lines []phrase.Text) {
 			ids[i] = c.anchorID
 		}
 
-		lines = append(lines, phrase.New("%d anchors (%s): %s", len(ids), joinTruncated(ids, maxNames), group[0].description))
+		lines = append(
+			lines,
+			phrase.New("%d anchors (%s): %s", len(ids), joinTruncated(ids, maxNames), group[0].description),
+		)
 	}
 
 	return lines
@@ -151,7 +157,10 @@ func kindOf(c change) string {
 
 // summarizeAdded groups new anchors by their roles.
 func summarizeAdded(additions []addedAnchor) Section {
-	section := Section{Heading: phrase.New("New anchors: %d", len(additions)), Shortened: len(additions) > maxShownAnchors}
+	section := Section{
+		Heading:   phrase.New("New anchors: %d", len(additions)),
+		Shortened: len(additions) > maxShownAnchors,
+	}
 	if !section.Shortened {
 		for _, a := range additions {
 			section.Lines = append(section.Lines, a.describe()...)
@@ -197,7 +206,10 @@ func describeGroup(group []addedAnchor) []phrase.Text {
 		heading = phrase.New("%s (%d authorities, %d types)", heading, len(authorities), len(types))
 	}
 
-	lines := []phrase.Text{heading, phrase.New("  grants start %s; certificates expire %s", formatDateRange(starts), formatDateRange(expiries))}
+	lines := []phrase.Text{
+		heading,
+		phrase.New("  grants start %s; certificates expire %s", formatDateRange(starts), formatDateRange(expiries)),
+	}
 	if len(types) == 0 {
 		return lines
 	}

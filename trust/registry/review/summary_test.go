@@ -203,7 +203,7 @@ func TestDangerousChanges(t *testing.T) {
 	then := func(a *list.Anchor, s list.Status) {
 		a.History = periodsOf(a)
 		a.Status = s
-		a.Since = a.Since + 1
+		a.Since++
 	}
 
 	for name, c := range map[string]struct {

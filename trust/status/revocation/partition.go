@@ -28,7 +28,11 @@ func CheckDelivered(
 	now trust.Time,
 	skew time.Duration,
 ) (*CheckedCRL, error) {
-	checkedCRL := &CheckedCRL{CRL: crl, anchors: province.List.LoadAll().Anchors, listedPartitions: province.CRLPartitions()}
+	checkedCRL := &CheckedCRL{
+		CRL:              crl,
+		anchors:          province.List.LoadAll().Anchors,
+		listedPartitions: province.CRLPartitions(),
+	}
 	belongsToAuthority := func(a *list.AcceptedAnchor) bool { return a.Authority == authority }
 	for _, partition := range checkedCRL.listedPartitions {
 		if partition.CA != crl.Issuer() {
@@ -78,7 +82,12 @@ func CheckFetched(
 		)
 	}
 
-	checkedCRL := &CheckedCRL{CRL: crl, anchors: province.List.LoadAll().Anchors, listedPartitions: province.CRLPartitions(), partition: partition}
+	checkedCRL := &CheckedCRL{
+		CRL:              crl,
+		anchors:          province.List.LoadAll().Anchors,
+		listedPartitions: province.CRLPartitions(),
+		partition:        partition,
+	}
 	if _, err := checkedCRL.check(nationalList, statuslog.CRLAuthority, log, now, skew); err != nil {
 		return nil, err
 	}
@@ -178,7 +187,10 @@ func (in *CheckedCRL) covers(s trust.Subject) bool {
 	}
 
 	return in.CRL.RawPartition == nil &&
-		slices.ContainsFunc(in.anchors, func(a *list.AcceptedAnchor) bool { return slices.ContainsFunc(a.Path, hasSubject) })
+		slices.ContainsFunc(
+			in.anchors,
+			func(a *list.AcceptedAnchor) bool { return slices.ContainsFunc(a.Path, hasSubject) },
+		)
 }
 
 // inheritsHold reports whether the CRL's partition takes over an earlier hold on one of its anchors

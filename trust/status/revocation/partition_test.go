@@ -27,7 +27,11 @@ const (
 func (w *world) listing(ofPolice, ofOther []string) *registry.Province {
 	var l list.List
 	for i, authority := range []string{police, other} {
-		t := certs.Template{CommonName: authority, Serial: serial(i)[2:], CRLAddresses: []string{first, second}[i : i+1]}
+		t := certs.Template{
+			CommonName:   authority,
+			Serial:       serial(i)[2:],
+			CRLAddresses: []string{first, second}[i : i+1],
+		}
 		a := trusttest.BareAnchor(
 			authority,
 			(&trusttest.CA{Certificate: w.ca, Key: w.key}).Certify(t, trusttest.NewKey().Public()).Raw,

@@ -271,7 +271,8 @@ func (in *CheckedCRL) compareWithLog(event statuslog.Event, entries []statuslog.
 // the hold.
 func (in *CheckedCRL) isOnHold(entries []statuslog.Entry) bool {
 	loggedState := statuslog.Fold(entries, in.evaluationTime)
-	return loggedState.Status == statuslog.StatusSuspended && (in.supersedes(loggedState.Entry) || in.inheritsHold(loggedState.Entry))
+	return loggedState.Status == statuslog.StatusSuspended &&
+		(in.supersedes(loggedState.Entry) || in.inheritsHold(loggedState.Entry))
 }
 
 // canLift reports whether the CRL would make the certificate valid by omitting it. That is so if

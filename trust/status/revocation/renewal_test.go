@@ -130,7 +130,9 @@ func TestRecertifiedCA(t *testing.T) {
 			t.Run(fmt.Sprintf("%s, certificate %d", reason, revoked), func(t *testing.T) {
 				w := newWorld(t)
 				template := certs.Template{CommonName: "CRL CA", IsCA: true, NotBefore: now - 9*hour, NotAfter: now}
-				renewal := trusttest.Must(certs.Parse(trusttest.Must(certs.CreateSelfSigned(rand.Reader, template, w.key))))
+				renewal := trusttest.Must(
+					certs.Parse(trusttest.Must(certs.CreateSelfSigned(rand.Reader, template, w.key))),
+				)
 				both := []*certs.Certificate{w.ca, renewal}
 				l := list.List{Anchors: []list.Anchor{{Authority: police, Certificate: w.ca.Raw}}}
 				entry := &national.Province{Algorithms: []string{"SM2"}}

@@ -175,9 +175,9 @@ func (w *world) take(c *certs.CRL, page int) (total revocation.Plan) {
 		}
 
 		w.log.append(p.Events...)
-		total.NewCount = total.NewCount + p.NewCount
-		total.ChangedCount = total.ChangedCount + p.ChangedCount
-		total.LiftedCount = total.LiftedCount + p.LiftedCount
+		total.NewCount += p.NewCount
+		total.ChangedCount += p.ChangedCount
+		total.LiftedCount += p.LiftedCount
 		total.KeptCount = p.KeptCount
 		total.Events = append(total.Events, p.Events...)
 		if p.Complete {

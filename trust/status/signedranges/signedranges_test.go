@@ -118,7 +118,9 @@ func TestReadIssued(t *testing.T) {
 	withSHA1 := byOwn
 	withSHA1.Value.DigestAlgorithm = []int{1, 3, 14, 3, 2, 26}
 	reissued := sign(own).WithFile("OFD.xml", bytes.Replace(sign(own).Data("OFD.xml"), []byte(">1<"), []byte(">2<"), 1))
-	byOther := ofdtest.SignOptions{Value: ofdtest.Value{Form: ofdtest.FormMessage, Signer: ofdtest.NewRootCA(t, "other")}}
+	byOther := ofdtest.SignOptions{
+		Value: ofdtest.Value{Form: ofdtest.FormMessage, Signer: ofdtest.NewRootCA(t, "other")},
+	}
 	for name, c := range map[string]struct {
 		files ofdtest.Files
 		want  error

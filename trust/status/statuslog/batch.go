@@ -126,9 +126,19 @@ func decodeSigned(raw []byte) (*SignedBatch, error) {
 
 	switch {
 	case headers.Algorithm != Algorithm:
-		return nil, trust.Refuse(trust.Malformed, "unsupported status batch algorithm %d, expected %d", headers.Algorithm, Algorithm)
+		return nil, trust.Refuse(
+			trust.Malformed,
+			"unsupported status batch algorithm %d, expected %d",
+			headers.Algorithm,
+			Algorithm,
+		)
 	case headers.Type != PayloadType:
-		return nil, trust.Refuse(trust.Malformed, "invalid status batch type %.60q, expected %q", headers.Type, PayloadType)
+		return nil, trust.Refuse(
+			trust.Malformed,
+			"invalid status batch type %.60q, expected %q",
+			headers.Type,
+			PayloadType,
+		)
 	case len(headers.KeyID) != trust.HashSize:
 		return nil, trust.Refuse(trust.Malformed, "status batch key ID is %d bytes, must be %d",
 			len(headers.KeyID), trust.HashSize)

@@ -258,7 +258,12 @@ func TestEventRules(t *testing.T) {
 			"source status code of event 1",
 		},
 		{"reason not UTF-8", func(_ *Batch, e *Event) { e.Reason = "\xff" }, trust.Malformed, "reason of event 1"},
-		{"source status code of 64 bytes", func(_ *Batch, e *Event) { e.SourceStatusCode = strings.Repeat("s", 64) }, "", ""},
+		{
+			"source status code of 64 bytes",
+			func(_ *Batch, e *Event) { e.SourceStatusCode = strings.Repeat("s", 64) },
+			"",
+			"",
+		},
 		{
 			"source status code of 65 bytes",
 			func(_ *Batch, e *Event) { e.SourceStatusCode = strings.Repeat("s", 65) },

@@ -125,7 +125,18 @@ func TestCounterNumbers(t *testing.T) {
 		leaf(18, "A", 10, own),
 		leaf(19, "B", 4, operator),
 	}
-	want := []IgnoreReason{NotIgnored, NoKey, NotIgnored, NumberNotAbove, NumberNotAbove, NotIgnored, NotIgnored, NumberNotAbove, NotIgnored, NotIgnored}
+	want := []IgnoreReason{
+		NotIgnored,
+		NoKey,
+		NotIgnored,
+		NumberNotAbove,
+		NumberNotAbove,
+		NotIgnored,
+		NotIgnored,
+		NumberNotAbove,
+		NotIgnored,
+		NotIgnored,
+	}
 	wantLast := map[string]uint64{"A": 10, "B": 4}
 
 	// Counting may stop and resume anywhere without a difference.

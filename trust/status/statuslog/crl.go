@@ -47,10 +47,19 @@ func CheckCRLFollows(prev, next *Event) error {
 		return trust.Refuse(trust.Rollback, "outdated CRL: its number is %q, but number %q was already imported",
 			next.SourceStatusCode, prev.SourceStatusCode)
 	case next.Effective < prev.Effective:
-		return trust.Refuse(trust.Rollback, "outdated CRL: it is dated %s, but a CRL dated %s was already imported", next.Effective, prev.Effective)
+		return trust.Refuse(
+			trust.Rollback,
+			"outdated CRL: it is dated %s, but a CRL dated %s was already imported",
+			next.Effective,
+			prev.Effective,
+		)
 	case samePlaceInSeries && !sameCRL:
-		return trust.Refuse(trust.Equivocation, "conflicting CRL: a different CRL with number %q, dated %s, was already imported",
-			prev.SourceStatusCode, prev.Effective)
+		return trust.Refuse(
+			trust.Equivocation,
+			"conflicting CRL: a different CRL with number %q, dated %s, was already imported",
+			prev.SourceStatusCode,
+			prev.Effective,
+		)
 	}
 
 	return nil

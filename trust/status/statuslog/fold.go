@@ -298,7 +298,8 @@ func correctedIndexes(entries []Entry, asOf trust.Time) map[int]bool {
 			continue
 		}
 
-		if e := &entries[j]; e.Authority == correction.Authority && e.Kind == correction.Kind && e.Subject == correction.Subject {
+		if e := &entries[j]; e.Authority == correction.Authority && e.Kind == correction.Kind &&
+			e.Subject == correction.Subject {
 			if indexes == nil {
 				indexes = map[int]bool{}
 			}

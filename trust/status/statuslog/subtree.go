@@ -97,7 +97,12 @@ type NodeLookup func(level uint, index uint64) (trust.Digest, error)
 // fails if nodes fails or the subtree is outside the tree.
 func SubtreePath(level uint, index, size uint64, nodes NodeLookup) ([]trust.Digest, error) {
 	if !containsSubtree(size, level, index) {
-		return nil, fmt.Errorf("computing the path of subtree %d of level %d: the log has only %d leaves", index, level, size)
+		return nil, fmt.Errorf(
+			"computing the path of subtree %d of level %d: the log has only %d leaves",
+			index,
+			level,
+			size,
+		)
 	}
 
 	var path []trust.Digest

@@ -50,9 +50,11 @@ type Event struct {
 	SourceStatusCode string `cbor:"SourceCode"`
 
 	Effective trust.Time // may be in the past, and at most skew in the future
-	Expires   trust.Time // Expires is the credential's expiry date, or zero for 长期 (permanent) or unknown. For a CRL, it is the time of the next update.
-	Successor *Link      // set for a 转出 (transfer) or a re-issue
-	Corrects  *EventRef  // the event that this one reverses, usually a final one
+	// Expires is the credential's expiry date, or zero for 长期 (permanent) or unknown. For a CRL, it
+	// is the time of the next update.
+	Expires   trust.Time
+	Successor *Link     // set for a 转出 (transfer) or a re-issue
+	Corrects  *EventRef // the event that this one reverses, usually a final one
 
 	// Licence is the licence that an affirmed file shows, or nil. The file has that licence's
 	// status too. Only an affirmation sets this field.

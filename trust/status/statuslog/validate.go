@@ -28,7 +28,12 @@ func (b *Batch) Check() error {
 	}
 
 	if b.Number < 1 || b.Number > MaxNumber {
-		return trust.Refuse(trust.Malformed, "status batch number is %d, must be between 1 and %d", b.Number, uint64(MaxNumber))
+		return trust.Refuse(
+			trust.Malformed,
+			"status batch number is %d, must be between 1 and %d",
+			b.Number,
+			uint64(MaxNumber),
+		)
 	}
 
 	if b.Time <= 0 || b.Time > maxTime {
@@ -36,7 +41,12 @@ func (b *Batch) Check() error {
 	}
 
 	if len(b.Events) < 1 || len(b.Events) > MaxEvents {
-		return trust.Refuse(trust.Malformed, "the status batch has %d events, must have between 1 and %d", len(b.Events), MaxEvents)
+		return trust.Refuse(
+			trust.Malformed,
+			"the status batch has %d events, must have between 1 and %d",
+			len(b.Events),
+			MaxEvents,
+		)
 	}
 
 	for i := range b.Events {
@@ -138,7 +148,8 @@ func (e *Event) validate(homeProvince trust.Province, i int) error {
 		return trust.Refuse(
 			trust.Malformed,
 			"invalid source status code in event %d: must be at most %d bytes of UTF-8 without control or direction characters",
-			i, MaxSourceStatusCodeBytes,
+			i,
+			MaxSourceStatusCodeBytes,
 		)
 	}
 
@@ -153,7 +164,11 @@ func (e *Event) validate(homeProvince trust.Province, i int) error {
 	}
 
 	if e.Kind == KindFile && !e.Expires.IsZero() {
-		return trust.Refuse(trust.Malformed, "event %d of kind file must not set expires; the expiry date belongs in the affirmation", i)
+		return trust.Refuse(
+			trust.Malformed,
+			"event %d of kind file must not set expires; the expiry date belongs in the affirmation",
+			i,
+		)
 	}
 
 	if e.Licence != nil && (e.Kind != KindAffirmation || e.Licence.IsZero()) {
@@ -171,8 +186,12 @@ func (e *Event) validate(homeProvince trust.Province, i int) error {
 // checkLinks validates the event's successor and correction.
 func (e *Event) checkLinks(homeProvince trust.Province, i int) error {
 	if e.Successor != nil && e.Status != StatusTransferred && e.Status != StatusSuperseded {
-		return trust.Refuse(trust.Malformed, "event %d has status %s, but an event with a successor must have status transferred or superseded",
-			i, e.Status)
+		return trust.Refuse(
+			trust.Malformed,
+			"event %d has status %s, but an event with a successor must have status transferred or superseded",
+			i,
+			e.Status,
+		)
 	}
 
 	if link := e.Successor; link != nil {
@@ -188,8 +207,13 @@ func (e *Event) checkLinks(homeProvince trust.Province, i int) error {
 	}
 
 	if c := e.Corrects; c != nil && (c.Position > MaxNumber || c.Index >= MaxEvents) {
-		return trust.Refuse(trust.Malformed, "event %d corrects position %d index %d, which is out of range for any log",
-			i, c.Position, c.Index)
+		return trust.Refuse(
+			trust.Malformed,
+			"event %d corrects position %d index %d, which is out of range for any log",
+			i,
+			c.Position,
+			c.Index,
+		)
 	}
 
 	return nil
@@ -199,9 +223,18 @@ func (e *Event) checkLinks(homeProvince trust.Province, i int) error {
 func (e *Event) checkCRL(i int) error {
 	switch {
 	case e.Status != StatusValid:
-		return trust.Refuse(trust.Malformed, "event %d of kind crl has status %s, but must have status valid", i, e.Status)
+		return trust.Refuse(
+			trust.Malformed,
+			"event %d of kind crl has status %s, but must have status valid",
+			i,
+			e.Status,
+		)
 	case e.Expires.IsZero():
-		return trust.Refuse(trust.Malformed, "event %d of kind crl must set expires to the time of the CRL's next update", i)
+		return trust.Refuse(
+			trust.Malformed,
+			"event %d of kind crl must set expires to the time of the CRL's next update",
+			i,
+		)
 	case e.Successor != nil || e.Licence != nil || e.Corrects != nil:
 		return trust.Refuse(trust.Malformed, "event %d of kind crl must not have a link or a correction", i)
 	}
@@ -228,8 +261,14 @@ func (b *Batch) CheckTime(now trust.Time, skew time.Duration) error {
 
 	for i := range b.Events {
 		if t := b.Events[i].Effective; t > limit {
-			return trust.Refuse(trust.FromFuture, "effective time %s of event %d is later than %s, must be at most %s ahead",
-				t, i, now, skew)
+			return trust.Refuse(
+				trust.FromFuture,
+				"effective time %s of event %d is later than %s, must be at most %s ahead",
+				t,
+				i,
+				now,
+				skew,
+			)
 		}
 	}
 
@@ -280,8 +319,13 @@ func (e *Event) rejectionReason() string {
 func (b *Batch) CheckPosition(position uint64) error {
 	for i := range b.Events {
 		if c := b.Events[i].Corrects; c != nil && c.Position >= position {
-			return trust.Refuse(trust.Malformed, "event %d corrects position %d, but can only correct a position below %d",
-				i, c.Position, position)
+			return trust.Refuse(
+				trust.Malformed,
+				"event %d corrects position %d, but can only correct a position below %d",
+				i,
+				c.Position,
+				position,
+			)
 		}
 	}
 

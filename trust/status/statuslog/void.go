@@ -91,5 +91,8 @@ func (e *Event) DropsExpiry(history []Entry) bool {
 		return false
 	}
 
-	return slices.ContainsFunc(history, func(entry Entry) bool { return !entry.Void && entry.Ref == *e.Corrects && entry.statesExpiry() })
+	return slices.ContainsFunc(
+		history,
+		func(entry Entry) bool { return !entry.Void && entry.Ref == *e.Corrects && entry.statesExpiry() },
+	)
 }

@@ -17,7 +17,8 @@ func StripedPNG(t ofdtest.T, width, height int) []byte {
 	const moduleWidth = 8 // pixels; two remain when the image is scaled down to a quarter
 	stripes := image.NewGray(image.Rect(0, 0, width, height))
 	for i := range stripes.Pix {
-		if moduleIndex := i % width / moduleWidth % 8; moduleIndex == 1 || moduleIndex == 5 || moduleIndex == 7 { // 1:1:3:1:1, then one light module
+		// 1:1:3:1:1, then one light module
+		if moduleIndex := i % width / moduleWidth % 8; moduleIndex == 1 || moduleIndex == 5 || moduleIndex == 7 {
 			stripes.Pix[i] = 255
 		}
 	}
@@ -88,7 +89,7 @@ type bitWriter struct {
 
 func (w *bitWriter) write(bits uint32, n int) {
 	w.pendingBits = w.pendingBits<<n | bits
-	w.pendingCount = w.pendingCount + n
+	w.pendingCount += n
 	for ; w.pendingCount >= 8; w.pendingCount -= 8 {
 		b := byte(w.pendingBits >> (w.pendingCount - 8))
 		w.out = append(w.out, b)

@@ -134,7 +134,10 @@ func Show(v *verdict.Verdict, firstPage, maxBytes int) *Showing {
 }
 
 // openPages returns the number of pages in the file, and a function that renders one page.
-func openPages(v *verdict.Verdict, file *verdict.Document) (pageCount int, renderPage func(int) (ShownPage, error), _ error) {
+func openPages(
+	v *verdict.Verdict,
+	file *verdict.Document,
+) (pageCount int, renderPage func(int) (ShownPage, error), _ error) {
 	if file.Format == pdf.Format {
 		pdfPage := ShownPage{Number: 1, PDF: file.File.Revision, PDFBytes: len(file.File.Revision)}
 		if file.File.IsPartiallySigned {

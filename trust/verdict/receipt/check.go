@@ -118,7 +118,12 @@ func Check(data []byte, nationalList *national.List, work *budget.Budget) Findin
 // verifyEnvelope implements rules R1 to R3 for a receipt from province that states the time
 // signedAt. Refusals: UnknownKey (the envelope names no key of the province), BadSignature (none of
 // the named keys signed), Expired (a key signed, but does not count for this receipt).
-func verifyEnvelope(envelope *dsse.Envelope, nationalList *national.List, province trust.Province, signedAt trust.Time) error {
+func verifyEnvelope(
+	envelope *dsse.Envelope,
+	nationalList *national.List,
+	province trust.Province,
+	signedAt trust.Time,
+) error {
 	entry := provinceEntry(nationalList, province)
 	keys := national.PublicKeys(entry.HeadKeys)
 	retiredAtByKey := map[trust.KeyID]trust.Time{}
@@ -128,7 +133,10 @@ func verifyEnvelope(envelope *dsse.Envelope, nationalList *national.List, provin
 	}
 
 	keys = slices.DeleteFunc(keys, func(k *sm2sig.PublicKey) bool {
-		return !slices.ContainsFunc(envelope.Signatures, func(s dsse.Signature) bool { return s.KeyID == k.ID().String() })
+		return !slices.ContainsFunc(
+			envelope.Signatures,
+			func(s dsse.Signature) bool { return s.KeyID == k.ID().String() },
+		)
 	})
 	if len(keys) == 0 {
 		return trust.Refuse(trust.UnknownKey, "national list %d does not allow the receipt's key to sign for %s",

@@ -158,7 +158,10 @@ func signingKeys(nationalList *national.List, province trust.Province) []nationa
 
 // provinceEntry returns the province's entry, or the zero value.
 func provinceEntry(nationalList *national.List, province trust.Province) national.Province {
-	if i := slices.IndexFunc(nationalList.Provinces, func(p national.Province) bool { return p.Code == province }); i >= 0 {
+	if i := slices.IndexFunc(
+		nationalList.Provinces,
+		func(p national.Province) bool { return p.Code == province },
+	); i >= 0 {
 		return nationalList.Provinces[i]
 	}
 
@@ -194,7 +197,9 @@ func extractEnvelope(data []byte, work *budget.Budget) (envelope []byte, _ error
 	_, err := formats.Read(string(data), work)
 	text, ok := errors.AsType[credential.ReceiptError](err)
 	switch {
-	case errors.Is(err, credential.ErrNoCode), errors.Is(err, credential.ErrMultipleCodes), errors.Is(err, budget.ErrExhausted):
+	case errors.Is(err, credential.ErrNoCode),
+		errors.Is(err, credential.ErrMultipleCodes),
+		errors.Is(err, budget.ErrExhausted):
 		return nil, trust.Refuse(trust.Malformed, "receipt: %v", err)
 	case !ok:
 		return nil, trust.Refuse(trust.Malformed, "this is not a receipt")
@@ -216,7 +221,12 @@ func parse(data []byte) (*Document, error) {
 	}
 
 	doc := &Document{envelope: envelope}
-	if err := strictjson.UnmarshalVersion(receiptFormat.Name, envelope.Payload, FormatVersion, &doc.Receipt); err != nil {
+	if err := strictjson.UnmarshalVersion(
+		receiptFormat.Name,
+		envelope.Payload,
+		FormatVersion,
+		&doc.Receipt,
+	); err != nil {
 		return nil, err
 	}
 

@@ -147,7 +147,10 @@ func TestReceiptOfAHomeAnswer(t *testing.T) {
 		},
 	}})
 
-	want := &receipt.Home{Query: "q1", Types: map[string][]string{query.StatusActive: {"a", "c"}, query.StatusRevoked: {"b"}}}
+	want := &receipt.Home{
+		Query: "q1",
+		Types: map[string][]string{query.StatusActive: {"a", "c"}, query.StatusRevoked: {"b"}},
+	}
 	if got.IssuedIn != "310000" || !reflect.DeepEqual(got.Home, want) {
 		t.Errorf("New = %+v from %s, want %+v from 310000", got.Home, got.IssuedIn, want)
 	}

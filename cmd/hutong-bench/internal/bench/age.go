@@ -110,7 +110,11 @@ func MeasureAge(ctx context.Context, opts AgeOptions) (*AgeReport, error) {
 	measure := func(dir string) error {
 		for _, divisor := range divisors {
 			r := &ageRun{options: opts, costsByOperation: map[string][]AgeCost{}}
-			log := AgedLog{Events: opts.Events / divisor, Singles: opts.SingleEvents / divisor, Authorities: opts.Authorities}
+			log := AgedLog{
+				Events:      opts.Events / divisor,
+				Singles:     opts.SingleEvents / divisor,
+				Authorities: opts.Authorities,
+			}
 			if err := r.openLog(ctx, dir, log); err != nil {
 				return err
 			}

@@ -115,7 +115,11 @@ func (r *ageRun) startMirror(ctx context.Context) error {
 	}
 
 	const operation = "new mirror (linear)"
-	if err := r.measure(operation, r.node, func() error { return r.measureStart(ctx, operation, r.mirror) }); err != nil {
+	if err := r.measure(
+		operation,
+		r.node,
+		func() error { return r.measureStart(ctx, operation, r.mirror) },
+	); err != nil {
 		return err
 	}
 
@@ -155,7 +159,10 @@ func (r *ageRun) backUpAndRestore(ctx context.Context) error {
 		return err
 	}
 
-	err = errors.Join(checkVerdict(ctx, r.node, lastRevocation.code, expectRevoked), r.checkSamples(ctx, r.node, agedSampleCount))
+	err = errors.Join(
+		checkVerdict(ctx, r.node, lastRevocation.code, expectRevoked),
+		r.checkSamples(ctx, r.node, agedSampleCount),
+	)
 	if err != nil {
 		return err
 	}
@@ -209,7 +216,11 @@ func (r *ageRun) replaceNode(ctx context.Context) (err error) {
 		)
 	}()
 
-	err = r.measure("snapshot (linear)", r.node, func() error { return r.measureStart(ctx, "snapshot (linear): new node", newNode) })
+	err = r.measure(
+		"snapshot (linear)",
+		r.node,
+		func() error { return r.measureStart(ctx, "snapshot (linear): new node", newNode) },
+	)
 	if err != nil {
 		return err
 	}
@@ -225,7 +236,10 @@ func (r *ageRun) configureMember() (*localnet.Node, error) {
 		return nil, err
 	}
 
-	member := config.Member{ID: fmt.Sprint("node-", time.Now().UnixMilli()), Address: fmt.Sprint("127.0.0.1:", ports[0])}
+	member := config.Member{
+		ID:      fmt.Sprint("node-", time.Now().UnixMilli()),
+		Address: fmt.Sprint("127.0.0.1:", ports[0]),
+	}
 	cfg := r.node.Config
 	cfg.Node = member.ID
 	cfg.Dir = r.copyDir()

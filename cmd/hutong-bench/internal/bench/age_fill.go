@@ -81,7 +81,9 @@ func (f *logFiller) writeEvents(ctx context.Context, dir string, from, to int) (
 		return 0, err
 	}
 
-	stateStore, err := store.Open(store.Config{Dir: dir, CacheSize: fillCacheBytes, Logger: slog.New(slog.DiscardHandler)})
+	stateStore, err := store.Open(
+		store.Config{Dir: dir, CacheSize: fillCacheBytes, Logger: slog.New(slog.DiscardHandler)},
+	)
 	if err != nil {
 		return 0, err
 	}

@@ -73,7 +73,9 @@ func (r *ageRun) measureCommand(ctx context.Context, operation string, args ...s
 	exitCh := make(chan error)
 	go func() { exitCh <- cmd.Wait() }()
 
-	var peakMemory int64 // The peak is polled, because the peak in a child's resource usage starts at the parent's value.
+	// The peak is polled, because the peak in a child's resource usage starts at the parent's
+	// value.
+	var peakMemory int64
 	for tick := time.Tick(10 * time.Millisecond); ; {
 		select {
 		case <-tick:
@@ -119,7 +121,8 @@ func (r *ageRun) await(ctx context.Context, description string, n *localnet.Node
 	startedAt := time.Now()
 	reportedAt := startedAt
 	timeout := syncTimeout + time.Duration(r.Log.Events)*100*time.Microsecond
-	timeout += time.Duration(r.Log.Singles) * time.Millisecond // The node uses only a small share of a core to examine batches.
+	// The node uses only a small share of a core to examine batches.
+	timeout += time.Duration(r.Log.Singles) * time.Millisecond
 	return localnet.Retry(ctx, description, timeout, func(ctx context.Context) error {
 		err := check()
 		if err == nil {

@@ -95,7 +95,12 @@ func createAgedProvince(ctx context.Context, dir string, log AgedLog, progress f
 		return err
 	}
 
-	filler := logFiller{AgedLog: &log, province: province, subjectKey: federation.SubjectKeys[sample.Code], progress: progress}
+	filler := logFiller{
+		AgedLog:    &log,
+		province:   province,
+		subjectKey: federation.SubjectKeys[sample.Code],
+		progress:   progress,
+	}
 	if err := filler.fill(ctx, filepath.Join(node.DataDir(), "state")); err != nil {
 		return fmt.Errorf("filling the log: %w", err)
 	}
@@ -106,7 +111,11 @@ func createAgedProvince(ctx context.Context, dir string, log AgedLog, progress f
 	}
 
 	for _, a := range province.Authorities {
-		authorityRecord := agedAuthority{Key: must(a.Key.Scalar()), StatusKey: must(a.StatusKey.Scalar()), Token: a.Token}
+		authorityRecord := agedAuthority{
+			Key:       must(a.Key.Scalar()),
+			StatusKey: must(a.StatusKey.Scalar()),
+			Token:     a.Token,
+		}
 		record.Authorities = append(record.Authorities, authorityRecord)
 	}
 

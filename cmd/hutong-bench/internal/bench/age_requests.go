@@ -148,7 +148,11 @@ func (r *ageRun) updatePack(ctx context.Context) error {
 func (r *ageRun) awaitPack(ctx context.Context, revokedText string) error {
 	validText, _ := r.localProvince.Authorities[0].Issue()
 	fetch := func(knownParts []trust.Digest) ([]byte, error) {
-		body := must(json.Marshal(api.PackRequest{Provinces: []api.PackChoice{{Province: r.localProvince.Code}}, Have: knownParts}))
+		body := must(
+			json.Marshal(
+				api.PackRequest{Provinces: []api.PackChoice{{Province: r.localProvince.Code}}, Have: knownParts},
+			),
+		)
 		return r.callAsOperator(ctx, http.MethodPost, "/v1/offline-pack", bytes.NewReader(body))
 	}
 
@@ -161,7 +165,10 @@ func (r *ageRun) awaitPack(ctx context.Context, revokedText string) error {
 		r.packParts = parts
 		judgedAt := now()
 		for code, want := range map[string]verdict.Result{revokedText: verdict.Indeterminate, validText: verdict.Valid} {
-			v, err := verifiedPack.Judge(verdict.Request{Credential: code}, pack.Clock{Now: judgedAt, ReceivedAt: judgedAt, HighWaterMark: judgedAt})
+			v, err := verifiedPack.Judge(
+				verdict.Request{Credential: code},
+				pack.Clock{Now: judgedAt, ReceivedAt: judgedAt, HighWaterMark: judgedAt},
+			)
 			if err != nil {
 				return err
 			}
@@ -215,15 +222,27 @@ func (r *ageRun) readAuthorityBatches(ctx context.Context) error {
 			batches = append(batches, page.Batches...)
 		}
 
-		return require(len(batches) > 0 && batches[len(batches)-1].Position == lastRevocation.batchPosition, "the last batch is missing")
+		return require(
+			len(batches) > 0 && batches[len(batches)-1].Position == lastRevocation.batchPosition,
+			"the last batch is missing",
+		)
 	})
 }
 
 func (r *ageRun) readConsole(ctx context.Context) error {
 	province := string(r.localProvince.Code)
 	paths := []string{
-		"node", "federation", "cluster/members", "cluster/reports", "crls", "credential-types",
-		"trust-lists", "trust-lists/" + province + "/history", "country", "country/members/" + province, "country/changes",
+		"node",
+		"federation",
+		"cluster/members",
+		"cluster/reports",
+		"crls",
+		"credential-types",
+		"trust-lists",
+		"trust-lists/" + province + "/history",
+		"country",
+		"country/members/" + province,
+		"country/changes",
 	}
 	return r.measure("pages of the console", r.node, func() error {
 		for _, path := range paths {

@@ -80,7 +80,10 @@ func withFederation(ctx context.Context, plan nodetest.Plan, use func(*nodetest.
 // newGrants describes n authorities that sign their own batches.
 func newGrants(prefix string, n int) (grants []trusttest.AuthorityConfig) {
 	for i := range n {
-		grants = append(grants, trusttest.AuthorityConfig{ID: fmt.Sprint(prefix, i+1), Types: []string{propertyTitleType}})
+		grants = append(
+			grants,
+			trusttest.AuthorityConfig{ID: fmt.Sprint(prefix, i+1), Types: []string{propertyTitleType}},
+		)
 	}
 
 	return grants
@@ -125,7 +128,12 @@ func withCluster(
 		nodetest.Plan{Binary: binary, Clusters: []nodetest.ClusterPlan{plan}},
 		func(f *nodetest.Federation) error {
 			authorities := f.Provinces[sample.Code].Authorities
-			c := &cluster{Federation: f, localCluster: f.Clusters[0], signers: authorities[:signerCount], operatedAuthority: authorities[signerCount]}
+			c := &cluster{
+				Federation:        f,
+				localCluster:      f.Clusters[0],
+				signers:           authorities[:signerCount],
+				operatedAuthority: authorities[signerCount],
+			}
 			if err := c.waitReplicated(ctx); err != nil {
 				return err
 			}
@@ -145,7 +153,8 @@ func (c *cluster) waitReplicated(ctx context.Context) error {
 		localnet.Timeout,
 		func(n *localnet.Node, ctx context.Context) error {
 			p, _, err := n.ProvinceState(ctx, sample.Code)
-			if err == nil && (p.Log.Size != leafCount || p.Log.IgnoredLeaves > 0 || p.TrustList == 0 || len(p.RefusedAnchors) > 0) {
+			if err == nil &&
+				(p.Log.Size != leafCount || p.Log.IgnoredLeaves > 0 || p.TrustList == 0 || len(p.RefusedAnchors) > 0) {
 				err = fmt.Errorf("the province's state is %+v", p)
 			}
 

@@ -84,7 +84,12 @@ func Compare(ctx context.Context, opts CompareOptions) (*CompareReport, error) {
 
 // runRounds runs the other program and this one. Their order changes each round, so that a drift in
 // the machine's speed favours neither.
-func runRounds(ctx context.Context, command string, runners [2]benchmarkRunner, opts CompareOptions) (map[string]*FigurePair, error) {
+func runRounds(
+	ctx context.Context,
+	command string,
+	runners [2]benchmarkRunner,
+	opts CompareOptions,
+) (map[string]*FigurePair, error) {
 	pairs := map[string]*FigurePair{}
 	for turn := range 2 * opts.Rounds {
 		side := (turn + turn/2) % 2

@@ -83,12 +83,26 @@ func etcdFlags(dir string, memberIndex int, clientAddress string, peerAddresses 
 	}
 
 	return []string{
-		"--name", strconv.Itoa(memberIndex), "--data-dir", filepath.Join(dir, strconv.Itoa(memberIndex)),
-		"--initial-cluster", strings.Join(members, ","), "--listen-client-urls", "http://" + clientAddress,
-		"--advertise-client-urls", "http://" + clientAddress, "--listen-peer-urls", "http://" + peerAddresses[memberIndex],
-		"--initial-advertise-peer-urls", "http://" + peerAddresses[memberIndex],
-		"--max-txn-ops", strconv.Itoa(statuslog.MaxEvents), "--quota-backend-bytes", "8589934592",
-		"--log-level", "error",
+		"--name",
+		strconv.Itoa(memberIndex),
+		"--data-dir",
+		filepath.Join(dir, strconv.Itoa(memberIndex)),
+		"--initial-cluster",
+		strings.Join(members, ","),
+		"--listen-client-urls",
+		"http://" + clientAddress,
+		"--advertise-client-urls",
+		"http://" + clientAddress,
+		"--listen-peer-urls",
+		"http://" + peerAddresses[memberIndex],
+		"--initial-advertise-peer-urls",
+		"http://" + peerAddresses[memberIndex],
+		"--max-txn-ops",
+		strconv.Itoa(statuslog.MaxEvents),
+		"--quota-backend-bytes",
+		"8589934592",
+		"--log-level",
+		"error",
 	}
 }
 

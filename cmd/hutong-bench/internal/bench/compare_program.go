@@ -46,7 +46,8 @@ type benchProgram string
 
 func (p benchProgram) run(ctx context.Context, args []string) (figures, error) {
 	cmd := exec.CommandContext(ctx, string(p), slices.Concat(args, []string{"--json"})...)
-	cmd.Cancel = func() error { return cmd.Process.Signal(os.Interrupt) } // On an interrupt, the program stops its nodes and removes its files.
+	// On an interrupt, the program stops its nodes and removes its files.
+	cmd.Cancel = func() error { return cmd.Process.Signal(os.Interrupt) }
 	var out bytes.Buffer
 	cmd.Stdout = &out
 	cmd.WaitDelay = time.Minute

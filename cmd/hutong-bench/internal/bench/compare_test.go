@@ -16,7 +16,7 @@ func TestRunRounds(t *testing.T) {
 	var order string
 	side := func(name string, rounds ...figures) benchmarkRunner {
 		return func(context.Context, []string) (f figures, _ error) {
-			order = order + name
+			order += name
 			f = rounds[0]
 			rounds = rounds[1:]
 			return f, nil

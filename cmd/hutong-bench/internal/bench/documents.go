@@ -152,7 +152,12 @@ func (s *sealer) makeOFD(a *trusttest.Authority) *document {
 }
 
 // makeSealedOFD returns a one-page file that an issuer sealed an hour ago.
-func (s *sealer) makeSealedOFD(issuer *trusttest.Authority, serial string, page []byte, resources ofdtest.Files) *document {
+func (s *sealer) makeSealedOFD(
+	issuer *trusttest.Authority,
+	serial string,
+	page []byte,
+	resources ofdtest.Files,
+) *document {
 	licenceID := must(identifier.NewLicence(sample.CredentialType, issuer.Code, serial, 1))
 	files := ofdtest.Document(
 		"ZZBS",
@@ -171,7 +176,7 @@ func (s *sealer) makeSealedOFD(issuer *trusttest.Authority, serial string, page 
 		}
 
 		doc.deflatedParts = append(doc.deflatedParts, part)
-		doc.uncompressedSize = doc.uncompressedSize + int(f.UncompressedSize64)
+		doc.uncompressedSize += int(f.UncompressedSize64)
 	}
 
 	return doc

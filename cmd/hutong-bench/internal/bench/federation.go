@@ -226,9 +226,13 @@ func (r *FederationReport) Print(w io.Writer) {
 	})
 
 	printRow("  p99", "%.0f", func(s *PropagationResult) float64 { return s.IdleP99 })
-	printRow(fmt.Sprintf("  at %d events per second nationwide, p50, ms", loadEventsPerSecond), "%.0f", func(s *PropagationResult) float64 {
-		return s.LoadedP50
-	})
+	printRow(
+		fmt.Sprintf("  at %d events per second nationwide, p50, ms", loadEventsPerSecond),
+		"%.0f",
+		func(s *PropagationResult) float64 {
+			return s.LoadedP50
+		},
+	)
 
 	printRow("  p99", "%.0f", func(s *PropagationResult) float64 { return s.LoadedP99 })
 	printRow("a national list, last signature to all, slowest of 3, ms", "%.0f", func(s *PropagationResult) float64 {
@@ -236,7 +240,11 @@ func (r *FederationReport) Print(w io.Writer) {
 	})
 
 	printRow("events per second accepted under load", "%.0f", func(s *PropagationResult) float64 { return s.Loaded })
-	printRow("bytes on the wire per event and receiver", "%.1f", func(s *PropagationResult) float64 { return s.WirePerEvent })
+	printRow(
+		"bytes on the wire per event and receiver",
+		"%.1f",
+		func(s *PropagationResult) float64 { return s.WirePerEvent },
+	)
 	printRow("  relative to the encoded event", "%.2f", (*PropagationResult).wireRatio)
 	printRow("CPU per event, all provinces, µs", "%.0f", func(s *PropagationResult) float64 { return s.CPUPerEvent })
 	printRow("  per province, µs", "%.1f", func(s *PropagationResult) float64 { return s.CPUPerProvince })
@@ -257,7 +265,16 @@ func (r *FederationReport) Print(w io.Writer) {
 			catchUp.MemoryPeak,
 			catchUp.MappedPeak,
 		)
-		fmt.Fprintf(w, "%-34s %10.0f %10.0f %6.2f\n",
-			fmt.Sprintf("%d single events", catchUp.Singles), catchUp.LocalSingles, catchUp.BulkSingles, catchUp.singlesRatioToLocal())
+		fmt.Fprintf(
+			w,
+			"%-34s %10.0f %10.0f %6.2f\n",
+			fmt.Sprintf(
+				"%d single events",
+				catchUp.Singles,
+			),
+			catchUp.LocalSingles,
+			catchUp.BulkSingles,
+			catchUp.singlesRatioToLocal(),
+		)
 	}
 }

@@ -38,7 +38,13 @@ func measureCatchUp(ctx context.Context, eventCount int, opts FederationOptions)
 		receiver := f.Clusters[1]
 		senders := f.Provinces[receiver.Province].Authorities
 		opts.Progress(fmt.Sprintf("%d local events in batches of %d", result.Events, smallBatchSize))
-		if result.LocalBulk, err = w.measureThroughput(ctx, receiver, senders, result.Events, smallBatchSize); err != nil {
+		if result.LocalBulk, err = w.measureThroughput(
+			ctx,
+			receiver,
+			senders,
+			result.Events,
+			smallBatchSize,
+		); err != nil {
 			return err
 		}
 
@@ -70,7 +76,13 @@ func (c *CatchUpResult) measure(ctx context.Context, f *nodetest.Federation, w *
 		return err
 	}
 
-	if _, err := w.measureThroughput(ctx, source, f.Provinces[source.Province].Authorities, c.Events, batchSize); err != nil {
+	if _, err := w.measureThroughput(
+		ctx,
+		source,
+		f.Provinces[source.Province].Authorities,
+		c.Events,
+		batchSize,
+	); err != nil {
 		return err
 	}
 

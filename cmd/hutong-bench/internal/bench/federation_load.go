@@ -47,7 +47,12 @@ func (l *steadyLoad) runDuring(ctx context.Context, f *nodetest.Federation, fn f
 }
 
 // pushBatches sends one batch per interval until ctx is done.
-func (l *steadyLoad) pushBatches(ctx context.Context, n *localnet.Node, authority *trusttest.Authority, interval time.Duration) error {
+func (l *steadyLoad) pushBatches(
+	ctx context.Context,
+	n *localnet.Node,
+	authority *trusttest.Authority,
+	interval time.Duration,
+) error {
 	for tick := time.Tick(interval); ; {
 		signedBatch := authority.NextBatch(newRevocations(l.writer.reserveHandles(loadBatchSize), loadBatchSize)...)
 		receipt, err := pushBatch(ctx, n.Client, authority, signedBatch)
@@ -60,7 +65,17 @@ func (l *steadyLoad) pushBatches(ctx context.Context, n *localnet.Node, authorit
 		}
 
 		l.writer.ackedEvents.Add(loadBatchSize)
-		l.encodedBytes.Add(int64(len(statuslog.Leaf{Position: receipt.Position, Recorded: receipt.Recorded, RawBatch: signedBatch}.Marshal())))
+		l.encodedBytes.Add(
+			int64(
+				len(
+					statuslog.Leaf{
+						Position: receipt.Position,
+						Recorded: receipt.Recorded,
+						RawBatch: signedBatch,
+					}.Marshal(),
+				),
+			),
+		)
 		select {
 		case <-tick:
 		case <-ctx.Done():

@@ -80,7 +80,11 @@ func (r *VerifyReport) measureFormats(
 	r.Ratios.VerdictOverRaw = map[string]float64{}
 	for _, format := range Formats {
 		if formatDocuments := documents[format]; formatDocuments != nil {
-			r.Figures.Formats[format], r.Ratios.VerdictOverRaw[format], err = fix.measureDocuments(ctx, formatDocuments, duration)
+			r.Figures.Formats[format], r.Ratios.VerdictOverRaw[format], err = fix.measureDocuments(
+				ctx,
+				formatDocuments,
+				duration,
+			)
 			if err != nil {
 				return fmt.Errorf("measuring %s: %w", format, err)
 			}

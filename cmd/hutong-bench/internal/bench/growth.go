@@ -88,7 +88,10 @@ func MeasureGrowth(ctx context.Context, opts GrowthOptions) (*GrowthReport, erro
 		return nil, err
 	}
 
-	report := &GrowthReport{Bench: "verify-growth", Figures: GrowthFigures{Cores: coreCount(), Seconds: opts.Duration.Seconds()}}
+	report := &GrowthReport{
+		Bench:   "verify-growth",
+		Figures: GrowthFigures{Cores: coreCount(), Seconds: opts.Duration.Seconds()},
+	}
 	for _, n := range opts.IssuerCounts {
 		opts.Progress(fmt.Sprintf("%d issuers", n))
 		err := withFixture(ctx, n, func(fix *fixture) error { return report.measureIssuers(ctx, fix, opts.Duration) })
@@ -98,7 +101,11 @@ func MeasureGrowth(ctx context.Context, opts GrowthOptions) (*GrowthReport, erro
 	}
 
 	if len(opts.EventCounts) > 0 {
-		if err := withFixture(ctx, fixtureIssuers, func(fix *fixture) error { return report.measureEvents(ctx, fix, opts) }); err != nil {
+		if err := withFixture(
+			ctx,
+			fixtureIssuers,
+			func(fix *fixture) error { return report.measureEvents(ctx, fix, opts) },
+		); err != nil {
 			return nil, fmt.Errorf("measuring status events: %w", err)
 		}
 	}
@@ -115,7 +122,11 @@ func MeasureGrowth(ctx context.Context, opts GrowthOptions) (*GrowthReport, erro
 }
 
 // measureCosts measures verdict workloads against raw verifications.
-func (f *fixture) measureCosts(ctx context.Context, duration time.Duration, verdicts ...*workload) ([]VerdictCost, error) {
+func (f *fixture) measureCosts(
+	ctx context.Context,
+	duration time.Duration,
+	verdicts ...*workload,
+) ([]VerdictCost, error) {
 	raw := newPerCoreWorkload(f.signatures(), (*signature).verifyWithLibrary)
 	if err := f.warmUpKeyTables(ctx); err != nil {
 		return nil, err
@@ -127,7 +138,10 @@ func (f *fixture) measureCosts(ctx context.Context, duration time.Duration, verd
 
 	costs := make([]VerdictCost, len(verdicts))
 	for i, w := range verdicts {
-		costs[i] = VerdictCost{Microseconds: round(float64(coreCount())*1e6/median(w.rates), 3), OverRaw: raw.ratioTo(w)}
+		costs[i] = VerdictCost{
+			Microseconds: round(float64(coreCount())*1e6/median(w.rates), 3),
+			OverRaw:      raw.ratioTo(w),
+		}
 		costs[i].P50, costs[i].P99 = w.latencies().percentiles(time.Microsecond, 0)
 	}
 
@@ -197,7 +211,10 @@ func (r *GrowthReport) measureEvents(ctx context.Context, fix *fixture, opts Gro
 		defer func() { err = errors.Join(err, log.view.Close(), log.store.Close()) }()
 
 		logs = append(logs, log)
-		row := &EventsRow{Events: int(log.leafCount * eventsPerLeaf), FillSeconds: round(time.Since(start).Seconds(), 3)}
+		row := &EventsRow{
+			Events:      int(log.leafCount * eventsPerLeaf),
+			FillSeconds: round(time.Since(start).Seconds(), 3),
+		}
 		if row.Disk, err = diskBytes(dir); err != nil {
 			return err
 		}
@@ -271,7 +288,11 @@ func (r *GrowthReport) Print(w io.Writer) {
 	}
 
 	if r.Ratios.Events > 0 {
-		fmt.Fprintf(w, "With the last event count, a verdict costs %.2f times as much as with the first.\n", r.Ratios.Events)
+		fmt.Fprintf(
+			w,
+			"With the last event count, a verdict costs %.2f times as much as with the first.\n",
+			r.Ratios.Events,
+		)
 	}
 
 	fmt.Fprintf(w, "In process, %d cores, %g s each; every result was checked.\n", r.Figures.Cores, r.Figures.Seconds)

@@ -108,7 +108,12 @@ func followInbox(cfg *config.Config) { cfg.Federation.Directory = "inbox-" + cfg
 
 // newHostileRun admits an attacking province with the given number of anchors.
 func newHostileRun(ctx context.Context, c *cluster, anchorCount int) (*hostileRun, error) {
-	h := &hostileRun{cluster: c, attacker: newAttacker(c.World, anchorCount), floodedSubjects: map[trust.Subject]bool{}, ctx: ctx}
+	h := &hostileRun{
+		cluster:         c,
+		attacker:        newAttacker(c.World, anchorCount),
+		floodedSubjects: map[trust.Subject]bool{},
+		ctx:             ctx,
+	}
 	leader, err := c.localCluster.WaitForLeader(ctx)
 	if err != nil {
 		return nil, err
@@ -170,7 +175,10 @@ func (h *hostileRun) waitApplied(ctx context.Context) error {
 
 // measureLatencies sends revocations and verification requests repeatedly while work runs, and
 // returns their longest latencies.
-func (h *hostileRun) measureLatencies(ctx context.Context, work func() error) (maxLatencies HostileLatencies, err error) {
+func (h *hostileRun) measureLatencies(
+	ctx context.Context,
+	work func() error,
+) (maxLatencies HostileLatencies, err error) {
 	var group errgroup.Group
 	var done atomic.Bool
 	probe := func(maxLatency *float64, request func() error) {
@@ -188,7 +196,11 @@ func (h *hostileRun) measureLatencies(ctx context.Context, work func() error) (m
 
 	code := codeWithFields(10)
 	probe(&maxLatencies.Revocation, func() error {
-		return h.writer.send(ctx, h.leader, &push{authority: h.operatedAuthority, firstHandle: h.writer.reserveHandles(1), eventCount: 1})
+		return h.writer.send(
+			ctx,
+			h.leader,
+			&push{authority: h.operatedAuthority, firstHandle: h.writer.reserveHandles(1), eventCount: 1},
+		)
 	})
 
 	probe(&maxLatencies.Code, func() error {

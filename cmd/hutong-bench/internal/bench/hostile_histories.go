@@ -20,7 +20,12 @@ func eventsAbout(kind string, subject trust.Subject, status string, n int) api.E
 	events := make([]api.Event, n)
 	firstEffectiveAt := now() - trusttest.Day
 	for i := range events {
-		events[i] = api.Event{Kind: kind, Subject: &subject, Status: status, Effective: new(firstEffectiveAt + trust.Time(i))}
+		events[i] = api.Event{
+			Kind:      kind,
+			Subject:   &subject,
+			Status:    status,
+			Effective: new(firstEffectiveAt + trust.Time(i)),
+		}
 	}
 
 	return api.Events{Events: events}

@@ -62,7 +62,10 @@ var attackKinds = []attackKind{
 	{name: "PDF", build: verifyAttacks(func() []byte { return costly.PDF(8, hostilePageTreeNodes) })},
 	{name: "PNG", build: verifyAttacks(func() []byte { return costly.DeepColourPNG(panicOnFatal{}, 4096, 3072) })},
 	{name: "JPEG", build: verifyAttacks(func() []byte { return costly.ProgressiveJPEG(4096, 3072, hostileJPEGScans) })},
-	{name: "JPEG beyond the budget", build: verifyAttacks(func() []byte { return costly.ProgressiveJPEG(4096, 3072, 256) })},
+	{
+		name:  "JPEG beyond the budget",
+		build: verifyAttacks(func() []byte { return costly.ProgressiveJPEG(4096, 3072, 256) }),
+	},
 	{name: "code", build: verifyAttacks(func() []byte { return codeWithFields(2400) })},
 	{name: "join request", build: newJoinAttack},
 	{name: "status batch", build: newFullBatchAttack, isReplicated: true},

@@ -58,7 +58,11 @@ func (a *attacker) appendBatches(n int) {
 		b := authority.DraftBatch(authority.Number, newRevocation(authority.Number))
 		b.Time = a.clock
 		b.Events[0].Effective = a.clock
-		leaf := statuslog.Leaf{Position: authority.Number - 1, Recorded: a.clock, RawBatch: must(b.Sign(authority.StatusKey))}.Marshal()
+		leaf := statuslog.Leaf{
+			Position: authority.Number - 1,
+			Recorded: a.clock,
+			RawBatch: must(b.Sign(authority.StatusKey)),
+		}.Marshal()
 		a.Leaves = append(a.Leaves, leaf)
 		a.Tree.Append(leaf)
 	}

@@ -52,7 +52,10 @@ func (f *fixture) withServer(use func(*server) error) (err error) {
 	})
 
 	// All credentials are the province's own, so no record is forwarded.
-	stopRecords := sample.RunInBackground(func(ctx context.Context) error { return usageRecords.Run(ctx, nil) }, usageRecords.Close)
+	stopRecords := sample.RunInBackground(
+		func(ctx context.Context) error { return usageRecords.Run(ctx, nil) },
+		usageRecords.Close,
+	)
 	routeDeps := route.NewShared(route.Config{
 		Node:          "bench",
 		Province:      sample.Code,
@@ -114,7 +117,8 @@ func (s *server) selfTest(fix *fixture) error {
 	}
 
 	return require(
-		v.Result == verdict.Valid && v.Credential != nil && v.Credential.Digest.String() == string(fix.validCodes[0].digest),
+		v.Result == verdict.Valid && v.Credential != nil &&
+			v.Credential.Digest.String() == string(fix.validCodes[0].digest),
 		string(body),
 	)
 }
@@ -252,7 +256,13 @@ func (s *server) postBatch(body []byte, batchCodes []*document) error {
 	var prefix []byte
 	for i, d := range batchCodes {
 		if !lines.Scan() {
-			return fmt.Errorf("%w: received only %d responses to %d lines (%v)", errWrongResult, i, len(batchCodes), lines.Err())
+			return fmt.Errorf(
+				"%w: received only %d responses to %d lines (%v)",
+				errWrongResult,
+				i,
+				len(batchCodes),
+				lines.Err(),
+			)
 		}
 
 		prefix = fmt.Appendf(prefix[:0], `{"line":%d,"id":%d,"verdict":%s`, i+1, i+1, validVerdictPrefix)

@@ -60,20 +60,37 @@ func (s *sealer) makeLicences(mix LicenceMix) (licences []*document) {
 		}
 
 		resources := ofdtest.Files{
-			{Name: "Doc_0/Tpls/Tpl_0/Content.xml", Data: t.page}, {Name: "Doc_0/Res/font.ttf", Data: t.font},
-			{Name: "Doc_0/Res/back.png", Data: t.background}, {Name: "Doc_0/Res/photo.jpg", Data: randomBytes(25<<10, 0xff)},
+			{Name: "Doc_0/Tpls/Tpl_0/Content.xml", Data: t.page},
+			{Name: "Doc_0/Res/font.ttf", Data: t.font},
+			{
+				Name: "Doc_0/Res/back.png",
+				Data: t.background,
+			},
+			{Name: "Doc_0/Res/photo.jpg", Data: randomBytes(25<<10, 0xff)},
 		}
 		serial := fmt.Sprintf("2026%04d", i)
-		licences = append(licences, s.makeSealedOFD(s.issuers[i%templateCount%fixtureIssuers], serial, pageOfText(80, serial), resources))
+		licences = append(
+			licences,
+			s.makeSealedOFD(s.issuers[i%templateCount%fixtureIssuers], serial, pageOfText(80, serial), resources),
+		)
 	}
 
 	return licences
 }
 
-func (r *VerifyReport) measureLicences(ctx context.Context, fix *fixture, seals *sealer, duration time.Duration) (err error) {
+func (r *VerifyReport) measureLicences(
+	ctx context.Context,
+	fix *fixture,
+	seals *sealer,
+	duration time.Duration,
+) (err error) {
 	r.Figures.Licences = map[LicenceMix]FormatFigures{}
 	for _, mix := range licenceMixes {
-		if r.Figures.Licences[mix], *r.Ratios.forMix(mix), err = fix.measureDocuments(ctx, seals.makeLicences(mix), duration); err != nil {
+		if r.Figures.Licences[mix], *r.Ratios.forMix(mix), err = fix.measureDocuments(
+			ctx,
+			seals.makeLicences(mix),
+			duration,
+		); err != nil {
 			return fmt.Errorf("measuring licences, %s: %w", mix, err)
 		}
 	}

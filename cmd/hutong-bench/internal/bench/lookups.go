@@ -17,9 +17,10 @@ import (
 )
 
 const (
-	lookupSampleSize  = 1 << 16                 // subjects of each kind
-	lookupDuration    = 1500 * time.Millisecond // for each kind
-	noElectionTimeout = time.Hour               // Raft timeout that keeps a read-only registry from starting an election
+	lookupSampleSize = 1 << 16                 // subjects of each kind
+	lookupDuration   = 1500 * time.Millisecond // for each kind
+	// Raft timeout that keeps a read-only registry from starting an election.
+	noElectionTimeout = time.Hour
 )
 
 // measureLookups opens a stopped node's registry and checks the first event of every acknowledged
@@ -61,7 +62,11 @@ func (r *registryRun) measureLookups(ctx context.Context) (err error) {
 	}
 
 	newLookupWorkload := func(expectations []expectation) *workload {
-		return newWorkload(coreCount(), 1, func(worker int) func() error { return cycle(expectations, worker*7919, check) })
+		return newWorkload(
+			coreCount(),
+			1,
+			func(worker int) func() error { return cycle(expectations, worker*7919, check) },
+		)
 	}
 
 	f := r.figures
@@ -124,7 +129,12 @@ func checkLookup(r *consensus.Registry, want expectation) error {
 	}
 
 	if want.authority == "" || len(entries) != 1 {
-		return fmt.Errorf("%w: unexpected number of events (%d) about a subject of authority %q", errWrongResult, len(entries), want.authority)
+		return fmt.Errorf(
+			"%w: unexpected number of events (%d) about a subject of authority %q",
+			errWrongResult,
+			len(entries),
+			want.authority,
+		)
 	}
 
 	e := entries[0]

@@ -149,7 +149,9 @@ func (m *mirrorRun) startNode(ctx context.Context) (err error) {
 		return err
 	}
 
-	m.node.Config.Records.Off = true // The mirror has no home province and keeps no usage records. Turn them off so that both do the same work for a verdict.
+	// The mirror has no home province and keeps no usage records. Turn them off so that both do the
+	// same work for a verdict.
+	m.node.Config.Records.Off = true
 	if err := m.node.Stop(); err != nil {
 		return err
 	}
@@ -199,7 +201,11 @@ func waitUntilIdle(ctx context.Context, n *localnet.Node) error {
 
 func (m *mirrorRun) fetchLists(ctx context.Context) (err error) {
 	start := time.Now()
-	m.mirror, err = m.StartMirror("mirror", func(n *localnet.Node) { setNodeCommand(n, m.mirrorCommand...) }, m.proxy.URL)
+	m.mirror, err = m.StartMirror(
+		"mirror",
+		func(n *localnet.Node) { setNodeCommand(n, m.mirrorCommand...) },
+		m.proxy.URL,
+	)
 	if err != nil {
 		return err
 	}
@@ -274,7 +280,12 @@ func (m *mirrorRun) measureVerdicts(ctx context.Context) error {
 
 // measureRates measures the node and the mirror alternately. After a warm-up, each receives
 // requests for the given duration. If duration is 0, each verifies every code once.
-func (m *mirrorRun) measureRates(ctx context.Context, servers [2]*server, codes []*document, duration time.Duration) (VerdictRates, error) {
+func (m *mirrorRun) measureRates(
+	ctx context.Context,
+	servers [2]*server,
+	codes []*document,
+	duration time.Duration,
+) (VerdictRates, error) {
 	var requestCounts [2]atomic.Int64
 	var workloads [2]*workload
 	for i, s := range servers {
@@ -319,7 +330,12 @@ func (m *mirrorRun) measureRates(ctx context.Context, servers [2]*server, codes 
 	nodeRate := startRateMeter(m.node, &requestCounts[0])
 	mirrorRate := startRateMeter(m.mirror, &requestCounts[1])
 	err := measure()
-	return VerdictRates{Node: workloads[0].rate(), Mirror: workloads[1].rate(), NodePerCPU: nodeRate(), MirrorPerCPU: mirrorRate()}, err
+	return VerdictRates{
+		Node:         workloads[0].rate(),
+		Mirror:       workloads[1].rate(),
+		NodePerCPU:   nodeRate(),
+		MirrorPerCPU: mirrorRate(),
+	}, err
 }
 
 // measureFirstVerdicts times restarts of the mirror, and `verify --registry` on the data directory
@@ -340,7 +356,9 @@ func (m *mirrorRun) measureFirstVerdicts(ctx context.Context) (err error) {
 		return StartupCost{median(wall), median(cpu)}, nil
 	}
 
-	if m.Restart, err = measureMedian(func() (StartupCost, error) { return measureRestart(ctx, m.mirror, m.busyCodes[0]) }); err != nil {
+	if m.Restart, err = measureMedian(
+		func() (StartupCost, error) { return measureRestart(ctx, m.mirror, m.busyCodes[0]) },
+	); err != nil {
 		return err
 	}
 

@@ -66,7 +66,12 @@ func newCountry(dir string, opts MirrorOptions) (*country, error) {
 		return nil, err
 	}
 
-	c := &country{Federation: federation, node: federation.Nodes()[0], localProvince: federation.Provinces[sample.Code], inboxDir: inboxDir}
+	c := &country{
+		Federation:    federation,
+		node:          federation.Nodes()[0],
+		localProvince: federation.Provinces[sample.Code],
+		inboxDir:      inboxDir,
+	}
 	c.addList(c.localProvince, opts.Anchors)
 	for _, code := range provincesExcept(sample.Code)[:opts.Lists-1] {
 		p := federation.Admit(code)
@@ -88,7 +93,9 @@ func newCountry(dir string, opts MirrorOptions) (*country, error) {
 // busy issuers and the list's envelope.
 func (c *country) addList(province *trusttest.Province, anchorCount int) {
 	for i := len(province.Authorities); i < anchorCount; i++ {
-		province.AddAuthority(trusttest.AuthorityConfig{ID: fmt.Sprintf("%s-%05d", province.Code, i), Types: []string{propertyTitleType}})
+		province.AddAuthority(
+			trusttest.AuthorityConfig{ID: fmt.Sprintf("%s-%05d", province.Code, i), Types: []string{propertyTitleType}},
+		)
 	}
 
 	issue := func(a *trusttest.Authority) *document {
@@ -118,7 +125,10 @@ func (c *country) publishProvince(i int, firstHandle uint64, eventCount int) err
 	province := c.otherProvinces[i]
 	for offset := 0; offset < eventCount; offset += smallBatchSize {
 		a := province.Authorities[len(province.Leaves)%len(province.Authorities)]
-		province.Append(now(), a.NextBatch(newRevocations(firstHandle+uint64(offset), min(smallBatchSize, eventCount-offset))...))
+		province.Append(
+			now(),
+			a.NextBatch(newRevocations(firstHandle+uint64(offset), min(smallBatchSize, eventCount-offset))...),
+		)
 	}
 
 	base := filestest.NewBase(filestest.Province{
@@ -152,7 +162,7 @@ func (c *country) signHead(i int) error {
 	defer c.mu.Unlock()
 
 	c.base.Provinces[i].Head = c.otherProvinces[i].NextHead(now(), nil).MarshalCompact()
-	c.base.Number = c.base.Number + 1
+	c.base.Number++
 	c.base.WrittenAt = now()
 	deltaManifest := c.base
 	entry := c.base.Provinces[i]

@@ -115,7 +115,11 @@ func awaitVerdict(ctx context.Context, n *localnet.Node, text string, check func
 
 // measureOfflineVerify times `hutong verify --registry`, whose exit code is 0 only for a valid
 // code.
-func (c *country) measureOfflineVerify(ctx context.Context, registryDir string, hutongCommand ...string) (StartupCost, error) {
+func (c *country) measureOfflineVerify(
+	ctx context.Context,
+	registryDir string,
+	hutongCommand ...string,
+) (StartupCost, error) {
 	args := []string{"verify", c.busyCodes[0].text, "--registry", registryDir, "--national", c.node.Config.NationalPin}
 	cmd := exec.CommandContext(ctx, hutongCommand[0], slices.Concat(hutongCommand[1:], args)...)
 	start := time.Now()

@@ -21,7 +21,11 @@ const (
 func (s *sealer) pdfMaker(withZ bool) func(*trusttest.Authority) *document {
 	return func(a *trusttest.Authority) *document {
 		unsealedPDF := pdfbuild.New(pdfbuild.Page{Lines: []string{a.Code}, Padding: pdfScanBytes})
-		signing := pdftest.SignatureSpec{Value: s.signatureValues[a], HashWithZ: withZ, Placement: pdfbuild.Signature{AnnotationOnly: withZ, ReservedBytes: pdfSignatureBytes}}
+		signing := pdftest.SignatureSpec{
+			Value:     s.signatureValues[a],
+			HashWithZ: withZ,
+			Placement: pdfbuild.Signature{AnnotationOnly: withZ, ReservedBytes: pdfSignatureBytes},
+		}
 		file := pdftest.Seal(panicOnFatal{}, unsealedPDF, signing).Data
 		gapStart, gapEnd := pdftest.ContentsRange(file)
 		d := newDocument(string(file), signing.Value.Signer.Key)

@@ -103,7 +103,12 @@ func MeasureRegistry(ctx context.Context, opts RegistryOptions) (*RegistryReport
 		"%d nodes, %d events in batches of %d and %d by %d authorities, then single events by %d writers, on %d cores",
 		clusterSize, opts.Events, statuslog.MaxEvents, smallBatchSize, bulkSenders, concurrentWriters, coreCount(),
 	))
-	results := RegistryFigures{Nodes: clusterSize, Cores: coreCount(), Writers: concurrentWriters, BulkSenders: bulkSenders}
+	results := RegistryFigures{
+		Nodes:       clusterSize,
+		Cores:       coreCount(),
+		Writers:     concurrentWriters,
+		BulkSenders: bulkSenders,
+	}
 	err := withCluster(ctx, opts.Binary, concurrentWriters, func(c *cluster) error {
 		run := &registryRun{cluster: c, options: opts, figures: &results}
 		for _, stage := range []struct {
@@ -173,7 +178,12 @@ func (r *registryRun) writeBulk(ctx context.Context) (err error) {
 		}
 	}()
 
-	if f.Bulk, err = r.measureThroughput(ctx, r.signers[:bulkSenders], eventCount-eventCount/2, statuslog.MaxEvents); err != nil {
+	if f.Bulk, err = r.measureThroughput(
+		ctx,
+		r.signers[:bulkSenders],
+		eventCount-eventCount/2,
+		statuslog.MaxEvents,
+	); err != nil {
 		return err
 	}
 
@@ -204,7 +214,12 @@ func (r *registryRun) waitCompactions(ctx context.Context) error {
 	var previousDebt []float64
 	for time.Since(changedAt) < compactionQuietPeriod {
 		time.Sleep(200 * time.Millisecond)
-		debt, err := readMetrics(ctx, r.localCluster.Nodes, "hutong_state_compaction_debt_bytes", "hutong_state_l0_files")
+		debt, err := readMetrics(
+			ctx,
+			r.localCluster.Nodes,
+			"hutong_state_compaction_debt_bytes",
+			"hutong_state_l0_files",
+		)
 		if err != nil {
 			return err
 		}
@@ -265,7 +280,12 @@ func (r *registryRun) writeSequentially(ctx context.Context) error {
 func (r *registryRun) writeSingles(ctx context.Context) (err error) {
 	f := r.figures
 	total := concurrentWriters * min(100, r.options.Events/200)
-	f.Singles, err = r.measureThroughput(ctx, slices.Repeat([]*trusttest.Authority{r.operatedAuthority}, concurrentWriters), total, 1)
+	f.Singles, err = r.measureThroughput(
+		ctx,
+		slices.Repeat([]*trusttest.Authority{r.operatedAuthority}, concurrentWriters),
+		total,
+		1,
+	)
 	if err != nil {
 		return err
 	}
@@ -303,7 +323,12 @@ func (r *registryRun) measureRestart(ctx context.Context) error {
 			return err
 		}
 
-		if err := localnet.Retry(ctx, "the restarted node", localnet.Timeout, follower.CheckReady, r.localCluster.Nodes...); err != nil {
+		if err := localnet.Retry(
+			ctx,
+			"the restarted node",
+			localnet.Timeout,
+			follower.CheckReady,
+			r.localCluster.Nodes...); err != nil {
 			return err
 		}
 

@@ -254,7 +254,10 @@ func (s *syncRun) measureFirstLoad(ctx context.Context) error {
 
 	s.figures.PerSecond = float64(s.figures.Statuses) / elapsed.Seconds()
 	s.Progress(fmt.Sprintf("%d statuses in %.1f s", s.figures.Statuses, elapsed.Seconds()))
-	return require(s.figures.Statuses == s.Rows, fmt.Sprintf("the log has %d events, expected %d", s.figures.Statuses, s.Rows))
+	return require(
+		s.figures.Statuses == s.Rows,
+		fmt.Sprintf("the log has %d events, expected %d", s.figures.Statuses, s.Rows),
+	)
 }
 
 // withConnector starts the connector, waits until it has compared the whole table and sent all
@@ -354,7 +357,9 @@ func (s *syncRun) measureComparison(ctx context.Context) error {
 		err := s.withConnector(ctx, func(pid int) error {
 			s.figures.CompareTime = time.Since(start).Seconds()
 			s.figures.CompareBytes = max(s.figures.CompareBytes, float64(memoryOf(pid).peak)/(1<<20))
-			s.Progress(fmt.Sprintf("%.1f s, and at most %.0f MiB so far", s.figures.CompareTime, s.figures.CompareBytes))
+			s.Progress(
+				fmt.Sprintf("%.1f s, and at most %.0f MiB so far", s.figures.CompareTime, s.figures.CompareBytes),
+			)
 			return nil
 		})
 		if err != nil {

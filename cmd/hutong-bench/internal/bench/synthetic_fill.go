@@ -83,7 +83,10 @@ func (l *syntheticLog) generate(ctx context.Context) error {
 		raw := leaf.Marshal()
 		s.Number = leaf.Position + 1
 		state.StoreLeaf(sample.Code, leaf, raw, s, put)
-		storeBatch.Set(store.LeafMetadataKey(sample.Code, leaf.Position), state.EncodeLeafMetadata(s, leaf.Position, true))
+		storeBatch.Set(
+			store.LeafMetadataKey(sample.Code, leaf.Position),
+			state.EncodeLeafMetadata(s, leaf.Position, true),
+		)
 		tree.Append(raw)
 	}
 

@@ -89,7 +89,9 @@ func MeasureVerification(ctx context.Context, duration time.Duration, format str
 	r := &VerifyReport{Bench: "verify", Figures: VerifyFigures{Cores: coreCount(), Seconds: duration.Seconds()}}
 	return r, withFixture(ctx, fixtureIssuers, func(fix *fixture) error {
 		if format == "" {
-			if err := fix.withServer(func(srv *server) error { return r.measureCodes(ctx, fix, srv, duration) }); err != nil {
+			if err := fix.withServer(
+				func(srv *server) error { return r.measureCodes(ctx, fix, srv, duration) },
+			); err != nil {
 				return fmt.Errorf("measuring codes: %w", err)
 			}
 		}
@@ -132,7 +134,18 @@ func (r *VerifyReport) measureCodes(ctx context.Context, fix *fixture, srv *serv
 		batch         = knownKeys.newBatchWorkload()
 		batchHTTP     = srv.newBatchWorkload(fix.validCodes)
 	)
-	if err := runAlternately(ctx, duration, raw, signatureOnly, inProcess, overHTTP, oneKey, manyKeys, batch, batchHTTP); err != nil {
+	if err := runAlternately(
+		ctx,
+		duration,
+		raw,
+		signatureOnly,
+		inProcess,
+		overHTTP,
+		oneKey,
+		manyKeys,
+		batch,
+		batchHTTP,
+	); err != nil {
 		return err
 	}
 
@@ -194,5 +207,10 @@ func (r *VerifyReport) printCodes(w io.Writer) {
 	printRow(fmt.Sprintf("verdicts over HTTP, %d per request", httpBatchSize), f.HTTPBatch, r.Ratios.HTTPBatch, 0, 0)
 	fmt.Fprintf(w, "\n%d cores, including clients; %d credentials, %d issuers, %d status events.\n",
 		f.Cores, f.Credentials, f.Issuers, f.StatusEvents)
-	fmt.Fprintf(w, "%g s each, in %d alternating turns; medians; every result was checked.\n", f.Seconds, turnsPerWorkload)
+	fmt.Fprintf(
+		w,
+		"%g s each, in %d alternating turns; medians; every result was checked.\n",
+		f.Seconds,
+		turnsPerWorkload,
+	)
 }

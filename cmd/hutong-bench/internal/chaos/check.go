@@ -39,7 +39,12 @@ func (h *history) checkReads(final finalLog) (violations []error) {
 		if r.logSize > final.size() {
 			violations = append(
 				violations,
-				fmt.Errorf("node %d showed %d batches, but the final log has only %d", r.node+1, r.logSize, final.size()),
+				fmt.Errorf(
+					"node %d showed %d batches, but the final log has only %d",
+					r.node+1,
+					r.logSize,
+					final.size(),
+				),
 			)
 			continue
 		}
@@ -47,7 +52,13 @@ func (h *history) checkReads(final finalLog) (violations []error) {
 		if root := final.roots[r.logSize]; root != r.root {
 			violations = append(
 				violations,
-				fmt.Errorf("node %d showed root %s for %d batches, but their root in the final log is %s", r.node+1, r.root, r.logSize, root),
+				fmt.Errorf(
+					"node %d showed root %s for %d batches, but their root in the final log is %s",
+					r.node+1,
+					r.root,
+					r.logSize,
+					root,
+				),
 			)
 		}
 
@@ -124,7 +135,13 @@ func (h *history) checkFreshness() (violations []error) {
 		if want := sizesByIndex.maxBefore(int64(r.appliedIndex) + 1); r.logSize < want {
 			violations = append(
 				violations,
-				fmt.Errorf("node %d has applied index %d but shows %d batches, expected at least %d", r.node+1, r.appliedIndex, r.logSize, want),
+				fmt.Errorf(
+					"node %d has applied index %d but shows %d batches, expected at least %d",
+					r.node+1,
+					r.appliedIndex,
+					r.logSize,
+					want,
+				),
 			)
 		}
 

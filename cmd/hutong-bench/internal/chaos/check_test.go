@@ -139,7 +139,16 @@ func sample() (*history, finalLog) {
 			eventCount:   1,
 		},
 		{node: 2, boot: 1, calledAt: 5, returnedAt: 6, handle: handle{2}, appliedIndex: 10, logSize: 1, root: root(1)},
-		{node: 2, boot: 1, calledAt: 15, returnedAt: 16, handle: handle{4}, appliedIndex: 13, logSize: 3, root: root(3)},
+		{
+			node:         2,
+			boot:         1,
+			calledAt:     15,
+			returnedAt:   16,
+			handle:       handle{4},
+			appliedIndex: 13,
+			logSize:      3,
+			root:         root(3),
+		},
 		{
 			node:           2,
 			boot:           1,
@@ -178,7 +187,13 @@ func sample() (*history, finalLog) {
 				handles:          []handle{{7}, {7, 1}, {2}},
 			},
 			{authority: self, number: 2, digest: r(2, 2, 0).digest, handles: []handle{{3}}},
-			{authority: operated, number: 2, isOperatorSigned: true, digest: r(2, 3, 0).digest, handles: []handle{{8}, {8, 1}}},
+			{
+				authority:        operated,
+				number:           2,
+				isOperatorSigned: true,
+				digest:           r(2, 3, 0).digest,
+				handles:          []handle{{8}, {8, 1}},
+			},
 		},
 	}
 	return h, e
@@ -435,7 +450,12 @@ func TestUnknownOutcomeMayTakeEffectLate(t *testing.T) {
 }
 
 func TestCheckCoverage(t *testing.T) {
-	good := Report{FaultsByKind: map[string]int{"kill": 8}, LeaderFaults: 1, Reads: minOperations, LinearizableReads: minOperations}
+	good := Report{
+		FaultsByKind:      map[string]int{"kill": 8},
+		LeaderFaults:      1,
+		Reads:             minOperations,
+		LinearizableReads: minOperations,
+	}
 	for _, c := range []struct {
 		name   string
 		change func(r *Report)

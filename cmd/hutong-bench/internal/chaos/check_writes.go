@@ -30,7 +30,9 @@ func (h *history) checkReceipts() (violations []error) {
 		violations = append(violations, recordUniqueOwner("write", byHandle, w.handle, r)...)
 		violations = append(violations, recordUniqueOwner("batch", byDigest, r.digest, r)...)
 		violations = append(violations, recordUniqueOwner("position", byPosition, r.position, r.digest)...)
-		violations = append(violations, recordUniqueOwner("number", byBatchID, batchID{w.authority, r.number}, r.digest)...)
+		violations = append(
+			violations,
+			recordUniqueOwner("number", byBatchID, batchID{w.authority, r.number}, r.digest)...)
 		owner := w.handle
 		if w.isOperated() {
 			owner = handle{}
@@ -72,10 +74,16 @@ func (h *history) checkFinalLog(final finalLog) (violations []error) {
 	for position, b := range final.batches {
 		writes := map[handle]bool{}
 		for _, eventHandle := range b.handles {
-			if earlierPosition, isDuplicate := positionsByHandle[eventHandle]; isDuplicate && eventHandle != (handle{}) {
+			if earlierPosition, isDuplicate := positionsByHandle[eventHandle]; isDuplicate &&
+				eventHandle != (handle{}) {
 				violations = append(
 					violations,
-					fmt.Errorf("event %x counted twice: at positions %d and %d", eventHandle[:4], earlierPosition, position),
+					fmt.Errorf(
+						"event %x counted twice: at positions %d and %d",
+						eventHandle[:4],
+						earlierPosition,
+						position,
+					),
 				)
 			}
 
@@ -90,7 +98,8 @@ func (h *history) checkFinalLog(final finalLog) (violations []error) {
 			}
 
 			writes[w.handle] = true
-			if b.authority != w.authority || b.isOperatorSigned != w.isOperated() || (!w.isOperated() && b.number != w.batchNumber) {
+			if b.authority != w.authority || b.isOperatorSigned != w.isOperated() ||
+				(!w.isOperated() && b.number != w.batchNumber) {
 				violations = append(
 					violations,
 					fmt.Errorf("position %d contains number %d of %s, operator %v; write %x in it has number %d of %s",
@@ -141,7 +150,12 @@ func (l *finalLog) checkWrite(w *write, possibleWrites map[handle]write) (violat
 		case w.outcome == outcomeDone && finalReceipt != w.receipt:
 			violations = append(
 				violations,
-				fmt.Errorf("event %x is in batch %+v, but its receipt says %+v", eventHandle[:4], finalReceipt, w.receipt),
+				fmt.Errorf(
+					"event %x is in batch %+v, but its receipt says %+v",
+					eventHandle[:4],
+					finalReceipt,
+					w.receipt,
+				),
 			)
 		case !isPossible && found:
 			violations = append(

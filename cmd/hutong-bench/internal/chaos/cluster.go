@@ -61,10 +61,13 @@ func (c *cluster) start(ctx context.Context) (err error) {
 	opts := c.options
 	types := []string{"11100000000013127D001"}
 	plan := nodetest.ClusterPlan{
-		Province:    localProvince,
-		NodeCount:   clusterSize,
-		TLS:         true,
-		Authorities: []trusttest.AuthorityConfig{{ID: "issuer-1", Types: types}, {ID: "issuer-2", Types: types, Operated: true}},
+		Province:  localProvince,
+		NodeCount: clusterSize,
+		TLS:       true,
+		Authorities: []trusttest.AuthorityConfig{
+			{ID: "issuer-1", Types: types},
+			{ID: "issuer-2", Types: types, Operated: true},
+		},
 		Configure: func(cfg *config.Config) {
 			cfg.Cluster.RaftHeartbeat = config.Duration(raftHeartbeat)
 			cfg.Federation.ExchangeInterval = config.Duration(10 * time.Second)
@@ -111,7 +114,10 @@ func (c *cluster) start(ctx context.Context) (err error) {
 
 	if opts.FullDisk {
 		c.smallDiskNode().Config.DataDir = filepath.Join("disk", "data") // a node refuses a mount point
-		if c.unmount, err = netlab.MountSmallDisk(filepath.Dir(c.smallDiskNode().DataDir()), smallDiskBytes); err != nil {
+		if c.unmount, err = netlab.MountSmallDisk(
+			filepath.Dir(c.smallDiskNode().DataDir()),
+			smallDiskBytes,
+		); err != nil {
 			return err
 		}
 	}

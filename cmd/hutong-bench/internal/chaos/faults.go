@@ -70,10 +70,19 @@ type injector struct {
 // maxMillis milliseconds and waits for an acknowledged write. Without that wait, a cluster on a
 // busy machine would never accept a write. The wait is bounded, because another injector may block
 // progress.
-func (t *injector) injectRepeatedly(ctx context.Context, minMillis, maxMillis int, inject func(*injector, context.Context) error) error {
+func (t *injector) injectRepeatedly(
+	ctx context.Context,
+	minMillis, maxMillis int,
+	inject func(*injector, context.Context) error,
+) error {
 	var receiptCount int64
 	for sleepRandom(ctx, t.rng, minMillis, maxMillis) {
-		poll(ctx, 10*time.Millisecond, progressTimeout, func() bool { return t.history.receiptCount.Load() > receiptCount })
+		poll(
+			ctx,
+			10*time.Millisecond,
+			progressTimeout,
+			func() bool { return t.history.receiptCount.Load() > receiptCount },
+		)
 		receiptCount = t.history.receiptCount.Load()
 		if ctx.Err() != nil {
 			break
@@ -214,7 +223,12 @@ func (t *injector) restartNode(ctx context.Context, n *node) error {
 	boot := n.bootID()
 	start := time.Now()
 	t.faultStats.backgroundTasks.Go(func() {
-		poll(ctx, 2*time.Millisecond, math.MaxInt64, func() bool { return n.bootID() != boot || n.CheckReady(ctx) == nil })
+		poll(
+			ctx,
+			2*time.Millisecond,
+			math.MaxInt64,
+			func() bool { return n.bootID() != boot || n.CheckReady(ctx) == nil },
+		)
 		elapsed := time.Since(start)
 		provinceState, _, err := n.ProvinceState(ctx, localProvince)
 		if err != nil || n.bootID() != boot {

@@ -79,7 +79,10 @@ func (c *cluster) readFinalLog(h *history, agreed agreedState) (finalLog, error)
 
 		for position, leaf := range leaves {
 			if !bytes.Equal(leaf, longestLog[position]) {
-				violations = append(violations, fmt.Errorf("node %d has a different leaf at position %d", i+1, position))
+				violations = append(
+					violations,
+					fmt.Errorf("node %d has a different leaf at position %d", i+1, position),
+				)
 				break
 			}
 		}

@@ -87,7 +87,13 @@ func runSeeds(t *testing.T, shortRuns int) (total int, allKinds bool) {
 		t.Fatal(err)
 	}
 
-	o := Options{Binary: tier.HutongBinary(t), Seed: *seed, Duration: shortRun, MinFaults: shortFaults, DenseFaults: true}
+	o := Options{
+		Binary:      tier.HutongBinary(t),
+		Seed:        *seed,
+		Duration:    shortRun,
+		MinFaults:   shortFaults,
+		DenseFaults: true,
+	}
 	if *long > 0 {
 		o.Duration = longRun
 		o.MinFaults = longFaults

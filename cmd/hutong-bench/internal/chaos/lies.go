@@ -76,7 +76,11 @@ func (l *liar) sendLies() (err error) {
 
 	for _, n := range l.nodes {
 		if n != l.node {
-			err = errors.Join(err, l.judgeAttempts(n, l.sendFalseHandshakes(n, honestHello)), l.judgeAttempts(n, l.sendFalseRequests(n, honestHello)))
+			err = errors.Join(
+				err,
+				l.judgeAttempts(n, l.sendFalseHandshakes(n, honestHello)),
+				l.judgeAttempts(n, l.sendFalseRequests(n, honestHello)),
+			)
 		}
 	}
 
@@ -135,7 +139,10 @@ func (l *liar) sendFalseHandshakes(n *node, honestHello hello) (attempts []lieAt
 			conn.Close()
 		}
 
-		attempts = append(attempts, lieAttempt{"a handshake with " + variant.description, err, errors.Is(err, variant.wantErr)})
+		attempts = append(
+			attempts,
+			lieAttempt{"a handshake with " + variant.description, err, errors.Is(err, variant.wantErr)},
+		)
 	}
 
 	return attempts

@@ -130,7 +130,10 @@ func toOperations(writes []write, finalReceipts map[handle]receipt) []porcupine.
 			indexByPosition[w.receipt.position] = len(operations)
 		}
 
-		operations = append(operations, porcupine.Operation{ClientId: w.client, Call: int64(w.calledAt), Output: w, Return: int64(returnedAt)})
+		operations = append(
+			operations,
+			porcupine.Operation{ClientId: w.client, Call: int64(w.calledAt), Output: w, Return: int64(returnedAt)},
+		)
 	}
 
 	return operations

@@ -60,7 +60,8 @@ func (c *cluster) restore(ctx context.Context, final finalLog) error {
 		return err
 	}
 
-	if savedCopy.logSize < savedCopy.minLogSize || savedCopy.logSize > final.size() || savedCopy.root != final.roots[savedCopy.logSize] {
+	if savedCopy.logSize < savedCopy.minLogSize || savedCopy.logSize > final.size() ||
+		savedCopy.root != final.roots[savedCopy.logSize] {
 		return fmt.Errorf("%w: the backup has %d batches with root %s; its node had shown %d, and the final log has %d",
 			ErrViolation, savedCopy.logSize, savedCopy.root, savedCopy.minLogSize, final.size())
 	}
@@ -91,7 +92,15 @@ func (c *cluster) restore(ctx context.Context, final finalLog) error {
 			return err
 		}
 
-		err := c.runCommand(n, "backup", "restore", "--no-other-province", "--members", strings.Join(members, ","), savedCopy.file)
+		err := c.runCommand(
+			n,
+			"backup",
+			"restore",
+			"--no-other-province",
+			"--members",
+			strings.Join(members, ","),
+			savedCopy.file,
+		)
 		if err != nil {
 			return fmt.Errorf("%w: %w", ErrViolation, err)
 		}

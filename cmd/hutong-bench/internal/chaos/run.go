@@ -34,12 +34,14 @@ type Options struct {
 	MinFaults   int           // a run with fewer faults is inconclusive
 	DenseFaults bool          // shorter faults, and shorter pauses between them
 
-	NetworkFaults   bool   // inject network faults; may fail with netlab.ErrUnavailable
-	FullDisk        bool   // fill one node's disk; may fail with netlab.ErrUnavailable
-	SlowDisk        bool   // delay the syncs of up to two nodes at a time; needs strace
-	Restore         bool   // halfway through, delete all data and restore the cluster at other addresses
-	Liar            bool   // let one node lie to the others
-	ClockJumpBinary string // If ClockJumpBinary is set, clock jumps are injected. This program then runs the nodes instead of Binary, and must apply ClockOffset.
+	NetworkFaults bool // inject network faults; may fail with netlab.ErrUnavailable
+	FullDisk      bool // fill one node's disk; may fail with netlab.ErrUnavailable
+	SlowDisk      bool // delay the syncs of up to two nodes at a time; needs strace
+	Restore       bool // halfway through, delete all data and restore the cluster at other addresses
+	Liar          bool // let one node lie to the others
+	// If ClockJumpBinary is set, clock jumps are injected. This program then runs the nodes instead
+	// of Binary, and must apply ClockOffset.
+	ClockJumpBinary string
 }
 
 const (
@@ -160,7 +162,12 @@ func Run(ctx context.Context, opts Options) (report Report, err error) {
 }
 
 // runAndCheck records a history on the running cluster, stops the cluster and checks the history.
-func (c *cluster) runAndCheck(ctx context.Context, opts Options, h *history, report *Report) (final finalLog, err error) {
+func (c *cluster) runAndCheck(
+	ctx context.Context,
+	opts Options,
+	h *history,
+	report *Report,
+) (final finalLog, err error) {
 	stats := &faultStats{report: report}
 	stats.firstFaultAt.Store(math.MaxInt64)
 	err = c.runClients(ctx, opts, h, stats)
@@ -202,8 +209,13 @@ func (s *faultStats) countAcknowledged(h *history) (countBefore, countAfter int)
 // fault.
 func checkLoad(countBefore, countAfter int) error {
 	if countBefore < minOperations || countAfter < minOperations {
-		return fmt.Errorf("%w: %d writes were acknowledged before the first fault and %d after it, expected at least %d each",
-			ErrInconclusive, countBefore, countAfter, minOperations)
+		return fmt.Errorf(
+			"%w: %d writes were acknowledged before the first fault and %d after it, expected at least %d each",
+			ErrInconclusive,
+			countBefore,
+			countAfter,
+			minOperations,
+		)
 	}
 
 	return nil
@@ -294,7 +306,8 @@ func (c *cluster) injectFaults(ctx context.Context, opts Options, h *history, st
 	start := time.Now()
 	poll(ctx, opts.Duration/10, maxDurationFactor*opts.Duration, func() bool {
 		_, countAfter := stats.countAcknowledged(h)
-		return time.Since(start) >= opts.Duration && countAfter >= minOperations && (!opts.Restore || isBackupDone.Load())
+		return time.Since(start) >= opts.Duration && countAfter >= minOperations &&
+			(!opts.Restore || isBackupDone.Load())
 	})
 
 	cancel()
@@ -353,13 +366,23 @@ func (r *Report) addHistory(h *history) {
 func (r Report) checkCoverage(opts Options) error {
 	switch {
 	case r.TotalFaults() < max(opts.MinFaults, 1):
-		return fmt.Errorf("%w: injected %d faults, expected at least %d", ErrInconclusive, r.TotalFaults(), max(opts.MinFaults, 1))
+		return fmt.Errorf(
+			"%w: injected %d faults, expected at least %d",
+			ErrInconclusive,
+			r.TotalFaults(),
+			max(opts.MinFaults, 1),
+		)
 	case r.LeaderFaults == 0:
 		return fmt.Errorf("%w: no fault hit the leader", ErrInconclusive)
 	case r.Reads < minOperations:
 		return fmt.Errorf("%w: completed %d reads, expected at least %d", ErrInconclusive, r.Reads, minOperations)
 	case r.LinearizableReads < minOperations:
-		return fmt.Errorf("%w: completed %d linearizable reads, expected at least %d", ErrInconclusive, r.LinearizableReads, minOperations)
+		return fmt.Errorf(
+			"%w: completed %d linearizable reads, expected at least %d",
+			ErrInconclusive,
+			r.LinearizableReads,
+			minOperations,
+		)
 	case opts.NetworkFaults && r.networkFaults() == 0:
 		return fmt.Errorf("%w: no packet was lost", ErrInconclusive)
 	case opts.FullDisk && r.FaultsByKind[string(faultFullDisk)] == 0:

@@ -42,7 +42,8 @@ func (t *injector) slowDownDisk(ctx context.Context) error {
 	}
 
 	sleepRandom(ctx, t.rng, t.maxFaultMillis, 2*t.maxFaultMillis)
-	_ = syscall.Kill(-strace.Process.Pid, syscall.SIGTERM) // The signal makes strace detach. An error shows up as a trace without delays.
+	// The signal makes strace detach. An error shows up as a trace without delays.
+	_ = syscall.Kill(-strace.Process.Pid, syscall.SIGTERM)
 	_ = strace.Wait()
 	if bytes.Contains(trace.Bytes(), []byte("(DELAYED)")) {
 		t.recordFault(faultSlowDisk, isLeader)

@@ -72,7 +72,8 @@ func inNamespace(enter, f func() error) error {
 
 	err = f()
 	if restoreErr := unix.Setns(int(originalNamespace.Fd()), unix.CLONE_NEWNET); restoreErr != nil {
-		panic(fmt.Sprintf("returning from a network namespace: %v", restoreErr)) // the thread must not run other goroutines
+		// The thread must not run other goroutines.
+		panic(fmt.Sprintf("returning from a network namespace: %v", restoreErr))
 	}
 
 	return err

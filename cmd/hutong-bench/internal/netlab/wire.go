@@ -91,7 +91,9 @@ func (w *wire) intercept(from, to int, data []byte) bool {
 	case l.Delay > 0 || l.BitsPerSecond > 0:
 		sentAt := time.Now()
 		if l.BitsPerSecond > 0 {
-			sentAt = sentAt.Add(max(0, l.busyUntil.Sub(sentAt)) + time.Duration(len(data))*8*time.Second/time.Duration(l.BitsPerSecond))
+			sentAt = sentAt.Add(
+				max(0, l.busyUntil.Sub(sentAt)) + time.Duration(len(data))*8*time.Second/time.Duration(l.BitsPerSecond),
+			)
 			l.busyUntil = sentAt
 		}
 

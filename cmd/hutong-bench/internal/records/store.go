@@ -117,7 +117,10 @@ func (r *Report) measureStore(ctx context.Context, opts Options, dir string) err
 // fillStore stores the records of all days, closes manager and returns some of the subjects.
 func fillStore(ctx context.Context, manager *records.Manager) (subjects []trust.Subject, err error) {
 	for day := 0; day < dayCount && err == nil; day++ {
-		usageRecords := randomUsageRecords(trust.TimeOf(time.Now().Truncate(24*time.Hour))-trust.Time(dayCount-day)*86400, recordsPerDay)
+		usageRecords := randomUsageRecords(
+			trust.TimeOf(time.Now().Truncate(24*time.Hour))-trust.Time(dayCount-day)*86400,
+			recordsPerDay,
+		)
 		if day%12 == 0 {
 			subjects = append(subjects, usageRecords[0].Subject)
 		}

@@ -41,7 +41,8 @@ func (c *trackedCredential) allowedResults(today int, now trust.Time) (results [
 		switch {
 		case c.isForged || now > c.expiresAt || status != statuslog.StatusValid:
 			results = append(results, verdict.Invalid)
-		case !isHeadStale || c.home.isRecovering || today-c.home.lostOnDay == maxHeadAgeDays: // the head turns stale during that day
+		case !isHeadStale || c.home.isRecovering || today-c.home.lostOnDay == maxHeadAgeDays:
+			// The head turns stale during that day.
 			results = append(results, verdict.Valid)
 		}
 	}
@@ -173,7 +174,9 @@ func (w *world) issueAndPush(ctx context.Context, m *member) error {
 			status:     statuslog.StatusValid,
 			nextStatus: kind.status,
 		}
-		text, handle, err := kind.issuer.Issue(authority.Claims{Type: credentialType, IssuedAt: w.now(), ExpiresAt: credential.expiresAt})
+		text, handle, err := kind.issuer.Issue(
+			authority.Claims{Type: credentialType, IssuedAt: w.now(), ExpiresAt: credential.expiresAt},
+		)
 		if err != nil {
 			return err
 		}
@@ -197,7 +200,12 @@ func (w *world) issueAndPush(ctx context.Context, m *member) error {
 
 	w.withLock(func() {
 		w.credentials = append(w.credentials, newCredentials...)
-		if m.suspendedCredentials = append(m.suspendedCredentials, newCredentials[len(newCredentials)-1]); len(m.suspendedCredentials) > shortDays {
+		if m.suspendedCredentials = append(
+			m.suspendedCredentials,
+			newCredentials[len(newCredentials)-1],
+		); len(
+			m.suspendedCredentials,
+		) > shortDays {
 			m.suspendedCredentials[0].nextStatus = statuslog.StatusValid
 			events = append(events, newEvent(m.suspendedCredentials[0]))
 			m.suspendedCredentials = m.suspendedCredentials[1:]

@@ -80,8 +80,16 @@ type plannedEvent struct {
 func (w *world) planEvents() []plannedEvent {
 	dayAtPercent := func(percent int) int { return w.Days * percent / 100 }
 	return []plannedEvent{
-		{dayAtPercent(5), "upgrade of one node in three", func(ctx context.Context) error { return w.upgradeNodes(ctx, 0) }},
-		{dayAtPercent(5) + 7, "upgrade of the other nodes", func(ctx context.Context) error { return w.upgradeNodes(ctx, 1, 2) }},
+		{
+			dayAtPercent(5),
+			"upgrade of one node in three",
+			func(ctx context.Context) error { return w.upgradeNodes(ctx, 0) },
+		},
+		{
+			dayAtPercent(5) + 7,
+			"upgrade of the other nodes",
+			func(ctx context.Context) error { return w.upgradeNodes(ctx, 1, 2) },
+		},
 		{dayAtPercent(20), "new format version", w.raiseFormat},
 		{dayAtPercent(40), "new epoch of a province", w.startNewEpoch},
 		{dayAtPercent(50), "loss of a cluster with its disks", w.destroyCluster},
@@ -90,7 +98,8 @@ func (w *world) planEvents() []plannedEvent {
 }
 
 func (w *world) runPlannedEvent(ctx context.Context) error {
-	if len(w.plannedEvents) == 0 || w.today < w.plannedEvents[0].earliestDay || !isWorkingDay(w.today) || w.activeFault != nil {
+	if len(w.plannedEvents) == 0 || w.today < w.plannedEvents[0].earliestDay || !isWorkingDay(w.today) ||
+		w.activeFault != nil {
 		return nil
 	}
 
@@ -192,7 +201,12 @@ func (w *world) restoreCluster(context.Context) error {
 		}
 
 		cfg.Keys.Passphrase = s.Config.Keys.Passphrase
-		_, err = node.Restore(cfg, bytes.NewReader(m.lastBackup), repair.RestoreOptions{}, slog.New(slog.DiscardHandler))
+		_, err = node.Restore(
+			cfg,
+			bytes.NewReader(m.lastBackup),
+			repair.RestoreOptions{},
+			slog.New(slog.DiscardHandler),
+		)
 		if err != nil {
 			return err
 		}

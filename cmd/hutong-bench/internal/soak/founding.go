@@ -81,10 +81,18 @@ func (w *world) admitProvince(provinceCode trust.Province, validFrom trust.Time)
 	m := new(member)
 	for range clusterSize {
 		n := &localnet.Node{Binary: w.Binary}
-		m.servers = append(m.servers, &server{Node: n, profilerAddress: freeports.Address(), isOldBuild: len(w.members) > 0})
+		m.servers = append(
+			m.servers,
+			&server{Node: n, profilerAddress: freeports.Address(), isOldBuild: len(w.members) > 0},
+		)
 	}
 
-	m.Province, err = w.coordinator.CreateProvince(filepath.Join(w.Dir, string(provinceCode)), w.protector, provinceCode, clusterSize)
+	m.Province, err = w.coordinator.CreateProvince(
+		filepath.Join(w.Dir, string(provinceCode)),
+		w.protector,
+		provinceCode,
+		clusterSize,
+	)
 	if err != nil {
 		return err
 	}
@@ -109,7 +117,14 @@ func (w *world) startProvince(m *member, validFrom trust.Time) (err error) {
 	}
 
 	request := m.authority.Request
-	m.forger, err = authority.Create(filepath.Join(m.Dir(), "forger"), w.protector, m.Code, request.Authority, request.Name, request.ID)
+	m.forger, err = authority.Create(
+		filepath.Join(m.Dir(), "forger"),
+		w.protector,
+		m.Code,
+		request.Authority,
+		request.Name,
+		request.ID,
+	)
 	if err != nil {
 		return err
 	}

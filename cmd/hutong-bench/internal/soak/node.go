@@ -55,7 +55,8 @@ func Serve(ctx context.Context, configFile, profilerAddress string, isOldBuild b
 		cfg.MaxFormatVersion = nextFormat
 	}
 
-	clock, err := openClock(filepath.Join(filepath.Dir(configFile), "../../..")) // configFile is PROVINCE/machines/NODE/node.yaml
+	// configFile is PROVINCE/machines/NODE/node.yaml
+	clock, err := openClock(filepath.Join(filepath.Dir(configFile), "../../.."))
 	if err != nil {
 		return err
 	}
@@ -94,7 +95,14 @@ type server struct {
 }
 
 func (s *server) start() error {
-	s.Args = []string{"soak-node", "--config", s.ConfigFile, "--profiles", s.profilerAddress, fmt.Sprint("--old=", s.isOldBuild)}
+	s.Args = []string{
+		"soak-node",
+		"--config",
+		s.ConfigFile,
+		"--profiles",
+		s.profilerAddress,
+		fmt.Sprint("--old=", s.isOldBuild),
+	}
 	return s.Start()
 }
 

@@ -143,7 +143,12 @@ func (m *member) checkSignIn(ctx context.Context) error {
 	oldSessionWorks, _, oldSessionErr := m.callSessionEndpoint(ctx, http.MethodGet, oldCookies)
 	newSessionWorks, _, err := m.callSessionEndpoint(ctx, http.MethodGet, cookies)
 	if err = errors.Join(err, oldSessionErr); err == nil && (oldSessionWorks || !newSessionWorks) {
-		err = fmt.Errorf("console of %s: only the new session must be signed in (old session: %t, new session: %t)", m.Code, oldSessionWorks, newSessionWorks)
+		err = fmt.Errorf(
+			"console of %s: only the new session must be signed in (old session: %t, new session: %t)",
+			m.Code,
+			oldSessionWorks,
+			newSessionWorks,
+		)
 	}
 
 	return err

@@ -36,9 +36,14 @@ type Options struct {
 }
 
 func (o Options) validate() error {
-	if o.Provinces < 3 || o.Provinces > len(provinceCodes) || o.Days < 40 || o.Days > 700 || o.VerifyRate < 1 || o.VerifyRate > 10_000 {
-		return fmt.Errorf("option out of range: --provinces is %d (must be 3 to 5), --days is %d (40 to 700), --rate is %d (1 to 10000)",
-			o.Provinces, o.Days, o.VerifyRate)
+	if o.Provinces < 3 || o.Provinces > len(provinceCodes) || o.Days < 40 || o.Days > 700 || o.VerifyRate < 1 ||
+		o.VerifyRate > 10_000 {
+		return fmt.Errorf(
+			"option out of range: --provinces is %d (must be 3 to 5), --days is %d (40 to 700), --rate is %d (1 to 10000)",
+			o.Provinces,
+			o.Days,
+			o.VerifyRate,
+		)
 	}
 
 	if o.EventsPerDay < 0 || o.EventsPerDay > 4000 {
@@ -89,7 +94,8 @@ func Run(ctx context.Context, opts Options) (_ *Report, err error) {
 		return nil, fmt.Errorf("no working day was left for %s", w.plannedEvents[0].name)
 	}
 
-	for _, kind := range []expiry.Kind{expiry.Anchor, expiry.ClusterCertificate} { // createFederation has backdated these items.
+	// createFederation has backdated these items.
+	for _, kind := range []expiry.Kind{expiry.Anchor, expiry.ClusterCertificate} {
 		if w.report.Done["renewal: "+string(kind)] == 0 {
 			return nil, fmt.Errorf("no %s became due, so its renewal was not tested", kind)
 		}
@@ -119,7 +125,15 @@ func (w *world) runDay(ctx context.Context, today int) (err error) {
 		return err
 	}
 
-	err = runSteps(ctx, w.injectFault, w.changeStatuses, w.renewDueItems, w.runPlannedEvent, w.runNightlyJobs, w.sampleResources)
+	err = runSteps(
+		ctx,
+		w.injectFault,
+		w.changeStatuses,
+		w.renewDueItems,
+		w.runPlannedEvent,
+		w.runNightlyJobs,
+		w.sampleResources,
+	)
 	if err != nil {
 		return err
 	}

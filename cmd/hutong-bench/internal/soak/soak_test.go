@@ -138,7 +138,8 @@ func TestUsageSeesALeak(t *testing.T) {
 		t.Fatal(err)
 	}
 
-	if got := openFiles(); files[openSSTables] != 1 || got[openSSTables] != 0 || got[openOthers] != files[openOthers]+1 {
+	if got := openFiles(); files[openSSTables] != 1 || got[openSSTables] != 0 ||
+		got[openOthers] != files[openOthers]+1 {
 		t.Errorf("openFiles() = %v, and %v after deleting the table; want it to count among the others", files, got)
 	}
 

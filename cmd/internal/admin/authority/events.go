@@ -54,7 +54,8 @@ func (a *Authority) PushEvents(
 	}
 	resentBody, err := a.resendOutboxRequest(send)
 	resent = resentBody != nil
-	if err != nil || (resent && reflect.DeepEqual(resentBody.Events[:min(len(events), len(resentBody.Events))], events)) {
+	if err != nil ||
+		(resent && reflect.DeepEqual(resentBody.Events[:min(len(events), len(resentBody.Events))], events)) {
 		return resent, err
 	}
 

@@ -17,7 +17,11 @@ import (
 //
 // A cluster that was restored from a backup is missing the batches that it accepted after the
 // backup and never published. Only the key directory has them.
-func (a *Authority) withLostBatchRecovery(now trust.Time, send func([]byte) error, restoredNumbers *[]uint64) func([]byte) error {
+func (a *Authority) withLostBatchRecovery(
+	now trust.Time,
+	send func([]byte) error,
+	restoredNumbers *[]uint64,
+) func([]byte) error {
 	return func(signedBatch []byte) error {
 		sendErr := send(signedBatch)
 		var numberErr *BatchNumberError
@@ -80,7 +84,12 @@ func (a *Authority) resendForReceipt(number uint64, send func([]byte) error) (bo
 
 // resendLostBatches resends the batches from firstNumber to lastNumber inclusive. The cluster
 // accepts them only in order, so nothing is sent if any of them is missing.
-func (a *Authority) resendLostBatches(firstNumber, lastNumber uint64, now trust.Time, send func([]byte) error, restoredNumbers *[]uint64) error {
+func (a *Authority) resendLostBatches(
+	firstNumber, lastNumber uint64,
+	now trust.Time,
+	send func([]byte) error,
+	restoredNumbers *[]uint64,
+) error {
 	var missingNumbers []string
 	for number := firstNumber; number <= lastNumber; number++ {
 		if !keydir.Exists(batchFile(a.dir, number)) {

@@ -119,7 +119,8 @@ func TestLostBatchesOfAClosedKey(t *testing.T) {
 
 	c.a = a
 	done, err := a.Push(revocation(4, now), now, c.sendPresent)
-	if err != nil || done.BatchNumber != 4 || !reflect.DeepEqual(done.RestoredNumbers, []uint64{2, 3}) || len(c.taken) != 4 {
+	if err != nil || done.BatchNumber != 4 || !reflect.DeepEqual(done.RestoredNumbers, []uint64{2, 3}) ||
+		len(c.taken) != 4 {
 		t.Fatalf("Push = %+v, %v with %d taken, want 2 and 3 signed anew, then 4", done, err, len(c.taken))
 	}
 
@@ -176,7 +177,8 @@ func TestContinueWithoutLostBatches(t *testing.T) {
 	}
 
 	done, err := a.Push(revocation(5, now), now, c.send)
-	if err != nil || done.ResentNumber != 2 || done.BatchNumber != 3 || done.RestoredNumbers != nil || len(c.taken) != 3 {
+	if err != nil || done.ResentNumber != 2 || done.BatchNumber != 3 || done.RestoredNumbers != nil ||
+		len(c.taken) != 3 {
 		t.Errorf("Push = %+v, %v with %d taken, want what waited as 2, then 3", done, err, len(c.taken))
 	}
 
@@ -204,7 +206,12 @@ func TestPushAs(t *testing.T) {
 		t.Errorf("PushAs(4) = %v with %d taken, want 4", err, len(c.taken))
 	}
 
-	if done, err := a.Push(revocation(5, now), now, c.send); err != nil || done.BatchNumber != 5 || done.ResentNumber != 0 {
+	if done, err := a.Push(
+		revocation(5, now),
+		now,
+		c.send,
+	); err != nil || done.BatchNumber != 5 ||
+		done.ResentNumber != 0 {
 		t.Errorf("Push after PushAs = %+v, %v, want number 5 and an empty outbox", done, err)
 	}
 }

@@ -34,7 +34,13 @@ func (a *Authority) ArchiveEvents(events []api.Event, receipt api.Receipt) error
 		return err
 	}
 
-	name := fmt.Sprintf("%010d-%06d-%04d-%x.json", int64(receipt.Recorded), receipt.Number, receipt.First, receipt.Digest[:4])
+	name := fmt.Sprintf(
+		"%010d-%06d-%04d-%x.json",
+		int64(receipt.Recorded),
+		receipt.Number,
+		receipt.First,
+		receipt.Digest[:4],
+	)
 	return archiveRequest(filepath.Join(a.dir, requestArchiveDir, name), events, receipt)
 }
 
@@ -44,7 +50,10 @@ func archiveRequest(path string, events []api.Event, receipt api.Receipt) error 
 		events[i].Effective = cmp.Or(events[i].Effective, &receipt.Recorded)
 	}
 
-	return keydir.WriteJSON(path, archivedRequest{Events: toStoredEvents(events), Batch: receipt.Digest, First: receipt.First})
+	return keydir.WriteJSON(
+		path,
+		archivedRequest{Events: toStoredEvents(events), Batch: receipt.Digest, First: receipt.First},
+	)
 }
 
 // LoggedBatches is the set of an authority's batches in the status log, keyed by the SM3 digest of
@@ -115,7 +124,11 @@ func (a *Authority) ResendEvents(log EventLog) (sentCount int, skippedErr error)
 
 // resendRequestIfLost sends the request at path if the log has lost it. Batch numbers do not reveal
 // the loss, because the cluster reuses the numbers of lost batches.
-func (a *Authority) resendRequestIfLost(path string, loggedBatches LoggedBatches, log EventLog) (sentCount int, _ error) {
+func (a *Authority) resendRequestIfLost(
+	path string,
+	loggedBatches LoggedBatches,
+	log EventLog,
+) (sentCount int, _ error) {
 	var request archivedRequest
 	switch err := keydir.ReadJSON(path, &request); {
 	case err != nil:
@@ -123,7 +136,10 @@ func (a *Authority) resendRequestIfLost(path string, loggedBatches LoggedBatches
 	case loggedBatches[request.Batch]:
 		return 0, nil
 	case slices.ContainsFunc(request.Events, func(e storedEvent) bool { return e.Corrects != nil }):
-		return 0, trust.Refuse(trust.Contradiction, "the request corrects a log position that may now belong to a different event")
+		return 0, trust.Refuse(
+			trust.Contradiction,
+			"the request corrects a log position that may now belong to a different event",
+		)
 	}
 
 	events := toAPIEvents(request.Events)

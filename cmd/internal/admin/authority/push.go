@@ -209,7 +209,12 @@ func (a *Authority) deliverOrRenumber(
 }
 
 // deliverBatch signs one batch, puts it in the outbox, sends it and records the outcome.
-func (a *Authority) deliverBatch(events []statuslog.Event, number uint64, now trust.Time, send func([]byte) error) error {
+func (a *Authority) deliverBatch(
+	events []statuslog.Event,
+	number uint64,
+	now trust.Time,
+	send func([]byte) error,
+) error {
 	signedBatch, err := a.SignBatch(events, number, now)
 	if err != nil {
 		return err

@@ -31,7 +31,9 @@ func TestWrongSender(t *testing.T) {
 		{429, "too-many-requests"},
 	} {
 		a, _ := create(t)
-		answer := authority.ToSendError(&client.ProblemError{Problem: api.Problem{Status: test.status, Code: test.code}})
+		answer := authority.ToSendError(
+			&client.ProblemError{Problem: api.Problem{Status: test.status, Code: test.code}},
+		)
 		c := &cluster{t: t, a: a, fault: errors.New("connection reset")}
 		if _, err := a.Push(revocation(1, now), now, c.send); err == nil {
 			t.Fatal("Push over a broken connection = nil, want its error")
@@ -42,7 +44,12 @@ func TestWrongSender(t *testing.T) {
 			t.Errorf("Push answered with %s = %v, want that answer", test.code, err)
 		}
 
-		if done, err := a.Push(revocation(3, now), now, c.send); err != nil || done.ResentNumber != 1 || len(c.taken) != 2 {
+		if done, err := a.Push(
+			revocation(3, now),
+			now,
+			c.send,
+		); err != nil || done.ResentNumber != 1 ||
+			len(c.taken) != 2 {
 			t.Errorf("Push after %s = %+v, %v with %d taken, want batch 1 sent again, then 2",
 				test.code, done, err, len(c.taken))
 		}

@@ -194,7 +194,11 @@ func (in *installation) checkStagedConfig() error {
 			return err
 		}
 
-		in.Pin = signedfile.Pin{Key: in.Keys[0].ID(), MinSerial: signedConfig.Serial, Subject: signedConfig.Subject}.String()
+		in.Pin = signedfile.Pin{
+			Key:       in.Keys[0].ID(),
+			MinSerial: signedConfig.Serial,
+			Subject:   signedConfig.Subject,
+		}.String()
 	}
 
 	// The config key has signed the manifest, so the bundle may also switch the signature of
@@ -229,7 +233,8 @@ func (in *installation) backUpLocalFiles() error {
 			in.Removed = append(in.Removed, name)
 		}
 
-		isUnmodified := in.oldManifest != nil && slices.Contains(in.oldManifest.Digests, FileDigest{name, sm3.Sum(content)})
+		isUnmodified := in.oldManifest != nil &&
+			slices.Contains(in.oldManifest.Digests, FileDigest{name, sm3.Sum(content)})
 		if !isUnmodified && !bytes.Equal(content, newContent) {
 			in.Edited = append(in.Edited, name)
 			backups[name] = content
@@ -294,7 +299,8 @@ func (in *installation) commit() error {
 		}
 	}
 
-	for _, name := range []string{config.DataHomeFile, ManifestFile} { // these files remain owned by the installing user, and contain no secrets
+	// these files remain owned by the installing user, and contain no secrets
+	for _, name := range []string{config.DataHomeFile, ManifestFile} {
 		if keydir.Exists(in.path(stagingDir, name)) {
 			names = append(names, name)
 			if err := in.root.Chmod(stagedPath(name), 0o644); err != nil {

@@ -46,11 +46,15 @@ func (in *installation) checkManifest() error {
 	case in.AllowReplace && in.replacesOtherNode():
 		return nil // checkDataDir checks that the data is gone
 	case in.Province != oldManifest.Province:
-		return withReplaceAdvice(trust.Refuse(trust.ForeignProvince, "the bundle is for province %s, but %s contains a node of %s",
-			in.Province, in.Target.Dir, oldManifest.Province))
+		return withReplaceAdvice(
+			trust.Refuse(trust.ForeignProvince, "the bundle is for province %s, but %s contains a node of %s",
+				in.Province, in.Target.Dir, oldManifest.Province),
+		)
 	case in.Cluster != oldManifest.Cluster:
-		return withReplaceAdvice(trust.Refuse(trust.NotPinned, "the bundle is for cluster %s, but %s contains a node of cluster %s",
-			in.Cluster.Short(), in.Target.Dir, oldManifest.Cluster.Short()))
+		return withReplaceAdvice(
+			trust.Refuse(trust.NotPinned, "the bundle is for cluster %s, but %s contains a node of cluster %s",
+				in.Cluster.Short(), in.Target.Dir, oldManifest.Cluster.Short()),
+		)
 	case in.replacesOtherNode():
 		return withReplaceAdvice(trust.Refuse(trust.NotPinned, "the bundle is for %s, but %s contains %s",
 			in.Name, in.Target.Dir, oldManifest.Name))
@@ -61,7 +65,8 @@ func (in *installation) checkManifest() error {
 		return trust.Refuse(
 			trust.Rollback,
 			"the bundle has national list %d, but list %d is installed; create a new bundle with `hutong province pack`",
-			in.NationalList, oldManifest.NationalList,
+			in.NationalList,
+			oldManifest.NationalList,
 		)
 	case in.Serial < oldManifest.Serial:
 		return trust.Refuse(

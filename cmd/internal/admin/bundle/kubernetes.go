@@ -205,7 +205,10 @@ func (d *Deployment) checkNodeResources(b *Bundle, cfg *config.Config) error {
 		protectorPath = cmp.Or(cfg.Keys.Server, config.KeyServerSocket)
 	}
 
-	if !slices.ContainsFunc(d.statefulSet.Spec.Template.Spec.Volumes, func(v podVolume) bool { return v.Secret.Name == pod }) {
+	if !slices.ContainsFunc(
+		d.statefulSet.Spec.Template.Spec.Volumes,
+		func(v podVolume) bool { return v.Secret.Name == pod },
+	) {
 		return trust.Refuse(trust.Malformed, "the StatefulSet has no volume for the Secret %s", pod)
 	}
 

@@ -63,7 +63,10 @@ func NewEncrypter(keyDirProtector keyfile.Protector, cluster trust.Digest) *Encr
 // NewMirrorEncrypter returns the Encrypter for a mirror, whose files are protected by the mirror's
 // own passphrase even in the key directory.
 func NewMirrorEncrypter(mirrorProtector keyfile.Protector) *Encrypter {
-	return &Encrypter{keyDirProtector: mirrorProtector, Passphrase: func() (string, error) { return string(mirrorProtector.Passphrase), nil }}
+	return &Encrypter{
+		keyDirProtector: mirrorProtector,
+		Passphrase:      func() (string, error) { return string(mirrorProtector.Passphrase), nil },
+	}
 }
 
 // Encrypt returns what a bundle holds for the secret at path, which has the given content.
@@ -84,14 +87,23 @@ func (e *Encrypter) Encrypt(path string, content []byte) ([]byte, error) {
 	})
 }
 
-func (e *Encrypter) encryptOnce(path string, encrypt func(bundleProtector keyfile.Protector) ([]byte, error)) ([]byte, error) {
+func (e *Encrypter) encryptOnce(
+	path string,
+	encrypt func(bundleProtector keyfile.Protector) ([]byte, error),
+) ([]byte, error) {
 	result, _ := e.resultsByPath.LoadOrStore(path, sync.OnceValues(func() ([]byte, error) {
 		passphrase, err := e.Passphrase()
 		if err != nil {
 			return nil, err
 		}
 
-		return encrypt(keyfile.Protector{Passphrase: []byte(passphrase), KeyServer: e.keyDirProtector.KeyServer, Rounds: PBKDF2Rounds})
+		return encrypt(
+			keyfile.Protector{
+				Passphrase: []byte(passphrase),
+				KeyServer:  e.keyDirProtector.KeyServer,
+				Rounds:     PBKDF2Rounds,
+			},
+		)
 	}))
 
 	return result.(func() ([]byte, error))()
@@ -116,8 +128,11 @@ func (e *Encrypter) Bind(key *sm2sig.PublicKey) (string, error) {
 // protector's passphrase or key server. Without this check, anybody could put the encrypted keys
 // into a bundle of their own. It returns the errors of keyfile.Secret.Open, or a refusal.
 func (b *Bundle) CheckBinding(protector keyfile.Protector) error {
-	forgedErr := trust.Refuse(trust.UnknownKey, "the bundle was not signed by the key directory that its keys come from; "+
-		"report this to the province's operator, and get a new bundle from `hutong province pack`")
+	forgedErr := trust.Refuse(
+		trust.UnknownKey,
+		"the bundle was not signed by the key directory that its keys come from; "+
+			"report this to the province's operator, and get a new bundle from `hutong province pack`",
+	)
 	bindingProtection := keyfile.ProtectionOf([]byte(b.Binding))
 	if bindingProtection == keyfile.Unencrypted {
 		return forgedErr
@@ -126,7 +141,8 @@ func (b *Bundle) CheckBinding(protector keyfile.Protector) error {
 	// A forger's own key server must not vouch for passphrase-protected keys, or vice versa.
 	for name, content := range b.Files {
 		protection := keyfile.ProtectionOf(content)
-		if protection != keyfile.Unencrypted && protection != bindingProtection && (bindingProtection != keyfile.ByKeyServer || !strings.HasPrefix(name, "tlcp-api-")) {
+		if protection != keyfile.Unencrypted && protection != bindingProtection &&
+			(bindingProtection != keyfile.ByKeyServer || !strings.HasPrefix(name, "tlcp-api-")) {
 			return forgedErr
 		}
 	}

@@ -54,7 +54,12 @@ type Admission struct {
 //
 // Refusals: UnknownProvince (not in GB/T 2260), Malformed (undialable peers), WrongSuccession (no
 // key remains and ReplaceAllKeys is not set), UnknownKey (StolenKeyPrefixes).
-func (c *Coordinator) Admit(rawRequest []byte, terms AdmissionTerms, protector keyfile.Protector, now trust.Time) (*Admission, error) {
+func (c *Coordinator) Admit(
+	rawRequest []byte,
+	terms AdmissionTerms,
+	protector keyfile.Protector,
+	now trust.Time,
+) (*Admission, error) {
 	if err := c.CheckEditable(); err != nil {
 		return nil, err
 	}
@@ -73,7 +78,11 @@ func (c *Coordinator) Admit(rawRequest []byte, terms AdmissionTerms, protector k
 	oldEntry := c.draftEntry(request.Code)
 	result.WasInDraft = oldEntry != nil
 	result.Entry = buildEntry(request, oldEntry, terms)
-	if result.Entry.RetiredHeadKeys, result.RetiredKeyIDs, err = c.retiredKeys(oldEntry, &result.Entry, terms); err != nil {
+	if result.Entry.RetiredHeadKeys, result.RetiredKeyIDs, err = c.retiredKeys(
+		oldEntry,
+		&result.Entry,
+		terms,
+	); err != nil {
 		return nil, err
 	}
 
@@ -85,7 +94,13 @@ func (c *Coordinator) Admit(rawRequest []byte, terms AdmissionTerms, protector k
 	}
 
 	result.Entry.CAKey = nil
-	if result.Entry.CACertificate, err = c.ensureCACertificate(request, existingCert, protector, terms.MemberSince, now); err != nil {
+	if result.Entry.CACertificate, err = c.ensureCACertificate(
+		request,
+		existingCert,
+		protector,
+		terms.MemberSince,
+		now,
+	); err != nil {
 		return nil, err
 	}
 
@@ -202,7 +217,8 @@ func (c *Coordinator) ensureCACertificate(
 	memberSince, now trust.Time,
 ) ([]byte, error) {
 	ca, err := certs.Parse(existingCert)
-	if err == nil && bytes.Equal(ca.RawSPKI, request.CAKey.Bytes()) && ca.Issuer() == c.root.Subject() && !isDueForRenewal(ca, now) {
+	if err == nil && bytes.Equal(ca.RawSPKI, request.CAKey.Bytes()) && ca.Issuer() == c.root.Subject() &&
+		!isDueForRenewal(ca, now) {
 		return existingCert, nil
 	}
 

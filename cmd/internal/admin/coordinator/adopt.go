@@ -36,7 +36,10 @@ func (c *Coordinator) checkSignedSuccessor(doc *national.Document) error {
 		return doc.CheckFollows(c.LastPublished())
 	}
 
-	if progress, err := draftQuorum(c.Draft).CountSignatures(signingHeader(doc)); err != nil || !progress.Complete || doc.Sequence != 1 {
+	if progress, err := draftQuorum(
+		c.Draft,
+	).CountSignatures(signingHeader(doc)); err != nil || !progress.Complete ||
+		doc.Sequence != 1 {
 		return trust.Refuse(
 			trust.NotPinned,
 			"national list %d with digest %s is not the first list of this coordinator; ask another node",
@@ -57,7 +60,8 @@ func (c *Coordinator) AdoptList(doc *national.Document) (droppedChanges []phrase
 		return nil, err
 	}
 
-	c.Draft = c.Draft.withRetirementTimes(c.LastPublished(), 0).withRetirementTimes(doc, 0) // a time that a list has filled in does not count as a change
+	// A time that a list has filled in does not count as a change.
+	c.Draft = c.Draft.withRetirementTimes(c.LastPublished(), 0).withRetirementTimes(doc, 0)
 	base := Draft{}
 	incoming := draftFromList(doc)
 	draft := c.Draft
@@ -69,7 +73,13 @@ func (c *Coordinator) AdoptList(doc *national.Document) (droppedChanges []phrase
 	mergeField(&conflicts, "operator", &draft.Operator, base.Operator, incoming.Operator)
 	mergeField(&conflicts, "roots", &draft.Roots, base.Roots, incoming.Roots)
 	mergeField(&conflicts, "policy", &draft.Policy, base.Policy, incoming.Policy)
-	mergeField(&conflicts, "revokedCertificates", &draft.RevokedCertificates, base.RevokedCertificates, incoming.RevokedCertificates)
+	mergeField(
+		&conflicts,
+		"revokedCertificates",
+		&draft.RevokedCertificates,
+		base.RevokedCertificates,
+		incoming.RevokedCertificates,
+	)
 	mergeField(&conflicts, "outsideCodes", &draft.OutsideCodes, base.OutsideCodes, incoming.OutsideCodes)
 	mergeField(&conflicts, "catalogue", &draft.Catalogue, base.Catalogue, incoming.Catalogue)
 	mergeField(&conflicts, "extensions", &draft.Extensions, base.Extensions, incoming.Extensions)
@@ -110,7 +120,11 @@ func mergeField[T any](conflicts *mergeConflicts, name string, local *T, base, i
 	if !equalJSON(*local, base) && !equalJSON(*local, incoming) {
 		conflicts.droppedChanges = append(
 			conflicts.droppedChanges,
-			phrase.New("national list %d has changed %s; the conflicting change in the draft has been dropped", conflicts.listNumber, name),
+			phrase.New(
+				"national list %d has changed %s; the conflicting change in the draft has been dropped",
+				conflicts.listNumber,
+				name,
+			),
 		)
 	}
 

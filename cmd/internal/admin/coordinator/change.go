@@ -20,13 +20,22 @@ type StatusChange struct {
 // returns the entry. A withdrawal is permanent, and fails with NotReady unless the last published
 // list suspends the province: an admitted province keeps signing heads, so the given last head
 // would be outdated before the list is signed.
-func (c *Coordinator) ChangeStatus(province trust.Province, change StatusChange, now trust.Time) (*national.Province, error) {
+func (c *Coordinator) ChangeStatus(
+	province trust.Province,
+	change StatusChange,
+	now trust.Time,
+) (*national.Province, error) {
 	oldEntry, err := c.editableEntry(province)
 	switch {
 	case err != nil:
 		return nil, err
 	case oldEntry.Status == change.Status:
-		return nil, fmt.Errorf("changing %s: the province has already been %s since %s", province, oldEntry.Status, oldEntry.Since)
+		return nil, fmt.Errorf(
+			"changing %s: the province has already been %s since %s",
+			province,
+			oldEntry.Status,
+			oldEntry.Since,
+		)
 	case change.Status == national.Withdrawn && change.LastHead == nil:
 		return nil, errors.New("withdrawing a province: its last head is required")
 	case change.Status == national.Withdrawn &&
@@ -43,7 +52,10 @@ func (c *Coordinator) ChangeStatus(province trust.Province, change StatusChange,
 }
 
 func (c StatusChange) applyTo(entry national.Province, now trust.Time) national.Province {
-	entry.History = append(slices.Clone(entry.History), national.Period{Status: entry.Status, Since: entry.Since, Reason: entry.Reason})
+	entry.History = append(
+		slices.Clone(entry.History),
+		national.Period{Status: entry.Status, Since: entry.Since, Reason: entry.Reason},
+	)
 	entry.Status = c.Status
 	entry.Reason = c.Reason
 	entry.LastHead = c.LastHead
@@ -91,8 +103,12 @@ func (c *Coordinator) RaiseFormatVersion(version int, laggingProvinces []trust.P
 	}
 
 	if c.LastPublished() != nil && version <= c.LastPublished().Policy.FormatVersion {
-		return trust.Refuse(trust.Rollback, "format version %d must be higher than that of the published national list, which is %d",
-			version, c.LastPublished().Policy.FormatVersion)
+		return trust.Refuse(
+			trust.Rollback,
+			"format version %d must be higher than that of the published national list, which is %d",
+			version,
+			c.LastPublished().Policy.FormatVersion,
+		)
 	}
 
 	draft := c.Draft

@@ -13,7 +13,12 @@ import (
 // GrantCodePrefix changes the draft to let a member list codes that start with a given prefix. It
 // replaces any grant of the same prefix. Unless allowOverlap is set, a prefix that overlaps another
 // member's is refused as OverClaim. The empty prefix is always shared.
-func (c *Coordinator) GrantCodePrefix(province trust.Province, grant pattern.Grant, allowOverlap bool, now trust.Time) error {
+func (c *Coordinator) GrantCodePrefix(
+	province trust.Province,
+	grant pattern.Grant,
+	allowOverlap bool,
+	now trust.Time,
+) error {
 	oldEntry, err := c.editableEntry(province)
 	if err != nil {
 		return err
@@ -24,11 +29,16 @@ func (c *Coordinator) GrantCodePrefix(province trust.Province, grant pattern.Gra
 	}
 
 	draftList := national.List{Provinces: c.Draft.Provinces, OutsideCodes: c.Draft.OutsideCodes}
-	if conflicts := draftList.OverlappingMembers(province, grant.Start); len(conflicts) > 0 && grant.Start != "" && !allowOverlap {
+	if conflicts := draftList.OverlappingMembers(
+		province,
+		grant.Start,
+	); len(conflicts) > 0 && grant.Start != "" &&
+		!allowOverlap {
 		return trust.Refuse(
 			trust.OverClaim,
 			"the prefix overlaps a prefix of %s, whose codes could then be sent to %s; if both really use it, add --shared",
-			conflicts[0], province,
+			conflicts[0],
+			province,
 		)
 	}
 

@@ -17,7 +17,11 @@ import (
 //
 // Refusals: UnknownProvince, those of CheckPastHead, and WrongSuccession (a head from a different
 // epoch, a later head than the one already pinned, or a new epoch in the draft).
-func (c *Coordinator) MarkCompromised(lastHead *head.Document, reason string, now trust.Time) (*national.Province, error) {
+func (c *Coordinator) MarkCompromised(
+	lastHead *head.Document,
+	reason string,
+	now trust.Time,
+) (*national.Province, error) {
 	if err := c.CheckEditable(); err != nil {
 		return nil, err
 	}

@@ -97,10 +97,14 @@ func Create(dir string, protector keyfile.Protector, opts Options, now trust.Tim
 		opts.Threshold = 2
 	}
 
-	if keyCount := opts.KeyCount + len(opts.SignerKeys); opts.KeyCount < 0 || opts.Threshold < 1 || opts.Threshold > keyCount || keyCount > 9 {
+	if keyCount := opts.KeyCount + len(
+		opts.SignerKeys,
+	); opts.KeyCount < 0 || opts.Threshold < 1 || opts.Threshold > keyCount ||
+		keyCount > 9 {
 		return nil, fmt.Errorf(
 			"creating a coordinator: invalid threshold %d of %d keys; there must be at most 9 keys and a threshold that they can reach",
-			opts.Threshold, keyCount,
+			opts.Threshold,
+			keyCount,
 		)
 	}
 
@@ -156,7 +160,12 @@ func loadOrCreateKey(path string, role keyclient.Role, protector keyfile.Protect
 }
 
 func populateKeyDir(dir string, protector keyfile.Protector, opts Options) error {
-	draft := Draft{Operator: opts.Operator, Threshold: opts.Threshold, Policy: opts.Policy, Provinces: []national.Province{}}
+	draft := Draft{
+		Operator:  opts.Operator,
+		Threshold: opts.Threshold,
+		Policy:    opts.Policy,
+		Provinces: []national.Province{},
+	}
 	for i := range opts.KeyCount {
 		if err := draft.addKey(filepath.Join(dir, fmt.Sprintf(keyFileFormat, i+1)), protector); err != nil {
 			return err
@@ -200,7 +209,10 @@ func IsKeyDir(dir string) bool {
 func Load(dir string) (*Coordinator, error) {
 	c := &Coordinator{dir: dir}
 	if err := keydir.ReadJSON(filepath.Join(dir, draftFile), &c.Draft); err != nil {
-		return nil, fmt.Errorf("loading a coordinator's key directory: %w", keydir.WithRemedy(err, "hutong national init"))
+		return nil, fmt.Errorf(
+			"loading a coordinator's key directory: %w",
+			keydir.WithRemedy(err, "hutong national init"),
+		)
 	}
 
 	if err := c.load(); err != nil {
@@ -233,7 +245,11 @@ func (c *Coordinator) load() (err error) {
 		Quorum:     c.requiredQuorum,
 		BuildNext:  c.listToSign,
 		OnSign: func(keyFile string, signedList []byte) error {
-			return signer.RecordFileSignature(keyFile, signedList, func(d trust.Digest) bool { return c.AllDiscarded || c.IsDiscarded(d) })
+			return signer.RecordFileSignature(
+				keyFile,
+				signedList,
+				func(d trust.Digest) bool { return c.AllDiscarded || c.IsDiscarded(d) },
+			)
 		},
 		BuildPreview: func(d *national.Document, _ trust.Time) *signing.Preview {
 			return buildPreview(c.LastPublished(), d, c.Draft.Behind)

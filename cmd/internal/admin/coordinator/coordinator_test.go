@@ -157,7 +157,8 @@ func TestFirstList(t *testing.T) {
 
 	zhejiang, _ := d.Province("330000")
 	shanghai, ok := d.Province("310000")
-	if !ok || shanghai.MayGrantType("other") || !shanghai.MayGrantType("11100000000013338W011") || !zhejiang.MayGrantType("other") {
+	if !ok || shanghai.MayGrantType("other") || !shanghai.MayGrantType("11100000000013338W011") ||
+		!zhejiang.MayGrantType("other") {
 		t.Errorf("types of 310000 %q and 330000 %q, want those that were admitted", shanghai.Types, zhejiang.Types)
 	}
 }
@@ -289,7 +290,14 @@ func TestAdmitAgainKeepsThePast(t *testing.T) {
 	}
 
 	replacement := request(t, "310000")
-	if _, err := c.Admit(replacement, coordinator.AdmissionTerms{}, protector, now); codeOf(err) != trust.WrongSuccession {
+	if _, err := c.Admit(
+		replacement,
+		coordinator.AdmissionTerms{},
+		protector,
+		now,
+	); codeOf(
+		err,
+	) != trust.WrongSuccession {
 		t.Errorf("Admit(keys that share none) = %v, want %s", err, trust.WrongSuccession)
 	}
 

@@ -50,7 +50,10 @@ func (c *Coordinator) ImportCRL(crl *certs.CRL, now trust.Time) (*CRLImport, err
 	draft := c.Draft
 	series := trust.Digest(statuslog.CRLSubject(root, crl.RawPartition))
 	draft.RevokedCertificates = slices.Clone(draft.RevokedCertificates)
-	index := slices.IndexFunc(draft.RevokedCertificates, func(rootCRL national.RootCRL) bool { return rootCRL.Series == series })
+	index := slices.IndexFunc(
+		draft.RevokedCertificates,
+		func(rootCRL national.RootCRL) bool { return rootCRL.Series == series },
+	)
 	if index < 0 && crl.IsDelta {
 		return nil, trust.Refuse(trust.Contradiction, "this is a delta CRL; import the root's complete CRL first")
 	} else if index < 0 {
@@ -116,7 +119,9 @@ func mergeCRL(storedCRL *national.RootCRL, crl *certs.CRL) *CRLImport {
 			result.Kept++
 		default:
 			result.New--
-			if entriesBySerial[oldEntry.Serial] = oldEntry.Merge(newEntry); entriesBySerial[oldEntry.Serial] != oldEntry {
+			if entriesBySerial[oldEntry.Serial] = oldEntry.Merge(
+				newEntry,
+			); entriesBySerial[oldEntry.Serial] != oldEntry {
 				result.Changed++
 			} else if newEntry != oldEntry {
 				result.Kept++

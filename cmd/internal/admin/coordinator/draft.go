@@ -121,7 +121,10 @@ func (c *Coordinator) saveDraft(d Draft, now trust.Time) error {
 
 // withoutProvince returns a copy of d without the province.
 func (d Draft) withoutProvince(province trust.Province) Draft {
-	d.Provinces = slices.DeleteFunc(slices.Clone(d.Provinces), func(p national.Province) bool { return p.Code == province })
+	d.Provinces = slices.DeleteFunc(
+		slices.Clone(d.Provinces),
+		func(p national.Province) bool { return p.Code == province },
+	)
 	return d
 }
 

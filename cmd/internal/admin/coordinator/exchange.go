@@ -163,7 +163,8 @@ func (c *Coordinator) ImportCopy(doc *national.Document) (droppedChanges []phras
 	return nil, trust.Refuse(
 		trust.Contradiction,
 		"the copy is a different list (digest %s), or the draft has changed since the copy was made; have the signers sign %s",
-		doc.Digest.Short(), c.ExchangeFile(),
+		doc.Digest.Short(),
+		c.ExchangeFile(),
 	)
 }
 

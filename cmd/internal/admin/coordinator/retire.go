@@ -62,7 +62,10 @@ func (c *Coordinator) retiredKeys(
 		}
 
 		keys = slices.DeleteFunc(keys, func(k national.RetiredKey) bool { return k.Key.Equal(formerKeys[index].Key) })
-		reportedIDs = slices.DeleteFunc(reportedIDs, func(id trust.KeyID) bool { return id == formerKeys[index].Key.ID() })
+		reportedIDs = slices.DeleteFunc(
+			reportedIDs,
+			func(id trust.KeyID) bool { return id == formerKeys[index].Key.ID() },
+		)
 	}
 
 	if len(keys) == 0 { // a list must not contain an empty array here

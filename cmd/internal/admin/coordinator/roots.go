@@ -41,7 +41,12 @@ func ReadRoots(file []byte) ([]*certs.Certificate, error) {
 		}
 
 		if err := cert.CheckSignatureFrom(cert); err != nil {
-			return nil, trust.Refuse(trust.Malformed, "%q is not a self-signed CA certificate: %v", cert.SubjectText, err)
+			return nil, trust.Refuse(
+				trust.Malformed,
+				"%q is not a self-signed CA certificate: %v",
+				cert.SubjectText,
+				err,
+			)
 		}
 	}
 
@@ -56,10 +61,17 @@ func ReadSingleSigner(file []byte) ([]*certs.Certificate, error) {
 	case err != nil:
 		return nil, err
 	case len(certificates) != 1 || certificates[0].IsCA:
-		return nil, trust.Refuse(trust.Malformed, "--single requires a file with exactly one certificate, which must not be a CA certificate")
+		return nil, trust.Refuse(
+			trust.Malformed,
+			"--single requires a file with exactly one certificate, which must not be a CA certificate",
+		)
 	case !certificates[0].CanVerify(certs.SM2) && !certificates[0].CanVerify(certs.RS256):
-		return nil, trust.Refuse(trust.Malformed, "%q has an unsupported key (%s), must be SM2, or RSA with at least 2048 bits",
-			certificates[0].SubjectText, certificates[0].KeyType())
+		return nil, trust.Refuse(
+			trust.Malformed,
+			"%q has an unsupported key (%s), must be SM2, or RSA with at least 2048 bits",
+			certificates[0].SubjectText,
+			certificates[0].KeyType(),
+		)
 	}
 
 	return certificates, nil
@@ -134,7 +146,11 @@ func (c *Coordinator) RemoveRoot(root *certs.Certificate, now trust.Time) error 
 		return bytes.Equal(der, root.Raw)
 	})
 	if len(draft.Roots) == 0 {
-		return trust.Refuse(trust.Contradiction, "cannot remove %q, which is the only root; add another root first", root.SubjectText)
+		return trust.Refuse(
+			trust.Contradiction,
+			"cannot remove %q, which is the only root; add another root first",
+			root.SubjectText,
+		)
 	}
 
 	return c.saveDraft(draft, now)
@@ -143,7 +159,11 @@ func (c *Coordinator) RemoveRoot(root *certs.Certificate, now trust.Time) error 
 // DependentAnchors returns the anchors in trustList that count under nationalList but would not
 // count without root. They include withdrawn anchors, whose earlier credentials also need the
 // certification path. nationalList must include the province of trustList.
-func DependentAnchors(trustList *list.Document, nationalList *national.Document, root *certs.Certificate) []*list.AcceptedAnchor {
+func DependentAnchors(
+	trustList *list.Document,
+	nationalList *national.Document,
+	root *certs.Certificate,
+) []*list.AcceptedAnchor {
 	entry, _ := nationalList.Province(trustList.Province)
 	otherRoots := slices.DeleteFunc(slices.Clone(nationalList.Roots), func(c *certs.Certificate) bool {
 		return c.Digest() == root.Digest()
@@ -154,7 +174,10 @@ func DependentAnchors(trustList *list.Document, nationalList *national.Document,
 		unaffectedIDs[a.ID] = true
 	}
 
-	return slices.DeleteFunc(list.Evaluate(trustList, entry, nationalList.Roots).Anchors, func(a *list.AcceptedAnchor) bool {
-		return unaffectedIDs[a.ID]
-	})
+	return slices.DeleteFunc(
+		list.Evaluate(trustList, entry, nationalList.Roots).Anchors,
+		func(a *list.AcceptedAnchor) bool {
+			return unaffectedIDs[a.ID]
+		},
+	)
 }

@@ -37,7 +37,8 @@ func (c *Coordinator) Rotate(rotation Rotation, protector keyfile.Protector, now
 		return nil, err
 	}
 
-	if rotation.NewKeyCount == 0 && len(rotation.SignerKeys) == 0 && len(rotation.DropKeyIDs) == 0 && rotation.Threshold == 0 {
+	if rotation.NewKeyCount == 0 && len(rotation.SignerKeys) == 0 && len(rotation.DropKeyIDs) == 0 &&
+		rotation.Threshold == 0 {
 		return nil, errors.New("rotating keys: nothing to do; add keys, drop keys or change the threshold")
 	}
 
@@ -62,7 +63,10 @@ func (c *Coordinator) Rotate(rotation Rotation, protector keyfile.Protector, now
 		draft.Threshold = rotation.Threshold
 	}
 
-	if keyCount := len(draft.Keys) + rotation.NewKeyCount; rotation.NewKeyCount < 0 || keyCount > 9 || draft.Threshold < 1 || draft.Threshold > keyCount {
+	if keyCount := len(
+		draft.Keys,
+	) + rotation.NewKeyCount; rotation.NewKeyCount < 0 || keyCount > 9 || draft.Threshold < 1 ||
+		draft.Threshold > keyCount {
 		return nil, trust.Refuse(
 			trust.Contradiction,
 			"invalid threshold %d of %d keys; there must be at most 9 keys and a threshold that they can reach",

@@ -30,7 +30,10 @@ type Signer struct {
 func CreateSigner(dir string, protector keyfile.Protector) (*Signer, error) {
 	signer := &Signer{Key: filepath.Join(dir, signerKeyFile), Request: filepath.Join(dir, signerRequestFile)}
 	if keydir.Exists(signer.Request) {
-		return nil, fmt.Errorf("%s already exists; to create another key, specify a new directory with --dir", signer.Request)
+		return nil, fmt.Errorf(
+			"%s already exists; to create another key, specify a new directory with --dir",
+			signer.Request,
+		)
 	}
 
 	if err := os.MkdirAll(dir, 0o700); err != nil {
@@ -83,7 +86,11 @@ func checkDistinctKeys(keys []national.Key) error {
 
 // KeyFiles returns the files of national keys in dir, which belongs to a signer or a coordinator.
 func KeyFiles(dir string) (files []string) {
-	if path := filepath.Join(dir, signerKeyFile); keydir.Exists(path) && keydir.Exists(filepath.Join(dir, signerRequestFile)) {
+	if path := filepath.Join(
+		dir,
+		signerKeyFile,
+	); keydir.Exists(path) &&
+		keydir.Exists(filepath.Join(dir, signerRequestFile)) {
 		files = append(files, path)
 	}
 

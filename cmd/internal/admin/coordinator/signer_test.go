@@ -12,7 +12,9 @@ import (
 
 func FuzzReadSigner(f *testing.F) {
 	raw := trusttest.Must(
-		os.ReadFile(trusttest.Must(coordinator.CreateSigner(f.TempDir(), keyfile.WithPassphrase("a passphrase"))).Request),
+		os.ReadFile(
+			trusttest.Must(coordinator.CreateSigner(f.TempDir(), keyfile.WithPassphrase("a passphrase"))).Request,
+		),
 	)
 	f.Add(raw)
 	f.Add([]byte(`{"key":null,"proof":""}`))

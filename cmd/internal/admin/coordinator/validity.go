@@ -108,7 +108,8 @@ func (c *Coordinator) ReplaceRoot(protector keyfile.Protector, now trust.Time) (
 func (c *Coordinator) useRoot(der []byte, now trust.Time) (err error) {
 	draft := c.Draft
 	draft.Roots = append(slices.Clone(draft.Roots), der)
-	if err := c.saveDraft(draft, now); err != nil { // save the draft first, so that the root is still due for renewal after an interruption
+	// save the draft first, so that the root is still due for renewal after an interruption
+	if err := c.saveDraft(draft, now); err != nil {
 		return err
 	}
 

@@ -47,8 +47,15 @@ func TestDiscoverAndImportTwice(t *testing.T) {
 		"chain.p7b",
 		must(
 			exec.Command(
-				"openssl", "crl2pkcs7", "-nocrl", "-certfile", w.Root.CertificateFile, "-certfile", w.CA.CertificateFile,
-				"-outform", "DER",
+				"openssl",
+				"crl2pkcs7",
+				"-nocrl",
+				"-certfile",
+				w.Root.CertificateFile,
+				"-certfile",
+				w.CA.CertificateFile,
+				"-outform",
+				"DER",
 			).Output(),
 		),
 	)
@@ -61,7 +68,11 @@ func TestDiscoverAndImportTwice(t *testing.T) {
 
 	_, plan, err := w.load(rows)
 	if err != nil || len(w.p.TrustList.Draft.Anchors) != 5 {
-		t.Fatalf("import = %d anchors, %v, want the CA, the maker and three signers", len(w.p.TrustList.Draft.Anchors), err)
+		t.Fatalf(
+			"import = %d anchors, %v, want the CA, the maker and three signers",
+			len(w.p.TrustList.Draft.Anchors),
+			err,
+		)
 	}
 
 	listed := must(w.p.TrustList.Anchors(now()))
@@ -86,7 +97,10 @@ func TestDiscoverAndImportTwice(t *testing.T) {
 	// A crash left a file whose token never counted.
 	dir := t.TempDir()
 	file := filepath.Join(dir, first.Code+".profile")
-	err = cmp.Or(os.WriteFile(file, []byte("ht_left"), 0o644), w.p.AddProfiles(dir, must(w.p.AuthoritiesWithoutToken(plan))))
+	err = cmp.Or(
+		os.WriteFile(file, []byte("ht_left"), 0o644),
+		w.p.AddProfiles(dir, must(w.p.AuthoritiesWithoutToken(plan))),
+	)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -120,7 +134,10 @@ func TestForgeriesEnrolNobody(t *testing.T) {
 	w := newWorld(t)
 	victim := w.Authorities[0]
 	fakeCA := pkitest.New(t, t.TempDir(), pkitest.Options{AuthorityCount: 1}) // the same names and codes
-	w.put("fake.pem", slices.Concat(must(os.ReadFile(fakeCA.CA.CertificateFile)), must(os.ReadFile(fakeCA.Root.CertificateFile))))
+	w.put(
+		"fake.pem",
+		slices.Concat(must(os.ReadFile(fakeCA.CA.CertificateFile)), must(os.ReadFile(fakeCA.Root.CertificateFile))),
+	)
 	fake := fakeCA.Authorities[0]
 	company := w.Issue(pkitest.Profile{Name: victim.Name + " " + victim.Code, Code: w.CreditCode("91", 0)})
 	person := w.Issue(pkitest.Profile{Name: victim.Name})
@@ -174,7 +191,13 @@ func TestForgeriesEnrolNobody(t *testing.T) {
 		{plainStamper, "", "anybody can add"},
 	} {
 		if r := w.rowOf(rows, c.party, c.code); r.HasConsent || !strings.Contains(remarks(r), c.says) {
-			t.Errorf("row of %s: consent %v, remarks %q, want none and %q", c.party.Name, r.HasConsent, remarks(r), c.says)
+			t.Errorf(
+				"row of %s: consent %v, remarks %q, want none and %q",
+				c.party.Name,
+				r.HasConsent,
+				remarks(r),
+				c.says,
+			)
 		}
 	}
 
@@ -230,7 +253,9 @@ func TestConformanceDiscover(t *testing.T) {
 		t.Errorf("the remarks are %s, want the remedy and no accusation", remarks)
 	}
 
-	tampered := must(enrol.SurveyFiles(t.Context(), []string{filepath.Join(dir, "tampered-invoice.ofd")}, ignoreProgress))
+	tampered := must(
+		enrol.SurveyFiles(t.Context(), []string{filepath.Join(dir, "tampered-invoice.ofd")}, ignoreProgress),
+	)
 	if tampered.LicenceCount != 0 {
 		t.Error("the tampered invoice counts")
 	}

@@ -128,7 +128,13 @@ func TestRenew(t *testing.T) {
 		t.Error("a second RenewAnchor changes the draft")
 	}
 
-	must(w.p.TrustList.ChangeAnchorStatus(id, province.AnchorStatusChange{Status: list.Withdrawn, CompromisedSince: now()}, now()))
+	must(
+		w.p.TrustList.ChangeAnchorStatus(
+			id,
+			province.AnchorStatusChange{Status: list.Withdrawn, CompromisedSince: now()},
+			now(),
+		),
+	)
 	stolen := w.Issue(pkitest.Profile{Name: "示例", Code: code, KeyOf: ending})
 	_, err = w.p.TrustList.RenewAnchor(renewed.ID, w.chain(stolen), false, now())
 	if err == nil || !strings.Contains(err.Error(), "compromised") {

@@ -36,7 +36,11 @@ func (s *Survey) ProposeRows(keyDir *province.Province, now trust.Time) ([]*Row,
 		return nil, province.ErrNoNationalList
 	}
 
-	prop := &proposal{province: keyDir, pool: keyDir.TrustList.CertPool(s.certificates), caRowsByDigest: map[trust.Digest]*Row{}}
+	prop := &proposal{
+		province:       keyDir,
+		pool:           keyDir.TrustList.CertPool(s.certificates),
+		caRowsByDigest: map[trust.Digest]*Row{},
+	}
 	rowsByKey := map[signerID]*Row{}
 	for key, stats := range s.statsBySigner {
 		rowsByKey[key] = prop.addSignerRow(key, stats)
@@ -69,16 +73,21 @@ func (s *Survey) ProposeRows(keyDir *province.Province, now trust.Time) ([]*Row,
 	}
 
 	for key, row := range rowsByKey {
-		isUsed := slices.ContainsFunc(slices.Collect(maps.Keys(s.statsBySigner[key].coveringSigners)), func(signerKey signerID) bool {
-			return rowsByKey[signerKey].HasConsent
-		})
+		isUsed := slices.ContainsFunc(
+			slices.Collect(maps.Keys(s.statsBySigner[key].coveringSigners)),
+			func(signerKey signerID) bool {
+				return rowsByKey[signerKey].HasConsent
+			},
+		)
 		if key.role == list.RoleSealMaker && row.HasConsent && !row.IsListed && !isUsed {
 			row.HasConsent = false
 			row.addRemark("no signer with consent has used its seals")
 		}
 
 		if s.statsBySigner[key].madeSealAfterExpiry {
-			row.addRemark("this seal maker made a seal after its certificate had expired; if it is listed, verdicts only mention this in a note")
+			row.addRemark(
+				"this seal maker made a seal after its certificate had expired; if it is listed, verdicts only mention this in a note",
+			)
 		}
 	}
 
@@ -101,7 +110,8 @@ func (p *proposal) findRenewals() (renewals []*Row, neededDigests map[trust.Dige
 
 		isOtherInUse := func(c *certs.Certificate) bool {
 			otherRow := p.caRowsByDigest[c.Digest()]
-			return otherRow != row && ((otherRow != nil && otherRow.SampleCount > 0) || p.province.TrustList.HasCertificate(c))
+			return otherRow != row &&
+				((otherRow != nil && otherRow.SampleCount > 0) || p.province.TrustList.HasCertificate(c))
 		}
 
 		path, err := p.findPath(row.Certificate)
@@ -203,8 +213,10 @@ func (p *proposal) addRow(row *Row, anyAuthority bool) []*certs.Certificate {
 	var listedAnchor *list.Anchor
 	for i := range p.province.TrustList.Draft.Anchors {
 		anchor := &p.province.TrustList.Draft.Anchors[i]
-		roleMatches := anchor.HasRole(row.Roles[0]) || row.Roles[0] == list.RoleCA // a CA can link other certificates to a root, whatever its role
-		if roleMatches && bytes.Equal(anchor.Certificate, row.Certificate.Raw) && (anyAuthority || anchor.Authority == row.Authority) &&
+		// A CA can link other certificates to a root, whatever its role.
+		roleMatches := anchor.HasRole(row.Roles[0]) || row.Roles[0] == list.RoleCA
+		if roleMatches && bytes.Equal(anchor.Certificate, row.Certificate.Raw) &&
+			(anyAuthority || anchor.Authority == row.Authority) &&
 			(listedAnchor == nil ||
 				(slices.ContainsFunc(row.Formats, anchor.AllowsFormat) &&
 					!slices.ContainsFunc(row.Formats, listedAnchor.AllowsFormat))) {

@@ -158,7 +158,10 @@ func ReadSheet(file []byte) (rows []*Row, declinedCount int, err error) {
 		consent, ok := consentByWord[strings.ToLower(record.Text("consent"))]
 		switch {
 		case !ok:
-			row.Err = fmt.Errorf("column consent: invalid value %.20q, must be yes, no or empty", record.Text("consent"))
+			row.Err = fmt.Errorf(
+				"column consent: invalid value %.20q, must be yes, no or empty",
+				record.Text("consent"),
+			)
 		case consent:
 			row.HasConsent = true
 			row.Err = row.readAnchor(record)
@@ -236,8 +239,13 @@ func (r *Row) readStatusTerms(record sheet.Row) error {
 		return nil
 	}
 
-	interval, err := time.ParseDuration(cmp.Or(record.Text("interval"), formatInterval(province.DefaultHeartbeatInterval)))
-	if r.HeartbeatInterval = uint32(interval / time.Second); err != nil || interval != time.Duration(r.HeartbeatInterval)*time.Second {
+	interval, err := time.ParseDuration(
+		cmp.Or(record.Text("interval"), formatInterval(province.DefaultHeartbeatInterval)),
+	)
+	if r.HeartbeatInterval = uint32(
+		interval / time.Second,
+	); err != nil ||
+		interval != time.Duration(r.HeartbeatInterval)*time.Second {
 		return fmt.Errorf("column interval: invalid value %.20q, expected a duration such as 15m or 2h, or 0 for none",
 			record.Text("interval"))
 	}

@@ -27,7 +27,8 @@ import (
 
 // A Survey is what a set of files says about a province's signers.
 type Survey struct {
-	FileCount, LicenceCount int          // the number of files read, and of the licences among them that count as samples
+	// The number of files read, and of the licences among them that count as samples.
+	FileCount, LicenceCount int
 	SkippedFiles            []*SkipGroup // grouped by reason
 
 	certificates  []*certs.Certificate // from certificate files, and from the chains that credentials carry
@@ -125,7 +126,10 @@ func SurveyFiles(ctx context.Context, paths []string, progress func(done, total 
 		err = errTooManyRows
 	}
 
-	slices.SortFunc(survey.SkippedFiles, func(a, b *SkipGroup) int { return strings.Compare(a.Reason.Format, b.Reason.Format) })
+	slices.SortFunc(
+		survey.SkippedFiles,
+		func(a, b *SkipGroup) int { return strings.Compare(a.Reason.Format, b.Reason.Format) },
+	)
 	return survey, err
 }
 
@@ -211,7 +215,10 @@ func readSample(path string, knownCerts []*certs.Certificate, workBudget *budget
 }
 
 func (s *Survey) recordSkippedFile(path string, reason phrase.Text) {
-	index := slices.IndexFunc(s.SkippedFiles, func(group *SkipGroup) bool { return group.Reason.Format == reason.Format })
+	index := slices.IndexFunc(
+		s.SkippedFiles,
+		func(group *SkipGroup) bool { return group.Reason.Format == reason.Format },
+	)
 	if index < 0 {
 		index = len(s.SkippedFiles)
 		s.SkippedFiles = append(s.SkippedFiles, &SkipGroup{Reason: reason, Example: path})
@@ -265,7 +272,12 @@ func (s *Survey) addSample(sample *sample) {
 
 // recordSigner counts sample towards the row of cert in the given role. If claimedAuthority is not
 // a credit code, the authority is the one that cert names.
-func (s *Survey) recordSigner(sample *sample, cert *certs.Certificate, role list.Role, claimedAuthority string) (signerID, *signerStats) {
+func (s *Survey) recordSigner(
+	sample *sample,
+	cert *certs.Certificate,
+	role list.Role,
+	claimedAuthority string,
+) (signerID, *signerStats) {
 	key := signerID{certDigest: cert.Digest(), role: role}
 	if review.IsCreditCode(claimedAuthority) {
 		key.authority = claimedAuthority

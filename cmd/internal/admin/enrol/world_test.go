@@ -70,7 +70,11 @@ func newWorld(t *testing.T) *world {
 	w := &world{
 		t:       t,
 		samples: t.TempDir(),
-		PKI:     pkitest.New(t, t.TempDir(), pkitest.Options{AuthorityCount: 2, CRLPartitionCount: 2, LDAPAddress: "ldap://ca.example"}),
+		PKI: pkitest.New(
+			t,
+			t.TempDir(),
+			pkitest.Options{AuthorityCount: 2, CRLPartitionCount: 2, LDAPAddress: "ldap://ca.example"},
+		),
 	}
 	w.p = admitted(t, w.Root.Certificate)
 	w.WriteLicences(w.samples, 1)

@@ -58,7 +58,8 @@ func (g AnchorGrant) IssuesOnlyBareFiles() bool {
 		return !strings.EqualFold(format, pdf.Format) && (!strings.EqualFold(format, ofd.Format) || len(g.Types) > 0)
 	}
 
-	return len(g.Formats) > 0 && !slices.ContainsFunc(g.Formats, needsType) && !slices.Contains(g.Roles, list.RoleCopyMaker)
+	return len(g.Formats) > 0 && !slices.ContainsFunc(g.Formats, needsType) &&
+		!slices.Contains(g.Roles, list.RoleCopyMaker)
 }
 
 func (g AnchorGrant) needsTypes() bool {
@@ -157,7 +158,9 @@ func (l *TrustList) validateNewAnchor(request *authority.Request, grant AnchorGr
 	case l.enrollment.caCert == nil:
 		return errNoCA
 	case slices.Contains(grant.Roles, list.RoleCA):
-		return errors.New("adding an anchor: a CA already has a certificate; import the certificate file instead of the request")
+		return errors.New(
+			"adding an anchor: a CA already has a certificate; import the certificate file instead of the request",
+		)
 	case request.Province != l.enrollment.Request.Code:
 		return trust.Refuse(
 			trust.ForeignProvince,
@@ -227,7 +230,12 @@ func (l *TrustList) ChangeAnchorStatus(id string, change AnchorStatusChange, now
 		return nil, fmt.Errorf("changing an anchor: unknown id %.70q; ids in the draft: %s",
 			id, strings.Join(draft.anchorIDs(), " "))
 	case anchor.Status == change.Status && change.CompromisedSince.IsZero():
-		return nil, fmt.Errorf("changing anchor %s: the anchor has already been %s since %s", id, anchor.Status, anchor.Since)
+		return nil, fmt.Errorf(
+			"changing anchor %s: the anchor has already been %s since %s",
+			id,
+			anchor.Status,
+			anchor.Since,
+		)
 	}
 
 	if anchor.HasRole(list.RoleCA) && change.Status != list.Granted {
@@ -237,13 +245,17 @@ func (l *TrustList) ChangeAnchorStatus(id string, change AnchorStatusChange, now
 	}
 
 	if anchor.Status != change.Status {
-		effectiveAt := cmp.Or(change.EffectiveAt, max(now, anchor.Since+1)) // there may be two changes within one second
+		// There may be two changes within one second.
+		effectiveAt := cmp.Or(change.EffectiveAt, max(now, anchor.Since+1))
 		if effectiveAt <= anchor.Since {
 			return nil, fmt.Errorf("changing anchor %s: the time %s must be after %s, when the anchor became %s",
 				id, effectiveAt, anchor.Since, anchor.Status)
 		}
 
-		anchor.History = append(anchor.History, list.Period{Status: anchor.Status, Since: anchor.Since, Reason: anchor.Reason})
+		anchor.History = append(
+			anchor.History,
+			list.Period{Status: anchor.Status, Since: anchor.Since, Reason: anchor.Reason},
+		)
 		anchor.Status = change.Status
 		anchor.Since = effectiveAt
 		anchor.Reason = change.Reason

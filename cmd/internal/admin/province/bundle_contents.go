@@ -72,7 +72,11 @@ func (p *Province) bundleSources(m machine) (map[string]string, error) {
 		}
 	}
 
-	return sources, p.addMatchingSources(sources, m.filePath(""), func(name string) bool { return !managedFilePattern.MatchString(name) })
+	return sources, p.addMatchingSources(
+		sources,
+		m.filePath(""),
+		func(name string) bool { return !managedFilePattern.MatchString(name) },
+	)
 }
 
 func (p *Province) addMatchingSources(sources map[string]string, folder string, isWanted func(name string) bool) error {
@@ -92,12 +96,17 @@ type bundleContents struct {
 	machine
 	*bundle.Bundle
 	sourcesByName map[string]string
-	oldBundle     *bundle.Bundle // the existing bundle in the key directory; nil if it is missing or not signed by a config key
+	// The existing bundle in the key directory; nil if it is missing or not signed by a config key.
+	oldBundle *bundle.Bundle
 }
 
 // collectBundleContents reads the inputs of the bundle for m. documents holds the bundle's signed
 // documents. Nothing is decrypted.
-func (p *Province) collectBundleContents(m machine, draft *settingsDraft, documents map[string][]byte) (contents *bundleContents, err error) {
+func (p *Province) collectBundleContents(
+	m machine,
+	draft *settingsDraft,
+	documents map[string][]byte,
+) (contents *bundleContents, err error) {
 	contents = &bundleContents{
 		machine: m,
 		Bundle: &bundle.Bundle{
@@ -128,7 +137,11 @@ func (p *Province) collectBundleContents(m machine, draft *settingsDraft, docume
 
 	for i, store := range draft.shared.Stores {
 		if name := store.FileName(i, ".token"); m.mirror == nil && contents.Files[name] == nil {
-			return nil, fmt.Errorf("%s configures a licence store whose token is missing; put the token in %s", SettingsFile, p.path(name))
+			return nil, fmt.Errorf(
+				"%s configures a licence store whose token is missing; put the token in %s",
+				SettingsFile,
+				p.path(name),
+			)
 		}
 	}
 
@@ -165,7 +178,10 @@ func (p *Province) configKeyFiles() (files []string) {
 // passphrase has changed.
 func (c *bundleContents) hasNewPassphrase() bool {
 	return c.oldBundle == nil ||
-		!slices.ContainsFunc(c.Origins, func(f bundle.FileDigest) bool { return slices.Contains(c.oldBundle.Origins, f) })
+		!slices.ContainsFunc(
+			c.Origins,
+			func(f bundle.FileDigest) bool { return slices.Contains(c.oldBundle.Origins, f) },
+		)
 }
 
 // needsInstall reports whether the bundle must be installed on a running node. The bundle's secrets

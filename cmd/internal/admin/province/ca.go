@@ -18,8 +18,10 @@ import (
 )
 
 // errNoCA is returned when the province should issue a certificate but has no CA under a national root.
-var errNoCA = errors.New("the province has no CA certificate under a national root, so it cannot certify authorities; " +
-	"have the authority request a certificate from a licensed CA with `hutong issuer init`, then list that certificate with `hutong province anchor import CERT.pem --request issuer.json`")
+var errNoCA = errors.New(
+	"the province has no CA certificate under a national root, so it cannot certify authorities; " +
+		"have the authority request a certificate from a licensed CA with `hutong issuer init`, then list that certificate with `hutong province anchor import CERT.pem --request issuer.json`",
+)
 
 // loadCA takes the CA certificate from the province's entry. It ignores a certificate whose root
 // the coordinator has removed.
@@ -40,7 +42,8 @@ func (e *Enrollment) loadCA() error {
 			ca.KeyID().Short(), e.Request.CAKey.ID().Short(), caKeyFile)
 	}
 
-	_, err = certs.NewPool(e.NationalList.Roots, nil).FindPath(ca, certs.PathOptions{FirstIsCertificateIssuer: true}, nil)
+	_, err = certs.NewPool(e.NationalList.Roots, nil).
+		FindPath(ca, certs.PathOptions{FirstIsCertificateIssuer: true}, nil)
 	if err == nil {
 		e.caCert = ca
 	}
@@ -106,7 +109,8 @@ func (l *TrustList) checkNoDependentAnchors(caAnchor *list.Anchor, now trust.Tim
 	if len(dependentIDs) > 0 {
 		return fmt.Errorf(
 			"%s is only an intermediate CA, so changing its status would have no effect; first suspend or withdraw the anchors below it: %s",
-			caAnchor.ID, strings.Join(dependentIDs, " "),
+			caAnchor.ID,
+			strings.Join(dependentIDs, " "),
 		)
 	}
 

@@ -41,13 +41,21 @@ type certIssuer struct {
 
 func (p *Province) newCertIssuer(protector keyfile.Protector, now time.Time) *certIssuer {
 	return &certIssuer{
-		province:         p,
-		protector:        protector,
-		now:              now,
-		openClusterCA:    sync.OnceValues(func() (*clustertls.Authority, error) { return p.openCA(clusterCAFile, protector) }),
-		openHTTPSCA:      sync.OnceValues(func() (*clustertls.Authority, error) { return p.openCA(HTTPSCAFile, protector) }),
-		openPrivateCA:    sync.OnceValues(func() (*tlcpcert.Authority, error) { return p.TLCP().openPrivateCA(protector, now) }),
-		openFederationCA: sync.OnceValues(func() (*tlcpcert.Authority, error) { return p.openFederationCA(protector, now) }),
+		province:  p,
+		protector: protector,
+		now:       now,
+		openClusterCA: sync.OnceValues(
+			func() (*clustertls.Authority, error) { return p.openCA(clusterCAFile, protector) },
+		),
+		openHTTPSCA: sync.OnceValues(
+			func() (*clustertls.Authority, error) { return p.openCA(HTTPSCAFile, protector) },
+		),
+		openPrivateCA: sync.OnceValues(
+			func() (*tlcpcert.Authority, error) { return p.TLCP().openPrivateCA(protector, now) },
+		),
+		openFederationCA: sync.OnceValues(
+			func() (*tlcpcert.Authority, error) { return p.openFederationCA(protector, now) },
+		),
 	}
 }
 
@@ -213,7 +221,8 @@ func (c *certIssuer) certifyHTTPS(m machine, renew bool) error {
 	var publicKey *ecdsa.PublicKey
 	if oldChain, err := keydir.ParseFile(certFile, clustertls.ParseCertificates); err == nil && keydir.Exists(keyFile) {
 		oldKey, ok := oldChain[0].PublicKey.(*ecdsa.PublicKey)
-		if !ok || !clustertls.HasServerCAIssuer(c.province.Code, oldChain[0]) || (!renew && coversHosts(oldChain[0], hosts)) {
+		if !ok || !clustertls.HasServerCAIssuer(c.province.Code, oldChain[0]) ||
+			(!renew && coversHosts(oldChain[0], hosts)) {
 			return nil
 		}
 

@@ -20,7 +20,15 @@ func (p *Province) NextAddresses(host string, basePort int) (Addresses, error) {
 	}
 
 	if _, isHostShared := p.FindNode(host); !isHostShared && basePort == 0 {
-		return Addresses{Host: host, Raft: firstNode.Raft, P2P: firstNode.P2P, API: firstNode.API}, validateHostAndListen(host, "")
+		return Addresses{
+				Host: host,
+				Raft: firstNode.Raft,
+				P2P:  firstNode.P2P,
+				API:  firstNode.API,
+			}, validateHostAndListen(
+				host,
+				"",
+			)
 	}
 
 	if basePort == 0 {

@@ -10,7 +10,8 @@ import (
 // its next epoch began.
 func (l *TrustList) PinnedDigest() trust.Digest {
 	entry := l.enrollment.NationalEntry()
-	if entry == nil || entry.Compromised == nil || (l.LastPublished() != nil && l.LastPublished().Epoch > entry.Compromised.Head.Epoch) {
+	if entry == nil || entry.Compromised == nil ||
+		(l.LastPublished() != nil && l.LastPublished().Epoch > entry.Compromised.Head.Epoch) {
 		return trust.Digest{}
 	}
 
@@ -40,7 +41,8 @@ func (l *TrustList) RestoreFrom(doc *list.Document, now trust.Time) error {
 
 // checkRestored rejects a key directory whose last list does not count, or is missing.
 func (l *TrustList) checkRestored() error {
-	if pinnedDigest := l.PinnedDigest(); !pinnedDigest.IsZero() && (l.LastPublished() == nil || l.LastPublished().Digest != pinnedDigest) {
+	if pinnedDigest := l.PinnedDigest(); !pinnedDigest.IsZero() &&
+		(l.LastPublished() == nil || l.LastPublished().Digest != pinnedDigest) {
 		return trust.Refuse(
 			trust.WrongSuccession,
 			"the province was compromised, and its next list must continue trust list %s; run `hutong province discard --restore`",

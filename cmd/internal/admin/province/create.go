@@ -65,7 +65,8 @@ func Create(dir string, protector keyfile.Protector, opts Options) (*Province, e
 	if opts.ListThreshold > opts.ListKeyCount || opts.ListKeyCount > 9 {
 		return nil, fmt.Errorf(
 			"creating a province: invalid list threshold %d of %d keys; there must be at most 9 keys and a threshold that they can reach",
-			opts.ListThreshold, opts.ListKeyCount,
+			opts.ListThreshold,
+			opts.ListKeyCount,
 		)
 	}
 
@@ -122,8 +123,11 @@ func (p *Province) prepareKeyDir() error {
 func (o Options) initialState() (*State, error) {
 	nameZH, nameEN, ok := identifier.ProvinceName(o.Code)
 	if !ok {
-		return nil, trust.Refuse(trust.UnknownProvince, "%.20q is not a province code in GB/T 2260; codes look like 310000",
-			o.Code)
+		return nil, trust.Refuse(
+			trust.UnknownProvince,
+			"%.20q is not a province code in GB/T 2260; codes look like 310000",
+			o.Code,
+		)
 	}
 
 	state := &State{
@@ -140,7 +144,10 @@ func (o Options) initialState() (*State, error) {
 	}
 	for _, addrRange := range o.AllowedRanges {
 		if _, err := netip.ParsePrefix(addrRange); err != nil {
-			return nil, fmt.Errorf("invalid --allow value %.60q, expected an address range such as 10.31.0.0/16", addrRange)
+			return nil, fmt.Errorf(
+				"invalid --allow value %.60q, expected an address range such as 10.31.0.0/16",
+				addrRange,
+			)
 		}
 	}
 
@@ -155,7 +162,10 @@ func (o Options) initialState() (*State, error) {
 	}
 
 	if n := len(o.Nodes); n > 9 || n < 1 {
-		return nil, fmt.Errorf("creating a province: node count is %d, must be 1 to 9 (3 or 5 nodes tolerate the loss of a node)", n)
+		return nil, fmt.Errorf(
+			"creating a province: node count is %d, must be 1 to 9 (3 or 5 nodes tolerate the loss of a node)",
+			n,
+		)
 	}
 
 	for i, a := range o.Nodes {
@@ -175,7 +185,11 @@ func newClusterID() (d trust.Digest) {
 
 // populateKeyDir generates the keys and writes the files that name them.
 func (p *Province) populateKeyDir(protector keyfile.Protector, opts Options) error {
-	kinds := slices.Concat(slices.Repeat([]KeyKind{ListKey}, opts.ListKeyCount), []KeyKind{HeadKey, ConfigKey}, nodeKeyKinds)
+	kinds := slices.Concat(
+		slices.Repeat([]KeyKind{ListKey}, opts.ListKeyCount),
+		[]KeyKind{HeadKey, ConfigKey},
+		nodeKeyKinds,
+	)
 	if len(opts.SubjectKeys) > 0 {
 		kinds = slices.DeleteFunc(kinds, func(kind KeyKind) bool { return kind == SubjectKey })
 	}
@@ -275,7 +289,10 @@ func (p *Province) writeFirstRequest(
 		return err
 	}
 
-	raw, err := keydir.SignRequest(RequestType, request, slices.Concat(listKeys, []*sm2sig.PrivateKey{headKey, caKey})...)
+	raw, err := keydir.SignRequest(
+		RequestType,
+		request,
+		slices.Concat(listKeys, []*sm2sig.PrivateKey{headKey, caKey})...)
 	if err != nil {
 		return err
 	}

@@ -47,7 +47,13 @@ func (e *Enrollment) loadRequest(province trust.Province) error {
 	}
 
 	if request.Code != province {
-		return fmt.Errorf("province mismatch: %s belongs to %s, but %s belongs to %s", RequestFile, request.Code, stateFile, province)
+		return fmt.Errorf(
+			"province mismatch: %s belongs to %s, but %s belongs to %s",
+			RequestFile,
+			request.Code,
+			stateFile,
+			province,
+		)
 	}
 
 	e.Request = *request
@@ -88,7 +94,8 @@ func (e *Enrollment) readNationalList(raw []byte) (*national.Document, error) {
 		return nil, trust.Refuse(
 			trust.UnknownProvince,
 			"national list %d does not include province %s; ask the coordinator to admit it with `hutong national admit`",
-			doc.Sequence, e.Request.Code,
+			doc.Sequence,
+			e.Request.Code,
 		)
 	}
 

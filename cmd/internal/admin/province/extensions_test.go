@@ -23,7 +23,9 @@ func TestExtensionsAreKept(t *testing.T) {
 		t.Fatal(err)
 	}
 
-	next := trusttest.Must(trusttest.Must(province.Load(w.province.Dir())).TrustList.NextList(now+1, signing.DefaultLifetimeDays))
+	next := trusttest.Must(
+		trusttest.Must(province.Load(w.province.Dir())).TrustList.NextList(now+1, signing.DefaultLifetimeDays),
+	)
 	if next.Number != 2 || !reflect.DeepEqual(next.Extensions, l.Extensions) {
 		t.Errorf("list %d has the extensions %v, want list 2 with %v", next.Number, next.Extensions, l.Extensions)
 	}

@@ -31,7 +31,11 @@ import (
 
 // TestCertificatesByGmSSLsRules checks every SM2 certificate that a founding leaves behind.
 func TestCertificatesByGmSSLsRules(t *testing.T) {
-	w := newWorld(t, province.Options{Nodes: trusttest.Must(province.LayOutNodes([]string{"10.0.0.1"}, 7100, 1))}, licence)
+	w := newWorld(
+		t,
+		province.Options{Nodes: trusttest.Must(province.LayOutNodes([]string{"10.0.0.1"}, 7100, 1))},
+		licence,
+	)
 	w.join()
 	trusttest.Must(0, w.province.SetTLCP(province.Connections(), []string{"front.example"}, protector, now.Std()))
 	w.install()
@@ -43,7 +47,9 @@ func TestCertificatesByGmSSLsRules(t *testing.T) {
 	}, now))
 	trusttest.Must(authority.Create(filepath.Join(w.dir, "a"), protector, shanghai, police, longName, "a"))
 	request := trusttest.Must(os.ReadFile(filepath.Join(w.dir, "a", authority.RequestFile)))
-	trusttest.Must(w.province.TrustList.AddAnchor(request, province.AnchorGrant{Types: []string{licence}}, protector, now))
+	trusttest.Must(
+		w.province.TrustList.AddAnchor(request, province.AnchorGrant{Types: []string{licence}}, protector, now),
+	)
 
 	files := map[string][]*certs.Certificate{}
 	for _, a := range list.Evaluate(w.sign(1, now), w.province.NationalEntry(), w.province.NationalList.Roots).Anchors {

@@ -15,7 +15,8 @@ import (
 func setHeartbeatInterval(anchors []list.Anchor, anchor *list.Anchor, interval uint32) (changes []phrase.Text) {
 	anchor.StatusCoverage.Interval = interval
 	for i := range anchors {
-		if sibling := &anchors[i]; sibling.Authority == anchor.Authority && sibling.StatusCoverage.Kind == list.CoverageLog {
+		if sibling := &anchors[i]; sibling.Authority == anchor.Authority &&
+			sibling.StatusCoverage.Kind == list.CoverageLog {
 			oldSibling := *sibling
 			sibling.StatusCoverage.Interval = interval
 			changes = append(changes, review.AnchorChanges(&oldSibling, sibling)...)
@@ -46,7 +47,11 @@ func (l *TrustList) SetGrantDefaults(grant *AnchorGrant, authority string, hasSt
 		defaultInterval = 0
 	}
 
-	if grant.StatusCoverage = cmp.Or(grant.StatusCoverage, coverage); grant.StatusCoverage == list.CoverageLog && !hasStatusKey {
+	if grant.StatusCoverage = cmp.Or(
+		grant.StatusCoverage,
+		coverage,
+	); grant.StatusCoverage == list.CoverageLog &&
+		!hasStatusKey {
 		signer = list.SignerOperator
 	}
 

@@ -35,7 +35,10 @@ func (l *TrustList) reviewCertificate(result *ImportResult, anchor *list.Accepte
 			owner.Code, anchor.Authority))
 	case !canIssue:
 	case owner.Code == "":
-		warn("the certificate has no authority code; check that %s belongs to the authority", anchor.Certificate.SubjectText)
+		warn(
+			"the certificate has no authority code; check that %s belongs to the authority",
+			anchor.Certificate.SubjectText,
+		)
 	case !owner.IsCertified:
 		warn("the authority code appears only in the certificate's name; check that %s belongs to the authority",
 			anchor.Certificate.SubjectText)
@@ -44,7 +47,9 @@ func (l *TrustList) reviewCertificate(result *ImportResult, anchor *list.Accepte
 	}
 
 	if canIssue && !anchor.MayIssueAny() {
-		warn("the anchor has no credential type, so it counts only as an additional signer of other issuers' credentials")
+		warn(
+			"the anchor has no credential type, so it counts only as an additional signer of other issuers' credentials",
+		)
 	}
 }
 

@@ -177,12 +177,19 @@ func (p *Province) checkProtector(protector keyfile.Protector) (err error) {
 // RotateKey generates the next key of a kind for the province, or for one of its mirrors. It enters
 // an operator, subject or encryption key in the draft of the trust list. List and head keys change
 // with ChangeKeys. Call Pack afterwards.
-func (p *Province) RotateKey(kind KeyKind, mirror string, protector keyfile.Protector, now trust.Time) (key Key, err error) {
+func (p *Province) RotateKey(
+	kind KeyKind,
+	mirror string,
+	protector keyfile.Protector,
+	now trust.Time,
+) (key Key, err error) {
 	draft := p.TrustList.Draft.clone()
 	switch {
 	case mirror != "" && p.newestKey(kind, mirror).File == "":
-		return key, fmt.Errorf("no mirror named %.40q has a key of this kind; `hutong province key list` shows all keys",
-			mirror)
+		return key, fmt.Errorf(
+			"no mirror named %.40q has a key of this kind; `hutong province key list` shows all keys",
+			mirror,
+		)
 	case kind == SubjectKey && len(draft.EarlierSubjectKeys) == list.MaxEarlierSubjectKeys:
 		return key, trust.Refuse(trust.TooLarge, "the trust list already has the maximum of %d earlier subject keys",
 			list.MaxEarlierSubjectKeys)
@@ -229,7 +236,10 @@ func (p *Province) isKeyNeeded(key Key) bool {
 }
 
 func (k Key) isAmong(keys ...[]national.Key) bool {
-	return slices.ContainsFunc(slices.Concat(keys...), func(candidate national.Key) bool { return candidate.Key.ID() == k.ID })
+	return slices.ContainsFunc(
+		slices.Concat(keys...),
+		func(candidate national.Key) bool { return candidate.Key.ID() == k.ID },
+	)
 }
 
 func (p *Province) isInRequest(k Key) bool { return k.isAmong(p.Request.ListKeys, p.Request.HeadKeys) }

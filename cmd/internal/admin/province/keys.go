@@ -112,7 +112,8 @@ func (p *Province) ChangeKeys(change KeyChange, protector keyfile.Protector) (*K
 // checkListStaysValid rejects keys that would invalidate the published trust list. None of the
 // province's credentials could be verified until the next list had reached every node.
 func (p *Province) checkListStaysValid(change KeyChange, request *Request) error {
-	if p.TrustList.LastPublished() == nil || change.IsStolen || (change.Role != national.RoleList && change.ListThreshold == 0) {
+	if p.TrustList.LastPublished() == nil || change.IsStolen ||
+		(change.Role != national.RoleList && change.ListThreshold == 0) {
 		return nil
 	}
 
@@ -152,7 +153,11 @@ func FindKeyByPrefix(keys []national.Key, prefix, source string) (int, error) {
 
 func findKeyIDByPrefix(ids []trust.KeyID, prefix, source string) (int, error) {
 	if len(prefix) < minKeyPrefixLen {
-		return 0, fmt.Errorf("selecting a key: id prefix %q is too short, must be at least %d digits", prefix, minKeyPrefixLen)
+		return 0, fmt.Errorf(
+			"selecting a key: id prefix %q is too short, must be at least %d digits",
+			prefix,
+			minKeyPrefixLen,
+		)
 	}
 
 	matchIndex := -1

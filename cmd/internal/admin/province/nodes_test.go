@@ -31,7 +31,8 @@ func TestOnePin(t *testing.T) {
 	for _, name := range []string{"node-1", "node-4"} {
 		cfg := w.installed(name)
 		b := trusttest.Must(bundle.Open(w.province.BundleFile(name)))
-		if cfg.NationalPinDigest() != first.Digest || !bytes.Equal(b.Files[config.NationalFile], first.Raw) || b.NationalList != 2 {
+		if cfg.NationalPinDigest() != first.Digest || !bytes.Equal(b.Files[config.NationalFile], first.Raw) ||
+			b.NationalList != 2 {
 			t.Errorf("%s pins %s and names list %d, want the first list %s and the number 2",
 				name, cfg.NationalPinDigest().Short(), b.NationalList, first.Digest.Short())
 		}
@@ -49,7 +50,11 @@ func TestRepin(t *testing.T) {
 	}
 
 	trusttest.Must(w.province.ImportNationalList(w.signed()))
-	if d := trusttest.Must(w.province.ImportNationalList(instead("a*"))); w.installed("node-1").NationalPinDigest() != d.Digest {
+	if d := trusttest.Must(
+		w.province.ImportNationalList(instead("a*")),
+	); w.installed("node-1").
+		NationalPinDigest() !=
+		d.Digest {
 		t.Error("the first bundles pin the dropped list")
 	}
 
@@ -229,7 +234,9 @@ func TestAllConfigurationsNameTheSameMembers(t *testing.T) {
 		t.Errorf("the operator's profile names %q, want %q", own.Nodes, p.URLs())
 	}
 
-	err = trusttest.Must(keydir.ParseFile(cfg.API.TLS.CertificateFile, clustertls.ParseCertificates))[0].VerifyHostname("10.9.0.1")
+	err = trusttest.Must(keydir.ParseFile(cfg.API.TLS.CertificateFile, clustertls.ParseCertificates))[0].VerifyHostname(
+		"10.9.0.1",
+	)
 	if err != nil {
 		t.Errorf("the HTTPS certificate of the node that moved: %v", err)
 	}
@@ -294,7 +301,10 @@ func TestListenAndAdvertisedAddresses(t *testing.T) {
 		},
 	} {
 		t.Run(name, func(t *testing.T) {
-			w := newWorld(t, province.Options{Nodes: trusttest.Must(province.LayOutNodes([]string{"10.0.0.1"}, 7100, 0))})
+			w := newWorld(
+				t,
+				province.Options{Nodes: trusttest.Must(province.LayOutNodes([]string{"10.0.0.1"}, 7100, 0))},
+			)
 			w.join()
 			if _, _, err := w.province.MoveNode("310000-1", test.addresses, protector); err != nil {
 				t.Fatal(err)

@@ -231,7 +231,10 @@ func TestKubernetes(t *testing.T) {
 	p := w.province
 	secrets := func(manifest string) (err error) {
 		w.write("hutong.yaml", manifest)
-		if err = p.SetPlacement(province.Placement{Kubernetes: filepath.Join(p.Dir(), "hutong.yaml")}, nil); err == nil {
+		if err = p.SetPlacement(
+			province.Placement{Kubernetes: filepath.Join(p.Dir(), "hutong.yaml")},
+			nil,
+		); err == nil {
 			w.install()
 			_, err = p.WriteKubernetesSecrets()
 		}

@@ -71,7 +71,10 @@ func (p *Province) FinishPeerRotation(nodeID string, protector keyfile.Protector
 	}
 
 	if p.TrustList.LastPublished() == nil ||
-		!slices.ContainsFunc(p.TrustList.LastPublished().Peers, func(l national.Peer) bool { return l.ID == node.NextPeer }) {
+		!slices.ContainsFunc(
+			p.TrustList.LastPublished().Peers,
+			func(l national.Peer) bool { return l.ID == node.NextPeer },
+		) {
 		return nil, fmt.Errorf(
 			"finishing the rotation of %s: no published trust list names its new peer; run `hutong province publish` first",
 			nodeID,
@@ -80,13 +83,18 @@ func (p *Province) FinishPeerRotation(nodeID string, protector keyfile.Protector
 
 	node.Peer = node.NextPeer
 	node.NextPeer = ""
-	node.PeerKeys = node.PeerKeys + 1
+	node.PeerKeys++
 	return p.saveNode(i, node, peerKeyFile(i, node.PeerKeys), protector)
 }
 
 // createPeerKey creates the peer key that node, which has index i, uses after the given number of
 // rotations. It reuses a key left by an interrupted call.
-func (p *Province) createPeerKey(i int, node Node, rotationCount int, protector keyfile.Protector) (peerID string, err error) {
+func (p *Province) createPeerKey(
+	i int,
+	node Node,
+	rotationCount int,
+	protector keyfile.Protector,
+) (peerID string, err error) {
 	path := p.path(peerKeyFile(i, rotationCount))
 	loadOrCreate := keyfile.NewIdentity
 	if err := os.MkdirAll(filepath.Dir(path), 0o700); err != nil {

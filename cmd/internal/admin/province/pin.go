@@ -124,6 +124,7 @@ func (p *Province) replacesPinnedList(doc *national.Document) bool {
 	case importedList == nil || importedList.Digest != p.Pin:
 		return false
 	default:
-		return doc.Sequence == importedList.Sequence || (doc.Sequence == importedList.Sequence+1 && doc.Previous != importedList.Digest)
+		return doc.Sequence == importedList.Sequence ||
+			(doc.Sequence == importedList.Sequence+1 && doc.Previous != importedList.Digest)
 	}
 }

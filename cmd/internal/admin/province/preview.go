@@ -55,8 +55,10 @@ func PreviewList(prev, doc *list.Document, nationalList *national.Document, now 
 
 	for _, c := range doc.Counter {
 		if t, _ := types.Find(c.Type); t.Sensitive && !slices.Contains(doc.OpenedTypes, c.Type) {
-			warn("%s is sensitive, so counters do not see its fields immediately; change this with `hutong province set open`",
-				types.Label(c.Type))
+			warn(
+				"%s is sensitive, so counters do not see its fields immediately; change this with `hutong province set open`",
+				types.Label(c.Type),
+			)
 		}
 	}
 
@@ -95,13 +97,17 @@ func PreviewList(prev, doc *list.Document, nationalList *national.Document, now 
 			break
 		}
 
-		warn("a certificate expires soon, so list a renewed one with `hutong province anchor import --renews`: %s is valid until %s",
-			a.ID, a.Certificate.NotAfter)
+		warn(
+			"a certificate expires soon, so list a renewed one with `hutong province anchor import --renews`: %s is valid until %s",
+			a.ID,
+			a.Certificate.NotAfter,
+		)
 	}
 
 	for _, a := range doc.Anchors {
 		for _, otherProvince := range nationalList.Provinces {
-			if a.Status == list.Granted && otherProvince.Code != doc.Province && strings.HasPrefix(a.Name, otherProvince.NameZH) {
+			if a.Status == list.Granted && otherProvince.Code != doc.Province &&
+				strings.HasPrefix(a.Name, otherProvince.NameZH) {
 				warn("check this name before you sign: %s is named %s, which suggests %s (%s)",
 					a.ID, a.Name, otherProvince.NameZH, otherProvince.Code)
 			}

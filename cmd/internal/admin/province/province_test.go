@@ -228,7 +228,12 @@ func TestAnchorAddWarnsEarly(t *testing.T) {
 		t.Errorf("refused anchors left %d in the draft", len(w.province.TrustList.Draft.Anchors))
 	}
 
-	_, err = w.province.TrustList.AddAnchor(raw, province.AnchorGrant{Types: []string{"other"}, Force: true}, protector, now)
+	_, err = w.province.TrustList.AddAnchor(
+		raw,
+		province.AnchorGrant{Types: []string{"other"}, Force: true},
+		protector,
+		now,
+	)
 	if err != nil {
 		t.Fatalf("AnchorAdd(forced) = %v", err)
 	}
@@ -299,7 +304,11 @@ func TestAnchorChangeKeepsThePast(t *testing.T) {
 		t.Errorf("AnchorChange(nobody) = %v, want an error that names the ids there are", err)
 	}
 
-	if _, err := w.province.TrustList.ChangeAnchorStatus("police", province.AnchorStatusChange{Status: list.Granted}, now); err == nil {
+	if _, err := w.province.TrustList.ChangeAnchorStatus(
+		"police",
+		province.AnchorStatusChange{Status: list.Granted},
+		now,
+	); err == nil {
 		t.Error("AnchorChange(granted → granted) = nil, want an error")
 	}
 
@@ -328,7 +337,11 @@ func TestAnchorChangeKeepsThePast(t *testing.T) {
 	}
 
 	second := w.sign(1, now)
-	if err := errors.Join(second.CheckFollows(first), second.CheckKeepsHistory(first)); err != nil || second.Number != 2 {
+	if err := errors.Join(
+		second.CheckFollows(first),
+		second.CheckKeepsHistory(first),
+	); err != nil ||
+		second.Number != 2 {
 		t.Errorf("list %d after list 1 = %v, want a list 2 that follows and keeps", second.Number, err)
 	}
 
@@ -406,7 +419,11 @@ func TestOperatorSigns(t *testing.T) {
 	raw, a := w.issuer("police")
 	anchor, err := w.province.TrustList.AddAnchor(
 		raw,
-		province.AnchorGrant{Types: []string{licence}, StatusSigner: list.SignerOperator, StatusCoverage: list.CoverageNone},
+		province.AnchorGrant{
+			Types:          []string{licence},
+			StatusSigner:   list.SignerOperator,
+			StatusCoverage: list.CoverageNone,
+		},
 		protector,
 		now,
 	)
@@ -476,7 +493,8 @@ func TestRequestNeedsEveryProof(t *testing.T) {
 		t.Fatalf("ReadRequest(own) = %+v, %v", r, err)
 	}
 
-	if !r.ListKeys[0].HasValidProof(national.RoleList, shanghai) || r.ListKeys[0].HasValidProof(national.RoleHead, shanghai) {
+	if !r.ListKeys[0].HasValidProof(national.RoleList, shanghai) ||
+		r.ListKeys[0].HasValidProof(national.RoleHead, shanghai) {
 		t.Error("a list key's proof is for another role")
 	}
 }
@@ -525,7 +543,10 @@ func TestNodesHaveCertificates(t *testing.T) {
 			)
 		}
 
-		if err := w.province.RenewCertificates(protector, time.Now().Add(time.Duration(i+1)*10*time.Minute)); err != nil {
+		if err := w.province.RenewCertificates(
+			protector,
+			time.Now().Add(time.Duration(i+1)*10*time.Minute),
+		); err != nil {
 			t.Fatal(err)
 		}
 

@@ -108,7 +108,12 @@ func ReadPublication(path string) (*Publication, error) {
 }
 
 func (file *publicationFile) parse() (publication *Publication, ok bool) {
-	publication = &Publication{Province: file.Province, IsPartial: file.Partial, ContinuesEpoch: file.Continues, SentDigests: file.Begun}
+	publication = &Publication{
+		Province:       file.Province,
+		IsPartial:      file.Partial,
+		ContinuesEpoch: file.Continues,
+		SentDigests:    file.Begun,
+	}
 	var err error
 	if publication.NationalList, err = national.Read(file.NationalList); err != nil {
 		return nil, false
@@ -160,7 +165,8 @@ func (p *Publication) Sign(key *sm2sig.PrivateKey) (*signing.Progress, error) {
 		return nil, err
 	}
 
-	progress, err := p.Quorum().CountSignatures(signing.Header{Epoch: doc.Epoch, Number: doc.Number, Digest: doc.Digest, Raw: raw})
+	progress, err := p.Quorum().
+		CountSignatures(signing.Header{Epoch: doc.Epoch, Number: doc.Number, Digest: doc.Digest, Raw: raw})
 	if err != nil {
 		return nil, err
 	}

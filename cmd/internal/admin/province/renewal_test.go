@@ -24,7 +24,9 @@ func TestAdmittingAgainRenewsTheRootAndTheCA(t *testing.T) {
 		c := trusttest.Must(coordinator.Load(filepath.Join(w.dir, "national")))
 		renewed := trusttest.Must(
 			certs.Parse(
-				trusttest.Must(c.Admit(request, coordinator.AdmissionTerms{}, protector, now+5*year)).Entry.CACertificate,
+				trusttest.Must(
+					c.Admit(request, coordinator.AdmissionTerms{}, protector, now+5*year),
+				).Entry.CACertificate,
 			),
 		)
 		if len(c.Draft.Roots) != 2 {
@@ -37,7 +39,11 @@ func TestAdmittingAgainRenewsTheRootAndTheCA(t *testing.T) {
 		}
 		pool := certs.NewPool(roots, []*certs.Certificate{renewed})
 		old := trusttest.Must(certs.Parse(first))
-		if _, err := pool.FindPath(old, certs.PathOptions{InForceAt: now, FirstIsCertificateIssuer: true}, nil); err != nil {
+		if _, err := pool.FindPath(
+			old,
+			certs.PathOptions{InForceAt: now, FirstIsCertificateIssuer: true},
+			nil,
+		); err != nil {
 			t.Errorf("Path(the old CA, at the founding) = %v", err)
 		}
 

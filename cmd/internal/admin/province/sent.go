@@ -67,7 +67,8 @@ func (l *TrustList) MarkPendingSent() error {
 func (l *TrustList) SentDigests() (digests []trust.Digest) {
 	lastList := l.LastPublished()
 	for _, s := range l.sentLists.Lists {
-		isLater := lastList == nil || s.Epoch > lastList.Epoch || (s.Epoch == lastList.Epoch && s.Number > lastList.Number)
+		isLater := lastList == nil || s.Epoch > lastList.Epoch ||
+			(s.Epoch == lastList.Epoch && s.Number > lastList.Number)
 		if isLater {
 			digests = append(digests, s.Digest)
 		}
@@ -88,7 +89,8 @@ func (l *TrustList) IsBehind(doc *list.Document) bool {
 	}
 
 	lastList := l.LastPublished()
-	return lastList == nil || doc.Epoch > lastList.Epoch || (doc.Epoch == lastList.Epoch && doc.Number >= lastList.Number)
+	return lastList == nil || doc.Epoch > lastList.Epoch ||
+		(doc.Epoch == lastList.Epoch && doc.Number >= lastList.Number)
 }
 
 // isLocalList reports whether this directory created the list doc, and doc is the last published
@@ -103,7 +105,8 @@ func (l *TrustList) isLocalList(doc *list.Document) bool {
 // HasPublished reports whether the directory has published a list in the current epoch, to the nodes
 // or to a file.
 func (l *TrustList) HasPublished() bool {
-	return l.LastPublished() != nil && l.enrollment.NationalList != nil && l.LastPublished().Epoch == l.enrollment.NationalEntry().Epoch
+	return l.LastPublished() != nil && l.enrollment.NationalList != nil &&
+		l.LastPublished().Epoch == l.enrollment.NationalEntry().Epoch
 }
 
 // WasInForce reports whether a node has confirmed the last list of the current epoch.
@@ -165,5 +168,7 @@ func (l *TrustList) DropSignedList(neverPublished bool) (err error) {
 		return err
 	}
 
-	return l.saveSentLists(slices.DeleteFunc(slices.Clone(l.sentLists.Lists), func(s sentList) bool { return s == newSentList(doc) }))
+	return l.saveSentLists(
+		slices.DeleteFunc(slices.Clone(l.sentLists.Lists), func(s sentList) bool { return s == newSentList(doc) }),
+	)
 }

@@ -48,7 +48,10 @@ func (p *Province) DraftSettings() (doc settings.Document, err error) {
 }
 
 func (p *Province) verifySettings(raw []byte) (*settings.Signed, error) {
-	return settings.Verify(raw, settings.Pin{Key: p.ConfigPublicKey(), Province: p.Code, ClusterID: p.ClusterID.String()})
+	return settings.Verify(
+		raw,
+		settings.Pin{Key: p.ConfigPublicKey(), Province: p.Code, ClusterID: p.ClusterID.String()},
+	)
 }
 
 // IsSignedByCurrentKey reports whether the directory's current config key signed s, which may be
@@ -164,7 +167,10 @@ func (p *Province) RestoreSettings(nodeSettings api.Settings) (*settings.Signed,
 		return nil, err
 	}
 
-	if err := access.WriteTokenFile(p.TokensFile(), settings.RemainingEntries(signedSettings.Access, nodeSettings.Removals)); err != nil {
+	if err := access.WriteTokenFile(
+		p.TokensFile(),
+		settings.RemainingEntries(signedSettings.Access, nodeSettings.Removals),
+	); err != nil {
 		return nil, err
 	}
 
@@ -187,7 +193,10 @@ func (p *Province) ApplyAccessRemovals(removals []api.Removal) ([]api.Removal, e
 		return nil, nil
 	}
 
-	return appliedRemovals, access.WriteTokenFile(p.TokensFile(), settings.RemainingEntries(principals, appliedRemovals))
+	return appliedRemovals, access.WriteTokenFile(
+		p.TokensFile(),
+		settings.RemainingEntries(principals, appliedRemovals),
+	)
 }
 
 func indexByEntry(principals []access.Principal) map[string]access.Principal {
@@ -230,7 +239,13 @@ func SettingsChanges(prev *settings.Signed, doc settings.Document) (changes []ph
 // DescribeAccess returns an entry's name, its rights and the start of its digest, in the words of
 // access.yaml.
 func DescribeAccess(principal access.Principal) string {
-	parts := []string{cmp.Or(principal.Role, access.RoleAuthority), principal.Requester(), principal.Region, principal.Address, principal.Person}
+	parts := []string{
+		cmp.Or(principal.Role, access.RoleAuthority),
+		principal.Requester(),
+		principal.Region,
+		principal.Address,
+		principal.Person,
+	}
 	for _, flag := range []struct {
 		isSet bool
 		name  string

@@ -74,7 +74,10 @@ func (l *TrustList) AddStatusKey(rawRequest []byte, confirmedDigest string, now 
 	}
 
 	if confirmedDigest != "" && confirmedDigest != digest.String() {
-		return nil, trust.Refuse(trust.UnknownKey, "request digest mismatch; ask the authority to send the request again")
+		return nil, trust.Refuse(
+			trust.UnknownKey,
+			"request digest mismatch; ask the authority to send the request again",
+		)
 	}
 
 	draft := l.Draft.clone()

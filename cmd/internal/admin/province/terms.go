@@ -51,7 +51,12 @@ func (l *TrustList) ChangeTerms(id string, terms AnchorTerms, now trust.Time) (*
 		return nil, nil, err
 	}
 
-	if anchor.CredentialTypes, err = applySetChanges("type", anchor.CredentialTypes, terms.AddTypes, terms.DropTypes); err != nil {
+	if anchor.CredentialTypes, err = applySetChanges(
+		"type",
+		anchor.CredentialTypes,
+		terms.AddTypes,
+		terms.DropTypes,
+	); err != nil {
 		return nil, nil, err
 	}
 
@@ -122,7 +127,12 @@ func applySetChanges(noun string, values, toAdd, toDrop []string) ([]string, err
 	for _, value := range toDrop {
 		index := slices.Index(values, value)
 		if index < 0 {
-			return nil, fmt.Errorf("there is no %s %.70q to drop; current values: %s", noun, value, strings.Join(values, " "))
+			return nil, fmt.Errorf(
+				"there is no %s %.70q to drop; current values: %s",
+				noun,
+				value,
+				strings.Join(values, " "),
+			)
 		}
 
 		values = slices.Delete(values, index, index+1)

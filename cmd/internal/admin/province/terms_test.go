@@ -56,7 +56,12 @@ func TestAnchorTerms(t *testing.T) {
 		t.Errorf("Preview after all was taken back: %v, %v, want no changes", preview, err)
 	}
 
-	if _, err := w.province.TrustList.Sign(w.province.ListKeyFile(0), protector, now+1, signing.DefaultLifetimeDays); err != nil {
+	if _, err := w.province.TrustList.Sign(
+		w.province.ListKeyFile(0),
+		protector,
+		now+1,
+		signing.DefaultLifetimeDays,
+	); err != nil {
 		t.Fatal(err)
 	}
 

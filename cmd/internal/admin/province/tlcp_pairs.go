@@ -39,7 +39,9 @@ type CertPairSpec struct {
 func (t TLCPManager) IssuePair(spec CertPairSpec, protector keyfile.Protector, now time.Time) (tlcpcert.Paths, error) {
 	paths := tlcpcert.PathsFor(spec.File, filepath.Join(t.province.dir, TLCPCAFile))
 	if spec.Name == "" || spec.File == "" || strings.HasPrefix(spec.Name, tlcpnodes.CommonNamePrefix) {
-		return paths, errors.New("a certificate pair requires a file and a name, and the name must not be a node's name")
+		return paths, errors.New(
+			"a certificate pair requires a file and a name, and the name must not be a node's name",
+		)
 	}
 
 	if keydir.Exists(spec.File) {
@@ -78,7 +80,10 @@ func (t TLCPManager) IssuePair(spec CertPairSpec, protector keyfile.Protector, n
 func (t TLCPManager) checkKeyOwner(name string, request tlcpcert.Request) error {
 	knownCerts, err := t.knownCertificates()
 	for _, c := range knownCerts {
-		if owner := tlcpnodes.CommonNameOf(c); owner != name && (request.SignKey.Equal(c.SM2Key()) || request.EncryptKey.Equal(c.SM2Key())) {
+		if owner := tlcpnodes.CommonNameOf(
+			c,
+		); owner != name &&
+			(request.SignKey.Equal(c.SM2Key()) || request.EncryptKey.Equal(c.SM2Key())) {
 			return fmt.Errorf("a key in the request already belongs to the certificate pair of %q", owner)
 		}
 	}
@@ -88,7 +93,10 @@ func (t TLCPManager) checkKeyOwner(name string, request tlcpcert.Request) error 
 
 // WritePairRequest writes the request for the pair in x.pem to x-request.pem, and returns that
 // path. It creates the keys beside the pair unless they exist. It needs no key directory.
-func WritePairRequest(file, name string, protector keyfile.Protector) (path string, request tlcpcert.Request, err error) {
+func WritePairRequest(
+	file, name string,
+	protector keyfile.Protector,
+) (path string, request tlcpcert.Request, err error) {
 	if name == "" || file == "" {
 		return "", request, errors.New("a request requires a file and a name")
 	}
@@ -158,11 +166,21 @@ func writePair(
 		return err
 	}
 
-	return certifyPair(dir, ca, file, subject, tlcpcert.Request{SignKey: signKey.Public(), EncryptKey: encryptKey.Public()}, now)
+	return certifyPair(
+		dir,
+		ca,
+		file,
+		subject,
+		tlcpcert.Request{SignKey: signKey.Public(), EncryptKey: encryptKey.Public()},
+		now,
+	)
 }
 
 // loadOrCreatePairKeys opens the keys beside the file of a pair, and creates the missing ones.
-func loadOrCreatePairKeys(file string, protector keyfile.Protector) (signKey, encryptKey *sm2sig.PrivateKey, err error) {
+func loadOrCreatePairKeys(
+	file string,
+	protector keyfile.Protector,
+) (signKey, encryptKey *sm2sig.PrivateKey, err error) {
 	paths := tlcpcert.PathsFor(file, "")
 	if signKey, err = loadOrCreateKey(paths.SignKey, keyclient.RoleTLCPSign, protector); err == nil {
 		encryptKey, err = loadOrCreateKey(paths.EncryptKey, keyclient.RoleTLCPEncrypt, protector)

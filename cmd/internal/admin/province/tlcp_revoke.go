@@ -88,7 +88,10 @@ func (t TLCPManager) nodePairs() iter.Seq2[string, *tlcp.Peer] {
 	return func(yield func(string, *tlcp.Peer) bool) {
 		for _, m := range t.province.nodeMachines() {
 			for _, connection := range t.province.TLCPConnections {
-				if pair, err := tlcpcert.ReadPair(t.province.path(m.filePath(connection.CertificateFile()))); err == nil && !yield(m.id, pair) {
+				if pair, err := tlcpcert.ReadPair(
+					t.province.path(m.filePath(connection.CertificateFile())),
+				); err == nil &&
+					!yield(m.id, pair) {
 					return
 				}
 			}
@@ -124,7 +127,9 @@ func (t TLCPManager) Revoke(pairs []*tlcp.Peer) (result Revocation, err error) {
 	for _, pair := range pairs {
 		for _, c := range pair.Leaves() {
 			if c.IsCA {
-				return result, errors.New("a CA cannot be revoked; docs/operate/assessment.md describes how to replace it")
+				return result, errors.New(
+					"a CA cannot be revoked; docs/operate/assessment.md describes how to replace it",
+				)
 			}
 
 			if !slices.Contains(result.Keys, c.CanonicalKeyID()) {
@@ -139,7 +144,10 @@ func (t TLCPManager) Revoke(pairs []*tlcp.Peer) (result Revocation, err error) {
 
 	caFile := filepath.Join(t.province.dir, TLCPCAFile)
 	tokensFile := filepath.Join(t.province.dir, TokensFile)
-	text, err := keydir.ParseFile(caFile, func(text []byte) ([]byte, error) { return tlcpcert.Revoke(text, result.Keys) })
+	text, err := keydir.ParseFile(
+		caFile,
+		func(text []byte) ([]byte, error) { return tlcpcert.Revoke(text, result.Keys) },
+	)
 	if err != nil {
 		return result, err
 	}
@@ -192,8 +200,10 @@ func checkNotRevoked(dir, owner string, keys ...trust.KeyID) error {
 	}
 
 	if slices.ContainsFunc(keys, func(k trust.KeyID) bool { return slices.Contains(caFile.RevokedKeys, k) }) {
-		return fmt.Errorf("a key for %s is revoked; its owner must delete both key files so that new keys are generated",
-			owner)
+		return fmt.Errorf(
+			"a key for %s is revoked; its owner must delete both key files so that new keys are generated",
+			owner,
+		)
 	}
 
 	return nil

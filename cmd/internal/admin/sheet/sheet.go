@@ -85,7 +85,9 @@ func isWorkbook(file []byte) bool {
 // decode returns the text of a file in UTF-8, UTF-16 or GB 18030.
 func decode(file []byte) (string, error) {
 	if isWorkbook(file) {
-		return "", errors.New("the file is a workbook, not CSV; in the spreadsheet program, choose Save As and select the type CSV")
+		return "", errors.New(
+			"the file is a workbook, not CSV; in the spreadsheet program, choose Save As and select the type CSV",
+		)
 	}
 
 	text, ok := charset.Guess(file).Decode(file)

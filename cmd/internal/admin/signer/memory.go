@@ -68,7 +68,10 @@ func openMemory(keyFile string) (*keyMemory, error) {
 	}
 
 	if err := os.MkdirAll(memory.dir, 0o700); err != nil {
-		return nil, fmt.Errorf("creating the directory next to the key file that records what the key has signed: %w", err)
+		return nil, fmt.Errorf(
+			"creating the directory next to the key file that records what the key has signed: %w",
+			err,
+		)
 	}
 
 	if memory.unlock, err = keydir.Lock(memory.dir); err != nil {
@@ -129,7 +132,10 @@ func (m *keyMemory) save() error {
 
 // put adds e, replacing any entry that has the same predecessor.
 func (m *keyMemory) put(e signedEntry) {
-	m.entries = append(slices.DeleteFunc(m.entries, func(old signedEntry) bool { return old.Previous == e.Previous }), e)
+	m.entries = append(
+		slices.DeleteFunc(m.entries, func(old signedEntry) bool { return old.Previous == e.Previous }),
+		e,
+	)
 }
 
 // A DiscardedFunc reports whether the coordinator has discarded the list with the given digest, so
@@ -183,7 +189,8 @@ func RecordFileSignature(keyFile string, signedList []byte, isDiscarded Discarde
 	}
 	defer memory.unlock()
 
-	if listInForce := memory.listInForce; listInForce != nil && (doc.Sequence <= listInForce.Sequence || doc.Contradicts(listInForce)) {
+	if listInForce := memory.listInForce; listInForce != nil &&
+		(doc.Sequence <= listInForce.Sequence || doc.Contradicts(listInForce)) {
 		return trust.Refuse(
 			trust.Equivocation,
 			"this list does not follow national list %d, which this key has seen in force; the coordinator must run `hutong national show` with a node",
@@ -212,7 +219,10 @@ func RecordFileSignature(keyFile string, signedList []byte, isDiscarded Discarde
 		}
 	}
 
-	memory.entries = slices.DeleteFunc(memory.entries, func(e signedEntry) bool { return !e.sentToNode || e.Sequence < doc.Sequence })
+	memory.entries = slices.DeleteFunc(
+		memory.entries,
+		func(e signedEntry) bool { return !e.sentToNode || e.Sequence < doc.Sequence },
+	)
 	memory.highestSignedNumber = doc.Sequence
 	memory.put(signedEntry{Document: doc})
 	return memory.save()

@@ -193,7 +193,10 @@ func (s *Session) IncludeCopy(doc *national.Document) {
 
 // HasSignedOnlyAsFile reports whether the key has signed doc as a file, and not through a node.
 func (s *Session) HasSignedOnlyAsFile(doc *national.Document) bool {
-	return slices.ContainsFunc(s.memory.entries, func(e signedEntry) bool { return !e.sentToNode && e.Digest == doc.Digest })
+	return slices.ContainsFunc(
+		s.memory.entries,
+		func(e signedEntry) bool { return !e.sentToNode && e.Digest == doc.Digest },
+	)
 }
 
 // FindWaiting returns the waiting list with the given digest, or nil.
@@ -252,7 +255,9 @@ func (s *Session) ChooseList(prefix string) (*national.Document, error) {
 // EmergencyBase returns the list that an emergency list from this key must follow: the next list if
 // the key has signed it, and otherwise the list in force.
 func (s *Session) EmergencyBase() *national.Document {
-	if d := s.firstWaiting(func(d *draft.Draft) bool { return d.Previous == s.ListInForce.Digest && s.HasSigned(d) }); d != nil {
+	if d := s.firstWaiting(
+		func(d *draft.Draft) bool { return d.Previous == s.ListInForce.Digest && s.HasSigned(d) },
+	); d != nil {
 		return d.Document
 	}
 
@@ -332,7 +337,8 @@ func (s *Session) checkMaySign(prev, doc *national.Document) error {
 		return trust.Refuse(
 			trust.Contradiction,
 			"a threshold of %d of %d keys is not a majority, so two groups could sign conflicting lists; sign using files instead",
-			prev.Threshold, len(prev.Keys),
+			prev.Threshold,
+			len(prev.Keys),
 		)
 	case !isKeyIn(prev) && !isKeyIn(doc):
 		return trust.Refuse(trust.UnknownKey, "key %s is not a key of national list %d",

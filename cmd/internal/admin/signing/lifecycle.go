@@ -113,7 +113,8 @@ func Load[D any](dir string, rules Rules[D]) (*Lifecycle[D], error) {
 		return nil, err
 	}
 
-	if lifecycle.lastPublished != nil && rules.Header(lifecycle.pending).Digest == rules.Header(lifecycle.lastPublished).Digest {
+	if lifecycle.lastPublished != nil &&
+		rules.Header(lifecycle.pending).Digest == rules.Header(lifecycle.lastPublished).Digest {
 		return lifecycle, lifecycle.clearPending() // Published was interrupted between its two writes
 	}
 
@@ -248,7 +249,11 @@ func (l *Lifecycle[D]) MergeSignatures(signedCopy []byte) (*Progress, error) {
 		return nil, err
 	}
 
-	raw, err := mergeSignatures(l.rules.Header(l.pending).Raw, signedCopy, slices.Concat(quorum.Keys, quorum.PreviousKeys))
+	raw, err := mergeSignatures(
+		l.rules.Header(l.pending).Raw,
+		signedCopy,
+		slices.Concat(quorum.Keys, quorum.PreviousKeys),
+	)
 	if err != nil {
 		return nil, err
 	}
@@ -274,7 +279,8 @@ func (l *Lifecycle[D]) savePending(raw []byte) (*Progress, error) {
 		return nil, err
 	}
 
-	progress, err := l.countSignatures(doc) // check before writing, so that a list that no node would accept is never completed
+	// check before writing, so that a list that no node would accept is never completed
+	progress, err := l.countSignatures(doc)
 	if err != nil {
 		return nil, err
 	}

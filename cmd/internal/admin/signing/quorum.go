@@ -75,7 +75,8 @@ func (q Quorum) CountSignatures(header Header) (*Progress, error) {
 	}
 
 	countSigners := func(keys []national.Key) int {
-		signers, _ := envelope.Verify(envelope.PayloadType, national.PublicKeys(keys), 1) // fails only if no key has signed
+		// fails only if no key has signed
+		signers, _ := envelope.Verify(envelope.PayloadType, national.PublicKeys(keys), 1)
 		return len(signers)
 	}
 

@@ -167,7 +167,8 @@ func summarize(lines io.Reader, nodeCerts []trust.Digest) (*Summary, error) {
 			pkt[f] = string(values[i])
 		}
 
-		if pkt.number("frame.cap_len") < pkt.number("frame.len") { // half a ServerHello would count as a different protocol
+		// half a ServerHello would count as a different protocol
+		if pkt.number("frame.cap_len") < pkt.number("frame.len") {
 			return nil, errTruncatedPackets
 		}
 
@@ -249,7 +250,13 @@ func groupByKind(streams map[string]*Group) []Group {
 	for _, stream := range streams {
 		if g := groups[stream.Kind]; stream.Protocol != "" {
 			g.addAlgorithms(stream.Algorithms)
-			groups[stream.Kind] = Group{stream.Kind, g.Connections + 1, g.Mutual + stream.Mutual, g.Own + stream.Own, g.Algorithms}
+			groups[stream.Kind] = Group{
+				stream.Kind,
+				g.Connections + 1,
+				g.Mutual + stream.Mutual,
+				g.Own + stream.Own,
+				g.Algorithms,
+			}
 		}
 	}
 

@@ -34,7 +34,8 @@ func newCopyCommand() *cobra.Command {
 		"Make an annotated and sealed copy (加注件) of an OFD file",
 	)
 	cli.ShowKeyFlags(c)
-	c.Flags().StringVar(&cause, "cause", "", "recipient and purpose of the copy; a licence store passes certificateCopyCause unchanged")
+	c.Flags().
+		StringVar(&cause, "cause", "", "recipient and purpose of the copy; a licence store passes certificateCopyCause unchanged")
 	c.Flags().StringVar(
 		&untilText,
 		"until",

@@ -46,8 +46,10 @@ func addCredentialFlags(c *cobra.Command, otherFlags ...string) *credentialFlags
 		}
 
 		if selectorCount != 1 {
-			return fmt.Errorf("specify exactly one credential: by its file, its code or its identifier (证照标识), or with one of --%s",
-				strings.Join(flags, ", --"))
+			return fmt.Errorf(
+				"specify exactly one credential: by its file, its code or its identifier (证照标识), or with one of --%s",
+				strings.Join(flags, ", --"),
+			)
 		}
 
 		return nil

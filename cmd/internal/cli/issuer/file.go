@@ -81,7 +81,10 @@ func (s *sender) loadRanges(c *cobra.Command, targets []*target) error {
 			)
 		}
 
-		affirmedByOther := slices.ContainsFunc(t.digests, func(d trust.Digest) bool { return statusByDigest[d].AffirmedByOther })
+		affirmedByOther := slices.ContainsFunc(
+			t.digests,
+			func(d trust.Digest) bool { return statusByDigest[d].AffirmedByOther },
+		)
 		if affirmedByOther && t.argument != "" { // --digest has no file
 			if err := recordRefusal(s.checkIssuer(c, t), t); err != nil {
 				return err

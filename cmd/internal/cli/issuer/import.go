@@ -37,7 +37,8 @@ A list of seals is a JSON array or a CSV file with the fields sealCode, sealName
 The command adds only what is missing from the status log, so you can safely run it again after an interruption or with a longer list.`
 	flags := new(importFlags)
 	c.Flags().BoolVar(&flags.assumeYes, "yes", false, "do not ask for confirmation")
-	c.Flags().StringVar(&flags.doubtsNode, "doubts-node", "", "address of the other province's node that listed the statuses in doubt")
+	c.Flags().
+		StringVar(&flags.doubtsNode, "doubts-node", "", "address of the other province's node that listed the statuses in doubt")
 	c.Flags().StringVar(&flags.doubtsTokenFile, "doubts-token-file", "", "file with an access token for --doubts-node")
 	addOperatorFlag(c)
 	return withAuthority(c, func(s *sender, files []string) error {
@@ -151,11 +152,11 @@ func importCRL(c *cobra.Command, n *client.Client, token string, crl *certs.CRL)
 			return nil, err
 		}
 
-		out.New = out.New + part.New
-		out.Changed = out.Changed + part.Changed
-		out.Lifted = out.Lifted + part.Lifted
+		out.New += part.New
+		out.Changed += part.Changed
+		out.Lifted += part.Lifted
 		out.Kept = part.Kept
-		out.Batches = out.Batches + len(part.Receipts)
+		out.Batches += len(part.Receipts)
 		switch {
 		case part.Complete:
 			return out, nil

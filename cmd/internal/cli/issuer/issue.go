@@ -195,7 +195,10 @@ func resolveTypeCode(ctx context.Context, addresses, text string) (string, error
 	}
 
 	if addresses == "" {
-		return "", fmt.Errorf("specify the type by its code, or specify a node that can look up its name: %w", cli.ErrNoNode)
+		return "", fmt.Errorf(
+			"specify the type by its code, or specify a node that can look up its name: %w",
+			cli.ErrNoNode,
+		)
 	}
 
 	return cli.CallNode(addresses, func(n *client.Client) (string, error) { return cli.ResolveTypeCode(ctx, n, text) })

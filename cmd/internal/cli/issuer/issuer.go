@@ -24,7 +24,8 @@ func Command() *cobra.Command {
 	return cli.Group("issuer", "For an issuing authority: manage credentials and their statuses", slices.Concat(
 		cli.Section("To manage the authority's keys:", newInitCommand(), newRotateCommand()),
 		cli.Section("To issue credentials:", newIssueCommand(), newAffirmCommand(), newCopyCommand()),
-		cli.Section("To change statuses:",
+		cli.Section(
+			"To change statuses:",
 			newStatusChangeCommand(
 				"revoke",
 				"Revoke a credential permanently (吊销), or set a different status with --status",
@@ -43,7 +44,13 @@ func Command() *cobra.Command {
 				statuslog.StatusValid,
 				"",
 			),
-			newSealCommand(), newImportCommand(), newSyncCommand(), newConfirmCommand(), newRetireCommand(), newResendCommand()),
+			newSealCommand(),
+			newImportCommand(),
+			newSyncCommand(),
+			newConfirmCommand(),
+			newRetireCommand(),
+			newResendCommand(),
+		),
 		cli.Section("To inspect:", newShowCommand(), newUsesCommand()),
 	)...)
 }
@@ -68,7 +75,8 @@ If the directory already contains the keys, the command keeps them and only rewr
 	dir := cli.DirFlag(c, "the authority's key directory; it may contain other files")
 	c.Flags().StringVar(&request.Authority, "authority", "", "unified social credit code of the authority")
 	c.Flags().StringVar(&request.Name, "name", "", "display name of the authority")
-	c.Flags().StringVar((*string)(&request.Province), "province", "", "code of the authority's province, such as 310000")
+	c.Flags().
+		StringVar((*string)(&request.Province), "province", "", "code of the authority's province, such as 310000")
 	c.Flags().StringVar(
 		&request.ID,
 		"id",
@@ -94,7 +102,13 @@ If the directory already contains the keys, the command keeps them and only rewr
 			return err
 		}
 
-		out := initOutput{*dir, issuingAuthority.Province, issuingAuthority.Authority, issuingAuthority.ID, issuingAuthority.RequestDigest}
+		out := initOutput{
+			*dir,
+			issuingAuthority.Province,
+			issuingAuthority.Authority,
+			issuingAuthority.ID,
+			issuingAuthority.RequestDigest,
+		}
 		return cli.Emit(c, out, func(w i18n.Printer) {
 			w.Printf("%s (%s), request digest\n  %s\n", issuingAuthority.Name, issuingAuthority.Authority, out.Request)
 			w.Printf("Send %s to the operator of province %s.\n",
@@ -128,11 +142,15 @@ func completeRequest(ctx context.Context, request *authority.Request, addresses,
 	profile, err := n.Profile(ctx, token)
 	switch {
 	case err != nil:
-		return fmt.Errorf("without --authority, --name and --province, the authority's details must come from a node: %w", err)
+		return fmt.Errorf(
+			"without --authority, --name and --province, the authority's details must come from a node: %w",
+			err,
+		)
 	case flagConflicts(request.Authority, profile.Authority) || flagConflicts(request.Province, profile.Province):
 		return fmt.Errorf(
 			"the token belongs to authority %s in %s; for a different authority, specify --authority, --name and --province",
-			profile.Authority, profile.Province,
+			profile.Authority,
+			profile.Province,
 		)
 	case request.Name == "" && profile.Name == "":
 		return errors.New("the authority's name is not in the trust list yet; specify it with --name")
@@ -156,7 +174,12 @@ func createKeyDir(c *cobra.Command, dir string, request authority.Request) (*aut
 	}
 
 	a, err := authority.Create(
-		dir, protector, request.Province, request.Authority, request.Name, cmp.Or(request.ID, strings.ToLower(request.Authority)),
+		dir,
+		protector,
+		request.Province,
+		request.Authority,
+		request.Name,
+		cmp.Or(request.ID, strings.ToLower(request.Authority)),
 	)
 	return a, cli.AsUsageError(err, trust.Malformed)
 }
@@ -173,8 +196,13 @@ func reopenKeyDir(c *cobra.Command, dir string, request authority.Request) (*aut
 		flagConflicts(request.Province, existing.Province) ||
 		flagConflicts(request.Name, existing.Name) ||
 		flagConflicts(request.ID, existing.ID) {
-		return nil, fmt.Errorf("%s already contains the keys of %s (%s) with the id %s; choose a new directory with --dir",
-			dir, existing.Name, existing.Authority, existing.ID)
+		return nil, fmt.Errorf(
+			"%s already contains the keys of %s (%s) with the id %s; choose a new directory with --dir",
+			dir,
+			existing.Name,
+			existing.Authority,
+			existing.ID,
+		)
 	}
 
 	cli.Stderr(c).Printf("the keys already exist and are left unchanged\n")
@@ -202,7 +230,13 @@ func newRotateCommand() *cobra.Command {
 			return err
 		}
 
-		out := initOutput{*dir, updatedAuthority.Province, updatedAuthority.Authority, updatedAuthority.ID, updatedAuthority.RequestDigest}
+		out := initOutput{
+			*dir,
+			updatedAuthority.Province,
+			updatedAuthority.Authority,
+			updatedAuthority.ID,
+			updatedAuthority.RequestDigest,
+		}
 		return cli.Emit(c, out, func(w i18n.Printer) {
 			w.Printf("status key %s, request digest\n  %s\n", updatedAuthority.StatusKey.ID().Short(), out.Request)
 			w.Printf("Send %s to the operator of province %s, who lists it with `hutong province anchor import`.\n",

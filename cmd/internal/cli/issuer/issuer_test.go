@@ -118,7 +118,11 @@ func TestInitBesideTheProfile(t *testing.T) {
 	}
 
 	if len(d.rejected) > 0 || first.HasUnsentChanges() {
-		t.Errorf("with another authority's token: requests %v, outbox %v; want neither", d.rejected, first.HasUnsentChanges())
+		t.Errorf(
+			"with another authority's token: requests %v, outbox %v; want neither",
+			d.rejected,
+			first.HasUnsentChanges(),
+		)
 	}
 
 	t.Setenv(cli.TokenVariable, "token")

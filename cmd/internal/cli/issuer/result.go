@@ -74,7 +74,11 @@ func (s *sender) readStates(ctx context.Context, targets []*target) error {
 	for _, t := range targets {
 		var status api.CredentialStatus
 		if t.digests == nil {
-			request := api.StatusRequest{Handle: t.licence.handle, Identifier: t.licence.identifier, Index: t.result.Index}
+			request := api.StatusRequest{
+				Handle:     t.licence.handle,
+				Identifier: t.licence.identifier,
+				Index:      t.result.Index,
+			}
 			if status, err = s.lookupStatus(ctx, request); err != nil {
 				return err
 			}
@@ -142,7 +146,11 @@ func (out *pushResult) printResult(w i18n.Printer, event statuslog.Event) {
 	case out.Unchanged && event.Effective > cli.Now():
 		w.Printf("NOT YET IN FORCE: the affirmation is dated %s\n", event.Effective)
 	case !out.Unchanged && event.Effective > out.Recorded+maxClockWait:
-		w.Printf("NOT YET IN FORCE: the change is dated %s, and the node's time was %s\n", event.Effective, out.Recorded)
+		w.Printf(
+			"NOT YET IN FORCE: the change is dated %s, and the node's time was %s\n",
+			event.Effective,
+			out.Recorded,
+		)
 	case out.State != nil:
 		printPrevailingState(w, event, out.State)
 	}

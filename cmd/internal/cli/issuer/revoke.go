@@ -57,7 +57,9 @@ func newStatusChangeCommand(verb, short string, status statuslog.Status, statusU
 
 	return withSender(c, func(s *sender, args []string) error {
 		if slices.ContainsFunc(args, cli.IsFolder) {
-			return errors.New("only `hutong issuer affirm` accepts a folder; specify each file whose status should change")
+			return errors.New(
+				"only `hutong issuer affirm` accepts a folder; specify each file whose status should change",
+			)
 		}
 
 		if len(args) > 1 && event.Status == statuslog.StatusValid { // revoke --status valid
@@ -130,7 +132,11 @@ func (ch *statusChange) readTarget(t *target) error {
 
 	if !isBareFile(credFlags.text) {
 		err := ch.resolveOwnCredential(ch.c.Context(), &credFlags)
-		t.licence = credentialFlags{handle: credFlags.handle, identifier: credFlags.identifier, validFrom: credFlags.validFrom}
+		t.licence = credentialFlags{
+			handle:     credFlags.handle,
+			identifier: credFlags.identifier,
+			validFrom:  credFlags.validFrom,
+		}
 		return err
 	}
 
@@ -169,7 +175,9 @@ func (ch *statusChange) apply(group []*target) error {
 
 // planEvents sets the events of t.
 func (ch *statusChange) planEvents(ctx context.Context, t *target) (err error) {
-	statements := []statement.Statement{{Event: ch.event, Identifier: t.licence.identifier, StartsAt: t.licence.validFrom}}
+	statements := []statement.Statement{
+		{Event: ch.event, Identifier: t.licence.identifier, StartsAt: t.licence.validFrom},
+	}
 	if t.digests != nil {
 		if err := ch.flags.checkKnown(t.ranges, ch.notices); err != nil {
 			return err

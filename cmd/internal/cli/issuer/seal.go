@@ -109,7 +109,12 @@ Use suspend (停用) to disable a seal until you reinstate it. Use end (注销) 
 // withCertificateRevocations returns the event for the loss of a seal, followed by revocations of
 // its signers' certificates. A person must confirm the revocations, because the file that names the
 // certificates has not been verified.
-func withCertificateRevocations(c *cobra.Command, lossEvent statuslog.Event, signers [][]byte, assumeYes bool) ([]statuslog.Event, error) {
+func withCertificateRevocations(
+	c *cobra.Command,
+	lossEvent statuslog.Event,
+	signers [][]byte,
+	assumeYes bool,
+) ([]statuslog.Event, error) {
 	events := []statuslog.Event{lossEvent}
 	for _, der := range signers {
 		signer, err := certs.Parse(der)
@@ -197,7 +202,9 @@ func sealsIn(text string) ([]credential.Seal, error) {
 		return nil, fmt.Errorf("the file is neither a seal nor a licence: %w", err)
 	}
 
-	if cred.IsPrintout { // nobody could tell which seal is meant, and reporting a loss would not revoke the seal's certificates
+	// nobody could tell which seal is meant, and reporting a loss would not revoke the seal's
+	// certificates
+	if cred.IsPrintout {
 		return nil, errors.New("the code on a printout does not identify its seal; specify the licence's file")
 	}
 

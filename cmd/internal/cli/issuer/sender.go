@@ -62,14 +62,18 @@ func keyDirFlag(c *cobra.Command) func() string {
 // identified the authority but cannot sign yet.
 func withAuthority(c *cobra.Command, action func(s *sender, args []string) error) *cobra.Command {
 	dir := keyDirFlag(c)
-	return cli.WithNode(cli.MarkMutating(c), authorityTokenUsage, func(n *client.Client, token string, args []string) error {
-		s := &sender{dir: dir(), notices: cli.Stderr(c), node: n, token: token}
-		if err := s.identifyAuthority(c.Context()); err != nil {
-			return err
-		}
+	return cli.WithNode(
+		cli.MarkMutating(c),
+		authorityTokenUsage,
+		func(n *client.Client, token string, args []string) error {
+			s := &sender{dir: dir(), notices: cli.Stderr(c), node: n, token: token}
+			if err := s.identifyAuthority(c.Context()); err != nil {
+				return err
+			}
 
-		return action(s, args)
-	})
+			return action(s, args)
+		},
+	)
 }
 
 // newProgress returns a progress display, and makes the sender's notices appear above its bar.
@@ -174,7 +178,9 @@ func (s *sender) chooseSigner(c *cobra.Command) error {
 		)
 	}
 
-	if s.clusterSigns = s.dir == "" || c.Flag("operator").Value.String() == "true"; s.profile.Operated && !s.clusterSigns {
+	if s.clusterSigns = s.dir == "" ||
+		c.Flag("operator").Value.String() == "true"; s.profile.Operated &&
+		!s.clusterSigns {
 		trustList, err := s.fetchTrustList(c.Context())
 		if err != nil {
 			return err
@@ -239,7 +245,11 @@ func (s *sender) batchPoster(ctx context.Context, receipt *api.Receipt) func([]b
 }
 
 func (s *sender) postBatch(ctx context.Context, signedBatch []byte) (api.Receipt, error) {
-	r, err := retryWhileBusy(ctx, s.notices, func() (api.Receipt, error) { return s.node.PushBatch(ctx, s.token, signedBatch) })
+	r, err := retryWhileBusy(
+		ctx,
+		s.notices,
+		func() (api.Receipt, error) { return s.node.PushBatch(ctx, s.token, signedBatch) },
+	)
 	if err == nil {
 		s.storeReceipt(ctx, &r, signedBatch)
 	}

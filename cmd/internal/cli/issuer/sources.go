@@ -30,7 +30,11 @@ func newRetireCommand() *cobra.Command {
 			return fmt.Errorf("the authority has no source %.40q; `hutong issuer show` lists its sources", name)
 		}
 
-		err := cli.Confirm(c, *assumeYes, "A licence that is revoked only in this source will count as valid. Retire the source?")
+		err := cli.Confirm(
+			c,
+			*assumeYes,
+			"A licence that is revoked only in this source will count as valid. Retire the source?",
+		)
 		if err != nil {
 			return err
 		}

@@ -90,7 +90,9 @@ func (r *statusRow) parse(record sheet.Row) (err error) {
 	return nil
 }
 
-var errInvalidRowTarget = errors.New("a row must have exactly one of: an identifier, a handle, or a kind with a subject")
+var errInvalidRowTarget = errors.New(
+	"a row must have exactly one of: an identifier, a handle, or a kind with a subject",
+)
 
 func (r *statusRow) parseTarget(record sheet.Row) (err error) {
 	r.Identifier = record.Text("identifier")
@@ -127,7 +129,9 @@ func (r *statusRow) parseDates(record sheet.Row) (err error) {
 		effectiveAt, ok := enrol.ParseTime(text)
 		r.Event.Effective = trust.TimeOf(effectiveAt)
 		if !ok || r.Event.Effective < statuslog.MinEffectiveTime {
-			return errors.New("invalid effective time; use the form 2026-11-22 16:00, or leave it empty to use the current time")
+			return errors.New(
+				"invalid effective time; use the form 2026-11-22 16:00, or leave it empty to use the current time",
+			)
 		}
 	}
 

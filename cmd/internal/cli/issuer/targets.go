@@ -149,7 +149,10 @@ func (j *job) run(targets []*target, progress *cli.Progress) error {
 	var applyErr error
 	printedCount := 0
 	for group := range slices.Chunk(targets, groupSize) {
-		j.readAll(withoutErrors(group), func(started int) { report(uint64(printedCount+started), uint64(len(targets))) })
+		j.readAll(
+			withoutErrors(group),
+			func(started int) { report(uint64(printedCount+started), uint64(len(targets))) },
+		)
 		applyErr = j.apply(withoutErrors(group))
 		for _, t := range group {
 			printedCount++

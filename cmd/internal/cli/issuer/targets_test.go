@@ -22,7 +22,10 @@ func TestBrokenConnectionKeepsOnlyConfirmedResults(t *testing.T) {
 	var targets []*target
 	for i := range 2*groupSize + 7 {
 		e := statuslog.Event{Kind: statuslog.KindIssuance, Subject: trust.Subject{byte(i), byte(i >> 8)}}
-		targets = append(targets, &target{argument: fmt.Sprint(i, ".ofd"), statedEvent: e, events: []statuslog.Event{e}})
+		targets = append(
+			targets,
+			&target{argument: fmt.Sprint(i, ".ofd"), statedEvent: e, events: []statuslog.Event{e}},
+		)
 	}
 
 	batches := 0

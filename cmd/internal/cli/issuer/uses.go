@@ -80,7 +80,13 @@ func printUsageRecords(w i18n.Printer, uses api.Uses) {
 			details = append(details, strings.TrimSpace(r.Code+" "+w.Pick(r.ZH, "")))
 		}
 
-		table.AddRow(record.Time, record.Province, record.Requester, cli.ResultWord(record.Result), strings.Join(details, ", "))
+		table.AddRow(
+			record.Time,
+			record.Province,
+			record.Requester,
+			cli.ResultWord(record.Result),
+			strings.Join(details, ", "),
+		)
 	}
 
 	table.Print(w)

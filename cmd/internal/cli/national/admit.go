@@ -83,8 +83,16 @@ func newAdmitCommand() *cobra.Command {
 
 		entry := &admission.Entry
 		out := admitOutput{
-			entry.Code, entry.NameZH, entry.NameEN, admission.RequestDigest, admission.WasInDraft, entry.Types, entry.Algorithms, len(entry.Peers),
-			admission.RetiredKeyIDs, nil,
+			entry.Code,
+			entry.NameZH,
+			entry.NameEN,
+			admission.RequestDigest,
+			admission.WasInDraft,
+			entry.Types,
+			entry.Algorithms,
+			len(entry.Peers),
+			admission.RetiredKeyIDs,
+			nil,
 		}
 		if log != nil {
 			next, err := coord.StartEpoch(entry.Code, *log, cli.Now())

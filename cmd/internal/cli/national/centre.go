@@ -36,7 +36,8 @@ func addCentreFlags(c *cobra.Command) *centreOptions {
 		[]string{"127.0.0.1"},
 		"hosts of the centre's nodes; see --host in hutong province init",
 	)
-	c.Flags().IntVar(&opts.basePort, "centre-base-port", 7100, "base port of the centre's nodes; see --base-port in hutong province init")
+	c.Flags().
+		IntVar(&opts.basePort, "centre-base-port", 7100, "base port of the centre's nodes; see --base-port in hutong province init")
 	return opts
 }
 

@@ -44,7 +44,12 @@ func printChanges(w i18n.Printer, changes api.CountryChanges, isSingleMember boo
 		if warning.Recent {
 			w.Printf("WARNING about %s %s, noticed %s\n", warning.Province, displayText(w, warning.Name), warning.Time)
 		} else {
-			w.Printf("earlier warning about %s %s, noticed %s\n", warning.Province, displayText(w, warning.Name), warning.Time)
+			w.Printf(
+				"earlier warning about %s %s, noticed %s\n",
+				warning.Province,
+				displayText(w, warning.Name),
+				warning.Time,
+			)
 		}
 
 		cli.PrintHangingIndent(w, 2, "%s", displayText(w, warning.Text))
@@ -66,7 +71,15 @@ func printChanges(w i18n.Printer, changes api.CountryChanges, isSingleMember boo
 
 		// In English, the full time with its UTC equivalent would fill most of the line.
 		timeText := w.Pick(w.Time(e.Time), e.Time.Std().Local().Format("2006-01-02 15:04"))
-		cli.PrintHangingIndent(w, 0, "%s  %s %s: %s", timeText, e.Province, displayText(w, e.Name), displayText(w, e.Title))
+		cli.PrintHangingIndent(
+			w,
+			0,
+			"%s  %s %s: %s",
+			timeText,
+			e.Province,
+			displayText(w, e.Name),
+			displayText(w, e.Title),
+		)
 		if isSingleMember {
 			printEntry(w, e)
 		}

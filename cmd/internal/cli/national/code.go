@@ -31,8 +31,10 @@ func newSetCodeAction(ws *workspace) action {
 	}
 
 	flags.app = c.Flags().String("app", "", "the official app or site that clerks are told to use")
-	flags.allowShared = c.Flags().Bool("shared", false, "grant the prefix even if another member already has all or part of it")
-	remove := c.Flags().Bool("remove", false, "withdraw the province's grant of the prefix, or remove the ministry's code")
+	flags.allowShared = c.Flags().
+		Bool("shared", false, "grant the prefix even if another member already has all or part of it")
+	remove := c.Flags().
+		Bool("remove", false, "withdraw the province's grant of the prefix, or remove the ministry's code")
 	return action{
 		"code",
 		0,
@@ -40,7 +42,12 @@ func newSetCodeAction(ws *workspace) action {
 		"start,no-start,kind,shared,name,length,alphabet,end,app,remove",
 		func(args []string) error {
 			if len(args) == 0 {
-				return action{run: func([]string) error { return ws.withCoordinator(flags.listCodes) }}.validateAndRun(c, nil)
+				return action{
+					run: func([]string) error { return ws.withCoordinator(flags.listCodes) },
+				}.validateAndRun(
+					c,
+					nil,
+				)
 			}
 
 			var subaction action
@@ -52,7 +59,10 @@ func newSetCodeAction(ws *workspace) action {
 			case *remove:
 				subaction = action{allowedFlags: "remove", run: ws.editFunc(flags.removeOutsideCode)}
 			default:
-				subaction = action{allowedFlags: "start,no-start,kind,name,length,alphabet,end,app", run: ws.editFunc(flags.addOutsideCode)}
+				subaction = action{
+					allowedFlags: "start,no-start,kind,name,length,alphabet,end,app",
+					run:          ws.editFunc(flags.addOutsideCode),
+				}
 			}
 
 			subaction.maxArgs = 1

@@ -105,9 +105,20 @@ draft. With --key, or in a signer's directory, the command instead pins the head
 		case ls.signsImmediately():
 			return ls.open(func() error {
 				return ls.withSession(func(s *signer.Session) error {
-					return showOrPin(s.ListInForce, ls.listSource().chainUpTo(s.ListInForce), func(pinnedHead *head.Document) error {
-						return ls.signEmergency(s, coordinator.EmergencySuspension{Province: province, Reason: *reason, LastHead: pinnedHead})
-					})
+					return showOrPin(
+						s.ListInForce,
+						ls.listSource().chainUpTo(s.ListInForce),
+						func(pinnedHead *head.Document) error {
+							return ls.signEmergency(
+								s,
+								coordinator.EmergencySuspension{
+									Province: province,
+									Reason:   *reason,
+									LastHead: pinnedHead,
+								},
+							)
+						},
+					)
 				})
 			})
 		}

@@ -49,9 +49,14 @@ func newRootCRLAction(ws *workspace) action {
 				return err
 			}
 
-			out.impact = assessImpact(c.Context(), coord, ws.nodeAddresses, func(d *list.Document) []*list.AcceptedAnchor {
-				return anchorsWithRevokedPath(d, draftList, now)
-			})
+			out.impact = assessImpact(
+				c.Context(),
+				coord,
+				ws.nodeAddresses,
+				func(d *list.Document) []*list.AcceptedAnchor {
+					return anchorsWithRevokedPath(d, draftList, now)
+				},
+			)
 		}
 
 		return cli.Emit(c, out, func(w i18n.Printer) {
@@ -86,7 +91,11 @@ func parseCRL(file []byte) (*certs.CRL, error) {
 
 // anchorsWithRevokedPath returns the anchors of trustList whose path contains a certificate that
 // nationalList revokes. nationalList must contain the province.
-func anchorsWithRevokedPath(trustList *list.Document, nationalList *national.Document, now trust.Time) []*list.AcceptedAnchor {
+func anchorsWithRevokedPath(
+	trustList *list.Document,
+	nationalList *national.Document,
+	now trust.Time,
+) []*list.AcceptedAnchor {
 	entry, _ := nationalList.Province(trustList.Province)
 	e := list.Evaluate(trustList, entry, nationalList.Roots)
 	revoked := e.RevokedAnchors(nationalList, now)

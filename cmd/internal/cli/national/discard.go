@@ -25,14 +25,18 @@ func newDiscardCommand() *cobra.Command {
 		false,
 		"discard the list even if it is fully signed; use this only if no node has ever received it",
 	)
-	revert := c.Flags().Bool("draft", false, "reset one entry of the draft, or the whole draft, to the last published list")
+	revert := c.Flags().
+		Bool("draft", false, "reset one entry of the draft, or the whole draft, to the last published list")
 	c.MarkFlagsMutuallyExclusive("draft", "never-published")
 	return cli.SetAction(c, func(args []string) error {
 		switch {
 		case *revert:
 			return ws.editDraft(func(f *coordinator.Coordinator) error { return revertDraft(c, f, args) })
 		case len(args) > 0:
-			return fmt.Errorf("discard: %s requires --draft; a list that is being signed can only be discarded as a whole", "CODE")
+			return fmt.Errorf(
+				"discard: %s requires --draft; a list that is being signed can only be discarded as a whole",
+				"CODE",
+			)
 		}
 
 		return ws.withCoordinator(func(coord *coordinator.Coordinator) error {

@@ -83,8 +83,11 @@ func newNewEpochCommand() *cobra.Command {
 		return cli.Emit(c, out, func(w i18n.Printer) {
 			out.printStart(w)
 			for _, h := range out.Differing {
-				w.Printf("%s has a different log, with %d leaves. It will truncate the leaves that are not in the agreed log.\n",
-					h.Node, h.Log.Size)
+				w.Printf(
+					"%s has a different log, with %d leaves. It will truncate the leaves that are not in the agreed log.\n",
+					h.Node,
+					h.Log.Size,
+				)
 			}
 
 			if len(out.Differing) > 0 {

@@ -59,7 +59,8 @@ func (w *workspace) catchUp() error {
 // signatures on the next list. It stores any error in nodeErr instead of returning it, because a
 // node must not be able to block the coordinator's work.
 func (w *workspace) syncFromNode() {
-	if !w.probeNode() || w.listInForce == nil || (w.coord.LastPublished() != nil && w.listInForce.Sequence < w.coord.LastPublished().Sequence) {
+	if !w.probeNode() || w.listInForce == nil ||
+		(w.coord.LastPublished() != nil && w.listInForce.Sequence < w.coord.LastPublished().Sequence) {
 		return
 	}
 
@@ -191,7 +192,12 @@ func (s listSource) chainUpTo(newestList *national.Document) coordinator.ListLoo
 // warnIfBehind prints a warning if syncFromNode has failed.
 func (w *workspace) warnIfBehind() {
 	if w.nodeErr != nil {
-		cli.PrintHangingIndent(cli.Stderr(w.c), 0, "WARNING: this directory may be missing a newer list, because %s failed: %s",
-			w.firstNode(), phrase.Message(cli.ErrorMessage(w.nodeErr)))
+		cli.PrintHangingIndent(
+			cli.Stderr(w.c),
+			0,
+			"WARNING: this directory may be missing a newer list, because %s failed: %s",
+			w.firstNode(),
+			phrase.Message(cli.ErrorMessage(w.nodeErr)),
+		)
 	}
 }

@@ -27,40 +27,50 @@ func newSetFormatAction(ws *workspace) action {
 		nil,
 		"province that cannot read the version yet, and will be indeterminate until it can; may be repeated",
 	)
-	return action{"format", 1, 1, "leave-behind", ws.editFunc(func(coord *coordinator.Coordinator, args []string) error {
-		version, err := strconv.Atoi(args[0])
-		if err != nil {
-			return fmt.Errorf("format: invalid version %.20q", args[0])
-		}
+	return action{
+		"format",
+		1,
+		1,
+		"leave-behind",
+		ws.editFunc(func(coord *coordinator.Coordinator, args []string) error {
+			version, err := strconv.Atoi(args[0])
+			if err != nil {
+				return fmt.Errorf("format: invalid version %.20q", args[0])
+			}
 
-		if err := ws.checkHasNode(); err != nil {
-			return err
-		}
+			if err := ws.checkHasNode(); err != nil {
+				return err
+			}
 
-		state, err := cli.CallNode(ws.nodeAddresses, func(n *client.Client) (api.FederationState, error) {
-			return n.Federation(c.Context(), "")
-		})
-		if err != nil {
-			return err
-		}
+			state, err := cli.CallNode(ws.nodeAddresses, func(n *client.Client) (api.FederationState, error) {
+				return n.Federation(c.Context(), "")
+			})
+			if err != nil {
+				return err
+			}
 
-		laggingProvinces, err := provincesBehindFormat(&state, uint64(version), leaveBehind)
-		if err != nil {
-			return err
-		}
+			laggingProvinces, err := provincesBehindFormat(&state, uint64(version), leaveBehind)
+			if err != nil {
+				return err
+			}
 
-		if err := coord.RaiseFormatVersion(version, laggingProvinces, cli.Now()); err != nil {
-			return err
-		}
+			if err := coord.RaiseFormatVersion(version, laggingProvinces, cli.Now()); err != nil {
+				return err
+			}
 
-		return cli.Emitf(c, formatOutput{version, append([]trust.Province{}, laggingProvinces...)},
-			"format version %d is in the draft; sign and publish the draft\n", version)
-	})}
+			return cli.Emitf(c, formatOutput{version, append([]trust.Province{}, laggingProvinces...)},
+				"format version %d is in the draft; sign and publish the draft\n", version)
+		}),
+	}
 }
 
 // provincesBehindFormat returns the provinces that are not known to read a version. It fails unless
 // all of them are in leaveBehind.
-func provincesBehindFormat(state *api.FederationState, version uint64, leaveBehind []string) (laggingProvinces []trust.Province, err error) {
+func provincesBehindFormat(
+	state *api.FederationState,
+	version uint64,
+	leaveBehind []string,
+) (laggingProvinces []trust.Province, err error) {
 	var blockers []string
 	for i := range state.Provinces {
 		p := &state.Provinces[i]

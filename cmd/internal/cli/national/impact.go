@@ -75,7 +75,12 @@ func fetchCurrentTrustList(
 
 	d, err := cli.FetchTrustList(ctx, node, province, h.TrustList.Digest)
 	if err == nil && d.Province != province {
-		return nil, trust.Refuse(trust.ForeignProvince, "the trust list belongs to %s, expected %s", d.Province, province)
+		return nil, trust.Refuse(
+			trust.ForeignProvince,
+			"the trust list belongs to %s, expected %s",
+			d.Province,
+			province,
+		)
 	}
 
 	return d, err

@@ -41,7 +41,8 @@ func addListSignerFlags(c *cobra.Command) *listSigner {
 		false,
 		"confirm that the coordinator has discarded the list that this key last signed as a file",
 	)
-	c.Flags().BoolVar(&ls.allowRival, "rival", false, "start this list even though it voids another list that is waiting for signatures")
+	c.Flags().
+		BoolVar(&ls.allowRival, "rival", false, "start this list even though it voids another list that is waiting for signatures")
 	return ls
 }
 
@@ -161,7 +162,10 @@ func (ls *listSigner) signEmergency(session *signer.Session, change coordinator.
 
 	for _, w := range session.WaitingLists {
 		// Another signer has already started a list with the same change.
-		if _, err := session.Plan(w.Document); w.Previous == base.Digest && change.Matches(w) && err == nil && !ls.allowRival {
+		if _, err := session.Plan(
+			w.Document,
+		); w.Previous == base.Digest && change.Matches(w) && err == nil &&
+			!ls.allowRival {
 			return ls.signAndPost(session, w.Document, nil)
 		}
 
@@ -252,13 +256,19 @@ func (ls *listSigner) signAndPost(session *signer.Session, doc *national.Documen
 			if inForce = err == nil && nodeList.Digest == signedList.Digest; !inForce {
 				return errors.Join(
 					err,
-					fmt.Errorf("a different national list %d took effect first; make the change again", signedList.Sequence),
+					fmt.Errorf(
+						"a different national list %d took effect first; make the change again",
+						signedList.Sequence,
+					),
 				)
 			}
 
 			if err := nodeList.CheckFollows(signedList.Predecessor); err != nil {
-				return fmt.Errorf("the node reports national list %d as in force, but that list is invalid: %w; use another node",
-					signedList.Sequence, err)
+				return fmt.Errorf(
+					"the node reports national list %d as in force, but that list is invalid: %w; use another node",
+					signedList.Sequence,
+					err,
+				)
 			}
 
 			if file, err = ls.storeListInForce(nodeList); err != nil {
@@ -311,5 +321,8 @@ func (ls *listSigner) storeListInForce(d *national.Document) (string, error) {
 }
 
 func (ls *listSigner) fetchCountry() (api.Country, error) {
-	return cli.CallNode(ls.firstNode(), func(n *client.Client) (api.Country, error) { return n.Country(ls.c.Context()) })
+	return cli.CallNode(
+		ls.firstNode(),
+		func(n *client.Client) (api.Country, error) { return n.Country(ls.c.Context()) },
+	)
 }

@@ -57,7 +57,12 @@ must belong to another province, and all the nodes must report the same last hea
 						return err
 					}
 
-					if change.LastHead, err = fetchLastHead(c.Context(), coord, strings.Split(ls.nodeAddresses, ","), province); err != nil {
+					if change.LastHead, err = fetchLastHead(
+						c.Context(),
+						coord,
+						strings.Split(ls.nodeAddresses, ","),
+						province,
+					); err != nil {
 						return err
 					}
 				}
@@ -76,12 +81,22 @@ must belong to another province, and all the nodes must report the same last hea
 			})
 		}
 
-		return dispatch(c, args[1:], suspend, action{keyword: "readmit", allowedFlags: "reason", run: setStatusInDraft(national.Admitted)},
-			action{keyword: "withdraw", allowedFlags: "reason", run: setStatusInDraft(national.Withdrawn)})
+		return dispatch(
+			c,
+			args[1:],
+			suspend,
+			action{keyword: "readmit", allowedFlags: "reason", run: setStatusInDraft(national.Admitted)},
+			action{keyword: "withdraw", allowedFlags: "reason", run: setStatusInDraft(national.Withdrawn)},
+		)
 	})
 }
 
-func changeStatus(c *cobra.Command, coord *coordinator.Coordinator, province trust.Province, change coordinator.StatusChange) error {
+func changeStatus(
+	c *cobra.Command,
+	coord *coordinator.Coordinator,
+	province trust.Province,
+	change coordinator.StatusChange,
+) error {
 	e, err := coord.ChangeStatus(province, change, cli.Now())
 	if err != nil {
 		return err
@@ -152,7 +167,9 @@ func checkSuspended(ctx context.Context, node string, province trust.Province) e
 			return trust.Refuse(
 				trust.NotReady,
 				"%s lists %s as %s and still accepts its heads; first send that node the national list that suspends the province",
-				node, province, p.Status,
+				node,
+				province,
+				p.Status,
 			)
 		}
 	}

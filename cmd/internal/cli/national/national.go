@@ -18,21 +18,24 @@ import (
 
 // Command returns `hutong national`.
 func Command() *cobra.Command {
-	return cli.Group("national", "For the national coordinator: manage the member provinces and their keys", slices.Concat(
-		cli.Section("To set up the federation:", newSignerCommand(), newInitCommand(), newAdmitCommand()),
-		cli.Section(
-			"To change the draft:",
-			newMemberCommand(),
-			newCompromisedCommand(),
-			newNewEpochCommand(),
-			newRotateCommand(),
-			newRootCommand(),
-			newTypesCommand(),
-			newSetCommand(),
-		),
-		cli.Section("To sign and publish:", newShowCommand(), newSignCommand(), newDiscardCommand()),
-		cli.Section("To monitor the members:", newStatusCommand()),
-	)...)
+	return cli.Group(
+		"national",
+		"For the national coordinator: manage the member provinces and their keys",
+		slices.Concat(
+			cli.Section("To set up the federation:", newSignerCommand(), newInitCommand(), newAdmitCommand()),
+			cli.Section(
+				"To change the draft:",
+				newMemberCommand(),
+				newCompromisedCommand(),
+				newNewEpochCommand(),
+				newRotateCommand(),
+				newRootCommand(),
+				newTypesCommand(),
+				newSetCommand(),
+			),
+			cli.Section("To sign and publish:", newShowCommand(), newSignCommand(), newDiscardCommand()),
+			cli.Section("To monitor the members:", newStatusCommand()),
+		)...)
 }
 
 type keyOutput struct {
@@ -79,7 +82,9 @@ func newInitCommand() *cobra.Command {
 
 		if len(opts.SignerKeys) > 0 {
 			if c.Flags().Changed("keys") {
-				return errors.New("--keys cannot be used with signers' files, because those signers keep their own keys; omit --keys")
+				return errors.New(
+					"--keys cannot be used with signers' files, because those signers keep their own keys; omit --keys",
+				)
 			}
 
 			opts.KeyCount = 0
@@ -128,7 +133,12 @@ func newInitCommand() *cobra.Command {
 
 		return cli.Emit(c, out, func(w i18n.Printer) {
 			printRoots(w, out.Roots)
-			w.Printf("national coordinator %s: %d of %d keys must sign each list\n", opts.Operator, out.Threshold, len(out.Keys))
+			w.Printf(
+				"national coordinator %s: %d of %d keys must sign each list\n",
+				opts.Operator,
+				out.Threshold,
+				len(out.Keys),
+			)
 			if out.Centre != "" {
 				w.Printf("the centre (100000) is admitted in the draft; its key directory is %s\n", out.Centre)
 			}
@@ -160,7 +170,8 @@ func newRotateCommand() *cobra.Command {
 		nil,
 		"id of a key to drop, or a prefix of at least 8 digits; may be repeated",
 	)
-	c.Flags().IntVar(&rotation.Threshold, "threshold", 0, "number of keys that must sign future lists (default: unchanged)")
+	c.Flags().
+		IntVar(&rotation.Threshold, "threshold", 0, "number of keys that must sign future lists (default: unchanged)")
 	addSignerFlag(c, &rotation.SignerKeys)
 	ws := addWorkspaceFlags(c)
 	rotate := func(coord *coordinator.Coordinator, protector keyfile.Protector) error {
@@ -170,7 +181,11 @@ func newRotateCommand() *cobra.Command {
 		}
 
 		return cli.Emit(c, out, func(w i18n.Printer) {
-			w.Printf("%d of %d keys must sign each national list, starting with the next one\n", out.Threshold, len(out.Keys))
+			w.Printf(
+				"%d of %d keys must sign each national list, starting with the next one\n",
+				out.Threshold,
+				len(out.Keys),
+			)
 			var t cli.Table
 			for _, file := range out.Added {
 				t.AddField("  new", file)

@@ -42,7 +42,11 @@ func joinKeys(ids []trust.KeyID) string {
 	return strings.Join(short, " ")
 }
 
-func (ls *listSigner) buildPreviews(session *signer.Session, plan []signer.Step, local *localDraft) (previews []*signing.Preview, _ error) {
+func (ls *listSigner) buildPreviews(
+	session *signer.Session,
+	plan []signer.Step,
+	local *localDraft,
+) (previews []*signing.Preview, _ error) {
 	for i, step := range plan {
 		preview, err := coordinator.PreviewCopy(step.List, step.Predecessor)
 		if err != nil {
@@ -67,7 +71,10 @@ func (ls *listSigner) buildPreviews(session *signer.Session, plan []signer.Step,
 		}
 
 		if d := session.FindWaiting(step.List.Digest); d != nil && session.HasSigned(d) {
-			preview.Warnings = append(preview.Warnings, phrase.New("You have already signed this list; your key counts only once."))
+			preview.Warnings = append(
+				preview.Warnings,
+				phrase.New("You have already signed this list; your key counts only once."),
+			)
 		}
 
 		preview.Warnings = append(preview.Warnings, ls.pinWarnings(step)...)

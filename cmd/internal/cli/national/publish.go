@@ -31,7 +31,12 @@ type publishedNode struct {
 // publishAndReport prints the state of doc, which is stored in file. If doc is complete, it is
 // first sent to the nodes. One node is enough, because the others fetch the list from there. If the
 // default node fails, one step remains: the file can still be delivered to the provinces.
-func (w *workspace) publishAndReport(doc *national.Document, file string, progress *signing.Progress, changes []phrase.Text) error {
+func (w *workspace) publishAndReport(
+	doc *national.Document,
+	file string,
+	progress *signing.Progress,
+	changes []phrase.Text,
+) error {
 	out := signOutput{Progress: *progress, NextUpdate: doc.NextUpdate, Changes: changes, File: file}
 	var sendErr error
 	if progress.Complete && (w.isFlagSet("node") || w.probeNode()) {

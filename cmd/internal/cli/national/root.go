@@ -34,7 +34,13 @@ remove ROOT: removes a root, specified by its file or fingerprint, unless anchor
 
 replace: generates a new key for your own root after the key is lost or stolen. The old root stays until you remove it.`
 	ws := addWorkspaceFlags(c)
-	actions := []action{newRootListAction(ws), newRootAddAction(ws), newRootCRLAction(ws), newRootRemoveAction(ws), newRootReplaceAction(ws)}
+	actions := []action{
+		newRootListAction(ws),
+		newRootAddAction(ws),
+		newRootCRLAction(ws),
+		newRootRemoveAction(ws),
+		newRootReplaceAction(ws),
+	}
 	return cli.SetAction(c, func(args []string) error { return dispatch(c, args, actions...) })
 }
 
@@ -185,7 +191,8 @@ type rootRemoveOutput struct {
 
 func newRootRemoveAction(ws *workspace) action {
 	c := ws.c
-	force := c.Flags().Bool("force", false, "remove the root even if anchors would lose their certification path, or if the effect is unknown")
+	force := c.Flags().
+		Bool("force", false, "remove the root even if anchors would lose their certification path, or if the effect is unknown")
 	return action{"remove", 1, 1, "force", ws.editFunc(func(coord *coordinator.Coordinator, args []string) error {
 		draftList, err := coord.DraftList(cli.Now())
 		if err != nil {
@@ -199,9 +206,14 @@ func newRootRemoveAction(ws *workspace) action {
 
 		out := rootRemoveOutput{Root: describeRoots([]*certs.Certificate{root}, &coord.Draft)[0]}
 		if coord.IsRootPublished(root) {
-			out.impact = assessImpact(c.Context(), coord, ws.nodeAddresses, func(d *list.Document) []*list.AcceptedAnchor {
-				return coordinator.DependentAnchors(d, draftList, root)
-			})
+			out.impact = assessImpact(
+				c.Context(),
+				coord,
+				ws.nodeAddresses,
+				func(d *list.Document) []*list.AcceptedAnchor {
+					return coordinator.DependentAnchors(d, draftList, root)
+				},
+			)
 
 			out.print(cli.PreviewWriter(c))
 		}

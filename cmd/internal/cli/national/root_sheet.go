@@ -16,14 +16,20 @@ import (
 // consent and no chain to a root of the draft. It fails at the first row that cannot be admitted.
 //
 // A signer with a chain is left out, because as a root it would escape its CA's revocations.
-func singleSignersInSheet(file []byte, coord *coordinator.Coordinator, notices i18n.Printer) ([]*certs.Certificate, error) {
+func singleSignersInSheet(
+	file []byte,
+	coord *coordinator.Coordinator,
+	notices i18n.Printer,
+) ([]*certs.Certificate, error) {
 	rows, _, err := enrol.ReadSheet(file)
 	if err != nil {
 		return nil, err
 	}
 
 	if len(rows) == 0 {
-		return nil, errors.New("no row has consent; enter yes in the consent column of each row that you want to import")
+		return nil, errors.New(
+			"no row has consent; enter yes in the consent column of each row that you want to import",
+		)
 	}
 
 	var cas []*certs.Certificate

@@ -82,7 +82,9 @@ changes [CODE]: shows anything suspicious in the members' trust lists, and the h
 func (o *showOutput) load(ws *workspace, number uint64) error {
 	switch {
 	case ws.coord == nil && ws.nodeAddresses == "":
-		return errors.New("no node is configured, and this is not the coordinator's directory; specify --node, --dir or a file")
+		return errors.New(
+			"no node is configured, and this is not the coordinator's directory; specify --node, --dir or a file",
+		)
 	case ws.coord == nil, ws.isFlagSet("node") && !ws.isFlagSet("dir"):
 		return o.loadFromNode(ws.listSource(), number)
 	case ws.isFlagSet("node") && ws.nodeErr != nil:
@@ -110,7 +112,12 @@ func (o *showOutput) loadFromDir(coord *coordinator.Coordinator, number uint64) 
 		return err
 	}
 
-	nextDraft := shownDraft{Number: nextList.Sequence, Missing: nextList.Threshold, Changes: preview.Changes, preview: preview}
+	nextDraft := shownDraft{
+		Number:  nextList.Sequence,
+		Missing: nextList.Threshold,
+		Changes: preview.Changes,
+		preview: preview,
+	}
 	switch p, err := coord.PendingProgress(); {
 	case err == nil:
 		nextDraft.Digest = p.Digest
@@ -141,7 +148,10 @@ func (o *showOutput) loadFromNode(src listSource, number uint64) (err error) {
 			return err
 		}
 
-		o.Drafts = append(o.Drafts, shownDraft{d.Sequence, d.Digest, d.SignaturesNeeded(), preview.Changes, d.SignedBy, preview})
+		o.Drafts = append(
+			o.Drafts,
+			shownDraft{d.Sequence, d.Digest, d.SignaturesNeeded(), preview.Changes, d.SignedBy, preview},
+		)
 	}
 
 	return nil

@@ -92,7 +92,8 @@ func (ls *listSigner) signsThroughNode(number uint64) bool {
 		return number > 1
 	}
 
-	return ls.probeNode() && ls.listInForce != nil && ls.listInForce.Sequence+1 >= number && draft.QuorumsOverlap(&ls.listInForce.List)
+	return ls.probeNode() && ls.listInForce != nil && ls.listInForce.Sequence+1 >= number &&
+		draft.QuorumsOverlap(&ls.listInForce.List)
 }
 
 // signFile signs a copy of the list outside the coordinator's directory.
@@ -120,7 +121,11 @@ func (ls *listSigner) signFile(file, previousFile string) error {
 
 	if ls.signsThroughNode(doc.Sequence) {
 		return ls.withSession(func(s *signer.Session) error {
-			return ls.signNewList(s, doc, &localDraft{save: func(signed []byte) error { return keydir.Write(file, signed) }})
+			return ls.signNewList(
+				s,
+				doc,
+				&localDraft{save: func(signed []byte) error { return keydir.Write(file, signed) }},
+			)
 		})
 	}
 
@@ -292,7 +297,8 @@ func (ls *listSigner) signInDirectory(coord *coordinator.Coordinator, file strin
 // catchUpNode sends the node the published lists that it is missing, because a node accepts
 // signatures only for the list that follows its current list.
 func (ls *listSigner) catchUpNode(coord *coordinator.Coordinator) (err error) {
-	if lastList := coord.LastPublished(); lastList != nil && ls.probeNode() && (ls.listInForce == nil || ls.listInForce.Sequence < lastList.Sequence) {
+	if lastList := coord.LastPublished(); lastList != nil && ls.probeNode() &&
+		(ls.listInForce == nil || ls.listInForce.Sequence < lastList.Sequence) {
 		if _, ls.nodeErr = ls.sendList(ls.firstNode(), lastList); ls.nodeErr == nil {
 			ls.listInForce = lastList
 		}
@@ -309,7 +315,9 @@ func (ls *listSigner) catchUpNode(coord *coordinator.Coordinator) (err error) {
 // only changes its dates.
 func (ls *listSigner) prepareNextList(coord *coordinator.Coordinator, now trust.Time, days int) error {
 	_, err := coord.PendingProgress()
-	if err != nil && ls.listFromFile == nil && !coord.HasDraftChanges() && coordinator.IsRecent(coord.LastPublished(), now) && !ls.isFlagSet("days") {
+	if err != nil && ls.listFromFile == nil && !coord.HasDraftChanges() &&
+		coordinator.IsRecent(coord.LastPublished(), now) &&
+		!ls.isFlagSet("days") {
 		return ls.reportWithoutSigning(coord.LastPublished(), coord.PublishedFile(coord.LastPublished().Sequence))
 	}
 

@@ -99,7 +99,8 @@ func (w *workspace) open(action func() error) error {
 		}
 
 		err := action()
-		if errors.As(err, new(x509.UnknownAuthorityError)) && w.members == nil && coordinator.SignerListFile(*w.dir) != "" {
+		if errors.As(err, new(x509.UnknownAuthorityError)) && w.members == nil &&
+			coordinator.SignerListFile(*w.dir) != "" {
 			return fmt.Errorf(
 				"the certificate of %s is not from a trusted CA; copy the coordinator's national.json into this directory, because it names the nodes and their CAs",
 				w.firstNode(),
@@ -161,8 +162,13 @@ func (w *workspace) editDraft(action func(*coordinator.Coordinator) error) error
 
 		d, err := coord.UpdateExchangeFile(cli.Now())
 		if err == nil && d != nil && coord.IsExpected(d.Digest) {
-			cli.PrintHangingIndent(cli.PreviewWriter(w.c), 0, "%s contains national list %d, ready for `hutong national sign`",
-				coord.ExchangeFile(), d.Sequence)
+			cli.PrintHangingIndent(
+				cli.PreviewWriter(w.c),
+				0,
+				"%s contains national list %d, ready for `hutong national sign`",
+				coord.ExchangeFile(),
+				d.Sequence,
+			)
 		}
 
 		return err
@@ -209,7 +215,10 @@ func (w *workspace) keyFile() (string, error) {
 	case 1:
 		return files[0], nil
 	default:
-		return "", fmt.Errorf("this directory contains several keys; specify one with --key: %s", strings.Join(files, " "))
+		return "", fmt.Errorf(
+			"this directory contains several keys; specify one with --key: %s",
+			strings.Join(files, " "),
+		)
 	}
 }
 
@@ -256,7 +265,8 @@ func (w *workspace) chooseNode(members []national.Province) error {
 		}
 
 		profiles = append(profiles, &profile.Profile{Name: string(m.Code), Nodes: m.API.URLs, CA: m.API.PEM()})
-		if m.Status == national.Admitted && m.Code != w.excludedProvince && (oldestMember == nil || m.JoinedAt() < oldestMember.JoinedAt()) {
+		if m.Status == national.Admitted && m.Code != w.excludedProvince &&
+			(oldestMember == nil || m.JoinedAt() < oldestMember.JoinedAt()) {
 			oldestMember = &members[i]
 		}
 	}

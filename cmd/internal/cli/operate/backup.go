@@ -122,7 +122,13 @@ func newBackupInspectCommand() *cobra.Command {
 				w.Printf("encrypted with SM4-GCM under storage key %s, authentic\n", out.StorageKey)
 			}
 
-			w.Printf("cluster %s of province %s, saved by node %s at %s\n", out.Cluster, out.Province, out.Node, out.Made)
+			w.Printf(
+				"cluster %s of province %s, saved by node %s at %s\n",
+				out.Cluster,
+				out.Province,
+				out.Node,
+				out.Made,
+			)
 			w.Printf("applied entry %d of term %d, national list %d\n", out.Index, out.Term, out.National)
 			if out.RecordsMissing != "" {
 				w.Printf("incomplete: the backup is missing the query records of %s, which did not respond\n",
@@ -224,7 +230,8 @@ and signs nothing until it has fetched its published data from the other provinc
 		"declare that no other province has this province's data, and do not ask them for it",
 	)
 	c.Flags().BoolVar(&opts.FromPlain, "from-plain", false, "accept unencrypted data, whose origin cannot be verified")
-	listFile := c.Flags().String("national", "", "file with the signed national list that names this node, if the node has a new id")
+	listFile := c.Flags().
+		String("national", "", "file with the signed national list that names this node, if the node has a new id")
 
 	// The files are opened first, because root may then become the node's user.
 	var nationalList *national.Document
@@ -267,7 +274,9 @@ and signs nothing until it has fetched its published data from the other provinc
 					"WARNING: unless another node has kept its settings, access rights revert to those of %s, and tokens that were removed since then work again.\n",
 					out.Made,
 				)
-				w.Printf("Once the nodes are running, check `hutong province access list` and run `hutong province publish`.\n")
+				w.Printf(
+					"Once the nodes are running, check `hutong province access list` and run `hutong province publish`.\n",
+				)
 			}
 		})
 	})

@@ -23,7 +23,9 @@ import (
 func TestIncompleteBackupIsWrittenAndReported(t *testing.T) {
 	t.Setenv(cli.TokenVariable, "token")
 	log := slog.New(slog.DiscardHandler)
-	s := trusttest.Must(store.Open(store.Config{FS: store.DiskFS, Dir: filepath.Join(t.TempDir(), "state"), Logger: log}))
+	s := trusttest.Must(
+		store.Open(store.Config{FS: store.DiskFS, Dir: filepath.Join(t.TempDir(), "state"), Logger: log}),
+	)
 	defer s.Close()
 
 	for missing, want := range map[string]int{"": cli.ExitDone, "node-2": cli.ExitIndeterminate} {

@@ -45,9 +45,13 @@ func newClusterTransferLeaderCommand() *cobra.Command {
 		cobra.MaximumNArgs(1),
 		"Transfer leadership to a node (default: the most up-to-date one)",
 	)
-	return cli.WithNode(cli.MarkMutating(c), cli.OperatorToken, func(n *client.Client, token string, args []string) error {
-		return changeMember(c, n, token, "transfer-leader", api.MemberChange{ID: strings.Join(args, "")})
-	})
+	return cli.WithNode(
+		cli.MarkMutating(c),
+		cli.OperatorToken,
+		func(n *client.Client, token string, args []string) error {
+			return changeMember(c, n, token, "transfer-leader", api.MemberChange{ID: strings.Join(args, "")})
+		},
+	)
 }
 
 // roleChanges maps a role to the change that leads to it.
@@ -64,13 +68,17 @@ func newClusterRoleCommand() *cobra.Command {
 		false,
 		"change the role even if the node is unreachable or behind, or if no majority would be reachable afterwards",
 	)
-	return cli.WithNode(cli.MarkMutating(c), cli.OperatorToken, func(n *client.Client, token string, args []string) error {
-		id := args[0]
-		change := roleChanges[args[1]]
-		if change == "" {
-			return fmt.Errorf("invalid role %.20q: must be voter or non-voter", args[1])
-		}
+	return cli.WithNode(
+		cli.MarkMutating(c),
+		cli.OperatorToken,
+		func(n *client.Client, token string, args []string) error {
+			id := args[0]
+			change := roleChanges[args[1]]
+			if change == "" {
+				return fmt.Errorf("invalid role %.20q: must be voter or non-voter", args[1])
+			}
 
-		return changeMember(c, n, token, change, api.MemberChange{ID: id, Force: *force})
-	})
+			return changeMember(c, n, token, change, api.MemberChange{ID: id, Force: *force})
+		},
+	)
 }

@@ -84,7 +84,9 @@ func configPath(c *cobra.Command, cfg *config.Config) string {
 // recoveryNote says what a restored or recovered cluster does before it signs again.
 func recoveryNote(noOtherProvince bool) phrase.Text {
 	if noOtherProvince {
-		return phrase.New("the cluster will not wait for other provinces; once it is running, check `hutong status loss`")
+		return phrase.New(
+			"the cluster will not wait for other provinces; once it is running, check `hutong status loss`",
+		)
 	}
 
 	return phrase.New("the cluster stays in recovery until it has asked the other provinces")
@@ -127,7 +129,8 @@ node that you specify with --from. This node keeps its Raft log, its vote and it
 			if result.From == "" {
 				w.Printf(
 					"%s agrees with the majority, so nothing was replaced; start it with `hutong node run --config %s`\n",
-					result.Node, configPath(c, cfg),
+					result.Node,
+					configPath(c, cfg),
 				)
 				return
 			}

@@ -24,7 +24,11 @@ func DoctorCommand() *cobra.Command {
 Without flags, it examines $HUTONG_NODE if that is set, otherwise the node installed on this machine, and otherwise all nodes in the
 profile. The exit code is 1 if it finds a problem, and 0 if it finds only warnings.`
 	configFile := cli.NodeDirFlags(c)
-	nodeclient.AddNodeFlag(c.Flags(), new(string), "address of a node; may be repeated (default: the address in the configuration)")
+	nodeclient.AddNodeFlag(
+		c.Flags(),
+		new(string),
+		"address of a node; may be repeated (default: the address in the configuration)",
+	)
 	return cli.SetAction(c, func([]string) error {
 		targets, err := doctorTargets(c, configFile())
 		if err != nil {

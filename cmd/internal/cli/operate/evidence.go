@@ -68,7 +68,8 @@ type otherList struct {
 
 func otherLists(p proof.Proof, nationalList *national.Document) (lists []otherList) {
 	for _, raw := range [][]byte{p.A, p.B} {
-		if d, err := national.ReadTrusted(raw); err == nil && d.Digest != nationalList.Digest { // a head does not parse as a list
+		// A head does not parse as a list.
+		if d, err := national.ReadTrusted(raw); err == nil && d.Digest != nationalList.Digest {
 			signers, _ := d.SignersAmong(nationalList.Keys, nationalList.Threshold) // nationalList is well-formed
 			lists = append(lists, otherList{d.Sequence, d.Digest, signers})
 		}
@@ -107,7 +108,11 @@ func EvidenceCommand() *cobra.Command {
 			return err
 		}
 
-		out := verifiedEvidence{NationalList: nationalList.Sequence, Digest: nationalList.Digest, Proofs: []verifiedProof{}}
+		out := verifiedEvidence{
+			NationalList: nationalList.Sequence,
+			Digest:       nationalList.Digest,
+			Proofs:       []verifiedProof{},
+		}
 		var resultErr error
 		for _, p := range proofFile.Proofs {
 			result := verifiedProof{Kind: p.Kind, Province: p.Province}
@@ -165,7 +170,15 @@ func printProofs(w i18n.Printer, out *verifiedEvidence) {
 		if p.Proved {
 			cli.PrintHangingIndent(w, 0, "%d: PROVED, %s: %s", i+1, signerName, phrase.Message(p.Why))
 		} else {
-			cli.PrintHangingIndent(w, 0, "%d: NOT PROVED, %s: %s: %s", i+1, signerName, p.Code, phrase.Message(p.Detail))
+			cli.PrintHangingIndent(
+				w,
+				0,
+				"%d: NOT PROVED, %s: %s: %s",
+				i+1,
+				signerName,
+				p.Code,
+				phrase.Message(p.Detail),
+			)
 		}
 
 		for _, other := range p.Others {

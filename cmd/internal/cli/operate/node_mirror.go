@@ -89,7 +89,12 @@ func addMirrorFlags(c *cobra.Command) mirrorFlagSet {
 	)
 
 	flags.StringVar(&cfg.Province, "province", "", "code of the province that the mirror belongs to")
-	flags.StringVar(&cfg.API.Region, "region", "", "GB/T 2260 code of the mirror's city, which clients use to find the nearest mirror")
+	flags.StringVar(
+		&cfg.API.Region,
+		"region",
+		"",
+		"GB/T 2260 code of the mirror's city, which clients use to find the nearest mirror",
+	)
 	flags.StringVar(
 		&cfg.Mirror.Publish,
 		"publish",

@@ -177,8 +177,16 @@ func dropInText(out *installOutput, keys config.Keys) string {
 	// A mirror sizes its caches according to the memory limit. After the disk has filled up, a
 	// restarted mirror can still respond from its existing data.
 	if out.Mirror {
-		lines = append(lines, "MemoryMax=2G", "RestartPreventExitStatus=",
-			"RestartPreventExitStatus="+fmt.Sprint(consensus.ExitStorage, consensus.ExitCorruptState, consensus.ExitUpgradeRequired))
+		lines = append(
+			lines,
+			"MemoryMax=2G",
+			"RestartPreventExitStatus=",
+			"RestartPreventExitStatus="+fmt.Sprint(
+				consensus.ExitStorage,
+				consensus.ExitCorruptState,
+				consensus.ExitUpgradeRequired,
+			),
+		)
 	}
 
 	return "# `hutong node install` rewrites this file. Put your own settings into `systemctl edit hutong`.\n" +

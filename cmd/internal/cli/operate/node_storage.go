@@ -65,7 +65,12 @@ How each kind of data is protected at rest:
 			var t cli.Table
 			t.AddHeader("storage key", "state files", "Raft entries", "record files")
 			for _, key := range slices.Sorted(maps.Keys(usedKeys)) {
-				t.AddRow(key, strconv.Itoa(out.State[key]), strconv.Itoa(out.RaftLog[key]), strconv.Itoa(out.Records[key]))
+				t.AddRow(
+					key,
+					strconv.Itoa(out.State[key]),
+					strconv.Itoa(out.RaftLog[key]),
+					strconv.Itoa(out.Records[key]),
+				)
 			}
 
 			t.Print(w)
@@ -92,7 +97,8 @@ free pages, compares the two files entry by entry, and then replaces the old one
 the entries. If it is interrupted, either the old or the new log remains intact.
 
 --free-reserve only removes the reserve file of a node that stopped because its disk was full. The node recreates it once there is space.`
-	freeReserveOnly := c.Flags().Bool("free-reserve", false, "remove the reserve file to free space on a full disk, then exit")
+	freeReserveOnly := c.Flags().
+		Bool("free-reserve", false, "remove the reserve file to free space on a full disk, then exit")
 	return cli.WithNodeData(cli.MarkMutating(c), nil, func(cfg *config.Config, _ []string) (err error) {
 		if *freeReserveOnly {
 			return freeReserve(c, cfg)

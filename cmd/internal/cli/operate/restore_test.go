@@ -27,7 +27,11 @@ func TestRestoreWarnsOfOldAccess(t *testing.T) {
 	configFile := ""
 	file := filepath.Join(dir, "first.backup")
 	nodetest.RunInBubble(t, func(t *testing.T, ctx context.Context) {
-		f := nodetest.StartReady(t, ctx, nodetest.Plan{Dir: dir, Clusters: []nodetest.ClusterPlan{{Province: "310000"}}})
+		f := nodetest.StartReady(
+			t,
+			ctx,
+			nodetest.Plan{Dir: dir, Clusters: []nodetest.ClusterPlan{{Province: "310000"}}},
+		)
 		n := f.Nodes()[0]
 		configFile = n.ConfigFile
 		time.Sleep(2 * time.Second) // the node's copy of the settings is older than the backup

@@ -93,7 +93,12 @@ func printNode(w i18n.Printer, n nodeStatus) {
 	}
 
 	if state.Recovering != "" {
-		cli.PrintHangingIndent(w, 2, "RECOVERING (the node accepts no events and signs nothing): %s", phrase.Message(state.Recovering))
+		cli.PrintHangingIndent(
+			w,
+			2,
+			"RECOVERING (the node accepts no events and signs nothing): %s",
+			phrase.Message(state.Recovering),
+		)
 	}
 
 	if state.Loss != nil {
@@ -137,11 +142,25 @@ func printNode(w i18n.Printer, n nodeStatus) {
 	printMirrors(w, state.Mirrors)
 	for _, p := range state.Provinces {
 		for _, r := range p.RefusedAnchors {
-			cli.PrintHangingIndent(w, 2, "%s: anchor %s is rejected: %s: %s", p.Province, r.ID, r.Code, phrase.Message(r.Detail))
+			cli.PrintHangingIndent(
+				w,
+				2,
+				"%s: anchor %s is rejected: %s: %s",
+				p.Province,
+				r.ID,
+				r.Code,
+				phrase.Message(r.Detail),
+			)
 		}
 
 		if p.Holds == registry.ListOlder && p.IsAdmitted() {
-			cli.PrintHangingIndent(w, 2, "%s: %s", p.Province, phrase.New("still uses national list %d", p.NationalList))
+			cli.PrintHangingIndent(
+				w,
+				2,
+				"%s: %s",
+				p.Province,
+				phrase.New("still uses national list %d", p.NationalList),
+			)
 		}
 
 		if p.Equivocation != "" {
@@ -154,7 +173,13 @@ func printNode(w i18n.Printer, n nodeStatus) {
 		}
 
 		if p.Shrunk != "" {
-			cli.PrintHangingIndent(w, 2, "%s: its trust list dropped earlier content: %s", p.Province, phrase.Message(p.Shrunk))
+			cli.PrintHangingIndent(
+				w,
+				2,
+				"%s: its trust list dropped earlier content: %s",
+				p.Province,
+				phrase.Message(p.Shrunk),
+			)
 		}
 
 		if p.LastError != "" {

@@ -39,8 +39,12 @@ func (q *statusQuery) showLoss(n *client.Client) error {
 	}
 
 	if state.Province != p.Code {
-		return trust.Refuse(trust.ForeignProvince, "province mismatch: the node belongs to %s, but the key directory belongs to %s",
-			state.Province, p.Code)
+		return trust.Refuse(
+			trust.ForeignProvince,
+			"province mismatch: the node belongs to %s, but the key directory belongs to %s",
+			state.Province,
+			p.Code,
+		)
 	}
 
 	out := lossOutput{LostList: lostListNumber(p, &state)}
@@ -53,8 +57,11 @@ func (q *statusQuery) showLoss(n *client.Client) error {
 	}
 
 	if q.acknowledge && out.LostList > 0 {
-		return trust.Refuse(trust.Incomplete, "the cluster is missing trust list %d; run `hutong province publish` first",
-			out.LostList)
+		return trust.Refuse(
+			trust.Incomplete,
+			"the cluster is missing trust list %d; run `hutong province publish` first",
+			out.LostList,
+		)
 	}
 
 	if q.acknowledge {
@@ -70,7 +77,8 @@ func (q *statusQuery) showLoss(n *client.Client) error {
 func lostListNumber(p *province.Province, state *api.NodeState) uint64 {
 	lastList := p.TrustList.LastPublished()
 	hasLastList := func(s api.ProvinceState) bool {
-		return s.Province == p.Code && (s.Epoch > lastList.Epoch || (s.Epoch == lastList.Epoch && s.TrustList >= lastList.Number))
+		return s.Province == p.Code &&
+			(s.Epoch > lastList.Epoch || (s.Epoch == lastList.Epoch && s.TrustList >= lastList.Number))
 	}
 	if lastList == nil || slices.ContainsFunc(state.Provinces, hasLastList) {
 		return 0
@@ -122,7 +130,11 @@ func (o lossOutput) print(w i18n.Printer) {
 	if startedEmpty {
 		// Other provinces have no copy of this data, and Since is only the time at which the
 		// recovery began.
-		cli.PrintHangingIndent(w, 0, "LOST: all objections, their decisions and proposals. Earlier codes and links are refused.")
+		cli.PrintHangingIndent(
+			w,
+			0,
+			"LOST: all objections, their decisions and proposals. Earlier codes and links are refused.",
+		)
 	} else {
 		cli.PrintHangingIndent(
 			w,
@@ -146,7 +158,12 @@ func (o lossOutput) print(w i18n.Printer) {
 	}
 
 	for _, code := range o.Without {
-		cli.PrintHangingIndent(w, 0, "The recovery stopped waiting for %s, which may have changes that are missing here.", code)
+		cli.PrintHangingIndent(
+			w,
+			0,
+			"The recovery stopped waiting for %s, which may have changes that are missing here.",
+			code,
+		)
 	}
 
 	for _, name := range o.Mirrors {

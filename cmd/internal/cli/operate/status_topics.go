@@ -77,7 +77,12 @@ evidence: any proof that a province or the coordinator has contradicted itself.`
 		0,
 		"how long to wait for each node to know its leader (with --ready: to be ready; for records: to move them to PostgreSQL)",
 	)
-	f.BoolVar(&q.readinessOnly, "ready", false, "show only the readiness checks; exit with code 3 unless all nodes are ready")
+	f.BoolVar(
+		&q.readinessOnly,
+		"ready",
+		false,
+		"show only the readiness checks; exit with code 3 unless all nodes are ready",
+	)
 	f.BoolVar(
 		&q.acknowledge,
 		"acknowledge",

@@ -106,7 +106,11 @@ func newAccessAddCommand() *cobra.Command {
 		}
 
 		principal.Name = args[0]
-		out := accessAddOutput{Name: principal.Name, Authority: principal.Requester(), Profile: cmp.Or(*outFile, principal.Name+".profile")}
+		out := accessAddOutput{
+			Name:      principal.Name,
+			Authority: principal.Requester(),
+			Profile:   cmp.Or(*outFile, principal.Name+".profile"),
+		}
 		if *outFile == "" && filepath.Base(out.Profile) != out.Profile {
 			return errors.New("the name cannot be used as a file name; specify the profile's file with --out")
 		}
@@ -366,7 +370,10 @@ func fetchSettingsInForce(
 		return lastSettings, nil, nil
 	}
 
-	nodeSettings, err := withToken(nodes, func(token string) (api.Settings, error) { return t.Settings(c.Context(), token) })
+	nodeSettings, err := withToken(
+		nodes,
+		func(token string) (api.Settings, error) { return t.Settings(c.Context(), token) },
+	)
 	if err != nil || nodeSettings.Envelope == nil {
 		return nil, nil, err
 	}

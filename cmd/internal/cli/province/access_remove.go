@@ -88,7 +88,10 @@ func (r *accessRemoval) removeFromDraft(p *province.Province) error {
 	}
 
 	r.Removed = max(r.Removed, removedCount)
-	operatorRemains := slices.ContainsFunc(entries, func(e access.Principal) bool { return e.IsOperator() && !r.matches(e) })
+	operatorRemains := slices.ContainsFunc(
+		entries,
+		func(e access.Principal) bool { return e.IsOperator() && !r.matches(e) },
+	)
 	r.isLockedOut = r.isLockedOut || !operatorRemains
 	cli.PreviewWriter(r.cmd).Printf("entries removed from the draft: %d\n", removedCount)
 

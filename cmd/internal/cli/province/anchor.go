@@ -52,7 +52,8 @@ func emitAnchor(c *cobra.Command, p *province.Province, anchor *list.Anchor) err
 	}
 
 	return cli.Emit(c, out, func(w i18n.Printer) {
-		if out.Status == list.Withdrawn { // Chinese uses different words for a withdrawn anchor and a withdrawn province.
+		// Chinese uses different words for a withdrawn anchor and a withdrawn province.
+		if out.Status == list.Withdrawn {
 			w.Printf("%s %s (%s) is withdrawn as of %s in the draft\n", out.ID, out.Name, out.Authority, out.Since)
 		} else {
 			w.Printf("%s %s (%s) is %s as of %s in the draft\n",
@@ -100,9 +101,17 @@ func newAnchorChangeCommand() *cobra.Command {
 		"credential type to remove because it was listed by mistake; may be repeated",
 	)
 	c.Flags().StringArrayVar(&terms.AddFormats, "add-format", nil, "format to grant: HT1, OFD or PDF; may be repeated")
-	c.Flags().StringArrayVar(&terms.DropFormats, "drop-format", nil, "format to remove because it was listed by mistake; may be repeated")
+	c.Flags().
+		StringArrayVar(&terms.DropFormats, "drop-format", nil, "format to remove because it was listed by mistake; may be repeated")
 	c.Flags().StringVar(&terms.Name, "name", "", "display name")
-	cli.ParsedFlag(c, &terms.StatusSigner, parseSigner, "signer", "", "set to operator to let the cluster also sign the authority's status changes")
+	cli.ParsedFlag(
+		c,
+		&terms.StatusSigner,
+		parseSigner,
+		"signer",
+		"",
+		"set to operator to let the cluster also sign the authority's status changes",
+	)
 	cli.ParsedFlag(
 		c,
 		&terms.StatusCoverage,
@@ -141,7 +150,10 @@ func newAnchorChangeCommand() *cobra.Command {
 
 		switch termFlag := firstSetFlag(c, termFlags); {
 		case change.Status != "" && termFlag != "":
-			return fmt.Errorf("--%s changes the terms and cannot be combined with a status change; use separate commands", termFlag)
+			return fmt.Errorf(
+				"--%s changes the terms and cannot be combined with a status change; use separate commands",
+				termFlag,
+			)
 		case change.Status != "":
 			change.EffectiveAt = terms.StatusSince
 			anchor, err := p.TrustList.ChangeAnchorStatus(args[0], change, cli.Now())
@@ -151,7 +163,9 @@ func newAnchorChangeCommand() *cobra.Command {
 
 			return emitAnchor(c, p, anchor)
 		case termFlag == "" && terms.StatusSince.IsZero():
-			return errors.New("no change specified; pass a flag such as --withdraw or --add-type, or see --help for the full list")
+			return errors.New(
+				"no change specified; pass a flag such as --withdraw or --add-type, or see --help for the full list",
+			)
 		}
 
 		if err := resolveTypes(p, terms.AddTypes); err != nil {
@@ -260,7 +274,11 @@ func addIntervalFlag(c *cobra.Command, seconds **uint32) {
 			d, err := time.ParseDuration(text)
 			inRange := d == 0 || (minInterval <= d && d <= maxInterval)
 			if err != nil || d%time.Second != 0 || !inRange {
-				return nil, fmt.Errorf("must be 0, or a whole number of seconds from %s to %s, such as 15m", minInterval, maxInterval)
+				return nil, fmt.Errorf(
+					"must be 0, or a whole number of seconds from %s to %s, such as 15m",
+					minInterval,
+					maxInterval,
+				)
 			}
 
 			return new(uint32(d / time.Second)), nil

@@ -37,7 +37,8 @@ func newAnchorDiscoverCommand() *cobra.Command {
 	c := cli.Command("discover PATH...", cobra.MinimumNArgs(1),
 		"Read existing licences and CA certificates, and write a spreadsheet of the anchors that they need")
 	dir := cli.DirFlag(c, cli.ProvinceDir.FlagUsage)
-	outFile := c.Flags().String("out", "anchors.csv", "spreadsheet to write; an existing file is kept under a different name")
+	outFile := c.Flags().
+		String("out", "anchors.csv", "spreadsheet to write; an existing file is kept under a different name")
 	return cli.SetAction(c, func(paths []string) error {
 		p, err := province.Load(*dir) // Do not lock the directory: the scan may take hours and does not change it.
 		if err != nil {
@@ -94,8 +95,13 @@ func newAnchorDiscoverCommand() *cobra.Command {
 // printNationalList identifies the key directory's national list, which may be older than the
 // coordinator's.
 func printNationalList(w i18n.Printer, n dryrun.NationalListRef) {
-	cli.PrintHangingIndent(w, 0, "This is based on national list %d, issued %s; run `hutong province join` to import a newer one.",
-		n.Sequence, n.Issued)
+	cli.PrintHangingIndent(
+		w,
+		0,
+		"This is based on national list %d, issued %s; run `hutong province join` to import a newer one.",
+		n.Sequence,
+		n.Issued,
+	)
 }
 
 // writeWithBackup writes a file. If a file with different content already exists, a person may have

@@ -22,7 +22,8 @@ import (
 
 // printPublishReminder prints the last lines of a command that has changed the draft.
 func printPublishReminder(w i18n.Printer, p *province.Province) {
-	if pendingList, progress := p.TrustList.PendingList(); pendingList != nil && !progress.Complete && !p.TrustList.MatchesDraft(pendingList) {
+	if pendingList, progress := p.TrustList.PendingList(); pendingList != nil && !progress.Complete &&
+		!p.TrustList.MatchesDraft(pendingList) {
 		cli.PrintIndented(
 			w,
 			0,
@@ -94,7 +95,10 @@ func newDiscardCommand() *cobra.Command {
 	return cli.ProvinceDir.WithLock(cli.MarkMutating(c), func(p *province.Province, args []string) error {
 		switch id := strings.Join(args, ""); {
 		case id != "" && !*resetDraft:
-			return fmt.Errorf("discard: %s requires --draft; a trust list that is being signed can only be discarded as a whole", "ANCHOR")
+			return fmt.Errorf(
+				"discard: %s requires --draft; a trust list that is being signed can only be discarded as a whole",
+				"ANCHOR",
+			)
 		case *restore:
 			return restoreDraft(c, p, flags, oldNode)
 		case *oldNode != (oldNodeFlags{}):
@@ -213,7 +217,8 @@ func restoreDraft(c *cobra.Command, p *province.Province, flags *nodeFlags, oldN
 
 	if listRestored {
 		out = restoreOutput{Number: trustList.Number, Digest: trustList.Digest, Anchors: len(trustList.Anchors)}
-		cli.PreviewWriter(c).Printf("the draft has been reset to trust list %d, with %d anchors\n", out.Number, out.Anchors)
+		cli.PreviewWriter(c).
+			Printf("the draft has been reset to trust list %d, with %d anchors\n", out.Number, out.Anchors)
 	}
 
 	lastSettings, err := p.LastSettings()
@@ -234,8 +239,9 @@ func restoreDraft(c *cobra.Command, p *province.Province, flags *nodeFlags, oldN
 		}
 
 		out.Settings = s.Number
-		cli.PreviewWriter(c).Printf("access.yaml has been restored from province settings %d; settings.yaml is unchanged\n",
-			s.Number)
+		cli.PreviewWriter(c).
+			Printf("access.yaml has been restored from province settings %d; settings.yaml is unchanged\n",
+				s.Number)
 	}
 
 	if subjectKeys != nil {
@@ -264,7 +270,12 @@ func restoreDraft(c *cobra.Command, p *province.Province, flags *nodeFlags, oldN
 }
 
 // restoreSettings copies the settings of nodeAhead into the key directory.
-func restoreSettings(c *cobra.Command, p *province.Province, nodes *targetSet, nodeAhead *target) (*settings.Signed, error) {
+func restoreSettings(
+	c *cobra.Command,
+	p *province.Province,
+	nodes *targetSet,
+	nodeAhead *target,
+) (*settings.Signed, error) {
 	nodeSettings, err := withToken(nodes, func(token string) (api.Settings, error) {
 		return nodeAhead.Settings(c.Context(), token)
 	})

@@ -36,8 +36,18 @@ If you omit --host, three nodes are configured to run on this machine.`
 	cli.ShowKeyFlags(c)
 	dir := cli.DirFlag(c, cli.ProvinceDir.FlagUsage)
 	f := c.Flags()
-	f.StringSliceVar(&hosts, "host", nil, "advertised IP address or host name of each node; use 3 or 5 nodes to tolerate a failure")
-	f.StringSliceVar(&opts.AllowedRanges, "allow", nil, "address ranges from which clients may connect, such as 10.31.0.0/16")
+	f.StringSliceVar(
+		&hosts,
+		"host",
+		nil,
+		"advertised IP address or host name of each node; use 3 or 5 nodes to tolerate a failure",
+	)
+	f.StringSliceVar(
+		&opts.AllowedRanges,
+		"allow",
+		nil,
+		"address ranges from which clients may connect, such as 10.31.0.0/16",
+	)
 	f.IntVar(&nodeCount, "nodes", 0, "number of nodes, if they all run on one machine")
 	f.StringSliceVar(
 		&listenAddrs,
@@ -67,7 +77,12 @@ If you omit --host, three nodes are configured to run on this machine.`
 		false,
 		"sign each node.yaml; a node then needs its pin to start",
 	)
-	f.BoolVar(&opts.PlainHTTP, "plain-http", false, "serve unencrypted HTTP, for use behind a reverse proxy or in a trial")
+	f.BoolVar(
+		&opts.PlainHTTP,
+		"plain-http",
+		false,
+		"serve unencrypted HTTP, for use behind a reverse proxy or in a trial",
+	)
 	oldNode := addOldNodeFlags(c)
 	return cli.SetAction(c, func(args []string) (err error) {
 		if len(hosts) == 0 {

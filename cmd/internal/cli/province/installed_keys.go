@@ -39,7 +39,8 @@ func (s *targetSet) nodeMissingKeys(keys ...trust.Digest) string {
 
 	for _, t := range s.reachable() {
 		nodeKeys := t.state.Keys
-		if nodeKeys != nil && slices.ContainsFunc(keys, func(key trust.Digest) bool { return !slices.Contains(nodeKeys, key) }) {
+		if nodeKeys != nil &&
+			slices.ContainsFunc(keys, func(key trust.Digest) bool { return !slices.Contains(nodeKeys, key) }) {
 			return t.state.Node
 		}
 	}

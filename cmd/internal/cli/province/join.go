@@ -66,25 +66,29 @@ any bundles that are missing or out of date. If you specify both FILE and --node
 				}
 			}
 
-			return cli.Emit(c, joinOutput{nationalList.Sequence, nationalList.Digest, p.Pin, newBundles}, func(w i18n.Printer) {
-				w.Printf("national list %d, digest\n  %s\n", nationalList.Sequence, nationalList.Digest)
-				newBundles.print(w)
-				if !previousPin.IsZero() && previousPin != p.Pin {
-					w.Printf(
-						"The bundles now pin this list. If a node has already started from the discarded list, delete its data directory first.\n",
-					)
-				}
+			return cli.Emit(
+				c,
+				joinOutput{nationalList.Sequence, nationalList.Digest, p.Pin, newBundles},
+				func(w i18n.Printer) {
+					w.Printf("national list %d, digest\n  %s\n", nationalList.Sequence, nationalList.Digest)
+					newBundles.print(w)
+					if !previousPin.IsZero() && previousPin != p.Pin {
+						w.Printf(
+							"The bundles now pin this list. If a node has already started from the discarded list, delete its data directory first.\n",
+						)
+					}
 
-				if p.TrustList.IsRebuilt() {
-					w.Printf(
-						"The province had an earlier key directory. Before you install the bundles, copy an old node's /etc/hutong and /run/hutong/passphrase, and run `hutong province discard --restore --node URL` with a node of another province.\n",
-					)
-				} else if previousPin.IsZero() {
-					w.Printf(
-						"Once the nodes are running, list the authorities with `hutong province anchor import`, and run `hutong province publish`.\n",
-					)
-				}
-			})
+					if p.TrustList.IsRebuilt() {
+						w.Printf(
+							"The province had an earlier key directory. Before you install the bundles, copy an old node's /etc/hutong and /run/hutong/passphrase, and run `hutong province discard --restore --node URL` with a node of another province.\n",
+						)
+					} else if previousPin.IsZero() {
+						w.Printf(
+							"Once the nodes are running, list the authorities with `hutong province anchor import`, and run `hutong province publish`.\n",
+						)
+					}
+				},
+			)
 		},
 	)
 }
@@ -94,7 +98,9 @@ func loadNationalList(c *cobra.Command, p *province.Province, files []string, no
 	case len(files) > 0:
 		return keydir.Read(files[0])
 	case p.NationalList == nil || node == "":
-		return nil, errors.New("missing national list; specify the file from the coordinator: hutong province join national.json")
+		return nil, errors.New(
+			"missing national list; specify the file from the coordinator: hutong province join national.json",
+		)
 	}
 
 	return cli.CallNode(node, func(n *client.Client) ([]byte, error) { return n.Raw(c.Context(), "/v1/national-list") })

@@ -191,7 +191,9 @@ func printEndpointChange(w i18n.Printer, p *province.Province, request trust.Dig
 		profile.FileName,
 	)
 	if request.IsZero() {
-		w.Printf("The request still contains the old addresses and CA; run this command again when the keys that sign it are available.\n")
+		w.Printf(
+			"The request still contains the old addresses and CA; run this command again when the keys that sign it are available.\n",
+		)
 	} else {
 		printKeyRequest(w, p)
 	}
@@ -235,7 +237,12 @@ func (r *keyRotation) run(p *province.Province, protector keyfile.Protector) (ke
 			return keyOutput{}, err
 		}
 
-		return keyOutput{Kind: r.kind, ID: result.Node.NextPeer, File: result.KeyFile, Request: result.RequestDigest}, nil
+		return keyOutput{
+			Kind:    r.kind,
+			ID:      result.Node.NextPeer,
+			File:    result.KeyFile,
+			Request: result.RequestDigest,
+		}, nil
 	case province.ListKey, province.HeadKey:
 		result, err := p.ChangeKeys(province.KeyChange{
 			Role:          national.Role(r.kind),
@@ -246,7 +253,12 @@ func (r *keyRotation) run(p *province.Province, protector keyfile.Protector) (ke
 			return keyOutput{}, err
 		}
 
-		return keyOutput{Kind: r.kind, ID: result.KeyID.String(), File: result.KeyFile, Request: result.RequestDigest}, nil
+		return keyOutput{
+			Kind:    r.kind,
+			ID:      result.KeyID.String(),
+			File:    result.KeyFile,
+			Request: result.RequestDigest,
+		}, nil
 	}
 
 	k, err := p.RotateKey(r.kind, r.owner, protector, cli.Now())

@@ -49,7 +49,9 @@ rotating that node's peer key. Use --name or --pair to revoke the TLCP keys of a
 		hasKeyOrNode := len(args) > 0
 		hasPairFlag := *name != "" || *pairFile != ""
 		if hasKeyOrNode == hasPairFlag {
-			return errors.New("specify exactly one of a key id, a node, --name or --pair; `hutong province key list` shows the keys")
+			return errors.New(
+				"specify exactly one of a key id, a node, --name or --pair; `hutong province key list` shows the keys",
+			)
 		}
 
 		if hasPairFlag {
@@ -88,7 +90,12 @@ func dropFromRequest(c *cobra.Command, p *province.Province, change province.Key
 
 	return cli.Emit(
 		c,
-		keyOutput{Kind: province.KeyKind(change.Role), ID: result.KeyID.String(), Request: result.RequestDigest, Bundles: bundles{}},
+		keyOutput{
+			Kind:    province.KeyKind(change.Role),
+			ID:      result.KeyID.String(),
+			Request: result.RequestDigest,
+			Bundles: bundles{},
+		},
 		func(w i18n.Printer) {
 			w.Printf("%s key %s has been dropped from the request\n", phrase.Word(change.Role), result.KeyID.Short())
 			printKeyRequest(w, p)
@@ -121,14 +128,18 @@ func finishPeerRotation(c *cobra.Command, p *province.Province, node string) err
 		return err
 	}
 
-	return cli.Emit(c, keyOutput{peerKind, result.Node.Peer, result.KeyFile, result.RequestDigest, newBundles}, func(w i18n.Printer) {
-		w.Printf("node %s is peer\n  %s\n", result.Node.ID, result.Node.Peer)
-		newBundles.print(w)
-		w.Printf(
-			"Once the node is running with its new bundle, run `hutong province publish`; the old peer is then rejected.\n",
-		)
-		printPeerRequest(w, result.RequestDigest)
-	})
+	return cli.Emit(
+		c,
+		keyOutput{peerKind, result.Node.Peer, result.KeyFile, result.RequestDigest, newBundles},
+		func(w i18n.Printer) {
+			w.Printf("node %s is peer\n  %s\n", result.Node.ID, result.Node.Peer)
+			newBundles.print(w)
+			w.Printf(
+				"Once the node is running with its new bundle, run `hutong province publish`; the old peer is then rejected.\n",
+			)
+			printPeerRequest(w, result.RequestDigest)
+		},
+	)
 }
 
 func revokePairs(c *cobra.Command, p *province.Province, name, file string) error {
@@ -226,6 +237,10 @@ func fetchNextLogPosition(ctx context.Context, node string, provinceCode trust.P
 		}
 	}
 
-	return 0, fmt.Errorf("asking %s for the log's next position: the node belongs to %s and does not keep the log of %s",
-		node, state.Province, provinceCode)
+	return 0, fmt.Errorf(
+		"asking %s for the log's next position: the node belongs to %s and does not keep the log of %s",
+		node,
+		state.Province,
+		provinceCode,
+	)
 }

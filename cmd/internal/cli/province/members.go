@@ -82,8 +82,12 @@ func addClusterFlags(c *cobra.Command) clusterCall {
 
 			// A node's id starts with the code of its province.
 			if !strings.HasPrefix(clusterNodes[leaderIndex].ID, string(localProvince)) {
-				return trust.Refuse(trust.UnknownProvince, "%s is not a node of %s; specify one of that province's nodes with --node",
-					address, localProvince)
+				return trust.Refuse(
+					trust.UnknownProvince,
+					"%s is not a node of %s; specify one of that province's nodes with --node",
+					address,
+					localProvince,
+				)
 			}
 
 			cli.PrintNode(c, address)

@@ -28,7 +28,8 @@ type mirrorOptions struct {
 
 func addMirrorFlags(c *cobra.Command) *mirrorOptions {
 	opts := new(mirrorOptions)
-	c.Flags().BoolVar(&opts.enabled, "mirror", false, "admit or change a mirror, which holds none of the province's keys")
+	c.Flags().
+		BoolVar(&opts.enabled, "mirror", false, "admit or change a mirror, which holds none of the province's keys")
 	c.Flags().StringVar(
 		&opts.region,
 		"region",
@@ -46,7 +47,12 @@ func addMirrorFlags(c *cobra.Command) *mirrorOptions {
 
 // addOrUpdate admits or changes the mirror named in args. Settings that the user does not specify
 // stay unchanged.
-func (o *mirrorOptions) addOrUpdate(c *cobra.Command, p *province.Province, protector keyfile.Protector, args []string) error {
+func (o *mirrorOptions) addOrUpdate(
+	c *cobra.Command,
+	p *province.Province,
+	protector keyfile.Protector,
+	args []string,
+) error {
 	mirror, err := p.Mirror(args[0])
 	if err != nil {
 		return err
@@ -84,16 +90,23 @@ func (o *mirrorOptions) addOrUpdate(c *cobra.Command, p *province.Province, prot
 		return err
 	}
 
-	return cli.Emit(c, mirrorOutput{mirror.Name, mirror.Region, mirror.Address, mirror.SubjectKeys, newBundles}, func(w i18n.Printer) {
-		w.Printf("mirror %s is in the draft; the nodes will admit it after you run `hutong province publish`\n", mirror.Name)
-		if !mirror.SubjectKeys {
+	return cli.Emit(
+		c,
+		mirrorOutput{mirror.Name, mirror.Region, mirror.Address, mirror.SubjectKeys, newBundles},
+		func(w i18n.Printer) {
 			w.Printf(
-				"The mirror will not receive the subject keys, which are needed for OFD and PDF files; to change this, run the command again with --subject-keys.\n",
+				"mirror %s is in the draft; the nodes will admit it after you run `hutong province publish`\n",
+				mirror.Name,
 			)
-		}
+			if !mirror.SubjectKeys {
+				w.Printf(
+					"The mirror will not receive the subject keys, which are needed for OFD and PDF files; to change this, run the command again with --subject-keys.\n",
+				)
+			}
 
-		newBundles.print(w)
-	})
+			newBundles.print(w)
+		},
+	)
 }
 
 // removeMirror removes a mirror from the draft, and removes its token on the nodes.
@@ -103,7 +116,9 @@ func removeMirror(c *cobra.Command, p *province.Province, name string, callClust
 	}
 
 	out := nodeOutput{Node: name}
-	if err := out.recordClusterResult(callCluster(p.Code, func(m *membershipClient) error { return m.removeAccess(name) })); err != nil {
+	if err := out.recordClusterResult(
+		callCluster(p.Code, func(m *membershipClient) error { return m.removeAccess(name) }),
+	); err != nil {
 		return err
 	}
 

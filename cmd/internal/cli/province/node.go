@@ -178,7 +178,13 @@ at which clients reach the mirror. Without a URL, the mirror serves only its own
 		}
 
 		req := api.Join{ID: args[0], Address: args[1], ReadOnly: *readOnly}
-		return nodeOutput{Node: req.ID, Address: req.Address}, callCluster("", func(m *membershipClient) error { return m.join(req) })
+		return nodeOutput{
+				Node:    req.ID,
+				Address: req.Address,
+			}, callCluster(
+				"",
+				func(m *membershipClient) error { return m.join(req) },
+			)
 	})
 }
 
@@ -254,7 +260,9 @@ Outside the key directory, the command updates only the running cluster, and HOS
 			return err
 		}
 
-		err = out.recordClusterResult(callCluster(p.Code, func(m *membershipClient) error { return m.move(node.ID, node.MemberAddress()) }))
+		err = out.recordClusterResult(
+			callCluster(p.Code, func(m *membershipClient) error { return m.move(node.ID, node.MemberAddress()) }),
+		)
 		if err != nil {
 			return err
 		}
@@ -346,7 +354,9 @@ the command updates only the running cluster. A removed mirror loses its token i
 		// cannot be undone.
 		out := nodeOutput{Node: node.ID}
 		req.ID = node.ID
-		err = out.recordClusterResult(callCluster(p.Code, func(m *membershipClient) error { return m.removeIfMember(req) }))
+		err = out.recordClusterResult(
+			callCluster(p.Code, func(m *membershipClient) error { return m.removeIfMember(req) }),
+		)
 		if err != nil {
 			return err
 		}

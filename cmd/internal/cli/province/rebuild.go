@@ -59,7 +59,9 @@ func (o *oldNodeFlags) loadSubjectKeys() (keys []*statuslog.SubjectKey, _ error)
 	}
 
 	if len(paths) == 0 {
-		return nil, errors.New("--old-node must be a copy of a node's /etc/hutong that contains the subject-N.pem files")
+		return nil, errors.New(
+			"--old-node must be a copy of a node's /etc/hutong that contains the subject-N.pem files",
+		)
 	}
 
 	protector, err := o.openProtector()
@@ -154,7 +156,8 @@ func (s *targetSet) lastEntryInEpoch(epoch uint64, nationalList *national.Docume
 			return entry, nil
 		}
 
-		raw, err := s.mostUpToDate().Raw(s.cmd.Context(), fmt.Sprintf("/v1/national-list?sequence=%d", nationalList.Sequence-1))
+		raw, err := s.mostUpToDate().
+			Raw(s.cmd.Context(), fmt.Sprintf("/v1/national-list?sequence=%d", nationalList.Sequence-1))
 		if err != nil {
 			return nil, fmt.Errorf("%w; %w", err, errNoEarlierLists)
 		}
@@ -172,7 +175,9 @@ func (s *targetSet) lastEntryInEpoch(epoch uint64, nationalList *national.Docume
 	}
 }
 
-var errNoEarlierLists = errors.New("this node does not have the earlier national lists; specify a different node with --node")
+var errNoEarlierLists = errors.New(
+	"this node does not have the earlier national lists; specify a different node with --node",
+)
 
 // checkFileNotOutdated refuses a file whose trust list does not continue listInForce, which may be
 // nil. Such a file may come from an old copy of the key directory. Its settings do not refer to a

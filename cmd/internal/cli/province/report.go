@@ -179,7 +179,8 @@ func (r *report) compareNode(nodes *targetSet, t *target, docs expectedDocs) {
 		r.addProblem(
 			exitPending,
 			"%s: %s; run `hutong province publish` in the key directory, with --settings-only if that machine is offline",
-			t.address, phrase.Message(api.RestoredAccessWarning(t.settings().Restored)),
+			t.address,
+			phrase.Message(api.RestoredAccessWarning(t.settings().Restored)),
 		)
 	}
 
@@ -207,8 +208,10 @@ func (r *report) comparePeer(peer api.SettingsPeer, docs expectedDocs) {
 	case peer.LastContact.IsZero():
 		entry.summary = phrase.New("is a mirror that has not reported yet")
 	case peer.Following:
-		entry.summary = phrase.New("is a mirror with province settings %d; it will fetch newer ones with its next report",
-			entry.Settings)
+		entry.summary = phrase.New(
+			"is a mirror with province settings %d; it will fetch newer ones with its next report",
+			entry.Settings,
+		)
 	default:
 		r.addProblem(
 			exitPending,

@@ -58,7 +58,8 @@ func (r *publishRun) sendSettings() error {
 // may be signed by keys that appear only in the newer national list.
 func (r *publishRun) sendNationalList(nationalList *national.Document) error {
 	// A new cluster accepts the national list from its bundle.
-	if clusterList := r.nodes.mostUpToDate().state.National; clusterList == nil || clusterList.Sequence >= nationalList.Sequence {
+	if clusterList := r.nodes.mostUpToDate().state.National; clusterList == nil ||
+		clusterList.Sequence >= nationalList.Sequence {
 		return nil
 	}
 
@@ -100,7 +101,8 @@ func (r *publishRun) sendUntilCounted(n *client.Client, trustList *list.Document
 	var announcedAt time.Time
 	return n.PublishListUntilCounted(r.cmd.Context(), trustList.Raw, func() {
 		if time.Since(announcedAt) >= countingNoticeInterval {
-			cli.Stderr(r.cmd).Printf("waiting for the cluster to count the status log under trust list %d\n", trustList.Number)
+			cli.Stderr(r.cmd).
+				Printf("waiting for the cluster to count the status log under trust list %d\n", trustList.Number)
 			announcedAt = time.Now()
 		}
 	})
@@ -119,7 +121,12 @@ func (r *publishRun) publishToFile() error {
 		}
 	}
 
-	file := &province.Publication{Province: r.province.Code, NationalList: r.province.NationalList, TrustList: r.docs.list, Settings: r.docs.settings}
+	file := &province.Publication{
+		Province:     r.province.Code,
+		NationalList: r.province.NationalList,
+		TrustList:    r.docs.list,
+		Settings:     r.docs.settings,
+	}
 	if d, _ := r.province.TrustList.PendingList(); r.province.TrustList.MatchesDraft(d) && !r.settingsOnly {
 		file.PendingList = d
 		if err := r.province.TrustList.MarkPendingSent(); err != nil {
@@ -207,7 +214,8 @@ func (r *publishRun) publishFromFile(path, dir string, flags *nodeFlags) error {
 		return err
 	}
 
-	if file.PendingList != nil && r.nodes.newestListDigest() == file.PendingList.Digest { // another copy of the file got the signatures
+	// Another copy of the file got the signatures.
+	if file.PendingList != nil && r.nodes.newestListDigest() == file.PendingList.Digest {
 		file.TrustList = file.PendingList
 		file.PendingList = nil
 	}
@@ -234,7 +242,9 @@ func (r *publishRun) publishFromFile(path, dir string, flags *nodeFlags) error {
 	}
 
 	r.sendFile(file)
-	r.addError(updateKeyDir(dir, file, func(p *province.Province) error { return p.TrustList.RecordConfirmed(r.docs.list) }))
+	r.addError(
+		updateKeyDir(dir, file, func(p *province.Province) error { return p.TrustList.RecordConfirmed(r.docs.list) }),
+	)
 	if file.IsPartial {
 		r.addProblem(
 			exitPending,

@@ -52,7 +52,9 @@ var topics = []topic{
 	},
 	{"tlcp", []string{"connections", "host"}, nil, (*setter).setTLCP},
 	{"signed-configuration", nil, nil, func(s *setter) error {
-		return s.changeNodeConfig(func(keyfile.Protector) error { return s.province.SetSignedConfiguration(!s.turnOff) })
+		return s.changeNodeConfig(
+			func(keyfile.Protector) error { return s.province.SetSignedConfiguration(!s.turnOff) },
+		)
 	}},
 	{"plain-http", nil, nil, func(s *setter) error {
 		return s.changeNodeConfig(func(keyfile.Protector) error { return s.province.SetPlainHTTP(!s.turnOff) })
@@ -92,7 +94,8 @@ plain-http: serve HTTP without TLS, for use behind a reverse proxy or in a trial
 		100,
 		"number of reversible changes per day that an authority may make without a second officer",
 	)
-	c.Flags().StringSliceVar(&s.types, "type", nil, "code or name of a credential type; may be repeated with \"complete\"")
+	c.Flags().
+		StringSliceVar(&s.types, "type", nil, "code or name of a credential type; may be repeated with \"complete\"")
 	c.Flags().StringArrayVar(
 		&s.fields,
 		"field",
@@ -217,7 +220,10 @@ func (s *setter) setCompleteTypes() error {
 
 func describeCompleteRule(p *province.Province, typeCode string, enabled bool) phrase.Text {
 	if !enabled {
-		return phrase.New("%s: an unlisted issuer is indeterminate again", p.NationalList.TypeCatalogue().Label(typeCode))
+		return phrase.New(
+			"%s: an unlisted issuer is indeterminate again",
+			p.NationalList.TypeCatalogue().Label(typeCode),
+		)
 	}
 
 	return phrase.New("%s: an unlisted issuer among this province's authorities is invalid",
@@ -231,14 +237,19 @@ func (s *setter) setCounterFields() error {
 	}
 
 	return s.emitRules(
-		map[string][]list.CounterFields{"counter": append([]list.CounterFields{}, s.province.TrustList.Draft.Counter...)},
+		map[string][]list.CounterFields{
+			"counter": append([]list.CounterFields{}, s.province.TrustList.Draft.Counter...),
+		},
 		describeCounterRule(s.province, selection),
 	)
 }
 
 func describeCounterRule(p *province.Province, selection list.CounterFields) phrase.Text {
 	if len(selection.Fields) == 0 {
-		return phrase.New("%s: a verdict includes no fields unless they are requested", p.NationalList.TypeCatalogue().Label(selection.Type))
+		return phrase.New(
+			"%s: a verdict includes no fields unless they are requested",
+			p.NationalList.TypeCatalogue().Label(selection.Type),
+		)
 	}
 
 	return phrase.New("%s: a verdict includes %s, unless it is invalid",
@@ -258,10 +269,16 @@ func (s *setter) setOpenedType() error {
 
 func describeOpenRule(p *province.Province, typeCode string, enabled bool) phrase.Text {
 	if !enabled {
-		return phrase.New("%s: closed while the catalogue marks it as sensitive", p.NationalList.TypeCatalogue().Label(typeCode))
+		return phrase.New(
+			"%s: closed while the catalogue marks it as sensitive",
+			p.NationalList.TypeCatalogue().Label(typeCode),
+		)
 	}
 
-	return phrase.New("%s: this province's own settings apply, even if the type is sensitive", p.NationalList.TypeCatalogue().Label(typeCode))
+	return phrase.New(
+		"%s: this province's own settings apply, even if the type is sensitive",
+		p.NationalList.TypeCatalogue().Label(typeCode),
+	)
 }
 
 func (s *setter) setCode() error {

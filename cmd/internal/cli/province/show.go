@@ -109,7 +109,12 @@ func (o *showOutput) compareDraft(p *province.Province) {
 		draftList, err := p.TrustList.DraftList(cli.Now())
 		o.addError(err)
 		if err == nil {
-			o.preview = province.PreviewList(cmp.Or(o.docs.list, p.TrustList.LastPublished()), draftList, p.NationalList, cli.Now())
+			o.preview = province.PreviewList(
+				cmp.Or(o.docs.list, p.TrustList.LastPublished()),
+				draftList,
+				p.NationalList,
+				cli.Now(),
+			)
 			o.Changes = slices.Concat(o.Changes, o.preview.Changes)
 		}
 	}

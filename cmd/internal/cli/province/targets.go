@@ -91,7 +91,11 @@ type targetSet struct {
 // openTargets opens the nodes specified by --node or the environment, or else those of the key
 // directory p. If p is nil, it falls back to the profile.
 func (f *nodeFlags) openTargets(c *cobra.Command, p *province.Province) (*targetSet, error) {
-	nodes := &targetSet{cmd: c, flags: f, readToken: sync.OnceValues(func() (string, error) { return cli.ReadToken(*f.tokenFile) })}
+	nodes := &targetSet{
+		cmd:       c,
+		flags:     f,
+		readToken: sync.OnceValues(func() (string, error) { return cli.ReadToken(*f.tokenFile) }),
+	}
 	addresses, addressErr := cli.Nodes(c)
 	activeProfile, _, _ := cli.Profile() // cli.Nodes reports the error if the profile is needed
 	fallbackProfile := activeProfile     // for the addresses that activeProfile does not own
@@ -251,7 +255,10 @@ func (s *targetSet) provinceState(t *target) api.ProvinceState {
 // mostUpToDate returns the node with the highest applied index. At least one node must be
 // reachable.
 func (s *targetSet) mostUpToDate() *target {
-	return slices.MaxFunc(s.reachable(), func(a, b *target) int { return cmp.Compare(a.state.Applied, b.state.Applied) })
+	return slices.MaxFunc(
+		s.reachable(),
+		func(a, b *target) int { return cmp.Compare(a.state.Applied, b.state.Applied) },
+	)
 }
 
 // newestListDigest returns the digest of the trust list in force, or zero.
@@ -351,7 +358,8 @@ func (s *targetSet) nodeWithNewerSettings(lastSettings *settings.Signed) (nodeAh
 	lastSettings = cmp.Or(lastSettings, new(settings.Signed))
 	for _, t := range s.reachable() {
 		stamp := t.settings().InForce
-		isAhead := t.state.Province == s.province && stamp.Number >= lastSettings.Number && stamp.Digest != lastSettings.Digest
+		isAhead := t.state.Province == s.province && stamp.Number >= lastSettings.Number &&
+			stamp.Digest != lastSettings.Digest
 		isHighest := nodeAhead == nil || stamp.Number > nodeAhead.settings().InForce.Number
 		if isAhead && isHighest {
 			nodeAhead = t

@@ -186,7 +186,12 @@ func printDryRun(w i18n.Printer, report *dryrun.Report, showAll bool) {
 		printedCount := len(report.Groups) - len(groups)
 		needsHeading := printedCount == 0 || report.Groups[printedCount-1].Change != firstGroup.Change
 		if needsHeading {
-			w.Printf("%s: %d of %d\n", changeHeadings[firstGroup.Change], report.Count(firstGroup.Change), report.Samples)
+			w.Printf(
+				"%s: %d of %d\n",
+				changeHeadings[firstGroup.Change],
+				report.Count(firstGroup.Change),
+				report.Samples,
+			)
 		}
 
 		if showAll || firstGroup.Change != dryrun.StillPasses {
@@ -201,7 +206,13 @@ func printDryRun(w i18n.Printer, report *dryrun.Report, showAll bool) {
 			ids = append(ids[:10:10], "…")
 		}
 
-		cli.PrintHangingIndent(w, 0, "New or changed anchors that no sample uses: %d (%s)", len(report.UntriedAnchors), strings.Join(ids, " "))
+		cli.PrintHangingIndent(
+			w,
+			0,
+			"New or changed anchors that no sample uses: %d (%s)",
+			len(report.UntriedAnchors),
+			strings.Join(ids, " "),
+		)
 	}
 
 	cli.PrintIndented(

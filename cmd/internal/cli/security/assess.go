@@ -34,7 +34,8 @@ The exit code is 1 if a gap is found, or otherwise 2 if a check could not run. E
 	c.Flags().StringVar(&opts.CaptureFile, "capture", "", "pcap or pcapng file of the node's traffic; requires tshark")
 	auditKeysFile := c.Flags().String("audit-trust", "", "the auditor's copy of audit-keys.pem")
 	checkpointFile := c.Flags().String("audit-checkpoint", "", "audit log checkpoint that the auditor has kept")
-	c.Flags().StringVar(&opts.ReleaseDir, "release", "", "directory with the signed checksums of this program's release")
+	c.Flags().
+		StringVar(&opts.ReleaseDir, "release", "", "directory with the signed checksums of this program's release")
 	releaseKeyFile := c.Flags().String(
 		"release-key",
 		"",

@@ -216,12 +216,17 @@ func (f *auditFilter) resolveItems(protector keyfile.Protector) error {
 
 func (f *auditFilter) matches(e *auditlog.Entry) bool {
 	mentionsItem := func(item string) bool { return slices.Contains(e.About, item) }
-	return (f.principal == "" || f.principal == e.Who) && (len(f.items) == 0 || slices.ContainsFunc(f.items, mentionsItem))
+	return (f.principal == "" || f.principal == e.Who) &&
+		(len(f.items) == 0 || slices.ContainsFunc(f.items, mentionsItem))
 }
 
 func newAuditExportCommand() *cobra.Command {
 	var filter auditFilter
-	c := cli.Command("export [--log DIR]", cobra.NoArgs, "Verify an audit log and print its entries as JSON, one per line")
+	c := cli.Command(
+		"export [--log DIR]",
+		cobra.NoArgs,
+		"Verify an audit log and print its entries as JSON, one per line",
+	)
 	cli.ShowKeyFlags(c)
 	keyFiles := c.Flags().StringArray(
 		"key",
@@ -229,7 +234,8 @@ func newAuditExportCommand() *cobra.Command {
 		"the auditor's key file; may be repeated (default: keys/auditor.pem in the key directory)",
 	)
 	c.Flags().StringVar(&filter.principal, "who", "", "print only the entries of this principal")
-	c.Flags().StringVar(&filter.identifier, "identifier", "", "print only the entries about the credential with this identifier")
+	c.Flags().
+		StringVar(&filter.identifier, "identifier", "", "print only the entries about the credential with this identifier")
 	c.Flags().StringArrayVar(
 		&filter.subjectKeyFiles,
 		"subject-key",
@@ -245,7 +251,9 @@ func newAuditExportCommand() *cobra.Command {
 	)
 	return withAuditLog(c, func(check auditlog.VerifyConfig) error {
 		if defaultKeyFile := auditorFile(c, province.AuditorKeyFile); len(*keyFiles) == 0 && defaultKeyFile == "" {
-			return errors.New("missing auditor's key; run this in the province's key directory, or specify the key with --key")
+			return errors.New(
+				"missing auditor's key; run this in the province's key directory, or specify the key with --key",
+			)
 		} else if len(*keyFiles) == 0 {
 			*keyFiles = []string{defaultKeyFile}
 		}
@@ -270,7 +278,12 @@ func newAuditExportCommand() *cobra.Command {
 	})
 }
 
-func exportAudit(c *cobra.Command, check auditlog.VerifyConfig, readerKeys []*sm2sig.PrivateKey, filter *auditFilter) error {
+func exportAudit(
+	c *cobra.Command,
+	check auditlog.VerifyConfig,
+	readerKeys []*sm2sig.PrivateKey,
+	filter *auditFilter,
+) error {
 	out := bufio.NewWriter(c.OutOrStdout())
 	summaryCount := 0
 	report, unreadableCount, err := auditlog.Export(check, readerKeys, func(record *auditlog.Record) error {
@@ -295,7 +308,8 @@ func exportAudit(c *cobra.Command, check auditlog.VerifyConfig, readerKeys []*sm
 
 	printAuditReport(cli.Stderr(c), report)
 	if summaryCount > 0 {
-		cli.Stderr(c).Printf("some requests were only counted: see the %d entries with the action \"omitted\"\n", summaryCount)
+		cli.Stderr(c).
+			Printf("some requests were only counted: see the %d entries with the action \"omitted\"\n", summaryCount)
 	}
 
 	if unreadableCount > 0 && report.Err() == nil {

@@ -159,8 +159,10 @@ An attacker can push out old lines with a flood of requests, and replacing the w
 so keep copies of the log files and the reports elsewhere.`
 	dir := cli.RequiredFlag(c, "dir", keyServerDirUsage)
 	socket := cli.RequiredFlag(c, "socket", "the key server's Unix socket")
-	roles := c.Flags().String("roles", "node", "roles that clients may use: node, all, or a comma-separated list of roles")
-	indexes := c.Flags().String("indexes", "", "indexes of the device's unused key pairs, to be used for new keys, such as 2-40")
+	roles := c.Flags().
+		String("roles", "node", "roles that clients may use: node, all, or a comma-separated list of roles")
+	indexes := c.Flags().
+		String("indexes", "", "indexes of the device's unused key pairs, to be used for new keys, such as 2-40")
 	c.Flags().IntVar(
 		&cfg.UsageLogMiB,
 		"usage-log-mib",

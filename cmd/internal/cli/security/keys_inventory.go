@@ -40,7 +40,11 @@ func newKeysReportCommand() *cobra.Command {
 
 	return cli.SetAction(c, func([]string) error {
 		if *dir != "" {
-			return withKeyServer(c, stoppedKeyServerConfig(*dir), func(s *keyserver.Server) error { return show(s.Report()) })
+			return withKeyServer(
+				c,
+				stoppedKeyServerConfig(*dir),
+				func(s *keyserver.Server) error { return show(s.Report()) },
+			)
 		}
 
 		path := cmp.Or(*socket, os.Getenv(keyfile.KeyServerVariable))

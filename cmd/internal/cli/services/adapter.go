@@ -73,7 +73,10 @@ LOCAL:TYPE:ISSUER:NUMBER. The command does not print personal data. The exit cod
 		homeProvince, _ := identifier.HomeProvince(probe.Sample.Issuer)
 
 		// the issuer asks about its own licence
-		probe.Use.Requester = adapter.Requester{Province: cmp.Or(homeProvince, "100000"), Authority: probe.Sample.Issuer}
+		probe.Use.Requester = adapter.Requester{
+			Province:  cmp.Or(homeProvince, "100000"),
+			Authority: probe.Sample.Issuer,
+		}
 		if *codeFile != "" {
 			if probe.Pattern == "" {
 				return errors.New("--code-file requires --pattern")
@@ -170,9 +173,14 @@ func newAdapterLicenseAppCommand() *cobra.Command {
 	c.Long = `Serves the province's nodes until it receives SIGINT or SIGTERM. The adapter logs in to the licence store and renews its token.
 It has been tested only against a simulator, never against a real licence store.`
 	cli.ShowKeyFlags(c)
-	settingsFile := cli.RequiredFlag(c, "settings", "JSON file with the licence store's address, account and types; must have mode 0600")
+	settingsFile := cli.RequiredFlag(
+		c,
+		"settings",
+		"JSON file with the licence store's address, account and types; must have mode 0600",
+	)
 	tokenFile := cli.RequiredFlag(c, "token-file", "file with the token that the nodes use to call the adapter")
-	listenAddr := c.Flags().String("listen", "127.0.0.1:8210", "host:port to listen on; any address other than loopback requires TLS")
+	listenAddr := c.Flags().
+		String("listen", "127.0.0.1:8210", "host:port to listen on; any address other than loopback requires TLS")
 	certFile := c.Flags().String("tls-certificate", "", "PEM file with the server's certificate chain")
 	keyFile := c.Flags().String("tls-key", "", "PEM file with the server's key")
 	c.MarkFlagsRequiredTogether("tls-certificate", "tls-key")
@@ -184,7 +192,11 @@ It has been tested only against a simulator, never against a real licence store.
 		}
 
 		if token = bytes.TrimSpace(token); len(token) < minTokenLength {
-			return trust.Refuse(trust.Malformed, "--token-file must contain at least %d random characters", minTokenLength)
+			return trust.Refuse(
+				trust.Malformed,
+				"--token-file must contain at least %d random characters",
+				minTokenLength,
+			)
 		}
 
 		var cfg licenseapp.Config

@@ -124,7 +124,11 @@ func (s serviceSettings) enforceSignature(c *cobra.Command) (err error) {
 	}
 
 	if string(signedfile.Body(s.Text)) != s.flagsText {
-		return trust.Refuse(trust.BadSignature, "the flags differ from those in %s; use --sign-with to sign the new flags", s.Path)
+		return trust.Refuse(
+			trust.BadSignature,
+			"the flags differ from those in %s; use --sign-with to sign the new flags",
+			s.Path,
+		)
 	}
 
 	c.SetContext(context.WithValue(c.Context(), verifierKey{}, verifier))

@@ -25,8 +25,16 @@ import (
 
 // StoreCommand returns `hutong store`.
 func StoreCommand() *cobra.Command {
-	return cli.Group("store", "Run a small licence store, for trials and for provinces that do not have one",
-		newStoreInitCommand(), newStoreRunCommand(), newStoreAddCommand(), newStoreListCommand(), newStoreRemoveCommand(), newStoreCodeCommand())
+	return cli.Group(
+		"store",
+		"Run a small licence store, for trials and for provinces that do not have one",
+		newStoreInitCommand(),
+		newStoreRunCommand(),
+		newStoreAddCommand(),
+		newStoreListCommand(),
+		newStoreRemoveCommand(),
+		newStoreCodeCommand(),
+	)
 }
 
 const storeDirUsage = "the store's directory"
@@ -35,7 +43,8 @@ func newStoreRunCommand() *cobra.Command {
 	c := cli.Command("run", cobra.NoArgs, "Serve the store's licences to the province's nodes")
 	c.Long = `Serves sealed OFD files to the province's nodes over the adapter, GB/T 36906 and CertShare interfaces, until it receives SIGINT or SIGTERM.
 Stop the store before you use the add, list or remove commands. A running store accepts new files at POST /licences.`
-	listenAddr := c.Flags().String("listen", "127.0.0.1:8200", "host:port to listen on; any address other than loopback requires TLS")
+	listenAddr := c.Flags().
+		String("listen", "127.0.0.1:8200", "host:port to listen on; any address other than loopback requires TLS")
 	issuerDirs := c.Flags().StringArray(
 		"issuer",
 		nil,

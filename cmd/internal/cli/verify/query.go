@@ -106,7 +106,12 @@ func QueryCommand() *cobra.Command {
 	f.StringVar(&req.Matter.Code, "matter-code", "", "code of the service matter (事项编码); some stores require it")
 	f.StringVar(&req.Matter.Name, "matter-name", "", "name of the service matter")
 	f.StringVar(&req.Case, "case", "", "your case number (办件编号)")
-	f.StringVar(&req.HolderCode, "holder-code", "", "the holder's code; not needed if you have a statutory right of access")
+	f.StringVar(
+		&req.HolderCode,
+		"holder-code",
+		"",
+		"the holder's code; not needed if you have a statutory right of access",
+	)
 	f.StringVar(
 		&req.Type,
 		"type",
@@ -114,12 +119,24 @@ func QueryCommand() *cobra.Command {
 		"name or code of the credential type; IDENTIFIER is then the home province's own licence number",
 	)
 	f.StringVar(&req.Issuer, "issuer", "", "with --type: the issuer's credit code; required with a holder's code")
-	f.StringToStringVar(&req.Fields, "field", nil, "field to compare, as NAME=VALUE, where NAME is a long name from GB/T 36903; may be repeated")
+	f.StringToStringVar(
+		&req.Fields,
+		"field",
+		nil,
+		"field to compare, as NAME=VALUE, where NAME is a long name from GB/T 36903; may be repeated",
+	)
 	f.StringSliceVar(&req.Wanted, "wanted", nil, "fields to return, by their long names from GB/T 36903 (default: all)")
 	f.Func("name", "the person's name", holderFlagParser(&req.Holder.Name))
 	f.Func("number", "the citizen's identity number", holderFlagParser(&req.Holder.Number))
 	outFile := f.String("out", "", "file to create; it must not already exist")
-	cli.ParsedFlag(c, &req.Format, cli.OneOf("ofd", "pdf"), "format", "ofd", "format of the copy: ofd for archiving, or pdf for reading")
+	cli.ParsedFlag(
+		c,
+		&req.Format,
+		cli.OneOf("ofd", "pdf"),
+		"format",
+		"ofd",
+		"format of the copy: ofd for archiving, or pdf for reading",
+	)
 	cli.TimeFlag(c, &req.Until, "until", "expiry time of the copy (default: in 30 days)")
 	return cli.WithNode(c, requesterTokenUsage, func(n *client.Client, token string, args []string) (err error) {
 		req.Operation = query.Operation(args[0])

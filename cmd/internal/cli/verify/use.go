@@ -167,7 +167,9 @@ func profileFromArgs(c *cobra.Command, args []string) (*profile.Profile, error) 
 
 	info, err := os.Stat(args[0])
 	if len(args) > 1 || errors.Is(err, os.ErrNotExist) { // do not echo the argument, which may be a token
-		return nil, errors.New("expected the name of one existing profile file, or addresses such as https://10.31.0.1:8100")
+		return nil, errors.New(
+			"expected the name of one existing profile file, or addresses such as https://10.31.0.1:8100",
+		)
 	}
 
 	p, err := profile.Read(args[0])
@@ -221,7 +223,10 @@ func showProfile(c *cobra.Command, p *profile.Profile, path string) error {
 		}
 
 		if len(out.OverriddenBy) > 0 {
-			w.Printf("these environment variables are set and take precedence: %s\n", strings.Join(out.OverriddenBy, " "))
+			w.Printf(
+				"these environment variables are set and take precedence: %s\n",
+				strings.Join(out.OverriddenBy, " "),
+			)
 		}
 	})
 }

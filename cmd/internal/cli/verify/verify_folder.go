@@ -95,8 +95,9 @@ func (flags *verifyFlags) openFolder(c *cobra.Command) (_ *folder.Registry, _ *s
 
 	if oldestSignedAt, newestSignedAt := mirrorData.HeadTimes(); oldestSignedAt != 0 {
 		age := func(t trust.Time) string { return (time.Duration(cli.Now()-t) * time.Second).String() }
-		cli.Stderr(c).Printf("hutong: age of the data: %s for the most recently updated province, %s for the least recently updated\n",
-			age(newestSignedAt), age(oldestSignedAt))
+		cli.Stderr(c).
+			Printf("hutong: age of the data: %s for the most recently updated province, %s for the least recently updated\n",
+				age(newestSignedAt), age(oldestSignedAt))
 	}
 
 	return mirrorData, keys, nil

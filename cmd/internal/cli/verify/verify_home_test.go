@@ -22,7 +22,13 @@ func TestThePhotoIsNotPrinted(t *testing.T) {
 		Body: []byte(`{"licences":[{"type":"11100000000013127D001","authority":"440100","status":"active",
 			"fields":{"address":"某路","holderPhoto":"iVBOR"}}]}`),
 	}
-	v := verdict.JudgeHomeAnswer(nil, verdict.Input{Now: 1}, verdict.HomeAnswer{}, &query.Query{Home: "440000"}, &answer)
+	v := verdict.JudgeHomeAnswer(
+		nil,
+		verdict.Input{Now: 1},
+		verdict.HomeAnswer{},
+		&query.Query{Home: "440000"},
+		&answer,
+	)
 	node := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) {
 		w.Header().Set("Content-Type", "application/json")
 		_ = json.NewEncoder(w).Encode(v)

@@ -57,7 +57,11 @@ func newVerifyReceiptCommand() *cobra.Command {
 			finding.Outcome = receipt.Indeterminate
 		}
 
-		if err := cli.Emit(c, finding, func(w i18n.Printer) { printReceipt(w, nationalList.Catalogue, *finding) }); err != nil {
+		if err := cli.Emit(
+			c,
+			finding,
+			func(w i18n.Printer) { printReceipt(w, nationalList.Catalogue, *finding) },
+		); err != nil {
 			return err
 		}
 
@@ -92,7 +96,9 @@ func (flags *verifyFlags) checkReceipt(c *cobra.Command, data string) (*receipt.
 	}
 
 	nationalList := &view.National.List
-	return new(receipt.Check([]byte(data), nationalList, budget.New(verdict.MaxWork, c.Context().Done()))), nationalList, nil
+	return new(
+		receipt.Check([]byte(data), nationalList, budget.New(verdict.MaxWork, c.Context().Done())),
+	), nationalList, nil
 }
 
 // loadNationalList returns the national list from the mirror's folder, or the node's newest

@@ -131,7 +131,10 @@ func addFieldRows(table *cli.Table, cred *verdict.Credential) {
 // because the signer chose them.
 func addClaimedIssuerRows(table *cli.Table, v *verdict.Verdict) {
 	claim := v.Claimed
-	table.AddField("claims to be from", phrase.New("%q; nobody vouches for this", cmp.Or(claim.Name, claim.Authority, "?")))
+	table.AddField(
+		"claims to be from",
+		phrase.New("%q; nobody vouches for this", cmp.Or(claim.Name, claim.Authority, "?")),
+	)
 	if claim.Name != "" && claim.Authority != "" {
 		table.AddField("  authority", claim.Authority)
 	}

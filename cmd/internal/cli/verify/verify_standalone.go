@@ -92,7 +92,12 @@ func newStandaloneSource(roots *inspection.Roots) verdictSource {
 		req.Disclose = req.Disclose || page > 0
 		workBudget := budget.New(verdict.MaxWork, ctx.Done())
 		parsed, err := formats.ReadAs(req.Credential, req.As, workBudget)
-		v, report := inspection.Inspect(parsed, err, verdict.Input{Request: req, Now: cli.Now(), Budget: workBudget}, roots)
+		v, report := inspection.Inspect(
+			parsed,
+			err,
+			verdict.Input{Request: req, Now: cli.Now(), Budget: workBudget},
+			roots,
+		)
 
 		showing := &disclosure.Showing{Verdict: v}
 		if page > 0 {

@@ -94,7 +94,8 @@ func inBothDialects(number int, message string) Codes {
 func (d Dialect) StatusOf(table map[string]Codes, c Code) (matchedStatus string) {
 	for _, status := range []string{"revoked", "suspended", "expired", "not-yet-valid", "active"} {
 		codes, ok := table[status]
-		if ok && codes[d].Number == c.Number && (matchedStatus == "" || strings.HasPrefix(c.Message, codes[d].Message)) {
+		if ok && codes[d].Number == c.Number &&
+			(matchedStatus == "" || strings.HasPrefix(c.Message, codes[d].Message)) {
 			matchedStatus = status
 		}
 	}

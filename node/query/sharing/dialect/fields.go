@@ -121,12 +121,21 @@ func CheckHolder[V any](members map[string]V) error {
 
 // HolderIn returns the holder's fields, which are lists if a licence has several holders.
 func HolderIn(fields map[string]string) query.Holder {
-	return query.Holder{Name: fields[FieldHolderName], Number: fields[FieldHolderNumber], NumberType: fields[FieldHolderType]}
+	return query.Holder{
+		Name:       fields[FieldHolderName],
+		Number:     fields[FieldHolderNumber],
+		NumberType: fields[FieldHolderType],
+	}
 }
 
 // Match compares a stated holder and stated fields with a licence's holders and fields. All fields
 // are keyed by their long names. Empty parts of holder are filled in from statedFields.
-func Match(holder query.Holder, statedFields map[string]string, holders []query.Holder, storedFields map[string]string) query.Match {
+func Match(
+	holder query.Holder,
+	statedFields map[string]string,
+	holders []query.Holder,
+	storedFields map[string]string,
+) query.Match {
 	fieldHolder := HolderIn(statedFields)
 	holder = query.Holder{
 		Name:       cmp.Or(holder.Name, fieldHolder.Name),
@@ -134,7 +143,10 @@ func Match(holder query.Holder, statedFields map[string]string, holders []query.
 		NumberType: cmp.Or(holder.NumberType, fieldHolder.NumberType),
 	}
 	// Clients copy the joined list of holders from a file's metadata.
-	if joinedHolders := HolderIn(storedFields); len(holders) > 1 && (holder.Name == joinedHolders.Name || holder.Number == joinedHolders.Number) {
+	if joinedHolders := HolderIn(
+		storedFields,
+	); len(holders) > 1 &&
+		(holder.Name == joinedHolders.Name || holder.Number == joinedHolders.Number) {
 		holders = append(slices.Clip(holders), joinedHolders)
 	}
 

@@ -5,7 +5,9 @@ import (
 )
 
 const (
-	maxFileMemory = 128 << 20 // maxFileMemory is the size in bytes to which one file may decompress, such as an OFD file or a PNG with 16 bits per channel.
+	// maxFileMemory is the size in bytes to which one file may decompress, such as an OFD file or a
+	// PNG with 16 bits per channel.
+	maxFileMemory = 128 << 20
 	maxFiles      = 16
 )
 

@@ -19,7 +19,10 @@ const (
 )
 
 // ErrStaleChallenge is the refusal with the code StaleChallenge.
-var ErrStaleChallenge = trust.Refuse(api.StaleChallenge, "the challenge is no longer valid; fetch a new challenge and sign again")
+var ErrStaleChallenge = trust.Refuse(
+	api.StaleChallenge,
+	"the challenge is no longer valid; fetch a new challenge and sign again",
+)
 
 // A Nonce identifies one signed request.
 type Nonce struct {
@@ -103,7 +106,7 @@ func (s *Nonces) prune(cutoff int64) {
 			}
 		}
 
-		s.total = s.total - len(nonces)
+		s.total -= len(nonces)
 		s.prunedUntil = max(s.prunedUntil, createdAt)
 		delete(s.spentByTime, createdAt)
 	}

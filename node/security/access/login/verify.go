@@ -42,7 +42,9 @@ type Verifier struct {
 
 	mu            sync.Mutex
 	currentSecond int64
-	failures      map[netip.Prefix]int // failures counts the failures in currentSecond. Each costs a verification, which bounds the size of the map.
+	// failures counts the failures in currentSecond. Each costs a verification, which bounds the
+	// size of the map.
+	failures map[netip.Prefix]int
 }
 
 // NewVerifier returns a verifier.

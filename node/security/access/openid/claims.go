@@ -48,8 +48,10 @@ func (c *Client) verifyClaims(
 	}
 
 	if id.Name, _ = claims[c.cfg.NameClaim].(string); id.Name == "" || len(id.Name) > maxNameBytes {
-		return session.Identity{}, CauseNoName.Wrap(fmt.Errorf("the claim %q of the ID token must be a string of 1 to %d bytes",
-			c.cfg.NameClaim, maxNameBytes))
+		return session.Identity{}, CauseNoName.Wrap(
+			fmt.Errorf("the claim %q of the ID token must be a string of 1 to %d bytes",
+				c.cfg.NameClaim, maxNameBytes),
+		)
 	}
 
 	if name, ok := claims["name"].(string); ok {

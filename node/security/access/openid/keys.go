@@ -49,8 +49,10 @@ func (c *Client) verifySignature(ctx context.Context, provider *oidc.Provider, r
 		}
 	}
 
-	return nil, CauseSignature.Wrap(fmt.Errorf("none of the provider's keys verifies the ID token; usable keys: %d of %d",
-		usableCount, len(publishedKeys)))
+	return nil, CauseSignature.Wrap(
+		fmt.Errorf("none of the provider's keys verifies the ID token; usable keys: %d of %d",
+			usableCount, len(publishedKeys)),
+	)
 }
 
 // fetchKeys returns the entries of the provider's JWK Set, unparsed.
@@ -74,7 +76,9 @@ func (c *Client) fetchKeys(ctx context.Context, provider *oidc.Provider) ([]json
 		Keys []json.RawMessage `json:"keys"`
 	}
 	if response.StatusCode != http.StatusOK || json.NewDecoder(response.Body).Decode(&set) != nil || set.Keys == nil {
-		return nil, CauseKeySet.Wrap(fmt.Errorf("the provider's jwks_uri did not return a JWK Set: status %d", response.StatusCode))
+		return nil, CauseKeySet.Wrap(
+			fmt.Errorf("the provider's jwks_uri did not return a JWK Set: status %d", response.StatusCode),
+		)
 	}
 
 	return set.Keys, nil

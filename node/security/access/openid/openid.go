@@ -107,12 +107,16 @@ func (c *Client) Finish(
 	case !c.cfg.CookieKey.Decrypt(encryptedAttempt, &signIn) ||
 		subtle.ConstantTimeCompare([]byte(signIn.State), []byte(query.Get("state"))) != 1:
 		return id, "", CauseOtherBrowser.Wrap(
-			errors.New("this sign-in attempt was not started by this browser, or not at the host in api.oidc.redirectURL"),
+			errors.New(
+				"this sign-in attempt was not started by this browser, or not at the host in api.oidc.redirectURL",
+			),
 		)
 	case c.cfg.Clock().After(signIn.Expires):
 		return id, "", CauseLate.Wrap(errors.New("the sign-in attempt has expired"))
 	case query.Get("code") == "":
-		return id, "", CauseDenied.Wrap(fmt.Errorf("the provider sent no code: error %q", sanitizeErrorCode(query.Get("error"))))
+		return id, "", CauseDenied.Wrap(
+			fmt.Errorf("the provider sent no code: error %q", sanitizeErrorCode(query.Get("error"))),
+		)
 	}
 
 	provider, err := c.discover(ctx)
@@ -136,8 +140,13 @@ func (c *Client) Finish(
 
 // redeemCode exchanges a code for an ID token. Its errors do not quote the response, which may
 // contain the request or a token.
-func (c *Client) redeemCode(ctx context.Context, provider *oidc.Provider, code, verifier string) (rawToken string, _ error) {
-	tokens, err := c.oauthConfig(provider).Exchange(oidc.ClientContext(ctx, c.httpClient), code, oauth2.VerifierOption(verifier))
+func (c *Client) redeemCode(
+	ctx context.Context,
+	provider *oidc.Provider,
+	code, verifier string,
+) (rawToken string, _ error) {
+	tokens, err := c.oauthConfig(provider).
+		Exchange(oidc.ClientContext(ctx, c.httpClient), code, oauth2.VerifierOption(verifier))
 	if retrieveErr, ok := errors.AsType[*oauth2.RetrieveError](err); ok {
 		cause := CauseCodeRefused
 		status := retrieveErr.Response.StatusCode

@@ -40,11 +40,12 @@ var ErrPersonRequired = errors.New("only a person may do this")
 
 // Config holds the dependencies of a Manager.
 type Config struct {
-	TicketKey         CookieKey // the same on all nodes of the cluster
-	Tokens            *access.Tokens
-	Grants            []access.Grant        // roles for the groups of the identity provider
-	SignOutFile       string                // if empty, sign-outs last only until the process exits
-	BroadcastSignOuts func(context.Context) // passes Manager.SignOuts to Manager.RecordSignOuts on the other nodes; may be nil
+	TicketKey   CookieKey // the same on all nodes of the cluster
+	Tokens      *access.Tokens
+	Grants      []access.Grant // roles for the groups of the identity provider
+	SignOutFile string         // if empty, sign-outs last only until the process exits
+	// passes Manager.SignOuts to Manager.RecordSignOuts on the other nodes; may be nil
+	BroadcastSignOuts func(context.Context)
 	Clock             func() time.Time
 }
 
@@ -172,7 +173,8 @@ func (m *Manager) Open(ticket string) (Session, error) {
 		return Session{}, ErrEnded
 	}
 
-	userID := sm3.Sum([]byte(cmp.Or(principal.Role, access.RoleAuthority) + "\n" + principal.Authority + "\n" + principal.Name)).String()
+	userID := sm3.Sum([]byte(cmp.Or(principal.Role, access.RoleAuthority) + "\n" + principal.Authority + "\n" + principal.Name)).
+		String()
 	m.mu.Lock()
 	defer m.mu.Unlock()
 

@@ -74,7 +74,11 @@ type connection struct {
 // New returns a Client without connecting.
 func New(cfg Config) *Client {
 	cfg.Timeout = cmp.Or(cfg.Timeout, DefaultTimeout)
-	return &Client{cfg: cfg, callSlots: make(chan struct{}, maxCalls), handshakeSlots: make(chan struct{}, maxHandshakes)}
+	return &Client{
+		cfg:            cfg,
+		callSlots:      make(chan struct{}, maxCalls),
+		handshakeSlots: make(chan struct{}, maxHandshakes),
+	}
 }
 
 // Close closes the idle connections. Later calls still work, each on a connection of its own.
@@ -162,7 +166,11 @@ func (c *Client) send(role Role, request frame.Frame, deadline time.Time) (frame
 
 // roundTrip sends a request and reads the response. It closes conn after a failure, so that a late
 // response cannot reach another call.
-func (c *Client) roundTrip(conn *connection, request frame.Frame, deadline time.Time) (response frame.Frame, err error) {
+func (c *Client) roundTrip(
+	conn *connection,
+	request frame.Frame,
+	deadline time.Time,
+) (response frame.Frame, err error) {
 	err = conn.SetDeadline(deadline)
 	if err == nil {
 		err = frame.Write(conn.Conn, request)

@@ -93,7 +93,12 @@ func (f *File) Header() []byte {
 		publicKeyOrID = f.PublicKey.Bytes()
 	}
 
-	return slices.Concat([]byte{fileVersion, byte(len(f.Role))}, []byte(f.Role), []byte{byte(len(publicKeyOrID))}, publicKeyOrID)
+	return slices.Concat(
+		[]byte{fileVersion, byte(len(f.Role))},
+		[]byte(f.Role),
+		[]byte{byte(len(publicKeyOrID))},
+		publicKeyOrID,
+	)
 }
 
 // Marshal returns the content of the key file.

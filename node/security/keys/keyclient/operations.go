@@ -165,7 +165,8 @@ func (k *remoteKey) callWithChecksum(code frame.Code, data []byte, size int) ([]
 	const checksumSize = len(trust.Digest{})
 	request := frame.Frame{Code: code, Key: k.rawFile, Data: data}
 	response, err := k.client.call(k.file.Role, request, func(response []byte) bool {
-		return size > 0 && len(response) == checksumSize+size && bytes.Equal(response[:checksumSize], request.Checksum(response[checksumSize:]))
+		return size > 0 && len(response) == checksumSize+size &&
+			bytes.Equal(response[:checksumSize], request.Checksum(response[checksumSize:]))
 	})
 	if err != nil {
 		return nil, err

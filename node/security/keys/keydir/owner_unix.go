@@ -37,8 +37,13 @@ func CheckUser(dir string) error {
 		}
 	}
 
-	return fmt.Errorf("%s belongs to %s, who would be unable to read files that root creates there; run `runuser -u %s -- %s`",
-		dir, username, username, strings.Join(quotedArgs, " "))
+	return fmt.Errorf(
+		"%s belongs to %s, who would be unable to read files that root creates there; run `runuser -u %s -- %s`",
+		dir,
+		username,
+		username,
+		strings.Join(quotedArgs, " "),
+	)
 }
 
 // shellSafePattern matches the arguments that need no quoting in a shell.

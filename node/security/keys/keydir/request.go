@@ -85,7 +85,8 @@ func ReadRequest(raw []byte, payloadType string, request any, keys func() []*sm2
 		return trust.Digest{}, trust.Refuse(
 			trust.BadSignature,
 			"request: only %d of its %d keys signed this content; the request was changed after signing, so ask for it again",
-			thresholdErr.Got, thresholdErr.Want,
+			thresholdErr.Got,
+			thresholdErr.Want,
 		)
 	}
 

@@ -102,7 +102,10 @@ func load[K any](path string, protector Protector, decrypt func(data []byte) (K,
 	}
 
 	if !bytes.Contains(data, []byte("-----END ")) {
-		return key, fmt.Errorf("opening key file %s: the file is truncated or is not a key; restore it from a backup", path)
+		return key, fmt.Errorf(
+			"opening key file %s: the file is truncated or is not a key; restore it from a backup",
+			path,
+		)
 	}
 
 	if err = protector.checkCanOpen(data); err == nil {

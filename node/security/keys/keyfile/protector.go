@@ -21,7 +21,9 @@ var ErrNoKeyServer = errors.New("the key requires its key server; pass --key-ser
 type Protector struct {
 	Passphrase []byte
 	KeyServer  *keyclient.Client
-	Rounds     int // Rounds is the number of key derivation rounds for new files; 0 means sm2sig.DefaultPBKDF2Rounds. Fewer rounds are suitable only for a random passphrase.
+	// Rounds is the number of key derivation rounds for new files; 0 means
+	// sm2sig.DefaultPBKDF2Rounds. Fewer rounds are suitable only for a random passphrase.
+	Rounds int
 }
 
 func (p Protector) kdfRounds() int { return cmp.Or(p.Rounds, sm2sig.DefaultPBKDF2Rounds) }

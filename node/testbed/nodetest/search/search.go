@@ -76,7 +76,11 @@ func (s *Search) Add(name string, secret []byte) {
 	forms := []string{string(secret), hex.EncodeToString(secret), strings.ToUpper(hex.EncodeToString(secret))}
 	for skip := range 3 { // one of the three alignments matches
 		alignedPart := secret[skip:][:(len(secret)-skip)/3*3]
-		forms = append(forms, base64.StdEncoding.EncodeToString(alignedPart), base64.URLEncoding.EncodeToString(alignedPart))
+		forms = append(
+			forms,
+			base64.StdEncoding.EncodeToString(alignedPart),
+			base64.URLEncoding.EncodeToString(alignedPart),
+		)
 	}
 
 	for _, form := range forms {

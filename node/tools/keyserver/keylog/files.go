@@ -63,7 +63,11 @@ func (c *Config) decodeLines(name string, data []byte) (lines []logLine) {
 	for raw := range bytes.Lines(data) {
 		digits, rest, _ := bytes.Cut(raw, []byte(" "))
 		text, complete := bytes.CutSuffix(rest, []byte("\n"))
-		current = logLine{text, sm3.HMAC(c.HMACKey[:], current.checkValue[:], text), current.endOffset + int64(len(raw))}
+		current = logLine{
+			text,
+			sm3.HMAC(c.HMACKey[:], current.checkValue[:], text),
+			current.endOffset + int64(len(raw)),
+		}
 		if !complete || !hmac.Equal(digits, hex.AppendEncode(nil, current.checkValue[:])) {
 			break
 		}
@@ -91,7 +95,8 @@ func (c *Config) readLines(name string, requiredExtent *extent) ([]logLine, erro
 
 	lines := c.decodeLines(name, data)
 	for _, l := range lines {
-		if (requiredExtent == nil && l.endOffset == int64(len(data))) || (requiredExtent != nil && l.endOffset == requiredExtent.Size && l.checkValue == requiredExtent.Check) {
+		if (requiredExtent == nil && l.endOffset == int64(len(data))) ||
+			(requiredExtent != nil && l.endOffset == requiredExtent.Size && l.checkValue == requiredExtent.Check) {
 			return lines, nil
 		}
 	}
@@ -137,7 +142,7 @@ func (c *Config) verifyFiles(logExtent extent) (lineCount uint64, err error) {
 		}
 
 		previous = lines[len(lines)-1].checkValue
-		lineCount = lineCount + uint64(len(lines))
+		lineCount += uint64(len(lines))
 	}
 
 	return lineCount, nil

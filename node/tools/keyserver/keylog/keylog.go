@@ -52,7 +52,8 @@ type Log struct {
 	syncMu       sync.Mutex // callers that wait here share the next sync
 	syncedExtent extent
 
-	mu            sync.Mutex // orders the lines; held for writes to the page cache, and for a sync only when a file is full
+	// orders the lines; held for writes to the page cache, and for a sync only when a file is full
+	mu            sync.Mutex
 	file          logFile
 	writtenExtent extent
 	state         state
@@ -82,7 +83,10 @@ func Open(cfg Config) (*Log, error) {
 	l := &Log{
 		cfg:           cfg,
 		pendingCounts: map[Entry]uint64{},
-		state:         state{keys: map[trust.KeyID]keyclient.Key{}, marksBySeries: map[string]keyclient.HighWaterMark{}},
+		state: state{
+			keys:          map[trust.KeyID]keyclient.Key{},
+			marksBySeries: map[string]keyclient.HighWaterMark{},
+		},
 	}
 	lines, err := cfg.readLines(extentFile, nil)
 	if err != nil {
@@ -95,7 +99,11 @@ func Open(cfg Config) (*Log, error) {
 
 	// A crash may leave a later file, but only with its first line.
 	if nextFileLines, _ := cfg.readLines(fileName(l.savedExtent.Last+1), nil); len(nextFileLines) > 1 {
-		return nil, fmt.Errorf("%w: %s has been replaced by an older copy", ErrCorrupt, filepath.Join(cfg.Dir, extentFile))
+		return nil, fmt.Errorf(
+			"%w: %s has been replaced by an older copy",
+			ErrCorrupt,
+			filepath.Join(cfg.Dir, extentFile),
+		)
 	}
 
 	if lines, err = cfg.readLines(fileName(l.savedExtent.Last), &l.savedExtent); err != nil {
@@ -228,7 +236,7 @@ func (l *Log) writeLocked(e Entry) error {
 		return err
 	}
 
-	l.writtenExtent.Size = l.writtenExtent.Size + int64(len(line))
+	l.writtenExtent.Size += int64(len(line))
 	l.writtenExtent.Check = check
 	l.state.apply(&e)
 	return nil
@@ -393,7 +401,8 @@ func (l *Log) Verify() keyclient.UsageLog {
 
 	writtenExtent, writeErr := l.writePendingCounts()
 	lines, err := l.cfg.verifyFiles(writtenExtent)
-	r := keyclient.UsageLog{Since: l.state.startedAt, Lines: lines, Last: writtenExtent.Check} // startedAt is constant after Open
+	// startedAt is constant after Open
+	r := keyclient.UsageLog{Since: l.state.startedAt, Lines: lines, Last: writtenExtent.Check}
 	if err == nil {
 		err = writeErr
 	}

@@ -93,7 +93,12 @@ func CheckSequence(last, next keyclient.HighWaterMark) (err error) {
 		err = fmt.Errorf("%s: (%d, %d) is below the high-water mark (%d, %d), which the key server has already signed",
 			next.Series, next.Epoch, next.Number, last.Epoch, last.Number)
 	case order == 0 && next.Payload != last.Payload:
-		err = fmt.Errorf("%s: the key server has already signed a different payload as (%d, %d)", next.Series, next.Epoch, next.Number)
+		err = fmt.Errorf(
+			"%s: the key server has already signed a different payload as (%d, %d)",
+			next.Series,
+			next.Epoch,
+			next.Number,
+		)
 	default:
 		return nil
 	}

@@ -101,7 +101,10 @@ func (d *Device) Sign(index uint32, public *sm2sig.PublicKey, message []byte) ([
 	var signature []byte
 	e := public.Digest(message)
 	err := d.withSession(index, func(s *session) (err error) {
-		if signature, err = s.call(newRequest(OpSign, index, e[:])); err == nil && !public.VerifyRaw(message, signature) {
+		if signature, err = s.call(
+			newRequest(OpSign, index, e[:]),
+		); err == nil &&
+			!public.VerifyRaw(message, signature) {
 			return errKeyMismatch
 		}
 
@@ -128,7 +131,10 @@ func (d *Device) Decrypt(index uint32, public *sm2sig.PublicKey, ciphertext []by
 	}
 
 	if size > MaxPlaintextBytes {
-		return nil, fmt.Errorf("the message is too long: a key in a device can decrypt at most %d bytes", MaxPlaintextBytes)
+		return nil, fmt.Errorf(
+			"the message is too long: a key in a device can decrypt at most %d bytes",
+			MaxPlaintextBytes,
+		)
 	}
 
 	err = d.withSession(index, func(s *session) (err error) {

@@ -72,7 +72,12 @@ func (s SealInfo) DER() []byte {
 		image = Picture{"PNG", []byte("picture")}
 	}
 
-	picture := der.Sequence(der.IA5String(image.Type), der.OctetString(image.Data), der.Int(millimetres), der.Int(millimetres))
+	picture := der.Sequence(
+		der.IA5String(image.Type),
+		der.OctetString(image.Data),
+		der.Int(millimetres),
+		der.Int(millimetres),
+	)
 	return der.Sequence(
 		header,
 		der.IA5String(cmp.Or(s.ID, "seal-1")),

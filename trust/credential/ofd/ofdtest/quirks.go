@@ -55,7 +55,11 @@ var Quirks = []Quirk{
 		return f.Sign(t, a.signOptions(t, nil)).ZipWithChecksums(t)
 	}},
 	{"signed again with messages", "signed-again", func(t T, a *Authority, f Files) []byte {
-		return signTwice(t, f, SignOptions{Value: Value{Form: FormMessage, Signer: a.Signer, WithAttributes: true}}).Zip(t)
+		return signTwice(
+			t,
+			f,
+			SignOptions{Value: Value{Form: FormMessage, Signer: a.Signer, WithAttributes: true}},
+		).Zip(t)
 	}},
 	{"signed again with seals", "signed-again", func(t T, a *Authority, f Files) []byte {
 		return signTwice(t, f, a.signOptions(t, nil)).Zip(t)

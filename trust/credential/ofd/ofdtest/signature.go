@@ -82,7 +82,12 @@ func (v Value) Make(t T, data []byte) []byte {
 		v.Timestamp = v.Stamp.Make(t, signature)
 	}
 
-	return der.Sequence(toSign, der.If(v.Form != FormV1, signer), v.BitEncoding.encode(signature), v.BitEncoding.encodeTimestamp(v.Timestamp))
+	return der.Sequence(
+		toSign,
+		der.If(v.Form != FormV1, signer),
+		v.BitEncoding.encode(signature),
+		v.BitEncoding.encodeTimestamp(v.Timestamp),
+	)
 }
 
 func (v Value) timeInfo() []byte {

@@ -72,7 +72,14 @@ func encodeCFF(name string, shapes []shape) []byte {
 	}
 
 	headSize := len(encodeHead(0))
-	return slices.Concat(encodeHead(headSize), privateDict, charset, fdSelect, glyphs, encodeIndex(encodeDictEntry(opPrivate, len(privateDict), headSize)))
+	return slices.Concat(
+		encodeHead(headSize),
+		privateDict,
+		charset,
+		fdSelect,
+		glyphs,
+		encodeIndex(encodeDictEntry(opPrivate, len(privateDict), headSize)),
+	)
 }
 
 func encodeDictEntry(operator string, operands ...int) (b []byte) {

@@ -283,7 +283,9 @@ func TestRejects(t *testing.T) {
 
 	all["many updates"] = rejection{string(updated.Data), "sections"}
 	all["bomb"] = rejection{
-		packed(pdfbuild.Stream("/N 1/First 4/Filter/FlateDecode", deflate(strings.Repeat(" ", objects.MaxDecodedBytes+1)))),
+		packed(
+			pdfbuild.Stream("/N 1/First 4/Filter/FlateDecode", deflate(strings.Repeat(" ", objects.MaxDecodedBytes+1))),
+		),
 		"bytes in",
 	}
 	for name, c := range all {

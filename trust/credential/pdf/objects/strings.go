@@ -19,7 +19,7 @@ func (s *scanner) readName() Name {
 		if raw[i] == '#' && i+2 < len(raw) {
 			if decoded, err := hex.AppendDecode(name, raw[i+1:i+3]); err == nil {
 				name = decoded
-				i = i + 2
+				i += 2
 				continue
 			}
 		}

@@ -19,7 +19,9 @@ type Signature struct {
 	Sign          func(signedBytes []byte) ([]byte, error)
 	ReservedBytes int // space for the signature value; default: 8,192
 
-	AnnotationOnly    bool       // AnnotationOnly attaches the signature to a page annotation without a form field, as the patent office does.
+	// AnnotationOnly attaches the signature to a page annotation without a form field, as the
+	// patent office does.
+	AnnotationOnly    bool
 	Filter, SubFilter string     // default: Adobe.PPKLite and adbe.pkcs7.detached
 	Time              trust.Time // /M; omitted if zero
 	ExtraEntries      string     // added to the dictionary before /ByteRange
@@ -59,7 +61,9 @@ func (f File) Seal(sig Signature) (File, error) {
 func (f File) Sign(objects Objects, sigObject int, sig Signature) (File, error) {
 	objects = maps.Clone(objects)
 	if sig.Time != 0 {
-		sig.ExtraEntries += time.Unix(int64(sig.Time), 0).In(time.FixedZone("", 8*60*60)).Format("/M(D:20060102150405") +
+		sig.ExtraEntries += time.Unix(int64(sig.Time), 0).
+			In(time.FixedZone("", 8*60*60)).
+			Format("/M(D:20060102150405") +
 			"+08'00')"
 	}
 

@@ -115,7 +115,9 @@ func renderingMode(paint draw.Paint) int {
 
 func (p *Page) drawShape(path draw.Path, paint draw.Paint) {
 	p.writePath(path)
-	p.writeOp([...]string{"f" + fillRuleSuffix(paint.EvenOdd), "S", "B" + fillRuleSuffix(paint.EvenOdd), "n"}[renderingMode(paint)])
+	p.writeOp(
+		[...]string{"f" + fillRuleSuffix(paint.EvenOdd), "S", "B" + fillRuleSuffix(paint.EvenOdd), "n"}[renderingMode(paint)],
+	)
 }
 
 // drawText draws t. Glyph outlines that the licence embeds are drawn as shapes, and their
@@ -135,7 +137,14 @@ func (p *Page) drawText(t *draw.Text) {
 	// Imitate bold only for opaque text, because a translucent stroke would show as an edge.
 	if t.Bold && mode == modeFill && t.Paint.Fill.A == 1 && len(t.Glyphs) > 0 {
 		emMatrix := t.Glyphs[0].Matrix
-		p.setPaint(draw.Paint{Fill: t.Paint.Fill, Stroke: t.Paint.Fill, StrokeWidth: 0.03 * math.Hypot(emMatrix[2], emMatrix[3]), Join: 1})
+		p.setPaint(
+			draw.Paint{
+				Fill:        t.Paint.Fill,
+				Stroke:      t.Paint.Fill,
+				StrokeWidth: 0.03 * math.Hypot(emMatrix[2], emMatrix[3]),
+				Join:        1,
+			},
+		)
 		mode = modeFillAndStroke
 	}
 
@@ -148,7 +157,12 @@ func (p *Page) drawText(t *draw.Text) {
 			case g.Outline == nil:
 				p.drawGlyph(font.WidenGlyph(font.AddGlyph(r), cellWidth(t.Glyphs[i:])), g, mode, t.Italic)
 			default:
-				p.drawGlyph(font.WidenGlyph(font.AddInvisibleGlyph(r), cellWidth(t.Glyphs[i:])), g, modeInvisible, false)
+				p.drawGlyph(
+					font.WidenGlyph(font.AddInvisibleGlyph(r), cellWidth(t.Glyphs[i:])),
+					g,
+					modeInvisible,
+					false,
+				)
 			}
 		}
 	}

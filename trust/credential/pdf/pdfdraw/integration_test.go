@@ -55,7 +55,18 @@ func TestMuPDFShowsTheElements(t *testing.T) {
 			},
 		},
 	}, nil)
-	render := exec.Command(tier.RequireTool(t, "mutool"), "draw", "-q", "-r", "25.4", "-F", "png", "-o", "-", "page.pdf")
+	render := exec.Command(
+		tier.RequireTool(t, "mutool"),
+		"draw",
+		"-q",
+		"-r",
+		"25.4",
+		"-F",
+		"png",
+		"-o",
+		"-",
+		"page.pdf",
+	)
 	render.Dir = t.TempDir()
 	err := os.WriteFile(filepath.Join(render.Dir, "page.pdf"), pdfbuild.File{}.Update(d.Finish("", "")).Data, 0o600)
 	if err != nil {

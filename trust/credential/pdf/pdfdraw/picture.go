@@ -46,7 +46,9 @@ func (d *Document) addImage(img *draw.Image, b *budget.Budget) int {
 	dictPrefix := fmt.Sprintf("/Type/XObject/Subtype/Image/Width %d/Height %d/BitsPerComponent 8/ColorSpace/",
 		img.Width, img.Height)
 	if c, err := jpeg.DecodeConfig(bytes.NewReader(img.Data)); err == nil && jpegColorSpaces[c.ColorModel] != "" {
-		return d.addObject(pdfbuild.Stream(dictPrefix+jpegColorSpaces[c.ColorModel]+"/Filter/DCTDecode", string(img.Data)))
+		return d.addObject(
+			pdfbuild.Stream(dictPrefix+jpegColorSpaces[c.ColorModel]+"/Filter/DCTDecode", string(img.Data)),
+		)
 	}
 
 	if b.Charge(img.Width*img.Height, budget.PixelDecode) != nil {

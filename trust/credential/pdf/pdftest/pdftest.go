@@ -24,8 +24,10 @@ func Document() pdfbuild.File { return pdfbuild.New(pdfbuild.Page{Lines: []strin
 // signed message with attributes.
 type SignatureSpec struct {
 	Value     ofdtest.Value
-	HashWithZ bool               // the dataHash is SM3(Z ‖ range), as in the patent office's files
-	Placement pdfbuild.Signature // Placement is given without Sign. By default, its Time is that of Value, and it reserves little space.
+	HashWithZ bool // the dataHash is SM3(Z ‖ range), as in the patent office's files
+	// Placement is given without Sign. By default, its Time is that of Value, and it reserves
+	// little space.
+	Placement pdfbuild.Signature
 }
 
 // Make returns the signature's value over the signed bytes.

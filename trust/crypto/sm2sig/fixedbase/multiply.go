@@ -222,7 +222,8 @@ func sqrTimes(z, x *element, n int) {
 // x^(2^N − 1).
 func inv(z, x *element) {
 	var x2, x4, x8, x16, x30, x31, x32, r, t element
-	sqrMul := func(dst, src *element, n int, factor *element) { // appends the n-bit exponent of factor to the exponent of src
+	sqrMul := func(dst, src *element, n int, factor *element) {
+		// appends the n-bit exponent of factor to the exponent of src
 		sqrTimes(&t, src, n)
 		mul(dst, &t, factor)
 	}

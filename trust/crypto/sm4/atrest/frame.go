@@ -14,8 +14,10 @@ const (
 	tagSize    = 16
 	crcSize    = 4
 	markerSize = lengthSize + tagSize + crcSize
-	chunkSize  = 4096 // chunkSize is the maximum amount of plaintext in a frame. It equals Pebble's block size, so a lookup decrypts two frames.
-	frameSize  = chunkSize + markerSize
+	// chunkSize is the maximum amount of plaintext in a frame. It equals Pebble's block size, so a
+	// lookup decrypts two frames.
+	chunkSize = 4096
+	frameSize = chunkSize + markerSize
 )
 
 var castagnoli = crc32.MakeTable(crc32.Castagnoli)

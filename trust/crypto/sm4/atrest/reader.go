@@ -80,7 +80,7 @@ func (r *decryptingReader) Read(b []byte) (total int, _ error) {
 		}
 
 		n := copy(b[total:], r.plaintext)
-		total = total + n
+		total += n
 		r.plaintext = r.plaintext[n:]
 	}
 
@@ -139,12 +139,14 @@ func (k *Keys) DecryptJournal(data []byte, purpose string) ([]byte, error) {
 		plaintext, err := key.decryptFrame(frame, int64(offset))
 		if err == nil {
 			journal = append(journal, plaintext...)
-			offset = offset + len(frame)
+			offset += len(frame)
 			continue
 		}
 
 		for ; offset+markerSize <= len(data); offset++ {
-			if firstFrame(data[offset:offset+markerSize]) != nil { // Recognize a marker by its CRC alone, because removing bytes would have changed its offset.
+			// Recognize a marker by its CRC alone, because removing bytes would have changed its
+			// offset.
+			if firstFrame(data[offset:offset+markerSize]) != nil {
 				return nil, err
 			}
 		}

@@ -73,7 +73,10 @@ func (a *decryptingReaderAt) ReadAt(b []byte, offset int64) (total int, err erro
 	for total < len(b) {
 		if len(pendingFrames) == 0 {
 			frameCount := int64(skip+len(b)-total+chunkSize-1) / chunkSize
-			if pendingFrames, err = a.readFull(buf[:min(frameCount*frameSize, int64(len(buf)), a.markerOffset-frameOffset)], frameOffset); err != nil {
+			if pendingFrames, err = a.readFull(
+				buf[:min(frameCount*frameSize, int64(len(buf)), a.markerOffset-frameOffset)],
+				frameOffset,
+			); err != nil {
 				return total, err
 			}
 		}
@@ -86,7 +89,7 @@ func (a *decryptingReaderAt) ReadAt(b []byte, offset int64) (total int, err erro
 
 		total += copy(b[total:], plaintext[skip:])
 		pendingFrames = pendingFrames[len(frame):]
-		frameOffset = frameOffset + frameSize
+		frameOffset += frameSize
 		skip = 0
 	}
 

@@ -48,7 +48,11 @@ func (w *Writer) Write(b []byte) (total int, _ error) {
 }
 
 func (w *Writer) appendFrame(plaintext []byte) {
-	w.pendingFrames = w.key.appendFrame(slices.Grow(w.pendingFrames, len(plaintext)+markerSize), plaintext, w.bytesWritten+int64(len(w.pendingFrames)))
+	w.pendingFrames = w.key.appendFrame(
+		slices.Grow(w.pendingFrames, len(plaintext)+markerSize),
+		plaintext,
+		w.bytesWritten+int64(len(w.pendingFrames)),
+	)
 }
 
 func (w *Writer) endFrame() {
@@ -63,7 +67,7 @@ func (w *Writer) writePending() {
 		_, w.err = w.w.Write(w.pendingFrames)
 	}
 
-	w.bytesWritten = w.bytesWritten + int64(len(w.pendingFrames))
+	w.bytesWritten += int64(len(w.pendingFrames))
 	w.pendingFrames = w.pendingFrames[:0]
 }
 

@@ -27,7 +27,10 @@ func (s Store) Put(name trust.Digest, content []byte) error {
 //
 // Errors: those of fetch, pack.ReadResponse and pack.Verify, and the refusal Incomplete if the node
 // withholds parts.
-func Download(cachedParts pack.Parts, fetch func(cachedDigests []trust.Digest) ([]byte, error)) (*pack.Pack, pack.Parts, error) {
+func Download(
+	cachedParts pack.Parts,
+	fetch func(cachedDigests []trust.Digest) ([]byte, error),
+) (*pack.Pack, pack.Parts, error) {
 	parts := pack.Parts{}
 	maps.Copy(parts, cachedParts)
 	for {
@@ -43,7 +46,8 @@ func Download(cachedParts pack.Parts, fetch func(cachedDigests []trust.Digest) (
 
 		prevCount := len(parts)
 		maps.Copy(parts, receivedParts)
-		if len(parts) > prevCount && slices.ContainsFunc(refs, func(r pack.Ref) bool { return parts[r.Digest] == nil }) {
+		if len(parts) > prevCount &&
+			slices.ContainsFunc(refs, func(r pack.Ref) bool { return parts[r.Digest] == nil }) {
 			continue
 		}
 

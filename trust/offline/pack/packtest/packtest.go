@@ -20,7 +20,10 @@ func NewManifest(world *trusttest.World, parts pack.Parts, provinces ...*trustte
 
 	for _, p := range provinces {
 		list := parts.Add(trusttest.Must(pack.MarshalListPart(p.NextList(nil).Raw)))
-		m.Provinces = append(m.Provinces, pack.Province{Code: p.Code, TrustList: list, Head: p.NextHead(world.Now(), nil).Raw})
+		m.Provinces = append(
+			m.Provinces,
+			pack.Province{Code: p.Code, TrustList: list, Head: p.NextHead(world.Now(), nil).Raw},
+		)
 	}
 
 	return m

@@ -82,7 +82,13 @@ func Document(metadata ...string) ofdbuild.Files {
 	c.drawPath(pen{stroke: gold, width: 0.3}, rectangle(151.2, 45.2, 31.6, 41.6))
 	c.drawCentredText(167, 108, font{size: 4, colour: ink}, 56, fixedFields["证照颁发机构"])
 	c.drawCentredText(167, 115, font{size: 3.6, colour: ink}, 56, formatDate(fixedFields["证照颁发日期"]))
-	c.drawCentredText(Width/2, 133.5, font{size: 2.8, colour: grey}, 170, cmp.Or(fixedFields["证照标识"], fixedFields["ZZBS"]))
+	c.drawCentredText(
+		Width/2,
+		133.5,
+		font{size: 2.8, colour: grey},
+		170,
+		cmp.Or(fixedFields["证照标识"], fixedFields["ZZBS"]),
+	)
 	c.drawWatermark()
 	return c.buildFiles(metadata)
 }

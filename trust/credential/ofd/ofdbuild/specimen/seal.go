@@ -18,7 +18,10 @@ func Seal(owner string) (ofdbuild.Picture, error) {
 	)
 	c := newCanvas(side, side)
 	centre := point{side / 2, side / 2}
-	c.drawPath(pen{stroke: red, width: 1.1}, curve(12, func(t float64) point { return polar(centre, 19.2, 2*math.Pi*t) }))
+	c.drawPath(
+		pen{stroke: red, width: 1.1},
+		curve(12, func(t float64) point { return polar(centre, 19.2, 2*math.Pi*t) }),
+	)
 	c.drawPath(pen{fill: red}, star(centre, 5, 6.2, 2.37))
 	name := []rune(owner)
 	step := min(0.46, arc/float64(max(1, len(name))))
