@@ -304,7 +304,7 @@ func (d *driver) prepareHead(t *rapid.T) {
 
 	d.propose(&state.PrepareHead{Now: d.tick(t, 0)}, want)
 	if want == applied && d.pending(own) == nil {
-		t.Fatal("a head was prepared and none waits for its signature")
+		t.Fatal("a head was prepared and none is still waiting to be signed")
 	}
 }
 

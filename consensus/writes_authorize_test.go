@@ -82,7 +82,7 @@ func TestLeaderTrustsNoForwardingNode(t *testing.T) {
 			{"a request without its trust list", accept.ListRequest{}, "", trust.Malformed},
 			{"a request without national lists", accept.NationalRequest{}, "", trust.Malformed},
 			{
-				"a request without events",
+				"a request must contain at least one event",
 				leader.EventsRequest{Authority: consensustest.Labour, Events: nil},
 				"token of " + consensustest.Labour,
 				trust.Malformed,

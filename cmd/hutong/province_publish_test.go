@@ -172,7 +172,7 @@ func TestAccessRemove(t *testing.T) {
 	f.change(func() { f.nodes[1].down = true })
 	f.run(3, "access remove zhao", "repeat this command")
 	f.change(func() { f.nodes[1].down = false })
-	f.run(0, "access list --dir sh", "in force", "removed at the nodes", "not published yet")
+	f.run(0, "access list --dir sh", "in force", "removed on the nodes", "not published yet")
 	f.run(0, publish, `"zhao" leaves the draft`)
 
 	f.run(0, "access remove --dir sh li", "--operator --out hutong.profile")

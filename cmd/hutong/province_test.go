@@ -184,7 +184,7 @@ func TestProvinceComparesWithTheNodes(t *testing.T) {
 		{send, unchanged, 0, "In force: trust list 1"},
 		{send, emptied, 1, "has lost its data"},
 		{send, otherSettings, 1, "older than what the nodes have"},
-		{send, func(s *state) { s.Province = "320000" }, 1, "it is a node of 320000"},
+		{send, func(s *state) { s.Province = "320000" }, 1, "this node belongs to 320000"},
 		{send, func(s *state) { s.Kind = api.KindMirror }, 3, "it is a mirror"},
 		{send, func(s *state) { s.Settings.Replicated = false }, 2, "has not replicated"},
 		{send, func(s *state) { s.Settings.Restored = now }, 2, "with --settings-only"},

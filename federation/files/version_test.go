@@ -21,7 +21,7 @@ func (s sourceOfOneFile) String() string                                { return
 // remedy, however often the mirror asks.
 func TestUpstreamOfAnotherFormatVersion(t *testing.T) {
 	for version, want := range map[uint64]string{
-		1: "format version 1 of 1.0.0-rc.1, but this program reads only version 2",
+		1: "format version 1 is from 1.0.0-rc.1, but this program reads only version 2",
 		3: "format version 3, but this program reads only version 2; install a newer release",
 	} {
 		base := delta.Manifest{Version: version, Number: 1, IsBase: true}

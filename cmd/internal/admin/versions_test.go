@@ -97,7 +97,7 @@ func TestKeyDirectoryOfTheFirstCandidateIsRefused(t *testing.T) {
 	}
 
 	_, err := authority.Load(dir, keyfile.Protector{})
-	want := "format version 1 of 1.0.0-rc.1, but this program reads only version 2"
+	want := "format version 1 is from 1.0.0-rc.1, but this program reads only version 2"
 	if !strings.Contains(fmt.Sprint(err), want) || !strings.Contains(err.Error(), "found the federation anew") {
 		t.Errorf("Load() = %v, want %q and the remedy", err, want)
 	}

@@ -40,18 +40,18 @@ func TestUsageErrors(t *testing.T) {
 		"send x":                 `hutong has no command "send"; did you mean hutong mail send?`,
 		"mail sent --reason x":   `hutong mail has no command "sent"; did you mean send?`,
 		"mail send x":            "this command needs --reason; see `hutong mail send --help`",
-		"mail send x --reason r": "this command needs one of --left, --right; see `hutong mail send --help`",
+		"mail send x --reason r": "this command requires one of --left, --right; see `hutong mail send --help`",
 		"mail send x --reason":   "--reason needs a value; see `hutong mail send --help`",
 		"mail send x --reas r":   "hutong mail send has no flag --reas; did you mean --reason?",
 		"mail send x -reason r":  "hutong mail send has no flag -r; did you mean --reason?",
 		"mail send x --wrong":    "hutong mail send has no flag --wrong; --help lists them",
 		"mail send x ---x":       "a flag is written --name VALUE; see `hutong mail send --help`",
-		"mail send x --days 1d":  `--days cannot be "1d": want a whole number`,
-		"mail send x --wait 1d":  `--wait cannot be "1d": want a duration such as 90s, 15m or 48h`,
+		"mail send x --days 1d":  `--days cannot be "1d": expected a whole number`,
+		"mail send x --wait 1d":  `--wait cannot be "1d": expected a duration such as 90s, 15m or 48h`,
 		"mail send x --kind c":   `--kind cannot be "c": want one of [a b]`,
 
-		"mail send x --reason r --left l --right r": "--left, --right exclude each other; give only one of them",
-		"mail send x --reason r --left l --user u":  "--user, --group work only together; add --group",
+		"mail send x --reason r --left l --right r": "--left, --right cannot be used together; specify only one of them",
+		"mail send x --reason r --left l --user u":  "--user, --group must be used together; add --group",
 	} {
 		var errs strings.Builder
 		code := Run(sampleRoot(), append([]string{"--lang=zh"}, strings.Fields(line)...), nil, io.Discard, &errs)
@@ -70,9 +70,9 @@ func TestMessageHasNoWordsOfLibraries(t *testing.T) {
 		"reading: nowhere.json: ":           missing,
 		"; check the path":                  missing,
 		"reading: line 1 is not valid YAML": yaml.Unmarshal([]byte(`a: "secret`), new(any)),
-		"reading: not valid JSON at byte 1": json.Unmarshal([]byte("x"), new(any)),
+		"reading: invalid JSON at byte 1": json.Unmarshal([]byte("x"), new(any)),
 		"reading: not a tar archive":        tar.ErrHeader,
-		"reading: the data ends too early":  io.ErrUnexpectedEOF,
+		"reading: unexpected end of data":  io.ErrUnexpectedEOF,
 	} {
 		got := ErrorMessage(fmt.Errorf("reading: %w", err))
 		if !strings.Contains(got, want) || strings.Contains(got, "secret") {

@@ -22,7 +22,7 @@ func TestLargeEntriesAreWrittenOnce(t *testing.T) {
 
 	stats := l.bolt.Stats()
 	if ratio := float64(stats.TxStats.GetPageAlloc()) / float64(entries*len(data)); ratio > 1.2 {
-		t.Errorf("bbolt wrote %.1f times the entries, want at most 1.2", ratio)
+		t.Errorf("bbolt wrote %.1f times the entries, must have at most 1.2", ratio)
 	}
 
 	if l.StoreLog(&raft.Log{Index: maxIndex + 1}) == nil {

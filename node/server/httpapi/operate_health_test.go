@@ -37,9 +37,9 @@ func TestReadyAsksTheNode(t *testing.T) {
 	}{
 		{healthy{}, http.StatusOK, "[+] disk ok\n"},
 		{
-			healthy{DiskProblem: "a test write has been under way for 3s"},
+			healthy{DiskProblem: "a test write has been in progress for 3s"},
 			http.StatusServiceUnavailable,
-			"[-] disk: a test write has been under way for 3s\n",
+			"[-] disk: a test write has been in progress for 3s\n",
 		},
 		{
 			healthy{ClockProblem: "this node's clock is 31s behind"},

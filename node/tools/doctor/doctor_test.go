@@ -136,7 +136,7 @@ func TestFindings(t *testing.T) {
 		"recent backup": {metrics("hutong_backup_due_timestamp_seconds 1.9e9"), ""},
 		"clock":         {checks("[+] leader ok\n[-] clock: behind\n"), "problem clock " + whoAdministrator},
 		"old build": {
-			checks("[-] national-list: list 2 asks for format version 2"),
+			checks("[-] national-list: list 2 requires format version 2"),
 			"problem national-list " + whoOperator,
 		},
 		"unknown check": {checks("[-] new: failed"), "problem new " + whoOperator},

@@ -173,7 +173,7 @@ func TestRolesAreBound(t *testing.T) {
 		keyclient.RoleClusterSecret: nil,
 	} {
 		k, _ := node.GenerateKey(role)
-		want(t, "deriving from a key of role "+string(role), errOf(k.DeriveKey("hutong/v1/a")), result)
+		want(t, "deriving from a key with the role "+string(role), errOf(k.DeriveKey("hutong/v1/a")), result)
 	}
 
 	want(

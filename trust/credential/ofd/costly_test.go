@@ -66,7 +66,7 @@ func TestSharedHeaders(t *testing.T) {
 	file = append(file, 0, 0)
 	b := budget.New(budget.Second, nil)
 	_, err := ofd.Open(file, b)
-	if err == nil || fmt.Sprint(err) != "malformed: entries share bytes at offset 0" ||
+	if err == nil || fmt.Sprint(err) != "malformed: entries overlap at offset 0" ||
 		b.Remaining() < budget.Second/2 {
 		t.Errorf("Open = %v with %d left, want shared bytes rejected", err, b.Remaining())
 	}

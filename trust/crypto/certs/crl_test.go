@@ -294,7 +294,7 @@ func TestParseCRLRejects(t *testing.T) {
 		change func(c *craftedCRL)
 		want   string
 	}{
-		{"extensions in version 1", func(c *craftedCRL) { c.version = nil }, "extensions in a list of version 1"},
+		{"extensions in version 1", func(c *craftedCRL) { c.version = nil }, "a version 1 CRL cannot have extensions"},
 		{"version 3", func(c *craftedCRL) { c.version = element(2, []byte{2}) }, "malformed version"},
 		{"no issuer", func(c *craftedCRL) { c.issuer = sequence() }, "issuer's name is empty"},
 		{"no next update", func(c *craftedCRL) { c.times = c.times[:1] }, "no nextUpdate"},

@@ -230,7 +230,7 @@ func TestThresholdErrorSaysGotAndWant(t *testing.T) {
 	e := dsse.New(exampleType, []byte("p"))
 	sign(t, e, k)
 	_, err := e.Verify(exampleType, []*sm2sig.PublicKey{k.Public(), generate(t).Public()}, 2)
-	const want = "verifying an envelope: 1 valid signatures of distinct listed keys, want 2"
+	const want = "verifying an envelope: 1 valid signatures by distinct listed keys, but the threshold is 2"
 	if err == nil || err.Error() != want {
 		t.Errorf("Verify = %v, want %q", err, want)
 	}

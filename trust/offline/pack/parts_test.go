@@ -142,7 +142,7 @@ func TestIndexFollowsTheNationalList(t *testing.T) {
 		f.world.NextNational(func(l *national.List) { l.Roots = [][]byte{stranger.Root.Certificate.Raw} }).Raw,
 	)
 	if v := judge(f.verified(), f.good, rightClock); v.Result == verdict.Valid {
-		t.Error("a credential stays valid after its root has left the national list")
+		t.Error("a credential stays valid after its root has is no longer in the national list")
 	}
 }
 

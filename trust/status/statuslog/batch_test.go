@@ -255,7 +255,7 @@ func TestEventRules(t *testing.T) {
 			"source status code with a line separator",
 			func(_ *Batch, e *Event) { e.SourceStatusCode = "a\u2028" },
 			trust.Malformed,
-			"source status code of event 1",
+			"invalid source status code in event 1",
 		},
 		{"reason not UTF-8", func(_ *Batch, e *Event) { e.Reason = "\xff" }, trust.Malformed, "reason of event 1"},
 		{
@@ -268,7 +268,7 @@ func TestEventRules(t *testing.T) {
 			"source status code of 65 bytes",
 			func(_ *Batch, e *Event) { e.SourceStatusCode = strings.Repeat("s", 65) },
 			trust.Malformed,
-			"source status code of event 1",
+			"invalid source status code in event 1",
 		},
 		{"a credential that names a licence", func(_ *Batch, e *Event) {
 			e.Status = StatusValid

@@ -68,7 +68,7 @@ func TestLab(t *testing.T) {
 
 	m.SetLink(1, 2, Link{Cut: true})
 	if err := send(c, s, 300*time.Millisecond); err == nil {
-		t.Error("sending over a cut link = nil, want no answer in time")
+		t.Error("sending over a cut link = nil, want timed out waiting for a response")
 	}
 
 	if hit := m.SetLink(1, 2, Link{Delay: 100 * time.Millisecond}); hit == 0 {

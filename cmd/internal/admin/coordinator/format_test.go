@@ -31,7 +31,7 @@ func TestRaiseFormat(t *testing.T) {
 
 	said := strings.Join(trusttest.English(p.Changes), "\n")
 	if !strings.Contains(said, "policy format version") ||
-		!strings.Contains(said, "330000: NOT ALL OF ITS NODES AND MIRRORS READ format version 2") {
+		!strings.Contains(said, "330000: NOT ALL OF ITS NODES AND MIRRORS CAN READ format version 2") {
 		t.Errorf("Preview() shows %q, want the new version and who does not read it", said)
 	}
 

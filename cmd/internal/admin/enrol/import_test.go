@@ -52,7 +52,7 @@ func TestCertificatesThatDoNotFit(t *testing.T) {
 		"a CA as a signer": {
 			pkitest.Profile{Extensions: pkitest.CAExtensions},
 			list.RoleIssuer,
-			"it is a CA's",
+			"it is a CA certificate",
 		},
 		"a stamper with another usage": {
 			pkitest.Profile{Extensions: []string{"extendedKeyUsage=emailProtection"}},

@@ -114,7 +114,7 @@ func TestInitBesideTheProfile(t *testing.T) {
 		"resend",
 		"issue 11100000000013338W011 --register",
 	} {
-		d.run(line, cli.ExitRefused, "belongs to authority "+police+" in 310000, but the token to "+seals)
+		d.run(line, cli.ExitRefused, "belongs to authority "+police+" in 310000, but the token belongs to "+seals)
 	}
 
 	if len(d.rejected) > 0 || first.HasUnsentChanges() {

@@ -110,7 +110,7 @@ func TestProfiles(t *testing.T) {
 	for _, step := range [][2]string{
 		{"use", "no profile is in effect"},
 		{"backup", "no node is known; run `hutong use FILE`"},
-		{"verify receipt HT1:X", "or pass --node URL; offline, pass --registry DIR"},
+		{"verify receipt HT1:X", "or pass --node URL; to verify offline, pass --registry DIR"},
 		{"use police.profile", "police"},
 		{"use", "hutong.profile"},
 		{"use -o json", `"hasToken":true`},
@@ -150,7 +150,7 @@ func TestProfiles(t *testing.T) {
 		{"use OTHER --cacert ca.pem --token-file token --name second", "second"},
 		{"backup", "(profile second)\nother got Bearer secret-2"},
 		{"use --forget", "deleted "},
-		{"use --forget", "no profile was remembered"},
+		{"use --forget", "there is no saved profile"},
 		{"backup", "no node is known"},
 
 		{"cd hall", ""}, // as if it came in an archive

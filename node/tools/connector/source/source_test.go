@@ -91,7 +91,7 @@ var files = []struct{ name, text, want string }{
 	{
 		"no header",
 		"SECRET,valid\n",
-		"line 1: column 1 has an unknown name; the first line must name the columns, from: " + known,
+		"line 1: column 1 has an unknown name; the first line must name the columns; valid names: " + known,
 	},
 	{
 		"a wrong name",
@@ -101,7 +101,7 @@ var files = []struct{ name, text, want string }{
 	{
 		"no status",
 		"handle,reason\n",
-		"line 1: a column is missing: want status, and handle, identifier, subject, file or digest",
+		"line 1: a required column is missing: expected status, and one of handle, identifier, subject, file or digest",
 	},
 	{"a column twice", "handle,status,状态\n", "line 1: column status appears twice"},
 	{"a long line", "handle,status\n" + strings.Repeat("x", 9000), "line 2 has more than 8192 bytes"},
