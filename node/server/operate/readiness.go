@@ -223,12 +223,16 @@ func (h *Handler) clockDoubt(v *registry.View) string {
 	return h.cfg.Health.Health().ClockProblem
 }
 
+// UnsupportedFormatFailure is the format string of the readiness failure of a node that is too old
+// for the national list. Its arguments are the sequence number of the list and the format version.
+const UnsupportedFormatFailure = "national list %d requires format version %d, which this node cannot read; install the version of hutong that the other provinces run"
+
 // KeyServerWarning is among a node's warnings while its key server fails.
-const KeyServerWarning = "the key server does not work: this node cannot sign or decrypt, and must not be restarted"
+const KeyServerWarning = "the key server is not working: this node cannot sign or decrypt, and must not be restarted"
 
 // DoubleSignWarning is among a node's warnings while a high-water mark of its key server forbids
 // the next head or audit signature.
-const DoubleSignWarning = "the key server refuses a number that it has passed, so revocations may not reach other provinces"
+const DoubleSignWarning = "the key server refuses to sign a sequence number that it has already passed, so revocations may not reach other provinces"
 
 // isMissingNewestHeadKey reports whether a node is missing the last head key of its province's
 // entry, which is the newest. A mirror has no head keys.
@@ -324,11 +328,7 @@ func nationalListCheck(v *registry.View, now trust.Time) readinessCheck {
 	check := readinessCheck{name: "national-list"}
 	switch age := v.NationalAge(now); {
 	case v.UnsupportedFormatVersion() > 0:
-		check.failure = fmt.Sprintf(
-			"national list %d requires format version %d, which this node cannot read; install the version of hutong that the other provinces run",
-			v.National.Sequence,
-			v.UnsupportedFormatVersion(),
-		)
+		check.failure = fmt.Sprintf(UnsupportedFormatFailure, v.National.Sequence, v.UnsupportedFormatVersion())
 	case age.Freshness == registry.Unavailable:
 		check.failure = "none accepted yet"
 	case age.Freshness == registry.Expired:

@@ -136,7 +136,7 @@ func TestFindings(t *testing.T) {
 		"recent backup": {metrics("hutong_backup_due_timestamp_seconds 1.9e9"), ""},
 		"clock":         {checks("[+] leader ok\n[-] clock: behind\n"), "problem clock " + whoAdministrator},
 		"old build": {
-			checks("[-] national-list: list 2 requires format version 2"),
+			checks("[-] national-list: " + fmt.Sprintf(operate.UnsupportedFormatFailure, 2, 2)),
 			"problem national-list " + whoOperator,
 		},
 		"unknown check": {checks("[-] new: failed"), "problem new " + whoOperator},
@@ -172,5 +172,15 @@ func TestNodeDownBehindProxy(t *testing.T) {
 	var r Report
 	if r.addRequestFailure(err) || r.Findings[0].Check != "down" {
 		t.Errorf("findings for %v = %+v, want that the node is down", err, r.Findings)
+	}
+}
+
+func TestWarningsHaveDistinctPrefixes(t *testing.T) {
+	for format := range adviceByWarning {
+		for other := range adviceByWarning {
+			if other != format && matchesFormat(other, format) {
+				t.Errorf("matchesFormat(%q, %q) = true, want false", other, format)
+			}
+		}
 	}
 }

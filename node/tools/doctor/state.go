@@ -118,7 +118,7 @@ func (r *Report) addReadinessFailures(text string) {
 		if failure, ok := strings.CutPrefix(line, "[-] "); ok {
 			check, symptom, _ := strings.Cut(failure, ": ")
 			a := cmp.Or(adviceByCheck[check], adviceReadLog)
-			if check == "national-list" && strings.Contains(symptom, "format version") {
+			if check == "national-list" && matchesFormat(symptom, operate.UnsupportedFormatFailure) {
 				a = adviceUpgrade
 			}
 
@@ -151,13 +151,20 @@ var adviceByWarning = map[string]struct {
 // addNodeWarning reports a warning of the node as a problem, even an unknown one.
 func (r *Report) addNodeWarning(text string) {
 	for format, entry := range adviceByWarning {
-		if prefix, _, _ := strings.Cut(format, "%"); strings.HasPrefix(text, prefix) {
+		if matchesFormat(text, format) {
 			r.addFinding(LevelProblem, entry.check, text, entry.advice)
 			return
 		}
 	}
 
 	r.addFinding(LevelProblem, "node", text, adviceReadLog)
+}
+
+// matchesFormat reports whether text starts like the format string, up to its first verb. The node
+// exports these format strings, so rewording a message does not change the advice for it.
+func matchesFormat(text, format string) bool {
+	prefix, _, _ := strings.Cut(format, "%")
+	return strings.HasPrefix(text, prefix)
 }
 
 // hasFinding reports whether one of the checks has a finding.

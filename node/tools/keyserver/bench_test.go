@@ -38,7 +38,7 @@ func BenchmarkSign(b *testing.B) {
 			}
 		})
 
-		var number uint64 // the key server refuses a number that it has passed
+		var number uint64 // the key server refuses to sign a sequence number that it has already passed
 		heads := func(provinces ...trust.Province) func(*testing.B) {
 			return func(b *testing.B) {
 				var group errgroup.Group
