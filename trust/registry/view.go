@@ -54,6 +54,8 @@ type View struct {
 // Its proof is kept for ever and may arrive years late, so whether the fork still matters cannot
 // depend on when the proof arrived. A fork matters while the keys that signed the conflicting list
 // could also sign the next list (see Contests), and stops mattering when those keys are replaced.
+//
+// A Fork is stored as a CBOR map under its Go field names, so a renamed field needs a cbor tag.
 type Fork struct {
 	Sequence uint64        // of the cluster's list
 	Rival    trust.Digest  // of the conflicting list

@@ -38,7 +38,8 @@ func (r EventRef) Before(other EventRef) bool {
 	return r.Position < other.Position || (r.Position == other.Position && r.Index < other.Index)
 }
 
-// An Event is one change of status that an authority states.
+// An Event is one change of status that an authority states. Proposals store it as a CBOR map under
+// its Go field names, so a renamed field needs a cbor tag.
 type Event struct {
 	Kind    Kind
 	Subject trust.Subject
