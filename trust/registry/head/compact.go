@@ -19,11 +19,11 @@ type compactHead struct {
 	Province         trust.Province
 	Epoch            uint64
 	Sequence         uint64
-	IssuedAt         int64 // seconds since 1970
+	Issued           int64 // seconds since 1970
 	ListNumber       uint64
 	ListDigest       trust.Digest
-	LogSize          uint64
-	LogRoot          trust.Digest
+	Size             uint64
+	Root             trust.Digest
 	NationalSequence uint64
 	NationalDigest   trust.Digest
 	Heartbeats       []byte
@@ -64,11 +64,11 @@ func (d *Document) MarshalCompact() []byte {
 		Province:         d.Province,
 		Epoch:            d.Epoch,
 		Sequence:         d.Sequence,
-		IssuedAt:         int64(d.Issued),
+		Issued:           int64(d.Issued),
 		ListNumber:       d.TrustList.Number,
 		ListDigest:       d.TrustList.Digest,
-		LogSize:          d.Log.Size,
-		LogRoot:          d.Log.Root,
+		Size:             d.Log.Size,
+		Root:             d.Log.Root,
 		NationalSequence: d.NationalList.Sequence,
 		NationalDigest:   d.NationalList.Digest,
 		Heartbeats:       d.Heartbeats,
@@ -137,9 +137,9 @@ func (c *compactHead) marshalEnvelope() ([]byte, error) {
 		Province:     c.Province,
 		Epoch:        c.Epoch,
 		Sequence:     c.Sequence,
-		Issued:       trust.Time(c.IssuedAt),
+		Issued:       trust.Time(c.Issued),
 		TrustList:    ListRef{Number: c.ListNumber, Digest: c.ListDigest},
-		Log:          national.LogState{Size: c.LogSize, Root: c.LogRoot},
+		Log:          national.LogState{Size: c.Size, Root: c.Root},
 		NationalList: NationalRef{Sequence: c.NationalSequence, Digest: c.NationalDigest},
 	}
 	if len(c.Heartbeats) > 0 {
