@@ -208,9 +208,15 @@ func TestApplyRestsOnStateAndCommand(t *testing.T) {
 		}
 	})
 
+	for name := range harmless {
+		if !r.declares(name) {
+			t.Errorf("harmless lists %s, which does not exist", name)
+		}
+	}
+
 	for _, name := range []string{
 		"trust/registry/national.checkText",
-		"trust/encoding/characters.ValidHTTPS",
+		"trust/encoding/characters.IsHTTPSURL",
 		"trust/encoding/strictjson.Unmarshal",
 		"trust/crypto/certs.readTime",
 		"(*consensus/state.Machine).acceptUpdate",

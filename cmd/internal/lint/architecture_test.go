@@ -28,7 +28,7 @@ func TestArchitecture(t *testing.T) {
 			}
 
 			v, ok := o.(*types.Var)
-			if ok && v.Embedded() && store.Scope().Lookup("deleter").(*types.Func).Scope().Contains(o.Pos()) {
+			if ok && v.Embedded() && store.Scope().Lookup("newCleaner").(*types.Func).Scope().Contains(o.Pos()) {
 				continue // local to a function that is not inlined, so no importer reaches it
 			}
 

@@ -228,3 +228,15 @@ func short(o types.Object) string {
 
 	return strings.ReplaceAll(name, module+"/", "")
 }
+
+// declares reports whether the loaded packages declare name, in the form that short returns. A rule
+// that refers to a function by name uses it to notice when the function is renamed.
+func (r *reach) declares(name string) bool {
+	for _, o := range r.info.Defs {
+		if o != nil && strings.HasSuffix(name, o.Name()) && short(o) == name {
+			return true
+		}
+	}
+
+	return false
+}

@@ -183,7 +183,7 @@ func (r *release) codes() {
 		}
 
 		for n := range ast.Preorder(d.node) {
-			if call, ok := n.(*ast.CallExpr); ok && types.ExprString(call.Fun) == "define" {
+			if call, ok := n.(*ast.CallExpr); ok && types.ExprString(call.Fun) == "defineCode" {
 				r.add("reason %s has the outcome %s",
 					types.ExprString(call.Args[0]), outcomes[types.ExprString(call.Args[1])])
 			}

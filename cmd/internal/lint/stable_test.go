@@ -41,12 +41,12 @@ var stableFormats = map[string]string{
 	"national-list": "trust/registry/national.List",
 	"trust-list":    "trust/registry/list.List",
 	"head":          "trust/registry/head.Head",
-	"compact-head":  "trust/registry/head.compact",
+	"compact-head":  "trust/registry/head.compactHead",
 	"evidence":      "trust/registry/evidence.File",
 	"batch":         "trust/status/statuslog.sign1",
-	"batch-header":  "trust/status/statuslog.protectedMap",
-	"batch-payload": "trust/status/statuslog.batchMap",
-	"leaf":          "trust/status/statuslog.leafTriple",
+	"batch-header":  "trust/status/statuslog.protectedHeaders",
+	"batch-payload": "trust/status/statuslog.wireBatch",
+	"leaf":          "trust/status/statuslog.wireLeaf",
 	"receipt":       "trust/verdict/receipt.Receipt",
 	"batch-receipt": "trust/verdict/receipt.Batch",
 }
@@ -170,13 +170,13 @@ func TestStableFindsBreaks(t *testing.T) {
 		{
 			"a new reason",
 			(*release).codes,
-			edited{source, "trust/verdict/codes.go", "", "var (", `var (_ = define("new", Failed)`},
+			edited{source, "trust/verdict/codes.go", "", "var (", `var (_ = defineCode("new", Failed)`},
 			false,
 		},
 		{
 			"a reason has another outcome",
 			(*release).codes,
-			edited{source, "trust/verdict/codes.go", "define(", "Failed", "Unknown"},
+			edited{source, "trust/verdict/codes.go", "defineCode(", "Failed", "Unknown"},
 			true,
 		},
 		{
@@ -203,7 +203,7 @@ func TestStableFindsBreaks(t *testing.T) {
 			edited{
 				source,
 				"trust/status/statuslog/payload.go",
-				"type eventMap",
+				"type wireEvent",
 				"{",
 				"{A int `cbor:\"99,keyasint,omitempty\"`",
 			},

@@ -12,14 +12,14 @@ import (
 // rawReaders maps the functions that read events without knowing whether the log is complete to the
 // files that may call them.
 var rawReaders = map[string][]string{
-	"(trust/registry.StatusReader).Events": {"registry/log.go"},
-	"(*consensus/state.ReadTx).Events":     nil,
-	"(*trust/offline.Copy).Events":         nil,
+	"(trust/registry.StatusReader).Events":     {"registry/log.go"},
+	"(*consensus/state.ReadTx).Events":         nil,
+	"(trust/offline/pack.statusReader).Events": nil,
 	// doubts.go never finds a valid status, and a pack is made only of logs that were checked
 	"consensus/state.Events": {"state/readtx.go", "state/doubts.go", "packs/scan.go"},
 	// These scan a whole log. Their callers have checked it first.
-	"(*consensus/state.ReadTx).Subjects": {"crlimport/holds.go"},
-	"consensus/state.Subjects":           {"state/readtx.go"},
+	"(*consensus/state.ReadTx).EachSubject": {"crlimport/holds.go"},
+	"consensus/state.EachSubject":           {"state/readtx.go"},
 }
 
 // Only a registry.Log reads a status, so no interface can decide for itself whether the log is
@@ -44,6 +44,10 @@ func TestOneSourceOfStatus(t *testing.T) {
 	}
 
 	for name, allowed := range rawReaders {
+		if !r.declares(name) {
+			t.Errorf("rawReaders lists %s, which does not exist", name)
+		}
+
 		if allowed != nil && !used[name] {
 			t.Errorf("nothing calls %s: the test looks in the wrong place", name)
 		}
