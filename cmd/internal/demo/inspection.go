@@ -19,6 +19,7 @@ import (
 	"github.com/hutong-project/hutong/node/security/tlcp"
 	"github.com/hutong-project/hutong/node/server/console"
 	"github.com/hutong-project/hutong/node/testbed/localnet"
+	"github.com/hutong-project/hutong/trust/crypto/sm4/atrest"
 	"github.com/hutong-project/hutong/trust/encoding/dsse"
 	"github.com/hutong-project/hutong/trust/phrase"
 )
@@ -188,7 +189,7 @@ func (t *inspection) expectAccepted(ctx context.Context, step phrase.Text, comma
 	})
 }
 
-// reasonAltered abbreviates atrest.ErrAltered, which has no code.
+// reasonAltered is the report's label for atrest.ErrAltered, which has no code.
 const reasonAltered = "data is altered"
 
 // A tamperCase is a change to one file, and the reason for which a command must refuse it.
@@ -220,8 +221,13 @@ func (t *inspection) expectRefused(ctx context.Context, command []string, cases 
 // classifyResult counts a failure as a refusal only if its exit code is 1 and its message names the
 // reason.
 func (c tamperCase) classifyResult(output string, err error) (outcome, error) {
+	wantText := c.reason
+	if c.reason == reasonAltered {
+		wantText = atrest.ErrAltered.Error()
+	}
+
 	exitErr, isExitErr := errors.AsType[*exec.ExitError](err)
-	if isExitErr && exitErr.ExitCode() == 1 && strings.Contains(output, c.reason) {
+	if isExitErr && exitErr.ExitCode() == 1 && strings.Contains(output, wantText) {
 		return outcome{"refused", c.reason}, nil
 	}
 
