@@ -23,6 +23,7 @@ import (
 	"github.com/hutong-project/hutong/node/testbed/nodetest"
 	"github.com/hutong-project/hutong/node/testbed/sample"
 	"github.com/hutong-project/hutong/node/testbed/servers"
+	"github.com/hutong-project/hutong/node/tools/connector"
 	"github.com/hutong-project/hutong/trust/credential/identifier"
 	"github.com/hutong-project/hutong/trust/credential/pdf"
 	"github.com/hutong-project/hutong/trust/registry/list"
@@ -274,7 +275,7 @@ func (s *syncRun) withConnector(ctx context.Context, use func(pid int) error) er
 	isReady := false
 	for !isReady && lines.Scan() {
 		lastLine = lines.Text()
-		isReady = strings.Contains(lastLine, "following the source")
+		isReady = strings.Contains(lastLine, connector.ReadyMessage)
 	}
 
 	err := require(isReady, "the connector exited before it was ready: "+lastLine)

@@ -1,7 +1,9 @@
 package bench
 
 import (
+	"bytes"
 	"context"
+	"encoding/json"
 	"fmt"
 	"os"
 	"os/exec"
@@ -10,7 +12,9 @@ import (
 	"strings"
 	"time"
 
+	"github.com/hutong-project/hutong/node/api"
 	"github.com/hutong-project/hutong/node/testbed/sample"
+	"github.com/hutong-project/hutong/node/tools/connector"
 	"github.com/hutong-project/hutong/trust"
 	"github.com/hutong-project/hutong/trust/credential/ofd/ofdtest"
 	"github.com/hutong-project/hutong/trust/credential/pdf/pdfbuild"
@@ -46,20 +50,24 @@ func (s *syncRun) measureFileLoad(ctx context.Context) error {
 		return err
 	}
 
-	cmd := s.syncCommand(ctx, "files", "-", "--whole", "--source", "files")
+	cmd := s.syncCommand(ctx, "files", "-", "--whole", "--source", "files", "-o", "json")
 	start := time.Now()
 	cmd.Stdin = strings.NewReader(table.String())
-	output, err := cmd.CombinedOutput()
+	var stderr bytes.Buffer
+	cmd.Stderr = &stderr
+	output, err := cmd.Output()
 	if err != nil {
-		return fmt.Errorf("loading the files: %w\n%s", err, output)
+		return fmt.Errorf("loading the files: %w\n%s%s", err, output, &stderr)
 	}
 
 	s.figures.FilesPerSecond = float64(s.Files) / time.Since(start).Seconds()
 	s.figures.FileCPU = milliseconds(cmd.ProcessState.UserTime()+cmd.ProcessState.SystemTime()) / float64(s.Files)
-	return require(
-		strings.Contains(string(output), fmt.Sprintf("statuses sent: %d\n", s.Files)),
-		"not every file was affirmed: "+string(output),
-	)
+	var outcome connector.Outcome
+	if err := json.Unmarshal(output, &outcome); err != nil {
+		return fmt.Errorf("reading the output of issuer sync: %w", err)
+	}
+
+	return require(outcome.Sent == s.Files, "not every file was affirmed: "+string(output))
 }
 
 // measureAffirm measures `issuer affirm` on archiveDir. A second authority that shares the first
@@ -84,18 +92,30 @@ func (s *syncRun) measureAffirm(ctx context.Context, archiveDir string) error {
 	}
 
 	cmd := exec.CommandContext(ctx, s.Binary, "issuer", "affirm", archiveDir, "--expires", "长期",
-		"--node", node.Client.BaseURL(), "--lang", "en")
+		"--node", node.Client.BaseURL(), "--lang", "en", "-o", "json")
 	cmd.Env = append(os.Environ(), "HUTONG_TOKEN="+secondAuthority.Token)
 	start := time.Now()
-	output, err := cmd.CombinedOutput()
+	var stderr bytes.Buffer
+	cmd.Stderr = &stderr
+	output, err := cmd.Output()
 	if err != nil {
-		return fmt.Errorf("affirming the files: %w\n%s", err, output)
+		return fmt.Errorf("affirming the files: %w\n%s%s", err, output, &stderr)
 	}
 
 	s.figures.AffirmedPerSecond = float64(s.Files) / time.Since(start).Seconds()
 	s.figures.AffirmCPU = milliseconds(cmd.ProcessState.UserTime()+cmd.ProcessState.SystemTime()) / float64(s.Files)
-	return require(
-		strings.Count(string(output), ": affirmed: ") == s.Files,
-		"not every file was affirmed: "+string(output),
-	)
+	affirmedCount := 0
+	for line := range bytes.Lines(output) {
+		var receipt api.Receipt
+		if err := json.Unmarshal(line, &receipt); err != nil {
+			return fmt.Errorf("reading the output of issuer affirm: %w", err)
+		}
+
+		// There is no batch number if the file was already affirmed or needs approval.
+		if receipt.Number != 0 {
+			affirmedCount++
+		}
+	}
+
+	return require(affirmedCount == s.Files, "not every file was affirmed: "+string(output))
 }

@@ -275,7 +275,7 @@ func TestCheckFinds(t *testing.T) {
 			h.writes[8].receipt = receipt{}
 			e.batches[3].handles = e.batches[3].handles[:1]
 			h.reads = h.reads[:5]
-		}, "and not event 08010000"},
+		}, "but not event 08010000"},
 		{
 			"an event appears twice in the shared batch",
 			func(h *history, e *finalLog) { e.batches[1].handles = append(e.batches[1].handles, handle{2}) },
@@ -341,12 +341,12 @@ func TestCheckFinds(t *testing.T) {
 		{
 			"two logs of one size",
 			func(h *history, e *finalLog) { h.reads[2].root = trust.Digest{9} },
-			"those of the log have",
+			"their root in the final log is",
 		},
 		{
 			"a node shows more than there is",
 			func(h *history, e *finalLog) { h.reads[3].logSize = 5 },
-			"in the end there are 4",
+			"the final log has only 4",
 		},
 		{"a linearizable read is older than an acknowledged write", func(h *history, e *finalLog) {
 			h.reads[4].calledAt = 19
@@ -372,7 +372,7 @@ func TestCheckFinds(t *testing.T) {
 		{
 			"a node has applied an index and lacks its write",
 			func(h *history, e *finalLog) { h.reads[2].appliedIndex = 11 },
-			"has applied 11",
+			"has applied index 11",
 		},
 		{"a node goes back", func(h *history, e *finalLog) {
 			h.reads = append(h.reads, read{
@@ -394,7 +394,7 @@ func TestCheckFinds(t *testing.T) {
 		{
 			"an unexpected response",
 			func(h *history, e *finalLog) { h.recordIfUnexpected(client.ErrResponse) },
-			"no node should give",
+			"unexpected response, received",
 		},
 	} {
 		t.Run(c.name, func(t *testing.T) {
