@@ -80,7 +80,7 @@ func TestLaterVersionsAreRefused(t *testing.T) {
 		"request of a province":   ofProvince,
 		"request of an authority": ofAuthority,
 	} {
-		want := regexp.MustCompile("version 3, but this program reads only version [12]; install a newer release$")
+		want := regexp.MustCompile("version is 3, but this program reads only version [12]; install a newer release$")
 		if !want.MatchString(fmt.Sprint(err)) || !strings.Contains(err.Error(), string(trust.UnsupportedVersion)) {
 			t.Errorf("%s: %v, want %s and %q", name, err, trust.UnsupportedVersion, want)
 		}
@@ -98,7 +98,7 @@ func TestKeyDirectoryOfTheFirstCandidateIsRefused(t *testing.T) {
 
 	_, err := authority.Load(dir, keyfile.Protector{})
 	want := "format version 1 is from 1.0.0-rc.1, but this program reads only version 2"
-	if !strings.Contains(fmt.Sprint(err), want) || !strings.Contains(err.Error(), "found the federation anew") {
+	if !strings.Contains(fmt.Sprint(err), want) || !strings.Contains(err.Error(), "set up the federation again") {
 		t.Errorf("Load() = %v, want %q and the remedy", err, want)
 	}
 }

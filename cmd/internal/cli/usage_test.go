@@ -34,21 +34,21 @@ func sampleRoot() *cobra.Command {
 func TestUsageErrors(t *testing.T) {
 	for line, want := range map[string]string{
 		"--version":              "",
-		"mail send":              "wrong number of arguments (0); type `hutong mail send FILE`",
-		"version HT1:secret":     "wrong number of arguments (1); type `hutong version`",
-		"version code":           "hutong version has no command \"code\"; type `hutong version`",
+		"mail send":              "wrong number of arguments (0); usage: `hutong mail send FILE`",
+		"version HT1:secret":     "wrong number of arguments (1); usage: `hutong version`",
+		"version code":           "hutong version has no command \"code\"; usage: `hutong version`",
 		"send x":                 `hutong has no command "send"; did you mean hutong mail send?`,
 		"mail sent --reason x":   `hutong mail has no command "sent"; did you mean send?`,
-		"mail send x":            "this command needs --reason; see `hutong mail send --help`",
+		"mail send x":            "this command requires --reason; see `hutong mail send --help`",
 		"mail send x --reason r": "this command requires one of --left, --right; see `hutong mail send --help`",
-		"mail send x --reason":   "--reason needs a value; see `hutong mail send --help`",
+		"mail send x --reason":   "--reason requires a value; see `hutong mail send --help`",
 		"mail send x --reas r":   "hutong mail send has no flag --reas; did you mean --reason?",
 		"mail send x -reason r":  "hutong mail send has no flag -r; did you mean --reason?",
-		"mail send x --wrong":    "hutong mail send has no flag --wrong; --help lists them",
-		"mail send x ---x":       "a flag is written --name VALUE; see `hutong mail send --help`",
+		"mail send x --wrong":    "hutong mail send has no flag --wrong; see --help for the available flags",
+		"mail send x ---x":       "invalid flag syntax, expected --name VALUE; see `hutong mail send --help`",
 		"mail send x --days 1d":  `--days cannot be "1d": expected a whole number`,
 		"mail send x --wait 1d":  `--wait cannot be "1d": expected a duration such as 90s, 15m or 48h`,
-		"mail send x --kind c":   `--kind cannot be "c": want one of [a b]`,
+		"mail send x --kind c":   `--kind cannot be "c": must be one of [a b]`,
 
 		"mail send x --reason r --left l --right r": "--left, --right cannot be used together; specify only one of them",
 		"mail send x --reason r --left l --user u":  "--user, --group must be used together; add --group",
@@ -70,9 +70,9 @@ func TestMessageHasNoWordsOfLibraries(t *testing.T) {
 		"reading: nowhere.json: ":           missing,
 		"; check the path":                  missing,
 		"reading: line 1 is not valid YAML": yaml.Unmarshal([]byte(`a: "secret`), new(any)),
-		"reading: invalid JSON at byte 1": json.Unmarshal([]byte("x"), new(any)),
+		"reading: invalid JSON at byte 1":   json.Unmarshal([]byte("x"), new(any)),
 		"reading: not a tar archive":        tar.ErrHeader,
-		"reading: unexpected end of data":  io.ErrUnexpectedEOF,
+		"reading: unexpected end of data":   io.ErrUnexpectedEOF,
 	} {
 		got := ErrorMessage(fmt.Errorf("reading: %w", err))
 		if !strings.Contains(got, want) || strings.Contains(got, "secret") {

@@ -45,7 +45,7 @@ unattended() {
   starts_alone "$1"
   on "$1" 'systemctl kill -s KILL hutong-keys'
   eventually on "$1" 'systemctl show hutong-keys | grep -cxE "NRestarts=1|SubState=running" | grep -x 2'
-  expect 0 "Its " on "$1" 'runuser -u hutong -- hutong keys report --socket /run/hutong-keys/socket'
+  expect 0 "lines are intact" on "$1" 'runuser -u hutong -- hutong keys report --socket /run/hutong-keys/socket'
   nowhere "$1" "$secret" /etc /root /tmp /var /run
   say "$(on "$1" systemctl --version | sed -n 1p): node and key server start after a boot, and the disk has no passphrase"
   verified_start "$1"

@@ -115,7 +115,7 @@ func TestCreateRefuses(t *testing.T) {
 		province                 trust.Province
 		want                     string
 	}{
-		{"a directory that is there", dir, police, "a", shanghai, "already has files"},
+		{"a directory that is there", dir, police, "a", shanghai, "directory is not empty"},
 		{"a wrong check character", fresh, "113100000024200840", "a", shanghai, "统一社会信用代码"},
 		{"an id in capitals", fresh, police, "A", shanghai, "a-z"},
 		{"a city", fresh, police, "a", "310115", "six digits"},

@@ -32,17 +32,17 @@ var sealLists = []struct{ name, text, want string }{
 	},
 	{"GBK", "sealCode,revocationTime,invalidType\n31010100000001,2026-11-22,\xb3\xb7\xcf\xfa\n", "rescinded"},
 	{"a rounded code", "sealCode,sealName,revocationTime\n3.10101E+13,章,2026-11-22\n", "rounded"},
-	{"free text without a name", "sealCode,revocationTime\nesID,2026-11-22\n", "name is needed"},
+	{"free text without a name", "sealCode,revocationTime\nesID,2026-11-22\n", "name is required"},
 	{"an unknown type", "sealCode,revocationTime,invalidType\n31010100000001,2026-11-22,3\n", `invalidType "3"`},
-	{"a null date", "sealCode,revocationTime\n31010100000001,1970-01-01 08:00:00\n", "want a time"},
+	{"a null date", "sealCode,revocationTime\n31010100000001,1970-01-01 08:00:00\n", "expected a time"},
 	{
 		"a bad row before a good one",
 		"sealCode,revocationTime\n,2026-11-22\n31010100000001,2026-11-22\n",
 		"missing; 2 untyped revoked",
 	},
-	{"other columns", "code,time\n", "want a JSON array"},
+	{"other columns", "code,time\n", "expected a JSON array"},
 	{"half a file", `[{"sealCode":"31010100000001"`, "unexpected end"},
-	{"empty", "", "want a JSON array"},
+	{"empty", "", "expected a JSON array"},
 }
 
 func TestReadSealList(t *testing.T) {

@@ -101,13 +101,13 @@ func TestRefusedInstallationChangesNothing(t *testing.T) {
 			b.NationalList = 1
 			b.Serial = 6
 		})},
-		"serial 4":                {bundle: packed(t, func(b *Bundle) { b.Serial = 4 })},
-		"is signed by key":        {bundle: packed(t, nil, otherKey)},
-		"replaces the config key": {bundle: packed(t, nil, otherKey, configKey)},
-		"config key is":           {packed(t, nil), func(at *Target) { at.PinnedKeyID = otherKey.Public().ID() }},
-		"still has data":          {packed(t, other), func(at *Target) { at.AllowReplace = true }},
-		"the node's data is in":   {packed(t, nil), func(at *Target) { at.DataHome = t.TempDir() }},
-		"has other files":         {packed(t, nil), func(at *Target) { at.DataHome = at.Dir }},
+		"serial 4":                 {bundle: packed(t, func(b *Bundle) { b.Serial = 4 })},
+		"is signed by key":         {bundle: packed(t, nil, otherKey)},
+		"replaces config key":      {bundle: packed(t, nil, otherKey, configKey)},
+		"config key is":            {packed(t, nil), func(at *Target) { at.PinnedKeyID = otherKey.Public().ID() }},
+		"still contains data":      {packed(t, other), func(at *Target) { at.AllowReplace = true }},
+		"the node's data is in":    {packed(t, nil), func(at *Target) { at.DataHome = t.TempDir() }},
+		"contains unrelated files": {packed(t, nil), func(at *Target) { at.DataHome = at.Dir }},
 		"no such passphrase": {packed(t, func(b *Bundle) { b.Serial++ }), func(at *Target) {
 			at.CheckConfig = func(*config.Config) error { return errors.New("no such passphrase") }
 		}},
@@ -196,7 +196,7 @@ func TestInterruptedInstallationIsRepeated(t *testing.T) {
 	}
 
 	file := filepath.Join(at.Dir, config.NodeFile)
-	if _, err := config.Load(file); err == nil || !strings.Contains(err.Error(), "repeat `hutong node install`") {
+	if _, err := config.Load(file); err == nil || !strings.Contains(err.Error(), "`hutong node install` again") {
 		t.Errorf("Load() of a mixture = %v, want a refusal", err)
 	}
 
@@ -289,7 +289,7 @@ func TestLostFileStopsTheNode(t *testing.T) {
 	trusttest.Must(0, os.Remove(filepath.Join(at.Dir, "storage-1.pem")))
 	file := filepath.Join(at.Dir, config.NodeFile)
 	_, err := config.LoadAndVerify(file)
-	if err == nil || !strings.Contains(err.Error(), "storage-1.pem of the installed bundle is missing") {
+	if err == nil || !strings.Contains(err.Error(), "storage-1.pem is missing from the installed bundle") {
 		t.Errorf("LoadChecked() = %v, want the missing file named", err)
 	}
 

@@ -35,11 +35,11 @@ func TestReadTypes(t *testing.T) {
 		"code,name\nT1,证\n":                 "defined-by",
 		header:                              "no credential types",
 		"PK\x03\x04":                        "workbook",
-		header + "T1,证,部,\nT1,证,部,\n":       "row 3: row 2 has the same code",
+		header + "T1,证,部,\nT1,证,部,\n":       "row 3: duplicate code, already used in row 2",
 		header + "T1,<b>证</b>,部,\n":         "< or >",
 		header + "T1,证\x1b[2J,部,\n":         "unprintable",
 		header + "1.11E+20,证,部,\n":          "rounded",
-		header + "T1,???,部,\n":              "has changed it",
+		header + "T1,???,部,\n":              "has changed the name",
 		header + "T1,证,部,perhaps\nT2,,部,\n": "row 3",
 	} {
 		got, err := coordinator.ReadTypes([]byte(file), nil)

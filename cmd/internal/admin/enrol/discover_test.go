@@ -182,7 +182,7 @@ func TestForgeriesEnrolNobody(t *testing.T) {
 		{fakeCA.Root, "", "no chain"},
 		{company, victim.Code, "names the authority " + company.Code},
 		{company, company.Code, "not the code of a state organ"},
-		{person, "", "names no authority"},
+		{person, "", "has no authority code"},
 		{named, "", "only in the certificate's name"},
 		{w.Authorities[1], victim.Code, "names the authority"},
 		{ownMaker, "", "no signer with consent"},

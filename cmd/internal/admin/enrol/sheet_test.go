@@ -161,7 +161,7 @@ func TestDamagedCellsAreReportedByRow(t *testing.T) {
 		"PK\x03\x04…":      "Save As",
 		"\xd0\xcf\x11\xe0": "Save As",
 		"\x81":             "GB 18030",
-		"":                 "names of the columns",
+		"":                 "reading the column names",
 		"consent,name\n":   "once: authority",
 		strings.Join(cells[0], ",") + ",同意\n": "once: consent",
 	} {

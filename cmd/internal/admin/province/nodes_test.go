@@ -160,7 +160,7 @@ func TestRemoveNode(t *testing.T) {
 	for i, test := range []struct{ id, want string }{
 		{p.State.Nodes[0].ID, ""},
 		{p.State.Nodes[2].ID, ""},
-		{p.State.Nodes[3].ID, "only node"},
+		{p.State.Nodes[3].ID, "only remaining node"},
 		{"310000-9", "no node"},
 	} {
 		_, err := p.RemoveNode(test.id, protector)

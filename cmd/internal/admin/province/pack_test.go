@@ -244,7 +244,7 @@ func TestKubernetes(t *testing.T) {
 
 	for _, c := range []struct{ from, to, want string }{
 		{"federation, port: 7200", "federation, port: 7201", "of the pod hutong-0"},
-		{"replicas: 3", "replicas: 2", "want 3 or 5"},
+		{"replicas: 3", "replicas: 2", "must have 3 or 5"},
 		{"replicas: 3", "replicas: 5", "has 5 replicas"},
 		{"node-1 node-2", "node-1 node-1", "the province has the nodes"},
 		{"secretName: hutong-0", "secretName: other", "no volume"},
@@ -280,7 +280,7 @@ func TestCreateAmongOtherFiles(t *testing.T) {
 		trusttest.Must(0, os.WriteFile(filepath.Join(dir, name), []byte("unrelated"), 0o600))
 	}
 
-	if _, err := province.Create(dir, protector, o); err == nil || !strings.Contains(err.Error(), "in the way") {
+	if _, err := province.Create(dir, protector, o); err == nil || !strings.Contains(err.Error(), "exists; move it") {
 		t.Errorf("Create() beside another request = %v, want a refusal", err)
 	}
 

@@ -118,7 +118,7 @@ func TestNodesRefuses(t *testing.T) {
 		want     string
 	}{
 		{"a list without signatures", unsigned, string(trust.ThresholdMissed)},
-		{"another country's list", other.province.NationalList.Raw, "other keys"},
+		{"another country's list", other.province.NationalList.Raw, "do not match those in"},
 		{"another province's certificate", withCA(other.province.NationalEntry().CACertificate), "is for key"},
 		{"no certificate", withCA([]byte("x")), "reading the CA certificate"},
 	} {
@@ -213,10 +213,10 @@ func TestAnchorAddWarnsEarly(t *testing.T) {
 		want  string
 	}{
 		{"a type not granted", province.AnchorGrant{Types: []string{licence, "other"}}, string(trust.OverClaim)},
-		{"no type", province.AnchorGrant{}, "no credential type"},
+		{"no type", province.AnchorGrant{}, "missing credential type"},
 		{"an unknown signer", province.AnchorGrant{Types: []string{licence}, StatusSigner: "me"}, "signer"},
 		{"an unknown coverage", province.AnchorGrant{Types: []string{licence}, StatusCoverage: "some"}, "coverage"},
-		{"an unknown format", province.AnchorGrant{Types: []string{licence}, Formats: []string{"DOCX"}}, "want HT1"},
+		{"an unknown format", province.AnchorGrant{Types: []string{licence}, Formats: []string{"DOCX"}}, "formats: HT1"},
 	} {
 		_, err := w.province.TrustList.AddAnchor(raw, test.grant, protector, now)
 		if err == nil || !strings.Contains(err.Error(), test.want) {
@@ -246,7 +246,7 @@ func TestAnchorAddWarnsEarly(t *testing.T) {
 	}
 
 	_, err = w.province.TrustList.AddAnchor(raw, province.AnchorGrant{Types: []string{licence}}, protector, now)
-	if err == nil || !strings.Contains(err.Error(), "another id") {
+	if err == nil || !strings.Contains(err.Error(), "a different id") {
 		t.Errorf("AnchorAdd(same id) = %v, want an error with the remedy", err)
 	}
 }

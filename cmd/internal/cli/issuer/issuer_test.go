@@ -102,9 +102,9 @@ func TestInitBesideTheProfile(t *testing.T) {
 		}
 	}
 
-	d.run("init --name other", cli.ExitCouldNotRun, "already has the keys")
+	d.run("init --name other", cli.ExitCouldNotRun, "already contains the keys")
 	d.run("issue 11100000000013338W011 --claim 姓名=张三", cli.ExitDone, "HT1:")
-	d.run("show", cli.ExitDone, "It signs its statuses itself")
+	d.run("show", cli.ExitDone, "The authority signs its own statuses")
 
 	d.listed.Authority = seals
 	for _, line := range []string{
@@ -186,7 +186,7 @@ func TestEachSourceHasItsState(t *testing.T) {
 	d.run("sync renewed.url a.sql", cli.ExitCouldNotRun, again)
 	d.listed.Authority = seals
 	d.run("sync a.url a.sql", cli.ExitCouldNotRun, first)
-	d.run("sync a.url", cli.ExitCouldNotRun, "name a database and a query")
+	d.run("sync a.url", cli.ExitCouldNotRun, "specify a database and a query")
 	d.run("sync a.csv", cli.ExitCouldNotRun, "pass --whole")
 	d.run("sync - --state s", cli.ExitCouldNotRun, "pass --whole")
 	d.run("sync - --whole", cli.ExitCouldNotRun, "--state")
@@ -203,8 +203,8 @@ func TestImportTellsCRLsFromSeals(t *testing.T) {
 	d.write("ended.csv", "sealCode,sealName,revocationTime,invalidType\n31010100000001,章,2020-11-20 17:00:00,1\n")
 	d.write("other.csv", "a,b\n1,2\n")
 	d.write("cut.crl", "\x30\x82\x01\x00")
-	d.run("import other.csv", cli.ExitRefused, "neither a CRL nor a list of seals")
+	d.run("import other.csv", cli.ExitRefused, "not a CSV file with a status column, a CRL or a list of seals")
 	d.run("import cut.crl", cli.ExitRefused, "CRL: ")
-	d.run("import ended.csv ended.csv", cli.ExitCouldNotRun, "import it by itself")
+	d.run("import ended.csv ended.csv", cli.ExitCouldNotRun, "must be imported on its own")
 	d.run("import ended.csv", cli.ExitCouldNotRun, "role sealMaker")
 }

@@ -60,7 +60,7 @@ func TestBrokenConnectionKeepsOnlyConfirmedResults(t *testing.T) {
 	for text, want := range map[string]int{
 		".ofd: affirmed":      groupSize,
 		".ofd: NOT CONFIRMED": groupSize,
-		"not begun: 7":        1,
+		"not started: 7":      1,
 	} {
 		if got := strings.Count(out.String(), text); got != want {
 			t.Errorf("the output has %q %d times, want %d", text, got, want)

@@ -248,7 +248,7 @@ func TestCoordinatorsJourney(t *testing.T) {
 	c.run(0, "wang", "member 330000 suspend --reason theft")
 	c.run(0, "li", "sign")
 	out := c.run(cli.ExitRefused, "centre", "sign ../li/national.json")
-	if !strings.Contains(out, "lacks changes of the draft") {
+	if !strings.Contains(out, "is missing some of the draft's changes") {
 		t.Errorf("sign(a list without the draft's change) prints %q, want it to say so", out)
 	}
 

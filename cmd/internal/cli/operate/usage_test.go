@@ -20,13 +20,13 @@ func TestRefusalsSayWhatToType(t *testing.T) {
 		command    func() *cobra.Command
 		line, want string
 	}{
-		{StatusCommand, "status member", "there are members, federation"},
-		{StatusCommand, "status members --acknowledge", "--acknowledge belongs to another topic"},
-		{StatusCommand, "status --out file", "--out belongs to another topic"},
-		{ClusterCommand, "cluster role a leader", "want voter or non-voter"},
+		{StatusCommand, "status member", "valid topics: members, federation"},
+		{StatusCommand, "status members --acknowledge", "--acknowledge applies only to a different topic"},
+		{StatusCommand, "status --out file", "--out applies only to a different topic"},
+		{ClusterCommand, "cluster role a leader", "must be voter or non-voter"},
 		{NodeCommand, "node run --listen 127.0.0.1:1", "add --upstream and --national"},
-		{BackupCommand, "backup restore -", "must be a file and no pipe"},
-		{BackupCommand, "backup restore " + t.TempDir(), "must be a file and no pipe"},
+		{BackupCommand, "backup restore -", "must be a regular file, not a pipe"},
+		{BackupCommand, "backup restore " + t.TempDir(), "must be a regular file, not a pipe"},
 	} {
 		var out strings.Builder
 		code := clitest.Run(c.command(), strings.Fields(c.line), os.Stdin, &out, &out)
