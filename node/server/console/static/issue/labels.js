@@ -85,7 +85,7 @@ export const formatCount = (n) => n.toLocaleString("en");
 export const formatFileCount = ({ length }) =>
   t(`${formatCount(length)} 份文件`, length === 1 ? "1 file" : `${formatCount(length)} files`);
 
-/** The expiry date of a permanent licence: statuslog.NoEnd. */
+/** The expiry date of a permanent licence: statuslog.NoExpiry. */
 export const permanentExpiry = "9999-12-31T23:59:59Z";
 
 /** Reports whether an expiry date, which may be absent, is in the past. */
