@@ -43,11 +43,11 @@ func TestMirror(t *testing.T) {
 func TestMirrorRefusals(t *testing.T) {
 	const good = "mirror: {upstreams: [gate]}\n"
 	for text, want := range map[string]string{
-		"mirror: {upstreams: []}":                         "mirror.upstreams: want 1",
+		"mirror: {upstreams: []}":                         "mirror.upstreams: must list 1",
 		"mirror: {upstreams: ['node.example:8100']}":      "mirror.upstreams[0]",
 		"mirror: {upstreams: ['ftp://a']}":                "mirror.upstreams[0]",
 		"mirror: {upstreams: [a, 'https://u:secret@a/']}": "mirror.upstreams[1]",
-		good + "cluster: {listen: ':1'}":                  "cluster: only a node",
+		good + "cluster: {listen: ':1'}":                  "cluster: this setting applies only to nodes",
 		good + "province: '31'":                           "province",
 		good + "api: {listen: nowhere}":                   "api.listen",
 	} {
@@ -60,8 +60,8 @@ func TestMirrorRefusals(t *testing.T) {
 
 func TestMirrorRefusesFiles(t *testing.T) {
 	for name, want := range map[string]string{
-		UpstreamTokenFile:   "want https",
-		HeadKey.FileName(1): "only a node has this key",
+		UpstreamTokenFile:   "must use https",
+		HeadKey.FileName(1): "only a node may have this key",
 		MirrorTokenFile:     "mirror.home",
 	} {
 		_, err := loadWith(t, string(mirrorText("mirror: {upstreams: ['http://10.0.0.1']}")), name)

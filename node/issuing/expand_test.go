@@ -129,9 +129,9 @@ func TestImpliedEvents(t *testing.T) {
 			want      string
 		}{
 			{path: apitest.BatchesPath, revision: outdated, want: "history has changed"},
-			{path: apitest.BatchesPath, key: "h", revision: outdated, want: "revision: want one event"},
+			{path: apitest.BatchesPath, key: "h", revision: outdated, want: "a revision must have exactly one event"},
 			{path: proposals, revision: outdated, want: "history has changed"},
-			{path: proposals, number: 1, want: "number: not allowed"},
+			{path: proposals, number: 1, want: "number is not allowed"},
 			{path: proposals, want: "needs a revision"},
 		} {
 			in := of(api.Event{Identifier: id("H", 1), Status: "suspended"})
@@ -152,7 +152,7 @@ func TestImpliedEvents(t *testing.T) {
 	})
 
 	t.Run("refused with advice", func(t *testing.T) {
-		const giveInstead = "证照标识, its handle or its file"
+		const giveInstead = "证照标识, handle or file"
 		local := identifier.LocalName(kind, k.OperatedIssuer.Code, "沪字1号")
 		named := `"identifier":"` + id("F", 1) + `",`
 		affirmed := `"kind":"affirmation","expires":"2999-01-01T00:00:00Z","file":"` + trust.Digest{8}.String() + `",`
@@ -169,7 +169,7 @@ func TestImpliedEvents(t *testing.T) {
 			`"identifier":"` + local + `"`:            giveInstead,
 			affirmed + `"identifier":"` + local + `"`: giveInstead,
 			named + `"localNumber":"N1"`:              giveInstead,
-			named + `"predecessor":{}`:                "state superseded",
+			named + `"predecessor":{}`:                "mark that licence as superseded",
 		} {
 			for _, path := range []string{apitest.BatchesPath, "/v1/status-proposals"} {
 				in := post(path, "refused", struct{}{})

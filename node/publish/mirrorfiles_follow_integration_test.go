@@ -45,7 +45,7 @@ func TestADownloadResumesFromAnotherSource(t *testing.T) {
 
 		s := f.Status()
 		if !s.IsLoaded || !s.SyncedAt.IsZero() || len(s.ProvinceErrors) != 1 ||
-			!strings.Contains(s.ProvinceErrors[w.a.Code], "damaged") {
+			!strings.Contains(s.ProvinceErrors[w.a.Code], "corrupt") {
 			t.Errorf("Status() = %+v, want one damaged province", s)
 		}
 

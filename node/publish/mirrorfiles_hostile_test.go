@@ -76,8 +76,8 @@ func TestABadUpstreamOnlyMakesStale(t *testing.T) {
 		lie  change
 		want string // in its error
 	}{
-		"a changed subtree":  {flipping(".log"), "damaged"},
-		"a changed document": {flipping(".doc"), "damaged"},
+		"a changed subtree":  {flipping(".log"), "corrupt"},
+		"a changed document": {flipping(".doc"), "corrupt"},
 		"a forged head": {
 			forging(func(p *delta.Province) { p.Head[len(p.Head)-1] ^= 1 }),
 			string(trust.BadSignature),
@@ -212,7 +212,7 @@ func TestAnotherFederationIsRefused(t *testing.T) {
 
 		m := w.site()
 		err := m.once(other.origin.publisher)
-		if err == nil || !strings.Contains(err.Error(), "another federation") || m.View().National != nil {
+		if err == nil || !strings.Contains(err.Error(), "a different federation") || m.View().National != nil {
 			t.Errorf("Once() = %v, want that it names another federation", err)
 		}
 

@@ -291,7 +291,7 @@ func TestRemovalSaysWhatItLoses(t *testing.T) {
 		wantAll(t, trusttest.Must(abroad.Find(t.Context(), about(zj, two, 9))), 1)
 
 		c.stop("d")
-		wantHoldsRecords(t, c.remove("a", "d", false), "start it")
+		wantHoldsRecords(t, c.remove("a", "d", false), "start that node")
 		trusttest.Must(0, c.remove("a", "d", true))
 	})
 }

@@ -97,35 +97,35 @@ func TestHostileServers(t *testing.T) {
 		name, address, want string
 		mib                 uint64 // allocated in total, including garbage
 	}{
-		{"a gigabyte announced", serve(t, gigabyte([]byte{0x30, 0x84, 0x40, 0, 0, 0}, []byte{0})), "more than", 8},
-		{"no length", serve(t, gigabyte([]byte{0x30, 0x80}, []byte{4, 0})), "not LDAP", 8},
+		{"a gigabyte announced", serve(t, gigabyte([]byte{0x30, 0x84, 0x40, 0, 0, 0}, []byte{0})), "exceeds", 8},
+		{"no length", serve(t, gigabyte([]byte{0x30, 0x80}, []byte{4, 0})), "not valid LDAP", 8},
 		{
 			"a gigabyte of small entries",
 			serve(t, gigabyte(nil, der.Sequence(der.Int(7), der.Element(0x64)))),
-			"too many parts",
+			"too many elements",
 			16,
 		},
 		{
 			"a million empty values",
 			serve(t, once(entryMessage(bytes.Repeat([]byte{4, 0}, 1<<20)))),
-			"too many parts",
+			"too many elements",
 			16,
 		},
-		{"deep nesting", serve(t, once(nested)), "too many parts", 8},
+		{"deep nesting", serve(t, once(nested)), "too many elements", 8},
 		{
 			"a large entry, then too much",
 			serve(t, gigabyte(large, []byte{0x30, 0x84, 0x01, 0xff, 0xff, 0xff})),
-			"more than",
+			"exceeds",
 			64,
 		},
-		{"another protocol", serve(t, once([]byte("SSH-2.0\r\n"))), "not LDAP", 8},
-		{"a gigabyte over HTTP", web.URL + "/gigabyte", "more than", 256},
-		{"a redirect inwards", web.URL + "/metadata", "another server", 8},
-		{"a redirect to another port", web.URL + "/port", "another server", 8},
+		{"another protocol", serve(t, once([]byte("SSH-2.0\r\n"))), "not valid LDAP", 8},
+		{"a gigabyte over HTTP", web.URL + "/gigabyte", "exceeds", 256},
+		{"a redirect inwards", web.URL + "/metadata", "a different server", 8},
+		{"a redirect to another port", web.URL + "/port", "a different server", 8},
 		{
 			"a banner",
 			strings.NewReplacer("ldap", "http", ",", "").Replace(serve(t, once([]byte("SECRET\r\n")))),
-			"not in the protocol",
+			"does not use the protocol",
 			8,
 		},
 		{

@@ -234,14 +234,17 @@ func TestSlapd(t *testing.T) {
 		t.Errorf("addresses = %+v after %d downloads, want two that work and one download", both, downloads.Load())
 	}
 
-	if got := all["referral"]; got.ThisUpdate != 0 || !strings.Contains(got.Addresses[0].Error, "refers") {
+	if got := all["referral"]; got.ThisUpdate != 0 || !strings.Contains(got.Addresses[0].Error, "a referral") {
 		t.Errorf("a referral = %+v, want no CRL", got)
 	}
 
 	w.wantVerdict("referral", verdict.Indeterminate, verdict.CRLNotLoaded)
-	w.wantHealth(w.settled(n, partitions), "wide-base", api.CRLNotLoaded, "several entries")
-	for _, id := range []string{"wrong-address", "wrong-address-no-name"} {
-		w.wantHealth(all, id, api.CRLNotLoaded, "another CRL partition")
+	w.wantHealth(w.settled(n, partitions), "wide-base", api.CRLNotLoaded, "several LDAP entries")
+	for id, want := range map[string]string{
+"wrong-address": "wrong CRL partition",
+"wrong-address-no-name": "different CRL partition",
+} {
+		w.wantHealth(all, id, api.CRLNotLoaded, want)
 		w.wantVerdict(id, verdict.Indeterminate, verdict.CRLNotLoaded)
 	}
 
@@ -270,7 +273,7 @@ func TestSlapd(t *testing.T) {
 	w.wantVerdict("tax", verdict.Invalid, verdict.CertificateSuspended)
 	before = size()
 	w.wantHealth(fetch(taxDN, old), "tax", api.CRLFailing, "rollback")
-	w.wantHealth(fetch(taxDN, w.ca.crl(otherDN, 901, nil)), "tax", api.CRLFailing, "another CRL partition")
+	w.wantHealth(fetch(taxDN, w.ca.crl(otherDN, 901, nil)), "tax", api.CRLFailing, "wrong CRL partition")
 	w.wantHealth(fetch(taxDN, w.ca.crl("", 902, nil)), "tax", api.CRLFailing, "rollback")
 	forged := w.ca.crl(taxDN, 7, nil)
 	forged[len(forged)-1] ^= 1
@@ -287,7 +290,7 @@ func TestSlapd(t *testing.T) {
 	fetch(chineseDN, w.ca.crl("", 950, nil))
 	w.wantHealth(fetch(chineseDN, w.ca.crl("", 4, reasons{chinese: "keyCompromise"})), "chinese", api.CRLFresh, "")
 	w.wantVerdict("chinese", verdict.Invalid, verdict.CertificateRevoked)
-	w.wantHealth(fetch(chineseDN, w.ca.crl("", 951, nil)), "chinese", api.CRLFailing, "another CRL partition")
+	w.wantHealth(fetch(chineseDN, w.ca.crl("", 951, nil)), "chinese", api.CRLFailing, "wrong CRL partition")
 
 	w.wantPack("other", 3*time.Hour, verdict.CRLStale)
 	w.wantMetrics(fmt.Sprintf(`hutong_crl_last_success_timestamp_seconds{address=%q} 0`, w.slapd.URL("cn=moved,c=cn")))

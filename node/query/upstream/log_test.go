@@ -14,7 +14,7 @@ import (
 
 func TestLogHasTheCauseButNotTheStoresText(t *testing.T) {
 	for response, want := range map[string]string{
-		"secret\r\n\r\n":                      "not in the protocol",
+		"secret\r\n\r\n":                      "does not use the protocol",
 		"HTTP/1.0 404 secret\r\n\r\n":         "http=404",
 		"HTTP/1.0 200 OK\r\n\r\n<html>secret": "bad-store-answer",
 		"HTTP/1.0 200 OK\r\n\r\n" + `{"head":{"status":"17","message":"secret"},"data":{}}`: "status=17",

@@ -121,7 +121,7 @@ func TestOpenRefuses(t *testing.T) {
 			text, _ := os.ReadFile(f.cfg.CertificateFile)
 			f.certify(id, time.Now().Add(time.Hour))
 			f.write(f.cfg.CertificateFile, text)
-		}, "another key"},
+		}, "does not match the key"},
 		{"another cluster's CA", func(f *files) {
 			ca, err := NewAuthority(province, time.Now())
 			if err != nil {

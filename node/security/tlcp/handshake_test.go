@@ -80,7 +80,7 @@ func TestPeerCertificates(t *testing.T) {
 		},
 		"one and its CA": {
 			with(func(id *Identity) { id.EncryptCert = root.cert }),
-			"needs a signing and an encryption",
+			"requires both a signing certificate and an encryption",
 		},
 		"one twice":         {with(func(id *Identity) { id.EncryptCert = id.SignCert }), "not for encryption"},
 		"two subjects":      {with(func(id *Identity) { id.EncryptCert = clientID.EncryptCert }), "different owners"},

@@ -211,7 +211,7 @@ func TestFederation(t *testing.T) {
 		connect(t, a, b, false)
 		connect(t, b, a, false)
 		with.await(t, "does not speak TLCP")
-		without.await(t, "tlcp.connections of this node lacks federation")
+		without.await(t, "this node's tlcp.connections does not include federation")
 	})
 
 	t.Run("the pair of another province", func(t *testing.T) {
@@ -223,7 +223,7 @@ func TestFederation(t *testing.T) {
 
 		b, log := open(t, 1, unchanged)
 		connect(t, a, b, false)
-		log.await(t, "certificates of another province")
+		log.await(t, "certificates of a different province")
 		if err := b.Handshake(t.Context(), a); err == nil || !strings.Contains(err.Error(), "gater rejected") {
 			t.Errorf("dialing such a peer = %v, want a rejection", err)
 		}

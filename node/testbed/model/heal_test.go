@@ -91,7 +91,8 @@ func (w *world) heal() {
 // restored cluster of p asks for a new epoch. It cannot verify its last head if the head key or the
 // list keys have been replaced since. No fact is lost by that.
 func (w *world) newEpochAfterKeyChange(p *province) {
-	if s, _ := w.stateOf(p.nodes[0]); !strings.Contains(s.Recovering, "only a new epoch") {
+	if s, _ := w.stateOf(p.nodes[0]); !strings.Contains(s.Recovering, "only a new epoch") &&
+!strings.Contains(s.Recovering, "the only remedy is a new epoch") {
 		return
 	}
 

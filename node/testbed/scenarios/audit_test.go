@@ -114,7 +114,7 @@ func TestAuditLogWithAKeyServer(t *testing.T) {
 	search := `{"data":{"certificateHolderCode":"` + number + `","certificateTypeCode":"` +
 		strings.Split(id, ".")[5] + `"}}`
 	for covered, want := range map[string]string{
-		search: "has not allowed this authority",
+		search: "does not allow this authority",
 		"{}":   "the body does not match",
 	} {
 		if got := signed("/license/national/query", covered, search); !strings.Contains(got, want) {

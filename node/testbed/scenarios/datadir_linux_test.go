@@ -69,7 +69,7 @@ func TestDataOnItsOwnDisk(t *testing.T) {
 			disk:               "dataDir: " + good,
 			links + "/disk":    "dataDir: " + good,
 			links + "/other":   "dataDir: " + elsewhere,
-			links + "/broken":  "mount its disk",
+			links + "/broken":  "mount the disk",
 			readOnly + "/data": "not writable",
 		} {
 			cfg := use(dir)

@@ -136,7 +136,7 @@ func awaitKeyServerWarning(t *testing.T, ctx context.Context, n *nodetest.Node, 
 	report := examine(ctx, n)
 	found := slices.ContainsFunc(report.Findings, func(f doctor.Finding) bool { return f.Check == "key-server" })
 	log := string(trusttest.Must(os.ReadFile(n.ConfigFile + ".log")))
-	logged := strings.LastIndex(log, "server does not work") > strings.LastIndex(log, "server works again")
+	logged := strings.LastIndex(log, "server is not working") > strings.LastIndex(log, "server is working again")
 	if metric != want || found != want || logged != want {
 		t.Errorf("failing by the metric %v, the doctor %v, the log %v, want %v", metric, found, logged, want)
 	}
@@ -260,7 +260,7 @@ func TestTLCPClusterKeepsItsLeaderWithoutAnyKeyServer(t *testing.T) {
 
 	err := nodetest.WaitUntil(ctx, "the leader rules out both followers", func() (bool, error) {
 		log, err := os.ReadFile(leader.ConfigFile + ".log")
-		return bytes.Count(log, []byte("leadership is not handed")) >= 2, err
+		return bytes.Count(log, []byte("not handing over leadership")) >= 2, err
 	})
 	if err != nil {
 		t.Fatal(err)

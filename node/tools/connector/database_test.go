@@ -349,7 +349,7 @@ func badQueries(o *office) {
 		"SELECT * FROM $T":         `unknown name "n"`,
 	}
 	if strings.HasPrefix(o.db.Address, "postgres") {
-		queries[start+" WHERE id::int > 0"] = "fails on a value"
+		queries[start+" WHERE id::int > 0"] = "failed on a value"
 	}
 
 	for query, want := range queries {

@@ -60,7 +60,7 @@ func unnamed(o *office) {
 	hold := o.once(3, true).Hold
 	o.want("revoked revoked revoked -")
 	o.once(0, true)
-	if hold.Unnamed != 2 || !o.profile().Overdue || !strings.Contains(o.log.String(), "name no licence") {
+	if hold.Unnamed != 2 || !o.profile().Overdue || !strings.Contains(o.log.String(), "do not identify a licence") {
 		o.Fatalf("the hold is %+v, want two rows, a warning and no issuer heartbeat", hold)
 	}
 
@@ -122,7 +122,7 @@ func restoredInPlace(o *office) {
 	o.once(0, false)
 	o.wantReport("older")
 	dropped := string(must(os.ReadFile(filepath.Join(o.cfg.Dir, connector.DroppedFile))))
-	if strings.Count(dropped, ",revoked,") != 40 || !strings.Contains(o.log.String(), "have left the table") {
+	if strings.Count(dropped, ",revoked,") != 40 || !strings.Contains(o.log.String(), "have disappeared from the table") {
 		o.Errorf("want a warning and 40 dropped revocations, got:\n%s", dropped)
 	}
 

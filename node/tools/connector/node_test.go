@@ -16,7 +16,7 @@ func TestCheckAuthority(t *testing.T) {
 		{"same authority", "310000 " + own, own, true, ""},
 		{"state of another authority", "310000 " + own, neighbour, true, "belongs to"},
 		{"unlisted authority", "", stranger, true, "no anchor"},
-		{"authority signs for itself", "", own, false, "signs for itself"},
+		{"authority signs for itself", "", own, false, "signs its own batches"},
 	} {
 		t.Run(c.name, func(t *testing.T) {
 			a := testParser().authority

@@ -188,7 +188,7 @@ func signIn(o *office) {
 	var last error
 	refused := func() (bool, error) {
 		_, last = o.try()
-		return last != nil && strings.Contains(last.Error(), "sign-in method is not supported"), nil
+		return last != nil && strings.Contains(last.Error(), "authentication method is not supported"), nil
 	}
 	if nodetest.WaitUntil(ctx, "the server has reloaded its rules", refused) != nil {
 		o.Errorf("Pass() = %v, want an error about the sign-in method", last)

@@ -16,7 +16,7 @@ func TestMirrorGetsItsOwnAdvice(t *testing.T) {
 	} {
 		var r Report
 		r.addReadinessFailures("[-] caught-up: no data\n[-] national-list: none accepted yet")
-		r.checkNodeState(&api.NodeState{Warnings: []string{"no home node answers"}}, 0)
+		r.checkNodeState(&api.NodeState{Warnings: []string{"no home node is responding"}}, 0)
 		adaptAdviceToMirror(r.Findings, &api.MirrorState{LastError: lastError})
 		var got []advice
 		for _, f := range r.Findings {

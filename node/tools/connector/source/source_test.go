@@ -104,7 +104,7 @@ var files = []struct{ name, text, want string }{
 		"line 1: a required column is missing: expected status, and one of handle, identifier, subject, file or digest",
 	},
 	{"a column twice", "handle,status,状态\n", "line 1: column status appears twice"},
-	{"a long line", "handle,status\n" + strings.Repeat("x", 9000), "line 2 has more than 8192 bytes"},
+	{"a long line", "handle,status\n" + strings.Repeat("x", 9000), "line 2 exceeds 8192 bytes"},
 }
 
 func TestFile(t *testing.T) {
@@ -127,7 +127,7 @@ func TestColumnsOfFiles(t *testing.T) {
 		"licence,file,status":      "the column expires is missing",
 		"identifier,digest,status": "the column expires is missing",
 		"file,status,expires":      "the column licence is missing",
-		"licence,status,expires":   "a column is missing",
+		"licence,status,expires":   "a required column is missing",
 		"licence,content,status":   "mount the bucket",
 		`{"content":"JVBERi0"}`:    "mount the bucket",
 	} {
@@ -214,8 +214,8 @@ func TestWrongPortNamesTheRemedy(t *testing.T) {
 	}()
 
 	for host, want := range map[string]string{
-		"127.0.0.1:1":         "no database answers at",
-		other.Addr().String(): "does not answer like a database",
+		"127.0.0.1:1":         "cannot reach a database at",
+		other.Addr().String(): "does not respond like a database",
 	} {
 		for _, scheme := range []string{"postgres", "mysql"} {
 			t.Run(scheme+"/"+want, func(t *testing.T) {
