@@ -122,7 +122,7 @@ func TestHosts(t *testing.T) {
 		"node/1":            false,
 	} {
 		if why := HostProblem(host); (why == "") != good {
-			t.Errorf("CheckHost(%q) = %q, want good: %v", host, why, good)
+			t.Errorf("HostProblem(%q) = %q, want good: %v", host, why, good)
 		}
 	}
 }

@@ -59,7 +59,7 @@ func TestLoadFindsFiles(t *testing.T) {
 	got := slices.Sorted(maps.Keys(c.PathsByFileName()))
 	if !slices.Equal(got, slices.Sorted(slices.Values(used))) ||
 		slices.ContainsFunc(got, func(n string) bool { return !IsKnownFile(n) }) {
-		t.Errorf("Named() = %q, want %q, all known to IsFile", got, used)
+		t.Errorf("PathsByFileName() = %q, want %q, all known to IsKnownFile", got, used)
 	}
 
 	if c = trusttest.Must(loadWith(t, good(t), HTTPSKeyFile)); c.API.TLS == nil || c.Cluster.TLS == nil {
@@ -177,7 +177,7 @@ func TestSavedOnWindows(t *testing.T) {
 		wide(binary.LittleEndian)[2:],
 	); err == nil ||
 		!strings.Contains(err.Error(), "save it as UTF-8") {
-		t.Errorf("Text(UTF-16 without its mark) = %v, want advice", err)
+		t.Errorf("DecodeText(UTF-16 without its mark) = %v, want advice", err)
 	}
 }
 

@@ -15,7 +15,7 @@ func TestValidHome(t *testing.T) {
 		"":                               false,
 	} {
 		if got := IsValidHomeURL(address); got != want {
-			t.Errorf("ValidHome(%q) = %t, want %t", address, got, want)
+			t.Errorf("IsValidHomeURL(%q) = %t, want %t", address, got, want)
 		}
 	}
 }

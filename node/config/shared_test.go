@@ -30,7 +30,7 @@ func TestSharedSettingsAreChecked(t *testing.T) {
 		`crls: {allow: [10.0.0.1]}`:                           "crls.allow[0]",
 		`federation: {allow: [10.0.0.0/99]}`:                  "federation.allow[0]",
 		`api: {listen: ":8100"}`:                              "api.listen: this setting is specific to each node",
-		`tlcp: {connections: [api]}`:                          "tlcp.connections: this setting is specific to each node",
+		`tlcp: {connections: [api]}`:                          "tlcp.connections: this setting is specific to each",
 		`records: {postgres: "postgres://u:pw@db/r"}`:         "remove the password",
 		`records: {postgres: "postgres://db/r?password=pw"}`:  "remove the password",
 	} {

@@ -35,7 +35,7 @@ func TestReadDraftQuery(t *testing.T) {
 		}
 
 		if got != want {
-			t.Errorf("readDraftQuery(%q) = %+v (%v), want %+v", query, got, err, want)
+			t.Errorf("parseDraftQuery(%q) = %+v (%v), want %+v", query, got, err, want)
 		}
 	}
 }
@@ -60,7 +60,7 @@ func TestDecidingEventOfAFile(t *testing.T) {
 	} {
 		f := fileLog{ranges: c.ranges, affirmation: affirmation}
 		if got := f.decidingEntry(); got != c.want {
-			t.Errorf("%s: deciding() = %+v, want %+v", name, got, c.want)
+			t.Errorf("%s: decidingEntry() = %+v, want %+v", name, got, c.want)
 		}
 	}
 }

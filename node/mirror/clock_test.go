@@ -84,7 +84,7 @@ func TestClockEvidence(t *testing.T) {
 		}
 
 		if got := w.doubtReason(); (got == "") != (c.want == "") || !strings.Contains(got, c.want) {
-			t.Errorf("%s: doubt() = %q, want %q", name, got, c.want)
+			t.Errorf("%s: doubtReason() = %q, want %q", name, got, c.want)
 		}
 	}
 }

@@ -39,7 +39,7 @@ func TestADownloadResumesFromAnotherSource(t *testing.T) {
 			t.Context(),
 		); err == nil || !m.has(w.b)() ||
 			m.View().Provinces[w.a.Code].StagedLog.Size != 8 {
-			t.Fatalf("Once() = %v with %+v staged; want an error, 8 leaves, and the other province",
+			t.Fatalf("SyncOnce() = %v with %+v staged; want an error, 8 leaves, and the other province",
 				err, m.View().Provinces[w.a.Code].StagedLog)
 		}
 

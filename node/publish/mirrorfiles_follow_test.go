@@ -202,7 +202,7 @@ func TestTheLogGrowsWhileAway(t *testing.T) {
 			"nothing":                 w.site(),
 		} {
 			if err := m.once(w.origin.publisher); err != nil || !m.has(w.a)() {
-				t.Errorf("after %s: Once() = %v, want the newest head", name, err)
+				t.Errorf("after %s: SyncOnce() = %v, want the newest head", name, err)
 			}
 
 			for _, handle := range []string{"first", "kept", "b", "last"} {
@@ -246,7 +246,7 @@ func TestANewEpochWhileAway(t *testing.T) {
 		)
 
 		if err := away.once(withoutTruncated); err == nil || away.has(w.a)() {
-			t.Errorf("Once() = %v without the truncated events, want an error and no head", err)
+			t.Errorf("SyncOnce() = %v without the truncated events, want an error and no head", err)
 		}
 
 		behind := w.site()
@@ -273,7 +273,7 @@ func TestANewEpochWhileAway(t *testing.T) {
 		// leaves of that log.
 		withoutLeaves := new(tap).set(omitting, flipping(".log"))
 		if err := behind.once(withoutLeaves); err == nil || behind.has(w.a)() {
-			t.Errorf("Once() = %v without the leaves, want an error and no new head", err)
+			t.Errorf("SyncOnce() = %v without the leaves, want an error and no new head", err)
 		}
 
 		behind.wantStatus(w.a, "lost", statuslog.StatusInDoubt)

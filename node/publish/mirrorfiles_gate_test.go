@@ -277,7 +277,7 @@ func TestStickHasOnlyTheNewestBase(t *testing.T) {
 		)
 		b.check(os.Truncate(document, 10))
 		if err := b.follower(files.NewDirectory(b.out)).SyncOnce(t.Context()); err == nil {
-			t.Error("Once(a stick with a cut file) = nil")
+			t.Error("SyncOnce(a stick with a cut file) = nil")
 		}
 
 		b.revoke(11) // 32 leaves are one subtree

@@ -213,12 +213,12 @@ func TestAnotherFederationIsRefused(t *testing.T) {
 		m := w.site()
 		err := m.once(other.origin.publisher)
 		if err == nil || !strings.Contains(err.Error(), "a different federation") || m.View().National != nil {
-			t.Errorf("Once() = %v, want that it names another federation", err)
+			t.Errorf("SyncOnce() = %v, want that it names another federation", err)
 		}
 
 		w.check(m.once(w.origin.publisher))
 		if err := m.once(other.origin.publisher); err == nil || !m.has(w.a, w.b)() || m.View().IsContested {
-			t.Errorf("Once() = %v with data, want an error and no change", err)
+			t.Errorf("SyncOnce() = %v with data, want an error and no change", err)
 		}
 	})
 }
@@ -250,7 +250,7 @@ func TestForksAreProvedAndPassedOn(t *testing.T) {
 				w.check(twin.AcceptUpdate(t.Context(), p.sign()))
 				refusal, _ := trust.AsRefusal(m.once(twin.publisher))
 				if refusal == nil || refusal.Code != trust.Equivocation {
-					t.Errorf("Once() = %v, want %s", refusal, trust.Equivocation)
+					t.Errorf("SyncOnce() = %v, want %s", refusal, trust.Equivocation)
 				}
 
 				behind := w.site()
@@ -280,7 +280,7 @@ func TestAForkOfTheNationalListIsProvedAndPassedOn(t *testing.T) {
 		)
 		w.check(m.once(w.origin.publisher))
 		if err := m.once(twin.publisher); err == nil {
-			t.Error("Once() = nil for another chain")
+			t.Error("SyncOnce() = nil for another chain")
 		}
 
 		w.check(behind.once(m.publisher))

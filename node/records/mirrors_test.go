@@ -93,7 +93,7 @@ func TestMirrorForgesNothing(t *testing.T) {
 		u := told(sh, trust.Subject{1}, 1, now)
 		change(&u)
 		if kept, err := node.ReceiveFromMirror("pudong", []wire.UsageRecord{u}); kept != 0 || err != nil {
-			t.Errorf("%s: FromMirror = %d, %v, want 0, nil", name, kept, err)
+			t.Errorf("%s: ReceiveFromMirror = %d, %v, want 0, nil", name, kept, err)
 		}
 	}
 
@@ -136,7 +136,7 @@ func TestMirrorFloodHarmsOnlyItself(t *testing.T) {
 	}
 
 	if _, err := node.ReceiveFromMirror("stolen", flood[:1]); !errors.Is(err, wire.ErrBusy) {
-		t.Errorf("beyond its quota: FromMirror = %v, want ErrBusy", err)
+		t.Errorf("beyond its quota: ReceiveFromMirror = %v, want ErrBusy", err)
 	}
 
 	_, err := node.ReceiveFromMirror("pudong", []wire.UsageRecord{told(sh, subject, 1, now-aDay)})

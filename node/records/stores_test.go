@@ -35,7 +35,7 @@ func (s suite) settled() suite {
 	s.t.Helper()
 	if s.server != nil {
 		if err := s.moveToDatabase(s.t.Context()); err != nil || len(s.store.Stats()) > 0 {
-			s.t.Fatalf("move = %v, and leaves %v", err, s.store.Stats())
+			s.t.Fatalf("moveToDatabase = %v, and leaves %v", err, s.store.Stats())
 		}
 	}
 

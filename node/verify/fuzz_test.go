@@ -45,11 +45,11 @@ func FuzzReadVerify(f *testing.F) {
 		in, err := parseVerifyRequest(kind, query, body)
 		if err != nil {
 			if !reflect.ValueOf(in).IsZero() {
-				t.Errorf("readVerify = %+v with %v, want nothing with an error", in, err)
+				t.Errorf("parseVerifyRequest = %+v with %v, want nothing with an error", in, err)
 			}
 
 			if p, log := route.ProblemOf(err); log || (p.Status != 400 && p.Status != 413 && p.Status != 415) {
-				t.Errorf("readVerify = %v, want a refusal as malformed, too large or of the media type, got status %d",
+				t.Errorf("parseVerifyRequest = %v, want a refusal as malformed, too large or of the media type, got status %d",
 					err, p.Status)
 			}
 
@@ -63,7 +63,7 @@ func FuzzReadVerify(f *testing.F) {
 
 		again, err := parseVerifyRequest(route.JSONType, "", raw)
 		if err != nil || again != in {
-			t.Errorf("readVerify(%s) = %+v, %v, want %+v", raw, again, err, in)
+			t.Errorf("parseVerifyRequest(%s) = %+v, %v, want %+v", raw, again, err, in)
 		}
 	})
 }
@@ -87,7 +87,7 @@ func FuzzReadLine(f *testing.F) {
 		in, id, err := parseLine(line, verdict.Request{As: "a"})
 		if err != nil {
 			if p, log := route.ProblemOf(err); log || p.Status != 400 || in != (verdict.Request{}) {
-				t.Errorf("readLine(%q) = %+v, %v", line, in, err)
+				t.Errorf("parseLine(%q) = %+v, %v", line, in, err)
 			}
 		}
 

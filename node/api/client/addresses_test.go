@@ -58,7 +58,7 @@ func FuzzFence(f *testing.F) {
 	for base, want := range fenceCases {
 		f.Add(base)
 		if fence.allows("https", base) != want {
-			f.Errorf("admits(%q) = %v", base, !want)
+			f.Errorf("allows(%q) = %v", base, !want)
 		}
 	}
 
@@ -73,7 +73,7 @@ func FuzzFence(f *testing.F) {
 			(!strings.HasSuffix("."+u.Hostname(), ".zj.example") &&
 				!fence.ranges[0].Contains(ip) &&
 				!fence.ranges[1].Contains(ip)) {
-			t.Errorf("admits(%q), which leads to %s", base, u)
+			t.Errorf("allows(%q), which leads to %s", base, u)
 		}
 	})
 }

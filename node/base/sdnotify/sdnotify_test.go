@@ -110,7 +110,7 @@ func serve(t *testing.T, s *Service, alive func(context.Context) error) (stop fu
 		select {
 		case <-done:
 		case <-time.After(10 * time.Second):
-			t.Error("Serving() still runs 10s after its context ended")
+			t.Error("NotifyServing() still runs 10s after its context ended")
 		}
 	}
 

@@ -83,9 +83,9 @@ func TestDeltaCRLs(t *testing.T) {
 
 	fetch()
 	for id, remedy := range map[string]string{
-		"two-points": "Mend",
-		"freshest":   "Mend",
-		"copies":     "Mend",
+		"two-points": "Fix the failing address",
+		"freshest":   "Fix the failing address",
+		"copies":     "Fix the failing address",
 		"by-the-crl": "Add " + web.URL + "/3-delta",
 		"directory":  "Ask the CA",
 	} {

@@ -38,7 +38,7 @@ func TestPublic(t *testing.T) {
 		"::7f00:1":        false,
 	} {
 		if got := isPublic(netip.MustParseAddr(text)); got != want {
-			t.Errorf("public(%s) = %v, want %v", text, got, want)
+			t.Errorf("isPublic(%s) = %v, want %v", text, got, want)
 		}
 	}
 }
@@ -54,7 +54,7 @@ func TestSameServer(t *testing.T) {
 		"https://other.example/":   false,
 	} {
 		if to, _ := url.Parse(address); isSameServer(from, to) != want {
-			t.Errorf("sameServer(%s, %s) = %v, want %v", from, address, !want, want)
+			t.Errorf("isSameServer(%s, %s) = %v, want %v", from, address, !want, want)
 		}
 	}
 }

@@ -206,7 +206,7 @@ func TestSchedule(t *testing.T) {
 	} {
 		crl := &certs.CRL{Raw: make([]byte, c.size), ThisUpdate: 1000, NextUpdate: 3000}
 		if got := refreshDelay(crl, c.now, c.interval); got != c.want {
-			t.Errorf("refreshAfter(%d bytes, %d, %s) = %s, want %s", c.size, c.now, c.interval, got, c.want)
+			t.Errorf("refreshDelay(%d bytes, %d, %s) = %s, want %s", c.size, c.now, c.interval, got, c.want)
 		}
 	}
 

@@ -241,9 +241,9 @@ func TestSlapd(t *testing.T) {
 	w.wantVerdict("referral", verdict.Indeterminate, verdict.CRLNotLoaded)
 	w.wantHealth(w.settled(n, partitions), "wide-base", api.CRLNotLoaded, "several LDAP entries")
 	for id, want := range map[string]string{
-"wrong-address": "wrong CRL partition",
-"wrong-address-no-name": "different CRL partition",
-} {
+		"wrong-address":         "wrong CRL partition",
+		"wrong-address-no-name": "different CRL partition",
+	} {
 		w.wantHealth(all, id, api.CRLNotLoaded, want)
 		w.wantVerdict(id, verdict.Indeterminate, verdict.CRLNotLoaded)
 	}

@@ -31,7 +31,7 @@ func TestOwnURL(t *testing.T) {
 			Cluster: config.Cluster{Members: []config.Member{{ID: "n1", Address: c.member}}},
 		}
 		if got := advertisedURL(cfg, c.listening); got != c.want {
-			t.Errorf("ownURL(member %s, listening on %s) = %s, want %s", c.member, c.listening, got, c.want)
+			t.Errorf("advertisedURL(member %s, listening on %s) = %s, want %s", c.member, c.listening, got, c.want)
 		}
 	}
 }

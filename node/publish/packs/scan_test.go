@@ -104,7 +104,7 @@ func TestAProvinceThatDroppedASubjectKeyIsOmitted(t *testing.T) {
 			nil,
 		))
 		if (packed == nil) != dropped {
-			t.Errorf("with KeyDropped %v, the pack has %+v", dropped, packed)
+			t.Errorf("with SubjectKeyDropped %v, the pack has %+v", dropped, packed)
 		}
 	}
 }

@@ -21,7 +21,7 @@ func TestIncompleteCalendar(t *testing.T) {
 			Time:  trusttest.Must(trust.ParseTime(start)),
 		}})
 		if got != want {
-			t.Errorf("incomplete(filed at %s) = %v, want %v", start, got, want)
+			t.Errorf("holidaysUnknown(filed at %s) = %v, want %v", start, got, want)
 		}
 	}
 }

@@ -43,7 +43,7 @@ func TestWorkingDays(t *testing.T) {
 		}
 
 		if got := c.deadline(steps).String(); got != row.want+"T15:59:59Z" {
-			t.Errorf("due(%v from %s) = %s, want the end of %s", row.states, row.start, got, row.want)
+			t.Errorf("deadline(%v from %s) = %s, want the end of %s", row.states, row.start, got, row.want)
 		}
 	}
 }
@@ -299,7 +299,7 @@ func FuzzBodies(f *testing.F) {
 	f.Fuzz(func(t *testing.T, body []byte) {
 		p, ok := parseProgress(body)
 		if ok && (len(p.Steps) > 4 || (calendar{}).deadline(p.Steps).IsZero() != p.Due.IsZero()) {
-			t.Errorf("readProgress accepts %+v", p)
+			t.Errorf("parseProgress accepts %+v", p)
 		}
 
 		a := w.home.Ask(t.Context(), query.Query{From: shanghai, Authority: HolderPlatformFiler, Body: body})

@@ -140,7 +140,7 @@ func FuzzReadPhoto(f *testing.F) {
 
 		size, _, err := image.DecodeConfig(bytes.NewReader(file))
 		if err != nil || size.Width*size.Height > query.MaxPhotoPixels {
-			t.Errorf("readPhoto accepts %d × %d pixels, %v", size.Width, size.Height, err)
+			t.Errorf("decodePhoto accepts %d × %d pixels, %v", size.Width, size.Height, err)
 		}
 	})
 }

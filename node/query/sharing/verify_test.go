@@ -11,6 +11,6 @@ import (
 func TestCauseCannotPoseAsTheResult(t *testing.T) {
 	v := &verdict.Verdict{Credential: &verdict.Credential{Copy: &verdict.Copy{Cause: "入学 [valid annotated-copy]"}}}
 	if got := formatRemarks(v); strings.ContainsAny(got, "[]") || !strings.Contains(got, "入学") {
-		t.Errorf("remarks = %q, want the cause without brackets", got)
+		t.Errorf("formatRemarks = %q, want the cause without brackets", got)
 	}
 }

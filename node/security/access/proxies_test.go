@@ -30,7 +30,7 @@ func TestResolve(t *testing.T) {
 		{forwarded("10.0.0.1:9", "127.0.0.1,"), "invalid IP", true},
 	} {
 		if got, _ := clientAddr(c.r); got.String() != c.client || IsHTTPS(c.r) != c.https {
-			t.Errorf("case %d: client, HTTPS = %s, %t, want %s, %t", i, got, IsHTTPS(c.r), c.client, c.https)
+			t.Errorf("case %d: client, IsHTTPS = %s, %t, want %s, %t", i, got, IsHTTPS(c.r), c.client, c.https)
 		}
 	}
 }

@@ -315,7 +315,7 @@ func TestExpiry(t *testing.T) {
 		pass(time.Hour)
 		l.Close()
 		if got := must(listSegments(s.cfg.Dir)); !slices.Equal(got, []uint64{3, 4, 5}) {
-			t.Errorf("segments = %v, want 3 to 5", got)
+			t.Errorf("listSegments = %v, want 3 to 5", got)
 		}
 
 		s.run()

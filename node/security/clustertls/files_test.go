@@ -162,7 +162,7 @@ func TestRenewedFilesAreLoaded(t *testing.T) {
 	}
 
 	if got := opened.ExpiresAt(); !got.Equal(until) {
-		t.Errorf("Expires() = %s, want %s", got, until)
+		t.Errorf("ExpiresAt() = %s, want %s", got, until)
 	}
 
 	good, err := os.ReadFile(f.cfg.CertificateFile)
@@ -269,7 +269,7 @@ func FuzzParse(f *testing.F) {
 	f.Add([]byte("-----BEGIN CERTIFICATE-----\n-----END CERTIFICATE-----\n"))
 	f.Fuzz(func(t *testing.T, text []byte) {
 		if all, err := ParseCertificates(text); (len(all) == 0) == (err == nil) {
-			t.Errorf("Parse(%q) = %d certificates, %v, want some or an error", text, len(all), err)
+			t.Errorf("ParseCertificates(%q) = %d certificates, %v, want some or an error", text, len(all), err)
 		}
 	})
 }

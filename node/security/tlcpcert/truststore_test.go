@@ -42,7 +42,7 @@ func TestRevokedKeysInACAFile(t *testing.T) {
 		mustWrite(t, ca.File, c.text)
 		got, err := tlcpcert.ReadTrustStore(ca.File)
 		if (err == nil) != c.ok || (c.ok && !slices.Equal(got.RevokedKeys, keys)) {
-			t.Errorf("ReadTrusted(%s) = %v, %v, want success %t and both keys", name, got.RevokedKeys, err, c.ok)
+			t.Errorf("ReadTrustStore(%s) = %v, %v, want success %t and both keys", name, got.RevokedKeys, err, c.ok)
 		}
 	}
 
@@ -97,7 +97,7 @@ func FuzzRevoke(f *testing.F) {
 			ca.File,
 		); err != nil ||
 			!slices.Contains(got.RevokedKeys, trust.KeyID{2}) {
-			t.Errorf("ReadTrusted(%q) = %v, %v, want the added key", text, got.RevokedKeys, err)
+			t.Errorf("ReadTrustStore(%q) = %v, %v, want the added key", text, got.RevokedKeys, err)
 		}
 	})
 }

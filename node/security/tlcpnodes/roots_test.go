@@ -36,7 +36,7 @@ func TestCAKeysAndRevokedCAs(t *testing.T) {
 	check := func(name string, p *tlcp.Peer, want bool) {
 		t.Helper()
 		if _, err := f.verifyPeer(p, true, time.Now()); (err == nil) != want {
-			t.Errorf("verify(%s) = %v, want success %t", name, err, want)
+			t.Errorf("verifyPeer(%s) = %v, want success %t", name, err, want)
 		}
 	}
 

@@ -68,7 +68,7 @@ func TestWhichPairsTheFederationTrusts(t *testing.T) {
 		got, err := f.verifyPeer(p, true, at)
 		if (want == "" && (err != nil || got != sh)) ||
 			(want != "" && (err == nil || !strings.Contains(err.Error(), want))) {
-			t.Errorf("verify(%s) = %q, %v, want error %q", name, got, err, want)
+			t.Errorf("verifyPeer(%s) = %q, %v, want error %q", name, got, err, want)
 		}
 	}
 
@@ -103,7 +103,7 @@ func TestWhichPairsTheFederationTrusts(t *testing.T) {
 	for _, c := range []*certs.Certificate{good.SignCert, good.EncryptCert} {
 		_, err := certs.NewPool(list.Roots, good.Chain).FindPath(c, certs.PathOptions{Use: certs.SignDocuments}, nil)
 		if !errors.Is(err, certs.ErrExtendedUsage) {
-			t.Errorf("Path(a node's certificate, for credentials) = %v, want ErrExtendedUsage", err)
+			t.Errorf("FindPath(a node's certificate, for credentials) = %v, want ErrExtendedUsage", err)
 		}
 	}
 
@@ -113,13 +113,13 @@ func TestWhichPairsTheFederationTrusts(t *testing.T) {
 	check("a suspended province as the server", issue(outside.Authority, node), now, "")
 	_, err := f.verifyPeer(issue(outside.Authority, node), false, now)
 	if err == nil || !strings.Contains(err.Error(), "does not admit") {
-		t.Errorf("verify(a suspended province as the client) = %v, want an error", err)
+		t.Errorf("verifyPeer(a suspended province as the client) = %v, want an error", err)
 	}
 
 	list = nil
 	check("without a national list", issue(outside.Authority, node), now, "no national list")
 	if got, err := f.verifyPeer(good, false, now); got != "" || err != nil {
-		t.Errorf("verify(a client, without a national list) = %q, %v, want no province and no error", got, err)
+		t.Errorf("verifyPeer(a client, without a national list) = %q, %v, want no province and no error", got, err)
 	}
 }
 
@@ -175,7 +175,7 @@ func TestPrivateCACertifiesOnlyItsOwner(t *testing.T) {
 	))
 	for code, want := range map[trust.Province]bool{"330000": true, "310000": false} {
 		if _, err := f.verifyPeer(issue(private, Subject(code, "n1")), true, time.Now()); (err == nil) != want {
-			t.Errorf("verify(a node of %s) = %v, want success %t", code, err, want)
+			t.Errorf("verifyPeer(a node of %s) = %v, want success %t", code, err, want)
 		}
 	}
 
@@ -187,7 +187,7 @@ func TestPrivateCACertifiesOnlyItsOwner(t *testing.T) {
 		)
 		_, err := f.verifyPeer(disguised, true, time.Now())
 		if err == nil || !strings.Contains(err.Error(), "cannot certify") {
-			t.Errorf("verify(a node of 310000 with the issuer %q) = %v, want a refusal of the private CA", name, err)
+			t.Errorf("verifyPeer(a node of 310000 with the issuer %q) = %v, want a refusal of the private CA", name, err)
 		}
 	}
 }

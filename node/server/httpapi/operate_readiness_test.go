@@ -135,7 +135,8 @@ func TestSuspendedNodeSaysSo(t *testing.T) {
 		cfg.Clock = func() time.Time { return now.Std() }
 	})
 
-	const want = "[!] 310000 has been suspended since 2027-01-15T07:00:00Z; the coordinator's reason: trust list\nready\n"
+	const want = "[!] 310000 has been suspended since 2027-01-15T07:00:00Z; " +
+		"the coordinator's reason: trust list\nready\n"
 	if got := f.Send(apitest.Request{Path: "/readyz"}); got.Code != http.StatusOK || got.Body.String() != want {
 		t.Errorf("GET /readyz = %d %q, want 200 %q", got.Code, got.Body, want)
 	}

@@ -28,7 +28,7 @@ func TestFitsOpenAPI(t *testing.T) {
 		got := &httptest.ResponseRecorder{Code: c.status, Body: bytes.NewBufferString(c.body)}
 		got.Header().Set("Content-Type", c.kind)
 		if err := checkAgainstOpenAPI("GET /v1/session", got); (err == nil) != c.fits {
-			t.Errorf("fitsOpenAPI(%+v) = %v", c, err)
+			t.Errorf("checkAgainstOpenAPI(%+v) = %v", c, err)
 		}
 	}
 }

@@ -92,7 +92,7 @@ func (w *world) heal() {
 // list keys have been replaced since. No fact is lost by that.
 func (w *world) newEpochAfterKeyChange(p *province) {
 	if s, _ := w.stateOf(p.nodes[0]); !strings.Contains(s.Recovering, "only a new epoch") &&
-!strings.Contains(s.Recovering, "the only remedy is a new epoch") {
+		!strings.Contains(s.Recovering, "the only remedy is a new epoch") {
 		return
 	}
 

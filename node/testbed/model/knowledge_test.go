@@ -125,7 +125,7 @@ func TestWhatANodeMustKnow(t *testing.T) {
 func TestEndpointsOfOneNodeAgree(t *testing.T) {
 	both := []Statement{{Endpoint: "a", Answer: Valid, IsLive: true}, {Endpoint: "b", Answer: Invalid, IsLive: true}}
 	if err := CheckContradiction(both); err == nil {
-		t.Error("Contradiction = nil for valid and invalid from one state")
+		t.Error("CheckContradiction = nil for valid and invalid from one state")
 	}
 }
 

@@ -120,7 +120,7 @@ func TestRemovedTokenIsRefusedEverywhere(t *testing.T) {
 
 		m.wantToken("after its removal", m.leaver, false, m.nodes[:2]...)
 		if got := m.state(m.nodes[0]).MismatchWarnings(); len(got) != 1 || !strings.Contains(got[0], "node-3") {
-			m.Errorf("Differing() = %q, want the stopped node", got)
+			m.Errorf("MismatchWarnings() = %q, want the stopped node", got)
 		}
 
 		m.must(m.nodes[1].PublishSettings())
@@ -242,7 +242,7 @@ func TestSharedSettingsApplyOrWait(t *testing.T) {
 		m.wantToken("with machineTokensOnly", m.duty, false, m.nodes...)
 		got := m.state(n).RestartWarnings("node-1")
 		if len(got) != 2 || !slices.Equal(m.state(other).InForce.Restart, []string{"records.off"}) {
-			m.Errorf("Waiting() = %q, want records.off at both nodes", got)
+			m.Errorf("RestartWarnings() = %q, want records.off at both nodes", got)
 		}
 
 		m.must(other.Stop(), other.Start())

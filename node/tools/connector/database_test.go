@@ -84,7 +84,7 @@ func following(o *office) {
 	pass := func(sent int) {
 		o.Helper()
 		if out := must(c.RunPass(o.Context())); out.Sent != sent {
-			o.Fatalf("Pass() = %+v, want %d sent so far", out, sent)
+			o.Fatalf("RunPass() = %+v, want %d sent so far", out, sent)
 		}
 	}
 
@@ -176,12 +176,12 @@ func firstLoad(o *office) {
 
 	o.database.Query = "SELECT n AS identifier, zt AS status FROM " + o.table
 	if _, err := o.try(); !errors.Is(err, source.ErrOnlyPrintedNumbers) || !o.profile().Overdue {
-		o.Errorf("Pass() with printed numbers = %v, want %v and no heartbeat", err, source.ErrOnlyPrintedNumbers)
+		o.Errorf("RunPass() with printed numbers = %v, want %v and no heartbeat", err, source.ErrOnlyPrintedNumbers)
 	}
 
 	o.database.Query = "SELECT id AS identifier, id AS status FROM " + o.table
 	if _, err := o.try(); !errors.Is(err, connector.ErrUnmappedStatus) || strings.Contains(err.Error(), "1.2.156") {
-		o.Errorf("Pass() with the wrong column = %v, want %v and none of its values", err, connector.ErrUnmappedStatus)
+		o.Errorf("RunPass() with the wrong column = %v, want %v and none of its values", err, connector.ErrUnmappedStatus)
 	}
 
 	o.database.Query = right
@@ -192,7 +192,7 @@ func firstLoad(o *office) {
 		!strings.Contains(err.Error(), `"暂停"`) ||
 		len(o.events()) > 0 ||
 		!o.profile().Overdue {
-		o.Fatalf("Pass() with a word that is not mapped = %v, want an error that names it, and nothing sent", err)
+		o.Fatalf("RunPass() with a word that is not mapped = %v, want an error that names it, and nothing sent", err)
 	}
 
 	o.cfg.StatusByWord["暂停"] = statuslog.StatusSuspended
@@ -338,7 +338,7 @@ func badQueries(o *office) {
 		if err == nil ||
 			!strings.Contains(strings.ToLower(err.Error()), want) ||
 			strings.Contains(err.Error(), servers.DatabasePassword) {
-			o.Errorf("Pass() with %s = %v, want an error with %q and no password", what, err, want)
+			o.Errorf("RunPass() with %s = %v, want an error with %q and no password", what, err, want)
 		}
 	}
 

@@ -145,7 +145,7 @@ func ownCA(o *office) {
 	must(0, os.WriteFile(file, certificate, 0o600))
 	o.database.Address += "?sslrootcert=" + file
 	if _, err := o.try(); err == nil || !strings.Contains(strings.ToLower(err.Error()), "tls") {
-		o.Fatalf("Pass() with a server without TLS = %v, want an error about TLS", err)
+		o.Fatalf("RunPass() with a server without TLS = %v, want an error about TLS", err)
 	}
 
 	if o.mySQL() {
@@ -168,6 +168,6 @@ func ownCA(o *office) {
 
 	o.database.Address = o.db.Address + "?sslmode=verify-full"
 	if _, err := o.try(); err == nil || !strings.Contains(err.Error(), "certificate") {
-		o.Errorf("Pass() without the CA = %v, want an error about the certificate", err)
+		o.Errorf("RunPass() without the CA = %v, want an error about the certificate", err)
 	}
 }

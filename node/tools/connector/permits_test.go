@@ -187,7 +187,7 @@ func withoutExpiryColumn(o *permitOffice) {
 	o.addRow(1, o.a, pastDate)
 	o.selectColumns("pdf AS file")
 	if _, err := o.try(); err == nil || !strings.Contains(err.Error(), "expires is missing") {
-		o.Errorf("Pass() = %v, want an error that names the column", err)
+		o.Errorf("RunPass() = %v, want an error that names the column", err)
 	}
 
 	o.wantVerdict("file-status-not-stated", o.a)

@@ -371,7 +371,7 @@ func TestEarlierProposals(t *testing.T) {
 			proposed := e
 			proposed.Status = c.status
 			if got := o.proposalProblem(&outboxItem{event: proposed, row: &row{firstSeenPass: c.pass}}); got != c.want {
-				t.Errorf("proposed(%s in pass %d) after one that is %v = %s, want %s",
+				t.Errorf("proposalProblem(%s in pass %d) after one that is %v = %s, want %s",
 					c.status, c.pass, c.stage, got, c.want)
 			}
 		})

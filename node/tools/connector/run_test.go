@@ -289,7 +289,7 @@ func copiedState(o *office) {
 
 	o.export(o.rows("吊销")...)
 	if out := must(original.RunPass(o.Context())); out.Sent != 0 || out.Hold == nil || !out.Hold.TakenOver {
-		o.Errorf("Pass() of the original = %+v, want it taken over and nothing sent", out)
+		o.Errorf("RunPass() of the original = %+v, want it taken over and nothing sent", out)
 	}
 }
 

@@ -50,7 +50,7 @@ func TestMovedAway(t *testing.T) {
 			}
 
 			if got := h.hasMovedToOtherSource(); got != want {
-				t.Errorf("movedAway(%s) = %v, want %v", codes, got, want)
+				t.Errorf("hasMovedToOtherSource(%s) = %v, want %v", codes, got, want)
 			}
 		})
 	}
@@ -82,11 +82,11 @@ func TestHoldsOfASource(t *testing.T) {
 			}
 
 			if got != c.want {
-				t.Errorf("checkSource() = %+v, want %+v", got, c.want)
+				t.Errorf("registerSource() = %+v, want %+v", got, c.want)
 			}
 
 			if hold := trusttest.Must(n.registerSource(t.Context())); hold != nil {
-				t.Errorf("checkSource() after the confirmation = %+v, want nil", hold)
+				t.Errorf("registerSource() after the confirmation = %+v, want nil", hold)
 			}
 		})
 	}

@@ -36,7 +36,7 @@ func withheldRows(o *office) {
 		defer o.sql("%s", show)
 
 		if _, err := o.try(); !errors.Is(err, source.ErrIncomplete) || !strings.Contains(err.Error(), cause) {
-			o.Errorf("Pass() = %v, want %v with %q", err, source.ErrIncomplete, cause)
+			o.Errorf("RunPass() = %v, want %v with %q", err, source.ErrIncomplete, cause)
 		}
 	}
 
@@ -161,7 +161,7 @@ func encoding(o *office) {
 		`' AS identifier, '9999-12-31 23:59:59+00'::timestamptz AS effective FROM (SELECT convert_from('\xb5f5cffa', 'SQL_ASCII') AS zt) t`
 	o.database.Query = "SELECT zt" + from
 	if _, err := o.try(); err == nil || !strings.Contains(err.Error(), "the encoding SQL_ASCII") {
-		o.Errorf("Pass() = %v, want an error that names the encoding", err)
+		o.Errorf("RunPass() = %v, want an error that names the encoding", err)
 	}
 
 	// as on the page
@@ -191,6 +191,6 @@ func signIn(o *office) {
 		return last != nil && strings.Contains(last.Error(), "authentication method is not supported"), nil
 	}
 	if nodetest.WaitUntil(ctx, "the server has reloaded its rules", refused) != nil {
-		o.Errorf("Pass() = %v, want an error about the sign-in method", last)
+		o.Errorf("RunPass() = %v, want an error about the sign-in method", last)
 	}
 }

@@ -201,7 +201,7 @@ func (o *office) once(sent int, held bool) connector.Outcome {
 	o.Helper()
 	out, err := o.try()
 	if err != nil || out.Sent != sent || (out.Hold != nil) != held {
-		o.Fatalf("Pass() = %+v with the hold %+v, %v, want %d sent and held = %v", out, out.Hold, err, sent, held)
+		o.Fatalf("RunPass() = %+v with the hold %+v, %v, want %d sent and held = %v", out, out.Hold, err, sent, held)
 	}
 
 	return out

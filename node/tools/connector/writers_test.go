@@ -188,12 +188,12 @@ func secondOfficer(o *office) {
 	o.want("other other suspended")
 	o.loseState()
 	if out := o.once(0, false); out.Waiting != 2 || o.profile().Overdue {
-		o.Fatalf("Pass() = %+v, want 2 waiting and an issuer heartbeat", out)
+		o.Fatalf("RunPass() = %+v, want 2 waiting and an issuer heartbeat", out)
 	}
 
 	o.decide("approve")
 	if out := o.once(0, false); out.Waiting != 0 || o.profile().Overdue {
-		o.Fatalf("Pass() after the approval = %+v, want none waiting and an issuer heartbeat", out)
+		o.Fatalf("RunPass() after the approval = %+v, want none waiting and an issuer heartbeat", out)
 	}
 
 	o.set("暂扣", "n BETWEEN 3 AND 6") // above the day's number

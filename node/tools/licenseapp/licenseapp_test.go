@@ -166,7 +166,7 @@ func TestFindByHolder(t *testing.T) {
 
 	s.total = 2
 	if _, err := a.Find(t.Context(), byNumber); !errors.Is(err, adapter.ErrBadResponse) {
-		t.Errorf("with a page missing, Find = %v, want ErrBadAnswer", err)
+		t.Errorf("with a page missing, Find = %v, want ErrBadResponse", err)
 	}
 }
 

@@ -28,7 +28,7 @@ func TestValidRowInDoubt(t *testing.T) {
 				Preview: api.EventPreview{Previous: c.previous, Status: statuslog.StatusValid},
 			}
 			if err := row.validate(c.doubt, true); !errors.Is(err, c.want) {
-				t.Errorf("check() = %v, want %v", err, c.want)
+				t.Errorf("validate() = %v, want %v", err, c.want)
 			}
 		})
 	}

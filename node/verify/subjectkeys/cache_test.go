@@ -237,7 +237,7 @@ func TestInvalidStoredKeys(t *testing.T) {
 	}
 
 	if k.MissingCount() != 2 {
-		t.Errorf("Missing() = %d, want 2", k.MissingCount())
+		t.Errorf("MissingCount() = %d, want 2", k.MissingCount())
 	}
 
 	k.DeleteFetched()
@@ -322,6 +322,6 @@ func TestWrongPassphraseCostsNoKey(t *testing.T) {
 
 	mistaken.DeleteFetched()
 	if left, _ := os.ReadDir(dir); len(left) != 0 {
-		t.Errorf("Drop() left %d unreadable files, want none", len(left))
+		t.Errorf("DeleteFetched() left %d unreadable files, want none", len(left))
 	}
 }

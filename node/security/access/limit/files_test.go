@@ -18,7 +18,7 @@ func TestFiles(t *testing.T) {
 	} {
 		debug.SetMemoryLimit(c.memory)
 		if got := MaxConcurrentFiles(c.cores); got != c.want {
-			t.Errorf("Files(%d) with a limit of %d bytes = %d, want %d", c.cores, c.memory, got, c.want)
+			t.Errorf("MaxConcurrentFiles(%d) with a limit of %d bytes = %d, want %d", c.cores, c.memory, got, c.want)
 		}
 	}
 }

@@ -44,7 +44,7 @@ func TestCgroupMemory(t *testing.T) {
 		}
 
 		if got := cgroupMemoryLimit(root); got != c.want {
-			t.Errorf("%s: cgroupMemory = %d, want %d", name, got, c.want)
+			t.Errorf("%s: cgroupMemoryLimit = %d, want %d", name, got, c.want)
 		}
 	}
 }

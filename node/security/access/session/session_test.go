@@ -100,7 +100,7 @@ func TestSignOutSurvivesARestart(t *testing.T) {
 		dir := filepath.Join(t.TempDir(), "data")
 		m.cfg.SignOutFile = filepath.Join(dir, "sign-outs.json")
 		if m.SignOut(t.Context(), s) == nil {
-			t.Error("End() without a directory = nil, want an error")
+			t.Error("SignOut() without a directory = nil, want an error")
 		}
 
 		wantOpen(t, "although the write failed", m, s, ErrEnded)
@@ -111,7 +111,7 @@ func TestSignOutSurvivesARestart(t *testing.T) {
 
 		wantOpen(t, "after a restart", restarted, s, ErrEnded)
 		if err := os.Truncate(m.cfg.SignOutFile, 5); err != nil || New(m.cfg).LoadSignOuts() == nil {
-			t.Errorf("Load() of a truncated file = nil, want an error; truncating: %v", err)
+			t.Errorf("LoadSignOuts() of a truncated file = nil, want an error; truncating: %v", err)
 		}
 	})
 }

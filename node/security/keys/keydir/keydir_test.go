@@ -86,7 +86,7 @@ func TestReadHasALimit(t *testing.T) {
 		t.Fatal(err)
 	}
 
-	if _, err := keydir.Read(path); err == nil || !strings.Contains(err.Error(), "over") {
+	if _, err := keydir.Read(path); err == nil || !strings.Contains(err.Error(), "exceeds") {
 		t.Errorf("Read(too large) = %v, want an error", err)
 	}
 }

@@ -105,12 +105,12 @@ func TestPassphrase(t *testing.T) {
 	}
 
 	if got, err := ReadPassphrase(file); err != nil || string(got) != "from a file" {
-		t.Errorf("Passphrase(file) = %q, %v, want \"from a file\"", got, err)
+		t.Errorf("ReadPassphrase(file) = %q, %v, want \"from a file\"", got, err)
 	}
 
 	t.Setenv(PassphraseVariable, "from the environment")
 	if got, err := ReadPassphrase(""); err != nil || string(got) != "from the environment" {
-		t.Errorf("Passphrase(\"\") = %q, %v", got, err)
+		t.Errorf("ReadPassphrase(\"\") = %q, %v", got, err)
 	}
 
 	t.Setenv(PassphraseVariable, "")

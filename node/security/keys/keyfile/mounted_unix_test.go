@@ -25,7 +25,7 @@ func TestMountedSecrets(t *testing.T) {
 	} {
 		info, err := fstest.MapFS{"key": {Mode: c.mode, Sys: &syscall.Stat_t{Uid: c.uid, Gid: c.gid}}}.Stat("key")
 		if err != nil || isMountedForGroup(info, c.reader) != c.want {
-			t.Errorf("mountedFor(%+v) is wrong: %v", c, err)
+			t.Errorf("isMountedForGroup(%+v) is wrong: %v", c, err)
 		}
 	}
 }

@@ -103,7 +103,7 @@ func TestTampering(t *testing.T) {
 
 			if file == extentFile || file == fileName(5) {
 				if _, err := Open(l.cfg); !errors.Is(err, ErrCorrupt) {
-					t.Errorf("%s, %s: Open = %v, want ErrDamaged", file, name, err)
+					t.Errorf("%s, %s: Open = %v, want ErrCorrupt", file, name, err)
 				}
 			}
 
@@ -141,7 +141,7 @@ func TestFailingDisk(t *testing.T) {
 	check(t, l.Append(signed(11)))
 	for _, disk.sync = range []error{syscall.EIO, nil} { // a later sync does not write the lost pages
 		if err := l.Append(signed(12)); !errors.Is(err, ErrWriteFailed) || !errors.Is(l.Flush(), ErrWriteFailed) {
-			t.Errorf("Append without a durable high-water mark = %v, want ErrBroken", err)
+			t.Errorf("Append without a durable high-water mark = %v, want ErrWriteFailed", err)
 		}
 	}
 }
@@ -152,7 +152,7 @@ func FuzzDecode(f *testing.F) {
 	f.Add(good)
 	f.Fuzz(func(t *testing.T, data []byte) {
 		if lines := c.decodeLines("a", data); (len(lines) == 1) != bytes.HasPrefix(data, good) {
-			t.Errorf("decode(%q) accepts %d lines", data, len(lines))
+			t.Errorf("decodeLines(%q) accepts %d lines", data, len(lines))
 		}
 	})
 }
