@@ -72,7 +72,7 @@ var forPostgreSQL = map[string]func(*testing.T, suite){
 	"newer schema": refusing(
 		`UPDATE hutong_records_schema SET version = 2`,
 		`UPDATE hutong_records_schema SET version = 1`,
-		"version 2, but this program reads only version 1",
+		"version is 2, but this program reads only version 1",
 	),
 	// A trigger stands in for the full disk, in the middle of the transaction.
 	"full": refusing(`CREATE FUNCTION refuse() RETURNS trigger LANGUAGE plpgsql AS 'BEGIN RAISE disk_full; END';
