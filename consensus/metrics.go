@@ -10,7 +10,6 @@ import (
 
 	"github.com/hutong-project/hutong/consensus/internal/backlog"
 	"github.com/hutong-project/hutong/consensus/internal/replica"
-	"github.com/hutong-project/hutong/consensus/storage/raftlog"
 	"github.com/hutong-project/hutong/consensus/storage/store"
 	"github.com/hutong-project/hutong/trust"
 	"github.com/hutong-project/hutong/trust/registry"
@@ -228,7 +227,7 @@ func (w *watcher) collectRaft(emit emitFunc) {
 	emit("snapshots_installed_total", float64(installCount))
 	emit("writes_in_flight", float64(rep.InFlight()))
 	emit("cluster_split", boolToFloat(w.replica.Agreement().SplitReason() != ""))
-	if file, ok := w.replica.Log().LogStore.(*raftlog.Log); ok {
+	if file := w.replica.Log().File(); file != nil {
 		emit("raft_log_free_bytes", float64(file.FreeBytes()))
 		if info, err := os.Stat(replica.LogFile(w.cfg.Dir)); err == nil {
 			emit("raft_log_file_bytes", float64(info.Size()))

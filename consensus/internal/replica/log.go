@@ -85,6 +85,10 @@ func OpenLog(cfg Config) (*Log, error) {
 	return &Log{encryptedLog, cfg, file}, nil
 }
 
+// File returns the file that OpenLog opened, or nil if the configuration supplied the store. Its
+// entries may be encrypted, so read them through l.
+func (l *Log) File() *raftlog.Log { return l.file }
+
 // Close closes the file that OpenLog opened.
 func (l *Log) Close() error {
 	if l.file == nil {
