@@ -216,7 +216,11 @@ func TestAnchorAddWarnsEarly(t *testing.T) {
 		{"no type", province.AnchorGrant{}, "missing credential type"},
 		{"an unknown signer", province.AnchorGrant{Types: []string{licence}, StatusSigner: "me"}, "signer"},
 		{"an unknown coverage", province.AnchorGrant{Types: []string{licence}, StatusCoverage: "some"}, "coverage"},
-		{"an unknown format", province.AnchorGrant{Types: []string{licence}, Formats: []string{"DOCX"}}, "formats: HT1"},
+		{
+			"an unknown format",
+			province.AnchorGrant{Types: []string{licence}, Formats: []string{"DOCX"}},
+			"valid formats: HT1",
+		},
 	} {
 		_, err := w.province.TrustList.AddAnchor(raw, test.grant, protector, now)
 		if err == nil || !strings.Contains(err.Error(), test.want) {
