@@ -26,10 +26,14 @@ var (
 	machineFuncPattern = regexp.MustCompile(
 		`^(panic|regexp\.\w+|prometheus\.\w+|(strings|bytes)\.(Has|Cut|Trim|Contains|Index)\w*|\[\]byte|.*\.Header(\(\))?\.\w+)$`,
 	)
-	bilingualFuncPattern = regexp.MustCompile(`^(define|warn|\w+\.finding)$`) // these functions take both languages
-	logFuncPattern       = regexp.MustCompile(`(?i)log(ger)?(\(\))?\.(Debug|Info|Warn|Error|Log)(Context)?$`)
-	printFuncPattern     = regexp.MustCompile(
-		`^(fmt\.(Errorf|Fprint\w*)|(errors|phrase)\.New|i18n\.Sentence|(cli\.)?Emitf|.*\.(Printf|Header|Field))$`,
+	// bilingualFuncPattern matches functions that take both languages, in the packages that
+	// bilingualPathPattern matches. Other packages have unrelated functions with the same names.
+	bilingualFuncPattern = regexp.MustCompile(`^(defineCode|defineRefusal|\w+\.addFinding)$`)
+	bilingualPathPattern = regexp.MustCompile(`^(trust/verdict|node/query/queries)/`)
+
+	logFuncPattern   = regexp.MustCompile(`(?i)log(ger)?(\(\))?\.(Debug|Info|Warn|Error|Log)(Context)?$`)
+	printFuncPattern = regexp.MustCompile(
+		`^(fmt\.(Errorf|Fprint\w*)|(errors|phrase)\.New|i18n\.Sentence|(cli\.)?Emitf|.*\.(Printf|AddHeader|AddField))$`,
 	)
 	flagFuncPattern = regexp.MustCompile(`(Flags\(\)|^flags)\.\w+$|[a-z]Flag$`)
 
@@ -126,7 +130,9 @@ func (x *extractor) visitCall(call *ast.CallExpr) {
 		args = args[1:]
 	}
 
-	if slices.ContainsFunc(args, isMetric) || bilingualFuncPattern.MatchString(name) {
+	path := x.fileSet.File(call.Pos()).Name()
+	isBilingual := bilingualFuncPattern.MatchString(name) && bilingualPathPattern.MatchString(path)
+	if isBilingual || slices.ContainsFunc(args, isMetric) {
 		return
 	}
 

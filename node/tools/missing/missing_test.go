@@ -14,7 +14,7 @@ func TestEveryTextHasChinese(t *testing.T) {
 	}
 
 	for _, text := range texts {
-		t.Errorf("%s: node/base/i18n/zh lacks\nen %s", text.location, text.key)
+		t.Errorf("%s: node/base/i18n/zh has no entry for\nen %s", text.location, text.key)
 	}
 }
 
@@ -37,6 +37,6 @@ func f() {
 
 	want := []string{"One paragraph.", "And another.", "serving", "wrote %s", "then stop", "the leader", "led by %s"}
 	if err != nil || !slices.Equal(got, want) {
-		t.Errorf("missing() = %q, %v, want %q", got, err, want)
+		t.Errorf("findUntranslated() = %q, %v, want %q", got, err, want)
 	}
 }
