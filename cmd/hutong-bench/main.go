@@ -43,7 +43,7 @@ func newRootCommand() *cobra.Command {
 		SilenceErrors: true,
 		SilenceUsage:  true,
 	}
-	c.PersistentFlags().StringP("output", "o", "table", "table or json (one object on standard output)")
+	c.PersistentFlags().StringP("output", "o", "table", "output format: table, or json for a single object")
 	c.PersistentFlags().Bool("json", false, "same as -o json")
 	c.PersistentPreRunE = func(c *cobra.Command, _ []string) error {
 		if o := c.Flag("output").Value.String(); o != "table" && o != "json" {
