@@ -119,7 +119,7 @@ func listByHolder(x *exchange, q query.Query, newItem func(id string, a query.An
 	}
 
 	if len(searchAnswer.Found) > maxLicencesPerHolder {
-		return nil, refuse(query.NotProvided, "证照过多，请按证照标识查询 too many licences; ask by identifier")
+		return nil, refuse(query.NotProvided, "证照过多，请按证照标识查询 too many licences; query by identifier")
 	}
 
 	if number != "" {

@@ -85,7 +85,7 @@ func (e *exchange) resolveCode(
 	}
 
 	if !isProvincialCode(v) {
-		return v, nil, refuse(query.NotProvided, "不是已登记的省级证照码 the text fits no province's code")
+		return v, nil, refuse(query.NotProvided, "不是已登记的省级证照码 the text is not a registered provincial code")
 	}
 
 	reason := v.Reasons[0]
@@ -182,14 +182,14 @@ func handleSignInByQRCode(x *exchange) (any, error) {
 
 	switch {
 	case v.Home.Printed:
-		return nil, refuse(query.NotAllowed, "印刷的码不能用于登录 a printed code signs nobody in")
+		return nil, refuse(query.NotAllowed, "印刷的码不能用于登录 a printed code cannot be used to sign in")
 	case name == "" || number == "" || strings.ContainsAny(name+number, "*＊^"):
 		return nil, refuse(
 			query.NotAllowed,
-			"发证省未提供姓名和号码 the home province does not release the name and number",
+			"发证省未提供姓名和号码 the home province did not provide the name and number",
 		)
 	case slices.ContainsFunc(v.Home.Licences, hasDifferentHolder):
-		return nil, refuse(query.NotProvided, "此码对应不止一人 the code stands for more than one person")
+		return nil, refuse(query.NotProvided, "此码对应不止一人 the code refers to more than one person")
 	}
 
 	return dialect.Object{"userinfo": dialect.Object{"userName": name, "idCard": number}}, nil

@@ -69,7 +69,7 @@ func exchangeLiveCode(x *exchange, q query.Query, code string, types []string) (
 	if consentState.Grants == nil {
 		return nil, refuse(
 			query.NotAllowed,
-			"发证省不凭此码提供这些证照的信息 the home province does not take this code as consent for these types",
+			"发证省不凭此码提供这些证照的信息 the home province does not accept this code as consent for these types",
 		)
 	}
 

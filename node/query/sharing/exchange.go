@@ -56,7 +56,7 @@ func (e *exchange) readRequest(hasFile bool) error {
 
 	body, err := e.resources.ReadBody(limit)
 	if _, tooLarge := errors.AsType[*http.MaxBytesError](err); tooLarge {
-		return refuse(query.Malformed, fmt.Sprintf("请求过大 more than %d bytes", limit))
+		return refuse(query.Malformed, fmt.Sprintf("请求过大 the request exceeds %d bytes", limit))
 	} else if errors.Is(err, login.ErrBodyMismatch) {
 		return &refusal{codes: dialect.BadToken, detail: "请求体与签名不符 the body does not match Content-Digest"}
 	} else if errors.Is(err, route.ErrUploadStalled) {

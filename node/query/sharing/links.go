@@ -118,7 +118,7 @@ func (e *exchange) serveLink(w http.ResponseWriter) {
 	_, _ = w.Write(answer.File)
 }
 
-var errInvalidLink = refuse(query.NotAllowed, "链接无效、已过期或已使用 the link is invalid, expired or used")
+var errInvalidLink = refuse(query.NotAllowed, "链接无效、已过期或已使用 the link is invalid, expired or already used")
 
 func (e *exchange) redeemLink(id string) (query.Query, error) {
 	var t ticket

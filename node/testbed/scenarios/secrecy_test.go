@@ -205,7 +205,7 @@ func TestStrayCodes(t *testing.T) {
 		post(
 			"/CertShare/queryCertInfoByQRcode",
 			object{"data": object{"qrcode": signed, "useCause": "办事"}},
-			"fits no province's code",
+			"is not a registered provincial code",
 		)
 		for field, value := range map[string]any{
 			"purpose":     code,

@@ -185,7 +185,7 @@ func (h queryHandler) handleNewCode(w http.ResponseWriter, r *http.Request) {
 
 	if err != nil {
 		h.log.Error("reading the database", "error", err)
-		http.Error(w, "数据库故障 the database failed", http.StatusInternalServerError)
+		http.Error(w, "数据库故障 database error", http.StatusInternalServerError)
 		return
 	}
 

@@ -53,7 +53,7 @@ func (s *Store) Handler(log *slog.Logger) (http.Handler, error) {
 	registerAdminRoute := func(pattern string, handle http.HandlerFunc) {
 		mux.HandleFunc(pattern, func(w http.ResponseWriter, r *http.Request) {
 			if !isAdminToken(access.BearerToken(r.Header.Get("Authorization"))) {
-				http.Error(w, "未获得授权 this needs the token in "+AdminTokenFile, http.StatusUnauthorized)
+				http.Error(w, "未获得授权 this request requires the token in "+AdminTokenFile, http.StatusUnauthorized)
 				return
 			}
 
@@ -77,7 +77,7 @@ func (s *Store) Handler(log *slog.Logger) (http.Handler, error) {
 
 		if err != nil {
 			log.Error("adding a licence", "error", err)
-			http.Error(w, "数据库故障 the database failed", http.StatusInternalServerError)
+			http.Error(w, "数据库故障 database error", http.StatusInternalServerError)
 			return
 		}
 

@@ -9,7 +9,7 @@ import (
 )
 
 var errCharset = errors.New(
-	"文本不是所声明的编码，请在 Content-Type 中写明 charset the text is not in the declared encoding; state the charset in Content-Type",
+	"文本不是所声明的编码，请在 Content-Type 中写明 charset the text is not in the declared encoding; specify the charset in Content-Type",
 )
 
 // charsetRegexp also matches the malformed content types that clients send.
