@@ -134,7 +134,7 @@ func (m *Manager) checkJoin(ctx context.Context, req JoinRequest) error {
 	if !nodeIDPattern.MatchString(req.Member.ID) {
 		return trust.Refuse(
 			trust.Malformed,
-			"invalid node id: must consist of at most 64 letters, digits, dots and dashes",
+			"invalid node id: must consist of at most 64 letters, digits, dots, underscores and hyphens, and start with a letter or digit",
 		)
 	}
 

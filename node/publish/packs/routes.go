@@ -142,7 +142,7 @@ func (h *handler) buildPack(c *route.Call, req *api.PackRequest) ([]byte, error)
 	}
 
 	if h.buildQueue.Acquire(ctx, limit.AddressGroup(c.R.RemoteAddr)) != nil {
-		return nil, fmt.Errorf("%w: other offline packs are being sent", consensus.ErrBusy)
+		return nil, fmt.Errorf("%w: other offline packs are being made", consensus.ErrBusy)
 	}
 
 	defer h.buildQueue.Release()

@@ -103,7 +103,7 @@ func (m *doubtMonitor) recount(ctx context.Context) error {
 				warnings,
 				fmt.Sprintf(
 					"the status of %d credentials or certificates of %s is in doubt: a trust list or a new epoch "+
-						"cancelled adverse events for them. Their authorities must restate their status (`hutong issuer show --doubts`)",
+						"voided adverse events for them. Their authorities must restate their status (`hutong issuer show --doubts`)",
 					newCount.subjectCount,
 					province,
 				),

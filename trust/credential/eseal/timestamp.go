@@ -62,7 +62,7 @@ func ParseTimestamp(der []byte) (*Timestamp, error) {
 // for messageImprint and for the rest of TSTInfo. Their parseState contains any error, and the
 // defects of genTime.
 func readToken(der []byte) (stamp *Timestamp, imprint, rest reader) {
-	r := new(parseState).openBER(der, "timestamp")
+	r := new(parseState).openBER(der, "encoded timestamp")
 	if r.peek(asn1.SEQUENCE) {
 		status := r.readSequence("PKIStatusInfo")
 		if code := status.readInteger("PKIStatus"); code != 0 && code != 1 {

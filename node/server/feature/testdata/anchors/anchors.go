@@ -13,7 +13,7 @@ type AnchorCount struct {
 	Anchors  int            `json:"anchors"`
 }
 
-var errNoList = route.NotFound("This node has no trust list of that province")
+var errNoList = route.NotFound("This node has no trust list for that province")
 
 // Feature serves the counts.
 func Feature() feature.Feature { return feature.Feature{Routes: routes} }
