@@ -10,7 +10,7 @@ import (
 	"unicode/utf8"
 )
 
-func TestChoose(t *testing.T) {
+func TestFromEnv(t *testing.T) {
 	for env, want := range map[string]Language{
 		"":                             ZH,
 		"LANG=zh_CN.UTF-8":             ZH,
@@ -31,7 +31,7 @@ func TestChoose(t *testing.T) {
 		}
 
 		if got := FromEnv(func(name string) string { return values[name] }); got != want {
-			t.Errorf("Choose(%q) = %s, want %s", env, got, want)
+			t.Errorf("FromEnv(%q) = %s, want %s", env, got, want)
 		}
 	}
 }
@@ -66,6 +66,7 @@ func TestTranslate(t *testing.T) {
 func TestNestedErrors(t *testing.T) {
 	for _, c := range []struct{ text, want string }{
 		{"opening the keys: opening key file k.pem: permission denied", "打开密钥：打开密钥文件 k.pem：权限不足"},
+		{"contradiction: permission denied", "内容矛盾：权限不足"},
 		{"trust list 3 of 310000 (ab12)", "310000 的信任清单 3（ab12）"},
 		{
 			"2 of 3 voters (a b) disagree with c, at or before entry 9",
@@ -129,7 +130,7 @@ func TestLog(t *testing.T) {
 		r := slog.NewRecord(
 			time.Date(2027, 2, 6, 3, 0, 0, 0, time.FixedZone("", 8*3600)),
 			slog.LevelError,
-			"the node stops",
+			"stopping the node",
 			0,
 		)
 		r.Add("error", errors.New("the disk is slow"))
@@ -137,7 +138,7 @@ func TestLog(t *testing.T) {
 			With("node", "a").
 			Handler().
 			Handle(t.Context(), r)
-		want := `time=2027-02-06T03:00:00.000+08:00 level=ERROR msg="the node stops" node=a` + zh +
+		want := `time=2027-02-06T03:00:00.000+08:00 level=ERROR msg="stopping the node" node=a` + zh +
 			` error="the disk is slow" utc=2027-02-05T19:00:00.000Z` + "\n"
 		if err != nil || out.String() != want {
 			t.Errorf("%s: logged %q, %v, want %q", language, &out, err, want)

@@ -59,10 +59,8 @@ func singularize(format string, args []any) string {
 
 		isOne := verb == "%d" && fmt.Sprintf("%d", args[0]) == "1" && !strings.HasSuffix(format[:span[0]], "%d of ")
 		args = args[1:]
-		if m := countedNounPattern.FindStringSubmatch(
-			format[span[1]:],
-		); isOne && m != nil &&
-			singularNouns[m[1]] != "" {
+		m := countedNounPattern.FindStringSubmatch(format[span[1]:])
+		if isOne && m != nil && singularNouns[m[1]] != "" {
 			out.WriteString(format[copiedUpTo:span[1]] + " " + singularNouns[m[1]] + singularVerbs[m[2]])
 			copiedUpTo = span[1] + len(m[0])
 		}

@@ -22,13 +22,14 @@ func TestChineseHasBeijingTime(t *testing.T) {
 	ranges := []statement.Range{{FileState: statuslog.State{Status: statuslog.StatusSuspended, Since: at}}}
 	suspended := statement.CheckAffirmable(ranges)
 	_, malformed := trust.ParseTime("x")
+	alreadySuspended := "changing anchor valid: the anchor has already been suspended since " + utc
 
 	for name, c := range map[string]struct{ got, want string }{
 		"argument":     {ZH.Sprintf("%s", at), beijing},
 		"no end":       {ZH.Time(statuslog.NoExpiry), "9999-12-31T23:59:59Z"},
 		"final":        {ZH.Explain(final), "“吊销”（自 " + beijing + " 起）"},
 		"file":         {ZH.Explain(suspended), "“暂扣”，始于 " + beijing},
-		"anchor":       {ZH.Message("changing anchor valid: it is already suspended, since " + utc), "valid：其状态已是“已暂停”"},
+		"anchor":       {ZH.Message(alreadySuspended), "valid：其状态已是“已暂停”"},
 		"missing node": {ZH.Message(api.MissingNode{ID: "a", Since: at}.String()), "自 " + beijing + " 起已停机"},
 		"bare detail":  {ZH.Message(utc), beijing},
 		"file name":    {ZH.Message("wrote " + utc + ".txt"), "已写入 " + utc + ".txt"},
