@@ -135,12 +135,12 @@ func TestAuditNoticesAChangedByte(t *testing.T) {
 		"a subtree's root": {
 			func(*cluster, *node) []byte { return store.TreeNodeKey(own, 3, 1) },
 			7,
-			"root 1 of level 3 of the log of 310000: it is stored as",
+			"root 1 at level 3 of the log of 310000: hash mismatch: the stored hash is",
 		},
 		"a larger one's": {
 			func(*cluster, *node) []byte { return store.TreeNodeKey(own, 4, 0) },
 			32,
-			"root 0 of level 4 of the log of 310000",
+			"root 0 at level 4 of the log of 310000",
 		},
 		"leaf metadata": {
 			func(*cluster, *node) []byte { return store.LeafMetadataKey(own, 2) },
@@ -149,7 +149,7 @@ func TestAuditNoticesAChangedByte(t *testing.T) {
 		},
 		"an event": {func(*cluster, *node) []byte {
 			return store.EventKey(own, uint8(statuslog.KindCredential), subject, consensustest.Police, 1, 0)
-		}, 0, "leaf 1 of the log of 310000: event 0"},
+		}, 0, "leaf 1 of the log of 310000: stored event 0"},
 		"the first national list": {func(*cluster, *node) []byte { return store.NationalKey(1) }, 300, "national list"},
 		"an old trust list": {func(c *cluster, m *node) []byte {
 			return store.ListKey(own, m.View().Provinces[own].List.Previous)
@@ -234,7 +234,7 @@ func TestAuditNoticesAMissingRoot(t *testing.T) {
 		c.eventually("the end of the node", func() bool { return m.replica.Supervisor().Failure() != nil })
 		var fault *audit.VerificationError
 		err := m.replica.Supervisor().Failure()
-		if !errors.As(err, &fault) || !strings.Contains(fault.Error(), "root 0 of level 3 of the log of 310000") {
+		if !errors.As(err, &fault) || !strings.Contains(fault.Error(), "root 0 at level 3 of the log of 310000") {
 			t.Errorf("the node stopped for %v, want a fault that names the root", err)
 		}
 	})

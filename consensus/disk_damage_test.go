@@ -200,7 +200,7 @@ func (c *cluster) damaged(left *stoppedNode, path, what string, content []byte) 
 
 		if !strings.Contains(err.Error(), "data") ||
 			(!strings.Contains(err.Error(), "new id") &&
-				!strings.Contains(err.Error(), "another directory") &&
+				!strings.Contains(err.Error(), "a different directory") &&
 				!strings.Contains(err.Error(), "empty directory") &&
 				!strings.Contains(err.Error(), "version of hutong") &&
 				!strings.Contains(err.Error(), "a newer release")) {

@@ -64,7 +64,7 @@ func TestDirectoryKeepsItsIdentity(t *testing.T) {
 			other := want
 			change(&other)
 			if _, err := open(disk, "data", other); !errors.Is(err, datadir.ErrWrongDir) {
-				t.Errorf("%s(another %s) = %v, want ErrWrong", name, what, err)
+				t.Errorf("%s(another %s) = %v, want ErrWrongDir", name, what, err)
 			}
 		}
 	}
@@ -79,11 +79,11 @@ func TestNoNewDirectoryAfterInterruptedRestore(t *testing.T) {
 		}
 
 		if _, err := datadir.Claim(disk, "data", datadir.Identity{Node: "n1"}); !errors.Is(err, datadir.ErrWrongDir) {
-			t.Errorf("Claim(beside data%s) = %v, want ErrWrong", made, err)
+			t.Errorf("Claim(beside data%s) = %v, want ErrWrongDir", made, err)
 		}
 
 		if _, err := datadir.Load(disk, "data", datadir.Identity{Node: "n1"}); !errors.Is(err, datadir.ErrWrongDir) {
-			t.Errorf("Load(beside data%s) = %v, want ErrWrong", made, err)
+			t.Errorf("Load(beside data%s) = %v, want ErrWrongDir", made, err)
 		}
 	}
 }

@@ -55,7 +55,7 @@ func TestMemberHearsFromTheLeaderAtOnceAfterAShortAbsence(t *testing.T) {
 			leader.RecordContact(absent.id)
 			synctest.Wait()
 			if got := absent.replica.Raft().LastContact().Equal(time.Now()); got != want {
-				t.Errorf("Met() made the leader contact the member: %v, want %v", got, want)
+				t.Errorf("RecordContact() made the leader contact the member: %v, want %v", got, want)
 			}
 		}
 	})
@@ -74,7 +74,7 @@ func TestMeetingAMemberWhileLosingLeadership(t *testing.T) {
 		start := time.Now()
 		leader.replica.RecordContact(member.id)
 		if !leader.replica.IsLeader() || !time.Now().Equal(start) {
-			t.Error("Met() returned only after the node had lost leadership")
+			t.Error("RecordContact() returned only after the node had lost leadership")
 		}
 
 		time.Sleep(2 * leader.cfg.HeartbeatTimeout)
@@ -95,7 +95,7 @@ func TestTransfersToAnAbsentMemberDoNotStopWrites(t *testing.T) {
 		time.Sleep(time.Minute)
 		for range 4 {
 			if err := leader.replica.TransferLeadership(t.Context(), absent.id); err == nil {
-				t.Fatal("Transfer() to an absent member succeeded")
+				t.Fatal("TransferLeadership() to an absent member succeeded")
 			}
 		}
 

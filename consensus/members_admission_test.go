@@ -517,7 +517,7 @@ func TestNewerNodeIsRejected(t *testing.T) {
 
 	want := (handshakeResult{
 		Answer: 2,
-		Text:   `"n2" uses cluster protocol 3, n1 uses 2: install the same version of hutong on all nodes`,
+		Text:   `"n2" uses cluster protocol 3, but n1 uses 2: install the same version of hutong on all nodes`,
 	})
 	if got != want {
 		t.Errorf("result = %+v, want %+v", got, want)

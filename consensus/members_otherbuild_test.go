@@ -21,7 +21,7 @@ import (
 	"github.com/hutong-project/hutong/trust/registry"
 )
 
-const newerFormat = "format version 3, but this program reads only version 2; install a newer release"
+const newerFormat = "format version is 3, but this program reads only version 2; install a newer release"
 
 // A data directory of a later format is rejected with one line before anything is opened.
 func TestNewerDataDirectoryIsRejected(t *testing.T) {
@@ -100,7 +100,7 @@ func TestNewerBackupIsRejected(t *testing.T) {
 		older := backupOf(t, m)
 		older[15] = 1
 		_, err = repair.Restore(cfg, bytes.NewReader(older), repair.RestoreOptions{Force: true})
-		if !errors.Is(err, backup.ErrInvalid) || !strings.Contains(err.Error(), "format version 1 of 1.0.0-rc.1") {
+		if !errors.Is(err, backup.ErrInvalid) || !strings.Contains(err.Error(), "format version 1 is from 1.0.0-rc.1") {
 			t.Errorf("Restore(format 1) = %v, want ErrInvalid and the release that wrote it", err)
 		}
 

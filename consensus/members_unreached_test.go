@@ -38,7 +38,7 @@ func TestUnreachableMembersAreNamed(t *testing.T) {
 		case <-tick.C:
 		case <-limit:
 			t.Fatalf(
-				"after a minute Unreached() = %+v, want n2 and n3 with address and reason",
+				"after a minute UnreachableMembers() = %+v, want n2 and n3 with address and reason",
 				r.peers.UnreachableMembers(),
 			)
 		}
@@ -54,7 +54,7 @@ func TestUnreachableMembersAreNamed(t *testing.T) {
 	}
 
 	if missing := r.UnhealthyMembers(t.Context()); len(missing) != 2 || missing[0].ID != "n2" || missing[1].ID != "n3" {
-		t.Errorf("Missing() = %+v, want n2 and n3", missing)
+		t.Errorf("UnhealthyMembers() = %+v, want n2 and n3", missing)
 	}
 }
 
@@ -93,7 +93,7 @@ func TestRunningNodeIsNotMissing(t *testing.T) {
 		select {
 		case <-tick.C:
 		case <-limit:
-			t.Fatalf("after a minute Missing() = %+v, want n3 alone", missing)
+			t.Fatalf("after a minute UnhealthyMembers() = %+v, want n3 alone", missing)
 		}
 	}
 }

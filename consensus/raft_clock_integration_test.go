@@ -64,7 +64,7 @@ func TestClockInDoubtSignsNothing(t *testing.T) {
 				t.Errorf("clock off by %s: AppendEvents() = %v, want %q", test.behind, err, want)
 			}
 
-			if !test.signs && !strings.Contains(err.Error(), "signs nothing") {
+			if !test.signs && !strings.Contains(err.Error(), "will not sign anything") {
 				t.Errorf("AppendEvents() = %v, want why", err)
 			}
 		}

@@ -50,7 +50,7 @@ func TestNobodyKnowsTheTime(t *testing.T) {
 		time.Sleep(2 * leader.ClockReadingLifetime)
 		batch := c.world.Provinces[own].SignBatch(2, consensustest.Revocation("x"))
 		_, err := led.AppendBatch(t.Context(), batch)
-		if codeOf(err) != trust.NotReady || !strings.Contains(err.Error(), "clocks of this cluster differ") {
+		if codeOf(err) != trust.NotReady || !strings.Contains(err.Error(), "this cluster's clocks differ") {
 			t.Errorf("AppendBatch with three clocks of three times = %v, want a refusal that says so", err)
 		}
 

@@ -81,7 +81,7 @@ func TestInstalling(t *testing.T) {
 			now.ReceivedBytes != uint64(len(archive)/2) ||
 			now.ExpectedBytes != uint64(len(archive)) ||
 			now.Index != meta.Index {
-			t.Errorf("Installing() half way = %+v, want %d of %d bytes up to entry %d",
+			t.Errorf("IncomingSnapshot() half way = %+v, want %d of %d bytes up to entry %d",
 				now, len(archive)/2, len(archive), meta.Index)
 		}
 

@@ -69,7 +69,7 @@ func TestLeaderTriesAgain(t *testing.T) {
 				}
 
 				m.run()
-				c.eventually("failures to lead", func() bool { return log.count("leading ended early") == tries })
+				c.eventually("failures to lead", func() bool { return log.count("the leader loop ended early") == tries })
 				if m.leader.Proposer.Ready() {
 					t.Error("the leader settled without a barrier")
 				}
@@ -83,7 +83,7 @@ func TestLeaderTriesAgain(t *testing.T) {
 
 				c.begin()
 				c.eventually("a head", func() bool { return m.View().Provinces[own].Head != nil })
-				if got := log.count("leading ended early"); got != tries {
+				if got := log.count("the leader loop ended early"); got != tries {
 					t.Errorf("it failed to lead %d times, want %d", got, tries)
 				}
 			})

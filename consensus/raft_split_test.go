@@ -123,7 +123,7 @@ func (s *splitCluster) stopped() (ids []string) {
 		var stop *StopError
 		if err := n.replica.Supervisor().Failure(); errors.As(err, &stop) && stop.Code == ExitDiverged {
 			ids = append(ids, n.id)
-			if !strings.Contains(err.Error(), "a command PublishList") {
+			if !strings.Contains(err.Error(), "(command PublishList)") {
 				s.t.Errorf("%s stopped: %v, want the entry and the command that it decided otherwise", n.id, err)
 			}
 		} else if err != nil {
@@ -216,7 +216,7 @@ func TestNoMajority(t *testing.T) {
 					t.Errorf("%v stopped, want that nobody does without a majority", ids)
 				}
 
-				if text := s.nodes[0].View().SplitReason; !strings.Contains(text, "a command PublishList") {
+				if text := s.nodes[0].View().SplitReason; !strings.Contains(text, "(command PublishList)") {
 					t.Errorf("the split is told as %q, want the entry and the command", text)
 				}
 

@@ -31,7 +31,7 @@ func TestPlainTrafficStaysOnOneMachine(t *testing.T) {
 		":1":                  false,
 	} {
 		if got := transport.IsLoopback(address); got != want {
-			t.Errorf("Loopback(%q) = %v, want %v", address, got, want)
+			t.Errorf("IsLoopback(%q) = %v, want %v", address, got, want)
 		}
 	}
 }

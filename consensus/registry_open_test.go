@@ -256,7 +256,7 @@ func TestUnknownCommandStopsTheNode(t *testing.T) {
 		}
 
 		if err := <-m.ran; !errors.Is(err, state.ErrUnknownCommand) {
-			t.Errorf("Run() = %v, want ErrUnknown", err)
+			t.Errorf("Run() = %v, want ErrUnknownCommand", err)
 		}
 
 		m.ran <- nil

@@ -75,7 +75,7 @@ func TestRecoverFromLostQuorum(t *testing.T) {
 	w.start("n3")
 	v := w.view("n3")
 	if v.Recovery == nil || !strings.Contains(v.Recovery.Reason, "n1, n2") || !v.Recovery.NoOtherProvince {
-		t.Errorf("Recovering = %+v, want it to name n1, n2", v.Recovery)
+		t.Errorf("Recovery = %+v, want it to name n1, n2", v.Recovery)
 	}
 
 	w.until("n3 is settled", func() bool { return w.view("n3").Recovery == nil })
@@ -115,7 +115,7 @@ func TestRecoverRefuses(t *testing.T) {
 		says   string
 	}{
 		{"nobody given up", nil, nil, repair.ErrRecoverRefused, "n1,n2"},
-		{"one not given up", []string{"n1"}, nil, repair.ErrRecoverRefused, "n2 is not declared lost"},
+		{"one not given up", []string{"n1"}, nil, repair.ErrRecoverRefused, "n2 must also be declared lost"},
 		{"a stranger given up", []string{"n1", "n2", "n9"}, nil, repair.ErrRecoverRefused, "n9"},
 		{"itself given up", []string{"n1", "n2", "n3"}, nil, repair.ErrRecoverRefused, "surviving node"},
 		{"another node's directory", []string{"n1", "n3"}, func(c *Config) { c.NodeID = "n2" }, ErrWrongDir, "n3"},
@@ -126,7 +126,13 @@ func TestRecoverRefuses(t *testing.T) {
 			ErrWrongDir,
 			"cluster",
 		},
-		{"no directory", []string{"n1", "n2"}, func(c *Config) { c.Dir += ".none" }, repair.ErrRecoverRefused, "no node"},
+		{
+			"no directory",
+			[]string{"n1", "n2"},
+			func(c *Config) { c.Dir += ".none" },
+			repair.ErrRecoverRefused,
+			"does not contain a node",
+		},
 	} {
 		changed := cfg
 		if test.change != nil {
@@ -142,11 +148,11 @@ func TestRecoverRefuses(t *testing.T) {
 	w.start("n3")
 	_, err := repair.Recover(w.ctx, cfg, repair.RecoverOptions{LostIDs: []string{"n1", "n2"}})
 	if !errors.Is(err, repair.ErrRecoverRefused) || !strings.Contains(err.Error(), "running") {
-		t.Errorf("Recover(a running node) = %v, want ErrRecover", err)
+		t.Errorf("Recover(a running node) = %v, want ErrRecoverRefused", err)
 	}
 
 	if _, err := repair.Inspect(cfg); !errors.Is(err, repair.ErrRecoverRefused) {
-		t.Errorf("Inspect(a running node) = %v, want ErrRecover", err)
+		t.Errorf("Inspect(a running node) = %v, want ErrRecoverRefused", err)
 	}
 
 	w.stop("n3")
@@ -156,7 +162,7 @@ func TestRecoverRefuses(t *testing.T) {
 
 	_, err = repair.Recover(w.ctx, cfg, repair.RecoverOptions{LostIDs: []string{"n1", "n2"}})
 	if !errors.Is(err, repair.ErrRecoverRefused) {
-		t.Errorf("Recover() over an earlier one = %v, want ErrRecover", err)
+		t.Errorf("Recover() over an earlier one = %v, want ErrRecoverRefused", err)
 	}
 
 	beside, err := os.ReadDir(cfg.Dir + "/..")
@@ -233,7 +239,7 @@ func TestRecoverAuditsTheCopy(t *testing.T) {
 	w, cfg := recovered(t)
 	spoil(t, cfg)
 	_, err := repair.Recover(w.ctx, cfg, repair.RecoverOptions{LostIDs: []string{"n1", "n2"}, NoOtherProvince: true})
-	if err == nil || !strings.Contains(err.Error(), "does not verify") {
+	if err == nil || !strings.Contains(err.Error(), "state verification failed") {
 		t.Errorf("Recover(a spoilt state) = %v, want that it does not verify", err)
 	}
 

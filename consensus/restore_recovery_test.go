@@ -261,7 +261,7 @@ func TestRestoredClusterFetchesPublishedData(t *testing.T) {
 
 		again, err := m.AppendEventsOnce(t.Context(), consensustest.Labour, "key", events)
 		if err != nil || again.Position != 6 || again.Digest != before.Digest {
-			t.Errorf("AppendOnce(repeated) = %+v, %v, want the receipt of the batch's new position 6", again, err)
+			t.Errorf("AppendEventsOnce(repeated) = %+v, %v, want the receipt of the batch's new position 6", again, err)
 		}
 
 		d.push(7, "and on")

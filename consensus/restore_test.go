@@ -36,7 +36,7 @@ func TestTwoRestoresAtOnce(t *testing.T) {
 		synctest.Wait()
 		_, err := repair.Restore(c.config(m), bytes.NewReader(saved), repair.RestoreOptions{Force: true})
 		if !errors.Is(err, repair.ErrRestoreRefused) {
-			t.Errorf("the second Restore() = %v, want ErrRestore", err)
+			t.Errorf("the second Restore() = %v, want ErrRestoreRefused", err)
 		}
 
 		_, _ = feed.Write(saved[len(saved)/2:])
@@ -46,7 +46,7 @@ func TestTwoRestoresAtOnce(t *testing.T) {
 
 		_, err = repair.Restore(c.config(m), bytes.NewReader(saved), repair.RestoreOptions{Force: true})
 		if !errors.Is(err, repair.ErrRestoreRefused) {
-			t.Errorf("the third Restore() = %v, want ErrRestore, because it would delete the original directory", err)
+			t.Errorf("the third Restore() = %v, want ErrRestoreRefused, because it would delete the original directory", err)
 		}
 	})
 }

@@ -148,6 +148,6 @@ func TestOneProvinceCannotAdvanceTheTime(t *testing.T) {
 	h := w.p.NextHead(start+trust.Time(w.National().Policy.Skew), nil)
 	w.check(r.AcceptUpdate(t.Context(), registry.Update{Province: code, Head: h.Raw, List: w.p.Lists[0].Raw}))
 	if got := r.View().LatestCommandTime; got != start {
-		t.Errorf("Newest = %s, want %s", got, start)
+		t.Errorf("LatestCommandTime = %s, want %s", got, start)
 	}
 }

@@ -178,12 +178,12 @@ func TestWrongFolders(t *testing.T) {
 		_, openErr := standalone.Open(cfg)
 		_, readErr := standalone.OpenReadOnly(cfg.Dir, cfg)
 		if !errors.Is(openErr, datadir.ErrWrongDir) || !errors.Is(readErr, datadir.ErrWrongDir) {
-			t.Errorf("%s: Open() = %v, Read() = %v; want %v", name, openErr, readErr, datadir.ErrWrongDir)
+			t.Errorf("%s: Open() = %v, OpenReadOnly() = %v; want %v", name, openErr, readErr, datadir.ErrWrongDir)
 		}
 	}
 
 	if _, err := standalone.OpenReadOnly("/nothing", w.cfg); !errors.Is(err, fs.ErrNotExist) {
-		t.Errorf("Read() of no folder = %v, want %v", err, fs.ErrNotExist)
+		t.Errorf("OpenReadOnly() of no folder = %v, want %v", err, fs.ErrNotExist)
 	}
 
 	w.open()
@@ -250,7 +250,7 @@ func TestReadChangesNothing(t *testing.T) {
 	w.check(r.AcceptUpdate(t.Context(), w.revoke("a")))
 	w.check(r.Close())
 	w.cfg.FS = consensustest.NewFaultyFS(w.disk, func(op consensustest.Op) consensustest.Fault {
-		t.Errorf("Read() causes %s", op)
+		t.Errorf("OpenReadOnly() causes %s", op)
 		return consensustest.FailBefore
 	})
 

@@ -93,7 +93,7 @@ func TestForkIsKeptAndExported(t *testing.T) {
 		}
 
 		if why, err := read.Proofs[0].Verify(list1); err != nil || why == "" {
-			t.Errorf("Check(the exported proof) = %q, %v, want it to hold under the national list alone", why, err)
+			t.Errorf("Verify(the exported proof) = %q, %v, want it to hold under the national list alone", why, err)
 		}
 	})
 }

@@ -41,7 +41,7 @@ func (c *cluster) checkForks(when string, proofs int, contested bool) {
 
 	for _, proof := range file.Proofs {
 		if _, err := proof.Verify(c.world.NationalLists[0]); err != nil {
-			c.t.Errorf("%s: Check() = %v", when, err)
+			c.t.Errorf("%s: Verify() = %v", when, err)
 		}
 	}
 }

@@ -82,7 +82,7 @@ func TestAcceptUpdate(t *testing.T) {
 
 		raw, err := f.ListEnvelope(foreign, l.Digest)
 		if err != nil || string(raw) != string(l.Raw) {
-			t.Errorf("ListRaw() = %d bytes, %v, want the list as carried", len(raw), err)
+			t.Errorf("ListEnvelope() = %d bytes, %v, want the list as carried", len(raw), err)
 		}
 
 		c.checkEqual()

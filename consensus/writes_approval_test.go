@@ -97,7 +97,7 @@ func (o office) wantStage(id trust.Digest, want state.ProposalStatus) {
 	defer d.Close()
 
 	if p, _, err := state.LoadProposal(d.Store(), consensustest.Labour, id); err != nil || p.Status != want {
-		o.Fatalf("ProposalOf() = %+v, %v, want %s", p, err, want)
+		o.Fatalf("LoadProposal() = %+v, %v, want %s", p, err, want)
 	}
 }
 

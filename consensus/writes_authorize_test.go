@@ -152,7 +152,7 @@ func TestRemovedFoundingNodeIsRecorded(t *testing.T) {
 		}
 
 		if _, ids := c.leader().Cluster().OtherMembers(); len(ids) != 1 || ids[0] == gone.id {
-			t.Errorf("Others() = %v, want the one remaining follower", ids)
+			t.Errorf("OtherMembers() = %v, want the one remaining follower", ids)
 		}
 
 		want := state.Member{ID: gone.id, Address: gone.id, Removed: true}

@@ -80,7 +80,7 @@ func TestConfirmationReachesTheLimiter(t *testing.T) {
 		m.NotifyPeerProgress()
 		time.Sleep(200 * time.Millisecond)
 		if m.backlog.ConfirmationDelay() == 0 {
-			t.Error("Delay() = 0, want the delay of the confirmed write")
+			t.Error("ConfirmationDelay() = 0, want the delay of the confirmed write")
 		}
 	})
 }

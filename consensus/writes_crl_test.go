@@ -108,7 +108,7 @@ func TestCRLRollback(t *testing.T) {
 			subjects[1] != second.Subject ||
 			events[0] != 2 ||
 			events[1] != 1 {
-			t.Errorf("Subjects = %v with %v events, %v, want two with 2 and 1", subjects, events, err)
+			t.Errorf("EachSubject = %v with %v events, %v, want two with 2 and 1", subjects, events, err)
 		}
 	})
 }

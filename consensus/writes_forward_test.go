@@ -28,7 +28,7 @@ func TestRefusalAfterAnUnknownOutcome(t *testing.T) {
 		{state.Reply{Index: 7}, unknown, true},
 	} {
 		if got := isConclusive(test.reply, test.last); got != test.want {
-			t.Errorf("conclusive(%+v, after %v) = %v, want %v", test.reply, test.last, got, test.want)
+			t.Errorf("isConclusive(%+v, after %v) = %v, want %v", test.reply, test.last, got, test.want)
 		}
 	}
 }

@@ -40,7 +40,7 @@ func TestDroppedListKeys(t *testing.T) {
 			}
 
 			if got := v.Provinces[foreign].HasUsableList(); got != (want == registry.Fresh) {
-				t.Errorf("Counts() = %v while it is %s", got, want)
+				t.Errorf("HasUsableList() = %v while it is %s", got, want)
 			}
 		}
 

@@ -74,11 +74,11 @@ func TestAppendOnce(t *testing.T) {
 		f := c.follower()
 		first, err := f.once(t, "key 1 is no key", "a")
 		if codeOf(err) != trust.Malformed {
-			t.Errorf("AppendOnce(a key with blanks) = %+v, %v, want %s", first, err, trust.Malformed)
+			t.Errorf("AppendEventsOnce(a key with blanks) = %+v, %v, want %s", first, err, trust.Malformed)
 		}
 
 		if _, err := f.once(t, strings.Repeat("k", 65), "a"); codeOf(err) != trust.Malformed {
-			t.Errorf("AppendOnce(a key of 65 bytes) = %v, want %s", err, trust.Malformed)
+			t.Errorf("AppendEventsOnce(a key of 65 bytes) = %v, want %s", err, trust.Malformed)
 		}
 
 		if _, err := f.AppendEventsOnce(
@@ -89,7 +89,7 @@ func TestAppendOnce(t *testing.T) {
 		); codeOf(
 			err,
 		) != trust.Malformed {
-			t.Errorf("AppendOnce(no events) = %v, want %s", err, trust.Malformed)
+			t.Errorf("AppendEventsOnce(no events) = %v, want %s", err, trust.Malformed)
 		}
 
 		key := strings.Repeat("k", 64)
@@ -99,7 +99,7 @@ func TestAppendOnce(t *testing.T) {
 			"a",
 		); err != nil || first.FirstEvent != 0 || first.EventCount != 1 ||
 			first.Number != 1 {
-			t.Fatalf("AppendOnce() = %+v, %v, want event 0 of batch 1", first, err)
+			t.Fatalf("AppendEventsOnce() = %+v, %v, want event 0 of batch 1", first, err)
 		}
 
 		if e := f.told(t, "a"); len(e) != 1 || e[0].Effective != e[0].Recorded {
@@ -111,7 +111,7 @@ func TestAppendOnce(t *testing.T) {
 			again, err := m.once(t, key, "a")
 			checkOnce(t, m.id, again, err, first)
 			if got, err := m.once(t, key, "b"); codeOf(err) != trust.KeyReused {
-				t.Errorf("AppendOnce(other events) on %s = %+v, %v, want %s", m.id, got, err, trust.KeyReused)
+				t.Errorf("AppendEventsOnce(other events) on %s = %+v, %v, want %s", m.id, got, err, trust.KeyReused)
 			}
 		}
 
@@ -125,11 +125,11 @@ func TestAppendOnce(t *testing.T) {
 		); codeOf(
 			err,
 		) != trust.FromFuture {
-			t.Errorf("AppendOnce(from the future) = %v, want %s", err, trust.FromFuture)
+			t.Errorf("AppendEventsOnce(from the future) = %v, want %s", err, trust.FromFuture)
 		}
 
 		if second, err := f.once(t, "late", "b"); err != nil || second.Number != 2 {
-			t.Errorf("AppendOnce(the key of what was refused) = %+v, %v, want batch 2", second, err)
+			t.Errorf("AppendEventsOnce(the key of what was refused) = %+v, %v, want batch 2", second, err)
 		}
 
 		// A leader that did not know of the key when it signed learns it from the state.
@@ -194,7 +194,7 @@ func TestOnceMerged(t *testing.T) {
 				}
 
 				if err != nil {
-					t.Errorf("AppendOnce(%d) = %v", i, err)
+					t.Errorf("AppendEventsOnce(%d) = %v", i, err)
 					return
 				}
 
@@ -202,7 +202,7 @@ func TestOnceMerged(t *testing.T) {
 					before.RaftIndex = 0
 					r.RaftIndex = 0
 					if before != r {
-						t.Errorf("AppendOnce(%d) = %+v, want %+v, as the same request got", i, r, before)
+						t.Errorf("AppendEventsOnce(%d) = %+v, want %+v, as the same request got", i, r, before)
 					}
 				}
 
@@ -304,7 +304,7 @@ func TestOnceAcrossLeaders(t *testing.T) {
 			group.Go(func() {
 				_, err := old.AppendEventsOnce(ctx, consensustest.Labour, key, revokedNow(name))
 				if round%2 == 0 && err == nil {
-					t.Errorf("AppendOnce() on a leader that is cut off = nil, want an error")
+					t.Errorf("AppendEventsOnce() on a leader that is cut off = nil, want an error")
 				}
 			})
 

@@ -152,8 +152,8 @@ func TestEveryRequestHasARow(t *testing.T) {
 	}
 
 	_, err := closedRegistry(Config{}).submit(t.Context(), &state.ResetTime{})
-	if err == nil || !strings.Contains(err.Error(), "no row") {
-		t.Errorf("submit(a command without a row) = %v, want an error about the row", err)
+	if err == nil || !strings.Contains(err.Error(), "unknown request type") {
+		t.Errorf("submit(a command without a row) = %v, want an error about the unknown type", err)
 	}
 }
 

@@ -36,7 +36,7 @@ func TestRestoredMembers(t *testing.T) {
 		next, gone, err := replaceMembers(held, test.given)
 		if test.want == nil {
 			if !errors.Is(err, ErrRestoreRefused) {
-				t.Errorf("%s: replaceMembers() = %v, want ErrRestore", test.name, err)
+				t.Errorf("%s: replaceMembers() = %v, want ErrRestoreRefused", test.name, err)
 			}
 
 			continue

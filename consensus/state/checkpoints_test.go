@@ -316,6 +316,6 @@ func TestReopenedSpanHasItsLeavesVerified(t *testing.T) {
 	reopened := l.nextList(func(_ *list.List, a *list.Anchor) { a.StatusKeys[0].Until = nil })
 	got, err := NewlyVerifiableLeaves(l.b, l.held(), &reopened.List, &BadLeafCache{})
 	if err != nil || !slices.Equal(got, want) {
-		t.Errorf("NowVerifiable() = %v, %v, want %v", got, err, want)
+		t.Errorf("NewlyVerifiableLeaves() = %v, %v, want %v", got, err, want)
 	}
 }

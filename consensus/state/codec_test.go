@@ -43,7 +43,7 @@ func TestDecodeRefuses(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			body, err := Decode(tc.b)
 			if err == nil || errors.Is(err, ErrUnknownCommand) != tc.unknown {
-				t.Errorf("Decode(%s) = %v, %v, want an error, ErrUnknown: %v", name, body, err, tc.unknown)
+				t.Errorf("Decode(%s) = %v, %v, want an error, ErrUnknownCommand: %v", name, body, err, tc.unknown)
 			}
 		})
 	}
@@ -82,7 +82,7 @@ func TestReplyRoundTrip(t *testing.T) {
 	var number *BatchNumberError
 	refusal, ok := trust.AsRefusal(wrong)
 	if !ok || refusal.Code != trust.WrongNumber || !errors.As(wrong, &number) || number.Expected != 2 {
-		t.Errorf("Err() = %v, want a NumberError that expects 2 and a refusal", wrong)
+		t.Errorf("Err() = %v, want a BatchNumberError that expects 2 and a refusal", wrong)
 	}
 }
 

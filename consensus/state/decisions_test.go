@@ -116,7 +116,7 @@ func TestFirstNationalListMustBePinned(t *testing.T) {
 				checkNationalList(nil, d, &AcceptNational{Now: consensustest.StartTime, Pin: c.pin}),
 			)
 			if err != nil || reply.Code != c.want {
-				t.Errorf("checkNational(pin %s) = %q, %v, want %q", c.pin.Short(), reply.Code, err, c.want)
+				t.Errorf("checkNationalList(pin %s) = %q, %v, want %q", c.pin.Short(), reply.Code, err, c.want)
 			}
 		})
 	}
@@ -263,7 +263,7 @@ func TestStagedLeavesOfAnotherLogAreDropped(t *testing.T) {
 			h.Log.Root = tree.Root()
 			got, err := log.prepareExtension(b, &AcceptUpdate{Leaves: pinned}, h, 0)
 			if err != nil || len(got.newLeaves) != len(pinned) || log.staged != nil {
-				t.Errorf("pinnedLeaves() = %+v, %v, want the head's leaves in place of the staged ones", got, err)
+				t.Errorf("prepareExtension() = %+v, %v, want the head's leaves in place of the staged ones", got, err)
 			}
 		})
 	}
@@ -303,7 +303,7 @@ func TestHeadWithinTheStagedLeaves(t *testing.T) {
 			h.Log.Root = tree.Root()
 			_, err := log.prepareExtension(b, &AcceptUpdate{}, h, 0)
 			if reply, fatal := ReplyFromRefusal(err); fatal != nil || reply.Code != c.want {
-				t.Errorf("pinnedLeaves(a head %d s after its last leaf) = %v, want %q", c.issued-later, err, c.want)
+				t.Errorf("prepareExtension(a head %d s after its last leaf) = %v, want %q", c.issued-later, err, c.want)
 			}
 		})
 	}
@@ -325,7 +325,7 @@ func TestHeadNeedsTheListThatItPins(t *testing.T) {
 			h.TrustList.Digest = c.pinned
 			_, err := p.resolvePinnedList(nil, &h)
 			if reply, fatal := ReplyFromRefusal(err); fatal != nil || reply.Code != c.want {
-				t.Errorf("pinnedList(a head that pins %s) = %v, want %q", c.pinned.Short(), err, c.want)
+				t.Errorf("resolvePinnedList(a head that pins %s) = %v, want %q", c.pinned.Short(), err, c.want)
 			}
 		})
 	}
@@ -347,7 +347,7 @@ func TestClusterVersionIsNeverLowered(t *testing.T) {
 	for newest, want := range map[uint64]error{2: ErrNeedsNewerRelease, 3: nil} {
 		t.Run(fmt.Sprintf("program supports version %d", newest), func(t *testing.T) {
 			if err := CheckClusterVersion(3, newest); !errors.Is(err, want) {
-				t.Errorf("CheckVersion(3, %d) = %v, want %v", newest, err, want)
+				t.Errorf("CheckClusterVersion(3, %d) = %v, want %v", newest, err, want)
 			}
 		})
 	}

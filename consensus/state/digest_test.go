@@ -29,47 +29,49 @@ func TestSummaryHasEveryField(t *testing.T) {
 	}
 
 	changes := map[string]func(p *province){
-		"code":       func(p *province) { p.code = "330000" },
-		"entry":      func(p *province) { p.entry = &national.Province{} },
-		"epoch":      func(p *province) { p.epoch++ },
-		"tree":       func(p *province) { p.log.tree = longer() },
-		"end":        func(p *province) { p.log.end.RecordedAt++ },
-		"staged":     func(p *province) { p.log.staged.Append([]byte{2}) },
-		"stagedEnd":  func(p *province) { p.log.stagedEnd.Position++ },
-		"stagedList": func(p *province) { p.log.stagedList = digest },
-		"diverged":   func(p *province) { p.log.diverged = true },
-		"given":      func(p *province) { p.log.reservedEnd++ },
+		"code":        func(p *province) { p.code = "330000" },
+		"entry":       func(p *province) { p.entry = &national.Province{} },
+		"epoch":       func(p *province) { p.epoch++ },
+		"tree":        func(p *province) { p.log.tree = longer() },
+		"end":         func(p *province) { p.log.end.RecordedAt++ },
+		"staged":      func(p *province) { p.log.staged.Append([]byte{2}) },
+		"stagedEnd":   func(p *province) { p.log.stagedEnd.Position++ },
+		"stagedList":  func(p *province) { p.log.stagedList = digest },
+		"diverged":    func(p *province) { p.log.diverged = true },
+		"reservedEnd": func(p *province) { p.log.reservedEnd++ },
 		"list": func(p *province) {
 			p.list = newStoredList(nil, &ListFacts{Summary: list.Summary{Digest: digest}}, nil)
 		},
-		"shrunk":       func(p *province) { p.omissions = "an anchor" },
-		"keyDropped":   func(p *province) { p.subjectKeyDropped = true },
-		"lastComplete": func(p *province) { p.lastCompleteList = digest },
-		"head":         func(p *province) { p.head = &head.Document{Digest: digest} },
-		"minHead":      func(p *province) { p.minHead = &head.Document{Digest: digest} },
-		"pending":      func(p *province) { p.pendingHead = []byte{1} },
+		"omissions":         func(p *province) { p.omissions = "an anchor" },
+		"subjectKeyDropped": func(p *province) { p.subjectKeyDropped = true },
+		"lastCompleteList":  func(p *province) { p.lastCompleteList = digest },
+		"head":              func(p *province) { p.head = &head.Document{Digest: digest} },
+		"minHead":           func(p *province) { p.minHead = &head.Document{Digest: digest} },
+		"pendingHead":       func(p *province) { p.pendingHead = []byte{1} },
 		"evidence": func(p *province) {
 			p.evidence = &registry.Evidence{A: &head.Document{Digest: digest}, B: &head.Document{}}
 		},
-		"leafCount": func(p *province) { p.log.leafCount.ignoredDigest = Digest{7} },
+		"ignoredDigest": func(p *province) { p.log.leafCount.ignoredDigest = Digest{7} },
+		"leafCount":     func(p *province) { p.log.leafCount.ignoredDigest = Digest{7} },
 	}
 
 	other := map[string]string{
-		"log":           "its fields are listed here",
-		"local":         "it follows from the entry",
-		"facts":         "those of the list",
-		"counter":       "it follows from the list, the log and the leaf count's sum",
-		"last":          "the same",
-		"ignoredLeaves": "the leaf count's sum covers it",
-		"headEntry":     "which entry that was is no decision",
-		"pendingEntry":  "the same",
-		"heartbeats":    "the next head has the issuer heartbeats, and the outcome of one shows the generation",
-		"truncated":     "it follows from the national lists and the logs that they truncated",
-		"dirty":         "when to make the summary",
-		"viewStale":     "when to make a view",
-		"sum":           "the summary",
-		"anchors":       "remembers the sum of what was found out about the list",
-		"eventsSum":     "goes into the digest of one entry",
+		"log":               "its fields are listed here",
+		"province":          "the log's copy of the code",
+		"isLocal":           "it follows from the entry",
+		"facts":             "those of the list",
+		"counter":           "it follows from the list, the log and the leaf count's sum",
+		"initialNumbers":    "the same",
+		"ignoredLeaves":     "the leaf count's sum covers it",
+		"headEntryIndex":    "which entry that was is no decision",
+		"pendingEntryIndex": "the same",
+		"heartbeats":        "the next head has the issuer heartbeats, and the outcome of one shows the generation",
+		"truncatedCount":    "it follows from the national lists and the logs that they truncated",
+		"dirty":             "when to make the summary",
+		"viewStale":         "when to make a view",
+		"digest":            "the summary",
+		"findingsDigest":    "remembers the sum of what was found out about the list",
+		"eventsDigest":      "goes into the digest of one entry",
 	}
 	before := func() *province {
 		p := newProvince("310000")
@@ -197,7 +199,7 @@ func TestDigestTellsDecisionsApart(t *testing.T) {
 			v := consensustest.Must(s.View())
 			d, ok, err := DigestAt(v, index)
 			if err != nil || ok != (index > 0) || d.Index != index {
-				t.Errorf("DecidedAt(%d) = %+v, %v, %v, want the digest of that entry", index, d, ok, err)
+				t.Errorf("DigestAt(%d) = %+v, %v, %v, want the digest of that entry", index, d, ok, err)
 			}
 
 			kept[i] = d

@@ -23,8 +23,8 @@ func TestEveryKindOfStateDeclaresItsRestore(t *testing.T) {
 	_, section, _ := strings.Cut(read("../DESIGN.md"), "\n## What a restore does to each table\n")
 	section, _, _ = strings.Cut(section, "\n## ")
 	kinds := regexp.MustCompile(`(?m)^\t(table\w+) += '`).FindAllStringSubmatch(read("../storage/store/keys.go"), -1)
-	_, spaces, _ := strings.Cut(read("notes.go"), "const (\n\tCounters")
-	spaces, _, _ = strings.Cut("\tCounters"+spaces, "noteSpaces")
+	_, spaces, _ := strings.Cut(read("notes.go"), "const (\n\tSpaceCounters")
+	spaces, _, _ = strings.Cut("\tSpaceCounters"+spaces, "numNoteSpaces")
 	kinds = append(kinds, regexp.MustCompile(`(?m)^\t(\w+)`).FindAllStringSubmatch(spaces, -1)...)
 	if len(kinds) < 30 {
 		t.Fatalf("found %d kinds of state: the test looks for the wrong thing", len(kinds))
@@ -107,6 +107,6 @@ func TestRecoveryVoidsAndReports(t *testing.T) {
 	want(&AcknowledgeLoss{Now: start + 22, FinishedAt: start + 20, AcknowledgedBy: "wang"}, "")
 	p.load(1)
 	if l := p.nodes[1].View().LossReport; l.Since != start-100 || l.Finished != start+20 || l.By != "li" {
-		t.Errorf("Loss = %+v, want both periods, acknowledged by li", l)
+		t.Errorf("LossReport = %+v, want both periods, acknowledged by li", l)
 	}
 }

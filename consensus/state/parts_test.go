@@ -99,7 +99,7 @@ func TestLeavesInParts(t *testing.T) {
 		return nil
 	})
 	if want := append(all[100:], consensustest.Revocation("stays").Subject); err != nil || !slices.Equal(got, want) {
-		t.Errorf("Subjects() = %d subjects, %v, want %d in order", len(got), err, len(want))
+		t.Errorf("EachSubject() = %d subjects, %v, want %d in order", len(got), err, len(want))
 	}
 }
 
@@ -227,7 +227,7 @@ func TestMissingPartIsAnError(t *testing.T) {
 			v, p := r.read()
 			_, lookUp := Events(v, p, "", statuslog.KindCredential, subjects[n*eventsPerPart])
 			if _, err := RawLeaf(v, p.Code, 1); err == nil || lookUp == nil {
-				t.Errorf("without part %d: Leaf() = %v, Events() = %v, want errors", n, err, lookUp)
+				t.Errorf("without part %d: RawLeaf() = %v, Events() = %v, want errors", n, err, lookUp)
 			}
 		})
 	}
@@ -248,7 +248,7 @@ func FuzzReadPart(f *testing.F) {
 		if p, err := parsePart(value); err == nil {
 			e, err := p.parseEntry(statuslog.EventRef{Index: index})
 			if err == nil && !bytes.Contains(p.piece, e.Subject[:]) {
-				t.Errorf("entry() = subject %s, which the part lacks", e.Subject)
+				t.Errorf("parseEntry() = subject %s, which the part lacks", e.Subject)
 			}
 		}
 	})
@@ -267,7 +267,7 @@ func TestMissingLeafMetadataIsAnError(t *testing.T) {
 
 			v, p := r.read()
 			if EachBatchFrom(v, p, 0, func(*statuslog.SignedBatch) error { return nil }) == nil {
-				t.Errorf("BatchesFrom() without the metadata of leaf %d succeeds, want an error", index)
+				t.Errorf("EachBatchFrom() without the metadata of leaf %d succeeds, want an error", index)
 			}
 		})
 	}

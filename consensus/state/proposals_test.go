@@ -62,7 +62,7 @@ func TestProposalsExpireAndAreBounded(t *testing.T) {
 	want("approving after rejection", decide(2, ProposalApproved, 1), Conflict)
 	want("opening in its place", storeProposal(b, proposal(MaxProposals), trust.Digest{}), "")
 	if p, _, err := LoadProposal(b, "A", proposal(2).ID()); p != nil || err != nil {
-		t.Errorf("ProposalOf(the rejected one) = %v, %v, want it evicted", p, err)
+		t.Errorf("LoadProposal(the rejected one) = %v, %v, want it evicted", p, err)
 	}
 }
 

@@ -172,7 +172,7 @@ func TestMayPrepareHead(t *testing.T) {
 			p := &province{code: held.code, entry: new(*held.entry), list: held.list}
 			test.change(p)
 			if reply, err := ReplyFromRefusal(p.checkCanPrepareHead()); err != nil || reply.Code != test.want {
-				t.Errorf("mayPrepareHead() = %q, %v, want %q", reply.Code, err, test.want)
+				t.Errorf("checkCanPrepareHead() = %q, %v, want %q", reply.Code, err, test.want)
 			}
 		})
 	}

@@ -54,7 +54,7 @@ func TestEventsOfAClosedKey(t *testing.T) {
 
 	// Otherwise a repeated request would get a receipt for events that do not count.
 	if got, err := LoadPriorResult(v, p, police, "stolen"); err != nil || got != nil {
-		t.Errorf("PriorResultOf(the key of a void batch) = %+v, %v, want none", got, err)
+		t.Errorf("LoadPriorResult(the key of a void batch) = %+v, %v, want none", got, err)
 	}
 
 	r.run([]commandStep{
@@ -119,7 +119,7 @@ func TestSubjectsWithOnlyTruncatedEvents(t *testing.T) {
 
 			err := EachSubject(b, &p, statuslog.KindFile, trust.Subject{from}, note)
 			if err != nil || !slices.Equal(got, want) {
-				t.Errorf("Subjects(from %d) = %v, %v, want %v", from, got, err, want)
+				t.Errorf("EachSubject(from %d) = %v, %v, want %v", from, got, err, want)
 			}
 		})
 	}
@@ -137,6 +137,6 @@ func TestOneEventStandsForTheRestOfATruncatedHistory(t *testing.T) {
 	l.grow(1)
 	l.must(saveTruncatedEvents(l.b, &l.log, from))
 	if got, want := l.log.truncatedCount, uint64(statuslog.MaxHistory+1); got != want {
-		t.Errorf("keepTruncated(%d revocations of one subject) kept %d, want %d", len(events), got, want)
+		t.Errorf("saveTruncatedEvents(%d revocations of one subject) kept %d, want %d", len(events), got, want)
 	}
 }

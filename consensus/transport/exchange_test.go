@@ -41,7 +41,7 @@ func TestExchange(t *testing.T) {
 				return last <= c.accepted, nil
 			})
 			if err != nil || last != c.want || uint64(len(q.Entries)) != c.want {
-				t.Errorf("exchange(%s) sent %d and reported %d entries, %v, want %d",
+				t.Errorf("sendInParts(%s) sent %d and reported %d entries, %v, want %d",
 					name, last, len(q.Entries), err, c.want)
 			}
 		})

@@ -166,7 +166,7 @@ func TestMutualRefusesAnotherMember(t *testing.T) {
 
 	members[1].Address = at(n3)
 	members[2].Address = at(n2)
-	if err, _ := talk(t, n1, n2); !errors.Is(err, ErrWrongPeer) || !strings.Contains(err.Error(), "want n3") {
+	if err, _ := talk(t, n1, n2); !errors.Is(err, ErrWrongPeer) || !strings.Contains(err.Error(), "expected n3") {
 		t.Errorf("Dial(the address of n3, where n2 is) = %v, want ErrWrongPeer that names n3", err)
 	}
 

@@ -26,7 +26,7 @@ func TestForwardLimiterKeepsAnAuthoritysOrder(t *testing.T) {
 		} {
 			go func() {
 				if _, err := r.Acquire(t.Context(), w); err != nil {
-					t.Errorf("Enter(%+v) = %v", w, err)
+					t.Errorf("Acquire(%+v) = %v", w, err)
 				}
 
 				entered <- w.batchNumber

@@ -163,7 +163,7 @@ func TestQuietUntilConfirmed(t *testing.T) {
 		f.NotifyProgress()
 		time.Sleep(idlePollInterval / 2)
 		if got := f.ConfirmationDelay(); got != quiet+pollInterval {
-			t.Errorf("Delay() = %v, want %v", got, quiet+pollInterval)
+			t.Errorf("ConfirmationDelay() = %v, want %v", got, quiet+pollInterval)
 		}
 	})
 }
@@ -207,7 +207,7 @@ func TestConfirmationBeforeTheReceipt(t *testing.T) {
 
 		time.Sleep(2 * idlePollInterval)
 		if got := f.ConfirmationDelay(); got != pollInterval {
-			t.Errorf("Delay() = %v, want %v", got, pollInterval)
+			t.Errorf("ConfirmationDelay() = %v, want %v", got, pollInterval)
 		}
 	})
 }

@@ -74,7 +74,7 @@ func TestWhereAMemberIsMet(t *testing.T) {
 		}
 
 		if got, want := book.wasSeenAt("n1", to), step.met == to; got != want {
-			t.Errorf("step %d: wasMetAt(n1, %s) = %v, want %v", i, to, got, want)
+			t.Errorf("step %d: wasSeenAt(n1, %s) = %v, want %v", i, to, got, want)
 		}
 	}
 

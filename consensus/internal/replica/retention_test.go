@@ -117,7 +117,7 @@ func TestPins(t *testing.T) {
 
 			time.Sleep(c.wait)
 			if got := s.lastDeletable(last); got != c.want {
-				t.Errorf("deletable(%s) = %d, want %d", name, got, c.want)
+				t.Errorf("lastDeletable(%s) = %d, want %d", name, got, c.want)
 			}
 		})
 	}

@@ -29,7 +29,7 @@ func TestProgressBetweenPasses(t *testing.T) {
 	}
 
 	if p := a.loadProgress(); p.Province != "" || log.Len() > 0 {
-		t.Errorf("load() = a pass over %q, and it logged %q; want the beginning, and nothing logged",
+		t.Errorf("loadProgress() = a pass over %q, and it logged %q; want the beginning, and nothing logged",
 			p.Province, log.String())
 	}
 }

@@ -71,7 +71,7 @@ func TestCanary(t *testing.T) {
 			ErrHung,
 			15 * time.Second,
 			17 * time.Second,
-			"under way for",
+			"in progress for",
 		},
 		"fails": {
 			fault{after: 10 * time.Second, err: syscall.EIO},
@@ -108,7 +108,7 @@ func TestCanary(t *testing.T) {
 			17 * time.Second,
 			"too many open files",
 		},
-		"hangs from the start": {fault{}, ErrHung, 5 * time.Second, 7 * time.Second, "under way for"},
+		"hangs from the start": {fault{}, ErrHung, 5 * time.Second, 7 * time.Second, "in progress for"},
 	} {
 		t.Run(name, func(t *testing.T) {
 			at, doubt, err := watch(t, test.fault)
@@ -193,7 +193,7 @@ func TestReserve(t *testing.T) {
 	}{{1 << 20, 1 << 20}, {1 << 20, 1 << 20}, {2 << 20, 2 << 20}, {0, 0}, {1 << 60, 0}, {1 << 20, 1 << 20}} {
 		got, err := EnsureReserve(dir, step.size)
 		if err != nil || got != step.want {
-			t.Errorf("KeepReserve(%d) = %d, %v, want %d", step.size, got, err, step.want)
+			t.Errorf("EnsureReserve(%d) = %d, %v, want %d", step.size, got, err, step.want)
 		}
 
 		held("KeepReserve", step.want)
@@ -213,6 +213,6 @@ func TestReserve(t *testing.T) {
 	}
 
 	if got, err := EnsureReserve(dir, 1<<20); got != 1<<20 || err != nil {
-		t.Errorf("KeepReserve() beside an empty file = %d, %v, want %d", got, err, 1<<20)
+		t.Errorf("EnsureReserve() beside an empty file = %d, %v, want %d", got, err, 1<<20)
 	}
 }

@@ -290,7 +290,7 @@ func TestLogOfALaterFormatIsRefused(t *testing.T) {
 
 	for range 2 { // the first attempt must not replace the record
 		_, err := Open(path)
-		want := "format version 2, but this program reads only version 1"
+		want := "format version is 2, but this program reads only version 1"
 		if err == nil || disk.IsCorrupt(err) || !strings.Contains(err.Error(), want) {
 			t.Errorf("Open() = %v, want %q and no damage", err, want)
 		}

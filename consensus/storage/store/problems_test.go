@@ -71,7 +71,7 @@ func TestBackgroundErrorsAreReported(t *testing.T) {
 	}
 
 	if got := s.Usage(); got.DiskBytes == 0 {
-		t.Errorf("Size() = %+v, want bytes on the disk", got)
+		t.Errorf("Usage() = %+v, want bytes on the disk", got)
 	}
 }
 

@@ -259,8 +259,8 @@ func TestRestoreRefuses(t *testing.T) {
 	newer[len(archiveMagic)-1]++
 	cases["a later version"] = newer
 	_, err := ReadArchiveHeader(bytes.NewReader(newer))
-	if !strings.Contains(fmt.Sprint(err), "version 2, but this program reads only version 1") {
-		t.Errorf("ReadHeader(a later version) = %v, want both versions", err)
+	if !strings.Contains(fmt.Sprint(err), "version is 2, but this program reads only version 1") {
+		t.Errorf("ReadArchiveHeader(a later version) = %v, want both versions", err)
 	}
 
 	for what, b := range cases {

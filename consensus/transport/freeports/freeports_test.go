@@ -7,7 +7,7 @@ func TestTake(t *testing.T) {
 	for range 3 { // each more than a block
 		given, err := Allocate(blockSize + 5)
 		if err != nil || len(given) != blockSize+5 {
-			t.Fatalf("Take(%d) = %v, %v", blockSize+5, given, err)
+			t.Fatalf("Allocate(%d) = %v, %v", blockSize+5, given, err)
 		}
 
 		for _, port := range given {
