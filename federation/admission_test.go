@@ -137,12 +137,12 @@ func TestHeadsBeyond(t *testing.T) {
 	check := func(what string, theirs wire.Summary, want ...[]byte) {
 		t.Helper()
 		if got := headsToSend(reg.View(), &theirs); !slices.EqualFunc(got, want, bytes.Equal) {
-			t.Errorf("headsBeyond of %s = %d heads, want %d", what, len(got), len(want))
+			t.Errorf("headsToSend of %s = %d heads, want %d", what, len(got), len(want))
 		}
 	}
 
 	if first, second := first.MarshalCompact(), second.MarshalCompact(); len(first) > 300 || len(second) > 300 {
-		t.Errorf("Compact() = %d and %d bytes, want at most 300", len(first), len(second))
+		t.Errorf("MarshalCompact() = %d and %d bytes, want at most 300", len(first), len(second))
 	}
 
 	check("nothing held", wire.Summary{}, second.MarshalCompact())

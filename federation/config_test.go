@@ -16,22 +16,22 @@ func TestConfigIsChecked(t *testing.T) {
 	}
 
 	if _, err := good().withDefaults(); err != nil {
-		t.Fatalf("complete() of a good configuration = %v", err)
+		t.Fatalf("withDefaults() of a good configuration = %v", err)
 	}
 
 	for want, spoil := range map[string]func(*Config){
-		"identity":             func(c *Config) { c.Identity = nil },
-		`listen: ""`:           func(c *Config) { c.Listen = "" },
-		"want host:port":       func(c *Config) { c.Listen = "/ip4/127.0.0.1/udp/1/quic-v1" },
-		"listen: \"nonsense\"": func(c *Config) { c.Listen = "nonsense" },
-		"own":                  func(c *Config) { c.LocalProvince = "31" },
-		"registry":             func(c *Config) { c.Registry = nil },
-		"exchange":             func(c *Config) { c.ExchangeInterval = -1 },
+		"identity":                           func(c *Config) { c.Identity = nil },
+		`listen: invalid address ""`:         func(c *Config) { c.Listen = "" },
+		"expected host:port":                 func(c *Config) { c.Listen = "/ip4/127.0.0.1/udp/1/quic-v1" },
+		`listen: invalid address "nonsense"`: func(c *Config) { c.Listen = "nonsense" },
+		"local province":                     func(c *Config) { c.LocalProvince = "31" },
+		"registry":                           func(c *Config) { c.Registry = nil },
+		"exchange":                           func(c *Config) { c.ExchangeInterval = -1 },
 	} {
 		c := good()
 		spoil(&c)
 		if _, err := c.withDefaults(); err == nil || !strings.Contains(err.Error(), want) {
-			t.Errorf("complete() with a wrong %q = %v, want an error that names it", want, err)
+			t.Errorf("withDefaults() with a wrong %q = %v, want an error that names it", want, err)
 		}
 	}
 }

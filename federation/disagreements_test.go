@@ -27,7 +27,7 @@ func TestStandingNamesAPeerThatIsAhead(t *testing.T) {
 			later(2 * time.Minute)
 
 			if _, ahead := w.at[sh].node.DisagreeingProvinces(); !slices.Equal(ahead, want) {
-				t.Errorf("Standing() with a lead of %d = %v ahead, want %v", lead, ahead, want)
+				t.Errorf("DisagreeingProvinces() with a lead of %d = %v ahead, want %v", lead, ahead, want)
 			}
 		}
 

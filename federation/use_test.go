@@ -56,7 +56,7 @@ func TestUsesAreSent(t *testing.T) {
 
 		home.err = errors.New("the disk is full")
 		if kept, err := w.at[zj].node.SendUsageRecords(t.Context(), sh, []wire.UsageRecord{sampleUse}); err == nil {
-			t.Errorf("SendUses to a full disk = %d, nil, want an error", kept)
+			t.Errorf("SendUsageRecords to a full disk = %d, nil, want an error", kept)
 		}
 
 		if kept, err := w.at[zj].node.SendUsageRecords(
@@ -65,7 +65,7 @@ func TestUsesAreSent(t *testing.T) {
 			[]wire.UsageRecord{sampleUse},
 		); kept != 1 ||
 			err != nil {
-			t.Errorf("SendUses = %d, %v, want 1", kept, err)
+			t.Errorf("SendUsageRecords = %d, %v, want 1", kept, err)
 		}
 
 		if home.count() != 1 || other.count() != 0 {
@@ -83,11 +83,11 @@ func TestUsesAreSent(t *testing.T) {
 			[]wire.UsageRecord{ofZhejiang},
 		); kept != 0 ||
 			err != nil {
-			t.Errorf("SendUses to a province that keeps none = %d, %v, want 0 and no error", kept, err)
+			t.Errorf("SendUsageRecords to a province that keeps none = %d, %v, want 0 and no error", kept, err)
 		}
 
 		if _, err := w.at[zj].node.SendUsageRecords(t.Context(), "650000", []wire.UsageRecord{sampleUse}); err == nil {
-			t.Error("SendUses to a province that is in no list = no error")
+			t.Error("SendUsageRecords to a province that is in no list = no error")
 		}
 	})
 }

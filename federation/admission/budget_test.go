@@ -58,7 +58,7 @@ func TestStreamCountsAreReleased(t *testing.T) {
 	p := wire.Protocol{MaxStreamsPerPeer: 1, MaxStreamsPerAccount: 1}
 	leave, _ := counts.Acquire(p, "a", "310000")
 	if _, ok := counts.Acquire(p, "b", "310000"); ok {
-		t.Error("Enter() beyond the account's limit = true, want false")
+		t.Error("Acquire() beyond the account's limit = true, want false")
 	}
 
 	leave()

@@ -17,11 +17,11 @@ func TestOf(t *testing.T) {
 		{"fe80::1%eth0", "fe80::/56"},
 	} {
 		if got := ipgroup.PrefixOf(netip.MustParseAddr(c.addr)); got.String() != c.want {
-			t.Errorf("Of(%s) = %s, want %s", c.addr, got, c.want)
+			t.Errorf("PrefixOf(%s) = %s, want %s", c.addr, got, c.want)
 		}
 	}
 
 	if got := ipgroup.PrefixOf(netip.Addr{}); got != (netip.Prefix{}) {
-		t.Errorf("Of(no address) = %s, want none", got)
+		t.Errorf("PrefixOf(no address) = %s, want none", got)
 	}
 }

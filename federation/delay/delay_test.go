@@ -33,7 +33,7 @@ func TestBackoffKeepsItsBounds(t *testing.T) {
 				got := pauses.NextBackOff()
 				most := n * time.Second
 				if got > most || got <= most*3/4 {
-					t.Fatalf("pause %d of Backoff(%v, 5s) = %v, want the last quarter of %v", i, first, got, most)
+					t.Fatalf("pause %d of NewBackoff(%v, 5s) = %v, want the last quarter of %v", i, first, got, most)
 				}
 			}
 

@@ -87,7 +87,7 @@ func TestFilesWithinAMissingSubtreeAreNeeded(t *testing.T) {
 		{Kind: delta.KindDocument}: false,
 	} {
 		if got := n.contains(name.String()); got != want {
-			t.Errorf("has(%s) = %v, want %v", name, got, want)
+			t.Errorf("contains(%s) = %v, want %v", name, got, want)
 		}
 	}
 }
@@ -97,7 +97,7 @@ func FuzzNameInADirectory(f *testing.F) {
 	f.Fuzz(func(t *testing.T, file string) {
 		n, ok := parseContentName(file)
 		if ok && (filepath.Base(file) != file || !bytes.HasSuffix([]byte(file), []byte(n.String()))) {
-			t.Errorf("contentOf(%q) = %s", file, n)
+			t.Errorf("parseContentName(%q) = %s", file, n)
 		}
 	})
 }

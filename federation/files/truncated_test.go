@@ -125,7 +125,7 @@ func TestLongEventsMakeALargeReport(t *testing.T) {
 	) <= estimateSize(
 		ordinary,
 	) {
-		t.Errorf("sizeOf() = %d for one long event, want more than the %d of three ordinary ones",
+		t.Errorf("estimateSize() = %d for one long event, want more than the %d of three ordinary ones",
 			estimateSize(long), estimateSize(ordinary))
 	}
 }

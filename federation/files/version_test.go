@@ -22,7 +22,7 @@ func (s sourceOfOneFile) String() string                                { return
 func TestUpstreamOfAnotherFormatVersion(t *testing.T) {
 	for version, want := range map[uint64]string{
 		1: "format version 1 is from 1.0.0-rc.1, but this program reads only version 2",
-		3: "format version 3, but this program reads only version 2; install a newer release",
+		3: "format version is 3, but this program reads only version 2; install a newer release",
 	} {
 		base := delta.Manifest{Version: version, Number: 1, IsBase: true}
 		dir := t.TempDir()

@@ -384,7 +384,7 @@ func TestBadUseQueries(t *testing.T) {
 		},
 	} {
 		if q.Validate() == nil {
-			t.Errorf("Check(%s) = nil, want an error", what)
+			t.Errorf("Validate(%s) = nil, want an error", what)
 		}
 	}
 }
