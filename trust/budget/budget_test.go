@@ -11,11 +11,11 @@ import (
 func TestTake(t *testing.T) {
 	b := New(3*Signature, nil)
 	if err := b.Charge(2, Signature); err != nil || b.Remaining() != Signature {
-		t.Fatalf("Take(2) of 3 = %v, %d left", err, b.Remaining())
+		t.Fatalf("Charge(2) of 3 = %v, %d left", err, b.Remaining())
 	}
 
 	if err := b.Charge(2, Signature); err != ErrExhausted {
-		t.Errorf("Take(2) of 1 = %v, want ErrSpent", err)
+		t.Errorf("Charge(2) of 1 = %v, want ErrExhausted", err)
 	}
 
 	if err := b.Charge(1, Byte); err != ErrExhausted || b.Err() != ErrExhausted || b.Remaining() != 0 {
@@ -23,7 +23,7 @@ func TestTake(t *testing.T) {
 	}
 
 	if err := New(Byte, nil).Charge(1<<32, Signature); err != ErrExhausted {
-		t.Errorf("Take of the most = %v, want ErrSpent", err)
+		t.Errorf("Take of the most = %v, want ErrExhausted", err)
 	}
 }
 
@@ -37,7 +37,7 @@ func TestEnded(t *testing.T) {
 
 	close(ended)
 	if err := b.Charge(0, Element); err != ErrCanceled || !errors.Is(err, ErrExhausted) {
-		t.Errorf("Take = %v, want ErrEnded", err)
+		t.Errorf("Charge = %v, want ErrCanceled", err)
 	}
 }
 

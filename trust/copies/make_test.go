@@ -119,7 +119,7 @@ func TestSealersAndOrders(t *testing.T) {
 	successor.Seal = nil
 	for _, o := range []Options{order, asPDF(order)} {
 		if _, err := Make(original, o, successor); !errors.Is(err, ErrInvalidSealer) {
-			t.Errorf("Make with another signer's seal = %v, want ErrSealer", err)
+			t.Errorf("Make with another signer's seal = %v, want ErrInvalidSealer", err)
 		}
 	}
 

@@ -47,7 +47,7 @@ func TestConformancePages(t *testing.T) {
 		for n := 1; n <= d.PageCount(); n++ {
 			p, err := d.RenderPage(n)
 			if err != nil {
-				t.Errorf("%s: Page(%d) = %v", name, n, err)
+				t.Errorf("%s: RenderPage(%d) = %v", name, n, err)
 				continue
 			}
 

@@ -243,12 +243,12 @@ func TestOpenNeedsTheFilesVerdict(t *testing.T) {
 
 	d := must(draw.OpenTrusted(unlisted.Zip(t), nil))
 	if p := must(d.RenderPage(1)); seals(p) != 1 {
-		t.Errorf("OpenOwn: %d seals, want 1", seals(p))
+		t.Errorf("OpenTrusted: %d seals, want 1", seals(p))
 	}
 
 	for _, n := range []int{0, 2} {
 		if _, err := d.RenderPage(n); refusal(err) != trust.Malformed {
-			t.Errorf("Page(%d) = %v, want malformed", n, err)
+			t.Errorf("RenderPage(%d) = %v, want malformed", n, err)
 		}
 	}
 }

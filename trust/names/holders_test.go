@@ -44,7 +44,7 @@ func TestHeldBy(t *testing.T) {
 		"a part of its name":        {fields{"Ltd"}, fields{"A Co., Ltd", "9"}, query.CannotTell},
 	} {
 		if got := names.MatchHolder(holder(c.stated), names.Holders(holder(c.stored))); got != c.want {
-			t.Errorf("%s: HeldBy(%q, %q) = %s, want %s", what, c.stated, c.stored, got, c.want)
+			t.Errorf("%s: MatchHolder(%q, %q) = %s, want %s", what, c.stated, c.stored, got, c.want)
 		}
 	}
 }

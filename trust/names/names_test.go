@@ -96,7 +96,7 @@ func TestCompare(t *testing.T) {
 
 func TestTidy(t *testing.T) {
 	if got, want := names.Clean("\u202d Ann\u200b \ue863\U000e0100\u3000\u202c"), "Ann \ue863\U000e0100"; got != want {
-		t.Errorf("Tidy = %+q, want %+q", got, want)
+		t.Errorf("Clean = %+q, want %+q", got, want)
 	}
 
 	if names.Clean(" \u200b") == "" {
@@ -174,7 +174,7 @@ func TestImpossible(t *testing.T) {
 	} {
 		for _, h := range holders {
 			if got := names.HasInvalidNumber(h); got != want {
-				t.Errorf("Impossible(%v) = %v, want %v", h, got, want)
+				t.Errorf("HasInvalidNumber(%v) = %v, want %v", h, got, want)
 			}
 		}
 	}

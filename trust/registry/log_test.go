@@ -57,7 +57,7 @@ func TestOnlyACompleteLogOpens(t *testing.T) {
 		if (err == nil) != (c.refusal == "") ||
 			(err != nil && !strings.Contains(err.Error(), c.refusal)) ||
 			(log.Standing == registry.StandingFresh) != c.current {
-			t.Errorf("%s: Log() = %s, %v, want fresh %t, refusal %q", name, log.Standing, err, c.current, c.refusal)
+			t.Errorf("%s: OpenLog() = %s, %v, want fresh %t, refusal %q", name, log.Standing, err, c.current, c.refusal)
 		}
 
 		if age := v.Age(here, now); err != nil && age.Freshness != registry.Unavailable {

@@ -75,7 +75,7 @@ func TestNewerList(t *testing.T) {
 		}
 
 		if got := v.NewerNationalSequence(heads); got != r.want {
-			t.Errorf("%s: NewerList = %d, want %d", r.name, got, r.want)
+			t.Errorf("%s: NewerNationalSequence = %d, want %d", r.name, got, r.want)
 		}
 
 		want := registry.Fresh

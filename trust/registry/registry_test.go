@@ -531,7 +531,7 @@ func TestCodes(t *testing.T) {
 		},
 	})
 	if got, want := v.ProvinceCodes(), []trust.Province{here, they, "820000"}; !slices.Equal(got, want) {
-		t.Errorf("Codes = %v, want %v", got, want)
+		t.Errorf("ProvinceCodes = %v, want %v", got, want)
 	}
 }
 

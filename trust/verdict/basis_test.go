@@ -209,7 +209,7 @@ func TestOfHome(t *testing.T) {
 				&r.answer,
 			)
 			if v.Result != r.want || !slices.Equal(findingsOf(v), r.codes) || v.Basis != verdict.BasisHome {
-				t.Errorf("OfHome = %s %v by %s, want %s %v by the home",
+				t.Errorf("JudgeHomeAnswer = %s %v by %s, want %s %v by the home",
 					v.Result, findingsOf(v), v.Basis, r.want, r.codes)
 			}
 		})

@@ -157,6 +157,6 @@ func TestRecordWithoutACompleteLog(t *testing.T) {
 	view := w.view()
 	got, err := verdict.JudgeRecord(view, &w.log, view.Provinces[shanghai], verdict.StoreRecord{}, w.q)
 	if refusal, ok := trust.AsRefusal(err); !ok || refusal.Code != trust.NotReady {
-		t.Errorf("InForce() = %+v, %v, want the refusal %s", got, err, trust.NotReady)
+		t.Errorf("JudgeRecord() = %+v, %v, want the refusal %s", got, err, trust.NotReady)
 	}
 }

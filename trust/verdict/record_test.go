@@ -53,7 +53,7 @@ func TestRecordAboveSuspendedVersion(t *testing.T) {
 	record := verdict.StoreRecord{Name: must(identifier.ParseName(secondVersion))}
 	got := must(verdict.JudgeRecord(view, &w.log, view.Provinces[shanghai], record, w.q))
 	if got.MergeStoreStatus(query.StatusActive) != query.StatusUnknown || got.Reason != verdict.VersionNotStated {
-		t.Errorf("InForce(version 2) = %+v, want unknown because of version 1", got)
+		t.Errorf("JudgeRecord(version 2) = %+v, want unknown because of version 1", got)
 	}
 }
 
@@ -131,12 +131,12 @@ func TestStatusOfARecord(t *testing.T) {
 			}
 			got, err := verdict.JudgeRecord(view, &w.log, view.Provinces[shanghai], record, w.q)
 			if err != nil || got.Status != r.want {
-				t.Errorf("InForce = %+v, %v, want %q", got, err, r.want)
+				t.Errorf("JudgeRecord = %+v, %v, want %q", got, err, r.want)
 			}
 
 			w.breakLog(shanghai, statuslog.KindCredential, one.Subject(record.Name.Text()))
 			if got, err := verdict.JudgeRecord(view, &w.log, view.Provinces[shanghai], record, w.q); err == nil {
-				t.Errorf("unreadable log: InForce = %+v, want an error", got)
+				t.Errorf("unreadable log: JudgeRecord = %+v, want an error", got)
 			}
 		})
 	}

@@ -74,7 +74,7 @@ func TestJudge(t *testing.T) {
 
 				alone := verdict.JudgeStandalone(w.c, nil, w.q)
 				if alone.Result == verdict.Valid || (alone.Result == verdict.Invalid && v.Result == verdict.Valid) {
-					t.Errorf("JudgeAlone = %s %v, beside %s with lists", alone.Result, findingsOf(alone), v.Result)
+					t.Errorf("JudgeStandalone = %s %v, beside %s with lists", alone.Result, findingsOf(alone), v.Result)
 				}
 			})
 		}

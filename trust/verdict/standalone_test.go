@@ -76,7 +76,7 @@ func TestRSANeedsNoGrantWithoutLists(t *testing.T) {
 	got := findingsOf(verdict.JudgeStandalone(w.c, nil, w.q))
 	want := codes{verdict.NoListAsked}
 	if !slices.Equal(got, want) {
-		t.Errorf("JudgeAlone finds %v, want %v", got, want)
+		t.Errorf("JudgeStandalone finds %v, want %v", got, want)
 	}
 }
 

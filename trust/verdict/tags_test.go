@@ -108,7 +108,7 @@ func TestTaggedDateWithoutTrustList(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			c, err := ofd.Read(signed.Zip(t), nil)
 			if v := verdict.JudgeStandalone(c, err, verdict.Input{Now: now}); v.Credential.Expires.IsZero() {
-				t.Errorf("JudgeAlone() = %v without an expiry date, want the tagged date", findingsOf(v))
+				t.Errorf("JudgeStandalone() = %v without an expiry date, want the tagged date", findingsOf(v))
 			}
 		})
 	}

@@ -106,7 +106,7 @@ func TestUnreadable(t *testing.T) {
 		t.Run(r.name, func(t *testing.T) {
 			v := verdict.JudgeReadError(nil, r.err, verdict.Input{Now: now})
 			if v.Result != r.want || !slices.Equal(findingsOf(v), codes{r.code}) {
-				t.Errorf("Unreadable(%v) = %s %v, want %s %v", r.err, v.Result, findingsOf(v), r.want, r.code)
+				t.Errorf("JudgeReadError(%v) = %s %v, want %s %v", r.err, v.Result, findingsOf(v), r.want, r.code)
 			}
 
 			checkConsistent(t, v)

@@ -270,7 +270,7 @@ func TestCodes(t *testing.T) {
 	}
 
 	if len(slices.Compact(slices.Clone(all))) != len(all) || len(all) != len(maps.Collect(maps.All(zhSeen))) {
-		t.Errorf("Table() has %d findings with %d messages, want each once", len(all), len(zhSeen))
+		t.Errorf("AllReasons() has %d findings with %d messages, want each once", len(all), len(zhSeen))
 	}
 
 	if _, _, ok := verdict.Message("nobody"); ok {

@@ -394,7 +394,7 @@ func (w *world) judge() *verdict.Verdict {
 	q := w.q
 	q.Signature = found[0]
 	if together := verdict.Judge(view, reader, w.c, q); !reflect.DeepEqual(together, alone) {
-		w.t.Errorf("Judge after VerifyTogether = %+v, want what it says without: %+v", together, alone)
+		w.t.Errorf("Judge after VerifySignatures = %+v, want what it says without: %+v", together, alone)
 	}
 
 	return alone

@@ -31,7 +31,7 @@ func TestReadBits(t *testing.T) {
 		defects := r.defects
 		err := r.err
 		if (err == nil) != (c.want != nil) || !bytes.Equal(got, c.want) || !slices.Equal(defects, c.defects) {
-			t.Errorf("bits(%x) = %x, %v, %v, want %x, %v", c.content, got, defects, err, c.want, c.defects)
+			t.Errorf("readBitString(%x) = %x, %v, %v, want %x, %v", c.content, got, defects, err, c.want, c.defects)
 		}
 	}
 }

@@ -139,7 +139,7 @@ func TestSealOfManySigners(t *testing.T) {
 
 	allowed, known := s.AllowsSigner(a.Signer.Certificate.Raw)
 	if other, _ := s.AllowsSigner(a.Maker.Certificate.Raw); !allowed || !known || other {
-		t.Errorf("Allows = %v of the last signer, %v of another, want true and false", allowed, other)
+		t.Errorf("AllowsSigner = %v of the last signer, %v of another, want true and false", allowed, other)
 	}
 
 	if err := s.VerifyMaker(a.Maker.Certificate); err != nil {

@@ -12,7 +12,7 @@ func TestNames(t *testing.T) {
 	for field, spellings := range namesByField {
 		for _, name := range spellings {
 			if got := Lookup(strings.ToUpper(name) + "："); got != Field(field) {
-				t.Errorf("Of(%q) = %d, want %d", name, got, field)
+				t.Errorf("Lookup(%q) = %d, want %d", name, got, field)
 			}
 		}
 	}
@@ -24,7 +24,7 @@ func TestNames(t *testing.T) {
 		"":                      0,
 	} {
 		if got := Lookup(name); got != want {
-			t.Errorf("Of(%q) = %d, want %d", name, got, want)
+			t.Errorf("Lookup(%q) = %d, want %d", name, got, want)
 		}
 	}
 }

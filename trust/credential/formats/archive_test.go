@@ -33,7 +33,7 @@ func TestArchiveCompressionMethod(t *testing.T) {
 			file.String(),
 			budget.New(1<<30, nil),
 		); (err == nil) != (method == zip.Deflate) {
-			t.Errorf("inArchive() with method %d = %v, want only Deflate accepted", method, err)
+			t.Errorf("extractFromArchive() with method %d = %v, want only Deflate accepted", method, err)
 		}
 	}
 }

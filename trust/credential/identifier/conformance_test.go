@@ -106,7 +106,7 @@ func TestConformanceLicences(t *testing.T) {
 		}
 
 		if l.IsStandard() != c.StrictFormat || l.IsStandard() != strict.MatchString(c.ID) {
-			t.Errorf("ParseLicence(%q).Strict() = %v, want %v", c.ID, l.IsStandard(), c.StrictFormat)
+			t.Errorf("ParseLicence(%q).IsStandard() = %v, want %v", c.ID, l.IsStandard(), c.StrictFormat)
 		}
 
 		if l.Type != c.Parts.Type ||
@@ -117,7 +117,7 @@ func TestConformanceLicences(t *testing.T) {
 		}
 
 		if home, _ := identifier.HomeProvince(l.Issuer); string(home) != c.IssuerProvinceCode {
-			t.Errorf("Home(%q) = %q, want %q", l.Issuer, home, c.IssuerProvinceCode)
+			t.Errorf("HomeProvince(%q) = %q, want %q", l.Issuer, home, c.IssuerProvinceCode)
 		}
 	}
 }
@@ -173,7 +173,7 @@ func TestConformanceCitizenNumbers(t *testing.T) {
 
 		n, err := identifier.ParseCitizenNumber(c.Number)
 		if (err == nil) != want.OK() {
-			t.Errorf("ParseCitizen = %v, want accepted: %v: %s", err, want.OK(), c.Why)
+			t.Errorf("ParseCitizenNumber = %v, want accepted: %v: %s", err, want.OK(), c.Why)
 		}
 
 		if err == nil && n.Number() != c.Number {

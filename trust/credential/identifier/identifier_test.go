@@ -33,7 +33,7 @@ func TestParseLicenceAccepts(t *testing.T) {
 
 		want := i == len(published)-1
 		if slices.Contains(defects, identifier.IssuerNotUSCC) != want || l.IsStandard() == want {
-			t.Errorf("ParseLicence(%q) has defects %q and Strict() %v", s, defects, l.IsStandard())
+			t.Errorf("ParseLicence(%q) has defects %q and IsStandard() %v", s, defects, l.IsStandard())
 		}
 	}
 }
@@ -164,7 +164,7 @@ func TestLicencePrintsWithoutSerial(t *testing.T) {
 func TestCitizenIsMasked(t *testing.T) {
 	c, err := identifier.ParseCitizenNumber(specimen)
 	if err != nil || c.Number() != specimen || c.Province() != "110000" {
-		t.Fatalf("ParseCitizen of the specimen: %v, province %s", err, c.Province())
+		t.Fatalf("ParseCitizenNumber of the specimen: %v, province %s", err, c.Province())
 	}
 
 	type holder struct{ citizen identifier.CitizenNumber }
@@ -203,7 +203,7 @@ func TestParseCitizenRefuses(t *testing.T) {
 		_, err := identifier.ParseCitizenNumber(c.number)
 		refused := new(identifier.RefusedError)
 		if !errors.As(err, &refused) || refused.Defect != c.want {
-			t.Errorf("ParseCitizen = %v, want %s", err, c.want)
+			t.Errorf("ParseCitizenNumber = %v, want %s", err, c.want)
 		}
 	}
 

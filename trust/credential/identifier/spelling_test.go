@@ -30,8 +30,13 @@ func TestOtherTextsAreNoIdentifier(t *testing.T) {
 		"", "JY23101010000002", "4.403E+17", mistyped, Root + "." + mistyped,
 		VerbatimPrefix, VerbatimPrefix + "Q R", VerbatimPrefix + "许可", VerbatimPrefix + strings.Repeat("Q", maxLicenceLength+1),
 	} {
+		form := "expected a 证照标识"
+		if strings.HasPrefix(text, VerbatimPrefix) {
+			form = "visible ASCII characters"
+		}
+
 		err := Check(text)
-		if err == nil || !strings.Contains(err.Error(), "want") || (text != "" && strings.Contains(err.Error(), text)) {
+		if err == nil || !strings.Contains(err.Error(), form) || (text != "" && strings.Contains(err.Error(), text)) {
 			t.Errorf("Check(%q) = %v, want a refusal that names the form and omits the text", text, err)
 		}
 	}

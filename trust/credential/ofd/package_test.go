@@ -85,17 +85,17 @@ func TestOpenRejects(t *testing.T) {
 	}{
 		{"nothing", nil, trust.Malformed, "not a zip file"},
 		{"no zip", []byte("%PDF-1.7 and more than twenty-two bytes"), trust.Malformed, "not a zip file"},
-		{"too large", make([]byte, ofd.MaxPackageBytes+1), trust.TooLarge, "file of"},
+		{"too large", make([]byte, ofd.MaxPackageBytes+1), trust.TooLarge, "file size is"},
 		{"bytes after the end", append(bytes.Clone(packed), 0), trust.Malformed, "not a zip file"},
 		{"bytes before the begin", append([]byte("MZ"), packed...), trust.Malformed, "directory"},
-		{"no OFD.xml", good[1:].Zip(t), trust.Malformed, "no OFD.xml"},
+		{"no OFD.xml", good[1:].Zip(t), trust.Malformed, "OFD.xml is missing"},
 		{
 			"a zip of zips of zips",
 			ofdtest.Files{{Name: "a.zip", Data: ofdtest.Files{{Name: "b.zip", Data: packed}}.Zip(t)}}.Zip(t),
 			trust.Malformed,
-			"no OFD.xml",
+			"OFD.xml is missing",
 		},
-		{"a zip in a zip", ofdtest.Files{{Name: "inner.ofd", Data: packed}}.Zip(t), trust.Malformed, "no OFD.xml"},
+		{"a zip in a zip", ofdtest.Files{{Name: "inner.ofd", Data: packed}}.Zip(t), trust.Malformed, "OFD.xml is missing"},
 		{"two files of one path", twice.Zip(t), trust.Malformed, "two entries have the path"},
 		{"two OFD.xml", twoEntries.Zip(t), trust.Malformed, "two entries have the path"},
 		{"two OFD.xml by letter case", good.WithFile("ofd.XML", nil).Zip(t), trust.Malformed, "differ only in letter case"},
@@ -110,11 +110,11 @@ func TestOpenRejects(t *testing.T) {
 		{"absolute", good.WithFile("/x", nil).Zip(t), trust.Malformed, "absolute"},
 		{"drive", good.WithFile("C:x", nil).Zip(t), trust.Malformed, "absolute"},
 		{"backslash", good.WithFile(`Doc_0\x`, nil).Zip(t), trust.Malformed, "backslash"},
-		{"empty part", good.WithFile("Doc_0//x", nil).Zip(t), trust.Malformed, "empty part"},
-		{"dot", good.WithFile("./x", nil).Zip(t), trust.Malformed, "empty part"},
+		{"empty part", good.WithFile("Doc_0//x", nil).Zip(t), trust.Malformed, "segment that is empty"},
+		{"dot", good.WithFile("./x", nil).Zip(t), trust.Malformed, "segment that is empty"},
 		{"control character", good.WithFile("a\x00b", nil).Zip(t), trust.Malformed, "unprintable"},
-		{"not UTF-8", good.WithFile("a\xff", nil).Zip(t), trust.Malformed, "neither UTF-8"},
-		{"long path", good.WithFile(strings.Repeat("a", 513), nil).Zip(t), trust.Malformed, "a path of 513 bytes"},
+		{"not UTF-8", good.WithFile("a\xff", nil).Zip(t), trust.Malformed, "neither valid UTF-8"},
+		{"long path", good.WithFile(strings.Repeat("a", 513), nil).Zip(t), trust.Malformed, "path length is 513 bytes"},
 		{"deep path", good.WithFile(strings.Repeat("a/", 20)+"a", nil).Zip(t), trust.Malformed, "levels"},
 		{"file and folder", good.WithFile("Doc_0", []byte("x")).Zip(t), trust.Malformed, "a file and a directory"},
 		{"too many", many.WithFile("OFD.xml", nil).Zip(t), trust.TooLarge, "entries"},
@@ -140,7 +140,7 @@ func TestOpenRejects(t *testing.T) {
 		{"two sizes", patch(t, packed, func(h []byte) {
 			put16(6, 0)(h)
 			put32(18, 1)(h)
-		}, nil), trust.Malformed, "other sizes"},
+		}, nil), trust.Malformed, "different sizes"},
 		{"no sizes, and another package where the data begins", func() []byte {
 			f := ofdtest.Files{{Name: "a.dat", Data: packed}}
 			file := stored(append(f, good...))
@@ -150,7 +150,7 @@ func TestOpenRejects(t *testing.T) {
 		}(), trust.Malformed, "does not give its length"},
 		{"wrong CRC", says(16, 1), trust.Malformed, "CRC"},
 		{"size too small", says(24, 5), trust.Malformed, "does not have its declared size"},
-		{"size too large", says(24, 5000), trust.Malformed, "damaged"},
+		{"size too large", says(24, 5000), trust.Malformed, "corrupt"},
 		{"2 GiB of nothing", says(24, 1<<31), trust.TooLarge, "decompress to more"},
 		{"entries that say 2 GiB together", func() []byte {
 			f := good
@@ -210,7 +210,7 @@ func TestOpenSharedBytes(t *testing.T) {
 		binary.LittleEndian.PutUint32(file[at:], size)
 	}
 
-	if _, err := ofd.Open(file, nil); err == nil || !strings.Contains(err.Error(), "share bytes") {
+	if _, err := ofd.Open(file, nil); err == nil || !strings.Contains(err.Error(), "entries overlap") {
 		t.Errorf("Open = %v, want entries that share bytes rejected", err)
 	}
 }
@@ -277,22 +277,22 @@ func TestXMLRejects(t *testing.T) {
 			strings.Replace(entry, "<ofd:DocID>", strings.Repeat("<a/>", 200_000)+"<ofd:DocID>", 1),
 			"elements",
 		},
-		{"text", strings.Replace(entry, "<ofd:DocID>1", "<ofd:DocID>"+strings.Repeat("1", 70_000), 1), "text of more"},
+		{"text", strings.Replace(entry, "<ofd:DocID>1", "<ofd:DocID>"+strings.Repeat("1", 70_000), 1), "text exceeds"},
 		{"name", strings.Replace(entry, "<ofd:DocID>", "<"+strings.Repeat("n", 200)+"/><ofd:DocID>", 1), "in a name"},
-		{"two roots", entry + "<a/>", "two roots"},
+		{"two roots", entry + "<a/>", "more than one root"},
 		{"text after the root", entry + "text", "outside its root"},
 		{"other root", strings.ReplaceAll(entry, "ofd:OFD", "ofd:DFO"), "root element of OFD.xml"},
 		{
 			"attribute twice",
 			strings.Replace(entry, `DocType="OFD"`, `DocType="OFD" ofd:DocType="x"`, 1),
-			"attribute twice",
+			"duplicate attribute",
 		},
 		{"no document", head + `<OFD/>`, "no document"},
 		{"no root of the document", head + `<OFD><DocBody/></OFD>`, "without a root"},
 		{
 			"root that is not there",
 			strings.Replace(entry, "Doc_0/Document.xml", "Doc_1/Document.xml", 1),
-			"not in the package",
+			"missing from the package",
 		},
 		{
 			"version that is not there",
@@ -302,9 +302,9 @@ func TestXMLRejects(t *testing.T) {
 				`</ofd:DocRoot><ofd:Versions><ofd:Version BaseLoc="V.xml"/></ofd:Versions>`,
 				1,
 			),
-			"a version of the document that is not in the package",
+			"a document version that is missing from the package",
 		},
-		{"list that is not there", strings.Replace(entry, "Signatures.xml", "Signature.xml", 1), "not in the package"},
+		{"list that is not there", strings.Replace(entry, "Signatures.xml", "Signature.xml", 1), "missing from the package"},
 		{
 			"two roots of the document",
 			strings.Replace(entry, "<ofd:DocRoot>", "<ofd:DocRoot>Doc_0/PublicRes.xml</ofd:DocRoot><ofd:DocRoot>", 1),
@@ -347,8 +347,8 @@ func TestListRejects(t *testing.T) {
 	for _, c := range []struct{ name, lines, says string }{
 		{"no id", `<Signature BaseLoc="/OFD.xml"/>`, "entry with a missing"},
 		{"one id twice", line("1", "/OFD.xml") + line("1", "/Doc_0/Document.xml"), "duplicate ID"},
-		{"one file twice", line("1", "/OFD.xml") + line("2", "/OFD.xml"), "one signature twice"},
-		{"nothing there", line("1", "/nothing"), "not in the package"},
+		{"one file twice", line("1", "/OFD.xml") + line("2", "/OFD.xml"), "the same signature twice"},
+		{"nothing there", line("1", "/nothing"), "missing from the package"},
 		{"too many", many.String(), "more than 64"},
 	} {
 		p, err := ofd.Open(

@@ -104,13 +104,13 @@ func TestStreamingReaders(t *testing.T) {
 				[]byte("folder_"),
 				[]byte("folder/"),
 			)},
-		{"other sizes beside a descriptor", "other sizes", first(func(h []byte) { h[18] = 1 })},
+		{"other sizes beside a descriptor", "different sizes", first(func(h []byte) { h[18] = 1 })},
 		{"no descriptor where one is said to follow", "not its data descriptor", func() []byte {
 			file := stored(document)
 			file[6] |= 8
 			return file
 		}()},
-		{"a package in the comment", "no end of the central directory", func() []byte {
+		{"a package in the comment", "the end record of the central directory is missing", func() []byte {
 			file := stored(document)
 			binary.LittleEndian.PutUint16(file[len(file)-2:], uint16(len(forged)+1))
 			return append(append(file, forged...), 0)

@@ -39,7 +39,7 @@ func TestConformanceSignaturesVerify(t *testing.T) {
 
 		c, err := read(file)
 		if !errors.Is(err, want.err) {
-			t.Errorf("Read(%s) = %v, want %v", name, err, want.err)
+			t.Errorf("ReadFile(%s) = %v, want %v", name, err, want.err)
 		}
 
 		if err != nil {
@@ -49,7 +49,7 @@ func TestConformanceSignaturesVerify(t *testing.T) {
 		c = c.Extend(func(*credential.Credential) bool { return true })
 		_, intact := c.SealedDocument.Parties(nil)
 		if intact == want.altered || (c.File.SealedSize < len(file)) != want.longer || c.IssuedAt == 0 {
-			t.Errorf("Read(%s): intact %v, %d of %d bytes sealed at %s, want %+v",
+			t.Errorf("ReadFile(%s): intact %v, %d of %d bytes sealed at %s, want %+v",
 				name, intact, c.File.SealedSize, len(file), c.IssuedAt, want)
 		}
 	}

@@ -106,7 +106,7 @@ func TestReadRejects(t *testing.T) {
 	})
 
 	const (
-		rewritten = "saved anew"
+		rewritten = "saved again"
 		unsigned  = "no signature"
 	)
 	for name, c := range map[string]struct {
@@ -150,9 +150,9 @@ func TestReadRejects(t *testing.T) {
 		"a signature over a broken one":       {seal(wide, pdfbuild.Signature{}).Data, rewritten},
 		"two ranges in one dictionary": {
 			seal(plain, pdfbuild.Signature{ExtraEntries: "/ByteRange[0 1 2 3]"}).Data,
-			"repeats a key",
+			"has a duplicate key",
 		},
-		"cut short": {good[:len(good)-40], "cut short"},
+		"cut short": {good[:len(good)-40], "truncated"},
 		"a value that is no signature": {
 			pdftest.ReplaceSignature(good, func([]byte) []byte { return []byte{0x30, 1, 5} }),
 			"the signature of the PDF",
@@ -165,7 +165,7 @@ func TestReadRejects(t *testing.T) {
 			bytes.Replace(plain.Data, []byte("/Root"), []byte("/Encrypt<<>>/Root"), 1),
 			"encrypted",
 		},
-		"too large": {make([]byte, pdf.MaxFile+1), "want at most"},
+		"too large": {make([]byte, pdf.MaxFile+1), "must be at most"},
 	} {
 		if _, err := read(c.file); err == nil || !strings.Contains(err.Error(), c.says) {
 			t.Errorf("%s: Read = %v, want %q", name, err, c.says)

@@ -27,19 +27,19 @@ func TestPNG(t *testing.T) {
 	} {
 		data, err := RenderPNG(test.text)
 		if err != nil {
-			t.Errorf("PNG(%s) = %v", test.name, err)
+			t.Errorf("RenderPNG(%s) = %v", test.name, err)
 			continue
 		}
 
 		image, err := png.Decode(bytes.NewReader(data))
 		if err != nil {
-			t.Errorf("PNG(%s) is no image: %v", test.name, err)
+			t.Errorf("RenderPNG(%s) is no image: %v", test.name, err)
 			continue
 		}
 
 		want := (17 + 4*test.version + 2*quiet) * scale
 		if got := image.Bounds().Dx(); got != want || image.Bounds().Dy() != want {
-			t.Errorf("PNG(%s) is %v, want %d pixels: byte mode, or another version", test.name, image.Bounds(), want)
+			t.Errorf("RenderPNG(%s) is %v, want %d pixels: byte mode, or another version", test.name, image.Bounds(), want)
 		}
 	}
 }
@@ -56,7 +56,7 @@ func TestPNGRejected(t *testing.T) {
 		"HT1:" + strings.Repeat("A", MaxPrintableLen-3),
 	} {
 		if _, err := RenderPNG(text); err == nil {
-			t.Errorf("PNG(%.10q) succeeds, want an error", text)
+			t.Errorf("RenderPNG(%.10q) succeeds, want an error", text)
 		}
 	}
 }

@@ -84,7 +84,7 @@ func TestBombStaysSmall(t *testing.T) {
 
 func TestBombFitsText(t *testing.T) {
 	if text := "HT1:" + qrcodetest.Base45(bomb(t, 5)); len(text) > MaxTextSize {
-		t.Errorf("the small bomb has %d characters, above MaxText: it tests nothing", len(text))
+		t.Errorf("the small bomb has %d characters, above MaxTextSize: it tests nothing", len(text))
 	}
 }
 

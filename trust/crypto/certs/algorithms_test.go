@@ -96,7 +96,7 @@ func TestECKeysSignNoCredentials(t *testing.T) {
 		}
 
 		if err := c.CheckCanSign(certs.SignDocuments); !errors.Is(err, certs.ErrKeyAlgorithm) {
-			t.Errorf("CanSign with %s = %v, want ErrKeyAlgorithm", c.KeyType(), err)
+			t.Errorf("CheckCanSign with %s = %v, want ErrKeyAlgorithm", c.KeyType(), err)
 		}
 	}
 }

@@ -83,7 +83,7 @@ func TestPathWithCache(t *testing.T) {
 	for range 2 {
 		path, err := k.NewPool(list(root), list(sub)).FindPath(leaf.Certificate, certs.PathOptions{}, nil)
 		if err != nil || !slices.Equal(path, list(leaf, sub, root)) {
-			t.Fatalf("Path = %d certificates, %v, want 3", len(path), err)
+			t.Fatalf("FindPath = %d certificates, %v, want 3", len(path), err)
 		}
 
 		if _, err := k.NewPool(list(other), list(sub)).

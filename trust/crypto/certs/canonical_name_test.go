@@ -32,7 +32,7 @@ func example(t *testing.T, heading string) []byte {
 // Equivalent names have the same canonical form, and the documented example is correct.
 func TestNameOf(t *testing.T) {
 	if got, want := certs.CanonicalName(example(t, "name")), example(t, "canonical"); string(got) != string(want) {
-		t.Errorf("NameOf the page's example = %x, want %x", got, want)
+		t.Errorf("CanonicalName the page's example = %x, want %x", got, want)
 	}
 
 	attribute := func(last int, kind byte, value string) []byte {
@@ -98,11 +98,11 @@ func FuzzNameOf(f *testing.F) {
 	f.Fuzz(func(t *testing.T, der []byte) {
 		name := certs.CanonicalName(der)
 		if again := certs.CanonicalName([]byte(name)); again != name {
-			t.Errorf("NameOf(NameOf(%x)) = %x, want %x", der, again, name)
+			t.Errorf("CanonicalName(CanonicalName(%x)) = %x, want %x", der, again, name)
 		}
 
 		if len(name) > 4*len(der)+16 {
-			t.Errorf("NameOf of %d bytes has %d", len(der), len(name))
+			t.Errorf("CanonicalName of %d bytes has %d", len(der), len(name))
 		}
 
 		if certs.SameName(der, der) && bytes.Equal(der, []byte{0x30, 0}) {

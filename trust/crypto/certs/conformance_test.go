@@ -324,7 +324,7 @@ func TestConformanceOtherAlgorithms(t *testing.T) {
 
 		read++
 		if _, ok := c.Algorithm(); !ok && !errors.Is(c.CheckCanSign(certs.SignDocuments), certs.ErrKeyAlgorithm) {
-			t.Errorf("%s: no algorithm, but CanSign = %v", name, c.CheckCanSign(certs.SignDocuments))
+			t.Errorf("%s: no algorithm, but CheckCanSign = %v", name, c.CheckCanSign(certs.SignDocuments))
 		}
 
 		if err := c.CheckCanSign(certs.SignDocuments); err != nil {
@@ -361,7 +361,7 @@ func TestConformanceRootWithoutCertSign(t *testing.T) {
 		}
 
 		if err := c.CheckCanSign(certs.SignDocuments); err != nil && !c.IsCA {
-			t.Errorf("%s: CanSign = %v, want nil", want.File, err)
+			t.Errorf("%s: CheckCanSign = %v, want nil", want.File, err)
 		}
 
 		if root == nil && c.IsCA {

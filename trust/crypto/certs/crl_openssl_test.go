@@ -183,7 +183,7 @@ func TestOpenSSLMakesCRLs(t *testing.T) {
 			}
 
 			_, err = makeCRL("-crlexts", "indirect")
-			if err == nil || !strings.Contains(err.Error(), "an indirect CRL") {
+			if err == nil || !strings.Contains(err.Error(), "indirect CRLs") {
 				t.Errorf("ParseCRL(an indirect CRL) = %v, want it rejected as such", err)
 			}
 		})

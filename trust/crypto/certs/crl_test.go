@@ -297,11 +297,11 @@ func TestParseCRLRejects(t *testing.T) {
 		{"extensions in version 1", func(c *craftedCRL) { c.version = nil }, "a version 1 CRL cannot have extensions"},
 		{"version 3", func(c *craftedCRL) { c.version = element(2, []byte{2}) }, "malformed version"},
 		{"no issuer", func(c *craftedCRL) { c.issuer = sequence() }, "issuer's name is empty"},
-		{"no next update", func(c *craftedCRL) { c.times = c.times[:1] }, "no nextUpdate"},
+		{"no next update", func(c *craftedCRL) { c.times = c.times[:1] }, "missing nextUpdate"},
 		{"times in the other order", func(c *craftedCRL) { slices.Reverse(c.times) }, "is not after thisUpdate"},
 		{"equal times", func(c *craftedCRL) { c.times = [][]byte{thisUpdate, thisUpdate} }, "is not after thisUpdate"},
 		{"before 1970", func(c *craftedCRL) { c.times[0] = utcTime("690101000000Z") }, "not after 1970"},
-		{"indirect", withExtension(ext(28, true, sequence([]byte{0x84, 1, 0xff}))), "an indirect CRL"},
+		{"indirect", withExtension(ext(28, true, sequence([]byte{0x84, 1, 0xff}))), "indirect CRLs"},
 		{
 			"indirect with a name",
 			withExtension(ext(
@@ -309,7 +309,7 @@ func TestParseCRLRejects(t *testing.T) {
 				true,
 				sequence(element(0xa0, element(0xa0, element(0x86, []byte("http://a")))), []byte{0x84, 1, 0xff}),
 			)),
-			"an indirect CRL",
+			"indirect CRLs",
 		},
 		{
 			"attribute certificates",
@@ -330,7 +330,7 @@ func TestParseCRLRejects(t *testing.T) {
 		{
 			"unknown critical extension",
 			withExtension(ext(99, true, nil)),
-			"critical extension 2.5.29.99 is not understood",
+			"unsupported critical extension 2.5.29.99",
 		},
 		{"number twice", withExtension(number7), "2.5.29.20 appears twice"},
 		{
@@ -349,7 +349,7 @@ func TestParseCRLRejects(t *testing.T) {
 		{
 			"critical extension of an entry",
 			withEntry(entry, entryOf([]byte{6}, "260501000000Z", ext(23, true, oid(1, 2)))),
-			"entry 1: reading extension 2.5.29.23: critical extension",
+			"entry 1: reading extension 2.5.29.23: unsupported critical extension",
 		},
 		{
 			"reason in words",
@@ -379,7 +379,7 @@ func TestParseCRLRejects(t *testing.T) {
 		{
 			"a serial number of 65 bytes",
 			withEntry(entryOf(bytes.Repeat([]byte{1}, 65), "260501000000Z")),
-			"serial number of 65 bytes",
+			"serial number has 65 bytes",
 		},
 		{"an entry without date", withEntry(sequence(element(2, []byte{5}))), "entry 0: reading revocationDate"},
 		{
@@ -396,7 +396,7 @@ func TestParseCRLRejects(t *testing.T) {
 		{
 			"two algorithms",
 			func(c *craftedCRL) { c.outer = sequence(oid(1, 2, 840, 10045, 4, 3, 2)) },
-			"signature algorithm differ",
+			"signature algorithms do not match",
 		},
 	} {
 		crafted := plainCRL(ca)
@@ -445,8 +445,8 @@ func TestCRLBytes(t *testing.T) {
 		code trust.RefusalCode
 		want string
 	}{
-		{"nothing", nil, trust.Malformed, "no SEQUENCE"},
-		{"text", []byte("hello"), trust.Malformed, "no SEQUENCE"},
+		{"nothing", nil, trust.Malformed, "expected a SEQUENCE"},
+		{"text", []byte("hello"), trust.Malformed, "expected a SEQUENCE"},
 		{"cut off", whole[:len(whole)-1], trust.Malformed, "truncated"},
 		{
 			"ten million entries announced",
@@ -458,16 +458,16 @@ func TestCRLBytes(t *testing.T) {
 			"indefinite length",
 			slices.Concat([]byte{0x30, 0x80}, whole[4:], []byte{0, 0}),
 			trust.Malformed,
-			"no SEQUENCE of known length",
+			"expected a SEQUENCE of definite length",
 		},
 		{
 			"a length of five bytes",
 			slices.Concat([]byte{0x30, 0x85, 0, 0, 0, 0, 1}, whole),
 			trust.Malformed,
-			"no SEQUENCE of known length",
+			"expected a SEQUENCE of definite length",
 		},
-		{"a byte behind it", append(slices.Clone(whole), 0), trust.Malformed, "1 bytes after its end"},
-		{"too large", make([]byte, certs.MaxCRLSize+1), trust.TooLarge, "want at most"},
+		{"a byte behind it", append(slices.Clone(whole), 0), trust.Malformed, "1 bytes after the end"},
+		{"too large", make([]byte, certs.MaxCRLSize+1), trust.TooLarge, "must be at most"},
 	} {
 		_, err := certs.ParseCRL(c.der)
 		wantRefused(t, c.name, err, c.code, c.want)
@@ -498,8 +498,8 @@ func TestCRLBytes(t *testing.T) {
 		{"a mark of byte order", slices.Concat([]byte("\xef\xbb\xbf"), block), ""},
 		{"cut off", block[:len(block)-20], "incomplete"},
 		{"cut off before another", slices.Concat(block[:len(block)-20], []byte("\n"), block), "incomplete"},
-		{"a certificate", pem.EncodeToMemory(&pem.Block{Type: "CERTIFICATE", Bytes: whole}), "want X509 CRL"},
-		{"two", slices.Concat(block, block), "a second PEM block"},
+		{"a certificate", pem.EncodeToMemory(&pem.Block{Type: "CERTIFICATE", Bytes: whole}), "expected X509 CRL"},
+		{"two", slices.Concat(block, block), "unexpected second PEM block"},
 	} {
 		der, err := certs.CRLFromFile(c.in)
 		if c.want != "" {

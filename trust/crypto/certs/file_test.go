@@ -41,21 +41,21 @@ func TestParseFile(t *testing.T) {
 		file []byte
 		says string
 	}{
-		"nothing":                       {nil, "neither PEM"},
-		"text":                          {[]byte("hello"), "neither PEM"},
-		"base64 with a wrong character": {[]byte(strings.Replace(encoded, encoded[40:41], "!", 1)), "neither PEM"},
+		"nothing":                       {nil, "unknown format"},
+		"text":                          {[]byte("hello"), "unknown format"},
+		"base64 with a wrong character": {[]byte(strings.Replace(encoded, encoded[40:41], "!", 1)), "unknown format"},
 		"base64 that is cut off":        {[]byte(encoded[:len(encoded)/8*4]), "parsing a certificate"},
 		"base64 of something else": {
 			[]byte(base64.StdEncoding.EncodeToString([]byte("0 hello"))),
 			"parsing a certificate",
 		},
-		"DER with a byte behind it": {append(slices.Clone(a.Raw), 0), "1 bytes after its end"},
+		"DER with a byte behind it": {append(slices.Clone(a.Raw), 0), "1 bytes after the end"},
 		"a malformed bundle":        {bundle, "malformed"},
 		"a malformed bundle in PEM": {pem.EncodeToMemory(&pem.Block{Type: "PKCS7", Bytes: bundle}), "malformed"},
-		"more than is read":         {make([]byte, certs.MaxPEMSize+1), "want at most"},
+		"more than is read":         {make([]byte, certs.MaxPEMSize+1), "must be at most"},
 		"a key beside the certificate": {
 			append(slices.Clone(block), pem.EncodeToMemory(&pem.Block{Type: "PRIVATE KEY", Bytes: []byte{1}})...),
-			"want CERTIFICATE",
+			"expected CERTIFICATE",
 		},
 	} {
 		if all, err := certs.ParseFile(c.file); err == nil || !strings.Contains(err.Error(), c.says) {

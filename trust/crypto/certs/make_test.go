@@ -146,11 +146,11 @@ func TestMadeCertificates(t *testing.T) {
 	}
 
 	if err := leaf.CheckCanSign(certs.SignDocuments); err != nil {
-		t.Errorf("CanSign of the leaf = %v", err)
+		t.Errorf("CheckCanSign of the leaf = %v", err)
 	}
 
 	if err := root.CheckCanSign(certs.SignDocuments); !errors.Is(err, certs.ErrKeyUsage) {
-		t.Errorf("CanSign of the root = %v, want ErrKeyUsage", err)
+		t.Errorf("CheckCanSign of the root = %v, want ErrKeyUsage", err)
 	}
 
 	for _, step := range [][2]authority{{root, root}, {sub, root}, {leaf, sub}} {

@@ -254,7 +254,7 @@ func TestParseTolerates(t *testing.T) {
 		// The library rejects these two under some process settings, so we always reject them.
 		"RSA with exponent 3": {
 			func(c *crafted) { c.spki = rsaSPKI(2048, 3) },
-			"unusable public key: RSA with exponent 3",
+			"unusable public key: RSA exponent is 3",
 			certs.ErrKeyAlgorithm,
 			nil,
 		},
@@ -291,7 +291,7 @@ func TestParseTolerates(t *testing.T) {
 		}
 
 		if err := got.CheckCanSign(certs.SignDocuments); !errors.Is(err, c.signing) {
-			t.Errorf("%s: CanSign = %v, want %v", name, err, c.signing)
+			t.Errorf("%s: CheckCanSign = %v, want %v", name, err, c.signing)
 		}
 
 		if err := got.CheckSignatureFrom(root.Certificate); err != nil {

@@ -182,7 +182,7 @@ func TestPathGivesUpOnTooManyCandidates(t *testing.T) {
 
 	leaf := sample.issueAnyway(t, "Leaf")
 	if _, err := pathTo(leaf.Certificate, many, many[:1]); !errors.Is(err, budget.ErrExhausted) {
-		t.Errorf("Path among 600 namesakes = %v, want ErrSpent", err)
+		t.Errorf("Path among 600 namesakes = %v, want ErrExhausted", err)
 	}
 }
 

@@ -136,7 +136,7 @@ func TestLinks(t *testing.T) {
 
 	_, err = second.FindPath(other.Certificate, certs.PathOptions{}, budget.New(0, nil))
 	if !errors.Is(err, budget.ErrExhausted) {
-		t.Errorf("without a link Path = %v, want ErrSpent", err)
+		t.Errorf("without a link Path = %v, want ErrExhausted", err)
 	}
 
 	second.Freeze()
@@ -163,7 +163,7 @@ func TestManyRenewals(t *testing.T) {
 	for _, c := range many {
 		_, err := pool.FindPath(c, certs.PathOptions{FirstIsCertificateIssuer: true}, work)
 		if !errors.Is(err, certs.ErrNoPath) {
-			t.Fatalf("Path = %v, want ErrNoPath within two signatures a certificate", err)
+			t.Fatalf("FindPath = %v, want ErrNoPath within two signatures a certificate", err)
 		}
 	}
 

@@ -27,7 +27,7 @@ func TestNamed(t *testing.T) {
 		"http://example.org/#sm3":                 "",
 	} {
 		if got := LookupName(text); got != want {
-			t.Errorf("Named(%q) = %q, want %q", text, got, want)
+			t.Errorf("LookupName(%q) = %q, want %q", text, got, want)
 		}
 	}
 }

@@ -114,9 +114,9 @@ func TestDecryptPEMRejects(t *testing.T) {
 			encrypted(k.key, pkcs.NewPBKDF2Opts(pkcs.SHA256, 16, maxRounds+1)),
 			passphrase,
 			nil,
-			"2000001 rounds",
+			"round count is 2000001",
 		},
-		{"scrypt", encrypted(k.key, pkcs.NewScryptOpts(16, 2, 1, 1)), passphrase, nil, "want PBKDF2"},
+		{"scrypt", encrypted(k.key, pkcs.NewScryptOpts(16, 2, 1, 1)), passphrase, nil, "expected PBKDF2"},
 		{
 			"HMAC-SHA-512/256",
 			encrypted(k.key, pkcs.NewPBKDF2Opts(pkcs.SHA512_256, 16, 1)),
@@ -125,8 +125,8 @@ func TestDecryptPEMRejects(t *testing.T) {
 			"unsupported algorithm 1.2.840.113549.2.13",
 		},
 		{"half a block", pemOf(encryptedPEMType, halfBlock), passphrase, ErrPassphrase, ""},
-		{"two blocks", append(bytes.Clone(good), good...), passphrase, nil, "nothing after it"},
-		{"text after", append(bytes.Clone(good), "more"...), passphrase, nil, "nothing after it"},
+		{"two blocks", append(bytes.Clone(good), good...), passphrase, nil, "no trailing data"},
+		{"text after", append(bytes.Clone(good), "more"...), passphrase, nil, "no trailing data"},
 		{"no PEM", block.Bytes, passphrase, nil, "no PEM block"},
 		{"empty", nil, passphrase, nil, "no PEM block"},
 		{
@@ -134,7 +134,7 @@ func TestDecryptPEMRejects(t *testing.T) {
 			append(bytes.Clone(good), bytes.Repeat([]byte("\n"), maxPEMSize)...),
 			passphrase,
 			nil,
-			"want at most",
+			"must be at most",
 		},
 	} {
 		k, err := DecryptPEM(c.data, c.pass)

@@ -42,6 +42,6 @@ func TestReferenceVerify(t *testing.T) {
 	}
 
 	if got := RawToDER(rs[1:]); got != nil {
-		t.Errorf("DER(63 bytes) = %x, want nil", got)
+		t.Errorf("RawToDER(63 bytes) = %x, want nil", got)
 	}
 }

@@ -28,7 +28,7 @@ func TestValidHTTPS(t *testing.T) {
 		"https://" + long + "." + long + "." + long + "." + long[:61],
 	} {
 		if !characters.IsHTTPSURL(s) {
-			t.Errorf("ValidHTTPS(%q) = false, want true", s)
+			t.Errorf("IsHTTPSURL(%q) = false, want true", s)
 		}
 	}
 
@@ -91,7 +91,7 @@ func TestValidHTTPS(t *testing.T) {
 		"https://trust.example\n",
 	} {
 		if characters.IsHTTPSURL(s) {
-			t.Errorf("ValidHTTPS(%q) = true, want false", s)
+			t.Errorf("IsHTTPSURL(%q) = true, want false", s)
 		}
 	}
 }

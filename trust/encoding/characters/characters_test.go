@@ -28,7 +28,7 @@ func TestPrintable(t *testing.T) {
 	}
 	for name, s := range allowed {
 		if r, found := characters.FindUnprintable(s); found {
-			t.Errorf("%s: Unprintable(%q) = %U, want none", name, s, r)
+			t.Errorf("%s: FindUnprintable(%q) = %U, want none", name, s, r)
 		}
 	}
 
@@ -60,18 +60,18 @@ func TestPrintable(t *testing.T) {
 	}
 	for name, r := range forbidden {
 		if characters.IsPrintable(r) {
-			t.Errorf("%s: Printable(%U) = true, want false", name, r)
+			t.Errorf("%s: IsPrintable(%U) = true, want false", name, r)
 		}
 	}
 
 	for _, r := range []rune{-1, utf8.MaxRune + 1, 0xd800} {
 		if characters.IsPrintable(r) {
-			t.Errorf("Printable(%#x) = true, want false: it is no character", r)
+			t.Errorf("IsPrintable(%#x) = true, want false: it is no character", r)
 		}
 	}
 
 	if r, found := characters.FindUnprintable("a\xffb"); !found || r != utf8.RuneError {
-		t.Errorf("Unprintable(bad UTF-8) = %U, %v, want U+FFFD", r, found)
+		t.Errorf("FindUnprintable(bad UTF-8) = %U, %v, want U+FFFD", r, found)
 	}
 }
 

@@ -161,9 +161,9 @@ func TestVerifyRefusesContradictions(t *testing.T) {
 	}{
 		{"threshold 0", []*sm2sig.PublicKey{a.Public()}, 0, "threshold 0"},
 		{"negative threshold", []*sm2sig.PublicKey{a.Public()}, -1, "threshold -1"},
-		{"more than keys", []*sm2sig.PublicKey{a.Public(), b.Public()}, 3, "threshold 3 with 2 distinct keys"},
-		{"more than distinct keys", []*sm2sig.PublicKey{a.Public(), a.Public()}, 2, "threshold 2 with 1 distinct keys"},
-		{"no keys", nil, 1, "threshold 1 with 0"},
+		{"more than keys", []*sm2sig.PublicKey{a.Public(), b.Public()}, 3, "threshold 3 for 2 distinct keys"},
+		{"more than distinct keys", []*sm2sig.PublicKey{a.Public(), a.Public()}, 2, "threshold 2 for 1 distinct keys"},
+		{"no keys", nil, 1, "threshold 1 for 0"},
 		{"no keys, threshold 0", nil, 0, "threshold 0"},
 		{"nil key", []*sm2sig.PublicKey{a.Public(), nil}, 1, "listed key 1 is not set"},
 		{"zero key", []*sm2sig.PublicKey{new(sm2sig.PublicKey), a.Public()}, 1, "listed key 0 is not set"},
@@ -230,7 +230,7 @@ func TestThresholdErrorSaysGotAndWant(t *testing.T) {
 	e := dsse.New(exampleType, []byte("p"))
 	sign(t, e, k)
 	_, err := e.Verify(exampleType, []*sm2sig.PublicKey{k.Public(), generate(t).Public()}, 2)
-	const want = "verifying an envelope: 1 valid signatures by distinct listed keys, but the threshold is 2"
+	const want = "verifying an envelope: found 1 valid signatures by distinct listed keys, but the threshold is 2"
 	if err == nil || err.Error() != want {
 		t.Errorf("Verify = %v, want %q", err, want)
 	}

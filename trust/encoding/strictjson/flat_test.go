@@ -76,6 +76,6 @@ func TestItems(t *testing.T) {
 	}
 
 	if want := []string{`{"all":["]"]}`, `"x"`, `[]`}; err != nil || !reflect.DeepEqual(got, want) {
-		t.Errorf("Items = %q, %v, want %q", got, err, want)
+		t.Errorf("ItemSpans = %q, %v, want %q", got, err, want)
 	}
 }

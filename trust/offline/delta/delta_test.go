@@ -67,7 +67,7 @@ func samples() map[string][]byte {
 func TestEveryDamageIsNoticed(t *testing.T) {
 	for name, raw := range samples() {
 		if err := delta.CheckFile(name, raw); err != nil {
-			t.Fatalf("Check(%s) = %v", name, err)
+			t.Fatalf("CheckFile(%s) = %v", name, err)
 		}
 
 		for i := range raw {
@@ -75,18 +75,18 @@ func TestEveryDamageIsNoticed(t *testing.T) {
 			changed[i] ^= 1
 			framing := strings.HasSuffix(name, ".doc") && i < 10 // gzip's header has fields without meaning
 			if delta.CheckFile(name, raw[:i]) == nil || (!framing && delta.CheckFile(name, changed) == nil) {
-				t.Errorf("Check(%s) accepts damage at byte %d", name, i)
+				t.Errorf("CheckFile(%s) accepts damage at byte %d", name, i)
 			}
 		}
 
 		for other := range samples() {
 			if !strings.HasSuffix(other, ".log") && other != name && delta.CheckFile(other, raw) == nil {
-				t.Errorf("Check(%s) accepts the content of %s", other, name)
+				t.Errorf("CheckFile(%s) accepts the content of %s", other, name)
 			}
 		}
 
 		if delta.CheckFile(name, append(raw, 0)) == nil {
-			t.Errorf("Check(%s) accepts a further byte", name)
+			t.Errorf("CheckFile(%s) accepts a further byte", name)
 		}
 	}
 
@@ -182,7 +182,7 @@ func TestAnEntryMustFitItsHead(t *testing.T) {
 		Edge: delta.Digests{left, statuslog.LeafHash(three[2])},
 	}
 	if _, edge, err := good.ParseHead(); err != nil || edge[1] != (statuslog.Node{Index: 2, Hash: good.Edge[1]}) {
-		t.Fatalf("Open() = %v, %v; want leaf 2 as the second subtree", edge, err)
+		t.Fatalf("ParseHead() = %v, %v; want leaf 2 as the second subtree", edge, err)
 	}
 
 	for name, change := range map[string]func(*delta.Province){
@@ -217,7 +217,7 @@ var truncated = []statuslog.Entry{{
 func TestTruncatedEventsRoundTrip(t *testing.T) {
 	documents := delta.MarshalTruncatedEvents(slices.Repeat(truncated, delta.MaxElements+1))
 	if got, err := delta.ReadTruncatedEvents(documents[1]); err != nil || !reflect.DeepEqual(got, truncated) {
-		t.Errorf("ReadTruncated() = %v, %v; want %v", got, err, truncated)
+		t.Errorf("ReadTruncatedEvents() = %v, %v; want %v", got, err, truncated)
 	}
 }
 
@@ -234,12 +234,12 @@ func TestFormatPage(t *testing.T) {
 		name := string(example[1])
 		raw := trusttest.Must(hex.DecodeString(regexp.MustCompile(`#.*|\s`).ReplaceAllString(string(example[2]), "")))
 		if err := delta.CheckFile(name, raw); err != nil {
-			t.Errorf("Check(%s) = %v", name, err)
+			t.Errorf("CheckFile(%s) = %v", name, err)
 		}
 
 		if m, err := delta.ReadManifest(raw); err == nil {
 			if h, _, err := m.Provinces[0].ParseHead(); err != nil || h.Log.Size != 2 {
-				t.Errorf("Open() = %v, %v; want a head that pins two leaves", h, err)
+				t.Errorf("ParseHead() = %v, %v; want a head that pins two leaves", h, err)
 			}
 		}
 	}

@@ -230,7 +230,7 @@ func TestProofs(t *testing.T) {
 	} {
 		why, err := test.proof.Verify(w.doc)
 		if codeOf(err) != test.want || (why == "") != (err != nil) {
-			t.Errorf("%s: Check() = %q, %v, want %q", test.name, why, err, test.want)
+			t.Errorf("%s: Verify() = %q, %v, want %q", test.name, why, err, test.want)
 		}
 
 		if test.want != "" {
@@ -245,7 +245,7 @@ func TestProofs(t *testing.T) {
 		}
 
 		if _, err := f.Proofs[0].Verify(w.doc); err != nil {
-			t.Errorf("%s: Check() after Read = %v, want no error", test.name, err)
+			t.Errorf("%s: Verify() after Read = %v, want no error", test.name, err)
 		}
 	}
 }
@@ -269,7 +269,7 @@ func FuzzRead(f *testing.F) {
 
 		for _, p := range file.Proofs {
 			if _, err := p.Verify(w.doc); err == nil {
-				t.Errorf("Check(%q) = no error, want a refusal: nobody signed it", raw)
+				t.Errorf("Verify(%q) = no error, want a refusal: nobody signed it", raw)
 			}
 		}
 	})

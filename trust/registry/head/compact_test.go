@@ -26,16 +26,16 @@ func TestCompactRoundTrip(t *testing.T) {
 		d := must(head.Read(raw))
 		carried := d.MarshalCompact()
 		if 2*len(carried) > len(raw) {
-			t.Errorf("%s: Compact() = %d bytes of an envelope of %d, want less than half", name, len(carried), len(raw))
+			t.Errorf("%s: MarshalCompact() = %d bytes of an envelope of %d, want less than half", name, len(carried), len(raw))
 		}
 
 		again, err := head.ReadCompact(carried)
 		if err != nil {
-			t.Fatalf("%s: ReadCompact(Compact()) = %v, want no error", name, err)
+			t.Fatalf("%s: ReadCompact(MarshalCompact()) = %v, want no error", name, err)
 		}
 
 		if !bytes.Equal(again.Raw, raw) || again.Digest != d.Digest || !reflect.DeepEqual(again.Head, d.Head) {
-			t.Errorf("%s: ReadCompact(Compact()) = %s, want %s", name, again.Raw, raw)
+			t.Errorf("%s: ReadCompact(MarshalCompact()) = %s, want %s", name, again.Raw, raw)
 		}
 	}
 }
@@ -49,7 +49,7 @@ func extended() *head.Head {
 func TestExtensionsHaveNoCompactForm(t *testing.T) {
 	raw := must(extended().Sign(keys()[0]))
 	if got := must(head.Read(raw)).MarshalCompact(); !bytes.Equal(got, raw) {
-		t.Errorf("Compact() = %q, want the envelope", got)
+		t.Errorf("MarshalCompact() = %q, want the envelope", got)
 	}
 }
 
@@ -70,7 +70,7 @@ func TestCompactKeepsForeignFormatting(t *testing.T) {
 	} {
 		d := must(head.Read(raw))
 		if got := d.MarshalCompact(); !bytes.Equal(got, raw) {
-			t.Errorf("%s: Compact() = %.40q, want the envelope", name, got)
+			t.Errorf("%s: MarshalCompact() = %.40q, want the envelope", name, got)
 		}
 
 		if again := must(head.ReadCompact(d.MarshalCompact())); !bytes.Equal(again.Raw, raw) {
@@ -143,11 +143,11 @@ func FuzzReadCompact(f *testing.F) {
 		}
 
 		if got := d.MarshalCompact(); carried[0] != '{' && !bytes.Equal(got, carried) {
-			t.Errorf("Compact() of what ReadCompact read = %x, want %x", got, carried)
+			t.Errorf("MarshalCompact() of what ReadCompact read = %x, want %x", got, carried)
 		}
 
 		if again := must(head.ReadCompact(d.MarshalCompact())); !bytes.Equal(again.Raw, d.Raw) {
-			t.Errorf("ReadCompact(Compact()) = %s, want %s", again.Raw, d.Raw)
+			t.Errorf("ReadCompact(MarshalCompact()) = %s, want %s", again.Raw, d.Raw)
 		}
 	})
 }

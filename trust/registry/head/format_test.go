@@ -26,6 +26,6 @@ func TestFormatPage(t *testing.T) {
 	}
 
 	if got := d.MarshalCompact(); !bytes.Equal(got, carried) {
-		t.Errorf("Compact() = %x, want the page's %x", got, carried)
+		t.Errorf("MarshalCompact() = %x, want the page's %x", got, carried)
 	}
 }

@@ -93,7 +93,7 @@ func TestHeadsThatAreRefused(t *testing.T) {
 	}{
 		{"as it is", "", "", func(*head.Head) {}},
 		{"empty log", "", "", func(h *head.Head) { h.Log = national.LogState{Root: sm3.Sum()} }},
-		{"unknown version", trust.UnsupportedVersion, "format version 2", func(h *head.Head) { h.Version = 2 }},
+		{"unknown version", trust.UnsupportedVersion, "format version is 2", func(h *head.Head) { h.Version = 2 }},
 		{"no province", trust.Malformed, "province", func(h *head.Head) { h.Province = "" }},
 		{"epoch 0", trust.Malformed, "epoch", func(h *head.Head) { h.Epoch = 0 }},
 		{"sequence 0", trust.Malformed, "sequence", func(h *head.Head) { h.Sequence = 0 }},
@@ -287,12 +287,12 @@ func TestVerifyAgain(t *testing.T) {
 	v = must(v.VerifyFollows(nil, e, start, policy))
 	_, err := v.VerifyFollows(changed(func(h *head.Head) { h.Sequence++ }), e, start, policy)
 	if codeOf(err) != trust.Rollback {
-		t.Errorf("Follow() of a later head = %v, want %q", err, trust.Rollback)
+		t.Errorf("VerifyFollows() of a later head = %v, want %q", err, trust.Rollback)
 	}
 
 	next := entry()
 	next.Epoch++
 	if _, err := v.VerifyFollows(nil, next, start, policy); codeOf(err) != trust.WrongEpoch {
-		t.Errorf("Follow() in the next epoch = %v, want %q", err, trust.WrongEpoch)
+		t.Errorf("VerifyFollows() in the next epoch = %v, want %q", err, trust.WrongEpoch)
 	}
 }

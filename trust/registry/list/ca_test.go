@@ -85,10 +85,10 @@ func TestToMendOmitsWithdrawnAnchorsAndIsCached(t *testing.T) {
 	n := &national.Document{}
 	got := held.AnchorsToCorrect(n, start)
 	if len(got) != 1 || got[0].ID != l.Anchors[1].ID {
-		t.Fatalf("NeedCorrection() = %+v, want only anchor %s", got, l.Anchors[1].ID)
+		t.Fatalf("AnchorsToCorrect() = %+v, want only anchor %s", got, l.Anchors[1].ID)
 	}
 
 	if again := held.AnchorsToCorrect(n, start); &again[0] != &got[0] {
-		t.Error("NeedCorrection() examined the list again")
+		t.Error("AnchorsToCorrect() examined the list again")
 	}
 }

@@ -69,7 +69,7 @@ func TestListsThatAreRefused(t *testing.T) {
 		where  string // expected in the refusal
 		change func(*list.List)
 	}{
-		{"unknown version", trust.UnsupportedVersion, "format version 2", func(l *list.List) { l.Version = 2 }},
+		{"unknown version", trust.UnsupportedVersion, "format version is 2", func(l *list.List) { l.Version = 2 }},
 		{"no province", malformed, "province", func(l *list.List) { l.Province = "" }},
 		{"epoch 0", malformed, "epoch", func(l *list.List) { l.Epoch = 0 }},
 		{"version 0", malformed, "version", func(l *list.List) { l.Number = 0 }},
@@ -155,10 +155,10 @@ func TestListsThatAreRefused(t *testing.T) {
 
 		{"unknown status", malformed, "status", func(l *list.List) { l.Anchors[0].Status = "valid" }},
 		{"no since", malformed, "since", func(l *list.List) { l.Anchors[0].Since = 0 }},
-		{"history that does not end before", contradiction, "since", func(l *list.List) {
+		{"history that does not end before", contradiction, "must start after", func(l *list.List) {
 			l.Anchors[0].History = []list.Period{{Status: list.Suspended, Since: l.Anchors[0].Since}}
 		}},
-		{"history newest first", contradiction, "since", func(l *list.List) {
+		{"history newest first", contradiction, "must start after", func(l *list.List) {
 			s := l.Anchors[0].Since
 			l.Anchors[0].History = []list.Period{
 				{Status: list.Suspended, Since: s - 1},

@@ -23,12 +23,12 @@ func TestExpiring(t *testing.T) {
 	}
 
 	if got := e.ToIndexed().ExpiringBefore(first); len(got) != 0 {
-		t.Errorf("Expiring(the last second) = %d anchors, want none: it is still in force", len(got))
+		t.Errorf("ExpiringBefore(the last second) = %d anchors, want none: it is still in force", len(got))
 	}
 
 	got := e.ToIndexed().ExpiringBefore(first + 1)
 	if len(got) == 0 {
-		t.Fatal("Expiring(a second later) = no anchor, want the first that ends")
+		t.Fatal("ExpiringBefore(a second later) = no anchor, want the first that ends")
 	}
 
 	for i := range l.Anchors {
@@ -40,6 +40,6 @@ func TestExpiring(t *testing.T) {
 
 	e = list.Evaluate(signed(t, l, 0, 1), entry(), []*certs.Certificate{root()})
 	if got := e.ToIndexed().ExpiringBefore(first + 1); len(got) != 0 {
-		t.Errorf("Expiring(of withdrawn anchors) = %d, want none", len(got))
+		t.Errorf("ExpiringBefore(of withdrawn anchors) = %d, want none", len(got))
 	}
 }

@@ -30,7 +30,7 @@ func sameAs(
 	t.Helper()
 	f := list.ComputeFindings(d, e, roots)
 	if again := list.ComputeFindings(d, e, roots); !reflect.DeepEqual(f, again) {
-		t.Errorf("%s: Find() twice gives different findings", name)
+		t.Errorf("%s: ComputeFindings() twice gives different findings", name)
 	}
 
 	held := list.NewIndexed(reading(d.Raw), d.Summary(), &f, roots)
@@ -113,11 +113,11 @@ func TestHeldListThatIsDamaged(t *testing.T) {
 		"cut findings": list.NewIndexed(reading(d.Raw), d.Summary(), &other, []*certs.Certificate{root()}),
 	} {
 		if err := held.CorruptionErr(); err != nil {
-			t.Errorf("%s: Damage() = %v before anybody asked for anchors", name, err)
+			t.Errorf("%s: CorruptionErr() = %v before anybody asked for anchors", name, err)
 		}
 
 		if e := held.LoadAll(); len(e.Anchors) > 0 || held.CorruptionErr() == nil {
-			t.Errorf("%s: %d anchors, Damage() = %v; want none, and why", name, len(e.Anchors), held.CorruptionErr())
+			t.Errorf("%s: %d anchors, CorruptionErr() = %v; want none, and why", name, len(e.Anchors), held.CorruptionErr())
 		}
 	}
 }

@@ -80,7 +80,7 @@ func TestDamageAfterFirstUse(t *testing.T) {
 
 	clear(kept)
 	if p.Anchor(all[1].ID) != nil || p.List.CorruptionErr() == nil || p.Anchor(all[0].ID) != nil {
-		t.Errorf("the damaged list still has anchors; Damage() = %v", p.List.CorruptionErr())
+		t.Errorf("the damaged list still has anchors; CorruptionErr() = %v", p.List.CorruptionErr())
 	}
 }
 

@@ -23,7 +23,7 @@ func TestSubjectKeys(t *testing.T) {
 		earlier := slices.Clone(test.list.EarlierSubjectKeys)
 		got := test.list.SubjectKeyDigests()
 		if !slices.Equal(got, test.want) || !slices.Equal(earlier, test.list.EarlierSubjectKeys) {
-			t.Errorf("SubjectKeys() = %v, want %v and the list as it was", got, test.want)
+			t.Errorf("SubjectKeyDigests() = %v, want %v and the list as it was", got, test.want)
 		}
 	}
 }
@@ -54,7 +54,7 @@ func TestSubjectKeysAreKept(t *testing.T) {
 		next.Number = 2
 		next.Previous = prev.Digest
 		if err := signed(t, next, 0, 1).CheckKeepsHistory(prev); codeOf(err) != test.want {
-			t.Errorf("%s: CheckKeeps() = %v, want %q", test.name, err, test.want)
+			t.Errorf("%s: CheckKeepsHistory() = %v, want %q", test.name, err, test.want)
 		}
 	}
 }

@@ -172,7 +172,7 @@ func TestCheckKeeps(t *testing.T) {
 		n := next(prev)
 		test.change(n)
 		if err := signed(t, n, 0, 1).CheckKeepsHistory(prev); codeOf(err) != test.want {
-			t.Errorf("%s: CheckKeeps() = %v, want %q", test.name, err, test.want)
+			t.Errorf("%s: CheckKeepsHistory() = %v, want %q", test.name, err, test.want)
 		}
 	}
 }

@@ -98,7 +98,7 @@ func TestPreviewOfTheCatalogue(t *testing.T) {
 		t.Errorf("Diff = %s, want three changes", text(got))
 	}
 
-	for _, want := range []string{"stop being sensitive", "→ 居民身份证", "leave the catalogue"} {
+	for _, want := range []string{"stop being sensitive", "→ 居民身份证", "are removed from the catalogue"} {
 		if got := text(national.DangerousChanges(large, changed)); !strings.Contains(got, want) {
 			t.Errorf("Dangers = %s, want %q", got, want)
 		}
@@ -122,8 +122,8 @@ func TestResolve(t *testing.T) {
 		"driving Licence": "A",
 		"船员证":             "船员证 (B), 船员证 (C)",
 		"驾驶证":             "did you mean 中华人民共和国机动车驾驶证 (A)?",
-		"护照":              "give its code",
-		"":                "give its code",
+		"护照":              "specify its code",
+		"":                "specify its code",
 	} {
 		code, err := c.Resolve(text)
 		if code != want && (err == nil || len(want) == 1 || !strings.Contains(err.Error(), want)) {

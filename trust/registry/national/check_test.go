@@ -107,7 +107,7 @@ func TestListsThatAreRefused(t *testing.T) {
 		where  string // expected in the refusal
 		change func(*national.List)
 	}{
-		{"unknown version", trust.UnsupportedVersion, "format version 2", func(l *national.List) { l.Version = 2 }},
+		{"unknown version", trust.UnsupportedVersion, "format version is 2", func(l *national.List) { l.Version = 2 }},
 		{"sequence 0", malformed, "sequence", func(l *national.List) { l.Sequence = 0 }},
 		{"sequence above 2^53-1", malformed, "sequence", func(l *national.List) {
 			l.Sequence = 1 << 53
@@ -203,11 +203,11 @@ func TestListsThatAreRefused(t *testing.T) {
 
 		{"unknown status", malformed, "status", func(l *national.List) { p(l, "310000").Status = "Admitted" }},
 		{"no since", malformed, "since", func(l *national.List) { p(l, "310000").Since = 0 }},
-		{"history that does not end before", contradiction, "since", func(l *national.List) {
+		{"history that does not end before", contradiction, "must start after", func(l *national.List) {
 			e := p(l, "310000")
 			e.History = []national.Period{{Status: national.Suspended, Since: e.Since}}
 		}},
-		{"history newest first", contradiction, "since", func(l *national.List) {
+		{"history newest first", contradiction, "must start after", func(l *national.List) {
 			e := p(l, "310000")
 			e.History = []national.Period{
 				{Status: national.Suspended, Since: e.Since - 1},
@@ -237,7 +237,7 @@ func TestListsThatAreRefused(t *testing.T) {
 			withdraw(p(l, "330000"), start)
 			p(l, "330000").LastHead.Digest = trust.Digest{}
 		}},
-		{"withdrawn in the future", contradiction, "withdrawn since", func(l *national.List) {
+		{"withdrawn in the future", contradiction, "the withdrawal (", func(l *national.List) {
 			withdraw(p(l, "330000"), start+1)
 		}},
 

@@ -31,7 +31,7 @@ func TestMayGrant(t *testing.T) {
 	} {
 		e := national.Province{Types: test.types}
 		if got := e.MayGrantType(test.asked); got != test.want {
-			t.Errorf("MayGrant(%q) with %q = %v, want %v", test.asked, test.types, got, test.want)
+			t.Errorf("MayGrantType(%q) with %q = %v, want %v", test.asked, test.types, got, test.want)
 		}
 	}
 }
@@ -64,20 +64,20 @@ func TestStatusAt(t *testing.T) {
 	}
 
 	if got := e.JoinedAt(); got != 100 {
-		t.Errorf("Joined() = %d, want 100", got)
+		t.Errorf("JoinedAt() = %d, want 100", got)
 	}
 }
 
 func TestClocks(t *testing.T) {
 	l := list1()
 	if got := p(l, "330000").EffectiveClocks(l.Policy); got != l.Policy.Clocks {
-		t.Errorf("ClocksOf() without own clocks = %v, want the policy's", got)
+		t.Errorf("EffectiveClocks() without own clocks = %v, want the policy's", got)
 	}
 
 	own := national.Clocks{HeadInterval: 1, MaxHeadAge: 2}
 	p(l, "330000").Clocks = &own
 	if got := p(l, "330000").EffectiveClocks(l.Policy); got != own {
-		t.Errorf("ClocksOf() = %v, want the own %v", got, own)
+		t.Errorf("EffectiveClocks() = %v, want the own %v", got, own)
 	}
 }
 
@@ -107,7 +107,7 @@ func TestDiff(t *testing.T) {
 		"310000 + type 111*",
 		"310000 − type *",
 		"330000 status: admitted since 2026-08-14T08:00:00Z → withdrawn since 2026-11-22T08:00:00Z (merged)",
-		"330000 + ended status admitted from 2026-08-14T08:00:00Z to 2026-11-22T08:00:00Z",
+		"330000 + past status admitted from 2026-08-14T08:00:00Z to 2026-11-22T08:00:00Z",
 		"440000 joins",
 		"440000 epoch: 1",
 	} {

@@ -105,7 +105,7 @@ func TestHoldsLive(t *testing.T) {
 		"https://b.example/123456":      false,
 	} {
 		if got := rivals.ContainsLiveCode(text); got != want {
-			t.Errorf("HoldsLive(%q) = %v, want %v", text, got, want)
+			t.Errorf("ContainsLiveCode(%q) = %v, want %v", text, got, want)
 		}
 	}
 }

@@ -224,7 +224,7 @@ func TestDangerousChanges(t *testing.T) {
 		"another authority":  {add(3, foreign, asItIs), riskAuthorityMismatch, "CN=某局"},
 		"an earlier grant":   {edit(func(a *list.Anchor) { a.History[0].Since-- }), riskDates, "00:16:39"},
 		"a later suspension": {edit(func(a *list.Anchor) { a.Since++ }), riskDates, "00:33:21"},
-		"a later compromise": {edit(func(a *list.Anchor) { a.CompromisedSince++ }), riskCompromise, "it was"},
+		"a later compromise": {edit(func(a *list.Anchor) { a.CompromisedSince++ }), riskCompromise, "previously:"},
 		"a re-grant": {
 			edit(func(a *list.Anchor) { then(a, list.Granted) }),
 			riskRegrant,
@@ -284,7 +284,7 @@ func TestDangerousChanges(t *testing.T) {
 		"a counter field": {
 			func(l *list.List) { l.Counter[0].Fields = []string{"f", "姓名"} },
 			riskCounterFields,
-			"type t at once: f, 姓名",
+			"immediately see these fields of type t: f, 姓名",
 		},
 		"a type is opened": {
 			func(l *list.List) { l.OpenedTypes = []string{"t"} },

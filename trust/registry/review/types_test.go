@@ -15,6 +15,6 @@ func TestNameTypes(t *testing.T) {
 	got := LabelTypes(types, lines)[0].String()
 	want := "anchor test types 示例证 (" + code + ") other"
 	if got != want || lines[0].String() != before {
-		t.Errorf("NameTypes = %q, and its argument became %q, want %q and no change", got, lines[0], want)
+		t.Errorf("LabelTypes = %q, and its argument became %q, want %q and no change", got, lines[0], want)
 	}
 }

@@ -228,7 +228,7 @@ func TestPinLiftsNothing(t *testing.T) {
 func TestTooManyVersions(t *testing.T) {
 	all := slices.Repeat([]statement.Statement{{Identifier: version(999)}}, 5)
 	if _, _, err := statement.Expand(all, nil, start); !errors.Is(err, statement.ErrTooManyEvents) {
-		t.Errorf("Expand(five times version 999) = %v, want ErrTooMany before any lookup", err)
+		t.Errorf("Expand(five times version 999) = %v, want ErrTooManyEvents before any lookup", err)
 	}
 }
 
@@ -266,7 +266,7 @@ func TestCheckCurrent(t *testing.T) {
 			}
 
 			if err := statement.CheckCurrentVersion(s, l); (err == nil) != c.accepted {
-				t.Errorf("CheckCurrent(%s after %s) = %v, want accepted: %t", c.request, c.history, err, c.accepted)
+				t.Errorf("CheckCurrentVersion(%s after %s) = %v, want accepted: %t", c.request, c.history, err, c.accepted)
 			}
 		})
 	}

@@ -210,18 +210,18 @@ func TestEventRules(t *testing.T) {
 		{"long authority", func(b *Batch, _ *Event) { b.Authority = strings.Repeat("A", 513) }, trust.Malformed, "513"},
 		{"authority of 128 characters", func(b *Batch, _ *Event) { b.Authority = strings.Repeat("局", 128) }, "", ""},
 		{"authority of two lines", func(b *Batch, _ *Event) { b.Authority = "A\nB" }, trust.Malformed, "authority"},
-		{"number 0", func(b *Batch, _ *Event) { b.Number = 0 }, trust.Malformed, "number 0"},
+		{"number 0", func(b *Batch, _ *Event) { b.Number = 0 }, trust.Malformed, "number is 0"},
 		{"largest number", func(b *Batch, _ *Event) { b.Number = MaxNumber }, "", ""},
 		{"number 2^53", func(b *Batch, _ *Event) { b.Number = MaxNumber + 1 }, trust.Malformed, "number"},
 		{"no time", func(b *Batch, _ *Event) { b.Time = 0 }, trust.Malformed, "time 0"},
 		{"time in year 10000", func(b *Batch, _ *Event) { b.Time = maxTime + 1 }, trust.Malformed, "time"},
 		{"no events", func(b *Batch, _ *Event) { b.Events = nil }, trust.Malformed, "0 events"},
-		{"unknown kind", func(_ *Batch, e *Event) { e.Kind = 9 }, trust.Malformed, "kind 9 of event 1"},
-		{"kind 0", func(_ *Batch, e *Event) { e.Kind = 0 }, trust.Malformed, "kind 0 of event 1"},
-		{"unknown status", func(_ *Batch, e *Event) { e.Status = 12 }, trust.Malformed, "status 12 of event 1"},
-		{"status 0", func(_ *Batch, e *Event) { e.Status = 0 }, trust.Malformed, "status 0 of event 1"},
+		{"unknown kind", func(_ *Batch, e *Event) { e.Kind = 9 }, trust.Malformed, "kind 9 in event 1"},
+		{"kind 0", func(_ *Batch, e *Event) { e.Kind = 0 }, trust.Malformed, "kind 0 in event 1"},
+		{"unknown status", func(_ *Batch, e *Event) { e.Status = 12 }, trust.Malformed, "status 12 in event 1"},
+		{"status 0", func(_ *Batch, e *Event) { e.Status = 0 }, trust.Malformed, "status 0 in event 1"},
 		{"no subject", func(_ *Batch, e *Event) { e.Subject = trust.Subject{} }, trust.Malformed, "subject of event 1"},
-		{"no effective", func(_ *Batch, e *Event) { e.Effective = 0 }, trust.Malformed, "effective 0 of event 1"},
+		{"no effective", func(_ *Batch, e *Event) { e.Effective = 0 }, trust.Malformed, "effective time 0 in event 1"},
 		{"effective before 1970", func(_ *Batch, e *Event) { e.Effective = -1 }, "", ""},
 		{
 			"effective in year 10000",
@@ -241,14 +241,14 @@ func TestEventRules(t *testing.T) {
 			"reason of 257 bytes",
 			func(_ *Batch, e *Event) { e.Reason = strings.Repeat("r", 257) },
 			trust.Malformed,
-			"reason of event 1",
+			"reason in event 1",
 		},
-		{"reason of two lines", func(_ *Batch, e *Event) { e.Reason = "a\nb" }, trust.Malformed, "reason of event 1"},
+		{"reason of two lines", func(_ *Batch, e *Event) { e.Reason = "a\nb" }, trust.Malformed, "reason in event 1"},
 		{
 			"reason that turns around",
 			func(_ *Batch, e *Event) { e.Reason = "a\u202eb" },
 			trust.Malformed,
-			"reason of event 1",
+			"reason in event 1",
 		},
 		{"reason with an ideographic space", func(_ *Batch, e *Event) { e.Reason = "伪造\u3000材料" }, "", ""},
 		{
@@ -257,7 +257,7 @@ func TestEventRules(t *testing.T) {
 			trust.Malformed,
 			"invalid source status code in event 1",
 		},
-		{"reason not UTF-8", func(_ *Batch, e *Event) { e.Reason = "\xff" }, trust.Malformed, "reason of event 1"},
+		{"reason not UTF-8", func(_ *Batch, e *Event) { e.Reason = "\xff" }, trust.Malformed, "reason in event 1"},
 		{
 			"source status code of 64 bytes",
 			func(_ *Batch, e *Event) { e.SourceStatusCode = strings.Repeat("s", 64) },
@@ -273,7 +273,7 @@ func TestEventRules(t *testing.T) {
 		{"a credential that names a licence", func(_ *Batch, e *Event) {
 			e.Status = StatusValid
 			e.Licence = new(subjectOf(9))
-		}, trust.Malformed, "want an affirmation"},
+		}, trust.Malformed, "only an affirmation"},
 		{"superseded with successor", func(_ *Batch, e *Event) {
 			e.Status = StatusSuperseded
 			e.Successor = link()
@@ -287,11 +287,11 @@ func TestEventRules(t *testing.T) {
 		{"successor in no province", func(_ *Batch, e *Event) {
 			e.Status = StatusSuperseded
 			e.Successor = &Link{"33", subjectOf(8)}
-		}, trust.Malformed, "link of event 1"},
+		}, trust.Malformed, "link in event 1"},
 		{"successor without subject", func(_ *Batch, e *Event) {
 			e.Status = StatusSuperseded
 			e.Successor = &Link{Province: "330000"}
-		}, trust.Malformed, "link of event 1"},
+		}, trust.Malformed, "link in event 1"},
 		{"its own successor", func(_ *Batch, e *Event) {
 			e.Status = StatusSuperseded
 			e.Successor = &Link{"310000", e.Subject}
@@ -329,7 +329,7 @@ func TestEventRules(t *testing.T) {
 			b.Events[0].Expires = monday + day
 			b.Events[0].Licence = &trust.Subject{1}
 			e.Kind = KindCertificate
-		}, trust.Malformed, "kind crl has a link"},
+		}, trust.Malformed, "kind crl must not have a link"},
 		{"crl number in hexadecimal", func(_ *Batch, e *Event) {
 			e.Kind = KindCRL
 			e.Status = StatusValid
@@ -349,7 +349,7 @@ func TestEventRules(t *testing.T) {
 		{"file that expires", func(_ *Batch, e *Event) {
 			e.Kind = KindFile
 			e.Expires = e.Effective + 1
-		}, trust.Malformed, "kind file has expires"},
+		}, trust.Malformed, "kind file must not set expires"},
 		{
 			"issuance that is revoked",
 			func(_ *Batch, e *Event) { e.Kind = KindIssuance },
@@ -361,7 +361,7 @@ func TestEventRules(t *testing.T) {
 			e.Kind = KindCRL
 			e.Status = StatusValid
 			e.Expires = monday + day
-		}, trust.Malformed, "only the import of a CRL"},
+		}, trust.Malformed, "only a CRL import"},
 		{"events from a CRL", func(b *Batch, e *Event) {
 			b.Authority = CRLAuthority
 			b.Operator = true
@@ -373,11 +373,11 @@ func TestEventRules(t *testing.T) {
 			b.Authority = CRLAuthority
 			b.Events[0].Kind = KindCertificate
 			e.Kind = KindCertificate
-		}, trust.Malformed, "the operator signs"},
+		}, trust.Malformed, "must be signed by the operator"},
 		{"a credential from a CRL", func(b *Batch, _ *Event) {
 			b.Authority = CRLAuthority
 			b.Operator = true
-		}, trust.Malformed, "only those"},
+		}, trust.Malformed, "and no others"},
 		{"one subject, one time, twice", func(b *Batch, e *Event) {
 			b.Events[0] = Event{Kind: e.Kind, Subject: e.Subject, Status: StatusValid, Effective: e.Effective}
 		}, trust.Contradiction, "events 0 and 1"},

@@ -98,7 +98,7 @@ func TestCounterKeysAndSpans(t *testing.T) {
 			}
 
 			if last := c.LastNumbers(); (len(last) == 1) != counts {
-				t.Errorf("Last() = %v after a leaf that counts: %v", last, counts)
+				t.Errorf("LastNumbers() = %v after a leaf that counts: %v", last, counts)
 			}
 		})
 	}
@@ -158,7 +158,7 @@ func TestCounterNumbers(t *testing.T) {
 			}
 
 			if c.NextNumber("A") != 11 || c.NextNumber("C") != 1 {
-				t.Errorf("Expected(A), Expected(C) = %d, %d, want 11, 1", c.NextNumber("A"), c.NextNumber("C"))
+				t.Errorf("NextNumber(A), NextNumber(C) = %d, %d, want 11, 1", c.NextNumber("A"), c.NextNumber("C"))
 			}
 		})
 	}

@@ -33,12 +33,12 @@ func TestDisputeRules(t *testing.T) {
 		change func(*Batch, *Event)
 		says   string
 	}{
-		{"by an authority", func(b *Batch, _ *Event) { b.Authority = "A" }, "only disputes"},
-		{"not by the operator", func(b *Batch, _ *Event) { b.Operator = false }, "only disputes"},
+		{"by an authority", func(b *Batch, _ *Event) { b.Authority = "A" }, "disputes, and no other events"},
+		{"not by the operator", func(b *Batch, _ *Event) { b.Operator = false }, "disputes, and no other events"},
 		{"a revocation in the reserved name", func(_ *Batch, e *Event) {
 			e.Kind = KindCredential
 			e.Status = StatusRevoked
-		}, "only disputes"},
+		}, "disputes, and no other events"},
 		{"settled as a credential's status", func(b *Batch, e *Event) {
 			b.Authority = "A"
 			e.Kind = KindCredential

@@ -411,7 +411,7 @@ func TestUncorrected(t *testing.T) {
 	for at, first := range map[trust.Time]Entry{19: mistake, 20: correction} {
 		t.Run(fmt.Sprintf("at time %d", at), func(t *testing.T) {
 			if got := UncorrectedEntries([]Entry{mistake, correction}, at); got[0] != first {
-				t.Errorf("Uncorrected(at %d) begins with %v, want %v", at, got[0].Ref, first.Ref)
+				t.Errorf("UncorrectedEntries(at %d) begins with %v, want %v", at, got[0].Ref, first.Ref)
 			}
 		})
 	}

@@ -72,7 +72,7 @@ func TestStatusWords(t *testing.T) {
 	for i := range 256 {
 		s := Status(i)
 		if s.IsFinal() != final[s] {
-			t.Errorf("%v.Final() = %v, want %v", s, s.IsFinal(), final[s])
+			t.Errorf("%v.IsFinal() = %v, want %v", s, s.IsFinal(), final[s])
 		}
 
 		text, err := s.MarshalText()
@@ -110,7 +110,7 @@ func TestStatusWords(t *testing.T) {
 func TestKindWords(t *testing.T) {
 	for k := Kind(0); k < 10; k++ {
 		if k.IsKnown() != (k >= 1 && k <= 8) {
-			t.Errorf("Kind(%d).Known() = %v", k, k.IsKnown())
+			t.Errorf("Kind(%d).IsKnown() = %v", k, k.IsKnown())
 		}
 
 		text, err := k.MarshalText()

@@ -128,7 +128,7 @@ func TestCheck(t *testing.T) {
 			got := receipt.Check([]byte(input), f.list, nil)
 			if got.Outcome != receipt.NotRead ||
 				!strings.Contains(got.EN, "Upgrade") ||
-				!strings.Contains(got.Detail, "version 7, but this program reads only version 1") {
+				!strings.Contains(got.Detail, "version is 7, but this program reads only version 1") {
 				t.Errorf("Check(a later version) = %+v, want not-read with both versions and the remedy", got)
 			}
 		})

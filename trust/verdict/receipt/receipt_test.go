@@ -117,7 +117,7 @@ func TestSuspendedProvince(t *testing.T) {
 	f := newFixture()
 	f.list.Provinces[0].Status = national.Suspended
 	if _, err := f.receipt.Sign(f.list, []*sm2sig.PrivateKey{f.own.HeadKey()}); !errors.Is(err, receipt.ErrNoHeadKey) {
-		t.Errorf("Sign() = %v, want ErrNoKey", err)
+		t.Errorf("Sign() = %v, want ErrNoHeadKey", err)
 	}
 
 	if trusttest.Must(receipt.Read(f.raw, nil)).Verify(f.list) == nil {

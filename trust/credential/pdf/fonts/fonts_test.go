@@ -18,12 +18,12 @@ func TestLatin(t *testing.T) {
 		advance float64
 	}{{'0', .556}, {'\t', .278}, {'\u3000', 1}, {'\U000E0100', 0}, {'王', 1}, {'\uf800', 1}, {'\u202e', 1}, {'王', 1}} {
 		if got := u.AddGlyph(row.r); got.Advance != row.advance || got.Code == 0 {
-			t.Errorf("Glyph(%U) = %v, want a code and an advance of %v", row.r, got, row.advance)
+			t.Errorf("AddGlyph(%U) = %v, want a code and an advance of %v", row.r, got, row.advance)
 		}
 	}
 
 	if got, want := u.MissingRunes(), []rune{'王', '\uf800', '\u202e'}; !slices.Equal(got, want) {
-		t.Errorf("Missing() = %U, want %U", got, want)
+		t.Errorf("MissingRunes() = %U, want %U", got, want)
 	}
 }
 
@@ -32,7 +32,7 @@ func TestWidened(t *testing.T) {
 	dot := u.AddGlyph('.')
 	wide := u.WidenGlyph(dot, .5)
 	if wide.Advance != .5 || wide.Code == dot.Code || u.WidenGlyph(dot, .51) != wide || u.WidenGlyph(dot, .2) != dot {
-		t.Errorf("Widened(%v, 0.5) = %v, want one further glyph of that advance, and none for a narrower cell",
+		t.Errorf("WidenGlyph(%v, 0.5) = %v, want one further glyph of that advance, and none for a narrower cell",
 			dot, wide)
 	}
 }
@@ -44,7 +44,7 @@ func TestFirstFontWins(t *testing.T) {
 	}
 
 	if got := set.NewSubset().AddGlyph('i').Advance; got != .6 {
-		t.Errorf("Glyph(i).Advance = %v, want 0.6 of the given font", got)
+		t.Errorf("AddGlyph(i).Advance = %v, want 0.6 of the given font", got)
 	}
 
 	if _, err := fonts.New(gomono.TTF, []byte("PK\x03\x04")); err == nil || !strings.Contains(err.Error(), "font 2") {

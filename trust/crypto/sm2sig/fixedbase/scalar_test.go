@@ -50,11 +50,11 @@ func TestReduced(t *testing.T) {
 		in := n.FillBytes(make([]byte, 32))
 		want := mod(new(big.Int).Set(n), bigN)
 		if got := integerOf(reduceModOrder(in)); got.Cmp(want) != 0 {
-			t.Errorf("reduced(%x) = %x, want %x", n, got, want)
+			t.Errorf("reduceModOrder(%x) = %x, want %x", n, got, want)
 		}
 
 		if _, ok := scalarFromBytes(in); ok != (n.Cmp(bigN) < 0) {
-			t.Errorf("scalarBelow(%x) = %v, want %v", n, ok, !ok)
+			t.Errorf("scalarFromBytes(%x) = %v, want %v", n, ok, !ok)
 		}
 	}
 }

@@ -71,8 +71,8 @@ func TestNewTableRejects(t *testing.T) {
 		{"short", g[:63], 8, "63 bytes"},
 		{"long", append(g, 0), 8, "65 bytes"},
 		{"empty", nil, 8, "0 bytes"},
-		{"narrow windows", g, 1, "windows of 1 bits"},
-		{"wide windows", g, 16, "windows of 16 bits"},
+		{"narrow windows", g, 1, "window width is 1 bits"},
+		{"wide windows", g, 16, "window width is 16 bits"},
 	} {
 		if _, err := NewTable(c.point, c.window); err == nil || !strings.Contains(err.Error(), c.want) {
 			t.Errorf("NewTable(%s) = %v, want an error with %q", c.name, err, c.want)

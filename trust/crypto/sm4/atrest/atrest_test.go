@@ -160,12 +160,12 @@ func TestJournal(t *testing.T) {
 		bad[i] ^= 1
 		got, err := k.DecryptJournal(bad, "p")
 		if (i < durable && !errors.Is(err, ErrAltered)) || (i >= durable && string(got) != "durable") {
-			t.Errorf("OpenJournal(byte %d changed, %d durable) = %q, %v", i, durable, got, err)
+			t.Errorf("DecryptJournal(byte %d changed, %d durable) = %q, %v", i, durable, got, err)
 		}
 	}
 
 	if got := must(k.DecryptJournal(file.Bytes(), "p")); string(got) != "durable and torn" {
-		t.Errorf("OpenJournal = %q, want all", got)
+		t.Errorf("DecryptJournal = %q, want all", got)
 	}
 }
 

@@ -78,7 +78,7 @@ func TestSpecimenIsDrawnInFull(t *testing.T) {
 
 	page, err := d.RenderPage(1)
 	if err != nil || page.Width != specimen.Width || page.Height != specimen.Height || len(page.Omissions) > 0 {
-		t.Fatalf("Page(1) = %+v, %v, want A5 with nothing omitted", page, err)
+		t.Fatalf("RenderPage(1) = %+v, %v, want A5 with nothing omitted", page, err)
 	}
 
 	svg := page.SVG()
