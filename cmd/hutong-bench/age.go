@@ -14,11 +14,13 @@ func newAgeCommand() *cobra.Command {
 	c := &cobra.Command{
 		Use:   "age",
 		Short: "CPU time of routine work with a long status log and with one a tenth as long",
-		Long: `Fills a node's status log with signed affirmations and measures routine work at two log sizes. The background audit is
-paused, and each operation starts when the processes are idle. Verdicts are checked after each step. Requires Linux.
+		Long: `Fills a node's status log with signed affirmations and measures routine work at two log sizes.
+The background audit is paused, and each operation starts when the processes are idle. Verdicts
+are checked after each step. Requires Linux.
 
---large runs each step once, with all background work, on a log of 100,000,000 events (5,000,000 in batches of one).
-Memory cgroups limit each node to 8 GB and the mirror to 2 GB. Such a run requires root and about 45 GB of disk space.
+--large runs each step once, with all background work, on a log of 100,000,000 events
+(5,000,000 in batches of one). Memory cgroups limit each node to 8 GB and the mirror to 2 GB.
+Such a run requires root and about 45 GB of disk space.
 
 Steps:
   mirror     start a new mirror; it takes part in the later steps until restore or replace

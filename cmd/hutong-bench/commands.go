@@ -19,9 +19,11 @@ func newVerifyCommand() *cobra.Command {
 	c := &cobra.Command{
 		Use:   "verify",
 		Short: "Verdicts per second, in process and over HTTP, compared with raw SM2 verifications",
-		Long: `Measures verdicts on codes, in process and over HTTP, against raw SM2 verifications. It then measures each
-format against the work that no verdict can avoid: SM2, SM3 and decompression. --format runs only the second part.
-With --issuers or --events, it instead measures how the cost of a verdict grows with those numbers.
+		Long: `Measures verdicts on codes, in process and over HTTP, against raw SM2 verifications. It then
+measures each format against the work that no verdict can avoid: SM2, SM3 and decompression.
+--format runs only the second part. With --issuers or --events, it instead measures how the
+cost of a verdict grows with those numbers.
+
 100,000,000 generated events need about 7 GB in the temporary directory (TMPDIR).`,
 		Example: "  hutong-bench verify --issuers 1,8,64,256,1000 --events 10000,1000000,100000000",
 	}
@@ -47,9 +49,12 @@ func newRegistryCommand() *cobra.Command {
 	c := &cobra.Command{
 		Use:   "registry",
 		Short: "Writes, lookups, memory, disk usage and restart time of a cluster of three processes",
-		Long: `Starts three nodes of a province as child processes with TCP on loopback, and writes events over HTTP.
-As a baseline, it times a 4 KiB append with fsync on the same disk. Progress goes to standard error.
-1,000,000 events need about 0.6 GB in the temporary directory (TMPDIR). The files are removed at the end.`,
+		Long: `Starts three nodes of a province as child processes with TCP on loopback, and writes events
+over HTTP. As a baseline, it times a 4 KiB append with fsync on the same disk. Progress goes to
+standard error.
+
+1,000,000 events need about 0.6 GB in the temporary directory (TMPDIR). The files are removed
+at the end.`,
 	}
 	opts := bench.RegistryOptions{Progress: printProgress}
 	c.Flags().IntVar(&opts.Events, "events", 10_000, "number of events to write in bulk batches")
@@ -66,10 +71,13 @@ func newFederationCommand() *cobra.Command {
 	c := &cobra.Command{
 		Use:   "federation",
 		Short: "Propagation of revocations, bytes on the wire, catch-up and memory",
-		Long: `Starts single-node provinces in this process, with TCP on loopback. It times revocations from the receipt
-to the last node's verdict, idle and at 1,000 events per second nationwide, and measures the traffic and CPU time
-per event. It then compares a province's catch-up rate with its own write rate.
-1,000,000 events need about 2 GB in the temporary directory (TMPDIR). The files are removed at the end.`,
+		Long: `Starts single-node provinces in this process, with TCP on loopback. It times revocations from
+the receipt to the last node's verdict, idle and at 1,000 events per second nationwide, and
+measures the traffic and CPU time per event. It then compares a province's catch-up rate with
+its own write rate.
+
+1,000,000 events need about 2 GB in the temporary directory (TMPDIR). The files are removed at
+the end.`,
 		Example: "  hutong-bench federation --provinces 4,8,16,34 --events 1000000,5000000",
 	}
 	opts := bench.FederationOptions{Progress: printProgress}
@@ -107,9 +115,10 @@ func newHostileCommand() *cobra.Command {
 	c := &cobra.Command{
 		Use:   "hostile",
 		Short: "CPU time of the most expensive inputs, and the delay that they cause",
-		Long: `Starts three nodes as registry does, and sends them the most expensive input of each kind that this program
-can build. It prints the CPU time of one input, and the longest latency of a revocation and of a verification while
-two inputs are in flight. It runs for at most three minutes.`,
+		Long: `Starts three nodes as registry does, and sends them the most expensive input of each kind that
+this program can build. It prints the CPU time of one input, and the longest latency of a
+revocation and of a verification while two inputs are in flight. It runs for at most three
+minutes.`,
 	}
 	return withMeasurement(c, func(ctx context.Context) (report, error) {
 		binary, err := os.Executable()
@@ -125,8 +134,9 @@ func newCompareCommand() *cobra.Command {
 	c := &cobra.Command{
 		Use:   "compare --with PROGRAM",
 		Short: "Ratios of this build's results to those of another program, with their spread",
-		Long: `Runs benchmarks alternately with this program and another, and prints the median, lowest and highest ratio of each
-figure. PROGRAM is another hutong-bench, or etcd. With etcd, only the writes of the registry benchmark are run.`,
+		Long: `Runs benchmarks alternately with this program and another, and prints the median, lowest and
+highest ratio of each figure. PROGRAM is another hutong-bench, or etcd. With etcd, only the
+writes of the registry benchmark are run.`,
 		Example: "  hutong-bench compare --with old/hutong-bench --bench 'registry --events 5000000'",
 	}
 	opts := bench.CompareOptions{Progress: printProgress}

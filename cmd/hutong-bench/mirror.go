@@ -18,9 +18,12 @@ func newMirrorCommand() *cobra.Command {
 	c := &cobra.Command{
 		Use:   "mirror",
 		Short: "Memory, time to first verdict, throughput and delay of a mirror and its upstream",
-		Long: `Starts a node with the trust lists and revocations of many provinces, and a mirror of it, as child processes.
-The mirror runs in a memory cgroup, which needs root or a delegated cgroup. Without either, the report says so.
-10,000,000 events need about 3 GB in the temporary directory (TMPDIR). The files are removed at the end.`,
+		Long: `Starts a node with the trust lists and revocations of many provinces, and a mirror of it, as
+child processes. The mirror runs in a memory cgroup, which needs root or a delegated cgroup.
+Without either, the report says so.
+
+10,000,000 events need about 3 GB in the temporary directory (TMPDIR). The files are removed at
+the end.`,
 		Example: "  hutong-bench mirror --events 10000000",
 	}
 	opts := bench.MirrorOptions{Progress: printProgress}

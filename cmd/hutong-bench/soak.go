@@ -15,9 +15,9 @@ func newSoakCommand() *cobra.Command {
 	c := &cobra.Command{
 		Use:   "soak",
 		Short: "A simulated year under load, with faults, upgrades and renewals",
-		Long: `Starts provinces of three nodes as child processes and advances their clocks a day at a time. It fails on a wrong
-verdict, on an expiry, and on a resource that grows too much. A failed run leaves its logs and profiles in the
-temporary directory (TMPDIR). See docs/evidence/faults.md.`,
+		Long: `Starts provinces of three nodes as child processes and advances their clocks a day at a time.
+It fails on a wrong verdict, on an expiry, and on a resource that grows too much. A failed run
+leaves its logs and profiles in the temporary directory (TMPDIR). See docs/evidence/faults.md.`,
 	}
 	opts := soak.Options{Progress: printProgress}
 	c.Flags().IntVar(&opts.Provinces, "provinces", 5, "number of provinces, 3 to 5")

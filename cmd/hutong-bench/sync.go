@@ -16,9 +16,12 @@ func newSyncCommand() *cobra.Command {
 	c := &cobra.Command{
 		Use:   "sync",
 		Short: "Connector performance: first load from PostgreSQL, propagation of a change, memory of a comparison, and loading PDFs",
-		Long: `Starts PostgreSQL, a province of three nodes with the rate limit of configs/node.yaml, and a second province.
-"hutong issuer sync" runs as a separate process. Every row of the first load has an adverse status, so each needs an event.
-10,000,000 rows need about 6 GB in the temporary directory (TMPDIR). The files are removed at the end.`,
+		Long: `Starts PostgreSQL, a province of three nodes with the rate limit of configs/node.yaml, and a
+second province. "hutong issuer sync" runs as a separate process. Every row of the first load
+has an adverse status, so each needs an event.
+
+10,000,000 rows need about 6 GB in the temporary directory (TMPDIR). The files are removed at
+the end.`,
 	}
 	opts := bench.SyncOptions{Progress: printProgress}
 	c.Flags().IntVar(&opts.Rows, "rows", 1_000_000, "number of rows in the first load")

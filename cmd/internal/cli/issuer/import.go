@@ -30,11 +30,19 @@ func newImportCommand() *cobra.Command {
 		cobra.MinimumNArgs(1),
 		"Import a spreadsheet of statuses, CRLs from the authority's CA, or the national list of invalidated seals",
 	)
-	c.Long = `A spreadsheet of statuses is a CSV file with the columns identifier (or handle) and status, and optionally reason, sourceStatusCode, effective and successor.
-It cannot reinstate credentials: the status valid is accepted only in the output of hutong issuer show --doubts, and only for a subject that is still in doubt.
-A CRL may be in DER, PEM or base64 format. Its CA must be one of the authority's anchors, or must have certified one of them.
-A list of seals is a JSON array or a CSV file with the fields sealCode, sealName, revocationTime and optionally invalidType. A seal without an invalidType is treated as lost.
-The command adds only what is missing from the status log, so you can safely run it again after an interruption or with a longer list.`
+	c.Long = `A spreadsheet of statuses is a CSV file with the columns identifier (or handle) and status, and
+optionally reason, sourceStatusCode, effective and successor. It cannot reinstate credentials:
+the status valid is accepted only in the output of hutong issuer show --doubts, and only for a
+subject that is still in doubt.
+
+A CRL may be in DER, PEM or base64 format. Its CA must be one of the authority's anchors, or
+must have certified one of them.
+
+A list of seals is a JSON array or a CSV file with the fields sealCode, sealName,
+revocationTime and optionally invalidType. A seal without an invalidType is treated as lost.
+
+The command adds only what is missing from the status log, so you can safely run it again after
+an interruption or with a longer list.`
 	flags := new(importFlags)
 	c.Flags().BoolVar(&flags.assumeYes, "yes", false, "do not ask for confirmation")
 	c.Flags().

@@ -46,7 +46,8 @@ func newIssueCommand() *cobra.Command {
 	var claimArgs []string
 	var claims authority.Claims
 	c := cli.Command("issue TYPE", cobra.ExactArgs(1), "Sign a credential and print it as the text of a QR code")
-	c.Long = `TYPE is the name of a credential type, such as 机动车驾驶证, or its code. The command contacts a node only if TYPE is a name, the credential has an identifier, or you pass --register.`
+	c.Long = `TYPE is the name of a credential type, such as 机动车驾驶证, or its code. The command contacts a node
+only if TYPE is a name, the credential has an identifier, or you pass --register.`
 	dir := cli.DirFlag(c, "the authority's key directory")
 	address := cli.OptionalNodeFlag(c)
 	tokenFile := cli.TokenFlag(c, authorityTokenUsage)

@@ -70,8 +70,9 @@ func newInitCommand() *cobra.Command {
 		cobra.NoArgs,
 		"Create an authority's keys, its request to be listed, and a certificate request",
 	)
-	c.Long = `If you have the authority's profile or token, the command gets the authority's code, name and province from a node.
-If the directory already contains the keys, the command keeps them and only rewrites the certificate request.`
+	c.Long = `If you have the authority's profile or token, the command gets the authority's code, name and
+province from a node. If the directory already contains the keys, the command keeps them and
+only rewrites the certificate request.`
 	dir := cli.DirFlag(c, "the authority's key directory; it may contain other files")
 	c.Flags().StringVar(&request.Authority, "authority", "", "unified social credit code of the authority")
 	c.Flags().StringVar(&request.Name, "name", "", "display name of the authority")

@@ -44,9 +44,13 @@ func newSealCommand() *cobra.Command {
 		"Change the status of an electronic seal",
 	)
 
-	c.Long = `Use lost (挂失) to report a lost seal. Files that were sealed earlier then need proof of their age. Set --effective to the last time the seal was known to be safe.
-Anyone who has the seal's key can also sign without the seal. If you pass --file, lost therefore also revokes the certificates that may use the seal.
-Use suspend (停用) to disable a seal until you reinstate it. Use end (注销) to take a seal out of use in the normal way; files that were sealed earlier stay valid.`
+	c.Long = `Use lost (挂失) to report a lost seal. Files that were sealed earlier then need proof that they
+were sealed before the loss. Set --effective to the last time the seal was known to be safe.
+Anyone who has the seal's key can also sign without the seal. For that reason, with --file the
+command also revokes the certificates that may use the seal.
+
+Use suspend (停用) to disable a seal until you reinstate it. Use end (注销) to take a seal out of
+use in the normal way; files that were sealed earlier stay valid.`
 	c.Flags().StringVar(&selector.id, "esid", "", "the seal's esID; with --file, selects one of several seals")
 	c.Flags().StringVar(&selector.name, "name", "", "the seal's name; required unless the esID is a 14-digit seal code")
 	c.Flags().StringVar(&selector.file, "file", "", "a licence that bears the seal, or the seal's own file")

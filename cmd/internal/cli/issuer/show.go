@@ -46,8 +46,9 @@ func newShowCommand() *cobra.Command {
 		cobra.NoArgs,
 		"Show the authority, its key directory and its state on the node, or list its statuses in doubt",
 	)
-	c.Long = `A status is in doubt when a trust list or a new epoch has voided an adverse event. Each row of --doubts repeats such an event. Keep the
-genuine rows, change the others to valid, and import the file. After a new epoch, also ask the nodes of other provinces.`
+	c.Long = `A status is in doubt when a trust list or a new epoch has voided an adverse event. Each row of
+--doubts repeats such an event. Keep the genuine rows, change the others to valid, and import
+the file. After a new epoch, also ask the nodes of other provinces.`
 	dir := keyDirFlag(c)
 	address := cli.OptionalNodeFlag(c)
 	tokenFile := cli.TokenFlag(c, "an access token for that node")

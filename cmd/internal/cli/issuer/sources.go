@@ -18,7 +18,8 @@ func newRetireCommand() *cobra.Command {
 		cobra.ExactArgs(1),
 		"Stop waiting for the heartbeats of a source that is no longer used",
 	)
-	c.Long = `Stop the source's connector first, because its next heartbeat would reactivate the source. The source's licences keep the statuses that are in the log.`
+	c.Long = `Stop the source's connector first, because its next heartbeat would reactivate the source. The
+source's licences keep the statuses that are in the log.`
 	assumeYes := c.Flags().Bool("yes", false, "do not ask for confirmation")
 	return withSender(c, func(s *sender, args []string) error {
 		if s.profileErr != nil {

@@ -46,8 +46,9 @@ const minHeadPrefix = 16
 func newCompromisedCommand() *cobra.Command {
 	c := cli.Command("compromised CODE [--head DIGEST]", cobra.ExactArgs(1),
 		"Show the history of a province whose keys were stolen, and pin its last genuine trust list and head")
-	c.Long = `Shows the province's history as seen by a node of another province. With --head, pins the last genuine head in the coordinator's
-draft. With --key, or in a signer's directory, the command instead pins the head in a separate list and signs that list immediately.`
+	c.Long = `Shows the province's history as seen by a node of another province. With --head, pins the last
+genuine head in the coordinator's draft. With --key, or in a signer's directory, the command
+instead pins the head in a separate list and signs that list immediately.`
 	ls := addEmergencyFlags(c)
 	headPrefix := c.Flags().String(
 		"head",

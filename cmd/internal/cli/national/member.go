@@ -33,13 +33,15 @@ func newMemberCommand() *cobra.Command {
 		cobra.ExactArgs(2),
 		"Suspend, readmit or withdraw a province",
 	)
-	c.Long = `suspend: suspends the province, so that none of its credentials is valid until it is readmitted. With --key, or in a signer's
-directory, the command immediately signs a list that contains only this change, and needs nothing else but a node.
+	c.Long = `suspend: suspends the province, so that none of its credentials is valid until it is
+readmitted. With --key, or in a signer's directory, the command immediately signs a list that
+contains only this change, and needs only a node to do so.
 
 readmit: ends the suspension.
 
-withdraw: permanently withdraws a suspended province; the status of its credentials stays unknown. Each --node
-must belong to another province, and all the nodes must report the same last head.`
+withdraw: permanently withdraws a suspended province; the status of its credentials stays
+unknown. Each --node must belong to another province, and all the nodes must report the same
+last head.`
 	reason := cli.RequiredFlag(c, "reason", "the reason, as free text")
 	ls := addEmergencyFlags(c)
 	return cli.SetAction(c, func(args []string) error {

@@ -32,7 +32,8 @@ crl FILE: imports a root's CRL. A CA that the CRL revokes is no longer trusted i
 
 remove ROOT: removes a root, specified by its file or fingerprint, unless anchors depend on it.
 
-replace: generates a new key for your own root after the key is lost or stolen. The old root stays until you remove it.`
+replace: generates a new key for your own root after the key is lost or stolen. The old root
+stays until you remove it.`
 	ws := addWorkspaceFlags(c)
 	actions := []action{
 		newRootListAction(ws),

@@ -43,12 +43,14 @@ func newShowCommand() *cobra.Command {
 		cobra.MaximumNArgs(2),
 		"Show a national list and the drafts that follow it, or the members' changes",
 	)
-	c.Long = `Fetches any newer lists, then shows the coordinator's newest list and its draft. With --node alone, or outside the coordinator's
-directory, the command shows the node's list instead, with the drafts that were signed through that node.
+	c.Long = `Fetches any newer lists, then shows the coordinator's newest list and its draft. With --node
+alone, or outside the coordinator's directory, the command shows the node's list instead, with
+the drafts that were signed through that node.
 
 FILE: shows the list in that file.
 
-changes [CODE]: shows anything suspicious in the members' trust lists, and the history of changes to those lists.`
+changes [CODE]: shows anything suspicious in the members' trust lists, and the history of
+changes to those lists.`
 	ws := addWorkspaceFlags(c)
 	number := c.Flags().Uint64("number", 0, "show the list with this number instead of the newest")
 	showAll := c.Flags().Bool("all", false, "show every field of the list")

@@ -26,16 +26,20 @@ func newSignCommand() *cobra.Command {
 	)
 	c.Long = `Shows the changes to the national list and signs it with the key in this directory.
 
-The first signer specifies FILE (the coordinator's national.json) or works in the coordinator's directory. The list then
-waits at a node, where the next signer finds it. It takes effect as soon as it has its last signature.
+The first signer specifies FILE (the coordinator's national.json) or works in the coordinator's
+directory. The list then waits at a node, where the next signer finds it. It takes effect as
+soon as it has its last signature.
 
-All signers must use the same node, because no other node receives the list. If that node is lost, agree on another one.
-Everyone who has already signed must then sign again at the new node, passing only --node.
+All signers must use the same node, because no other node receives the list. If that node is
+lost, agree on another one. Everyone who has already signed must then sign again at the new
+node, passing only --node.
 
-For the first list, with --offline, or while the node is unreachable, the signature is added to FILE. Pass the file to the next signer.
+For the first list, with --offline, or while the node is unreachable, the signature is added to
+FILE. Pass the file to the next signer.
 
-If FILE is fully signed, the command only sends it to the node. In the coordinator's directory, it also merges FILE back in.
-If that directory has no signing key, the command writes the next list to national.json, even if only its dates change.`
+If FILE is fully signed, the command only sends it to the node. In the coordinator's directory,
+it also merges FILE into that directory. If that directory has no signing key, the command
+writes the next list to national.json, even if only its dates change.`
 	ls := addListSignerFlags(c)
 	digest := c.Flags().String(
 		"digest",

@@ -24,12 +24,14 @@ func newTypesCommand() *cobra.Command {
 		cobra.ArbitraryArgs,
 		"Show or change the catalogue of credential types",
 	)
-	c.Long = `Without arguments, shows the credential types in the draft. With --node, or outside the coordinator's directory, it
-shows the types in force and the provinces that issue them.
+	c.Long = `Without arguments, shows the credential types in the draft. With --node, or outside the
+coordinator's directory, it shows the types in force and the provinces that issue them.
 
-add CODE: adds a type (--name and --defined-by are required), or changes the specified fields of an existing type.
+add CODE: adds a type (--name and --defined-by are required), or changes the specified fields
+of an existing type.
 
-import FILE.csv: adds the types in a spreadsheet. Existing types that are not in the spreadsheet are kept.
+import FILE.csv: adds the types in a spreadsheet. Existing types that are not in the
+spreadsheet are kept.
 
 remove CODE: removes a type, unless it is in use or sensitive.`
 	ws := addWorkspaceFlags(c)

@@ -207,10 +207,14 @@ func newBackupRestoreCommand() *cobra.Command {
 	var members []string
 	c := cli.Command("restore FILE", cobra.ExactArgs(1),
 		"Restore a stopped node's data directory from a backup; repeat for every node of the lost cluster")
-	c.Long = `Restores a stopped node's data directory from a backup; see docs/operate/backup.md. After the loss of a whole cluster, restore
-every node that the backup lists from the same file, then start the nodes. If some nodes are gone or have new addresses, list all
-nodes of the restored cluster with --members, using the same value on each node. The cluster starts in recovery: it accepts no events
-and signs nothing until it has fetched its published data from the other provinces.`
+	c.Long = `Restores a stopped node's data directory from a backup; see docs/operate/backup.md.
+
+After the loss of a whole cluster, restore every node that the backup lists from the same file,
+then start the nodes. If some nodes are gone or have new addresses, list all nodes of the
+restored cluster with --members, using the same value on each node.
+
+The cluster starts in recovery: it accepts no events and signs nothing until it has fetched its
+published data from the other provinces.`
 	c.Flags().StringSliceVar(
 		&members,
 		"members",

@@ -26,13 +26,16 @@ func newClusterRecoverCommand() *cobra.Command {
 	var opts repair.RecoverOptions
 	c := cli.Command("recover (--inspect | --lost ID,ID…)", cobra.NoArgs,
 		"Recover from the permanent loss of a majority: inspect a stopped node, or continue with that node alone")
-	c.Long = `Recovers a cluster that has permanently lost most of its nodes; see docs/operate/nodes.md. The node must be stopped.
+	c.Long = `Recovers a cluster that has permanently lost most of its nodes; see docs/operate/nodes.md. The
+node must be stopped.
 
---inspect shows the end of the node's log. Choose the node with the highest term and, among those, the highest index.
+--inspect shows the end of the node's log. Choose the node with the highest term and, among
+those, the highest index.
 
---lost lists all the other nodes and turns this node into a single-node cluster. It works on a verified copy of the data directory and
-keeps the original. The lost ids cannot be reused, so add nodes with new ids. The cluster starts in recovery: it accepts no events and
-signs nothing until it has asked the other provinces what it had published.`
+--lost lists all the other nodes and turns this node into a single-node cluster. It works on a
+verified copy of the data directory and keeps the original. The lost ids cannot be reused, so
+add nodes with new ids. The cluster starts in recovery: it accepts no events and signs nothing
+until it has asked the other provinces what it had published.`
 	c.Flags().BoolVar(&inspect, "inspect", false, "only show the end of the node's log and the members of its cluster")
 	c.Flags().StringSliceVar(&opts.LostIDs, "lost", nil, "ids of all the other nodes, which must never come back")
 	c.Flags().BoolVar(
@@ -111,10 +114,13 @@ func newClusterResyncCommand() *cobra.Command {
 		cobra.NoArgs,
 		"Replace a stopped node's state with the majority's; the node keeps its vote",
 	)
-	c.Long = `Repairs a node that stopped with exit code 81 because its state diverged from the majority, or a cluster whose nodes
-disagree with no majority; see docs/operate/nodes.md. This node must be stopped and the others must be running. First install the
-same version of hutong as on the other nodes. The command copies the state that a majority of all voters agree on, or the state of the
-node that you specify with --from. This node keeps its Raft log, its vote and its id.`
+	c.Long = `Repairs a node that stopped with exit code 81 because its state diverged from the majority, or
+a cluster whose nodes disagree with no majority; see docs/operate/nodes.md.
+
+This node must be stopped and the others must be running. First install the same version of
+hutong as on the other nodes. The command copies the state that a majority of all voters agree
+on, or the state of the node that you specify with --from. This node keeps its Raft log, its
+vote and its id.`
 	c.Flags().StringVar(&sourceNodeID, "from", "", "id of the node with the correct state, if no majority agrees")
 	return cli.WithNodeData(cli.MarkMutating(c), cli.ReadNodePassphrase, func(cfg *config.Config, _ []string) error {
 		progress := cli.NewProgress(c)

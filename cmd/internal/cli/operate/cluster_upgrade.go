@@ -13,8 +13,9 @@ import (
 func newClusterUpgradeCommand() *cobra.Command {
 	var finalize bool
 	c := cli.Command("upgrade", cobra.NoArgs, "Show the progress of an upgrade, or finalize it")
-	c.Long = `Shows the cluster version in force and the newest version that each node supports. Until you run this command with --finalize, a new
-release keeps the old rules and data formats, so you can still roll back. Take a backup before you finalize. See docs/operate/nodes.md.`
+	c.Long = `Shows the cluster version in force and the newest version that each node supports. Until you
+run this command with --finalize, a new release keeps the old rules and data formats, so you
+can still roll back. Take a backup before you finalize. See docs/operate/nodes.md.`
 	c.Flags().BoolVar(
 		&finalize,
 		"finalize",

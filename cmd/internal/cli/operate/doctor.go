@@ -19,10 +19,12 @@ import (
 // DoctorCommand returns `hutong doctor`.
 func DoctorCommand() *cobra.Command {
 	c := cli.Command("doctor", cobra.NoArgs, "Examine a node and report what is wrong, who can fix it, and how")
-	c.Long = `Examines a node's configuration, its files and the running node. It changes nothing and needs no token.
+	c.Long = `Examines a node's configuration, its files and the running node. It changes nothing and needs
+no token.
 
-Without flags, it examines $HUTONG_NODE if that is set, otherwise the node installed on this machine, and otherwise all nodes in the
-profile. The exit code is 1 if it finds a problem, and 0 if it finds only warnings.`
+Without flags, it examines $HUTONG_NODE if that is set, otherwise the node installed on this
+machine, and otherwise all nodes in the profile. The exit code is 1 if it finds a problem, and
+0 if it finds only warnings.`
 	configFile := cli.NodeDirFlags(c)
 	nodeclient.AddNodeFlag(
 		c.Flags(),

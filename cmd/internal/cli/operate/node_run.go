@@ -39,12 +39,14 @@ type nodeCheckOutput struct {
 func newNodeRunCommand() *cobra.Command {
 	var checkOnly, syncOnce bool
 	c := cli.Command("run [--dir DIR | --upstream ADDRESS --national DIGEST]", cobra.NoArgs, "Run a node or a mirror")
-	c.Long = `Runs the node or mirror that "hutong node install" has installed in a directory, until it receives SIGINT or SIGTERM. Logs go to
-standard error, one JSON object per line. SIGHUP reloads log.level. Other changes to the node's files require a restart.
+	c.Long = `Runs the node or mirror that "hutong node install" has installed in a directory, until it
+receives SIGINT or SIGTERM. Logs go to standard error, one JSON object per line. SIGHUP reloads
+log.level. Other changes to the node's files require a restart.
 
-With --upstream, the command runs a mirror without a bundle. A mirror fetches the signed data of all provinces and gives the same
-verdicts as a node. If it loses its connection, it responds from its local data and reports the age of that data. To use HTTPS, TLCP,
-limits, an audit log or encryption, use a configuration file instead of the other flags.`
+With --upstream, the command runs a mirror without a bundle. A mirror fetches the signed data
+of all provinces and gives the same verdicts as a node. If it loses its connection, it responds
+from its local data and reports the age of that data. To use HTTPS, TLCP, limits, an audit log
+or encryption, use a configuration file instead of the other flags.`
 	cli.ShowKeyFlags(c)
 	cli.ShowGlobalFlags(c, "cacert", "tlcp-cert")
 	configFile := cli.ConfigFlag(c)

@@ -22,8 +22,10 @@ func newNodeEncryptCommand() *cobra.Command {
 		cobra.NoArgs,
 		"Re-encrypt a stopped node's data with its newest storage key, or verify the data",
 	)
-	c.Long = `Re-encrypts a cleanly stopped node's data with its newest storage key. If the command is interrupted, run it again. After using --from-plain,
-also delete the old copies that the command lists and all unencrypted backups. Deleted plaintext stays on the disk until it is overwritten.
+	c.Long = `Re-encrypts a cleanly stopped node's data with its newest storage key. If the command is
+interrupted, run it again. After using --from-plain, also delete the old copies that the
+command lists and all unencrypted backups. Deleted plaintext stays on the disk until it is
+overwritten.
 
 How each kind of data is protected at rest:
   usage records, proposals, officers' names: storage key
@@ -92,11 +94,13 @@ type compactLogOutput struct {
 
 func newNodeCompactCommand() *cobra.Command {
 	c := cli.Command("compact [--free-reserve]", cobra.NoArgs, "Reclaim free space in the Raft log of a stopped node")
-	c.Long = `Compacts the Raft log of a stopped node (raft/log.db), which never shrinks by itself. The command copies the log to a file without
-free pages, compares the two files entry by entry, and then replaces the old one. It needs enough disk space for a second copy of
-the entries. If it is interrupted, either the old or the new log remains intact.
+	c.Long = `Compacts the Raft log of a stopped node (raft/log.db), which never shrinks by itself. The
+command copies the log to a file without free pages, compares the two files entry by entry, and
+then replaces the old one. It needs enough disk space for a second copy of the entries. If it
+is interrupted, either the old or the new log remains intact.
 
---free-reserve only removes the reserve file of a node that stopped because its disk was full. The node recreates it once there is space.`
+--free-reserve only removes the reserve file of a node that stopped because its disk was full.
+The node recreates it once there is space.`
 	freeReserveOnly := c.Flags().
 		Bool("free-reserve", false, "remove the reserve file to free space on a full disk, then exit")
 	return cli.WithNodeData(cli.MarkMutating(c), nil, func(cfg *config.Config, _ []string) (err error) {

@@ -50,17 +50,20 @@ func StatusCommand() *cobra.Command {
 		cobra.MaximumNArgs(1),
 		"Show each node's view of the provinces and its freshness, or details on one topic",
 	)
-	c.Long = `Without a topic, the command shows each node's view of the provinces and how fresh that view is. The topics are:
+	c.Long = `Without a topic, the command shows each node's view of the provinces and how fresh that view
+is. The topics are:
 
 members: the nodes of the cluster, their progress, and their health as the leader sees it.
 
-federation: each province's standing, age, lag, errors and rejected anchors; with an operator's token, also its peers.
+federation: each province's standing, age, lag, errors and rejected anchors; with an operator's
+token, also its peers.
 
 crls: the last success, the last error and the next update of each CRL address.
 
 records: how one node stores its usage records, and the progress of moving them to PostgreSQL.
 
-loss: what was recovered after a restore, and what may have been lost. Run this in the key directory.
+loss: what was recovered after a restore, and what may have been lost. Run this in the key
+directory.
 
 evidence: any proof that a province or the coordinator has contradicted itself.`
 	for _, t := range statusTopics {

@@ -30,9 +30,10 @@ func newInitCommand() *cobra.Command {
 		cobra.ExactArgs(1),
 		"Create a province's key directory, nodes and admission request",
 	)
-	c.Long = `Creates all keys, the nodes' certificates, settings.yaml, the operator's profile and the admission request for the coordinator.
-CODE is the province's GB/T 2260 code, such as 310000. The nodes serve HTTPS, encrypt their data and keep an audit log.
-If you omit --host, three nodes are configured to run on this machine.`
+	c.Long = `Creates all keys, the nodes' certificates, settings.yaml, the operator's profile and the
+admission request for the coordinator. CODE is the province's GB/T 2260 code, such as 310000.
+The nodes serve HTTPS, encrypt their data and keep an audit log. If you omit --host, three
+nodes are configured to run on this machine.`
 	cli.ShowKeyFlags(c)
 	dir := cli.DirFlag(c, cli.ProvinceDir.FlagUsage)
 	f := c.Flags()

@@ -28,8 +28,9 @@ func newJoinCommand() *cobra.Command {
 		cobra.MaximumNArgs(1),
 		"Import the national list and write the nodes' bundles",
 	)
-	c.Long = `Imports the national list from FILE or, if you omit FILE, the newest list that the province's nodes have. The command then writes
-any bundles that are missing or out of date. If you specify both FILE and --node, it also sends the list to that node.`
+	c.Long = `Imports the national list from FILE or, if you omit FILE, the newest list that the province's
+nodes have. The command then writes any bundles that are missing or out of date. If you specify
+both FILE and --node, it also sends the list to that node.`
 	repin := c.Flags().Bool(
 		"repin",
 		false,

@@ -25,9 +25,12 @@ func newKeyDropCommand() *cobra.Command {
 		cobra.MaximumNArgs(1),
 		"Stop trusting a replaced or stolen key; its file is kept",
 	)
-	c.Long = `KEYID is at least 8 digits of an id shown by "hutong province key list". A list key or head key is removed from the province's request.
-A status key of the operator or an authority is closed in the draft, starting at the log position in --until. Specify NODE to finish
-rotating that node's peer key. Use --name or --pair to revoke the TLCP keys of a compromised client or server, or of a removed node.`
+	c.Long = `KEYID is at least 8 digits of an id shown by "hutong province key list". A list key or head key
+is removed from the province's request. A status key of the operator or an authority is closed
+in the draft, starting at the log position in --until.
+
+Specify NODE to finish rotating that node's peer key. Use --name or --pair to revoke the TLCP
+keys of a compromised client or server, or of a removed node.`
 	f := c.Flags()
 	f.IntVar(
 		&change.ListThreshold,

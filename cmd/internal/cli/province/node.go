@@ -112,11 +112,13 @@ func newNodeAddCommand() *cobra.Command {
 		cobra.RangeArgs(1, 2),
 		"Add a node to the running cluster or admit a mirror, then write its bundle",
 	)
-	c.Long = `Creates a node's keys and bundle, and adds the node to the running cluster as a non-voter. Install the bundle afterwards. The cluster promotes
-the node once it has caught up. Outside the key directory, "hutong province node add ID HOST:PORT" updates only the running cluster.
+	c.Long = `Creates a node's keys and bundle, and adds the node to the running cluster as a non-voter.
+Install the bundle afterwards. The cluster promotes the node once it has caught up. Outside the
+key directory, "hutong province node add ID HOST:PORT" updates only the running cluster.
 
-Every node holds the province's signing key. To verify credentials in a city without placing that key there, add a mirror. URL is the address
-at which clients reach the mirror. Without a URL, the mirror serves only its own machine. To change a mirror, run the command again.`
+Every node holds the province's signing key. To verify credentials in a city without placing
+that key there, add a mirror. URL is the address at which clients reach the mirror. Without a
+URL, the mirror serves only its own machine. To change a mirror, run the command again.`
 	basePort := addAddressFlags(c, &requestedAddrs)
 	mirrorOpts := addMirrorFlags(c)
 	readOnly := c.Flags().Bool(
@@ -233,9 +235,12 @@ func newNodeMoveCommand() *cobra.Command {
 		cobra.ExactArgs(2),
 		"Change a node's address in the cluster, the bundles and future lists",
 	)
-	c.Long = `Stop the node, run this command, and install the node's bundle at the new address. If so many nodes have moved that there is
-no leader, run the command for each of them and install all the bundles. The cluster then records the new addresses automatically.
-Outside the key directory, the command updates only the running cluster, and HOST may include a port.`
+	c.Long = `Stop the node, run this command, and install the node's bundle at the new address. If so many
+nodes have moved that there is no leader, run the command for each of them and install all the
+bundles. The cluster then records the new addresses automatically.
+
+Outside the key directory, the command updates only the running cluster, and HOST may include a
+port.`
 	basePort := addAddressFlags(c, &newAddrs)
 	callCluster := addClusterFlags(c)
 	return withOptionalKeyDir(c, func(p *province.Province, protector keyfile.Protector, args []string) error {
@@ -330,8 +335,9 @@ func newNodeRemoveCommand() *cobra.Command {
 		cobra.ExactArgs(1),
 		"Permanently remove a node from the cluster and future lists, or remove a mirror",
 	)
-	c.Long = `Removes a node from the running cluster, the bundles and future lists. The node's id cannot be reused. Outside the key directory,
-the command updates only the running cluster. A removed mirror loses its token immediately and deletes its subject keys.`
+	c.Long = `Removes a node from the running cluster, the bundles and future lists. The node's id cannot be
+reused. Outside the key directory, the command updates only the running cluster. A removed
+mirror loses its token immediately and deletes its subject keys.`
 	c.Flags().BoolVar(&req.Force, "force", false, "remove the node even if no majority is reachable afterwards")
 	c.Flags().BoolVar(
 		&req.LoseRecords,

@@ -71,13 +71,17 @@ func newSetCommand() *cobra.Command {
 
 second-officer [--above N]: require a second officer for status changes that the cluster signs.
 
-complete --type TYPE: declare that all of the province's issuers of this type are listed, so that an unlisted issuer is invalid.
+complete --type TYPE: declare that all of the province's issuers of this type are listed, so
+that an unlisted issuer is invalid.
 
-counter --type TYPE --field NAME: choose the fields that are shown immediately at a service counter.
+counter --type TYPE --field NAME: choose the fields that are shown immediately at a service
+counter.
 
-open --type TYPE: apply the province's own settings to a type that the national catalogue marks as sensitive.
+open --type TYPE: apply the province's own settings to a type that the national catalogue marks
+as sensitive.
 
-code ID --name NAME (--start TEXT | --no-start) --length N --alphabet A --kind live|printed: define the format of one of the province's own codes.
+code ID --name NAME (--start TEXT | --no-start) --length N --alphabet A --kind live|printed:
+define the format of one of the province's own codes.
 
 These security options take effect when the nodes install new bundles:
 

@@ -25,9 +25,11 @@ func AssessCommand() *cobra.Command {
 		cobra.NoArgs,
 		"Collect evidence for the cryptography assessment (GB/T 39786, level 3)",
 	)
-	c.Long = `Checks a running node and writes report.html and report.json, in Chinese. Run it on the node's machine, as the node's user.
+	c.Long = `Checks a running node and writes report.html and report.json, in Chinese. Run it on the node's
+machine, as the node's user.
 
-The exit code is 1 if a gap is found, or otherwise 2 if a check could not run. Exit code 0 does not mean that you have passed the assessment.`
+The exit code is 1 if a gap is found, or otherwise 2 if a check could not run. Exit code 0 does
+not mean that you have passed the assessment.`
 	cli.ShowKeyFlags(c)
 	outDir := cli.RequiredFlag(c, "out", "directory to create")
 	configFile := cli.NodeDirFlags(c)

@@ -112,15 +112,18 @@ func auditorFile(c *cobra.Command, name string) string {
 
 func newAuditVerifyCommand() *cobra.Command {
 	c := cli.Command("verify [--log DIR]", cobra.NoArgs, "Check that an audit log is complete and unchanged")
-	c.Long = `Checks an audit log's hash chain and segment signatures, and compares the end of the log with witnesses, which record how long it was.
+	c.Long = `Checks an audit log's hash chain and segment signatures, and compares the end of the log with
+witnesses, which record how long it was.
 
-The node has two witnesses: the audit.checkpoint file and the key server's high-water mark. An administrator can defeat both, so
-fetch a checkpoint from each node every day, before you copy its log, and store the checkpoint elsewhere. The line that a checkpoint
-refers to must remain in the log for 180 days.
+The node has two witnesses: the audit.checkpoint file and the key server's high-water mark. An
+administrator can defeat both, so fetch a checkpoint from each node every day, before you copy
+its log, and store the checkpoint elsewhere. The line that a checkpoint refers to must remain
+in the log for 180 days.
 
-The exit code is 1 if the log was changed or truncated; replacing the disk has the same effect. The exit code is 2 if nothing
-contradicts the log, but some lines are unsigned or no witness confirms it. In that case, try again if the node is running.
-In an export, rely only on entries that are marked as signed.`
+The exit code is 1 if the log was changed or truncated; replacing the disk has the same effect.
+The exit code is 2 if nothing contradicts the log, but some lines are unsigned or no witness
+confirms it. In that case, try again if the node is running. In an export, rely only on entries
+that are marked as signed.`
 	cli.ShowGlobalFlags(c, "key-server")
 	return withAuditLog(c, func(check auditlog.VerifyConfig) error {
 		r, err := auditlog.Verify(check)

@@ -54,18 +54,24 @@ type keysDirOutput struct {
 func newKeysInitCommand() *cobra.Command {
 	var device sdf.Settings
 	c := cli.Command("init --dir DIR [--from DIR | --library FILE]", cobra.NoArgs, "Create a key server")
-	c.Long = `Creates keyserver.json, with one master key for node keys and another for offline keys. A key server created with --from gets only the first.
-Back up this file: without it, all of the key server's keys are lost. To replace a master key, create a new key server and rotate the keys.
+	c.Long = `Creates keyserver.json, with one master key for node keys and another for offline keys. A key
+server created with --from gets only the master key for node keys. Back up this file: without
+it, all of the key server's keys are lost. To replace a master key, create a new key server and
+rotate the keys.
 
-To use a device, install the release file whose name ends in -sdf as /usr/local/bin/hutong-sdf; the packages do not include it. Create
-signing and encryption key pairs with the vendor's tool, all with the same access password, which becomes the key server's PIN. Pass
---library to this command, and pass the unused pairs as --indexes when you run the key server. Assign each index to only one key server.
+To use a device, install the release file whose name ends in -sdf as /usr/local/bin/hutong-sdf;
+the packages do not include it. Create signing and encryption key pairs with the vendor's tool,
+all with the same access password, which becomes the key server's PIN. Pass --library to this
+command, and pass the unused pairs as --indexes when you run the key server. Assign each index
+to only one key server.
 
-The nodes' devices must have the master key and the node keys at the same indexes. Do not store offline keys in these devices, because
-the PIN unlocks every index. Under systemd, allow access to the device in the sandbox of hutong-keys.service.
+The nodes' devices must have the master key and the node keys at the same indexes. Do not store
+offline keys in these devices, because the PIN unlocks every index. Under systemd, allow access
+to the device in the sandbox of hutong-keys.service.
 
-Imported and derived keys are used in software. The library must provide the SDF_InternalDecrypt_ECC extension. A key in a device
-can decrypt at most 128 bytes, so use an imported key for CertShare. No real device has been tested.`
+Imported and derived keys are used in software. The library must provide the
+SDF_InternalDecrypt_ECC extension. A key in a device can decrypt at most 128 bytes, so use an
+imported key for CertShare. No real device has been tested.`
 	dir := cli.RequiredFlag(c, "dir", keyServerDirUsage)
 	f := c.Flags()
 	sourceDir := f.String(
@@ -133,17 +139,19 @@ can decrypt at most 128 bytes, so use an imported key for CertShare. No real dev
 func newKeysServeCommand() *cobra.Command {
 	var cfg keyserver.Config
 	c := cli.Command("serve --dir DIR --socket PATH", cobra.NoArgs, "Run a key server")
-	c.Long = `Runs a key server until it receives SIGINT or SIGTERM. The server reads its passphrase, or the device's PIN, from the systemd credential
-keyserver-passphrase, from a prompt, or from standard input. The socket is accessible to the server's own user and group.
+	c.Long = `Runs a key server until it receives SIGINT or SIGTERM. The server reads its passphrase, or the
+device's PIN, from the systemd credential keyserver-passphrase, from a prompt, or from standard
+input. The socket is accessible to the server's own user and group.
 
-A key's role determines what it may do. The key server checks what kind of statement it signs, not whether it is true. The node roles are:
+A key's role determines what it may do. The key server checks what kind of statement it signs,
+not whether it is true. The node roles are:
   head                           signs heads, receipts, offline packs and the province's request
   operator                       signs status batches, queries and responses
   audit                          signs segments of the audit log
   encryption                     decrypts queries and responses
   storage, cluster-secret        derive keys
   tlcp-sign, tlcp-encrypt        sign and decrypt in a handshake
-  secret                         wraps a secret other than an SM2 key; the node receives the secret in plaintext
+  secret                         wraps any secret but an SM2 key; the node receives the plaintext
 
 The offline roles are:
   national, list                 sign national lists and trust lists
@@ -154,9 +162,10 @@ The offline roles are:
   config                         signs province settings, bundles and configurations
   audit-reader, offline-secret   decrypt audit logs; wrap secrets
 
-The key usage log has a line for each use or refusal, and the key server refuses to sign while it cannot write to this log.
-An attacker can push out old lines with a flood of requests, and replacing the whole log with an older copy goes unnoticed,
-so keep copies of the log files and the reports elsewhere.`
+The key usage log has a line for each use or refusal, and the key server refuses to sign while
+it cannot write to this log. An attacker can push out old lines with a flood of requests, and
+replacing the whole log with an older copy goes unnoticed, so keep copies of the log files and
+the reports elsewhere.`
 	dir := cli.RequiredFlag(c, "dir", keyServerDirUsage)
 	socket := cli.RequiredFlag(c, "socket", "the key server's Unix socket")
 	roles := c.Flags().

@@ -15,8 +15,9 @@ type keysExportOutput struct {
 
 func newKeysExportCommand() *cobra.Command {
 	c := cli.Command("export FILE --out FILE", cobra.ExactArgs(1), "Export an SM2 key in the format that GmSSL reads")
-	c.Long = `OpenSSL and BouncyCastle can read Hutong's key files directly, but GmSSL needs a different encryption scheme. The exported copy has
-the same passphrase, and Hutong can read it too. A key that is held in a key server cannot be exported.`
+	c.Long = `OpenSSL and BouncyCastle can read Hutong's key files directly, but GmSSL needs a different
+encryption scheme. The exported copy has the same passphrase, and Hutong can read it too. A key
+that is held in a key server cannot be exported.`
 	cli.ShowGlobalFlags(c, "passphrase-file")
 	outFile := cli.RequiredFlag(c, "out", "key file to create")
 	return cli.SetAction(c, func(args []string) error {

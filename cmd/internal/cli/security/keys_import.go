@@ -19,8 +19,9 @@ type keysImportOutput struct {
 
 func newKeysImportCommand() *cobra.Command {
 	c := cli.Command("import DIR|FILE --key-server SOCKET", cobra.ExactArgs(1), "Move existing keys into a key server")
-	c.Long = `Replaces each key file with one that only the key server can use. The public keys stay the same. This cannot be undone, so back up
-the key server first. Older copies of the files can still be decrypted with the passphrase, so destroy them or rotate the keys.`
+	c.Long = `Replaces each key file with one that only the key server can use. The public keys stay the
+same. This cannot be undone, so back up the key server first. Older copies of the files can
+still be decrypted with the passphrase, so destroy them or rotate the keys.`
 	cli.ShowKeyFlags(c)
 	role := c.Flags().String(
 		"role",

@@ -135,15 +135,17 @@ func stoppedKeyServerConfig(dir string) keyserver.Config {
 func newKeysRepairCommand() *cobra.Command {
 	c := cli.Command("repair (--reset-high-water-mark SERIES | --new-usage-log) --reason TEXT", cobra.NoArgs,
 		"Allow a stopped key server to reuse a number that it has signed, or replace its lost key usage log")
-	c.Long = `--reset-high-water-mark makes the key server forget the highest number it has signed in a series, such as head/310000, list/310000 or national.
-Use it after you discard a signed draft, after a restore that lost signed heads, or after an attacker got a very large number signed.
+	c.Long = `--reset-high-water-mark makes the key server forget the highest number it has signed in a
+series, such as head/310000, list/310000 or national. Use it after you discard a signed draft,
+after a restore that lost signed heads, or after an attacker got a very large number signed.
 
-First make sure that no other province has the signed statement. Two statements with the same number are proof of equivocation.
-If in doubt, ask the coordinator for a new epoch.
+First make sure that no other province has the signed statement. Two statements with the same
+number are proof of equivocation. If in doubt, ask the coordinator for a new epoch.
 
---new-usage-log allows a key server to start when its log is missing or corrupt. First move what remains of the log aside, as evidence.
-The new log has no record of high-water marks, destroyed keys or used indexes. After replacing or restoring the log, remove all used
-key pairs from --indexes. Otherwise the key server will hand them out again as new keys.`
+--new-usage-log allows a key server to start when its log is missing or corrupt. First move
+what remains of the log aside, as evidence. The new log has no record of high-water marks,
+destroyed keys or used indexes. After replacing or restoring the log, remove all used key pairs
+from --indexes. Otherwise the key server will hand them out again as new keys.`
 	series := c.Flags().String("reset-high-water-mark", "", "forget the highest signed number in this series")
 	newUsageLog := c.Flags().Bool("new-usage-log", false, "replace a lost key usage log with an empty one")
 	cli.RequireExactlyOne(c, "reset-high-water-mark", "new-usage-log")

@@ -41,8 +41,9 @@ func newAdapterCheckCommand() *cobra.Command {
 		cobra.ExactArgs(1),
 		"Check that an adapter follows the contract, using a licence from its store",
 	)
-	c.Long = `Looks up the licence by each of its numbers and holders, and also requests licences that do not exist. IDENTIFIER is a 证照标识 or
-LOCAL:TYPE:ISSUER:NUMBER. The command does not print personal data. The exit code is 1 if the adapter breaks a rule.`
+	c.Long = `Looks up the licence by each of its numbers and holders, and also requests licences that do not
+exist. IDENTIFIER is a 证照标识 or LOCAL:TYPE:ISSUER:NUMBER. The command does not print personal
+data. The exit code is 1 if the adapter breaks a rule.`
 	cli.ShowGlobalFlags(c, "key-server")
 	url := cli.RequiredFlag(c, "url", "the adapter's address, as in the node's \"stores\" setting")
 	tokenFile := cli.RequiredFlag(c, "token-file", "file with the token that the nodes use to call the adapter")
@@ -170,8 +171,9 @@ func newAdapterLicenseAppCommand() *cobra.Command {
 		cobra.NoArgs,
 		"Run the adapter for Guangdong's license-app interface",
 	)
-	c.Long = `Serves the province's nodes until it receives SIGINT or SIGTERM. The adapter logs in to the licence store and renews its token.
-It has been tested only against a simulator, never against a real licence store.`
+	c.Long = `Serves the province's nodes until it receives SIGINT or SIGTERM. The adapter logs in to the
+licence store and renews its token. It has been tested only against a simulator, never against
+a real licence store.`
 	cli.ShowKeyFlags(c)
 	settingsFile := cli.RequiredFlag(
 		c,

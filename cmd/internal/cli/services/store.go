@@ -41,8 +41,9 @@ const storeDirUsage = "the store's directory"
 
 func newStoreRunCommand() *cobra.Command {
 	c := cli.Command("run", cobra.NoArgs, "Serve the store's licences to the province's nodes")
-	c.Long = `Serves sealed OFD files to the province's nodes over the adapter, GB/T 36906 and CertShare interfaces, until it receives SIGINT or SIGTERM.
-Stop the store before you use the add, list or remove commands. A running store accepts new files at POST /licences.`
+	c.Long = `Serves sealed OFD files to the province's nodes over the adapter, GB/T 36906 and CertShare
+interfaces, until it receives SIGINT or SIGTERM. Stop the store before you use the add, list or
+remove commands. A running store accepts new files at POST /licences.`
 	listenAddr := c.Flags().
 		String("listen", "127.0.0.1:8200", "host:port to listen on; any address other than loopback requires TLS")
 	issuerDirs := c.Flags().StringArray(
@@ -245,7 +246,8 @@ func newStoreCodeCommand() *cobra.Command {
 		cobra.MinimumNArgs(1),
 		"Create a live code for one holder's licences, as the province's app would",
 	)
-	c.Long = `Requests a code from the running store: the --start text followed by 32 hexadecimal digits. Anyone who has it can use it once, within 5 minutes.`
+	c.Long = `Requests a code from the running store: the prefix given in --start, followed by 32 hexadecimal
+digits. Anyone who has it can use it once, within 5 minutes.`
 	cli.ShowGlobalFlags(c, "key-server")
 	dir := c.Flags().String("dir", ".", storeDirUsage)
 	prefix := cli.RequiredFlag(c, "start", "prefix of the code, as defined in the province's pattern")

@@ -21,14 +21,19 @@ func DemoCommand() *cobra.Command {
 		cobra.ArbitraryArgs,
 		"Run three provinces with three nodes each, and issue, verify and revoke credentials",
 	)
-	c.Long = `Starts a national coordinator (2 of 3 keys) and three provinces: Shanghai 310000, Zhejiang 330000 and Guangdong 440000.
-Each province is a cluster of three processes with separate data directories, connected by TCP on loopback.
-Guangdong also runs a licence store, for a citizen who needs a copy at a counter in Shanghai.
-The demo runs through a short scenario. The exit code is 1 if any verdict is unexpected.
-The licences are specimens, and a web page on loopback simulates the holder's phone.
-All files are in one temporary directory, which is removed at the end.
-If you pass your own sealed files, the demo instead enrols their signers in Guangdong, affirms the intact files, and verifies each in Zhejiang.
-It trusts whoever signed them, so a "valid" verdict proves nothing about them. Your files are not changed or kept, and never leave this machine.`
+	c.Long = `Starts a national coordinator (2 of 3 keys) and three provinces: Shanghai 310000, Zhejiang
+330000 and Guangdong 440000. Each province is a cluster of three processes with separate data
+directories, connected by TCP on loopback. Guangdong also runs a licence store, for a citizen
+who needs a copy at a counter in Shanghai.
+
+The demo runs through a short scenario. The exit code is 1 if any verdict is unexpected. The
+licences are specimens, and a web page on loopback simulates the holder's phone. All files are
+in one temporary directory, which is removed at the end.
+
+If you pass your own sealed files, the demo instead enrols their signers in Guangdong, affirms
+the intact files, and verifies each in Zhejiang. It trusts whoever signed them, so a "valid"
+verdict proves nothing about them. Your files are not changed or kept, and never leave this
+machine.`
 	c.Flags().BoolVar(
 		&serve,
 		"serve",

@@ -30,11 +30,14 @@ func UseCommand() *cobra.Command {
 		cobra.ArbitraryArgs,
 		"Save the nodes, CA and token for later commands, or show the saved profile",
 	)
-	c.Long = `With FILE, a profile from the province's operator, the command saves a copy that only you can read. With URL, it creates a new profile.
-In both cases it also saves --cacert, --token-file, --tlcp-cert, --login, --login-province, --region and --discover. No node is contacted.
-In later commands, flags take precedence over environment variables, which take precedence over this profile.
-Operator commands also look for hutong.profile in a province's key directory.
-A profile's token and CA are used only for the profile's own nodes.`
+	c.Long = `FILE is a profile from the province's operator. The command saves a copy of it that only you
+can read. If you specify a URL instead, it creates a new profile. In both cases it also saves
+--cacert, --token-file, --tlcp-cert, --login, --login-province, --region and --discover. No
+node is contacted.
+
+In later commands, flags take precedence over environment variables, which take precedence over
+this profile. Operator commands also look for hutong.profile in a province's key directory. A
+profile's token and CA are used only for the profile's own nodes.`
 	cli.ShowGlobalFlags(c, "cacert", "tlcp-cert", "region", "discover")
 	forget := c.Flags().Bool("forget", false, "delete the saved profile")
 	c.Flags().String(
