@@ -40,7 +40,7 @@ func newCopyCommand() *cobra.Command {
 		&untilText,
 		"until",
 		"",
-		"last valid day (2026-01-31) or second (2026-01-31 17:00:00) in China Standard Time, at most 90 days ahead (default: in 30 days)",
+		"expiry date (2026-01-31) or time (2026-01-31 17:00:00) in China Standard Time, at most 90 days ahead (default: in 30 days)",
 	)
 	c.Flags().StringVar(&outFile, "out", "", "file to create; its name must end in .ofd or .pdf")
 	c.Flags().StringVar(&files.dir, "dir", "", keyDirUsage)

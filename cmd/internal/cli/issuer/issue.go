@@ -65,7 +65,7 @@ only if TYPE is a name, the credential has an identifier, or you pass --register
 	)
 	addOperatorFlag(c)
 	c.Flags().StringVar(&pngFile, "png", "", "also write the QR code as an image to this new file")
-	c.Flags().IntVar(&days, "days", 365, "days of validity; 0 means no expiry")
+	c.Flags().IntVar(&days, "days", 365, "number of days until the credential expires; 0 means no expiry")
 	c.Flags().DurationVar(
 		&presentationLifetime,
 		"presentation",

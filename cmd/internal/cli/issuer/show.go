@@ -60,7 +60,7 @@ the file. After a new epoch, also ask the nodes of other provinces.`
 	disown := c.Flags().Bool(
 		"disown",
 		false,
-		"like --doubts, but with valid in every row; use it if an attacker wrote all these events",
+		"like --doubts, but with the status set to valid in every row; use it if an attacker wrote all these events",
 	)
 	return cli.SetAction(c, func([]string) (err error) {
 		s := &sender{dir: dir(), notices: cli.Stderr(c)}

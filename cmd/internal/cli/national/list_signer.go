@@ -42,7 +42,7 @@ func addListSignerFlags(c *cobra.Command) *listSigner {
 		"confirm that the coordinator has discarded the list that this key last signed as a file",
 	)
 	c.Flags().
-		BoolVar(&ls.allowRival, "rival", false, "start this list even though it voids another list that is waiting for signatures")
+		BoolVar(&ls.allowRival, "rival", false, "start a new list even though it voids another list that is waiting for signatures")
 	return ls
 }
 

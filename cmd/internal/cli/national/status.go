@@ -26,7 +26,7 @@ func newStatusCommand() *cobra.Command {
 	c := cli.Command(
 		"status [CODE]",
 		cobra.MaximumNArgs(1),
-		"Show the state of all members and any actions due, or show one member and its authorities",
+		"Show the state of all members and any actions that are due, or show one member and its authorities",
 	)
 	ws := addWorkspaceFlags(c)
 	return cli.SetAction(c, ws.queryFunc(func(args []string) error {

@@ -55,7 +55,7 @@ func newTypeAddAction(ws *workspace) action {
 		&flagValues.Kind,
 		"nationwide",
 		"",
-		"which of the ten nationally recognized kinds the type belongs to, such as 驾驶证",
+		"which of the ten nationally recognised kinds the type belongs to, such as 驾驶证",
 	)
 	return action{
 		"add",

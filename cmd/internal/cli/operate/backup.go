@@ -94,7 +94,7 @@ type inspectedProvince struct {
 
 func newBackupInspectCommand() *cobra.Command {
 	c := cli.Command("inspect FILE", cobra.ExactArgs(1),
-		"Verify and summarize a backup offline (needs temporary disk space equal to its size)")
+		"Verify and summarise a backup offline (needs temporary disk space equal to its size)")
 	openStorageKeys := cli.StorageKeysFlags(c)
 	return cli.SetAction(c, func(args []string) error {
 		keys, err := openStorageKeys()

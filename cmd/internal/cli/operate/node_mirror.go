@@ -105,7 +105,7 @@ func addMirrorFlags(c *cobra.Command) mirrorFlagSet {
 		&cfg.Mirror.PublishRateKiB,
 		"publish-rate",
 		files.DefaultCopyRate>>10,
-		"with --publish: rate in KiB per second for the copies that make up for lost files",
+		"with --publish: rate in KiB per second at which data is published again, to make up for files lost in transit",
 	)
 	c.Flags().AddFlagSet(flags)
 	flags.VisitAll(func(flag *pflag.Flag) { c.MarkFlagsMutuallyExclusive("config", flag.Name) })

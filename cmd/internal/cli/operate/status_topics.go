@@ -48,7 +48,7 @@ func StatusCommand() *cobra.Command {
 	c := cli.Command(
 		"status [TOPIC]",
 		cobra.MaximumNArgs(1),
-		"Show each node's view of the provinces and its freshness, or details on one topic",
+		"Show each node's view of the provinces and how fresh it is, or the details of one topic",
 	)
 	c.Long = `Without a topic, the command shows each node's view of the provinces and how fresh that view
 is. The topics are:

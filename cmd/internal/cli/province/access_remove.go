@@ -34,7 +34,7 @@ func newAccessRemoveCommand() *cobra.Command {
 	c := cli.Command(
 		"remove NAME|DIGEST",
 		cobra.ExactArgs(1),
-		"Immediately remove all tokens and certificates with a name, or one by its digest, on all nodes; needs no key or key directory",
+		"Immediately remove tokens and certificates from all nodes, by name or digest (no key or key directory is required)",
 	)
 	withDirOrProfile(c, func(p *province.Province, flags *nodeFlags, args []string) error {
 		r := &accessRemoval{cmd: c, nameOrDigest: args[0]}

@@ -60,7 +60,7 @@ nodes are configured to run on this machine.`
 		&basePort,
 		"base-port",
 		province.BasePort,
-		"cluster port; federation uses this port + 100 and HTTP this port + 1000; on a shared machine, node i adds i to each",
+		"cluster port; federation uses this port + 100, and HTTP uses this port + 1000; on a shared machine, node i adds i to each port",
 	)
 	f.IntVar(&opts.ListKeyCount, "list-keys", 1, "number of keys for signing trust lists")
 	f.IntVar(&opts.ListThreshold, "list-threshold", 1, "number of keys that must sign a trust list")

@@ -34,7 +34,7 @@ both FILE and --node, it also sends the list to that node.`
 	repin := c.Flags().Bool(
 		"repin",
 		false,
-		"pin this list instead; use this if the coordinator discarded the pinned list before any node had it",
+		"pin this list in place of the pinned one; use this if the coordinator discarded the pinned list before any node had it",
 	)
 	node := cli.OptionalNodeFlag(c)
 	return cli.ProvinceDir.WithKeys(

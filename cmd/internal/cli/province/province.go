@@ -12,7 +12,7 @@ import (
 func Command() *cobra.Command {
 	return cli.Group(
 		"province",
-		"Manage a province's nodes, trust list and access tokens (for its operator)",
+		"For a province's operator: manage the nodes, the trust list and access tokens",
 		slices.Concat(
 			cli.Section("To set up a province:", newInitCommand(), newJoinCommand(), newPackCommand()),
 			cli.Section("To change the draft:",

@@ -34,7 +34,7 @@ const keyServerDirUsage = "the key server's directory"
 func KeysCommand() *cobra.Command {
 	return cli.Group(
 		"keys",
-		"Keep keys outside the node, in a key server or a GM/T 0018 device",
+		"Store keys outside the node, in a key server or a GM/T 0018 device",
 		newKeysInitCommand(),
 		newKeysServeCommand(),
 		newKeysImportCommand(),

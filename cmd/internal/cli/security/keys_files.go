@@ -36,7 +36,7 @@ that is held in a key server cannot be exported.`
 
 func newKeysRequestCommand() *cobra.Command {
 	c := cli.Command("request --name NAME (--out FILE | --pair PAIR.pem)", cobra.NoArgs,
-		"Create your own keys for signing in or for TLCP, and the file to send to the province's operator")
+		"Create your own keys for signing in or for TLCP, and write the file to send to the province's operator")
 	cli.ShowKeyFlags(c)
 	name := cli.RequiredFlag(c, "name", "the name in the certificate")
 	certFile := c.Flags().String(
