@@ -23,7 +23,10 @@ func ShowGlobalFlags(c *cobra.Command, names ...string) {
 func ShowKeyFlags(c *cobra.Command) { ShowGlobalFlags(c, "passphrase-file", "key-server") }
 
 func usesGlobalFlag(c *cobra.Command, name string) bool {
-	return name == "lang" || name == "output" || c.Flag("node") != nil || c.Annotations[usesFlagPrefix+name] != ""
+	appliesToAll := name == "lang" || name == "output"
+	connectsToNode := c.Flag("node") != nil
+	isDeclared := c.Annotations[usesFlagPrefix+name] != ""
+	return appliesToAll || connectsToNode || isDeclared
 }
 
 // A plainBool hides the IsBoolFlag method of a value, for which pflag would print "[=true|false]".

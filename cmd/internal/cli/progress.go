@@ -94,8 +94,9 @@ func (p *Progress) report(step *progressStep, done, total uint64) {
 	step.done = done
 	step.total = total
 
+	completesBar := p.bar != nil && done == total
 	switch sinceUpdate := now.Sub(p.updatedAt); {
-	case p.isTerminal && (sinceUpdate >= barInterval || (p.bar != nil && done == total)):
+	case p.isTerminal && (sinceUpdate >= barInterval || completesBar):
 		if p.bar == nil {
 			p.bar = newProgressBar(p.out.Out, p.out.Sprintf("%s", step.name), total > 0)
 		}

@@ -47,18 +47,17 @@ func (s *Survey) ProposeRows(keyDir *province.Province, now trust.Time) ([]*Row,
 	}
 
 	for _, cert := range s.certificates {
-		if prop.caRowsByDigest[cert.Digest()] == nil &&
-			cert.IsCA &&
-			!slices.ContainsFunc(keyDir.NationalList.Roots, func(root *certs.Certificate) bool {
-				return root.Digest() == cert.Digest()
-			}) {
+		isNewCA := cert.IsCA && prop.caRowsByDigest[cert.Digest()] == nil
+		isSameCert := func(root *certs.Certificate) bool { return root.Digest() == cert.Digest() }
+		if isNewCA && !slices.ContainsFunc(keyDir.NationalList.Roots, isSameCert) {
 			prop.ensureCARow(cert)
 		}
 	}
 
 	renewals, neededDigests := prop.findRenewals()
 	for _, r := range prop.caRowsByDigest {
-		if r.SampleCount == 0 && r.ChainsToRoot && !r.IsListed && !neededDigests[r.Certificate.Digest()] {
+		isUnused := r.SampleCount == 0 && !neededDigests[r.Certificate.Digest()]
+		if isUnused && r.ChainsToRoot && !r.IsListed {
 			r.addRemark("no sample needs this CA")
 		}
 	}
@@ -79,7 +78,8 @@ func (s *Survey) ProposeRows(keyDir *province.Province, now trust.Time) ([]*Row,
 				return rowsByKey[signerKey].HasConsent
 			},
 		)
-		if key.role == list.RoleSealMaker && row.HasConsent && !row.IsListed && !isUsed {
+		isNewSealMaker := key.role == list.RoleSealMaker && !row.IsListed
+		if isNewSealMaker && row.HasConsent && !isUsed {
 			row.HasConsent = false
 			row.addRemark("no signer with consent has used its seals")
 		}
@@ -110,8 +110,8 @@ func (p *proposal) findRenewals() (renewals []*Row, neededDigests map[trust.Dige
 
 		isOtherInUse := func(c *certs.Certificate) bool {
 			otherRow := p.caRowsByDigest[c.Digest()]
-			return otherRow != row &&
-				((otherRow != nil && otherRow.SampleCount > 0) || p.province.TrustList.HasCertificate(c))
+			hasSamples := otherRow != nil && otherRow.SampleCount > 0
+			return otherRow != row && (hasSamples || p.province.TrustList.HasCertificate(c))
 		}
 
 		path, err := p.findPath(row.Certificate)
@@ -181,11 +181,12 @@ func (p *proposal) addSignerRow(key signerID, stats *signerStats) *Row {
 		p.ensureCARow(path[n]).SampleCount += row.SampleCount
 	}
 
-	if key.role == list.RoleIssuer && !stats.isFirstSigner && !row.IsListed {
+	isNewIssuer := key.role == list.RoleIssuer && !row.IsListed
+	if isNewIssuer && !stats.isFirstSigner {
 		row.addRemark(
 			"this signer only co-signed files, and may be a holder; if this is an authority's second key, enter that authority's name and code",
 		)
-	} else if key.role == list.RoleIssuer && row.IssuesOnlyBareFiles() && !row.IsListed {
+	} else if isNewIssuer && row.IssuesOnlyBareFiles() {
 		row.addRemark("companies and individuals sign files too; check that this signer is an issuing authority")
 	}
 
@@ -215,11 +216,13 @@ func (p *proposal) addRow(row *Row, anyAuthority bool) []*certs.Certificate {
 		anchor := &p.province.TrustList.Draft.Anchors[i]
 		// A CA can link other certificates to a root, whatever its role.
 		roleMatches := anchor.HasRole(row.Roles[0]) || row.Roles[0] == list.RoleCA
-		if roleMatches && bytes.Equal(anchor.Certificate, row.Certificate.Raw) &&
-			(anyAuthority || anchor.Authority == row.Authority) &&
-			(listedAnchor == nil ||
-				(slices.ContainsFunc(row.Formats, anchor.AllowsFormat) &&
-					!slices.ContainsFunc(row.Formats, listedAnchor.AllowsFormat))) {
+		authorityMatches := anyAuthority || anchor.Authority == row.Authority
+		if !roleMatches || !authorityMatches || !bytes.Equal(anchor.Certificate, row.Certificate.Raw) {
+			continue
+		}
+
+		allowsFormat := func(a *list.Anchor) bool { return slices.ContainsFunc(row.Formats, a.AllowsFormat) }
+		if listedAnchor == nil || (allowsFormat(anchor) && !allowsFormat(listedAnchor)) {
 			listedAnchor = anchor
 		}
 	}
