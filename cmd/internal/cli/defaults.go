@@ -121,13 +121,13 @@ func findProfile(c *cobra.Command) (result foundProfile, err error) {
 	)
 	if dir := c.Flags().
 		Lookup("dir"); isOperatorCommand && dir != nil && dir.Changed &&
-		province.Exists(dir.Value.String()) {
+		province.IsKeyDir(dir.Value.String()) {
 		result.Profile, result.path, err = profile.Find(dir.Value.String())
 		return result, err
 	}
 
 	result.Profile, result.path, err = profile.Find()
-	if !isOperatorCommand || !province.Exists(".") || (err != nil && group != "province") {
+	if !isOperatorCommand || !province.IsKeyDir(".") || (err != nil && group != "province") {
 		return result, err
 	}
 

@@ -287,7 +287,7 @@ func TestCreateAmongOtherFiles(t *testing.T) {
 	trusttest.Must(0, os.Remove(filepath.Join(dir, province.RequestFile)))
 
 	// it fails at the first key
-	if _, err := province.Create(dir, keyfile.Protector{}, o); err == nil || province.Exists(dir) {
+	if _, err := province.Create(dir, keyfile.Protector{}, o); err == nil || province.IsKeyDir(dir) {
 		t.Fatalf("Create() without a passphrase = %v, want an error and no key directory", err)
 	}
 

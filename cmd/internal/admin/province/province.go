@@ -100,8 +100,8 @@ func (p *Province) ListKeyFile(i int) string { return filepath.Join(p.dir, listK
 // TokensFile returns the path of the file of access tokens.
 func (p *Province) TokensFile() string { return filepath.Join(p.dir, TokensFile) }
 
-// Exists reports whether dir is the key directory of a province.
-func Exists(dir string) bool { return keydir.Exists(filepath.Join(dir, stateFile)) }
+// IsKeyDir reports whether dir is the key directory of a province.
+func IsKeyDir(dir string) bool { return keydir.Exists(filepath.Join(dir, stateFile)) }
 
 // Load reads the key directory dir. It does not decrypt any key.
 func Load(dir string) (*Province, error) {

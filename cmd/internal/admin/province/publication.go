@@ -5,7 +5,6 @@ import (
 	"encoding/json"
 	"fmt"
 	"os"
-	"path/filepath"
 
 	"github.com/hutong-project/hutong/cmd/internal/admin/signing"
 	"github.com/hutong-project/hutong/node/base/atomicfile"
@@ -54,9 +53,6 @@ type publicationFile struct {
 	Continues bool           `json:"continues,omitzero"`
 	Begun     []trust.Digest `json:"begun,omitzero"`
 }
-
-// IsKeyDir reports whether dir is a province's key directory.
-func IsKeyDir(dir string) bool { return keydir.Exists(filepath.Join(dir, stateFile)) }
 
 // Write replaces the file at path atomically.
 func (p *Publication) Write(path string) error {

@@ -46,7 +46,7 @@ func withOptionalKeyDir(
 ) *cobra.Command {
 	withKeys := cli.ProvinceDir.WithKeys(cli.MarkMutating(c), action).RunE
 	return cli.SetAction(c, func(args []string) error {
-		if c.Flags().Changed("dir") || province.Exists(".") {
+		if c.Flags().Changed("dir") || province.IsKeyDir(".") {
 			return withKeys(c, args)
 		}
 
