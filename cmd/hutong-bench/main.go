@@ -15,6 +15,7 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"github.com/hutong-project/hutong/cmd/internal/cli"
 	"github.com/hutong-project/hutong/trust/encoding/strictjson"
 )
 
@@ -52,6 +53,12 @@ func newRootCommand() *cobra.Command {
 
 		return nil
 	}
+
+	printHelp := c.HelpFunc()
+	c.SetHelpFunc(func(c *cobra.Command, args []string) {
+		cli.SimplifyBoolFlags(c)
+		printHelp(c, args)
+	})
 
 	c.AddCommand(
 		newVerifyCommand(),

@@ -41,6 +41,12 @@ func prepareFlagsForHelp(c *cobra.Command) {
 		}
 	})
 
+	SimplifyBoolFlags(c)
+}
+
+// SimplifyBoolFlags makes the help of c print each boolean flag as its name alone. Call it only
+// after the flags have been parsed.
+func SimplifyBoolFlags(c *cobra.Command) {
 	c.Flags().VisitAll(func(f *pflag.Flag) {
 		if f.Value.Type() == "bool" {
 			f.Value = plainBool{f.Value}
