@@ -249,7 +249,9 @@ func setLifetime(claims *authority.Claims, days int, presentation time.Duration)
 	switch {
 	case days < 0 || days > 100*366:
 		return fmt.Errorf("--days is %d, must be between 0 (no expiry) and %d", days, 100*366)
-	case presentation < 0 || presentation > qrcode.MaxPresentationLifetime:
+	case presentation < 0:
+		return fmt.Errorf("--presentation is %v, must not be negative", presentation)
+	case presentation > qrcode.MaxPresentationLifetime:
 		return fmt.Errorf("--presentation is %v, must be at most %v", presentation, qrcode.MaxPresentationLifetime)
 	case presentation > 0:
 		claims.IsPresentation = true
@@ -279,7 +281,7 @@ func parseClaims(pairs []string) ([]credential.Claim, error) {
 func parseHandle(s string) (handle [qrcode.HandleSize]byte, err error) {
 	raw, err := hex.DecodeString(s)
 	if err != nil || len(raw) != len(handle) {
-		return handle, errors.New("--handle must be 32 hexadecimal digits")
+		return handle, errors.New("invalid handle: must be 32 hexadecimal digits")
 	}
 
 	copy(handle[:], raw)

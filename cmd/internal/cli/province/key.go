@@ -211,7 +211,9 @@ func (r *keyRotation) validate() error {
 	case r.listThreshold != 0 && !isKind(province.ListKey, province.HeadKey),
 		r.auditReaders != nil && !isKind(province.AuditKey),
 		r.hosts != nil && !isKind(certificateKind):
-		return errors.New("--list-threshold applies only to list, --readers to audit, and --host to certificates")
+		return errors.New(
+			"--list-threshold applies only to list and head, --readers to audit, and --host to certificates",
+		)
 	}
 
 	return nil
