@@ -34,11 +34,23 @@ const (
 // have not been verified. Aborted is never set in a response. Decode the lines with
 // strictjson.UnmarshalResponse or encoding/json, because a newer node may add fields.
 func (c *Client) VerifyBatch(ctx context.Context, defaults verdict.Request, lines io.Reader) (io.ReadCloser, error) {
+	return c.VerifyBatchAs(ctx, "", defaults, lines)
+}
+
+// VerifyBatchAs is like VerifyBatch, but token identifies the requester in the usage records. A
+// batch with a token is sent only to nodes, not to mirrors.
+func (c *Client) VerifyBatchAs(
+	ctx context.Context,
+	token string,
+	defaults verdict.Request,
+	lines io.Reader,
+) (io.ReadCloser, error) {
 	ctx, cancel := context.WithCancel(ctx)
 	responses, out := io.Pipe()
 	context.AfterFunc(ctx, func() { _ = out.CloseWithError(ctx.Err()) }) // reading lines may block forever
 	b := &batch{
 		client: c,
+		token:  token,
 		path:   "/v1/verify/batch?" + api.VerifyURLQuery(defaults),
 		target: verifyTarget(defaults),
 		out:    out,
@@ -66,6 +78,7 @@ func (s batchStream) Close() error {
 // A batch is one call of VerifyBatch.
 type batch struct {
 	client       *Client
+	token        string
 	path         string
 	target       target
 	out          io.Writer
@@ -124,6 +137,7 @@ func (b *batch) sendPart(ctx context.Context, part []byte) error {
 
 	r := request{
 		path:        b.path,
+		token:       b.token,
 		contentType: api.NDJSONMediaType,
 		timeout:     noTimeout,
 		target:      b.target,

@@ -22,7 +22,7 @@ import (
 // here.
 var classes = map[string]string{
 	"any address, repeated": "Verify VerifyBatch CheckReceipt Status StatusAt",
-	"any node, repeated": "VerifyAs ShowPage LookupStatus Uses OwnBatches SubjectKeys Proposals Proposal CRLs Profile Preview Consents " +
+	"any node, repeated": "VerifyAs VerifyBatchAs ShowPage LookupStatus Uses OwnBatches SubjectKeys Proposals Proposal CRLs Profile Preview Consents " +
 		"Page List Find History FileHistory DraftAffirmation LookupRanges CountryChanges CredentialTypes Settings " + // reads
 		"PushBatch PushPublished PushEvents PushEventsOnce PushEventsPublished PushNumbered ImportCRL PublishNational PublishList FetchCRLs PushHeartbeat " +
 		"PublishListUntilCounted PushSignedHeartbeat Propose File Decide DecideConsent PublishSettings RemoveAccess", // writes that count once

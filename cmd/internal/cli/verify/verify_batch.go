@@ -126,12 +126,17 @@ func verifyBatch(c *cobra.Command, file string, flags *verifyFlags) (err error) 
 // judgeLines streams the lines to a node or to a mirror's folder.
 func judgeLines(c *cobra.Command, flags *verifyFlags, lines io.Reader) (io.ReadCloser, error) {
 	if flags.registryDir == "" {
+		token, err := flags.readToken(c)
+		if err != nil {
+			return nil, err
+		}
+
 		n, err := nodeclient.Open(flags.node)
 		if err != nil {
 			return nil, err
 		}
 
-		return n.VerifyBatch(c.Context(), flags.request, lines)
+		return n.VerifyBatchAs(c.Context(), token, flags.request, lines)
 	}
 
 	mirrorData, keys, err := flags.openFolder(c)
