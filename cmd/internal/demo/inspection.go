@@ -5,6 +5,7 @@ import (
 	"context"
 	"errors"
 	"io"
+	"io/fs"
 	"os"
 	"os/exec"
 	"path/filepath"
@@ -40,7 +41,7 @@ func (s *story) playInspection(ctx context.Context) error {
 	t := inspection{stepRunner: stepRunner{story: s}, member: m, backupFile: m.path("backup.snapshot")}
 
 	// Not every node has received usage records.
-	recordsFile := largestFile(m.path(founding.InstallDir + "/node-*/data/records/*.log"))
+	recordsFile := largestFile(m.path(founding.InstallDir), "node-*/data/records/*.log")
 	for _, t.node = range m.cluster.Nodes {
 		if strings.HasPrefix(recordsFile, t.node.DataDir()) {
 			break
@@ -139,7 +140,7 @@ func (t *inspection) tamperWithAuditLog(ctx context.Context) {
 		"--trust",
 		t.member.path(province.AuditKeysFile),
 	}
-	segment := largestFile(t.node.DataDir() + "-audit/*.log")
+	segment := largestFile(t.node.DataDir()+"-audit", "*.log")
 	t.expectAccepted(ctx, phrase.New("audit log, untouched"), verifyArgs...)
 	t.expectRefused(ctx, verifyArgs,
 		tamperCase{
@@ -167,13 +168,13 @@ func (t *inspection) tamperWithData(ctx context.Context) {
 		tamperCase{
 			phrase.New("  records changed"),
 			reasonAltered,
-			largestFile(t.node.DataDir() + "/records/0*"),
+			largestFile(t.node.DataDir(), "records/0*"),
 			flipBit,
 		},
 		tamperCase{
 			phrase.New("  state changed"),
 			reasonAltered,
-			largestFile(t.node.DataDir() + "/state/*/0*"),
+			largestFile(t.node.DataDir(), "state/*/0*"),
 			flipBit,
 		},
 	)
@@ -260,13 +261,14 @@ func flipBit(b []byte) []byte {
 	return b
 }
 
-// largestFile returns the largest file that matches pattern. If none has content, it returns the
-// pattern, which then fails to open.
-func largestFile(pattern string) string {
-	largestPath := pattern
+// largestFile returns the largest file in dir that matches pattern. If none has content, it returns
+// the pattern, which then fails to open.
+func largestFile(dir, pattern string) string {
+	largestPath := filepath.Join(dir, pattern)
 	largestSize := int64(0)
-	files, _ := filepath.Glob(pattern)
-	for _, file := range files {
+	names, _ := fs.Glob(os.DirFS(dir), pattern) // fails only for a malformed pattern
+	for _, name := range names {
+		file := filepath.Join(dir, name)
 		if info, err := os.Stat(file); err == nil && info.Size() > largestSize {
 			largestPath = file
 			largestSize = info.Size()
