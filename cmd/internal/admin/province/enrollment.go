@@ -4,6 +4,8 @@ import (
 	"crypto/rand"
 	"errors"
 	"fmt"
+	"io/fs"
+	"os"
 	"path/filepath"
 	"slices"
 	"strings"
@@ -199,15 +201,16 @@ var errKeyOffline = errors.New("put the key file back to run this command")
 // signRequest signs request with all its keys, and writes it. If a key is missing, it changes
 // nothing and returns errKeyOffline.
 func (e *Enrollment) signRequest(request Request, protector keyfile.Protector) error {
+	keysDir := filepath.Join(e.dir, "keys")
 	keysByID := map[trust.KeyID]*sm2sig.PrivateKey{}
 	for _, pattern := range []string{"list-*.pem", "head*.pem", "ca.pem"} {
-		paths, err := filepath.Glob(filepath.Join(e.dir, "keys", pattern))
+		names, err := fs.Glob(os.DirFS(keysDir), pattern)
 		if err != nil {
 			return err
 		}
 
-		for _, path := range paths {
-			key, err := keyfile.LoadSM2(path, protector)
+		for _, name := range names {
+			key, err := keyfile.LoadSM2(filepath.Join(keysDir, name), protector)
 			if err != nil {
 				return err
 			}
@@ -220,7 +223,7 @@ func (e *Enrollment) signRequest(request Request, protector keyfile.Protector) e
 	for _, publicKey := range request.publicKeys() {
 		if keysByID[publicKey.ID()] == nil {
 			return fmt.Errorf("signing the request: the file of key %s is missing from %s; %w",
-				publicKey.ID().Short(), filepath.Join(e.dir, "keys"), errKeyOffline)
+				publicKey.ID().Short(), keysDir, errKeyOffline)
 		}
 
 		signers = append(signers, keysByID[publicKey.ID()])

@@ -8,6 +8,7 @@ import (
 
 	"github.com/hutong-project/hutong/cmd/internal/admin/province"
 	"github.com/hutong-project/hutong/trust/registry/national"
+	"github.com/hutong-project/hutong/trust/trusttest"
 )
 
 // After a request replaces all keys, the key directory still loads and still imports lists with the
@@ -85,5 +86,14 @@ func (w *world) change(c province.KeyChange) {
 	w.t.Helper()
 	if _, err := w.province.ChangeKeys(c, protector); err != nil {
 		w.t.Fatal(err)
+	}
+}
+
+func TestChangeKeysInDirectoryWithBrackets(t *testing.T) {
+	dir := filepath.Join(t.TempDir(), "shanghai[1]")
+	nodes := trusttest.Must(province.LayOutNodes([]string{"10.0.0.1"}, 7100, 0))
+	p := trusttest.Must(province.Create(dir, protector, province.Options{Code: shanghai, Nodes: nodes}))
+	if _, err := p.ChangeKeys(province.KeyChange{Role: national.RoleHead, AddKey: true}, protector); err != nil {
+		t.Errorf("ChangeKeys() = %v, want no error", err)
 	}
 }
