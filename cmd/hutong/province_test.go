@@ -86,7 +86,7 @@ func TestProvinceRefusesContradictoryArguments(t *testing.T) {
 		{"key rotate x", "no kind of key"},
 		{"key rotate peer", "name the node"},
 		{"key rotate list x", "take a name"},
-		{"key rotate subject --list-threshold 2", "goes with list"},
+		{"key rotate subject --list-threshold 2", "applies only to list and head"},
 		{"node add 10.0.0.2 x", "needs only its host"},
 		{"node add 10.0.0.2 --subject-keys", "needs only its host"},
 		{"set x", "there is no"},

@@ -27,7 +27,7 @@ func newTryCommand() *cobra.Command {
 	c := cli.Command(
 		"try PATH...",
 		cobra.MinimumNArgs(1),
-		"Show how the draft would affect sample credentials (exit code: 0 all pass, 1 the draft does harm, 2 some still do not pass, 4 none judged)",
+		"Show how the draft would affect sample credentials (exit code: 0 all pass, 1 the draft causes a regression, 2 some still do not pass, 4 none judged)",
 	)
 	dir := cli.DirFlag(c, cli.ProvinceDir.FlagUsage)
 	node := new(string)
