@@ -271,13 +271,13 @@ func (j *journey) routine(operator, laptopFlags string) {
 	j.line(
 		"workstation",
 		"hutong status members --node "+j.addresses.Replace("https://10.31.0.1:8100"),
-		"310000-3  vote  …unhealthy…\n",
+		"310000-3  voter  …unhealthy…\n",
 	)
 	j.play("workstation", section(j.T, routinePage, "Troubleshooting"))
 	j.play("workstation", section(j.T, nodesPage, "Replacing a node after data loss"))
 	if !within(3*time.Minute, func() bool {
 		out, _ := j.run(j.person("workstation"), "hutong status members")
-		return regexp.MustCompile(`310000-4  (vote|leader) `).MatchString(out)
+		return regexp.MustCompile(`310000-4  (voter|leader) `).MatchString(out)
 	}) {
 		j.Fatal("the new node gets no vote")
 	}

@@ -211,5 +211,5 @@ func isSetting(path string) bool {
 	err := new(config.Config).Override(
 		[]byte(strings.ReplaceAll(path, ".", ": {") + ": null" + strings.Repeat("}", depth)),
 	)
-	return err == nil || !strings.Contains(err.Error(), "there is no setting")
+	return err == nil || !strings.Contains(err.Error(), "unknown setting")
 }

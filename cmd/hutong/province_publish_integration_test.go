@@ -38,7 +38,7 @@ func TestPublishFailsWhileAMirrorDiffers(t *testing.T) {
 
 	f.run(0, publish, "with its next report")
 	f.change(func() { f.mirrors[0].Following = false })
-	f.run(2, publish, "the mirror pudong keeps earlier access")
+	f.run(2, publish, "mirror pudong still has outdated access entries")
 }
 
 func TestPublishNamesStaleBundles(t *testing.T) {
@@ -76,7 +76,7 @@ func TestUnknownTypeAdvisesJoin(t *testing.T) {
 	newCluster(t, 1).run(
 		3,
 		"anchor import --dir sh police/issuer.json --type 机动车驾驶证",
-		"no credential type is named",
+		"missing credential type is named",
 		"`hutong province join`",
 	)
 }
@@ -109,7 +109,7 @@ func TestPublishOfAFileComparesTheDraft(t *testing.T) {
 			f.run(2, publish+" --out 1.json")
 			f.run(0, "publish 1.json --dir sh")
 			f.run(0, change)
-			f.run(2, "publish 1.json --dir sh", "the draft has changes that the file lacks")
+			f.run(2, "publish 1.json --dir sh", "the draft has changes that are not in the file")
 		})
 	}
 }
@@ -117,21 +117,21 @@ func TestPublishOfAFileComparesTheDraft(t *testing.T) {
 func TestDraftCommandsSayWhatToType(t *testing.T) {
 	f := newCluster(t, 1)
 	for line, want := range map[string]string{
-		"set colour":                                       "there are second-officer",
-		"set counter --type " + licence:                    "needs --field",
-		"set open --above 3":                               "does not belong",
-		"set code":                                         "needs --",
-		"anchor change police":                             "say what changes",
+		"set colour":                                       "valid settings: second-officer",
+		"set counter --type " + licence:                    "requires --field",
+		"set open --above 3":                               "does not apply",
+		"set code":                                         "requires --",
+		"anchor change police":                             "no change specified",
 		"anchor change police --withdraw":                  "--reason",
-		"anchor change police --grant --name x":            "a command of its own",
-		"anchor import police/issuer.json --renews police": "is for a certificate",
+		"anchor change police --grant --name x":            "use separate commands",
+		"anchor import police/issuer.json --renews police": "applies only to a certificate",
 	} {
 		f.run(3, line+" --dir sh", want)
 	}
 
 	f.run(0, "anchor import --dir sh police/issuer.json", "status key")
 	f.run(0, "set --dir sh counter --field 准驾车型 --type "+licence, "hutong province publish")
-	f.run(0, "show --dir sh --offline", "a verdict carries 准驾车型")
+	f.run(0, "show --dir sh --offline", "a verdict includes 准驾车型")
 	f.run(0, addWang)
 	f.run(3, "access add --dir sh wang --holders", "choose another name")
 }
@@ -144,7 +144,7 @@ func TestPublishWithTwoOfficers(t *testing.T) {
 
 	// Access needs no officer, and does not wait for the list that is being signed.
 	f.run(0, addWang, "wang.profile")
-	f.run(0, publish, `+ access of "wang"`, "In force: trust list 1")
+	f.run(0, publish, `+ access for "wang"`, "In force: trust list 1")
 	f.run(2, publish+first)
 	f.run(0, "access add --dir sh zhao --holders")
 	f.run(2, publish+first)
@@ -153,7 +153,7 @@ func TestPublishWithTwoOfficers(t *testing.T) {
 	}
 
 	// The second officer must not complete a list that lacks the withdrawal.
-	f.run(0, withdraw, "lacks this change")
+	f.run(0, withdraw, "does not include this change")
 	f.run(2, publish+second, "this replaces trust list 2", "1 of 2 signatures")
 	f.inForce(1, list.Granted)
 	f.run(0, publish+first, "key compromised since")

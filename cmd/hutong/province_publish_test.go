@@ -29,7 +29,7 @@ func TestPublishSignsWhatTheDraftChanges(t *testing.T) {
 	f.nextNational()
 	f.run(0, publish, "imported national list 2", "only the dates change")
 	f.run(0, withdraw)
-	f.run(0, "show --dir sh", "Not published", "key compromised since")
+	f.run(0, "show --dir sh", "Unpublished changes", "key compromised since")
 	f.run(0, publish, "key compromised since")
 	f.inForce(3, list.Withdrawn)
 	f.run(0, "show --dir sh", "The draft is in force")
@@ -114,8 +114,8 @@ func TestPublishWithoutANetwork(t *testing.T) {
 	f.run(0, "publish 1.json")
 
 	// A list that left half signed may be completed elsewhere, so the next one has another number.
-	f.run(2, publish+first+" --out 2.json", "trust list 2 lacks signatures")
-	f.run(2, "publish 2.json", "trust list 2 lacks signatures")
+	f.run(2, publish+first+" --out 2.json", "trust list 2 needs more signatures")
+	f.run(2, "publish 2.json", "trust list 2 needs more signatures")
 	f.run(2, "publish 2.json --yes --out 2.json"+second, "Compared with trust list 1", "2 of 2 signatures")
 	f.run(0, "publish 2.json")
 	f.run(0, withdraw)
@@ -173,7 +173,7 @@ func TestAccessRemove(t *testing.T) {
 	f.run(3, "access remove zhao", "repeat this command")
 	f.change(func() { f.nodes[1].down = false })
 	f.run(0, "access list --dir sh", "in force", "removed on the nodes", "not published yet")
-	f.run(0, publish, `"zhao" leaves the draft`)
+	f.run(0, publish, `"zhao" has been dropped from the draft`)
 
 	f.run(0, "access remove --dir sh li", "--operator --out hutong.profile")
 	f.run(1, "access remove --dir sh unpublished", "which needs no token")
@@ -189,7 +189,7 @@ func TestPublishHoldsBackWhatWouldStopANode(t *testing.T) {
 
 	f.change(func() { f.keys = []trust.Digest{f.list().SubjectKeyDigest} })
 	f.run(0, "key rotate subject --dir sh")
-	f.run(1, publish, "install the bundles first")
+	f.run(1, publish, "install the bundles with `hutong node install`, then publish again")
 	f.inForce(1, list.Granted)
 	f.run(0, publish+" --before-install")
 	f.inForce(2, list.Granted)
@@ -247,7 +247,7 @@ func TestSheetIsImportedWholeOrNotAtAll(t *testing.T) {
 		{[]*enrol.Row{good, row("??", true)}, " --yes", 1, "nothing was imported", false},
 		{[]*enrol.Row{good}, "", 3, "--yes", false},
 		{[]*enrol.Row{good}, " --yes", 0, "gains", true},
-		{[]*enrol.Row{good}, "", 0, "nothing changes", true},
+		{[]*enrol.Row{good}, "", 0, "nothing to change", true},
 	} {
 		if err := os.WriteFile("rows.csv", enrol.EncodeSheet(step.rows, i18n.EN), 0o600); err != nil {
 			t.Fatal(err)

@@ -238,7 +238,7 @@ func (s *stage) cluster() (names []string) {
 	return names
 }
 
-var printedPassphrase = regexp.MustCompile(`(?m)^passphrase of .*:\n  (\S+)$`)
+var printedPassphrase = regexp.MustCompile(`(?m)^passphrase for .*:\n  (\S+)$`)
 
 // expect runs a command and checks its exit code and output. It repeats one that only reads,
 // because news take a moment to arrive.
@@ -310,7 +310,7 @@ type screen struct {
 	passphrase string
 }
 
-var passphrasePrompt = regexp.MustCompile(`^(Passphrase of the \w+|Once more): $`)
+var passphrasePrompt = regexp.MustCompile(`^(Passphrase for the \w+|Repeat the passphrase): $`)
 
 func (s *screen) Write(b []byte) (n int, err error) {
 	s.mu.Lock()

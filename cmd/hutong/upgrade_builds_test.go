@@ -38,20 +38,20 @@ var laterEdits = []struct{ file, after, insert string }{
 	},
 	{
 		"cmd/internal/admin/coordinator/sign.go",
-		"last *national.Document, now trust.Time, days int) (*national.Document, error) {",
+		"prev *national.Document, now trust.Time, days int) (*national.Document, error) {",
 		"d.Extensions = " + extensions,
 	},
-	{"cmd/internal/admin/province/list.go", "content(d Draft) *list.List {", "d.Extensions = " + extensions},
+	{"cmd/internal/admin/province/list.go", "undatedList(draft Draft) *list.List {", "draft.Extensions = " + extensions},
 	{"cmd/internal/admin/authority/push.go", "batch := statuslog.Batch{", "Extensions: " + extensions + ","},
 	{"consensus/internal/leader/operator.go", "batch := statuslog.Batch{", "Extensions: " + extensions + ","},
 	{"node/issuing/batches.go", "statement := receipt.Batch{", "Extensions: " + extensions + ","},
 	{"trust/verdict/receipt/receipt.go", "r := Receipt{", "Extensions: " + extensions + ","},
-	{"consensus/state/version.go", "const NewestClusterVersion = ", "1 + "},
+	{"consensus/state/version.go", "const MaxClusterVersion = ", "1 + "},
 	// Every node computes the payload of a head, so that may change only with the cluster version.
 	{
 		"consensus/state/head.go",
-		"p.encodeHeartbeats(h.Issued)",
-		"; if m.version == NewestClusterVersion { h.Extensions = " + extensions + " }",
+		"p.encodeHeartbeats(nextHead.Issued)",
+		"; if m.clusterVersion == MaxClusterVersion { nextHead.Extensions = " + extensions + " }",
 	},
 }
 
@@ -72,7 +72,7 @@ import (
 func init() {
 	d := definitionOf(&AddToken{})
 	d.checks = append(d.checks, func(m *Machine, _ store.Reader, body any) error {
-		if c := body.(*AddToken); m.version == NewestClusterVersion && c.Expires > c.Now+3600 {
+		if c := body.(*AddToken); m.clusterVersion == MaxClusterVersion && c.ExpiresAt > c.Now+3600 {
 			return trust.Refuse(trust.BadToken, "the rule of the later release")
 		}
 		return nil
