@@ -74,7 +74,7 @@ func (c clusterCertificate) checkValidity() error {
 	return nil
 }
 
-// ExpiresAt implements operate.Certificate.
+// ExpiresAt implements operate.ClusterCertificate.
 func (c clusterCertificate) ExpiresAt() time.Time {
 	if c.tlcp != nil {
 		return c.tlcp.ExpiresAt()
@@ -85,7 +85,7 @@ func (c clusterCertificate) ExpiresAt() time.Time {
 	return time.Time{}
 }
 
-// Deadlines implements operate.Certificate.
+// Deadlines implements operate.ClusterCertificate.
 func (c clusterCertificate) Deadlines() []expiry.Deadline {
 	if c.tlcp != nil {
 		return c.tlcp.Deadlines(c.localProvince)

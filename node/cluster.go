@@ -31,14 +31,14 @@ func (n *Node) registryFeature(
 	awaitedMirrors func(*registry.View) []string,
 ) feature.Feature {
 	srv := n.server
-	step := feature.Step("opening the registry", func() error {
-		registryCfg := registryConfig(srv.Config, srv.Keys, &n.federation.federationRef, srv.Log)
+	registryFeature := feature.Step("opening the registry", func() error {
+		registryCfg := registryConfig(srv.Config, srv.Keys, &n.federation.nodeRef, srv.Log)
 		registryCfg.CompactionDelay = compactionDelay
 		registryCfg.Network = srv.Network
 		registryCfg.Clock = srv.Clock
-		registryCfg.Authorize = newPermitFunc(authenticator)
-		registryCfg.OfficerOf = newOfficerFunc(authenticator)
-		registryCfg.CallHandlers = n.clusterCalls
+		registryCfg.Authorize = newAuthorizeFunc(authenticator)
+		registryCfg.OfficerOf = newOfficerLookup(authenticator)
+		registryCfg.CallHandlers = n.clusterCallHandlers
 		registryCfg.AwaitedMirrors = awaitedMirrors
 		n.clusterCert.applyTo(&registryCfg)
 		reg, err := consensus.Open(registryCfg)
@@ -50,8 +50,8 @@ func (n *Node) registryFeature(
 		return srv.Metrics.Register(reg.Collector())
 	})
 
-	step.Run = func(ctx context.Context) error { return srv.Registry.Run(ctx) }
-	return step
+	registryFeature.Run = func(ctx context.Context) error { return srv.Registry.Run(ctx) }
+	return registryFeature
 }
 
 func registryConfig(cfg *config.Config, keys feature.Keys, fedRef *federationRef, log *slog.Logger) consensus.Config {
@@ -96,9 +96,9 @@ func registryConfig(cfg *config.Config, keys feature.Keys, fedRef *federationRef
 	return registryCfg
 }
 
-// checkCaller returns an error unless this node is serving and the caller is another member of the
-// cluster. It runs on every call, because a removed node may still have an open connection.
-func (n *Node) checkCaller(callerID string) error {
+// checkClusterCaller returns an error unless this node is serving and the caller is another member
+// of the cluster. It runs on every call, because a removed node may still have an open connection.
+func (n *Node) checkClusterCaller(callerID string) error {
 	if !n.isServing.Load() {
 		return errors.New("the node is still starting")
 	}
@@ -110,9 +110,9 @@ func (n *Node) checkCaller(callerID string) error {
 	return nil
 }
 
-// newPermitFunc returns a consensus.Config.Authorize that applies the same rules as the HTTP
+// newAuthorizeFunc returns a consensus.Config.Authorize that applies the same rules as the HTTP
 // interface.
-func newPermitFunc(authenticator access.Authenticator) func(token, authority string) error {
+func newAuthorizeFunc(authenticator access.Authenticator) func(token, authority string) error {
 	return func(token, authority string) error {
 		principal, err := authenticator.Principal(token)
 		switch {
@@ -130,8 +130,8 @@ func newPermitFunc(authenticator access.Authenticator) func(token, authority str
 	}
 }
 
-// newOfficerFunc returns an implementation of consensus.Config.OfficerOf.
-func newOfficerFunc(authenticator access.Authenticator) func(token string) state.Officer {
+// newOfficerLookup returns an implementation of consensus.Config.OfficerOf.
+func newOfficerLookup(authenticator access.Authenticator) func(token string) state.Officer {
 	return func(token string) state.Officer {
 		principal, _ := authenticator.Principal(token) // Config.Authorize reports an unknown token
 		return issuing.OfficerOf(principal)

@@ -42,7 +42,7 @@ func TestSubjectKeySpreadsInsideTheCluster(t *testing.T) {
 		cfg.Keys.SubjectFiles = []string{filepath.Join(t.TempDir(), "subject.pem")}
 		key, err := keyfile.NewSubjectKey(cfg.Keys.SubjectFiles[0], nodetest.Protector)
 		check(err)
-		holder, err := node.OpenIn(
+		holder, err := node.OpenWithEnvironment(
 			node.Environment{Network: nodes[2].Host, KeyRounds: 1},
 			cfg,
 			slog.New(slog.DiscardHandler),

@@ -9,9 +9,9 @@ import (
 	"github.com/hutong-project/hutong/trust/registry"
 )
 
-// sharedFolderFeature returns the feature that follows federation.directory as a source of data in
-// addition to the peers (docs/operate/mirrors.md).
-func sharedFolderFeature() feature.Feature {
+// directoryFollowerFeature returns the feature that follows federation.directory as a source of
+// data in addition to the peers (docs/operate/mirrors.md).
+func directoryFollowerFeature() feature.Feature {
 	var follower directoryFollower
 	return feature.Feature{
 		Open: func(host *feature.Host) error {
@@ -30,16 +30,16 @@ func sharedFolderFeature() feature.Feature {
 			return feature.RunAll(
 				ctx,
 				follower.run,
-				func(ctx context.Context) error { return follower.source.RunCleanup(ctx, follower.log) },
+				func(ctx context.Context) error { return follower.directory.RunCleanup(ctx, follower.log) },
 			)
 		},
 	}
 }
 
 type directoryFollower struct {
-	host   *feature.Host
-	source *files.Directory
-	log    *slog.Logger
+	host      *feature.Host
+	directory *files.Directory
+	log       *slog.Logger
 }
 
 // run follows the directory until ctx is done. It restarts the follower when a recovery begins or
@@ -48,7 +48,7 @@ func (d *directoryFollower) run(ctx context.Context) error {
 	reg := d.host.Registry
 	for ctx.Err() == nil {
 		follower, err := files.NewFollower(files.FollowerConfig{
-			Sources:      []files.Source{d.source},
+			Sources:      []files.Source{d.directory},
 			Registry:     reg,
 			PinnedDigest: d.host.Config.NationalPinDigest(),
 			Clock:        d.host.Clock,

@@ -19,7 +19,7 @@ func (n *Node) Leads() bool {
 }
 
 // LinkFrom returns a link that delivers calls to n as if the node from had an open connection.
-func (n *Node) LinkFrom(from string) transport.Link { return openLink{n.clusterCalls, from} }
+func (n *Node) LinkFrom(from string) transport.Link { return openLink{n.clusterCallHandlers, from} }
 
 type openLink struct {
 	table transport.HandlerTable

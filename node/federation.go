@@ -19,7 +19,7 @@ import (
 // them. It implements the interfaces that the features declare.
 type federationAdapter struct {
 	*federation.Node // nil until the federation has opened
-	federationRef    federationRef
+	nodeRef          federationRef
 }
 
 // federationFeature returns the feature that starts and runs the federation. It has no Close,
@@ -59,16 +59,16 @@ func (n *Node) federationFeature(
 				return err
 			}
 
-			n.federation.federationRef.Store(n.federation.Node)
+			n.federation.nodeRef.Store(n.federation.Node)
 			return nil
 		},
 		Run: func(ctx context.Context) error { return n.federation.Run(ctx) },
 	}
 }
 
-// unlistedWarning returns a warning if no other province will talk to this recovering node, for
+// unlistedNodeWarning returns a warning if no other province will talk to this recovering node, for
 // example after a restore onto new node IDs. Otherwise it returns "".
-func (a *federationAdapter) unlistedWarning(view *registry.View) string {
+func (a *federationAdapter) unlistedNodeWarning(view *registry.View) string {
 	if view.Recovery.NoOtherProvince || view.National == nil ||
 		admission.DeriveSet(view, view.LocalProvince, a.ID()).IsLocalNodeListed {
 		return ""

@@ -21,7 +21,7 @@ func TestCallsAreForMembersOnly(t *testing.T) {
 	n := newNode(Environment{}, new(config.Config), nil)
 	n.server.SetRegistry(p.Registry)
 	n.isServing.Store(true)
-	table := feature.CallTable(n.features(), n.checkCaller)
+	table := feature.CallTable(n.features(), n.checkClusterCaller)
 	for kind, request := range map[string]any{
 		"uses-queries": []byte{},
 		"uses-leave":   true,

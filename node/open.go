@@ -16,14 +16,14 @@ var ErrMirrorConfig = errors.New("the configuration is for a mirror, not a node;
 
 // Open starts a node. An error names the step that failed.
 func Open(cfg *config.Config, log *slog.Logger) (*Node, error) {
-	return OpenIn(Environment{}, cfg, log)
+	return OpenWithEnvironment(Environment{}, cfg, log)
 }
 
 // An Environment replaces parts of the machine, for tests and measurements.
 type Environment = server.Environment
 
-// OpenIn is like Open, but runs the node in the given environment.
-func OpenIn(env Environment, cfg *config.Config, log *slog.Logger) (*Node, error) {
+// OpenWithEnvironment is like Open, but runs the node in the given environment.
+func OpenWithEnvironment(env Environment, cfg *config.Config, log *slog.Logger) (*Node, error) {
 	if cfg.Mirror != nil {
 		return nil, ErrMirrorConfig
 	}
@@ -34,7 +34,7 @@ func OpenIn(env Environment, cfg *config.Config, log *slog.Logger) (*Node, error
 	}
 
 	features := n.features()
-	n.clusterCalls = feature.CallTable(features, n.checkCaller)
+	n.clusterCallHandlers = feature.CallTable(features, n.checkClusterCaller)
 	if err := n.server.OpenFeatures(features); err != nil {
 		return nil, errors.Join(err, n.Close())
 	}

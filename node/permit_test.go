@@ -22,7 +22,7 @@ func TestFollowerForwardsTheCRLsOfAnyAuthority(t *testing.T) {
 		{oneCaller{Role: access.RoleAuthority, Authority: "A"}, "B", false},
 		{oneCaller{Role: access.RoleRequester, Office: "A"}, statuslog.CRLAuthority, false},
 	} {
-		if err := newPermitFunc(c.who)("", c.authority); (err == nil) != c.allowed {
+		if err := newAuthorizeFunc(c.who)("", c.authority); (err == nil) != c.allowed {
 			t.Errorf("permit(%+v, %q) = %v, want allowed: %v", c.who, c.authority, err, c.allowed)
 		}
 	}

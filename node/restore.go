@@ -69,7 +69,7 @@ func Restore(
 		return label, nil
 	}
 
-	if err := restoreRecords(recordsCfg, backupFile); err != nil {
+	if err := restoreUsageRecords(recordsCfg, backupFile); err != nil {
 		return label, fmt.Errorf(
 			"the state was restored, but the backup's usage records were not; restore again before you start the node: %w",
 			err,
@@ -79,7 +79,7 @@ func Restore(
 	return label, nil
 }
 
-func restoreRecords(cfg records.Config, backupFile io.ReadSeeker) error {
+func restoreUsageRecords(cfg records.Config, backupFile io.ReadSeeker) error {
 	if _, err := backupFile.Seek(0, io.SeekStart); err != nil {
 		return err
 	}
@@ -92,10 +92,11 @@ func restoreRecords(cfg records.Config, backupFile io.ReadSeeker) error {
 	return records.Restore(cfg, backupRecords)
 }
 
-// CheckListed returns an error unless the lists in a backup, or a newer national list, name the
-// peer key of this node. Other provinces would refuse an unlisted node, and its recovery would
-// never finish. newerList may be nil. CheckListed neither accepts newerList nor verifies its chain.
-func CheckListed(cfg *config.Config, backupView *registry.View, newerList *national.Document) error {
+// CheckPeerKeyListed returns an error unless the lists in a backup, or a newer national list, name
+// the peer key of this node. Other provinces would refuse an unlisted node, and its recovery would
+// never finish. newerList may be nil. CheckPeerKeyListed neither accepts newerList nor verifies its
+// chain.
+func CheckPeerKeyListed(cfg *config.Config, backupView *registry.View, newerList *national.Document) error {
 	protector, err := server.NewProtector(cfg)
 	if err != nil {
 		return err
@@ -176,7 +177,7 @@ func Resync(
 
 // Inspect describes the data directory of a stopped node: see repair.Inspect.
 func Inspect(cfg *config.Config, log *slog.Logger) (repair.Inspection, error) {
-	registryCfg, err := stoppedRegistryConfig(cfg, log)
+	registryCfg, err := registryConfigForStoppedNode(cfg, log)
 	if err != nil {
 		return repair.Inspection{}, err
 	}
@@ -184,12 +185,12 @@ func Inspect(cfg *config.Config, log *slog.Logger) (repair.Inspection, error) {
 	return repair.Inspect(registryCfg)
 }
 
-// registryConfigForRebuild is like stoppedRegistryConfig, but for operations that replace the data
-// directory.
+// registryConfigForRebuild is like registryConfigForStoppedNode, but for operations that replace
+// the data directory.
 func registryConfigForRebuild(cfg *config.Config, log *slog.Logger) (consensus.Config, error) {
 	if err := datadir.CheckLocation(cfg.DataDir); err != nil {
 		return consensus.Config{}, err
 	}
 
-	return stoppedRegistryConfig(cfg, log)
+	return registryConfigForStoppedNode(cfg, log)
 }

@@ -33,7 +33,7 @@ func TestStopWhileAFeatureHangs(t *testing.T) {
 		check(stopping.Stop())
 		cfg := trusttest.Must(config.Load(stopping.ConfigFile))
 		cfg.Keys.Passphrase = stopping.Config.Keys.Passphrase
-		n := trusttest.Must(node.OpenIn(
+		n := trusttest.Must(node.OpenWithEnvironment(
 			node.Environment{Network: stopping.Host, KeyRounds: stopping.KeyRounds},
 			cfg,
 			stopping.Logger,

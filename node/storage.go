@@ -67,9 +67,9 @@ func databasesOf(cfg *config.Config, keys *atrest.Keys) (stateDB, recordsDB data
 	}
 }
 
-// Databases returns the file formats of the state database and the usage record database, keyed by
-// directory.
-func Databases(cfg *config.Config, keys *atrest.Keys) map[string]cryptfs.Database {
+// DatabasesByDir returns the file formats of the state database and the usage record database,
+// keyed by directory.
+func DatabasesByDir(cfg *config.Config, keys *atrest.Keys) map[string]cryptfs.Database {
 	stateDB, recordsDB := databasesOf(cfg, keys)
 	return map[string]cryptfs.Database{stateDB.dir: stateDB.Database, recordsDB.dir: recordsDB.Database}
 }
@@ -140,7 +140,7 @@ func EncryptStorage(cfg *config.Config, allowPlaintext bool) (StorageReport, err
 }
 
 func modifyAndVerifyStorage(cfg *config.Config, modify func(consensus.Config) error) (report StorageReport, _ error) {
-	registryCfg, err := stoppedRegistryConfig(cfg, slog.New(slog.DiscardHandler))
+	registryCfg, err := registryConfigForStoppedNode(cfg, slog.New(slog.DiscardHandler))
 	if registryCfg.StorageKeys == nil {
 		if err != nil {
 			return report, err
@@ -155,12 +155,12 @@ func modifyAndVerifyStorage(cfg *config.Config, modify func(consensus.Config) er
 			return err
 		}
 
-		entryCounts, logErr := repair.VerifyLog(registryCfg)
+		raftEntryCounts, raftLogErr := repair.VerifyLog(registryCfg)
 		fileReport, inspectErr := InspectStorage(cfg)
 		report = fileReport
-		report.RaftLog = entryCounts
-		if logErr != nil {
-			return logErr
+		report.RaftLog = raftEntryCounts
+		if raftLogErr != nil {
+			return raftLogErr
 		}
 
 		if err := stateDB.Verify(stateDB.dir); err != nil {
@@ -177,9 +177,9 @@ func modifyAndVerifyStorage(cfg *config.Config, modify func(consensus.Config) er
 	return report, err
 }
 
-// stoppedRegistryConfig returns the registry configuration for operations on the files of a stopped
-// node, which need only the storage keys.
-func stoppedRegistryConfig(cfg *config.Config, log *slog.Logger) (consensus.Config, error) {
+// registryConfigForStoppedNode returns the registry configuration for operations on the files of a
+// stopped node, which need only the storage keys.
+func registryConfigForStoppedNode(cfg *config.Config, log *slog.Logger) (consensus.Config, error) {
 	storageKeys, err := OpenStorageKeys(cfg)
 	return registryConfig(cfg, feature.Keys{Storage: storageKeys}, &federationRef{}, log), err
 }

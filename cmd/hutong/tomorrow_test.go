@@ -24,7 +24,7 @@ func nodeTomorrow() {
 	cfg, err := config.Load(os.Args[1])
 	if err == nil {
 		var n *node.Node
-		n, err = node.OpenIn(node.Environment{Clock: tomorrow}, cfg, slog.New(slog.NewJSONHandler(os.Stderr, nil)))
+		n, err = node.OpenWithEnvironment(node.Environment{Clock: tomorrow}, cfg, slog.New(slog.NewJSONHandler(os.Stderr, nil)))
 		if err == nil {
 			err = n.Run(ctx)
 		}

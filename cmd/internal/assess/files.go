@@ -239,7 +239,7 @@ func (c *collector) checkStorage() {
 		"停止节点后运行 hutong node encrypt --verify；对备份运行 hutong backup inspect",
 	)
 	keys, err := node.OpenStorageKeys(c.cfg)
-	databases := node.Databases(c.cfg, keys)
+	databases := node.DatabasesByDir(c.cfg, keys)
 	for _, dir := range slices.Sorted(maps.Keys(databases)) {
 		db := databases[dir]
 		p := c.newCheck("storage/sample-"+db.Name, "数据库 "+db.Name+" 的抽样文件可鉴别", remedyIncident)

@@ -212,7 +212,7 @@ func (n *Node) openInProcess(r *nodeRun) (wait func() error, err error) {
 	if cfg.Mirror != nil {
 		server, err = mirror.Open(mirror.Config{Settings: cfg, Logger: log, Environment: env})
 	} else {
-		server, err = node.OpenIn(env, cfg, log)
+		server, err = node.OpenWithEnvironment(env, cfg, log)
 	}
 
 	if err != nil {

@@ -356,7 +356,7 @@ func (w *world) start(nodes ...*member) {
 			w.startMirror(n)
 		} else if n.stop == nil {
 			w.openStore(n.home)
-			opened, err := node.OpenIn(
+			opened, err := node.OpenWithEnvironment(
 				node.Environment{Network: n.host, KeyRounds: 1},
 				n.cfg,
 				w.log.With("node", n.name),

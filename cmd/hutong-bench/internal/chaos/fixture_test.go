@@ -57,7 +57,7 @@ func runNode(file string) int {
 	if err == nil {
 		var n *hutong.Node
 		clock := func() time.Time { return time.Now().Add(ClockOffset(file)) }
-		n, err = hutong.OpenIn(
+		n, err = hutong.OpenWithEnvironment(
 			hutong.Environment{Clock: clock},
 			cfg,
 			slog.New(slog.NewJSONHandler(os.Stderr, nil)).With("node", cfg.Node),

@@ -72,7 +72,7 @@ func Serve(ctx context.Context, configFile, profilerAddress string, isOldBuild b
 	mux.HandleFunc("/debug/pprof/", pprof.Index)
 	mux.HandleFunc("/usage", handleUsage)
 	go http.Serve(listener, mux)
-	n, err := node.OpenIn(
+	n, err := node.OpenWithEnvironment(
 		node.Environment{Clock: clock.now},
 		cfg,
 		slog.New(loglimit.New(slog.NewJSONHandler(os.Stderr, nil))),

@@ -258,7 +258,7 @@ published data from the other provinces.`
 	return cli.WithStoppedNode(cli.MarkMutating(c), func(cfg *config.Config, args []string) (err error) {
 		defer file.Close()
 
-		opts.CheckNewNode = func(v *registry.View) error { return node.CheckListed(cfg, v, nationalList) }
+		opts.CheckNewNode = func(v *registry.View) error { return node.CheckPeerKeyListed(cfg, v, nationalList) }
 		out := restoreOutput{File: args[0], DataDir: cfg.DataDir}
 		progress := cli.NewProgress(c)
 		source := trackReads(file, progress.TrackBytes(phrase.New("restoring")))
