@@ -10,9 +10,9 @@ import (
 
 // Limits of Extensions.
 const (
-	MaxExtensions         = 8
-	MaxExtensionNameBytes = 64
-	MaxExtensionBytes     = 512 // of one value, before base64
+	MaxExtensions          = 8
+	MaxExtensionNameBytes  = 64
+	MaxExtensionValueBytes = 512 // of one value, before base64
 )
 
 // Extensions is the one place in a signed document where a later release may add data without a new
@@ -22,7 +22,7 @@ type Extensions map[string][]byte
 
 // Check returns a Malformed refusal unless e is nil or has 1 to MaxExtensions members, each with a
 // name of 1 to MaxExtensionNameBytes of a-z, 0-9, '.' and '-', and a value of 1 to
-// MaxExtensionBytes.
+// MaxExtensionValueBytes.
 func (e Extensions) Check() error {
 	if e == nil {
 		return nil
@@ -38,17 +38,17 @@ func (e Extensions) Check() error {
 				name, MaxExtensionNameBytes)
 		}
 
-		if n := len(e[name]); n < 1 || n > MaxExtensionBytes {
-			return BadField("extensions."+name, "size is %d bytes, must be 1 to %d", n, MaxExtensionBytes)
+		if n := len(e[name]); n < 1 || n > MaxExtensionValueBytes {
+			return BadField("extensions."+name, "size is %d bytes, must be 1 to %d", n, MaxExtensionValueBytes)
 		}
 	}
 
 	return nil
 }
 
-// Lines describes each member, in order of name, for a signer's review. A reader cannot interpret a
-// value, so each line shows the whole value in hexadecimal.
-func (e Extensions) Lines() (lines []string) {
+// ReviewLines describes each member, in order of name, for a signer's review. A reader cannot
+// interpret a value, so each line shows the whole value in hexadecimal.
+func (e Extensions) ReviewLines() (lines []string) {
 	for _, name := range slices.Sorted(maps.Keys(e)) {
 		lines = append(lines, fmt.Sprintf("%s %x", name, e[name]))
 	}

@@ -95,7 +95,7 @@ func ParseTime(s string) (Time, error) {
 	return t, nil
 }
 
-var errRFC3339 = errors.New("must be an RFC 3339 time, such as 2026-01-31T08:00:00Z or 2026-01-31T16:00:00+08:00")
+var errInvalidRFC3339 = errors.New("must be an RFC 3339 time, such as 2026-01-31T08:00:00Z or 2026-01-31T16:00:00+08:00")
 
 // ParseRFC3339 reads any date-time of RFC 3339, section 5.6, in the years 1 to 9999. It drops a
 // fraction, and reads a leap second as the second before it. The error does not quote s.
@@ -105,7 +105,7 @@ var errRFC3339 = errors.New("must be an RFC 3339 time, such as 2026-01-31T08:00:
 // seconds, and accept an hour of one digit.
 func ParseRFC3339(s string) (Time, error) {
 	if len(s) < len(timeTemplate) || !strings.Contains("Tt ", s[10:11]) {
-		return 0, errRFC3339
+		return 0, errInvalidRFC3339
 	}
 
 	date, clock, rest := s[:10], s[11:19], s[19:]
@@ -113,27 +113,27 @@ func ParseRFC3339(s string) (Time, error) {
 		clock = minute + ":59"
 	}
 
-	local, err := ParseTime(date + "T" + clock + "Z")
+	localTime, err := ParseTime(date + "T" + clock + "Z")
 	if err != nil {
-		return 0, errRFC3339
+		return 0, errInvalidRFC3339
 	}
 
 	if fraction, found := strings.CutPrefix(rest, "."); found {
 		rest = strings.TrimLeft(fraction, "0123456789")
 		if rest == fraction { // the fraction has no digit
-			return 0, errRFC3339
+			return 0, errInvalidRFC3339
 		}
 	}
 
 	offset, ok := parseOffset(rest)
 	if !ok {
-		return 0, errRFC3339
+		return 0, errInvalidRFC3339
 	}
 
 	// The offset may lead into a year that the text form cannot express.
-	t := local.Add(-offset)
+	t := localTime.Add(-offset)
 	if year := t.Std().Year(); year < 1 || year > 9999 {
-		return 0, errRFC3339
+		return 0, errInvalidRFC3339
 	}
 
 	return t, nil

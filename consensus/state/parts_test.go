@@ -114,7 +114,7 @@ func TestPartsKeepExtensions(t *testing.T) {
 				Authority:  consensustest.Police,
 				Number:     r.all[0].View().Provinces[own.Code].Log.NextPosition + 1,
 				Time:       r.world.Now(),
-				Extensions: trust.Extensions{"x": bytes.Repeat([]byte{7}, trust.MaxExtensionBytes)},
+				Extensions: trust.Extensions{"x": bytes.Repeat([]byte{7}, trust.MaxExtensionValueBytes)},
 			}
 			for i := range size {
 				b.Events = append(b.Events, consensustest.Revocation(fmt.Sprint(size, "-", i)))

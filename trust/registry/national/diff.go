@@ -43,7 +43,7 @@ func Diff(old, new *List) []phrase.Text {
 			pattern.DescribeAll(new.OutsideCodes),
 		)...)
 	diff.diffCatalogue(old.Catalogue, new.Catalogue)
-	diff.add(phrase.DiffSets("extension", old.Extensions.Lines(), new.Extensions.Lines())...)
+	diff.add(phrase.DiffSets("extension", old.Extensions.ReviewLines(), new.Extensions.ReviewLines())...)
 	diff.diffProvinces(old.Provinces, new.Provinces)
 	return diff.lines
 }

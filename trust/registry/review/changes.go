@@ -164,7 +164,7 @@ func Compare(old, new *list.List) *Difference {
 	diff.recordTechnicalChange(
 		riskNone,
 		"",
-		phrase.DiffSets("extension", old.Extensions.Lines(), new.Extensions.Lines())...)
+		phrase.DiffSets("extension", old.Extensions.ReviewLines(), new.Extensions.ReviewLines())...)
 	slices.SortStableFunc(diff.changes, func(a, b change) int { return cmp.Compare(a.risk, b.risk) })
 	return diff
 }
