@@ -13,21 +13,21 @@ import (
 	"sync/atomic"
 )
 
-// Work is measured in nanoseconds of one core of the server on which the prices below were
-// measured. The prices are rounded up. Other machines differ by a common factor.
+// Work is measured in nanoseconds of one core of the server on which the costs below were measured.
+// The costs are rounded up. Other machines differ by a common factor.
 type Work int64
 
 // Second is a second of one core.
 const Second Work = 1_000_000_000
 
-// The prices of operations.
+// The costs of operations.
 const (
-	PixelScan   Work = 2       // examining a pixel
-	Byte        Work = 10      // decompressing and hashing a byte, or scanning it a few times
-	PixelDecode Work = 20      // decoding a pixel
-	Element     Work = 1_000   // parsing and processing an XML element or attribute
-	Lookup      Work = 5_000   // reading the events of a subject from a status log
-	Signature   Work = 100_000 // verifying a signature of any algorithm, or parsing a certificate
+	CostPerScannedPixel Work = 2       // examining a pixel
+	CostPerByte         Work = 10      // decompressing and hashing a byte, or scanning it a few times
+	CostPerDecodedPixel Work = 20      // decoding a pixel
+	CostPerElement      Work = 1_000   // parsing and processing an XML element or attribute
+	CostPerLookup       Work = 5_000   // reading the events of a subject from a status log
+	CostPerSignature    Work = 100_000 // verifying a signature of any algorithm, or parsing a certificate
 )
 
 // The errors of Charge and Err.
@@ -55,7 +55,7 @@ func New(work Work, done <-chan struct{}) *Budget {
 
 // Charge deducts the cost of n operations in advance, where 0 ≤ n ≤ 2^32. An error is or wraps
 // ErrExhausted. After an error the caller must skip the work, and all later calls fail too.
-func (b *Budget) Charge(n int, price Work) error {
+func (b *Budget) Charge(n int, unitCost Work) error {
 	if b == nil {
 		return nil
 	}
@@ -64,20 +64,20 @@ func (b *Budget) Charge(n int, price Work) error {
 		return err
 	}
 
-	if b.remaining.Add(-int64(n)*int64(price)) < 0 {
+	if b.remaining.Add(-int64(n)*int64(unitCost)) < 0 {
 		return ErrExhausted
 	}
 
 	return nil
 }
 
-// ChargeSignature charges for verifying one signature over a message of n bytes.
-func (b *Budget) ChargeSignature(n int) error {
-	if err := b.Charge(n, Byte); err != nil {
+// ChargeSignature charges for verifying one signature over a message of messageLen bytes.
+func (b *Budget) ChargeSignature(messageLen int) error {
+	if err := b.Charge(messageLen, CostPerByte); err != nil {
 		return err
 	}
 
-	return b.Charge(1, Signature)
+	return b.Charge(1, CostPerSignature)
 }
 
 // Err returns an error if the budget is exhausted or canceled. A long operation that was charged in

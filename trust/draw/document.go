@@ -155,7 +155,7 @@ func (d *Document) PageCount() int { return len(d.pages) }
 // loadXML returns the root element of the XML file that ref names, or nil. ref is resolved against
 // the file that contains referrer.
 func (d *Document) loadXML(referrer *node, ref string) *node {
-	if referrer == nil || d.budget.Charge(1, budget.Lookup) != nil {
+	if referrer == nil || d.budget.Charge(1, budget.CostPerLookup) != nil {
 		return nil
 	}
 
@@ -177,7 +177,7 @@ func (d *Document) addResources(dst resources, ref *node) {
 
 // chargeNode charges for reading n once more. It returns nil if the budget is spent.
 func (d *Document) chargeNode(n *node) *node {
-	if n == nil || d.budget.Charge(n.size, 2*budget.Byte) != nil {
+	if n == nil || d.budget.Charge(n.size, 2*budget.CostPerByte) != nil {
 		return nil
 	}
 
@@ -192,7 +192,7 @@ func (d *Document) resourceFile(ref *node) (file string, data []byte) {
 	}
 
 	base := d.xmlTrees[ref.file].attr("BaseLoc")
-	if !strings.HasPrefix(ref.trimmedText(), "/") && d.budget.Charge(len(base), budget.Byte) == nil {
+	if !strings.HasPrefix(ref.trimmedText(), "/") && d.budget.Charge(len(base), budget.CostPerByte) == nil {
 		if file, data = d.files.File(ref.file, path.Join(base, ref.trimmedText())); file != "" {
 			return file, data
 		}

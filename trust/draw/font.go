@@ -38,7 +38,7 @@ func (m *meteredReader) ReadAt(p []byte, offset int64) (int, error) {
 		return 0, errors.New("the glyph is too large")
 	}
 
-	if err := m.budget.Charge(readOverhead+len(p), budget.Byte); err != nil {
+	if err := m.budget.Charge(readOverhead+len(p), budget.CostPerByte); err != nil {
 		return 0, err
 	}
 
@@ -99,7 +99,7 @@ func (f *font) outline(index sfnt.GlyphIndex) (p Path) {
 		_ = f.file.budget.Charge(1, budget.Second/10) // Page returns the budget's error
 	}
 
-	if f.file.budget.Charge(len(segments), budget.Element/2) != nil || len(segments) > maxGlyphSegments {
+	if f.file.budget.Charge(len(segments), budget.CostPerElement/2) != nil || len(segments) > maxGlyphSegments {
 		segments = nil
 	}
 
@@ -134,7 +134,7 @@ func (f *font) outline(index sfnt.GlyphIndex) (p Path) {
 // and replaces the other tables, which the subsets in real files omit or get wrong.
 func readFont(data []byte, b *budget.Budget) *font {
 	// Charge for the maximum number of glyphs, because a few bytes can name them all.
-	if len(data) < 12 || b.Charge(len(data), 2*budget.PixelScan) != nil || b.Charge(0x10000, budget.Byte) != nil {
+	if len(data) < 12 || b.Charge(len(data), 2*budget.CostPerScannedPixel) != nil || b.Charge(0x10000, budget.CostPerByte) != nil {
 		return nil
 	}
 
@@ -143,7 +143,7 @@ func readFont(data []byte, b *budget.Budget) *font {
 	if data[0] == 1 { // the version of CFF
 		var count int
 		count, f.glyphByCID = readCFFGlyphs(data)
-		if b.Charge(len(f.glyphByCID), 5*budget.Byte) != nil {
+		if b.Charge(len(f.glyphByCID), 5*budget.CostPerByte) != nil {
 			return nil
 		}
 

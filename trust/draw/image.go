@@ -32,7 +32,7 @@ var imageTypes = []struct {
 // readImage returns nil for an unknown type, a broken header or too many pixels. The type comes
 // from the bytes, never from what the file declares.
 func readImage(data []byte, b *budget.Budget) *Image {
-	if b.Charge(len(data), budget.PixelScan) != nil {
+	if b.Charge(len(data), budget.CostPerScannedPixel) != nil {
 		return nil
 	}
 
@@ -50,8 +50,8 @@ func readImage(data []byte, b *budget.Budget) *Image {
 			return &Image{imageType.name, data, config.Width, config.Height}
 		}
 
-		if b.Charge(len(data), budget.Byte) != nil ||
-			b.Charge(config.Width*config.Height, 5*budget.PixelDecode) != nil {
+		if b.Charge(len(data), budget.CostPerByte) != nil ||
+			b.Charge(config.Width*config.Height, 5*budget.CostPerDecodedPixel) != nil {
 			return nil
 		}
 
@@ -105,7 +105,7 @@ func (r *pageRenderer) drawPicture(img *Image, state drawState) []Element {
 	if !r.seenImages[img] {
 		r.seenImages[img] = true
 		r.imageBytes += len(img.Data)
-		if r.budget.Charge(len(img.Data), budget.Byte) != nil { // the cost of writing the image out
+		if r.budget.Charge(len(img.Data), budget.CostPerByte) != nil { // the cost of writing the image out
 			return nil
 		}
 	}

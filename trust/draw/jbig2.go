@@ -33,7 +33,7 @@ func readJBIG2(data []byte, b *budget.Budget) image.Image {
 		width > 4096 ||
 		height > 4096 ||
 		len(region) > int(size)+1+2*11 ||
-		b.Charge(int(width*height), 5*budget.PixelDecode) != nil {
+		b.Charge(int(width*height), 5*budget.CostPerDecodedPixel) != nil {
 		// Only the end-of-page and end-of-file segments may follow.
 		return nil
 	}

@@ -54,13 +54,13 @@ func (t *pageTotals) isTooLarge() bool {
 // the cost of writing the element out.
 func (r *pageRenderer) chargeElement() bool {
 	r.elementCount++
-	return !r.isTooLarge() && r.budget.Charge(10, budget.Element) == nil
+	return !r.isTooLarge() && r.budget.Charge(10, budget.CostPerElement) == nil
 }
 
 // chargeSegments is chargeElement for the segments of a path.
 func (r *pageRenderer) chargeSegments(n int) bool {
 	r.segmentCount += n
-	return !r.isTooLarge() && r.budget.Charge(n, budget.Element) == nil
+	return !r.isTooLarge() && r.budget.Charge(n, budget.CostPerElement) == nil
 }
 
 // RenderPage draws page n, counted from 1. The error is a budget error or a trust.Refusal: TooLarge

@@ -155,7 +155,7 @@ func (t *typesetter) readTextCodes(n *node) (codes []textCode) {
 			pendingTransforms = append(pendingTransforms, child)
 		}
 
-		if child.name != "TextCode" || t.budget.Charge(len(child.text), 20*budget.Byte) != nil {
+		if child.name != "TextCode" || t.budget.Charge(len(child.text), 20*budget.CostPerByte) != nil {
 			continue
 		}
 

@@ -135,13 +135,13 @@ func (l *Log) Events(
 	subjects ...trust.Subject,
 ) (events []statuslog.Entry, _ error) {
 	for _, subject := range subjects {
-		if err := l.budget.Charge(1, budget.Lookup); err != nil {
+		if err := l.budget.Charge(1, budget.CostPerLookup); err != nil {
 			return nil, err
 		}
 
 		entries, err := l.store.Events(l.Province.Code, authority, kind, subject)
 		if err == nil {
-			err = l.budget.Charge(len(entries), budget.Lookup)
+			err = l.budget.Charge(len(entries), budget.CostPerLookup)
 		}
 
 		switch {

@@ -85,8 +85,8 @@ func TestReadsAreChargedAndEndWithTheRequest(t *testing.T) {
 		return err
 	}
 
-	short := read(9, budget.New(10*budget.Lookup, ended))
-	long := read(10, budget.New(10*budget.Lookup, ended))
+	short := read(9, budget.New(10*budget.CostPerLookup, ended))
+	long := read(10, budget.New(10*budget.CostPerLookup, ended))
 	if short != nil || !errors.Is(long, budget.ErrExhausted) {
 		t.Errorf("Events() = %v within the budget and %v beyond it, want nil and %v", short, long, budget.ErrExhausted)
 	}

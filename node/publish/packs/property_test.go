@@ -119,7 +119,7 @@ func (w randomWorld) observe() {
 	switch w.IntN(4) {
 	case 0: // the next step meets several changes at once
 	case 1:
-		w.sets(budget.Work(w.IntN(100)) * budget.Lookup)
+		w.sets(budget.Work(w.IntN(100)) * budget.CostPerLookup)
 	default:
 		w.compare()
 	}

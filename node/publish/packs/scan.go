@@ -17,8 +17,8 @@ import (
 
 // The costs of a scan.
 const (
-	readBatchCost = 4 * budget.Element // without its events
-	readEventCost = budget.Element / 4
+	readBatchCost = 4 * budget.CostPerElement // without its events
+	readEventCost = budget.CostPerElement / 4
 )
 
 // A setKey names a set of a province.
@@ -184,7 +184,7 @@ func (s *scanStep) syncList() error {
 // valid under an anchor without that format. The anchor's status is ignored, because its earlier
 // codes may be valid.
 func (s *scanStep) issuesCodes(authority string) (bool, error) {
-	_ = s.budget.Charge(1, budget.Signature)
+	_ = s.budget.Charge(1, budget.CostPerSignature)
 	anchor := list.FindFirst(s.publishedList.Select(list.ByAuthority(authority)).Entries(), func(a *list.Anchor) bool {
 		return a.Authority == authority && a.AllowsFormat(qrcode.FormatHT1)
 	})
@@ -285,7 +285,7 @@ func (s *scanStep) drainLookupQueue() error {
 			return err
 		}
 
-		_ = s.budget.Charge(1+len(entries), budget.Lookup)
+		_ = s.budget.Charge(1+len(entries), budget.CostPerLookup)
 		if key.kind == statuslog.KindCRL {
 			s.replaceCRL(key.subject, entries)
 		} else {

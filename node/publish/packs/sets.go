@@ -21,7 +21,7 @@ import (
 // sets are therefore reused for reusePerChange times the number of changes, but for at most
 // maxReuse. That is well within the default age limit of a fresh head.
 const (
-	encodeChangeCost = budget.Element / 5
+	encodeChangeCost = budget.CostPerElement / 5
 	reusePerChange   = 50 * time.Microsecond
 	maxReuse         = 2 * time.Minute
 )

@@ -201,7 +201,7 @@ func TestAFirstScanFinishesInTheBackground(t *testing.T) {
 			w.revoke(4000)
 		}
 
-		if w.sets(budget.Lookup) != nil {
+		if w.sets(budget.CostPerLookup) != nil {
 			t.Fatal("the first request was not busy")
 		}
 
@@ -215,7 +215,7 @@ func TestAFirstScanFinishesInTheBackground(t *testing.T) {
 		cancel()
 		w.check(<-ended)
 
-		if s := w.sets(budget.Lookup); s == nil || s.fullStatus.subjectCount != 24001 {
+		if s := w.sets(budget.CostPerLookup); s == nil || s.fullStatus.subjectCount != 24001 {
 			t.Error("the second request did not get 24001 subjects")
 		}
 	})

@@ -42,7 +42,7 @@ func (c *Content) SM3() (sum trust.Digest) {
 // sum returns the digest of the content, or nil if the algorithm is not accepted or the budget is
 // exhausted.
 func (c *Content) sum(algorithm digests.Algorithm) []byte {
-	if c.sums[algorithm] == nil && algorithm.IsAccepted() && c.budget.Charge(c.size, budget.Byte) == nil {
+	if c.sums[algorithm] == nil && algorithm.IsAccepted() && c.budget.Charge(c.size, budget.CostPerByte) == nil {
 		c.sums[algorithm] = algorithm.Sum(c.parts...)
 	}
 
@@ -62,7 +62,7 @@ func (c *Content) hasDigest(algorithm digests.Algorithm, want []byte, signer *ce
 
 // hasDigestWithZ reports whether want is SM3(z ‖ content).
 func (c *Content) hasDigestWithZ(z trust.Digest, want []byte) bool {
-	if c.budget.Charge(c.size, budget.Byte) != nil {
+	if c.budget.Charge(c.size, budget.CostPerByte) != nil {
 		return false
 	}
 
@@ -71,7 +71,7 @@ func (c *Content) hasDigestWithZ(z trust.Digest, want []byte) bool {
 }
 
 func (c *Content) equals(other []byte) bool {
-	if len(other) != c.size || c.budget.Charge(c.size, budget.PixelScan) != nil {
+	if len(other) != c.size || c.budget.Charge(c.size, budget.CostPerScannedPixel) != nil {
 		return false
 	}
 
@@ -90,7 +90,7 @@ func (c *Content) equals(other []byte) bool {
 // directly over the content needs it.
 func (c *Content) concat() []byte {
 	if len(c.parts) != 1 {
-		if c.budget.Charge(c.size, budget.Byte) != nil {
+		if c.budget.Charge(c.size, budget.CostPerByte) != nil {
 			return nil
 		}
 

@@ -20,7 +20,7 @@ var errArchiveIsOFD = errors.New("the archive is itself an OFD file")
 
 // extractFromArchive returns the one OFD file in a zip archive.
 func extractFromArchive(file string, b *budget.Budget) (string, error) {
-	if err := b.Charge(len(file), budget.Byte); err != nil {
+	if err := b.Charge(len(file), budget.CostPerByte); err != nil {
 		return "", err
 	}
 
@@ -86,7 +86,7 @@ func extractEntry(file string, entry *zip.File, b *budget.Budget) (string, error
 			entry.UncompressedSize64, ofd.MaxPackageBytes)
 	}
 
-	if err := b.Charge(int(entry.UncompressedSize64), budget.Byte); err != nil {
+	if err := b.Charge(int(entry.UncompressedSize64), budget.CostPerByte); err != nil {
 		return "", err
 	}
 

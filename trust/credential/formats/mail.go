@@ -31,7 +31,7 @@ func isMail(text string) bool {
 func extractFromMail(text string, b *budget.Budget) (string, error) {
 	// The library cannot be interrupted, so header fields and their parameters are paid for in
 	// advance. Base64 has neither separator.
-	if err := b.Charge(strings.Count(text, ":")+strings.Count(text, ";"), 10*budget.Element); err != nil {
+	if err := b.Charge(strings.Count(text, ":")+strings.Count(text, ";"), 10*budget.CostPerElement); err != nil {
 		return "", err
 	}
 
@@ -55,7 +55,7 @@ func collectAttachments(
 	depth int,
 	ofdFiles *[]string,
 ) error {
-	if err := b.Charge(1, budget.Element); err != nil {
+	if err := b.Charge(1, budget.CostPerElement); err != nil {
 		return err
 	}
 

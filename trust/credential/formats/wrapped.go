@@ -54,7 +54,7 @@ const DefectBlanks = "base64_blanks"
 
 // readInner parses the only credential in JSON, base64 or an e-mail.
 func (r reader) readInner(text string) (*credential.Credential, error) {
-	if err := r.budget.Charge(len(text), budget.Byte); err != nil {
+	if err := r.budget.Charge(len(text), budget.CostPerByte); err != nil {
 		return nil, err
 	}
 
@@ -138,7 +138,7 @@ func searchJSON(text string, depth int, b *budget.Budget, visit func(string)) er
 	decoder := json.NewDecoder(strings.NewReader(text))
 	decoder.UseNumber()
 	for {
-		if err := b.Charge(1, budget.Element); err != nil {
+		if err := b.Charge(1, budget.CostPerElement); err != nil {
 			return err
 		}
 

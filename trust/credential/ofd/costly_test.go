@@ -35,7 +35,7 @@ func TestReadOnce(t *testing.T) {
 	const elements = 20_000
 	one := cost(t, costly.OFD(t, 1, elements))
 	sixteen := cost(t, costly.OFD(t, 16, elements))
-	if one < 4*elements*budget.Element || sixteen > one+one/4 {
+	if one < 4*elements*budget.CostPerElement || sixteen > one+one/4 {
 		t.Errorf("a file of 4 signatures costs %d, one that names them 16 times %d", one, sixteen)
 	}
 }

@@ -53,7 +53,7 @@ func Open(file []byte, b *budget.Budget) (*Package, error) {
 		)
 	}
 
-	if err := b.Charge(len(file), budget.Byte); err != nil {
+	if err := b.Charge(len(file), budget.CostPerByte); err != nil {
 		return nil, err
 	}
 
@@ -134,7 +134,7 @@ func Open(file []byte, b *budget.Budget) (*Package, error) {
 			continue
 		}
 
-		if err := b.Charge(int(h.uncompressedSize), budget.Byte); err != nil {
+		if err := b.Charge(int(h.uncompressedSize), budget.CostPerByte); err != nil {
 			return nil, err
 		}
 

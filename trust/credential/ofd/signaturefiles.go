@@ -106,7 +106,7 @@ func (p *Package) hasDigest(file string, method digests.Algorithm, want []byte) 
 	}
 
 	data, _ := p.File(file)
-	return p.budget.Charge(len(data), budget.Byte) == nil && bytes.Equal(want, method.Sum(data))
+	return p.budget.Charge(len(data), budget.CostPerByte) == nil && bytes.Equal(want, method.Sum(data))
 }
 
 // compareReferences checks the digests of the files that a Signature.xml references. A reference
@@ -120,7 +120,7 @@ func (p *Package) compareReferences(info *signedInfo) (results referenceResults)
 
 	results = referenceResults{method: method, covered: make(map[string]bool), altered: make(map[string]bool)}
 	for _, ref := range info.references {
-		if p.budget.Charge(1, budget.Element) != nil {
+		if p.budget.Charge(1, budget.CostPerElement) != nil {
 			return results
 		}
 

@@ -34,7 +34,7 @@ func (h *header) readLocalHeader(body []byte, b *budget.Budget) error {
 		return malformedError("the entry %.64q extends beyond the data", h.name)
 	}
 
-	if err := b.Charge(nameLength+extraLength, budget.Byte); err != nil { // many entries may name one header
+	if err := b.Charge(nameLength+extraLength, budget.CostPerByte); err != nil { // many entries may name one header
 		return err
 	}
 

@@ -45,7 +45,7 @@ func (p *Package) verify(
 	// Iterate backwards, because later signatures show which files were appended.
 	later := &laterSignatures{coveredFiles: make(map[string]bool)}
 	for _, v := range slices.Backward(verifications) {
-		if err := p.budget.Charge(len(p.entries), budget.Element); err != nil {
+		if err := p.budget.Charge(len(p.entries), budget.CostPerElement); err != nil {
 			return nil, err // discard the findings: a step may have stopped early when the budget was exhausted
 		}
 

@@ -85,7 +85,7 @@ func scanXMLWithTextLimit(
 		)
 	}
 
-	if err := b.Charge(len(data), budget.Byte); err != nil {
+	if err := b.Charge(len(data), budget.CostPerByte); err != nil {
 		return err
 	}
 
@@ -148,7 +148,7 @@ func scanXMLWithTextLimit(
 				)
 			}
 
-			if err := b.Charge(1+len(t.Attr), budget.Element); err != nil {
+			if err := b.Charge(1+len(t.Attr), budget.CostPerElement); err != nil {
 				return err
 			}
 

@@ -78,7 +78,7 @@ func (d declaration) coversItself(file []byte) bool {
 // also returns the declarations found so far.
 func findDeclarations(file []byte, b *budget.Budget) (declarations []declaration, err error) {
 	const key = "/ByteRange"
-	if err := b.Charge(len(file), budget.PixelScan); err != nil {
+	if err := b.Charge(len(file), budget.CostPerScannedPixel); err != nil {
 		return nil, err
 	}
 
@@ -89,7 +89,7 @@ func findDeclarations(file []byte, b *budget.Budget) (declarations []declaration
 		}
 
 		offset += index + len(key)
-		if err := b.Charge(1, budget.Element); err != nil {
+		if err := b.Charge(1, budget.CostPerElement); err != nil {
 			return nil, err
 		}
 
@@ -134,7 +134,7 @@ func (r *reader) hashSpans(spans []span) error {
 			return errTooManyRanges
 		}
 
-		if err := r.budget.Charge(s.size(), budget.Byte); err != nil {
+		if err := r.budget.Charge(s.size(), budget.CostPerByte); err != nil {
 			return err
 		}
 

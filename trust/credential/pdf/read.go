@@ -42,7 +42,7 @@ func Read(file []byte, b *budget.Budget) (*credential.Credential, error) {
 
 	r := &reader{file: file, budget: b, digestsBySpan: map[span]trust.Digest{}}
 	cred, err := r.read()
-	if err != nil && len(r.digestsBySpan) > 0 && b.Charge(len(file), budget.Byte) == nil {
+	if err != nil && len(r.digestsBySpan) > 0 && b.Charge(len(file), budget.CostPerByte) == nil {
 		cred = &credential.Credential{Format: Format, Digest: sm3.Sum(file), File: &credential.File{SignatureErr: err}}
 		err = nil
 	}
@@ -209,7 +209,7 @@ func (r *reader) buildCredential(signatures []signature) (*credential.Credential
 
 	value := bytes.TrimRight(issuerSig.value, "\x00")
 	appendedBytes := r.file[issuerSig.end:]
-	if err := r.budget.Charge(len(value)+len(appendedBytes), budget.Byte); err != nil {
+	if err := r.budget.Charge(len(value)+len(appendedBytes), budget.CostPerByte); err != nil {
 		return nil, err
 	}
 

@@ -5,10 +5,10 @@ import "github.com/hutong-project/hutong/trust/budget"
 // The costs of the steps. BenchmarkPrices compares the work that is charged with the time actually
 // taken.
 const (
-	scanCost    = 4 * budget.PixelScan // per pixel: its threshold, and the runs of every second row
-	stepCost    = 2 * budget.PixelScan // per pixel on a line across a candidate corner
-	compareCost = 2 * budget.PixelScan // per comparison of two corners' positions
-	legCost     = 1_500                // per pair of corners: the pitches of both
+	scanCost    = 4 * budget.CostPerScannedPixel // per pixel: its threshold, and the runs of every second row
+	stepCost    = 2 * budget.CostPerScannedPixel // per pixel on a line across a candidate corner
+	compareCost = 2 * budget.CostPerScannedPixel // per comparison of two corners' positions
+	legCost     = 1_500                          // per pair of corners: the pitches of both
 	// per three corners with similar legs: their angle, and their share of the sorting
 	joinCost    = 200
 	rectifyCost = 200 // per module: its 16 pixels, and their edges

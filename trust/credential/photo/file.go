@@ -32,7 +32,7 @@ func inspectImage(data []byte) (imageFile, error) {
 			len(data), MaxBytes)
 	}
 
-	f := imageFile{data: data, costPerPixel: 2*budget.PixelDecode + 2*budget.PixelScan} // assumes four 16-bit channels
+	f := imageFile{data: data, costPerPixel: 2*budget.CostPerDecodedPixel + 2*budget.CostPerScannedPixel} // assumes four 16-bit channels
 	decodeConfig := jpeg.DecodeConfig
 	switch MediaType(data) {
 	case PNG:
@@ -46,7 +46,7 @@ func inspectImage(data []byte) (imageFile, error) {
 		// byte starts the scan header's length, and makes chance matches in metadata rare.
 		scanCount := bytes.Count(data, []byte{0xff, 0xda, 0})
 		f.decodeImage = jpeg.Decode
-		f.costPerPixel = budget.PixelDecode + budget.Work(scanCount+2)*budget.PixelScan
+		f.costPerPixel = budget.CostPerDecodedPixel + budget.Work(scanCount+2)*budget.CostPerScannedPixel
 	default:
 		return imageFile{}, trust.Refuse(trust.Malformed, "the image is not PNG, JPEG or WebP")
 	}

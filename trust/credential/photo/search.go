@@ -36,7 +36,7 @@ func newSearch(pixelCount int, isWanted func(string) bool, b *budget.Budget) *se
 	return &search{
 		isWanted:  isWanted,
 		budget:    b,
-		spareWork: min(budget.Work(pixelCount)*4*budget.PixelDecode, maxSpareWork),
+		spareWork: min(budget.Work(pixelCount)*4*budget.CostPerDecodedPixel, maxSpareWork),
 	}
 }
 
@@ -52,7 +52,7 @@ type view struct {
 //
 // It continues after the first code, because a second code may be visible only at a different size.
 func (s *search) scanSizes(g grayImage) {
-	if !s.charge(len(g.pixels), budget.PixelScan) {
+	if !s.charge(len(g.pixels), budget.CostPerScannedPixel) {
 		return
 	}
 

@@ -65,7 +65,7 @@ func newCertificate(c *certs.Certificate) *Certificate {
 // data has no padding. lookupCached, if not nil, returns the parsed form of a DER certificate or
 // nil.
 func Parse(data []byte, b *budget.Budget, lookupCached func(der []byte) *Certificate) (*Value, error) {
-	if err := b.Charge(len(data), budget.Byte); err != nil {
+	if err := b.Charge(len(data), budget.CostPerByte); err != nil {
 		return nil, err
 	}
 
@@ -101,7 +101,7 @@ func Parse(data []byte, b *budget.Budget, lookupCached func(der []byte) *Certifi
 
 // parseCertificate parses a certificate, which takes half as long as verifying a signature.
 func (v *Value) parseCertificate(der []byte, lookupCached func([]byte) *Certificate) (*Certificate, error) {
-	if err := v.budget.Charge(1, budget.Signature); err != nil {
+	if err := v.budget.Charge(1, budget.CostPerSignature); err != nil {
 		return nil, err
 	}
 

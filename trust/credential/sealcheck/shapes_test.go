@@ -150,7 +150,7 @@ func TestContentIsHashedOnce(t *testing.T) {
 	seal := ofdtest.Seal{Version: 4, Maker: a.Maker}.Make(t)
 	for withZ, sum := range map[bool]trust.Digest{false: sm3.Sum(large), true: sm3.Sum(z[:], large)} {
 		value := ofdtest.Value{Form: ofdtest.FormV4, Signer: a.Signer, Seal: seal, DataHash: sum[:]}.Make(t, nil)
-		b := budget.New(budget.Work(len(large)*3/2)*budget.Byte, nil)
+		b := budget.New(budget.Work(len(large)*3/2)*budget.CostPerByte, nil)
 		if _, err := sealcheck.Read(value, eseal.NewContent(b, large[:100], large[100:]), 0, b); (err != nil) != withZ {
 			t.Errorf("digest with Z %v: Read = %v on the budget of one pass", withZ, err)
 		}

@@ -172,7 +172,7 @@ func (p *Pool) issuerOf(c *Certificate, b *budget.Budget) (*issuer, error) {
 }
 
 func (p *Pool) isSignedBy(c *Certificate, candidate *issuer, b *budget.Budget) (bool, error) {
-	if err := b.Charge(1, budget.Element); err != nil {
+	if err := b.Charge(1, budget.CostPerElement); err != nil {
 		return false, err
 	}
 
@@ -183,7 +183,7 @@ func (p *Pool) isSignedBy(c *Certificate, candidate *issuer, b *budget.Budget) (
 
 	var err error
 	isSigned := p.cache.verifyCached(cacheKey{kindCertificate, c.digest, ca.key.id}, func() bool {
-		err = b.Charge(1, budget.Signature)
+		err = b.Charge(1, budget.CostPerSignature)
 		return err == nil && c.VerifiesUnder(ca)
 	})
 	if isSigned {

@@ -118,7 +118,7 @@ func TestLinks(t *testing.T) {
 		}
 	}
 
-	if spent := budget.Second - cost.Remaining(); spent != 2*(budget.Signature+budget.Element) {
+	if spent := budget.Second - cost.Remaining(); spent != 2*(budget.CostPerSignature+budget.CostPerElement) {
 		t.Errorf("three searches cost %d, want two signatures", spent)
 	}
 
@@ -159,7 +159,7 @@ func TestManyRenewals(t *testing.T) {
 	}
 
 	pool := certs.NewPool(list(newRoot(t, caTemplate("Same", -1))), many)
-	work := budget.New(2*300*(budget.Signature+budget.Element), nil)
+	work := budget.New(2*300*(budget.CostPerSignature+budget.CostPerElement), nil)
 	for _, c := range many {
 		_, err := pool.FindPath(c, certs.PathOptions{FirstIsCertificateIssuer: true}, work)
 		if !errors.Is(err, certs.ErrNoPath) {

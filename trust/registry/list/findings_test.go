@@ -166,7 +166,7 @@ func TestHostileListCostsItsBudget(t *testing.T) {
 		work := budget.New(list.EvaluateWork, nil)
 		list.EvaluateWithin(d, entry(), roots, work)
 		spent := list.EvaluateWork - work.Remaining()
-		if most := budget.Work(n*n) * (budget.Signature + budget.Element); spent == 0 || spent > most {
+		if most := budget.Work(n*n) * (budget.CostPerSignature + budget.CostPerElement); spent == 0 || spent > most {
 			t.Errorf("%s: %d anchors cost %d, want at most %d and not nothing", name, n, spent, most)
 		}
 

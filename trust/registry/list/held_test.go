@@ -22,7 +22,7 @@ import (
 func TestSurveyKeepsTheBudget(t *testing.T) {
 	s := newSample(t, 0)
 	for _, signatures := range []budget.Work{5, 20, 35, 1000} {
-		work := signatures * budget.Signature
+		work := signatures * budget.CostPerSignature
 		h := s.hold(list.SurveyWithin(s.doc, s.entry, s.roots, budget.New(work, nil)), nil)
 		want := list.EvaluateWithin(s.doc, s.entry, s.roots, budget.New(work, nil))
 		if got := shown(h.LoadAll()); !slices.Equal(got, shown(want)) {

@@ -50,7 +50,7 @@ func newDeferralTracker(certificates, roots, intermediates []*certs.Certificate,
 	var worstCaseWork budget.Work
 	for _, c := range certificates {
 		if c != nil {
-			worstCaseWork += budget.Work(len(tracker.unusedKeysByCA[c.Issuer()])) * (budget.Element + budget.Signature)
+			worstCaseWork += budget.Work(len(tracker.unusedKeysByCA[c.Issuer()])) * (budget.CostPerElement + budget.CostPerSignature)
 		}
 	}
 

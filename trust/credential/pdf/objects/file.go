@@ -50,7 +50,7 @@ func Open(data []byte, b *budget.Budget) (*File, error) {
 	}
 
 	keywordOffset := bytes.LastIndex(data, []byte(startxref))
-	if err := b.Charge(len(data)-keywordOffset, budget.Byte); err != nil {
+	if err := b.Charge(len(data)-keywordOffset, budget.CostPerByte); err != nil {
 		return nil, err
 	}
 
@@ -108,7 +108,7 @@ func (f *File) Resolve(o Object) (Object, error) {
 }
 
 // lookupPrice is the price of one lookup or one cross-reference entry.
-const lookupPrice = budget.Element / 4
+const lookupPrice = budget.CostPerElement / 4
 
 func (f *File) loadObject(ref Ref) (Object, error) {
 	xref := f.entries[ref.Number]
@@ -160,7 +160,7 @@ func (f *File) scanAt(offset int, read func(*scanner) error) error {
 func (f *File) scan(data []byte, start int, read func(*scanner) error) error {
 	s := scanner{file: f, data: data, pos: start}
 	err := read(&s)
-	if budgetErr := f.budget.Charge(max(s.pos, s.maxPeekPos)-start, budget.Byte); budgetErr != nil {
+	if budgetErr := f.budget.Charge(max(s.pos, s.maxPeekPos)-start, budget.CostPerByte); budgetErr != nil {
 		return budgetErr
 	}
 

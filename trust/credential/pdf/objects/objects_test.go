@@ -310,13 +310,13 @@ func TestWorkIsCharged(t *testing.T) {
 			deflate("1 0 /A"+strings.Repeat(" ", size)),
 		)),
 	} {
-		if _, err := read(file, 1, budget.New(size*budget.Byte, nil)); !errors.Is(err, budget.ErrExhausted) {
+		if _, err := read(file, 1, budget.New(size*budget.CostPerByte, nil)); !errors.Is(err, budget.ErrExhausted) {
 			t.Errorf("%s: %v, want ErrExhausted", name, err)
 		}
 	}
 
 	scan := pdfbuild.New(pdfbuild.Page{Padding: 10 * size})
-	if _, err := read(string(scan.Data), pdfbuild.PictureObject, budget.New(size*budget.Byte/10, nil)); err != nil {
+	if _, err := read(string(scan.Data), pdfbuild.PictureObject, budget.New(size*budget.CostPerByte/10, nil)); err != nil {
 		t.Errorf("reading a picture's dictionary = %v, want its data to cost nothing", err)
 	}
 }

@@ -136,7 +136,7 @@ func (f *File) chargeValues(n int) error {
 		return tooManyError("values", MaxValues)
 	}
 
-	return f.budget.Charge(n, budget.Element)
+	return f.budget.Charge(n, budget.CostPerElement)
 }
 
 func (s *scanner) readValue(depth int) (Object, error) {

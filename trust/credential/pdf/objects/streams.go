@@ -132,8 +132,8 @@ func (f *File) decodeStream(stream Stream, resolve func(Object) (Object, error))
 
 // The prices of inflating, in addition to the price of the output.
 const (
-	inflaterPrice     = 50 * budget.Element // its window and tables
-	deflatedBytePrice = 20 * budget.Byte    // a dozen bytes can require new Huffman tables and yield nothing
+	inflaterPrice     = 50 * budget.CostPerElement // its window and tables
+	deflatedBytePrice = 20 * budget.CostPerByte    // a dozen bytes can require new Huffman tables and yield nothing
 )
 
 // inflate decodes zlib data. Like viewers, it ignores the checksum, which some writers omit.
@@ -154,7 +154,7 @@ func (f *File) inflate(data []byte, offset int) ([]byte, error) {
 			return nil, tooManyError("bytes in cross-reference and object streams", MaxDecodedBytes)
 		}
 
-		switch budgetErr := f.budget.Charge(int(n), 2*budget.Byte); { // inflated, and perhaps predicted
+		switch budgetErr := f.budget.Charge(int(n), 2*budget.CostPerByte); { // inflated, and perhaps predicted
 		case budgetErr != nil:
 			return nil, budgetErr
 		case errors.Is(err, io.EOF):

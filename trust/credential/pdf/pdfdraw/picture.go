@@ -51,7 +51,7 @@ func (d *Document) addImage(img *draw.Image, b *budget.Budget) int {
 		)
 	}
 
-	if b.Charge(img.Width*img.Height, budget.PixelDecode) != nil {
+	if b.Charge(img.Width*img.Height, budget.CostPerDecodedPixel) != nil {
 		return 0
 	}
 
