@@ -23,7 +23,7 @@ var causePattern = regexp.MustCompile(`^仅供(.+?)用于：(.+?)(?:；编号([0
 
 // splitCause returns the parts of a cause for display. A cause in any other form is returned whole
 // as the purpose.
-func splitCause(cause string) (receiver, purpose, number string) {
+func splitCause(cause string) (receiver, purpose, queryID string) {
 	if m := causePattern.FindStringSubmatch(cause); m != nil {
 		return m[1], m[2], m[3]
 	}
@@ -36,14 +36,14 @@ const watermarkTitle = "加注件 Annotated copy"
 // watermarkText returns the paragraphs of the watermark.
 func watermarkText(opts Options) []string {
 	watermark := []string{watermarkTitle, opts.Cause}
-	if receiver, purpose, number := splitCause(opts.Cause); number != "" {
+	if receiver, purpose, queryID := splitCause(opts.Cause); queryID != "" {
 		codesStart := max(0, strings.LastIndex(receiver, "（")) // keep the codes on one line
 		watermark = []string{
 			watermarkTitle,
 			"仅供" + receiver[:codesStart],
 			receiver[codesStart:],
 			"用于：" + purpose,
-			"编号 " + number,
+			"编号 " + queryID,
 		}
 	}
 

@@ -33,27 +33,27 @@ type draft struct {
 	paths       []string                  // the paths of the copy's files
 	editedRoots map[string]*etree.Element // root elements by path
 	body        *etree.Element            // DocBody of the entry file
-	stamps      []string                  // the positions of the original's seal
+	stampAnnots []string                  // the positions of the original's seal
 	lastID      uint64                    // the highest object ID in use
 }
 
 // newDraft returns the content that lockingSig covers, with the watermark on every page.
 func newDraft(pkg *ofd.Package, lockingSig *ofd.Signature, watermark []string) (*draft, error) {
 	d := &draft{original: pkg, paths: pkg.ContentPaths(lockingSig), editedRoots: map[string]*etree.Element{}}
-	entry, _ := d.editFile("/", entryFile)
-	signature := d.parseFile(lockingSig.File)
-	if entry == nil ||
-		signature == nil ||
-		len(entry.SelectElements("DocBody")) != 1 ||
-		entry.FindElement("DocBody/Versions/Version") != nil {
+	entryRoot, _ := d.editFile("/", entryFile)
+	signatureRoot := d.parseFile(lockingSig.File)
+	if entryRoot == nil ||
+		signatureRoot == nil ||
+		len(entryRoot.SelectElements("DocBody")) != 1 ||
+		entryRoot.FindElement("DocBody/Versions/Version") != nil {
 		return nil, errStructure
 	}
 
-	d.body = entry.SelectElement("DocBody")
+	d.body = entryRoot.SelectElement("DocBody")
 	ensureChild(d.body, "Signatures").SetText("/" + ofdbuild.SignatureListFile)
-	for _, stamp := range signature.FindElements("SignedInfo/StampAnnot") {
+	for _, stamp := range signatureRoot.FindElements("SignedInfo/StampAnnot") {
 		stamp.Space = "ofd"
-		d.stamps = append(d.stamps, string(serialize(stamp)))
+		d.stampAnnots = append(d.stampAnnots, string(serialize(stamp)))
 	}
 
 	return d, d.watermarkPages(watermark)
@@ -101,8 +101,8 @@ func (d *draft) newID() string {
 // seal returns the OFD file with this metadata.
 func (d *draft) seal(items []ofd.Item, sealer Sealer, now trust.Time) ([]byte, error) {
 	for _, name := range []string{"CustomData", "CuslomData"} { // package ofd reads both, at any depth
-		for _, old := range d.editedRoots[entryFile].FindElements(".//" + name) {
-			old.Parent().RemoveChild(old)
+		for _, oldItem := range d.editedRoots[entryFile].FindElements(".//" + name) {
+			oldItem.Parent().RemoveChild(oldItem)
 		}
 	}
 
@@ -125,7 +125,7 @@ func (d *draft) seal(items []ofd.Item, sealer Sealer, now trust.Time) ([]byte, e
 		ofdbuild.SignatureListFile,
 		[]byte(`<ofd:Signatures xmlns:ofd="`+namespace+`"></ofd:Signatures>`),
 	)
-	files, err := files.Seal(sealer.Seal, sealer.Key, sealer.Certificate, now, d.stamps...)
+	files, err := files.Seal(sealer.Seal, sealer.Key, sealer.Certificate, now, d.stampAnnots...)
 	if err != nil {
 		return nil, err
 	}
@@ -135,11 +135,11 @@ func (d *draft) seal(items []ofd.Item, sealer Sealer, now trust.Time) ([]byte, e
 		return nil, err
 	}
 
-	if _, r, err := openAndVerify(
+	if _, report, err := openAndVerify(
 		file,
 		now,
-	); err != nil || len(r.Signatures) != 1 ||
-		!isLockingSignature(&r.Signatures[0]) {
+	); err != nil || len(report.Signatures) != 1 ||
+		!isLockingSignature(&report.Signatures[0]) {
 		return nil, ErrInvalidSealer
 	}
 

@@ -46,8 +46,8 @@ const (
 	MaxCauseLength  = 340                 // characters; fits CauseOf with the longest name and purpose
 )
 
-// maxSkew is how far the issuer's clock may be ahead of the maker's.
-const maxSkew = time.Minute
+// maxClockSkew is how far the issuer's clock may be ahead of the copy maker's.
+const maxClockSkew = time.Minute
 
 // Errors of Make.
 var (
@@ -62,7 +62,7 @@ type Options struct {
 	Now       trust.Time
 	ExpiresAt trust.Time // default: Now plus DefaultLifetime
 
-	Warn func(Gaps) // called if a PDF copy is incomplete; may be nil
+	OnGaps func(Gaps) // called if a PDF copy is incomplete; may be nil
 }
 
 // A Sealer seals copies. Verifiers accept them only from an issuer of the original's type or a copy
@@ -95,7 +95,7 @@ func Make(original []byte, opts Options, sealer Sealer) ([]byte, error) {
 	}
 
 	cred, err := ofd.Read(original, budget.New(verdict.MaxWork, nil))
-	if err != nil || cred.IssuedAt <= 0 || cred.IssuedAt > opts.Now.Add(maxSkew) {
+	if err != nil || cred.IssuedAt <= 0 || cred.IssuedAt > opts.Now.Add(maxClockSkew) {
 		return nil, fmt.Errorf(
 			"%w: it must have consistent metadata and a signing time in the past",
 			ErrInvalidOriginal,
@@ -158,13 +158,13 @@ func withTaggedDates(items []ofd.Item, original *credential.Credential) []ofd.It
 	}
 
 	// Sealer.verifyOriginal has verified all signatures.
-	start, expires := original.Extend(func(*credential.Credential) bool { return true }).Period()
-	if start != original.NotBefore {
-		setDate(fields.StartDate, start)
+	notBefore, expiresAt := original.Extend(func(*credential.Credential) bool { return true }).Period()
+	if notBefore != original.NotBefore {
+		setDate(fields.StartDate, notBefore)
 	}
 
-	if expires != original.ExpiresAt {
-		setDate(fields.ExpiryDate, expires)
+	if expiresAt != original.ExpiresAt {
+		setDate(fields.ExpiryDate, expiresAt)
 	}
 
 	return items
@@ -190,13 +190,13 @@ func formatChinaTime(t trust.Time) string { return t.Std().In(trust.ChinaZone).F
 
 // openAndVerify runs the checks of an OFD file that need no anchors.
 func openAndVerify(file []byte, now trust.Time) (*ofd.Package, *ofd.Report, error) {
-	p, err := ofd.Open(file, budget.New(verdict.MaxWork, nil))
+	pkg, err := ofd.Open(file, budget.New(verdict.MaxWork, nil))
 	if err != nil {
 		return nil, nil, err
 	}
 
-	report, err := p.Verify(sealcheck.TrustOptions{Now: now})
-	return p, report, err
+	report, err := pkg.Verify(sealcheck.TrustOptions{Now: now})
+	return pkg, report, err
 }
 
 // verifyOriginal returns the first signature in the issuer's name that locks the original. Without
@@ -264,13 +264,13 @@ func earlierSignersMatch(report *ofd.Report, lockingSig *ofd.Signature) bool {
 func (s Sealer) isKnownSigner(signer *certs.Certificate) bool {
 	return signer != nil &&
 		signer.SM2Key() != nil &&
-		(signer.SM2Key().Equal(s.Key.Public()) || s.CanCopy(signer.KeyID()))
+		(signer.SM2Key().Equal(s.Key.Public()) || s.CanCopyFrom(signer.KeyID()))
 }
 
-// CanCopy reports whether s may copy originals that were signed by the key with this id.
-func (s Sealer) CanCopy(signer trust.KeyID) bool {
-	return signer == s.Key.Public().ID() ||
-		slices.ContainsFunc(s.OriginalSigners, func(c *certs.Certificate) bool { return c.KeyID() == signer })
+// CanCopyFrom reports whether s may copy originals that were signed by the key with this id.
+func (s Sealer) CanCopyFrom(signerKeyID trust.KeyID) bool {
+	return signerKeyID == s.Key.Public().ID() ||
+		slices.ContainsFunc(s.OriginalSigners, func(c *certs.Certificate) bool { return c.KeyID() == signerKeyID })
 }
 
 // isLockingSignature reports whether s verifies and covers all displayed files.

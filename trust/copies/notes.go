@@ -68,11 +68,11 @@ const (
 )
 
 var (
-	codeNote = []string{
+	qrCodeNote = []string{
 		"在核验页面上传本文件。打印件请扫描下方的码，并核对持证人和证照编号。",
 		"Drop this file on the check page. For a printout, scan the code and compare the holder and the number.",
 	}
-	noCodeNote = []string{
+	noQRCodeNote = []string{
 		"本加注件没有核验码，打印件无法核验。请核验 PDF 文件本身。",
 		"This copy has no code, so a printout cannot be checked. Check the PDF file itself.",
 	}
@@ -85,11 +85,11 @@ var (
 // A notesWriter writes the pages that follow the licence's own pages: the annotations, the code,
 // and the signed fields.
 type notesWriter struct {
-	opts              Options
-	items             []ofd.Item
-	issuer, authority string
-	code              *qr.Code // may be nil
-	omissions         []omission
+	opts                      Options
+	items                     []ofd.Item
+	issuerName, authorityCode string
+	qrCode                    *qr.Code // may be nil
+	omissions                 []omission
 
 	doc  *pdfdraw.Document
 	page *pdfdraw.Page
@@ -99,20 +99,20 @@ type notesWriter struct {
 func (n *notesWriter) write(doc *pdfdraw.Document) {
 	n.doc = doc
 	n.newPage()
-	receiver, purpose, number := splitCause(n.opts.Cause)
-	n.writeRow("颁发机构 Issuer", fmt.Sprintf("%s（%s）", n.issuer, n.authority))
+	receiver, purpose, queryID := splitCause(n.opts.Cause)
+	n.writeRow("颁发机构 Issuer", fmt.Sprintf("%s（%s）", n.issuerName, n.authorityCode))
 	n.writeRow("接收方 Receiver", receiver)
 	n.writeRow("用途 Purpose", purpose)
-	n.writeRow("编号 Number", number)
+	n.writeRow("编号 Number", queryID)
 	n.writeRow("制作时间 Made", formatChinaTime(n.opts.Now))
 	n.writeRow("有效期至 Valid until", formatChinaTime(n.opts.ExpiresAt)+"（北京时间 UTC+8）")
 	for _, o := range n.omissions {
-		n.writeRow("未能绘出 Not drawn", fmt.Sprintf("第 %d 页：%s", o.page, o.ZH), o.EN)
+		n.writeRow("未能绘出 Not drawn", fmt.Sprintf("第 %d 页：%s", o.pageNumber, o.ZH), o.EN)
 	}
 
-	n.drawRule()
-	n.writeCode()
-	n.drawRule()
+	n.drawSeparator()
+	n.writeQRCode()
+	n.drawSeparator()
 	for _, item := range n.items {
 		if !copyFieldPattern.MatchString(item.Name) && item.Name != ofd.OriginalField {
 			n.writeRow(labelOf(item), item.Value)
@@ -120,7 +120,7 @@ func (n *notesWriter) write(doc *pdfdraw.Document) {
 	}
 
 	if doc.MissingGlyphCount() > 0 {
-		n.drawRule()
+		n.drawSeparator()
 		n.writeRow("缺字 Missing glyphs", missingGlyphsNote...)
 	}
 }
@@ -132,7 +132,7 @@ func (n *notesWriter) newPage() {
 	n.page.WriteText(contentLeft, contentTop, 6.5, watermarkTitle)
 	n.page.WriteText(contentLeft, contentBottom+9, 2.8, "有效期至 Valid until "+formatChinaTime(n.opts.ExpiresAt))
 	n.y = contentTop + 1.4*lineHeight
-	n.drawRule()
+	n.drawSeparator()
 }
 
 // ensureSpace starts a new page unless the current page has height millimetres left.
@@ -142,7 +142,7 @@ func (n *notesWriter) ensureSpace(height float64) {
 	}
 }
 
-func (n *notesWriter) drawRule() {
+func (n *notesWriter) drawSeparator() {
 	n.page.FillRectangles([4]float64{contentLeft, n.y - textSize, contentRight - contentLeft, 0.2})
 	n.y += lineHeight / 2
 }
@@ -155,11 +155,11 @@ func (n *notesWriter) writeRow(label string, paragraphs ...string) {
 
 	labelLines := wrapText(n.doc.WidthInEms, (valueLeft-contentLeft-2)/textSize, label)
 	valueLines := wrapText(n.doc.WidthInEms, (contentRight-valueLeft)/textSize, paragraphs...)
-	size := textSize
-	if word := paragraphs[0]; len(paragraphs) == 1 && len(valueLines) > 1 && isWord(word) {
+	fontSize := textSize
+	if word := paragraphs[0]; len(paragraphs) == 1 && len(valueLines) > 1 && isASCIIWord(word) {
 		if fittedSize := (contentRight - valueLeft) / n.doc.WidthInEms(word); fittedSize >= minTextSize {
 			valueLines = paragraphs
-			size = fittedSize
+			fontSize = fittedSize
 		}
 	}
 
@@ -170,7 +170,7 @@ func (n *notesWriter) writeRow(label string, paragraphs ...string) {
 		}
 
 		if i < len(valueLines) {
-			n.page.WriteText(valueLeft, n.y, size, valueLines[i])
+			n.page.WriteText(valueLeft, n.y, fontSize, valueLines[i])
 		}
 
 		n.y += lineHeight
@@ -179,30 +179,30 @@ func (n *notesWriter) writeRow(label string, paragraphs ...string) {
 	n.y += lineHeight / 4
 }
 
-// isWord reports whether text is ASCII without spaces, such as an identifier. It must stay on one
-// line, or a viewer copies it in pieces.
-func isWord(text string) bool {
+// isASCIIWord reports whether text is ASCII without spaces, such as an identifier. It must stay on
+// one line, or a viewer copies it in pieces.
+func isASCIIWord(text string) bool {
 	return !strings.ContainsFunc(text, func(r rune) bool { return r <= ' ' || r > '~' })
 }
 
-func (n *notesWriter) writeCode() {
+func (n *notesWriter) writeQRCode() {
 	const label = "核验 To verify"
-	if n.code == nil {
-		n.writeRow(label, noCodeNote...)
+	if n.qrCode == nil {
+		n.writeRow(label, noQRCodeNote...)
 		return
 	}
 
-	n.writeRow(label, codeNote...)
-	side := float64(n.code.Size) * qrModuleSize
-	n.ensureSpace(side + quietZone)
+	n.writeRow(label, qrCodeNote...)
+	sideLength := float64(n.qrCode.Size) * qrModuleSize
+	n.ensureSpace(sideLength + quietZone)
 	var darkRects [][4]float64
-	for y := range n.code.Size {
-		for x := range n.code.Size {
-			if !n.code.Black(x, y) {
+	for y := range n.qrCode.Size {
+		for x := range n.qrCode.Size {
+			if !n.qrCode.Black(x, y) {
 				continue
 			}
 
-			if n.code.Black(x-1, y) {
+			if n.qrCode.Black(x-1, y) {
 				darkRects[len(darkRects)-1][2] += qrModuleSize
 			} else {
 				darkRects = append(
@@ -219,5 +219,5 @@ func (n *notesWriter) writeCode() {
 	}
 
 	n.page.FillRectangles(darkRects...)
-	n.y += side + quietZone + lineHeight
+	n.y += sideLength + quietZone + lineHeight
 }

@@ -11,7 +11,7 @@ import (
 
 // An omission is something that is missing from one page of the licence in a PDF copy.
 type omission struct {
-	page int // from 1
+	pageNumber int // from 1
 	draw.Omission
 }
 
@@ -33,26 +33,26 @@ func drawPages(doc *pdfdraw.Document, original []byte, watermark []string) (omis
 		return []omission{{1, pagesOmission}}
 	}
 
-	for n := 1; n <= licence.PageCount(); n++ {
-		list, err := licence.RenderPage(n)
+	for pageNumber := 1; pageNumber <= licence.PageCount(); pageNumber++ {
+		displayList, err := licence.RenderPage(pageNumber)
 		if err != nil {
-			return append(omissions, omission{n, pagesOmission})
+			return append(omissions, omission{pageNumber, pagesOmission})
 		}
 
-		page := doc.AddPage(list.Width, list.Height)
-		if !page.Draw(list.Elements, workBudget) {
-			omissions = append(omissions, omission{n, pictureOmission})
+		page := doc.AddPage(displayList.Width, displayList.Height)
+		if !page.Draw(displayList.Elements, workBudget) {
+			omissions = append(omissions, omission{pageNumber, pictureOmission})
 		}
 
-		for _, o := range list.Omissions {
+		for _, o := range displayList.Omissions {
 			// The store's fonts may have the character, and the copy explains its own placeholder
 			// boxes.
 			if o.Code != "private-character" {
-				omissions = append(omissions, omission{n, o})
+				omissions = append(omissions, omission{pageNumber, o})
 			}
 		}
 
-		watermarkPage(doc, page, box{0, 0, list.Width, list.Height}, watermark)
+		watermarkPage(doc, page, box{0, 0, displayList.Width, displayList.Height}, watermark)
 	}
 
 	return omissions
@@ -60,18 +60,18 @@ func drawPages(doc *pdfdraw.Document, original []byte, watermark []string) (omis
 
 // watermarkPage draws the same watermark on a PDF page that a draft draws on an OFD page.
 func watermarkPage(doc *pdfdraw.Document, page *pdfdraw.Page, area box, watermark []string) {
-	size := area.watermarkSize()
+	fontSize := area.watermarkFontSize()
 	lines := wrapText(doc.WidthInEms, watermarkWidth, watermark...)
 	for i, line := range lines {
-		start := draw.Matrix{
-			size,
+		lineMatrix := draw.Matrix{
+			fontSize,
 			0,
 			0,
-			size,
-			-size * doc.WidthInEms(line) / 2,
-			watermarkLeading * size * float64(i-len(lines)/2),
+			fontSize,
+			-fontSize * doc.WidthInEms(line) / 2,
+			watermarkLeading * fontSize * float64(i-len(lines)/2),
 		}
-		page.WriteLine(start.Then(area.watermarkMatrix()), draw.Color{R: 0.78, G: 0.12, B: 0.12, A: 0.43}, line)
+		page.WriteLine(lineMatrix.Then(area.watermarkMatrix()), draw.Color{R: 0.78, G: 0.12, B: 0.12, A: 0.43}, line)
 	}
 }
 

@@ -45,8 +45,8 @@ func makePDF(
 		return nil, err
 	}
 
-	notes := notesWriter{opts: opts, items: items, issuer: issuerName(items, lockingSig), authority: claims.Authority}
-	if notes.code, err = printoutCode(claims, sealer); err != nil {
+	notes := notesWriter{opts: opts, items: items, issuerName: issuerName(items, lockingSig), authorityCode: claims.Authority}
+	if notes.qrCode, err = encodePrintoutQRCode(claims, sealer); err != nil {
 		return nil, err
 	}
 
@@ -58,9 +58,9 @@ func makePDF(
 		return nil, err
 	}
 
-	gaps := (Gaps{doc.MissingGlyphCount(), omissionCodes(notes.omissions), notes.code == nil})
-	if opts.Warn != nil && (gaps.MissingGlyphCount > 0 || gaps.OmissionCodes != nil || gaps.NoQRCode) {
-		opts.Warn(gaps)
+	gaps := (Gaps{doc.MissingGlyphCount(), omissionCodes(notes.omissions), notes.qrCode == nil})
+	if opts.OnGaps != nil && (gaps.MissingGlyphCount > 0 || gaps.OmissionCodes != nil || gaps.NoQRCode) {
+		opts.OnGaps(gaps)
 	}
 
 	return file, nil
@@ -69,27 +69,27 @@ func makePDF(
 // sealPDF writes the document in one revision with a signature field, so that no prefix of the file
 // is an unsigned PDF.
 func sealPDF(doc *pdfdraw.Document, signature pdfbuild.Signature) ([]byte, error) {
-	field := doc.ReserveObjectNumber()
-	value := doc.ReserveObjectNumber()
+	fieldObjectNumber := doc.ReserveObjectNumber()
+	valueObjectNumber := doc.ReserveObjectNumber()
 	objects := doc.Finish(
-		fmt.Sprintf("/Lang(zh-CN)/AcroForm<</SigFlags 3/Fields[%d 0 R]>>", field),
-		fmt.Sprintf("/Annots[%d 0 R]", field),
+		fmt.Sprintf("/Lang(zh-CN)/AcroForm<</SigFlags 3/Fields[%d 0 R]>>", fieldObjectNumber),
+		fmt.Sprintf("/Annots[%d 0 R]", fieldObjectNumber),
 	)
-	objects[field] = fmt.Sprintf("<</Type/Annot/Subtype/Widget/FT/Sig/T(Seal)/V %d 0 R/F 132/Rect[0 0 0 0]>>", value)
-	f, err := pdfbuild.File{}.Sign(objects, value, signature)
+	objects[fieldObjectNumber] = fmt.Sprintf("<</Type/Annot/Subtype/Widget/FT/Sig/T(Seal)/V %d 0 R/F 132/Rect[0 0 0 0]>>", valueObjectNumber)
+	f, err := pdfbuild.File{}.Sign(objects, valueObjectNumber, signature)
 	return f.Data, err
 }
 
 // signPDFBytes returns the seal signature of a PDF's signed bytes, if it passes the checks that
 // need no anchors.
 func (s Sealer) signPDFBytes(signedBytes []byte, now trust.Time) ([]byte, error) {
-	value, err := ofdbuild.Sign(ofdbuild.ToSign(s.Seal, now, signedBytes, pdf.CopyName), s.Key, s.Certificate)
+	signedValue, err := ofdbuild.Sign(ofdbuild.ToSign(s.Seal, now, signedBytes, pdf.CopyName), s.Key, s.Certificate)
 	if err != nil {
 		return nil, err
 	}
 
-	b := budget.New(verdict.MaxWork, nil)
-	signature, err := sealcheck.Read(value, eseal.NewContent(b, signedBytes), now, b)
+	workBudget := budget.New(verdict.MaxWork, nil)
+	signature, err := sealcheck.Read(signedValue, eseal.NewContent(workBudget, signedBytes), now, workBudget)
 	if err != nil ||
 		!passesSteps(
 			signature.Verify(sealcheck.TrustOptions{Now: now}, false),
@@ -99,5 +99,5 @@ func (s Sealer) signPDFBytes(signedBytes []byte, now trust.Time) ([]byte, error)
 		return nil, ErrInvalidSealer
 	}
 
-	return value, nil
+	return signedValue, nil
 }

@@ -22,7 +22,7 @@ func asPDF(o Options) Options {
 
 // pdfOf returns the PDF copy of a document, and what it lacks.
 func pdfOf(s Sealer, f ofdbuild.Files, o Options) (file []byte, gaps Gaps) {
-	o.Warn = func(g Gaps) { gaps = g }
+	o.OnGaps = func(g Gaps) { gaps = g }
 	file = must(Make(must(issue(s, f).Zip()), asPDF(o), s))
 	return file, gaps
 }

@@ -50,10 +50,10 @@ func claimsOf(items []ofd.Item, now trust.Time, sealer Sealer) (*credential.Cred
 	return cred, nil
 }
 
-// printoutCode returns the QR code by which a printout is checked, or nil if the claims do not fit
-// into one.
-func printoutCode(c *credential.Credential, s Sealer) (*qr.Code, error) {
-	text, err := qrcode.EncodeCopy(c, s.Key)
+// encodePrintoutQRCode returns the QR code by which a printout is checked, or nil if the claims do
+// not fit into one.
+func encodePrintoutQRCode(claims *credential.Credential, sealer Sealer) (*qr.Code, error) {
+	text, err := qrcode.EncodeCopy(claims, sealer.Key)
 	if errors.Is(err, sm2sig.ErrUnavailable) {
 		return nil, err
 	} else if err != nil {

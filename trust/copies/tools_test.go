@@ -60,7 +60,7 @@ func TestPDFInOtherPrograms(t *testing.T) {
 	a := ofdtest.NewAuthority(t, authority)
 	o := asPDF(order)
 	gaps := Gaps{}
-	o.Warn = func(g Gaps) { gaps = g }
+	o.OnGaps = func(g Gaps) { gaps = g }
 	original := a.Specimen(
 		t, "证照名称", "示例执业证", "证照编号", "示例第0001号", "持证主体", holder, "曾用名", "王\ue000明",
 		"证照颁发机构", issuer, "证照颁发日期", "2025-01-01", "证照标识", licence,

@@ -13,16 +13,16 @@ import (
 // watermarkPages adds a foreground layer with the watermark to every page (GB/T 33190, 7.7). An
 // annotation would be simpler, but viewers can hide it.
 func (d *draft) watermarkPages(watermark []string) error {
-	document, path := d.editFile(entryFile, ensureChild(d.body, "DocRoot").Text())
+	document, documentPath := d.editFile(entryFile, ensureChild(d.body, "DocRoot").Text())
 	if document == nil || document.FindElement("Pages/Page") == nil {
 		return errStructure
 	}
 
-	common := ensureChild(document, "CommonData")
-	maxID := ensureChild(common, "MaxUnitID")
-	declaredMaxID, _ := strconv.ParseUint(strings.TrimSpace(maxID.Text()), 10, 31)
+	commonData := ensureChild(document, "CommonData")
+	maxIDElement := ensureChild(commonData, "MaxUnitID")
+	declaredMaxID, _ := strconv.ParseUint(strings.TrimSpace(maxIDElement.Text()), 10, 31)
 	d.lastID = max(declaredMaxID, 1_000_000) // in case MaxUnitID is missing or too low
-	resources := d.ensureResources(common, path)
+	resources := d.ensureResources(commonData, documentPath)
 	if resources == nil {
 		return errStructure
 	}
@@ -30,13 +30,13 @@ func (d *draft) watermarkPages(watermark []string) error {
 	fontID := d.newID()
 	addChild(ensureChild(resources, "Fonts"), "Font", "ID", fontID, "FontName", "宋体", "FamilyName", "宋体")
 	for _, pageRef := range document.FindElements("Pages/Page") {
-		page, _ := d.editFile(path, pageRef.SelectAttrValue("BaseLoc", ""))
+		page, _ := d.editFile(documentPath, pageRef.SelectAttrValue("BaseLoc", ""))
 		if page == nil {
 			return errStructure
 		}
 
 		area := box{0, 0, 210, 297}
-		if e := cmp.Or(page.FindElement("Area/PhysicalBox"), common.FindElement("PageArea/PhysicalBox")); e != nil {
+		if e := cmp.Or(page.FindElement("Area/PhysicalBox"), commonData.FindElement("PageArea/PhysicalBox")); e != nil {
 			_, err := fmt.Sscan(e.Text(), &area.x, &area.y, &area.width, &area.height)
 			if err != nil || !(min(area.width, area.height) > 0) {
 				return errStructure
@@ -51,15 +51,15 @@ func (d *draft) watermarkPages(watermark []string) error {
 		)
 	}
 
-	maxID.SetText(strconv.FormatUint(d.lastID, 10))
+	maxIDElement.SetText(strconv.FormatUint(d.lastID, 10))
 	return nil
 }
 
 // ensureResources returns the root of the document's public resource file, or nil if it is
 // unreadable. It adds the file if it is missing. Some real documents name a resource file that they
 // do not contain.
-func (d *draft) ensureResources(common *etree.Element, documentPath string) *etree.Element {
-	resourceRef := ensureChild(common, "PublicRes")
+func (d *draft) ensureResources(commonData *etree.Element, documentPath string) *etree.Element {
+	resourceRef := ensureChild(commonData, "PublicRes")
 	if root, path := d.editFile(documentPath, resourceRef.Text()); path != "" {
 		return root
 	}
@@ -83,8 +83,9 @@ const (
 	watermarkLeading = 1.4
 )
 
-// watermarkSize returns the font size at which the longest watermark fits within the shorter side.
-func (b box) watermarkSize() float64 { return min(b.width, b.height) / 36 }
+// watermarkFontSize returns the font size at which the longest watermark fits within the shorter
+// side.
+func (b box) watermarkFontSize() float64 { return min(b.width, b.height) / 36 }
 
 // watermarkMatrix rotates by 30° and moves to the centre.
 func (b box) watermarkMatrix() [6]float64 {
@@ -92,12 +93,12 @@ func (b box) watermarkMatrix() [6]float64 {
 }
 
 // drawWatermark writes the watermark across a page.
-func (d *draft) drawWatermark(layer *etree.Element, page box, fontID string, watermark []string) {
-	size := page.watermarkSize()
-	matrix := page.watermarkMatrix()
+func (d *draft) drawWatermark(layer *etree.Element, area box, fontID string, watermark []string) {
+	fontSize := area.watermarkFontSize()
+	matrix := area.watermarkMatrix()
 	lines := wrapText(widthInEms, watermarkWidth, watermark...)
 	for i, line := range lines {
-		text := addChild(
+		textObject := addChild(
 			layer,
 			"TextObject",
 			"ID",
@@ -105,26 +106,26 @@ func (d *draft) drawWatermark(layer *etree.Element, page box, fontID string, wat
 			"Font",
 			fontID,
 			"Size",
-			formatNumbers(size),
+			formatNumbers(fontSize),
 			"Alpha",
 			"110",
 			"Boundary",
-			formatNumbers(page.x, page.y, page.width, page.height),
+			formatNumbers(area.x, area.y, area.width, area.height),
 			"CTM",
 			formatNumbers(matrix[:]...),
 		)
-		addChild(text, "FillColor", "Value", "200 30 30")
+		addChild(textObject, "FillColor", "Value", "200 30 30")
 		var advances []float64
 		for _, r := range line {
-			advances = append(advances, size*widthInEms(string(r)))
+			advances = append(advances, fontSize*widthInEms(string(r)))
 		}
 
-		y := watermarkLeading * size * float64(i-len(lines)/2)
+		y := watermarkLeading * fontSize * float64(i-len(lines)/2)
 		addChild(
-			text,
+			textObject,
 			"TextCode",
 			"X",
-			formatNumbers(-size*widthInEms(line)/2),
+			formatNumbers(-fontSize*widthInEms(line)/2),
 			"Y",
 			formatNumbers(y),
 			"DeltaX",
@@ -148,16 +149,16 @@ func widthInEms(text string) (width float64) {
 	return width
 }
 
-// wrapText breaks paragraphs into lines of at most width ems, if possible at a space near the end.
-// It replaces each run of whitespace with one space.
-func wrapText(measure func(string) float64, width float64, paragraphs ...string) (lines []string) {
+// wrapText breaks paragraphs into lines of at most maxWidth ems, if possible at a space near the
+// end. It replaces each run of whitespace with one space.
+func wrapText(measure func(string) float64, maxWidth float64, paragraphs ...string) (lines []string) {
 	const maxWordBytes = 16
 	for _, text := range paragraphs {
 		text = strings.Join(strings.Fields(text), " ")
 		start := 0
 		lineWidth := 0.0
 		for i, r := range text {
-			if lineWidth += measure(string(r)); lineWidth <= width || r == ' ' {
+			if lineWidth += measure(string(r)); lineWidth <= maxWidth || r == ' ' {
 				continue
 			}
 

@@ -113,7 +113,7 @@ func (s *Store) findLicences(q *query.Query) (licences []*Licence, err error) {
 // leaves the store.
 func (h queryHandler) makeCopy(l *Licence, q *query.Query) (query.Answer, error) {
 	i := slices.IndexFunc(h.sealers, func(sealer copies.Sealer) bool {
-		return len(l.Signer) == len(trust.KeyID{}) && sealer.CanCopy(trust.KeyID(l.Signer))
+		return len(l.Signer) == len(trust.KeyID{}) && sealer.CanCopyFrom(trust.KeyID(l.Signer))
 	})
 	if i < 0 {
 		h.log.Warn("cannot make a copy: no --issuer can copy the originals of this signer",
@@ -127,7 +127,7 @@ func (h queryHandler) makeCopy(l *Licence, q *query.Query) (query.Answer, error)
 	}
 
 	order := copies.Options{Cause: q.Purpose, Format: cmp.Or(q.Format, "ofd"), Now: now(), ExpiresAt: q.Until}
-	order.Warn = func(g copies.Gaps) {
+	order.OnGaps = func(g copies.Gaps) {
 		h.log.Warn(
 			"a PDF copy is incomplete, and is marked as such",
 			"type",

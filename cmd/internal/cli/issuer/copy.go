@@ -80,7 +80,7 @@ func newCopyCommand() *cobra.Command {
 		}
 
 		if order.Format == copies.PDF {
-			order.Warn = func(g copies.Gaps) { warnOfGaps(c, g) }
+			order.OnGaps = func(g copies.Gaps) { warnOfGaps(c, g) }
 			if sealer.Fonts, err = cli.LoadFonts(c, *fontPaths); err != nil {
 				return err
 			}
