@@ -158,7 +158,7 @@ func withTaggedDates(items []ofd.Item, original *credential.Credential) []ofd.It
 	}
 
 	// Sealer.verifyOriginal has verified all signatures.
-	notBefore, expiresAt := original.Extend(func(*credential.Credential) bool { return true }).Period()
+	notBefore, expiresAt := original.WithLastIssuerSignature(func(*credential.Credential) bool { return true }).Period()
 	if notBefore != original.NotBefore {
 		setDate(fields.StartDate, notBefore)
 	}

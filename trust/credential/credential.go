@@ -85,7 +85,7 @@ type Credential struct {
 	Seals []Seal
 	// LaterSigners holds the signer of each signature that the issuer's first signature does not
 	// cover, in the order of signing. An entry is nil if its certificate is unreadable. Such a
-	// signature has no effect unless Extend accepts it.
+	// signature has no effect unless WithLastIssuerSignature accepts it.
 	LaterSigners []*certs.Certificate
 	// File describes the signed ranges of a PDF, or of an OFD without an identifier. It is nil
 	// otherwise.

@@ -10,8 +10,8 @@ import (
 // input in English and Chinese.
 type NotCredentialError string
 
-// ErrNumber is returned for a number, such as the one that is printed on a licence.
-const ErrNumber = NotCredentialError("a number; provide the QR code or the sealed file (号码，请提供二维码或带签章的文件)")
+// ErrPlainNumber is returned for a number, such as the one that is printed on a licence.
+const ErrPlainNumber = NotCredentialError("a number; provide the QR code or the sealed file (号码，请提供二维码或带签章的文件)")
 
 // Error implements error.
 func (e NotCredentialError) Error() string { return "this is not a credential: " + string(e) }
@@ -52,8 +52,8 @@ const ErrBareRSA = UnacceptedFormError("a bare RSA signature (adbe.x509.rsa_sha1
 // Errors for a readable image that does not show exactly one code. They imply nothing about the
 // credential.
 var (
-	ErrNoCode        = errors.New("cannot read a QR code in the image; retake it closer, in focus and in even light")
-	ErrMultipleCodes = errors.New("the image shows more than one QR code; show only one")
+	ErrNoQRCode        = errors.New("cannot read a QR code in the image; retake it closer, in focus and in even light")
+	ErrMultipleQRCodes = errors.New("the image shows more than one QR code; show only one")
 )
 
 // Errors for input that does not contain exactly one signed credential.
@@ -77,15 +77,16 @@ type ForeignCodeError struct {
 	err  error
 }
 
-// MultipleForeignCodesError wraps ErrMultipleCodes for an image that has no credential in Hutong's
-// formats. One of the codes may be a province's own code, which only the trust lists can determine.
+// MultipleForeignCodesError wraps ErrMultipleQRCodes for an image that has no credential in
+// Hutong's formats. One of the codes may be a province's own code, which only the trust lists can
+// determine.
 type MultipleForeignCodesError []ForeignCodeError
 
 // Error implements error.
-func (MultipleForeignCodesError) Error() string { return ErrMultipleCodes.Error() }
+func (MultipleForeignCodesError) Error() string { return ErrMultipleQRCodes.Error() }
 
-// Unwrap returns ErrMultipleCodes.
-func (MultipleForeignCodesError) Unwrap() error { return ErrMultipleCodes }
+// Unwrap returns ErrMultipleQRCodes.
+func (MultipleForeignCodesError) Unwrap() error { return ErrMultipleQRCodes }
 
 // NewForeignCodeError returns the error for text. err says why the text is not a credential.
 func NewForeignCodeError(text string, err error) ForeignCodeError {

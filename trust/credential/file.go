@@ -29,12 +29,12 @@ type File struct {
 	SignatureErr error
 }
 
-// A Range is the bytes that one signature of a File signs.
+// A Range identifies the bytes that one signature of a File signs.
 type Range struct {
 	Digest trust.Digest // the SM3 of the signed bytes
 	End    int          // the length of the PDF's revision, in bytes
 }
 
-// IsBareFile reports whether c is a sealed file without an identifier, so that its status can be
-// looked up only by its ranges.
-func (c *Credential) IsBareFile() bool { return c.File != nil && c.Identifier == "" }
+// IsFileWithoutIdentifier reports whether c is a sealed file without an identifier, so that its
+// status can be looked up only by its ranges.
+func (c *Credential) IsFileWithoutIdentifier() bool { return c.File != nil && c.Identifier == "" }

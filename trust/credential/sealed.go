@@ -34,10 +34,11 @@ type SealedDocument interface {
 	CacheSharedParts()
 }
 
-// Extend returns c as covered by the last signature of its issuer. A parser has no trust list, so
-// it assumes that the first signature is the issuer's. Extend passes each later signature in order,
-// as a credential, to isIssuer, which reports whether the issuer made that signature too.
-func (c *Credential) Extend(isIssuer func(next *Credential) bool) *Credential {
+// WithLastIssuerSignature returns c as covered by the last signature of its issuer. A parser has no
+// trust list, so it assumes that the first signature is the issuer's. This method passes each later
+// signature in order, as a credential, to isIssuer, which reports whether the issuer made that
+// signature too.
+func (c *Credential) WithLastIssuerSignature(isIssuer func(next *Credential) bool) *Credential {
 	for i := range c.LaterSigners {
 		if next := c.SealedDocument.WithLaterSignature(c, i); next != nil && isIssuer(next) {
 			c = next
@@ -53,8 +54,8 @@ type Party struct {
 	Certificate *certs.Certificate
 	// IsCovered reports that the issuer's signature covers the party's contribution. Anybody can
 	// add uncovered contributions to a file.
-	IsCovered       bool
-	MadeAfterExpiry bool // it made the seal after its certificate had expired
+	IsCovered           bool
+	MadeSealAfterExpiry bool // the party made the seal after its certificate had expired
 }
 
 // A Role is what a Party did.
@@ -132,12 +133,12 @@ func (s KeyStatus) MakerFinding() SealCode {
 
 // SealTrust is the trusted input for checking a sealed document.
 type SealTrust struct {
-	Now  trust.Time
-	Skew trust.Time // how many seconds a signing time may be ahead of Now
+	Now          trust.Time
+	MaxClockSkew trust.Time // how many seconds a signing time may be ahead of Now
 
-	// KeyStatus judges the key of a seal's maker or of an additional signer, and explains the
-	// result in detail. If it is nil, every key is KeyUndecided.
-	KeyStatus func(KeyUse) (_ KeyStatus, detail string)
+	// JudgeKey judges the key of a seal's maker or of an additional signer, and explains the result
+	// in detail. If it is nil, every key is KeyUndecided.
+	JudgeKey func(KeyUse) (_ KeyStatus, detail string)
 
 	SignatureCache *certs.SignatureCache // optional
 	AllowRSA       bool                  // the national list grants the province certs.RS256

@@ -80,7 +80,7 @@ func OpenTrusted(file []byte, b *budget.Budget) (*Document, error) {
 		return nil, err
 	}
 
-	return openSigned(c.Extend(func(*credential.Credential) bool { return true }), b)
+	return openSigned(c.WithLastIssuerSignature(func(*credential.Credential) bool { return true }), b)
 }
 
 func hasPassed(v *verdict.Verdict, step verdict.Step) bool {

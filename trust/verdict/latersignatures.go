@@ -58,7 +58,7 @@ func judgeSignatures(
 	lastVerdict := firstVerdict
 	ignoredCount := len(cred.LaterSigners)
 	var problems []string
-	cred.Extend(func(next *credential.Credential) bool {
+	cred.WithLastIssuerSignature(func(next *credential.Credential) bool {
 		if next.Signer.KeyID() != cred.Signer.KeyID() && !j.shareAuthority(cred, next) {
 			return false
 		}
@@ -113,7 +113,7 @@ func sameSoleIssuer(a, b *Verdict) bool {
 // key has stated something about it. Otherwise it returns nil.
 func verdictIfStated(c *credential.Credential, v *Verdict) *Verdict {
 	keyIsListed := v.Issuer != nil || v.HasFinding(IssuersDisagree)
-	if c.IsBareFile() && keyIsListed && !hasNoStatement(v) {
+	if c.IsFileWithoutIdentifier() && keyIsListed && !hasNoStatement(v) {
 		return v
 	}
 

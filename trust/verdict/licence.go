@@ -43,7 +43,7 @@ func licenceOf(cred *credential.Credential, anchor *list.Anchor) *licence {
 		lic.expiresAt = expires
 	}
 
-	if cred.IsBareFile() {
+	if cred.IsFileWithoutIdentifier() {
 		lic.file = cred.File
 	}
 

@@ -18,7 +18,7 @@ import (
 func (j *judgement) judgeUnderSigners(signers, allSigners []signer) *Verdict {
 	signers = j.preferGranted(signers)
 	verdicts := judgeUnderEach(signers, j.judgeUnderSigner)
-	if j.cred.IsBareFile() { // a bare file names no authority, so every authority's statement about it counts
+	if j.cred.IsFileWithoutIdentifier() { // a bare file names no authority, so every authority's statement about it counts
 		otherSigners := slices.DeleteFunc(slices.Clone(allSigners), func(s signer) bool {
 			return !s.anchor.HasRole(list.RoleIssuer) || slices.ContainsFunc(signers, s.sameAuthority)
 		})

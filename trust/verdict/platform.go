@@ -31,7 +31,7 @@ func (j *judgement) chooseAuthorities(p *registry.Province, search registry.Anch
 	}
 
 	chosenAuthorities := filterBySigner(j.cred.Authority)
-	if !j.cred.IsBareFile() {
+	if !j.cred.IsFileWithoutIdentifier() {
 		if len(chosenAuthorities) > 0 {
 			return chosenAuthorities
 		}

@@ -46,7 +46,7 @@ func (v *Verdict) judgeRequirements(cred *credential.Credential, req Request) {
 	var signedType, province string
 	if v.isIntact() {
 		province = string(v.Issuer.Province)
-		if !cred.IsBareFile() { // anybody may have written the metadata of a file that was handed in for sealing
+		if !cred.IsFileWithoutIdentifier() { // anybody may have written the metadata of a file that was handed in for sealing
 			holders = signedHolders(cred.Fields)
 			signedType = cred.Type
 		}

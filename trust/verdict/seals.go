@@ -53,10 +53,10 @@ func (j *judgement) withTimestamp(s *signer) *judgement {
 func (j *judgement) sealTrust(s *signer) credential.SealTrust {
 	return credential.SealTrust{
 		Now:            j.input.Now,
-		Skew:           j.skew,
+		MaxClockSkew:   j.skew,
 		SignatureCache: s.province.SignatureCache(),
 		AllowRSA:       s.province.Entry.MayUseAlgorithm(certs.RS256),
-		KeyStatus:      func(k credential.KeyUse) (credential.KeyStatus, string) { return j.partyStatus(s, k) },
+		JudgeKey:       func(k credential.KeyUse) (credential.KeyStatus, string) { return j.partyStatus(s, k) },
 		FindTimestamper: func(stampedAt trust.Time, isNamed func(*certs.Certificate) bool) *certs.Certificate {
 			return j.findTimestamper(s, stampedAt, isNamed)
 		},

@@ -163,7 +163,7 @@ func (j *judgement) hasLoggedIssuance(use *signingContext, isEarlyEnough func(st
 		})
 	}
 
-	if j.cred.IsBareFile() && !j.isJudgingOriginal {
+	if j.cred.IsFileWithoutIdentifier() && !j.isJudgingOriginal {
 		subjects, _ := use.province.FileSubjects(j.input.SubjectKeys, j.cred.File.IssuerRangeDigest)
 		if hasProof(logName{kind: statuslog.KindAffirmation, subjects: subjects}) {
 			return true

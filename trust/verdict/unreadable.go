@@ -71,7 +71,7 @@ func structureFinding(err error) (finding Finding, detail string) {
 	switch {
 	case errors.As(err, new(credential.ReceiptError)):
 		return IsAReceipt, ""
-	case errors.Is(err, credential.ErrNumber):
+	case errors.Is(err, credential.ErrPlainNumber):
 		return OnlyANumber, ""
 	case errors.As(err, &notCredentialErr):
 		return NotACredential, string(notCredentialErr)
@@ -79,9 +79,9 @@ func structureFinding(err error) (finding Finding, detail string) {
 		return UnsupportedImage, string(imageErr)
 	case errors.Is(err, credential.ErrMultipleCredentials):
 		return SeveralCredentials, ""
-	case errors.Is(err, credential.ErrNoCode):
+	case errors.Is(err, credential.ErrNoQRCode):
 		return NoQRCode, ""
-	case errors.Is(err, credential.ErrMultipleCodes):
+	case errors.Is(err, credential.ErrMultipleQRCodes):
 		return SeveralCodes, ""
 	case errors.Is(err, credential.ErrUnsigned):
 		return Unsigned, ""

@@ -52,8 +52,8 @@ var unreadableRows = []struct {
 	{"a refusal", trust.Refuse(trust.Malformed, "x"), verdict.NotRead, verdict.Malformed},
 	{"a refusal for size", trust.Refuse(trust.TooLarge, "x"), verdict.NotRead, verdict.TooLarge},
 	{"a receipt", credential.ReceiptError("HR1:"), verdict.NotRead, verdict.IsAReceipt},
-	{"a picture without a code", fmt.Errorf("looking: %w", credential.ErrNoCode), verdict.NotRead, verdict.NoQRCode},
-	{"a picture of two codes", credential.ErrMultipleCodes, verdict.NotRead, verdict.SeveralCodes},
+	{"a picture without a code", fmt.Errorf("looking: %w", credential.ErrNoQRCode), verdict.NotRead, verdict.NoQRCode},
+	{"a picture of two codes", credential.ErrMultipleQRCodes, verdict.NotRead, verdict.SeveralCodes},
 	{
 		"a file without a signature",
 		fmt.Errorf("reading: %w", credential.ErrUnsigned),
@@ -69,7 +69,7 @@ var unreadableRows = []struct {
 		verdict.NotRead,
 		verdict.FormNotAccepted,
 	},
-	{"a number", credential.ErrNumber, verdict.NotRead, verdict.OnlyANumber},
+	{"a number", credential.ErrPlainNumber, verdict.NotRead, verdict.OnlyANumber},
 	{"a file of another kind", credential.ErrUnknownFormat, verdict.NotRead, verdict.NotACredential},
 	{
 		"a PDF",

@@ -188,13 +188,13 @@ func (r sealRecorder) WithLaterSignature(c *credential.Credential, i int) *crede
 }
 
 func (r sealRecorder) CheckSeals(t credential.SealTrust) []credential.SealFinding {
-	if t.KeyStatus == nil { // no anchor covers the issuer
+	if t.JudgeKey == nil { // no anchor covers the issuer
 		return r.SealedDocument.CheckSeals(t)
 	}
 
-	keyStatus := t.KeyStatus
+	keyStatus := t.JudgeKey
 	findTimestamper := t.FindTimestamper
-	t.KeyStatus = func(k credential.KeyUse) (credential.KeyStatus, string) {
+	t.JudgeKey = func(k credential.KeyUse) (credential.KeyStatus, string) {
 		*r.certificates = append(*r.certificates, k.Certificate)
 		return keyStatus(k)
 	}

@@ -163,7 +163,7 @@ func laterSigners(
 	input verdict.Input,
 ) (names []string, lastCred *credential.Credential) {
 	isCovered := false
-	lastCred = firstCred.Extend(func(next *credential.Credential) bool {
+	lastCred = firstCred.WithLastIssuerSignature(func(next *credential.Credential) bool {
 		singleSignature := *next
 		singleSignature.LaterSigners = nil
 		v := verdict.JudgeStandalone(&singleSignature, nil, input)

@@ -68,7 +68,7 @@ func readLicence(file []byte) (*Licence, error) {
 	}
 
 	l := &Licence{Fields: map[string]string{}, Signer: cred.KID}
-	l.From, l.Until = cred.Extend(func(*credential.Credential) bool { return true }).Period()
+	l.From, l.Until = cred.WithLastIssuerSignature(func(*credential.Credential) bool { return true }).Period()
 	for _, claim := range cred.Fields {
 		name := dialect.LongName(claim.Name)
 		value := strings.TrimSpace(claim.Value)

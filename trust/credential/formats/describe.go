@@ -115,7 +115,7 @@ func describeText(text string) error {
 	case strings.HasPrefix(text, "<"):
 		return credential.NotCredentialError("a web page or XML (网页或 XML)")
 	case IsNumber(text):
-		return credential.ErrNumber
+		return credential.ErrPlainNumber
 	}
 
 	return nil

@@ -48,7 +48,7 @@ func multipleCodesError(codes credential.MultipleForeignCodesError) error {
 		if foreign, ok := errors.AsType[credential.ForeignCodeError](err); ok {
 			foreignCodes = append(foreignCodes, foreign)
 		} else if text := normalize(code.Text()); err == nil || containsCredential(text) || isWrapped(text) {
-			return credential.ErrMultipleCodes
+			return credential.ErrMultipleQRCodes
 		}
 	}
 

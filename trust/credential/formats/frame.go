@@ -35,9 +35,9 @@ func Detect(frame []byte, b *budget.Budget) (Detection, error) {
 	case err == nil, errors.As(err, new(credential.MultipleForeignCodesError)):
 		// It takes a verdict to distinguish a province's own code from, say, a shop's code.
 		return Detection{"one"}, nil
-	case errors.Is(err, credential.ErrMultipleCodes):
+	case errors.Is(err, credential.ErrMultipleQRCodes):
 		return Detection{"several"}, nil
-	case errors.Is(err, credential.ErrNoCode) || b.Err() != nil:
+	case errors.Is(err, credential.ErrNoQRCode) || b.Err() != nil:
 		return Detection{"none"}, nil
 	default:
 		return Detection{}, err

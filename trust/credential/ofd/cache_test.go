@@ -133,7 +133,7 @@ func TestCacheComparesBytes(t *testing.T) {
 		t.Error("another file was taken for the known one")
 	}
 
-	found := c.SealedDocument.CheckSeals(credential.SealTrust{Now: ofdtest.Now, KeyStatus: ofdtest.AcceptWhileInForce})
+	found := c.SealedDocument.CheckSeals(credential.SealTrust{Now: ofdtest.Now, JudgeKey: ofdtest.AcceptWhileInForce})
 	if !slices.ContainsFunc(found, func(f credential.SealFinding) bool { return f.Code == credential.ContentAltered }) {
 		t.Errorf("CheckSeals = %v, want %s", found, credential.ContentAltered)
 	}

@@ -119,7 +119,7 @@ func withSum(want uint32) []byte {
 
 // sealTrust returns a SealTrust that accepts the keys of a test's authority.
 func sealTrust(*ofdtest.Authority) credential.SealTrust {
-	return credential.SealTrust{Now: ofdtest.Now, Skew: 60, KeyStatus: ofdtest.AcceptWhileInForce}
+	return credential.SealTrust{Now: ofdtest.Now, MaxClockSkew: 60, JudgeKey: ofdtest.AcceptWhileInForce}
 }
 
 func signedBy(h ofdtest.Identity) func(*credential.Credential) bool {
@@ -141,7 +141,7 @@ func TestQuirks(t *testing.T) {
 				t.Fatal(err)
 			}
 
-			c = c.Extend(signedBy(a.Signer))
+			c = c.WithLastIssuerSignature(signedBy(a.Signer))
 			if !a.Signer.Certificate.Verify(certs.SM2, c.Message, c.Signature) {
 				t.Error("the issuer's signature does not verify")
 			}
@@ -223,7 +223,7 @@ func TestSignedAgain(t *testing.T) {
 			}
 
 			var got []credential.SealCode
-			for _, f := range read.Extend(signedBy(a.Signer)).SealedDocument.CheckSeals(sealTrust(a)) {
+			for _, f := range read.WithLastIssuerSignature(signedBy(a.Signer)).SealedDocument.CheckSeals(sealTrust(a)) {
 				got = append(got, f.Code)
 			}
 

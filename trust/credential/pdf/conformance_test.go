@@ -46,7 +46,7 @@ func TestConformanceSignaturesVerify(t *testing.T) {
 			continue
 		}
 
-		c = c.Extend(func(*credential.Credential) bool { return true })
+		c = c.WithLastIssuerSignature(func(*credential.Credential) bool { return true })
 		_, intact := c.SealedDocument.Parties(nil)
 		if intact == want.altered || (c.File.SealedSize < len(file)) != want.longer || c.IssuedAt == 0 {
 			t.Errorf("ReadFile(%s): intact %v, %d of %d bytes sealed at %s, want %+v",

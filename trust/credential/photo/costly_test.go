@@ -56,7 +56,7 @@ func TestFrameWithoutCodeIsCheap(t *testing.T) {
 	} {
 		b := budget.New(budget.Second, nil)
 		_, err := Read(asJPEG(t, c.img, 80), nil, b)
-		if !errors.Is(err, credential.ErrNoCode) || budget.Second-b.Remaining() > c.most {
+		if !errors.Is(err, credential.ErrNoQRCode) || budget.Second-b.Remaining() > c.most {
 			t.Errorf("%s: Read = %v after %d ns of work, want no code after at most %d",
 				c.name, err, budget.Second-b.Remaining(), c.most)
 		}

@@ -31,10 +31,10 @@ func TestCostlyImages(t *testing.T) {
 		most budget.Work // 0 if the budget must be exhausted
 	}{
 		{"a JPEG of 256 passes", costly.ProgressiveJPEG(4096, 3072, 256), budget.ErrExhausted, 0},
-		{"a JPEG of one pass", costly.ProgressiveJPEG(4096, 3072, 1), credential.ErrNoCode, budget.Second},
-		{"stripes", costly.StripedPNG(t, 4096, 3072), credential.ErrNoCode, budget.Second},
-		{"16 bits a channel", costly.DeepColourPNG(t, 4096, 3072), credential.ErrNoCode, budget.Second},
-		{"corners everywhere", asPNG(t, corners(160, 120)), credential.ErrNoCode, budget.Second},
+		{"a JPEG of one pass", costly.ProgressiveJPEG(4096, 3072, 1), credential.ErrNoQRCode, budget.Second},
+		{"stripes", costly.StripedPNG(t, 4096, 3072), credential.ErrNoQRCode, budget.Second},
+		{"16 bits a channel", costly.DeepColourPNG(t, 4096, 3072), credential.ErrNoQRCode, budget.Second},
+		{"corners everywhere", asPNG(t, corners(160, 120)), credential.ErrNoQRCode, budget.Second},
 	} {
 		have := ten
 		if c.most == 0 {
@@ -97,7 +97,7 @@ func TestSeveralCodes(t *testing.T) {
 		{"a dark and a light credential", canvas(500, 250, codes{{20, 20}: code(t, text, 4), {280, 40}: inverted}), ""},
 	} {
 		got, err := Read(asJPEG(t, c.img, 85), isCredential, budget.New(budget.Second, nil))
-		if got != c.want || (c.want == "") != errors.Is(err, credential.ErrMultipleCodes) {
+		if got != c.want || (c.want == "") != errors.Is(err, credential.ErrMultipleQRCodes) {
 			t.Errorf("%s: Read = %q, %v, want %q", c.name, got, err, c.want)
 		}
 	}

@@ -195,9 +195,9 @@ func (s *search) result() (string, error) {
 	case err != nil:
 		return "", err
 	case len(texts) == 0:
-		return "", credential.ErrNoCode
+		return "", credential.ErrNoQRCode
 	case len(s.wantedTexts) > 1:
-		return "", credential.ErrMultipleCodes
+		return "", credential.ErrMultipleQRCodes
 	case len(texts) > 1:
 		var manyErr credential.MultipleForeignCodesError
 		for _, text := range texts {

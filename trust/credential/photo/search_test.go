@@ -33,13 +33,13 @@ func TestTwoCredentialsWithLittleBudget(t *testing.T) {
 	}))
 	for work := budget.Second / 500; ; work += budget.Second / 5000 {
 		got, err := Read(data, isCredential, budget.New(work, nil))
-		if errors.Is(err, credential.ErrMultipleCodes) {
+		if errors.Is(err, credential.ErrMultipleQRCodes) {
 			return
 		}
 
 		if err == nil || work > budget.Second/10 {
 			t.Fatalf("Read with a budget of %d = %q, %v, want an error, and in the end %v",
-				work, got, err, credential.ErrMultipleCodes)
+				work, got, err, credential.ErrMultipleQRCodes)
 		}
 	}
 }

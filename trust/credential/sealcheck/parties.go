@@ -32,10 +32,10 @@ func Parties(
 		addParty := func(part credential.Role, c *certs.Certificate) {
 			isMaker := part == credential.RoleSealMaker
 			parties = append(parties, credential.Party{
-				Role:            part,
-				Certificate:     c,
-				IsCovered:       isMaker && sig == issuerSig,
-				MadeAfterExpiry: isMaker && sig.Seal.CreatedAt > c.NotAfter,
+				Role:                part,
+				Certificate:         c,
+				IsCovered:           isMaker && sig == issuerSig,
+				MadeSealAfterExpiry: isMaker && sig.Seal.CreatedAt > c.NotAfter,
 			})
 		}
 

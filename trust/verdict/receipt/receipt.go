@@ -197,8 +197,8 @@ func extractEnvelope(data []byte, work *budget.Budget) (envelope []byte, _ error
 	_, err := formats.Read(string(data), work)
 	text, ok := errors.AsType[credential.ReceiptError](err)
 	switch {
-	case errors.Is(err, credential.ErrNoCode),
-		errors.Is(err, credential.ErrMultipleCodes),
+	case errors.Is(err, credential.ErrNoQRCode),
+		errors.Is(err, credential.ErrMultipleQRCodes),
 		errors.Is(err, budget.ErrExhausted):
 		return nil, trust.Refuse(trust.Malformed, "receipt: %v", err)
 	case !ok:

@@ -256,7 +256,7 @@ func (s *Survey) addSample(sample *sample) {
 		switch party.Role {
 		case credential.RoleSealMaker:
 			_, maker := s.recordSigner(sample, party.Certificate, list.RoleSealMaker, "")
-			maker.madeSealAfterExpiry = maker.madeSealAfterExpiry || party.MadeAfterExpiry
+			maker.madeSealAfterExpiry = maker.madeSealAfterExpiry || party.MadeSealAfterExpiry
 			if party.IsCovered {
 				maker.coveringSigners[issuerKey] = true
 			}

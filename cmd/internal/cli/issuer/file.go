@@ -21,7 +21,7 @@ import (
 // ranges.
 func isBareFile(data string) bool {
 	c, err := formats.Read(data, nil)
-	return err == nil && c.IsBareFile()
+	return err == nil && c.IsFileWithoutIdentifier()
 }
 
 // newFileReader returns a reader for the authority's sealed files.

@@ -234,7 +234,7 @@ func sealsIn(text string) ([]credential.Seal, error) {
 	}
 
 	addSeals(cred)
-	cred.Extend(addSeals)
+	cred.WithLastIssuerSignature(addSeals)
 	if len(seals) == 0 {
 		return nil, errors.New("the licence bears no seal")
 	}
