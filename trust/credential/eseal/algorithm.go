@@ -28,44 +28,44 @@ const oidRSAPSS = "1.2.840.113549.1.1.10"
 // acceptedAlgorithm returns the algorithm that the signature names, or "" if it is not accepted.
 // Only a signed message may use RSA.
 func (d *SignedData) acceptedAlgorithm() certs.Algorithm {
-	declared := digests.LookupOID(d.algorithm)
-	if d.algorithm == "" || d.algorithm == oidSM2WithSM3Typo { // a bare signature names no algorithm
+	declared := digests.LookupOID(d.signatureOID)
+	if d.signatureOID == "" || d.signatureOID == oidSM2WithSM3Typo { // a bare signature names no algorithm
 		declared.Key = digests.SM2
 	}
 
 	switch {
-	case declared.Key == digests.SM2 && cmp.Or(d.digest, digests.SM3) == digests.SM3:
+	case declared.Key == digests.SM2 && cmp.Or(d.digestAlgorithm, digests.SM3) == digests.SM3:
 		return certs.SM2
-	case declared.Key == digests.RSA && cmp.Or(declared.Digest, d.digest) == d.digest:
-		return certs.RSAWithDigest(d.digest)
+	case declared.Key == digests.RSA && cmp.Or(declared.Digest, d.digestAlgorithm) == d.digestAlgorithm:
+		return certs.RSAWithDigest(d.digestAlgorithm)
 	}
 
 	return ""
 }
 
-// Algorithm returns the algorithm that the signature names, if it is accepted and the key of c
+// Algorithm returns the algorithm that the signature names, if it is accepted and the key of cert
 // supports it. Otherwise it returns ErrAlgorithm and a description for people, such as
 // "RSA-1024/SHA-1", which no key verifies.
-func (d *SignedData) Algorithm(c *certs.Certificate) (certs.Algorithm, error) {
-	if algorithm := d.acceptedAlgorithm(); c.CanVerify(algorithm) {
+func (d *SignedData) Algorithm(cert *certs.Certificate) (certs.Algorithm, error) {
+	if algorithm := d.acceptedAlgorithm(); cert.CanVerify(algorithm) {
 		return algorithm, nil
 	}
 
-	return certs.Algorithm(d.describeRejected(c)), ErrAlgorithm
+	return certs.Algorithm(d.describeUnacceptedAlgorithm(cert)), ErrAlgorithm
 }
 
-// describeRejected names the key and the digest of a signature that is not accepted. It adds the
-// signature scheme where those two alone would read like an accepted algorithm.
-func (d *SignedData) describeRejected(c *certs.Certificate) string {
-	digest := cmp.Or(d.digest, digests.LookupOID(d.algorithm).Digest, digests.Algorithm(d.algorithm), digests.SM3)
-	name := fmt.Sprintf("%s/%.32s", c.KeyType(), digest)
-	if rest, isRSA := strings.CutPrefix(name, "RSA-"); isRSA && d.algorithm == oidRSAPSS {
+// describeUnacceptedAlgorithm names the key and the digest of a signature that is not accepted. It
+// adds the signature scheme where those two alone would read like an accepted algorithm.
+func (d *SignedData) describeUnacceptedAlgorithm(cert *certs.Certificate) string {
+	digest := cmp.Or(d.digestAlgorithm, digests.LookupOID(d.signatureOID).Digest, digests.Algorithm(d.signatureOID), digests.SM3)
+	name := fmt.Sprintf("%s/%.32s", cert.KeyType(), digest)
+	if rest, isRSA := strings.CutPrefix(name, "RSA-"); isRSA && d.signatureOID == oidRSAPSS {
 		return "RSA-PSS-" + rest
 	}
 
-	looksAccepted := c.CanVerify(certs.RSAWithDigest(digest)) || (digest == digests.SM3 && c.CanVerify(certs.SM2))
+	looksAccepted := cert.CanVerify(certs.RSAWithDigest(digest)) || (digest == digests.SM3 && cert.CanVerify(certs.SM2))
 	if looksAccepted {
-		return fmt.Sprintf("%s/%.32s", name, d.algorithm)
+		return fmt.Sprintf("%s/%.32s", name, d.signatureOID)
 	}
 
 	return name

@@ -86,15 +86,15 @@ func declaredSize(der []byte) int {
 		return 2 + int(der[1])
 	}
 
-	octets := int(der[1] - 0x80)
-	if octets > 3 || len(der) < 2+octets { // a longer length would exceed MaxSize
+	lengthOctetCount := int(der[1] - 0x80)
+	if lengthOctetCount > 3 || len(der) < 2+lengthOctetCount { // a longer length would exceed MaxValueSize
 		return 0
 	}
 
 	length := 0
-	for _, b := range der[2 : 2+octets] {
+	for _, b := range der[2 : 2+lengthOctetCount] {
 		length = length<<8 | int(b)
 	}
 
-	return 2 + octets + length
+	return 2 + lengthOctetCount + length
 }

@@ -15,8 +15,8 @@ package eseal
 // Input limits.
 const (
 	MaxSealSize     = 8 << 20  // bytes of a seal; real seals have 4 to 200 KiB, mostly the image
-	MaxSize         = 16 << 20 // bytes of a signed value
-	MaxCertificates = 10_000   // entries in a seal's list of signers
+	MaxValueSize    = 16 << 20 // bytes of a signed value
+	MaxSealSigners  = 10_000   // entries in a seal's list of signers
 	maxExtensions   = 256      // extensions of a seal or signature
 	maxTextBytes    = 4096     // per string
 	maxMessageCerts = 16       // certificates in a GB/T 35275 message

@@ -53,7 +53,7 @@ func TestParseSealRejects(t *testing.T) {
 		return rewrap(t, v4, func(e [][]byte) [][]byte { return append([][]byte{rewrap(t, e[0], f)}, e[1:]...) })
 	}
 
-	many := bytes.Repeat([]byte{4, 0}, eseal.MaxCertificates+1)
+	many := bytes.Repeat([]byte{4, 0}, eseal.MaxSealSigners+1)
 	for _, c := range []struct {
 		name  string
 		der   []byte
@@ -126,7 +126,7 @@ func TestParseSealRejects(t *testing.T) {
 // A seal with the maximum number of signers parses and allows its last signer.
 func TestSealOfManySigners(t *testing.T) {
 	a := ofdtest.NewAuthority(t, "")
-	signers := make([][]byte, eseal.MaxCertificates)
+	signers := make([][]byte, eseal.MaxSealSigners)
 	for i := range signers {
 		signers[i] = binary.BigEndian.AppendUint32(bytes.Repeat([]byte{7}, 400), uint32(i))
 	}

@@ -12,17 +12,17 @@ import (
 )
 
 const (
-	oidSignedData       = "1.2.156.10197.6.1.4.2.2"
-	oidSignedDataPKCS7  = "1.2.840.113549.1.7.2"
-	oidData             = "1.2.156.10197.6.1.4.2.1"
-	oidDataPKCS7        = "1.2.840.113549.1.7.1"
-	oidTSTInfo          = "1.2.840.113549.1.9.16.1.4"
-	oidZero             = "0.0"
-	oidContentType      = "1.2.840.113549.1.9.3"
-	oidMessageDigest    = "1.2.840.113549.1.9.4"
-	oidSigningTime      = "1.2.840.113549.1.9.5"
-	oidTimestampToken   = "1.2.840.113549.1.9.16.2.14"
-	maxSignedAttributes = MaxSealSize // bytes; they may contain a seal or CRLs
+	oidSignedData           = "1.2.156.10197.6.1.4.2.2"
+	oidSignedDataPKCS7      = "1.2.840.113549.1.7.2"
+	oidData                 = "1.2.156.10197.6.1.4.2.1"
+	oidDataPKCS7            = "1.2.840.113549.1.7.1"
+	oidTSTInfo              = "1.2.840.113549.1.9.16.1.4"
+	oidZero                 = "0.0"
+	oidContentType          = "1.2.840.113549.1.9.3"
+	oidMessageDigest        = "1.2.840.113549.1.9.4"
+	oidSigningTime          = "1.2.840.113549.1.9.5"
+	oidTimestampToken       = "1.2.840.113549.1.9.16.2.14"
+	maxSignedAttributesSize = MaxSealSize // bytes; they may contain a seal or CRLs
 )
 
 // A Message is a signed message of GB/T 35275, PKCS #7 or CMS with one signer. Its fields are
@@ -35,44 +35,44 @@ type Message struct {
 	SigningTime  trust.Time
 	Defects      []Defect
 
-	attributes  []byte // DER with the tag of a SET; nil if absent
-	digest      []byte // messageDigest of the attributes
-	contentType string // from the attributes; "" if absent
-	keyID       []byte // the signer's subjectKeyIdentifier, if Issuer is nil
-	timestamp   []byte // an unsigned attribute; nil if absent
+	signedAttributes []byte // DER with the tag of a SET; nil if absent
+	messageDigest    []byte // messageDigest of the attributes
+	contentType      string // from the attributes; "" if absent
+	keyID            []byte // the signer's subjectKeyIdentifier, if Issuer is nil
+	timestamp        []byte // an unsigned attribute; nil if absent
 
 	digestAlgorithm digests.Algorithm
-	algorithm       string // OID
+	signatureOID    string // of the signature algorithm
 	signature       []byte
 }
 
 // ParseMessage parses a ContentInfo with SignedData. It accepts the content types of GB/T 35275 and
 // PKCS #7.
 func ParseMessage(der []byte) (*Message, error) {
-	r := newParseState(der, MaxSize, "signed message").openBER(der, "signed message")
+	r := newParseState(der, MaxValueSize, "signed message").openBER(der, "signed message")
 	return valueOrError(readMessage(r), r)
 }
 
 func readMessage(r reader) *Message {
-	if kind := r.readOID("contentType"); kind != oidSignedData && kind != oidSignedDataPKCS7 {
-		r.failMalformed("contentType %.40s: expected signedData", kind)
+	if contentType := r.readOID("contentType"); contentType != oidSignedData && contentType != oidSignedDataPKCS7 {
+		r.failMalformed("contentType %.40s: expected signedData", contentType)
 	}
 
 	wrapped := r.enter(contextTag(0), "content of the signed message")
 	r.expectEnd("signed message")
-	data := r.openBER(wrapped.rest, "SignedData")
+	signedData := r.openBER(wrapped.rest, "SignedData")
 
 	// Timestamps use versions 3 and 4.
-	if version := data.readInteger("SignedData version"); version != 1 && version != 3 && version != 4 {
+	if version := signedData.readInteger("SignedData version"); version != 1 && version != 3 && version != 4 {
 		r.failMalformed("SignedData version: must be 1, 3 or 4")
 	}
 
-	declaredDigests := data.enter(asn1.SET, "digestAlgorithms").withNewState()
-	m := &Message{Content: readContent(data.readSequence("contentInfo"))}
-	m.readCertificates(data.enterOptional(contextTag(0), "certificates"))
-	data.enterOptional(contextTag(1), "crls")
-	signers := data.enter(asn1.SET, "signerInfos")
-	data.expectEnd("SignedData")
+	declaredDigests := signedData.enter(asn1.SET, "digestAlgorithms").withNewState()
+	m := &Message{Content: readContent(signedData.readSequence("contentInfo"))}
+	m.readCertificates(signedData.enterOptional(contextTag(0), "certificates"))
+	signedData.enterOptional(contextTag(1), "crls")
+	signers := signedData.enter(asn1.SET, "signerInfos")
+	signedData.expectEnd("SignedData")
 	if n := signers.countElements(); n > 1 {
 		r.fail(credential.UnacceptedFormError("a signed message with several signers"))
 	} else if n != 1 {
@@ -94,19 +94,19 @@ func readMessage(r reader) *Message {
 // readContent reads contentInfo. It returns nil for a detached message, which some signers write
 // with an empty content.
 func readContent(r reader) (content []byte) {
-	switch kind := r.readOID("contentInfo type"); kind {
+	switch contentType := r.readOID("contentInfo type"); contentType {
 	case oidData, oidDataPKCS7, oidTSTInfo:
 	case oidZero:
 		r.addDefect(ContentTypeZero)
 	default:
-		r.failMalformed("contentInfo type %.40s: expected data", kind)
+		r.failMalformed("contentInfo type %.40s: expected data", contentType)
 	}
 
 	wrapper := r.enterOptional(contextTag(0), "contentInfo content")
 	r.expectEnd("contentInfo")
 	switch {
 	case !wrapper.hasMore():
-	case wrapper.peek(asn1.OCTET_STRING | constructedBit):
+	case wrapper.nextHasTag(asn1.OCTET_STRING | constructedBit):
 		content = wrapper.readChunkedOctets("contentInfo content")
 	default: // PKCS #7 allows any type
 		content = wrapper.enter(asn1.Tag(wrapper.rest[0]), "contentInfo content").rest
@@ -125,7 +125,7 @@ func (m *Message) readCertificates(list reader) {
 		switch {
 		case n == maxMessageCerts:
 			list.failTooLarge("more than %d certificates in a signed message", maxMessageCerts)
-		case list.peek(contextTag(1)), list.peek(contextTag(2)): // timestamping devices add attribute certificates
+		case list.nextHasTag(contextTag(1)), list.nextHasTag(contextTag(2)): // timestamping devices add attribute certificates
 			list.enter(asn1.Tag(list.rest[0]), "certificates")
 		default:
 			_, certificate := list.readElement(asn1.SEQUENCE, "certificates")
@@ -137,10 +137,10 @@ func (m *Message) readCertificates(list reader) {
 func (m *Message) readSigner(r reader) {
 	switch r.readInteger("SignerInfo version") {
 	case 1:
-		name := r.readSequence("issuerAndSerialNumber")
-		_, m.Issuer = name.readElement(asn1.SEQUENCE, "issuer")
-		m.Serial = name.enter(asn1.INTEGER, "serialNumber").rest
-		name.expectEnd("issuerAndSerialNumber")
+		issuerAndSerial := r.readSequence("issuerAndSerialNumber")
+		_, m.Issuer = issuerAndSerial.readElement(asn1.SEQUENCE, "issuer")
+		m.Serial = issuerAndSerial.enter(asn1.INTEGER, "serialNumber").rest
+		issuerAndSerial.expectEnd("issuerAndSerialNumber")
 	case 3:
 		m.keyID = r.enter(asn1.Tag(0).ContextSpecific(), "subjectKeyIdentifier").rest
 	default:
@@ -148,13 +148,13 @@ func (m *Message) readSigner(r reader) {
 	}
 
 	m.digestAlgorithm = r.readDigestAlgorithm("digestAlgorithm")
-	if r.peek(contextTag(0)) {
+	if r.nextHasTag(contextTag(0)) {
 		r.allowBER = false // the encoding of the attributes is signed
-		m.readAttributes(r.readElement(contextTag(0), "authenticatedAttributes"))
+		m.readSignedAttributes(r.readElement(contextTag(0), "authenticatedAttributes"))
 		r.allowBER = true
 	}
 
-	m.algorithm = r.readOID("digestEncryptionAlgorithm")
+	m.signatureOID = r.readOID("digestEncryptionAlgorithm")
 	m.signature = r.readChunkedOctets("encryptedDigest")
 	m.readTimestamp(r.enterOptional(contextTag(1), "unauthenticatedAttributes").withNewState())
 	r.expectEnd("SignerInfo")
@@ -171,33 +171,33 @@ func (m *Message) readTimestamp(r reader) {
 	}
 }
 
-// readAttributes keeps the attributes exactly as encoded. Real signers do not sort the SET, so
-// re-encoding would change the signed bytes.
-func (m *Message) readAttributes(r reader, raw []byte) {
-	if len(raw) > maxSignedAttributes {
-		r.failTooLarge("size of the attributes is %d bytes, must be at most %d", len(raw), maxSignedAttributes)
+// readSignedAttributes keeps the attributes exactly as encoded. Real signers do not sort the SET,
+// so re-encoding would change the signed bytes.
+func (m *Message) readSignedAttributes(r reader, raw []byte) {
+	if len(raw) > maxSignedAttributesSize {
+		r.failTooLarge("size of the attributes is %d bytes, must be at most %d", len(raw), maxSignedAttributesSize)
 	}
 
 	if r.err != nil {
 		return
 	}
 
-	m.attributes = bytes.Clone(raw)
-	m.attributes[0] = byte(asn1.SET)
+	m.signedAttributes = bytes.Clone(raw)
+	m.signedAttributes[0] = byte(asn1.SET)
 	seenTypes := make(map[string]bool)
 	for r.hasMore() {
 		attribute := r.readSequence("attribute")
-		kind := attribute.readOID("attribute type")
+		attributeType := attribute.readOID("attribute type")
 		values := attribute.enter(asn1.SET, "attribute values")
 		attribute.expectEnd("attribute")
-		if seenTypes[kind] || len(seenTypes) == maxAttributes {
-			r.failMalformed("authenticatedAttributes: duplicate %s, or more than %d attributes", kind, maxAttributes)
+		if seenTypes[attributeType] || len(seenTypes) == maxAttributes {
+			r.failMalformed("authenticatedAttributes: duplicate %s, or more than %d attributes", attributeType, maxAttributes)
 		}
 
-		seenTypes[kind] = true
-		switch kind {
+		seenTypes[attributeType] = true
+		switch attributeType {
 		case oidMessageDigest:
-			m.digest = values.readOctets("messageDigest")
+			m.messageDigest = values.readOctets("messageDigest")
 			values.expectEnd("messageDigest")
 		case oidContentType:
 			m.contentType = values.readOID("contentType")
@@ -208,7 +208,7 @@ func (m *Message) readAttributes(r reader, raw []byte) {
 		}
 	}
 
-	if m.digest == nil {
+	if m.messageDigest == nil {
 		r.failMalformed("authenticatedAttributes: missing messageDigest")
 	}
 }
@@ -231,27 +231,27 @@ func (m *Message) IsSigner(cert *certs.Certificate) bool {
 }
 
 // MatchesSignerExactly reports whether the issuer name and serial number in the message, if any,
-// match those of c byte for byte.
-func (m *Message) MatchesSignerExactly(c *certs.Certificate) bool {
-	return m.Issuer == nil || (bytes.Equal(m.Issuer, c.RawIssuer) && bytes.Equal(m.Serial, c.SerialDER[2:]))
+// match those of cert byte for byte.
+func (m *Message) MatchesSignerExactly(cert *certs.Certificate) bool {
+	return m.Issuer == nil || (bytes.Equal(m.Issuer, cert.RawIssuer) && bytes.Equal(m.Serial, cert.SerialDER[2:]))
 }
 
-// checkContent implements Value.CheckContent. The message must be detached, contain c, or contain
-// the digest of c. If it has attributes, their messageDigest must match.
-func (m *Message) checkContent(c *Content, signer *certs.Certificate) error {
+// checkContent implements Value.CheckContent. The message must be detached, contain content, or
+// contain the digest of content. If it has attributes, their messageDigest must match.
+func (m *Message) checkContent(content *Content, signer *certs.Certificate) error {
 	if signed := m.signedData(NewContent(nil)); signed.acceptedAlgorithm() == "" {
 		return ErrAlgorithm
 	}
 
 	if m.Content != nil {
-		if !c.equals(m.Content) && !c.hasDigest(m.digestAlgorithm, m.Content, signer) {
+		if !content.equals(m.Content) && !content.hasDigest(m.digestAlgorithm, m.Content, signer) {
 			return ErrContentMismatch
 		}
 
-		c = NewContent(c.budget, m.Content)
+		content = NewContent(content.budget, m.Content)
 	}
 
-	if m.attributes != nil && !c.hasDigest(m.digestAlgorithm, m.digest, signer) {
+	if m.signedAttributes != nil && !content.hasDigest(m.digestAlgorithm, m.messageDigest, signer) {
 		return ErrContentMismatch
 	}
 
@@ -261,14 +261,14 @@ func (m *Message) checkContent(c *Content, signer *certs.Certificate) error {
 // signedData returns the signed bytes: the attributes if present, otherwise the message's content,
 // otherwise c. The signature only vouches for c if checkContent accepts it.
 func (m *Message) signedData(c *Content) SignedData {
-	data := SignedData{algorithm: m.algorithm, digest: m.digestAlgorithm, value: m.signature}
+	data := SignedData{signatureOID: m.signatureOID, digestAlgorithm: m.digestAlgorithm, encodedSignature: m.signature}
 	if len(m.Content) == sha1Size { // adbe.pkcs7.sha1: whatever signs it, only SHA-1 ties it to the document
-		data.digest = digests.SHA1
+		data.digestAlgorithm = digests.SHA1
 	}
 
 	switch {
-	case m.attributes != nil:
-		data.Message = m.attributes
+	case m.signedAttributes != nil:
+		data.Message = m.signedAttributes
 	case m.Content != nil:
 		data.Message = m.Content
 	default:

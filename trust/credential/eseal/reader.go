@@ -103,7 +103,7 @@ func valueOrError[T any](v *T, r reader) (*T, error) {
 
 func (r *reader) hasMore() bool { return r.err == nil && !r.rest.Empty() }
 
-func (r *reader) peek(t asn1.Tag) bool { return r.err == nil && r.rest.PeekASN1Tag(t) }
+func (r *reader) nextHasTag(t asn1.Tag) bool { return r.err == nil && r.rest.PeekASN1Tag(t) }
 
 // withNewState returns a reader that does not share its errors and defects with r. It is used for
 // parts on which nothing depends.
@@ -142,12 +142,12 @@ func (r *reader) enter(t asn1.Tag, field string) reader {
 	}
 
 	e, ok := readBER(r.rest)
-	if !ok || !r.peek(t) || (e.hasLooseLength && !r.allowBER) {
+	if !ok || !r.nextHasTag(t) || (e.hasNonDERLength && !r.allowBER) {
 		r.failMalformed("%s: expected an element with tag %#02x", field, uint8(t))
 		return inner
 	}
 
-	if e.hasLooseLength {
+	if e.hasNonDERLength {
 		r.addDefect(NotDER)
 	}
 
@@ -158,7 +158,7 @@ func (r *reader) enter(t asn1.Tag, field string) reader {
 
 // enterOptional is like enter, but returns an empty reader if the next element has a different tag.
 func (r *reader) enterOptional(t asn1.Tag, field string) reader {
-	if !r.peek(t) {
+	if !r.nextHasTag(t) {
 		return reader{parseState: r.parseState}
 	}
 
@@ -197,7 +197,7 @@ func (r *reader) readText(field string) string {
 		asn1.IA5String, asn1.UTF8String, asn1.PrintableString, visibleString, asn1.T61String, generalString,
 		bmpString,
 	} {
-		if !r.peek(t) {
+		if !r.nextHasTag(t) {
 			continue
 		}
 
@@ -221,7 +221,7 @@ func (r *reader) readText(field string) string {
 // readOID reads an object identifier, either bare as in seals or inside an AlgorithmIdentifier. It
 // ignores the parameters, because the supported algorithms need none.
 func (r *reader) readOID(field string) string {
-	if r.peek(asn1.SEQUENCE) {
+	if r.nextHasTag(asn1.SEQUENCE) {
 		inner := r.readSequence(field)
 		r = &inner
 	}
@@ -246,7 +246,7 @@ type Extension struct {
 func (r *reader) readExtensions() (extensions []Extension) {
 	const field = "extDatas"
 	var list reader
-	if r.peek(contextTag(0)) {
+	if r.nextHasTag(contextTag(0)) {
 		wrapper := r.enter(contextTag(0), field)
 		list = wrapper.readSequence(field)
 		wrapper.expectEnd(field)
@@ -261,7 +261,7 @@ func (r *reader) readExtensions() (extensions []Extension) {
 
 		entry := list.readSequence(field)
 		ext := Extension{ID: entry.readOID(field)}
-		if entry.peek(asn1.BOOLEAN) && !entry.rest.ReadASN1Boolean(&ext.Critical) {
+		if entry.nextHasTag(asn1.BOOLEAN) && !entry.rest.ReadASN1Boolean(&ext.Critical) {
 			r.failMalformed("criticality of an extension")
 		}
 

@@ -132,9 +132,9 @@ func (s *Seal) readSigners(r reader, listType int) {
 	for n := 0; r.hasMore(); n++ {
 		entryType := 1
 		switch {
-		case n == MaxCertificates:
-			r.failTooLarge("more than %d entries in certList", MaxCertificates)
-		case r.peek(asn1.SEQUENCE):
+		case n == MaxSealSigners:
+			r.failTooLarge("more than %d entries in certList", MaxSealSigners)
+		case r.nextHasTag(asn1.SEQUENCE):
 			entryType = 2
 			entry := r.readSequence("certDigestList entry")
 			s.SignerDigests = append(s.SignerDigests, SignerDigest{
@@ -163,16 +163,16 @@ func (s *Seal) readPicture(r reader) {
 // readMaker reads the maker's certificate, algorithm and signature. From V4 on, the maker signs
 // eSealInfo alone. In V1 it signs a SEQUENCE of eSealInfo, the certificate and the algorithm. The
 // seal does not contain the header of that SEQUENCE.
-func (s *Seal) readMaker(r *reader, info []byte) {
+func (s *Seal) readMaker(r *reader, rawSealInfo []byte) {
 	start := r.rest
 	s.Maker = r.readOctets("maker's certificate")
-	s.signedData.algorithm = r.readOID("maker's signature algorithm")
-	s.signedData.Message = info
+	s.signedData.signatureOID = r.readOID("maker's signature algorithm")
+	s.signedData.Message = rawSealInfo
 	if s.Version == V1 && r.err == nil {
-		s.signedData.Message = der.Sequence(info, start[:len(start)-len(r.rest)])
+		s.signedData.Message = der.Sequence(rawSealInfo, start[:len(start)-len(r.rest)])
 	}
 
-	s.signedData.value = r.readSignatureValue("maker's signature")
+	s.signedData.encodedSignature = r.readSignatureValue("maker's signature")
 }
 
 // AllowsSigner reports whether the seal lists the DER certificate as a signer. isCertain is false

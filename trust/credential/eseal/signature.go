@@ -12,7 +12,7 @@ import (
 type Signature struct {
 	Version     int // V1, V4 or V5
 	Seal        *Seal
-	SigningTime trust.Time // readTimeInfo, as claimed by the signer; zero if it is an unreadable timestamp
+	SigningTime trust.Time // timeInfo, as claimed by the signer; zero if it is an unreadable timestamp
 	DataHash    []byte     // SM3 of the signed file, as claimed by the signer
 	Property    string     // propertyInfo: the path of the signed file
 	Signer      []byte     // DER of the signer's certificate
@@ -25,7 +25,7 @@ type Signature struct {
 
 // Value returns the encoded signature value, which is the input of a timestamp. The caller must not
 // modify it.
-func (s *Signature) Value() []byte { return s.signedData.value }
+func (s *Signature) Value() []byte { return s.signedData.encodedSignature }
 
 // readSignature reads a SES_Signature of two (V1), four or five (V4, V5) elements.
 func readSignature(r reader) *Signature {
@@ -56,9 +56,9 @@ func readSignature(r reader) *Signature {
 	}
 
 	sig.Signer = signerReader.readOctets("signer's certificate")
-	sig.signedData.algorithm = signerReader.readOID("signature algorithm")
+	sig.signedData.signatureOID = signerReader.readOID("signature algorithm")
 	toSign.expectEnd("toSign")
-	sig.signedData.value = r.readSignatureValue("signature")
+	sig.signedData.encodedSignature = r.readSignatureValue("signature")
 	if elementCount == 5 {
 		sig.Timestamp = r.readTimestamp()
 		if _, err := ParseTimestamp(sig.Timestamp); err != nil {

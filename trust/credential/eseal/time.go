@@ -54,23 +54,23 @@ func ParseTimeText(s string) (t trust.Time, hasZone, ok bool) {
 }
 
 // readTime reads a UTCTime or GeneralizedTime. The number of digits decides whether the year has
-// two or four. A type other than want, or the digits of the other type, is a defect.
-func (r *reader) readTime(want asn1.Tag, field string) trust.Time {
-	kind := asn1.GeneralizedTime
+// two or four. A type other than wantTag, or the digits of the other type, is a defect.
+func (r *reader) readTime(wantTag asn1.Tag, field string) trust.Time {
+	tag := asn1.GeneralizedTime
 	wantDigits := 14
-	if r.peek(asn1.UTCTime) {
-		kind = asn1.UTCTime
+	if r.nextHasTag(asn1.UTCTime) {
+		tag = asn1.UTCTime
 		wantDigits = 12
 	}
 
-	text := r.enter(kind, field).rest
+	text := r.enter(tag, field).rest
 	digitCount := len(text) - len(bytes.TrimLeft(text, "0123456789"))
 	if digitCount != 12 && digitCount != 14 {
 		r.failMalformed("%s: expected a time with seconds", field)
 	}
 
 	t := r.parseTime(text, field)
-	if kind != want || digitCount != wantDigits {
+	if tag != wantTag || digitCount != wantDigits {
 		r.addDefect(TimeKindUnusual)
 	}
 
@@ -98,19 +98,19 @@ func (s *parseState) parseTime(text []byte, field string) trust.Time {
 // signature, or zero if genTime is unreadable.
 func (r *reader) readTimeInfo() trust.Time {
 	const field = "timeInfo"
-	if !r.peek(asn1.BIT_STRING) {
+	if !r.nextHasTag(asn1.BIT_STRING) {
 		return r.readTime(asn1.GeneralizedTime, field)
 	}
 
 	inner := reader{rest: r.readBitString(field), parseState: r.parseState}
 	switch {
-	case inner.peek(asn1.UTCTime), inner.peek(asn1.GeneralizedTime):
+	case inner.nextHasTag(asn1.UTCTime), inner.nextHasTag(asn1.GeneralizedTime):
 		t := inner.readTime(asn1.UTCTime, field)
 		inner.expectEnd(field)
 		return t
-	case inner.peek(asn1.SEQUENCE):
+	case inner.nextHasTag(asn1.SEQUENCE):
 		r.addDefect(TimestampUnproved)
-		if stamp, _, rest := readToken(inner.rest); rest.err == nil {
+		if stamp, _, rest := readTimestampToken(inner.rest); rest.err == nil {
 			return stamp.Time
 		}
 

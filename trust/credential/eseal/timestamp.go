@@ -22,23 +22,23 @@ type Timestamp struct {
 // have a zone and the imprint must be an SM3 or SHA-2 digest. The signed content type must be
 // TSTInfo, so that no other signed message can pass as a timestamp.
 func ParseTimestamp(der []byte) (*Timestamp, error) {
-	stamp, imprint, r := readToken(der)
-	switch m := stamp.token; {
+	stamp, imprintReader, r := readTimestampToken(der)
+	switch token := stamp.token; {
 	case r.err != nil:
 		return nil, r.err
-	case m.attributes == nil || m.contentType != oidTSTInfo:
+	case token.signedAttributes == nil || token.contentType != oidTSTInfo:
 		r.failMalformed("timestamp: the signed content type is not TSTInfo")
-	case !m.digestAlgorithm.IsAccepted():
+	case !token.digestAlgorithm.IsAccepted():
 		r.fail(ErrAlgorithm)
-	case !NewContent(nil, m.Content).hasDigest(m.digestAlgorithm, m.digest, nil):
+	case !NewContent(nil, token.Content).hasDigest(token.digestAlgorithm, token.messageDigest, nil):
 		r.failMalformed("timestamp: messageDigest does not match the content")
 	case len(r.defects) != 0:
 		r.failMalformed("genTime: expected a GeneralizedTime with a zone")
 	}
 
-	stamp.imprintAlgorithm = imprint.readDigestAlgorithm("messageImprint algorithm")
-	stamp.imprint = imprint.readOctets("hashedMessage")
-	imprint.expectEnd("messageImprint")
+	stamp.imprintAlgorithm = imprintReader.readDigestAlgorithm("messageImprint algorithm")
+	stamp.imprint = imprintReader.readOctets("hashedMessage")
+	imprintReader.expectEnd("messageImprint")
 	if !stamp.imprintAlgorithm.IsAccepted() {
 		r.fail(ErrAlgorithm)
 	} else if len(stamp.imprint) != stamp.imprintAlgorithm.Size() {
@@ -58,12 +58,12 @@ func ParseTimestamp(der []byte) (*Timestamp, error) {
 	return valueOrError(stamp, r)
 }
 
-// readToken reads a token, or a TimeStampResp that grants one, up to genTime. It returns readers
-// for messageImprint and for the rest of TSTInfo. Their parseState contains any error, and the
-// defects of genTime.
-func readToken(der []byte) (stamp *Timestamp, imprint, rest reader) {
+// readTimestampToken reads a token, or a TimeStampResp that grants one, up to genTime. It returns
+// readers for messageImprint and for the rest of TSTInfo. Their parseState contains any error, and
+// the defects of genTime.
+func readTimestampToken(der []byte) (stamp *Timestamp, imprint, rest reader) {
 	r := new(parseState).openBER(der, "encoded timestamp")
-	if r.peek(asn1.SEQUENCE) {
+	if r.nextHasTag(asn1.SEQUENCE) {
 		status := r.readSequence("PKIStatusInfo")
 		if code := status.readInteger("PKIStatus"); code != 0 && code != 1 {
 			r.failMalformed("PKIStatus: expected granted")
@@ -113,9 +113,9 @@ func (t *Timestamp) Certificates() (certificates []*certs.Certificate) {
 	return certificates
 }
 
-// Verify checks the token's signature under the key of authority. The caller must check that the
+// Verify checks the token's signature under the key of timestamper. The caller must check that the
 // certificate allows timestamping. The errors are ErrSignature and ErrAlgorithm.
-func (t *Timestamp) Verify(authority *certs.Certificate) error {
+func (t *Timestamp) Verify(timestamper *certs.Certificate) error {
 	data := t.token.signedData(NewContent(nil))
-	return data.Verify(authority)
+	return data.Verify(timestamper)
 }

@@ -24,9 +24,9 @@ type Value struct {
 // 35275), an INTEGER (a bare SM2 signature) or a SEQUENCE (a signature with a seal). The error is a
 // *MalformedError, a credential.UnacceptedFormError, or wraps ErrTooLarge.
 func ParseValue(data []byte) (*Value, error) {
-	open := newParseState(data, MaxSize, "signed value").openDER
+	open := newParseState(data, MaxValueSize, "signed value").openDER
 	if e, _ := readBER(data); bytes.HasPrefix(e.content, []byte{byte(asn1.OBJECT_IDENTIFIER)}) {
-		open = newParseState(data, MaxSize, "signed value").openBER
+		open = newParseState(data, MaxValueSize, "signed value").openBER
 	}
 
 	r := open(data, "signed value")
@@ -36,15 +36,15 @@ func ParseValue(data []byte) (*Value, error) {
 		return &Value{BareSignature: data}, nil
 	case isBareRSA(data):
 		return nil, credential.ErrBareRSA
-	case r.peek(asn1.OBJECT_IDENTIFIER):
+	case r.nextHasTag(asn1.OBJECT_IDENTIFIER):
 		v.Message = readMessage(r)
-	case r.peek(asn1.INTEGER):
+	case r.nextHasTag(asn1.INTEGER):
 		if rs, _ := sm2sig.Normalize(data); rs == nil {
 			r.failMalformed("SM2 signature")
 		}
 
 		v.BareSignature = data
-	case r.peek(asn1.SEQUENCE):
+	case r.nextHasTag(asn1.SEQUENCE):
 		v.SealSignature = readSignature(r)
 	default:
 		r.failMalformed("signed value: not a sealed signature, a signed message or an SM2 signature")
@@ -60,28 +60,28 @@ func isBareRSA(data cryptobyte.String) bool {
 	return data.ReadASN1(&value, asn1.OCTET_STRING) && data.Empty() && len(value) >= 64
 }
 
-// SignedData returns the signature with the exact bytes that it signs. It vouches for c only if
-// CheckContent accepts c.
-func (v *Value) SignedData(c *Content) SignedData {
+// SignedData returns the signature with the exact bytes that it signs. It vouches for content only
+// if CheckContent accepts content.
+func (v *Value) SignedData(content *Content) SignedData {
 	switch {
 	case v.SealSignature != nil:
 		return v.SealSignature.signedData
 	case v.Message != nil:
-		return v.Message.signedData(c)
+		return v.Message.signedData(content)
 	}
 
-	return SignedData{Message: c.concat(), value: v.BareSignature}
+	return SignedData{Message: content.concat(), encodedSignature: v.BareSignature}
 }
 
-// CheckContent returns ErrContentMismatch unless the value covers c. An SM3 of c may be plain, or
-// SM3(Z ‖ c) with the Z of signer, which may be nil. A signature made directly over c always
-// passes, and is left to SignedData.Verify. ErrAlgorithm means that the value names an algorithm
-// that is not accepted, so its digest was not compared.
-func (v *Value) CheckContent(c *Content, signer *certs.Certificate) error {
+// CheckContent returns ErrContentMismatch unless the value covers content. An SM3 of content may be
+// plain, or SM3(Z ‖ content) with the Z of signer, which may be nil. A signature made directly over
+// content always passes, and is left to SignedData.Verify. ErrAlgorithm means that the value names
+// an algorithm that is not accepted, so its digest was not compared.
+func (v *Value) CheckContent(content *Content, signer *certs.Certificate) error {
 	switch {
 	case v.Message != nil:
-		return v.Message.checkContent(c, signer)
-	case v.SealSignature == nil || c.hasDigest(digests.SM3, v.SealSignature.DataHash, signer):
+		return v.Message.checkContent(content, signer)
+	case v.SealSignature == nil || content.hasDigest(digests.SM3, v.SealSignature.DataHash, signer):
 		return nil
 	case v.SealSignature.signedData.acceptedAlgorithm() == "":
 		return ErrAlgorithm
@@ -112,6 +112,6 @@ func (v *Value) Defects() []Defect {
 		return v.Message.Defects
 	}
 
-	data := SignedData{value: v.BareSignature}
+	data := SignedData{encodedSignature: v.BareSignature}
 	return data.defects()
 }

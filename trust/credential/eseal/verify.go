@@ -12,9 +12,9 @@ import (
 type SignedData struct {
 	Message []byte
 
-	algorithm string            // OID; "" if the form has none
-	digest    digests.Algorithm // "" unless the form is a signed message
-	value     []byte            // for SM2, DER SEQUENCE{r, s} or raw r ‖ s
+	signatureOID     string            // "" if the form names no algorithm
+	digestAlgorithm  digests.Algorithm // "" unless the form is a signed message
+	encodedSignature []byte            // for SM2, DER SEQUENCE{r, s} or raw r ‖ s
 }
 
 // The errors of SignedData.Verify, Seal.VerifyMaker and Value.CheckContent.
@@ -35,14 +35,14 @@ func (d *SignedData) defects() []Defect {
 	}
 
 	var defects []Defect
-	switch _, form := sm2sig.Normalize(d.value); form {
+	switch _, form := sm2sig.Normalize(d.encodedSignature); form {
 	case sm2sig.FormRaw:
 		defects = append(defects, RawSignature)
 	case sm2sig.FormLoose:
 		defects = append(defects, SignatureIntegers)
 	}
 
-	if d.algorithm == oidSM2WithSM3Typo {
+	if d.signatureOID == oidSM2WithSM3Typo {
 		defects = append(defects, AlgorithmTypo)
 	}
 
@@ -53,17 +53,17 @@ func (d *SignedData) defects() []Defect {
 // signature as encoded.
 func (d *SignedData) Signature() []byte {
 	if d.acceptedAlgorithm() != certs.SM2 {
-		return d.value
+		return d.encodedSignature
 	}
 
-	rs, _ := sm2sig.Normalize(d.value)
+	rs, _ := sm2sig.Normalize(d.encodedSignature)
 	return rs
 }
 
-// Verify checks the signature under the key of c. The errors are ErrSignature and ErrAlgorithm.
-func (d *SignedData) Verify(c *certs.Certificate) error {
-	algorithm, err := d.Algorithm(c)
-	if err == nil && !c.Verify(algorithm, d.Message, d.Signature()) {
+// Verify checks the signature under the key of cert. The errors are ErrSignature and ErrAlgorithm.
+func (d *SignedData) Verify(cert *certs.Certificate) error {
+	algorithm, err := d.Algorithm(cert)
+	if err == nil && !cert.Verify(algorithm, d.Message, d.Signature()) {
 		return ErrSignature
 	}
 
