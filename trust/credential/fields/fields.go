@@ -76,34 +76,36 @@ var fieldsByName = func() map[string]Field {
 	index := map[string]Field{}
 	for field, spellings := range namesByField {
 		for _, name := range spellings {
-			index[string(appendKey(nil, name))] = Field(field)
+			index[string(appendNormalizedName(nil, name))] = Field(field)
 		}
 	}
 
 	return index
 }()
 
-// appendKey appends name without separators and with lower-case ASCII letters. It uses no Unicode
-// table, because all nodes must accept the same trust lists, whatever their toolchain.
-func appendKey(key []byte, name string) []byte {
+// appendNormalizedName appends name without separators and with lower-case ASCII letters. It uses
+// no Unicode table, because all nodes must accept the same trust lists, whatever their toolchain.
+func appendNormalizedName(dst []byte, name string) []byte {
 	for i := 0; i < len(name); i++ {
 		switch c := name[i]; {
 		case c == ' ' || c == ':' || c == '_' || c == '-':
 		case strings.HasPrefix(name[i:], "\u3000") || strings.HasPrefix(name[i:], "："):
 			i += len("：") - 1
 		case 'A' <= c && c <= 'Z':
-			key = append(key, c+'a'-'A')
+			dst = append(dst, c+'a'-'A')
 		default:
-			key = append(key, c)
+			dst = append(dst, c)
 		}
 	}
 
-	return key
+	return dst
 }
 
 // Lookup returns the field that a name stands for, or 0. It ignores the case of ASCII letters,
 // blanks, colons, hyphens and underscores, so certificate_type_code is CertificateTypeCode.
-func Lookup(name string) Field { return fieldsByName[string(appendKey(make([]byte, 0, 64), name))] }
+func Lookup(name string) Field {
+	return fieldsByName[string(appendNormalizedName(make([]byte, 0, 64), name))]
+}
 
 // IsStandard reports whether GB/T 36903 defines f.
 func (f Field) IsStandard() bool { return f != 0 && f < PersonName }
