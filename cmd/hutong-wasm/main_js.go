@@ -131,7 +131,7 @@ func (e *engine) judgeCredential(arg js.Value, disclose bool) (*verdict.Verdict,
 
 // detectCode reports whether the camera's frame in {bytes} shows a code.
 func detectCode(arg js.Value) (any, error) {
-	return formats.Detect(bytesOf(arg), budget.New(verdict.MaxWork, nil))
+	return formats.DetectQRCodes(bytesOf(arg), budget.New(verdict.MaxWork, nil))
 }
 
 func bytesOf(arg js.Value) []byte { return goBytes(arg.Get("bytes")) }

@@ -39,5 +39,5 @@ func (h *Handler) detectAndRelease(ctx context.Context, frame []byte) (formats.D
 	ctx, cancel := context.WithTimeout(ctx, judgeTimeout)
 	defer cancel()
 
-	return formats.Detect(frame, budget.New(verdict.MaxWork, ctx.Done()))
+	return formats.DetectQRCodes(frame, budget.New(verdict.MaxWork, ctx.Done()))
 }

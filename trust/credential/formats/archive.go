@@ -19,23 +19,23 @@ import (
 var errArchiveIsOFD = errors.New("the archive is itself an OFD file")
 
 // extractFromArchive returns the one OFD file in a zip archive.
-func extractFromArchive(file string, b *budget.Budget) (string, error) {
-	if err := b.Charge(len(file), budget.CostPerByte); err != nil {
+func extractFromArchive(archiveData string, b *budget.Budget) (string, error) {
+	if err := b.Charge(len(archiveData), budget.CostPerByte); err != nil {
 		return "", err
 	}
 
-	if strings.Count(file, "PK\x01\x02") > ofd.MaxEntries {
+	if strings.Count(archiveData, "PK\x01\x02") > ofd.MaxEntries {
 		return "", trust.Refuse(trust.TooLarge, "the archive has more than %d files", ofd.MaxEntries)
 	}
 
-	archive, err := zip.NewReader(strings.NewReader(file), int64(len(file)))
+	archive, err := zip.NewReader(strings.NewReader(archiveData), int64(len(archiveData)))
 	if err != nil {
 		return "", errArchiveIsOFD // assume a corrupt OFD file
 	}
 
 	var ofdFiles []string
 	for _, entry := range archive.File {
-		if containsEntryFileName(entry.Name) {
+		if mentionsOFDXML(entry.Name) {
 			return "", errArchiveIsOFD
 		}
 	}
@@ -49,7 +49,7 @@ func extractFromArchive(file string, b *budget.Budget) (string, error) {
 			return "", credential.ErrMultipleCredentials
 		}
 
-		data, err := extractEntry(file, entry, b)
+		data, err := extractEntry(archiveData, entry, b)
 		if err != nil {
 			return "", err
 		}
@@ -57,12 +57,12 @@ func extractFromArchive(file string, b *budget.Budget) (string, error) {
 		ofdFiles = append(ofdFiles, data)
 	}
 
-	return exactlyOne(ofdFiles, describeArchive(archive))
+	return exactlyOne(ofdFiles, unsupportedArchiveError(archive))
 }
 
-// containsEntryFileName reports whether s contains the name of an OFD's entry file. Viewers differ
-// in the spellings and directories they accept.
-func containsEntryFileName(s string) bool {
+// mentionsOFDXML reports whether s contains the name of an OFD's entry file. Viewers differ in the
+// spellings and directories they accept.
+func mentionsOFDXML(s string) bool {
 	for rest, found := s, true; found; {
 		var before string
 		before, rest, found = strings.Cut(rest, ".")
@@ -77,10 +77,10 @@ func containsEntryFileName(s string) bool {
 	return false
 }
 
-// extractEntry decompresses an entry of the archive file. It returns errArchiveIsOFD if any bytes
-// outside the entry name an entry file, even unlisted ones: a viewer could show the archive itself
-// as a document, and a genuine file inside must not vouch for that.
-func extractEntry(file string, entry *zip.File, b *budget.Budget) (string, error) {
+// extractEntry decompresses an entry of the zip archive in archiveData. It returns errArchiveIsOFD
+// if any bytes outside the entry name an entry file, even unlisted ones: a viewer could show the
+// archive itself as a document, and a genuine file inside must not vouch for that.
+func extractEntry(archiveData string, entry *zip.File, b *budget.Budget) (string, error) {
 	if entry.UncompressedSize64 > ofd.MaxPackageBytes {
 		return "", trust.Refuse(trust.TooLarge, "size of the OFD file in the archive is %d bytes, must be at most %d",
 			entry.UncompressedSize64, ofd.MaxPackageBytes)
@@ -92,16 +92,16 @@ func extractEntry(file string, entry *zip.File, b *budget.Budget) (string, error
 
 	corruptErr := trust.Refuse(trust.Malformed, "the archive that contains the OFD file is corrupt or encrypted")
 	start, err := entry.DataOffset()
-	if err != nil || start < 0 || start > int64(len(file)) || entry.CompressedSize64 > uint64(int64(len(file))-start) {
+	if err != nil || start < 0 || start > int64(len(archiveData)) || entry.CompressedSize64 > uint64(int64(len(archiveData))-start) {
 		return "", corruptErr
 	}
 
 	end := start + int64(entry.CompressedSize64)
-	if containsEntryFileName(file[:start]) || containsEntryFileName(file[end:]) {
+	if mentionsOFDXML(archiveData[:start]) || mentionsOFDXML(archiveData[end:]) {
 		return "", errArchiveIsOFD
 	}
 
-	compressed := strings.NewReader(file[start:end])
+	compressed := strings.NewReader(archiveData[start:end])
 	content := io.Reader(compressed)
 	switch entry.Method {
 	case zip.Store:
@@ -113,8 +113,8 @@ func extractEntry(file string, entry *zip.File, b *budget.Budget) (string, error
 
 	data, err := io.ReadAll(io.LimitReader(content, int64(entry.UncompressedSize64)+1))
 
-	// some vendors leave a checksum or padding after the stream
-	if containsEntryFileName(file[end-int64(compressed.Len()) : end]) {
+	// Some vendors leave a checksum or padding after the stream.
+	if mentionsOFDXML(archiveData[end-int64(compressed.Len()) : end]) {
 		return "", errArchiveIsOFD
 	}
 

@@ -25,27 +25,27 @@ const (
 	pdfHeaderWindow = 1024
 )
 
-// checkKind rejects input that a viewer would open as a different kind of file than this package
-// does.
-func (r reader) checkKind(text string) error {
+// checkDeclaredKind rejects input that a viewer would open as a different kind of file than this
+// package does.
+func (r reader) checkDeclaredKind(text string) error {
 	trimmed := strings.TrimFunc(text, isBlank)
 	isPDF := strings.HasPrefix(text, pdfMagic)
-	matches := true
+	matchesKind := true
 	switch r.declaredKind {
 	case AsZip:
-		matches = strings.HasPrefix(text, zipMagic)
+		matchesKind = strings.HasPrefix(text, zipMagic)
 	case AsMail:
-		matches = isMail(trimmed) && !strings.HasPrefix(text, zipMagic)
+		matchesKind = isMail(trimmed) && !strings.HasPrefix(text, zipMagic)
 	case AsJSON:
-		matches = isJSON(trimmed)
+		matchesKind = isJSON(trimmed)
 	case AsPDF:
-		matches = isPDF
+		matchesKind = isPDF
 	case AsHTML, "htm":
-		matches = false
+		matchesKind = false
 	}
 
 	switch {
-	case !matches && !isBase64(trimmed):
+	case !matchesKind && !isBase64OfKnownFormat(trimmed):
 		return credential.NotCredentialError(
 			"a web page, or a file that does not match its name or media type (网页，或与名称、媒体类型不符的文件)",
 		)
@@ -60,8 +60,8 @@ func (r reader) checkKind(text string) error {
 	return nil
 }
 
-// unwrap parses the credential that open extracts from a wrapper of the given kind.
-func (r reader) unwrap(kind string, open func() (string, error)) (*credential.Credential, error) {
+// unwrap parses the credential that extract takes out of a wrapper of the given kind.
+func (r reader) unwrap(kind string, extract func() (string, error)) (*credential.Credential, error) {
 	if r.declaredKind != kind && !r.isInWrapper {
 		return nil, credential.NotCredentialError(
 			fmt.Sprintf("%s; send the credential that it contains, or specify as=%s",
@@ -69,7 +69,7 @@ func (r reader) unwrap(kind string, open func() (string, error)) (*credential.Cr
 		)
 	}
 
-	text, err := open()
+	text, err := extract()
 	if err != nil {
 		return nil, err
 	}

@@ -39,8 +39,8 @@ const (
 	)
 )
 
-// describeArchive describes an archive that contains no OFD file.
-func describeArchive(archive *zip.Reader) credential.NotCredentialError {
+// unsupportedArchiveError returns an error that describes an archive that contains no OFD file.
+func unsupportedArchiveError(archive *zip.Reader) credential.NotCredentialError {
 	for _, entry := range archive.File {
 		for _, office := range officeDirs {
 			if strings.HasPrefix(entry.Name, office.dir) {
@@ -63,9 +63,9 @@ var unsupportedImages = []struct{ magic, name string }{
 	{"GIF8", "GIF"}, {"II*\x00", "TIFF"}, {"MM\x00*", "TIFF"},
 }
 
-// describeFile returns an error that describes the unsupported file starting with data, or nil if
-// the type is unknown.
-func describeFile(data string) error {
+// unsupportedFileError returns an error that describes the unsupported file starting with data, or
+// nil if the type is unknown.
+func unsupportedFileError(data string) error {
 	for _, fileType := range unsupportedFiles {
 		if strings.HasPrefix(data, fileType.magic) {
 			return credential.NotCredentialError(fileType.description)
@@ -96,38 +96,39 @@ func describeFile(data string) error {
 	return nil
 }
 
-// describeText returns an error that describes text or a file, or nil if the input may be a credential.
-func describeText(text string) error {
+// unsupportedTextError returns an error that describes text or a file, or nil if the input may be a
+// credential.
+func unsupportedTextError(text string) error {
 	if len(text) > 3 && text[3] == ':' {
 		return nil
 	}
 
-	if err := describeFile(text); err != nil {
+	if err := unsupportedFileError(text); err != nil {
 		return err
 	}
 
-	lower := strings.ToLower(text[:min(len(text), 16)])
+	lowerPrefix := strings.ToLower(text[:min(len(text), 16)])
 	switch {
 	case text == "":
 		return credential.NotCredentialError("nothing was received (没有收到内容)")
-	case strings.HasPrefix(lower, "http://"), strings.HasPrefix(lower, "https://"), strings.HasPrefix(lower, "www."):
+	case strings.HasPrefix(lowerPrefix, "http://"), strings.HasPrefix(lowerPrefix, "https://"), strings.HasPrefix(lowerPrefix, "www."):
 		return credential.NotCredentialError("a web address (网址)")
 	case strings.HasPrefix(text, "<"):
 		return credential.NotCredentialError("a web page or XML (网页或 XML)")
-	case IsNumber(text):
+	case LooksLikeLicenceNumber(text):
 		return credential.ErrPlainNumber
 	}
 
 	return nil
 }
 
-// maxNumberLength is the maximum number of characters that IsNumber accepts.
+// maxNumberLength is the maximum number of characters that LooksLikeLicenceNumber accepts.
 const maxNumberLength = 32
 
-// IsNumber reports whether text looks like the number that is printed on a licence: it is short,
-// and is at least half digits, like a credit code, or has the form of 沪卫证字2026第17号.
-func IsNumber(text string) bool {
-	var digits, length int
+// LooksLikeLicenceNumber reports whether text looks like the number that is printed on a licence:
+// it is short, and is at least half digits, like a credit code, or has the form of 沪卫证字2026第17号.
+func LooksLikeLicenceNumber(text string) bool {
+	var digitCount, length int
 	for _, r := range text {
 		length++
 		if length > maxNumberLength || !unicode.IsPrint(r) {
@@ -135,9 +136,9 @@ func IsNumber(text string) bool {
 		}
 
 		if unicode.IsDigit(r) {
-			digits++
+			digitCount++
 		}
 	}
 
-	return digits > 0 && (2*digits >= length || strings.HasSuffix(text, "号"))
+	return digitCount > 0 && (2*digitCount >= length || strings.HasSuffix(text, "号"))
 }

@@ -11,43 +11,43 @@ import (
 // codes.
 const maxForeignCodeBytes = 8 << 10
 
-// readScan parses the text of a QR code. If the text is not in any of Hutong's formats, the error
-// is a credential.ForeignCodeError with the text as it was scanned, because such codes are
+// readScannedText parses the text of a QR code. If the text is not in any of Hutong's formats, the
+// error is a credential.ForeignCodeError with the text as it was scanned, because such codes are
 // case-sensitive.
-func readScan(scannedText string) (*credential.Credential, error) {
-	text := normalize(scannedText)
+func readScannedText(scannedText string) (*credential.Credential, error) {
+	text := normalizeScan(scannedText)
 	if IsReceipt(text) {
 		return nil, credential.ReceiptError(text)
 	}
 
-	c, err := readText(text)
+	c, err := decodeQRText(text)
 	if err == nil ||
 		text == "" ||
 		len(scannedText) > maxForeignCodeBytes ||
 		isWrapped(text) ||
 		isJSON(text) ||
-		containsCredential(text) ||
-		describeFile(text) != nil {
+		containsCredentialPrefix(text) ||
+		unsupportedFileError(text) != nil {
 		return c, err
 	}
 
 	if MediaType(text) != UnknownType { // every byte of a binary code may be significant
-		scannedText = trimFraming(scannedText)
+		scannedText = trimScannerFraming(scannedText)
 	}
 
 	return nil, credential.NewForeignCodeError(scannedText, err)
 }
 
 // multipleCodesError returns the error for an image with several codes. The error keeps the codes
-// that readScan reports as foreign. If any code may be a credential, it keeps none, because there
-// is no way to choose between two credentials.
+// that readScannedText reports as foreign. If any code may be a credential, it keeps none, because
+// there is no way to choose between two credentials.
 func multipleCodesError(codes credential.MultipleForeignCodesError) error {
 	var foreignCodes credential.MultipleForeignCodesError
 	for _, code := range codes {
-		_, err := readScan(code.Text())
+		_, err := readScannedText(code.Text())
 		if foreign, ok := errors.AsType[credential.ForeignCodeError](err); ok {
 			foreignCodes = append(foreignCodes, foreign)
-		} else if text := normalize(code.Text()); err == nil || containsCredential(text) || isWrapped(text) {
+		} else if text := normalizeScan(code.Text()); err == nil || containsCredentialPrefix(text) || isWrapped(text) {
 			return credential.ErrMultipleQRCodes
 		}
 	}
@@ -55,8 +55,8 @@ func multipleCodesError(codes credential.MultipleForeignCodesError) error {
 	return foreignCodes
 }
 
-// containsCredential reports whether text is a credential, even a corrupt one, or contains a
+// containsCredentialPrefix reports whether text is a credential, even a corrupt one, or contains a
 // credential after other text. Such text must not be sent to anybody as a code.
-func containsCredential(text string) bool {
+func containsCredentialPrefix(text string) bool {
 	return strings.Contains(strings.Map(toBase45, text), "HT1:")
 }

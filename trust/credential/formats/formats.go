@@ -24,8 +24,8 @@ import (
 	"github.com/hutong-project/hutong/trust/credential/qrcode"
 )
 
-// MaxFile is the maximum file size of any format, in bytes.
-const MaxFile = ofd.MaxPackageBytes
+// MaxFileSize is the maximum file size of any format, in bytes.
+const MaxFileSize = ofd.MaxPackageBytes
 
 // Media types of the input to Read. Package photo defines the image types.
 const (
@@ -50,8 +50,8 @@ func MediaType(text string) string {
 		return PDFType
 	}
 
-	if kind := photo.MediaType(text); kind != "" {
-		return kind
+	if imageType := photo.MediaType(text); imageType != "" {
+		return imageType
 	}
 
 	switch {
@@ -114,7 +114,7 @@ func (r reader) read(text string) (*credential.Credential, error) {
 		return nil, trust.Refuse(trust.Malformed, "more than %d layers of wrapping", maxWrapDepth)
 	}
 
-	if err := r.checkKind(text); err != nil {
+	if err := r.checkDeclaredKind(text); err != nil {
 		return nil, err
 	}
 
@@ -123,7 +123,8 @@ func (r reader) read(text string) (*credential.Credential, error) {
 	}
 
 	if strings.HasPrefix(text, pdfMagic) {
-		// an archive among its bytes does not change its format, or it would hide a revocation
+		// An archive among the PDF's bytes must not change its format, because that would hide a
+		// revocation.
 		return pdf.Read(unsafeBytes(text), r.budget)
 	}
 
@@ -132,14 +133,14 @@ func (r reader) read(text string) (*credential.Credential, error) {
 	}
 
 	if photo.MediaType(text) != "" {
-		codeText, err := readImage([]byte(text), r.budget)
+		codeText, err := scanImage([]byte(text), r.budget)
 		if codes, ok := errors.AsType[credential.MultipleForeignCodesError](err); ok {
 			return nil, multipleCodesError(codes)
 		} else if err != nil {
 			return nil, err
 		}
 
-		c, err := readScan(codeText)
+		c, err := readScannedText(codeText)
 		if err == nil {
 			c.Container = "an image"
 		}
@@ -147,24 +148,24 @@ func (r reader) read(text string) (*credential.Credential, error) {
 		return c, err
 	}
 
-	switch normalized := normalize(text); {
+	switch normalized := normalizeScan(text); {
 	case IsReceipt(normalized):
 		return nil, credential.ReceiptError(normalized)
 	case isWrapped(normalized):
 		return r.readWrapped(normalized)
 	case r.depth > 0:
-		return readText(normalized)
+		return decodeQRText(normalized)
 	}
 
-	return readScan(text)
+	return readScannedText(text)
 }
 
-// readImage returns the text of the code in an image. If there are several codes, it chooses the
+// scanImage returns the text of the code in an image. If there are several codes, it chooses the
 // credential or receipt.
-func readImage(image []byte, b *budget.Budget) (string, error) {
+func scanImage(image []byte, b *budget.Budget) (string, error) {
 	return photo.Read(image, func(codeText string) bool {
-		text := normalize(codeText)
-		return isCredential(text) || IsReceipt(text)
+		text := normalizeScan(codeText)
+		return hasCredentialPrefix(text) || IsReceipt(text)
 	}, b)
 }
 
@@ -188,7 +189,7 @@ func (r reader) readArchive(file string) (*credential.Credential, error) {
 		return c, err
 	}
 
-	inner, extractErr := extractFromArchive(file, r.budget)
+	ofdFile, extractErr := extractFromArchive(file, r.budget)
 	switch {
 	case errors.Is(extractErr, errArchiveIsOFD):
 		return nil, err
@@ -196,12 +197,12 @@ func (r reader) readArchive(file string) (*credential.Credential, error) {
 		return nil, extractErr
 	}
 
-	return r.unwrap(AsZip, func() (string, error) { return inner, nil })
+	return r.unwrap(AsZip, func() (string, error) { return ofdFile, nil })
 }
 
-// readText parses a QR text. It never treats text as a file, so a QR code cannot contain one.
-func readText(text string) (*credential.Credential, error) {
-	if err := describeText(text); err != nil {
+// decodeQRText parses a QR text. It never treats text as a file, so a QR code cannot contain one.
+func decodeQRText(text string) (*credential.Credential, error) {
+	if err := unsupportedTextError(text); err != nil {
 		return nil, err
 	}
 

@@ -19,9 +19,9 @@ type Detection struct {
 	Codes string `json:"codes"` // Codes is "none", "one" for a code that Read can judge or explain, or "several" for more than one credential.
 }
 
-// Detect looks for QR codes in a JPEG frame, as Read does. A frame that exhausts b is treated as
-// having no code. Refusals: TooLarge, Malformed.
-func Detect(frame []byte, b *budget.Budget) (Detection, error) {
+// DetectQRCodes looks for QR codes in a JPEG frame, as Read does. A frame that exhausts b is
+// treated as having no code. Refusals: TooLarge, Malformed.
+func DetectQRCodes(frame []byte, b *budget.Budget) (Detection, error) {
 	if len(frame) > MaxFrameBytes {
 		return Detection{}, trust.Refuse(trust.TooLarge, "frame size is %d bytes, must be at most %d",
 			len(frame), MaxFrameBytes)
@@ -31,7 +31,7 @@ func Detect(frame []byte, b *budget.Budget) (Detection, error) {
 		return Detection{}, trust.Refuse(trust.Malformed, "the frame must be a JPEG image")
 	}
 
-	switch _, err := readImage(frame, b); {
+	switch _, err := scanImage(frame, b); {
 	case err == nil, errors.As(err, new(credential.MultipleForeignCodesError)):
 		// It takes a verdict to distinguish a province's own code from, say, a shop's code.
 		return Detection{"one"}, nil

@@ -18,7 +18,7 @@ import (
 
 // isMail reports whether text is a saved MIME e-mail (RFC 5322).
 func isMail(text string) bool {
-	if strings.IndexByte(text, '\n') < 0 || describeFile(text) != nil {
+	if strings.IndexByte(text, '\n') < 0 || unsupportedFileError(text) != nil {
 		return false
 	}
 
@@ -41,14 +41,14 @@ func extractFromMail(text string, b *budget.Budget) (string, error) {
 	}
 
 	var ofdFiles []string
-	if err := collectAttachments(textproto.MIMEHeader(message.Header), message.Body, b, 0, &ofdFiles); err != nil {
+	if err := collectOFDAttachments(textproto.MIMEHeader(message.Header), message.Body, b, 0, &ofdFiles); err != nil {
 		return "", err
 	}
 
 	return exactlyOne(ofdFiles, "an e-mail without an OFD file (没有 OFD 文件的邮件)")
 }
 
-func collectAttachments(
+func collectOFDAttachments(
 	header textproto.MIMEHeader,
 	body io.Reader,
 	b *budget.Budget,
@@ -67,20 +67,20 @@ func collectAttachments(
 				return nil // end or truncation; the attachments found so far are complete
 			}
 
-			if err := collectAttachments(part.Header, part, b, depth+1, ofdFiles); err != nil {
+			if err := collectOFDAttachments(part.Header, part, b, depth+1, ofdFiles); err != nil {
 				return err
 			}
 		}
 	}
 
-	// forwarded as an attachment; never encoded (RFC 2046, 5.2.1)
+	// A message that is forwarded as an attachment is never encoded (RFC 2046, 5.2.1).
 	if mediaType == "message/rfc822" && depth < maxWrapDepth {
 		message, err := mail.ReadMessage(body)
 		if err != nil {
 			return nil
 		}
 
-		return collectAttachments(textproto.MIMEHeader(message.Header), message.Body, b, depth+1, ofdFiles)
+		return collectOFDAttachments(textproto.MIMEHeader(message.Header), message.Body, b, depth+1, ofdFiles)
 	}
 
 	switch strings.ToLower(header.Get("Content-Transfer-Encoding")) {
@@ -96,7 +96,7 @@ func collectAttachments(
 	}
 
 	file := data.String()
-	inner, err := extractFromArchive(file, b)
+	ofdFile, err := extractFromArchive(file, b)
 	var notCredentialErr credential.NotCredentialError
 	switch {
 	case errors.Is(err, errArchiveIsOFD):
@@ -105,9 +105,9 @@ func collectAttachments(
 	case err != nil:
 		return err
 	default:
-		file = inner
+		file = ofdFile
 	}
 
-	*ofdFiles = appendDistinct(*ofdFiles, file)
+	*ofdFiles = appendUpToTwoDistinct(*ofdFiles, file)
 	return nil
 }

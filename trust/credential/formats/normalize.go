@@ -12,11 +12,11 @@ import (
 // space, but no valid group ends in one.
 func isBlank(r rune) bool { return unicode.IsSpace(r) || r == '\ufeff' || r == '\u200b' }
 
-// normalize trims text and undoes keyboard effects on a QR text. Some scanners emulate a keyboard,
-// so Caps Lock and input methods can produce lower-case, full-width or Chinese characters. Base45
-// has none of these, so the mapping is unambiguous.
-func normalize(text string) string {
-	text = trimFraming(text)
+// normalizeScan trims text and undoes keyboard effects on a QR text. Some scanners emulate a
+// keyboard, so Caps Lock and input methods can produce lower-case, full-width or Chinese
+// characters. Base45 has none of these, so the mapping is unambiguous.
+func normalizeScan(text string) string {
+	text = trimScannerFraming(text)
 	if len(text) > 3*qrcode.MaxTextSize || isUpperASCII(text) {
 		return text
 	}
@@ -38,25 +38,25 @@ var (
 	eciEscapePattern  = regexp.MustCompile(`\\(?:[0-9]{6}|(\\))`)
 )
 
-// isFraming reports whether r can surround a scan: a blank, STX or ETX.
-func isFraming(r rune) bool { return isBlank(r) || r == '\x02' || r == '\x03' }
+// isScannerFraming reports whether r can surround a scan: a blank, STX or ETX.
+func isScannerFraming(r rune) bool { return isBlank(r) || r == '\x02' || r == '\x03' }
 
-// trimFraming removes what a scanner adds to the text of a code. For a code that declares a
+// trimScannerFraming removes what a scanner adds to the text of a code. For a code that declares a
 // character set, a scanner follows the ECI protocol (ISO/IEC 18004, 14.3): it writes each
 // declaration as a backslash and six digits, and doubles the text's own backslashes.
-func trimFraming(text string) string {
+func trimScannerFraming(text string) string {
 	if len(text) > 3*qrcode.MaxTextSize { // too long to be a scan
 		return strings.TrimFunc(text, isBlank)
 	}
 
-	text = strings.TrimFunc(text, isFraming)
-	if isCredential(text) {
+	text = strings.TrimFunc(text, isScannerFraming)
+	if hasCredentialPrefix(text) {
 		return text
 	}
 
-	id := symbologyPattern.FindString(text)
-	text = text[len(id):]
-	if eci := leadingECIPattern.FindString(text); eci != "" || strings.EqualFold(id, "]Q2") {
+	symbologyID := symbologyPattern.FindString(text)
+	text = text[len(symbologyID):]
+	if eci := leadingECIPattern.FindString(text); eci != "" || strings.EqualFold(symbologyID, "]Q2") {
 		text = eciEscapePattern.ReplaceAllString(text[len(eci):], "$1")
 	}
 

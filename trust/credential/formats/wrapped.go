@@ -18,30 +18,30 @@ import (
 // isWrapped reports whether trimmed text is JSON, base64 or an e-mail that may contain a
 // credential.
 func isWrapped(text string) bool {
-	return !isCredential(text) && (isJSON(text) || isBase64(text) || isMail(text))
+	return !hasCredentialPrefix(text) && (isJSON(text) || isBase64OfKnownFormat(text) || isMail(text))
 }
 
 // readWrapped unwraps and parses a credential.
 func (r reader) readWrapped(text string) (*credential.Credential, error) {
-	c, err := r.readInner(text)
+	c, err := r.readWrappedVerbatim(text)
 	if err == nil ||
 		r.budget.Err() != nil ||
 		isJSON(text) ||
-		!isBase64(text) ||
+		!isBase64OfKnownFormat(text) ||
 		!strings.Contains(text, " ") ||
 		strings.Contains(text, "+") {
 		return c, err
 	}
 
 	// Form decoding turns each unescaped + into a space.
-	repaired, repairErr := r.readInner(strings.ReplaceAll(text, " ", "+"))
+	repaired, repairErr := r.readWrappedVerbatim(strings.ReplaceAll(text, " ", "+"))
 	if _, refused := trust.AsRefusal(repairErr); refused {
 		return nil, err
 	}
 
 	if repaired != nil {
 		repaired.Defects = append(repaired.Defects, credential.Defect{
-			Code:   DefectBlanks,
+			Code:   DefectBase64Blanks,
 			Detail: "the base64 has spaces in place of +, probably from a form that did not escape it",
 		})
 	}
@@ -49,11 +49,11 @@ func (r reader) readWrapped(text string) (*credential.Credential, error) {
 	return repaired, repairErr
 }
 
-// DefectBlanks is the defect code for base64 in which each + became a space.
-const DefectBlanks = "base64_blanks"
+// DefectBase64Blanks is the defect code for base64 in which each + became a space.
+const DefectBase64Blanks = "base64_blanks"
 
-// readInner parses the only credential in JSON, base64 or an e-mail.
-func (r reader) readInner(text string) (*credential.Credential, error) {
+// readWrappedVerbatim parses the only credential in JSON, base64 or an e-mail.
+func (r reader) readWrappedVerbatim(text string) (*credential.Credential, error) {
 	if err := r.budget.Charge(len(text), budget.CostPerByte); err != nil {
 		return nil, err
 	}
@@ -61,7 +61,7 @@ func (r reader) readInner(text string) (*credential.Credential, error) {
 	switch {
 	case isJSON(text):
 		return r.unwrap(AsJSON, func() (string, error) { return extractFromJSON(text, r.budget) })
-	case !isBase64(text):
+	case !isBase64OfKnownFormat(text):
 		return r.unwrap(AsMail, func() (string, error) { return extractFromMail(text, r.budget) })
 	}
 
@@ -105,11 +105,11 @@ func IsSharingResponse(text []byte) bool {
 // come with a portrait.
 func extractFromJSON(text string, b *budget.Budget) (string, error) {
 	var candidates, images []string
-	err := searchJSON(text, 0, b, func(s string) {
-		if photo.MediaType(decodePrefix(s)) != "" {
-			images = appendDistinct(images, s)
+	err := walkJSONCandidates(text, 0, b, func(s string) {
+		if photo.MediaType(decodeBase64Prefix(s)) != "" {
+			images = appendUpToTwoDistinct(images, s)
 		} else {
-			candidates = appendDistinct(candidates, s)
+			candidates = appendUpToTwoDistinct(candidates, s)
 		}
 	})
 	if errors.Is(err, budget.ErrExhausted) {
@@ -125,8 +125,9 @@ func extractFromJSON(text string, b *budget.Budget) (string, error) {
 	return exactlyOne(candidates, "JSON without a credential (没有证照的 JSON)")
 }
 
-// appendDistinct appends s if it is new. It stops at two elements, which is enough to detect ambiguity.
-func appendDistinct(values []string, s string) []string {
+// appendUpToTwoDistinct appends s if it is new. It stops at two elements, which is enough to detect
+// ambiguity.
+func appendUpToTwoDistinct(values []string, s string) []string {
 	if len(values) > 1 || slices.Contains(values, s) {
 		return values
 	}
@@ -134,7 +135,7 @@ func appendDistinct(values []string, s string) []string {
 	return append(values, s)
 }
 
-func searchJSON(text string, depth int, b *budget.Budget, visit func(string)) error {
+func walkJSONCandidates(text string, depth int, b *budget.Budget, visit func(string)) error {
 	decoder := json.NewDecoder(strings.NewReader(text))
 	decoder.UseNumber()
 	for {
@@ -156,11 +157,11 @@ func searchJSON(text string, depth int, b *budget.Budget, visit func(string)) er
 			continue
 		}
 
-		s = normalize(s)
+		s = normalizeScan(s)
 		switch {
 		case isJSON(s) && depth < maxWrapDepth:
-			_ = searchJSON(s, depth+1, b, visit) // ignore strings that only look like JSON
-		case isCredential(s) || isBase64(s):
+			_ = walkJSONCandidates(s, depth+1, b, visit) // ignore strings that only look like JSON
+		case hasCredentialPrefix(s) || isBase64OfKnownFormat(s):
 			visit(s)
 		}
 	}
@@ -178,31 +179,32 @@ func exactlyOne(candidates []string, emptyErr credential.NotCredentialError) (st
 	return "", credential.ErrMultipleCredentials
 }
 
-// isCredential reports whether text looks like a QR text.
-func isCredential(text string) bool {
+// hasCredentialPrefix reports whether text looks like a QR text.
+func hasCredentialPrefix(text string) bool {
 	return strings.HasPrefix(text, "HT1:")
 }
 
-// isBase64 reports whether text starts like the base64 of a known file type or a QR text.
-func isBase64(text string) bool {
-	head := decodePrefix(text)
-	return strings.HasPrefix(head, zipMagic) ||
-		photo.MediaType(head) != "" ||
-		describeFile(head) != nil ||
-		strings.HasPrefix(head, "HT1:")
+// isBase64OfKnownFormat reports whether text starts like the base64 of a known file type or a QR
+// text.
+func isBase64OfKnownFormat(text string) bool {
+	prefix := decodeBase64Prefix(text)
+	return strings.HasPrefix(prefix, zipMagic) ||
+		photo.MediaType(prefix) != "" ||
+		unsupportedFileError(prefix) != nil ||
+		strings.HasPrefix(prefix, "HT1:")
 }
 
-// decodePrefix decodes the start of a base64 text. It returns "" if the text is not base64.
-func decodePrefix(text string) string {
+// decodeBase64Prefix decodes the start of a base64 text. It returns "" if the text is not base64.
+func decodeBase64Prefix(text string) string {
 	const prefixLength = 32 // characters, which decode to 24 bytes
 	text = strings.Map(toStandardBase64, trimDataURL(text[:min(len(text), prefixLength+64)]))
 	text = strings.TrimRight(text[:min(len(text), prefixLength)], "=")
-	head, err := base64.RawStdEncoding.DecodeString(text[:len(text)/4*4])
+	prefix, err := base64.RawStdEncoding.DecodeString(text[:len(text)/4*4])
 	if err != nil {
 		return ""
 	}
 
-	return string(head)
+	return string(prefix)
 }
 
 // trimDataURL removes the header of a data URL (RFC 2397), unless it could be a page or a sentence.
