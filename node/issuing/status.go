@@ -106,7 +106,7 @@ func (h *Handler) lookupByIdentifierOrFile(c *route.Call, req api.StatusRequest,
 	switch {
 	case authority != "" && req.Province != h.Province:
 		return errOtherProvince
-	case identifier.IsLocal(req.Identifier):
+	case identifier.IsLocalName(req.Identifier):
 		return statement.ErrLocalNumber
 	case authority != "" && province.NamesOtherAuthority(req.Identifier, authority):
 		return route.ErrForeignIdentifier

@@ -140,7 +140,7 @@ func TestHandleAndIdentifierShareAStatus(t *testing.T) {
 	body := apitest.Must[[]byte](t)(strictjson.Marshal(api.Events{
 		Authority: k.OperatedIssuer.Code,
 		Events: []api.Event{
-			{Identifier: strings.TrimPrefix(ids[0], identifier.Root+"."), Status: "revoked"},
+			{Identifier: strings.TrimPrefix(ids[0], identifier.RootOID+"."), Status: "revoked"},
 			{Handle: handles[1], Status: "revoked"},
 		},
 	}))

@@ -123,6 +123,6 @@ func HasInvalidNumber(holder query.Holder) bool {
 // isCitizenNumber reports whether number has a valid check character and date of birth. It ignores
 // the region, because the numbers of foreigners' cards start with 9.
 func isCitizenNumber(number string) bool {
-	c := identifier.CheckCitizen(number)
+	c := identifier.CheckCitizenNumber(number)
 	return c.ChecksumOK && c.DateOK
 }

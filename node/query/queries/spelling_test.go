@@ -14,7 +14,7 @@ func TestQueriesGetOneSpellingOfTheIdentifier(t *testing.T) {
 		{Operation: query.Status, Identifier: strings.ToLower(rootless)},
 		{Operation: query.Compare, Identifier: rootless, Fields: map[string]string{"ZZBS": strings.ToLower(rootless)}},
 	} {
-		if err := Normalize(&q); err != nil || q.Identifier != identifier.Root+"."+rootless {
+		if err := Normalize(&q); err != nil || q.Identifier != identifier.RootOID+"."+rootless {
 			t.Errorf("normalize(%s) = %q, %v, want the whole identifier in upper case", q.Operation, q.Identifier, err)
 		}
 	}

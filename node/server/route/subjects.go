@@ -126,7 +126,7 @@ func (k Keyring) Resolver(localLog *LocalLog, authority string) *Resolver {
 
 // ResolveIdentifier returns the subject of a licence.
 func (r *Resolver) ResolveIdentifier(id string) (trust.Subject, error) {
-	if identifier.IsLocal(id) {
+	if identifier.IsLocalName(id) {
 		return trust.Subject{}, statement.ErrLocalNumber
 	}
 

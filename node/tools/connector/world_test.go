@@ -125,7 +125,7 @@ func (w *world) office(t *testing.T, db *servers.Database, n int) *office {
 	o.insert(0, n)
 	t.Cleanup(func() {
 		text := o.log.String()
-		if strings.Contains(text, identifier.Root) || strings.Contains(text, servers.DatabasePassword) {
+		if strings.Contains(text, identifier.RootOID) || strings.Contains(text, servers.DatabasePassword) {
 			t.Errorf("the log has an identifier or the password:\n%s", text)
 		}
 	})

@@ -18,7 +18,7 @@ type CitizenNumber struct {
 	number *[18]byte
 }
 
-const maskedCitizen = "******************"
+const maskedCitizenNumber = "******************"
 
 // CitizenChecks has the result of each rule for a citizen number.
 type CitizenChecks struct {
@@ -31,8 +31,8 @@ type CitizenChecks struct {
 // OK reports whether all checks passed.
 func (c CitizenChecks) OK() bool { return c.FormOK && c.ChecksumOK && c.DateOK && c.ProvinceOK }
 
-// CheckCitizen tests s against each rule.
-func CheckCitizen(s string) (checks CitizenChecks) {
+// CheckCitizenNumber tests s against each rule.
+func CheckCitizenNumber(s string) (checks CitizenChecks) {
 	if len(s) != 18 {
 		return checks
 	}
@@ -51,7 +51,7 @@ func CheckCitizen(s string) (checks CitizenChecks) {
 // rejects a lower-case x and the obsolete 15-digit form.
 func ParseCitizenNumber(s string) (CitizenNumber, error) {
 	const kind = "citizen number"
-	switch c := CheckCitizen(s); {
+	switch c := CheckCitizenNumber(s); {
 	case !c.FormOK:
 		return CitizenNumber{}, &RefusedError{MalformedCode, kind}
 	case !c.ChecksumOK:
@@ -110,16 +110,16 @@ func citizenCheckCharacter(first17 string) byte {
 }
 
 // String returns asterisks.
-func (c CitizenNumber) String() string { return maskedCitizen }
+func (c CitizenNumber) String() string { return maskedCitizenNumber }
 
 // GoString returns asterisks.
-func (c CitizenNumber) GoString() string { return maskedCitizen }
+func (c CitizenNumber) GoString() string { return maskedCitizenNumber }
 
 // Format writes asterisks, whatever the verb.
-func (c CitizenNumber) Format(f fmt.State, _ rune) { _, _ = io.WriteString(f, maskedCitizen) }
+func (c CitizenNumber) Format(f fmt.State, _ rune) { _, _ = io.WriteString(f, maskedCitizenNumber) }
 
 // LogValue returns asterisks.
-func (c CitizenNumber) LogValue() slog.Value { return slog.StringValue(maskedCitizen) }
+func (c CitizenNumber) LogValue() slog.Value { return slog.StringValue(maskedCitizenNumber) }
 
 // MarshalText always fails, to prevent accidental disclosure.
 func (c CitizenNumber) MarshalText() ([]byte, error) {

@@ -167,7 +167,7 @@ func TestConformanceCitizenNumbers(t *testing.T) {
 			DateOK:     c.DateOK,
 			ProvinceOK: c.ProvinceKnown,
 		}
-		if got := identifier.CheckCitizen(c.Number); got != want {
+		if got := identifier.CheckCitizenNumber(c.Number); got != want {
 			t.Errorf("CheckCitizen = %+v, want %+v: %s", got, want, c.Why)
 		}
 

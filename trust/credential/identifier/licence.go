@@ -7,14 +7,14 @@ import (
 	"strings"
 )
 
-// Root is the object identifier under which GB/T 36904 puts all licence identifiers.
-const Root = "1.2.156.3005.2"
+// RootOID is the object identifier under which GB/T 36904 puts all licence identifiers.
+const RootOID = "1.2.156.3005.2"
 
 const (
 	maxLicenceLength = 256 // bytes of a whole identifier; the longest standard one has 129
 	maxIssuerLength  = 32  // characters of a non-standard issuer code
 	maxSerialLength  = 64
-	typeLength       = usccLength + 3
+	typeCodeLength   = usccLength + 3
 )
 
 // A Licence is a parsed licence identifier. The zero value means none. The serial may identify a
@@ -27,8 +27,8 @@ type Licence struct {
 	CheckCharacter byte   // 校验位
 }
 
-// serialSeparators removes the separators that the check character ignores.
-var serialSeparators = strings.NewReplacer("_", "", "-", "")
+// separatorRemover removes the separators that the check character ignores.
+var separatorRemover = strings.NewReplacer("_", "", "-", "")
 
 // ParseLicence parses an identifier and returns all its defects. It requires the standard's form,
 // root and check character. It accepts and reports an issuer that is not a credit code, because
@@ -52,9 +52,9 @@ func ParseLicence(s string) (Licence, []Defect, error) {
 		}
 	}
 
-	addDefectIf(strings.Join(parts[:5], ".") != Root, WrongRoot)
-	addDefectIf(len(typeCode) != typeLength || !isBase36(typeCode) || !isDigits(typeCode[usccLength:]), MalformedType)
-	addDefectIf(len(typeCode) == typeLength && !isFullyValidUSCC(typeCode[:usccLength]), TypeAuthorityUSCCFails)
+	addDefectIf(strings.Join(parts[:5], ".") != RootOID, WrongRoot)
+	addDefectIf(len(typeCode) != typeCodeLength || !isBase36(typeCode) || !isDigits(typeCode[usccLength:]), MalformedType)
+	addDefectIf(len(typeCode) == typeCodeLength && !isFullyValidUSCC(typeCode[:usccLength]), TypeAuthorityUSCCFails)
 	switch {
 	case len(issuer) > maxIssuerLength || !isBase36(issuer):
 		addDefectIf(true, MalformedIssuer)
@@ -65,7 +65,7 @@ func ParseLicence(s string) (Licence, []Defect, error) {
 	}
 
 	// Separators are rejected: two spellings of one licence would be two subjects in a status log.
-	bareSerial := serialSeparators.Replace(serial)
+	bareSerial := separatorRemover.Replace(serial)
 	switch {
 	case len(serial) > maxSerialLength || !isBase36(bareSerial):
 		addDefectIf(true, MalformedSerial)
@@ -95,8 +95,8 @@ func ParseLicence(s string) (Licence, []Defect, error) {
 // NewLicence builds an identifier and computes its check character. It rejects the same identifiers
 // as ParseLicence.
 func NewLicence(typeCode, issuer, serial string, version int) (Licence, error) {
-	check, _ := CheckCharacter(fmt.Sprintf("%s%s%s%03d", typeCode, issuer, serial, version))
-	l, _, err := ParseLicence(Licence{typeCode, issuer, serial, version, check}.Text())
+	checkChar, _ := CheckCharacter(fmt.Sprintf("%s%s%s%03d", typeCode, issuer, serial, version))
+	l, _, err := ParseLicence(Licence{typeCode, issuer, serial, version, checkChar}.Text())
 	if err != nil {
 		return Licence{}, fmt.Errorf("making a licence identifier: %w", err)
 	}
@@ -108,7 +108,7 @@ func NewLicence(typeCode, issuer, serial string, version int) (Licence, error) {
 func (l Licence) Text() string {
 	return fmt.Sprintf(
 		"%s.%s.%s.%s.%03d.%s",
-		Root,
+		RootOID,
 		l.Type,
 		l.Issuer,
 		l.Serial,
@@ -119,11 +119,13 @@ func (l Licence) Text() string {
 
 // IsStandard reports whether every part of l has the standard's form, including an 18-character
 // issuer.
-func (l Licence) IsStandard() bool { return len(l.Type) == typeLength && len(l.Issuer) == usccLength }
+func (l Licence) IsStandard() bool {
+	return len(l.Type) == typeCodeLength && len(l.Issuer) == usccLength
+}
 
 // String returns the identifier without its serial and check character, for logs and messages.
 func (l Licence) String() string {
-	return fmt.Sprintf("%s.%s.%s.….%03d", Root, l.Type, l.Issuer, l.Version)
+	return fmt.Sprintf("%s.%s.%s.….%03d", RootOID, l.Type, l.Issuer, l.Version)
 }
 
 // GoString returns what String returns.

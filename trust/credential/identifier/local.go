@@ -29,10 +29,10 @@ func LocalName(typeCode, issuer, number string) string {
 	)
 }
 
-// IsLocal reports whether text is written as a local name, well-formed or not. Text that follows
-// VerbatimPrefix is never a local name, because it comes from a credential's identifier field
-// (证照标识).
-func IsLocal(text string) bool {
+// IsLocalName reports whether text is written as a local name, well-formed or not. Text that
+// follows VerbatimPrefix is never a local name, because it comes from a credential's identifier
+// field (证照标识).
+func IsLocalName(text string) bool {
 	return len(text) >= len(localPrefix) && strings.EqualFold(text[:len(localPrefix)], localPrefix)
 }
 
@@ -52,8 +52,8 @@ func ParseName(text string) (Name, error) {
 	const alphabet = characters.Digits + characters.Upper
 	parts := strings.Split(rest, ":")
 	if len(parts) != 3 ||
-		len(parts[0]) != typeLength ||
-		!characters.ConsistsOf(parts[0], alphabet, typeLength) ||
+		len(parts[0]) != typeCodeLength ||
+		!characters.ConsistsOf(parts[0], alphabet, typeCodeLength) ||
 		(parts[1] != "" && !characters.ConsistsOf(parts[1], alphabet, maxIssuerLength)) ||
 		!characters.ConsistsOf(parts[2], alphabet+"-_/", maxSerialLength) {
 		return Name{}, errInvalidLocalName

@@ -64,19 +64,19 @@ func Provinces() []trust.Province { return slices.Sorted(maps.Keys(provinceNames
 // HomeProvince derives a province from characters 3 to 8 of an 18-character issuer code, or from a
 // 6-digit region code. It ignores the check character. The result is a lookup hint and
 // authenticates nothing.
-func HomeProvince(code string) (trust.Province, bool) {
+func HomeProvince(issuerCode string) (trust.Province, bool) {
 	switch {
-	case len(code) == usccLength:
-		code = code[2:8]
-	case len(code) != 6:
+	case len(issuerCode) == usccLength:
+		issuerCode = issuerCode[2:8]
+	case len(issuerCode) != 6:
 		return "", false
 	}
 
-	if !isDigits(code) {
+	if !isDigits(issuerCode) {
 		return "", false
 	}
 
-	province := trust.Province(code[:2] + "0000")
+	province := trust.Province(issuerCode[:2] + "0000")
 	_, ok := provinceNames[province]
 	if !ok {
 		return "", false

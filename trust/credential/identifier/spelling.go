@@ -22,7 +22,7 @@ func Canonical(text string) string {
 		return r
 	}, strings.TrimPrefix(text, VerbatimPrefix))
 	if strings.Count(text, ".") == 4 { // type, issuer, serial, version and check character
-		return Root + "." + text
+		return RootOID + "." + text
 	}
 
 	return text
@@ -55,7 +55,7 @@ func Check(text string) error {
 		return trust.Refuse(
 			trust.Malformed,
 			"identifier: %s; expected a 证照标识 such as %s.TYPE.ISSUER.SERIAL.001.CHECK, not the printed 证照编号",
-			refusedErr.Defect, Root,
+			refusedErr.Defect, RootOID,
 		)
 	}
 

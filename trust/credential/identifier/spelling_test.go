@@ -7,7 +7,7 @@ import (
 
 func TestSpellingsOfOneIdentifier(t *testing.T) {
 	const rootless = "11100000000013338W011.11430000006122244L.20230000403.001.U"
-	const whole = Root + "." + rootless
+	const whole = RootOID + "." + rootless
 	for text, want := range map[string]string{
 		whole:                                 whole,
 		strings.ToLower(whole):                whole,
@@ -27,7 +27,7 @@ func TestSpellingsOfOneIdentifier(t *testing.T) {
 func TestOtherTextsAreNoIdentifier(t *testing.T) {
 	const mistyped = "11100000000013338W011.11430000006122244L.20230000404.001.U"
 	for _, text := range []string{
-		"", "JY23101010000002", "4.403E+17", mistyped, Root + "." + mistyped,
+		"", "JY23101010000002", "4.403E+17", mistyped, RootOID + "." + mistyped,
 		VerbatimPrefix, VerbatimPrefix + "Q R", VerbatimPrefix + "许可", VerbatimPrefix + strings.Repeat("Q", maxLicenceLength+1),
 	} {
 		form := "expected a 证照标识"

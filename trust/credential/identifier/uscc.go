@@ -40,17 +40,17 @@ func isFullyValidUSCC(s string) bool {
 
 // MakeUSCC builds a code, including both check characters, from these parts: department and kind of
 // body (2 characters), region (6 digits), and the first 8 characters of the organization code.
-func MakeUSCC(body, region, organization string) (USCC, error) {
-	if len(body) != 2 || len(region) != 6 || len(organization) != 8 || !isBase36(organization) {
+func MakeUSCC(departmentAndKind, region, organization string) (USCC, error) {
+	if len(departmentAndKind) != 2 || len(region) != 6 || len(organization) != 8 || !isBase36(organization) {
 		return "", fmt.Errorf(
 			"making a credit code: the parts have %d, %d and %d characters, must have 2, 6 and 8 from 0-9 A-Z",
-			len(body),
+			len(departmentAndKind),
 			len(region),
 			len(organization),
 		)
 	}
 
-	first17 := body + region + organization + string(rune(organizationCheckCharacter(organization)))
+	first17 := departmentAndKind + region + organization + string(rune(organizationCheckCharacter(organization)))
 	for i := range len(first17) {
 		if strings.IndexByte(usccAlphabet, first17[i]) < 0 {
 			return "", fmt.Errorf("making a credit code: character %d is not in the code's alphabet", i+1)

@@ -31,7 +31,7 @@ func OwnerOf(c *certs.Certificate) Owner {
 
 	for _, code := range nameCodes {
 		// one citizen number in 31 passes as a credit code
-		if IsCreditCode(code) && !identifier.CheckCitizen(code).OK() {
+		if IsCreditCode(code) && !identifier.CheckCitizenNumber(code).OK() {
 			return Owner{Code: code}
 		}
 	}

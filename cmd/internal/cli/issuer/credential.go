@@ -77,8 +77,8 @@ func (f *credentialFlags) parseArgument(c *cobra.Command, args []string) (err er
 		)
 	case !isFile &&
 		(identifierErr == nil ||
-			identifier.IsLocal(args[0]) ||
-			strings.HasPrefix(name, identifier.Root+".") ||
+			identifier.IsLocalName(args[0]) ||
+			strings.HasPrefix(name, identifier.RootOID+".") ||
 			strings.HasPrefix(args[0], identifier.VerbatimPrefix)):
 		f.identifier = args[0]
 	case !isFile && handleErr == nil:
