@@ -99,7 +99,7 @@ func (d *draft) newID() string {
 }
 
 // seal returns the OFD file with this metadata.
-func (d *draft) seal(items []ofd.Item, sealer Sealer, now trust.Time) ([]byte, error) {
+func (d *draft) seal(items []ofd.MetadataItem, sealer Sealer, now trust.Time) ([]byte, error) {
 	for _, name := range []string{"CustomData", "CuslomData"} { // package ofd reads both, at any depth
 		for _, oldItem := range d.editedRoots[entryFile].FindElements(".//" + name) {
 			oldItem.Parent().RemoveChild(oldItem)

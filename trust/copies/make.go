@@ -123,7 +123,7 @@ func Make(original []byte, opts Options, sealer Sealer) ([]byte, error) {
 	}
 
 	metadata := report.Metadata
-	annotations := []ofd.Item{
+	annotations := []ofd.MetadataItem{
 		{Name: "加注件制作时间", Value: formatChinaTime(opts.Now)},
 		{Name: "加注件制作者", Value: metadata.AuthorityCode},
 		{Name: "加注件制作事由", Value: opts.Cause},
@@ -134,7 +134,7 @@ func Make(original []byte, opts Options, sealer Sealer) ([]byte, error) {
 	// An original may have these fields as placeholders.
 	items := slices.DeleteFunc(
 		slices.Clone(metadata.Items),
-		func(i ofd.Item) bool { return copyFieldPattern.MatchString(i.Name) },
+		func(i ofd.MetadataItem) bool { return copyFieldPattern.MatchString(i.Name) },
 	)
 	items = append(withTaggedDates(items, cred), annotations...)
 	if opts.Format == PDF {
@@ -151,10 +151,10 @@ func Make(original []byte, opts Options, sealer Sealer) ([]byte, error) {
 
 // withTaggedDates returns items with the dates of the original's custom tags, where those are stricter.
 // A PDF copy and its printed code have no tags, and would otherwise outlive the licence.
-func withTaggedDates(items []ofd.Item, original *credential.Credential) []ofd.Item {
+func withTaggedDates(items []ofd.MetadataItem, original *credential.Credential) []ofd.MetadataItem {
 	setDate := func(field fields.Field, date trust.Time) {
-		items = slices.DeleteFunc(items, func(item ofd.Item) bool { return fields.Lookup(item.Name) == field })
-		items = append(items, ofd.Item{Name: field.ChineseName(), Value: formatChinaTime(date)})
+		items = slices.DeleteFunc(items, func(item ofd.MetadataItem) bool { return fields.Lookup(item.Name) == field })
+		items = append(items, ofd.MetadataItem{Name: field.ChineseName(), Value: formatChinaTime(date)})
 	}
 
 	// Sealer.verifyOriginal has verified all signatures.

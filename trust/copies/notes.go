@@ -14,7 +14,7 @@ import (
 )
 
 // labelOf returns the Chinese name of a field of GB/T 36903, and any other name as it is.
-func labelOf(item ofd.Item) string {
+func labelOf(item ofd.MetadataItem) string {
 	if f := fields.Lookup(item.Name); f.IsStandard() {
 		return f.ChineseName()
 	}
@@ -23,7 +23,7 @@ func labelOf(item ofd.Item) string {
 }
 
 // findClaims returns the distinct values of the first label that has any values.
-func findClaims(items []ofd.Item, labels ...string) (claims []credential.Claim) {
+func findClaims(items []ofd.MetadataItem, labels ...string) (claims []credential.Claim) {
 	for _, label := range labels {
 		for _, item := range items {
 			claim := (credential.Claim{Name: label, Value: item.Value})
@@ -42,7 +42,7 @@ func findClaims(items []ofd.Item, labels ...string) (claims []credential.Claim) 
 
 // issuerName returns the name of the issuing authority from the metadata, or else from the
 // original's certificate.
-func issuerName(items []ofd.Item, lockingSig *ofd.Signature) string {
+func issuerName(items []ofd.MetadataItem, lockingSig *ofd.Signature) string {
 	if claims := findClaims(items, "证照颁发机构"); claims != nil {
 		return claims[0].Value
 	}
@@ -86,7 +86,7 @@ var (
 // and the signed fields.
 type notesWriter struct {
 	opts                      Options
-	items                     []ofd.Item
+	items                     []ofd.MetadataItem
 	issuerName, authorityCode string
 	qrCode                    *qr.Code // may be nil
 	omissions                 []omission

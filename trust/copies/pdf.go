@@ -29,7 +29,7 @@ type Gaps struct {
 func makePDF(
 	original []byte,
 	lockingSig *ofd.Signature,
-	items []ofd.Item,
+	items []ofd.MetadataItem,
 	opts Options,
 	sealer Sealer,
 ) ([]byte, error) {

@@ -151,9 +151,9 @@ func TestPrintoutNamesTheHolderAlone(t *testing.T) {
 		// a verdict shows a title to anybody
 		"a title with the holder": {[]string{"ZZMC", "张三的执业证", "Name", "张三"}, "[]"},
 	} {
-		var items []ofd.Item
+		var items []ofd.MetadataItem
 		for pair := range slices.Chunk(append(row.fields, "ZZBS", licence, "JZJZZSY", "入学"), 2) {
-			items = append(items, ofd.Item{Name: pair[0], Value: pair[1]})
+			items = append(items, ofd.MetadataItem{Name: pair[0], Value: pair[1]})
 		}
 
 		if got := fmt.Sprint(must(claimsOf(items, order.Now, newSealer(t, 4))).Fields); got != row.want {
@@ -161,7 +161,7 @@ func TestPrintoutNamesTheHolderAlone(t *testing.T) {
 		}
 	}
 
-	if got := labelOf(ofd.Item{Name: "姓名"}); got != "姓名" {
+	if got := labelOf(ofd.MetadataItem{Name: "姓名"}); got != "姓名" {
 		t.Errorf("the page labels 姓名 as %s", got)
 	}
 }

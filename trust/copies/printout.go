@@ -19,7 +19,7 @@ import (
 )
 
 // claimsOf returns what a verifier will read from the copy with this metadata.
-func claimsOf(items []ofd.Item, now trust.Time, sealer Sealer) (*credential.Credential, error) {
+func claimsOf(items []ofd.MetadataItem, now trust.Time, sealer Sealer) (*credential.Credential, error) {
 	seal, sealErr := eseal.ParseSeal(sealer.Seal)
 	signer, err := certs.Parse(sealer.Certificate)
 	if err != nil || sealErr != nil {
@@ -41,7 +41,7 @@ func claimsOf(items []ofd.Item, now trust.Time, sealer Sealer) (*credential.Cred
 
 	// The code contains the fields that a clerk compares with the printout. All fields are needed
 	// to tell whether a title includes somebody's name.
-	title := []ofd.Item{{Name: "证照类型名称", Value: verdict.TypeName(cred.Fields)}}
+	title := []ofd.MetadataItem{{Name: "证照类型名称", Value: verdict.TypeName(cred.Fields)}}
 	cred.Fields = slices.Concat(
 		findClaims(title, "证照类型名称"),
 		findClaims(items, "证照编号"),

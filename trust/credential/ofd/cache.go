@@ -24,8 +24,8 @@ const (
 	maxCandidates      = 1 << 16  // candidates seen with fewer than three holders; about 4 MiB
 	minHolders         = 3
 
-	maxCertificates     = 4096
-	maxCertificateBytes = 4 << 10 // real certificates have 0.6 to 3 KiB
+	maxCachedCertificates     = 4096
+	maxCachedCertificateBytes = 4 << 10 // real certificates have 0.6 to 3 KiB
 )
 
 // sharedCache serves the whole process.
@@ -37,10 +37,10 @@ type cache struct {
 	maxBytes int          // for both generations together
 	seed     maphash.Seed // prevents chosen collisions in holdersByCandidate
 
-	mu                 sync.RWMutex
-	young, old         map[fileKey]*cachedFile
-	youngBytes         int
-	holdersByCandidate map[uint64][]uint64 // hash of a candidate → hashes of its holders
+	mu                   sync.RWMutex
+	youngFiles, oldFiles map[fileKey]*cachedFile
+	youngBytes           int
+	holdersByCandidate   map[uint64][]uint64 // hash of a candidate → hashes of its holders
 
 	certificates map[string]*sealcheck.Certificate // by their DER
 }
@@ -55,26 +55,26 @@ type cachedFile struct {
 	digest     trust.Digest
 }
 
-func newCache(limit int) *cache {
+func newCache(maxBytes int) *cache {
 	return &cache{
-		maxBytes:           limit,
+		maxBytes:           maxBytes,
 		seed:               maphash.MakeSeed(),
-		young:              map[fileKey]*cachedFile{},
+		youngFiles:         map[fileKey]*cachedFile{},
 		holdersByCandidate: map[uint64][]uint64{},
 		certificates:       map[string]*sealcheck.Certificate{},
 	}
 }
 
-// find returns the cached file for key if match accepts it, or nil.
-func (c *cache) find(key fileKey, match func(*cachedFile) bool) *cachedFile {
+// findFile returns the cached file for key if match accepts it, or nil.
+func (c *cache) findFile(key fileKey, match func(*cachedFile) bool) *cachedFile {
 	if key.size < minCachedFileBytes {
 		return nil
 	}
 
 	c.mu.RLock()
-	file, isYoung := c.young[key]
+	file, isYoung := c.youngFiles[key]
 	if !isYoung {
-		file = c.old[key]
+		file = c.oldFiles[key]
 	}
 
 	c.mu.RUnlock()
@@ -84,27 +84,27 @@ func (c *cache) find(key fileKey, match func(*cachedFile) bool) *cachedFile {
 
 	if !isYoung {
 		c.mu.Lock()
-		c.put(key, file)
+		c.putFile(key, file)
 		c.mu.Unlock()
 	}
 
 	return file
 }
 
-// put adds a file to the young generation. The caller holds mu.
-func (c *cache) put(key fileKey, file *cachedFile) {
+// putFile adds a file to the young generation. The caller holds mu.
+func (c *cache) putFile(key fileKey, file *cachedFile) {
 	size := len(file.compressed) + len(file.data)
-	if c.young[key] != nil || size > c.maxBytes/16 {
+	if c.youngFiles[key] != nil || size > c.maxBytes/16 {
 		return
 	}
 
 	if c.youngBytes+size > c.maxBytes/2 {
-		c.old = c.young
-		c.young = map[fileKey]*cachedFile{}
+		c.oldFiles = c.youngFiles
+		c.youngFiles = map[fileKey]*cachedFile{}
 		c.youngBytes = 0
 	}
 
-	c.young[key] = file
+	c.youngFiles[key] = file
 	c.youngBytes += size
 }
 
@@ -117,8 +117,8 @@ func (c *cache) observeFile(e *entry, holder string) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 
-	if c.young[e.key] == nil && c.recordHolder(e.digest[:], holder) {
-		c.put(e.key, &cachedFile{compressed: bytes.Clone(e.compressed), data: bytes.Clone(e.data), digest: e.digest})
+	if c.youngFiles[e.key] == nil && c.recordHolder(e.digest[:], holder) {
+		c.putFile(e.key, &cachedFile{compressed: bytes.Clone(e.compressed), data: bytes.Clone(e.data), digest: e.digest})
 	}
 }
 
@@ -151,7 +151,7 @@ func (c *cache) findCertificate(der []byte) *sealcheck.Certificate {
 
 // observeCertificate records that a valid document of holder contains cert.
 func (c *cache) observeCertificate(cert *sealcheck.Certificate, holder string) {
-	if cert == nil || len(cert.Raw) > maxCertificateBytes || c.findCertificate(cert.Raw) != nil {
+	if cert == nil || len(cert.Raw) > maxCachedCertificateBytes || c.findCertificate(cert.Raw) != nil {
 		return
 	}
 
@@ -163,7 +163,7 @@ func (c *cache) observeCertificate(cert *sealcheck.Certificate, holder string) {
 		return
 	}
 
-	if len(c.certificates) >= maxCertificates {
+	if len(c.certificates) >= maxCachedCertificates {
 		clear(c.certificates)
 	}
 
@@ -183,21 +183,21 @@ type entry struct {
 }
 
 // load fills the entry from the cache, or else by decompressing it.
-func (e *entry) load(h *header, file []byte) error {
+func (e *entry) load(h *zipHeader, archive []byte) error {
 	e.key = fileKey{h.uncompressedSize, h.crc}
-	compressed := file[h.dataStart:h.dataEnd]
-	cached := sharedCache.find(e.key, func(candidate *cachedFile) bool {
+	compressed := archive[h.dataStart:h.dataEnd]
+	cached := sharedCache.findFile(e.key, func(candidate *cachedFile) bool {
 		return h.method == methodDeflated && candidate.compressed != nil &&
 			bytes.Equal(candidate.compressed, compressed)
 	})
 	if cached == nil {
-		data, err := h.decompress(file)
+		data, err := h.decompress(archive)
 		if err != nil {
 			return err
 		}
 
 		// Different compressors produce different bytes, so also look for the uncompressed data.
-		if cached = sharedCache.find(
+		if cached = sharedCache.findFile(
 			e.key,
 			func(candidate *cachedFile) bool { return bytes.Equal(candidate.data, data) },
 		); cached == nil {

@@ -124,8 +124,8 @@ func TestCacheComparesBytes(t *testing.T) {
 	file := files.WithFile(fontFile, other).Zip(t)
 	_, p := readFile(t, file)
 	altered := p.entries[p.indexByPath["/"+fontFile]]
-	for _, k := range m.young { // simulate a CRC collision
-		m.young[altered.key] = k
+	for _, k := range m.youngFiles { // simulate a CRC collision
+		m.youngFiles[altered.key] = k
 	}
 
 	c, p := readFile(t, file)
@@ -154,7 +154,7 @@ func TestCacheIsBounded(t *testing.T) {
 	}
 
 	right := func(*cachedFile) bool { return true }
-	for n := range maxCertificates + 10 {
+	for n := range maxCachedCertificates + 10 {
 		for holder := range minHolders {
 			m.observeCertificate(
 				&sealcheck.Certificate{Certificate: &certs.Certificate{Raw: fmt.Append(nil, n)}},
@@ -163,8 +163,8 @@ func TestCacheIsBounded(t *testing.T) {
 		}
 	}
 
-	if n := len(m.certificates); n == 0 || n > maxCertificates {
-		t.Errorf("%d certificates are held, want 1 to %d", n, maxCertificates)
+	if n := len(m.certificates); n == 0 || n > maxCachedCertificates {
+		t.Errorf("%d certificates are held, want 1 to %d", n, maxCachedCertificates)
 	}
 
 	for n := range 1000 {
@@ -172,16 +172,16 @@ func TestCacheIsBounded(t *testing.T) {
 			m.observeFile(file(n), fmt.Sprint(holder))
 		}
 
-		if m.find(fileKey{size, 0}, right) == nil {
+		if m.findFile(fileKey{size, 0}, right) == nil {
 			t.Fatalf("after %d files the first is gone, which was asked for each time", n)
 		}
 
-		if held := (len(m.young) + len(m.old)) * size; held > limit {
+		if held := (len(m.youngFiles) + len(m.oldFiles)) * size; held > limit {
 			t.Fatalf("after %d files %d bytes are held, want at most %d", n, held, limit)
 		}
 	}
 
-	if m.find(fileKey{size, 1}, right) != nil || m.find(fileKey{size, 999}, right) == nil {
+	if m.findFile(fileKey{size, 1}, right) != nil || m.findFile(fileKey{size, 999}, right) == nil {
 		t.Error("the second file is known after a thousand others, or the last one is not")
 	}
 

@@ -12,8 +12,8 @@ import (
 const Format = "OFD"
 
 // Read parses an OFD file as a credential. The issuer's signature is the first that references the
-// licence's metadata, or else the first with a certificate. See credential.Credential.Extend for
-// later signatures.
+// licence's metadata, or else the first with a certificate. See
+// credential.Credential.WithLastIssuerSignature for later signatures.
 //
 // The claims come from the signed metadata. The issue time is the signing time that the signer
 // claims; the verdict checks any timestamp. The credential has no status handle, so its status is
@@ -28,34 +28,34 @@ func Read(file []byte, b *budget.Budget) (*credential.Credential, error) {
 		return nil, err
 	}
 
-	pkgContents, err := pkg.loadContents()
+	pkgAnalysis, err := pkg.loadAnalysis()
 	if err != nil {
 		return nil, err
 	}
 
-	if len(pkgContents.signatures) == 0 {
+	if len(pkgAnalysis.signatures) == 0 {
 		return nil, credential.ErrUnsigned
 	}
 
-	metadata := pkgContents.signedMetadata(pkg)
-	issuerIndex := pkgContents.issuerIndex(metadata)
+	metadata := pkgAnalysis.signedMetadata(pkg)
+	issuerIndex := pkgAnalysis.issuerIndex(metadata)
 	if issuerIndex < 0 {
-		return nil, pkgContents.signatures[0].refusal()
+		return nil, pkgAnalysis.signatures[0].unusableSignatureError()
 	}
 
 	doc := sealedDocument{pkg: pkg, holderID: metadata.holderID()}
 	cred := &credential.Credential{
 		Format: Format,
-		Digest: pkgContents.digest(pkg),
-		Tags:   pkg.tagsSignedBy(pkgContents.signatures[issuerIndex]),
+		Digest: pkgAnalysis.digest(pkg),
+		Tags:   pkg.tagsSignedBy(pkgAnalysis.signatures[issuerIndex]),
 	}
-	for i, s := range pkgContents.signatures {
+	for i, s := range pkgAnalysis.signatures {
 		switch {
 		case i == issuerIndex:
-		case pkgContents.signatures[issuerIndex].xml.references.covered[s.valueFile]:
-			doc.coveredSigs = append(doc.coveredSigs, i)
+		case pkgAnalysis.signatures[issuerIndex].xml.references.coveredFiles[s.signedValueFile]:
+			doc.coveredSigIndexes = append(doc.coveredSigIndexes, i)
 		default:
-			doc.laterSigs = append(doc.laterSigs, i)
+			doc.laterSigIndexes = append(doc.laterSigIndexes, i)
 			cred.LaterSigners = append(cred.LaterSigners, s.Signer)
 		}
 	}
@@ -65,7 +65,7 @@ func Read(file []byte, b *budget.Budget) (*credential.Credential, error) {
 	}
 
 	if metadata != nil &&
-		(metadata.describesLicence() || metadata.HasFatalDefect() || pkgContents.signatures[issuerIndex].xml.references.covered[metadata.File]) {
+		(metadata.describesLicence() || metadata.HasFatalDefect() || pkgAnalysis.signatures[issuerIndex].xml.references.coveredFiles[metadata.File]) {
 		if err := metadata.SetClaims(cred); err != nil {
 			return nil, err
 		}
@@ -117,7 +117,7 @@ func (m *Metadata) SetClaims(cred *credential.Credential) error {
 // Many signatures omit the entry file, so anybody can insert an identifier or an authority into it.
 // Such values would divert the lookup from the file's revocation, so they are ignored. They still
 // prevent a valid verdict, because a viewer shows them; see coversClaims.
-func (c *contents) signedMetadata(p *Package) *Metadata {
+func (c *analysis) signedMetadata(p *Package) *Metadata {
 	issuerIndex := c.issuerIndex(c.metadata)
 	if issuerIndex < 0 || !c.metadata.describesLicence() {
 		return c.metadata
@@ -130,56 +130,56 @@ func (c *contents) signedMetadata(p *Package) *Metadata {
 	}
 
 	return p.readMetadata(nil, func(file string) bool {
-		return slices.ContainsFunc(c.signatures, func(s *verification) bool { return s.refersTo(file) })
+		return slices.ContainsFunc(c.signatures, func(s *signatureState) bool { return s.refersTo(file) })
 	})
 }
 
 // refersTo reports whether the signature is usable and references a file, intact or not.
-func (v *verification) refersTo(file string) bool {
-	return v.CheckUsable() == nil && (v.xml.references.covered[file] || v.xml.references.altered[file])
+func (s *signatureState) refersTo(file string) bool {
+	return s.CheckUsable() == nil && (s.xml.references.coveredFiles[file] || s.xml.references.alteredFiles[file])
 }
 
 // issuerIndex returns the index of the issuer's signature as described at Read, or −1. A reference
 // counts even if its digest differs. Otherwise a later signer whose tool changes the entry file
 // would become the issuer.
-func (c *contents) issuerIndex(m *Metadata) int {
+func (c *analysis) issuerIndex(m *Metadata) int {
 	if m.describesLicence() {
-		index := slices.IndexFunc(c.signatures, func(s *verification) bool { return s.refersTo(m.File) })
+		index := slices.IndexFunc(c.signatures, func(s *signatureState) bool { return s.refersTo(m.File) })
 		if index >= 0 {
 			return index
 		}
 	}
 
-	return slices.IndexFunc(c.signatures, func(s *verification) bool { return s.CheckUsable() == nil })
+	return slices.IndexFunc(c.signatures, func(s *signatureState) bool { return s.CheckUsable() == nil })
 }
 
-// isSignedAgain reports whether the given signature covers everything while an earlier one does
-// not.
-func (c *contents) isSignedAgain(index int) bool {
+// supersedesPartialSignature reports whether the given signature covers everything while an earlier
+// one does not.
+func (c *analysis) supersedesPartialSignature(index int) bool {
 	return c.signatures[index].coversAll &&
-		slices.ContainsFunc(c.signatures[:index], func(s *verification) bool { return !s.coversAll })
+		slices.ContainsFunc(c.signatures[:index], func(s *signatureState) bool { return !s.coversAll })
 }
 
-// coversAll reports whether s covers the licence's metadata and all displayed files, and all its
+// coversAll reports whether sig covers the licence's metadata and all displayed files, and all its
 // references are intact.
-func (c *contents) coversAll(p *Package, s *verification) bool {
-	if !s.hasComparedDigests() || s.MissingCount > 0 || len(s.AlteredFiles) > 0 || !c.coversClaims(s) {
+func (c *analysis) coversAll(p *Package, sig *signatureState) bool {
+	if !sig.hasComparedDigests() || sig.MissingCount > 0 || len(sig.AlteredFiles) > 0 || !c.coversClaims(sig) {
 		return false
 	}
 
-	covered := s.xml.references.covered
+	covered := sig.xml.references.coveredFiles
 	return !slices.ContainsFunc(p.entries, func(e entry) bool { return !covered[e.path] && !c.isUndisplayed(e.path) })
 }
 
 // coversClaims reports whether s covers the licence's metadata, or the file has none.
-func (c *contents) coversClaims(s *verification) bool {
-	return !c.metadata.describesLicence() || (s.hasComparedDigests() && s.xml.references.covered[c.metadata.File])
+func (c *analysis) coversClaims(s *signatureState) bool {
+	return !c.metadata.describesLicence() || (s.hasComparedDigests() && s.xml.references.coveredFiles[c.metadata.File])
 }
 
 // signedRanges returns the ranges of a package in which issuerSig is the issuer's signature. A
 // range is a Signature.xml: every change to it breaks the signature, and neither the signed value
 // nor the zip packing is part of it.
-func (c *contents) signedRanges(issuerSig *verification) *credential.File {
+func (c *analysis) signedRanges(issuerSig *signatureState) *credential.File {
 	f := &credential.File{IssuerRangeDigest: issuerSig.xml.digest, IsPartiallySigned: !issuerSig.coversAll}
 	for _, s := range c.signatures {
 		if s.xml.err == nil {

@@ -21,8 +21,8 @@ const (
 
 // A document is one DocBody of the entry file.
 type document struct {
-	signatureList string   // path of the signature list; "" if none
-	roots         []string // paths at which a viewer starts: the document root and its versions
+	signatureListFile string   // path of the signature list; "" if none
+	rootFiles         []string // paths at which a viewer starts: the document root and its versions
 }
 
 // maxRefBytes is the maximum length of a reference in bytes. It allows for some ".." segments.
@@ -78,52 +78,52 @@ func (p *Package) hasFile(file string) bool {
 }
 
 // readEntryFile reads OFD.xml: the documents of the package and the metadata in it.
-func (p *Package) readEntryFile() (documents []document, items []Item, err error) {
+func (p *Package) readEntryFile() (documents []document, items []MetadataItem, err error) {
 	data, _ := p.File(entryFile)
-	const body = "OFD/DocBody"
-	root := ""
+	const bodyPath = "OFD/DocBody"
+	rootRef := ""
 	err = scanXML(data, p.budget, "OFD.xml", func(e *element) error {
 		if !bytes.Contains(e.path, []byte("/")) && string(e.path) != "OFD" {
 			return malformedError("the root element of OFD.xml is not OFD")
 		}
 
-		if string(e.path) == body {
+		if string(e.path) == bodyPath {
 			if len(documents) == maxDocuments {
 				return trust.Refuse(trust.TooLarge, "OFD.xml has more than %d documents", maxDocuments)
 			}
 
 			documents = append(documents, document{})
-			root = ""
+			rootRef = ""
 		}
 
 		return nil
 	}, func(e *element) error {
 		switch string(e.path) {
-		case body + "/DocRoot":
-			if root != "" {
+		case bodyPath + "/DocRoot":
+			if rootRef != "" {
 				return malformedError("OFD.xml names two roots for one document")
 			}
 
-			if root = e.text; root == "" {
+			if rootRef = e.text; rootRef == "" {
 				return malformedError("OFD.xml names an empty root")
 			}
 
-			file, found := p.Resolve(entryFile, root)
+			file, found := p.Resolve(entryFile, rootRef)
 			if !found {
 				return malformedError("OFD.xml names a document root that is missing from the package")
 			}
 
 			d := &documents[len(documents)-1]
-			d.roots = append(d.roots, file)
-		case body + "/Versions/Version":
+			d.rootFiles = append(d.rootFiles, file)
+		case bodyPath + "/Versions/Version":
 			file, found := p.Resolve(entryFile, e.attr("BaseLoc"))
 			if !found {
 				return malformedError("OFD.xml names a document version that is missing from the package")
 			}
 
 			d := &documents[len(documents)-1]
-			d.roots = append(d.roots, file)
-		case body + "/Signatures":
+			d.rootFiles = append(d.rootFiles, file)
+		case bodyPath + "/Signatures":
 			d := &documents[len(documents)-1]
 			if e.text == "" {
 				return nil
@@ -134,17 +134,17 @@ func (p *Package) readEntryFile() (documents []document, items []Item, err error
 				return malformedError("OFD.xml names a list of signatures that is missing from the package")
 			}
 
-			if d.signatureList != "" {
+			if d.signatureListFile != "" {
 				return malformedError("OFD.xml names two lists of signatures for one document")
 			}
 
-			d.signatureList = file
-		case body:
-			if root == "" {
+			d.signatureListFile = file
+		case bodyPath:
+			if rootRef == "" {
 				return malformedError("OFD.xml has a document without a root")
 			}
 		default:
-			return appendItem(&items, e)
+			return appendMetadataItem(&items, e)
 		}
 
 		return nil
@@ -159,12 +159,12 @@ func (p *Package) readEntryFile() (documents []document, items []Item, err error
 // hasOneRoot reports whether documents name one root, and it is the only file of the package at
 // which a viewer can start.
 func (p *Package) hasOneRoot(documents []document) bool {
-	if len(documents) != 1 || len(documents[0].roots) != 1 {
+	if len(documents) != 1 || len(documents[0].rootFiles) != 1 {
 		return false
 	}
 
 	for i := range p.entries {
-		if isDocumentRoot(p.entries[i].data) != (p.entries[i].path == documents[0].roots[0]) {
+		if isDocumentRoot(p.entries[i].data) != (p.entries[i].path == documents[0].rootFiles[0]) {
 			return false
 		}
 	}
@@ -174,12 +174,13 @@ func (p *Package) hasOneRoot(documents []document) bool {
 
 // isDocumentRoot reports whether a viewer can start at a file with this content.
 func isDocumentRoot(data []byte) bool {
-	name := rootElement(data)
+	name := rootElementName(data)
 	return name == "Document" || name == "DocVersion"
 }
 
-// rootElement returns the local name of the first element of an XML file, or "". It validates nothing.
-func rootElement(data []byte) string {
+// rootElementName returns the local name of the first element of an XML file, or "". It validates
+// nothing.
+func rootElementName(data []byte) string {
 	for {
 		rest, isTag := bytes.CutPrefix(bytes.TrimLeft(data, "\ufeff \t\r\n"), []byte("<"))
 		switch {

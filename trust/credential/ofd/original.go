@@ -18,7 +18,7 @@ const OriginalField = "HutongOriginal"
 
 // OriginalItem returns the metadata field in which a copy names its original's signature
 // (docs/formats/copy.md).
-func OriginalItem(sig *Signature) Item {
+func OriginalItem(sig *Signature) MetadataItem {
 	issuance := statuslog.IssuanceSubject(sig.Message, sig.Value)
 	value := fmt.Sprint(int64(sig.SigningTime))
 	if stampedAt := sig.UnverifiedTimestamp(); stampedAt != 0 {
@@ -27,12 +27,12 @@ func OriginalItem(sig *Signature) Item {
 
 	value += fmt.Sprintf(" %x %s", issuance[:], base64.StdEncoding.EncodeToString(sig.Signer.Raw))
 	if sig.Seal != nil {
-		seal := statuslog.SealSubject(sig.Seal.ID, sig.Seal.Name)
+		sealSubject := statuslog.SealSubject(sig.Seal.ID, sig.Seal.Name)
 		value += fmt.Sprintf(" %x %s %d",
-			seal[:], base64.StdEncoding.EncodeToString(sig.Seal.Maker), int64(max(1, sig.Seal.CreatedAt)))
+			sealSubject[:], base64.StdEncoding.EncodeToString(sig.Seal.Maker), int64(max(1, sig.Seal.CreatedAt)))
 	}
 
-	return Item{OriginalField, value}
+	return MetadataItem{OriginalField, value}
 }
 
 // parseOriginal reverses OriginalItem. It returns nil for a malformed value.
@@ -43,7 +43,7 @@ func parseOriginal(value string) *credential.Original {
 	}
 
 	issuedText, stampedText, hasStamp := strings.Cut(fields[0], "/")
-	original := &credential.Original{IssuedAt: parseSeconds(issuedText), StampedAt: parseSeconds(stampedText)}
+	original := &credential.Original{IssuedAt: parseUnixTime(issuedText), StampedAt: parseUnixTime(stampedText)}
 	if original.IssuedAt == 0 || (hasStamp && original.StampedAt == 0) || (len(fields) != 3 && len(fields) != 6) {
 		return nil
 	}
@@ -53,7 +53,7 @@ func parseOriginal(value string) *credential.Original {
 	}
 
 	if len(fields) == 6 {
-		seal := credential.Seal{SealedAt: original.IssuedAt, CreatedAt: parseSeconds(fields[5])}
+		seal := credential.Seal{SealedAt: original.IssuedAt, CreatedAt: parseUnixTime(fields[5])}
 		if seal.Subject, seal.Maker = parseSubjectAndCert(
 			fields[3],
 			fields[4],
@@ -68,8 +68,8 @@ func parseOriginal(value string) *credential.Original {
 	return original
 }
 
-// parseSeconds parses a Unix time before the year 9999. It returns 0 for any other text.
-func parseSeconds(text string) trust.Time {
+// parseUnixTime parses a Unix time before the year 9999. It returns 0 for any other text.
+func parseUnixTime(text string) trust.Time {
 	n, err := strconv.ParseUint(text, 10, 37)
 	if err != nil {
 		return 0

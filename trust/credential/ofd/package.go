@@ -31,9 +31,9 @@ type Package struct {
 	indexByPath map[string]int
 	defects     []string // defects of the archive itself
 
-	once     sync.Once // guards contents and readErr
-	contents *contents
-	readErr  error
+	analysisOnce sync.Once // guards analysis and analysisErr
+	analysis     *analysis
+	analysisErr  error
 }
 
 // Open decompresses an OFD file. All work on the package, including Verify, is charged to b. The
@@ -57,14 +57,14 @@ func Open(file []byte, b *budget.Budget) (*Package, error) {
 		return nil, err
 	}
 
-	headers, err := readDirectory(file, b)
+	headers, err := readCentralDirectory(file, b)
 	if err != nil {
 		return nil, err
 	}
 
 	pkg := &Package{budget: b, indexByPath: make(map[string]int)}
 	namesByFoldedName := make(map[string]string)
-	dirs := make(map[string]bool)
+	foldedDirs := make(map[string]bool)
 	var totalBytes uint64
 	for i := range headers {
 		h := &headers[i]
@@ -81,8 +81,8 @@ func Open(file []byte, b *budget.Budget) (*Package, error) {
 			continue
 		}
 
-		key := strings.ToLower(strings.ToUpper(name)) // some letters have two lower-case forms
-		if otherName, isDuplicate := namesByFoldedName[key]; isDuplicate {
+		foldedName := strings.ToLower(strings.ToUpper(name)) // some letters have two lower-case forms
+		if otherName, isDuplicate := namesByFoldedName[foldedName]; isDuplicate {
 			if otherName == name {
 				return nil, malformedError("two entries have the path %q", name)
 			}
@@ -90,9 +90,9 @@ func Open(file []byte, b *budget.Budget) (*Package, error) {
 			return nil, malformedError("the paths %q and %q differ only in letter case", otherName, name)
 		}
 
-		namesByFoldedName[key] = name
+		namesByFoldedName[foldedName] = name
 		for dir := path.Dir(name); dir != "/"; dir = path.Dir(dir) {
-			dirs[strings.ToLower(strings.ToUpper(dir))] = true
+			foldedDirs[strings.ToLower(strings.ToUpper(dir))] = true
 		}
 
 		if totalBytes += uint64(h.uncompressedSize); totalBytes > MaxUncompressedBytes {
@@ -115,8 +115,8 @@ func Open(file []byte, b *budget.Budget) (*Package, error) {
 		pkg.entries = append(pkg.entries, entry{path: name})
 	}
 
-	for key, name := range namesByFoldedName {
-		if dirs[key] {
+	for foldedName, name := range namesByFoldedName {
+		if foldedDirs[foldedName] {
 			return nil, malformedError("%q is both a file and a directory", name)
 		}
 	}

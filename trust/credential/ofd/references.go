@@ -15,9 +15,9 @@ type laterSignatures struct {
 	coveredFiles map[string]bool // only intact signatures count
 }
 
-func (l *laterSignatures) add(sig *verification) {
+func (l *laterSignatures) add(sig *signatureState) {
 	l.hasAny = true
-	if !sig.isIntact() {
+	if !sig.isValidAndUnaltered() {
 		return
 	}
 
@@ -26,87 +26,89 @@ func (l *laterSignatures) add(sig *verification) {
 	}
 }
 
-// setReferences copies the result of the reference check into the report.
-func (v *verification) setReferences() {
-	refs := &v.xml.references
-	// SHA-2 is thus accepted only where RSA is granted.
-	signerUsesRSA := v.Signer != nil && v.Signer.CanVerify(certs.RS256)
-	if refs.method != digests.SM3 && !(refs.method.IsAccepted() && signerUsesRSA) {
-		v.Record(
+// recordReferenceResults copies the result of the reference check into the report.
+func (s *signatureState) recordReferenceResults() {
+	refs := &s.xml.references
+	// References may use SHA-2 only if the signer uses RSA, so SHA-2 is accepted only where RSA is
+	// granted.
+	signerUsesRSA := s.Signer != nil && s.Signer.CanVerify(certs.RS256)
+	if refs.digestAlgorithm != digests.SM3 && !(refs.digestAlgorithm.IsAccepted() && signerUsesRSA) {
+		s.Record(
 			sealcheck.StepReferences,
 			sealcheck.Unknown,
 			sealcheck.CodeCheckMethod,
-			"check method "+quote(v.xml.info.checkMethod)+", expected SM3",
+			"check method "+quoteTruncated(s.xml.info.checkMethod)+", expected SM3",
 		)
 		return
 	}
 
-	v.MissingCount = refs.missingCount
-	for i := range v.pkg.entries {
-		switch file := v.pkg.entries[i].path; {
-		case refs.altered[file]:
-			v.AlteredFiles = append(v.AlteredFiles, file)
-		case refs.covered[file]:
-			v.CoveredFiles = append(v.CoveredFiles, file)
+	s.MissingCount = refs.missingCount
+	for i := range s.pkg.entries {
+		switch file := s.pkg.entries[i].path; {
+		case refs.alteredFiles[file]:
+			s.AlteredFiles = append(s.AlteredFiles, file)
+		case refs.coveredFiles[file]:
+			s.CoveredFiles = append(s.CoveredFiles, file)
 		}
 	}
 }
 
 // hasComparedDigests reports whether the reference digests were compared.
-func (v *verification) hasComparedDigests() bool {
-	return v.isReadable && !v.HasCode(sealcheck.CodeCheckMethod)
+func (s *signatureState) hasComparedDigests() bool {
+	return s.isReadable && !s.HasCode(sealcheck.CodeCheckMethod)
 }
 
 // checkReferences classifies digest mismatches. A later signature changes the signature list and
 // possibly the entry file, which breaks an earlier signature over the whole document. That case is
 // reported separately from tampering. It still does not pass, because the entry file contains the
 // metadata.
-func (v *verification) checkReferences(later *laterSignatures, signatureLists map[string]bool) {
-	if !v.hasComparedDigests() {
+func (s *signatureState) checkReferences(later *laterSignatures, signatureListFiles map[string]bool) {
+	if !s.hasComparedDigests() {
 		return
 	}
 
-	referenceCount := len(v.xml.info.references)
+	referenceCount := len(s.xml.info.references)
 	switch {
 	case referenceCount == 0:
-		v.Record(
+		s.Record(
 			sealcheck.StepReferences,
 			sealcheck.Failed,
 			sealcheck.CodeNoReferences,
 			"the signature does not reference any files",
 		)
-	case v.MissingCount > 0:
-		v.Record(
+	case s.MissingCount > 0:
+		s.Record(
 			sealcheck.StepReferences,
 			sealcheck.Failed,
 			sealcheck.CodeReferenceMissing,
-			fmt.Sprintf("%d of %d referenced files are missing", v.MissingCount, referenceCount),
+			fmt.Sprintf("%d of %d referenced files are missing", s.MissingCount, referenceCount),
 		)
-	case len(v.AlteredFiles) == 0:
-		v.RecordPass(sealcheck.StepReferences)
+	case len(s.AlteredFiles) == 0:
+		s.RecordPass(sealcheck.StepReferences)
 	case later.hasAny &&
-		!slices.ContainsFunc(v.AlteredFiles, func(file string) bool { return file != entryFile && !signatureLists[file] }):
-		v.Record(
+		!slices.ContainsFunc(s.AlteredFiles, func(file string) bool { return file != entryFile && !signatureListFiles[file] }):
+		s.Record(
 			sealcheck.StepReferences,
 			sealcheck.Unknown,
 			sealcheck.CodeAppended,
 			"a later signature changed the list of signatures or the entry file, which this signature covers",
 		)
 	default:
-		v.Record(
+		s.Record(
 			sealcheck.StepReferences,
 			sealcheck.Failed,
 			sealcheck.CodeAltered,
-			fmt.Sprintf("%d of %d files differ from their signed versions", len(v.AlteredFiles), referenceCount),
+			fmt.Sprintf("%d of %d files differ from their signed versions", len(s.AlteredFiles), referenceCount),
 		)
 	}
 }
 
-// isIntact reports whether the signature verifies and all referenced files are unchanged.
-func (v *verification) isIntact() bool {
-	signatureOutcome, signatureChecked := v.StepOutcome(sealcheck.StepSignature)
-	referencesOutcome, referencesChecked := v.StepOutcome(sealcheck.StepReferences)
-	contentOutcome, _ := v.StepOutcome(sealcheck.StepContent)
+// isValidAndUnaltered reports whether the signature verifies and all referenced files are
+// unchanged.
+func (s *signatureState) isValidAndUnaltered() bool {
+	signatureOutcome, signatureChecked := s.StepOutcome(sealcheck.StepSignature)
+	referencesOutcome, referencesChecked := s.StepOutcome(sealcheck.StepReferences)
+	contentOutcome, _ := s.StepOutcome(sealcheck.StepContent)
 	return signatureChecked &&
 		referencesChecked &&
 		signatureOutcome == sealcheck.Passed &&
@@ -115,43 +117,43 @@ func (v *verification) isIntact() bool {
 }
 
 // checkCoverage finds the files that the signature does not reference.
-func (v *verification) checkCoverage(later *laterSignatures, isUndisplayed func(file string) bool) {
-	if !v.hasComparedDigests() {
+func (s *signatureState) checkCoverage(later *laterSignatures, isUndisplayed func(file string) bool) {
+	if !s.hasComparedDigests() {
 		return
 	}
 
 	allCoveredLater := true
-	for i := range v.pkg.entries {
-		file := v.pkg.entries[i].path
-		if r := &v.xml.references; r.covered[file] || r.altered[file] {
+	for i := range s.pkg.entries {
+		file := s.pkg.entries[i].path
+		if r := &s.xml.references; r.coveredFiles[file] || r.alteredFiles[file] {
 			continue
 		}
 
 		if isUndisplayed(file) {
-			v.UndisplayedFiles = append(v.UndisplayedFiles, file)
+			s.UndisplayedFiles = append(s.UndisplayedFiles, file)
 			continue
 		}
 
-		v.UncoveredFiles = append(v.UncoveredFiles, file)
+		s.UncoveredFiles = append(s.UncoveredFiles, file)
 		allCoveredLater = allCoveredLater && later.coveredFiles[file]
 	}
 
 	switch {
-	case len(v.UncoveredFiles) == 0:
-		v.RecordPass(sealcheck.StepCoverage)
+	case len(s.UncoveredFiles) == 0:
+		s.RecordPass(sealcheck.StepCoverage)
 	case allCoveredLater:
-		v.Record(
+		s.Record(
 			sealcheck.StepCoverage,
 			sealcheck.Unknown,
 			sealcheck.CodeAppended,
-			fmt.Sprintf("%d files were added with later signatures", len(v.UncoveredFiles)),
+			fmt.Sprintf("%d files were added with later signatures", len(s.UncoveredFiles)),
 		)
 	default:
-		v.Record(
+		s.Record(
 			sealcheck.StepCoverage,
 			sealcheck.Unknown,
 			sealcheck.CodePartiallyCovered,
-			fmt.Sprintf("%d files are not covered by any reference", len(v.UncoveredFiles)),
+			fmt.Sprintf("%d files are not covered by any reference", len(s.UncoveredFiles)),
 		)
 	}
 }

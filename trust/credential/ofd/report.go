@@ -20,8 +20,8 @@ type Signature struct {
 	UndisplayedFiles []string // undisplayed files without a reference, such as signature files and OFD.xml
 }
 
-// baseSignatures returns the parts of the reports that all formats have.
-func (r *Report) baseSignatures() []*sealcheck.Signature {
+// sealcheckSignatures returns the parts of the reports that all formats have.
+func (r *Report) sealcheckSignatures() []*sealcheck.Signature {
 	signatures := make([]*sealcheck.Signature, len(r.Signatures))
 	for i := range r.Signatures {
 		signatures[i] = &r.Signatures[i].Signature

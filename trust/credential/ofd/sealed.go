@@ -15,37 +15,37 @@ import (
 
 // sealedDocument implements credential.SealedDocument. It names signatures by their index.
 type sealedDocument struct {
-	pkg         *Package
-	issuerSigs  []int // the issuer's signatures; verdict steps 2 to 4 check the last
-	coveredSigs []int // the signatures that the issuer's first signature covers
-	// laterSigs lists all signatures except coveredSigs and the issuer's first, as in
+	pkg               *Package
+	issuerSigIndexes  []int // the issuer's signatures; verdict steps 2 to 4 check the last
+	coveredSigIndexes []int // the signatures that the issuer's first signature covers
+	// laterSigIndexes lists all signatures except coveredSigIndexes and the issuer's first, as in
 	// credential.Credential.LaterSigners.
-	laterSigs []int
-	holderID  string // identifies the holder for the cache
+	laterSigIndexes []int
+	holderID        string // identifies the holder for the cache
 }
 
-func (d *sealedDocument) issuerIndex() int { return d.issuerSigs[len(d.issuerSigs)-1] }
+func (d *sealedDocument) issuerIndex() int { return d.issuerSigIndexes[len(d.issuerSigIndexes)-1] }
 
 // withIssuerSignature returns a copy of cred in which the signature with this index is the issuer's
 // last.
 func (d sealedDocument) withIssuerSignature(cred *credential.Credential, index int) *credential.Credential {
-	d.issuerSigs = append(slices.Clip(d.issuerSigs), index)
-	pkgContents := d.pkg.contents
-	signatures := []*sealcheck.Signature{&pkgContents.signatures[index].Signature.Signature}
-	for _, i := range d.coveredSigs {
-		signatures = append(signatures, &pkgContents.signatures[i].Signature.Signature)
+	d.issuerSigIndexes = append(slices.Clip(d.issuerSigIndexes), index)
+	pkgAnalysis := d.pkg.analysis
+	signatures := []*sealcheck.Signature{&pkgAnalysis.signatures[index].Signature.Signature}
+	for _, i := range d.coveredSigIndexes {
+		signatures = append(signatures, &pkgAnalysis.signatures[i].Signature.Signature)
 	}
 
 	cred = signatures[0].UseAsIssuerSignature(cred, "ofd")
 	cred.SealedDocument = &d
 	cred.Seals = sealcheck.Seals(signatures...)
 	signedAgainDefect := (credential.Defect{Code: "ofd", Detail: "signed-again"})
-	if pkgContents.isSignedAgain(index) && !slices.Contains(cred.Defects, signedAgainDefect) {
+	if pkgAnalysis.supersedesPartialSignature(index) && !slices.Contains(cred.Defects, signedAgainDefect) {
 		cred.Defects = append(slices.Clip(cred.Defects), signedAgainDefect)
 	}
 
 	if cred.Identifier == "" {
-		cred.File = pkgContents.signedRanges(pkgContents.signatures[index])
+		cred.File = pkgAnalysis.signedRanges(pkgAnalysis.signatures[index])
 	}
 
 	return cred
@@ -53,15 +53,15 @@ func (d sealedDocument) withIssuerSignature(cred *credential.Credential, index i
 
 // WithLaterSignature implements credential.SealedDocument.
 func (d *sealedDocument) WithLaterSignature(c *credential.Credential, i int) *credential.Credential {
-	pkgContents := d.pkg.contents
-	previous := pkgContents.signatures[d.issuerIndex()]
-	sig := pkgContents.signatures[d.laterSigs[i]]
+	pkgAnalysis := d.pkg.analysis
+	previous := pkgAnalysis.signatures[d.issuerIndex()]
+	sig := pkgAnalysis.signatures[d.laterSigIndexes[i]]
 	if sig.CheckUsable() != nil || (!sig.coversAll && previous.coversAll) {
 		return nil
 	}
 
-	next := d.withIssuerSignature(c, d.laterSigs[i])
-	if pkgContents.extendsCoverage(sig, previous) {
+	next := d.withIssuerSignature(c, d.laterSigIndexes[i])
+	if pkgAnalysis.extendsCoverage(sig, previous) {
 		// This signature may cover additional tags. The request pays for reading them again, because
 		// many signatures would otherwise multiply the limit.
 		next.Tags = d.pkg.tagsSignedBy(sig)
@@ -75,10 +75,10 @@ func (d *sealedDocument) WithLaterSignature(c *credential.Credential, i int) *cr
 
 // extendsCoverage reports whether s covers all displayed files that previous covers, and at least
 // one more. Files that neither signature covers have no effect on the result.
-func (c *contents) extendsCoverage(s, previous *verification) bool {
-	coversMore := func(a, b *verification) bool {
+func (c *analysis) extendsCoverage(s, previous *signatureState) bool {
+	coversMore := func(a, b *signatureState) bool {
 		return slices.ContainsFunc(a.CoveredFiles, func(file string) bool {
-			return !b.xml.references.covered[file] && !c.isUndisplayed(file)
+			return !b.xml.references.coveredFiles[file] && !c.isUndisplayed(file)
 		})
 	}
 
@@ -87,17 +87,17 @@ func (c *contents) extendsCoverage(s, previous *verification) bool {
 
 // StampedAt implements credential.SealedDocument.
 func (d *sealedDocument) StampedAt(getTrust func() credential.SealTrust) trust.Time {
-	return d.pkg.contents.signatures[d.issuerIndex()].TrustedTimestamp(getTrust)
+	return d.pkg.analysis.signatures[d.issuerIndex()].TrustedTimestamp(getTrust)
 }
 
 // CheckSeals implements credential.SealedDocument.
 func (d *sealedDocument) CheckSeals(sealTrust credential.SealTrust) (findings []credential.SealFinding) {
-	checkTrust := sealcheck.NewTrustOptions(sealTrust)
+	trustOpts := sealcheck.NewTrustOptions(sealTrust)
 	issuerIndex := d.issuerIndex()
 	report, err := d.pkg.verify(
-		checkTrust,
+		trustOpts,
 		issuerIndex,
-		func(i int) bool { return i == issuerIndex || slices.Contains(d.coveredSigs, i) },
+		func(i int) bool { return i == issuerIndex || slices.Contains(d.coveredSigIndexes, i) },
 	)
 	if errors.Is(err, budget.ErrExhausted) {
 		return []credential.SealFinding{{Code: credential.ContentUndecided, Detail: err.Error()}}
@@ -115,19 +115,19 @@ func (d *sealedDocument) CheckSeals(sealTrust credential.SealTrust) (findings []
 		addFinding(credential.ContentUndecided, report.UnsupportedFeature)
 	}
 
-	pkgContents := d.pkg.contents
-	for _, i := range d.coveredSigs {
+	pkgAnalysis := d.pkg.analysis
+	for _, i := range d.coveredSigIndexes {
 		s := &report.Signatures[i]
 		// The issuer signed the extended document.
-		isExtendedByIssuer := s.wasOnlyAppendedTo() && pkgContents.signatures[issuerIndex].coversAll
+		isExtendedByIssuer := s.wasOnlyAppendedTo() && pkgAnalysis.signatures[issuerIndex].coversAll
 		if code := s.AdditionalSignatureFinding(); code != "" && !isExtendedByIssuer {
-			addFinding(code, "signature "+quote(s.ID))
+			addFinding(code, "signature "+quoteTruncated(s.ID))
 		}
 	}
 
 	// Anybody can edit the signature list to drop a revoked co-signer.
-	for file := range pkgContents.signatures[issuerIndex].xml.references.covered {
-		if !pkgContents.structuralFiles[file] && strings.EqualFold(path.Base(file), "Signature.xml") {
+	for file := range pkgAnalysis.signatures[issuerIndex].xml.references.coveredFiles {
+		if !pkgAnalysis.structuralFiles[file] && strings.EqualFold(path.Base(file), "Signature.xml") {
 			addFinding(
 				credential.OtherSignatureOpen,
 				"the list of signatures is missing a signature that the issuer's signature covers",
@@ -136,7 +136,7 @@ func (d *sealedDocument) CheckSeals(sealTrust credential.SealTrust) (findings []
 		}
 	}
 
-	if !pkgContents.coversClaims(pkgContents.signatures[issuerIndex]) {
+	if !pkgAnalysis.coversClaims(pkgAnalysis.signatures[issuerIndex]) {
 		addFinding(credential.ContentNotCovered, "the metadata")
 	}
 
@@ -146,23 +146,23 @@ func (d *sealedDocument) CheckSeals(sealTrust credential.SealTrust) (findings []
 // CacheSharedParts implements credential.SealedDocument. It offers the cache the files that the
 // issuer signed, the seal and both certificates.
 func (d *sealedDocument) CacheSharedParts() {
-	sig := d.pkg.contents.signatures[d.issuerIndex()]
+	sig := d.pkg.analysis.signatures[d.issuerIndex()]
 	for i := range d.pkg.entries {
-		if e := &d.pkg.entries[i]; e.isHashed && (sig.xml.references.covered[e.path] || e.path == sig.sealFile) {
+		if e := &d.pkg.entries[i]; e.isHashed && (sig.xml.references.coveredFiles[e.path] || e.path == sig.sealFile) {
 			sharedCache.observeFile(e, d.holderID)
 		}
 	}
 
-	sharedCache.observeCertificate(sig.value.Signer, d.holderID)
-	sharedCache.observeCertificate(sig.value.Maker, d.holderID)
+	sharedCache.observeCertificate(sig.signedValue.Signer, d.holderID)
+	sharedCache.observeCertificate(sig.signedValue.Maker, d.holderID)
 }
 
 // Parties implements credential.SealedDocument.
 func (d *sealedDocument) Parties(knownCerts []*certs.Certificate) (parties []credential.Party, intact bool) {
 	report, err := d.pkg.Verify(sealcheck.EmptyTrustOptions())
-	if pkgContents := d.pkg.contents; err != nil || !pkgContents.coversClaims(pkgContents.signatures[d.issuerIndex()]) {
+	if pkgAnalysis := d.pkg.analysis; err != nil || !pkgAnalysis.coversClaims(pkgAnalysis.signatures[d.issuerIndex()]) {
 		return nil, false
 	}
 
-	return sealcheck.Parties(report.baseSignatures(), d.issuerIndex(), knownCerts)
+	return sealcheck.Parties(report.sealcheckSignatures(), d.issuerIndex(), knownCerts)
 }

@@ -12,9 +12,9 @@ import (
 	"github.com/hutong-project/hutong/trust/crypto/sm3"
 )
 
-// signatureFiles stores parsed signature files by path, so each is parsed once even if many
+// signatureFileCache stores parsed signature files by path, so each is parsed once even if many
 // signatures name it.
-type signatureFiles struct {
+type signatureFileCache struct {
 	xmlByPath   map[string]*signatureXML
 	valueByPath map[string]*signedValue
 }
@@ -31,9 +31,9 @@ type signatureXML struct {
 // referenceResults is the result of comparing the digests in a Signature.xml with the files. The
 // zero value means they were not compared.
 type referenceResults struct {
-	method           digests.Algorithm
-	covered, altered map[string]bool
-	missingCount     int // unresolved references
+	digestAlgorithm            digests.Algorithm
+	coveredFiles, alteredFiles map[string]bool
+	missingCount               int // unresolved references
 }
 
 // A signedValue is a parsed SignedValue file with its embedded certificates.
@@ -42,7 +42,7 @@ type signedValue struct {
 	err error // set if Value is nil
 }
 
-func (p *Package) loadSignatureXML(parsedFiles *signatureFiles, file string) *signatureXML {
+func (p *Package) loadSignatureXML(parsedFiles *signatureFileCache, file string) *signatureXML {
 	if x := parsedFiles.xmlByPath[file]; x != nil {
 		return x
 	}
@@ -58,7 +58,7 @@ func (p *Package) loadSignatureXML(parsedFiles *signatureFiles, file string) *si
 	return x
 }
 
-func (p *Package) loadSignedValue(parsedFiles *signatureFiles, file string) *signedValue {
+func (p *Package) loadSignedValue(parsedFiles *signatureFileCache, file string) *signedValue {
 	if v := parsedFiles.valueByPath[file]; v != nil {
 		return v
 	}
@@ -70,27 +70,27 @@ func (p *Package) loadSignedValue(parsedFiles *signatureFiles, file string) *sig
 	return v
 }
 
-// refusal returns the error for a file whose first signature is v, and whose signatures are all
-// unusable.
-func (v *verification) refusal() error {
-	cause := v.CheckUsable()
-	if v.value != nil && v.value.err != nil {
-		cause = v.value.err
+// unusableSignatureError returns the error for a file whose first signature is s, and whose
+// signatures are all unusable.
+func (s *signatureState) unusableSignatureError() error {
+	cause := s.CheckUsable()
+	if s.signedValue != nil && s.signedValue.err != nil {
+		cause = s.signedValue.err
 	}
 
 	if errors.As(cause, new(credential.UnacceptedFormError)) {
 		return cause
 	}
 
-	return malformedError("the file has no readable signature: %v", v.CheckUsable())
+	return malformedError("the file has no readable signature: %v", s.CheckUsable())
 }
 
 // fileDigest returns the SM3 of a file and stores it for later calls. It may only be called from
-// within loadContents.
+// within loadAnalysis.
 func (p *Package) fileDigest(file string) trust.Digest {
 	e := &p.entries[p.indexByPath[file]]
 	if !e.isHashed {
-		// Open already charged the budget for these bytes
+		// Open has already charged the budget for these bytes.
 		e.digest = sm3.Sum(e.data)
 		e.isHashed = true
 	}
@@ -99,26 +99,26 @@ func (p *Package) fileDigest(file string) trust.Digest {
 }
 
 // hasDigest reports whether want is the digest of a file. It is false if the budget is exhausted.
-func (p *Package) hasDigest(file string, method digests.Algorithm, want []byte) bool {
-	if method == digests.SM3 {
+func (p *Package) hasDigest(file string, algorithm digests.Algorithm, want []byte) bool {
+	if algorithm == digests.SM3 {
 		digest := p.fileDigest(file)
 		return bytes.Equal(want, digest[:])
 	}
 
 	data, _ := p.File(file)
-	return p.budget.Charge(len(data), budget.CostPerByte) == nil && bytes.Equal(want, method.Sum(data))
+	return p.budget.Charge(len(data), budget.CostPerByte) == nil && bytes.Equal(want, algorithm.Sum(data))
 }
 
 // compareReferences checks the digests of the files that a Signature.xml references. A reference
 // always starts at the package root. Otherwise a file could be moved to where this package finds it
 // and a viewer does not.
 func (p *Package) compareReferences(info *signedInfo) (results referenceResults) {
-	method := digests.LookupName(info.checkMethod)
-	if !method.IsAccepted() {
+	algorithm := digests.LookupName(info.checkMethod)
+	if !algorithm.IsAccepted() {
 		return results
 	}
 
-	results = referenceResults{method: method, covered: make(map[string]bool), altered: make(map[string]bool)}
+	results = referenceResults{digestAlgorithm: algorithm, coveredFiles: make(map[string]bool), alteredFiles: make(map[string]bool)}
 	for _, ref := range info.references {
 		if p.budget.Charge(1, budget.CostPerElement) != nil {
 			return results
@@ -130,10 +130,10 @@ func (p *Package) compareReferences(info *signedInfo) (results referenceResults)
 			continue
 		}
 
-		if want, ok := decodeCheckValue(ref.checkValue); ok && p.hasDigest(file, method, want) {
-			results.covered[file] = true
+		if want, ok := decodeCheckValue(ref.checkValue); ok && p.hasDigest(file, algorithm, want) {
+			results.coveredFiles[file] = true
 		} else {
-			results.altered[file] = true
+			results.alteredFiles[file] = true
 		}
 	}
 

@@ -10,16 +10,16 @@ import (
 	"github.com/hutong-project/hutong/trust/credential/eseal"
 )
 
-// A listEntry is an entry of a signature list.
-type listEntry struct {
-	id         string
-	kind       string // "Seal", the default, or "Sign"
-	relativeID string // the id of a signature that this one builds on (OFD 2.0); "" for none
-	file       string // the path of its Signature.xml
+// A signatureListEntry is an entry of a signature list.
+type signatureListEntry struct {
+	id              string
+	kind            string // "Seal", the default, or "Sign"
+	baseSignatureID string // the id of a signature that this one builds on (OFD 2.0); "" for none
+	file            string // the path of its Signature.xml
 }
 
 // readSignatureList reads a Signatures.xml.
-func (p *Package) readSignatureList(file string) (entries []listEntry, err error) {
+func (p *Package) readSignatureList(file string) (entries []signatureListEntry, err error) {
 	data, _ := p.File(file)
 	const description = "the list of signatures"
 	seenIDs := make(map[string]bool)
@@ -31,7 +31,7 @@ func (p *Package) readSignatureList(file string) (entries []listEntry, err error
 				return trust.Refuse(trust.TooLarge, "%s has more than %d entries", description, maxSignatures)
 			}
 
-			entry := listEntry{id: e.attr("ID"), kind: e.attr("Type"), relativeID: e.attr("Relative")}
+			entry := signatureListEntry{id: e.attr("ID"), kind: e.attr("Type"), baseSignatureID: e.attr("Relative")}
 			if entry.kind == "" {
 				entry.kind = "Seal"
 			}
@@ -67,13 +67,13 @@ func (p *Package) readSignatureList(file string) (entries []listEntry, err error
 
 // A signedInfo is the content of a Signature.xml.
 type signedInfo struct {
-	method      string
-	signingTime trust.Time // SignatureDateTime; 0 if absent or malformed
-	timeText    string
-	checkMethod string
-	references  []reference
-	sealRef     string // the path of the seal file as written; "" for none
-	valueRef    string // the path of the SignedValue as written
+	signatureMethod string
+	signingTime     trust.Time // SignatureDateTime; 0 if absent or malformed
+	signingTimeText string
+	checkMethod     string
+	references      []reference
+	sealRef         string // the path of the seal file as written; "" for none
+	signedValueRef  string // the path of the SignedValue as written
 }
 
 type reference struct {
@@ -114,13 +114,13 @@ func parseSignatureXML(data []byte, b *budget.Budget) (*signedInfo, error) {
 		var dst *string
 		switch string(e.path) {
 		case "Signature/SignedInfo/SignatureMethod":
-			dst = &info.method
+			dst = &info.signatureMethod
 		case "Signature/SignedInfo/SignatureDateTime":
-			dst = &info.timeText
+			dst = &info.signingTimeText
 		case "Signature/SignedInfo/Seal/BaseLoc":
 			dst = &info.sealRef
 		case "Signature/SignedValue":
-			dst = &info.valueRef
+			dst = &info.signedValueRef
 		case "Signature/SignedInfo/References/Reference/CheckValue":
 			dst = &info.references[len(info.references)-1].checkValue
 		default:
@@ -138,11 +138,11 @@ func parseSignatureXML(data []byte, b *budget.Budget) (*signedInfo, error) {
 		return nil, err
 	}
 
-	if info.valueRef == "" {
+	if info.signedValueRef == "" {
 		return nil, malformedError("%s is missing its SignedValue", description)
 	}
 
-	info.signingTime, _, _ = eseal.ParseTimeText(info.timeText)
+	info.signingTime, _, _ = eseal.ParseTimeText(info.signingTimeText)
 	return info, nil
 }
 

@@ -18,15 +18,15 @@ var recordSignatures = []string{"PK\x01\x02", "PK\x03\x04", "PK\x05\x06", "PK\x0
 
 // readLocalHeader checks the local header against the directory entry. body is the file up to the
 // central directory.
-func (h *header) readLocalHeader(body []byte, b *budget.Budget) error {
+func (h *zipHeader) readLocalHeader(body []byte, b *budget.Budget) error {
 	if h.headerOffset > len(body)-localHeaderSize || !bytes.HasPrefix(body[h.headerOffset:], []byte("PK\x03\x04")) {
 		return malformedError("the entry %.64q has no local header", h.name)
 	}
 
-	local := body[h.headerOffset:]
-	flags := u16(local[6:])
-	nameLength := u16(local[26:])
-	extraLength := u16(local[28:])
+	localHeader := body[h.headerOffset:]
+	flags := u16(localHeader[6:])
+	nameLength := u16(localHeader[26:])
+	extraLength := u16(localHeader[28:])
 	h.dataStart = h.headerOffset + localHeaderSize + nameLength + extraLength
 	h.dataEnd = h.dataStart + int(h.compressedSize)
 	h.hasDescriptor = flags&flagDescriptor != 0
@@ -38,21 +38,21 @@ func (h *header) readLocalHeader(body []byte, b *budget.Budget) error {
 		return err
 	}
 
-	extraFields := local[localHeaderSize+nameLength : localHeaderSize+nameLength+extraLength]
+	extraFields := localHeader[localHeaderSize+nameLength : localHeaderSize+nameLength+extraLength]
 	switch {
-	case !bytes.Equal(local[localHeaderSize:localHeaderSize+nameLength], h.rawName) || u16(local[8:]) != h.method:
+	case !bytes.Equal(localHeader[localHeaderSize:localHeaderSize+nameLength], h.rawName) || u16(localHeader[8:]) != h.method:
 		return malformedError("the entry %.64q does not match its local header", h.name)
 	case hasConflictingPath(extraFields, h.name):
 		return malformedError("the entry %.64q has a different path in its extra fields", h.name)
-	case flags&(flagEncrypted|flagStrong|flagMasked) != 0:
+	case flags&(flagEncrypted|flagStrongEncryption|flagMaskedHeader) != 0:
 		return errEncrypted
 	}
 
 	// The CRC is not compared. A wrong CRC can make a reader reject the entry, but cannot change
 	// its content.
-	compressedSize := u32(local[18:])
-	uncompressedSize := u32(local[22:])
-	sizesReadable := readZip64(extraFields, &uncompressedSize, &compressedSize) || h.hasDescriptor
+	compressedSize := u32(localHeader[18:])
+	uncompressedSize := u32(localHeader[22:])
+	sizesReadable := resolveZip64Values(extraFields, &uncompressedSize, &compressedSize) || h.hasDescriptor
 	sizesDeclared := compressedSize == h.compressedSize && uncompressedSize == h.uncompressedSize
 
 	// Streaming writers do not know the sizes yet and write zero or the zip64 marker.
@@ -67,18 +67,18 @@ func (h *header) readLocalHeader(body []byte, b *budget.Budget) error {
 	// Sizes may be missing, and readers ignore them if a descriptor follows. A deflated entry with
 	// a descriptor delimits itself. Otherwise a streaming reader stops at the next record
 	// signature, even one that starts in the entry's last bytes.
-	h.endUnknown = (!sizesDeclared || h.hasDescriptor) && (h.method != methodDeflated || !h.hasDescriptor)
+	h.isEndUnknown = (!sizesDeclared || h.hasDescriptor) && (h.method != methodDeflated || !h.hasDescriptor)
 	return nil
 }
 
-// checkRecords rejects an entry of unknown length if it contains a record signature.
-func (h *header) checkRecords(body []byte) error {
-	if !h.endUnknown {
+// checkNoEmbeddedRecord rejects an entry of unknown length if it contains a record signature.
+func (h *zipHeader) checkNoEmbeddedRecord(body []byte) error {
+	if !h.isEndUnknown {
 		return nil
 	}
 
 	data := body[h.dataStart:min(h.dataEnd+3, len(body))]
-	if containsRecord(data) {
+	if containsRecordSignature(data) {
 		return malformedError(
 			"the entry %.64q contains a zip record, and its local header does not give its length",
 			h.name,
@@ -92,31 +92,31 @@ func (h *header) checkRecords(body []byte) error {
 // of zlib has 4, and the trailer of gzip has 8.
 const maxTailBytes = 16
 
-// isHarmlessTail reports whether the last n bytes of the entry, which follow its deflate stream,
-// may be ignored. Some vendors leave a checksum or padding there. A streaming reader takes these
-// bytes for the descriptor or the next header, and so loses its place. Therefore no record may
-// start in these bytes, and no entry may start in the real descriptor.
-func (h *header) isHarmlessTail(file []byte, n int) bool {
+// isHarmlessTail reports whether the last tailSize bytes of the entry, which follow its deflate
+// stream, may be ignored. Some vendors leave a checksum or padding there. A streaming reader takes
+// these bytes for the descriptor or the next header, and so loses its place. Therefore no record
+// may start in these bytes, and no entry may start in the real descriptor.
+func (h *zipHeader) isHarmlessTail(file []byte, tailSize int) bool {
 	const overlap = len("PK\x03\x04") - 1 // the central directory follows, so the file has these bytes
-	return len(bytes.TrimRight(file[h.dataEnd-n:h.dataEnd], "\x00")) <= maxTailBytes &&
-		!containsRecord(file[h.dataEnd-n:h.dataEnd+overlap]) &&
+	return len(bytes.TrimRight(file[h.dataEnd-tailSize:h.dataEnd], "\x00")) <= maxTailBytes &&
+		!containsRecordSignature(file[h.dataEnd-tailSize:h.dataEnd+overlap]) &&
 		!bytes.Contains(file[h.dataEnd:h.nextOffset+overlap], []byte("PK\x03\x04"))
 }
 
-func containsRecord(data []byte) bool {
+func containsRecordSignature(data []byte) bool {
 	return slices.ContainsFunc(recordSignatures, func(r string) bool { return bytes.Contains(data, []byte(r)) })
 }
 
-// checkExtents requires the entries to be contiguous from the first byte to the directory. Overlaps
-// enable zip bombs, and gaps can hide unlisted entries. Padding is rejected too, because streaming
-// readers stop at it.
-func checkExtents(body []byte, headers []header) error {
-	byOffset := make([]*header, len(headers))
+// checkEntriesContiguous requires the entries to be contiguous from the first byte to the
+// directory. Overlaps enable zip bombs, and gaps can hide unlisted entries. Padding is rejected
+// too, because streaming readers stop at it.
+func checkEntriesContiguous(body []byte, headers []zipHeader) error {
+	byOffset := make([]*zipHeader, len(headers))
 	for i := range headers {
 		byOffset[i] = &headers[i]
 	}
 
-	slices.SortFunc(byOffset, func(a, b *header) int { return a.headerOffset - b.headerOffset })
+	slices.SortFunc(byOffset, func(a, b *zipHeader) int { return a.headerOffset - b.headerOffset })
 	nextOffset := len(body)
 	for _, h := range slices.Backward(byOffset) {
 		if h.dataEnd > nextOffset {
@@ -141,7 +141,7 @@ func checkExtents(body []byte, headers []header) error {
 
 // isDescriptor reports whether record is the entry's data descriptor: an optional signature, the
 // CRC and both sizes (8 bytes each in zip64).
-func (h *header) isDescriptor(record []byte) bool {
+func (h *zipHeader) isDescriptor(record []byte) bool {
 	record = bytes.TrimPrefix(record, []byte("PK\x07\x08"))
 	switch len(record) {
 	case 12:

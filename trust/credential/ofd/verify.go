@@ -13,49 +13,49 @@ import (
 // Verify checks each signature and reads the metadata. Problems with a signature appear in the
 // report. The error is a budget error, or a trust.Refusal if the entry file or a signature list
 // cannot be parsed.
-func (p *Package) Verify(t sealcheck.TrustOptions) (*Report, error) {
-	return p.verify(t, -1, func(int) bool { return true })
+func (p *Package) Verify(trustOpts sealcheck.TrustOptions) (*Report, error) {
+	return p.verify(trustOpts, -1, func(int) bool { return true })
 }
 
 // verify is like Verify, but for a caller that has already verified the value of the signature at
 // verifiedIndex, and that checks its signer itself. It skips the value of each signature for which
 // shouldVerify is false. Such a signature covers nothing, and its report is incomplete.
 func (p *Package) verify(
-	t sealcheck.TrustOptions,
+	trustOpts sealcheck.TrustOptions,
 	verifiedIndex int,
 	shouldVerify func(index int) bool,
 ) (*Report, error) {
-	pkgContents, err := p.loadContents()
+	pkgAnalysis, err := p.loadAnalysis()
 	if err != nil {
 		return nil, err
 	}
 
-	report := &Report{Metadata: pkgContents.metadata, UnsupportedFeature: pkgContents.unsupportedFeature}
-	verifications := make([]*verification, len(pkgContents.signatures))
-	for i, sig := range pkgContents.signatures {
+	report := &Report{Metadata: pkgAnalysis.metadata, UnsupportedFeature: pkgAnalysis.unsupportedFeature}
+	signatures := make([]*signatureState, len(pkgAnalysis.signatures))
+	for i, sig := range pkgAnalysis.signatures {
 		clone := *sig
 		clone.Checks = slices.Clip(sig.Checks) // so that appending copies them
 		if shouldVerify(i) {
-			clone.Signature.Signature = *sig.Verify(t, i == verifiedIndex)
+			clone.Signature.Signature = *sig.Verify(trustOpts, i == verifiedIndex)
 		}
 
-		verifications[i] = &clone
+		signatures[i] = &clone
 	}
 
 	// Iterate backwards, because later signatures show which files were appended.
 	later := &laterSignatures{coveredFiles: make(map[string]bool)}
-	for _, v := range slices.Backward(verifications) {
+	for _, v := range slices.Backward(signatures) {
 		if err := p.budget.Charge(len(p.entries), budget.CostPerElement); err != nil {
 			return nil, err // discard the findings: a step may have stopped early when the budget was exhausted
 		}
 
-		v.checkReferences(later, pkgContents.signatureLists)
-		v.checkCoverage(later, pkgContents.isUndisplayed)
+		v.checkReferences(later, pkgAnalysis.signatureListFiles)
+		v.checkCoverage(later, pkgAnalysis.isUndisplayed)
 		later.add(v)
 	}
 
-	checkBaseSignatures(verifications)
-	for _, v := range verifications {
+	checkBaseSignatures(signatures)
+	for _, v := range signatures {
 		report.Signatures = append(report.Signatures, v.Signature)
 		if report.Metadata != nil && v.Outcome() == sealcheck.Passed &&
 			slices.Contains(v.CoveredFiles, report.Metadata.File) {
@@ -66,34 +66,35 @@ func (p *Package) verify(
 	return report, nil
 }
 
-// A verification is the working state for one signature.
-type verification struct {
+// A signatureState is the working state for one signature.
+type signatureState struct {
 	Signature
-	pkg   *Package
-	entry listEntry
+	pkg       *Package
+	listEntry signatureListEntry
 
-	xml        *signatureXML
-	value      *signedValue
-	files      []string // the signature's own files that are well-formed
-	valueFile  string   // the file that holds the signed value
-	sealFile   string   // the seal file if it is in files, or ""
-	isReadable bool
-	coversAll  bool // see contents.coversAll
+	xml             *signatureXML
+	signedValue     *signedValue
+	structuralFiles []string // the signature's own files that are well-formed
+	signedValueFile string
+	sealFile        string // the seal file if it is in structuralFiles, or ""
+	isReadable      bool
+	coversAll       bool // see analysis.coversAll
 }
 
-// parse performs steps a and e: it parses the signature and compares it with its Signature.xml.
-func (v *verification) parse(parsedFiles *signatureFiles) {
-	v.ID = v.entry.id
-	v.Type = v.entry.kind
-	v.File = v.entry.file
-	if v.xml = v.pkg.loadSignatureXML(parsedFiles, v.File); v.xml.err != nil {
-		v.Record(sealcheck.StepStructure, sealcheck.Failed, sealcheck.CodeMalformed, v.xml.err.Error())
+// parse performs steps a and e of GM/T 0031-2014, 6.2.3: it parses the signature and compares it
+// with its Signature.xml.
+func (s *signatureState) parse(parsedFiles *signatureFileCache) {
+	s.ID = s.listEntry.id
+	s.Type = s.listEntry.kind
+	s.File = s.listEntry.file
+	if s.xml = s.pkg.loadSignatureXML(parsedFiles, s.File); s.xml.err != nil {
+		s.Record(sealcheck.StepStructure, sealcheck.Failed, sealcheck.CodeMalformed, s.xml.err.Error())
 		return
 	}
 
-	file, found := v.pkg.Resolve(v.File, v.xml.info.valueRef)
+	file, found := s.pkg.Resolve(s.File, s.xml.info.signedValueRef)
 	if !found {
-		v.Record(
+		s.Record(
 			sealcheck.StepStructure,
 			sealcheck.Failed,
 			sealcheck.CodeMalformed,
@@ -102,37 +103,37 @@ func (v *verification) parse(parsedFiles *signatureFiles) {
 		return
 	}
 
-	if v.value = v.pkg.loadSignedValue(parsedFiles, file); v.value.err != nil {
-		v.Record(sealcheck.StepStructure, sealcheck.Failed, sealcheck.CodeMalformed, v.value.err.Error())
+	if s.signedValue = s.pkg.loadSignedValue(parsedFiles, file); s.signedValue.err != nil {
+		s.Record(sealcheck.StepStructure, sealcheck.Failed, sealcheck.CodeMalformed, s.signedValue.err.Error())
 		return
 	}
 
-	v.files = append(v.files, v.File, file)
-	v.valueFile = file
-	v.isReadable = true
-	content := eseal.NewContent(v.pkg.budget, v.xml.data)
-	content.SetSM3(v.xml.digest)
-	v.Signature.Signature = v.value.SignatureOver(content, v.xml.info.signingTime)
-	if v.Seal != nil {
-		v.readSealFile()
-		if file, _ := v.pkg.Resolve("/", v.value.SealSignature.Property); file != v.File {
-			v.RecordDefect("propertyInfo does not name the Signature.xml")
+	s.structuralFiles = append(s.structuralFiles, s.File, file)
+	s.signedValueFile = file
+	s.isReadable = true
+	content := eseal.NewContent(s.pkg.budget, s.xml.data)
+	content.SetSM3(s.xml.digest)
+	s.Signature.Signature = s.signedValue.SignatureOver(content, s.xml.info.signingTime)
+	if s.Seal != nil {
+		s.checkSealFile()
+		if file, _ := s.pkg.Resolve("/", s.signedValue.SealSignature.Property); file != s.File {
+			s.RecordDefect("propertyInfo does not name the Signature.xml")
 		}
 	}
 
-	if (v.Seal == nil) == (v.Type == "Seal") {
-		v.RecordDefect("the list says type " + quote(v.Type) + ", the signature has form " + v.Form)
+	if (s.Seal == nil) == (s.Type == "Seal") {
+		s.RecordDefect("the list says type " + quoteTruncated(s.Type) + ", the signature has form " + s.Form)
 	}
 }
 
-func (v *verification) readSealFile() {
-	if v.xml.info.sealRef == "" {
+func (s *signatureState) checkSealFile() {
+	if s.xml.info.sealRef == "" {
 		return
 	}
 
-	file, found := v.pkg.Resolve(v.File, v.xml.info.sealRef)
+	file, found := s.pkg.Resolve(s.File, s.xml.info.sealRef)
 	if !found {
-		v.Record(
+		s.Record(
 			sealcheck.StepSealFile,
 			sealcheck.Passed,
 			sealcheck.CodeSealMissing,
@@ -141,9 +142,9 @@ func (v *verification) readSealFile() {
 		return
 	}
 
-	data, _ := v.pkg.File(file)
-	if !bytes.Equal(data, v.Seal.Raw) {
-		v.Record(
+	data, _ := s.pkg.File(file)
+	if !bytes.Equal(data, s.Seal.Raw) {
+		s.Record(
 			sealcheck.StepSealFile,
 			sealcheck.Failed,
 			sealcheck.CodeSealDiffers,
@@ -152,27 +153,27 @@ func (v *verification) readSealFile() {
 		return
 	}
 
-	v.files = append(v.files, file)
-	v.sealFile = file
-	v.pkg.fileDigest(file)
-	v.RecordPass(sealcheck.StepSealFile)
+	s.structuralFiles = append(s.structuralFiles, file)
+	s.sealFile = file
+	s.pkg.fileDigest(file)
+	s.RecordPass(sealcheck.StepSealFile)
 }
 
 // checkBaseSignatures propagates the outcome of a base signature (OFD 2.0, Relative) to the
 // signatures that build on it. Additions after the base are acceptable if the later signature is
 // intact and covers them.
-func checkBaseSignatures(verifications []*verification) {
-	for _, v := range verifications {
-		if v.entry.relativeID == "" {
+func checkBaseSignatures(signatures []*signatureState) {
+	for _, v := range signatures {
+		if v.listEntry.baseSignatureID == "" {
 			continue
 		}
 
 		outcome := sealcheck.Failed
-		for _, base := range verifications {
-			if base != v && base.ID == v.entry.relativeID {
+		for _, base := range signatures {
+			if base != v && base.ID == v.listEntry.baseSignatureID {
 				outcome = base.Outcome()
 				coverageOutcome, checked := v.StepOutcome(sealcheck.StepCoverage)
-				if checked && coverageOutcome == sealcheck.Passed && v.isIntact() && base.wasOnlyAppendedTo() {
+				if checked && coverageOutcome == sealcheck.Passed && v.isValidAndUnaltered() && base.wasOnlyAppendedTo() {
 					outcome = sealcheck.Passed
 				}
 			}
@@ -192,5 +193,5 @@ func checkBaseSignatures(verifications []*verification) {
 	}
 }
 
-// quote truncates and quotes untrusted text for a message.
-func quote(s string) string { return fmt.Sprintf("%.32q", s) }
+// quoteTruncated truncates and quotes untrusted text for a message.
+func quoteTruncated(s string) string { return fmt.Sprintf("%.32q", s) }

@@ -24,7 +24,7 @@ type View struct {
 	// older. They are not included in Stamps.
 	HasLaterSignatures bool
 
-	files            *Package // has only the files that may be drawn
+	pkg              *Package // has only the files that may be drawn
 	pathsByLowerCase map[string]string
 }
 
@@ -56,7 +56,9 @@ func SignedView(c *credential.Credential) (*View, error) {
 		)
 	}
 
-	isRelevant := func(i int) bool { return slices.Contains(doc.issuerSigs, i) || slices.Contains(doc.coveredSigs, i) }
+	isRelevant := func(i int) bool {
+		return slices.Contains(doc.issuerSigIndexes, i) || slices.Contains(doc.coveredSigIndexes, i)
+	}
 	report, err := doc.pkg.verify(sealcheck.EmptyTrustOptions(), -1, isRelevant)
 	if err != nil {
 		return nil, err
@@ -83,7 +85,7 @@ func SignedView(c *credential.Credential) (*View, error) {
 		}
 
 		signature := &report.Signatures[i]
-		stamp := Stamp{IsByIssuer: slices.Contains(doc.issuerSigs, i)}
+		stamp := Stamp{IsByIssuer: slices.Contains(doc.issuerSigIndexes, i)}
 		stamp.XML, _ = doc.pkg.File(signature.File)
 		if signature.Seal != nil && signature.IsIntact() {
 			stamp.Picture = signature.Seal.Picture
@@ -118,28 +120,28 @@ func (p *Package) newView(paths []string) (*View, error) {
 		return nil, err
 	}
 
-	if len(documents) != 1 || len(documents[0].roots) != 1 {
+	if len(documents) != 1 || len(documents[0].rootFiles) != 1 {
 		return nil, malformedError("the file has several documents or versions")
 	}
 
-	view := p.subset(documents[0].roots[0], paths)
+	view := p.subsetView(documents[0].rootFiles[0], paths)
 	switch {
-	case !view.files.hasFile(view.Root):
+	case !view.pkg.hasFile(view.Root):
 		return nil, trust.Refuse(trust.Incomplete, "the issuer's signature does not cover the root of the document")
-	case !slices.Contains(paths, entryFile) && !view.files.hasOneRoot(documents):
+	case !slices.Contains(paths, entryFile) && !view.pkg.hasOneRoot(documents):
 		return nil, trust.Refuse(trust.Incomplete, "the unsigned OFD.xml chooses among several signed roots")
 	}
 
 	return view, nil
 }
 
-// subset returns the files with these paths, as a document that starts at root.
-func (p *Package) subset(root string, paths []string) *View {
-	view := &View{Root: root, files: &Package{indexByPath: map[string]int{}}, pathsByLowerCase: map[string]string{}}
-	view.files.entries = make([]entry, 0, len(paths))
+// subsetView returns the files with these paths, as a document that starts at root.
+func (p *Package) subsetView(root string, paths []string) *View {
+	view := &View{Root: root, pkg: &Package{indexByPath: map[string]int{}}, pathsByLowerCase: map[string]string{}}
+	view.pkg.entries = make([]entry, 0, len(paths))
 	for i, file := range paths {
-		view.files.entries = append(view.files.entries, entry{path: file, data: p.entries[p.indexByPath[file]].data})
-		view.files.indexByPath[file] = i
+		view.pkg.entries = append(view.pkg.entries, entry{path: file, data: p.entries[p.indexByPath[file]].data})
+		view.pkg.indexByPath[file] = i
 		view.pathsByLowerCase[strings.ToLower(file)] = file
 	}
 
@@ -150,7 +152,7 @@ func (p *Package) subset(root string, paths []string) *View {
 // The caller must not change the bytes. Letter case may differ, as it does in real files. This is
 // unambiguous, because Open refuses paths that differ only in case.
 func (v *View) File(base, ref string) (file string, data []byte) {
-	file, found := v.files.Resolve(base, ref)
+	file, found := v.pkg.Resolve(base, ref)
 	if actualPath := v.pathsByLowerCase[strings.ToLower(file)]; !found && actualPath != "" && actualPath != file {
 		file = actualPath
 		found = true
@@ -160,6 +162,6 @@ func (v *View) File(base, ref string) (file string, data []byte) {
 		return "", nil
 	}
 
-	data, _ = v.files.File(file)
+	data, _ = v.pkg.File(file)
 	return file, data
 }

@@ -15,8 +15,8 @@ import (
 // Limits on each parsed XML file.
 const (
 	maxXMLBytes         = 8 << 20
-	maxDepth            = 32
-	maxElements         = 200_000
+	maxXMLDepth         = 32
+	maxXMLElements      = 200_000
 	maxTextBytes        = 64 << 10 // per element
 	maxAttrs            = 64       // per element
 	maxElementNameBytes = 128
@@ -29,7 +29,7 @@ type element struct {
 	attrs []xml.Attr
 	text  string // its own text, trimmed; set at the end of the element
 
-	raw []byte // text read so far
+	rawText []byte // text read so far
 }
 
 // name returns the local name of the element.
@@ -46,23 +46,23 @@ func (e *element) attr(name string) string {
 	return ""
 }
 
-// scanXML parses an XML file and calls begin and end for each element. The text is available in
-// end. It retains only the open elements. It rejects document types, custom entities, encodings
-// other than UTF-8 and GB 18030, multiple roots, and input beyond the limits. The error is a
-// trust.Refusal or a budget error.
-func scanXML(data []byte, b *budget.Budget, description string, begin, end func(*element) error) error {
-	return scanXMLWithTextLimit(data, b, description, maxTextBytes, begin, end)
+// scanXML parses an XML file and calls onStart and onEnd for each element. The text is available in
+// onEnd. The scan retains only the open elements. It rejects document types, custom entities,
+// encodings other than UTF-8 and GB 18030, multiple roots, and input beyond the limits. The error
+// is a trust.Refusal or a budget error.
+func scanXML(data []byte, b *budget.Budget, description string, onStart, onEnd func(*element) error) error {
+	return scanXMLWithTextLimit(data, b, description, maxTextBytes, onStart, onEnd)
 }
 
 // ScanPage parses an XML file of a document's pages as strictly as the files that the verifier
 // reads. Only an element's text may be longer: real licences have paths of 172 KB. Names are local,
 // and the text is not trimmed. The error is a trust.Refusal or a budget error.
-func ScanPage(data []byte, b *budget.Budget, begin func(name string, attrs []xml.Attr), end func(text string)) error {
+func ScanPage(data []byte, b *budget.Budget, onStart func(name string, attrs []xml.Attr), onEnd func(text string)) error {
 	return scanXMLWithTextLimit(data, b, "a file of the page", maxXMLBytes, func(e *element) error {
-		begin(string(e.name()), e.attrs)
+		onStart(string(e.name()), e.attrs)
 		return nil
 	}, func(e *element) error {
-		end(string(e.raw))
+		onEnd(string(e.rawText))
 		return nil
 	})
 }
@@ -73,7 +73,7 @@ func scanXMLWithTextLimit(
 	b *budget.Budget,
 	description string,
 	textLimit int,
-	begin, end func(*element) error,
+	onStart, onEnd func(*element) error,
 ) error {
 	if len(data) > maxXMLBytes {
 		return trust.Refuse(
@@ -121,7 +121,7 @@ func scanXMLWithTextLimit(
 			}
 
 			e := &openElements[len(openElements)-1]
-			if len(e.raw)+len(t) > textLimit {
+			if len(e.rawText)+len(t) > textLimit {
 				return trust.Refuse(
 					trust.TooLarge,
 					"%s has an element whose text exceeds %d bytes",
@@ -130,21 +130,21 @@ func scanXMLWithTextLimit(
 				)
 			}
 
-			e.raw = append(e.raw, t...)
+			e.rawText = append(e.rawText, t...)
 		case xml.StartElement:
 			if len(openElements) == 0 && elementCount > 0 {
 				return malformedError("%s has more than one root element", description)
 			}
 
 			elementCount++
-			if elementCount > maxElements ||
-				len(openElements) == maxDepth ||
+			if elementCount > maxXMLElements ||
+				len(openElements) == maxXMLDepth ||
 				len(t.Attr) > maxAttrs ||
 				len(t.Name.Local) > maxElementNameBytes {
 				return trust.Refuse(
 					trust.TooLarge,
 					"%s has more than %d elements, %d levels, %d attributes, or %d bytes in a name",
-					description, maxElements, maxDepth, maxAttrs, maxElementNameBytes,
+					description, maxXMLElements, maxXMLDepth, maxAttrs, maxElementNameBytes,
 				)
 			}
 
@@ -162,13 +162,13 @@ func scanXMLWithTextLimit(
 
 			elementPath = append(elementPath, t.Name.Local...)
 			openElements = append(openElements, element{path: elementPath, attrs: t.Attr})
-			if err := begin(&openElements[len(openElements)-1]); err != nil {
+			if err := onStart(&openElements[len(openElements)-1]); err != nil {
 				return err
 			}
 		case xml.EndElement:
 			e := &openElements[len(openElements)-1]
-			e.text = strings.TrimSpace(string(e.raw))
-			if err := end(e); err != nil {
+			e.text = strings.TrimSpace(string(e.rawText))
+			if err := onEnd(e); err != nil {
 				return err
 			}
 

@@ -25,17 +25,17 @@ const (
 	zip64Sentinel      = 0xffffffff
 	zip64ExtraID       = 1      // id of the extra field
 	unicodePathExtraID = 0x7075 // ID of the Unicode path extra field
-	locatorSize        = 20     // the locator of the zip64 end record
+	zip64LocatorSize   = 20     // the locator of the zip64 end record
 	zip64EndSize       = 56     // the zip64 end record, without extensions
 
 	methodStored   = 0
 	methodDeflated = 8
 
-	flagEncrypted  = 1 << 0
-	flagDescriptor = 1 << 3 // sizes follow the data
-	flagStrong     = 1 << 6
-	flagUTF8       = 1 << 11 // names are in UTF-8
-	flagMasked     = 1 << 13
+	flagEncrypted        = 1 << 0
+	flagDescriptor       = 1 << 3 // sizes follow the data
+	flagStrongEncryption = 1 << 6
+	flagUTF8             = 1 << 11 // names are in UTF-8
+	flagMaskedHeader     = 1 << 13
 )
 
 // ErrCompressionMethod is returned for a zip compression method other than stored and deflated.
@@ -46,8 +46,8 @@ const errEncrypted = credential.UnacceptedFormError("an encrypted zip entry")
 // maxDeflateRatio is the maximum compression ratio that deflate can achieve.
 const maxDeflateRatio = 1032
 
-// A header is a central directory entry that has been checked against its local header.
-type header struct {
+// A zipHeader is a central directory entry that has been checked against its local header.
+type zipHeader struct {
 	name                             string // decoded
 	rawName                          []byte // as encoded
 	method                           int
@@ -56,12 +56,12 @@ type header struct {
 	headerOffset, dataStart          int
 	dataEnd, nextOffset              int  // nextOffset follows the data descriptor
 	hasDescriptor                    bool // the local header says that a data descriptor follows
-	endUnknown                       bool // a streaming reader must guess where the data ends
+	isEndUnknown                     bool // a streaming reader must guess where the data ends
 	hasTail                          bool // bytes follow the deflate stream; set by decompress
 }
 
-// readDirectory reads the central directory and checks the local headers against it.
-func readDirectory(file []byte, b *budget.Budget) ([]header, error) {
+// readCentralDirectory reads the central directory and checks the local headers against it.
+func readCentralDirectory(file []byte, b *budget.Budget) ([]zipHeader, error) {
 	endOffset, err := findEndRecord(file)
 	if err != nil {
 		return nil, err
@@ -75,9 +75,9 @@ func readDirectory(file []byte, b *budget.Budget) ([]header, error) {
 	entryCount := uint64(u16(endRecord[10:]))
 	dirSize := uint64(u32(endRecord[12:]))
 	dirStart := uint64(u32(endRecord[16:]))
-	if locator := endOffset - locatorSize; locator >= 0 && bytes.HasPrefix(file[locator:], []byte("PK\x06\x07")) {
+	if locatorOffset := endOffset - zip64LocatorSize; locatorOffset >= 0 && bytes.HasPrefix(file[locatorOffset:], []byte("PK\x06\x07")) {
 		if endOffset, entryCount, dirSize, dirStart, err = readZip64End(
-			file[:locator+locatorSize],
+			file[:locatorOffset+zip64LocatorSize],
 			entryCount,
 			dirSize,
 			dirStart,
@@ -99,7 +99,7 @@ func readDirectory(file []byte, b *budget.Budget) ([]header, error) {
 	}
 
 	rest := file[dirStart:endOffset]
-	headers := make([]header, 0, entryCount)
+	headers := make([]zipHeader, 0, entryCount)
 	for range entryCount {
 		h, length, err := readDirectoryEntry(rest)
 		if err != nil {
@@ -122,12 +122,12 @@ func readDirectory(file []byte, b *budget.Budget) ([]header, error) {
 		)
 	}
 
-	if err := checkExtents(file[:dirStart], headers); err != nil {
+	if err := checkEntriesContiguous(file[:dirStart], headers); err != nil {
 		return nil, err
 	}
 
 	for i := range headers { // entries do not overlap, so each byte is searched once
-		if err := headers[i].checkRecords(file[:dirStart]); err != nil {
+		if err := headers[i].checkNoEmbeddedRecord(file[:dirStart]); err != nil {
 			return nil, err
 		}
 	}
@@ -138,32 +138,33 @@ func readDirectory(file []byte, b *budget.Budget) ([]header, error) {
 // readZip64End reads the zip64 end record, whose locator is at the end of data, and returns its
 // offset and values. The values must match those of the ordinary end record, except for zip64
 // markers.
-func readZip64End(data []byte, count, size, start uint64) (endOffset int, count64, size64, start64 uint64, err error) {
-	locator := data[len(data)-locatorSize:]
+func readZip64End(data []byte, entryCount, dirSize, dirStart uint64) (endOffset int, count64, size64, start64 uint64, err error) {
+	locator := data[len(data)-zip64LocatorSize:]
 	offset := binary.LittleEndian.Uint64(locator[8:])
-	locatorOffset := uint64(len(data) - locatorSize)
+	locatorOffset := uint64(len(data) - zip64LocatorSize)
 	if locatorOffset < zip64EndSize || offset > locatorOffset-zip64EndSize || u32(locator[4:]) != 0 {
 		return 0, 0, 0, 0, malformedError("corrupt zip64 end record")
 	}
 
 	endOffset = int(offset)
-	endRecord := data[endOffset : len(data)-locatorSize]
+	endRecord := data[endOffset : len(data)-zip64LocatorSize]
 	count64 = binary.LittleEndian.Uint64(endRecord[32:])
 	size64 = binary.LittleEndian.Uint64(endRecord[40:])
 	start64 = binary.LittleEndian.Uint64(endRecord[48:])
 	agree := func(narrow, sentinel, wide uint64) bool { return narrow == sentinel || narrow == wide }
 	if !bytes.HasPrefix(endRecord, []byte("PK\x06\x06")) || binary.LittleEndian.Uint64(endRecord[4:]) != uint64(len(endRecord)-12) ||
 		u32(endRecord[16:]) != 0 || u32(endRecord[20:]) != 0 || binary.LittleEndian.Uint64(endRecord[24:]) != count64 ||
-		!agree(count, 0xffff, count64) || !agree(size, zip64Sentinel, size64) ||
-		!agree(start, zip64Sentinel, start64) {
+		!agree(entryCount, 0xffff, count64) || !agree(dirSize, zip64Sentinel, size64) ||
+		!agree(dirStart, zip64Sentinel, start64) {
 		return 0, 0, 0, 0, malformedError("the zip64 end record is corrupt or contradicts the end record")
 	}
 
 	return endOffset, count64, size64, start64, nil
 }
 
-// readZip64 replaces each zip64 marker in numbers with the next value from the zip64 extra field.
-func readZip64(extra []byte, numbers ...*uint32) bool {
+// resolveZip64Values replaces each zip64 marker in numbers with the next value from the zip64 extra
+// field.
+func resolveZip64Values(extra []byte, numbers ...*uint32) bool {
 	for len(extra) >= 4 {
 		id := u16(extra)
 		size := u16(extra[2:])
@@ -238,7 +239,7 @@ func findEndRecord(file []byte) (int, error) {
 	return offset, nil
 }
 
-func readDirectoryEntry(rest []byte) (h header, length int, err error) {
+func readDirectoryEntry(rest []byte) (h zipHeader, length int, err error) {
 	if len(rest) < directoryEntrySize || !bytes.HasPrefix(rest, []byte("PK\x01\x02")) {
 		return h, 0, malformedError("corrupt central directory")
 	}
@@ -250,7 +251,7 @@ func readDirectoryEntry(rest []byte) (h header, length int, err error) {
 		return h, 0, malformedError("corrupt central directory")
 	}
 
-	h = header{
+	h = zipHeader{
 		rawName:          rest[directoryEntrySize : directoryEntrySize+nameLength],
 		method:           u16(rest[10:]),
 		crc:              u32(rest[16:]),
@@ -265,7 +266,7 @@ func readDirectoryEntry(rest []byte) (h header, length int, err error) {
 	}
 
 	offset := u32(rest[42:])
-	sizesReadable := readZip64(
+	sizesReadable := resolveZip64Values(
 		rest[directoryEntrySize+nameLength:directoryEntrySize+nameLength+extraLength],
 		&h.uncompressedSize,
 		&h.compressedSize,
@@ -277,7 +278,7 @@ func readDirectoryEntry(rest []byte) (h header, length int, err error) {
 		return h, 0, malformedError("the entry %.64q has a different path in its extra fields", h.name)
 	case !sizesReadable:
 		return h, 0, malformedError("a zip64 entry is corrupt or exceeds 4 GiB")
-	case u16(rest[8:])&(flagEncrypted|flagStrong|flagMasked) != 0:
+	case u16(rest[8:])&(flagEncrypted|flagStrongEncryption|flagMaskedHeader) != 0:
 		return h, 0, errEncrypted
 	case h.method != methodStored && h.method != methodDeflated:
 		return h, 0, ErrCompressionMethod
@@ -296,8 +297,8 @@ func readDirectoryEntry(rest []byte) (h header, length int, err error) {
 var inflaterPool = sync.Pool{New: func() any { return flate.NewReader(bytes.NewReader(nil)) }}
 
 // decompress returns the entry's content after checking its size and CRC against the directory.
-func (h *header) decompress(file []byte) (data []byte, err error) {
-	compressed := file[h.dataStart:h.dataEnd]
+func (h *zipHeader) decompress(archive []byte) (data []byte, err error) {
+	compressed := archive[h.dataStart:h.dataEnd]
 	data = compressed
 	if h.method == methodDeflated {
 		if uint64(h.uncompressedSize) > maxDeflateRatio*uint64(len(compressed)) {
@@ -308,22 +309,22 @@ func (h *header) decompress(file []byte) (data []byte, err error) {
 		}
 
 		source := bytes.NewReader(compressed)
-		r := inflaterPool.Get().(io.Reader)
-		defer inflaterPool.Put(r)
+		inflater := inflaterPool.Get().(io.Reader)
+		defer inflaterPool.Put(inflater)
 
-		if err := r.(flate.Resetter).Reset(source, nil); err != nil {
+		if err := inflater.(flate.Resetter).Reset(source, nil); err != nil {
 			return nil, malformedError("the entry %.64q is corrupt", h.name)
 		}
 
 		data = make([]byte, h.uncompressedSize)
-		if _, err := io.ReadFull(r, data); err != nil {
+		if _, err := io.ReadFull(inflater, data); err != nil {
 			return nil, malformedError("the entry %.64q is corrupt", h.name)
 		}
 
 		var extraByte [1]byte
-		n, err := r.Read(extraByte[:])
+		n, err := inflater.Read(extraByte[:])
 		h.hasTail = source.Len() > 0
-		if n != 0 || err != io.EOF || (h.hasTail && !h.isHarmlessTail(file, source.Len())) {
+		if n != 0 || err != io.EOF || (h.hasTail && !h.isHarmlessTail(archive, source.Len())) {
 			return nil, malformedError("the entry %.64q does not have its declared size", h.name)
 		}
 	}

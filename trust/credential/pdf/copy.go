@@ -25,7 +25,7 @@ const maxCopyFields = 2048
 const utf8BOM = "\ufeff"
 
 // CopyEntry returns the entry of a signature's dictionary that states these fields.
-func CopyEntry(items []ofd.Item) string {
+func CopyEntry(items []ofd.MetadataItem) string {
 	var entry strings.Builder
 	for _, item := range items {
 		fmt.Fprintf(&entry, "<%x><%x>\n", utf8BOM+item.Name, utf8BOM+item.Value)
@@ -69,7 +69,7 @@ func (r *reader) readCopy(cred *credential.Credential, issuerSig signature) erro
 }
 
 // parseCopyFields reverses CopyEntry. It follows no references.
-func parseCopyFields(o objects.Object) (items []ofd.Item, ok bool) {
+func parseCopyFields(o objects.Object) (items []ofd.MetadataItem, ok bool) {
 	array, _ := o.(objects.Array)
 	if len(array) == 0 || len(array)%2 != 0 || len(array) > 2*maxCopyFields {
 		return nil, false
@@ -82,7 +82,7 @@ func parseCopyFields(o objects.Object) (items []ofd.Item, ok bool) {
 			return nil, false
 		}
 
-		items = append(items, ofd.Item{Name: name, Value: value})
+		items = append(items, ofd.MetadataItem{Name: name, Value: value})
 	}
 
 	return items, true

@@ -148,7 +148,7 @@ func readCopyClaims(cred *credential.Credential, payload []byte) string {
 	}
 
 	cred.Original = original
-	metadata := ofd.NewMetadata([]ofd.Item{
+	metadata := ofd.NewMetadata([]ofd.MetadataItem{
 		{Name: "ZZLXDM", Value: cred.Type},
 		{Name: "ZZBFJGDM", Value: cred.Authority},
 		{Name: "ZZBS", Value: cred.Identifier},

@@ -65,7 +65,7 @@ func TestSpecimenVerifiesAndKeepsMarkupAsText(t *testing.T) {
 		t.Fatalf("Verify = %+v, %v, want passed without defects", r, err)
 	}
 
-	if !slices.Contains(r.Metadata.Items, ofd.Item{Name: "备注", Value: markup}) {
+	if !slices.Contains(r.Metadata.Items, ofd.MetadataItem{Name: "备注", Value: markup}) {
 		t.Errorf("metadata = %v, want 备注 as %s", r.Metadata.Items, markup)
 	}
 }

@@ -10,52 +10,52 @@ import (
 	"github.com/hutong-project/hutong/trust/crypto/sm3"
 )
 
-// contents is the part of a package's analysis that does not depend on trust: parsed signatures,
-// embedded certificates and reference digests. It is computed once and is immutable.
-type contents struct {
-	metadata           *Metadata
-	unsupportedFeature string
-	signatures         []*verification // without the checks that depend on trust
-	signatureLists     map[string]bool
-	roots              map[string]bool // files at which a viewer starts
-	entryChoosesRoot   bool            // the entry file decides what a viewer displays
-	structuralFiles    map[string]bool // the entry file, the lists and the signatures' own files
-	signatureDirs      map[string]bool // directories that contain signature files
+// An analysis holds what is known about a package regardless of trust: parsed signatures, embedded
+// certificates and reference digests. It is computed once and is immutable.
+type analysis struct {
+	metadata             *Metadata
+	unsupportedFeature   string
+	signatures           []*signatureState // without the checks that depend on trust
+	signatureListFiles   map[string]bool
+	rootFiles            map[string]bool // files at which a viewer starts
+	entryFileChoosesRoot bool            // the entry file decides what a viewer displays
+	structuralFiles      map[string]bool // the entry file, the lists and the signatures' own files
+	signatureDirs        map[string]bool // directories that contain signature files
 }
 
-// loadContents parses the package on first use. It returns the same errors as Verify.
-func (p *Package) loadContents() (*contents, error) {
-	p.once.Do(func() { p.contents, p.readErr = p.parseContents() })
-	return p.contents, p.readErr
+// loadAnalysis parses the package on first use. It returns the same errors as Verify.
+func (p *Package) loadAnalysis() (*analysis, error) {
+	p.analysisOnce.Do(func() { p.analysis, p.analysisErr = p.analyse() })
+	return p.analysis, p.analysisErr
 }
 
-func (p *Package) parseContents() (*contents, error) {
+func (p *Package) analyse() (*analysis, error) {
 	documents, items, err := p.readEntryFile()
 	if err != nil {
 		return nil, err
 	}
 
-	result := &contents{
-		metadata:           p.readMetadata(items, func(string) bool { return true }),
-		unsupportedFeature: p.unsupportedFeature(),
-		signatureLists:     make(map[string]bool),
-		roots:              make(map[string]bool),
-		structuralFiles:    map[string]bool{entryFile: true},
-		signatureDirs:      make(map[string]bool),
-		entryChoosesRoot:   !p.hasOneRoot(documents),
+	result := &analysis{
+		metadata:             p.readMetadata(items, func(string) bool { return true }),
+		unsupportedFeature:   p.unsupportedFeature(),
+		signatureListFiles:   make(map[string]bool),
+		rootFiles:            make(map[string]bool),
+		structuralFiles:      map[string]bool{entryFile: true},
+		signatureDirs:        make(map[string]bool),
+		entryFileChoosesRoot: !p.hasOneRoot(documents),
 	}
 	for _, doc := range documents {
-		for _, file := range doc.roots {
-			result.roots[file] = true
+		for _, file := range doc.rootFiles {
+			result.rootFiles[file] = true
 		}
 
-		if doc.signatureList == "" || result.signatureLists[doc.signatureList] {
+		if doc.signatureListFile == "" || result.signatureListFiles[doc.signatureListFile] {
 			continue
 		}
 
-		result.signatureLists[doc.signatureList] = true
-		result.structuralFiles[doc.signatureList] = true
-		entries, err := p.readSignatureList(doc.signatureList)
+		result.signatureListFiles[doc.signatureListFile] = true
+		result.structuralFiles[doc.signatureListFile] = true
+		entries, err := p.readSignatureList(doc.signatureListFile)
 		if err != nil {
 			return nil, err
 		}
@@ -65,22 +65,22 @@ func (p *Package) parseContents() (*contents, error) {
 		}
 
 		for _, entry := range entries {
-			result.signatures = append(result.signatures, &verification{pkg: p, entry: entry})
+			result.signatures = append(result.signatures, &signatureState{pkg: p, listEntry: entry})
 		}
 	}
 
-	parsedFiles := &signatureFiles{
+	parsedFiles := &signatureFileCache{
 		xmlByPath:   make(map[string]*signatureXML),
 		valueByPath: make(map[string]*signedValue),
 	}
 	for _, sig := range result.signatures {
 		sig.parse(parsedFiles)
-		for _, file := range sig.files {
+		for _, file := range sig.structuralFiles {
 			result.structuralFiles[file] = true
 		}
 
 		if sig.isReadable {
-			sig.setReferences()
+			sig.recordReferenceResults()
 		}
 
 		if err := p.budget.Err(); err != nil {
@@ -106,8 +106,8 @@ func (p *Package) parseContents() (*contents, error) {
 // be unsigned, so an attacker can make any file the document root. Roots therefore always count as
 // displayed, and covered files determine the rest. If there is a choice of roots, the entry file
 // counts too.
-func (c *contents) isUndisplayed(file string) bool {
-	if c.roots[file] || (file == entryFile && c.entryChoosesRoot) {
+func (c *analysis) isUndisplayed(file string) bool {
+	if c.rootFiles[file] || (file == entryFile && c.entryFileChoosesRoot) {
 		return false
 	}
 
@@ -119,7 +119,7 @@ func (c *contents) isUndisplayed(file string) bool {
 // and without the files of any signature. s must come from p.Verify.
 func (p *Package) ContentPaths(s *Signature) (paths []string) {
 	for _, e := range p.entries {
-		if e.path == entryFile || (!p.contents.structuralFiles[e.path] && slices.Contains(s.CoveredFiles, e.path)) {
+		if e.path == entryFile || (!p.analysis.structuralFiles[e.path] && slices.Contains(s.CoveredFiles, e.path)) {
 			paths = append(paths, e.path)
 		}
 	}
@@ -130,7 +130,7 @@ func (p *Package) ContentPaths(s *Signature) (paths []string) {
 // digest identifies the document by an SM3 over the paths and digests of all files, in order. It
 // reuses the digests computed for the references, and it does not change when the files are
 // recompressed.
-func (c *contents) digest(p *Package) trust.Digest {
+func (c *analysis) digest(p *Package) trust.Digest {
 	h := sm3.New()
 	h.Write([]byte("hutong/ofd/v1\x00"))
 	for i := range p.entries {
