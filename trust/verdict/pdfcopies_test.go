@@ -113,7 +113,7 @@ func TestForeignPDFGainsNothingByTheFields(t *testing.T) {
 		return must(pdftest.Document().Seal(pdfbuild.Signature{
 			ExtraEntries: entry,
 			Sign: func(signed []byte) ([]byte, error) {
-				return ofdbuild.Sign(ofdbuild.ToSign(seal, c.q.Now, signed, property), k.policeKey, k.police)
+				return ofdbuild.Sign(ofdbuild.EncodeToSign(seal, c.q.Now, signed, property), k.policeKey, k.police)
 			},
 		})).Data
 	}

@@ -130,5 +130,5 @@ func (m *member) signPDF(signedRange []byte) ([]byte, error) {
 		return nil, err
 	}
 
-	return ofdbuild.Sign(ofdbuild.ToSign(seal, now(), signedRange, "PDF"), key, m.sealer.certificate)
+	return ofdbuild.Sign(ofdbuild.EncodeToSign(seal, now(), signedRange, "PDF"), key, m.sealer.certificate)
 }

@@ -68,20 +68,20 @@ func Document(metadata ...string) Files {
 	}
 }
 
-// AddSignatureEntry adds an entry of type "Seal" or "Sign" to the signature list. If relativeID is
-// set, it is the ID of the signature that the new one builds on. The caller writes Signature.xml
-// and SignedValue.dat to dir, which ends in a slash.
-func (f Files) AddSignatureEntry(kind, relativeID string) (updated Files, dir string) {
+// AddSignatureEntry adds an entry of type "Seal" or "Sign" to the signature list. If
+// baseSignatureID is set, it is the ID of the signature that the new one builds on. The caller
+// writes Signature.xml and SignedValue.dat to dir, which ends in a slash.
+func (f Files) AddSignatureEntry(kind, baseSignatureID string) (updated Files, dir string) {
 	list := f.Data(SignatureListFile)
-	n := bytes.Count(list, []byte("<ofd:Signature "))
-	dir = fmt.Sprintf("Doc_0/Signs/Sign_%d/", n)
-	if relativeID != "" {
-		relativeID = ` Relative="` + relativeID + `"`
+	signatureCount := bytes.Count(list, []byte("<ofd:Signature "))
+	dir = fmt.Sprintf("Doc_0/Signs/Sign_%d/", signatureCount)
+	if baseSignatureID != "" {
+		baseSignatureID = ` Relative="` + baseSignatureID + `"`
 	}
 
-	line := fmt.Sprintf(`<ofd:Signature ID="s%d" Type="%s" BaseLoc="/%sSignature.xml"%s/></ofd:Signatures>`,
-		n+1, kind, dir, relativeID)
-	return f.WithFile(SignatureListFile, bytes.Replace(list, []byte("</ofd:Signatures>"), []byte(line), 1)), dir
+	entryXML := fmt.Sprintf(`<ofd:Signature ID="s%d" Type="%s" BaseLoc="/%sSignature.xml"%s/></ofd:Signatures>`,
+		signatureCount+1, kind, dir, baseSignatureID)
+	return f.WithFile(SignatureListFile, bytes.Replace(list, []byte("</ofd:Signatures>"), []byte(entryXML), 1)), dir
 }
 
 // SignedInfo describes a Signature.xml.
@@ -91,7 +91,7 @@ type SignedInfo struct {
 	ShouldCover     func(name string) bool   // selects the files to reference; default: all but SignatureListFile
 	FormatReference func(name string) string // formats a path; default: adds a leading slash
 	HasSealFile     bool                     // whether to name the seal file Seal.esl
-	Stamps          []string                 // StampAnnot elements, which place the picture of the seal on pages
+	StampAnnots     []string                 // StampAnnot elements, which place the picture of the seal on pages
 }
 
 // TimeLayout is the usual layout of SignatureDateTime, in UTC.
@@ -128,7 +128,7 @@ func (s SignedInfo) XML(files Files) []byte {
 		}
 	}
 
-	b.WriteString(`</ofd:References>` + strings.Join(s.Stamps, ""))
+	b.WriteString(`</ofd:References>` + strings.Join(s.StampAnnots, ""))
 	if s.HasSealFile {
 		b.WriteString(`<ofd:Seal><ofd:BaseLoc>Seal.esl</ofd:BaseLoc></ofd:Seal>`)
 	}

@@ -35,8 +35,8 @@ type Picture struct {
 // DER returns the encoding of s. Pass it to Sign to make a v4 or v5 seal.
 func (s SealInfo) DER() []byte {
 	const (
-		organization = 1
-		millimetres  = 40
+		typeOrganization = 1
+		pictureSizeMM    = 40
 	)
 	listType := 1
 	encodeTime := der.GeneralizedTime
@@ -59,7 +59,7 @@ func (s SealInfo) DER() []byte {
 
 	header := der.Sequence(der.IA5String("ES"), der.Int(s.Version), der.IA5String("HUTONG"))
 	property := der.Sequence(
-		der.Int(organization),
+		der.Int(typeOrganization),
 		der.Element(asn1.UTF8String, []byte(s.Name)),
 		der.If(s.Version != 1, der.Int(listType)),
 		der.Sequence(signers...),
@@ -75,8 +75,8 @@ func (s SealInfo) DER() []byte {
 	picture := der.Sequence(
 		der.IA5String(image.Type),
 		der.OctetString(image.Data),
-		der.Int(millimetres),
-		der.Int(millimetres),
+		der.Int(pictureSizeMM),
+		der.Int(pictureSizeMM),
 	)
 	return der.Sequence(
 		header,
@@ -98,10 +98,11 @@ func Sign(content []byte, key *sm2sig.PrivateKey, certificate []byte) ([]byte, e
 	return der.Sequence(content, der.OctetString(certificate), der.OID(SM2WithSM3...), der.BitString(signature)), nil
 }
 
-// ToSign returns the signed part of a v4 signature over data, which property names. Pass it to Sign.
-func ToSign(seal []byte, signedAt trust.Time, data []byte, property string) []byte {
+// EncodeToSign returns the signed part of a v4 signature over data, which propertyInfo names. Pass
+// it to Sign.
+func EncodeToSign(seal []byte, signedAt trust.Time, data []byte, propertyInfo string) []byte {
 	sum := sm3.Sum(data)
-	return der.Sequence(der.Int(4), seal, der.GeneralizedTime(signedAt), der.BitString(sum[:]), der.IA5String(property))
+	return der.Sequence(der.Int(4), seal, der.GeneralizedTime(signedAt), der.BitString(sum[:]), der.IA5String(propertyInfo))
 }
 
 // Seal returns the package with a v4 signature that uses seal and covers every file but the
@@ -111,10 +112,10 @@ func (f Files) Seal(
 	key *sm2sig.PrivateKey,
 	certificate []byte,
 	signedAt trust.Time,
-	stamps ...string,
+	stampAnnots ...string,
 ) (Files, error) {
 	f, dir := f.AddSignatureEntry("Seal", "")
-	xml := SignedInfo{DateTime: signedAt.Std().Format(TimeLayout), Stamps: stamps}.XML(f)
-	value, err := Sign(ToSign(seal, signedAt, xml, "/"+dir+"Signature.xml"), key, certificate)
+	xml := SignedInfo{DateTime: signedAt.Std().Format(TimeLayout), StampAnnots: stampAnnots}.XML(f)
+	value, err := Sign(EncodeToSign(seal, signedAt, xml, "/"+dir+"Signature.xml"), key, certificate)
 	return append(f, File{dir + "Signature.xml", xml}, File{dir + "SignedValue.dat", value}), err
 }

@@ -53,7 +53,7 @@ func (f Files) Sign(t T, opts SignOptions) Files {
 		ShouldCover:     opts.ShouldCover,
 		FormatReference: opts.FormatReference,
 		HasSealFile:     opts.SealFile != nil,
-		Stamps:          opts.Stamps,
+		StampAnnots:     opts.Stamps,
 	}.XML(files)
 	var extra []byte
 	for _, name := range opts.ExtraReferences {
